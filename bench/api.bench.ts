@@ -6,7 +6,13 @@ import { Client } from "./api/client.ts";
 import { createPods } from "./api/fill.ts";
 import { configMap, databaseDefinition } from "./api/objects.ts";
 import { OURS, ours, oursForEnvtest, type Programs, Server } from "./api/servers.ts";
-import { firstCreates, type Sizes, updateConfigMap, type Workload, workloads } from "./api/workloads.ts";
+import {
+  firstCreates,
+  type Sizes,
+  updateConfigMap,
+  type Workload,
+  workloads,
+} from "./api/workloads.ts";
 import { Lines } from "./lines.ts";
 import { findPeer } from "./peers.ts";
 import { cpuSecondsOf, peakMemoryOf, settledMemory } from "./processes.ts";
@@ -25,7 +31,10 @@ const oneCpu: Cpus = { server: "0", client: String(lastCpu) };
 
 /** Each round starts a new server. The median is reported. */
 const ROUNDS = 7;
-/** Upstream delays each create by two seconds while its CRD is younger than five, counted in whole seconds. */
+/**
+ * Upstream delays each create by two seconds while its CRD is younger than five, counted in whole
+ * seconds.
+ */
 const NEW_CRD_DELAY = 6000;
 const MANY_PODS = 20_000;
 
@@ -35,10 +44,19 @@ const log = (text: string) => console.error(`  ${text}`);
 function upstream(): Programs | undefined {
   const [apiserver, etcd] = [findPeer("kube-apiserver"), findPeer("etcd")];
   if (!apiserver || !etcd) return undefined;
-  return { name: `${apiserver.title}, ${etcd.title}`, store: [etcd.path, "--log-level=error"], apiserver: [apiserver.path] };
+  return {
+    name: `${apiserver.title}, ${etcd.title}`,
+    store: [etcd.path, "--log-level=error"],
+    apiserver: [apiserver.path],
+  };
 }
 
-async function measure(client: Client, { what, beside, aim = "", ...load }: Workload, lines: Lines, hasAims: boolean): Promise<void> {
+async function measure(
+  client: Client,
+  { what, beside, aim = "", ...load }: Workload,
+  lines: Lines,
+  hasAims: boolean,
+): Promise<void> {
   const { name, pids } = client.server;
   const isOurs = name === OURS;
   using other = beside && (await client.load(beside));
@@ -50,19 +68,38 @@ async function measure(client: Client, { what, beside, aim = "", ...load }: Work
   if (busy > 0.9) log(`the client is what is measured: ${name}, ${what}`);
   lines.add(isOurs, perSecond, what, "1/s", hasAims ? aim : "");
   lines.add(isOurs, p99, `${what}: p99`, "ms", "", false);
-  if (!other) return lines.add(isOurs, (cpu / requests) * 1000, `${what}: CPU time`, "ms", "", false);
+  if (!other)
+    return lines.add(isOurs, (cpu / requests) * 1000, `${what}: CPU time`, "ms", "", false);
   other.stop();
-  lines.add(isOurs, (await other.result).perSecond, `${what}: ${beside!.what} meanwhile`, "1/s", "");
+  lines.add(
+    isOurs,
+    (await other.result).perSecond,
+    `${what}: ${beside!.what} meanwhile`,
+    "1/s",
+    "",
+  );
 }
 
-/** Runs all workloads on a newly started server. With `warm`, it runs them again after the JIT has warmed up. */
-async function session(programs: Programs, cpus: Cpus, sizes: Sizes, cold: Lines, warm?: Lines): Promise<void> {
+/**
+ * Runs all workloads on a newly started server. With `warm`, it runs them again after the JIT has
+ * warmed up.
+ */
+async function session(
+  programs: Programs,
+  cpus: Cpus,
+  sizes: Sizes,
+  cold: Lines,
+  warm?: Lines,
+): Promise<void> {
   const isOurs = programs.name === OURS;
   const hasAims = cpus === allCpus;
   log(`${programs.name} on CPUs ${cpus.server}`);
   await using server = await Server.make(programs, cpus.server);
   cold.add(isOurs, await server.up(), "start until ready", "ms", "", false);
-  await server.request("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", databaseDefinition);
+  await server.request(
+    "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+    databaseDefinition,
+  );
   const settled = Bun.sleep(isOurs ? 0 : NEW_CRD_DELAY);
   const pass = async (namespace: string, lines: Lines) => {
     const client = await Client.make(server, namespace, cpus.client);
@@ -80,29 +117,63 @@ async function session(programs: Programs, cpus: Cpus, sizes: Sizes, cold: Lines
 }
 
 /** Measures the first creates on servers that were started as envtest starts them. */
-async function envtestSessions(theirs: Programs | undefined, rounds: number, lines: Lines): Promise<void> {
+async function envtestSessions(
+  theirs: Programs | undefined,
+  rounds: number,
+  lines: Lines,
+): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
   const sides = [await oursForEnvtest(scratchDirectory(cleanup)), ...(theirs ? [theirs] : [])];
   for (let round = 0; round < rounds; round++)
     for (const programs of sides) {
       log(`${programs.name} as envtest starts it`);
       await using server = await Server.make(programs, allCpus.server);
-      lines.add(programs.name === OURS, await server.upAsEnvtest(), "start until healthy", "ms", "", false);
-      await measure(await Client.admin(server, "suite", allCpus.client), firstCreates("suite"), lines, true);
+      lines.add(
+        programs.name === OURS,
+        await server.upAsEnvtest(),
+        "start until healthy",
+        "ms",
+        "",
+        false,
+      );
+      await measure(
+        await Client.admin(server, "suite", allCpus.client),
+        firstCreates("suite"),
+        lines,
+        true,
+      );
     }
 }
 
 /** Measures the fan-out of one object's changes to many watchers. */
-async function fanOut(client: Client, watchers: number, events: number, lines: Lines): Promise<void> {
+async function fanOut(
+  client: Client,
+  watchers: number,
+  events: number,
+  lines: Lines,
+): Promise<void> {
   const { server, namespace } = client;
   const name = `watched-by-${watchers}`;
   const path = `/api/v1/namespaces/${namespace}/configmaps`;
-  const { metadata } = (await (await server.request(path, configMap(name, ""))).json()) as { metadata: { resourceVersion: string } };
+  const { metadata } = (await (await server.request(path, configMap(name, ""))).json()) as {
+    metadata: { resourceVersion: string };
+  };
   const change = updateConfigMap(namespace, name);
-  using watching = await client.watch({ path: `${path}?watch=1&resourceVersion=${metadata.resourceVersion}`, watchers, change, events });
+  using watching = await client.watch({
+    path: `${path}?watch=1&resourceVersion=${metadata.resourceVersion}`,
+    watchers,
+    change,
+    events,
+  });
   const { seconds, busy } = await watching.result;
   if (busy > 0.9) log(`the client is what is measured: ${server.name}, ${watchers} watchers`);
-  lines.add(server.name === OURS, (watchers * events) / seconds, `events to ${watchers} watchers`, "1/s", "");
+  lines.add(
+    server.name === OURS,
+    (watchers * events) / seconds,
+    `events to ${watchers} watchers`,
+    "1/s",
+    "",
+  );
 }
 
 /** Many watchers, and then many pods. */
@@ -117,23 +188,40 @@ async function large(programs: Programs, lines: Lines): Promise<void> {
   await createPods(server, client.namespace, MANY_PODS);
   await server.down();
   lines.add(isOurs, await server.up(), `start with ${MANY_PODS} pods`, "ms", "", false);
-  lines.add(isOurs, (await settledMemory(server.pids)).pss, "memory after that start", "MiB", "", false);
+  lines.add(
+    isOurs,
+    (await settledMemory(server.pids)).pss,
+    "memory after that start",
+    "MiB",
+    "",
+    false,
+  );
 }
 
 export default async function api({ quick, only }: BenchOptions): Promise<Row[]> {
   const theirs = upstream();
   const sides = theirs ? [ours, theirs] : [ours];
-  const all = ["envtest", "cold", "warm", "one CPU", "large"].map((name) => new Lines(`api, ${name}`));
+  const all = ["envtest", "cold", "warm", "one CPU", "large"].map(
+    (name) => new Lines(`api, ${name}`),
+  );
   const [envtest, cold, warm, onOne, many] = all as [Lines, Lines, Lines, Lines, Lines];
   if (only.test("envtest")) await envtestSessions(theirs, quick ? 1 : ROUNDS, envtest);
   if (quick) {
-    if (only.test("cold")) for (const side of sides) await session(side, allCpus, { changes: 200, seconds: 0.7 }, cold);
+    if (only.test("cold"))
+      for (const side of sides) await session(side, allCpus, { changes: 200, seconds: 0.7 }, cold);
   } else {
     const sizes: Sizes = { changes: 300, seconds: 1 };
     // Alternate between the servers, because a shared machine's speed varies by a third.
     if (only.test("cold") || only.test("warm"))
       for (let round = 1; round <= ROUNDS; round++)
-        for (const side of sides) await session(side, allCpus, sizes, cold, round === ROUNDS && only.test("warm") ? warm : undefined);
+        for (const side of sides)
+          await session(
+            side,
+            allCpus,
+            sizes,
+            cold,
+            round === ROUNDS && only.test("warm") ? warm : undefined,
+          );
     if (only.test("one CPU")) for (const side of sides) await session(side, oneCpu, sizes, onOne);
     if (only.test("large")) for (const side of sides) await large(side, many);
   }

@@ -16,7 +16,12 @@ async function compileCommit(commit: string, cleanup: AsyncDisposableStack): Pro
 
 /** Returns the path of a commit's executable, which is compiled once. */
 export async function baselineExecutable(commit: string): Promise<string> {
-  const file = join(root, ".cache/bench-baseline", (await ok(["git", "-C", root, "rev-parse", commit])).trim(), "kubun");
+  const file = join(
+    root,
+    ".cache/bench-baseline",
+    (await ok(["git", "-C", root, "rev-parse", commit])).trim(),
+    "kubun",
+  );
   if (existsSync(file)) return file;
   await using cleanup = new AsyncDisposableStack();
   mkdirSync(dirname(file), { recursive: true });

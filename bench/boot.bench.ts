@@ -1,4 +1,5 @@
-// Measures the time to a Ready cluster, the time from apply to the first response, and idle memory. Its peer is an earlier commit.
+// Measures the time to a Ready cluster, the time from apply to the first response, and idle memory.
+// Its peer is an earlier commit.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -26,7 +27,13 @@ async function once(program: string, waitsForIdle: boolean): Promise<Figures> {
   const kubun = (...args: string[]): Promise<string> => ok([program, ...args]);
   const dir = mkdtempSync(join(tmpdir(), "kubun-bench-"));
   const data = join(dir, "data");
-  const flags = [`--data-dir=${data}`, "--port=0", "--pod-cidr=10.245.0.0/16", "--service-cidr=10.97.0.0/16", "--runtime=embedded"];
+  const flags = [
+    `--data-dir=${data}`,
+    "--port=0",
+    "--pod-cidr=10.245.0.0/16",
+    "--service-cidr=10.97.0.0/16",
+    "--runtime=embedded",
+  ];
   const env = { KUBECONFIG: join(data, "admin.kubeconfig"), HOME: dir };
   const up = async () => {
     const started = performance.now();
@@ -37,16 +44,25 @@ async function once(program: string, waitsForIdle: boolean): Promise<Figures> {
     const ready = await up();
     const applied = performance.now();
     await ok(["kubectl", "apply", "-f", join(root, "examples/hello")], env);
-    const port = (await ok(["kubectl", "get", "service", "hello", "-o", "jsonpath={.spec.ports[0].nodePort}"], env)).trim();
+    const port = (
+      await ok(
+        ["kubectl", "get", "service", "hello", "-o", "jsonpath={.spec.ports[0].nodePort}"],
+        env,
+      )
+    ).trim();
     for (;;) {
       try {
-        const r = await fetch(`http://127.0.0.1:${port}/`, { keepalive: false, signal: AbortSignal.timeout(500) });
+        const r = await fetch(`http://127.0.0.1:${port}/`, {
+          keepalive: false,
+          signal: AbortSignal.timeout(500),
+        });
         if ((await r.text()).startsWith("Hello from")) break;
       } catch {
         // Refused until the first endpoint is ready.
         await Bun.sleep(2);
       }
-      if (performance.now() - applied > 60_000) throw new Error("no answer within a minute of apply");
+      if (performance.now() - applied > 60_000)
+        throw new Error("no answer within a minute of apply");
     }
     const served = (performance.now() - applied) / 1000;
     await ok(["kubectl", "delete", "-f", join(root, "examples/hello"), "--wait"], env);
@@ -58,7 +74,9 @@ async function once(program: string, waitsForIdle: boolean): Promise<Figures> {
       if (Math.abs(now - memory) < 0.5) break;
       memory = now;
     }
-    const idleMemory = waitsForIdle ? await Bun.sleep(IDLE_TIME).then(() => clusterMiB(data)) : undefined;
+    const idleMemory = waitsForIdle
+      ? await Bun.sleep(IDLE_TIME).then(() => clusterMiB(data))
+      : undefined;
     await kubun("down", `--data-dir=${data}`);
     const restart = await up();
     return { ready, restart, served, memory, idleMemory };

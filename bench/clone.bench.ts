@@ -65,7 +65,12 @@ async function withNode(root: string, quick: boolean): Promise<Row> {
     rmSync(files, { recursive: true });
   }
   const ready = await timed(quick ? 1 : 5, (i) => kubun("clone", source, `${source}-${i}`));
-  return row(`kubun clone until ready, with a node and ${images * mebibytes} MiB of images`, "s", ready, "under 2 s");
+  return row(
+    `kubun clone until ready, with a node and ${images * mebibytes} MiB of images`,
+    "s",
+    ready,
+    "under 2 s",
+  );
 }
 
 export default async function clone({ quick }: BenchOptions): Promise<Row[]> {
@@ -75,7 +80,8 @@ export default async function clone({ quick }: BenchOptions): Promise<Row[]> {
     try {
       rows.push(...[await part(root, quick)].flat());
     } finally {
-      for (const name of readdirSync(root)) if (name !== "files") await kubun("down", "--purge", `--data-dir=${join(root, name)}`);
+      for (const name of readdirSync(root))
+        if (name !== "files") await kubun("down", "--purge", `--data-dir=${join(root, name)}`);
       rmSync(root, { recursive: true, force: true });
     }
   }

@@ -26,15 +26,25 @@ const benchmark: Benchmark = async ({ quick }) => {
   const api = server.api.transport({ name: "bench", groups: ["system:masters"] });
   const pods = { group: "", version: "v1", resource: "pods", namespace: "default" };
   for (let i = 0; i < count; i++)
-    await api.create(pods, { metadata: { name: `web-${i}` }, spec: { containers: [{ name: "web", image: "web" }] } });
-  await using page = await openPage(`${server.server}/console/`, ["--ignore-certificate-errors", "--window-size=1280,800"]);
+    await api.create(pods, {
+      metadata: { name: `web-${i}` },
+      spec: { containers: [{ name: "web", image: "web" }] },
+    });
+  await using page = await openPage(`${server.server}/console/`, [
+    "--ignore-certificate-errors",
+    "--window-size=1280,800",
+  ]);
   await page.until("document.querySelector('#token')");
-  await page.evaluate("sessionStorage.setItem('kubun-token', 'bench'); location.hash = '#/pods'; location.reload()");
+  await page.evaluate(
+    "sessionStorage.setItem('kubun-token', 'bench'); location.hash = '#/pods'; location.reload()",
+  );
   await page.until(`document.querySelector("[role=status]")?.textContent.trim() === "${count}"`);
   // Measure thread CPU time, which other load does not affect.
   await page.send("Performance.enable", { timeDomain: "threadTicks" });
   const spent = async (): Promise<number> => {
-    const { metrics } = (await page.send("Performance.getMetrics")) as { metrics: { name: string; value: number }[] };
+    const { metrics } = (await page.send("Performance.getMetrics")) as {
+      metrics: { name: string; value: number }[];
+    };
     return metrics.find(({ name }) => name === "TaskDuration")!.value * 1000;
   };
   const rows: Row[] = [];
@@ -57,10 +67,22 @@ const benchmark: Benchmark = async ({ quick }) => {
   };
   for (const [pixels, name] of speeds) {
     const runs = [await scroll(pixels), await scroll(pixels), await scroll(pixels)];
-    const row = { name: "console", metric: `${count} pods, ${name}`, peer: null, peerValue: null, ratio: null };
+    const row = {
+      name: "console",
+      metric: `${count} pods, ${name}`,
+      peer: null,
+      peerValue: null,
+      ratio: null,
+    };
     rows.push(
       { ...row, unit: "pictures/s", ours: spread(runs.map((run) => run.rate)), aim: "50" },
-      { ...row, metric: `a picture of ${row.metric}`, unit: "ms", ours: spread(runs.map((run) => run.cost)), aim: "below 16 ms" },
+      {
+        ...row,
+        metric: `a picture of ${row.metric}`,
+        unit: "ms",
+        ours: spread(runs.map((run) => run.cost)),
+        aim: "below 16 ms",
+      },
     );
   }
   return rows;

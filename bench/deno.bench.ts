@@ -25,21 +25,46 @@ async function once(program: readonly string[], requests: number): Promise<Figur
   const env = { KUBECONFIG: join(data, "admin.kubeconfig"), HOME: dir };
   try {
     const started = performance.now();
-    await ok([...program, "up", "--control-plane-only", "--detach", "--port=0", `--data-dir=${data}`], env);
+    await ok(
+      [...program, "up", "--control-plane-only", "--detach", "--port=0", `--data-dir=${data}`],
+      env,
+    );
     const ready = (performance.now() - started) / 1000;
     const memory = memoryOf([pidOf(data)]).rss;
-    await ok(["kubectl", "create", "clusterrolebinding", "bench", "--clusterrole=view", "--serviceaccount=default:default"], env);
+    await ok(
+      [
+        "kubectl",
+        "create",
+        "clusterrolebinding",
+        "bench",
+        "--clusterrole=view",
+        "--serviceaccount=default:default",
+      ],
+      env,
+    );
     const token = (await ok(["kubectl", "create", "token", "default"], env)).trim();
-    const server = await ok(["kubectl", "config", "view", "-o", "jsonpath={.clusters[0].cluster.server}"], env);
+    const server = await ok(
+      ["kubectl", "config", "view", "-o", "jsonpath={.clusters[0].cluster.server}"],
+      env,
+    );
     const load = (count: number) =>
       ok([
-        ...["h2load", "-t1", `-n${count}`, `-c${CONNECTIONS}`, `-m${STREAMS}`, "-H", `authorization: Bearer ${token}`],
+        ...[
+          "h2load",
+          "-t1",
+          `-n${count}`,
+          `-c${CONNECTIONS}`,
+          `-m${STREAMS}`,
+          "-H",
+          `authorization: Bearer ${token}`,
+        ],
         `${server}/api/v1/namespaces/default/configmaps/kube-root-ca.crt`,
       ]);
     // Warm up the JIT.
     await load(requests);
     const report = await load(requests);
-    if (!report.includes(` ${requests} succeeded, 0 failed`)) throw new Error(`not all requests succeeded:\n${report}`);
+    if (!report.includes(` ${requests} succeeded, 0 failed`))
+      throw new Error(`not all requests succeeded:\n${report}`);
     return { ready, memory, rate: Number(/([\d.]+) req\/s/.exec(report)![1]) };
   } finally {
     await ok([...program, "down", "--purge", `--data-dir=${data}`], env);

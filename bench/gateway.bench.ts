@@ -4,7 +4,15 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ok, run } from "../test/e2e/support/cluster.ts";
-import { BACKEND_PORT, type Contender, HOST, IP, kubun, prepareContenders, type StartCluster } from "./gateway/proxies.ts";
+import {
+  BACKEND_PORT,
+  type Contender,
+  HOST,
+  IP,
+  kubun,
+  prepareContenders,
+  type StartCluster,
+} from "./gateway/proxies.ts";
 import { type Figure, rowsBesidePeers } from "./lines.ts";
 import { cpuSecondsOf, memoryOf, until } from "./processes.ts";
 import type { BenchOptions, Row } from "./report.ts";
@@ -19,7 +27,12 @@ interface Load {
 /** Each has 64 requests in flight. */
 const loads: readonly Load[] = [
   { name: "HTTP/1.1, 100 B", tls: false, path: "/small", flags: ["--h1", "--clients=64"] },
-  { name: "HTTP/2 with TLS, 100 B", tls: true, path: "/small", flags: ["--clients=8", "--max-concurrent-streams=8"] },
+  {
+    name: "HTTP/2 with TLS, 100 B",
+    tls: true,
+    path: "/small",
+    flags: ["--clients=8", "--max-concurrent-streams=8"],
+  },
   { name: "HTTP/1.1, 100 kB", tls: false, path: "/large", flags: ["--h1", "--clients=64"] },
 ];
 
@@ -33,7 +46,13 @@ const h2load = ({ port }: Contender, { tls, path, flags }: Load) => [
   `${tls ? "https" : "http"}://${HOST}${path}`,
 ];
 
-async function measure(command: string[], pid: number, { name }: Load, seconds: number, log: string): Promise<Figure[]> {
+async function measure(
+  command: string[],
+  pid: number,
+  { name }: Load,
+  seconds: number,
+  log: string,
+): Promise<Figure[]> {
   rmSync(log, { force: true });
   const cpuBefore = cpuSecondsOf([pid]);
   await ok([...command, `--duration=${seconds}`, `--log-file=${log}`]);
@@ -74,12 +93,19 @@ export default async function gateway({ quick, only, baseline }: BenchOptions): 
   const startCluster: StartCluster = async (name, objects) => {
     const data = `--data-dir=${join(dir, name)}`;
     cleanup.defer(async () => void (await run([...inside, ...kubun, "down", "--purge", data])));
-    await ok([...inside, ...kubun, "up", "--detach", "--control-plane-only", "--port=0", data], { timeout: 120_000 });
+    await ok([...inside, ...kubun, "up", "--detach", "--control-plane-only", "--port=0", data], {
+      timeout: 120_000,
+    });
     const kubeconfig = join(dir, name, "admin.kubeconfig");
     await ok([...inside, "kubectl", `--kubeconfig=${kubeconfig}`, "create", "-f", objects]);
     return kubeconfig;
   };
-  start([process.execPath, join(import.meta.dirname, "gateway/backend.ts"), IP, String(BACKEND_PORT)]);
+  start([
+    process.execPath,
+    join(import.meta.dirname, "gateway/backend.ts"),
+    IP,
+    String(BACKEND_PORT),
+  ]);
   const contenders = await prepareContenders(dir, startCluster, baseline);
   const running = contenders.map((contender) => ({
     contender,
@@ -90,7 +116,12 @@ export default async function gateway({ quick, only, baseline }: BenchOptions): 
 
   for (const { contender, pid, figures } of running) {
     const probe = [...inside, ...h2load(contender, { ...loads[1]!, flags: [] })];
-    await until(`${contender.name} serves`, 60, async () => (await run(probe)).stdout.includes("1 2xx") || undefined, 200);
+    await until(
+      `${contender.name} serves`,
+      60,
+      async () => (await run(probe)).stdout.includes("1 2xx") || undefined,
+      200,
+    );
     figures.push([memoryOf([pid]).rss, "resident memory, idle", "MiB", "", false]);
   }
   // The first round warms up.
@@ -98,8 +129,21 @@ export default async function gateway({ quick, only, baseline }: BenchOptions): 
     for (const load of loads.filter(({ name }) => only.test(name)))
       for (const { contender, pid, figures } of running) {
         const seconds = round === 0 ? WARM_UP_SECONDS : ROUND_SECONDS;
-        const found = await measure([...inside, ...h2load(contender, load)], pid, load, quick ? 1 : seconds, join(dir, "requests.log"));
-        if (round > 0) figures.push(...found, [memoryOf([pid]).rss, "resident memory, under load", "MiB", "", false]);
+        const found = await measure(
+          [...inside, ...h2load(contender, load)],
+          pid,
+          load,
+          quick ? 1 : seconds,
+          join(dir, "requests.log"),
+        );
+        if (round > 0)
+          figures.push(...found, [
+            memoryOf([pid]).rss,
+            "resident memory, under load",
+            "MiB",
+            "",
+            false,
+          ]);
       }
 
   const [own, ...peers] = running;

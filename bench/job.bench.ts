@@ -1,5 +1,6 @@
-// A CI job with a large image on three nodes: create the cluster, load or pull the image, run it, and delete the cluster.
-// `--only` matches a size and a peer: "x1 tar", "x1 containerd", "x1 baseline", and the same with "x10".
+// A CI job with a large image on three nodes: create the cluster, load or pull the image, run it,
+// and delete the cluster. `--only` matches a size and a peer: "x1 tar", "x1 containerd", "x1
+// baseline", and the same with "x10".
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -27,7 +28,10 @@ const metrics: readonly [figure: keyof Figures, metric: string, unit: string, ai
   ["disk", "disk after the pull, with the cache", "MiB", "700"],
 ];
 
-async function inTempDir(title: string, measure: (dir: string) => Promise<Figures>): Promise<Figures> {
+async function inTempDir(
+  title: string,
+  measure: (dir: string) => Promise<Figures>,
+): Promise<Figures> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-bench-"));
   try {
     await ok(["sync", "-f", dir]);
@@ -39,7 +43,11 @@ async function inTempDir(title: string, measure: (dir: string) => Promise<Figure
   }
 }
 
-async function compare(label: string, mebibytes: number, { only, baseline }: BenchOptions): Promise<Row[]> {
+async function compare(
+  label: string,
+  mebibytes: number,
+  { only, baseline }: BenchOptions,
+): Promise<Row[]> {
   const isSelected = (program: string): boolean => only.test(`${label} ${program}`);
   if (!["kubun", "baseline", "containerd", "tar"].some(isSelected)) return [];
   const image = await jobImage(mebibytes);
@@ -50,14 +58,26 @@ async function compare(label: string, mebibytes: number, { only, baseline }: Ben
     peers.push([`kubun at ${commit}`, (dir) => measureKubun(program, image, dir)]);
   }
   if (isSelected("containerd"))
-    peers.push([`${titleWithVersion("containerd", ["containerd", "--version"])}, one copy`, (dir) => measureContainerd(image, dir)]);
+    peers.push([
+      `${titleWithVersion("containerd", ["containerd", "--version"])}, one copy`,
+      (dir) => measureContainerd(image, dir),
+    ]);
   if (isSelected("tar")) peers.push(["tar and rm -r, one copy", (dir) => measureTar(image, dir)]);
 
   // Every program finds its input in the page cache.
-  await ok(["sh", "-c", 'cat "$@" >/dev/null', "sh", image.archive, ...image.layers, ...Object.values(image.blobs)]);
+  await ok([
+    "sh",
+    "-c",
+    'cat "$@" >/dev/null',
+    "sh",
+    image.archive,
+    ...image.layers,
+    ...Object.values(image.blobs),
+  ]);
   const ours = await inTempDir("kubun", (dir) => measureKubun(executable, image, dir));
   const results: { peer: string; figures: Figures }[] = [];
-  for (const [peer, measure] of peers) results.push({ peer, figures: await inTempDir(peer, measure) });
+  for (const [peer, measure] of peers)
+    results.push({ peer, figures: await inTempDir(peer, measure) });
 
   return metrics.flatMap(([figure, metric, unit, aim]): Row[] => {
     const value = ours[figure]!;
@@ -77,5 +97,8 @@ async function compare(label: string, mebibytes: number, { only, baseline }: Ben
 
 export default async function job(options: BenchOptions): Promise<Row[]> {
   if (options.quick) return await compare("x1", 20, options);
-  return [...(await compare("x1", FULL_SIZE, options)), ...(await compare("x10", 10 * FULL_SIZE, options))];
+  return [
+    ...(await compare("x1", FULL_SIZE, options)),
+    ...(await compare("x10", 10 * FULL_SIZE, options)),
+  ];
 }

@@ -1,5 +1,5 @@
-// Pods on a kubun node, compared with bare CRI calls to containerd, which are a lower bound for any kubelet. It uses
-// the containerd, shim and ctr on PATH.
+// Pods on a kubun node, compared with bare CRI calls to containerd, which are a lower bound for any
+// kubelet. It uses the containerd, shim and ctr on PATH.
 import { startContainerd } from "../src/kubelet/testing/containerd.ts";
 import { containerdContainers, unmet } from "../src/testing/needs.ts";
 import { Account } from "./kubelet/account.ts";
@@ -34,23 +34,48 @@ async function calls(isOurs: boolean, cri: CriPods, lines: Lines): Promise<void>
   });
   lines.add(isOurs, took, "a pod by calls of the CRI", "ms", "ahead", false);
   for (let n = 0; n < 5; n++)
-    lines.add(isOurs, await milliseconds(() => cri.exec(pod)), "a command in a container, there and back", "ms", "ahead", false);
+    lines.add(
+      isOurs,
+      await milliseconds(() => cri.exec(pod)),
+      "a command in a container, there and back",
+      "ms",
+      "ahead",
+      false,
+    );
   await cri.remove(pod!);
 }
 
 async function logs(isOurs: boolean, cri: CriPods, lines: Lines): Promise<void> {
   const pod = await cri.start(logger);
-  lines.add(isOurs, LOG_MIB / (await cri.lifetime(pod)), "written to a container's log", "MiB/s", "ahead");
+  lines.add(
+    isOurs,
+    LOG_MIB / (await cri.lifetime(pod)),
+    "written to a container's log",
+    "MiB/s",
+    "ahead",
+  );
   await cri.remove(pod);
 }
 
-async function idle(accounts: readonly [isOurs: boolean, Account][], lines: Lines, podCount: number, seconds: number): Promise<void> {
+async function idle(
+  accounts: readonly [isOurs: boolean, Account][],
+  lines: Lines,
+  podCount: number,
+  seconds: number,
+): Promise<void> {
   // Let the events of the last start finish.
   await Bun.sleep(5000);
   const before = accounts.map(([, account]) => account.seconds);
   await Bun.sleep(seconds * 1000);
   for (const [i, [isOurs, account]] of accounts.entries())
-    lines.add(isOurs, ((account.seconds - before[i]!) / seconds) * 100, `of a core, idle with ${podCount} pods`, "%", "< 1", false);
+    lines.add(
+      isOurs,
+      ((account.seconds - before[i]!) / seconds) * 100,
+      `of a core, idle with ${podCount} pods`,
+      "%",
+      "< 1",
+      false,
+    );
 }
 
 export default async function kubelet({ quick }: BenchOptions): Promise<Row[]> {
@@ -62,7 +87,8 @@ export default async function kubelet({ quick }: BenchOptions): Promise<Row[]> {
   await using containerd = reason ? undefined : await startContainerd({ hostPorts: false });
   await using account = containerd && new Account();
   if (containerd) account!.add(containerd.pid);
-  await using theirs = containerd && (await CriPods.connect(containerd.socket, containerd.dir, containerd.cgroupRoot));
+  await using theirs =
+    containerd && (await CriPods.connect(containerd.socket, containerd.dir, containerd.cgroupRoot));
 
   await node.run("first");
   await node.delete("first");
@@ -101,7 +127,10 @@ export default async function kubelet({ quick }: BenchOptions): Promise<Row[]> {
     lines.add(false, took, singlePodMetric, "ms", "80", false);
     await theirs.remove(pod!);
   }
-  for (const measure of [...Array<typeof calls>(quick ? 3 : 10).fill(calls), ...Array<typeof logs>(quick ? 1 : 3).fill(logs)]) {
+  for (const measure of [
+    ...Array<typeof calls>(quick ? 3 : 10).fill(calls),
+    ...Array<typeof logs>(quick ? 1 : 3).fill(logs),
+  ]) {
     await measure(true, ours, lines);
     if (theirs) await measure(false, theirs, lines);
   }
@@ -109,11 +138,29 @@ export default async function kubelet({ quick }: BenchOptions): Promise<Row[]> {
   const [atOnce, more] = quick ? [20, 0] : [100, 10];
   const names = Array.from({ length: atOnce }, (_, i) => `many-${i}`);
   const many = `${atOnce} pods at once`;
-  lines.add(true, (await milliseconds(() => Promise.all(names.map((name) => node.run(name))))) / 1000, many, "s", "5", false);
-  if (theirs) lines.add(false, (await milliseconds(() => Promise.all(names.map(() => theirs.start())))) / 1000, many, "s", "5", false);
+  lines.add(
+    true,
+    (await milliseconds(() => Promise.all(names.map((name) => node.run(name))))) / 1000,
+    many,
+    "s",
+    "5",
+    false,
+  );
+  if (theirs)
+    lines.add(
+      false,
+      (await milliseconds(() => Promise.all(names.map(() => theirs.start())))) / 1000,
+      many,
+      "s",
+      "5",
+      false,
+    );
   for (let i = 0; i < more; i++) await Promise.all([node.run(`more-${i}`), theirs?.start()]);
   await idle(
-    [[true, node.account], ...(account ? [[false, account] as const satisfies [boolean, Account]] : [])],
+    [
+      [true, node.account],
+      ...(account ? [[false, account] as const satisfies [boolean, Account]] : []),
+    ],
     lines,
     atOnce + more,
     quick ? 10 : 60,

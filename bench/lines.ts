@@ -10,7 +10,13 @@ interface Line {
 }
 
 /** One sample of a metric. */
-export type Figure = [value: number, metric: string, unit: string, aim: string, higherIsBetter?: boolean];
+export type Figure = [
+  value: number,
+  metric: string,
+  unit: string,
+  aim: string,
+  higherIsBetter?: boolean,
+];
 
 /** The samples of kubun or of a peer. */
 export interface Samples {
@@ -30,7 +36,14 @@ export class Lines {
     this.#suffix = suffix;
   }
 
-  add(isOurs: boolean, value: number, metric: string, unit: string, aim: string, higherIsBetter = true): void {
+  add(
+    isOurs: boolean,
+    value: number,
+    metric: string,
+    unit: string,
+    aim: string,
+    higherIsBetter = true,
+  ): void {
     let line = this.#lines.get(metric);
     if (!line) {
       line = { unit, aim, higherIsBetter, ours: [], peer: [] };
@@ -43,7 +56,12 @@ export class Lines {
     return [...this.#lines].map(([metric, line]) => {
       const ours = spread(line.ours);
       const peerValue = line.peer.length > 0 ? spread(line.peer).median : null;
-      const quotient = peerValue === null ? Number.NaN : line.higherIsBetter ? ours.median / peerValue : peerValue / ours.median;
+      const quotient =
+        peerValue === null
+          ? Number.NaN
+          : line.higherIsBetter
+            ? ours.median / peerValue
+            : peerValue / ours.median;
       // 0 / 0 has no ratio.
       const ratio = Number.isNaN(quotient) ? null : quotient;
       const { unit, aim } = line;

@@ -1,7 +1,13 @@
-// The udp backend at each level of kernel offload. All variants run in one session, because a machine's speed varies
-// between sessions.
+// The udp backend at each level of kernel offload. All variants run in one session, because a
+// machine's speed varies between sessions.
 import type { TestNetwork } from "../src/flannel/testing.ts";
-import { connectBy, dataPathNames, type PeerName, peerTitles, twoHosts } from "./overlay/networks.ts";
+import {
+  connectBy,
+  dataPathNames,
+  type PeerName,
+  peerTitles,
+  twoHosts,
+} from "./overlay/networks.ts";
 import { roundTrips, transfer } from "./overlay/traffic.ts";
 import { type BenchOptions, type Row, type Spread, spread } from "./report.ts";
 
@@ -29,7 +35,8 @@ type Figures = Record<keyof typeof measures, number>;
 async function once(network: TestNetwork, name: string, seconds: number): Promise<Figures> {
   await using dataPath = await connectBy(name, network);
   const run = (...argv: string[]) => transfer(network, dataPath, seconds, ...argv);
-  const datagrams = async (length: number) => (await run("-u", "-b", "0", "-l", String(length))).packets / 1000;
+  const datagrams = async (length: number) =>
+    (await run("-u", "-b", "0", "-l", String(length))).packets / 1000;
   const stream = await run();
   return {
     stream: stream.gigabits,
@@ -43,7 +50,11 @@ async function once(network: TestNetwork, name: string, seconds: number): Promis
 }
 
 /** What is compared, and the aim for each measure that has one. */
-const comparisons: readonly [ours: string, peer: PeerName, aims: Partial<Record<keyof typeof measures, string>>][] = [
+const comparisons: readonly [
+  ours: string,
+  peer: PeerName,
+  aims: Partial<Record<keyof typeof measures, string>>,
+][] = [
   [OFFLOAD, "vxlan", {}],
   [OFFLOAD, "veth", {}],
   [OFFLOAD, "passthrough", {}],
@@ -61,11 +72,15 @@ export default async function offload({ quick }: BenchOptions): Promise<Row[]> {
     for (let round = 0; round < (quick ? 1 : 5); round++)
       for (const [name, figures] of found) figures.push(await once(network, name, quick ? 1 : 2));
   }
-  const of = (name: string, measure: keyof typeof measures): Spread => spread(found.get(name)!.map((f) => f[measure]));
+  const of = (name: string, measure: keyof typeof measures): Spread =>
+    spread(found.get(name)!.map((f) => f[measure]));
   const rows: Row[] = [];
   for (const [ours, peer, aims] of comparisons) {
     if (!found.has(peer)) continue;
-    for (const [key, { metric, unit, ...rest }] of Object.entries(measures) as [keyof typeof measures, Measure][]) {
+    for (const [key, { metric, unit, ...rest }] of Object.entries(measures) as [
+      keyof typeof measures,
+      Measure,
+    ][]) {
       const [a, b] = [of(ours, key), of(peer, key).median];
       const ratio = rest.lowerIsBetter ? b / a.median : a.median / b;
       rows.push({

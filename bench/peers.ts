@@ -13,13 +13,23 @@ export function titleWithVersion(name: string, versionCommand: string[]): string
   return `${name} ${/\d+(\.\d+)+/.exec(stdout + stderr)?.[0] ?? "of an unknown version"}`;
 }
 
-/** Finds kube-scheduler, for example, at the path in KUBUN_KUBE_SCHEDULER or else on PATH. Says so if it is missing. */
+/**
+ * Finds kube-scheduler, for example, at the path in KUBUN_KUBE_SCHEDULER or else on PATH. Says so
+ * if it is missing.
+ */
 export function findPeer(name: string, versionFlag = "--version"): Peer | undefined {
   const variable = `KUBUN_${name.toUpperCase().replaceAll("-", "_")}`;
   const path = process.env[variable] ?? Bun.which(name);
-  if (!path) return void console.error(`without ${name}, which is neither on PATH nor in ${variable}`);
+  if (!path)
+    return void console.error(`without ${name}, which is neither on PATH nor in ${variable}`);
   return { path, title: titleWithVersion(name, [path, versionFlag]) };
 }
 
-/** Upstream's controller manager sends 20 requests a second, and its scheduler 50, unless they get these flags. */
-export const withoutRateLimit: readonly string[] = ["--kube-api-qps=100000", "--kube-api-burst=100000"];
+/**
+ * Upstream's controller manager sends 20 requests a second, and its scheduler 50, unless they get
+ * these flags.
+ */
+export const withoutRateLimit: readonly string[] = [
+  "--kube-api-qps=100000",
+  "--kube-api-burst=100000",
+];

@@ -1,10 +1,14 @@
-// The playground's first visit: the time until it shows a Ready node, and the bytes that it needs to start.
+// The playground's first visit: the time until it shows a Ready node, and the bytes that it needs
+// to start.
 import { buildPlayground, type SiteFiles, serveSite } from "../scripts/playground-site.ts";
 import { openPage } from "../src/testing/chromium.ts";
 import { unmet } from "../src/testing/needs.ts";
 import { type Benchmark, spread } from "./report.ts";
 
-/** Runs before the page's scripts. `readyNode` resolves with the milliseconds since the navigation began. */
+/**
+ * Runs before the page's scripts. `readyNode` resolves with the milliseconds since the navigation
+ * began.
+ */
 const OBSERVER_SCRIPT = `window.readyNode = new Promise((resolve) => {
   const check = () => document.querySelector(".node-card .badge.good") && resolve(performance.now());
   new MutationObserver(check).observe(document, { childList: true, subtree: true });
@@ -12,7 +16,9 @@ const OBSERVER_SCRIPT = `window.readyNode = new Promise((resolve) => {
 /** Milliseconds for a new browser to finish its own start. */
 const BROWSER_START_DELAY = 2000;
 
-async function measureVisit(files: SiteFiles): Promise<{ firstMs: number; reloadMs: number; kilobytes: number }> {
+async function measureVisit(
+  files: SiteFiles,
+): Promise<{ firstMs: number; reloadMs: number; kilobytes: number }> {
   const requested: string[] = [];
   await using host = serveSite(files, { onRequest: (path) => requested.push(path) });
   await using page = await openPage("about:blank", ["--window-size=1280,800"]);
@@ -27,7 +33,8 @@ async function measureVisit(files: SiteFiles): Promise<{ firstMs: number; reload
     return ms;
   };
   const firstMs = await load();
-  // The page registers its service worker after the sample application was created, so this includes more than the first API response.
+  // The page registers its service worker after the sample application was created, so this
+  // includes more than the first API response.
   const startFiles = requested.slice(0, requested.indexOf("service-worker.js"));
   const bytes = startFiles.reduce((sum, path) => sum + Bun.gzipSync(files.get(path)!).length, 0);
   return { firstMs, reloadMs: await load(), kilobytes: bytes / 1000 };
@@ -58,7 +65,13 @@ const benchmark: Benchmark = async ({ quick }) => {
       ours: spread(visits.map(({ firstMs }) => firstMs)),
       aim: "below 1000 ms",
     },
-    { ...row, metric: "reload until a Ready node", unit: "ms", ours: spread(visits.map(({ reloadMs }) => reloadMs)), aim: "below 1000 ms" },
+    {
+      ...row,
+      metric: "reload until a Ready node",
+      unit: "ms",
+      ours: spread(visits.map(({ reloadMs }) => reloadMs)),
+      aim: "below 1000 ms",
+    },
   ];
 };
 

@@ -20,7 +20,11 @@ export function memoryOf(pids: readonly number[]): MemoryUse {
 
 /** The sum of their peak RSS, in MiB. */
 export function peakMemoryOf(pids: readonly number[]): number {
-  return pids.reduce((sum, pid) => sum + Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) / 1024, 0);
+  return pids.reduce(
+    (sum, pid) =>
+      sum + Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) / 1024,
+    0,
+  );
 }
 
 /** Their memory once four readings a second apart agree, or after 15 seconds. */
@@ -47,7 +51,12 @@ export function cpuSecondsOf(pids: readonly number[]): number {
 }
 
 /** Polls every `pause` milliseconds until `condition` returns a value. */
-export async function until<T>(failure: string, seconds: number, condition: () => Promise<T | undefined>, pause = 1): Promise<T> {
+export async function until<T>(
+  failure: string,
+  seconds: number,
+  condition: () => Promise<T | undefined>,
+  pause = 1,
+): Promise<T> {
   for (const deadline = performance.now() + seconds * 1000; ; await Bun.sleep(pause)) {
     const result = await condition();
     if (result !== undefined) return result;

@@ -35,22 +35,29 @@ export interface BenchOptions {
 export type Benchmark = (options: BenchOptions) => Promise<Row[]>;
 
 /** Runs the groups of a benchmark whose names match `--only`, in order. */
-export async function runGroups(groups: Readonly<Record<string, Benchmark>>, options: BenchOptions): Promise<Row[]> {
+export async function runGroups(
+  groups: Readonly<Record<string, Benchmark>>,
+  options: BenchOptions,
+): Promise<Row[]> {
   const rows: Row[] = [];
-  for (const [name, run] of Object.entries(groups)) if (options.only.test(name)) rows.push(...(await run(options)));
+  for (const [name, run] of Object.entries(groups))
+    if (options.only.test(name)) rows.push(...(await run(options)));
   return rows;
 }
 
 export function spread(values: number[]): Spread {
   const sorted = [...values].sort((a, b) => a - b);
   const middle = sorted.length >> 1;
-  const median = sorted.length % 2 === 1 ? sorted[middle]! : (sorted[middle - 1]! + sorted[middle]!) / 2;
+  const median =
+    sorted.length % 2 === 1 ? sorted[middle]! : (sorted[middle - 1]! + sorted[middle]!) / 2;
   return { min: sorted[0]!, median, max: sorted.at(-1)! };
 }
 
 /** @param part from 0 to 1 */
 export const quantile = (values: readonly number[], part: number): number =>
-  [...values].sort((a, b) => a - b)[Math.min(values.length - 1, Math.floor(part * values.length))] ?? Number.NaN;
+  [...values].sort((a, b) => a - b)[
+    Math.min(values.length - 1, Math.floor(part * values.length))
+  ] ?? Number.NaN;
 
 const figure = (n: number) => (n >= 100 ? n.toFixed(0) : n >= 10 ? n.toFixed(1) : n.toFixed(3));
 

@@ -1,5 +1,5 @@
-// The cost of the gRPC layer alone: calls to a no-op handler, compared with grpc-js on the same Bun, and a broadcast to
-// 1,000 streams.
+// The cost of the gRPC layer alone: calls to a no-op handler, compared with grpc-js on the same
+// Bun, and a broadcast to 1,000 streams.
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import manifest from "../package.json" with { type: "json" };
@@ -11,7 +11,8 @@ import { type BenchOptions, type Row, spread } from "./report.ts";
 import { put, watch } from "./store/frames.ts";
 import { load, noH2load } from "./store/h2load.ts";
 
-const cpus = availableParallelism() > 1 ? { server: "0", client: "1" } : { server: "0", client: "0" };
+const cpus =
+  availableParallelism() > 1 ? { server: "0", client: "1" } : { server: "0", client: "0" };
 
 class Server implements AsyncDisposable {
   readonly #process: Bun.Subprocess<"pipe", "pipe", "inherit">;
@@ -19,7 +20,15 @@ class Server implements AsyncDisposable {
   port = 0;
 
   constructor(kind: string, mode: string) {
-    const command = ["taskset", "-c", cpus.server, process.execPath, join(import.meta.dirname, "rpc/server.ts"), kind, mode];
+    const command = [
+      "taskset",
+      "-c",
+      cpus.server,
+      process.execPath,
+      join(import.meta.dirname, "rpc/server.ts"),
+      kind,
+      mode,
+    ];
     this.#process = Bun.spawn(command, { stdin: "pipe", stdout: "pipe", stderr: "inherit" });
     this.#lines = linesOf(this.#process.stdout);
   }
@@ -55,14 +64,24 @@ async function* linesOf(stream: ReadableStream<Uint8Array>): AsyncGenerator<stri
 async function unary(kind: string, mode: string, clients: number, requests: number) {
   await using server = await new Server(kind, mode).start();
   const run = (n: number) =>
-    load({ endpoint: `127.0.0.1:${server.port}`, path: "/etcdserverpb.KV/Put", body: put, clients, requests: n, cpus: cpus.client });
+    load({
+      endpoint: `127.0.0.1:${server.port}`,
+      path: "/etcdserverpb.KV/Put",
+      body: put,
+      clients,
+      requests: n,
+      cpus: cpus.client,
+    });
   await run(Math.ceil(requests / 4));
   const before = await server.cpu();
   const { perSecond } = await run(requests);
   return { perSecond, cpu: ((await server.cpu()) - before) / requests };
 }
 
-/** Broadcasts repeatedly. Returns the messages delivered per second, and the CPU nanoseconds per message. */
+/**
+ * Broadcasts repeatedly. Returns the messages delivered per second, and the CPU nanoseconds per
+ * message.
+ */
 async function broadcast(connections: number, streams: number, rounds: number) {
   await using server = await new Server("ours", "raw").start();
   const head = [
@@ -82,7 +101,9 @@ async function broadcast(connections: number, streams: number, rounds: number) {
   let reached = () => {};
   const sockets = [];
   for (let i = 0; i < connections; i++) {
-    const f = new Frames().preface([[4, 0x3fffffff]]).uint32Frame(FrameType.WINDOW_UPDATE, 0, 0x3fffffff);
+    const f = new Frames()
+      .preface([[4, 0x3fffffff]])
+      .uint32Frame(FrameType.WINDOW_UPDATE, 0, 0x3fffffff);
     for (let k = 0; k < streams / connections; k++) {
       f.headers(1 + 2 * k, head, Flag.END_HEADERS).frame(FrameType.DATA, 0, 1 + 2 * k, watch);
     }
@@ -90,7 +111,11 @@ async function broadcast(connections: number, streams: number, rounds: number) {
       if (type === FrameType.DATA && ++received === wanted) reached();
     });
     const data = (_: unknown, chunk: Uint8Array) => reader.push(chunk);
-    const socket = await Bun.connect({ hostname: "127.0.0.1", port: server.port, socket: { binaryType: "uint8array", data } });
+    const socket = await Bun.connect({
+      hostname: "127.0.0.1",
+      port: server.port,
+      socket: { binaryType: "uint8array", data },
+    });
     socket.write(f.take());
     sockets.push(socket);
   }
@@ -121,7 +146,14 @@ export default async function rpc({ quick }: BenchOptions): Promise<Row[]> {
   }
   const rows: Row[] = [];
   const repeat = quick ? 1 : 3;
-  const add = (metric: string, unit: string, ours: number[], peer: number | null, more: boolean, aim: string) => {
+  const add = (
+    metric: string,
+    unit: string,
+    ours: number[],
+    peer: number | null,
+    more: boolean,
+    aim: string,
+  ) => {
     const all = spread(ours);
     const ratio = peer === null ? null : more ? all.median / peer : peer / all.median;
     rows.push({

@@ -13,7 +13,11 @@ const withBaseline = ["boot", "gateway", "job", "streams"];
 const flags = {
   quick: bool(false, "end within a minute"),
   only: text("REGEX", "", "run only the workloads or groups of rows whose names match"),
-  baseline: text("COMMIT", "", `compare with the executable of this commit: ${withBaseline.join(", ")}`),
+  baseline: text(
+    "COMMIT",
+    "",
+    `compare with the executable of this commit: ${withBaseline.join(", ")}`,
+  ),
   json: text("FILE", "", "write the rows there too"),
 };
 
@@ -23,13 +27,19 @@ const names = readdirSync(import.meta.dirname)
   .sort();
 
 try {
-  const { values, args, help } = parseFlags({ name: "bench", flags, maxArguments: names.length }, process.argv.slice(2));
+  const { values, args, help } = parseFlags(
+    { name: "bench", flags, maxArguments: names.length },
+    process.argv.slice(2),
+  );
   if (help) {
-    console.log(`bun run bench [NAME…] [--quick] [--only REGEX] [--baseline COMMIT] [--json FILE]\n\nBenchmarks: ${names.join(", ")}`);
+    console.log(
+      `bun run bench [NAME…] [--quick] [--only REGEX] [--baseline COMMIT] [--json FILE]\n\nBenchmarks: ${names.join(", ")}`,
+    );
     process.exit(0);
   }
   const unknown = args.find((a) => !names.includes(a));
-  if (unknown !== undefined) throw new UsageError(`no benchmark ${JSON.stringify(unknown)}; there are: ${names.join(", ")}`);
+  if (unknown !== undefined)
+    throw new UsageError(`no benchmark ${JSON.stringify(unknown)}; there are: ${names.join(", ")}`);
   if (values.baseline && args.length > 0 && !args.some((name) => withBaseline.includes(name)))
     throw new UsageError(`--baseline applies only to the benchmarks ${withBaseline.join(", ")}`);
   installPackages(benchPackages);
@@ -37,7 +47,9 @@ try {
   const rows: Row[] = [];
   for (const name of args.length > 0 ? args : names) {
     console.error(`bench ${name} ...`);
-    const { default: benchmark } = (await import(join(import.meta.dirname, `${name}.bench.ts`))) as { default: Benchmark };
+    const { default: benchmark } = (await import(
+      join(import.meta.dirname, `${name}.bench.ts`)
+    )) as { default: Benchmark };
     rows.push(
       ...(await benchmark({
         quick: values.quick as boolean,

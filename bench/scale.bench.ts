@@ -1,5 +1,5 @@
-// The cost of a growing cluster, and whether it meets upstream's SLOs for API and pod startup latency under churn.
-// KUBUN_SCALE=NODES,PODS overrides the default of 5000,150000.
+// The cost of a growing cluster, and whether it meets upstream's SLOs for API and pod startup
+// latency under churn. KUBUN_SCALE=NODES,PODS overrides the default of 5000,150000.
 import { type BenchOptions, type Row, spread } from "./report.ts";
 import { ScaledCluster } from "./scale/cluster.ts";
 
@@ -10,7 +10,8 @@ const PER_SECOND = 100;
 function size(quick: boolean): [nodes: number, pods: number] {
   const text = process.env.KUBUN_SCALE ?? (quick ? "100,1000" : "5000,150000");
   const [nodes = 0, pods = 0] = text.split(",").map(Number);
-  if (!(nodes > 0 && pods > 0)) throw new Error(`KUBUN_SCALE is ${text}, and not two numbers such as 1000,30000`);
+  if (!(nodes > 0 && pods > 0))
+    throw new Error(`KUBUN_SCALE is ${text}, and not two numbers such as 1000,30000`);
   return [nodes, pods];
 }
 
@@ -21,7 +22,13 @@ export default async function scale({ quick }: BenchOptions): Promise<Row[]> {
   for (const step of quick ? [1] : steps) {
     const count = Math.ceil(pods * step);
     const add = (metric: string, unit: string, value: number, aim: string) => {
-      const row = { name: "scale", metric: `${count} pods on ${nodes} nodes: ${metric}`, unit, ours: spread([value]), aim };
+      const row = {
+        name: "scale",
+        metric: `${count} pods on ${nodes} nodes: ${metric}`,
+        unit,
+        ours: spread([value]),
+        aim,
+      };
       rows.push({ ...row, peer: null, peerValue: null, ratio: null });
       // Print each result early, because a long run may be interrupted.
       console.error(`${row.metric}: ${value.toFixed(2)} ${unit}`);

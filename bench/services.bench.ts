@@ -1,5 +1,5 @@
-// Services, compared with kube-proxy and HAProxy from KUBUN_KUBE_PROXY, KUBUN_HAPROXY or PATH. Each file in services/
-// measures one thing.
+// Services, compared with kube-proxy and HAProxy from KUBUN_KUBE_PROXY, KUBUN_HAPROXY or PATH. Each
+// file in services/ measures one thing.
 import { type BenchOptions, type Row, runGroups } from "./report.ts";
 import { changes } from "./services/changes.ts";
 import { connections } from "./services/connections.ts";

@@ -1,5 +1,5 @@
-// Checks a long-running cluster for memory leaks. Each round creates and deletes a namespace with pods, Services, Jobs,
-// watches, logs and exec, and memory is sampled periodically.
+// Checks a long-running cluster for memory leaks. Each round creates and deletes a namespace with
+// pods, Services, Jobs, watches, logs and exec, and memory is sampled periodically.
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -19,14 +19,26 @@ async function until(what: string, done: () => Promise<boolean>): Promise<void> 
   }
 }
 
-const core = (resource: string, namespace?: string): Target => ({ group: "", version: "v1", resource, ...(namespace && { namespace }) });
+const core = (resource: string, namespace?: string): Target => ({
+  group: "",
+  version: "v1",
+  resource,
+  ...(namespace && { namespace }),
+});
 const named = (target: Target, name: string) => ({ ...target, name });
 const template = (app: string, command: string[], restartPolicy = "Always") => ({
   metadata: { labels: { app } },
   spec: {
     restartPolicy,
     terminationGracePeriodSeconds: 0,
-    containers: [{ name: "main", image: "soak:local", command, volumeMounts: [{ name: "settings", mountPath: "/settings" }] }],
+    containers: [
+      {
+        name: "main",
+        image: "soak:local",
+        command,
+        volumeMounts: [{ name: "settings", mountPath: "/settings" }],
+      },
+    ],
     volumes: [{ name: "settings", configMap: { name: "settings" } }],
   },
 });
@@ -36,7 +48,11 @@ async function round(api: HttpTransport, number: number, kubeconfig: string): Pr
   const namespace = `soak-${number}`;
   const stop = new AbortController();
   const create = (target: Target, object: object) => api.create(target, object);
-  await create(core("namespaces"), { apiVersion: "v1", kind: "Namespace", metadata: { name: namespace } });
+  await create(core("namespaces"), {
+    apiVersion: "v1",
+    kind: "Namespace",
+    metadata: { name: namespace },
+  });
   let seen = 0;
   const watching = (async () => {
     for await (const _ of api.watch(core("pods", namespace), {}, stop.signal)) seen++;
@@ -64,7 +80,12 @@ async function round(api: HttpTransport, number: number, kubeconfig: string): Pr
   );
   await create(
     { group: "batch", version: "v1", resource: "jobs", namespace },
-    { apiVersion: "batch/v1", kind: "Job", metadata: { name: "once" }, spec: { template: template("once", ["true"], "Never") } },
+    {
+      apiVersion: "batch/v1",
+      kind: "Job",
+      metadata: { name: "once" },
+      spec: { template: template("once", ["true"], "Never") },
+    },
   );
   await create(core("services", namespace), {
     apiVersion: "v1",
@@ -75,13 +96,17 @@ async function round(api: HttpTransport, number: number, kubeconfig: string): Pr
   const pods = core("pods", namespace);
   let running: KubeObject[] = [];
   await until(`the pods of ${namespace}`, async () => {
-    const { items } = await api.list<KubeObject & { status?: { phase?: string } }>(pods, { labelSelector: "app=web" });
+    const { items } = await api.list<KubeObject & { status?: { phase?: string } }>(pods, {
+      labelSelector: "app=web",
+    });
     running = items.filter((p) => p.status?.phase === "Running");
     return running.length === 2;
   });
   const pod = running[0]!.metadata.name!;
   await ok(["kubectl", "logs", "-n", namespace, pod], { KUBECONFIG: kubeconfig });
-  await ok(["kubectl", "exec", "-n", namespace, pod, "--", "ls", "/settings"], { KUBECONFIG: kubeconfig });
+  await ok(["kubectl", "exec", "-n", namespace, pod, "--", "ls", "/settings"], {
+    KUBECONFIG: kubeconfig,
+  });
   await until(`the job of ${namespace}`, async () => {
     const job = await api.get<KubeObject & { status?: { succeeded?: number } }>({
       group: "batch",
@@ -107,7 +132,9 @@ async function round(api: HttpTransport, number: number, kubeconfig: string): Pr
   if (seen < 3) throw new Error(`a watch of ${namespace} saw ${seen} events`);
 }
 
-/** Milliseconds between rounds. The rate is fixed, because the size of recent history depends on it. */
+/**
+ * Milliseconds between rounds. The rate is fixed, because the size of recent history depends on it.
+ */
 const ROUND_INTERVAL = 5000;
 
 export default async function soak({ quick }: BenchOptions): Promise<Row[]> {
@@ -116,12 +143,19 @@ export default async function soak({ quick }: BenchOptions): Promise<Row[]> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-soak-"));
   const data = join(dir, "data");
   const kubeconfig = join(data, "admin.kubeconfig");
-  const flags = [`--data-dir=${data}`, "--port=0", "--pod-cidr=10.245.0.0/16", "--service-cidr=10.97.0.0/16", "--runtime=embedded"];
+  const flags = [
+    `--data-dir=${data}`,
+    "--port=0",
+    "--pod-cidr=10.245.0.0/16",
+    "--service-cidr=10.97.0.0/16",
+    "--runtime=embedded",
+  ];
   const up = () => kubun("up", "--detach", ...flags);
   try {
     mkdirSync(join(dir, "image/bin"), { recursive: true });
     cpSync("/bin/busybox", join(dir, "image/bin/busybox"));
-    for (const name of ["sh", "sleep", "ls", "true", "echo"]) symlinkSync("busybox", join(dir, "image/bin", name));
+    for (const name of ["sh", "sleep", "ls", "true", "echo"])
+      symlinkSync("busybox", join(dir, "image/bin", name));
     await up();
     await kubun("image", "build", join(dir, "image"), "-t", "soak:local", `--data-dir=${data}`);
     const api = new HttpTransport(await loadKubeconfig(kubeconfig));
@@ -129,14 +163,20 @@ export default async function soak({ quick }: BenchOptions): Promise<Row[]> {
     const startedAt = Date.now();
     let rounds = 0;
     for (let period = 1; period <= periods; period++) {
-      for (let next = Date.now(); next < startedAt + (period * minutes * 60_000) / periods; next += ROUND_INTERVAL) {
+      for (
+        let next = Date.now();
+        next < startedAt + (period * minutes * 60_000) / periods;
+        next += ROUND_INTERVAL
+      ) {
         await Bun.sleep(Math.max(0, next - Date.now()));
         await round(api, rounds++, kubeconfig);
       }
       // Give the processes time to release memory.
       await Bun.sleep(5000);
       memory.push(clusterMiB(data));
-      console.error(`  ${((Date.now() - startedAt) / 60_000).toFixed(1)} min, ${rounds} rounds: ${memory.at(-1)!.toFixed(0)} MiB`);
+      console.error(
+        `  ${((Date.now() - startedAt) / 60_000).toFixed(1)} min, ${rounds} rounds: ${memory.at(-1)!.toFixed(0)} MiB`,
+      );
     }
     // Recent history is freed only by the second compaction.
     if (!quick) await Bun.sleep(660_000);

@@ -1,4 +1,5 @@
-// The latency that other clients see while one user sends the most expensive requests that the limits allow.
+// The latency that other clients see while one user sends the most expensive requests that the
+// limits allow.
 import { Resolver } from "node:dns/promises";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,12 +22,24 @@ async function connect(data: string): Promise<Target> {
     const { code, text } = await send(client, { method, path, body: body as object, type });
     return { code, headers: new Headers(), body: text.startsWith("{") ? JSON.parse(text) : text };
   };
-  const { body } = await call("GET", "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices/kube-dns");
-  return { ...client, call, data, dns: { host: body.endpoints[0].addresses[0], port: body.ports[0].port } };
+  const { body } = await call(
+    "GET",
+    "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices/kube-dns",
+  );
+  return {
+    ...client,
+    call,
+    data,
+    dns: { host: body.endpoints[0].addresses[0], port: body.ports[0].port },
+  };
 }
 
 /** Calls `measure` again and again until `work` has ended. */
-async function sample(work: Promise<unknown>, interval: number, measure: () => Promise<number> | number): Promise<number[]> {
+async function sample(
+  work: Promise<unknown>,
+  interval: number,
+  measure: () => Promise<number> | number,
+): Promise<number[]> {
   let done = false;
   void Promise.allSettled([work]).then(() => {
     done = true;
@@ -39,7 +52,10 @@ async function sample(work: Promise<unknown>, interval: number, measure: () => P
   return values;
 }
 
-/** The other client: a health check, a pod list and a DNS query. Each gives the milliseconds that it took. */
+/**
+ * The other client: a health check, a pod list and a DNS query. Each gives the milliseconds that it
+ * took.
+ */
 function probes(target: Target): (() => Promise<number>)[] {
   const resolver = new Resolver({ timeout: 1000, tries: 5 });
   resolver.setServers([`${target.dns.host}:${target.dns.port}`]);

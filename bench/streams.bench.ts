@@ -1,4 +1,5 @@
-// The throughput of `kubectl port-forward`, `cp` and `logs`, beside upstream's components with containerd.
+// The throughput of `kubectl port-forward`, `cp` and `logs`, beside upstream's components with
+// containerd.
 import { pods, resource } from "../src/client/resources.ts";
 import { executable } from "../src/testing/executable.ts";
 import { baselineExecutable } from "./baseline.ts";
@@ -13,12 +14,26 @@ import { Upstream } from "./tasks/upstream.ts";
 
 type Contender = Cluster & Target & Samples;
 
-async function start(parts: AsyncDisposableStack, side: Side, title = side.title): Promise<Contender> {
-  const contender = { ...(await side.withNode(parts)), dir: scratchDirectory(parts), title, figures: [] };
+async function start(
+  parts: AsyncDisposableStack,
+  side: Side,
+  title = side.title,
+): Promise<Contender> {
+  const contender = {
+    ...(await side.withNode(parts)),
+    dir: scratchDirectory(parts),
+    title,
+    figures: [],
+  };
   await resource(await connect(parts, contender.kubeconfig), pods, "default").create(pod);
   // Fails until the container has started.
   const lastLine = () => ok(kubectl(contender, "logs", "streams", "--tail=1")).catch(() => "");
-  await until(`the pod of ${title} is not ready`, 120, async () => (await lastLine()) === "ready\n" || undefined, 1000);
+  await until(
+    `the pod of ${title} is not ready`,
+    120,
+    async () => (await lastLine()) === "ready\n" || undefined,
+    1000,
+  );
   return contender;
 }
 
@@ -26,7 +41,10 @@ export default async function streams({ quick, baseline }: BenchOptions): Promis
   await using parts = new AsyncDisposableStack();
   const own = await start(parts, new Kubun(executable));
   const peers: Contender[] = [];
-  if (baseline) peers.push(await start(parts, new Kubun(await baselineExecutable(baseline)), `kubun at ${baseline}`));
+  if (baseline)
+    peers.push(
+      await start(parts, new Kubun(await baselineExecutable(baseline)), `kubun at ${baseline}`),
+    );
   const upstream = Upstream.find(executable);
   if (upstream) peers.push(await start(parts, upstream));
 

@@ -1,10 +1,15 @@
-// Each WebAssembly kernel beside its TypeScript twin, the reference implementation that tests compare it with.
+// Each WebAssembly kernel beside its TypeScript twin, the reference implementation that tests
+// compare it with.
 import { type BenchOptions, type Row, spread } from "./report.ts";
 import { compareMaglev } from "./wasm/maglev.ts";
 import { compareOverlay } from "./wasm/overlay.ts";
 import { compareScheduler } from "./wasm/scheduler.ts";
 
-const comparisonsByKernel = { scheduler: compareScheduler, proxy: compareMaglev, overlay: compareOverlay };
+const comparisonsByKernel = {
+  scheduler: compareScheduler,
+  proxy: compareMaglev,
+  overlay: compareOverlay,
+};
 
 export default async function wasmKernels({ quick, only }: BenchOptions): Promise<Row[]> {
   const rows: Row[] = [];

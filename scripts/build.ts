@@ -6,7 +6,14 @@ import { ExecutableCache } from "../src/cmd/executable/cache.ts";
 
 const root = join(import.meta.dirname, "..");
 const dist = join(root, "dist");
-const names = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "etcd"];
+const names = [
+  "kube-apiserver",
+  "kube-controller-manager",
+  "kube-scheduler",
+  "kube-proxy",
+  "kubelet",
+  "etcd",
+];
 
 await new ExecutableCache(root).build();
 for (const name of names) {

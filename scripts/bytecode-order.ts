@@ -1,5 +1,6 @@
-// Records which functions and strings a cluster uses while it starts and idles, for the layout of the executable's bytecode.
-// It starts a cluster in a temporary directory, so it needs root on Linux.
+// Records which functions and strings a cluster uses while it starts and idles, for the layout of
+// the executable's bytecode. It starts a cluster in a temporary directory, so it needs root on
+// Linux.
 import { mkdtempDisposableSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,9 +8,14 @@ import { setTimeout as delay } from "node:timers/promises";
 import { bytecodeOrderFile, compile } from "../src/cmd/executable/compile.ts";
 import { mustRun } from "../src/platform/process.ts";
 
-/** Milliseconds for which the cluster idles. They cover a lease renewal and a node status update. */
+/**
+ * Milliseconds for which the cluster idles. They cover a lease renewal and a node status update.
+ */
 const IDLE_TIME = 12_000;
-/** Matches a profile's version line, and the functions, modules and strings that were used. The other lines list unused code. */
+/**
+ * Matches a profile's version line, and the functions, modules and strings that were used. The
+ * other lines list unused code.
+ */
 const USED_LINE = /^(v\d+$|[FMS] )/;
 
 using scratch = mkdtempDisposableSync(join(tmpdir(), "kubun-order-"));
@@ -28,7 +34,11 @@ try {
 const profilesByPid = readdirSync(scratch.path)
   .filter((name) => name.endsWith(".order"))
   .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10));
-const lines = profilesByPid.flatMap((name) => readFileSync(join(scratch.path, name), "utf8").split("\n"));
+const lines = profilesByPid.flatMap((name) =>
+  readFileSync(join(scratch.path, name), "utf8").split("\n"),
+);
 const usedLines = new Set(lines.filter((line) => USED_LINE.test(line)));
 writeFileSync(bytecodeOrderFile, `${[...usedLines].join("\n")}\n`);
-console.log(`Wrote ${usedLines.size} lines from ${profilesByPid.length} processes to ${bytecodeOrderFile}`);
+console.log(
+  `Wrote ${usedLines.size} lines from ${profilesByPid.length} processes to ${bytecodeOrderFile}`,
+);

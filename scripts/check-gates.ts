@@ -1,16 +1,26 @@
-// Checks that every feature gate has an effect: a field's gate must exist and apply on writes, and a gate that is
-// listed as read by code must be read.
+// Checks that every feature gate has an effect: a field's gate must exist and apply on writes, and
+// a gate that is listed as read by code must be read.
 import { join, resolve } from "node:path";
 import { versionChanges } from "../src/api/features/changes.ts";
 import { fieldName, keptFields } from "../src/api/features/fields.ts";
 import { featureGateTable, gatesByComponent } from "../src/api/features/table.ts";
 import { kinds } from "../src/api/kinds/mod.ts";
-import { allMessages, type FieldSchema, type MessageSchema, reachableMessages } from "../src/api/schema.ts";
+import {
+  allMessages,
+  type FieldSchema,
+  type MessageSchema,
+  reachableMessages,
+} from "../src/api/schema.ts";
 
 const root = resolve(import.meta.dirname, "..");
 
-/** Reports fields whose gate is unknown or never applied. `written` has the fields of stored kinds. */
-export function ineffectiveFieldGates(messages: Iterable<MessageSchema>, written: ReadonlySet<FieldSchema>): string[] {
+/**
+ * Reports fields whose gate is unknown or never applied. `written` has the fields of stored kinds.
+ */
+export function ineffectiveFieldGates(
+  messages: Iterable<MessageSchema>,
+  written: ReadonlySet<FieldSchema>,
+): string[] {
   const found: string[] = [];
   const names = new Set<string>();
   for (const message of messages)
@@ -20,13 +30,16 @@ export function ineffectiveFieldGates(messages: Iterable<MessageSchema>, written
       if (!field.featureGate) continue;
       for (const gate of field.featureGate.split(","))
         if (!(gate in featureGateTable))
-          found.push(`${name} names the feature gate ${gate}, which src/api/features/table.ts does not have`);
+          found.push(
+            `${name} names the feature gate ${gate}, which src/api/features/table.ts does not have`,
+          );
       if (!written.has(field) && !(name in keptFields))
         found.push(
           `nobody asks ${field.featureGate} for ${name}: it is in no stored kind; say why in keptFields of src/api/features/fields.ts`,
         );
     }
-  for (const name of Object.keys(keptFields)) if (!names.has(name)) found.push(`keptFields has ${name}, which is no field`);
+  for (const name of Object.keys(keptFields))
+    if (!names.has(name)) found.push(`keptFields has ${name}, which is no field`);
   return found;
 }
 
@@ -43,12 +56,18 @@ async function unusedInCode(): Promise<string[]> {
   const changes = Object.values(versionChanges).flatMap(Object.keys);
   return [
     ...unusedGates,
-    ...changes.filter((name) => !source.includes(`has("${name}")`)).map((name) => `no code reads the change ${name}`),
+    ...changes
+      .filter((name) => !source.includes(`has("${name}")`))
+      .map((name) => `no code reads the change ${name}`),
   ];
 }
 
 if (import.meta.main) {
-  const written = new Set(kinds.flatMap((kind) => [...reachableMessages(kind.schema)]).flatMap((message) => message.jsonFields));
+  const written = new Set(
+    kinds
+      .flatMap((kind) => [...reachableMessages(kind.schema)])
+      .flatMap((message) => message.jsonFields),
+  );
   const found = [...ineffectiveFieldGates(allMessages(), written), ...(await unusedInCode())];
   for (const problem of found) console.error(problem);
   if (found.length > 0) process.exit(1);

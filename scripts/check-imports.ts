@@ -1,10 +1,13 @@
 // Checks the import rules of ARCHITECTURE.md. Dependencies point one way:
 //   cmd → cluster → components → network, client, rpc, pod → api → platform
-// A component reaches another only through client/ or a generated stub. Only cluster/, cmd/, library/, playground/ and testing/ import several.
+// A component reaches another only through client/ or a generated stub. Only cluster/, cmd/,
+// library/, playground/ and testing/ import several.
 //
-// There are no cycles between files or directories, even for types. Shared code usually goes in the package's model/.
+// There are no cycles between files or directories, even for types. Shared code usually goes in the
+// package's model/.
 //
-// Only platform/ and tests use Bun-specific APIs, and what the web build imports uses Web APIs alone.
+// Only platform/ and tests use Bun-specific APIs, and what the web build imports uses Web APIs
+// alone.
 import { dirname, join, relative, resolve } from "node:path";
 import manifest from "../package.json" with { type: "json" };
 import { bunApi } from "./bun-api.ts";
@@ -27,17 +30,22 @@ const componentImports: readonly string[] = ["network", "pod", "client", "rpc", 
 const topLayer: readonly string[] = ["cmd", "library", "playground", "testing", "main.ts"];
 
 /** Tests are exempt: they use shared helpers, and other components as peers. */
-const isTest = (file: string): boolean => file.endsWith(".test.ts") || file.endsWith("/testing.ts") || file.includes("/testing/");
+const isTest = (file: string): boolean =>
+  file.endsWith(".test.ts") || file.endsWith("/testing.ts") || file.includes("/testing/");
 
 const packageOf = (file: string): string => file.split("/")[1]!;
 
 const mayImport = (pkg: string, other: string): boolean =>
-  other === pkg || (pkg === "cluster" ? !topLayer.includes(other) : (layers[pkg] ?? componentImports).includes(other));
+  other === pkg ||
+  (pkg === "cluster"
+    ? !topLayer.includes(other)
+    : (layers[pkg] ?? componentImports).includes(other));
 
 /** The text of each file below src/, by its path from the root. */
 async function read(): Promise<ReadonlyMap<string, string>> {
   const found = new Map<string, string>();
-  for await (const file of new Bun.Glob("src/**/*.{ts,tsx}").scan(root)) found.set(file, await Bun.file(join(root, file)).text());
+  for await (const file of new Bun.Glob("src/**/*.{ts,tsx}").scan(root))
+    found.set(file, await Bun.file(join(root, file)).text());
   return found;
 }
 
@@ -47,7 +55,10 @@ function imports(sources: ReadonlyMap<string, string>): Edges {
   for (const [file, source] of sources) {
     // Type-only imports count too, so the text is scanned instead of what is left after compiling.
     const paths = source.matchAll(/(?:from|import)\s*\(?\s*"(\.[^"]+)"/g);
-    found.set(file, new Set(Array.from(paths, ([, path]) => relative(root, resolve(root, dirname(file), path!)))));
+    found.set(
+      file,
+      new Set(Array.from(paths, ([, path]) => relative(root, resolve(root, dirname(file), path!)))),
+    );
   }
   return found;
 }
@@ -70,7 +81,10 @@ function layerViolations(edges: Edges): string[] {
   });
 }
 
-/** This web variant imports the code that its sibling starts as a thread, and that code imports the rest of the API server. */
+/**
+ * This web variant imports the code that its sibling starts as a thread, and that code imports the
+ * rest of the API server.
+ */
 const INLINE_TASK_THREAD = "src/apiserver/offload/thread.web.ts";
 
 /** Cycles between files or directories within a package. */
@@ -79,17 +93,25 @@ function cycles(edges: Edges): string[] {
   const directories = new Map<string, Set<string>>();
   for (const [file, targets] of edges) {
     if (isTest(file) || file === INLINE_TASK_THREAD) continue;
-    const samePackage = [...targets].filter((target) => edges.has(target) && packageOf(target) === packageOf(file));
+    const samePackage = [...targets].filter(
+      (target) => edges.has(target) && packageOf(target) === packageOf(file),
+    );
     files.set(file, new Set(samePackage));
     const directory = dirname(file);
-    const others = samePackage.map((target) => dirname(target)).filter((other) => other !== directory);
+    const others = samePackage
+      .map((target) => dirname(target))
+      .filter((other) => other !== directory);
     directories.set(directory, new Set([...(directories.get(directory) ?? []), ...others]));
   }
   const describe = (what: string, remedy: string) => (cycle: readonly string[]) =>
     `${what} import each other: ${[...cycle, cycle[0]].join(" → ")}; ${remedy}`;
   return [
-    ...shortestCycles(files).map(describe("files", "move what both need, often a type, to a file of its own")),
-    ...shortestCycles(directories).map(describe("directories", "move what both need below them, such as to the package's model/")),
+    ...shortestCycles(files).map(
+      describe("files", "move what both need, often a type, to a file of its own"),
+    ),
+    ...shortestCycles(directories).map(
+      describe("directories", "move what both need below them, such as to the package's model/"),
+    ),
   ];
 }
 
@@ -98,22 +120,39 @@ function runtimeApis(sources: ReadonlyMap<string, string>): string[] {
   return [...sources].flatMap(([file, source]) => {
     if (packageOf(file) === "platform" || isTest(file)) return [];
     const used = bunApi(source);
-    return used === undefined ? [] : [`${file} uses ${used}, which only Bun has: take Node's modules, or a function of src/platform`];
+    return used === undefined
+      ? []
+      : [
+          `${file} uses ${used}, which only Bun has: take Node's modules, or a function of src/platform`,
+        ];
   });
 }
 
 /** The control plane's packages, which must also run on macOS. */
-const portable: readonly string[] = ["store", "apiserver", "controllers", "scheduler", "simulation", "client", "library"];
+const portable: readonly string[] = [
+  "store",
+  "apiserver",
+  "controllers",
+  "scheduler",
+  "simulation",
+  "client",
+  "library",
+];
 
 /** Chains of imports from the control plane to platform/linux/. */
 function linuxInControlPlane(edges: Edges): string[] {
   const chains = new Map(
-    [...edges.keys()].filter((file) => portable.includes(packageOf(file)) && !isTest(file)).map((file) => [file, file]),
+    [...edges.keys()]
+      .filter((file) => portable.includes(packageOf(file)) && !isTest(file))
+      .map((file) => [file, file]),
   );
   const found: string[] = [];
   for (const [file, chain] of chains) {
-    if (file.startsWith("src/platform/linux/")) found.push(`${chain}: the control plane must not depend on Linux`);
-    else for (const target of edges.get(file) ?? []) if (!chains.has(target)) chains.set(target, `${chain} → ${target}`);
+    if (file.startsWith("src/platform/linux/"))
+      found.push(`${chain}: the control plane must not depend on Linux`);
+    else
+      for (const target of edges.get(file) ?? [])
+        if (!chains.has(target)) chains.set(target, `${chain} → ${target}`);
   }
   return found;
 }
@@ -124,7 +163,9 @@ function devDependencyUses(sources: ReadonlyMap<string, string>): string[] {
   return [...sources].flatMap(([file, source]) => {
     if (isTest(file)) return [];
     const code = source.replace(/^\s*(?:\/\/|\/?\*|import type ).*$/gm, "");
-    const used = names.filter((name) => new RegExp(`(?:\\bfrom|\\bimport|\\brequire)\\s*\\(?\\s*"${name}["/]`).test(code));
+    const used = names.filter((name) =>
+      new RegExp(`(?:\\bfrom|\\bimport|\\brequire)\\s*\\(?\\s*"${name}["/]`).test(code),
+    );
     return used.map((name) => `${file} uses ${name}, which package.json has among devDependencies`);
   });
 }

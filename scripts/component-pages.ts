@@ -17,9 +17,11 @@ const directory = join(root, "docs/reference/components");
 /** Matches from "<!-- flags of store -->" or "<!-- metrics of src/store -->" to "<!-- end -->". */
 const PART = /<!-- (flags|metrics) of (.+?) -->\n[\s\S]*?<!-- end -->/g;
 
-const METRIC = /"([a-z]+(?:_[a-z0-9]+)+)",\s*(?:"(?:counter|gauge|histogram)",\s*)?"(?:\[ALPHA\] )?([A-Z][^"]* [^"]*)"/g;
+const METRIC =
+  /"([a-z]+(?:_[a-z0-9]+)+)",\s*(?:"(?:counter|gauge|histogram)",\s*)?"(?:\[ALPHA\] )?([A-Z][^"]* [^"]*)"/g;
 
-const cell = (text: string) => text.replaceAll("|", "\\|").replaceAll("<", "&lt;").replaceAll("\n", " ");
+const cell = (text: string) =>
+  text.replaceAll("|", "\\|").replaceAll("<", "&lt;").replaceAll("\n", " ");
 
 async function flagsOf(command: string): Promise<string> {
   const { flags } = await commands.find(({ name }) => name === command)!.load();
@@ -37,14 +39,18 @@ function withPrefix(source: string): string {
   const prefix = /const PREFIX = "(\w+)"/.exec(source)?.[1];
   if (!prefix) return source;
   // biome-ignore lint/suspicious/noTemplateCurlyInString: it is looked for in a source
-  const rows = source.includes("${PREFIX}_${name}") ? source.replaceAll(/\["([a-z]+_)/g, `["${prefix}_$1`) : source;
+  const rows = source.includes("${PREFIX}_${name}")
+    ? source.replaceAll(/\["([a-z]+_)/g, `["${prefix}_$1`)
+    : source;
   return rows.replaceAll(/`\$\{PREFIX\}_(\w+)`/g, `"${prefix}_$1"`);
 }
 
 function metricsOf(paths: string): string {
   const found = new Map<string, string>();
   for (const path of paths.split(" ")) {
-    const names = path.endsWith(".ts") ? [""] : readdirSync(join(root, path), { recursive: true, encoding: "utf8" });
+    const names = path.endsWith(".ts")
+      ? [""]
+      : readdirSync(join(root, path), { recursive: true, encoding: "utf8" });
     for (const file of names.map((name) => join(path, name))) {
       if (!file.endsWith(".ts") || /\.test\.ts$|testing/.test(file)) continue;
       const source = withPrefix(readFileSync(join(root, file), "utf8"));
@@ -52,7 +58,9 @@ function metricsOf(paths: string): string {
       for (const [, metric, help] of source.matchAll(METRIC)) found.set(metric!, help!);
     }
   }
-  const rows = [...found].sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, help]) => `| \`${name}\` | ${cell(help)} |`);
+  const rows = [...found]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([name, help]) => `| \`${name}\` | ${cell(help)} |`);
   return ["| Metric | Description |", "| --- | --- |", ...rows].join("\n");
 }
 
@@ -67,7 +75,9 @@ function page(name: string, update: (before: string) => string): Page {
 function withPart(text: string, name: string, lines: readonly string[]): string {
   const start = `<!-- ${name} -->`;
   const end = "<!-- end -->";
-  return text.replace(new RegExp(`${start}.*?${end}`, "s"), () => [start, ...lines, end].join("\n"));
+  return text.replace(new RegExp(`${start}.*?${end}`, "s"), () =>
+    [start, ...lines, end].join("\n"),
+  );
 }
 
 function differencesPage(): Page {
@@ -81,15 +91,25 @@ function differencesPage(): Page {
 function commandsPage(): Page {
   const sections = commandGroups
     .filter(({ label }) => label)
-    .flatMap(({ title, rows }) => ["", `## ${title}`, "", ...rows.map(({ name, summary }) => `- \`${displayName(name)}\`: ${summary}`)]);
-  return page("docs/reference/commands.md", (before) => withPart(before, "commands", [...sections, ""]));
+    .flatMap(({ title, rows }) => [
+      "",
+      `## ${title}`,
+      "",
+      ...rows.map(({ name, summary }) => `- \`${displayName(name)}\`: ${summary}`),
+    ]);
+  return page("docs/reference/commands.md", (before) =>
+    withPart(before, "commands", [...sections, ""]),
+  );
 }
 
 function problemsPage(): Page {
   const rows = Object.entries(problemKinds).map(
-    ([code, kind]) => `| \`${code}\` | ${kind.severity}${"preventsStart" in kind ? ", prevents a start" : ""} |`,
+    ([code, kind]) =>
+      `| \`${code}\` | ${kind.severity}${"preventsStart" in kind ? ", prevents a start" : ""} |`,
   );
-  return page("docs/reference/health.md", (before) => withPart(before, "problems", ["| Code | Severity |", "| --- | --- |", ...rows]));
+  return page("docs/reference/health.md", (before) =>
+    withPart(before, "problems", ["| Code | Severity |", "| --- | --- |", ...rows]),
+  );
 }
 
 /** The schema of a ClusterSpec, and the table of its fields in docs/reference/cluster-spec.md. */

@@ -1,8 +1,16 @@
 // The Debian packages that tests and benchmarks need.
-import { buildah, cniPlugins, containerd, nodePackages, type SystemPackage } from "../src/cluster/doctor/packages.ts";
+import {
+  buildah,
+  cniPlugins,
+  containerd,
+  nodePackages,
+  type SystemPackage,
+} from "../src/cluster/doctor/packages.ts";
 
 /** The paths of libfaketime, by architecture. */
-export const fakeClocks = ["x86_64", "aarch64"].map((cpu) => `/usr/lib/${cpu}-linux-gnu/faketime/libfaketime.so.1`);
+export const fakeClocks = ["x86_64", "aarch64"].map(
+  (cpu) => `/usr/lib/${cpu}-linux-gnu/faketime/libfaketime.so.1`,
+);
 
 const peers: readonly SystemPackage[] = [
   { name: "etcd-server", why: "the store's peer", files: ["etcd"], services: ["etcd.service"] },
@@ -15,28 +23,59 @@ const peers: readonly SystemPackage[] = [
 
 export const benchPackages = [...nodePackages, cniPlugins, ...peers];
 
-export const firefox: SystemPackage = { name: "firefox-esr", why: "a second browser for the playground", files: ["firefox-esr"] };
+export const firefox: SystemPackage = {
+  name: "firefox-esr",
+  why: "a second browser for the playground",
+  files: ["firefox-esr"],
+};
 
 /** What builds the node image and runs Docker. */
 export const nodeImagePackages: readonly SystemPackage[] = [
   containerd,
-  { name: "mmdebstrap", why: "builds Debian 13, for images and virtual machines", files: ["mmdebstrap"] },
-  { name: "debian-archive-keyring", why: "verifies Debian's packages", files: ["/usr/share/keyrings/debian-archive-keyring.gpg"] },
+  {
+    name: "mmdebstrap",
+    why: "builds Debian 13, for images and virtual machines",
+    files: ["mmdebstrap"],
+  },
+  {
+    name: "debian-archive-keyring",
+    why: "verifies Debian's packages",
+    files: ["/usr/share/keyrings/debian-archive-keyring.gpg"],
+  },
 ];
 
 export const testPackages: readonly SystemPackage[] = [
   ...benchPackages,
   ...nodeImagePackages,
   buildah,
-  { name: "nginx", why: "a peer of the Ingress proxy", files: ["nginx"], services: ["nginx.service"] },
+  {
+    name: "nginx",
+    why: "a peer of the Ingress proxy",
+    files: ["nginx"],
+    services: ["nginx.service"],
+  },
   { name: "skopeo", why: "an outside client of the registry", files: ["skopeo"] },
   { name: "curl", why: "outside HTTP client", files: ["curl"] },
   { name: "bind9-dnsutils", why: "outside DNS client", files: ["dig"] },
   { name: "netcat-openbsd", why: "UDP through service addresses", files: ["nc.openbsd"] },
-  { name: "docker-registry", why: "a registry to pull images from", files: ["docker-registry"], services: ["docker-registry.service"] },
+  {
+    name: "docker-registry",
+    why: "a registry to pull images from",
+    files: ["docker-registry"],
+    services: ["docker-registry.service"],
+  },
   { name: "chromium", why: "calls over gRPC-Web and Connect from a page", files: ["chromium"] },
-  { name: "libnss3-tools", why: "gives Chromium a client certificate", files: ["certutil", "pk12util"] },
-  { name: "bird2", why: "a peer that speaks BGP", files: ["bird", "birdc"], services: ["bird.service"] },
+  {
+    name: "libnss3-tools",
+    why: "gives Chromium a client certificate",
+    files: ["certutil", "pk12util"],
+  },
+  {
+    name: "bird2",
+    why: "a peer that speaks BGP",
+    files: ["bird", "birdc"],
+    services: ["bird.service"],
+  },
   { name: "frr", why: "another one", files: ["vtysh"], services: ["frr.service"] },
   { name: "gobgpd", why: "a third one", files: ["gobgpd", "gobgp"], services: ["gobgpd.service"] },
   {

@@ -17,32 +17,62 @@ test("kubun commands are found in shell text", () => {
     "sudo bin/kubun down",
     "",
   ].join("\n");
-  expect(callsOf(text)).toEqual([["store", "--name=a", "--data-dir=$D"], ["calico", "crds"], ["up", "--detach"], ["down"]]);
-  const page = ["<!-- test: alone, stays, first: cd /, then: pwd -->", "```sh", "sleep 1d", "```", "", "```sh", "ls", "```", ""].join("\n");
+  expect(callsOf(text)).toEqual([
+    ["store", "--name=a", "--data-dir=$D"],
+    ["calico", "crds"],
+    ["up", "--detach"],
+    ["down"],
+  ]);
+  const page = [
+    "<!-- test: alone, stays, first: cd /, then: pwd -->",
+    "```sh",
+    "sleep 1d",
+    "```",
+    "",
+    "```sh",
+    "ls",
+    "```",
+    "",
+  ].join("\n");
   expect(blocksOf("x.md", page)).toEqual([
-    { page: "x.md", line: 3, text: "sleep 1d\n", test: "alone", stays: true, first: "cd /", check: "pwd" },
+    {
+      page: "x.md",
+      line: 3,
+      text: "sleep 1d\n",
+      test: "alone",
+      stays: true,
+      first: "cd /",
+      check: "pwd",
+    },
     { page: "x.md", line: 7, text: "ls\n" },
   ]);
 });
 
 test("shown output may differ in numbers and omit text, but not differ in words, versions or order", () => {
   const printed = "NAME  AGE  VERSION\nvm    12s  v1.37.3\nSaved to /home/jo/dev.backup\n";
-  expect(firstLineNotPrinted("NAME AGE VERSION\n…\nvm 1s v1.37.3\n\nSaved to …/dev.backup\n", printed)).toBeUndefined();
+  expect(
+    firstLineNotPrinted("NAME AGE VERSION\n…\nvm 1s v1.37.3\n\nSaved to …/dev.backup\n", printed),
+  ).toBeUndefined();
   expect(firstLineNotPrinted("vm 1s v1.36.0\n", printed)).toBe("vm 1s v1.36.0");
   expect(firstLineNotPrinted("NAME AGE\n", printed)).toBe("NAME AGE");
   expect(firstLineNotPrinted("vm …\nNAME …\n", printed)).toBe("NAME …");
 });
 
 test("every block of the pages is run by a test, or says why not", () => {
-  const silent = pages.flatMap((page) => blocksOf(page)).filter(({ test, untested }) => !test && !untested);
+  const silent = pages
+    .flatMap((page) => blocksOf(page))
+    .filter(({ test, untested }) => !test && !untested);
   expect(silent.map(({ page, line }) => `${page}:${line}`)).toEqual([]);
 });
 
 test("no block of the manual relies on kubectl's current context", () => {
-  const usesCurrentContext = /(?:^|[|(;&]) *(?:kubectl|helm) (?!config |--context |--kube-context |--kubeconfig )/m;
+  const usesCurrentContext =
+    /(?:^|[|(;&]) *(?:kubectl|helm) (?!config |--context |--kube-context |--kubeconfig )/m;
   // The README is one sequence, whose first command selects the context.
   const blocks = pages.filter((page) => page !== "README.md").flatMap((page) => blocksOf(page));
-  const unpinned = blocks.filter(({ text }) => usesCurrentContext.test(text.split(/^export KUBECONFIG=|^kubun run /m)[0]!));
+  const unpinned = blocks.filter(({ text }) =>
+    usesCurrentContext.test(text.split(/^export KUBECONFIG=|^kubun run /m)[0]!),
+  );
   expect(unpinned.map(({ page, line }) => `${page}:${line}`)).toEqual([]);
 });
 
@@ -58,7 +88,9 @@ test("every command in the docs exists, and accepts its flags and values", async
       }
       const found = withConfigFlag(await row.load());
       // Replace shell variables with a value that numeric flags accept too.
-      const argv = words.slice(row.name.split(" ").length).map((word) => word.replaceAll(/\$(\w+|\{\w+\})/g, "1"));
+      const argv = words
+        .slice(row.name.split(" ").length)
+        .map((word) => word.replaceAll(/\$(\w+|\{\w+\})/g, "1"));
       try {
         parseFlags(found, argv);
       } catch (error) {

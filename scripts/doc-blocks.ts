@@ -40,11 +40,15 @@ export const pages = [
 ].filter((name) => name.endsWith(".md"));
 
 /** Parses the comment before a block. */
-function markOf(comment = ""): Pick<Block, "test" | "asRoot" | "stays" | "first" | "check" | "untested"> {
+function markOf(
+  comment = "",
+): Pick<Block, "test" | "asRoot" | "stays" | "first" | "check" | "untested"> {
   const [, untested] = /^no test: (.+)$/.exec(comment) ?? [];
   if (untested) return { untested };
   const [, where, asRoot, stays, first, check] =
-    /^test: (cluster|alone)(, as root)?(, stays)?(?:, first: (.+?))?(?:, then: (.+))?$/.exec(comment) ?? [];
+    /^test: (cluster|alone)(, as root)?(, stays)?(?:, first: (.+?))?(?:, then: (.+))?$/.exec(
+      comment,
+    ) ?? [];
   if (!where) return {};
   return {
     test: where as "cluster" | "alone",
@@ -55,8 +59,15 @@ function markOf(comment = ""): Pick<Block, "test" | "asRoot" | "stays" | "first"
   };
 }
 
-export const blocksOf = (page: string, markdown = readFileSync(join(root, page), "utf8")): Block[] =>
-  [...markdown.matchAll(/(?:<!-- ((?:no )?test: .*) -->\n)?^```sh\n([\s\S]*?)^```$(?:\n\n```text\n([\s\S]*?)^```$)?/gm)].map((match) => ({
+export const blocksOf = (
+  page: string,
+  markdown = readFileSync(join(root, page), "utf8"),
+): Block[] =>
+  [
+    ...markdown.matchAll(
+      /(?:<!-- ((?:no )?test: .*) -->\n)?^```sh\n([\s\S]*?)^```$(?:\n\n```text\n([\s\S]*?)^```$)?/gm,
+    ),
+  ].map((match) => ({
     page,
     line: markdown.slice(0, match.index + match[0].indexOf("```sh\n")).split("\n").length + 1,
     text: match[2]!,
@@ -64,11 +75,17 @@ export const blocksOf = (page: string, markdown = readFileSync(join(root, page),
     ...markOf(match[1]),
   }));
 
-/** `…` stands for any text. A word with a digit, such as an age or an ID, stands for any word, unless it ends in a version. */
+/**
+ * `…` stands for any text. A word with a digit, such as an age or an ID, stands for any word,
+ * unless it ends in a version.
+ */
 function patternOf(line: string): RegExp {
-  const varies = (word: string): boolean => /\d/.test(word) && !/(?<![\d.])\d+\.\d+\.\d+\.?$/.test(word);
+  const varies = (word: string): boolean =>
+    /\d/.test(word) && !/(?<![\d.])\d+\.\d+\.\d+\.?$/.test(word);
   const words = line.trim().split(/\s+/);
-  const patterns = words.map((word) => (varies(word) ? "\\S+" : RegExp.escape(word).replaceAll("…", ".*")));
+  const patterns = words.map((word) =>
+    varies(word) ? "\\S+" : RegExp.escape(word).replaceAll("…", ".*"),
+  );
   return new RegExp(`^\\s*${patterns.join("\\s+")}\\s*$`);
 }
 
@@ -89,16 +106,21 @@ export function firstLineNotPrinted(shown: string, printed: string): string | un
 export function callsOf(text: string): string[][] {
   const found: string[][] = [];
   // Join continued lines, and drop here-documents.
-  const lines = text.replaceAll("\\\n", " ").replaceAll(/<<-?\s*(['"]?)(\w+)\1(.*)\n[\s\S]*?\n\2\n/g, "$3\n");
+  const lines = text
+    .replaceAll("\\\n", " ")
+    .replaceAll(/<<-?\s*(['"]?)(\w+)\1(.*)\n[\s\S]*?\n\2\n/g, "$3\n");
   for (const line of lines.split("\n")) {
     for (const part of line.replace(/(^|\s)#.*$/, "").split(/[;|]|&&|\$\(|\)$|\s&(?:\s|$)/)) {
       const call =
-        /^\s*(?:sudo +)?(?:\w+=\S* +)*(?:npx +|bin\/)?kubun +(.*)$/.exec(part)?.[1] ?? /^\s*npm run kubun -- +(.*)$/.exec(part)?.[1];
+        /^\s*(?:sudo +)?(?:\w+=\S* +)*(?:npx +|bin\/)?kubun +(.*)$/.exec(part)?.[1] ??
+        /^\s*npm run kubun -- +(.*)$/.exec(part)?.[1];
       const up = /^\s*(?:sudo +)?npm run up(?: --)?(.*)$/.exec(part)?.[1];
       const words = call ?? (up === undefined ? undefined : `up${up}`);
       if (words)
         found.push(
-          (words.replace(/\s\d?[<>].*$/, "").match(/(?:"[^"]*"|'[^']*'|[^\s"'])+/g) ?? []).map((word) => word.replaceAll(/["']/g, "")),
+          (words.replace(/\s\d?[<>].*$/, "").match(/(?:"[^"]*"|'[^']*'|[^\s"'])+/g) ?? []).map(
+            (word) => word.replaceAll(/["']/g, ""),
+          ),
         );
     }
   }

@@ -2,7 +2,8 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-const withoutFences = (markdown: string): string => markdown.replaceAll(/^ *```.*\n[\s\S]*?^ *```$/gm, "");
+const withoutFences = (markdown: string): string =>
+  markdown.replaceAll(/^ *```.*\n[\s\S]*?^ *```$/gm, "");
 
 export interface Link {
   /** Relative to the repository's root. */
@@ -19,9 +20,14 @@ export function linksOf(page: string, markdown: string): Link[] {
   }));
 }
 
-/** The pages of the manual that a message, a comment or a script names by their path from the repository's root. */
+/**
+ * The pages of the manual that a message, a comment or a script names by their path from the
+ * repository's root.
+ */
 export function mentionsOf(text: string): Link[] {
-  return [...text.matchAll(/(?<!\w\/?)(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)].map(([, file, anchor]) => ({ file: file!, anchor }));
+  return [...text.matchAll(/(?<!\w\/?)(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)].map(
+    ([, file, anchor]) => ({ file: file!, anchor }),
+  );
 }
 
 export function anchorsOf(markdown: string): string[] {
@@ -36,5 +42,8 @@ export function anchorsOf(markdown: string): string[] {
 /** Whether the link's file exists below `root`, and has its anchor. */
 export function resolves(root: string, { file, anchor }: Link): boolean {
   const path = join(root, file);
-  return existsSync(path) && (anchor === undefined || anchorsOf(readFileSync(path, "utf8")).includes(anchor));
+  return (
+    existsSync(path) &&
+    (anchor === undefined || anchorsOf(readFileSync(path, "utf8")).includes(anchor))
+  );
 }

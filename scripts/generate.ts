@@ -4,7 +4,15 @@
 // table of served kinds; and wasm/ into the kernels. All of it is committed, so
 // that an installed package needs no compiler. `--check` compares instead of
 // writing.
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import {
@@ -42,7 +50,9 @@ rmSync(scratch, { recursive: true });
 const registry = createFileRegistry(set);
 
 const opts = await import("../src/rpc/gen/kubun/api/options_pb.ts");
-const files = [...registry.files].filter((f) => f.name.startsWith("k8s/")).sort((a, b) => (a.name < b.name ? -1 : 1));
+const files = [...registry.files]
+  .filter((f) => f.name.startsWith("k8s/"))
+  .sort((a, b) => (a.name < b.name ? -1 : 1));
 
 function write(path: string, text: string): void {
   const file = join(out, path);
@@ -100,10 +110,13 @@ function typesFile(file: DescFile): string {
     }
     const named = o.values ? stringTypeRef(o.values) : undefined;
     if (f.fieldKind === "list") {
-      const v = named ?? (f.listKind === "message" ? ref(f.message) : scalarType(f.scalar as ScalarType));
+      const v =
+        named ?? (f.listKind === "message" ? ref(f.message) : scalarType(f.scalar as ScalarType));
       return v.includes("|") && !v.startsWith("(") ? `(${v})[]` : `${v}[]`;
     }
-    return named ?? (f.fieldKind === "message" ? ref(f.message) : scalarType(f.scalar as ScalarType));
+    return (
+      named ?? (f.fieldKind === "message" ? ref(f.message) : scalarType(f.scalar as ScalarType))
+    );
   };
   const stringTypeRef = (full: string): string => {
     const pkg = full.slice(0, full.lastIndexOf("."));
@@ -128,7 +141,11 @@ function typesFile(file: DescFile): string {
       continue;
     }
     if (kind.startsWith("SCHEMA_OR_")) {
-      const other = { SCHEMA_OR_ARRAY: "JSONSchemaProps[]", SCHEMA_OR_BOOL: "boolean", SCHEMA_OR_STRING_ARRAY: "string[]" }[kind];
+      const other = {
+        SCHEMA_OR_ARRAY: "JSONSchemaProps[]",
+        SCHEMA_OR_BOOL: "boolean",
+        SCHEMA_OR_STRING_ARRAY: "string[]",
+      }[kind];
       body += `export type ${m.name} = JSONSchemaProps | ${other};\n\n`;
       continue;
     }
@@ -160,7 +177,10 @@ for (const f of files) write(`src/api/gen/${moduleOf(f)}.ts`, typesFile(f));
 /** Leaves out what is false, empty or undefined, so that the table stays small. */
 const compact = <T extends object>(o: T): Partial<T> =>
   Object.fromEntries(
-    Object.entries(o).filter(([, v]) => v !== undefined && v !== false && v !== "" && !(Array.isArray(v) && v.length === 0)),
+    Object.entries(o).filter(
+      ([, v]) =>
+        v !== undefined && v !== false && v !== "" && !(Array.isArray(v) && v.length === 0),
+    ),
   ) as Partial<T>;
 
 function scalarName(s: ScalarType): string {
@@ -173,7 +193,12 @@ function fieldRow(f: DescField) {
   const row = compact({
     json: jsonName(f),
     number: f.number,
-    type: f.fieldKind === "enum" ? "int32" : message ? undefined : scalarName((f as { scalar: ScalarType }).scalar),
+    type:
+      f.fieldKind === "enum"
+        ? "int32"
+        : message
+          ? undefined
+          : scalarName((f as { scalar: ScalarType }).scalar),
     message,
     list: f.fieldKind === "list",
     map: f.fieldKind === "map",
@@ -239,7 +264,9 @@ for (const file of files) {
 /** The comments of proto/, by message or message and field: the descriptions in OpenAPI. */
 const docs: Record<string, string> = {};
 for (const file of files) {
-  const comments = new Map(file.proto.sourceCodeInfo?.location.map((l) => [l.path.join("."), l.leadingComments]));
+  const comments = new Map(
+    file.proto.sourceCodeInfo?.location.map((l) => [l.path.join("."), l.leadingComments]),
+  );
   file.proto.messageType.forEach((proto, i) => {
     const m = file.messages.find((x) => x.name === proto.name)!;
     const note = (key: string, path: string) => {
@@ -258,7 +285,8 @@ const kindRows: KindRow[] = kinds.map((k) => ({
   listKind: names.has(`${k.group}/${k.version}/${k.kind}List`) ? `${k.kind}List` : "",
   singular: k.plural === "" ? "" : k.kind.toLowerCase(),
 }));
-const lines = (value: unknown) => `${JSON.stringify(value).replaceAll('},"', '},\n"').replaceAll("},{", "},\n{")}\n`;
+const lines = (value: unknown) =>
+  `${JSON.stringify(value).replaceAll('},"', '},\n"').replaceAll("},{", "},\n{")}\n`;
 write("src/api/gen/schema.json", lines({ messages, stringTypes }));
 write("src/api/gen/kinds.json", lines(kindRows));
 writeRules();
@@ -275,19 +303,23 @@ function fileName(kind: string): string {
 }
 
 /**
- * Writes the type of all served kinds, and the table of their rules from src/api/kinds. The file of an older version
- * has the version as a suffix.
+ * Writes the type of all served kinds, and the table of their rules from src/api/kinds. The file of
+ * an older version has the version as a suffix.
  */
 function writeRules(): void {
   const served = kindRows.filter((k) => k.plural !== "");
-  const stableLast = served.toSorted((a, b) => Number(/^v\d+$/.test(a.version)) - Number(/^v\d+$/.test(b.version)));
+  const stableLast = served.toSorted(
+    (a, b) => Number(/^v\d+$/.test(a.version)) - Number(/^v\d+$/.test(b.version)),
+  );
   const newest = new Map(stableLast.map((k) => [`${k.group}/${k.kind}`, k.version]));
   const rows = served.map((k) => {
     const file = files.find((f) => k.message.startsWith(`${f.proto.package}.`))!;
     const own = newest.get(`${k.group}/${k.kind}`) === k.version ? "" : `-${k.version}`;
     const path = `${moduleOf(file).split("/")[0]}/${fileName(k.kind)}${own}`;
     const name = `${k.group === "" ? "" : `${k.group}/`}${k.version}/${k.kind}`;
-    const constant = path.slice(path.indexOf("/") + 1).replace(/-(.)/g, (_, c: string) => c.toUpperCase());
+    const constant = path
+      .slice(path.indexOf("/") + 1)
+      .replace(/-(.)/g, (_, c: string) => c.toUpperCase());
     return { name, path, constant, alias: aliasOf(file), module: moduleOf(file), type: k.kind };
   });
   const missing = rows.filter((r) => !existsSync(join(root, `src/api/kinds/${r.path}.ts`)));
@@ -297,7 +329,9 @@ function writeRules(): void {
     );
   if (missing.length) process.exit(1);
   const modules = new Map(rows.map((r) => [r.alias, r.module]));
-  const types = [...modules].sort().map(([alias, path]) => `import type * as ${alias} from "./${path}.ts";\n`);
+  const types = [...modules]
+    .sort()
+    .map(([alias, path]) => `import type * as ${alias} from "./${path}.ts";\n`);
   const members = rows.map((r) => `  ${JSON.stringify(r.name)}: ${r.alias}.${r.type};\n`);
   write(
     "src/api/gen/kinds.ts",
@@ -305,10 +339,16 @@ function writeRules(): void {
   );
   /** Writes a module that imports one file per kind from a directory. */
   const table = (to: string, from: string, some: typeof rows, head: string, type: string) => {
-    const constant = (r: (typeof rows)[number]) => r.path.replace(/\W(.)/g, (_, c: string) => c.toUpperCase());
-    const imports = some.map((r) => `import { ${r.constant} as ${constant(r)} } from "${from}/${r.path}.ts";\n`);
+    const constant = (r: (typeof rows)[number]) =>
+      r.path.replace(/\W(.)/g, (_, c: string) => c.toUpperCase());
+    const imports = some.map(
+      (r) => `import { ${r.constant} as ${constant(r)} } from "${from}/${r.path}.ts";\n`,
+    );
     const entries = some.map((r) => `  ${JSON.stringify(r.name)}: ${constant(r)},\n`);
-    write(to, `${BANNER}${head}${imports.join("")}\nexport const ${type} = {\n${entries.join("")}};\n`);
+    write(
+      to,
+      `${BANNER}${head}${imports.join("")}\nexport const ${type} = {\n${entries.join("")}};\n`,
+    );
   };
   table(
     "src/api/kinds/gen/rules.ts",
@@ -348,7 +388,12 @@ if (check) {
   ]) {
     const list = (base: string) => {
       try {
-        return (readdirSync(join(base, dir), { recursive: true, withFileTypes: true }) as import("node:fs").Dirent[])
+        return (
+          readdirSync(join(base, dir), {
+            recursive: true,
+            withFileTypes: true,
+          }) as import("node:fs").Dirent[]
+        )
           .filter((e) => e.isFile())
           .map((e) => join(e.parentPath, e.name).slice(base.length + 1));
       } catch {
@@ -368,7 +413,9 @@ if (check) {
   }
   rmSync(out, { recursive: true });
   if (stale.length) {
-    console.error(`generated code is not up to date; run 'bun scripts/generate.ts':\n  ${stale.join("\n  ")}`);
+    console.error(
+      `generated code is not up to date; run 'bun scripts/generate.ts':\n  ${stale.join("\n  ")}`,
+    );
     process.exit(1);
   }
   console.log("generated code is up to date");

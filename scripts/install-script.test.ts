@@ -1,13 +1,27 @@
 // release/install.sh against a local server, with shell scripts in place of the executables.
 import { afterAll, describe, expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { run } from "../src/platform/process.ts";
 import { lacks } from "../src/testing/needs.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "kubun-install-script-"));
-const names = ["kubun-linux-x64", "kubun-linux-x64-musl", "kubun-linux-arm64", "kubun-linux-arm64-musl", "kubun-darwin-arm64"];
+const names = [
+  "kubun-linux-x64",
+  "kubun-linux-x64-musl",
+  "kubun-linux-arm64",
+  "kubun-linux-arm64-musl",
+  "kubun-darwin-arm64",
+];
 const contentOf = (name: string) => `#!/bin/sh\necho ${name} 1.0\necho Bun\n`;
 const sums = names.map((name) => `${Bun.SHA256.hash(contentOf(name), "hex")}  ${name}\n`).join("");
 
@@ -17,7 +31,9 @@ const server = Bun.serve({
   fetch({ url }) {
     const [, release, name = ""] = new URL(url).pathname.split("/");
     if (release === "none") return new Response("", { status: 404 });
-    return new Response(name === "SHA256SUMS" ? sums : contentOf(name).slice(0, release === "cut" ? -4 : undefined));
+    return new Response(
+      name === "SHA256SUMS" ? sums : contentOf(name).slice(0, release === "cut" ? -4 : undefined),
+    );
   },
 });
 
@@ -32,8 +48,18 @@ async function install(release: string, system: string, machine: string, path = 
   const dir = join(tools, "my bin");
   mkdirSync(dir);
   writeFileSync(join(dir, "kubun"), "old");
-  writeFileSync(join(tools, "uname"), `#!/bin/sh\nif [ $1 = -s ]; then echo ${system}; else echo ${machine}; fi\n`, { mode: 0o755 });
-  const command = ["sh", join(import.meta.dirname, "../release/install.sh"), "--url", `${server.url}${release}/`, `--dir=${dir}`];
+  writeFileSync(
+    join(tools, "uname"),
+    `#!/bin/sh\nif [ $1 = -s ]; then echo ${system}; else echo ${machine}; fi\n`,
+    { mode: 0o755 },
+  );
+  const command = [
+    "sh",
+    join(import.meta.dirname, "../release/install.sh"),
+    "--url",
+    `${server.url}${release}/`,
+    `--dir=${dir}`,
+  ];
   const result = await run(command, { env: { PATH: `${tools}:${path}` } });
   expect(readdirSync(dir)).toEqual(["kubun"]);
   return { ...result, installed: readFileSync(join(dir, "kubun"), "utf8") };
@@ -56,10 +82,13 @@ describe.skipIf(lacks("curl"))("install.sh", () => {
     ["v1", "Darwin", "x86_64", "has no kubun-darwin-x64"],
     ["v1", "Linux", "riscv64", "this machine is riscv64"],
     ["v1", "MINGW64_NT", "x86_64", "run this in WSL2"],
-  ])("with the release %s on %s %s it keeps the old kubun: %s", async (release, system, machine, message) => {
-    const { code, stderr, installed } = await install(release, system, machine);
-    expect([code, stderr, installed]).toEqual([1, expect.stringContaining(message), "old"]);
-  });
+  ])(
+    "with the release %s on %s %s it keeps the old kubun: %s",
+    async (release, system, machine, message) => {
+      const { code, stderr, installed } = await install(release, system, machine);
+      expect([code, stderr, installed]).toEqual([1, expect.stringContaining(message), "old"]);
+    },
+  );
 });
 
 test.skipIf(lacks("busybox"))("install.sh needs only BusyBox's programs", async () => {

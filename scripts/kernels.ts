@@ -24,29 +24,50 @@ export const kernels = readdirSync(join(root, "wasm"))
  * @param entry the entry point in the kernel's directory
  * @param simd the value of ASC_FEATURE_SIMD in the source
  */
-export async function compileKernel(name: string, entry = "index.ts", simd = true): Promise<Uint8Array> {
+export async function compileKernel(
+  name: string,
+  entry = "index.ts",
+  simd = true,
+): Promise<Uint8Array> {
   let errors = "";
   const built: { wasm?: Uint8Array } = {};
-  const flags = ["-O3", "--noAssert", "--runtime", "stub", "--importMemory", "--initialMemory", "1", "--noColors"];
+  const flags = [
+    "-O3",
+    "--noAssert",
+    "--runtime",
+    "stub",
+    "--importMemory",
+    "--initialMemory",
+    "1",
+    "--noColors",
+  ];
   if (simd) flags.push("--enable", "simd");
   const pages = sharedPages[name];
-  if (pages !== undefined) flags.push("--enable", "threads", "--sharedMemory", "--maximumMemory", String(pages));
-  const { error } = await asc.main([`wasm/${name}/${entry}`, "--baseDir", root, "--outFile", "kernel.wasm", ...flags], {
-    stdout: { write: () => true },
-    stderr: {
-      write: (text: string | Uint8Array) => {
-        errors += typeof text === "string" ? text : new TextDecoder().decode(text);
-        return true;
+  if (pages !== undefined)
+    flags.push("--enable", "threads", "--sharedMemory", "--maximumMemory", String(pages));
+  const { error } = await asc.main(
+    [`wasm/${name}/${entry}`, "--baseDir", root, "--outFile", "kernel.wasm", ...flags],
+    {
+      stdout: { write: () => true },
+      stderr: {
+        write: (text: string | Uint8Array) => {
+          errors += typeof text === "string" ? text : new TextDecoder().decode(text);
+          return true;
+        },
+      },
+      writeFile: (file, contents) => {
+        if (file.endsWith(".wasm") && typeof contents !== "string") built.wasm = contents;
       },
     },
-    writeFile: (file, contents) => {
-      if (file.endsWith(".wasm") && typeof contents !== "string") built.wasm = contents;
-    },
-  });
-  if (error || !built.wasm) throw new Error(`wasm/${name} does not compile:\n${errors || error?.message}`);
+  );
+  if (error || !built.wasm)
+    throw new Error(`wasm/${name} does not compile:\n${errors || error?.message}`);
   const imports = WebAssembly.Module.imports(new WebAssembly.Module(new Uint8Array(built.wasm)));
   const stray = imports.filter((i) => i.kind !== "memory").map((i) => `${i.module}.${i.name}`);
-  if (stray.length > 0) throw new Error(`wasm/${name} imports ${stray.join(", ")}; a kernel may import nothing but memory`);
+  if (stray.length > 0)
+    throw new Error(
+      `wasm/${name} imports ${stray.join(", ")}; a kernel may import nothing but memory`,
+    );
   return built.wasm;
 }
 

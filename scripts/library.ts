@@ -1,6 +1,14 @@
 // Compiles what package.json exports: JavaScript for Node.js and Deno into `dist/lib`, and
 // type declarations into `dist/types`. Bun imports the sources. npm runs this as part of `prepare`.
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { commitOf } from "../src/cmd/executable/commit.ts";
 import { NOTICES_FILE, noticesOf } from "../src/cmd/executable/notices.ts";
@@ -9,7 +17,12 @@ import { buildWeb } from "./web-build.ts";
 const root = join(import.meta.dirname, "..");
 
 /** Below src/. Each is compiled to the same path below dist/lib, with the extension .js. */
-const onNode = ["library/mod.ts", "client/mod.ts", "client/services.ts", "rpc/gen/kubun/cluster/v1/cluster_pb.ts"];
+const onNode = [
+  "library/mod.ts",
+  "client/mod.ts",
+  "client/services.ts",
+  "rpc/gen/kubun/cluster/v1/cluster_pb.ts",
+];
 const onWeb = ["library/web.ts", "library/view.ts"];
 const exported = [...onNode, "scheduler/mod.ts"];
 
@@ -17,8 +30,12 @@ const exported = [...onNode, "scheduler/mod.ts"];
 const WITH_RESOLVERS =
   "const __withResolvers = () => { const r = {}; r.promise = new Promise((a, b) => { r.resolve = a; r.reject = b; }); return r; };";
 
-/** Jest 29's sandbox lacks these symbols of Node.js, without which `await using` cannot dispose of a cluster. */
-const DISPOSE_SYMBOLS = 'Symbol.dispose ??= Symbol.for("nodejs.dispose"); Symbol.asyncDispose ??= Symbol.for("nodejs.asyncDispose");';
+/**
+ * Jest 29's sandbox lacks these symbols of Node.js, without which `await using` cannot dispose of a
+ * cluster.
+ */
+const DISPOSE_SYMBOLS =
+  'Symbol.dispose ??= Symbol.for("nodejs.dispose"); Symbol.asyncDispose ??= Symbol.for("nodejs.asyncDispose");';
 
 const define = {
   "globalThis.kubunLibraryDirectory": "__directory",
@@ -26,16 +43,25 @@ const define = {
   "Promise.withResolvers": "__withResolvers",
 };
 
-/** Leaves HTML pages out of a build: the console's page is made from the sources when it is first requested. */
+/**
+ * Leaves HTML pages out of a build: the console's page is made from the sources when it is first
+ * requested.
+ */
 const withoutPages: Bun.BunPlugin = {
   name: "without pages",
   setup(build) {
     build.onResolve({ filter: /\.html$/ }, ({ path }) => ({ path, namespace: "page" }));
-    build.onLoad({ filter: /./, namespace: "page" }, () => ({ loader: "js", contents: "export default undefined" }));
+    build.onLoad({ filter: /./, namespace: "page" }, () => ({
+      loader: "js",
+      contents: "export default undefined",
+    }));
   },
 };
 
-/** Compiles the exports, and the child process that runs the clusters of a Node.js program, into `outdir`. */
+/**
+ * Compiles the exports, and the child process that runs the clusters of a Node.js program, into
+ * `outdir`.
+ */
 async function compileJavaScript(outdir: string): Promise<void> {
   await Bun.build({
     entrypoints: [...exported, "library/child-host.ts"].map((file) => join(root, "src", file)),
@@ -45,7 +71,8 @@ async function compileJavaScript(outdir: string): Promise<void> {
     format: "esm",
     splitting: true,
     packages: "external",
-    // Chunks must be directly in dist/lib, because src/platform/program.ts locates the package from there.
+    // Chunks must be directly in dist/lib, because src/platform/program.ts locates the package from
+    // there.
     naming: { entry: "[dir]/[name].js", chunk: "[name]-[hash].js" },
     define,
     // Jest 29 defines only import.meta.url.
@@ -54,15 +81,22 @@ async function compileJavaScript(outdir: string): Promise<void> {
   });
 }
 
-/** In CommonJS, clusters always run in the child process, so the control plane stays out of the bundle. */
+/**
+ * In CommonJS, clusters always run in the child process, so the control plane stays out of the
+ * bundle.
+ */
 const withoutControlPlane: Bun.BunPlugin = {
   name: "without the control plane",
-  setup: (build) => void build.onResolve({ filter: /\/in-process\.ts$/ }, () => ({ path: join(root, "src/library/child-backend.ts") })),
+  setup: (build) =>
+    void build.onResolve({ filter: /\/in-process\.ts$/ }, () => ({
+      path: join(root, "src/library/child-backend.ts"),
+    })),
 };
 
 /**
- * Compiles the exports that run on Node.js as CommonJS, which Jest loads by default. They are one bundle, so that they
- * share classes such as StatusError, and each export is a file that picks its part.
+ * Compiles the exports that run on Node.js as CommonJS, which Jest loads by default. They are one
+ * bundle, so that they share classes such as StatusError, and each export is a file that picks its
+ * part.
  */
 async function compileCommonJs(outdir: string): Promise<void> {
   const entry = join(root, "src/commonjs.ts");
@@ -82,11 +116,17 @@ async function compileCommonJs(outdir: string): Promise<void> {
   for (const [i, file] of onNode.entries()) {
     const path = join(outdir, file.replace(/\.ts$/, ".cjs"));
     mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, `module.exports = require("${relative(dirname(path), join(outdir, "all.cjs"))}").parts[${i}]();\n`);
+    writeFileSync(
+      path,
+      `module.exports = require("${relative(dirname(path), join(outdir, "all.cjs"))}").parts[${i}]();\n`,
+    );
   }
 }
 
-/** Bundles the exports that need only Web APIs: into `dist/web` for browsers and Deno, and into `dist/workerd`. */
+/**
+ * Bundles the exports that need only Web APIs: into `dist/web` for browsers and Deno, and into
+ * `dist/workerd`.
+ */
 async function compileForWeb(): Promise<void> {
   const entrypoints = onWeb.map((file) => join(root, "src", file));
   for (const [target, directory] of [
@@ -103,23 +143,40 @@ const RELATIVE_IMPORT = /((?:from|import)\s*\(?")(\.[^"]*)\.ts"/g;
 /** A user's project need not have the types of these modules. */
 const RUNTIME_IMPORT = /(?:^import .* from |\bimport\()"(?:node:|bun[":])/m;
 
-/** Writes the declarations of the exports into `outdir`, and of the few other modules that those mention. */
+/**
+ * Writes the declarations of the exports into `outdir`, and of the few other modules that those
+ * mention.
+ */
 async function compileTypes(outdir: string): Promise<void> {
   const all = mkdtempSync(join(root, "dist/declarations-"));
   try {
-    const compilerOptions = { noEmit: false, noCheck: true, declaration: true, emitDeclarationOnly: true, stripInternal: true };
+    const compilerOptions = {
+      noEmit: false,
+      noCheck: true,
+      declaration: true,
+      emitDeclarationOnly: true,
+      stripInternal: true,
+    };
     const places = { rootDir: root, outDir: all, incremental: false, tsBuildInfoFile: null };
     const typed = [...exported, ...onWeb];
     const files = typed.map((file) => join(root, "src", file));
-    const config = { extends: join(root, "tsconfig.json"), compilerOptions: { ...compilerOptions, ...places }, include: [], files };
+    const config = {
+      extends: join(root, "tsconfig.json"),
+      compilerOptions: { ...compilerOptions, ...places },
+      include: [],
+      files,
+    };
     writeFileSync(join(all, "tsconfig.json"), JSON.stringify(config));
     await Bun.$`${process.execPath} ${join(root, "node_modules/typescript/bin/tsc")} -p ${all}`;
     const needed = new Set(typed.map((file) => join(all, "src", file.replace(/\.ts$/, ""))));
     for (const module of needed) {
-      const text = readFileSync(`${module}.d.ts`, "utf8").replace(RELATIVE_IMPORT, (_, start: string, path: string) => {
-        needed.add(resolve(dirname(module), path));
-        return `${start}${path}.js"`;
-      });
+      const text = readFileSync(`${module}.d.ts`, "utf8").replace(
+        RELATIVE_IMPORT,
+        (_, start: string, path: string) => {
+          needed.add(resolve(dirname(module), path));
+          return `${start}${path}.js"`;
+        },
+      );
       const name = relative(join(all, "src"), module);
       if (RUNTIME_IMPORT.test(text))
         throw new Error(
@@ -128,7 +185,10 @@ async function compileTypes(outdir: string): Promise<void> {
       const file = join(outdir, `${name}.d.ts`);
       mkdirSync(dirname(file), { recursive: true });
       // Projects with an older `target` do not have these types.
-      writeFileSync(file, /Disposable\b/.test(text) ? `/// <reference lib="esnext.disposable" />\n${text}` : text);
+      writeFileSync(
+        file,
+        /Disposable\b/.test(text) ? `/// <reference lib="esnext.disposable" />\n${text}` : text,
+      );
     }
   } finally {
     rmSync(all, { recursive: true, force: true });
@@ -136,7 +196,9 @@ async function compileTypes(outdir: string): Promise<void> {
 }
 
 /** Declarations take seconds to build, and only projects that install kubun need them. */
-function needsTypes({ npm_command: command = "", INIT_CWD: startedIn = root } = process.env): boolean {
+function needsTypes(
+  { npm_command: command = "", INIT_CWD: startedIn = root } = process.env,
+): boolean {
   const isOwnInstall = ["ci", "install"].includes(command) && realpathSync(startedIn) === root;
   return !isOwnInstall && existsSync(join(root, "node_modules/typescript"));
 }
@@ -146,4 +208,9 @@ for (const dir of [lib, types]) rmSync(dir, { recursive: true, force: true });
 mkdirSync(lib, { recursive: true });
 writeFileSync(join(root, "dist/commit"), `${commitOf(root)}\n`);
 writeFileSync(join(root, "dist", NOTICES_FILE), noticesOf(root));
-await Promise.all([compileJavaScript(lib), compileCommonJs(lib), compileForWeb(), needsTypes() && compileTypes(types)]);
+await Promise.all([
+  compileJavaScript(lib),
+  compileCommonJs(lib),
+  compileForWeb(),
+  needsTypes() && compileTypes(types),
+]);

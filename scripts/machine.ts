@@ -25,10 +25,27 @@ DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \\
   runc conmon containernetworking-plugins nftables conntrack containerd busybox-static nfs-kernel-server`;
 
 async function bootForTests(vm: VirtualMachine): Promise<void> {
-  await mustRun(["mkfs.ext4", "-q", "-O", "project,quota", "-E", "quotatype=usrquota:grpquota:prjquota", join(vm.dir, "quota.img"), "8G"]);
+  await mustRun([
+    "mkfs.ext4",
+    "-q",
+    "-O",
+    "project,quota",
+    "-E",
+    "quotatype=usrquota:grpquota:prjquota",
+    join(vm.dir, "quota.img"),
+    "8G",
+  ]);
   await mustRun(["truncate", "--size=2G", join(vm.dir, "swap.img")]);
-  const disks = ["quota.img", "swap.img"].flatMap((file) => ["-drive", `file=${file},format=raw,if=virtio,cache=unsafe`]);
-  const numa = [0, 1].flatMap((n) => ["-object", `memory-backend-ram,id=memory${n},size=2G`, "-numa", `node,cpus=${n},memdev=memory${n}`]);
+  const disks = ["quota.img", "swap.img"].flatMap((file) => [
+    "-drive",
+    `file=${file},format=raw,if=virtio,cache=unsafe`,
+  ]);
+  const numa = [0, 1].flatMap((n) => [
+    "-object",
+    `memory-backend-ram,id=memory${n},size=2G`,
+    "-numa",
+    `node,cpus=${n},memdev=memory${n}`,
+  ]);
   await vm.boot({ cpus: 2, qemuArgs: [...disks, ...numa] });
   await vm.root(PREPARE);
 }
@@ -41,11 +58,15 @@ async function main(command: string): Promise<number> {
   }
   await using vm = await VirtualMachine.create();
   // A signal's default action would leave the disks behind.
-  for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => void vm[Symbol.asyncDispose]().then(() => process.exit(1)));
+  for (const signal of ["SIGINT", "SIGTERM"])
+    process.once(signal, () => void vm[Symbol.asyncDispose]().then(() => process.exit(1)));
   console.error(`Booting Debian 13; its console is in ${vm.dir}/console.log`);
   await (command ? bootForTests(vm) : vm.boot());
   const shell = command
-    ? [...vm.ssh("root"), `cd /home/user/kubun && export TMPDIR=/disk KUBUN_MACHINE=1 && ${command}`]
+    ? [
+        ...vm.ssh("root"),
+        `cd /home/user/kubun && export TMPDIR=/disk KUBUN_MACHINE=1 && ${command}`,
+      ]
     : [...vm.ssh("user", process.stdin.isTTY ? "-t" : "-T"), "cd kubun && exec bash --login"];
   return await Bun.spawn(shell, { stdio: ["inherit", "inherit", "inherit"] }).exited;
 }

@@ -1,4 +1,5 @@
-// Renders the manual as static pages, which the playground links to. They are part of its site, so that they match its version.
+// Renders the manual as static pages, which the playground links to. They are part of its site, so
+// that they match its version.
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
@@ -18,14 +19,16 @@ function render(path: string, pages: ReadonlySet<string>): string {
         const href = link.getAttribute("href")!;
         if (/^(#|\w+:)/.test(href)) return;
         // The site has no source files.
-        if (pages.has(join(dirname(path), href.replace(/#.*/, "")))) link.setAttribute("href", htmlPathOf(href));
+        if (pages.has(join(dirname(path), href.replace(/#.*/, ""))))
+          link.setAttribute("href", htmlPathOf(href));
         else link.removeAndKeepContent();
       },
     })
     .on("img[src]", {
       element(image) {
         const file = join(root, dirname(path), image.getAttribute("src")!);
-        if (existsSync(file)) image.setAttribute("src", `data:image/png;base64,${readFileSync(file, "base64")}`);
+        if (existsSync(file))
+          image.setAttribute("src", `data:image/png;base64,${readFileSync(file, "base64")}`);
       },
     })
     .transform(Bun.markdown.html(markdown, { headings: { ids: true } }));
@@ -36,6 +39,11 @@ function render(path: string, pages: ReadonlySet<string>): string {
 
 /** The text of each page, by its path in the site. */
 export function renderManual(): Map<string, string> {
-  const pages = new Set(["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", ...new Bun.Glob("docs/**/*.md").scanSync(root)]);
+  const pages = new Set([
+    "README.md",
+    "ARCHITECTURE.md",
+    "CONTRIBUTING.md",
+    ...new Bun.Glob("docs/**/*.md").scanSync(root),
+  ]);
   return new Map([...pages].map((path) => [`manual/${htmlPathOf(path)}`, render(path, pages)]));
 }

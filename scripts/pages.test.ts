@@ -10,18 +10,23 @@ import { upToDate } from "./component-pages.ts";
 const root = join(import.meta.dirname, "..");
 
 test("the components' pages have the flags and metrics that are declared; 'sh scripts/run exec scripts/component-pages.ts' writes them", async () => {
-  for (const { file, before, after } of await upToDate()) expect({ file, text: before }).toEqual({ file, text: after });
+  for (const { file, before, after } of await upToDate())
+    expect({ file, text: before }).toEqual({ file, text: after });
 });
 
 test("every dependency is explained, with its licence", () => {
   const page = readFileSync(join(root, "docs/internals/dependencies.md"), "utf8");
-  const rows = [...page.matchAll(/^\| (\S+) \|.*\| ([^|]+) \|$/gm)].map(([, name, licence]) => `${name}: ${licence}`);
+  const rows = [...page.matchAll(/^\| (\S+) \|.*\| ([^|]+) \|$/gm)].map(
+    ([, name, licence]) => `${name}: ${licence}`,
+  );
   const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")) as {
     packages: Record<string, { license: string }>;
   };
   const licenceOf = (name: string) => packages[`node_modules/${name}`]!.license;
   const names = Object.keys({ ...manifest.dependencies, ...manifest.devDependencies });
-  expect(rows.filter((row) => !/^(Package|---):/.test(row)).sort()).toEqual(names.map((name) => `${name}: ${licenceOf(name)}`).sort());
+  expect(rows.filter((row) => !/^(Package|---):/.test(row)).sort()).toEqual(
+    names.map((name) => `${name}: ${licenceOf(name)}`).sort(),
+  );
 });
 
 test("every message that the troubleshooting page quotes is in the source", () => {
@@ -30,7 +35,13 @@ test("every message that the troubleshooting page quotes is in the source", () =
     // A SpecError names fields, which users see as flags.
     .map((file) => renderWithFlagNames(new SpecError(readFileSync(join(root, file), "utf8"))));
   // A heading in backticks is kubun's own message, with … for its variable parts.
-  const messages = [...readFileSync(join(root, "docs/troubleshooting.md"), "utf8").matchAll(/^### `(.*)`$/gm)].map(([, text]) => text!);
+  const messages = [
+    ...readFileSync(join(root, "docs/troubleshooting.md"), "utf8").matchAll(/^### `(.*)`$/gm),
+  ].map(([, text]) => text!);
   expect(messages.length).toBeGreaterThan(10);
-  expect(messages.filter((message) => !source.some((text) => message.split("…").every((part) => text.includes(part))))).toEqual([]);
+  expect(
+    messages.filter(
+      (message) => !source.some((text) => message.split("…").every((part) => text.includes(part))),
+    ),
+  ).toEqual([]);
 });

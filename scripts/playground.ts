@@ -18,7 +18,9 @@ function serve(files: SiteFiles, port: number): void {
   try {
     console.log(`Open ${serveSite(files, { port }).url} in a browser. Press Ctrl+C to stop.`);
   } catch (error) {
-    throw new UsageError(`cannot listen on port ${port} (${(error as NodeJS.ErrnoException).code}): choose another one with --port`);
+    throw new UsageError(
+      `cannot listen on port ${port} (${(error as NodeJS.ErrnoException).code}): choose another one with --port`,
+    );
   }
 }
 

@@ -3,10 +3,18 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Cluster } from "kubun";
 import { eventually } from "../src/testing/until.ts";
-import { currentApi, currentColumns, type PublicApi, publicModules, recordedApi, recordedColumns } from "./public-api.ts";
+import {
+  currentApi,
+  currentColumns,
+  type PublicApi,
+  publicModules,
+  recordedApi,
+  recordedColumns,
+} from "./public-api.ts";
 import { currentObjects, recordedObjects } from "./public-objects.ts";
 
-const names = (api: PublicApi): string[] => [...api].flatMap(([name, members]) => [name, ...members.map((member) => `${name}.${member}`)]);
+const names = (api: PublicApi): string[] =>
+  [...api].flatMap(([name, members]) => [name, ...members.map((member) => `${name}.${member}`)]);
 
 test("every released export, and each of its members, still exists", async () => {
   const recorded = names(recordedApi());
@@ -20,7 +28,10 @@ test("the documentation and the examples import only public modules", () => {
   const imported = ["README.md", "docs/**/*.md", "examples/**/*.{ts,js,mjs,md}"]
     .flatMap((pattern) => [...new Bun.Glob(pattern).scanSync({ cwd })])
     .filter((file) => !file.includes("node_modules/"))
-    .flatMap((file) => readFileSync(join(cwd, file), "utf8").match(/(?<=from ")kubun(\/[^"]+)?(?=")/g) ?? []);
+    .flatMap(
+      (file) =>
+        readFileSync(join(cwd, file), "utf8").match(/(?<=from ")kubun(\/[^"]+)?(?=")/g) ?? [],
+    );
   expect(imported).toContain("kubun/src/rpc/server.ts");
   expect(imported.filter((module) => !publicModules.includes(module))).toEqual([]);
 });
@@ -33,5 +44,7 @@ test("every released column of a command's table keeps its position", () => {
 
 test("a new cluster of the library has exactly the objects in public-objects.txt", async () => {
   await using cluster = await Cluster.start({ nodes: 1, simulated: true });
-  await eventually(async () => expect(await currentObjects(cluster.client.transport)).toEqual(recordedObjects("library")));
+  await eventually(async () =>
+    expect(await currentObjects(cluster.client.transport)).toEqual(recordedObjects("library")),
+  );
 });

@@ -1,9 +1,15 @@
-// Publishes what scripts/release has built. .github/workflows/release.yml calls each step, and has logged in before.
+// Publishes what scripts/release has built. .github/workflows/release.yml calls each step, and has
+// logged in before.
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { type KubernetesVersion, kubernetesVersions, parseKubernetesVersion, releaseOf } from "../src/api/version.ts";
+import {
+  type KubernetesVersion,
+  kubernetesVersions,
+  parseKubernetesVersion,
+  releaseOf,
+} from "../src/api/version.ts";
 import { VERSION } from "../src/platform/version.ts";
 import { notesOf } from "./changelog.ts";
 
@@ -35,7 +41,12 @@ function run(...command: string[]): void {
 
 const repeated = { type: "string", multiple: true } as const;
 const { values: flags, positionals } = parseArgs({
-  options: { from: { type: "string" }, kubernetes: repeated, arch: repeated, "docker-flag": repeated },
+  options: {
+    from: { type: "string" },
+    kubernetes: repeated,
+    arch: repeated,
+    "docker-flag": repeated,
+  },
   allowPositionals: true,
 });
 const [step = "", argument] = positionals;
@@ -43,7 +54,8 @@ const release = resolve(flags.from ?? join(root, "dist/release"));
 const isPrerelease = VERSION.includes("-");
 
 const notes = (): string =>
-  notesOf(readFileSync(join(root, "CHANGELOG.md"), "utf8"), VERSION) ?? fail(`CHANGELOG.md has no section "## ${VERSION}"`);
+  notesOf(readFileSync(join(root, "CHANGELOG.md"), "utf8"), VERSION) ??
+  fail(`CHANGELOG.md has no section "## ${VERSION}"`);
 
 interface Image {
   /** The name with a tag that never moves. */
@@ -62,21 +74,36 @@ function imagesOf(name: string = fail("the name of the image is missing")): Imag
     buildFlags: ["--target=node", `--build-arg=KUBERNETES_VERSION=${version}`],
   });
   return [
-    { pinned: `${repository}:${VERSION}`, moving: `${repository}:latest`, buildFlags: ["--target=standalone"] },
+    {
+      pinned: `${repository}:${VERSION}`,
+      moving: `${repository}:latest`,
+      buildFlags: ["--target=standalone"],
+    },
     ...(flags.kubernetes?.map(parseKubernetesVersion) ?? kubernetesVersions).map(nodeImage),
   ];
 }
 
-/** The images get the release's own executable, in place of the Dockerfile's stage that compiles one. */
+/**
+ * The images get the release's own executable, in place of the Dockerfile's stage that compiles
+ * one.
+ */
 function pushImages(images: readonly Image[]): void {
   using undo = new DisposableStack();
-  const context = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-images-")), (dir) => rmSync(dir, { recursive: true }));
+  const context = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-images-")), (dir) =>
+    rmSync(dir, { recursive: true }),
+  );
   mkdirSync(join(context, "release"));
-  for (const file of ["entrypoint", `kubun-linux-${process.arch}`]) copyFileSync(join(release, file), join(context, "release", file));
-  const labels = { version: VERSION, revision: readFileSync(join(release, "COMMIT"), "utf8").trim() };
+  for (const file of ["entrypoint", `kubun-linux-${process.arch}`])
+    copyFileSync(join(release, file), join(context, "release", file));
+  const labels = {
+    version: VERSION,
+    revision: readFileSync(join(release, "COMMIT"), "utf8").trim(),
+  };
   const common = [
     `--build-context=executable=${context}`,
-    ...Object.entries(labels).map(([name, value]) => `--label=org.opencontainers.image.${name}=${value}`),
+    ...Object.entries(labels).map(
+      ([name, value]) => `--label=org.opencontainers.image.${name}=${value}`,
+    ),
     ...(flags["docker-flag"] ?? []),
   ];
   for (const { pinned, buildFlags } of images) {
@@ -96,16 +123,32 @@ function pushManifests(images: readonly Image[]): void {
 
 const steps: Readonly<Record<string, () => void>> = {
   check() {
-    if (argument !== `v${VERSION}`) fail(`the tag is ${argument}, but this is version ${VERSION}: its tag is v${VERSION}`);
+    if (argument !== `v${VERSION}`)
+      fail(`the tag is ${argument}, but this is version ${VERSION}: its tag is v${VERSION}`);
     console.log(notes());
   },
   images: () => pushImages(imagesOf(argument)),
   manifests: () => pushManifests(imagesOf(argument)),
   package: () =>
-    run("npm", "publish", join(release, `kubun-${VERSION}.tgz`), "--access=public", `--tag=${isPrerelease ? "next" : "latest"}`),
+    run(
+      "npm",
+      "publish",
+      join(release, `kubun-${VERSION}.tgz`),
+      "--access=public",
+      `--tag=${isPrerelease ? "next" : "latest"}`,
+    ),
   files() {
     const files = readdirSync(release).map((name) => join(release, name));
-    run("gh", "release", "create", `v${VERSION}`, "--verify-tag", `--prerelease=${isPrerelease}`, `--notes=${notes()}`, ...files);
+    run(
+      "gh",
+      "release",
+      "create",
+      `v${VERSION}`,
+      "--verify-tag",
+      `--prerelease=${isPrerelease}`,
+      `--notes=${notes()}`,
+      ...files,
+    );
   },
 };
 

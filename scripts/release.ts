@@ -1,6 +1,17 @@
-// Builds the files of a release into a directory, which scripts/publish.ts publishes. The same commit gives the same executables.
+// Builds the files of a release into a directory, which scripts/publish.ts publishes. The same
+// commit gives the same executables.
 import { createHash } from "node:crypto";
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
@@ -13,7 +24,14 @@ import { mustRun } from "../src/platform/process.ts";
 import { VERSION } from "../src/platform/version.ts";
 
 const root = join(import.meta.dirname, "..");
-const platforms = ["linux-x64", "linux-arm64", "linux-x64-musl", "linux-arm64-musl", "darwin-x64", "darwin-arm64"];
+const platforms = [
+  "linux-x64",
+  "linux-arm64",
+  "linux-x64-musl",
+  "linux-arm64-musl",
+  "darwin-x64",
+  "darwin-arm64",
+];
 
 const usage = `Usage: scripts/release [flags]
 
@@ -55,12 +73,18 @@ function parseFlags() {
 const digest = (algorithm: string, file: string, encoding: "hex" | "base64"): string =>
   createHash(algorithm).update(readFileSync(file)).digest(encoding);
 
-/** Downloads Bun's executable for a platform from the npm registry, once, and checks it against package-lock.json. */
+/**
+ * Downloads Bun's executable for a platform from the npm registry, once, and checks it against
+ * package-lock.json.
+ */
 async function bunFor(platform: string): Promise<string> {
   const name = `@oven/bun-${platform.replace("arm64", "aarch64")}`;
-  const { version, integrity } = (lock.packages as Record<string, { version: string; integrity?: string }>)[`node_modules/${name}`]!;
+  const { version, integrity } = (
+    lock.packages as Record<string, { version: string; integrity?: string }>
+  )[`node_modules/${name}`]!;
   // Bytecode is specific to the version that wrote it.
-  if (version !== Bun.version) fail(`package-lock.json has Bun ${version}, and this is Bun ${Bun.version}: run 'npm ci'`);
+  if (version !== Bun.version)
+    fail(`package-lock.json has Bun ${version}, and this is Bun ${Bun.version}: run 'npm ci'`);
   const cache = join(root, ".cache/release");
   const file = join(cache, `bun-${platform}-${version}`);
   if (existsSync(file)) return file;
@@ -85,15 +109,24 @@ const buildExecutable = async (file: string, platform: string): Promise<void> =>
 /** package.json is `private`, so that only a release's package can be published. */
 async function buildPackage(file: string, repository: string | undefined): Promise<void> {
   using undo = new DisposableStack();
-  const scratch = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-package-")), (dir) => rmSync(dir, { recursive: true }));
+  const scratch = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-package-")), (dir) =>
+    rmSync(dir, { recursive: true }),
+  );
   await mustRun(["npm", "pack", "--pack-destination", scratch], { cwd: root });
   await mustRun(["tar", "-xzf", readdirSync(scratch)[0]!], { cwd: scratch });
   // `prepare` ignores failures, so that an installation from git goes on.
   for (const built of ["dist/lib/library/mod.js", "dist/types/library/mod.d.ts", "dist/web/web.js"])
-    if (!existsSync(join(scratch, "package", built))) throw new Error(`the package lacks ${built}: run 'bin/bun scripts/library.ts'`);
+    if (!existsSync(join(scratch, "package", built)))
+      throw new Error(`the package lacks ${built}: run 'bin/bun scripts/library.ts'`);
   const source = repository && { type: "git", url: `git+${repository}.git` };
   // The package has no scripts/, which its npm scripts would need.
-  const published = { ...manifest, private: undefined, scripts: undefined, devDependencies: undefined, repository: source };
+  const published = {
+    ...manifest,
+    private: undefined,
+    scripts: undefined,
+    devDependencies: undefined,
+    repository: source,
+  };
   writeFileSync(join(scratch, "package/package.json"), `${JSON.stringify(published, null, 2)}\n`);
   await mustRun(["tar", "-czf", file, "package"], { cwd: scratch });
 }
@@ -105,7 +138,10 @@ async function buildImage(out: string, name: string, base: string | undefined): 
     `--label=org.opencontainers.image.version=${VERSION}`,
     ...(base ? [`--build-arg=BASE=${base}`] : []),
   ];
-  await mustRun(["buildah", "build", ...flags, `--tag=oci-archive:${name}:localhost/kubun:${VERSION}`, "."], { cwd: out });
+  await mustRun(
+    ["buildah", "build", ...flags, `--tag=oci-archive:${name}:localhost/kubun:${VERSION}`, "."],
+    { cwd: out },
+  );
 }
 
 const flags = parseFlags();
@@ -114,11 +150,15 @@ if (flags.help) {
   process.exit(0);
 }
 const wanted = flags.platform ?? platforms;
-for (const platform of wanted) if (!platforms.includes(platform)) fail(`--platform ${platform}: must be one of ${platforms.join(", ")}`);
+for (const platform of wanted)
+  if (!platforms.includes(platform))
+    fail(`--platform ${platform}: must be one of ${platforms.join(", ")}`);
 if (flags.url !== undefined && !/^https?:\/\/[\w.:@%/+~-]+$/.test(flags.url))
   fail(`--url ${flags.url}: must be the HTTP or HTTPS URL of a directory`);
-if (flags.image && !wanted.includes(`linux-${process.arch}`)) fail(`--image needs --platform linux-${process.arch}`);
-if (flags.image && !Bun.which("buildah")) fail("--image needs buildah; without it, run 'docker build' on the directory of the release");
+if (flags.image && !wanted.includes(`linux-${process.arch}`))
+  fail(`--image needs --platform linux-${process.arch}`);
+if (flags.image && !Bun.which("buildah"))
+  fail("--image needs buildah; without it, run 'docker build' on the directory of the release");
 
 const out = resolve(flags.out ?? join(root, "dist/release"));
 mkdirSync(out, { recursive: true });
@@ -131,20 +171,28 @@ function add(name: string): string {
 }
 
 for (const platform of wanted) await buildExecutable(add(`kubun-${platform}`), platform);
-for (const source of ["LICENSE", "release/entrypoint"]) copyFileSync(join(root, source), add(source.split("/").at(-1)!));
+for (const source of ["LICENSE", "release/entrypoint"])
+  copyFileSync(join(root, source), add(source.split("/").at(-1)!));
 writeFileSync(add(NOTICES_FILE), noticesOf(root));
 // The action finds the release of a pinned commit by it.
 writeFileSync(add("COMMIT"), `${commitOf(root)}\n`);
 if (flags.package) await buildPackage(add(`kubun-${VERSION}.tgz`), flags.repository);
-const dockerfile = readFileSync(join(root, "Dockerfile"), "utf8").replace("FROM compiled AS executable", "FROM released AS executable");
+const dockerfile = readFileSync(join(root, "Dockerfile"), "utf8").replace(
+  "FROM compiled AS executable",
+  "FROM released AS executable",
+);
 // The last stage is the default target.
 writeFileSync(add("Dockerfile"), `${dockerfile}\nFROM standalone\n`);
 const installer = readFileSync(join(root, "release/install.sh"), "utf8");
-writeFileSync(add("install.sh"), installer.replace(/^url=$/m, `url=${flags.url ?? ""}`), { mode: 0o755 });
+writeFileSync(add("install.sh"), installer.replace(/^url=$/m, `url=${flags.url ?? ""}`), {
+  mode: 0o755,
+});
 if (flags.image) {
   const name = `kubun-image-${process.arch}.tar`;
   add(name);
   await buildImage(out, name, flags.base);
 }
-const sums = files.toSorted().map((name) => `${digest("sha256", join(out, name), "hex")}  ${name}\n`);
+const sums = files
+  .toSorted()
+  .map((name) => `${digest("sha256", join(out, name), "hex")}  ${name}\n`);
 writeFileSync(add("SHA256SUMS"), sums.join(""));

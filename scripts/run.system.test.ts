@@ -1,6 +1,14 @@
 // `sudo bin/kubun` in a fresh clone, with an npm that only creates its files.
 import { expect, test } from "bun:test";
-import { chownSync, cpSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  chownSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../src/testing/needs.ts";
@@ -13,10 +21,20 @@ const toolSets: Record<string, Record<string, string>> = {
   // BSD's stat has other flags, and macOS has neither getent nor flock.
   BSD: { stat: "exit 1", getent: "exit 127", flock: "exit 127" },
   BusyBox: Object.fromEntries(
-    ["awk", "cut", "dirname", "du", "env", "find", "id", "ls", "readlink", "stat", "touch", "uname"].map((name) => [
-      name,
-      `exec busybox ${name} "$@"`,
-    ]),
+    [
+      "awk",
+      "cut",
+      "dirname",
+      "du",
+      "env",
+      "find",
+      "id",
+      "ls",
+      "readlink",
+      "stat",
+      "touch",
+      "uname",
+    ].map((name) => [name, `exec busybox ${name} "$@"`]),
   ),
 };
 
@@ -34,7 +52,11 @@ test.skipIf(lacks("root", "setpriv", "busybox")).each(Object.entries(toolSets))(
       for (const [name, script] of Object.entries(tools))
         writeFileSync(join(root, "programs", name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
       chownSync(root, USER, USER);
-      const env = { PATH: `${root}/programs:${process.env.PATH}`, SUDO_UID: String(USER), SUDO_GID: String(USER) };
+      const env = {
+        PATH: `${root}/programs:${process.env.PATH}`,
+        SUDO_UID: String(USER),
+        SUDO_GID: String(USER),
+      };
       const { stdout, stderr } = Bun.spawnSync([join(root, "bin/kubun"), "up"], { env });
       expect(stdout.toString(), stderr.toString()).toBe("0\n");
       expect(statSync(join(root, bun)).uid).toBe(USER);

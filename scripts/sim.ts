@@ -1,5 +1,6 @@
-// `bun run sim --seeds N [--from S]` runs one simulated Raft history per seed, on all cores. `--seed S` replays one
-// with a trace. `--mutants` reports which of the bugs in mutants.ts are detected.
+// `bun run sim --seeds N [--from S]` runs one simulated Raft history per seed, on all cores.
+// `--seed S` replays one with a trace. `--mutants` reports which of the bugs in mutants.ts are
+// detected.
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -52,7 +53,12 @@ const integerFlag = (flag: string, text: string) => {
 if (values.seed !== undefined) replay(integerFlag("seed", values.seed));
 else if (values.part !== undefined) runPart(values.part);
 else if (values.mutants)
-  process.exit(await runMutants(integerFlag("seeds", values.seeds), Math.max(1, integerFlag("workers", values.workers))));
+  process.exit(
+    await runMutants(
+      integerFlag("seeds", values.seeds),
+      Math.max(1, integerFlag("workers", values.workers)),
+    ),
+  );
 else
   process.exit(
     await runAll(
@@ -115,7 +121,12 @@ async function runAll(seeds: number, from: number, workers: number): Promise<num
   };
   const parts = await Promise.all(
     Array.from({ length: workers }, async (_, i) => {
-      const args = [process.execPath, import.meta.path, "--part", `${from + i},${workers},${from + seeds}`];
+      const args = [
+        process.execPath,
+        import.meta.path,
+        "--part",
+        `${from + i},${workers},${from + seeds}`,
+      ];
       const p = Bun.spawn(args, { stdout: "pipe", stderr: "inherit" });
       const lines: Line[] = [];
       let rest = "";
@@ -133,7 +144,8 @@ async function runAll(seeds: number, from: number, workers: number): Promise<num
   );
   const sums: Sums = { histories: 0, failures: 0, answered: 0, entries: 0, millis: 0 };
   for (const line of parts.flat()) {
-    if ("seed" in line) console.log(`seed ${line.seed} fails: ${line.error}\n  bun run sim --seed ${line.seed}`);
+    if ("seed" in line)
+      console.log(`seed ${line.seed} fails: ${line.error}\n  bun run sim --seed ${line.seed}`);
     else for (const key of Object.keys(sums) as (keyof Sums)[]) sums[key] += line[key];
   }
   const seconds = ((performance.now() - started) / 1000).toFixed(1);
@@ -152,10 +164,17 @@ async function runMutants(seeds: number, workers: number): Promise<number> {
     for (let next = queue.shift(); next; next = queue.shift()) {
       const [index, { name }] = next;
       const script = join(import.meta.dirname, "../src/store/raft/testing/mutant.ts");
-      const p = Bun.spawn([process.execPath, script, `${index}`, `${seeds}`], { stdout: "pipe", stderr: "inherit" });
+      const p = Bun.spawn([process.execPath, script, `${index}`, `${seeds}`], {
+        stdout: "pipe",
+        stderr: "inherit",
+      });
       const { seed, error } = JSON.parse(await new Response(p.stdout).text());
       if (seed === undefined) missed++;
-      console.log(seed === undefined ? `missed    ${name}` : `${`seed ${seed}`.padEnd(10)}${name}\n          ${error.split("\n", 1)[0]}`);
+      console.log(
+        seed === undefined
+          ? `missed    ${name}`
+          : `${`seed ${seed}`.padEnd(10)}${name}\n          ${error.split("\n", 1)[0]}`,
+      );
     }
   };
   await Promise.all(Array.from({ length: workers }, worker));

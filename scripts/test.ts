@@ -1,4 +1,5 @@
-// The test runner behind `npm test`, `test:system`, `test:e2e` and `test:all`. See docs/internals/testing.md.
+// The test runner behind `npm test`, `test:system`, `test:e2e` and `test:all`. See
+// docs/internals/testing.md.
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
@@ -7,7 +8,17 @@ import { ExecutableCache } from "../src/cmd/executable/cache.ts";
 import { coverageTable, formatLcov, mergeLcov } from "./tests/coverage.ts";
 import { type Outcome, root, runJob, watch } from "./tests/job.ts";
 import { Journal } from "./tests/journal.ts";
-import { conflicts, type Job, type Part, partOf, parts, plan, type Tier, tierOf, tiers } from "./tests/plan.ts";
+import {
+  conflicts,
+  type Job,
+  type Part,
+  partOf,
+  parts,
+  plan,
+  type Tier,
+  tierOf,
+  tiers,
+} from "./tests/plan.ts";
 import { countsOf, progressLine, summary } from "./tests/report.ts";
 
 const usage = `Usage: npm test -- [FLAGS] [PATH...]
@@ -59,16 +70,26 @@ if (flags.help) {
   process.exit(0);
 }
 if (!/^[1-9]\d*$/.test(flags.jobs)) fail(`--jobs ${flags.jobs}: expected a positive number`);
-for (const tier of flags.tier ?? []) if (!tiers.includes(tier as Tier)) fail(`--tier ${tier}: expected one of ${tiers.join(", ")}`);
-for (const part of flags.part ?? []) if (!parts.includes(part as Part)) fail(`--part ${part}: expected one of ${parts.join(", ")}`);
+for (const tier of flags.tier ?? [])
+  if (!tiers.includes(tier as Tier)) fail(`--tier ${tier}: expected one of ${tiers.join(", ")}`);
+for (const part of flags.part ?? [])
+  if (!parts.includes(part as Part)) fail(`--part ${part}: expected one of ${parts.join(", ")}`);
 if ((flags.part || flags.resume) && !flags.all) fail("--part and --resume need --all");
 
 const matching = [...new Bun.Glob("{src,wasm,scripts,test}/**/*.test.ts").scanSync(root)].filter(
   (file) => paths.length === 0 || paths.some((path) => file.includes(path.replace(/^\.\//, ""))),
 );
-const wanted = flags.tier ?? (flags.all ? tiers : [tiers.find((tier) => matching.some((file) => tierOf(file) === tier))]);
-const { chosen = [], others = [] } = Object.groupBy(matching, (file) => (wanted.includes(tierOf(file)) ? "chosen" : "others"));
-const planned = plan(chosen, { isExhaustive: flags.all, runtime: process.env.KUBUN_E2E_RUNTIME, store: process.env.KUBUN_E2E_STORE });
+const wanted =
+  flags.tier ??
+  (flags.all ? tiers : [tiers.find((tier) => matching.some((file) => tierOf(file) === tier))]);
+const { chosen = [], others = [] } = Object.groupBy(matching, (file) =>
+  wanted.includes(tierOf(file)) ? "chosen" : "others",
+);
+const planned = plan(chosen, {
+  isExhaustive: flags.all,
+  runtime: process.env.KUBUN_E2E_RUNTIME,
+  store: process.env.KUBUN_E2E_STORE,
+});
 const selected = planned.filter((job) => flags.part?.includes(partOf(job)) ?? true);
 if (selected.length === 0) fail(`no test file matches ${paths.join(" ")}`);
 if (paths.length > 0 && others.length > 0)
@@ -84,7 +105,10 @@ if (flags.watch) {
 }
 
 const journal = flags.all
-  ? new Journal(join(root, ".cache/test-all.json"), { resume: flags.resume, seed: process.env.KUBUN_SEED })
+  ? new Journal(join(root, ".cache/test-all.json"), {
+      resume: flags.resume,
+      seed: process.env.KUBUN_SEED,
+    })
   : undefined;
 const jobs = selected.filter((job) => !journal?.hasPassed(job));
 if (journal) {
@@ -94,12 +118,15 @@ if (journal) {
 }
 if (flags.strict || jobs.some(({ tier }) => tier !== "unit")) {
   if (process.getuid?.() !== 0)
-    fail(`These tests need root. Run them with: sudo env "PATH=$PATH" npm run ${process.env.npm_lifecycle_event ?? "test"}`);
+    fail(
+      `These tests need root. Run them with: sudo env "PATH=$PATH" npm run ${process.env.npm_lifecycle_event ?? "test"}`,
+    );
   const { prepare } = await import("./tests/prepare.ts");
   await prepare(jobs, { isExhaustive: flags.all, isStrict: flags.strict });
 }
 // A few unit tests should not have to wait for the compiler.
-if (paths.length === 0 || jobs.some(({ tier }) => tier !== "unit")) await new ExecutableCache(root).build();
+if (paths.length === 0 || jobs.some(({ tier }) => tier !== "unit"))
+  await new ExecutableCache(root).build();
 
 const interrupted = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => interrupted.abort());
@@ -128,7 +155,8 @@ async function runAndReport(job: Job): Promise<void> {
 /** Starts each job as soon as a slot is free and no running job conflicts with it. */
 async function runAll(queue: Job[], slots: number): Promise<void> {
   const running = new Map<Job, Promise<void>>();
-  const canStart = (job: Job): boolean => running.size < slots && ![...running.keys()].some((other) => conflicts(job, other));
+  const canStart = (job: Job): boolean =>
+    running.size < slots && ![...running.keys()].some((other) => conflicts(job, other));
   while (running.size > 0 || (queue.length > 0 && !interrupted.signal.aborted)) {
     const at = interrupted.signal.aborted ? -1 : queue.findIndex(canStart);
     const [job] = at < 0 ? [] : queue.splice(at, 1);
@@ -153,7 +181,9 @@ if (coverageDir) {
   const reports = [...new Bun.Glob("*/lcov.info").scanSync({ cwd: coverageDir, absolute: true })];
   const coverage = mergeLcov(reports.map((report) => readFileSync(report, "utf8")));
   writeFileSync(join(coverageDir, "lcov.info"), formatLcov(coverage));
-  console.log(["", "== coverage of the files that the tests loaded", ...coverageTable(coverage)].join("\n"));
+  console.log(
+    ["", "== coverage of the files that the tests loaded", ...coverageTable(coverage)].join("\n"),
+  );
 }
 const { text, failed } = summary(outcomes, flags.strict);
 console.log(text);

@@ -1,4 +1,5 @@
-// Bundles code for runtimes that have only Web APIs. The output includes its dependencies, so users configure no bundler.
+// Bundles code for runtimes that have only Web APIs. The output includes its dependencies, so users
+// configure no bundler.
 import { join, relative } from "node:path";
 import kernelBuilds from "../src/scheduler/gen/kernel.ts";
 import { omittedModules, webVariantOf } from "./web-modules.ts";
@@ -7,18 +8,28 @@ const root = join(import.meta.dirname, "..");
 
 const KERNEL_FILE = "scheduler.wasm";
 
-/** For browsers without `using`. Compilers that rewrite `using` fall back to the same registered symbols. */
+/**
+ * For browsers without `using`. Compilers that rewrite `using` fall back to the same registered
+ * symbols.
+ */
 const DISPOSE_SYMBOLS =
   'const disposeSymbol = Symbol.dispose ?? Symbol.for("Symbol.dispose"), asyncDisposeSymbol = Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose");';
 
-/** Returns a module with the functions and classes of `source`, each of which throws an error that names `action`. */
+/**
+ * Returns a module with the functions and classes of `source`, each of which throws an error that
+ * names `action`.
+ */
 function throwingModule(source: string, action: string): string {
   const { exports } = new Bun.Transpiler({ loader: "ts" }).scan(source);
-  // A function cannot stand in for a constant. Constants are not exported, so that importing one fails the build.
+  // A function cannot stand in for a constant. Constants are not exported, so that importing one
+  // fails the build.
   const functions = exports.filter((name) => name !== name.toUpperCase());
   return [
     `import { unavailableOnWeb } from ${JSON.stringify(join(root, "src/platform/web-unavailable.ts"))};`,
-    ...functions.map((name) => `export const ${name} = /* @__PURE__ */ unavailableOnWeb(${JSON.stringify(action)});`),
+    ...functions.map(
+      (name) =>
+        `export const ${name} = /* @__PURE__ */ unavailableOnWeb(${JSON.stringify(action)});`,
+    ),
   ].join("\n");
 }
 
@@ -39,7 +50,10 @@ const webVariants = (): Bun.BunPlugin => ({
   },
 });
 
-/** Imports the scheduler's kernel as a module, because workerd does not compile WebAssembly from bytes. */
+/**
+ * Imports the scheduler's kernel as a module, because workerd does not compile WebAssembly from
+ * bytes.
+ */
 const importedKernel: Bun.BunPlugin = {
   name: "imported kernel",
   setup(build) {
@@ -59,9 +73,14 @@ export interface WebBuildOptions {
   target?: "browser" | "workerd";
 }
 
-export async function buildWeb({ entrypoints, outdir, target = "browser" }: WebBuildOptions): Promise<Bun.BuildOutput> {
+export async function buildWeb({
+  entrypoints,
+  outdir,
+  target = "browser",
+}: WebBuildOptions): Promise<Bun.BuildOutput> {
   const isWorkerd = target === "workerd";
-  if (isWorkerd) await Bun.write(join(outdir, KERNEL_FILE), Buffer.from(kernelBuilds[0]!, "base64"));
+  if (isWorkerd)
+    await Bun.write(join(outdir, KERNEL_FILE), Buffer.from(kernelBuilds[0]!, "base64"));
   return await Bun.build({
     entrypoints,
     outdir,
@@ -73,7 +92,11 @@ export async function buildWeb({ entrypoints, outdir, target = "browser" }: WebB
     modulePreload: false,
     minify: true,
     naming: { entry: "[name].js", chunk: "chunk-[hash].js" },
-    define: { "process.env.NODE_ENV": '"production"', "Symbol.dispose": "disposeSymbol", "Symbol.asyncDispose": "asyncDisposeSymbol" },
+    define: {
+      "process.env.NODE_ENV": '"production"',
+      "Symbol.dispose": "disposeSymbol",
+      "Symbol.asyncDispose": "asyncDisposeSymbol",
+    },
     banner: DISPOSE_SYMBOLS,
     plugins: [...(isWorkerd ? [importedKernel] : []), webVariants()],
   });

@@ -23,7 +23,9 @@ test.each([
   ["require(name)", "require("],
   ["crypto.randomUUID()", "crypto.randomUUID"],
 ])("%s is reported with its file and importer", (source, used) => {
-  expect(problemsOf(source)).toEqual([expect.stringContaining(`src/lazy.ts, which entry.ts imports, uses ${used}: `)]);
+  expect(problemsOf(source)).toEqual([
+    expect.stringContaining(`src/lazy.ts, which entry.ts imports, uses ${used}: `),
+  ]);
 });
 
 test.each([
@@ -35,9 +37,14 @@ test.each([
 });
 
 test("a module that is omitted or has a web variant may use Node's APIs", () => {
-  for (const file of ["src/client/kubeconfig.ts", "src/platform/hash.ts"]) expect(problemsOf('import "node:fs"', file)).toEqual([]);
+  for (const file of ["src/client/kubeconfig.ts", "src/platform/hash.ts"])
+    expect(problemsOf('import "node:fs"', file)).toEqual([]);
 });
 
 test("every omitted module exists", () => {
-  expect(Object.keys(omittedModules).filter((file) => !existsSync(join(import.meta.dirname, "..", file)))).toEqual([]);
+  expect(
+    Object.keys(omittedModules).filter(
+      (file) => !existsSync(join(import.meta.dirname, "..", file)),
+    ),
+  ).toEqual([]);
 });

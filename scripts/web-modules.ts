@@ -1,10 +1,13 @@
-// Which source the web build uses for a module: the module itself, its web variant, or functions that throw.
+// Which source the web build uses for a module: the module itself, its web variant, or functions
+// that throw.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 const root = join(import.meta.dirname, "..");
 
-/** The modules that the web build leaves out, each with the end of the message "kubun/web cannot …". */
+/**
+ * The modules that the web build leaves out, each with the end of the message "kubun/web cannot …".
+ */
 export const omittedModules: Readonly<Record<string, string>> = {
   "src/apiserver/audit/mod.ts": "write an audit log",
   "src/apiserver/history/recorder.ts": "record the history of objects",
@@ -13,7 +16,8 @@ export const omittedModules: Readonly<Record<string, string>> = {
   "src/apiserver/http/listener.ts": "listen on a port",
   "src/apiserver/http/websocket.ts": "serve WebSockets",
   "src/client/kubeconfig.ts": "read a kubeconfig",
-  "src/cluster/components/plane.ts": "apply component arguments, configuration files or encryption at rest",
+  "src/cluster/components/plane.ts":
+    "apply component arguments, configuration files or encryption at rest",
   "src/cluster/control-plane/metrics-port.ts": "listen on a port",
   "src/cluster/machine/address.ts": "find the machine's address",
   "src/cluster/model/ingress-ports.ts": "use files",
@@ -27,7 +31,10 @@ export const omittedModules: Readonly<Record<string, string>> = {
   "src/rpc/transport/server.ts": "listen on a port",
 };
 
-/** Returns NAME.web.ts for NAME.ts if that variant exists, and otherwise the file itself. Paths are relative to the root. */
+/**
+ * Returns NAME.web.ts for NAME.ts if that variant exists, and otherwise the file itself. Paths are
+ * relative to the root.
+ */
 export function webVariantOf(file: string): string {
   const variant = file.replace(/\.ts$/, ".web.ts");
   return existsSync(join(root, variant)) ? variant : file;

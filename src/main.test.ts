@@ -6,17 +6,30 @@ import { join } from "node:path";
 import { VERSION } from "./platform/version.ts";
 
 async function kubun(...args: string[]): Promise<{ code: number; out: string }> {
-  const child = Bun.spawn([process.execPath, join(import.meta.dir, "main.ts"), ...args], { stdout: "pipe", stderr: "pipe" });
-  const [out, error, code] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited]);
+  const child = Bun.spawn([process.execPath, join(import.meta.dir, "main.ts"), ...args], {
+    stdout: "pipe",
+    stderr: "pipe",
+  });
+  const [out, error, code] = await Promise.all([
+    new Response(child.stdout).text(),
+    new Response(child.stderr).text(),
+    child.exited,
+  ]);
   return { code, out: out + error };
 }
 
-const all = new RegExp(`^kubun ${RegExp.escape(VERSION)}\nKubernetes v1\\.35\\.\\d+\netcd 3\\.\\d+\\.\\d+\nflannel 0\\.\\d+\\.\\d+\nBun `);
+const all = new RegExp(
+  `^kubun ${RegExp.escape(VERSION)}\nKubernetes v1\\.35\\.\\d+\netcd 3\\.\\d+\\.\\d+\nflannel 0\\.\\d+\\.\\d+\nBun `,
+);
 const KUBERNETES = /^Kubernetes v1\.35\.\d+\n$/;
 const rows: [line: string, code: number, says: RegExp][] = [
   ["--version", 0, all],
   ["version", 0, all],
-  ["version", 0, /\ncommit ([0-9a-f]{40}(-dirty)?|unknown)\nnote v1\.35\.\d+ is only a default: 'up --name' starts v1\.\d+\.\d+, /],
+  [
+    "version",
+    0,
+    /\ncommit ([0-9a-f]{40}(-dirty)?|unknown)\nnote v1\.35\.\d+ is only a default: 'up --name' starts v1\.\d+\.\d+, /,
+  ],
   ["licenses", 0, /Apache License.*JavaScriptCore.*LGPL.*\nhono \d.*Permission is hereby granted/s],
   ["status --version", 0, all],
   ["kubelet --version", 0, KUBERNETES],
@@ -26,9 +39,17 @@ const rows: [line: string, code: number, says: RegExp][] = [
   ["statsu", 2, /unknown command "statsu"; did you mean 'status'\?/],
   ["create cluster", 2, /unknown command "create"; did you mean 'kubun up --name NAME'\?/],
   ["cluster delete", 2, /did you mean 'kubun down --purge'\?/],
-  ["calicoctl ipam shwo", 2, /unknown command "calicoctl ipam shwo"; did you mean 'calicoctl ipam show'\?/],
+  [
+    "calicoctl ipam shwo",
+    2,
+    /unknown command "calicoctl ipam shwo"; did you mean 'calicoctl ipam show'\?/,
+  ],
   ["etcd snapshot --help", 0, /Commands:\n {2}etcd snapshot save /],
-  ["store --help", 0, /Usage:\n {2}kubun etcd \[flags\]\n\nAliases:\n {2}kubun store\n\nSubcommands:\n {2}etcd snapshot save /],
+  [
+    "store --help",
+    0,
+    /Usage:\n {2}kubun etcd \[flags\]\n\nAliases:\n {2}kubun store\n\nSubcommands:\n {2}etcd snapshot save /,
+  ],
   ["load docker-image app", 2, /did you mean 'kubun image load'\?/],
   ["up dev", 2, /unexpected argument "dev" \(did you mean --name dev\?\)/],
   ["help", 0, /^kubun .*kubun up --name dev --detach\n/],

@@ -1,21 +1,37 @@
 // The entry: `kubun <command>`.
 import { resolve } from "node:path";
 import { isExecutable } from "./platform/program.ts";
-import { restartWithEngineOptions, shortLivedEngineOptions } from "./platform/runtime/engine-options.ts";
+import {
+  restartWithEngineOptions,
+  shortLivedEngineOptions,
+} from "./platform/runtime/engine-options.ts";
 import { deferJit } from "./platform/runtime/jit.ts";
 
-// The standalone executable doubles as the `bun` binary in the image kubun.dev/bun, where BUN_BE_BUN=1 makes it act as Bun.
-// A program in a pod may spawn `bun` without that variable, so re-execute with the variable set.
+// The standalone executable doubles as the `bun` binary in the image kubun.dev/bun, where
+// BUN_BE_BUN=1 makes it act as Bun. A program in a pod may spawn `bun` without that variable, so
+// re-execute with the variable set.
 if (isExecutable && process.execPath.endsWith("/bun"))
-  process.execve!(process.execPath, [process.argv0, ...process.argv.slice(2)], { ...process.env, BUN_BE_BUN: "1" });
+  process.execve!(process.execPath, [process.argv0, ...process.argv.slice(2)], {
+    ...process.env,
+    BUN_BE_BUN: "1",
+  });
 
-// envtest's etcd also runs the API server. This comes before the imports below, which a restart would repeat.
-if (isExecutable && process.env.KUBUN_ENVTEST && process.argv[2] === "etcd" && process.argv[3] !== "--help")
+// envtest's etcd also runs the API server. This comes before the imports below, which a restart
+// would repeat.
+if (
+  isExecutable &&
+  process.env.KUBUN_ENVTEST &&
+  process.argv[2] === "etcd" &&
+  process.argv[3] !== "--help"
+)
   restartWithEngineOptions(shortLivedEngineOptions);
 
 // A cluster's processes run in another working directory.
 if (process.env.KUBUN_HOME) process.env.KUBUN_HOME = resolve(process.env.KUBUN_HOME);
 
 deferJit();
-const [{ main }, { normalizedProcessArgs }] = await Promise.all([import("./cmd/main.ts"), import("./cmd/names.ts")]);
+const [{ main }, { normalizedProcessArgs }] = await Promise.all([
+  import("./cmd/main.ts"),
+  import("./cmd/names.ts"),
+]);
 main(normalizedProcessArgs());

@@ -1,4 +1,5 @@
-// A benchmark client in its own namespace, usually a service account with a Role. Separate processes generate its load.
+// A benchmark client in its own namespace, usually a service account with a Role. Separate
+// processes generate its load.
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
@@ -58,7 +59,14 @@ export class Client {
 
   async #start<T>(script: string, work: object): Promise<Running<T>> {
     const job = JSON.stringify({ ...work, host: this.server.host, token: this.#token });
-    const command = ["taskset", "-c", this.#cpus, process.execPath, join(import.meta.dirname, script), job];
+    const command = [
+      "taskset",
+      "-c",
+      this.#cpus,
+      process.execPath,
+      join(import.meta.dirname, script),
+      job,
+    ];
     const child = Bun.spawn(command, { stdout: "pipe", stderr: "inherit" });
     const lines = createInterface(Readable.from(child.stdout))[Symbol.asyncIterator]();
     const line = async () => {
@@ -70,6 +78,10 @@ export class Client {
     const result = line().then((text) => JSON.parse(text) as T);
     // Prevent an unhandled rejection: the caller may await this late, or never.
     result.catch(() => {});
-    return { result, stop: () => child.kill("SIGTERM"), [Symbol.dispose]: () => child.kill("SIGKILL") };
+    return {
+      result,
+      stop: () => child.kill("SIGTERM"),
+      [Symbol.dispose]: () => child.kill("SIGKILL"),
+    };
   }
 }

@@ -1,4 +1,5 @@
-// A load generator's HTTP/2 connection. It sends pre-encoded frames, so that it costs less CPU than the server.
+// A load generator's HTTP/2 connection. It sends pre-encoded frames, so that it costs less CPU than
+// the server.
 import type { Socket } from "bun";
 import {
   clientPreface,
@@ -38,7 +39,10 @@ export interface Handler {
 
 /** An HPACK literal without indexing (RFC 7541, section 6.2.2). */
 function literal(name: string, value: string): Uint8Array {
-  const text = (s: string) => [...(s.length < 127 ? [s.length] : [127, ...rest(s.length - 127)]), ...Buffer.from(s)];
+  const text = (s: string) => [
+    ...(s.length < 127 ? [s.length] : [127, ...rest(s.length - 127)]),
+    ...Buffer.from(s),
+  ];
   return Uint8Array.from([0, ...text(name), ...text(value)]);
 }
 
@@ -60,18 +64,37 @@ export class Template {
   readonly #frames: number[] = [0];
   readonly #numbers: number[] = [];
 
-  constructor({ method, path, accept = "application/json", type, body }: Prepared, host: string, token: string) {
-    const fields = { ":method": method, ":scheme": "https", ":path": path, ":authority": host, accept, authorization: `Bearer ${token}` };
-    const more = type ? { "content-type": type, "content-length": String(Buffer.byteLength(body!)) } : {};
-    const block = Buffer.concat(Object.entries({ ...fields, ...more }).map(([name, value]) => literal(name, value)));
-    const parts = [frame(FrameType.HEADERS, Flag.END_HEADERS | (body ? 0 : Flag.END_STREAM), block)];
+  constructor(
+    { method, path, accept = "application/json", type, body }: Prepared,
+    host: string,
+    token: string,
+  ) {
+    const fields = {
+      ":method": method,
+      ":scheme": "https",
+      ":path": path,
+      ":authority": host,
+      accept,
+      authorization: `Bearer ${token}`,
+    };
+    const more = type
+      ? { "content-type": type, "content-length": String(Buffer.byteLength(body!)) }
+      : {};
+    const block = Buffer.concat(
+      Object.entries({ ...fields, ...more }).map(([name, value]) => literal(name, value)),
+    );
+    const parts = [
+      frame(FrameType.HEADERS, Flag.END_HEADERS | (body ? 0 : Flag.END_STREAM), block),
+    ];
     if (body) {
-      if (Buffer.byteLength(body) > DEFAULT_FRAME_SIZE) throw new RangeError("a prepared body has to fit into a frame");
+      if (Buffer.byteLength(body) > DEFAULT_FRAME_SIZE)
+        throw new RangeError("a prepared body has to fit into a frame");
       this.#frames.push(parts[0]!.length);
       parts.push(frame(FrameType.DATA, Flag.END_STREAM, Buffer.from(body)));
     }
     const bytes = Buffer.concat(parts);
-    for (let i = bytes.indexOf(NUMBER); i >= 0; i = bytes.indexOf(NUMBER, i + 1)) this.#numbers.push(i);
+    for (let i = bytes.indexOf(NUMBER); i >= 0; i = bytes.indexOf(NUMBER, i + 1))
+      this.#numbers.push(i);
     this.#bytes = bytes;
   }
 
@@ -81,7 +104,8 @@ export class Template {
     bytes.set(this.#bytes, at);
     for (const begin of this.#frames) putUint32(bytes, at + begin + 5, stream);
     for (const begin of this.#numbers)
-      for (let i = NUMBER.length - 1, rest = number; i >= 0; i--, rest = Math.floor(rest / 10)) bytes[at + begin + i] = 48 + (rest % 10);
+      for (let i = NUMBER.length - 1, rest = number; i >= 0; i--, rest = Math.floor(rest / 10))
+        bytes[at + begin + i] = 48 + (rest % 10);
   }
 }
 
@@ -150,7 +174,14 @@ export class Connection {
     out.markWritten(Math.max(0, this.#socket.write(out.bytes.subarray(out.start, out.end))));
   }
 
-  #frame(type: number, flags: number, stream: number, bytes: Uint8Array, start: number, end: number): void {
+  #frame(
+    type: number,
+    flags: number,
+    stream: number,
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+  ): void {
     if (type === FrameType.DATA) {
       this.#received += end - start;
       if (this.#received > MAX_WINDOW / 4) {
@@ -163,9 +194,12 @@ export class Connection {
         throw new Error("a head that the load generator can't read");
       const { fields } = this.#decoder.decode(bytes.subarray(start, end));
       if (fields[0] === ":status") this.#handler.head(stream, Number(fields[1]));
-    } else if (type === FrameType.SETTINGS && !(flags & Flag.ACK)) this.#out.append(frame(FrameType.SETTINGS, Flag.ACK, new Uint8Array(0)));
-    else if (type === FrameType.PING && !(flags & Flag.ACK)) this.#out.append(frame(FrameType.PING, Flag.ACK, bytes.slice(start, end)));
-    else if (type === FrameType.RST_STREAM || type === FrameType.GOAWAY) throw new Error("the server ended a stream");
+    } else if (type === FrameType.SETTINGS && !(flags & Flag.ACK))
+      this.#out.append(frame(FrameType.SETTINGS, Flag.ACK, new Uint8Array(0)));
+    else if (type === FrameType.PING && !(flags & Flag.ACK))
+      this.#out.append(frame(FrameType.PING, Flag.ACK, bytes.slice(start, end)));
+    else if (type === FrameType.RST_STREAM || type === FrameType.GOAWAY)
+      throw new Error("the server ended a stream");
     if (flags & Flag.END_STREAM && type <= FrameType.HEADERS) this.#handler.end(stream);
   }
 }

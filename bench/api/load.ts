@@ -1,5 +1,5 @@
-// The load generator: `bun load.ts JOB` prints "ready" when connected, sends the requests, and prints the result as
-// JSON. SIGTERM stops it early.
+// The load generator: `bun load.ts JOB` prints "ready" when connected, sends the requests, and
+// prints the result as JSON. SIGTERM stops it early.
 import { Connection, type Handler, type Prepared, Template } from "./connection.ts";
 
 export interface Load {
@@ -33,7 +33,15 @@ export interface LoadResult {
 }
 
 async function run(job: Job): Promise<LoadResult> {
-  const { host, requests = Infinity, seconds = Infinity, from = 0, modulus = Infinity, inFlight = 1, perSecond = Infinity } = job;
+  const {
+    host,
+    requests = Infinity,
+    seconds = Infinity,
+    from = 0,
+    modulus = Infinity,
+    inFlight = 1,
+    perSecond = Infinity,
+  } = job;
   const template = new Template(job.request, host, job.token);
   const connections = Math.min(inFlight, 4);
   const latencies: number[] = [];
@@ -45,10 +53,12 @@ async function run(job: Job): Promise<LoadResult> {
   const open = async () => {
     const sentAt = new Map<number, number>();
     const refused = new Map<number, number>();
-    const send = (number: number) => sentAt.set(connection.request(template, from + (number % modulus)), performance.now());
+    const send = (number: number) =>
+      sentAt.set(connection.request(template, from + (number % modulus)), performance.now());
     const next = () => {
       const now = performance.now() - startedAt;
-      if (sent === requests || (sent > 0 && now > last)) return latencies.length === sent ? resolve() : undefined;
+      if (sent === requests || (sent > 0 && now > last))
+        return latencies.length === sent ? resolve() : undefined;
       const number = sent++;
       const early = (number / perSecond) * 1000 - now;
       if (early <= 0) return void send(number);
@@ -62,7 +72,8 @@ async function run(job: Job): Promise<LoadResult> {
         if (status >= 300) refused.set(stream, status);
       },
       data(stream, chunk, start, end) {
-        if (refused.has(stream)) reject(new Error(`${refused.get(stream)}: ${Buffer.from(chunk.subarray(start, end))}`));
+        if (refused.has(stream))
+          reject(new Error(`${refused.get(stream)}: ${Buffer.from(chunk.subarray(start, end))}`));
       },
       end(stream) {
         latencies.push(performance.now() - sentAt.get(stream)!);
@@ -86,7 +97,12 @@ async function run(job: Job): Promise<LoadResult> {
   const elapsed = (performance.now() - startedAt) / 1000;
   const { user, system } = process.cpuUsage(cpu);
   latencies.sort((a, b) => a - b);
-  return { requests: sent, perSecond: sent / elapsed, p99: latencies[Math.floor(sent * 0.99)]!, busy: (user + system) / 1e6 / elapsed };
+  return {
+    requests: sent,
+    perSecond: sent / elapsed,
+    p99: latencies[Math.floor(sent * 0.99)]!,
+    busy: (user + system) / 1e6 / elapsed,
+  };
 }
 
 if (import.meta.main) {

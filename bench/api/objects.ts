@@ -5,7 +5,10 @@ const container = (name: string, port: number) => ({
   image: `registry.example.com/shop/${name}:1.2.3`,
   ports: [{ name, containerPort: port }],
   env: [
-    ...Array.from({ length: 9 }, (_, i) => ({ name: `SHOP_SETTING_${i}`, value: `value-of-${name}-${i}` })),
+    ...Array.from({ length: 9 }, (_, i) => ({
+      name: `SHOP_SETTING_${i}`,
+      value: `value-of-${name}-${i}`,
+    })),
     { name: "POD_IP", valueFrom: { fieldRef: { fieldPath: "status.podIP" } } },
   ],
   resources: { requests: { cpu: "100m", memory: "128Mi" }, limits: { memory: "256Mi" } },
@@ -30,7 +33,11 @@ export const deployment = (name: string, replicas: number) => ({
   kind: "Deployment",
   apiVersion: "apps/v1",
   metadata: { name, labels },
-  spec: { replicas, selector: { matchLabels: labels }, template: { metadata: { labels }, spec: podSpec } },
+  spec: {
+    replicas,
+    selector: { matchLabels: labels },
+    template: { metadata: { labels }, spec: podSpec },
+  },
 });
 
 export const configMap = (name: string, value: string) => ({
@@ -69,7 +76,10 @@ const databaseSpec = {
       items: {
         type: "object",
         required: ["name"],
-        properties: { name: { type: "string", pattern: "^[a-z]+$" }, role: { type: "string", default: "reader" } },
+        properties: {
+          name: { type: "string", pattern: "^[a-z]+$" },
+          role: { type: "string", default: "reader" },
+        },
       },
     },
   },
@@ -82,7 +92,12 @@ export const databaseDefinition = {
     scope: "Namespaced",
     names: { kind: "Database", plural: "databases" },
     versions: [
-      { name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object", properties: { spec: databaseSpec } } } },
+      {
+        name: "v1",
+        served: true,
+        storage: true,
+        schema: { openAPIV3Schema: { type: "object", properties: { spec: databaseSpec } } },
+      },
     ],
   },
 };

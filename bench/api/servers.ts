@@ -21,7 +21,11 @@ export interface Programs {
 export const OURS = "ours";
 
 /** The executable of `npm run build`, as upstream's programs are executables. */
-export const ours: Programs = { name: OURS, store: [executable, "store"], apiserver: [executable, "apiserver"] };
+export const ours: Programs = {
+  name: OURS,
+  store: [executable, "store"],
+  apiserver: [executable, "apiserver"],
+};
 
 /** Has `kubun envtest` write its programs to a directory, and returns them. */
 export async function oursForEnvtest(dir: string): Promise<Programs> {
@@ -59,7 +63,11 @@ export class Server implements AsyncDisposable {
     const dir = mkdtempSync(join(tmpdir(), "kubun-bench-api-"));
     const server = new Server(programs, cpus, dir);
     const pki = Pki.open(join(dir, "pki"));
-    pki.leaf({ name: "apiserver", commonName: "kube-apiserver", hosts: ["localhost", "127.0.0.1"] });
+    pki.leaf({
+      name: "apiserver",
+      commonName: "kube-apiserver",
+      hosts: ["localhost", "127.0.0.1"],
+    });
     await pki.serviceAccountKeys();
     writeFileSync(join(dir, "tokens"), `${server.token},admin,1,"system:masters"\n`);
     return server;
@@ -69,19 +77,30 @@ export class Server implements AsyncDisposable {
   async up(apiServerFlags: readonly string[] = []): Promise<number> {
     const startedAt = performance.now();
     const peer = `http://127.0.0.1:${this.#peerPort}`;
-    this.#spawnStore(["--name=m0", `--initial-advertise-peer-urls=${peer}`, `--initial-cluster=m0=${peer}`]);
+    this.#spawnStore([
+      "--name=m0",
+      `--initial-advertise-peer-urls=${peer}`,
+      `--initial-cluster=m0=${peer}`,
+    ]);
     this.#spawnApiServer(["--authorization-mode=Node,RBAC", ...apiServerFlags]);
     // Poll slowly, because each request costs the server a TLS handshake.
     await this.#waitUntilOk(() => this.request("/readyz"), 10);
     return performance.now() - startedAt;
   }
 
-  /** Like `up`, but with envtest's flags, and as envtest does, it starts the API server only once etcd is healthy. */
+  /**
+   * Like `up`, but with envtest's flags, and as envtest does, it starts the API server only once
+   * etcd is healthy.
+   */
   async upAsEnvtest(): Promise<number> {
     const startedAt = performance.now();
     this.#spawnStore(["--unsafe-no-fsync=true"]);
     await this.#waitUntilOk(() => fetch(`http://${this.store}/health`), ENVTEST_POLL_INTERVAL);
-    this.#spawnApiServer(["--authorization-mode=RBAC", "--allow-privileged=true", "--disable-admission-plugins=ServiceAccount"]);
+    this.#spawnApiServer([
+      "--authorization-mode=RBAC",
+      "--allow-privileged=true",
+      "--disable-admission-plugins=ServiceAccount",
+    ]);
     await this.#waitUntilOk(() => this.request("/healthz"), ENVTEST_POLL_INTERVAL);
     return performance.now() - startedAt;
   }
@@ -98,7 +117,9 @@ export class Server implements AsyncDisposable {
     return this.#running.map((p) => p.pid);
   }
 
-  /** GETs a path or POSTs an object, by default as an administrator. Throws on an error response. */
+  /**
+   * GETs a path or POSTs an object, by default as an administrator. Throws on an error response.
+   */
   async request(path: string, object?: object, token = this.token): Promise<Response> {
     const response = await fetch(`https://${this.host}${path}`, {
       method: object ? "POST" : "GET",
@@ -107,7 +128,10 @@ export class Server implements AsyncDisposable {
       tls: { rejectUnauthorized: false },
       keepalive: false,
     });
-    if (!response.ok) throw new Error(`${this.name} answers ${path} with ${response.status}: ${await response.text()}`);
+    if (!response.ok)
+      throw new Error(
+        `${this.name} answers ${path} with ${response.status}: ${await response.text()}`,
+      );
     return response;
   }
 
@@ -147,7 +171,10 @@ export class Server implements AsyncDisposable {
     ]);
   }
 
-  /** Repeats a health check every `interval` milliseconds until it passes. Throws if a process exits first. */
+  /**
+   * Repeats a health check every `interval` milliseconds until it passes. Throws if a process exits
+   * first.
+   */
   async #waitUntilOk(healthCheck: () => Promise<Response>, interval: number): Promise<void> {
     const isOk = async () => {
       if (this.#running.some((p) => p.exitCode !== null))
@@ -159,7 +186,9 @@ export class Server implements AsyncDisposable {
 
   #spawn(name: string, program: string[], flags: string[]): void {
     const log = Bun.file(join(this.#dir, `${name}.log`));
-    this.#running.push(Bun.spawn(["taskset", "-c", this.#cpus, ...program, ...flags], { stdout: log, stderr: log }));
+    this.#running.push(
+      Bun.spawn(["taskset", "-c", this.#cpus, ...program, ...flags], { stdout: log, stderr: log }),
+    );
   }
 
   #log(name: string): string {

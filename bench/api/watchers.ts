@@ -1,5 +1,5 @@
-// Counts the events of many watches: `bun watchers.ts JOB` prints "ready" when all are open, makes the changes, and
-// prints the result as JSON.
+// Counts the events of many watches: `bun watchers.ts JOB` prints "ready" when all are open, makes
+// the changes, and prints the result as JSON.
 import { Connection, type Handler, type Prepared, Template } from "./connection.ts";
 
 export interface Watches {
@@ -20,12 +20,25 @@ export interface WatchResult {
   busy: number;
 }
 
-/** Streams per connection. Opening more at once would overflow the queues of API Priority and Fairness. */
+/**
+ * Streams per connection. Opening more at once would overflow the queues of API Priority and
+ * Fairness.
+ */
 const STREAMS = 100;
-/** Wait for all watchers after this many changes, because upstream closes a watch that falls further behind. */
+/**
+ * Wait for all watchers after this many changes, because upstream closes a watch that falls further
+ * behind.
+ */
 const BURST = 10;
 
-async function run({ host, token, path, watchers, change, events }: WatchJob): Promise<WatchResult> {
+async function run({
+  host,
+  token,
+  path,
+  watchers,
+  change,
+  events,
+}: WatchJob): Promise<WatchResult> {
   const failure = Promise.withResolvers<never>();
   const count = { open: 0, changed: 0, seen: 0 };
   let check = () => {};
@@ -44,7 +57,8 @@ async function run({ host, token, path, watchers, change, events }: WatchJob): P
     head: counting("open"),
     // Each event ends with a newline, and has no other.
     data(_, bytes, start, end) {
-      for (let i = bytes.indexOf(10, start); i >= 0 && i < end; i = bytes.indexOf(10, i + 1)) count.seen++;
+      for (let i = bytes.indexOf(10, start); i >= 0 && i < end; i = bytes.indexOf(10, i + 1))
+        count.seen++;
       check();
     },
     end: () => failure.reject(new Error("a watch ended")),
@@ -58,7 +72,12 @@ async function run({ host, token, path, watchers, change, events }: WatchJob): P
     connection.flush();
     await reached("open", count.open + more);
   }
-  const writer = await Connection.open(host, { head: counting("changed"), data() {}, end() {}, failed: failure.reject });
+  const writer = await Connection.open(host, {
+    head: counting("changed"),
+    data() {},
+    end() {},
+    failed: failure.reject,
+  });
   const update = new Template(change, host, token);
   console.log("ready");
   const [startedAt, cpu] = [performance.now(), process.cpuUsage()];

@@ -24,7 +24,12 @@ const MANY = 16;
 const NAME = `shop-${NUMBER}`;
 const STRATEGIC = "application/strategic-merge-patch+json";
 
-const send = (method: Prepared["method"], path: string, object: object, type = "application/json"): Prepared => ({
+const send = (
+  method: Prepared["method"],
+  path: string,
+  object: object,
+  type = "application/json",
+): Prepared => ({
   method,
   path,
   type,
@@ -48,30 +53,77 @@ export function workloads(namespace: string, { changes, seconds }: Sizes): Workl
   const deployments = `/apis/apps/v1/namespaces/${namespace}/deployments`;
   const databases = `/apis/example.com/v1/namespaces/${namespace}/databases`;
   const create = send("POST", pods, pod(NAME));
-  const get: Load = { request: { method: "GET", path: `${pods}/${NAME}` }, modulus: FIRST + BULK, seconds };
-  const list = (query = "", accept?: string): Load => ({ request: { method: "GET", path: pods + query, accept }, seconds });
+  const get: Load = {
+    request: { method: "GET", path: `${pods}/${NAME}` },
+    modulus: FIRST + BULK,
+    seconds,
+  };
+  const list = (query = "", accept?: string): Load => ({
+    request: { method: "GET", path: pods + query, accept },
+    seconds,
+  });
   // At one rate for both servers, and with a value that no pod has yet.
   const changing = (value: string) => ({
     what: "changes",
-    request: send("PATCH", `${pods}/${NAME}`, { metadata: { annotations: { "example.com/build": value } } }, STRATEGIC),
+    request: send(
+      "PATCH",
+      `${pods}/${NAME}`,
+      { metadata: { annotations: { "example.com/build": value } } },
+      STRATEGIC,
+    ),
     modulus: FIRST + BULK,
     perSecond: 50,
   });
   const status = { status: { phase: "Running", conditions: [{ type: "Ready", status: "True" }] } };
-  const apply = send("PATCH", `${deployments}/${NAME}?fieldManager=bench`, deployment(NAME, 1), "application/apply-patch+yaml");
+  const apply = send(
+    "PATCH",
+    `${deployments}/${NAME}?fieldManager=bench`,
+    deployment(NAME, 1),
+    "application/apply-patch+yaml",
+  );
   const some = { requests: changes, inFlight: MANY };
   return [
     firstCreates(namespace),
-    { what: "create pods", request: create, from: FIRST, requests: BULK, inFlight: MANY, aim: "≥ 5×" },
+    {
+      what: "create pods",
+      request: create,
+      from: FIRST,
+      requests: BULK,
+      inFlight: MANY,
+      aim: "≥ 5×",
+    },
     { what: "get a pod", ...get, inFlight: MANY },
-    { what: "patch a pod's status", request: send("PATCH", `${pods}/${NAME}/status`, status, STRATEGIC), ...some },
+    {
+      what: "patch a pod's status",
+      request: send("PATCH", `${pods}/${NAME}/status`, status, STRATEGIC),
+      ...some,
+    },
     { what: "apply a new Deployment", request: apply, ...some },
-    { what: "update a Deployment", request: send("PUT", `${deployments}/${NAME}`, deployment(NAME, 2)), ...some },
-    { what: "create custom objects", request: send("POST", databases, database(NAME)), requests: BULK, inFlight: MANY, aim: "≥ 5×" },
+    {
+      what: "update a Deployment",
+      request: send("PUT", `${deployments}/${NAME}`, deployment(NAME, 2)),
+      ...some,
+    },
+    {
+      what: "create custom objects",
+      request: send("POST", databases, database(NAME)),
+      requests: BULK,
+      inFlight: MANY,
+      aim: "≥ 5×",
+    },
     { what: "list changing pods", ...list(), beside: changing("2") },
-    { what: "list changing pods in protobuf", ...list("", "application/vnd.kubernetes.protobuf"), beside: changing("3") },
+    {
+      what: "list changing pods in protobuf",
+      ...list("", "application/vnd.kubernetes.protobuf"),
+      beside: changing("3"),
+    },
     { what: "list 500 changing pods", ...list("?limit=500"), beside: changing("4") },
-    { what: "get a pod, one at a time, beside lists", ...get, beside: { what: "lists", request: list().request }, aim: "≥ 3×" },
+    {
+      what: "get a pod, one at a time, beside lists",
+      ...get,
+      beside: { what: "lists", request: list().request },
+      aim: "≥ 3×",
+    },
     { what: "delete a pod", request: { method: "DELETE", path: `${pods}/${NAME}` }, ...some },
   ];
 }

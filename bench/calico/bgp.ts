@@ -1,5 +1,5 @@
-// Measures how long routes from BIRD take to reach a neighbor's RIB and kernel, for kubun's speaker and for another
-// BIRD. It also simulates the convergence of a cluster's speakers.
+// Measures how long routes from BIRD take to reach a neighbor's RIB and kernel, for kubun's speaker
+// and for another BIRD. It also simulates the convergence of a cluster's speakers.
 import { readFileSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
 import { calico, documents, type Host, Lab, node } from "../../src/calico/bgp/interop/testing.ts";
@@ -9,10 +9,15 @@ import { until as pollUntil } from "../processes.ts";
 import { type BenchOptions, type Row, type Spread, spread } from "../report.ts";
 
 /** Polls at a fixed interval, which is the resolution of the measured times. */
-const until = <T>(what: string, poll: () => Promise<T>, matches: (found: T) => boolean): Promise<true> =>
+const until = <T>(
+  what: string,
+  poll: () => Promise<T>,
+  matches: (found: T) => boolean,
+): Promise<true> =>
   pollUntil(`did not see "${what}"`, 120, async () => matches(await poll()) || undefined, 50);
 
-const routes = (count: number) => Array.from({ length: count }, (_, i) => `${20 + (i >> 16)}.${(i >> 8) & 255}.${i & 255}.0/24`);
+const routes = (count: number) =>
+  Array.from({ length: count }, (_, i) => `${20 + (i >> 16)}.${(i >> 8) & 255}.${i & 255}.0/24`);
 
 interface Figures {
   /** Seconds since the speakers connected. */
@@ -35,7 +40,10 @@ function usage(pid: number): { cpu: number; memory: number } {
   return { cpu: (Number(fields[11]) + Number(fields[12])) / HERTZ, memory: Number(memory) / 1024 };
 }
 
-/** Whether a process has entered its own network namespace, and that namespace has an established TCP connection. */
+/**
+ * Whether a process has entered its own network namespace, and that namespace has an established
+ * TCP connection.
+ */
 function hasTcpConnection(pid: number): boolean {
   if (readlinkSync(`/proc/${pid}/ns/net`) === readlinkSync("/proc/self/ns/net")) return false;
   const [names, values] = readFileSync(`/proc/${pid}/net/snmp`, "utf8")
@@ -67,7 +75,8 @@ function birdLearner(host: Host, own: readonly string[]) {
     protocol bgp peer { local as 64512; neighbor 10.9.0.2 as 64512; ${COMMON} ipv4 { import all; export where source = RTS_STATIC; next hop self; }; }`);
 }
 
-const ownRoutes = (count: number) => routes(count).map((r) => r.replace(/^\d+/, (first) => String(Number(first) + 100)));
+const ownRoutes = (count: number) =>
+  routes(count).map((r) => r.replace(/^\d+/, (first) => String(Number(first) + 100)));
 
 /** The routes come from BIRD, or from a peer that replays recorded UPDATEs. */
 type Source = "BIRD" | "recorded";
@@ -76,21 +85,45 @@ async function learn(count: number, isOurs: boolean, from: Source): Promise<Figu
   await using lab = await Lab.make(2);
   const [learner, source] = lab.hosts as [Host, Host];
   if (from === "BIRD") await sender(source, count);
-  else source.spawn("recorded", [process.execPath, player, learner.address, source.address, "recorded", String(count)]);
-  // The replaying peer ignores our routes, and their configuration file would dominate the memory figure.
+  else
+    source.spawn("recorded", [
+      process.execPath,
+      player,
+      learner.address,
+      source.address,
+      "recorded",
+      String(count),
+    ]);
+  // The replaying peer ignores our routes, and their configuration file would dominate the memory
+  // figure.
   const own = from === "BIRD" ? ownRoutes(count) : [];
   const child = isOurs
-    ? learner.kubun(documents(node(learner, own), calico("BGPPeer", "peer", { peerIP: source.address, asNumber: 64_512 })))
+    ? learner.kubun(
+        documents(
+          node(learner, own),
+          calico("BGPPeer", "peer", { peerIP: source.address, asNumber: 64_512 }),
+        ),
+      )
     : birdLearner(learner, own);
   const socket = isOurs ? "kubun.ctl" : "bird.ctl";
-  // Asking the speaker would start the clock late, because it may answer only after it has processed many routes.
-  await pollUntil("the speakers do not connect", 120, async () => hasTcpConnection(child.pid) || undefined);
+  // Asking the speaker would start the clock late, because it may answer only after it has
+  // processed many routes.
+  await pollUntil(
+    "the speakers do not connect",
+    120,
+    async () => hasTcpConnection(child.pid) || undefined,
+  );
   const [startedAt, before] = [performance.now(), usage(child.pid)];
   const since = () => (performance.now() - startedAt) / 1000;
   const hasRoutes = async (host: Host, at: string) =>
-    Number(/(\d+) of \d+ routes for (\d+) networks/.exec(await host.birdc("show route count", at))?.[2] ?? 0);
+    Number(
+      /(\d+) of \d+ routes for (\d+) networks/.exec(
+        await host.birdc("show route count", at),
+      )?.[2] ?? 0,
+    );
   // Read the kernel's counter, because listing the routes would distort the timing.
-  const inKernel = async () => (await learner.run("cat", "/proc/net/fib_triestat")).match(/Prefixes:\s+(\d+)/)?.[1];
+  const inKernel = async () =>
+    (await learner.run("cat", "/proc/net/fib_triestat")).match(/Prefixes:\s+(\d+)/)?.[1];
   const [table, kernel, advertised] = await Promise.all([
     until(
       "routes in the table",
@@ -116,31 +149,54 @@ function converge(nodes: number, reflectors: number): { simulated: number; cpu: 
   const isReflector = (n: number) => n <= reflectors;
   const before = process.cpuUsage();
   for (const n of all) {
-    const others = all.filter((o) => o !== n && (reflectors === 0 || isReflector(n) || isReflector(o)));
-    const neighbors = others.map((o) => neighbor(ip(o), { passive: o > n, isReflectorClient: isReflector(n) && !isReflector(o) }));
+    const others = all.filter(
+      (o) => o !== n && (reflectors === 0 || isReflector(n) || isReflector(o)),
+    );
+    const neighbors = others.map((o) =>
+      neighbor(ip(o), { passive: o > n, isReflectorClient: isReflector(n) && !isReflector(o) }),
+    );
     network.add(ip(n), {
       neighbors,
       routes: [ownRoute(`10.${100 + (n >> 8)}.${n & 255}.0/26`)],
       ...(isReflector(n) ? { clusterId: 1 } : {}),
     });
   }
-  while ([...network.nodes.values()].some((node) => node.speaker.ribs[0].selectedCount < nodes)) network.run(10);
+  while ([...network.nodes.values()].some((node) => node.speaker.ribs[0].selectedCount < nodes))
+    network.run(10);
   return { simulated: network.now / 1000, cpu: process.cpuUsage(before).user / 1e6 };
 }
 
 export async function bgp({ quick }: BenchOptions): Promise<Row[]> {
   const count = quick ? 20_000 : 100_000;
-  const found = { BIRD: { ours: [] as Figures[], bird: [] as Figures[] }, recorded: { ours: [] as Figures[], bird: [] as Figures[] } };
+  const found = {
+    BIRD: { ours: [] as Figures[], bird: [] as Figures[] },
+    recorded: { ours: [] as Figures[], bird: [] as Figures[] },
+  };
   for (let round = 0; round < (quick ? 1 : 3); round++)
     for (const from of ["BIRD", "recorded"] as const) {
       found[from].bird.push(await learn(count, false, from));
       found[from].ours.push(await learn(count, true, from));
     }
   const peer = titleWithVersion("BIRD", ["bird", "--version"]);
-  const row = (metric: string, unit: string, key: keyof Figures, aim: string, from: Source = "BIRD"): Row => {
+  const row = (
+    metric: string,
+    unit: string,
+    key: keyof Figures,
+    aim: string,
+    from: Source = "BIRD",
+  ): Row => {
     const of = (who: "ours" | "bird"): Spread => spread(found[from][who].map((f) => f[key]));
     const [ours, peerValue] = [of("ours"), of("bird").median];
-    return { name: "calico", metric, unit, ours, peer, peerValue, ratio: peerValue / ours.median, aim };
+    return {
+      name: "calico",
+      metric,
+      unit,
+      ours,
+      peer,
+      peerValue,
+      ratio: peerValue / ours.median,
+      aim,
+    };
   };
   const size = `${count / 1000} 000 routes`;
   const rows = [
@@ -158,7 +214,12 @@ export async function bgp({ quick }: BenchOptions): Promise<Row[]> {
   ] as const) {
     const { simulated, cpu } = converge(quick ? 30 : 100, reflectors);
     const common = { name: "calico", peer: null, peerValue: null, ratio: null, aim: "-" };
-    rows.push({ ...common, metric: `${quick ? 30 : 100} nodes agree, ${what} (simulated)`, unit: "s", ours: spread([simulated]) });
+    rows.push({
+      ...common,
+      metric: `${quick ? 30 : 100} nodes agree, ${what} (simulated)`,
+      unit: "s",
+      ours: spread([simulated]),
+    });
     rows.push({ ...common, metric: `total CPU time, ${what}`, unit: "s", ours: spread([cpu]) });
   }
   return rows;

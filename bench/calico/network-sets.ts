@@ -1,4 +1,5 @@
-// A deny list of 100,000 CIDRs: how long programming all of them takes, and how long changing one takes.
+// A deny list of 100,000 CIDRs: how long programming all of them takes, and how long changing one
+// takes.
 import { Felix } from "../../src/calico/felix/mod.ts";
 import { policyDefinitions } from "../../src/calico/resources/policies.ts";
 import { builtin, type Collection, collection, pods } from "../../src/client/resources.ts";
@@ -14,7 +15,8 @@ const NETWORKS = 100_000;
 const SETS = 20;
 const PER_SET = NETWORKS / SETS;
 
-const collectionOf = (plural: string, kind: string): Collection => collection("projectcalico.org", "v3", plural, kind, "Cluster");
+const collectionOf = (plural: string, kind: string): Collection =>
+  collection("projectcalico.org", "v3", plural, kind, "Cluster");
 const sets = collectionOf("globalnetworksets", "GlobalNetworkSet");
 const policies = collectionOf("globalnetworkpolicies", "GlobalNetworkPolicy");
 
@@ -35,17 +37,32 @@ async function cluster(node: TestNode): Promise<MemoryApi> {
   const api = new MemoryApi();
   const status = { conditions: [{ type: "Established", status: "True" }] };
   for (const definition of policyDefinitions)
-    await api.create(builtin("apiextensions.k8s.io/v1/CustomResourceDefinition"), { ...definition, status });
+    await api.create(builtin("apiextensions.k8s.io/v1/CustomResourceDefinition"), {
+      ...definition,
+      status,
+    });
   const pod = { spec: { nodeName: "n1", containers: [] }, status: { podIP: node.podIP(0) } };
   await api.create({ ...pods, namespace: "default" }, { metadata: { name: "p" }, ...pod });
   for (let i = 0; i < SETS; i++)
-    await api.create(sets, { metadata: { name: `s${i}`, labels: { role: "unwanted" } }, spec: { nets: nets(i) } });
+    await api.create(sets, {
+      metadata: { name: `s${i}`, labels: { role: "unwanted" } },
+      spec: { nets: nets(i) },
+    });
   return api;
 }
 
 /** Whether the kernel's set has a network. */
 const has = async (node: TestNode, address: string): Promise<boolean> => {
-  const { stdout } = await run([...node.prefix("node"), "nft", "-j", "list", "sets", "table", "ip", "sets-bench"]);
+  const { stdout } = await run([
+    ...node.prefix("node"),
+    "nft",
+    "-j",
+    "list",
+    "sets",
+    "table",
+    "ip",
+    "sets-bench",
+  ]);
   return stdout.includes(address.split("/")[0]!);
 };
 
@@ -65,7 +82,10 @@ async function once(): Promise<Figures> {
     commandPrefix: ["nsenter", `--net=/run/netns/${node.netns("node")}`, "--"],
   });
   await felix.start();
-  const applied = () => Number(/^felix_int_dataplane_apply_time_seconds_count (\d+)/m.exec(felix.metrics.text())?.[1] ?? 0);
+  const applied = () =>
+    Number(
+      /^felix_int_dataplane_apply_time_seconds_count (\d+)/m.exec(felix.metrics.text())?.[1] ?? 0,
+    );
   const untilApplied = async (write: () => Promise<unknown>) => {
     const [before, startedAt] = [applied(), performance.now()];
     await write();
@@ -73,13 +93,17 @@ async function once(): Promise<Figures> {
     return performance.now() - startedAt;
   };
   const all = await untilApplied(() => api.create(policies, policy));
-  if (!(await has(node, network(NETWORKS - 1)))) throw new Error("the kernel lacks networks of the sets");
+  if (!(await has(node, network(NETWORKS - 1))))
+    throw new Error("the kernel lacks networks of the sets");
   // Let follow-up work, such as the conntrack scan, finish before the next measurement.
   await Bun.sleep(1000);
   const one = await untilApplied(() =>
     api.update(
       { ...sets, name: "s0" },
-      { metadata: { name: "s0", labels: { role: "unwanted" } }, spec: { nets: [...nets(0).slice(1), "203.0.113.0/24"] } },
+      {
+        metadata: { name: "s0", labels: { role: "unwanted" } },
+        spec: { nets: [...nets(0).slice(1), "203.0.113.0/24"] },
+      },
     ),
   );
   await felix.stop();
@@ -92,7 +116,12 @@ async function once(): Promise<Figures> {
     if (code !== 0) throw new Error(stderr);
     return performance.now() - startedAt;
   };
-  return { all, one, allPlain: await timed(script), onePlain: await timed("add element ip plain s { 203.0.113.0/24 }\n") };
+  return {
+    all,
+    one,
+    allPlain: await timed(script),
+    onePlain: await timed("add element ip plain s { 203.0.113.0/24 }\n"),
+  };
 }
 
 export async function networkSets({ quick }: BenchOptions): Promise<Row[]> {
@@ -102,7 +131,13 @@ export async function networkSets({ quick }: BenchOptions): Promise<Row[]> {
   for (let i = 0; i < (quick ? 1 : 3); i++) rounds.push(await once());
   const of = (key: keyof Figures) => spread(rounds.map((r) => r[key]));
   const row = (metric: string, ours: Spread, peer: Spread): Row => ({
-    ...{ name: "calico", metric, unit: "ms", ours, peer: `${titleWithVersion("nft", ["nft", "--version"])} alone` },
+    ...{
+      name: "calico",
+      metric,
+      unit: "ms",
+      ours,
+      peer: `${titleWithVersion("nft", ["nft", "--version"])} alone`,
+    },
     ...{ peerValue: peer.median, ratio: ours.median / peer.median, aim: "at most 2×" },
   });
   return [

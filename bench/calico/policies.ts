@@ -1,4 +1,5 @@
-// Network policies on one node of a large cluster: the latency of a change, and the throughput cost of many rules.
+// Network policies on one node of a large cluster: the latency of a change, and the throughput cost
+// of many rules.
 
 import { Felix } from "../../src/calico/felix/mod.ts";
 import { networkPolicies, pods } from "../../src/client/resources.ts";
@@ -23,7 +24,10 @@ const namespaceOf = (i: number) => `n${i % NAMESPACES}`;
 const pod = (i: number, app = i % 10) => ({
   metadata: { name: `p${i}`, namespace: namespaceOf(i), labels: { app: `a${app}` } },
   spec: { nodeName: i < LOCAL ? "n1" : "n2", containers: [] },
-  status: { phase: "Running", podIP: `10.${i < LOCAL ? 99 : 100}.${i >> 8}.${(i & 255) + (i < LOCAL ? 2 : 0)}` },
+  status: {
+    phase: "Running",
+    podIP: `10.${i < LOCAL ? 99 : 100}.${i >> 8}.${(i & 255) + (i < LOCAL ? 2 : 0)}`,
+  },
 });
 
 /** Each policy selects a tenth of its namespace, and allows a tenth of another. */
@@ -59,13 +63,21 @@ async function startFelix(node: TestNode, api: MemoryApi): Promise<Felix> {
   return felix;
 }
 
-const applied = (felix: Felix) => Number(/^felix_int_dataplane_apply_time_seconds_count (\d+)/m.exec(felix.metrics.text())?.[1] ?? 0);
+const applied = (felix: Felix) =>
+  Number(
+    /^felix_int_dataplane_apply_time_seconds_count (\d+)/m.exec(felix.metrics.text())?.[1] ?? 0,
+  );
 
 /** Milliseconds from a write until the last resulting change of the nftables generation. */
-async function untilApplied(node: TestNode, felix: Felix, write: () => Promise<unknown>): Promise<number> {
+async function untilApplied(
+  node: TestNode,
+  felix: Felix,
+  write: () => Promise<unknown>,
+): Promise<number> {
   // Let the previous change's conntrack scan finish.
   await Bun.sleep(PAUSE);
-  const generation = () => inNamespace("net", `/run/netns/${node.netns("node")}`, nftablesGeneration);
+  const generation = () =>
+    inNamespace("net", `/run/netns/${node.netns("node")}`, nftablesGeneration);
   const before = applied(felix);
   let [seen, changed] = [generation(), 0];
   const startedAt = performance.now();
@@ -82,18 +94,24 @@ async function untilApplied(node: TestNode, felix: Felix, write: () => Promise<u
 async function latency(rounds: number): Promise<Row[]> {
   await using node = await TestNode.make(0);
   const api = new MemoryApi();
-  for (let i = 0; i < ENDPOINTS; i++) await api.create({ ...pods, namespace: namespaceOf(i) }, pod(i));
-  for (let i = 0; i < POLICIES; i++) await api.create({ ...networkPolicies, namespace: namespaceOf(i) }, policy(i, 80));
+  for (let i = 0; i < ENDPOINTS; i++)
+    await api.create({ ...pods, namespace: namespaceOf(i) }, pod(i));
+  for (let i = 0; i < POLICIES; i++)
+    await api.create({ ...networkPolicies, namespace: namespaceOf(i) }, policy(i, 80));
   const felix = await startFelix(node, api);
   const [policyTimes, labelTimes]: [number[], number[]] = [[], []];
   for (let round = 0; round < rounds; round++) {
     // Pick the policy that selects this round's pod. Most others select no local pod.
     const i = round + NAMESPACES * (round % 10);
     const target = { ...networkPolicies, namespace: namespaceOf(i), name: `q${i}` };
-    policyTimes.push(await untilApplied(node, felix, () => api.update(target, policy(i, 1000 + round))));
+    policyTimes.push(
+      await untilApplied(node, felix, () => api.update(target, policy(i, 1000 + round))),
+    );
     // Relabel a local pod, so that its set of policies changes.
     const changed = { ...pods, namespace: namespaceOf(round), name: `p${round}` };
-    labelTimes.push(await untilApplied(node, felix, () => api.update(changed, pod(round, (round + 1) % 10))));
+    labelTimes.push(
+      await untilApplied(node, felix, () => api.update(changed, pod(round, (round + 1) % 10))),
+    );
   }
   await felix.stop();
   const row = (metric: string, times: number[]): Row => ({
@@ -114,11 +132,17 @@ async function latency(rounds: number): Promise<Row[]> {
 
 /** Gbit/s of one TCP stream between two pods. */
 async function stream(node: TestNode, seconds: number): Promise<number> {
-  const server = Bun.spawn([...node.prefix(0), "iperf3", "-s", "-1", "--forceflush"], { stdout: "pipe", stderr: "ignore" });
+  const server = Bun.spawn([...node.prefix(0), "iperf3", "-s", "-1", "--forceflush"], {
+    stdout: "pipe",
+    stderr: "ignore",
+  });
   await server.stdout.getReader().read();
   const out = await node.in(1, "iperf3", "-c", node.podIP(0), "-t", String(seconds), "-J");
   await server.exited;
-  return (JSON.parse(out) as { end: { sum_received: { bits_per_second: number } } }).end.sum_received.bits_per_second / 1e9;
+  return (
+    (JSON.parse(out) as { end: { sum_received: { bits_per_second: number } } }).end.sum_received
+      .bits_per_second / 1e9
+  );
 }
 
 async function throughput(rounds: number, seconds: number): Promise<Row[]> {
@@ -128,7 +152,11 @@ async function throughput(rounds: number, seconds: number): Promise<Row[]> {
   for (const i of [0, 1])
     await api.create(
       { ...pods, ...inDefault },
-      { metadata: { name: `p${i}`, labels: {} }, spec: { nodeName: "n1", containers: [] }, status: { podIP: node.podIP(i) } },
+      {
+        metadata: { name: `p${i}`, labels: {} },
+        spec: { nodeName: "n1", containers: [] },
+        status: { podIP: node.podIP(i) },
+      },
     );
   const [ours, without]: [number[], number[]] = [[], []];
   for (let round = 0; round < rounds; round++) {
@@ -141,15 +169,31 @@ async function throughput(rounds: number, seconds: number): Promise<Row[]> {
         { ...networkPolicies, ...inDefault },
         {
           metadata: { name: `q${String(i).padStart(4, "0")}` },
-          spec: { podSelector: {}, policyTypes: ["Ingress"], ingress: [{ ports: [{ port: port(i) }] }] },
+          spec: {
+            podSelector: {},
+            policyTypes: ["Ingress"],
+            ingress: [{ ports: [{ port: port(i) }] }],
+          },
         },
       );
     while (!api.drained || felix.notReady()) await Bun.sleep(5);
-    await node.in("node", "sh", "-c", "until nft list table ip felix-bench 2>/dev/null | grep -q 'dport 5201'; do sleep 0.05; done");
+    await node.in(
+      "node",
+      "sh",
+      "-c",
+      "until nft list table ip felix-bench 2>/dev/null | grep -q 'dport 5201'; do sleep 0.05; done",
+    );
     ours.push(await stream(node, seconds));
-    for (const { metadata } of (await api.list<{ metadata: { name: string } }>({ ...networkPolicies, ...inDefault })).items)
+    for (const { metadata } of (
+      await api.list<{ metadata: { name: string } }>({ ...networkPolicies, ...inDefault })
+    ).items)
       await api.delete({ ...networkPolicies, ...inDefault, name: metadata.name });
-    await node.in("node", "sh", "-c", "while nft list table ip felix-bench >/dev/null 2>&1; do sleep 0.05; done");
+    await node.in(
+      "node",
+      "sh",
+      "-c",
+      "while nft list table ip felix-bench >/dev/null 2>&1; do sleep 0.05; done",
+    );
     await felix.stop();
   }
   const peerValue = spread(without).median;

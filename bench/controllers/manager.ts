@@ -5,7 +5,15 @@ import { join } from "node:path";
 import type * as apps from "../../src/api/gen/apps/v1.ts";
 import type * as discovery from "../../src/api/gen/discovery/v1.ts";
 import { isNotFound } from "../../src/api/status.ts";
-import { configMaps, deployments, endpointSlices, namespaces, pods, resource, services } from "../../src/client/resources.ts";
+import {
+  configMaps,
+  deployments,
+  endpointSlices,
+  namespaces,
+  pods,
+  resource,
+  services,
+} from "../../src/client/resources.ts";
 import type { ApiTransport } from "../../src/client/transport.ts";
 import { MemoryStore } from "../../src/store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../src/testing/api-server.ts";
@@ -25,7 +33,12 @@ export class Manager implements AsyncDisposable {
   readonly #dir: string;
   readonly #api: ApiTransport;
 
-  private constructor(server: TestApiServer, nodes: SimulatedNodes, process: Bun.Subprocess, dir: string) {
+  private constructor(
+    server: TestApiServer,
+    nodes: SimulatedNodes,
+    process: Bun.Subprocess,
+    dir: string,
+  ) {
     this.#server = server;
     this.#nodes = nodes;
     this.#process = process;
@@ -43,7 +56,8 @@ export class Manager implements AsyncDisposable {
     await api.create(namespaces, { metadata: { name: NAMESPACE }, spec: {} });
     const nodes = await SimulatedNodes.start(api, 100);
     const spec = { nodeName: "node-0", containers: [{ name: "c", image: "pause" }] };
-    for (let i = 0; i < podCount; i++) await api.create({ ...pods, namespace: NAMESPACE }, { metadata: { name: `pod-${i}` }, spec });
+    for (let i = 0; i < podCount; i++)
+      await api.create({ ...pods, namespace: NAMESPACE }, { metadata: { name: `pod-${i}` }, spec });
     const dir = mkdtempSync(join(tmpdir(), "kubun-bench-controllers-"));
     const [port] = freePorts(1);
     const flags = [
@@ -56,7 +70,12 @@ export class Manager implements AsyncDisposable {
     const process = Bun.spawn([...command, ...flags], { stdout: "ignore", stderr: "ignore" });
     const manager = new Manager(server, nodes, process, dir);
     await manager.#until("it makes no service account", async () => {
-      const { items } = await api.list({ group: "", version: "v1", resource: "serviceaccounts", namespace: NAMESPACE });
+      const { items } = await api.list({
+        group: "",
+        version: "v1",
+        resource: "serviceaccounts",
+        namespace: NAMESPACE,
+      });
       return items.length > 0 || undefined;
     });
     return manager;
@@ -67,7 +86,8 @@ export class Manager implements AsyncDisposable {
       what,
       TIMEOUT,
       async () => {
-        if (this.#process.exitCode !== null) throw new Error(`the controller manager ended with ${this.#process.exitCode}`);
+        if (this.#process.exitCode !== null)
+          throw new Error(`the controller manager ended with ${this.#process.exitCode}`);
         return condition();
       },
       pause,
@@ -77,23 +97,38 @@ export class Manager implements AsyncDisposable {
   #deployment(name: string): apps.Deployment {
     const labels = { app: name };
     const template = { metadata: { labels }, spec: { containers: [{ name: "c", image: "v1" }] } };
-    return { metadata: { name, namespace: NAMESPACE }, spec: { selector: { matchLabels: labels }, template } };
+    return {
+      metadata: { name, namespace: NAMESPACE },
+      spec: { selector: { matchLabels: labels }, template },
+    };
   }
 
   /** Pods per second, from creating a Deployment to its last endpoint. */
   async rollOut(name: string, replicas: number): Promise<number> {
-    await resource(this.#api, services, NAMESPACE).create({ metadata: { name }, spec: { selector: { app: name }, ports: [{ port: 80 }] } });
+    await resource(this.#api, services, NAMESPACE).create({
+      metadata: { name },
+      spec: { selector: { app: name }, ports: [{ port: 80 }] },
+    });
     const startedAt = performance.now();
     const deployment = this.#deployment(name);
-    await resource(this.#api, deployments, NAMESPACE).create({ ...deployment, spec: { ...deployment.spec, replicas } });
+    await resource(this.#api, deployments, NAMESPACE).create({
+      ...deployment,
+      spec: { ...deployment.spec, replicas },
+    });
     const labelSelector = `kubernetes.io/service-name=${name}`;
     await this.#until("pods are missing", async () => {
       const { status } = await resource(this.#api, deployments, NAMESPACE).get(name);
       return status?.readyReplicas === replicas || undefined;
     });
     await this.#until("endpoints are missing", async () => {
-      const { items } = await this.#api.list<discovery.EndpointSlice>({ ...endpointSlices, namespace: NAMESPACE }, { labelSelector });
-      const ready = items.reduce((n, slice) => n + (slice.endpoints ?? []).filter((e) => e.conditions?.ready).length, 0);
+      const { items } = await this.#api.list<discovery.EndpointSlice>(
+        { ...endpointSlices, namespace: NAMESPACE },
+        { labelSelector },
+      );
+      const ready = items.reduce(
+        (n, slice) => n + (slice.endpoints ?? []).filter((e) => e.conditions?.ready).length,
+        0,
+      );
       return ready === replicas || undefined;
     });
     return (1000 * replicas) / (performance.now() - startedAt);
@@ -105,11 +140,17 @@ export class Manager implements AsyncDisposable {
     const { spec } = await all.get(name);
     const startedAt = performance.now();
     const containers = [{ name: "c", image: "v2" }];
-    const { metadata } = await all.patch(name, "strategic", { spec: { template: { spec: { containers } } } });
+    const { metadata } = await all.patch(name, "strategic", {
+      spec: { template: { spec: { containers } } },
+    });
     await this.#until("the rollout does not end", async () => {
       const { status } = await all.get(name);
       const numbers = [status?.updatedReplicas, status?.replicas, status?.availableReplicas];
-      return (status?.observedGeneration === metadata.generation && numbers.every((n) => n === spec.replicas)) || undefined;
+      return (
+        (status?.observedGeneration === metadata.generation &&
+          numbers.every((n) => n === spec.replicas)) ||
+        undefined
+      );
     });
     return (1000 * spec.replicas!) / (performance.now() - startedAt);
   }
@@ -118,7 +159,10 @@ export class Manager implements AsyncDisposable {
   async fillNamespace(name: string, objects: number): Promise<void> {
     await this.#api.create(namespaces, { metadata: { name }, spec: {} });
     for (let i = 0; i < objects; i++)
-      await this.#api.create({ ...configMaps, namespace: name }, { metadata: { name: `c-${i}` }, data: { a: "b" } });
+      await this.#api.create(
+        { ...configMaps, namespace: name },
+        { metadata: { name: `c-${i}` }, data: { a: "b" } },
+      );
   }
 
   /** Returns the seconds until the namespace is gone. */
@@ -138,7 +182,9 @@ export class Manager implements AsyncDisposable {
 
   async metricsText(): Promise<string> {
     const { ca, admin, server } = this.#server;
-    return (await fetch(`${server}/metrics`, { tls: { ca, cert: admin.cert, key: admin.key } })).text();
+    return (
+      await fetch(`${server}/metrics`, { tls: { ca, cert: admin.cert, key: admin.key } })
+    ).text();
   }
 
   async #requests(): Promise<number> {
@@ -152,7 +198,11 @@ export class Manager implements AsyncDisposable {
   /** Requests per second while nothing changes, excluding watches. */
   async idleRequests(seconds: number): Promise<number> {
     // Wait until the effects of the last change have died down.
-    for (let i = 0, before = -1, now = await this.#requests(); i < 15 && now - before > 2; i++, now = await this.#requests()) {
+    for (
+      let i = 0, before = -1, now = await this.#requests();
+      i < 15 && now - before > 2;
+      i++, now = await this.#requests()
+    ) {
       before = now;
       await Bun.sleep(2000);
     }

@@ -24,7 +24,12 @@ export class SimulatedNodes implements AsyncDisposable {
   static async start(api: ApiTransport, count: number): Promise<SimulatedNodes> {
     const names = Array.from({ length: count }, (_, i) => `node-${i}`);
     const allocatable = { cpu: "64", memory: "256Gi", pods: "2000" };
-    const ready = { type: "Ready", status: "True", lastHeartbeatTime: "2026-01-01T00:00:00Z", lastTransitionTime: "2026-01-01T00:00:00Z" };
+    const ready = {
+      type: "Ready",
+      status: "True",
+      lastHeartbeatTime: "2026-01-01T00:00:00Z",
+      lastTransitionTime: "2026-01-01T00:00:00Z",
+    };
     for (const name of names) {
       const created = await api.create<object>(nodes, { metadata: { name }, spec: {} });
       const status = { allocatable, capacity: allocatable, conditions: [ready] };
@@ -57,11 +62,15 @@ export class SimulatedNodes implements AsyncDisposable {
 
   async #syncPod({ metadata, spec }: core.Pod): Promise<void> {
     const at = { ...pods, namespace: metadata.namespace, name: metadata.name! };
-    if (metadata.deletionTimestamp) return void (await this.#api.delete(at, { gracePeriodSeconds: 0 }));
+    if (metadata.deletionTimestamp)
+      return void (await this.#api.delete(at, { gracePeriodSeconds: 0 }));
     const n = this.#next++;
     const name = this.#names[n % this.#names.length];
     if (!spec.nodeName)
-      await this.#api.create({ ...at, subresource: "binding" }, { metadata: { name: metadata.name }, target: { kind: "Node", name } });
+      await this.#api.create(
+        { ...at, subresource: "binding" },
+        { metadata: { name: metadata.name }, target: { kind: "Node", name } },
+      );
     const podIP = `10.${(n >> 16) & 255}.${(n >> 8) & 255}.${n & 255}`;
     const lastTransitionTime = `${new Date().toISOString().slice(0, -5)}Z`;
     const conditions = [{ type: "Ready", status: "True", lastTransitionTime }];

@@ -1,4 +1,5 @@
-// The server behind the proxies: `backend.ts IP PORT`. Static responses cost it little of the CPU that they share.
+// The server behind the proxies: `backend.ts IP PORT`. Static responses cost it little of the CPU
+// that they share.
 const [hostname, port] = process.argv.slice(2);
 Bun.serve({
   hostname,

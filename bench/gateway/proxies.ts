@@ -8,7 +8,10 @@ import { executable } from "../../src/testing/executable.ts";
 import { baselineExecutable } from "../baseline.ts";
 import { findPeer, type Peer } from "../peers.ts";
 
-/** An address in the benchmark's network namespace, because an EndpointSlice cannot have a loopback address. */
+/**
+ * An address in the benchmark's network namespace, because an EndpointSlice cannot have a loopback
+ * address.
+ */
 export const IP = "198.51.100.2";
 export const HOST = "bench.localhost";
 export const BACKEND_PORT = 8080;
@@ -32,7 +35,13 @@ function writeObjects(dir: string, pair: { cert: string; key: string }): string 
   const metadata = { name: "bench" };
   const backend = { service: { name: "bench", port: { number: 80 } } };
   const items = [
-    { apiVersion: "v1", kind: "Secret", metadata, type: "kubernetes.io/tls", stringData: { "tls.crt": pair.cert, "tls.key": pair.key } },
+    {
+      apiVersion: "v1",
+      kind: "Secret",
+      metadata,
+      type: "kubernetes.io/tls",
+      stringData: { "tls.crt": pair.cert, "tls.key": pair.key },
+    },
     { apiVersion: "v1", kind: "Service", metadata, spec: { ports: [{ port: 80 }] } },
     {
       apiVersion: "discovery.k8s.io/v1",
@@ -46,7 +55,10 @@ function writeObjects(dir: string, pair: { cert: string; key: string }): string 
       apiVersion: "networking.k8s.io/v1",
       kind: "Ingress",
       metadata,
-      spec: { tls: [{ secretName: "bench" }], rules: [{ host: HOST, http: { paths: [{ path: "/", pathType: "Prefix", backend }] } }] },
+      spec: {
+        tls: [{ secretName: "bench" }],
+        rules: [{ host: HOST, http: { paths: [{ path: "/", pathType: "Prefix", backend }] } }],
+      },
     },
   ];
   return file(dir, "objects.json", JSON.stringify({ apiVersion: "v1", kind: "List", items }));
@@ -67,7 +79,10 @@ function traefik({ path, title }: Peer, dir: string): Contender {
   const router = { rule: `Host(\`${HOST}\`)`, service: "bench" };
   const routes = {
     http: {
-      routers: { http: { ...router, entryPoints: ["http"] }, https: { ...router, entryPoints: ["https"], tls: {} } },
+      routers: {
+        http: { ...router, entryPoints: ["http"] },
+        https: { ...router, entryPoints: ["https"], tls: {} },
+      },
       services: { bench: { loadBalancer: { servers: [{ url: `http://${IP}:${BACKEND_PORT}` }] } } },
     },
     tls: { certificates: [{ certFile: join(dir, "tls.crt"), keyFile: join(dir, "tls.key") }] },
@@ -81,13 +96,19 @@ function traefik({ path, title }: Peer, dir: string): Contender {
   return {
     name: title,
     port: 9010,
-    command: [path, ...flags, `--providers.file.filename=${file(dir, "traefik.yaml", JSON.stringify(routes))}`],
+    command: [
+      path,
+      ...flags,
+      `--providers.file.filename=${file(dir, "traefik.yaml", JSON.stringify(routes))}`,
+    ],
   };
 }
 
 /** One process, as the gateway is. */
 function nginx({ path, title }: Peer, dir: string): Contender {
-  const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${dir}/${name};`);
+  const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
+    (name) => `${name}_temp_path ${dir}/${name};`,
+  );
   const config = `daemon off; master_process off; user root root; pid ${dir}/nginx.pid; events {}
 http {
   access_log off; keepalive_requests 1000000000; ${temporary.join(" ")}
@@ -102,7 +123,11 @@ http {
     }
   }
 }`;
-  return { name: title, port: 9020, command: [path, "-e", "stderr", "-c", file(dir, "nginx.conf", config)] };
+  return {
+    name: title,
+    port: 9020,
+    command: [path, "-e", "stderr", "-c", file(dir, "nginx.conf", config)],
+  };
 }
 
 /** Starts a control plane, creates the objects of a file in it, and returns its kubeconfig. */
@@ -112,7 +137,11 @@ export type StartCluster = (name: string, objects: string) => Promise<string>;
  * Ours first, then the peers that are installed.
  * @param baseline an earlier commit to add as a peer, or ""
  */
-export async function prepareContenders(dir: string, startCluster: StartCluster, baseline: string): Promise<Contender[]> {
+export async function prepareContenders(
+  dir: string,
+  startCluster: StartCluster,
+  baseline: string,
+): Promise<Contender[]> {
   const pair = issueCertificate({
     commonName: HOST,
     hosts: [HOST],
@@ -125,7 +154,14 @@ export async function prepareContenders(dir: string, startCluster: StartCluster,
   const gateways = [gateway("kubun", executable, await startCluster("own", objects), 9000)];
   // Two gateways in one cluster would overwrite each other's EndpointSlices.
   if (baseline)
-    gateways.push(gateway(`kubun at ${baseline}`, await baselineExecutable(baseline), await startCluster("baseline", objects), 9030));
+    gateways.push(
+      gateway(
+        `kubun at ${baseline}`,
+        await baselineExecutable(baseline),
+        await startCluster("baseline", objects),
+        9030,
+      ),
+    );
   const peers = [
     [traefik, findPeer("traefik", "version")],
     [nginx, findPeer("nginx", "-v")],

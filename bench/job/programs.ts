@@ -8,7 +8,9 @@ import { ok } from "../cluster.ts";
 import { IMAGE_NAME, type JobImage } from "./image.ts";
 
 /** Seconds, except for `disk` in MiB and the number of `downloads`. */
-export type Figures = Partial<Record<"job" | "load" | "reload" | "pull" | "nextPull" | "delete" | "disk" | "downloads", number>>;
+export type Figures = Partial<
+  Record<"job" | "load" | "reload" | "pull" | "nextPull" | "delete" | "disk" | "downloads", number>
+>;
 
 const nodes = ["job-control-plane", "job-worker", "job-worker2"];
 
@@ -18,7 +20,8 @@ async function timed(work: () => Promise<unknown>): Promise<number> {
   return (performance.now() - started) / 1000;
 }
 
-const diskMiB = async (dir: string): Promise<number> => Number.parseInt(await ok(["du", "-smx", dir]), 10);
+const diskMiB = async (dir: string): Promise<number> =>
+  Number.parseInt(await ok(["du", "-smx", dir]), 10);
 
 /** Keeps one measurement's writes out of the next. */
 const settle = (dir: string): Promise<string> => ok(["sync", "-f", dir]);
@@ -34,7 +37,10 @@ function serveRegistry({ blobs, layerDigests }: JobImage) {
       const [kind, name = ""] = new URL(url).pathname.split("/").slice(-2);
       if (blobs[name] === undefined) return new Response(null, { status: 404 });
       if (method === "GET" && layerDigests.includes(name)) registry.downloads++;
-      const headers = { "content-type": MediaType.manifest, "docker-content-digest": manifestDigest };
+      const headers = {
+        "content-type": MediaType.manifest,
+        "docker-content-digest": manifestDigest,
+      };
       return new Response(Bun.file(blobs[name]), kind === "manifests" ? { headers } : {});
     },
   });
@@ -51,7 +57,12 @@ class KindCluster {
     this.#program = program;
     this.#dir = dir;
     // KUBUN_HOME also holds the layer cache, so it starts empty and the user's stays untouched.
-    this.#env = { KUBUN_HOME: join(dir, "home"), KUBECONFIG: join(dir, "kubeconfig"), HOME: dir, KUBUN_IMAGE_CACHE_SIZE: "" };
+    this.#env = {
+      KUBUN_HOME: join(dir, "home"),
+      KUBECONFIG: join(dir, "kubeconfig"),
+      HOME: dir,
+      KUBUN_IMAGE_CACHE_SIZE: "",
+    };
   }
 
   kind(...args: string[]): Promise<string> {
@@ -59,7 +70,11 @@ class KindCluster {
   }
 
   create(): Promise<string> {
-    const config = { kind: "Cluster", apiVersion: "kind.x-k8s.io/v1alpha4", nodes: [{}, { role: "worker" }, { role: "worker" }] };
+    const config = {
+      kind: "Cluster",
+      apiVersion: "kind.x-k8s.io/v1alpha4",
+      nodes: [{}, { role: "worker" }, { role: "worker" }],
+    };
     writeFileSync(join(this.#dir, "kind.json"), JSON.stringify(config));
     return this.kind("create", "cluster", `--config=${join(this.#dir, "kind.json")}`);
   }
@@ -72,23 +87,38 @@ class KindCluster {
       metadata: { name: nodeName },
       spec: { nodeName, terminationGracePeriodSeconds: 0, containers: [{ name: "job", image }] },
     }));
-    writeFileSync(join(this.#dir, "pods.json"), JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+    writeFileSync(
+      join(this.#dir, "pods.json"),
+      JSON.stringify({ apiVersion: "v1", kind: "List", items }),
+    );
     await ok(["kubectl", "create", "-f", join(this.#dir, "pods.json")], this.#env);
-    await ok(["kubectl", "wait", "pods", "--all", "--for=condition=Ready", "--timeout=30m"], this.#env);
+    await ok(
+      ["kubectl", "wait", "pods", "--all", "--for=condition=Ready", "--timeout=30m"],
+      this.#env,
+    );
   }
 
   /** Returns the seconds that the slowest node's kubelet reports for its pull. */
   async pull(image: string): Promise<number> {
     await this.run(image);
     return await until("an event for each pull", async () => {
-      const events = await ok(["kubectl", "get", "events", "--field-selector=reason=Pulled"], this.#env);
-      const times = [...events.matchAll(/Successfully pulled image \S+ in (\S+)/g)].map(([, time]) => parseDuration(time!) / 1e9);
+      const events = await ok(
+        ["kubectl", "get", "events", "--field-selector=reason=Pulled"],
+        this.#env,
+      );
+      const times = [...events.matchAll(/Successfully pulled image \S+ in (\S+)/g)].map(
+        ([, time]) => parseDuration(time!) / 1e9,
+      );
       return times.length === nodes.length ? Math.max(...times) : undefined;
     });
   }
 }
 
-export async function measureKubun(program: string, image: JobImage, dir: string): Promise<Figures> {
+export async function measureKubun(
+  program: string,
+  image: JobImage,
+  dir: string,
+): Promise<Figures> {
   using registry = serveRegistry(image);
   const cluster = new KindCluster(program, dir);
   const figures: Figures = {};
@@ -120,9 +150,16 @@ export async function measureContainerd(image: JobImage, dir: string): Promise<F
   using registry = serveRegistry(image);
   const socket = join(dir, "containerd.sock");
   const config = join(dir, "config.toml");
-  const plugins = 'disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]';
-  writeFileSync(config, `version = 2\nroot = "${dir}/root"\nstate = "${dir}/state"\n${plugins}\n[grpc]\naddress = "${socket}"\n`);
-  const daemon = Bun.spawn(["containerd", `--config=${config}`], { stdout: "ignore", stderr: "ignore" });
+  const plugins =
+    'disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]';
+  writeFileSync(
+    config,
+    `version = 2\nroot = "${dir}/root"\nstate = "${dir}/state"\n${plugins}\n[grpc]\naddress = "${socket}"\n`,
+  );
+  const daemon = Bun.spawn(["containerd", `--config=${config}`], {
+    stdout: "ignore",
+    stderr: "ignore",
+  });
   const ctr = (...args: string[]) => ok(["ctr", `--address=${socket}`, "images", ...args]);
   try {
     await until("containerd's socket", () => existsSync(socket));
@@ -131,7 +168,13 @@ export async function measureContainerd(image: JobImage, dir: string): Promise<F
     const removal = await timed(() => ctr("rm", "--sync", registry.name));
     await settle(dir);
     const load = await timed(() => ctr("import", image.archive));
-    return { pull, disk, delete: removal, load, reload: await timed(() => ctr("import", image.changedArchive)) };
+    return {
+      pull,
+      disk,
+      delete: removal,
+      load,
+      reload: await timed(() => ctr("import", image.changedArchive)),
+    };
   } finally {
     daemon.kill();
     await daemon.exited;
@@ -142,7 +185,9 @@ export async function measureContainerd(image: JobImage, dir: string): Promise<F
 export async function measureTar({ layers }: JobImage, dir: string): Promise<Figures> {
   const targets = layers.map((_, i) => join(dir, `layer${i}`));
   for (const target of targets) mkdirSync(target);
-  const load = await timed(() => Promise.all(layers.map((file, i) => ok(["tar", "-xf", file, "-C", targets[i]!]))));
+  const load = await timed(() =>
+    Promise.all(layers.map((file, i) => ok(["tar", "-xf", file, "-C", targets[i]!]))),
+  );
   const disk = await diskMiB(dir);
   // Files that have blocks on the disk take longer to delete, and a cluster's have them by then.
   await settle(dir);

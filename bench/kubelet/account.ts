@@ -1,6 +1,13 @@
-// Measures the CPU time of daemons and their children with a cgroup. Containers are excluded, as they have their own.
+// Measures the CPU time of daemons and their children with a cgroup. Containers are excluded, as
+// they have their own.
 import { writeFileSync } from "node:fs";
-import { cgroupDir, cgroupUsage, createCgroup, killCgroup, removeCgroup } from "../../src/platform/linux/cgroup.ts";
+import {
+  cgroupDir,
+  cgroupUsage,
+  createCgroup,
+  killCgroup,
+  removeCgroup,
+} from "../../src/platform/linux/cgroup.ts";
 
 export class Account implements AsyncDisposable {
   readonly #path = `/kubun-bench-${crypto.getRandomValues(new Uint8Array(4)).toHex()}`;

@@ -70,7 +70,11 @@ export class CriPods implements AsyncDisposable {
   }
 
   async exec({ container }: CriPod): Promise<void> {
-    const { exitCode } = await this.#cri.runtime.execSync({ containerId: container, cmd: ["true"], timeout: 60n });
+    const { exitCode } = await this.#cri.runtime.execSync({
+      containerId: container,
+      cmd: ["true"],
+      timeout: 60n,
+    });
     if (exitCode !== 0) throw new Error(`exec ended with ${exitCode}`);
   }
 
@@ -79,7 +83,8 @@ export class CriPods implements AsyncDisposable {
     for (;;) {
       const { status } = await this.#cri.runtime.containerStatus({ containerId: container });
       if (status?.state === ContainerState.CONTAINER_EXITED) {
-        if (status.exitCode !== 0) throw new Error(`the container ended with ${status.exitCode}: ${status.message}`);
+        if (status.exitCode !== 0)
+          throw new Error(`the container ended with ${status.exitCode}: ${status.message}`);
         return Number(status.finishedAt - status.startedAt) / 1e9;
       }
       await Bun.sleep(20);

@@ -27,7 +27,8 @@ import { sleepUntilTerm } from "./cri.ts";
 
 const program = [executable];
 const NAMESPACE = "default";
-const isReady = (object: core.Pod | core.Node) => object.status?.conditions?.some((c) => c.type === "Ready" && c.status === "True");
+const isReady = (object: core.Pod | core.Node) =>
+  object.status?.conditions?.some((c) => c.type === "Ready" && c.status === "True");
 
 export class KubunNode implements AsyncDisposable {
   readonly dir = mkdtempSync(join(tmpdir(), "kubun-bench-"));
@@ -75,37 +76,69 @@ export class KubunNode implements AsyncDisposable {
   }
 
   get #runtimeFlags(): string[] {
-    return [`--root=${this.dir}/root`, `--state=${this.dir}/state`, `--id=${this.#id}`, `--cni-conf-dir=${this.dir}/cni`];
+    return [
+      `--root=${this.dir}/root`,
+      `--state=${this.dir}/state`,
+      `--id=${this.#id}`,
+      `--cni-conf-dir=${this.dir}/cni`,
+    ];
   }
 
   async #start(): Promise<void> {
     const { dir } = this;
     // From the range reserved for benchmarks (RFC 2544).
     const subnet = `198.19.${Number.parseInt(this.#id.slice(0, 2), 16)}.0/24`;
-    const ipam = { type: "host-local", dataDir: `${dir}/ipam`, ranges: [[{ subnet }]], routes: [{ dst: "0.0.0.0/0" }] };
-    writeCniConfig(`${dir}/cni`, [{ type: "bridge", bridge: `kb-${this.#id}`, isGateway: true, hairpinMode: true, ipam }]);
-    this.#spawn("cri", ...this.#runtimeFlags, `--address=${this.socket}`, `--cgroup-parent=${this.cgroupRoot}`);
+    const ipam = {
+      type: "host-local",
+      dataDir: `${dir}/ipam`,
+      ranges: [[{ subnet }]],
+      routes: [{ dst: "0.0.0.0/0" }],
+    };
+    writeCniConfig(`${dir}/cni`, [
+      { type: "bridge", bridge: `kb-${this.#id}`, isGateway: true, hairpinMode: true, ipam },
+    ]);
+    this.#spawn(
+      "cri",
+      ...this.#runtimeFlags,
+      `--address=${this.socket}`,
+      `--cgroup-parent=${this.cgroupRoot}`,
+    );
     await this.#importImage();
 
     const object = (name: string) => ({ metadata: { name, namespace: NAMESPACE } });
     await this.#api.create({ ...serviceAccounts, namespace: NAMESPACE }, object("default"));
-    await this.#api.create({ ...configMaps, namespace: NAMESPACE }, { ...object("kube-root-ca.crt"), data: { "ca.crt": this.#server.ca } });
+    await this.#api.create(
+      { ...configMaps, namespace: NAMESPACE },
+      { ...object("kube-root-ca.crt"), data: { "ca.crt": this.#server.ca } },
+    );
     mkdirSync(join(dir, "kubelet"));
     const [port] = freePorts(1);
     this.#spawn(
       "kubelet",
       `--kubeconfig=${await this.#server.kubeconfigFor("system:node:n1", "system:nodes")}`,
-      ...["--hostname-override=n1", "--node-ip=127.0.0.1", "--address=127.0.0.1", `--port=${port}`, "--healthz-port=0"],
-      ...[`--container-runtime-endpoint=unix://${this.socket}`, `--root-dir=${dir}/kubelet`, `--pod-logs-dir=${dir}/logs`],
+      ...[
+        "--hostname-override=n1",
+        "--node-ip=127.0.0.1",
+        "--address=127.0.0.1",
+        `--port=${port}`,
+        "--healthz-port=0",
+      ],
+      ...[
+        `--container-runtime-endpoint=unix://${this.socket}`,
+        `--root-dir=${dir}/kubelet`,
+        `--pod-logs-dir=${dir}/logs`,
+      ],
       ...[`--cgroup-root=${this.cgroupRoot}`, `--cert-dir=${dir}/kubelet`, "--max-pods=250"],
       // Disable eviction on disk pressure.
       "--eviction-hard=memory.available<1Mi",
     );
     this.#pods.start();
     await until("the node is Ready", 60, async () => {
-      const node = await this.#api.get<core.Node>({ ...nodes, name: "n1" }).catch((error: unknown) => {
-        if (!isNotFound(error)) throw error;
-      });
+      const node = await this.#api
+        .get<core.Node>({ ...nodes, name: "n1" })
+        .catch((error: unknown) => {
+          if (!isNotFound(error)) throw error;
+        });
       return (node && isReady(node)) || undefined;
     });
   }
@@ -122,7 +155,10 @@ export class KubunNode implements AsyncDisposable {
 
   #until(name: string, test: (pod: core.Pod | undefined) => unknown): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const timer = setTimeout(() => reject(new Error(`the pod ${name} does not get there in two minutes; see ${this.dir}`)), 120_000);
+    const timer = setTimeout(
+      () => reject(new Error(`the pod ${name} does not get there in two minutes; see ${this.dir}`)),
+      120_000,
+    );
     this.#waiting.set(name, { test, done: resolve });
     return promise.finally(() => {
       clearTimeout(timer);
@@ -133,8 +169,13 @@ export class KubunNode implements AsyncDisposable {
   /** Resolves when the API says that the pod is Ready. */
   async run(name: string): Promise<void> {
     const ready = this.#until(name, (pod) => pod && isReady(pod));
-    const containers = [{ name: "c", image: IMAGE, imagePullPolicy: "Never", command: sleepUntilTerm }];
-    await this.#api.create({ ...pods, namespace: NAMESPACE }, { metadata: { name }, spec: { nodeName: "n1", containers } });
+    const containers = [
+      { name: "c", image: IMAGE, imagePullPolicy: "Never", command: sleepUntilTerm },
+    ];
+    await this.#api.create(
+      { ...pods, namespace: NAMESPACE },
+      { metadata: { name }, spec: { nodeName: "n1", containers } },
+    );
     await ready;
   }
 

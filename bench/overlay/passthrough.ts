@@ -1,8 +1,10 @@
-// `passthrough.ts LOCAL_IP REMOTE_IP` runs the udp backend's loop of system calls with no packet processing, which is the
-// upper limit for any WebAssembly kernel. It prints "ready", and forwards until it is killed.
+// `passthrough.ts LOCAL_IP REMOTE_IP` runs the udp backend's loop of system calls with no packet
+// processing, which is the upper limit for any WebAssembly kernel. It prints "ready", and forwards
+// until it is killed.
 //
-// Packets from the TUN device are sent unchanged in UDP GSO messages, each with its length and its virtio-net header.
-// This works only over a veth link with offloads, which delivers such a message in one piece.
+// Packets from the TUN device are sent unchanged in UDP GSO messages, each with its length and its
+// virtio-net header. This works only over a veth link with offloads, which delivers such a message
+// in one piece.
 import { type ForwardingKernel, forward } from "../../src/flannel/udp/forward.ts";
 import { loadKernel } from "../../src/flannel/udp/kernel.ts";
 import { OverlayMemory } from "../../src/flannel/udp/memory.ts";
@@ -26,7 +28,10 @@ const IOVEC_LENGTH = 8;
 const PREFIX_BYTES = 4;
 const MAX_UDP_PAYLOAD = 65_507;
 
-/** Returns a kernel that only fills in the arguments of the system calls. `remote` is the other host's sockaddr. */
+/**
+ * Returns a kernel that only fills in the arguments of the system calls. `remote` is the other
+ * host's sockaddr.
+ */
 function passthroughKernel(memory: WebAssembly.Memory, remote: Uint8Array): ForwardingKernel {
   const words = new Uint32Array(memory.buffer);
   const view = new DataView(memory.buffer);
@@ -51,7 +56,8 @@ function passthroughKernel(memory: WebAssembly.Memory, remote: Uint8Array): Forw
     words[(counters + 8 * L.PACKETS) / 4]! += Math.ceil(length / MTU);
     words[(counters + 8 * L.BYTES) / 4]! += length;
   };
-  const sendIovec = (message: number): number => L.AREA_OUT + L.SEND_IOVECS + message * L.IOVEC_BYTES;
+  const sendIovec = (message: number): number =>
+    L.AREA_OUT + L.SEND_IOVECS + message * L.IOVEC_BYTES;
 
   new Uint8Array(memory.buffer).set(remote, L.AREA_OUT + L.NAMES);
   for (let i = 0; i < L.OUT_MAX; i++) {
@@ -89,7 +95,8 @@ function passthroughKernel(memory: WebAssembly.Memory, remote: Uint8Array): Forw
       let writes = 0;
       for (let i = 0; i < messages; i++) {
         let offset = L.AREA_IN + L.ARENA + i * L.IN_BUFFER_BYTES;
-        const end = offset + words[(L.AREA_IN + L.MESSAGES + i * L.MESSAGE_BYTES + L.MESSAGE_LENGTH) / 4]!;
+        const end =
+          offset + words[(L.AREA_IN + L.MESSAGES + i * L.MESSAGE_BYTES + L.MESSAGE_LENGTH) / 4]!;
         while (offset < end) {
           const length = view.getUint32(offset);
           setWrite(writes++, offset + PREFIX_BYTES, length);
@@ -102,10 +109,15 @@ function passthroughKernel(memory: WebAssembly.Memory, remote: Uint8Array): Forw
   };
 }
 
-const [local, remote] = process.argv.slice(2).map((ip) => socketAddress(Uint8Array.from(ip.split("."), Number), PORT));
+const [local, remote] = process.argv
+  .slice(2)
+  .map((ip) => socketAddress(Uint8Array.from(ip.split("."), Number), PORT));
 const tun = openTun(DEVICE, true);
 const socket = openDatagramSocket(local!, SOCKET_BUFFER, true);
-checkSyscall(libc().setsockopt(socket.fd, SOL_UDP, UDP_SEGMENT, ptr(Int32Array.of(MTU)), 4), "setsockopt UDP_SEGMENT");
+checkSyscall(
+  libc().setsockopt(socket.fd, SOL_UDP, UDP_SEGMENT, ptr(Int32Array.of(MTU)), 4),
+  "setsockopt UDP_SEGMENT",
+);
 await mustRun(["ip", "link", "set", DEVICE, "mtu", String(MTU), "up"]);
 await mustRun(["ip", "route", "add", "10.244.0.0/16", "dev", DEVICE]);
 
@@ -113,4 +125,7 @@ const overlay = new OverlayMemory();
 overlay.offload = L.OFFLOAD_HEADER | L.OFFLOAD_SEGMENT;
 console.log("ready");
 // poll(2) ignores the negative descriptor.
-forward({ memory: overlay.memory, tun: tun.fd, socket: socket.fd, wake: -1 }, passthroughKernel(overlay.memory, remote!));
+forward(
+  { memory: overlay.memory, tun: tun.fd, socket: socket.fd, wake: -1 },
+  passthroughKernel(overlay.memory, remote!),
+);

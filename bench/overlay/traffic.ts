@@ -47,9 +47,17 @@ interface Report {
 }
 
 /** @param argv further arguments for the iperf3 client */
-export async function transfer({ hosts }: TestNetwork, dataPath: DataPath, seconds: number, ...argv: string[]): Promise<Transfer> {
+export async function transfer(
+  { hosts }: TestNetwork,
+  dataPath: DataPath,
+  seconds: number,
+  ...argv: string[]
+): Promise<Transfer> {
   const [a, b] = hosts;
-  const server = Bun.spawn(["nsenter", `--net=${b!.podNetns}`, "iperf3", "-s", "-1", "--forceflush"], { stdout: "pipe", stderr: "ignore" });
+  const server = Bun.spawn(
+    ["nsenter", `--net=${b!.podNetns}`, "iperf3", "-s", "-1", "--forceflush"],
+    { stdout: "pipe", stderr: "ignore" },
+  );
   await server.stdout.getReader().read();
   const carriers = [...dataPath.pids, ...softirqs];
   const before = carriers.map((pid) => cpuOf(pid));
@@ -62,7 +70,9 @@ export async function transfer({ hosts }: TestNetwork, dataPath: DataPath, secon
   const lost = udp ? (end.sum.lost_packets ?? 0) / end.sum.packets! : 0;
   const bytes = udp ? end.sum.bytes * (1 - lost) : end.sum_received.bytes;
   const took = udp ? end.sum.seconds : end.sum_received.seconds;
-  const ends = ((end.cpu_utilization_percent.host_total + end.cpu_utilization_percent.remote_total) / 100) * took;
+  const ends =
+    ((end.cpu_utilization_percent.host_total + end.cpu_utilization_percent.remote_total) / 100) *
+    took;
   return {
     gigabits: (bytes * 8) / took / 1e9,
     packets: udp ? (end.sum.packets! * (1 - lost)) / took : 0,
@@ -75,11 +85,30 @@ export async function transfer({ hosts }: TestNetwork, dataPath: DataPath, secon
  * Round-trip times of ICMP echo requests, in microseconds.
  * @param interval seconds between requests; with 0, each follows the previous reply
  */
-export async function roundTrips({ hosts }: TestNetwork, count: number, interval: number): Promise<{ p50: number; p99: number }> {
+export async function roundTrips(
+  { hosts }: TestNetwork,
+  count: number,
+  interval: number,
+): Promise<{ p50: number; p99: number }> {
   // A pipe would wake its reader for every reply, so the output goes through a file.
   const script = 'out=$(mktemp); ping "$@" > "$out"; cat "$out"; rm "$out"';
-  const text = await hosts[0]!.runInPod("sh", "-c", script, "sh", "-U", "-i", String(interval), "-c", String(count), "-w", "10", POD);
-  const times = [...text.matchAll(/time=([\d.]+) ms/g)].map(([, ms]) => Number(ms) * 1000).sort((x, y) => x - y);
+  const text = await hosts[0]!.runInPod(
+    "sh",
+    "-c",
+    script,
+    "sh",
+    "-U",
+    "-i",
+    String(interval),
+    "-c",
+    String(count),
+    "-w",
+    "10",
+    POD,
+  );
+  const times = [...text.matchAll(/time=([\d.]+) ms/g)]
+    .map(([, ms]) => Number(ms) * 1000)
+    .sort((x, y) => x - y);
   if (times.length === 0) throw new Error(`no answer from ${POD}:\n${text}`);
   return { p50: times[times.length >> 1]!, p99: times[Math.floor(times.length * 0.99)]! };
 }
@@ -88,7 +117,10 @@ export async function roundTrips({ hosts }: TestNetwork, count: number, interval
 export async function idleCpu({ pids }: DataPath, seconds: number): Promise<number> {
   const before = threadTimes(pids);
   await Bun.sleep(seconds * 1000);
-  const used = [...threadTimes(pids)].reduce((sum, [thread, ns]) => sum + ns - (before.get(thread) ?? 0), 0);
+  const used = [...threadTimes(pids)].reduce(
+    (sum, [thread, ns]) => sum + ns - (before.get(thread) ?? 0),
+    0,
+  );
   return used / 1e6 / seconds / Math.max(pids.length, 1);
 }
 
@@ -98,7 +130,10 @@ function threadTimes(pids: readonly number[]): Map<string, number> {
   for (const pid of pids)
     for (const thread of readdirSync(`/proc/${pid}/task`)) {
       try {
-        times.set(thread, Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8"), 10));
+        times.set(
+          thread,
+          Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8"), 10),
+        );
       } catch (error) {
         if (existsSync(`/proc/${pid}/task/${thread}`)) throw error;
       }

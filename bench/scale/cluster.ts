@@ -1,4 +1,5 @@
-// A control plane with simulated nodes, and a client that adds and replaces pods while it measures API and startup latency.
+// A control plane with simulated nodes, and a client that adds and replaces pods while it measures
+// API and startup latency.
 import { lstatSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -20,7 +21,9 @@ const PAUSE = 50;
 const bytesIn = (path: string): number => {
   const found = lstatSync(path);
   // Count blocks, because files are preallocated.
-  return found.isDirectory() ? readdirSync(path).reduce((sum, name) => sum + bytesIn(join(path, name)), 0) : found.blocks * 512;
+  return found.isDirectory()
+    ? readdirSync(path).reduce((sum, name) => sum + bytesIn(join(path, name)), 0)
+    : found.blocks * 512;
 };
 
 export interface ChurnResult {
@@ -60,18 +63,34 @@ export class ScaledCluster implements AsyncDisposable {
     const api = new HttpTransport(await loadKubeconfig(kubeconfig), { userAgent: "bench" });
     await api.create(namespaces, { metadata: { name: NAMESPACE } });
     // Pods need the namespace's service account.
-    const account = { group: "", version: "v1", resource: "serviceaccounts", namespace: NAMESPACE, name: "default" };
-    await until("there is no service account", TIMEOUT, () => api.get(account).catch(() => undefined), 100);
+    const account = {
+      group: "",
+      version: "v1",
+      resource: "serviceaccounts",
+      namespace: NAMESPACE,
+      name: "default",
+    };
+    await until(
+      "there is no service account",
+      TIMEOUT,
+      () => api.get(account).catch(() => undefined),
+      100,
+    );
     return new ScaledCluster(dir, api, child);
   }
 
-  /** Adds Deployments until `count` pods are running. Returns the cluster's CPU milliseconds per pod. */
+  /**
+   * Adds Deployments until `count` pods are running. Returns the cluster's CPU milliseconds per
+   * pod.
+   */
   async grow(count: number): Promise<number> {
     const all = resource(this.#api, deployments, NAMESPACE);
     const [before, start] = [this.#deployments, cpuSecondsOf([this.#pid])];
     for (; this.#deployments * PER_DEPLOYMENT < count; this.#deployments++) {
       const labels = { app: `web-${this.#deployments}` };
-      const containers = [{ name: "c", image: "any", resources: { requests: { cpu: "10m", memory: "10Mi" } } }];
+      const containers = [
+        { name: "c", image: "any", resources: { requests: { cpu: "10m", memory: "10Mi" } } },
+      ];
       const spec = {
         replicas: PER_DEPLOYMENT,
         selector: { matchLabels: labels },
@@ -80,19 +99,24 @@ export class ScaledCluster implements AsyncDisposable {
       await all.create({ metadata: { name: labels.app }, spec });
       await this.#running(labels.app);
     }
-    return (1000 * (cpuSecondsOf([this.#pid]) - start)) / ((this.#deployments - before) * PER_DEPLOYMENT);
+    return (
+      (1000 * (cpuSecondsOf([this.#pid]) - start)) / ((this.#deployments - before) * PER_DEPLOYMENT)
+    );
   }
 
   #running(name: string): Promise<true> {
     const all = resource(this.#api, deployments, NAMESPACE);
-    const isReady = async () => (await all.get(name)).status?.readyReplicas === PER_DEPLOYMENT || undefined;
+    const isReady = async () =>
+      (await all.get(name)).status?.readyReplicas === PER_DEPLOYMENT || undefined;
     return until(`the pods of ${name} do not run`, TIMEOUT, isReady, 100);
   }
 
   /** Deletes pods at a fixed rate, and measures their replacement. */
   async replace(perSecond: number, seconds: number): Promise<ChurnResult> {
     const target = { ...pods, namespace: NAMESPACE };
-    const { items, metadata } = await this.#api.list<core.Pod>(target, { limit: perSecond * seconds });
+    const { items, metadata } = await this.#api.list<core.Pod>(target, {
+      limit: perSecond * seconds,
+    });
     const stop = new AbortController();
     const [calls, starts] = [[] as number[], [] as number[]];
     const following = this.#follow(metadata.resourceVersion, starts, stop.signal);
@@ -100,20 +124,40 @@ export class ScaledCluster implements AsyncDisposable {
     const [start, cpu] = [performance.now(), cpuSecondsOf([this.#pid])];
     for (let i = 0; i < seconds; i++) {
       const part = items.slice(i * perSecond, (i + 1) * perSecond - (i === seconds - 1 ? 1 : 0));
-      await Promise.all(part.map((pod) => this.#api.delete({ ...target, name: pod.metadata.name! })));
+      await Promise.all(
+        part.map((pod) => this.#api.delete({ ...target, name: pod.metadata.name! })),
+      );
       await Bun.sleep(Math.max(0, start + 1000 * (i + 1) - performance.now()));
     }
-    await until("replaced pods do not run", TIMEOUT, async () => starts.length >= items.length - 1 || undefined, 20);
+    await until(
+      "replaced pods do not run",
+      TIMEOUT,
+      async () => starts.length >= items.length - 1 || undefined,
+      20,
+    );
     const took = (performance.now() - start) / 1000;
     const used = cpuSecondsOf([this.#pid]) - cpu;
     stop.abort();
     await Promise.all([following, calling]);
-    return { calls: quantile(calls, 0.99), start: quantile(starts, 0.99) / 1000, cpu: used / took, rate: starts.length / took };
+    return {
+      calls: quantile(calls, 0.99),
+      start: quantile(starts, 0.99) / 1000,
+      cpu: used / took,
+      rate: starts.length / took,
+    };
   }
 
-  async #follow(resourceVersion: string | undefined, starts: number[], signal: AbortSignal): Promise<void> {
+  async #follow(
+    resourceVersion: string | undefined,
+    starts: number[],
+    signal: AbortSignal,
+  ): Promise<void> {
     const addedAt = new Map<string, number>();
-    for await (const { type, object } of this.#api.watch<core.Pod>({ ...pods, namespace: NAMESPACE }, { resourceVersion }, signal)) {
+    for await (const { type, object } of this.#api.watch<core.Pod>(
+      { ...pods, namespace: NAMESPACE },
+      { resourceVersion },
+      signal,
+    )) {
       const { metadata, status } = object as core.Pod;
       const { uid = "" } = metadata;
       if (type === "ADDED") addedAt.set(uid, performance.now());
@@ -131,7 +175,10 @@ export class ScaledCluster implements AsyncDisposable {
       const start = performance.now();
       try {
         if (i % 2 === 0) await this.#api.get(target);
-        else await this.#api.patch(target, "merge", { metadata: { annotations: { look: String(i) } } });
+        else
+          await this.#api.patch(target, "merge", {
+            metadata: { annotations: { look: String(i) } },
+          });
       } catch (error) {
         if (!isNotFound(error)) throw error;
       }

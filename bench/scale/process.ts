@@ -1,4 +1,5 @@
-// A single-process control plane with simulated nodes and an on-disk store. It prints its kubeconfig's path when ready.
+// A single-process control plane with simulated nodes and an on-disk store. It prints its
+// kubeconfig's path when ready.
 import { startApiServer } from "../../src/testing/api-server.ts";
 import "../../src/controllers/all.ts";
 import { ControllerManager } from "../../src/controllers/mod.ts";
@@ -10,11 +11,13 @@ const [dataDir = "", nodes] = process.argv.slice(2);
 const store = new Store({ dataDir, autoMaintenance: true });
 await store.start();
 const server = await startApiServer({ store: store.client() });
-const as = (name: string, ...groups: string[]) => server.api.transport({ name, groups: [...groups, "system:authenticated"] });
+const as = (name: string, ...groups: string[]) =>
+  server.api.transport({ name, groups: [...groups, "system:authenticated"] });
 const parts = [
   new ControllerManager({
     transport: as("system:kube-controller-manager"),
-    transportAs: (account) => as(`system:serviceaccount:kube-system:${account}`, "system:serviceaccounts"),
+    transportAs: (account) =>
+      as(`system:serviceaccount:kube-system:${account}`, "system:serviceaccounts"),
   }),
   new Scheduler({ transport: as("system:kube-scheduler") }),
   new Simulation({ transport: as("simulation", "system:masters"), simulatedNodes: Number(nodes) }),

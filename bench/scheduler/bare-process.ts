@@ -1,5 +1,5 @@
-// Runs one workload on the bare scheduler and prints the result as JSON. Each run has its own process, because earlier
-// runs slow down later ones.
+// Runs one workload on the bare scheduler and prints the result as JSON. Each run has its own
+// process, because earlier runs slow down later ones.
 import { Bare } from "./bare.ts";
 import { workloads } from "./workloads.ts";
 

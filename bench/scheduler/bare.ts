@@ -62,7 +62,9 @@ export class Bare {
 
   /** Clones each pod, as if it had been decoded from the API server. */
   #pods(count: number, first: number): coreV1.Pod[] {
-    return Array.from({ length: count }, (_, i) => structuredClone(podOf(this.#workload, first + i, `pod-${this.#created++}`)));
+    return Array.from({ length: count }, (_, i) =>
+      structuredClone(podOf(this.#workload, first + i, `pod-${this.#created++}`)),
+    );
   }
 
   /** Pops the next batch, and separately the first pod that does not fit into it. */
@@ -114,15 +116,27 @@ export class Bare {
     if (meanwhile === "churn") {
       const extra = nodeOf(this.#workload, this.#workload.nodes + this.#others);
       this.#cache.setNode(extra);
-      this.#queue.onClusterEvent({ resource: "node", change: "added", node: extra }, performance.now());
+      this.#queue.onClusterEvent(
+        { resource: "node", change: "added", node: extra },
+        performance.now(),
+      );
       this.#cache.removeNode(extra.metadata.name!);
     }
     if (meanwhile === undefined || meanwhile === "gated") return;
     const info = podInfo(otherPod(name, meanwhile), this.#cache.columns);
     const [at] = this.#cycle.run([info], false);
     if (at) return this.#cache.assumePod(info, at.name);
-    const { preemptionCandidates } = diagnose(info, this.#cache, { topology: this.#topology.rules(info) });
-    const victims = findCandidates(info, preemptionCandidates, this.#cache, [], () => undefined, this.#random);
+    const { preemptionCandidates } = diagnose(info, this.#cache, {
+      topology: this.#topology.rules(info),
+    });
+    const victims = findCandidates(
+      info,
+      preemptionCandidates,
+      this.#cache,
+      [],
+      () => undefined,
+      this.#random,
+    );
     if (typeof victims === "string") return;
     const { nodeInfo: where, victims: gone } = pickOneNodeForPreemption(victims);
     for (const victim of gone) this.#cache.removePod(victim.key);

@@ -22,23 +22,36 @@ export function podOf({ labels, spec, each }: Workload, i: number, name = `pod-$
   return pod(name, { labels: own.labels ?? labels, spec: { ...spec, ...own.spec } }, own.namespace);
 }
 
-export function pod(name: string, { labels, spec }: Pick<Workload, "labels" | "spec">, namespace = NAMESPACE): coreV1.Pod {
+export function pod(
+  name: string,
+  { labels, spec }: Pick<Workload, "labels" | "spec">,
+  namespace = NAMESPACE,
+): coreV1.Pod {
   const requests = { cpu: "100m", memory: "500Mi" };
   const containers = [{ name: "c", image: "pause", resources: { requests } }];
-  return { metadata: { name, namespace, ...(labels ? { labels } : {}) }, spec: { containers, ...spec } } as unknown as coreV1.Pod;
+  return {
+    metadata: { name, namespace, ...(labels ? { labels } : {}) },
+    spec: { containers, ...spec },
+  } as unknown as coreV1.Pod;
 }
 
 /** A background pod, which is unschedulable or preempts others. */
 export function otherPod(name: string, meanwhile: Workload["meanwhile"]): coreV1.Pod {
   const cpu = meanwhile === "preemptors" ? "3" : "9";
-  const containers = [{ name: "c", image: "pause", resources: { requests: { cpu, memory: "500Mi" } } }];
+  const containers = [
+    { name: "c", image: "pause", resources: { requests: { cpu, memory: "500Mi" } } },
+  ];
   return pod(name, { spec: { priority: 10, containers } });
 }
 
-export const gatedPod = (i: number): coreV1.Pod => pod(`gated-${i}`, { spec: { schedulingGates: [{ name: "wait" }] } });
+export const gatedPod = (i: number): coreV1.Pod =>
+  pod(`gated-${i}`, { spec: { schedulingGates: [{ name: "wait" }] } });
 
 /** Milliseconds between background events. */
 export const pauseOf = ({ meanwhile }: Workload): number => (meanwhile === "churn" ? 1000 : 200);
 
 export const serviceOf = ({ labels }: Workload): coreV1.Service =>
-  ({ metadata: { name: "s", namespace: NAMESPACE }, spec: { selector: labels, ports: [{ port: 80 }] } }) as coreV1.Service;
+  ({
+    metadata: { name: "s", namespace: NAMESPACE },
+    spec: { selector: labels, ports: [{ port: 80 }] },
+  }) as coreV1.Service;

@@ -1,4 +1,5 @@
-// Measures how fast a scheduler process binds a workload's pods, against an API server with an on-disk store.
+// Measures how fast a scheduler process binds a workload's pods, against an API server with an
+// on-disk store.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,8 +16,9 @@ import type { Workload } from "./workloads.ts";
 
 const CONCURRENCY = 64;
 /**
- * A scheduler that binds fewer pods than this in this time is stopped, because its rate is known by then. A faster one
- * must finish: it may be waiting for the API server, with nodes already chosen for many pods that are not bound yet.
+ * A scheduler that binds fewer pods than this in this time is stopped, because its rate is known by
+ * then. A faster one must finish: it may be waiting for the API server, with nodes already chosen
+ * for many pods that are not bound yet.
  */
 const slowScheduler = { pods: 1000, milliseconds: 5000 };
 const PROBE = "probe";
@@ -46,29 +48,42 @@ async function each(count: number, write: (i: number) => Promise<unknown>): Prom
 
 async function makeNode(api: ApiTransport, node: coreV1.Node): Promise<void> {
   const created = await api.create<coreV1.Node>(nodes, node);
-  await api.update({ ...nodes, name: created.metadata.name!, subresource: "status" }, { ...created, status: node.status });
+  await api.update(
+    { ...nodes, name: created.metadata.name!, subresource: "status" },
+    { ...created, status: node.status },
+  );
 }
 
-const makePod = (api: ApiTransport, pod: coreV1.Pod) => api.create({ ...pods, namespace: pod.metadata.namespace }, pod);
+const makePod = (api: ApiTransport, pod: coreV1.Pod) =>
+  api.create({ ...pods, namespace: pod.metadata.namespace }, pod);
 
 /** Creates the initial state, in which the initial pods are already bound. */
 async function fill(api: ApiTransport, workload: Workload, measured: number): Promise<void> {
   const all = ["sched-0", "sched-1", ...Array.from({ length: 100 }, (_, i) => `ns-${i}`)];
-  for (const name of all) await api.create(namespaces, { metadata: { name, labels: { team: "devops" } }, spec: {} });
+  for (const name of all)
+    await api.create(namespaces, { metadata: { name, labels: { team: "devops" } }, spec: {} });
   await each(workload.nodes, (i) => makeNode(api, nodeOf(workload, i)));
-  if (workload.service) await api.create({ ...services, namespace: "sched-0" }, serviceOf(workload));
-  if (workload.meanwhile === "gated") await each(Math.min(10_000, measured), (i) => makePod(api, gatedPod(i)));
+  if (workload.service)
+    await api.create({ ...services, namespace: "sched-0" }, serviceOf(workload));
+  if (workload.meanwhile === "gated")
+    await each(Math.min(10_000, measured), (i) => makePod(api, gatedPod(i)));
   await each(workload.before, (i) => {
     const pod = podOf(workload, i);
     return makePod(api, { ...pod, spec: { ...pod.spec, nodeName: `node-${i % workload.nodes}` } });
   });
   // The probe pod's binding shows that the scheduler has started.
-  if (workload.arrival) await makePod(api, pod(PROBE, { spec: { containers: [{ name: "c", image: "pause" }] } }));
+  if (workload.arrival)
+    await makePod(api, pod(PROBE, { spec: { containers: [{ name: "c", image: "pause" }] } }));
   else await each(measured, (i) => makePod(api, podOf(workload, workload.before + i)));
 }
 
 /** Creates the measured pods at the workload's pace, and notes when each was sent. */
-async function arrive(api: ApiTransport, workload: Workload, measured: number, sent: Map<string, number>): Promise<void> {
+async function arrive(
+  api: ApiTransport,
+  workload: Workload,
+  measured: number,
+  sent: Map<string, number>,
+): Promise<void> {
   const startedAt = performance.now();
   await each(measured, async (i) => {
     const pause = startedAt + (1000 * i) / workload.arrival! - performance.now();
@@ -84,7 +99,10 @@ async function backgroundEvent(api: ApiTransport, workload: Workload, i: number)
   const pod = otherPod(`other-${i}`, workload.meanwhile);
   await makePod(api, pod);
   if (workload.meanwhile !== "churn") return;
-  const [node, service] = [nodeOf(workload, workload.nodes + i), serviceOf({ ...workload, labels: { app: "churn" } })];
+  const [node, service] = [
+    nodeOf(workload, workload.nodes + i),
+    serviceOf({ ...workload, labels: { app: "churn" } }),
+  ];
   await makeNode(api, node);
   await api.create({ ...services, namespace: "sched-0" }, service);
   await resource(api, nodes).delete(node.metadata.name!);
@@ -96,7 +114,11 @@ async function backgroundEvent(api: ApiTransport, workload: Workload, i: number)
  * @param command the scheduler's command, without the common flags
  * @param max the maximum number of measured pods
  */
-export async function bind(command: readonly string[], workload: Workload, max: number): Promise<BindResult> {
+export async function bind(
+  command: readonly string[],
+  workload: Workload,
+  max: number,
+): Promise<BindResult> {
   await using cleanup = new AsyncDisposableStack();
   const dataDir = mkdtempSync(join(tmpdir(), "kubun-bench-scheduler-"));
   cleanup.defer(() => rmSync(dataDir, { recursive: true, force: true }));
@@ -130,17 +152,24 @@ export async function bind(command: readonly string[], workload: Workload, max: 
   await informers.synced();
 
   const [port] = freePorts(1);
-  const flags = [`--kubeconfig=${server.kubeconfig}`, `--secure-port=${port}`, "--bind-address=127.0.0.1", "--leader-elect=false"];
+  const flags = [
+    `--kubeconfig=${server.kubeconfig}`,
+    `--secure-port=${port}`,
+    "--bind-address=127.0.0.1",
+    "--leader-elect=false",
+  ];
   const scheduler = Bun.spawn([...command, ...flags], { stdout: "ignore", stderr: "ignore" });
   const waitUntil = <T>(what: string, condition: () => T | undefined) =>
     until(`${command[0]} has not ${what}`, 300, async () => {
-      if (scheduler.exitCode !== null) throw new Error(`${command.join(" ")} ended with ${scheduler.exitCode}`);
+      if (scheduler.exitCode !== null)
+        throw new Error(`${command.join(" ")} ended with ${scheduler.exitCode}`);
       return condition();
     });
   let others = 0;
   let background = Promise.resolve();
   const disturb = () => {
-    if (workload.meanwhile && workload.meanwhile !== "gated") background = background.then(() => backgroundEvent(api, workload, others++));
+    if (workload.meanwhile && workload.meanwhile !== "gated")
+      background = background.then(() => backgroundEvent(api, workload, others++));
   };
   let timer: ReturnType<typeof setInterval> | undefined;
   try {
@@ -148,13 +177,17 @@ export async function bind(command: readonly string[], workload: Workload, max: 
     disturb();
     timer = setInterval(disturb, pauseOf(workload));
     if (workload.arrival) await arrive(api, workload, measured, sent);
-    const isSlow = () => !workload.arrival && last - at > slowScheduler.milliseconds && measured - waiting.size < slowScheduler.pods;
+    const isSlow = () =>
+      !workload.arrival &&
+      last - at > slowScheduler.milliseconds &&
+      measured - waiting.size < slowScheduler.pods;
     await waitUntil("bound all pods", () => waiting.size === 0 || isSlow() || undefined);
     const boundPods = measured - waiting.size;
     const rate = (1000 * boundPods) / (last - at);
     const spent = (1000 * (cpuSecondsOf([scheduler.pid]) - cpu)) / boundPods;
     // The first victim of a short run may not be gone yet.
-    if (workload.preempts) await until(`${command[0]} has preempted no pod`, 10, async () => preempted > 0 || undefined);
+    if (workload.preempts)
+      await until(`${command[0]} has preempted no pod`, 10, async () => preempted > 0 || undefined);
     return { rate, waits, cpu: spent, preempted, memory: memoryOf([scheduler.pid]).pss };
   } finally {
     clearInterval(timer);

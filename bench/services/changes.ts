@@ -9,7 +9,10 @@ const ENDPOINTS = 10;
 const PAUSE = 1200;
 
 const endpoints = (i: number) =>
-  Array.from({ length: ENDPOINTS }, (_, n) => `10.100.${((i * ENDPOINTS + n) >> 8) & 255}.${(i * ENDPOINTS + n) & 255}`);
+  Array.from(
+    { length: ENDPOINTS },
+    (_, n) => `10.100.${((i * ENDPOINTS + n) >> 8) & 255}.${(i * ENDPOINTS + n) & 255}`,
+  );
 
 /** Times at which the kernel's tables changed. */
 class Changes implements Disposable {
@@ -18,7 +21,10 @@ class Changes implements Disposable {
   #text = "";
 
   constructor(machine: Machine) {
-    this.#child = machine.spawn(process.execPath, new URL("generations.ts", import.meta.url).pathname);
+    this.#child = machine.spawn(
+      process.execPath,
+      new URL("generations.ts", import.meta.url).pathname,
+    );
     this.#lines = this.#child.stdout.getReader();
   }
 

@@ -1,5 +1,6 @@
-// `client.ts SECONDS ADDRESS:PORT…` makes one request per connection, 16 at a time, and prints the connection rate of
-// each address. It alternates between the addresses, so that other load affects them equally.
+// `client.ts SECONDS ADDRESS:PORT…` makes one request per connection, 16 at a time, and prints the
+// connection rate of each address. It alternates between the addresses, so that other load affects
+// them equally.
 export {};
 
 const [seconds = "1", ...targets] = process.argv.slice(2);
@@ -15,7 +16,8 @@ function once(target: string): Promise<number | undefined> {
     hostname,
     port: Number(port),
     socket: {
-      open: (socket) => void socket.write(`GET / HTTP/1.1\r\nHost: ${hostname}\r\nConnection: close\r\n\r\n`),
+      open: (socket) =>
+        void socket.write(`GET / HTTP/1.1\r\nHost: ${hostname}\r\nConnection: close\r\n\r\n`),
       data(socket) {
         resolve(performance.now() - startedAt);
         socket.end();
@@ -41,4 +43,8 @@ await Promise.all(
     }
   }),
 );
-console.log(JSON.stringify(times.map(({ count, total }) => (count === 0 ? 0 : (1000 * PARALLEL * count) / total))));
+console.log(
+  JSON.stringify(
+    times.map(({ count, total }) => (count === 0 ? 0 : (1000 * PARALLEL * count) / total)),
+  ),
+);

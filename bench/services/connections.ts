@@ -47,7 +47,10 @@ export async function connections({ quick }: BenchOptions): Promise<Row[]> {
   };
   for (const program of [ours, ...(kubeProxy ? [kubeProxy] : [])]) {
     await using _proxy = await machine.proxy(program);
-    await compare(program === ours ? "a ClusterIP" : `a ClusterIP of ${program.name}`, `${machine.addressOf(0)}:80`);
+    await compare(
+      program === ours ? "a ClusterIP" : `a ClusterIP of ${program.name}`,
+      `${machine.addressOf(0)}:80`,
+    );
   }
   const haproxy = findPeer("haproxy", "-v");
   if (haproxy) {

@@ -33,8 +33,11 @@ const client = (address: string) => `
 export async function flows({ quick }: BenchOptions): Promise<Row[]> {
   await using machine = await Machine.make(2);
   const { node } = machine;
-  for (const address of addresses) await node.in(0, "ip", "addr", "add", `${address}/24`, "dev", "eth0");
-  const serving = Bun.spawn([...node.prefix(0), process.execPath, "-e", server], { stdout: "pipe" });
+  for (const address of addresses)
+    await node.in(0, "ip", "addr", "add", `${address}/24`, "dev", "eth0");
+  const serving = Bun.spawn([...node.prefix(0), process.execPath, "-e", server], {
+    stdout: "pipe",
+  });
   try {
     await serving.stdout.getReader().read();
     await machine.fill(0, 1, () => addresses, "UDP");
@@ -62,10 +65,13 @@ export async function flows({ quick }: BenchOptions): Promise<Row[]> {
 
 /** The percentage of flows whose endpoint changed. */
 async function moved(machine: Machine, leaving: number): Promise<number> {
-  const child = Bun.spawn([...machine.node.prefix(1), process.execPath, "-e", client(machine.addressOf(0))], {
-    stdin: "pipe",
-    stdout: "pipe",
-  });
+  const child = Bun.spawn(
+    [...machine.node.prefix(1), process.execPath, "-e", client(machine.addressOf(0))],
+    {
+      stdin: "pipe",
+      stdout: "pipe",
+    },
+  );
   const lines = child.stdout.pipeThrough(new TextDecoderStream()).getReader();
   const query = async () => {
     child.stdin.write("again\n");

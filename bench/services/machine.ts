@@ -15,7 +15,10 @@ export interface ProxyProgram {
   command: readonly string[];
 }
 
-export const ours: ProxyProgram = { name: "ours", command: [executable, "proxy", "--nftables-table=bench"] };
+export const ours: ProxyProgram = {
+  name: "ours",
+  command: [executable, "proxy", "--nftables-table=bench"],
+};
 const upstream = findPeer("kube-proxy");
 /** Conntrack limits are global, and cannot be set from a namespace. */
 const unlimited = [
@@ -46,16 +49,34 @@ export class Machine implements AsyncDisposable {
   static async make(pods: number): Promise<Machine> {
     const node = await TestNode.make(pods);
     const link = node.name.replace("kbpx-", "kbapi-");
-    await sh("ip", "link", "add", link, "type", "veth", "peer", "name", "api0", "netns", node.netns("node"));
+    await sh(
+      "ip",
+      "link",
+      "add",
+      link,
+      "type",
+      "veth",
+      "peer",
+      "name",
+      "api0",
+      "netns",
+      node.netns("node"),
+    );
     await sh("ip", "addr", "add", `${HOST_IP}/30`, "dev", link);
     await sh("ip", "link", "set", link, "up");
     await node.in("node", "ip", "addr", "add", `${NODE_IP}/30`, "dev", "api0");
     await node.in("node", "ip", "link", "set", "api0", "up");
-    const machine = new Machine(node, await startApiServer({ listen: [{ host: HOST_IP, port: 0 }], certificateHosts: [HOST_IP] }));
+    const machine = new Machine(
+      node,
+      await startApiServer({ listen: [{ host: HOST_IP, port: 0 }], certificateHosts: [HOST_IP] }),
+    );
     // Upstream's proxy waits for its node.
     const created = await machine.api.create<object>(nodes, { metadata: { name: "n1" }, spec: {} });
     const status = { addresses: [{ type: "InternalIP", address: node.ip }] };
-    await machine.api.update({ ...nodes, name: "n1", subresource: "status" }, { ...created, status });
+    await machine.api.update(
+      { ...nodes, name: "n1", subresource: "status" },
+      { ...created, status },
+    );
     return machine;
   }
 
@@ -72,23 +93,41 @@ export class Machine implements AsyncDisposable {
   /** Runs a program in the node's network. */
   spawn(...command: string[]): Bun.Subprocess<"ignore", "pipe", "inherit" | "ignore"> {
     const enter = ["nsenter", `--net=/run/netns/${this.node.netns("node")}`, "--"];
-    return Bun.spawn([...enter, ...command], { stdin: "ignore", stdout: "pipe", stderr: process.env.KUBUN_DEBUG ? "inherit" : "ignore" });
+    return Bun.spawn([...enter, ...command], {
+      stdin: "ignore",
+      stdout: "pipe",
+      stderr: process.env.KUBUN_DEBUG ? "inherit" : "ignore",
+    });
   }
 
   /** Creates the Services numbered [from, to), with their EndpointSlices. */
-  async fill(from: number, to: number, endpoints: (i: number) => string[], protocol: Protocol = "TCP"): Promise<void> {
+  async fill(
+    from: number,
+    to: number,
+    endpoints: (i: number) => string[],
+    protocol: Protocol = "TCP",
+  ): Promise<void> {
     for (let i = from; i < to; i++) {
       await this.api.create(
         { ...services, namespace: "default" },
-        { metadata: { name: nameOf(i) }, spec: { clusterIP: this.addressOf(i), ports: [{ port: 80, protocol }] } },
+        {
+          metadata: { name: nameOf(i) },
+          spec: { clusterIP: this.addressOf(i), ports: [{ port: 80, protocol }] },
+        },
       );
-      await this.api.create({ ...endpointSlices, namespace: "default" }, this.#slice(i, endpoints(i), protocol));
+      await this.api.create(
+        { ...endpointSlices, namespace: "default" },
+        this.#slice(i, endpoints(i), protocol),
+      );
     }
   }
 
   move(i: number, endpoints: string[], protocol: Protocol = "TCP"): Promise<unknown> {
     const created = this.#slice(i, endpoints, protocol);
-    return this.api.update({ ...endpointSlices, namespace: "default", name: created.metadata.name! }, created);
+    return this.api.update(
+      { ...endpointSlices, namespace: "default", name: created.metadata.name! },
+      created,
+    );
   }
 
   #slice(i: number, endpoints: string[], protocol: Protocol) {
@@ -101,7 +140,11 @@ export class Machine implements AsyncDisposable {
 
   /** Starts a proxy; resolves when it says that it is healthy. */
   async proxy({ command }: ProxyProgram): Promise<AsyncDisposable> {
-    const flags = [`--kubeconfig=${this.#server.kubeconfig}`, "--hostname-override=n1", `--cluster-cidr=${this.node.podCidr}`];
+    const flags = [
+      `--kubeconfig=${this.#server.kubeconfig}`,
+      "--hostname-override=n1",
+      `--cluster-cidr=${this.node.podCidr}`,
+    ];
     const child = this.spawn(...command, ...flags);
     const healthy = () =>
       this.node.in("node", "curl", "-sf", "--max-time", "1", "http://127.0.0.1:10256/healthz").then(
@@ -109,7 +152,8 @@ export class Machine implements AsyncDisposable {
         () => false,
       );
     for (const end = performance.now() + 120_000; !(await healthy()); await Bun.sleep(20)) {
-      if (child.exitCode !== null) throw new Error(`${command.join(" ")} ended with ${child.exitCode}`);
+      if (child.exitCode !== null)
+        throw new Error(`${command.join(" ")} ended with ${child.exitCode}`);
       if (performance.now() > end) throw new Error(`${command.join(" ")} is not healthy`);
     }
     return {

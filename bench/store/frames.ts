@@ -28,7 +28,9 @@ const value = new Uint8Array(256).fill(0x78);
 export const put = framed(PutRequestSchema, { key: hotKey, value });
 export const get = framed(RangeRequestSchema, { key: hotKey });
 export const getSerializable = framed(RangeRequestSchema, { key: hotKey, serializable: true });
-/** A Kubernetes update: put if the comparison succeeds, as it always does here, and otherwise get. */
+/**
+ * A Kubernetes update: put if the comparison succeeds, as it always does here, and otherwise get.
+ */
 export const txn = framed(TxnRequestSchema, {
   compare: [
     {
@@ -41,4 +43,6 @@ export const txn = framed(TxnRequestSchema, {
   success: [{ request: { case: "requestPut", value: { key: hotKey, value } } }],
   failure: [{ request: { case: "requestRange", value: { key: hotKey } } }],
 });
-export const watch = framed(WatchRequestSchema, { requestUnion: { case: "createRequest", value: { key: hotKey } } });
+export const watch = framed(WatchRequestSchema, {
+  requestUnion: { case: "createRequest", value: { key: hotKey } },
+});

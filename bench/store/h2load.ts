@@ -3,7 +3,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-export const noH2load = Bun.which("h2load") ? undefined : "no h2load on PATH (Debian package nghttp2-client)";
+export const noH2load = Bun.which("h2load")
+  ? undefined
+  : "no h2load on PATH (Debian package nghttp2-client)";
 
 export interface Load {
   endpoint: string;
@@ -41,15 +43,29 @@ export async function load(l: Load): Promise<LoadResult> {
     const log = join(dir, "log");
     writeFileSync(body, l.body);
     const { connections, streams } = shape(l.clients);
-    const flags = [`-n${l.requests}`, `-c${connections}`, `-m${streams}`, `-d${body}`, `--log-file=${log}`];
+    const flags = [
+      `-n${l.requests}`,
+      `-c${connections}`,
+      `-m${streams}`,
+      `-d${body}`,
+      `--log-file=${log}`,
+    ];
     const headers = ["-H", "te: trailers", "-H", "content-type: application/grpc"];
-    const p = Bun.spawn(["taskset", "-c", l.cpus, "h2load", ...flags, ...headers, `http://${l.endpoint}${l.path}`], {
-      stdout: "pipe",
-      stderr: "pipe",
-    });
-    const [out, err, code] = await Promise.all([new Response(p.stdout).text(), new Response(p.stderr).text(), p.exited]);
+    const p = Bun.spawn(
+      ["taskset", "-c", l.cpus, "h2load", ...flags, ...headers, `http://${l.endpoint}${l.path}`],
+      {
+        stdout: "pipe",
+        stderr: "pipe",
+      },
+    );
+    const [out, err, code] = await Promise.all([
+      new Response(p.stdout).text(),
+      new Response(p.stderr).text(),
+      p.exited,
+    ]);
     const succeeded = Number(/(\d+) succeeded/.exec(out)?.[1]);
-    if (code !== 0 || succeeded !== l.requests) throw new Error(`h2load: ${succeeded} of ${l.requests} succeeded\n${out}${err}`);
+    if (code !== 0 || succeeded !== l.requests)
+      throw new Error(`h2load: ${succeeded} of ${l.requests} succeeded\n${out}${err}`);
     return { ...timesOf(readFileSync(log, "utf8")), bytes: Number(/\((\d+)\) data/.exec(out)![1]) };
   } finally {
     rmSync(dir, { recursive: true, force: true });
@@ -69,6 +85,7 @@ function timesOf(log: string): { perSecond: number; p50: number; p99: number } {
     last = Math.max(last, start + took);
   }
   durations.sort((a, b) => a - b);
-  const at = (share: number) => durations[Math.min(durations.length - 1, Math.floor(durations.length * share))]! / 1000;
+  const at = (share: number) =>
+    durations[Math.min(durations.length - 1, Math.floor(durations.length * share))]! / 1000;
   return { perSecond: durations.length / ((last - first) / 1e6), p50: at(0.5), p99: at(0.99) };
 }

@@ -47,7 +47,8 @@ export class Cluster implements AsyncDisposable {
   /** Starts the members; resolves when the leader serves. */
   static async start(kind: Kind, size: number, cpus: Cpus): Promise<Cluster> {
     const members: MemberProcess[] = [];
-    for (let i = 0; i < size; i++) members.push({ name: `m${i}`, client: freePort(), peer: freePort(), dir: "" });
+    for (let i = 0; i < size; i++)
+      members.push({ name: `m${i}`, client: freePort(), peer: freePort(), dir: "" });
     const cluster = new Cluster(kind, cpus, members);
     try {
       await cluster.up();
@@ -69,11 +70,18 @@ export class Cluster implements AsyncDisposable {
     const deadline = 60;
     await until(`${this.kind} does not serve`, deadline, async () => {
       for (const [i, m] of this.#members.entries()) {
-        if (m.process?.exitCode !== null) throw new Error(`${this.kind} ended: ${readFileSync(join(this.#dir, `${m.name}.log`), "utf8")}`);
-        const status = await this.#tryCall(i, (c) => createClient(Maintenance, c).status({}, { timeout: 1000 }));
+        if (m.process?.exitCode !== null)
+          throw new Error(
+            `${this.kind} ended: ${readFileSync(join(this.#dir, `${m.name}.log`), "utf8")}`,
+          );
+        const status = await this.#tryCall(i, (c) =>
+          createClient(Maintenance, c).status({}, { timeout: 1000 }),
+        );
         if (!status || status.leader === 0n || status.leader !== status.header!.memberId) continue;
         this.#leader = i;
-        return this.#tryCall(i, (c) => createClient(KV, c).range({ key: Buffer.from("bench/ready") }, { timeout: 1000 }));
+        return this.#tryCall(i, (c) =>
+          createClient(KV, c).range({ key: Buffer.from("bench/ready") }, { timeout: 1000 }),
+        );
       }
       return undefined;
     });
@@ -103,18 +111,33 @@ export class Cluster implements AsyncDisposable {
   #spawn(m: MemberProcess): Subprocess {
     const client = `http://127.0.0.1:${m.client}`;
     const peers = this.#members.map((p) => `${p.name}=http://127.0.0.1:${p.peer}`).join(",");
-    const flags = [`--name=${m.name}`, `--data-dir=${m.dir}`, `--listen-client-urls=${client}`, `--advertise-client-urls=${client}`];
+    const flags = [
+      `--name=${m.name}`,
+      `--data-dir=${m.dir}`,
+      `--listen-client-urls=${client}`,
+      `--advertise-client-urls=${client}`,
+    ];
     const peer = `http://127.0.0.1:${m.peer}`;
-    const clustered = [`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`, `--initial-cluster=${peers}`];
+    const clustered = [
+      `--listen-peer-urls=${peer}`,
+      `--initial-advertise-peer-urls=${peer}`,
+      `--initial-cluster=${peers}`,
+    ];
     const command =
       this.kind === "etcd"
         ? [etcdPeer!.path, ...flags, ...clustered, "--logger=zap", "--log-level=error"]
         : [executable, "store", ...flags, ...clustered];
     const log = Bun.file(join(this.#dir, `${m.name}.log`));
-    return Bun.spawn(["taskset", "-c", this.#cpus.server, ...command], { stdout: log, stderr: log });
+    return Bun.spawn(["taskset", "-c", this.#cpus.server, ...command], {
+      stdout: log,
+      stderr: log,
+    });
   }
 
-  async #tryCall<T>(member: number, run: (channel: ReturnType<typeof connect>) => Promise<T>): Promise<T | undefined> {
+  async #tryCall<T>(
+    member: number,
+    run: (channel: ReturnType<typeof connect>) => Promise<T>,
+  ): Promise<T | undefined> {
     using channel = connect({ host: "127.0.0.1", port: this.#members[member]!.client });
     return await run(channel).catch(() => undefined);
   }

@@ -1,5 +1,6 @@
-// Counts the events of many watches on one key: `bun watchers.ts HOST:PORT WATCHERS EVENTS` prints "ready" when all are
-// open, and then the result as JSON. It parses frames itself, so that it costs less CPU than the server.
+// Counts the events of many watches on one key: `bun watchers.ts HOST:PORT WATCHERS EVENTS` prints
+// "ready" when all are open, and then the result as JSON. It parses frames itself, so that it costs
+// less CPU than the server.
 import { watch } from "./frames.ts";
 
 const CONNECTIONS = 10;
@@ -24,11 +25,25 @@ function frame(type: number, flags: number, stream: number, payload: Uint8Array)
 const word = (n: number) => Uint8Array.of(n >>> 24, n >>> 16, n >>> 8, n);
 /** HPACK: literal fields that are not indexed. */
 const field = (name: string, value: string) =>
-  Buffer.concat([Uint8Array.of(0, name.length), Buffer.from(name), Uint8Array.of(value.length), Buffer.from(value)]);
+  Buffer.concat([
+    Uint8Array.of(0, name.length),
+    Buffer.from(name),
+    Uint8Array.of(value.length),
+    Buffer.from(value),
+  ]);
 
 function headers(authority: string): Uint8Array {
-  const fields = { ":method": "POST", ":scheme": "http", ":path": "/etcdserverpb.Watch/Watch", ":authority": authority };
-  return Buffer.concat(Object.entries({ ...fields, "content-type": "application/grpc", te: "trailers" }).map(([n, v]) => field(n, v)));
+  const fields = {
+    ":method": "POST",
+    ":scheme": "http",
+    ":path": "/etcdserverpb.Watch/Watch",
+    ":authority": authority,
+  };
+  return Buffer.concat(
+    Object.entries({ ...fields, "content-type": "application/grpc", te: "trailers" }).map(
+      ([n, v]) => field(n, v),
+    ),
+  );
 }
 
 /** Counts `created` and the events of a WatchResponse. */
@@ -82,9 +97,14 @@ class Counter {
     }
     this.#events += events;
     if (this.#events < this.#expected) return;
-    if (this.#events > this.#expected) throw new Error(`${this.#events} events instead of ${this.#expected}`);
+    if (this.#events > this.#expected)
+      throw new Error(`${this.#events} events instead of ${this.#expected}`);
     const { user, system } = process.cpuUsage(this.#cpu);
-    const done: WatchResult = { events: this.#events, seconds: (performance.now() - this.#first) / 1000, cpu: (user + system) / 1e6 };
+    const done: WatchResult = {
+      events: this.#events,
+      seconds: (performance.now() - this.#first) / 1000,
+      cpu: (user + system) / 1e6,
+    };
     console.log(JSON.stringify(done));
     process.exit(0);
   }
@@ -117,7 +137,8 @@ class Reader {
 
   #frame(b: Uint8Array, head: number, start: number, end: number): void {
     const type = b[head + 3]!;
-    const stream = ((b[head + 5]! << 24) | (b[head + 6]! << 16) | (b[head + 7]! << 8) | b[head + 8]!) >>> 0;
+    const stream =
+      ((b[head + 5]! << 24) | (b[head + 6]! << 16) | (b[head + 7]! << 8) | b[head + 8]!) >>> 0;
     if (type === 0) {
       this.#stream(stream, b, start, end);
       this.#received += end - start;
@@ -141,7 +162,8 @@ class Reader {
       end = b.length;
     }
     while (end - at >= 5) {
-      const length = ((b[at + 1]! << 24) | (b[at + 2]! << 16) | (b[at + 3]! << 8) | b[at + 4]!) >>> 0;
+      const length =
+        ((b[at + 1]! << 24) | (b[at + 2]! << 16) | (b[at + 3]! << 8) | b[at + 4]!) >>> 0;
       if (end - at < 5 + length) break;
       this.#counter.message(b, at + 5, at + 5 + length);
       at += 5 + length;
@@ -157,7 +179,10 @@ async function run(endpoint: string, watchers: number, eventsEach: number): Prom
   const block = headers(endpoint);
   const connections = Math.min(CONNECTIONS, watchers);
   for (let c = 0; c < connections; c++) {
-    const parts: Uint8Array[] = [Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), frame(4, 0, 0, Uint8Array.of(0, 4, ...word(WINDOW)))];
+    const parts: Uint8Array[] = [
+      Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
+      frame(4, 0, 0, Uint8Array.of(0, 4, ...word(WINDOW))),
+    ];
     parts.push(frame(8, 0, 0, word(WINDOW - 65535)));
     for (let w = c, stream = 1; w < watchers; w += connections, stream += 2) {
       parts.push(frame(1, 4, stream, block), frame(0, 0, stream, watch));

@@ -41,10 +41,13 @@ wait`;
 export const pod: core.Pod = {
   metadata: { name: "streams" },
   spec: {
-    // containerd would not see the token's volume, as upstream's kubelet has a mount namespace of its own here.
+    // containerd would not see the token's volume, as upstream's kubelet has a mount namespace of
+    // its own here.
     automountServiceAccountToken: false,
     terminationGracePeriodSeconds: 0,
-    containers: [{ name: "c", image: IMAGE, imagePullPolicy: "Never", command: ["sh", "-c", script] }],
+    containers: [
+      { name: "c", image: IMAGE, imagePullPolicy: "Never", command: ["sh", "-c", script] },
+    ],
   },
 };
 
@@ -62,8 +65,15 @@ async function timeCommand(command: string[]): Promise<number> {
 }
 
 /** Times one forwarded connection until the pod closes it, without kubectl's start. */
-async function timeForwarded(target: Target, podPort: number, sentMiB: number, receivedMiB: number): Promise<number> {
-  await using forwarder = Bun.spawn(kubectl(target, "port-forward", "streams", `:${podPort}`), { stderr: "ignore" });
+async function timeForwarded(
+  target: Target,
+  podPort: number,
+  sentMiB: number,
+  receivedMiB: number,
+): Promise<number> {
+  await using forwarder = Bun.spawn(kubectl(target, "port-forward", "streams", `:${podPort}`), {
+    stderr: "ignore",
+  });
   const { value: firstLine } = await forwarder.stdout.getReader().read();
   const port = Number(/:(\d+) ->/.exec(new TextDecoder().decode(firstLine))?.[1]);
   const startedAt = performance.now();
@@ -73,7 +83,8 @@ async function timeForwarded(target: Target, podPort: number, sentMiB: number, r
   const block = new Uint8Array(MEBIBYTE);
   for (let i = 0; i < sentMiB; i++) if (!socket.write(block)) await once(socket, "drain");
   await closed;
-  if (socket.bytesRead !== receivedMiB * MEBIBYTE) throw new Error(`port-forward delivered ${socket.bytesRead} bytes`);
+  if (socket.bytesRead !== receivedMiB * MEBIBYTE)
+    throw new Error(`port-forward delivered ${socket.bytesRead} bytes`);
   return (performance.now() - startedAt) / 1000;
 }
 
@@ -92,12 +103,14 @@ export const transfers: readonly Transfer[] = [
   {
     name: "cp, from the pod",
     bytes: COPIED_MIB * MEBIBYTE,
-    run: (target) => timeCommand(kubectl(target, "cp", "streams:/tmp/file", join(target.dir, "file"))),
+    run: (target) =>
+      timeCommand(kubectl(target, "cp", "streams:/tmp/file", join(target.dir, "file"))),
   },
   {
     name: "cp, to the pod",
     bytes: COPIED_MIB * MEBIBYTE,
-    run: (target) => timeCommand(kubectl(target, "cp", join(target.dir, "file"), "streams:/tmp/copy")),
+    run: (target) =>
+      timeCommand(kubectl(target, "cp", join(target.dir, "file"), "streams:/tmp/copy")),
   },
   {
     name: "logs",

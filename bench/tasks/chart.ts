@@ -9,7 +9,14 @@ export const chart: Task = {
   rounds: 3,
   async prepare(quick) {
     const services = quick ? 5 : 50;
-    const install = [helm(), "install", "shop", join(import.meta.dirname, "chart"), `--set=services=${services}`, "--wait"];
+    const install = [
+      helm(),
+      "install",
+      "shop",
+      join(import.meta.dirname, "chart"),
+      `--set=services=${services}`,
+      "--wait",
+    ];
     // Helm's own rate limit would hide both servers.
     const flags = [`--timeout=${TIMEOUT}s`, "--qps=100000", "--burst-limit=100000"];
     return async (side, report) => {
@@ -17,7 +24,9 @@ export const chart: Task = {
       const cluster = await side.simulated(parts, 10);
       await connect(parts, cluster.kubeconfig);
       const env = { ...process.env, KUBECONFIG: cluster.kubeconfig, HOME: scratchDirectory(parts) };
-      await measure(cluster, report, `helm install --wait of ${services} services`, () => mustRun([...install, ...flags], { env }));
+      await measure(cluster, report, `helm install --wait of ${services} services`, () =>
+        mustRun([...install, ...flags], { env }),
+      );
     };
   },
 };

@@ -15,18 +15,34 @@ interface Definition {
   spec: { group: string; names: { plural: string } };
 }
 
-/** Returns `count` CRDs from the manifests below a directory. If it has too few, they are repeated in other API groups. */
+/**
+ * Returns `count` CRDs from the manifests below a directory. If it has too few, they are repeated
+ * in other API groups.
+ */
 function definitions(dir: string, count: number): Definition[] {
-  const files = readdirSync(dir, { recursive: true, encoding: "utf8" }).filter((file) => /\.(ya?ml|json)$/.test(file));
-  const objects = files.sort().flatMap((file) => parseAllDocuments(readTextFile(join(dir, file))).map((document) => document.toJS()));
-  const published: Definition[] = objects.filter((object) => object?.kind === "CustomResourceDefinition");
-  if (published.length === 0) throw new UsageError(`KUBUN_CRDS: ${dir} has no CustomResourceDefinition`);
+  const files = readdirSync(dir, { recursive: true, encoding: "utf8" }).filter((file) =>
+    /\.(ya?ml|json)$/.test(file),
+  );
+  const objects = files
+    .sort()
+    .flatMap((file) =>
+      parseAllDocuments(readTextFile(join(dir, file))).map((document) => document.toJS()),
+    );
+  const published: Definition[] = objects.filter(
+    (object) => object?.kind === "CustomResourceDefinition",
+  );
+  if (published.length === 0)
+    throw new UsageError(`KUBUN_CRDS: ${dir} has no CustomResourceDefinition`);
   console.error(`${Math.min(count, published.length)} of the ${count} CRDs are distinct`);
   return Array.from({ length: count }, (_, i) => {
     const { metadata, spec, ...rest } = published[i % published.length]!;
     const copy = Math.floor(i / published.length);
     const group = copy === 0 ? spec.group : `copy${copy}.${spec.group}`;
-    return { ...rest, metadata: { ...metadata, name: `${spec.names.plural}.${group}` }, spec: { ...spec, group } };
+    return {
+      ...rest,
+      metadata: { ...metadata, name: `${spec.names.plural}.${group}` },
+      spec: { ...spec, group },
+    };
   });
 }
 
@@ -35,7 +51,8 @@ export const crds: Task = {
   rounds: 1,
   async prepare(quick) {
     const manifests = process.env.KUBUN_CRDS;
-    if (!manifests) return void console.error("without the task crds: KUBUN_CRDS names no directory of CRDs");
+    if (!manifests)
+      return void console.error("without the task crds: KUBUN_CRDS names no directory of CRDs");
     const kubectl = kubectl135();
     const items = definitions(manifests, quick ? 15 : 300);
     return async (side, report) => {
@@ -45,7 +62,8 @@ export const crds: Task = {
       writeFileSync(file, items.map((item) => JSON.stringify(item)).join("\n"));
       const cluster = await side.simulated(parts, 1);
       await connect(parts, cluster.kubeconfig);
-      const runKubectl = (...args: string[]) => mustRun([kubectl, `--kubeconfig=${cluster.kubeconfig}`, `--cache-dir=${dir}`, ...args]);
+      const runKubectl = (...args: string[]) =>
+        mustRun([kubectl, `--kubeconfig=${cluster.kubeconfig}`, `--cache-dir=${dir}`, ...args]);
       const listed = async () => {
         const served = new Set((await runKubectl("api-resources", "--output=name")).split("\n"));
         return items.every(({ metadata }) => served.has(metadata.name)) || undefined;

@@ -34,10 +34,15 @@ export class Kubun implements Side {
   /** Returns the data directory. */
   async #up(parts: AsyncDisposableStack, flags: readonly string[]): Promise<string> {
     const data = join(scratchDirectory(parts), "data");
-    parts.defer(async () => void (await mustRun([this.#program, "down", "--purge", `--data-dir=${data}`])));
+    parts.defer(
+      async () => void (await mustRun([this.#program, "down", "--purge", `--data-dir=${data}`])),
+    );
     await mustRun([this.#program, "up", "--detach", "--port=0", `--data-dir=${data}`, ...flags]);
     return data;
   }
 }
 
-const clusterIn = (data: string): Cluster => ({ kubeconfig: join(data, "admin.kubeconfig"), pids: clusterPids(data) });
+const clusterIn = (data: string): Cluster => ({
+  kubeconfig: join(data, "admin.kubeconfig"),
+  pids: clusterPids(data),
+});

@@ -44,11 +44,19 @@ export function scratchDirectory(parts: AsyncDisposableStack): string {
 }
 
 /** Resolves with a client once the namespace "default" admits pods. */
-export async function connect(parts: AsyncDisposableStack, kubeconfig: string): Promise<HttpTransport> {
+export async function connect(
+  parts: AsyncDisposableStack,
+  kubeconfig: string,
+): Promise<HttpTransport> {
   const api = new HttpTransport(await loadKubeconfig(kubeconfig), { userAgent: "bench" });
   parts.defer(() => api.close());
   const account = { ...serviceAccounts, namespace: "default", name: "default" };
-  await until("there is no service account", 120, () => api.get(account).catch(() => undefined), 20);
+  await until(
+    "there is no service account",
+    120,
+    () => api.get(account).catch(() => undefined),
+    20,
+  );
   return api;
 }
 
@@ -59,7 +67,12 @@ export async function secondsOf(work: () => Promise<unknown>): Promise<number> {
 }
 
 /** Reports how long some work takes, and what it costs the control plane. Returns the seconds. */
-export async function measure({ pids }: Cluster, report: Report, metric: string, work: () => Promise<unknown>): Promise<number> {
+export async function measure(
+  { pids }: Cluster,
+  report: Report,
+  metric: string,
+  work: () => Promise<unknown>,
+): Promise<number> {
   const before = cpuSecondsOf(pids);
   const seconds = await secondsOf(work);
   report(seconds, metric, "s");

@@ -16,10 +16,19 @@ import { findPeer, type Peer, withoutRateLimit } from "../peers.ts";
 import { until } from "../processes.ts";
 import { type Cluster, connect, type Side, scratchDirectory } from "./task.ts";
 
-const programs = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet"] as const;
+const programs = [
+  "etcd",
+  "kube-apiserver",
+  "kube-controller-manager",
+  "kube-scheduler",
+  "kubelet",
+] as const;
 type Peers = Record<(typeof programs)[number], Peer>;
 
-/** The kubelet writes to /var/lib and /var/log regardless of its flags, and would delete the host's device plugin sockets. */
+/**
+ * The kubelet writes to /var/lib and /var/log regardless of its flags, and would delete the host's
+ * device plugin sockets.
+ */
 const withOwnPaths = [
   "unshare",
   "--mount",
@@ -31,7 +40,10 @@ const withOwnPaths = [
 
 /** Returns its process ID. */
 function spawn(parts: AsyncDisposableStack, command: string[]): number {
-  const child = Bun.spawn(command, { stdout: "ignore", stderr: process.env.KUBUN_DEBUG ? "inherit" : "ignore" });
+  const child = Bun.spawn(command, {
+    stdout: "ignore",
+    stderr: process.env.KUBUN_DEBUG ? "inherit" : "ignore",
+  });
   parts.defer(async () => {
     child.kill("SIGKILL");
     await child.exited;
@@ -42,7 +54,8 @@ function spawn(parts: AsyncDisposableStack, command: string[]): number {
 /** Containers outlive both the kubelet and containerd. */
 async function removePods(socket: string): Promise<void> {
   const cri = await dial(socket);
-  for (const { id } of (await cri.runtime.listPodSandbox({})).items) await cri.runtime.removePodSandbox({ podSandboxId: id });
+  for (const { id } of (await cri.runtime.listPodSandbox({})).items)
+    await cri.runtime.removePodSandbox({ podSandboxId: id });
   await cri.close();
 }
 
@@ -66,16 +79,23 @@ export class Upstream implements Side {
   }
 
   async writeAssets(dir: string): Promise<void> {
-    for (const name of ["etcd", "kube-apiserver"] as const) symlinkSync(this.#peers[name].path, join(dir, name));
+    for (const name of ["etcd", "kube-apiserver"] as const)
+      symlinkSync(this.#peers[name].path, join(dir, name));
   }
 
   /** The simulator is not among the cluster's processes, though it is in kubun's. */
   async simulated(parts: AsyncDisposableStack, count: number): Promise<Cluster> {
     const cluster = await this.#controlPlane(parts);
-    spawn(parts, [this.#kubun, "simulate", `--kubeconfig=${cluster.kubeconfig}`, `--simulated-nodes=${count}`]);
+    spawn(parts, [
+      this.#kubun,
+      "simulate",
+      `--kubeconfig=${cluster.kubeconfig}`,
+      `--simulated-nodes=${count}`,
+    ]);
     const api = await connect(parts, cluster.kubeconfig);
     // A new node is tainted until the controller manager has seen it.
-    const usable = async () => (await api.list<core.Node>(nodes)).items.filter((node) => !node.spec?.taints?.length).length;
+    const usable = async () =>
+      (await api.list<core.Node>(nodes)).items.filter((node) => !node.spec?.taints?.length).length;
     await until("nodes are missing", 120, async () => (await usable()) === count || undefined, 500);
     return cluster;
   }
@@ -85,8 +105,15 @@ export class Upstream implements Side {
     parts.use(keepKernelParameters());
     const dir = scratchDirectory(parts);
     const pki = Pki.open(join(dir, "client"));
-    pki.leaf({ name: "apiserver", commonName: "kube-apiserver", organizations: ["system:masters"] });
-    const kubeletClient = [`--kubelet-client-certificate=${dir}/client/apiserver.crt`, `--kubelet-client-key=${dir}/client/apiserver.key`];
+    pki.leaf({
+      name: "apiserver",
+      commonName: "kube-apiserver",
+      organizations: ["system:masters"],
+    });
+    const kubeletClient = [
+      `--kubelet-client-certificate=${dir}/client/apiserver.crt`,
+      `--kubelet-client-key=${dir}/client/apiserver.key`,
+    ];
     const starting = [
       this.#controlPlane(parts, kubeletClient),
       startContainerd({ hostPorts: false }).then((runtime) => parts.use(runtime)),
@@ -113,16 +140,33 @@ export class Upstream implements Side {
       evictionHard: { "memory.available": "1Mi" },
     };
     writeFileSync(join(dir, "kubelet.json"), JSON.stringify(config));
-    // The API server reaches the kubelet by the node's name. The kubelet resolves that name for each status update,
-    // which takes 10 s if the DNS server does not respond.
-    const flags = [`--config=${dir}/kubelet.json`, `--root-dir=${dir}/root`, `--cert-dir=${dir}/pki`, "--hostname-override=localhost"];
-    const kubelet = spawn(parts, [...withOwnPaths, this.#peers.kubelet.path, `--kubeconfig=${cluster.kubeconfig}`, ...flags]);
+    // The API server reaches the kubelet by the node's name. The kubelet resolves that name for
+    // each status update, which takes 10 s if the DNS server does not respond.
+    const flags = [
+      `--config=${dir}/kubelet.json`,
+      `--root-dir=${dir}/root`,
+      `--cert-dir=${dir}/pki`,
+      "--hostname-override=localhost",
+    ];
+    const kubelet = spawn(parts, [
+      ...withOwnPaths,
+      this.#peers.kubelet.path,
+      `--kubeconfig=${cluster.kubeconfig}`,
+      ...flags,
+    ]);
     return { ...cluster, pids: [...cluster.pids, kubelet, containerd] };
   }
 
-  async #controlPlane(parts: AsyncDisposableStack, apiServerFlags: readonly string[] = []): Promise<Cluster> {
+  async #controlPlane(
+    parts: AsyncDisposableStack,
+    apiServerFlags: readonly string[] = [],
+  ): Promise<Cluster> {
     const peers = this.#peers;
-    const commands = { name: this.title, store: [peers.etcd.path], apiserver: [peers["kube-apiserver"].path] };
+    const commands = {
+      name: this.title,
+      store: [peers.etcd.path],
+      apiserver: [peers["kube-apiserver"].path],
+    };
     const server = parts.use(await Server.make(commands, `0-${availableParallelism() - 1}`));
     await server.up(apiServerFlags);
     const dir = scratchDirectory(parts);
@@ -130,14 +174,28 @@ export class Upstream implements Side {
     const config = {
       apiVersion: "v1",
       kind: "Config",
-      clusters: [{ name: "c", cluster: { server: `https://${server.host}`, "insecure-skip-tls-verify": true } }],
+      clusters: [
+        {
+          name: "c",
+          cluster: { server: `https://${server.host}`, "insecure-skip-tls-verify": true },
+        },
+      ],
       users: [{ name: "c", user: { token: server.token } }],
       contexts: [{ name: "c", context: { cluster: "c", user: "c" } }],
       "current-context": "c",
     };
     writeFileSync(kubeconfig, JSON.stringify(config));
-    const flags = [`--kubeconfig=${kubeconfig}`, "--secure-port=0", "--leader-elect=false", ...withoutRateLimit];
-    const manager = spawn(parts, [peers["kube-controller-manager"].path, ...flags, `--flex-volume-plugin-dir=${dir}`]);
+    const flags = [
+      `--kubeconfig=${kubeconfig}`,
+      "--secure-port=0",
+      "--leader-elect=false",
+      ...withoutRateLimit,
+    ];
+    const manager = spawn(parts, [
+      peers["kube-controller-manager"].path,
+      ...flags,
+      `--flex-volume-plugin-dir=${dir}`,
+    ]);
     const scheduler = spawn(parts, [peers["kube-scheduler"].path, ...flags]);
     return { kubeconfig, pids: [...server.pids, manager, scheduler] };
   }

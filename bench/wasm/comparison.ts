@@ -11,8 +11,8 @@ export interface Comparison {
 const CALLS_PER_SAMPLE = 8;
 
 /**
- * Calls `work` repeatedly, and returns its operations per second. The fastest sample counts, which leaves out the JIT's
- * warm-up and other load on the machine.
+ * Calls `work` repeatedly, and returns its operations per second. The fastest sample counts, which
+ * leaves out the JIT's warm-up and other load on the machine.
  * @param work returns how many operations it has done
  */
 export function bestRate(work: () => number, milliseconds: number): number {

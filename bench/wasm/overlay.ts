@@ -53,9 +53,14 @@ function compareLookups(
   const count = 4096;
   const table = new Int32Array(memory.memory.buffer)[L.TABLE / 4]!;
   const addresses = new Uint32Array(memory.memory.buffer, L.AREA_IN + L.ARENA, count);
-  for (let i = 0; i < count; i++) addresses[i] = NET + Math.floor(Math.random() * (routes + 1) * 256);
+  for (let i = 0; i < count; i++)
+    addresses[i] = NET + Math.floor(Math.random() * (routes + 1) * 256);
   const instance = new WebAssembly.Instance(code, { env: { memory: memory.memory } });
-  const lookups = instance.exports.lookups as (table: number, addresses: number, count: number) => number;
+  const lookups = instance.exports.lookups as (
+    table: number,
+    addresses: number,
+    count: number,
+  ) => number;
   const { lookup4 } = createKernelTwin(memory.memory);
   const wasm = () => (lookups(table, addresses.byteOffset, count) > 0 ? count : 0);
   const typeScript = () => {
@@ -72,7 +77,9 @@ function shortPackets(memory: OverlayMemory, kernel: KernelTwin, routes: number)
   const packets = Array.from({ length: L.OUT_MAX }, (_, i) =>
     Buffer.concat([
       Buffer.alloc(L.HEADER_BYTES),
-      buildPacket(packet(2, 256 + Math.floor(Math.random() * routes * 256), 17, udp(i, Buffer.alloc(64)))),
+      buildPacket(
+        packet(2, 256 + Math.floor(Math.random() * routes * 256), 17, udp(i, Buffer.alloc(64))),
+      ),
     ]),
   );
   return () => {
@@ -92,7 +99,10 @@ const SEGMENT = 44;
 function segmenting(memory: OverlayMemory, kernel: KernelTwin): () => number {
   const virtio = Buffer.alloc(L.HEADER_BYTES);
   virtio.set([1, 1, 52, 0, MSS & 255, MSS >> 8, 20, 0, 16, 0]);
-  const read = Buffer.concat([virtio, buildPacket(packet(2, 258, 6, tcp(1, 1, 0x10, Buffer.alloc(MSS * SEGMENT, 5), 3)), true)]);
+  const read = Buffer.concat([
+    virtio,
+    buildPacket(packet(2, 258, 6, tcp(1, 1, 0x10, Buffer.alloc(MSS * SEGMENT, 5), 3)), true),
+  ]);
   const bytes = new Uint8Array(memory.memory.buffer);
   return () => {
     const at = L.FIRST_OUT;
@@ -104,7 +114,9 @@ function segmenting(memory: OverlayMemory, kernel: KernelTwin): () => number {
 
 /** Coalesces the same packets. */
 function coalescing(memory: OverlayMemory, kernel: KernelTwin): () => number {
-  const parts = Array.from({ length: SEGMENT }, (_, i) => buildPacket(packet(258, 2, 6, tcp(1, i * MSS, 0x10, Buffer.alloc(MSS, 5), 3))));
+  const parts = Array.from({ length: SEGMENT }, (_, i) =>
+    buildPacket(packet(258, 2, 6, tcp(1, i * MSS, 0x10, Buffer.alloc(MSS, 5), 3))),
+  );
   const received = Buffer.concat(parts);
   const bytes = new Uint8Array(memory.memory.buffer);
   const view = new DataView(memory.memory.buffer);
@@ -113,7 +125,8 @@ function coalescing(memory: OverlayMemory, kernel: KernelTwin): () => number {
     bytes.set(received, L.AREA_IN + L.ARENA);
     view.setUint32(L.AREA_IN + L.MESSAGES + L.MESSAGE_LENGTH, received.length, true);
     view.setUint32(L.AREA_IN + L.MESSAGES + L.MESSAGE_CONTROL_LENGTH, 24, true);
-    for (const [i, word] of [17, 104, parts[0]!.length].entries()) view.setUint32(L.AREA_IN + L.CONTROLS + 8 + i * 4, word, true);
+    for (const [i, word] of [17, 104, parts[0]!.length].entries())
+      view.setUint32(L.AREA_IN + L.CONTROLS + 8 + i * 4, word, true);
     return kernel.takeIn(1) === 1 ? SEGMENT : 0;
   };
 }
@@ -121,20 +134,27 @@ function coalescing(memory: OverlayMemory, kernel: KernelTwin): () => number {
 export async function compareOverlay(quick: boolean): Promise<Comparison[]> {
   const milliseconds = quick ? 200 : 1000;
   const found: Comparison[] = [];
-  const compare = (workload: string, memory: OverlayMemory, work: (kernel: KernelTwin) => () => number) => {
-    const [wasm, other] = [loadKernel(memory.memory), createKernelTwin(memory.memory)].map((kernel) =>
-      bestRate(work(kernel), milliseconds),
+  const compare = (
+    workload: string,
+    memory: OverlayMemory,
+    work: (kernel: KernelTwin) => () => number,
+  ) => {
+    const [wasm, other] = [loadKernel(memory.memory), createKernelTwin(memory.memory)].map(
+      (kernel) => bestRate(work(kernel), milliseconds),
     );
     found.push({ workload, unit: "packets/s", wasm: wasm!, twin: other! });
   };
   for (const routes of routeCounts) {
     const memory = await memoryWith(routes);
-    compare(`packets of 64 bytes, ${routes} routes`, memory, (k) => shortPackets(memory, k, routes));
+    compare(`packets of 64 bytes, ${routes} routes`, memory, (k) =>
+      shortPackets(memory, k, routes),
+    );
   }
   const memory = await memoryWith(10);
   compare("segmentation of TCP", memory, (k) => segmenting(memory, k));
   compare("coalescing of TCP", memory, (k) => coalescing(memory, k));
-  // These come last, because the AssemblyScript compiler keeps the JIT's threads busy for a while after it has run.
+  // These come last, because the AssemblyScript compiler keeps the JIT's threads busy for a while
+  // after it has run.
   const code = new WebAssembly.Module(new Uint8Array(await compileKernel("overlay", "lookups.ts")));
   // This run only warms up.
   compareLookups(code, memory, 10, 2 * milliseconds);

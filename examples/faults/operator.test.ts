@@ -1,4 +1,5 @@
-// Injected faults find a bug in an operator that passes its tests without them: bun test examples/faults
+// Injected faults find a bug in an operator that passes its tests without them: bun test
+// examples/faults
 import { expect, test } from "bun:test";
 import { builtin, type Client, Cluster, type FaultRule, type KubeObject, operate } from "kubun";
 
@@ -10,17 +11,25 @@ const NAMESPACE = "default";
 type Reconcile = (client: Client, account: KubeObject) => Promise<void>;
 
 async function note(client: Client, account: KubeObject, secret: KubeObject): Promise<void> {
-  await client
-    .in(accounts, NAMESPACE)
-    .patch(account.metadata.name!, "merge", { metadata: { annotations: { secret: secret.metadata.name } } });
+  await client.in(accounts, NAMESPACE).patch(account.metadata.name!, "merge", {
+    metadata: { annotations: { secret: secret.metadata.name } },
+  });
 }
 
 /** Assumes that there is no Secret unless the cached account names one. */
 const buggy: Reconcile = async (client, account) => {
   const { name = "", uid = "", annotations } = account.metadata;
   if (annotations?.secret) return;
-  const ownerReferences = [{ apiVersion: "v1", kind: "ServiceAccount", name, uid, controller: true }];
-  await note(client, account, await client.in(secrets, NAMESPACE).create({ metadata: { generateName: `${name}-`, ownerReferences } }));
+  const ownerReferences = [
+    { apiVersion: "v1", kind: "ServiceAccount", name, uid, controller: true },
+  ];
+  await note(
+    client,
+    account,
+    await client
+      .in(secrets, NAMESPACE)
+      .create({ metadata: { generateName: `${name}-`, ownerReferences } }),
+  );
 };
 
 /** The Secret's name follows from the account's, so doing it twice does no harm. */
@@ -29,7 +38,9 @@ const fixed: Reconcile = async (client, account) => {
   await note(client, account, await client.apply(secrets, { metadata }, { owner: account }));
 };
 
-/** Runs the operator until it has reconciled the account "default" twice, and counts the Secrets. */
+/**
+ * Runs the operator until it has reconciled the account "default" twice, and counts the Secrets.
+ */
 async function secretsAfter(reconcile: Reconcile, fault?: FaultRule): Promise<number> {
   await using cluster = await Cluster.start();
   if (fault) await cluster.faults.add({ ...fault, users: ["operator"] });
@@ -40,7 +51,11 @@ async function secretsAfter(reconcile: Reconcile, fault?: FaultRule): Promise<nu
     const isLast = ++calls === 2;
     await reconcile(client, account).finally(() => isLast && done.abort());
   };
-  await operate(client, { of: accounts, owns: [secrets], namespace: NAMESPACE, reconcile: counted }, done.signal);
+  await operate(
+    client,
+    { of: accounts, owns: [secrets], namespace: NAMESPACE, reconcile: counted },
+    done.signal,
+  );
   return (await cluster.in(secrets, NAMESPACE).list()).items.length;
 }
 
@@ -50,10 +65,21 @@ test("without a fault, the bug stays hidden", async () => {
 
 test.each<[string, FaultRule]>([
   ["the answer to a write is lost", { type: "lost", resources: ["secrets"], times: 1 }],
-  ["the second write fails", { type: "error", verbs: ["create", "patch"], resources: ["secrets", "serviceaccounts"], nth: 2 }],
+  [
+    "the second write fails",
+    {
+      type: "error",
+      verbs: ["create", "patch"],
+      resources: ["secrets", "serviceaccounts"],
+      nth: 2,
+    },
+  ],
   ["the watch lags", { type: "lag", resources: ["serviceaccounts"], delayMs: 60_000 }],
   ["the watch is held", { type: "hold", resources: ["serviceaccounts"] }],
-])("when %s, the buggy operator creates a second Secret, and the fixed one does not", async (_, fault) => {
-  expect(await secretsAfter(buggy, fault)).toBeGreaterThan(1);
-  expect(await secretsAfter(fixed, fault)).toBe(1);
-});
+])(
+  "when %s, the buggy operator creates a second Secret, and the fixed one does not",
+  async (_, fault) => {
+    expect(await secretsAfter(buggy, fault)).toBeGreaterThan(1);
+    expect(await secretsAfter(fixed, fault)).toBe(1);
+  },
+);

@@ -14,7 +14,11 @@ const list = document.querySelector("#pods")!;
 for (;;) {
   // Each watch begins with the existing pods.
   list.replaceChildren();
-  for await (const { type, object } of objects.watch({ apiVersion: "v1", kind: "Pod", namespace: "default" })) {
+  for await (const { type, object } of objects.watch({
+    apiVersion: "v1",
+    kind: "Pod",
+    namespace: "default",
+  })) {
     if (type === Type.BOOKMARK || object?.content.case !== "json") continue;
     const { metadata, status } = JSON.parse(object.content.value) as Pod;
     const row = list.querySelector(`#${CSS.escape(metadata.name)}`) ?? document.createElement("li");

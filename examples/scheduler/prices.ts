@@ -19,7 +19,9 @@ const plugin: PluginFactory = {
       filter({ pod }, { node }) {
         const limit = pod.metadata.annotations?.[LIMIT];
         const price = Number(node.metadata.labels?.[PRICE] ?? otherwise);
-        return limit !== undefined && price > Number(limit) ? "node(s) were too expensive" : undefined;
+        return limit !== undefined && price > Number(limit)
+          ? "node(s) were too expensive"
+          : undefined;
       },
       score: (_, { node }) => Number(node.metadata.labels?.[PRICE] ?? otherwise),
       // The cheapest gets 100, the most expensive 0.

@@ -1,7 +1,12 @@
-// A cluster in a browser tab, whose pods are still there after a reload. Run `npx vite` in this directory.
+// A cluster in a browser tab, whose pods are still there after a reload. Run `npx vite` in this
+// directory.
 import { Cluster, indexedDbStorage } from "kubun/web";
 
-const cluster = await Cluster.start({ nodes: 3, simulated: true, storage: indexedDbStorage("example") });
+const cluster = await Cluster.start({
+  nodes: 3,
+  simulated: true,
+  storage: indexedDbStorage("example"),
+});
 await cluster.apply(`
   apiVersion: apps/v1
   kind: Deployment
@@ -16,7 +21,9 @@ await cluster.apply(`
 await cluster.waitFor("apps/v1/Deployment", "web", "Available");
 
 const { items } = await cluster.in("v1/Pod").list();
-document.querySelector("pre")!.textContent = items.map((pod) => `${pod.metadata.name} runs on ${pod.spec.nodeName}`).join("\n");
+document.querySelector("pre")!.textContent = items
+  .map((pod) => `${pod.metadata.name} runs on ${pod.spec.nodeName}`)
+  .join("\n");
 
 // For the browser's developer console: `await cluster.stopNode("simulated-0")`.
 Object.assign(globalThis, { cluster });

@@ -1,9 +1,16 @@
-// A cluster in a Cloudflare Durable Object, with its API at /k8s. In a clone, run `npm install` first. From this directory:
+// A cluster in a Cloudflare Durable Object, with its API at /k8s. In a clone, run `npm install`
+// first. From this directory:
 //
 //   npx wrangler dev --local-protocol=https --var TOKEN:my-token
-//   kubectl --kubeconfig /dev/null --server=https://localhost:8787/k8s --token=my-token --insecure-skip-tls-verify get nodes
+//   kubectl --kubeconfig /dev/null --server=https://localhost:8787/k8s --token=my-token
+//   --insecure-skip-tls-verify get nodes
 import { Hono } from "hono";
-import { createApp, DurableCluster, type DurableObjectAlarmApi, type DurableObjectStorageApi } from "kubun/web";
+import {
+  createApp,
+  DurableCluster,
+  type DurableObjectAlarmApi,
+  type DurableObjectStorageApi,
+} from "kubun/web";
 
 interface Env {
   TOKEN: string;
@@ -29,5 +36,6 @@ export class ClusterObject {
 }
 
 export default {
-  fetch: (request: Request, env: Env): Promise<Response> => env.CLUSTERS.getByName("default").fetch(request),
+  fetch: (request: Request, env: Env): Promise<Response> =>
+    env.CLUSTERS.getByName("default").fetch(request),
 };

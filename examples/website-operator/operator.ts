@@ -72,12 +72,19 @@ await operate<Website>(
         },
         { owner },
       );
-      const service = await client.apply(services, { metadata, spec: { selector, ports: [{ port: 80, targetPort: "http" }] } }, { owner });
+      const service = await client.apply(
+        services,
+        { metadata, spec: { selector, ports: [{ port: 80, targetPort: "http" }] } },
+        { owner },
+      );
 
       const readyReplicas = deployment.status?.readyReplicas ?? 0;
       const status = { readyReplicas, address: `http://${service.spec.clusterIP}/` };
-      await client.apply(websites, { metadata: { name, namespace }, status } as Website, { subresource: "status" });
-      if (readyReplicas > 0 && !site.status?.readyReplicas) event("Normal", "Ready", `Answers at ${status.address}`);
+      await client.apply(websites, { metadata: { name, namespace }, status } as Website, {
+        subresource: "status",
+      });
+      if (readyReplicas > 0 && !site.status?.readyReplicas)
+        event("Normal", "Ready", `Answers at ${status.address}`);
     },
   },
   end.signal,

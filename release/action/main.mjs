@@ -27,7 +27,8 @@ else if (input("start") !== "false") {
   const command = needsRoot ? asRoot([kubun]) : [kubun];
   // Before the start, so that a canceled job is cleaned up too.
   emit("STATE", `cluster=${JSON.stringify({ command, data })}`);
-  if (!run([...command, "up", "--detach", `--data-dir=${data}`, ...args])) fail("Failed to start the cluster");
+  if (!run([...command, "up", "--detach", `--data-dir=${data}`, ...args]))
+    fail("Failed to start the cluster");
   // --kubeconfig, or a file of --config, may have chosen another than the default.
   const { kubeconfig } = JSON.parse(readFileSync(join(data, "cluster.json"), "utf8"));
   emit("ENV", `KUBECONFIG=${kubeconfig}\nKUBUN_CLUSTER=${data}`);

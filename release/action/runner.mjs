@@ -1,4 +1,5 @@
-// The interface of the GitHub Actions runner. An action is not installed with npm, so it has no dependencies.
+// The interface of the GitHub Actions runner. An action is not installed with npm, so it has no
+// dependencies.
 import { spawnSync } from "node:child_process";
 import { appendFileSync } from "node:fs";
 import { withSudo } from "../../src/platform/sudo.mjs";
@@ -20,4 +21,5 @@ export function run([program, ...args]) {
   return status === 0;
 }
 
-export const asRoot = (command) => (process.getuid() === 0 ? command : withSudo(command, process.env));
+export const asRoot = (command) =>
+  process.getuid() === 0 ? command : withSudo(command, process.env);

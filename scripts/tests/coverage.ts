@@ -11,14 +11,22 @@ export function mergeLcov(reports: readonly string[]): Coverage {
   for (const record of reports.flatMap((report) => report.split("end_of_record"))) {
     const file = /^SF:(src\/.*)$/m.exec(record)?.[1];
     if (!file || NOT_SHIPPED.test(file)) continue;
-    const counts = new Map([...record.matchAll(/^DA:(\d+),(\d+)/gm)].map(([, line, count]) => [Number(line), Number(count)]));
+    const counts = new Map(
+      [...record.matchAll(/^DA:(\d+),(\d+)/gm)].map(([, line, count]) => [
+        Number(line),
+        Number(count),
+      ]),
+    );
     const known = coverage.get(file);
     coverage.set(file, known ? mergeLines(known, counts) : counts);
   }
   return coverage;
 }
 
-function mergeLines(a: ReadonlyMap<number, number>, b: ReadonlyMap<number, number>): Map<number, number> {
+function mergeLines(
+  a: ReadonlyMap<number, number>,
+  b: ReadonlyMap<number, number>,
+): Map<number, number> {
   const merged = new Map<number, number>();
   for (const line of new Set([...a.keys(), ...b.keys()])) {
     const count = (a.get(line) ?? 0) + (b.get(line) ?? 0);

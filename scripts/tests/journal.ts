@@ -56,7 +56,9 @@ export class Journal {
       const counts = (["passed", "failed", "skipped"] as const).map(
         (name) => `${name} ${results.reduce((sum, one) => sum + one[name], 0)}`,
       );
-      return all.length === 0 ? [] : `${part.padEnd(13)} ${results.length} of ${all.length} jobs ran: ${counts.join(", ")}`;
+      return all.length === 0
+        ? []
+        : `${part.padEnd(13)} ${results.length} of ${all.length} jobs ran: ${counts.join(", ")}`;
     });
   }
 }

@@ -12,7 +12,10 @@ export interface Job {
   env: Readonly<Record<string, string>>;
   /** Whether it needs the machine's network, to download packages. */
   isOnline: boolean;
-  /** "first": it gets the CPUs before other jobs, and no second such job runs beside it. "all": no job runs beside it. */
+  /**
+   * "first": it gets the CPUs before other jobs, and no second such job runs beside it. "all": no
+   * job runs beside it.
+   */
   cpu: "shared" | "first" | "all";
 }
 
@@ -25,7 +28,8 @@ export interface Selection {
 }
 
 /** Whether two jobs must not run at the same time. */
-export const conflicts = (a: Job, b: Job): boolean => a.cpu === "all" || b.cpu === "all" || (a.cpu === "first" && b.cpu === "first");
+export const conflicts = (a: Job, b: Job): boolean =>
+  a.cpu === "all" || b.cpu === "all" || (a.cpu === "first" && b.cpu === "first");
 
 export function tierOf(file: string): Tier {
   if (file.startsWith("test/machine/")) return "machine";
@@ -34,7 +38,16 @@ export function tierOf(file: string): Tier {
 }
 
 /** What `test:all` can run separately. */
-export const parts = ["unit", "system", "differential", "e2e", "containerd", "stores", "soak", "machine"] as const;
+export const parts = [
+  "unit",
+  "system",
+  "differential",
+  "e2e",
+  "containerd",
+  "stores",
+  "soak",
+  "machine",
+] as const;
 export type Part = (typeof parts)[number];
 
 export function partOf({ tier, files: [file = ""], env }: Job): Part {
@@ -45,7 +58,9 @@ export function partOf({ tier, files: [file = ""], env }: Job): Part {
   return nameOf(file) === "soak" ? "soak" : "e2e";
 }
 
-/** Unit test files share a process because loading the modules costs more than most of their tests. */
+/**
+ * Unit test files share a process because loading the modules costs more than most of their tests.
+ */
 const FILES_PER_PROCESS = 24;
 
 /** End-to-end files that the runtime makes no difference to, or that choose it themselves. */
@@ -100,15 +115,24 @@ const runtimeIndependent: readonly string[] = [
   "web-upgrade",
 ];
 
-/** End-to-end files that also run on containerd and on other stores in `test:e2e`. `test:all` runs the rest too. */
+/**
+ * End-to-end files that also run on containerd and on other stores in `test:e2e`. `test:all` runs
+ * the rest too.
+ */
 const onContainerd: readonly string[] = ["hello"];
 const onOtherStores: readonly string[] = ["hello"];
 const onOtherStoresInAll: readonly string[] = ["hello", "kubectl", "helm", "clients", "resilience"];
 
 /** Differential tests that `test:all` also runs against the web build. */
-const onWebBuild: readonly string[] = ["test/differential/api/api.test.ts", "test/differential/api/generated.test.ts"];
+const onWebBuild: readonly string[] = [
+  "test/differential/api/api.test.ts",
+  "test/differential/api/generated.test.ts",
+];
 
-/** These run several control planes, whose elections and health checks time out after a second, or a full node. */
+/**
+ * These run several control planes, whose elections and health checks time out after a second, or a
+ * full node.
+ */
 const needingCpu: readonly string[] = [
   "full-node",
   "certificates",
@@ -145,7 +169,14 @@ function unitJobs(files: readonly string[]): Job[] {
       const size = Math.ceil(members.length / count);
       return Array.from({ length: count }, (_, i): Job => {
         const title = count > 1 ? `${name} (${i + 1}/${count})` : name;
-        return { title, tier: "unit", files: members.slice(i * size, (i + 1) * size), env: {}, isOnline: false, cpu: "shared" };
+        return {
+          title,
+          tier: "unit",
+          files: members.slice(i * size, (i + 1) * size),
+          env: {},
+          isOnline: false,
+          cpu: "shared",
+        };
       });
     });
 }
@@ -153,12 +184,23 @@ function unitJobs(files: readonly string[]): Job[] {
 function e2eJobs(file: string, { isExhaustive, runtime, store }: Selection): Job[] {
   const name = nameOf(file);
   const variants = [{ runtime: "embedded", store: "embedded" }];
-  if (isExhaustive || runtime === "containerd" ? !runtimeIndependent.includes(name) : onContainerd.includes(name))
+  if (
+    isExhaustive || runtime === "containerd"
+      ? !runtimeIndependent.includes(name)
+      : onContainerd.includes(name)
+  )
     variants.push({ runtime: "containerd", store: "embedded" });
   if ((isExhaustive || store ? onOtherStoresInAll : onOtherStores).includes(name))
-    variants.push({ runtime: "embedded", store: "cluster" }, { runtime: "embedded", store: "etcd" });
+    variants.push(
+      { runtime: "embedded", store: "cluster" },
+      { runtime: "embedded", store: "etcd" },
+    );
   return variants
-    .filter((variant) => variant.runtime === (runtime ?? variant.runtime) && variant.store === (store ?? variant.store))
+    .filter(
+      (variant) =>
+        variant.runtime === (runtime ?? variant.runtime) &&
+        variant.store === (store ?? variant.store),
+    )
     .map((variant) => ({
       title:
         variant.runtime !== "embedded"
@@ -169,25 +211,53 @@ function e2eJobs(file: string, { isExhaustive, runtime, store }: Selection): Job
       tier: "e2e",
       files: [file],
       env: { KUBUN_E2E_RUNTIME: variant.runtime, KUBUN_E2E_STORE: variant.store },
-      isOnline: ["first-run", "install", "kind-parity", "node-image", "rehearsal", "release"].includes(name),
+      isOnline: [
+        "first-run",
+        "install",
+        "kind-parity",
+        "node-image",
+        "rehearsal",
+        "release",
+      ].includes(name),
       cpu: name === "soak" ? "all" : needingCpu.includes(name) ? "first" : "shared",
     }));
 }
 
-/** The jobs for test files, given relative to the repository, in the order in which to start them. */
+/**
+ * The jobs for test files, given relative to the repository, in the order in which to start them.
+ */
 export function plan(files: readonly string[], selection: Selection): Job[] {
-  const { unit = [], system = [], e2e = [], machine = [] } = Object.groupBy(files.toSorted(), tierOf);
-  const rank = (file: string): number => (longestFirst.includes(nameOf(file)) ? longestFirst.indexOf(nameOf(file)) : longestFirst.length);
+  const {
+    unit = [],
+    system = [],
+    e2e = [],
+    machine = [],
+  } = Object.groupBy(files.toSorted(), tierOf);
+  const rank = (file: string): number =>
+    longestFirst.includes(nameOf(file)) ? longestFirst.indexOf(nameOf(file)) : longestFirst.length;
   const singleFileJob = (file: string): Job => {
     const tier = tierOf(file);
-    return { title: file, tier, files: [file], env: {}, isOnline: tier === "machine", cpu: tier === "machine" ? "all" : "shared" };
+    return {
+      title: file,
+      tier,
+      files: [file],
+      env: {},
+      isOnline: tier === "machine",
+      cpu: tier === "machine" ? "all" : "shared",
+    };
   };
-  const webJob = (file: string): Job => ({ ...singleFileJob(file), title: `${file} (kubun/web)`, env: { KUBUN_WEB: "1" } });
+  const webJob = (file: string): Job => ({
+    ...singleFileJob(file),
+    title: `${file} (kubun/web)`,
+    env: { KUBUN_WEB: "1" },
+  });
   return [
     ...unitJobs(unit),
     ...e2e.toSorted((a, b) => rank(a) - rank(b)).flatMap((file) => e2eJobs(file, selection)),
     // Those of test/store are the long ones.
-    ...system.toSorted((a, b) => Number(b.startsWith("test/")) - Number(a.startsWith("test/"))).map(singleFileJob),
+    ...system
+      .toSorted((a, b) => Number(b.startsWith("test/")) - Number(a.startsWith("test/")))
+      .map(singleFileJob),
     ...system.filter((file) => selection.isExhaustive && onWebBuild.includes(file)).map(webJob),
     ...machine.map(singleFileJob),
   ];

@@ -9,7 +9,10 @@ const LINES_PER_FAILURE = 80;
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
 
-/** A job that crashed, timed out, failed outside a test or exited before its report counts as one failure. */
+/**
+ * A job that crashed, timed out, failed outside a test or exited before its report counts as one
+ * failure.
+ */
 const failuresOf = ({ files, exitCode }: Outcome): number =>
   Math.max(sum(files.map(({ failed }) => failed)), exitCode === 0 && files.length > 0 ? 0 : 1);
 
@@ -46,10 +49,18 @@ function failureLines(log: string): string[] {
 }
 
 /** Skipped tests that no row allows. */
-export function unlistedSkips(outcomes: readonly Outcome[], allowed: readonly AllowedSkip[]): string[] {
+export function unlistedSkips(
+  outcomes: readonly Outcome[],
+  allowed: readonly AllowedSkip[],
+): string[] {
   return outcomes
-    .flatMap(({ files }) => files.flatMap(({ file, skipped }) => skipped.map((name) => ({ file, name }))))
-    .filter(({ file, name }) => !allowed.some((row) => file.startsWith(row.file) && name.includes(row.name ?? "")))
+    .flatMap(({ files }) =>
+      files.flatMap(({ file, skipped }) => skipped.map((name) => ({ file, name }))),
+    )
+    .filter(
+      ({ file, name }) =>
+        !allowed.some((row) => file.startsWith(row.file) && name.includes(row.name ?? "")),
+    )
     .map(({ file, name }) => `${file}: ${name}`);
 }
 
@@ -62,13 +73,18 @@ function section(title: string, lines: readonly string[]): string[] {
  *
  * @param isStrict whether a skip that is not listed counts as a failure
  */
-export function summary(outcomes: readonly Outcome[], isStrict: boolean): { text: string; failed: number } {
+export function summary(
+  outcomes: readonly Outcome[],
+  isStrict: boolean,
+): { text: string; failed: number } {
   const files = outcomes.flatMap(({ job, files }) =>
     files.map((result) => ({ ...result, title: job.files.length > 1 ? result.file : job.title })),
   );
   const slowest = files.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_FILES);
   const skips = outcomes.flatMap(({ job, log }) => {
-    const reasons = log.split("\n").flatMap((line) => (line.startsWith(SKIP_PREFIX) ? [line.slice(SKIP_PREFIX.length)] : []));
+    const reasons = log
+      .split("\n")
+      .flatMap((line) => (line.startsWith(SKIP_PREFIX) ? [line.slice(SKIP_PREFIX.length)] : []));
     return reasons.length > 0 ? [`${job.title}: ${reasons.join("; ")}`] : [];
   });
   const unlisted = isStrict ? unlistedSkips(outcomes, allowedSkips) : [];
@@ -77,13 +93,17 @@ export function summary(outcomes: readonly Outcome[], isStrict: boolean): { text
   const lines = [
     ...section(
       "slowest files",
-      files.length > 1 ? slowest.map(({ seconds, title }) => `${seconds.toFixed(1).padStart(7)} s  ${title}`) : [],
+      files.length > 1
+        ? slowest.map(({ seconds, title }) => `${seconds.toFixed(1).padStart(7)} s  ${title}`)
+        : [],
     ),
     ...section("skipped", skips),
     ...section("skipped, but not listed in scripts/tests/allowed-skips.ts", unlisted),
     ...outcomes
       .filter((outcome) => failuresOf(outcome) > 0)
-      .flatMap(({ job, exitCode, log, logFile }) => section(`${job.title}: exit code ${exitCode} (${logFile})`, failureLines(log))),
+      .flatMap(({ job, exitCode, log, logFile }) =>
+        section(`${job.title}: exit code ${exitCode} (${logFile})`, failureLines(log)),
+      ),
     "",
     `${sum(files.map(({ passed }) => passed))} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`,
   ];

@@ -1,7 +1,14 @@
 // Runs a test process that needs root as if on a machine of its own: with its own network, mounts,
 // processes, host name, /run and cgroups. Several can run at once, and one that fails or is killed
 // leaves nothing on the real machine.
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { cgroups } from "../../src/platform/linux/cgroup.ts";
 import { NETWORK_SETUP } from "../../test/e2e/support/network-setup.ts";
@@ -10,7 +17,10 @@ const PREFIX = "tests-";
 
 let count = 0;
 
-/** Where a job's cgroups are created. On v2 a cgroup that has processes can't have children with controllers. */
+/**
+ * Where a job's cgroups are created. On v2 a cgroup that has processes can't have children with
+ * controllers.
+ */
 function parents(): { dir: string; mountPoint: string; controllers: readonly string[] }[] {
   const { version, hierarchies } = cgroups();
   const own = readFileSync("/proc/self/cgroup", "utf8")
@@ -20,7 +30,10 @@ function parents(): { dir: string; mountPoint: string; controllers: readonly str
   return hierarchies
     .filter(({ mountPoint }) => mountPoint.startsWith("/sys/fs/cgroup"))
     .map(({ mountPoint, controllers }) => {
-      const path = own.find(([, names = ""]) => names.split(",").some((name) => controllers.includes(name)))?.[2] ?? "/";
+      const path =
+        own.find(([, names = ""]) =>
+          names.split(",").some((name) => controllers.includes(name)),
+        )?.[2] ?? "/";
       const dir = join(mountPoint, version === 1 ? path : "/");
       // A container without a cgroup namespace has only its own cgroup mounted.
       return { dir: existsSync(dir) ? dir : mountPoint, mountPoint, controllers };
@@ -40,13 +53,19 @@ function mountCgroups(): string[] {
     "mount -t tmpfs -o mode=755 tmpfs /sys/fs/cgroup",
     ...parents().flatMap(({ mountPoint, controllers }) => {
       const names = controllers.filter((name) => !name.startsWith("release_agent=")).join(",");
-      return [`mkdir ${mountPoint}`, names ? `mount -t cgroup -o ${names} cgroup ${mountPoint}` : `mount -t cgroup2 cgroup2 ${mountPoint}`];
+      return [
+        `mkdir ${mountPoint}`,
+        names
+          ? `mount -t cgroup -o ${names} cgroup ${mountPoint}`
+          : `mount -t cgroup2 cgroup2 ${mountPoint}`,
+      ];
     }),
   ];
 }
 
 function removeTree(dir: string): void {
-  for (const entry of readdirSync(dir, { withFileTypes: true })) if (entry.isDirectory()) removeTree(join(dir, entry.name));
+  for (const entry of readdirSync(dir, { withFileTypes: true }))
+    if (entry.isDirectory()) removeTree(join(dir, entry.name));
   rmdirSync(dir);
 }
 
@@ -63,7 +82,8 @@ export class Sandbox implements AsyncDisposable {
         if (existsSync(join(dir, file))) writeFileSync(join(dir, file), String(usual * cpuWeight));
       // A new cpuset of v1 is empty, and accepts no process.
       if (cgroups().version === 1 && existsSync(join(dir, "cpuset.cpus")))
-        for (const file of ["cpuset.cpus", "cpuset.mems"]) writeFileSync(join(dir, file), readFileSync(join(dirname(dir), file)));
+        for (const file of ["cpuset.cpus", "cpuset.mems"])
+          writeFileSync(join(dir, file), readFileSync(join(dirname(dir), file)));
     }
   }
 
@@ -78,21 +98,47 @@ export class Sandbox implements AsyncDisposable {
       "mount -t securityfs securityfs /sys/kernel/security 2>/dev/null || true",
     ];
     // Root's layer cache, for the tests that unset KUBUN_HOME.
-    const cache = ["mkdir -p /var/cache/kubun", "mount -t tmpfs -o mode=755 tmpfs /var/cache/kubun"];
+    const cache = [
+      "mkdir -p /var/cache/kubun",
+      "mount -t tmpfs -o mode=755 tmpfs /var/cache/kubun",
+    ];
     // The shell stays as PID 1, which reaps orphans.
-    const mounts = ["set -e", ...network, ...sysfs, ...cache, ...mountCgroups(), '"$@" || exit'].join("\n");
+    const mounts = [
+      "set -e",
+      ...network,
+      ...sysfs,
+      ...cache,
+      ...mountCgroups(),
+      '"$@" || exit',
+    ].join("\n");
     // Only the child enters the cgroups, so that on v2 it can leave the namespace's root empty.
-    const enter = ["set -e", ...this.#dirs.map((dir) => `echo 0 >${dir}/cgroup.procs`), 'exec unshare --cgroup sh -c "$0" sh "$@"'].join(
-      "\n",
-    );
-    return ["unshare", ...namespaces, "--fork", "--kill-child", "--mount-proc", "sh", "-c", enter, mounts, ...command];
+    const enter = [
+      "set -e",
+      ...this.#dirs.map((dir) => `echo 0 >${dir}/cgroup.procs`),
+      'exec unshare --cgroup sh -c "$0" sh "$@"',
+    ].join("\n");
+    return [
+      "unshare",
+      ...namespaces,
+      "--fork",
+      "--kill-child",
+      "--mount-proc",
+      "sh",
+      "-c",
+      enter,
+      mounts,
+      ...command,
+    ];
   }
 
   /** CPU time of all its processes, containers included. */
   cpuSeconds(): number | undefined {
     for (const dir of this.#dirs) {
-      if (existsSync(join(dir, "cpuacct.usage"))) return Number(readFileSync(join(dir, "cpuacct.usage"), "utf8")) / 1e9;
-      const usage = existsSync(join(dir, "cpu.stat")) && /^usage_usec (\d+)/.exec(readFileSync(join(dir, "cpu.stat"), "utf8"));
+      if (existsSync(join(dir, "cpuacct.usage")))
+        return Number(readFileSync(join(dir, "cpuacct.usage"), "utf8")) / 1e9;
+      const usage =
+        existsSync(join(dir, "cpu.stat")) &&
+        /^usage_usec (\d+)/.exec(readFileSync(join(dir, "cpu.stat"), "utf8"));
       if (usage) return Number(usage[1]) / 1e6;
     }
     return undefined;

@@ -11,7 +11,8 @@ const programs = [
   { command: "proxy", program: "kube-proxy" },
 ];
 
-export const installedPrograms = (): typeof programs => programs.filter(({ program }) => existsSync(upstream(program)));
+export const installedPrograms = (): typeof programs =>
+  programs.filter(({ program }) => existsSync(upstream(program)));
 
 /** The flags that `--help` shows. */
 export function flagsOf(program: string): string[] {

@@ -1,7 +1,10 @@
 // The options and the result of decoding JSON, for built-in and custom kinds.
 
 export interface DecodeOptions {
-  /** A custom resource keeps its unknown fields and the nulls that its schema does not allow, so that admission and validation see them. */
+  /**
+   * A custom resource keeps its unknown fields and the nulls that its schema does not allow, so
+   * that admission and validation see them.
+   */
   skipPruning?: boolean;
   /** Duplicate paths from parseJsonStrict, to be reported in the result. */
   duplicates?: readonly string[];

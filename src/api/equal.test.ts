@@ -37,15 +37,22 @@ test("values are equal exactly when their sorted JSON is", () => {
   fc.assert(
     fc.property(small, small, (a, b) => {
       expect(deepEqual(a, b)).toBe(
-        JSON.stringify([Array.isArray(a), typeof a, sorted(a)]) === JSON.stringify([Array.isArray(b), typeof b, sorted(b)]),
+        JSON.stringify([Array.isArray(a), typeof a, sorted(a)]) ===
+          JSON.stringify([Array.isArray(b), typeof b, sorted(b)]),
       );
     }),
   );
 });
 
 test("deepFreezeSharing shares the equal parts of the other value", () => {
-  const like = deepFreeze({ name: "a", spec: { ports: [{ port: 80 }, { port: 81 }], env: [{ name: "X" }] } });
-  const value = deepFreezeSharing({ name: "b", spec: { added: {}, ports: [{ port: 80 }, { port: 82 }], env: [{ name: "X" }] } }, like);
+  const like = deepFreeze({
+    name: "a",
+    spec: { ports: [{ port: 80 }, { port: 81 }], env: [{ name: "X" }] },
+  });
+  const value = deepFreezeSharing(
+    { name: "b", spec: { added: {}, ports: [{ port: 80 }, { port: 82 }], env: [{ name: "X" }] } },
+    like,
+  );
   expect(value.spec.env).toBe(like.spec.env);
   expect(value.spec.ports[0]).toBe(like.spec.ports[0]!);
   expect(value.spec.ports[1]).toEqual({ port: 82 });
@@ -54,7 +61,10 @@ test("deepFreezeSharing shares the equal parts of the other value", () => {
 
 test("deepFreezeSharing uses the fallback only for parts that the previous value lacks", () => {
   const previous = deepFreeze({ spec: { image: "a" }, status: {} });
-  const fallback = deepFreeze({ spec: { image: "a" }, status: { conditions: [{ type: "Ready" }] } });
+  const fallback = deepFreeze({
+    spec: { image: "a" },
+    status: { conditions: [{ type: "Ready" }] },
+  });
   const value = deepFreezeSharing(copy(fallback), previous, fallback);
   expect(value.spec).toBe(previous.spec);
   expect(value.status.conditions).toBe(fallback.status.conditions);
@@ -68,18 +78,28 @@ test("deepFreezeSharing freezes the whole value and preserves its JSON", () => {
       fc.constantFrom("1", "null", '"a"'),
       fc.array(tie("tree"), { maxLength: 2 }).map((items) => `[${items.join()}]`),
       fc
-        .array(fc.tuple(fc.constantFrom("a", "b", "0", "length", "__proto__"), tie("tree")), { maxLength: 2 })
+        .array(fc.tuple(fc.constantFrom("a", "b", "0", "length", "__proto__"), tie("tree")), {
+          maxLength: 2,
+        })
         .map((members) => `{${members.map(([name, text]) => `"${name}":${text}`).join()}}`),
     ),
   }));
-  const isFrozen = (v: unknown): boolean => typeof v !== "object" || v === null || (Object.isFrozen(v) && Object.values(v).every(isFrozen));
+  const isFrozen = (v: unknown): boolean =>
+    typeof v !== "object" || v === null || (Object.isFrozen(v) && Object.values(v).every(isFrozen));
   fc.assert(
     fc.property(tree, tree, tree, (text, other, fallback) => {
-      const value = deepFreezeSharing(JSON.parse(text), deepFreeze(JSON.parse(other)), deepFreeze(JSON.parse(fallback)));
+      const value = deepFreezeSharing(
+        JSON.parse(text),
+        deepFreeze(JSON.parse(other)),
+        deepFreeze(JSON.parse(fallback)),
+      );
       expect(JSON.stringify(value)).toBe(JSON.stringify(JSON.parse(text)));
       expect(isFrozen(value)).toBe(true);
     }),
     { numRuns: 2000 },
   );
-  expect(Object.keys(deepFreezeSharing({ b: 1, a: 1 }, deepFreeze({ a: 1, b: 1 })))).toEqual(["b", "a"]);
+  expect(Object.keys(deepFreezeSharing({ b: 1, a: 1 }, deepFreeze({ a: 1, b: 1 })))).toEqual([
+    "b",
+    "a",
+  ]);
 });

@@ -28,8 +28,9 @@ export function deepEqual(a: unknown, b: unknown): boolean {
 }
 
 /**
- * Arrays are frozen only in tests, to catch mutations of shared lists as upstream's mutation detector does. In
- * JavaScriptCore, frozen arrays make an object 50% larger and nearly three times slower to serialize.
+ * Arrays are frozen only in tests, to catch mutations of shared lists as upstream's mutation
+ * detector does. In JavaScriptCore, frozen arrays make an object 50% larger and nearly three times
+ * slower to serialize.
  */
 const freezesArrays = process.env.NODE_ENV === "test";
 
@@ -45,20 +46,27 @@ export function deepFreeze<T>(value: T): T {
 }
 
 /**
- * Like `deepFreeze`, but reuses the equal parts of the frozen value `previous`. Parts are equal if their JSON is, including
- * the order of keys.
+ * Like `deepFreeze`, but reuses the equal parts of the frozen value `previous`. Parts are equal if
+ * their JSON is, including the order of keys.
  *
  * @param fallback a frozen value whose parts are reused where `previous` has none
  */
 export function deepFreezeSharing<T>(value: T, previous: unknown, fallback?: unknown): T {
-  if (typeof value !== "object" || value === null || value === previous || Object.isFrozen(value)) return value;
-  if (typeof previous !== "object" || previous === null || Array.isArray(value) !== Array.isArray(previous)) return deepFreeze(value);
+  if (typeof value !== "object" || value === null || value === previous || Object.isFrozen(value))
+    return value;
+  if (
+    typeof previous !== "object" ||
+    previous === null ||
+    Array.isArray(value) !== Array.isArray(previous)
+  )
+    return deepFreeze(value);
   const current = value as Record<string | number, unknown>;
   const other = previous as Record<string | number, unknown>;
   let isSame: boolean;
   if (Array.isArray(value)) {
     isSame = value.length === other.length;
-    for (let i = 0; i < value.length; i++) isSame = shareMember(current, i, other[i], fallback) && isSame;
+    for (let i = 0; i < value.length; i++)
+      isSame = shareMember(current, i, other[i], fallback) && isSame;
     if (!isSame && !freezesArrays) return value;
   } else {
     const keys = Object.keys(current);
@@ -67,14 +75,30 @@ export function deepFreezeSharing<T>(value: T, previous: unknown, fallback?: unk
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i]!;
       const isInPlace = key === others[i];
-      isSame = shareMember(current, key, isInPlace || Object.hasOwn(other, key) ? other[key] : undefined, fallback) && isInPlace && isSame;
+      isSame =
+        shareMember(
+          current,
+          key,
+          isInPlace || Object.hasOwn(other, key) ? other[key] : undefined,
+          fallback,
+        ) &&
+        isInPlace &&
+        isSame;
     }
   }
   return isSame ? (previous as T) : Object.freeze(value);
 }
 
-/** Freezes a member, and replaces it with an equal one if there is any. Returns whether it equals `previous`. */
-function shareMember(holder: Record<string | number, unknown>, key: string | number, previous: unknown, fallbackHolder: unknown): boolean {
+/**
+ * Freezes a member, and replaces it with an equal one if there is any. Returns whether it equals
+ * `previous`.
+ */
+function shareMember(
+  holder: Record<string | number, unknown>,
+  key: string | number,
+  previous: unknown,
+  fallbackHolder: unknown,
+): boolean {
   const member = holder[key];
   if (member === previous) {
     // Equal strings can still be separate copies in memory.
@@ -115,11 +139,20 @@ function clone(value: unknown): unknown {
 
 /** Sets a member whatever its name: plain assignment of "__proto__" would set the prototype. */
 export function setKey(target: Record<string, unknown>, key: string, value: unknown): void {
-  if (key === "__proto__") Object.defineProperty(target, key, { value, writable: true, enumerable: true, configurable: true });
+  if (key === "__proto__")
+    Object.defineProperty(target, key, {
+      value,
+      writable: true,
+      enumerable: true,
+      configurable: true,
+    });
   else target[key] = value;
 }
 
-/** Returns the indexes of duplicates, excluding each value's first occurrence: ["a", "b", "a"] gives {2}. */
+/**
+ * Returns the indexes of duplicates, excluding each value's first occurrence: ["a", "b", "a"] gives
+ * {2}.
+ */
 export function duplicateIndexes(values: readonly (string | number)[]): ReadonlySet<number> {
   const [seen, repeated] = [new Set<string | number>(), new Set<number>()];
   for (const [i, value] of values.entries())

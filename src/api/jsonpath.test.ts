@@ -2,7 +2,12 @@ import { expect, test } from "bun:test";
 import { PathError, parsePath } from "./jsonpath.ts";
 
 const object = {
-  spec: { replicas: 2, "a.b": "dotted", ports: [{ name: "http", port: 80 }, { name: "https", port: 443 }, { port: 9 }], none: null },
+  spec: {
+    replicas: 2,
+    "a.b": "dotted",
+    ports: [{ name: "http", port: 80 }, { name: "https", port: 443 }, { port: 9 }],
+    none: null,
+  },
   status: {
     conditions: [
       { type: "Ready", status: "True" },
@@ -35,7 +40,13 @@ test.each([
 });
 
 test("an invalid path or a type mismatch is an error", () => {
-  for (const path of [".a[", ".a[x]", ".a[?(@.b]", "#"]) expect(() => parsePath(path)).toThrow(PathError);
-  for (const path of [".spec.ports[7]", ".spec.replicas[0]", ".spec.replicas[?(@.a==1)]", ".spec.ports[?(@.port==1.5)]"])
+  for (const path of [".a[", ".a[x]", ".a[?(@.b]", "#"])
+    expect(() => parsePath(path)).toThrow(PathError);
+  for (const path of [
+    ".spec.ports[7]",
+    ".spec.replicas[0]",
+    ".spec.replicas[?(@.a==1)]",
+    ".spec.ports[?(@.port==1.5)]",
+  ])
     expect(() => parsePath(path).find(object)).toThrow(PathError);
 });

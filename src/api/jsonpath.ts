@@ -1,13 +1,17 @@
-// JSONPath for kubectl and CRD printer columns (k8s.io/client-go/util/jsonpath): a single action, without range, end or literal text.
+// JSONPath for kubectl and CRD printer columns (k8s.io/client-go/util/jsonpath): a single action,
+// without range, end or literal text.
 //
-// Existing JSONPath libraries follow RFC 9535, whose filters, unions and escapes differ from client-go's.
+// Existing JSONPath libraries follow RFC 9535, whose filters, unions and escapes differ from
+// client-go's.
 import { isObject } from "./equal.ts";
 
 type Json = unknown;
 /** Maps values to their matches. Throws a PathError on a type mismatch. */
 type Step = (values: readonly Json[]) => Json[];
 
-/** A JSONPath syntax error, or an evaluation error such as indexing a value that is not an array. */
+/**
+ * A JSONPath syntax error, or an evaluation error such as indexing a value that is not an array.
+ */
 export class PathError extends Error {
   override name = "PathError";
 }
@@ -99,7 +103,8 @@ class Parser {
 
   #until(ends: (char: string) => boolean): string {
     const from = this.#offset;
-    while (this.#offset < this.#text.length && !ends(this.#next)) this.#offset += this.#next === "\\" ? 2 : 1;
+    while (this.#offset < this.#text.length && !ends(this.#next))
+      this.#offset += this.#next === "\\" ? 2 : 1;
     return this.#text.slice(from, this.#offset);
   }
 
@@ -109,7 +114,8 @@ class Parser {
   }
 
   #word(): Step {
-    if (!/[\p{L}\p{Nd}_]/u.test(this.#next)) throw new PathError(`unrecognized character in action: ${JSON.stringify(this.#next)}`);
+    if (!/[\p{L}\p{Nd}_]/u.test(this.#next))
+      throw new PathError(`unrecognized character in action: ${JSON.stringify(this.#next)}`);
     const word = this.#until((c) => TERMINATORS.includes(c));
     if (word === "true" || word === "false") return constant(word === "true");
     return () => {
@@ -130,7 +136,9 @@ class Parser {
     const from = ++this.#offset;
     for (; this.#next !== quote || this.#text[this.#offset - 1] === "\\"; this.#offset++)
       if (this.#offset >= this.#text.length) throw new PathError("unterminated quoted string");
-    const text = this.#text.slice(from, this.#offset++).replace(/\\(.)/g, (_, c: string) => ({ n: "\n", t: "\t", r: "\r" })[c] ?? c);
+    const text = this.#text
+      .slice(from, this.#offset++)
+      .replace(/\\(.)/g, (_, c: string) => ({ n: "\n", t: "\t", r: "\r" })[c] ?? c);
     return () => [text];
   }
 
@@ -161,11 +169,18 @@ class Parser {
     const text = this.#text.slice(from, this.#offset++);
     if (!this.#consume("]")) throw new PathError("unclosed array expect ]");
     const [, left = text, operator, right = ""] = /^([^!<>=]+)([!<>=]+)(.+?)$/.exec(text) ?? [];
-    return filter(sequence(new Parser(left).steps()), operator, sequence(new Parser(right).steps()));
+    return filter(
+      sequence(new Parser(left).steps()),
+      operator,
+      sequence(new Parser(right).steps()),
+    );
   }
 }
 
-/** Parses an array index or slice, such as "1", "-1", "1:3" or "::2". An index is treated as a one-element slice. */
+/**
+ * Parses an array index or slice, such as "1", "-1", "1:3" or "::2". An index is treated as a
+ * one-element slice.
+ */
 function slice(text: string): Step {
   const parts = /^(-?\d*)(:-?\d*)?(:-?\d*)?$/.exec(text);
   if (!parts) throw new PathError(`invalid array index ${text}`);
@@ -182,13 +197,16 @@ function slice(text: string): Step {
       const given = single ? (first ?? 0) + 1 : (read(parts[2]) ?? length);
       const to = given < 0 || (single && given === 0) ? given + length : given;
       if (from === to) return [];
-      if (from < 0 || from >= length || to < 0 || to > length || from > to) throw new PathError("array index out of bounds");
+      if (from < 0 || from >= length || to < 0 || to > length || from > to)
+        throw new PathError("array index out of bounds");
       if (step <= 0) throw new PathError("step must be > 0");
       return value.slice(from, to).filter((_, i) => i % step === 0);
     });
 }
 
-const comparisons: Readonly<Record<string, (a: string | number | boolean, b: string | number | boolean) => boolean>> = {
+const comparisons: Readonly<
+  Record<string, (a: string | number | boolean, b: string | number | boolean) => boolean>
+> = {
   "==": (a, b) => a === b,
   "!=": (a, b) => a !== b,
   "<": (a, b) => a < b,
@@ -210,13 +228,18 @@ function filter(left: Step, operator: string | undefined, right: Step): Step {
     const compare = comparisons[operator];
     if (!compare) throw new PathError(`unrecognized filter operator ${operator}`);
     // Go treats integers and floats as different types.
-    if (typeof a !== typeof b || typeof a === "object" || Number.isInteger(a) !== Number.isInteger(b))
+    if (
+      typeof a !== typeof b ||
+      typeof a === "object" ||
+      Number.isInteger(a) !== Number.isInteger(b)
+    )
       throw new PathError("incompatible types for comparison");
     return compare(a as string, b as string);
   };
   return (values) =>
     values.flatMap((value) => {
-      if (!Array.isArray(value)) throw new PathError("not an array or slice, and cannot be filtered");
+      if (!Array.isArray(value))
+        throw new PathError("not an array or slice, and cannot be filtered");
       return value.filter(passes);
     });
 }

@@ -3,7 +3,9 @@ import rows from "./gen/kinds.json" with { type: "json" };
 import { type GroupVersionKind, nameOfKind } from "./object.ts";
 
 /** The built-in kinds, keyed by group, version and kind, as in "apps/v1/Deployment". */
-export const kindRows: ReadonlyMap<string, (typeof rows)[number]> = new Map(rows.map((row) => [nameOfKind(row), row]));
+export const kindRows: ReadonlyMap<string, (typeof rows)[number]> = new Map(
+  rows.map((row) => [nameOfKind(row), row]),
+);
 
 /** Options and watch events of meta/v1, which are known in every group and version. */
 const unversionedKinds = new Set([

@@ -19,7 +19,10 @@ export interface UntypedType {
 export interface StructType {
   readonly kind: "struct";
   field(name: string): MergeType | undefined;
-  /** Whether a field is allowed only because the struct accepts unknown fields. Such a field is owned like an entry of a map. */
+  /**
+   * Whether a field is allowed only because the struct accepts unknown fields. Such a field is
+   * owned like an entry of a map.
+   */
   isUndeclared?(name: string): boolean;
 }
 export interface MapType {
@@ -42,9 +45,15 @@ export interface ListType {
 }
 export type MergeType = LeafType | UntypedType | StructType | MapType | SetType | ListType;
 
-/** The depth up to which fields of untyped JSON have owners. Deeper values are atomic, because merging is recursive. */
+/**
+ * The depth up to which fields of untyped JSON have owners. Deeper values are atomic, because
+ * merging is recursive.
+ */
 const MAX_UNTYPED_DEPTH = 500;
 
-const untypedTo = (depth: number): UntypedType => ({ kind: "untyped", element: depth > 1 ? untypedTo(depth - 1) : { kind: "leaf" } });
+const untypedTo = (depth: number): UntypedType => ({
+  kind: "untyped",
+  element: depth > 1 ? untypedTo(depth - 1) : { kind: "leaf" },
+});
 
 export const untyped = untypedTo(MAX_UNTYPED_DEPTH);

@@ -1,5 +1,5 @@
-// Validates names and label values (k8s.io/apimachinery/pkg/util/validation). Each function returns upstream's error
-// messages, or none for a valid value.
+// Validates names and label values (k8s.io/apimachinery/pkg/util/validation). Each function returns
+// upstream's error messages, or none for a valid value.
 
 import { Buffer } from "../platform/buffer.ts";
 import { memo } from "./memo.ts";
@@ -79,7 +79,12 @@ export const qualifiedName: (text: string) => readonly string[] = memo((text) =>
   if (parts.length === 2) {
     name = parts[1]!;
     if (parts[0] === "") errors.push("prefix part must be non-empty");
-    else errors.push(...dns1123Subdomain(parts[0]!).map((e) => `prefix part ${e === tooLong(253) ? tooLong(253, "bytes") : e}`));
+    else
+      errors.push(
+        ...dns1123Subdomain(parts[0]!).map(
+          (e) => `prefix part ${e === tooLong(253) ? tooLong(253, "bytes") : e}`,
+        ),
+      );
   } else if (parts.length > 2) {
     return [
       `a valid label key ${regexError("must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character", QUALIFIED_REGEX, "MyName", "my.name", "123-abc")} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')`,

@@ -1,5 +1,6 @@
-// The types that all API objects share. In memory an object is its JSON form: camelCase names, times and quantities as strings, bytes as
-// base64. Objects that leave the apiserver, a cache or a codec are frozen; a change starts from a copy.
+// The types that all API objects share. In memory an object is its JSON form: camelCase names,
+// times and quantities as strings, bytes as base64. Objects that leave the apiserver, a cache or a
+// codec are frozen; a change starts from a copy.
 import type * as metaV1 from "./gen/meta/v1.ts";
 
 /** An API object of any kind. */
@@ -43,12 +44,15 @@ export const nameOfKind = (gvk: GroupVersionKind): string => `${apiVersion(gvk)}
 export function parseApiVersion(text: string): { group: string; version: string } {
   const parts = text.split("/");
   if (parts.length > 2) throw new RangeError(`unexpected GroupVersion string: ${text}`);
-  return parts.length === 2 ? { group: parts[0]!, version: parts[1]! } : { group: "", version: text };
+  return parts.length === 2
+    ? { group: parts[0]!, version: parts[1]! }
+    : { group: "", version: text };
 }
 
 /** The value at a path such as "spec.replicas"; undefined if it is absent. */
 export function fieldAt(object: object, path: string): unknown {
   let value: unknown = object;
-  for (const name of path.split(".")) value = (value as Record<string, unknown> | undefined)?.[name];
+  for (const name of path.split("."))
+    value = (value as Record<string, unknown> | undefined)?.[name];
   return value;
 }

@@ -3,10 +3,13 @@ import { expect, test } from "bun:test";
 import { parse } from "./cel/parser.ts";
 import { labelSelectorAsSelector, parseLabelSelector } from "./rules/selectors.ts";
 
-test.each(["constructor", "toString", "valueOf"])("%s is a field name in CEL, and no operator of a selector", (word) => {
-  expect(parse(`self.${word}`, { hasBind: false, hasSortBy: true })).toHaveProperty("expr");
-  expect(() => parseLabelSelector(`a ${word} b`)).toThrow(`found '${word}', expected`);
-  expect(() => labelSelectorAsSelector({ matchExpressions: [{ key: "a", operator: word }] })).toThrow(
-    "not a valid label selector operator",
-  );
-});
+test.each(["constructor", "toString", "valueOf"])(
+  "%s is a field name in CEL, and no operator of a selector",
+  (word) => {
+    expect(parse(`self.${word}`, { hasBind: false, hasSortBy: true })).toHaveProperty("expr");
+    expect(() => parseLabelSelector(`a ${word} b`)).toThrow(`found '${word}', expected`);
+    expect(() =>
+      labelSelectorAsSelector({ matchExpressions: [{ key: "a", operator: word }] }),
+    ).toThrow("not a valid label selector operator");
+  },
+);

@@ -39,7 +39,8 @@ test("quantities take upstream's canonical form", () => {
     ["100m", "100m"],
     [0.1, "100m"],
   ];
-  for (const [text, want] of cases) expect(`${text} ${canonicalQuantity(text)}`).toBe(`${text} ${want}`);
+  for (const [text, want] of cases)
+    expect(`${text} ${canonicalQuantity(text)}`).toBe(`${text} ${want}`);
 });
 
 test("an invalid quantity is rejected with upstream's message", () => {

@@ -15,7 +15,8 @@ const NANO = 1_000_000_000n;
 const LARGE_POWER = 10n ** 60n;
 const MAX_BINARY = (2n ** 63n - 1n) * NANO;
 const PATTERN = /^([+-]?)([0-9]*)(?:\.([0-9]*))?([eEinumkKMGTP]*[-+]?[0-9]*)$/;
-const WRONG_FORMAT = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'";
+const WRONG_FORMAT =
+  "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'";
 const WRONG_SUFFIX = "unable to parse quantity's suffix";
 
 /** Upstream has no such limits, and arithmetic on longer numbers takes seconds. */
@@ -23,9 +24,22 @@ const MAX_LENGTH = 1000;
 const MAX_EXPONENT = 1000;
 
 const binary: Record<string, number> = { Ki: 10, Mi: 20, Gi: 30, Ti: 40, Pi: 50, Ei: 60 };
-const decimal: Record<string, number> = { n: -9, u: -6, m: -3, "": 0, k: 3, M: 6, G: 9, T: 12, P: 15, E: 18 };
+const decimal: Record<string, number> = {
+  n: -9,
+  u: -6,
+  m: -3,
+  "": 0,
+  k: 3,
+  M: 6,
+  G: 9,
+  T: 12,
+  P: 15,
+  E: 18,
+};
 const binarySuffixes = ["", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"];
-const decimalSuffixes = Object.fromEntries(Object.entries(decimal).map(([suffix, exponent]) => [exponent, suffix]));
+const decimalSuffixes = Object.fromEntries(
+  Object.entries(decimal).map(([suffix, exponent]) => [exponent, suffix]),
+);
 
 interface Parsed extends Quantity {
   /** Keep the original text in the cases where upstream does. */
@@ -33,12 +47,20 @@ interface Parsed extends Quantity {
 }
 
 function parseText(text: string): Parsed {
-  if (text.length > MAX_LENGTH) throw new RangeError(`quantities may not be longer than ${MAX_LENGTH} characters`);
+  if (text.length > MAX_LENGTH)
+    throw new RangeError(`quantities may not be longer than ${MAX_LENGTH} characters`);
   const m = PATTERN.exec(text);
   if (!m || text === "") throw new RangeError(WRONG_FORMAT);
-  const [, sign, int = "", frac = "", suffix = ""] = m as unknown as [string, string, string, string | undefined, string];
+  const [, sign, int = "", frac = "", suffix = ""] = m as unknown as [
+    string,
+    string,
+    string,
+    string | undefined,
+    string,
+  ];
   // Upstream parses a lone sign or dot as zero, but rejects a suffix without a number.
-  if (int === "" && frac === "" && !text.includes(".") && suffix !== "") throw new RangeError(WRONG_FORMAT);
+  if (int === "" && frac === "" && !text.includes(".") && suffix !== "")
+    throw new RangeError(WRONG_FORMAT);
   let format: QuantityFormat;
   let exponent: number;
   if (suffix in binary) {
@@ -52,7 +74,8 @@ function parseText(text: string): Parsed {
     if (!e) throw new RangeError(WRONG_SUFFIX);
     format = "DecimalExponent";
     exponent = Number(e[1]);
-    if (Math.abs(exponent) > MAX_EXPONENT) throw new RangeError(`${WRONG_SUFFIX}: the exponent may not exceed ${MAX_EXPONENT}`);
+    if (Math.abs(exponent) > MAX_EXPONENT)
+      throw new RangeError(`${WRONG_SUFFIX}: the exponent may not exceed ${MAX_EXPONENT}`);
   }
   const digits = int.replace(/^0+/, "") + frac;
   let amount = BigInt(digits || "0");
@@ -63,8 +86,16 @@ function parseText(text: string): Parsed {
   const places = scale - 9;
   const preserveText =
     format === "BinarySI"
-      ? frac === "" && int !== "" && 15 - digits.length - Math.trunc((exponent * 3) / 10) - 1 >= 0 && (Number(digits) & 7) !== 0
-      : digits.length <= 18 && places >= -9 && places % 3 === 0 && digits !== "" && !digits.endsWith("000") && digits[0] !== "0";
+      ? frac === "" &&
+        int !== "" &&
+        15 - digits.length - Math.trunc((exponent * 3) / 10) - 1 >= 0 &&
+        (Number(digits) & 7) !== 0
+      : digits.length <= 18 &&
+        places >= -9 &&
+        places % 3 === 0 &&
+        digits !== "" &&
+        !digits.endsWith("000") &&
+        digits[0] !== "0";
   let nano: bigint;
   if (scale >= 0) nano = amount * 10n ** BigInt(scale);
   else {
@@ -81,7 +112,11 @@ function parseText(text: string): Parsed {
 /** Formats a quantity canonically, with the largest suffix that needs no fraction. */
 export function formatQuantity(q: Quantity): string {
   if (q.nano === 0n) return "0";
-  if (q.format === "BinarySI" && q.nano % NANO === 0n && (q.nano >= 1024n * NANO || q.nano <= -1024n * NANO)) {
+  if (
+    q.format === "BinarySI" &&
+    q.nano % NANO === 0n &&
+    (q.nano >= 1024n * NANO || q.nano <= -1024n * NANO)
+  ) {
     let value = q.nano / NANO;
     let power = 0;
     while (value % 1024n === 0n && power < 6) {
@@ -111,7 +146,10 @@ export const parseQuantity = memo((text): Quantity => {
   return { nano, format };
 });
 
-/** What upstream stores for a quantity as written: "1024Mi" is "1Gi", "0.5" is "500m". Throws a RangeError. */
+/**
+ * What upstream stores for a quantity as written: "1024Mi" is "1Gi", "0.5" is "500m". Throws a
+ * RangeError.
+ */
 export const canonicalQuantity = memo((text) => {
   const q = parseText(text);
   return q.preserveText ? text : formatQuantity(q);
@@ -126,7 +164,10 @@ const divideAwayFromZero = (nano: bigint, unit: bigint): bigint => {
 /** Whole units, rounded away from zero, as upstream's Value(): bytes of memory, cores of CPU. */
 export const valueOfQuantity = (q: Quantity): number => Number(divideAwayFromZero(q.nano, NANO));
 export const toValue = memo((text) => valueOfQuantity(parseText(text)));
-/** Returns the quantity in thousandths, rounded away from zero. The result is a bigint, so large values stay exact. */
+/**
+ * Returns the quantity in thousandths, rounded away from zero. The result is a bigint, so large
+ * values stay exact.
+ */
 export const exactMilliValue = (q: Quantity): bigint => divideAwayFromZero(q.nano, 1_000_000n);
 /** Thousandths, rounded away from zero, as upstream's MilliValue(): millicores. */
 export const milliOfQuantity = (q: Quantity): number => Number(exactMilliValue(q));
@@ -146,8 +187,12 @@ export function compareQuantity(a: string | number, b: string | number): number 
 }
 
 /** Adds two quantities. The result has the format of the first operand that is not zero. */
-export const sumOf = (a: Quantity, b: Quantity): Quantity => ({ nano: a.nano + b.nano, format: a.nano === 0n ? b.format : a.format });
-export const addQuantity = (a: string | number, b: string | number): string => formatQuantity(sumOf(parseQuantity(a), parseQuantity(b)));
+export const sumOf = (a: Quantity, b: Quantity): Quantity => ({
+  nano: a.nano + b.nano,
+  format: a.nano === 0n ? b.format : a.format,
+});
+export const addQuantity = (a: string | number, b: string | number): string =>
+  formatQuantity(sumOf(parseQuantity(a), parseQuantity(b)));
 
 /** Subtracts b from a. The result has the format of the first operand that is not zero. */
 export function subtractQuantity(a: string | number, b: string | number): string {
@@ -165,4 +210,6 @@ export const fromMilli = (milli: number | bigint, format: QuantityFormat = "Deci
 
 /** Rounds a canonical quantity away from zero to a multiple of 1m: "1500u" becomes "2m". */
 export const roundedUpToMilli = (text: string): string =>
-  /[nu]$|e-/.test(text) ? fromMilli(exactMilliValue(parseQuantity(text)), parseQuantity(text).format) : text;
+  /[nu]$|e-/.test(text)
+    ? fromMilli(exactMilliValue(parseQuantity(text)), parseQuantity(text).format)
+    : text;

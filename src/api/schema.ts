@@ -1,5 +1,6 @@
-// Message schemas. Built-in ones come from a table that scripts/generate.ts derives from proto/. The table is imported
-// as text and parsed on first use, and each message is linked on first access.
+// Message schemas. Built-in ones come from a table that scripts/generate.ts derives from proto/.
+// The table is imported as text and parsed on first use, and each message is linked on first
+// access.
 
 import type { Decoded, DecodeOptions } from "./decoded.ts";
 import schemaJson from "./gen/schema.json" with { type: "text" };
@@ -20,7 +21,16 @@ export type JsonForm =
   | "SCHEMA_OR_BOOL"
   | "SCHEMA_OR_STRING_ARRAY";
 
-export type ScalarName = "string" | "bytes" | "bool" | "int32" | "int64" | "uint32" | "uint64" | "double" | "float";
+export type ScalarName =
+  | "string"
+  | "bytes"
+  | "bool"
+  | "int32"
+  | "int64"
+  | "uint32"
+  | "uint64"
+  | "double"
+  | "float";
 
 /** A string type with known values, such as v1.PullPolicy. */
 export interface StringType {
@@ -66,7 +76,10 @@ export interface FieldSchema extends VersionRange {
   readonly any?: boolean;
 }
 
-/** Custom behavior that replaces the field list. A CRD uses it to prune, preserve and default by its own schema. */
+/**
+ * Custom behavior that replaces the field list. A CRD uses it to prune, preserve and default by its
+ * own schema.
+ */
 export interface CustomShape {
   /** Decodes parsed JSON. decodeJson() delegates to this method. */
   decode(value: unknown, options: DecodeOptions): Decoded;
@@ -89,8 +102,8 @@ export interface MessageDefinition {
 }
 
 /**
- * The schema of a message, for codecs, patches, apply, validation and OpenAPI. Derived data is cached in WeakMaps, so
- * it is collected with the schema.
+ * The schema of a message, for codecs, patches, apply, validation and OpenAPI. Derived data is
+ * cached in WeakMaps, so it is collected with the schema.
  */
 export class MessageSchema {
   /** Full name, as "k8s.io.api.core.v1.Pod". */
@@ -130,7 +143,10 @@ export class MessageSchema {
   get fields(): readonly FieldSchema[] {
     return this.#resolved.fields ?? [];
   }
-  /** The fields of the JSON object, inlined messages flattened, in Go's order; without apiVersion and kind. */
+  /**
+   * The fields of the JSON object, inlined messages flattened, in Go's order; without apiVersion
+   * and kind.
+   */
   get jsonFields(): readonly FieldSchema[] {
     this.#jsonFields ??= this.fields.flatMap((f) => (f.inline ? f.message!.jsonFields : [f]));
     return this.#jsonFields;
@@ -142,10 +158,16 @@ export class MessageSchema {
 }
 
 /** A field in the generated table, which refers to types by name. */
-type FieldRow = Omit<FieldSchema, "message" | "values"> & { readonly message?: string; readonly values?: string };
+type FieldRow = Omit<FieldSchema, "message" | "values"> & {
+  readonly message?: string;
+  readonly values?: string;
+};
 
 interface Table {
-  messages: Record<string, Omit<MessageDefinition, "fields"> & { readonly fields?: readonly FieldRow[] }>;
+  messages: Record<
+    string,
+    Omit<MessageDefinition, "fields"> & { readonly fields?: readonly FieldRow[] }
+  >;
   stringTypes: Record<string, Omit<StringType, "name">>;
 }
 
@@ -155,7 +177,9 @@ const table = (): Table => (parsed ??= JSON.parse(schemaJson as unknown as strin
 const messages = new Map<string, MessageSchema>();
 const stringTypes = new Map<string, StringType>();
 
-/** A built-in message by its full name. For an unknown name, the first access throws a RangeError. */
+/**
+ * A built-in message by its full name. For an unknown name, the first access throws a RangeError.
+ */
 export function messageSchema(name: string): MessageSchema {
   let schema = messages.get(name);
   if (!schema) {
@@ -167,13 +191,19 @@ export function messageSchema(name: string): MessageSchema {
 
 const views = new Map<KubernetesVersion, WeakMap<MessageSchema, MessageSchema>>();
 
-/** Returns a message's schema for one Kubernetes version, without the fields and enum values that do not exist in that version. */
+/**
+ * Returns a message's schema for one Kubernetes version, without the fields and enum values that do
+ * not exist in that version.
+ */
 export function schemaForVersion(version: KubernetesVersion, schema: MessageSchema): MessageSchema {
   if (schema.customShape || schema.json !== "OBJECT") return schema;
   if (!views.has(version)) views.set(version, new WeakMap());
   const view = views.get(version)!;
   if (!view.has(schema)) {
-    const fields = () => schema.fields.filter((field) => existsIn(version, field)).map((field) => fieldForVersion(version, field));
+    const fields = () =>
+      schema.fields
+        .filter((field) => existsIn(version, field))
+        .map((field) => fieldForVersion(version, field));
     const define = () => ({ structType: schema.structType, kind: schema.isKind, fields: fields() });
     view.set(schema, new MessageSchema(schema.name, define, schema));
   }
@@ -184,13 +214,22 @@ function fieldForVersion(version: KubernetesVersion, field: FieldSchema): FieldS
   const { message, values: type } = field;
   if (message) return { ...field, message: schemaForVersion(version, message) };
   if (!type?.since) return field;
-  return { ...field, values: { ...type, values: type.values.filter((value) => existsIn(version, { since: type.since![value] })) } };
+  return {
+    ...field,
+    values: {
+      ...type,
+      values: type.values.filter((value) => existsIn(version, { since: type.since![value] })),
+    },
+  };
 }
 
-/** All messages that are reachable from `schema`, starting with itself. Messages can be recursive. */
+/**
+ * All messages that are reachable from `schema`, starting with itself. Messages can be recursive.
+ */
 export function reachableMessages(schema: MessageSchema): Set<MessageSchema> {
   const found = new Set([schema]);
-  for (const message of found) for (const { message: inner } of message.jsonFields) if (inner) found.add(inner);
+  for (const message of found)
+    for (const { message: inner } of message.jsonFields) if (inner) found.add(inner);
   return found;
 }
 

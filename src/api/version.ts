@@ -11,16 +11,26 @@ export const kubernetesVersions = Object.keys(patches) as readonly KubernetesVer
 /** The version that runs when none is given. */
 export const DEFAULT_VERSION: KubernetesVersion = "1.35";
 
-/** The version of a cluster whose data does not record one. This is part of the stored formats, and never changes. */
+/**
+ * The version of a cluster whose data does not record one. This is part of the stored formats, and
+ * never changes.
+ */
 export const UNRECORDED_VERSION: KubernetesVersion = "1.35";
 
-/** The newest version whose default features all work: `latest`, and the version of new named clusters. */
+/**
+ * The newest version whose default features all work: `latest`, and the version of new named
+ * clusters.
+ */
 export const LATEST_VERSION: KubernetesVersion = "1.37";
 
 /** 36 for "1.36" and for "v1.36.2+build". */
-export const minorOf = (version: string): number => Number.parseInt(version.slice(version.indexOf(".") + 1), 10);
+export const minorOf = (version: string): number =>
+  Number.parseInt(version.slice(version.indexOf(".") + 1), 10);
 
-/** The Kubernetes versions that have a kind, a field or a value. If `since` or `until` is omitted, the range is unbounded on that side. */
+/**
+ * The Kubernetes versions that have a kind, a field or a value. If `since` or `until` is omitted,
+ * the range is unbounded on that side.
+ */
 export interface VersionRange {
   readonly since?: string | undefined;
   /** The version that removed the kind, field or value. */
@@ -33,14 +43,22 @@ export const existsIn = (version: KubernetesVersion, { since, until }: VersionRa
 /** "v1.36.8" for "1.36". */
 export const releaseOf = (version: KubernetesVersion): string => `v${version}.${patches[version]}`;
 
-/** Returns the supported version that is closest to an arbitrary Kubernetes version, such as "v1.40.1". */
+/**
+ * Returns the supported version that is closest to an arbitrary Kubernetes version, such as
+ * "v1.40.1".
+ */
 export const nearestVersion = (version: string): KubernetesVersion =>
-  kubernetesVersions.findLast((known) => minorOf(known) <= minorOf(version)) ?? kubernetesVersions[0]!;
+  kubernetesVersions.findLast((known) => minorOf(known) <= minorOf(version)) ??
+  kubernetesVersions[0]!;
 
 /** "kubelet/v1.36.8" */
-export const userAgentOf = (program: string, version: KubernetesVersion = DEFAULT_VERSION): string => `${program}/${releaseOf(version)}`;
+export const userAgentOf = (
+  program: string,
+  version: KubernetesVersion = DEFAULT_VERSION,
+): string => `${program}/${releaseOf(version)}`;
 
-export const isKubernetesVersion = (text: string): text is KubernetesVersion => Object.hasOwn(patches, text);
+export const isKubernetesVersion = (text: string): text is KubernetesVersion =>
+  Object.hasOwn(patches, text);
 
 /**
  * Reads "1.36", "v1.36", "1.36.2" or "latest". Any patch number selects its minor version.
@@ -51,7 +69,11 @@ export function parseKubernetesVersion(text: string): KubernetesVersion {
   const minor = /^v?(\d+\.\d+)(\.\d+)?$/.exec(text)?.[1];
   if (minor && isKubernetesVersion(minor)) return minor;
   const supported = `${kubernetesVersions.join(", ")} or latest (${LATEST_VERSION})`;
-  throw new RangeError(minor ? `Kubernetes ${minor} is not supported: use ${supported}` : `must be one of ${supported}`);
+  throw new RangeError(
+    minor
+      ? `Kubernetes ${minor} is not supported: use ${supported}`
+      : `must be one of ${supported}`,
+  );
 }
 
 /** The body of /version. */

@@ -1,9 +1,14 @@
-// The API server as a Hono app: the filters of upstream's DefaultBuildHandlerChain, from the outermost in, and then the routes.
+// The API server as a Hono app: the filters of upstream's DefaultBuildHandlerChain, from the
+// outermost in, and then the routes.
 import { Impersonation } from "./auth/impersonation.ts";
 import type { KubectlDeletions } from "./faults/kubectl-deletions.ts";
 import { withAudit, withFailedAuthenticationAudit } from "./filters/audit.ts";
 import { withAuditInit } from "./filters/audit-init.ts";
-import { type AuthenticationOptions, withAuthentication, withInProcessUser } from "./filters/authentication.ts";
+import {
+  type AuthenticationOptions,
+  withAuthentication,
+  withInProcessUser,
+} from "./filters/authentication.ts";
 import { withAuthorization } from "./filters/authorization.ts";
 import { withFaultInjection, withKubectlDeletions } from "./filters/faults.ts";
 import { withImpersonation } from "./filters/impersonation.ts";
@@ -33,7 +38,10 @@ export function createApp(options: AppOptions): App {
   const { api, audit, connect, aggregation, fairness, faults, kubectlDeletions } = options;
   const { gates, resources } = api.registry;
   const metrics = new ApiMetrics();
-  const impersonation = new Impersonation((attributes) => api.authorizeAttributes(attributes), gates.enabled("ConstrainedImpersonation"));
+  const impersonation = new Impersonation(
+    (attributes) => api.authorizeAttributes(attributes),
+    gates.enabled("ConstrainedImpersonation"),
+  );
   const routes = apiRoutes(options, metrics);
 
   const app = createRouter(connect);
@@ -60,7 +68,12 @@ export function createApp(options: AppOptions): App {
 
   // In-process clients call `Api` directly. They come here only for discovery and aggregated APIs.
   const inProcess = createRouter(connect);
-  inProcess.use(withRequestInfo(connect, aggregation), withWarningRecorder, withInProcessUser, withAuthorization(api));
+  inProcess.use(
+    withRequestInfo(connect, aggregation),
+    withWarningRecorder,
+    withInProcessUser,
+    withAuthorization(api),
+  );
   inProcess.route("/", routes);
 
   return new App(app, inProcess, metrics);

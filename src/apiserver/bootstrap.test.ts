@@ -40,23 +40,33 @@ test("a start adds missing rules to a stored role, and keeps an administrator's 
   const target = { ...roles, name: "system:kube-scheduler" };
   const whole = await before.get<rbac.ClusterRole>(target);
   await before.update(target, { ...whole, rules: [...whole.rules!.slice(2), own] });
-  const bound = await before.get<rbac.ClusterRoleBinding>({ ...bindings, name: "system:kube-scheduler" });
+  const bound = await before.get<rbac.ClusterRoleBinding>({
+    ...bindings,
+    name: "system:kube-scheduler",
+  });
   await before.update({ ...bindings, name: "system:kube-scheduler" }, { ...bound, subjects: [] });
   const after = await start(store);
   const role = await after.get<rbac.ClusterRole>(target);
   for (const rule of [...whole.rules!, own]) expect(role.rules).toContainEqual(rule);
   expect(role.rules).toHaveLength(whole.rules!.length + 1);
-  expect((await after.get<rbac.ClusterRoleBinding>({ ...bindings, name: "system:kube-scheduler" })).subjects).toEqual(bound.subjects!);
+  expect(
+    (await after.get<rbac.ClusterRoleBinding>({ ...bindings, name: "system:kube-scheduler" }))
+      .subjects,
+  ).toEqual(bound.subjects!);
 });
 
 test("the Endpoints write permission of earlier releases is removed", async () => {
   const store = new MemoryStore();
   const before = await start(store);
-  const writes = (role: rbac.ClusterRole) => role.rules!.filter((r) => r.resources?.includes("endpoints") && r.verbs.includes("update"));
+  const writes = (role: rbac.ClusterRole) =>
+    role.rules!.filter((r) => r.resources?.includes("endpoints") && r.verbs.includes("update"));
   for (const name of ["edit", "admin"]) {
     const role = await before.get<rbac.ClusterRole>({ ...roles, name });
     expect(writes(role)).toEqual([]);
-    await before.update({ ...roles, name }, { ...role, rules: [...revokedRules[name]!, own, ...role.rules!] });
+    await before.update(
+      { ...roles, name },
+      { ...role, rules: [...revokedRules[name]!, own, ...role.rules!] },
+    );
   }
   const after = await start(store);
   for (const name of ["edit", "admin"]) {
@@ -77,7 +87,9 @@ test("a user-facing role becomes aggregated, and keeps an administrator's additi
   const now = await after.get<rbac.ClusterRole>(target);
   expect(now.aggregationRule).toEqual(aggregationRule);
   expect(now.rules).toContainEqual(own);
-  expect((await after.get<rbac.ClusterRole>({ ...roles, name: "system:aggregate-to-view" })).rules).toContainEqual(own);
+  expect(
+    (await after.get<rbac.ClusterRole>({ ...roles, name: "system:aggregate-to-view" })).rules,
+  ).toContainEqual(own);
 });
 
 test("a role that opts out is unchanged, and an up-to-date start writes nothing", async () => {
@@ -85,9 +97,15 @@ test("a role that opts out is unchanged, and an up-to-date start writes nothing"
   const before = await start(store);
   const target = { ...roles, name: "view" };
   const whole = await before.get<rbac.ClusterRole>(target);
-  await before.update(target, { ...whole, metadata: { ...whole.metadata, annotations: { [AUTOUPDATE]: "false" } }, rules: [own] });
+  await before.update(target, {
+    ...whole,
+    metadata: { ...whole.metadata, annotations: { [AUTOUPDATE]: "false" } },
+    rules: [own],
+  });
   const versions = async (api: typeof before) =>
-    (await Promise.all([roles, bindings].map((r) => api.list(r)))).flatMap((l) => l.items.map((o) => o.metadata.resourceVersion));
+    (await Promise.all([roles, bindings].map((r) => api.list(r)))).flatMap((l) =>
+      l.items.map((o) => o.metadata.resourceVersion),
+    );
   const known = await versions(before);
   const after = await start(store);
   expect((await after.get<rbac.ClusterRole>(target)).rules).toEqual([own]);

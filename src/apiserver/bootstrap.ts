@@ -11,7 +11,12 @@ import { randomUUID } from "../platform/uuid.ts";
 import { builtinServices } from "./aggregation/registration.ts";
 import { bootstrapRbac, revokedRules } from "./auth/bootstrap-roles.ts";
 import { migrateToAggregatedRoles, reconcileRbacObject } from "./auth/reconcile.ts";
-import { AUTOUPDATE, bootstrapFlowControlObjects, earlierSchemas, reconcileFlowControlObject } from "./fairness/defaults.ts";
+import {
+  AUTOUPDATE,
+  bootstrapFlowControlObjects,
+  earlierSchemas,
+  reconcileFlowControlObject,
+} from "./fairness/defaults.ts";
 import type { MutableObject } from "./model/object.ts";
 import { loopbackUser } from "./model/request.ts";
 import type { Resource, Resources } from "./registry/registry.ts";
@@ -26,10 +31,17 @@ const priorityClasses: [name: string, value: number, description: string][] = [
     SYSTEM_CLUSTER_CRITICAL,
     "Used for system critical pods that must run in the cluster, but can be moved to another node if necessary.",
   ],
-  ["system-node-critical", SYSTEM_NODE_CRITICAL, "Used for system critical pods that must not be moved from their current node."],
+  [
+    "system-node-critical",
+    SYSTEM_NODE_CRITICAL,
+    "Used for system critical pods that must not be moved from their current node.",
+  ],
 ];
 
-/** Objects that are recreated at run time if deleted. All other bootstrap objects are only recreated at the next start. */
+/**
+ * Objects that are recreated at run time if deleted. All other bootstrap objects are only recreated
+ * at the next start.
+ */
 const systemObjects = (creationTimestamp: string, gates: FeatureGates): KubeObject[] => [
   ...systemNamespaces.map((name) => ({ kind: "Namespace", apiVersion: "v1", metadata: { name } })),
   ...bootstrapFlowControlObjects(creationTimestamp, gates),
@@ -55,19 +67,43 @@ function resourceFor({ apiVersion = "", kind = "" }: KubeObject, resources: Reso
 }
 
 /** Creates missing objects in bulk, and reconciles the roles. The cache must be loaded. */
-export async function bootstrap(resources: Resources, now: number, gates: FeatureGates): Promise<void> {
-  const all = [...systemObjects(timestamp(now), gates), ...startupObjects(gates), ...builtinServices(now, resources.disabled)];
-  const { watchCache: roles } = resources.mustFind("rbac.authorization.k8s.io", "v1", "clusterroles");
+export async function bootstrap(
+  resources: Resources,
+  now: number,
+  gates: FeatureGates,
+): Promise<void> {
+  const all = [
+    ...systemObjects(timestamp(now), gates),
+    ...startupObjects(gates),
+    ...builtinServices(now, resources.disabled),
+  ];
+  const { watchCache: roles } = resources.mustFind(
+    "rbac.authorization.k8s.io",
+    "v1",
+    "clusterroles",
+  );
   const wanted = all.filter((o) => o.kind === "ClusterRole") as rbac.ClusterRole[];
-  migrateToAggregatedRoles(wanted, (name) => roles.get(name)?.object as rbac.ClusterRole | undefined, revokedRules);
+  migrateToAggregatedRoles(
+    wanted,
+    (name) => roles.get(name)?.object as rbac.ClusterRole | undefined,
+    revokedRules,
+  );
   await ensureObjects(resources, all, now, gates);
 }
 
 /** Ensures that the system namespaces and the flow control configuration exist. */
-export const ensureSystemObjects = (resources: Resources, now: number, gates: FeatureGates): Promise<void> =>
-  ensureObjects(resources, systemObjects(timestamp(now), gates), now, gates);
+export const ensureSystemObjects = (
+  resources: Resources,
+  now: number,
+  gates: FeatureGates,
+): Promise<void> => ensureObjects(resources, systemObjects(timestamp(now), gates), now, gates);
 
-async function ensureObjects(resources: Resources, all: readonly KubeObject[], now: number, gates: FeatureGates): Promise<void> {
+async function ensureObjects(
+  resources: Resources,
+  all: readonly KubeObject[],
+  now: number,
+  gates: FeatureGates,
+): Promise<void> {
   const creationTimestamp = timestamp(now);
   await update(resources, all);
   if (gates.has("NoWorkloadLeaderElection")) await deleteEarlierSchemas(resources);
@@ -76,22 +112,39 @@ async function ensureObjects(resources: Resources, all: readonly KubeObject[], n
     const key = objectKey(o.metadata.namespace, o.metadata.name!);
     if (resource.watchCache.get(key)) return [];
     const { kind, apiVersion, metadata, ...rest } = o;
-    const object = { kind, apiVersion, metadata: { ...metadata, uid: randomUUID(), creationTimestamp }, ...rest } as MutableObject;
-    if (resource.info.generation && resource.info.setGenerationOnCreate) object.metadata.generation = 1;
+    const object = {
+      kind,
+      apiVersion,
+      metadata: { ...metadata, uid: randomUUID(), creationTimestamp },
+      ...rest,
+    } as MutableObject;
+    if (resource.info.generation && resource.info.setGenerationOnCreate)
+      object.metadata.generation = 1;
     resource.strategy.prepareCreate?.(object, { user: loopbackUser }, gates);
-    return [{ storage: resource.storage, watchCache: resource.watchCache, key, object: deepFreeze(object) }];
+    return [
+      {
+        storage: resource.storage,
+        watchCache: resource.watchCache,
+        key,
+        object: deepFreeze(object),
+      },
+    ];
   });
-  for (const [storage, part] of Map.groupBy(missing, (o) => o.storage)) await storage.createAll(part);
+  for (const [storage, part] of Map.groupBy(missing, (o) => o.storage))
+    await storage.createAll(part);
 }
 
 /** Deletes the FlowSchemas that 1.33 created, unless an administrator has taken them over. */
 async function deleteEarlierSchemas(resources: Resources): Promise<void> {
-  const isMaintained = (entry: Entry | undefined): boolean => entry?.object.metadata.annotations?.[AUTOUPDATE] === "true";
+  const isMaintained = (entry: Entry | undefined): boolean =>
+    entry?.object.metadata.annotations?.[AUTOUPDATE] === "true";
   for (const schema of earlierSchemas) {
     const { storage, watchCache } = resourceFor(schema, resources);
     const name = schema.metadata.name!;
     if (!isMaintained(watchCache.get(name))) continue;
-    await storage.update(watchCache, name, (current) => (isMaintained(current) ? { delete: true } : { keep: true }));
+    await storage.update(watchCache, name, (current) =>
+      isMaintained(current) ? { delete: true } : { keep: true },
+    );
   }
 }
 
@@ -99,7 +152,11 @@ async function deleteEarlierSchemas(resources: Resources): Promise<void> {
 function reconciledObject(live: KubeObject, wanted: KubeObject): KubeObject | undefined {
   if (wanted.kind === "FlowSchema" || wanted.kind === "PriorityLevelConfiguration")
     return reconcileFlowControlObject(live as never, wanted as never);
-  return reconcileRbacObject(live, wanted, wanted.kind === "ClusterRole" ? revokedRules[wanted.metadata.name!] : undefined);
+  return reconcileRbacObject(
+    live,
+    wanted,
+    wanted.kind === "ClusterRole" ? revokedRules[wanted.metadata.name!] : undefined,
+  );
 }
 
 async function update(resources: Resources, wanted: readonly KubeObject[]): Promise<void> {

@@ -1,4 +1,5 @@
-// What the API server does differently from one Kubernetes version to the next. Each test lists 1.35, 1.36 and 1.37.
+// What the API server does differently from one Kubernetes version to the next. Each test lists
+// 1.35, 1.36 and 1.37.
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { constants, gunzipSync } from "node:zlib";
@@ -15,15 +16,31 @@ let servers: TestApiServer[] = [];
 beforeAll(async () => {
   servers = await Promise.all(
     versions.map((kubernetesVersion, i) =>
-      startApiServer({ kubernetesVersion, store: stores[i]!, tokens, disabledAdmission: ["ServiceAccount"], isProxyableIp: () => true }),
+      startApiServer({
+        kubernetesVersion,
+        store: stores[i]!,
+        tokens,
+        disabledAdmission: ["ServiceAccount"],
+        isProxyableIp: () => true,
+      }),
     ),
   );
 });
 afterAll(() => Promise.all(servers.map((s) => s[Symbol.asyncDispose]())));
 
-const each = <T>(run: (s: TestApiServer, i: number) => Promise<T>): Promise<T[]> => Promise.all(servers.map(run));
-const get = (s: TestApiServer, path: string, headers: Record<string, string> = {}, more: BunFetchRequestInit = {}) =>
-  fetch(s.server + path, { headers, tls: { ca: s.ca, ...(!headers.authorization && s.admin) }, ...more });
+const each = <T>(run: (s: TestApiServer, i: number) => Promise<T>): Promise<T[]> =>
+  Promise.all(servers.map(run));
+const get = (
+  s: TestApiServer,
+  path: string,
+  headers: Record<string, string> = {},
+  more: BunFetchRequestInit = {},
+) =>
+  fetch(s.server + path, {
+    headers,
+    tls: { ca: s.ca, ...(!headers.authorization && s.admin) },
+    ...more,
+  });
 const warning = ({ headers }: ApiResponse) => headers.get("warning") ?? "";
 const has = (text: string): string => expect.stringContaining(text);
 
@@ -37,25 +54,41 @@ const pod = (name: string, spec: object = {}) => ({
 });
 
 function define(s: TestApiServer, plural: string, schema: object): Promise<ApiResponse> {
-  const served = { name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object", ...schema } } };
+  const served = {
+    name: "v1",
+    served: true,
+    storage: true,
+    schema: { openAPIV3Schema: { type: "object", ...schema } },
+  };
   return s.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
     metadata: { name: `${plural}.example.com` },
-    spec: { group: "example.com", scope: "Cluster", names: { plural, kind: plural.toUpperCase() }, versions: [served] },
+    spec: {
+      group: "example.com",
+      scope: "Cluster",
+      names: { plural, kind: plural.toUpperCase() },
+      versions: [served],
+    },
   });
 }
 
 test("/statusz and /flagz are served from 1.36, as text or as the kind that is asked for", async () => {
   expect(await each(async (s) => (await get(s, "/statusz")).status)).toEqual([404, 200, 200]);
   const s = servers[1]!;
-  expect(await (await get(s, "/flagz")).text()).toContain("\nservice-node-port-range=30000-32767\n");
-  const accept = (kind: string, version = "v1beta1") => ({ accept: `application/json;v=${version};g=config.k8s.io;as=${kind}` });
+  expect(await (await get(s, "/flagz")).text()).toContain(
+    "\nservice-node-port-range=30000-32767\n",
+  );
+  const accept = (kind: string, version = "v1beta1") => ({
+    accept: `application/json;v=${version};g=config.k8s.io;as=${kind}`,
+  });
   expect(await (await get(s, "/statusz", accept("Statusz"))).json()).toMatchObject({
     apiVersion: "config.k8s.io/v1beta1",
     metadata: { name: "apiserver" },
     emulationVersion: "1.36",
     paths: ["/flagz", "/healthz", "/livez", "/metrics", "/readyz", "/statusz", "/version"],
   });
-  expect((await get(s, "/flagz", accept("Flagz", "v1alpha1"))).headers.get("warning")).toContain("deprecated");
+  expect((await get(s, "/flagz", accept("Flagz", "v1alpha1"))).headers.get("warning")).toContain(
+    "deprecated",
+  );
   expect((await get(s, "/flagz", accept("Statusz"))).status).toBe(406);
   expect((await get(s, "/flagz", { accept: "application/json" })).status).toBe(406);
   expect((await get(s, "/flagz", { authorization: "Bearer ann-token" })).status).toBe(403);
@@ -66,23 +99,38 @@ test("from 1.36 a user can be allowed to impersonate for certain requests only",
     const grant = async (name: string, rules: object[]) => {
       await s.call("POST", `${RBAC}/clusterroles`, { metadata: { name }, rules });
       const roleRef = { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name };
-      await s.call("POST", `${RBAC}/clusterrolebindings`, { metadata: { name }, roleRef, subjects: [{ kind: "User", name }] });
+      await s.call("POST", `${RBAC}/clusterrolebindings`, {
+        metadata: { name },
+        roleRef,
+        subjects: [{ kind: "User", name }],
+      });
     };
     await grant("bob", [{ apiGroups: [""], resources: ["pods", "secrets"], verbs: ["list"] }]);
     await grant("ann", [
-      { apiGroups: ["authentication.k8s.io"], resources: ["users"], resourceNames: ["bob"], verbs: ["impersonate:user-info"] },
+      {
+        apiGroups: ["authentication.k8s.io"],
+        resources: ["users"],
+        resourceNames: ["bob"],
+        verbs: ["impersonate:user-info"],
+      },
       { apiGroups: [""], resources: ["pods"], verbs: ["impersonate-on:user-info:list"] },
     ]);
-    const asBob = async (path: string) => (await get(s, path, { authorization: "Bearer ann-token", "impersonate-user": "bob" })).status;
+    const asBob = async (path: string) =>
+      (await get(s, path, { authorization: "Bearer ann-token", "impersonate-user": "bob" })).status;
     return [await asBob(`${CORE}/pods`), await asBob(`${CORE}/secrets`)].join();
   });
   expect(codes).toEqual(["403,403", "200,403", "200,403"]);
 });
 
 test("externalIPs get a warning from 1.36", async () => {
-  const service = { metadata: { name: "outer" }, spec: { ports: [{ port: 80 }], externalIPs: ["192.0.2.7"] } };
+  const service = {
+    metadata: { name: "outer" },
+    spec: { ports: [{ port: 80 }], externalIPs: ["192.0.2.7"] },
+  };
   const deprecated = has("spec.externalIPs is deprecated");
-  expect(await each(async (s) => warning(await s.call("POST", `${CORE}/services`, service)))).toEqual(["", deprecated, deprecated]);
+  expect(
+    await each(async (s) => warning(await s.call("POST", `${CORE}/services`, service))),
+  ).toEqual(["", deprecated, deprecated]);
 });
 
 test("numbers in custom resources have to fit their format from 1.36", async () => {
@@ -92,37 +140,65 @@ test("numbers in custom resources have to fit their format from 1.36", async () 
     odd: { type: "integer", format: "uint8" },
   };
   const unknown = has("unrecognized format");
-  expect(await each(async (s) => warning(await define(s, "counts", { properties })))).toEqual(["", unknown, unknown]);
+  expect(await each(async (s) => warning(await define(s, "counts", { properties })))).toEqual([
+    "",
+    unknown,
+    unknown,
+  ]);
   const create = (fields: object) =>
     each(async (s) => {
-      const object = { apiVersion: "example.com/v1", kind: "COUNTS", metadata: { generateName: "c" }, ...fields };
+      const object = {
+        apiVersion: "example.com/v1",
+        kind: "COUNTS",
+        metadata: { generateName: "c" },
+        ...fields,
+      };
       return (await s.call("POST", "/apis/example.com/v1/counts", object)).body.message;
     });
   const outOfRange = (text: string) => [undefined, has(text), has(text)];
-  expect(await create({ small: 2 ** 31 })).toEqual(outOfRange("Checked value must be of type integer with format int32 in small"));
-  expect(await create({ real: 1e39 })).toEqual(outOfRange("must be of type number with format float in real"));
-  expect(await create({ small: -(2 ** 31), real: 0.1, odd: 300 })).toEqual([undefined, undefined, undefined]);
+  expect(await create({ small: 2 ** 31 })).toEqual(
+    outOfRange("Checked value must be of type integer with format int32 in small"),
+  );
+  expect(await create({ real: 1e39 })).toEqual(
+    outOfRange("must be of type number with format float in real"),
+  );
+  expect(await create({ small: -(2 ** 31), real: 0.1, odd: 300 })).toEqual([
+    undefined,
+    undefined,
+    undefined,
+  ]);
 });
 
 test("from 1.37 the cost of a rule on metadata.name is that of a valid name, and sets of objects get a warning", async () => {
   const rule = "self.metadata.name.matches('^" + "[a-z]".repeat(40) + "$')";
-  expect(await each(async (s) => (await define(s, "names", { "x-kubernetes-validations": [{ rule }] })).code)).toEqual([422, 422, 201]);
-  const set = { type: "array", "x-kubernetes-list-type": "set", items: { type: "object", "x-kubernetes-map-type": "atomic" } };
-  expect(await each(async (s) => warning(await define(s, "sets", { properties: { set } })))).toEqual([
-    "",
-    "",
-    has("is not supported by server-side apply"),
-  ]);
+  expect(
+    await each(
+      async (s) => (await define(s, "names", { "x-kubernetes-validations": [{ rule }] })).code,
+    ),
+  ).toEqual([422, 422, 201]);
+  const set = {
+    type: "array",
+    "x-kubernetes-list-type": "set",
+    items: { type: "object", "x-kubernetes-map-type": "atomic" },
+  };
+  expect(
+    await each(async (s) => warning(await define(s, "sets", { properties: { set } }))),
+  ).toEqual(["", "", has("is not supported by server-side apply")]);
 });
 
 test("the baseline Pod Security Standard allows two more sysctls from 1.37, if the cluster is that new", async () => {
   const codes = (version: string) =>
     each(async (s) => {
       const name = version.replace(".", "-");
-      const labels = { "pod-security.kubernetes.io/enforce": "baseline", "pod-security.kubernetes.io/enforce-version": version };
+      const labels = {
+        "pod-security.kubernetes.io/enforce": "baseline",
+        "pod-security.kubernetes.io/enforce-version": version,
+      };
       await s.call("POST", "/api/v1/namespaces", { metadata: { name, labels } });
       const securityContext = { sysctls: [{ name: "net.ipv4.tcp_notsent_lowat", value: "1" }] };
-      return (await s.call("POST", `/api/v1/namespaces/${name}/pods`, pod("a", { securityContext }))).code;
+      return (
+        await s.call("POST", `/api/v1/namespaces/${name}/pods`, pod("a", { securityContext }))
+      ).code;
     });
   expect(await codes("latest")).toEqual([403, 403, 201]);
   expect(await codes("v1.37")).toEqual([403, 403, 201]);
@@ -132,7 +208,10 @@ test("the baseline Pod Security Standard allows two more sysctls from 1.37, if t
 test("a binding has to name a valid node from 1.37", async () => {
   const codes = await each(async (s) => {
     await s.call("POST", `${CORE}/pods`, pod("bound"));
-    const { code, body } = await s.call("POST", `${CORE}/pods/bound/binding`, { metadata: { name: "bound" }, target: { name: "No_Node" } });
+    const { code, body } = await s.call("POST", `${CORE}/pods/bound/binding`, {
+      metadata: { name: "bound" },
+      target: { name: "No_Node" },
+    });
     return code === 422 && body.details.causes[0].field === "target.name";
   });
   expect(codes).toEqual([false, false, true]);
@@ -143,29 +222,59 @@ test("an eviction that a broken budget forbids has a cause from 1.37", async () 
     const budgets = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
     await s.call("POST", `${CORE}/pods`, pod("guarded"));
     await s.call("PATCH", `${CORE}/pods/guarded/status`, { status: { phase: "Running" } }, MERGE);
-    await s.call("POST", budgets, { metadata: { name: "b" }, spec: { selector: { matchLabels: { app: "guarded" } } } });
-    const disruptedPods = Object.fromEntries(Array.from({ length: 2001 }, (_, i) => [`p${i}`, "2026-01-01T00:00:00Z"]));
-    await s.call("PATCH", `${budgets}/b/status`, { status: { observedGeneration: 1, disruptedPods } }, MERGE);
-    const { code, body } = await s.call("POST", `${CORE}/pods/guarded/eviction`, { metadata: { name: "guarded" } });
+    await s.call("POST", budgets, {
+      metadata: { name: "b" },
+      spec: { selector: { matchLabels: { app: "guarded" } } },
+    });
+    const disruptedPods = Object.fromEntries(
+      Array.from({ length: 2001 }, (_, i) => [`p${i}`, "2026-01-01T00:00:00Z"]),
+    );
+    await s.call(
+      "PATCH",
+      `${budgets}/b/status`,
+      { status: { observedGeneration: 1, disruptedPods } },
+      MERGE,
+    );
+    const { code, body } = await s.call("POST", `${CORE}/pods/guarded/eviction`, {
+      metadata: { name: "guarded" },
+    });
     return `${code} ${body.details.causes?.[0].reason}`;
   });
   expect(causes).toEqual(["403 undefined", "403 undefined", "403 DisruptionBudget"]);
 });
 
 test("services/proxy follows EndpointSlices from 1.37", async () => {
-  await using backend = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("hello") });
+  await using backend = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: () => new Response("hello"),
+  });
   const codes = await each(async (s, i) => {
     await s.call("POST", `${CORE}/pods`, pod("web"));
-    await s.call("PATCH", `${CORE}/pods/web/status`, { status: { podIP: "127.0.0.1", podIPs: [{ ip: "127.0.0.1" }] } }, MERGE);
-    await s.call("POST", `${CORE}/services`, { metadata: { name: "web" }, spec: { ports: [{ port: 80 }] } });
+    await s.call(
+      "PATCH",
+      `${CORE}/pods/web/status`,
+      { status: { podIP: "127.0.0.1", podIPs: [{ ip: "127.0.0.1" }] } },
+      MERGE,
+    );
+    await s.call("POST", `${CORE}/services`, {
+      metadata: { name: "web" },
+      spec: { ports: [{ port: 80 }] },
+    });
     // Validation refuses a loopback address, so this goes to the store directly.
     const slice = {
       kind: "EndpointSlice",
       apiVersion: "discovery.k8s.io/v1",
-      metadata: { name: "web", namespace: "default", labels: { "kubernetes.io/service-name": "web" } },
+      metadata: {
+        name: "web",
+        namespace: "default",
+        labels: { "kubernetes.io/service-name": "web" },
+      },
       addressType: "IPv4",
       ports: [{ name: "", port: backend.port }],
-      endpoints: [{ addresses: ["127.0.0.1"], targetRef: { kind: "Pod", namespace: "default", name: "web" } }],
+      endpoints: [
+        { addresses: ["127.0.0.1"], targetRef: { kind: "Pod", namespace: "default", name: "web" } },
+      ],
     };
     await write(i, "endpointslices/default/web", JSON.stringify(slice));
     await s.call("GET", "/apis/discovery.k8s.io/v1/endpointslices");
@@ -175,10 +284,20 @@ test("services/proxy follows EndpointSlices from 1.37", async () => {
 });
 
 const write = (i: number, key: string, value: string) =>
-  stores[i]!.txn([], [{ type: "put", key: Buffer.from(`/registry/${key}`), value: Buffer.from(value) }]);
+  stores[i]!.txn(
+    [],
+    [{ type: "put", key: Buffer.from(`/registry/${key}`), value: Buffer.from(value) }],
+  );
 
 test("names for admission manifests are reserved, and rules for reviews get a warning", async () => {
-  const rules = [{ operations: ["CREATE"], apiGroups: ["authentication.k8s.io"], apiVersions: ["v1"], resources: ["tokenreviews"] }];
+  const rules = [
+    {
+      operations: ["CREATE"],
+      apiGroups: ["authentication.k8s.io"],
+      apiVersions: ["v1"],
+      resources: ["tokenreviews"],
+    },
+  ];
   const hook = {
     name: "a.example.com",
     clientConfig: { url: "https://127.0.0.1:1" },
@@ -187,11 +306,23 @@ test("names for admission manifests are reserved, and rules for reviews get a wa
   };
   const create = (name: string, webhooks: object[]) =>
     each(async (s) => {
-      const answer = await s.call("POST", `${ADMISSION}/validatingwebhookconfigurations?dryRun=All`, { metadata: { name }, webhooks });
+      const answer = await s.call(
+        "POST",
+        `${ADMISSION}/validatingwebhookconfigurations?dryRun=All`,
+        { metadata: { name }, webhooks },
+      );
       return `${answer.code} ${warning(answer)}`.trim();
     });
-  expect(await create("a.static.k8s.io", [hook])).toEqual(["201", has("are reserved for static"), has("422")]);
-  expect(await create("a", [{ ...hook, rules }])).toEqual(["201", "201", has("tokenreviews.authentication.k8s.io is excluded")]);
+  expect(await create("a.static.k8s.io", [hook])).toEqual([
+    "201",
+    has("are reserved for static"),
+    has("422"),
+  ]);
+  expect(await create("a", [{ ...hook, rules }])).toEqual([
+    "201",
+    "201",
+    has("tokenreviews.authentication.k8s.io is excluded"),
+  ]);
 });
 
 test("an object that cannot be decoded can be deleted from 1.37, and no other in that way", async () => {
@@ -200,8 +331,12 @@ test("an object that cannot be decoded can be deleted from 1.37, and no other in
   await each((_, i) => write(i, "secrets/default/lost", "k8s:enc:aesgcm:v1:gone:data"));
   const s = servers[2]!;
   expect((await s.call("DELETE", path, { ...options, dryRun: ["All"] })).code).toBe(200);
-  expect((await s.call("DELETE", path, { ...options, gracePeriodSeconds: 0 })).body.message).toContain("cannot be set together");
-  expect((await s.call("DELETE", `${CORE}/secrets`, options)).body.message).toContain("is not allowed with DELETECOLLECTION");
+  expect(
+    (await s.call("DELETE", path, { ...options, gracePeriodSeconds: 0 })).body.message,
+  ).toContain("cannot be set together");
+  expect((await s.call("DELETE", `${CORE}/secrets`, options)).body.message).toContain(
+    "is not allowed with DELETECOLLECTION",
+  );
   const rules = [{ apiGroups: [""], resources: ["secrets"], verbs: ["delete"] }];
   await s.call("POST", `${RBAC}/namespaces/default/roles`, { metadata: { name: "ann" }, rules });
   const roleRef = { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name: "ann" };
@@ -210,18 +345,28 @@ test("an object that cannot be decoded can be deleted from 1.37, and no other in
     roleRef,
     subjects: [{ kind: "User", name: "ann" }],
   });
-  const asAnn = await get(s, path, { authorization: "Bearer ann-token" }, { method: "DELETE", body: JSON.stringify(options) });
+  const asAnn = await get(
+    s,
+    path,
+    { authorization: "Bearer ann-token" },
+    { method: "DELETE", body: JSON.stringify(options) },
+  );
   expect(await asAnn.text()).toContain("cannot unsafe-delete-ignore-read-errors");
 
-  expect(await each(async (each) => (await each.call("DELETE", path, options)).code)).toEqual([500, 500, 200]);
+  expect(await each(async (each) => (await each.call("DELETE", path, options)).code)).toEqual([
+    500, 500, 200,
+  ]);
   expect((await s.call("DELETE", path, options)).code).toBe(404);
   await s.call("POST", `${CORE}/secrets`, { metadata: { name: "lost" } });
-  expect((await s.call("DELETE", path, options)).body.message).toContain("the object is decodable from storage");
+  expect((await s.call("DELETE", path, options)).body.message).toContain(
+    "the object is decodable from storage",
+  );
 });
 
 test("a watch that begins with the list is compressed from 1.37, and each event can be read on arrival", async () => {
   const path = `${CORE}/configmaps?watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true`;
-  const watch = (s: TestApiServer, query = "") => get(s, path + query, { "accept-encoding": "gzip" }, { decompress: false });
+  const watch = (s: TestApiServer, query = "") =>
+    get(s, path + query, { "accept-encoding": "gzip" }, { decompress: false });
   const encodings = await each(async (s) => {
     const response = await watch(s);
     await response.body!.cancel();
@@ -230,13 +375,18 @@ test("a watch that begins with the list is compressed from 1.37, and each event 
   expect(encodings).toEqual([null, null, "gzip"]);
 
   const s = servers[2]!;
-  await s.call("POST", `${CORE}/configmaps`, { metadata: { name: "large" }, data: { a: "a".repeat(100_000) } });
+  await s.call("POST", `${CORE}/configmaps`, {
+    metadata: { name: "large" },
+    data: { a: "a".repeat(100_000) },
+  });
   const reader = (await watch(s)).body!.getReader();
   const chunks: Uint8Array[] = [];
   const arrival = (text: string) =>
     until(text, async () => {
       chunks.push((await reader.read()).value!);
-      return gunzipSync(Buffer.concat(chunks), { finishFlush: constants.Z_SYNC_FLUSH }).includes(text);
+      return gunzipSync(Buffer.concat(chunks), { finishFlush: constants.Z_SYNC_FLUSH }).includes(
+        text,
+      );
     });
   await arrival("k8s.io/initial-events-end");
   await s.call("POST", `${CORE}/configmaps`, { metadata: { name: "later" } });
@@ -244,16 +394,22 @@ test("a watch that begins with the list is compressed from 1.37, and each event 
   await reader.cancel();
   expect(Buffer.concat(chunks).length).toBeLessThan(5000);
   // This verifies the checksum at the end.
-  expect(gunzipSync(await (await watch(s, "&timeoutSeconds=1")).bytes()).toString()).toContain('"later"');
+  expect(gunzipSync(await (await watch(s, "&timeoutSeconds=1")).bytes()).toString()).toContain(
+    '"later"',
+  );
 });
 
 test("errors have the texts of each version, from 1.37 those of declarative validation", async () => {
   const refusals = (method: string, path: string, body: object) =>
     each(async (s) =>
-      (await s.call(method, path, body, method === "PATCH" ? MERGE : undefined)).body.message.replace(/^.*? is invalid: /, ""),
+      (
+        await s.call(method, path, body, method === "PATCH" ? MERGE : undefined)
+      ).body.message.replace(/^.*? is invalid: /, ""),
     );
   const classes = "/apis/storage.k8s.io/v1/storageclasses";
-  await each((s) => s.call("POST", classes, { metadata: { name: "a" }, provisioner: "example.com/a" }));
+  await each((s) =>
+    s.call("POST", classes, { metadata: { name: "a" }, provisioner: "example.com/a" }),
+  );
   expect(await refusals("PATCH", `${classes}/a`, { provisioner: "example.com/b" })).toEqual([
     "provisioner: Forbidden: updates to provisioner are forbidden.",
     'provisioner: Invalid value: "example.com/b": field is immutable',
@@ -261,9 +417,15 @@ test("errors have the texts of each version, from 1.37 those of declarative vali
   ]);
   const detailed = "rules[0].verbs: Required value: verbs must contain at least one value";
   const role = { metadata: { name: "a" }, rules: [{ apiGroups: [""], resources: ["pods"] }] };
-  expect(await refusals("POST", `${RBAC}/clusterroles`, role)).toEqual([detailed, detailed, "rules[0].verbs: Required value"]);
+  expect(await refusals("POST", `${RBAC}/clusterroles`, role)).toEqual([
+    detailed,
+    detailed,
+    "rules[0].verbs: Required value",
+  ]);
   const unindexed = 'metadata.ownerReferences.uid: Invalid value: "": must not be empty';
-  const owned = { metadata: { name: "a", ownerReferences: [{ apiVersion: "v1", kind: "Pod", name: "a" }] } };
+  const owned = {
+    metadata: { name: "a", ownerReferences: [{ apiVersion: "v1", kind: "Pod", name: "a" }] },
+  };
   expect(await refusals("POST", `${CORE}/configmaps`, owned)).toEqual([
     unindexed,
     unindexed,
@@ -273,7 +435,9 @@ test("errors have the texts of each version, from 1.37 those of declarative vali
 
 test("the examples of a CRD are published from 1.36", async () => {
   const published = await each(async (s) => {
-    await define(s, "samples", { properties: { size: { type: "string", example: "extra-large" } } });
+    await define(s, "samples", {
+      properties: { size: { type: "string", example: "extra-large" } },
+    });
     await s.call("GET", "/apis/example.com/v1/samples");
     return (await (await get(s, "/openapi/v3/apis/example.com/v1")).text()).includes("extra-large");
   });
@@ -290,11 +454,22 @@ test("1.38 has includes() in CEL, and its own errors for values that are too sho
     "x-kubernetes-validations": [{ rule: "self.includes(7)" }],
   };
   const schema = { properties: { list, text: { type: "string", minLength: 2 } } };
-  expect((await define(servers[2]!, "lists", schema)).body.message).toContain("undeclared reference to 'includes'");
+  expect((await define(servers[2]!, "lists", schema)).body.message).toContain(
+    "undeclared reference to 'includes'",
+  );
   await define(s, "lists", schema);
   const create = (fields: object) =>
-    s.call("POST", "/apis/example.com/v1/lists", { apiVersion: "example.com/v1", kind: "LISTS", metadata: { name: "a" }, ...fields });
-  expect((await create({ list: [1], text: "a" })).body.details.causes.map(({ message }: { message: string }) => message)).toEqual([
+    s.call("POST", "/apis/example.com/v1/lists", {
+      apiVersion: "example.com/v1",
+      kind: "LISTS",
+      metadata: { name: "a" },
+      ...fields,
+    });
+  expect(
+    (await create({ list: [1], text: "a" })).body.details.causes.map(
+      ({ message }: { message: string }) => message,
+    ),
+  ).toEqual([
     "Too few: 1: must have at least 2 items",
     "Too short: must be at least 2 characters",
     has("failed rule: self.includes(7)"),
@@ -305,18 +480,25 @@ test("1.38 has includes() in CEL, and its own errors for values that are too sho
 test("from 1.38 a list or a watch can ask for a shard", async () => {
   await using s = await startApiServer({ kubernetesVersion: "1.38" });
   // FNV-1a of "a" is 0xaf63dc4c8601ec8c.
-  const selector = "shardRange(object.metadata.namespace, '0xaf63dc4c8601ec8c', '0xaf63dc4c8601ec8d')";
+  const selector =
+    "shardRange(object.metadata.namespace, '0xaf63dc4c8601ec8c', '0xaf63dc4c8601ec8d')";
   const path = (text: string) => `/api/v1/secrets?shardSelector=${encodeURIComponent(text)}`;
   for (const name of ["b", "a"]) {
     await s.call("POST", "/api/v1/namespaces", { metadata: { name } });
     await s.call("POST", `/api/v1/namespaces/${name}/secrets`, { metadata: { name } });
   }
   const { body } = await s.call("GET", path(selector.replaceAll("'", '"')));
-  expect(body).toMatchObject({ metadata: { shardInfo: { selector } }, items: [{ metadata: { name: "a" } }] });
-  const others = "shardRange(object.metadata.namespace, '0xaf63dc4c8601ec8d', '0x10000000000000000')";
+  expect(body).toMatchObject({
+    metadata: { shardInfo: { selector } },
+    items: [{ metadata: { name: "a" } }],
+  });
+  const others =
+    "shardRange(object.metadata.namespace, '0xaf63dc4c8601ec8d', '0x10000000000000000')";
   expect((await s.call("GET", path(`${selector} || ${others}`))).body.items).toHaveLength(2);
   const events = (await get(s, `${path(others)}&watch=1`)).body!.getReader();
-  expect(JSON.parse(Buffer.from((await events.read()).value!).toString()).object.metadata.name).toBe("b");
+  expect(
+    JSON.parse(Buffer.from((await events.read()).value!).toString()).object.metadata.name,
+  ).toBe("b");
   await events.cancel();
   for (const wrong of [
     "true",
@@ -330,32 +512,56 @@ test("from 1.38 a list or a watch can ask for a shard", async () => {
 
 test("MutatingAdmissionPolicies apply without a gate from 1.36", async () => {
   const replicas = await each(async (s) => {
-    const resourceRules = [{ operations: ["CREATE"], apiGroups: ["apps"], apiVersions: ["v1"], resources: ["deployments"] }];
+    const resourceRules = [
+      {
+        operations: ["CREATE"],
+        apiGroups: ["apps"],
+        apiVersions: ["v1"],
+        resources: ["deployments"],
+      },
+    ];
     const mutations = [
-      { patchType: "ApplyConfiguration", applyConfiguration: { expression: "Object{spec: Object.spec{replicas: 1337}}" } },
+      {
+        patchType: "ApplyConfiguration",
+        applyConfiguration: { expression: "Object{spec: Object.spec{replicas: 1337}}" },
+      },
     ];
     const metadata = { name: "p" };
     await s.call("POST", `${ADMISSION}/mutatingadmissionpolicies`, {
       metadata,
       spec: { matchConstraints: { resourceRules }, mutations, reinvocationPolicy: "Never" },
     });
-    await s.call("POST", `${ADMISSION}/mutatingadmissionpolicybindings`, { metadata, spec: { policyName: "p" } });
+    await s.call("POST", `${ADMISSION}/mutatingadmissionpolicybindings`, {
+      metadata,
+      spec: { policyName: "p" },
+    });
     const spec = { selector: { matchLabels: { app: "a" } }, template: pod("a") };
-    return (await s.call("POST", "/apis/apps/v1/namespaces/default/deployments", { metadata, spec })).body.spec.replicas;
+    return (
+      await s.call("POST", "/apis/apps/v1/namespaces/default/deployments", { metadata, spec })
+    ).body.spec.replicas;
   });
   expect(replicas).toEqual([1, 1337, 1337]);
 });
 
 test("metrics.k8s.io has the version v1 from 1.37", async () => {
-  const served = (version: string) => each(async (s) => (await s.call("GET", `/apis/metrics.k8s.io/${version}/nodes`)).body.kind);
+  const served = (version: string) =>
+    each(async (s) => (await s.call("GET", `/apis/metrics.k8s.io/${version}/nodes`)).body.kind);
   expect(await served("v1")).toEqual(["Status", "Status", "NodeMetricsList"]);
   expect(await served("v1beta1")).toEqual(versions.map(() => "NodeMetricsList"));
 });
 
 test("/metrics has native histograms from 1.37, for a scraper that asks for protobuf", async () => {
-  const responses = await each((s) => get(s, "/version").then(() => get(s, "/metrics", { accept: PROTOBUF_ACCEPT })));
-  expect(responses.map(({ headers }) => headers.get("content-type"))).toEqual([has("text/plain"), has("text/plain"), has("protobuf")]);
+  const responses = await each((s) =>
+    get(s, "/version").then(() => get(s, "/metrics", { accept: PROTOBUF_ACCEPT })),
+  );
+  expect(responses.map(({ headers }) => headers.get("content-type"))).toEqual([
+    has("text/plain"),
+    has("text/plain"),
+    has("protobuf"),
+  ]);
   const families = await decodeFamilies(await responses[2]!.bytes());
   for (const name of ["apiserver_request_duration_seconds", "workqueue_work_duration_seconds"])
-    expect(new Set(families.get(name)!.metric.map(({ histogram }) => histogram!.schema))).toEqual(new Set([3]));
+    expect(new Set(families.get(name)!.metric.map(({ histogram }) => histogram!.schema))).toEqual(
+      new Set([3]),
+    );
 });

@@ -21,7 +21,10 @@ afterAll(async () => {
 const NAMESPACE = "default";
 
 test("create, list, patch and delete", async () => {
-  await core.createNamespacedConfigMap({ namespace: NAMESPACE, body: { metadata: { name: "one" }, data: { a: "1" } } });
+  await core.createNamespacedConfigMap({
+    namespace: NAMESPACE,
+    body: { metadata: { name: "one" }, data: { a: "1" } },
+  });
   const list = await core.listNamespacedConfigMap({ namespace: NAMESPACE });
   expect(list.items.map((i) => i.metadata?.name)).toEqual(["one"]);
   const patched = await core.patchNamespacedConfigMap(
@@ -30,16 +33,26 @@ test("create, list, patch and delete", async () => {
   );
   expect(patched.data).toEqual({ a: "1", b: "2" });
   await core.deleteNamespacedConfigMap({ name: "one", namespace: NAMESPACE });
-  await expect(core.readNamespacedConfigMap({ name: "one", namespace: NAMESPACE })).rejects.toMatchObject({ code: 404 });
+  await expect(
+    core.readNamespacedConfigMap({ name: "one", namespace: NAMESPACE }),
+  ).rejects.toMatchObject({ code: 404 });
 });
 
 test("a long list comes in pages", async () => {
   for (let i = 0; i < 5; i++)
-    await core.createNamespacedConfigMap({ namespace: NAMESPACE, body: { metadata: { name: `page-${i}`, labels: { page: "yes" } } } });
+    await core.createNamespacedConfigMap({
+      namespace: NAMESPACE,
+      body: { metadata: { name: `page-${i}`, labels: { page: "yes" } } },
+    });
   const names: (string | undefined)[] = [];
   let next: string | undefined;
   do {
-    const page = await core.listNamespacedConfigMap({ namespace: NAMESPACE, limit: 2, labelSelector: "page=yes", _continue: next });
+    const page = await core.listNamespacedConfigMap({
+      namespace: NAMESPACE,
+      limit: 2,
+      labelSelector: "page=yes",
+      _continue: next,
+    });
     names.push(...page.items.map((i) => i.metadata?.name));
     next = page.metadata?._continue;
   } while (next);
@@ -58,7 +71,10 @@ test("a watch receives events, and ends when it is aborted", async () => {
       ended = true;
     },
   );
-  await core.createNamespacedConfigMap({ namespace: NAMESPACE, body: { metadata: { name: "w", labels: { w: "1" } } } });
+  await core.createNamespacedConfigMap({
+    namespace: NAMESPACE,
+    body: { metadata: { name: "w", labels: { w: "1" } } },
+  });
   await core.deleteNamespacedConfigMap({ name: "w", namespace: NAMESPACE });
   await untilTrue(() => received.length === 2);
   expect(received).toEqual(["ADDED w", "DELETED w"]);
@@ -76,7 +92,10 @@ test("an informer keeps up", async () => {
   informer.on("update", note);
   informer.on("delete", (o) => seen.delete(o.metadata!.name!));
   await informer.start();
-  await core.createNamespacedConfigMap({ namespace: NAMESPACE, body: { metadata: { name: "informed" }, data: { v: "1" } } });
+  await core.createNamespacedConfigMap({
+    namespace: NAMESPACE,
+    body: { metadata: { name: "informed" }, data: { v: "1" } },
+  });
   await untilTrue(() => seen.get("informed") === "1");
   await core.replaceNamespacedConfigMap({
     name: "informed",

@@ -18,13 +18,20 @@ afterAll(() => server[Symbol.asyncDispose]());
 const admin = { name: "admin", groups: ["system:masters"] };
 const api = server.api.transport(admin);
 const podClient = resource(api, pods, "default");
-await server.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
+await server.call("POST", "/api/v1/namespaces/default/serviceaccounts", {
+  metadata: { name: "default" },
+});
 
 const createPod = (name: string, terminationGracePeriodSeconds?: number): Promise<core.Pod> =>
-  podClient.create({ metadata: { name }, spec: { nodeName: "n", terminationGracePeriodSeconds, containers: [{ name: "c", image: "i" }] } });
+  podClient.create({
+    metadata: { name },
+    spec: { nodeName: "n", terminationGracePeriodSeconds, containers: [{ name: "c", image: "i" }] },
+  });
 
 async function expectProtobufList(target: string): Promise<void> {
-  const request = new Request(`https://localhost${target}`, { headers: { accept: "application/vnd.kubernetes.protobuf" } });
+  const request = new Request(`https://localhost${target}`, {
+    headers: { accept: "application/vnd.kubernetes.protobuf" },
+  });
   const response = await server.api.fetch(request, { target, user: admin });
   expect(response.status).toBe(200);
   expect(await response.text()).toStartWith("k8s\0");
@@ -54,16 +61,22 @@ test.each([1.5, 999_999_999_999, 2 ** 53, 2 ** 63])(
 test.each([
   ["late", "9999-12-31T23:59:59.000000-01:00", "9999-12-31T23:59:59"],
   ["early", "0000-01-01T00:00:00.000000+01:00", "0000-01-01T00:00:00"],
-])("a time that is too %s in UTC is stored as the nearest valid one", async (name, sent, stored) => {
-  await createPod(name);
-  const target = { ...pods, namespace: "default", name, subresource: "status" };
-  const pod = await api.patch<core.Pod>(target, "merge", { status: { startTime: sent } });
-  expect(pod.status?.startTime).toBe(`${stored}Z`);
-  await expectProtobufList("/api/v1/pods");
-  const lease = await resource(api, leases, "default").create({ metadata: { name }, spec: { renewTime: sent } });
-  expect(lease.spec?.renewTime).toBe(`${stored}.000000Z`);
-  await expectProtobufList("/apis/coordination.k8s.io/v1/leases");
-});
+])(
+  "a time that is too %s in UTC is stored as the nearest valid one",
+  async (name, sent, stored) => {
+    await createPod(name);
+    const target = { ...pods, namespace: "default", name, subresource: "status" };
+    const pod = await api.patch<core.Pod>(target, "merge", { status: { startTime: sent } });
+    expect(pod.status?.startTime).toBe(`${stored}Z`);
+    await expectProtobufList("/api/v1/pods");
+    const lease = await resource(api, leases, "default").create({
+      metadata: { name },
+      spec: { renewTime: sent },
+    });
+    expect(lease.spec?.renewTime).toBe(`${stored}.000000Z`);
+    await expectProtobufList("/apis/coordination.k8s.io/v1/leases");
+  },
+);
 
 test("invalid times that are already stored are repaired, and a user's text is not", async () => {
   const pod = await createPod("stored");
@@ -75,11 +88,25 @@ test("invalid times that are already stored are repaired, and a user's text is n
       deletionTimestamp: FAR,
       deletionGracePeriodSeconds: 999_999_999_999,
     },
-    status: { ...pod.status, conditions: [{ type: "Ready", status: "True", lastTransitionTime: FAR }] },
+    status: {
+      ...pod.status,
+      conditions: [{ type: "Ready", status: "True", lastTransitionTime: FAR }],
+    },
   };
-  await store.txn([], [{ type: "put", key: Buffer.from("/registry/pods/default/stored"), value: Buffer.from(JSON.stringify(broken)) }]);
+  await store.txn(
+    [],
+    [
+      {
+        type: "put",
+        key: Buffer.from("/registry/pods/default/stored"),
+        value: Buffer.from(JSON.stringify(broken)),
+      },
+    ],
+  );
   await expectProtobufList("/api/v1/pods");
-  expect(await podClient.patch("stored", "merge", { metadata: { labels: { a: "b" } } })).toMatchObject({
+  expect(
+    await podClient.patch("stored", "merge", { metadata: { labels: { a: "b" } } }),
+  ).toMatchObject({
     metadata: { annotations: { deletionTimestamp: FAR }, deletionTimestamp: WRAPPED },
     status: { conditions: [{ lastTransitionTime: "9999-12-31T23:59:59Z" }] },
   });

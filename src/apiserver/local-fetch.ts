@@ -12,8 +12,17 @@ const ORIGIN = "http://apiserver";
 /** Sends requests as this user. */
 export const localFetch =
   (app: App, user: UserInfo) =>
-  async (url: string, { method = "GET", headers, body, signal }: RequestInit): Promise<Response> => {
-    const fields = [":method", method, ":path", url.slice(ORIGIN.length), ...[...new Headers(headers)].flat()];
+  async (
+    url: string,
+    { method = "GET", headers, body, signal }: RequestInit,
+  ): Promise<Response> => {
+    const fields = [
+      ":method",
+      method,
+      ":path",
+      url.slice(ORIGIN.length),
+      ...[...new Headers(headers)].flat(),
+    ];
     const bytes = Buffer.from((body as string | undefined) ?? "");
     if (bytes.length) fields.push("content-length", String(bytes.length));
     const incoming = new Incoming(fields, bytes.length === 0);

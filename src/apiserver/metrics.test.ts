@@ -5,16 +5,24 @@ import { until } from "../testing/until.ts";
 import { defineWidgets, send, WIDGETS, widget } from "./testing/raw-requests.ts";
 
 const ADMISSION = "/apis/admissionregistration.k8s.io/v1";
-const metrics = async (s: TestApiServer): Promise<string> => (await send(s, { method: "GET", path: "/metrics" })).text;
+const metrics = async (s: TestApiServer): Promise<string> =>
+  (await send(s, { method: "GET", path: "/metrics" })).text;
 
 test("a deleted CRD leaves no series, even of a watch that was open", async () => {
   await using s = await startApiServer();
   await defineWidgets(s);
   const watch = send(s, { method: "GET", path: `${WIDGETS}?watch=1` });
   await s.call("POST", WIDGETS, widget("a", { ruled: "yes" }));
-  await until("the watch", async () => /^apiserver_longrunning_requests.*widgets/m.test(await metrics(s)));
-  expect(await metrics(s)).toMatch(/^apiserver_cel_compilation_duration_seconds_count.*^apiserver_cel_evaluation_duration_seconds_count/ms);
-  await s.call("DELETE", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/widgets.example.com");
+  await until("the watch", async () =>
+    /^apiserver_longrunning_requests.*widgets/m.test(await metrics(s)),
+  );
+  expect(await metrics(s)).toMatch(
+    /^apiserver_cel_compilation_duration_seconds_count.*^apiserver_cel_evaluation_duration_seconds_count/ms,
+  );
+  await s.call(
+    "DELETE",
+    "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/widgets.example.com",
+  );
   await watch;
   expect((await metrics(s)).match(/.*widgets.*/g)).toBeNull();
 });
@@ -22,7 +30,9 @@ test("a deleted CRD leaves no series, even of a watch that was open", async () =
 test("webhooks and policies are counted by their outcomes", async () => {
   await using s = await startApiServer();
   const metadata = { name: "a" };
-  const rules = [{ apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["secrets"] }];
+  const rules = [
+    { apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["secrets"] },
+  ];
   const down = {
     clientConfig: { url: `https://127.0.0.1:${freePorts(1)[0]}/` },
     rules,

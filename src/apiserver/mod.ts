@@ -1,4 +1,5 @@
-// The Kubernetes API server. Start with server.ts, then follow a request through app.ts, verbs/api.ts, registry/ and storage/.
+// The Kubernetes API server. Start with server.ts, then follow a request through app.ts,
+// verbs/api.ts, registry/ and storage/.
 import { addressCount, formatNetwork, parseNetwork } from "../api/rules/ip.ts";
 import { createPublicKey } from "../platform/crypto/x509/keys.ts";
 
@@ -14,7 +15,8 @@ export function validateServiceCidrs(text: string): string | undefined {
   try {
     const networks = text.split(",").map(parseNetwork);
     if (networks.length > 2) return "at most two CIDRs are allowed, one per IP family";
-    if (networks.length === 2 && networks[0]!.family === networks[1]!.family) return "the two CIDRs must be of different IP families";
+    if (networks.length === 2 && networks[0]!.family === networks[1]!.family)
+      return "the two CIDRs must be of different IP families";
     const small = networks.find((n) => addressCount(n) < 8n);
     return small && `${formatNetwork(small)} has fewer than 8 addresses`;
   } catch (error) {
@@ -23,4 +25,5 @@ export function validateServiceCidrs(text: string): string | undefined {
 }
 
 /** Derives the public key from a private key. Both are in PEM. */
-export const publicKeyOf = (privatePem: string): string => String(createPublicKey(privatePem).export({ type: "spki", format: "pem" }));
+export const publicKeyOf = (privatePem: string): string =>
+  String(createPublicKey(privatePem).export({ type: "spki", format: "pem" }));

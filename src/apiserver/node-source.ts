@@ -8,7 +8,8 @@ import type { Resources } from "./registry/registry.ts";
 import { objectKey } from "./storage/keys.ts";
 
 export function nodeSource(resources: Resources): NodeSource {
-  const watchCache = (group: string, plural: string) => resources.mustFind(group, "v1", plural).watchCache;
+  const watchCache = (group: string, plural: string) =>
+    resources.mustFind(group, "v1", plural).watchCache;
   const [pods, volumes] = [watchCache("", "pods"), watchCache("", "persistentvolumes")];
   const attachments = watchCache("storage.k8s.io", "volumeattachments");
   const slices = resources.find("resource.k8s.io", "v1", "resourceslices")?.watchCache;
@@ -20,7 +21,9 @@ export function nodeSource(resources: Resources): NodeSource {
     attachment: (name) => attachments.get(name)?.object as storageV1.VolumeAttachment | undefined,
     slice: (name) => slices?.get(name)?.object as resourceV1.ResourceSlice | undefined,
     certificateRequest: (namespace, name) =>
-      resources.find("certificates.k8s.io", "v1", "podcertificaterequests")?.watchCache.get(objectKey(namespace, name))?.object as
+      resources
+        .find("certificates.k8s.io", "v1", "podcertificaterequests")
+        ?.watchCache.get(objectKey(namespace, name))?.object as
         | certificatesV1.PodCertificateRequest
         | undefined,
   };

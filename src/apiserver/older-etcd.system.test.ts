@@ -1,4 +1,5 @@
-// Two API servers on one real etcd, beside a client that writes other keys. Debian's etcd predates immediate progress notifications.
+// Two API servers on one real etcd, beside a client that writes other keys. Debian's etcd predates
+// immediate progress notifications.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { EtcdClient } from "../client/etcd-grpc.ts";
 import type { ApiTransport } from "../client/transport.ts";
@@ -8,7 +9,12 @@ import { lacks } from "../testing/needs.ts";
 import { DEADLINE, until } from "../testing/until.ts";
 
 const maps = { group: "", version: "v1", resource: "configmaps", namespace: "default" };
-const configMap = (name: string) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name }, data: {} });
+const configMap = (name: string) => ({
+  apiVersion: "v1",
+  kind: "ConfigMap",
+  metadata: { name },
+  data: {},
+});
 
 /** Counts a client's progress requests, and whether its store answers them immediately. */
 function counted(client: EtcdClient): { client: EtcdClient; asked: number; atOnce: () => boolean } {
@@ -37,14 +43,22 @@ describe.skipIf(lacks("etcd"))("an apiserver on an older etcd", () => {
   beforeAll(async () => {
     etcd = await startEtcd();
     seen = counted(etcd.client());
-    servers = [await startApiServer({ store: etcd.client() }), await startApiServer({ store: seen.client })];
-    apis = servers.map((s) => s.api.transport({ name: "admin", uid: "", groups: ["system:masters"], extra: {} }));
+    servers = [
+      await startApiServer({ store: etcd.client() }),
+      await startApiServer({ store: seen.client }),
+    ];
+    apis = servers.map((s) =>
+      s.api.transport({ name: "admin", uid: "", groups: ["system:masters"], extra: {} }),
+    );
     // Another client writes its own keys all the time.
     const otherClient = etcd.client();
     let writing = true;
     const done = (async () => {
       for (let i = 0; writing; i++)
-        await otherClient.txn([], [{ type: "put", key: Buffer.from("/elsewhere"), value: Buffer.from(String(i)) }]);
+        await otherClient.txn(
+          [],
+          [{ type: "put", key: Buffer.from("/elsewhere"), value: Buffer.from(String(i)) }],
+        );
     })();
     ends.push(async () => {
       writing = false;
@@ -57,7 +71,8 @@ describe.skipIf(lacks("etcd"))("an apiserver on an older etcd", () => {
     await etcd?.[Symbol.asyncDispose]();
   });
 
-  const names = async (options = {}) => (await apis[1]!.list(maps, options)).items.map((o) => o.metadata.name);
+  const names = async (options = {}) =>
+    (await apis[1]!.list(maps, options)).items.map((o) => o.metadata.name);
 
   test.skipIf(lacks(oldEtcd()))(
     "lists the other server's acknowledged writes and none of its deletions, without progress requests",
@@ -94,7 +109,11 @@ describe.skipIf(lacks("etcd"))("an apiserver on an older etcd", () => {
   test("starts a watch with the existing objects, and follows changes", async () => {
     await apis[0]!.create(maps, configMap("watched"));
     const events: string[] = [];
-    for await (const e of apis[1]!.watch(maps, { fieldSelector: "metadata.name=watched" }, AbortSignal.timeout(DEADLINE))) {
+    for await (const e of apis[1]!.watch(
+      maps,
+      { fieldSelector: "metadata.name=watched" },
+      AbortSignal.timeout(DEADLINE),
+    )) {
       events.push(e.type);
       if (e.type === "DELETED") break;
       await apis[0]!.delete({ ...maps, name: "watched" });

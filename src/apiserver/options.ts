@@ -48,9 +48,14 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   kubeletClient?: TlsClientOptions;
   /** The client certificate for aggregated API servers. */
   proxyClient?: ProxyClient;
-  /** With UnknownVersionInteroperabilityProxy: how the API servers of a cluster reach each other. */
+  /**
+   * With UnknownVersionInteroperabilityProxy: how the API servers of a cluster reach each other.
+   */
   peers?: {
-    /** The CA, in PEM, that verifies the serving certificates of peers. If unset, requests are not proxied to peers. */
+    /**
+     * The CA, in PEM, that verifies the serving certificates of peers. If unset, requests are not
+     * proxied to peers.
+     */
     ca?: string | undefined;
     /** The address for peers. Defaults to `advertiseAddress` and the listening port. */
     ip?: string | undefined;
@@ -58,13 +63,19 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   };
   /** Request header authentication, for front proxies and aggregated API servers. */
   requestHeaders?: RequestHeaders;
-  /** Whether the proxy may connect to a pod IP. By default, as upstream, only global unicast addresses are allowed. */
+  /**
+   * Whether the proxy may connect to a pod IP. By default, as upstream, only global unicast
+   * addresses are allowed.
+   */
   isProxyableIp?: (ip: string) => boolean;
   /** Whether requests without credentials are anonymous rather than rejected. Defaults to true. */
   anonymous?: boolean;
   /** JWT issuers, the token webhook and the anonymous paths. Closed with the server. */
   authentication?: Authentication | undefined;
-  /** An authorizer chain that replaces `authorizationModes` and can have webhooks. Closed with the server. */
+  /**
+   * An authorizer chain that replaces `authorizationModes` and can have webhooks. Closed with the
+   * server.
+   */
   authorization?: Authorization | undefined;
   /** Whether bootstrap tokens are accepted. Defaults to false. */
   bootstrapTokens?: boolean;
@@ -82,13 +93,19 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   audit?: AuditOptions | undefined;
   /** Encryption at rest. Closed with the server. */
   encryption?: Encryption | undefined;
-  /** Lets clients inject faults and advance the clock. Only for a cluster that was started for testing. */
+  /**
+   * Lets clients inject faults and advance the clock. Only for a cluster that was started for
+   * testing.
+   */
   testing?: TestControls | undefined;
   /** The generation of a cluster that was restored or recovered: see api/rules/generation.ts. */
   generation?: number | undefined;
   /** The flag values that /flagz reports. By default they are derived from the settings. */
   flags?: FlagValues;
-  /** The directory and the size limit, in bytes, of the history of objects in `store`. If absent, no history is recorded. */
+  /**
+   * The directory and the size limit, in bytes, of the history of objects in `store`. If absent, no
+   * history is recorded.
+   */
   history?: { dir: string; maxBytes: number } | undefined;
   now?: () => number;
 }

@@ -11,7 +11,12 @@ import { ApiServer, type ApiServerOptions } from "./mod.ts";
 
 const DAY = 86_400_000;
 const newCa = (commonName: string, days = 1) =>
-  issueCertificate({ commonName, isCa: true, notBefore: new Date(Date.now() - 2 * DAY), notAfter: new Date(Date.now() + days * DAY) }).cert;
+  issueCertificate({
+    commonName,
+    isCa: true,
+    notBefore: new Date(Date.now() - 2 * DAY),
+    notAfter: new Date(Date.now() + days * DAY),
+  }).cert;
 
 async function started(options: Partial<ApiServerOptions> = {}) {
   const api = new ApiServer({
@@ -23,16 +28,31 @@ async function started(options: Partial<ApiServerOptions> = {}) {
     ...options,
   });
   await api.start();
-  return { api, admin: api.transport({ name: "admin", groups: ["system:masters"] }), [Symbol.asyncDispose]: () => api.stop() };
+  return {
+    api,
+    admin: api.transport({ name: "admin", groups: ["system:masters"] }),
+    [Symbol.asyncDispose]: () => api.stop(),
+  };
 }
 
 test.each([
-  ["the service kubernetes", { group: "", resource: "services", namespace: "default", name: "kubernetes" }],
+  [
+    "the service kubernetes",
+    { group: "", resource: "services", namespace: "default", name: "kubernetes" },
+  ],
   [
     "what other API servers trust",
-    { group: "", resource: "configmaps", namespace: "kube-system", name: "extension-apiserver-authentication" },
+    {
+      group: "",
+      resource: "configmaps",
+      namespace: "kube-system",
+      name: "extension-apiserver-authentication",
+    },
   ],
-  ["the namespace of nodes' leases", { group: "", resource: "namespaces", name: "kube-node-lease" }],
+  [
+    "the namespace of nodes' leases",
+    { group: "", resource: "namespaces", name: "kube-node-lease" },
+  ],
 ])("%s is recreated after it was deleted", async (_, { group, ...ref }) => {
   await using server = await started();
   const { admin } = server;
@@ -41,7 +61,10 @@ test.each([
   await admin.delete(at);
   // No controller runs here to finalize the namespace.
   if (ref.resource === "namespaces")
-    await admin.update({ ...at, subresource: "finalize" }, { ...(await admin.get(at)), spec: { finalizers: [] } } as KubeObject);
+    await admin.update({ ...at, subresource: "finalize" }, {
+      ...(await admin.get(at)),
+      spec: { finalizers: [] },
+    } as KubeObject);
   const after = await until("the object to be created again", async () => {
     const found = await admin.get<KubeObject>(at);
     return found.metadata.uid !== before.metadata.uid && found;
@@ -53,8 +76,15 @@ test.each([
 test("a running API server holds its own Lease, and releases it when it stops", async () => {
   const store = new MemoryStore();
   const leases = async (admin: Awaited<ReturnType<typeof started>>["admin"]) => {
-    const at = { group: "coordination.k8s.io", version: "v1", resource: "leases", namespace: "kube-system" };
-    const { items } = await admin.list<coordination.Lease>(at, { labelSelector: "apiserver.kubernetes.io/identity=kube-apiserver" });
+    const at = {
+      group: "coordination.k8s.io",
+      version: "v1",
+      resource: "leases",
+      namespace: "kube-system",
+    };
+    const { items } = await admin.list<coordination.Lease>(at, {
+      labelSelector: "apiserver.kubernetes.io/identity=kube-apiserver",
+    });
     return items;
   };
   {
@@ -62,19 +92,37 @@ test("a running API server holds its own Lease, and releases it when it stops", 
     const [lease, ...others] = await leases(one.admin);
     expect(others).toEqual([]);
     expect(lease!.metadata.name).toMatch(/^apiserver-[a-z2-7]{26}$/);
-    expect(lease!.spec).toMatchObject({ holderIdentity: expect.stringContaining(`${lease!.metadata.name}_`), leaseDurationSeconds: 3600 });
+    expect(lease!.spec).toMatchObject({
+      holderIdentity: expect.stringContaining(`${lease!.metadata.name}_`),
+      leaseDurationSeconds: 3600,
+    });
   }
   await using other = await started({ store, featureGates: { APIServerIdentity: false } });
   expect(await leases(other.admin)).toEqual([]);
 });
 
-const trust = { group: "", version: "v1", resource: "configmaps", namespace: "kube-system", name: "extension-apiserver-authentication" };
+const trust = {
+  group: "",
+  version: "v1",
+  resource: "configmaps",
+  namespace: "kube-system",
+  name: "extension-apiserver-authentication",
+};
 
 test("servers with different CAs publish their union", async () => {
   const store = new MemoryStore();
-  const [old, next, proxies, ended] = [newCa("old"), newCa("next"), newCa("proxies"), newCa("ended", -1)];
+  const [old, next, proxies, ended] = [
+    newCa("old"),
+    newCa("next"),
+    newCa("proxies"),
+    newCa("ended", -1),
+  ];
   const tls = (clientCa: string) => ({ cert: "", key: "", clientCa });
-  const headers = (name: string) => ({ ...proxiedHeaders, clientCa: proxies, allowedNames: [name] });
+  const headers = (name: string) => ({
+    ...proxiedHeaders,
+    clientCa: proxies,
+    allowedNames: [name],
+  });
   await using one = await started({ store, tls: tls(old + ended), requestHeaders: headers("a") });
   await using _two = await started({ store, tls: tls(next + old), requestHeaders: headers("b") });
   const published = await one.admin.get<core.ConfigMap>(trust);

@@ -21,7 +21,10 @@ import { objectKey } from "./storage/keys.ts";
 /** Upstream's intervals. */
 const SERVICE_INTERVAL = 10_000;
 const MINUTE = 60_000;
-/** The timeout for deleting this server's leases at shutdown, in milliseconds. If etcd has no quorum, they are left to expire. */
+/**
+ * The timeout for deleting this server's leases at shutdown, in milliseconds. If etcd has no
+ * quorum, they are left to expire.
+ */
 const RELEASE_TIMEOUT = 1000;
 const log = logger("kube-apiserver");
 
@@ -45,18 +48,35 @@ export class SystemObjects {
     const { resources, gates } = registry;
     const port = urlPort(address);
     if (gates.enabled("APIServerIdentity"))
-      this.#identity = new IdentityLease(registry, nodeNameOf(), address, peerAddress && hostPortOf(peerAddress));
-    if (peerAddress) this.#peerLease = new PeerLease(registry, identityOf(nodeNameOf(), address), peerAddress);
-    const configMap = (wanted: (stored?: core.ConfigMap) => KubeObject & Record<string, unknown>, fields: string[]): BootstrapTask => {
+      this.#identity = new IdentityLease(
+        registry,
+        nodeNameOf(),
+        address,
+        peerAddress && hostPortOf(peerAddress),
+      );
+    if (peerAddress)
+      this.#peerLease = new PeerLease(registry, identityOf(nodeNameOf(), address), peerAddress);
+    const configMap = (
+      wanted: (stored?: core.ConfigMap) => KubeObject & Record<string, unknown>,
+      fields: string[],
+    ): BootstrapTask => {
       const { name, namespace } = wanted().metadata;
       return {
         name: name!,
         interval: MINUTE,
-        watchedObjects: [{ watchCache: resources.mustFind("", "v1", "configmaps").watchCache, key: objectKey(namespace, name!) }],
+        watchedObjects: [
+          {
+            watchCache: resources.mustFind("", "v1", "configmaps").watchCache,
+            key: objectKey(namespace, name!),
+          },
+        ],
         run: () => ensureObject(registry, "", "configmaps", wanted, fields),
       };
     };
-    this.#authentication = configMap((stored) => authenticationConfig(...trustedCas(), stored?.data, registry.now()), ["data"]);
+    this.#authentication = configMap(
+      (stored) => authenticationConfig(...trustedCas(), stored?.data, registry.now()),
+      ["data"],
+    );
     this.#controller = new BootstrapController([
       {
         name: "service kubernetes",
@@ -72,7 +92,10 @@ export class SystemObjects {
       {
         name: "system objects",
         interval: MINUTE,
-        watchedObjects: systemNamespaces.map((name) => ({ watchCache: resources.mustFind("", "v1", "namespaces").watchCache, key: name })),
+        watchedObjects: systemNamespaces.map((name) => ({
+          watchCache: resources.mustFind("", "v1", "namespaces").watchCache,
+          key: name,
+        })),
         run: () => ensureSystemObjects(resources, registry.now(), gates),
       },
       this.#authentication,
@@ -98,7 +121,9 @@ export class SystemObjects {
       await Promise.all([this.#identity?.release(), this.#peerLease?.release()]);
     };
     const released = releaseLeases().catch((error: unknown) =>
-      log.warn("Failed to release the API server identity lease; it will expire", { err: error as Error }),
+      log.warn("Failed to release the API server identity lease; it will expire", {
+        err: error as Error,
+      }),
     );
     await waitAtMost(released, RELEASE_TIMEOUT);
   }

@@ -54,7 +54,10 @@ export interface ServerComponents {
   clientTls: { kubelet: TlsClientOptions; proxy: ProxyClient };
 }
 
-/** @param serverAddress returns the HOST:PORT that clients use to reach this server; valid only once the server is listening */
+/**
+ * @param serverAddress returns the HOST:PORT that clients use to reach this server; valid only once
+ *   the server is listening
+ */
 export function createServerComponents(
   options: CompleteOptions,
   serverAddress: () => string,
@@ -77,7 +80,11 @@ export function createServerComponents(
   const rbac = new RbacAuthorizer(rbacSource(resources));
   const node = new NodeAuthorizer(nodeSource(resources), nodeRules(gates), readsAccounts);
   const { authorization, authorizationModes } = options;
-  const authorizer = new UnionAuthorizer(authorization ? () => authorization.steps : authorizationModes, node, rbac);
+  const authorizer = new UnionAuthorizer(
+    authorization ? () => authorization.steps : authorizationModes,
+    node,
+    rbac,
+  );
   const { issuer, signingKeyPem, publicKeysPem, signer, apiAudiences } = options.serviceAccount;
   const serviceAccounts = new ServiceAccountTokens({
     issuer,
@@ -92,14 +99,21 @@ export function createServerComponents(
   });
   const serviceCidrs = options.serviceCidr.split(",").map(parseNetwork);
   const now = options.now ?? Date.now;
-  const services = new ServiceAllocation({ storage, resources, serviceCidrs, nodePorts: options.nodePorts, now });
+  const services = new ServiceAllocation({
+    storage,
+    resources,
+    serviceCidrs,
+    nodePorts: options.nodePorts,
+    now,
+  });
   const escalation: EscalationOptions = {
     allowed: authorizer.allowed,
     rulesFor: (user, namespace) => rbac.rulesFor(user, namespace),
     getRole: roleGetter(resources),
   };
   const metrics = new ControllerMetrics();
-  // Enable native histograms for the work queues now, because the controllers start before the /metrics handler is created.
+  // Enable native histograms for the work queues now, because the controllers start before the
+  // /metrics handler is created.
   enableNativeHistograms(gates, metrics.queues);
   const registry: Registry = {
     storage,
@@ -121,23 +135,39 @@ export function createServerComponents(
       escalation,
       eventTtlSeconds: Math.ceil(options.eventTtl / 1000),
       minWatchSeconds: options.minRequestTimeout,
-      getCrd: (name) => resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions").watchCache.get(name)?.object as never,
-      getNamespaceLabels: (namespace) => resources.mustFind("", "v1", "namespaces").watchCache.get(namespace)?.object.metadata.labels,
+      getCrd: (name) =>
+        resources
+          .mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions")
+          .watchCache.get(name)?.object as never,
+      getNamespaceLabels: (namespace) =>
+        resources.mustFind("", "v1", "namespaces").watchCache.get(namespace)?.object.metadata
+          .labels,
     },
     now,
   };
   const customResources = new CustomResources(registry);
-  const availability: AvailabilityController = new AvailabilityController(registry, clientTls.proxy, () => documents.invalidate());
+  const availability: AvailabilityController = new AvailabilityController(
+    registry,
+    clientTls.proxy,
+    () => documents.invalidate(),
+  );
   const peers: Peers = new Peers(registry, {
     client: clientTls.proxy,
     ca: options.peers?.ca ?? "",
     onGroupsChanged: () => documents.invalidatePeerDiscovery(),
   });
   const lookup = tokenLookup(resources);
-  const bootstrapSources = options.bootstrapTokens ? [bootstrapTokens((name) => lookup.secret("kube-system", name), now)] : [];
+  const bootstrapSources = options.bootstrapTokens
+    ? [bootstrapTokens((name) => lookup.secret("kube-system", name), now)]
+    : [];
   const sources = () => [...bootstrapSources, ...(options.authentication?.sources ?? [])];
   const readsCertificateUid = gates.enabled("AllowParsingUserUIDFromCertAuth");
-  const authenticator = new Authenticator({ tokens: options.tokens, serviceAccounts, sources, readsCertificateUid });
+  const authenticator = new Authenticator({
+    tokens: options.tokens,
+    serviceAccounts,
+    sources,
+    readsCertificateUid,
+  });
   const api = new Api({
     registry: registry,
     authorizer,
@@ -177,4 +207,6 @@ export function createServerComponents(
 }
 
 const servedKinds = (resources: Resources): Kind[] =>
-  [...[...resources.all()].map(({ info }) => info), ...virtualKinds].filter((info) => !resources.disabled.has(info));
+  [...[...resources.all()].map(({ info }) => info), ...virtualKinds].filter(
+    (info) => !resources.disabled.has(info),
+  );

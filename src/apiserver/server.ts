@@ -56,10 +56,16 @@ export class ApiServer implements Component {
     const options = { ...given, ...withDefaults(apiServerOptions, given) };
     this.#options = options;
     this.#clientCa = options.tls.clientCa;
-    this.#components = createServerComponents(options, () => this.#externalHostPort, this.colocatedComponents);
+    this.#components = createServerComponents(
+      options,
+      () => this.#externalHostPort,
+      this.colocatedComponents,
+    );
     if (this.#hasPeers) peerLeases(this.#components.registry);
     const health = healthChecks(options, this.#components.storages, () => this.#notReadyReason);
-    this.#serving = new SecureServing(options, this.#components, health, () => this.transport(loopbackUser));
+    this.#serving = new SecureServing(options, this.#components, health, () =>
+      this.transport(loopbackUser),
+    );
   }
 
   async start(): Promise<void> {
@@ -78,7 +84,8 @@ export class ApiServer implements Component {
     for (const at of listen) await this.#serving.listen(at);
     await this.#coreComponents.start(groupMember("service allocation", services));
     const written = this.#writers.startTogether(this.#systemObjectWriters());
-    // Limit the wait: these writes may call a webhook whose pod cannot start until this server is ready.
+    // Limit the wait: these writes may call a webhook whose pod cannot start until this server is
+    // ready.
     await (hasWebhooks(registry.resources) ? waitAtMost(written, WEBHOOK_WAIT) : written);
     await this.#writers.startTogether([
       groupMember("APIService availability", availability),
@@ -114,17 +121,33 @@ export class ApiServer implements Component {
     });
   }
 
-  /** The loops that publish this server: the Service `kubernetes`, its endpoints, and the CAs that it trusts. */
+  /**
+   * The loops that publish this server: the Service `kubernetes`, its endpoints, and the CAs that
+   * it trusts.
+   */
   #systemObjectWriters(): Member[] {
     const { registry, serviceCidrs } = this.#components;
     const { advertiseAddress, endpointReconciler } = this.#options;
     const address = this.#url;
     const trustedCas = () => [this.#clientCa, this.#serving.requestHeaders] as const;
-    this.#systemObjects = new SystemObjects({ registry, serviceCidrs, address, peerAddress: this.#peerAddress, trustedCas });
+    this.#systemObjects = new SystemObjects({
+      registry,
+      serviceCidrs,
+      address,
+      peerAddress: this.#peerAddress,
+      trustedCas,
+    });
     const systemObjects = groupMember("own objects", this.#systemObjects);
     if (!advertiseAddress || endpointReconciler !== "lease") return [systemObjects];
     const leases = new EndpointLeases({ registry, address: advertiseAddress });
-    return [systemObjects, { name: "endpoint leases", start: () => leases.start(urlPort(address)), stop: () => leases.stop() }];
+    return [
+      systemObjects,
+      {
+        name: "endpoint leases",
+        start: () => leases.start(urlPort(address)),
+        stop: () => leases.stop(),
+      },
+    ];
   }
 
   #etcdMaintenance(): Member[] {
@@ -133,23 +156,34 @@ export class ApiServer implements Component {
     const periodic = (interval: number, name: string, part: Compactor | StorageSizes): Member[] =>
       interval === 0 ? [] : [{ name, start: () => part.start(interval), stop: () => part.stop() }];
     return [
-      ...storages.all.flatMap(({ client }) => periodic(compactionInterval, "compaction", new Compactor(client))),
+      ...storages.all.flatMap(({ client }) =>
+        periodic(compactionInterval, "compaction", new Compactor(client)),
+      ),
       ...periodic(sizeInterval, "etcd size", storageSizes),
     ];
   }
 
-  /** Listens on one more address, with the same port. Resolves with a function that closes that listener. */
+  /**
+   * Listens on one more address, with the same port. Resolves with a function that closes that
+   * listener.
+   */
   addListenAddress(host: string): Promise<() => Promise<void>> {
     return this.#serving.listen({ host, port: 0 });
   }
 
-  /** Replaces the serving certificate for new connections. Throws if the server is not listening or the key does not match. */
+  /**
+   * Replaces the serving certificate for new connections. Throws if the server is not listening or
+   * the key does not match.
+   */
   async useCertificate(pair: KeyPair): Promise<void> {
     for (const listener of this.#serving.listeners) await listener.useCertificate(pair);
     Object.assign(this.#serving.renewedTls, pair);
   }
 
-  /** Replaces the client certificate used for new connections to kubelets or to aggregated API servers. */
+  /**
+   * Replaces the client certificate used for new connections to kubelets or to aggregated API
+   * servers.
+   */
   useClientCertificate(to: "kubelet" | "proxy", { cert, key }: KeyPair): void {
     Object.assign(this.#components.clientTls[to], { cert, key });
   }
@@ -184,7 +218,9 @@ export class ApiServer implements Component {
 
   get #externalHostPort(): string {
     const port = urlPort(this.#url);
-    return this.#options.advertiseAddress ? joinHostPort(this.#options.advertiseAddress, port) : `${new URL(this.#url).hostname}:${port}`;
+    return this.#options.advertiseAddress
+      ? joinHostPort(this.#options.advertiseAddress, port)
+      : `${new URL(this.#url).hostname}:${port}`;
   }
 
   notReady(): string | undefined {
@@ -219,8 +255,12 @@ export class ApiServer implements Component {
     const { resources } = this.#components.registry;
     const raw = async (path: string): Promise<unknown> => {
       const [, group, version] = /^\/apis\/([^/]+)\/([^/?]+)/.exec(path) ?? [];
-      if (group && version && remoteServiceOf(resources, group, version)) return aggregatedTransport().raw(path);
-      const [app, { Incoming, parseReplyBody }] = await Promise.all([this.#serving.app(), import("./sockets.ts")]);
+      if (group && version && remoteServiceOf(resources, group, version))
+        return aggregatedTransport().raw(path);
+      const [app, { Incoming, parseReplyBody }] = await Promise.all([
+        this.#serving.app(),
+        import("./sockets.ts"),
+      ]);
       return parseReplyBody(await app.fetchAs(user, Incoming.local(path)));
     };
     // Requests for aggregated APIs go through the HTTP handlers.
@@ -237,32 +277,45 @@ export class ApiServer implements Component {
     );
   }
 
-  /** Closes the listeners and their connections without waiting for requests. `stop` must still be called. */
+  /**
+   * Closes the listeners and their connections without waiting for requests. `stop` must still be
+   * called.
+   */
   closeConnections(): Promise<void> {
     return this.#serving.close(0);
   }
 
-  /** Shuts down in upstream's order: fail /readyz, wait for the delay, end watches, drain requests, then stop storage. */
+  /**
+   * Shuts down in upstream's order: fail /readyz, wait for the delay, end watches, drain requests,
+   * then stop storage.
+   */
   async stop(): Promise<void> {
-    const { shutdownDelay, requestTimeout, encryption, authentication, authorization } = this.#options;
+    const { shutdownDelay, requestTimeout, encryption, authentication, authorization } =
+      this.#options;
     const { isListening } = this.#serving;
     this.#notReadyReason = "process is shutting down";
     await this.#writers.stop();
     if (shutdownDelay > 0 && isListening) await sleep(shutdownDelay);
     // If etcd is down, in-flight requests cannot succeed and would only delay the shutdown.
-    const isStoreHealthy = !isListening || (await this.#components.storages.main.checkHealth(STORE_CHECK_TIMEOUT)) === undefined;
+    const isStoreHealthy =
+      !isListening ||
+      (await this.#components.storages.main.checkHealth(STORE_CHECK_TIMEOUT)) === undefined;
     await this.#serving.close(isStoreHealthy ? requestTimeout : SHORT_GRACE_PERIOD);
     for (const closable of [encryption, authentication, authorization]) closable?.close();
     await this.#coreComponents.stop();
   }
 }
 
-/** How long startup waits for the server to write its own objects if the cluster has admission webhooks, in milliseconds. */
+/**
+ * How long startup waits for the server to write its own objects if the cluster has admission
+ * webhooks, in milliseconds.
+ */
 const WEBHOOK_WAIT = 1000;
 
 const hasWebhooks = (resources: Resources): boolean =>
   ["mutatingwebhookconfigurations", "validatingwebhookconfigurations"].some(
-    (plural) => resources.mustFind("admissionregistration.k8s.io", "v1", plural).watchCache.size > 0,
+    (plural) =>
+      resources.mustFind("admissionregistration.k8s.io", "v1", plural).watchCache.size > 0,
   );
 
 /** Milliseconds for the etcd health check at shutdown. */

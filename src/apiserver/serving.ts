@@ -45,7 +45,12 @@ export class SecureServing {
   #address: string | undefined;
 
   /** @param loopback returns an in-process transport that uses the API server's own identity */
-  constructor(options: CompleteOptions, components: ServerComponents, health: HealthChecks, loopback: () => ApiTransport) {
+  constructor(
+    options: CompleteOptions,
+    components: ServerComponents,
+    health: HealthChecks,
+    loopback: () => ApiTransport,
+  ) {
     this.requestHeaders = options.requestHeaders;
     this.#options = options;
     this.#components = components;
@@ -70,33 +75,66 @@ export class SecureServing {
 
   app(): Promise<App> {
     this.#app ??= import("./sockets.ts").then(
-      async ({ AggregationProxy, ConnectHandler, createApp, FlowController, FrontProxy, InFlight, KubeletClient, NodeRevocation }) =>
+      async ({
+        AggregationProxy,
+        ConnectHandler,
+        createApp,
+        FlowController,
+        FrontProxy,
+        InFlight,
+        KubeletClient,
+        NodeRevocation,
+      }) =>
         createApp({
           api: this.#components.api,
           audit: await this.#openAudit(),
-          metricsSources: [this.#options.encryption, this.#options.authentication, this.#options.authorization],
+          metricsSources: [
+            this.#options.encryption,
+            this.#options.authentication,
+            this.#options.authorization,
+          ],
           authenticator: this.#components.authenticator,
           revocation: new NodeRevocation(
             this.#components.registry.resources.mustFind("", "v1", "configmaps").watchCache,
             this.#options.tls.clientCa,
           ),
           frontProxy:
-            this.requestHeaders && new FrontProxy(this.requestHeaders, this.#components.registry.now, () => this.requestHeaders!.clientCa),
-          allowsAnonymous: (path) => this.#options.authentication?.allowsAnonymous(path) ?? this.#options.anonymous ?? true,
+            this.requestHeaders &&
+            new FrontProxy(
+              this.requestHeaders,
+              this.#components.registry.now,
+              () => this.requestHeaders!.clientCa,
+            ),
+          allowsAnonymous: (path) =>
+            this.#options.authentication?.allowsAnonymous(path) ?? this.#options.anonymous ?? true,
           ...this.#concurrencyLimits(InFlight, FlowController),
           requestTimeout: this.#options.requestTimeout,
           console: this.#options.console,
           health: this.#health,
-          componentInfo: componentInfo("apiserver", apiServerOptions, this.#options, [...healthPaths, "/metrics", "/version"]),
+          componentInfo: componentInfo("apiserver", apiServerOptions, this.#options, [
+            ...healthPaths,
+            "/metrics",
+            "/version",
+          ]),
           documents: this.#components.documents,
-          metrics: { countObjects: this.#options.countPeriod > 0, sizes: this.#components.storageSizes },
+          metrics: {
+            countObjects: this.#options.countPeriod > 0,
+            sizes: this.#components.storageSizes,
+          },
           stalls: this.#stalls,
           faults: this.#options.testing?.faults,
           kubectlDeletions: this.#options.testing?.kubectlDeletions,
-          aggregation: new AggregationProxy(this.#components.api, this.#components.clientTls.proxy, this.#components.peers),
+          aggregation: new AggregationProxy(
+            this.#components.api,
+            this.#components.clientTls.proxy,
+            this.#components.peers,
+          ),
           connect: new ConnectHandler(
             this.#components.api,
-            new KubeletClient({ tls: this.#components.clientTls.kubelet, tunnels: this.#components.registry.resources.tunnels }),
+            new KubeletClient({
+              tls: this.#components.clientTls.kubelet,
+              tunnels: this.#components.registry.resources.tunnels,
+            }),
             this.#options.isProxyableIp,
           ),
         }),
@@ -104,14 +142,30 @@ export class SecureServing {
     return this.#app;
   }
 
-  /** With API Priority and Fairness, the two in-flight limits only set the total number of seats. */
-  #concurrencyLimits(makeInFlight: typeof InFlight, makeFairness: typeof FlowController): Pick<AppOptions, "inflight" | "fairness"> {
-    const { maxRequestsInFlight: reads, maxMutatingRequestsInFlight: writes, fairness, requestTimeout } = this.#options;
+  /**
+   * With API Priority and Fairness, the two in-flight limits only set the total number of seats.
+   */
+  #concurrencyLimits(
+    makeInFlight: typeof InFlight,
+    makeFairness: typeof FlowController,
+  ): Pick<AppOptions, "inflight" | "fairness"> {
+    const {
+      maxRequestsInFlight: reads,
+      maxMutatingRequestsInFlight: writes,
+      fairness,
+      requestTimeout,
+    } = this.#options;
     if (!fairness) return { inflight: new makeInFlight(reads, writes), fairness: undefined };
-    const source = fairnessSource(this.#components.registry.resources, this.#components.registry.now);
+    const source = fairnessSource(
+      this.#components.registry.resources,
+      this.#components.registry.now,
+    );
     return {
       inflight: new makeInFlight(Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY),
-      fairness: new makeFairness(source, { seats: reads + writes, maxQueueWait: requestTimeout / 4 }),
+      fairness: new makeFairness(source, {
+        seats: reads + writes,
+        maxQueueWait: requestTimeout / 4,
+      }),
     };
   }
 
@@ -121,7 +175,10 @@ export class SecureServing {
     return this.#audit;
   }
 
-  /** Opens a listener, and returns a function that closes it. Port 0 reuses the first listener's port, or else picks a free port. */
+  /**
+   * Opens a listener, and returns a function that closes it. Port 0 reuses the first listener's
+   * port, or else picks a free port.
+   */
   async listen({ host, port }: { host: string; port: number }): Promise<() => Promise<void>> {
     const [app, { Listener }] = await Promise.all([this.app(), import("./sockets.ts")]);
     const grpcOptions = this.#grpcOptions(app);
@@ -136,20 +193,25 @@ export class SecureServing {
         ...(this.#options.generation ? [GENERATION_HEADER, String(this.#options.generation)] : []),
       ],
       maxStreams: this.#options.maxStreams,
-      cors: origins.length > 0 ? new (await import("./http/cors.ts")).AllowedOrigins(origins) : undefined,
+      cors:
+        origins.length > 0
+          ? new (await import("./http/cors.ts")).AllowedOrigins(origins)
+          : undefined,
       goawayChance: this.#options.goawayChance,
       requestTimeout: this.#options.requestTimeout,
       handler: (request) => app.fetch(request),
       handshakeFailed: () => app.metrics.handshakeFailed(),
       upgrade: (request, socket, head) => void app.upgrade(request, socket, head),
-      createGrpcHandler: (shutdownHooks) => loadGrpcServices().createGrpcHandler({ ...grpcOptions, shutdownHooks }),
+      createGrpcHandler: (shutdownHooks) =>
+        loadGrpcServices().createGrpcHandler({ ...grpcOptions, shutdownHooks }),
     });
     const bound = await listener.listen();
     this.#listeners.push(listener);
     const local = host === "0.0.0.0" || host === "::" ? "127.0.0.1" : host;
     this.#address ??= `https://${local.includes(":") ? `[${local}]` : local}:${bound}`;
     return async () => {
-      if (this.#listeners.includes(listener)) await this.#listeners.splice(this.#listeners.indexOf(listener), 1)[0]!.close();
+      if (this.#listeners.includes(listener))
+        await this.#listeners.splice(this.#listeners.indexOf(listener), 1)[0]!.close();
     };
   }
 
@@ -181,9 +243,13 @@ export class SecureServing {
     };
   }
 
-  /** Only the gRPC services serve the samples, so a server with only in-process clients has no recorder. */
+  /**
+   * Only the gRPC services serve the samples, so a server with only in-process clients has no
+   * recorder.
+   */
   #recorderOf(app: App): StatsRecorder {
-    const sizeOf = (plural: string) => () => this.#components.registry.resources.mustFind("", "v1", plural).watchCache.size;
+    const sizeOf = (plural: string) => () =>
+      this.#components.registry.resources.mustFind("", "v1", plural).watchCache.size;
     this.#recorder ??= new StatsRecorder({
       store: this.#options.store,
       api: this.#loopback(),
@@ -215,4 +281,6 @@ export class SecureServing {
 
 /** Loads the gRPC services, on the first call. */
 const loadGrpcServices = () =>
-  (lacksRequire ? createRequire(import.meta.url)("./grpc/mod.ts") : require("./grpc/mod.ts")) as typeof import("./grpc/mod.ts");
+  (lacksRequire
+    ? createRequire(import.meta.url)("./grpc/mod.ts")
+    : require("./grpc/mod.ts")) as typeof import("./grpc/mod.ts");

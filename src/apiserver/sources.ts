@@ -33,22 +33,27 @@ export function rbacSource(resources: Resources): RbacSource {
   ];
   return {
     clusterRole: (name) => clusterRoles.get(name)?.object as rbac.ClusterRole | undefined,
-    role: (namespace, name) => roles.get(objectKey(namespace, name))?.object as rbac.Role | undefined,
+    role: (namespace, name) =>
+      roles.get(objectKey(namespace, name))?.object as rbac.Role | undefined,
     generation: () => clusterBindings.generation + bindings.generation,
-    clusterRoleBindings: () => clusterBindings.all().map((e) => e.object as rbac.ClusterRoleBinding),
-    roleBindings: (namespace) => bindings.inNamespace(namespace).map((e) => e.object as rbac.RoleBinding),
+    clusterRoleBindings: () =>
+      clusterBindings.all().map((e) => e.object as rbac.ClusterRoleBinding),
+    roleBindings: (namespace) =>
+      bindings.inNamespace(namespace).map((e) => e.object as rbac.RoleBinding),
   };
 }
 
 export function roleGetter(resources: Resources): EscalationOptions["getRole"] {
   return async (resource, namespace, name) =>
-    (await get(resources.mustFind(RBAC_GROUP, "v1", resource), namespace, name)).object as rbac.ClusterRole;
+    (await get(resources.mustFind(RBAC_GROUP, "v1", resource), namespace, name))
+      .object as rbac.ClusterRole;
 }
 
 export function tokenLookup(resources: Resources): ServiceAccountTokenOptions["lookup"] {
   const lookup = (plural: string) => {
     const { watchCache } = resources.mustFind("", "v1", plural);
-    return (namespace: string, name: string): KubeObject | undefined => watchCache.get(objectKey(namespace, name))?.object;
+    return (namespace: string, name: string): KubeObject | undefined =>
+      watchCache.get(objectKey(namespace, name))?.object;
   };
   const nodes = resources.mustFind("", "v1", "nodes").watchCache;
   return {
@@ -60,7 +65,8 @@ export function tokenLookup(resources: Resources): ServiceAccountTokenOptions["l
 }
 
 export function fairnessSource(resources: Resources, now: () => number): FairnessSource {
-  const resourceOf = (plural: string) => resources.mustFind("flowcontrol.apiserver.k8s.io", "v1", plural);
+  const resourceOf = (plural: string) =>
+    resources.mustFind("flowcontrol.apiserver.k8s.io", "v1", plural);
   const { watchCache: levels } = resourceOf("prioritylevelconfigurations");
   const { watchCache: schemas, storage } = resourceOf("flowschemas");
   const all = (watchCache: typeof levels) => watchCache.all().map((e) => e.object);
@@ -82,7 +88,10 @@ export function fairnessSource(resources: Resources, now: () => number): Fairnes
   };
 }
 
-/** @param registry returns the registry, which is used to create namespaces. It is a function because the registry is built later. */
+/**
+ * @param registry returns the registry, which is used to create namespaces. It is a function
+ *   because the registry is built later.
+ */
 export function admissionSource(
   resources: Resources,
   authorizer: { readonly allowed: AuthorizationCheck },
@@ -102,10 +111,13 @@ export function admissionSource(
     },
     list(group, resource, namespace) {
       const { watchCache } = resources.mustFind(group, "v1", resource);
-      // Fail closed: admission must not skip a webhook configuration or a quota that cannot be decrypted.
+      // Fail closed: admission must not skip a webhook configuration or a quota that cannot be
+      // decrypted.
       watchCache.checkDecrypted(namespaceKeySpan(namespace));
       if (watchCache.size === 0) return [];
-      return (namespace === undefined ? watchCache.all() : watchCache.inNamespace(namespace)).map((e) => e.object);
+      return (namespace === undefined ? watchCache.all() : watchCache.inNamespace(namespace)).map(
+        (e) => e.object,
+      );
     },
     async updateInTxn(primary, group, resource, objects, change) {
       const { storage, watchCache } = resources.mustFind(group, "v1", resource);
@@ -114,7 +126,9 @@ export function admissionSource(
         for (const key of keys)
           await storage.update(watchCache, key, (latest) => {
             const put = latest && change(latest.object);
-            return put ? { put: { ...put, metadata: { ...put.metadata, resourceVersion: undefined } } } : { keep: true };
+            return put
+              ? { put: { ...put, metadata: { ...put.metadata, resourceVersion: undefined } } }
+              : { keep: true };
           });
         return [];
       }
@@ -123,14 +137,26 @@ export function admissionSource(
         const latest = pipelinedUpdates.latest(watchCache, key);
         return latest && change(latest);
       });
-      return changed.flatMap((next, i) => (next ? [pipelinedUpdates.add(storage, watchCache, keys[i]!, next)] : []));
+      return changed.flatMap((next, i) =>
+        next ? [pipelinedUpdates.add(storage, watchCache, keys[i]!, next)] : [],
+      );
     },
-    resourceForKind: (version, kind) => [...resources.all()].find(({ info }) => info.kind === kind && apiVersion(info) === version),
+    resourceForKind: (version, kind) =>
+      [...resources.all()].find(({ info }) => info.kind === kind && apiVersion(info) === version),
     equivalentResources: (resource) =>
-      [...resources.all()].filter((r) => r !== resource && r.watchCache === resource.watchCache && !resources.disabled.has(r.info)),
+      [...resources.all()].filter(
+        (r) =>
+          r !== resource && r.watchCache === resource.watchCache && !resources.disabled.has(r.info),
+      ),
     async ensureNamespace(name) {
       const object = { kind: "Namespace", apiVersion: "v1", metadata: { name }, spec: {} };
-      await create(registry(), resources.mustFind("", "v1", "namespaces"), { user: loopbackUser }, undefined, object).catch((error) => {
+      await create(
+        registry(),
+        resources.mustFind("", "v1", "namespaces"),
+        { user: loopbackUser },
+        undefined,
+        object,
+      ).catch((error) => {
         if (!isAlreadyExists(error)) throw error;
       });
     },

@@ -27,7 +27,14 @@ const webhook = (resource: string, clientConfig: object): Obstacle => [
   { group: GROUP, resource, name: "policy" },
   {
     webhooks: [
-      { name: "policy.example.com", clientConfig, rules, admissionReviewVersions: ["v1"], sideEffects: "None", timeoutSeconds: 30 },
+      {
+        name: "policy.example.com",
+        clientConfig,
+        rules,
+        admissionReviewVersions: ["v1"],
+        sideEffects: "None",
+        timeoutSeconds: 30,
+      },
     ],
   },
 ];
@@ -40,7 +47,12 @@ const obstacles: [string, Obstacle[]][] = [
     [
       [
         { group: GROUP, resource: "validatingadmissionpolicies", name: "p" },
-        { spec: { matchConstraints: { resourceRules: rules }, validations: [{ expression: "false" }] } },
+        {
+          spec: {
+            matchConstraints: { resourceRules: rules },
+            validations: [{ expression: "false" }],
+          },
+        },
       ],
       [
         { group: GROUP, resource: "validatingadmissionpolicybindings", name: "b" },
@@ -50,7 +62,12 @@ const obstacles: [string, Obstacle[]][] = [
   ],
   [
     "a quota of zero",
-    [[{ group: "", resource: "resourcequotas", namespace: "kube-system", name: "q" }, { spec: { hard: { [LEASE_COUNT]: "0" } } }]],
+    [
+      [
+        { group: "", resource: "resourcequotas", namespace: "kube-system", name: "q" },
+        { spec: { hard: { [LEASE_COUNT]: "0" } } },
+      ],
+    ],
   ],
 ];
 
@@ -64,19 +81,38 @@ async function started(store: MemoryStore, advertiseAddress: string) {
     advertiseAddress,
   });
   await api.start();
-  return { api, admin: api.transport({ name: "admin", groups: ["system:masters"] }), [Symbol.asyncDispose]: () => api.stop() };
+  return {
+    api,
+    admin: api.transport({ name: "admin", groups: ["system:masters"] }),
+    [Symbol.asyncDispose]: () => api.stop(),
+  };
 }
 
-const leases = { group: "coordination.k8s.io", version: "v1", resource: "leases", namespace: "kube-system" };
-const endpoints = { group: "", version: "v1", resource: "endpoints", namespace: "default", name: "kubernetes" };
+const leases = {
+  group: "coordination.k8s.io",
+  version: "v1",
+  resource: "leases",
+  namespace: "kube-system",
+};
+const endpoints = {
+  group: "",
+  version: "v1",
+  resource: "endpoints",
+  namespace: "default",
+  name: "kubernetes",
+};
 
 async function storeWith(list: Obstacle[]): Promise<MemoryStore> {
   const store = new MemoryStore();
   await using first = await started(store, "192.0.2.1");
-  for (const { metadata } of (await first.admin.list(leases)).items) await first.admin.delete({ ...leases, name: metadata.name! });
+  for (const { metadata } of (await first.admin.list(leases)).items)
+    await first.admin.delete({ ...leases, name: metadata.name! });
   for (const [{ name, ...collection }, object] of list) {
     const target = { ...collection, version: "v1" };
-    const created = await first.admin.create<KubeObject & { spec?: object }>(target, { metadata: { name }, ...object });
+    const created = await first.admin.create<KubeObject & { spec?: object }>(target, {
+      metadata: { name },
+      ...object,
+    });
     // In a cluster, the quota controller does this.
     if (target.resource === "resourcequotas")
       await first.admin.patch({ ...target, name: name!, subresource: "status" }, "merge", {
@@ -87,28 +123,44 @@ async function storeWith(list: Obstacle[]): Promise<MemoryStore> {
 }
 
 async function hasWrittenAll(admin: ApiTransport): Promise<boolean> {
-  const stored = await admin.get(endpoints).catch((error: unknown) => (isNotFound(error) ? {} : Promise.reject(error)));
-  return JSON.stringify(stored).includes("192.0.2.2") && (await admin.list(leases)).items.length === 1;
+  const stored = await admin
+    .get(endpoints)
+    .catch((error: unknown) => (isNotFound(error) ? {} : Promise.reject(error)));
+  return (
+    JSON.stringify(stored).includes("192.0.2.2") && (await admin.list(leases)).items.length === 1
+  );
 }
 
-test.concurrent.each(obstacles)("the API server starts despite %s, and writes its own objects once that is deleted", async (_, list) => {
-  await using server = await started(await storeWith(list), "192.0.2.2");
-  expect(server.api.notReady()).toBeUndefined();
-  expect(await hasWrittenAll(server.admin)).toBe(false);
-  for (const [target] of list) await server.admin.delete({ ...target, version: "v1", name: target.name! });
-  await until("the identity lease and the endpoints", () => hasWrittenAll(server.admin));
-});
+test.concurrent.each(obstacles)(
+  "the API server starts despite %s, and writes its own objects once that is deleted",
+  async (_, list) => {
+    await using server = await started(await storeWith(list), "192.0.2.2");
+    expect(server.api.notReady()).toBeUndefined();
+    expect(await hasWrittenAll(server.admin)).toBe(false);
+    for (const [target] of list)
+      await server.admin.delete({ ...target, version: "v1", name: target.name! });
+    await until("the identity lease and the endpoints", () => hasWrittenAll(server.admin));
+  },
+);
 
 test.concurrent("the API server's start does not wait for a webhook that never responds", async () => {
   const url = `https://127.0.0.1:${(silent.address() as { port: number }).port}`;
-  await using server = await started(await storeWith([webhook("validatingwebhookconfigurations", { url })]), "192.0.2.2");
+  await using server = await started(
+    await storeWith([webhook("validatingwebhookconfigurations", { url })]),
+    "192.0.2.2",
+  );
   expect(server.api.notReady()).toBeUndefined();
-  await until("a call of the webhook that is still open", () => connections.some((socket) => !socket.closed));
+  await until("a call of the webhook that is still open", () =>
+    connections.some((socket) => !socket.closed),
+  );
 });
 
 test.each([
   ["node-1.example.com", "node-1.example.com"],
-  ["runner-abcdefgh-project-12345678-concurrent-0.ci.corp.example.io", "runner-abcdefgh-project-12345678-concurrent-0.ci.corp.example.i"],
+  [
+    "runner-abcdefgh-project-12345678-concurrent-0.ci.corp.example.io",
+    "runner-abcdefgh-project-12345678-concurrent-0.ci.corp.example.i",
+  ],
   [`${"a".repeat(62)}.b`, "a".repeat(62)],
   ["(none)", "none"],
   ["Jürgen's PC", "J-rgen-s-PC"],

@@ -12,7 +12,12 @@ import { lacks } from "../testing/needs.ts";
 import { untilTrue } from "../testing/until.ts";
 
 const ns = { namespace: "default" };
-const meta = (name: string) => ({ name, ...ns, labels: { app: name }, annotations: { "example.com/note": "ü" } });
+const meta = (name: string) => ({
+  name,
+  ...ns,
+  labels: { app: name },
+  annotations: { "example.com/note": "ü" },
+});
 const template = {
   metadata: { labels: { app: "web" } },
   spec: {
@@ -63,7 +68,13 @@ const objects: [target: Target, key: string, object: object][] = [
   [
     { group: "", version: "v1", resource: "configmaps", ...ns },
     "/registry/configmaps/default/c",
-    { apiVersion: "v1", kind: "ConfigMap", metadata: meta("c"), data: { a: "", b: "2" }, binaryData: { c: "AAE=" } },
+    {
+      apiVersion: "v1",
+      kind: "ConfigMap",
+      metadata: meta("c"),
+      data: { a: "", b: "2" },
+      binaryData: { c: "AAE=" },
+    },
   ],
   [
     { group: "", version: "v1", resource: "secrets", ...ns },
@@ -77,7 +88,12 @@ const objects: [target: Target, key: string, object: object][] = [
       apiVersion: "coordination.k8s.io/v1",
       kind: "Lease",
       metadata: meta("l"),
-      spec: { holderIdentity: "me", leaseDurationSeconds: 15, renewTime: "2026-01-02T03:04:05.678901Z", leaseTransitions: 0 },
+      spec: {
+        holderIdentity: "me",
+        leaseDurationSeconds: 15,
+        renewTime: "2026-01-02T03:04:05.678901Z",
+        leaseTransitions: 0,
+      },
     },
   ],
   [
@@ -109,7 +125,12 @@ const objects: [target: Target, key: string, object: object][] = [
   [
     { group: "", version: "v1", resource: "nodes" },
     "/registry/minions/n",
-    { apiVersion: "v1", kind: "Node", metadata: { name: "n" }, spec: { taints: [{ key: "a", effect: "NoSchedule" }] } },
+    {
+      apiVersion: "v1",
+      kind: "Node",
+      metadata: { name: "n" },
+      spec: { taints: [{ key: "a", effect: "NoSchedule" }] },
+    },
   ],
 ];
 
@@ -119,19 +140,30 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
   let api: ApiTransport;
 
   const etcdctl = (...args: string[]) => {
-    const { exitCode, stdout, stderr } = Bun.spawnSync(["etcdctl", "--endpoints", etcd.endpoint, ...args], {
-      env: { ...process.env, ETCDCTL_API: "3" },
-    });
+    const { exitCode, stdout, stderr } = Bun.spawnSync(
+      ["etcdctl", "--endpoints", etcd.endpoint, ...args],
+      {
+        env: { ...process.env, ETCDCTL_API: "3" },
+      },
+    );
     expect(exitCode, stderr.toString()).toBe(0);
     return stdout;
   };
-  const admin = (s: TestApiServer) => s.api.transport({ name: "admin", groups: ["system:masters"] });
+  const admin = (s: TestApiServer) =>
+    s.api.transport({ name: "admin", groups: ["system:masters"] });
   const values = (prefix: string) =>
-    (JSON.parse(etcdctl("get", "--prefix", prefix, "-w", "json").toString()).kvs ?? []) as { key: string; value: string; lease?: number }[];
+    (JSON.parse(etcdctl("get", "--prefix", prefix, "-w", "json").toString()).kvs ?? []) as {
+      key: string;
+      value: string;
+      lease?: number;
+    }[];
 
   beforeAll(async () => {
     etcd = await startEtcd();
-    server = await startApiServer({ store: etcd.client(), storageMediaType: "application/vnd.kubernetes.protobuf" });
+    server = await startApiServer({
+      store: etcd.client(),
+      storageMediaType: "application/vnd.kubernetes.protobuf",
+    });
     api = admin(server);
     await api.create(
       { group: "", version: "v1", resource: "serviceaccounts", ...ns },
@@ -156,17 +188,27 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
       expect([key, value.subarray(0, 4).toString("latin1")]).toEqual([key, "k8s\0"]);
       const { apiVersion, kind } = unwrapMessage(value.subarray(0, -1));
       const wanted = object as { apiVersion: string; kind: string };
-      expect([key, apiVersion, kind]).toEqual([key, wanted.kind === "Event" ? "v1" : wanted.apiVersion, wanted.kind]);
+      expect([key, apiVersion, kind]).toEqual([
+        key,
+        wanted.kind === "Event" ? "v1" : wanted.apiVersion,
+        wanted.kind,
+      ]);
     }
   });
 
   test("all use protobuf, including the bootstrap objects", () => {
     const all = values("/registry/");
     expect(all.length).toBeGreaterThan(50);
-    const other = all.filter(({ value }) => Buffer.from(value, "base64").subarray(0, 4).toString("latin1") !== "k8s\0");
+    const other = all.filter(
+      ({ value }) => Buffer.from(value, "base64").subarray(0, 4).toString("latin1") !== "k8s\0",
+    );
     // Upstream's aggregator, which stores these, does not use protobuf.
     const asJson = "/registry/apiregistration.k8s.io/";
-    expect(other.map(({ key }) => Buffer.from(key, "base64").toString()).filter((key) => !key.startsWith(asJson))).toEqual([]);
+    expect(
+      other
+        .map(({ key }) => Buffer.from(key, "base64").toString())
+        .filter((key) => !key.startsWith(asJson)),
+    ).toEqual([]);
   });
 
   test("contain no resourceVersion", async () => {
@@ -174,7 +216,9 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
     await api.update(target, { ...(await api.get<KubeObject>(target)), data: { changed: "yes" } });
     const { value } = values("/registry/configmaps/default/c")[0]!;
     const { decodeProtobuf, builtinSchema } = await import("../api/codec/protobuf-decode.ts");
-    const stored = decodeProtobuf(Buffer.from(value, "base64"), builtinSchema) as { metadata: { resourceVersion?: string } };
+    const stored = decodeProtobuf(Buffer.from(value, "base64"), builtinSchema) as {
+      metadata: { resourceVersion?: string };
+    };
     expect(stored.metadata.resourceVersion ?? "").toBe("");
   });
 
@@ -183,7 +227,8 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
       .toString()
       .match(/^[0-9a-f]{16}$/gm)!;
     const leaseInfo = ids.map((id) => etcdctl("lease", "timetolive", id, "--keys").toString());
-    const granted = (key: string) => /granted with TTL\((\d+s)\)/.exec(leaseInfo.find((t) => t.includes(key)) ?? "")?.[1];
+    const granted = (key: string) =>
+      /granted with TTL\((\d+s)\)/.exec(leaseInfo.find((t) => t.includes(key)) ?? "")?.[1];
     // One hour, plus the lease reuse time.
     expect(granted("/registry/events/default/e")).toBe("3660s");
     expect(granted("/registry/masterleases/192.0.2.1")).toBe("15s");
@@ -196,7 +241,10 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
       const [group, version] = name === "deployment" ? ["apps", "v1"] : ["", "v1"];
       await api.create({ group: group!, version: version!, resource: `${name}s`, ...ns }, object);
     }
-    await using second = await startApiServer({ store: etcd.client(), storageMediaType: "application/vnd.kubernetes.protobuf" });
+    await using second = await startApiServer({
+      store: etcd.client(),
+      storageMediaType: "application/vnd.kubernetes.protobuf",
+    });
     const other = admin(second);
     const resources: [string, string, string][] = [
       ...objects.map(([t]) => [t.group, t.version, t.resource] as [string, string, string]),
@@ -207,7 +255,10 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
       ["discovery.k8s.io", "v1", "endpointslices"],
     ];
     for (const [group, version, resource] of resources) {
-      const [a, b] = await Promise.all([api.list({ group, version, resource }), other.list({ group, version, resource })]);
+      const [a, b] = await Promise.all([
+        api.list({ group, version, resource }),
+        other.list({ group, version, resource }),
+      ]);
       expect(b.items).toEqual(a.items);
       expect([resource, a.items.length > 0]).toEqual([resource, true]);
     }
@@ -220,14 +271,22 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
     };
     expect(await get("/livez/etcd")).toEqual([200, "ok"]);
     expect(await get("/readyz/etcd-readiness")).toEqual([200, "ok"]);
-    expect((await get("/readyz?verbose"))[1]).toMatch(/^\[\+\]ping ok\n\[\+\]log ok\n\[\+\]etcd ok\n\[\+\]etcd-readiness ok\n/);
+    expect((await get("/readyz?verbose"))[1]).toMatch(
+      /^\[\+\]ping ok\n\[\+\]log ok\n\[\+\]etcd ok\n\[\+\]etcd-readiness ok\n/,
+    );
     process.kill(etcd.pid, "SIGSTOP");
     try {
       // Other threads keep running until the thread that received the signal is scheduled.
-      const state = (thread: string) => /\) (.)/.exec(readFileSync(`/proc/${etcd.pid}/task/${thread}/stat`, "utf8"))?.[1];
-      await untilTrue(() => readdirSync(`/proc/${etcd.pid}/task`).every((thread) => state(thread) === "T"));
+      const state = (thread: string) =>
+        /\) (.)/.exec(readFileSync(`/proc/${etcd.pid}/task/${thread}/stat`, "utf8"))?.[1];
+      await untilTrue(() =>
+        readdirSync(`/proc/${etcd.pid}/task`).every((thread) => state(thread) === "T"),
+      );
       const [code, text] = await get("/livez/etcd");
-      expect([code, text]).toEqual([500, "internal server error: error getting data from etcd: context deadline exceeded\n"]);
+      expect([code, text]).toEqual([
+        500,
+        "internal server error: error getting data from etcd: context deadline exceeded\n",
+      ]);
       expect((await get("/readyz"))[1]).toContain("[-]etcd-readiness failed: reason withheld");
     } finally {
       process.kill(etcd.pid, "SIGCONT");

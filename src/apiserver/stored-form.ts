@@ -23,13 +23,20 @@ function decodeStored(bytes: Uint8Array): KubeObject {
   return (schema ? decodeJson(schema, value).object : value) as unknown as KubeObject;
 }
 
-/** Restores kind and apiVersion in volumeClaimTemplates, which protobuf omits. Otherwise every update would seem to change the spec. */
+/**
+ * Restores kind and apiVersion in volumeClaimTemplates, which protobuf omits. Otherwise every
+ * update would seem to change the spec.
+ */
 function restoreClaimKinds(set: apps.StatefulSet): void {
   const claims = set.spec?.volumeClaimTemplates;
   // Copy instead of mutating, because decoded messages may be shared with other objects.
   if (claims)
     set.spec = {
       ...set.spec,
-      volumeClaimTemplates: claims.map((claim) => ({ ...claim, apiVersion: "v1", kind: "PersistentVolumeClaim" })),
+      volumeClaimTemplates: claims.map((claim) => ({
+        ...claim,
+        apiVersion: "v1",
+        kind: "PersistentVolumeClaim",
+      })),
     };
 }

@@ -8,10 +8,16 @@ import { startEtcdMembers } from "../testing/etcd.ts";
 import { lacks } from "../testing/needs.ts";
 import { DEADLINE, eventually } from "../testing/until.ts";
 
-const admin = (s: TestApiServer): ApiTransport => s.api.transport({ name: "admin", groups: ["system:masters"] });
+const admin = (s: TestApiServer): ApiTransport =>
+  s.api.transport({ name: "admin", groups: ["system:masters"] });
 const maps = { group: "", version: "v1", resource: "configmaps", namespace: "default" };
 const events = { ...maps, resource: "events" };
-const configMap = (name: string) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name }, data: {} });
+const configMap = (name: string) => ({
+  apiVersion: "v1",
+  kind: "ConfigMap",
+  metadata: { name },
+  data: {},
+});
 const event = (name: string) => ({
   apiVersion: "v1",
   kind: "Event",
@@ -22,7 +28,10 @@ const event = (name: string) => ({
 });
 
 async function keys(store: MemoryStore): Promise<string[]> {
-  const { kvs } = await store.range(Buffer.from("/registry/"), { end: Buffer.from("/registry0"), keysOnly: true });
+  const { kvs } = await store.range(Buffer.from("/registry/"), {
+    end: Buffer.from("/registry0"),
+    keysOnly: true,
+  });
   return kvs.map((kv) => Buffer.from(kv.key).toString());
 }
 
@@ -33,11 +42,18 @@ const answer = async (s: TestApiServer, path: string) => {
 
 test("a resource with its own store is written, read, watched, compacted and health-checked there", async () => {
   const [main, override] = [new MemoryStore(), new MemoryStore()];
-  await using s = await startApiServer({ store: main, storeOverrides: new Map([["/events", override]]), compactionInterval: 20 });
+  await using s = await startApiServer({
+    store: main,
+    storeOverrides: new Map([["/events", override]]),
+    compactionInterval: 20,
+  });
   const api = admin(s);
   await api.create(maps, configMap("a"));
   for (const name of ["e1", "e2"]) await api.create(events, event(name));
-  expect(await keys(override)).toEqual(["/registry/events/default/e1", "/registry/events/default/e2"]);
+  expect(await keys(override)).toEqual([
+    "/registry/events/default/e1",
+    "/registry/events/default/e2",
+  ]);
   const kept = await keys(main);
   expect(kept).toContain("/registry/configmaps/default/a");
   expect(kept.filter((key) => key.startsWith("/registry/events/"))).toEqual([]);
@@ -47,7 +63,11 @@ test("a resource with its own store is written, read, watched, compacted and hea
   expect(list.items.map((o) => o.metadata.name)).toEqual(["e1", "e2"]);
   await api.delete({ ...events, name: "e1" });
   const seen: string[] = [];
-  for await (const e of api.watch(events, { resourceVersion: list.metadata.resourceVersion! }, AbortSignal.timeout(DEADLINE))) {
+  for await (const e of api.watch(
+    events,
+    { resourceVersion: list.metadata.resourceVersion! },
+    AbortSignal.timeout(DEADLINE),
+  )) {
     seen.push(`${e.type} ${(e.object as { metadata: { name: string } }).metadata.name}`);
     break;
   }
@@ -55,12 +75,16 @@ test("a resource with its own store is written, read, watched, compacted and hea
 
   // Each store has a key of its own by which apiservers agree on a compaction.
   for (const store of [main, override])
-    await eventually(async () => expect((await store.range(Buffer.from("compact_rev_key"))).count).toBe(1));
+    await eventually(async () =>
+      expect((await store.range(Buffer.from("compact_rev_key"))).count).toBe(1),
+    );
 
   expect(await answer(s, "/livez/etcd-override-0")).toBe("200 ok");
   const range = override.range.bind(override);
   override.range = () => Promise.reject(new Error("no leader"));
-  expect(await answer(s, "/livez/etcd-override-0")).toBe("500 internal server error: error getting data from etcd: no leader\n");
+  expect(await answer(s, "/livez/etcd-override-0")).toBe(
+    "500 internal server error: error getting data from etcd: no leader\n",
+  );
   expect(await answer(s, "/readyz/etcd-override-readiness-0")).toStartWith("500 ");
   expect(await answer(s, "/readyz?exclude=etcd&exclude=etcd-readiness")).toBe("200 ok");
   expect(await answer(s, "/livez/etcd")).toBe("200 ok");
@@ -79,7 +103,11 @@ test("/metrics counts objects and reports the size of each store, unless that is
   expect(metrics).toContain('apiserver_storage_size_bytes{storage_cluster_id="etcd-0"} 123\n');
   expect(metrics).toContain('apiserver_storage_size_bytes{storage_cluster_id="etcd-1"} 456\n');
   expect(metrics).toMatch(/apiserver_storage_objects\{resource="namespaces"\} 4\n/);
-  await using quiet = await startApiServer({ store: sized(new MemoryStore(), 1), sizeInterval: 0, countPeriod: 0 });
+  await using quiet = await startApiServer({
+    store: sized(new MemoryStore(), 1),
+    sizeInterval: 0,
+    countPeriod: 0,
+  });
   const less = await answer(quiet, "/metrics");
   expect(less).not.toContain("apiserver_storage_size_bytes{");
   expect(less).not.toContain("apiserver_storage_objects{");
@@ -96,7 +124,11 @@ test.skipIf(lacks("etcd"))(
       const seen: string[] = [];
       const stop = new AbortController();
       const watching = (async () => {
-        for await (const e of api.watch<ReturnType<typeof configMap>>(maps, { resourceVersion: "0" }, stop.signal)) {
+        for await (const e of api.watch<ReturnType<typeof configMap>>(
+          maps,
+          { resourceVersion: "0" },
+          stop.signal,
+        )) {
           if (e.type === "ADDED") seen.push(e.object.metadata.name);
         }
       })();
@@ -106,19 +138,25 @@ test.skipIf(lacks("etcd"))(
         for (let i = 0; i < 15; i++) {
           const name = `m${dead}-${i}`;
           await eventually(async () => {
-            // The client must retry a write whose outcome is unknown, or that arrived during a leader election.
+            // The client must retry a write whose outcome is unknown, or that arrived during a
+            // leader election.
             const outcome = await api.create(maps, configMap(name)).then(
               () => "stored",
-              (e: { reason?: string; message: string }) => (e.reason === "AlreadyExists" ? "stored" : e.message),
+              (e: { reason?: string; message: string }) =>
+                e.reason === "AlreadyExists" ? "stored" : e.message,
             );
             expect(outcome).toBe("stored");
           });
           acknowledged.push(name);
         }
-        expect((await api.list(maps)).items.map((o) => o.metadata.name).sort()).toEqual([...acknowledged].sort());
+        expect((await api.list(maps)).items.map((o) => o.metadata.name).sort()).toEqual(
+          [...acknowledged].sort(),
+        );
         expect(await answer(s, "/readyz")).toBe("200 ok");
         etcds.start(dead);
-        await eventually(async () => expect((await fetch(`${etcds.endpoints[dead]}/health`)).ok).toBe(true));
+        await eventually(async () =>
+          expect((await fetch(`${etcds.endpoints[dead]}/health`)).ok).toBe(true),
+        );
       }
       await eventually(() => expect(seen).toEqual(acknowledged));
       stop.abort();

@@ -14,7 +14,9 @@ import type { ValidationScope } from "./registry/checks.ts";
 import type { Strategy } from "./registry/registry.ts";
 import type { TaskMessage, TaskResult } from "./registry/tasks.ts";
 
-/** The maximum number of warnings that a task collects. It is already more than fit in a response. */
+/**
+ * The maximum number of warnings that a task collects. It is already more than fit in a response.
+ */
 const MAX_WARNINGS = 1000;
 
 type KindAndStrategy = Pick<ValidationScope, "info" | "strategy">;
@@ -24,7 +26,9 @@ let cachedCrd: { definition: string; kinds: readonly KindAndStrategy[] } | undef
 
 async function resolveKind({ kind, definition }: TaskMessage): Promise<KindAndStrategy> {
   if (definition === undefined) {
-    const strategies: Readonly<Record<string, Strategy | undefined>> = (await import("./gen/strategies.ts")).strategies;
+    const strategies: Readonly<Record<string, Strategy | undefined>> = (
+      await import("./gen/strategies.ts")
+    ).strategies;
     return { info: kindOf(kind)!, strategy: strategies[nameOfKind(kind)] ?? {} };
   }
   if (cachedCrd?.definition !== definition) {
@@ -35,16 +39,26 @@ async function resolveKind({ kind, definition }: TaskMessage): Promise<KindAndSt
       isTerminating: () => false,
       sendReview: () => Promise.reject(new Error("tasks do not convert objects")),
     };
-    cachedCrd = { definition, kinds: kindsOf(withTypedNumbers(parseJson(definition) as CustomResourceDefinition), host) };
+    cachedCrd = {
+      definition,
+      kinds: kindsOf(withTypedNumbers(parseJson(definition) as CustomResourceDefinition), host),
+    };
   }
   return cachedCrd.kinds.find(({ info }) => info.version === kind.version)!;
 }
 
 async function runTask(message: TaskMessage): Promise<TaskResult> {
-  const [{ tasks }, rules] = await Promise.all([import("./registry/tasks.ts"), resolveKind(message)]);
+  const [{ tasks }, rules] = await Promise.all([
+    import("./registry/tasks.ts"),
+    resolveKind(message),
+  ]);
   const warnings: string[] = [];
   const warn = (text: string) => void (warnings.length < MAX_WARNINGS && warnings.push(text));
-  const scope: ValidationScope = { ...rules, gates: gatesOf(message.features), context: { ...message.context, warn } };
+  const scope: ValidationScope = {
+    ...rules,
+    gates: gatesOf(message.features),
+    context: { ...message.context, warn },
+  };
   const input = "json" in message.input ? JSON.parse(message.input.json) : message.input.value;
   try {
     return { warnings, value: checkResultSize(await tasks[message.task](scope, input)) };
@@ -56,8 +70,10 @@ async function runTask(message: TaskMessage): Promise<TaskResult> {
 
 /** Rejects a result that is too large, because the main thread has to deserialize it. */
 function checkResultSize<T>(value: T): T {
-  const tooLarge = (limit: string) => entityTooLarge(`with its defaults and managed fields, an object may not exceed ${limit}`);
-  if (jsonSize(value, MAX_OBJECT_BYTES) > MAX_OBJECT_BYTES) throw tooLarge(`${MAX_OBJECT_BYTES} bytes as JSON`);
+  const tooLarge = (limit: string) =>
+    entityTooLarge(`with its defaults and managed fields, an object may not exceed ${limit}`);
+  if (jsonSize(value, MAX_OBJECT_BYTES) > MAX_OBJECT_BYTES)
+    throw tooLarge(`${MAX_OBJECT_BYTES} bytes as JSON`);
   if (fieldCount(value) > MAX_OBJECT_FIELDS) throw tooLarge(`${MAX_OBJECT_FIELDS} fields`);
   return value;
 }
@@ -66,12 +82,17 @@ export type WorkerMessage = TaskMessage | CodecMessage;
 
 export async function runMessage(message: WorkerMessage): Promise<unknown> {
   if ("task" in message) return runTask(message);
-  return message.codec === "parse" ? checkResultSize(await codecTasks.parse(...message.args)) : codecTasks.toYaml(...message.args);
+  return message.codec === "parse"
+    ? checkResultSize(await codecTasks.parse(...message.args))
+    : codecTasks.toYaml(...message.args);
 }
 
 export function errorOutcome(error: unknown): TaskOutcome {
   if (error instanceof StatusError) return { status: error.status };
   if (error instanceof RangeError && /call stack/.test(error.message))
-    return { status: badRequest("exceeded max depth: the object is nested too deeply for this operation").status };
+    return {
+      status: badRequest("exceeded max depth: the object is nested too deeply for this operation")
+        .status,
+    };
   return { error: error instanceof Error ? error.message : String(error) };
 }

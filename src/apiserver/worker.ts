@@ -3,7 +3,10 @@ import { collectGarbage } from "../platform/runtime/memory.ts";
 import type { TaskOutcome } from "./offload/thread.ts";
 import { errorOutcome, runMessage, type WorkerMessage } from "./worker-tasks.ts";
 
-/** A task that takes this many milliseconds leaves tens of MiB of garbage, so the garbage collector runs after it. */
+/**
+ * A task that takes this many milliseconds leaves tens of MiB of garbage, so the garbage collector
+ * runs after it.
+ */
 const LONG_TASK = 50;
 
 self.onmessage = async ({ data }: MessageEvent<WorkerMessage>) => {

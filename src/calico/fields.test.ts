@@ -1,5 +1,5 @@
-// Checks that no field of Calico's resources is silently ignored. Each must be used in the source, be listed here with
-// a reason, or be marked as ignored or unsupported in the schema.
+// Checks that no field of Calico's resources is silently ignored. Each must be used in the source,
+// be listed here with a reason, or be marked as ignored or unsupported in the schema.
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -43,16 +43,23 @@ const exemptions: Record<string, string> = {
   calicoVersion: "written by upstream's calico-node, for people",
   variant: "written by upstream's calico-node, for people",
   lastReconfigurationTime: "written by upstream's calico-node, for people",
-  alternateOwnerAttrs: "of virtual machines that move, written by upstream's IPAM and left as it is",
+  alternateOwnerAttrs:
+    "of virtual machines that move, written by upstream's IPAM and left as it is",
 };
 
 /** Returns a directory's source, without the files that only declare fields. */
 function sources(directory: string): string {
-  const files = directory.endsWith(".ts") ? [directory] : [...new Bun.Glob(`${directory}/**/*.ts`).scanSync(import.meta.dirname)];
+  const files = directory.endsWith(".ts")
+    ? [directory]
+    : [...new Bun.Glob(`${directory}/**/*.ts`).scanSync(import.meta.dirname)];
   return files
     .filter((file) => !file.endsWith(".test.ts") && !file.includes("testing"))
     .map((file) => readFileSync(join(import.meta.dirname, file), "utf8"))
-    .map((text) => text.replace(/^(export )?(interface|type) .*?(^}.*$|;$)/gms, "").replace(/^\s*(\/\/|\/?\*).*$/gm, ""))
+    .map((text) =>
+      text
+        .replace(/^(export )?(interface|type) .*?(^}.*$|;$)/gms, "")
+        .replace(/^\s*(\/\/|\/?\*).*$/gm, ""),
+    )
     .join("\n");
 }
 
@@ -66,7 +73,9 @@ test("each field of Calico's resources is implemented", () => {
   const used = new Set<string>();
   for (const { spec } of calicoCrds) {
     const { kind } = spec.names;
-    const words = new Set(implementedBy[kind]!.flatMap((directory) => sources(directory).match(/\w+/g) ?? []));
+    const words = new Set(
+      implementedBy[kind]!.flatMap((directory) => sources(directory).match(/\w+/g) ?? []),
+    );
     const visit = ({ properties = {}, items }: Schema, path: string) => {
       if (items) visit(items, path);
       for (const [field, schema] of Object.entries(properties)) {

@@ -10,9 +10,13 @@ test("default pools are created once, and users' changes to pools and CRDs are k
   const api = cluster.api.transport({ name: "admin", groups: ["system:masters"] } as never);
   const wanted = { podNetworks: ["10.244.0.0/16", "fd00::/64"], reserved: ["10.244.0.0/26"] };
   await install(api, wanted);
-  const pools = async () => (await api.list<{ metadata: { name: string } }>(ipPools)).items.map(({ metadata }) => metadata.name);
+  const pools = async () =>
+    (await api.list<{ metadata: { name: string } }>(ipPools)).items.map(
+      ({ metadata }) => metadata.name,
+    );
   expect(await pools()).toEqual(["default-ipv4-ippool", "default-ipv6-ippool"]);
-  const information = async () => (await cluster.call("GET", "/apis/projectcalico.org/v3/clusterinformations/default")).body.spec;
+  const information = async () =>
+    (await cluster.call("GET", "/apis/projectcalico.org/v3/clusterinformations/default")).body.spec;
   const { clusterGUID, ...rest } = await information();
   expect(rest).toEqual({ clusterType: "k8s,bgp", datastoreReady: true });
   await api.delete({ ...ipPools, name: "default-ipv6-ippool" });
@@ -21,7 +25,11 @@ test("default pools are created once, and users' changes to pools and CRDs are k
     const { body } = await cluster.call("GET", `${CRDS}/${name}`);
     const [version] = body.spec.versions;
     const spec = { ...body.spec, versions: [{ ...version, additionalPrinterColumns: [] }] };
-    const { code } = await cluster.call("PUT", `${CRDS}/${name}`, { ...body, spec, metadata: { ...body.metadata, ...metadata } });
+    const { code } = await cluster.call("PUT", `${CRDS}/${name}`, {
+      ...body,
+      spec,
+      metadata: { ...body.metadata, ...metadata },
+    });
     expect(code).toBe(200);
   };
   await change("ippools.projectcalico.org", { annotations: { "kubun.dev/installed": "earlier" } });
@@ -30,7 +38,8 @@ test("default pools are created once, and users' changes to pools and CRDs are k
   expect(await pools()).toEqual(["default-ipv4-ippool"]);
   expect((await information()).clusterGUID).toBe(clusterGUID);
   const columns = async (name: string) =>
-    (await cluster.call("GET", `${CRDS}/${name}`)).body.spec.versions[0].additionalPrinterColumns?.length;
+    (await cluster.call("GET", `${CRDS}/${name}`)).body.spec.versions[0].additionalPrinterColumns
+      ?.length;
   expect(await columns("ippools.projectcalico.org")).toBe(2);
   expect(await columns("tiers.projectcalico.org")).not.toBe(1);
 });

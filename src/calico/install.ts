@@ -12,7 +12,13 @@ import { calicoCrds } from "./resources/all.ts";
 import { felixConfigurations } from "./resources/felix.ts";
 import { kubeControllersConfigurations } from "./resources/kube-controllers.ts";
 
-const clusterInformations = collection<KubeObject>("projectcalico.org", "v3", "clusterinformations", "ClusterInformation", "Cluster");
+const clusterInformations = collection<KubeObject>(
+  "projectcalico.org",
+  "v3",
+  "clusterinformations",
+  "ClusterInformation",
+  "Cluster",
+);
 const definitions = builtin("apiextensions.k8s.io/v1/CustomResourceDefinition");
 
 /** Milliseconds between checks whether a new CRD is served. */
@@ -38,7 +44,13 @@ async function applyCrd(api: ApiTransport, definition: (typeof calicoCrds)[numbe
   const crds = resource(api, definitions);
   const { metadata, ...rest } = definition;
   const digest = createHash("sha256").update(JSON.stringify(definition)).digest("hex").slice(0, 16);
-  const annotated = { ...rest, metadata: { ...metadata, annotations: { ...annotationsOf(definition), [INSTALLED_ANNOTATION]: digest } } };
+  const annotated = {
+    ...rest,
+    metadata: {
+      ...metadata,
+      annotations: { ...annotationsOf(definition), [INSTALLED_ANNOTATION]: digest },
+    },
+  };
   try {
     await crds.create(annotated as never);
   } catch (error) {
@@ -46,11 +58,15 @@ async function applyCrd(api: ApiTransport, definition: (typeof calicoCrds)[numbe
     const found = await crds.get(metadata.name);
     const before = found.metadata.annotations?.[INSTALLED_ANNOTATION];
     if (before === undefined || before === digest) return;
-    await crds.update({ ...annotated, metadata: { ...annotated.metadata, resourceVersion: found.metadata.resourceVersion } } as never);
+    await crds.update({
+      ...annotated,
+      metadata: { ...annotated.metadata, resourceVersion: found.metadata.resourceVersion },
+    } as never);
   }
 }
 
-const annotationsOf = ({ metadata }: { metadata: object }) => (metadata as KubeObject["metadata"]).annotations;
+const annotationsOf = ({ metadata }: { metadata: object }) =>
+  (metadata as KubeObject["metadata"]).annotations;
 
 /** Retries a request until the API server serves its new CRD. */
 async function retryUntilServed<T>(clock: Clock, request: () => Promise<T>): Promise<T> {
@@ -64,8 +80,18 @@ async function retryUntilServed<T>(clock: Clock, request: () => Promise<T>): Pro
   }
 }
 
-function ensureExists<T extends KubeObject>(api: ApiTransport, target: Collection<T>, name: string, spec: object): Promise<void> {
-  const object = { apiVersion: `${target.group}/${target.version}`, kind: target.kind, metadata: { name }, spec };
+function ensureExists<T extends KubeObject>(
+  api: ApiTransport,
+  target: Collection<T>,
+  name: string,
+  spec: object,
+): Promise<void> {
+  const object = {
+    apiVersion: `${target.group}/${target.version}`,
+    kind: target.kind,
+    metadata: { name },
+    spec,
+  };
   return ignoreAlreadyExists(resource(api, target).create(object as unknown as T & object));
 }
 
@@ -73,15 +99,30 @@ function ensureExists<T extends KubeObject>(api: ApiTransport, target: Collectio
 export const createControllersConfiguration = (api: ApiTransport): Promise<void> =>
   ensureExists(api, kubeControllersConfigurations, "default", { controllers: { node: {} } });
 
-/** Installs the CRDs and any missing default objects. Default pools are only created if there is no pool at all. */
-export async function install(api: ApiTransport, { podNetworks, reserved }: InstallOptions, clock = realClock): Promise<void> {
+/**
+ * Installs the CRDs and any missing default objects. Default pools are only created if there is no
+ * pool at all.
+ */
+export async function install(
+  api: ApiTransport,
+  { podNetworks, reserved }: InstallOptions,
+  clock = realClock,
+): Promise<void> {
   await Promise.all(calicoCrds.map((definition) => applyCrd(api, definition)));
-  const information = { clusterGUID: randomUUID().replaceAll("-", ""), clusterType: "k8s,bgp", datastoreReady: true };
-  await retryUntilServed(clock, () => ensureExists(api, clusterInformations, "default", information));
+  const information = {
+    clusterGUID: randomUUID().replaceAll("-", ""),
+    clusterType: "k8s,bgp",
+    datastoreReady: true,
+  };
+  await retryUntilServed(clock, () =>
+    ensureExists(api, clusterInformations, "default", information),
+  );
   // Upstream's `calicoctl ipam check` fails without a KubeControllersConfiguration.
   await retryUntilServed(clock, () => createControllersConfiguration(api));
   if (reserved.length > 0)
-    await retryUntilServed(clock, () => ensureExists(api, ipReservations, "kubun-node", { reservedCIDRs: reserved }));
+    await retryUntilServed(clock, () =>
+      ensureExists(api, ipReservations, "kubun-node", { reservedCIDRs: reserved }),
+    );
   const { items } = await retryUntilServed(clock, () => resource<IpPool>(api, ipPools).list());
   if (items.length > 0) return;
   for (const cidr of podNetworks) {
@@ -91,11 +132,18 @@ export async function install(api: ApiTransport, { podNetworks, reserved }: Inst
   }
 }
 
-/** This annotation on the default FelixConfiguration records that its WireGuard fields were set by `up --wireguard`. */
+/**
+ * This annotation on the default FelixConfiguration records that its WireGuard fields were set by
+ * `up --wireguard`.
+ */
 const WIREGUARD_ANNOTATION = "kubun.dev/wireguard";
 
 /** Enables WireGuard for all nodes, or disables it if this function had enabled it. */
-export async function setWireGuardEnabled(api: ApiTransport, isOn: boolean, clock: Clock = realClock): Promise<void> {
+export async function setWireGuardEnabled(
+  api: ApiTransport,
+  isOn: boolean,
+  clock: Clock = realClock,
+): Promise<void> {
   const configurations = resource(api, felixConfigurations);
   const { items } = await retryUntilServed(clock, () => configurations.list());
   const found = items.find(({ metadata }) => metadata.name === "default");

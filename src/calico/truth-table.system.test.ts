@@ -9,17 +9,33 @@ import { seed } from "../testing/seed.ts";
 const programs = process.env.KUBUN_CALICO;
 const cases = Number(process.env.KUBUN_CASES ?? 20);
 
-test.skipIf(lacks(["KUBUN_CALICO", programs !== undefined], "root", "ip", "nft", "ipset", "unshare"))(
+test.skipIf(
+  lacks(["KUBUN_CALICO", programs !== undefined], "root", "ip", "nft", "ipset", "unshare"),
+)(
   "upstream's Felix and kubun's allow the same connections, given the same generated crd.projectcalico.org objects",
   async () => {
     const dir = mkdtempSync(join(tmpdir(), "kubun-truth-table-"));
     try {
-      const script = [join(import.meta.dir, "testing/truth-table.ts"), programs!, dir, String(seed), String(cases)];
-      const { stdout, stderr } = await run(["unshare", "--net", "--mount", process.execPath, ...script], { timeout: 800_000 });
+      const script = [
+        join(import.meta.dir, "testing/truth-table.ts"),
+        programs!,
+        dir,
+        String(seed),
+        String(cases),
+      ];
+      const { stdout, stderr } = await run(
+        ["unshare", "--net", "--mount", process.execPath, ...script],
+        { timeout: 800_000 },
+      );
       expect(stdout, stderr).toStartWith("{");
-      const { differences, tables } = JSON.parse(stdout) as { differences: object[]; tables: string[] };
+      const { differences, tables } = JSON.parse(stdout) as {
+        differences: object[];
+        tables: string[];
+      };
       const verdicts = tables.join("");
-      process.stdout.write(`${cases} policy sets, ${verdicts.length} connections, ${verdicts.replaceAll("0", "").length} allowed\n`);
+      process.stdout.write(
+        `${cases} policy sets, ${verdicts.length} connections, ${verdicts.replaceAll("0", "").length} allowed\n`,
+      );
       expect(differences, readFileSync(join(dir, "felix.log"), "utf8").slice(-2000)).toEqual([]);
       // Two hosts that allow everything, or nothing, would agree too.
       expect(new Set(tables).size).toBeGreaterThan(cases / 2);

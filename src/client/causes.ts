@@ -33,7 +33,8 @@ const MAX_CAUSES = 3;
 
 function podProblems(pod: core.Pod, now: number): string[] {
   const scheduled = condition(pod, "PodScheduled");
-  if (scheduled?.status === "False") return [`cannot be scheduled: ${scheduled.message ?? scheduled.reason}`];
+  if (scheduled?.status === "False")
+    return [`cannot be scheduled: ${scheduled.message ?? scheduled.reason}`];
   if (pod.status?.reason) return [`${pod.status.reason}: ${pod.status.message}`];
   return containerFailures(pod, now).map(({ container, description, messages }) =>
     [`container ${container} ${description}`, ...messages].join(": "),
@@ -41,14 +42,24 @@ function podProblems(pod: core.Pod, now: number): string[] {
 }
 
 /** Returns up to three different problems, each with the first object that has it. */
-export async function causesOf(transport: ApiTransport, of: Collection, object: KubeObject, now: number): Promise<string[]> {
+export async function causesOf(
+  transport: ApiTransport,
+  of: Collection,
+  object: KubeObject,
+  now: number,
+): Promise<string[]> {
   const list = async <T>({ group, version, resource }: Collection<T>): Promise<readonly T[]> =>
-    (await transport.list<T>({ group, version, resource, namespace: object.metadata.namespace })).items;
-  const [events, ...candidates] = await Promise.all([list(coreEvents), ...ownedCollections.map(list)]);
+    (await transport.list<T>({ group, version, resource, namespace: object.metadata.namespace }))
+      .items;
+  const [events, ...candidates] = await Promise.all([
+    list(coreEvents),
+    ...ownedCollections.map(list),
+  ]);
   const family = new Map([[object.metadata.uid, { kind: of.kind, member: object }]]);
   for (const [index, { kind }] of ownedCollections.entries())
     for (const member of candidates[index]!)
-      if (member.metadata.ownerReferences?.some(({ uid }) => family.has(uid))) family.set(member.metadata.uid, { kind, member });
+      if (member.metadata.ownerReferences?.some(({ uid }) => family.has(uid)))
+        family.set(member.metadata.uid, { kind, member });
   const warnings = Map.groupBy(
     events.filter(({ type }) => type === "Warning"),
     ({ involvedObject }) => involvedObject.uid,
@@ -58,7 +69,8 @@ export async function causesOf(transport: ApiTransport, of: Collection, object: 
     const problems = kind === pods.kind ? podProblems(member as core.Pod, now) : [];
     const warning = warnings.get(uid)?.at(-1);
     if (problems.length === 0 && warning) problems.push(`${warning.reason}: ${warning.message}`);
-    for (const problem of problems) if (!causes.has(problem)) causes.set(problem, `${kind} ${member.metadata.name}: ${problem}`);
+    for (const problem of problems)
+      if (!causes.has(problem)) causes.set(problem, `${kind} ${member.metadata.name}: ${problem}`);
   }
   return [...causes.values()].slice(0, MAX_CAUSES);
 }

@@ -1,10 +1,13 @@
-// Checks the arguments of public functions at run time, because test runners and JavaScript programs check no types.
+// Checks the arguments of public functions at run time, because test runners and JavaScript
+// programs check no types.
 import { closestMatch } from "../api/options/nearest.ts";
 
 type ValueType = "string" | "number" | "boolean" | "function" | "array" | "object";
 
 /** The types that each option accepts, besides undefined and null. */
-export type OptionTypes<Options> = { readonly [Name in keyof Options]-?: ValueType | readonly ValueType[] };
+export type OptionTypes<Options> = {
+  readonly [Name in keyof Options]-?: ValueType | readonly ValueType[];
+};
 
 export interface OptionRules<Options> {
   readonly types: OptionTypes<Options>;
@@ -14,9 +17,11 @@ export interface OptionRules<Options> {
   readonly isClosed?: boolean;
 }
 
-const typeOf = (value: unknown): string => (value === null ? "null" : Array.isArray(value) ? "array" : typeof value);
+const typeOf = (value: unknown): string =>
+  value === null ? "null" : Array.isArray(value) ? "array" : typeof value;
 
-const withArticle = (type: string): string => (/^(null|undefined)$/.test(type) ? type : `${/^[aeiou]/.test(type) ? "an" : "a"} ${type}`);
+const withArticle = (type: string): string =>
+  /^(null|undefined)$/.test(type) ? type : `${/^[aeiou]/.test(type) ? "an" : "a"} ${type}`;
 
 const normalized = (name: string): string => name.replaceAll(/[-_]/g, "").toLowerCase();
 
@@ -32,24 +37,34 @@ export function nearestName(input: string, names: readonly string[]): string | u
 
 /** Throws a TypeError unless the argument has this type. A string must not be empty. */
 export function checkArgument(caller: string, name: string, value: unknown, type: ValueType): void {
-  if (typeOf(value) !== type) throw new TypeError(`${caller}: ${name} must be ${withArticle(type)}: got ${withArticle(typeOf(value))}`);
+  if (typeOf(value) !== type)
+    throw new TypeError(
+      `${caller}: ${name} must be ${withArticle(type)}: got ${withArticle(typeOf(value))}`,
+    );
   if (value === "") throw new TypeError(`${caller}: ${name} must not be empty`);
 }
 
 export function checkSignal(caller: string, signal: unknown): void {
   // Not instanceof, because a test runner can have its own AbortSignal class.
   if (typeof (signal as AbortSignal | undefined)?.aborted !== "boolean")
-    throw new TypeError(`${caller}: signal must be an AbortSignal, such as new AbortController().signal`);
+    throw new TypeError(
+      `${caller}: signal must be an AbortSignal, such as new AbortController().signal`,
+    );
 }
 
 /** So that a call in a loop warns once. */
 const warnings = new Set<string>();
 
 /**
- * Warns about an unknown option, or one of the wrong type, so that a program that has one keeps running.
+ * Warns about an unknown option, or one of the wrong type, so that a program that has one keeps
+ * running.
  * @throws TypeError instead, if the option is a critical one or looks like one
  */
-export function checkOptions<Options>(caller: string, options: unknown, { types, critical = [], isClosed }: OptionRules<Options>): void {
+export function checkOptions<Options>(
+  caller: string,
+  options: unknown,
+  { types, critical = [], isClosed }: OptionRules<Options>,
+): void {
   if (options === undefined) return;
   checkArgument(caller, "options", options, "object");
   const table: Readonly<Record<string, string | readonly string[]>> = types;
@@ -72,7 +87,10 @@ export function checkOptions<Options>(caller: string, options: unknown, { types,
     }
     const accepted = [table[name]!].flat();
     if (!accepted.includes(typeOf(value)))
-      report(`${name} must be ${accepted.map(withArticle).join(" or ")}: got ${withArticle(typeOf(value))}`, name);
+      report(
+        `${name} must be ${accepted.map(withArticle).join(" or ")}: got ${withArticle(typeOf(value))}`,
+        name,
+      );
   }
 }
 
@@ -80,5 +98,7 @@ export function checkOptions<Options>(caller: string, options: unknown, { types,
 export function checkCollection(caller: string, name: string, value: unknown): void {
   const { version, resource } = (value ?? {}) as Record<string, unknown>;
   if (typeof version !== "string" || typeof resource !== "string")
-    throw new TypeError(`${caller}: ${name} must be the result of builtin("v1/Pod") or collection(…): got ${withArticle(typeOf(value))}`);
+    throw new TypeError(
+      `${caller}: ${name} must be the result of builtin("v1/Pod") or collection(…): got ${withArticle(typeOf(value))}`,
+    );
 }

@@ -2,7 +2,15 @@
 import type { GroupVersionResource, KubeList, KubeObject } from "../api/object.ts";
 import { checkArgument, checkOptions, checkSignal, type OptionRules } from "./check-arguments.ts";
 import { Resource } from "./resources.ts";
-import type { ApiTransport, DeleteOptions, ListOptions, PatchType, WatchEvent, WatchOptions, WriteOptions } from "./transport.ts";
+import type {
+  ApiTransport,
+  DeleteOptions,
+  ListOptions,
+  PatchType,
+  WatchEvent,
+  WatchOptions,
+  WriteOptions,
+} from "./transport.ts";
 
 const selectionTypes = {
   labelSelector: "string",
@@ -12,39 +20,72 @@ const selectionTypes = {
   resourceVersionMatch: "string",
 } as const;
 
-const listRules: OptionRules<ListOptions> = { types: { ...selectionTypes, limit: "number", continue: "string" } };
+const listRules: OptionRules<ListOptions> = {
+  types: { ...selectionTypes, limit: "number", continue: "string" },
+};
 
 const watchRules: OptionRules<WatchOptions> = {
-  types: { ...selectionTypes, allowWatchBookmarks: "boolean", sendInitialEvents: "boolean", timeoutSeconds: "number", opened: "function" },
+  types: {
+    ...selectionTypes,
+    allowWatchBookmarks: "boolean",
+    sendInitialEvents: "boolean",
+    timeoutSeconds: "number",
+    opened: "function",
+  },
 };
 
 const writeRules: OptionRules<WriteOptions> = {
   // Other clients spell a dry run as "All" or ["All"], and both work.
-  types: { fieldManager: "string", force: "boolean", dryRun: ["boolean", "string", "array"], fieldValidation: "string" },
+  types: {
+    fieldManager: "string",
+    force: "boolean",
+    dryRun: ["boolean", "string", "array"],
+    fieldValidation: "string",
+  },
   critical: ["dryRun"],
 };
 
 type PatchOptions = WriteOptions & { subresource?: string };
 
-const patchRules: OptionRules<PatchOptions> = { ...writeRules, types: { ...writeRules.types, subresource: "string" } };
+const patchRules: OptionRules<PatchOptions> = {
+  ...writeRules,
+  types: { ...writeRules.types, subresource: "string" },
+};
 
 const deleteRules: OptionRules<DeleteOptions> = {
-  types: { gracePeriodSeconds: "number", propagationPolicy: "string", preconditions: "object", dryRun: "array" },
+  types: {
+    gracePeriodSeconds: "number",
+    propagationPolicy: "string",
+    preconditions: "object",
+    dryRun: "array",
+  },
   critical: ["propagationPolicy", "preconditions", "dryRun"],
 };
 
 const patchTypes: readonly PatchType[] = ["merge", "strategic", "json", "apply"];
 
-/** Checks its arguments. Without a namespace, it lists and watches all namespaces, and addresses single objects in the default one. */
+/**
+ * Checks its arguments. Without a namespace, it lists and watches all namespaces, and addresses
+ * single objects in the default one.
+ */
 export class CheckedResource<T> extends Resource<T> {
   readonly #inNamespaceOf: (object?: object) => Resource<T>;
 
-  constructor(transport: ApiTransport, of: GroupVersionResource & { item?: T }, namespace: string | undefined, defaultNamespace: string) {
+  constructor(
+    transport: ApiTransport,
+    of: GroupVersionResource & { item?: T },
+    namespace: string | undefined,
+    defaultNamespace: string,
+  ) {
     super(transport, of, namespace);
     const isNamespaced = (of as { namespaced?: boolean }).namespaced === true;
     this.#inNamespaceOf = (object) => {
       const own = (object as Partial<KubeObject> | undefined)?.metadata?.namespace;
-      return new Resource(transport, of, namespace ?? (isNamespaced ? own || defaultNamespace : undefined));
+      return new Resource(
+        transport,
+        of,
+        namespace ?? (isNamespaced ? own || defaultNamespace : undefined),
+      );
     };
   }
 
@@ -76,9 +117,15 @@ export class CheckedResource<T> extends Resource<T> {
     return this.#inNamespaceOf(object).updateStatus(object, options);
   }
 
-  override async patch(name: string, type: PatchType, patch: unknown, options?: PatchOptions): Promise<T> {
+  override async patch(
+    name: string,
+    type: PatchType,
+    patch: unknown,
+    options?: PatchOptions,
+  ): Promise<T> {
     checkArgument("patch", "name", name, "string");
-    if (!patchTypes.includes(type)) throw new TypeError(`patch: the second argument must be one of ${patchTypes.join(", ")}`);
+    if (!patchTypes.includes(type))
+      throw new TypeError(`patch: the second argument must be one of ${patchTypes.join(", ")}`);
     checkOptions("patch", options, patchRules);
     return this.#inNamespaceOf().patch(name, type, patch, options);
   }

@@ -1,7 +1,12 @@
 // One connection to a cluster, for programs such as operators and scripts.
 import { apiVersion, type GroupVersionResource, type KubeObject } from "../api/object.ts";
 import { type Clock, realClock } from "../platform/time/clock.ts";
-import { checkArgument, checkCollection, checkOptions, type OptionRules } from "./check-arguments.ts";
+import {
+  checkArgument,
+  checkCollection,
+  checkOptions,
+  type OptionRules,
+} from "./check-arguments.ts";
 import { CheckedResource } from "./checked-resource.ts";
 import { HttpTransport } from "./http.ts";
 import { defaultConfig, type KubeconfigOptions } from "./kubeconfig.ts";
@@ -10,15 +15,24 @@ import type { ApiTransport } from "./transport.ts";
 
 /** The options of `Client.connect`. */
 export interface ConnectOptions extends KubeconfigOptions {
-  /** The path of a kubeconfig. Defaults to the first file of $KUBECONFIG, the pod's service account, or ~/.kube/config. */
+  /**
+   * The path of a kubeconfig. Defaults to the first file of $KUBECONFIG, the pod's service account,
+   * or ~/.kube/config.
+   */
   kubeconfig?: string;
-  /** Returns an integer beyond 2^53 in a custom resource or in raw JSON as a `bigint`, instead of the nearest number. */
+  /**
+   * Returns an integer beyond 2^53 in a custom resource or in raw JSON as a `bigint`, instead of
+   * the nearest number.
+   */
   bigInts?: boolean;
 }
 
 /** The options of `Client.apply`. */
 export interface ApplyOptions {
-  /** Set as the controller ownerReference, so deleting the owner deletes the object. Must be in the same namespace or cluster-scoped. */
+  /**
+   * Set as the controller ownerReference, so deleting the owner deletes the object. Must be in the
+   * same namespace or cluster-scoped.
+   */
   owner?: KubeObject;
   /** A subresource to apply to, such as "status". */
   subresource?: string;
@@ -36,7 +50,8 @@ export const connectRules: OptionRules<ConnectOptions> = {
 const applyRules: OptionRules<ApplyOptions> = { types: { owner: "object", subresource: "string" } };
 
 /**
- * What the clients of one cluster in the library have in common. Their operators share a leader election.
+ * What the clients of one cluster in the library have in common. Their operators share a leader
+ * election.
  * @internal
  */
 export interface ClientEnvironment {
@@ -61,7 +76,12 @@ export class Client implements Disposable {
   environment: ClientEnvironment = { clock: realClock };
   readonly #close: () => void;
 
-  constructor(transport: ApiTransport, name: string, namespace = "default", close: () => void = () => {}) {
+  constructor(
+    transport: ApiTransport,
+    name: string,
+    namespace = "default",
+    close: () => void = () => {},
+  ) {
     this.transport = transport;
     this.name = name;
     this.namespace = namespace;
@@ -82,31 +102,51 @@ export class Client implements Disposable {
   }
 
   /**
-   * Returns a client for one resource, as in `client.in(pods, "default").list()`. Without a namespace, lists and watches cover all
-   * namespaces, and other calls use the object's namespace or the client's.
+   * Returns a client for one resource, as in `client.in(pods, "default").list()`. Without a
+   * namespace, lists and watches cover all namespaces, and other calls use the object's namespace
+   * or the client's.
    */
-  in<T extends KubeObject>(of: GroupVersionResource & { item?: T }, namespace?: string): Resource<T> {
+  in<T extends KubeObject>(
+    of: GroupVersionResource & { item?: T },
+    namespace?: string,
+  ): Resource<T> {
     checkCollection("in", "the first argument", of);
     if (namespace) checkArgument("in", "namespace", namespace, "string");
     return new CheckedResource<T>(this.transport, of, namespace, this.namespace);
   }
 
   /**
-   * Creates or updates the object with server-side apply. Fields that this client applied earlier and now omits are
-   * removed. Other managers' fields are kept.
+   * Creates or updates the object with server-side apply. Fields that this client applied earlier
+   * and now omits are removed. Other managers' fields are kept.
    * @throws StatusError if the API server rejects the request
    */
-  apply<T extends KubeObject>(of: Collection<T>, object: T, options: ApplyOptions = {}): Promise<T> {
+  apply<T extends KubeObject>(
+    of: Collection<T>,
+    object: T,
+    options: ApplyOptions = {},
+  ): Promise<T> {
     checkCollection("apply", "the first argument", of);
     checkArgument("apply", "metadata", object?.metadata, "object");
     checkOptions("apply", options, applyRules);
     const { owner, subresource } = options;
     const { name, namespace = of.namespaced ? this.namespace : undefined } = object.metadata;
     if (!name) throw new TypeError(`a ${of.kind} without metadata.name can't be applied`);
-    const metadata = owner ? { ...object.metadata, ownerReferences: [ownerReference(owner)] } : object.metadata;
-    const target = { group: of.group, version: of.version, resource: of.resource, name, namespace, subresource };
+    const metadata = owner
+      ? { ...object.metadata, ownerReferences: [ownerReference(owner)] }
+      : object.metadata;
+    const target = {
+      group: of.group,
+      version: of.version,
+      resource: of.resource,
+      name,
+      namespace,
+      subresource,
+    };
     const manifest = { ...object, apiVersion: apiVersion(of), kind: of.kind, metadata };
-    return this.transport.patch<T>(target, "apply", manifest, { fieldManager: this.name, force: true });
+    return this.transport.patch<T>(target, "apply", manifest, {
+      fieldManager: this.name,
+      force: true,
+    });
   }
 
   /** Aborts all requests in flight. */
@@ -119,5 +159,12 @@ function ownerReference(owner: KubeObject) {
   const { apiVersion, kind, metadata } = owner;
   if (!apiVersion || !kind || !metadata.name || !metadata.uid)
     throw new TypeError("an owner needs apiVersion, kind, name and uid, as the server gave them");
-  return { apiVersion, kind, name: metadata.name, uid: metadata.uid, controller: true, blockOwnerDeletion: true };
+  return {
+    apiVersion,
+    kind,
+    name: metadata.name,
+    uid: metadata.uid,
+    controller: true,
+    blockOwnerDeletion: true,
+  };
 }

@@ -15,12 +15,22 @@ export interface User {
   groups: string[];
 }
 
-export type Access = Pick<authorizationV1.SubjectAccessReviewSpec, "resourceAttributes" | "nonResourceAttributes">;
+export type Access = Pick<
+  authorizationV1.SubjectAccessReviewSpec,
+  "resourceAttributes" | "nonResourceAttributes"
+>;
 
-/** The options for caching authorization decisions. Token reviews are not cached, so that a revoked token fails immediately. */
+/**
+ * The options for caching authorization decisions. Token reviews are not cached, so that a revoked
+ * token fails immediately.
+ */
 export const decisionCacheOptions = {
-  authorizationWebhookCacheAuthorizedTtl: lenient(duration(300_000, "how long to cache that the API server allowed a request")),
-  authorizationWebhookCacheUnauthorizedTtl: lenient(duration(30_000, "how long to cache that the API server denied a request")),
+  authorizationWebhookCacheAuthorizedTtl: lenient(
+    duration(300_000, "how long to cache that the API server allowed a request"),
+  ),
+  authorizationWebhookCacheUnauthorizedTtl: lenient(
+    duration(30_000, "how long to cache that the API server denied a request"),
+  ),
 };
 
 type CacheSettings = Settings<typeof decisionCacheOptions>;
@@ -40,7 +50,11 @@ export class DelegatedAuth {
   readonly #settings: CacheSettings;
   readonly #decisions = new LruCache<boolean>(MAX_DECISIONS);
 
-  constructor(transport: ApiTransport, settings: CacheSettings, tokenReviews: ApiTransport = transport) {
+  constructor(
+    transport: ApiTransport,
+    settings: CacheSettings,
+    tokenReviews: ApiTransport = transport,
+  ) {
     this.#settings = settings;
     this.#tokenReviews = tokenReviews;
     this.#transport = transport;
@@ -51,26 +65,46 @@ export class DelegatedAuth {
    * @param certificate the client's verified certificate in DER
    * @param authorization the Authorization header
    */
-  async authenticate(certificate: Uint8Array | undefined, authorization: string | undefined): Promise<User | undefined> {
+  async authenticate(
+    certificate: Uint8Array | undefined,
+    authorization: string | undefined,
+  ): Promise<User | undefined> {
     const certificateUser = certificate && userOf(certificate);
     if (certificateUser) return certificateUser;
     const token = /^Bearer (\S+)$/.exec(authorization ?? "")?.[1];
     if (!token) return undefined;
     const review = await this.#tokenReviews.create<authenticationV1.TokenReview>(
       { group: "authentication.k8s.io", version: "v1", resource: "tokenreviews" },
-      { apiVersion: "authentication.k8s.io/v1", kind: "TokenReview", metadata: {}, spec: { token } },
+      {
+        apiVersion: "authentication.k8s.io/v1",
+        kind: "TokenReview",
+        metadata: {},
+        spec: { token },
+      },
     );
     const user = review.status?.authenticated ? review.status.user : undefined;
     return user?.username ? { name: user.username, groups: user.groups ?? [] } : undefined;
   }
 
-  /** Authenticates and authorizes a GET of a non-resource path. Returns a 401 or 403 response, or undefined if the request is allowed. */
-  async denialResponse(path: string, authorization: string | undefined, peer: Partial<Peer> = {}): Promise<Response | undefined> {
+  /**
+   * Authenticates and authorizes a GET of a non-resource path. Returns a 401 or 403 response, or
+   * undefined if the request is allowed.
+   */
+  async denialResponse(
+    path: string,
+    authorization: string | undefined,
+    peer: Partial<Peer> = {},
+  ): Promise<Response | undefined> {
     const hasCredentials = authorization !== undefined || peer.certificateError !== undefined;
-    const user = (await this.authenticate(peer.certificate, authorization)) ?? (hasCredentials ? undefined : anonymous);
+    const user =
+      (await this.authenticate(peer.certificate, authorization)) ??
+      (hasCredentials ? undefined : anonymous);
     if (!user) return new Response("Unauthorized\n", { status: 401 });
     if (await this.allows(user, { nonResourceAttributes: { verb: "get", path } })) return undefined;
-    return new Response(`forbidden: User ${JSON.stringify(user.name)} cannot get path ${JSON.stringify(path)}\n`, { status: 403 });
+    return new Response(
+      `forbidden: User ${JSON.stringify(user.name)} cannot get path ${JSON.stringify(path)}\n`,
+      { status: 403 },
+    );
   }
 
   async allows(user: User, access: Access): Promise<boolean> {
@@ -88,7 +122,10 @@ export class DelegatedAuth {
       },
     );
     const allowed = review.status?.allowed ?? false;
-    const { authorizationWebhookCacheAuthorizedTtl: ifAllowed, authorizationWebhookCacheUnauthorizedTtl: ifDenied } = this.#settings;
+    const {
+      authorizationWebhookCacheAuthorizedTtl: ifAllowed,
+      authorizationWebhookCacheUnauthorizedTtl: ifDenied,
+    } = this.#settings;
     return this.#decisions.set(key, allowed, allowed ? ifAllowed : ifDenied);
   }
 }

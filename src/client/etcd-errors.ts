@@ -24,7 +24,11 @@ const reasonsByCode: Partial<Record<Code, StoreError["reason"]>> = {
 
 export function storeError(error: unknown): Error {
   if (error instanceof StoreError) return error;
-  if (!(error instanceof RpcError)) return error instanceof Error ? error : new Error(String(error));
-  const reason = reasonsByMessage.find(([text]) => text.test(error.message))?.[1] ?? reasonsByCode[error.code] ?? "invalid";
+  if (!(error instanceof RpcError))
+    return error instanceof Error ? error : new Error(String(error));
+  const reason =
+    reasonsByMessage.find(([text]) => text.test(error.message))?.[1] ??
+    reasonsByCode[error.code] ??
+    "invalid";
   return new StoreError(reason, error.message, { cause: error });
 }

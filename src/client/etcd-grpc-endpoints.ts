@@ -1,4 +1,5 @@
-// Failover between etcd members: calls go to one endpoint, and move to the next when it is unreachable.
+// Failover between etcd members: calls go to one endpoint, and move to the next when it is
+// unreachable.
 
 import { Backoff } from "../platform/time/backoff.ts";
 import { type Channel, connect } from "../rpc/client.ts";
@@ -11,10 +12,15 @@ export function parseEndpoint(text: string): { address: Address; secure: boolean
   const unix = /^(unixs?):\/\/(.+)$/.exec(text);
   if (unix) return { address: { unix: unix[2]! }, secure: unix[1] === "unixs" };
   const withScheme = text.includes("://") ? text : `http://${text}`;
-  const url = /^https?:/.test(withScheme) && URL.canParse(withScheme) ? new URL(withScheme) : undefined;
+  const url =
+    /^https?:/.test(withScheme) && URL.canParse(withScheme) ? new URL(withScheme) : undefined;
   const port = url?.port || (/:(\d+)\/?$/.exec(text)?.[1] ?? "2379");
-  if (!url?.hostname) throw new StoreError("invalid", `${JSON.stringify(text)} is not an etcd endpoint`);
-  return { address: { host: url.hostname.replace(/^\[|\]$/g, ""), port: Number(port) }, secure: url.protocol === "https:" };
+  if (!url?.hostname)
+    throw new StoreError("invalid", `${JSON.stringify(text)} is not an etcd endpoint`);
+  return {
+    address: { host: url.hostname.replace(/^\[|\]$/g, ""), port: Number(port) },
+    secure: url.protocol === "https:",
+  };
 }
 
 /** Whether a call failed because of its connection, so that another member may succeed. */
@@ -24,11 +30,15 @@ export const isUnreachable = (error: unknown) =>
   (error.code === Code.Unavailable || error.cause !== undefined) &&
   error.code !== Code.DeadlineExceeded;
 
-/** etcd's WithRequireLeader: a member that loses its leader ends the stream, instead of serving stale data. */
+/**
+ * etcd's WithRequireLeader: a member that loses its leader ends the stream, instead of serving
+ * stale data.
+ */
 export const requireLeader = { hasleader: "true" };
 
 /** Whether the call failed before it reached the server. */
-const neverSent = (error: RpcError) => error.code === Code.Unavailable && /^connection to /.test(error.message);
+const neverSent = (error: RpcError) =>
+  error.code === Code.Unavailable && /^connection to /.test(error.message);
 
 export class Endpoints {
   readonly #channels: Channel[];
@@ -36,15 +46,22 @@ export class Endpoints {
   readonly #connect: (endpoint: string) => Channel;
   #current = 0;
 
-  constructor(endpoints: readonly string[], tls: TlsClientOptions | undefined, connectTimeout: number, user?: StoreUser) {
+  constructor(
+    endpoints: readonly string[],
+    tls: TlsClientOptions | undefined,
+    connectTimeout: number,
+    user?: StoreUser,
+  ) {
     this.#login = user && new Login(user);
-    if (endpoints.length === 0) throw new StoreError("invalid", "at least one etcd endpoint is required");
+    if (endpoints.length === 0)
+      throw new StoreError("invalid", "at least one etcd endpoint is required");
     this.#connect = (text) => {
       const { address, secure } = parseEndpoint(text);
       return connect(address, {
         tls: secure ? (tls ?? {}) : undefined,
         connectTimeout,
-        // Retry quickly at first, because an etcd that was started together with this client listens within milliseconds.
+        // Retry quickly at first, because an etcd that was started together with this client
+        // listens within milliseconds.
         backoff: { initial: 5, max: 5000 },
         headers: this.#login?.headers,
         // A range response can be very large. etcd limits only requests.
@@ -71,12 +88,18 @@ export class Endpoints {
   }
 
   /**
-   * Makes a call, failing over from unreachable or unresponsive endpoints for up to `timeout` milliseconds.
+   * Makes a call, failing over from unreachable or unresponsive endpoints for up to `timeout`
+   * milliseconds.
    *
-   * @param idempotent whether to retry a call that a server may have executed. A call that was never sent is always retried
+   * @param idempotent whether to retry a call that a server may have executed. A call that was
+   *   never sent is always retried
    * @param call makes one attempt on the given channel, with the given timeout in milliseconds
    */
-  async call<T>(idempotent: boolean, timeout: number, call: (channel: Channel, timeout: number) => Promise<T>): Promise<T> {
+  async call<T>(
+    idempotent: boolean,
+    timeout: number,
+    call: (channel: Channel, timeout: number) => Promise<T>,
+  ): Promise<T> {
     const backoff = new Backoff({ initial: 5, max: 500, factor: 1.5, jitter: 0.5 });
     const end = performance.now() + timeout;
     // Leave time for other members if this one does not respond.

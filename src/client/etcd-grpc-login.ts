@@ -1,5 +1,5 @@
-// Password authentication with etcd. The token is sent from the first call on, because without one etcd may identify
-// the client by its certificate instead.
+// Password authentication with etcd. The token is sent from the first call on, because without one
+// etcd may identify the client by its certificate instead.
 import { type Channel, createClient } from "../rpc/client.ts";
 import { Auth } from "../rpc/gen/etcd/rpc_pb.ts";
 import { Code, RpcError } from "../rpc/model/types.ts";
@@ -33,7 +33,10 @@ export class Login {
     return !this.#authenticated;
   }
 
-  /** Gets a new token. Concurrent calls share one request. Throws RpcError if the credentials are wrong. */
+  /**
+   * Gets a new token. Concurrent calls share one request. Throws RpcError if the credentials are
+   * wrong.
+   */
   renew(channel: Channel, timeout: number): Promise<void> {
     this.#renewal ??= this.#authenticate(channel, timeout).finally(() => {
       this.#renewal = undefined;
@@ -47,7 +50,14 @@ export class Login {
       this.headers.token = token;
     } catch (error) {
       // With authentication disabled, calls need no token.
-      if (!(error instanceof RpcError && error.code === Code.FailedPrecondition && /not enabled/.test(error.message))) throw error;
+      if (
+        !(
+          error instanceof RpcError &&
+          error.code === Code.FailedPrecondition &&
+          /not enabled/.test(error.message)
+        )
+      )
+        throw error;
       delete this.headers.token;
     }
     this.#authenticated = true;

@@ -1,6 +1,10 @@
 // Converts between StoreClient's types and etcd's protobuf messages.
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { Event_EventType, type Event as EventMessage, type KeyValue as KeyValueMessage } from "../rpc/gen/etcd/kv_pb.ts";
+import {
+  Event_EventType,
+  type Event as EventMessage,
+  type KeyValue as KeyValueMessage,
+} from "../rpc/gen/etcd/kv_pb.ts";
 import {
   Compare_CompareResult,
   Compare_CompareTarget,
@@ -21,7 +25,10 @@ import {
   type WatchEvent,
 } from "./etcd.ts";
 
-export const rangeRequest = (key: Uint8Array, o: RangeOptions): MessageInitShape<typeof RangeRequestSchema> => ({
+export const rangeRequest = (
+  key: Uint8Array,
+  o: RangeOptions,
+): MessageInitShape<typeof RangeRequestSchema> => ({
   key,
   rangeEnd: o.end,
   limit: BigInt(o.limit ?? 0),
@@ -43,15 +50,35 @@ export function compareMessage(c: Compare): MessageInitShape<typeof CompareSchem
   const base = { key: c.key, result: results[c.op] };
   switch (c.target) {
     case "version":
-      return { ...base, target: Compare_CompareTarget.VERSION, targetUnion: { case: "version", value: BigInt(c.value) } };
+      return {
+        ...base,
+        target: Compare_CompareTarget.VERSION,
+        targetUnion: { case: "version", value: BigInt(c.value) },
+      };
     case "createRevision":
-      return { ...base, target: Compare_CompareTarget.CREATE, targetUnion: { case: "createRevision", value: BigInt(c.value) } };
+      return {
+        ...base,
+        target: Compare_CompareTarget.CREATE,
+        targetUnion: { case: "createRevision", value: BigInt(c.value) },
+      };
     case "modRevision":
-      return { ...base, target: Compare_CompareTarget.MOD, targetUnion: { case: "modRevision", value: BigInt(c.value) } };
+      return {
+        ...base,
+        target: Compare_CompareTarget.MOD,
+        targetUnion: { case: "modRevision", value: BigInt(c.value) },
+      };
     case "value":
-      return { ...base, target: Compare_CompareTarget.VALUE, targetUnion: { case: "value", value: c.value } };
+      return {
+        ...base,
+        target: Compare_CompareTarget.VALUE,
+        targetUnion: { case: "value", value: c.value },
+      };
     case "lease":
-      return { ...base, target: Compare_CompareTarget.LEASE, targetUnion: { case: "lease", value: c.value } };
+      return {
+        ...base,
+        target: Compare_CompareTarget.LEASE,
+        targetUnion: { case: "lease", value: c.value },
+      };
   }
 }
 
@@ -60,9 +87,19 @@ export function requestOp(op: Op): MessageInitShape<typeof RequestOpSchema> {
     case "range":
       return { request: { case: "requestRange", value: rangeRequest(op.key, op) } };
     case "put":
-      return { request: { case: "requestPut", value: { key: op.key, value: op.value, lease: op.lease, prevKv: op.prevKv } } };
+      return {
+        request: {
+          case: "requestPut",
+          value: { key: op.key, value: op.value, lease: op.lease, prevKv: op.prevKv },
+        },
+      };
     case "delete":
-      return { request: { case: "requestDeleteRange", value: { key: op.key, rangeEnd: op.end, prevKv: op.prevKv } } };
+      return {
+        request: {
+          case: "requestDeleteRange",
+          value: { key: op.key, rangeEnd: op.end, prevKv: op.prevKv },
+        },
+      };
   }
 }
 
@@ -87,11 +124,20 @@ export function opResult({ response }: ResponseOp, revision: number): OpResult {
     case "responseRange":
       return { type: "range", ...rangeResult(response.value, revision) };
     case "responsePut":
-      return response.value.prevKv ? { type: "put", prevKv: keyValue(response.value.prevKv) } : { type: "put" };
+      return response.value.prevKv
+        ? { type: "put", prevKv: keyValue(response.value.prevKv) }
+        : { type: "put" };
     case "responseDeleteRange":
-      return { type: "delete", deleted: Number(response.value.deleted), prevKvs: response.value.prevKvs.map(keyValue) };
+      return {
+        type: "delete",
+        deleted: Number(response.value.deleted),
+        prevKvs: response.value.prevKvs.map(keyValue),
+      };
     default:
-      throw new StoreError("invalid", `etcd responded to an operation with ${response.case ?? "nothing"}`);
+      throw new StoreError(
+        "invalid",
+        `etcd responded to an operation with ${response.case ?? "nothing"}`,
+      );
   }
 }
 

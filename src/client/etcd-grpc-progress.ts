@@ -1,5 +1,5 @@
-// Emulates watch progress requests. Before 3.4.25 and 3.5.8, etcd may send a progress notification ahead of pending
-// events (etcd issue 15220).
+// Emulates watch progress requests. Before 3.4.25 and 3.5.8, etcd may send a progress notification
+// ahead of pending events (etcd issue 15220).
 import { logger } from "../platform/log.ts";
 import { type Channel, createClient } from "../rpc/client.ts";
 import { KV, Maintenance } from "../rpc/gen/etcd/rpc_pb.ts";
@@ -20,9 +20,15 @@ export function sendsProgressInOrder(version: string): boolean {
 /** Checks the member's version. Returns false if that fails. */
 export async function supportsProgressRequests(channel: Channel): Promise<boolean> {
   try {
-    return sendsProgressInOrder((await createClient(Maintenance, channel).status({}, { timeout: REQUEST_TIMEOUT })).version);
+    return sendsProgressInOrder(
+      (await createClient(Maintenance, channel).status({}, { timeout: REQUEST_TIMEOUT })).version,
+    );
   } catch (error) {
-    logger("etcd-client").info("Failed to get the version of an etcd member", { err: error as Error }, 2);
+    logger("etcd-client").info(
+      "Failed to get the version of an etcd member",
+      { err: error as Error },
+      2,
+    );
     return false;
   }
 }
@@ -31,7 +37,9 @@ export async function supportsProgressRequests(channel: Channel): Promise<boolea
 export async function currentRevision(endpoints: Endpoints): Promise<number> {
   const request = { key: Uint8Array.of(0), keysOnly: true };
   try {
-    const r = await endpoints.call(true, REQUEST_TIMEOUT, (channel, timeout) => createClient(KV, channel).range(request, { timeout }));
+    const r = await endpoints.call(true, REQUEST_TIMEOUT, (channel, timeout) =>
+      createClient(KV, channel).range(request, { timeout }),
+    );
     return Number(r.header?.revision ?? 0n);
   } catch (error) {
     throw storeError(error);
@@ -52,11 +60,14 @@ export interface TrackedWatch {
 }
 
 const inRange = ({ key, options }: TrackedWatch, candidate: Uint8Array) =>
-  options.end ? Buffer.compare(candidate, key) >= 0 && Buffer.compare(candidate, options.end) < 0 : Buffer.compare(candidate, key) === 0;
+  options.end
+    ? Buffer.compare(candidate, key) >= 0 && Buffer.compare(candidate, options.end) < 0
+    : Buffer.compare(candidate, key) === 0;
 
 /**
- * Every revision has an event for some key, so a second watch on all keys is certain to reach the current revision. It
- * reveals the last event in the first watch's range. Once that event is delivered, the first watch is up to date.
+ * Every revision has an event for some key, so a second watch on all keys is certain to reach the
+ * current revision. It reveals the last event in the first watch's range. Once that event is
+ * delivered, the first watch is up to date.
  */
 export class ProgressEmulator {
   readonly #watch: TrackedWatch;
@@ -69,7 +80,9 @@ export class ProgressEmulator {
     this.#watch = watch;
   }
 
-  /** Reports progress to the watch once all events up to the current revision have been delivered. */
+  /**
+   * Reports progress to the watch once all events up to the current revision have been delivered.
+   */
   request(): void {
     if (this.#running) {
       this.#needsRerun = true;
@@ -77,7 +90,9 @@ export class ProgressEmulator {
     }
     this.#running = true;
     void this.#emulateProgress()
-      .catch((error: unknown) => logger("etcd-client").info("Watch progress request failed", { err: error as Error }, 1))
+      .catch((error: unknown) =>
+        logger("etcd-client").info("Watch progress request failed", { err: error as Error }, 1),
+      )
       .finally(() => {
         this.#running = false;
         if (!this.#needsRerun) return;
@@ -97,21 +112,26 @@ export class ProgressEmulator {
 
   async #emulateProgress(): Promise<void> {
     const revision = await this.#watch.revision();
-    const lastEvent = this.#watch.nextRevision > revision ? 0 : await this.#lastEventRevision(revision);
+    const lastEvent =
+      this.#watch.nextRevision > revision ? 0 : await this.#lastEventRevision(revision);
     await new Promise<void>((done) => {
       this.#pending = { lastEvent, revision, done };
       this.onEventsDelivered();
     });
   }
 
-  /** The last revision up to `until` with a possibly undelivered event in the watch's range; 0 if there is none. */
+  /**
+   * The last revision up to `until` with a possibly undelivered event in the watch's range; 0 if
+   * there is none.
+   */
   #lastEventRevision(until: number): Promise<number> {
     const { promise, resolve, reject } = Promise.withResolvers<number>();
     let lastEvent = 0;
     const all = this.#watch.watchAll({
       events: (events: WatchEvent[], revision) => {
         for (const { kv } of events)
-          if (kv.modRevision <= until && kv.modRevision > lastEvent && inRange(this.#watch, kv.key)) lastEvent = kv.modRevision;
+          if (kv.modRevision <= until && kv.modRevision > lastEvent && inRange(this.#watch, kv.key))
+            lastEvent = kv.modRevision;
         if (revision < until) return;
         all.cancel();
         resolve(lastEvent);
@@ -119,7 +139,8 @@ export class ProgressEmulator {
       closed: (reason) => {
         const error = reason.error ?? new Error("the watch of all keys ended");
         // The events in between were compacted, so the caller must list again.
-        if (reason.compacted !== undefined) this.#watch.onCompacted({ error, compacted: reason.compacted });
+        if (reason.compacted !== undefined)
+          this.#watch.onCompacted({ error, compacted: reason.compacted });
         reject(error);
       },
     });

@@ -1,15 +1,37 @@
-// Multiplexes a client's watches on one stream. If the stream breaks, it is reopened and each watch resumes after its last revision.
+// Multiplexes a client's watches on one stream. If the stream breaks, it is reopened and each watch
+// resumes after its last revision.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { logger } from "../platform/log.ts";
 import { Backoff } from "../platform/time/backoff.ts";
 import { streamWithDecoder } from "../rpc/client.ts";
-import { type WatchRequestSchema, type WatchResponse, WatchResponseSchema, Watch as WatchService } from "../rpc/gen/etcd/rpc_pb.ts";
+import {
+  type WatchRequestSchema,
+  type WatchResponse,
+  WatchResponseSchema,
+  Watch as WatchService,
+} from "../rpc/gen/etcd/rpc_pb.ts";
 import { fromBinary } from "../rpc/model/protobuf.ts";
-import { StoreError, type Watch, type WatchEvent, type WatchHandler, type WatchOptions } from "./etcd.ts";
+import {
+  StoreError,
+  type Watch,
+  type WatchEvent,
+  type WatchHandler,
+  type WatchOptions,
+} from "./etcd.ts";
 import { storeError } from "./etcd-errors.ts";
-import { type Endpoints, isUnreachable, RequestQueue, requireLeader } from "./etcd-grpc-endpoints.ts";
+import {
+  type Endpoints,
+  isUnreachable,
+  RequestQueue,
+  requireLeader,
+} from "./etcd-grpc-endpoints.ts";
 import { watchEvent } from "./etcd-grpc-messages.ts";
-import { currentRevision, ProgressEmulator, supportsProgressRequests, type TrackedWatch } from "./etcd-grpc-progress.ts";
+import {
+  currentRevision,
+  ProgressEmulator,
+  supportsProgressRequests,
+  type TrackedWatch,
+} from "./etcd-grpc-progress.ts";
 import { decodeEvents, type WatchEvents } from "./etcd-grpc-wire.ts";
 
 type Request = MessageInitShape<typeof WatchRequestSchema>;
@@ -17,7 +39,8 @@ type Request = MessageInitShape<typeof WatchRequestSchema>;
 const decodeWatchResponse = (bytes: Uint8Array): WatchEvents | WatchResponse =>
   decodeEvents(bytes) ?? fromBinary(WatchResponseSchema, bytes);
 
-const isEvents = (response: WatchEvents | WatchResponse): response is WatchEvents => typeof response.watchId === "number";
+const isEvents = (response: WatchEvents | WatchResponse): response is WatchEvents =>
+  typeof response.watchId === "number";
 
 /** Selects all keys when used as both key and range end (etcd's WithFromKey). */
 const allKeys = Uint8Array.of(0);
@@ -41,7 +64,13 @@ class RemoteWatch implements Watch, TrackedWatch {
   /** Set if the member does not support progress requests. */
   emulator: ProgressEmulator | undefined;
 
-  constructor(mux: WatchMux, id: bigint, key: Uint8Array, options: WatchOptions, handler: WatchHandler) {
+  constructor(
+    mux: WatchMux,
+    id: bigint,
+    key: Uint8Array,
+    options: WatchOptions,
+    handler: WatchHandler,
+  ) {
     this.#mux = mux;
     this.id = id;
     this.key = key;
@@ -101,7 +130,9 @@ export class WatchMux {
   watch(key: Uint8Array, options: WatchOptions, handler: WatchHandler): Watch {
     const watch = new RemoteWatch(this, this.#nextId++, key, options, handler);
     if (this.#closed) {
-      queueMicrotask(() => handler.closed({ error: new StoreError("unavailable", "the client is closed") }));
+      queueMicrotask(() =>
+        handler.closed({ error: new StoreError("unavailable", "the client is closed") }),
+      );
       return watch;
     }
     this.#watches.set(watch.id, watch);
@@ -131,10 +162,12 @@ export class WatchMux {
   }
 
   #supportsProgress(requests: RequestQueue<Request>): Promise<boolean> {
-    this.#progressSupport ??= supportsProgressRequests(this.#endpoints.channel).then((isSupported) => {
-      if (this.#requests === requests) this.hasImmediateProgress = isSupported;
-      return isSupported;
-    });
+    this.#progressSupport ??= supportsProgressRequests(this.#endpoints.channel).then(
+      (isSupported) => {
+        if (this.#requests === requests) this.hasImmediateProgress = isSupported;
+        return isSupported;
+      },
+    );
     return this.#progressSupport;
   }
 
@@ -180,14 +213,24 @@ export class WatchMux {
       for (const watch of this.#watches.values()) this.#create(watch);
       try {
         const options = { signal: this.#stop.signal, headers: requireLeader };
-        for await (const response of streamWithDecoder(channel, WatchService.method.watch, requests, options, decodeWatchResponse)) {
+        for await (const response of streamWithDecoder(
+          channel,
+          WatchService.method.watch,
+          requests,
+          options,
+          decodeWatchResponse,
+        )) {
           backoff.reset();
           if (isEvents(response)) this.#events(response);
           else this.#handle(response);
         }
       } catch (error) {
         if (this.#requests === requests) {
-          logger("etcd-client").info("etcd watch stream failed; reconnecting", { err: error as Error, watches: this.#watches.size }, 1);
+          logger("etcd-client").info(
+            "etcd watch stream failed; reconnecting",
+            { err: error as Error, watches: this.#watches.size },
+            1,
+          );
           if (!isUnreachable(error)) this.#failAll(error);
           this.#endpoints.failOver(channel);
         }
@@ -247,7 +290,8 @@ export class WatchMux {
   #handle(r: WatchResponse): void {
     const revision = Number(r.header?.revision ?? 0n);
     if (r.watchId === NO_WATCH && !r.created) {
-      for (const watch of this.#watches.values()) if (watch.wantsProgress) this.#progress(watch, revision);
+      for (const watch of this.#watches.values())
+        if (watch.wantsProgress) this.#progress(watch, revision);
       return;
     }
     const watch = this.#watches.get(r.watchId);
@@ -260,7 +304,8 @@ export class WatchMux {
       return this.#end(watch, compacted ? { compacted, error } : { error });
     }
     if (r.created) return this.#created(watch, revision);
-    if (r.events.length === 0 && !r.fragment && watch.fragments.length === 0) return this.#progress(watch, revision);
+    if (r.events.length === 0 && !r.fragment && watch.fragments.length === 0)
+      return this.#progress(watch, revision);
     this.#deliver(watch, r.events.map(watchEvent), r.fragment);
   }
 

@@ -10,7 +10,14 @@ import {
 } from "../rpc/gen/etcd/rpc_pb.ts";
 import { create, fromBinary, toBinary } from "../rpc/model/protobuf.ts";
 import type { Compare, Op } from "./etcd.ts";
-import { compareMessage, opResult, rangeRequest, rangeResult, requestOp, watchEvent } from "./etcd-grpc-messages.ts";
+import {
+  compareMessage,
+  opResult,
+  rangeRequest,
+  rangeResult,
+  requestOp,
+  watchEvent,
+} from "./etcd-grpc-messages.ts";
 import { decodeEvents, decodeRange, decodeTxn, encodeRange, encodeTxn } from "./etcd-grpc-wire.ts";
 
 const seed = Number(process.env.KUBUN_SEED ?? 1);
@@ -39,17 +46,29 @@ const op = fc.oneof(
 ) as fc.Arbitrary<Op>;
 
 test("a transaction encodes to the same message as with protobuf-es", () => {
-  check(fc.tuple(fc.array(compare), fc.array(op), fc.array(op)), ([conditions, success, failure]) => {
-    const message = create(TxnRequestSchema, {
-      compare: conditions.map(compareMessage),
-      success: success.map(requestOp),
-      failure: failure.map(requestOp),
-    });
-    const reencoded = toBinary(TxnRequestSchema, fromBinary(TxnRequestSchema, encodeTxn(conditions, success, failure)!));
-    expect(Buffer.compare(reencoded, toBinary(TxnRequestSchema, fromBinary(TxnRequestSchema, toBinary(TxnRequestSchema, message))))).toBe(
-      0,
-    );
-  });
+  check(
+    fc.tuple(fc.array(compare), fc.array(op), fc.array(op)),
+    ([conditions, success, failure]) => {
+      const message = create(TxnRequestSchema, {
+        compare: conditions.map(compareMessage),
+        success: success.map(requestOp),
+        failure: failure.map(requestOp),
+      });
+      const reencoded = toBinary(
+        TxnRequestSchema,
+        fromBinary(TxnRequestSchema, encodeTxn(conditions, success, failure)!),
+      );
+      expect(
+        Buffer.compare(
+          reencoded,
+          toBinary(
+            TxnRequestSchema,
+            fromBinary(TxnRequestSchema, toBinary(TxnRequestSchema, message)),
+          ),
+        ),
+      ).toBe(0);
+    },
+  );
 });
 
 const kv = fc.record({
@@ -68,45 +87,84 @@ const header = fc.record({
 
 test("a range encodes to the same message as with protobuf-es, and negative numbers fall back to it", () => {
   const flags = { keysOnly: fc.boolean(), countOnly: fc.boolean(), serializable: fc.boolean() };
-  const options = fc.record({ end: bytes, limit: revision, revision, minModRevision: revision, ...flags }, { requiredKeys: [] });
+  const options = fc.record(
+    { end: bytes, limit: revision, revision, minModRevision: revision, ...flags },
+    { requiredKeys: [] },
+  );
   check(fc.tuple(bytes, options), ([key, given]) => {
-    const reencoded = toBinary(RangeRequestSchema, fromBinary(RangeRequestSchema, encodeRange(key, given)!));
-    expect(reencoded).toEqual(toBinary(RangeRequestSchema, create(RangeRequestSchema, rangeRequest(key, given))));
+    const reencoded = toBinary(
+      RangeRequestSchema,
+      fromBinary(RangeRequestSchema, encodeRange(key, given)!),
+    );
+    expect(reencoded).toEqual(
+      toBinary(RangeRequestSchema, create(RangeRequestSchema, rangeRequest(key, given))),
+    );
   });
   expect(encodeRange(Buffer.from("a"), { revision: -1 })).toBeUndefined();
 });
 
 test("a response to a range decodes as with protobuf-es", () => {
-  check(fc.record({ header, kvs: fc.array(kv), more: fc.boolean(), count: revision.map(BigInt) }), (given) => {
-    const message = create(RangeResponseSchema, given);
-    expect(decodeRange(toBinary(RangeResponseSchema, message))).toEqual(rangeResult(message, Number(given.header.revision)));
-  });
+  check(
+    fc.record({ header, kvs: fc.array(kv), more: fc.boolean(), count: revision.map(BigInt) }),
+    (given) => {
+      const message = create(RangeResponseSchema, given);
+      expect(decodeRange(toBinary(RangeResponseSchema, message))).toEqual(
+        rangeResult(message, Number(given.header.revision)),
+      );
+    },
+  );
 });
 
 test("a response to puts decodes as with protobuf-es, and other responses fall back to it", () => {
-  const put = fc.record({ header: fc.option(header, { nil: undefined }), prevKv: fc.option(kv, { nil: undefined }) });
-  check(fc.record({ header, succeeded: fc.boolean(), puts: fc.array(put) }), ({ header, succeeded, puts }) => {
-    const responses = puts.map((value) => ({ response: { case: "responsePut" as const, value } }));
-    const message = create(TxnResponseSchema, { header, succeeded, responses });
-    const wanted = { revision: Number(header.revision), succeeded, results: message.responses.map((r) => opResult(r, 0)) };
-    expect(decodeTxn(toBinary(TxnResponseSchema, message))).toEqual(wanted);
+  const put = fc.record({
+    header: fc.option(header, { nil: undefined }),
+    prevKv: fc.option(kv, { nil: undefined }),
   });
-  const deleted = create(TxnResponseSchema, { responses: [{ response: { case: "responseDeleteRange", value: { deleted: 1n } } }] });
+  check(
+    fc.record({ header, succeeded: fc.boolean(), puts: fc.array(put) }),
+    ({ header, succeeded, puts }) => {
+      const responses = puts.map((value) => ({
+        response: { case: "responsePut" as const, value },
+      }));
+      const message = create(TxnResponseSchema, { header, succeeded, responses });
+      const wanted = {
+        revision: Number(header.revision),
+        succeeded,
+        results: message.responses.map((r) => opResult(r, 0)),
+      };
+      expect(decodeTxn(toBinary(TxnResponseSchema, message))).toEqual(wanted);
+    },
+  );
+  const deleted = create(TxnResponseSchema, {
+    responses: [{ response: { case: "responseDeleteRange", value: { deleted: 1n } } }],
+  });
   expect(decodeTxn(toBinary(TxnResponseSchema, deleted))).toBeUndefined();
 });
 
 test("events decode as with protobuf-es, and other watch responses fall back to it", () => {
   const type = fc.constantFrom(Event_EventType.PUT, Event_EventType.DELETE);
-  const events = fc.array(fc.record({ type, kv, prevKv: fc.option(kv, { nil: undefined }) }), { minLength: 1 });
-  check(fc.record({ header, watchId: fc.nat().map(BigInt), fragment: fc.boolean(), events }), (given) => {
-    const message = create(WatchResponseSchema, given);
-    expect(decodeEvents(toBinary(WatchResponseSchema, message))).toEqual({
-      watchId: Number(given.watchId),
-      revision: Number(given.header.revision),
-      fragment: given.fragment,
-      events: message.events.map(watchEvent),
-    });
+  const events = fc.array(fc.record({ type, kv, prevKv: fc.option(kv, { nil: undefined }) }), {
+    minLength: 1,
   });
-  for (const other of [{ created: true }, { canceled: true, compactRevision: 5n }, { watchId: -1n }, {}])
-    expect(decodeEvents(toBinary(WatchResponseSchema, create(WatchResponseSchema, other)))).toBeUndefined();
+  check(
+    fc.record({ header, watchId: fc.nat().map(BigInt), fragment: fc.boolean(), events }),
+    (given) => {
+      const message = create(WatchResponseSchema, given);
+      expect(decodeEvents(toBinary(WatchResponseSchema, message))).toEqual({
+        watchId: Number(given.watchId),
+        revision: Number(given.header.revision),
+        fragment: given.fragment,
+        events: message.events.map(watchEvent),
+      });
+    },
+  );
+  for (const other of [
+    { created: true },
+    { canceled: true, compactRevision: 5n },
+    { watchId: -1n },
+    {},
+  ])
+    expect(
+      decodeEvents(toBinary(WatchResponseSchema, create(WatchResponseSchema, other))),
+    ).toBeUndefined();
 });

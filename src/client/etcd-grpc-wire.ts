@@ -1,9 +1,21 @@
-// A hand-written protobuf codec for the API server's ranges and transactions, their responses, and watch events. All other
-// messages fall back to protobuf-es.
+// A hand-written protobuf codec for the API server's ranges and transactions, their responses, and
+// watch events. All other messages fall back to protobuf-es.
 import { leaveFastPath, type Reader, tryFastDecode } from "../api/codec/wire.ts";
-import type { Compare, KeyValue, Op, OpResult, RangeOptions, RangeResult, TxnResult, WatchEvent } from "./etcd.ts";
+import type {
+  Compare,
+  KeyValue,
+  Op,
+  OpResult,
+  RangeOptions,
+  RangeResult,
+  TxnResult,
+  WatchEvent,
+} from "./etcd.ts";
 
-/** Protobuf wire types, which form the low three bits of a tag. The field numbers in this file come from rpc.proto and kv.proto. */
+/**
+ * Protobuf wire types, which form the low three bits of a tag. The field numbers in this file come
+ * from rpc.proto and kv.proto.
+ */
 const VARINT = 0;
 const BYTES = 2;
 const tag = (field: number, type: number) => (field << 3) | type;
@@ -56,7 +68,8 @@ const compareResults = { "=": 0, ">": 1, "<": 2, "!=": 3 } as const;
 
 /** Returns undefined for a negative revision or limit. */
 export function encodeRange(key: Uint8Array, options: RangeOptions): Uint8Array | undefined {
-  if (Math.min(options.revision ?? 0, options.minModRevision ?? 0, options.limit ?? 0) < 0) return undefined;
+  if (Math.min(options.revision ?? 0, options.minModRevision ?? 0, options.limit ?? 0) < 0)
+    return undefined;
   const out = new ReverseWriter(key.length + (options.end?.length ?? 0) + OVERHEAD);
   if (options.minModRevision) out.number(10, options.minModRevision);
   if (options.countOnly) out.number(9, 1);
@@ -70,14 +83,24 @@ export function encodeRange(key: Uint8Array, options: RangeOptions): Uint8Array 
 }
 
 /** Returns undefined if the transaction uses an option that this fast path lacks. */
-export function encodeTxn(compare: readonly Compare[], success: readonly Op[], failure: readonly Op[]): Uint8Array | undefined {
+export function encodeTxn(
+  compare: readonly Compare[],
+  success: readonly Op[],
+  failure: readonly Op[],
+): Uint8Array | undefined {
   let size = 0;
   for (const c of compare) {
     if (c.target === "value" || c.target === "lease") return undefined;
     size += c.key.length + OVERHEAD;
   }
   for (const op of [...success, ...failure]) {
-    if (op.type === "put" ? op.lease : op.type === "delete" ? op.end : op.end || op.limit || op.revision || op.minModRevision)
+    if (
+      op.type === "put"
+        ? op.lease
+        : op.type === "delete"
+          ? op.end
+          : op.end || op.limit || op.revision || op.minModRevision
+    )
       return undefined;
     if (op.type === "range" && (op.keysOnly || op.serializable)) return undefined;
     size += op.key.length + OVERHEAD + (op.type === "put" ? op.value.length : 0);
@@ -122,7 +145,14 @@ function readHeader(r: Reader): number {
 const noBytes = new Uint8Array(0);
 
 function readKeyValue(r: Reader): KeyValue {
-  const kv: KeyValue = { key: noBytes, value: noBytes, createRevision: 0, modRevision: 0, version: 0, lease: 0n };
+  const kv: KeyValue = {
+    key: noBytes,
+    value: noBytes,
+    createRevision: 0,
+    modRevision: 0,
+    version: 0,
+    lease: 0n,
+  };
   for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field === 1) kv.key = r.bytes();
     else if (field === 2) kv.createRevision = r.uint();
@@ -136,7 +166,8 @@ function readKeyValue(r: Reader): KeyValue {
 }
 
 /** Returns undefined if the response has an unknown field. */
-export const decodeRange = (bytes: Uint8Array): RangeResult | undefined => tryFastDecode(bytes, 0, readRange);
+export const decodeRange = (bytes: Uint8Array): RangeResult | undefined =>
+  tryFastDecode(bytes, 0, readRange);
 
 function readRange(r: Reader): RangeResult {
   const result: RangeResult = { revision: 0, kvs: [], count: 0, more: false };
@@ -150,8 +181,12 @@ function readRange(r: Reader): RangeResult {
   return result;
 }
 
-/** Decodes the response to a transaction that has only puts. Returns undefined for any other response. */
-export const decodeTxn = (bytes: Uint8Array): TxnResult | undefined => tryFastDecode(bytes, 0, readTxn);
+/**
+ * Decodes the response to a transaction that has only puts. Returns undefined for any other
+ * response.
+ */
+export const decodeTxn = (bytes: Uint8Array): TxnResult | undefined =>
+  tryFastDecode(bytes, 0, readTxn);
 
 function readTxn(r: Reader): TxnResult {
   const result: TxnResult = { revision: 0, succeeded: false, results: [] };
@@ -185,8 +220,12 @@ export interface WatchEvents {
   readonly events: WatchEvent[];
 }
 
-/** Decodes a watch response with events. Returns undefined for any other response, such as a progress notification. */
-export const decodeEvents = (bytes: Uint8Array): WatchEvents | undefined => tryFastDecode(bytes, 0, readEvents);
+/**
+ * Decodes a watch response with events. Returns undefined for any other response, such as a
+ * progress notification.
+ */
+export const decodeEvents = (bytes: Uint8Array): WatchEvents | undefined =>
+  tryFastDecode(bytes, 0, readEvents);
 
 function readEvents(r: Reader): WatchEvents | undefined {
   const response = { watchId: 0, revision: 0, fragment: false, events: [] as WatchEvent[] };

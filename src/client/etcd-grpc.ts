@@ -30,7 +30,13 @@ import {
 import { storeError } from "./etcd-errors.ts";
 import { Endpoints, RequestQueue, requireLeader } from "./etcd-grpc-endpoints.ts";
 import type { StoreUser } from "./etcd-grpc-login.ts";
-import { compareMessage, opResult, rangeRequest, rangeResult, requestOp } from "./etcd-grpc-messages.ts";
+import {
+  compareMessage,
+  opResult,
+  rangeRequest,
+  rangeResult,
+  requestOp,
+} from "./etcd-grpc-messages.ts";
 import { WatchMux } from "./etcd-grpc-watch.ts";
 import { decodeRange, decodeTxn, encodeRange, encodeTxn } from "./etcd-grpc-wire.ts";
 
@@ -59,19 +65,29 @@ export class EtcdClient implements StoreClient {
 
   /** Throws StoreError "invalid" for a malformed endpoint. Connects on first use. */
   constructor(options: EtcdClientOptions) {
-    this.#endpoints = new Endpoints(options.endpoints, options.tls, options.connectTimeout ?? 2000, options.user);
+    this.#endpoints = new Endpoints(
+      options.endpoints,
+      options.tls,
+      options.connectTimeout ?? 2000,
+      options.user,
+    );
     this.#timeout = options.requestTimeout ?? 10_000;
     this.#watches = new WatchMux(this.#endpoints);
     this.#keepAlives = new KeepAlives(this.#endpoints);
   }
 
   async range(key: Uint8Array, options: RangeOptions = {}): Promise<RangeResult> {
-    const request = encodeRange(key, options) ?? toBinary(RangeRequestSchema, create(RangeRequestSchema, rangeRequest(key, options)));
-    return this.#call(true, (channel, timeout) => callWithDecoder(channel, KV.method.range, request, { timeout }, rangeResponse));
+    const request =
+      encodeRange(key, options) ??
+      toBinary(RangeRequestSchema, create(RangeRequestSchema, rangeRequest(key, options)));
+    return this.#call(true, (channel, timeout) =>
+      callWithDecoder(channel, KV.method.range, request, { timeout }, rangeResponse),
+    );
   }
 
   async txn(compare: Compare[], success: Op[], failure: Op[] = []): Promise<TxnResult> {
-    const isReadOnly = success.every((op) => op.type === "range") && failure.every((op) => op.type === "range");
+    const isReadOnly =
+      success.every((op) => op.type === "range") && failure.every((op) => op.type === "range");
     const request =
       encodeTxn(compare, success, failure) ??
       toBinary(
@@ -82,7 +98,9 @@ export class EtcdClient implements StoreClient {
           failure: failure.map(requestOp),
         }),
       );
-    return this.#call(isReadOnly, (channel, timeout) => callWithDecoder(channel, KV.method.txn, request, { timeout }, txnResult));
+    return this.#call(isReadOnly, (channel, timeout) =>
+      callWithDecoder(channel, KV.method.txn, request, { timeout }, txnResult),
+    );
   }
 
   watch(key: Uint8Array, options: WatchOptions, handler: WatchHandler): Watch {
@@ -91,7 +109,9 @@ export class EtcdClient implements StoreClient {
 
   async leaseGrant(ttl: number, id?: bigint): Promise<{ id: bigint; ttl: number }> {
     // A retry is safe if etcd chooses the ID, because a duplicate lease simply expires.
-    const r = await this.#lease(!id, (lease, o) => lease.leaseGrant({ TTL: BigInt(ttl), ID: id ?? 0n }, o));
+    const r = await this.#lease(!id, (lease, o) =>
+      lease.leaseGrant({ TTL: BigInt(ttl), ID: id ?? 0n }, o),
+    );
     return { id: r.ID, ttl: Number(r.TTL) };
   }
 
@@ -107,27 +127,48 @@ export class EtcdClient implements StoreClient {
 
   async compact(revision: number, options: { physical?: boolean } = {}): Promise<void> {
     const request = { revision: BigInt(revision), physical: options.physical };
-    await this.#call(false, (channel, timeout) => createClient(KV, channel).compact(request, { timeout }));
+    await this.#call(false, (channel, timeout) =>
+      createClient(KV, channel).compact(request, { timeout }),
+    );
   }
 
   async status(): Promise<{ revision: number; dbSize: number; version: string; errors: string[] }> {
-    const r = await this.#call(true, (channel, timeout) => createClient(Maintenance, channel).status({}, { timeout }));
-    return { revision: revisionOf(r), dbSize: Number(r.dbSize), version: r.version, errors: r.errors };
+    const r = await this.#call(true, (channel, timeout) =>
+      createClient(Maintenance, channel).status({}, { timeout }),
+    );
+    return {
+      revision: revisionOf(r),
+      dbSize: Number(r.dbSize),
+      version: r.version,
+      errors: r.errors,
+    };
   }
 
   /** Queries each member directly, like `etcdctl endpoint status --cluster`. */
   async members(): Promise<StoreMember[]> {
-    const { members } = await this.#call(true, (channel, timeout) => createClient(Cluster, channel).memberList({}, { timeout }));
-    const responses = await Promise.all(members.map(({ clientURLs }) => this.#statusAt(clientURLs[0])));
+    const { members } = await this.#call(true, (channel, timeout) =>
+      createClient(Cluster, channel).memberList({}, { timeout }),
+    );
+    const responses = await Promise.all(
+      members.map(({ clientURLs }) => this.#statusAt(clientURLs[0])),
+    );
     const leader = responses.find(({ leader: id }) => id)?.leader;
     return members.map(({ ID, name, clientURLs: urls, isLearner }, i) => {
       const { latency, problem } = responses[i]!;
       const role = ID === leader ? "leader" : isLearner ? "learner" : "follower";
-      return { id: ID.toString(16), name, role, urls, ...(problem === undefined ? { latency } : { problem }) };
+      return {
+        id: ID.toString(16),
+        name,
+        role,
+        urls,
+        ...(problem === undefined ? { latency } : { problem }),
+      };
     });
   }
 
-  async #statusAt(url: string | undefined): Promise<{ leader?: bigint; latency?: number; problem?: string }> {
+  async #statusAt(
+    url: string | undefined,
+  ): Promise<{ leader?: bigint; latency?: number; problem?: string }> {
     if (url === undefined) return { problem: "has not started" };
     using channel = this.#endpoints.openChannel(url);
     const { status } = createClient(Maintenance, channel);
@@ -148,11 +189,19 @@ export class EtcdClient implements StoreClient {
     this.#endpoints.close();
   }
 
-  #lease<T>(idempotent: boolean, call: (lease: Client<typeof Lease>, options: { timeout: number }) => Promise<T>): Promise<T> {
-    return this.#call(idempotent, (channel, timeout) => call(createClient(Lease, channel), { timeout }));
+  #lease<T>(
+    idempotent: boolean,
+    call: (lease: Client<typeof Lease>, options: { timeout: number }) => Promise<T>,
+  ): Promise<T> {
+    return this.#call(idempotent, (channel, timeout) =>
+      call(createClient(Lease, channel), { timeout }),
+    );
   }
 
-  async #call<T>(idempotent: boolean, call: (channel: Channel, timeout: number) => Promise<T>): Promise<T> {
+  async #call<T>(
+    idempotent: boolean,
+    call: (channel: Channel, timeout: number) => Promise<T>,
+  ): Promise<T> {
     try {
       return await this.#endpoints.call(idempotent, this.#timeout, call);
     } catch (error) {
@@ -173,7 +222,11 @@ function txnResult(bytes: Uint8Array): TxnResult {
   if (decoded) return decoded;
   const r = fromBinary(TxnResponseSchema, bytes);
   const revision = revisionOf(r);
-  return { revision, succeeded: r.succeeded, results: r.responses.map((op) => opResult(op, revision)) };
+  return {
+    revision,
+    succeeded: r.succeeded,
+    results: r.responses.map((op) => opResult(op, revision)),
+  };
 }
 
 const revisionOf = (r: { header?: { revision: bigint } }) => Number(r.header?.revision ?? 0n);
@@ -199,7 +252,10 @@ class KeepAlives {
   keepAlive(id: bigint, timeout: number): Promise<number> {
     const requests = this.#requests ?? this.#open();
     const { promise, resolve, reject } = Promise.withResolvers<number>();
-    const timer = setTimeout(() => reject(new StoreError("timeout", "etcd did not respond to a keep-alive in time")), timeout);
+    const timer = setTimeout(
+      () => reject(new StoreError("timeout", "etcd did not respond to a keep-alive in time")),
+      timeout,
+    );
     const waiting = this.#waiting.get(id);
     if (waiting) waiting.push({ resolve, reject });
     else this.#waiting.set(id, [{ resolve, reject }]);
@@ -217,16 +273,26 @@ class KeepAlives {
     this.#requests = requests;
     this.#waiting = waiting;
     this.#read(requests, waiting).then(
-      () => this.#failStream(requests, waiting, new StoreError("unavailable", "etcd closed the keep-alive stream")),
+      () =>
+        this.#failStream(
+          requests,
+          waiting,
+          new StoreError("unavailable", "etcd closed the keep-alive stream"),
+        ),
       (error) => this.#failStream(requests, waiting, storeError(error)),
     );
     return requests;
   }
 
-  async #read(requests: RequestQueue<KeepAliveRequest>, waiting: Map<bigint, PendingKeepAlive[]>): Promise<void> {
+  async #read(
+    requests: RequestQueue<KeepAliveRequest>,
+    waiting: Map<bigint, PendingKeepAlive[]>,
+  ): Promise<void> {
     const { channel } = this.#endpoints;
     try {
-      for await (const { ID, TTL } of createClient(Lease, channel).leaseKeepAlive(requests, { headers: requireLeader })) {
+      for await (const { ID, TTL } of createClient(Lease, channel).leaseKeepAlive(requests, {
+        headers: requireLeader,
+      })) {
         const list = waiting.get(ID);
         list?.shift()?.resolve(Number(TTL));
         if (list?.length === 0) waiting.delete(ID);
@@ -237,7 +303,11 @@ class KeepAlives {
     }
   }
 
-  #failStream(requests: RequestQueue<KeepAliveRequest>, waiting: Map<bigint, PendingKeepAlive[]>, error: Error): void {
+  #failStream(
+    requests: RequestQueue<KeepAliveRequest>,
+    waiting: Map<bigint, PendingKeepAlive[]>,
+    error: Error,
+  ): void {
     requests.end();
     if (this.#requests === requests) this.#requests = undefined;
     for (const list of waiting.values()) for (const w of list) w.reject(error);

@@ -1,8 +1,8 @@
-// The API server's interface to its datastore: the etcd v3 data model. src/store implements it in-process, and
-// etcd-grpc.ts over gRPC.
+// The API server's interface to its datastore: the etcd v3 data model. src/store implements it
+// in-process, and etcd-grpc.ts over gRPC.
 //
-// Keys and values must not be modified after they are passed or received, because both sides may retain them. Revisions
-// are safe integers.
+// Keys and values must not be modified after they are passed or received, because both sides may
+// retain them. Revisions are safe integers.
 
 export interface KeyValue {
   key: Uint8Array;
@@ -17,8 +17,14 @@ export interface KeyValue {
   decryptionError?: string;
 }
 
-/** Copies a KeyValue with a different value. Object spread would lose `key`, which the built-in store computes on demand. */
-export function withValue({ key, createRevision, modRevision, version, lease }: KeyValue, value: Uint8Array): KeyValue {
+/**
+ * Copies a KeyValue with a different value. Object spread would lose `key`, which the built-in
+ * store computes on demand.
+ */
+export function withValue(
+  { key, createRevision, modRevision, version, lease }: KeyValue,
+  value: Uint8Array,
+): KeyValue {
   return { key, value, createRevision, modRevision, version, lease };
 }
 
@@ -27,13 +33,21 @@ export interface RangeOptions {
   end?: Uint8Array;
   /** The maximum number of pairs; 0 or absent is no limit. */
   limit?: number;
-  /** The revision to read at. If it is 0 or absent, the latest revision is read. Throws Compacted or FutureRevision. */
+  /**
+   * The revision to read at. If it is 0 or absent, the latest revision is read. Throws Compacted or
+   * FutureRevision.
+   */
   revision?: number;
   keysOnly?: boolean;
   countOnly?: boolean;
-  /** Lets the store skip counting, so `count` may be too low. Counting at a past revision would scan the whole range for every page. */
+  /**
+   * Lets the store skip counting, so `count` may be too low. Counting at a past revision would scan
+   * the whole range for every page.
+   */
   skipCount?: boolean;
-  /** Reads from the member's local state, which may be stale, instead of doing a linearizable read. */
+  /**
+   * Reads from the member's local state, which may be stale, instead of doing a linearizable read.
+   */
   serializable?: boolean;
   /** Omit pairs last modified before this revision. `count` still includes them. */
   minModRevision?: number;
@@ -79,7 +93,10 @@ export interface WatchEvent {
 
 export interface WatchOptions {
   end?: Uint8Array;
-  /** The first revision to report. If it is 0 or absent, the watch starts after the current revision. */
+  /**
+   * The first revision to report. If it is 0 or absent, the watch starts after the current
+   * revision.
+   */
   startRevision?: number;
   prevKv?: boolean;
   /** Request progress notifications while the watch is idle. */
@@ -93,14 +110,20 @@ export interface WatchHandler {
   events(events: WatchEvent[], revision: number): void;
   /** All events up to this revision have been delivered. */
   progress?(revision: number): void;
-  /** The watch has ended. If that is due to compaction, `compacted` is the oldest available revision. */
+  /**
+   * The watch has ended. If that is due to compaction, `compacted` is the oldest available
+   * revision.
+   */
   closed(reason: { error?: Error; compacted?: number }): void;
 }
 
 export interface Watch {
   /** Requests a progress notification (WatchHandler.progress), even if the watch is not idle. */
   requestProgress(): void;
-  /** Whether progress requests are answered immediately. Otherwise they are emulated, which takes up to 100 ms and adds load. */
+  /**
+   * Whether progress requests are answered immediately. Otherwise they are emulated, which takes up
+   * to 100 ms and adds load.
+   */
   readonly hasImmediateProgress: boolean;
   cancel(): void;
 }

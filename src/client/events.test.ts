@@ -25,7 +25,10 @@ test("repeated events are counted, and different ones are separate", async () =>
     ["BackOff", 3, { component: "kubelet", host: "node-1" }, "Warning"],
     ["Pulled", 1, { component: "kubelet", host: "node-1" }, "Normal"],
   ]);
-  expect(all[0]).toMatchObject({ firstTimestamp: "2026-01-01T00:00:00Z", lastTimestamp: "2026-01-01T00:00:20Z" });
+  expect(all[0]).toMatchObject({
+    firstTimestamp: "2026-01-01T00:00:00Z",
+    lastTimestamp: "2026-01-01T00:00:20Z",
+  });
   expect(all[0]!.metadata.name).toMatch(/^web\.[0-9a-f]{16}$/);
 });
 
@@ -71,8 +74,15 @@ test("stopping does not wait for an unreachable server, and leaves no timer", as
 test("in events.k8s.io/v1 repetition is a series, which ends after six minutes", async () => {
   const clock = new SimulatedClock();
   const api = new MemoryApi(clock);
-  const r = new SeriesRecorder(api, { component: "default-scheduler", host: "default-scheduler-h", clock });
-  const failed = () => r.event(pod, "Warning", "FailedScheduling", "0/1 nodes are available", { action: "Scheduling" });
+  const r = new SeriesRecorder(api, {
+    component: "default-scheduler",
+    host: "default-scheduler-h",
+    clock,
+  });
+  const failed = () =>
+    r.event(pod, "Warning", "FailedScheduling", "0/1 nodes are available", {
+      action: "Scheduling",
+    });
   failed();
   clock.advance(60_000);
   failed();
@@ -80,8 +90,16 @@ test("in events.k8s.io/v1 repetition is a series, which ends after six minutes",
   failed();
   await r.flush();
   const all = (await resource(api, events, "default").list()).items as eventsV1.Event[];
-  expect(all.map((e) => e.series)).toEqual([{ count: 2, lastObservedTime: "2026-01-01T00:01:00.000000Z" }, undefined]);
-  expect(all[0]).toMatchObject({ regarding: pod, action: "Scheduling", reportingController: "default-scheduler", type: "Warning" });
+  expect(all.map((e) => e.series)).toEqual([
+    { count: 2, lastObservedTime: "2026-01-01T00:01:00.000000Z" },
+    undefined,
+  ]);
+  expect(all[0]).toMatchObject({
+    regarding: pod,
+    action: "Scheduling",
+    reportingController: "default-scheduler",
+    type: "Warning",
+  });
 });
 
 test("events of many objects don't wait for each other, and those of one keep their order", async () => {
@@ -92,7 +110,8 @@ test("events of many objects don't wait for each other, and those of one keep th
   api.create = async <T>(target: Target, object: object): Promise<T> => {
     const { reason, regarding } = object as eventsV1.Event;
     written.push(`${regarding?.name} ${reason}`);
-    if (regarding?.name === "slow" && reason === "1") await new Promise<void>((resolve) => waiting.push(resolve));
+    if (regarding?.name === "slow" && reason === "1")
+      await new Promise<void>((resolve) => waiting.push(resolve));
     return create(target, object) as Promise<T>;
   };
   const r = new SeriesRecorder(api, { component: "c" });
@@ -112,5 +131,7 @@ test("a note is cut to 1024 bytes", async () => {
   const r = new SeriesRecorder(api, { component: "c" });
   r.event(pod, "Normal", "Long", "€".repeat(400));
   await r.flush();
-  expect((await resource(api, events, "default").list()).items).toMatchObject([{ note: "€".repeat(341) }]);
+  expect((await resource(api, events, "default").list()).items).toMatchObject([
+    { note: "€".repeat(341) },
+  ]);
 });

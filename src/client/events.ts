@@ -1,6 +1,7 @@
 // Event recorders: core v1 events as the kubelet and the controllers write
 // them (client-go/tools/record), and events.k8s.io/v1 as the scheduler does
-// (client-go/tools/events). For a repeated event, both increment the count of the existing Event instead of creating a new Event.
+// (client-go/tools/events). For a repeated event, both increment the count of the existing Event
+// instead of creating a new Event.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as eventsV1 from "../api/gen/events/v1.ts";
 import type { GroupVersionKind, KubeObject } from "../api/object.ts";
@@ -18,13 +19,17 @@ import type { ApiTransport } from "./transport.ts";
 const MAX_NOTE_BYTES = 1024;
 
 /** Cuts a note to the API server's limit, between two characters. */
-const truncateNote = (note: string): string => note.slice(0, new TextEncoder().encodeInto(note, new Uint8Array(MAX_NOTE_BYTES)).read);
+const truncateNote = (note: string): string =>
+  note.slice(0, new TextEncoder().encodeInto(note, new Uint8Array(MAX_NOTE_BYTES)).read);
 
 /** The type of an Event. */
 export type EventType = "Normal" | "Warning";
 
 export interface EventDetails {
-  /** The action that was taken or attempted, such as "Binding". Only in events.k8s.io/v1, where it is required. */
+  /**
+   * The action that was taken or attempted, such as "Binding". Only in events.k8s.io/v1, where it
+   * is required.
+   */
   action?: string;
   related?: coreV1.ObjectReference;
   annotations?: Record<string, string>;
@@ -32,7 +37,13 @@ export interface EventDetails {
 
 export interface EventSink {
   /** Never throws and never waits: an event that can't be written is dropped. */
-  event(regarding: coreV1.ObjectReference, type: EventType, reason: string, message: string, details?: EventDetails): void;
+  event(
+    regarding: coreV1.ObjectReference,
+    type: EventType,
+    reason: string,
+    message: string,
+    details?: EventDetails,
+  ): void;
 }
 
 export interface RecorderOptions {
@@ -45,7 +56,11 @@ export interface RecorderOptions {
 }
 
 /** Builds an ObjectReference. Pass `kind` for list items, which may lack it. */
-export function referenceTo(object: KubeObject, kind?: GroupVersionKind, fieldPath?: string): coreV1.ObjectReference {
+export function referenceTo(
+  object: KubeObject,
+  kind?: GroupVersionKind,
+  fieldPath?: string,
+): coreV1.ObjectReference {
   const m = object.metadata;
   return {
     kind: kind?.kind ?? object.kind,
@@ -73,13 +88,19 @@ interface WriteQueue {
   draining: Promise<void> | undefined;
 }
 
-/** Writes the events of one object in order, so that the patch that increments an Event's count is never sent before the Event exists. */
+/**
+ * Writes the events of one object in order, so that the patch that increments an Event's count is
+ * never sent before the Event exists.
+ */
 abstract class Writer {
   protected readonly transport: ApiTransport;
   protected readonly options: RecorderOptions;
   protected readonly clock: Clock;
   readonly #log: Logger;
-  readonly #writeQueues = Array.from({ length: WRITE_QUEUE_COUNT }, (): WriteQueue => ({ queue: [], draining: undefined }));
+  readonly #writeQueues = Array.from(
+    { length: WRITE_QUEUE_COUNT },
+    (): WriteQueue => ({ queue: [], draining: undefined }),
+  );
   #waiting = 0;
   #dropped = 0;
   readonly #end = new AbortController();
@@ -155,7 +176,10 @@ function writeQueueIndex(id: string): number {
   return (hash >>> 0) % WRITE_QUEUE_COUNT;
 }
 
-/** Events for the same object and reason are combined once they have more than this many distinct messages. */
+/**
+ * Events for the same object and reason are combined once they have more than this many distinct
+ * messages.
+ */
 const AGGREGATE_AFTER = 10;
 const AGGREGATE_INTERVAL = 600_000;
 const CACHE_SIZE = 4096;
@@ -176,15 +200,32 @@ export class EventRecorder extends Writer implements EventSink {
   readonly #written = new LruCache<RecordedEvent>(CACHE_SIZE, () => this.clock.now());
   #sequence = 0n;
 
-  event(regarding: coreV1.ObjectReference, type: EventType, reason: string, message: string, details: EventDetails = {}): void {
+  event(
+    regarding: coreV1.ObjectReference,
+    type: EventType,
+    reason: string,
+    message: string,
+    details: EventDetails = {},
+  ): void {
     const now = this.clock.now();
     const { component, host } = this.options;
-    const sourceKey = [component, host, regarding.kind, regarding.namespace, regarding.name, regarding.uid, regarding.apiVersion].join(
-      "\0",
-    );
+    const sourceKey = [
+      component,
+      host,
+      regarding.kind,
+      regarding.namespace,
+      regarding.name,
+      regarding.uid,
+      regarding.apiVersion,
+    ].join("\0");
 
-    // The spam filter's token bucket expires from the cache after two idle hours, because it has almost refilled by then.
-    const bucket = this.#spamFilter.set(sourceKey, this.#spamFilter.get(sourceKey) ?? new TokenBucket(1 / 300, 25), 2 * 3_600_000);
+    // The spam filter's token bucket expires from the cache after two idle hours, because it has
+    // almost refilled by then.
+    const bucket = this.#spamFilter.set(
+      sourceKey,
+      this.#spamFilter.get(sourceKey) ?? new TokenBucket(1 / 300, 25),
+      2 * 3_600_000,
+    );
 
     const group = [sourceKey, type, reason].join("\0");
     const messages = this.#groups.get(group) ?? new Set<string>();
@@ -204,7 +245,11 @@ export class EventRecorder extends Writer implements EventSink {
       if (before) {
         try {
           const patch = { count: before.count + 1, lastTimestamp: time, message: text };
-          await this.transport.patch({ ...coreEvents, namespace: before.namespace, name: before.name }, "strategic", patch);
+          await this.transport.patch(
+            { ...coreEvents, namespace: before.namespace, name: before.name },
+            "strategic",
+            patch,
+          );
           this.#written.set(key, { ...before, count: before.count + 1 }, EVENT_LIFETIME);
           return;
         } catch (error) {
@@ -215,7 +260,11 @@ export class EventRecorder extends Writer implements EventSink {
       const event: coreV1.Event = {
         apiVersion: "v1",
         kind: "Event",
-        metadata: { name, namespace, ...(details.annotations ? { annotations: details.annotations } : {}) },
+        metadata: {
+          name,
+          namespace,
+          ...(details.annotations ? { annotations: details.annotations } : {}),
+        },
         involvedObject: regarding,
         reason,
         message: text,
@@ -238,16 +287,35 @@ const SERIES_END = 360_000;
 
 /** Records events.k8s.io/v1 events. Repetitions become a series. */
 export class SeriesRecorder extends Writer implements EventSink {
-  readonly #written = new LruCache<{ name: string; namespace: string; count: number; last: number }>(CACHE_SIZE, () => this.clock.now());
+  readonly #written = new LruCache<{
+    name: string;
+    namespace: string;
+    count: number;
+    last: number;
+  }>(CACHE_SIZE, () => this.clock.now());
   #sequence = 0n;
 
-  event(regarding: coreV1.ObjectReference, type: EventType, reason: string, note: string, details: EventDetails = {}): void {
+  event(
+    regarding: coreV1.ObjectReference,
+    type: EventType,
+    reason: string,
+    note: string,
+    details: EventDetails = {},
+  ): void {
     const now = this.clock.now();
     const { component } = this.options;
     const instance = this.options.host ?? `${component}-${hostname()}`;
     const action = details.action ?? reason;
     const { resourceVersion: _, ...unversioned } = regarding;
-    const key = JSON.stringify([type, action, reason, component, instance, unversioned, details.related ?? null]);
+    const key = JSON.stringify([
+      type,
+      action,
+      reason,
+      component,
+      instance,
+      unversioned,
+      details.related ?? null,
+    ]);
     const namespace = regarding.namespace ?? "default";
     const name = `${regarding.name}.${(BigInt(now) * 1_000_000n + (this.#sequence++ % 1_000_000n)).toString(16)}`;
     this.enqueue(regarding, async () => {
@@ -256,7 +324,11 @@ export class SeriesRecorder extends Writer implements EventSink {
         const count = before.count + 1;
         try {
           const patch = { series: { count, lastObservedTime: microTimestamp(now) } };
-          await this.transport.patch({ ...events, namespace: before.namespace, name: before.name }, "merge", patch);
+          await this.transport.patch(
+            { ...events, namespace: before.namespace, name: before.name },
+            "merge",
+            patch,
+          );
           this.#written.set(key, { ...before, count, last: now }, SERIES_END);
           return;
         } catch (error) {
@@ -266,7 +338,11 @@ export class SeriesRecorder extends Writer implements EventSink {
       const event: eventsV1.Event = {
         apiVersion: "events.k8s.io/v1",
         kind: "Event",
-        metadata: { name, namespace, ...(details.annotations ? { annotations: details.annotations } : {}) },
+        metadata: {
+          name,
+          namespace,
+          ...(details.annotations ? { annotations: details.annotations } : {}),
+        },
         eventTime: microTimestamp(now),
         reportingController: component,
         reportingInstance: instance,

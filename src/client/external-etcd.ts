@@ -18,7 +18,12 @@ export function checkEndpoints(endpoints: readonly string[], flag = "etcd-server
   for (const endpoint of endpoints) {
     const local = /^unixs?:\/\/.+$/.test(endpoint);
     const url = URL.canParse(endpoint) ? new URL(endpoint) : undefined;
-    const remote = url && ["http:", "https:"].includes(url.protocol) && url.hostname !== "" && url.pathname === "/" && url.search === "";
+    const remote =
+      url &&
+      ["http:", "https:"].includes(url.protocol) &&
+      url.hostname !== "" &&
+      url.pathname === "/" &&
+      url.search === "";
     if (!local && !remote)
       throw new UsageError(
         `invalid value ${JSON.stringify(endpoint)} for flag --${flag}: must be like "https://10.0.0.1:2379", an http://, https:// or unix:// URL`,
@@ -26,10 +31,15 @@ export function checkEndpoints(endpoints: readonly string[], flag = "etcd-server
   }
 }
 
-/** Whether etcd timed out or was unavailable, as during an election. Also unwraps the API server's errors. */
+/**
+ * Whether etcd timed out or was unavailable, as during an election. Also unwraps the API server's
+ * errors.
+ */
 export function isUnavailable(error: unknown): boolean {
   const cause = error instanceof StatusError ? error.cause : error;
-  return cause instanceof StoreError && ["timeout", "deadline", "unavailable"].includes(cause.reason);
+  return (
+    cause instanceof StoreError && ["timeout", "deadline", "unavailable"].includes(cause.reason)
+  );
 }
 
 /**
@@ -44,15 +54,20 @@ export async function waitForStore(store: StoreClient, shutdown: Promise<void>):
       logger("kube-apiserver").warn("Waiting for etcd connection", { err: error.message });
       throw new Error(`error waiting for etcd connection: ${error.message}`);
     });
-  await Promise.race([shutdown, retry(read, { interval: INTERVAL, timeout: TIMEOUT, signal: stop.signal })]);
+  await Promise.race([
+    shutdown,
+    retry(read, { interval: INTERVAL, timeout: TIMEOUT, signal: stop.signal }),
+  ]);
   return !stop.signal.aborted;
 }
 
 /**
- * Returns TLS options that reread the CA, certificate and key files for each connection, so that renewed certificates need no restart.
- * Throws a UsageError for a file that cannot be read now.
+ * Returns TLS options that reread the CA, certificate and key files for each connection, so that
+ * renewed certificates need no restart. Throws a UsageError for a file that cannot be read now.
  */
-export function etcdTls(files: { [K in "caFile" | "certFile" | "keyFile"]?: string | undefined }): TlsClientOptions {
+export function etcdTls(
+  files: { [K in "caFile" | "certFile" | "keyFile"]?: string | undefined },
+): TlsClientOptions {
   const tls: TlsClientOptions = {};
   for (const name of ["ca", "cert", "key"] as const) {
     const path = files[`${name}File`];
@@ -64,7 +79,9 @@ export function etcdTls(files: { [K in "caFile" | "certFile" | "keyFile"]?: stri
         pem = readFileSync(path, "utf8") || (pem ?? "");
       } catch (error) {
         if (pem === undefined)
-          throw new UsageError(`invalid value ${JSON.stringify(path)} for flag --etcd-${name}file: ${(error as Error).message}`);
+          throw new UsageError(
+            `invalid value ${JSON.stringify(path)} for flag --etcd-${name}file: ${(error as Error).message}`,
+          );
       }
       return pem;
     };

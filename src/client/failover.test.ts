@@ -23,8 +23,12 @@ function clientOf(states: Record<string, State>) {
     const isProbe = pathname === "/readyz";
     if (isProbe) probes.push(hostname);
     else requests.push(`${method} ${hostname}`);
-    const aborted = () => new Promise<never>((_, reject) => signal!.addEventListener("abort", () => reject(signal!.reason)));
-    if (state === "killed") throw Object.assign(new Error("connection refused"), { code: "ConnectionRefused" });
+    const aborted = () =>
+      new Promise<never>((_, reject) =>
+        signal!.addEventListener("abort", () => reject(signal!.reason)),
+      );
+    if (state === "killed")
+      throw Object.assign(new Error("connection refused"), { code: "ConnectionRefused" });
     if (state === "hung") return aborted();
     if (isProbe) return new Response("", { status: state === "ready" ? 200 : 500 });
     if (searchParams.has("watch")) return new Response(new ReadableStream({ pull: aborted }));
@@ -55,18 +59,25 @@ test("a write that failed is not sent again, and the next one goes to another se
   expect(requests).toEqual(["POST a", "POST b"]);
 });
 
-test.each<State>(["hung", "no quorum"])("with a server that is %s, reads and watches move within 5 s", async (state) => {
-  const states: Record<string, State> = { a: "ready", b: "ready" };
-  const { api, pool, requests, pass: advance } = clientOf(states);
-  const watch = Array.fromAsync(api.watch(configMaps, {}, new AbortController().signal)).catch((error: Error) => error.message);
-  await until("the watch to be open", () => requests.length === 1);
-  states.a = state;
-  const read = api.get<object>(target);
-  await advance(5);
-  expect(pool.current).toBe(urlOf("b"));
-  expect(await read).toEqual({ from: "b" });
-  expect(await watch).toStartWith("switched from the API server https://a:6443 to https://b:6443");
-});
+test.each<State>(["hung", "no quorum"])(
+  "with a server that is %s, reads and watches move within 5 s",
+  async (state) => {
+    const states: Record<string, State> = { a: "ready", b: "ready" };
+    const { api, pool, requests, pass: advance } = clientOf(states);
+    const watch = Array.fromAsync(api.watch(configMaps, {}, new AbortController().signal)).catch(
+      (error: Error) => error.message,
+    );
+    await until("the watch to be open", () => requests.length === 1);
+    states.a = state;
+    const read = api.get<object>(target);
+    await advance(5);
+    expect(pool.current).toBe(urlOf("b"));
+    expect(await read).toEqual({ from: "b" });
+    expect(await watch).toStartWith(
+      "switched from the API server https://a:6443 to https://b:6443",
+    );
+  },
+);
 
 test("a write gets ten more seconds on the previous server after a failover, and then fails", async () => {
   const { api, pool, requests, pass: advance } = clientOf({ a: "hung", b: "ready" });
@@ -117,7 +128,10 @@ test("a server of a generation that is not accepted gets only health checks, and
   const fetch = async (url: string, { method }: RequestInit): Promise<Response> => {
     const { hostname } = new URL(url);
     if (method === "POST") writes.push(hostname);
-    return Response.json({ from: hostname }, { headers: generations[hostname] ? { [GENERATION_HEADER]: `${generations[hostname]}` } : {} });
+    return Response.json(
+      { from: hostname },
+      { headers: generations[hostname] ? { [GENERATION_HEADER]: `${generations[hostname]}` } : {} },
+    );
   };
   using pool = new ServerPool({
     servers: ["a", "b"].map(urlOf),

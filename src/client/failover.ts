@@ -9,9 +9,15 @@ const log = logger("failover");
 
 /** Milliseconds between health checks of the server in use. */
 const CHECK_INTERVAL = 2000;
-/** The health check timeout in milliseconds. An API server whose etcd has lost quorum takes 2 s to fail `/readyz`. */
+/**
+ * The health check timeout in milliseconds. An API server whose etcd has lost quorum takes 2 s to
+ * fail `/readyz`.
+ */
 const CHECK_TIMEOUT = 3000;
-/** How long, in milliseconds, pending writes may continue on the previous server after a failover. That server may only be slow. */
+/**
+ * How long, in milliseconds, pending writes may continue on the previous server after a failover.
+ * That server may only be slow.
+ */
 const WRITE_GRACE = 10_000;
 
 type Fetch = (url: string, init: RequestInit) => Promise<Response>;
@@ -20,31 +26,43 @@ export interface ServerPoolOptions {
   /** URLs without a path, such as "https://10.0.0.1:6443". The first is used until it fails. */
   servers: readonly string[];
   /**
-   * Whether the pool may use a server that reports this cluster generation, which changes when the cluster is restored or recovered.
-   * Called for every response, including health checks. By default, every generation is accepted.
+   * Whether the pool may use a server that reports this cluster generation, which changes when the
+   * cluster is restored or recovered. Called for every response, including health checks. By
+   * default, every generation is accepted.
    */
   acceptsGeneration?: (generation: number, server: string) => boolean;
   clock?: Clock;
   fetch?: Fetch;
 }
 
-/** The state of the server in use. A failover replaces the session and aborts its pending requests. */
+/**
+ * The state of the server in use. A failover replaces the session and aborts its pending requests.
+ */
 interface Session {
   readonly server: string;
   readonly reads: AbortController;
   readonly writes: AbortController;
-  /** Set while `acceptsGeneration` rejects the server's cluster generation. Only health checks are then sent to the server. */
+  /**
+   * Set while `acceptsGeneration` rejects the server's cluster generation. Only health checks are
+   * then sent to the server.
+   */
   isGenerationRejected?: boolean;
 }
 
-const newSession = (server: string): Session => ({ server, reads: new AbortController(), writes: new AbortController() });
+const newSession = (server: string): Session => ({
+  server,
+  reads: new AbortController(),
+  writes: new AbortController(),
+});
 
 /**
- * Sends requests to one API server, and fails over when that server fails `/readyz` and another server is ready.
+ * Sends requests to one API server, and fails over when that server fails `/readyz` and another
+ * server is ready.
  *
  * Pending reads are then sent again, and watches fail so that their informers resume them.
  * A write is never sent twice: its caller gets the error, as it may have been applied.
- * All transports of a process can share one pool: `new HttpTransport(config, { fetch: pool.fetch })`.
+ * All transports of a process can share one pool:
+ * `new HttpTransport(config, { fetch: pool.fetch })`.
  */
 export class ServerPool implements Disposable {
   readonly #clock: Clock;
@@ -59,7 +77,12 @@ export class ServerPool implements Disposable {
   #timer: Timer | undefined;
   #closed = false;
 
-  constructor({ servers, acceptsGeneration = () => true, clock = realClock, fetch = portableFetch }: ServerPoolOptions) {
+  constructor({
+    servers,
+    acceptsGeneration = () => true,
+    clock = realClock,
+    fetch = portableFetch,
+  }: ServerPoolOptions) {
     if (servers[0] === undefined) throw new RangeError("a pool needs at least one server");
     this.#clock = clock;
     this.#fetch = fetch;
@@ -77,7 +100,10 @@ export class ServerPool implements Disposable {
     return this.#session.server;
   }
 
-  /** Replaces the servers. If the current one is no longer listed, the pool switches as soon as another is ready. */
+  /**
+   * Replaces the servers. If the current one is no longer listed, the pool switches as soon as
+   * another is ready.
+   */
   setServers(servers: readonly string[]): void {
     const next = [...new Set(servers)];
     if (next.length === 0 || next.join() === this.#servers.join()) return;
@@ -127,7 +153,9 @@ export class ServerPool implements Disposable {
     if (server === this.current) this.#session.isGenerationRejected = !isAccepted;
     if (isAccepted) return response;
     await response.body?.cancel();
-    throw new Error(`${server} serves another generation of the cluster, which has been restored or recovered`);
+    throw new Error(
+      `${server} serves another generation of the cluster, which has been restored or recovered`,
+    );
   }
 
   get #others(): string[] {
@@ -161,7 +189,9 @@ export class ServerPool implements Disposable {
       : "it is no longer a member of the cluster";
     if (reason === undefined) return;
     // If no server is ready, the fault may be local, so keep the current one.
-    const next = await Promise.any(this.#others.map((server) => this.#probe(server))).catch(() => undefined);
+    const next = await Promise.any(this.#others.map((server) => this.#probe(server))).catch(
+      () => undefined,
+    );
     if (next === undefined || this.#closed) return;
     const old = this.#session;
     this.#session = newSession(next);
@@ -174,13 +204,22 @@ export class ServerPool implements Disposable {
   /** Resolves to the server if it is ready. */
   async #probe(server: string): Promise<string> {
     const timeout = new AbortController();
-    const timer = this.#clock.after(CHECK_TIMEOUT, () => timeout.abort(new Error(`no response within ${CHECK_TIMEOUT / 1000} s`)));
+    const timer = this.#clock.after(CHECK_TIMEOUT, () =>
+      timeout.abort(new Error(`no response within ${CHECK_TIMEOUT / 1000} s`)),
+    );
     try {
       // The latest request may have been a watch, which has no timeout.
-      const init = { ...this.#latestRequest, method: "GET", body: undefined, timeout: true, signal: timeout.signal };
+      const init = {
+        ...this.#latestRequest,
+        method: "GET",
+        body: undefined,
+        timeout: true,
+        signal: timeout.signal,
+      };
       const response = await this.#send(server, "/readyz", init);
       await response.arrayBuffer();
-      // Only a 5xx counts as unhealthy. A 401 or 403 is a credentials problem, which a failover would not fix.
+      // Only a 5xx counts as unhealthy. A 401 or 403 is a credentials problem, which a failover
+      // would not fix.
       if (response.status >= 500) throw new Error(`/readyz returned ${response.status}`);
       return server;
     } finally {

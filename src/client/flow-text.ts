@@ -1,4 +1,5 @@
-// Formats flows for `kubun flows` and the console. In Connect's JSON, fields with default values are absent.
+// Formats flows for `kubun flows` and the console. In Connect's JSON, fields with default values
+// are absent.
 
 interface Endpoint {
   ip?: string;
@@ -28,12 +29,17 @@ export const endpointText = ({ ip = "", namespace, name }: Endpoint = {}): strin
 export const portText = ({ protocol = "", port }: { protocol?: string; port?: number }): string =>
   port ? `${protocol}/${port}` : protocol;
 
-/** Describes the rules that allow a flow. For a denied flow, describes the first denial, checking egress before ingress. */
+/**
+ * Describes the rules that allow a flow. For a denied flow, describes the first denial, checking
+ * egress before ingress.
+ */
 export function reasonText({ allowed, egress, ingress }: Verdict = {}): string {
   const reasons = Object.entries({ egress, ingress }).flatMap(([direction, decision]) => {
     if (!decision || (!allowed && decision.allowed)) return [];
     const policies = decision.policies?.join(", ");
-    return decision.rule ? `${policies} ${decision.rule}` : `no ${direction} rule of ${policies} matches`;
+    return decision.rule
+      ? `${policies} ${decision.rule}`
+      : `no ${direction} rule of ${policies} matches`;
   });
   return (allowed ? reasons.join("; ") : reasons[0]) || "no policy applies";
 }

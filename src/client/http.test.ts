@@ -1,7 +1,11 @@
 // The transport against servers of node:http2, over HTTP/2 and HTTP/1.1, and of node:http.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createServer as createPlainServer, type IncomingMessage, type ServerResponse } from "node:http";
+import {
+  createServer as createPlainServer,
+  type IncomingMessage,
+  type ServerResponse,
+} from "node:http";
 import { createSecureServer } from "node:http2";
 import { type AddressInfo, connect } from "node:net";
 import { tmpdir } from "node:os";
@@ -32,10 +36,16 @@ afterAll(() => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-async function listen(kind: "https" | "http", handler: Handler): Promise<{ url: string; connections: () => number }> {
+async function listen(
+  kind: "https" | "http",
+  handler: Handler,
+): Promise<{ url: string; connections: () => number }> {
   const tls = { ...server, ca: pki.ca, requestCert: true, rejectUnauthorized: false };
   let connections = 0;
-  const created = kind === "http" ? createPlainServer(handler) : createSecureServer({ ...tls, allowHTTP1: true }, handler as never);
+  const created =
+    kind === "http"
+      ? createPlainServer(handler)
+      : createSecureServer({ ...tls, allowHTTP1: true }, handler as never);
   created.on(kind === "http" ? "connection" : "secureConnection", () => connections++);
   await new Promise<void>((resolve) => created.listen(0, "127.0.0.1", resolve));
   closers.push(() => created.close());
@@ -49,11 +59,17 @@ interface Peer {
   getPeerCertificate?(): { subject?: { CN?: string } };
 }
 const commonName = (req: IncomingMessage) => {
-  const h2 = (req as unknown as { stream?: { session?: { socket?: Peer } } }).stream?.session?.socket;
+  const h2 = (req as unknown as { stream?: { session?: { socket?: Peer } } }).stream?.session
+    ?.socket;
   return (h2 ?? (req.socket as unknown as Peer)).getPeerCertificate?.()?.subject?.CN;
 };
 
-const send = (res: ServerResponse, code: number, body: unknown, headers: Record<string, string> = {}) => {
+const send = (
+  res: ServerResponse,
+  code: number,
+  body: unknown,
+  headers: Record<string, string> = {},
+) => {
   res.writeHead(code, { "content-type": "application/json", ...headers });
   res.end(JSON.stringify(body));
 };
@@ -61,19 +77,29 @@ const send = (res: ServerResponse, code: number, body: unknown, headers: Record<
 for (const http1 of [false, true]) {
   describe(http1 ? "over HTTP/1.1" : "over HTTP/2", () => {
     test("identifies itself by its own client certificate, also next to another client", async () => {
-      const s = await listen("https", (req, res) => send(res, 200, { cn: commonName(req), version: req.httpVersion }));
+      const s = await listen("https", (req, res) =>
+        send(res, 200, { cn: commonName(req), version: req.httpVersion }),
+      );
       const clients = await Promise.all(
-        ["alice", "bob"].map(async (cn) => new HttpTransport({ server: s.url, ca: pki.ca, ...pki.issue(cn) }, { http1 })),
+        ["alice", "bob"].map(
+          async (cn) =>
+            new HttpTransport({ server: s.url, ca: pki.ca, ...pki.issue(cn) }, { http1 }),
+        ),
       );
       const seen = [];
-      for (const c of [...clients, ...clients]) seen.push(((await c.raw("/version")) as { cn: string }).cn);
+      for (const c of [...clients, ...clients])
+        seen.push(((await c.raw("/version")) as { cn: string }).cn);
       expect(seen).toEqual(["alice", "bob", "alice", "bob"]);
-      expect(((await clients[0]!.raw("/version")) as { version: string }).version).toBe(http1 ? "1.1" : "2.0");
+      expect(((await clients[0]!.raw("/version")) as { version: string }).version).toBe(
+        http1 ? "1.1" : "2.0",
+      );
     });
 
     test("rejects a server with an unknown CA", async () => {
       const s = await listen("https", (_, res) => send(res, 200, {}));
-      expect(new HttpTransport({ server: s.url }, { http1 }).raw("/version")).rejects.toThrow(/certificate/);
+      expect(new HttpTransport({ server: s.url }, { http1 }).raw("/version")).rejects.toThrow(
+        /certificate/,
+      );
     });
 
     test("streams a watch line by line, and ends it when aborted", async () => {
@@ -136,22 +162,36 @@ test("stripManagedFields removes managedFields from lists and watches", async ()
   const managersSeenBy = async (api: HttpTransport) => {
     const { items } = await api.list(pods);
     const seen = items.map((item) => item.metadata.managedFields);
-    for await (const { object } of api.watch(pods, {}, new AbortController().signal)) seen.push(object.metadata.managedFields);
+    for await (const { object } of api.watch(pods, {}, new AbortController().signal))
+      seen.push(object.metadata.managedFields);
     api.close();
     return seen;
   };
-  expect(await managersSeenBy(new HttpTransport({ server: url }))).toEqual([[{ manager: "m" }], [{ manager: "m" }]]);
-  expect(await managersSeenBy(new HttpTransport({ server: url }, { stripManagedFields: true }))).toEqual([undefined, undefined]);
+  expect(await managersSeenBy(new HttpTransport({ server: url }))).toEqual([
+    [{ manager: "m" }],
+    [{ manager: "m" }],
+  ]);
+  expect(
+    await managersSeenBy(new HttpTransport({ server: url }, { stripManagedFields: true })),
+  ).toEqual([undefined, undefined]);
 });
 
 test("an error is the server's Status, or is built from a proxy's response", async () => {
   const s = await listen("http", (req, res) => {
-    if (req.url?.includes("pods")) return send(res, 404, { kind: "Status", reason: "NotFound", message: 'pods "x" not found', code: 404 });
+    if (req.url?.includes("pods"))
+      return send(res, 404, {
+        kind: "Status",
+        reason: "NotFound",
+        message: 'pods "x" not found',
+        code: 404,
+      });
     res.writeHead(502);
     res.end("bad gateway");
   });
   const c = new HttpTransport({ server: s.url });
-  const refused = await c.get({ ...pods, namespace: "default", name: "x" }).catch((e: unknown) => e);
+  const refused = await c
+    .get({ ...pods, namespace: "default", name: "x" })
+    .catch((e: unknown) => e);
   expect(isNotFound(refused)).toBe(true);
   const proxy = await c.raw("/version").catch((e: unknown) => e);
   expect(proxy).toBeInstanceOf(StatusError);
@@ -159,10 +199,14 @@ test("an error is the server's Status, or is built from a proxy's response", asy
 });
 
 test("an expired watch throws the Status inside it", async () => {
-  const s = await listen("http", (_, res) => send(res, 200, { type: "ERROR", object: { kind: "Status", code: 410, reason: "Expired" } }));
+  const s = await listen("http", (_, res) =>
+    send(res, 200, { type: "ERROR", object: { kind: "Status", code: 410, reason: "Expired" } }),
+  );
   // A watch's lines end with a newline, also the last.
   const c = new HttpTransport({ server: s.url });
-  const s2 = await listen("http", (_, res) => res.end(`{"type":"ERROR","object":{"kind":"Status","code":410,"reason":"Expired"}}\n`));
+  const s2 = await listen("http", (_, res) =>
+    res.end(`{"type":"ERROR","object":{"kind":"Status","code":410,"reason":"Expired"}}\n`),
+  );
   const drain = async (t: HttpTransport) => {
     for await (const _ of t.watch(pods, {}, new AbortController().signal));
   };
@@ -173,7 +217,9 @@ test("an expired watch throws the Status inside it", async () => {
 test("a request is retried after Retry-After", async () => {
   let n = 0;
   const s = await listen("http", (_, res) =>
-    n++ < 2 ? send(res, 429, { kind: "Status", code: 429 }, { "retry-after": "0" }) : send(res, 200, { n }),
+    n++ < 2
+      ? send(res, 429, { kind: "Status", code: 429 }, { "retry-after": "0" })
+      : send(res, 200, { n }),
   );
   expect(await new HttpTransport({ server: s.url }).raw("/version")).toEqual({ n: 3 });
 });
@@ -187,7 +233,12 @@ test("the query, body, content type and path of each verb are those of the REST 
     });
     req.on("end", () => {
       seen.push({ line: `${req.method} ${req.url}`, type: req.headers["content-type"], body });
-      send(res, 200, { kind: "PodList", apiVersion: "v1", metadata: {}, items: [{ metadata: { name: "a" } }] });
+      send(res, 200, {
+        kind: "PodList",
+        apiVersion: "v1",
+        metadata: {},
+        items: [{ metadata: { name: "a" } }],
+      });
     });
   });
   const c = new HttpTransport({ server: s.url });
@@ -195,7 +246,10 @@ test("the query, body, content type and path of each verb are those of the REST 
   await c.patch(at, "apply", { kind: "Pod" }, { fieldManager: "me", force: true });
   await c.patch({ ...at, subresource: "status" }, "strategic", {});
   await c.delete(at, { gracePeriodSeconds: 0, preconditions: { uid: "u" } });
-  await c.deleteCollection({ ...pods, namespace: "default" }, { labelSelector: "a=b", propagationPolicy: "Background" });
+  await c.deleteCollection(
+    { ...pods, namespace: "default" },
+    { labelSelector: "a=b", propagationPolicy: "Background" },
+  );
   const list = await c.list(pods, { labelSelector: "a in (b,c)", limit: 5 });
   expect(list.items[0]).toMatchObject({ kind: "Pod", apiVersion: "v1" });
   expect(seen.map((x) => x.line)).toEqual([
@@ -205,14 +259,23 @@ test("the query, body, content type and path of each verb are those of the REST 
     "DELETE /api/v1/namespaces/default/pods?labelSelector=a%3Db",
     "GET /api/v1/pods?labelSelector=a+in+%28b%2Cc%29&limit=5",
   ]);
-  expect(seen.slice(0, 2).map((x) => x.type)).toEqual(["application/apply-patch+yaml", "application/strategic-merge-patch+json"]);
-  expect(JSON.parse(seen[2]!.body)).toMatchObject({ kind: "DeleteOptions", gracePeriodSeconds: 0, preconditions: { uid: "u" } });
+  expect(seen.slice(0, 2).map((x) => x.type)).toEqual([
+    "application/apply-patch+yaml",
+    "application/strategic-merge-patch+json",
+  ]);
+  expect(JSON.parse(seen[2]!.body)).toMatchObject({
+    kind: "DeleteOptions",
+    gracePeriodSeconds: 0,
+    preconditions: { uid: "u" },
+  });
   expect(JSON.parse(seen[3]!.body)).toMatchObject({ propagationPolicy: "Background" });
 });
 
 test("a kubeconfig's context gives the server, CA, certificate and token, and an exec plugin is rejected by name", async () => {
   const alice = pki.issue("alice");
-  const s = await listen("https", (req, res) => send(res, 200, { cn: commonName(req), auth: req.headers.authorization }));
+  const s = await listen("https", (req, res) =>
+    send(res, 200, { cn: commonName(req), auth: req.headers.authorization }),
+  );
   writeFileSync(join(dir, "ca.crt"), pki.ca);
   writeFileSync(join(dir, "token"), "secret-1\n");
   const b64 = (text: string) => Buffer.from(text).toString("base64");
@@ -239,8 +302,12 @@ contexts:
   expect(await new HttpTransport(main).raw("/")).toEqual({ cn: "alice" });
   const robot = new HttpTransport(await parseKubeconfig(yaml, file, { context: "robot" }));
   expect(await robot.raw("/")).toMatchObject({ auth: "Bearer secret-1" });
-  expect(parseKubeconfig(yaml, file, { context: "cloud" })).rejects.toThrow(/"get-token".*not supported/);
-  expect(parseKubeconfig(yaml, file, { context: "none" })).rejects.toThrow(/context "none" does not exist/);
+  expect(parseKubeconfig(yaml, file, { context: "cloud" })).rejects.toThrow(
+    /"get-token".*not supported/,
+  );
+  expect(parseKubeconfig(yaml, file, { context: "none" })).rejects.toThrow(
+    /context "none" does not exist/,
+  );
 });
 
 test("watch lines are parsed regardless of chunk boundaries", () => {
@@ -248,7 +315,8 @@ test("watch lines are parsed regardless of chunk boundaries", () => {
   for (let size = 1; size < bytes.length; size++) {
     const lines = new JsonLines();
     const got: unknown[] = [];
-    for (let i = 0; i < bytes.length; i += size) got.push(...lines.push(bytes.subarray(i, i + size)).map((line) => JSON.parse(line)));
+    for (let i = 0; i < bytes.length; i += size)
+      got.push(...lines.push(bytes.subarray(i, i + size)).map((line) => JSON.parse(line)));
     expect(got).toEqual([{ a: "é" }, { b: [1, 2] }, { c: null }]);
   }
 });
@@ -259,17 +327,29 @@ test("proxy environment variables are ignored, and the kubeconfig's proxy is use
     requests.push(`${who} ${req.url}`);
     send(res, 200, { kind: "Pod" });
   };
-  const [direct, proxy] = await Promise.all([listen("http", respondAs("server")), listen("http", respondAs("proxy"))]);
+  const [direct, proxy] = await Promise.all([
+    listen("http", respondAs("server")),
+    listen("http", respondAs("proxy")),
+  ]);
   const names = ["HTTP_PROXY", "http_proxy", "ALL_PROXY"];
   const before = names.map((name) => process.env[name]);
   for (const name of names) process.env[name] = proxy.url;
   try {
     const target = { ...pods, namespace: "a", name: "b" };
     await new HttpTransport({ server: direct.url }).get(target);
-    const cluster = { server: direct.url.replace("127.0.0.1", "server.test"), "proxy-url": proxy.url };
-    const config = await parseKubeconfig(JSON.stringify({ clusters: [{ name: "c", cluster }] }), "config");
+    const cluster = {
+      server: direct.url.replace("127.0.0.1", "server.test"),
+      "proxy-url": proxy.url,
+    };
+    const config = await parseKubeconfig(
+      JSON.stringify({ clusters: [{ name: "c", cluster }] }),
+      "config",
+    );
     await new HttpTransport(config).get(target);
-    expect(requests).toEqual(["server /api/v1/namespaces/a/pods/b", `proxy ${cluster.server}/api/v1/namespaces/a/pods/b`]);
+    expect(requests).toEqual([
+      "server /api/v1/namespaces/a/pods/b",
+      `proxy ${cluster.server}/api/v1/namespaces/a/pods/b`,
+    ]);
   } finally {
     names.forEach((name, i) => {
       if (before[i] === undefined) delete process.env[name];
@@ -279,11 +359,15 @@ test("proxy environment variables are ignored, and the kubeconfig's proxy is use
 });
 
 test("impersonation headers go with each request, and several groups are rejected", async () => {
-  const s = createPlainServer((req, res) => res.end(JSON.stringify(req.headers))).listen(0, "127.0.0.1");
+  const s = createPlainServer((req, res) => res.end(JSON.stringify(req.headers))).listen(
+    0,
+    "127.0.0.1",
+  );
   closers.push(() => s.close());
   await new Promise((resolve) => s.once("listening", resolve));
   const url = `http://127.0.0.1:${(s.address() as AddressInfo).port}`;
-  const client = (groups: string[]) => new HttpTransport({ server: url, impersonate: { user: "jane", uid: "7", groups } });
+  const client = (groups: string[]) =>
+    new HttpTransport({ server: url, impersonate: { user: "jane", uid: "7", groups } });
   expect(JSON.parse((await client(["dev"]).raw("/")) as string)).toMatchObject({
     "impersonate-user": "jane",
     "impersonate-uid": "7",
@@ -300,36 +384,53 @@ describe("more watches than Bun's fetch runs at a time", () => {
     const proxy = createPlainServer().on("connect", (req, client) => {
       tunnels++;
       client.write("HTTP/1.1 200 OK\r\n\r\n");
-      pipeline(client, connect(Number(req.url!.split(":")[1]), "127.0.0.1"), client, () => client.destroy());
+      pipeline(client, connect(Number(req.url!.split(":")[1]), "127.0.0.1"), client, () =>
+        client.destroy(),
+      );
     });
     await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
     closers.push(() => proxy.close());
-    return { url: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`, tunnels: () => tunnels };
+    return {
+      url: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`,
+      tunnels: () => tunnels,
+    };
   }
 
-  test.each(["directly", "through a proxy"])("%s: all get events, other requests go on, and all end", async (variant) => {
-    let open = 0;
-    const s = await listen("https", (req, res) => {
-      if (!req.url!.includes("watch")) return send(res, 200, {});
-      open++;
-      res.on("close", () => open--);
-      res.write(`${JSON.stringify({ type: "ADDED", object: { user: commonName(req), version: req.httpVersion } })}\n`);
-    });
-    const proxy = variant === "directly" ? undefined : await listenAsProxy();
-    const config = { server: s.url, ca: pki.ca, ...pki.issue("alice") };
-    const api = new HttpTransport({ ...config, proxyUrl: proxy?.url });
-    const firstEvent = async (transport: HttpTransport) =>
-      (await transport.watch(pods, {}, new AbortController().signal)[Symbol.asyncIterator]().next()).value.object;
-    const events = await Promise.all(Array.from({ length: WATCHES }, () => firstEvent(api)));
-    expect(events.map(({ user }) => user)).toEqual(Array(WATCHES).fill("alice"));
-    if (proxy) expect(proxy.tunnels()).toBe(WATCHES);
-    expect(await api.raw("/version")).toEqual({});
-    await expect(firstEvent(new HttpTransport({ ...config, ca: testPki().ca, proxyUrl: proxy?.url }))).rejects.toThrow(/certificate/);
-    api.close();
-    await until("the watches to end", () => open === 0);
+  test.each(["directly", "through a proxy"])(
+    "%s: all get events, other requests go on, and all end",
+    async (variant) => {
+      let open = 0;
+      const s = await listen("https", (req, res) => {
+        if (!req.url!.includes("watch")) return send(res, 200, {});
+        open++;
+        res.on("close", () => open--);
+        res.write(
+          `${JSON.stringify({ type: "ADDED", object: { user: commonName(req), version: req.httpVersion } })}\n`,
+        );
+      });
+      const proxy = variant === "directly" ? undefined : await listenAsProxy();
+      const config = { server: s.url, ca: pki.ca, ...pki.issue("alice") };
+      const api = new HttpTransport({ ...config, proxyUrl: proxy?.url });
+      const firstEvent = async (transport: HttpTransport) =>
+        (
+          await transport
+            .watch(pods, {}, new AbortController().signal)
+            [Symbol.asyncIterator]()
+            .next()
+        ).value.object;
+      const events = await Promise.all(Array.from({ length: WATCHES }, () => firstEvent(api)));
+      expect(events.map(({ user }) => user)).toEqual(Array(WATCHES).fill("alice"));
+      if (proxy) expect(proxy.tunnels()).toBe(WATCHES);
+      expect(await api.raw("/version")).toEqual({});
+      await expect(
+        firstEvent(new HttpTransport({ ...config, ca: testPki().ca, proxyUrl: proxy?.url })),
+      ).rejects.toThrow(/certificate/);
+      api.close();
+      await until("the watches to end", () => open === 0);
 
-    const later = new HttpTransport(config);
-    expect((await firstEvent(later)).version).toBe("2.0");
-    later.close();
-  });
+      const later = new HttpTransport(config);
+      expect((await firstEvent(later)).version).toBe("2.0");
+      later.close();
+    },
+  );
 });

@@ -18,10 +18,22 @@ import { pathOf, queryOf } from "./path.ts";
 import { InFlightLimiter } from "./request-window.ts";
 import { withTypeMeta } from "./resources.ts";
 import { hasRoundedInteger, withStoredIntegers } from "./rounded-integers.ts";
-import type { ApiTransport, DeleteOptions, ListOptions, PatchType, Target, WatchEvent, WatchOptions, WriteOptions } from "./transport.ts";
+import type {
+  ApiTransport,
+  DeleteOptions,
+  ListOptions,
+  PatchType,
+  Target,
+  WatchEvent,
+  WatchOptions,
+  WriteOptions,
+} from "./transport.ts";
 import { JsonLines } from "./watch-lines.ts";
 
-/** The address and credentials of an API server, like client-go's rest.Config. Certificates are PEM text, not paths. */
+/**
+ * The address and credentials of an API server, like client-go's rest.Config. Certificates are PEM
+ * text, not paths.
+ */
 export interface RestConfig {
   /** "https://127.0.0.1:6443", with a path prefix if the server has one. */
   server: string;
@@ -29,14 +41,23 @@ export interface RestConfig {
   cert?: string;
   key?: string;
   token?: string;
-  /** A file with the token, reread every minute because projected tokens are rotated. Takes precedence over `token`. */
+  /**
+   * A file with the token, reread every minute because projected tokens are rotated. Takes
+   * precedence over `token`.
+   */
   tokenFile?: string;
-  /** Called when the previous token has expired (`until`, in milliseconds since the epoch) or was rejected. */
+  /**
+   * Called when the previous token has expired (`until`, in milliseconds since the epoch) or was
+   * rejected.
+   */
   fetchToken?: () => Promise<{ value: string; until: number }>;
   username?: string;
   password?: string;
   insecureSkipTlsVerify?: boolean;
-  /** The URL of the proxy to use. Proxy environment variables such as HTTP_PROXY and HTTPS_PROXY are ignored. */
+  /**
+   * The URL of the proxy to use. Proxy environment variables such as HTTP_PROXY and HTTPS_PROXY are
+   * ignored.
+   */
   proxyUrl?: string;
   /** Name to expect in the server's certificate instead of the host's. */
   tlsServerName?: string;
@@ -54,13 +75,14 @@ export interface HttpTransportOptions {
   /** Never ask for HTTP/2. */
   http1?: boolean;
   /**
-   * Drops metadata.managedFields from listed and watched objects, to save memory. Updating such an object keeps the
-   * stored managedFields.
+   * Drops metadata.managedFields from listed and watched objects, to save memory. Updating such an
+   * object keeps the stored managedFields.
    */
   stripManagedFields?: boolean;
   /**
-   * Returns an integer beyond 2^53 in untyped JSON as a BigInt, as the in-process transport does. By default it is the nearest number,
-   * which a program can compute with, and which `update` and `patch` turn back into the stored integer.
+   * Returns an integer beyond 2^53 in untyped JSON as a BigInt, as the in-process transport does.
+   * By default it is the nearest number, which a program can compute with, and which `update` and
+   * `patch` turn back into the stored integer.
    */
   bigInts?: boolean;
   /** A function to send requests with, in place of the transport's own connections. */
@@ -117,7 +139,10 @@ export class HttpTransport implements ApiTransport {
     if (config.impersonate) {
       const { user, uid, groups = [] } = config.impersonate;
       // fetch joins repeated headers, which the server would read as a single group name.
-      if (groups.length > 1) throw new Error(`only one group can be impersonated, not ${groups.length}: ${groups.join(", ")}`);
+      if (groups.length > 1)
+        throw new Error(
+          `only one group can be impersonated, not ${groups.length}: ${groups.join(", ")}`,
+        );
       this.#headers["impersonate-user"] = user;
       if (uid) this.#headers["impersonate-uid"] = uid;
       if (groups[0] !== undefined) this.#headers["impersonate-group"] = groups[0];
@@ -142,12 +167,21 @@ export class HttpTransport implements ApiTransport {
     this.#tls &&= { ...this.#tls, cert, key };
   }
 
-  get<T = KubeObject>(target: Target & { name: string }, options?: { resourceVersion?: string }): Promise<T> {
+  get<T = KubeObject>(
+    target: Target & { name: string },
+    options?: { resourceVersion?: string },
+  ): Promise<T> {
     return this.#json<T>("GET", pathOf(target) + queryOf({ ...options }));
   }
 
   async list<T = KubeObject>(target: Target, options?: ListOptions): Promise<KubeList<T>> {
-    const list = await this.#json<KubeList<T>>("GET", pathOf(target) + queryOf({ ...options }), undefined, undefined, false);
+    const list = await this.#json<KubeList<T>>(
+      "GET",
+      pathOf(target) + queryOf({ ...options }),
+      undefined,
+      undefined,
+      false,
+    );
     // List items have no kind or apiVersion on the wire.
     const kind = list.kind?.endsWith("List") ? list.kind.slice(0, -4) : undefined;
     list.items ??= [];
@@ -171,13 +205,25 @@ export class HttpTransport implements ApiTransport {
     );
   }
 
-  async update<T = KubeObject>(target: Target & { name: string }, object: object, options?: WriteOptions): Promise<T> {
+  async update<T = KubeObject>(
+    target: Target & { name: string },
+    object: object,
+    options?: WriteOptions,
+  ): Promise<T> {
     const body = await this.#encodeChange(target, withTypeMeta(target, object));
     return this.#json<T>("PUT", pathOf(target) + writeQuery(options), body, "application/json");
   }
 
-  async patch<T = KubeObject>(target: Target & { name: string }, type: PatchType, patch: unknown, options?: WriteOptions): Promise<T> {
-    const body = type === "json" ? jsonSerializer.encodeObject(patch) : await this.#encodeChange(target, patch);
+  async patch<T = KubeObject>(
+    target: Target & { name: string },
+    type: PatchType,
+    patch: unknown,
+    options?: WriteOptions,
+  ): Promise<T> {
+    const body =
+      type === "json"
+        ? jsonSerializer.encodeObject(patch)
+        : await this.#encodeChange(target, patch);
     return this.#json<T>("PATCH", pathOf(target) + writeQuery(options), body, patchTypes[type]);
   }
 
@@ -188,16 +234,34 @@ export class HttpTransport implements ApiTransport {
   async deleteCollection(target: Target, options: DeleteOptions & ListOptions = {}): Promise<void> {
     const { gracePeriodSeconds, propagationPolicy, preconditions, dryRun, ...selection } = options;
     const body = deleteBody({ gracePeriodSeconds, propagationPolicy, preconditions, dryRun });
-    await this.#json("DELETE", pathOf(target) + queryOf({ ...selection }), body, "application/json");
+    await this.#json(
+      "DELETE",
+      pathOf(target) + queryOf({ ...selection }),
+      body,
+      "application/json",
+    );
   }
 
-  async *watch<T = KubeObject>(target: Target, options: WatchOptions, signal: AbortSignal): AsyncIterable<WatchEvent<T>> {
-    const limit = options.timeoutSeconds ? [timeoutSignal(Math.min(options.timeoutSeconds * 1000 + WATCH_GRACE, MAX_TIMER_DELAY))] : [];
+  async *watch<T = KubeObject>(
+    target: Target,
+    options: WatchOptions,
+    signal: AbortSignal,
+  ): AsyncIterable<WatchEvent<T>> {
+    const limit = options.timeoutSeconds
+      ? [timeoutSignal(Math.min(options.timeoutSeconds * 1000 + WATCH_GRACE, MAX_TIMER_DELAY))]
+      : [];
     const stop = AbortSignal.any([signal, this.#closed.signal, ...limit]);
     let response: Response;
     try {
       const { opened, ...query } = options;
-      response = await this.#send("GET", `${pathOf(target)}${queryOf({ watch: "true", ...query })}`, undefined, undefined, stop, false);
+      response = await this.#send(
+        "GET",
+        `${pathOf(target)}${queryOf({ watch: "true", ...query })}`,
+        undefined,
+        undefined,
+        stop,
+        false,
+      );
       opened?.();
     } catch (error) {
       if (stop.aborted) return;
@@ -227,9 +291,18 @@ export class HttpTransport implements ApiTransport {
   }
 
   async raw(path: string): Promise<unknown> {
-    const response = await this.#send("GET", path, undefined, undefined, AbortSignal.timeout(this.#timeout), true);
+    const response = await this.#send(
+      "GET",
+      path,
+      undefined,
+      undefined,
+      AbortSignal.timeout(this.#timeout),
+      true,
+    );
     const text = await response.text();
-    return response.headers.get("content-type")?.includes("json") ? deepFreeze(await this.#decode(text)) : text;
+    return response.headers.get("content-type")?.includes("json")
+      ? deepFreeze(await this.#decode(text))
+      : text;
   }
 
   /** Posts JSON to an arbitrary path, such as one below a proxy subresource. */
@@ -242,7 +315,13 @@ export class HttpTransport implements ApiTransport {
     this.#closed.abort();
   }
 
-  async #json<T>(method: string, path: string, body?: string, contentType?: string, freeze = true): Promise<T> {
+  async #json<T>(
+    method: string,
+    path: string,
+    body?: string,
+    contentType?: string,
+    freeze = true,
+  ): Promise<T> {
     const signal = AbortSignal.any([timeoutSignal(this.#timeout), this.#closed.signal]);
     const response = await this.#send(method, path, body, contentType, signal, true);
     const value = (await this.#decode(await response.text())) as T;
@@ -260,13 +339,23 @@ export class HttpTransport implements ApiTransport {
     return value;
   }
 
-  /** Encodes an update or a patch. If it has a rounded integer, this first reads the stored object for the exact one. */
+  /**
+   * Encodes an update or a patch. If it has a rounded integer, this first reads the stored object
+   * for the exact one.
+   */
   async #encodeChange(target: Target & { name: string }, change: unknown): Promise<string> {
     const text = jsonSerializer.encodeObject(change);
     if (!hasLongInteger(text) || !hasRoundedInteger(change)) return text;
     const signal = AbortSignal.any([timeoutSignal(this.#timeout), this.#closed.signal]);
     try {
-      const response = await this.#send("GET", pathOf({ ...target, subresource: undefined }), undefined, undefined, signal, true);
+      const response = await this.#send(
+        "GET",
+        pathOf({ ...target, subresource: undefined }),
+        undefined,
+        undefined,
+        signal,
+        true,
+      );
       const stored = jsonSerializer.decodeObject(await response.text()).value;
       return jsonSerializer.encodeObject(withStoredIntegers(change, stored));
     } catch (error) {
@@ -276,7 +365,10 @@ export class HttpTransport implements ApiTransport {
     }
   }
 
-  /** Sends a request. It is retried on Retry-After, and a GET also on a closed connection. Throws StatusError for an error response. */
+  /**
+   * Sends a request. It is retried on Retry-After, and a GET also on a closed connection. Throws
+   * StatusError for an error response.
+   */
   async #send(
     method: string,
     path: string,
@@ -290,13 +382,20 @@ export class HttpTransport implements ApiTransport {
       const token = await this.#bearer();
       if (token) headers.set("authorization", `Bearer ${token}`);
       if (body !== undefined && contentType) headers.set("content-type", contentType);
-      const options: FetchOptions = { method, headers, signal, timeout, proxy: this.#config.proxyUrl ?? false };
+      const options: FetchOptions = {
+        method,
+        headers,
+        signal,
+        timeout,
+        proxy: this.#config.proxyUrl ?? false,
+      };
       if (body !== undefined) options.body = body;
       if (this.#tls) options.tls = this.#tls;
       if (this.#protocol) options.protocol = this.#protocol;
       let response: Response;
       try {
-        const send = (): Promise<Response> => this.#fetch(this.#base + path, options as RequestInit);
+        const send = (): Promise<Response> =>
+          this.#fetch(this.#base + path, options as RequestInit);
         response = await (timeout ? this.#inFlightLimiter.run(send) : send());
       } catch (error) {
         const code = (error as { code?: string }).code;
@@ -304,12 +403,22 @@ export class HttpTransport implements ApiTransport {
           this.#protocol = undefined;
           continue;
         }
-        if (method === "GET" && !signal.aborted && attempt === 0 && closedConnectionCodes.has(code ?? "")) continue;
+        if (
+          method === "GET" &&
+          !signal.aborted &&
+          attempt === 0 &&
+          closedConnectionCodes.has(code ?? "")
+        )
+          continue;
         throw error;
       }
       if (response.ok) return response;
       const retryAfter = Number(response.headers.get("retry-after") ?? Number.NaN);
-      if (attempt < MAX_RETRIES && retryAfter >= 0 && (response.status === 429 || response.status >= 500)) {
+      if (
+        attempt < MAX_RETRIES &&
+        retryAfter >= 0 &&
+        (response.status === 429 || response.status >= 500)
+      ) {
         await response.arrayBuffer();
         await wait(realClock, retryAfter * 1000, signal);
         if (!signal.aborted) continue;
@@ -334,17 +443,24 @@ export class HttpTransport implements ApiTransport {
     if (!tokenFile) return token;
     if (!this.#token || now >= this.#token.until) {
       try {
-        this.#token = { value: (await readFile(tokenFile, "utf8")).trim(), until: now + TOKEN_LIFETIME };
+        this.#token = {
+          value: (await readFile(tokenFile, "utf8")).trim(),
+          until: now + TOKEN_LIFETIME,
+        };
       } catch (error) {
         // Keep the previous token while the file is being replaced.
-        if (!this.#token) throw new Error(`cannot read the bearer token file ${tokenFile}`, { cause: error });
+        if (!this.#token)
+          throw new Error(`cannot read the bearer token file ${tokenFile}`, { cause: error });
       }
     }
     return this.#token.value;
   }
 }
 
-/** Like `AbortSignal.timeout`. Node.js 20 garbage collects a timeout that only `AbortSignal.any` refers to, unless it has a listener. */
+/**
+ * Like `AbortSignal.timeout`. Node.js 20 garbage collects a timeout that only `AbortSignal.any`
+ * refers to, unless it has a listener.
+ */
 function timeoutSignal(ms: number): AbortSignal {
   const signal = AbortSignal.timeout(ms);
   if (!isBun) signal.addEventListener("abort", () => {}, { once: true });
@@ -358,7 +474,12 @@ function stripManagedFields(object: unknown): void {
 }
 
 /** Bun's error codes for a pooled connection that the server has closed. */
-const closedConnectionCodes = new Set(["ECONNRESET", "ConnectionClosed", "HTTP2GoAway", "HTTP2RefusedStream"]);
+const closedConnectionCodes = new Set([
+  "ECONNRESET",
+  "ConnectionClosed",
+  "HTTP2GoAway",
+  "HTTP2RefusedStream",
+]);
 
 function writeQuery(options?: WriteOptions): string {
   if (!options) return "";
@@ -375,7 +496,8 @@ async function statusErrorOf(response: Response): Promise<StatusError> {
   const text = await response.text();
   try {
     const status = JSON.parse(text) as Status;
-    if (status?.kind === "Status") return new StatusError({ ...status, code: status.code ?? response.status });
+    if (status?.kind === "Status")
+      return new StatusError({ ...status, code: status.code ?? response.status });
   } catch {
     // Not a Status: the text itself is the message.
   }
@@ -384,7 +506,8 @@ async function statusErrorOf(response: Response): Promise<StatusError> {
     apiVersion: "v1",
     metadata: {},
     status: "Failure",
-    message: text.trim().slice(0, 2048) || response.statusText || `the server answered ${response.status}`,
+    message:
+      text.trim().slice(0, 2048) || response.statusText || `the server answered ${response.status}`,
     reason: reasons[response.status] ?? "Unknown",
     code: response.status,
   } as Status);

@@ -18,7 +18,9 @@ const factory = (api: ApiTransport, streamInitial = false) => {
   return f;
 };
 
-const map = (name: string, labels: Record<string, string> = {}): coreV1.ConfigMap => ({ metadata: { name, namespace: "default", labels } });
+const map = (name: string, labels: Record<string, string> = {}): coreV1.ConfigMap => ({
+  metadata: { name, namespace: "default", labels },
+});
 
 test("reports the initial objects and then each change, in order and without copying", async () => {
   const api = new MemoryApi();
@@ -29,7 +31,8 @@ test("reports the initial objects and then each change, in order and without cop
   const events: string[] = [];
   informer.on({
     add: (o, initial) => events.push(`add ${o.metadata.name} ${initial}`),
-    update: (before, after) => events.push(`update ${before.metadata.resourceVersion}→${after.metadata.resourceVersion}`),
+    update: (before, after) =>
+      events.push(`update ${before.metadata.resourceVersion}→${after.metadata.resourceVersion}`),
     delete: (o, { stale }) => events.push(`delete ${o.metadata.name} ${stale}`),
   });
   f.start();
@@ -46,7 +49,9 @@ test("reports the initial objects and then each change, in order and without cop
 test("finds by namespace and by index, also when labels move an object", async () => {
   const api = new MemoryApi();
   const f = factory(api);
-  const informer = f.for(configMaps).addIndex("app", (m) => (m.metadata.labels?.app ? [m.metadata.labels.app] : []));
+  const informer = f
+    .for(configMaps)
+    .addIndex("app", (m) => (m.metadata.labels?.app ? [m.metadata.labels.app] : []));
   f.start();
   await f.synced();
   const maps = resource(api, configMaps, "default");
@@ -86,7 +91,9 @@ test("relists when its resourceVersion has expired, and reports missed deletions
   let broken = false;
   const flaky: ApiTransport = Object.create(api, {
     watch: {
-      value: async function* (...args: Parameters<ApiTransport["watch"]>): AsyncGenerator<WatchEvent> {
+      value: async function* (
+        ...args: Parameters<ApiTransport["watch"]>
+      ): AsyncGenerator<WatchEvent> {
         if (broken) throw gone("too old resource version");
         const events = api.watch(args[0], args[1], args[2])[Symbol.asyncIterator]();
         for (;;) {
@@ -122,7 +129,9 @@ test("relists when its resourceVersion has expired, and reports missed deletions
 
 test("streams its first state where the server can, and lists where it can't", async () => {
   const seen: string[] = [];
-  const object = (name: string, version: string) => ({ metadata: { name, namespace: "default", resourceVersion: version, uid: name } });
+  const object = (name: string, version: string) => ({
+    metadata: { name, namespace: "default", resourceVersion: version, uid: name },
+  });
   const streaming = {
     list: () => {
       throw new Error("should not list");
@@ -132,7 +141,12 @@ test("streams its first state where the server can, and lists where it can't", a
       yield { type: "ADDED", object: object("a", "1") };
       yield { type: "ADDED", object: object("b", "2") };
       expect(seen).toEqual([]);
-      yield { type: "BOOKMARK", object: { metadata: { resourceVersion: "5", annotations: { "k8s.io/initial-events-end": "true" } } } };
+      yield {
+        type: "BOOKMARK",
+        object: {
+          metadata: { resourceVersion: "5", annotations: { "k8s.io/initial-events-end": "true" } },
+        },
+      };
       await new Promise((resolve) => signal.addEventListener("abort", resolve));
     },
   } as unknown as ApiTransport;
@@ -145,11 +159,15 @@ test("streams its first state where the server can, and lists where it can't", a
   expect(informer.resourceVersion).toBe("5");
 
   const api = new MemoryApi();
-  await resource(api, pods, "default").create({ metadata: { name: "p" }, spec: { containers: [] } });
+  await resource(api, pods, "default").create({
+    metadata: { name: "p" },
+    spec: { containers: [] },
+  });
   const old = Object.create(api, {
     watch: {
       value: (target: never, options: { sendInitialEvents?: boolean }, signal: AbortSignal) => {
-        if (options.sendInitialEvents) throw Object.assign(gone("x"), { status: { code: 422, reason: "Invalid" } });
+        if (options.sendInitialEvents)
+          throw Object.assign(gone("x"), { status: { code: 422, reason: "Invalid" } });
         return api.watch(target, options, signal);
       },
     },
@@ -184,7 +202,11 @@ test("reports when the API server is down, and when it is back", async () => {
 });
 
 test("the cache converges to the API server's state after any sequence of changes", async () => {
-  const step = fc.record({ name: fc.constantFrom("a", "b", "c", "d"), op: fc.constantFrom("create", "patch", "delete"), value: fc.nat(9) });
+  const step = fc.record({
+    name: fc.constantFrom("a", "b", "c", "d"),
+    op: fc.constantFrom("create", "patch", "delete"),
+    value: fc.nat(9),
+  });
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 60 }), async (steps) => {
       const api = new MemoryApi();
@@ -213,7 +235,9 @@ test("the cache converges to the API server's state after any sequence of change
       }
       await f.synced();
       const truth = (await maps.list()).items;
-      await untilTrue(() => mirror.size === truth.length && truth.every((o) => mirror.get(keyOf(o)) === o));
+      await untilTrue(
+        () => mirror.size === truth.length && truth.every((o) => mirror.get(keyOf(o)) === o),
+      );
       await f.stop();
     }),
     { numRuns: 30 },

@@ -1,4 +1,5 @@
-// Reflector and shared informers (k8s.io/client-go/tools/cache): one list and watch per collection, shared by all handlers.
+// Reflector and shared informers (k8s.io/client-go/tools/cache): one list and watch per collection,
+// shared by all handlers.
 import type { GroupVersionResource, KubeObject } from "../api/object.ts";
 import { isForbidden, isGone, isNotFound, isReason, StatusError } from "../api/status.ts";
 import { type Logger, logger } from "../platform/log.ts";
@@ -15,7 +16,10 @@ export interface Handler<T> {
   add?(object: T, initial: boolean): void;
   /** Also called for changes that a relist finds. */
   update?(before: T, after: T): void;
-  /** `stale` means that a relist found the object missing (DeletedFinalStateUnknown), so `last` may not be its final state. */
+  /**
+   * `stale` means that a relist found the object missing (DeletedFinalStateUnknown), so `last` may
+   * not be its final state.
+   */
   delete?(last: T, tombstone: { stale: boolean }): void;
 }
 
@@ -27,14 +31,18 @@ export interface Selection {
 }
 
 export interface Transform<T> {
-  /** Trims an object before it is cached, like client-go's TransformFunc. It must keep the metadata. */
+  /**
+   * Trims an object before it is cached, like client-go's TransformFunc. It must keep the metadata.
+   */
   keep?(object: T): T;
 }
 
 export interface InformerOptions extends Selection {
   clock?: Clock;
   log?: Logger;
-  /** Gets the initial objects from a streaming list (WatchList, KEP-3157) instead of a LIST request. */
+  /**
+   * Gets the initial objects from a streaming list (WatchList, KEP-3157) instead of a LIST request.
+   */
   streamInitial?: boolean;
   /** Called with the error when a list or watch fails, and with undefined on recovery. */
   onTrouble?(errorMessage: string | undefined): void;
@@ -53,8 +61,8 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
   /** Resolves when the handlers have seen the first list. */
   readonly synced: Promise<void>;
   /**
-   * Resolves if the server does not serve the collection or cannot read it, for example without its KMS plugin. The
-   * informer keeps retrying.
+   * Resolves if the server does not serve the collection or cannot read it, for example without its
+   * KMS plugin. The informer keeps retrying.
    */
   readonly unserved: Promise<void>;
   readonly #unserved = Promise.withResolvers<void>();
@@ -73,7 +81,11 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
   #resourceVersion = "";
   #streamInitial: boolean;
 
-  constructor(transport: ApiTransport, of: GroupVersionResource & { item?: T }, options: InformerOptions & Transform<T> = {}) {
+  constructor(
+    transport: ApiTransport,
+    of: GroupVersionResource & { item?: T },
+    options: InformerOptions & Transform<T> = {},
+  ) {
     this.#transport = transport;
     this.#transform = options.keep ?? ((object) => object);
     this.#target = {
@@ -108,7 +120,10 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
     return this;
   }
 
-  /** Calls the handler for each cached object, and then for each change. Returns a function that removes it. */
+  /**
+   * Calls the handler for each cached object, and then for each change. Returns a function that
+   * removes it.
+   */
   on(handler: Handler<T>): () => void {
     this.#handlers.add(handler);
     for (const object of this.#store.list()) this.#call(() => handler.add?.(object, true));
@@ -157,14 +172,21 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         };
         const events = await this.#watch(!listed, onInitialEventsEnd, reportRecovery);
         // Back off if the watch ended immediately without events, to avoid a busy loop.
-        if (events === 0 && this.#clock.now() - startedAt < 1000) await waitToRetry(this.#clock, backoff.next(), signal);
+        if (events === 0 && this.#clock.now() - startedAt < 1000)
+          await waitToRetry(this.#clock, backoff.next(), signal);
         else onSuccess();
       } catch (error) {
         if (signal.aborted) return;
-        // A 410 Gone shows that the server is responding again, for example after a restart, so reset the backoff.
+        // A 410 Gone shows that the server is responding again, for example after a restart, so
+        // reset the backoff.
         if (isGone(error) && listed) backoff.reset();
         if (isGone(error)) listed = false;
-        else if (!listed && this.#streamInitial && error instanceof StatusError && (error.code === 400 || error.code === 422)) {
+        else if (
+          !listed &&
+          this.#streamInitial &&
+          error instanceof StatusError &&
+          (error.code === 400 || error.code === 422)
+        ) {
           this.#streamInitial = false; // The API server predates KEP-3157.
           continue;
         }
@@ -179,18 +201,32 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         }
         const { onForbidden } = this.#options;
         if (onForbidden && isForbidden(error)) onForbidden(error as StatusError);
-        else if (isGone(error)) this.#log.info("Watch expired; will list again", { resource: this.#target.resource, err: message }, 2);
+        else if (isGone(error))
+          this.#log.info(
+            "Watch expired; will list again",
+            { resource: this.#target.resource, err: message },
+            2,
+          );
         // The resource's CRD was deleted.
         else if (this.#hasSynced && isNotFound(error))
-          this.#log.info("Resource is no longer served; will retry", { resource: this.#target.resource }, 2);
-        else this.#log.warn(`Failed ${operation}; will retry`, { err: message, in: `${Math.round(delay)}ms` });
+          this.#log.info(
+            "Resource is no longer served; will retry",
+            { resource: this.#target.resource },
+            2,
+          );
+        else
+          this.#log.warn(`Failed ${operation}; will retry`, {
+            err: message,
+            in: `${Math.round(delay)}ms`,
+          });
         await waitToRetry(this.#clock, delay, signal);
       }
     }
   }
 
   async #list(): Promise<void> {
-    // The first list may come from the watch cache ("0"). A relist must not go back in time, so it is a consistent read.
+    // The first list may come from the watch cache ("0"). A relist must not go back in time, so it
+    // is a consistent read.
     const list = await this.#transport.list<T>(this.#target, {
       resourceVersion: this.#hasSynced ? "" : "0",
       ...this.#selectors(),
@@ -201,11 +237,18 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
 
   #selectors(): Pick<Selection, "labelSelector" | "fieldSelector"> {
     const { labelSelector, fieldSelector } = this.#options;
-    return { ...(labelSelector ? { labelSelector } : {}), ...(fieldSelector ? { fieldSelector } : {}) };
+    return {
+      ...(labelSelector ? { labelSelector } : {}),
+      ...(fieldSelector ? { fieldSelector } : {}),
+    };
   }
 
   /** Runs one watch until the server closes it, and returns the number of events received. */
-  async #watch(withInitialEvents: boolean, onInitialEventsEnd: () => void, opened: () => void): Promise<number> {
+  async #watch(
+    withInitialEvents: boolean,
+    onInitialEventsEnd: () => void,
+    opened: () => void,
+  ): Promise<number> {
     let initial: T[] | undefined = withInitialEvents ? [] : undefined;
     let count = 0;
     const events = this.#transport.watch<T>(
@@ -311,16 +354,22 @@ export class InformerFactory implements AsyncDisposable {
   readonly #errors = new Map<string, string>();
   #started = false;
 
-  constructor(transport: ApiTransport, options: Omit<InformerOptions, keyof Selection | "onTrouble"> = {}) {
+  constructor(
+    transport: ApiTransport,
+    options: Omit<InformerOptions, keyof Selection | "onTrouble"> = {},
+  ) {
     this.transport = transport;
     this.#options = options;
   }
 
   /**
-   * Returns the shared informer, creating it if necessary. It starts immediately if the factory has started. Only the
-   * first caller's `keep` is used.
+   * Returns the shared informer, creating it if necessary. It starts immediately if the factory has
+   * started. Only the first caller's `keep` is used.
    */
-  for<T extends KubeObject>(of: GroupVersionResource & { item?: T }, selection: Selection & Transform<T> = {}): Informer<T> {
+  for<T extends KubeObject>(
+    of: GroupVersionResource & { item?: T },
+    selection: Selection & Transform<T> = {},
+  ): Informer<T> {
     const key = JSON.stringify([
       of.group,
       of.version,
@@ -372,7 +421,9 @@ export class InformerFactory implements AsyncDisposable {
 
   /** Like `synced`, but does not wait for collections that are not served. */
   async settled(): Promise<void> {
-    await Promise.all([...this.#informers.values()].map((i) => Promise.race([i.synced, i.unserved])));
+    await Promise.all(
+      [...this.#informers.values()].map((i) => Promise.race([i.synced, i.unserved])),
+    );
   }
 
   /** The error of a failing list or watch, if any. */

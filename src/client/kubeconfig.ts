@@ -1,5 +1,6 @@
-// kubeconfig files (https://kubernetes.io/docs/concepts/configuration/organize-cluster-access-kubeconfig/)
-// and the in-cluster configuration, as a RestConfig.
+// kubeconfig files
+// (https://kubernetes.io/docs/concepts/configuration/organize-cluster-access-kubeconfig/) and the
+// in-cluster configuration, as a RestConfig.
 import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
@@ -45,7 +46,8 @@ export interface Kubeconfig {
   contexts?: { name: string; context: Context }[];
 }
 
-const strings = (...names: string[]): Fields => Object.fromEntries(names.map((name) => [name, "string"]));
+const strings = (...names: string[]): Fields =>
+  Object.fromEntries(names.map((name) => [name, "string"]));
 
 /** The fields that are read. Like kubectl, we ignore others. */
 const kubeconfigShape: Fields = {
@@ -54,7 +56,13 @@ const kubeconfigShape: Fields = {
     {
       name: "string",
       cluster: {
-        ...strings("server", "certificate-authority", "certificate-authority-data", "tls-server-name", "proxy-url"),
+        ...strings(
+          "server",
+          "certificate-authority",
+          "certificate-authority-data",
+          "tls-server-name",
+          "proxy-url",
+        ),
         "insecure-skip-tls-verify": "boolean",
       },
     },
@@ -63,7 +71,12 @@ const kubeconfigShape: Fields = {
     {
       name: "string",
       user: {
-        ...strings("client-certificate", "client-certificate-data", "client-key", "client-key-data"),
+        ...strings(
+          "client-certificate",
+          "client-certificate-data",
+          "client-key",
+          "client-key-data",
+        ),
         ...strings("token", "tokenFile", "username", "password", "as", "as-uid"),
         "as-groups": ["string"],
         exec: strings("command"),
@@ -84,21 +97,31 @@ export interface KubeconfigOptions {
 const IN_CLUSTER_ROOT = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /**
- * Reads a kubeconfig file and resolves its context. Relative paths in it are relative to its directory.
+ * Reads a kubeconfig file and resolves its context. Relative paths in it are relative to its
+ * directory.
  * @throws Error naming the file and the entry that is missing or unsupported
  */
-export async function loadKubeconfig(file: string, options: KubeconfigOptions = {}): Promise<RestConfig> {
+export async function loadKubeconfig(
+  file: string,
+  options: KubeconfigOptions = {},
+): Promise<RestConfig> {
   let text: string;
   try {
     text = readTextFile(file);
   } catch (error) {
-    throw new Error(`cannot read kubeconfig ${file}: ${(error as Error).message}`, { cause: error });
+    throw new Error(`cannot read kubeconfig ${file}: ${(error as Error).message}`, {
+      cause: error,
+    });
   }
   return parseKubeconfig(text, file, options);
 }
 
 /** Like loadKubeconfig, from text. `file` is used for errors and relative paths. */
-export async function parseKubeconfig(text: string, file: string, options: KubeconfigOptions = {}): Promise<RestConfig> {
+export async function parseKubeconfig(
+  text: string,
+  file: string,
+  options: KubeconfigOptions = {},
+): Promise<RestConfig> {
   return resolve(await readKubeconfig(text, file), file, options);
 }
 
@@ -106,16 +129,26 @@ export async function parseKubeconfig(text: string, file: string, options: Kubec
 export async function readKubeconfig(text: string, file: string): Promise<Kubeconfig> {
   let config: Kubeconfig | undefined;
   try {
-    const parsed = parseJson(text) ?? (await import("../api/config/documents.ts")).parseDocument(text, { allowDuplicates: true });
-    config = parsed === undefined ? undefined : validateShape<Kubeconfig>(parsed, kubeconfigShape, "ignore");
+    const parsed =
+      parseJson(text) ??
+      (await import("../api/config/documents.ts")).parseDocument(text, { allowDuplicates: true });
+    config =
+      parsed === undefined
+        ? undefined
+        : validateShape<Kubeconfig>(parsed, kubeconfigShape, "ignore");
   } catch (error) {
-    throw new Error(`kubeconfig ${file} is not valid: ${(error as Error).message}`, { cause: error });
+    throw new Error(`kubeconfig ${file} is not valid: ${(error as Error).message}`, {
+      cause: error,
+    });
   }
   if (config === undefined) throw new Error(`kubeconfig ${file} is empty`);
   return config;
 }
 
-/** Returns undefined if the text is not JSON. Generated kubeconfigs usually are, so this avoids loading the YAML parser. */
+/**
+ * Returns undefined if the text is not JSON. Generated kubeconfigs usually are, so this avoids
+ * loading the YAML parser.
+ */
 function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
@@ -126,8 +159,11 @@ function parseJson(text: string): unknown {
 
 function resolve(config: Kubeconfig, file: string, options: KubeconfigOptions): RestConfig {
   const contextName = options.context ?? config["current-context"];
-  const context = contextName ? config.contexts?.find((c) => c.name === contextName)?.context : undefined;
-  if (contextName && !context) throw new Error(`context ${JSON.stringify(contextName)} does not exist in kubeconfig ${file}`);
+  const context = contextName
+    ? config.contexts?.find((c) => c.name === contextName)?.context
+    : undefined;
+  if (contextName && !context)
+    throw new Error(`context ${JSON.stringify(contextName)} does not exist in kubeconfig ${file}`);
   const cluster = context
     ? config.clusters?.find((c) => c.name === context.cluster)?.cluster
     : config.clusters?.length === 1
@@ -146,28 +182,46 @@ function resolve(config: Kubeconfig, file: string, options: KubeconfigOptions): 
     : config.users?.length === 1
       ? config.users[0]!.user
       : undefined;
-  if (context?.user && !user) throw new Error(`user ${JSON.stringify(context.user)} does not exist in kubeconfig ${file}`);
+  if (context?.user && !user)
+    throw new Error(`user ${JSON.stringify(context.user)} does not exist in kubeconfig ${file}`);
   if (user?.exec)
     throw new Error(
       `user ${JSON.stringify(context?.user ?? "")} in kubeconfig ${file} gets credentials from the plugin ${JSON.stringify(user.exec.command ?? "")}, which is not supported; use a client certificate or a token`,
     );
   if (user?.["auth-provider"])
-    throw new Error(`auth-provider ${JSON.stringify(user["auth-provider"].name ?? "")} in kubeconfig ${file} is not supported`);
+    throw new Error(
+      `auth-provider ${JSON.stringify(user["auth-provider"].name ?? "")} in kubeconfig ${file} is not supported`,
+    );
 
   const resolvePath = (path: string) => (isAbsolute(path) ? path : join(dirname(file), path));
-  const pem = (data: string | undefined, path: string | undefined, what: string): string | undefined => {
+  const pem = (
+    data: string | undefined,
+    path: string | undefined,
+    what: string,
+  ): string | undefined => {
     if (data) return Buffer.from(data, "base64").toString("utf8");
     if (!path) return undefined;
     try {
       return readFileSync(resolvePath(path), "utf8");
     } catch (error) {
-      throw new Error(`cannot read ${what} ${resolvePath(path)} of kubeconfig ${file}: ${(error as Error).message}`, { cause: error });
+      throw new Error(
+        `cannot read ${what} ${resolvePath(path)} of kubeconfig ${file}: ${(error as Error).message}`,
+        { cause: error },
+      );
     }
   };
   const restConfig: RestConfig = {
     server,
-    ca: pem(cluster?.["certificate-authority-data"], cluster?.["certificate-authority"], "certificate-authority"),
-    cert: pem(user?.["client-certificate-data"], user?.["client-certificate"], "client-certificate"),
+    ca: pem(
+      cluster?.["certificate-authority-data"],
+      cluster?.["certificate-authority"],
+      "certificate-authority",
+    ),
+    cert: pem(
+      user?.["client-certificate-data"],
+      user?.["client-certificate"],
+      "client-certificate",
+    ),
     key: pem(user?.["client-key-data"], user?.["client-key"], "client-key"),
     token: user?.token,
     tokenFile: user?.tokenFile ? resolvePath(user.tokenFile) : undefined,
@@ -176,14 +230,21 @@ function resolve(config: Kubeconfig, file: string, options: KubeconfigOptions): 
     insecureSkipTlsVerify: cluster?.["insecure-skip-tls-verify"],
     tlsServerName: cluster?.["tls-server-name"],
     proxyUrl: cluster?.["proxy-url"] || undefined,
-    impersonate: user?.as ? { user: user.as, groups: user["as-groups"], uid: user["as-uid"] } : undefined,
+    impersonate: user?.as
+      ? { user: user.as, groups: user["as-groups"], uid: user["as-uid"] }
+      : undefined,
     namespace: context?.namespace,
   };
-  return Object.fromEntries(Object.entries(restConfig).filter(([, v]) => v !== undefined)) as unknown as RestConfig;
+  return Object.fromEntries(
+    Object.entries(restConfig).filter(([, v]) => v !== undefined),
+  ) as unknown as RestConfig;
 }
 
 /** Reads a pod's service account mount and environment. Throws outside a pod. */
-export function inClusterConfig(env: Record<string, string | undefined> = process.env, root = IN_CLUSTER_ROOT): RestConfig {
+export function inClusterConfig(
+  env: Record<string, string | undefined> = process.env,
+  root = IN_CLUSTER_ROOT,
+): RestConfig {
   const host = env.KUBERNETES_SERVICE_HOST;
   const port = env.KUBERNETES_SERVICE_PORT;
   if (!host || !port) {
@@ -204,7 +265,10 @@ export function inClusterConfig(env: Record<string, string | undefined> = proces
  * The configuration a component or tool should use: the given file, else the
  * first file of $KUBECONFIG, else the in-cluster configuration, else ~/.kube/config.
  */
-export async function defaultConfig(file?: string, options?: KubeconfigOptions): Promise<RestConfig> {
+export async function defaultConfig(
+  file?: string,
+  options?: KubeconfigOptions,
+): Promise<RestConfig> {
   if (file) return loadKubeconfig(file, options);
   const listed = process.env.KUBECONFIG?.split(":").find((f) => f && existsSync(f));
   if (listed) return loadKubeconfig(listed, options);

@@ -51,7 +51,9 @@ test("an informer starts from the last known objects, and lists again when the s
 test("a consistent list, another selection and a damaged file get no stale or empty answer", async () => {
   isDown = true;
   await expect(connect().list(nodes)).rejects.toThrow("unreachable");
-  await expect(connect().list(nodes, { resourceVersion: "0", labelSelector: "a" })).rejects.toThrow("unreachable");
+  await expect(connect().list(nodes, { resourceVersion: "0", labelSelector: "a" })).rejects.toThrow(
+    "unreachable",
+  );
   writeFileSync(join(dir, readdirSync(dir)[0]!), "[{");
   await expect(connect().list(nodes, { resourceVersion: "0" })).rejects.toThrow("unreachable");
 });

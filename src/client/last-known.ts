@@ -1,5 +1,6 @@
-// Saves the informers' objects to disk, and serves them from there if the process starts while the API server is down.
-// This lets a node restore its routes, Services and policies without its components having to handle the outage.
+// Saves the informers' objects to disk, and serves them from there if the process starts while the
+// API server is down. This lets a node restore its routes, Services and policies without its
+// components having to handle the outage.
 import { createHash } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { rm } from "node:fs/promises";
@@ -19,12 +20,19 @@ const log = logger("informer");
 const DISK_RESOURCE_VERSION = "stored";
 /** Milliseconds between a change and its write. */
 const WRITE_DELAY = 500;
-/** The average write rate limit per collection, in bytes per millisecond. It limits CPU use and flash wear for large collections. */
+/**
+ * The average write rate limit per collection, in bytes per millisecond. It limits CPU use and
+ * flash wear for large collections.
+ */
 const WRITE_RATE = 20;
 
-/** Drops the spec of a CRD, because its schemas can take megabytes. The CRD informers drop them too. */
+/**
+ * Drops the spec of a CRD, because its schemas can take megabytes. The CRD informers drop them too.
+ */
 const withoutCrdSpec = (object: KubeObject): KubeObject =>
-  object.kind === "CustomResourceDefinition" ? ({ ...object, spec: undefined } as KubeObject) : object;
+  object.kind === "CustomResourceDefinition"
+    ? ({ ...object, spec: undefined } as KubeObject)
+    : object;
 
 function readObjects(file: string): KubeObject[] | undefined {
   try {
@@ -35,7 +43,10 @@ function readObjects(file: string): KubeObject[] | undefined {
   }
 }
 
-/** Mirrors one collection to a file. It shares its in-memory objects with the informers instead of copying them. */
+/**
+ * Mirrors one collection to a file. It shares its in-memory objects with the informers instead of
+ * copying them.
+ */
 class Mirror {
   /** The abort signals of the informers that use the collection. */
   readonly informerSignals = new Set<AbortSignal>();
@@ -51,21 +62,32 @@ class Mirror {
   }
 
   scheduleFlush(): void {
-    this.#timer ??= this.#clock.after(Math.max(WRITE_DELAY, this.#notBefore - this.#clock.elapsed()), () => this.flush());
+    this.#timer ??= this.#clock.after(
+      Math.max(WRITE_DELAY, this.#notBefore - this.#clock.elapsed()),
+      () => this.flush(),
+    );
   }
 
   flush(): void {
     if (!this.#timer) return;
     this.#timer.cancel();
     this.#timer = undefined;
-    const text = stringifyJson(Array.from(this.objects.values(), (o) => ({ ...o, metadata: { ...o.metadata, managedFields: undefined } })));
+    const text = stringifyJson(
+      Array.from(this.objects.values(), (o) => ({
+        ...o,
+        metadata: { ...o.metadata, managedFields: undefined },
+      })),
+    );
     this.#notBefore = this.#clock.elapsed() + text.length / WRITE_RATE;
     try {
       writeAtomic(this.#file, text, 0o600);
     } catch (error) {
       log.info("Failed to save a copy of API objects", { file: this.#file, err: error }, 1);
-      // Delete the stale file. Otherwise a restart during an outage would replace the kernel's current policies with outdated policies.
-      void rm(this.#file, { force: true }).catch((cause: unknown) => log.error("Failed to delete an outdated copy of API objects", cause));
+      // Delete the stale file. Otherwise a restart during an outage would replace the kernel's
+      // current policies with outdated policies.
+      void rm(this.#file, { force: true }).catch((cause: unknown) =>
+        log.error("Failed to delete an outdated copy of API objects", cause),
+      );
     }
   }
 }
@@ -77,15 +99,25 @@ export interface OfflineCacheOptions {
   clock?: Clock;
 }
 
-export function withOfflineCache(inner: ApiTransport, { dir, isApiServerDown, clock = realClock }: OfflineCacheOptions): ApiTransport {
+export function withOfflineCache(
+  inner: ApiTransport,
+  { dir, isApiServerDown, clock = realClock }: OfflineCacheOptions,
+): ApiTransport {
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   const mirrors = new Map<string, Mirror>();
-  const fileOf = ({ group, version, resource, namespace }: Target, { labelSelector, fieldSelector }: ListOptions): string => {
-    const hash = createHash("sha256").update(JSON.stringify([group, version, namespace, labelSelector, fieldSelector]));
+  const fileOf = (
+    { group, version, resource, namespace }: Target,
+    { labelSelector, fieldSelector }: ListOptions,
+  ): string => {
+    const hash = createHash("sha256").update(
+      JSON.stringify([group, version, namespace, labelSelector, fieldSelector]),
+    );
     return join(dir, `${resource}-${hash.digest("hex").slice(0, 12)}.json`);
   };
   const lastKnown = (file: string): KubeObject[] | undefined =>
-    isApiServerDown() ? (mirrors.get(file)?.objects.values().toArray() ?? readObjects(file)) : undefined;
+    isApiServerDown()
+      ? (mirrors.get(file)?.objects.values().toArray() ?? readObjects(file))
+      : undefined;
   const requireOnline = (): ApiTransport => {
     if (isApiServerDown()) throw new Error("the API server is unreachable");
     return inner;
@@ -93,10 +125,15 @@ export function withOfflineCache(inner: ApiTransport, { dir, isApiServerDown, cl
 
   async function list(target: Target, options: ListOptions = {}): Promise<KubeList<KubeObject>> {
     // Only informers pass a resourceVersion. It is "0" for their first list, which may be stale.
-    if (options.resourceVersion === undefined || target.resource === "secrets") return requireOnline().list(target, options);
+    if (options.resourceVersion === undefined || target.resource === "secrets")
+      return requireOnline().list(target, options);
     const file = fileOf(target, options);
     const items = options.resourceVersion === "0" ? lastKnown(file) : undefined;
-    if (items) return { metadata: { resourceVersion: DISK_RESOURCE_VERSION }, items } as KubeList<KubeObject>;
+    if (items)
+      return {
+        metadata: { resourceVersion: DISK_RESOURCE_VERSION },
+        items,
+      } as KubeList<KubeObject>;
     const listed = await requireOnline().list(target, options);
     const mirror = mirrors.getOrInsertComputed(file, () => new Mirror(file, clock));
     mirror.objects.clear();
@@ -116,20 +153,27 @@ export function withOfflineCache(inner: ApiTransport, { dir, isApiServerDown, cl
     return mirror;
   }
 
-  async function* watch(target: Target, options: WatchOptions, signal: AbortSignal): AsyncIterable<WatchEvent> {
+  async function* watch(
+    target: Target,
+    options: WatchOptions,
+    signal: AbortSignal,
+  ): AsyncIterable<WatchEvent> {
     const mirror = retainMirror(fileOf(target, options), signal);
     const api = requireOnline();
-    if (options.resourceVersion === DISK_RESOURCE_VERSION) throw gone("the last list came from disk");
+    if (options.resourceVersion === DISK_RESOURCE_VERSION)
+      throw gone("the last list came from disk");
     for await (const event of api.watch(target, options, signal)) {
       if (event.type === "DELETED") mirror?.objects.delete(keyOf(event.object));
-      else if (event.type !== "BOOKMARK") mirror?.objects.set(keyOf(event.object), withoutCrdSpec(event.object));
+      else if (event.type !== "BOOKMARK")
+        mirror?.objects.set(keyOf(event.object), withoutCrdSpec(event.object));
       if (event.type !== "BOOKMARK") mirror?.scheduleFlush();
       yield event;
     }
   }
 
   const get: ApiTransport["get"] = async (target, options) =>
-    (lastKnown(fileOf(target, { fieldSelector: `metadata.name=${target.name}` }))?.[0] as never) ?? requireOnline().get(target, options);
+    (lastKnown(fileOf(target, { fieldSelector: `metadata.name=${target.name}` }))?.[0] as never) ??
+    requireOnline().get(target, options);
 
   return {
     host: inner.host,

@@ -32,7 +32,8 @@ async function advance(clock: SimulatedClock, seconds: number): Promise<void> {
   }
 }
 
-const lease = (api: MemoryApi) => resource<coordinationV1.Lease>(api, leases, "kube-system").get("lock");
+const lease = (api: MemoryApi) =>
+  resource<coordinationV1.Lease>(api, leases, "kube-system").get("lock");
 
 test("one of two candidates leads, and the other takes over as soon as the lease is released", async () => {
   const clock = new SimulatedClock();
@@ -43,7 +44,11 @@ test("one of two candidates leads, and the other takes over as soon as the lease
   const b = candidate(api, clock, "b", log);
   await advance(clock, 60);
   expect(log).toEqual(["a leads"]);
-  expect((await lease(api)).spec).toMatchObject({ holderIdentity: "a", leaseDurationSeconds: 15, leaseTransitions: 0 });
+  expect((await lease(api)).spec).toMatchObject({
+    holderIdentity: "a",
+    leaseDurationSeconds: 15,
+    leaseTransitions: 0,
+  });
   a.stop();
   await settle();
   expect((await lease(api)).spec.holderIdentity).toBe("");
@@ -66,7 +71,8 @@ test("a leader that can't renew stops before another may take over", async () =>
   await advance(clock, 4);
   let stoppedAt = 0;
   api.beforeWrite = (verb, _, object) => {
-    if (verb === "update" && (object as coordinationV1.Lease).spec.holderIdentity === "a") throw internalError("cut off");
+    if (verb === "update" && (object as coordinationV1.Lease).spec.holderIdentity === "a")
+      throw internalError("cut off");
   };
   for (let i = 0; i < 60 && log.length < 3; i++) {
     await advance(clock, 0.5);
@@ -90,7 +96,9 @@ test("a leader whose requests hang stops before another may take over", async ()
   const update = api.update.bind(api);
   const never = new Promise<never>(() => {});
   api.update = (target, object) =>
-    (object as coordinationV1.Lease).spec.holderIdentity === "a" ? never : (update(target, object) as Promise<never>);
+    (object as coordinationV1.Lease).spec.holderIdentity === "a"
+      ? never
+      : (update(target, object) as Promise<never>);
   await advance(clock, 30);
   expect(log).toEqual(["a leads", "a stopped", "b leads"]);
   b.stop();
@@ -102,7 +110,9 @@ test("a leader that was too busy to renew in time continues, unless another has 
   class BusyClock extends SimulatedClock {
     until = 0;
     override after(ms: number, fn: () => void) {
-      return super.after(ms, () => (this.elapsed() < this.until ? void super.after(this.until - this.elapsed(), fn) : fn()));
+      return super.after(ms, () =>
+        this.elapsed() < this.until ? void super.after(this.until - this.elapsed(), fn) : fn(),
+      );
     }
   }
   const [mine, others] = [new BusyClock(), new SimulatedClock()];
@@ -133,9 +143,25 @@ test("a leader that was too busy to renew in time continues, unless another has 
 });
 
 test("inconsistent durations are rejected", () => {
-  const options = { namespace: "n", name: "l", identity: "i", onStartedLeading() {}, onStoppedLeading() {} };
-  expect(() => new LeaderElector(new MemoryApi(), { ...options, leaseDuration: 10_000, renewDeadline: 10_000 })).toThrow(RangeError);
-  expect(() => new LeaderElector(new MemoryApi(), { ...options, renewDeadline: 2_000, retryPeriod: 2_000 })).toThrow(RangeError);
+  const options = {
+    namespace: "n",
+    name: "l",
+    identity: "i",
+    onStartedLeading() {},
+    onStoppedLeading() {},
+  };
+  expect(
+    () =>
+      new LeaderElector(new MemoryApi(), {
+        ...options,
+        leaseDuration: 10_000,
+        renewDeadline: 10_000,
+      }),
+  ).toThrow(RangeError);
+  expect(
+    () =>
+      new LeaderElector(new MemoryApi(), { ...options, renewDeadline: 2_000, retryPeriod: 2_000 }),
+  ).toThrow(RangeError);
 });
 
 test("wall clock changes neither expire a live leader's lease nor extend a dead one's", async () => {
@@ -151,7 +177,8 @@ test("wall clock changes neither expire a live leader's lease nor extend a dead 
   expect(log).toEqual(["a leads"]);
   clock.stepWallClock(-7_200_000);
   api.beforeWrite = (verb, _, object) => {
-    if (verb === "update" && (object as coordinationV1.Lease).spec.holderIdentity === "a") throw internalError("cut off");
+    if (verb === "update" && (object as coordinationV1.Lease).spec.holderIdentity === "a")
+      throw internalError("cut off");
   };
   await advance(clock, 30);
   expect(log).toEqual(["a leads", "a stopped", "b leads"]);

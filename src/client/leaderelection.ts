@@ -37,7 +37,10 @@ export class LeaderElector {
   readonly #leaseDuration: number;
   readonly #renewDeadline: number;
   readonly #retryPeriod: number;
-  /** The last observed Lease, its spec as JSON, and the local monotonic time at which the spec was seen to change. */
+  /**
+   * The last observed Lease, its spec as JSON, and the local monotonic time at which the spec was
+   * seen to change.
+   */
   #observed: { lease?: coordinationV1.Lease; text: string; at: number } = { text: "", at: 0 };
   #reportedLeader: string | undefined;
 
@@ -51,7 +54,8 @@ export class LeaderElector {
     this.#leaseDuration = leaseDuration;
     this.#renewDeadline = renewDeadline;
     this.#retryPeriod = retryPeriod;
-    if (this.#leaseDuration <= this.#renewDeadline) throw new RangeError("leaseDuration must be greater than renewDeadline");
+    if (this.#leaseDuration <= this.#renewDeadline)
+      throw new RangeError("leaseDuration must be greater than renewDeadline");
     if (this.#renewDeadline <= JITTER_FACTOR * this.#retryPeriod)
       throw new RangeError("renewDeadline must be greater than retryPeriod*JitterFactor");
   }
@@ -66,7 +70,9 @@ export class LeaderElector {
       await wait(this.#clock, this.#retryPeriod * (1 + Math.random() * JITTER_FACTOR), signal);
     }
     if (signal.aborted && !this.isLeader) return;
-    this.#log.info("Successfully acquired lease", { lock: `${this.#options.namespace}/${this.#options.name}` });
+    this.#log.info("Successfully acquired lease", {
+      lock: `${this.#options.namespace}/${this.#options.name}`,
+    });
     const leading = new AbortController();
     const stopLeading = () => leading.abort();
     signal.addEventListener("abort", stopLeading, { once: true });
@@ -82,19 +88,24 @@ export class LeaderElector {
 
   async #renew(signal: AbortSignal): Promise<void> {
     const elapsed = () => this.#clock.elapsed();
-    // Other candidates count the lease's duration from when they see the renewal, which is after it was sent.
-    const deadlineAfter = (sentAt: number) => Math.min(elapsed() + this.#renewDeadline, sentAt + this.#leaseDuration);
+    // Other candidates count the lease's duration from when they see the renewal, which is after it
+    // was sent.
+    const deadlineAfter = (sentAt: number) =>
+      Math.min(elapsed() + this.#renewDeadline, sentAt + this.#leaseDuration);
     let deadline = deadlineAfter(elapsed());
     while (!signal.aborted) {
       const due = elapsed() + this.#retryPeriod;
       await wait(this.#clock, this.#retryPeriod, signal);
       if (signal.aborted) break;
       const sentAt = elapsed();
-      // After a stall, allow one more attempt. If another candidate has taken over, it fails with a conflict.
+      // After a stall, allow one more attempt. If another candidate has taken over, it fails with a
+      // conflict.
       if (sentAt - due > STALL_THRESHOLD) deadline = Math.max(deadline, sentAt + this.#retryPeriod);
       if (await this.#tryUntil(deadline)) deadline = deadlineAfter(sentAt);
       else if (elapsed() >= deadline) {
-        this.#log.error("Failed to renew lease", undefined, { lock: `${this.#options.namespace}/${this.#options.name}` });
+        this.#log.error("Failed to renew lease", undefined, {
+          lock: `${this.#options.namespace}/${this.#options.name}`,
+        });
         return;
       }
     }
@@ -107,7 +118,8 @@ export class LeaderElector {
     const expire = async () => {
       await wait(this.#clock, deadline - this.#clock.elapsed(), answered.signal);
       // After a stall, the response may be waiting unread.
-      if (this.#clock.elapsed() - deadline > STALL_THRESHOLD) await wait(this.#clock, this.#retryPeriod, answered.signal);
+      if (this.#clock.elapsed() - deadline > STALL_THRESHOLD)
+        await wait(this.#clock, this.#retryPeriod, answered.signal);
       return false;
     };
     try {
@@ -132,23 +144,39 @@ export class LeaderElector {
       let current: coordinationV1.Lease;
       try {
         // The leader updates its last written version, and reads only after a conflict.
-        current = this.isLeader ? this.#observed.lease! : await this.#transport.get<coordinationV1.Lease>({ ...leases, namespace, name });
+        current = this.isLeader
+          ? this.#observed.lease!
+          : await this.#transport.get<coordinationV1.Lease>({ ...leases, namespace, name });
       } catch (error) {
         if (!isNotFound(error)) throw error;
-        const created = { apiVersion: "coordination.k8s.io/v1", kind: "Lease", metadata: { namespace, name }, spec };
-        this.#observe(await this.#transport.create<coordinationV1.Lease>({ ...leases, namespace }, created));
+        const created = {
+          apiVersion: "coordination.k8s.io/v1",
+          kind: "Lease",
+          metadata: { namespace, name },
+          spec,
+        };
+        this.#observe(
+          await this.#transport.create<coordinationV1.Lease>({ ...leases, namespace }, created),
+        );
         return true;
       }
       this.#observe(current);
       const holder = current.spec.holderIdentity ?? "";
       const isHolder = holder === identity;
       const duration = (current.spec.leaseDurationSeconds ?? 0) * 1000;
-      if (!isHolder && holder !== "" && this.#observed.at + Math.max(duration, 1) > this.#clock.elapsed()) return false;
+      if (
+        !isHolder &&
+        holder !== "" &&
+        this.#observed.at + Math.max(duration, 1) > this.#clock.elapsed()
+      )
+        return false;
       spec.acquireTime = isHolder ? current.spec.acquireTime : spec.acquireTime;
       spec.leaseTransitions = (current.spec.leaseTransitions ?? 0) + (isHolder ? 0 : 1);
       const next = { ...current, spec: { ...current.spec, ...spec } };
       try {
-        this.#observe(await this.#transport.update<coordinationV1.Lease>({ ...leases, namespace, name }, next));
+        this.#observe(
+          await this.#transport.update<coordinationV1.Lease>({ ...leases, namespace, name }, next),
+        );
         return true;
       } catch (error) {
         // The observed lease may be stale, so read it before the next attempt.
@@ -158,7 +186,10 @@ export class LeaderElector {
     } catch (error) {
       this.#log.info(
         "Failed to acquire or renew the leader election lease",
-        { lock: `${namespace}/${name}`, err: error instanceof Error ? error.message : String(error) },
+        {
+          lock: `${namespace}/${name}`,
+          err: error instanceof Error ? error.message : String(error),
+        },
         2,
       );
       return false;
@@ -175,17 +206,28 @@ export class LeaderElector {
     this.#options.onNewLeader?.(holder);
   }
 
-  /** Clears the Lease's holder, so that another candidate can take over without waiting for the Lease to expire. */
+  /**
+   * Clears the Lease's holder, so that another candidate can take over without waiting for the
+   * Lease to expire.
+   */
   async #release(): Promise<void> {
     const { lease } = this.#observed;
     if (!lease || !this.isLeader) return;
     const { namespace, name } = this.#options;
     const now = microTimestamp(this.#clock.now());
-    const spec = { ...lease.spec, holderIdentity: "", leaseDurationSeconds: 1, renewTime: now, acquireTime: now };
+    const spec = {
+      ...lease.spec,
+      holderIdentity: "",
+      leaseDurationSeconds: 1,
+      renewTime: now,
+      acquireTime: now,
+    };
     try {
       await this.#transport.update({ ...leases, namespace, name }, { ...lease, spec });
     } catch (error) {
-      this.#log.warn("Failed to release the leader election lease", { err: error instanceof Error ? error.message : String(error) });
+      this.#log.warn("Failed to release the leader election lease", {
+        err: error instanceof Error ? error.message : String(error),
+      });
     }
     this.#observed = { text: "", at: 0 };
   }

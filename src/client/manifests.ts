@@ -20,7 +20,9 @@ export interface ApplyManifestsOptions {
 function dedented(text: string): string {
   const indents = text.match(/^ *(?=\S)/gm)?.map(({ length }) => length) ?? [];
   const indent = Math.min(...indents);
-  return indent > 0 && indent < Number.POSITIVE_INFINITY ? text.replace(new RegExp(`^ {${indent}}`, "gm"), "") : text;
+  return indent > 0 && indent < Number.POSITIVE_INFINITY
+    ? text.replace(new RegExp(`^ {${indent}}`, "gm"), "")
+    : text;
 }
 
 /** Parses manifests and flattens Lists. Throws a TypeError for anything but Kubernetes objects. */
@@ -31,50 +33,92 @@ export async function parseManifests(manifests: Manifests): Promise<KubeObject[]
   return parseManifestDocuments(dedented(manifests), { allowDuplicates: true }).flatMap(objectsIn);
 }
 
-/** Validates and flattens parsed manifests. Error messages omit field values, because they are logged and a manifest may be a Secret. */
+/**
+ * Validates and flattens parsed manifests. Error messages omit field values, because they are
+ * logged and a manifest may be a Secret.
+ */
 function objectsIn(manifests: unknown): KubeObject[] {
   if (Array.isArray(manifests)) return manifests.flatMap(objectsIn);
   if (typeof manifests !== "object" || manifests === null)
-    throw new TypeError(`a manifest is not an object: it is ${manifests === null ? "null" : `a ${typeof manifests}`}`);
+    throw new TypeError(
+      `a manifest is not an object: it is ${manifests === null ? "null" : `a ${typeof manifests}`}`,
+    );
   const object = manifests as KubeObject & { items?: object[] };
   if (object.kind?.endsWith("List") && Array.isArray(object.items)) return objectsIn(object.items);
   for (const field of ["apiVersion", "kind", "metadata"] as const)
     if (!object[field])
-      throw new TypeError(`a manifest has no ${field}: its fields are ${JSON.stringify(Object.keys(object)).slice(0, 200)}`);
-  if (!object.metadata.name) throw new TypeError(`a ${object.kind} has no metadata.name, which apply needs`);
+      throw new TypeError(
+        `a manifest has no ${field}: its fields are ${JSON.stringify(Object.keys(object)).slice(0, 200)}`,
+      );
+  if (!object.metadata.name)
+    throw new TypeError(`a ${object.kind} has no metadata.name, which apply needs`);
   return [object];
 }
 
 /**
- * Applies the objects in order. It waits for each CRD to be established, so that later objects can use it.
+ * Applies the objects in order. It waits for each CRD to be established, so that later objects can
+ * use it.
  * @throws TypeError for an invalid manifest, and StatusError if the server rejects one
  */
-export async function applyManifests(transport: ApiTransport, manifests: Manifests, options: ApplyManifestsOptions): Promise<KubeObject[]> {
+export async function applyManifests(
+  transport: ApiTransport,
+  manifests: Manifests,
+  options: ApplyManifestsOptions,
+): Promise<KubeObject[]> {
   const { fieldManager, namespace: defaultNamespace = "default" } = options;
   const applied: KubeObject[] = [];
   for (const object of await parseManifests(manifests)) {
     const of = await collectionOf(transport, object);
     const namespace = of.namespaced ? (object.metadata.namespace ?? defaultNamespace) : undefined;
     const metadata = namespace ? { ...object.metadata, namespace } : object.metadata;
-    const target = { group: of.group, version: of.version, resource: of.resource, namespace, name: object.metadata.name! };
-    applied.push(await transport.patch(target, "apply", { ...object, metadata }, { fieldManager, force: true }));
-    if (of.group === "apiextensions.k8s.io") await waitUntilEstablished(transport, object.metadata.name!);
+    const target = {
+      group: of.group,
+      version: of.version,
+      resource: of.resource,
+      namespace,
+      name: object.metadata.name!,
+    };
+    applied.push(
+      await transport.patch(
+        target,
+        "apply",
+        { ...object, metadata },
+        { fieldManager, force: true },
+      ),
+    );
+    if (of.group === "apiextensions.k8s.io")
+      await waitUntilEstablished(transport, object.metadata.name!);
   }
   return applied;
 }
 
 /** Resolves a manifest's kind through discovery. */
-async function collectionOf(transport: ApiTransport, { apiVersion = "", kind = "" }: KubeObject): Promise<Collection> {
+async function collectionOf(
+  transport: ApiTransport,
+  { apiVersion = "", kind = "" }: KubeObject,
+): Promise<Collection> {
   const gv = parseApiVersion(apiVersion);
   const path = gv.group ? `/apis/${gv.group}/${gv.version}` : `/api/${gv.version}`;
-  const unknownKind = new TypeError(`the cluster has no kind ${JSON.stringify(kind)} in ${JSON.stringify(apiVersion)}`);
+  const unknownKind = new TypeError(
+    `the cluster has no kind ${JSON.stringify(kind)} in ${JSON.stringify(apiVersion)}`,
+  );
   const list = await transport.raw(path).catch((error: unknown) => {
     throw isNotFound(error) ? unknownKind : error;
   });
-  const found = (list as metaV1.APIResourceList).resources.find((r) => r.kind === kind && !r.name.includes("/"));
+  const found = (list as metaV1.APIResourceList).resources.find(
+    (r) => r.kind === kind && !r.name.includes("/"),
+  );
   if (!found) throw unknownKind;
   return { ...gv, resource: found.name, kind, namespaced: found.namespaced };
 }
 
-const waitUntilEstablished = (transport: ApiTransport, name: string): Promise<CustomResourceDefinition> =>
-  waitFor(transport, builtin("apiextensions.k8s.io/v1/CustomResourceDefinition"), name, hasCondition("Established"));
+const waitUntilEstablished = (
+  transport: ApiTransport,
+  name: string,
+): Promise<CustomResourceDefinition> =>
+  waitFor(
+    transport,
+    builtin("apiextensions.k8s.io/v1/CustomResourceDefinition"),
+    name,
+    hasCondition("Established"),
+  );

@@ -11,10 +11,16 @@ interface PendingTimer {
 
 /** Event loop turns to wait after each timer, enough for an API write and its watch events. */
 const TURNS = 5;
-/** Limits the waits for I/O after one timer, so that a client that keeps writing cannot stop the clock. */
+/**
+ * Limits the waits for I/O after one timer, so that a client that keeps writing cannot stop the
+ * clock.
+ */
 const MAX_ROUNDS = 20;
 
-/** A clock that runs in real time, and that a test can advance. Timers that fall due meanwhile run in order. */
+/**
+ * A clock that runs in real time, and that a test can advance. Timers that fall due meanwhile run
+ * in order.
+ */
 export class OffsetClock implements Clock {
   #offset: number;
   readonly #pendingTimers = new Set<PendingTimer>();
@@ -22,7 +28,8 @@ export class OffsetClock implements Clock {
   #advancing: Promise<unknown> = Promise.resolve();
 
   /**
-   * @param pendingIo returns a promise that resolves when the pending I/O is done, or undefined if no I/O is pending
+   * @param pendingIo returns a promise that resolves when the pending I/O is done, or undefined if
+   *   no I/O is pending
    * @param offset the initial offset in milliseconds
    */
   constructor(pendingIo: () => Promise<unknown> | undefined = () => undefined, offset = 0) {
@@ -78,7 +85,8 @@ export class OffsetClock implements Clock {
 
   /** Advances the clock by `ms`, firing each due timer in order at its own time. */
   async advance(ms: number): Promise<void> {
-    if (typeof ms !== "number" || ms === Number.POSITIVE_INFINITY) throw new TypeError(`advance takes milliseconds: got ${String(ms)}`);
+    if (typeof ms !== "number" || ms === Number.POSITIVE_INFINITY)
+      throw new TypeError(`advance takes milliseconds: got ${String(ms)}`);
     if (!(ms >= 0)) throw new RangeError(`time only goes forward: got ${ms} ms`);
     // Serialize the calls, so that concurrent steps add up.
     const advanced = this.#advancing.then(() => this.#advance(ms));
@@ -115,7 +123,8 @@ export class OffsetClock implements Clock {
 
   #next(isWanted: (pending: PendingTimer) => boolean = () => true): PendingTimer | undefined {
     let first: PendingTimer | undefined;
-    for (const pending of this.#pendingTimers) if (isWanted(pending) && (!first || pending.due < first.due)) first = pending;
+    for (const pending of this.#pendingTimers)
+      if (isWanted(pending) && (!first || pending.due < first.due)) first = pending;
     return first;
   }
 }

@@ -2,7 +2,15 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { until } from "../testing/until.ts";
-import { builtin, Client, collection, isNotFound, type KubeObject, type Operator, operate } from "./mod.ts";
+import {
+  builtin,
+  Client,
+  collection,
+  isNotFound,
+  type KubeObject,
+  type Operator,
+  operate,
+} from "./mod.ts";
 
 interface Page extends KubeObject {
   spec: { text: string };
@@ -28,7 +36,9 @@ beforeAll(async () => {
           served: true,
           storage: true,
           subresources: { status: {} },
-          schema: { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } },
+          schema: {
+            openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true },
+          },
         },
       ],
     },
@@ -47,14 +57,25 @@ const pageOperator: Operator<Page> = {
   owns: [configMaps],
   async reconcile(page, { client, event }) {
     const { name, namespace } = page.metadata;
-    await client.apply(configMaps, { metadata: { name, namespace }, data: { text: page.spec.text } }, { owner: page });
+    await client.apply(
+      configMaps,
+      { metadata: { name, namespace }, data: { text: page.spec.text } },
+      { owner: page },
+    );
     if (page.status?.shown === page.spec.text) return;
-    await client.apply(pages, { metadata: { name, namespace }, status: { shown: page.spec.text } } as Page, { subresource: "status" });
+    await client.apply(
+      pages,
+      { metadata: { name, namespace }, status: { shown: page.spec.text } } as Page,
+      { subresource: "status" },
+    );
     event("Normal", "Shown", `Shows ${page.spec.text}`);
   },
 };
 
-async function running<T extends KubeObject>(operator: Operator<T>, as = client): Promise<AsyncDisposable> {
+async function running<T extends KubeObject>(
+  operator: Operator<T>,
+  as = client,
+): Promise<AsyncDisposable> {
   const end = new AbortController();
   const done = operate(as, operator, end.signal);
   return {
@@ -72,14 +93,18 @@ test("an operator creates its dependents, repairs them, and records events", asy
   await all.create({ metadata: { name: "a" }, spec: { text: "one" } });
   const map = await until("the first text", async () => maps.get("a"));
   expect(map.data).toEqual({ text: "one" });
-  expect(map.metadata.ownerReferences).toMatchObject([{ kind: "Page", name: "a", controller: true }]);
+  expect(map.metadata.ownerReferences).toMatchObject([
+    { kind: "Page", name: "a", controller: true },
+  ]);
   await all.patch("a", "merge", { spec: { text: "two" } });
   await until("the second text", async () => (await maps.get("a")).data?.text === "two");
   await maps.delete("a");
   await until("what somebody deleted", async () => (await maps.get("a")).data?.text === "two");
   await until("the status", async () => (await all.get("a")).status?.shown === "two");
   const events = client.in(builtin("v1/Event"), "default");
-  await until("events", async () => (await events.list()).items.some((e) => e.reason === "Shown" && e.involvedObject.name === "a"));
+  await until("events", async () =>
+    (await events.list()).items.some((e) => e.reason === "Shown" && e.involvedObject.name === "a"),
+  );
 });
 
 test("an object is deleted once finalize succeeds, and not while it fails", async () => {
@@ -95,7 +120,9 @@ test("an object is deleted once finalize succeeds, and not while it fails", asyn
   const all = client.in(pages, "default");
   await all.create({ metadata: { name: "held" }, spec: { text: "" } });
   await using _ = await running(operator);
-  await until("its finalizer", async () => (await all.get("held")).metadata.finalizers?.includes("example.com/pages"));
+  await until("its finalizer", async () =>
+    (await all.get("held")).metadata.finalizers?.includes("example.com/pages"),
+  );
   await all.delete("held");
   await until("its end", () => all.get("held").then(() => false, isNotFound));
   expect(tries).toEqual(["held", "held", "held"]);
@@ -127,7 +154,12 @@ test("an operator reconciles the objects that depend on a changed watched object
   const reader: Operator<Page> = {
     of: pages,
     namespace: "default",
-    watches: [{ of: configMaps, wakes: ({ metadata }, all) => all.list().filter(({ spec }) => spec.text === metadata.name) }],
+    watches: [
+      {
+        of: configMaps,
+        wakes: ({ metadata }, all) => all.list().filter(({ spec }) => spec.text === metadata.name),
+      },
+    ],
     async reconcile({ metadata, spec }, { client }) {
       const words = await client
         .in(configMaps, "default")
@@ -136,9 +168,16 @@ test("an operator reconciles the objects that depend on a changed watched object
       shown.set(metadata.name!, words?.data?.word);
     },
   };
-  await client.in(pages, "default").create({ metadata: { name: "reads" }, spec: { text: "words" } });
-  await using _ = await running(reader, await Client.connect("reading-operator", { kubeconfig: s.kubeconfig }));
+  await client
+    .in(pages, "default")
+    .create({ metadata: { name: "reads" }, spec: { text: "words" } });
+  await using _ = await running(
+    reader,
+    await Client.connect("reading-operator", { kubeconfig: s.kubeconfig }),
+  );
   await until("its first look", async () => shown.has("reads"));
-  await client.in(configMaps, "default").create({ metadata: { name: "words" }, data: { word: "hello" } });
+  await client
+    .in(configMaps, "default")
+    .create({ metadata: { name: "words" }, data: { word: "hello" } });
   await until("a look at what has come", async () => shown.get("reads") === "hello");
 });

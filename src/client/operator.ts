@@ -1,7 +1,14 @@
-// A small controller-runtime: leader election, informers, and a reconcile call whenever an object or its dependents change.
+// A small controller-runtime: leader election, informers, and a reconcile call whenever an object
+// or its dependents change.
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import type { Settings } from "../api/options/settings.ts";
-import { checkArgument, checkCollection, checkOptions, checkSignal, type OptionRules } from "./check-arguments.ts";
+import {
+  checkArgument,
+  checkCollection,
+  checkOptions,
+  checkSignal,
+  type OptionRules,
+} from "./check-arguments.ts";
 import type { Client } from "./client.ts";
 import { EventRecorder, type EventType, referenceTo } from "./events.ts";
 import { InformerFactory } from "./informer.ts";
@@ -22,19 +29,26 @@ export interface Watched<T extends KubeObject> {
 export interface Operator<T extends KubeObject> {
   /** The kind to reconcile. */
   of: Collection<T>;
-  /** The kinds that the operator applies with `owner`. A change to such an object reconciles its owner. */
+  /**
+   * The kinds that the operator applies with `owner`. A change to such an object reconciles its
+   * owner.
+   */
   owns?: readonly Collection[];
   /** Other kinds that the operator reads. */
   watches?: readonly Watched<T>[];
   /** Restricts the operator to this namespace. */
   namespace?: string;
-  /** How many objects are reconciled concurrently. An object is never reconciled by two workers at once. */
+  /**
+   * How many objects are reconciled concurrently. An object is never reconciled by two workers at
+   * once.
+   */
   workers?: number;
   /** The leader election's durations, in milliseconds. */
   lease?: Partial<Settings<typeof electionOptions>>;
   /**
-   * Moves the cluster toward the object's desired state. It is called for each object at startup and after each change,
-   * so it must be idempotent. An error is logged, and the call is retried with backoff.
+   * Moves the cluster toward the object's desired state. It is called for each object at startup
+   * and after each change, so it must be idempotent. An error is logged, and the call is retried
+   * with backoff.
    * @returns `{ requeueAfter }` in milliseconds, to be called again without a change
    */
   reconcile(object: T, tools: Tools<T>): Promise<Outcome>;
@@ -80,8 +94,8 @@ function checkOperator<T extends KubeObject>(operator: Operator<T>): void {
 
 /**
  * Runs an operator until the signal aborts. Only the leader reconciles.
- * The Lease has the client's name and namespace. Operators for different kinds share it if they have the same client, or clients
- * of the same `Cluster`, whose clock their timers then follow.
+ * The Lease has the client's name and namespace. Operators for different kinds share it if they
+ * have the same client, or clients of the same `Cluster`, whose clock their timers then follow.
  *
  * ```ts
  * const end = new AbortController();
@@ -104,19 +118,30 @@ function checkOperator<T extends KubeObject>(operator: Operator<T>): void {
  * ```
  * @throws Error if leadership is lost. The process should then exit and be restarted.
  */
-export async function operate<T extends KubeObject>(client: Client, operator: Operator<T>, signal: AbortSignal): Promise<void> {
-  if (!client?.environment) throw new TypeError("operate: the first argument must be a Client, such as cluster.client");
+export async function operate<T extends KubeObject>(
+  client: Client,
+  operator: Operator<T>,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!client?.environment)
+    throw new TypeError("operate: the first argument must be a Client, such as cluster.client");
   checkOperator(operator);
   checkSignal("operate", signal);
   if (signal.aborted) return;
   const { of, namespace, lease } = operator;
   const subject = `${of.resource}${of.group ? `.${of.group}` : ""} in ${namespace ?? "all namespaces"}`;
-  await runWhileLeading(client, subject, lease, signal, (leading) => runAsLeader(client, operator, leading));
+  await runWhileLeading(client, subject, lease, signal, (leading) =>
+    runAsLeader(client, operator, leading),
+  );
   if (!signal.aborted) throw new Error(`${client.name} lost the leader election`);
 }
 
 /** Watches and reconciles until the signal aborts and running reconciles have finished. */
-async function runAsLeader<T extends KubeObject>(client: Client, operator: Operator<T>, signal: AbortSignal): Promise<void> {
+async function runAsLeader<T extends KubeObject>(
+  client: Client,
+  operator: Operator<T>,
+  signal: AbortSignal,
+): Promise<void> {
   const { of, owns = [], watches = [], namespace, workers = 1 } = operator;
   const { clock } = client.environment;
   await using informers = new InformerFactory(client.transport, { clock });
@@ -152,13 +177,17 @@ async function runAsLeader<T extends KubeObject>(client: Client, operator: Opera
       if (owner) queue.add(owner);
     };
     // A cluster-scoped owner may have objects in every namespace.
-    informers.for(owned, { namespace }).on({ add: enqueueRelated, update: (_, o) => enqueueRelated(o), delete: enqueueRelated });
+    informers
+      .for(owned, { namespace })
+      .on({ add: enqueueRelated, update: (_, o) => enqueueRelated(o), delete: enqueueRelated });
   }
   for (const { of: other, wakes } of watches) {
     const enqueueRelated = (object: KubeObject) => {
       for (const related of wakes(object, objects.lister)) queue.add(keyOf(related));
     };
-    informers.for(other, { namespace }).on({ add: enqueueRelated, update: (_, o) => enqueueRelated(o), delete: enqueueRelated });
+    informers
+      .for(other, { namespace })
+      .on({ add: enqueueRelated, update: (_, o) => enqueueRelated(o), delete: enqueueRelated });
   }
   informers.start();
   const aborted = new Promise<void>((resolve) => {
@@ -173,23 +202,51 @@ async function runAsLeader<T extends KubeObject>(client: Client, operator: Opera
 }
 
 /** Adds the finalizer before the first reconcile creates anything. */
-async function ensureFinalizer<T extends KubeObject>(client: Client, { of, finalize }: Operator<T>, object: T): Promise<T> {
+async function ensureFinalizer<T extends KubeObject>(
+  client: Client,
+  { of, finalize }: Operator<T>,
+  object: T,
+): Promise<T> {
   if (!finalize || object.metadata.deletionTimestamp || hasFinalizer(object, of)) return object;
-  return setFinalizers(client, of, object, [...(object.metadata.finalizers ?? []), finalizerOf(of)]);
+  return setFinalizers(client, of, object, [
+    ...(object.metadata.finalizers ?? []),
+    finalizerOf(of),
+  ]);
 }
 
 const finalizerOf = (of: Collection): string => `${of.group}/${of.resource}`;
-const hasFinalizer = (object: KubeObject, of: Collection): boolean => object.metadata.finalizers?.includes(finalizerOf(of)) ?? false;
+const hasFinalizer = (object: KubeObject, of: Collection): boolean =>
+  object.metadata.finalizers?.includes(finalizerOf(of)) ?? false;
 
-/** Replaces an object's finalizers. Sending the resourceVersion turns a concurrent change of the list into a conflict. */
-function setFinalizers<T extends KubeObject>(client: Client, of: Collection<T>, object: T, finalizers: string[]): Promise<T> {
+/**
+ * Replaces an object's finalizers. Sending the resourceVersion turns a concurrent change of the
+ * list into a conflict.
+ */
+function setFinalizers<T extends KubeObject>(
+  client: Client,
+  of: Collection<T>,
+  object: T,
+  finalizers: string[],
+): Promise<T> {
   const { name = "", namespace, resourceVersion } = object.metadata;
-  return client.in(of, namespace).patch(name, "merge", { metadata: { finalizers, resourceVersion } });
+  return client
+    .in(of, namespace)
+    .patch(name, "merge", { metadata: { finalizers, resourceVersion } });
 }
 
 /** The key of the object's controller, if that is of the given kind. */
 function controllerKeyOf(object: KubeObject, of: Collection): string | undefined {
   const owner = object.metadata.ownerReferences?.find((o) => o.controller);
-  if (!owner || owner.kind !== of.kind || parseApiVersion(owner.apiVersion ?? "").group !== of.group) return undefined;
-  return keyOf({ metadata: { name: owner.name, ...(of.namespaced ? { namespace: object.metadata.namespace } : {}) } });
+  if (
+    !owner ||
+    owner.kind !== of.kind ||
+    parseApiVersion(owner.apiVersion ?? "").group !== of.group
+  )
+    return undefined;
+  return keyOf({
+    metadata: {
+      name: owner.name,
+      ...(of.namespaced ? { namespace: object.metadata.namespace } : {}),
+    },
+  });
 }

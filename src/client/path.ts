@@ -2,9 +2,12 @@
 // (https://kubernetes.io/docs/reference/using-api/api-concepts/).
 import type { Target } from "./transport.ts";
 
-/** Returns a target's URL path, such as "/apis/apps/v1/namespaces/default/deployments/web/status". */
+/**
+ * Returns a target's URL path, such as "/apis/apps/v1/namespaces/default/deployments/web/status".
+ */
 export function pathOf(target: Target): string {
-  let path = target.group === "" ? `/api/${target.version}` : `/apis/${target.group}/${target.version}`;
+  let path =
+    target.group === "" ? `/api/${target.version}` : `/apis/${target.group}/${target.version}`;
   if (target.namespace) path += `/namespaces/${encodeURIComponent(target.namespace)}`;
   path += `/${target.resource}`;
   if (target.name) path += `/${encodeURIComponent(target.name)}`;
@@ -15,7 +18,8 @@ export function pathOf(target: Target): string {
 /** A query string with its "?", or "" when nothing is set. */
 export function queryOf(values: Record<string, string | number | boolean | undefined>): string {
   const query = new URLSearchParams();
-  for (const [k, v] of Object.entries(values)) if (v !== undefined && v !== "" && v !== false) query.set(k, String(v));
+  for (const [k, v] of Object.entries(values))
+    if (v !== undefined && v !== "" && v !== false) query.set(k, String(v));
   const text = query.toString();
   return text && `?${text}`;
 }

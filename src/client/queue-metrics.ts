@@ -14,9 +14,15 @@ interface Queue {
 export class WorkQueueMetrics implements QueueMetrics {
   readonly #set = new MetricSet();
   readonly histograms = this.#set.histograms;
-  readonly #adds = this.#set.counter("workqueue_adds_total", "[ALPHA] Total number of adds handled by workqueue");
+  readonly #adds = this.#set.counter(
+    "workqueue_adds_total",
+    "[ALPHA] Total number of adds handled by workqueue",
+  );
   readonly #depth = this.#set.gauge("workqueue_depth", "[ALPHA] Current depth of workqueue");
-  readonly #retries = this.#set.counter("workqueue_retries_total", "[ALPHA] Total number of retries handled by workqueue");
+  readonly #retries = this.#set.counter(
+    "workqueue_retries_total",
+    "[ALPHA] Total number of retries handled by workqueue",
+  );
   readonly #wait = this.#set.histogram(
     "workqueue_queue_duration_seconds",
     "[ALPHA] How long in seconds an item stays in workqueue before being requested.",
@@ -33,7 +39,12 @@ export class WorkQueueMetrics implements QueueMetrics {
     let queue = this.#queues.get(name);
     if (!queue) {
       const labels = labelText({ name });
-      queue = { labels, depth: 0, queueDuration: this.#wait.series(labels), workDuration: this.#work.series(labels) };
+      queue = {
+        labels,
+        depth: 0,
+        queueDuration: this.#wait.series(labels),
+        workDuration: this.#work.series(labels),
+      };
       this.#queues.set(name, queue);
       this.#retries.inc(0, labels);
     }

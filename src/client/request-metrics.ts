@@ -16,7 +16,10 @@ interface RequestSeries {
 export class RestClientMetrics {
   readonly #set = new MetricSet();
   readonly histograms = this.#set.histograms;
-  readonly #total = this.#set.counter("rest_client_requests_total", "Requests to the API server, by status code, method and host.");
+  readonly #total = this.#set.counter(
+    "rest_client_requests_total",
+    "Requests to the API server, by status code, method and host.",
+  );
   readonly #duration = this.#set.histogram(
     "rest_client_request_duration_seconds",
     "Latency in seconds of requests to the API server, by verb and host.",
@@ -24,10 +27,13 @@ export class RestClientMetrics {
   );
   readonly #requests = new Map<string, RequestSeries>();
 
-  /** Returns a transport that counts its calls. A call that `inner` retries counts once, and a watch counts when it opens. */
+  /**
+   * Returns a transport that counts its calls. A call that `inner` retries counts once, and a watch
+   * counts when it opens.
+   */
   wrap(inner: ApiTransport): ApiTransport {
-    const [get, post, put, patch, remove] = ["GET", "POST", "PUT", "PATCH", "DELETE"].map((method) =>
-      this.#seriesFor(inner.host ?? "in-process", method),
+    const [get, post, put, patch, remove] = ["GET", "POST", "PUT", "PATCH", "DELETE"].map(
+      (method) => this.#seriesFor(inner.host ?? "in-process", method),
     ) as [RequestSeries, RequestSeries, RequestSeries, RequestSeries, RequestSeries];
     return {
       get: (...args) => this.#measure(get, 200, performance.now(), inner.get(...args)),
@@ -36,7 +42,8 @@ export class RestClientMetrics {
       update: (...args) => this.#measure(put, 200, performance.now(), inner.update(...args)),
       patch: (...args) => this.#measure(patch, 200, performance.now(), inner.patch(...args)),
       delete: (...args) => this.#measure(remove, 200, performance.now(), inner.delete(...args)),
-      deleteCollection: (...args) => this.#measure(remove, 200, performance.now(), inner.deleteCollection(...args)),
+      deleteCollection: (...args) =>
+        this.#measure(remove, 200, performance.now(), inner.deleteCollection(...args)),
       raw: (path) => this.#measure(get, 200, performance.now(), inner.raw(path)),
       watch: (target, options, signal) => {
         const startedAt = performance.now();
@@ -62,10 +69,16 @@ export class RestClientMetrics {
   }
 
   /** Returns `response` itself, so that measuring does not delay the caller. */
-  #measure<T>(requests: RequestSeries, success: number, startedAt: number, response: Promise<T>): Promise<T> {
+  #measure<T>(
+    requests: RequestSeries,
+    success: number,
+    startedAt: number,
+    response: Promise<T>,
+  ): Promise<T> {
     response.then(
       () => this.#count(requests, success, startedAt),
-      (error: unknown) => this.#count(requests, error instanceof StatusError ? error.code : "<error>", startedAt),
+      (error: unknown) =>
+        this.#count(requests, error instanceof StatusError ? error.code : "<error>", startedAt),
     );
     return response;
   }

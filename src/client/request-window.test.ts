@@ -7,7 +7,8 @@ test("a burst of requests is held back while responses arrive, and released once
   const clock = new SimulatedClock();
   const window = new InFlightLimiter(2, clock);
   const sent: (() => void)[] = [];
-  const send = (): void => void window.run(() => new Promise<void>((respond) => sent.push(respond)));
+  const send = (): void =>
+    void window.run(() => new Promise<void>((respond) => sent.push(respond)));
   for (let i = 0; i < 10; i++) send();
   for (let i = 0; i < 3; i++) {
     await clock.advance(STALL_TIMEOUT - 1);

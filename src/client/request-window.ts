@@ -1,8 +1,11 @@
-// Limits the number of requests in flight, so that a burst stays on one connection. If the in-flight requests hang, the queued
-// requests are sent anyway.
+// Limits the number of requests in flight, so that a burst stays on one connection. If the
+// in-flight requests hang, the queued requests are sent anyway.
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
 
-/** After this many milliseconds without a response, in-flight requests stop counting against the limit and all queued requests start. */
+/**
+ * After this many milliseconds without a response, in-flight requests stop counting against the
+ * limit and all queued requests start.
+ */
 export const STALL_TIMEOUT = 500;
 
 export class InFlightLimiter {

@@ -1,10 +1,23 @@
 // Typed wrappers around ApiTransport: each kind's collection, and the verbs on a collection.
 import kinds from "../api/gen/kinds.json" with { type: "json" };
 import type { Kinds } from "../api/gen/kinds.ts";
-import { type GroupVersionResource, type KubeList, type KubeObject, nameOfKind } from "../api/object.ts";
+import {
+  type GroupVersionResource,
+  type KubeList,
+  type KubeObject,
+  nameOfKind,
+} from "../api/object.ts";
 import { closestMatch } from "../api/options/nearest.ts";
 import { checkArgument } from "./check-arguments.ts";
-import type { ApiTransport, DeleteOptions, ListOptions, PatchType, WatchEvent, WatchOptions, WriteOptions } from "./transport.ts";
+import type {
+  ApiTransport,
+  DeleteOptions,
+  ListOptions,
+  PatchType,
+  WatchEvent,
+  WatchOptions,
+  WriteOptions,
+} from "./transport.ts";
 
 /** A collection whose items are of type T. */
 export interface Collection<T = KubeObject> extends GroupVersionResource {
@@ -40,9 +53,15 @@ const byName = new Map(kinds.map((k) => [nameOfKind(k), k]));
 
 function unknownKindError(name: string): TypeError {
   const last = name.split("/").at(-1)!.toLowerCase();
-  const sameKind = kinds.filter(({ kind, plural }) => kind.toLowerCase() === last || plural === last).map(nameOfKind);
-  const suggestions = sameKind.length > 0 ? sameKind : [closestMatch(name, [...byName.keys()]) ?? []].flat();
-  const hint = suggestions.length > 0 ? `did you mean ${suggestions.join(" or ")}?` : "for a custom resource, use collection()";
+  const sameKind = kinds
+    .filter(({ kind, plural }) => kind.toLowerCase() === last || plural === last)
+    .map(nameOfKind);
+  const suggestions =
+    sameKind.length > 0 ? sameKind : [closestMatch(name, [...byName.keys()]) ?? []].flat();
+  const hint =
+    suggestions.length > 0
+      ? `did you mean ${suggestions.join(" or ")}?`
+      : "for a custom resource, use collection()";
   return new TypeError(`${JSON.stringify(name)} is not a built-in kind (${hint})`);
 }
 
@@ -82,12 +101,18 @@ export const cronJobs = builtin("batch/v1/CronJob");
 export const horizontalPodAutoscalers = builtin("autoscaling/v2/HorizontalPodAutoscaler");
 export const endpointSlices = builtin("discovery.k8s.io/v1/EndpointSlice");
 export const clusterRoles = builtin("rbac.authorization.k8s.io/v1/ClusterRole");
-export const certificateSigningRequests = builtin("certificates.k8s.io/v1/CertificateSigningRequest");
+export const certificateSigningRequests = builtin(
+  "certificates.k8s.io/v1/CertificateSigningRequest",
+);
 export const clusterTrustBundles = builtin("certificates.k8s.io/v1/ClusterTrustBundle");
 export const podCertificateRequests = builtin("certificates.k8s.io/v1/PodCertificateRequest");
-export const storageVersionMigrations = builtin("storagemigration.k8s.io/v1beta1/StorageVersionMigration");
+export const storageVersionMigrations = builtin(
+  "storagemigration.k8s.io/v1beta1/StorageVersionMigration",
+);
 /** From Kubernetes 1.37 on. */
-export const storageVersionMigrationsV1 = builtin("storagemigration.k8s.io/v1/StorageVersionMigration");
+export const storageVersionMigrationsV1 = builtin(
+  "storagemigration.k8s.io/v1/StorageVersionMigration",
+);
 export const leases = builtin("coordination.k8s.io/v1/Lease");
 export const events = builtin("events.k8s.io/v1/Event");
 export const serviceCidrs = builtin("networking.k8s.io/v1/ServiceCIDR");
@@ -106,22 +131,39 @@ export const csiStorageCapacities = builtin("storage.k8s.io/v1/CSIStorageCapacit
 export const csiNodes = builtin("storage.k8s.io/v1/CSINode");
 export const priorityClasses = builtin("scheduling.k8s.io/v1/PriorityClass");
 
-/** Adds apiVersion and kind to a custom resource, as the server requires. `of` has the kind if it is a {@link Collection}. */
+/**
+ * Adds apiVersion and kind to a custom resource, as the server requires. `of` has the kind if it is
+ * a {@link Collection}.
+ */
 export function withTypeMeta(of: GroupVersionResource & { kind?: string }, object: object): object {
   const { group, version, kind } = of;
-  return !kind || byName.has(nameOfKind({ group, version, kind })) ? object : { apiVersion: `${group}/${version}`, kind, ...object };
+  return !kind || byName.has(nameOfKind({ group, version, kind }))
+    ? object
+    : { apiVersion: `${group}/${version}`, kind, ...object };
 }
 
-/** A typed client for one resource, in one namespace or all namespaces. Methods throw StatusError if the server rejects the request. */
+/**
+ * A typed client for one resource, in one namespace or all namespaces. Methods throw StatusError if
+ * the server rejects the request.
+ */
 export class Resource<T = KubeObject> {
   readonly #transport: ApiTransport;
   readonly #collection: GroupVersionResource;
   readonly #target: GroupVersionResource & { namespace?: string };
 
-  constructor(transport: ApiTransport, of: GroupVersionResource & { item?: T }, namespace?: string) {
+  constructor(
+    transport: ApiTransport,
+    of: GroupVersionResource & { item?: T },
+    namespace?: string,
+  ) {
     this.#transport = transport;
     this.#collection = of;
-    this.#target = { group: of.group, version: of.version, resource: of.resource, ...(namespace === undefined ? {} : { namespace }) };
+    this.#target = {
+      group: of.group,
+      version: of.version,
+      resource: of.resource,
+      ...(namespace === undefined ? {} : { namespace }),
+    };
   }
 
   get(name: string): Promise<T> {
@@ -147,9 +189,19 @@ export class Resource<T = KubeObject> {
       options,
     );
   }
-  patch(name: string, type: PatchType, patch: unknown, options?: WriteOptions & { subresource?: string }): Promise<T> {
+  patch(
+    name: string,
+    type: PatchType,
+    patch: unknown,
+    options?: WriteOptions & { subresource?: string },
+  ): Promise<T> {
     const { subresource, ...rest } = options ?? {};
-    return this.#transport.patch<T>({ ...this.#target, name, ...(subresource ? { subresource } : {}) }, type, patch, rest);
+    return this.#transport.patch<T>(
+      { ...this.#target, name, ...(subresource ? { subresource } : {}) },
+      type,
+      patch,
+      rest,
+    );
   }
   delete(name: string, options?: DeleteOptions): Promise<T> {
     return this.#transport.delete<T>({ ...this.#target, name }, options);
@@ -160,11 +212,18 @@ export class Resource<T = KubeObject> {
 }
 
 /** `resource(transport, pods, "default").get("web-0")`. */
-export function resource<T>(transport: ApiTransport, of: GroupVersionResource & { item?: T }, namespace?: string): Resource<T> {
+export function resource<T>(
+  transport: ApiTransport,
+  of: GroupVersionResource & { item?: T },
+  namespace?: string,
+): Resource<T> {
   return new Resource<T>(transport, of, namespace);
 }
 
-/** Returns an object's key in caches and work queues: "namespace/name", or just the name for a cluster-scoped object. */
+/**
+ * Returns an object's key in caches and work queues: "namespace/name", or just the name for a
+ * cluster-scoped object.
+ */
 export function keyOf(object: KubeObject): string {
   const { namespace, name } = object.metadata;
   return namespace ? `${namespace}/${name}` : (name ?? "");

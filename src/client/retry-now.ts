@@ -1,4 +1,5 @@
-// Interruptible retry delays. When the API server is reachable again, retryNow() ends all of the process's pending delays.
+// Interruptible retry delays. When the API server is reachable again, retryNow() ends all of the
+// process's pending delays.
 import { type Clock, wait } from "../platform/time/clock.ts";
 
 const pendingDelays = new Set<AbortController>();

@@ -16,8 +16,10 @@ const widgets = collection<Widget>("example.com", "v1", "widgets", "Widget");
 /** The first two round to the same number. */
 const nanoseconds = [1767225600123456789n, 1767225600123456790n, 1767225699123456789n];
 
-const create = (name: string, numbers: bigint[]) => send(server, { method: "POST", path: WIDGETS, body: widget(name, { numbers }) });
-const stored = async (name: string): Promise<string> => (await send(server, { method: "GET", path: `${WIDGETS}/${name}` })).text;
+const create = (name: string, numbers: bigint[]) =>
+  send(server, { method: "POST", path: WIDGETS, body: widget(name, { numbers }) });
+const stored = async (name: string): Promise<string> =>
+  (await send(server, { method: "GET", path: `${WIDGETS}/${name}` })).text;
 
 test("a large integer is read as a number, and an update or an apply of any copy keeps the stored integer", async () => {
   await create("kept", nanoseconds);
@@ -27,7 +29,10 @@ test("a large integer is read as a number, and an update or an apply of any copy
   const copy = JSON.parse(JSON.stringify(read)) as Widget;
   copy.metadata.labels = { a: "b" };
   await client.in(widgets, "default").update(copy);
-  await client.apply(widgets, { metadata: { name: "kept", namespace: "default" }, spec: read.spec });
+  await client.apply(widgets, {
+    metadata: { name: "kept", namespace: "default" },
+    spec: read.spec,
+  });
   expect(await stored("kept")).toContain(`"numbers":[${nanoseconds}]`);
 });
 
@@ -36,7 +41,9 @@ test("an integer survives a move within its list, and a changed one is written",
   using client = await Client.connect("test", { kubeconfig: server.kubeconfig });
   const numbers = [Number(nanoseconds[2]), 2e18, Number(nanoseconds[1]), 9007199254740993n];
   await client.in(widgets, "default").patch("moved", "merge", { spec: { numbers } });
-  expect(await stored("moved")).toContain(`"numbers":[${nanoseconds[2]},2000000000000000000,${nanoseconds[1]},9007199254740993]`);
+  expect(await stored("moved")).toContain(
+    `"numbers":[${nanoseconds[2]},2000000000000000000,${nanoseconds[1]},9007199254740993]`,
+  );
 });
 
 test("with bigInts, untyped JSON is exact in a get, a list and a watch, and typed fields are numbers", async () => {
@@ -45,7 +52,9 @@ test("with bigInts, untyped JSON is exact in a get, a list and a watch, and type
   const fields = { revision: 2 ** 60, data: { nanoseconds } };
   expect(await revisions.create({ metadata: { name: "a" }, ...fields })).toMatchObject(fields);
   expect((await revisions.list()).items).toMatchObject([fields]);
-  const events = client.transport.watch(builtin("apps/v1/ControllerRevision"), {}, new AbortController().signal)[Symbol.asyncIterator]();
+  const events = client.transport
+    .watch(builtin("apps/v1/ControllerRevision"), {}, new AbortController().signal)
+    [Symbol.asyncIterator]();
   expect((await events.next()).value).toMatchObject({ type: "ADDED", object: fields });
   await events.return?.();
 });

@@ -1,11 +1,14 @@
-// A client that reads large integers as numbers has rounded them. Writing those numbers back must not change what is stored.
+// A client that reads large integers as numbers has rounded them. Writing those numbers back must
+// not change what is stored.
 import { roundInt64 } from "../api/codec/exact.ts";
 
 type Path = readonly (string | number)[];
 
-const isComposite = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null;
+const isComposite = (value: unknown): value is Record<string, unknown> =>
+  typeof value === "object" && value !== null;
 
-const isRounded = (value: unknown): value is number => Number.isInteger(value) && !Number.isSafeInteger(value);
+const isRounded = (value: unknown): value is number =>
+  Number.isInteger(value) && !Number.isSafeInteger(value);
 
 /** Whether a value has a number that may stand for another integer. */
 export const hasRoundedInteger = (value: unknown): boolean =>
@@ -19,21 +22,33 @@ function valuesAt(value: unknown, [step, ...rest]: Path, inAnyElement: boolean):
   return members.flatMap((member) => valuesAt(member, rest, inAnyElement));
 }
 
-/** The stored integer that was rounded to this number: the one at its path, or else the only one in a list that was reordered. */
+/**
+ * The stored integer that was rounded to this number: the one at its path, or else the only one in
+ * a list that was reordered.
+ */
 function originalOf(rounded: number, path: Path, stored: unknown): unknown {
   for (const inAnyElement of [false, true]) {
-    const matches = valuesAt(stored, path, inAnyElement).filter((value) => typeof value === "bigint" && roundInt64(value) === rounded);
+    const matches = valuesAt(stored, path, inAnyElement).filter(
+      (value) => typeof value === "bigint" && roundInt64(value) === rounded,
+    );
     if (new Set(matches).size === 1) return matches[0];
   }
   return rounded;
 }
 
-/** A copy of an object or a merge patch, in which each number that is a rounded integer of `stored` is that integer. */
+/**
+ * A copy of an object or a merge patch, in which each number that is a rounded integer of `stored`
+ * is that integer.
+ */
 export function withStoredIntegers(sent: unknown, stored: unknown, path: Path = []): unknown {
   if (isRounded(sent)) return originalOf(sent, path, stored);
   if (!hasRoundedInteger(sent)) return sent;
-  if (Array.isArray(sent)) return sent.map((item, i) => withStoredIntegers(item, stored, [...path, i]));
+  if (Array.isArray(sent))
+    return sent.map((item, i) => withStoredIntegers(item, stored, [...path, i]));
   return Object.fromEntries(
-    Object.entries(sent as object).map(([key, member]) => [key, withStoredIntegers(member, stored, [...path, key])]),
+    Object.entries(sent as object).map(([key, member]) => [
+      key,
+      withStoredIntegers(member, stored, [...path, key]),
+    ]),
   );
 }

@@ -1,4 +1,5 @@
-// Runs each controller as its own service account, for least privilege (k8s.io/controller-manager/pkg/clientbuilder).
+// Runs each controller as its own service account, for least privilege
+// (k8s.io/controller-manager/pkg/clientbuilder).
 
 import type * as authentication from "../api/gen/authentication/v1.ts";
 import type * as core from "../api/gen/core/v1.ts";
@@ -19,11 +20,20 @@ async function requestServiceAccountToken(
   name: string,
 ): Promise<{ value: string; until: number }> {
   const target = { group: "", version: "v1", resource: serviceAccounts.resource, namespace };
-  const body = { apiVersion: "authentication.k8s.io/v1", kind: "TokenRequest", spec: { expirationSeconds: TOKEN_SECONDS } };
-  const requestToken = () => transport.create<authentication.TokenRequest>({ ...target, name, subresource: "token" }, body);
+  const body = {
+    apiVersion: "authentication.k8s.io/v1",
+    kind: "TokenRequest",
+    spec: { expirationSeconds: TOKEN_SECONDS },
+  };
+  const requestToken = () =>
+    transport.create<authentication.TokenRequest>({ ...target, name, subresource: "token" }, body);
   const { status } = await requestToken().catch(async (error: unknown) => {
     if (!isNotFound(error)) throw error;
-    const account: core.ServiceAccount = { apiVersion: "v1", kind: "ServiceAccount", metadata: { name, namespace } };
+    const account: core.ServiceAccount = {
+      apiVersion: "v1",
+      kind: "ServiceAccount",
+      metadata: { name, namespace },
+    };
     await transport.create(target, account).catch((e: unknown) => {
       if (!isAlreadyExists(e)) throw e;
     });
@@ -61,7 +71,9 @@ export class ServiceAccountTransports {
           proxyUrl,
           fetchToken: () => requestServiceAccountToken(this.#transport, this.#namespace, name),
         },
-        { userAgent: `${userAgentOf("kube-controller-manager")} system:serviceaccount:${this.#namespace}:${name}` },
+        {
+          userAgent: `${userAgentOf("kube-controller-manager")} system:serviceaccount:${this.#namespace}:${name}`,
+        },
       );
       this.#transports.set(name, transport);
     }

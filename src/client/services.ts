@@ -1,5 +1,5 @@
-// `import { connectServices } from "kubun/grpc"`: gRPC clients for kubun's own services (proto/kubun/cluster). These
-// exports are public API.
+// `import { connectServices } from "kubun/grpc"`: gRPC clients for kubun's own services
+// (proto/kubun/cluster). These exports are public API.
 import { readFileSync } from "node:fs";
 import { urlPort } from "../platform/url-port.ts";
 import { connect, createClient } from "../rpc/client.ts";
@@ -56,9 +56,19 @@ export async function connectServices(options: ConnectOptions = {}): Promise<Ser
 /** Like connectServices, for a configuration that is already loaded. */
 export function servicesOf(config: RestConfig): Services {
   const { hostname, protocol, pathname, host } = new URL(config.server);
-  if (config.proxyUrl) throw new Error(`${config.server} is behind the proxy ${config.proxyUrl}, which gRPC calls cannot use`);
-  if (protocol !== "https:" || pathname !== "/") throw new Error(`gRPC needs a server like https://HOST:PORT, not ${config.server}`);
-  const { ca, cert, key, tlsServerName: serverName, insecureSkipTlsVerify: insecureSkipVerify } = config;
+  if (config.proxyUrl)
+    throw new Error(
+      `${config.server} is behind the proxy ${config.proxyUrl}, which gRPC calls cannot use`,
+    );
+  if (protocol !== "https:" || pathname !== "/")
+    throw new Error(`gRPC needs a server like https://HOST:PORT, not ${config.server}`);
+  const {
+    ca,
+    cert,
+    key,
+    tlsServerName: serverName,
+    insecureSkipTlsVerify: insecureSkipVerify,
+  } = config;
   const channel = connect(
     { host: hostname.replace(/^\[|\]$/g, ""), port: urlPort(config.server) },
     {
@@ -81,15 +91,28 @@ export function servicesOf(config: RestConfig): Services {
 }
 
 /** The metadata for every call. A token file is read for each call, because it is rotated. */
-function credentials({ token, tokenFile, username, password, impersonate }: RestConfig): Record<string, string> {
+function credentials({
+  token,
+  tokenFile,
+  username,
+  password,
+  impersonate,
+}: RestConfig): Record<string, string> {
   const headers: Record<string, string> = {};
   if (tokenFile)
-    Object.defineProperty(headers, "authorization", { enumerable: true, get: () => `Bearer ${readFileSync(tokenFile, "utf8").trim()}` });
+    Object.defineProperty(headers, "authorization", {
+      enumerable: true,
+      get: () => `Bearer ${readFileSync(tokenFile, "utf8").trim()}`,
+    });
   else if (token) headers.authorization = `Bearer ${token}`;
-  else if (username !== undefined) headers.authorization = `Basic ${Buffer.from(`${username}:${password ?? ""}`).toString("base64")}`;
+  else if (username !== undefined)
+    headers.authorization = `Basic ${Buffer.from(`${username}:${password ?? ""}`).toString("base64")}`;
   if (!impersonate) return headers;
   const { user, uid, groups = [] } = impersonate;
-  if (groups.length > 1) throw new Error(`only one group can be impersonated, not ${groups.length}: ${groups.join(", ")}`);
+  if (groups.length > 1)
+    throw new Error(
+      `only one group can be impersonated, not ${groups.length}: ${groups.join(", ")}`,
+    );
   headers["impersonate-user"] = user;
   if (uid) headers["impersonate-uid"] = uid;
   if (groups[0] !== undefined) headers["impersonate-group"] = groups[0];

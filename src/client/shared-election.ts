@@ -1,4 +1,5 @@
-// One leader election for the operators of a program, as a controller-runtime manager has one for its controllers.
+// One leader election for the operators of a program, as a controller-runtime manager has one for
+// its controllers.
 import type { Settings } from "../api/options/settings.ts";
 import { hostname } from "../platform/process-info.ts";
 import { randomUUID } from "../platform/uuid.ts";
@@ -17,7 +18,10 @@ class SharedElection {
   readonly #running: Promise<void>;
   #hasEnded = false;
 
-  constructor({ transport, namespace, name, environment }: Client, durations: Durations | undefined) {
+  constructor(
+    { transport, namespace, name, environment }: Client,
+    durations: Durations | undefined,
+  ) {
     const elector = new LeaderElector(transport, {
       namespace,
       name,
@@ -40,7 +44,11 @@ class SharedElection {
     return this.#subjects.has(subject);
   }
 
-  async join(subject: string, signal: AbortSignal, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+  async join(
+    subject: string,
+    signal: AbortSignal,
+    work: (signal: AbortSignal) => Promise<void>,
+  ): Promise<void> {
     this.#subjects.add(subject);
     const aborted = Promise.withResolvers<undefined>();
     const onAbort = (): void => aborted.resolve(undefined);
@@ -66,8 +74,10 @@ class SharedElection {
 const electionsByEnvironment = new WeakMap<ClientEnvironment, SharedElection[]>();
 
 /**
- * Calls `work` once this program leads, with a signal that aborts with `signal` or when leadership is lost.
- * @param subject what `work` reconciles. A second caller with the same subject is another replica, and waits for the first.
+ * Calls `work` once this program leads, with a signal that aborts with `signal` or when leadership
+ * is lost.
+ * @param subject what `work` reconciles. A second caller with the same subject is another replica,
+ *   and waits for the first.
  * @param durations have no effect if the election is already running
  */
 export function runWhileLeading(
@@ -77,11 +87,16 @@ export function runWhileLeading(
   signal: AbortSignal,
   work: (signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
-  const elections = (electionsByEnvironment.get(client.environment) ?? []).filter(({ hasEnded }) => !hasEnded);
+  const elections = (electionsByEnvironment.get(client.environment) ?? []).filter(
+    ({ hasEnded }) => !hasEnded,
+  );
   electionsByEnvironment.set(client.environment, elections);
   let election = elections.find((each) => !each.has(subject));
   if (!election) {
-    if (elections.length > 0) console.warn(`kubun: operate: another operator has ${subject}, so this one waits until that one stops`);
+    if (elections.length > 0)
+      console.warn(
+        `kubun: operate: another operator has ${subject}, so this one waits until that one stops`,
+      );
     election = new SharedElection(client, durations);
     elections.push(election);
   }

@@ -32,7 +32,8 @@ export class Store<T extends KubeObject> implements Lister<T> {
     this.#indexers.set(name, values);
     const index = new Map<string, Map<string, T>>();
     this.#indexes.set(name, index);
-    for (const [key, object] of this.#objects) for (const value of values(object)) insert(index, value, key, object);
+    for (const [key, object] of this.#objects)
+      for (const value of values(object)) insert(index, value, key, object);
   }
 
   get size(): number {
@@ -48,7 +49,9 @@ export class Store<T extends KubeObject> implements Lister<T> {
   }
 
   list(namespace?: string): T[] {
-    return namespace === undefined ? [...this.#objects.values()] : this.byIndex(NAMESPACE_INDEX, namespace);
+    return namespace === undefined
+      ? [...this.#objects.values()]
+      : this.byIndex(NAMESPACE_INDEX, namespace);
   }
 
   byIndex(index: string, value: string): T[] {
@@ -66,7 +69,8 @@ export class Store<T extends KubeObject> implements Lister<T> {
     for (const [name, values] of this.#indexers) {
       const index = this.#indexes.get(name)!;
       const next = values(object);
-      if (before) for (const value of values(before)) if (!next.includes(value)) remove(index, value, key);
+      if (before)
+        for (const value of values(before)) if (!next.includes(value)) remove(index, value, key);
       for (const value of next) insert(index, value, key, object);
     }
     return before;
@@ -76,12 +80,18 @@ export class Store<T extends KubeObject> implements Lister<T> {
     const before = this.#objects.get(key);
     if (!before) return undefined;
     this.#objects.delete(key);
-    for (const [name, values] of this.#indexers) for (const value of values(before)) remove(this.#indexes.get(name)!, value, key);
+    for (const [name, values] of this.#indexers)
+      for (const value of values(before)) remove(this.#indexes.get(name)!, value, key);
     return before;
   }
 }
 
-function insert<T>(index: Map<string, Map<string, T>>, value: string, key: string, object: T): void {
+function insert<T>(
+  index: Map<string, Map<string, T>>,
+  value: string,
+  key: string,
+  object: T,
+): void {
   const entries = index.get(value);
   if (entries) entries.set(key, object);
   else index.set(value, new Map([[key, object]]));

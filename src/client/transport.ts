@@ -1,6 +1,6 @@
-// How a component reaches the API server. There are two equivalent implementations: HttpTransport (http.ts) over the
-// REST API, and the API server's DirectTransport, which runs the same handler chain on frozen objects without
-// serializing them.
+// How a component reaches the API server. There are two equivalent implementations: HttpTransport
+// (http.ts) over the REST API, and the API server's DirectTransport, which runs the same handler
+// chain on frozen objects without serializing them.
 import type { GroupVersionResource, KubeList, KubeObject } from "../api/object.ts";
 
 /** JSON patch, JSON merge patch, strategic merge patch or server-side apply. */
@@ -42,7 +42,9 @@ export interface WatchOptions {
 /** The query parameters of a create, update or patch. */
 export interface WriteOptions {
   fieldManager?: string;
-  /** For server-side apply only: takes ownership of fields that conflict with other field managers. */
+  /**
+   * For server-side apply only: takes ownership of fields that conflict with other field managers.
+   */
   force?: boolean;
   dryRun?: boolean;
   /** "Strict" rejects unknown fields instead of dropping them. */
@@ -67,15 +69,37 @@ export type WatchEvent<T = KubeObject> =
 export interface ApiTransport {
   /** HOST:PORT of the API server, for metrics; absent for one in this process. */
   readonly host?: string;
-  get<T = KubeObject>(target: Target & { name: string }, options?: { resourceVersion?: string }): Promise<T>;
+  get<T = KubeObject>(
+    target: Target & { name: string },
+    options?: { resourceVersion?: string },
+  ): Promise<T>;
   list<T = KubeObject>(target: Target, options?: ListOptions): Promise<KubeList<T>>;
   create<T = KubeObject>(target: Target, object: object, options?: WriteOptions): Promise<T>;
-  update<T = KubeObject>(target: Target & { name: string }, object: object, options?: WriteOptions): Promise<T>;
-  patch<T = KubeObject>(target: Target & { name: string }, type: PatchType, patch: unknown, options?: WriteOptions): Promise<T>;
+  update<T = KubeObject>(
+    target: Target & { name: string },
+    object: object,
+    options?: WriteOptions,
+  ): Promise<T>;
+  patch<T = KubeObject>(
+    target: Target & { name: string },
+    type: PatchType,
+    patch: unknown,
+    options?: WriteOptions,
+  ): Promise<T>;
   delete<T = KubeObject>(target: Target & { name: string }, options?: DeleteOptions): Promise<T>;
   deleteCollection(target: Target, options?: DeleteOptions & ListOptions): Promise<void>;
-  /** Ends when the signal aborts or the server closes; throws StatusError 410 when the resourceVersion has expired. */
-  watch<T = KubeObject>(target: Target, options: WatchOptions, signal: AbortSignal): AsyncIterable<WatchEvent<T>>;
-  /** Sends a GET for a non-resource path, such as /version. Returns the parsed JSON, or the text if the response is not JSON. */
+  /**
+   * Ends when the signal aborts or the server closes; throws StatusError 410 when the
+   * resourceVersion has expired.
+   */
+  watch<T = KubeObject>(
+    target: Target,
+    options: WatchOptions,
+    signal: AbortSignal,
+  ): AsyncIterable<WatchEvent<T>>;
+  /**
+   * Sends a GET for a non-resource path, such as /version. Returns the parsed JSON, or the text if
+   * the response is not JSON.
+   */
   raw(path: string): Promise<unknown>;
 }

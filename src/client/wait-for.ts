@@ -22,7 +22,10 @@ export interface Explainer {
   warn(message: string): void;
 }
 
-/** Milliseconds. The test runners of Bun, Vitest and Jest end a test after 5 s, and would hide the error. */
+/**
+ * Milliseconds. The test runners of Bun, Vitest and Jest end a test after 5 s, and would hide the
+ * error.
+ */
 const WARN_AFTER = 3000;
 
 /** A predicate on an object. It is not called while the object does not exist. */
@@ -46,7 +49,8 @@ export const hasCondition =
 
 /**
  * Resolves with the object once it exists and meets the condition.
- * @throws Error with the object's status after the timeout, or StatusError if the server rejects the watch
+ * @throws Error with the object's status after the timeout, or StatusError if the server rejects
+ *   the watch
  */
 export async function waitFor<T extends KubeObject>(
   transport: ApiTransport,
@@ -80,7 +84,11 @@ export async function waitFor<T extends KubeObject>(
       // Without a resourceVersion, a watch starts with the current state.
       last = undefined;
       try {
-        for await (const { type, object } of transport.watch<T>(target, { fieldSelector: `metadata.name=${name}` }, stop)) {
+        for await (const { type, object } of transport.watch<T>(
+          target,
+          { fieldSelector: `metadata.name=${name}` },
+          stop,
+        )) {
           if (type === "BOOKMARK") continue;
           last = type === "DELETED" ? undefined : (object as T);
           if (last && condition(last)) return last;
@@ -103,5 +111,8 @@ function statusSummary(object: KubeObject): string {
   const conditions = conditionsOf(object).map(({ type, status, reason, message }) =>
     [`${type}=${status}`, reason && `(${reason})`, message].filter(Boolean).join(" "),
   );
-  return conditions.join("; ") || stringifyJson((object as { status?: object }).status ?? {}).slice(0, 500);
+  return (
+    conditions.join("; ") ||
+    stringifyJson((object as { status?: object }).status ?? {}).slice(0, 500)
+  );
 }

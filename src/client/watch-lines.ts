@@ -18,7 +18,8 @@ export class JsonLines {
         line = Buffer.concat(this.#partialLine);
         this.#partialLine = [];
       }
-      if (line.length > 0) lines.push(Buffer.from(line.buffer, line.byteOffset, line.byteLength).toString("utf8"));
+      if (line.length > 0)
+        lines.push(Buffer.from(line.buffer, line.byteOffset, line.byteLength).toString("utf8"));
       start = end + 1;
     }
     // Copy the bytes, because the reader may reuse the chunk's memory.

@@ -1,5 +1,5 @@
-// The rate-limited work queue of controllers (k8s.io/client-go/util/workqueue). Keys are deduplicated, never processed
-// concurrently, and retried after a failure.
+// The rate-limited work queue of controllers (k8s.io/client-go/util/workqueue). Keys are
+// deduplicated, never processed concurrently, and retried after a failure.
 import { isConflict, isNamespaceTerminating, isNotFound } from "../api/status.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { backoffDelay } from "../platform/time/backoff.ts";
@@ -50,7 +50,10 @@ export class BucketLimiter implements RateLimiter {
   }
 }
 
-/** Combines several rate limiters by using the longest of their delays, like client-go's MaxOfRateLimiter. */
+/**
+ * Combines several rate limiters by using the longest of their delays, like client-go's
+ * MaxOfRateLimiter.
+ */
 export class MaxLimiter implements RateLimiter {
   readonly #limiters: readonly RateLimiter[];
   constructor(...limiters: RateLimiter[]) {
@@ -67,7 +70,10 @@ export class MaxLimiter implements RateLimiter {
   }
 }
 
-/** client-go's default: per-key backoff from 5 ms to 1000 s or `maxDelay` ms, and an overall 10 per second with bursts of 100. */
+/**
+ * client-go's default: per-key backoff from 5 ms to 1000 s or `maxDelay` ms, and an overall 10 per
+ * second with bursts of 100.
+ */
 export function defaultLimiter(clock: Clock = realClock, maxDelay?: number): RateLimiter {
   return new MaxLimiter(new ExponentialLimiter(5, maxDelay), new BucketLimiter(10, 100, clock));
 }
@@ -88,14 +94,19 @@ export interface QueueOptions {
   clock?: Clock;
   metrics?: QueueMetrics;
   log?: Logger;
-  /** Whether delayed keys are only periodic checks, for which a cluster that sleeps need not wake. */
+  /**
+   * Whether delayed keys are only periodic checks, for which a cluster that sleeps need not wake.
+   */
   isPeriodic?: boolean;
 }
 
 /** The result of a reconcile: nothing, or the milliseconds after which to reconcile again. */
 export type Outcome = { requeueAfter?: number } | void;
 
-/** Why a key is delayed: a reconcile's `requeueAfter`, a call of `addAfter`, or a retry or other delay that is no deadline. */
+/**
+ * Why a key is delayed: a reconcile's `requeueAfter`, a call of `addAfter`, or a retry or other
+ * delay that is no deadline.
+ */
 type DelayCause = "outcome" | "caller" | "retry";
 
 export class WorkQueue {
@@ -107,7 +118,10 @@ export class WorkQueue {
   readonly #metrics: QueueMetrics;
   readonly #log: Logger;
   readonly #isPeriodic: boolean;
-  /** The keys that need processing: queued keys, and keys that were added again while they were being processed. */
+  /**
+   * The keys that need processing: queued keys, and keys that were added again while they were
+   * being processed.
+   */
   readonly #dirty = new Set<string>();
   readonly #active = new Set<string>();
   readonly #enqueuedAt = new Map<string, number>();
@@ -119,7 +133,11 @@ export class WorkQueue {
   #idle: (() => void)[] = [];
 
   /** The queue processes no keys until start() is called. */
-  constructor(name: string, reconcile: (key: string) => Promise<Outcome> | Outcome, options: QueueOptions = {}) {
+  constructor(
+    name: string,
+    reconcile: (key: string) => Promise<Outcome> | Outcome,
+    options: QueueOptions = {},
+  ) {
     this.name = name;
     this.#reconcile = reconcile;
     this.#workers = options.workers ?? 1;
@@ -175,14 +193,17 @@ export class WorkQueue {
       this.#delayed.delete(key);
       this.add(key);
     };
-    const timer = this.#clock.after(due - this.#clock.elapsed(), add, { isDeadline: !this.#isPeriodic && cause !== "retry" });
+    const timer = this.#clock.after(due - this.#clock.elapsed(), add, {
+      isDeadline: !this.#isPeriodic && cause !== "retry",
+    });
     this.#delayed.set(key, { due, timer, cause });
   }
 
   #onOutcome(key: string, requeueAfter: number | undefined): void {
     const waiting = this.#delayed.get(key);
     if (requeueAfter !== undefined) this.#addAfter(key, requeueAfter, "outcome");
-    // The key is still added, as in client-go, but nothing is due then any longer, as after a rollout has met its deadline.
+    // The key is still added, as in client-go, but nothing is due then any longer, as after a
+    // rollout has met its deadline.
     else if (waiting?.cause === "outcome") this.#delay(key, waiting.due, "retry");
   }
 
@@ -229,7 +250,8 @@ export class WorkQueue {
     this.#scheduled = true;
     queueMicrotask(() => {
       this.#scheduled = false;
-      while (this.#queue.length > 0 && this.#active.size < this.#workers) void this.#work(this.#queue.shift()!);
+      while (this.#queue.length > 0 && this.#active.size < this.#workers)
+        void this.#work(this.#queue.shift()!);
     });
   }
 
@@ -247,15 +269,26 @@ export class WorkQueue {
     } catch (error) {
       // These errors are routine: another client wrote first, and its watch event will follow.
       const quiet = isConflict(error) || isNotFound(error) || isNamespaceTerminating(error);
-      if (quiet) this.#log.info("Reconcile hit a conflict; requeuing", { queue: this.name, key, err: (error as Error).message }, 4);
-      else this.#log.error("Reconcile failed; requeuing", error, { queue: this.name, key, failures: this.requeues(key) + 1 });
+      if (quiet)
+        this.#log.info(
+          "Reconcile hit a conflict; requeuing",
+          { queue: this.name, key, err: (error as Error).message },
+          4,
+        );
+      else
+        this.#log.error("Reconcile failed; requeuing", error, {
+          queue: this.name,
+          key,
+          failures: this.requeues(key) + 1,
+        });
       this.addRateLimited(key);
     } finally {
       this.#metrics.duration?.(this.name, this.#clock.elapsed() - startedAt);
       this.#active.delete(key);
       if (this.#dirty.has(key) && !this.#stopped) this.#enqueue(key);
       else if (this.#queue.length > 0) this.#schedule();
-      if (this.#queue.length === 0 && this.#active.size === 0) for (const resolve of this.#idle.splice(0)) resolve();
+      if (this.#queue.length === 0 && this.#active.size === 0)
+        for (const resolve of this.#idle.splice(0)) resolve();
     }
   }
 }

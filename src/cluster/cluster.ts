@@ -10,10 +10,20 @@ import { rewriteSecrets } from "./spec/encryption.ts";
 import { saveStorageSettings } from "./spec/save.ts";
 import { clusterStatus, type StatusSources } from "./status.ts";
 import { addonContext, startAddons } from "./steps/addons.ts";
-import { revokeControlPlaneTokens, startControlPlaneStep, startMembership, startRotationParticipant } from "./steps/control-plane.ts";
+import {
+  revokeControlPlaneTokens,
+  startControlPlaneStep,
+  startMembership,
+  startRotationParticipant,
+} from "./steps/control-plane.ts";
 import { publishPorts } from "./steps/host-ports.ts";
 import { prepareMachine } from "./steps/machine.ts";
-import { prepareNodes, runtimeEndpointOf, startFirstNode, startWorkerNodes } from "./steps/nodes.ts";
+import {
+  prepareNodes,
+  runtimeEndpointOf,
+  startFirstNode,
+  startWorkerNodes,
+} from "./steps/nodes.ts";
 import type { StartPlan } from "./steps/start.ts";
 import { beginStart, finishStart, type StartupContext } from "./steps/start.ts";
 
@@ -24,8 +34,16 @@ export interface RunningCluster {
   stop(): Promise<void>;
 }
 
-/** Starts all components. If a component fails to start, stops the components that are already running and rethrows the error. */
-export async function startComponents(dir: DataDir, stored: ClusterFile, plan: StartPlan, progress: Progress): Promise<RunningCluster> {
+/**
+ * Starts all components. If a component fails to start, stops the components that are already
+ * running and rethrows the error.
+ */
+export async function startComponents(
+  dir: DataDir,
+  stored: ClusterFile,
+  plan: StartPlan,
+  progress: Progress,
+): Promise<RunningCluster> {
   const start = await beginStart(dir, stored, plan, progress);
   const stop = () => start.renewal.stop().then(() => start.group.stop());
   try {
@@ -45,10 +63,16 @@ async function runSteps(start: StartupContext): Promise<StatusSources> {
   const addons = addonContext(start, machine, plane, await publishPorts(start, machine, plane));
   await revokeControlPlaneTokens(start, addons);
   await prepareNodes(start, machine, plane, addons.runSetupTask);
-  const firstNodeStarted = Promise.all([startFirstNode(start, machine, plane), startAddons("onApiServerReady", addons)]);
+  const firstNodeStarted = Promise.all([
+    startFirstNode(start, machine, plane),
+    startAddons("onApiServerReady", addons),
+  ]);
   // Worker nodes must wait until the first node has set up the mounts that they share.
   if (machine.nodeHosts.sharesMounts) await firstNodeStarted;
-  const [[node], workers] = await Promise.all([firstNodeStarted, startWorkerNodes(start, machine, plane)]);
+  const [[node], workers] = await Promise.all([
+    firstNodeStarted,
+    startWorkerNodes(start, machine, plane),
+  ]);
   await addons.runSetupTask("secrets-encryption", () => rewriteSecrets(addons.api, start.dir));
   await Promise.all([startAddons("onNodesReady", addons), machine.furnishNodes?.(addons)]);
   if (start.previous.pid !== undefined) await terminateLeftovers(start.dir);
@@ -68,6 +92,7 @@ async function runSteps(start: StartupContext): Promise<StatusSources> {
     controlPlane: start.statusComponents,
     firewall: await machine.firewallOpened,
     members: async () => plane.machine?.status(),
-    childComponents: async () => (await Promise.all([node?.components() ?? [], workers?.components() ?? []])).flat(),
+    childComponents: async () =>
+      (await Promise.all([node?.components() ?? [], workers?.components() ?? []])).flat(),
   };
 }

@@ -11,7 +11,12 @@ const root = mkdtempSync(join(tmpdir(), "kubun-deletion-"));
 process.env.KUBUN_HOME ??= join(root, "home");
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-const spec = { podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12", clusterDomain: "cluster.local", nodeName: "one" };
+const spec = {
+  podCidr: "10.244.0.0/16",
+  serviceCidr: "10.96.0.0/12",
+  clusterDomain: "cluster.local",
+  nodeName: "one",
+};
 const worker = { worker: {} as Worker };
 const peers = { two: "https://203.0.113.77:6443" };
 
@@ -33,20 +38,28 @@ test.each<[string, Partial<ClusterFile>, Partial<Membership> | undefined, string
   ["a worker", worker, undefined, [], ["pvc-1"]],
   ["one of two control plane machines", {}, { peers }, ["two"], ["pvc-1"]],
   ["a superseded machine", {}, { peers, supersededBy: peers.two }, [], ["pvc-1"]],
-])("the cost of deleting %s is known while it is stopped", async (_, role, membership, peers, volumes) => {
-  const dir = stoppedMachine(role, membership);
-  expect(await deletionImpactOf(dir, dir.read()!)).toEqual({ machine: "one", peers, volumes });
-});
+])(
+  "the cost of deleting %s is known while it is stopped",
+  async (_, role, membership, peers, volumes) => {
+    const dir = stoppedMachine(role, membership);
+    expect(await deletionImpactOf(dir, dir.read()!)).toEqual({ machine: "one", peers, volumes });
+  },
+);
 
 test("the peers of an earlier release's machine come from its node's list of servers", async () => {
   const dir = stoppedMachine({}, {});
-  writeFileSync(dir.file("servers.json"), JSON.stringify({ members: ["https://127.0.0.1:6443", peers.two] }));
+  writeFileSync(
+    dir.file("servers.json"),
+    JSON.stringify({ members: ["https://127.0.0.1:6443", peers.two] }),
+  );
   expect((await deletionImpactOf(dir, dir.read()!)).peers).toEqual(["203.0.113.77"]);
 });
 
 test("a deletion that loses data is refused with advice, unless the command accepts the loss", () => {
   const loss = { machine: "one", peers: ["two"], volumes: ["pvc-1"] };
-  expect(() => checkDeletion(loss, { peers: "leave", volumes: "keep" })).toThrow(/with two, .*: leave$/);
+  expect(() => checkDeletion(loss, { peers: "leave", volumes: "keep" })).toThrow(
+    /with two, .*: leave$/,
+  );
   expect(() => checkDeletion(loss, { volumes: "keep" })).toThrow("pvc-1: keep");
   expect(() => checkDeletion({ ...loss, peers: [] }, { peers: "leave" })).not.toThrow();
 });
@@ -61,12 +74,16 @@ test("a purge leaves only kept volumes, and only a join reuses them", async () =
     "node/volumes/pvc-1/data",
   ]);
   expect(() => dir.create(spec)).toThrow("is not empty");
-  expect((await deletionImpactOf(dir, dir.create({ ...spec, ...worker }))).volumes).toEqual(["pvc-1"]);
+  expect((await deletionImpactOf(dir, dir.create({ ...spec, ...worker }))).volumes).toEqual([
+    "pvc-1",
+  ]);
 });
 
 test("a local node that has volumes is not removed", () => {
   const dir = stoppedMachine({ nodes: 2 });
   expect(() => checkScaleDown(dir, dir.read()!, 1)).not.toThrow();
   mkdirSync(dir.file("node2/volumes/pvc-2"), { recursive: true });
-  expect(() => checkScaleDown(dir, dir.read()!, 1)).toThrow("one-2 holds the data of the PersistentVolumes pvc-2");
+  expect(() => checkScaleDown(dir, dir.read()!, 1)).toThrow(
+    "one-2 holds the data of the PersistentVolumes pvc-2",
+  );
 });

@@ -1,5 +1,13 @@
 import { expect, test } from "bun:test";
-import { closeSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { rotateLogs } from "./log-rotation.ts";
@@ -9,7 +17,12 @@ test("a full log moves to one older file, and its writer continues in the emptie
   const dir = new DataDir(mkdtempSync(join(tmpdir(), "kubun-logs-")));
   const writer = dir.openLog("kubun.log");
   const contents = () =>
-    Object.fromEntries(readdirSync(dir.file("log")).map((name) => [name, readFileSync(dir.file("log", name), "utf8")]));
+    Object.fromEntries(
+      readdirSync(dir.file("log")).map((name) => [
+        name,
+        readFileSync(dir.file("log", name), "utf8"),
+      ]),
+    );
   const write = async (line: string) => {
     writeSync(writer, line);
     await rotateLogs(dir, 10);

@@ -1,5 +1,14 @@
 // Limits the size of the logs in a data directory.
-import { closeSync, createReadStream, existsSync, ftruncateSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  createReadStream,
+  existsSync,
+  ftruncateSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { logger } from "../platform/log.ts";
 import type { DataDir } from "./model/data-dir.ts";
 
@@ -10,7 +19,9 @@ const MAX_SIZE = 10 * 2 ** 20;
 /** Milliseconds between checks. */
 const INTERVAL = 60_000;
 
-/** Copies and truncates, because several processes have inherited the file as their standard error. */
+/**
+ * Copies and truncates, because several processes have inherited the file as their standard error.
+ */
 async function rotate(dir: DataDir, name: string, maxSize: number): Promise<void> {
   const file = dir.file("log", name);
   const { size } = statSync(file);
@@ -19,7 +30,8 @@ async function rotate(dir: DataDir, name: string, maxSize: number): Promise<void
   const [current, copy] = [dir.openLog(name), dir.openLog(`${name}.1`)];
   try {
     // A log that has grown far past the limit, as under an earlier version, keeps only its end.
-    for await (const chunk of createReadStream(file, { start: Math.max(0, size - 2 * maxSize) })) writeFileSync(copy, chunk as Buffer);
+    for await (const chunk of createReadStream(file, { start: Math.max(0, size - 2 * maxSize) }))
+      writeFileSync(copy, chunk as Buffer);
   } finally {
     // Truncate even if the copy failed, as it does on a full disk.
     ftruncateSync(current);

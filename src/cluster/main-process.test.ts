@@ -20,20 +20,27 @@ test("a process that was spawned before its data directory existed logs there", 
       redirectErrorsToLog({ openLog: () => openSync(${JSON.stringify(file)}, "a") });
       logger("kube-apiserver").warn("A warning");
       process.stderr.write("an error\\n");`;
-    expect(spawnSync(process.execPath, ["--eval", script], { cwd: import.meta.dirname, stdio: "ignore" }).status).toBe(0);
+    expect(
+      spawnSync(process.execPath, ["--eval", script], { cwd: import.meta.dirname, stdio: "ignore" })
+        .status,
+    ).toBe(0);
     expect(readFileSync(file, "utf8")).toMatch(/^W.* kube-apiserver\] A warning\nan error\n$/);
   } finally {
     rmSync(dir, { recursive: true });
   }
 });
 
-/** The simulated seconds after which `isResponding` gives up on a process that has no status socket. */
+/**
+ * The simulated seconds after which `isResponding` gives up on a process that has no status socket.
+ */
 async function patienceWith(state: "busy" | "stopped"): Promise<number> {
   await using child = Bun.spawn(["sh", "-c", "while :; do :; done"]);
   using _ = { [Symbol.dispose]: () => child.kill("SIGKILL") };
   const id = identifyProcess(child.pid)!;
   if (state === "stopped") child.kill("SIGSTOP");
-  await until(`a ${state} process`, () => (state === "busy" ? isBusy(id) : procStat(id.pid)?.[0] === "T"));
+  await until(`a ${state} process`, () =>
+    state === "busy" ? isBusy(id) : procStat(id.pid)?.[0] === "T",
+  );
   let seconds = 0;
   using _clock = spyOn(performance, "now").mockImplementation(() => 1000 * seconds++);
   const cluster = { runDir: "/nonexistent", pid: id.pid, startTime: id.start } as ClusterFile;

@@ -36,12 +36,18 @@ export interface MainProcess {
   onReady(): Promise<void>;
 }
 
-/** The environment variable that preserves the start plan when a detached process re-executes itself during startup. */
+/**
+ * The environment variable that preserves the start plan when a detached process re-executes itself
+ * during startup.
+ */
 const PLAN_VARIABLE = "KUBUN_START_PLAN";
 
 /** Milliseconds that a process may take to answer, or to end after it was killed. */
 const RESPONSE_TIMEOUT = 10_000;
-/** The same for a process that is waiting for a CPU or a disk. On a busy machine, one fsync can take longer than RESPONSE_TIMEOUT. */
+/**
+ * The same for a process that is waiting for a CPU or a disk. On a busy machine, one fsync can take
+ * longer than RESPONSE_TIMEOUT.
+ */
 const BUSY_TIMEOUT = 60_000;
 
 /** Whether the running cluster answers; false once its process, which may be dying, has ended. */
@@ -53,24 +59,31 @@ export async function isResponding(cluster: ClusterFile): Promise<boolean> {
     const status = await fetchStatus(cluster.runDir).catch(() => undefined);
     if (status && !status.starting) return true;
     if (status && performance.now() > deadline)
-      throw new Error(`process ${cluster.pid} is still starting the cluster: ${remedy("status")} shows what it is waiting for`);
+      throw new Error(
+        `process ${cluster.pid} is still starting the cluster: ${remedy("status")} shows what it is waiting for`,
+      );
     if (!status && isBusy({ pid: cluster.pid, start: cluster.startTime }))
       deadline = Math.min(performance.now() + RESPONSE_TIMEOUT, began + BUSY_TIMEOUT);
     if (performance.now() > deadline)
-      throw new Error(`process ${cluster.pid} holds ${cluster.runDir} and does not respond: ${remedy("down")} stops it`);
+      throw new Error(
+        `process ${cluster.pid} holds ${cluster.runDir} and does not respond: ${remedy("down")} stops it`,
+      );
     await delay(20);
   }
   return false;
 }
 
 /**
- * The command line of the detached process. It has no settings: the plan follows on standard input, and a restart by the supervisor uses
- * the saved spec.
+ * The command line of the detached process. It has no settings: the plan follows on standard input,
+ * and a restart by the supervisor uses the saved spec.
  */
 const detachedCommand = (command: string, dir: DataDir, verbosity: number): string[] =>
   selfCommand(command, `--data-dir=${dir.path}`, `--v=${verbosity}`, "--detached-child");
 
-function spawnDetached([program, ...args]: readonly string[], errors: number | "ignore"): ChildProcess {
+function spawnDetached(
+  [program, ...args]: readonly string[],
+  errors: number | "ignore",
+): ChildProcess {
   const child = spawn(program!, args, { detached: true, stdio: ["pipe", "pipe", errors] });
   // Ignore write errors: they mean that the child has exited, which `detach` reports.
   child.stdin!.on("error", () => undefined);
@@ -82,26 +95,36 @@ export interface PreloadedProcess extends Disposable {
 }
 
 /**
- * Spawns the detached process before its data directory exists, so that it loads its code while this
- * one checks the machine. It does nothing else until `detach` releases it, and exits if this process does.
+ * Spawns the detached process before its data directory exists, so that it loads its code while
+ * this one checks the machine. It does nothing else until `detach` releases it, and exits if this
+ * process does.
  */
 export function preloadDetached(dir: DataDir, verbosity: number): PreloadedProcess {
   const child = spawnDetached([...detachedCommand("up", dir, verbosity), "--preload"], "ignore");
   return { child, [Symbol.dispose]: () => void child.stdin?.end() };
 }
 
-/** In a detached process: blocks until its parent closes standard input. Returns undefined if the parent sent no plan. */
+/**
+ * In a detached process: blocks until its parent closes standard input. Returns undefined if the
+ * parent sent no plan.
+ */
 export function receivePlan(): StartPlan | undefined {
   const inherited = process.env[PLAN_VARIABLE];
   delete process.env[PLAN_VARIABLE];
   if (inherited) return JSON.parse(inherited) as StartPlan;
   const chunks: Buffer[] = [];
   const buffer = Buffer.alloc(65_536);
-  for (let length = readSync(0, buffer); length > 0; length = readSync(0, buffer)) chunks.push(Buffer.from(buffer.subarray(0, length)));
-  return chunks.length > 0 ? (JSON.parse(Buffer.concat(chunks).toString()) as StartPlan) : undefined;
+  for (let length = readSync(0, buffer); length > 0; length = readSync(0, buffer))
+    chunks.push(Buffer.from(buffer.subarray(0, length)));
+  return chunks.length > 0
+    ? (JSON.parse(Buffer.concat(chunks).toString()) as StartPlan)
+    : undefined;
 }
 
-/** The child's side of `preloadDetached`: sends standard error to the log, as in any detached process. */
+/**
+ * The child's side of `preloadDetached`: sends standard error to the log, as in any detached
+ * process.
+ */
 export function redirectErrorsToLog(dir: DataDir): void {
   const log = dir.openLog("kubun.log");
   checkSyscall(libc().dup2(log, 2), "dup2");
@@ -124,7 +147,10 @@ function append(log: number, text: string | Uint8Array): void {
 }
 
 /** Starts the detached main process, and shows its progress until it is ready. */
-export async function detach({ dir, command, plan, onReady }: MainProcess, preloaded?: ChildProcess): Promise<number> {
+export async function detach(
+  { dir, command, plan, onReady }: MainProcess,
+  preloaded?: ChildProcess,
+): Promise<number> {
   const logFile = dir.file("log/kubun.log");
   const log = dir.openLog("kubun.log");
   const child =
@@ -144,8 +170,14 @@ export async function detach({ dir, command, plan, onReady }: MainProcess, prelo
         const message = JSON.parse(line) as DetachedMessage;
         if (message.type === "step") checklist.step(message.step);
         else if (message.type !== "problem") done(message);
-        // Do not block while etcd waits for a quorum: a script may start the other machines only after this command returns.
-        if (message.type === "step" && message.step.name === QUORUM_STEP && message.step.state === "waiting") done(message);
+        // Do not block while etcd waits for a quorum: a script may start the other machines only
+        // after this command returns.
+        if (
+          message.type === "step" &&
+          message.step.name === QUORUM_STEP &&
+          message.step.state === "waiting"
+        )
+          done(message);
       }
     });
     void exited.then(done);
@@ -182,17 +214,30 @@ function untilStopSignal(): Promise<NodeJS.Signals> {
 
 const nouns = { up: "cluster", join: "node" } as const;
 
-async function reportReady(server: string, { command, onReady }: MainProcess, progress: Progress): Promise<void> {
-  if (progress instanceof DetachedProgress) return progress.send({ type: "ready", server, kubeconfig: "" });
+async function reportReady(
+  server: string,
+  { command, onReady }: MainProcess,
+  progress: Progress,
+): Promise<void> {
+  if (progress instanceof DetachedProgress)
+    return progress.send({ type: "ready", server, kubeconfig: "" });
   sdNotify("READY=1");
   await onReady();
   process.stdout.write(`\nCtrl-C stops the ${nouns[command]} and its containers.\n`);
 }
 
-/** Re-executes with the same PID, which a terminal or service manager is waiting for. Without execve, the service manager restarts it. */
+/**
+ * Re-executes with the same PID, which a terminal or service manager is waiting for. Without
+ * execve, the service manager restarts it.
+ */
 function replaceProcess({ command, dir, plan }: MainProcess, isDetached: boolean): never {
-  const argv = isDetached ? detachedCommand(command, dir, plan.verbosity) : selfCommand(...process.argv.slice(2));
-  process.execve?.(argv[0]!, argv, { ...process.env, ...(isDetached && { [PLAN_VARIABLE]: JSON.stringify(plan) }) });
+  const argv = isDetached
+    ? detachedCommand(command, dir, plan.verbosity)
+    : selfCommand(...process.argv.slice(2));
+  process.execve?.(argv[0]!, argv, {
+    ...process.env,
+    ...(isDetached && { [PLAN_VARIABLE]: JSON.stringify(plan) }),
+  });
   process.exit(1);
 }
 
@@ -213,17 +258,28 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
     if (supervised) supervised.restart();
     else replaceProcess(main, progress instanceof DetachedProgress);
   });
-  const leftSession = progress instanceof DetachedProgress ? moveToSystemdScope(stored) : Promise.resolve();
-  // Wait until this process has left the login session, because child processes spawned before then would stay in the session.
+  const leftSession =
+    progress instanceof DetachedProgress ? moveToSystemdScope(stored) : Promise.resolve();
+  // Wait until this process has left the login session, because child processes spawned before then
+  // would stay in the session.
   const [, { startMachine }] = await Promise.all([leftSession, import("./start.ts")]);
-  const running = await startMachine(dir, plan, progress, interrupt.signal).catch((error: Error) => {
-    if (interrupt.signal.aborted) return undefined;
-    throw explainFullDisk(error, dir.path, stored.server === undefined ? "choose another --data-dir" : "");
-  });
+  const running = await startMachine(dir, plan, progress, interrupt.signal).catch(
+    (error: Error) => {
+      if (interrupt.signal.aborted) return undefined;
+      throw explainFullDisk(
+        error,
+        dir.path,
+        stored.server === undefined ? "choose another --data-dir" : "",
+      );
+    },
+  );
   markReady();
   if (progress instanceof Checklist) progress.close();
   const command = detachedCommand(main.command, dir, plan.verbosity);
-  supervised = running && progress instanceof DetachedProgress ? supervise({ dir, runDir: stored.runDir, command }) : undefined;
+  supervised =
+    running && progress instanceof DetachedProgress
+      ? supervise({ dir, runDir: stored.runDir, command })
+      : undefined;
   if (running) {
     startLogRotation(dir);
     await reportReady(running.server, main, progress);
@@ -234,7 +290,10 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   // Ctrl-C stops the containers too. SIGTERM may be part of an upgrade, so they keep running.
   if (signal === "SIGINT" && !(progress instanceof DetachedProgress)) {
     process.stdout.write(`\nstopping the ${nouns[main.command]} in ${dir.path} ...\n`);
-    const [{ takeDown }, { interactiveStopOptions }] = await Promise.all([import("./take-down.ts"), import("./node/stop-pods.ts")]);
+    const [{ takeDown }, { interactiveStopOptions }] = await Promise.all([
+      import("./take-down.ts"),
+      import("./node/stop-pods.ts"),
+    ]);
     await takeDown(dir, interactiveStopOptions());
   }
   return 0;

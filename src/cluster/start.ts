@@ -1,4 +1,5 @@
-// Starts a cluster under a lock, so that only one process starts it at a time, and cleans up after a failed start.
+// Starts a cluster under a lock, so that only one process starts it at a time, and cleans up after
+// a failed start.
 
 import { accessSync, constants, existsSync, mkdirSync } from "node:fs";
 import { UsageError } from "../api/options/usage-error.ts";
@@ -18,7 +19,11 @@ import { alreadyStartingError, type DataDir, isRunning } from "./model/data-dir.
 import { Access, grantAccess } from "./model/owner.ts";
 import { remedy } from "./model/remedy.ts";
 import { withSpec } from "./model/spec-values.ts";
-import { type ClusterStatus, serveStatusSocket, statusSocketPath } from "./processes/status-socket.ts";
+import {
+  type ClusterStatus,
+  serveStatusSocket,
+  statusSocketPath,
+} from "./processes/status-socket.ts";
 import { restartProblems, restartsOf } from "./processes/supervisor.ts";
 import type { Progress, StepEvent } from "./progress/progress.ts";
 import { StartMonitor } from "./progress/start-monitor.ts";
@@ -26,10 +31,21 @@ import type { StartPlan } from "./steps/start.ts";
 
 const log = logger("kubun");
 
-/** Whether containers or processes of an earlier start may still run, as after a crash or during an upgrade. */
-const mayHaveRunningProcesses = ({ id, pid, firstNodeIp, controlPlanes = 1 }: ClusterFile): boolean =>
+/**
+ * Whether containers or processes of an earlier start may still run, as after a crash or during an
+ * upgrade.
+ */
+const mayHaveRunningProcesses = ({
+  id,
+  pid,
+  firstNodeIp,
+  controlPlanes = 1,
+}: ClusterFile): boolean =>
   // A first node with an address of its own gets its pod bridge only with its first pod.
-  pid !== undefined && (controlPlanes > 1 || firstNodeIp !== undefined || existsSync(procFile(`net/ipv4/conf/${bridgeName(id)}`)));
+  pid !== undefined &&
+  (controlPlanes > 1 ||
+    firstNodeIp !== undefined ||
+    existsSync(procFile(`net/ipv4/conf/${bridgeName(id)}`)));
 
 function tryLockRunDir(dir: DataDir, cluster: ClusterFile): FileLock | undefined {
   try {
@@ -45,14 +61,18 @@ function tryLockRunDir(dir: DataDir, cluster: ClusterFile): FileLock | undefined
 /** Throws UsageError if another process is starting the cluster, or has started it meanwhile. */
 function lockStart(dir: DataDir, cluster: ClusterFile): Disposable {
   const lock = tryLockRunDir(dir, cluster);
-  const runsElsewhere = (current: ClusterFile | undefined) => isRunning(current) && current.pid !== process.pid;
+  const runsElsewhere = (current: ClusterFile | undefined) =>
+    isRunning(current) && current.pid !== process.pid;
   if (lock && !runsElsewhere(dir.read())) return lock;
   lock?.[Symbol.dispose]();
   throw alreadyStartingError(dir);
 }
 
 /** What `status` shows during the start. */
-function startingStatus({ id, runDir, server = "" }: ClusterFile, steps: readonly StepEvent[]): ClusterStatus {
+function startingStatus(
+  { id, runDir, server = "" }: ClusterFile,
+  steps: readonly StepEvent[],
+): ClusterStatus {
   const components = steps.map(({ name, state, note }) => ({
     name,
     node: "",
@@ -63,7 +83,15 @@ function startingStatus({ id, runDir, server = "" }: ClusterFile, steps: readonl
     pid: process.pid,
     memory: process.memoryUsage.rss(),
   }));
-  return { id, ready: false, starting: true, server, components, nodes: [], problems: restartProblems({ runDir }) };
+  return {
+    id,
+    ready: false,
+    starting: true,
+    server,
+    components,
+    nodes: [],
+    problems: restartProblems({ runDir }),
+  };
 }
 
 /** Serves `status` from the beginning, and reports slow steps. */
@@ -75,7 +103,10 @@ async function startMonitored(
 ): Promise<RunningCluster> {
   const monitor = new StartMonitor(progress, realClock, interrupt);
   let running: RunningCluster | undefined;
-  const statusServer = serveStatusSocket(cluster.runDir, async () => running?.status() ?? startingStatus(cluster, monitor.steps));
+  const statusServer = serveStatusSocket(
+    cluster.runDir,
+    async () => running?.status() ?? startingStatus(cluster, monitor.steps),
+  );
   const unwatch = onWarningOrError((text) => monitor.recordProblem(text));
   const timer = setInterval(() => monitor.check(), 1000);
   try {
@@ -99,26 +130,42 @@ async function startMonitored(
 }
 
 /**
- * Starts this machine's part of a cluster. A failure cleans up as `kubun down` does, unless pods of an earlier start are still running.
+ * Starts this machine's part of a cluster. A failure cleans up as `kubun down` does, unless pods of
+ * an earlier start are still running.
  *
- * @param interrupt fails the start once a step is reported as waiting; a start that makes progress runs to its end
+ * @param interrupt fails the start once a step is reported as waiting; a start that makes progress
+ *   runs to its end
  */
-export async function startMachine(dir: DataDir, plan: StartPlan, progress: Progress, interrupt: AbortSignal): Promise<RunningCluster> {
+export async function startMachine(
+  dir: DataDir,
+  plan: StartPlan,
+  progress: Progress,
+  interrupt: AbortSignal,
+): Promise<RunningCluster> {
   using _ = lockStart(dir, dir.read()!);
   const before = dir.read()!;
   const start = async (monitor: Progress) =>
     roleOf(before) === "worker"
-      ? (await import("./join/worker.ts")).startWorker(dir, withSpec(before as WorkerFile, plan.spec), monitor)
+      ? (await import("./join/worker.ts")).startWorker(
+          dir,
+          withSpec(before as WorkerFile, plan.spec),
+          monitor,
+        )
       : startComponents(dir, before, plan, monitor);
   const keepsPods = mayHaveRunningProcesses(before) || restartsOf(before) > 0;
-  const shutdownUnitCreated = plan.spec.runtime !== "none" ? stopAtShutdown(before, dir.path) : undefined;
+  const shutdownUnitCreated =
+    plan.spec.runtime !== "none" ? stopAtShutdown(before, dir.path) : undefined;
   try {
-    return await startMonitored(before, progress, interrupt, (monitor) => start(monitor).finally(() => shutdownUnitCreated));
+    return await startMonitored(before, progress, interrupt, (monitor) =>
+      start(monitor).finally(() => shutdownUnitCreated),
+    );
   } catch (error) {
     if (keepsPods) throw error;
     await import("./take-down.ts")
       .then(({ takeDown }) => takeDown(dir))
-      .catch((e: unknown) => log.error(`Failed to clean up after a failed start; run ${remedy("down")}`, e));
+      .catch((e: unknown) =>
+        log.error(`Failed to clean up after a failed start; run ${remedy("down")}`, e),
+      );
     throw error;
   }
 }

@@ -7,7 +7,12 @@ import type { FirewallReconciler } from "../network/firewall/reconciler.ts";
 import type { Component } from "../platform/component.ts";
 import type { Certificate } from "./certificates/renewal.ts";
 import { backupProblems, readBackupRecord } from "./health/backups.ts";
-import { certificateFileProblems, certificateProblems, diskProblems, stateProblems } from "./health/data-dir.ts";
+import {
+  certificateFileProblems,
+  certificateProblems,
+  diskProblems,
+  stateProblems,
+} from "./health/data-dir.ts";
 import { lacksSandbox, nodeProblems } from "./health/nodes.ts";
 import { componentProblem, nodeRows } from "./health/report.ts";
 import { restrictionProblems } from "./health/restrictions.ts";
@@ -49,19 +54,27 @@ const fromCache = { resourceVersion: "0" };
 
 const coreV1 = (resource: string) => ({ group: "", version: "v1", resource });
 
-async function examineNodes(api: ApiTransport): Promise<{ nodes: NodeStatus[]; problems: Problem[] }> {
+async function examineNodes(
+  api: ApiTransport,
+): Promise<{ nodes: NodeStatus[]; problems: Problem[] }> {
   const [{ items: nodes }, { items: pods }] = await Promise.all([
     api.list<core.Node>(coreV1("nodes"), fromCache),
     api.list<core.Pod>(coreV1("pods"), fromCache),
   ]);
   const failed = { ...fromCache, fieldSelector: "reason=FailedCreatePodSandBox" };
-  const events = pods.some(lacksSandbox) ? (await api.list<core.Event>(coreV1("events"), failed)).items : [];
-  return { nodes: nodeRows(nodes, pods), problems: [...nodeProblems(nodes, pods, events), ...(await rotationProblems(api))] };
+  const events = pods.some(lacksSandbox)
+    ? (await api.list<core.Event>(coreV1("events"), failed)).items
+    : [];
+  return {
+    nodes: nodeRows(nodes, pods),
+    problems: [...nodeProblems(nodes, pods, events), ...(await rotationProblems(api))],
+  };
 }
 
 function fileProblems({ dir, cluster, server, certificates }: StatusSources): Problem[] {
   const now = Date.now();
-  // A worker node's process renews all its certificates together, so it is enough to check the kubelet's serving certificate.
+  // A worker node's process renews all its certificates together, so it is enough to check the
+  // kubelet's serving certificate.
   const kubelets = nodeHomes(dir, cluster).map((home) => join(home.dir, "pki/kubelet-server.pem"));
   return [
     ...stateProblems(dir, { ...cluster, server }, true, now),
@@ -72,14 +85,24 @@ function fileProblems({ dir, cluster, server, certificates }: StatusSources): Pr
   ];
 }
 
-/** Collects the cluster's status. `ready` covers components and nodes; `checkRunningCluster` also takes the problems into account. */
+/**
+ * Collects the cluster's status. `ready` covers components and nodes; `checkRunningCluster` also
+ * takes the problems into account.
+ */
 export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
   const [machines, { nodes, problems }, ...rows] = await Promise.all([
     s.members(),
-    // With high availability, these are HTTPS requests, which fail if the control plane is unhealthy. Report that as a problem.
+    // With high availability, these are HTTPS requests, which fail if the control plane is
+    // unhealthy. Report that as a problem.
     examineNodes(s.api).catch((error: Error) => ({
       nodes: undefined,
-      problems: [problem("ComponentUnhealthy", "kube-apiserver", `nodes and pods can't be listed: ${error.message}`)],
+      problems: [
+        problem(
+          "ComponentUnhealthy",
+          "kube-apiserver",
+          `nodes and pods can't be listed: ${error.message}`,
+        ),
+      ],
     })),
     collectStatuses([...s.controlPlane, ...(s.firewall?.isBlocked ? [s.firewall] : [])], ""),
     s.node ? collectStatuses(s.node.components, s.node.name) : [],
@@ -98,7 +121,9 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
       ...fileProblems(s),
       ...(await restrictionProblems(s.cluster, s.dir.path)),
       ...components.filter((c) => !c.healthy).map(componentProblem),
-      ...components.flatMap(({ crashLoop }) => (crashLoop ? [problem("CrashLoop", crashLoop)] : [])),
+      ...components.flatMap(({ crashLoop }) =>
+        crashLoop ? [problem("CrashLoop", crashLoop)] : [],
+      ),
       ...restartProblems(s.cluster),
       ...problems,
     ],

@@ -12,7 +12,15 @@ import { unmountRuntimeFs } from "./machine/runtime-fs.ts";
 import { type ClusterFile, hasOutdatedNamespaces, namespacesOf } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { podNetwork } from "./model/network-choice.ts";
-import { cgroupRootOf, flowTable, hostDnsTable, machineFirewallTag, nodeHomes, policyTable, proxyTable } from "./model/node-layout.ts";
+import {
+  cgroupRootOf,
+  flowTable,
+  hostDnsTable,
+  machineFirewallTag,
+  nodeHomes,
+  policyTable,
+  proxyTable,
+} from "./model/node-layout.ts";
 import { isInClusterNamespaces, isRoot } from "./model/user.ts";
 import { stopNodes } from "./node/stop-nodes.ts";
 import type { PodStopOptions } from "./node/stop-pods.ts";
@@ -20,14 +28,26 @@ import { terminateGroup } from "./processes/process-group.ts";
 import { terminateMainProcess } from "./processes/supervisor.ts";
 import { stopNamespacedCluster } from "./rootless/namespaces.ts";
 
-/** Removes the links, rules, cgroups and mounts of a cluster whose processes and containers have ended. */
-async function cleanUpMachine(dir: DataDir, cluster: ClusterFile, nodeCount: number): Promise<void> {
-  if (nodeCount > 1 || (cluster.controlPlanes ?? 1) > 1 || (nodeCount > 0 && cluster.network)) await removeHosts(cluster.id);
+/**
+ * Removes the links, rules, cgroups and mounts of a cluster whose processes and containers have
+ * ended.
+ */
+async function cleanUpMachine(
+  dir: DataDir,
+  cluster: ClusterFile,
+  nodeCount: number,
+): Promise<void> {
+  if (nodeCount > 1 || (cluster.controlPlanes ?? 1) > 1 || (nodeCount > 0 && cluster.network))
+    await removeHosts(cluster.id);
   if (nodeCount > 0) {
-    const [proxy, felix] = await Promise.all([import("../proxy/mod.ts"), import("../calico/felix/mod.ts")]);
+    const [proxy, felix] = await Promise.all([
+      import("../proxy/mod.ts"),
+      import("../calico/felix/mod.ts"),
+    ]);
     await proxy.cleanup(proxyTable(cluster.id));
     await new Firewall(machineFirewallTag(cluster.id)).removeRules();
-    for (const table of [policyTable, flowTable, hostDnsTable]) await felix.cleanup(table(cluster.id));
+    for (const table of [policyTable, flowTable, hostDnsTable])
+      await felix.cleanup(table(cluster.id));
     await removeBridge(cluster.id);
     await (await podNetwork(cluster)).remove({
       clusterId: cluster.id,
@@ -39,7 +59,10 @@ async function cleanUpMachine(dir: DataDir, cluster: ClusterFile, nodeCount: num
   unmountRuntimeFs(dir);
 }
 
-/** Stops the cluster and removes its resources from the machine. Returns false if `dir` has no cluster. */
+/**
+ * Stops the cluster and removes its resources from the machine. Returns false if `dir` has no
+ * cluster.
+ */
 export async function takeDown(dir: DataDir, options: PodStopOptions = {}): Promise<boolean> {
   const cluster = dir.readActive();
   if (!cluster) return false;
@@ -48,7 +71,11 @@ export async function takeDown(dir: DataDir, options: PodStopOptions = {}): Prom
     return true;
   }
   await terminateMainProcess(dir, cluster);
-  await Promise.all([terminateGroup(dir, "addon"), terminateGroup(dir, "balancer"), terminateGroup(dir, "node")]);
+  await Promise.all([
+    terminateGroup(dir, "addon"),
+    terminateGroup(dir, "balancer"),
+    terminateGroup(dir, "node"),
+  ]);
   if (isRoot()) {
     const homes = nodeHomes(dir, cluster);
     // Pods may need the network to shut down gracefully.

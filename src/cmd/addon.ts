@@ -18,7 +18,9 @@ const addonPrograms: Readonly<Record<string, () => Promise<{ default: Program }>
 
 function load([name = ""]: readonly string[]): Promise<{ default: Program }> {
   if (!Object.hasOwn(addonPrograms, name))
-    throw new UsageError(`no add-on ${JSON.stringify(name)}; there are: ${Object.keys(addonPrograms).join(", ")}`);
+    throw new UsageError(
+      `no add-on ${JSON.stringify(name)}; there are: ${Object.keys(addonPrograms).join(", ")}`,
+    );
   return addonPrograms[name]!();
 }
 

@@ -2,7 +2,11 @@
 // machine. `up --control-planes` runs it.
 import { readFileSync } from "node:fs";
 import { Balancer } from "../cluster/control-plane/balancer.ts";
-import { type BalancerFile, balancerFile, balancerRunDir } from "../cluster/control-plane/balancer-process.ts";
+import {
+  type BalancerFile,
+  balancerFile,
+  balancerRunDir,
+} from "../cluster/control-plane/balancer-process.ts";
 import { processesOf } from "../cluster/processes/process-group.ts";
 import { componentStatuses, serveStatusSocket } from "../cluster/processes/status-socket.ts";
 import { isBusy } from "../platform/process.ts";
@@ -12,25 +16,35 @@ import { subprocessCommand } from "./subprocess.ts";
 
 export default subprocessCommand({
   name: "balancer",
-  summary: "Runs the load balancer of a high-availability control plane (used by up --control-planes)",
+  summary:
+    "Runs the load balancer of a high-availability control plane (used by up --control-planes)",
   index: [0, "index of the load balancer; always 0", [0, 0]],
   async start({ dir, cluster }) {
-    const { listen, otherHosts, backends } = JSON.parse(readFileSync(balancerFile(cluster), "utf8")) as BalancerFile;
+    const { listen, otherHosts, backends } = JSON.parse(
+      readFileSync(balancerFile(cluster), "utf8"),
+    ) as BalancerFile;
     const ca = readFileSync(dir.file("pki/ca.crt"), "utf8");
     const balancer = new Balancer({
       listen,
       otherHosts,
       backends,
       isBusy: ({ name }) =>
-        processesOf(dir, "control-plane").some(({ index, process }) => backends[index]?.name === name && isBusy(process)),
+        processesOf(dir, "control-plane").some(
+          ({ index, process }) => backends[index]?.name === name && isBusy(process),
+        ),
       async probe({ host, port }, signal) {
-        const response = await directFetch(`https://${host}:${port}/readyz`, { signal, tls: tlsTrustOptions(ca) });
+        const response = await directFetch(`https://${host}:${port}/readyz`, {
+          signal,
+          tls: tlsTrustOptions(ca),
+        });
         if (!response.ok) throw new Error(`${response.status}: ${(await response.text()).trim()}`);
         await response.arrayBuffer();
       },
     });
     await balancer.start();
-    const statusServer = serveStatusSocket(balancerRunDir(cluster), () => componentStatuses([balancer], ""));
+    const statusServer = serveStatusSocket(balancerRunDir(cluster), () =>
+      componentStatuses([balancer], ""),
+    );
     return {
       server: balancer.address,
       async stop() {

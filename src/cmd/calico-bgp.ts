@@ -15,10 +15,17 @@ import { bool, command, integer, text, verbosity } from "./model/flags.ts";
 import { calicoNodeFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
 
-async function openSource(o: { config: string; kubeconfig: string; master: string }): Promise<ResourceSource> {
+async function openSource(o: {
+  config: string;
+  kubeconfig: string;
+  master: string;
+}): Promise<ResourceSource> {
   const { ClusterSource, FileSource } = await import("../calico/bgp/mod.ts");
   if (o.config !== "") return new FileSource(o.config);
-  const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
+  const config = await defaultConfig(
+    o.kubeconfig || undefined,
+    o.master ? { server: o.master } : {},
+  );
   return new ClusterSource({
     transport: datastoreTransport(new HttpTransport(config, { userAgent: "calico-bgp" })),
     // As upstream, BGP passwords are read from the namespace of this pod.
@@ -28,19 +35,35 @@ async function openSource(o: { config: string; kubeconfig: string; master: strin
 
 export default command({
   name: "calico bgp",
-  summary: "Runs a node's BGP speaker, which advertises pod and Service routes and installs those of its peers",
-  examples: [["kubun calico bgp --kubeconfig admin.kubeconfig --node-name node-1", "Peer as the cluster's BGP resources specify"]],
+  summary:
+    "Runs a node's BGP speaker, which advertises pod and Service routes and installs those of its peers",
+  examples: [
+    [
+      "kubun calico bgp --kubeconfig admin.kubeconfig --node-name node-1",
+      "Peer as the cluster's BGP resources specify",
+    ],
+  ],
   flags: {
     ...calicoNodeFlags,
-    config: text("FILE", "", "YAML file with Calico resources and nodes to use instead of the cluster's; reloaded when it changes"),
-    "metrics-port": integer("N", 0, "port of the BGP speaker's /metrics, /healthz and /readyz; 0 disables them", [0, 65_535]),
+    config: text(
+      "FILE",
+      "",
+      "YAML file with Calico resources and nodes to use instead of the cluster's; reloaded when it changes",
+    ),
+    "metrics-port": integer(
+      "N",
+      0,
+      "port of the BGP speaker's /metrics, /healthz and /readyz; 0 disables them",
+      [0, 65_535],
+    ),
     cleanup: bool(false, "remove the BGP speaker's routes from the kernel and exit"),
     v: verbosity,
   },
   settings: bgpOptions,
   async run(o) {
     setVerbosity(o.v);
-    if (process.getuid?.() !== 0) throw needsRoot("calico bgp needs root to change the kernel's routes");
+    if (process.getuid?.() !== 0)
+      throw needsRoot("calico bgp needs root to change the kernel's routes");
     const { BgpNode, PROTOCOL } = await import("../calico/bgp/mod.ts");
     if (o.cleanup) {
       await cleanup({ protocol: PROTOCOL, links: [], tables: [] });

@@ -1,5 +1,5 @@
-// `kubun` as the CNI plugins calico and calico-ipam. It is called through a link of that name, with the environment and
-// input of the CNI specification ("Execution protocol").
+// `kubun` as the CNI plugins calico and calico-ipam. It is called through a link of that name, with
+// the environment and input of the CNI specification ("Execution protocol").
 
 import { readFileSync } from "node:fs";
 import { text } from "../api/options/option.ts";
@@ -49,9 +49,14 @@ function callOf(env: NodeJS.ProcessEnv, config: Config): CniCall {
   const requestedCommand = env.CNI_COMMAND;
   if (requestedCommand !== "ADD" && requestedCommand !== "DEL" && requestedCommand !== "CHECK")
     throw new CniError("environment", `unknown CNI_COMMAND ${JSON.stringify(requestedCommand)}`);
-  const needed = ["CNI_CONTAINERID", "CNI_IFNAME", ...(requestedCommand === "DEL" ? [] : ["CNI_NETNS"])];
+  const needed = [
+    "CNI_CONTAINERID",
+    "CNI_IFNAME",
+    ...(requestedCommand === "DEL" ? [] : ["CNI_NETNS"]),
+  ];
   const missing = needed.filter((name) => !env[name]);
-  if (missing.length > 0) throw new CniError("environment", `required env variables [${missing.join(",")}] missing`);
+  if (missing.length > 0)
+    throw new CniError("environment", `required env variables [${missing.join(",")}] missing`);
   return {
     command: requestedCommand,
     containerId: env.CNI_CONTAINERID!,
@@ -65,13 +70,18 @@ function callOf(env: NodeJS.ProcessEnv, config: Config): CniCall {
 /** Delegates the request to another kubun process. */
 async function forwardCall(socket: string, call: CniCall): Promise<object | undefined> {
   try {
-    const response = await directFetch("http://kubun/", { unix: socket, method: "POST", body: JSON.stringify(call) });
+    const response = await directFetch("http://kubun/", {
+      unix: socket,
+      method: "POST",
+      body: JSON.stringify(call),
+    });
     const { result, error } = (await response.json()) as { result?: object; error?: string };
     if (error !== undefined) throw new CniError("other", error);
     return result;
   } catch (error) {
     if (error instanceof CniError || call.command !== "DEL") throw error;
-    // The cluster is down. The pod's link is deleted with its namespace, and its address is released when the cluster runs again.
+    // The cluster is down. The pod's link is deleted with its namespace, and its address is
+    // released when the cluster runs again.
     return undefined;
   }
 }
@@ -79,17 +89,26 @@ async function forwardCall(socket: string, call: CniCall): Promise<object | unde
 async function handleCall(type: string, socket: string): Promise<object | undefined> {
   const config = parseConfig(readFileSync(0, "utf8"));
   const { cniVersion = "0.2.0" } = config;
-  if (process.env.CNI_COMMAND === "VERSION") return { cniVersion: versions.at(-1), supportedVersions: versions };
+  if (process.env.CNI_COMMAND === "VERSION")
+    return { cniVersion: versions.at(-1), supportedVersions: versions };
   if (!versions.includes(cniVersion))
-    throw new CniError("version", `cniVersion ${cniVersion} is not supported: use one of ${versions.join(", ")}`);
+    throw new CniError(
+      "version",
+      `cniVersion ${cniVersion} is not supported: use one of ${versions.join(", ")}`,
+    );
   const call = callOf(process.env, config);
   if (socket !== "") return forwardCall(socket, call);
   const kubeconfig = config.kubernetes?.kubeconfig;
   if (!kubeconfig)
-    throw new CniError("input", "the network configuration has no kubernetes.kubeconfig, which is needed to reach the API server");
+    throw new CniError(
+      "input",
+      "the network configuration has no kubernetes.kubeconfig, which is needed to reach the API server",
+    );
   const { calicoPlugins } = await import("../calico/cni/plugin.ts");
   const plugins = calicoPlugins({
-    transport: datastoreTransport(new HttpTransport(await defaultConfig(kubeconfig), { userAgent: "calico-cni" })),
+    transport: datastoreTransport(
+      new HttpTransport(await defaultConfig(kubeconfig), { userAgent: "calico-cni" }),
+    ),
     nodeName: config.nodename || process.env.KUBERNETES_NODE_NAME || nodeNameOf(),
     linkPrefix: process.env.FELIX_INTERFACEPREFIX || "cali",
   });
@@ -99,10 +118,14 @@ async function handleCall(type: string, socket: string): Promise<object | undefi
 export default command({
   name: "calico cni",
   summary: "Runs as the calico or calico-ipam CNI plugin for a container runtime",
-  examples: [["CNI_COMMAND=VERSION kubun calico cni < config.json", "Print the supported CNI versions"]],
+  examples: [
+    ["CNI_COMMAND=VERSION kubun calico cni < config.json", "Print the supported CNI versions"],
+  ],
   usage: "[ipam]",
   maxArguments: 1,
-  flags: { socket: text("FILE", "", "Unix socket of a running kubun process to forward the CNI call to") },
+  flags: {
+    socket: text("FILE", "", "Unix socket of a running kubun process to forward the CNI call to"),
+  },
   async run({ socket }, [pluginType]) {
     if (!process.env.CNI_COMMAND || (pluginType !== undefined && pluginType !== "ipam"))
       throw new UsageError(
@@ -114,7 +137,11 @@ export default command({
       if (result) printJson(result);
       return 0;
     } catch (error) {
-      printJson({ cniVersion: versions.at(-1), code: error instanceof CniError ? error.code : codes.other, msg: (error as Error).message });
+      printJson({
+        cniVersion: versions.at(-1),
+        code: error instanceof CniError ? error.code : codes.other,
+        msg: (error as Error).message,
+      });
       return 1;
     }
   },

@@ -29,18 +29,29 @@ async function bridgeOf(podNetworks: readonly string[]): Promise<string | undefi
     return address !== undefined && networks.some((n) => contains(n, address));
   };
   return Object.entries(networkInterfaces()).find(
-    ([name, list]) => bridges!.rows.some((b) => b.ifname === name) && list?.some((a) => isInPodNetwork(a.address)),
+    ([name, list]) =>
+      bridges!.rows.some((b) => b.ifname === name) && list?.some((a) => isInPodNetwork(a.address)),
   )?.[0];
 }
 
 export default command({
   name: "calico felix",
   summary: "Runs Felix, which enforces network policies on this node with nftables",
-  examples: [["kubun calico felix --kubeconfig admin.kubeconfig --node-name node-1", "Enforce network policies on the node node-1"]],
+  examples: [
+    [
+      "kubun calico felix --kubeconfig admin.kubeconfig --node-name node-1",
+      "Enforce network policies on the node node-1",
+    ],
+  ],
   flags: {
     ...calicoNodeFlags,
     "nftables-table": text("NAME", "calico", "name of Felix's nftables tables, one per IP family"),
-    "metrics-port": integer("N", 9091, "port of Felix's /metrics, /healthz and /readyz; 0 disables them", [0, 65_535]),
+    "metrics-port": integer(
+      "N",
+      9091,
+      "port of Felix's /metrics, /healthz and /readyz; 0 disables them",
+      [0, 65_535],
+    ),
     cleanup: bool(false, "remove Felix's nftables tables and exit"),
     v: verbosity,
   },
@@ -56,14 +67,23 @@ export default command({
       return 0;
     }
     const transport = datastoreTransport(
-      new HttpTransport(await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {}), {
-        userAgent: "felix",
-      }),
+      new HttpTransport(
+        await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {}),
+        {
+          userAgent: "felix",
+        },
+      ),
     );
     const nodeName = o["node-name"] || process.env.NODENAME || nodeNameOf();
-    const node = await transport.get<coreV1.Node>({ ...nodes, name: nodeName }).catch((error: unknown) => {
-      throw isNotFound(error) ? new UsageError(`node ${nodeName} not found in the cluster: set --node-name to this host's node`) : error;
-    });
+    const node = await transport
+      .get<coreV1.Node>({ ...nodes, name: nodeName })
+      .catch((error: unknown) => {
+        throw isNotFound(error)
+          ? new UsageError(
+              `node ${nodeName} not found in the cluster: set --node-name to this host's node`,
+            )
+          : error;
+      });
     const podNetworks = node.spec?.podCIDRs ?? [];
     const bridge = await bridgeOf(podNetworks);
     const felix = new Felix({

@@ -10,12 +10,21 @@ import { command, integer, text, UsageError, verbosity } from "./model/flags.ts"
 import { clientFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
 
-/** Parses a comma-separated environment variable, ignoring case. Undefined if unset. Throws a UsageError for an unknown value. */
-function parseEnvChoices<T extends string>(variable: string, allowed: readonly T[]): T[] | undefined {
+/**
+ * Parses a comma-separated environment variable, ignoring case. Undefined if unset. Throws a
+ * UsageError for an unknown value.
+ */
+function parseEnvChoices<T extends string>(
+  variable: string,
+  allowed: readonly T[],
+): T[] | undefined {
   if (!process.env[variable]) return undefined;
   return process.env[variable].split(",").map((word) => {
     const found = allowed.find((value) => value.toLowerCase() === word.trim().toLowerCase());
-    if (!found) throw new UsageError(`${variable}: ${JSON.stringify(word)} is not supported; use ${allowed.join(" or ")}`);
+    if (!found)
+      throw new UsageError(
+        `${variable}: ${JSON.stringify(word)} is not supported; use ${allowed.join(" or ")}`,
+      );
     return found;
   });
 }
@@ -23,24 +32,49 @@ function parseEnvChoices<T extends string>(variable: string, allowed: readonly T
 export default command({
   name: "calico kube-controllers",
   summary: "Runs Calico's controllers: automatic host endpoints and LoadBalancer IPs",
-  examples: [["kubun calico kube-controllers --kubeconfig admin.kubeconfig", "Run the controllers for a cluster with Calico's CRDs"]],
+  examples: [
+    [
+      "kubun calico kube-controllers --kubeconfig admin.kubeconfig",
+      "Run the controllers for a cluster with Calico's CRDs",
+    ],
+  ],
   flags: {
     ...clientFlags,
     "metrics-host": text("IP", "127.0.0.1", "IP address of /healthz and /readyz"),
-    "metrics-port": integer("N", 9094, "port of /healthz and /readyz; 0 disables them", [0, 65_535]),
+    "metrics-port": integer(
+      "N",
+      9094,
+      "port of /healthz and /readyz; 0 disables them",
+      [0, 65_535],
+    ),
     v: verbosity,
   },
   async run(o) {
     setVerbosity(o.v);
-    const { controllers, KubeControllers } = await import("../calico/kube-controllers/kube-controllers.ts");
+    const { controllers, KubeControllers } = await import(
+      "../calico/kube-controllers/kube-controllers.ts"
+    );
     const { createControllersConfiguration } = await import("../calico/install.ts");
     parseEnvChoices("DATASTORE_TYPE", ["kubernetes"]);
-    const enabled = parseEnvChoices("ENABLED_CONTROLLERS", Object.keys(controllers) as ControllerName[]);
-    const [autoHostEndpoints] = parseEnvChoices("AUTO_HOST_ENDPOINTS", ["Enabled", "Disabled"]) ?? [];
-    const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
-    const transport = datastoreTransport(new HttpTransport(config, { userAgent: "calico-kube-controllers" }));
+    const enabled = parseEnvChoices(
+      "ENABLED_CONTROLLERS",
+      Object.keys(controllers) as ControllerName[],
+    );
+    const [autoHostEndpoints] =
+      parseEnvChoices("AUTO_HOST_ENDPOINTS", ["Enabled", "Disabled"]) ?? [];
+    const config = await defaultConfig(
+      o.kubeconfig || undefined,
+      o.master ? { server: o.master } : {},
+    );
+    const transport = datastoreTransport(
+      new HttpTransport(config, { userAgent: "calico-kube-controllers" }),
+    );
     await createControllersConfiguration(transport).catch((error: unknown) => {
-      throw isNotFound(error) ? new UsageError("the cluster has no Calico CRDs: run 'kubun calico crds | kubectl apply -f -'") : error;
+      throw isNotFound(error)
+        ? new UsageError(
+            "the cluster has no Calico CRDs: run 'kubun calico crds | kubectl apply -f -'",
+          )
+        : error;
     });
     const component = new KubeControllers({ transport, enabled, autoHostEndpoints });
     const health = serveHealth({

@@ -1,4 +1,5 @@
-// `kubun calico node`: calico/node for a host of any cluster. It runs address detection, BGP, tunnels, outgoing NAT and Felix.
+// `kubun calico node`: calico/node for a host of any cluster. It runs address detection, BGP,
+// tunnels, outgoing NAT and Felix.
 
 import { writeFileSync } from "node:fs";
 import type * as coreV1 from "../api/gen/core/v1.ts";
@@ -26,16 +27,26 @@ import { runComponent } from "./run-component.ts";
 
 /** The link names that upstream's components use. */
 const links = { IPv4: "vxlan.calico", IPv6: "vxlan-v6.calico", ipip: "tunl0" } as const;
-const wireguard = { links: { IPv4: "wireguard.cali", IPv6: "wg-v6.cali" }, table: 0x2000_0000, keyFile: "/var/lib/calico/wireguard.key" };
+const wireguard = {
+  links: { IPv4: "wireguard.cali", IPv6: "wg-v6.cali" },
+  table: 0x2000_0000,
+  keyFile: "/var/lib/calico/wireguard.key",
+};
 const [NAT_TABLE, POLICY_TABLE] = ["calico-nat", "calico"];
 const LINK_PREFIX = "cali";
 const VNI = 4096;
 
 /** The interface that has the node's own address. */
 async function uplinkOf({ status, metadata }: coreV1.Node): Promise<string> {
-  const internalIps = (status?.addresses ?? []).filter(({ type }) => type === "InternalIP").map(({ address }) => address);
-  const [listed] = await new IpRoute().list<ListedAddresses & { ifname: string }>("ip", ["address show"]);
-  const found = listed!.rows.find(({ addr_info }) => addr_info.some(({ local }) => internalIps.includes(local)));
+  const internalIps = (status?.addresses ?? [])
+    .filter(({ type }) => type === "InternalIP")
+    .map(({ address }) => address);
+  const [listed] = await new IpRoute().list<ListedAddresses & { ifname: string }>("ip", [
+    "address show",
+  ]);
+  const found = listed!.rows.find(({ addr_info }) =>
+    addr_info.some(({ local }) => internalIps.includes(local)),
+  );
   if (found) return found.ifname;
   throw new UsageError(
     `no interface has an address of node ${metadata.name} (${internalIps.join(", ") || "none"}): choose one with --interface`,
@@ -52,18 +63,34 @@ const combine = (parts: readonly Component[]): Component => ({
 
 export default command({
   name: "calico node",
-  summary: "Runs Calico on a node of any cluster: pod routes, overlay tunnels, outgoing NAT and network policies",
-  examples: [["kubun calico node --kubeconfig admin.kubeconfig --node-name node-1", "Run Calico for the node node-1"]],
+  summary:
+    "Runs Calico on a node of any cluster: pod routes, overlay tunnels, outgoing NAT and network policies",
+  examples: [
+    [
+      "kubun calico node --kubeconfig admin.kubeconfig --node-name node-1",
+      "Run Calico for the node node-1",
+    ],
+  ],
   flags: {
     ...calicoNodeFlags,
-    interface: text("NAME", "", "network interface that leads to the other nodes (default: the one with the node's InternalIP)"),
-    "metrics-port": integer("N", 9091, "port of calico-node's /metrics, /healthz and /readyz; 0 disables them", [0, 65_535]),
+    interface: text(
+      "NAME",
+      "",
+      "network interface that leads to the other nodes (default: the one with the node's InternalIP)",
+    ),
+    "metrics-port": integer(
+      "N",
+      9091,
+      "port of calico-node's /metrics, /healthz and /readyz; 0 disables them",
+      [0, 65_535],
+    ),
     cleanup: cleanupFlag,
     v: verbosity,
   },
   async run(o) {
     setVerbosity(o.v);
-    if (process.getuid?.() !== 0) throw needsRoot("calico node needs root to change the kernel's routes and tables");
+    if (process.getuid?.() !== 0)
+      throw needsRoot("calico node needs root to change the kernel's routes and tables");
     const [{ CalicoNode }, { Felix }, { PROTOCOL }] = await Promise.all([
       import("../calico/node/node.ts"),
       import("../calico/felix/mod.ts"),
@@ -71,33 +98,69 @@ export default command({
     ]);
     if (o.cleanup) {
       for (const family of ["IPv4", "IPv6"] as const) await removeWireGuard(family, wireguard);
-      await cleanup({ protocol: PROTOCOL, links: Object.values(links), tables: [NAT_TABLE, POLICY_TABLE] });
+      await cleanup({
+        protocol: PROTOCOL,
+        links: Object.values(links),
+        tables: [NAT_TABLE, POLICY_TABLE],
+      });
       return 0;
     }
     const { env } = process;
     checkEnvironment(env);
     const { spec: overrides, ignored } = felixEnvironment(env);
-    if (ignored.length > 0) logger("calico").warn("Ignoring environment variables that have no effect in kubun", { names: ignored.join() });
-    const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
+    if (ignored.length > 0)
+      logger("calico").warn("Ignoring environment variables that have no effect in kubun", {
+        names: ignored.join(),
+      });
+    const config = await defaultConfig(
+      o.kubeconfig || undefined,
+      o.master ? { server: o.master } : {},
+    );
     const transport = datastoreTransport(new HttpTransport(config, { userAgent: "calico-node" }));
     const nodeName = o["node-name"] || process.env.NODENAME || nodeNameOf();
-    const node = await transport.get<coreV1.Node>({ ...nodes, name: nodeName }).catch((error: unknown) => {
-      throw isNotFound(error) ? new UsageError(`node ${nodeName} not found in the cluster: set --node-name to this host's node`) : error;
-    });
+    const node = await transport
+      .get<coreV1.Node>({ ...nodes, name: nodeName })
+      .catch((error: unknown) => {
+        throw isNotFound(error)
+          ? new UsageError(
+              `node ${nodeName} not found in the cluster: set --node-name to this host's node`,
+            )
+          : error;
+      });
     const chosen = o.interface ? undefined : await selectNodeAddress(env, node);
     if (env.AS) await annotate(transport, node, { ASNumber: env.AS });
     await createDefaultPools(transport, env);
     const uplink = o.interface || chosen?.link || (await uplinkOf(node));
     const [link] = await new IpRoute().list<{ mtu: number }>("ip", [`link show dev ${uplink}`]);
     const routes = new CalicoNode({
-      ...{ transport, nodeName, uplink, address: chosen?.address, controlSocket: bgpOptions.controlSocket.fallback },
+      ...{
+        transport,
+        nodeName,
+        uplink,
+        address: chosen?.address,
+        controlSocket: bgpOptions.controlSocket.fallback,
+      },
       ...{
         protocol: PROTOCOL,
-        overlay: { links, tableName: NAT_TABLE, vni: VNI, uplinkMtu: link!.rows[0]?.mtu ?? 1500, overrides, wireguard },
+        overlay: {
+          links,
+          tableName: NAT_TABLE,
+          vni: VNI,
+          uplinkMtu: link!.rows[0]?.mtu ?? 1500,
+          overrides,
+          wireguard,
+        },
       },
     });
     const felix = new Felix({
-      ...{ transport, nodeName, tableName: POLICY_TABLE, podNetworks: [], bridge: `${LINK_PREFIX}*`, overrides },
+      ...{
+        transport,
+        nodeName,
+        tableName: POLICY_TABLE,
+        podNetworks: [],
+        bridge: `${LINK_PREFIX}*`,
+        overrides,
+      },
       setSysctl: (key, value) => writeFileSync(`/proc/sys/${key}`, value),
     });
     const component = combine([routes, felix]);

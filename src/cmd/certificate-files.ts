@@ -1,4 +1,5 @@
-// Reloads certificate and CA files when they change, as upstream's components do, so that renewal needs no restart.
+// Reloads certificate and CA files when they change, as upstream's components do, so that renewal
+// needs no restart.
 import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
@@ -37,7 +38,9 @@ async function pollFiles(
       log.info("Reloaded certificate file", { file });
     } catch (error) {
       if (!signal.aborted && lastError !== `${error}`)
-        log.error("Failed to reload certificate file; keeping the previous certificates", error, { file });
+        log.error("Failed to reload certificate file; keeping the previous certificates", error, {
+          file,
+        });
       lastError = `${error}`;
     }
   }

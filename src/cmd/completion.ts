@@ -9,7 +9,10 @@ export default command({
   summary: "Prints a shell completion script for bash, zsh or fish",
   usage: shells.join("|"),
   examples: [
-    ["source <(kubun completion bash)", "Enable completion in bash; add this line to ~/.bashrc (or, with zsh for bash, to ~/.zshrc)"],
+    [
+      "source <(kubun completion bash)",
+      "Enable completion in bash; add this line to ~/.bashrc (or, with zsh for bash, to ~/.zshrc)",
+    ],
     ["kubun completion fish > ~/.config/fish/completions/kubun.fish", "Enable completion in fish"],
   ],
   flags: {},

@@ -86,11 +86,20 @@ interface Format {
   readonly isUntyped?: true;
 }
 
-const flagsOf = (command: AnyCommand, file: string) => mergeConfigFile(withConfigFlag(command), parseFlags(command, ["--config", file]));
+const flagsOf = (command: AnyCommand, file: string) =>
+  mergeConfigFile(withConfigFlag(command), parseFlags(command, ["--config", file]));
 
 /** The flags that a component's own configuration file stands for. */
-async function componentFlags(command: AnyCommand, kind: ConfigKind, file: string): Promise<unknown> {
-  const { values } = await readConfig((await flagsOf(command, file)).values.config as string, kind, command.flags);
+async function componentFlags(
+  command: AnyCommand,
+  kind: ConfigKind,
+  file: string,
+): Promise<unknown> {
+  const { values } = await readConfig(
+    (await flagsOf(command, file)).values.config as string,
+    kind,
+    command.flags,
+  );
   return parseFlags(
     command,
     Array.from(values, ([name, text]) => `--${name}=${text}`),
@@ -110,7 +119,11 @@ users:
 `;
 
 const formats: Readonly<Record<string, Format>> = {
-  kubeconfig: { text: KUBECONFIG, read: loadKubeconfig, expected: { server: "https://a.test", insecureSkipTlsVerify: false } },
+  kubeconfig: {
+    text: KUBECONFIG,
+    read: loadKubeconfig,
+    expected: { server: "https://a.test", insecureSkipTlsVerify: false },
+  },
   ClusterSpec: {
     text: `apiVersion: kubun.dev/v1alpha1
 kind: ClusterSpec
@@ -122,7 +135,8 @@ addons:
 kubelet:
   config: { maxPods: 250, seccompDefault: yes }
 `,
-    read: async (file) => (await readSpecFile((await flagsOf(up, file)).values.config as string)).values,
+    read: async (file) =>
+      (await readSpecFile((await flagsOf(up, file)).values.config as string)).values,
     expected: {
       nodes: 3,
       nodeLabels: ["version=1.10"],
@@ -144,7 +158,8 @@ kubeadmConfigPatches:
   maxPods: 250
 name: dev
 `,
-    read: async (file) => (await readSpecFile((await flagsOf(up, file)).values.config as string)).values,
+    read: async (file) =>
+      (await readSpecFile((await flagsOf(up, file)).values.config as string)).values,
     expected: { port: 7443, featureGates: { MemoryQoS: false }, kubeletArgs: ["max-pods=250"] },
     isUntyped: true,
   },
@@ -164,7 +179,14 @@ spec:
     async read(path) {
       const { promise, resolve, reject } = Promise.withResolvers<unknown>();
       const log = { error: (_: string, error: unknown) => reject(error) } as unknown as Logger;
-      const pods = new StaticPods({ path, nodeName: "n", put: resolve, delete() {}, log, clock: realClock });
+      const pods = new StaticPods({
+        path,
+        nodeName: "n",
+        put: resolve,
+        delete() {},
+        log,
+        clock: realClock,
+      });
       return (await Promise.all([promise, pods.start().then(() => pods.stop())]))[0];
     },
     expected: {
@@ -205,10 +227,21 @@ rules:
   level: None
 `,
     read(file) {
-      const { values } = parseFlags({ name: "apiserver", flags: auditFlags }, ["--audit-policy-file", file, "--audit-log-path=-"]);
-      return auditOptions(values as FlagValues<typeof auditFlags>, (warning) => expect.unreachable(warning));
+      const { values } = parseFlags({ name: "apiserver", flags: auditFlags }, [
+        "--audit-policy-file",
+        file,
+        "--audit-log-path=-",
+      ]);
+      return auditOptions(values as FlagValues<typeof auditFlags>, (warning) =>
+        expect.unreachable(warning),
+      );
     },
-    expected: { policy: { omitManagedFields: false, rules: [{}, { level: "None", users: ["robot"], verbs: ["get"] }] } },
+    expected: {
+      policy: {
+        omitManagedFields: false,
+        rules: [{}, { level: "None", users: ["robot"], verbs: ["get"] }],
+      },
+    },
   },
   AuthenticationConfiguration: {
     text: "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\njwt:\nanonymous:\n  enabled: no\n",
@@ -290,7 +323,11 @@ providers:
   "CDI devices": {
     text: "cdiVersion: 0.6.0\nkind: a.test/gpu\ndevices:\n- name: a\n  containerEdits:\n    <<: { env: [GPU=a] }\n",
     async read(file) {
-      const spec = { process: { env: [], user: {} }, mounts: [], linux: { resources: { devices: [] } } } as unknown as OciSpec;
+      const spec = {
+        process: { env: [], user: {} },
+        mounts: [],
+        linux: { resources: { devices: [] } },
+      } as unknown as OciSpec;
       await injectDevices(spec, ["a.test/gpu=a"], [dirname(file)]);
       return spec.process.env;
     },
@@ -300,27 +337,39 @@ providers:
 
 describe.each(Object.entries(formats))("%s", (_, { text, read, expected, isUntyped }) => {
   test("means the same in every form", async () => {
-    for (const [name, form] of Object.entries(yamlForms)) expect(await read(save(form(text))), name).toMatchObject(expected);
+    for (const [name, form] of Object.entries(yamlForms))
+      expect(await read(save(form(text))), name).toMatchObject(expected);
   });
 
   test("is rejected with the line if it has a syntax error or another encoding", async () => {
     const failure = async (content: string | Buffer) => await read(save(content));
     const line = text.split("\n").length + 2;
-    await expect(failure(`---\n---\n${text}a: b: c\n`)).rejects.toThrow(new RegExp(`(line |yaml:)${line}:`));
-    await expect(failure(Buffer.from(`\n\n${text}a: Zürich\n`, "latin1"))).rejects.toThrow(`line ${line} is not valid UTF-8`);
+    await expect(failure(`---\n---\n${text}a: b: c\n`)).rejects.toThrow(
+      new RegExp(`(line |yaml:)${line}:`),
+    );
+    await expect(failure(Buffer.from(`\n\n${text}a: Zürich\n`, "latin1"))).rejects.toThrow(
+      `line ${line} is not valid UTF-8`,
+    );
   });
 
   if (text.includes(": no\n") && !isUntyped)
     test('rejects the string "no" in place of a boolean', async () => {
-      await expect((async () => await read(save(text.replace(": no\n", ': "no"\n'))))()).rejects.toThrow(/true or false|type bool/);
+      await expect(
+        (async () => await read(save(text.replace(": no\n", ': "no"\n'))))(),
+      ).rejects.toThrow(/true or false|type bool/);
     });
 });
 
 test("files that are not YAML are read in every encoding", () => {
   for (const [name, form] of Object.entries(encodings)) {
-    const ignored = ignoreLines(dirname(save(form("# comment\n*.key\n"), ".dockerignore")), undefined);
+    const ignored = ignoreLines(
+      dirname(save(form("# comment\n*.key\n"), ".dockerignore")),
+      undefined,
+    );
     expect(ignored.filter(Boolean), name).toEqual(["# comment", "*.key"]);
-    const network = loadConfig(dirname(save(form('{\n"name": "a", "type": "bridge" }\n'), "10-a.conf")));
+    const network = loadConfig(
+      dirname(save(form('{\n"name": "a", "type": "bridge" }\n'), "10-a.conf")),
+    );
     expect(network.name, name).toBe("a");
     const directory = dirname(save(form('# comment\nserver = "http://a.test"\n'), "hosts.toml"));
     expect(hostsOf(".", [directory])[0]?.api, name).toBe("http://a.test/v2");
@@ -328,23 +377,43 @@ test("files that are not YAML are read in every encoding", () => {
 });
 
 test("a cluster is added to a kubeconfig in every form, whose other entries keep their meaning", async () => {
-  const { cert, key } = issueCertificate({ commonName: "admin", notBefore: new Date(0), notAfter: new Date(1000) });
+  const { cert, key } = issueCertificate({
+    commonName: "admin",
+    notBefore: new Date(0),
+    notAfter: new Date(1000),
+  });
   for (const [name, form] of Object.entries(yamlForms)) {
     const file = save(form(KUBECONFIG.replace(/<<: \{ (.*) \}/, "$1")));
-    await writeKubeconfig(file, { name: "new", server: "https://new.test", caPem: cert, certPem: cert, keyPem: key });
+    await writeKubeconfig(file, {
+      name: "new",
+      server: "https://new.test",
+      caPem: cert,
+      certPem: cert,
+      keyPem: key,
+    });
     expect(await loadKubeconfig(file), name).toMatchObject({ server: "https://new.test" });
-    expect(await loadKubeconfig(file, { context: "a" }), name).toMatchObject(formats.kubeconfig!.expected);
+    expect(await loadKubeconfig(file, { context: "a" }), name).toMatchObject(
+      formats.kubeconfig!.expected,
+    );
     expect(readFileSync(file, "utf8"), name).not.toContain("\0");
   }
 });
 
 test("a word that YAML reads as a boolean is rejected where a string is expected, and a second document where one is", async () => {
   const { KubeletConfiguration: own, kubeconfig: client } = formats;
-  await expect(own!.read(save(`${own!.text}clusterDomain: no\n`))).rejects.toThrow(/clusterDomain in .*: must not be a boolean/);
+  await expect(own!.read(save(`${own!.text}clusterDomain: no\n`))).rejects.toThrow(
+    /clusterDomain in .*: must not be a boolean/,
+  );
   await expect(client!.read(save(KUBECONFIG.replace("team", "no")))).rejects.toThrow(
     "contexts[0].context.namespace: must be a string, not a boolean; put the value in quotes",
   );
-  await expect(own!.read(save(`${own!.text}---\n${own!.text}`))).rejects.toThrow("expected one document, found 2");
-  await expect(own!.read(save(`${own!.text}...\n${own!.text}`))).rejects.toThrow("expected one document, found 2");
-  await expect(own!.read(save(`${own!.text}registerNode: yes\n`))).rejects.toThrow('line 5: key "registerNode" already set');
+  await expect(own!.read(save(`${own!.text}---\n${own!.text}`))).rejects.toThrow(
+    "expected one document, found 2",
+  );
+  await expect(own!.read(save(`${own!.text}...\n${own!.text}`))).rejects.toThrow(
+    "expected one document, found 2",
+  );
+  await expect(own!.read(save(`${own!.text}registerNode: yes\n`))).rejects.toThrow(
+    'line 5: key "registerNode" already set',
+  );
 });

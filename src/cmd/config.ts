@@ -12,11 +12,16 @@ import { bool, choice, command, UsageError } from "./model/flags.ts";
 import { API_VERSION, KIND, nestByPath, specSchema } from "./up/schema.ts";
 
 const isEmpty = (value: unknown): boolean =>
-  value === undefined || value === "" || (typeof value === "object" && Object.keys(value!).length === 0);
+  value === undefined ||
+  value === "" ||
+  (typeof value === "object" && Object.keys(value!).length === 0);
 
 /** Returns the cluster's ClusterSpec, with absolute paths. */
 export async function specFileOf(cluster: ClusterFile, dataDir: string): Promise<object> {
-  const settings = withDefaults(specSettings, specToValues(await mapSpecPaths(cluster, (path) => resolve(dataDir, path))));
+  const settings = withDefaults(
+    specSettings,
+    specToValues(await mapSpecPaths(cluster, (path) => resolve(dataDir, path))),
+  );
   const applies: Partial<Record<SettingKey, unknown>> = {
     ipv6Only: settings.ipv6Only,
     flannelBackend: settings.network === "flannel",
@@ -28,14 +33,21 @@ export async function specFileOf(cluster: ClusterFile, dataDir: string): Promise
     .filter(([key]) => !isEmpty(settings[key]) && (!(key in applies) || applies[key]))
     .map(
       ([key, row]) =>
-        [row.field, row.write?.(settings[key]) ?? (row.placeholder === "DURATION" ? row.show?.(settings[key]) : settings[key])] as const,
+        [
+          row.field,
+          row.write?.(settings[key]) ??
+            (row.placeholder === "DURATION" ? row.show?.(settings[key]) : settings[key]),
+        ] as const,
     );
   return { apiVersion: API_VERSION, kind: KIND, ...nestByPath(values) };
 }
 
 const json = (value: object): string => `${JSON.stringify(value, null, 2)}\n`;
 
-/** Encodes each top-level key separately, because `encodeYaml` sorts keys, and apiVersion and kind should come first. */
+/**
+ * Encodes each top-level key separately, because `encodeYaml` sorts keys, and apiVersion and kind
+ * should come first.
+ */
 const yaml = (value: object): string =>
   Object.entries(value)
     .map(([key, section]) => encodeYaml({ [key]: section }))
@@ -56,7 +68,10 @@ export default command({
   async run(values) {
     if (values.schema) return void process.stdout.write(json(specSchema()));
     const { dir, cluster } = await findCluster(values);
-    if (cluster.worker) throw new UsageError(`${dir.path} holds a worker node: run 'kubun config' on a control plane machine`);
+    if (cluster.worker)
+      throw new UsageError(
+        `${dir.path} holds a worker node: run 'kubun config' on a control plane machine`,
+      );
     const spec = await specFileOf(cluster, dir.path);
     process.stdout.write(values.output === "json" ? json(spec) : yaml(spec));
   },

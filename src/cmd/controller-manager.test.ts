@@ -20,7 +20,10 @@ const main = join(import.meta.dir, "..", "main.ts");
 beforeAll(async () => {
   dir = mkdtempSync(join(tmpdir(), "kubun-kcm-"));
   const pki = testPki();
-  const [serving, client] = await Promise.all([pki.issue("kube-apiserver"), pki.issue("admin", "system:masters")]);
+  const [serving, client] = await Promise.all([
+    pki.issue("kube-apiserver"),
+    pki.issue("admin", "system:masters"),
+  ]);
   const keys = generateKeyPairSync("ec", { namedCurve: "P-256" });
   api = new ApiServer({
     store: new MemoryStore(),
@@ -55,25 +58,50 @@ afterAll(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-const run = (...args: string[]) => Bun.spawn([process.execPath, main, "controller-manager", ...args], { stdout: "pipe", stderr: "pipe" });
+const run = (...args: string[]) =>
+  Bun.spawn([process.execPath, main, "controller-manager", ...args], {
+    stdout: "pipe",
+    stderr: "pipe",
+  });
 
 /** Requests fail until the process listens. */
 const untilServed = <T>(what: string, probe: () => Promise<T | undefined | false>): Promise<T> =>
   until(what, probe, { isRetriable: () => true });
 
 test("acquires its Lease, reconciles, and releases the Lease when it stops", async () => {
-  const p = run("--kubeconfig", join(dir, "kubeconfig"), "--secure-port=0", "--controllers=*,-garbage-collector-controller");
+  const p = run(
+    "--kubeconfig",
+    join(dir, "kubeconfig"),
+    "--secure-port=0",
+    "--controllers=*,-garbage-collector-controller",
+  );
   try {
-    await resource(admin, namespaces).create({ apiVersion: "v1", kind: "Namespace", metadata: { name: "team" }, spec: {} });
+    await resource(admin, namespaces).create({
+      apiVersion: "v1",
+      kind: "Namespace",
+      metadata: { name: "team" },
+      spec: {},
+    });
     await untilServed("an account", () => resource(admin, serviceAccounts, "team").get("default"));
     // Without --root-ca-file, it publishes the kubeconfig's CA, which every pod needs.
-    await untilServed("the authority", () => resource(admin, configMaps, "team").get("kube-root-ca.crt"));
-    const lease = await resource<coordinationV1.Lease>(admin, leases, "kube-system").get("kube-controller-manager");
-    expect(lease.spec).toMatchObject({ leaseDurationSeconds: 15, holderIdentity: expect.stringMatching(/_[0-9a-f-]{36}$/) });
+    await untilServed("the authority", () =>
+      resource(admin, configMaps, "team").get("kube-root-ca.crt"),
+    );
+    const lease = await resource<coordinationV1.Lease>(admin, leases, "kube-system").get(
+      "kube-controller-manager",
+    );
+    expect(lease.spec).toMatchObject({
+      leaseDurationSeconds: 15,
+      holderIdentity: expect.stringMatching(/_[0-9a-f-]{36}$/),
+    });
     p.kill("SIGTERM");
     expect(await p.exited).toBe(0);
     expect(
-      (await resource<coordinationV1.Lease>(admin, leases, "kube-system").get("kube-controller-manager")).spec.holderIdentity || "",
+      (
+        await resource<coordinationV1.Lease>(admin, leases, "kube-system").get(
+          "kube-controller-manager",
+        )
+      ).spec.holderIdentity || "",
     ).toBe("");
   } finally {
     p.kill("SIGKILL");
@@ -83,8 +111,14 @@ test("acquires its Lease, reconciles, and releases the Lease when it stops", asy
 
 const refused: [args: string[], message: RegExp][] = [
   [["--nonsense"], /unknown flag: --nonsense/],
-  [["--controllers=nonsense"], /flag --controllers: "nonsense" is not in the list of known controllers/],
-  [["--cluster-cidr=10.0.0/8"], /invalid value "10.0.0\/8" for flag --cluster-cidr: invalid CIDR address/],
+  [
+    ["--controllers=nonsense"],
+    /flag --controllers: "nonsense" is not in the list of known controllers/,
+  ],
+  [
+    ["--cluster-cidr=10.0.0/8"],
+    /invalid value "10.0.0\/8" for flag --cluster-cidr: invalid CIDR address/,
+  ],
   [["--allocate-node-cidrs"], /--allocate-node-cidrs needs --cluster-cidr/],
   [["--node-monitor-grace-period=soon"], /--node-monitor-grace-period: must be a duration/],
   [["--root-ca-file=/none"], /--root-ca-file: .*\/none/],

@@ -7,7 +7,10 @@ import { userAgentOf } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { ServiceAccountTransports } from "../client/service-account.ts";
-import { checkControllers, controllerManagerFlags } from "../cluster/components/controller-manager.ts";
+import {
+  checkControllers,
+  controllerManagerFlags,
+} from "../cluster/components/controller-manager.ts";
 import { unusedManagerFlags } from "../cluster/components/upstream/controller-manager.ts";
 import { managerOptions } from "../controllers/framework/settings.ts";
 import { ControllerManager } from "../controllers/mod.ts";
@@ -35,8 +38,14 @@ export default componentCommand({
     ...controllerManagerFlags.flags,
     ...leaderFlags("kube-controller-manager"),
     "allocate-node-cidrs": bool(false, "allocate a pod CIDR from --cluster-cidr to each node"),
-    "root-ca-file": optionalText("FILE", "CA file published in each namespace as kube-root-ca.crt (default: the CA of the kubeconfig)"),
-    "service-account-private-key-file": optionalText("FILE", "private key file to sign the tokens in service account Secrets"),
+    "root-ca-file": optionalText(
+      "FILE",
+      "CA file published in each namespace as kube-root-ca.crt (default: the CA of the kubeconfig)",
+    ),
+    "service-account-private-key-file": optionalText(
+      "FILE",
+      "private key file to sign the tokens in service account Secrets",
+    ),
     ...signingFlags,
     ...secureFlags("kube-controller-manager"),
     v: verbosity,
@@ -46,14 +55,30 @@ export default componentCommand({
   async run(o, _args, given, flags) {
     setVerbosity(o.v);
     const settings = settingsOf(managerOptions, o);
-    const rootCaPem = readPem("root-ca-file", o["root-ca-file"], /-----BEGIN CERTIFICATE-----/, "certificate");
+    const rootCaPem = readPem(
+      "root-ca-file",
+      o["root-ca-file"],
+      /-----BEGIN CERTIFICATE-----/,
+      "certificate",
+    );
     const tokenKeyFlag = "service-account-private-key-file";
-    const tokenKeyPem = readPem(tokenKeyFlag, o[tokenKeyFlag], /-----BEGIN .*PRIVATE KEY-----/, "private key");
-    if (o["allocate-node-cidrs"] && !settings.clusterCidr) throw new UsageError("--allocate-node-cidrs needs --cluster-cidr");
+    const tokenKeyPem = readPem(
+      tokenKeyFlag,
+      o[tokenKeyFlag],
+      /-----BEGIN .*PRIVATE KEY-----/,
+      "private key",
+    );
+    if (o["allocate-node-cidrs"] && !settings.clusterCidr)
+      throw new UsageError("--allocate-node-cidrs needs --cluster-cidr");
     const gates = gatesOf(settings);
     const { controllers } = o;
-    checkControllers(controllers, gates, (warning) => logger("kube-controller-manager").warn(warning));
-    const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
+    checkControllers(controllers, gates, (warning) =>
+      logger("kube-controller-manager").warn(warning),
+    );
+    const config = await defaultConfig(
+      o.kubeconfig || undefined,
+      o.master ? { server: o.master } : {},
+    );
     const transport = new HttpTransport(config, {
       bigInts: true,
       userAgent: userAgentOf("kube-controller-manager", settings.kubernetesVersion),
@@ -62,7 +87,9 @@ export default componentCommand({
     const accounts = new ServiceAccountTransports(config, transport);
     const manager = new ControllerManager({
       transport,
-      ...(o["use-service-account-credentials"] ? { transportAs: (account) => accounts.forServiceAccount(account) } : {}),
+      ...(o["use-service-account-credentials"]
+        ? { transportAs: (account) => accounts.forServiceAccount(account) }
+        : {}),
       controllers,
       rootCaPem: rootCaPem || config.ca,
       tokenKeyPem,
@@ -82,7 +109,9 @@ export default componentCommand({
       },
     });
     try {
-      return o["leader-elect"] ? await runAsLeader(transport, manager, o) : await runComponent(manager);
+      return o["leader-elect"]
+        ? await runAsLeader(transport, manager, o)
+        : await runComponent(manager);
     } finally {
       accounts.close();
       transport.close();
@@ -91,7 +120,12 @@ export default componentCommand({
 });
 
 /** Reads the PEM file that a flag names. Throws a UsageError if it has other content. */
-function readPem(flag: string, file: string | undefined, kind: RegExp, what: string): string | undefined {
+function readPem(
+  flag: string,
+  file: string | undefined,
+  kind: RegExp,
+  what: string,
+): string | undefined {
   if (!file) return undefined;
   let pem: string;
   try {

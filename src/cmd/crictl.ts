@@ -1,4 +1,5 @@
-// Stands in for crictl in the node image, because Debian does not package it. It has what kind and common scripts call.
+// Stands in for crictl in the node image, because Debian does not package it. It has what kind and
+// common scripts call.
 import { parseArgs } from "node:util";
 import { CONTAINERD_SOCKET } from "../cluster/node/runtime.ts";
 import { dial } from "../kubelet/cri/client.ts";
@@ -10,12 +11,20 @@ const usages = subcommands.map(({ names, usage }) => `'${names[0]} ${usage}'`);
 const ABOUT = `kubun ${VERSION} stands in for crictl, and has only ${usages.join(", ")}; 'ctr -n k8s.io' does more`;
 
 /** Throws a UsageError for a command or a flag that is not in the table. */
-function parse([name = "", ...args]: readonly string[]): [(typeof subcommands)[number], Invocation] {
+function parse([name = "", ...args]: readonly string[]): [
+  (typeof subcommands)[number],
+  Invocation,
+] {
   const unsupported = new UsageError(`${["crictl", name, ...args].join(" ")}: ${ABOUT}`);
   const subcommand = subcommands.find(({ names }) => names.includes(name));
   const { values, positionals } = parseArgs({ args, options, strict: false });
-  if (!subcommand || Object.keys(values).some((flag) => !subcommand.flags.includes(flag))) throw unsupported;
-  if ((values.output ?? "json") !== "json" || positionals.length > 0 !== subcommand.usage.includes("IMAGE")) throw unsupported;
+  if (!subcommand || Object.keys(values).some((flag) => !subcommand.flags.includes(flag)))
+    throw unsupported;
+  if (
+    (values.output ?? "json") !== "json" ||
+    positionals.length > 0 !== subcommand.usage.includes("IMAGE")
+  )
+    throw unsupported;
   return [subcommand, { ...values, images: positionals } as Invocation];
 }
 

@@ -24,8 +24,13 @@ export default command({
   async run(o) {
     setVerbosity(o.v);
     const { CsiController } = await import("../provisioner/csi/mod.ts");
-    const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
+    const config = await defaultConfig(
+      o.kubeconfig || undefined,
+      o.master ? { server: o.master } : {},
+    );
     const transport = new HttpTransport(config, { userAgent: userAgentOf("csi-controller") });
-    return runComponent(new CsiController({ transport, endpoint: o["csi-address"].replace(/^unix:(\/\/)?/, "") }));
+    return runComponent(
+      new CsiController({ transport, endpoint: o["csi-address"].replace(/^unix:(\/\/)?/, "") }),
+    );
   },
 });

@@ -18,7 +18,8 @@ interface Address {
 function parseListenAddress(s: string): Address {
   const match = /^(?:\[(.+)\]|([^:]+))(?::(\d+))?$/.exec(s);
   const port = Number(match?.[3] ?? 53);
-  if (!match || port > 65535) throw new Error('must be an address such as "127.0.0.1:5353" or "[::1]:5353"');
+  if (!match || port > 65535)
+    throw new Error('must be an address such as "127.0.0.1:5353" or "[::1]:5353"');
   return { host: (match[1] ?? match[2])!, port };
 }
 
@@ -35,7 +36,10 @@ export default command({
   name: "dns",
   summary: "Runs the cluster DNS server",
   examples: [
-    ["kubun kube-dns --kubeconfig admin.kubeconfig --listen 127.0.0.1:5353", "Serve cluster DNS on a local port"],
+    [
+      "kubun kube-dns --kubeconfig admin.kubeconfig --listen 127.0.0.1:5353",
+      "Serve cluster DNS on a local port",
+    ],
     ["kubun kube-dns --kubeconfig admin.kubeconfig --conf Corefile", "Use a CoreDNS Corefile"],
   ],
   flags: {
@@ -47,21 +51,39 @@ export default command({
       [],
       "upstream DNS servers for names outside the cluster; tls://IP%NAME for DNS over TLS (default: those in --resolv-conf)",
     ),
-    "resolv-conf": text("FILE", "/etc/resolv.conf", "resolv.conf file that lists the upstream DNS servers"),
+    "resolv-conf": text(
+      "FILE",
+      "/etc/resolv.conf",
+      "resolv.conf file that lists the upstream DNS servers",
+    ),
     conf: text(
       "FILE",
       "",
       "CoreDNS Corefile to use instead of the flags for upstream servers, TTLs and pod records; reloaded when it changes",
     ),
-    "metrics-port": integer("N", 9153, "port of the DNS server's /metrics, /healthz and /readyz; 0 disables them", [0, 65535]),
-    "metrics-host": text("IP", "127.0.0.1", "IP address of the DNS server's /metrics, /healthz and /readyz"),
+    "metrics-port": integer(
+      "N",
+      9153,
+      "port of the DNS server's /metrics, /healthz and /readyz; 0 disables them",
+      [0, 65535],
+    ),
+    "metrics-host": text(
+      "IP",
+      "127.0.0.1",
+      "IP address of the DNS server's /metrics, /healthz and /readyz",
+    ),
     v: verbosity,
   },
   settings: dnsOptions,
   async run(o, _args, given) {
     setVerbosity(o.v);
-    const conflicting = ["upstream", "resolv-conf", "ttl", "cache-ttl", "pods"].find((flag) => (given as ReadonlySet<string>).has(flag));
-    if (o.conf && conflicting) throw new UsageError(`--conf and --${conflicting} are mutually exclusive: set it in the Corefile`);
+    const conflicting = ["upstream", "resolv-conf", "ttl", "cache-ttl", "pods"].find((flag) =>
+      (given as ReadonlySet<string>).has(flag),
+    );
+    if (o.conf && conflicting)
+      throw new UsageError(
+        `--conf and --${conflicting} are mutually exclusive: set it in the Corefile`,
+      );
     const { DnsServer, parseUpstream } = await import("../dns/mod.ts");
     const upstreams = o.upstream.map((u) => {
       try {
@@ -70,7 +92,10 @@ export default command({
         throw new UsageError(`invalid value for flag --upstream: ${(e as Error).message}`);
       }
     });
-    const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
+    const config = await defaultConfig(
+      o.kubeconfig || undefined,
+      o.master ? { server: o.master } : {},
+    );
     const dns = new DnsServer({
       transport: new HttpTransport(config, { userAgent: "kubun-dns" }),
       domain: o["cluster-domain"],

@@ -26,7 +26,10 @@ async function clusterProblems(dir: DataDir): Promise<Problem[]> {
   );
 }
 
-/** Converts a cluster's problem to a check. Its state is "missing" only if the problem prevents a start. */
+/**
+ * Converts a cluster's problem to a check. Its state is "missing" only if the problem prevents a
+ * start.
+ */
 const asCheck = (found: Problem): Check => ({
   name: "cluster",
   state: preventsStart(found) ? "missing" : "warning",
@@ -47,19 +50,30 @@ export default command({
   summary: "Checks whether this machine can run a cluster, and shows how to fix problems",
   examples: [
     ["kubun doctor", "Check this machine; most checks need sudo"],
-    ["kubun doctor -o json", "Print the results as JSON; the exit code is 1 if no cluster can start"],
+    [
+      "kubun doctor -o json",
+      "Print the results as JSON; the exit code is 1 if no cluster can start",
+    ],
   ],
   flags: {
     ...clusterFlags,
-    "data-dir": optionalText("DIR", "data directory of the cluster to check for; it need not exist"),
+    "data-dir": optionalText(
+      "DIR",
+      "data directory of the cluster to check for; it need not exist",
+    ),
     output,
   },
   async run(values) {
     // The machine can be checked even if it is unclear which cluster is meant.
     const { dir } = await locateCluster(values).catch(() => selectedCluster(values));
-    const checks = [...(isLinux ? evaluate(await gatherFacts(dir)) : [notLinux]), ...(await clusterProblems(dir)).map(asCheck)];
+    const checks = [
+      ...(isLinux ? evaluate(await gatherFacts(dir)) : [notLinux]),
+      ...(await clusterProblems(dir)).map(asCheck),
+    ];
     const ready = canStart(checks);
-    process.stdout.write(values.output === "json" ? `${JSON.stringify({ ready, checks }, null, 2)}\n` : render(checks));
+    process.stdout.write(
+      values.output === "json" ? `${JSON.stringify({ ready, checks }, null, 2)}\n` : render(checks),
+    );
     return ready ? 0 : 1;
   },
 });

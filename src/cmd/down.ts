@@ -1,7 +1,13 @@
 // `kubun down`: undoes all that `up` did to the machine.
 
 import { hasData, recreateDataDir } from "../cluster/catalog/orphan.ts";
-import { checkDeletion, deletionImpactOf, describeTarget, leaveAdvice, removeMachineAdvice } from "../cluster/deletion.ts";
+import {
+  checkDeletion,
+  deletionImpactOf,
+  describeTarget,
+  leaveAdvice,
+  removeMachineAdvice,
+} from "../cluster/deletion.ts";
 import { removeFromKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeHomes } from "../cluster/model/node-layout.ts";
@@ -14,7 +20,10 @@ import { stopService } from "./install/stop-service.ts";
 import { clusterFlags, locateCluster, missingClusterMessage } from "./model/find-cluster.ts";
 import { bool, command, integer, UsageError } from "./model/flags.ts";
 
-/** Deletes the cluster's data and kubeconfig entries. Returns the text to append to the "stopped" message. */
+/**
+ * Deletes the cluster's data and kubeconfig entries. Returns the text to append to the "stopped"
+ * message.
+ */
 async function purge(dir: DataDir): Promise<string> {
   for (const problem of await removeFromKubeconfigs(dir))
     process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
@@ -33,7 +42,10 @@ export default command({
   suggestions: { "-v": "--purge", "--volumes": "--purge", "--timeout": "--grace-period" },
   examples: [
     ["kubun down --name dev", "Stop the cluster dev and keep its data for the next 'kubun up'"],
-    ["kubun down --name dev --purge --grace-period 0", "Kill all pods at once and delete the cluster dev"],
+    [
+      "kubun down --name dev --purge --grace-period 0",
+      "Kill all pods at once and delete the cluster dev",
+    ],
   ],
   flags: {
     ...clusterFlags,
@@ -54,15 +66,23 @@ export default command({
     const cluster = orphan ?? located.dir.read();
     if (!cluster) return void process.stdout.write(`${missingClusterMessage(located)}\n`);
     if (values.purge && inferredSelector)
-      throw new UsageError(`--purge deletes only a cluster that you name; to delete ${clusterTitle(located.dir)}, add ${inferredSelector}`);
+      throw new UsageError(
+        `--purge deletes only a cluster that you name; to delete ${clusterTitle(located.dir)}, add ${inferredSelector}`,
+      );
     checkMayChange(cluster);
-    if (values.purge && !orphan) checkDeletion(await deletionImpactOf(located.dir, cluster), { peers: leaveAdvice(located.dir) });
+    if (values.purge && !orphan)
+      checkDeletion(await deletionImpactOf(located.dir, cluster), {
+        peers: leaveAdvice(located.dir),
+      });
     process.stdout.write(`stopping ${describeTarget(located.dir, cluster)}\n`);
     using recreatedDir = orphan && (await recreateDataDir(located.dir.path, orphan));
     const { dir } = recreatedDir ?? located;
     const seconds = values["grace-period"];
     await stopService(located.dir);
-    await takeDown(dir, { ...interactiveStopOptions(), ...(seconds < 0 ? {} : { gracePeriod: seconds }) });
+    await takeDown(dir, {
+      ...interactiveStopOptions(),
+      ...(seconds < 0 ? {} : { gracePeriod: seconds }),
+    });
     let outcome = `; the data stays in ${dir.path}`;
     if (values.purge) outcome = await purge(dir);
     else if (orphan && !hasData(dir)) {
@@ -73,6 +93,7 @@ export default command({
     process.stdout.write(
       `stopped${outcome}${etcd ? `; the objects stay in the etcd at ${etcd.servers.join(",")} below ${etcd.prefix}` : ""}\n`,
     );
-    if (values.purge && cluster.worker) process.stdout.write(`The Node is still in its cluster: ${removeMachineAdvice(cluster)}\n`);
+    if (values.purge && cluster.worker)
+      process.stdout.write(`The Node is still in its cluster: ${removeMachineAdvice(cluster)}\n`);
   },
 });

@@ -2,7 +2,13 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { deviceClasses, nodes, pods, resourceClaimTemplates, resourceSlices } from "../client/resources.ts";
+import {
+  deviceClasses,
+  nodes,
+  pods,
+  resourceClaimTemplates,
+  resourceSlices,
+} from "../client/resources.ts";
 import { startApiServer } from "../testing/api-server.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-explain-"));
@@ -17,12 +23,21 @@ beforeAll(async () => {
     ["large", "4"],
   ] as const) {
     const made = await api.create<object>(nodes, { metadata: { name }, spec: {} });
-    await api.update({ ...nodes, name, subresource: "status" }, { ...made, status: { allocatable: { cpu, memory: "4Gi", pods: "9" } } });
+    await api.update(
+      { ...nodes, name, subresource: "status" },
+      { ...made, status: { allocatable: { cpu, memory: "4Gi", pods: "9" } } },
+    );
   }
   const containers = [{ name: "c", image: "x", resources: { requests: { cpu: "2" } } }];
-  await api.create({ ...pods, namespace: "default" }, { metadata: { name: "web" }, spec: { containers } });
+  await api.create(
+    { ...pods, namespace: "default" },
+    { metadata: { name: "web" }, spec: { containers } },
+  );
   const template = { metadata: { labels: { app: "web" } }, spec: { containers } };
-  writeFileSync(file, JSON.stringify({ kind: "Deployment", metadata: { name: "shop" }, spec: { template } }));
+  writeFileSync(
+    file,
+    JSON.stringify({ kind: "Deployment", metadata: { name: "shop" }, spec: { template } }),
+  );
 });
 afterAll(async () => {
   await server[Symbol.asyncDispose]();
@@ -39,7 +54,11 @@ async function explain(...args: string[]) {
     ...args,
   ];
   const run = Bun.spawn(command, { stdout: "pipe", stderr: "pipe" });
-  const [out, err, code] = await Promise.all([new Response(run.stdout).text(), new Response(run.stderr).text(), run.exited]);
+  const [out, err, code] = await Promise.all([
+    new Response(run.stdout).text(),
+    new Response(run.stderr).text(),
+    run.exited,
+  ]);
   return { out, err, code };
 }
 
@@ -53,22 +72,36 @@ test("shows every node with its scores or the reasons against it", async () => {
 
 test("says why a claim cannot be allocated on each node, including a claim from a template", async () => {
   const api = server.api.transport({ name: "admin", groups: ["system:masters"] });
-  const size = (least: string) => [{ cel: { expression: `device.capacity["d.test"].size.compareTo(quantity("${least}")) >= 0` } }];
+  const size = (least: string) => [
+    { cel: { expression: `device.capacity["d.test"].size.compareTo(quantity("${least}")) >= 0` } },
+  ];
   await api.create(deviceClasses, { metadata: { name: "disk" }, spec: {} });
   const requests = [{ name: "r", exactly: { deviceClassName: "disk", selectors: size("2Gi") } }];
   const claim = { metadata: { name: "fast" }, spec: { spec: { devices: { requests } } } };
   await api.create({ ...resourceClaimTemplates, namespace: "default" }, claim);
-  const devices = ["1Gi", "3Gi"].map((value, i) => ({ name: `d${i}`, capacity: { size: { value } } }));
+  const devices = ["1Gi", "3Gi"].map((value, i) => ({
+    name: `d${i}`,
+    capacity: { size: { value } },
+  }));
   for (const [nodeName, offered] of [
     ["small", devices.slice(0, 1)],
     ["large", devices],
   ] as const)
     await api.create(resourceSlices, {
       metadata: { name: nodeName },
-      spec: { driver: "d.test", nodeName, pool: { name: nodeName, generation: 1, resourceSliceCount: 1 }, devices: offered },
+      spec: {
+        driver: "d.test",
+        nodeName,
+        pool: { name: nodeName, generation: 1, resourceSliceCount: 1 },
+        devices: offered,
+      },
     });
   const resourceClaims = [{ name: "data", resourceClaimTemplateName: "fast" }];
-  const pod = { kind: "Pod", metadata: { name: "db" }, spec: { containers: [{ name: "c", image: "x" }], resourceClaims } };
+  const pod = {
+    kind: "Pod",
+    metadata: { name: "db" },
+    spec: { containers: [{ name: "c", image: "x" }], resourceClaims },
+  };
   const path = join(dir, "db.yaml");
   writeFileSync(path, JSON.stringify(pod));
   const { out, err } = await explain("-f", path);
@@ -82,9 +115,11 @@ test("explains a workload's pod from a file without creating it", async () => {
   const { out } = await explain("-f", file, "-o", "json");
   const { pod, nodes: all } = JSON.parse(out);
   expect(pod).toMatch(/^default\/shop-/);
-  expect(all.map((n: { name: string; total?: number }) => [n.name, n.total !== undefined])).toEqual([
-    ["large", true],
-    ["small", false],
-  ]);
+  expect(all.map((n: { name: string; total?: number }) => [n.name, n.total !== undefined])).toEqual(
+    [
+      ["large", true],
+      ["small", false],
+    ],
+  );
   expect((await explain("shop")).err).toBe("kubun: pod shop not found in namespace default\n");
 });

@@ -17,23 +17,43 @@ import { clusterKubeconfigFlag, output } from "./model/shared-flags.ts";
 import { tableColumns } from "./model/table-columns.ts";
 
 /** Returns the pod in a file, or a workload's pod template, as the API server would admit it. */
-async function fromFile(api: ApiTransport, file: string, objectName: string | undefined, defaultNamespace: string): Promise<coreV1.Pod> {
+async function fromFile(
+  api: ApiTransport,
+  file: string,
+  objectName: string | undefined,
+  defaultNamespace: string,
+): Promise<coreV1.Pod> {
   const invalid = (why: string) => new UsageError(`-f ${file}: ${why}`);
-  let documents: { kind?: string; metadata?: coreV1.Pod["metadata"]; spec?: { template?: coreV1.PodTemplateSpec; jobTemplate?: never } }[];
+  let documents: {
+    kind?: string;
+    metadata?: coreV1.Pod["metadata"];
+    spec?: { template?: coreV1.PodTemplateSpec; jobTemplate?: never };
+  }[];
   try {
     const { parseDocuments } = await import("../api/config/documents.ts");
     documents = parseDocuments(readTextFile(file === "-" ? 0 : file)) as typeof documents;
   } catch (error) {
     throw invalid((error as Error).message);
   }
-  const isPod = (d: (typeof documents)[number]) => d?.kind === "Pod" || d?.spec?.template !== undefined;
-  const found = documents.find((d) => isPod(d) && (objectName === undefined || d.metadata?.name === objectName));
-  if (!found) throw invalid(`it contains no pod${objectName === undefined ? "" : ` or workload ${objectName}`}`);
+  const isPod = (d: (typeof documents)[number]) =>
+    d?.kind === "Pod" || d?.spec?.template !== undefined;
+  const found = documents.find(
+    (d) => isPod(d) && (objectName === undefined || d.metadata?.name === objectName),
+  );
+  if (!found)
+    throw invalid(
+      `it contains no pod${objectName === undefined ? "" : ` or workload ${objectName}`}`,
+    );
   const { metadata, spec } = found.kind === "Pod" ? (found as coreV1.Pod) : found.spec!.template!;
   const { name = "pod", namespace = defaultNamespace } = found.metadata ?? {};
   // This is a dry run: the API server only applies defaults and admission.
   const { name: _, resourceVersion: __, uid: ___, ...rest } = metadata ?? {};
-  const dryRunPod = { apiVersion: "v1", kind: "Pod", metadata: { ...rest, generateName: `${name}-`, namespace }, spec };
+  const dryRunPod = {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { ...rest, generateName: `${name}-`, namespace },
+    spec,
+  };
   return api.create<coreV1.Pod>({ ...pods, namespace }, dryRunPod, { dryRun: true });
 }
 
@@ -47,7 +67,9 @@ function formatExplanation(e: Explanation): string {
       ? `fits none of ${e.nodes.length} nodes`
       : `fits ${feasible.length} of ${e.nodes.length} nodes; the best is ${ties.slice(0, 3).join(" or ")}${ties.length > 3 ? ` or one of ${ties.length - 3} more` : ""}`;
   const plugins = Object.keys(e.weights);
-  const headings = plugins.map((name) => `${name}${e.weights[name] === 1 ? "" : ` ×${e.weights[name]}`}`);
+  const headings = plugins.map(
+    (name) => `${name}${e.weights[name] === 1 ? "" : ` ×${e.weights[name]}`}`,
+  );
   const rows = e.nodes.map((n) => [
     n.current ? `${n.name} (current)` : n.name,
     String(n.total ?? "-"),
@@ -62,16 +84,25 @@ export default command({
   summary: "Explains how the scheduler filters and scores each node for a pod",
   examples: [
     ["kubun explain-scheduling web -n shop", "Show why a pod is pending, or how each node scores"],
-    ["kubun explain-scheduling -f deployment.yaml", "Check where a workload's pods would fit before applying it"],
+    [
+      "kubun explain-scheduling -f deployment.yaml",
+      "Check where a workload's pods would fit before applying it",
+    ],
   ],
   usage: "[[NAMESPACE/]POD]",
   maxArguments: 1,
   flags: {
     ...clusterFlags,
     kubeconfig: clusterKubeconfigFlag,
-    namespace: { ...optionalText("NAME", "namespace of the pod (default: that of the context)"), short: "n" },
+    namespace: {
+      ...optionalText("NAME", "namespace of the pod (default: that of the context)"),
+      short: "n",
+    },
     filename: {
-      ...optionalText("FILE", "file with a pod or a workload to explain, instead of a pod in the cluster; - for standard input"),
+      ...optionalText(
+        "FILE",
+        "file with a pod or a workload to explain, instead of a pod in the cluster; - for standard input",
+      ),
       short: "f",
     },
     config: optionalText("FILE", "the scheduler's KubeSchedulerConfiguration file, if it uses one"),
@@ -81,20 +112,33 @@ export default command({
   async run(o, [word]) {
     // Accept NAMESPACE/NAME, the form that this command and `status` print.
     const [, podNamespace, name = word] = /^([^/]+)\/([^/]+)$/.exec(word ?? "") ?? [];
-    if (name === undefined && !o.filename) throw new UsageError("explain-scheduling needs a pod: kubun explain-scheduling web, or -f FILE");
+    if (name === undefined && !o.filename)
+      throw new UsageError(
+        "explain-scheduling needs a pod: kubun explain-scheduling web, or -f FILE",
+      );
     const config = await anyClusterConfig(o.kubeconfig, o);
     const api = new HttpTransport(config);
     const namespace = podNamespace ?? o.namespace ?? (config.namespace || "default");
     const pod = o.filename
       ? await fromFile(api, o.filename, name, namespace)
       : await api.get<coreV1.Pod>({ ...pods, namespace, name: name! }).catch((error: unknown) => {
-          throw isNotFound(error) ? new UsageError(`pod ${name} not found in namespace ${namespace}`) : error;
+          throw isNotFound(error)
+            ? new UsageError(`pod ${name} not found in namespace ${namespace}`)
+            : error;
         });
     const { explainPod } = await import("../scheduler/explain-pod.ts");
     const configuration = o.config ? await parseConfig(o.config, schedulerConfig) : {};
     try {
-      const explanation = await explainPod(pod, { configuration, plugins: await loadPlugins(o.plugin), transport: api });
-      process.stdout.write(o.output === "json" ? `${JSON.stringify(explanation, null, 2)}\n` : formatExplanation(explanation));
+      const explanation = await explainPod(pod, {
+        configuration,
+        plugins: await loadPlugins(o.plugin),
+        transport: api,
+      });
+      process.stdout.write(
+        o.output === "json"
+          ? `${JSON.stringify(explanation, null, 2)}\n`
+          : formatExplanation(explanation),
+      );
       return explanation.nodes.some((n) => n.total !== undefined) ? 0 : 1;
     } finally {
       api.close();

@@ -9,7 +9,13 @@ import { hosts, lacks } from "../testing/needs.ts";
 import { eventually, until } from "../testing/until.ts";
 
 /** Runs the program through a link named flanneld, with Go-style flags. */
-const flanneld = (...args: string[]) => ["bash", "-c", 'exec -a flanneld "$0" "$@"', executable, ...args];
+const flanneld = (...args: string[]) => [
+  "bash",
+  "-c",
+  'exec -a flanneld "$0" "$@"',
+  executable,
+  ...args,
+];
 
 test("invalid flags and variables are rejected by name", async () => {
   const errorOf = async (args: string[], env: Record<string, string> = {}) =>
@@ -57,10 +63,17 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("flanneld", () => {
   test("reads its flags and variables, serves its health, and leaves pods connected when it exits", async () => {
     const [a, b] = network.hosts as [TestHost, TestHost];
     const store = "http://10.9.0.254:2379";
-    const urls = [`--listen-client-urls=${store}`, `--advertise-client-urls=${store}`, "--listen-peer-urls=http://127.0.0.1:2380"];
+    const urls = [
+      `--listen-client-urls=${store}`,
+      `--advertise-client-urls=${store}`,
+      "--listen-peer-urls=http://127.0.0.1:2380",
+    ];
     spawn(network.netns, [executable, "store", `--data-dir=${join(dir, "store")}`, ...urls]);
     const encoded = (text: string) => Buffer.from(text).toString("base64");
-    const config = JSON.stringify({ Network: "10.244.0.0/16", Backend: { Type: "vxlan", VNI: 7, Port: 4789, DirectRouting: true } });
+    const config = JSON.stringify({
+      Network: "10.244.0.0/16",
+      Backend: { Type: "vxlan", VNI: 7, Port: 4789, DirectRouting: true },
+    });
     const put = JSON.stringify({ key: encoded("/here/config"), value: encoded(config) });
     await until("the store takes the configuration", async () =>
       network.run("curl", "-sf", `${store}/v3/kv/put`, "-d", put).then(
@@ -75,10 +88,18 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("flanneld", () => {
       return ["-etcd-prefix", "/here", `-subnet-file=${file}`, "-ip-masq", "--healthz-port=8080"];
     };
     const env = { FLANNELD_ETCD_ENDPOINTS: `http://10.9.0.254:1,${store}` };
-    const first = spawn(a.netns, flanneld(...flags(a), "-iface=nope", "-iface-regex=^10\\.9\\."), env);
+    const first = spawn(
+      a.netns,
+      flanneld(...flags(a), "-iface=nope", "-iface-regex=^10\\.9\\."),
+      env,
+    );
     spawn(b.netns, flanneld(...flags(b), "-iface-can-reach=10.9.0.1", "-v", "1"), env);
-    const health = (host: TestHost, path: string) => host.run("curl", "-s", `http://127.0.0.1:8080${path}`).catch(() => "");
-    await until("both are ready", async () => (await health(a, "/readyz")) === "ok" && (await health(b, "/readyz")) === "ok");
+    const health = (host: TestHost, path: string) =>
+      host.run("curl", "-s", `http://127.0.0.1:8080${path}`).catch(() => "");
+    await until(
+      "both are ready",
+      async () => (await health(a, "/readyz")) === "ok" && (await health(b, "/readyz")) === "ok",
+    );
     expect(await health(a, "/healthz")).toBe("ok");
     expect(await health(a, "/metrics")).toMatch(/^flannel_hosts \d$/m);
     await until("their pods reach each other", () => a.canPing(b));
@@ -88,7 +109,9 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("flanneld", () => {
     expect(await a.run("ip", "-d", "link", "show", "flannel.7")).toMatch(
       /vxlan id 7 local 10\.9\.0\.1 dev eth0 .* dstport 4789 nolearning/,
     );
-    expect(await a.run("nft", "list", "chain", "ip", "flannel-ipv4", "postrtg")).toContain("masquerade fully-random");
+    expect(await a.run("nft", "list", "chain", "ip", "flannel-ipv4", "postrtg")).toContain(
+      "masquerade fully-random",
+    );
     first.kill("SIGTERM");
     expect(await first.exited).toBe(0);
     expect(await a.canPing(b)).toBe(true);
@@ -109,22 +132,34 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("flanneld", () => {
         [of("backend-data")]: JSON.stringify({ VNI: 1, VtepMAC: "02:00:00:00:00:09" }),
       });
       console.log(server.kubeconfig);`;
-    const server = Bun.spawn(["nsenter", `--net=${host.netns}`, process.execPath, "-e", code], { stdout: "pipe", stderr: "inherit" });
+    const server = Bun.spawn(["nsenter", `--net=${host.netns}`, process.execPath, "-e", code], {
+      stdout: "pipe",
+      stderr: "inherit",
+    });
     children.push(server);
     const { value } = await server.stdout.getReader().read();
     const kubeconfig = Buffer.from(value!).toString().trim();
-    await Bun.write(join(dir, "net-conf.json"), '{"Network": "10.244.0.0/16", "Backend": {"Type": "vxlan"}}');
+    await Bun.write(
+      join(dir, "net-conf.json"),
+      '{"Network": "10.244.0.0/16", "Backend": {"Type": "vxlan"}}',
+    );
     const files = [
       `--kubeconfig-file=${kubeconfig}`,
       `--net-config-path=${join(dir, "net-conf.json")}`,
       `--subnet-file=${join(dir, "node.env")}`,
     ];
-    spawn(host.netns, flanneld("--kube-subnet-mgr", "--kube-annotation-prefix=example.org", ...files), { NODE_NAME: "here" });
+    spawn(
+      host.netns,
+      flanneld("--kube-subnet-mgr", "--kube-annotation-prefix=example.org", ...files),
+      { NODE_NAME: "here" },
+    );
     await until("the way to the other node", async () =>
       (await host.run("ip", "route")).includes("10.244.9.0/24 via 10.244.9.0 dev flannel.1"),
     );
     await eventually(async () =>
-      expect(await host.run("bridge", "fdb", "show", "dev", "flannel.1")).toContain("02:00:00:00:00:09 dst 10.9.0.9"),
+      expect(await host.run("bridge", "fdb", "show", "dev", "flannel.1")).toContain(
+        "02:00:00:00:00:09 dst 10.9.0.9",
+      ),
     );
     expect(readFileSync(join(dir, "node.env"), "utf8")).toContain("FLANNEL_SUBNET=10.244.1.1/24");
     rmSync(join(kubeconfig, ".."), { recursive: true, force: true });

@@ -10,7 +10,17 @@ import { flannelOptions } from "../flannel/settings.ts";
 import { etcdLeaseOptions, nodeLeaseOptions } from "../flannel/subnets/settings.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import { serveHealth } from "./health-server.ts";
-import { bool, command, type Flag, type FlagTable, type FlagValues, integer, text, UsageError, verbosity } from "./model/flags.ts";
+import {
+  bool,
+  command,
+  type Flag,
+  type FlagTable,
+  type FlagValues,
+  integer,
+  text,
+  UsageError,
+  verbosity,
+} from "./model/flags.ts";
 import { cleanupFlag } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
 import { FLANNEL_VERSION } from "./version-flag.ts";
@@ -44,8 +54,16 @@ const flags = {
   "etcd-password": text("PASSWORD", "", "password for etcd authentication"),
   "kube-subnet-mgr": bool(false, "take subnets from Kubernetes Nodes instead of etcd"),
   "kube-api-url": text("URL", "", "URL of the API server, overriding the kubeconfig"),
-  "kubeconfig-file": text("FILE", "", "kubeconfig file (default: $KUBECONFIG, the pod's service account, or ~/.kube/config)"),
-  "net-config-path": text("FILE", "/etc/kube-flannel/net-conf.json", "network configuration file, used with --kube-subnet-mgr"),
+  "kubeconfig-file": text(
+    "FILE",
+    "",
+    "kubeconfig file (default: $KUBECONFIG, the pod's service account, or ~/.kube/config)",
+  ),
+  "net-config-path": text(
+    "FILE",
+    "/etc/kube-flannel/net-conf.json",
+    "network configuration file, used with --kube-subnet-mgr",
+  ),
   "set-node-network-unavailable": bool(
     true,
     "set the node's NetworkUnavailable condition to False once the network is up, with --kube-subnet-mgr",
@@ -54,17 +72,43 @@ const flags = {
     "NAME|IP",
     "interface for traffic to other hosts, by name or IP address; may be repeated, and the first that exists is used",
   ),
-  "iface-regex": repeated("REGEX", "regular expression that selects the interface by IP address or else by name, if no --iface exists"),
+  "iface-regex": repeated(
+    "REGEX",
+    "regular expression that selects the interface by IP address or else by name, if no --iface exists",
+  ),
   "iface-can-reach": text("IP", "", "select the interface that has the route to this IP address"),
-  "public-ip": text("IP", "", "IPv4 address at which other hosts reach this host (default: the interface's address)"),
-  "public-ipv6": text("IP", "", "IPv6 address at which other hosts reach this host (default: the interface's address)"),
-  "subnet-file": text("FILE", "/run/flannel/subnet.env", "file to write this host's subnet and the pod MTU to"),
+  "public-ip": text(
+    "IP",
+    "",
+    "IPv4 address at which other hosts reach this host (default: the interface's address)",
+  ),
+  "public-ipv6": text(
+    "IP",
+    "",
+    "IPv6 address at which other hosts reach this host (default: the interface's address)",
+  ),
+  "subnet-file": text(
+    "FILE",
+    "/run/flannel/subnet.env",
+    "file to write this host's subnet and the pod MTU to",
+  ),
   "ip-masq": bool(false, "masquerade pod traffic that leaves the flannel network"),
-  "ip-masq-fully-random-disable": bool(false, "do not randomize the source ports of masqueraded connections"),
+  "ip-masq-fully-random-disable": bool(
+    false,
+    "do not randomize the source ports of masqueraded connections",
+  ),
   "iptables-forward-rules": bool(true, "add host firewall rules that accept forwarded pod traffic"),
-  "ip-blackhole-route": bool(false, "add a blackhole route for this host's subnet, which drops traffic to unused addresses"),
+  "ip-blackhole-route": bool(
+    false,
+    "add a blackhole route for this host's subnet, which drops traffic to unused addresses",
+  ),
   "healthz-ip": text("IP", "0.0.0.0", "IP address of flannel's /healthz, /readyz and /metrics"),
-  "healthz-port": integer("N", 0, "port of flannel's /healthz, /readyz and /metrics; 0 disables them", [0, 65_535]),
+  "healthz-port": integer(
+    "N",
+    0,
+    "port of flannel's /healthz, /readyz and /metrics; 0 disables them",
+    [0, 65_535],
+  ),
   cleanup: cleanupFlag,
   version: bool(false, "print the version and exit"),
   v: verbosity,
@@ -75,8 +119,15 @@ type Options = FlagValues<typeof flags>;
 
 const variableOf = (flag: string) => `FLANNELD_${flag.toUpperCase().replaceAll("-", "_")}`;
 
-/** Returns flag values from FLANNELD_ variables, for flags that are not on the command line. Empty variables are ignored. */
-function fromEnvironment(commandLine: Options, given: ReadonlySet<string>, env: NodeJS.ProcessEnv): Options {
+/**
+ * Returns flag values from FLANNELD_ variables, for flags that are not on the command line. Empty
+ * variables are ignored.
+ */
+function fromEnvironment(
+  commandLine: Options,
+  given: ReadonlySet<string>,
+  env: NodeJS.ProcessEnv,
+): Options {
   const values: Record<string, unknown> = { ...commandLine };
   for (const [name, flag] of Object.entries({ ...flagsOf(settings), ...flags } as FlagTable)) {
     const fromEnv = env[variableOf(name)];
@@ -84,17 +135,25 @@ function fromEnvironment(commandLine: Options, given: ReadonlySet<string>, env: 
     try {
       values[name] = flag.parse(fromEnv);
     } catch (error) {
-      throw new UsageError(`invalid value ${JSON.stringify(fromEnv)} for ${variableOf(name)}: ${(error as Error).message}`);
+      throw new UsageError(
+        `invalid value ${JSON.stringify(fromEnv)} for ${variableOf(name)}: ${(error as Error).message}`,
+      );
     }
   }
   return values as Options;
 }
 
 /** Opens the subnet manager that the flags select, with a function that closes its connections. */
-async function openSubnets(o: Options): Promise<{ subnets: SubnetManager; close(): Promise<void> }> {
-  const { EtcdSubnetManager, findNodeName, NodeSubnetManager, openStore, readSubnetFile } = await import("../flannel/mod.ts");
+async function openSubnets(
+  o: Options,
+): Promise<{ subnets: SubnetManager; close(): Promise<void> }> {
+  const { EtcdSubnetManager, findNodeName, NodeSubnetManager, openStore, readSubnetFile } =
+    await import("../flannel/mod.ts");
   if (o["kube-subnet-mgr"]) {
-    const config = await defaultConfig(o["kubeconfig-file"] || undefined, o["kube-api-url"] ? { server: o["kube-api-url"] } : {});
+    const config = await defaultConfig(
+      o["kubeconfig-file"] || undefined,
+      o["kube-api-url"] ? { server: o["kube-api-url"] } : {},
+    );
     const transport = new HttpTransport(config, { userAgent: `flannel/${FLANNEL_VERSION}` });
     const subnets = new NodeSubnetManager({
       transport,
@@ -124,13 +183,17 @@ async function openSubnets(o: Options): Promise<{ subnets: SubnetManager; close(
 
 export default command({
   name: "flannel",
-  summary: "Runs flanneld, which leases a pod subnet for this host and routes traffic to the pods of other hosts",
+  summary:
+    "Runs flanneld, which leases a pod subnet for this host and routes traffic to the pods of other hosts",
   examples: [
     [
       "kubun flannel --kube-subnet-mgr --kubeconfig-file admin.kubeconfig --ip-masq",
       "Take subnets from the Nodes' pod CIDRs; set NODE_NAME to this host's node",
     ],
-    ["kubun flannel --etcd-endpoints http://10.0.0.1:2379 --iface eth0", "Lease a subnet from etcd"],
+    [
+      "kubun flannel --etcd-endpoints http://10.0.0.1:2379 --iface eth0",
+      "Lease a subnet from etcd",
+    ],
   ],
   flags,
   settings,
@@ -142,8 +205,10 @@ export default command({
     const o = fromEnvironment(commandLine, given, process.env);
     setVerbosity(o.v);
     const log = logger("flannel");
-    for (const warning of checkUnused(unused, (name) => (o as Record<string, unknown>)[name])) log.warn(warning);
-    if (process.getuid?.() !== 0) throw needsRoot("flannel needs root to change the kernel's routes and tables");
+    for (const warning of checkUnused(unused, (name) => (o as Record<string, unknown>)[name]))
+      log.warn(warning);
+    if (process.getuid?.() !== 0)
+      throw needsRoot("flannel needs root to change the kernel's routes and tables");
     const { cleanup, Flannel } = await import("../flannel/mod.ts");
     if (o.cleanup) {
       await cleanup(o["subnet-file"]);

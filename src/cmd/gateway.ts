@@ -15,15 +15,34 @@ export default command({
   name: "gateway",
   summary: "Runs the controller and reverse proxy for Ingress and Gateway API",
   examples: [
-    ["kubun gateway --kubeconfig admin.kubeconfig --advertise-address 192.0.2.10", "Serve Ingresses on localhost and through a Service"],
-    ["kubun gateway --kubeconfig admin.kubeconfig --advertise-address 192.0.2.10 --gateway-api", "Also install the Gateway API CRDs"],
+    [
+      "kubun gateway --kubeconfig admin.kubeconfig --advertise-address 192.0.2.10",
+      "Serve Ingresses on localhost and through a Service",
+    ],
+    [
+      "kubun gateway --kubeconfig admin.kubeconfig --advertise-address 192.0.2.10 --gateway-api",
+      "Also install the Gateway API CRDs",
+    ],
   ],
   flags: {
     ...clientFlags,
     "hostname-override": hostnameOverride,
-    "advertise-address": text("IP", "", "IP address of this machine at which nodes and pods reach the gateway; required"),
-    "metrics-port": integer("N", METRICS_PORT, "port of the gateway's /metrics, /healthz and /readyz; 0 disables them", [0, 65535]),
-    "metrics-host": text("IP", "127.0.0.1", "IP address of the gateway's /metrics, /healthz and /readyz"),
+    "advertise-address": text(
+      "IP",
+      "",
+      "IP address of this machine at which nodes and pods reach the gateway; required",
+    ),
+    "metrics-port": integer(
+      "N",
+      METRICS_PORT,
+      "port of the gateway's /metrics, /healthz and /readyz; 0 disables them",
+      [0, 65535],
+    ),
+    "metrics-host": text(
+      "IP",
+      "127.0.0.1",
+      "IP address of the gateway's /metrics, /healthz and /readyz",
+    ),
     v: verbosity,
   },
   settings: gatewayOptions,
@@ -31,14 +50,24 @@ export default command({
     setVerbosity(o.v);
     const advertiseAddress = o["advertise-address"];
     if (!parseAddress(advertiseAddress))
-      throw new UsageError("--advertise-address is required: an IP address of this machine that nodes and pods can reach");
+      throw new UsageError(
+        "--advertise-address is required: an IP address of this machine that nodes and pods can reach",
+      );
     const { ClassController, Gateway, installCrds } = await import("../gateway/mod.ts");
-    const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
+    const config = await defaultConfig(
+      o.kubeconfig || undefined,
+      o.master ? { server: o.master } : {},
+    );
     const transport = new HttpTransport(config, { userAgent: "kubun-gateway" });
     const settings = settingsOf(gatewayOptions, o);
     if (settings.gatewayApi) await installCrds(transport);
     const classes = new ClassController(transport, settings.ingressClass);
-    const gateway = new Gateway({ ...settings, transport, advertiseAddress, nodeName: o["hostname-override"] || nodeNameOf() });
+    const gateway = new Gateway({
+      ...settings,
+      transport,
+      advertiseAddress,
+      nodeName: o["hostname-override"] || nodeNameOf(),
+    });
     const health = serveHealth({
       flag: "metrics-port",
       host: o["metrics-host"],

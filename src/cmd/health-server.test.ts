@@ -28,13 +28,20 @@ test("an incomplete pair or a missing file is rejected with the flag's name", as
   );
   const missing = { "tls-cert-file": "/none", "tls-private-key-file": "/none" };
   await expect(servingCertificate(missing, "a", "a")).rejects.toThrow("--tls-cert-file: ENOENT");
-  await expect(servingCertificate({ ...none, "cert-dir": "/proc/none" }, "a", "a")).rejects.toThrow("--cert-dir /proc/none: ");
+  await expect(servingCertificate({ ...none, "cert-dir": "/proc/none" }, "a", "a")).rejects.toThrow(
+    "--cert-dir /proc/none: ",
+  );
 });
 
 test("a port that is in use is an error, unless it is the default that `up` may have", async () => {
   const other = serveHttp({ host: "127.0.0.1", port: 0 }, () => new Response());
   try {
-    const options = { flag: "secure-port", host: "127.0.0.1", port: other.port, notReady: () => undefined };
+    const options = {
+      flag: "secure-port",
+      host: "127.0.0.1",
+      port: other.port,
+      notReady: () => undefined,
+    };
     expect(() => serveHealth(options)).toThrow("address already in use");
     await serveHealth({ ...options, isDefaultPort: true }).stop();
   } finally {

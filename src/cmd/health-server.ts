@@ -19,7 +19,10 @@ export interface HealthOptions extends MonitoredComponent {
   host: string;
   /** 0 disables the server. */
   port: number;
-  /** If set, a port that is in use is only a warning, because a component of `kubun up` may already listen on the default port. */
+  /**
+   * If set, a port that is in use is only a warning, because a component of `kubun up` may already
+   * listen on the default port.
+   */
   isDefaultPort?: boolean;
   /** Replaces the default handler. */
   handler?(request: Request): Response | Promise<Response>;
@@ -32,7 +35,10 @@ export function serveHealth(o: HealthOptions): { stop(): Promise<void> } {
   const defaultHandler = async ({ url, headers }: Request): Promise<Response> => {
     const { pathname: path } = new URL(url);
     if (path === "/metrics" && o.metrics && !o.metricsForbidden?.())
-      return scrapeResponse({ text: o.metrics, native: o.nativeHistograms?.() }, headers.get("accept"));
+      return scrapeResponse(
+        { text: o.metrics, native: o.nativeHistograms?.() },
+        headers.get("accept"),
+      );
     return endpoints(path);
   };
   try {
@@ -43,13 +49,23 @@ export function serveHealth(o: HealthOptions): { stop(): Promise<void> } {
   }
 }
 
-/** Handles a listen error: logs a warning if the default port is in use, and otherwise throws a UsageError. */
-export function handleListenError(o: Pick<HealthOptions, "flag" | "host" | "port" | "isDefaultPort">, error: unknown): void {
+/**
+ * Handles a listen error: logs a warning if the default port is in use, and otherwise throws a
+ * UsageError.
+ */
+export function handleListenError(
+  o: Pick<HealthOptions, "flag" | "host" | "port" | "isDefaultPort">,
+  error: unknown,
+): void {
   const { code, message } = error as NodeJS.ErrnoException;
   const isInUse = code === "EADDRINUSE";
   if (!isInUse || !o.isDefaultPort)
-    throw new UsageError(`--${o.flag}: failed to listen on ${o.host}:${o.port}: ${isInUse ? "address already in use" : message}`);
-  logger("kubun").warn(`Not serving health and metrics, because port ${o.port} is in use; set --${o.flag} to serve them on another`);
+    throw new UsageError(
+      `--${o.flag}: failed to listen on ${o.host}:${o.port}: ${isInUse ? "address already in use" : message}`,
+    );
+  logger("kubun").warn(
+    `Not serving health and metrics, because port ${o.port} is in use; set --${o.flag} to serve them on another`,
+  );
 }
 
 export const certDir = (pair: string): Flag<string> =>
@@ -66,18 +82,25 @@ export interface CertificateFlags {
 }
 
 /**
- * Returns the serving certificate and key: from --tls-cert-file and --tls-private-key-file if set, or else from --cert-dir.
- * Otherwise generates a self-signed pair, as upstream's components do.
+ * Returns the serving certificate and key: from --tls-cert-file and --tls-private-key-file if set,
+ * or else from --cert-dir. Otherwise generates a self-signed pair, as upstream's components do.
  * @param name the common name of a generated certificate
  * @param pair the base name of the files in --cert-dir
  */
-export async function servingCertificate(flags: CertificateFlags, name: string, pair: string): Promise<{ cert: string; key: string }> {
+export async function servingCertificate(
+  flags: CertificateFlags,
+  name: string,
+  pair: string,
+): Promise<{ cert: string; key: string }> {
   const { "tls-cert-file": certFile, "tls-private-key-file": keyFile, "cert-dir": dir } = flags;
-  if (!certFile !== !keyFile) throw new UsageError("--tls-cert-file and --tls-private-key-file must be set together");
-  if (certFile) return { cert: read("tls-cert-file", certFile), key: read("tls-private-key-file", keyFile) };
+  if (!certFile !== !keyFile)
+    throw new UsageError("--tls-cert-file and --tls-private-key-file must be set together");
+  if (certFile)
+    return { cert: read("tls-cert-file", certFile), key: read("tls-private-key-file", keyFile) };
   if (!dir) return selfSigned(name);
   const files = { cert: join(dir, `${pair}.crt`), key: join(dir, `${pair}.key`) };
-  if (existsSync(files.cert) && existsSync(files.key)) return { cert: read("cert-dir", files.cert), key: read("cert-dir", files.key) };
+  if (existsSync(files.cert) && existsSync(files.key))
+    return { cert: read("cert-dir", files.cert), key: read("cert-dir", files.key) };
   const generated = selfSigned(name);
   try {
     mkdirSync(dir, { recursive: true });
@@ -98,7 +121,9 @@ function read(flag: string, file: string): string {
 }
 
 function selfSigned(name: string): KeyPair {
-  const addresses = Object.values(networkInterfaces()).flatMap((a) => (a ?? []).filter((i) => i.family === "IPv4").map((i) => i.address));
+  const addresses = Object.values(networkInterfaces()).flatMap((a) =>
+    (a ?? []).filter((i) => i.family === "IPv4").map((i) => i.address),
+  );
   return issueCertificate({
     commonName: name,
     notBefore: new Date(Date.now() - DAY),

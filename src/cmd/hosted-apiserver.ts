@@ -1,4 +1,5 @@
-// Runs envtest's API server in etcd's process, where it calls the store directly. This is the etcd side of envtest/relay-protocol.ts.
+// Runs envtest's API server in etcd's process, where it calls the store directly. This is the etcd
+// side of envtest/relay-protocol.ts.
 import { mkdirSync, rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { dirname } from "node:path";
@@ -23,22 +24,28 @@ import { HostedStoreClient } from "./envtest/store-client.ts";
 import { describeFailure } from "./model/failure.ts";
 import { parseFlags } from "./model/flags.ts";
 
-/** Matches arguments that use the relay's own file descriptors, such as --audit-log-path=-, or that read flags from a file. */
+/**
+ * Matches arguments that use the relay's own file descriptors, such as --audit-log-path=-, or that
+ * read flags from a file.
+ */
 const NEEDS_OWN_PROCESS = /(^|=)(-$|\/dev\/(std|fd)|\/proc\/)|^--(config|version)(=|$)/;
 
 /**
- * Offers to run the first API server that is started for this store. Later ones run in their own processes, so that none inherits
- * another's metrics or caches.
+ * Offers to run the first API server that is started for this store. Later ones run in their own
+ * processes, so that none inherits another's metrics or caches.
  *
- * @returns a function to call before the store stops, or undefined if the store cannot host an API server
+ * @returns a function to call before the store stops, or undefined if the store cannot host an API
+ *   server
  */
 export function hostApiServer(store: Store): (() => void) | undefined {
   const path = hostSocketPath(store.urls.join());
   if (!path) return undefined;
-  const logFailure = (error: unknown) => logger("etcd").info("Cannot run the API server in this process", { err: error }, 2);
+  const logFailure = (error: unknown) =>
+    logger("etcd").info("Cannot run the API server in this process", { err: error }, 2);
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-    if (!isPrivateDirectory(dirname(path))) throw new Error(`other users can access ${dirname(path)}`);
+    if (!isPrivateDirectory(dirname(path)))
+      throw new Error(`other users can access ${dirname(path)}`);
     // An etcd that was killed may have left its socket.
     rmSync(path, { force: true });
   } catch (error) {
@@ -59,7 +66,10 @@ export function hostApiServer(store: Store): (() => void) | undefined {
   };
 }
 
-/** Loads the API server's code. envtest polls each program every 100 ms, so the server should be able to start within one interval. */
+/**
+ * Loads the API server's code. envtest polls each program every 100 ms, so the server should be
+ * able to start within one interval.
+ */
 async function preloadApiServer(): Promise<void> {
   await Promise.all([
     import("./apiserver.ts"),
@@ -106,7 +116,10 @@ class HostedApiServer implements ApiServerLifecycle {
     return 0;
   }
 
-  /** Has the effect of SIGKILL on a separate process: the server's connections close at once, and it writes and logs nothing more. */
+  /**
+   * Has the effect of SIGKILL on a separate process: the server's connections close at once, and it
+   * writes and logs nothing more.
+   */
   kill(): void {
     this.#relay.destroy();
     void this.store.close();
@@ -124,14 +137,19 @@ class HostedApiServer implements ApiServerLifecycle {
     this.#relay.end();
   }
 
-  /** Resolves with the exit code, or with undefined if the server would behave differently here than in the relay's process. */
+  /**
+   * Resolves with the exit code, or with undefined if the server would behave differently here than
+   * in the relay's process.
+   */
   async #runCommand({ args, context }: StartMessage): Promise<number | undefined> {
-    if (context !== processContext() || args.some((arg) => NEEDS_OWN_PROCESS.test(arg))) return undefined;
+    if (context !== processContext() || args.some((arg) => NEEDS_OWN_PROCESS.test(arg)))
+      return undefined;
     // The in-process client would bypass etcd's authentication.
     if (this.#etcd.member.state.auth.enabled) return undefined;
     const command = (await import("./apiserver.ts")).apiServerCommand(this);
     const parsed = parseFlags(command, args);
-    if (parsed.help || String(parsed.values["etcd-servers"]) !== this.#etcd.address) return undefined;
+    if (parsed.help || String(parsed.values["etcd-servers"]) !== this.#etcd.address)
+      return undefined;
     pinLogger("etcd");
     setLogWriter((text) => sendMessage(this.#relay, { type: "stderr", text }));
     return (await command.run(parsed.values, parsed.args, parsed.given)) ?? 0;

@@ -2,7 +2,16 @@
 // that is down, and containerd.
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { digestOf } from "../api/rules/image-manifest.ts";
@@ -19,7 +28,12 @@ import { until } from "../testing/until.ts";
 const kubun = (...args: string[]) => run([executable, "image", ...args]);
 
 /** A data directory as `up` leaves it. */
-function dataDir(at: string, host: TestHost, runtime: string, endpoint = host.options.socketPath): string {
+function dataDir(
+  at: string,
+  host: TestHost,
+  runtime: string,
+  endpoint = host.options.socketPath,
+): string {
   mkdirSync(at, { recursive: true });
   const file = {
     format: 1,
@@ -36,9 +50,16 @@ function dataDir(at: string, host: TestHost, runtime: string, endpoint = host.op
   return at;
 }
 
-/** Builds an image three times under one name, runs a container of the first build, and prunes before and after removing it. */
+/**
+ * Builds an image three times under one name, runs a container of the first build, and prunes
+ * before and after removing it.
+ */
 async function expectPruning(host: TestHost, data: string, podConfig?: never): Promise<void> {
-  const list = async () => JSON.parse((await kubun("--data-dir", data, "ls", "-o", "json")).stdout) as { id: string; names: string[] }[];
+  const list = async () =>
+    JSON.parse((await kubun("--data-dir", data, "ls", "-o", "json")).stdout) as {
+      id: string;
+      names: string[];
+    }[];
   const root = mkdtempSync(join(data, "root-"));
   copyFileSync(Bun.which("busybox")!, join(root, "true"));
   const built: string[] = [];
@@ -52,7 +73,13 @@ async function expectPruning(host: TestHost, data: string, podConfig?: never): P
   };
   await build("used");
   const pod = await runPod(host, podConfig);
-  await waitForExit(host, await startContainer(host, pod, "", { image: { image: "pruned:1" }, command: ["/true"] } as never));
+  await waitForExit(
+    host,
+    await startContainer(host, pod, "", {
+      image: { image: "pruned:1" },
+      command: ["/true"],
+    } as never),
+  );
   await build("unused");
   await build("current");
   // The output is not compared: containerd may have collected the second build by itself.
@@ -62,7 +89,9 @@ async function expectPruning(host: TestHost, data: string, podConfig?: never): P
   await host.runtime.stopPodSandbox({ podSandboxId: pod.id });
   await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   expect((await kubun("prune", "--data-dir", data)).stdout).toBe(`${built[0]}\n`);
-  expect((await list()).filter(({ id }) => built.includes(id))).toMatchObject([{ names: ["docker.io/library/pruned:1"] }]);
+  expect((await list()).filter(({ id }) => built.includes(id))).toMatchObject([
+    { names: ["docker.io/library/pruned:1"] },
+  ]);
 }
 
 describe.skipIf(lacks(...containers))("kubun image", () => {
@@ -74,7 +103,10 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
     app = join(dir, "app");
     mkdirSync(app);
     writeFileSync(join(app, "main.ts"), "console.log('built', process.env.WHO);");
-    writeFileSync(join(app, "Dockerfile"), 'FROM kubun.dev/bun\nENV WHO=me\nWORKDIR /srv\nCOPY main.ts .\nCMD ["main.ts"]\n');
+    writeFileSync(
+      join(app, "Dockerfile"),
+      'FROM kubun.dev/bun\nENV WHO=me\nWORKDIR /srv\nCOPY main.ts .\nCMD ["main.ts"]\n',
+    );
     host = await new TestHost().up();
   });
   afterAll(async () => {
@@ -97,7 +129,10 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
     const built = await kubun("build", app, "-t", "app:1", "--data-dir", data);
     expect([built.stdout, built.stderr, built.code]).toEqual(["docker.io/library/app:1\n", "", 0]);
     const pod = await runPod(host);
-    const id = await startContainer(host, pod, "", { image: { image: "app:1" }, command: [] } as never);
+    const id = await startContainer(host, pod, "", {
+      image: { image: "app:1" },
+      command: [],
+    } as never);
     await waitForExit(host, id);
     expect(await logOf(host, id)).toBe("built me");
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
@@ -105,20 +140,36 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
     expect(listed.stdout).toMatch(/^docker.io\/library\/app:1 +[0-9a-f]{12} +10\d\.\d MiB$/m);
     expect(listed.stdout).toContain("kubun.dev/bun:latest");
     const removed = await kubun("rm", "app:1", "absent:1", "--data-dir", data);
-    expect([removed.stdout, removed.stderr, removed.code]).toEqual(["app:1\n", "kubun: absent:1: no such image\n", 1]);
-    expect((await kubun("rm", "kubun.dev/bun", "--data-dir", data)).stderr).toContain("is part of kubun");
+    expect([removed.stdout, removed.stderr, removed.code]).toEqual([
+      "app:1\n",
+      "kubun: absent:1: no such image\n",
+      1,
+    ]);
+    expect((await kubun("rm", "kubun.dev/bun", "--data-dir", data)).stderr).toContain(
+      "is part of kubun",
+    );
   });
 
   test("prune --all keeps what a container uses, and the built-in image", async () => {
-    await script("kubun image build app -t used:1; mkdir spare; kubun image build spare -t spare:1");
+    await script(
+      "kubun image build app -t used:1; mkdir spare; kubun image build spare -t spare:1",
+    );
     const pod = await runPod(host);
-    await waitForExit(host, await startContainer(host, pod, "", { image: { image: "used:1" }, command: [] } as never));
+    await waitForExit(
+      host,
+      await startContainer(host, pod, "", { image: { image: "used:1" }, command: [] } as never),
+    );
     const { stdout } = await script("kubun image prune --all >/dev/null; kubun image list");
-    expect(stdout.match(/^\S+/gm)).toEqual(["NAME", "docker.io/library/used:1", "kubun.dev/bun:latest"]);
+    expect(stdout.match(/^\S+/gm)).toEqual([
+      "NAME",
+      "docker.io/library/used:1",
+      "kubun.dev/bun:latest",
+    ]);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
-  test("prunes untagged images that no container uses", () => expectPruning(host, dataDir(join(dir, "data"), host, "embedded")));
+  test("prunes untagged images that no container uses", () =>
+    expectPruning(host, dataDir(join(dir, "data"), host, "embedded")));
 
   test("an archive written by build is imported under another name", async () => {
     const data = dataDir(join(dir, "data"), host, "embedded");
@@ -129,7 +180,9 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
     expect((await kubun("build", root, "-t", "x:1", "-o", file)).code).toBe(0);
     const imported = await kubun("import", file, "-t", "test.local/y:2", "--data-dir", data);
     expect(imported.stdout).toBe("test.local/y:2\n");
-    const json = JSON.parse((await kubun("list", "-o", "json", "--data-dir", data)).stdout) as { names: string[] }[];
+    const json = JSON.parse((await kubun("list", "-o", "json", "--data-dir", data)).stdout) as {
+      names: string[];
+    }[];
     expect(json.some((i) => i.names.includes("test.local/y:2"))).toBe(true);
   });
 
@@ -143,7 +196,10 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
     return log;
   }
 
-  /** Runs a shell script in which `kubun` is the command. Its PATH begins with `dir/bin`, and builds keep their cache in `dir`. */
+  /**
+   * Runs a shell script in which `kubun` is the command. Its PATH begins with `dir/bin`, and builds
+   * keep their cache in `dir`.
+   */
   function script(text: string, env: Record<string, string> = {}) {
     const data = dataDir(join(dir, "data"), host, "embedded");
     const own = {
@@ -153,16 +209,24 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
       DOCKER_HOST: `unix://${dir}/absent.sock`,
     };
     const prelude = `kubun() { "${executable}" "$@"; }`;
-    return run(["bash", "-ec", `${prelude}\n${text}`], { cwd: dir, env: { ...process.env, ...own, ...env } });
+    return run(["bash", "-ec", `${prelude}\n${text}`], {
+      cwd: dir,
+      env: { ...process.env, ...own, ...env },
+    });
   }
 
   test("an image that is built on one of the runtime's can be saved, and imported from a pipe", async () => {
-    const { stdout, stderr } = await script(`kubun image build app -t saved:1 -t saved:2 -o saved.tar
+    const { stdout, stderr } =
+      await script(`kubun image build app -t saved:1 -t saved:2 -o saved.tar
 cat saved.tar | kubun image import -
 kubun image import <(cat saved.tar) -t piped:1
 echo text | kubun image import - || kubun image import /dev/stdin </dev/null`);
-    expect(stdout).toBe("docker.io/library/saved:1\ndocker.io/library/saved:2\ndocker.io/library/piped:1\n");
-    expect(stderr).toMatch(/^kubun: standard input can't be imported: .*\nkubun: standard input is empty\n$/);
+    expect(stdout).toBe(
+      "docker.io/library/saved:1\ndocker.io/library/saved:2\ndocker.io/library/piped:1\n",
+    );
+    expect(stderr).toMatch(
+      /^kubun: standard input can't be imported: .*\nkubun: standard input is empty\n$/,
+    );
     expect(await printedBy("piped:1")).toBe("built me");
   });
 
@@ -196,8 +260,14 @@ ${build} -t staged:2`);
       expect(first).toMatch(/^[\da-f-]{36}\s*Dockerfile$/);
       expect(second.replace(/\s*new$/, "")).toBe(first);
       const failed = await script(`echo 'RUN exit 3' >>project/Dockerfile; ${build} -t staged:3`);
-      expect([failed.code, failed.stderr]).toEqual([1, expect.stringContaining("kubun: the build with buildah failed")]);
-      expect((await script("kubun image prune --build-cache; ls cache/kubun/build/storage/*-images")).stdout).not.toMatch(/^\w{64}$/m);
+      expect([failed.code, failed.stderr]).toEqual([
+        1,
+        expect.stringContaining("kubun: the build with buildah failed"),
+      ]);
+      expect(
+        (await script("kubun image prune --build-cache; ls cache/kubun/build/storage/*-images"))
+          .stdout,
+      ).not.toMatch(/^\w{64}$/m);
     },
     300_000,
   );
@@ -228,7 +298,8 @@ kubun image build . -t tree:1 -o ../tree.tar --builder buildah --build-context m
   test.skipIf(lacks("buildah", "docker-registry", "skopeo"))(
     "Buildah takes Docker's flags and --link, and finds a base image in the cluster before a registry on localhost",
     async () => {
-      const { stderr, code } = await script(`mkdir -p sources/root; cd sources; cp ${Bun.which("busybox")} root
+      const { stderr, code } =
+        await script(`mkdir -p sources/root; cd sources; cp ${Bun.which("busybox")} root
 address=127.0.0.1:${freePort()}; base=$address/base:1
 echo "{version: 0.1, storage: {inmemory: {}}, http: {addr: '$address'}}" >registry.yaml
 docker-registry serve registry.yaml >/dev/null 2>&1 & trap "kill $!" EXIT
@@ -243,7 +314,11 @@ echo from the cluster >root/origin; kubun image build root -t $base
 build
 build --pull`);
       expect(code, stderr).toBe(0);
-      expect(stderr.match(/^from the .*/gm)).toEqual(["from the registry", "from the cluster", "from the registry"]);
+      expect(stderr.match(/^from the .*/gm)).toEqual([
+        "from the registry",
+        "from the cluster",
+        "from the registry",
+      ]);
     },
     300_000,
   );
@@ -251,9 +326,12 @@ build --pull`);
   test.skipIf(lacks("buildah"))(
     "what the builder lacks is named with its line before the build starts",
     async () => {
-      const { stderr } = await script(`mkdir lacking; printf 'FROM scratch\\nCOPY . /a\\nADD --unpack=false . /b' >lacking/Dockerfile
+      const { stderr } =
+        await script(`mkdir lacking; printf 'FROM scratch\\nCOPY . /a\\nADD --unpack=false . /b' >lacking/Dockerfile
 kubun image build lacking -t lacking:1 --builder buildah || kubun image prune --build-cache`);
-      expect(stderr).toMatch(/^kubun: Dockerfile line 3: Buildah 1\.\S+ does not support ADD --unpack: use Docker\n$/);
+      expect(stderr).toMatch(
+        /^kubun: Dockerfile line 3: Buildah 1\.\S+ does not support ADD --unpack: use Docker\n$/,
+      );
     },
     300_000,
   );
@@ -308,9 +386,13 @@ case $1 in
 esac`;
     writeFileSync(join(dir, "own-bin/docker"), docker, { mode: 0o755 });
     const names = ["x.test/kept:1", `x.test/kept@sha256:${"1".repeat(64)}`];
-    const { stdout, stderr } = await script(`PATH=$PWD/own-bin:$PATH; kubun image load --from docker ${[...names, ...names].join(" ")}`);
+    const { stdout, stderr } = await script(
+      `PATH=$PWD/own-bin:$PATH; kubun image load --from docker ${[...names, ...names].join(" ")}`,
+    );
     expect(stdout, stderr).toBe(`${names.join("\n")}\n`.repeat(2));
-    expect(readFileSync(join(dir, "saves"), "utf8")).toBe(names.map((name) => `save ${name}\n`).join(""));
+    expect(readFileSync(join(dir, "saves"), "utf8")).toBe(
+      names.map((name) => `save ${name}\n`).join(""),
+    );
   });
 
   test("works on the store itself while the cluster is down", async () => {
@@ -318,7 +400,9 @@ esac`;
     const root = join(dir, "rootfs2");
     mkdirSync(root);
     writeFileSync(join(root, "f"), "f");
-    expect((await kubun("build", root, "-t", "z:1", "--data-dir", data)).stdout).toBe("docker.io/library/z:1\n");
+    expect((await kubun("build", root, "-t", "z:1", "--data-dir", data)).stdout).toBe(
+      "docker.io/library/z:1\n",
+    );
     expect((await kubun("list", "--data-dir", data)).stdout).toContain("docker.io/library/z:1");
     writeFileSync(join(root, "f"), "g");
     await kubun("build", root, "-t", "z:1", "--data-dir", data);
@@ -362,8 +446,13 @@ esac`;
         const built = await kubun("build", app, "-t", "app:1", "--data-dir", data);
         expect([built.stdout, built.stderr]).toEqual(["docker.io/library/app:1\n", ""]);
         other.connect();
-        const pod = await runPod(other, { linux: { cgroupParent: `/kubun-${other.id}/pod` } } as never);
-        const id = await startContainer(other, pod, "", { image: { image: "app:1" }, command: [] } as never);
+        const pod = await runPod(other, {
+          linux: { cgroupParent: `/kubun-${other.id}/pod` },
+        } as never);
+        const id = await startContainer(other, pod, "", {
+          image: { image: "app:1" },
+          command: [],
+        } as never);
         await waitForExit(other, id);
         expect(await logOf(other, id)).toBe("built me");
         expect((await kubun("rm", "app:1", "--data-dir", data)).code).toBe(0);

@@ -1,4 +1,5 @@
-// `kubun install`: installs a cluster or a component as a service that starts at boot, or upgrades an installed one to this version.
+// `kubun install`: installs a cluster or a component as a service that starts at boot, or upgrades
+// an installed one to this version.
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -41,13 +42,21 @@ import { initFlag, rootFlag } from "./model/shared-flags.ts";
 import { services } from "./services.ts";
 import { adoptedCluster, checkService } from "./up/service.ts";
 
-/** Default flags that put a service's data in its own directory, which is removed with the service. */
+/**
+ * Default flags that put a service's data in its own directory, which is removed with the service.
+ */
 const defaultsOf = (name: string, root: string): Record<string, string> => {
-  // Save the sudo user as --owner, because the service has no SUDO_UID. With --root, this machine's UIDs do not apply.
+  // Save the sudo user as --owner, because the service has no SUDO_UID. With --root, this machine's
+  // UIDs do not apply.
   const user = root === "" ? sudoUser() : undefined;
   const owner: Record<string, string> = user ? { owner: `${user.uid}:${user.gid}` } : {};
   if (name === "up")
-    return { "data-dir": workingDirOf(name), kubeconfig: `${SETTINGS_DIR}/admin.kubeconfig`, "backup-schedule": "0 */12 * * *", ...owner };
+    return {
+      "data-dir": workingDirOf(name),
+      kubeconfig: `${SETTINGS_DIR}/admin.kubeconfig`,
+      "backup-schedule": "0 */12 * * *",
+      ...owner,
+    };
   if (name === "join") return { "data-dir": workingDirOf(name) };
   return name === "provisioner" ? { path: `${workingDirOf(name)}/volumes` } : {};
 };
@@ -60,9 +69,13 @@ interface ServiceCommand {
 /** Splits these words into the command and its flags. */
 function parseServiceCommand(words: readonly string[]): ServiceCommand {
   for (const length of [2, 1]) {
-    const service = services.find(({ name }) => name === shortName(words.slice(0, length).join(" ")));
-    // Convert the positional URL of `join` to --server, because a settings file can hold only flags.
-    if (service?.name === "join" && /^[^-]/.test(words[1] ?? "")) return { service, argv: ["--server", ...words.slice(1)] };
+    const service = services.find(
+      ({ name }) => name === shortName(words.slice(0, length).join(" ")),
+    );
+    // Convert the positional URL of `join` to --server, because a settings file can hold only
+    // flags.
+    if (service?.name === "join" && /^[^-]/.test(words[1] ?? ""))
+      return { service, argv: ["--server", ...words.slice(1)] };
     if (service) return { service, argv: words.slice(length) };
   }
   const names = services.map(({ name }) => displayName(name));
@@ -72,29 +85,46 @@ function parseServiceCommand(words: readonly string[]): ServiceCommand {
   );
 }
 
-const asRoot = (words: string): string => `'${commandLine(words.split(" "), sudoUser() !== undefined)}'`;
+const asRoot = (words: string): string =>
+  `'${commandLine(words.split(" "), sudoUser() !== undefined)}'`;
 
 const savedSettings = (root: string, name: string): string | undefined =>
-  existsSync(underRoot(root, settingsFileOf(name))) ? readTextFile(underRoot(root, settingsFileOf(name))) : undefined;
+  existsSync(underRoot(root, settingsFileOf(name)))
+    ? readTextFile(underRoot(root, settingsFileOf(name)))
+    : undefined;
 
-/** The text of the service's settings file with these flags. Throws a UsageError for flags that the command would not take. */
-export async function newSettings(root: string, { service: { name, load }, argv }: ServiceCommand): Promise<string> {
+/**
+ * The text of the service's settings file with these flags. Throws a UsageError for flags that the
+ * command would not take.
+ */
+export async function newSettings(
+  root: string,
+  { service: { name, load }, argv }: ServiceCommand,
+): Promise<string> {
   const serviceCommand = withConfigFlag(await load());
   const rawFlags = await parseRawFlags(serviceCommand, argv);
   const flags = new Map((await serviceCommand.adjustServiceFlags?.(rawFlags)) ?? rawFlags);
-  if (flags.has("detach")) throw new UsageError("--detach cannot be used for a service, which systemd or OpenRC supervises");
+  if (flags.has("detach"))
+    throw new UsageError(
+      "--detach cannot be used for a service, which systemd or OpenRC supervises",
+    );
   const defaults = defaultsOf(name, root);
   const adopted = name === "up" && root === "" ? await adoptedCluster(flags) : undefined;
   if (adopted) flags.set("data-dir", [adopted.path]);
   if (adopted?.read()?.backupSchedule !== undefined) delete defaults["backup-schedule"];
   // The service does not have this shell's environment. A cluster that exists keeps its version.
-  const createsCluster = name === "up" && !adopted && !existsSync(join(await installedDataDir(root), "cluster.json"));
-  const version = createsCluster && !flags.has("kubernetes-version") ? environmentVersion() : undefined;
+  const createsCluster =
+    name === "up" && !adopted && !existsSync(join(await installedDataDir(root), "cluster.json"));
+  const version =
+    createsCluster && !flags.has("kubernetes-version") ? environmentVersion() : undefined;
   if (version) defaults["kubernetes-version"] = version;
   return settingsText(name, savedSettings(root, name), defaults, flags);
 }
 
-/** Refuses to point an installed service at another data directory, which would leave the first cluster's pods without a kubelet. */
+/**
+ * Refuses to point an installed service at another data directory, which would leave the first
+ * cluster's pods without a kubelet.
+ */
 async function checkSameDirectory(name: string, dir: DataDir): Promise<void> {
   const current = new DataDir(await installedDataDir("", name));
   if (current.path === dir.path || !existsSync(settingsFileOf(name)) || !current.read()) return;
@@ -103,8 +133,16 @@ async function checkSameDirectory(name: string, dir: DataDir): Promise<void> {
   );
 }
 
-const parseSettings = async (root: string, { name, load }: Service, settings: string | undefined): Promise<FlagSource> =>
-  readFlags(withConfigFlag(await load()), settingsFileOf(name), settings ?? savedSettings(root, name) ?? "");
+const parseSettings = async (
+  root: string,
+  { name, load }: Service,
+  settings: string | undefined,
+): Promise<FlagSource> =>
+  readFlags(
+    withConfigFlag(await load()),
+    settingsFileOf(name),
+    settings ?? savedSettings(root, name) ?? "",
+  );
 
 const dataDirOf = (name: string, { values }: FlagSource): string =>
   resolve(workingDirOf(name), String(values["data-dir"] ?? (name === "up" ? ".kubun" : "")));
@@ -117,9 +155,15 @@ function checkJoinFlags(flags: FlagSource): void {
 }
 
 /** Throws a UsageError, before anything is changed, for a service that would not start. */
-export async function planUnit(root: string, service: Service, settings: string | undefined, shouldStart: boolean): Promise<Unit> {
+export async function planUnit(
+  root: string,
+  service: Service,
+  settings: string | undefined,
+  shouldStart: boolean,
+): Promise<Unit> {
   const { name } = service;
-  if (!commandsWithDataDir.includes(name) || !(shouldStart || settings)) return { ...service, settings, shouldStart };
+  if (!commandsWithDataDir.includes(name) || !(shouldStart || settings))
+    return { ...service, settings, shouldStart };
   const flags = await parseSettings(root, service, settings);
   const dir = new DataDir(underRoot(root, dataDirOf(name, flags)));
   if (shouldStart && settings) await checkSameDirectory(name, dir);
@@ -129,10 +173,17 @@ export async function planUnit(root: string, service: Service, settings: string 
 }
 
 /** The kubeconfig that the cluster's service writes when it starts. */
-export async function kubeconfigOf(root: string, service: Service, settings: string | undefined): Promise<string> {
+export async function kubeconfigOf(
+  root: string,
+  service: Service,
+  settings: string | undefined,
+): Promise<string> {
   const flags = await parseSettings(root, service, settings);
   const given = flags.given.has("kubeconfig") && String(flags.values.kubeconfig);
-  return resolve(workingDirOf(service.name), given || join(dataDirOf(service.name, flags), "admin.kubeconfig"));
+  return resolve(
+    workingDirOf(service.name),
+    given || join(dataDirOf(service.name, flags), "admin.kubeconfig"),
+  );
 }
 
 function printCluster(dir: DataDir | undefined, isNew: boolean, kubeconfig: string): void {
@@ -141,7 +192,10 @@ function printCluster(dir: DataDir | undefined, isNew: boolean, kubeconfig: stri
     process.stdout.write(
       `The service runs ${clusterTitle(dir!)}, with ${kubernetesVersionLabel(cluster)}. 'kubun uninstall' deletes its data.\n`,
     );
-  const others = cluster && isNew ? knownClusters().flatMap(({ name, id }) => (name && id !== cluster.id ? name : [])) : [];
+  const others =
+    cluster && isNew
+      ? knownClusters().flatMap(({ name, id }) => (name && id !== cluster.id ? name : []))
+      : [];
   if (others.length > 0)
     process.stdout.write(
       `It is a new cluster. To start ${others.join(" or ")} at boot instead, run ${asRoot("uninstall up")} and then ${asRoot(`install up --name ${others[0]}`)}.\n`,
@@ -154,10 +208,22 @@ export default command({
   summary: "Installs or upgrades a cluster or a component as a service that starts at boot",
   usage: "[COMMAND [FLAGS OF COMMAND]]",
   examples: [
-    ["kubun install up --name dev", "Run the cluster dev as a service; if it exists, its pods keep running"],
-    ["kubun install up --name dev --nodes 3", "Install it with flags of 'up', which are saved in /etc/kubun/up.yaml"],
-    ["kubun install", "With a newer kubun, upgrade all installed services; without any, install a new cluster"],
-    ["kubun install join https://192.0.2.10:6443 --token TOKEN", "Install this machine as a worker node of another's cluster"],
+    [
+      "kubun install up --name dev",
+      "Run the cluster dev as a service; if it exists, its pods keep running",
+    ],
+    [
+      "kubun install up --name dev --nodes 3",
+      "Install it with flags of 'up', which are saved in /etc/kubun/up.yaml",
+    ],
+    [
+      "kubun install",
+      "With a newer kubun, upgrade all installed services; without any, install a new cluster",
+    ],
+    [
+      "kubun install join https://192.0.2.10:6443 --token TOKEN",
+      "Install this machine as a worker node of another's cluster",
+    ],
     ["kubun install etcd", "Install a single component"],
   ],
   flags: {
@@ -167,33 +233,53 @@ export default command({
   },
   maxArguments: Number.POSITIVE_INFINITY,
   forwardsArguments: true,
-  validArgs: () => services.map(({ name }) => displayName(name)).filter((name) => !name.includes(" ")),
+  validArgs: () =>
+    services.map(({ name }) => displayName(name)).filter((name) => !name.includes(" ")),
   async run({ root, init: initName, start }, words) {
     if (root === "" && process.getuid?.() !== 0) throw needsRoot("managing services needs root");
-    // A strict umask would prevent other users from running the program, and the cluster's owner from reading the kubeconfig.
+    // A strict umask would prevent other users from running the program, and the cluster's owner
+    // from reading the kubeconfig.
     setDefaultUmask();
     const init = initName === "auto" ? detectInitSystem() : initSystems[initName];
     const installedServices = findInstalledServices(services, root, init.unitFile);
     const requested =
-      words.length > 0 ? parseServiceCommand(words) : installedServices.length === 0 ? parseServiceCommand(["up"]) : undefined;
+      words.length > 0
+        ? parseServiceCommand(words)
+        : installedServices.length === 0
+          ? parseServiceCommand(["up"])
+          : undefined;
     if (requested) checkUnit(root, init, requested.service);
     const units: Unit[] = [];
-    for (const service of services.filter((each) => installedServices.includes(each) || each === requested?.service)) {
-      const settings = service === requested?.service ? await newSettings(root, requested) : undefined;
-      const isChanged = !requested || settings !== undefined || process.execPath !== INSTALLED_EXECUTABLE;
+    for (const service of services.filter(
+      (each) => installedServices.includes(each) || each === requested?.service,
+    )) {
+      const settings =
+        service === requested?.service ? await newSettings(root, requested) : undefined;
+      const isChanged =
+        !requested || settings !== undefined || process.execPath !== INSTALLED_EXECUTABLE;
       units.push(await planUnit(root, service, settings, root === "" && start && isChanged));
     }
     if (requested && root === "") installPackages(packagesByCommand[requested.service.name] ?? []);
     const cluster = units.find(({ name }) => name === "up");
     const isNew = cluster?.dir?.read() === undefined;
     const progress = new Checklist();
-    await install({ root, init, units, copyProgram: copySelf }, progress).finally(() => progress.close());
+    await install({ root, init, units, copyProgram: copySelf }, progress).finally(() =>
+      progress.close(),
+    );
     const names = units.map(({ name }) => unitNameOf(name)).join(", ");
-    process.stdout.write(`\ninstalled: ${names}; flags are in ${SETTINGS_DIR}, and 'kubun uninstall' removes all of it\n`);
+    process.stdout.write(
+      `\ninstalled: ${names}; flags are in ${SETTINGS_DIR}, and 'kubun uninstall' removes all of it\n`,
+    );
     if (!linkProgram(root))
-      process.stdout.write(`${PATH_SYMLINK} belongs to another program; kubun is installed as ${INSTALLED_EXECUTABLE}\n`);
+      process.stdout.write(
+        `${PATH_SYMLINK} belongs to another program; kubun is installed as ${INSTALLED_EXECUTABLE}\n`,
+      );
     if (!cluster) return;
     const { service } = parseServiceCommand(["up"]);
-    printCluster(cluster.dir, isNew, cluster.dir?.read()?.kubeconfig ?? (await kubeconfigOf(root, service, cluster.settings)));
+    printCluster(
+      cluster.dir,
+      isNew,
+      cluster.dir?.read()?.kubeconfig ?? (await kubeconfigOf(root, service, cluster.settings)),
+    );
   },
 });

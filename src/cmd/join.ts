@@ -1,4 +1,5 @@
-// `kubun join`: adds this machine to another machine's cluster, as a worker node or a control plane.
+// `kubun join`: adds this machine to another machine's cluster, as a worker node or a control
+// plane.
 
 import { join } from "node:path";
 import { parseServer } from "../cluster/join/discovery.ts";
@@ -15,19 +16,38 @@ import { stateDir } from "../cluster/model/state-dir.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
 import { parseToken } from "../cluster/tokens/text.ts";
 import { setLogWriter, setVerbosity } from "../platform/log.ts";
-import { bool, choice, command, integer, optionalText, UsageError, verbosity } from "./model/flags.ts";
+import {
+  bool,
+  choice,
+  command,
+  integer,
+  optionalText,
+  UsageError,
+  verbosity,
+} from "./model/flags.ts";
 import { reporter } from "./up/report.ts";
 import { specValuesFromFlags } from "./up/request.ts";
 
 const flags = {
-  token: optionalText("TOKEN", "the token from 'kubun token create' (default: $KUBUN_TOKEN); not needed to start the node again"),
+  token: optionalText(
+    "TOKEN",
+    "the token from 'kubun token create' (default: $KUBUN_TOKEN); not needed to start the node again",
+  ),
   server: optionalText("URL", "URL of the API server, instead of the argument"),
   "control-plane": bool(
     false,
     "also run the API server, etcd, the controllers and the scheduler; needs a token from 'kubun token create --control-plane'",
   ),
-  "data-dir": optionalText("DIR", "directory for the node's certificates, images and volumes (default: /var/lib/kubun/join)"),
-  mtu: integer("BYTES", 0, "MTU between machines, before any tunnel overhead; 0 uses that of the node's interface", [0, 65_535]),
+  "data-dir": optionalText(
+    "DIR",
+    "directory for the node's certificates, images and volumes (default: /var/lib/kubun/join)",
+  ),
+  mtu: integer(
+    "BYTES",
+    0,
+    "MTU between machines, before any tunnel overhead; 0 uses that of the node's interface",
+    [0, 65_535],
+  ),
   runtime: choice(["embedded", "containerd"], "embedded", "container runtime that kubun starts"),
   detach: bool(false, "run the node in the background, and return when it is ready"),
   v: verbosity,
@@ -45,20 +65,31 @@ export default command({
   summary: "Adds this machine to a cluster as a worker or a control plane, or starts it again",
   usage: "[URL]",
   maxArguments: 1,
-  suggestions: { "-d": "--detach", "--discovery-token-ca-cert-hash": "--token", "--hostname-override": "--node-name" },
+  suggestions: {
+    "-d": "--detach",
+    "--discovery-token-ca-cert-hash": "--token",
+    "--hostname-override": "--node-name",
+  },
   examples: [
-    ["kubun join https://192.0.2.10:6443 --token TOKEN --detach", "Join with the line that 'kubun token create' printed; needs sudo"],
+    [
+      "kubun join https://192.0.2.10:6443 --token TOKEN --detach",
+      "Join with the line that 'kubun token create' printed; needs sudo",
+    ],
     ["kubun join --detach", "Start the node again after 'kubun down' or a reboot"],
   ],
   flags,
   settings: { ...nodeFlags, containerRuntimeEndpoint: topologySettings.containerRuntimeEndpoint },
-  adjustServiceFlags: async (texts) => (await import("./up/service.ts")).withAbsoluteArguments(texts),
+  adjustServiceFlags: async (texts) =>
+    (await import("./up/service.ts")).withAbsoluteArguments(texts),
   async run(values, [url = values.server], given) {
     setVerbosity(values.v);
     const dir = new DataDir(values["data-dir"] ?? join(stateDir(), "join"));
     setTargetCluster(dir);
     if (values["detached-child"]) return runDetached("join", dir.path, values.v);
-    if (url !== (values.server ?? url)) throw new UsageError(`--server ${values.server} and the argument ${url} name different servers`);
+    if (url !== (values.server ?? url))
+      throw new UsageError(
+        `--server ${values.server} and the argument ${url} name different servers`,
+      );
     const server = url === undefined ? undefined : parseServer(url);
     const text = values.token ?? process.env.KUBUN_TOKEN;
     // Child processes do not need the token.
@@ -66,9 +97,15 @@ export default command({
     const token = text === undefined ? undefined : parseToken(text);
     if (!isRoot()) throw needsRoot("a node needs root for containers and their networks");
     if (values.v === 0) setLogWriter(() => {});
-    const nodeOptions = (await expandArguments(await specValuesFromFlags({ values, given }))) as JoinNodeOptions;
+    const nodeOptions = (await expandArguments(
+      await specValuesFromFlags({ values, given }),
+    )) as JoinNodeOptions;
     const request = { dir, server, token, nodeOptions, detach: values.detach, verbosity: values.v };
-    if (!values["control-plane"] && roleOf(dir.read()) !== "control-plane") return joinWorker(request, () => printNode(dir));
-    return (await import("../cluster/lifecycle/join-control-plane.ts")).joinControlPlane(request, reporter);
+    if (!values["control-plane"] && roleOf(dir.read()) !== "control-plane")
+      return joinWorker(request, () => printNode(dir));
+    return (await import("../cluster/lifecycle/join-control-plane.ts")).joinControlPlane(
+      request,
+      reporter,
+    );
   },
 });

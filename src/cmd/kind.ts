@@ -12,7 +12,10 @@ export default command({
   usage: "COMMAND",
   examples: [
     ["export PATH=$(kubun kind link):$PATH", "Make 'kind' run kubun in this shell"],
-    ["kubun kind create cluster --config kind.yaml", "Create a cluster from kind's configuration file"],
+    [
+      "kubun kind create cluster --config kind.yaml",
+      "Create a cluster from kind's configuration file",
+    ],
   ],
   maxArguments: Number.POSITIVE_INFINITY,
   forwardsArguments: "flags too",

@@ -56,7 +56,8 @@ export default command({
     const release = releaseOf(environmentVersion() ?? LATEST_VERSION);
     if ((words === "init" || words === "join") && config) await startNode(words, config);
     else if (words === "version" && output === "short") process.stdout.write(`${release}\n`);
-    else if (words === "version" && !output) process.stdout.write(`Kubernetes ${release}: ${ABOUT}\n`);
+    else if (words === "version" && !output)
+      process.stdout.write(`Kubernetes ${release}: ${ABOUT}\n`);
     else throw new UsageError(`kubeadm ${args.join(" ")}: ${ABOUT}`);
   },
 });

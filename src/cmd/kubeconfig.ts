@@ -6,7 +6,12 @@ import { command } from "./model/flags.ts";
 export default command({
   name: "kubeconfig",
   summary: "Prints the admin kubeconfig of a cluster",
-  examples: [["kubun kubeconfig --name dev > dev.kubeconfig", "Save the kubeconfig of the cluster dev; it contains a private key"]],
+  examples: [
+    [
+      "kubun kubeconfig --name dev > dev.kubeconfig",
+      "Save the kubeconfig of the cluster dev; it contains a private key",
+    ],
+  ],
   flags: clusterFlags,
   async run(values) {
     const { dir, cluster } = await findCluster(values);

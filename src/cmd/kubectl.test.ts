@@ -22,7 +22,8 @@ const mirror = Bun.serve({
   fetch(request) {
     const { pathname } = new URL(request.url);
     requests.push(pathname);
-    if (pathname.endsWith(".sha256")) return new Response(createHash("sha256").update(published).digest("hex"));
+    if (pathname.endsWith(".sha256"))
+      return new Response(createHash("sha256").update(published).digest("hex"));
     return new Response(pathname.startsWith("/good/") ? published : `${published}# changed`);
   },
 });
@@ -37,16 +38,36 @@ function machine(release: "good" | "bad", installed?: string) {
   const dir = join(home, "clusters/dev");
   mkdirSync(dir, { recursive: true });
   const [server, kubeconfig] = ["https://127.0.0.1:1", join(dir, "admin.kubeconfig")];
-  writeFileSync(kubeconfig, kubeconfigText({ name: "kubun-dev", server, caPem: "a", certPem: "b", keyPem: "c" }));
-  writeFileSync(join(dir, "cluster.json"), JSON.stringify({ format: 1, id: "0000000a", name: "dev", server, kubeconfig }));
+  writeFileSync(
+    kubeconfig,
+    kubeconfigText({ name: "kubun-dev", server, caPem: "a", certPem: "b", keyPem: "c" }),
+  );
+  writeFileSync(
+    join(dir, "cluster.json"),
+    JSON.stringify({ format: 1, id: "0000000a", name: "dev", server, kubeconfig }),
+  );
   if (installed) writeFileSync(join(home, "kubectl"), script(installed), { mode: 0o755 });
-  const env = { KUBUN_HOME: home, PATH: home, KUBUN_KUBECTL_MIRROR: `${mirror.url.origin}/${release}` };
+  const env = {
+    KUBUN_HOME: home,
+    PATH: home,
+    KUBUN_KUBECTL_MIRROR: `${mirror.url.origin}/${release}`,
+  };
   const start = (...args: string[]) =>
-    Bun.spawn([process.execPath, join(import.meta.dirname, "../main.ts"), "kubectl", "--name", "dev", ...args], {
-      env,
-      stdin: "pipe",
-      stderr: "pipe",
-    });
+    Bun.spawn(
+      [
+        process.execPath,
+        join(import.meta.dirname, "../main.ts"),
+        "kubectl",
+        "--name",
+        "dev",
+        ...args,
+      ],
+      {
+        env,
+        stdin: "pipe",
+        stderr: "pipe",
+      },
+    );
   const run = async (...args: string[]) => {
     const child = start(...args);
     return {
@@ -76,11 +97,17 @@ test("a kubectl that is too old is replaced by one download; arguments, the exit
 });
 
 test("a kubectl within one minor version is used as it is", async () => {
-  expect(await machine("bad", "v1.34.2").run("get")).toMatchObject({ stderr: "", stdout: ["v1.34.2", "admin.kubeconfig", "get"] });
+  expect(await machine("bad", "v1.34.2").run("get")).toMatchObject({
+    stderr: "",
+    stdout: ["v1.34.2", "admin.kubeconfig", "get"],
+  });
 });
 
 test("a download with another checksum is neither run nor kept", async () => {
   const { home, run } = machine("bad");
-  expect(await run("get")).toMatchObject({ code: 1, stderr: expect.stringContaining("has the SHA-256 checksum") });
+  expect(await run("get")).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("has the SHA-256 checksum"),
+  });
   expect(readdirSync(join(home, "cache"))).toEqual([]);
 });

@@ -13,7 +13,10 @@ import { credentialProvidersOf, kubeletFlags } from "../cluster/components/kubel
 import { kubeletConfig, unusedKubeletFlags } from "../cluster/components/upstream/kubelet.ts";
 import { delegateCgroupRoot } from "../cluster/machine/cgroup-root.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
-import { ClientCertificate, type ClientCertificateOptions } from "../kubelet/certificates/client-certificate.ts";
+import {
+  ClientCertificate,
+  type ClientCertificateOptions,
+} from "../kubelet/certificates/client-certificate.ts";
 import { ServingCertificate } from "../kubelet/certificates/serving-certificate.ts";
 import { dockerConfigFiles } from "../kubelet/images/docker-config.ts";
 import type { RemoveAllOptions } from "../kubelet/mod.ts";
@@ -37,27 +40,43 @@ const readPem = (flag: string, file: string): string => {
   }
 };
 
-/** Stops and removes the node's pods. This also works without the runtime, which may have stopped first. */
-async function removePods(o: Required<Omit<RemoveAllOptions, "runtimeEndpoint">> & { containerRuntimeEndpoint: string }): Promise<void> {
+/**
+ * Stops and removes the node's pods. This also works without the runtime, which may have stopped
+ * first.
+ */
+async function removePods(
+  o: Required<Omit<RemoveAllOptions, "runtimeEndpoint">> & { containerRuntimeEndpoint: string },
+): Promise<void> {
   const { terminatePods, removeAllPods } = await import("../kubelet/mod.ts");
   let runtimeEndpoint: string | undefined = o.containerRuntimeEndpoint;
   try {
     await terminatePods({ rootDir: o.rootDir, runtimeEndpoint });
   } catch (error) {
-    logger("kubelet").warn("Failed to stop pods through the container runtime; its containers and sandboxes are not removed", {
-      runtimeEndpoint,
-      err: error,
-    });
+    logger("kubelet").warn(
+      "Failed to stop pods through the container runtime; its containers and sandboxes are not removed",
+      {
+        runtimeEndpoint,
+        err: error,
+      },
+    );
     runtimeEndpoint = undefined;
   }
   await removeAllPods({ ...o, runtimeEndpoint });
 }
 
-async function connect(shouldRotate: boolean, version: KubernetesVersion, o: ClientCertificateOptions): Promise<HttpTransport> {
+async function connect(
+  shouldRotate: boolean,
+  version: KubernetesVersion,
+  o: ClientCertificateOptions,
+): Promise<HttpTransport> {
   if (o.bootstrapKubeconfig && !o.kubeconfig)
-    throw new UsageError("--bootstrap-kubeconfig requires --kubeconfig, the path to write the new kubeconfig to");
+    throw new UsageError(
+      "--bootstrap-kubeconfig requires --kubeconfig, the path to write the new kubeconfig to",
+    );
   const certificate = new ClientCertificate(o);
-  const config = await (shouldRotate || o.bootstrapKubeconfig ? certificate.loadOrBootstrap() : defaultConfig(o.kubeconfig || undefined));
+  const config = await (shouldRotate || o.bootstrapKubeconfig
+    ? certificate.loadOrBootstrap()
+    : defaultConfig(o.kubeconfig || undefined));
   const transport = new HttpTransport(config, { userAgent: userAgentOf("kubelet", version) });
   if (shouldRotate) void certificate.rotate((pair) => transport.useCertificate(pair));
   return transport;
@@ -79,19 +98,41 @@ export default componentCommand({
       "",
       "kubeconfig file for TLS bootstrapping: used to request a client certificate while --kubeconfig has no valid one",
     ),
-    "rotate-certificates": bool(false, "request a new client certificate before the current one expires"),
-    "rotate-server-certificates": bool(false, "request the serving certificate from the cluster, and renew it before it expires"),
+    "rotate-certificates": bool(
+      false,
+      "request a new client certificate before the current one expires",
+    ),
+    "rotate-server-certificates": bool(
+      false,
+      "request the serving certificate from the cluster, and renew it before it expires",
+    ),
     "hostname-override": text("NAME", "", "name of the Node (default: the machine's hostname)"),
     ...kubeletFlags.flags,
     address: text("IP", "0.0.0.0", "IP address to serve the kubelet API on"),
-    "tls-cert-file": text("FILE", "", "serving certificate file for the kubelet API (default: a generated self-signed certificate)"),
+    "tls-cert-file": text(
+      "FILE",
+      "",
+      "serving certificate file for the kubelet API (default: a generated self-signed certificate)",
+    ),
     "tls-private-key-file": text("FILE", "", "private key file for the kubelet's --tls-cert-file"),
     "cert-dir": certDir("kubelet"),
     "client-ca-file": text("FILE", "", "CA file to authenticate clients of the kubelet API"),
-    "healthz-bind-address": text("IP", "127.0.0.1", "IP address of the unauthenticated /healthz endpoint"),
-    "healthz-port": integer("N", 10248, "port of the unauthenticated /healthz endpoint; 0 disables it", [0, 65535]),
+    "healthz-bind-address": text(
+      "IP",
+      "127.0.0.1",
+      "IP address of the unauthenticated /healthz endpoint",
+    ),
+    "healthz-port": integer(
+      "N",
+      10248,
+      "port of the unauthenticated /healthz endpoint; 0 disables it",
+      [0, 65535],
+    ),
     cleanup: bool(false, "stop and remove this kubelet's pods and their volumes, and exit"),
-    purge: bool(false, "with --cleanup: also delete the records of which credentials pulled which images"),
+    purge: bool(
+      false,
+      "with --cleanup: also delete the records of which credentials pulled which images",
+    ),
     v: verbosity,
   },
   settings: kubeletOptions,
@@ -99,7 +140,8 @@ export default componentCommand({
   config: kubeletConfig,
   async run(o, _args, _given, flags) {
     setVerbosity(o.v);
-    if (process.getuid?.() !== 0) throw needsRoot("the kubelet needs root: it mounts volumes and makes cgroups");
+    if (process.getuid?.() !== 0)
+      throw needsRoot("the kubelet needs root: it mounts volumes and makes cgroups");
     if (o.cleanup) {
       await removePods({
         ...settingsOf(kubeletOptions, o),
@@ -111,7 +153,9 @@ export default componentCommand({
     }
     delegateCgroupRoot();
     if (o["rotate-server-certificates"] && o["tls-cert-file"])
-      logger("kubelet").warn("Ignoring --rotate-server-certificates because --tls-cert-file is set");
+      logger("kubelet").warn(
+        "Ignoring --rotate-server-certificates because --tls-cert-file is set",
+      );
     const credentialProviders = credentialProvidersOf(o);
     setDefaultUmask();
     const [{ Kubelet }, tls] = await Promise.all([
@@ -145,10 +189,23 @@ export default componentCommand({
         tls: { ...tls, ...(clientCa ? { clientCa } : {}) },
         onListening(hosts, { useCertificate, useClientCa }) {
           const [{ signal }, log] = [abort, logger("kubelet")];
-          void watchCaBundle(o["client-ca-file"], { initial: clientCa, onChange: useClientCa, signal, log });
+          void watchCaBundle(o["client-ca-file"], {
+            initial: clientCa,
+            onChange: useClientCa,
+            signal,
+            log,
+          });
           if (o["rotate-server-certificates"] && !o["tls-cert-file"])
-            void new ServingCertificate({ transport, nodeName, hosts, certDir: pki, onCertificate: useCertificate, signal }).rotate();
-          else void watchCertificateFiles(o, { initial: tls, onChange: useCertificate, signal, log });
+            void new ServingCertificate({
+              transport,
+              nodeName,
+              hosts,
+              certDir: pki,
+              onCertificate: useCertificate,
+              signal,
+            }).rotate();
+          else
+            void watchCertificateFiles(o, { initial: tls, onChange: useCertificate, signal, log });
         },
       },
     });
@@ -159,7 +216,8 @@ export default componentCommand({
       notReady: () => kubelet.notReady(),
     });
     try {
-      // SIGUSR2 triggers graceful node shutdown on machines without logind. The kubelet exits once the pods have stopped.
+      // SIGUSR2 triggers graceful node shutdown on machines without logind. The kubelet exits once
+      // the pods have stopped.
       const shutdownDone = new Promise<void>((resolve) => {
         process.on("SIGUSR2", () => void kubelet.shutDown()?.then(resolve));
       });

@@ -15,7 +15,11 @@ const electionFlags = {
   "leader-elect-lease-duration": electionOptions.leaseDuration,
   "leader-elect-renew-deadline": electionOptions.renewDeadline,
   "leader-elect-retry-period": electionOptions.retryPeriod,
-  "leader-elect-resource-namespace": text("NAMESPACE", "kube-system", "namespace of the leader election Lease"),
+  "leader-elect-resource-namespace": text(
+    "NAMESPACE",
+    "kube-system",
+    "namespace of the leader election Lease",
+  ),
 };
 
 export const leaderFlags = (lease: string) => ({
@@ -24,8 +28,8 @@ export const leaderFlags = (lease: string) => ({
 });
 
 /**
- * Starts the component when it becomes the leader. Returns the exit code: 0 after a signal, 1 after losing the lease,
- * because its caches are then stale.
+ * Starts the component when it becomes the leader. Returns the exit code: 0 after a signal, 1 after
+ * losing the lease, because its caches are then stale.
  */
 export async function runAsLeader(
   transport: ApiTransport,

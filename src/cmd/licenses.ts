@@ -11,7 +11,9 @@ declare global {
 export default command({
   name: "licenses",
   summary: "Prints the licenses of kubun and of the software that it contains",
-  examples: [["kubun licenses > THIRD-PARTY-NOTICES.txt", "Save them, to pass them on with the executable"]],
+  examples: [
+    ["kubun licenses > THIRD-PARTY-NOTICES.txt", "Save them, to pass them on with the executable"],
+  ],
   flags: {},
   async run() {
     process.stdout.write(globalThis.kubunNotices ?? noticesOf(sourceFile("..")));

@@ -38,8 +38,10 @@ export default command({
     const known = knownClusters();
     const current = findByContext(known, await currentContext());
     const clusters = known.map((c) => describe(c, c === current));
-    if (values.output === "json") return void process.stdout.write(`${JSON.stringify(clusters, null, 2)}\n`);
-    if (clusters.length === 0) return void process.stderr.write("no clusters: 'kubun up --name NAME' creates one\n");
+    if (values.output === "json")
+      return void process.stdout.write(`${JSON.stringify(clusters, null, 2)}\n`);
+    if (clusters.length === 0)
+      return void process.stderr.write("no clusters: 'kubun up --name NAME' creates one\n");
     const rows = clusters.map((c) => [
       ...[
         c.name,

@@ -16,7 +16,10 @@ import { exitWhenStdoutCloses } from "./model/reader.ts";
 function knownLoggersOf(name: string): readonly string[] {
   const loggers = loggersOf(name);
   if (loggers) return loggers;
-  const suggestion = closestMatch(name, [...Object.keys(loggersByComponent), ...Object.keys(componentAliases)]);
+  const suggestion = closestMatch(name, [
+    ...Object.keys(loggersByComponent),
+    ...Object.keys(componentAliases),
+  ]);
   throw new UsageError(
     `no component ${JSON.stringify(name)}; ${suggestion ? `did you mean ${JSON.stringify(suggestion)}?` : `there are ${Object.keys(loggersByComponent).join(", ")}`} (for the logs of pods, use 'kubectl logs')`,
   );
@@ -40,7 +43,10 @@ export default command({
   flags: {
     ...clusterFlags,
     follow: { ...bool(false, "keep printing new log lines"), short: "f" },
-    tail: integer("N", -1, "number of most recent lines to print; -1 prints all", [-1, Number.MAX_SAFE_INTEGER]),
+    tail: integer("N", -1, "number of most recent lines to print; -1 prints all", [
+      -1,
+      Number.MAX_SAFE_INTEGER,
+    ]),
     since: duration(0, "print only lines newer than this duration, such as 5s, 2m or 3h"),
   },
   // A component name, as `kubun status` shows it, can have up to three words.
@@ -50,11 +56,22 @@ export default command({
     const loggers = words.length > 0 ? knownLoggersOf(words.join(" ")) : undefined;
     const files = logFiles((await findCluster(o)).dir);
     const since = o.since > 0 ? Date.now() - o.since : 0;
-    await printAll(readLogs(files, { loggers, since, tail: o.tail, followUntil: o.follow ? interruption() : undefined, format }));
+    await printAll(
+      readLogs(files, {
+        loggers,
+        since,
+        tail: o.tail,
+        followUntil: o.follow ? interruption() : undefined,
+        format,
+      }),
+    );
   },
 });
 
-/** Additional nodes and control planes have separate log files, so their lines are prefixed with the file name, as in "[node2]". */
+/**
+ * Additional nodes and control planes have separate log files, so their lines are prefixed with the
+ * file name, as in "[node2]".
+ */
 function format({ text }: LogRecord, file: string): string {
   const [source] = basename(file).split(".");
   return source === "kubun" ? `${text}\n` : `[${source}] ${text}\n`;
@@ -63,6 +80,7 @@ function format({ text }: LogRecord, file: string): string {
 function interruption(): AbortSignal {
   exitWhenStdoutCloses();
   const interrupted = new AbortController();
-  for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => interrupted.abort());
+  for (const signal of ["SIGINT", "SIGTERM"] as const)
+    process.once(signal, () => interrupted.abort());
   return interrupted.signal;
 }

@@ -1,6 +1,13 @@
 // Runs the control plane with every Linux-only facility made to fail: see src/testing/as-macos.ts.
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client } from "../client/client.ts";
@@ -26,11 +33,16 @@ const env = {
   KUBUN_TEST_SYNCS: syncs,
 };
 const program = join(root, "bin/kubun");
-const kubun = (...args: string[]) => mustRun([program, ...args, `--data-dir=${data.path}`], { env });
-const processes = () => findProcesses((args) => (args.some((arg) => arg.includes(home)) ? {} : undefined)).map(({ process }) => process);
+const kubun = (...args: string[]) =>
+  mustRun([program, ...args, `--data-dir=${data.path}`], { env });
+const processes = () =>
+  findProcesses((args) => (args.some((arg) => arg.includes(home)) ? {} : undefined)).map(
+    ({ process }) => process,
+  );
 
 afterAll(() => {
-  for (const name of ["SIGSTOP", "SIGKILL"]) for (const { pid } of processes()) process.kill(pid, name);
+  for (const name of ["SIGSTOP", "SIGKILL"])
+    for (const { pid } of processes()) process.kill(pid, name);
   rmSync(home, { recursive: true, force: true });
 });
 
@@ -40,7 +52,9 @@ test("the library starts a cluster where /proc and glibc are missing", async () 
     await cluster.kubeconfig();
     const metrics = await cluster.client.transport.raw("/metrics");
     console.log(process.platform, existsSync("/proc/self"), metrics.includes("process_cpu_seconds_total"));`;
-  expect(await mustRun([process.execPath, "-e", script], { env, cwd: root })).toBe("darwin false true\n");
+  expect(await mustRun([process.execPath, "-e", script], { env, cwd: root })).toBe(
+    "darwin false true\n",
+  );
 });
 
 test.skipIf(lacks("kubectl"))(
@@ -56,20 +70,32 @@ test.skipIf(lacks("kubectl"))(
     await kubun("backup", join(home, "backup"));
     // The command clones the cluster, starts the clone, and removes it.
     const get = ["kubectl", "get", "configmap", "kept"];
-    expect(await mustRun([program, "run", `--from=${data.path}`, "--", ...get], { env })).toContain("kept");
+    expect(await mustRun([program, "run", `--from=${data.path}`, "--", ...get], { env })).toContain(
+      "kept",
+    );
 
     process.kill(data.read()!.pid!, "SIGKILL");
-    await until("the supervisor to restart it", () => configMaps.get("kept").catch(() => undefined));
+    await until("the supervisor to restart it", () =>
+      configMaps.get("kept").catch(() => undefined),
+    );
     // A process that is still starting can be ended between a sync and its flush.
     await until("the end of its start", async () => {
-      const { code, stdout } = await run([program, "status", "-o", "json", `--data-dir=${data.path}`], { env });
+      const { code, stdout } = await run(
+        [program, "status", "-o", "json", `--data-dir=${data.path}`],
+        { env },
+      );
       return code === 0 && !JSON.parse(stdout).starting;
     });
     await kubun("down", "--purge");
-    expect([processes(), existsSync(data.path), isRunning(data.read())]).toEqual([[], false, false]);
+    expect([processes(), existsSync(data.path), isRunning(data.read())]).toEqual([
+      [],
+      false,
+      false,
+    ]);
 
     const calls = readFileSync(syncs, "utf8").split("\n");
-    const filesOf = (call: string) => new Set(calls.filter((line) => line.startsWith(call)).map((line) => line.slice(call.length)));
+    const filesOf = (call: string) =>
+      new Set(calls.filter((line) => line.startsWith(call)).map((line) => line.slice(call.length)));
     expect([...filesOf("F_FULLFSYNC ")]).toContainEqual(expect.stringMatching(/\.wal$/));
     expect([...filesOf("F_FULLFSYNC ")]).toContainEqual(expect.stringContaining("/backup."));
     expect([...filesOf("fsync ").difference(filesOf("F_FULLFSYNC "))]).toEqual([]);
@@ -81,7 +107,8 @@ test("envtest's etcd and kube-apiserver serve requests", async () => {
   const [etcd, port] = [`http://127.0.0.1:${freePort()}`, freePort()];
   writeFileSync(join(home, "sa.key"), privatePem(generateEcKeys().privateKey));
   writeFileSync(join(home, "tokens.csv"), "secret,admin,1,system:masters\n");
-  const start = (name: string, ...args: string[]) => Bun.spawn([join(assets, name), ...args], { cwd: home, env, stderr: "ignore" });
+  const start = (name: string, ...args: string[]) =>
+    Bun.spawn([join(assets, name), ...args], { cwd: home, env, stderr: "ignore" });
   await using _store = start(
     "etcd",
     "--listen-peer-urls=http://localhost:0",
@@ -90,19 +117,36 @@ test("envtest's etcd and kube-apiserver serve requests", async () => {
   );
   await using _server = start(
     "kube-apiserver",
-    ...[`--etcd-servers=${etcd}`, `--secure-port=${port}`, "--bind-address=127.0.0.1", "--cert-dir=certs", "--token-auth-file=tokens.csv"],
+    ...[
+      `--etcd-servers=${etcd}`,
+      `--secure-port=${port}`,
+      "--bind-address=127.0.0.1",
+      "--cert-dir=certs",
+      "--token-auth-file=tokens.csv",
+    ],
     ...["--service-account-issuer=https://test", "--service-account-signing-key-file=sa.key"],
   );
-  const api = new HttpTransport({ server: `https://127.0.0.1:${port}`, token: "secret", insecureSkipTlsVerify: true });
+  const api = new HttpTransport({
+    server: `https://127.0.0.1:${port}`,
+    token: "secret",
+    insecureSkipTlsVerify: true,
+  });
   await until("the API server", () => api.raw("/readyz").catch(() => undefined));
-  expect(await api.create(builtin("v1/Namespace"), { metadata: { name: "team" } })).toMatchObject({ status: { phase: "Active" } });
-  expect(await (await fetch(`${etcd}/metrics`)).text()).toContain("etcd_disk_wal_fsync_duration_seconds");
+  expect(await api.create(builtin("v1/Namespace"), { metadata: { name: "team" } })).toMatchObject({
+    status: { phase: "Active" },
+  });
+  expect(await (await fetch(`${etcd}/metrics`)).text()).toContain(
+    "etcd_disk_wal_fsync_duration_seconds",
+  );
 });
 
 test("a command that needs a node says how to get one", async () => {
   for (const args of [["up", `--data-dir=${join(home, "node")}`], ["kubelet"]]) {
     const { code, stderr } = await run([program, ...args], { env });
-    expect([code, stderr]).toEqual([2, expect.stringMatching(/needs Linux\. .*virtual machine.*--control-plane-only/)]);
+    expect([code, stderr]).toEqual([
+      2,
+      expect.stringMatching(/needs Linux\. .*virtual machine.*--control-plane-only/),
+    ]);
   }
   expect(existsSync(join(home, "node"))).toBe(false);
 });

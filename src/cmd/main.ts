@@ -22,9 +22,12 @@ import { unknownCommand } from "./suggest.ts";
 import { commandGroups, commands } from "./table.ts";
 import version from "./version.ts";
 
-const commandsInGroup = (group: readonly string[]) => commands.filter((c) => c.name.startsWith(`${group.join(" ")} `));
+const commandsInGroup = (group: readonly string[]) =>
+  commands.filter((c) => c.name.startsWith(`${group.join(" ")} `));
 
-/** Returns the leading arguments that name a group of subcommands: ["hosts"], ["store", "snapshot"]. */
+/**
+ * Returns the leading arguments that name a group of subcommands: ["hosts"], ["store", "snapshot"].
+ */
 function groupOf([first = "", ...rest]: readonly string[]): string[] {
   const words = [aliases[first] ?? first, ...rest];
   return words.filter((_, i) => commandsInGroup(words.slice(0, i + 1)).length > 0);
@@ -34,7 +37,9 @@ function groupOf([first = "", ...rest]: readonly string[]): string[] {
 function overviewOf(group: readonly string[], rest: readonly string[]): number {
   const isHelpRequested = group.length > 0 && (rest[0] === "--help" || rest[0] === "-h");
   if (rest.length > 0 && !isHelpRequested) throw unknownCommand(group, rest);
-  process.stdout.write(fullOverview(terminalWidth(), [{ title: "Commands", rows: commandsInGroup(group) }]));
+  process.stdout.write(
+    fullOverview(terminalWidth(), [{ title: "Commands", rows: commandsInGroup(group) }]),
+  );
   return isHelpRequested ? 0 : 2;
 }
 
@@ -49,7 +54,9 @@ async function complete(words: readonly string[]): Promise<number> {
     commandGroups.flatMap(({ label, rows }) => (label === undefined ? [] : rows)),
     words,
   );
-  process.stdout.write([...list.map(({ text, help }) => `${text}\t${help}\n`), `:${paths}\n`].join(""));
+  process.stdout.write(
+    [...list.map(({ text, help }) => `${text}\t${help}\n`), `:${paths}\n`].join(""),
+  );
   return 0;
 }
 
@@ -63,10 +70,15 @@ async function run(words: readonly string[]): Promise<number> {
   const row = commandOf(words);
   const group = groupOf(words);
   // "store" is a command and "store snapshot" a group.
-  if (!row || group.length > row.name.split(" ").length) return overviewOf(group, words.slice(group.length));
-  if (isDeno && row.needsBun) throw new UsageError(`'${row.name}' needs Bun, and this is Deno: run it with 'npm run kubun -- ${row.name}'`);
+  if (!row || group.length > row.name.split(" ").length)
+    return overviewOf(group, words.slice(group.length));
+  if (isDeno && row.needsBun)
+    throw new UsageError(
+      `'${row.name}' needs Bun, and this is Deno: run it with 'npm run kubun -- ${row.name}'`,
+    );
   // Other tools have "node add" and "node list"; kubun's "node" takes no argument.
-  if (row.name === "node" && /^[a-z]/.test(words[1] ?? "")) return overviewOf([], [words.slice(0, 2).join(" ")]);
+  if (row.name === "node" && /^[a-z]/.test(words[1] ?? ""))
+    return overviewOf([], [words.slice(0, 2).join(" ")]);
   recordOriginalArgs(words, row.name);
   if (row.name === "apiserver" && process.env.KUBUN_ENVTEST) {
     const exitCode = await (await import("./envtest/relay.ts")).relayApiServer(words.slice(1));
@@ -76,12 +88,17 @@ async function run(words: readonly string[]): Promise<number> {
   let rest = words.slice(row.name.split(" ").length);
   // Accept "kubelet version" as an alias of "kubelet --version".
   if (rest.length === 1 && rest[0] === "version" && !command.maxArguments) rest = ["--version"];
-  if (rest.length === 1 && rest[0] === "--version" && !command.flags.version) return printVersions();
+  if (rest.length === 1 && rest[0] === "--version" && !command.flags.version)
+    return printVersions();
   const parsed = await mergeConfigFile(command, parseFlags(command, rest));
   if (parsed.help) {
     // Scripts search the help for a flag, so a pipe gets all of it.
     const isShort = command.everydayFlags && process.stdout.isTTY;
-    process.stdout.write(isShort ? shortHelpText(command, terminalWidth()) : helpText(command, terminalWidth(), commands));
+    process.stdout.write(
+      isShort
+        ? shortHelpText(command, terminalWidth())
+        : helpText(command, terminalWidth(), commands),
+    );
     return 0;
   }
   checkCommandSupportsOs(row.name);
@@ -92,12 +109,19 @@ async function run(words: readonly string[]): Promise<number> {
     deferJitWhileIdle();
   }
   const work = () => command.run(parsed.values, parsed.args, parsed.given);
-  return (await (command.progressMessage ? withProgressMessages(command.progressMessage, work) : work())) ?? 0;
+  return (
+    (await (command.progressMessage
+      ? withProgressMessages(command.progressMessage, work)
+      : work())) ?? 0
+  );
 }
 
 /** Prints why a command failed, and returns its exit code. */
 async function report(error: unknown): Promise<number> {
-  const message = error instanceof SpecError ? (await import("./up/request.ts")).renderWithFlagNames(error) : undefined;
+  const message =
+    error instanceof SpecError
+      ? (await import("./up/request.ts")).renderWithFlagNames(error)
+      : undefined;
   const { text, code } = describeFailure(error, message);
   process.stderr.write(text);
   return code;

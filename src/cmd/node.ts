@@ -20,16 +20,26 @@ import { type SubprocessContext, subprocessCommand } from "./subprocess.ts";
 
 const read = (file: string): string => readFileSync(file, "utf8");
 
-/** Starts the first node. It shares the control plane's machine, and the main process issues and renews its certificates. */
+/**
+ * Starts the first node. It shares the control plane's machine, and the main process issues and
+ * renews its certificates.
+ */
 async function startFirst(
   { dir, cluster, progress }: SubprocessContext,
   file: NodeProcessFile,
   cleanup: AsyncDisposableStack,
 ): Promise<RunningNode> {
   const renewal = cleanup.adopt(new Renewal(), (renewal) => renewal.stop());
-  const node = { nodeName: nodeName(cluster, 0), address: file.ip, ca: read(dir.file("pki/ca.crt")) };
+  const node = {
+    nodeName: nodeName(cluster, 0),
+    address: file.ip,
+    ca: read(dir.file("pki/ca.crt")),
+  };
   const servers = cleanup.adopt(
-    new ServerList(dir.file(SERVERS_FILE), { local: file.server, generation: cluster.generation ?? 0 }),
+    new ServerList(dir.file(SERVERS_FILE), {
+      local: file.server,
+      generation: cluster.generation ?? 0,
+    }),
     (servers) => servers.stop(),
   );
   const watchCertificate = ({ name }: LeafSpec): Certificate => {
@@ -48,11 +58,25 @@ async function startWorker(
   cleanup: AsyncDisposableStack,
 ): Promise<RunningNode> {
   const host = await hostOf(dir, cluster, index, file);
-  const connection = new ClusterConnection(cleanup.use(new ServerPool({ servers: [file.server] })), read(dir.file("pki/ca.crt")));
-  const identity = new NodeIdentity({ connection, nodeName: nodeName(cluster, index), address: file.ip, dir: host.dir, token: file.token });
+  const connection = new ClusterConnection(
+    cleanup.use(new ServerPool({ servers: [file.server] })),
+    read(dir.file("pki/ca.crt")),
+  );
+  const identity = new NodeIdentity({
+    connection,
+    nodeName: nodeName(cluster, index),
+    address: file.ip,
+    dir: host.dir,
+    token: file.token,
+  });
   cleanup.defer(() => identity.stop());
   await progress.run(identity.name, () => identity.start());
-  return startNode(identity, host, { ...file.settings, cluster: await currentSettings(identity.agent, file.settings.cluster) }, progress);
+  return startNode(
+    identity,
+    host,
+    { ...file.settings, cluster: await currentSettings(identity.agent, file.settings.cluster) },
+    progress,
+  );
 }
 
 export default subprocessCommand({
@@ -67,7 +91,9 @@ export default subprocessCommand({
     const node = await (index === 0 ? startFirst : startWorker)(context, file, cleanup);
     cleanup.defer(() => node.stop());
     const rows = () => componentStatuses(node.components, node.name);
-    cleanup.adopt(serveStatusSocket(processDir(dir, cluster, index), rows), (control) => control.stop());
+    cleanup.adopt(serveStatusSocket(processDir(dir, cluster, index), rows), (control) =>
+      control.stop(),
+    );
     const running = cleanup.move();
     return {
       server: file.server,

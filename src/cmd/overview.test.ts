@@ -5,9 +5,19 @@ import { fullOverview, shortOverview } from "./overview.ts";
 import { commands } from "./table.ts";
 import up from "./up.ts";
 
-/** The lines that are too long, although they could be broken. Examples are broken only before a flag. */
+/**
+ * The lines that are too long, although they could be broken. Examples are broken only before a
+ * flag.
+ */
 const tooLong = (text: string, width: number): string[] =>
-  text.split("\n").filter((line) => line.length > width && / \S+ \S/.test(line.trim()) && !/^ +(\S*kubun|-|export|source)/.test(line));
+  text
+    .split("\n")
+    .filter(
+      (line) =>
+        line.length > width &&
+        / \S+ \S/.test(line.trim()) &&
+        !/^ +(\S*kubun|-|export|source)/.test(line),
+    );
 
 test("the short help fits a terminal of 80 by 24, with the prompt below it", () => {
   const lines = shortOverview(80).trimEnd().split("\n");
@@ -27,7 +37,11 @@ test("the short help of up fits the same terminal, has only flags that exist, an
 test("all help is wrapped to the terminal", async () => {
   for (const width of [60, 80, 120]) {
     expect(tooLong(fullOverview(width), width)).toEqual([]);
-    for (const row of commands) expect(tooLong(helpText(withConfigFlag(await row.load()), width, commands), width), row.name).toEqual([]);
+    for (const row of commands)
+      expect(
+        tooLong(helpText(withConfigFlag(await row.load()), width, commands), width),
+        row.name,
+      ).toEqual([]);
   }
 });
 

@@ -4,7 +4,19 @@ import { commandLines, paragraph, section } from "./model/help.ts";
 import type { CommandEntry } from "./model/row.ts";
 import { commandGroups, commands } from "./table.ts";
 
-const everydayNames = ["up", "down", "list", "status", "kubectl", "console", "logs", "image build", "clone", "run", "doctor"];
+const everydayNames = [
+  "up",
+  "down",
+  "list",
+  "status",
+  "kubectl",
+  "console",
+  "logs",
+  "image build",
+  "clone",
+  "run",
+  "doctor",
+];
 
 const firstWord = ({ name }: CommandEntry): string => displayName(name).split(" ")[0]!;
 
@@ -27,12 +39,18 @@ export function shortOverview(width: number): string {
     paragraph("kubun runs Kubernetes clusters. To start one: kubun up --name dev --detach", width),
     section("Everyday commands", commandLines(everyday, width)),
     section("More commands", lines),
-    paragraph("\n'kubun COMMAND --help' shows its flags, and 'kubun help --all' every command.", width),
+    paragraph(
+      "\n'kubun COMMAND --help' shows its flags, and 'kubun help --all' every command.",
+      width,
+    ),
   ].join("");
 }
 
 /** Every command of these groups, with its summary. */
-export function fullOverview(width: number, shown: readonly { title: string; rows: readonly CommandEntry[] }[] = commandGroups): string {
+export function fullOverview(
+  width: number,
+  shown: readonly { title: string; rows: readonly CommandEntry[] }[] = commandGroups,
+): string {
   const all = shown.flatMap(({ rows }) => rows);
   const lists = shown.map(({ title, rows }) => section(title, commandLines(rows, width, all)));
   return `Usage:\n  kubun <command> [flags]\n${lists.join("")}${paragraph("\nRun 'kubun <command> --help' for a command's flags and examples.", width)}`;

@@ -3,7 +3,13 @@ import { afterEach, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { identifyProcess, isProcessAlive, type ProcessId, run, signalProcess } from "../platform/process.ts";
+import {
+  identifyProcess,
+  isProcessAlive,
+  type ProcessId,
+  run,
+  signalProcess,
+} from "../platform/process.ts";
 import { freePorts } from "../testing/ports.ts";
 import { until } from "../testing/until.ts";
 
@@ -46,11 +52,28 @@ afterEach(async () => {
 async function start(script: string) {
   const dir = tempDir();
   const [client, peer] = freePorts(2).map((port) => `http://127.0.0.1:${port}`);
-  const urls = [`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`, `--listen-peer-urls=${peer}`];
-  const flags = [`--data-dir=${dir}/store`, ...urls, `--initial-advertise-peer-urls=${peer}`, `--initial-cluster=default=${peer}`];
+  const urls = [
+    `--listen-client-urls=${client}`,
+    `--advertise-client-urls=${client}`,
+    `--listen-peer-urls=${peer}`,
+  ];
+  const flags = [
+    `--data-dir=${dir}/store`,
+    ...urls,
+    `--initial-advertise-peer-urls=${peer}`,
+    `--initial-cluster=default=${peer}`,
+  ];
   const scripts = { store: script.replace("kubun", [program, "store", ...flags].join(" ")) };
-  writeFileSync(join(dir, "package.json"), JSON.stringify({ name: "x", version: "1.0.0", scripts }));
-  const npm = Bun.spawn(["npm", "run", "store"], { cwd: dir, stdin: "ignore", stdout: "pipe", stderr: "pipe" });
+  writeFileSync(
+    join(dir, "package.json"),
+    JSON.stringify({ name: "x", version: "1.0.0", scripts }),
+  );
+  const npm = Bun.spawn(["npm", "run", "store"], {
+    cwd: dir,
+    stdin: "ignore",
+    stdout: "pipe",
+    stderr: "pipe",
+  });
   let output = "";
   for (const stream of [npm.stdout, npm.stderr])
     void (async () => {
@@ -58,7 +81,11 @@ async function start(script: string) {
     })();
   await until("the store", () => output.includes("Ready to serve"), { details: () => output });
   const [store] = processes("\0store\0", dir);
-  return { npm, shells: processes("sh\0-c", dir), ended: () => until("the store's end", () => !isProcessAlive(store!)) };
+  return {
+    npm,
+    shells: processes("sh\0-c", dir),
+    ended: () => until("the store's end", () => !isProcessAlive(store!)),
+  };
 }
 
 describe.each(["SIGTERM", "SIGINT", "SIGHUP", "SIGKILL"] as const)("%s to npm", (name) => {
@@ -95,9 +122,26 @@ function up(dir: string, data: string, ...flags: string[]) {
     },
   });
   // Like a terminal emulator, make this the controlling terminal.
-  const command = ["setsid", "--ctty", "npm", "run", "up", "--", "--control-plane-only", "--port=0", `--data-dir=${dir}/${data}`, ...flags];
-  const npm = Bun.spawn(command, { cwd: root, terminal, env: { ...process.env, HOME: join(dir, "home") } });
-  const ready = until(`${data} to be up`, () => output.includes("export KUBECONFIG"), { details: () => output });
+  const command = [
+    "setsid",
+    "--ctty",
+    "npm",
+    "run",
+    "up",
+    "--",
+    "--control-plane-only",
+    "--port=0",
+    `--data-dir=${dir}/${data}`,
+    ...flags,
+  ];
+  const npm = Bun.spawn(command, {
+    cwd: root,
+    terminal,
+    env: { ...process.env, HOME: join(dir, "home") },
+  });
+  const ready = until(`${data} to be up`, () => output.includes("export KUBECONFIG"), {
+    details: () => output,
+  });
   return { npm, terminal, ready };
 }
 
@@ -109,11 +153,15 @@ test("closing the terminal stops a foreground cluster gracefully, and leaves a d
   expect(await detached.npm.exited).toBe(0);
   for (const { terminal } of [front, detached]) terminal.close();
   await until("the end", () => processes(`${dir}/front`).length === 0);
-  expect(readFileSync(join(dir, "front/log/kubun.log"), "utf8")).toContain('Stopped component="etcd"');
+  expect(readFileSync(join(dir, "front/log/kubun.log"), "utf8")).toContain(
+    'Stopped component="etcd"',
+  );
   const status = await run([program, "status", `--data-dir=${dir}/detached`]);
   expect(status, status.stderr).toMatchObject({ code: 0 });
   for (const data of ["front", "detached"])
-    expect(await run([program, "down", "--purge", `--data-dir=${dir}/${data}`])).toMatchObject({ code: 0 });
+    expect(await run([program, "down", "--purge", `--data-dir=${dir}/${data}`])).toMatchObject({
+      code: 0,
+    });
 });
 
 test("Ctrl-C takes the cluster down before npm returns", async () => {
@@ -125,7 +173,9 @@ test("Ctrl-C takes the cluster down before npm returns", async () => {
   expect(npm.signalCode).toBe("SIGINT");
   expect(processes(`${dir}/data`)).toEqual([]);
   // A cluster that was taken down has no process on record.
-  expect(JSON.parse(readFileSync(join(dir, "data/cluster.json"), "utf8"))).not.toHaveProperty("pid");
+  expect(JSON.parse(readFileSync(join(dir, "data/cluster.json"), "utf8"))).not.toHaveProperty(
+    "pid",
+  );
 });
 
 test("the working directory's .env and bunfig.toml have no effect", async () => {

@@ -1,5 +1,5 @@
-// Ends a command when its launcher exits or its terminal closes. Under `npm run up` and `npx kubun up`, npm and a shell
-// are its ancestors, and either may be killed alone.
+// Ends a command when its launcher exits or its terminal closes. Under `npm run up` and
+// `npx kubun up`, npm and a shell are its ancestors, and either may be killed alone.
 
 import { identifyProcess, isProcessAlive, type ProcessId } from "../platform/process.ts";
 import { envVarOf, ignoresHangup, parentPidOf } from "../platform/process-table.ts";
@@ -8,15 +8,24 @@ type StopSignal = "SIGINT" | "SIGTERM" | "SIGHUP";
 
 /** Milliseconds between liveness checks of the ancestors. */
 const INTERVAL = 250;
-/** Milliseconds within which a signal is a duplicate: npm forwards a Ctrl-C that the terminal sent to the whole group. */
+/**
+ * Milliseconds within which a signal is a duplicate: npm forwards a Ctrl-C that the terminal sent
+ * to the whole group.
+ */
 const DUPLICATE_SIGNAL_WINDOW = 1000;
 
-/** Returns the name of the npm script that started a process. The package manager's own process does not have this variable. */
+/**
+ * Returns the name of the npm script that started a process. The package manager's own process does
+ * not have this variable.
+ */
 const scriptOf = (pid: number): string | undefined => envVarOf(pid, "npm_lifecycle_event");
 
-/** The ancestors up to the package manager that runs this script. Empty without a package manager. */
+/**
+ * The ancestors up to the package manager that runs this script. Empty without a package manager.
+ */
 function findAncestors(): ProcessId[] {
-  // Set by bin/kubun, which execs this process. Children must not inherit it, since they may outlive us.
+  // Set by bin/kubun, which execs this process. Children must not inherit it, since they may
+  // outlive us.
   const [self, parent] = (process.env.KUBUN_STARTER ?? "").split(" ").map(Number);
   delete process.env.KUBUN_STARTER;
   const script = process.env.npm_lifecycle_event;
@@ -43,8 +52,8 @@ function raise(signal: StopSignal): void {
 }
 
 /**
- * Treats the launcher's exit and a hangup like SIGTERM. Returns an exit function that re-raises the signal after a
- * clean shutdown, so that the parent sees it.
+ * Treats the launcher's exit and a hangup like SIGTERM. Returns an exit function that re-raises the
+ * signal after a clean shutdown, so that the parent sees it.
  */
 export function exitWithParent(): (code: number) => void {
   const ancestors = findAncestors();

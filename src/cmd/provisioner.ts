@@ -1,4 +1,5 @@
-// `kubun provisioner`: provisions volumes of the StorageClass `standard` on a node that `up` did not create.
+// `kubun provisioner`: provisions volumes of the StorageClass `standard` on a node that `up` did
+// not create.
 
 import { mkdirSync } from "node:fs";
 import { resolve } from "node:path";
@@ -15,7 +16,12 @@ import { runComponent } from "./run-component.ts";
 export default command({
   name: "provisioner",
   summary: "Provisions PersistentVolumes for PVCs as directories on this node",
-  examples: [["kubun kubun-provisioner --kubeconfig admin.kubeconfig --path /srv/volumes", "Create volumes under /srv/volumes"]],
+  examples: [
+    [
+      "kubun kubun-provisioner --kubeconfig admin.kubeconfig --path /srv/volumes",
+      "Create volumes under /srv/volumes",
+    ],
+  ],
   flags: {
     ...clientFlags,
     "hostname-override": hostnameOverride,
@@ -27,8 +33,13 @@ export default command({
     const { Provisioner } = await import("../provisioner/mod.ts");
     const root = resolve(o.path);
     mkdirSync(root, { recursive: true });
-    const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
+    const config = await defaultConfig(
+      o.kubeconfig || undefined,
+      o.master ? { server: o.master } : {},
+    );
     const transport = new HttpTransport(config, { userAgent: userAgentOf("kubun-provisioner") });
-    return runComponent(new Provisioner({ transport, nodeName: o["hostname-override"] || nodeNameOf(), root }));
+    return runComponent(
+      new Provisioner({ transport, nodeName: o["hostname-override"] || nodeNameOf(), root }),
+    );
   },
 });

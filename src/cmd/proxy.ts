@@ -24,7 +24,10 @@ export default componentCommand({
   name: "proxy",
   summary: "Runs kube-proxy, which implements Services on this node with nftables",
   examples: [
-    ["kubun kube-proxy --kubeconfig admin.kubeconfig --cluster-cidr 10.244.0.0/16", "Implement the cluster's Services on this node"],
+    [
+      "kubun kube-proxy --kubeconfig admin.kubeconfig --cluster-cidr 10.244.0.0/16",
+      "Implement the cluster's Services on this node",
+    ],
   ],
   flags: {
     ...clientFlags,
@@ -34,7 +37,11 @@ export default componentCommand({
       [],
       "pod CIDR, or one IPv4 and one IPv6 CIDR for dual-stack; traffic that enters or leaves it is masqueraded",
     ),
-    "nftables-table": text("NAME", "kube-proxy", "name of kube-proxy's nftables tables, one per IP family"),
+    "nftables-table": text(
+      "NAME",
+      "kube-proxy",
+      "name of kube-proxy's nftables tables, one per IP family",
+    ),
     ...proxyFlags.flags,
     cleanup: bool(false, "remove kube-proxy's nftables tables and exit"),
     v: verbosity,
@@ -46,8 +53,14 @@ export default componentCommand({
     setVerbosity(o.v);
     const settings = settingsOf(proxyOptions, o);
     checkNodePortAddresses(settings.nodeportAddresses, gatesOf(settings));
-    if (process.getuid?.() !== 0) throw needsRoot("kube-proxy needs root to change the kernel's tables");
-    const { handleHealthRequest, handleStatusRequest, cleanup, Proxy: KubeProxy } = await import("../proxy/mod.ts");
+    if (process.getuid?.() !== 0)
+      throw needsRoot("kube-proxy needs root to change the kernel's tables");
+    const {
+      handleHealthRequest,
+      handleStatusRequest,
+      cleanup,
+      Proxy: KubeProxy,
+    } = await import("../proxy/mod.ts");
     if (o.cleanup) {
       await cleanup(o["nftables-table"]);
       releaseHostSettings(o["nftables-table"]);
@@ -57,12 +70,19 @@ export default componentCommand({
       try {
         return formatNetwork(parseNetwork(cidr));
       } catch (e) {
-        throw new UsageError(`invalid value ${JSON.stringify(cidr)} for flag --cluster-cidr: ${(e as Error).message}`);
+        throw new UsageError(
+          `invalid value ${JSON.stringify(cidr)} for flag --cluster-cidr: ${(e as Error).message}`,
+        );
       }
     });
-    const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
+    const config = await defaultConfig(
+      o.kubeconfig || undefined,
+      o.master ? { server: o.master } : {},
+    );
     const proxy = new KubeProxy({
-      transport: new HttpTransport(config, { userAgent: userAgentOf("kube-proxy", settings.kubernetesVersion) }),
+      transport: new HttpTransport(config, {
+        userAgent: userAgentOf("kube-proxy", settings.kubernetesVersion),
+      }),
       nodeName: o["hostname-override"] || nodeNameOf(),
       tableName: o["nftables-table"],
       podCidrs,
@@ -73,10 +93,21 @@ export default componentCommand({
         : {}),
     });
     const notReady = () => proxy.notReady();
-    const addressOf = (flag: "metrics-bind-address" | "healthz-bind-address") => ({ flag, ...hostAndPort(o[flag]) });
+    const addressOf = (flag: "metrics-bind-address" | "healthz-bind-address") => ({
+      flag,
+      ...hostAndPort(o[flag]),
+    });
     const servers = [
-      serveHealth({ ...addressOf("metrics-bind-address"), notReady, handler: (request) => handleStatusRequest(proxy, request) }),
-      serveHealth({ ...addressOf("healthz-bind-address"), notReady, handler: (request) => handleHealthRequest(proxy, request) }),
+      serveHealth({
+        ...addressOf("metrics-bind-address"),
+        notReady,
+        handler: (request) => handleStatusRequest(proxy, request),
+      }),
+      serveHealth({
+        ...addressOf("healthz-bind-address"),
+        notReady,
+        handler: (request) => handleHealthRequest(proxy, request),
+      }),
     ];
     try {
       return await runComponent(proxy);

@@ -21,9 +21,13 @@ function parsePodName(word: string, namespace: string): PodName {
 
 export default command({
   name: "reach",
-  summary: "Shows whether network policies allow traffic from one pod to another, and which rule decides",
+  summary:
+    "Shows whether network policies allow traffic from one pod to another, and which rule decides",
   examples: [
-    ["kubun reach client web:80", "Check whether the pod client can connect to port 80 of the pod web"],
+    [
+      "kubun reach client web:80",
+      "Check whether the pod client can connect to port 80 of the pod web",
+    ],
     ["kubun reach shop/client db/postgres-0:5432", "Check across namespaces"],
   ],
   usage: "[NAMESPACE/]POD [NAMESPACE/]POD:PORT",
@@ -31,14 +35,22 @@ export default command({
   flags: {
     ...clusterFlags,
     kubeconfig: clusterKubeconfigFlag,
-    namespace: { ...optionalText("NAME", "namespace of pods that are named without one (default: that of the context)"), short: "n" },
+    namespace: {
+      ...optionalText(
+        "NAME",
+        "namespace of pods that are named without one (default: that of the context)",
+      ),
+      short: "n",
+    },
     protocol: choice(["TCP", "UDP", "SCTP"], "TCP", "protocol of the connection"),
   },
   async run(o, args) {
     const [source, target] = args;
     const [, destination = "", port = ""] = /^(.+):([^:]+)$/.exec(target ?? "") ?? [];
     if (args.length !== 2 || destination === "")
-      throw new UsageError("reach needs two pods, the second with a port: kubun reach client web:80");
+      throw new UsageError(
+        "reach needs two pods, the second with a port: kubun reach client web:80",
+      );
     const address = destination.replace(/^\[(.*)\]$/, "$1");
     const config = await anyClusterConfig(o.kubeconfig, o);
     const namespace = o.namespace ?? (config.namespace || "default");
@@ -50,7 +62,8 @@ export default command({
     };
     const api = new HttpTransport(config);
     const verdict = await explainers.reachability(api, connection).catch((error: unknown) => {
-      const isUsageError = error instanceof StatusError && (error.code === 400 || error.code === 404);
+      const isUsageError =
+        error instanceof StatusError && (error.code === 400 || error.code === 404);
       throw isUsageError ? new UsageError(error.message) : error;
     });
     const verb = verdict.allowed ? "may reach" : "may not reach";

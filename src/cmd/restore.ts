@@ -20,7 +20,10 @@ import { command, type Flag, optionalText, UsageError } from "./model/flags.ts";
 import { interruptible } from "./model/interruptible.ts";
 
 const cidr = (help: string): Flag<string | undefined> => ({
-  ...optionalText("CIDR", `${help} (default: that of the backup, or a free one if this machine uses it)`),
+  ...optionalText(
+    "CIDR",
+    `${help} (default: that of the backup, or a free one if this machine uses it)`,
+  ),
   parse: (text) => parseCidrPair(text) && text,
 });
 
@@ -45,12 +48,16 @@ async function open(
   }
   if (!isS3(source) && statSync(source).isFile() && (await startsAsSnapshot(location.read(name))))
     return stateOfSnapshot(source, files, note);
-  if (files !== undefined) throw new UsageError(`--files is for an etcd snapshot in a local file, and ${source} is not one`);
+  if (files !== undefined)
+    throw new UsageError(
+      `--files is for an etcd snapshot in a local file, and ${source} is not one`,
+    );
   return decodeArchive(interruptible(location.read(name)), source);
 }
 
 function checkHeader({ cluster }: BackupHeader): void {
-  if (!isRoot() && needsRootToRun(cluster)) throw needsRoot("the cluster in this backup needs root");
+  if (!isRoot() && needsRootToRun(cluster))
+    throw needsRoot("the cluster in this backup needs root");
 }
 
 export default command({
@@ -58,28 +65,48 @@ export default command({
   progressMessage: "restoring the cluster",
   summary: "Creates a cluster from a backup, on this machine or another",
   usage: "FILE",
-  description: "FILE may be an s3:// URL, - for standard input, or an etcd snapshot. An existing cluster is never overwritten.",
+  description:
+    "FILE may be an s3:// URL, - for standard input, or an etcd snapshot. An existing cluster is never overwritten.",
   examples: [
-    ["kubun restore dev.backup --name dev", "Restore a backup as the cluster dev; 'kubun up --name dev' then starts it"],
-    ["kubun restore cluster.db --files saved --name dev", "Restore an etcd snapshot, with pki/ and cluster.json from the directory saved"],
+    [
+      "kubun restore dev.backup --name dev",
+      "Restore a backup as the cluster dev; 'kubun up --name dev' then starts it",
+    ],
+    [
+      "kubun restore cluster.db --files saved --name dev",
+      "Restore an etcd snapshot, with pki/ and cluster.json from the directory saved",
+    ],
   ],
   flags: {
     name: clusterNameFlag("name of the new cluster"),
-    "data-dir": optionalText("DIR", "data directory of the new cluster, which must be empty (default: .kubun, unless there is a name)"),
+    "data-dir": optionalText(
+      "DIR",
+      "data directory of the new cluster, which must be empty (default: .kubun, unless there is a name)",
+    ),
     "pod-cidr": cidr("CIDR of pod IPs"),
     "service-cidr": cidr("CIDR of Service cluster IPs"),
-    files: optionalText("DIR", "with an etcd snapshot: directory with copies of the cluster's pki/, cluster.json and node/volumes/"),
+    files: optionalText(
+      "DIR",
+      "with an etcd snapshot: directory with copies of the cluster's pki/, cluster.json and node/volumes/",
+    ),
     "s3-config": s3Config,
   },
   maxArguments: 1,
   async run(values, [source]) {
-    if (!source) throw new UsageError("restore needs a backup to read: kubun restore FILE --name NAME");
+    if (!source)
+      throw new UsageError("restore needs a backup to read: kubun restore FILE --name NAME");
     const { dir, name } = clusterToStart(values);
     const notes: string[] = [];
     const note = (line: string) => void notes.push(line);
     const summary = new Summary();
     const parts = summary.count(await open(source, values["s3-config"], values.files, note));
-    await writeState(parts, dir, { name, podCidr: values["pod-cidr"], serviceCidr: values["service-cidr"], checkHeader, note });
+    await writeState(parts, dir, {
+      name,
+      podCidr: values["pod-cidr"],
+      serviceCidr: values["service-cidr"],
+      checkHeader,
+      note,
+    });
     const lines = [
       `Restored ${summary.describe()} to ${dir.path}`,
       ...notes,

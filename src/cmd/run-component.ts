@@ -20,7 +20,10 @@ function onStarted(): void {
 }
 
 /** Runs the component until a signal ends it, or until `stopWhen` settles. */
-export async function runComponent(component: Component, stopWhen: Promise<unknown> = new Promise(() => {})): Promise<number> {
+export async function runComponent(
+  component: Component,
+  stopWhen: Promise<unknown> = new Promise(() => {}),
+): Promise<number> {
   const signal = waitForShutdownSignal();
   await startFetchThread();
   try {

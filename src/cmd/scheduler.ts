@@ -20,8 +20,14 @@ export default componentCommand({
   name: "scheduler",
   summary: "Runs the Kubernetes scheduler, which assigns pods to nodes",
   examples: [
-    ["kubun kube-scheduler --kubeconfig admin.kubeconfig", "Schedule pods with the default profile"],
-    ["kubun kube-scheduler --kubeconfig admin.kubeconfig --config scheduler.yaml", "Use the profiles of a KubeSchedulerConfiguration"],
+    [
+      "kubun kube-scheduler --kubeconfig admin.kubeconfig",
+      "Schedule pods with the default profile",
+    ],
+    [
+      "kubun kube-scheduler --kubeconfig admin.kubeconfig --config scheduler.yaml",
+      "Use the profiles of a KubeSchedulerConfiguration",
+    ],
   ],
   flags: {
     ...clientFlags,
@@ -36,11 +42,14 @@ export default componentCommand({
   config: schedulerConfig,
   async run(o, _args, given, flags) {
     setVerbosity(o.v);
-    const transport = new HttpTransport(await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {}), {
-      userAgent: userAgentOf("kube-scheduler", settingsOf(schedulerOptions, o).kubernetesVersion),
-      stripManagedFields: true,
-      bigInts: true,
-    });
+    const transport = new HttpTransport(
+      await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {}),
+      {
+        userAgent: userAgentOf("kube-scheduler", settingsOf(schedulerOptions, o).kubernetesVersion),
+        stripManagedFields: true,
+        bigInts: true,
+      },
+    );
     const create = await schedulerFactory(o.config, o.plugin);
     const scheduler = create({ transport, ...settingsOf(schedulerOptions, o) });
     await using _ = await serveSecurePort("kube-scheduler", o, given, {
@@ -53,6 +62,8 @@ export default componentCommand({
         nativeHistograms: () => scheduler.metrics.native,
       },
     });
-    return o["leader-elect"] ? await runAsLeader(transport, scheduler, o) : await runComponent(scheduler);
+    return o["leader-elect"]
+      ? await runAsLeader(transport, scheduler, o)
+      : await runComponent(scheduler);
   },
 });

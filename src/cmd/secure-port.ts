@@ -12,20 +12,37 @@ import { type FlagValues, integer, text } from "./model/flags.ts";
 type Name = "kube-scheduler" | "kube-controller-manager";
 
 const authFlags = {
-  "authentication-kubeconfig": text("FILE", "", "kubeconfig file for the TokenReviews of --secure-port (default: --kubeconfig)"),
-  "authorization-kubeconfig": text("FILE", "", "kubeconfig file for the SubjectAccessReviews of --secure-port (default: --kubeconfig)"),
+  "authentication-kubeconfig": text(
+    "FILE",
+    "",
+    "kubeconfig file for the TokenReviews of --secure-port (default: --kubeconfig)",
+  ),
+  "authorization-kubeconfig": text(
+    "FILE",
+    "",
+    "kubeconfig file for the SubjectAccessReviews of --secure-port (default: --kubeconfig)",
+  ),
 };
 
 const servingFlags = {
   "bind-address": text("IP", "0.0.0.0", "IP address to listen on for --secure-port"),
-  "tls-cert-file": text("FILE", "", "serving certificate file for --secure-port (default: a generated self-signed certificate)"),
+  "tls-cert-file": text(
+    "FILE",
+    "",
+    "serving certificate file for --secure-port (default: a generated self-signed certificate)",
+  ),
   "tls-private-key-file": text("FILE", "", "private key file for --tls-cert-file"),
 };
 
 export const secureFlags = (name: Name) => ({
   ...servingFlags,
   ...authFlags,
-  "secure-port": integer("N", metricsPorts[name], "HTTPS port of /healthz, /readyz and /metrics; 0 disables them", [0, 65535]),
+  "secure-port": integer(
+    "N",
+    metricsPorts[name],
+    "HTTPS port of /healthz, /readyz and /metrics; 0 disables them",
+    [0, 65535],
+  ),
   "cert-dir": certDir(name),
 });
 
@@ -43,14 +60,19 @@ export async function serveSecurePort(
   const { "bind-address": host, "secure-port": port } = o;
   if (port === 0) return resources.move();
   const transportOf = async (file: string): Promise<ApiTransport> =>
-    file ? resources.adopt(new HttpTransport(await loadKubeconfig(file)), (opened) => opened.close()) : served.transport;
+    file
+      ? resources.adopt(new HttpTransport(await loadKubeconfig(file)), (opened) => opened.close())
+      : served.transport;
   const settings = settingsOf(portOptions, o);
   const isRestricted =
     settings.clientCaFile ||
     o["authentication-kubeconfig"] ||
     o["authorization-kubeconfig"] ||
     given.has("authorization-always-allow-paths");
-  const publicPaths = [...settings.authorizationAlwaysAllowPaths, ...(isRestricted ? [] : ["/metrics", "/metrics/slis"])];
+  const publicPaths = [
+    ...settings.authorizationAlwaysAllowPaths,
+    ...(isRestricted ? [] : ["/metrics", "/metrics/slis"]),
+  ];
   const server = new MetricsPort({
     ...served,
     name,
@@ -61,7 +83,11 @@ export async function serveSecurePort(
     clientCa: "",
     transport: await transportOf(o["authorization-kubeconfig"]),
     tokenReviews: await transportOf(o["authentication-kubeconfig"]),
-    onListenError: (error) => handleListenError({ flag: "secure-port", host, port, isDefaultPort: port === metricsPorts[name] }, error),
+    onListenError: (error) =>
+      handleListenError(
+        { flag: "secure-port", host, port, isDefaultPort: port === metricsPorts[name] },
+        error,
+      ),
   });
   resources.defer(() => server.stop());
   await server.start();

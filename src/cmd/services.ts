@@ -1,5 +1,5 @@
-// Commands that run until they are stopped, and that 'kubun install' can therefore install as services. Each is loaded
-// on demand, to keep startup fast.
+// Commands that run until they are stopped, and that 'kubun install' can therefore install as
+// services. Each is loaded on demand, to keep startup fast.
 import type { Service } from "./model/row.ts";
 
 export const services: readonly Service[] = [
@@ -107,7 +107,8 @@ export const services: readonly Service[] = [
     name: "calico node",
     needsBun: true,
     service: "Calico on this node",
-    summary: "Runs Calico on a node: pod routes, overlay tunnels, outgoing NAT and network policies",
+    summary:
+      "Runs Calico on a node: pod routes, overlay tunnels, outgoing NAT and network policies",
     load: async () => (await import("./calico-node.ts")).default,
   },
   {

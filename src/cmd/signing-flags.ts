@@ -19,15 +19,26 @@ type Name = `cluster-signing-${"" | `${Kind}-`}${"cert" | "key"}-file`;
 const kinds = Object.keys(signers) as Kind[];
 
 export const signingFlags = {
-  "cluster-signing-cert-file": text("FILE", "", "CA certificate file to sign CertificateSigningRequests of all signers"),
+  "cluster-signing-cert-file": text(
+    "FILE",
+    "",
+    "CA certificate file to sign CertificateSigningRequests of all signers",
+  ),
   "cluster-signing-key-file": text("FILE", "", "private key file for --cluster-signing-cert-file"),
   ...Object.fromEntries(
     kinds.flatMap((kind) => [
       [
         `cluster-signing-${kind}-cert-file`,
-        text("FILE", "", `CA certificate file for the signer ${signers[kind]} only; the other signers then need their own`),
+        text(
+          "FILE",
+          "",
+          `CA certificate file for the signer ${signers[kind]} only; the other signers then need their own`,
+        ),
       ],
-      [`cluster-signing-${kind}-key-file`, text("FILE", "", `private key file for --cluster-signing-${kind}-cert-file`)],
+      [
+        `cluster-signing-${kind}-key-file`,
+        text("FILE", "", `private key file for --cluster-signing-${kind}-cert-file`),
+      ],
     ]),
   ),
 } as Record<Name, Flag<string>>;
@@ -40,24 +51,40 @@ function read(flag: Name, file: string): string {
   }
 }
 
-/** Returns a loader for a certificate flag and its key flag. Throws UsageError if only one is set or the pair is invalid. */
-function caLoader(o: Readonly<Record<Name, string>>, prefix: "" | `${Kind}-`): (() => KeyPair) | undefined {
-  const [certFlag, keyFlag] = [`cluster-signing-${prefix}cert-file`, `cluster-signing-${prefix}key-file`] as const;
+/**
+ * Returns a loader for a certificate flag and its key flag. Throws UsageError if only one is set or
+ * the pair is invalid.
+ */
+function caLoader(
+  o: Readonly<Record<Name, string>>,
+  prefix: "" | `${Kind}-`,
+): (() => KeyPair) | undefined {
+  const [certFlag, keyFlag] = [
+    `cluster-signing-${prefix}cert-file`,
+    `cluster-signing-${prefix}key-file`,
+  ] as const;
   if (!o[certFlag] && !o[keyFlag]) return undefined;
-  if (!o[certFlag] || !o[keyFlag]) throw new UsageError(`--${certFlag} and --${keyFlag} must be set together`);
+  if (!o[certFlag] || !o[keyFlag])
+    throw new UsageError(`--${certFlag} and --${keyFlag} must be set together`);
   const pair = () => ({ cert: read(certFlag, o[certFlag]), key: read(keyFlag, o[keyFlag]) });
   const { cert, key } = pair();
   let keyMatches: boolean;
   try {
     keyMatches = new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
   } catch (error) {
-    throw new UsageError(`--${certFlag} and --${keyFlag} must be a PEM certificate and its private key: ${(error as Error).message}`);
+    throw new UsageError(
+      `--${certFlag} and --${keyFlag} must be a PEM certificate and its private key: ${(error as Error).message}`,
+    );
   }
-  if (!keyMatches) throw new UsageError(`--${keyFlag}: ${o[keyFlag]} is not the key of ${o[certFlag]}`);
+  if (!keyMatches)
+    throw new UsageError(`--${keyFlag}: ${o[keyFlag]} is not the key of ${o[certFlag]}`);
   return pair;
 }
 
-/** Looks up a signer's CA, rereading the files each time because they may be replaced. Undefined if no CA is set. */
+/**
+ * Looks up a signer's CA, rereading the files each time because they may be replaced. Undefined if
+ * no CA is set.
+ */
 export function signerCaLookup(o: Readonly<Record<Name, string>>): ManagerSettings["signingCaOf"] {
   const defaultLoader = caLoader(o, "");
   const loadersBySigner = new Map<string, () => KeyPair>();
@@ -66,7 +93,9 @@ export function signerCaLookup(o: Readonly<Record<Name, string>>): ManagerSettin
     if (pair) loadersBySigner.set(signers[kind], pair);
   }
   if (defaultLoader && loadersBySigner.size)
-    throw new UsageError("--cluster-signing-cert-file applies to all signers and cannot be combined with per-signer files");
+    throw new UsageError(
+      "--cluster-signing-cert-file applies to all signers and cannot be combined with per-signer files",
+    );
   if (defaultLoader) return defaultLoader;
   return loadersBySigner.size ? (signer) => loadersBySigner.get(signer)?.() : undefined;
 }

@@ -31,34 +31,56 @@ export function readStagesFile(file: string): Stage[] {
     throw invalid((error as Error).message);
   }
   return objects.flatMap((object) => {
-    if (object.apiVersion !== "kwok.x-k8s.io/v1alpha1" && object.apiVersion !== "config.kwok.x-k8s.io/v1alpha1")
-      throw invalid(`${object.apiVersion ?? "an object"} ${object.kind ?? "without a kind"} is not a KWOK resource`);
+    if (
+      object.apiVersion !== "kwok.x-k8s.io/v1alpha1" &&
+      object.apiVersion !== "config.kwok.x-k8s.io/v1alpha1"
+    )
+      throw invalid(
+        `${object.apiVersion ?? "an object"} ${object.kind ?? "without a kind"} is not a KWOK resource`,
+      );
     if (object.kind === "Stage") return [object as Stage];
-    logger("simulation").warn("Ignoring an object that is not a Stage", { file, kind: object.kind ?? "" });
+    logger("simulation").warn("Ignoring an object that is not a Stage", {
+      file,
+      kind: object.kind ?? "",
+    });
     return [];
   });
 }
 
 export default command({
   name: "simulate",
-  summary: "Simulates nodes and their pods in any cluster, like KWOK: pods go through their lifecycle without containers",
-  examples: [["kubun simulate --simulated-nodes 100", "Add 100 simulated nodes to the current cluster"]],
+  summary:
+    "Simulates nodes and their pods in any cluster, like KWOK: pods go through their lifecycle without containers",
+  examples: [
+    ["kubun simulate --simulated-nodes 100", "Add 100 simulated nodes to the current cluster"],
+  ],
   flags: {
     ...clientFlags,
     stages: files,
-    "all-nodes": bool(false, "simulate every node, not only created ones and those with the annotation kwok.x-k8s.io/node"),
+    "all-nodes": bool(
+      false,
+      "simulate every node, not only created ones and those with the annotation kwok.x-k8s.io/node",
+    ),
     v: verbosity,
   },
   settings: simulationOptions,
   async run(o) {
     setVerbosity(o.v);
     const stages = o.stages.flatMap(readStagesFile);
-    const transport = new HttpTransport(await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {}), {
-      userAgent: "kubun-simulation",
-    });
+    const transport = new HttpTransport(
+      await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {}),
+      {
+        userAgent: "kubun-simulation",
+      },
+    );
     let simulation: Simulation;
     try {
-      simulation = new Simulation({ transport, stages, allNodes: o["all-nodes"], ...settingsOf(simulationOptions, o) });
+      simulation = new Simulation({
+        transport,
+        stages,
+        allNodes: o["all-nodes"],
+        ...settingsOf(simulationOptions, o),
+      });
     } catch (error) {
       throw new UsageError((error as Error).message);
     }

@@ -31,7 +31,8 @@ export default command({
     const { dir } = located;
     const cluster = located.orphan ? undefined : dir.read();
     const unavailable = (message: string, problems: readonly Problem[]): number => {
-      if (values.output === "json") process.stdout.write(json({ ready: false, message, components: [], nodes: [], problems }));
+      if (values.output === "json")
+        process.stdout.write(json({ ready: false, message, components: [], nodes: [], problems }));
       else process.stderr.write(`${message}\n${renderProblems(problems)}`);
       return 1;
     };
@@ -48,14 +49,21 @@ export default command({
       return unavailable(`${clusterTitle(dir)} is not running${advice}`, problems);
     }
     if (cluster.path !== undefined && !existsSync(join(cluster.path, "cluster.json")))
-      return unavailable(`${cluster.path} was moved while its cluster was running: run ${remedy("down")} and ${startRemedy()}`, []);
+      return unavailable(
+        `${cluster.path} was moved while its cluster was running: run ${remedy("down")} and ${startRemedy()}`,
+        [],
+      );
     const status = await checkRunningCluster(dir, cluster);
     if (!status)
       return unavailable(`${clusterTitle(dir)} is not ready`, [
         problem("NotResponding", String(cluster.pid)),
         ...checkDataDirFiles(dir, cluster),
       ]);
-    process.stdout.write(values.output === "json" ? json({ name: cluster.name, ...status }) : renderStatus(status, cluster));
+    process.stdout.write(
+      values.output === "json"
+        ? json({ name: cluster.name, ...status })
+        : renderStatus(status, cluster),
+    );
     return status.ready ? 0 : 1;
   },
 });

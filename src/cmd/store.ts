@@ -32,7 +32,12 @@ export default command({
     const settings = await readSettings(flagValues, given, process.env);
     const { values } = settings;
     const warnings = [...settings.warnings];
-    const { store: options, clientListenUrls, httpListenUrls, tls } = await buildEtcdConfig(settings, warnings);
+    const {
+      store: options,
+      clientListenUrls,
+      httpListenUrls,
+      tls,
+    } = await buildEtcdConfig(settings, warnings);
     const hostsApiServer = envtestSharesProcess();
     setUpLog(values);
     const log = logger("etcd");
@@ -50,20 +55,29 @@ export default command({
     }
     const servers: { stop(): Promise<void> }[] = [];
     try {
-      for (const { address, secure } of httpListenUrls) servers.push(serveHealth(store, address, secure ? tls.server : undefined));
+      for (const { address, secure } of httpListenUrls)
+        servers.push(serveHealth(store, address, secure ? tls.server : undefined));
     } catch (error) {
       await store.stop();
-      throw new UsageError(`--listen-metrics-urls ${httpListenUrls.map((u) => u.url).join(",")}: ${(error as Error).message}`);
+      throw new UsageError(
+        `--listen-metrics-urls ${httpListenUrls.map((u) => u.url).join(",")}: ${(error as Error).message}`,
+      );
     }
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => end(undefined));
-    const stopHosting = hostsApiServer ? (await import("./hosted-apiserver.ts")).hostApiServer(store) : undefined;
+    const stopHosting = hostsApiServer
+      ? (await import("./hosted-apiserver.ts")).hostApiServer(store)
+      : undefined;
     const leaderWarningTimer = setTimeout(
       () => log.warn("Waiting for the etcd cluster to elect a leader", { name: options.name }),
       LEADER_WARNING_DELAY,
     );
     if (await Promise.race([store.joined, ended.then(() => false)])) {
       const insecureField = clientListenUrls.some((u) => u.secure) ? {} : { insecure: true };
-      log.info("Ready to serve client requests", { name: options.name, urls: store.urls.join(","), ...insecureField });
+      log.info("Ready to serve client requests", {
+        name: options.name,
+        urls: store.urls.join(","),
+        ...insecureField,
+      });
       sdNotify("READY=1");
     }
     clearTimeout(leaderWarningTimer);
@@ -79,16 +93,33 @@ export default command({
 const LEADER_WARNING_DELAY = 5000;
 
 /** Error codes for an unusable directory. */
-const directoryErrors = new Set(["ENOTDIR", "EEXIST", "EACCES", "EPERM", "EROFS", "ENAMETOOLONG", "ELOOP"]);
+const directoryErrors = new Set([
+  "ENOTDIR",
+  "EEXIST",
+  "EACCES",
+  "EPERM",
+  "EROFS",
+  "ENAMETOOLONG",
+  "ELOOP",
+]);
 
 /** Converts a startup error to a UsageError if a flag caused it. */
-function toStartupError(error: unknown, { dataDir, walDir }: { dataDir: string; walDir?: string }): unknown {
-  const { message, name, code, path } = error as { message: string; name: string; code?: string; path?: string };
+function toStartupError(
+  error: unknown,
+  { dataDir, walDir }: { dataDir: string; walDir?: string },
+): unknown {
+  const { message, name, code, path } = error as {
+    message: string;
+    name: string;
+    code?: string;
+    path?: string;
+  };
   if (code && path && directoryErrors.has(code)) {
     if (walDir && path.startsWith(walDir)) return new UsageError(`--wal-dir: ${message}`);
     if (path.startsWith(dataDir)) return new UsageError(`--data-dir: ${message}`);
   }
-  if (name === "ListenError") return new UsageError(`--listen-${(error as ListenError).role}-urls: ${message}`);
+  if (name === "ListenError")
+    return new UsageError(`--listen-${(error as ListenError).role}-urls: ${message}`);
   if (name === "BootstrapError") return new Error(message);
   if (name === "DirectoryLocked") return new UsageError(`--data-dir: ${message}`);
   return error;

@@ -1,4 +1,5 @@
-// Defines the command of a subprocess of `up`. The subprocess reads its settings from the data directory and reports progress on stdout.
+// Defines the command of a subprocess of `up`. The subprocess reads its settings from the data
+// directory and reports progress on stdout.
 
 import { isUnavailable } from "../client/external-etcd.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
@@ -31,7 +32,9 @@ export interface RunningSubprocess {
   /** The API server URL, reported to `up` with the kubeconfig path. */
   server: string;
   kubeconfig?: string;
-  /** The component statuses, so that `status` can list them while the subprocess does not respond. */
+  /**
+   * The component statuses, so that `status` can list them while the subprocess does not respond.
+   */
   componentStatuses?: ComponentStatus[];
   /** Resolves on a fatal error. The subprocess then stops and exits with code 1. */
   fatalError?: Promise<unknown>;
@@ -48,7 +51,13 @@ export interface SubprocessOptions {
   start(context: SubprocessContext): Promise<RunningSubprocess>;
 }
 
-export const subprocessCommand = ({ name, summary, index: [defaultIndex, indexHelp, range], argument, start }: SubprocessOptions) =>
+export const subprocessCommand = ({
+  name,
+  summary,
+  index: [defaultIndex, indexHelp, range],
+  argument,
+  start,
+}: SubprocessOptions) =>
   command({
     name,
     summary,
@@ -69,7 +78,8 @@ export const subprocessCommand = ({ name, summary, index: [defaultIndex, indexHe
       deferJitUntilReady();
       logInSystemTimeZone();
       await startFetchThread();
-      // Both the terminal and `up` may send a signal, and the second must not interrupt the shutdown.
+      // Both the terminal and `up` may send a signal, and the second must not interrupt the
+      // shutdown.
       const shutdownRequested = new Promise<void>((done) => {
         for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => done());
       });
@@ -80,10 +90,22 @@ export const subprocessCommand = ({ name, summary, index: [defaultIndex, indexHe
         setTargetCluster(dir);
         const cluster = dir.readActive();
         if (!cluster) throw new UsageError(`no cluster in ${dir.path}`);
-        const running = await start({ dir, cluster, index: values.index, args, progress, shutdownRequested }).finally(unwatch);
+        const running = await start({
+          dir,
+          cluster,
+          index: values.index,
+          args,
+          progress,
+          shutdownRequested,
+        }).finally(unwatch);
         markReady();
         armWatchdog();
-        progress.send({ type: "ready", server: running.server, kubeconfig: running.kubeconfig ?? "", rows: running.componentStatuses });
+        progress.send({
+          type: "ready",
+          server: running.server,
+          kubeconfig: running.kubeconfig ?? "",
+          rows: running.componentStatuses,
+        });
         const code = await Promise.race([
           shutdownRequested.then(() => 0),
           running.fatalError?.then(() => 1) ?? new Promise<never>(() => {}),
@@ -92,7 +114,12 @@ export const subprocessCommand = ({ name, summary, index: [defaultIndex, indexHe
         return code;
       } catch (e) {
         const message = e instanceof Error ? e.message : String(e);
-        progress.send({ type: "failed", message, usage: e instanceof UsageError, again: isUnavailable(e) });
+        progress.send({
+          type: "failed",
+          message,
+          usage: e instanceof UsageError,
+          again: isUnavailable(e),
+        });
         throw e;
       }
     },

@@ -6,9 +6,20 @@ import { UsageError } from "./model/flags.ts";
 import { aliases } from "./names.ts";
 import { commands } from "./table.ts";
 
-/** Commands of kind, k3d, minikube, k3s and docker, keyed by the equivalent command line to suggest. */
+/**
+ * Commands of kind, k3d, minikube, k3s and docker, keyed by the equivalent command line to suggest.
+ */
 const equivalents: Readonly<Record<string, readonly string[]>> = {
-  "kubun up --name NAME": ["start", "create", "init", "run", "server", "cluster create", "cluster start", "compose up"],
+  "kubun up --name NAME": [
+    "start",
+    "create",
+    "init",
+    "run",
+    "server",
+    "cluster create",
+    "cluster start",
+    "compose up",
+  ],
   "kubun up --nodes N": ["node add", "node create"],
   "kubun down": ["stop", "kill", "cluster stop", "compose down"],
   "kubun down --purge": ["delete", "destroy", "reset", "rm", "cluster delete"],
@@ -31,9 +42,13 @@ const equivalents: Readonly<Record<string, readonly string[]>> = {
   "kubectl get pods": ["get pods"],
 };
 
-/** Looks up the first two words, or else the first word, in `equivalents`, and returns the command line to suggest. */
+/**
+ * Looks up the first two words, or else the first word, in `equivalents`, and returns the command
+ * line to suggest.
+ */
 function equivalentOf(words: readonly string[]): string | undefined {
-  const find = (typed: string | undefined) => Object.keys(equivalents).find((line) => equivalents[line]!.includes(typed ?? ""));
+  const find = (typed: string | undefined) =>
+    Object.keys(equivalents).find((line) => equivalents[line]!.includes(typed ?? ""));
   return find(words.slice(0, 2).join(" ")) ?? find(words[0]);
 }
 
@@ -43,10 +58,17 @@ function equivalentOf(words: readonly string[]): string | undefined {
  */
 export function unknownCommand(group: readonly string[], rest: readonly string[]): UsageError {
   const prefix = group.map((word) => `${word} `).join("");
-  const names = commands.filter((c) => c.name.startsWith(prefix)).map((c) => c.name.slice(prefix.length).split(" ")[0]!);
-  const near = closestMatch(rest[0]!, group.length > 0 ? names : [...names, ...Object.keys(aliases)]);
+  const names = commands
+    .filter((c) => c.name.startsWith(prefix))
+    .map((c) => c.name.slice(prefix.length).split(" ")[0]!);
+  const near = closestMatch(
+    rest[0]!,
+    group.length > 0 ? names : [...names, ...Object.keys(aliases)],
+  );
   const suggestion = equivalentOf([...group, ...rest]) ?? (near && displayName(prefix + near));
   const hint = suggestion ? `did you mean '${suggestion}'? ` : "";
   const list = `'kubun help ${displayName(prefix).trim() || "--all"}' lists the commands`;
-  return new UsageError(`unknown command ${JSON.stringify(displayName(prefix) + rest[0])}; ${hint}${list}`);
+  return new UsageError(
+    `unknown command ${JSON.stringify(displayName(prefix) + rest[0])}; ${hint}${list}`,
+  );
 }

@@ -8,7 +8,10 @@ const isUp = ({ name }: CommandEntry) => name === "up";
 
 interface Group {
   readonly title: string;
-  /** The title in the short help. A group without a label is internal, and is hidden from the short help and shell completion. */
+  /**
+   * The title in the short help. A group without a label is internal, and is hidden from the short
+   * help and shell completion.
+   */
   readonly label?: string;
   readonly rows: readonly CommandEntry[];
 }
@@ -125,7 +128,8 @@ export const commandGroups: readonly Group[] = [
       {
         name: "rotate",
         needsBun: true,
-        summary: "Replaces a cluster's CAs, service account key and encryption key on all its machines",
+        summary:
+          "Replaces a cluster's CAs, service account key and encryption key on all its machines",
         load: async () => (await import("./rotate.ts")).default,
       },
       {
@@ -189,7 +193,8 @@ export const commandGroups: readonly Group[] = [
       {
         name: "leave",
         needsBun: true,
-        summary: "Takes this machine out of the cluster that it joined, and deletes its node's data",
+        summary:
+          "Takes this machine out of the cluster that it joined, and deletes its node's data",
         load: async () => (await import("./leave.ts")).default,
       },
       {
@@ -206,7 +211,8 @@ export const commandGroups: readonly Group[] = [
       },
       {
         name: "machines recover",
-        summary: "Makes this machine the only control plane machine, after etcd has lost its quorum for good",
+        summary:
+          "Makes this machine the only control plane machine, after etcd has lost its quorum for good",
         load: async () => (await import("./machines/recover.ts")).default,
       },
     ],
@@ -381,7 +387,8 @@ export const commandGroups: readonly Group[] = [
       },
       {
         name: "store repair",
-        summary: "Keeps what is readable of a damaged etcd log or snapshot, beside a copy of the original",
+        summary:
+          "Keeps what is readable of a damaged etcd log or snapshot, beside a copy of the original",
         load: async () => (await import("./snapshot/repair.ts")).default,
       },
       {

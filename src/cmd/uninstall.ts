@@ -40,11 +40,16 @@ async function removeData(root: string, name: string): Promise<string[]> {
     const cluster = dir.read();
     if (cluster) {
       process.stdout.write(`deleting the ${cluster.worker ? "node" : "cluster"} in ${dir.path}\n`);
-      if (cluster.worker && root === "") leftovers.push(...(await (await import("../cluster/join/leave.ts")).tryDeregister(dir)));
+      if (cluster.worker && root === "")
+        leftovers.push(...(await (await import("../cluster/join/leave.ts")).tryDeregister(dir)));
       const backups = readBackupRecord(dir);
       if (backups?.lastSuccess) leftovers.push(`the scheduled backups in ${backups.to} were kept`);
       leftovers.push(...(await removeFromKubeconfigs(dir)));
-      leftovers.push(...(await dir.purge()).map((file) => `${dir.file(file)} does not belong to the cluster and was kept`));
+      leftovers.push(
+        ...(await dir.purge()).map(
+          (file) => `${dir.file(file)} does not belong to the cluster and was kept`,
+        ),
+      );
     }
     removeDirIfEmpty(underRoot(root, workingDirOf(name)));
   } else await removeTree(underRoot(root, workingDirOf(name)));
@@ -64,7 +69,11 @@ async function cleanUp({ name, load }: Service, withData: boolean): Promise<void
   const found = withConfigFlag(await load());
   if (!found.flags.cleanup) return;
   const file = settingsFileOf(name);
-  const words = [...(existsSync(file) ? [`--config=${file}`] : []), "--cleanup", ...(withData && found.flags.purge ? ["--purge"] : [])];
+  const words = [
+    ...(existsSync(file) ? [`--config=${file}`] : []),
+    "--cleanup",
+    ...(withData && found.flags.purge ? ["--purge"] : []),
+  ];
   const { values, args, given } = await mergeConfigFile(found, parseFlags(found, words));
   await found.run(values, args, given);
 }
@@ -77,9 +86,16 @@ function removeUnit(root: string, init: InitSystem, name: string): void {
 
 function removeProgram(root: string): void {
   const link = underRoot(root, PATH_SYMLINK);
-  if (lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink() && readlinkSync(link) === INSTALLED_EXECUTABLE) rmSync(link);
-  for (const suffix of ["", ".previous", ".next"]) rmSync(underRoot(root, `${INSTALLED_EXECUTABLE}${suffix}`), { force: true });
-  removeDirIfEmpty(underRoot(root, INSTALLED_EXECUTABLE.slice(0, INSTALLED_EXECUTABLE.lastIndexOf("/"))));
+  if (
+    lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink() &&
+    readlinkSync(link) === INSTALLED_EXECUTABLE
+  )
+    rmSync(link);
+  for (const suffix of ["", ".previous", ".next"])
+    rmSync(underRoot(root, `${INSTALLED_EXECUTABLE}${suffix}`), { force: true });
+  removeDirIfEmpty(
+    underRoot(root, INSTALLED_EXECUTABLE.slice(0, INSTALLED_EXECUTABLE.lastIndexOf("/"))),
+  );
 }
 
 export default command({
@@ -88,7 +104,10 @@ export default command({
   usage: "[COMMAND...]",
   examples: [
     ["kubun uninstall", "Remove everything, including the cluster and its data"],
-    ["kubun uninstall --keep-data", "Keep the data, so that a later 'kubun install' resumes the same cluster"],
+    [
+      "kubun uninstall --keep-data",
+      "Keep the data, so that a later 'kubun install' resumes the same cluster",
+    ],
     ["kubun uninstall etcd", "Remove a single component"],
   ],
   flags: {
@@ -104,7 +123,10 @@ export default command({
     const init = o.init === "auto" ? detectInitSystem() : initSystems[o.init];
     const found = findInstalledServices(services, root, init.unitFile);
     const installedNames = found.map(({ name }) => name);
-    const isRequested = (name: string) => args.map(shortName).includes(name) || args.join(" ") === name || args.includes(unitNameOf(name));
+    const isRequested = (name: string) =>
+      args.map(shortName).includes(name) ||
+      args.join(" ") === name ||
+      args.includes(unitNameOf(name));
     const names = args.length === 0 ? installedNames : installedNames.filter(isRequested);
     if (args.length > 0 && names.length === 0)
       throw new UsageError(
@@ -112,14 +134,19 @@ export default command({
       );
     if (root === "" && !o["keep-data"])
       for (const name of names)
-        if (commandsWithDataDir.includes(name)) await checkDataCanBeDeleted(new DataDir(await installedDataDir(root, name)));
+        if (commandsWithDataDir.includes(name))
+          await checkDataCanBeDeleted(new DataDir(await installedDataDir(root, name)));
     const progress = new Checklist();
     const leftovers: string[] = [];
     for (const name of names)
       await progress.run(unitNameOf(name), async () => {
         if (root === "") {
           init.stop(unitNameOf(name));
-          if (commandsWithDataDir.includes(name)) await takeDown(new DataDir(await installedDataDir(root, name)), interactiveStopOptions());
+          if (commandsWithDataDir.includes(name))
+            await takeDown(
+              new DataDir(await installedDataDir(root, name)),
+              interactiveStopOptions(),
+            );
           else await cleanUp(found.find((service) => service.name === name)!, !o["keep-data"]);
         }
         removeUnit(root, init, name);
@@ -132,6 +159,10 @@ export default command({
     if (names.length === installedNames.length) removeProgram(root);
     removeDirIfEmpty(underRoot(root, SETTINGS_DIR));
     for (const line of leftovers) process.stdout.write(`${line}\n`);
-    process.stdout.write(names.length > 0 ? `uninstalled: ${names.map(unitNameOf).join(", ")}\n` : "nothing is installed\n");
+    process.stdout.write(
+      names.length > 0
+        ? `uninstalled: ${names.map(unitNameOf).join(", ")}\n`
+        : "nothing is installed\n",
+    );
   },
 });

@@ -12,7 +12,8 @@ import { withEnvironmentVersion, withName, withSpecValues } from "./up/request.t
 export default command({
   name: "up",
   summary: "Starts a cluster on this machine",
-  description: "KUBUN_KUBERNETES_VERSION chooses the version of a new cluster, unless a flag or a ClusterSpec does.",
+  description:
+    "KUBUN_KUBERNETES_VERSION chooses the version of a new cluster, unless a flag or a ClusterSpec does.",
   suggestions: {
     "-d": "--detach",
     "--wait": "--detach",
@@ -45,8 +46,14 @@ export default command({
   examples: [
     ["kubun up --name dev --detach", "Start the cluster dev with one node in the background"],
     ["kubun up --name dev --detach --nodes 3 --network calico", "Start three nodes with Calico"],
-    ["kubun up --name dev --detach --kubernetes-version 1.36", "Create the cluster dev with Kubernetes 1.36, or upgrade it from 1.35"],
-    ["kubun up --name dev --detach --config cluster.yaml", "Start the cluster that a ClusterSpec describes; 'kubun config' prints one"],
+    [
+      "kubun up --name dev --detach --kubernetes-version 1.36",
+      "Create the cluster dev with Kubernetes 1.36, or upgrade it from 1.35",
+    ],
+    [
+      "kubun up --name dev --detach --config cluster.yaml",
+      "Start the cluster that a ClusterSpec describes; 'kubun config' prints one",
+    ],
     [
       "kubun up --name sim --control-plane-only --simulated-nodes 100",
       "Run only the control plane and simulated nodes, in the foreground and without root",
@@ -66,14 +73,28 @@ export default command({
   settings: specSettings,
   async run(values, _args, given) {
     setVerbosity(values.v);
-    if (values["detached-child"]) return runDetached("up", values["data-dir"], values.v, values.preload);
+    if (values["detached-child"])
+      return runDetached("up", values["data-dir"], values.v, values.preload);
     // The detached process would keep the preflight checks and their 40 modules in memory.
-    const [{ up }, { reporter }] = await Promise.all([import("../cluster/lifecycle/up.ts"), import("./up/report.ts")]);
+    const [{ up }, { reporter }] = await Promise.all([
+      import("../cluster/lifecycle/up.ts"),
+      import("./up/report.ts"),
+    ]);
     return withSpecValues({ values, given }, (request) => {
-      const { dir, name } = clusterToStart({ name: request.name, "data-dir": given.has("data-dir") ? values["data-dir"] : undefined });
-      const kubeconfig = given.has("kubeconfig") ? resolve(values.kubeconfig || dir.file("admin.kubeconfig")) : undefined;
+      const { dir, name } = clusterToStart({
+        name: request.name,
+        "data-dir": given.has("data-dir") ? values["data-dir"] : undefined,
+      });
+      const kubeconfig = given.has("kubeconfig")
+        ? resolve(values.kubeconfig || dir.file("admin.kubeconfig"))
+        : undefined;
       const named = withName(dir.read() ? request : withEnvironmentVersion(request), name);
-      return up(dir, named, { detach: values.detach, verbosity: values.v, owner: values.owner, kubeconfig }, reporter);
+      return up(
+        dir,
+        named,
+        { detach: values.detach, verbosity: values.v, owner: values.owner, kubeconfig },
+        reporter,
+      );
     });
   },
   adjustServiceFlags: async (texts) => (await import("./up/service.ts")).flagsForService(texts),

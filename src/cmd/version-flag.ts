@@ -1,5 +1,11 @@
 // The output of `--version` and `version`.
-import { DEFAULT_VERSION, type KubernetesVersion, kubernetesVersions, releaseOf, versionInfo } from "../api/version.ts";
+import {
+  DEFAULT_VERSION,
+  type KubernetesVersion,
+  kubernetesVersions,
+  releaseOf,
+  versionInfo,
+} from "../api/version.ts";
 import { isDeno, runtime } from "../platform/runtime/runtime.ts";
 import { VERSION } from "../platform/version.ts";
 import { VERSION as etcd } from "../store/model/version.ts";
@@ -20,7 +26,10 @@ export const versionFlag: Flag<string> = {
 };
 
 /** Prints a line such as "Kubernetes v1.35.12", which installers read. */
-export function printKubernetesVersion(kind: string, version: KubernetesVersion = DEFAULT_VERSION): void {
+export function printKubernetesVersion(
+  kind: string,
+  version: KubernetesVersion = DEFAULT_VERSION,
+): void {
   const { major, minor, gitVersion, platform } = versionInfo(version);
   const raw = `version.Info{Major:"${major}", Minor:"${minor}", GitVersion:"${gitVersion}-${VERSION}", Platform:"${platform}"}`;
   process.stdout.write(kind === "raw" ? `${raw}\n` : `Kubernetes ${releaseOf(version)}\n`);

@@ -16,6 +16,8 @@ export default command({
   async run({ output }) {
     const all = { ...versions(), commit: ownCommit() };
     const lines = Object.entries(all).map(([name, version]) => `${name} ${version}\n`);
-    process.stdout.write(output === "json" ? `${JSON.stringify(all, null, 2)}\n` : lines.join("") + NOTE);
+    process.stdout.write(
+      output === "json" ? `${JSON.stringify(all, null, 2)}\n` : lines.join("") + NOTE,
+    );
   },
 });

@@ -1,4 +1,5 @@
-// Drives the console in Chromium with the keyboard. Tests that need a whole cluster are in test/e2e/console.test.ts.
+// Drives the console in Chromium with the keyboard. Tests that need a whole cluster are in
+// test/e2e/console.test.ts.
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -19,16 +20,30 @@ let s: TestApiServer;
 let shipped: ConsoleCommand;
 let kubelet: AsyncDisposable;
 const startCommand = async (): Promise<ConsoleCommand> =>
-  startConsoleCommand([executable, "console", `--kubeconfig=${await s.kubeconfigFor("ann", "system:masters")}`]);
+  startConsoleCommand([
+    executable,
+    "console",
+    `--kubeconfig=${await s.kubeconfigFor("ann", "system:masters")}`,
+  ]);
 
 beforeAll(async () => {
   s = await startApiServer({
-    // The API server has no controllers, so that tests can write statuses. The page is the one built into the executable.
+    // The API server has no controllers, so that tests can write statuses. The page is the one
+    // built into the executable.
     async console({ target }) {
       // The command asks this server for the cluster's facts.
-      if (target === CLUSTER_INFO_PATH) return { status: 200, headers: { "content-type": "application/json" }, body: '{"name": "dev"}' };
-      const response = await fetch(new URL(target, shipped.signInUrl), { headers: { "accept-encoding": "identity" } });
-      const headers = Object.fromEntries([...response.headers].filter(([name]) => /^content-(type|security-policy)$/.test(name)));
+      if (target === CLUSTER_INFO_PATH)
+        return {
+          status: 200,
+          headers: { "content-type": "application/json" },
+          body: '{"name": "dev"}',
+        };
+      const response = await fetch(new URL(target, shipped.signInUrl), {
+        headers: { "accept-encoding": "identity" },
+      });
+      const headers = Object.fromEntries(
+        [...response.headers].filter(([name]) => /^content-(type|security-policy)$/.test(name)),
+      );
       return { status: response.status, headers, body: await response.bytes() };
     },
     history: { dir: historyDir, maxBytes: 2 ** 24 },
@@ -51,7 +66,10 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
   let page: BrowserPage;
   let user: User;
   beforeAll(async () => {
-    page = await openPage(`${s.server}/console/`, ["--ignore-certificate-errors", "--window-size=1280,800"]);
+    page = await openPage(`${s.server}/console/`, [
+      "--ignore-certificate-errors",
+      "--window-size=1280,800",
+    ]);
     user = userOf(page);
   });
   afterAll(async () => {
@@ -71,7 +89,9 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
       const from = texts.currentNode.data.indexOf(${JSON.stringify(text)});
       getSelection().setBaseAndExtent(texts.currentNode, from, texts.currentNode, from + ${text.length});
     }`);
-    await page.evaluate("new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))");
+    await page.evaluate(
+      "new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))",
+    );
   };
   const go = (hash: string) => user.navigate(hash);
   const hashIs = (hash: string) => page.until(`location.hash === ${JSON.stringify(hash)}`);
@@ -81,7 +101,8 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     if (code !== 201) throw new Error(body.message);
     return body;
   };
-  const setStatus = (path: string, status: object) => s.call("PATCH", `${path}/status`, { status }, "application/merge-patch+json");
+  const setStatus = (path: string, status: object) =>
+    s.call("PATCH", `${path}/status`, { status }, "application/merge-patch+json");
   const containers = [{ name: "c", image: "app:1" }];
 
   test("a user without a stored token signs in by entering one", async () => {
@@ -91,7 +112,9 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
       ["wrong", "The token is not valid"],
       ["ann-1", "Overview"],
     ] as const) {
-      await page.evaluate("document.querySelector('#token').focus(); document.querySelector('#token').select()");
+      await page.evaluate(
+        "document.querySelector('#token').focus(); document.querySelector('#token').select()",
+      );
       await type(token);
       await press("Enter");
       await shows(then);
@@ -112,13 +135,18 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
             served: true,
             storage: true,
             additionalPrinterColumns: [{ name: "Color", type: "string", jsonPath: ".color" }],
-            schema: { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } },
+            schema: {
+              openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true },
+            },
           },
         ],
       },
     });
     const marks = "/apis/example.com/v1/namespaces/default/marks";
-    await untilTrue(async () => (await s.call("POST", marks, { metadata: { name: "first" }, color: "red" })).code === 201);
+    await untilTrue(
+      async () =>
+        (await s.call("POST", marks, { metadata: { name: "first" }, color: "red" })).code === 201,
+    );
     await page.evaluate("window.isOld = true; location.reload()");
     await page.until("!window.isOld && document.body.innerText.includes('Nodes\\n1')");
     await press(":");
@@ -189,7 +217,9 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await shows("The dry run succeeded.");
     await user.click("Create");
     await page.until("location.hash === '#/configmaps/default/made'");
-    expect((await s.call("GET", "/api/v1/namespaces/default/configmaps/made")).body.data).toEqual({ a: "b" });
+    expect((await s.call("GET", "/api/v1/namespaces/default/configmaps/made")).body.data).toEqual({
+      a: "b",
+    });
   });
 
   test("a CRD and a List of its objects are created together, and a second attempt creates only what failed", async () => {
@@ -225,12 +255,25 @@ items:
 
   test("a summary shows boolean fields, and omits empty sections", async () => {
     const spec = { policyTypes: ["Ingress"], podSelector: {} };
-    await s.call("POST", "/apis/networking.k8s.io/v1/namespaces/kube-public/networkpolicies", { metadata: { name: "bare" }, spec });
+    await s.call("POST", "/apis/networking.k8s.io/v1/namespaces/kube-public/networkpolicies", {
+      metadata: { name: "bare" },
+      spec,
+    });
     await go("#/networkpolicies.networking.k8s.io/kube-public/bare");
     await shows("Created");
-    expect(await page.evaluate("[...document.querySelectorAll('.summary h2')].map((h) => h.textContent)")).not.toContain("Spec");
-    const nonRootSpec = { securityContext: { runAsNonRoot: true }, containers: [{ name: "c", image: "i" }] };
-    await s.call("POST", "/api/v1/namespaces/default/pods", { metadata: { name: "careful" }, spec: nonRootSpec });
+    expect(
+      await page.evaluate(
+        "[...document.querySelectorAll('.summary h2')].map((h) => h.textContent)",
+      ),
+    ).not.toContain("Spec");
+    const nonRootSpec = {
+      securityContext: { runAsNonRoot: true },
+      containers: [{ name: "c", image: "i" }],
+    };
+    await s.call("POST", "/api/v1/namespaces/default/pods", {
+      metadata: { name: "careful" },
+      spec: nonRootSpec,
+    });
     await go("#/pods/default/careful");
     await shows("runAsNonRoot=true");
     await s.call("DELETE", "/api/v1/namespaces/default/pods/careful");
@@ -254,7 +297,12 @@ items:
   test("the timeline leads to the diffs of an object that was deleted", async () => {
     const path = "/api/v1/namespaces/default/configmaps";
     await create(path, { metadata: { name: "weather" }, data: { sky: "blue" } });
-    await s.call("PATCH", `${path}/weather`, { data: { sky: "gray" } }, "application/merge-patch+json");
+    await s.call(
+      "PATCH",
+      `${path}/weather`,
+      { data: { sky: "gray" } },
+      "application/merge-patch+json",
+    );
     await s.call("DELETE", `${path}/weather`);
     await go("#/history");
     await shows("data.sky");
@@ -288,7 +336,11 @@ items:
     await shows("Scheduled on n.");
     await go("#/reachability");
     await page.until("document.querySelector('[name=from]')");
-    for (const [name, value] of Object.entries({ from: "default/p", to: "192.0.2.1", port: "443" })) {
+    for (const [name, value] of Object.entries({
+      from: "default/p",
+      to: "192.0.2.1",
+      port: "443",
+    })) {
       await page.evaluate(`document.querySelector('[name=${name}]').focus()`);
       await type(value);
     }
@@ -302,16 +354,30 @@ items:
   test("a user with limited permissions sees what is forbidden", async () => {
     await s.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", {
       metadata: { name: "bob" },
-      roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "system:node-proxier" },
+      roleRef: {
+        apiGroup: "rbac.authorization.k8s.io",
+        kind: "ClusterRole",
+        name: "system:node-proxier",
+      },
       subjects: [{ apiGroup: "rbac.authorization.k8s.io", kind: "User", name: "bob" }],
     });
-    await page.evaluate("sessionStorage.setItem('kubun-token', 'bob-1'); location.hash = '#/'; location.reload()");
+    await page.evaluate(
+      "sessionStorage.setItem('kubun-token', 'bob-1'); location.hash = '#/'; location.reload()",
+    );
     await shows('User "bob" cannot list resource "pods"');
     await shows("Nodes\n1");
     await go("#/nodes/-/n");
-    const disabledReasons = ["You may not patch nodes.", "You may not create pods/eviction.", "You may not delete nodes."];
-    await page.until(`[...document.querySelectorAll("button:disabled")].map((b) => b.title).join() === "${disabledReasons}"`);
-    await page.evaluate("sessionStorage.setItem('kubun-token', 'ann-1'); location.hash = '#/'; location.reload()");
+    const disabledReasons = [
+      "You may not patch nodes.",
+      "You may not create pods/eviction.",
+      "You may not delete nodes.",
+    ];
+    await page.until(
+      `[...document.querySelectorAll("button:disabled")].map((b) => b.title).join() === "${disabledReasons}"`,
+    );
+    await page.evaluate(
+      "sessionStorage.setItem('kubun-token', 'ann-1'); location.hash = '#/'; location.reload()",
+    );
     await shows("Pods\n1");
   });
 
@@ -327,7 +393,12 @@ items:
       "Custom resources",
       "Other",
     ]);
-    await page.send("Emulation.setDeviceMetricsOverride", { width: 390, height: 844, deviceScaleFactor: 1, mobile: true });
+    await page.send("Emulation.setDeviceMetricsOverride", {
+      width: 390,
+      height: 844,
+      deviceScaleFactor: 1,
+      mobile: true,
+    });
     const isVisible = "document.querySelector('#sidebar').checkVisibility()";
     await page.until(`!${isVisible}`);
     await user.click("Menu");
@@ -336,7 +407,9 @@ items:
     await hashIs("#/marks.example.com?filter=blue");
     await page.until(`!${isVisible}`);
     await go("#/pods");
-    await page.until("document.querySelector('.rows .badge').getBoundingClientRect().right <= innerWidth");
+    await page.until(
+      "document.querySelector('.rows .badge').getBoundingClientRect().right <= innerWidth",
+    );
     await page.send("Emulation.clearDeviceMetricsOverride");
   });
 
@@ -378,21 +451,35 @@ items:
     await go("#/events");
     await shows(message);
     expect(
-      await page.evaluate<boolean>("(({ scrollWidth, clientWidth }) => scrollWidth <= clientWidth)(document.querySelector('td.message'))"),
+      await page.evaluate<boolean>(
+        "(({ scrollWidth, clientWidth }) => scrollWidth <= clientWidth)(document.querySelector('td.message'))",
+      ),
     ).toBe(true);
     await user.click("p");
     await hashIs("#/pods/default/p");
   });
 
   test("a pod that is Running between two crashes is not green, in the list or on its page", async () => {
-    const lastState = { terminated: { exitCode: 137, reason: "OOMKilled", finishedAt: new Date().toISOString() } };
-    const status = { name: "c", image: "x", imageID: "", ready: true, restartCount: 4, state: { running: {} }, lastState };
+    const lastState = {
+      terminated: { exitCode: 137, reason: "OOMKilled", finishedAt: new Date().toISOString() },
+    };
+    const status = {
+      name: "c",
+      image: "x",
+      imageID: "",
+      ready: true,
+      restartCount: 4,
+      state: { running: {} },
+      lastState,
+    };
     await setStatus("/api/v1/namespaces/default/pods/p", {
       phase: "Running",
       conditions: [{ type: "Ready", status: "True" }],
       containerStatuses: [status],
     });
-    await shows("Container c ran out of memory (OOMKilled, exit code 137) and was restarted 4 times");
+    await shows(
+      "Container c ran out of memory (OOMKilled, exit code 137) and was restarted 4 times",
+    );
     await shows("first\nsecond");
     expect(await page.evaluate<number>("document.querySelectorAll('main .good').length")).toBe(0);
     await go("#/pods");
@@ -401,7 +488,10 @@ items:
 
   test("a Secret's value is not in the page until it is revealed", async () => {
     const annotations = { "kubectl.kubernetes.io/last-applied-configuration": "pässword" };
-    await create("/api/v1/namespaces/default/secrets", { metadata: { name: "s", annotations }, stringData: { key: "pässword" } });
+    await create("/api/v1/namespaces/default/secrets", {
+      metadata: { name: "s", annotations },
+      stringData: { key: "pässword" },
+    });
     await go("#/secrets/default/s");
     await shows("Reveal");
     expect(await page.evaluate<string>("document.body.innerHTML")).not.toContain("pässword");
@@ -424,7 +514,11 @@ items:
 
   test("a Deployment is scaled, and cannot be restarted or rolled back until it is resumed", async () => {
     const labels = { app: "web" };
-    const spec = { paused: true, selector: { matchLabels: labels }, template: { metadata: { labels }, spec: { containers } } };
+    const spec = {
+      paused: true,
+      selector: { matchLabels: labels },
+      template: { metadata: { labels }, spec: { containers } },
+    };
     const path = "/apis/apps/v1/namespaces/default/deployments";
     await create(path, { metadata: { name: "web" }, spec });
     await go("#/deployments.apps/default/web");
@@ -433,9 +527,11 @@ items:
     await user.fill("dialog input", "0");
     await user.click("Scale");
     await shows("Scaled to 0 replicas.");
-    expect(await page.evaluate<string>(`[...document.querySelectorAll("button:disabled")].map((b) => b.textContent).join()`)).toBe(
-      "Restart,Roll back",
-    );
+    expect(
+      await page.evaluate<string>(
+        `[...document.querySelectorAll("button:disabled")].map((b) => b.textContent).join()`,
+      ),
+    ).toBe("Restart,Roll back");
     await user.clickAndConfirm("Resume");
     expect((await read(`${path}/web`)).spec).toMatchObject({ replicas: 0 });
     await user.click("Roll back");
@@ -444,11 +540,17 @@ items:
   });
 
   test("a CronJob is suspended, resumed and triggered as kubectl does it", async () => {
-    const jobTemplate = { metadata: { labels: { team: "a" } }, spec: { template: { spec: { restartPolicy: "Never", containers } } } };
+    const jobTemplate = {
+      metadata: { labels: { team: "a" } },
+      spec: { template: { spec: { restartPolicy: "Never", containers } } },
+    };
     // The longest name that a CronJob can have.
     const name = "c".repeat(52);
     const path = "/apis/batch/v1/namespaces/default";
-    const { metadata } = await create(`${path}/cronjobs`, { metadata: { name }, spec: { schedule: "@daily", jobTemplate } });
+    const { metadata } = await create(`${path}/cronjobs`, {
+      metadata: { name },
+      spec: { schedule: "@daily", jobTemplate },
+    });
     await go(`#/cronjobs.batch/default/${name}`);
     for (const [verb, suspend] of [
       ["Suspend", true],
@@ -465,19 +567,37 @@ items:
       ownerReferences: [{ kind: "CronJob", uid: metadata.uid, controller: true }],
     });
     await hashIs(`#/jobs.batch/default/${job.metadata.name}`);
-    // With the API's default policy for Jobs, it would wait for the garbage collector to orphan its pods.
+    // With the API's default policy for Jobs, it would wait for the garbage collector to orphan its
+    // pods.
     await user.clickAndConfirm("Delete");
     expect((await read(`${path}/jobs`)).items).toEqual([]);
   });
 
   test("a drain needs consent for unmanaged pods, and waits for a PodDisruptionBudget", async () => {
     await create("/api/v1/nodes", { metadata: { name: "old" } });
-    const [pods, budgets] = ["/api/v1/namespaces/default/pods", "/apis/policy/v1/namespaces/default/poddisruptionbudgets"];
+    const [pods, budgets] = [
+      "/api/v1/namespaces/default/pods",
+      "/apis/policy/v1/namespaces/default/poddisruptionbudgets",
+    ];
     const labels = { app: "guarded" };
-    await create(pods, { metadata: { name: "guarded", labels }, spec: { nodeName: "old", terminationGracePeriodSeconds: 0, containers } });
-    await setStatus(`${pods}/guarded`, { phase: "Running", conditions: [{ type: "Ready", status: "True" }] });
-    await create(budgets, { metadata: { name: "one" }, spec: { minAvailable: 1, selector: { matchLabels: labels } } });
-    await setStatus(`${budgets}/one`, { observedGeneration: 1, currentHealthy: 1, desiredHealthy: 1, expectedPods: 1 });
+    await create(pods, {
+      metadata: { name: "guarded", labels },
+      spec: { nodeName: "old", terminationGracePeriodSeconds: 0, containers },
+    });
+    await setStatus(`${pods}/guarded`, {
+      phase: "Running",
+      conditions: [{ type: "Ready", status: "True" }],
+    });
+    await create(budgets, {
+      metadata: { name: "one" },
+      spec: { minAvailable: 1, selector: { matchLabels: labels } },
+    });
+    await setStatus(`${budgets}/one`, {
+      observedGeneration: 1,
+      currentHealthy: 1,
+      desiredHealthy: 1,
+      expectedPods: 1,
+    });
     const isCordoned = async () => (await read("/api/v1/nodes/old")).spec.unschedulable === true;
     await go("#/nodes/-/old");
     await user.clickAndConfirm("Cordon");
@@ -500,10 +620,15 @@ items:
     await using local = await startCommand();
     const url = local.signInUrl;
     await page.send("Page.navigate", { url });
-    await page.until("location.protocol === 'http:' && document.querySelector('.user')?.textContent === 'ann'");
+    await page.until(
+      "location.protocol === 'http:' && document.querySelector('.user')?.textContent === 'ann'",
+    );
     expect(await page.evaluate<string>("location.hash")).toBe("#/");
     const many = Array.from({ length: 8 }, (_, i) => ({ name: `c${i}`, image: "x" }));
-    await create("/api/v1/namespaces/default/pods", { metadata: { name: "many" }, spec: { nodeName: "n", containers: many } });
+    await create("/api/v1/namespaces/default/pods", {
+      metadata: { name: "many" },
+      spec: { nodeName: "n", containers: many },
+    });
     await go("#/pods/default/many/logs");
     for (const { name } of many) await shows(`${name} second`);
     await user.fill("input[type=search]", "c7 fir");

@@ -1,12 +1,17 @@
 // The protocol between the page and the server of `kubun console`.
 
-/** POST exchanges the sign-in code, sent as a bearer token, for a session token. DELETE ends the session. */
+/**
+ * POST exchanges the sign-in code, sent as a bearer token, for a session token. DELETE ends the
+ * session.
+ */
 export const SESSION_PATH = "/console/session";
 
 /** The `reason` of the 401 for a request without a valid session. */
 export const NO_SESSION = "NoConsoleSession";
 
-/** Prefix of the WebSocket subprotocol that carries a bearer token, as the API server defines it. */
+/**
+ * Prefix of the WebSocket subprotocol that carries a bearer token, as the API server defines it.
+ */
 export const BEARER_PROTOCOL = "base64url.bearer.authorization.k8s.io.";
 
 /**
@@ -16,7 +21,9 @@ export const BEARER_PROTOCOL = "base64url.bearer.authorization.k8s.io.";
  */
 export const STREAM_PROTOCOL = "stream.console.kubun.dev";
 
-/** GET returns ClusterInfo. It needs no credentials, so that the sign-in page can name the cluster. */
+/**
+ * GET returns ClusterInfo. It needs no credentials, so that the sign-in page can name the cluster.
+ */
 export const CLUSTER_INFO_PATH = "/console/cluster.json";
 
 /** Cluster information that is not available from the Kubernetes API. */
@@ -26,14 +33,20 @@ export interface ClusterInfo {
   ingressPorts?: { http?: number; https?: number };
 }
 
-/** GET lists the port forwards, POST adds a ForwardRequest, and DELETE of FORWARDS_PATH/LOCAL-PORT stops one. */
+/**
+ * GET lists the port forwards, POST adds a ForwardRequest, and DELETE of FORWARDS_PATH/LOCAL-PORT
+ * stops one.
+ */
 export const FORWARDS_PATH = "/console/forwards";
 
 export interface ForwardRequest {
   namespace: string;
   pod: string;
   port: number;
-  /** The port to listen on at 127.0.0.1. Defaults to `defaultLocalPort(port)`, or to any free port if the default is in use. */
+  /**
+   * The port to listen on at 127.0.0.1. Defaults to `defaultLocalPort(port)`, or to any free port
+   * if the default is in use.
+   */
   localPort?: number | undefined;
 }
 

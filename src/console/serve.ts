@@ -1,4 +1,5 @@
-// The console's static files and the cluster's name. They hold no secret, so they need no authentication.
+// The console's static files and the cluster's name. They hold no secret, so they need no
+// authentication.
 
 import { promisify } from "node:util";
 import { brotliCompress, constants, gzip } from "node:zlib";
@@ -41,11 +42,17 @@ const headers = {
   "cross-origin-opener-policy": "same-origin",
 };
 
-/** The content encodings, best compression first. A higher Brotli quality would delay the first visitor. */
+/**
+ * The content encodings, best compression first. A higher Brotli quality would delay the first
+ * visitor.
+ */
 const encodings: Readonly<Record<string, (bytes: Uint8Array) => Promise<Uint8Array>>> = {
   br: (bytes) =>
     promisify(brotliCompress)(bytes, {
-      params: { [constants.BROTLI_PARAM_QUALITY]: 5, [constants.BROTLI_PARAM_SIZE_HINT]: bytes.length },
+      params: {
+        [constants.BROTLI_PARAM_QUALITY]: 5,
+        [constants.BROTLI_PARAM_SIZE_HINT]: bytes.length,
+      },
     }),
   gzip: promisify(gzip),
 };
@@ -59,7 +66,9 @@ let files: Promise<ReadonlyMap<string, CachedFile>> | undefined;
 
 async function load(): Promise<ReadonlyMap<string, CachedFile>> {
   const { consoleFiles } = await import("./files.ts");
-  return new Map((await consoleFiles()).map((file) => [file.path, { ...file, compressed: new Map() }]));
+  return new Map(
+    (await consoleFiles()).map((file) => [file.path, { ...file, compressed: new Map() }]),
+  );
 }
 
 function compress({ compressed, bytes }: CachedFile, encoding: string): Promise<Uint8Array> {
@@ -75,9 +84,17 @@ const text = (status: number, body: string): PageResponse => ({
 });
 
 /** Responds to a request for the page or one of its files. */
-export async function servePage(incoming: PageRequest, getClusterInfo: ClusterInfoProvider = () => ({})): Promise<PageResponse> {
-  if (incoming.method !== "GET" && incoming.method !== "HEAD") return { status: 405, headers: { ...headers, allow: "GET, HEAD" } };
-  if (!isBun) return text(501, "the console needs Bun, whose bundler makes its page: this apiserver runs on Deno\n");
+export async function servePage(
+  incoming: PageRequest,
+  getClusterInfo: ClusterInfoProvider = () => ({}),
+): Promise<PageResponse> {
+  if (incoming.method !== "GET" && incoming.method !== "HEAD")
+    return { status: 405, headers: { ...headers, allow: "GET, HEAD" } };
+  if (!isBun)
+    return text(
+      501,
+      "the console needs Bun, whose bundler makes its page: this apiserver runs on Deno\n",
+    );
   const [path = ""] = incoming.target.split("?");
   // The page's relative URLs need the trailing slash.
   if (path === "/console") return { status: 302, headers: { ...headers, location: "console/" } };
@@ -95,11 +112,22 @@ export async function servePage(incoming: PageRequest, getClusterInfo: ClusterIn
   if (!file) return text(404, "404 page not found\n");
   // The names of assets contain a hash of their contents, but the page's URL does not.
   const cacheControl = file.path ? "public, max-age=31536000, immutable" : "no-cache";
-  const common = { ...headers, etag: file.etag, "cache-control": cacheControl, vary: "accept-encoding" };
+  const common = {
+    ...headers,
+    etag: file.etag,
+    "cache-control": cacheControl,
+    vary: "accept-encoding",
+  };
   if (incoming.header("if-none-match") === file.etag) return { status: 304, headers: common };
-  const accepted = (incoming.header("accept-encoding") ?? "").split(",").map((one) => one.split(";")[0]!.trim());
+  const accepted = (incoming.header("accept-encoding") ?? "")
+    .split(",")
+    .map((one) => one.split(";")[0]!.trim());
   const encoding = Object.keys(encodings).find((name) => accepted.includes(name));
   return encoding
-    ? { status: 200, headers: { ...common, "content-type": file.type, "content-encoding": encoding }, body: await compress(file, encoding) }
+    ? {
+        status: 200,
+        headers: { ...common, "content-type": file.type, "content-encoding": encoding },
+        body: await compress(file, encoding),
+      }
     : { status: 200, headers: { ...common, "content-type": file.type }, body: file.bytes };
 }

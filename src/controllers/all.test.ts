@@ -5,10 +5,17 @@ import { join } from "node:path";
 const text = (file: string) => readFileSync(join(import.meta.dirname, file), "utf8");
 
 /** These controllers run only in some Kubernetes versions, so other clusters do not load them. */
-const loadedAlone = ["./certificates/pod-request-cleaner.ts", "./devicetainteviction/controller.ts", "./rootca/trust-bundle.ts"];
+const loadedAlone = [
+  "./certificates/pod-request-cleaner.ts",
+  "./devicetainteviction/controller.ts",
+  "./rootca/trust-bundle.ts",
+];
 
 test("all.ts imports every other controller in the table", () => {
-  const inTable = Array.from(text("table.ts").matchAll(/import\("([^"]+)"\)/g), ([, file]) => file!);
+  const inTable = Array.from(
+    text("table.ts").matchAll(/import\("([^"]+)"\)/g),
+    ([, file]) => file!,
+  );
   const together = Array.from(text("all.ts").matchAll(/^import "([^"]+)"/gm), ([, file]) => file!);
   expect([...together, ...loadedAlone].sort()).toEqual([...new Set(inTable)].sort());
 });

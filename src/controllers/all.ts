@@ -1,4 +1,5 @@
-// Imports every controller, for programs that run them all. Loading them together takes half as long as one by one.
+// Imports every controller, for programs that run them all. Loading them together takes half as
+// long as one by one.
 import "./attachdetach/controller.ts";
 import "./bootstrap/cleaner.ts";
 import "./bootstrap/signer.ts";

@@ -1,4 +1,5 @@
-// Controllers that create no pods converge despite stale caches, failed writes, lost responses, concurrent writers and restarts.
+// Controllers that create no pods converge despite stale caches, failed writes, lost responses,
+// concurrent writers and restarts.
 import { expect, test } from "bun:test";
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
@@ -41,12 +42,20 @@ interface Scenario {
   outputs: Collection[];
 }
 
-const fixture = <T extends KubeObject>(of: Collection<T>, object: T, ...before: (Partial<T> | undefined)[]): Fixture => ({
+const fixture = <T extends KubeObject>(
+  of: Collection<T>,
+  object: T,
+  ...before: (Partial<T> | undefined)[]
+): Fixture => ({
   of: of as Collection,
   object,
   before,
 });
-const meta = (name: string, overrides: KubeObject["metadata"] = {}) => ({ name, namespace: "default", ...overrides });
+const meta = (name: string, overrides: KubeObject["metadata"] = {}) => ({
+  name,
+  namespace: "default",
+  ...overrides,
+});
 
 const web = { labels: { app: "web" } };
 const ready = (status: "True" | "False") => ({
@@ -57,7 +66,11 @@ const ready = (status: "True" | "False") => ({
 const pod = (name: string, ...before: (Partial<core.Pod> | undefined)[]) =>
   fixture<core.Pod>(
     pods,
-    { metadata: meta(name, web), spec: { nodeName: "n1", containers: [{ name: "c" }] }, status: ready("True") },
+    {
+      metadata: meta(name, web),
+      spec: { nodeName: "n1", containers: [{ name: "c" }] },
+      status: ready("True"),
+    },
     ...before,
   );
 const unready: Partial<core.Pod> = { status: ready("False") };
@@ -65,7 +78,10 @@ const other: Partial<core.Pod> = { metadata: { labels: { app: "other" } } };
 const node = fixture<core.Node>(nodes, { metadata: { name: "n1" }, spec: {} });
 const service = fixture<core.Service>(
   services,
-  { metadata: meta("web"), spec: { clusterIP: "10.96.0.1", selector: web.labels, ports: [{ port: 80 }] } },
+  {
+    metadata: meta("web"),
+    spec: { clusterIP: "10.96.0.1", selector: web.labels, ports: [{ port: 80 }] },
+  },
   { spec: { clusterIP: "10.96.0.1", selector: { app: "other" }, ports: [{ port: 80 }] } },
 );
 const csi = { driver: "disk.example.com", volumeHandle: "v" };
@@ -74,16 +90,29 @@ const claimRef = { namespace: "default", name: "data" };
 const scenarios: Record<string, Scenario> = {
   "Endpoints and EndpointSlices": {
     controllers: ["endpoint", "endpointslice"],
-    parts: [node, service, pod("a", unready, other), pod("b", unready, undefined), pod("c", other, undefined)],
+    parts: [
+      node,
+      service,
+      pod("a", unready, other),
+      pod("b", unready, undefined),
+      pod("c", other, undefined),
+    ],
     outputs: [endpoints, endpointSlices] as Collection[],
   },
   "mirrored EndpointSlices": {
     controllers: ["endpointslicemirroring"],
     parts: [
-      fixture<core.Service>(services, { metadata: meta("db"), spec: { ports: [{ port: 1 }] } }, undefined),
+      fixture<core.Service>(
+        services,
+        { metadata: meta("db"), spec: { ports: [{ port: 1 }] } },
+        undefined,
+      ),
       fixture<core.Endpoints>(
         endpoints,
-        { metadata: meta("db"), subsets: [{ addresses: [{ ip: "10.1.1.1" }], ports: [{ port: 1, protocol: "TCP" }] }] },
+        {
+          metadata: meta("db"),
+          subsets: [{ addresses: [{ ip: "10.1.1.1" }], ports: [{ port: 1, protocol: "TCP" }] }],
+        },
         { subsets: [] },
         undefined,
       ),
@@ -121,12 +150,18 @@ const scenarios: Record<string, Scenario> = {
       }),
       fixture(
         clusterRoles,
-        { metadata: { name: "a", labels: { part: "yes" } }, rules: [{ verbs: ["get"], apiGroups: [""], resources: ["pods"] }] },
+        {
+          metadata: { name: "a", labels: { part: "yes" } },
+          rules: [{ verbs: ["get"], apiGroups: [""], resources: ["pods"] }],
+        },
         { rules: [] },
       ),
       fixture(
         clusterRoles,
-        { metadata: { name: "b", labels: { part: "yes" } }, rules: [{ verbs: ["get"], apiGroups: [""], resources: ["nodes"] }] },
+        {
+          metadata: { name: "b", labels: { part: "yes" } },
+          rules: [{ verbs: ["get"], apiGroups: [""], resources: ["nodes"] }],
+        },
         undefined,
       ),
     ],
@@ -146,7 +181,11 @@ const scenarios: Record<string, Scenario> = {
       }),
       fixture<core.PersistentVolumeClaim>(persistentVolumeClaims, {
         metadata: meta("data"),
-        spec: { accessModes: ["ReadWriteOnce"], storageClassName: "", resources: { requests: { storage: "1Gi" } } },
+        spec: {
+          accessModes: ["ReadWriteOnce"],
+          storageClassName: "",
+          resources: { requests: { storage: "1Gi" } },
+        },
       }),
     ],
     outputs: [persistentVolumes, persistentVolumeClaims] as Collection[],
@@ -154,10 +193,17 @@ const scenarios: Record<string, Scenario> = {
   "ResourceClaims of a pod": {
     controllers: ["resourceclaim-controller"],
     parts: [
-      fixture(resourceClaimTemplates, { metadata: meta("gpu"), spec: { spec: { devices: {} } } }, undefined),
+      fixture(
+        resourceClaimTemplates,
+        { metadata: meta("gpu"), spec: { spec: { devices: {} } } },
+        undefined,
+      ),
       fixture<core.Pod>(pods, {
         metadata: meta("a"),
-        spec: { containers: [{ name: "c" }], resourceClaims: [{ name: "one", resourceClaimTemplateName: "gpu" }] },
+        spec: {
+          containers: [{ name: "c" }],
+          resourceClaims: [{ name: "one", resourceClaimTemplateName: "gpu" }],
+        },
       }),
     ],
     outputs: [resourceClaims] as Collection[],
@@ -170,13 +216,20 @@ const scenarios: Record<string, Scenario> = {
         metadata: { name: "pv" },
         spec: { csi, claimRef, accessModes: ["ReadWriteOnce"] },
       }),
-      fixture<core.PersistentVolumeClaim>(persistentVolumeClaims, { metadata: meta("data"), spec: { volumeName: "pv" } }),
+      fixture<core.PersistentVolumeClaim>(persistentVolumeClaims, {
+        metadata: meta("data"),
+        spec: { volumeName: "pv" },
+      }),
       node,
       fixture<core.Pod>(
         pods,
         {
           metadata: meta("a"),
-          spec: { nodeName: "n1", containers: [], volumes: [{ name: "d", persistentVolumeClaim: { claimName: "data" } }] },
+          spec: {
+            nodeName: "n1",
+            containers: [],
+            volumes: [{ name: "d", persistentVolumeClaim: { claimName: "data" } }],
+          },
         },
         undefined,
       ),
@@ -188,12 +241,17 @@ const scenarios: Record<string, Scenario> = {
 
 /** Removes whatever depends on timing or order. */
 function normalize(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(normalize).sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
+  if (Array.isArray(value))
+    return value.map(normalize).sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
   if (typeof value !== "object" || value === null) return value;
   const { generateName, ...rest } = value as Record<string, unknown>;
-  const volatileFields = /^(uid|resourceVersion|creationTimestamp|lastTransitionTime|generation|observedGeneration|touched)$|trigger-time$/;
-  const kept = Object.entries(rest).filter(([key, v]) => !volatileFields.test(key) && v !== undefined && !(key === "name" && generateName));
-  const isEmpty = (v: unknown) => typeof v === "object" && v !== null && Object.keys(v).length === 0;
+  const volatileFields =
+    /^(uid|resourceVersion|creationTimestamp|lastTransitionTime|generation|observedGeneration|touched)$|trigger-time$/;
+  const kept = Object.entries(rest).filter(
+    ([key, v]) => !volatileFields.test(key) && v !== undefined && !(key === "name" && generateName),
+  );
+  const isEmpty = (v: unknown) =>
+    typeof v === "object" && v !== null && Object.keys(v).length === 0;
   return Object.fromEntries(
     kept
       .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -202,16 +260,27 @@ function normalize(value: unknown): unknown {
   );
 }
 
-const finalState = (cluster: Cluster, { outputs: look }: Scenario) => look.map((of) => normalize(cluster.list(of)));
+const finalState = (cluster: Cluster, { outputs: look }: Scenario) =>
+  look.map((of) => normalize(cluster.list(of)));
 
 /** Creates, updates or deletes the object. */
-async function put(cluster: Cluster, { of, object }: Fixture, change: object | undefined = {}): Promise<void> {
+async function put(
+  cluster: Cluster,
+  { of, object }: Fixture,
+  change: object | undefined = {},
+): Promise<void> {
   const { name = "", namespace } = object.metadata;
   const all = resource<KubeObject>(cluster.api, of, namespace);
-  const present = cluster.list(of).find((o) => o.metadata.name === name && o.metadata.namespace === namespace);
-  if (change === undefined) return void (present && (await all.delete(name, { gracePeriodSeconds: 0 })));
+  const present = cluster
+    .list(of)
+    .find((o) => o.metadata.name === name && o.metadata.namespace === namespace);
+  if (change === undefined)
+    return void (present && (await all.delete(name, { gracePeriodSeconds: 0 })));
   const { metadata, ...next } = { ...object, ...change } as KubeObject & { status?: object };
-  const labelled = { ...object.metadata, labels: { ...object.metadata.labels, ...metadata?.labels } };
+  const labelled = {
+    ...object.metadata,
+    labels: { ...object.metadata.labels, ...metadata?.labels },
+  };
   // Keep the spec fields of other writers, as the API server keeps a PVC's volumeName.
   const spec = (o: object) => (o as { spec?: object }).spec;
   const stored = present
@@ -247,7 +316,13 @@ for (const [name, scenario] of Object.entries(scenarios))
           const p = pick(scenario.parts);
           return put(cluster, p, pick([{}, {}, ...(p.before ?? [])]));
         },
-        () => cluster.pauseWatch(pick([...scenario.parts.map((p) => p.of.resource), ...scenario.outputs.map((of) => of.resource)])),
+        () =>
+          cluster.pauseWatch(
+            pick([
+              ...scenario.parts.map((p) => p.of.resource),
+              ...scenario.outputs.map((of) => of.resource),
+            ]),
+          ),
         () => cluster.resumeWatches(),
         () => cluster.failNextWrite({ when: pick(["before", "after"]) }),
         async () => {

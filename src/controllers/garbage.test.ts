@@ -27,7 +27,8 @@ afterEach(async () => {
 
 async function cluster(...controllers: string[]) {
   const api = new MemoryApi();
-  for (const of of [configMaps, secrets, pods, replicaSets, deployments, jobs, namespaces, nodes]) api.resources.push(of);
+  for (const of of [configMaps, secrets, pods, replicaSets, deployments, jobs, namespaces, nodes])
+    api.resources.push(of);
   const manager = new ControllerManager({
     transport: api,
     controllers,
@@ -60,8 +61,15 @@ const ref = (of: Collection, owner: KubeObject, block = true) => ({
 
 /** Creates a Deployment, its ReplicaSet and the ReplicaSet's pod. */
 async function family(api: MemoryApi) {
-  const make = (of: Collection, name: string, owners: KubeObject["metadata"]["ownerReferences"] = [], finalizers: string[] = []) =>
-    resource(api, of, "default").create({ metadata: { name, ownerReferences: owners, finalizers } });
+  const make = (
+    of: Collection,
+    name: string,
+    owners: KubeObject["metadata"]["ownerReferences"] = [],
+    finalizers: string[] = [],
+  ) =>
+    resource(api, of, "default").create({
+      metadata: { name, ownerReferences: owners, finalizers },
+    });
   const d = await make(deployments as Collection, "d");
   const rs = await make(replicaSets as Collection, "rs", [ref(deployments as Collection, d)]);
   const pod = await make(pods as Collection, "p", [ref(replicaSets as Collection, rs)]);
@@ -84,12 +92,21 @@ describe("garbage collection", () => {
   test("in the foreground keeps the owner until its last dependent is gone", async () => {
     const api = await cluster("garbage-collector-controller");
     const { pod } = await family(api);
-    await api.patch({ ...pods, namespace: "default", name: "p" }, "merge", { metadata: { finalizers: ["example.com/hold"] } });
+    await api.patch({ ...pods, namespace: "default", name: "p" }, "merge", {
+      metadata: { finalizers: ["example.com/hold"] },
+    });
     await remove(api, deployments as Collection, "d", { propagationPolicy: "Foreground" });
-    await until("the pod deleted", async () => (await exists(api, pods as Collection, "p"))?.metadata.deletionTimestamp);
-    expect((await exists(api, deployments as Collection, "d"))?.metadata.finalizers).toEqual(["foregroundDeletion"]);
+    await until(
+      "the pod deleted",
+      async () => (await exists(api, pods as Collection, "p"))?.metadata.deletionTimestamp,
+    );
+    expect((await exists(api, deployments as Collection, "d"))?.metadata.finalizers).toEqual([
+      "foregroundDeletion",
+    ]);
     expect(await exists(api, replicaSets as Collection, "rs")).toBeDefined();
-    await api.patch({ ...pods, namespace: "default", name: "p" }, "merge", { metadata: { uid: pod.metadata.uid, finalizers: [] } });
+    await api.patch({ ...pods, namespace: "default", name: "p" }, "merge", {
+      metadata: { uid: pod.metadata.uid, finalizers: [] },
+    });
     await until("all gone", async () => !(await exists(api, deployments as Collection, "d")));
     expect(await exists(api, replicaSets as Collection, "rs")).toBeUndefined();
   });
@@ -99,14 +116,24 @@ describe("garbage collection", () => {
     await family(api);
     await remove(api, deployments as Collection, "d", { propagationPolicy: "Orphan" });
     await until("the owner gone", async () => !(await exists(api, deployments as Collection, "d")));
-    expect((await exists(api, replicaSets as Collection, "rs"))?.metadata.ownerReferences ?? []).toEqual([]);
+    expect(
+      (await exists(api, replicaSets as Collection, "rs"))?.metadata.ownerReferences ?? [],
+    ).toEqual([]);
     expect((await exists(api, pods as Collection, "p"))?.metadata.ownerReferences?.length).toBe(1);
   });
 
   test("orphaning a Job's pods leaves them free to be deleted", async () => {
     const api = await cluster("garbage-collector-controller", "job-controller");
-    const template = { metadata: { labels: { job: "j" } }, spec: { containers: [{ name: "c" }], restartPolicy: "Never" as const } };
-    const spec = { selector: { matchLabels: { job: "j" } }, parallelism: 2, completions: 2, template };
+    const template = {
+      metadata: { labels: { job: "j" } },
+      spec: { containers: [{ name: "c" }], restartPolicy: "Never" as const },
+    };
+    const spec = {
+      selector: { matchLabels: { job: "j" } },
+      parallelism: 2,
+      completions: 2,
+      template,
+    };
     await resource(api, jobs, "default").create({ metadata: { name: "j" }, spec });
     const left = async () => (await resource(api, pods, "default").list()).items;
     await until("its pods", async () => (await left()).length === 2);
@@ -120,12 +147,18 @@ describe("garbage collection", () => {
   test("deletes dependents whose owner never existed or was recreated", async () => {
     const api = await cluster("garbage-collector-controller");
     const { make } = await family(api);
-    const staleOwner = { ...ref(deployments as Collection, { metadata: { name: "d", uid: "another" } }) };
+    const staleOwner = {
+      ...ref(deployments as Collection, { metadata: { name: "d", uid: "another" } }),
+    };
     await make(configMaps as Collection, "stale", [staleOwner]);
-    await make(configMaps as Collection, "ghost", [ref(configMaps as Collection, { metadata: { name: "none", uid: "none" } })]);
+    await make(configMaps as Collection, "ghost", [
+      ref(configMaps as Collection, { metadata: { name: "none", uid: "none" } }),
+    ]);
     await until(
       "both gone",
-      async () => !(await exists(api, configMaps as Collection, "stale")) && !(await exists(api, configMaps as Collection, "ghost")),
+      async () =>
+        !(await exists(api, configMaps as Collection, "stale")) &&
+        !(await exists(api, configMaps as Collection, "ghost")),
     );
     expect(await exists(api, deployments as Collection, "d")).toBeDefined();
   });
@@ -139,7 +172,12 @@ describe("garbage collection", () => {
       { ...ref(configMaps as Collection, second), controller: false },
     ]);
     await remove(api, deployments as Collection, "d");
-    await until("one owner", async () => (await exists(api, secrets as Collection, "shared"))?.metadata.ownerReferences?.length === 1);
+    await until(
+      "one owner",
+      async () =>
+        (await exists(api, secrets as Collection, "shared"))?.metadata.ownerReferences?.length ===
+        1,
+    );
     await remove(api, configMaps as Collection, "second");
     await until("no owner left", async () => !(await exists(api, secrets as Collection, "shared")));
   });
@@ -149,8 +187,13 @@ describe("garbage collection", () => {
     const { make } = await family(api);
     const owner = { apiVersion: "example.com/v1", kind: "Widget", name: "w", uid: "w" };
     await make(configMaps as Collection, "kept", [owner]);
-    await make(configMaps as Collection, "ghost", [ref(configMaps as Collection, { metadata: { name: "none", uid: "none" } })]);
-    await until("the ghost gone", async () => !(await exists(api, configMaps as Collection, "ghost")));
+    await make(configMaps as Collection, "ghost", [
+      ref(configMaps as Collection, { metadata: { name: "none", uid: "none" } }),
+    ]);
+    await until(
+      "the ghost gone",
+      async () => !(await exists(api, configMaps as Collection, "ghost")),
+    );
     expect(await exists(api, configMaps as Collection, "kept")).toBeDefined();
   });
 });
@@ -163,16 +206,32 @@ describe("a namespace", () => {
   });
 
   test("gets its default ServiceAccount and the cluster's CA", async () => {
-    const api = await cluster("serviceaccount-controller", "root-ca-certificate-publisher-controller");
+    const api = await cluster(
+      "serviceaccount-controller",
+      "root-ca-certificate-publisher-controller",
+    );
     await resource(api, namespaces).create(space("default"));
     const ca = await until(
       "the ConfigMap",
-      async () => (await exists(api, configMaps as Collection, "kube-root-ca.crt")) as coreV1.ConfigMap | undefined,
+      async () =>
+        (await exists(api, configMaps as Collection, "kube-root-ca.crt")) as
+          | coreV1.ConfigMap
+          | undefined,
     );
     expect(ca.data).toEqual({ "ca.crt": "PEM" });
     const accounts = () => api.list({ group: "", version: "v1", resource: "serviceaccounts" });
     await until("the account", async () => (await accounts()).items.length === 1);
-    await remove(api, { group: "", version: "v1", resource: "serviceaccounts", kind: "ServiceAccount", namespaced: true }, "default");
+    await remove(
+      api,
+      {
+        group: "",
+        version: "v1",
+        resource: "serviceaccounts",
+        kind: "ServiceAccount",
+        namespaced: true,
+      },
+      "default",
+    );
     await until("the account again", async () => (await accounts()).items.length === 1);
   });
 
@@ -180,17 +239,27 @@ describe("a namespace", () => {
     const api = await cluster("namespace-controller");
     await resource(api, namespaces).create(space("default"));
     await resource(api, configMaps, "default").create({ metadata: { name: "settings" } });
-    await resource(api, pods, "default").create({ metadata: { name: "p" }, spec: { containers: [], nodeName: "n" } });
+    await resource(api, pods, "default").create({
+      metadata: { name: "p" },
+      spec: { containers: [], nodeName: "n" },
+    });
     await api.delete({ ...namespaces, name: "default" });
     const reported = await until("a condition", async () => {
-      const n = (await exists(api, namespaces as Collection, "default")) as coreV1.Namespace | undefined;
-      return n?.status?.conditions?.find((c) => c.type === "NamespaceContentRemaining" && c.status === "True")?.message;
+      const n = (await exists(api, namespaces as Collection, "default")) as
+        | coreV1.Namespace
+        | undefined;
+      return n?.status?.conditions?.find(
+        (c) => c.type === "NamespaceContentRemaining" && c.status === "True",
+      )?.message;
     });
     expect(reported).toBe("Some resources are remaining: pods. has 1 resource instances");
     expect((await exists(api, pods as Collection, "p"))?.metadata.deletionTimestamp).toBeDefined();
     expect(await exists(api, configMaps as Collection, "settings")).toBeDefined();
     await remove(api, pods as Collection, "p", { gracePeriodSeconds: 0 });
-    await until("the end of all", async () => !(await exists(api, namespaces as Collection, "default")));
+    await until(
+      "the end of all",
+      async () => !(await exists(api, namespaces as Collection, "default")),
+    );
     expect(await exists(api, configMaps as Collection, "settings")).toBeUndefined();
   });
 
@@ -206,11 +275,19 @@ describe("a namespace", () => {
       if (target.resource !== "namespaces") return found;
       const old = {
         ...deletedNamespace,
-        metadata: { ...deletedNamespace.metadata, uid: "old", deletionTimestamp: "2026-01-01T00:00:00Z" },
+        metadata: {
+          ...deletedNamespace.metadata,
+          uid: "old",
+          deletionTimestamp: "2026-01-01T00:00:00Z",
+        },
       };
       return { ...found, items: [{ ...old, status: { phase: "Terminating" } }] as T[] };
     };
-    const manager = new ControllerManager({ transport: api, controllers: ["namespace-controller"], mayEmptyNamespaceEarly: () => true });
+    const manager = new ControllerManager({
+      transport: api,
+      controllers: ["namespace-controller"],
+      mayEmptyNamespaceEarly: () => true,
+    });
     running.push(manager);
     await manager.start();
     await api.idle();
@@ -226,24 +303,40 @@ describe("a namespace", () => {
     await resource(api, configMaps, "other").create({ metadata: { name: "b" } });
     await api.delete({ ...namespaces, name: "default" });
     const waiting = await until("a condition", async () => {
-      const n = (await exists(api, namespaces as Collection, "default")) as coreV1.Namespace | undefined;
+      const n = (await exists(api, namespaces as Collection, "default")) as
+        | coreV1.Namespace
+        | undefined;
       return n?.status?.conditions?.some((c) => c.status === "True") && n;
     });
     expect(waiting.status?.phase).toBe("Terminating");
-    expect(waiting.status?.conditions?.filter((c) => c.status === "True").map((c) => [c.reason, c.message])).toEqual([
+    expect(
+      waiting.status?.conditions
+        ?.filter((c) => c.status === "True")
+        .map((c) => [c.reason, c.message]),
+    ).toEqual([
       ["SomeResourcesRemain", "Some resources are remaining: configmaps. has 1 resource instances"],
-      ["SomeFinalizersRemain", "Some content in the namespace has finalizers remaining: example.com/hold in 1 resource instances"],
+      [
+        "SomeFinalizersRemain",
+        "Some content in the namespace has finalizers remaining: example.com/hold in 1 resource instances",
+      ],
     ]);
     await maps.patch("held", "merge", { metadata: { finalizers: [] } });
-    await until("the namespace gone", async () => !(await exists(api, namespaces as Collection, "default")));
-    expect((await resource(api, configMaps).list()).items.map((m) => m.metadata.name)).toEqual(["b"]);
+    await until(
+      "the namespace gone",
+      async () => !(await exists(api, namespaces as Collection, "default")),
+    );
+    expect((await resource(api, configMaps).list()).items.map((m) => m.metadata.name)).toEqual([
+      "b",
+    ]);
   });
 });
 
 test("each node gets its own pod CIDR, which is released when the node is deleted", async () => {
   const api = await cluster("node-ipam-controller");
-  for (const name of ["a", "b"]) await resource(api, nodes).create({ metadata: { name }, spec: {} });
-  const cidr = async (name: string) => ((await exists(api, nodes as Collection, name)) as coreV1.Node | undefined)?.spec?.podCIDR;
+  for (const name of ["a", "b"])
+    await resource(api, nodes).create({ metadata: { name }, spec: {} });
+  const cidr = async (name: string) =>
+    ((await exists(api, nodes as Collection, name)) as coreV1.Node | undefined)?.spec?.podCIDR;
   await until("two ranges", async () => (await cidr("a")) && (await cidr("b")));
   expect([await cidr("a"), await cidr("b")]).toEqual(["10.244.0.0/24", "10.244.1.0/24"]);
   await api.delete({ ...nodes, name: "a" });
@@ -255,11 +348,21 @@ test.each([
   ["fd00::/64", 80, ["fd00::/80"]],
   ["fd00::/56", 0, ["fd00::/64"]],
   ["10.244.0.0/16,fd00::/56", 26, ["10.244.0.0/26", "fd00::/64"]],
-])("in %s with a mask size of %d, a node gets %j", async (clusterCidr, nodeCidrMaskSize, wanted) => {
-  const api = new MemoryApi();
-  const manager = new ControllerManager({ transport: api, controllers: ["node-ipam-controller"], clusterCidr, nodeCidrMaskSize });
-  running.push(manager);
-  await manager.start();
-  await resource(api, nodes).create({ metadata: { name: "a" }, spec: {} });
-  expect(await until("its ranges", async () => (await resource(api, nodes).get("a")).spec?.podCIDRs)).toEqual(wanted);
-});
+])(
+  "in %s with a mask size of %d, a node gets %j",
+  async (clusterCidr, nodeCidrMaskSize, wanted) => {
+    const api = new MemoryApi();
+    const manager = new ControllerManager({
+      transport: api,
+      controllers: ["node-ipam-controller"],
+      clusterCidr,
+      nodeCidrMaskSize,
+    });
+    running.push(manager);
+    await manager.start();
+    await resource(api, nodes).create({ metadata: { name: "a" }, spec: {} });
+    expect(
+      await until("its ranges", async () => (await resource(api, nodes).get("a")).spec?.podCIDRs),
+    ).toEqual(wanted);
+  },
+);

@@ -1,7 +1,9 @@
-// kube-controller-manager: runs upstream's controllers, under upstream's names, on one set of shared informers.
+// kube-controller-manager: runs upstream's controllers, under upstream's names, on one set of
+// shared informers.
 //
-// Start with table.ts, which lists them. Each controller has a directory, where core.ts makes the decisions without I/O
-// and controller.ts watches and writes. replicaset/ is a short example, and framework/ has the shared code.
+// Start with table.ts, which lists them. Each controller has a directory, where core.ts makes the
+// decisions without I/O and controller.ts watches and writes. replicaset/ is a short example, and
+// framework/ has the shared code.
 
 import { gatesOf } from "../api/features/gates.ts";
 import { type ComponentInfo, componentInfo } from "../api/features/z-pages.ts";
@@ -21,7 +23,10 @@ import { controllerDescriptors, enabledControllers } from "./table.ts";
 
 export interface ControllerManagerOptions extends Partial<ManagerSettings> {
   transport: ApiTransport;
-  /** Returns a transport that acts as a controller's service account. Without it, all controllers use `transport`. */
+  /**
+   * Returns a transport that acts as a controller's service account. Without it, all controllers
+   * use `transport`.
+   */
   transportAs?: (account: string) => ApiTransport;
   /** Which controllers run: "*" for all that are on by default, "name", "-name". Default ["*"]. */
   controllers?: readonly string[];
@@ -32,7 +37,10 @@ export interface ControllerManagerOptions extends Partial<ManagerSettings> {
 type UsedInformers = Set<Pick<Informer<KubeObject>, "synced" | "unserved" | "hasSynced">>;
 
 /** Wraps the shared informers to record which of them a controller uses. */
-const trackingInformers = (informers: InformerFactory, usedInformers: UsedInformers): ControllerContext["informers"] => ({
+const trackingInformers = (
+  informers: InformerFactory,
+  usedInformers: UsedInformers,
+): ControllerContext["informers"] => ({
   for(of, selection) {
     const informer = informers.for(of, selection);
     usedInformers.add(informer);
@@ -58,7 +66,10 @@ export class ControllerManager implements Component {
   /** Throws a RangeError for an unknown controller name. */
   constructor(options: ControllerManagerOptions) {
     enabledControllers(options.controllers ?? ["*"]);
-    this.described = componentInfo("kube-controller-manager", managerOptions, options, [...healthPaths, "/metrics"]);
+    this.described = componentInfo("kube-controller-manager", managerOptions, options, [
+      ...healthPaths,
+      "/metrics",
+    ]);
     this.metrics = new Metrics(this.described.gates);
     this.#options = { ...options, transport: this.metrics.requests.wrap(options.transport) };
     this.#log = options.log ?? logger("kube-controller-manager");
@@ -67,14 +78,21 @@ export class ControllerManager implements Component {
 
   notReady(): string | undefined {
     if (this.#state === "stopped") return "stopped";
-    return this.#informers?.trouble ?? (this.#state === "syncing" ? "waiting for the caches to sync" : undefined);
+    return (
+      this.#informers?.trouble ??
+      (this.#state === "syncing" ? "waiting for the caches to sync" : undefined)
+    );
   }
 
   /** Resolves once the caches have synced and the controllers are running. */
   async start(): Promise<void> {
     this.#state = "syncing";
     const { transport, transportAs } = this.#options;
-    const informers = new InformerFactory(transport, { clock: this.#clock, log: this.#log, mayBeUnserved: true });
+    const informers = new InformerFactory(transport, {
+      clock: this.#clock,
+      log: this.#log,
+      mayBeUnserved: true,
+    });
     this.#informers = informers;
     const ctx: Omit<ControllerContext, "informers"> = {
       transport,
@@ -85,7 +103,14 @@ export class ControllerManager implements Component {
       events: (component) => this.#recorder(component),
     };
     const names = enabledControllers(this.#options.controllers ?? ["*"]);
-    const { rootCaPem, tokenKeyPem, signingCaOf, approvesNodeJoins, components, externalLoadBalancers } = this.#options;
+    const {
+      rootCaPem,
+      tokenKeyPem,
+      signingCaOf,
+      approvesNodeJoins,
+      components,
+      externalLoadBalancers,
+    } = this.#options;
     const settings: ManagerSettings = {
       ...withDefaults(managerOptions, this.#options),
       rootCaPem,
@@ -101,9 +126,15 @@ export class ControllerManager implements Component {
       const descriptor = controllerDescriptors[name]!;
       const usedInformers: UsedInformers = new Set();
       const controllerTransport =
-        descriptor.serviceAccount && transportAs ? this.metrics.requests.wrap(transportAs(descriptor.serviceAccount)) : transport;
+        descriptor.serviceAccount && transportAs
+          ? this.metrics.requests.wrap(transportAs(descriptor.serviceAccount))
+          : transport;
       const controller = await descriptor.create(
-        { ...ctx, transport: controllerTransport, informers: trackingInformers(informers, usedInformers) },
+        {
+          ...ctx,
+          transport: controllerTransport,
+          informers: trackingInformers(informers, usedInformers),
+        },
         settings,
       );
       return controller ? [{ name, controller, usedInformers: [...usedInformers] }] : [];
@@ -113,7 +144,11 @@ export class ControllerManager implements Component {
     informers.start();
     const { signal } = this.#stop;
     await Promise.race([
-      Promise.all(built.flatMap(({ usedInformers }) => usedInformers.map(({ synced, unserved }) => Promise.race([synced, unserved])))),
+      Promise.all(
+        built.flatMap(({ usedInformers }) =>
+          usedInformers.map(({ synced, unserved }) => Promise.race([synced, unserved])),
+        ),
+      ),
       new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true })),
     ]);
     if (signal.aborted) return;
@@ -121,8 +156,12 @@ export class ControllerManager implements Component {
       if (usedInformers.every(({ hasSynced }) => hasSynced)) controller.start();
       else {
         // As upstream, a disabled API version blocks only the controllers that read it.
-        this.#log.warn("Controller is waiting for a resource that the API server does not serve", { controller: name });
-        void Promise.all(usedInformers.map(({ synced }) => synced)).then(() => signal.aborted || controller.start());
+        this.#log.warn("Controller is waiting for a resource that the API server does not serve", {
+          controller: name,
+        });
+        void Promise.all(usedInformers.map(({ synced }) => synced)).then(
+          () => signal.aborted || controller.start(),
+        );
       }
     }
     this.#state = "running";
@@ -141,7 +180,11 @@ export class ControllerManager implements Component {
   #recorder(component: string): EventSink {
     let recorder = this.#recorders.get(component);
     if (!recorder) {
-      recorder = new EventRecorder(this.#options.transport, { component, clock: this.#clock, log: this.#log });
+      recorder = new EventRecorder(this.#options.transport, {
+        component,
+        clock: this.#clock,
+        log: this.#log,
+      });
       this.#recorders.set(component, recorder);
     }
     return recorder;

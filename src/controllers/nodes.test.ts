@@ -8,27 +8,68 @@ import { SimulatedClock } from "../platform/time/clock.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { ControllerManager } from "./mod.ts";
 import { CidrSet } from "./nodeipam/cidr-set.ts";
-import { computeZoneState, evictionRate, hasReported, nextTaints, unknownConditions, updateNodeHealth } from "./nodelifecycle/core.ts";
+import {
+  computeZoneState,
+  evictionRate,
+  hasReported,
+  nextTaints,
+  unknownConditions,
+  updateNodeHealth,
+} from "./nodelifecycle/core.ts";
 import { QUARANTINE_TIME, selectPodsToDelete } from "./podgc/core.ts";
 
 const now = Date.UTC(2026, 0, 1);
-const node = (ready?: "True" | "False" | "Unknown", taints: coreV1.Taint[] = [], overrides: Partial<coreV1.Node> = {}): coreV1.Node => ({
+const node = (
+  ready?: "True" | "False" | "Unknown",
+  taints: coreV1.Taint[] = [],
+  overrides: Partial<coreV1.Node> = {},
+): coreV1.Node => ({
   metadata: { name: "n", creationTimestamp: new Date(now - 5000).toISOString() },
   spec: { taints },
-  status: { conditions: ready ? [{ type: "Ready", status: ready, lastHeartbeatTime: "t0", lastTransitionTime: "t0" }] : [] },
+  status: {
+    conditions: ready
+      ? [{ type: "Ready", status: ready, lastHeartbeatTime: "t0", lastTransitionTime: "t0" }]
+      : [],
+  },
   ...overrides,
 });
-const keys = (taints: readonly coreV1.Taint[] | undefined) => taints?.map((t) => `${t.key.replace("node.kubernetes.io/", "")}:${t.effect}`);
+const keys = (taints: readonly coreV1.Taint[] | undefined) =>
+  taints?.map((t) => `${t.key.replace("node.kubernetes.io/", "")}:${t.effect}`);
 
 describe("the taints of a node", () => {
   const registered: coreV1.Taint = { key: "node.kubernetes.io/not-ready", effect: "NoSchedule" };
   const own: coreV1.Taint = { key: "dedicated", value: "x", effect: "NoSchedule" };
-  const cases: [name: string, node: coreV1.Node, evict: "now" | "later" | "never", taints: string[] | undefined][] = [
+  const cases: [
+    name: string,
+    node: coreV1.Node,
+    evict: "now" | "later" | "never",
+    taints: string[] | undefined,
+  ][] = [
     ["stay until its first status report", node(undefined, [registered]), "now", undefined],
-    ["are removed when it is ready", node("True", [registered, own]), "later", ["dedicated:NoSchedule"]],
-    ["mark it not ready", node("False", [registered]), "now", ["not-ready:NoSchedule", "not-ready:NoExecute"]],
-    ["mark it unreachable", node("Unknown", [registered]), "now", ["unreachable:NoSchedule", "unreachable:NoExecute"]],
-    ["evict nothing until the rate limit allows it", node("Unknown"), "later", ["unreachable:NoSchedule"]],
+    [
+      "are removed when it is ready",
+      node("True", [registered, own]),
+      "later",
+      ["dedicated:NoSchedule"],
+    ],
+    [
+      "mark it not ready",
+      node("False", [registered]),
+      "now",
+      ["not-ready:NoSchedule", "not-ready:NoExecute"],
+    ],
+    [
+      "mark it unreachable",
+      node("Unknown", [registered]),
+      "now",
+      ["unreachable:NoSchedule", "unreachable:NoExecute"],
+    ],
+    [
+      "evict nothing until the rate limit allows it",
+      node("Unknown"),
+      "later",
+      ["unreachable:NoSchedule"],
+    ],
     [
       "switch between not-ready and unreachable",
       node("False", [{ key: "node.kubernetes.io/unreachable", effect: "NoExecute" }]),
@@ -41,10 +82,16 @@ describe("the taints of a node", () => {
       "never",
       ["unreachable:NoSchedule"],
     ],
-    ["follow cordoning", node("True", [], { spec: { unschedulable: true } }), "later", ["unschedulable:NoSchedule"]],
+    [
+      "follow cordoning",
+      node("True", [], { spec: { unschedulable: true } }),
+      "later",
+      ["unschedulable:NoSchedule"],
+    ],
     ["are not rewritten when correct", node("True", [own]), "later", undefined],
   ];
-  for (const [name, n, evict, expected] of cases) test(name, () => expect(keys(nextTaints(n, evict, now))).toEqual(expected as string[]));
+  for (const [name, n, evict, expected] of cases)
+    test(name, () => expect(keys(nextTaints(n, evict, now))).toEqual(expected as string[]));
 });
 
 test("a Lease renewal or a status report is a heartbeat, but the controller's own update is not", () => {
@@ -74,12 +121,12 @@ test("an unresponsive node's conditions become Unknown, with a reason that shows
 });
 
 test("many nodes lost at once slow eviction down", () => {
-  expect([computeZoneState(3, 1), computeZoneState(1, 3), computeZoneState(0, 1), computeZoneState(1, 2)]).toEqual([
-    "Normal",
-    "PartialDisruption",
-    "FullDisruption",
-    "Normal",
-  ]);
+  expect([
+    computeZoneState(3, 1),
+    computeZoneState(1, 3),
+    computeZoneState(0, 1),
+    computeZoneState(1, 2),
+  ]).toEqual(["Normal", "PartialDisruption", "FullDisruption", "Normal"]);
   expect(evictionRate("Normal", 100, 0.1)).toBe(0.1);
   expect(evictionRate("PartialDisruption", 100, 0.1)).toBe(0.01);
   expect(evictionRate("PartialDisruption", 10, 0.1)).toBe(0);
@@ -97,10 +144,15 @@ describe("the node controller", () => {
       const created = await resource(api, nodes).create({ ...node(), metadata: { name: `n${i}` } });
       await resource(api, nodes).updateStatus({ ...created, status: node(status).status });
     }
-    const manager = new ControllerManager({ transport: api, controllers: ["node-lifecycle-controller"], clock });
+    const manager = new ControllerManager({
+      transport: api,
+      controllers: ["node-lifecycle-controller"],
+      clock,
+    });
     running.push(manager);
     await manager.start();
-    const taintsOf = async (name: string) => keys((await resource(api, nodes).get(name)).spec?.taints) ?? [];
+    const taintsOf = async (name: string) =>
+      keys((await resource(api, nodes).get(name)).spec?.taints) ?? [];
     /** Advances the clock by this many seconds, letting the controller run in between. */
     const advanceSeconds = async (duration: number) => {
       for (let s = 0; s < duration; s += 5) {
@@ -130,7 +182,12 @@ describe("the node controller", () => {
 });
 
 test("PodGC deletes orphaned pods, terminated pods over the threshold and unscheduled terminating pods", () => {
-  const pod = (name: string, o: Partial<coreV1.PodSpec> = {}, status: coreV1.PodStatus = {}, deleted = false): coreV1.Pod => ({
+  const pod = (
+    name: string,
+    o: Partial<coreV1.PodSpec> = {},
+    status: coreV1.PodStatus = {},
+    deleted = false,
+  ): coreV1.Pod => ({
     metadata: {
       name,
       creationTimestamp: new Date(now + Number(name.at(-1)) * 1000).toISOString(),
@@ -161,7 +218,10 @@ test("PodGC deletes orphaned pods, terminated pods over the threshold and unsche
   };
   const finished = ["done-5 terminated", "done-7 terminated"];
   expect(sync(now)).toEqual([[...finished, "unscheduled-3 unscheduled"], []]);
-  expect(sync(now + QUARANTINE_TIME)).toEqual([[...finished, "orphan-1 orphaned", "unscheduled-3 unscheduled"], ["gone"]]);
+  expect(sync(now + QUARANTINE_TIME)).toEqual([
+    [...finished, "orphan-1 orphaned", "unscheduled-3 unscheduled"],
+    ["gone"],
+  ]);
 });
 
 describe("CidrSet", () => {
@@ -196,10 +256,8 @@ describe("CidrSet", () => {
     const set = new CidrSet(parseNetwork("10.0.0.0/22"), 24);
     expect(set.occupy(parseNetwork("10.0.0.0/23"))).toBe(true);
     expect(set.occupy(parseNetwork("192.168.0.0/16"))).toBe(false);
-    expect([set.allocate(), set.allocate(), set.allocate()].map((c) => c && formatNetwork(c))).toEqual([
-      "10.0.2.0/24",
-      "10.0.3.0/24",
-      undefined,
-    ]);
+    expect(
+      [set.allocate(), set.allocate(), set.allocate()].map((c) => c && formatNetwork(c)),
+    ).toEqual(["10.0.2.0/24", "10.0.3.0/24", undefined]);
   });
 });

@@ -1,4 +1,5 @@
-// Tests Deployments and ReplicaSets together against the in-memory API. Each test acts as the kubelet, and decides which pods are ready.
+// Tests Deployments and ReplicaSets together against the in-memory API. Each test acts as the
+// kubelet, and decides which pods are ready.
 import { afterEach, describe, expect, test } from "bun:test";
 import type * as appsV1 from "../api/gen/apps/v1.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
@@ -33,8 +34,17 @@ async function cluster() {
         if (n <= 0) break;
         if (pod.status?.conditions?.length) continue;
         n--;
-        const conditions = [{ type: "Ready" as const, status: "True" as const, lastTransitionTime: "2026-01-01T00:00:00Z" }];
-        await resource(api, pods, "default").updateStatus({ ...pod, status: { phase: "Running", conditions } });
+        const conditions = [
+          {
+            type: "Ready" as const,
+            status: "True" as const,
+            lastTransitionTime: "2026-01-01T00:00:00Z",
+          },
+        ];
+        await resource(api, pods, "default").updateStatus({
+          ...pod,
+          status: { phase: "Running", conditions },
+        });
       }
     },
     async change(f: (d: appsV1.Deployment) => appsV1.Deployment) {
@@ -57,8 +67,14 @@ function web(replicas: number, strategy?: appsV1.DeploymentStrategy): appsV1.Dep
     spec: {
       replicas,
       selector: { matchLabels: { app: "web" } },
-      template: { metadata: { labels: { app: "web" } }, spec: { containers: [{ name: "c", image: "v1" }] } },
-      strategy: strategy ?? { type: "RollingUpdate", rollingUpdate: { maxSurge: "25%", maxUnavailable: "25%" } },
+      template: {
+        metadata: { labels: { app: "web" } },
+        spec: { containers: [{ name: "c", image: "v1" }] },
+      },
+      strategy: strategy ?? {
+        type: "RollingUpdate",
+        rollingUpdate: { maxSurge: "25%", maxUnavailable: "25%" },
+      },
       revisionHistoryLimit: 10,
       progressDeadlineSeconds: 600,
     },
@@ -67,10 +83,17 @@ function web(replicas: number, strategy?: appsV1.DeploymentStrategy): appsV1.Dep
 
 const withImage = (image: string) => (d: appsV1.Deployment) => ({
   ...d,
-  spec: { ...d.spec, template: { ...d.spec.template, spec: { containers: [{ name: "c", image }] } as coreV1.PodSpec } },
+  spec: {
+    ...d.spec,
+    template: {
+      ...d.spec.template,
+      spec: { containers: [{ name: "c", image }] } as coreV1.PodSpec,
+    },
+  },
 });
 
-const progressing = (d: appsV1.Deployment) => d.status?.conditions?.find((c) => c.type === "Progressing");
+const progressing = (d: appsV1.Deployment) =>
+  d.status?.conditions?.find((c) => c.type === "Progressing");
 const done = (d: appsV1.Deployment) =>
   d.status?.observedGeneration === d.metadata.generation &&
   d.status?.updatedReplicas === d.spec.replicas &&
@@ -83,13 +106,18 @@ describe("a Deployment", () => {
     await c.d.create(web(3));
     await until("three pods", async () => (await c.allPods()).length === 3);
     const pod = (await c.allPods())[0]!;
-    expect(pod.metadata.labels?.["pod-template-hash"]).toMatch(/^[bcdfghjklmnpqrstvwxz2456789]{1,10}$/);
+    expect(pod.metadata.labels?.["pod-template-hash"]).toMatch(
+      /^[bcdfghjklmnpqrstvwxz2456789]{1,10}$/,
+    );
     let d = await until("a status", async () => {
       const x = await c.d.get("web");
       return x.status?.replicas === 3 && x;
     });
     expect(d.metadata.annotations?.["deployment.kubernetes.io/revision"]).toBe("1");
-    expect(progressing(d)).toMatchObject({ status: "True", reason: expect.stringMatching(/NewReplicaSetCreated|ReplicaSetUpdated/) });
+    expect(progressing(d)).toMatchObject({
+      status: "True",
+      reason: expect.stringMatching(/NewReplicaSetCreated|ReplicaSetUpdated/),
+    });
     expect(d.status?.conditions?.find((x) => x.type === "Available")).toMatchObject({
       status: "False",
       reason: "MinimumReplicasUnavailable",
@@ -107,7 +135,9 @@ describe("a Deployment", () => {
 
   test("replaces pods under maxSurge and maxUnavailable, keeps the old set, and goes back to it", async () => {
     const c = await cluster();
-    await c.d.create(web(4, { type: "RollingUpdate", rollingUpdate: { maxSurge: 1, maxUnavailable: 1 } }));
+    await c.d.create(
+      web(4, { type: "RollingUpdate", rollingUpdate: { maxSurge: 1, maxUnavailable: 1 } }),
+    );
     await until("four pods", async () => (await c.allPods()).length === 4);
     await c.ready();
     await until("the first rollout", async () => done(await c.d.get("web")));
@@ -121,7 +151,12 @@ describe("a Deployment", () => {
     const images = async () => (await c.allPods()).map((p) => p.spec.containers[0]!.image);
     expect(await images()).toEqual(["v2", "v2", "v2", "v2"]);
     const revisions = async () =>
-      (await c.sets()).map((rs) => [rs.metadata.annotations?.["deployment.kubernetes.io/revision"], rs.spec.replicas]).sort();
+      (await c.sets())
+        .map((rs) => [
+          rs.metadata.annotations?.["deployment.kubernetes.io/revision"],
+          rs.spec.replicas,
+        ])
+        .sort();
     expect(await revisions()).toEqual([
       ["1", 0],
       ["2", 4],
@@ -137,8 +172,12 @@ describe("a Deployment", () => {
       ["3", 4],
     ]);
     const rolledBack = (await c.sets()).find((rs) => rs.spec.replicas === 4)!;
-    expect(rolledBack.metadata.annotations?.["deployment.kubernetes.io/revision-history"]).toBe("1");
-    expect((await c.d.get("web")).metadata.annotations?.["deployment.kubernetes.io/revision"]).toBe("3");
+    expect(rolledBack.metadata.annotations?.["deployment.kubernetes.io/revision-history"]).toBe(
+      "1",
+    );
+    expect((await c.d.get("web")).metadata.annotations?.["deployment.kubernetes.io/revision"]).toBe(
+      "3",
+    );
   });
 
   test("with Recreate has no new pod before the last old one is gone", async () => {
@@ -167,17 +206,26 @@ describe("a Deployment", () => {
     await until(
       "the pause",
       async () =>
-        progressing(await c.d.get("web"))?.reason === "DeploymentPaused" || (await c.d.get("web")).status?.observedGeneration === 2,
+        progressing(await c.d.get("web"))?.reason === "DeploymentPaused" ||
+        (await c.d.get("web")).status?.observedGeneration === 2,
     );
-    await c.change((d) => ({ ...withImage("v2")(d), spec: { ...withImage("v2")(d).spec, replicas: 4 } }));
+    await c.change((d) => ({
+      ...withImage("v2")(d),
+      spec: { ...withImage("v2")(d).spec, replicas: 4 },
+    }));
     await until("four old pods", async () => (await c.allPods()).length === 4);
-    expect(new Set((await c.allPods()).map((p) => p.spec.containers[0]!.image))).toEqual(new Set(["v1"]));
+    expect(new Set((await c.allPods()).map((p) => p.spec.containers[0]!.image))).toEqual(
+      new Set(["v1"]),
+    );
     expect((await c.sets()).length).toBe(1);
     await c.ready();
     await c.change((d) => ({ ...d, spec: { ...d.spec, paused: false } }));
     await until("the rollout of v2", async () => {
       await c.ready(1);
-      return done(await c.d.get("web")) && (await c.allPods()).every((p) => p.spec.containers[0]!.image === "v2");
+      return (
+        done(await c.d.get("web")) &&
+        (await c.allPods()).every((p) => p.spec.containers[0]!.image === "v2")
+      );
     });
   });
 
@@ -214,7 +262,11 @@ describe("a Deployment", () => {
     });
     c.api.beforeWrite = undefined;
     await until("two pods", async () => (await c.allPods()).length === 2);
-    await until("no failure", async () => !(await c.d.get("web")).status?.conditions?.some((k) => k.type === "ReplicaFailure"));
+    await until(
+      "no failure",
+      async () =>
+        !(await c.d.get("web")).status?.conditions?.some((k) => k.type === "ReplicaFailure"),
+    );
   });
 });
 
@@ -236,7 +288,9 @@ describe("a ReplicaSet", () => {
       return p.metadata.ownerReferences?.[0]?.name === "rs" && p;
     });
     expect(adopted.metadata.uid).toBe(stray.metadata.uid);
-    await resource(c.api, pods, "default").patch("stray", "merge", { metadata: { labels: { app: "other" } } });
+    await resource(c.api, pods, "default").patch("stray", "merge", {
+      metadata: { labels: { app: "other" } },
+    });
     await until("a release and a third pod", async () => {
       const p = await resource(c.api, pods, "default").get("stray");
       return (p.metadata.ownerReferences ?? []).length === 0 && (await c.allPods()).length === 3;
@@ -250,7 +304,12 @@ describe("a ReplicaSet", () => {
       metadata: { name: "rs" },
       spec: { replicas: 50, selector: spec.selector, template: spec.template },
     });
-    await until("fifty pods in the status", async () => (await resource(c.api, replicaSets, "default").get("rs")).status?.replicas === 50);
-    expect(c.api.writes.filter((w) => w.verb === "create" && w.target.resource === "pods").length).toBe(50);
+    await until(
+      "fifty pods in the status",
+      async () => (await resource(c.api, replicaSets, "default").get("rs")).status?.replicas === 50,
+    );
+    expect(
+      c.api.writes.filter((w) => w.verb === "create" && w.target.resource === "pods").length,
+    ).toBe(50);
   });
 });

@@ -31,23 +31,29 @@ test("every upstream controller name is accepted, and either runs or has a reaso
     expect([name, enabledControllers([name]).length + summary.length]).toEqual([name, 1]);
     expect(enabledControllers(["*", `-${name}`])).not.toContain(name);
   }
-  expect(Object.keys(controllerDescriptors).filter((name) => name in unimplementedControllers)).toEqual([]);
-  expect(() => enabledControllers(["*", "-nonsense"])).toThrow('"nonsense" is not in the list of known controllers: ');
+  expect(
+    Object.keys(controllerDescriptors).filter((name) => name in unimplementedControllers),
+  ).toEqual([]);
+  expect(() => enabledControllers(["*", "-nonsense"])).toThrow(
+    '"nonsense" is not in the list of known controllers: ',
+  );
 });
 
 test("kubeadm's bootstrap controllers run when named, and are off by default", () => {
   const kubeadm = ["*", "bootstrapsigner", "tokencleaner"];
-  expect(enabledControllers(kubeadm).filter((name) => !enabledControllers(["*"]).includes(name))).toEqual([
-    "bootstrap-signer-controller",
-    "token-cleaner-controller",
-  ]);
+  expect(
+    enabledControllers(kubeadm).filter((name) => !enabledControllers(["*"]).includes(name)),
+  ).toEqual(["bootstrap-signer-controller", "token-cleaner-controller"]);
   expect(unimplementedWarnings(kubeadm, new FeatureGates())).toEqual([]);
 });
 
 test("an unimplemented controller is reported when its feature gate is enabled", () => {
   const gates = new FeatureGates({ GenericWorkload: true });
   const reason = "podgroup-protection-controller is not running: PodGroups are not served";
-  expect([unimplementedWarnings(["*"], gates), unimplementedWarnings(["job"], gates)]).toEqual([[reason], []]);
+  expect([unimplementedWarnings(["*"], gates), unimplementedWarnings(["job"], gates)]).toEqual([
+    [reason],
+    [],
+  ]);
   expect(unimplementedWarnings(["podgroup-protection-controller"], new FeatureGates())).toEqual([
     "podgroup-protection-controller is not running: feature gate GenericWorkload is disabled",
   ]);

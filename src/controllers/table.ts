@@ -7,11 +7,17 @@ import { unimplementedControllers } from "./unimplemented.ts";
 export interface ControllerDescriptor {
   /** Aliases that --controllers accepts. */
   readonly aliases?: readonly string[];
-  /** The controller's service account in kube-system. Without one, it acts as kube-controller-manager itself. */
+  /**
+   * The controller's service account in kube-system. Without one, it acts as
+   * kube-controller-manager itself.
+   */
   readonly serviceAccount?: string;
   /** Whether the controller runs only if --controllers names it. */
   readonly isDisabledByDefault?: boolean;
-  /** Creates the controller. Returns undefined if a setting or feature gate that the controller requires is not set. */
+  /**
+   * Creates the controller. Returns undefined if a setting or feature gate that the controller
+   * requires is not set.
+   */
   create(ctx: ControllerContext, settings: ManagerSettings): Promise<Controller | undefined>;
 }
 
@@ -19,54 +25,84 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
   "deployment-controller": {
     serviceAccount: "deployment-controller",
     aliases: ["deployment"],
-    create: async (ctx, s) => (await import("./deployment/controller.ts")).deploymentController(ctx, s.concurrentDeploymentSyncs),
+    create: async (ctx, s) =>
+      (await import("./deployment/controller.ts")).deploymentController(
+        ctx,
+        s.concurrentDeploymentSyncs,
+      ),
   },
   "replicaset-controller": {
     serviceAccount: "replicaset-controller",
     aliases: ["replicaset"],
-    create: async (ctx, s) => (await import("./replicaset/controller.ts")).replicaSetController(ctx, s.concurrentReplicasetSyncs),
+    create: async (ctx, s) =>
+      (await import("./replicaset/controller.ts")).replicaSetController(
+        ctx,
+        s.concurrentReplicasetSyncs,
+      ),
   },
   "replicationcontroller-controller": {
     serviceAccount: "replication-controller",
     aliases: ["replicationcontroller"],
-    create: async (ctx, s) => (await import("./replicaset/controller.ts")).replicationController(ctx, s.concurrentRcSyncs),
+    create: async (ctx, s) =>
+      (await import("./replicaset/controller.ts")).replicationController(ctx, s.concurrentRcSyncs),
   },
   "daemonset-controller": {
     serviceAccount: "daemon-set-controller",
     aliases: ["daemonset"],
-    create: async (ctx, s) => (await import("./daemonset/controller.ts")).daemonSetController(ctx, s.concurrentDaemonsetSyncs),
+    create: async (ctx, s) =>
+      (await import("./daemonset/controller.ts")).daemonSetController(
+        ctx,
+        s.concurrentDaemonsetSyncs,
+      ),
   },
   "statefulset-controller": {
     serviceAccount: "statefulset-controller",
     aliases: ["statefulset"],
-    create: async (ctx, s) => (await import("./statefulset/controller.ts")).statefulSetController(ctx, s.concurrentStatefulsetSyncs),
+    create: async (ctx, s) =>
+      (await import("./statefulset/controller.ts")).statefulSetController(
+        ctx,
+        s.concurrentStatefulsetSyncs,
+      ),
   },
   "job-controller": {
     serviceAccount: "job-controller",
     aliases: ["job"],
-    create: async (ctx, s) => (await import("./job/controller.ts")).jobController(ctx, s.concurrentJobSyncs),
+    create: async (ctx, s) =>
+      (await import("./job/controller.ts")).jobController(ctx, s.concurrentJobSyncs),
   },
   "cronjob-controller": {
     serviceAccount: "cronjob-controller",
     aliases: ["cronjob"],
-    create: async (ctx, s) => (await import("./cronjob/controller.ts")).cronJobController(ctx, s.concurrentCronJobSyncs),
+    create: async (ctx, s) =>
+      (await import("./cronjob/controller.ts")).cronJobController(ctx, s.concurrentCronJobSyncs),
   },
   "disruption-controller": {
     serviceAccount: "disruption-controller",
     aliases: ["disruption"],
-    create: async (ctx, s) => (await import("./disruption/controller.ts")).disruptionController(ctx, s.concurrentDisruptionSyncs),
+    create: async (ctx, s) =>
+      (await import("./disruption/controller.ts")).disruptionController(
+        ctx,
+        s.concurrentDisruptionSyncs,
+      ),
   },
   "ttl-after-finished-controller": {
     serviceAccount: "ttl-after-finished-controller",
     aliases: ["ttl-after-finished"],
     create: async (ctx, s) =>
-      (await import("./ttlafterfinished/controller.ts")).ttlAfterFinishedController(ctx, s.concurrentTtlAfterFinishedSyncs),
+      (await import("./ttlafterfinished/controller.ts")).ttlAfterFinishedController(
+        ctx,
+        s.concurrentTtlAfterFinishedSyncs,
+      ),
   },
   "endpointslice-controller": {
     serviceAccount: "endpointslice-controller",
     aliases: ["endpointslice"],
     create: async (ctx, s) =>
-      (await import("./endpointslice/controller.ts")).endpointSliceController(ctx, s.concurrentServiceEndpointSyncs, s.components),
+      (await import("./endpointslice/controller.ts")).endpointSliceController(
+        ctx,
+        s.concurrentServiceEndpointSyncs,
+        s.components,
+      ),
   },
   "endpointslice-mirroring-controller": {
     serviceAccount: "endpointslicemirroring-controller",
@@ -81,7 +117,12 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
   "endpoints-controller": {
     serviceAccount: "endpoint-controller",
     aliases: ["endpoint"],
-    create: async (ctx, s) => (await import("./endpoints/controller.ts")).endpointsController(ctx, s.concurrentEndpointSyncs, s.components),
+    create: async (ctx, s) =>
+      (await import("./endpoints/controller.ts")).endpointsController(
+        ctx,
+        s.concurrentEndpointSyncs,
+        s.components,
+      ),
   },
   "horizontal-pod-autoscaler-controller": {
     serviceAccount: "horizontal-pod-autoscaler",
@@ -91,18 +132,24 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
   "namespace-controller": {
     serviceAccount: "namespace-controller",
     aliases: ["namespace"],
-    create: async (ctx, s) => (await import("./namespace/controller.ts")).namespaceController(ctx, s),
+    create: async (ctx, s) =>
+      (await import("./namespace/controller.ts")).namespaceController(ctx, s),
   },
   "serviceaccount-controller": {
     serviceAccount: "service-account-controller",
     aliases: ["serviceaccount"],
-    create: async (ctx) => (await import("./serviceaccount/controller.ts")).serviceAccountController(ctx),
+    create: async (ctx) =>
+      (await import("./serviceaccount/controller.ts")).serviceAccountController(ctx),
   },
   "serviceaccount-token-controller": {
     aliases: ["serviceaccount-token"],
     create: async (ctx, { tokenKeyPem, rootCaPem, concurrentServiceaccountTokenSyncs: workers }) =>
       tokenKeyPem
-        ? (await import("./serviceaccounttoken/controller.ts")).serviceAccountTokenController(ctx, { tokenKeyPem, rootCaPem, workers })
+        ? (await import("./serviceaccounttoken/controller.ts")).serviceAccountTokenController(ctx, {
+            tokenKeyPem,
+            rootCaPem,
+            workers,
+          })
         : undefined,
   },
   "certificatesigningrequest-signing-controller": {
@@ -110,18 +157,25 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
     aliases: ["csrsigning"],
     create: async (ctx, { signingCaOf, clusterSigningDuration }) =>
       signingCaOf
-        ? (await import("./certificates/signer.ts")).certificateSigningController(ctx, signingCaOf, clusterSigningDuration, 5)
+        ? (await import("./certificates/signer.ts")).certificateSigningController(
+            ctx,
+            signingCaOf,
+            clusterSigningDuration,
+            5,
+          )
         : undefined,
   },
   "certificatesigningrequest-approving-controller": {
     serviceAccount: "certificate-controller",
     aliases: ["csrapproving"],
-    create: async (ctx) => (await import("./certificates/approver.ts")).certificateApprovingController(ctx, 5),
+    create: async (ctx) =>
+      (await import("./certificates/approver.ts")).certificateApprovingController(ctx, 5),
   },
   "certificatesigningrequest-cleaner-controller": {
     serviceAccount: "certificate-controller",
     aliases: ["csrcleaner"],
-    create: async (ctx) => (await import("./certificates/cleaner.ts")).certificateCleanerController(ctx),
+    create: async (ctx) =>
+      (await import("./certificates/cleaner.ts")).certificateCleanerController(ctx),
   },
   "podcertificaterequest-cleaner-controller": {
     serviceAccount: "podcertificaterequestcleaner",
@@ -150,22 +204,30 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
   "clusterrole-aggregation-controller": {
     serviceAccount: "clusterrole-aggregation-controller",
     aliases: ["clusterrole-aggregation"],
-    create: async (ctx) => (await import("./clusterroleaggregation/controller.ts")).clusterRoleAggregationController(ctx),
+    create: async (ctx) =>
+      (await import("./clusterroleaggregation/controller.ts")).clusterRoleAggregationController(
+        ctx,
+      ),
   },
   "root-ca-certificate-publisher-controller": {
     serviceAccount: "root-ca-cert-publisher",
     aliases: ["root-ca-cert-publisher"],
-    create: async (ctx, s) => (s.rootCaPem ? (await import("./rootca/controller.ts")).rootCaPublisher(ctx, s.rootCaPem) : undefined),
+    create: async (ctx, s) =>
+      s.rootCaPem
+        ? (await import("./rootca/controller.ts")).rootCaPublisher(ctx, s.rootCaPem)
+        : undefined,
   },
   "persistentvolumeclaim-protection-controller": {
     serviceAccount: "pvc-protection-controller",
     aliases: ["pvc-protection"],
-    create: async (ctx) => (await import("./storageprotection/controller.ts")).pvcProtectionController(ctx),
+    create: async (ctx) =>
+      (await import("./storageprotection/controller.ts")).pvcProtectionController(ctx),
   },
   "persistentvolume-protection-controller": {
     serviceAccount: "pv-protection-controller",
     aliases: ["pv-protection"],
-    create: async (ctx) => (await import("./storageprotection/controller.ts")).pvProtectionController(ctx),
+    create: async (ctx) =>
+      (await import("./storageprotection/controller.ts")).pvProtectionController(ctx),
   },
   "volumeattributesclass-protection-controller": {
     serviceAccount: "volumeattributesclass-protection-controller",
@@ -194,43 +256,58 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
   "node-ipam-controller": {
     serviceAccount: "node-controller",
     aliases: ["nodeipam"],
-    create: async (ctx, s) => (s.clusterCidr ? (await import("./nodeipam/controller.ts")).nodeIpamController(ctx, s) : undefined),
+    create: async (ctx, s) =>
+      s.clusterCidr
+        ? (await import("./nodeipam/controller.ts")).nodeIpamController(ctx, s)
+        : undefined,
   },
   "node-lifecycle-controller": {
     serviceAccount: "node-controller",
     aliases: ["nodelifecycle"],
-    create: async (ctx, s) => (await import("./nodelifecycle/controller.ts")).nodeLifecycleController(ctx, s),
+    create: async (ctx, s) =>
+      (await import("./nodelifecycle/controller.ts")).nodeLifecycleController(ctx, s),
   },
   "taint-eviction-controller": {
     serviceAccount: "node-controller",
     aliases: ["taint-eviction"],
-    create: async (ctx) => (await import("./tainteviction/controller.ts")).taintEvictionController(ctx),
+    create: async (ctx) =>
+      (await import("./tainteviction/controller.ts")).taintEvictionController(ctx),
   },
   "pod-garbage-collector-controller": {
     serviceAccount: "pod-garbage-collector",
     aliases: ["podgc"],
-    create: async (ctx, s) => (await import("./podgc/controller.ts")).podGcController(ctx, s.terminatedPodGcThreshold),
+    create: async (ctx, s) =>
+      (await import("./podgc/controller.ts")).podGcController(ctx, s.terminatedPodGcThreshold),
   },
   "persistentvolume-binder-controller": {
     serviceAccount: "persistent-volume-binder",
     aliases: ["persistentvolume-binder"],
-    create: async (ctx, settings) => (await import("./persistentvolume/controller.ts")).persistentVolumeBinder(ctx, settings),
+    create: async (ctx, settings) =>
+      (await import("./persistentvolume/controller.ts")).persistentVolumeBinder(ctx, settings),
   },
   "ephemeral-volume-controller": {
     serviceAccount: "ephemeral-volume-controller",
     aliases: ["ephemeral-volume"],
     create: async (ctx, s) =>
-      (await import("./ephemeralvolume/controller.ts")).ephemeralVolumeController(ctx, s.concurrentEphemeralvolumeSyncs),
+      (await import("./ephemeralvolume/controller.ts")).ephemeralVolumeController(
+        ctx,
+        s.concurrentEphemeralvolumeSyncs,
+      ),
   },
   "persistentvolume-attach-detach-controller": {
     serviceAccount: "attachdetach-controller",
     aliases: ["attachdetach"],
-    create: async (ctx, s) => (await import("./attachdetach/controller.ts")).attachDetachController(ctx, !s.disableForceDetachOnTimeout),
+    create: async (ctx, s) =>
+      (await import("./attachdetach/controller.ts")).attachDetachController(
+        ctx,
+        !s.disableForceDetachOnTimeout,
+      ),
   },
   "persistentvolume-expander-controller": {
     serviceAccount: "expand-controller",
     aliases: ["persistentvolume-expander"],
-    create: async (ctx) => (await import("./volumeexpand/controller.ts")).volumeExpandController(ctx),
+    create: async (ctx) =>
+      (await import("./volumeexpand/controller.ts")).volumeExpandController(ctx),
   },
   "resourceclaim-controller": {
     serviceAccount: "resource-claim-controller",
@@ -247,7 +324,10 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
     serviceAccount: "device-taint-eviction-controller",
     create: async (ctx, s) =>
       ctx.gates.enabled("DRADeviceTaints")
-        ? (await import("./devicetainteviction/controller.ts")).deviceTaintEviction(ctx, s.concurrentDeviceTaintEvictionSyncs)
+        ? (await import("./devicetainteviction/controller.ts")).deviceTaintEviction(
+            ctx,
+            s.concurrentDeviceTaintEvictionSyncs,
+          )
         : undefined,
   },
   "ttl-controller": {
@@ -259,10 +339,16 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
     serviceAccount: "legacy-service-account-token-cleaner",
     aliases: ["legacy-service-account-token-cleaner"],
     create: async (ctx, s) =>
-      (await import("./legacytokens/controller.ts")).legacyTokenCleaner(ctx, s.legacyServiceAccountTokenCleanUpPeriod),
+      (await import("./legacytokens/controller.ts")).legacyTokenCleaner(
+        ctx,
+        s.legacyServiceAccountTokenCleanUpPeriod,
+      ),
   },
   "kubun-node-join-controller": {
-    create: async (ctx, s) => (s.approvesNodeJoins ? (await import("./nodejoin/controller.ts")).nodeJoinController(ctx, s) : undefined),
+    create: async (ctx, s) =>
+      s.approvesNodeJoins
+        ? (await import("./nodejoin/controller.ts")).nodeJoinController(ctx, s)
+        : undefined,
   },
   "bootstrap-signer-controller": {
     serviceAccount: "bootstrap-signer",
@@ -287,18 +373,29 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
   "garbage-collector-controller": {
     serviceAccount: "generic-garbage-collector",
     aliases: ["garbagecollector"],
-    create: async (ctx, s) => (await import("./garbagecollector/controller.ts")).garbageCollector(ctx, s.concurrentGcSyncs),
+    create: async (ctx, s) =>
+      (await import("./garbagecollector/controller.ts")).garbageCollector(ctx, s.concurrentGcSyncs),
   },
 };
 
 type DescriptorsByName = Readonly<Record<string, { readonly aliases?: readonly string[] }>>;
 
 const canonicalNames = (of: DescriptorsByName) =>
-  new Map(Object.entries(of).flatMap(([name, { aliases = [] }]) => [name, ...aliases].map((n) => [n, name] as const)));
+  new Map(
+    Object.entries(of).flatMap(([name, { aliases = [] }]) =>
+      [name, ...aliases].map((n) => [n, name] as const),
+    ),
+  );
 
-/** The controllers that a --controllers list enables, ignoring unimplemented ones. Throws a RangeError on an unknown name. */
+/**
+ * The controllers that a --controllers list enables, ignoring unimplemented ones. Throws a
+ * RangeError on an unknown name.
+ */
 export function enabledControllers(list: readonly string[]): string[] {
-  const [names, unimplemented] = [canonicalNames(controllerDescriptors), canonicalNames(unimplementedControllers)];
+  const [names, unimplemented] = [
+    canonicalNames(controllerDescriptors),
+    canonicalNames(unimplementedControllers),
+  ];
   const resolve = (name: string): string[] => {
     const found = names.get(name);
     if (found) return [found];
@@ -311,19 +408,29 @@ export function enabledControllers(list: readonly string[]): string[] {
   const off = new Set(list.filter((n) => n.startsWith("-")).flatMap((n) => resolve(n.slice(1))));
   const all = list.includes("*");
   return Object.keys(controllerDescriptors).filter(
-    (name) => on.has(name) || (all && !off.has(name) && !controllerDescriptors[name]!.isDisabledByDefault),
+    (name) =>
+      on.has(name) || (all && !off.has(name) && !controllerDescriptors[name]!.isDisabledByDefault),
   );
 }
 
-/** Returns a warning for each unimplemented controller that is requested by name or by its feature gates. */
+/**
+ * Returns a warning for each unimplemented controller that is requested by name or by its feature
+ * gates.
+ */
 export function unimplementedWarnings(list: readonly string[], gates: FeatureGates): string[] {
   const unimplemented = canonicalNames(unimplementedControllers);
   const named = new Set(list.map((name) => unimplemented.get(name)));
-  return Object.entries(unimplementedControllers).flatMap(([name, { reason, requiredFeatureGates = [] }]) => {
-    const isOn = gates.allEnabled(requiredFeatureGates.join());
-    const isRequested = named.has(name) || (requiredFeatureGates.length > 0 && list.includes("*") && !list.includes(`-${name}`));
-    if (requiredFeatureGates.length > 0 && !isOn)
-      return named.has(name) ? [`${name} is not running: feature gate ${requiredFeatureGates.join(", ")} is disabled`] : [];
-    return isRequested ? [`${name} is not running: ${reason}`] : [];
-  });
+  return Object.entries(unimplementedControllers).flatMap(
+    ([name, { reason, requiredFeatureGates = [] }]) => {
+      const isOn = gates.allEnabled(requiredFeatureGates.join());
+      const isRequested =
+        named.has(name) ||
+        (requiredFeatureGates.length > 0 && list.includes("*") && !list.includes(`-${name}`));
+      if (requiredFeatureGates.length > 0 && !isOn)
+        return named.has(name)
+          ? [`${name} is not running: feature gate ${requiredFeatureGates.join(", ")} is disabled`]
+          : [];
+      return isRequested ? [`${name} is not running: ${reason}`] : [];
+    },
+  );
 }

@@ -1,5 +1,6 @@
-// Runs controllers under injected faults: stale caches, writes that fail before or after they are stored, concurrent
-// writers, and crashes between any two writes. Time is simulated, so a seed reproduces a run.
+// Runs controllers under injected faults: stale caches, writes that fail before or after they are
+// stored, concurrent writers, and crashes between any two writes. Time is simulated, so a seed
+// reproduces a run.
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import { timestamp } from "../api/rules/time.ts";
@@ -102,7 +103,8 @@ export class Cluster {
     const { api } = this;
     const write = async <T>(target: Target, work: () => Promise<T>): Promise<T> => {
       if (target.resource === "events") return work();
-      if (this.#incarnation !== incarnation || this.hasCrashed) throw new Error("this process is dead");
+      if (this.#incarnation !== incarnation || this.hasCrashed)
+        throw new Error("this process is dead");
       const fault = this.#faults.shift();
       if (fault?.when === "before") throw new Error("the connection was refused");
       const response = await work();
@@ -114,10 +116,12 @@ export class Cluster {
       return response;
     };
     const read = async <T>(work: () => Promise<T>): Promise<T> => {
-      if (this.#incarnation !== incarnation || this.hasCrashed) throw new Error("this process is dead");
+      if (this.#incarnation !== incarnation || this.hasCrashed)
+        throw new Error("this process is dead");
       return work();
     };
-    const isPaused = (target: Target) => this.#pausedResources.has(target.resource) && this.#incarnation === incarnation;
+    const isPaused = (target: Target) =>
+      this.#pausedResources.has(target.resource) && this.#incarnation === incarnation;
     return {
       get: (target) => read(() => api.get(target)),
       list: (target, options) => read(() => api.list(target, options)),
@@ -126,7 +130,8 @@ export class Cluster {
       update: (target, object) => write(target, () => api.update(target, object)),
       patch: (target, type, body) => write(target, () => api.patch(target, type, body)),
       delete: (target, options) => write(target, () => api.delete(target, options)),
-      deleteCollection: (target, options) => write(target, () => api.deleteCollection(target, options)),
+      deleteCollection: (target, options) =>
+        write(target, () => api.deleteCollection(target, options)),
       async *watch(target, options, signal) {
         for await (const event of api.watch<never>(target, options, signal)) {
           while (isPaused(target) && !signal.aborted) await nextMacrotask();
@@ -140,7 +145,10 @@ export class Cluster {
     for (let i = 0; i < tasks; i++) await nextMacrotask();
   }
 
-  /** Runs until no work or timer is left, or the controllers have crashed. `others` simulates other actors, such as the kubelet. */
+  /**
+   * Runs until no work or timer is left, or the controllers have crashed. `others` simulates other
+   * actors, such as the kubelet.
+   */
   async settle(others: (cluster: Cluster) => Promise<void> = async () => {}): Promise<void> {
     this.resumeWatches();
     this.#faults = [];
@@ -157,7 +165,11 @@ export class Cluster {
         seen = count();
       }
       const { nextTimerDelay } = this.clock;
-      if (nextTimerDelay === undefined || this.clock.elapsed() + nextTimerDelay - since > QUIET_PERIOD) return;
+      if (
+        nextTimerDelay === undefined ||
+        this.clock.elapsed() + nextTimerDelay - since > QUIET_PERIOD
+      )
+        return;
       this.clock.advance(Math.max(nextTimerDelay, 1));
     }
   }
@@ -167,13 +179,20 @@ export class Cluster {
   }
 
   /** Updates the current version of an object, if it exists. */
-  async edit<T extends KubeObject>(of: Collection<T>, name: string, change: (object: T) => T): Promise<void> {
+  async edit<T extends KubeObject>(
+    of: Collection<T>,
+    name: string,
+    change: (object: T) => T,
+  ): Promise<void> {
     const found = this.list(of).find((o) => o.metadata.name === name);
     if (found) await resource(this.api, of, found.metadata.namespace).update(change(found));
   }
 }
 
-/** Binds and runs pods, and completes their deletion. `end` returns a pod's terminal phase, or undefined to keep it running. */
+/**
+ * Binds and runs pods, and completes their deletion. `end` returns a pod's terminal phase, or
+ * undefined to keep it running.
+ */
 export const fakeKubelet =
   (end: (pod: core.Pod) => "Succeeded" | "Failed" | undefined = () => undefined) =>
   async ({ api, clock }: Cluster): Promise<void> => {
@@ -183,14 +202,21 @@ export const fakeKubelet =
       const time = timestamp(clock.now());
       const status = (phase: core.PodPhase, ready: "True" | "False"): core.Pod => ({
         ...pod,
-        status: { ...pod.status, phase, podIP: "10.0.0.1", conditions: [{ type: "Ready", status: ready, lastTransitionTime: time }] },
+        status: {
+          ...pod.status,
+          phase,
+          podIP: "10.0.0.1",
+          conditions: [{ type: "Ready", status: ready, lastTransitionTime: time }],
+        },
       });
       const hasFinished = pod.status?.phase === "Succeeded" || pod.status?.phase === "Failed";
       try {
         if (deletionTimestamp) {
-          if (!hasFinished && pod.spec.nodeName) await podClient.updateStatus(status("Failed", "False"));
+          if (!hasFinished && pod.spec.nodeName)
+            await podClient.updateStatus(status("Failed", "False"));
           await podClient.delete(name, { gracePeriodSeconds: 0 });
-        } else if (!pod.spec.nodeName) await podClient.update({ ...pod, spec: { ...pod.spec, nodeName: nodeFor(pod) } });
+        } else if (!pod.spec.nodeName)
+          await podClient.update({ ...pod, spec: { ...pod.spec, nodeName: nodeFor(pod) } });
         else if (!pod.status?.phase) await podClient.updateStatus(status("Running", "True"));
         else if (!hasFinished && end(pod)) await podClient.updateStatus(status(end(pod)!, "False"));
       } catch (error) {
@@ -200,4 +226,5 @@ export const fakeKubelet =
   };
 
 const nodeFor = ({ spec }: core.Pod): string =>
-  spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms[0]?.matchFields?.[0]?.values?.[0] ?? "n1";
+  spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms[0]
+    ?.matchFields?.[0]?.values?.[0] ?? "n1";

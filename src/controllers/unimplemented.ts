@@ -1,4 +1,5 @@
-// Upstream controllers that kubun does not implement. --controllers accepts their names, and logs why they do not run.
+// Upstream controllers that kubun does not implement. --controllers accepts their names, and logs
+// why they do not run.
 export interface UnimplementedController {
   readonly aliases?: readonly string[];
   /** Completes the message "NAME is not running: …". */
@@ -19,7 +20,10 @@ export const unimplementedControllers: Readonly<Record<string, UnimplementedCont
     reason: "StorageVersions are not served",
     requiredFeatureGates: ["StorageVersionAPI"],
   },
-  "podgroup-protection-controller": { reason: "PodGroups are not served", requiredFeatureGates: ["GenericWorkload"] },
+  "podgroup-protection-controller": {
+    reason: "PodGroups are not served",
+    requiredFeatureGates: ["GenericWorkload"],
+  },
   "resourcepoolstatusrequest-controller": {
     reason: "ResourcePoolStatusRequests are not served",
     requiredFeatureGates: ["DRAResourcePoolStatus"],

@@ -1,5 +1,5 @@
-// Each workload controller converges despite faults, and never exceeds its allowed number of pods. To test another
-// controller, add a row to `scenarios`.
+// Each workload controller converges despite faults, and never exceeds its allowed number of pods.
+// To test another controller, add a row to `scenarios`.
 import { expect, test } from "bun:test";
 import type * as apps from "../api/gen/apps/v1.ts";
 import type * as batch from "../api/gen/batch/v1.ts";
@@ -50,7 +50,10 @@ const sizes = (image: string, replicas: number, overrides: object = {}) => ({
   replicas,
   ...overrides,
 });
-const rolling = { strategy: { type: "RollingUpdate", rollingUpdate: { maxSurge: 1, maxUnavailable: 1 } }, revisionHistoryLimit: 10 };
+const rolling = {
+  strategy: { type: "RollingUpdate", rollingUpdate: { maxSurge: 1, maxUnavailable: 1 } },
+  revisionHistoryLimit: 10,
+};
 const ends = fakeKubelet((pod) => (pod.metadata.deletionTimestamp ? undefined : "Succeeded"));
 const job = (parallelism: number, overrides: object = {}) => ({
   selector,
@@ -87,7 +90,9 @@ const scenarios: Record<string, Scenario<any>> = {
   "a Deployment that recreates": {
     controllers: ["deployment", "replicaset"],
     of: deployments,
-    specs: ["v1", "v2", "v3"].map((image) => sizes(image, 3, { strategy: { type: "Recreate" }, revisionHistoryLimit: 10 })),
+    specs: ["v1", "v2", "v3"].map((image) =>
+      sizes(image, 3, { strategy: { type: "Recreate" }, revisionHistoryLimit: 10 }),
+    ),
     maxPods: replicas,
   },
   "a StatefulSet": {
@@ -103,9 +108,16 @@ const scenarios: Record<string, Scenario<any>> = {
   "a DaemonSet": {
     controllers: ["daemonset"],
     of: daemonSets,
-    specs: ["v1", "v2", "v3"].map((image) => ({ selector, template: template(image), updateStrategy: { type: "RollingUpdate" } })),
+    specs: ["v1", "v2", "v3"].map((image) => ({
+      selector,
+      template: template(image),
+      updateStrategy: { type: "RollingUpdate" },
+    })),
     maxPods: () => 3,
-    world: ["a", "b", "c"].map((name) => [nodes as Collection, { metadata: { name }, spec: {} } as core.Node]),
+    world: ["a", "b", "c"].map((name) => [
+      nodes as Collection,
+      { metadata: { name }, spec: {} } as core.Node,
+    ]),
   },
   "a Job": {
     controllers: ["job"],
@@ -117,7 +129,9 @@ const scenarios: Record<string, Scenario<any>> = {
   "an Indexed Job": {
     controllers: ["job"],
     of: jobs,
-    specs: [2, 1, 3].map((n) => job(n, { completionMode: "Indexed", template: template("v1", noRestart) })),
+    specs: [2, 1, 3].map((n) =>
+      job(n, { completionMode: "Indexed", template: template("v1", noRestart) }),
+    ),
     maxPods: (j: batch.Job) => j.spec.parallelism ?? 1,
     others: ends,
   },
@@ -125,9 +139,12 @@ const scenarios: Record<string, Scenario<any>> = {
 
 /** The final state, without names and times. */
 function finalState(cluster: Cluster, { of }: Scenario): unknown {
-  const status = (cluster.list(of)[0] as { status?: Record<string, unknown> } | undefined)?.status ?? {};
+  const status =
+    (cluster.list(of)[0] as { status?: Record<string, unknown> } | undefined)?.status ?? {};
   const counts = Object.fromEntries(
-    Object.entries(status).filter(([key, value]) => typeof value === "number" && !/Generation|collision|failed/.test(key)),
+    Object.entries(status).filter(
+      ([key, value]) => typeof value === "number" && !/Generation|collision|failed/.test(key),
+    ),
   );
   const running = cluster
     .list(pods)
@@ -142,19 +159,31 @@ async function begin(scenario: Scenario, spec: object, lifetime?: number): Promi
     const [owner] = cluster.list(scenario.of);
     if (owner) peak = Math.max(scenario.maxPods(owner), recentMaxPods(cluster, scenario));
     const running = cluster.list(pods).filter(isActive).length;
-    return running > peak ? `${running} pods, and ${peak} are allowed (${c.writes} writes)` : undefined;
+    return running > peak
+      ? `${running} pods, and ${peak} are allowed (${c.writes} writes)`
+      : undefined;
   });
-  for (const [of, object] of scenario.world ?? []) await resource(cluster.api, of, object.metadata.namespace).create(object);
+  for (const [of, object] of scenario.world ?? [])
+    await resource(cluster.api, of, object.metadata.namespace).create(object);
   await cluster.start(lifetime);
-  await resource(cluster.api, scenario.of, NAMESPACE).create({ metadata: { name: "web" }, spec } as never);
+  await resource(cluster.api, scenario.of, NAMESPACE).create({
+    metadata: { name: "web" },
+    spec,
+  } as never);
   return cluster;
 }
 
 /** Recent specs count too, because the controller may not have seen the latest one. */
 const recentMaxPods = (cluster: Cluster, scenario: Scenario): number =>
-  Math.max(...cluster.api.writes.filter((w) => w.target.resource === scenario.of.resource).map((w) => scenario.maxPods(w.object)), 0);
+  Math.max(
+    ...cluster.api.writes
+      .filter((w) => w.target.resource === scenario.of.resource)
+      .map((w) => scenario.maxPods(w.object)),
+    0,
+  );
 
-const created = ({ api }: Cluster) => api.writes.filter((w) => w.verb === "create" && w.target.resource === "pods").length;
+const created = ({ api }: Cluster) =>
+  api.writes.filter((w) => w.verb === "create" && w.target.resource === "pods").length;
 
 for (const [name, scenario] of Object.entries(scenarios)) {
   const others = scenario.others ?? fakeKubelet();
@@ -174,7 +203,11 @@ for (const [name, scenario] of Object.entries(scenarios)) {
         await cluster.edit(scenario.of, "web", (o) => ({ ...o, spec: last }) as never);
         await live();
         expect([lifetime, cluster.violations]).toEqual([lifetime, []]);
-        return { end: finalState(cluster, scenario), created: created(cluster), writes: cluster.writes };
+        return {
+          end: finalState(cluster, scenario),
+          created: created(cluster),
+          writes: cluster.writes,
+        };
       } finally {
         await cluster.stop();
       }
@@ -204,10 +237,14 @@ for (const [name, scenario] of Object.entries(scenarios)) {
         () => cluster.runMacrotasks(Math.floor(random() * 20)),
         () => others(cluster),
         () => others(cluster),
-        () => cluster.pauseWatch(pick(["pods", scenario.of.resource, "replicasets", "controllerrevisions"])),
+        () =>
+          cluster.pauseWatch(
+            pick(["pods", scenario.of.resource, "replicasets", "controllerrevisions"]),
+          ),
         () => cluster.resumeWatches(),
         () => cluster.failNextWrite({ when: pick(["before", "after"]) }),
-        () => cluster.edit(scenario.of, "web", (o) => ({ ...o, spec: pick(scenario.specs) }) as never),
+        () =>
+          cluster.edit(scenario.of, "web", (o) => ({ ...o, spec: pick(scenario.specs) }) as never),
         // A concurrent write makes the controllers' caches stale.
         () => cluster.edit(scenario.of, "web", (o) => touched(o, random())),
         async () => {
@@ -216,7 +253,8 @@ for (const [name, scenario] of Object.entries(scenarios)) {
         },
         async () => {
           const pod = pick(cluster.list(pods).filter(isActive));
-          if (pod && !scenario.others) await resource(cluster.api, pods, NAMESPACE).delete(pod.metadata.name!);
+          if (pod && !scenario.others)
+            await resource(cluster.api, pods, NAMESPACE).delete(pod.metadata.name!);
         },
         () => (random() < 0.3 ? cluster.restart() : undefined),
       ];
@@ -224,7 +262,11 @@ for (const [name, scenario] of Object.entries(scenarios)) {
         for (let step = 0; step < 40; step++) await pick(steps)();
         await cluster.edit(scenario.of, "web", (o) => ({ ...o, spec: last }) as never);
         await cluster.settle(others);
-        expect({ history, violations: cluster.violations, end: finalState(cluster, scenario) }).toEqual({
+        expect({
+          history,
+          violations: cluster.violations,
+          end: finalState(cluster, scenario),
+        }).toEqual({
           history,
           violations: [],
           end: expected,
@@ -238,7 +280,10 @@ for (const [name, scenario] of Object.entries(scenarios)) {
 
 const touched = <T extends KubeObject>(object: T, by: number): T => ({
   ...object,
-  metadata: { ...object.metadata, annotations: { ...object.metadata.annotations, touched: String(by) } },
+  metadata: {
+    ...object.metadata,
+    annotations: { ...object.metadata.annotations, touched: String(by) },
+  },
 });
 
 test("a CronJob whose controller dies between any two writes has one Job for each minute", async () => {
@@ -248,7 +293,13 @@ test("a CronJob whose controller dies between any two writes has one Job for eac
     concurrencyPolicy: "Allow",
     successfulJobsHistoryLimit: 10,
     jobTemplate: {
-      spec: { selector, parallelism: 1, completions: 1, backoffLimit: 6, template: { metadata: { labels }, spec: container } },
+      spec: {
+        selector,
+        parallelism: 1,
+        completions: 1,
+        backoffLimit: 6,
+        template: { metadata: { labels }, spec: container },
+      },
     },
   };
   const runs = async (lifetime?: number) => {
@@ -285,23 +336,31 @@ test("a deleted Deployment leaves no dependents, whenever the controllers crash"
   for (let history = 0; history < HISTORIES; history++) {
     const random = seeded(seed * 1000 + history);
     const cluster = new Cluster([...scenario.controllers, "garbagecollector"]);
-    for (const of of [deployments, replicaSets, pods] as Collection[]) cluster.api.resources.push(of);
+    for (const of of [deployments, replicaSets, pods] as Collection[])
+      cluster.api.resources.push(of);
     await cluster.start();
     try {
       const deploymentClient = resource(cluster.api, deployments, NAMESPACE);
-      await deploymentClient.create({ metadata: { name: "web" }, spec: scenario.specs[0] as apps.DeploymentSpec });
+      await deploymentClient.create({
+        metadata: { name: "web" },
+        spec: scenario.specs[0] as apps.DeploymentSpec,
+      });
       for (let step = Math.floor(random() * 12); step > 0; step--) {
         await cluster.runMacrotasks(Math.floor(random() * 10));
         await fakeKubelet()(cluster);
       }
-      await deploymentClient.delete("web", { propagationPolicy: random() < 0.5 ? "Foreground" : "Background" });
+      await deploymentClient.delete("web", {
+        propagationPolicy: random() < 0.5 ? "Foreground" : "Background",
+      });
       for (let incarnation = 1; incarnation <= 3; incarnation++) {
         await cluster.restart(1 + Math.floor(random() * 4));
         await cluster.settle(fakeKubelet());
       }
       await cluster.restart();
       await cluster.settle(fakeKubelet());
-      const left = ([deployments, replicaSets, pods] as Collection[]).flatMap((of) => cluster.list(of).map((o) => o.metadata.name));
+      const left = ([deployments, replicaSets, pods] as Collection[]).flatMap((of) =>
+        cluster.list(of).map((o) => o.metadata.name),
+      );
       expect({ history, left }).toEqual({ history, left: [] });
     } finally {
       await cluster.stop();

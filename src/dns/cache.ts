@@ -1,4 +1,5 @@
-// Caches upstream responses, with negative caching (RFC 2308) and serve-stale (RFC 8767). Callers pass the time, in milliseconds.
+// Caches upstream responses, with negative caching (RFC 2308) and serve-stale (RFC 8767). Callers
+// pass the time, in milliseconds.
 
 import { LruCache } from "../platform/lru-cache.ts";
 import { type CacheConfig, isInZones } from "./model/config.ts";
@@ -14,19 +15,27 @@ export interface CacheEntry {
   expiresAt: number;
   /** The TTL, in seconds, with which the entry is served after it expires. */
   staleTtl: number;
-  /** For `prefetch`: the number of recent hits, the time of the last, and whether a prefetch has started. */
+  /**
+   * For `prefetch`: the number of recent hits, the time of the last, and whether a prefetch has
+   * started.
+   */
   hits?: number;
   lastHit?: number;
   isPrefetching?: boolean;
 }
 
 /**
- * Caches for at most `ttl` seconds, and serves stale entries for a day. A client waits 1.8 seconds for a fresh response
- * first (RFC 8767, section 5).
+ * Caches for at most `ttl` seconds, and serves stale entries for a day. A client waits 1.8 seconds
+ * for a fresh response first (RFC 8767, section 5).
  */
 export function defaultCacheConfig(ttl: number): CacheConfig {
   const limits = { ttl, min: 0, capacity: 10_000, except: [] };
-  return { success: limits, denial: limits, servfailTtl: 5, stale: { maxAge: 86_400_000, clientTimeout: 1800, answerTtl: 30 } };
+  return {
+    success: limits,
+    denial: limits,
+    servfailTtl: 5,
+    stale: { maxAge: 86_400_000, clientTimeout: 1800, answerTtl: 30 },
+  };
 }
 
 export class AnswerCache {
@@ -52,7 +61,8 @@ export class AnswerCache {
   /** With `stale`, also returns an expired entry that is within the serve-stale period. */
   get(key: string, now: number, stale = false): CacheEntry | undefined {
     const found = this.#success.get(key) ?? this.#denial.get(key);
-    if (!found || now >= found.expiresAt + (stale ? (this.#config.stale?.maxAge ?? 0) : 0)) return undefined;
+    if (!found || now >= found.expiresAt + (stale ? (this.#config.stale?.maxAge ?? 0) : 0))
+      return undefined;
     return found;
   }
 
@@ -62,8 +72,12 @@ export class AnswerCache {
     if (!prefetch) return false;
     entry.hits = now - (entry.lastHit ?? now) < prefetch.window ? (entry.hits ?? 0) + 1 : 1;
     entry.lastHit = now;
-    const threshold = Math.max(1000, (entry.expiresAt - entry.storedAt) * prefetch.remainingFraction);
-    if (entry.hits < prefetch.minHits || entry.expiresAt - now > threshold || entry.isPrefetching) return false;
+    const threshold = Math.max(
+      1000,
+      (entry.expiresAt - entry.storedAt) * prefetch.remainingFraction,
+    );
+    if (entry.hits < prefetch.minHits || entry.expiresAt - now > threshold || entry.isPrefetching)
+      return false;
     entry.isPrefetching = true;
     return true;
   }
@@ -71,10 +85,14 @@ export class AnswerCache {
   /** Expires all entries. They can still be served as stale. */
   expireAll(now: number): void {
     for (const entries of [this.#success, this.#denial])
-      for (const [key, entry] of entries.entries()) if (entry.expiresAt > now) entries.set(key, { ...entry, expiresAt: now });
+      for (const [key, entry] of entries.entries())
+        if (entry.expiresAt > now) entries.set(key, { ...entry, expiresAt: now });
   }
 
-  /** Builds the entry for a response, and stores it if it is cacheable. Throws a WireError if it is malformed. */
+  /**
+   * Builds the entry for a response, and stores it if it is cacheable. Throws a WireError if it is
+   * malformed.
+   */
   put(key: string, name: string, response: Uint8Array, now: number): CacheEntry {
     const message = withoutOpt(response, scanResponse(response));
     const { records, rcode, truncated } = scanResponse(message);
@@ -85,8 +103,17 @@ export class AnswerCache {
     const { success, denial, servfailTtl, stale } = this.#config;
     const { ttl, min, capacity, except } = negative ? denial : success;
     const responseTtl = negative ? negativeTtl(message, records, ttl) : minTtl(ttls, ttl);
-    const seconds = failed ? servfailTtl : Math.min(ttl, responseTtl === undefined ? 0 : Math.max(min, responseTtl));
-    const entry: CacheEntry = { message, ttls, negative, storedAt: now, expiresAt: now + seconds * 1000, staleTtl: stale?.answerTtl ?? 0 };
+    const seconds = failed
+      ? servfailTtl
+      : Math.min(ttl, responseTtl === undefined ? 0 : Math.max(min, responseTtl));
+    const entry: CacheEntry = {
+      message,
+      ttls,
+      negative,
+      storedAt: now,
+      expiresAt: now + seconds * 1000,
+      staleTtl: stale?.answerTtl ?? 0,
+    };
     // A failure must not replace an entry that can be served as stale.
     const hasStale = failed && this.get(key, now, true) !== undefined;
     if (seconds > 0 && capacity > 0 && !truncated && !hasStale && !isInZones(name, except)) {
@@ -101,8 +128,15 @@ function minTtl(ttls: readonly (readonly [number, number])[], max: number): numb
   return Math.min(max, ...ttls.map(([, ttl]) => ttl));
 }
 
-/** The smaller of the SOA's TTL and MINIMUM. Undefined without an SOA, which makes the response uncacheable. */
-function negativeTtl(message: Uint8Array, records: readonly ScannedRecord[], max: number): number | undefined {
+/**
+ * The smaller of the SOA's TTL and MINIMUM. Undefined without an SOA, which makes the response
+ * uncacheable.
+ */
+function negativeTtl(
+  message: Uint8Array,
+  records: readonly ScannedRecord[],
+  max: number,
+): number | undefined {
   const soa = records.find((r) => r.type === RecordType.SOA && r.section === "authority");
   return soa ? Math.min(max, u32(message, soa.ttlOffset), u32(message, soa.end - 4)) : undefined;
 }
@@ -110,7 +144,8 @@ function negativeTtl(message: Uint8Array, records: readonly ScannedRecord[], max
 /** The remaining TTLs, or the stale TTL if the entry has expired. */
 export function ttlsAt(entry: CacheEntry, now: number): [at: number, ttl: number][] {
   const elapsed = Math.floor((now - entry.storedAt) / 1000);
-  // An entry without a lifetime was never cached: it is a fresh response, such as one with a TTL of 0.
+  // An entry without a lifetime was never cached: it is a fresh response, such as one with a TTL
+  // of 0.
   const stale = now >= entry.expiresAt && entry.expiresAt > entry.storedAt;
   return entry.ttls.map(([at, ttl]) => [at, stale ? entry.staleTtl : Math.max(0, ttl - elapsed)]);
 }

@@ -12,7 +12,9 @@ export interface Configuration extends Corefile {
   files: Files;
 }
 
-/** The configuration without a Corefile: serves the cluster domain, and forwards all other names. */
+/**
+ * The configuration without a Corefile: serves the cluster domain, and forwards all other names.
+ */
 export function defaultConfiguration(
   { ttl, pods, cacheTtl }: DnsSettings,
   resolvers: readonly UpstreamAddress[] | { file: string } | undefined,
@@ -50,7 +52,11 @@ export function loadCorefile(path: string, domain: string): Configuration {
 }
 
 /** @param resolvConf The path of the host's resolv.conf. */
-export function loadFromConfigMap(data: Readonly<Record<string, string>>, domain: string, resolvConf: string): Configuration {
+export function loadFromConfigMap(
+  data: Readonly<Record<string, string>>,
+  domain: string,
+  resolvConf: string,
+): Configuration {
   const text = data.Corefile;
   if (text === undefined) throw new Error("the ConfigMap has no key Corefile");
   return parseConfiguration(text, configMapFiles(data, resolvConf), domain);

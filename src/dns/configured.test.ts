@@ -3,7 +3,14 @@ import { afterEach, beforeEach, expect, setSystemTime, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { configMaps, coreEvents, endpointSlices, namespaces, resource, services } from "../client/resources.ts";
+import {
+  configMaps,
+  coreEvents,
+  endpointSlices,
+  namespaces,
+  resource,
+  services,
+} from "../client/resources.ts";
 import { testPki } from "../testing/certificates.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { until } from "../testing/until.ts";
@@ -25,7 +32,10 @@ beforeEach(async () => {
     { ...services, namespace: "default" },
     service("web", { clusterIP: "10.96.0.7", ports: [{ port: 80, protocol: "TCP" }] }),
   );
-  await api.create({ ...endpointSlices, namespace: "default" }, slice("web", [{ ip: "10.0.0.1" }], [{ port: 80, protocol: "TCP" }]));
+  await api.create(
+    { ...endpointSlices, namespace: "default" },
+    slice("web", [{ ip: "10.0.0.1" }], [{ port: 80, protocol: "TCP" }]),
+  );
 });
 afterEach(async () => {
   await server?.stop();
@@ -35,7 +45,10 @@ afterEach(async () => {
 });
 
 /** Starts a server with the Corefile, and returns its port. */
-async function start(corefile: string, overrides: Partial<ConstructorParameters<typeof DnsServer>[0]> = {}): Promise<number> {
+async function start(
+  corefile: string,
+  overrides: Partial<ConstructorParameters<typeof DnsServer>[0]> = {},
+): Promise<number> {
   const path = join(directory, "Corefile");
   writeFileSync(path, corefile);
   server = new DnsServer({
@@ -69,45 +82,60 @@ test("a stub domain is forwarded to its own servers, and excepted names are not 
     }`);
   const answerOf = async (name: string) => {
     const answer = await sendQuery(port, name, "A");
-    return answer.rcode === "NOERROR" ? `${answer.answers![0]!.name} ${answerData(answer)}` : answer.rcode;
+    return answer.rcode === "NOERROR"
+      ? `${answer.answers![0]!.name} ${answerData(answer)}`
+      : answer.rcode;
   };
   expect(await answerOf("git.corp.test")).toBe("git.corp.test 192.0.2.1");
   expect(await answerOf("www.test")).toBe("www.test 192.0.2.2");
   expect(await answerOf("scanner.test")).toBe("scanner.test 192.0.2.9");
   expect(await answerOf("shop.test")).toBe("shop.test 10.96.0.7");
-  expect(await answerOf("web.default.svc.cluster.local")).toBe("web.default.svc.cluster.local 10.96.0.7");
+  expect(await answerOf("web.default.svc.cluster.local")).toBe(
+    "web.default.svc.cluster.local 10.96.0.7",
+  );
   expect(await answerOf("x.private.test")).toBe("SERVFAIL");
-  expect(answerData(await sendQuery(port, "9.2.0.192.in-addr.arpa", "PTR"))).toEqual(["printer.test", "scanner.test"]);
+  expect(answerData(await sendQuery(port, "9.2.0.192.in-addr.arpa", "PTR"))).toEqual([
+    "printer.test",
+    "scanner.test",
+  ]);
   expect([corp.queries, rest.queries]).toEqual([["udp git.corp.test A"], ["udp www.test A"]]);
 });
 
 test("zone transfers are refused", async () => {
   const port = await start(". {\n kubernetes cluster.local\n}");
-  for (const type of ["AXFR", "IXFR"] as const) expect((await sendQuery(port, "cluster.local", type)).rcode).toBe("REFUSED");
+  for (const type of ["AXFR", "IXFR"] as const)
+    expect((await sendQuery(port, "cluster.local", type)).rcode).toBe("REFUSED");
 });
 
 test("serve_stale returns an expired response at once while refreshing it, for the configured duration", async () => {
   const [up] = upstreams as [FakeUpstream];
   up.answers.set("old.test A", { answers: [a("old.test", "192.0.2.1", 1)] });
-  const port = await start(`. {\n forward . 127.0.0.1:${up.port}\n cache {\n success 1000 60 0\n serve_stale 1h immediate\n }\n}`);
+  const port = await start(
+    `. {\n forward . 127.0.0.1:${up.port}\n cache {\n success 1000 60 0\n serve_stale 1h immediate\n }\n}`,
+  );
   expect(answerData(await sendQuery(port, "old.test", "A"))).toEqual(["192.0.2.1"]);
   up.answers.set("old.test A", { answers: [a("old.test", "192.0.2.2")] });
   setSystemTime(Date.now() + 1000);
   const stale = await sendQuery(port, "old.test", "A");
   expect([answerData(stale), stale.answers![0]]).toMatchObject([["192.0.2.1"], { ttl: 0 }]);
-  await until("the new answer", async () => answerData(await sendQuery(port, "old.test", "A"))[0] === "192.0.2.2");
+  await until(
+    "the new answer",
+    async () => answerData(await sendQuery(port, "old.test", "A"))[0] === "192.0.2.2",
+  );
 });
 
 test("DNS over TLS reuses one connection, and verifies the server name", async () => {
   const pki = testPki();
   const secure = await FakeUpstream.start(undefined, undefined, pki.issue("dns"));
   upstreams.push(secure);
-  for (const name of ["one.test", "two.test"]) secure.answers.set(`${name} A`, { answers: [a(name, "192.0.2.5")] });
+  for (const name of ["one.test", "two.test"])
+    secure.answers.set(`${name} A`, { answers: [a(name, "192.0.2.5")] });
   writeFileSync(join(directory, "ca.pem"), pki.ca);
   const by = (zone: string, name: string) =>
     `${zone} {\n forward . tls://127.0.0.1:${secure.port} {\n tls ca.pem\n tls_servername ${name}\n }\n}\n`;
   const port = await start(by(".", "localhost") + by("other.test", "other.test"));
-  for (const name of ["one.test", "two.test"]) expect(answerData(await sendQuery(port, name, "A"))).toEqual(["192.0.2.5"]);
+  for (const name of ["one.test", "two.test"])
+    expect(answerData(await sendQuery(port, name, "A"))).toEqual(["192.0.2.5"]);
   expect((await sendQuery(port, "x.other.test", "A")).rcode).toBe("SERVFAIL");
   expect(secure.queries).toEqual(["tls one.test A", "tls two.test A"]);
 });
@@ -115,12 +143,15 @@ test("DNS over TLS reuses one connection, and verifies the server name", async (
 test("a changed Corefile is reloaded, unless it is invalid", async () => {
   const hosts = (ip: string) => `. {\n hosts {\n ${ip} x.test\n }\n}`;
   const port = await start(hosts("192.0.2.1"));
-  const resolvesTo = (ip: string) => async () => answerData(await sendQuery(port, "x.test", "A"))[0] === ip;
+  const resolvesTo = (ip: string) => async () =>
+    answerData(await sendQuery(port, "x.test", "A"))[0] === ip;
   expect(await resolvesTo("192.0.2.1")()).toBe(true);
   writeFileSync(join(directory, "Corefile"), `${hosts("192.0.2.2")}\n# longer`);
   await until("the new address", resolvesTo("192.0.2.2"));
   await server!.stop();
-  await expect(start(". {\n nothing\n}")).rejects.toThrow('line 2: plugin "nothing" is not supported');
+  await expect(start(". {\n nothing\n}")).rejects.toThrow(
+    'line 2: plugin "nothing" is not supported',
+  );
 });
 
 test("the CoreDNS ConfigMap applies while it exists, and an invalid one gets an event", async () => {

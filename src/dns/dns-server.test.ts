@@ -16,7 +16,15 @@ const soa = (minimum: number) => ({
   type: "SOA" as const,
   name: "test",
   ttl: 60,
-  data: { mname: "ns.test", rname: "root.test", serial: 1, refresh: 1, retry: 1, expire: 1, minimum },
+  data: {
+    mname: "ns.test",
+    rname: "root.test",
+    serial: 1,
+    refresh: 1,
+    retry: 1,
+    expire: 1,
+    minimum,
+  },
 });
 
 afterEach(() => setSystemTime());
@@ -31,25 +39,45 @@ describe("DnsServer", () => {
   beforeAll(async () => {
     api = new MemoryApi();
     upstream = await FakeUpstream.start();
-    for (const name of ["default", "kube-system"]) await api.create(namespaces, { metadata: { name } });
+    for (const name of ["default", "kube-system"])
+      await api.create(namespaces, { metadata: { name } });
     const create = async (...objects: ReturnType<typeof service>[]) => {
-      for (const o of objects) await api.create({ ...services, namespace: o.metadata.namespace }, o);
+      for (const o of objects)
+        await api.create({ ...services, namespace: o.metadata.namespace }, o);
     };
     await create(
-      service("web", { clusterIP: "10.96.0.10", ports: [http, { name: "dns", port: 53, protocol: "UDP" }] }),
+      service("web", {
+        clusterIP: "10.96.0.10",
+        ports: [http, { name: "dns", port: 53, protocol: "UDP" }],
+      }),
       service("db", { clusterIP: "None", ports: [{ name: "sql", port: 5432, protocol: "TCP" }] }),
       service("idle", { clusterIP: "None", ports: [http] }),
       service("far", { type: "ExternalName", externalName: "www.test." }),
       service("near", { type: "ExternalName", externalName: "web.default.svc.cluster.local" }),
-      service("kube-dns", { clusterIP: "10.96.0.2", ports: [{ name: "dns", port: 53, protocol: "UDP" }] }, "kube-system"),
+      service(
+        "kube-dns",
+        { clusterIP: "10.96.0.2", ports: [{ name: "dns", port: 53, protocol: "UDP" }] },
+        "kube-system",
+      ),
       service("kubun-localhost", { clusterIP: "10.96.0.80", ports: [http] }, "kube-system"),
       service("big", { clusterIP: "None", ports: [http] }),
     );
     const sql = [{ name: "sql", port: 5432, protocol: "TCP" as const }];
-    await api.create({ ...endpointSlices, ...inDefault }, slice("web", [{ ip: "10.244.0.5" }], [{ ...http, port: 8080 }]));
     await api.create(
       { ...endpointSlices, ...inDefault },
-      slice("db", [{ ip: "10.244.0.7", hostname: "db-0" }, { ip: "10.244.0.8" }, { ip: "10.244.0.9", ready: false }], sql),
+      slice("web", [{ ip: "10.244.0.5" }], [{ ...http, port: 8080 }]),
+    );
+    await api.create(
+      { ...endpointSlices, ...inDefault },
+      slice(
+        "db",
+        [
+          { ip: "10.244.0.7", hostname: "db-0" },
+          { ip: "10.244.0.8" },
+          { ip: "10.244.0.9", ready: false },
+        ],
+        sql,
+      ),
     );
     const many = Array.from({ length: 60 }, (_, i) => ({ ip: `10.244.1.${i}` }));
     await api.create({ ...endpointSlices, ...inDefault }, slice("big", many, [http]));
@@ -73,60 +101,99 @@ describe("DnsServer", () => {
     upstream.silent = true;
     try {
       for (let i = 0; i < 8; i++) {
-        const socket = await Bun.udpSocket({ connect: { hostname: "127.0.0.1", port }, socket: { data() {}, error() {} } });
-        socket.send(packet.encode({ type: "query", id: i, questions: [{ type: "A", name: `gone${i}.test` }] }));
-        await eventually(async () => expect(upstream.queries.includes(`udp gone${i}.test A`)).toEqual(true));
+        const socket = await Bun.udpSocket({
+          connect: { hostname: "127.0.0.1", port },
+          socket: { data() {}, error() {} },
+        });
+        socket.send(
+          packet.encode({
+            type: "query",
+            id: i,
+            questions: [{ type: "A", name: `gone${i}.test` }],
+          }),
+        );
+        await eventually(async () =>
+          expect(upstream.queries.includes(`udp gone${i}.test A`)).toEqual(true),
+        );
         socket.close();
       }
-      // This response comes after those to the earlier queries, which are sent when the upstream times out.
+      // This response comes after those to the earlier queries, which are sent when the upstream
+      // times out.
       expect((await sendQuery(port, "last.test", "A")).rcode).toBe("SERVFAIL");
     } finally {
       upstream.silent = false;
     }
-    expect(answerData(await sendQuery(port, "web.default.svc.cluster.local", "A"))).toEqual(["10.96.0.10"]);
+    expect(answerData(await sendQuery(port, "web.default.svc.cluster.local", "A"))).toEqual([
+      "10.96.0.10",
+    ]);
   });
 
   test("answers for services by address, port and reverse name", async () => {
-    expect(answerData(await sendQuery(port, "web.default.svc.cluster.local", "A"))).toEqual(["10.96.0.10"]);
-    expect(answerData(await sendQuery(port, "_http._tcp.web.default.svc.cluster.local", "SRV"))).toEqual([
-      "0 100 80 web.default.svc.cluster.local",
+    expect(answerData(await sendQuery(port, "web.default.svc.cluster.local", "A"))).toEqual([
+      "10.96.0.10",
     ]);
+    expect(
+      answerData(await sendQuery(port, "_http._tcp.web.default.svc.cluster.local", "SRV")),
+    ).toEqual(["0 100 80 web.default.svc.cluster.local"]);
     const srv = await sendQuery(port, "web.default.svc.cluster.local", "SRV");
     expect(answerData(srv).length).toBe(2);
     expect(srv.additionals?.map((r) => `${r.name} ${(r as { data?: unknown }).data}`)).toEqual([
       "web.default.svc.cluster.local 10.96.0.10",
     ]);
-    expect(answerData(await sendQuery(port, "10.0.96.10.in-addr.arpa", "PTR"))).toEqual(["web.default.svc.cluster.local"]);
+    expect(answerData(await sendQuery(port, "10.0.96.10.in-addr.arpa", "PTR"))).toEqual([
+      "web.default.svc.cluster.local",
+    ]);
   });
 
   test("answers for NAME.localhost with the gateway's Service", async () => {
     expect(answerData(await sendQuery(port, "a.b.localhost", "A"))).toEqual(["10.96.0.80"]);
-    expect(await sendQuery(port, "a.localhost", "AAAA")).toMatchObject({ rcode: "NOERROR", answers: [] });
+    expect(await sendQuery(port, "a.localhost", "AAAA")).toMatchObject({
+      rcode: "NOERROR",
+      answers: [],
+    });
     expect(answerData(await sendQuery(port, "localhost", "A"))).not.toContain("10.96.0.80");
   });
 
   test("answers for headless services by endpoint, and only for those that are ready", async () => {
-    expect(answerData(await sendQuery(port, "db.default.svc.cluster.local", "A")).sort()).toEqual(["10.244.0.7", "10.244.0.8"]);
-    expect(answerData(await sendQuery(port, "db-0.db.default.svc.cluster.local", "A"))).toEqual(["10.244.0.7"]);
-    expect(answerData(await sendQuery(port, "10-244-0-8.db.default.svc.cluster.local", "A"))).toEqual(["10.244.0.8"]);
-    expect(answerData(await sendQuery(port, "_sql._tcp.db.default.svc.cluster.local", "SRV"))).toEqual([
+    expect(answerData(await sendQuery(port, "db.default.svc.cluster.local", "A")).sort()).toEqual([
+      "10.244.0.7",
+      "10.244.0.8",
+    ]);
+    expect(answerData(await sendQuery(port, "db-0.db.default.svc.cluster.local", "A"))).toEqual([
+      "10.244.0.7",
+    ]);
+    expect(
+      answerData(await sendQuery(port, "10-244-0-8.db.default.svc.cluster.local", "A")),
+    ).toEqual(["10.244.0.8"]);
+    expect(
+      answerData(await sendQuery(port, "_sql._tcp.db.default.svc.cluster.local", "SRV")),
+    ).toEqual([
       "0 50 5432 db-0.db.default.svc.cluster.local",
       "0 50 5432 10-244-0-8.db.default.svc.cluster.local",
     ]);
-    expect(answerData(await sendQuery(port, "7.0.244.10.in-addr.arpa", "PTR"))).toEqual(["db-0.db.default.svc.cluster.local"]);
+    expect(answerData(await sendQuery(port, "7.0.244.10.in-addr.arpa", "PTR"))).toEqual([
+      "db-0.db.default.svc.cluster.local",
+    ]);
     expect((await sendQuery(port, "idle.default.svc.cluster.local", "A")).rcode).toBe("NXDOMAIN");
   });
 
   test("rotates several addresses round-robin", async () => {
     const firsts = new Set<string>();
-    for (let i = 0; i < 4; i++) firsts.add(answerData(await sendQuery(port, "db.default.svc.cluster.local", "A"))[0]!);
+    for (let i = 0; i < 4; i++)
+      firsts.add(answerData(await sendQuery(port, "db.default.svc.cluster.local", "A"))[0]!);
     expect(firsts.size).toBe(2);
   });
 
   test("answers for pods by address, in existing namespaces", async () => {
-    expect(answerData(await sendQuery(port, "10-244-0-5.default.pod.cluster.local", "A"))).toEqual(["10.244.0.5"]);
-    expect((await sendQuery(port, "10-244-0-5.nowhere.pod.cluster.local", "A")).rcode).toBe("NXDOMAIN");
-    expect((await sendQuery(port, "nonsense.default.pod.cluster.local", "A")).rcode).toBe("NXDOMAIN");
+    expect(answerData(await sendQuery(port, "10-244-0-5.default.pod.cluster.local", "A"))).toEqual([
+      "10.244.0.5",
+    ]);
+    expect((await sendQuery(port, "10-244-0-5.nowhere.pod.cluster.local", "A")).rcode).toBe(
+      "NXDOMAIN",
+    );
+    expect((await sendQuery(port, "nonsense.default.pod.cluster.local", "A")).rcode).toBe(
+      "NXDOMAIN",
+    );
   });
 
   test("distinguishes NXDOMAIN from NODATA, both with the SOA", async () => {
@@ -136,15 +203,28 @@ describe("DnsServer", () => {
     };
     expect(await no("nope.default.svc.cluster.local", "A")).toEqual(["NXDOMAIN", 0, "SOA", true]);
     expect(await no("web.default.svc.cluster.local", "AAAA")).toEqual(["NOERROR", 0, "SOA", true]);
-    expect(await no("web.default.svc.cluster.local.default.svc.cluster.local", "A")).toEqual(["NXDOMAIN", 0, "SOA", true]);
-    for (const name of ["svc.cluster.local", "default.svc.cluster.local", "_tcp.web.default.svc.cluster.local"])
+    expect(await no("web.default.svc.cluster.local.default.svc.cluster.local", "A")).toEqual([
+      "NXDOMAIN",
+      0,
+      "SOA",
+      true,
+    ]);
+    for (const name of [
+      "svc.cluster.local",
+      "default.svc.cluster.local",
+      "_tcp.web.default.svc.cluster.local",
+    ])
       expect(await no(name, "A")).toEqual(["NOERROR", 0, "SOA", true]);
     expect(await no("nowhere.svc.cluster.local", "A")).toEqual(["NXDOMAIN", 0, "SOA", true]);
   });
 
   test("serves the dns-version, NS and SOA records", async () => {
-    expect(answerData(await sendQuery(port, "dns-version.cluster.local", "TXT"))).toEqual(["1.1.0"]);
-    expect(answerData(await sendQuery(port, "cluster.local", "NS"))).toEqual(["ns.dns.cluster.local"]);
+    expect(answerData(await sendQuery(port, "dns-version.cluster.local", "TXT"))).toEqual([
+      "1.1.0",
+    ]);
+    expect(answerData(await sendQuery(port, "cluster.local", "NS"))).toEqual([
+      "ns.dns.cluster.local",
+    ]);
     expect(answerData(await sendQuery(port, "ns.dns.cluster.local", "A"))).toEqual(["10.96.0.2"]);
     expect((await sendQuery(port, "cluster.local", "SOA")).answers?.[0]?.type).toBe("SOA");
   });
@@ -161,10 +241,19 @@ describe("DnsServer", () => {
 
   test("follows an ExternalName out of the cluster and within it", async () => {
     upstream.answers.set("www.test A", {
-      answers: [{ type: "CNAME", name: "www.test", ttl: 60, data: "host.test" }, a("host.test", "192.0.2.7")],
+      answers: [
+        { type: "CNAME", name: "www.test", ttl: 60, data: "host.test" },
+        a("host.test", "192.0.2.7"),
+      ],
     });
-    expect(answerData(await sendQuery(port, "far.default.svc.cluster.local", "A"))).toEqual(["www.test", "host.test", "192.0.2.7"]);
-    expect(answerData(await sendQuery(port, "far.default.svc.cluster.local", "CNAME"))).toEqual(["www.test"]);
+    expect(answerData(await sendQuery(port, "far.default.svc.cluster.local", "A"))).toEqual([
+      "www.test",
+      "host.test",
+      "192.0.2.7",
+    ]);
+    expect(answerData(await sendQuery(port, "far.default.svc.cluster.local", "CNAME"))).toEqual([
+      "www.test",
+    ]);
     expect(answerData(await sendQuery(port, "near.default.svc.cluster.local", "A"))).toEqual([
       "web.default.svc.cluster.local",
       "10.96.0.10",
@@ -173,10 +262,21 @@ describe("DnsServer", () => {
 
   test("follows the creation and deletion of Services and endpoints", async () => {
     expect((await sendQuery(port, "new.default.svc.cluster.local", "A")).rcode).toBe("NXDOMAIN");
-    await api.create({ ...services, ...inDefault }, service("new", { clusterIP: "10.96.0.99", ports: [http] }));
-    await eventually(async () => expect(answerData(await sendQuery(port, "new.default.svc.cluster.local", "A"))).toEqual(["10.96.0.99"]));
+    await api.create(
+      { ...services, ...inDefault },
+      service("new", { clusterIP: "10.96.0.99", ports: [http] }),
+    );
+    await eventually(async () =>
+      expect(answerData(await sendQuery(port, "new.default.svc.cluster.local", "A"))).toEqual([
+        "10.96.0.99",
+      ]),
+    );
     await api.delete({ ...services, ...inDefault, name: "new" });
-    await eventually(async () => expect((await sendQuery(port, "new.default.svc.cluster.local", "A")).rcode).toEqual("NXDOMAIN"));
+    await eventually(async () =>
+      expect((await sendQuery(port, "new.default.svc.cluster.local", "A")).rcode).toEqual(
+        "NXDOMAIN",
+      ),
+    );
     expect((await sendQuery(port, "99.0.96.10.in-addr.arpa", "PTR")).rcode).toBe("NXDOMAIN");
   });
 
@@ -190,16 +290,22 @@ describe("DnsServer", () => {
   test("forwards other names, merges concurrent queries, and caches the response", async () => {
     upstream.answers.set("once.test A", { answers: [a("once.test", "192.0.2.1")] });
     const before = upstream.queries.length;
-    const all = await Promise.all(Array.from({ length: 5 }, () => sendQuery(port, "once.test", "A")));
+    const all = await Promise.all(
+      Array.from({ length: 5 }, () => sendQuery(port, "once.test", "A")),
+    );
     expect(all.map((m) => answerData(m)[0])).toEqual(Array(5).fill("192.0.2.1"));
-    expect(answerData(await sendQuery(port, "ONCE.test", "A", { edns: 1232 }))).toEqual(["192.0.2.1"]);
+    expect(answerData(await sendQuery(port, "ONCE.test", "A", { edns: 1232 }))).toEqual([
+      "192.0.2.1",
+    ]);
     expect(upstream.queries.slice(before)).toEqual(["udp once.test A"]);
   });
 
   test("caches NXDOMAIN for the SOA's TTL", async () => {
-    const queryCount = (name: string) => upstream.queries.filter((a) => a === `udp ${name} A`).length;
+    const queryCount = (name: string) =>
+      upstream.queries.filter((a) => a === `udp ${name} A`).length;
     upstream.answers.set("none.test A", { rcode: "NXDOMAIN", authorities: [soa(60)] });
-    for (let i = 0; i < 3; i++) expect((await sendQuery(port, "none.test", "A")).rcode).toBe("NXDOMAIN");
+    for (let i = 0; i < 3; i++)
+      expect((await sendQuery(port, "none.test", "A")).rcode).toBe("NXDOMAIN");
     expect(queryCount("none.test")).toBe(1);
     upstream.answers.set("soon.test A", { rcode: "NXDOMAIN", authorities: [soa(1)] });
     const start = Date.now();
@@ -223,7 +329,9 @@ describe("DnsServer", () => {
 
   test("keeps an upstream TTL of 0", async () => {
     upstream.answers.set("uncached.test A", { answers: [a("uncached.test", "192.0.2.8", 0)] });
-    expect((await sendQuery(port, "uncached.test", "A")).answers).toMatchObject([{ data: "192.0.2.8", ttl: 0 }]);
+    expect((await sendQuery(port, "uncached.test", "A")).answers).toMatchObject([
+      { data: "192.0.2.8", ttl: 0 },
+    ]);
   });
 
   test("serves stale responses while the upstream is down, and SERVFAIL for uncached names", async () => {
@@ -242,7 +350,9 @@ describe("DnsServer", () => {
     upstream.answers.set("kept.test A", { answers: [a("kept.test", "192.0.2.10", 1)] });
     // The upstream is still thought to be down, so this query does not wait for its answer.
     expect(answerData(await sendQuery(port, "kept.test", "A"))).toEqual(["192.0.2.9"]);
-    await eventually(async () => expect(answerData(await sendQuery(port, "kept.test", "A"))).toEqual(["192.0.2.10"]));
+    await eventually(async () =>
+      expect(answerData(await sendQuery(port, "kept.test", "A"))).toEqual(["192.0.2.10"]),
+    );
   });
 
   test("refuses what it does not serve and survives any bytes", async () => {
@@ -256,7 +366,9 @@ describe("DnsServer", () => {
       }),
       { numRuns: 200 },
     );
-    expect(answerData(await sendQuery(port, "web.default.svc.cluster.local", "A"))).toEqual(["10.96.0.10"]);
+    expect(answerData(await sendQuery(port, "web.default.svc.cluster.local", "A"))).toEqual([
+      "10.96.0.10",
+    ]);
     const chaos = Uint8Array.of(
       0x12,
       0x67,
@@ -294,25 +406,49 @@ describe("DnsServer", () => {
     expect((await sendQuery(port, "", "SOA", { raw: update })).rcode).toBe("NOTIMP");
   });
 
-  test.skipIf(lacks("dig"))("is understood by dig: EDNS, cookies, TCP, 0x20 and several questions on one connection", async () => {
-    const run = async (...args: string[]) => {
-      const child = Bun.spawn([dig!, "@127.0.0.1", "-p", String(port), "+tries=1", "+time=20", ...args], { stdout: "pipe" });
-      return (await new Response(child.stdout).text()).trim();
-    };
-    expect(await run("+short", "web.default.svc.cluster.local")).toBe("10.96.0.10");
-    expect(await run("+short", "+tcp", "-x", "10.96.0.10")).toBe("web.default.svc.cluster.local.");
-    expect((await run("+short", "big.default.svc.cluster.local")).split("\n").length).toBe(60);
-    const full = await run("+dnssec", "SRV", "_sql._tcp.db.default.svc.cluster.local");
-    expect(full).toContain("flags: qr aa rd ra; QUERY: 1, ANSWER: 2, AUTHORITY: 0, ADDITIONAL: 3");
-    expect(full).not.toMatch(/WARNING(?!: .local is reserved)/);
-    expect(await run("+keepopen", "+tcp", "+short", "web.default.svc.cluster.local", "dns-version.cluster.local", "TXT")).toBe(
-      '10.96.0.10\n"1.1.0"',
-    );
-    expect(await run("+edns=1", "+noednsneg", "web.default.svc.cluster.local")).toContain("status: BADVERS");
-  });
+  test.skipIf(lacks("dig"))(
+    "is understood by dig: EDNS, cookies, TCP, 0x20 and several questions on one connection",
+    async () => {
+      const run = async (...args: string[]) => {
+        const child = Bun.spawn(
+          [dig!, "@127.0.0.1", "-p", String(port), "+tries=1", "+time=20", ...args],
+          { stdout: "pipe" },
+        );
+        return (await new Response(child.stdout).text()).trim();
+      };
+      expect(await run("+short", "web.default.svc.cluster.local")).toBe("10.96.0.10");
+      expect(await run("+short", "+tcp", "-x", "10.96.0.10")).toBe(
+        "web.default.svc.cluster.local.",
+      );
+      expect((await run("+short", "big.default.svc.cluster.local")).split("\n").length).toBe(60);
+      const full = await run("+dnssec", "SRV", "_sql._tcp.db.default.svc.cluster.local");
+      expect(full).toContain(
+        "flags: qr aa rd ra; QUERY: 1, ANSWER: 2, AUTHORITY: 0, ADDITIONAL: 3",
+      );
+      expect(full).not.toMatch(/WARNING(?!: .local is reserved)/);
+      expect(
+        await run(
+          "+keepopen",
+          "+tcp",
+          "+short",
+          "web.default.svc.cluster.local",
+          "dns-version.cluster.local",
+          "TXT",
+        ),
+      ).toBe('10.96.0.10\n"1.1.0"');
+      expect(await run("+edns=1", "+noednsneg", "web.default.svc.cluster.local")).toContain(
+        "status: BADVERS",
+      );
+    },
+  );
 
   test("names the address on which it cannot listen", async () => {
-    const second = new DnsServer({ transport: api, domain: "cluster.local", listen: [{ host: "127.0.0.1", port }], upstreams: [] });
+    const second = new DnsServer({
+      transport: api,
+      domain: "cluster.local",
+      listen: [{ host: "127.0.0.1", port }],
+      upstreams: [],
+    });
     const error = await second.start().then(
       () => undefined,
       (e: Error) => e,

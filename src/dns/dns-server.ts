@@ -5,11 +5,23 @@ import { withDefaults } from "../api/options/settings.ts";
 import { serviceKeyOf } from "../api/rules/endpoint-slices.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
-import { configMaps, endpointSlices, keyOf, namespaces, pods, services } from "../client/resources.ts";
+import {
+  configMaps,
+  endpointSlices,
+  keyOf,
+  namespaces,
+  pods,
+  services,
+} from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import { type Logger, logger } from "../platform/log.ts";
-import { type Configuration, defaultConfiguration, loadCorefile, loadFromConfigMap } from "./configuration.ts";
+import {
+  type Configuration,
+  defaultConfiguration,
+  loadCorefile,
+  loadFromConfigMap,
+} from "./configuration.ts";
 import { Handler } from "./handler.ts";
 import { type ListenAddress, Listener } from "./listener.ts";
 import { Metrics } from "./metrics.ts";
@@ -26,10 +38,16 @@ export interface DnsServerOptions extends Partial<DnsSettings> {
   /** The cluster domain, such as "cluster.local". */
   domain: string;
   listen: readonly ListenAddress[];
-  /** The upstream servers for names outside the cluster. Without them, `resolvConf` is read, and reloaded when it changes. */
+  /**
+   * The upstream servers for names outside the cluster. Without them, `resolvConf` is read, and
+   * reloaded when it changes.
+   */
   upstreams?: readonly UpstreamAddress[];
   resolvConf?: string;
-  /** The Corefile's location: a file, or the key "Corefile" of a ConfigMap. While it exists, it overrides the upstream settings. */
+  /**
+   * The Corefile's location: a file, or the key "Corefile" of a ConfigMap. While it exists, it
+   * overrides the upstream settings.
+   */
   corefile?: { path: string } | { namespace: string; name: string };
   /** The timeout of one attempt at one upstream server, in milliseconds. Default: 1500. */
   upstreamTimeout?: number;
@@ -58,7 +76,8 @@ export class DnsServer implements Component {
     const options = { ...given, ...withDefaults(dnsOptions, given) };
     this.#options = options;
     this.#log = options.log ?? logger("kube-dns");
-    this.#informers = options.informers ?? new InformerFactory(options.transport, { log: this.#log });
+    this.#informers =
+      options.informers ?? new InformerFactory(options.transport, { log: this.#log });
     this.#zone = new Zone({ domain: options.domain, ttl: options.ttl, pods: options.pods });
     this.#handler = new Handler(this.#zone, [], this.#log);
     this.#events = new EventRecorder(options.transport, { component: "kube-dns", log: this.#log });
@@ -78,7 +97,12 @@ export class DnsServer implements Component {
     });
     const namespaceInformer = this.#informers.for(namespaces);
     const refresh = (key: string | undefined) => {
-      if (key) this.#zone.setService(key, serviceInformer.lister.get(key), sliceInformer.lister.byIndex("service", key));
+      if (key)
+        this.#zone.setService(
+          key,
+          serviceInformer.lister.get(key),
+          sliceInformer.lister.byIndex("service", key),
+        );
     };
     this.#removeHandlers.push(
       namespaceInformer.on({
@@ -101,7 +125,12 @@ export class DnsServer implements Component {
     );
     if (this.#options.informers === undefined) this.#informers.start();
     // Serving before the caches have synced could return NXDOMAIN for an existing name.
-    await Promise.all([namespaceInformer.synced, serviceInformer.synced, sliceInformer.synced, this.#configure()]);
+    await Promise.all([
+      namespaceInformer.synced,
+      serviceInformer.synced,
+      sliceInformer.synced,
+      this.#configure(),
+    ]);
     if (this.#stopped) return;
     for (const listen of this.#options.listen) {
       const listener = new Listener(this.#handler, this.#zone, this.metrics, this.#log);
@@ -113,10 +142,16 @@ export class DnsServer implements Component {
 
   get #defaultConfiguration(): Configuration {
     const { upstreams, resolvConf } = this.#options;
-    return defaultConfiguration(this.#options, upstreams ?? (resolvConf === undefined ? undefined : { file: resolvConf }));
+    return defaultConfiguration(
+      this.#options,
+      upstreams ?? (resolvConf === undefined ? undefined : { file: resolvConf }),
+    );
   }
 
-  /** Applies the initial configuration, and watches for changes. Throws if a Corefile on disk is invalid. */
+  /**
+   * Applies the initial configuration, and watches for changes. Throws if a Corefile on disk is
+   * invalid.
+   */
   async #configure(): Promise<void> {
     const { corefile, domain } = this.#options;
     if (!corefile) return await this.#apply(this.#defaultConfiguration);
@@ -134,10 +169,17 @@ export class DnsServer implements Component {
       return;
     }
     const { namespace, name } = corefile;
-    const informer = this.#informers.for(configMaps, { namespace, fieldSelector: `metadata.name=${name}` });
+    const informer = this.#informers.for(configMaps, {
+      namespace,
+      fieldSelector: `metadata.name=${name}`,
+    });
     await Promise.all([this.#apply(this.#defaultConfiguration), informer.synced]);
     const reloadFrom = (map: coreV1.ConfigMap) =>
-      this.#reload(() => loadFromConfigMap(map.data ?? {}, domain, this.#options.resolvConf ?? "/etc/resolv.conf"), map);
+      this.#reload(
+        () =>
+          loadFromConfigMap(map.data ?? {}, domain, this.#options.resolvConf ?? "/etc/resolv.conf"),
+        map,
+      );
     this.#removeHandlers.push(
       informer.on({
         add: (map) => void reloadFrom(map),
@@ -154,7 +196,9 @@ export class DnsServer implements Component {
       this.#log.info("Reloaded Corefile");
     } catch (error) {
       const { message } = error as Error;
-      this.#log.error("Failed to reload Corefile; keeping the previous configuration", undefined, { err: message });
+      this.#log.error("Failed to reload Corefile; keeping the previous configuration", undefined, {
+        err: message,
+      });
       if (map)
         this.#events.event(
           referenceTo(map, configMaps),
@@ -167,7 +211,8 @@ export class DnsServer implements Component {
 
   async #apply({ servers, files, warnings }: Configuration): Promise<void> {
     this.hasLocalMetrics = servers.some((server) => server.hasLocalMetrics);
-    for (const warning of warnings) this.#log.warn("Ignoring Corefile directive", { what: warning });
+    for (const warning of warnings)
+      this.#log.warn("Ignoring Corefile directive", { what: warning });
     const kubernetes = servers.find((s) => s.kubernetes)?.kubernetes;
     if (kubernetes?.pods === "verified") await this.#watchPods();
     if (kubernetes) this.#zone.configure(kubernetes);
@@ -188,7 +233,8 @@ export class DnsServer implements Component {
     if (this.#podsSynced) return this.#podsSynced;
     const informer = this.#informers.for(pods);
     const count = (pod: coreV1.Pod, by: 1 | -1) => {
-      for (const { ip } of pod.status?.podIPs ?? []) if (ip) this.#zone.adjustPodIpCount(pod.metadata.namespace!, ip, by);
+      for (const { ip } of pod.status?.podIPs ?? [])
+        if (ip) this.#zone.adjustPodIpCount(pod.metadata.namespace!, ip, by);
     };
     this.#removeHandlers.push(
       informer.on({
@@ -206,7 +252,8 @@ export class DnsServer implements Component {
 
   notReady(): string | undefined {
     if (this.#stopped) return "stopped";
-    if (!this.#ready) return this.#informers.trouble ?? "waiting for the Service and endpoint caches to sync";
+    if (!this.#ready)
+      return this.#informers.trouble ?? "waiting for the Service and endpoint caches to sync";
     return undefined;
   }
 

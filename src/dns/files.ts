@@ -1,4 +1,5 @@
-// The files that a Corefile refers to. They are on disk, or are keys of its ConfigMap, which a CoreDNS pod would see in /etc/coredns.
+// The files that a Corefile refers to. They are on disk, or are keys of its ConfigMap, which a
+// CoreDNS pod would see in /etc/coredns.
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import type { UpstreamAddress } from "./model/upstream.ts";
@@ -27,7 +28,9 @@ const globToRegExp = (glob: string) =>
   );
 
 /** Keeps one reloading reader per path. */
-function reloadingReaders(text: (path: string) => (now: number) => string): Pick<Files, "text" | "servers"> {
+function reloadingReaders(
+  text: (path: string) => (now: number) => string,
+): Pick<Files, "text" | "servers"> {
   const texts = new Map<string, (now: number) => string>();
   const lists = new Map<string, (now: number) => readonly UpstreamAddress[]>();
   const textOf = (path: string) => {
@@ -63,7 +66,9 @@ export function diskFiles(directory: string): Files {
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
       }
-      return new Map(names.sort().map((name) => [join(dir, name), readFileSync(join(dir, name), "utf8")]));
+      return new Map(
+        names.sort().map((name) => [join(dir, name), readFileSync(join(dir, name), "utf8")]),
+      );
     },
   };
 }
@@ -74,17 +79,25 @@ const RESOLV_CONF = "/etc/resolv.conf";
 /** @param resolvConf The host's resolv.conf, which a CoreDNS pod would inherit. */
 export function configMapFiles(data: Readonly<Record<string, string>>, resolvConf: string): Files {
   const keyOf = (path: string) =>
-    path.startsWith("/") ? (path.startsWith(CONFIG_DIRECTORY) ? path.slice(CONFIG_DIRECTORY.length) : undefined) : path;
+    path.startsWith("/")
+      ? path.startsWith(CONFIG_DIRECTORY)
+        ? path.slice(CONFIG_DIRECTORY.length)
+        : undefined
+      : path;
   const hostResolvConf = new ReloadingFile(resolvConf);
   const validatePath = (path: string) => {
-    // /etc/hosts is allowed but treated as empty, because the /etc/hosts of a CoreDNS pod has no useful entries.
+    // /etc/hosts is allowed but treated as empty, because the /etc/hosts of a CoreDNS pod has no
+    // useful entries.
     if (path !== RESOLV_CONF && path !== "/etc/hosts" && keyOf(path) === undefined)
       throw new Error(
         `${path} cannot be read by a Corefile in a ConfigMap: add it to the ConfigMap and refer to it as ${CONFIG_DIRECTORY}KEY`,
       );
   };
   return {
-    ...reloadingReaders((path) => (now) => (path === RESOLV_CONF ? hostResolvConf.text(now) : (data[keyOf(path) ?? ""] ?? ""))),
+    ...reloadingReaders(
+      (path) => (now) =>
+        path === RESOLV_CONF ? hostResolvConf.text(now) : (data[keyOf(path) ?? ""] ?? ""),
+    ),
     validatePath,
     read(path) {
       validatePath(path);
@@ -94,7 +107,9 @@ export function configMapFiles(data: Readonly<Record<string, string>>, resolvCon
     },
     readGlob(pattern) {
       const matches = globToRegExp(keyOf(pattern) ?? pattern);
-      return new Map(Object.entries(data).filter(([key]) => key !== "Corefile" && matches.test(key)));
+      return new Map(
+        Object.entries(data).filter(([key]) => key !== "Corefile" && matches.test(key)),
+      );
     },
   };
 }

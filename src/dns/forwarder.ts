@@ -1,5 +1,5 @@
-// The forward and cache plugins: sends queries to upstream servers, merges identical concurrent queries, and serves
-// stale responses while the servers are down.
+// The forward and cache plugins: sends queries to upstream servers, merges identical concurrent
+// queries, and serves stale responses while the servers are down.
 import type { Logger } from "../platform/log.ts";
 import { waitAtMost } from "../platform/time/wait.ts";
 import { AnswerCache, type CacheEntry } from "./cache.ts";
@@ -26,7 +26,9 @@ export interface ForwarderOptions {
 
 const ROUNDS = 2;
 
-export type ForwardResult = { cached: CacheEntry; stale: boolean; hit: boolean } | { rcode: number };
+export type ForwardResult =
+  | { cached: CacheEntry; stale: boolean; hit: boolean }
+  | { rcode: number };
 
 export class Forwarder {
   readonly #options: ForwarderOptions;
@@ -79,11 +81,14 @@ export class Forwarder {
       const cached = await pending;
       return cached ? { cached, stale: false, hit: false } : { rcode: Rcode.SERVFAIL };
     }
-    // If all upstream servers are down, serve the stale entry at once. The query still refreshes it.
+    // If all upstream servers are down, serve the stale entry at once. The query still refreshes
+    // it.
     const timeout = this.#upstreams.allDown() ? 0 : (cache.stale?.clientTimeout ?? 0);
     if (timeout === 0) return this.#serveStale(stale);
     const answer = await waitAtMost(pending, timeout);
-    return answer && !isFailure(answer) ? { cached: answer, stale: false, hit: false } : this.#serveStale(stale);
+    return answer && !isFailure(answer)
+      ? { cached: answer, stale: false, hit: false }
+      : this.#serveStale(stale);
   }
 
   #serveStale(cached: CacheEntry): ForwardResult {
@@ -101,18 +106,27 @@ export class Forwarder {
     return pending;
   }
 
-  async #queryUpstreams(key: string, name: string, question: Question): Promise<CacheEntry | undefined> {
+  async #queryUpstreams(
+    key: string,
+    name: string,
+    question: Question,
+  ): Promise<CacheEntry | undefined> {
     let failure: Uint8Array | undefined;
     for (let round = 0; round < ROUNDS; round++) {
       for (const upstream of this.#upstreams.inOrder()) {
         const startedAt = performance.now();
         try {
           const response = await exchange(upstream, question, this.#options.timeout ?? 1500);
-          this.#options.metrics.observeUpstreamDuration(`${upstream.host}:${upstream.port}`, performance.now() - startedAt);
+          this.#options.metrics.observeUpstreamDuration(
+            `${upstream.host}:${upstream.port}`,
+            performance.now() - startedAt,
+          );
           this.#upstreams.recordSuccess(upstream);
           const rcode = response[3]! & 15;
-          // Only NOERROR and NXDOMAIN are final. After an error such as SERVFAIL or REFUSED, try the next upstream server.
-          if (rcode === Rcode.NOERROR || rcode === Rcode.NXDOMAIN) return this.#cache.put(key, name, response, this.#now());
+          // Only NOERROR and NXDOMAIN are final. After an error such as SERVFAIL or REFUSED, try
+          // the next upstream server.
+          if (rcode === Rcode.NOERROR || rcode === Rcode.NXDOMAIN)
+            return this.#cache.put(key, name, response, this.#now());
           failure = response;
         } catch (error) {
           this.#options.metrics.recordUpstreamFailure(`${upstream.host}:${upstream.port}`);
@@ -124,7 +138,10 @@ export class Forwarder {
     return failure && this.#cache.put(key, name, failure, this.#now());
   }
 
-  /** Whether the name belongs to this server's own loop detection probe, which means that an upstream server forwarded it back. */
+  /**
+   * Whether the name belongs to this server's own loop detection probe, which means that an
+   * upstream server forwarded it back.
+   */
   isLoopProbe(name: string): boolean {
     return this.#upstreams.isLoopProbe(name);
   }

@@ -29,7 +29,8 @@ test.skipIf(lacks("root", "ip", "getent"))(
     try {
       Bun.spawnSync(["ip", "netns", "add", space]);
       Bun.spawnSync(["ip", "-n", space, "link", "set", "lo", "up"]);
-      // getaddrinfo asks for addresses of a family only where an interface besides loopback has one.
+      // getaddrinfo asks for addresses of a family only where an interface besides loopback has
+      // one.
       Bun.spawnSync(["ip", "-n", space, "link", "add", "eth0", "type", "bridge"]);
       Bun.spawnSync(["ip", "-n", space, "addr", "add", "10.244.0.2/24", "dev", "eth0"]);
       Bun.spawnSync(["ip", "-n", space, "link", "set", "eth0", "up"]);
@@ -46,17 +47,23 @@ test.skipIf(lacks("root", "ip", "getent"))(
       });
       await server.stdout.getReader().read();
       const getent = async (...args: string[]) => {
-        const child = Bun.spawn(["ip", "netns", "exec", space, "getent", ...args], { stdout: "pipe" });
+        const child = Bun.spawn(["ip", "netns", "exec", space, "getent", ...args], {
+          stdout: "pipe",
+        });
         return (await new Response(child.stdout).text())
           .trim()
           .split("\n")
           .map((l) => l.split(/\s+/).slice(0, 2).join(" "));
       };
       expect(await getent("ahostsv4", "web")).toContain("10.96.0.10 STREAM");
-      expect(await getent("hosts", "web.default.svc")).toEqual(["10.96.0.10 web.default.svc.cluster.local"]);
+      expect(await getent("hosts", "web.default.svc")).toEqual([
+        "10.96.0.10 web.default.svc.cluster.local",
+      ]);
       const all = (await getent("ahostsv4", "db.default")).filter((l) => l.endsWith("STREAM"));
       expect(all.sort()).toEqual(["10.244.0.7 STREAM", "10.244.0.8 STREAM"]);
-      expect(await getent("hosts", "10.96.0.10")).toEqual(["10.96.0.10 web.default.svc.cluster.local"]);
+      expect(await getent("hosts", "10.96.0.10")).toEqual([
+        "10.96.0.10 web.default.svc.cluster.local",
+      ]);
       expect(await getent("hosts", "nope")).toEqual([""]);
     } finally {
       server?.kill("SIGKILL");

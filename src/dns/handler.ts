@@ -1,4 +1,5 @@
-// Turns a query into a response: selects the server block by zone, and runs its plugins in CoreDNS's order.
+// Turns a query into a response: selects the server block by zone, and runs its plugins in
+// CoreDNS's order.
 import { type Logger, logger } from "../platform/log.ts";
 import { ttlsAt } from "./cache.ts";
 import type { Forwarder } from "./forwarder.ts";
@@ -36,7 +37,8 @@ const MAX_CNAME_CHAIN = 8;
 const udpLimit = (query: Query) => Math.min(MAX_UDP_SIZE, query.edns?.size ?? 512);
 /** Checks the length limits of a name and its labels. */
 const isValidName = (name: string) =>
-  name.length < 254 && (name === "" || name.split(".").every((label) => label.length > 0 && label.length < 64));
+  name.length < 254 &&
+  (name === "" || name.split(".").every((label) => label.length > 0 && label.length < 64));
 
 const andThen = (answer: PendingAnswer, then: (a: Answer) => Answer): PendingAnswer =>
   answer instanceof Promise ? answer.then(then) : then(answer);
@@ -58,7 +60,10 @@ export class Handler {
     this.#zone.generation++;
   }
 
-  /** Returns the response, synchronously if possible, or undefined if the message must be dropped. `from` is the client's address. */
+  /**
+   * Returns the response, synchronously if possible, or undefined if the message must be dropped.
+   * `from` is the client's address.
+   */
   serveDns(message: Uint8Array, tcp: boolean, from = ""): PendingAnswer | undefined {
     // Answering a response could start an endless loop between two servers.
     if (message.length < 12 || (message[2]! & 0x80) !== 0) return undefined;
@@ -70,9 +75,14 @@ export class Handler {
       return { bytes: encodeError(message, error.rcode), rcode: error.rcode, type: 0 };
     }
     const limit = tcp ? MAX_MESSAGE_SIZE : udpLimit(query);
-    if (query.edns && query.edns.version > 0) return this.#errorResponse(query, limit, Rcode.BADVERS);
+    if (query.edns && query.edns.version > 0)
+      return this.#errorResponse(query, limit, Rcode.BADVERS);
     // Zone transfers are for secondary servers, and the cluster has none.
-    if (query.class !== CLASS_IN || query.type === RecordType.AXFR || query.type === RecordType.IXFR)
+    if (
+      query.class !== CLASS_IN ||
+      query.type === RecordType.AXFR ||
+      query.type === RecordType.IXFR
+    )
       return this.#errorResponse(query, limit, Rcode.REFUSED);
     const block = this.#blockOf(query.name);
     if (!block) return this.#errorResponse(query, limit, Rcode.REFUSED);
@@ -88,17 +98,32 @@ export class Handler {
     let found: ServerBlock | undefined;
     let longest = -1;
     for (const block of this.#blocks)
-      for (const zone of block.zones) if (zone.length > longest && isInZones(name, [zone])) [found, longest] = [block, zone.length];
+      for (const zone of block.zones)
+        if (zone.length > longest && isInZones(name, [zone]))
+          [found, longest] = [block, zone.length];
     return found;
   }
 
   /** Logs the query, and makes the response uncacheable so that repeats are logged too. */
-  #logQuery(query: Query, { generation: _, rotations, ...answer }: Answer, classes: readonly AnswerClass[], from: string): Answer {
+  #logQuery(
+    query: Query,
+    { generation: _, rotations, ...answer }: Answer,
+    classes: readonly AnswerClass[],
+    from: string,
+  ): Answer {
     const { rcode } = answer;
-    const kind: AnswerClass = rcode === Rcode.NXDOMAIN ? "denial" : rcode === Rcode.NOERROR ? "success" : "error";
+    const kind: AnswerClass =
+      rcode === Rcode.NXDOMAIN ? "denial" : rcode === Rcode.NOERROR ? "success" : "error";
     if (classes.includes("all") || classes.includes(kind))
-      this.#log.info("Answered DNS query", { client: from, type: typeText(query.type), name: `${query.name}.`, rcode: rcodeName(rcode) });
-    return rotations ? { ...answer, bytes: rotations[Math.floor(Math.random() * rotations.length)]! } : answer;
+      this.#log.info("Answered DNS query", {
+        client: from,
+        type: typeText(query.type),
+        name: `${query.name}.`,
+        rcode: rcodeName(rcode),
+      });
+    return rotations
+      ? { ...answer, bytes: rotations[Math.floor(Math.random() * rotations.length)]! }
+      : answer;
   }
 
   #errorResponse(query: Query, limit: number, rcode: number): Answer {
@@ -110,20 +135,32 @@ export class Handler {
     const cacheable = generation === undefined ? {} : { generation };
     const bytes = encodeReply(query, reply, limit);
     const { answers } = reply;
-    const canRotate = answers.length > 1 && (query.type === RecordType.A || query.type === RecordType.AAAA);
+    const canRotate =
+      answers.length > 1 && (query.type === RecordType.A || query.type === RecordType.AAAA);
     if (!canRotate) return { bytes, rcode: reply.rcode, type: query.type, ...cacheable };
     const rotations = Array.from({ length: Math.min(MAX_ROTATIONS, answers.length) }, (_, i) =>
-      encodeReply(query, { ...reply, answers: [...answers.slice(i), ...answers.slice(0, i)] }, limit),
+      encodeReply(
+        query,
+        { ...reply, answers: [...answers.slice(i), ...answers.slice(0, i)] },
+        limit,
+      ),
     );
     return { bytes, rcode: reply.rcode, type: query.type, rotations, ...cacheable };
   }
 
-  #resolveWithRewrites(block: ServerBlock, query: Query, limit: number, depth: number): PendingAnswer {
-    const rewritten = block.rewrites.length > 0 ? rewrite(block.rewrites, query.name, query.type) : undefined;
+  #resolveWithRewrites(
+    block: ServerBlock,
+    query: Query,
+    limit: number,
+    depth: number,
+  ): PendingAnswer {
+    const rewritten =
+      block.rewrites.length > 0 ? rewrite(block.rewrites, query.name, query.type) : undefined;
     if (!rewritten) return this.#runPlugins(block, query, limit, depth);
     if (!isValidName(rewritten.name)) return this.#errorResponse(query, limit, Rcode.SERVFAIL);
-    return andThen(this.#runPlugins(block, internalQuery(rewritten), MAX_MESSAGE_SIZE, depth), (answer) =>
-      this.#revertRewrite(query, rewritten, answer, limit),
+    return andThen(
+      this.#runPlugins(block, internalQuery(rewritten), MAX_MESSAGE_SIZE, depth),
+      (answer) => this.#revertRewrite(query, rewritten, answer, limit),
     );
   }
 
@@ -140,7 +177,12 @@ export class Handler {
       return encodeReply(query, reply, limit);
     };
     const { rotations } = answer;
-    return { ...answer, type: query.type, bytes: reencode(answer.bytes), ...(rotations ? { rotations: rotations.map(reencode) } : {}) };
+    return {
+      ...answer,
+      type: query.type,
+      bytes: reencode(answer.bytes),
+      ...(rotations ? { rotations: rotations.map(reencode) } : {}),
+    };
   }
 
   #runPlugins(block: ServerBlock, query: Query, limit: number, depth: number): PendingAnswer {
@@ -149,13 +191,21 @@ export class Handler {
     if (fromHosts) return this.#reply(query, fromHosts, limit);
     const fromCluster = block.kubernetes && this.#kubernetes(block, query, limit, depth);
     if (fromCluster) return fromCluster;
-    if (this.#blocks.some((b) => b.forwarders.some((f) => f.isLoopProbe(name)))) return this.#errorResponse(query, limit, Rcode.SERVFAIL);
+    if (this.#blocks.some((b) => b.forwarders.some((f) => f.isLoopProbe(name))))
+      return this.#errorResponse(query, limit, Rcode.SERVFAIL);
     const forwarder = block.forwarder(name);
-    return forwarder ? this.#forward(forwarder, query, limit) : this.#errorResponse(query, limit, Rcode.SERVFAIL);
+    return forwarder
+      ? this.#forward(forwarder, query, limit)
+      : this.#errorResponse(query, limit, Rcode.SERVFAIL);
   }
 
   /** The kubernetes plugin. Returns undefined to pass the query to the next plugin. */
-  #kubernetes({ kubernetes }: ServerBlock, query: Query, limit: number, depth: number): PendingAnswer | undefined {
+  #kubernetes(
+    { kubernetes }: ServerBlock,
+    query: Query,
+    limit: number,
+    depth: number,
+  ): PendingAnswer | undefined {
     const { reverse, fallthrough } = kubernetes!;
     const zone = this.#zone;
     const { name, type } = query;
@@ -163,7 +213,8 @@ export class Handler {
       const reply = zone.lookup(name, type);
       if (reply.rcode === Rcode.NXDOMAIN && isInZones(name, fallthrough)) return undefined;
       const isAddressQuery = type === RecordType.A || type === RecordType.AAAA;
-      if (reply.externalName === undefined || !isAddressQuery) return this.#reply(query, reply, limit, zone.generation);
+      if (reply.externalName === undefined || !isAddressQuery)
+        return this.#reply(query, reply, limit, zone.generation);
       return this.#chaseCname(query, reply, reply.externalName, limit, depth);
     }
     const local = zone.lookupLocalhost(name, type);
@@ -171,17 +222,31 @@ export class Handler {
     if (!reverse || !name.endsWith(".arpa")) return undefined;
     const reply = zone.reverse(name, type);
     if (reply) return this.#reply(query, reply, limit, zone.generation);
-    return isInZones(name, fallthrough) ? undefined : this.#errorResponse(query, limit, Rcode.NXDOMAIN);
+    return isInZones(name, fallthrough)
+      ? undefined
+      : this.#errorResponse(query, limit, Rcode.NXDOMAIN);
   }
 
   /** Follows an ExternalName's CNAME, and appends the target's addresses. */
-  async #chaseCname(query: Query, reply: Reply, target: string, limit: number, depth: number): Promise<Answer> {
+  async #chaseCname(
+    query: Query,
+    reply: Reply,
+    target: string,
+    limit: number,
+    depth: number,
+  ): Promise<Answer> {
     const block = this.#blockOf(target);
     const found =
       block && depth < MAX_CNAME_CHAIN
-        ? await this.#resolveWithRewrites(block, internalQuery({ name: target, type: query.type }), MAX_MESSAGE_SIZE, depth + 1)
+        ? await this.#resolveWithRewrites(
+            block,
+            internalQuery({ name: target, type: query.type }),
+            MAX_MESSAGE_SIZE,
+            depth + 1,
+          )
         : this.#errorResponse(query, limit, Rcode.SERVFAIL);
-    if (found.rcode !== Rcode.NOERROR && found.rcode !== Rcode.NXDOMAIN) return this.#errorResponse(query, limit, found.rcode);
+    if (found.rcode !== Rcode.NOERROR && found.rcode !== Rcode.NXDOMAIN)
+      return this.#errorResponse(query, limit, found.rcode);
     const answers = [...reply.answers, ...unpack(found.bytes).answers];
     return this.#reply(query, { ...reply, authoritative: false, answers }, limit);
   }
@@ -189,7 +254,11 @@ export class Handler {
   #forward(forwarder: Forwarder, query: Query, limit: number): Promise<Answer> {
     const dnssecOk = query.edns?.dnssecOk ?? false;
     const key = `${query.type} ${Number(dnssecOk)}${query.checkingDisabled ? "c" : ""} ${query.name}`;
-    const question = { section: query.question, dnssecOk, checkingDisabled: query.checkingDisabled };
+    const question = {
+      section: query.question,
+      dnssecOk,
+      checkingDisabled: query.checkingDisabled,
+    };
     return forwarder.resolve(key, query.name, question).then((outcome) => {
       if ("rcode" in outcome) return this.#errorResponse(query, limit, outcome.rcode);
       const { message } = outcome.cached;

@@ -56,11 +56,15 @@ export class Hosts {
     if (addresses) {
       const addressLength = type === RecordType.A ? 4 : type === RecordType.AAAA ? 16 : 0;
       return reply(
-        addresses.filter((a) => a.length === addressLength).map((address) => ({ type: addressLength === 4 ? "A" : "AAAA", address })),
+        addresses
+          .filter((a) => a.length === addressLength)
+          .map((address) => ({ type: addressLength === 4 ? "A" : "AAAA", address })),
       );
     }
     // NXDOMAIN would need an SOA, which this plugin lacks.
-    return isInZones(name, fallthrough) ? undefined : { rcode: Rcode.SERVFAIL, authoritative: false, answers: [] };
+    return isInZones(name, fallthrough)
+      ? undefined
+      : { rcode: Rcode.SERVFAIL, authoritative: false, answers: [] };
   }
 
   #refresh(): void {

@@ -22,7 +22,9 @@ beforeEach(async () => {
   forwarded = [];
   const answer = (query: Uint8Array): Answer | Promise<Answer> => {
     const echo = { bytes: Buffer.from(query), rcode: 0, type: 1 };
-    return echo.bytes.includes("outside") ? new Promise((resolve) => forwarded.push(() => resolve(echo))) : echo;
+    return echo.bytes.includes("outside")
+      ? new Promise((resolve) => forwarded.push(() => resolve(echo)))
+      : echo;
   };
   listener = new Listener(
     { serveDns: answer } as unknown as Handler,
@@ -36,7 +38,10 @@ afterEach(async () => {
   await listener.close();
 });
 
-/** Resolves to the connection once a query on it is answered, or to undefined if the server closes it. */
+/**
+ * Resolves to the connection once a query on it is answered, or to undefined if the server closes
+ * it.
+ */
 function served(localAddress: string): Promise<Socket | undefined> {
   const socket = connect({ host: "127.0.0.1", port: listener.port, localAddress });
   sockets.push(socket);

@@ -26,9 +26,15 @@ const MAX_CONNECTIONS = 1000;
 const IDLE_TIMEOUT = 10;
 /** The maximum number of pipelined queries on one TCP connection (RFC 7766). */
 const MAX_PIPELINED = 100;
-/** The maximum number of responses to buffer for a TCP client that is not reading. The connection is closed at this limit. */
+/**
+ * The maximum number of responses to buffer for a TCP client that is not reading. The connection is
+ * closed at this limit.
+ */
 const MAX_UNSENT = 256;
-/** The limit per client IP on TCP connections, and on in-flight forwarded queries. It is half of each default overall limit. */
+/**
+ * The limit per client IP on TCP connections, and on in-flight forwarded queries. It is half of
+ * each default overall limit.
+ */
 export const MAX_PER_SOURCE = 500;
 const MAX_BIND_ATTEMPTS = 20;
 
@@ -41,8 +47,8 @@ export class Listener {
   #tcp: { close(): void } | undefined;
   readonly #connections = new SourceCounter();
   readonly #forwarded = new SourceCounter();
-  readonly #tcpScheduler = new FairScheduler<{ socket: TcpSocket<Connection>; message: Buffer }>((q) =>
-    this.#serveTcpQuery(q.socket, q.message),
+  readonly #tcpScheduler = new FairScheduler<{ socket: TcpSocket<Connection>; message: Buffer }>(
+    (q) => this.#serveTcpQuery(q.socket, q.message),
   );
 
   constructor(handler: Handler, zone: Zone, metrics: Metrics, log: Logger = logger("kube-dns")) {
@@ -58,7 +64,8 @@ export class Listener {
 
   /**
    * Throws an Error with code EADDRINUSE or EACCES that names the address.
-   * @param options.useThread whether a thread of its own serves UDP, which only speeds up answers from the zone
+   * @param options.useThread whether a thread of its own serves UDP, which only speeds up answers
+   *   from the zone
    */
   async open({ host, port }: ListenAddress, { useThread = true } = {}): Promise<void> {
     for (let attempt = 1; ; attempt++) {
@@ -78,14 +85,17 @@ export class Listener {
     const options = {
       answer: (data: Uint8Array, from: string) => this.#answer(data, false, from),
       isCacheable: (data: Uint8Array) => data.length < MAX_CACHEABLE_QUERY_SIZE,
-      seriesIndexOf: (query: Uint8Array, answer: Answer) => this.#metrics.seriesIndexOf("udp", query, answer),
+      seriesIndexOf: (query: Uint8Array, answer: Answer) =>
+        this.#metrics.seriesIndexOf("udp", query, answer),
       counts: this.#metrics.counts,
       generation: this.#zone.sharedGeneration,
       log: this.#log,
     };
     const address = parseAddress(host);
     try {
-      return address && useThread && !isDeno ? new UdpThread(address, port, options) : await MainThreadUdp.open({ host, port }, options);
+      return address && useThread && !isDeno
+        ? new UdpThread(address, port, options)
+        : await MainThreadUdp.open({ host, port }, options);
     } catch (error) {
       throw listenError(error, host, port);
     }
@@ -99,7 +109,11 @@ export class Listener {
     await udp?.close();
   }
 
-  #answer(data: Uint8Array, tcp: boolean, from: string): Answer | Promise<Answer | undefined> | undefined {
+  #answer(
+    data: Uint8Array,
+    tcp: boolean,
+    from: string,
+  ): Answer | Promise<Answer | undefined> | undefined {
     if (this.#forwarded.get(from) >= MAX_PER_SOURCE) return undefined;
     const startedAt = performance.now();
     const recordMetrics = (answer: Answer) => {
@@ -124,9 +138,19 @@ export class Listener {
       {
         open: (socket) => {
           const source = socket.remoteAddress;
-          socket.data = { received: Buffer.alloc(0), unsent: [], pending: 0, source, isClosed: false };
+          socket.data = {
+            received: Buffer.alloc(0),
+            unsent: [],
+            pending: 0,
+            source,
+            isClosed: false,
+          };
           this.#connections.add(source, 1);
-          if (this.#connections.total > MAX_CONNECTIONS || this.#connections.get(source) > MAX_PER_SOURCE) socket.terminate();
+          if (
+            this.#connections.total > MAX_CONNECTIONS ||
+            this.#connections.get(source) > MAX_PER_SOURCE
+          )
+            socket.terminate();
           else socket.timeout(IDLE_TIMEOUT);
         },
         data: (socket, data) => {
@@ -139,7 +163,8 @@ export class Listener {
           c.isClosed = true;
           this.#connections.add(c.source, -1);
         },
-        error: (_socket, error) => this.#log.info("TCP connection failed", { err: error.message }, 4),
+        error: (_socket, error) =>
+          this.#log.info("TCP connection failed", { err: error.message }, 4),
       },
     );
   }
@@ -192,7 +217,10 @@ class SourceCounter {
 /** Bun's socket errors omit the port. */
 function listenError(error: unknown, host: string, port: number): Error {
   const { code, message } = error as NodeJS.ErrnoException;
-  return Object.assign(new Error(`failed to listen on ${host}:${port} for DNS: ${message}`, { cause: error }), { code });
+  return Object.assign(
+    new Error(`failed to listen on ${host}:${port} for DNS: ${message}`, { cause: error }),
+    { code },
+  );
 }
 
 interface Connection {

@@ -7,13 +7,21 @@ import { RecordType, rcodeName, typeName } from "./wire.ts";
 
 const SERVER = "dns://:53";
 
-/** The maximum number of distinct `Series` values, which is not reached in practice. Any excess shares the last counter slot. */
+/**
+ * The maximum number of distinct `Series` values, which is not reached in practice. Any excess
+ * shares the last counter slot.
+ */
 const MAX_SERIES = 4096;
-const sizeBounds = [0, 100, 200, 300, 400, 511, 1023, 2047, 4095, 8291, 16_000, 32_000, 48_000, 64_000];
+const sizeBounds = [
+  0, 100, 200, 300, 400, 511, 1023, 2047, 4095, 8291, 16_000, 32_000, 48_000, 64_000,
+];
 /** Bytes of an OPT record without options. */
 const OPT_RECORD_SIZE = 11;
 
-/** A combination of metric labels and size buckets. All responses of one series share a set of counters. */
+/**
+ * A combination of metric labels and size buckets. All responses of one series share a set of
+ * counters.
+ */
 interface Series {
   index: number;
   proto: "udp" | "tcp";
@@ -24,15 +32,27 @@ interface Series {
   responseBucket: number;
 }
 
-/** The DO bit of an OPT record that directly follows the question, which is where clients put it. */
+/**
+ * The DO bit of an OPT record that directly follows the question, which is where clients put it.
+ */
 function isDnssecOk(query: Uint8Array): boolean {
   let at = 12;
   while (query[at]) at += query[at]! + 1;
   const opt = at + 5;
-  return query.length >= opt + OPT_RECORD_SIZE && query[opt + 2] === RecordType.OPT && (query[opt + 7]! & 0x80) !== 0;
+  return (
+    query.length >= opt + OPT_RECORD_SIZE &&
+    query[opt + 2] === RecordType.OPT &&
+    (query[opt + 7]! & 0x80) !== 0
+  );
 }
 
-function addSizes(histogram: Histogram, proto: string, bucket: number, count: number, bytes: number): void {
+function addSizes(
+  histogram: Histogram,
+  proto: string,
+  bucket: number,
+  count: number,
+  bytes: number,
+): void {
   const series = histogram.series({ server: SERVER, zone: ".", proto });
   series.counts[bucket]! += count;
   series.sum += bytes;
@@ -40,20 +60,43 @@ function addSizes(histogram: Histogram, proto: string, bucket: number, count: nu
 
 export class Metrics {
   readonly #set = new MetricSet();
-  readonly #requests = this.#set.counter("coredns_dns_requests_total", "Counter of DNS requests made per zone, protocol and family.");
-  readonly #responses = this.#set.counter("coredns_dns_responses_total", "Counter of response status codes.");
+  readonly #requests = this.#set.counter(
+    "coredns_dns_requests_total",
+    "Counter of DNS requests made per zone, protocol and family.",
+  );
+  readonly #responses = this.#set.counter(
+    "coredns_dns_responses_total",
+    "Counter of response status codes.",
+  );
   readonly #duration = this.#set.histogram(
     "coredns_dns_request_duration_seconds",
     "Histogram of the time (in seconds) each request took per zone.",
     exponentialBuckets(0.00025, 2, 16),
   );
-  readonly #dnssec = this.#set.counter("coredns_dns_do_requests_total", "Number of requests with the DO bit set.");
-  readonly #querySizes = this.#set.histogram("coredns_dns_request_size_bytes", "Size of requests in bytes, by protocol.", sizeBounds);
-  readonly #responseSizes = this.#set.histogram("coredns_dns_response_size_bytes", "Size of responses in bytes, by protocol.", sizeBounds);
-  readonly #entries = this.#set.gauge("coredns_cache_entries", "Number of cached responses of upstream servers, by success or denial.");
+  readonly #dnssec = this.#set.counter(
+    "coredns_dns_do_requests_total",
+    "Number of requests with the DO bit set.",
+  );
+  readonly #querySizes = this.#set.histogram(
+    "coredns_dns_request_size_bytes",
+    "Size of requests in bytes, by protocol.",
+    sizeBounds,
+  );
+  readonly #responseSizes = this.#set.histogram(
+    "coredns_dns_response_size_bytes",
+    "Size of responses in bytes, by protocol.",
+    sizeBounds,
+  );
+  readonly #entries = this.#set.gauge(
+    "coredns_cache_entries",
+    "Number of cached responses of upstream servers, by success or denial.",
+  );
   readonly #hits = this.#set.counter("coredns_cache_hits_total", "The count of cache hits.");
   readonly #misses = this.#set.counter("coredns_cache_misses_total", "The count of cache misses.");
-  readonly #stale = this.#set.counter("coredns_cache_served_stale_total", "The number of requests served from stale cache entries.");
+  readonly #stale = this.#set.counter(
+    "coredns_cache_served_stale_total",
+    "The number of requests served from stale cache entries.",
+  );
   readonly #upstream = this.#set.histogram(
     "coredns_proxy_request_duration_seconds",
     "Histogram of the time each request took.",
@@ -74,17 +117,31 @@ export class Metrics {
   caches: readonly { readonly sizes: { success: number; denial: number } }[] = [];
 
   /** The index of the response's series in `counts`. */
-  seriesIndexOf(proto: "udp" | "tcp", query: Uint8Array, { type: code, rcode, bytes }: Answer): number {
+  seriesIndexOf(
+    proto: "udp" | "tcp",
+    query: Uint8Array,
+    { type: code, rcode, bytes }: Answer,
+  ): number {
     const [type, dnssecOk] = [typeName(code), isDnssecOk(query)];
-    const [queryBucket, responseBucket] = [bucketOf(sizeBounds, query.length), bucketOf(sizeBounds, bytes.length)];
+    const [queryBucket, responseBucket] = [
+      bucketOf(sizeBounds, query.length),
+      bucketOf(sizeBounds, bytes.length),
+    ];
     const key = `${proto} ${type} ${rcode} ${dnssecOk} ${queryBucket} ${responseBucket}`;
     const index = this.#series.get(key)?.index ?? this.#series.size;
     if (index === MAX_SERIES) return MAX_SERIES - 1;
-    if (index === this.#series.size) this.#series.set(key, { index, proto, type, rcode, dnssecOk, queryBucket, responseBucket });
+    if (index === this.#series.size)
+      this.#series.set(key, { index, proto, type, rcode, dnssecOk, queryBucket, responseBucket });
     return index;
   }
   recordResponse(proto: "udp" | "tcp", query: Uint8Array, answer: Answer, from: string): void {
-    countAnswer(this.counts, this.seriesIndexOf(proto, query, answer), query.length, answer.bytes.length, isIPv6Client(from));
+    countAnswer(
+      this.counts,
+      this.seriesIndexOf(proto, query, answer),
+      query.length,
+      answer.bytes.length,
+      isIPv6Client(from),
+    );
   }
   observeDuration(ms: number): void {
     this.#duration.observe(ms / 1000, { server: SERVER, zone: "." });
@@ -109,10 +166,19 @@ export class Metrics {
   }
 
   text(): string {
-    for (const { index, proto, type, rcode, dnssecOk, queryBucket, responseBucket } of this.#series.values()) {
+    for (const {
+      index,
+      proto,
+      type,
+      rcode,
+      dnssecOk,
+      queryBucket,
+      responseBucket,
+    } of this.#series.values()) {
       const { answers, overIPv6, queryBytes, responseBytes } = drainCounts(this.counts, index);
       for (const [family, count] of Object.entries({ 1: answers - overIPv6, 2: overIPv6 }))
-        if (count > 0) this.#requests.inc(count, { server: SERVER, zone: ".", proto, family, type });
+        if (count > 0)
+          this.#requests.inc(count, { server: SERVER, zone: ".", proto, family, type });
       this.#responses.inc(answers, { server: SERVER, zone: ".", rcode: rcodeName(rcode) });
       this.#dnssec.inc(dnssecOk ? answers : 0, { server: SERVER, zone: "." });
       addSizes(this.#querySizes, proto, queryBucket, answers, queryBytes);

@@ -1,4 +1,5 @@
-// A file that is reread when it changes, as resolv.conf does when the host joins another network or a VPN.
+// A file that is reread when it changes, as resolv.conf does when the host joins another network or
+// a VPN.
 import { readFileSync, statSync } from "node:fs";
 import { logger } from "../platform/log.ts";
 
@@ -28,7 +29,10 @@ export class ReloadingFile {
     } catch (error) {
       // A missing file is normal on a host that is offline.
       if (version !== this.#version && (error as NodeJS.ErrnoException).code !== "ENOENT")
-        logger("kube-dns").warn("Failed to read file; treating it as empty", { file: this.#path, err: (error as Error).message });
+        logger("kube-dns").warn("Failed to read file; treating it as empty", {
+          file: this.#path,
+          err: (error as Error).message,
+        });
       this.#text = "";
     }
     this.#version = version;

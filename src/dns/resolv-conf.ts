@@ -19,7 +19,9 @@ export function parseResolvConf(text: string): UpstreamAddress[] {
 }
 
 /** Parses a changing file, and returns the same array while it is unchanged. */
-export function reloadingResolvConf(text: (now: number) => string): (now: number) => readonly UpstreamAddress[] {
+export function reloadingResolvConf(
+  text: (now: number) => string,
+): (now: number) => readonly UpstreamAddress[] {
   let lastText: string | undefined;
   let servers: readonly UpstreamAddress[] = [];
   return (now) => {

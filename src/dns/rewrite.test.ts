@@ -13,8 +13,16 @@ const rulesOf = (...lines: string[]) =>
     validatePath: () => {},
   }).servers[0]!.rewrites;
 const A = 1;
-const a = (name: string, ttl = 60): ResourceRecord => ({ name, ttl, data: { type: "A", address: Uint8Array.of(192, 0, 2, 1) } });
-const cname = (name: string, target: string): ResourceRecord => ({ name, ttl: 60, data: { type: "CNAME", target } });
+const a = (name: string, ttl = 60): ResourceRecord => ({
+  name,
+  ttl,
+  data: { type: "A", address: Uint8Array.of(192, 0, 2, 1) },
+});
+const cname = (name: string, target: string): ResourceRecord => ({
+  name,
+  ttl: 60,
+  data: { type: "CNAME", target },
+});
 
 test.each([
   ["name example.net example.org", "example.net", "example.org", "example.net"],
@@ -23,7 +31,12 @@ test.each([
   ["name prefix foo bar answer auto", "foo.example.com", "bar.example.com", "foo.example.com"],
   ["name prefix foo bar", "coredns.foo", undefined, undefined],
   ["name suffix com org", "foo.example.com", "foo.example.org", "foo.example.org"],
-  ["name suffix .schmoogle.com. .google.com. answer auto", "a.schmoogle.com", "a.google.com", "a.schmoogle.com"],
+  [
+    "name suffix .schmoogle.com. .google.com. answer auto",
+    "a.schmoogle.com",
+    "a.google.com",
+    "a.schmoogle.com",
+  ],
   ["name suffix com org", "com.coredns", undefined, undefined],
   [
     "name substring service.us-west-1.example.org service.us-west-1.consul",
@@ -44,9 +57,12 @@ test.each([
 });
 
 test("names in record data are rewritten too, if the rule says so", () => {
-  const rule = "name suffix .arpa .arpa answer auto answer value (.*)\\.service\\.consul\\. {1}.coredns.rocks.";
+  const rule =
+    "name suffix .arpa .arpa answer auto answer value (.*)\\.service\\.consul\\. {1}.coredns.rocks.";
   const found = rewrite(rulesOf(rule), "30.30.30.10.in-addr.arpa", 12)!;
-  expect(found.restore(cname(found.name, "ftp.service.consul")).data).toMatchObject({ target: "ftp.coredns.rocks" });
+  expect(found.restore(cname(found.name, "ftp.service.consul")).data).toMatchObject({
+    target: "ftp.coredns.rocks",
+  });
 });
 
 test("continue chains rules, and responses are rewritten in reverse order", () => {
@@ -59,5 +75,9 @@ test("continue chains rules, and responses are rewritten in reverse order", () =
   );
   const found = rewrite(rules, "a.test", A)!;
   expect(found.name).toBe("c.test");
-  expect([10, 60, 500].map((ttl) => found.restore(a("c.test", ttl)))).toEqual([a("a.test", 30), a("a.test", 60), a("a.test", 100)]);
+  expect([10, 60, 500].map((ttl) => found.restore(a("c.test", ttl)))).toEqual([
+    a("a.test", 30),
+    a("a.test", 60),
+    a("a.test", 100),
+  ]);
 });

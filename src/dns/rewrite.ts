@@ -12,7 +12,8 @@ export interface RewrittenQuery {
 type Change = (record: ResourceRecord) => ResourceRecord;
 
 /** Replaces "{1}", "{2}", … with the capture groups. */
-const expandGroups = (to: string, groups: RegExpExecArray) => to.replace(/\{(\d+)\}/g, (all, n) => groups[Number(n)] ?? all);
+const expandGroups = (to: string, groups: RegExpExecArray) =>
+  to.replace(/\{(\d+)\}/g, (all, n) => groups[Number(n)] ?? all);
 
 function replaceName(match: NameMatch, to: string, name: string): string | undefined {
   if (match.kind === "regex") {
@@ -45,13 +46,20 @@ const rewriteValue =
     else if (data.type === "SOA") next = { ...data, mname: to(data.mname) };
     else if (data.type === "OTHER") {
       const at = data.parts.findIndex((part) => typeof part === "string");
-      next = { ...data, parts: data.parts.map((part, i) => (i === at ? to(part as string) : part)) };
+      next = {
+        ...data,
+        parts: data.parts.map((part, i) => (i === at ? to(part as string) : part)),
+      };
     }
     return { ...record, data: next };
   };
 
 /** Returns the rewritten query, or undefined if no rule matches. */
-export function rewrite(rules: readonly RewriteRule[], name: string, type: number): RewrittenQuery | undefined {
+export function rewrite(
+  rules: readonly RewriteRule[],
+  name: string,
+  type: number,
+): RewrittenQuery | undefined {
   let [currentName, currentType] = [toFqdn(name), type];
   const changes: Change[] = [];
   let matched = false;
@@ -63,17 +71,21 @@ export function rewrite(rules: readonly RewriteRule[], name: string, type: numbe
       const to = rule.field === "name" ? rule.to : currentName;
       const next = replaceName(rule.match, to, currentName);
       if (next === undefined) continue;
-      if (rule.field === "ttl") changes.push((r) => ({ ...r, ttl: Math.min(rule.max, Math.max(rule.min, r.ttl)) }));
+      if (rule.field === "ttl")
+        changes.push((r) => ({ ...r, ttl: Math.min(rule.max, Math.max(rule.min, r.ttl)) }));
       else {
         const { match } = rule;
         const before = currentName;
         currentName = next;
         if (rule.auto) {
-          // Also revert subdomains of the new name or, for a suffix rule, any name with the new suffix.
+          // Also revert subdomains of the new name or, for a suffix rule, any name with the new
+          // suffix.
           const isSuffix = match.kind === "suffix";
           const [from, original] = isSuffix ? [rule.to, match.text] : [next, before];
           const revert = (text: string) =>
-            text === from || text.endsWith(isSuffix ? from : `.${from}`) ? text.slice(0, text.length - from.length) + original : text;
+            text === from || text.endsWith(isSuffix ? from : `.${from}`)
+              ? text.slice(0, text.length - from.length) + original
+              : text;
           changes.push(rewriteName(revert), rewriteValue(revert));
         }
         for (const { field, pattern, to } of rule.answers) {

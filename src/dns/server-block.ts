@@ -17,21 +17,29 @@ export interface BlockContext {
   log: Logger;
 }
 
-export interface ServerBlock extends Pick<ServerConfig, "zones" | "log" | "rewrites" | "kubernetes"> {
+export interface ServerBlock
+  extends Pick<ServerConfig, "zones" | "log" | "rewrites" | "kubernetes"> {
   hosts: Hosts | undefined;
   /** The forwarder for a name, if any. */
   forwarder(name: string): Forwarder | undefined;
   forwarders: readonly Forwarder[];
 }
 
-/** Merges fixed addresses and resolv.conf files into one list, which keeps its identity until a file changes. */
-function upstreamsOf({ to }: ForwardConfig, { servers }: BlockContext): (now: number) => readonly UpstreamAddress[] {
+/**
+ * Merges fixed addresses and resolv.conf files into one list, which keeps its identity until a file
+ * changes.
+ */
+function upstreamsOf(
+  { to }: ForwardConfig,
+  { servers }: BlockContext,
+): (now: number) => readonly UpstreamAddress[] {
   const sources = to.map((source) => ("file" in source ? source : [source]));
   let parts: readonly (readonly UpstreamAddress[])[] = [];
   let merged: readonly UpstreamAddress[] = [];
   return (now) => {
     const next = sources.map((source) => ("file" in source ? servers(source.file, now) : source));
-    if (next.length !== parts.length || next.some((part, i) => part !== parts[i])) [parts, merged] = [next, next.flat()];
+    if (next.length !== parts.length || next.some((part, i) => part !== parts[i]))
+      [parts, merged] = [next, next.flat()];
     return merged;
   };
 }
@@ -56,8 +64,12 @@ export function newServerBlock(config: ServerConfig, context: BlockContext): Ser
     ...(log ? { log } : {}),
     rewrites,
     ...(kubernetes ? { kubernetes } : {}),
-    hosts: config.hosts && new Hosts(config.hosts, () => (file === undefined ? "" : context.text(file))),
-    forwarder: (name) => forwards.find((f) => isInZones(name, [f.zone]) && (name === f.zone || !isInZones(name, f.except)))?.forwarder,
+    hosts:
+      config.hosts && new Hosts(config.hosts, () => (file === undefined ? "" : context.text(file))),
+    forwarder: (name) =>
+      forwards.find(
+        (f) => isInZones(name, [f.zone]) && (name === f.zone || !isInZones(name, f.except)),
+      )?.forwarder,
     forwarders: forwards.map((f) => f.forwarder),
   };
 }

@@ -4,7 +4,12 @@ import type { Settings } from "../api/options/settings.ts";
 
 export const dnsOptions = {
   ttl: integer("SECONDS", 5, "TTL in seconds of the cluster's DNS records", [0, 3600]),
-  cacheTtl: integer("SECONDS", 30, "maximum time in seconds to cache responses from upstream DNS servers", [0, 86_400]),
+  cacheTtl: integer(
+    "SECONDS",
+    30,
+    "maximum time in seconds to cache responses from upstream DNS servers",
+    [0, 86_400],
+  ),
   /** "verified" makes the server watch all pods. */
   pods: choice(
     ["insecure", "verified"],

@@ -36,7 +36,8 @@ export class Stream {
     };
     const handler: TcpHandler<undefined> = {
       open: (socket) => {
-        // An idle connection must not keep the process alive. While a query is pending, its timer prevents the exit.
+        // An idle connection must not keep the process alive. While a query is pending, its timer
+        // prevents the exit.
         socket.unref();
         socket.timeout(IDLE_TIMEOUT);
         resolve(socket);
@@ -51,7 +52,9 @@ export class Stream {
       error: (_socket, error) => end(error),
     };
     const { name, ...tls } = to.tls ?? {};
-    const connecting = to.tls ? connectTls(to, { ...tls, ...(name ? { serverName: name } : {}) }, handler) : connectTcp(to, handler);
+    const connecting = to.tls
+      ? connectTls(to, { ...tls, ...(name ? { serverName: name } : {}) }, handler)
+      : connectTcp(to, handler);
     connecting.catch(end);
   }
 
@@ -59,14 +62,20 @@ export class Stream {
     return this.#isOpen;
   }
 
-  /** Sends the query that `encode` builds for an unused ID. Throws after `ms` milliseconds without a response. */
+  /**
+   * Sends the query that `encode` builds for an unused ID. Throws after `ms` milliseconds without a
+   * response.
+   */
   async query(encode: (id: number) => Uint8Array, ms: number): Promise<Uint8Array> {
     let id: number;
     do id = crypto.getRandomValues(new Uint16Array(1))[0]!;
     while (this.#pending.has(id));
     const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>();
     this.#pending.set(id, { resolve, reject });
-    const timer = setTimeout(() => reject(new Error(`no response from ${this.#name} in ${ms} ms`)), ms);
+    const timer = setTimeout(
+      () => reject(new Error(`no response from ${this.#name} in ${ms} ms`)),
+      ms,
+    );
     this.#ready.then((socket) => {
       this.#unsent.push(withLengthPrefix(encode(id)));
       flush(socket, this.#unsent);
@@ -80,13 +89,15 @@ export class Stream {
   }
 
   #receive(data: Buffer): void {
-    this.#received = this.#received.length === 0 ? Buffer.from(data) : Buffer.concat([this.#received, data]);
+    this.#received =
+      this.#received.length === 0 ? Buffer.from(data) : Buffer.concat([this.#received, data]);
     while (this.#received.length >= 2) {
       const end = 2 + this.#received.readUInt16BE(0);
       if (this.#received.length < end) return;
       const message = new Uint8Array(this.#received.subarray(2, end));
       this.#received = this.#received.subarray(end);
-      if (message.length >= 12) this.#pending.get((message[0]! << 8) | message[1]!)?.resolve(message);
+      if (message.length >= 12)
+        this.#pending.get((message[0]! << 8) | message[1]!)?.resolve(message);
     }
   }
 }

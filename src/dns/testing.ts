@@ -7,8 +7,17 @@ import { freePort } from "../testing/ports.ts";
 import { DEADLINE } from "../testing/until.ts";
 import { withLengthPrefix } from "./frames.ts";
 
-export function service(name: string, spec: Partial<coreV1.ServiceSpec>, namespace = "default"): coreV1.Service {
-  return { apiVersion: "v1", kind: "Service", metadata: { name, namespace }, spec: { type: "ClusterIP", ...spec } } as coreV1.Service;
+export function service(
+  name: string,
+  spec: Partial<coreV1.ServiceSpec>,
+  namespace = "default",
+): coreV1.Service {
+  return {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: { name, namespace },
+    spec: { type: "ClusterIP", ...spec },
+  } as coreV1.Service;
 }
 
 export function slice(
@@ -20,7 +29,11 @@ export function slice(
   return {
     apiVersion: "discovery.k8s.io/v1",
     kind: "EndpointSlice",
-    metadata: { name: `${serviceName}-1`, namespace, labels: { "kubernetes.io/service-name": serviceName } },
+    metadata: {
+      name: `${serviceName}-1`,
+      namespace,
+      labels: { "kubernetes.io/service-name": serviceName },
+    },
     addressType: "IPv4",
     endpoints: endpoints.map(({ ip, hostname, ready = true }) => ({
       addresses: [ip],
@@ -31,9 +44,15 @@ export function slice(
   };
 }
 
-/** A fake upstream DNS server on a free loopback port. `answers` holds its responses, keyed by "name TYPE". */
+/**
+ * A fake upstream DNS server on a free loopback port. `answers` holds its responses, keyed by "name
+ * TYPE".
+ */
 export class FakeUpstream {
-  readonly answers = new Map<string, { rcode?: string; answers?: Answer[]; authorities?: Answer[]; truncate?: boolean }>();
+  readonly answers = new Map<
+    string,
+    { rcode?: string; answers?: Answer[]; authorities?: Answer[]; truncate?: boolean }
+  >();
   /** The received queries, as "udp name TYPE". */
   readonly queries: string[] = [];
   /** Does not answer while set. */
@@ -78,7 +97,10 @@ export class FakeUpstream {
         data: (socket, data) => {
           // Parse whole messages, of which several may arrive at once.
           for (let rest = data; rest.length > 2; rest = rest.subarray(2 + rest.readUInt16BE(0))) {
-            const answer = this.#answer(rest.subarray(2, 2 + rest.readUInt16BE(0)), this.tls ? "tls" : "tcp");
+            const answer = this.#answer(
+              rest.subarray(2, 2 + rest.readUInt16BE(0)),
+              this.tls ? "tls" : "tcp",
+            );
             if (answer) socket.write(withLengthPrefix(answer));
           }
         },
@@ -108,7 +130,15 @@ export class FakeUpstream {
       questions: query.questions,
       answers: truncated ? [] : (found.answers ?? []),
       authorities: found.authorities ?? [],
-      additionals: [{ type: "OPT", name: ".", udpPayloadSize: 1232, flags: 0, options: [] } as unknown as Answer],
+      additionals: [
+        {
+          type: "OPT",
+          name: ".",
+          udpPayloadSize: 1232,
+          flags: 0,
+          options: [],
+        } as unknown as Answer,
+      ],
     });
   }
 
@@ -131,7 +161,8 @@ export class Relay {
     relay.#udp = await Bun.udpSocket({
       hostname: "127.0.0.1",
       socket: {
-        data: (socket, message, port, address) => void relay.#forward(message, (answer) => socket.send(answer, port, address)),
+        data: (socket, message, port, address) =>
+          void relay.#forward(message, (answer) => socket.send(answer, port, address)),
         // The client may have closed its socket.
         error: () => {},
       },
@@ -187,11 +218,25 @@ export async function sendQuery(
     },
   });
   const additionals = options.edns
-    ? [{ type: "OPT", name: ".", udpPayloadSize: options.edns, flags: 0, options: [] } as unknown as Answer]
+    ? [
+        {
+          type: "OPT",
+          name: ".",
+          udpPayloadSize: options.edns,
+          flags: 0,
+          options: [],
+        } as unknown as Answer,
+      ]
     : [];
   socket.send(
     options.raw ??
-      packet.encode({ type: "query", id: 4711, flags: packet.RECURSION_DESIRED, questions: [{ name, type, class: "IN" }], additionals }),
+      packet.encode({
+        type: "query",
+        id: 4711,
+        flags: packet.RECURSION_DESIRED,
+        questions: [{ name, type, class: "IN" }],
+        additionals,
+      }),
   );
   try {
     return await promise;

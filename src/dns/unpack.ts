@@ -1,4 +1,5 @@
-// Decodes a response into records, so that their names can be rewritten (RFC 1035, 2782, 3403, 6672).
+// Decodes a response into records, so that their names can be rewritten (RFC 1035, 2782, 3403,
+// 6672).
 import {
   type RecordData,
   RecordType,
@@ -12,7 +13,10 @@ import {
   WireError,
 } from "./wire.ts";
 
-/** For each record type with domain names in its RDATA: the byte offset of the first name, and the number of names. */
+/**
+ * For each record type with domain names in its RDATA: the byte offset of the first name, and the
+ * number of names.
+ */
 const rdataNameLayouts: Readonly<Record<number, readonly [before: number, names: number]>> = {
   2: [0, 1], // NS
   5: [0, 1], // CNAME
@@ -25,7 +29,10 @@ const rdataNameLayouts: Readonly<Record<number, readonly [before: number, names:
 const NAPTR = 35;
 
 /** Splits RDATA into names and the bytes around them. */
-function partsOf(b: Uint8Array, { type, rdataOffset, end }: ScannedRecord): (Uint8Array | string)[] {
+function partsOf(
+  b: Uint8Array,
+  { type, rdataOffset, end }: ScannedRecord,
+): (Uint8Array | string)[] {
   let [before, names] = rdataNameLayouts[type] ?? [end - rdataOffset, 0];
   if (type === NAPTR) {
     // Skip the order, the preference and three character-strings.

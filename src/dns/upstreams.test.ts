@@ -29,11 +29,19 @@ describe("upstream servers", () => {
       ...options,
     });
     await server.start();
-    return { server, port: Number(new URL(server.address).port), [Symbol.asyncDispose]: () => server.stop() };
+    return {
+      server,
+      port: Number(new URL(server.address).port),
+      [Symbol.asyncDispose]: () => server.stop(),
+    };
   };
 
   test("are tried in turn when one times out, fails or refuses", async () => {
-    const [silent, failing, good] = await Promise.all([FakeUpstream.start(), FakeUpstream.start(), FakeUpstream.start()]);
+    const [silent, failing, good] = await Promise.all([
+      FakeUpstream.start(),
+      FakeUpstream.start(),
+      FakeUpstream.start(),
+    ]);
     try {
       silent.silent = true;
       failing.answers.set("x.test A", { rcode: "SERVFAIL" });
@@ -52,7 +60,11 @@ describe("upstream servers", () => {
     const logged: string[] = [];
     using _ = { [Symbol.dispose]: setLogWriter((line) => void logged.push(line)) };
     const port = freePort();
-    await using s = await serve({ listen: [{ host: "127.0.0.1", port }], upstreams: [{ host: "127.0.0.1", port }], upstreamTimeout });
+    await using s = await serve({
+      listen: [{ host: "127.0.0.1", port }],
+      upstreams: [{ host: "127.0.0.1", port }],
+      upstreamTimeout,
+    });
     expect((await sendQuery(s.port, "x.test", "A")).rcode).toBe("SERVFAIL");
     expect((await sendQuery(s.port, "y.test", "A")).rcode).toBe("SERVFAIL");
     await untilTrue(() => logged.join("").includes("Forwarding loop detected"));
@@ -61,7 +73,10 @@ describe("upstream servers", () => {
   test("come from resolv.conf; without any, other names fail at once", async () => {
     const directory = mkdtempSync(join(tmpdir(), "kubun-dns-"));
     try {
-      writeFileSync(join(directory, "resolv.conf"), "# nothing\nsearch example.com\noptions ndots:5\n");
+      writeFileSync(
+        join(directory, "resolv.conf"),
+        "# nothing\nsearch example.com\noptions ndots:5\n",
+      );
       await using s = await serve({ resolvConf: join(directory, "resolv.conf") });
       expect((await sendQuery(s.port, "x.test", "A")).rcode).toBe("SERVFAIL");
     } finally {
@@ -71,7 +86,8 @@ describe("upstream servers", () => {
 
   const resolver = async (address: string, options: { host?: string; port?: number } = {}) => {
     const server = await FakeUpstream.start(options.port, options.host);
-    for (const name of ["x.test", "y.test"]) server.answers.set(`${name} A`, { answers: [a(name, address)] });
+    for (const name of ["x.test", "y.test"])
+      server.answers.set(`${name} A`, { answers: [a(name, address)] });
     return Object.assign(server, { [Symbol.dispose]: () => server.stop() });
   };
 
@@ -102,7 +118,9 @@ describe("upstream servers", () => {
       // As NetworkManager does it.
       writeFileSync(`${file}.new`, `nameserver 127.0.0.1:${office.port}\noptions use-vc\n`);
       renameSync(`${file}.new`, file);
-      await untilTrue(async () => answerData(await sendQuery(s.port, "x.test", "A"))[0] === "198.51.100.1");
+      await untilTrue(
+        async () => answerData(await sendQuery(s.port, "x.test", "A"))[0] === "198.51.100.1",
+      );
       expect(office.queries).toEqual(["tcp x.test A"]);
       // Cached names are still served while the host is offline.
       rmSync(file);
@@ -176,9 +194,13 @@ describe("resolv.conf", () => {
         { host: "::1", port: 5353 },
       ],
     ],
-    ["nameserver dns.example\nnameserver\n#nameserver 192.0.2.1\nnameserver 192.0.2.1:0\nsearch 192.0.2.1", []],
+    [
+      "nameserver dns.example\nnameserver\n#nameserver 192.0.2.1\nnameserver 192.0.2.1:0\nsearch 192.0.2.1",
+      [],
+    ],
     ["options ndots:5 use-vc\nnameserver 192.0.2.1", [{ host: "192.0.2.1", port: 53, tcp: true }]],
   ];
   for (const [text, servers] of rows)
-    test(`${JSON.stringify(text)} names ${servers.length}`, () => expect(parseResolvConf(text)).toEqual(servers));
+    test(`${JSON.stringify(text)} names ${servers.length}`, () =>
+      expect(parseResolvConf(text)).toEqual(servers));
 });

@@ -12,7 +12,10 @@ export interface UpstreamsOptions {
   list(now: number): readonly UpstreamAddress[];
   /** Default: sequential. */
   policy?: ForwardConfig["policy"] | undefined;
-  /** Called when the list changes. The host may be on another network, where names resolve differently. */
+  /**
+   * Called when the list changes. The host may be on another network, where names resolve
+   * differently.
+   */
   onChange(): void;
   now: () => number;
   log?: Logger;
@@ -52,7 +55,9 @@ export class Upstreams {
     const before = this.#list?.map(upstreamName).join();
     this.#list = list;
     if (before === undefined || before === list.map(upstreamName).join()) return list;
-    this.#log.info("Upstream DNS servers changed", { resolvers: list.map(upstreamName).join() || "none" });
+    this.#log.info("Upstream DNS servers changed", {
+      resolvers: list.map(upstreamName).join() || "none",
+    });
     this.#health.clear();
     this.#options.onChange();
     return list;
@@ -61,9 +66,13 @@ export class Upstreams {
   /** Healthy servers come first. Failing ones follow, because they may have recovered. */
   inOrder(): UpstreamAddress[] {
     const now = this.#options.now();
-    const ranked = this.#applyPolicy(this.refresh()).map((upstream) => ({ upstream, health: this.#healthOf(upstream) }));
+    const ranked = this.#applyPolicy(this.refresh()).map((upstream) => ({
+      upstream,
+      health: this.#healthOf(upstream),
+    }));
     for (const { upstream, health } of ranked)
-      if ((health.failures > 0 || health.hasLoop) && health.nextCheckAt <= now) this.#healthCheck(upstream, health);
+      if ((health.failures > 0 || health.hasLoop) && health.nextCheckAt <= now)
+        this.#healthCheck(upstream, health);
     const rank = ({ failures, nextCheckAt }: Health) => (failures === 0 ? 0 : nextCheckAt);
     return ranked
       .filter(({ health }) => !health.hasLoop)
@@ -74,7 +83,10 @@ export class Upstreams {
   #applyPolicy(list: readonly UpstreamAddress[]): readonly UpstreamAddress[] {
     const { policy = "sequential" } = this.#options;
     if (list.length < 2 || policy === "sequential") return list;
-    const first = policy === "random" ? Math.floor(Math.random() * list.length) : this.#roundRobin++ % list.length;
+    const first =
+      policy === "random"
+        ? Math.floor(Math.random() * list.length)
+        : this.#roundRobin++ % list.length;
     return [...list.slice(first), ...list.slice(0, first)];
   }
 
@@ -87,7 +99,10 @@ export class Upstreams {
 
   recordSuccess(upstream: UpstreamAddress): void {
     const health = this.#healthOf(upstream);
-    if (health.failures > 1) this.#log.info("Upstream DNS server is responding again", { resolver: upstreamName(upstream) });
+    if (health.failures > 1)
+      this.#log.info("Upstream DNS server is responding again", {
+        resolver: upstreamName(upstream),
+      });
     health.failures = 0;
   }
 
@@ -104,7 +119,10 @@ export class Upstreams {
       });
   }
 
-  /** Whether the name belongs to one of this server's loop detection probes. If so, the probed upstream is marked as looping. */
+  /**
+   * Whether the name belongs to one of this server's loop detection probes. If so, the probed
+   * upstream is marked as looping.
+   */
   isLoopProbe(name: string): boolean {
     const probe = this.#probes.get(name);
     if (!probe) return false;
@@ -124,7 +142,9 @@ export class Upstreams {
   }
 
   #backOff(health: Health): void {
-    const delay = health.hasLoop ? failureBackoff.max : backoffDelay(failureBackoff, health.failures - 1);
+    const delay = health.hasLoop
+      ? failureBackoff.max
+      : backoffDelay(failureBackoff, health.failures - 1);
     health.nextCheckAt = this.#options.now() + delay;
   }
 
@@ -149,7 +169,9 @@ export class Upstreams {
     );
   }
 
-  /** Queries a random name. If that query arrives at this server, the upstream forwards in a loop. */
+  /**
+   * Queries a random name. If that query arrives at this server, the upstream forwards in a loop.
+   */
   async #detectLoop(upstream: UpstreamAddress, health: Health): Promise<void> {
     const name = `${crypto.randomUUID()}.loop-probe.kubun`;
     const probe = { health, resolver: upstreamName(upstream), loopedBack: false };
@@ -165,4 +187,8 @@ export class Upstreams {
   }
 }
 
-const question = (name: string, type: number) => ({ section: encodeQuestion(name, type), dnssecOk: false, checkingDisabled: false });
+const question = (name: string, type: number) => ({
+  section: encodeQuestion(name, type),
+  dnssecOk: false,
+  checkingDisabled: false,
+});

@@ -1,4 +1,5 @@
-// Fuzzes the parser: a corrupted message is either parsed or rejected, and a parsed response can be relayed.
+// Fuzzes the parser: a corrupted message is either parsed or rejected, and a parsed response can be
+// relayed.
 import { expect, test } from "bun:test";
 import * as dns from "dns-packet";
 import { rounds, seeded } from "../testing/seed.ts";
@@ -14,10 +15,21 @@ const answers: dns.Answer[] = [
   { type: "SRV", name: NAME, ttl: 5, data: { port: 80, target: "b.example.test" } },
   { type: "MX", name: NAME, ttl: 5, data: { preference: 1, exchange: "mail.example.test" } },
   { type: "TXT", name: NAME, ttl: 5, data: ["some text"] },
-  { type: "SOA", name: NAME, ttl: 5, data: { mname: "ns.example.test", rname: "root.example.test" } },
+  {
+    type: "SOA",
+    name: NAME,
+    ttl: 5,
+    data: { mname: "ns.example.test", rname: "root.example.test" },
+  },
 ];
 const question = { type: "A", name: NAME } as const;
-const response = dns.encode({ type: "response", id: 1, questions: [question], answers, additionals: answers });
+const response = dns.encode({
+  type: "response",
+  id: 1,
+  questions: [question],
+  answers,
+  additionals: answers,
+});
 const query = dns.encode({
   type: "query",
   id: 1,
@@ -29,7 +41,8 @@ function damaged(message: Uint8Array, random: () => number): Uint8Array {
   const at = () => Math.floor(random() * message.length);
   const out = Uint8Array.from(message);
   // Favor compression pointers, which are the riskiest bytes.
-  for (let n = 1 + Math.floor(random() * 4); n > 0; n--) out[at()] = random() < 0.3 ? 0xc0 : Math.floor(random() * 256);
+  for (let n = 1 + Math.floor(random() * 4); n > 0; n--)
+    out[at()] = random() < 0.3 ? 0xc0 : Math.floor(random() * 256);
   return random() < 0.2 ? out.subarray(0, Math.max(12, at())) : out;
 }
 
@@ -44,7 +57,10 @@ test("a corrupted query is answered, or rejected as malformed", () => {
       expect(reply.length).toBeLessThanOrEqual(512);
     } catch (error) {
       refused++;
-      if (!(error instanceof WireError)) throw new Error(`round ${round}: ${Buffer.from(bytes).toString("base64")}`, { cause: error });
+      if (!(error instanceof WireError))
+        throw new Error(`round ${round}: ${Buffer.from(bytes).toString("base64")}`, {
+          cause: error,
+        });
     }
   }
   expect(refused).toBeGreaterThan(tries / 10);
@@ -52,7 +68,9 @@ test("a corrupted query is answered, or rejected as malformed", () => {
 
 test("a corrupted upstream response is rejected, or can be relayed", () => {
   const random = seeded();
-  const parsedQuery = parseQuery(Buffer.concat([Buffer.from("000101000001000000000000", "hex"), encodeQuestion(NAME, 1)]));
+  const parsedQuery = parseQuery(
+    Buffer.concat([Buffer.from("000101000001000000000000", "hex"), encodeQuestion(NAME, 1)]),
+  );
   let refused = 0;
   for (let round = 0; round < tries; round++) {
     const bytes = damaged(response, random);
@@ -62,7 +80,10 @@ test("a corrupted upstream response is rejected, or can be relayed", () => {
       expect(passed.answers.length).toBe(reply.answers.length);
     } catch (error) {
       refused++;
-      if (!(error instanceof WireError)) throw new Error(`round ${round}: ${Buffer.from(bytes).toString("base64")}`, { cause: error });
+      if (!(error instanceof WireError))
+        throw new Error(`round ${round}: ${Buffer.from(bytes).toString("base64")}`, {
+          cause: error,
+        });
     }
   }
   expect(refused).toBeGreaterThan(tries / 10);

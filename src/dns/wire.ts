@@ -1,4 +1,5 @@
-// Encodes and decodes DNS messages (RFC 1035, 6891), as far as needed to parse queries, write responses and relay upstream ones.
+// Encodes and decodes DNS messages (RFC 1035, 6891), as far as needed to parse queries, write
+// responses and relay upstream ones.
 
 export const RecordType = {
   A: 1,
@@ -15,7 +16,15 @@ export const RecordType = {
   AXFR: 252,
   ANY: 255,
 } as const;
-export const Rcode = { NOERROR: 0, FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4, REFUSED: 5, BADVERS: 16 } as const;
+export const Rcode = {
+  NOERROR: 0,
+  FORMERR: 1,
+  SERVFAIL: 2,
+  NXDOMAIN: 3,
+  NOTIMP: 4,
+  REFUSED: 5,
+  BADVERS: 16,
+} as const;
 export const CLASS_IN = 1;
 
 /** Bits of the header's flags. */
@@ -26,8 +35,11 @@ const RD = 0x0100;
 const RA = 0x0080;
 const CD = 0x0010;
 
-export const rcodeName = (rcode: number) => Object.entries(Rcode).find(([, v]) => v === rcode)?.[0] ?? String(rcode);
-const typeNames = new Map<number, string>(Object.entries(RecordType).map(([name, type]) => [type, name]));
+export const rcodeName = (rcode: number) =>
+  Object.entries(Rcode).find(([, v]) => v === rcode)?.[0] ?? String(rcode);
+const typeNames = new Map<number, string>(
+  Object.entries(RecordType).map(([name, type]) => [type, name]),
+);
 export const typeName = (type: number) => typeNames.get(type) ?? "other";
 
 /** A malformed message; `rcode` is the response code to send to the client. */
@@ -41,7 +53,8 @@ export class WireError extends Error {
 }
 
 const u16 = (b: Uint8Array, at: number) => (b[at]! << 8) | b[at + 1]!;
-export const u32 = (b: Uint8Array, at: number) => ((b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!) >>> 0;
+export const u32 = (b: Uint8Array, at: number) =>
+  ((b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!) >>> 0;
 export function putU16(b: Uint8Array, at: number, value: number): void {
   b[at] = value >>> 8;
   b[at + 1] = value & 255;
@@ -63,7 +76,10 @@ export function skipName(b: Uint8Array, at: number): number {
   }
 }
 
-/** Reads the name at `at`, in lower case and without the trailing dot. Bytes other than letters, digits, - and _ are kept as Latin-1. */
+/**
+ * Reads the name at `at`, in lower case and without the trailing dot. Bytes other than letters,
+ * digits, - and _ are kept as Latin-1.
+ */
 export function readName(b: Uint8Array, at: number): string {
   const labels: string[] = [];
   let jumps = 0;
@@ -99,7 +115,10 @@ export interface Query {
   edns: { size: number; version: number; dnssecOk: boolean; hasOptions: boolean } | undefined;
 }
 
-/** Parses a query, or throws a WireError. The caller must first drop responses, and messages shorter than a header. */
+/**
+ * Parses a query, or throws a WireError. The caller must first drop responses, and messages shorter
+ * than a header.
+ */
 export function parseQuery(b: Uint8Array): Query {
   const flags = u16(b, 2);
   const opcode = (flags >> 11) & 15;
@@ -150,10 +169,17 @@ export type RecordData =
       type: "SOA";
       mname: string;
       rname: string;
-      numbers: readonly [serial: number, refresh: number, retry: number, expire: number, minimum: number];
+      numbers: readonly [
+        serial: number,
+        refresh: number,
+        retry: number,
+        expire: number,
+        minimum: number,
+      ];
     };
 
-export const recordTypeOf = (data: RecordData): number => (data.type === "OTHER" ? data.code : RecordType[data.type]);
+export const recordTypeOf = (data: RecordData): number =>
+  data.type === "OTHER" ? data.code : RecordType[data.type];
 
 export interface ResourceRecord {
   name: string;
@@ -170,7 +196,10 @@ export interface Reply {
   additionals?: readonly ResourceRecord[];
 }
 
-/** Writes the server's OPT record (EDNS version 0, a UDP payload size of 1232), and returns the end offset. */
+/**
+ * Writes the server's OPT record (EDNS version 0, a UDP payload size of 1232), and returns the end
+ * offset.
+ */
 function writeOpt(b: Uint8Array, at: number, rcode: number, dnssecOk: boolean): number {
   b[at] = 0;
   putU16(b, at + 1, RecordType.OPT);
@@ -307,8 +336,8 @@ function sizeOf(d: RecordData): number {
 }
 
 /**
- * Encodes a response in at most `limit` bytes. Omitting an answer or authority record sets TC, but omitting an
- * additional record does not.
+ * Encodes a response in at most `limit` bytes. Omitting an answer or authority record sets TC, but
+ * omitting an additional record does not.
  */
 export function encodeReply(query: Query, reply: Reply, limit: number): Uint8Array {
   const available = limit - (query.edns ? OPT_BYTES : 0);
@@ -327,7 +356,11 @@ export function encodeReply(query: Query, reply: Reply, limit: number): Uint8Arr
   out.set(scratch.subarray(0, w.at));
   if (query.edns) writeOpt(out, w.at, reply.rcode, query.edns.dnssecOk);
   putU16(out, 0, query.id);
-  putU16(out, 2, flagsOf(query, reply.rcode, (reply.authoritative ? AA : 0) | (truncated ? TC : 0)));
+  putU16(
+    out,
+    2,
+    flagsOf(query, reply.rcode, (reply.authoritative ? AA : 0) | (truncated ? TC : 0)),
+  );
   putU16(out, 4, 1);
   counts.forEach((n, i) => {
     putU16(out, 6 + 2 * i, n + (i === 2 && query.edns ? 1 : 0));
@@ -336,7 +369,12 @@ export function encodeReply(query: Query, reply: Reply, limit: number): Uint8Arr
 }
 
 const flagsOf = (query: Query, rcode: number, extraFlags: number) =>
-  QR | RA | extraFlags | (query.recursionDesired ? RD : 0) | (query.checkingDisabled ? CD : 0) | (rcode & 15);
+  QR |
+  RA |
+  extraFlags |
+  (query.recursionDesired ? RD : 0) |
+  (query.checkingDisabled ? CD : 0) |
+  (rcode & 15);
 
 /** The header-only response to a query that could not be parsed. */
 export function encodeError(b: Uint8Array, rcode: number): Uint8Array {
@@ -396,7 +434,10 @@ export interface ScannedResponse {
 
 const sections = ["answer", "authority", "additional"] as const;
 
-/** Locates a response's records. Throws WireError unless it is a well-formed response with one question. */
+/**
+ * Locates a response's records. Throws WireError unless it is a well-formed response with one
+ * question.
+ */
 export function scanResponse(b: Uint8Array): ScannedResponse {
   if (b.length < 12) throw new WireError("shorter than a header");
   const flags = u16(b, 2);
@@ -432,8 +473,8 @@ export function withoutOpt(b: Uint8Array, scanned: ScannedResponse): Uint8Array 
 }
 
 /**
- * Adapts an upstream response without OPT to this query's ID, flags and case, and sets the given TTLs. Sets TC if it
- * exceeds `limit` bytes.
+ * Adapts an upstream response without OPT to this query's ID, flags and case, and sets the given
+ * TTLs. Sets TC if it exceeds `limit` bytes.
  */
 export function encodeForwardedReply(
   query: Query,

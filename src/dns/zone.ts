@@ -1,4 +1,5 @@
-// The cluster's DNS records, derived from Services, EndpointSlices and pods (Kubernetes DNS-Based Service Discovery 1.1.0).
+// The cluster's DNS records, derived from Services, EndpointSlices and pods (Kubernetes DNS-Based
+// Service Discovery 1.1.0).
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
@@ -6,7 +7,14 @@ import { localhostService } from "../api/rules/localhost-service.ts";
 import { clusterIPsOf } from "../api/rules/services.ts";
 import { addressBytes, reverseKey, reverseKeyFromName } from "./addresses.ts";
 import type { KubernetesConfig } from "./model/config.ts";
-import { Rcode, type RecordData, RecordType, type Reply, type ResourceRecord, recordTypeOf } from "./wire.ts";
+import {
+  Rcode,
+  type RecordData,
+  RecordType,
+  type Reply,
+  type ResourceRecord,
+  recordTypeOf,
+} from "./wire.ts";
 
 export interface ZoneOptions extends Pick<KubernetesConfig, "ttl" | "pods"> {
   /** The cluster domain, such as "cluster.local". */
@@ -14,7 +22,10 @@ export interface ZoneOptions extends Pick<KubernetesConfig, "ttl" | "pods"> {
 }
 
 interface EndpointRecord {
-  /** The first DNS label of the endpoint's name, such as "web-0" in web-0.web.default.svc.cluster.local. */
+  /**
+   * The first DNS label of the endpoint's name, such as "web-0" in
+   * web-0.web.default.svc.cluster.local.
+   */
   hostname: string;
   address: Uint8Array;
   ports: readonly { name: string; protocol: string; port: number }[];
@@ -44,7 +55,10 @@ const VERSION = "1.1.0";
 const MAX_SRV_WEIGHT = 100;
 
 const isA = (address: Uint8Array) => address.length === 4;
-const addressRecord = (address: Uint8Array): RecordData => ({ type: isA(address) ? "A" : "AAAA", address });
+const addressRecord = (address: Uint8Array): RecordData => ({
+  type: isA(address) ? "A" : "AAAA",
+  address,
+});
 
 export class Zone {
   readonly domain: string;
@@ -86,7 +100,11 @@ export class Zone {
   }
 
   /** Updates a Service's records, or removes them if `service` is undefined. */
-  setService(key: string, service: coreV1.Service | undefined, slices: readonly discoveryV1.EndpointSlice[]): void {
+  setService(
+    key: string,
+    service: coreV1.Service | undefined,
+    slices: readonly discoveryV1.EndpointSlice[],
+  ): void {
     const before = this.#services.get(key);
     for (const address of before?.reverse ?? []) {
       const names = this.#reverse.get(address);
@@ -99,10 +117,14 @@ export class Zone {
     const record = this.#buildServiceRecord(service, slices);
     this.#services.set(key, record);
     const ptrNames = new Map<string, string>();
-    for (const e of record.endpoints) ptrNames.set(reverseKey(e.address), `${e.hostname}.${record.name}`);
+    for (const e of record.endpoints)
+      ptrNames.set(reverseKey(e.address), `${e.hostname}.${record.name}`);
     for (const a of record.addresses) ptrNames.set(reverseKey(a), record.name);
     for (const [address, name] of ptrNames)
-      this.#reverse.set(address, (this.#reverse.get(address) ?? new Map<string, string>()).set(key, name));
+      this.#reverse.set(
+        address,
+        (this.#reverse.get(address) ?? new Map<string, string>()).set(key, name),
+      );
   }
 
   /** Adds (1) or removes (-1) a pod's address, for "pods verified". */
@@ -116,7 +138,10 @@ export class Zone {
     this.generation++;
   }
 
-  #buildServiceRecord(service: coreV1.Service, slices: readonly discoveryV1.EndpointSlice[]): ServiceRecord {
+  #buildServiceRecord(
+    service: coreV1.Service,
+    slices: readonly discoveryV1.EndpointSlice[],
+  ): ServiceRecord {
     const { spec, metadata } = service;
     const name = `${metadata.name}.${metadata.namespace}.svc.${this.domain}`.toLowerCase();
     const external = spec?.type === "ExternalName";
@@ -126,7 +151,11 @@ export class Zone {
       name,
       namespace: metadata.namespace!,
       addresses,
-      ports: (spec?.ports ?? []).map((p) => ({ name: p.name ?? "", protocol: (p.protocol ?? "TCP").toLowerCase(), port: p.port })),
+      ports: (spec?.ports ?? []).map((p) => ({
+        name: p.name ?? "",
+        protocol: (p.protocol ?? "TCP").toLowerCase(),
+        port: p.port,
+      })),
       headless: !external && spec?.clusterIP === "None",
       externalName: external ? spec.externalName?.toLowerCase().replace(/\.$/, "") : undefined,
       endpoints,
@@ -144,14 +173,36 @@ export class Zone {
     const labels = name === this.domain ? [] : name.slice(0, -this.domain.length - 1).split(".");
     const service = this.#externalService(labels);
     if (service?.externalName) {
-      const cname: ResourceRecord = { name, ttl: this.ttl, data: { type: "CNAME", target: service.externalName } };
-      return { rcode: Rcode.NOERROR, authoritative: true, answers: [cname], externalName: service.externalName };
+      const cname: ResourceRecord = {
+        name,
+        ttl: this.ttl,
+        data: { type: "CNAME", target: service.externalName },
+      };
+      return {
+        rcode: Rcode.NOERROR,
+        authoritative: true,
+        answers: [cname],
+        externalName: service.externalName,
+      };
     }
     const found = this.#find(labels, type);
-    if (found === "no such name") return { rcode: Rcode.NXDOMAIN, authoritative: true, answers: [], authorities: [this.#soa()] };
-    const matching = found.records.filter((r) => type === RecordType.ANY || recordTypeOf(r.data) === type);
-    if (matching.length === 0) return { rcode: Rcode.NOERROR, authoritative: true, answers: [], authorities: [this.#soa()] };
-    const additionals = new Map(matching.flatMap((r) => r.additionals ?? []).map((r) => [`${r.name} ${JSON.stringify(r.data)}`, r]));
+    if (found === "no such name")
+      return {
+        rcode: Rcode.NXDOMAIN,
+        authoritative: true,
+        answers: [],
+        authorities: [this.#soa()],
+      };
+    const matching = found.records.filter(
+      (r) => type === RecordType.ANY || recordTypeOf(r.data) === type,
+    );
+    if (matching.length === 0)
+      return { rcode: Rcode.NOERROR, authoritative: true, answers: [], authorities: [this.#soa()] };
+    const additionals = new Map(
+      matching
+        .flatMap((r) => r.additionals ?? [])
+        .map((r) => [`${r.name} ${JSON.stringify(r.data)}`, r]),
+    );
     return {
       rcode: Rcode.NOERROR,
       authoritative: true,
@@ -160,12 +211,23 @@ export class Zone {
     };
   }
 
-  /** Resolves NAME.localhost to the gateway Service's cluster IPs. Returns undefined for other names, or if the Service is missing. */
+  /**
+   * Resolves NAME.localhost to the gateway Service's cluster IPs. Returns undefined for other
+   * names, or if the Service is missing.
+   */
   lookupLocalhost(name: string, type: number): Reply | undefined {
-    const service = name.endsWith(".localhost") && this.#services.get(`${localhostService.namespace}/${localhostService.name}`);
+    const service =
+      name.endsWith(".localhost") &&
+      this.#services.get(`${localhostService.namespace}/${localhostService.name}`);
     if (!service) return undefined;
-    const records = service.addresses.map(addressRecord).filter((data) => recordTypeOf(data) === type);
-    return { rcode: Rcode.NOERROR, authoritative: true, answers: records.map((data) => ({ name, ttl: this.ttl, data })) };
+    const records = service.addresses
+      .map(addressRecord)
+      .filter((data) => recordTypeOf(data) === type);
+    return {
+      rcode: Rcode.NOERROR,
+      authoritative: true,
+      answers: records.map((data) => ({ name, ttl: this.ttl, data })),
+    };
   }
 
   /** Looks up a name below in-addr.arpa or ip6.arpa. Returns undefined for an unknown address. */
@@ -173,7 +235,8 @@ export class Zone {
     const key = reverseKeyFromName(name);
     const names = key === undefined ? undefined : this.#reverse.get(key);
     if (!names) return undefined;
-    const targets = type === RecordType.PTR || type === RecordType.ANY ? [...new Set(names.values())].sort() : [];
+    const targets =
+      type === RecordType.PTR || type === RecordType.ANY ? [...new Set(names.values())].sort() : [];
     return {
       rcode: Rcode.NOERROR,
       authoritative: true,
@@ -200,16 +263,26 @@ export class Zone {
     const last = labels.at(-1);
     switch (labels.length) {
       case 0:
-        return { records: [{ data: this.#soa().data }, { data: { type: "NS", target: `ns.dns.${this.domain}` } }] };
+        return {
+          records: [
+            { data: this.#soa().data },
+            { data: { type: "NS", target: `ns.dns.${this.domain}` } },
+          ],
+        };
       case 1:
         if (last === "dns-version") return { records: [{ data: { type: "TXT", text: VERSION } }] };
         // Empty non-terminals exist, but have no records.
-        return last === "svc" || last === "pod" || last === "dns" ? { records: [] } : "no such name";
+        return last === "svc" || last === "pod" || last === "dns"
+          ? { records: [] }
+          : "no such name";
       case 2:
         if (last === "dns") return labels[0] === "ns" ? this.#nameServer() : "no such name";
-        return (last === "svc" || last === "pod") && this.#namespaces.has(labels[0]!) ? { records: [] } : "no such name";
+        return (last === "svc" || last === "pod") && this.#namespaces.has(labels[0]!)
+          ? { records: [] }
+          : "no such name";
       default:
-        if (last === "pod") return labels.length === 3 ? this.#lookupPod(labels[0]!, labels[1]!) : "no such name";
+        if (last === "pod")
+          return labels.length === 3 ? this.#lookupPod(labels[0]!, labels[1]!) : "no such name";
         return last === "svc" ? this.#lookupService(labels, type) : "no such name";
     }
   }
@@ -220,9 +293,12 @@ export class Zone {
   }
 
   #lookupPod(label: string, namespace: string): LookupResult {
-    const address = addressBytes(label.replaceAll("-", ".")) ?? addressBytes(label.replaceAll("-", ":"));
-    if (!address || !this.#namespaces.has(namespace) || this.#pods === "disabled") return "no such name";
-    if (this.#pods === "verified" && !this.#podAddresses.has(`${namespace}/${reverseKey(address)}`)) return "no such name";
+    const address =
+      addressBytes(label.replaceAll("-", ".")) ?? addressBytes(label.replaceAll("-", ":"));
+    if (!address || !this.#namespaces.has(namespace) || this.#pods === "disabled")
+      return "no such name";
+    if (this.#pods === "verified" && !this.#podAddresses.has(`${namespace}/${reverseKey(address)}`))
+      return "no such name";
     return { records: [{ data: addressRecord(address) }] };
   }
 
@@ -231,7 +307,9 @@ export class Zone {
     if (!service || service.externalName !== undefined) return "no such name";
     if (service.headless && service.endpoints.length === 0) return "no such name";
     if (labels.length === 3) {
-      const addresses = service.headless ? service.endpoints.map((e) => e.address) : service.addresses;
+      const addresses = service.headless
+        ? service.endpoints.map((e) => e.address)
+        : service.addresses;
       const records: RecordSet[] = unique(addresses).map((a) => ({ data: addressRecord(a) }));
       return { records: type === RecordType.SRV ? this.#srvRecords(service, () => true) : records };
     }
@@ -239,12 +317,22 @@ export class Zone {
       // A label such as _tcp is an empty non-terminal. Any other label is an endpoint's hostname.
       if (labels[0]!.startsWith("_")) {
         const protocol = labels[0]!.slice(1);
-        return portsOf(service).some((p) => p.protocol === protocol) ? { records: [] } : "no such name";
+        return portsOf(service).some((p) => p.protocol === protocol)
+          ? { records: [] }
+          : "no such name";
       }
       const matching = service.endpoints.filter((e) => e.hostname === labels[0]);
       if (matching.length === 0) return "no such name";
-      if (type === RecordType.SRV) return { records: this.#srvRecords({ ...service, headless: true, endpoints: matching }, () => true) };
-      return { records: unique(matching.map((e) => e.address)).map((a) => ({ data: addressRecord(a) })) };
+      if (type === RecordType.SRV)
+        return {
+          records: this.#srvRecords(
+            { ...service, headless: true, endpoints: matching },
+            () => true,
+          ),
+        };
+      return {
+        records: unique(matching.map((e) => e.address)).map((a) => ({ data: addressRecord(a) })),
+      };
     }
     if (labels.length === 5 && labels[0]!.startsWith("_") && labels[1]!.startsWith("_")) {
       const [name, protocol] = [labels[0]!.slice(1), labels[1]!.slice(1)];
@@ -254,14 +342,22 @@ export class Zone {
     return "no such name";
   }
 
-  #srvRecords(service: ServiceRecord, matches: (port: { name: string; protocol: string }) => boolean): RecordSet[] {
+  #srvRecords(
+    service: ServiceRecord,
+    matches: (port: { name: string; protocol: string }) => boolean,
+  ): RecordSet[] {
     const found: { target: string; port: number; addresses: readonly Uint8Array[] }[] = [];
     if (!service.headless)
-      for (const p of service.ports.filter(matches)) found.push({ target: service.name, port: p.port, addresses: service.addresses });
+      for (const p of service.ports.filter(matches))
+        found.push({ target: service.name, port: p.port, addresses: service.addresses });
     else
       for (const e of service.endpoints)
         for (const p of e.ports.filter(matches))
-          found.push({ target: `${e.hostname}.${service.name}`, port: p.port, addresses: [e.address] });
+          found.push({
+            target: `${e.hostname}.${service.name}`,
+            port: p.port,
+            addresses: [e.address],
+          });
     const weight = Math.max(1, Math.floor(MAX_SRV_WEIGHT / Math.max(1, found.length)));
     return found.map(({ target, port, addresses }) => ({
       data: { type: "SRV", priority: 0, weight, port, target },
@@ -270,7 +366,8 @@ export class Zone {
   }
 }
 
-const portsOf = (service: ServiceRecord) => (service.headless ? service.endpoints.flatMap((e) => e.ports) : service.ports);
+const portsOf = (service: ServiceRecord) =>
+  service.headless ? service.endpoints.flatMap((e) => e.ports) : service.ports;
 
 function unique(addresses: readonly Uint8Array[]): Uint8Array[] {
   return [...new Map(addresses.map((a) => [reverseKey(a), a])).values()];
@@ -278,13 +375,19 @@ function unique(addresses: readonly Uint8Array[]): Uint8Array[] {
 
 /** Returns the ready endpoints. An endpoint without a hostname is named after its address. */
 function endpointRecords(slice: discoveryV1.EndpointSlice): EndpointRecord[] {
-  const ports = (slice.ports ?? []).map((p) => ({ name: p.name ?? "", protocol: (p.protocol ?? "TCP").toLowerCase(), port: p.port ?? 0 }));
+  const ports = (slice.ports ?? []).map((p) => ({
+    name: p.name ?? "",
+    protocol: (p.protocol ?? "TCP").toLowerCase(),
+    port: p.port ?? 0,
+  }));
   return (slice.endpoints ?? [])
     .filter((e) => e.conditions?.ready ?? true)
     .flatMap((e) =>
       e.addresses.flatMap((ip) => {
         const address = addressBytes(ip);
-        return address ? [{ hostname: e.hostname?.toLowerCase() || ip.replace(/[.:]/g, "-"), address, ports }] : [];
+        return address
+          ? [{ hostname: e.hostname?.toLowerCase() || ip.replace(/[.:]/g, "-"), address, ports }]
+          : [];
       }),
     );
 }

@@ -33,10 +33,23 @@ export async function makeBackend({
   const { backend } = config;
   switch (backend.type) {
     case "vxlan":
-      return Vxlan.make({ config: { ...config, backend }, external, ip, storedAttributes, ...(names ? { devices: names } : {}) });
+      return Vxlan.make({
+        config: { ...config, backend },
+        external,
+        ip,
+        storedAttributes,
+        ...(names ? { devices: names } : {}),
+      });
     case "wireguard": {
       const { WireGuard } = await import("./wireguard.ts");
-      return new WireGuard({ config: { ...config, backend }, external, ip, netns, devices: names, keyFile: wireguardKeyFile });
+      return new WireGuard({
+        config: { ...config, backend },
+        external,
+        ip,
+        netns,
+        devices: names,
+        keyFile: wireguardKeyFile,
+      });
     }
     case "host-gw":
       return new HostGateway({ config, external, ip });

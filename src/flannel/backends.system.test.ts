@@ -39,15 +39,39 @@ describe.skipIf(lacks(...hosts, "nft"))("flannel on Kubernetes' nodes", () => {
         try {
           for (const host of hosts) {
             const nodeName = `host-${host.n}`;
-            const podCIDRs = [...(has(4) ? [host.subnets.ipv4] : []), ...(has(6) ? [host.subnets.ipv6] : [])].map(formatNetwork);
-            await resource(api, nodes).create({ metadata: { name: nodeName }, spec: { podCIDR: podCIDRs[0]!, podCIDRs } });
-            const subnets = new NodeSubnetManager({ transport: api, nodeName, netConf: { text: netConf } });
-            daemons.push(new Flannel({ subnets, interface: {}, subnetFile: join(dir, nodeName), netns: host.netns, blackhole: true }));
+            const podCIDRs = [
+              ...(has(4) ? [host.subnets.ipv4] : []),
+              ...(has(6) ? [host.subnets.ipv6] : []),
+            ].map(formatNetwork);
+            await resource(api, nodes).create({
+              metadata: { name: nodeName },
+              spec: { podCIDR: podCIDRs[0]!, podCIDRs },
+            });
+            const subnets = new NodeSubnetManager({
+              transport: api,
+              nodeName,
+              netConf: { text: netConf },
+            });
+            daemons.push(
+              new Flannel({
+                subnets,
+                interface: {},
+                subnetFile: join(dir, nodeName),
+                netns: host.netns,
+                blackhole: true,
+              }),
+            );
           }
           await Promise.all(daemons.map((d) => d.start()));
-          const pairs = hosts.flatMap((a) => hosts.filter((b) => a !== b).flatMap((b) => versions.map((v) => [a, b, v] as const)));
+          const pairs = hosts.flatMap((a) =>
+            hosts.filter((b) => a !== b).flatMap((b) => versions.map((v) => [a, b, v] as const)),
+          );
           const connected = () =>
-            Promise.all(pairs.map(([a, b, v]) => until(`host ${a.n} reaches ${b.n} over IPv${v}`, () => a.canPing(b, v))));
+            Promise.all(
+              pairs.map(([a, b, v]) =>
+                until(`host ${a.n} reaches ${b.n} over IPv${v}`, () => a.canPing(b, v)),
+              ),
+            );
           await connected();
           await hosts[0]!.run(
             "sh",
@@ -56,7 +80,11 @@ describe.skipIf(lacks(...hosts, "nft"))("flannel on Kubernetes' nodes", () => {
           );
           await connected();
           // Only the configured families have routes.
-          const routes = await hosts[1]!.run("sh", "-c", "ip route show proto 107; ip -6 route show proto 107");
+          const routes = await hosts[1]!.run(
+            "sh",
+            "-c",
+            "ip route show proto 107; ip -6 route show proto 107",
+          );
           expect([routes.includes("10.244."), routes.includes("fd44:")]).toEqual([has(4), has(6)]);
         } finally {
           await Promise.all(daemons.map((d) => d.stop()));

@@ -1,4 +1,5 @@
-// Removes the daemon's devices, routes and rules. Stopping it leaves them in place, because running pods need them.
+// Removes the daemon's devices, routes and rules. Stopping it leaves them in place, because running
+// pods need them.
 import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { formatNetwork } from "../api/rules/ip.ts";
@@ -27,8 +28,10 @@ export async function cleanup(subnetFile: string): Promise<void> {
     ["ip", defaultTableNames.IPv4],
     ["ip6", defaultTableNames.IPv6],
   ] as const)
-    if ((await host.nft.list({ family, name })) !== undefined) await host.nft.delete({ family, name });
-  if (networks.length > 0) await new Firewall(`flannel-${formatNetwork(networks[0]!)}`).removeRules();
+    if ((await host.nft.list({ family, name })) !== undefined)
+      await host.nft.delete({ family, name });
+  if (networks.length > 0)
+    await new Firewall(`flannel-${formatNetwork(networks[0]!)}`).removeRules();
   rmSync(subnetFile, { force: true });
   removeDirIfEmpty(dirname(subnetFile));
 }

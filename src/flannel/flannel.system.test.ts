@@ -26,7 +26,11 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
   });
 
   const subnetFile = (host: TestHost) => join(dir, `${host.n}.env`);
-  async function start(host: TestHost, store: MemoryStore, options: Partial<FlannelOptions> = {}): Promise<Flannel> {
+  async function start(
+    host: TestHost,
+    store: MemoryStore,
+    options: Partial<FlannelOptions> = {},
+  ): Promise<Flannel> {
     const flannel = new Flannel({
       subnets: new EtcdSubnetManager({ store, previous: host.subnets }),
       interface: {},
@@ -38,23 +42,46 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     await flannel.start();
     return flannel;
   }
-  async function startAll(store: MemoryStore, options: Partial<FlannelOptions> = {}): Promise<AsyncDisposable> {
+  async function startAll(
+    store: MemoryStore,
+    options: Partial<FlannelOptions> = {},
+  ): Promise<AsyncDisposable> {
     const all = await Promise.all(hosts.map((h) => start(h, store, options)));
     return { [Symbol.asyncDispose]: () => Promise.all(all.map((f) => f.stop())).then(() => {}) };
   }
   async function connected(): Promise<void> {
     const pairs = hosts.flatMap((a) =>
-      hosts.filter((b) => a !== b).flatMap((b) => ([4, 6] as const).map((family) => [a, b, family] as const)),
+      hosts
+        .filter((b) => a !== b)
+        .flatMap((b) => ([4, 6] as const).map((family) => [a, b, family] as const)),
     );
-    await Promise.all(pairs.map(([a, b, family]) => until(`host ${a.n} reaches ${b.n} over IPv${family}`, () => a.canPing(b, family))));
+    await Promise.all(
+      pairs.map(([a, b, family]) =>
+        until(`host ${a.n} reaches ${b.n} over IPv${family}`, () => a.canPing(b, family)),
+      ),
+    );
   }
   async function configured(config: unknown): Promise<MemoryStore> {
     const store = new MemoryStore();
-    await store.txn([], [{ type: "put", key: bytes("/coreos.com/network/config"), value: bytes(JSON.stringify(config)) }]);
+    await store.txn(
+      [],
+      [
+        {
+          type: "put",
+          key: bytes("/coreos.com/network/config"),
+          value: bytes(JSON.stringify(config)),
+        },
+      ],
+    );
     return store;
   }
 
-  const vxlan = { EnableIPv6: true, Network: "10.244.0.0/16", IPv6Network: "fd44::/16", Backend: { Type: "vxlan" } };
+  const vxlan = {
+    EnableIPv6: true,
+    Network: "10.244.0.0/16",
+    IPv6Network: "fd44::/16",
+    Backend: { Type: "vxlan" },
+  };
 
   test("hosts join the network, and their pods reach each other", async () => {
     const store = await configured(vxlan);
@@ -78,7 +105,13 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     await using _ = await startAll(store, { resyncPeriod: 3_600_000 });
     await connected();
     const [a, b] = hosts as [TestHost, TestHost];
-    const listings = ["ip route", "ip -6 route", "ip neighbour show nud permanent", "bridge fdb show dev flannel.1", "nft list ruleset"];
+    const listings = [
+      "ip route",
+      "ip -6 route",
+      "ip neighbour show nud permanent",
+      "bridge fdb show dev flannel.1",
+      "nft list ruleset",
+    ];
     const tables = async () => {
       const text = await a.run("sh", "-c", `${listings.join("; ")}; ip -o -d link show type vxlan`);
       // A recreated link has a new index.
@@ -114,7 +147,11 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     await until("it is reached at another address", () => a.canPing(b));
     expect(await a.run("bridge", "fdb", "show", "dev", "flannel.1")).toContain("dst 10.9.0.77");
     // Taking the link down removes its IPv6 address.
-    await b.run("sh", "-ec", "ip link set eth0 down; ip link set eth0 up; ip route add default via 10.9.0.254");
+    await b.run(
+      "sh",
+      "-ec",
+      "ip link set eth0 down; ip link set eth0 up; ip route add default via 10.9.0.254",
+    );
     await until("it is reached over IPv4 alone", () => a.canPing(b));
     await network.unplug(b);
     await until("it is away", async () => !(await a.canPing(b)));
@@ -128,11 +165,16 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     await connected();
     const [a, b, c] = hosts as [TestHost, TestHost, TestHost];
     await running.get(b)!.stop();
-    const { kvs } = await store.range(bytes("/coreos.com/network/subnets/"), { end: bytes("/coreos.com/network/subnets0") });
+    const { kvs } = await store.range(bytes("/coreos.com/network/subnets/"), {
+      end: bytes("/coreos.com/network/subnets0"),
+    });
     const key = kvs.find((kv) => Buffer.from(kv.key).includes("10.244.2.0"))!.key;
     expect(await a.canPing(b)).toBe(true);
     await store.txn([], [{ type: "delete", key }]);
-    await until("nobody has a route to it", async () => !(await a.run("ip", "route")).includes("10.244.2.0"));
+    await until(
+      "nobody has a route to it",
+      async () => !(await a.run("ip", "route")).includes("10.244.2.0"),
+    );
     expect(await a.canPing(c)).toBe(true);
     await store.close();
     await a.run("ip", "route", "delete", "10.244.3.0/24");
@@ -142,7 +184,10 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
 
   test("the host's firewall is opened where it blocks pods, and left alone with EnableNFTables", async () => {
     const [host] = hosts as [TestHost];
-    await host.run("nft", "add table ip filter; add chain ip filter FORWARD { type filter hook forward priority filter; policy drop; }");
+    await host.run(
+      "nft",
+      "add table ip filter; add chain ip filter FORWARD { type filter hook forward priority filter; policy drop; }",
+    );
     const firewall = () => host.run("nft", "list", "table", "ip", "filter");
     const before = await firewall();
     for (const EnableNFTables of [true, false]) {

@@ -1,5 +1,5 @@
-// The flanneld daemon: selects the external interface, acquires a subnet lease, writes subnet.env, and keeps the routes
-// to other hosts in line with their leases.
+// The flanneld daemon: selects the external interface, acquires a subnet lease, writes subnet.env,
+// and keeps the routes to other hosts in line with their leases.
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { formatNetwork, type Network } from "../api/rules/ip.ts";
 import { isInside } from "../network/kernel/routes.ts";
@@ -15,7 +15,13 @@ import { Host } from "./host.ts";
 import type { InterfaceSelector } from "./interface.ts";
 import { type TableNames, type TrafficOptions, trafficTables } from "./masquerade.ts";
 import { subnetsOutside } from "./model/peers.ts";
-import type { Backend, ExternalInterface, Lease, NetworkConfig, SubnetManager } from "./model/types.ts";
+import type {
+  Backend,
+  ExternalInterface,
+  Lease,
+  NetworkConfig,
+  SubnetManager,
+} from "./model/types.ts";
 import { flannelOptions } from "./settings.ts";
 import { readSubnetFile, writeSubnetFile } from "./subnets/mod.ts";
 
@@ -24,9 +30,15 @@ export interface FlannelOptions extends Partial<Settings<typeof flannelOptions>>
   interface: InterfaceSelector;
   /** Where pods' CNI plugin looks for this host's subnet: "/run/flannel/subnet.env". */
   subnetFile: string;
-  /** The private key of the wireguard backend, created if it is missing. Default: "/run/flannel/wgkey". */
+  /**
+   * The private key of the wireguard backend, created if it is missing. Default:
+   * "/run/flannel/wgkey".
+   */
   wireguardKeyFile?: string | undefined;
-  /** Forwarding and masquerading rules. The default is to forward without masquerading. With false, the caller manages both. */
+  /**
+   * Forwarding and masquerading rules. The default is to forward without masquerading. With false,
+   * the caller manages both.
+   */
   traffic?: Partial<TrafficOptions> | false;
   /** Whether to add a blackhole route for the host's own subnet. */
   blackhole?: boolean;
@@ -48,7 +60,10 @@ interface Session {
   ownLease: Lease;
   networks: readonly Network[];
   traffic: StaticTables;
-  /** The CIDRs to accept in the host's firewall. Empty with EnableNFTables, where flannel uses only its own tables. */
+  /**
+   * The CIDRs to accept in the host's firewall. Empty with EnableNFTables, where flannel uses only
+   * its own tables.
+   */
   firewallNetworks: readonly Network[];
 }
 
@@ -60,7 +75,10 @@ export class Flannel implements Component {
   readonly #log: Logger;
   readonly #host: Host;
   readonly #metrics = new MetricSet();
-  readonly #hosts = this.#metrics.gauge("flannel_hosts", "Number of other hosts in the flannel network.");
+  readonly #hosts = this.#metrics.gauge(
+    "flannel_hosts",
+    "Number of other hosts in the flannel network.",
+  );
   readonly #changes = this.#metrics.counter(
     "flannel_kernel_changes_total",
     "Number of changes made to kernel routes and packet filter rules.",
@@ -80,7 +98,8 @@ export class Flannel implements Component {
 
   constructor(options: FlannelOptions) {
     this.#options = options;
-    if (options.traffic !== false) this.#traffic = { masquerade: false, randomPorts: true, forward: true, ...options.traffic };
+    if (options.traffic !== false)
+      this.#traffic = { masquerade: false, randomPorts: true, forward: true, ...options.traffic };
     this.#clock = options.clock ?? realClock;
     this.#log = options.log ?? logger("flannel");
     this.#host = new Host(options.netns);
@@ -115,7 +134,8 @@ export class Flannel implements Component {
   async #run(config: NetworkConfig, first: Session): Promise<void> {
     const { signal } = this.#stopping;
     let session: Session | undefined = first;
-    // Run at least once, so that the first session is cleaned up even if the daemon was stopped during its start.
+    // Run at least once, so that the first session is cleaned up even if the daemon was stopped
+    // during its start.
     do {
       try {
         // A change of the configuration may have ended the previous session.
@@ -125,7 +145,8 @@ export class Flannel implements Component {
       } catch (error) {
         if (signal.aborted) break;
         const errorMessage = (error as Error).message;
-        if (this.#notReadyReason !== errorMessage) this.#log.error("Failed to join the flannel network; will retry", error);
+        if (this.#notReadyReason !== errorMessage)
+          this.#log.error("Failed to join the flannel network; will retry", error);
         this.#notReadyReason = errorMessage;
         await wait(this.#clock, RETRY_DELAY, signal);
       }
@@ -141,7 +162,11 @@ export class Flannel implements Component {
     const { publicIP, publicIPv6 } = storedAttributes;
     const ranges = [config.ipv4, config.ipv6].filter((range) => range !== undefined);
     const external = await this.#host.findInterface(
-      { ...this.#options.interface, ...(publicIP ? { publicIP } : {}), ...(publicIPv6 ? { publicIPv6 } : {}) },
+      {
+        ...this.#options.interface,
+        ...(publicIP ? { publicIP } : {}),
+        ...(publicIPv6 ? { publicIPv6 } : {}),
+      },
       ranges.map((range) => range.network.family),
     );
     this.#log.info("Using interface", { ...external });
@@ -153,14 +178,22 @@ export class Flannel implements Component {
     try {
       const ownLease = await subnets.acquireLease(config, backend.attributes, signal);
       await backend.configure(ownLease);
-      const tables = this.#traffic ? trafficTables(config, ownLease, this.#traffic, names?.tables) : [];
+      const tables = this.#traffic
+        ? trafficTables(config, ownLease, this.#traffic, names?.tables)
+        : [];
       const traffic = new StaticTables(this.#host.nft, this.#host.tablesGeneration, tables);
       await traffic.ensure();
       const networks = ranges.map((range) => range.network);
       const firewallNetworks = this.#traffic?.forward && !config.enableNFTables ? networks : [];
       await this.#openFirewall(firewallNetworks);
       await this.#host.deleteRoutes(this.#staleNetworks(networks));
-      writeSubnetFile(subnetFile, config, ownLease, backend.mtu, this.#traffic?.masquerade ?? false);
+      writeSubnetFile(
+        subnetFile,
+        config,
+        ownLease,
+        backend.mtu,
+        this.#traffic?.masquerade ?? false,
+      );
       this.#notReadyReason = undefined;
       return { external, backend, ownLease, networks, traffic, firewallNetworks };
     } catch (error) {
@@ -173,7 +206,9 @@ export class Flannel implements Component {
   #staleNetworks(configured: readonly Network[]): Network[] {
     const { network, ipv6Network } = readSubnetFile(this.#options.subnetFile);
     const names = configured.map(formatNetwork);
-    return [network, ipv6Network].filter((n) => n !== undefined).filter((n) => !names.includes(formatNetwork(n)));
+    return [network, ipv6Network]
+      .filter((n) => n !== undefined)
+      .filter((n) => !names.includes(formatNetwork(n)));
   }
 
   /** Syncs the kernel until the interface changes, the lease is lost, or the daemon stops. */
@@ -185,19 +220,35 @@ export class Flannel implements Component {
     using events = this.#host.routeEvents();
     const syncRoutes = async () => {
       if (await this.#host.isInterfaceUnchanged(session.external)) {
-        const subnets = [session.ownLease.ipv4, session.ownLease.ipv6].filter((subnet) => subnet !== undefined);
-        const blackholes = this.#options.blackhole ? await this.#host.addBlackholeRoutes(subnets) : [];
-        return peerLeases ? [...blackholes, ...(await this.#syncPeers(session, peerLeases))] : blackholes;
+        const subnets = [session.ownLease.ipv4, session.ownLease.ipv6].filter(
+          (subnet) => subnet !== undefined,
+        );
+        const blackholes = this.#options.blackhole
+          ? await this.#host.addBlackholeRoutes(subnets)
+          : [];
+        return peerLeases
+          ? [...blackholes, ...(await this.#syncPeers(session, peerLeases))]
+          : blackholes;
       }
-      this.#log.warn("External interface changed; selecting it again", { interface: session.external.name });
-      // Connections to etcd or the API server may use the old address, and the new one must be published.
+      this.#log.warn("External interface changed; selecting it again", {
+        interface: session.external.name,
+      });
+      // Connections to etcd or the API server may use the old address, and the new one must be
+      // published.
       closeLostConnections();
       sessionAbort.abort();
       return [];
     };
-    const common = { clock: this.#clock, period: withDefaults(flannelOptions, this.#options).resyncPeriod };
+    const common = {
+      clock: this.#clock,
+      period: withDefaults(flannelOptions, this.#options).resyncPeriod,
+    };
     const failed = (): boolean => this.#lastErrors.has("routes");
-    const routes = new Resync({ ...common, failed, changed: () => events.changed() }, () => this.#syncPart("routes", syncRoutes), signal);
+    const routes = new Resync(
+      { ...common, failed, changed: () => events.changed() },
+      () => this.#syncPart("routes", syncRoutes),
+      signal,
+    );
     const tables = new Resync(
       { ...common, changed: () => session.traffic.changed() },
       async () => {
@@ -230,10 +281,18 @@ export class Flannel implements Component {
     }
   }
 
-  /** As in flanneld, every lease has a route while it exists. A backend deletes routes only inside the network. */
-  async #syncPeers({ backend, networks }: Session, peerLeases: readonly Lease[]): Promise<string[]> {
+  /**
+   * As in flanneld, every lease has a route while it exists. A backend deletes routes only inside
+   * the network.
+   */
+  async #syncPeers(
+    { backend, networks }: Session,
+    peerLeases: readonly Lease[],
+  ): Promise<string[]> {
     const outside = subnetsOutside(networks, peerLeases);
-    await this.#host.deleteRoutes(this.#outsideSubnets.filter((subnet) => !isInside(subnet, [...networks, ...outside])));
+    await this.#host.deleteRoutes(
+      this.#outsideSubnets.filter((subnet) => !isInside(subnet, [...networks, ...outside])),
+    );
     this.#outsideSubnets = outside;
     return backend.syncPeers(peerLeases);
   }
@@ -254,7 +313,8 @@ export class Flannel implements Component {
     } catch (error) {
       errorMessage = (error as Error).message;
       this.#failures.inc(1, { part });
-      if (errorMessage !== this.#lastErrors.get(part)) this.#log.error(`Failed to sync kernel ${part}`, error);
+      if (errorMessage !== this.#lastErrors.get(part))
+        this.#log.error(`Failed to sync kernel ${part}`, error);
     }
     if (errorMessage === undefined) this.#lastErrors.delete(part);
     else this.#lastErrors.set(part, errorMessage);

@@ -6,7 +6,14 @@ import { connect, dualStack, type TestHost, TestNetwork } from "./testing.ts";
 const config = dualStack({ type: "host-gw" });
 
 test("a host behind a NAT is refused", () => {
-  const external = { name: "eth0", index: 2, mtu: 1500, address: "10.9.0.1", addressV6: "fd09::1", publicIP: "192.0.2.1" };
+  const external = {
+    name: "eth0",
+    index: 2,
+    mtu: 1500,
+    address: "10.9.0.1",
+    addressV6: "fd09::1",
+    publicIP: "192.0.2.1",
+  };
   expect(() => new HostGateway({ config, external, ip: undefined as never })).toThrow(
     "the public address 192.0.2.1 differs from that of eth0, 10.9.0.1: host-gw does not work across NAT",
   );
@@ -21,17 +28,23 @@ describe.skipIf(lacks(...hosts))("host-gw", () => {
   });
   afterAll(() => TestNetwork.disposeAll());
 
-  const join = (some: readonly TestHost[]) => connect(some, (h) => new HostGateway({ config, external: h.external, ip: h.ip }));
+  const join = (some: readonly TestHost[]) =>
+    connect(some, (h) => new HostGateway({ config, external: h.external, ip: h.ip }));
 
   test("pods of three hosts on one link reach each other, and deleted routes are restored", async () => {
     const [a, b, c] = hosts as [TestHost, TestHost, TestHost];
     const { apply } = await join([a, b, c]);
-    const reached = () => Promise.all([a.canPing(b), b.canPing(c, 6), c.canPing(a), a.canPing(c, 6)]);
+    const reached = () =>
+      Promise.all([a.canPing(b), b.canPing(c, 6), c.canPing(a), a.canPing(c, 6)]);
     await apply();
     expect(await reached()).toEqual([true, true, true, true]);
     expect(await apply()).toEqual([[], [], []]);
     // Add a user's route to another network, and a stale route of flannel's.
-    await a.run("sh", "-c", "ip route add 10.99.0.0/24 via 10.9.0.3; ip route flush 10.244.2.0/24; ip -6 route flush fd44:3::/64");
+    await a.run(
+      "sh",
+      "-c",
+      "ip route add 10.99.0.0/24 via 10.9.0.3; ip route flush 10.244.2.0/24; ip -6 route flush fd44:3::/64",
+    );
     await a.run("ip", "route", "add", "10.244.9.0/24", "via", "10.9.0.2", "protocol", "107");
     expect(await apply()).toEqual([
       [

@@ -5,7 +5,13 @@ import type { IpRoute } from "../network/iproute.ts";
 import { type ListedRoute, type Route, routeChanges } from "../network/kernel/routes.ts";
 import { peersOf } from "./model/peers.ts";
 import { FLANNEL_ROUTE_PROTOCOL } from "./model/protocol.ts";
-import type { Backend, ExternalInterface, Lease, LeaseAttributes, NetworkConfig } from "./model/types.ts";
+import type {
+  Backend,
+  ExternalInterface,
+  Lease,
+  LeaseAttributes,
+  NetworkConfig,
+} from "./model/types.ts";
 
 export interface HostGatewayOptions {
   config: NetworkConfig;
@@ -46,13 +52,16 @@ export class HostGateway implements Backend {
   async syncPeers(peerLeases: readonly Lease[]): Promise<string[]> {
     const { ip, external } = this.#options;
     const errors: string[] = [];
-    const peers = this.#networks.flatMap(({ family }) => peersOf(peerLeases, family, "host-gw", errors));
+    const peers = this.#networks.flatMap(({ family }) =>
+      peersOf(peerLeases, family, "host-gw", errors),
+    );
     const links = await linksTo(
       ip,
       peers.map((p) => p.host),
     );
     const desired = peers.flatMap(({ subnet, host }): Route[] => {
-      if (links.get(host) === external.name) return [{ subnet, via: host, dev: external.name, onlink: false }];
+      if (links.get(host) === external.name)
+        return [{ subnet, via: host, dev: external.name, onlink: false }];
       errors.push(
         `no route to ${formatNetwork(subnet)}: its host ${host} is not on the link of ${external.name}, which host-gw requires; use vxlan with DirectRouting`,
       );
@@ -62,7 +71,11 @@ export class HostGateway implements Backend {
     const done = await runCommands(
       ip,
       "ip",
-      routeChanges(desired, routes!.rows, { protocol: FLANNEL_ROUTE_PROTOCOL, networks: this.#networks, devices: [] }),
+      routeChanges(desired, routes!.rows, {
+        protocol: FLANNEL_ROUTE_PROTOCOL,
+        networks: this.#networks,
+        devices: [],
+      }),
       errors,
     );
     if (errors.length > 0) throw new Error(errors.join("; "));

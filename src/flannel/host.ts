@@ -1,14 +1,25 @@
-// The kernel operations that all backends share: interface selection, blackhole routes and the firewall.
+// The kernel operations that all backends share: interface selection, blackhole routes and the
+// firewall.
 
 import { type Family, formatNetwork, type Network } from "../api/rules/ip.ts";
 import { Firewall } from "../network/firewall/firewall.ts";
 import { IpRoute } from "../network/iproute.ts";
-import { blackholeChanges, canonicalAddress, type ListedRoute, routeChanges } from "../network/kernel/routes.ts";
+import {
+  blackholeChanges,
+  canonicalAddress,
+  type ListedRoute,
+  routeChanges,
+} from "../network/kernel/routes.ts";
 import { Nft } from "../network/nft.ts";
 import { inNamespace } from "../platform/linux/netns.ts";
 import { nftablesGeneration } from "../platform/linux/nft-generation.ts";
 import { RouteEvents } from "../platform/linux/route-events.ts";
-import { chooseInterface, type InterfaceSelector, isUnchanged, type ListedInterface } from "./interface.ts";
+import {
+  chooseInterface,
+  type InterfaceSelector,
+  isUnchanged,
+  type ListedInterface,
+} from "./interface.ts";
 import { FLANNEL_ROUTE_PROTOCOL } from "./model/protocol.ts";
 import type { ExternalInterface } from "./model/types.ts";
 
@@ -28,7 +39,10 @@ export class Host {
   }
 
   /** Throws an Error that names the requested interface and lists the existing ones. */
-  async findInterface(choice: InterfaceSelector, families: readonly Family[]): Promise<ExternalInterface> {
+  async findInterface(
+    choice: InterfaceSelector,
+    families: readonly Family[],
+  ): Promise<ExternalInterface> {
     const commands = [
       "address show",
       "route show table all",
@@ -45,14 +59,23 @@ export class Host {
 
   /** Whether the external interface still has its index, MTU and addresses. */
   async isInterfaceUnchanged(external: ExternalInterface): Promise<boolean> {
-    const [found] = await this.ip.list<ListedInterface>("ip", [`address show dev ${external.name}`]);
+    const [found] = await this.ip.list<ListedInterface>("ip", [
+      `address show dev ${external.name}`,
+    ]);
     return found!.rows.some((link) => isUnchanged(link, external));
   }
 
   /** Deletes flannel's routes into these networks. */
   async deleteRoutes(networks: readonly Network[]): Promise<void> {
     if (networks.length > 0)
-      await this.ip.apply("ip", routeChanges([], await this.#routes(), { protocol: FLANNEL_ROUTE_PROTOCOL, networks, devices: [] }));
+      await this.ip.apply(
+        "ip",
+        routeChanges([], await this.#routes(), {
+          protocol: FLANNEL_ROUTE_PROTOCOL,
+          networks,
+          devices: [],
+        }),
+      );
   }
 
   /** Drops packets for unassigned addresses of these subnets. Returns the commands that it ran. */
@@ -62,7 +85,9 @@ export class Host {
     return commands;
   }
 
-  /** Accepts traffic from and to these networks in the host's firewall. Returns the changed chains. */
+  /**
+   * Accepts traffic from and to these networks in the host's firewall. Returns the changed chains.
+   */
   async openFirewall(networks: readonly Network[]): Promise<string[]> {
     const names = networks.map(formatNetwork);
     // Each network on the host tags its rules separately.

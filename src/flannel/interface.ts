@@ -1,17 +1,29 @@
-// Selects the external interface as upstream does (pkg/ipmatch): by name or address, then by pattern, then by the route
-// to an address, and otherwise by the default route.
-import { contains, type Family, formatAddress, parseAddress, parseNetwork } from "../api/rules/ip.ts";
+// Selects the external interface as upstream does (pkg/ipmatch): by name or address, then by
+// pattern, then by the route to an address, and otherwise by the default route.
+import {
+  contains,
+  type Family,
+  formatAddress,
+  parseAddress,
+  parseNetwork,
+} from "../api/rules/ip.ts";
 import { canonicalAddress, type ListedRoute } from "../network/kernel/routes.ts";
 import type { ExternalInterface } from "./model/types.ts";
 
 export interface InterfaceSelector {
   /** Interface names or IP addresses, which are tried in order. */
   names?: readonly string[];
-  /** Regular expressions, each matched first against the interfaces' IP addresses and then against their names. */
+  /**
+   * Regular expressions, each matched first against the interfaces' IP addresses and then against
+   * their names.
+   */
   patterns?: readonly string[];
   /** Selects the interface of the route to this address. */
   canReach?: string;
-  /** The address to advertise instead of the interface's. Without other criteria, it also selects the interface. */
+  /**
+   * The address to advertise instead of the interface's. Without other criteria, it also selects
+   * the interface.
+   */
   publicIP?: string;
   publicIPv6?: string;
 }
@@ -45,29 +57,48 @@ export interface HostNetworkState {
 
 const loopback = [parseNetwork("127.0.0.0/8"), parseNetwork("::1/128")];
 const linkLocal = [parseNetwork("169.254.0.0/16"), parseNetwork("fe80::/10")];
-const within = (networks: typeof loopback, ip: string) => networks.some((n) => contains(n, parseAddress(ip)!));
+const within = (networks: typeof loopback, ip: string) =>
+  networks.some((n) => contains(n, parseAddress(ip)!));
 
 /** An interface's addresses of one family: global before link-local, and static before dynamic. */
 export function usableAddresses({ addr_info }: ListedInterface, family: Family): string[] {
-  const rank = (a: ListedAddress) => Number(within(linkLocal, a.local)) * 4 + Number(a.dynamic === true) * 2 + Number(a.temporary === true);
+  const rank = (a: ListedAddress) =>
+    Number(within(linkLocal, a.local)) * 4 +
+    Number(a.dynamic === true) * 2 +
+    Number(a.temporary === true);
   return addr_info
-    .filter((a) => a.family === (family === "IPv4" ? "inet" : "inet6") && !a.deprecated && !within(loopback, a.local))
+    .filter(
+      (a) =>
+        a.family === (family === "IPv4" ? "inet" : "inet6") &&
+        !a.deprecated &&
+        !within(loopback, a.local),
+    )
     .sort((a, b) => rank(a) - rank(b))
     .map((a) => a.local);
 }
 
 /**
- * Whether a link still matches the selected interface. With dual-stack, one of the two addresses may be missing (a link flap
- * removes IPv6 addresses), as long as the link has no other global address of the same family.
+ * Whether a link still matches the selected interface. With dual-stack, one of the two addresses
+ * may be missing (a link flap removes IPv6 addresses), as long as the link has no other global
+ * address of the same family.
  */
 export function isUnchanged(link: ListedInterface, external: ExternalInterface): boolean {
   const selected = [
     { family: "IPv4" as const, address: external.address },
     { family: "IPv6" as const, address: external.addressV6 },
   ].filter(({ address }) => address !== undefined);
-  const missing = selected.filter(({ address }) => !link.addr_info.some((a) => a.local === address));
-  const replaced = missing.some(({ family }) => usableAddresses(link, family).some((ip) => !within(linkLocal, ip)));
-  return link.ifindex === external.index && link.mtu === external.mtu && missing.length < selected.length && !replaced;
+  const missing = selected.filter(
+    ({ address }) => !link.addr_info.some((a) => a.local === address),
+  );
+  const replaced = missing.some(({ family }) =>
+    usableAddresses(link, family).some((ip) => !within(linkLocal, ip)),
+  );
+  return (
+    link.ifindex === external.index &&
+    link.mtu === external.mtu &&
+    missing.length < selected.length &&
+    !replaced
+  );
 }
 
 /** An interface, and any addresses that the criteria have already selected. */
@@ -83,7 +114,10 @@ function compileGoRegex(text: string): RegExp {
   try {
     return new RegExp(rest, flags);
   } catch (error) {
-    throw new Error(`could not compile the IP address regex '${text}': ${(error as Error).message}`, { cause: error });
+    throw new Error(
+      `could not compile the IP address regex '${text}': ${(error as Error).message}`,
+      { cause: error },
+    );
   }
 }
 
@@ -101,12 +135,18 @@ class Chooser {
   byNameOrAddress(name: string): Match {
     const address = parseAddress(name);
     const link = this.#state.interfaces.find((i) =>
-      address ? i.addr_info.some((a) => canonicalAddress(a.local) === formatAddress(address)) : i.ifname === name,
+      address
+        ? i.addr_info.some((a) => canonicalAddress(a.local) === formatAddress(address))
+        : i.ifname === name,
     );
     if (!link)
-      throw new Error(`error looking up interface ${name}: ${address ? "no interface with given IP found" : "no such network interface"}`);
+      throw new Error(
+        `error looking up interface ${name}: ${address ? "no interface with given IP found" : "no such network interface"}`,
+      );
     if (!address) return { link };
-    return address.family === "IPv4" ? { link, address: formatAddress(address) } : { link, addressV6: formatAddress(address) };
+    return address.family === "IPv4"
+      ? { link, address: formatAddress(address) }
+      : { link, addressV6: formatAddress(address) };
   }
 
   byPattern(text: string): Match {
@@ -141,14 +181,24 @@ class Chooser {
   byDefaultRoute(): Match {
     const devices = this.#families.map((family) => {
       const route = this.#state.routes.find(
-        (r) => r.table === "main" && r.type === "unicast" && r.dst === "default" && (r.pref !== undefined) === (family === "IPv6"),
+        (r) =>
+          r.table === "main" &&
+          r.type === "unicast" &&
+          r.dst === "default" &&
+          (r.pref !== undefined) === (family === "IPv6"),
       );
       const dev = route?.dev ?? route?.nexthops?.[0]?.dev;
-      if (!dev) throw new Error(`failed to get default ${family === "IPv6" ? "v6 " : ""}interface: unable to find default route`);
+      if (!dev)
+        throw new Error(
+          `failed to get default ${family === "IPv6" ? "v6 " : ""}interface: unable to find default route`,
+        );
       return dev;
     });
     const [first, second = first] = devices;
-    if (first !== second) throw new Error(`v6 default route interface ${second} must be the same with v4 default route interface ${first}`);
+    if (first !== second)
+      throw new Error(
+        `v6 default route interface ${second} must be the same with v4 default route interface ${first}`,
+      );
     const link = this.#state.interfaces.find((i) => i.ifname === first);
     if (!link) throw new Error(`no such network interface: ${first}`);
     return { link };
@@ -159,13 +209,21 @@ class Chooser {
  * @param families The network's IP families.
  * @throws Error that lists the criteria and the available interfaces
  */
-export function chooseInterface(selector: InterfaceSelector, families: readonly Family[], state: HostNetworkState): ExternalInterface {
+export function chooseInterface(
+  selector: InterfaceSelector,
+  families: readonly Family[],
+  state: HostNetworkState,
+): ExternalInterface {
   const { link, ...matchedAddresses } = find(selector, new Chooser(families, state));
   const external: ExternalInterface = { name: link.ifname, index: link.ifindex, mtu: link.mtu };
   for (const family of families) {
-    const [local, advertised] = family === "IPv4" ? (["address", "publicIP"] as const) : (["addressV6", "publicIPv6"] as const);
+    const [local, advertised] =
+      family === "IPv4"
+        ? (["address", "publicIP"] as const)
+        : (["addressV6", "publicIPv6"] as const);
     const address = matchedAddresses[local] ?? usableAddresses(link, family)[0];
-    if (address === undefined) throw new Error(`failed to find ${family} address for interface ${link.ifname}`);
+    if (address === undefined)
+      throw new Error(`failed to find ${family} address for interface ${link.ifname}`);
     external[local] = address;
     external[advertised] = publicAddress(selector[advertised], family) ?? address;
   }
@@ -175,7 +233,8 @@ export function chooseInterface(selector: InterfaceSelector, families: readonly 
 function publicAddress(text: string | undefined, family: Family): string | undefined {
   if (!text) return undefined;
   const address = parseAddress(text);
-  if (address?.family !== family) throw new Error(`invalid public ${family === "IPv4" ? "IP" : "IPv6"} address: ${text}`);
+  if (address?.family !== family)
+    throw new Error(`invalid public ${family === "IPv4" ? "IP" : "IPv6"} address: ${text}`);
   return formatAddress(address);
 }
 
@@ -187,7 +246,10 @@ function find(selector: InterfaceSelector, chooser: Chooser): Match {
     ...(canReach ? [() => chooser.byRoute(canReach)] : []),
   ];
   const advertised = publicIP || publicIPv6;
-  if (attempts.length === 0) attempts.push(() => (advertised ? chooser.byNameOrAddress(advertised) : chooser.byDefaultRoute()));
+  if (attempts.length === 0)
+    attempts.push(() =>
+      advertised ? chooser.byNameOrAddress(advertised) : chooser.byDefaultRoute(),
+    );
   const errors: string[] = [];
   for (const attempt of attempts) {
     try {

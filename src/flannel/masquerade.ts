@@ -1,5 +1,5 @@
-// Flannel's nftables tables: traffic between pods keeps its source address, and traffic that leaves the pod network is
-// masqueraded. The rules follow upstream's (pkg/trafficmngr).
+// Flannel's nftables tables: traffic between pods keeps its source address, and traffic that leaves
+// the pod network is masqueraded. The rules follow upstream's (pkg/trafficmngr).
 import { type Family, formatNetwork, type Network } from "../api/rules/ip.ts";
 import type { NftBase, NftTableId } from "../network/table.ts";
 import { subnetOf } from "./model/peers.ts";
@@ -21,7 +21,11 @@ const multicast: Record<Family, string> = { IPv4: "224.0.0.0/4", IPv6: "ff00::/8
 /** kube-proxy masquerades packets with this mark, and they must not be masqueraded twice. */
 const MARKED = "meta mark & 0x4000 == 0x4000";
 
-function chains(network: Network, subnet: Network, { masquerade, randomPorts }: TrafficOptions): NftBase["chains"] {
+function chains(
+  network: Network,
+  subnet: Network,
+  { masquerade, randomPorts }: TrafficOptions,
+): NftBase["chains"] {
   const [clusterCidr, nodeCidr] = [formatNetwork(network), formatNetwork(subnet)];
   const ip = network.family === "IPv4" ? "ip" : "ip6";
   const masqueradeRule = `masquerade${randomPorts ? " fully-random" : ""}`;
@@ -33,9 +37,11 @@ function chains(network: Network, subnet: Network, { masquerade, randomPorts }: 
             hook: "nat hook postrouting priority srcnat",
             rules: [
               `${MARKED} return`,
-              // This includes traffic between other hosts' pods, if those hosts are attached to this host's bridge.
+              // This includes traffic between other hosts' pods, if those hosts are attached to
+              // this host's bridge.
               `${ip} saddr ${clusterCidr} ${ip} daddr ${clusterCidr} return`,
-              // Do not masquerade external traffic to local pods, so that they see the client's source address.
+              // Do not masquerade external traffic to local pods, so that they see the client's
+              // source address.
               `${ip} saddr != ${clusterCidr} ${ip} daddr ${nodeCidr} return`,
               `${ip} saddr ${clusterCidr} ${ip} daddr != ${multicast[network.family]} ${masqueradeRule}`,
               // Replies from another host's pod must return through this host.
@@ -59,7 +65,10 @@ export function trafficTables(
     if (!subnet) return [];
     const { family } = range.network;
     return [
-      { id: { family: family === "IPv4" ? "ip" : "ip6", name: names[family] }, base: { chains: chains(range.network, subnet, options) } },
+      {
+        id: { family: family === "IPv4" ? "ip" : "ip6", name: names[family] },
+        base: { chains: chains(range.network, subnet, options) },
+      },
     ];
   });
 }

@@ -1,5 +1,6 @@
-// Flannel as a cluster's pod network: each node's subnet is its podCIDR, and pods attach to a bridge with the backend's
-// MTU. Devices and tables carry the cluster's ID, so that they do not conflict with another flannel on the machine.
+// Flannel as a cluster's pod network: each node's subnet is its podCIDR, and pods attach to a
+// bridge with the backend's MTU. Devices and tables carry the cluster's ID, so that they do not
+// conflict with another flannel on the machine.
 
 import { closeSync, existsSync, openSync } from "node:fs";
 import { join } from "node:path";
@@ -28,18 +29,33 @@ type BackendType = BackendConfig["type"];
 /** The tunnel device names. */
 const devicesOf = (clusterId: string) => ({ IPv4: `kf-${clusterId}`, IPv6: `kf6-${clusterId}` });
 
-const tablesOf = (clusterId: string): TableNames => ({ IPv4: `kubun-flannel-${clusterId}`, IPv6: `kubun-flannel-v6-${clusterId}` });
+const tablesOf = (clusterId: string): TableNames => ({
+  IPv4: `kubun-flannel-${clusterId}`,
+  IPv6: `kubun-flannel-v6-${clusterId}`,
+});
 
 /**
- * The kernel allows one device per VNI and port, so avoid flannel's default of 1. Upstream's flanneld, which may run on
- * another node, needs at most seven digits to fit flannel.VNI into 15 characters.
+ * The kernel allows one device per VNI and port, so avoid flannel's default of 1. Upstream's
+ * flanneld, which may run on another node, needs at most seven digits to fit flannel.VNI into 15
+ * characters.
  */
 const vniOf = (clusterId: string) => 2 + (Number.parseInt(clusterId, 16) % 9_999_998);
 
 /** The kernel feature that each backend needs, and its module. */
-const requirements: Record<BackendType, { what: string; module: string; probe(): Promise<string | undefined> } | undefined> = {
-  vxlan: { what: "vxlan devices", module: "vxlan", probe: () => probeLinkType("vxlan id 1 dstport 4789") },
-  wireguard: { what: "WireGuard devices", module: "wireguard", probe: () => probeLinkType("wireguard") },
+const requirements: Record<
+  BackendType,
+  { what: string; module: string; probe(): Promise<string | undefined> } | undefined
+> = {
+  vxlan: {
+    what: "vxlan devices",
+    module: "vxlan",
+    probe: () => probeLinkType("vxlan id 1 dstport 4789"),
+  },
+  wireguard: {
+    what: "WireGuard devices",
+    module: "wireguard",
+    probe: () => probeLinkType("wireguard"),
+  },
   udp: {
     what: "TUN devices",
     module: "tun",
@@ -62,7 +78,8 @@ const requirementsByBackend: Record<BackendType, UnderlayRequirements> = {
   "host-gw": {
     ports: [],
     isRouted: true,
-    requirement: "Flannel's host-gw backend needs all machines in one subnet that lets packets with pod addresses through",
+    requirement:
+      "Flannel's host-gw backend needs all machines in one subnet that lets packets with pod addresses through",
   },
 };
 
@@ -70,7 +87,9 @@ const requirementsByBackend: Record<BackendType, UnderlayRequirements> = {
 async function removeWireGuardDevices(clusterId: string): Promise<void> {
   const ip = new IpRoute();
   const [links] = await ip.list<{ ifname: string }>("ip", ["link show type wireguard"]);
-  const existing = Object.values(devicesOf(clusterId)).filter((name) => links!.rows.some(({ ifname }) => ifname === name));
+  const existing = Object.values(devicesOf(clusterId)).filter((name) =>
+    links!.rows.some(({ ifname }) => ifname === name),
+  );
   await ip.apply(
     "ip",
     existing.map((name) => `link del ${name}`),
@@ -93,7 +112,8 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
     },
     async join(node) {
       const linkConfig = await prepareBridge(node);
-      if (backend !== "wireguard" && existsSync(node.wireguardKeyFile)) await removeWireGuardDevices(node.clusterId);
+      if (backend !== "wireguard" && existsSync(node.wireguardKeyFile))
+        await removeWireGuardDevices(node.clusterId);
       const { clusterId, clusterPodCidr, clusterPodCidrV6, name, transport, runDir } = node;
       const subnetFile = join(runDir, "flannel/subnet.env");
       const Backend = {
@@ -114,9 +134,9 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
           subnetFile,
           wireguardKeyFile: node.wireguardKeyFile,
           names: { devices: devicesOf(clusterId), tables: tablesOf(clusterId) },
-          // kube-proxy opens the firewall and masquerades egress, but treats hosts as part of the cluster. Flannel must
-          // masquerade between hosts and pods, because replies would otherwise take another path and arrive from an
-          // unexpected address.
+          // kube-proxy opens the firewall and masquerades egress, but treats hosts as part of the
+          // cluster. Flannel must masquerade between hosts and pods, because replies would
+          // otherwise take another path and arrive from an unexpected address.
           traffic: { masquerade: true, forward: false },
         });
       return {
@@ -131,13 +151,19 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
     async remove(cluster) {
       const ip = new IpRoute();
       const devices = Object.values(devicesOf(cluster.clusterId));
-      const networks = [cluster.clusterPodCidr, cluster.clusterPodCidrV6].filter((n) => n !== undefined).map(parseNetwork);
+      const networks = [cluster.clusterPodCidr, cluster.clusterPodCidrV6]
+        .filter((n) => n !== undefined)
+        .map(parseNetwork);
       const scope = { protocol: FLANNEL_ROUTE_PROTOCOL, networks, devices };
       const [routes] = await ip.list<ListedRoute>("ip", ["route show table all"]);
-      await ip.apply("ip", [...routeChanges([], routes!.rows, scope), ...devices.map((device) => `link del ${device}`)]);
+      await ip.apply("ip", [
+        ...routeChanges([], routes!.rows, scope),
+        ...devices.map((device) => `link del ${device}`),
+      ]);
       const tables = tablesOf(cluster.clusterId);
       await new Nft().delete({ family: "ip", name: tables.IPv4 });
-      if (networks.some(({ family }) => family === "IPv6")) await new Nft().delete({ family: "ip6", name: tables.IPv6 });
+      if (networks.some(({ family }) => family === "IPv6"))
+        await new Nft().delete({ family: "ip6", name: tables.IPv6 });
       await bridge.remove(cluster);
     },
   };

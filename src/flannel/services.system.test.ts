@@ -33,9 +33,15 @@ describe.skipIf(lacks(...hosts, "nft", "curl", "conntrack"))("Services between h
   /** Creates the host's Node and a ready pod. */
   const register = async ({ n, subnets }: TestHost) => {
     const podCIDRs = [subnets.ipv4, subnets.ipv6].map(formatNetwork);
-    await resource(api, nodes).create({ metadata: { name: `host-${n}` }, spec: { podCIDR: podCIDRs[0]!, podCIDRs } });
+    await resource(api, nodes).create({
+      metadata: { name: `host-${n}` },
+      spec: { podCIDR: podCIDRs[0]!, podCIDRs },
+    });
     const spec = { nodeName: `host-${n}`, containers: [{ name: "c", image: "i" }] };
-    const pod = await resource(api, pods, "default").create({ metadata: { name: `pod-${n}`, labels: { app: "web" } }, spec } as core.Pod);
+    const pod = await resource(api, pods, "default").create({
+      metadata: { name: `pod-${n}`, labels: { app: "web" } },
+      spec,
+    } as core.Pod);
     const podIPs = [{ ip: `10.244.${n}.10` }, { ip: `fd44:${n}::10` }];
     const conditions = [{ type: "Ready", status: "True" }];
     await resource(api, pods, "default").updateStatus({
@@ -48,7 +54,10 @@ describe.skipIf(lacks(...hosts, "nft", "curl", "conntrack"))("Services between h
     network = await TestNetwork.make([0, 0, 0]);
     for (const host of network.hosts) {
       const code = `Bun.serve({ port: 8080, hostname: "::", fetch: (r, s) => new Response("pod-${host.n} " + s.requestIP(r).address.replace("::ffff:", "")) }); console.log("up")`;
-      const server = Bun.spawn(["nsenter", `--net=${host.podNetns}`, process.execPath, "-e", code], { stdout: "pipe", stderr: "inherit" });
+      const server = Bun.spawn(
+        ["nsenter", `--net=${host.podNetns}`, process.execPath, "-e", code],
+        { stdout: "pipe", stderr: "inherit" },
+      );
       servers.push(server);
       await server.stdout.getReader().read();
     }
@@ -62,7 +71,13 @@ describe.skipIf(lacks(...hosts, "nft", "curl", "conntrack"))("Services between h
     });
     await start(server);
     api = server.transport({ name: "admin", groups: ["system:masters"] });
-    await start(new ControllerManager({ transport: api, controllers: ["endpointslice-controller"], rootCaPem: "" }));
+    await start(
+      new ControllerManager({
+        transport: api,
+        controllers: ["endpointslice-controller"],
+        rootCaPem: "",
+      }),
+    );
     for (const host of network.hosts) await register(host);
     for (const host of network.hosts)
       await start(
@@ -96,22 +111,40 @@ describe.skipIf(lacks(...hosts, "nft", "curl", "conntrack"))("Services between h
       });
       const daemons = network.hosts.map((host) => {
         const nodeName = `host-${host.n}`;
-        const subnets = new NodeSubnetManager({ transport: api, nodeName, netConf: { text: netConf } });
-        return new Flannel({ subnets, interface: {}, subnetFile: join(dir, nodeName), netns: host.netns, blackhole: true });
+        const subnets = new NodeSubnetManager({
+          transport: api,
+          nodeName,
+          netConf: { text: netConf },
+        });
+        return new Flannel({
+          subnets,
+          interface: {},
+          subnetFile: join(dir, nodeName),
+          netns: host.netns,
+          blackhole: true,
+        });
       });
       try {
         await Promise.all(daemons.map((d) => d.start()));
         const { spec } = await resource(api, services, "default").create({
           metadata: { name: `over-${backend}` },
-          spec: { selector: { app: "web" }, ipFamilyPolicy: "RequireDualStack", ports: [{ port: 80, targetPort: 8080 }] },
+          spec: {
+            selector: { app: "web" },
+            ipFamilyPolicy: "RequireDualStack",
+            ports: [{ port: 80, targetPort: 8080 }],
+          },
         } as core.Service);
         expect(spec.ipFamilies).toEqual(["IPv4", "IPv6"]);
         for (const host of network.hosts)
           for (const ip of spec.clusterIPs!) {
             const isV6 = ip.includes(":");
-            const [own, gateway] = isV6 ? [`fd44:${host.n}::10`, `fd44:${host.n}::1`] : [`10.244.${host.n}.10`, `10.244.${host.n}.1`];
+            const [own, gateway] = isV6
+              ? [`fd44:${host.n}::10`, `fd44:${host.n}::1`]
+              : [`10.244.${host.n}.10`, `10.244.${host.n}.1`];
             // Hairpin traffic is masqueraded to the host's address.
-            const expected = network.hosts.map(({ n }) => `pod-${n} ${n === host.n ? gateway : own}`);
+            const expected = network.hosts.map(
+              ({ n }) => `pod-${n} ${n === host.n ? gateway : own}`,
+            );
             const seen = new Set<string>();
             await until("an answer from every pod", async () => {
               const answer = await host

@@ -3,9 +3,18 @@ import { randomBytes } from "node:crypto";
 import { parseNetwork } from "../api/rules/ip.ts";
 import { IpRoute } from "../network/iproute.ts";
 import { mustRun, run } from "../platform/process.ts";
-import type { Backend, BackendConfig, ExternalInterface, Lease, SubnetRange } from "./model/types.ts";
+import type {
+  Backend,
+  BackendConfig,
+  ExternalInterface,
+  Lease,
+  SubnetRange,
+} from "./model/types.ts";
 
-/** A host with the subnets 10.244.N.0/24 and fd44:N::/64, and one pod with the addresses 10.244.N.10 and fd44:N::10. */
+/**
+ * A host with the subnets 10.244.N.0/24 and fd44:N::/64, and one pod with the addresses 10.244.N.10
+ * and fd44:N::10.
+ */
 export class TestHost {
   readonly n: number;
   readonly link: number;
@@ -31,7 +40,10 @@ export class TestHost {
     return ["nsenter", `--net=${this.netns}`];
   }
   get subnets(): Pick<Required<Lease>, "ipv4" | "ipv6"> {
-    return { ipv4: parseNetwork(`10.244.${this.n}.0/24`), ipv6: parseNetwork(`fd44:${this.n}::/64`) };
+    return {
+      ipv4: parseNetwork(`10.244.${this.n}.0/24`),
+      ipv6: parseNetwork(`fd44:${this.n}::/64`),
+    };
   }
   get external(): ExternalInterface {
     return { name: "eth0", index: 2, mtu: 1500, address: this.address, addressV6: this.addressV6 };
@@ -68,9 +80,14 @@ export const dualStack = <B extends BackendConfig>(backend: B) => ({
 });
 
 /** Connects the hosts' backends with static leases. */
-export async function connect(hosts: readonly TestHost[], make: (host: TestHost) => Backend | Promise<Backend>) {
+export async function connect(
+  hosts: readonly TestHost[],
+  make: (host: TestHost) => Backend | Promise<Backend>,
+) {
   const backends = await Promise.all(hosts.map(make));
-  const leases = hosts.map((h, i): Lease => ({ ...h.subnets, attributes: backends[i]!.attributes }));
+  const leases = hosts.map(
+    (h, i): Lease => ({ ...h.subnets, attributes: backends[i]!.attributes }),
+  );
   await Promise.all(backends.map((b, i) => b.configure(leases[i]!)));
   return {
     leases,
@@ -79,7 +96,10 @@ export async function connect(hosts: readonly TestHost[], make: (host: TestHost)
   };
 }
 
-/** Hosts on the same link reach each other directly. A router, which has no routes to pods, connects the links. */
+/**
+ * Hosts on the same link reach each other directly. A router, which has no routes to pods, connects
+ * the links.
+ */
 export class TestNetwork implements AsyncDisposable {
   readonly hosts: readonly TestHost[];
   readonly #name = `kbfl-${randomBytes(3).toString("hex")}`;
@@ -92,7 +112,10 @@ export class TestNetwork implements AsyncDisposable {
   /** Maps each network to its setup, which may still be running after a test's timeout. */
   static readonly #instances = new Map<TestNetwork, Promise<void>>();
 
-  /** @param links each host's L2 segment: [0, 0, 1] puts two hosts on the same segment, and a third behind the router */
+  /**
+   * @param links each host's L2 segment: [0, 0, 1] puts two hosts on the same segment, and a third
+   *   behind the router
+   */
   static async make(links: readonly number[]): Promise<TestNetwork> {
     const network = new TestNetwork(links);
     const ready = network.#setUp(links);
@@ -200,7 +223,10 @@ export class TestNetwork implements AsyncDisposable {
 const batch = (netns: string, commands: readonly string[]) =>
   mustRun(["ip", "-n", netns, "-batch", "-"], { input: `${commands.join("\n")}\n` });
 
-/** Enables forwarding, and disables duplicate address detection so that addresses are usable at once. */
+/**
+ * Enables forwarding, and disables duplicate address detection so that addresses are usable at
+ * once.
+ */
 const enableForwarding = (netns: string) => {
   const settings = {
     "ipv4/ip_forward": 1,
@@ -208,6 +234,8 @@ const enableForwarding = (netns: string) => {
     "ipv6/conf/all/accept_dad": 0,
     "ipv6/conf/default/accept_dad": 0,
   };
-  const script = Object.entries(settings).map(([key, value]) => `echo ${value} > /proc/sys/net/${key}`);
+  const script = Object.entries(settings).map(
+    ([key, value]) => `echo ${value} > /proc/sys/net/${key}`,
+  );
   return mustRun(["ip", "netns", "exec", netns, "sh", "-ec", script.join("; ")]);
 };

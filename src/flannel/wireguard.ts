@@ -1,5 +1,13 @@
-// The wireguard backend: the kernel encrypts each packet for the host that owns its destination subnet.
-import { contains, type Family, formatNetwork, type Network, parseAddress, parseNetwork } from "../api/rules/ip.ts";
+// The wireguard backend: the kernel encrypts each packet for the host that owns its destination
+// subnet.
+import {
+  contains,
+  type Family,
+  formatNetwork,
+  type Network,
+  parseAddress,
+  parseNetwork,
+} from "../api/rules/ip.ts";
 import { runCommands } from "../network/host.ts";
 import type { IpRoute } from "../network/iproute.ts";
 import { type ListedRoute, routeChanges } from "../network/kernel/routes.ts";
@@ -8,7 +16,14 @@ import { loadPrivateKey, publicKeyOf, WIREGUARD_KEY_PATTERN } from "../network/w
 import type { WireGuardPeer } from "../network/wireguard/messages.ts";
 import { backendDataOf, subnetOf } from "./model/peers.ts";
 import { FLANNEL_ROUTE_PROTOCOL } from "./model/protocol.ts";
-import type { Backend, BackendConfig, ExternalInterface, Lease, LeaseAttributes, NetworkConfig } from "./model/types.ts";
+import type {
+  Backend,
+  BackendConfig,
+  ExternalInterface,
+  Lease,
+  LeaseAttributes,
+  NetworkConfig,
+} from "./model/types.ts";
 
 /** Bytes of the IPv6, UDP and WireGuard headers; flanneld subtracts them over IPv4 too. */
 const OVERHEAD = 80;
@@ -17,7 +32,9 @@ const LAST_METRIC = 4_294_967_294;
 /** The devices of flanneld's other backends, whose routes would carry packets in clear text. */
 const CLEAR_TEXT_DEVICE = /^flannel(-v6)?[.\d]+$/;
 
-const privateNetworks = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7"].map(parseNetwork);
+const privateNetworks = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7"].map(
+  parseNetwork,
+);
 const isPublic = (ip: string | undefined): boolean =>
   ip !== undefined && !privateNetworks.some((network) => contains(network, parseAddress(ip)!));
 
@@ -52,11 +69,22 @@ export class WireGuard implements Backend {
     this.#options = options;
     this.#privateKey = loadPrivateKey(keyFile);
     this.mtu = (mtu || external.mtu) - OVERHEAD;
-    const [v4, v6] = [config.ipv4, config.ipv6].map((range) => (range ? [range.network] : [])) as [Network[], Network[]];
+    const [v4, v6] = [config.ipv4, config.ipv6].map((range) => (range ? [range.network] : [])) as [
+      Network[],
+      Network[],
+    ];
     const isSeparate = mode === "separate";
     this.#tunnels = [
-      { device: new WireGuardDevice(devices?.IPv4 ?? "flannel-wg", ip, netns), port, networks: isSeparate ? v4 : [...v4, ...v6] },
-      { device: new WireGuardDevice(devices?.IPv6 ?? "flannel-wg-v6", ip, netns), port: portV6, networks: isSeparate ? v6 : [] },
+      {
+        device: new WireGuardDevice(devices?.IPv4 ?? "flannel-wg", ip, netns),
+        port,
+        networks: isSeparate ? v4 : [...v4, ...v6],
+      },
+      {
+        device: new WireGuardDevice(devices?.IPv6 ?? "flannel-wg-v6", ip, netns),
+        port: portV6,
+        networks: isSeparate ? v6 : [],
+      },
     ].filter(({ networks }) => networks.length > 0);
     const PublicKey = publicKeyOf(this.#privateKey);
     const { publicIP, publicIPv6 } = external;
@@ -81,7 +109,10 @@ export class WireGuard implements Backend {
 
   async stop(): Promise<void> {}
 
-  /** @param peerLeases the other hosts' leases. If undefined, the existing peers are kept, so that sessions survive a restart. */
+  /**
+   * @param peerLeases the other hosts' leases. If undefined, the existing peers are kept, so that
+   *   sessions survive a restart.
+   */
   async #sync(peerLeases: readonly Lease[] | undefined): Promise<string[]> {
     const { ip } = this.#options;
     const errors: string[] = [];
@@ -90,20 +121,36 @@ export class WireGuard implements Backend {
     // Without the device, packets for other hosts' pods must not follow the default route.
     const unreachableRoutes = networks
       .map(formatNetwork)
-      .filter((cidr) => !listed!.rows.some(({ dst, metric }) => dst === cidr && metric === LAST_METRIC))
-      .map((cidr) => `route replace unreachable ${cidr} metric ${LAST_METRIC} protocol ${FLANNEL_ROUTE_PROTOCOL}`);
+      .filter(
+        (cidr) => !listed!.rows.some(({ dst, metric }) => dst === cidr && metric === LAST_METRIC),
+      )
+      .map(
+        (cidr) =>
+          `route replace unreachable ${cidr} metric ${LAST_METRIC} protocol ${FLANNEL_ROUTE_PROTOCOL}`,
+      );
     const changes = await runCommands(ip, "ip", unreachableRoutes, errors);
     for (const tunnel of this.#tunnels) {
-      const subnets = tunnel.networks.flatMap(({ family }) => subnetOf(this.#ownLease!, family) ?? []);
+      const subnets = tunnel.networks.flatMap(
+        ({ family }) => subnetOf(this.#ownLease!, family) ?? [],
+      );
       const peers = peerLeases && this.#peers(tunnel, peerLeases, errors);
       try {
-        changes.push(...(await tunnel.device.sync({ privateKey: this.#privateKey, port: tunnel.port, mtu: this.mtu, subnets, peers })));
+        changes.push(
+          ...(await tunnel.device.sync({
+            privateKey: this.#privateKey,
+            port: tunnel.port,
+            mtu: this.mtu,
+            subnets,
+            peers,
+          })),
+        );
       } catch (error) {
         // Continue, because the routes of a previous backend must still be deleted.
         errors.push((error as Error).message);
       }
     }
-    const [routes] = changes.length > 0 ? await ip.list<ListedRoute>("ip", ["route show table all"]) : [listed];
+    const [routes] =
+      changes.length > 0 ? await ip.list<ListedRoute>("ip", ["route show table all"]) : [listed];
     const desired = this.#tunnels.flatMap(({ device, networks }) =>
       networks.map((subnet) => ({ subnet, dev: device.name, onlink: false })),
     );
@@ -115,7 +162,11 @@ export class WireGuard implements Backend {
       ...(await runCommands(
         ip,
         "ip",
-        routeChanges(desired, routes!.rows, { protocol: FLANNEL_ROUTE_PROTOCOL, networks, devices }),
+        routeChanges(desired, routes!.rows, {
+          protocol: FLANNEL_ROUTE_PROTOCOL,
+          networks,
+          devices,
+        }),
         errors,
       )),
     );
@@ -131,33 +182,51 @@ export class WireGuard implements Backend {
       if (subnets.length === 0) continue;
       const allowedIPs = subnets.map(formatNetwork);
       const { backendType, publicIP, publicIPv6 } = lease.attributes;
-      // When one device carries both IP families, it listens only on ListenPort, so the port in the IPv6 backend data is ignored.
-      const { PublicKey: publicKey, Port } = (backendDataOf(lease.attributes, subnets[0]!.family) ?? {}) as {
+      // When one device carries both IP families, it listens only on ListenPort, so the port in the
+      // IPv6 backend data is ignored.
+      const { PublicKey: publicKey, Port } = (backendDataOf(lease.attributes, subnets[0]!.family) ??
+        {}) as {
         PublicKey?: unknown;
         Port?: unknown;
       };
-      const hasPort = typeof Port === "number" && Number.isInteger(Port) && Port > 0 && Port < 65_536;
-      const port = hasPort && (mode === "separate" || subnets[0]!.family === "IPv4") ? Port : tunnel.port;
-      const host = this.#outerFamily(subnets[0]!.family, lease.attributes) === "IPv4" ? publicIP : publicIPv6;
-      const skip = (reason: string) => errors.push(`no route to ${allowedIPs.join(" and ")}: ${reason}`);
-      if (backendType !== "wireguard") skip(`its host uses the backend ${backendType}, and this host uses wireguard`);
-      else if (typeof publicKey !== "string" || !WIREGUARD_KEY_PATTERN.test(publicKey)) skip("its lease has no valid PublicKey");
-      else if (peers.has(publicKey) || publicKey === publicKeyOf(this.#privateKey)) skip("another host has the same WireGuard key");
+      const hasPort =
+        typeof Port === "number" && Number.isInteger(Port) && Port > 0 && Port < 65_536;
+      const port =
+        hasPort && (mode === "separate" || subnets[0]!.family === "IPv4") ? Port : tunnel.port;
+      const host =
+        this.#outerFamily(subnets[0]!.family, lease.attributes) === "IPv4" ? publicIP : publicIPv6;
+      const skip = (reason: string) =>
+        errors.push(`no route to ${allowedIPs.join(" and ")}: ${reason}`);
+      if (backendType !== "wireguard")
+        skip(`its host uses the backend ${backendType}, and this host uses wireguard`);
+      else if (typeof publicKey !== "string" || !WIREGUARD_KEY_PATTERN.test(publicKey))
+        skip("its lease has no valid PublicKey");
+      else if (peers.has(publicKey) || publicKey === publicKeyOf(this.#privateKey))
+        skip("another host has the same WireGuard key");
       else if (host === undefined) skip(`its lease has no public address for Mode ${mode}`);
-      else peers.set(publicKey, { publicKey, presharedKey: psk || undefined, keepalive, allowedIPs, endpoint: { host, port } });
+      else
+        peers.set(publicKey, {
+          publicKey,
+          presharedKey: psk || undefined,
+          keepalive,
+          allowedIPs,
+          endpoint: { host, port },
+        });
     }
     return [...peers.values()];
   }
 
   /**
-   * Returns the underlay's IP family for a peer. "auto" uses IPv6 if there is no IPv4, or if the peer's IPv4 address is private and both
-   * IPv6 addresses are public.
+   * Returns the underlay's IP family for a peer. "auto" uses IPv6 if there is no IPv4, or if the
+   * peer's IPv4 address is private and both IPv6 addresses are public.
    */
   #outerFamily(inner: Family, { publicIP, publicIPv6 }: LeaseAttributes): Family {
     const { config, external } = this.#options;
     const { mode } = config.backend;
     if (mode !== "auto") return mode === "separate" ? inner : mode === "ipv4" ? "IPv4" : "IPv6";
     if (!publicIP || !external.publicIP) return "IPv6";
-    return !isPublic(publicIP) && isPublic(publicIPv6) && isPublic(external.publicIPv6) ? "IPv6" : "IPv4";
+    return !isPublic(publicIP) && isPublic(publicIPv6) && isPublic(external.publicIPv6)
+      ? "IPv6"
+      : "IPv4";
   }
 }

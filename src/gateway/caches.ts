@@ -5,7 +5,15 @@ import type { KubeObject } from "../api/object.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { SERVICE_NAME_LABEL } from "../api/rules/well-known.ts";
 import { type Informer, InformerFactory } from "../client/informer.ts";
-import { type Collection, endpointSlices, keyOf, namespaces, pods, secrets, services } from "../client/resources.ts";
+import {
+  type Collection,
+  endpointSlices,
+  keyOf,
+  namespaces,
+  pods,
+  secrets,
+  services,
+} from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { logger } from "../platform/log.ts";
 import type { Snapshot } from "./core/model.ts";
@@ -22,21 +30,36 @@ export interface CacheEvents {
 }
 
 const BY_SERVICE = "service";
-const serviceOf = ({ metadata }: KubeObject) => `${metadata.namespace}/${metadata.labels?.[SERVICE_NAME_LABEL]}`;
-const identity = ({ metadata: { namespace, name, uid, resourceVersion } }: KubeObject) => ({ namespace, name, uid, resourceVersion });
+const serviceOf = ({ metadata }: KubeObject) =>
+  `${metadata.namespace}/${metadata.labels?.[SERVICE_NAME_LABEL]}`;
+const identity = ({ metadata: { namespace, name, uid, resourceVersion } }: KubeObject) => ({
+  namespace,
+  name,
+  uid,
+  resourceVersion,
+});
 
 const MAX_ENCODED_HASH = 256;
 
 const isCredential = ([key, value]: [string, string]): boolean =>
   ["tls.crt", "tls.key", "auth"].includes(key) ||
-  (value.length <= MAX_ENCODED_HASH && passwordCheck(Buffer.from(value, "base64").toString("latin1").trim()) !== undefined);
+  (value.length <= MAX_ENCODED_HASH &&
+    passwordCheck(Buffer.from(value, "base64").toString("latin1").trim()) !== undefined);
 
-/** Keeps certificates and password hashes, so that no other secret stays in the memory of a process that faces the network. */
+/**
+ * Keeps certificates and password hashes, so that no other secret stays in the memory of a process
+ * that faces the network.
+ */
 const onlyCredentials = (secret: core.Secret): core.Secret =>
-  ({ metadata: identity(secret), data: Object.fromEntries(Object.entries(secret.data ?? {}).filter(isCredential)) }) as core.Secret;
+  ({
+    metadata: identity(secret),
+    data: Object.fromEntries(Object.entries(secret.data ?? {}).filter(isCredential)),
+  }) as core.Secret;
 
 const onlyHostPorts = (pod: core.Pod): core.Pod =>
-  hostPortsOf(pod).length > 0 ? pod : ({ metadata: identity(pod), spec: { containers: [] as core.Container[] } } as core.Pod);
+  hostPortsOf(pod).length > 0
+    ? pod
+    : ({ metadata: identity(pod), spec: { containers: [] as core.Container[] } } as core.Pod);
 
 export class Caches {
   readonly informers: InformerFactory;
@@ -48,18 +71,34 @@ export class Caches {
   readonly #ingressClasses;
   readonly #ingresses;
   readonly #gatewayApi;
-  /** The Services, Secrets and namespaces that the last plan looked up. Changes to unreferenced objects do not trigger a new plan. */
+  /**
+   * The Services, Secrets and namespaces that the last plan looked up. Changes to unreferenced
+   * objects do not trigger a new plan.
+   */
   #referenced = new Set<string>();
 
   /** @param nodeName the node whose pods' host ports are watched; "" for none */
-  constructor(transport: ApiTransport, nodeName: string, { onChange, onEndpointsChange }: CacheEvents) {
+  constructor(
+    transport: ApiTransport,
+    nodeName: string,
+    { onChange, onEndpointsChange }: CacheEvents,
+  ) {
     const informers = new InformerFactory(transport, { log: logger("gateway") });
-    const watch = <T extends KubeObject>(informer: Informer<T>, handler: (object: T) => unknown) => {
-      informer.on({ add: handler, delete: handler, update: (before, after) => [before, after].forEach(handler) });
+    const watch = <T extends KubeObject>(
+      informer: Informer<T>,
+      handler: (object: T) => unknown,
+    ) => {
+      informer.on({
+        add: handler,
+        delete: handler,
+        update: (before, after) => [before, after].forEach(handler),
+      });
       return informer;
     };
     const ifReferenced = (collection: Collection) => (object: KubeObject) =>
-      (this.#referenced.has(`${collection.kind} ${keyOf(object)}`) || object.metadata.labels?.[SERVICE_LABEL]) && onChange();
+      (this.#referenced.has(`${collection.kind} ${keyOf(object)}`) ||
+        object.metadata.labels?.[SERVICE_LABEL]) &&
+      onChange();
     this.informers = informers;
     this.#ingressClasses = watch(informers.for(ingressClasses), onChange);
     this.#ingresses = watch(informers.for(ingresses), onChange);
@@ -92,14 +131,17 @@ export class Caches {
 
   async start(): Promise<void> {
     this.informers.start();
-    // Do not require every informer to sync: Secrets cannot be listed while their KMS plugin is down, and routes without
-    // Secrets must work meanwhile.
+    // Do not require every informer to sync: Secrets cannot be listed while their KMS plugin is
+    // down, and routes without Secrets must work meanwhile.
     await this.informers.settled();
     // Wait again, for the informers of the CRDs that were just found.
     await this.informers.settled();
   }
 
-  /** Whether Gateway API objects are still being listed. A plan made now would withdraw their routes. */
+  /**
+   * Whether Gateway API objects are still being listed. A plan made now would withdraw their
+   * routes.
+   */
   get isLoading(): boolean {
     return Object.values(this.#gatewayApi).some(({ isLoading }) => isLoading);
   }

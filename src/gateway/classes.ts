@@ -1,5 +1,6 @@
-// The part of the controller that always runs: it creates the IngressClass and the GatewayClass, detects when an Ingress or
-// Gateway uses them, and records Events on Ingresses that no controller serves. It does not load the routing code or the data path.
+// The part of the controller that always runs: it creates the IngressClass and the GatewayClass,
+// detects when an Ingress or Gateway uses them, and records Events on Ingresses that no controller
+// serves. It does not load the routing code or the data path.
 import { deepEqual } from "../api/equal.ts";
 import type { KubeObject } from "../api/object.ts";
 import { timestamp } from "../api/rules/time.ts";
@@ -27,8 +28,8 @@ import {
 
 const log = logger("gateway");
 /**
- * Milliseconds before an Ingress is reported as unserved. CONTROLLER_GRACE gives another controller time to publish an address.
- * CLASS_GRACE gives a Helm chart time to create a missing IngressClass.
+ * Milliseconds before an Ingress is reported as unserved. CONTROLLER_GRACE gives another controller
+ * time to publish an address. CLASS_GRACE gives a Helm chart time to create a missing IngressClass.
  */
 const CONTROLLER_GRACE = 120_000;
 const CLASS_GRACE = 1000;
@@ -36,9 +37,17 @@ const writeOptions = { fieldManager: FIELD_MANAGER };
 const isOurs = ({ spec }: GatewayClass) => spec.controllerName === CONTROLLER;
 
 function classStatus(gatewayClass: GatewayClass, now: string): NonNullable<GatewayClass["status"]> {
-  const problem = gatewayClass.spec.parametersRef && { reason: "InvalidParameters", message: "parametersRef is not supported" };
+  const problem = gatewayClass.spec.parametersRef && {
+    reason: "InvalidParameters",
+    message: "parametersRef is not supported",
+  };
   return {
-    conditions: mergeConditions(gatewayClass.status?.conditions, [newCondition("Accepted", problem)], gatewayClass, now),
+    conditions: mergeConditions(
+      gatewayClass.status?.conditions,
+      [newCondition("Accepted", problem)],
+      gatewayClass,
+      now,
+    ),
     supportedFeatures: supportedFeatures.map((name) => ({ name })),
   };
 }
@@ -58,16 +67,25 @@ export class ClassController {
   readonly #services;
   readonly #gatewayClasses;
   readonly #gateways;
-  /** Each class is created only once per start, so that a user's deletion is not undone immediately. */
+  /**
+   * Each class is created only once per start, so that a user's deletion is not undone immediately.
+   */
   readonly #created = new Set<string>();
-  /** When each Ingress was first seen unserved, and whether an Event was recorded. The key is the Ingress's UID and the reason. */
+  /**
+   * When each Ingress was first seen unserved, and whether an Event was recorded. The key is the
+   * Ingress's UID and the reason.
+   */
   #unserved = new Map<string, { since: number; isReported: boolean }>();
 
   /**
    * @param adoptedClasses the value of --ingress-class
    * @param onDemand is called whenever something changes while `isNeeded` is true
    */
-  constructor(transport: ApiTransport, adoptedClasses: readonly string[], onDemand: () => void = () => {}) {
+  constructor(
+    transport: ApiTransport,
+    adoptedClasses: readonly string[],
+    onDemand: () => void = () => {},
+  ) {
     this.#adoptedClasses = adoptedClasses;
     this.#events = new EventRecorder(transport, { component: FIELD_MANAGER });
     this.#transport = transport;
@@ -87,12 +105,19 @@ export class ClassController {
     this.#gateways = new OptionalInformer(this.#informers, gateways, enqueueAll);
   }
 
-  /** Whether the full controller must run: there is an Ingress or Gateway to serve, or one of its own Services to clean up. */
+  /**
+   * Whether the full controller must run: there is an Ingress or Gateway to serve, or one of its
+   * own Services to clean up.
+   */
   get isNeeded(): boolean {
-    const names = this.#gatewayClasses.list().flatMap((each) => (isOurs(each) ? each.metadata.name! : []));
+    const names = this.#gatewayClasses
+      .list()
+      .flatMap((each) => (isOurs(each) ? each.metadata.name! : []));
     return (
       this.#services.lister.size > 0 ||
-      this.#ingresses.lister.list().some(ingressFilter(this.#ingressClasses.lister.list(), this.#adoptedClasses)) ||
+      this.#ingresses.lister
+        .list()
+        .some(ingressFilter(this.#ingressClasses.lister.list(), this.#adoptedClasses)) ||
       this.#gateways.list().some(({ spec }) => names.includes(spec.gatewayClassName))
     );
   }
@@ -123,22 +148,31 @@ export class ClassController {
       if (isServed(ingress) || ingress.status?.loadBalancer?.ingress?.length) continue;
       const { message, isCertain } = unservedReason(ingress, classes);
       const key = `${ingress.metadata.uid} ${message}`;
-      const { since, isReported } = before.get(key) ?? { since: performance.now(), isReported: false };
+      const { since, isReported } = before.get(key) ?? {
+        since: performance.now(),
+        isReported: false,
+      };
       const remainingMs = since + (isCertain ? CLASS_GRACE : CONTROLLER_GRACE) - performance.now();
       if (remainingMs > 0) this.#queue.addAfter("unserved", remainingMs);
-      else if (!isReported) this.#events.event(referenceTo(ingress, ingresses), "Warning", "NotServed", message);
+      else if (!isReported)
+        this.#events.event(referenceTo(ingress, ingresses), "Warning", "NotServed", message);
       this.#unserved.set(key, { since, isReported: remainingMs <= 0 });
     }
   }
 
   async #reconcile(): Promise<void> {
-    await this.#create(ingressClasses, this.#ingressClasses.lister.list(), { controller: CONTROLLER });
+    await this.#create(ingressClasses, this.#ingressClasses.lister.list(), {
+      controller: CONTROLLER,
+    });
     if (!this.#gatewayClasses.isServed) this.#created.delete(gatewayClasses.kind);
     else if (!this.#gatewayClasses.isLoading)
-      await this.#create(gatewayClasses, this.#gatewayClasses.list(), { controllerName: CONTROLLER });
+      await this.#create(gatewayClasses, this.#gatewayClasses.list(), {
+        controllerName: CONTROLLER,
+      });
     for (const gatewayClass of this.#gatewayClasses.list().filter(isOurs)) {
       const status = classStatus(gatewayClass, timestamp(Date.now()));
-      // Old CRDs prune supportedFeatures. The write is then a no-op, so it does not trigger another reconcile.
+      // Old CRDs prune supportedFeatures. The write is then a no-op, so it does not trigger another
+      // reconcile.
       if (deepEqual(status, gatewayClass.status)) continue;
       await resource(this.#transport, gatewayClasses)
         .updateStatus({ ...gatewayClass, status }, writeOptions)
@@ -148,8 +182,15 @@ export class ClassController {
     }
   }
 
-  async #create(collection: Collection, existing: readonly KubeObject[], spec: object): Promise<void> {
-    if (!this.#created.has(collection.kind) && !existing.some(({ metadata }) => metadata.name === CLASS_NAME)) {
+  async #create(
+    collection: Collection,
+    existing: readonly KubeObject[],
+    spec: object,
+  ): Promise<void> {
+    if (
+      !this.#created.has(collection.kind) &&
+      !existing.some(({ metadata }) => metadata.name === CLASS_NAME)
+    ) {
       const object = {
         apiVersion: `${collection.group}/${collection.version}`,
         kind: collection.kind,

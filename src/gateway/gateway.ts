@@ -1,4 +1,5 @@
-// The Ingress and Gateway API controller. It watches objects, plans the routing table, serves it, and publishes statuses.
+// The Ingress and Gateway API controller. It watches objects, plans the routing table, serves it,
+// and publishes statuses.
 import { deepEqual } from "../api/equal.ts";
 import { withDefaults } from "../api/options/settings.ts";
 import { parseNetwork } from "../api/rules/ip.ts";
@@ -26,7 +27,10 @@ const log = logger("gateway");
 export interface GatewayOptions extends Partial<GatewaySettings> {
   /** The transport's responses must include managedFields. */
   transport: ApiTransport;
-  /** An IP address of this machine that pods and nodes can reach. It is the endpoint of the controller's Services. */
+  /**
+   * An IP address of this machine that pods and nodes can reach. It is the endpoint of the
+   * controller's Services.
+   */
   advertiseAddress: string;
   /** The node on this machine. The gateway avoids the host ports of its pods. */
   nodeName?: string;
@@ -50,16 +54,26 @@ export class Gateway implements Component {
   readonly #publisher: Publisher;
   readonly #leadership: Leadership;
   /** Two workers, so that routes change at once even while status updates are slow. */
-  readonly #queue = new WorkQueue("gateway", (key) => (key === "serve" ? this.#serve() : this.#publish()), {
-    workers: 2,
-    limiter: new ExponentialLimiter(100, MAX_RETRY_DELAY),
-    log,
-  });
+  readonly #queue = new WorkQueue(
+    "gateway",
+    (key) => (key === "serve" ? this.#serve() : this.#publish()),
+    {
+      workers: 2,
+      limiter: new ExponentialLimiter(100, MAX_RETRY_DELAY),
+      log,
+    },
+  );
   #hostPorts: HostPorts | undefined;
   #plan: Plan | undefined;
   #notReadyReason: string | undefined = "waiting for the API server";
 
-  constructor({ transport, advertiseAddress, nodeName = "", leaderElect, ...given }: GatewayOptions) {
+  constructor({
+    transport,
+    advertiseAddress,
+    nodeName = "",
+    leaderElect,
+    ...given
+  }: GatewayOptions) {
     const settings = withDefaults(gatewayOptions, given);
     this.#settings = settings;
     const balancer = new Balancer((service) => this.#caches.slicesOf(service));
@@ -67,7 +81,8 @@ export class Gateway implements Component {
       onChange: () => this.#queue.addAfter("serve", BATCH_DELAY),
       onEndpointsChange: (service) => {
         balancer.refresh(service);
-        if (leaderElect && service === API_SERVICE) this.#leadership.update(this.#caches.slicesOf(service));
+        if (leaderElect && service === API_SERVICE)
+          this.#leadership.update(this.#caches.slicesOf(service));
       },
     });
     this.#leadership = new Leadership(transport, nodeName, () => this.#queue.add("serve"));
@@ -95,7 +110,10 @@ export class Gateway implements Component {
 
   async start(): Promise<void> {
     const { ingressAddress, ingressHttpPort: http, ingressHttpsPort: https } = this.#settings;
-    this.#hostPorts = new HostPorts(this.#dataPath, await usableAddresses(ingressAddress), { http, https });
+    this.#hostPorts = new HostPorts(this.#dataPath, await usableAddresses(ingressAddress), {
+      http,
+      https,
+    });
     await this.#caches.start();
     await this.#serve().catch(() => this.#queue.add("serve"));
     this.#queue.start();
@@ -114,7 +132,10 @@ export class Gateway implements Component {
   async stop(): Promise<void> {
     await Promise.all([this.#queue.stop(), this.#caches.informers.stop(), this.#publisher.stop()]);
     await waitAtMost(this.#leadership.stop(), SHUTDOWN_GRACE);
-    await Promise.all([this.#servicePorts.close(SHUTDOWN_GRACE), this.#hostPorts?.close(SHUTDOWN_GRACE)]);
+    await Promise.all([
+      this.#servicePorts.close(SHUTDOWN_GRACE),
+      this.#hostPorts?.close(SHUTDOWN_GRACE),
+    ]);
     this.#dataPath.balancer.close();
   }
 
@@ -122,10 +143,18 @@ export class Gateway implements Component {
     const caches = this.#caches;
     if (caches.isLoading) return;
     try {
-      const { ingressIgnoreRestrictions: ignoreRestrictions, ingressClass: adoptedClasses } = this.#settings;
-      const next = buildPlan({ ...caches.snapshot(this.#publisher.serviceErrors), ignoreRestrictions, adoptedClasses });
-      // Open the host ports before publishing: users take an address in a status to mean that their URL works.
-      await this.#hostPorts!.update(next.frontends, caches.pods).finally(() => this.#serveServices(next));
+      const { ingressIgnoreRestrictions: ignoreRestrictions, ingressClass: adoptedClasses } =
+        this.#settings;
+      const next = buildPlan({
+        ...caches.snapshot(this.#publisher.serviceErrors),
+        ignoreRestrictions,
+        adoptedClasses,
+      });
+      // Open the host ports before publishing: users take an address in a status to mean that their
+      // URL works.
+      await this.#hostPorts!.update(next.frontends, caches.pods).finally(() =>
+        this.#serveServices(next),
+      );
       this.#notReadyReason = undefined;
     } catch (error) {
       this.#notReadyReason = (error as Error).message;
@@ -139,7 +168,10 @@ export class Gateway implements Component {
     await this.#servicePorts.update(
       next.frontends,
       boundPorts,
-      ({ service, port }) => this.#caches.endpointSlices.lister.get(service)?.ports?.find(({ name }) => name === portName(port))?.port,
+      ({ service, port }) =>
+        this.#caches.endpointSlices.lister
+          .get(service)
+          ?.ports?.find(({ name }) => name === portName(port))?.port,
     );
     this.#plan = next;
     this.#queue.add("publish");

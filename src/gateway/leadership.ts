@@ -1,5 +1,5 @@
-// Every control plane machine runs a gateway. All of them serve, but only one may be the endpoint of the Services and
-// write statuses.
+// Every control plane machine runs a gateway. All of them serve, but only one may be the endpoint
+// of the Services and write statuses.
 import type * as discovery from "../api/gen/discovery/v1.ts";
 import { LeaderElector } from "../client/leaderelection.ts";
 import type { ApiTransport } from "../client/transport.ts";
@@ -16,7 +16,10 @@ export class Leadership {
   #running: Promise<void> = Promise.resolve();
   #holdsLease = false;
 
-  /** @param identity stays the same over a restart, so that the gateway need not wait for its own Lease */
+  /**
+   * @param identity stays the same over a restart, so that the gateway need not wait for its own
+   *   Lease
+   */
   constructor(transport: ApiTransport, identity: string, onChange: () => void) {
     this.#transport = transport;
     this.#identity = identity;
@@ -28,7 +31,8 @@ export class Leadership {
   }
 
   /**
-   * Starts or stops leader election. Each gateway writes through its local API server, so with a single API server no Lease is needed.
+   * Starts or stops leader election. Each gateway writes through its local API server, so with a
+   * single API server no Lease is needed.
    * @param apiServers the EndpointSlices of the Service "kubernetes"
    */
   update(apiServers: readonly discovery.EndpointSlice[]): void {
@@ -53,7 +57,12 @@ export class Leadership {
       this.#onChange();
     };
     const callbacks = { onStartedLeading: () => set(true), onStoppedLeading: () => set(false) };
-    const elector = new LeaderElector(this.#transport, { ...lease, identity: this.#identity, log: logger("gateway"), ...callbacks });
+    const elector = new LeaderElector(this.#transport, {
+      ...lease,
+      identity: this.#identity,
+      log: logger("gateway"),
+      ...callbacks,
+    });
     while (!signal.aborted) await elector.run(signal);
   }
 }

@@ -24,15 +24,22 @@ export interface PublisherOptions {
 }
 
 const CONCURRENT_WRITES = 16;
-/** Milliseconds before an EndpointSlice is taken back from another gateway, such as one of a release without leader election. */
+/**
+ * Milliseconds before an EndpointSlice is taken back from another gateway, such as one of a release
+ * without leader election.
+ */
 const RECLAIM_DELAY = 5000;
 
-/** Ignores errors from writing a stale object: the informer delivers the newer one, which triggers a new plan. */
+/**
+ * Ignores errors from writing a stale object: the informer delivers the newer one, which triggers a
+ * new plan.
+ */
 function ignoreStale(error: unknown): void {
   if (!isConflict(error) && !isNotFound(error)) throw error;
 }
 
-const isOwn = (object: KubeObject) => object.metadata.labels?.[SERVICE_LABEL] !== undefined && isManagedByGateway(object);
+const isOwn = (object: KubeObject) =>
+  object.metadata.labels?.[SERVICE_LABEL] !== undefined && isManagedByGateway(object);
 
 export class Publisher {
   /** Why a Service could not be set up, by its key. */
@@ -40,7 +47,10 @@ export class Publisher {
   readonly #options: PublisherOptions;
   readonly #family: "IPv4" | "IPv6";
   readonly #events: EventRecorder;
-  /** The last apply of each object. It is repeated only if the live object or the desired state has changed. */
+  /**
+   * The last apply of each object. It is repeated only if the live object or the desired state has
+   * changed.
+   */
   readonly #applied = new Map<string, { desired: object; result: KubeObject; at: number }>();
   #warned = new Set<string>();
 
@@ -51,18 +61,29 @@ export class Publisher {
   }
 
   /**
-   * Writes all objects of the plan. A failed write does not block the remaining writes; the first error is thrown at the end.
+   * Writes all objects of the plan. A failed write does not block the remaining writes; the first
+   * error is thrown at the end.
    * @returns the milliseconds after which to publish again, if that is needed
    */
   async publish(plan: Plan): Promise<number | undefined> {
-    if (plan.frontendServices.some((frontendService) => this.#wasRecentlyTakenOver(keyOf(frontendService)))) return RECLAIM_DELAY;
+    if (
+      plan.frontendServices.some((frontendService) =>
+        this.#wasRecentlyTakenOver(keyOf(frontendService)),
+      )
+    )
+      return RECLAIM_DELAY;
     this.#warn(plan);
     const desired = new Set(plan.frontendServices.map(keyOf));
-    for (const key of this.serviceErrors.keys()) if (!desired.has(key)) this.serviceErrors.delete(key);
-    const stale = this.#options.services.list().filter((service) => isOwn(service) && !desired.has(keyOf(service)));
+    for (const key of this.serviceErrors.keys())
+      if (!desired.has(key)) this.serviceErrors.delete(key);
+    const stale = this.#options.services
+      .list()
+      .filter((service) => isOwn(service) && !desired.has(keyOf(service)));
     const changed = plan.statuses.filter(({ object, status }) => !deepEqual(object.status, status));
     const writes = [
-      ...plan.frontendServices.map((frontendService) => () => this.#applyFrontendService(frontendService)),
+      ...plan.frontendServices.map(
+        (frontendService) => () => this.#applyFrontendService(frontendService),
+      ),
       ...stale.map((service) => () => this.#remove(service)),
       ...changed.map((change) => () => this.#writeStatus(change)),
     ].values();
@@ -77,8 +98,13 @@ export class Publisher {
 
   #wasRecentlyTakenOver(key: string): boolean {
     const last = this.#applied.get(`${endpointSlices.kind} ${key}`);
-    const holder = this.#options.endpointSlices.get(key)?.endpoints?.[0]?.addresses[0] ?? this.#options.address;
-    return holder !== this.#options.address && last !== undefined && performance.now() - last.at < RECLAIM_DELAY;
+    const holder =
+      this.#options.endpointSlices.get(key)?.endpoints?.[0]?.addresses[0] ?? this.#options.address;
+    return (
+      holder !== this.#options.address &&
+      last !== undefined &&
+      performance.now() - last.at < RECLAIM_DELAY
+    );
   }
 
   stop(): Promise<void> {
@@ -89,14 +115,20 @@ export class Publisher {
     const warned = new Set<string>();
     for (const { collection, object, reason, message } of warnings) {
       const id = `${object.metadata.uid} ${message}`;
-      if (!this.#warned.has(id) && !warned.has(id)) this.#events.event(referenceTo(object, collection), "Warning", reason, message);
+      if (!this.#warned.has(id) && !warned.has(id))
+        this.#events.event(referenceTo(object, collection), "Warning", reason, message);
       warned.add(id);
     }
     this.#warned = warned;
   }
 
   async #writeStatus({ collection, object, status }: Plan["statuses"][number]): Promise<void> {
-    const updated = { apiVersion: `${collection.group}/${collection.version}`, kind: collection.kind, ...object, status };
+    const updated = {
+      apiVersion: `${collection.group}/${collection.version}`,
+      kind: collection.kind,
+      ...object,
+      status,
+    };
     await resource(this.#options.transport, collection, object.metadata.namespace)
       .updateStatus(updated, { fieldManager: FIELD_MANAGER })
       .catch(ignoreStale);
@@ -105,8 +137,16 @@ export class Publisher {
   async #applyFrontendService(frontendService: FrontendService): Promise<void> {
     const key = keyOf(frontendService);
     try {
-      const service = await this.#apply(services, this.#options.services.get(key), this.#service(frontendService));
-      await this.#apply(endpointSlices, this.#options.endpointSlices.get(key), this.#slice(frontendService, service));
+      const service = await this.#apply(
+        services,
+        this.#options.services.get(key),
+        this.#service(frontendService),
+      );
+      await this.#apply(
+        endpointSlices,
+        this.#options.endpointSlices.get(key),
+        this.#slice(frontendService, service),
+      );
       this.serviceErrors.delete(key);
     } catch (error) {
       this.serviceErrors.set(key, `Failed to set up Service ${key}: ${(error as Error).message}`);
@@ -114,7 +154,11 @@ export class Publisher {
     }
   }
 
-  #service({ metadata, ports, isInternal }: FrontendService): KubeObject & { spec: core.ServiceSpec } {
+  #service({
+    metadata,
+    ports,
+    isInternal,
+  }: FrontendService): KubeObject & { spec: core.ServiceSpec } {
     return {
       apiVersion: "v1",
       kind: "Service",
@@ -128,7 +172,10 @@ export class Publisher {
     };
   }
 
-  #slice(frontendService: FrontendService, { metadata: { namespace, name, uid } }: KubeObject): discovery.EndpointSlice {
+  #slice(
+    frontendService: FrontendService,
+    { metadata: { namespace, name, uid } }: KubeObject,
+  ): discovery.EndpointSlice {
     const { address, targetPortOf } = this.#options;
     return {
       apiVersion: "discovery.k8s.io/v1",
@@ -136,28 +183,51 @@ export class Publisher {
       metadata: {
         namespace: namespace!,
         name: name!,
-        labels: { [SERVICE_LABEL]: "true", [SERVICE_NAME_LABEL]: name!, "endpointslice.kubernetes.io/managed-by": FIELD_MANAGER },
-        ownerReferences: [{ apiVersion: "v1", kind: "Service", name: name!, uid: uid!, controller: true }],
+        labels: {
+          [SERVICE_LABEL]: "true",
+          [SERVICE_NAME_LABEL]: name!,
+          "endpointslice.kubernetes.io/managed-by": FIELD_MANAGER,
+        },
+        ownerReferences: [
+          { apiVersion: "v1", kind: "Service", name: name!, uid: uid!, controller: true },
+        ],
       },
       addressType: this.#family,
       endpoints: [{ addresses: [address], conditions: { ready: true } }],
       ports: frontendService.ports.flatMap((port) => {
         const target = targetPortOf(keyOf(frontendService), port);
-        return target === undefined ? [] : [{ name: portName(port), protocol: "TCP", port: target }];
+        return target === undefined
+          ? []
+          : [{ name: portName(port), protocol: "TCP", port: target }];
       }),
     };
   }
 
-  async #apply(collection: Collection, live: KubeObject | undefined, desired: KubeObject): Promise<KubeObject> {
+  async #apply(
+    collection: Collection,
+    live: KubeObject | undefined,
+    desired: KubeObject,
+  ): Promise<KubeObject> {
     const id = `${collection.kind} ${keyOf(desired)}`;
     const last = this.#applied.get(id);
-    if (live && last?.result.metadata.resourceVersion === live.metadata.resourceVersion && deepEqual(last?.desired, desired)) return live;
-    if (live && !isManagedByGateway(live)) throw new Error(`a ${collection.kind} of that name exists, and is not the controller's`);
+    if (
+      live &&
+      last?.result.metadata.resourceVersion === live.metadata.resourceVersion &&
+      deepEqual(last?.desired, desired)
+    )
+      return live;
+    if (live && !isManagedByGateway(live))
+      throw new Error(`a ${collection.kind} of that name exists, and is not the controller's`);
     const { namespace, name } = desired.metadata;
-    const result = await resource(this.#options.transport, collection, namespace).patch(name!, "apply", desired, {
-      fieldManager: FIELD_MANAGER,
-      force: true,
-    });
+    const result = await resource(this.#options.transport, collection, namespace).patch(
+      name!,
+      "apply",
+      desired,
+      {
+        fieldManager: FIELD_MANAGER,
+        force: true,
+      },
+    );
     this.#applied.set(id, { desired, result, at: performance.now() });
     return result;
   }
@@ -165,7 +235,8 @@ export class Publisher {
   /** Deletes a Service. The garbage collector deletes its EndpointSlice. */
   async #remove(service: KubeObject): Promise<void> {
     const { namespace, name, uid } = service.metadata;
-    for (const { kind } of [services, endpointSlices]) this.#applied.delete(`${kind} ${keyOf(service)}`);
+    for (const { kind } of [services, endpointSlices])
+      this.#applied.delete(`${kind} ${keyOf(service)}`);
     await resource(this.#options.transport, services, namespace)
       .delete(name!, { preconditions: { uid: uid! } })
       .catch(ignoreStale);

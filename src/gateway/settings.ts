@@ -4,7 +4,10 @@ import type { Settings } from "../api/options/settings.ts";
 import { parseAddress, parseNetwork } from "../api/rules/ip.ts";
 
 /** A list whose items `check` accepts. */
-function withItemValidation(option: Option<readonly string[]>, check: (item: string) => unknown): Option<readonly string[]> {
+function withItemValidation(
+  option: Option<readonly string[]>,
+  check: (item: string) => unknown,
+): Option<readonly string[]> {
   return {
     ...option,
     parse(text) {
@@ -20,7 +23,8 @@ function checkAddress(text: string): void {
 }
 
 function checkClassName(text: string): void {
-  if (!/^[a-z\d]([a-z\d.-]{0,251}[a-z\d])?$/.test(text)) throw new Error(`${JSON.stringify(text)} is not the name of an IngressClass`);
+  if (!/^[a-z\d]([a-z\d.-]{0,251}[a-z\d])?$/.test(text))
+    throw new Error(`${JSON.stringify(text)} is not the name of an IngressClass`);
 }
 
 /** This differs from ingress-nginx's 10254, which a hostNetwork pod may need. */
@@ -29,11 +33,19 @@ export const METRICS_PORT = 10290;
 export const gatewayOptions = {
   gatewayApi: bool(false, "install the Gateway API CRDs, unless the cluster has them already"),
   ingressClass: withItemValidation(
-    list("NAME", [], "other Ingress classes to serve, such as nginx, until a controller installs an IngressClass of that name"),
+    list(
+      "NAME",
+      [],
+      "other Ingress classes to serve, such as nginx, until a controller installs an IngressClass of that name",
+    ),
     checkClassName,
   ),
   ingressAddress: withItemValidation(
-    list("IP", ["127.0.0.1", "::1"], "addresses of this machine on which to serve Ingresses and Gateways; 0.0.0.0 for all"),
+    list(
+      "IP",
+      ["127.0.0.1", "::1"],
+      "addresses of this machine on which to serve Ingresses and Gateways; 0.0.0.0 for all",
+    ),
     checkAddress,
   ),
   ingressHttpPort: integer(
@@ -49,12 +61,20 @@ export const gatewayOptions = {
     [0, 65535],
   ),
   ingressAccessLog: bool(false, "log every request to an Ingress or Gateway"),
-  ingressIgnoreRestrictions: bool(false, "serve routes to everyone, even if their annotations ask for authentication or an allow list"),
+  ingressIgnoreRestrictions: bool(
+    false,
+    "serve routes to everyone, even if their annotations ask for authentication or an allow list",
+  ),
   ingressTrustedProxies: withItemValidation(
     list("CIDR", [], "clients whose X-Forwarded-* headers are passed on instead of replaced"),
     parseNetwork,
   ),
-  ingressMaxHeaderBytes: integer("BYTES", 65_536, "maximum size of the header of a request to an Ingress or Gateway", [1024, 1_048_576]),
+  ingressMaxHeaderBytes: integer(
+    "BYTES",
+    65_536,
+    "maximum size of the header of a request to an Ingress or Gateway",
+    [1024, 1_048_576],
+  ),
   ingressClientTimeout: integer(
     "SECONDS",
     60,

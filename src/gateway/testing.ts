@@ -26,16 +26,29 @@ let created = 0;
  */
 export function metadata(key: string): KubeObject["metadata"] {
   const [name, namespace = "default"] = key.split("/").reverse();
-  return { namespace, name, uid: `uid-${++created}`, generation: 1, creationTimestamp: new Date(created * 1000).toISOString() };
+  return {
+    namespace,
+    name,
+    uid: `uid-${++created}`,
+    generation: 1,
+    creationTimestamp: new Date(created * 1000).toISOString(),
+  };
 }
 
-export const service = (key: string, port: Partial<core.ServicePort> = {}, spec: core.ServiceSpec = {}): core.Service => ({
+export const service = (
+  key: string,
+  port: Partial<core.ServicePort> = {},
+  spec: core.ServiceSpec = {},
+): core.Service => ({
   metadata: metadata(key),
   spec: { ports: [{ name: "http", port: 80, ...port }], ...spec },
 });
 
 /** One endpoint on this machine. */
-export const slice = (port: number, conditions: discovery.EndpointConditions = { ready: true }): discovery.EndpointSlice => ({
+export const slice = (
+  port: number,
+  conditions: discovery.EndpointConditions = { ready: true },
+): discovery.EndpointSlice => ({
   metadata: {},
   addressType: "IPv4",
   ports: [{ name: "http", port }],
@@ -55,40 +68,77 @@ export const tlsSecret = (key: string, pair: KeyPair): core.Secret => ({
   data: { "tls.crt": btoa(pair.cert), "tls.key": btoa(pair.key) },
 });
 
-export const backend = (name: string): networking.IngressBackend => ({ service: { name, port: { number: 80 } } });
+export const backend = (name: string): networking.IngressBackend => ({
+  service: { name, port: { number: 80 } },
+});
 
 /** @param rules "HOST PATHTYPE PATH SERVICE", where "-" is every host */
-export function ingress(key: string, rules: readonly string[], spec: networking.IngressSpec = {}): networking.Ingress {
+export function ingress(
+  key: string,
+  rules: readonly string[],
+  spec: networking.IngressSpec = {},
+): networking.Ingress {
   const parsed = rules.map((rule) => {
     const [host, pathType, path, name] = rule.split(" ") as [string, string, string, string];
-    return { ...(host !== "-" && { host }), http: { paths: [{ pathType, path, backend: backend(name) }] } } as networking.IngressRule;
+    return {
+      ...(host !== "-" && { host }),
+      http: { paths: [{ pathType, path, backend: backend(name) }] },
+    } as networking.IngressRule;
   });
   return { metadata: metadata(key), spec: { rules: parsed, ...spec } };
 }
 
-export const gateway = (key: string, listeners: readonly Partial<ListenerSpec>[] = [{}], spec: Partial<Gateway["spec"]> = {}): Gateway => ({
+export const gateway = (
+  key: string,
+  listeners: readonly Partial<ListenerSpec>[] = [{}],
+  spec: Partial<Gateway["spec"]> = {},
+): Gateway => ({
   metadata: metadata(key),
   spec: {
     gatewayClassName: "kubun",
-    listeners: listeners.map((given, i) => ({ name: `l${i}`, port: 80, protocol: "HTTP", ...given })),
+    listeners: listeners.map((given, i) => ({
+      name: `l${i}`,
+      port: 80,
+      protocol: "HTTP",
+      ...given,
+    })),
     ...spec,
   },
 });
 
-export const parent = (name: string, more: Partial<ParentRef> = {}): ParentRef => ({ group: GROUP, kind: "Gateway", name, ...more });
+export const parent = (name: string, more: Partial<ParentRef> = {}): ParentRef => ({
+  group: GROUP,
+  kind: "Gateway",
+  name,
+  ...more,
+});
 
-export const backendRef = (name: string, more: object = {}) => ({ group: "", kind: "Service", name, port: 80, weight: 1, ...more });
+export const backendRef = (name: string, more: object = {}) => ({
+  group: "",
+  kind: "Service",
+  name,
+  port: 80,
+  weight: 1,
+  ...more,
+});
 
 /** Builds a route that is attached to the Gateway "gw", unless `spec` sets `parentRefs`. */
-export const route = <M = HttpMatch & GrpcMatch>(key: string, rules: RouteRule<M>[], spec: Route<M>["spec"] = {}): Route<M> => ({
+export const route = <M = HttpMatch & GrpcMatch>(
+  key: string,
+  rules: RouteRule<M>[],
+  spec: Route<M>["spec"] = {},
+): Route<M> => ({
   metadata: metadata(key),
   spec: { parentRefs: [parent("gw")], rules, ...spec },
 });
 
 type Listed = "services" | "secrets" | "endpointSlices";
-export type Objects = Partial<Omit<Snapshot, Listed>> & { [K in Listed]?: NonNullable<ReturnType<Snapshot[K]["get"]>>[] };
+export type Objects = Partial<Omit<Snapshot, Listed>> & {
+  [K in Listed]?: NonNullable<ReturnType<Snapshot[K]["get"]>>[];
+};
 
-const byKey = <T extends KubeObject>(objects: readonly T[] = []) => new Map(objects.map((object) => [keyOf(object), object]));
+const byKey = <T extends KubeObject>(objects: readonly T[] = []) =>
+  new Map(objects.map((object) => [keyOf(object), object]));
 
 export const snapshot = (objects: Objects): Snapshot => ({
   now: "2026-01-01T00:00:00Z",

@@ -33,9 +33,18 @@ test("durations, sizes and sets have the types of a KubeletConfiguration", () =>
 
 test("settings without a KubeletConfiguration field are omitted, and durations are strings", () => {
   const found = configuration({ nodeIP: "10.0.0.1", nodeLabels: { a: "b" } });
-  for (const name of ["transport", "rootDir", "nodeIP", "nodeLabels", "memorySwapBehavior", "reservedSystemCPUs"])
+  for (const name of [
+    "transport",
+    "rootDir",
+    "nodeIP",
+    "nodeLabels",
+    "memorySwapBehavior",
+    "reservedSystemCPUs",
+  ])
     expect(found).not.toHaveProperty(name);
-  const durations = Object.entries(kubeletOptions).filter(([, option]) => option.placeholder === "DURATION");
+  const durations = Object.entries(kubeletOptions).filter(
+    ([, option]) => option.placeholder === "DURATION",
+  );
   expect(durations.length).toBeGreaterThan(3);
   const { webhook } = found.authorization as { webhook: Record<string, unknown> };
   const nested = {

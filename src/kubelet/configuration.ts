@@ -9,15 +9,20 @@ import type { NumaAmounts } from "./topology/machine.ts";
 
 const duration = (ms: number): string => formatDuration(ms * 1e6);
 
-function memoryReservations(amounts: NumaAmounts): { numaNode: number; limits: Record<string, string> }[] {
+function memoryReservations(
+  amounts: NumaAmounts,
+): { numaNode: number; limits: Record<string, string> }[] {
   const limits = new Map<string, Record<string, string>>();
   for (const [resource, byNode] of Object.entries(amounts))
-    for (const [node, bytes] of Object.entries(byNode)) limits.set(node, { ...limits.get(node), [resource]: fromValue(bytes, "BinarySI") });
+    for (const [node, bytes] of Object.entries(byNode))
+      limits.set(node, { ...limits.get(node), [resource]: fromValue(bytes, "BinarySI") });
   return Array.from(limits, ([node, limits]) => ({ numaNode: Number(node), limits }));
 }
 
 const isEmpty = (value: unknown): boolean =>
-  value === undefined || value === "" || (typeof value === "object" && Object.keys(value!).length === 0);
+  value === undefined ||
+  value === "" ||
+  (typeof value === "object" && Object.keys(value!).length === 0);
 
 /** Fields that are empty are left out, as are those that have no counterpart in this kubelet. */
 export function kubeletConfiguration(
@@ -25,9 +30,17 @@ export function kubeletConfiguration(
   { cgroupDriver, podLogsDir }: Pick<NodeConfig, "cgroupDriver" | "podLogsDir">,
   serving: HostPort,
 ): Record<string, unknown> {
-  const settings = Object.fromEntries(Object.entries(given).filter(([name]) => name in kubeletOptions)) as KubeletSettings;
+  const settings = Object.fromEntries(
+    Object.entries(given).filter(([name]) => name in kubeletOptions),
+  ) as KubeletSettings;
   // Upstream has these settings only as command-line flags, not as KubeletConfiguration fields.
-  const { nodeIP: _ip, nodeLabels: _labels, rootDir: _root, registerSchedulable: _schedulable, ...rest } = settings;
+  const {
+    nodeIP: _ip,
+    nodeLabels: _labels,
+    rootDir: _root,
+    registerSchedulable: _schedulable,
+    ...rest
+  } = settings;
   const {
     memorySwapBehavior,
     anonymousAuth: _anonymous,
@@ -48,21 +61,36 @@ export function kubeletConfiguration(
     cgroupsPerQOS: true,
     cpuCFSQuota: true,
     cpuCFSQuotaPeriod: duration(fields.cpuCFSQuotaPeriod),
-    authentication: { x509: {}, webhook: { enabled: authenticationTokenWebhook, cacheTTL: "0s" }, anonymous: { enabled: false } },
-    authorization: { mode: "Webhook", webhook: { cacheAuthorizedTTL: duration(allowedTtl), cacheUnauthorizedTTL: duration(deniedTtl) } },
+    authentication: {
+      x509: {},
+      webhook: { enabled: authenticationTokenWebhook, cacheTTL: "0s" },
+      anonymous: { enabled: false },
+    },
+    authorization: {
+      mode: "Webhook",
+      webhook: {
+        cacheAuthorizedTTL: duration(allowedTtl),
+        cacheUnauthorizedTTL: duration(deniedTtl),
+      },
+    },
     runtimeRequestTimeout: duration(RUNTIME_REQUEST_TIMEOUT),
     cpuManagerReconcilePeriod: duration(fields.cpuManagerReconcilePeriod),
     evictionPressureTransitionPeriod: duration(fields.evictionPressureTransitionPeriod),
     imageMinimumGCAge: duration(fields.imageMinimumGCAge),
     shutdownGracePeriod: duration(fields.shutdownGracePeriod),
     shutdownGracePeriodCriticalPods: duration(fields.shutdownGracePeriodCriticalPods),
-    shutdownGracePeriodByPodPriority: fields.shutdownGracePeriodByPodPriority.map(({ priority, seconds }) => ({
-      priority,
-      shutdownGracePeriodSeconds: seconds,
-    })),
+    shutdownGracePeriodByPodPriority: fields.shutdownGracePeriodByPodPriority.map(
+      ({ priority, seconds }) => ({
+        priority,
+        shutdownGracePeriodSeconds: seconds,
+      }),
+    ),
     containerLogMaxSize: fromValue(fields.containerLogMaxSize, "BinarySI"),
-    cpuManagerPolicyOptions: Object.fromEntries(Object.entries(fields.cpuManagerPolicyOptions).map(([name, on]) => [name, String(on)])),
-    enforceNodeAllocatable: fields.enforceNodeAllocatable.length > 0 ? fields.enforceNodeAllocatable : ["none"],
+    cpuManagerPolicyOptions: Object.fromEntries(
+      Object.entries(fields.cpuManagerPolicyOptions).map(([name, on]) => [name, String(on)]),
+    ),
+    enforceNodeAllocatable:
+      fields.enforceNodeAllocatable.length > 0 ? fields.enforceNodeAllocatable : ["none"],
     memorySwap: { swapBehavior: memorySwapBehavior },
     reservedMemory: memoryReservations(fields.reservedMemory),
     reservedSystemCPUs: fields.reservedSystemCPUs.join(),

@@ -7,7 +7,11 @@ import { FeatureGates } from "../api/features/gates.ts";
 import { logger } from "../platform/log.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { makePod } from "../pod/testing.ts";
-import { DeviceHealthSchema, DRAResourceHealth, HealthStatus } from "../rpc/gen/kubelet/dra_health_pb.ts";
+import {
+  DeviceHealthSchema,
+  DRAResourceHealth,
+  HealthStatus,
+} from "../rpc/gen/kubelet/dra_health_pb.ts";
 import { DRAResourceHealth as OlderHealth } from "../rpc/gen/kubelet/dra_health_v1alpha1_pb.ts";
 import { createRpcServer, service } from "../rpc/server.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
@@ -16,13 +20,19 @@ import { DeviceDrivers } from "./claims/drivers.ts";
 import { DriverHealth } from "./claims/health.ts";
 import { deviceHealth, type HealthSources } from "./device-health.ts";
 
-const overheated = { device: { poolName: "pool", deviceName: "gpu0" }, health: HealthStatus.UNHEALTHY, message: "too hot" };
+const overheated = {
+  device: { poolName: "pool", deviceName: "gpu0" },
+  health: HealthStatus.UNHEALTHY,
+  message: "too hot",
+};
 
 test.each([DRAResourceHealth, OlderHealth].map((s) => [s.typeName, s] as const))(
   "the kubelet follows a driver's %s, and forgets its reports when the stream ends",
   async (name, definition) => {
     await using cleanUp = new AsyncDisposableStack();
-    const dir = cleanUp.adopt(mkdtempSync(join(tmpdir(), "kubun-health-")), (path) => rmSync(path, { recursive: true }));
+    const dir = cleanUp.adopt(mkdtempSync(join(tmpdir(), "kubun-health-")), (path) =>
+      rmSync(path, { recursive: true }),
+    );
     const ended = Promise.withResolvers<void>();
     const health = service(definition as typeof DRAResourceHealth, {
       async *nodeWatchResources() {
@@ -31,7 +41,10 @@ test.each([DRAResourceHealth, OlderHealth].map((s) => [s.typeName, s] as const))
       },
     });
     const endpoint = join(dir, "dra.sock");
-    cleanUp.adopt(await createRpcServer({ services: [health] }).listen({ unix: endpoint }), (listener) => listener.close());
+    cleanUp.adopt(
+      await createRpcServer({ services: [health] }).listen({ unix: endpoint }),
+      (listener) => listener.close(),
+    );
     let changes = 0;
     const drivers = new DeviceDrivers({
       transport: new MemoryApi(),
@@ -43,7 +56,10 @@ test.each([DRAResourceHealth, OlderHealth].map((s) => [s.typeName, s] as const))
     cleanUp.defer(() => drivers.stop());
     await drivers.register({ name: "gpu.example.com", endpoint, versions: ["v1.DRAPlugin", name] });
     await until("the report", () => changes === 1);
-    expect(drivers.healthOf("gpu.example.com", "pool", "gpu0")).toMatchObject({ health: "Unhealthy", message: "too hot" });
+    expect(drivers.healthOf("gpu.example.com", "pool", "gpu0")).toMatchObject({
+      health: "Unhealthy",
+      message: "too hot",
+    });
     ended.resolve();
     await until("the end", () => changes === 2);
     expect(drivers.healthOf("gpu.example.com", "pool", "gpu0").health).toBe("Unknown");
@@ -53,7 +69,13 @@ test.each([DRAResourceHealth, OlderHealth].map((s) => [s.typeName, s] as const))
 test("a report that is not repeated times out, and its message is cut to the API's limit", async () => {
   const clock = new SimulatedClock(0);
   const health = new DriverHealth(() => {}, clock);
-  health.report([create(DeviceHealthSchema, { ...overheated, message: "ü".repeat(600), healthCheckTimeoutSeconds: 60n })]);
+  health.report([
+    create(DeviceHealthSchema, {
+      ...overheated,
+      message: "ü".repeat(600),
+      healthCheckTimeoutSeconds: 60n,
+    }),
+  ]);
   await clock.advance(59_000);
   expect(health.get("pool", "gpu0")?.message).toBe(`${"ü".repeat(510)}...`);
   await clock.advance(1000);
@@ -68,16 +90,33 @@ test("a container's status lists the devices of its plugins and of its requests,
     RequestNames: [request],
     CDIDeviceIDs: null,
   });
-  const DriverState = { "gpu.example.com": { Devices: [device("gpu0", "big/first"), device("gpu1", "small")] } };
+  const DriverState = {
+    "gpu.example.com": { Devices: [device("gpu0", "big/first"), device("gpu1", "small")] },
+  };
   const sources: Omit<HealthSources, "gates"> = {
-    devices: { allocatedTo: () => [{ resource: "example.com/fpga", id: "f1", node: undefined }], isHealthy: () => false },
-    claims: { preparedFor: () => [{ ClaimUID: "c", ClaimName: "c", Namespace: "ns", PodUIDs: {}, DriverState }] },
+    devices: {
+      allocatedTo: () => [{ resource: "example.com/fpga", id: "f1", node: undefined }],
+      isHealthy: () => false,
+    },
+    claims: {
+      preparedFor: () => [
+        { ClaimUID: "c", ClaimName: "c", Namespace: "ns", PodUIDs: {}, DriverState },
+      ],
+    },
     drivers: { healthOf: () => ({ health: "Healthy", message: "fine" }) },
   };
-  const container = { name: "a", resources: { limits: { "example.com/fpga": "1" }, claims: [{ name: "gpus", request: "big" }] } };
-  expect(deviceHealth(makePod(), container, { ...sources, gates: new FeatureGates({}, "1.36") })).toEqual([
+  const container = {
+    name: "a",
+    resources: { limits: { "example.com/fpga": "1" }, claims: [{ name: "gpus", request: "big" }] },
+  };
+  expect(
+    deviceHealth(makePod(), container, { ...sources, gates: new FeatureGates({}, "1.36") }),
+  ).toEqual([
     { name: "example.com/fpga", resources: [{ resourceID: "f1", health: "Unhealthy" }] },
-    { name: "claim:gpus/big", resources: [{ resourceID: "gpu.example.com/pool/gpu0", health: "Healthy", message: "fine" }] },
+    {
+      name: "claim:gpus/big",
+      resources: [{ resourceID: "gpu.example.com/pool/gpu0", health: "Healthy", message: "fine" }],
+    },
   ]);
   expect(deviceHealth(makePod(), container, { ...sources, gates: new FeatureGates() })).toEqual([]);
 });

@@ -13,16 +13,28 @@ export interface HealthSources {
   drivers: Pick<DeviceDrivers, "healthOf">;
 }
 
-const usesPlugins = ({ resources }: coreV1.Container) => Object.keys(resources?.limits ?? {}).some((name) => !isNativeResource(name));
+const usesPlugins = ({ resources }: coreV1.Container) =>
+  Object.keys(resources?.limits ?? {}).some((name) => !isNativeResource(name));
 
-export const usesDevices = ({ spec }: coreV1.Pod): boolean => Boolean(spec.resourceClaims?.length) || spec.containers.some(usesPlugins);
+export const usesDevices = ({ spec }: coreV1.Pod): boolean =>
+  Boolean(spec.resourceClaims?.length) || spec.containers.some(usesPlugins);
 
-function pluginDeviceHealth(pod: coreV1.Pod, container: coreV1.Container, { devices }: HealthSources): coreV1.ResourceStatus[] {
+function pluginDeviceHealth(
+  pod: coreV1.Pod,
+  container: coreV1.Container,
+  { devices }: HealthSources,
+): coreV1.ResourceStatus[] {
   if (!usesPlugins(container)) return [];
-  const byResource = Map.groupBy(devices.allocatedTo(pod.metadata.uid!, container.name), ({ resource }) => resource);
+  const byResource = Map.groupBy(
+    devices.allocatedTo(pod.metadata.uid!, container.name),
+    ({ resource }) => resource,
+  );
   return Array.from(byResource, ([name, allocated]) => ({
     name,
-    resources: allocated.map(({ id }) => ({ resourceID: id, health: devices.isHealthy(name, id) ? "Healthy" : "Unhealthy" })),
+    resources: allocated.map(({ id }) => ({
+      resourceID: id,
+      health: devices.isHealthy(name, id) ? "Healthy" : "Unhealthy",
+    })),
   }));
 }
 
@@ -33,21 +45,47 @@ function claimDeviceHealth(
 ): coreV1.ResourceStatus[] {
   const { name, request } = claim;
   const resources = new Map<string, coreV1.ResourceHealth>();
-  for (const { DriverState } of claims.preparedFor(pod, { name: "", resources: { claims: [claim] } }))
+  for (const { DriverState } of claims.preparedFor(pod, {
+    name: "",
+    resources: { claims: [claim] },
+  }))
     for (const [driver, { Devices: devices }] of Object.entries(DriverState))
-      for (const { PoolName: pool, DeviceName: device, RequestNames: requests, CDIDeviceIDs: ids } of devices ?? []) {
-        if (request && requests?.length && !requests.some((r) => r.split("/")[0] === request)) continue;
+      for (const {
+        PoolName: pool,
+        DeviceName: device,
+        RequestNames: requests,
+        CDIDeviceIDs: ids,
+      } of devices ?? []) {
+        if (request && requests?.length && !requests.some((r) => r.split("/")[0] === request))
+          continue;
         const resourceID = ids?.[0] ?? `${driver}/${pool}/${device}`;
         const { health, message } = drivers.healthOf(driver, pool, device);
-        resources.set(resourceID, { resourceID, health, ...(message && gates.enabled("ResourceHealthStatusMessage") ? { message } : {}) });
+        resources.set(resourceID, {
+          resourceID,
+          health,
+          ...(message && gates.enabled("ResourceHealthStatusMessage") ? { message } : {}),
+        });
       }
-  return resources.size === 0 ? [] : [{ name: request ? `claim:${name}/${request}` : `claim:${name}`, resources: [...resources.values()] }];
+  return resources.size === 0
+    ? []
+    : [
+        {
+          name: request ? `claim:${name}/${request}` : `claim:${name}`,
+          resources: [...resources.values()],
+        },
+      ];
 }
 
-export function deviceHealth(pod: coreV1.Pod, container: coreV1.Container, sources: HealthSources): coreV1.ResourceStatus[] {
+export function deviceHealth(
+  pod: coreV1.Pod,
+  container: coreV1.Container,
+  sources: HealthSources,
+): coreV1.ResourceStatus[] {
   if (!sources.gates.enabled("ResourceHealthStatus")) return [];
   return [
     ...pluginDeviceHealth(pod, container, sources),
-    ...(container.resources?.claims ?? []).flatMap((claim) => claimDeviceHealth(pod, claim, sources)),
+    ...(container.resources?.claims ?? []).flatMap((claim) =>
+      claimDeviceHealth(pod, claim, sources),
+    ),
   ];
 }

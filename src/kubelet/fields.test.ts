@@ -22,7 +22,8 @@ const elsewhere: Record<string, string> = {
   "SecurityContext.windowsOptions": "refused by the apiserver on Linux",
   "PodSecurityContext.seLinuxChangePolicy": "there is no SELinux here",
   "SELinuxOptions.role": "there is no SELinux here",
-  "PodResourceClaim.resourceClaimTemplateName": "a controller makes the claim, whose name is in the pod's status",
+  "PodResourceClaim.resourceClaimTemplateName":
+    "a controller makes the claim, whose name is in the pod's status",
   "EphemeralVolumeSource.volumeClaimTemplate": "a controller makes the claim",
   "EphemeralContainerCommon.volumeDevices": "the apiserver refuses it",
   LabelSelector: "a rule of api/rules",
@@ -30,7 +31,9 @@ const elsewhere: Record<string, string> = {
   "PodSpec.evictionResponders": "for the EvictionRequest API",
   ...Object.fromEntries(
     [
-      ...["Secret", "DownwardAPI", "ConfigMap", "Projected"].map((type) => `${type}VolumeSource.defaultUser`),
+      ...["Secret", "DownwardAPI", "ConfigMap", "Projected"].map(
+        (type) => `${type}VolumeSource.defaultUser`,
+      ),
       "VolumeMount.bindMountOptions",
       "SeccompProfile.oci",
       "SecurityContext.cgroupOptions",
@@ -41,11 +44,15 @@ const elsewhere: Record<string, string> = {
   IntOrString: "no message in JSON",
 };
 
-const rules = ["pods", "qos", "resources", "host-ports", "node-affinity", "restarts", "taints"].map((name) => `api/rules/${name}.ts`);
+const rules = ["pods", "qos", "resources", "host-ports", "node-affinity", "restarts", "taints"].map(
+  (name) => `api/rules/${name}.ts`,
+);
 
 function sources(): string {
   const src = join(import.meta.dirname, "..");
-  const own = [...new Bun.Glob("{kubelet,pod}/**/*.ts").scanSync(src)].filter((f) => !/\.test\.ts$|\/testing[./]/.test(f));
+  const own = [...new Bun.Glob("{kubelet,pod}/**/*.ts").scanSync(src)].filter(
+    (f) => !/\.test\.ts$|\/testing[./]/.test(f),
+  );
   return [...own, ...rules].map((file) => readFileSync(join(src, file), "utf8")).join("\n");
 }
 

@@ -1,4 +1,5 @@
-// The kubelet runs its node's pods through the CRI, and reports pod and node status to the API server.
+// The kubelet runs its node's pods through the CRI, and reports pod and node status to the API
+// server.
 
 import { join } from "node:path";
 import { enableNativeHistograms } from "../api/features/component-metrics.ts";
@@ -99,27 +100,53 @@ export class Kubelet implements Component {
 
   constructor(options: KubeletOptions) {
     const transport = this.#requests.wrap(options.transport);
-    this.#options = { ...options, ...withDefaults(kubeletOptions, options), transport, rootDir: realPath(options.rootDir) };
+    this.#options = {
+      ...options,
+      ...withDefaults(kubeletOptions, options),
+      transport,
+      rootDir: realPath(options.rootDir),
+    };
     this.#clock = options.clock ?? realClock;
-    this.#nativeHistograms = enableNativeHistograms(gatesOf(this.#options), { histograms }, this.#requests);
+    this.#nativeHistograms = enableNativeHistograms(
+      gatesOf(this.#options),
+      { histograms },
+      this.#requests,
+    );
     this.#machine = readMachineInfo(options.kubernetesVersion);
     if (this.#options.failSwapOn && this.#machine.info.swap)
-      throw new UsageError("running with swap on is not supported, please disable swap! or set --fail-swap-on flag to false");
+      throw new UsageError(
+        "running with swap on is not supported, please disable swap! or set --fail-swap-on flag to false",
+      );
     if (this.#options.memorySwapBehavior === "LimitedSwap" && cgroups().version === 1)
-      this.#log.warn("LimitedSwap requires cgroup v2; containers get no swap beyond their memory limit");
-    if ((this.#options.cpuManagerPolicy === "static" || this.#options.memoryManagerPolicy === "Static") && !hasController("cpuset"))
-      throw new UsageError("the static CPU and memory manager policies need the cpuset cgroup controller, which this machine lacks");
+      this.#log.warn(
+        "LimitedSwap requires cgroup v2; containers get no swap beyond their memory limit",
+      );
+    if (
+      (this.#options.cpuManagerPolicy === "static" ||
+        this.#options.memoryManagerPolicy === "Static") &&
+      !hasController("cpuset")
+    )
+      throw new UsageError(
+        "the static CPU and memory manager policies need the cpuset cgroup controller, which this machine lacks",
+      );
     if (this.#options.podPidsLimit > 0 && !hasController("pids"))
       this.#log.warn("--pod-max-pids is not enforced: this machine has no pids cgroup controller");
-    if (Object.keys(this.#options.defaultPodSysctls).length > 0 && !gatesOf(this.#options).enabled("DefaultPodSysctls"))
-      this.#log.warn("--default-pod-sysctls is ignored: it needs Kubernetes 1.38, or the feature gate DefaultPodSysctls in 1.37");
+    if (
+      Object.keys(this.#options.defaultPodSysctls).length > 0 &&
+      !gatesOf(this.#options).enabled("DefaultPodSysctls")
+    )
+      this.#log.warn(
+        "--default-pod-sysctls is ignored: it needs Kubernetes 1.38, or the feature gate DefaultPodSysctls in 1.37",
+      );
     this.#thresholds = thresholdsOf(this.#options);
     this.#shutdownGroups = shutdownGroups(this.#options);
     this.#drivers = new CsiDrivers(transport, options.nodeName, this.#clock);
     this.#deviceDrivers = new DeviceDrivers({
       transport,
       nodeName: options.nodeName,
-      onHealthChange: gatesOf(this.#options).enabled("ResourceHealthStatus") ? () => this.#deviceHealthChanged() : undefined,
+      onHealthChange: gatesOf(this.#options).enabled("ResourceHealthStatus")
+        ? () => this.#deviceHealthChanged()
+        : undefined,
       log: this.#log,
       clock: this.#clock,
     });
@@ -149,20 +176,32 @@ export class Kubelet implements Component {
     const o = this.#options;
     const gates = gatesOf(o);
     const sysctls = new SysctlAllowlist(o.allowedUnsafeSysctls, gates);
-    // Keep these directories private: the kubelet's root may be world-readable, and pods control the permissions of the volumes inside.
+    // Keep these directories private: the kubelet's root may be world-readable, and pods control
+    // the permissions of the volumes inside.
     for (const name of ["pods", "plugins"]) makePrivateDirectory(join(o.rootDir, name));
-    const events = new EventRecorder(o.transport, { component: "kubelet", host: o.nodeName, log: this.#log });
+    const events = new EventRecorder(o.transport, {
+      component: "kubelet",
+      host: o.nodeName,
+      log: this.#log,
+    });
     this.#events = events;
     const [cri, version] = await this.#connect();
     this.#cri = cri;
     const hostIPs = o.nodeIP?.split(",").map((ip) => ip.trim()) ?? [defaultIP()];
 
-    const informer = new Informer<coreV1.Pod>(o.transport, pods, { fieldSelector: `spec.nodeName=${o.nodeName}`, log: this.#log });
+    const informer = new Informer<coreV1.Pod>(o.transport, pods, {
+      fieldSelector: `spec.nodeName=${o.nodeName}`,
+      log: this.#log,
+    });
     const serviceInformer = new Informer<coreV1.Service>(o.transport, services, { log: this.#log });
     this.#podInformer = informer;
     this.#services = serviceInformer;
 
-    const objects = new ObjectCache(o.transport, (uid) => this.#pods?.objectChanged(uid), this.#clock);
+    const objects = new ObjectCache(
+      o.transport,
+      (uid) => this.#pods?.objectChanged(uid),
+      this.#clock,
+    );
     this.#objects = objects;
     const paths = o.paths ?? new NodePaths();
     const links = new ContainerLogLinks(logDirectories(o).containerLogsDir, paths, this.#log);
@@ -173,15 +212,21 @@ export class Kubelet implements Component {
       clock: this.#clock,
       onPodChanged: (uid) => this.#pods?.runtimeChanged(uid),
       // An external runtime may have pods of other kubelets.
-      onPodObserved: (pod) => (pod.owner === undefined || pod.owner === o.rootDir) && links.update(pod),
+      onPodObserved: (pod) =>
+        (pod.owner === undefined || pod.owner === o.rootDir) && links.update(pod),
       onRuntimeError: (text) => this.#setRuntimeError(text),
     });
     this.#pleg = pleg;
     const reserved = reservations([o.systemReserved, o.kubeReserved], o.reservedSystemCPUs);
-    const nodeCapacity = capacity({ machine: this.#machine, storage: fileSystemCapacity(o.rootDir).total, maxPods: o.maxPods });
+    const nodeCapacity = capacity({
+      machine: this.#machine,
+      storage: fileSystemCapacity(o.rootDir).total,
+      maxPods: o.maxPods,
+    });
     const memoryForPods = toBytes(unreservedCapacity(nodeCapacity, reserved).memory!);
     const isEnforced = o.enforceNodeAllocatable.length > 0;
-    const memoryLimit = isEnforced && memoryForPods < toBytes(nodeCapacity.memory!) ? memoryForPods : undefined;
+    const memoryLimit =
+      isEnforced && memoryForPods < toBytes(nodeCapacity.memory!) ? memoryForPods : undefined;
     const nodeAllocatable = allocatable(nodeCapacity, reserved, this.#thresholds);
     const context = podContext(o, {
       machine: this.#machine,
@@ -202,10 +247,18 @@ export class Kubelet implements Component {
       serviceInformer,
       allocatable: nodeAllocatable,
       memoryLimit,
-      cpuForPods: toMilli((isEnforced ? unreservedCapacity(nodeCapacity, reserved) : nodeCapacity).cpu!),
+      cpuForPods: toMilli(
+        (isEnforced ? unreservedCapacity(nodeCapacity, reserved) : nodeCapacity).cpu!,
+      ),
       cgroupDriver: await cgroupDriverOf(cri, o.cgroupDriver),
-      selinux: !this.#machine.selinux ? "absent" : (await runtimeSupportsSELinux(cri, version.runtimeName)) ? "used" : "unused",
-      topology: needsTopologyManager(o) ? await this.#topology(cri, pleg, nodeAllocatable) : undefined,
+      selinux: !this.#machine.selinux
+        ? "absent"
+        : (await runtimeSupportsSELinux(cri, version.runtimeName))
+          ? "used"
+          : "unused",
+      topology: needsTopologyManager(o)
+        ? await this.#topology(cri, pleg, nodeAllocatable)
+        : undefined,
     });
     this.#statuses = context.statuses;
     this.#probes = context.probes;
@@ -235,7 +288,10 @@ export class Kubelet implements Component {
       allocatable: nodeAllocatable,
       pressureConditions: () => this.#eviction?.conditions ?? [],
       devices: () => this.#devices.resources(),
-      volumesInUse: async () => (await listStagedVolumes(o.rootDir)).map((v) => uniqueVolumeName(v.driverName, v.volumeHandle)).sort(),
+      volumesInUse: async () =>
+        (await listStagedVolumes(o.rootDir))
+          .map((v) => uniqueVolumeName(v.driverName, v.volumeHandle))
+          .sort(),
       notReadyReasons: () => [
         ...(this.#runtimeError ? [`PLEG is not healthy: ${this.#runtimeError}`] : []),
         ...(this.#shutdown?.notReadyReasons ?? []),
@@ -249,7 +305,9 @@ export class Kubelet implements Component {
         allocatable: { ...nodeAllocatable, ...context.allocatable(), pods: o.maxPods },
         sysctls,
         hasDevicePlugin: (resource) => this.#devices.isDevicePluginResource(resource),
-        declaredFeatures: gates.enabled("NodeDeclaredFeatures") ? declaredFeatures(gates) : undefined,
+        declaredFeatures: gates.enabled("NodeDeclaredFeatures")
+          ? declaredFeatures(gates)
+          : undefined,
         staticPolicyName: context.topology?.staticPolicyName,
         volumeResizeUnsupportedReason: !context.memoryVolumes
           ? "is disabled"
@@ -307,41 +365,76 @@ export class Kubelet implements Component {
       log: this.#log,
     });
     this.#eviction = eviction;
-    const periodic = [rotation, collector, eviction, ...(context.topology ? [context.topology] : [])];
+    const periodic = [
+      rotation,
+      collector,
+      eviction,
+      ...(context.topology ? [context.topology] : []),
+    ];
     this.#background.push(...periodic);
     for (const work of periodic) work.start();
     if (this.#shutdownGroups.length > 0) this.#shutdown = this.#watchShutdown(manager, node);
     await registered;
-    // Start the plugin registry only after the Node is registered, because registering a driver updates the Node.
+    // Start the plugin registry only after the Node is registered, because registering a driver
+    // updates the Node.
     const plugins = new PluginRegistry({
       rootDir: o.rootDir,
       paths,
-      handlers: { CSIPlugin: this.#drivers, DevicePlugin: this.#devices, DRAPlugin: this.#deviceDrivers },
+      handlers: {
+        CSIPlugin: this.#drivers,
+        DevicePlugin: this.#devices,
+        DRAPlugin: this.#deviceDrivers,
+      },
       log: this.#log,
       clock: this.#clock,
     });
-    const volumeReconciler = new VolumeReconciler(context.volumes, this.#drivers, this.#log, this.#clock);
+    const volumeReconciler = new VolumeReconciler(
+      context.volumes,
+      this.#drivers,
+      this.#log,
+      this.#clock,
+    );
     this.#background.push(plugins, volumeReconciler);
     if (this.#stopped) return;
     volumeReconciler.start();
-    this.#drivers.ensureCsiNode().catch((err: unknown) => this.#log.warn("Failed to create the CSINode; will retry", { err }));
+    this.#drivers
+      .ensureCsiNode()
+      .catch((err: unknown) => this.#log.warn("Failed to create the CSINode; will retry", { err }));
     this.#deviceDrivers.start();
     const { claims, topology } = context;
-    const resourceManagers = { devices: this.#devices, claims, topology, activePods: () => manager.activePods };
-    this.#podResources = servePodResources({ ...resourceManagers, rootDir: o.rootDir, gates: context.node.gates, log: this.#log });
-    if (gates.enabled("PodsAPI")) this.#podsApi = import("./pods-api.ts").then(({ servePods }) => servePods(o.rootDir, manager, this.#log));
+    const resourceManagers = {
+      devices: this.#devices,
+      claims,
+      topology,
+      activePods: () => manager.activePods,
+    };
+    this.#podResources = servePodResources({
+      ...resourceManagers,
+      rootDir: o.rootDir,
+      gates: context.node.gates,
+      log: this.#log,
+    });
+    if (gates.enabled("PodsAPI"))
+      this.#podsApi = import("./pods-api.ts").then(({ servePods }) =>
+        servePods(o.rootDir, manager, this.#log),
+      );
     await Promise.all([plugins.start(), this.#devices.start(), this.#podResources, this.#podsApi]);
   }
 
   #deviceHealthChanged(): void {
-    for (const pod of this.#pods?.activePods ?? []) if (usesDevices(pod)) this.#pods?.runtimeChanged(pod.metadata.uid!);
+    for (const pod of this.#pods?.activePods ?? [])
+      if (usesDevices(pod)) this.#pods?.runtimeChanged(pod.metadata.uid!);
   }
 
   #isActive(uid: string): boolean {
     return this.#pods?.isActive(uid) ?? false;
   }
 
-  async #topology(cri: Cri, pleg: Pleg, nodeAllocatable: Record<string, string>): Promise<TopologyManager> {
+  async #topology(
+    cri: Cri,
+    pleg: Pleg,
+    nodeAllocatable: Record<string, string>,
+  ): Promise<TopologyManager> {
     const { TopologyManager } = await import("./topology/manager.ts");
     const { memory, hugePages } = this.#machine;
     return new TopologyManager({
@@ -350,7 +443,10 @@ export class Kubelet implements Component {
       pleg,
       log: this.#log,
       clock: this.#clock,
-      totalReservedMemory: Object.values(hugePages).reduce((left, bytes) => left - bytes, memory - toBytes(nodeAllocatable.memory!)),
+      totalReservedMemory: Object.values(hugePages).reduce(
+        (left, bytes) => left - bytes,
+        memory - toBytes(nodeAllocatable.memory!),
+      ),
       devices: () => this.#devices.countsByNumaNode(),
       isActive: (uid) => this.#isActive(uid),
     });
@@ -375,7 +471,10 @@ export class Kubelet implements Component {
     return shutdown;
   }
 
-  /** Starts a graceful node shutdown without logind. Resolves when the pods have terminated; undefined if the feature is off. */
+  /**
+   * Starts a graceful node shutdown without logind. Resolves when the pods have terminated;
+   * undefined if the feature is off.
+   */
   shutDown(): Promise<void> | undefined {
     return this.#shutdown?.shutDown();
   }
@@ -421,13 +520,21 @@ export class Kubelet implements Component {
     const version = () =>
       cri.runtime.version({ version: "0.1.0" }, { timeout: 2000 }).catch((cause: unknown) => {
         this.#runtimeError = formatRpcError(cause);
-        throw new Error(`the container runtime at ${this.#options.containerRuntimeEndpoint} is not responding: ${formatRpcError(cause)}`, {
-          cause,
-        });
+        throw new Error(
+          `the container runtime at ${this.#options.containerRuntimeEndpoint} is not responding: ${formatRpcError(cause)}`,
+          {
+            cause,
+          },
+        );
       });
     return [
       cri,
-      await retry(version, { interval: DIAL_PERIOD, timeout: DIAL_TIMEOUT, clock: this.#clock, isRetriable: () => !this.#stopped }),
+      await retry(version, {
+        interval: DIAL_PERIOD,
+        timeout: DIAL_TIMEOUT,
+        clock: this.#clock,
+        isRetriable: () => !this.#stopped,
+      }),
     ] as const;
   }
 
@@ -440,16 +547,28 @@ export class Kubelet implements Component {
   async #serve(context: PodContext, manager: PodManager): Promise<void> {
     const { serving, nodeName } = this.#options;
     if (!serving || !this.#options.enableServer) return;
-    if (this.#options.anonymousAuth) this.#log.warn("--anonymous-auth is ignored: only /healthz is served without credentials");
-    const [{ KubeletServer }, { kubeletConfiguration }] = await Promise.all([import("./server/server.ts"), import("./configuration.ts")]);
+    if (this.#options.anonymousAuth)
+      this.#log.warn("--anonymous-auth is ignored: only /healthz is served without credentials");
+    const [{ KubeletServer }, { kubeletConfiguration }] = await Promise.all([
+      import("./server/server.ts"),
+      import("./configuration.ts"),
+    ]);
     this.#server = await KubeletServer.start({
       serving,
       settings: this.#options,
       context,
       pods: manager,
       nodeName,
-      configz: () => kubeletConfiguration(this.#options, context.node, { host: serving.host, port: this.#server!.port }),
-      componentInfo: componentInfo("kubelet", kubeletOptions, this.#options, ["/configz", "/healthz", "/metrics"]),
+      configz: () =>
+        kubeletConfiguration(this.#options, context.node, {
+          host: serving.host,
+          port: this.#server!.port,
+        }),
+      componentInfo: componentInfo("kubelet", kubeletOptions, this.#options, [
+        "/configz",
+        "/healthz",
+        "/metrics",
+      ]),
       restClientMetrics: this.#requests,
       nativeHistograms: this.#nativeHistograms,
       logQuery: this.#options.enableSystemLogQuery && context.node.gates.enabled("NodeLogQuery"),
@@ -465,12 +584,18 @@ export class Kubelet implements Component {
     });
   }
 
-  /** Registers or updates the Node now rather than in the next period. Call it when the Node was deleted or changed. */
+  /**
+   * Registers or updates the Node now rather than in the next period. Call it when the Node was
+   * deleted or changed.
+   */
   syncNode(): void {
     if (this.#node?.node) void this.#node.update();
   }
 
-  /** Hints that a container or sandbox is exiting, so that its pod is refreshed before the next relist. */
+  /**
+   * Hints that a container or sandbox is exiting, so that its pod is refreshed before the next
+   * relist.
+   */
   expectExit(containerId: string): void {
     this.#pleg?.expectExit(containerId);
   }
@@ -486,7 +611,17 @@ export class Kubelet implements Component {
     this.#pleg?.stop();
     await (await this.#podsApi)?.close();
     await this.#pods?.stop();
-    await Promise.all([this.#statuses?.stop(), this.#node?.stop(), this.#events?.stop(), this.#server?.stop()]);
-    await Promise.all([this.#cri?.close(), this.#drivers.close(), this.#devices.stop(), (await this.#podResources)?.close()]);
+    await Promise.all([
+      this.#statuses?.stop(),
+      this.#node?.stop(),
+      this.#events?.stop(),
+      this.#server?.stop(),
+    ]);
+    await Promise.all([
+      this.#cri?.close(),
+      this.#drivers.close(),
+      this.#devices.stop(),
+      (await this.#podResources)?.close(),
+    ]);
   }
 }

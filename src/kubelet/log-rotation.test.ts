@@ -18,12 +18,17 @@ afterEach(() => rmSync(dir, { recursive: true, force: true }));
 test("keeps as many files as asked, the older ones compressed", () => {
   const files = ["0.log.20260101-000001.gz", "0.log.20260101-000002.gz", "0.log.20260101-000003"];
   expect(planRotation(files, 5)).toEqual({ remove: [], compress: ["0.log.20260101-000003"] });
-  expect(planRotation(files, 3)).toEqual({ remove: files.slice(0, 2), compress: ["0.log.20260101-000003"] });
+  expect(planRotation(files, 3)).toEqual({
+    remove: files.slice(0, 2),
+    compress: ["0.log.20260101-000003"],
+  });
 });
 
 test("a full log is rotated, and a log is reopened after an interrupted rotation", async () => {
   const path = (name: string) => join(dir, `${name}.log`);
-  const containers = ["full", "short", "lost"].map((name) => container(name, { id: name, logPath: path(name) }));
+  const containers = ["full", "short", "lost"].map((name) =>
+    container(name, { id: name, logPath: path(name) }),
+  );
   containers.push(exited("gone", 0, { id: "gone", logPath: path("gone") }));
   writeFileSync(path("full"), "0123456789");
   writeFileSync(path("short"), "0");

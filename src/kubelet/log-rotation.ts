@@ -22,11 +22,18 @@ export interface LogRotationOptions {
   clock: Clock;
 }
 
-const stamp = (now: Date) => now.toISOString().replace(/[-:]/g, "").replace("T", "-").replace(/\..*$/, "");
+const stamp = (now: Date) =>
+  now.toISOString().replace(/[-:]/g, "").replace("T", "-").replace(/\..*$/, "");
 
-/** Chooses which rotated files to remove and which to compress. `rotated` is sorted oldest first. */
-export function planRotation(rotated: readonly string[], maxFiles: number): { remove: string[]; compress: string[] } {
-  // `maxFiles` also includes two files that are not in `rotated`: the log that is about to be rotated, and its replacement.
+/**
+ * Chooses which rotated files to remove and which to compress. `rotated` is sorted oldest first.
+ */
+export function planRotation(
+  rotated: readonly string[],
+  maxFiles: number,
+): { remove: string[]; compress: string[] } {
+  // `maxFiles` also includes two files that are not in `rotated`: the log that is about to be
+  // rotated, and its replacement.
   const keep = Math.max(0, maxFiles - 2);
   const remove = rotated.slice(0, Math.max(0, rotated.length - keep));
   return { remove, compress: rotated.slice(remove.length).filter((f) => !f.endsWith(".gz")) };
@@ -34,8 +41,13 @@ export function planRotation(rotated: readonly string[], maxFiles: number): { re
 
 async function compress(path: string): Promise<void> {
   const temporary = `${path}.tmp`;
-  // "wx" fails if the temporary path exists, which prevents writing through a symbolic link planted there.
-  await pipeline(createReadStream(path), createGzip(), createWriteStream(temporary, { flags: "wx", mode: 0o640 }));
+  // "wx" fails if the temporary path exists, which prevents writing through a symbolic link planted
+  // there.
+  await pipeline(
+    createReadStream(path),
+    createGzip(),
+    createWriteStream(temporary, { flags: "wx", mode: 0o640 }),
+  );
   await rename(temporary, `${path}.gz`);
   await rm(path);
 }
@@ -68,8 +80,10 @@ export class LogRotation {
               throw error;
             },
           );
-          // The log is missing if a kubelet was killed during a rotation. The runtime then still writes to the renamed file.
-          if (size === undefined) await this.#o.cri.runtime.reopenContainerLog({ containerId: c.id });
+          // The log is missing if a kubelet was killed during a rotation. The runtime then still
+          // writes to the renamed file.
+          if (size === undefined)
+            await this.#o.cri.runtime.reopenContainerLog({ containerId: c.id });
           else if (size >= this.#o.maxSize) await this.#rotate(c.id, c.logPath);
         } catch (error) {
           this.#o.log.error("Failed to rotate log for container", error, { path: c.logPath });
@@ -82,7 +96,9 @@ export class LogRotation {
     const dir = dirname(path);
     const prefix = `${basename(path)}.`;
     const all = (await readdir(dir)).filter((f) => f.startsWith(prefix)).sort();
-    await Promise.all(all.filter((f) => f.endsWith(".tmp")).map((f) => rm(join(dir, f), { force: true })));
+    await Promise.all(
+      all.filter((f) => f.endsWith(".tmp")).map((f) => rm(join(dir, f), { force: true })),
+    );
     const steps = planRotation(
       all.filter((f) => !f.endsWith(".tmp")),
       this.#o.maxFiles,

@@ -12,7 +12,12 @@ import { StatusManager } from "./pod/status-manager.ts";
 
 const log = logger("mirrors-test");
 const pod = staticPod(
-  { apiVersion: "v1", kind: "Pod", metadata: { name: "s" }, spec: { containers: [{ name: "c", image: "i" }] } },
+  {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name: "s" },
+    spec: { containers: [{ name: "c", image: "i" }] },
+  },
   "n1",
   "s.yaml",
 );
@@ -22,7 +27,12 @@ test("a failed create or delete of a mirror pod is retried", async () => {
   using clock = new RunningClock();
   const api = new MemoryApi();
   const statuses = new StatusManager(api, log, clock);
-  const keeper = new MirrorPodReconciler(new MirrorPods(api, () => undefined, log), statuses, "n1", clock);
+  const keeper = new MirrorPodReconciler(
+    new MirrorPods(api, () => undefined, log),
+    statuses,
+    "n1",
+    clock,
+  );
   const refusals: string[] = [];
   api.beforeWrite = (verb) => {
     if (refusals.includes(verb)) return;

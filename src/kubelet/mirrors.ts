@@ -54,7 +54,8 @@ export class MirrorPodReconciler {
   /** Called once the API server's mirror pods have been listed. */
   markSynced(): void {
     this.#synced = true;
-    for (const name of new Set([...this.#static.keys(), ...this.#mirrors.keys()])) this.#reconcile(name);
+    for (const name of new Set([...this.#static.keys(), ...this.#mirrors.keys()]))
+      this.#reconcile(name);
   }
 
   #reconcile(name: string): void {
@@ -62,13 +63,23 @@ export class MirrorPodReconciler {
     const pod = this.#static.get(name);
     const mirror = this.#mirrors.get(name);
     const hashMatches =
-      pod && mirror && mirror.metadata.annotations?.[MIRROR_ANNOTATION] === pod.metadata.annotations?.[CONFIG_HASH_ANNOTATION];
-    if (pod) this.#statuses.setMirrorPod(pod, hashMatches && !mirror.metadata.deletionTimestamp ? mirror : undefined);
-    if (mirror && (!hashMatches || mirror.metadata.deletionTimestamp)) void this.#retryOnFailure(name, this.#api.delete(mirror));
+      pod &&
+      mirror &&
+      mirror.metadata.annotations?.[MIRROR_ANNOTATION] ===
+        pod.metadata.annotations?.[CONFIG_HASH_ANNOTATION];
+    if (pod)
+      this.#statuses.setMirrorPod(
+        pod,
+        hashMatches && !mirror.metadata.deletionTimestamp ? mirror : undefined,
+      );
+    if (mirror && (!hashMatches || mirror.metadata.deletionTimestamp))
+      void this.#retryOnFailure(name, this.#api.delete(mirror));
     else if (pod && !mirror) void this.#retryOnFailure(name, this.#api.create(pod, this.#nodeName));
   }
 
-  /** Retries with backoff if the API call failed, because no event would trigger another attempt. */
+  /**
+   * Retries with backoff if the API call failed, because no event would trigger another attempt.
+   */
   async #retryOnFailure(name: string, done: Promise<boolean>): Promise<void> {
     if (await done) {
       this.#backoffs.delete(name);

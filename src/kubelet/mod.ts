@@ -1,5 +1,5 @@
-// The kubelet, which runs a node's pods through the CRI. Start reading at kubelet.ts, then pod/manager.ts and
-// pod/worker.ts.
+// The kubelet, which runs a node's pods through the CRI. Start reading at kubelet.ts, then
+// pod/manager.ts and pod/worker.ts.
 
 export { Kubelet } from "./kubelet.ts";
 export type { KubeletOptions } from "./options.ts";

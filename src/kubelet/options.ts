@@ -13,15 +13,23 @@ import type { KubeletSettings } from "./settings.ts";
 type RequiredSetting = "containerRuntimeEndpoint" | "rootDir";
 
 /** Options of a kubelet. Omitted settings have upstream's defaults. */
-export interface KubeletOptions extends Partial<Omit<KubeletSettings, RequiredSetting>>, Pick<KubeletSettings, RequiredSetting> {
+export interface KubeletOptions
+  extends Partial<Omit<KubeletSettings, RequiredSetting>>,
+    Pick<KubeletSettings, RequiredSetting> {
   transport: ApiTransport;
   /** The flag values that /flagz shows. Defaults to the kubelet's settings. */
   flags?: FlagValues;
   credentialProviders?: NodeCredentialSource;
-  /** Docker configuration files, of which the first valid one has the node's registry logins. Defaults to those in `rootDir`. */
+  /**
+   * Docker configuration files, of which the first valid one has the node's registry logins.
+   * Defaults to those in `rootDir`.
+   */
   dockerConfigFiles?: readonly string[];
   aroundPull?: PullWrapper;
-  /** Answers POST /images/METHOD of the kubelet's API, which takes and returns JSON. Without it there is no such endpoint. */
+  /**
+   * Answers POST /images/METHOD of the kubelet's API, which takes and returns JSON. Without it
+   * there is no such endpoint.
+   */
   handleImageRequest?: (method: string, args: unknown) => Promise<object>;
   componentLogs?: ComponentLogs | undefined;
   /** Answers GET /flows, with the messages of proto/kubun/cluster/v1/flows.proto. */
@@ -29,14 +37,24 @@ export interface KubeletOptions extends Partial<Omit<KubeletSettings, RequiredSe
   nodeName: string;
   /** Directory of the containers' logs; by default <rootDir>/logs. */
   podLogsDir?: string;
-  /** Directory of the symbolic links to the containers' logs; by default <rootDir>/container-logs. */
+  /**
+   * Directory of the symbolic links to the containers' logs; by default <rootDir>/container-logs.
+   */
   containerLogsDir?: string;
-  /** Maps well-known directories, such as /var/lib/kubelet, to their actual locations for this node. */
+  /**
+   * Maps well-known directories, such as /var/lib/kubelet, to their actual locations for this node.
+   */
   paths?: NodePaths;
-  /** The current directory of the default StorageClass's volumes. It may differ from the one in which they were created. */
+  /**
+   * The current directory of the default StorageClass's volumes. It may differ from the one in
+   * which they were created.
+   */
   localVolumesDir?: string;
   serving?: ServingOptions;
-  /** Called before a missing Node is created. If it returns false, the Node gets no `podCIDR`, and the controller assigns another. */
+  /**
+   * Called before a missing Node is created. If it returns false, the Node gets no `podCIDR`, and
+   * the controller assigns another.
+   */
   isPodCidrFree?: () => Promise<boolean>;
   /** Used if the machine's DNS servers are all on loopback, and `resolvConf` is not set. */
   hostDnsRelay?: DnsRelay;

@@ -23,11 +23,19 @@ const components: Record<string, (clock: SimulatedClock, hang: () => Promise<nev
     manager.sync(pod, runtimePod([sandbox()], [container("a")]), false);
   },
   "image garbage collection"(clock, hang) {
-    const cri = { image: { listImages: hang, imageFsInfo: nothing }, runtime: { listContainers: nothing } } as unknown as Cri;
+    const cri = {
+      image: { listImages: hang, imageFsInfo: nothing },
+      runtime: { listContainers: nothing },
+    } as unknown as Cri;
     new ImageCollector(cri, {} as never, withDefaults(kubeletOptions, {}), log, clock).start();
   },
   "the cleanup of orphaned pods"(clock, hang) {
-    const context = { clock, pleg: { pods: new Map() }, claims: { reconcile: hang }, node: { gates: { enabled: () => false } } };
+    const context = {
+      clock,
+      pleg: { pods: new Map() },
+      claims: { reconcile: hang },
+      node: { gates: { enabled: () => false } },
+    };
     new PodManager({ context, log } as unknown as PodManagerOptions).markSynced();
   },
   async "a relist while the event stream keeps closing"(clock, hang) {
@@ -36,18 +44,27 @@ const components: Record<string, (clock: SimulatedClock, hang: () => Promise<nev
       listContainers: async () => ({ containers: [] }),
       getContainerEvents: () => [],
     };
-    await new Pleg({ clock, cri: { runtime } as unknown as Cri, log, onPodChanged: nothing, onRuntimeError: nothing }).start();
+    await new Pleg({
+      clock,
+      cri: { runtime } as unknown as Cri,
+      log,
+      onPodChanged: nothing,
+      onRuntimeError: nothing,
+    }).start();
     runtime.listPodSandbox = hang;
   },
 };
 
-test.each(Object.entries(components))("%s is not started again while it hangs", async (_, start) => {
-  const clock = new SimulatedClock();
-  const hang = mock(() => new Promise<never>(() => {}));
-  await start(clock, hang);
-  for (let minute = 0; minute < 60; minute++) {
-    clock.advance(60_000);
-    await nextTurn();
-  }
-  expect(hang).toHaveBeenCalledTimes(1);
-});
+test.each(Object.entries(components))(
+  "%s is not started again while it hangs",
+  async (_, start) => {
+    const clock = new SimulatedClock();
+    const hang = mock(() => new Promise<never>(() => {}));
+    await start(clock, hang);
+    for (let minute = 0; minute < 60; minute++) {
+      clock.advance(60_000);
+      await nextTurn();
+    }
+    expect(hang).toHaveBeenCalledTimes(1);
+  },
+);

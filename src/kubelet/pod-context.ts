@@ -7,7 +7,12 @@ import type * as nodeV1 from "../api/gen/node/v1.ts";
 import { toBytes } from "../api/quantity.ts";
 import type { EventRecorder } from "../client/events.ts";
 import type { Informer } from "../client/informer.ts";
-import { persistentVolumeClaims, persistentVolumes, runtimeClasses, secrets } from "../client/resources.ts";
+import {
+  persistentVolumeClaims,
+  persistentVolumes,
+  runtimeClasses,
+  secrets,
+} from "../client/resources.ts";
 import { trustBundlesIn } from "../client/served-versions.ts";
 import { hasController } from "../platform/linux/cgroup.ts";
 import type { Logger } from "../platform/log.ts";
@@ -78,20 +83,34 @@ export interface PodContextDependencies {
   topology: TopologyManager | undefined;
 }
 
-export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContextDependencies): PodContext {
+export function podContext(
+  o: KubeletOptions & KubeletSettings,
+  deps: PodContextDependencies,
+): PodContext {
   const { cri, runtimeName, runtimeVersion, pleg, objects, events, hostIPs } = deps;
   const { serviceInformer, allocatable, memoryLimit, topology, machine, log, clock } = deps;
   const tokens = new TokenManager(o.transport, () => clock.now());
   const statuses = new StatusManager(o.transport, log, clock);
-  const resources = { cpu: allocatable.cpu!, memory: allocatable.memory!, "ephemeral-storage": allocatable["ephemeral-storage"]! };
+  const resources = {
+    cpu: allocatable.cpu!,
+    memory: allocatable.memory!,
+    "ephemeral-storage": allocatable["ephemeral-storage"]!,
+  };
   const gates = gatesOf(o);
   const probes = new ProbeManager({
     clock,
     run: (probe, target) =>
-      runProbe(probe, { cri, clock, version: o.kubernetesVersion, allowsH2c: gates.enabled("H2CContainerProbe"), ...target }),
+      runProbe(probe, {
+        cri,
+        clock,
+        version: o.kubernetesVersion,
+        allowsH2c: gates.enabled("H2CContainerProbe"),
+        ...target,
+      }),
     onResultChanged: deps.onProbeResultChanged,
     nativeHistograms: gates.enabled("NativeHistograms"),
-    warn: (pod, container, reason, message) => recorder(context, pod, container)("Warning", reason, message),
+    warn: (pod, container, reason, message) =>
+      recorder(context, pod, container)("Warning", reason, message),
   });
   const relay = o.resolvConf === undefined ? o.hostDnsRelay : undefined;
   const readHostDns = hostDns(o.resolvConf, relay !== undefined, log);
@@ -139,9 +158,14 @@ export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContext
       localVolumesDir: o.localVolumesDir,
       objects,
       tokens,
-      trustBundles: gates.enabled("ClusterTrustBundleProjection") ? (pod) => objects.trustBundles(pod, trustBundlesIn(gates)) : undefined,
+      trustBundles: gates.enabled("ClusterTrustBundleProjection")
+        ? (pod) => objects.trustBundles(pod, trustBundlesIn(gates))
+        : undefined,
       // PodCertificateRequest is served only as v1.
-      certificates: gates.has("PodCertificatesV1") && gates.enabled("PodCertificateRequest") ? certificates : undefined,
+      certificates:
+        gates.has("PodCertificatesV1") && gates.enabled("PodCertificateRequest")
+          ? certificates
+          : undefined,
       seLinuxMountEnabled: deps.selinux === "used" && gates.enabled("SELinuxMount"),
       csi: csiHost({
         clock,
@@ -154,8 +178,14 @@ export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContext
       }),
       allocatable: () => resources,
       addresses: (uid) => ({ podIPs: pleg.get(uid).sandboxes[0]?.ips ?? [], hostIPs }),
-      claim: (namespace, name) => o.transport.get<coreV1.PersistentVolumeClaim>({ ...persistentVolumeClaims, namespace, name }),
-      persistentVolume: (name) => o.transport.get<coreV1.PersistentVolume>({ ...persistentVolumes, name }),
+      claim: (namespace, name) =>
+        o.transport.get<coreV1.PersistentVolumeClaim>({
+          ...persistentVolumeClaims,
+          namespace,
+          name,
+        }),
+      persistentVolume: (name) =>
+        o.transport.get<coreV1.PersistentVolume>({ ...persistentVolumes, name }),
     }),
     memoryVolumes: gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes")
       ? new MemoryVolumes(o.rootDir, resources.memory)
@@ -163,7 +193,13 @@ export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContext
     devices: deps.devices,
     topology,
     claims,
-    deviceHealth: (pod, container) => deviceHealth(pod, container, { gates, claims, devices: deps.devices, drivers: deps.deviceDrivers }),
+    deviceHealth: (pod, container) =>
+      deviceHealth(pod, container, {
+        gates,
+        claims,
+        devices: deps.devices,
+        drivers: deps.deviceDrivers,
+      }),
     cgroups: new PodCgroups(
       layout,
       {
@@ -204,7 +240,12 @@ export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContext
       volumeGroups: (pod) => context.volumes.groupsOf(pod),
     },
     version: o.kubernetesVersion,
-    dns: () => ({ clusterDns: o.clusterDNS, clusterDomain: o.clusterDomain, host: readHostDns(), relay }),
+    dns: () => ({
+      clusterDns: o.clusterDNS,
+      clusterDomain: o.clusterDomain,
+      host: readHostDns(),
+      relay,
+    }),
     allocatable: () => resources,
     services: async (pod) => {
       // A static pod must not wait for the API server, which may depend on that pod.
@@ -212,7 +253,8 @@ export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContext
       return serviceInformer.lister.list();
     },
     runtimeClass: (name) => o.transport.get<nodeV1.RuntimeClass>({ ...runtimeClasses, name }),
-    secret: (pod, name) => o.transport.get<coreV1.Secret>({ ...secrets, namespace: pod.metadata.namespace!, name }),
+    secret: (pod, name) =>
+      o.transport.get<coreV1.Secret>({ ...secrets, namespace: pod.metadata.namespace!, name }),
   };
   return context;
 }

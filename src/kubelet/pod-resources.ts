@@ -1,4 +1,5 @@
-// The PodResources API, which lists each container's devices, CPUs and memory (upstream's pkg/kubelet/apis/podresources).
+// The PodResources API, which lists each container's devices, CPUs and memory (upstream's
+// pkg/kubelet/apis/podresources).
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { FeatureGates } from "../api/features/gates.ts";
@@ -23,7 +24,9 @@ export interface PodResourcesOptions {
   log: Logger;
 }
 
-const topologyOf = (nodes: readonly number[]) => ({ nodes: nodes.map((id) => ({ ID: BigInt(id) })) });
+const topologyOf = (nodes: readonly number[]) => ({
+  nodes: nodes.map((id) => ({ ID: BigInt(id) })),
+});
 
 const device = ({ resource, id, node }: DeviceInstance) => ({
   resourceName: resource,
@@ -36,8 +39,14 @@ const isMemory = (resource: string) => resource === "memory" || resource.startsW
 
 function containerResources(o: PodResourcesOptions, pod: coreV1.Pod, container: coreV1.Container) {
   const uid = pod.metadata.uid!;
-  const { cpus = [], memoryNodes = [], holds: reservedAmounts = {} } = o.topology?.containerAssignment(uid, container.name) ?? {};
-  const claims = o.gates.enabled("KubeletPodResourcesDynamicResources") ? o.claims.preparedFor(pod, container) : [];
+  const {
+    cpus = [],
+    memoryNodes = [],
+    holds: reservedAmounts = {},
+  } = o.topology?.containerAssignment(uid, container.name) ?? {};
+  const claims = o.gates.enabled("KubeletPodResourcesDynamicResources")
+    ? o.claims.preparedFor(pod, container)
+    : [];
   return {
     name: container.name,
     devices: o.devices.allocatedTo(uid, container.name).map(device),
@@ -54,7 +63,12 @@ function containerResources(o: PodResourcesOptions, pod: coreV1.Pod, container: 
       claimNamespace: Namespace,
       claimResources: Object.entries(DriverState).flatMap(([driverName, { Devices: devices }]) =>
         (devices ?? []).map(({ PoolName, DeviceName, ShareID, CDIDeviceIDs }) => ({
-          ...{ driverName, poolName: PoolName, deviceName: DeviceName, shareId: ShareID ?? undefined },
+          ...{
+            driverName,
+            poolName: PoolName,
+            deviceName: DeviceName,
+            shareId: ShareID ?? undefined,
+          },
           cdiDevices: (CDIDeviceIDs ?? []).map((name) => ({ name })),
         })),
       ),
@@ -66,7 +80,9 @@ function listPodResources(o: PodResourcesOptions, pods: readonly coreV1.Pod[]) {
   return pods.map((pod) => ({
     name: pod.metadata.name,
     namespace: pod.metadata.namespace,
-    containers: longRunningContainers(pod.spec).map((container) => containerResources(o, pod, container)),
+    containers: longRunningContainers(pod.spec).map((container) =>
+      containerResources(o, pod, container),
+    ),
   }));
 }
 
@@ -74,12 +90,20 @@ function allocatable({ devices, topology }: PodResourcesOptions) {
   const { cpus = [], reserved = [], amounts = {} } = topology?.assignable ?? {};
   return {
     devices: devices.healthyDevices().map(device),
-    // The static policy always reserves CPUs. Without that policy, no CPU is exclusively allocatable.
-    cpuIds: reserved.length === 0 ? [] : cpus.filter(({ id }) => !reserved.includes(id)).map(({ id }) => BigInt(id)),
+    // The static policy always reserves CPUs. Without that policy, no CPU is exclusively
+    // allocatable.
+    cpuIds:
+      reserved.length === 0
+        ? []
+        : cpus.filter(({ id }) => !reserved.includes(id)).map(({ id }) => BigInt(id)),
     memory: Object.entries(amounts).flatMap(([memoryType, byNode]) =>
       Object.entries(byNode)
         .filter(([, bytes]) => bytes > 0)
-        .map(([node, bytes]) => ({ memoryType, size: BigInt(bytes), topology: topologyOf([Number(node)]) })),
+        .map(([node, bytes]) => ({
+          memoryType,
+          size: BigInt(bytes),
+          topology: topologyOf([Number(node)]),
+        })),
     ),
   };
 }
@@ -91,16 +115,22 @@ export async function servePodResources(o: PodResourcesOptions): Promise<RpcList
     list: () => ({ podResources: listPodResources(o, o.activePods()) }),
     getAllocatableResources: () => allocatable(o),
     get({ podName, podNamespace }) {
-      if (!o.gates.enabled("KubeletPodResourcesGet")) throw new RpcError(Code.Unknown, "PodResources API Get method disabled");
-      const pod = o.activePods().find(({ metadata }) => metadata.name === podName && metadata.namespace === podNamespace);
-      if (!pod) throw new RpcError(Code.Unknown, `pod ${podName} in namespace ${podNamespace} not found`);
+      if (!o.gates.enabled("KubeletPodResourcesGet"))
+        throw new RpcError(Code.Unknown, "PodResources API Get method disabled");
+      const pod = o
+        .activePods()
+        .find(({ metadata }) => metadata.name === podName && metadata.namespace === podNamespace);
+      if (!pod)
+        throw new RpcError(Code.Unknown, `pod ${podName} in namespace ${podNamespace} not found`);
       return { podResources: listPodResources(o, [pod])[0] };
     },
   });
   const directory = join(o.rootDir, "pod-resources");
   try {
     await mkdir(directory, { recursive: true, mode: 0o750 });
-    return await createRpcServer({ services: [lister] }).listen({ unix: join(directory, "kubelet.sock") });
+    return await createRpcServer({ services: [lister] }).listen({
+      unix: join(directory, "kubelet.sock"),
+    });
   } catch (error) {
     o.log.warn("Failed to start the PodResources API", { path: directory, err: error });
     return undefined;

@@ -1,4 +1,5 @@
-// The Pods gRPC API, on a Unix socket. Node-local agents use it to read the node's pods without calling the API server (KEP-4188).
+// The Pods gRPC API, on a Unix socket. Node-local agents use it to read the node's pods without
+// calling the API server (KEP-4188).
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { encodeMessage } from "../api/codec/protobuf-encode.ts";
@@ -21,7 +22,10 @@ function sortedPods(source: PodSource): coreV1.Pod[] {
   return source.pods.sort((a, b) => (a.metadata.uid! < b.metadata.uid! ? -1 : 1));
 }
 
-/** Sends only the difference from the client's state, so a slow client skips states and nothing queues up. */
+/**
+ * Sends only the difference from the client's state, so a slow client skips states and nothing
+ * queues up.
+ */
 async function* watch(source: PodSource, signal: AbortSignal) {
   let changed = Promise.withResolvers<void>();
   const wake = () => changed.resolve();
@@ -34,12 +38,16 @@ async function* watch(source: PodSource, signal: AbortSignal) {
     for (const [uid, { metadata }] of sent) {
       if (current.has(uid)) continue;
       sent.delete(uid);
-      yield { type: EventType.DELETED, pod: encode({ metadata: { name: metadata.name, namespace: metadata.namespace, uid } }) };
+      yield {
+        type: EventType.DELETED,
+        pod: encode({ metadata: { name: metadata.name, namespace: metadata.namespace, uid } }),
+      };
     }
     for (const [uid, pod] of current) {
       const before = sent.get(uid);
       sent.set(uid, pod);
-      if (!deepEqual(before, pod)) yield { type: before ? EventType.MODIFIED : EventType.ADDED, pod: encode(pod) };
+      if (!deepEqual(before, pod))
+        yield { type: before ? EventType.MODIFIED : EventType.ADDED, pod: encode(pod) };
     }
     if (isFirst) yield { type: EventType.INITIAL_SYNC_COMPLETE };
     await changed.promise;
@@ -47,7 +55,11 @@ async function* watch(source: PodSource, signal: AbortSignal) {
 }
 
 /** Returns undefined if the file system does not support sockets. */
-export async function servePods(rootDir: string, source: PodSource, log: Logger): Promise<RpcListener | undefined> {
+export async function servePods(
+  rootDir: string,
+  source: PodSource,
+  log: Logger,
+): Promise<RpcListener | undefined> {
   const pods = service(Pods, {
     listPods: () => ({ pods: sortedPods(source).map(encode) }),
     getPod({ podUID }) {
@@ -60,7 +72,9 @@ export async function servePods(rootDir: string, source: PodSource, log: Logger)
   const directory = join(rootDir, "pods-api");
   try {
     await mkdir(directory, { recursive: true, mode: 0o750 });
-    return await createRpcServer({ services: [pods] }).listen({ unix: join(directory, "pods-api.sock") });
+    return await createRpcServer({ services: [pods] }).listen({
+      unix: join(directory, "pods-api.sock"),
+    });
   } catch (error) {
     log.warn("Failed to start the Pods API", { path: directory, err: error });
     return undefined;

@@ -37,7 +37,10 @@ async function removeSandboxes(cri: Cri, rootDir: string): Promise<void> {
   const { items } = await cri.runtime.listPodSandbox({});
   await Promise.all(
     items
-      .filter(({ annotations: { [OWNER_ANNOTATION]: owner } }) => owner !== undefined && isSamePath(owner, rootDir))
+      .filter(
+        ({ annotations: { [OWNER_ANNOTATION]: owner } }) =>
+          owner !== undefined && isSamePath(owner, rootDir),
+      )
       .map(async (s) => {
         await cri.runtime.stopPodSandbox({ podSandboxId: s.id }).catch(ignoreNotFound);
         await cri.runtime.removePodSandbox({ podSandboxId: s.id }).catch(ignoreNotFound);
@@ -46,8 +49,8 @@ async function removeSandboxes(cri: Cri, rootDir: string): Promise<void> {
 }
 
 /**
- * Stops and removes a kubelet's pods, mounts and directories. The root directory may be a mount point or hold the user's files,
- * so it is removed only if it is empty.
+ * Stops and removes a kubelet's pods, mounts and directories. The root directory may be a mount
+ * point or hold the user's files, so it is removed only if it is empty.
  */
 export async function removeAllPods(options: RemoveAllOptions): Promise<void> {
   const rootDir = realPath(options.rootDir);
@@ -78,7 +81,8 @@ export async function removeAllPods(options: RemoveAllOptions): Promise<void> {
       SHUTDOWN_FILE,
     ].map((d) => removeTree(join(rootDir, d))),
   );
-  if (options.purge) for (const name of [IMAGE_MANAGER_DIR, DEVICES_FILE]) await removeTree(join(rootDir, name));
+  if (options.purge)
+    for (const name of [IMAGE_MANAGER_DIR, DEVICES_FILE]) await removeTree(join(rootDir, name));
   removeDirIfEmpty(rootDir);
   if (options.podLogsDir !== undefined) {
     await removeLogs(options.podLogsDir, uids);
@@ -92,7 +96,11 @@ export async function removeAllPods(options: RemoveAllOptions): Promise<void> {
   const { cgroupRoot } = options;
   if (cgroupRoot === undefined) return;
   // The runtime may be gone, so try both cgroup drivers.
-  const groups = cgroupDrivers.map((cgroupDriver) => ({ cgroupRoot, cgroupDriver })).flatMap((l) => [podsCgroup(l), rootCgroup(l)]);
-  // Remove only cgroups without processes, because another kubelet on this machine may have pods in them.
-  for (const group of groups) if (group !== "/" && cgroupPids(group).length === 0) await releaseCgroup(group);
+  const groups = cgroupDrivers
+    .map((cgroupDriver) => ({ cgroupRoot, cgroupDriver }))
+    .flatMap((l) => [podsCgroup(l), rootCgroup(l)]);
+  // Remove only cgroups without processes, because another kubelet on this machine may have pods in
+  // them.
+  for (const group of groups)
+    if (group !== "/" && cgroupPids(group).length === 0) await releaseCgroup(group);
 }

@@ -4,7 +4,17 @@ import { parseDuration } from "../api/codec/time.ts";
 import { FeatureGates } from "../api/features/gates.ts";
 import { kubernetesVersion, nodeGatesOption } from "../api/features/option.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { bool, choice, duration, integer, lenient, list, type Option, optionalText, text } from "../api/options/option.ts";
+import {
+  bool,
+  choice,
+  duration,
+  integer,
+  lenient,
+  list,
+  type Option,
+  optionalText,
+  text,
+} from "../api/options/option.ts";
 import type { Settings } from "../api/options/settings.ts";
 import { compareQuantity, toBytes } from "../api/quantity.ts";
 import { kubernetesVersions } from "../api/version.ts";
@@ -27,7 +37,8 @@ const labels: Option<Record<string, string>> = {
         .filter((x) => x !== "")
         .map((pair) => {
           const [key, ...value] = pair.split("=");
-          if (!key || value.length === 0) throw new Error("must be comma-separated key=value pairs");
+          if (!key || value.length === 0)
+            throw new Error("must be comma-separated key=value pairs");
           return [key, value.join("=")];
         }),
     ),
@@ -48,7 +59,11 @@ const taints: Option<coreV1.Taint[]> = {
         const match = /^([^=:]+)(?:=([^:]*))?:(\w+)$/.exec(part);
         if (!match || !effects.includes(match[3]!))
           throw new Error(`must be key=value:effect, where effect is one of ${effects.join(", ")}`);
-        return { key: match[1]!, ...(match[2] ? { value: match[2] } : {}), effect: match[3] as coreV1.TaintEffect };
+        return {
+          key: match[1]!,
+          ...(match[2] ? { value: match[2] } : {}),
+          effect: match[3] as coreV1.TaintEffect,
+        };
       }),
   merge: (before, next) => [...before, ...next],
 };
@@ -57,7 +72,8 @@ const sysctls: Option<readonly string[]> = {
   ...list("NAME,…", [], "unsafe sysctls that pods may set; a trailing * matches any suffix"),
   parse: (s) => {
     const names = s.split(",").filter((x) => x !== "");
-    // Validate against the newest Kubernetes version, because the configured version is not known yet. The kubelet rechecks at startup.
+    // Validate against the newest Kubernetes version, because the configured version is not known
+    // yet. The kubelet rechecks at startup.
     new SysctlAllowlist(names, new FeatureGates({}, kubernetesVersions.at(-1)));
     return names;
   },
@@ -101,16 +117,31 @@ const pairs = (
 });
 
 const THRESHOLDS = "SIGNAL<QUANTITY,…";
-const validateThreshold = (name: string, text: string) => void thresholdsOf({ ...noThresholds, evictionHard: { [name]: text } });
-const noThresholds: ThresholdSettings = { evictionHard: {}, evictionSoft: {}, evictionSoftGracePeriod: {}, evictionMinimumReclaim: {} };
+const validateThreshold = (name: string, text: string) =>
+  void thresholdsOf({ ...noThresholds, evictionHard: { [name]: text } });
+const noThresholds: ThresholdSettings = {
+  evictionHard: {},
+  evictionSoft: {},
+  evictionSoftGracePeriod: {},
+  evictionMinimumReclaim: {},
+};
 
 const reserved = (targets: string) =>
-  pairs("RESOURCE=QUANTITY,…", {}, `resources reserved for ${targets}: ${reservable.join(", ")}`, (name, text) => {
-    if (!(reservable as readonly string[]).includes(name)) throw new Error(`can reserve ${reservable.join(", ")}, not ${name}`);
-    if (compareQuantity(text, 0) < 0) throw new Error(`${name} must not be negative`);
-  });
+  pairs(
+    "RESOURCE=QUANTITY,…",
+    {},
+    `resources reserved for ${targets}: ${reservable.join(", ")}`,
+    (name, text) => {
+      if (!(reservable as readonly string[]).includes(name))
+        throw new Error(`can reserve ${reservable.join(", ")}, not ${name}`);
+      if (compareQuantity(text, 0) < 0) throw new Error(`${name} must not be negative`);
+    },
+  );
 
-const percent = (fallback: number, help: string, flag: string): Option<number> => ({ ...integer("N", fallback, help, [0, 100]), flag });
+const percent = (fallback: number, help: string, flag: string): Option<number> => ({
+  ...integer("N", fallback, help, [0, 100]),
+  flag,
+});
 
 /** A quantity of bytes. */
 const size = (fallback: string, help: string): Option<number> => ({
@@ -131,7 +162,8 @@ const shutdownPeriods: Option<readonly ShutdownGroup[]> = {
       .filter((x) => x !== "")
       .map((pair) => {
         const [, priority, seconds] = /^(-?\d+)=(\d+)$/.exec(pair) ?? [];
-        if (seconds === undefined) throw new Error("must be comma-separated priority=seconds pairs");
+        if (seconds === undefined)
+          throw new Error("must be comma-separated priority=seconds pairs");
         return { priority: Number(priority), seconds: Number(seconds) };
       }),
 };
@@ -166,13 +198,31 @@ export const kubeletOptions = {
   nodeLabels: labels,
   registerNode: bool(true, "register the node with the API server"),
   registerWithTaints: taints,
-  providerID: text("ID", "", "the node's spec.providerID, by which a cloud provider finds its machine"),
-  registerSchedulable: lenient(bool(true, "register the node as schedulable; false registers it cordoned")),
+  providerID: text(
+    "ID",
+    "",
+    "the node's spec.providerID, by which a cloud provider finds its machine",
+  ),
+  registerSchedulable: lenient(
+    bool(true, "register the node as schedulable; false registers it cordoned"),
+  ),
   ...serverOptions,
-  containerRuntimeEndpoint: text("ENDPOINT", "unix:///run/containerd/containerd.sock", "Unix socket of the CRI runtime"),
-  rootDir: text("DIR", "/var/lib/kubelet", "directory for the kubelet's files, such as pod volumes"),
+  containerRuntimeEndpoint: text(
+    "ENDPOINT",
+    "unix:///run/containerd/containerd.sock",
+    "Unix socket of the CRI runtime",
+  ),
+  rootDir: text(
+    "DIR",
+    "/var/lib/kubelet",
+    "directory for the kubelet's files, such as pod volumes",
+  ),
   clusterDNS: list("IP,…", [], "DNS server addresses for pods with dnsPolicy ClusterFirst"),
-  clusterDomain: text("DOMAIN", "cluster.local", "DNS domain of the cluster, added to the search path of pods"),
+  clusterDomain: text(
+    "DOMAIN",
+    "cluster.local",
+    "DNS domain of the cluster, added to the search path of pods",
+  ),
   resolvConf: optionalText(
     "FILE",
     "resolver configuration that pods inherit (default: /etc/resolv.conf, or that of its upstream servers if it lists only local ones)",
@@ -181,9 +231,16 @@ export const kubeletOptions = {
   allowedUnsafeSysctls: sysctls,
   defaultPodSysctls: defaultSysctls,
   cgroupRoot: text("PATH", "/", "parent cgroup of all pod cgroups"),
-  cgroupDriver: choice(cgroupDrivers, "cgroupfs", "cgroup driver to use if the container runtime does not report its own"),
+  cgroupDriver: choice(
+    cgroupDrivers,
+    "cgroupfs",
+    "cgroup driver to use if the container runtime does not report its own",
+  ),
   podCIDR: optionalText("CIDR", "pod CIDR of the node, used if no controller assigns one"),
-  staticPodPath: { ...optionalText("PATH", "directory or file with static pod manifests"), flag: "pod-manifest-path" },
+  staticPodPath: {
+    ...optionalText("PATH", "directory or file with static pod manifests"),
+    flag: "pod-manifest-path",
+  },
   evictionHard: pairs(
     THRESHOLDS,
     {
@@ -196,7 +253,12 @@ export const kubeletOptions = {
     "hard eviction thresholds, which evict pods immediately",
     validateThreshold,
   ),
-  evictionSoft: pairs(THRESHOLDS, {}, "soft eviction thresholds, which evict pods after --eviction-soft-grace-period", validateThreshold),
+  evictionSoft: pairs(
+    THRESHOLDS,
+    {},
+    "soft eviction thresholds, which evict pods after --eviction-soft-grace-period",
+    validateThreshold,
+  ),
   evictionSoftGracePeriod: pairs(
     "SIGNAL=DURATION,…",
     {},
@@ -207,16 +269,31 @@ export const kubeletOptions = {
     "SIGNAL=QUANTITY,…",
     {},
     "amount to reclaim beyond each eviction threshold before evictions stop",
-    (name, text) => void thresholdsOf({ ...noThresholds, evictionMinimumReclaim: { [name]: text } }),
+    (name, text) =>
+      void thresholdsOf({ ...noThresholds, evictionMinimumReclaim: { [name]: text } }),
   ),
-  evictionMaxPodGracePeriod: integer("SECONDS", 0, "maximum termination grace period in seconds for pods evicted by a soft threshold"),
-  evictionPressureTransitionPeriod: duration(300_000, "how long a node pressure condition remains after its threshold was last met"),
-  localStorageCapacityIsolation: bool(true, "evict pods that exceed their local ephemeral storage limits"),
+  evictionMaxPodGracePeriod: integer(
+    "SECONDS",
+    0,
+    "maximum termination grace period in seconds for pods evicted by a soft threshold",
+  ),
+  evictionPressureTransitionPeriod: duration(
+    300_000,
+    "how long a node pressure condition remains after its threshold was last met",
+  ),
+  localStorageCapacityIsolation: bool(
+    true,
+    "evict pods that exceed their local ephemeral storage limits",
+  ),
   systemReserved: reserved("system daemons"),
   kubeReserved: reserved("Kubernetes components"),
   ...topologyOptions,
   enforceNodeAllocatable: {
-    ...list("pods", ["pods"], "whether the node's allocatable resources are enforced on all pods together: pods or none"),
+    ...list(
+      "pods",
+      ["pods"],
+      "whether the node's allocatable resources are enforced on all pods together: pods or none",
+    ),
     parse: (s: string) => {
       const targets = s.split(",").filter((x) => x !== "");
       if (targets.some((w) => w !== "pods" && w !== "none"))
@@ -232,14 +309,20 @@ export const kubeletOptions = {
   ),
   memoryThrottlingFactor: factor,
   cpuCFSQuotaPeriod: quotaPeriod,
-  enableSystemLogQuery: bool(false, "serve the journal and the files of /var/log by service name at /logs/?query="),
+  enableSystemLogQuery: bool(
+    false,
+    "serve the journal and the files of /var/log by service name at /logs/?query=",
+  ),
   failSwapOn: bool(false, "refuse to start if swap is enabled on the node"),
   singleProcessOOMKill: {
     ...bool(false, "on cgroup v2, OOM-kill single processes instead of the whole container"),
     flag: "single-process-oom-kill",
   },
   seccompDefault: bool(false, "use RuntimeDefault for containers that set no seccomp profile"),
-  podPidsLimit: { ...integer("N", -1, "maximum number of processes per pod; -1 for no limit", [-1, 2 ** 22]), flag: "pod-max-pids" },
+  podPidsLimit: {
+    ...integer("N", -1, "maximum number of processes per pod; -1 for no limit", [-1, 2 ** 22]),
+    flag: "pod-max-pids",
+  },
   imageGCHighThresholdPercent: percent(
     85,
     "disk usage in percent above which unused images are garbage collected; 100 disables it",
@@ -251,11 +334,19 @@ export const kubeletOptions = {
     "image-gc-low-threshold",
   ),
   imageMinimumGCAge: {
-    ...duration(120_000, "minimum time that an image must be unused before it is garbage collected"),
+    ...duration(
+      120_000,
+      "minimum time that an image must be unused before it is garbage collected",
+    ),
     flag: "minimum-image-ttl-duration",
   },
   imageMaximumGCAge: {
-    ...lenient(duration(0, "time after which an unused image is garbage collected, whatever the disk usage; 0 disables it")),
+    ...lenient(
+      duration(
+        0,
+        "time after which an unused image is garbage collected, whatever the disk usage; 0 disables it",
+      ),
+    ),
     flag: "image-maximum-gc-age",
   },
   imagePullCredentialsVerificationPolicy: lenient(
@@ -270,8 +361,14 @@ export const kubeletOptions = {
     [],
     "repositories that NeverVerifyAllowlistedImages exempts; a trailing /* matches any path",
   ),
-  shutdownGracePeriod: duration(0, "total time that pods get to terminate when the node shuts down; 0 disables graceful node shutdown"),
-  shutdownGracePeriodCriticalPods: duration(0, "final part of --shutdown-grace-period that is reserved for critical pods"),
+  shutdownGracePeriod: duration(
+    0,
+    "total time that pods get to terminate when the node shuts down; 0 disables graceful node shutdown",
+  ),
+  shutdownGracePeriodCriticalPods: duration(
+    0,
+    "final part of --shutdown-grace-period that is reserved for critical pods",
+  ),
   shutdownGracePeriodByPodPriority: shutdownPeriods,
   containerLogMaxSize: size("10Mi", "size at which a container's log is rotated"),
   containerLogMaxFiles: integer("N", 5, "maximum number of log files per container", [2, 1000]),

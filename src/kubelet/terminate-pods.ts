@@ -1,4 +1,5 @@
-// Gracefully stops a node's containers for `kubun down`, after the kubelet has exited. The pods stay in the API.
+// Gracefully stops a node's containers for `kubun down`, after the kubelet has exited. The pods
+// stay in the API.
 import { constants } from "node:os";
 import { type Logger, logger } from "../platform/log.ts";
 import { reactsToSignal } from "../platform/process.ts";
@@ -33,12 +34,17 @@ async function handlesStopSignal(cri: Cri, containerId: string, log: Logger): Pr
     const { status, info } = await cri.runtime.containerStatus({ containerId, verbose: true });
     const { pid } = JSON.parse(info.info ?? "{}") as { pid?: number };
     const names = status?.stopSignal ? [Signal[status.stopSignal]!] : stopSignals;
-    const numbers = names.map((name) => (constants.signals as Record<string, number | undefined>)[name]);
+    const numbers = names.map(
+      (name) => (constants.signals as Record<string, number | undefined>)[name],
+    );
     // If the PID or the signal is unknown, assume that the signal is handled.
     return !pid || numbers.some((signal) => signal === undefined || reactsToSignal(pid, signal));
   } catch (error) {
     if (!isRpcNotFound(error))
-      log.warn("Failed to check whether the container handles its stop signal", { containerId, err: formatRpcError(error) });
+      log.warn("Failed to check whether the container handles its stop signal", {
+        containerId,
+        err: formatRpcError(error),
+      });
     return true;
   }
 }
@@ -49,9 +55,17 @@ export async function terminatePods(options: TerminatePodsOptions): Promise<void
   const log = logger("kubelet");
   const cri = await dial(options.runtimeEndpoint);
   try {
-    const pleg = new Pleg({ clock: realClock, cri, log, onPodChanged: () => {}, onRuntimeError: () => {} });
+    const pleg = new Pleg({
+      clock: realClock,
+      cri,
+      log,
+      onPodChanged: () => {},
+      onRuntimeError: () => {},
+    });
     await pleg.relist();
-    const pods = [...pleg.pods.values()].filter((rt) => (rootDir === undefined || rt.owner === rootDir) && rt.containers.some(isLive));
+    const pods = [...pleg.pods.values()].filter(
+      (rt) => (rootDir === undefined || rt.owner === rootDir) && rt.containers.some(isLive),
+    );
     const context = {
       cri,
       log,

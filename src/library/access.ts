@@ -19,8 +19,24 @@ export async function openExternalAccess(plane: ControlPlane): Promise<ExternalA
   const times = { notBefore: new Date(Date.now() - DAY), notAfter: new Date(Date.now() + DAY) };
   const { ca } = plane;
   const [serving, admin] = await Promise.all([
-    issueCertificate({ commonName: "kube-apiserver", usages: ["serverAuth"], hosts: ["localhost", "127.0.0.1"], ...times }, ca),
-    issueCertificate({ commonName: "kubernetes-admin", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, ca),
+    issueCertificate(
+      {
+        commonName: "kube-apiserver",
+        usages: ["serverAuth"],
+        hosts: ["localhost", "127.0.0.1"],
+        ...times,
+      },
+      ca,
+    ),
+    issueCertificate(
+      {
+        commonName: "kubernetes-admin",
+        organizations: ["system:masters"],
+        usages: ["clientAuth"],
+        ...times,
+      },
+      ca,
+    ),
   ]);
   const { address: server } = await plane.serve(serving);
   const base64 = (text: string) => Buffer.from(text).toString("base64");
@@ -29,7 +45,15 @@ export async function openExternalAccess(plane: ControlPlane): Promise<ExternalA
     apiVersion: "v1",
     kind: "Config",
     clusters: [{ name, cluster: { server, "certificate-authority-data": base64(ca.cert) } }],
-    users: [{ name, user: { "client-certificate-data": base64(admin.cert), "client-key-data": base64(admin.key) } }],
+    users: [
+      {
+        name,
+        user: {
+          "client-certificate-data": base64(admin.cert),
+          "client-key-data": base64(admin.key),
+        },
+      },
+    ],
     contexts: [{ name, context: { cluster: name, user: name } }],
     "current-context": name,
   };

@@ -14,8 +14,11 @@ afterAll(() => cluster?.stop());
 
 test("an unknown option gives one warning with the nearest valid name, and the program runs", async () => {
   using warn = spyOn(console, "warn").mockImplementation(() => {});
-  await using other = await Cluster.start(untyped({ simulatedNodes: 3, version: "1.37", colour: "blue" }));
-  for (let i = 0; i < 2; i++) await other.in("v1/Pod").list(untyped({ selector: "app=web", limit: "5" }));
+  await using other = await Cluster.start(
+    untyped({ simulatedNodes: 3, version: "1.37", colour: "blue" }),
+  );
+  for (let i = 0; i < 2; i++)
+    await other.in("v1/Pod").list(untyped({ selector: "app=web", limit: "5" }));
   expect(warn.mock.calls.flat()).toEqual([
     'kubun: Cluster.start: unknown option "simulatedNodes" (did you mean nodes?)',
     'kubun: Cluster.start: unknown option "version" (did you mean kubernetesVersion?)',
@@ -33,25 +36,72 @@ test.each<[string, () => unknown]>([
   ['"Pod" is not a built-in kind (did you mean v1/Pod?)', () => cluster.in(untyped("Pod"))],
   ["(did you mean apps/v1/Deployment?)", () => builtin(untyped("deployments"))],
   ["(for a custom resource, use collection())", () => builtin(untyped("example.com/v1/Website"))],
-  ["collection: resource must be a string: got undefined", () => collection("example.com", "v1", untyped(undefined), "Site")],
-  ['in: the first argument must be the result of builtin("v1/Pod")', () => cluster.client.in(untyped("v1/Pod"))],
+  [
+    "collection: resource must be a string: got undefined",
+    () => collection("example.com", "v1", untyped(undefined), "Site"),
+  ],
+  [
+    'in: the first argument must be the result of builtin("v1/Pod")',
+    () => cluster.client.in(untyped("v1/Pod")),
+  ],
   ["delete: name must be a string: got undefined", () => pods().delete(untyped(undefined))],
   ["delete: name must not be empty", () => pods().delete("")],
-  ['delete: unknown option "dryrun" (did you mean dryRun?)', () => pods().delete("web", untyped({ dryrun: ["All"] }))],
-  ["patch: the second argument must be one of merge,", () => pods().patch("web", untyped({ spec: {} }), undefined)],
+  [
+    'delete: unknown option "dryrun" (did you mean dryRun?)',
+    () => pods().delete("web", untyped({ dryrun: ["All"] })),
+  ],
+  [
+    "patch: the second argument must be one of merge,",
+    () => pods().patch("web", untyped({ spec: {} }), undefined),
+  ],
   ["watch: signal must be an AbortSignal", () => pods().watch({}, untyped(undefined))],
-  ["waitFor: the third argument must be a condition type", () => cluster.waitFor("v1/Pod", "web", untyped({ timeout: 1 }))],
-  ["clientOf: each group must be a string: got an array", () => cluster.clientOf("ann", untyped(["dev"]))],
+  [
+    "waitFor: the third argument must be a condition type",
+    () => cluster.waitFor("v1/Pod", "web", untyped({ timeout: 1 })),
+  ],
+  [
+    "clientOf: each group must be a string: got an array",
+    () => cluster.clientOf("ann", untyped(["dev"])),
+  ],
   ["advance takes milliseconds: got 1h", () => cluster.clock.advance(untyped("1h"))],
-  ["Client.connect: name must be a string: got an object", () => Client.connect(untyped({ kubeconfig: "file" }))],
-  ['unknown option "kubeConfig" (did you mean kubeconfig?)', () => Client.connect("a", untyped({ kubeConfig: "file" }))],
-  ["operate: the first argument must be a Client", () => operate(untyped(cluster), { of: builtin("v1/Pod"), reconcile }, signal)],
-  ["operate: of must be the result of", () => operate(cluster.client, untyped({ reconcile }), signal)],
-  ["(did you mean finalize?)", () => operate(cluster.client, untyped({ of: builtin("v1/Pod"), reconcile, finalizer: reconcile }), signal)],
+  [
+    "Client.connect: name must be a string: got an object",
+    () => Client.connect(untyped({ kubeconfig: "file" })),
+  ],
+  [
+    'unknown option "kubeConfig" (did you mean kubeconfig?)',
+    () => Client.connect("a", untyped({ kubeConfig: "file" })),
+  ],
+  [
+    "operate: the first argument must be a Client",
+    () => operate(untyped(cluster), { of: builtin("v1/Pod"), reconcile }, signal),
+  ],
+  [
+    "operate: of must be the result of",
+    () => operate(cluster.client, untyped({ reconcile }), signal),
+  ],
+  [
+    "(did you mean finalize?)",
+    () =>
+      operate(
+        cluster.client,
+        untyped({ of: builtin("v1/Pod"), reconcile, finalizer: reconcile }),
+        signal,
+      ),
+  ],
   ['storage needs the Cluster of "kubun/web"', () => Cluster.start(untyped({ storage: {} }))],
-  ['unknown option "storge" (did you mean storage?)', () => WebCluster.start(untyped({ storge: {} }))],
-  ['createApp: unknown option "authenticate"', () => createApp(WebCluster.start, untyped({ token: false, authenticate: reconcile }))],
-  ["createApp: the first argument must be a started Cluster", () => createApp(untyped(Promise.resolve()), { token: "a" })],
+  [
+    'unknown option "storge" (did you mean storage?)',
+    () => WebCluster.start(untyped({ storge: {} })),
+  ],
+  [
+    'createApp: unknown option "authenticate"',
+    () => createApp(WebCluster.start, untyped({ token: false, authenticate: reconcile })),
+  ],
+  [
+    "createApp: the first argument must be a started Cluster",
+    () => createApp(untyped(Promise.resolve()), { token: "a" }),
+  ],
 ])("a TypeError says: %s", async (message, call) => {
   const error = await Promise.try(call).catch((caught: unknown) => caught);
   expect(error).toBeInstanceOf(TypeError);
@@ -74,25 +124,53 @@ const deployment = (name: string, template: object, spec: object): object => ({
   spec: {
     replicas: 2,
     selector: { matchLabels: { app: name } },
-    template: { metadata: { labels: { app: name }, ...template }, spec: { containers: [{ name: "app", image: "app:1" }], ...spec } },
+    template: {
+      metadata: { labels: { app: name }, ...template },
+      spec: { containers: [{ name: "app", image: "app:1" }], ...spec },
+    },
   },
 });
 
 test.each<[string, object, object, RegExp]>([
-  ["unschedulable", {}, { nodeSelector: { disk: "ssd" } }, /\n {2}Pod unschedulable-\S+: cannot be scheduled: 0\/1 nodes [^\n]*$/],
-  ["rejected", {}, { serviceAccountName: "missing" }, /\n {2}ReplicaSet rejected-\S+: FailedCreate: .*"missing" not found/],
-  ["crashing", { annotations: { "kubun.dev/simulate": "crash-loop" } }, {}, /\n {2}Pod crashing-\S+: container app exited with code 1/],
+  [
+    "unschedulable",
+    {},
+    { nodeSelector: { disk: "ssd" } },
+    /\n {2}Pod unschedulable-\S+: cannot be scheduled: 0\/1 nodes [^\n]*$/,
+  ],
+  [
+    "rejected",
+    {},
+    { serviceAccountName: "missing" },
+    /\n {2}ReplicaSet rejected-\S+: FailedCreate: .*"missing" not found/,
+  ],
+  [
+    "crashing",
+    { annotations: { "kubun.dev/simulate": "crash-loop" } },
+    {},
+    /\n {2}Pod crashing-\S+: container app exited with code 1/,
+  ],
 ])("waitFor names the cause for a Deployment with %s pods", async (name, template, spec, cause) => {
   await cluster.apply(deployment(name, template, spec));
-  await eventually(() => expect(cluster.waitFor("apps/v1/Deployment", name, () => false, { timeout: 50 })).rejects.toThrow(cause));
+  await eventually(() =>
+    expect(
+      cluster.waitFor("apps/v1/Deployment", name, () => false, { timeout: 50 }),
+    ).rejects.toThrow(cause),
+  );
 });
 
 test("waitFor prints the cause while it waits, because a test runner's timeout can come first", async () => {
   using warn = spyOn(console, "warn").mockImplementation(() => {});
   await cluster.apply(deployment("stuck", {}, { nodeSelector: { disk: "ssd" } }));
   const end = new AbortController();
-  const waiting = cluster.waitFor("apps/v1/Deployment", "stuck", "Available", { timeout: 3_600_000, signal: end.signal }).catch(() => {});
-  await eventually(() => expect(warn.mock.calls.join()).toStartWith("kubun: still waiting; waited 3 s for Deployment default/stuck"));
+  const waiting = cluster
+    .waitFor("apps/v1/Deployment", "stuck", "Available", { timeout: 3_600_000, signal: end.signal })
+    .catch(() => {});
+  await eventually(() =>
+    expect(warn.mock.calls.join()).toStartWith(
+      "kubun: still waiting; waited 3 s for Deployment default/stuck",
+    ),
+  );
   end.abort();
   await waiting;
 });

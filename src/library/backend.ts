@@ -14,9 +14,15 @@ export interface ClusterOptions extends SpecOptions {
   simulated?: true;
   /** KWOK Stages for the simulated objects. By default, pods are ready immediately. */
   stages?: readonly Stage[];
-  /** Nodes do not start a pod that a kubelet would reject, such as for a missing Secret, and record a kubelet's Events. Default false. */
+  /**
+   * Nodes do not start a pod that a kubelet would reject, such as for a missing Secret, and record
+   * a kubelet's Events. Default false.
+   */
   strict?: boolean;
-  /** Copies the objects and settings of a running or stopped `kubun up` cluster, given by its name or data directory. */
+  /**
+   * Copies the objects and settings of a running or stopped `kubun up` cluster, given by its name
+   * or data directory.
+   */
   from?: string;
 }
 

@@ -6,7 +6,13 @@ import { Client, type ClientEnvironment } from "../client/client.ts";
 import { applyManifests, type Manifests } from "../client/manifests.ts";
 import type { OffsetClock } from "../client/offset-clock.ts";
 import { builtin, type Collection, type Resource } from "../client/resources.ts";
-import { type Condition, type Explainer, hasCondition, type WaitOptions, waitFor } from "../client/wait-for.ts";
+import {
+  type Condition,
+  type Explainer,
+  hasCondition,
+  type WaitOptions,
+  waitFor,
+} from "../client/wait-for.ts";
 import type { BaseBackend } from "./backend.ts";
 import { type Fault, type FaultRules, Faults, faultRules } from "./faults.ts";
 import { waitOptionRules } from "./options.ts";
@@ -15,7 +21,11 @@ import { withSerializableIntegers } from "./serializable.ts";
 /** A built-in kind such as "apps/v1/Deployment", or the result of `collection`. */
 export type KindOrCollection = keyof Kinds | Collection<KubeObject>;
 /** The object type of a kind or collection. */
-export type ObjectOf<K> = K extends keyof Kinds ? Kinds[K] : K extends Collection<infer T> ? T : never;
+export type ObjectOf<K> = K extends keyof Kinds
+  ? Kinds[K]
+  : K extends Collection<infer T>
+    ? T
+    : never;
 
 /** The field manager. */
 const FIELD_MANAGER = "kubun";
@@ -26,7 +36,10 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
   readonly client: Client;
   /** The cluster's clock: `await cluster.clock.advance(3_600_000)` skips an hour. */
   readonly clock: OffsetClock;
-  /** Injects errors, conflicts, throttling, latency and broken watches, for this cluster's clients and for other programs. */
+  /**
+   * Injects errors, conflicts, throttling, latency and broken watches, for this cluster's clients
+   * and for other programs.
+   */
   readonly faults: FaultRules;
   /** @internal */
   readonly backend: B;
@@ -66,10 +79,16 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
    */
   async apply(manifests: Manifests, namespace?: string): Promise<KubeObject[]> {
     if (namespace) checkArgument("apply", "namespace", namespace, "string");
-    return applyManifests(this.client.transport, manifests, { fieldManager: FIELD_MANAGER, namespace });
+    return applyManifests(this.client.transport, manifests, {
+      fieldManager: FIELD_MANAGER,
+      namespace,
+    });
   }
 
-  /** Returns a typed client for one kind, in one namespace or across all namespaces: `cluster.in("v1/Pod", "default").list()`. */
+  /**
+   * Returns a typed client for one kind, in one namespace or across all namespaces:
+   * `cluster.in("v1/Pod", "default").list()`.
+   */
   in<K extends KindOrCollection>(kind: K, namespace?: string): Resource<ObjectOf<K>> {
     return this.client.in(collectionOf(kind), namespace) as Resource<ObjectOf<K>>;
   }
@@ -77,8 +96,9 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
   /**
    * Resolves with an object once it exists and meets a condition.
    * @param condition a status condition that must be True, such as "Available", or a predicate
-   * @throws Error after the timeout, by default 30 s, with the object's status and the problems of its pods. After 3 s, it prints
-   * the same as a warning, because a test runner's timeout can come first.
+   * @throws Error after the timeout, by default 30 s, with the object's status and the problems of
+   *   its pods. After 3 s, it prints the same as a warning, because a test runner's timeout can
+   *   come first.
    */
   async waitFor<K extends KindOrCollection>(
     kind: K,
@@ -90,17 +110,33 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
     checkCollection("waitFor", "kind", of);
     checkArgument("waitFor", "name", name, "string");
     if (typeof condition !== "string" && typeof condition !== "function")
-      throw new TypeError('waitFor: the third argument must be a condition type, such as "Ready", or a function');
+      throw new TypeError(
+        'waitFor: the third argument must be a condition type, such as "Ready", or a function',
+      );
     checkOptions("waitFor", options, waitOptionRules);
     const explainer: Explainer = {
-      causesOf: (object) => causesOf(this.backend.transport("kubun:wait-for", "system:masters"), of, object, this.clock.now()),
+      causesOf: (object) =>
+        causesOf(
+          this.backend.transport("kubun:wait-for", "system:masters"),
+          of,
+          object,
+          this.clock.now(),
+        ),
       warn: (message) => console.warn(`kubun: still waiting; ${message}`),
     };
-    const predicate = typeof condition === "string" ? hasCondition(condition) : (condition as Condition<KubeObject>);
-    return waitFor(this.client.transport, of, name, predicate, options, explainer) as Promise<ObjectOf<K>>;
+    const predicate =
+      typeof condition === "string"
+        ? hasCondition(condition)
+        : (condition as Condition<KubeObject>);
+    return waitFor(this.client.transport, of, name, predicate, options, explainer) as Promise<
+      ObjectOf<K>
+    >;
   }
 
-  /** Stops a node's heartbeats, so that its lease expires. Throws StatusError if the node does not exist. */
+  /**
+   * Stops a node's heartbeats, so that its lease expires. Throws StatusError if the node does not
+   * exist.
+   */
   async stopNode(name: string): Promise<void> {
     await this.#annotateNode(name, null);
   }
@@ -112,12 +148,14 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
 
   /** The simulation manages only nodes with this annotation. */
   async #annotateNode(name: string, value: string | null): Promise<void> {
-    await this.in("v1/Node").patch(name, "merge", { metadata: { annotations: { "kwok.x-k8s.io/node": value } } });
+    await this.in("v1/Node").patch(name, "merge", {
+      metadata: { annotations: { "kwok.x-k8s.io/node": value } },
+    });
   }
 
   /**
-   * Fails requests from this cluster's clients, but not from its components, with the error that `fault` returns.
-   * Dispose the result to remove it.
+   * Fails requests from this cluster's clients, but not from its components, with the error that
+   * `fault` returns. Dispose the result to remove it.
    *
    * ```ts
    * using _ = cluster.inject(({ verb }) => (verb === "patch" ? new Error("connection reset") : undefined));
@@ -141,4 +179,5 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
   }
 }
 
-const collectionOf = (kind: KindOrCollection): Collection<KubeObject> => (typeof kind === "string" ? builtin(kind) : kind);
+const collectionOf = (kind: KindOrCollection): Collection<KubeObject> =>
+  typeof kind === "string" ? builtin(kind) : kind;

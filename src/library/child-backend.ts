@@ -13,13 +13,21 @@ import type { Call } from "./child-protocol.ts";
 class MirroredClock extends OffsetClock {
   readonly #advanceChild: (ms: number) => Promise<void>;
 
-  /** @param pendingRequests so that a timeout of this process does not overtake the child's response */
-  constructor(advanceChild: (ms: number) => Promise<void>, pendingRequests: () => Promise<unknown> | undefined) {
+  /**
+   * @param pendingRequests so that a timeout of this process does not overtake the child's response
+   */
+  constructor(
+    advanceChild: (ms: number) => Promise<void>,
+    pendingRequests: () => Promise<unknown> | undefined,
+  ) {
     super(pendingRequests);
     this.#advanceChild = advanceChild;
   }
 
-  /** Advances this clock to the time of `other` in the parent process only. The child process has already advanced the clone's clock. */
+  /**
+   * Advances this clock to the time of `other` in the parent process only. The child process has
+   * already advanced the clone's clock.
+   */
   catchUp(other: OffsetClock): Promise<void> {
     return super.advance(Math.max(0, other.now() - this.now()));
   }
@@ -29,7 +37,12 @@ class MirroredClock extends OffsetClock {
   }
 }
 
-async function* watch(connection: Connection, call: Call, opened: WatchOptions["opened"], signal: AbortSignal): AsyncIterable<WatchEvent> {
+async function* watch(
+  connection: Connection,
+  call: Call,
+  opened: WatchOptions["opened"],
+  signal: AbortSignal,
+): AsyncIterable<WatchEvent> {
   if (signal.aborted) return;
   const abortController = new AbortController();
   const abort = () => abortController.abort();
@@ -71,7 +84,8 @@ async function* watch(connection: Connection, call: Call, opened: WatchOptions["
 class ChildBackend implements Backend {
   readonly clock = new MirroredClock(
     (ms) => this.#call("advance", ms),
-    // Wait for a round trip, and not for the requests themselves, which an injected latency may hold until the clock advances.
+    // Wait for a round trip, and not for the requests themselves, which an injected latency may
+    // hold until the clock advances.
     () => (this.#requestsInFlight > 0 ? this.listFaults() : undefined),
   );
   #requestsInFlight = 0;
@@ -99,7 +113,12 @@ class ChildBackend implements Backend {
   }
 
   transport(user: string, ...groups: string[]): ApiTransport {
-    const callOf = (method: keyof ApiTransport, args: unknown[]): Call => ({ cluster: this.#cluster, as: [user, ...groups], method, args });
+    const callOf = (method: keyof ApiTransport, args: unknown[]): Call => ({
+      cluster: this.#cluster,
+      as: [user, ...groups],
+      method,
+      args,
+    });
     const forward =
       (method: keyof ApiTransport) =>
       <T>(...args: unknown[]) =>
@@ -114,7 +133,12 @@ class ChildBackend implements Backend {
       deleteCollection: forward("deleteCollection"),
       raw: forward("raw"),
       watch: <T>(target: Target, { opened, ...options }: WatchOptions, signal: AbortSignal) =>
-        watch(this.#connection, callOf("watch", [target, options]), opened, signal) as AsyncIterable<WatchEvent<T>>,
+        watch(
+          this.#connection,
+          callOf("watch", [target, options]),
+          opened,
+          signal,
+        ) as AsyncIterable<WatchEvent<T>>,
     };
   }
 
@@ -159,7 +183,11 @@ let shared: Connection | undefined;
 export async function startBackend(options: ClusterOptions): Promise<Backend> {
   if (!shared || shared.isClosed) shared = new Connection();
   const connection = shared;
-  // Resolve a relative path here, because this process may have changed its working directory since it spawned the child.
+  // Resolve a relative path here, because this process may have changed its working directory since
+  // it spawned the child.
   const from = options.from?.includes("/") ? resolve(options.from) : options.from;
-  return new ChildBackend(connection, await connection.call({ method: "start", args: [{ ...options, from }] }));
+  return new ChildBackend(
+    connection,
+    await connection.call({ method: "start", args: [{ ...options, from }] }),
+  );
 }

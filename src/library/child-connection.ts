@@ -1,4 +1,5 @@
-// Spawns the child process that hosts a program's clusters, and sends RPC calls to it over stdin and stdout.
+// Spawns the child process that hosts a program's clusters, and sends RPC calls to it over stdin
+// and stdout.
 
 // biome-ignore lint/style/noRestrictedImports: the process is long-lived
 import { type ChildProcessByStdio, spawn } from "node:child_process";
@@ -7,7 +8,14 @@ import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { deepFreeze } from "../api/equal.ts";
 import { libraryDirectory, noAutoloadFlags, sourceFile } from "../platform/program.ts";
-import { type Call, decodeError, encode, type Progress, type Reply, readMessages } from "./child-protocol.ts";
+import {
+  type Call,
+  decodeError,
+  encode,
+  type Progress,
+  type Reply,
+  readMessages,
+} from "./child-protocol.ts";
 
 interface Pending {
   resolve(value: unknown): void;
@@ -23,15 +31,21 @@ export class Connection {
   #failure: Error | undefined;
 
   constructor() {
-    const host = libraryDirectory ? join(libraryDirectory, "library/child-host.js") : sourceFile("library/child-host.ts");
+    const host = libraryDirectory
+      ? join(libraryDirectory, "library/child-host.js")
+      : sourceFile("library/child-host.ts");
     // Use a new session, so that Ctrl-C sends SIGINT only to the parent.
     this.#child = spawn("/bin/sh", [sourceFile("../bin/bun"), ...noAutoloadFlags, host], {
       stdio: ["pipe", "pipe", "inherit"],
       detached: true,
     });
-    this.#child.once("error", (cause) => this.#fail(new Error(`failed to start Bun for the cluster: ${cause.message}`, { cause })));
+    this.#child.once("error", (cause) =>
+      this.#fail(new Error(`failed to start Bun for the cluster: ${cause.message}`, { cause })),
+    );
     this.#child.once("close", (code, signal) =>
-      this.#fail(new Error(`the process that runs the cluster exited with ${signal ?? `code ${code}`}`)),
+      this.#fail(
+        new Error(`the process that runs the cluster exited with ${signal ?? `code ${code}`}`),
+      ),
     );
     // The "close" event reports the failure.
     this.#child.stdin.on("error", () => {});
@@ -42,7 +56,10 @@ export class Connection {
     return this.#failure !== undefined;
   }
 
-  /** Keeps this process running until the returned function is called. Otherwise, the child does not keep this process alive. */
+  /**
+   * Keeps this process running until the returned function is called. Otherwise, the child does not
+   * keep this process alive.
+   */
   keepAlive(): () => void {
     // The pipes of a child process are sockets.
     const handles = [this.#child, this.#child.stdin as Socket, this.#child.stdout as Socket];
@@ -63,7 +80,9 @@ export class Connection {
     signal?.addEventListener("abort", cancel);
     const release = this.keepAlive();
     try {
-      return await new Promise<T>((resolve, reject) => this.#pending.set(id, { resolve, reject, progress }));
+      return await new Promise<T>((resolve, reject) =>
+        this.#pending.set(id, { resolve, reject, progress }),
+      );
     } finally {
       this.#pending.delete(id);
       signal?.removeEventListener("abort", cancel);

@@ -2,7 +2,14 @@
 // input closes, which happens whenever the parent exits, even on SIGKILL.
 import type { Target, WatchOptions } from "../client/transport.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
-import { type Call, encode, encodeError, type Reply, type Request, readMessages } from "./child-protocol.ts";
+import {
+  type Call,
+  encode,
+  encodeError,
+  type Reply,
+  type Request,
+  readMessages,
+} from "./child-protocol.ts";
 import { startBackend } from "./in-process.ts";
 
 const clusters = new Map<number, Backend>();
@@ -19,7 +26,10 @@ async function watch(id: number, backend: Backend, { as, args }: Call): Promise<
   watches.set(id, end);
   try {
     const opened = () => send({ id, opened: true });
-    for await (const event of backend.transport(...as!).watch(target, { ...options, opened }, end.signal)) send({ id, event });
+    for await (const event of backend
+      .transport(...as!)
+      .watch(target, { ...options, opened }, end.signal))
+      send({ id, event });
   } finally {
     watches.delete(id);
   }
@@ -36,7 +46,10 @@ async function perform(id: number, call: Call): Promise<unknown> {
   if (cluster === undefined) return register(id, await startBackend(args[0] as ClusterOptions));
   const backend = clusters.get(cluster);
   if (!backend) throw new Error("the cluster is stopped");
-  if (as) return method === "watch" ? watch(id, backend, call) : invoke(backend.transport(...as), method, args);
+  if (as)
+    return method === "watch"
+      ? watch(id, backend, call)
+      : invoke(backend.transport(...as), method, args);
   if (method === "advance") return backend.clock.advance(args[0] as number);
   if (method === "clone") return register(id, await backend.clone());
   if (method === "stop") clusters.delete(cluster);
@@ -48,7 +61,9 @@ const STOP_TIMEOUT = 5000;
 
 function exit(): void {
   setTimeout(() => process.exit(1), STOP_TIMEOUT);
-  void Promise.allSettled([...clusters.values()].map((backend) => backend.stop())).then(() => process.exit(0));
+  void Promise.allSettled([...clusters.values()].map((backend) => backend.stop())).then(() =>
+    process.exit(0),
+  );
   clusters.clear();
 }
 
@@ -61,5 +76,6 @@ readMessages<Request>(process.stdin, ({ id, call }) => {
 });
 process.stdin.once("end", exit);
 process.once("SIGTERM", exit);
-// Ignore write errors. They mean that the parent has exited, so stdin is about to close and trigger the shutdown.
+// Ignore write errors. They mean that the parent has exited, so stdin is about to close and trigger
+// the shutdown.
 process.stdout.on("error", () => {});

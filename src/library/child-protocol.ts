@@ -1,5 +1,6 @@
-// The messages between a program and the child process that runs its clusters: one line of JSON each,
-// on the child's standard input and output. Both ends are the same copy of kubun, so there is no version.
+// The messages between a program and the child process that runs its clusters: one line of JSON
+// each, on the child's standard input and output. Both ends are the same copy of kubun, so there is
+// no version.
 import { type Status, StatusError } from "../api/status.ts";
 import type { WatchEvent } from "../client/transport.ts";
 
@@ -43,7 +44,8 @@ export const decodeError = ({ name, message, status }: EncodedError): Error =>
 const MARK = "\0";
 
 function encodeBigInts(this: Record<string, unknown>, key: string, value: unknown): unknown {
-  // Read `this[key]`, because `value` has already passed through BigInt.prototype.toJSON if a program defines it.
+  // Read `this[key]`, because `value` has already passed through BigInt.prototype.toJSON if a
+  // program defines it.
   if (typeof this[key] === "bigint") return `${MARK}${this[key]}`;
   return typeof value === "string" && value.startsWith(MARK) ? MARK + value : value;
 }
@@ -53,15 +55,23 @@ function decodeBigInts(_key: string, value: unknown): unknown {
   return value.startsWith(MARK, 1) ? value.slice(1) : BigInt(value.slice(1));
 }
 
-export const encode = (message: Request | Reply): string => `${JSON.stringify(message, encodeBigInts)}\n`;
+export const encode = (message: Request | Reply): string =>
+  `${JSON.stringify(message, encodeBigInts)}\n`;
 
-/** Calls `receive` with each message of a stream. node:readline is not used, because it also splits lines at U+2028. */
-export function readMessages<T extends Request | Reply>(stream: NodeJS.ReadableStream, receive: (message: T) => void): void {
+/**
+ * Calls `receive` with each message of a stream. node:readline is not used, because it also splits
+ * lines at U+2028.
+ */
+export function readMessages<T extends Request | Reply>(
+  stream: NodeJS.ReadableStream,
+  receive: (message: T) => void,
+): void {
   let rest = "";
   stream.setEncoding("utf8").on("data", (chunk: string) => {
     const lines = chunk.split("\n");
     lines[0] = rest + lines[0];
     rest = lines.pop()!;
-    for (const line of lines) receive(JSON.parse(line, line.includes("\\u0000") ? decodeBigInts : undefined) as T);
+    for (const line of lines)
+      receive(JSON.parse(line, line.includes("\\u0000") ? decodeBigInts : undefined) as T);
   });
 }

@@ -22,7 +22,9 @@ const web = (replicas: number) => `
 test("componentstatuses report etcd, the controller manager and the scheduler", async () => {
   await using cluster = await Cluster.start({ nodes: 1, simulated: true });
   for (const name of ["etcd-0", "controller-manager", "scheduler"])
-    expect((await cluster.in("v1/ComponentStatus").get(name)).conditions).toEqual([{ type: "Healthy", status: "True", message: "ok" }]);
+    expect((await cluster.in("v1/ComponentStatus").get(name)).conditions).toEqual([
+      { type: "Healthy", status: "True", message: "ok" },
+    ]);
 });
 
 test("a Deployment runs on simulated nodes, and follows applied changes", async () => {
@@ -30,17 +32,29 @@ test("a Deployment runs on simulated nodes, and follows applied changes", async 
   await cluster.apply(web(3));
   await cluster.waitFor("apps/v1/Deployment", "web", "Available");
   const { items } = await cluster.in("v1/Pod").list();
-  expect(items.map((pod) => pod.spec.nodeName).sort()).toEqual(["simulated-0", "simulated-1", "simulated-2"]);
+  expect(items.map((pod) => pod.spec.nodeName).sort()).toEqual([
+    "simulated-0",
+    "simulated-1",
+    "simulated-2",
+  ]);
   await cluster.apply(web(1));
   await cluster.waitFor("apps/v1/Deployment", "web", ({ status }) => status?.replicas === 1);
 });
 
 test("many clusters run side by side, start quickly, and know nothing of each other", async () => {
   const clusters = await Promise.all(Array.from({ length: 5 }, () => Cluster.start()));
-  await Promise.all(clusters.map((c, i) => c.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: `c${i}` } })));
+  await Promise.all(
+    clusters.map((c, i) =>
+      c.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: `c${i}` } }),
+    ),
+  );
   const names = await Promise.all(
     clusters.map(async (c) =>
-      (await c.in("v1/ConfigMap", "default").list({ fieldSelector: "metadata.name!=kube-root-ca.crt" })).items.map((o) => o.metadata.name),
+      (
+        await c
+          .in("v1/ConfigMap", "default")
+          .list({ fieldSelector: "metadata.name!=kube-root-ca.crt" })
+      ).items.map((o) => o.metadata.name),
     ),
   );
   expect(names).toEqual(["c0", "c1", "c2", "c3", "c4"].map((name) => [name]));
@@ -49,15 +63,28 @@ test("many clusters run side by side, start quickly, and know nothing of each ot
 
 test("a stopped cluster does not keep the process alive", async () => {
   const program = `import { Cluster } from "kubun"; { await using cluster = await Cluster.start({ nodes: 1, simulated: true }); } console.log("ended");`;
-  const child = Bun.spawn([process.execPath, "-e", program], { cwd: import.meta.dirname, stderr: "pipe" });
-  const [out, err, code] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited]);
+  const child = Bun.spawn([process.execPath, "-e", program], {
+    cwd: import.meta.dirname,
+    stderr: "pipe",
+  });
+  const [out, err, code] = await Promise.all([
+    new Response(child.stdout).text(),
+    new Response(child.stderr).text(),
+    child.exited,
+  ]);
   expect([out, err, code]).toEqual(["ended\n", "", 0]);
 });
 
 describe("apply", () => {
   test("takes several documents, lists, and objects of a kind that it defines itself", async () => {
     await using cluster = await Cluster.start();
-    const marks = collection<KubeObject & { at: number }>("example.com", "v1", "marks", "Mark", "Cluster");
+    const marks = collection<KubeObject & { at: number }>(
+      "example.com",
+      "v1",
+      "marks",
+      "Mark",
+      "Cluster",
+    );
     const applied = await cluster.apply(`
       apiVersion: apiextensions.k8s.io/v1
       kind: CustomResourceDefinition
@@ -100,22 +127,35 @@ describe("apply", () => {
       [{ apiVersion: "v1", kind: "Pod", metadata: {} }, "a Pod has no metadata.name"],
       [{ apiVersion: "v2", kind: "Pod", metadata: { name: "a" } }, 'no kind "Pod" in "v2"'],
       [{ apiVersion: "v1", kind: "Pot", metadata: { name: "a" } }, 'no kind "Pot" in "v1"'],
-      [{ apiVersion: "v1", kind: "Pod", metadata: { name: "a" }, spec: {} }, "spec.containers: Required value"],
+      [
+        { apiVersion: "v1", kind: "Pod", metadata: { name: "a" }, spec: {} },
+        "spec.containers: Required value",
+      ],
     ];
-    for (const [manifest, message] of wrong) expect(cluster.apply(manifest)).rejects.toThrow(message);
+    for (const [manifest, message] of wrong)
+      expect(cluster.apply(manifest)).rejects.toThrow(message);
   });
 });
 
 test("waitFor waits for a missing object, and reports its status on a timeout", async () => {
   await using cluster = await Cluster.start();
   const waiting = cluster.waitFor("v1/ConfigMap", "late", ({ data }) => data?.a === "1");
-  await cluster.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "late" }, data: { a: "1" } });
+  await cluster.apply({
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata: { name: "late" },
+    data: { a: "1" },
+  });
   expect((await waiting).metadata.name).toBe("late");
   await cluster.apply(web(1));
   const late = cluster.waitFor("apps/v1/Deployment", "web", "Available", { timeout: 200 });
-  expect(late).rejects.toThrow("waited 0.2 s for Deployment default/web, which does not meet the condition: Available=False");
+  expect(late).rejects.toThrow(
+    "waited 0.2 s for Deployment default/web, which does not meet the condition: Available=False",
+  );
   await late.catch(() => {});
-  expect(cluster.waitFor("v1/Pod", "none", "Ready", { timeout: 1 })).rejects.toThrow("Pod default/none, which does not exist");
+  expect(cluster.waitFor("v1/Pod", "none", "Ready", { timeout: 1 })).rejects.toThrow(
+    "Pod default/none, which does not exist",
+  );
 });
 
 test("advancing the clock runs a CronJob, and evicts the pods of an unresponsive node", async () => {
@@ -131,7 +171,11 @@ test("advancing the clock runs a CronJob, and evicts the pods of an unresponsive
   `);
   await cluster.waitFor("apps/v1/Deployment", "web", "Available");
   await cluster.clock.advance(3_600_000);
-  const created = await cluster.waitFor("batch/v1/CronJob", "hourly", ({ status }) => status?.lastSuccessfulTime !== undefined);
+  const created = await cluster.waitFor(
+    "batch/v1/CronJob",
+    "hourly",
+    ({ status }) => status?.lastSuccessfulTime !== undefined,
+  );
   expect(created.status?.active ?? []).toEqual([]);
 
   await cluster.stopNode("simulated-1");
@@ -139,7 +183,8 @@ test("advancing the clock runs a CronJob, and evicts the pods of an unresponsive
   await cluster.waitFor(
     "v1/Node",
     "simulated-1",
-    ({ status }) => status?.conditions?.some((c) => c.type === "Ready" && c.status === "Unknown") === true,
+    ({ status }) =>
+      status?.conditions?.some((c) => c.type === "Ready" && c.status === "Unknown") === true,
   );
   await cluster.waitFor("apps/v1/Deployment", "web", ({ status }) => status?.readyReplicas === 2);
   await cluster.startNode("simulated-1");
@@ -154,19 +199,28 @@ test("pods follow the given stages", async () => {
     metadata: { name: "fails" },
     spec: {
       resourceRef: { apiGroup: "v1", kind: "Pod" },
-      selector: { matchExpressions: [{ key: ".status.phase", operator: "In", values: ["Pending"] }] },
+      selector: {
+        matchExpressions: [{ key: ".status.phase", operator: "In", values: ["Pending"] }],
+      },
       next: { statusTemplate: "phase: Failed" },
     },
   };
   await using cluster = await Cluster.start({ nodes: 1, simulated: true, stages: [stage] });
-  await cluster.apply({ apiVersion: "v1", kind: "Pod", metadata: { name: "p" }, spec: { containers: [{ name: "c", image: "i" }] } });
+  await cluster.apply({
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name: "p" },
+    spec: { containers: [{ name: "c", image: "i" }] },
+  });
   await cluster.waitFor("v1/Pod", "p", ({ status }) => status?.phase === "Failed");
 });
 
 test("clients have their users' RBAC permissions, and injected faults fail requests", async () => {
   await using cluster = await Cluster.start();
   const jane = cluster.clientOf("jane");
-  const refusal = await jane.transport.list({ group: "", version: "v1", resource: "pods" }).catch((e) => e);
+  const refusal = await jane.transport
+    .list({ group: "", version: "v1", resource: "pods" })
+    .catch((e) => e);
   expect(isForbidden(refusal)).toBe(true);
   {
     using _ = cluster.inject(({ verb, target }) =>
@@ -185,21 +239,32 @@ test("clients have their users' RBAC permissions, and injected faults fail reque
   ).toBe(true);
 });
 
-test.skipIf(lacks("kubectl"))("other programs connect with a kubeconfig, which is deleted with the cluster", async () => {
-  const cluster = await Cluster.start();
-  const path = await cluster.kubeconfig();
-  const kubectl = async (...args: string[]) => {
-    const child = Bun.spawn(["kubectl", "--kubeconfig", path, ...args], { stdout: "pipe", stderr: "pipe" });
-    const [out, err] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text()]);
-    return out + err;
-  };
-  expect(await kubectl("create", "configmap", "a", "--from-literal=b=c")).toBe("configmap/a created\n");
-  expect((await cluster.waitFor("v1/ConfigMap", "a", () => true)).data).toEqual({ b: "c" });
-  await cluster.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: "team" } });
-  expect(await kubectl("get", "namespace", "team", "-o", "name")).toBe("namespace/team\n");
-  await cluster.stop();
-  expect(existsSync(path)).toBe(false);
-});
+test.skipIf(lacks("kubectl"))(
+  "other programs connect with a kubeconfig, which is deleted with the cluster",
+  async () => {
+    const cluster = await Cluster.start();
+    const path = await cluster.kubeconfig();
+    const kubectl = async (...args: string[]) => {
+      const child = Bun.spawn(["kubectl", "--kubeconfig", path, ...args], {
+        stdout: "pipe",
+        stderr: "pipe",
+      });
+      const [out, err] = await Promise.all([
+        new Response(child.stdout).text(),
+        new Response(child.stderr).text(),
+      ]);
+      return out + err;
+    };
+    expect(await kubectl("create", "configmap", "a", "--from-literal=b=c")).toBe(
+      "configmap/a created\n",
+    );
+    expect((await cluster.waitFor("v1/ConfigMap", "a", () => true)).data).toEqual({ b: "c" });
+    await cluster.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: "team" } });
+    expect(await kubectl("get", "namespace", "team", "-o", "name")).toBe("namespace/team\n");
+    await cluster.stop();
+    expect(existsSync(path)).toBe(false);
+  },
+);
 
 test("invalid options are rejected", () => {
   expect(Cluster.start({ nodes: 1 })).rejects.toThrow("simulated: true");
@@ -215,37 +280,59 @@ test("as with `up`, a cluster has the root CA, signed certificates, NodeRestrict
     nodes: 1,
     simulated: true,
   });
-  const { data } = await cluster.waitFor("v1/ConfigMap", "kube-root-ca.crt", () => true, { namespace: "default" });
+  const { data } = await cluster.waitFor("v1/ConfigMap", "kube-root-ca.crt", () => true, {
+    namespace: "default",
+  });
   const ca = new X509Certificate(data!["ca.crt"]!);
   expect(await Bun.file(await cluster.kubeconfig()).text()).toContain(btoa(data!["ca.crt"]!));
 
-  const requests = { group: "certificates.k8s.io", version: "v1", resource: "certificatesigningrequests", name: "jane" };
+  const requests = {
+    group: "certificates.k8s.io",
+    version: "v1",
+    resource: "certificatesigningrequests",
+    name: "jane",
+  };
   const spec = {
     request: await certificateRequest("/CN=jane"),
     signerName: "kubernetes.io/kube-apiserver-client",
     usages: ["client auth"],
   };
-  await cluster.apply({ apiVersion: "certificates.k8s.io/v1", kind: "CertificateSigningRequest", metadata: { name: "jane" }, spec });
+  await cluster.apply({
+    apiVersion: "certificates.k8s.io/v1",
+    kind: "CertificateSigningRequest",
+    metadata: { name: "jane" },
+    spec,
+  });
   const approval = { status: { conditions: [{ type: "Approved", status: "True" }] } };
   await cluster.client.transport.patch({ ...requests, subresource: "approval" }, "merge", approval);
-  const { status } = await cluster.waitFor("certificates.k8s.io/v1/CertificateSigningRequest", "jane", (csr) =>
-    Boolean(csr.status?.certificate),
+  const { status } = await cluster.waitFor(
+    "certificates.k8s.io/v1/CertificateSigningRequest",
+    "jane",
+    (csr) => Boolean(csr.status?.certificate),
   );
   expect(new X509Certificate(atob(status!.certificate!)).verify(ca.publicKey)).toBe(true);
 
   const node = { group: "", version: "v1", resource: "nodes", name: "simulated-0" };
   const { transport } = cluster.clientOf("system:node:simulated-0", "system:nodes");
-  await expect(transport.patch(node, "merge", { metadata: { labels: { "node-restriction.kubernetes.io/a": "b" } } })).rejects.toThrow(
-    "not allowed",
-  );
+  await expect(
+    transport.patch(node, "merge", {
+      metadata: { labels: { "node-restriction.kubernetes.io/a": "b" } },
+    }),
+  ).rejects.toThrow("not allowed");
 
   const pod = { schedulerName: "other", containers: [{ name: "a", image: "a:1" }] };
   await cluster.apply({ apiVersion: "v1", kind: "Pod", metadata: { name: "a" }, spec: pod });
-  expect((await cluster.waitFor("v1/Pod", "a", "Ready")).spec.containers[0]!.imagePullPolicy).toBe("Always");
-  expect(await cluster.client.transport.raw("/apis/storagemigration.k8s.io/v1beta1")).toHaveProperty("resources");
+  expect((await cluster.waitFor("v1/Pod", "a", "Ready")).spec.containers[0]!.imagePullPolicy).toBe(
+    "Always",
+  );
+  expect(
+    await cluster.client.transport.raw("/apis/storagemigration.k8s.io/v1beta1"),
+  ).toHaveProperty("resources");
 });
 
 test("a setting that is not valid fails the start", async () => {
-  await expect(Cluster.start({ apiServerArgs: ["secure-port=1"] })).rejects.toThrow("--secure-port=1 is not supported");
+  await expect(Cluster.start({ apiServerArgs: ["secure-port=1"] })).rejects.toThrow(
+    "--secure-port=1 is not supported",
+  );
   await expect(Cluster.start({ featureGates: { Nothing: true } })).rejects.toThrow("Nothing");
 });

@@ -43,25 +43,35 @@ export class Cluster extends BaseCluster<Backend> {
     checkArgument("Cluster.start", "options", given, "object");
     if (given.from instanceof Cluster) {
       const other = Object.keys(given).find((key) => key !== "from");
-      if (other) throw new RangeError(`${other} can't be used with from: a clone has the settings of its source`);
+      if (other)
+        throw new RangeError(
+          `${other} can't be used with from: a clone has the settings of its source`,
+        );
       return given.from.clone();
     }
     if ((given as { storage?: unknown }).storage)
-      throw new TypeError('Cluster.start: storage needs the Cluster of "kubun/web"; this one keeps its data only in memory');
+      throw new TypeError(
+        'Cluster.start: storage needs the Cluster of "kubun/web"; this one keeps its data only in memory',
+      );
     checkOptions("Cluster.start", given, clusterOptionRules);
     const options = given as ClusterOptions;
-    const { startBackend } = await (isBun || isDeno ? import("./in-process.ts") : import("./child-backend.ts"));
+    const { startBackend } = await (isBun || isDeno
+      ? import("./in-process.ts")
+      : import("./child-backend.ts"));
     return new Cluster(await startBackend(options));
   }
 
-  /** Starts an independent copy with the same objects, settings and time. It has its own keys, and no injected faults. */
+  /**
+   * Starts an independent copy with the same objects, settings and time. It has its own keys, and
+   * no injected faults.
+   */
   async clone(): Promise<Cluster> {
     return new Cluster(await this.cloneBackend());
   }
 
   /**
-   * Opens a port for other programs, such as kubectl, and resolves with the path of a kubeconfig. Both are removed when
-   * the cluster stops.
+   * Opens a port for other programs, such as kubectl, and resolves with the path of a kubeconfig.
+   * Both are removed when the cluster stops.
    */
   kubeconfig(): Promise<string> {
     return this.backend.kubeconfig();

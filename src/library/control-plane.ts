@@ -1,4 +1,5 @@
-// The control plane of `kubun up`, in this process and in memory. The API server opens a socket only on request.
+// The control plane of `kubun up`, in this process and in memory. The API server opens a socket
+// only on request.
 
 import { FaultInjector } from "../apiserver/faults/injector.ts";
 import { KubectlDeletions } from "../apiserver/faults/kubectl-deletions.ts";
@@ -11,13 +12,20 @@ import {
   type RunningControlPlane,
 } from "../cluster/control-plane/control-plane.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
-// Import these modules here, so that they load with the library and not during a test's first start.
+// Import these modules here, so that they load with the library and not during a test's first
+// start.
 import "../apiserver/mod.ts";
 import "../controllers/all.ts";
 import "../controllers/mod.ts";
 import "../scheduler/mod.ts";
 import { ComponentGroup } from "../platform/component-group.ts";
-import { generateEcKeys, issueCertificate, type KeyPair, privatePem, publicPem } from "../platform/crypto/certificate.ts";
+import {
+  generateEcKeys,
+  issueCertificate,
+  type KeyPair,
+  privatePem,
+  publicPem,
+} from "../platform/crypto/certificate.ts";
 import type { MemoryStore } from "../store/memory.ts";
 
 const DAY = 86_400_000;
@@ -25,21 +33,33 @@ const DAY = 86_400_000;
 export interface ControlPlane extends Pick<RunningControlPlane, "api" | "transport"> {
   readonly ca: KeyPair;
   readonly faults: FaultInjector;
-  /** Starts a second API server on the same store, which listens at `address` for external clients. It stops with the control plane. */
+  /**
+   * Starts a second API server on the same store, which listens at `address` for external clients.
+   * It stops with the control plane.
+   */
   serve(certificate: KeyPair): Promise<{ address: string }>;
   stop(): Promise<void>;
 }
 
 export function newPki(): PlanePki {
   const keys = generateEcKeys();
-  const validity = { notBefore: new Date(Date.now() - DAY), notAfter: new Date(Date.now() + 3650 * DAY) };
+  const validity = {
+    notBefore: new Date(Date.now() - DAY),
+    notAfter: new Date(Date.now() + 3650 * DAY),
+  };
   return {
     ca: issueCertificate({ commonName: "kubun-library", isCa: true, ...validity }),
-    serviceAccountKeys: { privateKey: privatePem(keys.privateKey), publicKey: publicPem(keys.publicKey) },
+    serviceAccountKeys: {
+      privateKey: privatePem(keys.privateKey),
+      publicKey: publicPem(keys.publicKey),
+    },
   };
 }
 
-/** @param dataDir the directory against which relative file paths in the spec are resolved; by default the working directory */
+/**
+ * @param dataDir the directory against which relative file paths in the spec are resolved; by
+ *   default the working directory
+ */
 export async function startControlPlane(
   spec: ClusterSpec,
   clock: OffsetClock,
@@ -48,7 +68,12 @@ export async function startControlPlane(
   pki: PlanePki = newPki(),
 ): Promise<ControlPlane> {
   const group = new ComponentGroup();
-  group.adopt({ name: "etcd", start: async () => {}, notReady: () => undefined, stop: async () => store.stop() });
+  group.adopt({
+    name: "etcd",
+    start: async () => {},
+    notReady: () => undefined,
+    stop: async () => store.stop(),
+  });
   const faults = new FaultInjector();
   const options: ControlPlaneOptions = {
     group,
@@ -59,7 +84,9 @@ export async function startControlPlane(
     serviceAccountIssuer: "https://kubernetes.default.svc",
     useServiceAccountCredentials: true,
   };
-  const { api, transport } = await group.rollBackOnError(() => controlPlane(spec, pki, store.client(), options));
+  const { api, transport } = await group.rollBackOnError(() =>
+    controlPlane(spec, pki, store.client(), options),
+  );
   return {
     api,
     ca: pki.ca,

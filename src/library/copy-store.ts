@@ -8,12 +8,19 @@ import type { Snapshot } from "../cluster/clone/rewind.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
 import { MemoryStore } from "../store/memory.ts";
 
-/** Builds a store from a snapshot. Stored values are immutable, so the clone shares their buffers with the source. */
+/**
+ * Builds a store from a snapshot. Stored values are immutable, so the clone shares their buffers
+ * with the source.
+ */
 export const storeOf = ({ objects, prefix, revision }: Snapshot): MemoryStore =>
   new MemoryStore(undefined, stateOfObjects(withoutIdentity(objects, prefix, new Set()), revision));
 
 export async function copyStore(store: StoreClient, spec: ClusterSpec): Promise<MemoryStore> {
   const prefix = storePrefixOf(spec);
   const pages = await Array.fromAsync(readPages(store, prefix));
-  return storeOf({ prefix, revision: pages[0]!.revision, objects: pages.flatMap(({ objects }) => objects) });
+  return storeOf({
+    prefix,
+    revision: pages[0]!.revision,
+    objects: pages.flatMap(({ objects }) => objects),
+  });
 }

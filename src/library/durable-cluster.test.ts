@@ -40,11 +40,22 @@ class FakeStorage {
 function newObject() {
   const storage = new FakeStorage();
   const clock = new SimulatedClock();
-  const cluster = Object.assign(new DurableCluster(storage, { nodes: 2, simulated: true, strict: true }), { clock });
+  const cluster = Object.assign(
+    new DurableCluster(storage, { nodes: 2, simulated: true, strict: true }),
+    { clock },
+  );
   const app = createApp(cluster, { token: "admin" });
-  const request = async (path: string, init: RequestInit = {}, token = "admin"): Promise<Response> =>
-    app.request(path, { ...init, headers: { authorization: `Bearer ${token}`, "content-type": "application/json" } });
-  const post = async (path: string, body: object) => (await request(path, { method: "POST", body: JSON.stringify(body) })).json();
+  const request = async (
+    path: string,
+    init: RequestInit = {},
+    token = "admin",
+  ): Promise<Response> =>
+    app.request(path, {
+      ...init,
+      headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
+    });
+  const post = async (path: string, body: object) =>
+    (await request(path, { method: "POST", body: JSON.stringify(body) })).json();
   /** Lets idle periods pass until the watchdog's alarm is replaced. */
   const sleep = async (): Promise<void> => {
     const watchdog = storage.alarm;
@@ -53,25 +64,42 @@ function newObject() {
       return storage.alarm !== watchdog;
     });
   };
-  return { storage, clock, cluster, request, post, sleep, [Symbol.asyncDispose]: () => cluster.use((running) => running.stop()) };
+  return {
+    storage,
+    clock,
+    cluster,
+    request,
+    post,
+    sleep,
+    [Symbol.asyncDispose]: () => cluster.use((running) => running.stop()),
+  };
 }
 
 afterEach(() => void setSystemTime());
 
-const template = { metadata: { labels: { app: "web" } }, spec: { containers: [{ name: "web", image: "web:1" }] } };
+const template = {
+  metadata: { labels: { app: "web" } },
+  spec: { containers: [{ name: "web", image: "web:1" }] },
+};
 
 test("an idle cluster stops without an alarm or a timer, and its nodes and pods are still ready a day later", async () => {
   await using object = newObject();
   const spec = { selector: { matchLabels: { app: "web" } }, template };
-  await object.post("/apis/apps/v1/namespaces/default/deployments", { metadata: { name: "web" }, spec });
+  await object.post("/apis/apps/v1/namespaces/default/deployments", {
+    metadata: { name: "web" },
+    spec,
+  });
   await object.cluster.use((cluster) =>
     cluster.waitFor(
       "apps/v1/Deployment",
       "web",
-      ({ status }) => status?.conditions?.some((c) => c.reason === "NewReplicaSetAvailable") === true,
+      ({ status }) =>
+        status?.conditions?.some((c) => c.reason === "NewReplicaSetAvailable") === true,
     ),
   );
-  await object.cluster.use(({ clock }) => eventually(() => expect(clock.nextDeadlineDelay).toBeUndefined()));
+  await object.cluster.use(({ clock }) =>
+    eventually(() => expect(clock.nextDeadlineDelay).toBeUndefined()),
+  );
   await object.sleep();
   expect([object.storage.alarm, object.clock.nextTimerDelay]).toEqual([undefined, undefined]);
 
@@ -80,7 +108,9 @@ test("an idle cluster stops without an alarm or a timer, and its nodes and pods 
     await cluster.clock.advance(120_000);
     expect((await cluster.in("v1/Node").list()).items.map(isReady)).toEqual([true, true]);
     expect((await cluster.in("v1/Pod").list()).items.map(isReady)).toEqual([true]);
-    expect((await cluster.in("v1/Event").list({ fieldSelector: "reason=NodeNotReady" })).items).toEqual([]);
+    expect(
+      (await cluster.in("v1/Event").list({ fieldSelector: "reason=NodeNotReady" })).items,
+    ).toEqual([]);
   });
 });
 
@@ -88,12 +118,25 @@ test("the alarm is set for the next CronJob, which then runs without a request",
   await using object = newObject();
   const due = new Date(Date.now() + 6 * HOUR);
   due.setUTCSeconds(0, 0);
-  const jobTemplate = { spec: { template: { spec: { ...template.spec, restartPolicy: "Never" } } } };
-  const spec = { schedule: `${due.getUTCMinutes()} ${due.getUTCHours()} * * *`, timeZone: "UTC", jobTemplate };
-  await object.post("/apis/batch/v1/namespaces/default/cronjobs", { metadata: { name: "daily" }, spec });
-  await object.cluster.use(({ clock }) => until("the controller's timer", () => (clock.nextDeadlineDelay ?? 0) > HOUR));
+  const jobTemplate = {
+    spec: { template: { spec: { ...template.spec, restartPolicy: "Never" } } },
+  };
+  const spec = {
+    schedule: `${due.getUTCMinutes()} ${due.getUTCHours()} * * *`,
+    timeZone: "UTC",
+    jobTemplate,
+  };
+  await object.post("/apis/batch/v1/namespaces/default/cronjobs", {
+    metadata: { name: "daily" },
+    spec,
+  });
+  await object.cluster.use(({ clock }) =>
+    until("the controller's timer", () => (clock.nextDeadlineDelay ?? 0) > HOUR),
+  );
   await object.sleep();
-  expect(new Date(object.storage.alarm! + 30_000).toISOString().slice(0, 16)).toBe(due.toISOString().slice(0, 16));
+  expect(new Date(object.storage.alarm! + 30_000).toISOString().slice(0, 16)).toBe(
+    due.toISOString().slice(0, 16),
+  );
 
   setSystemTime(due.getTime() + 1000);
   await object.cluster.alarm();
@@ -121,11 +164,13 @@ test("a wrong or forged token starts nothing and writes nothing, and a service a
   await using object = newObject();
   await using other = newObject();
   const tokenOf = async ({ post }: typeof object): Promise<string> =>
-    (await post("/api/v1/namespaces/default/serviceaccounts/default/token", { spec: {} })).status.token;
+    (await post("/api/v1/namespaces/default/serviceaccounts/default/token", { spec: {} })).status
+      .token;
   const foreign = await tokenOf(other);
   const expectRejections = async (): Promise<void> => {
     const writes = object.storage.writes;
-    for (const token of ["wrong", "a.b.c", foreign]) expect((await object.request("/api", {}, token)).status).toBe(401);
+    for (const token of ["wrong", "a.b.c", foreign])
+      expect((await object.request("/api", {}, token)).status).toBe(401);
     expect([object.storage.writes, object.storage.alarm]).toEqual([writes, undefined]);
   };
   await expectRejections();
@@ -137,11 +182,13 @@ test("a wrong or forged token starts nothing and writes nothing, and a service a
 
 test("a full cluster says so, still starts, and has room again after a deletion", async () => {
   await using object = newObject();
-  const create = (name: string, bytes: number) => object.post(CONFIG_MAPS, { metadata: { name }, data: { a: "a".repeat(bytes) } });
+  const create = (name: string, bytes: number) =>
+    object.post(CONFIG_MAPS, { metadata: { name }, data: { a: "a".repeat(bytes) } });
   const message = "the cluster is full: its objects may have 6 MiB in all, so delete some first";
   let count = 0;
   for (const bytes of [1_000_000, 30_000, 1000, 0])
-    while ((await create(`c${count}`, bytes)).message !== message) expect(++count).toBeLessThan(200);
+    while ((await create(`c${count}`, bytes)).message !== message)
+      expect(++count).toBeLessThan(200);
   await object.sleep();
   setSystemTime(Date.now() + HOUR / 2);
   expect((await create("more", 1_000_000)).message).toBe(message);

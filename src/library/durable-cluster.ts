@@ -1,10 +1,15 @@
-// A cluster in a Cloudflare Durable Object, which is billed for the time that it is awake and for the rows that it writes.
+// A cluster in a Cloudflare Durable Object, which is billed for the time that it is awake and for
+// the rows that it writes.
 import { unauthorized } from "../api/status.ts";
 import { bearerTokenOf } from "../apiserver/auth/authenticator.ts";
 import type { FetchOptions } from "../apiserver/fetch-handler.ts";
 import { logger } from "../platform/log.ts";
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
-import { type DurableObjectStorageApi, durableObjectStorage, readHeadRecord } from "../store/persistence/durable-object.ts";
+import {
+  type DurableObjectStorageApi,
+  durableObjectStorage,
+  readHeadRecord,
+} from "../store/persistence/durable-object.ts";
 import { onResponseEnd } from "./response-end.ts";
 import { isSignedByStoredKey } from "./stored-cluster.ts";
 import type { WebClusterOptions } from "./web-backend.ts";
@@ -20,14 +25,18 @@ export interface DurableObjectAlarmApi {
 const IDLE_PERIOD = 10_000;
 /** Milliseconds by which an alarm precedes a deadline, so that the cluster has started by then. */
 const START_TIME = 2000;
-/** While the cluster runs, an alarm is set this many milliseconds ahead. It restarts a cluster that a crash or a deployment ended. */
+/**
+ * While the cluster runs, an alarm is set this many milliseconds ahead. It restarts a cluster that
+ * a crash or a deployment ended.
+ */
 const WATCHDOG_PERIOD = 60_000;
 /** Parsed objects take up to ten times their stored size, and an isolate has 128 MB. */
 const QUOTA_BYTES = 6 * 2 ** 20;
 
 /**
- * A cluster that runs only while it has work. It starts at a request, and stops after ten idle seconds. The object's alarm starts it for
- * the next CronJob or other deadline, so the object must pass that on, and set no alarm itself.
+ * A cluster that runs only while it has work. It starts at a request, and stops after ten idle
+ * seconds. The object's alarm starts it for the next CronJob or other deadline, so the object must
+ * pass that on, and set no alarm itself.
  *
  * ```ts
  * import { createApp, DurableCluster } from "kubun/web";
@@ -61,12 +70,18 @@ export class DurableCluster {
   #idleTimer: Timer | undefined;
 
   /** @param storage the object's `state.storage` */
-  constructor(storage: DurableObjectStorageApi & DurableObjectAlarmApi, options: Omit<WebClusterOptions, "storage"> = {}) {
+  constructor(
+    storage: DurableObjectStorageApi & DurableObjectAlarmApi,
+    options: Omit<WebClusterOptions, "storage"> = {},
+  ) {
     this.#storage = storage;
     this.#options = { ...options, storage: durableObjectStorage(storage) };
   }
 
-  /** Starts the cluster if it sleeps, and keeps it running until `work` is done. Do not keep the cluster for later. */
+  /**
+   * Starts the cluster if it sleeps, and keeps it running until `work` is done. Do not keep the
+   * cluster for later.
+   */
   async use<T>(work: (cluster: Cluster) => T | Promise<T>): Promise<T> {
     const release = this.#keepAwake();
     try {
@@ -85,10 +100,15 @@ export class DurableCluster {
   /** @internal */
   async fetch(request: Request, options: FetchOptions): Promise<Response> {
     if (!options.user && !(await this.#isOwnToken(request))) throw unauthorized();
-    return this.use(async ({ backend }) => onResponseEnd(await backend.fetch(request, options), request.signal, this.#keepAwake()));
+    return this.use(async ({ backend }) =>
+      onResponseEnd(await backend.fetch(request, options), request.signal, this.#keepAwake()),
+    );
   }
 
-  /** Checks a service account token's signature without the cluster, so that a stranger can neither start it nor keep it running. */
+  /**
+   * Checks a service account token's signature without the cluster, so that a stranger can neither
+   * start it nor keep it running.
+   */
   async #isOwnToken(request: Request): Promise<boolean> {
     const token = bearerTokenOf(request.headers.get("authorization") ?? undefined);
     const head = await readHeadRecord(this.#storage);
@@ -115,7 +135,10 @@ export class DurableCluster {
   async #start(): Promise<Cluster> {
     await this.#asleep;
     await this.#setWatchdog();
-    return Cluster.startWith(this.#options, { quotaBytes: QUOTA_BYTES, onChange: (key) => this.#onChange(key) });
+    return Cluster.startWith(this.#options, {
+      quotaBytes: QUOTA_BYTES,
+      onChange: (key) => this.#onChange(key),
+    });
   }
 
   #setWatchdog(): Promise<void> {
@@ -129,7 +152,8 @@ export class DurableCluster {
 
   #restartIdlePeriod(): void {
     this.#idleTimer?.cancel();
-    this.#idleTimer = this.#running && this.clock.after(IDLE_PERIOD, () => void this.#sleepIfIdle());
+    this.#idleTimer =
+      this.#running && this.clock.after(IDLE_PERIOD, () => void this.#sleepIfIdle());
   }
 
   async #sleepIfIdle(): Promise<void> {
@@ -138,15 +162,23 @@ export class DurableCluster {
     const delay = cluster.clock.nextDeadlineDelay;
     if (delay !== undefined && delay < IDLE_PERIOD) return this.#restartIdlePeriod();
     this.#running = undefined;
-    this.#asleep = this.#sleep(cluster, delay === undefined ? undefined : Date.now() + delay - START_TIME);
+    this.#asleep = this.#sleep(
+      cluster,
+      delay === undefined ? undefined : Date.now() + delay - START_TIME,
+    );
   }
 
   async #sleep(cluster: Cluster, wakeTime: number | undefined): Promise<void> {
     try {
       await cluster.stop();
-      await (wakeTime === undefined ? this.#storage.deleteAlarm() : this.#storage.setAlarm(Math.floor(wakeTime)));
+      await (wakeTime === undefined
+        ? this.#storage.deleteAlarm()
+        : this.#storage.setAlarm(Math.floor(wakeTime)));
     } catch (error) {
-      logger("kubun").error("Failed to put the cluster to sleep; its alarm will start it again", error);
+      logger("kubun").error(
+        "Failed to put the cluster to sleep; its alarm will start it again",
+        error,
+      );
     }
   }
 }

@@ -28,13 +28,24 @@ test.skipIf(lacks("kubectl"))("every documented example passes", async () => {
   mkdirSync(join(root, ".cache"), { recursive: true });
   const dir = mkdtempSync(join(root, ".cache/examples-"));
   try {
-    const examples = ["docs/library.md", "docs/clone.md", "src/library/cluster.ts", "src/client/informer.ts", "src/client/operator.ts"]
+    const examples = [
+      "docs/library.md",
+      "docs/clone.md",
+      "src/library/cluster.ts",
+      "src/client/informer.ts",
+      "src/client/operator.ts",
+    ]
       .flatMap((file) => examplesOf(readFileSync(join(root, file), "utf8")))
       // These examples need the reader's own kubeconfig.
       .filter((code) => !code.includes("Client.connect("));
     expect(examples.length).toBeGreaterThan(6);
-    for (const [i, code] of examples.entries()) writeFileSync(join(dir, `example-${i}.test.ts`), runnable(code));
-    const child = Bun.spawn([process.execPath, "test", "--timeout=60000", dir], { cwd: root, stdout: "pipe", stderr: "pipe" });
+    for (const [i, code] of examples.entries())
+      writeFileSync(join(dir, `example-${i}.test.ts`), runnable(code));
+    const child = Bun.spawn([process.execPath, "test", "--timeout=60000", dir], {
+      cwd: root,
+      stdout: "pipe",
+      stderr: "pipe",
+    });
     const [output, code] = await Promise.all([new Response(child.stderr).text(), child.exited]);
     expect(code, output).toBe(0);
   } finally {

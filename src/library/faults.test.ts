@@ -17,7 +17,13 @@ let remote: ApiTransport;
 
 beforeAll(async () => {
   cluster = await Cluster.start();
-  await cluster.apply(["settings", "other"].map((name) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name } })));
+  await cluster.apply(
+    ["settings", "other"].map((name) => ({
+      apiVersion: "v1",
+      kind: "ConfigMap",
+      metadata: { name },
+    })),
+  );
   const kubeconfig = await cluster.kubeconfig();
   services = await connectServices({ kubeconfig });
   remote = (await Client.connect("test", { kubeconfig })).transport;
@@ -50,9 +56,17 @@ async function openWatch(api: ApiTransport): Promise<{ ended: Promise<number> }>
 /** Collects the values of the changes from now on. */
 async function watchValues(api: ApiTransport): Promise<Disposable & { values: string[] }> {
   const { resourceVersion } = (await api.list(configMaps)).metadata;
-  const [values, end, opened] = [[] as string[], new AbortController(), Promise.withResolvers<void>()];
+  const [values, end, opened] = [
+    [] as string[],
+    new AbortController(),
+    Promise.withResolvers<void>(),
+  ];
   void (async () => {
-    for await (const event of api.watch<core.ConfigMap>(configMaps, { resourceVersion, opened: opened.resolve }, end.signal))
+    for await (const event of api.watch<core.ConfigMap>(
+      configMaps,
+      { resourceVersion, opened: opened.resolve },
+      end.signal,
+    ))
       if (event.type === "MODIFIED") values.push(event.object.data!.value!);
   })();
   await opened.promise;
@@ -64,8 +78,19 @@ describe.each<[string, () => ApiTransport, (rule: FaultRule) => Promise<unknown>
   ["at the port", () => remote, (rule) => services.faults.add(messageOfRule(rule))],
 ])("a fault %s", (_, api, add) => {
   test("fails the requests that it selects, and no others", async () => {
-    await add({ type: "error", code: 503, message: "etcd is down", verbs: ["get"], resources: ["configmaps"], names: ["settings"] });
-    await expect(api().get(settings)).rejects.toMatchObject({ code: 503, reason: "ServiceUnavailable", message: "etcd is down" });
+    await add({
+      type: "error",
+      code: 503,
+      message: "etcd is down",
+      verbs: ["get"],
+      resources: ["configmaps"],
+      names: ["settings"],
+    });
+    await expect(api().get(settings)).rejects.toMatchObject({
+      code: 503,
+      reason: "ServiceUnavailable",
+      message: "etcd is down",
+    });
     expect(await codeOf(api().get({ ...settings, name: "other" }))).toBe(200);
     expect(await codeOf(api().list(configMaps))).toBe(200);
   });
@@ -92,28 +117,38 @@ describe.each<[string, () => ApiTransport, (rule: FaultRule) => Promise<unknown>
   test("loses the answer to the second write that succeeds", async () => {
     await add({ type: "lost", nth: 2 });
     const write = (value: string) => codeOf(api().patch(settings, "merge", { data: { value } }));
-    expect([await write("1"), await codeOf(api().delete({ ...settings, name: "absent" })), await write("2")]).toEqual([200, 404, 504]);
+    expect([
+      await write("1"),
+      await codeOf(api().delete({ ...settings, name: "absent" })),
+      await write("2"),
+    ]).toEqual([200, 404, 504]);
     expect(await api().get(settings)).toMatchObject({ data: { value: "2" } });
     expect(await write("3")).toBe(200);
   });
 
-  test.each<FaultRule>([{ type: "hold" }, { type: "lag", delayMs: 3_600_000 }])("%j delays events, but no read", async (rule) => {
-    using watch = await watchValues(api());
-    await add(rule);
-    for (const value of ["a", "b"]) await api().patch(settings, "merge", { data: { value } });
-    expect(await api().get(settings)).toMatchObject({ data: { value: "b" } });
-    expect(watch.values).toEqual([]);
-    await cluster.faults.clear();
-    await untilTrue(() => watch.values.length === 2);
-    expect(watch.values).toEqual(["a", "b"]);
-  });
+  test.each<FaultRule>([{ type: "hold" }, { type: "lag", delayMs: 3_600_000 }])(
+    "%j delays events, but no read",
+    async (rule) => {
+      using watch = await watchValues(api());
+      await add(rule);
+      for (const value of ["a", "b"]) await api().patch(settings, "merge", { data: { value } });
+      expect(await api().get(settings)).toMatchObject({ data: { value: "b" } });
+      expect(watch.values).toEqual([]);
+      await cluster.faults.clear();
+      await untilTrue(() => watch.values.length === 2);
+      expect(watch.values).toEqual(["a", "b"]);
+    },
+  );
 
-  test.each(["lag", "hold"] as const)("%s delivers events by itself after its delay", async (type) => {
-    await add({ type, delayMs: 20 });
-    using watch = await watchValues(api());
-    await api().patch(settings, "merge", { data: { value: type } });
-    await untilTrue(() => watch.values[0] === type);
-  });
+  test.each(["lag", "hold"] as const)(
+    "%s delivers events by itself after its delay",
+    async (type) => {
+      await add({ type, delayMs: 20 });
+      using watch = await watchValues(api());
+      await api().patch(settings, "merge", { data: { value: type } });
+      await untilTrue(() => watch.values[0] === type);
+    },
+  );
 
   test("expires a watch that is held", async () => {
     await add({ type: "hold" });
@@ -133,7 +168,9 @@ describe.each<[string, () => ApiTransport, (rule: FaultRule) => Promise<unknown>
     await add({ type: "expire" });
     expect(await ended).toBe(410);
     const { metadata } = await api().list(configMaps, { limit: 1 });
-    expect(await codeOf(api().list(configMaps, { limit: 1, continue: metadata.continue }))).toBe(410);
+    expect(await codeOf(api().list(configMaps, { limit: 1, continue: metadata.continue }))).toBe(
+      410,
+    );
     expect(await codeOf(drain(api(), { resourceVersion: metadata.resourceVersion }))).toBe(410);
   });
 });
@@ -141,8 +178,15 @@ describe.each<[string, () => ApiTransport, (rule: FaultRule) => Promise<unknown>
 test("a rule selects users, and ends when it is disposed", async () => {
   const operator = cluster.clientOf("operator", "system:masters").transport;
   {
-    await using _ = await cluster.faults.add({ type: "throttle", users: ["operator"], retryAfterSeconds: 7 });
-    await expect(operator.get(settings)).rejects.toMatchObject({ code: 429, status: { details: { retryAfterSeconds: 7 } } });
+    await using _ = await cluster.faults.add({
+      type: "throttle",
+      users: ["operator"],
+      retryAfterSeconds: 7,
+    });
+    await expect(operator.get(settings)).rejects.toMatchObject({
+      code: 429,
+      status: { details: { retryAfterSeconds: 7 } },
+    });
     expect(await codeOf(remote.get(settings))).toBe(200);
   }
   expect(await codeOf(operator.get(settings))).toBe(200);
@@ -157,12 +201,20 @@ test.each<[object, string]>([
   [{ type: "drop", verbs: ["get"] }, "the verbs of drop must be among watch"],
   [{ type: "error", resources: ["Pod"] }, "a resource must be a plural name"],
 ])("the rule %j is refused", async (rule, text) => {
-  await expect(services.faults.add(rule)).rejects.toMatchObject({ code: Code.InvalidArgument, message: expect.stringContaining(text) });
+  await expect(services.faults.add(rule)).rejects.toMatchObject({
+    code: Code.InvalidArgument,
+    message: expect.stringContaining(text),
+  });
 });
 
 test("the service advances the clock, and steps of two callers add up", async () => {
   const before = await services.clock.now({});
-  await Promise.all([services.clock.advance({ milliseconds: 600_000n }), services.clock.advance({ milliseconds: 600_000n })]);
+  await Promise.all([
+    services.clock.advance({ milliseconds: 600_000n }),
+    services.clock.advance({ milliseconds: 600_000n }),
+  ]);
   expect(cluster.clock.now() - Number(before.milliseconds)).toBeGreaterThanOrEqual(1_200_000);
-  await expect(services.clock.advance({ milliseconds: -1n })).rejects.toMatchObject({ code: Code.InvalidArgument });
+  await expect(services.clock.advance({ milliseconds: -1n })).rejects.toMatchObject({
+    code: Code.InvalidArgument,
+  });
 });

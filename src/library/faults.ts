@@ -15,7 +15,10 @@ export type Fault = (request: FaultyRequest) => Error | undefined;
 
 /** The fault rules of a cluster. They apply to its own clients and to other programs. */
 export interface FaultRules {
-  /** The rule applies until it is removed, or the result is disposed. Rejects with a RangeError for a rule that is not valid. */
+  /**
+   * The rule applies until it is removed, or the result is disposed. Rejects with a RangeError for
+   * a rule that is not valid.
+   */
   add(rule: FaultRule): Promise<InjectedFault & AsyncDisposable>;
   /** Lists the faults, with the number of requests that each has affected. */
   list(): Promise<InjectedFault[]>;

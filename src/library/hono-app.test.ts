@@ -13,13 +13,21 @@ const CONFIG_MAPS = "/api/v1/namespaces/default/configmaps";
 const guarded = createApp(cluster, { token: "secret" });
 const open = createApp(cluster, { token: false });
 const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
-const statusOf = async (app: Hono, path: string, headers: Record<string, string> = {}) => (await app.request(path, { headers })).status;
+const statusOf = async (app: Hono, path: string, headers: Record<string, string> = {}) =>
+  (await app.request(path, { headers })).status;
 const post = (app: Hono, path: string, body: object) =>
-  app.request(path, { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(body) });
+  app.request(path, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify(body),
+  });
 
-test.each([undefined, {}, { token: "" }, { token: "a b" }, { token: true }])("the options %j are rejected", (options) => {
-  expect(() => createApp(cluster, options as AppOptions)).toThrow("token must be");
-});
+test.each([undefined, {}, { token: "" }, { token: "a b" }, { token: true }])(
+  "the options %j are rejected",
+  (options) => {
+    expect(() => createApp(cluster, options as AppOptions)).toThrow("token must be");
+  },
+);
 
 test.each([CONFIG_MAPS, "/version", "/healthz"])("%s needs the token", async (path) => {
   for (const headers of [{}, bearer("wrong"), bearer(""), { authorization: "Basic secret" }])
@@ -28,7 +36,9 @@ test.each([CONFIG_MAPS, "/version", "/healthz"])("%s needs the token", async (pa
 });
 
 test("a service account has only its RBAC permissions, even where no token is required", async () => {
-  const { status } = await (await post(open, "/api/v1/namespaces/default/serviceaccounts/default/token", { spec: {} })).json();
+  const { status } = await (
+    await post(open, "/api/v1/namespaces/default/serviceaccounts/default/token", { spec: {} })
+  ).json();
   await cluster.apply(`
     apiVersion: rbac.authorization.k8s.io/v1
     kind: RoleBinding
@@ -43,21 +53,35 @@ test("a service account has only its RBAC permissions, even where no token is re
   }
 });
 
-test.each(["secret", false] as const)("with `user` and the token %j, a request without a session gets 401", async (token) => {
-  const app = createApp(cluster, { token, user: ({ req }) => (req.header("cookie") ? { name: "ada" } : undefined) });
-  expect(await (await app.request(CONFIG_MAPS, { headers: { cookie: "session" } })).json()).toMatchObject({
-    code: 403,
-    message: expect.stringContaining('User "ada"'),
-  });
-  expect(await statusOf(app, CONFIG_MAPS)).toBe(401);
-});
+test.each(["secret", false] as const)(
+  "with `user` and the token %j, a request without a session gets 401",
+  async (token) => {
+    const app = createApp(cluster, {
+      token,
+      user: ({ req }) => (req.header("cookie") ? { name: "ada" } : undefined),
+    });
+    expect(
+      await (await app.request(CONFIG_MAPS, { headers: { cookie: "session" } })).json(),
+    ).toMatchObject({
+      code: 403,
+      message: expect.stringContaining('User "ada"'),
+    });
+    expect(await statusOf(app, CONFIG_MAPS)).toBe(401);
+  },
+);
 
-test.each(["secret", false] as const)("a user without a name is not authenticated when the token is %j", async (token) => {
-  const app = createApp(cluster, { token, user: ({ req }) => ({ name: req.header("x-user")!, groups: ["system:masters"] }) });
-  expect(await statusOf(app, CONFIG_MAPS, { "x-user": "ada" })).toBe(200);
-  expect(await statusOf(app, CONFIG_MAPS, { "x-user": "" })).toBe(401);
-  expect(await statusOf(app, CONFIG_MAPS)).toBe(401);
-});
+test.each(["secret", false] as const)(
+  "a user without a name is not authenticated when the token is %j",
+  async (token) => {
+    const app = createApp(cluster, {
+      token,
+      user: ({ req }) => ({ name: req.header("x-user")!, groups: ["system:masters"] }),
+    });
+    expect(await statusOf(app, CONFIG_MAPS, { "x-user": "ada" })).toBe(200);
+    expect(await statusOf(app, CONFIG_MAPS, { "x-user": "" })).toBe(401);
+    expect(await statusOf(app, CONFIG_MAPS)).toBe(401);
+  },
+);
 
 test.each([
   ["/k8s", "/k8s"],
@@ -66,7 +90,8 @@ test.each([
   ["/teams/:team{[^/]+}", "/teams/a%2Fb"],
 ])("mounted at %s, the app serves the API and redirects below that path", async (route, prefix) => {
   const app = new Hono().route(route, open);
-  for (const path of ["", "/apis", CONFIG_MAPS]) expect(await statusOf(app, prefix + path)).toBe(200);
+  for (const path of ["", "/apis", CONFIG_MAPS])
+    expect(await statusOf(app, prefix + path)).toBe(200);
   const redirect = await app.request(`${prefix}/openapi/v3/apis/policy/v1?hash=old`);
   expect(redirect.headers.get("location")).toStartWith(`${prefix}/openapi/v3/apis/policy/v1?hash=`);
 });
@@ -81,30 +106,47 @@ test("a middleware may read the request's body", async () => {
 });
 
 test("large bodies arrive whole and uncompressed, and a request above the limit is rejected", async () => {
-  const withData = (name: string, bytes: number) => ({ metadata: { name, labels: { size: "large" } }, data: { a: name.repeat(bytes) } });
+  const withData = (name: string, bytes: number) => ({
+    metadata: { name, labels: { size: "large" } },
+    data: { a: name.repeat(bytes) },
+  });
   const items = [withData("a", 900_000), ...[..."bcdefgh"].map((name) => withData(name, 50_000))];
   for (const item of items) await post(open, CONFIG_MAPS, item);
-  const list = await open.request(`${CONFIG_MAPS}?labelSelector=size`, { headers: { "accept-encoding": "gzip" } });
+  const list = await open.request(`${CONFIG_MAPS}?labelSelector=size`, {
+    headers: { "accept-encoding": "gzip" },
+  });
   expect(await list.json()).toMatchObject({ items });
   expect((await post(open, CONFIG_MAPS, withData("z", 4_000_000))).status).toBe(413);
 });
 
-test.each(["cancel", "abort"])("a watch streams events, and %s ends it in the server", async (ending) => {
-  const request = new AbortController();
-  const { body } = await open.request(`${CONFIG_MAPS}?watch&fieldSelector=metadata.name=${ending}`, { signal: request.signal });
-  const hasWatch = async () => /^apiserver_longrunning_requests.*configmaps.* 1$/m.test(await (await open.request("/metrics")).text());
-  await post(open, CONFIG_MAPS, { metadata: { name: ending } });
-  const reader = body!.getReader();
-  expect(new TextDecoder().decode((await reader.read()).value)).toContain('"ADDED"');
-  expect(await hasWatch()).toBe(true);
-  if (ending === "cancel") await reader.cancel();
-  else request.abort();
-  await until("the watch to end", async () => !(await hasWatch()));
-});
+test.each(["cancel", "abort"])(
+  "a watch streams events, and %s ends it in the server",
+  async (ending) => {
+    const request = new AbortController();
+    const { body } = await open.request(
+      `${CONFIG_MAPS}?watch&fieldSelector=metadata.name=${ending}`,
+      { signal: request.signal },
+    );
+    const hasWatch = async () =>
+      /^apiserver_longrunning_requests.*configmaps.* 1$/m.test(
+        await (await open.request("/metrics")).text(),
+      );
+    await post(open, CONFIG_MAPS, { metadata: { name: ending } });
+    const reader = body!.getReader();
+    expect(new TextDecoder().decode((await reader.read()).value)).toContain('"ADDED"');
+    expect(await hasWatch()).toBe(true);
+    if (ending === "cancel") await reader.cancel();
+    else request.abort();
+    await until("the watch to end", async () => !(await hasWatch()));
+  },
+);
 
 test("gRPC-Web calls and streams work below a path, and need the token", async () => {
   const app = new Hono().route("/k8s", guarded);
-  const objects = createClient(Objects, createGrpcWebTransport({ baseUrl: "http://localhost/k8s", fetch: app.request as typeof fetch }));
+  const objects = createClient(
+    Objects,
+    createGrpcWebTransport({ baseUrl: "http://localhost/k8s", fetch: app.request as typeof fetch }),
+  );
   const namespaces = { apiVersion: "v1", kind: "Namespace" };
   await expect(objects.list(namespaces)).rejects.toMatchObject({ code: Code.Unauthenticated });
   expect((await objects.list(namespaces, { headers: bearer("secret") })).items).toHaveLength(4);
@@ -124,7 +166,9 @@ test("requests share one start, a failed start is repeated, and a stop ends watc
   await using started = await Cluster.start();
   let starts = 0;
   const start = async () => (++starts === 1 ? Promise.reject(new Error("no storage")) : started);
-  const app = createApp(start, { token: false }).onError(({ message }, context) => context.text(message, 500));
+  const app = createApp(start, { token: false }).onError(({ message }, context) =>
+    context.text(message, 500),
+  );
   expect(await (await app.request("/api")).text()).toBe("no storage");
   const [watch] = await Promise.all([app.request("/api/v1/pods?watch"), app.request("/api")]);
   expect(starts).toBe(2);

@@ -1,4 +1,5 @@
-// The Hono app in front of an API server. It authenticates the admin, and removes the path at which it is mounted.
+// The Hono app in front of an API server. It authenticates the admin, and removes the path at which
+// it is mounted.
 import { type Context, Hono } from "hono";
 import { timingSafeEqual } from "hono/utils/buffer";
 import { badRequest, StatusError, unauthorized } from "../api/status.ts";
@@ -17,11 +18,15 @@ export interface AppUser {
 /** The options of `createApp`. The cluster's service account tokens are always accepted. */
 export interface AppOptions {
   /**
-   * The admin's bearer token. With `false` and `user`, there is no admin. With `false` alone, every request without a token is the
-   * admin's, so only use that where no network reaches the app, or behind your own authentication.
+   * The admin's bearer token. With `false` and `user`, there is no admin. With `false` alone, every
+   * request without a token is the admin's, so only use that where no network reaches the app, or
+   * behind your own authentication.
    */
   token: string | false;
-  /** Returns the user of a request, such as one that your middleware has signed in, or undefined to go by the request's token. */
+  /**
+   * Returns the user of a request, such as one that your middleware has signed in, or undefined to
+   * go by the request's token.
+   */
   user?(context: Context): AppUser | undefined | Promise<AppUser | undefined>;
 }
 
@@ -40,8 +45,14 @@ const userInfoOf = ({ name, groups = [], extra }: AppUser): UserInfo => ({
   ...(extra && { extra }),
 });
 
-/** Returns undefined for a token that the API server has to verify. Throws 401 if a required token is missing. */
-async function authenticate(context: Context, { token, user }: AppOptions): Promise<AppUser | undefined> {
+/**
+ * Returns undefined for a token that the API server has to verify. Throws 401 if a required token
+ * is missing.
+ */
+async function authenticate(
+  context: Context,
+  { token, user }: AppOptions,
+): Promise<AppUser | undefined> {
   const signedIn = await user?.(context);
   // The name is missing if `user` copies it from a session or a header that the request lacks.
   if (signedIn && !signedIn.name) throw unauthorized();
@@ -57,7 +68,10 @@ async function authenticate(context: Context, { token, user }: AppOptions): Prom
   return undefined;
 }
 
-/** Splits the request's URL at the end of the mount path. It counts segments, because Hono's paths are decoded and the target must not be. */
+/**
+ * Splits the request's URL at the end of the mount path. It counts segments, because Hono's paths
+ * are decoded and the target must not be.
+ */
 function splitUrl(context: Context): { prefix: string; target: string } {
   const { pathname, search } = new URL(context.req.url);
   // The helpers of hono/route would fail here if the parent app comes from another copy of Hono.
@@ -69,17 +83,22 @@ function splitUrl(context: Context): { prefix: string; target: string } {
 
 function checkNoUpgrade(context: Context): void {
   if (/websocket|spdy/i.test(context.req.header("upgrade") ?? ""))
-    throw badRequest("kubun/web does not support WebSocket or SPDY, which exec, attach and port-forward need: use `kubun up`");
+    throw badRequest(
+      "kubun/web does not support WebSocket or SPDY, which exec, attach and port-forward need: use `kubun up`",
+    );
 }
 
 /**
- * @param start is called at the first request, because workerd allows no timers and no random numbers before that
+ * @param start is called at the first request, because workerd allows no timers and no random
+ *   numbers before that
  * @internal
  */
 export function apiServerApp(start: () => Promise<Server>, options: AppOptions): Hono {
   const token: unknown = options?.token;
   if (token !== false && !(typeof token === "string" && /^[!-~]+$/.test(token)))
-    throw new TypeError("token must be the admin's bearer token, in ASCII without whitespace, or false to make every client the admin");
+    throw new TypeError(
+      "token must be the admin's bearer token, in ASCII without whitespace, or false to make every client the admin",
+    );
   let server: Promise<Server> | undefined;
   return new Hono().all("*", async (context) => {
     const { prefix, target } = splitUrl(context);
@@ -91,14 +110,20 @@ export function apiServerApp(start: () => Promise<Server>, options: AppOptions):
         throw error;
       });
       // Hono keeps a copy of a body that a middleware has read.
-      const request = context.req.raw.bodyUsed ? new Request(context.req.raw, { body: await context.req.arrayBuffer() }) : context.req.raw;
-      const response = await (await server).fetch(request, { target, user: user && userInfoOf(user) });
+      const request = context.req.raw.bodyUsed
+        ? new Request(context.req.raw, { body: await context.req.arrayBuffer() })
+        : context.req.raw;
+      const response = await (await server).fetch(request, {
+        target,
+        user: user && userInfoOf(user),
+      });
       const location = response.headers.get("location");
       if (location?.startsWith("/")) response.headers.set("location", prefix + location);
       return response;
     } catch (error) {
       // Hono would log a client's disconnect as an error.
-      if (context.req.raw.signal.aborted) return new Response(null, { status: CLIENT_CLOSED_REQUEST });
+      if (context.req.raw.signal.aborted)
+        return new Response(null, { status: CLIENT_CLOSED_REQUEST });
       if (!(error instanceof StatusError)) throw error;
       return Response.json(error.status, { status: error.code });
     }

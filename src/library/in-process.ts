@@ -1,11 +1,17 @@
-// A cluster that runs in this process on Bun or Deno, where it can also open a port and read a data directory.
+// A cluster that runs in this process on Bun or Deno, where it can also open a port and read a data
+// directory.
 
 import { OffsetClock } from "../client/offset-clock.ts";
 import { newZstdCompressor } from "../store/member/compression.ts";
 import { MemoryStore } from "../store/memory.ts";
 import type { ExternalAccess } from "./access.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
-import { checkNodeOptions, type InitialState, PortableBackend, type StartOptions } from "./portable-backend.ts";
+import {
+  checkNodeOptions,
+  type InitialState,
+  PortableBackend,
+  type StartOptions,
+} from "./portable-backend.ts";
 import { type SpecOptions, specOf } from "./spec.ts";
 
 class InProcessBackend extends PortableBackend implements Backend {
@@ -17,7 +23,9 @@ class InProcessBackend extends PortableBackend implements Backend {
   }
 
   async kubeconfig(): Promise<string> {
-    this.#access ??= import("./access.ts").then(({ openExternalAccess }) => openExternalAccess(this.controlPlane));
+    this.#access ??= import("./access.ts").then(({ openExternalAccess }) =>
+      openExternalAccess(this.controlPlane),
+    );
     return (await this.#access).path;
   }
 
@@ -33,10 +41,17 @@ class InProcessBackend extends PortableBackend implements Backend {
   }
 }
 
-async function initialStateOf(from: string | undefined, specOptions: SpecOptions): Promise<InitialState> {
-  if (from === undefined) return { spec: specOf(specOptions), store: new MemoryStore(), simulatedNodes: 0 };
+async function initialStateOf(
+  from: string | undefined,
+  specOptions: SpecOptions,
+): Promise<InitialState> {
+  if (from === undefined)
+    return { spec: specOf(specOptions), store: new MemoryStore(), simulatedNodes: 0 };
   const [other] = Object.entries(specOptions).find(([, value]) => value !== undefined) ?? [];
-  if (other) throw new RangeError(`${other} can't be used with from: a clone has the settings of its source`);
+  if (other)
+    throw new RangeError(
+      `${other} can't be used with from: a clone has the settings of its source`,
+    );
   return (await import("./snapshot.ts")).readInitialState(from);
 }
 

@@ -1,15 +1,27 @@
 // Wraps a transport with hooks that can delay or fail its requests and terminate its watches.
 import type { RegisteredWatch } from "../apiserver/faults/injector.ts";
-import type { ApiTransport, ListOptions, Target, WatchEvent, WatchOptions } from "../client/transport.ts";
+import type {
+  ApiTransport,
+  ListOptions,
+  Target,
+  WatchEvent,
+  WatchOptions,
+} from "../client/transport.ts";
 
 export type Verb = Exclude<keyof ApiTransport, "raw">;
 
 export interface Interceptor {
   /** Runs before each request. If it throws, the request fails with that error. */
   before(verb: Verb, target: Target, options?: ListOptions): Promise<void> | void;
-  /** Runs after a write has succeeded. If it throws, the caller gets that error instead of the response. */
+  /**
+   * Runs after a write has succeeded. If it throws, the caller gets that error instead of the
+   * response.
+   */
   after?(verb: Verb, target: Target): Promise<void>;
-  /** Intercepts a watch. `next` reads the watch's next event, and `end` terminates the watch, optionally with an error. */
+  /**
+   * Intercepts a watch. `next` reads the watch's next event, and `end` terminates the watch,
+   * optionally with an error.
+   */
   interceptWatch?<T>(
     target: Target,
     options: WatchOptions,
@@ -18,7 +30,10 @@ export interface Interceptor {
   ): RegisteredWatch<T>;
 }
 
-export function intercept(transport: ApiTransport, { before, after, interceptWatch }: Interceptor): ApiTransport {
+export function intercept(
+  transport: ApiTransport,
+  { before, after, interceptWatch }: Interceptor,
+): ApiTransport {
   const write = async <T>(verb: Verb, target: Target, send: () => Promise<T>): Promise<T> => {
     await before(verb, target);
     const response = await send();
@@ -38,20 +53,24 @@ export function intercept(transport: ApiTransport, { before, after, interceptWat
     update: (target, ...rest) => write("update", target, () => transport.update(target, ...rest)),
     patch: (target, ...rest) => write("patch", target, () => transport.patch(target, ...rest)),
     delete: (target, ...rest) => write("delete", target, () => transport.delete(target, ...rest)),
-    deleteCollection: (target, ...rest) => write("deleteCollection", target, () => transport.deleteCollection(target, ...rest)),
+    deleteCollection: (target, ...rest) =>
+      write("deleteCollection", target, () => transport.deleteCollection(target, ...rest)),
     async *watch<T>(target: Target, options: WatchOptions, signal: AbortSignal) {
       await before("watch", target, options);
       if (!interceptWatch) return yield* transport.watch<T>(target, options, signal);
       const abortController = new AbortController();
       let failure: Error | undefined;
-      const events = transport.watch<T>(target, options, AbortSignal.any([signal, abortController.signal]))[Symbol.asyncIterator]();
+      const events = transport
+        .watch<T>(target, options, AbortSignal.any([signal, abortController.signal]))
+        [Symbol.asyncIterator]();
       const next = async () => (await events.next()).value as WatchEvent<T> | undefined;
       const intercepted = interceptWatch(target, options, next, (error) => {
         failure = error;
         abortController.abort();
       });
       try {
-        for (let event = await intercepted.next(); event; event = await intercepted.next()) yield event;
+        for (let event = await intercepted.next(); event; event = await intercepted.next())
+          yield event;
       } finally {
         intercepted.unregister();
         abortController.abort();

@@ -1,5 +1,5 @@
-// `import { Cluster } from "kubun"`: a cluster inside a program or test. These exports, including those of
-// `kubun/client`, are public API. Start at cluster.ts.
+// `import { Cluster } from "kubun"`: a cluster inside a program or test. These exports, including
+// those of `kubun/client`, are public API. Start at cluster.ts.
 
 export type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 export * from "../client/mod.ts";

@@ -5,7 +5,11 @@ import { builtin, type Client, Cluster, type Collection, type Outcome, operate }
 const leases = builtin("coordination.k8s.io/v1/Lease");
 
 /** Counts the reconciles of the object "default". */
-function startOperator(client: Client, of: Collection, outcome?: Outcome): { count(): number } & AsyncDisposable {
+function startOperator(
+  client: Client,
+  of: Collection,
+  outcome?: Outcome,
+): { count(): number } & AsyncDisposable {
   const end = new AbortController();
   let count = 0;
   const running = operate(
@@ -33,13 +37,18 @@ test("operators for different kinds share one Lease, which the last one releases
   await using cluster = await Cluster.start();
   const holder = async () => (await cluster.in(leases).get("kubun")).spec.holderIdentity;
   await using first = startOperator(cluster.client, builtin("v1/Namespace"));
-  await using second = startOperator(cluster.clientOf("ann", "system:masters"), builtin("v1/ServiceAccount"));
+  await using second = startOperator(
+    cluster.clientOf("ann", "system:masters"),
+    builtin("v1/ServiceAccount"),
+  );
   await eventually(() => expect([first.count(), second.count()]).toEqual([1, 1]));
   const identity = await holder();
 
   await first[Symbol.asyncDispose]();
   expect(await holder()).toBe(identity!);
-  await cluster.in("v1/ServiceAccount").patch("default", "merge", { metadata: { labels: { a: "b" } } });
+  await cluster
+    .in("v1/ServiceAccount")
+    .patch("default", "merge", { metadata: { labels: { a: "b" } } });
   await eventually(() => expect(second.count()).toBe(2));
 
   await second[Symbol.asyncDispose]();
@@ -53,7 +62,9 @@ test("a second operator for the same kind is a standby replica, and says so", as
   await eventually(() => expect(first.count()).toBe(1));
   await using second = startOperator(cluster.client, builtin("v1/Namespace"));
   expect(warn.mock.calls).toEqual([
-    ["kubun: operate: another operator has namespaces in all namespaces, so this one waits until that one stops"],
+    [
+      "kubun: operate: another operator has namespaces in all namespaces, so this one waits until that one stops",
+    ],
   ]);
   await cluster.clock.advance(60_000);
   expect(second.count()).toBe(0);
@@ -65,7 +76,9 @@ test("a second operator for the same kind is a standby replica, and says so", as
 
 test("requeueAfter follows the cluster's clock, and the operator keeps its Lease", async () => {
   await using cluster = await Cluster.start();
-  await using operator = startOperator(cluster.client, builtin("v1/Namespace"), { requeueAfter: 600_000 });
+  await using operator = startOperator(cluster.client, builtin("v1/Namespace"), {
+    requeueAfter: 600_000,
+  });
   await eventually(() => expect(operator.count()).toBe(1));
   await cluster.clock.advance(1_201_000);
   await eventually(() => expect(operator.count()).toBe(3));

@@ -22,4 +22,6 @@ export const clusterOptionRules: OptionRules<ClusterOptions> = {
   },
 };
 
-export const waitOptionRules: OptionRules<WaitOptions> = { types: { namespace: "string", timeout: "number", signal: "object" } };
+export const waitOptionRules: OptionRules<WaitOptions> = {
+  types: { namespace: "string", timeout: "number", signal: "object" },
+};

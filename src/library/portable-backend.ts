@@ -1,4 +1,5 @@
-// A control plane with simulated nodes, which needs only Web APIs. Both `kubun` and `kubun/web` run their clusters on it.
+// A control plane with simulated nodes, which needs only Web APIs. Both `kubun` and `kubun/web` run
+// their clusters on it.
 
 import { type FaultTarget, needsHistory } from "../apiserver/faults/rules.ts";
 import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
@@ -21,7 +22,10 @@ export interface InitialState {
   dataDir?: string | undefined;
   store: MemoryStore;
   simulatedNodes: number;
-  /** Whether the source cluster had nodes with a real container runtime. The clone simulates those nodes. */
+  /**
+   * Whether the source cluster had nodes with a real container runtime. The clone simulates those
+   * nodes.
+   */
   hadRealNodes?: boolean;
 }
 
@@ -32,12 +36,22 @@ export interface StartOptions extends InitialState, Pick<ClusterOptions, "stages
 }
 
 /** @throws RangeError if the options for nodes are invalid */
-export function checkNodeOptions({ nodes: count = 0, simulated, stages, strict }: ClusterOptions): void {
-  if (!Number.isInteger(count) || count < 0) throw new RangeError(`nodes must be a non-negative integer: got ${count}`);
+export function checkNodeOptions({
+  nodes: count = 0,
+  simulated,
+  stages,
+  strict,
+}: ClusterOptions): void {
+  if (!Number.isInteger(count) || count < 0)
+    throw new RangeError(`nodes must be a non-negative integer: got ${count}`);
   if (count > 0 && !simulated)
-    throw new RangeError("the library supports only simulated nodes: set `simulated: true`, or start real ones with `kubun up`");
-  if (stages && count === 0) throw new RangeError("stages require simulated nodes: set how many with `nodes`");
-  if (strict && count === 0) throw new RangeError("strict requires simulated nodes: set how many with `nodes`");
+    throw new RangeError(
+      "the library supports only simulated nodes: set `simulated: true`, or start real ones with `kubun up`",
+    );
+  if (stages && count === 0)
+    throw new RangeError("stages require simulated nodes: set how many with `nodes`");
+  if (strict && count === 0)
+    throw new RangeError("strict requires simulated nodes: set how many with `nodes`");
 }
 
 export abstract class PortableBackend implements BaseBackend {
@@ -54,13 +68,21 @@ export abstract class PortableBackend implements BaseBackend {
 
   /** Resolves when the cluster is ready. A failed start leaves nothing running. */
   async start(): Promise<this> {
-    const { spec, store, clock, pki, dataDir, simulatedNodes, hadRealNodes, stages, strict } = this.#options;
+    const { spec, store, clock, pki, dataDir, simulatedNodes, hadRealNodes, stages, strict } =
+      this.#options;
     this.controlPlane = await startControlPlane(spec, clock, store, dataDir, pki);
-    const admin = (user: string): ApiTransport => this.controlPlane.transport(user, "system:masters");
+    const admin = (user: string): ApiTransport =>
+      this.controlPlane.transport(user, "system:masters");
     const transport = admin("kubun:simulation");
     try {
       if (simulatedNodes > 0 || hadRealNodes)
-        this.#simulation = createSimulation(spec, { transport, clock, simulatedNodes, stages, strict });
+        this.#simulation = createSimulation(spec, {
+          transport,
+          clock,
+          simulatedNodes,
+          stages,
+          strict,
+        });
       // Pods are not admitted until the default service account exists.
       await Promise.all([
         this.#simulation?.start(),
@@ -75,7 +97,8 @@ export abstract class PortableBackend implements BaseBackend {
   }
 
   transport(user: string, ...groups: string[]): ApiTransport {
-    // Apply the fault rules here, because in-process requests bypass the API server's HTTP handler, which normally applies them.
+    // Apply the fault rules here, because in-process requests bypass the API server's HTTP handler,
+    // which normally applies them.
     const { faults } = this.controlPlane;
     const requestOf = (verb: Verb, target: Target, options: ListOptions = {}): FaultTarget => ({
       ...target,
@@ -86,7 +109,8 @@ export abstract class PortableBackend implements BaseBackend {
     return intercept(this.controlPlane.transport(user, ...groups), {
       before: (...request) => faults.admit(requestOf(...request)),
       after: (...request) => faults.afterWrite(requestOf(...request)),
-      interceptWatch: (target, options, next, end) => faults.registerWatch(requestOf("watch", target, options), next, end),
+      interceptWatch: (target, options, next, end) =>
+        faults.registerWatch(requestOf("watch", target, options), next, end),
     });
   }
 

@@ -2,7 +2,9 @@ import { expect, test } from "bun:test";
 import type * as core from "../api/gen/core/v1.ts";
 import { Cluster } from "./mod.ts";
 
-const containers = (cpu: string): object[] => [{ name: "c", image: "i", resources: { requests: { cpu } } }];
+const containers = (cpu: string): object[] => [
+  { name: "c", image: "i", resources: { requests: { cpu } } },
+];
 const pod = (name: string, cpu: string, more = {}): object => ({
   apiVersion: "v1",
   kind: "Pod",
@@ -13,9 +15,11 @@ const pod = (name: string, cpu: string, more = {}): object => ({
 test("the scheduler counts the resources that a resizing pod still holds", async () => {
   await using cluster = await Cluster.start();
   const pods = cluster.in("v1/Pod", "default");
-  await cluster
-    .in("v1/Node")
-    .create({ metadata: { name: "n" }, spec: {}, status: { allocatable: { cpu: "4", memory: "1Gi", pods: "10" } } });
+  await cluster.in("v1/Node").create({
+    metadata: { name: "n" },
+    spec: {},
+    status: { allocatable: { cpu: "4", memory: "1Gi", pods: "10" } },
+  });
   await cluster.apply(pod("a", "3", { nodeName: "n" }));
   const patch = (subresource: string, body: object) =>
     cluster.client.transport.patch(
@@ -24,10 +28,20 @@ test("the scheduler counts the resources that a resizing pod still holds", async
       body,
     );
   const report = (cpu: string, conditions: object[] | null = null) => {
-    const container = { name: "c", image: "i", imageID: "", ready: true, restartCount: 0, resources: { requests: { cpu } } };
-    return patch("status", { status: { conditions, containerStatuses: [{ ...container, allocatedResources: { cpu } }] } });
+    const container = {
+      name: "c",
+      image: "i",
+      imageID: "",
+      ready: true,
+      restartCount: 0,
+      resources: { requests: { cpu } },
+    };
+    return patch("status", {
+      status: { conditions, containerStatuses: [{ ...container, allocatedResources: { cpu } }] },
+    });
   };
-  const isRefused = (p: core.Pod): boolean => p.status?.conditions?.some(({ reason }) => reason === "Unschedulable") === true;
+  const isRefused = (p: core.Pod): boolean =>
+    p.status?.conditions?.some(({ reason }) => reason === "Unschedulable") === true;
 
   await report("3", [{ type: "PodResizePending", status: "True", reason: "Infeasible" }]);
   await patch("resize", { spec: { containers: containers("100") } });

@@ -1,5 +1,12 @@
-/** Returns a copy of the response. Calls `onEnd` once: when the body has been read or has failed, or when the client has left. */
-export function onResponseEnd(response: Response, signal: AbortSignal, onEnd: () => void): Response {
+/**
+ * Returns a copy of the response. Calls `onEnd` once: when the body has been read or has failed, or
+ * when the client has left.
+ */
+export function onResponseEnd(
+  response: Response,
+  signal: AbortSignal,
+  onEnd: () => void,
+): Response {
   const reader = response.body?.getReader();
   if (!reader) {
     onEnd();

@@ -9,6 +9,8 @@ test("a cluster's client returns a large integer as a BigInt, which JSON.stringi
   const updated = await revisions.update({ ...created, revision: 2 });
   for (const object of [created, updated, ...(await revisions.list()).items]) {
     expect(object.data).toEqual(data);
-    expect(JSON.stringify(object)).toContain('"data":{"at":1767225600123456789,"list":[1,9007199254740993]}');
+    expect(JSON.stringify(object)).toContain(
+      '"data":{"at":1767225600123456789,"list":[1,9007199254740993]}',
+    );
   }
 });

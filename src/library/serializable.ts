@@ -1,5 +1,6 @@
-// A cluster's clients return an integer beyond 2^53 as a BigInt, for which JSON.stringify throws. So that a program can still
-// serialize what it has read, the object or list that holds such an integer gets a hidden `toJSON`.
+// A cluster's clients return an integer beyond 2^53 as a BigInt, for which JSON.stringify throws.
+// So that a program can still serialize what it has read, the object or list that holds such an
+// integer gets a hidden `toJSON`.
 import { deepFreeze, setKey } from "../api/equal.ts";
 import type { ApiTransport, Target, WatchOptions } from "../client/transport.ts";
 
@@ -7,11 +8,13 @@ type Composite = Record<string, unknown>;
 
 const { rawJSON } = JSON as { rawJSON?(text: string): unknown };
 
-const shallowCopy = (value: Composite): Composite => (Array.isArray(value) ? (value.slice() as unknown as Composite) : { ...value });
+const shallowCopy = (value: Composite): Composite =>
+  Array.isArray(value) ? (value.slice() as unknown as Composite) : { ...value };
 
 function toJSON(this: Composite): Composite {
   const copy = shallowCopy(this);
-  for (const key in copy) if (typeof copy[key] === "bigint") setKey(copy, key, rawJSON!(String(copy[key])));
+  for (const key in copy)
+    if (typeof copy[key] === "bigint") setKey(copy, key, rawJSON!(String(copy[key])));
   return copy;
 }
 
@@ -24,7 +27,8 @@ function serializable<T>(value: T): T {
     if (member === value[key] && typeof member !== "bigint") continue;
     copy ??= shallowCopy(value as Composite);
     setKey(copy, key, member);
-    if (typeof member === "bigint" && !("toJSON" in copy)) Object.defineProperty(copy, "toJSON", { value: toJSON });
+    if (typeof member === "bigint" && !("toJSON" in copy))
+      Object.defineProperty(copy, "toJSON", { value: toJSON });
   }
   return copy ? deepFreeze(copy as T) : value;
 }
@@ -41,7 +45,8 @@ export function withSerializableIntegers(transport: ApiTransport): ApiTransport 
     delete: async (...request) => serializable(await transport.delete(...request)),
     deleteCollection: (...request) => transport.deleteCollection(...request),
     async *watch<T>(target: Target, options: WatchOptions, signal: AbortSignal) {
-      for await (const event of transport.watch<T>(target, options, signal)) yield serializable(event);
+      for await (const event of transport.watch<T>(target, options, signal))
+        yield serializable(event);
     },
     raw: async (path) => serializable(await transport.raw(path)),
   };

@@ -22,17 +22,25 @@ function findDataDir(source: string): string {
   };
   const named = source.includes("/")
     ? []
-    : [...stateDirs().map((state) => namedClusterDir(source, state)), ...readIndex().map(({ path }) => path)];
+    : [
+        ...stateDirs().map((state) => namedClusterDir(source, state)),
+        ...readIndex().map(({ path }) => path),
+      ];
   const found = named.find(isNamed) ?? resolve(source);
   if (!existsSync(join(found, "cluster.json")))
-    throw new RangeError(`from must be the name or the data directory of a cluster that this user can read: got ${JSON.stringify(source)}`);
+    throw new RangeError(
+      `from must be the name or the data directory of a cluster that this user can read: got ${JSON.stringify(source)}`,
+    );
   return found;
 }
 
 function withSimulatedNodes(snapshot: Snapshot): Snapshot {
   const simulated = (node: core.Node): core.Node => ({
     ...node,
-    metadata: { ...node.metadata, annotations: { ...node.metadata.annotations, [FAKE_NODE_ANNOTATION]: "fake" } },
+    metadata: {
+      ...node.metadata,
+      annotations: { ...node.metadata.annotations, [FAKE_NODE_ANNOTATION]: "fake" },
+    },
   });
   const objects = snapshot.objects.map((o) =>
     relativeKeyOf(o, snapshot.prefix).startsWith("minions/") ? editStoredObject(o, simulated) : o,
@@ -40,8 +48,12 @@ function withSimulatedNodes(snapshot: Snapshot): Snapshot {
   return { ...snapshot, objects };
 }
 
-/** Encryption and audit arguments refer to the source's files, which an in-memory clone does not use. */
-const refersToFiles = (argument: string): boolean => argument.startsWith(ENCRYPTION_ARGUMENT) || argument.startsWith("audit-");
+/**
+ * Encryption and audit arguments refer to the source's files, which an in-memory clone does not
+ * use.
+ */
+const refersToFiles = (argument: string): boolean =>
+  argument.startsWith(ENCRYPTION_ARGUMENT) || argument.startsWith("audit-");
 
 /** @param source the name or the data directory of a running or stopped cluster of `kubun up` */
 export async function readInitialState(source: string): Promise<InitialState> {
@@ -50,7 +62,11 @@ export async function readInitialState(source: string): Promise<InitialState> {
   const snapshot = await readSource(dataDir, cluster, { note() {} });
   const { etcd, encryptionKey, secretsEncryption, loadBalancerAddress, ...kept } = cluster;
   return {
-    spec: { ...kept, storePrefix: snapshot.prefix.slice(0, -1), apiServerArgs: cluster.apiServerArgs?.filter((a) => !refersToFiles(a)) },
+    spec: {
+      ...kept,
+      storePrefix: snapshot.prefix.slice(0, -1),
+      apiServerArgs: cluster.apiServerArgs?.filter((a) => !refersToFiles(a)),
+    },
     dataDir,
     store: storeOf(cluster.runtime === "none" ? snapshot : withSimulatedNodes(snapshot)),
     simulatedNodes: cluster.simulatedNodes ?? 0,

@@ -6,7 +6,9 @@ afterEach(() => void delete process.env.KUBUN_KUBERNETES_VERSION);
 test("KUBUN_KUBERNETES_VERSION is the default version", () => {
   expect(specOf({}).kubernetesVersion).toBe("1.35");
   process.env.KUBUN_KUBERNETES_VERSION = "1.36";
-  expect([specOf({}), specOf({ kubernetesVersion: "1.37" })].map((spec) => spec.kubernetesVersion)).toEqual(["1.36", "1.37"]);
+  expect(
+    [specOf({}), specOf({ kubernetesVersion: "1.37" })].map((spec) => spec.kubernetesVersion),
+  ).toEqual(["1.36", "1.37"]);
   process.env.KUBUN_KUBERNETES_VERSION = "1.2";
   expect(() => specOf({})).toThrow("KUBUN_KUBERNETES_VERSION=1.2: Kubernetes 1.2 is not supported");
 });

@@ -15,7 +15,10 @@ export interface SpecOptions {
   podCidr?: string;
   /** Like `--service-cidr`. Default "10.96.0.0/16". */
   serviceCidr?: string;
-  /** Like `--kubernetes-version`: "1.36", "v1.36.2" or "latest". Default $KUBUN_KUBERNETES_VERSION, or else "1.35". */
+  /**
+   * Like `--kubernetes-version`: "1.36", "v1.36.2" or "latest". Default $KUBUN_KUBERNETES_VERSION,
+   * or else "1.35".
+   */
   kubernetesVersion?: string;
   /** For all components: `{ MutatingAdmissionPolicy: true }`. */
   featureGates?: Readonly<Record<string, boolean>>;
@@ -32,14 +35,23 @@ export interface SpecOptions {
 }
 
 /** Throws for a CIDR, a version, a feature gate or an add-on that is not valid. */
-export function specOf({ podCidr = "10.244.0.0/16", serviceCidr = "10.96.0.0/16", ...rest }: SpecOptions): ClusterSpec {
+export function specOf({
+  podCidr = "10.244.0.0/16",
+  serviceCidr = "10.96.0.0/16",
+  ...rest
+}: SpecOptions): ClusterSpec {
   const [pods, services] = [parseCidrPair(podCidr), parseCidrPair(serviceCidr)];
   if (isIPv6Only({ podCidr: pods.primary }))
-    throw new RangeError("podCidr must begin with an IPv4 CIDR: simulated pods have IPv4 addresses");
+    throw new RangeError(
+      "podCidr must begin with an IPv4 CIDR: simulated pods have IPv4 addresses",
+    );
   checkClusterCidrs(pods.primary, services.primary);
-  const kubernetesVersion = parseKubernetesVersion(rest.kubernetesVersion ?? environmentVersion() ?? DEFAULT_VERSION);
+  const kubernetesVersion = parseKubernetesVersion(
+    rest.kubernetesVersion ?? environmentVersion() ?? DEFAULT_VERSION,
+  );
   gatesOf({ ...rest, kubernetesVersion });
   const unknown = rest.disable?.find((name) => !addons.includes(name));
-  if (unknown !== undefined) throw new RangeError(`disable must be among ${addons.join(", ")}: got ${unknown}`);
+  if (unknown !== undefined)
+    throw new RangeError(`disable must be among ${addons.join(", ")}: got ${unknown}`);
   return specFromValues({ ...rest, kubernetesVersion, podCidr, serviceCidr });
 }

@@ -2,8 +2,14 @@ import { ApiServer, type ApiServerOptions } from "../apiserver/mod.ts";
 import type { StoreClient } from "../client/etcd.ts";
 import { generateEcKeys, publicPem } from "../platform/crypto/certificate.ts";
 
-/** Starts an API server without listeners, controllers or a scheduler. By default it issues no tokens. */
-export async function startStandaloneApiServer(store: StoreClient, options: Partial<ApiServerOptions>): Promise<ApiServer> {
+/**
+ * Starts an API server without listeners, controllers or a scheduler. By default it issues no
+ * tokens.
+ */
+export async function startStandaloneApiServer(
+  store: StoreClient,
+  options: Partial<ApiServerOptions>,
+): Promise<ApiServer> {
   const keys = generateEcKeys();
   const api = new ApiServer({
     store,

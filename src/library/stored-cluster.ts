@@ -1,4 +1,5 @@
-// Opens a cluster in a ClusterStorage: its objects, its keys, its time, and the settings that its objects depend on.
+// Opens a cluster in a ClusterStorage: its objects, its keys, its time, and the settings that its
+// objects depend on.
 import { minorOf } from "../api/version.ts";
 import { OffsetClock } from "../client/offset-clock.ts";
 import type { PlanePki } from "../cluster/certificates/plane-pki.ts";
@@ -16,7 +17,10 @@ import { type SpecOptions, specOf } from "./spec.ts";
 
 type StoredSettings = Required<Pick<SpecOptions, "podCidr" | "serviceCidr" | "kubernetesVersion">>;
 
-/** Stored with every write, so that after a crash the clock is never behind the timestamps of the objects. */
+/**
+ * Stored with every write, so that after a crash the clock is never behind the timestamps of the
+ * objects.
+ */
 interface Metadata {
   settings: StoredSettings;
   pki: PlanePki;
@@ -36,7 +40,10 @@ export interface StorageLimits {
   onChange(key: string): void;
 }
 
-/** A clock that waits for the storage between timers, and whose `advance` resolves once the storage has the new time. */
+/**
+ * A clock that waits for the storage between timers, and whose `advance` resolves once the storage
+ * has the new time.
+ */
 class StoredClock extends OffsetClock {
   readonly #committer: Committer;
 
@@ -57,13 +64,22 @@ const settingsOf = (spec: ClusterSpec): StoredSettings => ({
   kubernetesVersion: spec.kubernetesVersion!,
 });
 
-/** Uses the stored settings as defaults. Throws a RangeError for options that the stored objects would contradict. */
+/**
+ * Uses the stored settings as defaults. Throws a RangeError for options that the stored objects
+ * would contradict.
+ */
 function restartSpec(options: SpecOptions, stored: StoredSettings): ClusterSpec {
-  const { podCidr = stored.podCidr, serviceCidr = stored.serviceCidr, kubernetesVersion = stored.kubernetesVersion } = options;
+  const {
+    podCidr = stored.podCidr,
+    serviceCidr = stored.serviceCidr,
+    kubernetesVersion = stored.kubernetesVersion,
+  } = options;
   const spec = specOf({ ...options, podCidr, serviceCidr, kubernetesVersion });
   const wanted = settingsOf(spec);
   const isDowngrade = minorOf(wanted.kubernetesVersion) < minorOf(stored.kubernetesVersion);
-  const conflict = isDowngrade ? "kubernetesVersion" : (["podCidr", "serviceCidr"] as const).find((name) => wanted[name] !== stored[name]);
+  const conflict = isDowngrade
+    ? "kubernetesVersion"
+    : (["podCidr", "serviceCidr"] as const).find((name) => wanted[name] !== stored[name]);
   if (conflict)
     throw new RangeError(
       `${conflict} of a stored cluster can't change from ${stored[conflict]} to ${wanted[conflict]}: omit it, or use an empty storage`,
@@ -71,7 +87,9 @@ function restartSpec(options: SpecOptions, stored: StoredSettings): ClusterSpec 
   return spec;
 }
 
-/** Whether a JWT has not expired, and has the signature of the cluster whose head record this is. */
+/**
+ * Whether a JWT has not expired, and has the signature of the cluster whose head record this is.
+ */
 export async function isSignedByStoredKey(token: string, head: Uint8Array): Promise<boolean> {
   const { pki } = decodeMetadata(head) as Metadata;
   const { jwtVerify } = await import("jose/jwt/verify");
@@ -82,7 +100,11 @@ export async function isSignedByStoredKey(token: string, head: Uint8Array): Prom
 }
 
 /** Writes nothing, and leaves the storage closed if it rejects. */
-export async function openStoredCluster(storage: ClusterStorage, options: SpecOptions, limits?: StorageLimits): Promise<StoredCluster> {
+export async function openStoredCluster(
+  storage: ClusterStorage,
+  options: SpecOptions,
+  limits?: StorageLimits,
+): Promise<StoredCluster> {
   const records = await storage.open();
   try {
     const { state, metadata } = decodeRecords(records);
@@ -90,7 +112,11 @@ export async function openStoredCluster(storage: ClusterStorage, options: SpecOp
     const spec = stored ? restartSpec(options, stored.settings) : specOf(options);
     const settings = settingsOf(spec);
     const pki = stored?.pki ?? newPki();
-    const committer = new Committer(storage, state, (): Metadata => ({ settings, pki, clockOffset: clock.offset }));
+    const committer = new Committer(
+      storage,
+      state,
+      (): Metadata => ({ settings, pki, clockOffset: clock.offset }),
+    );
     const clock: OffsetClock = new StoredClock(committer, stored?.clockOffset ?? 0);
     const commit: Commit = async (command, apply) => {
       if (limits) {

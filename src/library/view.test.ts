@@ -16,7 +16,9 @@ const definition = {
         name: "v1",
         served: true,
         storage: true,
-        schema: { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } },
+        schema: {
+          openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true },
+        },
       },
     ],
   },
@@ -26,7 +28,12 @@ const definition = {
     storedVersions: ["v1"],
   },
 };
-const widget = { apiVersion: "example.com/v1", kind: "Widget", metadata: { name: "w", namespace: "default" }, size: 3 };
+const widget = {
+  apiVersion: "example.com/v1",
+  kind: "Widget",
+  metadata: { name: "w", namespace: "default" },
+  size: 3,
+};
 
 test("a view serves built-in and custom kinds as a cluster would, and is read-only", async () => {
   const handle = await view([...objects.items, definition, widget] as unknown as KubeObject[]);
@@ -35,12 +42,23 @@ test("a view serves built-in and custom kinds as a cluster would, and is read-on
     return { code: response.status, body: await response.json() };
   };
   const pods = await request("/api/v1/namespaces/default/pods?labelSelector=app%3Dweb");
-  expect(pods.body.items.map((p: KubeObject) => p.metadata.uid)).toEqual(objects.items.slice(2).map((p) => p.metadata.uid));
-  const table = await request("/apis/apps/v1/deployments", { headers: { accept: "application/json;as=Table;v=v1;g=meta.k8s.io" } });
+  expect(pods.body.items.map((p: KubeObject) => p.metadata.uid)).toEqual(
+    objects.items.slice(2).map((p) => p.metadata.uid),
+  );
+  const table = await request("/apis/apps/v1/deployments", {
+    headers: { accept: "application/json;as=Table;v=v1;g=meta.k8s.io" },
+  });
   expect(table.body.rows[0].cells.slice(0, 2)).toEqual(["web", "2/2"]);
-  expect((await request("/apis/example.com/v1/namespaces/default/widgets/w")).body).toMatchObject(widget);
-  expect(await request("/api/v1/namespaces/default/pods/nope")).toMatchObject({ code: 404, body: { reason: "NotFound" } });
-  expect(await request("/api/v1/namespaces/default/pods/web-0", { method: "DELETE" })).toMatchObject({
+  expect((await request("/apis/example.com/v1/namespaces/default/widgets/w")).body).toMatchObject(
+    widget,
+  );
+  expect(await request("/api/v1/namespaces/default/pods/nope")).toMatchObject({
+    code: 404,
+    body: { reason: "NotFound" },
+  });
+  expect(
+    await request("/api/v1/namespaces/default/pods/web-0", { method: "DELETE" }),
+  ).toMatchObject({
     code: 405,
     body: { kind: "Status" },
   });

@@ -13,7 +13,14 @@ const viewer = { name: "viewer", groups: ["system:masters"] };
 
 const readOnlyError = (method: string): StatusError =>
   new StatusError({
-    ...{ kind: "Status", apiVersion: "v1", metadata: {}, status: "Failure", reason: "MethodNotAllowed", code: 405 },
+    ...{
+      kind: "Status",
+      apiVersion: "v1",
+      metadata: {},
+      status: "Failure",
+      reason: "MethodNotAllowed",
+      code: 405,
+    },
     message: `${method} is not possible: this view of a cluster is read-only`,
   });
 
@@ -27,15 +34,20 @@ const isCrd = (o: KubeObject): o is Crd => o.kind === "CustomResourceDefinition"
 function keyOf({ apiVersion = "", kind = "", metadata }: KubeObject, crds: readonly Crd[]): string {
   const { group, version } = parseApiVersion(apiVersion);
   const crd = crds.find(({ spec }) => spec.group === group && spec.names.kind === kind);
-  const collection = crd ? `${group}/${crd.spec.names.plural}` : kindOf({ group, version, kind })?.collection;
+  const collection = crd
+    ? `${group}/${crd.spec.names.plural}`
+    : kindOf({ group, version, kind })?.collection;
   if (!collection)
-    throw new Error(`${kind} ${metadata.name} of ${apiVersion}: no such kind, nor its CustomResourceDefinition among the objects`);
+    throw new Error(
+      `${kind} ${metadata.name} of ${apiVersion}: no such kind, nor its CustomResourceDefinition among the objects`,
+    );
   return `/registry/${collection}/${metadata.namespace ? `${metadata.namespace}/` : ""}${metadata.name}`;
 }
 
 async function start(objects: ReadonlyMap<string, Buffer>): Promise<ApiServer> {
   const store = new MemoryStore().client();
-  for (const [key, value] of objects) await store.txn([], [{ type: "put", key: Buffer.from(key), value }]);
+  for (const [key, value] of objects)
+    await store.txn([], [{ type: "put", key: Buffer.from(key), value }]);
   // The view must not add a Lease to the objects, and an edge function may not read its host name.
   return startStandaloneApiServer(store, { featureGates: { APIServerIdentity: false } });
 }
@@ -46,8 +58,8 @@ function encode(object: KubeObject): Buffer {
 }
 
 /**
- * Returns an unauthenticated, read-only API server for these objects: get, list, tables, watch and discovery. It needs
- * no sockets or files, so an edge function can serve it.
+ * Returns an unauthenticated, read-only API server for these objects: get, list, tables, watch and
+ * discovery. It needs no sockets or files, so an edge function can serve it.
  *
  * ```ts
  * const settings = { apiVersion: "v1", kind: "ConfigMap", metadata: { namespace: "default", name: "settings" } };
@@ -55,9 +67,12 @@ function encode(object: KubeObject): Buffer {
  * ```
  * @param objects the `items` of `kubectl get KINDS -A -o json`
  */
-export async function view(objects: readonly KubeObject[]): Promise<(request: Request) => Promise<Response>> {
+export async function view(
+  objects: readonly KubeObject[],
+): Promise<(request: Request) => Promise<Response>> {
   checkArgument("view", "objects", objects, "array");
-  for (const object of objects) checkArgument("view", "each object's metadata.name", object?.metadata?.name, "string");
+  for (const object of objects)
+    checkArgument("view", "each object's metadata.name", object?.metadata?.name, "string");
   const crds = objects.filter(isCrd);
   const stored = new Map(objects.map((object) => [keyOf(object, crds), encode(object)]));
   const app = apiServerApp(() => start(stored), { token: false, user: () => viewer });

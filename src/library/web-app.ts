@@ -5,22 +5,39 @@ import { type AppOptions, apiServerApp } from "./hono-app.ts";
 import type { Cluster } from "./web-cluster.ts";
 
 // With `token: false` and a misspelled `user`, every client would be the admin.
-const appRules: OptionRules<AppOptions> = { types: { token: ["string", "boolean"], user: "function" }, critical: ["token", "user"] };
+const appRules: OptionRules<AppOptions> = {
+  types: { token: ["string", "boolean"], user: "function" },
+  critical: ["token", "user"],
+};
 
 /**
- * Returns a Hono app that serves a cluster's Kubernetes API and gRPC-Web services. Export it from a worker, or mount it:
+ * Returns a Hono app that serves a cluster's Kubernetes API and gRPC-Web services. Export it from a
+ * worker, or mount it:
  *
  * ```ts
  * const cluster = await Cluster.start({ nodes: 3, simulated: true });
  * export default new Hono().route("/k8s", createApp(cluster, { token }));
  * ```
- * @param cluster a cluster, or a function that starts one at the first request. After a failed start, the next request calls it again
+ * @param cluster a cluster, or a function that starts one at the first request. After a failed
+ *   start, the next request calls it again
  * @throws TypeError without a valid `token` option
  */
-export function createApp(cluster: Cluster | DurableCluster | (() => Promise<Cluster>), options: AppOptions): Hono {
-  checkOptions("createApp", options, options?.token === false ? { ...appRules, isClosed: true } : appRules);
+export function createApp(
+  cluster: Cluster | DurableCluster | (() => Promise<Cluster>),
+  options: AppOptions,
+): Hono {
+  checkOptions(
+    "createApp",
+    options,
+    options?.token === false ? { ...appRules, isClosed: true } : appRules,
+  );
   if (cluster instanceof DurableCluster) return apiServerApp(async () => cluster, options);
   if (typeof cluster !== "function" && !cluster?.backend)
-    throw new TypeError("createApp: the first argument must be a started Cluster, a DurableCluster, or a function that starts a Cluster");
-  return apiServerApp(async () => (await (typeof cluster === "function" ? cluster() : cluster)).backend, options);
+    throw new TypeError(
+      "createApp: the first argument must be a started Cluster, a DurableCluster, or a function that starts a Cluster",
+    );
+  return apiServerApp(
+    async () => (await (typeof cluster === "function" ? cluster() : cluster)).backend,
+    options,
+  );
 }

@@ -1,4 +1,5 @@
-// The backend of `kubun/web`: it serves Fetch API requests, and can keep its state in a ClusterStorage.
+// The backend of `kubun/web`: it serves Fetch API requests, and can keep its state in a
+// ClusterStorage.
 import { serviceUnavailable } from "../api/status.ts";
 import type { FetchOptions } from "../apiserver/fetch-handler.ts";
 import { checkOptions, type OptionRules } from "../client/check-arguments.ts";
@@ -12,15 +13,27 @@ import { specOf } from "./spec.ts";
 import { openStoredCluster, type StorageLimits } from "./stored-cluster.ts";
 
 /** The library's options that can refer to files. */
-const unsupportedOptions = ["from", "apiServerArgs", "controllerManagerArgs", "schedulerArgs", "schedulerConfig"] as const;
+const unsupportedOptions = [
+  "from",
+  "apiServerArgs",
+  "controllerManagerArgs",
+  "schedulerArgs",
+  "schedulerConfig",
+] as const;
 
 /** The options of `Cluster.start` in `kubun/web`. */
-export interface WebClusterOptions extends Omit<ClusterOptions, (typeof unsupportedOptions)[number]> {
-  /** Keeps the cluster's objects, keys and time across restarts. By default they are only in memory. */
+export interface WebClusterOptions
+  extends Omit<ClusterOptions, (typeof unsupportedOptions)[number]> {
+  /**
+   * Keeps the cluster's objects, keys and time across restarts. By default they are only in memory.
+   */
   storage?: ClusterStorage | undefined;
 }
 
-const optionRules: OptionRules<WebClusterOptions> = { types: { ...clusterOptionRules.types, storage: "object" }, critical: ["storage"] };
+const optionRules: OptionRules<WebClusterOptions> = {
+  types: { ...clusterOptionRules.types, storage: "object" },
+  critical: ["storage"],
+};
 
 export interface WebBackend extends BaseBackend<WebBackend> {
   /**
@@ -57,17 +70,32 @@ class FetchBackend extends PortableBackend implements WebBackend {
  * Resolves when the cluster is ready. Throws a RangeError for invalid options.
  * @internal
  */
-export async function startWebBackend(options: WebClusterOptions, limits?: StorageLimits): Promise<WebBackend> {
+export async function startWebBackend(
+  options: WebClusterOptions,
+  limits?: StorageLimits,
+): Promise<WebBackend> {
   checkOptions("Cluster.start", options, optionRules);
   if (options.storage && typeof options.storage.open !== "function")
-    throw new TypeError("Cluster.start: storage must be the result of indexedDbStorage or durableObjectStorage, or a ClusterStorage");
-  const unsupported = unsupportedOptions.find((name) => (options as ClusterOptions)[name] !== undefined);
-  if (unsupported) throw new RangeError(`kubun/web does not support ${unsupported}: import Cluster from "kubun" on Bun, Deno or Node.js`);
+    throw new TypeError(
+      "Cluster.start: storage must be the result of indexedDbStorage or durableObjectStorage, or a ClusterStorage",
+    );
+  const unsupported = unsupportedOptions.find(
+    (name) => (options as ClusterOptions)[name] !== undefined,
+  );
+  if (unsupported)
+    throw new RangeError(
+      `kubun/web does not support ${unsupported}: import Cluster from "kubun" on Bun, Deno or Node.js`,
+    );
   checkNodeOptions(options);
   const { nodes = 0, simulated, stages, strict, storage, ...specOptions } = options;
   const simulation = { simulatedNodes: nodes, stages, strict };
   if (!storage)
-    return new FetchBackend({ ...simulation, spec: specOf(specOptions), store: new MemoryStore(), clock: new OffsetClock() }).start();
+    return new FetchBackend({
+      ...simulation,
+      spec: specOf(specOptions),
+      store: new MemoryStore(),
+      clock: new OffsetClock(),
+    }).start();
   const { close, ...stored } = await openStoredCluster(storage, specOptions, limits);
   try {
     return await new FetchBackend({ ...simulation, ...stored }, close).start();

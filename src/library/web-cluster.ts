@@ -3,7 +3,8 @@ import type { StorageLimits } from "./stored-cluster.ts";
 import { startWebBackend, type WebBackend, type WebClusterOptions } from "./web-backend.ts";
 
 /**
- * A cluster that needs only Web APIs: the API server, the controllers, the scheduler and simulated nodes.
+ * A cluster that needs only Web APIs: the API server, the controllers, the scheduler and simulated
+ * nodes.
  *
  * ```ts
  * import { Cluster, indexedDbStorage } from "kubun/web";
@@ -19,7 +20,8 @@ export class Cluster extends BaseCluster<WebBackend> {
 
   /**
    * Resolves when the cluster is ready.
-   * @throws RangeError for invalid options, and StorageInUseError if another cluster has the storage open
+   * @throws RangeError for invalid options, and StorageInUseError if another cluster has the
+   *   storage open
    */
   static async start(options: WebClusterOptions = {}): Promise<Cluster> {
     return new Cluster(await startWebBackend(options));
@@ -30,7 +32,10 @@ export class Cluster extends BaseCluster<WebBackend> {
     return new Cluster(await startWebBackend(options, limits));
   }
 
-  /** Starts an independent copy in memory, with the same objects, settings and time. It has its own keys, and no injected faults. */
+  /**
+   * Starts an independent copy in memory, with the same objects, settings and time. It has its own
+   * keys, and no injected faults.
+   */
   async clone(): Promise<Cluster> {
     return new Cluster(await this.cloneBackend());
   }

@@ -1,11 +1,14 @@
-// `import { Cluster, createApp } from "kubun/web"`: a cluster in a browser or an edge worker. These exports, including those of
-// `kubun/client`, are public API. Start at web-cluster.ts.
+// `import { Cluster, createApp } from "kubun/web"`: a cluster in a browser or an edge worker. These
+// exports, including those of `kubun/client`, are public API. Start at web-cluster.ts.
 
 export type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 export * from "../client/mod.ts";
 export type { OffsetClock } from "../client/offset-clock.ts";
 export type { Stage } from "../simulation/mod.ts";
-export { type DurableObjectStorageApi, durableObjectStorage } from "../store/persistence/durable-object.ts";
+export {
+  type DurableObjectStorageApi,
+  durableObjectStorage,
+} from "../store/persistence/durable-object.ts";
 export { indexedDbStorage } from "../store/persistence/indexed-db.ts";
 export { type ClusterStorage, StorageInUseError } from "../store/persistence/storage.ts";
 export type { KindOrCollection, ObjectOf } from "./base-cluster.ts";

@@ -12,7 +12,10 @@ export interface CniPlugin {
 
 export interface CniConfig {
   cniVersion: string;
-  /** If the configuration offers several versions, those that the runtime supports, the highest first. */
+  /**
+   * If the configuration offers several versions, those that the runtime supports, the highest
+   * first.
+   */
   cniVersions?: string[];
   disableGC?: boolean;
   name: string;
@@ -56,8 +59,8 @@ export const NETWORK_NAME = "kubun";
 const FILE = "10-kubun.conflist";
 
 /**
- * The CNI version of kubun's networks. Plugins before 1.0, as in Ubuntu 22.04, support no later one, and containerd
- * does not negotiate.
+ * The CNI version of kubun's networks. Plugins before 1.0, as in Ubuntu 22.04, support no later
+ * one, and containerd does not negotiate.
  */
 export const CNI_VERSION = "0.4.0";
 
@@ -67,4 +70,5 @@ export function writeCniConfig(confDir: string, plugins: readonly CniPlugin[]): 
   writeAtomic(join(confDir, FILE), `${JSON.stringify(config, null, 2)}\n`);
 }
 
-export const removeCniConfig = (confDir: string): void => rmSync(join(confDir, FILE), { force: true });
+export const removeCniConfig = (confDir: string): void =>
+  rmSync(join(confDir, FILE), { force: true });

@@ -12,11 +12,16 @@ export interface NftBase {
   /** Definitions by name: "{ type ipv4_addr; }". */
   sets?: Readonly<Record<string, string>>;
   maps?: Readonly<Record<string, string>>;
-  /** A chain must come after the chains that it refers to. A base chain has a `hook`, such as "filter hook forward priority filter". */
+  /**
+   * A chain must come after the chains that it refers to. A base chain has a `hook`, such as
+   * "filter hook forward priority filter".
+   */
   chains: readonly { name: string; hook?: string; rules: readonly string[] }[];
 }
 
-/** A change of a set's definition, a chain's rules or an element's value. Undefined means absent. */
+/**
+ * A change of a set's definition, a chain's rules or an element's value. Undefined means absent.
+ */
 export interface Change {
   name: string;
   before: string | undefined;
@@ -26,7 +31,9 @@ export interface Change {
 export interface Changes {
   sets: readonly Change[];
   chains: readonly Change[];
-  /** Element changes, whose `name` is the set's name and the element's key, separated by a space. */
+  /**
+   * Element changes, whose `name` is the set's name and the element's key, separated by a space.
+   */
   elements: readonly Change[];
 }
 
@@ -41,9 +48,14 @@ export interface SetChange {
   elements: readonly (readonly [key: string, value: string])[];
 }
 
-/** A transaction split into stages. Only one stage affects traffic, unless the table is `nonAtomic`. */
+/**
+ * A transaction split into stages. Only one stage affects traffic, unless the table is `nonAtomic`.
+ */
 export interface NftStages {
-  /** Whether the stages create the table. If it exists, `before` fails, and the caller must use a single transaction. */
+  /**
+   * Whether the stages create the table. If it exists, `before` fails, and the caller must use a
+   * single transaction.
+   */
   createsTable: boolean;
   /** Creates sets and chains that nothing refers to yet. */
   before: string;
@@ -101,7 +113,9 @@ function additions(t: string, sets: readonly Change[], chains: readonly Change[]
   return textOf([
     ...sets.map((c) => `add set ${t} ${c.name} ${c.after}`),
     ...chains.map((c) => `${isNew(c) ? "add" : "flush"} chain ${t} ${c.name}`),
-    ...chains.flatMap((c) => (c.after === "" ? [] : c.after!.split("\n").map((rule) => `add rule ${t} ${c.name} ${rule}`))),
+    ...chains.flatMap((c) =>
+      c.after === "" ? [] : c.after!.split("\n").map((rule) => `add rule ${t} ${c.name} ${rule}`),
+    ),
   ]);
 }
 
@@ -114,7 +128,11 @@ const removals = (t: string, sets: readonly Change[], chains: readonly Change[])
   ]);
 
 /** Groups element changes by set. */
-export function setChanges(table: NftTableId, { sets, elements }: Changes, definitionOf: (set: string) => string): SetChange[] {
+export function setChanges(
+  table: NftTableId,
+  { sets, elements }: Changes,
+  definitionOf: (set: string) => string,
+): SetChange[] {
   const deletedSets = new Set(sets.filter(isDeleted).map((c) => c.name));
   const grouped = (verb: SetChange["verb"], selected: readonly Change[]): SetChange[] => {
     const bySet = new Map<string, [string, string][]>();
@@ -125,7 +143,13 @@ export function setChanges(table: NftTableId, { sets, elements }: Changes, defin
       if (existing) existing.push(element);
       else bySet.set(set, [element]);
     }
-    return Array.from(bySet, ([set, all]) => ({ verb, table, set, definition: definitionOf(set), elements: all }));
+    return Array.from(bySet, ([set, all]) => ({
+      verb,
+      table,
+      set,
+      definition: definitionOf(set),
+      elements: all,
+    }));
   };
   return [
     // Deleting a set also deletes its elements.
@@ -141,17 +165,23 @@ export function setChanges(table: NftTableId, { sets, elements }: Changes, defin
 }
 
 /** Renders all changes as one transaction. */
-export function commandsOf(table: NftTableId, { sets, chains }: Changes, elements: readonly SetChange[]): string {
+export function commandsOf(
+  table: NftTableId,
+  { sets, chains }: Changes,
+  elements: readonly SetChange[],
+): string {
   const t = nameOf(table);
   const desired = (changes: readonly Change[]) => changes.filter((c) => !isDeleted(c));
   return (
-    additions(t, desired(sets), desired(chains)) + elementCommands(elements) + removals(t, sets.filter(isDeleted), chains.filter(isDeleted))
+    additions(t, desired(sets), desired(chains)) +
+    elementCommands(elements) +
+    removals(t, sets.filter(isDeleted), chains.filter(isDeleted))
   );
 }
 
 /**
- * Splits the changes into stages. Returns undefined if two stages would affect traffic, unless `nonAtomic` allows
- * elements to change before rules.
+ * Splits the changes into stages. Returns undefined if two stages would affect traffic, unless
+ * `nonAtomic` allows elements to change before rules.
  */
 export function stagesOf(
   table: NftTableId,
@@ -163,24 +193,36 @@ export function stagesOf(
   const [newSets, newChains] = [sets.filter(isNew), chains.filter(isNew)];
   const changed = chains.filter((c) => !isNew(c) && !isDeleted(c));
   const newSetNames = new Set(newSets.map((c) => c.name));
-  if (!nonAtomic && changed.length > 0 && elements.some((c) => !newSetNames.has(c.set))) return undefined;
+  if (!nonAtomic && changed.length > 0 && elements.some((c) => !newSetNames.has(c.set)))
+    return undefined;
   return {
     createsTable: false,
     before: additions(t, newSets, newChains),
     newSetElements: elements.filter((c) => newSetNames.has(c.set)),
     elements: elements.filter((c) => !newSetNames.has(c.set)),
-    after: additions(t, [], changed) + removals(t, sets.filter(isDeleted), chains.filter(isDeleted)),
+    after:
+      additions(t, [], changed) + removals(t, sets.filter(isDeleted), chains.filter(isDeleted)),
   };
 }
 
-/** The stages that create a table. The base chains come last, so that it sees no traffic until it is complete. */
-export function creationStages(table: NftTableId, base: NftBase, changes: Changes, elements: readonly SetChange[]): NftStages {
+/**
+ * The stages that create a table. The base chains come last, so that it sees no traffic until it is
+ * complete.
+ */
+export function creationStages(
+  table: NftTableId,
+  base: NftBase,
+  changes: Changes,
+  elements: readonly SetChange[],
+): NftStages {
   const t = nameOf(table);
-  const chainsWithHook = (hook: boolean) => base.chains.filter((chain) => (chain.hook !== undefined) === hook);
+  const chainsWithHook = (hook: boolean) =>
+    base.chains.filter((chain) => (chain.hook !== undefined) === hook);
   return {
     createsTable: true,
     before:
-      textOf([`create table ${t}`, ...baseOf(t, { ...base, chains: chainsWithHook(false) })]) + additions(t, changes.sets, changes.chains),
+      textOf([`create table ${t}`, ...baseOf(t, { ...base, chains: chainsWithHook(false) })]) +
+      additions(t, changes.sets, changes.chains),
     newSetElements: elements,
     elements: [],
     after: textOf(baseOf(t, { chains: chainsWithHook(true) })),

@@ -13,9 +13,12 @@ test("a conntrack entry has the client, the original destination and the backend
     backend: "10.244.0.9",
     backendPort: 5353,
   });
-  const closed = "tcp      6 117 TIME_WAIT src=10.0.0.1 dst=10.0.0.2 sport=1 dport=80 src=10.0.0.2 dst=10.0.0.1 sport=80 dport=1 [ASSURED]";
+  const closed =
+    "tcp      6 117 TIME_WAIT src=10.0.0.1 dst=10.0.0.2 sport=1 dport=80 src=10.0.0.2 dst=10.0.0.1 sport=80 dport=1 [ASSURED]";
   expect(parseFlow(closed)).toMatchObject({ protocol: "tcp", closed: true });
-  expect(parseFlow("conntrack v1.4.7 (conntrack-tools): 1 flow entries have been shown.")).toBeUndefined();
+  expect(
+    parseFlow("conntrack v1.4.7 (conntrack-tools): 1 flow entries have been shown."),
+  ).toBeUndefined();
 });
 
 test.each([

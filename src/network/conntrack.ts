@@ -18,7 +18,10 @@ export interface TrackedFlow {
   backendPort: number;
   /** Both ends have closed the connection. */
   closed?: true;
-  /** The handshake is complete and neither end has closed. For UDP, the kernel has seen traffic in both directions. */
+  /**
+   * The handshake is complete and neither end has closed. For UDP, the kernel has seen traffic in
+   * both directions.
+   */
   established?: true;
 }
 
@@ -41,12 +44,36 @@ export function parseFlow(line: string): TrackedFlow | undefined {
 }
 
 /** The IP protocol numbers of protocols with ports. */
-const protocolNumbers: Readonly<Record<string, number>> = { tcp: 6, udp: 17, dccp: 33, sctp: 132, udplite: 136 };
+const protocolNumbers: Readonly<Record<string, number>> = {
+  tcp: 6,
+  udp: 17,
+  dccp: 33,
+  sctp: 132,
+  udplite: 136,
+};
 
-function tupleOf({ protocol, source, destination, sourcePort, destinationPort }: TrackedFlow): FlowTuple[] {
-  const [from, to, number] = [parseAddress(source), parseAddress(destination), protocolNumbers[protocol]];
+function tupleOf({
+  protocol,
+  source,
+  destination,
+  sourcePort,
+  destinationPort,
+}: TrackedFlow): FlowTuple[] {
+  const [from, to, number] = [
+    parseAddress(source),
+    parseAddress(destination),
+    protocolNumbers[protocol],
+  ];
   if (!from || !to || number === undefined) return [];
-  return [{ protocol: number, source: bytesOf(from), destination: bytesOf(to), sourcePort, destinationPort }];
+  return [
+    {
+      protocol: number,
+      source: bytesOf(from),
+      destination: bytesOf(to),
+      sourcePort,
+      destinationPort,
+    },
+  ];
 }
 
 export class Conntrack {
@@ -64,7 +91,12 @@ export class Conntrack {
 
   /** Lists a family's flows, optionally for one protocol. */
   async list(family: Family, protocol?: string): Promise<TrackedFlow[]> {
-    const listed = await this.#run("-L", "-f", family.toLowerCase(), ...(protocol ? ["-p", protocol] : []));
+    const listed = await this.#run(
+      "-L",
+      "-f",
+      family.toLowerCase(),
+      ...(protocol ? ["-p", protocol] : []),
+    );
     return listed.split("\n").flatMap((line) => parseFlow(line) ?? []);
   }
 
@@ -74,7 +106,16 @@ export class Conntrack {
     // With a command prefix, netlink cannot be used directly, so run the slower program.
     if (this.#prefix.length > 0)
       for (const { protocol, source, sourcePort, destination, destinationPort } of flows) {
-        const ends = ["-s", source, "--sport", String(sourcePort), "-d", destination, "--dport", String(destinationPort)];
+        const ends = [
+          "-s",
+          source,
+          "--sport",
+          String(sourcePort),
+          "-d",
+          destination,
+          "--dport",
+          String(destinationPort),
+        ];
         await this.#run("-D", "-f", family.toLowerCase(), "-p", protocol, ...ends);
       }
     else deleteFlows(flows.flatMap(tupleOf));
@@ -88,7 +129,9 @@ export class Conntrack {
     } catch (e) {
       if ((e as NodeJS.ErrnoException).code !== "ENOENT") throw e;
       this.#missing = true;
-      this.#log.warn(`conntrack is not installed, so ${this.#consequence}: install the conntrack package`);
+      this.#log.warn(
+        `conntrack is not installed, so ${this.#consequence}: install the conntrack package`,
+      );
       return "";
     }
   }

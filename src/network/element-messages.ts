@@ -1,5 +1,5 @@
-// Encodes set and map changes as netlink messages (linux/netfilter/nf_tables.h). Their cost depends only on the change,
-// whereas nft first reads all of a table's elements.
+// Encodes set and map changes as netlink messages (linux/netfilter/nf_tables.h). Their cost depends
+// only on the change, whereas nft first reads all of a table's elements.
 import type { NftBatchError, NftMessage } from "../platform/linux/nft-batch.ts";
 import type { NftFamily, SetChange } from "./commands.ts";
 import { encodeFields, intervalBounds, type SetType, setTypeOf } from "./set-type.ts";
@@ -8,7 +8,14 @@ const NEW_ELEMENTS = 12;
 const DELETE_ELEMENTS = 14;
 const NLM_F_CREATE = 0x400;
 
-const families: Readonly<Record<NftFamily, number>> = { inet: 1, ip: 2, arp: 3, netdev: 5, bridge: 7, ip6: 10 };
+const families: Readonly<Record<NftFamily, number>> = {
+  inet: 1,
+  ip: 2,
+  arp: 3,
+  netdev: 5,
+  bridge: 7,
+  ip6: 10,
+};
 
 /** The netlink attribute types of an element list, an element, its value, and a verdict. */
 const List = { table: 1, set: 2, elements: 3 } as const;
@@ -22,7 +29,10 @@ const INTERVAL_END = 1;
 const verdicts: Readonly<Record<string, number>> = { drop: 0, accept: 1, continue: -1, return: -5 };
 const jumps: Readonly<Record<string, number>> = { jump: -3, goto: -4 };
 
-/** An attribute's length has 16 bits, which must fit elements with IPv6 addresses and 255-byte chain names. */
+/**
+ * An attribute's length has 16 bits, which must fit elements with IPv6 addresses and 255-byte chain
+ * names.
+ */
 const ELEMENTS_PER_MESSAGE = 150;
 
 /** A writer for nested netlink attributes. */
@@ -98,7 +108,8 @@ function valueWriter(type: SetType, text: string): ((into: Attributes) => void) 
 
 /** Returns false if this encoder does not support the element. */
 function writeElement(into: Attributes, type: SetType, key: string, value: string): boolean {
-  const [first, next] = (type.interval ? intervalBounds(type.interval, key) : [encodeFields(type.key, key)]) ?? [];
+  const [first, next] =
+    (type.interval ? intervalBounds(type.interval, key) : [encodeFields(type.key, key)]) ?? [];
   const writeValue = value === "" ? undefined : valueWriter(type, value);
   if (!first || (value !== "" && !writeValue)) return false;
   into.nest(ELEMENT, () => {
@@ -146,7 +157,9 @@ export function elementMessages(changes: readonly SetChange[]): ElementMessage[]
         change,
         firstIndex,
         elementOffsets,
-        ...(verb === "add" ? { type: NEW_ELEMENTS, flags: NLM_F_CREATE } : { type: DELETE_ELEMENTS, flags: 0 }),
+        ...(verb === "add"
+          ? { type: NEW_ELEMENTS, flags: NLM_F_CREATE }
+          : { type: DELETE_ELEMENTS, flags: 0 }),
         body: attributes.bytes,
       });
     }
@@ -163,7 +176,10 @@ const permanentErrors: Readonly<Record<number, string>> = {
 };
 
 /** Describes the kernel's error. Returns undefined if retrying with the nft program may succeed. */
-export function describeError(messages: readonly ElementMessage[], { errno, messageIndex, offset }: NftBatchError): string | undefined {
+export function describeError(
+  messages: readonly ElementMessage[],
+  { errno, messageIndex, offset }: NftBatchError,
+): string | undefined {
   const reason = permanentErrors[errno];
   const failed = messageIndex === undefined ? undefined : messages[messageIndex];
   if (reason === undefined || !failed) return reason;

@@ -17,8 +17,8 @@ export interface Listing<Row> extends CommandResult {
 
 const FAILURE = /^Command failed -:(\d+)$/;
 /**
- * Guards against command injection: each line of a batch is a command, and `netns exec` runs any program. Callers also validate their
- * values.
+ * Guards against command injection: each line of a batch is a command, and `netns exec` runs any
+ * program. Callers also validate their values.
  */
 const NOT_ONE_LINE = /[\r\n\0]|\\$/;
 
@@ -45,7 +45,10 @@ export class IpRoute {
     this.#prefix = prefix;
   }
 
-  /** Runs dependent commands in order. Throws at the first failure, without undoing earlier commands. */
+  /**
+   * Runs dependent commands in order. Throws at the first failure, without undoing earlier
+   * commands.
+   */
   async applyOrThrow(program: Program, commands: readonly string[]): Promise<void> {
     if (commands.length === 0) return;
     const { failed } = await this.#batch(program, [], commands, false);
@@ -56,7 +59,10 @@ export class IpRoute {
   async apply(program: Program, commands: readonly string[]): Promise<CommandResult[]> {
     if (commands.length === 0) return [];
     const { failed } = await this.#batch(program, [], commands);
-    return commands.map((command, i) => ({ command, ...(failed.has(i) ? { failed: failed.get(i)! } : {}) }));
+    return commands.map((command, i) => ({
+      command,
+      ...(failed.has(i) ? { failed: failed.get(i)! } : {}),
+    }));
   }
 
   /**
@@ -69,7 +75,9 @@ export class IpRoute {
     const lines = stdout.split("\n").filter((line) => line !== "");
     return commands.map((command, i) => {
       const reason = failed.get(i);
-      return reason === undefined ? { command, rows: JSON.parse(lines.shift() ?? "[]") as Row[] } : { command, rows: [], failed: reason };
+      return reason === undefined
+        ? { command, rows: JSON.parse(lines.shift() ?? "[]") as Row[] }
+        : { command, rows: [], failed: reason };
     });
   }
 
@@ -80,17 +88,33 @@ export class IpRoute {
     return listing!.rows;
   }
 
-  async #batch(program: Program, options: readonly string[], commands: readonly string[], force = true) {
+  async #batch(
+    program: Program,
+    options: readonly string[],
+    commands: readonly string[],
+    force = true,
+  ) {
     const unsafe = commands.find((command) => NOT_ONE_LINE.test(command));
-    if (unsafe !== undefined) throw new Error(`${program}: ${JSON.stringify(unsafe)} is not one command`);
-    const argv = [...this.#prefix, program, ...options, ...(force ? ["-force"] : []), "-batch", "-"];
-    const { code, stdout, stderr } = await run(argv, { input: `${commands.join("\n")}\n` }).catch((cause: unknown) => {
-      throw (cause as NodeJS.ErrnoException).code === "ENOENT"
-        ? new Error(`${argv[0]} is missing: install the package iproute2`, { cause })
-        : cause;
-    });
+    if (unsafe !== undefined)
+      throw new Error(`${program}: ${JSON.stringify(unsafe)} is not one command`);
+    const argv = [
+      ...this.#prefix,
+      program,
+      ...options,
+      ...(force ? ["-force"] : []),
+      "-batch",
+      "-",
+    ];
+    const { code, stdout, stderr } = await run(argv, { input: `${commands.join("\n")}\n` }).catch(
+      (cause: unknown) => {
+        throw (cause as NodeJS.ErrnoException).code === "ENOENT"
+          ? new Error(`${argv[0]} is missing: install the package iproute2`, { cause })
+          : cause;
+      },
+    );
     const failed = parseErrors(stderr);
-    if (code !== 0 && failed.size === 0) throw new Error(`${program}: ${stderr.trim() || `exit code ${code}`}`);
+    if (code !== 0 && failed.size === 0)
+      throw new Error(`${program}: ${stderr.trim() || `exit code ${code}`}`);
     return { stdout, failed };
   }
 }

@@ -1,11 +1,17 @@
-// Carries the bridge network between machines in VXLAN. Plain routes would require all machines to be on one subnet,
-// and even then most clouds drop packets with pod IPs.
+// Carries the bridge network between machines in VXLAN. Plain routes would require all machines to
+// be on one subnet, and even then most clouds drop packets with pod IPs.
 import { familyOf, formatAddress, type Network, parseNetwork } from "../api/rules/ip.ts";
 import { runCommands } from "./host.ts";
 import { IpRoute } from "./iproute.ts";
 import { addressChanges } from "./kernel/addresses.ts";
 import { vtepMac } from "./kernel/mac.ts";
-import { forwardingChanges, type ListedForwarding, type ListedNeighbor, neighborChanges, type Vtep } from "./kernel/neighbors.ts";
+import {
+  forwardingChanges,
+  type ListedForwarding,
+  type ListedNeighbor,
+  neighborChanges,
+  type Vtep,
+} from "./kernel/neighbors.ts";
 import { type ListedRoute, type Route, routeChanges } from "./kernel/routes.ts";
 import { deviceChanges, type ListedDevice } from "./kernel/vxlan.ts";
 import type { NetworkNode, PeerMachine, Uplink } from "./pod-network.ts";
@@ -13,7 +19,8 @@ import type { NetworkNode, PeerMachine, Uplink } from "./pod-network.ts";
 /** Linux's default VXLAN UDP port, which Flannel uses too. */
 export const OVERLAY_PORT = 8472;
 /** Bytes of the Ethernet, VXLAN, UDP and IP headers. */
-export const overlayOverhead = ({ podCidr }: Pick<NetworkNode, "podCidr">): number => (familyOf(podCidr) === "IPv4" ? 50 : 70);
+export const overlayOverhead = ({ podCidr }: Pick<NetworkNode, "podCidr">): number =>
+  familyOf(podCidr) === "IPv4" ? 50 : 70;
 /** The rtm_protocol of these routes. It is unassigned in iproute2's rt_protos. */
 const PROTOCOL = "106";
 
@@ -26,12 +33,24 @@ const macOf = (nodeName: string): string => vtepMac("0E-4B", nodeName);
 const gatewayOf = ({ family, base }: Network): string => formatAddress({ family, value: base });
 
 /** The kernel entries that are needed to reach these machines. */
-export function overlayEntries(dev: string, peers: readonly PeerMachine[]): { vteps: Vtep[]; routes: Route[] } {
-  const peerCidrs = peers.flatMap((peer) => peer.podCidrs.map((cidr) => ({ peer, podCidr: parseNetwork(cidr) })));
+export function overlayEntries(
+  dev: string,
+  peers: readonly PeerMachine[],
+): { vteps: Vtep[]; routes: Route[] } {
+  const peerCidrs = peers.flatMap((peer) =>
+    peer.podCidrs.map((cidr) => ({ peer, podCidr: parseNetwork(cidr) })),
+  );
   return {
-    vteps: peerCidrs.map(({ peer, podCidr }) => ({ gateway: gatewayOf(podCidr), mac: macOf(peer.name), host: peer.address })),
+    vteps: peerCidrs.map(({ peer, podCidr }) => ({
+      gateway: gatewayOf(podCidr),
+      mac: macOf(peer.name),
+      host: peer.address,
+    })),
     routes: peerCidrs.flatMap(({ peer, podCidr }) =>
-      [podCidr, ...peer.routedCidrs.map(parseNetwork).filter(({ family }) => family === podCidr.family)].map((subnet) => ({
+      [
+        podCidr,
+        ...peer.routedCidrs.map(parseNetwork).filter(({ family }) => family === podCidr.family),
+      ].map((subnet) => ({
         subnet,
         via: gatewayOf(podCidr),
         dev,
@@ -41,9 +60,16 @@ export function overlayEntries(dev: string, peers: readonly PeerMachine[]): { vt
   };
 }
 
-async function syncDevice(ip: IpRoute, node: NetworkNode, { link, address }: Uplink): Promise<void> {
+async function syncDevice(
+  ip: IpRoute,
+  node: NetworkNode,
+  { link, address }: Uplink,
+): Promise<void> {
   const name = overlayLink(node.clusterId);
-  const [device, lower] = await ip.list<ListedDevice>("ip", [`address show dev ${name}`, `address show dev ${link}`]);
+  const [device, lower] = await ip.list<ListedDevice>("ip", [
+    `address show dev ${name}`,
+    `address show dev ${link}`,
+  ]);
   const desired = {
     name,
     mac: macOf(node.name),
@@ -57,7 +83,13 @@ async function syncDevice(ip: IpRoute, node: NetworkNode, { link, address }: Upl
   };
   const [found] = device!.rows;
   const { commands, recreateReason } = deviceChanges(desired, parseNetwork(node.podCidr), found);
-  const v6 = node.podCidrV6 ? addressChanges(name, parseNetwork(node.podCidrV6), recreateReason === undefined ? found : undefined) : [];
+  const v6 = node.podCidrV6
+    ? addressChanges(
+        name,
+        parseNetwork(node.podCidrV6),
+        recreateReason === undefined ? found : undefined,
+      )
+    : [];
   await ip.applyOrThrow("ip", [...commands, ...v6]);
 }
 
@@ -65,8 +97,15 @@ export async function removeOverlay(clusterId: string): Promise<void> {
   await new IpRoute().apply("ip", [`link del ${overlayLink(clusterId)}`]);
 }
 
-/** Syncs the device and its routes with the peers. Without peers there is no device, and no open port. */
-export async function syncOverlay(node: NetworkNode, uplink: Uplink, peers: readonly PeerMachine[]): Promise<void> {
+/**
+ * Syncs the device and its routes with the peers. Without peers there is no device, and no open
+ * port.
+ */
+export async function syncOverlay(
+  node: NetworkNode,
+  uplink: Uplink,
+  peers: readonly PeerMachine[],
+): Promise<void> {
   if (peers.length === 0) return removeOverlay(node.clusterId);
   const [ip, name] = [new IpRoute(), overlayLink(node.clusterId)];
   await syncDevice(ip, node, uplink);
@@ -76,14 +115,21 @@ export async function syncOverlay(node: NetworkNode, uplink: Uplink, peers: read
   ]);
   const { vteps, routes } = overlayEntries(name, peers);
   const deviceRoutes = (listedRoutes!.rows as ListedRoute[]).filter(({ dev }) => dev === name);
-  const scope = { protocol: PROTOCOL, networks: ["0.0.0.0/0", "::/0"].map(parseNetwork), devices: [name] };
+  const scope = {
+    protocol: PROTOCOL,
+    networks: ["0.0.0.0/0", "::/0"].map(parseNetwork),
+    devices: [name],
+  };
   const failures: string[] = [];
   await runCommands(ip, "bridge", forwardingChanges(name, vteps, forwarding!.rows), failures);
   // Add routes last, or the kernel would send ARP requests for the gateway that nothing answers.
   await runCommands(
     ip,
     "ip",
-    [...neighborChanges(name, vteps, neighbors!.rows as ListedNeighbor[]), ...routeChanges(routes, deviceRoutes, scope)],
+    [
+      ...neighborChanges(name, vteps, neighbors!.rows as ListedNeighbor[]),
+      ...routeChanges(routes, deviceRoutes, scope),
+    ],
     failures,
   );
   if (failures.length > 0) throw new Error(failures.join("; "));

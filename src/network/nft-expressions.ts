@@ -1,5 +1,5 @@
-// Finds out which optional nftables expressions the kernel lacks. Each is a kernel module of its own, and the user of a container
-// cannot add one: LinuxKit's kernel has neither numgen nor fib.
+// Finds out which optional nftables expressions the kernel lacks. Each is a kernel module of its
+// own, and the user of a container cannot add one: LinuxKit's kernel has neither numgen nor fib.
 import { existsSync } from "node:fs";
 import type { Nft } from "./nft.ts";
 
@@ -13,15 +13,20 @@ export type OptionalExpression = keyof typeof sampleRules;
 
 function sampleTables(expressions: readonly OptionalExpression[]): string {
   // Only fib has a module for each IP family.
-  const families = expressions.includes("fib") && existsSync("/proc/net/if_inet6") ? ["ip", "ip6"] : ["ip"];
+  const families =
+    expressions.includes("fib") && existsSync("/proc/net/if_inet6") ? ["ip", "ip6"] : ["ip"];
   const rules = expressions.map((expression) => sampleRules[expression]).join("; ");
-  return families.map((family) => `table ${family} kubun-probe {\n  chain probe { ${rules}; }\n}\n`).join("");
+  return families
+    .map((family) => `table ${family} kubun-probe {\n  chain probe { ${rules}; }\n}\n`)
+    .join("");
 }
 
 /** Changes no table, and runs nft only once on a kernel that has all expressions. */
 export async function findMissingExpressions(nft: Nft): Promise<OptionalExpression[]> {
   const all = Object.keys(sampleRules) as OptionalExpression[];
   if (await nft.accepts(sampleTables(all))) return [];
-  const accepted = await Promise.all(all.map((expression) => nft.accepts(sampleTables([expression]))));
+  const accepted = await Promise.all(
+    all.map((expression) => nft.accepts(sampleTables([expression]))),
+  );
   return all.filter((_, i) => !accepted[i]);
 }

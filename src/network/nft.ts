@@ -1,4 +1,5 @@
-// Applies the scripts of table.ts with the nft program. Set and map elements go directly over netlink.
+// Applies the scripts of table.ts with the nft program. Set and map elements go directly over
+// netlink.
 
 import { SystemError } from "../platform/ffi.ts";
 import { inNamespace } from "../platform/linux/netns.ts";
@@ -12,21 +13,38 @@ import { setTypeOf } from "./set-type.ts";
 import type { NftScript, NftTable, NftTableId } from "./table.ts";
 
 async function run(command: string[], input?: string): Promise<string> {
-  const { code, stdout, stderr } = await runProgram(command, input === undefined ? {} : { input }).catch((e: NodeJS.ErrnoException) => {
-    if (e.code === "ENOENT") throw new Error(`${command[0]} is missing: install the package nftables`, { cause: e });
+  const { code, stdout, stderr } = await runProgram(
+    command,
+    input === undefined ? {} : { input },
+  ).catch((e: NodeJS.ErrnoException) => {
+    if (e.code === "ENOENT")
+      throw new Error(`${command[0]} is missing: install the package nftables`, { cause: e });
     throw e;
   });
   // The first two lines have the error and the failed command.
-  if (code !== 0) throw new Error(`${command[0]}: ${stderr.trim().split("\n").slice(0, 2).join(" ") || `exit code ${code}`}`);
+  if (code !== 0)
+    throw new Error(
+      `${command[0]}: ${stderr.trim().split("\n").slice(0, 2).join(" ") || `exit code ${code}`}`,
+    );
   return stdout;
 }
 
-/** The path of the network namespace that a command prefix enters: "" without a prefix, or undefined for an unknown prefix. */
+/**
+ * The path of the network namespace that a command prefix enters: "" without a prefix, or undefined
+ * for an unknown prefix.
+ */
 function namespaceOf(prefix: readonly string[]): string | undefined {
   const [program, file = "", ...rest] = prefix;
   if (program === undefined) return "";
-  if (program === "nsenter" && file.startsWith("--net=") && (rest.length === 0 || rest.join() === "--")) return file.slice("--net=".length);
-  return prefix.length === 4 && prefix.slice(0, 3).join(" ") === "ip netns exec" ? `/run/netns/${prefix[3]}` : undefined;
+  if (
+    program === "nsenter" &&
+    file.startsWith("--net=") &&
+    (rest.length === 0 || rest.join() === "--")
+  )
+    return file.slice("--net=".length);
+  return prefix.length === 4 && prefix.slice(0, 3).join(" ") === "ip netns exec"
+    ? `/run/netns/${prefix[3]}`
+    : undefined;
 }
 
 /** A batch of this size blocks the event loop for a few milliseconds. */
@@ -50,15 +68,25 @@ export class Nft {
   /** Applies the scripts, in stages where they allow it. */
   async applyScripts(scripts: readonly NftScript[]): Promise<void> {
     const stages = scripts.flatMap((s) => s.stages ?? []);
-    const [newSetElements, elements] = [stages.flatMap((p) => p.newSetElements), stages.flatMap((p) => p.elements)];
+    const [newSetElements, elements] = [
+      stages.flatMap((p) => p.newSetElements),
+      stages.flatMap((p) => p.elements),
+    ];
     const applyAtomically = () => this.apply(scripts.map((s) => s.text).join(""));
-    const canUseNetlink = [...newSetElements, ...elements].every((c) => setTypeOf(c.definition) !== undefined);
-    if (stages.length < scripts.length || this.#namespace === undefined || !canUseNetlink) return await applyAtomically();
-    const [before, after] = [stages.map((p) => p.before).join(""), stages.map((p) => p.after).join("")];
+    const canUseNetlink = [...newSetElements, ...elements].every(
+      (c) => setTypeOf(c.definition) !== undefined,
+    );
+    if (stages.length < scripts.length || this.#namespace === undefined || !canUseNetlink)
+      return await applyAtomically();
+    const [before, after] = [
+      stages.map((p) => p.before).join(""),
+      stages.map((p) => p.after).join(""),
+    ];
     try {
       if (before) await this.apply(before);
     } catch (error) {
-      if (stages.some((p) => p.createsTable) && /File exists/.test((error as Error).message)) return await applyAtomically();
+      if (stages.some((p) => p.createsTable) && /File exists/.test((error as Error).message))
+        return await applyAtomically();
       throw error;
     }
     for (const batch of batches(newSetElements)) {
@@ -89,15 +117,25 @@ export class Nft {
     }
   }
 
-  /** Returns the ruleset generation, which changes with any table. It is undefined with a command prefix. */
+  /**
+   * Returns the ruleset generation, which changes with any table. It is undefined with a command
+   * prefix.
+   */
   generation(): number | undefined {
     return this.#prefix.length === 0 ? nftablesGeneration() : undefined;
   }
 
-  /** Whether a table was deleted or flushed. Unlike a comparison of listings, it is cheap and needs no baseline. False with a command prefix. */
+  /**
+   * Whether a table was deleted or flushed. Unlike a comparison of listings, it is cheap and needs
+   * no baseline. False with a command prefix.
+   */
   isFlushed({ id, appliedHooks }: NftTable): boolean {
-    const count = (chain: string): number => countRules(id.family, id.name, chain) ?? Number.POSITIVE_INFINITY;
-    return this.#prefix.length === 0 && appliedHooks.some(({ name, rules }) => count(name) < rules.length);
+    const count = (chain: string): number =>
+      countRules(id.family, id.name, chain) ?? Number.POSITIVE_INFINITY;
+    return (
+      this.#prefix.length === 0 &&
+      appliedHooks.some(({ name, rules }) => count(name) < rules.length)
+    );
   }
 
   /** What `nft --version` prints, such as "nftables v1.0.6 (Lester Gooch #5)". */
@@ -119,12 +157,24 @@ export class Nft {
   }
 
   /**
-   * Lists a table without counters and dynamic set elements, or without any elements if `terse`. Returns undefined if
-   * it does not exist.
+   * Lists a table without counters and dynamic set elements, or without any elements if `terse`.
+   * Returns undefined if it does not exist.
    */
   async list({ family, name }: NftTableId, terse = false): Promise<string | undefined> {
     try {
-      return withoutDynamic(await run([...this.#prefix, "nft", "-s", "-n", ...(terse ? ["-t"] : []), "list", "table", family, name]));
+      return withoutDynamic(
+        await run([
+          ...this.#prefix,
+          "nft",
+          "-s",
+          "-n",
+          ...(terse ? ["-t"] : []),
+          "list",
+          "table",
+          family,
+          name,
+        ]),
+      );
     } catch (e) {
       if (/No such file or directory/.test((e as Error).message)) return undefined;
       throw e;
@@ -137,7 +187,10 @@ export class Nft {
   }
 }
 
-/** Removes the elements of dynamic sets from an nft listing. Rules add those elements as packets pass, so they are not drift. */
+/**
+ * Removes the elements of dynamic sets from an nft listing. Rules add those elements as packets
+ * pass, so they are not drift.
+ */
 export const withoutDynamic = (listing: string): string =>
   listing.replace(
     /(\n\t(?:set|map) [^\n]*\{\n(?:\t\t[^\n]*\n)*?\t\tflags [^\n]*dynamic[^\n]*\n(?:\t\t[^\n]*\n)*?)\t\telements = \{[^}]*\}\n/g,

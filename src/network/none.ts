@@ -1,4 +1,5 @@
-// No pod network: the user installs a CNI plugin, which connects pods and enforces network policies.
+// No pod network: the user installs a CNI plugin, which connects pods and enforces network
+// policies.
 import { bridge } from "./bridge.ts";
 import type { PodNetwork } from "./pod-network.ts";
 

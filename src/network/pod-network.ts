@@ -1,7 +1,9 @@
-// The interface of a pod network, which connects a node's pods and routes to those of other nodes. `up --network` selects one.
+// The interface of a pod network, which connects a node's pods and routes to those of other nodes.
+// `up --network` selects one.
 //
-// Start here. bridge.ts is the default implementation. The rest of this package is shared by the pod networks and
-// kube-proxy: nftables (table.ts, nft.ts), iproute2 (iproute.ts, kernel/), CNI and the host's firewall.
+// Start here. bridge.ts is the default implementation. The rest of this package is shared by the
+// pod networks and kube-proxy: nftables (table.ts, nft.ts), iproute2 (iproute.ts, kernel/), CNI and
+// the host's firewall.
 
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
@@ -12,7 +14,8 @@ import type { LinkConfig } from "./kernel/links.ts";
 export interface Uplink {
   link: string;
   /**
-   * The host's address on the interface. It is only set if the uplink leads to other machines, and not just to local network namespaces.
+   * The host's address on the interface. It is only set if the uplink leads to other machines, and
+   * not just to local network namespaces.
    */
   address?: string | undefined;
   /** The host's IPv6 address, if `address` is an IPv4 address. */
@@ -25,7 +28,9 @@ export interface Uplink {
 export interface NetworkNode {
   /** The name of the Node object. */
   name: string;
-  /** Eight hex digits, which are in the name of everything that the cluster creates on the machine. */
+  /**
+   * Eight hex digits, which are in the name of everything that the cluster creates on the machine.
+   */
   clusterId: string;
   /** This node's pod CIDR; IPv6 in an IPv6-only cluster. */
   podCidr: string;
@@ -57,9 +62,14 @@ export interface NodeNetwork {
   daemon?(uplink: Uplink): Component;
   /** Programs the routes to other machines, for a network without a daemon. */
   syncPeers?(uplink: Uplink, peers: readonly PeerMachine[]): Promise<void>;
-  /** The CNI plugin chain. Valid once the daemon has started. Called again when the uplink changes. */
+  /**
+   * The CNI plugin chain. Valid once the daemon has started. Called again when the uplink changes.
+   */
   plugins(uplink?: Uplink): readonly CniPlugin[];
-  /** The links and routes that `join` has added. The node restores them if another program removes them. */
+  /**
+   * The links and routes that `join` has added. The node restores them if another program removes
+   * them.
+   */
   readonly linkConfig?: LinkConfig;
   /** The plugins that run in the runtime's process. */
   readonly inProcessPlugins?: InProcessCniPlugins;
@@ -113,7 +123,8 @@ export const udpOverlayRequirements = (port: number): UnderlayRequirements => ({
 export const wireGuardRequirements: UnderlayRequirements = {
   ports: [51820, 51821].map((port) => ({ protocol: "udp", port })),
   isRouted: false,
-  requirement: "WireGuard needs UDP port 51820 (IPv6: 51821) to be reachable on at least one machine of each pair",
+  requirement:
+    "WireGuard needs UDP port 51820 (IPv6: 51821) to be reachable on at least one machine of each pair",
 };
 
 /** Seconds between WireGuard keepalives, as wg(8) recommends for keeping a NAT mapping alive. */
@@ -126,7 +137,10 @@ export interface NetworkCluster {
 }
 
 export interface PodNetwork {
-  /** The traffic that this network needs between machines. Undefined if a user-installed CNI plugin connects the machines. */
+  /**
+   * The traffic that this network needs between machines. Undefined if a user-installed CNI plugin
+   * connects the machines.
+   */
   readonly underlayRequirements?: UnderlayRequirements;
   /** Whether pods get their addresses without regard to the pod CIDR of their Node. */
   readonly hasOwnIpam?: true;
@@ -134,7 +148,10 @@ export interface PodNetwork {
   readonly sysctls: Readonly<Record<string, string>>;
   /** Describes a missing kernel feature and its remedy, or returns undefined. */
   checkKernel(): Promise<string | undefined>;
-  /** The interfaces, other than the pod bridge and the uplink, whose traffic the host firewall must accept. */
+  /**
+   * The interfaces, other than the pod bridge and the uplink, whose traffic the host firewall must
+   * accept.
+   */
   links(clusterId: string): readonly string[];
   /** The static routes to other hosts, for a network without a daemon. */
   routes(others: readonly PodHost[]): readonly PodRoute[];

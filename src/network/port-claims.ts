@@ -16,16 +16,21 @@ export interface PortClaim {
 }
 
 /** "30080/tcp" or "192.0.2.1 port 80/tcp". */
-export const describeClaim = ({ protocol, port, address }: PortClaim): string => `${address ? `${address} port ` : ""}${port}/${protocol}`;
+export const describeClaim = ({ protocol, port, address }: PortClaim): string =>
+  `${address ? `${address} port ` : ""}${port}/${protocol}`;
 
 const isLocal = (address: string): boolean =>
-  address.startsWith("127.") || Object.values(networkInterfaces()).some((list) => list?.some((a) => a.address === address));
+  address.startsWith("127.") ||
+  Object.values(networkInterfaces()).some((list) => list?.some((a) => a.address === address));
 
 /** Whether two claims for the same port conflict. */
 const overlap = (a: PortClaim, b: PortClaim): boolean =>
   a.address === b.address || (!(a.address && b.address) && isLocal(a.address ?? b.address!));
 
-/** Lists a directory. Returns no entries if it is missing, because `kubun down` may have just removed it. */
+/**
+ * Lists a directory. Returns no entries if it is missing, because `kubun down` may have just
+ * removed it.
+ */
 function entries(dir: string): string[] {
   try {
     return readdirSync(dir);
@@ -58,17 +63,25 @@ export class PortClaims {
     const alreadyClaimed = new Set(readJson<PortClaim[]>(this.#fileOf(holder))?.map(describeClaim));
     const newClaims = desired.filter((claim) => !alreadyClaimed.has(describeClaim(claim)));
     const refuseTaken = (): void => {
-      const taken = Map.groupBy(this.#claimsOfOtherClusters(), ({ protocol, port }) => `${port}/${protocol}`);
+      const taken = Map.groupBy(
+        this.#claimsOfOtherClusters(),
+        ({ protocol, port }) => `${port}/${protocol}`,
+      );
       for (const claim of newClaims) {
         const other = taken.get(`${claim.port}/${claim.protocol}`)?.find((o) => overlap(o, claim));
         if (other) refused.set(claim, other.cluster);
       }
     };
-    const write = (): void => writeAtomic(this.#fileOf(holder), JSON.stringify(desired.filter((claim) => !refused.has(claim))));
+    const write = (): void =>
+      writeAtomic(
+        this.#fileOf(holder),
+        JSON.stringify(desired.filter((claim) => !refused.has(claim))),
+      );
     mkdirSync(this.#dirOf(this.#clusterId), { recursive: true });
     refuseTaken();
     write();
-    // Check again after writing, instead of locking: if two clusters claim a port concurrently, at least one sees the other's claim.
+    // Check again after writing, instead of locking: if two clusters claim a port concurrently, at
+    // least one sees the other's claim.
     const refusedBefore = refused.size;
     refuseTaken();
     if (refused.size > refusedBefore) write();
@@ -81,18 +94,32 @@ export class PortClaims {
 
   #claimsOfOtherClusters(): (PortClaim & { cluster: string })[] {
     return entries(this.#root).flatMap((id) => {
-      const files = id === this.#clusterId ? [] : entries(this.#dirOf(id)).filter((file) => file.endsWith(".json"));
+      const files =
+        id === this.#clusterId
+          ? []
+          : entries(this.#dirOf(id)).filter((file) => file.endsWith(".json"));
       if (files.length === 0) return [];
-      const dataDir = readJson<{ dataDir?: string }>(join(this.#root, id, "networks.json"))?.dataDir;
+      const dataDir = readJson<{ dataDir?: string }>(
+        join(this.#root, id, "networks.json"),
+      )?.dataDir;
       const name = readJson<{ name?: string }>(join(this.#root, id, "cluster.json"))?.name;
       const cluster = `the kubun cluster ${name ?? (dataDir ? `in ${dataDir}` : id)}`;
-      return files.flatMap((file) => readJson<PortClaim[]>(join(this.#dirOf(id), file)) ?? []).map((claim) => ({ ...claim, cluster }));
+      return files
+        .flatMap((file) => readJson<PortClaim[]>(join(this.#dirOf(id), file)) ?? [])
+        .map((claim) => ({ ...claim, cluster }));
     });
   }
 
-  /** Returns a cluster's claims directory for the current network namespace, because ports conflict only within a namespace. */
+  /**
+   * Returns a cluster's claims directory for the current network namespace, because ports conflict
+   * only within a namespace.
+   */
   #dirOf(clusterId: string): string {
-    return join(this.#root, clusterId, `ports-${readlinkSync("/proc/self/ns/net").replace(/\D/g, "")}`);
+    return join(
+      this.#root,
+      clusterId,
+      `ports-${readlinkSync("/proc/self/ns/net").replace(/\D/g, "")}`,
+    );
   }
 
   #fileOf(holder: string): string {

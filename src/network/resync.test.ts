@@ -12,7 +12,10 @@ async function pass(clock: SimulatedClock, ms: number): Promise<void> {
 }
 
 /** Returns the seconds at which syncs start, if each takes `duration` milliseconds. */
-async function syncTimes(duration: number, script: (clock: SimulatedClock, at: { changed: boolean }, resync: Resync) => Promise<void>) {
+async function syncTimes(
+  duration: number,
+  script: (clock: SimulatedClock, at: { changed: boolean }, resync: Resync) => Promise<void>,
+) {
   const clock = new SimulatedClock();
   const began = clock.elapsed();
   const found: number[] = [];

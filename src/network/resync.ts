@@ -12,18 +12,31 @@ export interface ResyncOptions {
 }
 
 const POLL_INTERVAL = 1000;
-/** Automatic syncs are spaced by at least this multiple of the last sync's duration, because syncing thousands of routes is slow. */
+/**
+ * Automatic syncs are spaced by at least this multiple of the last sync's duration, because syncing
+ * thousands of routes is slow.
+ */
 const DELAY_FACTOR = 9;
-/** Caps the DELAY_FACTOR delay, and is the retry delay after a failure, in milliseconds. Drift has to be repaired within five seconds. */
+/**
+ * Caps the DELAY_FACTOR delay, and is the retry delay after a failure, in milliseconds. Drift has
+ * to be repaired within five seconds.
+ */
 const MAX_DELAY = 3000;
 
-/** Calls `sync` at the start, after each `requestSync()`, and after possible changes, one call at a time, until the signal aborts. */
+/**
+ * Calls `sync` at the start, after each `requestSync()`, and after possible changes, one call at a
+ * time, until the signal aborts.
+ */
 export class Resync {
   readonly stopped: Promise<void>;
   #requested = true;
   #wake = () => {};
 
-  constructor({ clock, changed, failed, period }: ResyncOptions, sync: () => Promise<void>, signal: AbortSignal) {
+  constructor(
+    { clock, changed, failed, period }: ResyncOptions,
+    sync: () => Promise<void>,
+    signal: AbortSignal,
+  ) {
     this.stopped = (async () => {
       while (!signal.aborted) {
         this.#requested = false;
@@ -32,7 +45,8 @@ export class Resync {
         const ended = clock.elapsed();
         const notBefore = ended + Math.min(MAX_DELAY, DELAY_FACTOR * (ended - began));
         const notAfter = ended + (failed?.() ? MAX_DELAY : period);
-        const isDue = () => clock.elapsed() >= notBefore && (changed() || clock.elapsed() >= notAfter);
+        const isDue = () =>
+          clock.elapsed() >= notBefore && (changed() || clock.elapsed() >= notAfter);
         while (!signal.aborted && !this.#requested && !isDue()) {
           const woken = new AbortController();
           this.#wake = () => woken.abort();

@@ -1,5 +1,12 @@
 // Parses an nft set or map definition into encoders for its keys and values.
-import { addressBits, addressCount, bytesOf, type Family, networkOf, parseAddress } from "../api/rules/ip.ts";
+import {
+  addressBits,
+  addressCount,
+  bytesOf,
+  type Family,
+  networkOf,
+  parseAddress,
+} from "../api/rules/ip.ts";
 
 /** One field of a concatenation. `encode` returns undefined for invalid text. */
 interface Field {
@@ -15,7 +22,9 @@ export interface SetType {
   readonly value: "verdict" | readonly Field[] | undefined;
 }
 
-/** Parses an IPv4 address, or returns -1. Avoids BigInt, which takes seconds for 100,000 addresses. */
+/**
+ * Parses an IPv4 address, or returns -1. Avoids BigInt, which takes seconds for 100,000 addresses.
+ */
 function parseIPv4(text: string): number {
   const found = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})$/.exec(text);
   if (!found) return -1;
@@ -45,7 +54,15 @@ const numberOf = (text: string, max: number): number | undefined => {
 };
 
 /** IP protocol numbers. */
-const protocols: Readonly<Record<string, number>> = { icmp: 1, tcp: 6, udp: 17, dccp: 33, "ipv6-icmp": 58, sctp: 132, udplite: 136 };
+const protocols: Readonly<Record<string, number>> = {
+  icmp: 1,
+  tcp: 6,
+  udp: 17,
+  dccp: 33,
+  "ipv6-icmp": 58,
+  sctp: 132,
+  udplite: 136,
+};
 const protocol: Field = {
   length: 1,
   encode: (text) => {
@@ -79,7 +96,9 @@ const count: Field = {
   },
 };
 
-/** The field encoder for each nft data type (`type ipv4_addr`) and expression (`typeof ip saddr`). */
+/**
+ * The field encoder for each nft data type (`type ipv4_addr`) and expression (`typeof ip saddr`).
+ */
 const fieldTypes: Readonly<Record<string, Field>> = {
   ipv4_addr: addressField("IPv4"),
   "ip saddr": addressField("IPv4"),
@@ -97,21 +116,27 @@ const fieldTypes: Readonly<Record<string, Field>> = {
 };
 
 function fieldsOf(text: string): Field[] | undefined {
-  const found = text.split(" . ").flatMap((name) => fieldTypes[name] ?? (/^numgen (random|inc) mod \d+$/.test(name) ? count : []));
+  const found = text
+    .split(" . ")
+    .flatMap(
+      (name) => fieldTypes[name] ?? (/^numgen (random|inc) mod \d+$/.test(name) ? count : []),
+    );
   return found.length === text.split(" . ").length ? found : undefined;
 }
 
 /** Returns undefined for a definition that needs the nft program. */
 export function setTypeOf(definition: string): SetType | undefined {
-  const found = /^\{ (?:type|typeof) ([^:;]+?)(?: : ([^:;]+))?;((?: flags interval;| size \d+;| elements = \{[^}]*\};)*) \}$/.exec(
-    definition,
-  );
+  const found =
+    /^\{ (?:type|typeof) ([^:;]+?)(?: : ([^:;]+))?;((?: flags interval;| size \d+;| elements = \{[^}]*\};)*) \}$/.exec(
+      definition,
+    );
   if (!found) return undefined;
   const key = fieldsOf(found[1]!);
   const value = found[2] === undefined || found[2] === "verdict" ? found[2] : fieldsOf(found[2]);
   if (!key || (found[2] !== undefined && value === undefined)) return undefined;
   const isInterval = found[3]!.includes(" flags interval;");
-  const interval = key[0] === fieldTypes.ipv4_addr ? "IPv4" : key[0] === fieldTypes.ipv6_addr ? "IPv6" : undefined;
+  const interval =
+    key[0] === fieldTypes.ipv4_addr ? "IPv4" : key[0] === fieldTypes.ipv6_addr ? "IPv6" : undefined;
   if (isInterval && (key.length > 1 || interval === undefined)) return undefined;
   return { key, interval: isInterval ? interval : undefined, value };
 }
@@ -135,7 +160,10 @@ export function encodeFields(fields: readonly Field[], text: string): Uint8Array
 }
 
 /** An interval's first address, and the address after its last unless that overflows. */
-export function intervalBounds(family: Family, text: string): readonly [Uint8Array, Uint8Array?] | undefined {
+export function intervalBounds(
+  family: Family,
+  text: string,
+): readonly [Uint8Array, Uint8Array?] | undefined {
   const [ip = "", length] = text.split("/");
   const width = addressBits(family);
   const prefix = length === undefined ? width : numberOf(length, width);
@@ -144,7 +172,11 @@ export function intervalBounds(family: Family, text: string): readonly [Uint8Arr
     const value = parseIPv4(ip);
     const size = 2 ** (32 - prefix);
     const next = value - (value % size) + size;
-    return value === -1 ? undefined : next < 2 ** 32 ? [bytesOfV4(next - size), bytesOfV4(next)] : [bytesOfV4(next - size)];
+    return value === -1
+      ? undefined
+      : next < 2 ** 32
+        ? [bytesOfV4(next - size), bytesOfV4(next)]
+        : [bytesOfV4(next - size)];
   }
   const address = parseAddress(ip);
   if (address?.family !== family) return undefined;

@@ -10,13 +10,19 @@ export class StaticTables {
   #checkedGeneration: number | undefined;
 
   /** @param generation returns the host's ruleset generation, which changes with any table */
-  constructor(nft: Nft, generation: () => number | undefined, tables: readonly { id: NftTableId; base: NftBase }[]) {
+  constructor(
+    nft: Nft,
+    generation: () => number | undefined,
+    tables: readonly { id: NftTableId; base: NftBase }[],
+  ) {
     this.#nft = nft;
     this.#generation = generation;
     this.#tables = tables.map(({ id, base }) => ({ table: new NftTable(id, base) }));
   }
 
-  /** Whether any nftables table on the host has changed since the last check that found no drift. */
+  /**
+   * Whether any nftables table on the host has changed since the last check that found no drift.
+   */
   changed(): boolean {
     return this.#tables.length > 0 && this.#generation() !== this.#checkedGeneration;
   }
@@ -27,7 +33,12 @@ export class StaticTables {
     const recreated: string[] = [];
     for (const entry of this.#tables) {
       const { table } = entry;
-      if (entry.listing !== undefined && !this.#nft.isFlushed(table) && (await this.#nft.list(table.id)) === entry.listing) continue;
+      if (
+        entry.listing !== undefined &&
+        !this.#nft.isFlushed(table) &&
+        (await this.#nft.list(table.id)) === entry.listing
+      )
+        continue;
       table.invalidate();
       const script = table.script()!;
       await this.#nft.apply(script.text);

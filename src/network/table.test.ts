@@ -7,7 +7,13 @@ import { FakeNft } from "./testing.ts";
 const id = { family: "inet", name: "t" } as const;
 const base: NftBase = {
   maps: { pods: "{ type ipv4_addr : verdict; }" },
-  chains: [{ name: "forward", hook: "filter hook forward priority filter", rules: ["ip daddr vmap @pods"] }],
+  chains: [
+    {
+      name: "forward",
+      hook: "filter hook forward priority filter",
+      rules: ["ip daddr vmap @pods"],
+    },
+  ],
 };
 
 interface Policy {
@@ -34,7 +40,9 @@ const pieceOf = ({ gone, selector, members, kind, pod }: Policy): NftFragment | 
     ? undefined
     : {
         sets: new Map([[`from-${selector}`, kind]]),
-        chains: new Map([[`pod-${pod}`, members.length > 0 ? [`ip saddr @from-${selector} accept`, "drop"] : []]]),
+        chains: new Map([
+          [`pod-${pod}`, members.length > 0 ? [`ip saddr @from-${selector} accept`, "drop"] : []],
+        ]),
         elements: new Map([
           ...members.map((m): [string, string] => [`from-${selector} 10.0.0.${m}`, ""]),
           [`pods 10.1.0.${pod}`, `goto pod-${pod}`],
@@ -43,49 +51,59 @@ const pieceOf = ({ gone, selector, members, kind, pod }: Policy): NftFragment | 
 
 test("after any changes, owners that share sets, chains and elements get the same table as a rebuild", () => {
   fc.assert(
-    fc.property(fc.array(fc.array(policy, { maxLength: 3 }), { minLength: 1, maxLength: 8 }), (batches) => {
-      const table = new NftTable(id, base);
-      const kernel = new FakeNft();
-      const last = new Map<string, Policy>();
-      for (const batch of batches) {
-        for (const p of batch) {
-          table.set(p.owner, pieceOf(p));
-          last.set(p.owner, p);
+    fc.property(
+      fc.array(fc.array(policy, { maxLength: 3 }), { minLength: 1, maxLength: 8 }),
+      (batches) => {
+        const table = new NftTable(id, base);
+        const kernel = new FakeNft();
+        const last = new Map<string, Policy>();
+        for (const batch of batches) {
+          for (const p of batch) {
+            table.set(p.owner, pieceOf(p));
+            last.set(p.owner, p);
+          }
+          const script = table.script();
+          if (!script) continue;
+          kernel.apply(script.text);
+          script.commit();
         }
-        const script = table.script();
-        if (!script) continue;
-        kernel.apply(script.text);
-        script.commit();
-      }
-      const fresh = new NftTable(id, base);
-      const expected = new FakeNft();
-      for (const [owner, p] of last) fresh.set(owner, pieceOf(p));
-      expected.apply(fresh.script()!.text);
-      expect(kernel.state).toEqual(expected.state);
-    }),
+        const fresh = new NftTable(id, base);
+        const expected = new FakeNft();
+        for (const [owner, p] of last) fresh.set(owner, pieceOf(p));
+        expected.apply(fresh.script()!.text);
+        expect(kernel.state).toEqual(expected.state);
+      },
+    ),
     { numRuns: 500 },
   );
 });
 
 test("a large table changes in stages, only one of which affects traffic, with the same result as one transaction", () => {
-  const large: NftFragment = { elements: new Map(Array.from({ length: 1000 }, (_, i) => [`pods 10.9.${i >> 8}.${i & 255}`, "drop"])) };
+  const large: NftFragment = {
+    elements: new Map(
+      Array.from({ length: 1000 }, (_, i) => [`pods 10.9.${i >> 8}.${i & 255}`, "drop"]),
+    ),
+  };
   let steps = 0;
   fc.assert(
-    fc.property(fc.array(fc.array(policy, { maxLength: 3 }), { minLength: 1, maxLength: 6 }), (batches) => {
-      const table = new NftTable(id, base);
-      const [inSteps, atOnce] = [new FakeNft(), new FakeNft()];
-      table.set("large", large);
-      for (const batch of [[], ...batches]) {
-        for (const p of batch) table.set(p.owner, pieceOf(p));
-        const script = table.script();
-        if (!script) continue;
-        atOnce.apply(script.text);
-        if (script.stages) steps++;
-        expect(inSteps.applyScript(script).length).toBeLessThanOrEqual(1);
-        expect(inSteps.state).toEqual(atOnce.state);
-        script.commit();
-      }
-    }),
+    fc.property(
+      fc.array(fc.array(policy, { maxLength: 3 }), { minLength: 1, maxLength: 6 }),
+      (batches) => {
+        const table = new NftTable(id, base);
+        const [inSteps, atOnce] = [new FakeNft(), new FakeNft()];
+        table.set("large", large);
+        for (const batch of [[], ...batches]) {
+          for (const p of batch) table.set(p.owner, pieceOf(p));
+          const script = table.script();
+          if (!script) continue;
+          atOnce.apply(script.text);
+          if (script.stages) steps++;
+          expect(inSteps.applyScript(script).length).toBeLessThanOrEqual(1);
+          expect(inSteps.state).toEqual(atOnce.state);
+          script.commit();
+        }
+      },
+    ),
     { numRuns: 30, seed: Number(process.env.KUBUN_SEED ?? 1) },
   );
   expect(steps).toBeGreaterThan(0);
@@ -105,7 +123,9 @@ test("some elements of an owner change without the others", () => {
     ["pods 10.0.0.1", "drop"],
     ["pods 10.0.0.2", "drop"],
   ]);
-  expect(next([["pods 10.0.0.3", "accept"]])).toBe("add element inet t pods { 10.0.0.3 : accept }\n");
+  expect(next([["pods 10.0.0.3", "accept"]])).toBe(
+    "add element inet t pods { 10.0.0.3 : accept }\n",
+  );
   expect(next([["pods 10.0.0.1", undefined]])).toBe("delete element inet t pods { 10.0.0.1 }\n");
   expect(next([["pods 10.0.0.1", undefined]])).toBeUndefined();
   table.set("a", undefined);

@@ -1,5 +1,6 @@
-// An nftables table to which several owners, such as a proxy's Services, each contribute a fragment. Computes the minimal
-// script from the applied state to the desired one, which nft.ts then applies.
+// An nftables table to which several owners, such as a proxy's Services, each contribute a
+// fragment. Computes the minimal script from the applied state to the desired one, which nft.ts
+// then applies.
 import {
   baseCommands,
   type Change,
@@ -27,7 +28,10 @@ export interface NftFragment {
 export interface NftScript {
   /** Commands for `nft -f`: one transaction. */
   readonly text: string;
-  /** The same changes in stages, if that is faster. nft reads all elements of a table before it changes one. */
+  /**
+   * The same changes in stages, if that is faster. nft reads all elements of a table before it
+   * changes one.
+   */
   readonly stages: NftStages | undefined;
   /** The number of changed sets, chains and elements, plus one for the table. */
   readonly changes: number;
@@ -39,12 +43,22 @@ const kinds = ["sets", "chains", "elements"] as const;
 type Kind = (typeof kinds)[number];
 type PerKind<T> = Record<Kind, T>;
 
-const perKind = <T>(make: () => T): PerKind<T> => ({ sets: make(), chains: make(), elements: make() });
+const perKind = <T>(make: () => T): PerKind<T> => ({
+  sets: make(),
+  chains: make(),
+  elements: make(),
+});
 
-/** The break-even table size for staging: nft takes as long to read this many elements as it takes to spawn one more nft process. */
+/**
+ * The break-even table size for staging: nft takes as long to read this many elements as it takes
+ * to spawn one more nft process.
+ */
 const STAGING_THRESHOLD = 1000;
 
-/** Returns a set's definition, a chain's rules or an element's value as text, for comparing the desired and applied states. */
+/**
+ * Returns a set's definition, a chain's rules or an element's value as text, for comparing the
+ * desired and applied states.
+ */
 function textOf(fragment: NftFragment, kind: Kind, name: string): string {
   return kind === "chains" ? fragment.chains!.get(name)!.join("\n") : fragment[kind]!.get(name)!;
 }
@@ -67,7 +81,10 @@ export class NftTable {
   readonly #owners = perKind(() => new Map<string, string[]>());
   /** The kernel's state, or undefined if it is unknown. */
   #applied: PerKind<Map<string, string>> | undefined;
-  /** The names of the sets, chains and elements that were modified since the last script was generated. */
+  /**
+   * The names of the sets, chains and elements that were modified since the last script was
+   * generated.
+   */
   #touched = perKind(() => new Set<string>());
   /** The script in flight. */
   #pending: NftScript | undefined;
@@ -98,7 +115,10 @@ export class NftTable {
     else this.#fragments.delete(owner);
   }
 
-  /** Updates an owner's elements incrementally, which is cheaper than `set` for a large fragment. An undefined value deletes the element. */
+  /**
+   * Updates an owner's elements incrementally, which is cheaper than `set` for a large fragment. An
+   * undefined value deletes the element.
+   */
   updateElements(owner: string, elements: ReadonlyMap<string, string | undefined>): void {
     const before = this.#fragments.get(owner);
     const ownerElements = this.#mutableElements.get(owner) ?? new Map(before?.elements);
@@ -122,9 +142,14 @@ export class NftTable {
     else this.#owners[kind].delete(name);
   }
 
-  /** The base chains that are expected to exist in the kernel. Empty while the kernel's state is unknown or a script is in flight. */
+  /**
+   * The base chains that are expected to exist in the kernel. Empty while the kernel's state is
+   * unknown or a script is in flight.
+   */
   get appliedHooks(): NftBase["chains"] {
-    return this.#applied && !this.#pending ? this.#base.chains.filter(({ hook }) => hook !== undefined) : [];
+    return this.#applied && !this.#pending
+      ? this.#base.chains.filter(({ hook }) => hook !== undefined)
+      : [];
   }
 
   /** Replaces the base. The next script recreates the table. */
@@ -139,12 +164,18 @@ export class NftTable {
     this.#pending = undefined;
   }
 
-  /** Returns the script that syncs the kernel, or undefined if it is in sync. An earlier uncommitted script counts as failed. */
+  /**
+   * Returns the script that syncs the kernel, or undefined if it is in sync. An earlier uncommitted
+   * script counts as failed.
+   */
   script(): NftScript | undefined {
     if (this.#pending) this.invalidate();
     let changes = this.#changes();
     // A set's definition cannot change while rules refer to it.
-    if (this.#applied && changes.sets.some((c) => c.before !== undefined && c.after !== undefined)) {
+    if (
+      this.#applied &&
+      changes.sets.some((c) => c.before !== undefined && c.after !== undefined)
+    ) {
       this.invalidate();
       changes = this.#changes();
     }
@@ -158,8 +189,12 @@ export class NftTable {
     const base = this.#base;
     const elements = setChanges(id, changes, (set) => this.#definitionOf(set));
     const isSmall =
-      (recreates || changes.sets.length + changes.chains.length > 0) && applied.elements.size + changes.elements.length < stagingThreshold;
-    const stages = () => (recreates ? creationStages(id, base, changes, elements) : stagesOf(id, changes, elements, nonAtomic));
+      (recreates || changes.sets.length + changes.chains.length > 0) &&
+      applied.elements.size + changes.elements.length < stagingThreshold;
+    const stages = () =>
+      recreates
+        ? creationStages(id, base, changes, elements)
+        : stagesOf(id, changes, elements, nonAtomic);
     const script: NftScript = {
       get text() {
         return (recreates ? baseCommands(id, base) : "") + commandsOf(id, changes, elements);
@@ -184,7 +219,9 @@ export class NftTable {
 
   #definitionOf(set: string): string {
     const owner = this.#owners.sets.get(set)?.[0];
-    return owner === undefined ? (this.#base.sets?.[set] ?? this.#base.maps?.[set] ?? "") : this.#fragments.get(owner)!.sets!.get(set)!;
+    return owner === undefined
+      ? (this.#base.sets?.[set] ?? this.#base.maps?.[set] ?? "")
+      : this.#fragments.get(owner)!.sets!.get(set)!;
   }
 
   #changes(): PerKind<Change[]> {
@@ -194,10 +231,15 @@ export class NftTable {
       return [...names].flatMap((name) => {
         const before = applied?.get(name);
         const owner = this.#owners[kind].get(name)?.[0];
-        const after = owner === undefined ? undefined : textOf(this.#fragments.get(owner)!, kind, name);
+        const after =
+          owner === undefined ? undefined : textOf(this.#fragments.get(owner)!, kind, name);
         return before === after ? [] : [{ name, before, after }];
       });
     };
-    return { sets: changesOf("sets"), chains: changesOf("chains"), elements: changesOf("elements") };
+    return {
+      sets: changesOf("sets"),
+      chains: changesOf("chains"),
+      elements: changesOf("elements"),
+    };
   }
 }

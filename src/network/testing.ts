@@ -14,10 +14,12 @@ export class FakeNft {
     for (const [name, rules] of this.chains)
       for (const rule of rules)
         for (const [, target] of rule.matchAll(/(?:goto|jump) ([^\s,}]+)/g))
-          if (!this.chains.has(target!)) throw new Error(`${name} refers to ${target}, which is not there`);
+          if (!this.chains.has(target!))
+            throw new Error(`${name} refers to ${target}, which is not there`);
     for (const [id, value] of this.elements) {
       const target = /goto (\S+)/.exec(value)?.[1];
-      if (target && !this.chains.has(target)) throw new Error(`${id} refers to ${target}, which is not there`);
+      if (target && !this.chains.has(target))
+        throw new Error(`${id} refers to ${target}, which is not there`);
     }
   }
 
@@ -26,7 +28,12 @@ export class FakeNft {
     const exists = this.chains.size + this.sets.size > 0;
     const steps =
       stages && !(stages.createsTable && exists)
-        ? [stages.before, elementCommands(stages.newSetElements), elementCommands(stages.elements), stages.after]
+        ? [
+            stages.before,
+            elementCommands(stages.newSetElements),
+            elementCommands(stages.elements),
+            stages.after,
+          ]
         : [text];
     return steps.filter((step) => {
       const before = this.reachable;
@@ -39,7 +46,8 @@ export class FakeNft {
     const [verb, what, , , name = "", ...rest] = line.split(" ");
     const text = rest.join(" ");
     if (what === "table") {
-      if (verb === "delete") Object.assign(this, { chains: new Map(), sets: new Map(), elements: new Map() });
+      if (verb === "delete")
+        Object.assign(this, { chains: new Map(), sets: new Map(), elements: new Map() });
     } else if (what === "chain") {
       if (verb === "add") this.chains.set(name, this.chains.get(name) ?? []);
       else if (!this.chains.has(name)) throw new Error(`no chain ${name}`);
@@ -48,16 +56,19 @@ export class FakeNft {
     } else if (what === "rule") {
       const chain = this.chains.get(name);
       if (!chain) throw new Error(`no chain ${name}`);
-      for (const [, set] of text.matchAll(/@(\S+)/g)) if (!this.sets.has(set!)) throw new Error(`no set ${set}`);
+      for (const [, set] of text.matchAll(/@(\S+)/g))
+        if (!this.sets.has(set!)) throw new Error(`no set ${set}`);
       chain.push(text);
     } else if (what === "set" || what === "map") {
       if (verb === "add") {
         if ((this.sets.get(name) ?? text) !== text) throw new Error(`set ${name} is another`);
         this.sets.set(name, text);
       } else {
-        if ([...this.chains.values()].flat().some((r) => `${r} `.includes(`@${name} `))) throw new Error(`set ${name} is in use`);
+        if ([...this.chains.values()].flat().some((r) => `${r} `.includes(`@${name} `)))
+          throw new Error(`set ${name} is in use`);
         if (!this.sets.delete(name)) throw new Error(`no set ${name}`);
-        for (const id of this.elements.keys()) if (id.startsWith(`${name} `)) this.elements.delete(id);
+        for (const id of this.elements.keys())
+          if (id.startsWith(`${name} `)) this.elements.delete(id);
       }
     } else if (what === "element") {
       if (!this.sets.has(name)) throw new Error(`no set ${name}`);
@@ -88,11 +99,18 @@ export class FakeNft {
 
   get state() {
     const sorted = <V>(m: Map<string, V>) => [...m].sort(([a], [b]) => (a < b ? -1 : 1));
-    return { chains: sorted(this.chains), sets: sorted(this.sets), elements: sorted(this.elements) };
+    return {
+      chains: sorted(this.chains),
+      sets: sorted(this.sets),
+      elements: sorted(this.elements),
+    };
   }
 }
 
-/** A script that stands in for nft on a kernel without these expressions. `nft` is the path of the real program. */
+/**
+ * A script that stands in for nft on a kernel without these expressions. `nft` is the path of the
+ * real program.
+ */
 export const nftWithout = (expressions: readonly string[], nft: string): string => `#!/bin/sh
 case "$*" in *"-f -") input=$(cat) ;; *) input= ;; esac
 if printf '%s\\n' "$* $input" | grep -Ewq '${expressions.join("|")}'; then

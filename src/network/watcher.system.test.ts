@@ -11,7 +11,9 @@ import { enforceLinkConfig, readNetwork } from "./watcher.ts";
 const id = crypto.randomUUID().slice(0, 8);
 const [bridge, port, table] = [`br-${id}`, `vp-${id}`, String(100_000 + process.pid)];
 const wiring: LinkConfig = {
-  bridges: [{ name: bridge, mac: "02:00:00:00:00:01", addresses: ["198.18.77.1/24", "2001:db8:77::1/64"] }],
+  bridges: [
+    { name: bridge, mac: "02:00:00:00:00:01", addresses: ["198.18.77.1/24", "2001:db8:77::1/64"] },
+  ],
   ports: [{ name: port, bridge }],
   routes: [
     { dst: "198.18.78.0/24", dev: bridge, src: "198.18.77.1", table },
@@ -24,13 +26,28 @@ describe.skipIf(lacks("root", "ip", "nft"))("in the kernel", () => {
   test("links, addresses, routes and rules come back as they were", async () => {
     const ip = new IpRoute();
     await using undo = new AsyncDisposableStack();
-    undo.defer(async () => void (await ip.apply("ip", [`link del ${port}`, `link del ${bridge}`, `rule del lookup ${table}`])));
-    await ip.applyOrThrow("ip", [`link add ${port} type veth peer name vq-${id}`, `link set vq-${id} up`]);
+    undo.defer(
+      async () =>
+        void (await ip.apply("ip", [
+          `link del ${port}`,
+          `link del ${bridge}`,
+          `rule del lookup ${table}`,
+        ])),
+    );
+    await ip.applyOrThrow("ip", [
+      `link add ${port} type veth peer name vq-${id}`,
+      `link set vq-${id} up`,
+    ]);
     undo.defer(enforceLinkConfig(() => wiring));
     const restored = async (): Promise<unknown> => {
-      await until("the wiring", async () => linkConfigChanges(wiring, await readNetwork()).length === 0);
+      await until(
+        "the wiring",
+        async () => linkConfigChanges(wiring, await readNetwork()).length === 0,
+      );
       const { links, routes } = await readNetwork();
-      const own = routes.filter(({ dev, type, dst }) => dev === bridge && type === "unicast" && !dst.startsWith("fe80"));
+      const own = routes.filter(
+        ({ dev, type, dst }) => dev === bridge && type === "unicast" && !dst.startsWith("fe80"),
+      );
       return [links.get(port)!.master, own.map(({ flags: _, ...route }) => route)];
     };
     const before = await restored();

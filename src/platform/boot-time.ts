@@ -6,7 +6,10 @@ const CLOCK_BOOTTIME = 7;
 const time = new BigInt64Array(2);
 let address: ReturnType<typeof ptr> | undefined;
 
-/** Milliseconds since boot (CLOCK_BOOTTIME). Unlike performance.now(), it advances while the machine is suspended. */
+/**
+ * Milliseconds since boot (CLOCK_BOOTTIME). Unlike performance.now(), it advances while the machine
+ * is suspended.
+ */
 export function bootTime(): number {
   address ??= ptr(time);
   libc().clock_gettime(CLOCK_BOOTTIME, address);

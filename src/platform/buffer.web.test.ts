@@ -8,27 +8,34 @@ const WebBuffer = web.Buffer as unknown as typeof Buffer;
 
 /** Runs `use` with both implementations, and compares the results. */
 function expectAgreement(use: (implementation: typeof Buffer) => unknown[]): void {
-  const withPlainArrays = (results: unknown[]): unknown[] => results.map((result) => (result instanceof Uint8Array ? [...result] : result));
+  const withPlainArrays = (results: unknown[]): unknown[] =>
+    results.map((result) => (result instanceof Uint8Array ? [...result] : result));
   expect(withPlainArrays(use(WebBuffer))).toEqual(withPlainArrays(use(Buffer)));
 }
 
-const anyText = fc.string({ unit: fc.constantFrom("a", "\0", "\x80", "é", "€", "😀", "\ud800", "\ufeff") });
-/** Few distinct values, so that searches and comparisons often match. */
-const repetitiveBytes = (minLength: number, maxLength: number) => fc.uint8Array({ min: 97, max: 98, minLength, maxLength });
-
-test.each(Object.keys(textEncodings) as EncodingName[])("%s converts bytes to text and back as Node's Buffer does", (encoding) => {
-  const examples: [Uint8Array<ArrayBuffer>, number][] = [
-    [Uint8Array.of(0xef, 0xbb, 0xbf, 97), 0],
-    [new Uint8Array(20_000).fill(0x9f), 1],
-  ];
-  const property = fc.property(fc.uint8Array(), fc.nat(3), (bytes, start) =>
-    expectAgreement((Buffer) => {
-      const text = Buffer.from(bytes).toString(encoding, start);
-      return [text, Buffer.from(text, encoding), Buffer.byteLength(text, encoding)];
-    }),
-  );
-  fc.assert(property, { examples });
+const anyText = fc.string({
+  unit: fc.constantFrom("a", "\0", "\x80", "é", "€", "😀", "\ud800", "\ufeff"),
 });
+/** Few distinct values, so that searches and comparisons often match. */
+const repetitiveBytes = (minLength: number, maxLength: number) =>
+  fc.uint8Array({ min: 97, max: 98, minLength, maxLength });
+
+test.each(Object.keys(textEncodings) as EncodingName[])(
+  "%s converts bytes to text and back as Node's Buffer does",
+  (encoding) => {
+    const examples: [Uint8Array<ArrayBuffer>, number][] = [
+      [Uint8Array.of(0xef, 0xbb, 0xbf, 97), 0],
+      [new Uint8Array(20_000).fill(0x9f), 1],
+    ];
+    const property = fc.property(fc.uint8Array(), fc.nat(3), (bytes, start) =>
+      expectAgreement((Buffer) => {
+        const text = Buffer.from(bytes).toString(encoding, start);
+        return [text, Buffer.from(text, encoding), Buffer.byteLength(text, encoding)];
+      }),
+    );
+    fc.assert(property, { examples });
+  },
+);
 
 test.each([
   ["base64", "YW Jj\r\nZA"],
@@ -63,8 +70,18 @@ test("bytes are searched, compared, joined and copied as in Node", () => {
       expectAgreement((Buffer) => {
         const [bytes, part, target] = [Buffer.from(long), Buffer.from(short), Buffer.alloc(6)];
         return [
-          [bytes.indexOf(part, offset), bytes.indexOf(98, offset), bytes.lastIndexOf(part), bytes.includes(part.toString())],
-          [Buffer.compare(long, short), bytes.equals(part), part.compare(bytes, 0, offset), bytes.compare(bytes, offset, 4, 1, 3)],
+          [
+            bytes.indexOf(part, offset),
+            bytes.indexOf(98, offset),
+            bytes.lastIndexOf(part),
+            bytes.includes(part.toString()),
+          ],
+          [
+            Buffer.compare(long, short),
+            bytes.equals(part),
+            part.compare(bytes, 0, offset),
+            bytes.compare(bytes, offset, 4, 1, 3),
+          ],
           Buffer.concat([short, long]),
           Buffer.concat([short, long], offset * 4),
           bytes.copy(target, offset, 1),
@@ -75,7 +92,9 @@ test("bytes are searched, compared, joined and copied as in Node", () => {
   );
 });
 
-const numberMethods = Object.getOwnPropertyNames(web.Buffer.prototype).filter((name) => /^(read|write)./.test(name));
+const numberMethods = Object.getOwnPropertyNames(web.Buffer.prototype).filter((name) =>
+  /^(read|write)./.test(name),
+);
 
 test.each(numberMethods)("%s agrees with Node's, on a view with an offset", (name) => {
   expectAgreement((Buffer) => {
@@ -87,12 +106,18 @@ test.each(numberMethods)("%s agrees with Node's, on a view with an offset", (nam
 test("slices and views of an ArrayBuffer share memory, and copies do not", () => {
   expectAgreement((Buffer) => {
     const bytes = Buffer.of(1, 2, 3, 4);
-    const derived = [bytes.slice(1), Buffer.from(bytes.buffer, bytes.byteOffset + 1, 2), Buffer.from(bytes)];
+    const derived = [
+      bytes.slice(1),
+      Buffer.from(bytes.buffer, bytes.byteOffset + 1, 2),
+      Buffer.from(bytes),
+    ];
     bytes.swap16();
     return [...derived, derived.every(Buffer.isBuffer)];
   });
 });
 
 test("isUtf8 agrees with Node's", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 3 }), (bytes) => web.isUtf8(bytes) === isUtf8(bytes)));
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 3 }), (bytes) => web.isUtf8(bytes) === isUtf8(bytes)),
+  );
 });

@@ -1,13 +1,17 @@
-// The part of Node's Buffer that the control plane uses, on Web APIs. Each method behaves as Node documents it.
-// scripts/check-imports.ts rejects the use of a method that is missing here.
+// The part of Node's Buffer that the control plane uses, on Web APIs. Each method behaves as Node
+// documents it. scripts/check-imports.ts rejects the use of a method that is missing here.
 import { type EncodingName, textEncodings } from "./text-encodings.ts";
 
 const utf8Encoder = new TextEncoder();
 const strictUtf8Decoder = new TextDecoder("utf-8", { fatal: true });
 
-const dataViewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+const dataViewOf = (bytes: Uint8Array): DataView =>
+  new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
-/** Uint8Array without the types of its static methods, because `Buffer.from` has other parameters than `Uint8Array.from`. */
+/**
+ * Uint8Array without the types of its static methods, because `Buffer.from` has other parameters
+ * than `Uint8Array.from`.
+ */
 const ByteArray = Uint8Array as new (
   source: number | ArrayLike<number> | ArrayBufferLike,
   offset?: number,
@@ -16,10 +20,19 @@ const ByteArray = Uint8Array as new (
 
 export class Buffer extends ByteArray {
   /** Encodes text, copies an array, or makes a view of an ArrayBuffer. */
-  static from(source: string | ArrayLike<number> | ArrayBufferLike, encodingOrOffset?: EncodingName | number, length?: number): Buffer {
-    if (typeof source === "object" && source !== null) return new Buffer(source, encodingOrOffset as number | undefined, length);
-    if (typeof source !== "string") throw new TypeError(`Buffer.from needs text or bytes: got ${source}`);
-    const bytes = textEncodings[typeof encodingOrOffset === "string" ? encodingOrOffset : "utf8"].toBytes(source);
+  static from(
+    source: string | ArrayLike<number> | ArrayBufferLike,
+    encodingOrOffset?: EncodingName | number,
+    length?: number,
+  ): Buffer {
+    if (typeof source === "object" && source !== null)
+      return new Buffer(source, encodingOrOffset as number | undefined, length);
+    if (typeof source !== "string")
+      throw new TypeError(`Buffer.from needs text or bytes: got ${source}`);
+    const bytes =
+      textEncodings[typeof encodingOrOffset === "string" ? encodingOrOffset : "utf8"].toBytes(
+        source,
+      );
     return new Buffer(bytes.buffer, bytes.byteOffset, bytes.length);
   }
 
@@ -45,7 +58,10 @@ export class Buffer extends ByteArray {
     return isAscii ? value.length : textEncodings[encoding].toBytes(value).length;
   }
 
-  static concat(parts: readonly Uint8Array[], length = parts.reduce((sum, part) => sum + part.length, 0)): Buffer {
+  static concat(
+    parts: readonly Uint8Array[],
+    length = parts.reduce((sum, part) => sum + part.length, 0),
+  ): Buffer {
     const joined = new Buffer(length);
     let offset = 0;
     for (const part of parts) offset += copyWhatFits(part, joined, offset);
@@ -56,7 +72,13 @@ export class Buffer extends ByteArray {
     return Buffer.prototype.compare.call(a, b);
   }
 
-  compare(other: Uint8Array, otherStart = 0, otherEnd = other.length, start = 0, end = this.length): number {
+  compare(
+    other: Uint8Array,
+    otherStart = 0,
+    otherEnd = other.length,
+    start = 0,
+    end = this.length,
+  ): number {
     const length = end - start;
     const otherLength = otherEnd - otherStart;
     for (let i = 0; i < length && i < otherLength; i++) {
@@ -88,14 +110,23 @@ export class Buffer extends ByteArray {
     return at;
   }
 
-  override lastIndexOf(value: number | string | Uint8Array, from = this.length, encoding?: EncodingName): number {
+  override lastIndexOf(
+    value: number | string | Uint8Array,
+    from = this.length,
+    encoding?: EncodingName,
+  ): number {
     if (typeof value === "number") return super.lastIndexOf(value, from);
     const wanted = Buffer.from(value, encoding);
-    for (let at = Math.min(from < 0 ? this.length + from : from, this.length); at >= 0; at--) if (containsAt(this, wanted, at)) return at;
+    for (let at = Math.min(from < 0 ? this.length + from : from, this.length); at >= 0; at--)
+      if (containsAt(this, wanted, at)) return at;
     return -1;
   }
 
-  override includes(value: number | string | Uint8Array, from = 0, encoding?: EncodingName): boolean {
+  override includes(
+    value: number | string | Uint8Array,
+    from = 0,
+    encoding?: EncodingName,
+  ): boolean {
     return this.indexOf(value, from, encoding) >= 0;
   }
 
@@ -103,12 +134,19 @@ export class Buffer extends ByteArray {
     return textEncodings[encoding].toText(this.subarray(Math.max(0, start), Math.max(0, end)));
   }
 
-  /** Returns the number of bytes written. The offset and the maximum length are optional, and the encoding comes last. */
+  /**
+   * Returns the number of bytes written. The offset and the maximum length are optional, and the
+   * encoding comes last.
+   */
   write(text: string, ...options: (number | EncodingName)[]): number {
-    const [offset = 0, maxLength = this.length] = options.filter((option) => typeof option === "number");
+    const [offset = 0, maxLength = this.length] = options.filter(
+      (option) => typeof option === "number",
+    );
     const encoding = textEncodings[options.find((option) => typeof option === "string") ?? "utf8"];
     const target = this.subarray(offset, offset + maxLength);
-    return encoding === textEncodings.utf8 ? utf8Encoder.encodeInto(text, target).written : copyWhatFits(encoding.toBytes(text), target, 0);
+    return encoding === textEncodings.utf8
+      ? utf8Encoder.encodeInto(text, target).written
+      : copyWhatFits(encoding.toBytes(text), target, 0);
   }
 
   latin1Slice(start?: number, end?: number): string {

@@ -18,14 +18,26 @@ export interface PageFile {
  */
 export async function bundledPageFiles(bundle: HTMLBundle, source: string): Promise<PageFile[]> {
   const outputs = isExecutable
-    ? bundle.files!.map(({ path, headers }) => ({ path, type: headers["content-type"], file: Bun.file(path) }))
-    : (await Bun.build({ entrypoints: [sourceFile(source)], target: "browser", minify: true, splitting: true })).outputs.map((file) => ({
+    ? bundle.files!.map(({ path, headers }) => ({
+        path,
+        type: headers["content-type"],
+        file: Bun.file(path),
+      }))
+    : (
+        await Bun.build({
+          entrypoints: [sourceFile(source)],
+          target: "browser",
+          minify: true,
+          splitting: true,
+        })
+      ).outputs.map((file) => ({
         path: file.path,
         type: file.type,
         file,
       }));
   const names = new Set(outputs.map(({ path }) => basename(path)));
-  // In an executable, the page and its scripts refer to each other by absolute paths such as "/app.js". Make those paths relative.
+  // In an executable, the page and its scripts refer to each other by absolute paths such as
+  // "/app.js". Make those paths relative.
   const withRelativePaths = (text: string): string =>
     text.replace(/"\/([\w.-]+)"/g, (all, name: string) => (names.has(name) ? `"./${name}"` : all));
   return Promise.all(
@@ -34,7 +46,12 @@ export async function bundledPageFiles(bundle: HTMLBundle, source: string): Prom
       const bytes = /\.(html|js|css)$/.test(path)
         ? Buffer.from(withRelativePaths(await file.text()))
         : new Uint8Array(await file.arrayBuffer());
-      return { path: isPage ? "" : basename(path), type, bytes, etag: `"${Bun.hash(bytes).toString(36)}"` };
+      return {
+        path: isPage ? "" : basename(path),
+        type,
+        bytes,
+        etag: `"${Bun.hash(bytes).toString(36)}"`,
+      };
     }),
   );
 }

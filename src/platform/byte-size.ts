@@ -3,7 +3,8 @@
 export const MIB = 2 ** 20;
 export const GIB = 2 ** 30;
 
-export const formatMebibytes = (bytes: number, decimals = 0): string => `${(bytes / MIB).toFixed(decimals)} MiB`;
+export const formatMebibytes = (bytes: number, decimals = 0): string =>
+  `${(bytes / MIB).toFixed(decimals)} MiB`;
 
 /** Uses the largest unit that fits: "512 B", "3 KiB", "1.5 GiB". */
 export function formatBytes(bytes: number): string {
@@ -12,5 +13,9 @@ export function formatBytes(bytes: number): string {
   return bytes >= 1024 ? `${Math.round(bytes / 1024)} KiB` : `${Math.round(bytes)} B`;
 }
 
-/** Below 1 GiB, rounds down to whole MiB, so that a nearly full disk never appears to meet a threshold. */
-export const formatFreeSpace = (bytes: number): string => (bytes < GIB ? formatMebibytes(bytes - (bytes % MIB)) : formatBytes(bytes));
+/**
+ * Below 1 GiB, rounds down to whole MiB, so that a nearly full disk never appears to meet a
+ * threshold.
+ */
+export const formatFreeSpace = (bytes: number): string =>
+  bytes < GIB ? formatMebibytes(bytes - (bytes % MIB)) : formatBytes(bytes);

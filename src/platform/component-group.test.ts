@@ -36,7 +36,9 @@ test("a failed start stops the failed member and those before it, and nothing st
   });
   await expect(start).rejects.toThrow("broken");
   await expect(group.start(member("late"))).rejects.toThrow("late was not started");
-  expect(events.join(", ")).toBe("start store, stopping api, stopped api, stopping store, stopped store");
+  expect(events.join(", ")).toBe(
+    "start store, stopping api, stopped api, stopping store, stopped store",
+  );
 });
 
 test("a member that fails to stop does not keep the others running", async () => {

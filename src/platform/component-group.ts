@@ -41,7 +41,8 @@ export class ComponentGroup<M extends Member = Component> {
 
   /**
    * Starts a member and adds it to the group. Members are stopped in reverse start order.
-   * @param note returns extra text that the reporter shows next to the member's name once it has started
+   * @param note returns extra text that the reporter shows next to the member's name once it has
+   *   started
    */
   async start<T extends M>(member: T, note?: (member: T) => string): Promise<T> {
     this.#addStage([member]);
@@ -74,7 +75,10 @@ export class ComponentGroup<M extends Member = Component> {
     return undefined;
   }
 
-  /** Stops every member, even one that is still starting. If a member fails to stop, logs the error and continues. Idempotent. */
+  /**
+   * Stops every member, even one that is still starting. If a member fails to stop, logs the error
+   * and continues. Idempotent.
+   */
   stop(): Promise<void> {
     this.#stopped ??= this.#stopStages();
     return this.#stopped;
@@ -82,7 +86,10 @@ export class ComponentGroup<M extends Member = Component> {
 
   #addStage(members: readonly M[]): void {
     // One branch of a parallel start can get here after another has failed.
-    if (this.#stopped) throw new Error(`${members.map(({ name }) => name).join(", ")} was not started: the group has stopped`);
+    if (this.#stopped)
+      throw new Error(
+        `${members.map(({ name }) => name).join(", ")} was not started: the group has stopped`,
+      );
     this.#stages.push(members);
   }
 
@@ -99,7 +106,11 @@ async function stopMember(member: Member): Promise<void> {
   const started = performance.now();
   try {
     await member.stop();
-    log.info("Stopped", { component: member.name, milliseconds: Math.round(performance.now() - started) }, 2);
+    log.info(
+      "Stopped",
+      { component: member.name, milliseconds: Math.round(performance.now() - started) },
+      2,
+    );
   } catch (error) {
     log.error("Failed to stop a component", error, { component: member.name });
   }

@@ -1,4 +1,7 @@
-/** A component's life cycle. `up` runs several in one process, and a component's own command runs one. */
+/**
+ * A component's life cycle. `up` runs several in one process, and a component's own command runs
+ * one.
+ */
 export interface Component {
   /** The upstream name, such as kube-apiserver or etcd. */
   readonly name: string;
@@ -12,7 +15,10 @@ export interface Component {
   readonly externalVersion?: string;
   /** Updates the cached state that notReady reports. */
   refresh?(): Promise<void>;
-  /** For a component that supervises other processes: returns their statuses, which `kubun status` shows in place of this component. */
+  /**
+   * For a component that supervises other processes: returns their statuses, which `kubun status`
+   * shows in place of this component.
+   */
   childStatuses?(): Promise<ComponentStatus[]>;
   /** Stops gracefully. Containers keep running. Idempotent. */
   stop(): Promise<void>;
@@ -34,7 +40,10 @@ export interface ComponentStatus {
   memory: number;
   /** The PSS of its process, in bytes. */
   proportionalMemory?: number | undefined;
-  /** Describes how often and why a crash-looping process has exited. Set only on the first component of that process. */
+  /**
+   * Describes how often and why a crash-looping process has exited. Set only on the first component
+   * of that process.
+   */
   crashLoop?: string;
 }
 

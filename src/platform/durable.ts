@@ -1,6 +1,11 @@
-// fsync and fdatasync after which the data survives a power cut. Use these instead of those of node:fs:
-// on macOS, the node:fs versions in Bun do not use F_FULLFSYNC, so they leave the data in the drive's cache.
-import { fdatasync as nodeFdatasync, fdatasyncSync as nodeFdatasyncSync, fsyncSync as nodeFsyncSync } from "node:fs";
+// fsync and fdatasync after which the data survives a power cut. Use these instead of those of
+// node:fs: on macOS, the node:fs versions in Bun do not use F_FULLFSYNC, so they leave the data in
+// the drive's cache.
+import {
+  fdatasync as nodeFdatasync,
+  fdatasyncSync as nodeFdatasyncSync,
+  fsyncSync as nodeFsyncSync,
+} from "node:fs";
 import type { FileHandle } from "node:fs/promises";
 import { flushDrive } from "./darwin/flush.ts";
 import { isLinux } from "./system.ts";
@@ -19,9 +24,14 @@ export function fdatasyncSync(fd: number): void {
   flush(fd);
 }
 
-/** Runs on the thread pool, so that large writes do not block the event loop. On macOS it also waits for the drive's cache. */
+/**
+ * Runs on the thread pool, so that large writes do not block the event loop. On macOS it also waits
+ * for the drive's cache.
+ */
 export async function fdatasync(fd: number): Promise<void> {
-  await new Promise<void>((resolve, reject) => nodeFdatasync(fd, (error) => (error ? reject(error) : resolve())));
+  await new Promise<void>((resolve, reject) =>
+    nodeFdatasync(fd, (error) => (error ? reject(error) : resolve())),
+  );
   flush(fd);
 }
 

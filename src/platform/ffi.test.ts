@@ -8,5 +8,10 @@ test("the buffers of a call's arguments survive a garbage collection", async () 
   // A WeakRef keeps its target until the end of the turn.
   await nextTurn();
   Bun.gc(true);
-  expect(buffers.map((buffer) => buffer.deref()?.toString())).toEqual(["source\0", "target\0", "type\0", "data\0"]);
+  expect(buffers.map((buffer) => buffer.deref()?.toString())).toEqual([
+    "source\0",
+    "target\0",
+    "type\0",
+    "data\0",
+  ]);
 });

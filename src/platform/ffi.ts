@@ -6,14 +6,18 @@ import { isLinux } from "./system.ts";
 
 const { dlopen, ptr: rawPointer, read, FFIType: T } = ffi();
 
-/** A ring that keeps the buffers most recently passed to `ptr` alive. It has more slots than any libc call has arguments. */
+/**
+ * A ring that keeps the buffers most recently passed to `ptr` alive. It has more slots than any
+ * libc call has arguments.
+ */
 const retained: unknown[] = new Array(8).fill(undefined);
 let nextSlot = 0;
 
 /**
  * Returns a buffer's address, and retains the buffer for the next FFI call.
  * An address does not keep its buffer alive, and neither does a variable that is not
- * read again, so a garbage collection could otherwise free the buffer while the other arguments are evaluated.
+ * read again, so a garbage collection could otherwise free the buffer while the other arguments are
+ * evaluated.
  */
 export const ptr: typeof rawPointer = (buffer, offset = 0) => {
   retained[nextSlot] = buffer;
@@ -36,7 +40,8 @@ const signatures = {
   syncfs: { args: [T.i32], returns: T.i32 },
   sethostname: { args: [T.ptr, T.u64], returns: T.i32 },
   mknod: { args: [T.ptr, T.u32, T.u64], returns: T.i32 },
-  // Bound here for linking many files where failures are expected: an exception from node:fs costs more than the call.
+  // Bound here for linking many files where failures are expected: an exception from node:fs costs
+  // more than the call.
   link: { args: [T.ptr, T.ptr], returns: T.i32 },
   mkfifo: { args: [T.ptr, T.u32], returns: T.i32 },
   lsetxattr: { args: [T.ptr, T.ptr, T.ptr, T.u64, T.i32], returns: T.i32 },
@@ -76,7 +81,9 @@ const signatures = {
 type Libc = ReturnType<typeof dlopen<typeof signatures>>["symbols"];
 let loaded: Libc | undefined;
 
-/** The bound functions; throws where no libc can be loaded. On macOS, most of them fail with ENOSYS. */
+/**
+ * The bound functions; throws where no libc can be loaded. On macOS, most of them fail with ENOSYS.
+ */
 export function libc(): Libc {
   if (!isLinux) loaded ??= emulatedLibc(Object.keys(signatures)) as Libc;
   if (loaded) return loaded;
@@ -159,7 +166,8 @@ export const cstring = (text: string | Uint8Array): Buffer =>
 /** A path as text, or as the bytes that the file system has, which need not be UTF-8. */
 export type Path = string | Uint8Array;
 
-const pathText = (path: Path): string => (typeof path === "string" ? path : Buffer.from(path).toString());
+const pathText = (path: Path): string =>
+  typeof path === "string" ? path : Buffer.from(path).toString();
 
 /** Returns a second descriptor of the same open file, which the caller owns. */
 export const duplicate = (fd: number): number => checkSyscall(libc().dup(fd), "dup");
@@ -179,11 +187,24 @@ const S_IFCHR = 0o020000;
 const S_IFBLK = 0o060000;
 
 /** Makes a device file. `mode` holds the permission bits. */
-export function mknod(path: Path, kind: "char" | "block", mode: number, major: number, minor: number): void {
-  // glibc's makedev layout, from the lowest bit: 8 bits of minor, 12 bits of major, the rest of minor, and the rest of major.
+export function mknod(
+  path: Path,
+  kind: "char" | "block",
+  mode: number,
+  major: number,
+  minor: number,
+): void {
+  // glibc's makedev layout, from the lowest bit: 8 bits of minor, 12 bits of major, the rest of
+  // minor, and the rest of major.
   const device =
-    (BigInt(minor) & 0xffn) | ((BigInt(major) & 0xfffn) << 8n) | ((BigInt(minor) & ~0xffn) << 12n) | ((BigInt(major) & ~0xfffn) << 32n);
-  checkSyscall(libc().mknod(ptr(cstring(path)), (kind === "char" ? S_IFCHR : S_IFBLK) | mode, device), `mknod ${pathText(path)}`);
+    (BigInt(minor) & 0xffn) |
+    ((BigInt(major) & 0xfffn) << 8n) |
+    ((BigInt(minor) & ~0xffn) << 12n) |
+    ((BigInt(major) & ~0xfffn) << 32n);
+  checkSyscall(
+    libc().mknod(ptr(cstring(path)), (kind === "char" ? S_IFCHR : S_IFBLK) | mode, device),
+    `mknod ${pathText(path)}`,
+  );
 }
 
 /** Makes a named pipe. */
@@ -206,7 +227,9 @@ const xattrBuffer = Buffer.alloc(XATTR_MAX);
 
 /** An extended attribute's value, or undefined if it isn't set. */
 export function getXattr(path: Path, name: string): Uint8Array | undefined {
-  const n = Number(libc().lgetxattr(ptr(cstring(path)), ptr(cstring(name)), ptr(xattrBuffer), BigInt(XATTR_MAX)));
+  const n = Number(
+    libc().lgetxattr(ptr(cstring(path)), ptr(cstring(name)), ptr(xattrBuffer), BigInt(XATTR_MAX)),
+  );
   return n < 0 ? undefined : Buffer.from(xattrBuffer.subarray(0, n));
 }
 
@@ -225,7 +248,10 @@ export function setFileTimes(path: Path, time: bigint): void {
   const second = 1_000_000_000n;
   const nanos = ((time % second) + second) % second;
   const both = BigInt64Array.of((time - nanos) / second, nanos, (time - nanos) / second, nanos);
-  checkSyscall(libc().utimensat(AT_FDCWD, ptr(cstring(path)), ptr(both), AT_SYMLINK_NOFOLLOW), `utimensat ${pathText(path)}`);
+  checkSyscall(
+    libc().utimensat(AT_FDCWD, ptr(cstring(path)), ptr(both), AT_SYMLINK_NOFOLLOW),
+    `utimensat ${pathText(path)}`,
+  );
 }
 
 const AF_UNIX = 1;
@@ -237,7 +263,10 @@ const SOCK_CLOEXEC = 0o2000000;
 export function connectSeqpacket(path: string): number {
   const bytes = Buffer.from(path);
   if (bytes.length > 107) throw new Error(`socket path is longer than 107 bytes: ${path}`);
-  const fd = checkSyscall(libc().socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), "socket");
+  const fd = checkSyscall(
+    libc().socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0),
+    "socket",
+  );
   const address = Buffer.alloc(2 + bytes.length + 1);
   address.writeUInt16LE(AF_UNIX, 0);
   bytes.copy(address, 2);

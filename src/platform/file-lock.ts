@@ -1,4 +1,5 @@
-// Exclusive locks on files and directories with flock(2). The kernel releases them however the process ends.
+// Exclusive locks on files and directories with flock(2). The kernel releases them however the
+// process ends.
 import { closeSync, openSync } from "node:fs";
 import { tryLock } from "./ffi.ts";
 
@@ -7,7 +8,10 @@ export interface FileLock extends Disposable {
   readonly fd: number;
 }
 
-/** Locks `fd`, and takes ownership of it. If the lock is already held, closes it and returns undefined. */
+/**
+ * Locks `fd`, and takes ownership of it. If the lock is already held, closes it and returns
+ * undefined.
+ */
 function lockOrClose(fd: number): FileLock | undefined {
   let isHeld = false;
   try {
@@ -23,7 +27,12 @@ function lockOrClose(fd: number): FileLock | undefined {
 }
 
 /** Locks an existing directory without waiting. Returns undefined if it is already locked. */
-export const tryLockDirectory = (path: string): FileLock | undefined => lockOrClose(openSync(path, "r"));
+export const tryLockDirectory = (path: string): FileLock | undefined =>
+  lockOrClose(openSync(path, "r"));
 
-/** Creates a lock file if needed, and locks it without waiting. Returns undefined if it is already locked. */
-export const tryLockFile = (path: string): FileLock | undefined => lockOrClose(openSync(path, "a", 0o600));
+/**
+ * Creates a lock file if needed, and locks it without waiting. Returns undefined if it is already
+ * locked.
+ */
+export const tryLockFile = (path: string): FileLock | undefined =>
+  lockOrClose(openSync(path, "a", 0o600));

@@ -1,5 +1,14 @@
 import { expect, test } from "bun:test";
-import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readJson, writeAtomic, writeDurable } from "./files.ts";
@@ -54,7 +63,10 @@ test("readers see whole files while several processes write and are killed", asy
       if (n === 20) console.log("writing");
     }`;
   const start = async () => {
-    const child = Bun.spawn([process.execPath, "-e", writer], { stdout: "pipe", stderr: "inherit" });
+    const child = Bun.spawn([process.execPath, "-e", writer], {
+      stdout: "pipe",
+      stderr: "inherit",
+    });
     const reader = child.stdout.getReader();
     await reader.read();
     return child;

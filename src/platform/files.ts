@@ -1,19 +1,31 @@
 // Atomic and durable writes of small files.
 
-import { closeSync, fchmodSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  fchmodSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { type FileHandle, open, readdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { fdatasyncSync, fsync, fsyncSync } from "./durable.ts";
 import { isLinux } from "./system.ts";
 
-/** The open(2) flag for a descriptor that only refers to a path, and needs no permission on the file. */
+/**
+ * The open(2) flag for a descriptor that only refers to a path, and needs no permission on the
+ * file.
+ */
 export const O_PATH = 0o10000000;
 /** O_PATH on Linux. On macOS the file is opened for reading. */
 export const pathOnlyFlag = isLinux ? O_PATH : 0;
 
 /**
- * A path that refers to an open file even if it is renamed. macOS has no such path for directories, so the original
- * path is returned there. That is safe, because macOS runs no containers that could replace the directory.
+ * A path that refers to an open file even if it is renamed. macOS has no such path for directories,
+ * so the original path is returned there. That is safe, because macOS runs no containers that could
+ * replace the directory.
  */
 export const pathOfFd = <P extends string | Buffer>(fd: number, originalPath: P): P | string =>
   isLinux ? `/proc/self/fd/${fd}` : originalPath;
@@ -31,16 +43,26 @@ export function syncDirectory(dir: string): void {
 }
 
 /**
- * Replaces a file atomically, even with concurrent or killed writers. The file may be empty after a power loss, so use
- * this only for files that startup recreates. `mode` ignores the umask. On an error, the old file is kept. `prepare`
- * runs on the new file before the rename.
+ * Replaces a file atomically, even with concurrent or killed writers. The file may be empty after a
+ * power loss, so use this only for files that startup recreates. `mode` ignores the umask. On an
+ * error, the old file is kept. `prepare` runs on the new file before the rename.
  */
-export function writeAtomic(path: string, data: string | Uint8Array, mode = 0o644, prepare?: (fd: number) => void): void {
+export function writeAtomic(
+  path: string,
+  data: string | Uint8Array,
+  mode = 0o644,
+  prepare?: (fd: number) => void,
+): void {
   replace(path, data, mode, (fd) => prepare?.(fd));
 }
 
 /** Like `writeAtomic`, but blocks until the content would survive a power loss. */
-export function writeDurable(path: string, data: string | Uint8Array, mode = 0o644, prepare?: (fd: number) => void): void {
+export function writeDurable(
+  path: string,
+  data: string | Uint8Array,
+  mode = 0o644,
+  prepare?: (fd: number) => void,
+): void {
   replace(path, data, mode, (fd) => {
     prepare?.(fd);
     // Sync first: a file system may persist the rename before the content.
@@ -52,8 +74,15 @@ export function writeDurable(path: string, data: string | Uint8Array, mode = 0o6
 /** The suffix of a file that `writeDurableStream` has not finished. */
 export const PARTIAL_SUFFIX = /\.[0-9a-f]{8}\.partial$/;
 
-/** As `writeDurable`, for content that arrives over time. The umask applies. If `write` rejects, the old file stays. */
-export async function writeDurableStream(path: string, mode: number, write: (file: FileHandle) => Promise<void>): Promise<void> {
+/**
+ * As `writeDurable`, for content that arrives over time. The umask applies. If `write` rejects, the
+ * old file stays.
+ */
+export async function writeDurableStream(
+  path: string,
+  mode: number,
+  write: (file: FileHandle) => Promise<void>,
+): Promise<void> {
   const partial = `${path}.${crypto.randomUUID().slice(0, 8)}.partial`;
   await using file = await open(partial, "wx", mode);
   try {
@@ -66,7 +95,10 @@ export async function writeDurableStream(path: string, mode: number, write: (fil
   }
 }
 
-/** Creates a file exclusively. An existing one is deleted, not opened: it may be left from a crash, or be another user's symbolic link. */
+/**
+ * Creates a file exclusively. An existing one is deleted, not opened: it may be left from a crash,
+ * or be another user's symbolic link.
+ */
 function createFile(path: string, mode: number): number {
   try {
     return openSync(path, "wx", mode);
@@ -77,8 +109,14 @@ function createFile(path: string, mode: number): number {
   }
 }
 
-function replace(path: string, data: string | Uint8Array, mode: number, beforeRename: (fd: number) => void): void {
-  // The name is unique across processes. No name that a user chooses, such as an image tag, can contain the tilde.
+function replace(
+  path: string,
+  data: string | Uint8Array,
+  mode: number,
+  beforeRename: (fd: number) => void,
+): void {
+  // The name is unique across processes. No name that a user chooses, such as an image tag, can
+  // contain the tilde.
   const temporary = `${path}.${process.pid}~${counter++}.tmp`;
   try {
     const fd = createFile(temporary, mode);
@@ -117,7 +155,10 @@ export function readJson<T>(path: string): T | undefined {
   }
 }
 
-/** Sets the umask to 022. The stricter umask of a hardened machine would lock non-root containers out of their own root directory. */
+/**
+ * Sets the umask to 022. The stricter umask of a hardened machine would lock non-root containers
+ * out of their own root directory.
+ */
 export function setDefaultUmask(): void {
   process.umask(0o022);
 }

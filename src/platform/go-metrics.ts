@@ -4,9 +4,17 @@ import { isLinux } from "./system.ts";
 
 /** The Go runtime metrics that have a counterpart here. go_goroutines has none. */
 export function runtimeMetrics(): string {
-  const heap = metricFamily("go_memstats_heap_alloc_bytes", "Bytes in use on the JavaScript heap.", "gauge", [
-    [{}, process.memoryUsage().heapUsed],
-  ]);
+  const heap = metricFamily(
+    "go_memstats_heap_alloc_bytes",
+    "Bytes in use on the JavaScript heap.",
+    "gauge",
+    [[{}, process.memoryUsage().heapUsed]],
+  );
   if (!isLinux) return heap;
-  return heap + metricFamily("go_threads", "Number of OS threads.", "gauge", [[{}, Number(processField("status", "Threads:"))]]);
+  return (
+    heap +
+    metricFamily("go_threads", "Number of OS threads.", "gauge", [
+      [{}, Number(processField("status", "Threads:"))],
+    ])
+  );
 }

@@ -1,9 +1,13 @@
-// gzip in JavaScript, because CompressionStream is asynchronous. Unlike zlib, fflate does not verify the checksum.
+// gzip in JavaScript, because CompressionStream is asynchronous. Unlike zlib, fflate does not
+// verify the checksum.
 import { Gunzip, gzipSync } from "fflate";
 import { Buffer } from "./buffer.ts";
 import type * as native from "./gzip.ts";
 
-/** Input is decompressed in pieces of this size, so that the output exceeds its limit by at most about 4 MiB. */
+/**
+ * Input is decompressed in pieces of this size, so that the output exceeds its limit by at most
+ * about 4 MiB.
+ */
 const INPUT_PIECE_BYTES = 4096;
 /** The size of gzip's header and trailer (RFC 1952). */
 const FRAMING_BYTES = 18;

@@ -1,4 +1,5 @@
-// Synchronous hashes, for code that also runs on Web APIs alone. The types allow only what hash.web.ts has too.
+// Synchronous hashes, for code that also runs on Web APIs alone. The types allow only what
+// hash.web.ts has too.
 import { hash, createHash as nodeCreateHash, createHmac as nodeCreateHmac } from "node:crypto";
 
 export { timingSafeEqual } from "node:crypto";

@@ -10,7 +10,8 @@ export { equalBytes as timingSafeEqual } from "@noble/curves/utils.js";
 
 const algorithms = { sha1, sha256, sha384, sha512, "sha3-256": sha3_256 };
 
-const bytesOf = (data: string | Uint8Array): Uint8Array => (typeof data === "string" ? Buffer.from(data) : data);
+const bytesOf = (data: string | Uint8Array): Uint8Array =>
+  typeof data === "string" ? Buffer.from(data) : data;
 
 interface HashState {
   update(bytes: Uint8Array): unknown;
@@ -38,5 +39,7 @@ class Hash implements native.Hash {
 }
 
 export const createHash: typeof native.createHash = (name) => new Hash(algorithms[name].create());
-export const createHmac: typeof native.createHmac = (name, key) => new Hash(hmac.create(algorithms[name], bytesOf(key)));
-export const hexDigest: typeof native.hexDigest = (name, data) => createHash(name).update(data).digest("hex");
+export const createHmac: typeof native.createHmac = (name, key) =>
+  new Hash(hmac.create(algorithms[name], bytesOf(key)));
+export const hexDigest: typeof native.hexDigest = (name, data) =>
+  createHash(name).update(data).digest("hex");

@@ -17,7 +17,8 @@ export interface MonitoredComponent {
 
 export const healthPaths: readonly string[] = ["/healthz", "/livez", "/readyz"];
 
-const metricsResponse = (text: string): Response => new Response(text, { headers: { "content-type": METRICS_CONTENT_TYPE } });
+const metricsResponse = (text: string): Response =>
+  new Response(text, { headers: { "content-type": METRICS_CONTENT_TYPE } });
 
 /** Returns the function that answers a request for a path. */
 export function healthEndpoints(component: MonitoredComponent): (path: string) => Response {
@@ -33,12 +34,15 @@ export function healthEndpoints(component: MonitoredComponent): (path: string) =
     if (metricsForbidden) return new Response(`${metricsForbidden}\n`, { status: 403 });
     if (path === "/metrics" && component.metrics) return metricsResponse(component.metrics());
     if (path === "/metrics/slis" && component.metrics) {
-      // Run the check now so that the metrics are not empty. Upstream relies on kubelet probes, but this process may never be probed.
+      // Run the check now so that the metrics are not empty. Upstream relies on kubelet probes, but
+      // this process may never be probed.
       check("/healthz");
       return metricsResponse(results.text());
     }
     if (!healthPaths.includes(path)) return new Response("404 page not found\n", { status: 404 });
     const problem = check(path);
-    return problem === undefined ? new Response("ok") : new Response(`[-]${problem}\n`, { status: 500 });
+    return problem === undefined
+      ? new Response("ok")
+      : new Response(`[-]${problem}\n`, { status: 500 });
   };
 }

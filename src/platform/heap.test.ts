@@ -3,7 +3,11 @@ import fc from "fast-check";
 import { Heap } from "./heap.ts";
 
 test("pop returns the smallest item after any pushes and deletes", () => {
-  const step = fc.oneof(fc.record({ push: fc.nat(20) }), fc.record({ remove: fc.nat(50) }), fc.constant({ pop: true }));
+  const step = fc.oneof(
+    fc.record({ push: fc.nat(20) }),
+    fc.record({ remove: fc.nat(50) }),
+    fc.constant({ pop: true }),
+  );
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const heap = new Heap<{ order: number }>((a, b) => a.order < b.order);
@@ -20,7 +24,9 @@ test("pop returns the smallest item after any pushes and deletes", () => {
           if (item) without(item);
         } else {
           const first = heap.pop();
-          expect(first?.order).toBe(reference.length > 0 ? Math.min(...reference.map((item) => item.order)) : undefined);
+          expect(first?.order).toBe(
+            reference.length > 0 ? Math.min(...reference.map((item) => item.order)) : undefined,
+          );
           if (first) without(first);
         }
         expect(heap.size).toBe(reference.length);

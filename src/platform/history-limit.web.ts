@@ -1,2 +1,5 @@
-/** A Cloudflare Worker has 128 MB in all, and a watch cache holds each version both parsed and encoded. */
+/**
+ * A Cloudflare Worker has 128 MB in all, and a watch cache holds each version both parsed and
+ * encoded.
+ */
 export const MAX_HISTORY_BYTES: number = 4 * 2 ** 20;

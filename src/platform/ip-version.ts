@@ -7,14 +7,20 @@ const IPV6_GROUP = /^[0-9a-f]{1,4}$/i;
 function isIPv6(address: string): boolean {
   const lastPartStart = address.lastIndexOf(":") + 1;
   // An IPv4 address at the end stands for two groups.
-  const hexadecimal = IPV4.test(address.slice(lastPartStart)) ? `${address.slice(0, lastPartStart)}0:0` : address;
+  const hexadecimal = IPV4.test(address.slice(lastPartStart))
+    ? `${address.slice(0, lastPartStart)}0:0`
+    : address;
   const halves = hexadecimal.split("::");
   const groups = halves.flatMap((half) => (half === "" ? [] : half.split(":")));
-  const hasRightLength = halves.length === 1 ? groups.length === 8 : halves.length === 2 && groups.length < 8;
+  const hasRightLength =
+    halves.length === 1 ? groups.length === 8 : halves.length === 2 && groups.length < 8;
   return hasRightLength && groups.every((group) => IPV6_GROUP.test(group));
 }
 
-/** Returns the IP version of an address, or 0 if the text is not one. An IPv6 address may have a zone, as in "fe80::1%eth0". */
+/**
+ * Returns the IP version of an address, or 0 if the text is not one. An IPv6 address may have a
+ * zone, as in "fe80::1%eth0".
+ */
 export function isIP(text: string): 0 | 4 | 6 {
   if (IPV4.test(text)) return 4;
   return isIPv6(text.replace(ZONE, "")) ? 6 : 0;

@@ -36,14 +36,20 @@ export function setLogWriter(next: (line: string) => void): () => void {
   };
 }
 
-/** Makes the loggers of this name keep the current writer and verbosity, so that a second program in the process can set its own. */
+/**
+ * Makes the loggers of this name keep the current writer and verbosity, so that a second program in
+ * the process can set its own.
+ */
 export function pinLogger(name: string): void {
   pinnedSettings.set(name, { ...processSettings });
 }
 
 const problemListeners = new Set<(text: string) => void>();
 
-/** Passes every warning and error, without its header, to a listener. Returns a function that removes it. */
+/**
+ * Passes every warning and error, without its header, to a listener. Returns a function that
+ * removes it.
+ */
 export function onWarningOrError(listener: (text: string) => void): () => void {
   problemListeners.add(listener);
   return () => void problemListeners.delete(listener);
@@ -51,7 +57,9 @@ export function onWarningOrError(listener: (text: string) => void): () => void {
 
 let utcOffsetAt = (time: number): number => -60_000 * new Date(time).getTimezoneOffset();
 
-/** Replaces the function that returns how many milliseconds the log's local time is ahead of UTC. */
+/**
+ * Replaces the function that returns how many milliseconds the log's local time is ahead of UTC.
+ */
 export function setLogTimeZone(offsetAt: (time: number) => number): void {
   utcOffsetAt = offsetAt;
 }

@@ -17,7 +17,12 @@ test("an expired entry is not returned, and the next write evicts it", () => {
 test("a full cache evicts the least recently used entry", () => {
   const cache = new LruCache<number>(4096);
   for (let i = 0; i < 5000; i++) cache.set(String(i), i);
-  expect([cache.size, cache.get("903"), cache.get("904"), cache.get("4999")]).toEqual([4096, undefined, 904, 4999]);
+  expect([cache.size, cache.get("903"), cache.get("904"), cache.get("4999")]).toEqual([
+    4096,
+    undefined,
+    904,
+    4999,
+  ]);
   cache.set("new", 0);
   expect([cache.get("904"), cache.get("905")]).toEqual([904, undefined]);
 });

@@ -1,4 +1,7 @@
-/** A bounded map that evicts the least recently used entry. Entries can also expire, as in upstream's LRUExpireCache. */
+/**
+ * A bounded map that evicts the least recently used entry. Entries can also expire, as in
+ * upstream's LRUExpireCache.
+ */
 export class LruCache<V> {
   readonly #capacity: number;
   readonly #now: () => number;

@@ -7,7 +7,9 @@ test("label values are escaped, and timestamps are whole milliseconds", () => {
     [{ name: 'say "\\"\n' }, 1, 1000.4],
     [{}, 2],
   ]);
-  expect(text).toBe('# HELP a_total Help.\n# TYPE a_total counter\na_total{name="say \\"\\\\\\"\\n"} 1 1000\na_total 2\n');
+  expect(text).toBe(
+    '# HELP a_total Help.\n# TYPE a_total counter\na_total{name="say \\"\\\\\\"\\n"} 1 1000\na_total 2\n',
+  );
 });
 
 test("buckets are cumulative and include their bound, and a metric without samples is left out", () => {
@@ -32,8 +34,12 @@ test("buckets are cumulative and include their bound, and a metric without sampl
 test("/metrics/slis has the current health of a component that nothing probes", async () => {
   let problem: string | undefined;
   const handle = healthEndpoints({ notReady: () => problem, metrics: () => "" });
-  expect(await handle("/metrics/slis").text()).toContain('kubernetes_healthcheck{name="ready",type="healthz"} 1\n');
+  expect(await handle("/metrics/slis").text()).toContain(
+    'kubernetes_healthcheck{name="ready",type="healthz"} 1\n',
+  );
   problem = "syncing";
   expect([handle("/readyz").status, handle("/livez").status]).toEqual([500, 200]);
-  expect(await handle("/metrics/slis").text()).toContain('kubernetes_healthchecks_total{name="ready",type="healthz",status="error"} 1\n');
+  expect(await handle("/metrics/slis").text()).toContain(
+    'kubernetes_healthchecks_total{name="ready",type="healthz",status="error"} 1\n',
+  );
 });

@@ -7,11 +7,17 @@ export type Sample = readonly [labels: Labels, value: number, timestamp?: number
 
 export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 /** The default buckets of Prometheus' Go client, in seconds. */
-export const defaultBuckets: readonly number[] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+export const defaultBuckets: readonly number[] = [
+  0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
+];
 
 const SPECIAL = /[\\"\n]/;
-const escaped = (value: string) => value.replace(/[\\"\n]/g, (c) => (c === "\n" ? "\\n" : `\\${c}`));
-/** Formats labels, so that callers can reuse the text across metrics. This runs for every request, so it avoids temporary arrays. */
+const escaped = (value: string) =>
+  value.replace(/[\\"\n]/g, (c) => (c === "\n" ? "\\n" : `\\${c}`));
+/**
+ * Formats labels, so that callers can reuse the text across metrics. This runs for every request,
+ * so it avoids temporary arrays.
+ */
 export function labelText(labels: Labels): string {
   let text = "";
   for (const name in labels) {
@@ -20,7 +26,8 @@ export function labelText(labels: Labels): string {
   }
   return text;
 }
-const keyOf = (labels: Labels | string) => (typeof labels === "string" ? labels : labelText(labels));
+const keyOf = (labels: Labels | string) =>
+  typeof labels === "string" ? labels : labelText(labels);
 const braced = (labels: string) => (labels === "" ? "" : `{${labels}}`);
 
 const formatSample = (name: string, labels: string, value: number, timestamp?: number): string =>
@@ -29,9 +36,19 @@ const formatSample = (name: string, labels: string, value: number, timestamp?: n
 const formatFamily = (name: string, help: string, type: string, lines: readonly string[]): string =>
   `${[`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`, ...lines].join("\n")}\n`;
 
-/** A metric whose values are read at scrape time. Metrics that accumulate between scrapes belong in a MetricSet. */
-export function metricFamily(name: string, help: string, type: "gauge" | "counter", samples: readonly Sample[]): string {
-  const lines = samples.map(([labels, value, timestamp]) => formatSample(name, labelText(labels), value, timestamp));
+/**
+ * A metric whose values are read at scrape time. Metrics that accumulate between scrapes belong in
+ * a MetricSet.
+ */
+export function metricFamily(
+  name: string,
+  help: string,
+  type: "gauge" | "counter",
+  samples: readonly Sample[],
+): string {
+  const lines = samples.map(([labels, value, timestamp]) =>
+    formatSample(name, labelText(labels), value, timestamp),
+  );
   return formatFamily(name, help, type, lines);
 }
 
@@ -40,10 +57,14 @@ interface Metric {
   delete(labels: Labels): void;
 }
 
-/** Deletes every series that has all of the given labels. The map's keys are formatted by `labelText`. */
+/**
+ * Deletes every series that has all of the given labels. The map's keys are formatted by
+ * `labelText`.
+ */
 function deleteSeries(series: Map<string, unknown>, labels: Labels): void {
   const pairs = Object.entries(labels).map(([name, value]) => `,${labelText({ [name]: value })}`);
-  for (const key of series.keys()) if (pairs.every((pair) => `,${key}`.includes(pair))) series.delete(key);
+  for (const key of series.keys())
+    if (pairs.every((pair) => `,${key}`.includes(pair))) series.delete(key);
 }
 
 /** A counter or gauge. */
@@ -109,13 +130,18 @@ export class Histogram implements Metric {
     this.name = name;
     this.#bounds = bounds;
   }
-  /** Enables native histogram buckets for new and empty series. A series that already has observations keeps only classic buckets. */
+  /**
+   * Enables native histogram buckets for new and empty series. A series that already has
+   * observations keeps only classic buckets.
+   */
   enableNative(): void {
     this.#isNative = true;
-    for (const series of this.#series.values()) if (series.counts.every((count) => count === 0)) series.native ??= new NativeBuckets();
+    for (const series of this.#series.values())
+      if (series.counts.every((count) => count === 0)) series.native ??= new NativeBuckets();
   }
   /**
-   * Returns the series with these labels. Hot paths keep the result, which saves formatting the labels for each observation.
+   * Returns the series with these labels. Hot paths keep the result, which saves formatting the
+   * labels for each observation.
    * @param labels a label object, or a string from `labelText`
    */
   series(labels: Labels | string = {}): Series {
@@ -144,8 +170,17 @@ export class Histogram implements Metric {
       this.observe((performance.now() - startedAt) / 1000, labels);
     }
   }
-  /** Merges observations with the same bounds. Native buckets are kept only if the series was empty. */
-  add(labels: Labels, { counts, sum, native }: { counts: ArrayLike<number>; sum: number; native?: NativeBuckets | undefined }): void {
+  /**
+   * Merges observations with the same bounds. Native buckets are kept only if the series was empty.
+   */
+  add(
+    labels: Labels,
+    {
+      counts,
+      sum,
+      native,
+    }: { counts: ArrayLike<number>; sum: number; native?: NativeBuckets | undefined },
+  ): void {
     const series = this.series(labels);
     series.native = series.counts.every((count) => count === 0) ? native : undefined;
     for (let i = 0; i < counts.length; i++) series.counts[i]! += counts[i]!;
@@ -159,9 +194,17 @@ export class Histogram implements Metric {
       let total = 0;
       const buckets = counts.map((count, i) => {
         total += count;
-        return formatSample(`${this.name}_bucket`, `${labels}${labels ? "," : ""}le="${this.#bounds[i] ?? "+Inf"}"`, total);
+        return formatSample(
+          `${this.name}_bucket`,
+          `${labels}${labels ? "," : ""}le="${this.#bounds[i] ?? "+Inf"}"`,
+          total,
+        );
       });
-      return [...buckets, formatSample(`${this.name}_sum`, labels, sum), formatSample(`${this.name}_count`, labels, total)];
+      return [
+        ...buckets,
+        formatSample(`${this.name}_sum`, labels, sum),
+        formatSample(`${this.name}_count`, labels, total),
+      ];
     });
   }
 }

@@ -8,8 +8,27 @@ function of(values: readonly number[]): NativeBuckets {
 }
 
 test("each doubling has eight buckets, which include their upper bound", () => {
-  const { positive } = of([1, 0.95, 1.01, 1.1, 2, 0.5, 2 ** -29, Number.MAX_VALUE, Number.POSITIVE_INFINITY]);
-  expect(Object.fromEntries(positive)).toEqual({ 0: 2, 1: 1, 2: 1, 8: 1, "-8": 1, "-232": 1, 8192: 1, 8193: 1 });
+  const { positive } = of([
+    1,
+    0.95,
+    1.01,
+    1.1,
+    2,
+    0.5,
+    2 ** -29,
+    Number.MAX_VALUE,
+    Number.POSITIVE_INFINITY,
+  ]);
+  expect(Object.fromEntries(positive)).toEqual({
+    0: 2,
+    1: 1,
+    2: 1,
+    8: 1,
+    "-8": 1,
+    "-232": 1,
+    8192: 1,
+    8193: 1,
+  });
 });
 
 test("zero and negative values have their own buckets, and NaN has none", () => {
@@ -22,5 +41,8 @@ test("the 161st bucket halves the resolution, and keeps every observation in a b
   expect(of(values.slice(1)).schema).toBe(3);
   const { schema, positive } = of([...values, 3]);
   const expected = Map.groupBy([...values, 3], (value) => Math.ceil(Math.log2(value) * 4) | 0);
-  expect([schema, positive]).toEqual([2, new Map(Array.from(expected, ([index, all]) => [index, all.length]))]);
+  expect([schema, positive]).toEqual([
+    2,
+    new Map(Array.from(expected, ([index, all]) => [index, all.length])),
+  ]);
 });

@@ -20,7 +20,10 @@ function mergedInPairs(counts: BucketCounts): BucketCounts {
 }
 
 export class NativeBuckets {
-  /** The inclusive upper bound of bucket i is 2^(i / 2^schema). The schema decreases whenever there are too many buckets. */
+  /**
+   * The inclusive upper bound of bucket i is 2^(i / 2^schema). The schema decreases whenever there
+   * are too many buckets.
+   */
   schema = FIRST_SCHEMA;
   zero = 0;
   positive: BucketCounts = new Map();
@@ -39,14 +42,21 @@ export class NativeBuckets {
 
   #count(counts: BucketCounts, magnitude: number, times: number): void {
     // Infinity has the bucket after that of the largest finite number.
-    const index = Math.min(Math.ceil(Math.log2(magnitude) * this.#bucketsPerDoubling), 1024 * this.#bucketsPerDoubling + 1) | 0;
+    const index =
+      Math.min(
+        Math.ceil(Math.log2(magnitude) * this.#bucketsPerDoubling),
+        1024 * this.#bucketsPerDoubling + 1,
+      ) | 0;
     const before = counts.get(index);
     counts.set(index, (before ?? 0) + times);
     if (before === undefined) this.#limit();
   }
 
   #limit(): void {
-    while (this.positive.size + (this.negative?.size ?? 0) > MAX_BUCKETS && this.schema > MIN_SCHEMA) {
+    while (
+      this.positive.size + (this.negative?.size ?? 0) > MAX_BUCKETS &&
+      this.schema > MIN_SCHEMA
+    ) {
       this.schema--;
       this.#bucketsPerDoubling /= 2;
       this.positive = mergedInPairs(this.positive);

@@ -3,11 +3,20 @@ import { join } from "node:path";
 import { escapeControls, singleLine } from "./output.ts";
 import { run } from "./process.ts";
 
-/** Runs `body` as a command's code. In `line`, the shell function `cmd` runs it, and reports its exit code on stderr. */
+/**
+ * Runs `body` as a command's code. In `line`, the shell function `cmd` runs it, and reports its
+ * exit code on stderr.
+ */
 function inShell(body: string, line: string): ReturnType<typeof run> {
   const code = `import { guardOutput, printAll, unescapedOutput } from ${JSON.stringify(join(import.meta.dir, "output.ts"))};
     const flush = guardOutput(); ${body}; process.exit(await flush(0));`;
-  return run(["sh", "-c", `exec 3>&2; code=$1; cmd() { "$0" -e "$code"; echo "exit $?" >&3; }; ${line}`, process.execPath, code]);
+  return run([
+    "sh",
+    "-c",
+    `exec 3>&2; code=$1; cmd() { "$0" -e "$code"; echo "exit $?" >&3; }; ${line}`,
+    process.execPath,
+    code,
+  ]);
 }
 
 /** The shell reads a line byte by byte. */
@@ -15,11 +24,20 @@ const SLOW_READER = "{ n=0; while read -r line; do n=$((n + 1)); done; echo $n; 
 
 test.each(["stdout", "stderr"])("%s arrives whole through a slow pipe", async (stream) => {
   const body = `for (let i = 0; i < 300; i++) process.${stream}.write("x".repeat(1000) + "\\n")`;
-  expect(await inShell(body, `cmd 2>&1 | ${SLOW_READER}`)).toMatchObject({ stdout: "300\n", stderr: "exit 0\n" });
+  expect(await inShell(body, `cmd 2>&1 | ${SLOW_READER}`)).toMatchObject({
+    stdout: "300\n",
+    stderr: "exit 0\n",
+  });
 });
 
 test("a command's output of several pipe buffers is complete", async () => {
-  const { stdout } = await run(["sh", "-c", '"$0" "$1" calico crds | dd bs=16', process.execPath, join(import.meta.dir, "../main.ts")]);
+  const { stdout } = await run([
+    "sh",
+    "-c",
+    '"$0" "$1" calico crds | dd bs=16',
+    process.execPath,
+    join(import.meta.dir, "../main.ts"),
+  ]);
   expect(stdout.length).toBeGreaterThan(4 * 65_536);
   expect(JSON.parse(stdout).kind).toBe("List");
 });
@@ -27,7 +45,10 @@ test("a command's output of several pipe buffers is complete", async () => {
 test("a closed pipe ends an endless output quietly, and the command finishes its work", async () => {
   const body = `await printAll((async function* () { for (;;) yield "line\\n"; })());
     process.stdout.write("more\\n"); process.stderr.write("finished\\n")`;
-  expect(await inShell(body, "cmd | head -1")).toMatchObject({ stdout: "line\n", stderr: "finished\nexit 0\n" });
+  expect(await inShell(body, "cmd | head -1")).toMatchObject({
+    stdout: "line\n",
+    stderr: "finished\nexit 0\n",
+  });
 });
 
 test("output that cannot be written is a failure", async () => {

@@ -9,18 +9,27 @@ test("a scheme's own variable names its proxy, in either case, with or without a
   expect(proxyOf("https://a.test/", { HTTP_PROXY: PROXY, ALL_PROXY: PROXY })).toBeUndefined();
   expect(proxyOf("http://a.test/", { http_proxy: "10.0.0.1:3128" })).toBe("http://10.0.0.1:3128");
   expect(proxyOf("http://a.test/", { HTTP_PROXY: "", http_proxy: PROXY })).toBe(PROXY);
-  expect(() => proxyOf("https://a.test/", { https_proxy: "socks5://10.0.0.1" })).toThrow("SOCKS is not supported");
+  expect(() => proxyOf("https://a.test/", { https_proxy: "socks5://10.0.0.1" })).toThrow(
+    "SOCKS is not supported",
+  );
 });
 
 test("this machine is reached without a proxy, whatever the variables say", () => {
   for (const host of ["localhost", "127.0.0.1:5000", "127.8.9.1", "[::1]:5000"])
-    expect([host, proxyOf(`http://${host}/`, { HTTP_PROXY: PROXY, http_proxy: PROXY })]).toEqual([host, undefined]);
+    expect([host, proxyOf(`http://${host}/`, { HTTP_PROXY: PROXY, http_proxy: PROXY })]).toEqual([
+      host,
+      undefined,
+    ]);
 });
 
 // As golang.org/x/net/http/httpproxy documents NO_PROXY.
 const exceptions: [entry: string, covered: string[], not: string[]][] = [
   ["*", ["http://a.test", "http://10.0.0.1"], []],
-  ["foo.test", ["http://foo.test", "http://bar.foo.test:8080", "http://FOO.test"], ["http://afoo.test", "http://foo.test.example"]],
+  [
+    "foo.test",
+    ["http://foo.test", "http://bar.foo.test:8080", "http://FOO.test"],
+    ["http://afoo.test", "http://foo.test.example"],
+  ],
   [".foo.test", ["http://bar.foo.test"], ["http://foo.test"]],
   ["*.foo.test", ["http://bar.foo.test"], ["http://foo.test"]],
   ["foo.test:8080", ["http://foo.test:8080"], ["http://foo.test"]],
@@ -39,7 +48,9 @@ const exceptions: [entry: string, covered: string[], not: string[]][] = [
 for (const [entry, covered, not] of exceptions) {
   test(`NO_PROXY ${JSON.stringify(entry)} covers ${covered.join(" and ") || "nothing"}`, () => {
     for (const key of ["NO_PROXY", "no_proxy"]) {
-      const direct = [...covered, ...not].filter((url) => proxyOf(url, { HTTP_PROXY: PROXY, [key]: entry }) === undefined);
+      const direct = [...covered, ...not].filter(
+        (url) => proxyOf(url, { HTTP_PROXY: PROXY, [key]: entry }) === undefined,
+      );
       expect(direct).toEqual(covered);
     }
   });
@@ -53,7 +64,8 @@ afterEach(() => {
 
 test("each URL of a redirect chooses its own proxy, and credentials go only to the first host", async () => {
   const seen: string[] = [];
-  const record = (who: string, request: Request) => seen.push(`${who} ${request.url} ${request.headers.get("authorization")}`);
+  const record = (who: string, request: Request) =>
+    seen.push(`${who} ${request.url} ${request.headers.get("authorization")}`);
   // The proxy gets absolute URLs, and responds on behalf of the host.
   using outside = Bun.serve({
     port: 0,
@@ -72,12 +84,16 @@ test("each URL of a redirect chooses its own proxy, and credentials go only to t
     },
   });
   process.env.HTTP_PROXY = `http://127.0.0.1:${outside.port}`;
-  const response = await externalFetch(registry.url, { headers: { authorization: "Bearer secret" } });
+  const response = await externalFetch(registry.url, {
+    headers: { authorization: "Bearer secret" },
+  });
   expect(await response.text()).toBe("blob");
   expect(seen).toEqual([`direct ${registry.url} Bearer secret`, "proxy http://cdn.test/blob null"]);
 });
 
 test("a proxy that can't be reached is named, and not the host behind it", async () => {
   process.env.HTTP_PROXY = "http://user:secret@127.0.0.1:1";
-  await expect(externalFetch("http://registry.test/v2/")).rejects.toThrow("proxyconnect tcp: dial tcp 127.0.0.1:1: ECONNREFUSED");
+  await expect(externalFetch("http://registry.test/v2/")).rejects.toThrow(
+    "proxyconnect tcp: dial tcp 127.0.0.1:1: ECONNREFUSED",
+  );
 });

@@ -1,5 +1,5 @@
-// Requests to external hosts, such as image pulls. They honor HTTP_PROXY, HTTPS_PROXY and NO_PROXY by Go's rules
-// (golang.org/x/net/http/httpproxy), as containerd does.
+// Requests to external hosts, such as image pulls. They honor HTTP_PROXY, HTTPS_PROXY and NO_PROXY
+// by Go's rules (golang.org/x/net/http/httpproxy), as containerd does.
 import { BlockList, isIP } from "node:net";
 import { domainToASCII } from "node:url";
 import { fetchByAddress } from "./runtime/direct-fetch.ts";
@@ -19,9 +19,12 @@ export function proxyFor(url: URL, env: Environment = process.env): string | und
   if (isLoopback(url)) return undefined;
   const host = hostOf(url);
   const port = String(urlPort(url));
-  const exceptions = (env.NO_PROXY || env.no_proxy || "").split(",").map((entry) => entry.trim().toLowerCase());
+  const exceptions = (env.NO_PROXY || env.no_proxy || "")
+    .split(",")
+    .map((entry) => entry.trim().toLowerCase());
   if (exceptions.some((entry) => matchesNoProxy(entry, host, port))) return undefined;
-  if (/^socks/i.test(proxy)) throw new Error(`${name} ${JSON.stringify(proxy)}: SOCKS is not supported; use an HTTP proxy`);
+  if (/^socks/i.test(proxy))
+    throw new Error(`${name} ${JSON.stringify(proxy)}: SOCKS is not supported; use an HTTP proxy`);
   return /^https?:\/\//i.test(proxy) ? proxy : `http://${proxy}`;
 }
 
@@ -43,13 +46,18 @@ export function isLoopback(url: URL): boolean {
 function matchesNoProxy(entry: string, host: string, port: string): boolean {
   if (entry === "*") return true;
   const [, network, bits] = /^([^/]+)\/(\d+)$/.exec(entry) ?? [];
-  if (network && isIP(network)) return Number(bits) <= (isIP(network) === 6 ? 128 : 32) && inNetwork(network, Number(bits), host);
+  if (network && isIP(network))
+    return (
+      Number(bits) <= (isIP(network) === 6 ? 128 : 32) && inNetwork(network, Number(bits), host)
+    );
   const [, bracketed, plain, entryPort] = /^(?:\[([^\]]*)\]|([^:]*)):(\d+)$/.exec(entry) ?? [];
   if (entryPort !== undefined && entryPort !== port) return false;
   const name = entryPort === undefined ? entry : (bracketed ?? plain!);
   if (isIP(name)) return inNetwork(name, isIP(name) === 6 ? 128 : 32, host);
   const domain = domainToASCII(name.replace(/^\*?\./, ""));
-  return domain !== "" && (host.endsWith(`.${domain}`) || (host === domain && !/^\*?\./.test(name)));
+  return (
+    domain !== "" && (host.endsWith(`.${domain}`) || (host === domain && !/^\*?\./.test(name)))
+  );
 }
 
 function inNetwork(network: string, bits: number, host: string): boolean {
@@ -63,12 +71,21 @@ const redirectCodes = new Set([301, 302, 303, 307, 308]);
 /** The same redirect limit as Go's http.Client. */
 const MAX_REDIRECTS = 10;
 
-const connectErrors = new Set(["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "EHOSTUNREACH", "ENETUNREACH", "ETIMEDOUT"]);
+const connectErrors = new Set([
+  "ECONNREFUSED",
+  "ENOTFOUND",
+  "EAI_AGAIN",
+  "EHOSTUNREACH",
+  "ENETUNREACH",
+  "ETIMEDOUT",
+]);
 
 /** Attributes a connection error to the proxy, with Go's wording. */
 function proxyError(proxy: string, error: unknown): unknown {
   const code = (error as { code?: string }).code ?? "";
-  return connectErrors.has(code) ? new Error(`proxyconnect tcp: dial tcp ${new URL(proxy).host}: ${code}`, { cause: error }) : error;
+  return connectErrors.has(code)
+    ? new Error(`proxyconnect tcp: dial tcp ${new URL(proxy).host}: ${code}`, { cause: error })
+    : error;
 }
 
 export interface ExternalTlsOptions {
@@ -81,8 +98,19 @@ export interface ExternalTlsOptions {
   readonly rejectUnauthorized?: false;
 }
 
-function tlsOptions({ ca = [], roots, rejectUnauthorized, ...client }: ExternalTlsOptions = {}): BunFetchRequestInitTLS {
-  return { ...client, ...tlsTrustOptions([roots || systemCAs(), ...certificatesIn(ca)].join("\n"), rejectUnauthorized === false) };
+function tlsOptions({
+  ca = [],
+  roots,
+  rejectUnauthorized,
+  ...client
+}: ExternalTlsOptions = {}): BunFetchRequestInitTLS {
+  return {
+    ...client,
+    ...tlsTrustOptions(
+      [roots || systemCAs(), ...certificatesIn(ca)].join("\n"),
+      rejectUnauthorized === false,
+    ),
+  };
 }
 
 /** The settings for one URL in a redirect chain. */
@@ -101,8 +129,14 @@ export interface ExternalRequest {
   readonly optionsForUrl?: (url: URL) => PerUrlOptions;
 }
 
-/** Like `fetch`. Each URL of a chain of redirects has its own proxy, and only the first origin sees the credentials in `headers`. */
-export async function externalFetch(url: string | URL, request: ExternalRequest = {}): Promise<Response> {
+/**
+ * Like `fetch`. Each URL of a chain of redirects has its own proxy, and only the first origin sees
+ * the credentials in `headers`.
+ */
+export async function externalFetch(
+  url: string | URL,
+  request: ExternalRequest = {},
+): Promise<Response> {
   const common = new Headers(request.headers);
   let { method = "GET", body } = request;
   let currentUrl = new URL(url);
@@ -111,8 +145,19 @@ export async function externalFetch(url: string | URL, request: ExternalRequest 
     const hop = request.optionsForUrl?.(currentUrl) ?? {};
     const headers = new Headers(common);
     if (hop.authorization !== undefined) headers.set("authorization", hop.authorization);
-    const tls = currentUrl.protocol === "https:" || proxy?.startsWith("https:") ? tlsOptions(hop.tls) : undefined;
-    const init = { method, headers, body, signal: request.signal, tls, redirect: "manual", proxy: proxy ?? false } as const;
+    const tls =
+      currentUrl.protocol === "https:" || proxy?.startsWith("https:")
+        ? tlsOptions(hop.tls)
+        : undefined;
+    const init = {
+      method,
+      headers,
+      body,
+      signal: request.signal,
+      tls,
+      redirect: "manual",
+      proxy: proxy ?? false,
+    } as const;
     const response = await fetchByAddress(currentUrl, init).catch((error: unknown) => {
       throw proxy ? proxyError(proxy, error) : error;
     });
@@ -124,7 +169,8 @@ export async function externalFetch(url: string | URL, request: ExternalRequest 
     // Allow only HTTP and HTTPS redirects, because Bun's fetch would also read file: and s3: URLs.
     if (!["http:", "https:"].includes(next.protocol))
       throw new Error(`redirect to unsupported protocol scheme ${JSON.stringify(next.protocol)}`);
-    if (next.origin !== currentUrl.origin) for (const name of ["authorization", "cookie"]) common.delete(name);
+    if (next.origin !== currentUrl.origin)
+      for (const name of ["authorization", "cookie"]) common.delete(name);
     if (method === "POST" && response.status < 307) [method, body] = ["GET", undefined];
     currentUrl = next;
   }

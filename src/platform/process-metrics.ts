@@ -29,15 +29,35 @@ const startTime: Row = [
 ];
 
 const portable: readonly Row[] = [
-  ["process_cpu_seconds_total", "counter", "Total user and system CPU time spent in seconds.", cpuSeconds],
-  ["process_resident_memory_bytes", "gauge", "Resident memory size in bytes.", () => process.memoryUsage.rss()],
+  [
+    "process_cpu_seconds_total",
+    "counter",
+    "Total user and system CPU time spent in seconds.",
+    cpuSeconds,
+  ],
+  [
+    "process_resident_memory_bytes",
+    "gauge",
+    "Resident memory size in bytes.",
+    () => process.memoryUsage.rss(),
+  ],
   startTime,
 ];
 
 const onLinux: readonly Row[] = [
   ["process_open_fds", "gauge", "Number of open file descriptors.", openFdCount],
-  ["process_max_fds", "gauge", "Maximum number of open file descriptors.", () => softLimit("Max open files")],
-  ["process_virtual_memory_bytes", "gauge", "Virtual memory size in bytes.", () => Number(processField("status", "VmSize:") ?? 0) * 1024],
+  [
+    "process_max_fds",
+    "gauge",
+    "Maximum number of open file descriptors.",
+    () => softLimit("Max open files"),
+  ],
+  [
+    "process_virtual_memory_bytes",
+    "gauge",
+    "Virtual memory size in bytes.",
+    () => Number(processField("status", "VmSize:") ?? 0) * 1024,
+  ],
   [
     "process_virtual_memory_max_bytes",
     "gauge",
@@ -46,8 +66,10 @@ const onLinux: readonly Row[] = [
   ],
 ];
 
-const text = ([name, type, help, read]: Row): string => metricFamily(name, help, type, [[{}, read()]]);
+const text = ([name, type, help, read]: Row): string =>
+  metricFamily(name, help, type, [[{}, read()]]);
 
 export const startTimeMetric = (): string => text(startTime);
 
-export const processMetrics = (): string => [...portable, ...(isLinux ? onLinux : [])].map(text).join("");
+export const processMetrics = (): string =>
+  [...portable, ...(isLinux ? onLinux : [])].map(text).join("");

@@ -21,17 +21,26 @@ export function procStat(pid: number | "self"): string[] | undefined {
   return text?.slice(text.lastIndexOf(")") + 2).split(" ");
 }
 
-export const allPids = (): number[] => (isLinux ? readdirSync("/proc").map(Number).filter(Number.isInteger) : darwin.allPids());
+export const allPids = (): number[] =>
+  isLinux ? readdirSync("/proc").map(Number).filter(Number.isInteger) : darwin.allPids();
 
-/** A process's parent PID. Undefined if the process is gone, and 0 if its parent is outside this PID namespace. */
+/**
+ * A process's parent PID. Undefined if the process is gone, and 0 if its parent is outside this PID
+ * namespace.
+ */
 export function parentPidOf(pid: number): number | undefined {
   const parent = isLinux ? procStat(pid)?.[1] : darwin.processInfo(pid)?.parent;
   return parent === undefined ? undefined : Number(parent);
 }
 
-/** The PID by which a process knows itself. It differs from `pid` if the process is in a PID namespace below this one. */
+/**
+ * The PID by which a process knows itself. It differs from `pid` if the process is in a PID
+ * namespace below this one.
+ */
 export function ownPidOf(pid: number): number {
-  const innermost = isLinux ? /^NSpid:.*\s(\d+)$/m.exec(procFile(pid, "status") ?? "")?.[1] : undefined;
+  const innermost = isLinux
+    ? /^NSpid:.*\s(\d+)$/m.exec(procFile(pid, "status") ?? "")?.[1]
+    : undefined;
   return Number(innermost ?? pid);
 }
 
@@ -39,7 +48,10 @@ export function ownPidOf(pid: number): number {
 export const commandLineOf = (pid: number): string[] | undefined =>
   isLinux ? procFile(pid, "cmdline")?.split("\0") : darwin.argsAndEnvOf(pid)?.args;
 
-/** Reads a variable from a process's initial environment. On Linux, throws EACCES if the process belongs to another user. */
+/**
+ * Reads a variable from a process's initial environment. On Linux, throws EACCES if the process
+ * belongs to another user.
+ */
 export function envVarOf(pid: number, name: string): string | undefined {
   const env = isLinux ? procFile(pid, "environ")?.split("\0") : darwin.argsAndEnvOf(pid)?.env;
   return env?.find((entry) => entry.startsWith(`${name}=`))?.slice(name.length + 1);

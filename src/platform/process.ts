@@ -10,11 +10,17 @@ import { pollUntil, unlessAborted } from "./time/wait.ts";
 /** A process by pid and start time, which together are unique until the machine boots again. */
 export interface ProcessId {
   pid: number;
-  /** Clock ticks since boot (proc(5), /proc/pid/stat field 22); on macOS, microseconds since the epoch. */
+  /**
+   * Clock ticks since boot (proc(5), /proc/pid/stat field 22); on macOS, microseconds since the
+   * epoch.
+   */
   start: string;
 }
 
-/** Identifies the process with this PID. Returns undefined if it has exited, even if it is still a zombie. */
+/**
+ * Identifies the process with this PID. Returns undefined if it has exited, even if it is still a
+ * zombie.
+ */
 export function identifyProcess(pid: number): ProcessId | undefined {
   if (!isLinux) {
     const start = processInfo(pid)?.start;
@@ -25,17 +31,21 @@ export function identifyProcess(pid: number): ProcessId | undefined {
 }
 
 /**
- * Whether all threads have exited. The main thread becomes a zombie before the others, which may still hold files open, as during
- * fdatasync.
+ * Whether all threads have exited. The main thread becomes a zombie before the others, which may
+ * still hold files open, as during fdatasync.
  */
-const hasExited = ({ 0: state, 17: threads }: string[]) => state === "X" || (state === "Z" && Number(threads) <= 1);
+const hasExited = ({ 0: state, 17: threads }: string[]) =>
+  state === "X" || (state === "Z" && Number(threads) <= 1);
 
 /** Whether the process is still running. False if its PID has been reused by another process. */
 export function isProcessAlive(id: ProcessId): boolean {
   return identifyProcess(id.pid)?.start === id.start;
 }
 
-/** Whether a process's main thread is running or waiting for a CPU or a disk, as opposed to idle, stopped or gone. */
+/**
+ * Whether a process's main thread is running or waiting for a CPU or a disk, as opposed to idle,
+ * stopped or gone.
+ */
 export function isBusy(id: ProcessId): boolean {
   const fields = procStat(id.pid);
   return fields?.[19] === id.start && (fields[0] === "R" || fields[0] === "D");
@@ -53,7 +63,9 @@ export function signalProcess(id: ProcessId, name: NodeJS.Signals | number): boo
   }
 }
 
-/** Gives the processes `grace` milliseconds to exit, and kills the rest. Resolves when all are gone. */
+/**
+ * Gives the processes `grace` milliseconds to exit, and kills the rest. Resolves when all are gone.
+ */
 export async function killAfter(processes: readonly ProcessId[], grace: number): Promise<void> {
   const haveExited = (): boolean => !processes.some(isProcessAlive);
   await pollUntil(haveExited, { interval: 5, timeout: grace });
@@ -62,8 +74,8 @@ export async function killAfter(processes: readonly ProcessId[], grace: number):
 }
 
 /**
- * Whether a terminating signal has any effect on a process. PID 1 of a namespace gets only the signals that it handles
- * (pid_namespaces(7)). Also true if the process is gone.
+ * Whether a terminating signal has any effect on a process. PID 1 of a namespace gets only the
+ * signals that it handles (pid_namespaces(7)). Also true if the process is gone.
  */
 export function reactsToSignal(pid: number, signal: number): boolean {
   let status: string;
@@ -78,7 +90,8 @@ export function reactsToSignal(pid: number, signal: number): boolean {
     return ((mask >> BigInt(signal - 1)) & 1n) === 1n;
   };
   const isInit = /^NSpid:.*\s1$/m.test(status);
-  // SigIgn also counts: a process that explicitly ignores the signal is assumed to need its grace period to finish work.
+  // SigIgn also counts: a process that explicitly ignores the signal is assumed to need its grace
+  // period to finish work.
   return !isInit || has("SigCgt") || has("SigIgn");
 }
 
@@ -106,7 +119,10 @@ export interface RunOptions {
   signal?: AbortSignal;
 }
 
-/** Writes a program's input. EPIPE is ignored, because a program that exits early reports its own error. */
+/**
+ * Writes a program's input. EPIPE is ignored, because a program that exits early reports its own
+ * error.
+ */
 async function writeInput(stdin: Bun.FileSink, input: string | Uint8Array): Promise<void> {
   try {
     await stdin.write(input);
@@ -139,27 +155,44 @@ export async function run(argv: readonly string[], options: RunOptions = {}): Pr
     child.exited,
     input === undefined || !child.stdin ? undefined : writeInput(child.stdin, input),
   ]).then(([stdout, stderr, code]) => ({ code, stdout, stderr }));
-  const finished = unlessAborted(exited, signal).finally(() => signal?.removeEventListener("abort", kill));
+  const finished = unlessAborted(exited, signal).finally(() =>
+    signal?.removeEventListener("abort", kill),
+  );
   if (!timeout) return finished;
   const killed = Promise.withResolvers<RunResult>();
   const timer = setTimeout(async () => {
     child.kill("SIGKILL");
     const code = (await child.exited) || 137;
     // The program's children may keep the pipes open forever.
-    setTimeout(killed.resolve, PIPE_GRACE, { code, stdout: "", stderr: `timed out after ${timeout / 1000}s` }).unref();
+    setTimeout(killed.resolve, PIPE_GRACE, {
+      code,
+      stdout: "",
+      stderr: `timed out after ${timeout / 1000}s`,
+    }).unref();
   }, timeout);
   return Promise.race([finished, killed.promise]).finally(() => clearTimeout(timer));
 }
 
 /** Runs a program synchronously. Throws only if it cannot be started. */
-export function runSync(argv: readonly string[], { env = process.env }: Pick<RunOptions, "env"> = {}): RunResult {
-  const { exitCode, stdout, stderr } = runtime.spawnSync([...argv], { stdin: "ignore", stdout: "pipe", stderr: "pipe", env });
+export function runSync(
+  argv: readonly string[],
+  { env = process.env }: Pick<RunOptions, "env"> = {},
+): RunResult {
+  const { exitCode, stdout, stderr } = runtime.spawnSync([...argv], {
+    stdin: "ignore",
+    stdout: "pipe",
+    stderr: "pipe",
+    env,
+  });
   return { code: exitCode, stdout: stdout.toString(), stderr: stderr.toString() };
 }
 
 /** Runs a program and returns its stdout. If it fails, the error includes its output. */
 export async function mustRun(argv: readonly string[], options: RunOptions = {}): Promise<string> {
   const { code, stdout, stderr } = await run(argv, options);
-  if (code !== 0) throw new Error(`${argv.slice(0, 3).join(" ")}: exit code ${code}: ${(stderr || stdout).trim()}`);
+  if (code !== 0)
+    throw new Error(
+      `${argv.slice(0, 3).join(" ")}: exit code ${code}: ${(stderr || stdout).trim()}`,
+    );
   return stdout;
 }

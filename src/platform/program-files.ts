@@ -5,12 +5,18 @@ import { bunRevision, isExecutable, sourceFile } from "./program.ts";
 
 /** The source files below a directory, without tests. */
 export const sourcesIn = (directory: string): string[] =>
-  readdirSync(directory, { recursive: true, encoding: "utf8" }).filter((name) => !name.includes(".test."));
+  readdirSync(directory, { recursive: true, encoding: "utf8" }).filter(
+    (name) => !name.includes(".test."),
+  );
 
-/** A fingerprint of the code that a new process would run. The version number would miss edited sources and replaced executables. */
+/**
+ * A fingerprint of the code that a new process would run. The version number would miss edited
+ * sources and replaced executables.
+ */
 export function programFingerprint(sources: string = sourceFile("")): string {
   if (isExecutable) {
-    // The executable's ctime is not used, because it changes when the runtime links the file into an image.
+    // The executable's ctime is not used, because it changes when the runtime links the file into
+    // an image.
     const { ino, mtimeMs, size } = lstatSync(process.execPath, { throwIfNoEntry: false }) ?? {};
     return `${process.execPath} ${ino} ${mtimeMs} ${size}`;
   }

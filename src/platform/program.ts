@@ -15,19 +15,34 @@ export const isExecutable = import.meta.dirname.startsWith("/$bunfs");
 export const libraryDirectory: string | undefined = globalThis.kubunLibraryDirectory;
 /** Whether the modules are bundled, and so cannot be loaded by path. */
 export const isBundled = isExecutable || libraryDirectory !== undefined;
-/** Whether `require` is unavailable, as when Deno runs the sources. In a bundle, the bundler has already resolved all `require` calls. */
+/**
+ * Whether `require` is unavailable, as when Deno runs the sources. In a bundle, the bundler has
+ * already resolved all `require` calls.
+ */
 export const lacksRequire = isDeno && !isBundled;
 
 /** The path of a file below src/. It does not exist in the executable. */
 export const sourceFile = (name: string): string =>
-  join(libraryDirectory ? join(libraryDirectory, "../../src") : join(import.meta.dirname, ".."), name);
+  join(
+    libraryDirectory ? join(libraryDirectory, "../../src") : join(import.meta.dirname, ".."),
+    name,
+  );
 
-/** The name of a link next to the compiled executable (dist/kubun). It points to the Bun binary that compiled the executable. */
+/**
+ * The name of a link next to the compiled executable (dist/kubun). It points to the Bun binary that
+ * compiled the executable.
+ */
 export const BUN_LINK = ".bun";
 
-/** Whether this is an executable outside of the npm package's directory, as in a release or after `kubun install`. */
+/**
+ * Whether this is an executable outside of the npm package's directory, as in a release or after
+ * `kubun install`.
+ */
 export const isStandalone: boolean =
-  isExecutable && ![`../${BUN_LINK}`, "../../src/main.ts"].every((path) => existsSync(join(process.execPath, path)));
+  isExecutable &&
+  ![`../${BUN_LINK}`, "../../src/main.ts"].every((path) =>
+    existsSync(join(process.execPath, path)),
+  );
 
 /** The file that users run. Unlike dist/kubun, it follows updates of the package. */
 export const launcher = (): string => {
@@ -35,7 +50,10 @@ export const launcher = (): string => {
   return isExecutable ? join(process.execPath, "../../bin/kubun") : sourceFile("../bin/kubun");
 };
 
-/** Returns the path of a Bun binary. For a standalone executable this is kubun itself, which acts as Bun if BUN_BE_BUN is set. */
+/**
+ * Returns the path of a Bun binary. For a standalone executable this is kubun itself, which acts as
+ * Bun if BUN_BE_BUN is set.
+ */
 export function bunProgram(): { path: string; isKubun: boolean } {
   const link = join(process.execPath, "..", BUN_LINK);
   return isExecutable && !isStandalone && existsSync(link)
@@ -50,7 +68,12 @@ export const noAutoloadFlags = ["--no-env-file", "--config=/dev/null"];
 export function selfCommand(...args: string[]): string[] {
   // A package manager deletes dist/kubun when it updates the package.
   if (isExecutable) return [existsSync(process.execPath) ? process.execPath : launcher(), ...args];
-  return [process.execPath, ...(isDeno ? ["run", "--allow-all"] : noAutoloadFlags), isBun ? Bun.main : process.argv[1]!, ...args];
+  return [
+    process.execPath,
+    ...(isDeno ? ["run", "--allow-all"] : noAutoloadFlags),
+    isBun ? Bun.main : process.argv[1]!,
+    ...args,
+  ];
 }
 
 /** The version of the JavaScript runtime. */

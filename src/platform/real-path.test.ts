@@ -25,5 +25,8 @@ test("symbolic links are resolved, even if the end of the path does not exist ye
   expect(realPath("/")).toBe("/");
   expect(() => realPath("")).toThrow("the path is empty");
   expect(() => realPath(join(dir, "caf\uFFFD/new"))).toThrow("is not UTF-8");
-  expect([isSamePath(join(dir, "link"), join(dir, "disk/")), isSamePath(join(dir, "loop"), join(dir, "disk"))]).toEqual([true, false]);
+  expect([
+    isSamePath(join(dir, "link"), join(dir, "disk/")),
+    isSamePath(join(dir, "loop"), join(dir, "disk")),
+  ]).toEqual([true, false]);
 });

@@ -1,4 +1,5 @@
-// Canonical paths. Mounts, command lines and state files are matched by path, so each directory needs exactly one spelling.
+// Canonical paths. Mounts, command lines and state files are matched by path, so each directory
+// needs exactly one spelling.
 import { lstatSync, readlinkSync, realpathSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 
@@ -27,14 +28,18 @@ function resolveLinks(path: string, links: number): string {
   const parent = resolveLinks(dirname(path), links);
   if (target === undefined) {
     // Invalid UTF-8 is decoded to U+FFFD, so we would create a different name.
-    if (basename(path).includes("\uFFFD")) throw new Error(`the name of ${path} is not UTF-8: rename it, or choose another directory`);
+    if (basename(path).includes("\uFFFD"))
+      throw new Error(`the name of ${path} is not UTF-8: rename it, or choose another directory`);
     return join(parent, basename(path));
   }
   if (links === MAX_LINKS) throw new Error(`${path}: too many symbolic links`);
   return resolveLinks(resolve(parent, target), links + 1);
 }
 
-/** Resolves symbolic links, even in a path that does not exist yet. Throws for a link loop, an empty path or invalid UTF-8. */
+/**
+ * Resolves symbolic links, even in a path that does not exist yet. Throws for a link loop, an empty
+ * path or invalid UTF-8.
+ */
 export function realPath(path: string): string {
   if (path === "") throw new Error("the path is empty");
   return resolveLinks(resolve(path), 0);

@@ -9,12 +9,18 @@ import { isLinux } from "./system.ts";
 const directoryFlags = pathOnlyFlag | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 /** The number of files that are deleted concurrently. */
 const BATCH = 64;
-/** Further directories that are emptied concurrently. Deleting a file may wait for the disk, and locks its directory. */
+/**
+ * Further directories that are emptied concurrently. Deleting a file may wait for the disk, and
+ * locks its directory.
+ */
 const MAX_EXTRA_WALKS = 8;
 
 interface OpenDirectory {
   fd: number;
-  /** The path, for messages only. Deletion uses the descriptor, which renames and symbolic links cannot redirect. */
+  /**
+   * The path, for messages only. Deletion uses the descriptor, which renames and symbolic links
+   * cannot redirect.
+   */
   path: string;
   /** The mnt_id (proc(5)). A device number would not reveal a bind mount of the same disk. */
   mount: string;
@@ -26,7 +32,9 @@ function open(at: string | Buffer, path: string): OpenDirectory {
   const fd = openSync(at, directoryFlags);
   try {
     // macOS has no bind mounts.
-    const mount = isLinux ? /^mnt_id:\s*(\d+)$/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, "utf8"))![1]! : String(fstatSync(fd).dev);
+    const mount = isLinux
+      ? /^mnt_id:\s*(\d+)$/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, "utf8"))![1]!
+      : String(fstatSync(fd).dev);
     return { fd, path, mount, handle: Buffer.from(pathOfFd(fd, at)) };
   } catch (error) {
     closeSync(fd);
@@ -34,7 +42,8 @@ function open(at: string | Buffer, path: string): OpenDirectory {
   }
 }
 
-const entry = (directory: OpenDirectory, name: Buffer) => Buffer.concat([directory.handle, Buffer.from("/"), name]);
+const entry = (directory: OpenDirectory, name: Buffer) =>
+  Buffer.concat([directory.handle, Buffer.from("/"), name]);
 
 const code = (error: unknown) => (error as NodeJS.ErrnoException).code;
 
@@ -44,11 +53,16 @@ function deleteError(path: string, cause: unknown): Error {
     code(cause) === "EBUSY"
       ? "it contains a mount point, which is not deleted: unmount it first"
       : (cause as Error).message.replace(/, \w+ '.*$/s, "");
-  return Object.assign(new Error(`can't delete ${path}: ${reason}`, { cause }), { code: code(cause) });
+  return Object.assign(new Error(`can't delete ${path}: ${reason}`, { cause }), {
+    code: code(cause),
+  });
 }
 
 class Remover {
-  /** The errors for entries that were not deleted. A cause comes before the errors of the directories above it. */
+  /**
+   * The errors for entries that were not deleted. A cause comes before the errors of the
+   * directories above it.
+   */
   readonly errors: Error[] = [];
   #extraWalks = 0;
 
@@ -59,9 +73,11 @@ class Remover {
     } catch (error) {
       // Deno's unlink also tries to remove directories.
       if (code(error) === "EISDIR" || code(error) === "ENOTEMPTY") return true;
-      // macOS returns EPERM for a directory. For a protected file, opening it as a directory fails next.
+      // macOS returns EPERM for a directory. For a protected file, opening it as a directory fails
+      // next.
       if (!isLinux && code(error) === "EPERM") return true;
-      if (code(error) !== "ENOENT") this.errors.push(deleteError(`${directory.path}/${name}`, error));
+      if (code(error) !== "ENOENT")
+        this.errors.push(deleteError(`${directory.path}/${name}`, error));
     }
     return false;
   }
@@ -88,9 +104,13 @@ class Remover {
     try {
       const directory = open(entry(parent, name), path);
       try {
-        if (directory.mount !== parent.mount) throw Object.assign(new Error("a mount"), { code: "EBUSY" });
+        if (directory.mount !== parent.mount)
+          throw Object.assign(new Error("a mount"), { code: "EBUSY" });
         // Names are bytes, because a container's file names need not be UTF-8.
-        await this.removeEntries(directory, (await readdir(directory.handle, { encoding: "buffer" })) as unknown as Buffer[]);
+        await this.removeEntries(
+          directory,
+          (await readdir(directory.handle, { encoding: "buffer" })) as unknown as Buffer[],
+        );
       } finally {
         closeSync(directory.fd);
       }
@@ -102,8 +122,8 @@ class Remover {
 }
 
 /**
- * Deletes a path recursively, if it exists. It never follows a symbolic link or enters a mount, even with concurrent
- * changes. It deletes all that it can, and then throws the first error.
+ * Deletes a path recursively, if it exists. It never follows a symbolic link or enters a mount,
+ * even with concurrent changes. It deletes all that it can, and then throws the first error.
  */
 export async function removeTree(path: string): Promise<void> {
   const full = resolve(path);
@@ -130,6 +150,7 @@ export function removeDirIfEmpty(path: string): void {
   try {
     rmdirSync(path);
   } catch (error) {
-    if (!["ENOENT", "ENOTEMPTY", "EBUSY"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+    if (!["ENOENT", "ENOTEMPTY", "EBUSY"].includes((error as NodeJS.ErrnoException).code ?? ""))
+      throw error;
   }
 }

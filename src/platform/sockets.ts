@@ -11,8 +11,8 @@ export interface HostPort {
 export interface UdpSocket {
   readonly port: number;
   /**
-   * Returns false if the socket is full: wait for `drain`. It may throw an earlier datagram's ICMP error, in which case
-   * `data` was not sent.
+   * Returns false if the socket is full: wait for `drain`. It may throw an earlier datagram's ICMP
+   * error, in which case `data` was not sent.
    */
   send(data: Uint8Array, port: number, address: string): boolean;
   close(): void;
@@ -36,10 +36,17 @@ export const bindUdp = ({ host, port }: HostPort, handler: UdpHandler): Promise<
   runtime.udpSocket({ hostname: host, port, socket: errorFirst(handler) });
 
 /** Opens a connected UDP socket on an ephemeral port. */
-export async function connectUdp(to: HostPort, handler: UdpHandler): Promise<{ send(data: Uint8Array): boolean; close(): void }> {
+export async function connectUdp(
+  to: HostPort,
+  handler: UdpHandler,
+): Promise<{ send(data: Uint8Array): boolean; close(): void }> {
   // Bun binds to IPv4 by default, which cannot reach an IPv6 peer.
   const hostname = to.host.includes(":") ? "::" : "0.0.0.0";
-  return await runtime.udpSocket({ hostname, connect: { hostname: to.host, port: to.port }, socket: errorFirst(handler) });
+  return await runtime.udpSocket({
+    hostname,
+    connect: { hostname: to.host, port: to.port },
+    socket: errorFirst(handler),
+  });
 }
 
 export interface TcpSocket<T> {
@@ -69,14 +76,19 @@ export interface TcpHandler<T> {
   error(socket: TcpSocket<T>, error: Error): void;
 }
 
-/** Listens until close(), which also closes all connections. Throws an Error with a code, such as EADDRINUSE. */
+/**
+ * Listens until close(), which also closes all connections. Throws an Error with a code, such as
+ * EADDRINUSE.
+ */
 export function listenTcp<T>({ host, port }: HostPort, handler: TcpHandler<T>): { close(): void } {
   const listener = runtime.listen<T>({ hostname: host, port, socket: handler });
   return { close: () => listener.stop(true) };
 }
 
-export const connectTcp = <T>({ host, port }: HostPort, handler: TcpHandler<T>): Promise<TcpSocket<T>> =>
-  runtime.connect<T>({ hostname: host, port, socket: handler });
+export const connectTcp = <T>(
+  { host, port }: HostPort,
+  handler: TcpHandler<T>,
+): Promise<TcpSocket<T>> => runtime.connect<T>({ hostname: host, port, socket: handler });
 
 export interface ClientTls {
   /** The name to verify in the certificate. Default: the host. */
@@ -88,8 +100,15 @@ export interface ClientTls {
   key?: string;
 }
 
-/** Like connectTcp, with TLS. `open` is called after a successful handshake, and `error` after a failed one. */
-export const connectTls = <T>({ host, port }: HostPort, tls: ClientTls, { open, ...handler }: TcpHandler<T>): Promise<TcpSocket<T>> =>
+/**
+ * Like connectTcp, with TLS. `open` is called after a successful handshake, and `error` after a
+ * failed one.
+ */
+export const connectTls = <T>(
+  { host, port }: HostPort,
+  tls: ClientTls,
+  { open, ...handler }: TcpHandler<T>,
+): Promise<TcpSocket<T>> =>
   runtime.connect<T>({
     hostname: host,
     port,

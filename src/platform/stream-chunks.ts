@@ -1,5 +1,10 @@
-/** Yields a body's chunks, and cancels it if the caller stops early. Not every browser can use `for await` on a stream itself. */
-export async function* streamChunks(body: ReadableStream<Uint8Array> | null): AsyncGenerator<Uint8Array> {
+/**
+ * Yields a body's chunks, and cancels it if the caller stops early. Not every browser can use
+ * `for await` on a stream itself.
+ */
+export async function* streamChunks(
+  body: ReadableStream<Uint8Array> | null,
+): AsyncGenerator<Uint8Array> {
   if (!body) return;
   const reader = body.getReader();
   try {

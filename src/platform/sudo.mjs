@@ -1,5 +1,5 @@
-// Runs kubun under sudo with the variables that a cluster reads. This is JavaScript because the GitHub Action, which has no build
-// step, imports it too.
+// Runs kubun under sudo with the variables that a cluster reads. This is JavaScript because the
+// GitHub Action, which has no build step, imports it too.
 
 const PRESERVED =
   /^(KUBECONFIG|KUBUN_(HOME|DEBUG|IMAGE_CACHE_SIZE|KUBERNETES_VERSION)|SSL_CERT_(FILE|DIR)|NODE_EXTRA_CA_CERTS|(HTTPS?|NO)_PROXY|(https?|no)_proxy)$/;

@@ -5,7 +5,9 @@ export interface TextEncoding {
   toText(bytes: Uint8Array): string;
 }
 
-/** The number of arguments in one call of String.fromCharCode. Far more would overflow the stack. */
+/**
+ * The number of arguments in one call of String.fromCharCode. Far more would overflow the stack.
+ */
 const MAX_ARGUMENTS = 8192;
 
 function fromCharCodes(codes: Uint8Array | Uint16Array): string {
@@ -15,7 +17,10 @@ function fromCharCodes(codes: Uint8Array | Uint16Array): string {
   return text;
 }
 
-function fillWithCharCodes<Codes extends Uint8Array | Uint16Array>(codes: Codes, text: string): Codes {
+function fillWithCharCodes<Codes extends Uint8Array | Uint16Array>(
+  codes: Codes,
+  text: string,
+): Codes {
   for (let i = 0; i < text.length; i++) codes[i] = text.charCodeAt(i);
   return codes;
 }
@@ -23,18 +28,28 @@ function fillWithCharCodes<Codes extends Uint8Array | Uint16Array>(codes: Codes,
 const utf8Encoder = new TextEncoder();
 const utf8Decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-const utf8: TextEncoding = { toBytes: (text) => utf8Encoder.encode(text), toText: (bytes) => utf8Decoder.decode(bytes) };
+const utf8: TextEncoding = {
+  toBytes: (text) => utf8Encoder.encode(text),
+  toText: (bytes) => utf8Decoder.decode(bytes),
+};
 
-/** One character for each byte. TextDecoder cannot do this, because its "latin1" is Windows-1252. */
-const latin1: TextEncoding = { toBytes: (text) => fillWithCharCodes(new Uint8Array(text.length), text), toText: fromCharCodes };
+/**
+ * One character for each byte. TextDecoder cannot do this, because its "latin1" is Windows-1252.
+ */
+const latin1: TextEncoding = {
+  toBytes: (text) => fillWithCharCodes(new Uint8Array(text.length), text),
+  toText: fromCharCodes,
+};
 
 const utf16le: TextEncoding = {
   toBytes: (text) => new Uint8Array(fillWithCharCodes(new Uint16Array(text.length), text).buffer),
-  toText: (bytes) => fromCharCodes(new Uint16Array(new Uint8Array(bytes).buffer, 0, bytes.length >> 1)),
+  toText: (bytes) =>
+    fromCharCodes(new Uint16Array(new Uint8Array(bytes).buffer, 0, bytes.length >> 1)),
 };
 
 const hex: TextEncoding = {
-  toBytes: (text) => Uint8Array.from(text.match(/[0-9a-f]{2}/giy) ?? [], (digits) => Number.parseInt(digits, 16)),
+  toBytes: (text) =>
+    Uint8Array.from(text.match(/[0-9a-f]{2}/giy) ?? [], (digits) => Number.parseInt(digits, 16)),
   toText: (bytes) => Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(""),
 };
 
@@ -48,13 +63,26 @@ function decodeBase64(text: string): Uint8Array<ArrayBuffer> {
   return latin1.toBytes(atob(digits.length % 4 === 1 ? digits.slice(0, -1) : digits));
 }
 
-const base64: TextEncoding = { toBytes: decodeBase64, toText: (bytes) => btoa(fromCharCodes(bytes)) };
+const base64: TextEncoding = {
+  toBytes: decodeBase64,
+  toText: (bytes) => btoa(fromCharCodes(bytes)),
+};
 
 const base64url: TextEncoding = {
   toBytes: decodeBase64,
-  toText: (bytes) => base64.toText(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", ""),
+  toText: (bytes) =>
+    base64.toText(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", ""),
 };
 
-export const textEncodings = { utf8, "utf-8": utf8, latin1, binary: latin1, utf16le, hex, base64, base64url };
+export const textEncodings = {
+  utf8,
+  "utf-8": utf8,
+  latin1,
+  binary: latin1,
+  utf16le,
+  hex,
+  base64,
+  base64url,
+};
 
 export type EncodingName = keyof typeof textEncodings;

@@ -15,11 +15,17 @@ export function formatColumns(table: readonly Row[]): string {
 }
 
 /** Draws borders and centers the headings, as etcdutl and calicoctl do. */
-export function formatBorderedTable(header: Row, rows: readonly Row[], align: "left" | "right"): string {
+export function formatBorderedTable(
+  header: Row,
+  rows: readonly Row[],
+  align: "left" | "right",
+): string {
   const widths = widthsOf([header, ...rows]);
   const rule = `+${widths.map((width) => "-".repeat(width + 2)).join("+")}+`;
   const line = (row: Row) =>
     `| ${row.map((cell, i) => (align === "left" ? cell.padEnd(widths[i]!) : cell.padStart(widths[i]!))).join(" | ")} |`;
-  const centered = header.map((title, i) => title.padStart(Math.floor((widths[i]! + title.length) / 2)).padEnd(widths[i]!));
+  const centered = header.map((title, i) =>
+    title.padStart(Math.floor((widths[i]! + title.length) / 2)).padEnd(widths[i]!),
+  );
   return [rule, line(centered), rule, ...rows.map(line), rule].join("\n");
 }

@@ -12,4 +12,5 @@ export const threadFiles = [
 ] as const;
 
 /** The path to pass to `new Worker`. */
-export const threadFile = (name: (typeof threadFiles)[number]): string => (isExecutable ? `./${name}` : sourceFile(name));
+export const threadFile = (name: (typeof threadFiles)[number]): string =>
+  isExecutable ? `./${name}` : sourceFile(name);

@@ -5,7 +5,10 @@ import { join } from "node:path";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** The trust store paths that Go's crypto/x509 searches. Only the first readable bundle file is used, but all directories are read. */
+/**
+ * The trust store paths that Go's crypto/x509 searches. Only the first readable bundle file is
+ * used, but all directories are read.
+ */
 const bundles = [
   "/etc/ssl/certs/ca-certificates.crt",
   "/etc/pki/tls/certs/ca-bundle.crt",
@@ -27,10 +30,15 @@ function attempt<T>(read: () => T): T | undefined {
   }
 }
 
-const textOf = (file: string): string | undefined => attempt(() => (statSync(file).isFile() ? readFileSync(file, "latin1") : undefined));
-const filesIn = (directory: string): string[] => attempt(() => readdirSync(directory).map((name) => join(directory, name))) ?? [];
+const textOf = (file: string): string | undefined =>
+  attempt(() => (statSync(file).isFile() ? readFileSync(file, "latin1") : undefined));
+const filesIn = (directory: string): string[] =>
+  attempt(() => readdirSync(directory).map((name) => join(directory, name))) ?? [];
 
-/** Extracts the distinct, valid certificates from PEM texts. One malformed CA certificate would make every connection fail in Bun. */
+/**
+ * Extracts the distinct, valid certificates from PEM texts. One malformed CA certificate would make
+ * every connection fail in Bun.
+ */
 export function certificatesIn(texts: readonly (string | undefined)[]): string[] {
   const { X509Certificate } = process.getBuiltinModule("node:crypto");
   const blocks = new Set(texts.flatMap((text) => text?.match(CERTIFICATE) ?? []));
@@ -40,22 +48,28 @@ export function certificatesIn(texts: readonly (string | undefined)[]): string[]
 let cached: { version: string; pem: string } | undefined;
 
 /**
- * The machine's CAs as PEM: what Go's `x509.SystemCertPool` finds, with SSL_CERT_FILE and SSL_CERT_DIR,
- * plus NODE_EXTRA_CA_CERTS. A machine without a trust store gets the runtime's public CAs.
- * The store is read on first use and again after it has changed, so a new CA needs no restart.
+ * The machine's CAs as PEM: what Go's `x509.SystemCertPool` finds, with SSL_CERT_FILE and
+ * SSL_CERT_DIR, plus NODE_EXTRA_CA_CERTS. A machine without a trust store gets the runtime's public
+ * CAs. The store is read on first use and again after it has changed, so a new CA needs no restart.
  */
 export function systemCAs(env: Environment = process.env): string {
   const files = env.SSL_CERT_FILE ? [env.SSL_CERT_FILE] : bundles;
   const dirs = env.SSL_CERT_DIR ? env.SSL_CERT_DIR.split(":") : directories;
   const extra = env.NODE_EXTRA_CA_CERTS ? [env.NODE_EXTRA_CA_CERTS] : [];
   const version = [...files, ...dirs, ...extra]
-    .map((path) => [path, attempt(() => statSync(path, { bigint: true, throwIfNoEntry: false })?.ctimeNs)])
+    .map((path) => [
+      path,
+      attempt(() => statSync(path, { bigint: true, throwIfNoEntry: false })?.ctimeNs),
+    ])
     .join();
   if (cached?.version !== version) {
     const bundle = files.map(textOf).find((text) => text !== undefined);
     const store = certificatesIn([bundle, ...dirs.flatMap(filesIn).map(textOf)]);
     const roots = store.length > 0 ? store : process.getBuiltinModule("node:tls").rootCertificates;
-    cached = { version, pem: [...new Set([...roots, ...certificatesIn(extra.map(textOf))])].join("\n") };
+    cached = {
+      version,
+      pem: [...new Set([...roots, ...certificatesIn(extra.map(textOf))])].join("\n"),
+    };
   }
   return cached.pem;
 }
@@ -68,9 +82,13 @@ export interface TlsTrustOptions {
 
 /**
  * TLS options that verify the peer against `ca` (PEM), or against the machine's CAs without one.
- * As in Go, every certificate is a trust anchor by itself: a root, an intermediate CA or the server's own.
+ * As in Go, every certificate is a trust anchor by itself: a root, an intermediate CA or the
+ * server's own.
  */
-export function tlsTrustOptions(ca: string | undefined, insecureSkipVerify = false): TlsTrustOptions {
+export function tlsTrustOptions(
+  ca: string | undefined,
+  insecureSkipVerify = false,
+): TlsTrustOptions {
   if (insecureSkipVerify) return { rejectUnauthorized: false };
   return { ca: ca || systemCAs(), allowPartialTrustChain: true, rejectUnauthorized: true };
 }

@@ -1,4 +1,5 @@
-// Browsers have `crypto.randomUUID` only on HTTPS and localhost, but `crypto.getRandomValues` on every page.
+// Browsers have `crypto.randomUUID` only on HTTPS and localhost, but `crypto.getRandomValues` on
+// every page.
 import { textEncodings } from "./text-encodings.ts";
 
 /** Returns a random UUID (RFC 9562, section 5.4). */

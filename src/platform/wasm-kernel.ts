@@ -9,5 +9,7 @@ import { Buffer } from "./buffer.ts";
 export function compileFirstSupported(builds: readonly string[]): WebAssembly.Module {
   const modules = builds.map((build) => Buffer.from(build, "base64"));
   // If none is valid, compiling the last one throws the engine's reason.
-  return new WebAssembly.Module(modules.slice(0, -1).find((bytes) => WebAssembly.validate(bytes)) ?? modules.at(-1)!);
+  return new WebAssembly.Module(
+    modules.slice(0, -1).find((bytes) => WebAssembly.validate(bytes)) ?? modules.at(-1)!,
+  );
 }

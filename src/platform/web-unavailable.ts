@@ -1,5 +1,6 @@
 /**
- * Returns a replacement for a function or class that the web build leaves out. Calling or constructing it throws.
+ * Returns a replacement for a function or class that the web build leaves out. Calling or
+ * constructing it throws.
  * @param action what cannot be done, such as "listen on a port"
  */
 export function unavailableOnWeb(action: string): () => never {

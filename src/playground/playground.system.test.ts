@@ -1,4 +1,5 @@
-// The playground in Chromium, served below a path by a static file server. KUBUN_PICTURES=DIR saves screenshots.
+// The playground in Chromium, served below a path by a static file server. KUBUN_PICTURES=DIR saves
+// screenshots.
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
 import { buildPlayground, type SiteFiles, serveSite } from "../../scripts/playground-site.ts";
@@ -15,13 +16,20 @@ const CTRL = 2;
 const SAMPLE_PODS = 12;
 setDefaultTimeout(240_000);
 
-/** Returns an expression for the "NAME STATUS" texts of the pods that match a pattern, on one node or in the whole cluster. */
+/**
+ * Returns an expression for the "NAME STATUS" texts of the pods that match a pattern, on one node
+ * or in the whole cluster.
+ */
 const podTexts = (pattern: RegExp, node?: string): string =>
   `[...document.querySelectorAll('${node ? `[aria-label="${node}"]` : ""} .pod-list a')]
     .map((link) => link.textContent).filter((text) => ${pattern}.test(text))`;
 
-const waitForPods = (page: Pick<BrowserPage, "until">, count: number, pattern: RegExp, node?: string): Promise<void> =>
-  page.until(`${podTexts(pattern, node)}.length === ${count}`);
+const waitForPods = (
+  page: Pick<BrowserPage, "until">,
+  count: number,
+  pattern: RegExp,
+  node?: string,
+): Promise<void> => page.until(`${podTexts(pattern, node)}.length === ${count}`);
 
 async function walkThroughBasics(page: Pick<BrowserPage, "until">): Promise<void> {
   const click = (name: string): Promise<void> => page.until(clickExpression(name));
@@ -51,10 +59,20 @@ async function saveScreenshots(page: BrowserPage, name: string): Promise<void> {
     ["dark", 1280, 800],
     ["light", 1280, 800],
   ] as const) {
-    await page.send("Emulation.setEmulatedMedia", { features: [{ name: "prefers-color-scheme", value: scheme }] });
-    await page.send("Emulation.setDeviceMetricsOverride", { width, height, deviceScaleFactor: 1, mobile: false });
+    await page.send("Emulation.setEmulatedMedia", {
+      features: [{ name: "prefers-color-scheme", value: scheme }],
+    });
+    await page.send("Emulation.setDeviceMetricsOverride", {
+      width,
+      height,
+      deviceScaleFactor: 1,
+      mobile: false,
+    });
     const { data } = await page.send("Page.captureScreenshot");
-    await Bun.write(join(dir, `playground-${name}-${scheme}-${width}.png`), Buffer.from(String(data), "base64"));
+    await Bun.write(
+      join(dir, `playground-${name}-${scheme}-${width}.png`),
+      Buffer.from(String(data), "base64"),
+    );
   }
 }
 
@@ -68,9 +86,16 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
 
   beforeAll(async () => {
     files = await buildPlayground();
-    host = serveSite(files, { basePath: BASE_PATH, onRequest: (path) => requestedPaths.push(path) });
+    host = serveSite(files, {
+      basePath: BASE_PATH,
+      onRequest: (path) => requestedPaths.push(path),
+    });
     url = new URL(BASE_PATH, host.url);
-    const flags = ["--window-size=1280,800", "--force-prefers-reduced-motion", "--host-resolver-rules=MAP insecure.test 127.0.0.1"];
+    const flags = [
+      "--window-size=1280,800",
+      "--force-prefers-reduced-motion",
+      "--host-resolver-rules=MAP insecure.test 127.0.0.1",
+    ];
     page = await openPage(url.href, flags);
     user = userOf(page);
   });
@@ -96,18 +121,24 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
   };
   const minutesAhead = async (): Promise<number> => {
     await page.until("document.querySelector('.cluster-controls > button:enabled')");
-    return page.evaluate("(Date.parse(document.querySelector('header time').dateTime) - Date.now()) / 60_000");
+    return page.evaluate(
+      "(Date.parse(document.querySelector('header time').dateTime) - Date.now()) / 60_000",
+    );
   };
 
   test("starts the sample application, and requests only its own files", async () => {
     await waitForPods(page, SAMPLE_PODS, /Running/);
     await page.waitForText("Works offline");
-    expect(new Set(requestedPaths)).toEqual(new Set([...files.keys()].filter((path) => !path.startsWith("manual/"))));
+    expect(new Set(requestedPaths)).toEqual(
+      new Set([...files.keys()].filter((path) => !path.startsWith("manual/"))),
+    );
     await saveScreenshots(page, "start");
   });
 
   test("links to the manual, whose links lead to its own pages", async () => {
-    const links = await page.evaluate<string[]>(`[...document.querySelectorAll(".introduction p a")].map((a) => a.getAttribute("href"))`);
+    const links = await page.evaluate<string[]>(
+      `[...document.querySelectorAll(".introduction p a")].map((a) => a.getAttribute("href"))`,
+    );
     expect(links.map((path) => files.has(path))).toEqual([true, true]);
     expect(files.get("manual/docs/README.html")).toContain('href="tutorial.html"');
     expect(files.has("manual/docs/tutorial.html")).toBe(true);
@@ -131,12 +162,20 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
     await user.click("Create");
     await page.waitForText("3/3 ready");
     await openEditor("Create from YAML");
-    await createFromYaml(deploymentYaml.replace("  name: hello\nspec:", "  name: hello\n  labels: { pasted: twice }\nspec:"), "Apply");
+    await createFromYaml(
+      deploymentYaml.replace(
+        "  name: hello\nspec:",
+        "  name: hello\n  labels: { pasted: twice }\nspec:",
+      ),
+      "Apply",
+    );
     await page.until("location.hash.endsWith('/hello')");
     await page.waitForText("twice");
     await openEditor("Try a CRD");
     await user.click("Create");
-    await page.until("document.querySelector('.problems')?.textContent.includes('min must not exceed max')");
+    await page.until(
+      "document.querySelector('.problems')?.textContent.includes('min must not exceed max')",
+    );
     await saveScreenshots(page, "editor");
     await createFromYaml(crdYaml.replace("max: 3", "max: 8"));
     await page.waitForText("Pool workers.");
@@ -237,33 +276,50 @@ webhooks:
     expect(await second.evaluate<string[]>(podTexts(/./))).toEqual(pods);
   });
 
-  test.skipIf(lacks(exhaustive))("in test:all, picks up a new build with one reload, and then runs that build offline", async () => {
-    const renamed = (text: string): string => text.replace(/\b(chunk|index)-(\w{8}\.(js|css))/g, "new-$1-$2");
-    const newBuild = new Map([...files].map(([path, text]) => [renamed(path), renamed(text).replace("Nodes and their pods", "New build")]));
-    host = serveSite(newBuild, { basePath: BASE_PATH, port: Number(url.port) });
-    await reload(page);
-    await page.waitForText("New build");
-    await page.evaluate("navigator.serviceWorker.ready.then((ready) => { window.registration = ready })");
-    await page.until("registration.waiting");
-    await host.stop(true);
-    await reload(page);
-    await page.waitForText("New build");
-    await openEditor("Try a CRD");
-  });
+  test.skipIf(lacks(exhaustive))(
+    "in test:all, picks up a new build with one reload, and then runs that build offline",
+    async () => {
+      const renamed = (text: string): string =>
+        text.replace(/\b(chunk|index)-(\w{8}\.(js|css))/g, "new-$1-$2");
+      const newBuild = new Map(
+        [...files].map(([path, text]) => [
+          renamed(path),
+          renamed(text).replace("Nodes and their pods", "New build"),
+        ]),
+      );
+      host = serveSite(newBuild, { basePath: BASE_PATH, port: Number(url.port) });
+      await reload(page);
+      await page.waitForText("New build");
+      await page.evaluate(
+        "navigator.serviceWorker.ready.then((ready) => { window.registration = ready })",
+      );
+      await page.until("registration.waiting");
+      await host.stop(true);
+      await reload(page);
+      await page.waitForText("New build");
+      await openEditor("Try a CRD");
+    },
+  );
 
-  test.skipIf(lacks(exhaustive, FIREFOX))("in test:all, the basic steps work in Firefox", async () => {
-    await using ownHost = serveSite(files);
-    await using firefox = await openFirefox(ownHost.url.href);
-    await waitForPods(firefox, SAMPLE_PODS, /Running/);
-    await walkThroughBasics(firefox);
-  });
+  test.skipIf(lacks(exhaustive, FIREFOX))(
+    "in test:all, the basic steps work in Firefox",
+    async () => {
+      await using ownHost = serveSite(files);
+      await using firefox = await openFirefox(ownHost.url.href);
+      await waitForPods(firefox, SAMPLE_PODS, /Running/);
+      await walkThroughBasics(firefox);
+    },
+  );
 
-  test.skipIf(lacks(exhaustive))("in test:all, runs in memory on plain HTTP, which has no service workers and no Web Locks", async () => {
-    await using insecureHost = serveSite(files);
-    await using tab = await page.openTab(`http://insecure.test:${insecureHost.port}/index.html`);
-    await waitForPods(tab, SAMPLE_PODS, /Running/);
-    await tab.waitForText("Not saved");
-    await tab.waitForText("Not available offline");
-    await saveScreenshots(tab, "insecure");
-  });
+  test.skipIf(lacks(exhaustive))(
+    "in test:all, runs in memory on plain HTTP, which has no service workers and no Web Locks",
+    async () => {
+      await using insecureHost = serveSite(files);
+      await using tab = await page.openTab(`http://insecure.test:${insecureHost.port}/index.html`);
+      await waitForPods(tab, SAMPLE_PODS, /Running/);
+      await tab.waitForText("Not saved");
+      await tab.waitForText("Not available offline");
+      await saveScreenshots(tab, "insecure");
+    },
+  );
 });

@@ -39,11 +39,27 @@ const sidecar: Partial<coreV1.PodSpec> = {
 };
 const up = [sandbox()];
 
-const cases: [title: string, spec: Partial<coreV1.PodSpec>, rt: RuntimePod, expected: string, verdicts?: Partial<ProbeResults>][] = [
-  ["a new pod gets its sandbox and containers", two, runtimePod([], []), "kill pod, sandbox 0, start a, start b"],
+const cases: [
+  title: string,
+  spec: Partial<coreV1.PodSpec>,
+  rt: RuntimePod,
+  expected: string,
+  verdicts?: Partial<ProbeResults>,
+][] = [
+  [
+    "a new pod gets its sandbox and containers",
+    two,
+    runtimePod([], []),
+    "kill pod, sandbox 0, start a, start b",
+  ],
   ["a running pod is left alone", two, runtimePod(up, [container("a"), container("b")]), "nothing"],
   ["a missing container is started", two, runtimePod(up, [container("a")]), "start b"],
-  ["a container that ended is started again", two, runtimePod(up, [container("a"), exited("b", 0)]), "start b"],
+  [
+    "a container that ended is started again",
+    two,
+    runtimePod(up, [container("a"), exited("b", 0)]),
+    "start b",
+  ],
   [
     "OnFailure starts only what failed",
     { ...two, restartPolicy: "OnFailure" },
@@ -56,8 +72,18 @@ const cases: [title: string, spec: Partial<coreV1.PodSpec>, rt: RuntimePod, expe
     runtimePod(up, [exited("a", 0), exited("b", 1)]),
     "kill pod",
   ],
-  ["Never waits for what still runs", { ...two, restartPolicy: "Never" }, runtimePod(up, [exited("a", 0), container("b")]), "nothing"],
-  ["a changed image replaces its container", {}, runtimePod(up, [container("a", { hash: "other" })]), "kill a (Changed), start a"],
+  [
+    "Never waits for what still runs",
+    { ...two, restartPolicy: "Never" },
+    runtimePod(up, [exited("a", 0), container("b")]),
+    "nothing",
+  ],
+  [
+    "a changed image replaces its container",
+    {},
+    runtimePod(up, [container("a", { hash: "other" })]),
+    "kill a (Changed), start a",
+  ],
   [
     "a failed liveness probe restarts",
     {},
@@ -85,14 +111,24 @@ const cases: [title: string, spec: Partial<coreV1.PodSpec>, rt: RuntimePod, expe
     runtimePod([sandbox({ ready: false })], [exited("a", 137)]),
     "kill pod, sandbox 1, start a",
   ],
-  ["a sandbox without an address is replaced", {}, runtimePod([sandbox({ ips: [] })], [container("a")]), "kill pod, sandbox 1, start a"],
+  [
+    "a sandbox without an address is replaced",
+    {},
+    runtimePod([sandbox({ ips: [] })], [container("a")]),
+    "kill pod, sandbox 1, start a",
+  ],
   [
     "on the host's network no address is missed",
     { hostNetwork: true },
     runtimePod([sandbox({ ips: [], hostNetwork: true })], [container("a")]),
     "nothing",
   ],
-  ["a finished pod gets no new sandbox", { restartPolicy: "Never" }, runtimePod([sandbox({ ready: false })], [exited("a", 0)]), "kill pod"],
+  [
+    "a finished pod gets no new sandbox",
+    { restartPolicy: "Never" },
+    runtimePod([sandbox({ ready: false })], [exited("a", 0)]),
+    "kill pod",
+  ],
   [
     "what succeeded under OnFailure gets no new sandbox",
     { restartPolicy: "OnFailure" },
@@ -100,21 +136,65 @@ const cases: [title: string, spec: Partial<coreV1.PodSpec>, rt: RuntimePod, expe
     "kill pod",
   ],
   ["init containers come first", inits, runtimePod([], []), "kill pod, sandbox 0, init i1"],
-  ["a running init container holds up the rest", inits, runtimePod(up, [container("i1")]), "nothing"],
-  ["the next init container follows one that succeeded", inits, runtimePod(up, [exited("i1", 0)]), "init i2"],
+  [
+    "a running init container holds up the rest",
+    inits,
+    runtimePod(up, [container("i1")]),
+    "nothing",
+  ],
+  [
+    "the next init container follows one that succeeded",
+    inits,
+    runtimePod(up, [exited("i1", 0)]),
+    "init i2",
+  ],
   ["a failed init container is tried again", inits, runtimePod(up, [exited("i1", 1)]), "init i1"],
-  ["a failed init container ends a pod with Never", { ...inits, restartPolicy: "Never" }, runtimePod(up, [exited("i1", 1)]), "kill pod"],
-  ["containers start after the last init container", inits, runtimePod(up, [exited("i1", 0), exited("i2", 0)]), "start a"],
-  ["init containers don't run again while containers do", inits, runtimePod(up, [container("a")]), "nothing"],
+  [
+    "a failed init container ends a pod with Never",
+    { ...inits, restartPolicy: "Never" },
+    runtimePod(up, [exited("i1", 1)]),
+    "kill pod",
+  ],
+  [
+    "containers start after the last init container",
+    inits,
+    runtimePod(up, [exited("i1", 0), exited("i2", 0)]),
+    "start a",
+  ],
+  [
+    "init containers don't run again while containers do",
+    inits,
+    runtimePod(up, [container("a")]),
+    "nothing",
+  ],
   [
     "a new sandbox runs init containers again",
     inits,
-    runtimePod([sandbox({ id: "s1", attempt: 1 }), sandbox({ ready: false })], [exited("a", 1), exited("i1", 0), exited("i2", 0)]),
+    runtimePod(
+      [sandbox({ id: "s1", attempt: 1 }), sandbox({ ready: false })],
+      [exited("a", 1), exited("i1", 0), exited("i2", 0)],
+    ),
     "init i1",
   ],
-  ["a sidecar starts and the next init container waits for it", sidecar, runtimePod(up, []), "init side"],
-  ["the next init container follows a started sidecar", sidecar, runtimePod(up, [container("side")]), "init i2"],
-  ["a sidecar that has not started holds up the rest", sidecar, runtimePod(up, [container("side")]), "nothing", { started: () => false }],
+  [
+    "a sidecar starts and the next init container waits for it",
+    sidecar,
+    runtimePod(up, []),
+    "init side",
+  ],
+  [
+    "the next init container follows a started sidecar",
+    sidecar,
+    runtimePod(up, [container("side")]),
+    "init i2",
+  ],
+  [
+    "a sidecar that has not started holds up the rest",
+    sidecar,
+    runtimePod(up, [container("side")]),
+    "nothing",
+    { started: () => false },
+  ],
   [
     "a sidecar that ended is started beside the containers",
     sidecar,
@@ -156,7 +236,9 @@ describe("computePodActions", () => {
 
   test("a pod that is being deleted starts nothing", () => {
     const pod = makePod(two, { deletionTimestamp: "2026-01-01T00:00:00Z" });
-    expect(summary(computePodActions(pod, runtimePod(up, [container("a")]), probeResults()))).toBe("nothing");
+    expect(summary(computePodActions(pod, runtimePod(up, [container("a")]), probeResults()))).toBe(
+      "nothing",
+    );
   });
 
   test("restart rules of a container win over the policies", () => {
@@ -175,7 +257,14 @@ describe("computePodActions", () => {
 });
 
 test("after a reboot, a container with a restart policy of its own gets a new sandbox in a pod that never restarts", () => {
-  const pod = makePod({ restartPolicy: "Never", containers: [{ name: "a", restartPolicy: "Always" }] });
-  const actions = computePodActions(pod, runtimePod([sandbox({ ready: false })], [exited("a", 255)]), probeResults());
+  const pod = makePod({
+    restartPolicy: "Never",
+    containers: [{ name: "a", restartPolicy: "Always" }],
+  });
+  const actions = computePodActions(
+    pod,
+    runtimePod([sandbox({ ready: false })], [exited("a", 255)]),
+    probeResults(),
+  );
   expect(actions).toMatchObject({ createSandbox: true, containers: [{ name: "a" }] });
 });

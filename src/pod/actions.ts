@@ -1,5 +1,6 @@
-// Computes the actions that bring the runtime in line with a pod's spec. It is a pure function of the pod, the
-// runtime's state and the probe results (upstream's computePodActions, pkg/kubelet/kuberuntime).
+// Computes the actions that bring the runtime in line with a pod's spec. It is a pure function of
+// the pod, the runtime's state and the probe results (upstream's computePodActions,
+// pkg/kubelet/kuberuntime).
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isSidecar } from "../api/rules/pods.ts";
@@ -31,12 +32,19 @@ export interface PodActions {
   ephemeralContainers: coreV1.EphemeralContainer[];
   containers: coreV1.Container[];
   containersToKill: ContainerToKill[];
-  /** The containers to kill and remove, in order, for a restart of all containers. No other action is taken then. */
+  /**
+   * The containers to kill and remove, in order, for a restart of all containers. No other action
+   * is taken then.
+   */
   containersToReset?: RuntimeContainer[];
 }
 
 /** Whether a regular container has to be started. */
-function shouldStart(container: coreV1.Container, pod: coreV1.Pod, status: RuntimeContainer | undefined): boolean {
+function shouldStart(
+  container: coreV1.Container,
+  pod: coreV1.Pod,
+  status: RuntimeContainer | undefined,
+): boolean {
   if (pod.metadata.deletionTimestamp) return false;
   if (!status) return true;
   if (status.state === "running") return false;
@@ -45,7 +53,10 @@ function shouldStart(container: coreV1.Container, pod: coreV1.Pod, status: Runti
 }
 
 const runsOnce = (spec: coreV1.PodSpec): boolean =>
-  spec.restartPolicy === "Never" && spec.containers.every((c) => (c.restartPolicy ?? "Never") === "Never" && !c.restartPolicyRules?.length);
+  spec.restartPolicy === "Never" &&
+  spec.containers.every(
+    (c) => (c.restartPolicy ?? "Never") === "Never" && !c.restartPolicyRules?.length,
+  );
 
 interface SandboxDecision {
   create: boolean;
@@ -57,10 +68,13 @@ interface SandboxDecision {
 export function sandboxProblem(pod: coreV1.Pod, { sandboxes }: RuntimePod): string | undefined {
   const [latest] = sandboxes;
   if (!latest) return "no pod sandbox exists";
-  if (sandboxes.filter((s) => s.ready).length > 1) return "multiple pod sandboxes are ready and need to be reconciled";
+  if (sandboxes.filter((s) => s.ready).length > 1)
+    return "multiple pod sandboxes are ready and need to be reconciled";
   if (!latest.ready) return "pod sandbox is not ready";
   if (latest.hostNetwork !== Boolean(pod.spec.hostNetwork)) return NETWORK_CHANGED;
-  return !pod.spec.hostNetwork && latest.ips.length === 0 ? "pod sandbox has no IP address" : undefined;
+  return !pod.spec.hostNetwork && latest.ips.length === 0
+    ? "pod sandbox has no IP address"
+    : undefined;
 }
 
 const NETWORK_CHANGED = "network namespace mode changed and sandbox needs to be recreated";
@@ -70,11 +84,19 @@ function sandboxDecision(pod: coreV1.Pod, rt: RuntimePod): SandboxDecision {
   if (!latest) return { create: true, attempt: 0 };
   const problem = sandboxProblem(pod, rt);
   if (!problem) return { create: false, attempt: latest.attempt, id: latest.id };
-  return { create: true, attempt: latest.attempt + 1, id: problem === NETWORK_CHANGED ? undefined : latest.id };
+  return {
+    create: true,
+    attempt: latest.attempt + 1,
+    id: problem === NETWORK_CHANGED ? undefined : latest.id,
+  };
 }
 
 /** Whether the runtime's state shows that every init container has run. */
-export function hasInitialized(pod: coreV1.Pod, rt: RuntimePod, probeResults: ProbeResults): boolean {
+export function hasInitialized(
+  pod: coreV1.Pod,
+  rt: RuntimePod,
+  probeResults: ProbeResults,
+): boolean {
   const inits = pod.spec.initContainers ?? [];
   // An existing regular container proves it, even after the init containers were garbage collected.
   if (pod.spec.containers.some((c) => findContainer(rt, c.name))) return true;
@@ -88,7 +110,12 @@ export function hasInitialized(pod: coreV1.Pod, rt: RuntimePod, probeResults: Pr
   return true;
 }
 
-function initActions(pod: coreV1.Pod, rt: RuntimePod, probeResults: ProbeResults, actions: PodActions): boolean {
+function initActions(
+  pod: coreV1.Pod,
+  rt: RuntimePod,
+  probeResults: ProbeResults,
+  actions: PodActions,
+): boolean {
   const inits = pod.spec.initContainers ?? [];
   if (inits.length === 0) return true;
   const hasRegularContainers = pod.spec.containers.some((c) => {
@@ -133,8 +160,17 @@ function initActions(pod: coreV1.Pod, rt: RuntimePod, probeResults: ProbeResults
   return true;
 }
 
-/** Starts or restarts a sidecar if needed. Returns true once it has started, so that the next init container may start. */
-function sidecarActions(c: coreV1.Container, pod: coreV1.Pod, rt: RuntimePod, probeResults: ProbeResults, actions: PodActions): boolean {
+/**
+ * Starts or restarts a sidecar if needed. Returns true once it has started, so that the next init
+ * container may start.
+ */
+function sidecarActions(
+  c: coreV1.Container,
+  pod: coreV1.Pod,
+  rt: RuntimePod,
+  probeResults: ProbeResults,
+  actions: PodActions,
+): boolean {
   const found = findContainer(rt, c.name);
   const status = found?.sandboxId === actions.sandboxId ? found : undefined;
   if (!status || status.state === "created" || status.state === "exited") {
@@ -171,14 +207,21 @@ function reasonToKill(
   probeResults: ProbeResults,
   kind: string,
 ): { message: string; reason: KillReason } | undefined {
-  if (!matchesHash(status.hash, c)) return { message: `${kind} ${c.name} definition changed`, reason: "Changed" };
-  if (probeResults.livenessFailed(status.id)) return { message: `${kind} ${c.name} failed liveness probe`, reason: "LivenessProbe" };
-  if (probeResults.startupFailed(status.id)) return { message: `${kind} ${c.name} failed startup probe`, reason: "StartupProbe" };
+  if (!matchesHash(status.hash, c))
+    return { message: `${kind} ${c.name} definition changed`, reason: "Changed" };
+  if (probeResults.livenessFailed(status.id))
+    return { message: `${kind} ${c.name} failed liveness probe`, reason: "LivenessProbe" };
+  if (probeResults.startupFailed(status.id))
+    return { message: `${kind} ${c.name} failed startup probe`, reason: "StartupProbe" };
   return undefined;
 }
 
 /** Computes the actions for one sync of a pod. */
-export function computePodActions(pod: coreV1.Pod, rt: RuntimePod, probeResults: ProbeResults): PodActions {
+export function computePodActions(
+  pod: coreV1.Pod,
+  rt: RuntimePod,
+  probeResults: ProbeResults,
+): PodActions {
   const sandbox = sandboxDecision(pod, rt);
   const actions: PodActions = {
     killPod: sandbox.create,
@@ -191,7 +234,8 @@ export function computePodActions(pod: coreV1.Pod, rt: RuntimePod, probeResults:
     containersToKill: [],
   };
   const containersToReset = containersToRemove(pod, rt);
-  if (containersToReset.length > 0) return { ...actions, killPod: false, createSandbox: false, containersToReset };
+  if (containersToReset.length > 0)
+    return { ...actions, killPod: false, createSandbox: false, containersToReset };
   if (sandbox.create) {
     if (runsOnce(pod.spec) && sandbox.attempt !== 0 && rt.containers.length > 0) {
       actions.createSandbox = false;
@@ -211,7 +255,8 @@ export function computePodActions(pod: coreV1.Pod, rt: RuntimePod, probeResults:
     return actions;
   }
 
-  for (const c of pod.spec.ephemeralContainers ?? []) if (!findContainer(rt, c.name)) actions.ephemeralContainers.push(c);
+  for (const c of pod.spec.ephemeralContainers ?? [])
+    if (!findContainer(rt, c.name)) actions.ephemeralContainers.push(c);
 
   if (!initActions(pod, rt, probeResults, actions) || actions.killPod) return actions;
 
@@ -236,7 +281,9 @@ export function computePodActions(pod: coreV1.Pod, rt: RuntimePod, probeResults:
       keepCount++;
       continue;
     }
-    const restart = killCause.reason === "Changed" || (c.restartPolicy ?? pod.spec.restartPolicy ?? "Always") !== "Never";
+    const restart =
+      killCause.reason === "Changed" ||
+      (c.restartPolicy ?? pod.spec.restartPolicy ?? "Always") !== "Never";
     if (restart) actions.containers.push(c);
     actions.containersToKill.push({
       container: status,
@@ -247,7 +294,9 @@ export function computePodActions(pod: coreV1.Pod, rt: RuntimePod, probeResults:
   }
   const ephemeralRunning =
     (pod.spec.ephemeralContainers ?? []).length > 0 &&
-    rt.containers.some((c) => isLive(c) && pod.spec.ephemeralContainers!.some((e) => e.name === c.name));
+    rt.containers.some(
+      (c) => isLive(c) && pod.spec.ephemeralContainers!.some((e) => e.name === c.name),
+    );
   if (keepCount === 0 && actions.containers.length === 0 && actions.containersToKill.length === 0) {
     actions.killPod = true;
     // Sidecars end with the pod: none is started again.

@@ -17,7 +17,11 @@ export interface Resize {
 
 /** Returns which of CPU and memory changed. */
 const changedResourceNames = (before: Resources, after: Resources): string[] =>
-  ["cpu", "memory"].filter((name) => before.limits?.[name] !== after.limits?.[name] || before.requests?.[name] !== after.requests?.[name]);
+  ["cpu", "memory"].filter(
+    (name) =>
+      before.limits?.[name] !== after.limits?.[name] ||
+      before.requests?.[name] !== after.requests?.[name],
+  );
 
 /** The resources applied to a container. */
 interface AppliedResources {
@@ -32,10 +36,15 @@ const desiredResources = (pod: coreV1.Pod, container: coreV1.Container): Applied
 
 /** A container without a CPU or memory limit inherits the pod-level limit. */
 function effectiveResources({ containerResources, podLimits = {} }: AppliedResources): Resources {
-  const inherited = Object.entries(podLimits).filter(([name]) => name === "cpu" || name === "memory");
+  const inherited = Object.entries(podLimits).filter(
+    ([name]) => name === "cpu" || name === "memory",
+  );
   return inherited.length === 0
     ? containerResources
-    : { ...containerResources, limits: { ...Object.fromEntries(inherited), ...containerResources.limits } };
+    : {
+        ...containerResources,
+        limits: { ...Object.fromEntries(inherited), ...containerResources.limits },
+      };
 }
 
 export class ActuatedResources {
@@ -51,10 +60,12 @@ export class ActuatedResources {
   /** Returns a running container's actual resources for its status, if known. */
   resourcesOf({ id, resources, podLimits, state }: RuntimeContainer): Resources | undefined {
     if (state !== "running") return undefined;
-    const actuated = this.#actuated.get(id) ?? (resources && { containerResources: resources, podLimits });
+    const actuated =
+      this.#actuated.get(id) ?? (resources && { containerResources: resources, podLimits });
     if (!actuated) return undefined;
-    // Upstream reports the cgroup's limits or requests only if the container's spec has that field. Without a CPU request,
-    // cpu.shares is derived from the CPU limit, even from one that is inherited from the pod.
+    // Upstream reports the cgroup's limits or requests only if the container's spec has that field.
+    // Without a CPU request, cpu.shares is derived from the CPU limit, even from one that is
+    // inherited from the pod.
     const { limits } = effectiveResources(actuated);
     const { requests } = actuated.containerResources;
     return {
@@ -69,14 +80,17 @@ export class ActuatedResources {
       const container = findContainer(rt, spec.name);
       if (container?.state !== "running") return [];
       const desired = desiredResources(pod, spec);
-      // A container without the annotation was created by another kubelet. Assume that it matches the spec.
+      // A container without the annotation was created by another kubelet. Assume that it matches
+      // the spec.
       const actuated = this.#actuated.get(container.id) ?? {
         containerResources: container.resources ?? desired.containerResources,
         podLimits: container.podLimits ?? desired.podLimits,
       };
-      if (!container.resources || (desired.podLimits && !container.podLimits)) this.#actuated.set(container.id, actuated);
+      if (!container.resources || (desired.podLimits && !container.podLimits))
+        this.#actuated.set(container.id, actuated);
       const [before, after] = [effectiveResources(actuated), effectiveResources(desired)];
-      return deepEqual(before, after) && deepEqual(actuated.containerResources, desired.containerResources)
+      return deepEqual(before, after) &&
+        deepEqual(actuated.containerResources, desired.containerResources)
         ? []
         : [{ container, spec, before, after }];
     });
@@ -84,7 +98,11 @@ export class ActuatedResources {
 
   /** Whether the pod's total requests and limits have yet to be applied to its cgroup. */
   needsPodCgroupUpdate({ spec }: coreV1.Pod): boolean {
-    return this.podSpec !== undefined && this.podSpec !== spec && !deepEqual(podTotals(this.podSpec), podTotals(spec));
+    return (
+      this.podSpec !== undefined &&
+      this.podSpec !== spec &&
+      !deepEqual(podTotals(this.podSpec), podTotals(spec))
+    );
   }
 
   /** Adds the restarts that a resize requires to the pod's actions. */
@@ -92,10 +110,17 @@ export class ActuatedResources {
     if (actions.killPod || actions.containersToReset) return;
     for (const { container, spec, before, after } of this.unappliedResizes(pod, rt)) {
       const changed = changedResourceNames(before, after);
-      const restarts = spec.resizePolicy?.some((p) => p.restartPolicy === "RestartContainer" && changed.includes(p.resourceName));
+      const restarts = spec.resizePolicy?.some(
+        (p) => p.restartPolicy === "RestartContainer" && changed.includes(p.resourceName),
+      );
       if (!restarts || actions.containersToKill.some((k) => k.container === container)) continue;
       this.#restarting.set(spec.name, container.id);
-      actions.containersToKill.push({ container, spec, message: `Container ${spec.name} resize requires restart`, reason: "Changed" });
+      actions.containersToKill.push({
+        container,
+        spec,
+        message: `Container ${spec.name} resize requires restart`,
+        reason: "Changed",
+      });
       (pod.spec.containers.includes(spec) ? actions.containers : actions.initContainers).push(spec);
     }
   }
@@ -107,9 +132,13 @@ export class ActuatedResources {
 
   /** Whether a container does not yet have the resources that the pod was granted. */
   isResizeInProgress(pod: coreV1.Pod, rt: RuntimePod): boolean {
-    const awaitsRestart = this.#restarting.entries().some(([name, id]) => findContainer(rt, name)?.id === id);
+    const awaitsRestart = this.#restarting
+      .entries()
+      .some(([name, id]) => findContainer(rt, name)?.id === id);
     return (
-      awaitsRestart || this.unappliedResizes(pod, rt).length > 0 || (this.needsPodCgroupUpdate(pod) && pod.spec.resources !== undefined)
+      awaitsRestart ||
+      this.unappliedResizes(pod, rt).length > 0 ||
+      (this.needsPodCgroupUpdate(pod) && pod.spec.resources !== undefined)
     );
   }
 }

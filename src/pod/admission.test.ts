@@ -21,8 +21,10 @@ const place: AdmissionContext = {
   pressureConditions: () => [],
 };
 const tolerations: coreV1.Toleration[] = [{ key: "down", operator: "Exists" }];
-const makePod = (spec: Partial<coreV1.PodSpec> = {}, metadata: Partial<coreV1.Pod["metadata"]> = {}) =>
-  anyPod({ tolerations, ...spec }, metadata);
+const makePod = (
+  spec: Partial<coreV1.PodSpec> = {},
+  metadata: Partial<coreV1.Pod["metadata"]> = {},
+) => anyPod({ tolerations, ...spec }, metadata);
 const affinity = (values: string[]): coreV1.Affinity => ({
   nodeAffinity: {
     requiredDuringSchedulingIgnoredDuringExecution: {
@@ -36,8 +38,19 @@ const opens = (port: coreV1.ContainerPort, more: Partial<coreV1.PodSpec> = {}) =
   makePod({ containers: [{ name: "a", image: "img:1", ports: [port] }], ...more });
 
 describe("a pod is refused", () => {
-  const cases: [title: string, pod: coreV1.Pod, others: coreV1.Pod[], reason: string | undefined, message?: string][] = [
-    ["never on an empty node that has room", podRequesting({ cpu: "2", memory: "1Gi" }), [], undefined],
+  const cases: [
+    title: string,
+    pod: coreV1.Pod,
+    others: coreV1.Pod[],
+    reason: string | undefined,
+    message?: string,
+  ][] = [
+    [
+      "never on an empty node that has room",
+      podRequesting({ cpu: "2", memory: "1Gi" }),
+      [],
+      undefined,
+    ],
     [
       "where the node is full of pods",
       makePod(),
@@ -66,8 +79,18 @@ describe("a pod is refused", () => {
       "OutOfmemory",
       "Node didn't have enough resource: memory, requested: 2147483648, used: 0, capacity: 1073741824",
     ],
-    ["where storage is taken", podRequesting({ "ephemeral-storage": "11Gi" }), [], "OutOfephemeral-storage"],
-    ["but not for what the node lacks and it does not ask for", makePod(), [podRequesting({ cpu: "5" })], undefined],
+    [
+      "where storage is taken",
+      podRequesting({ "ephemeral-storage": "11Gi" }),
+      [],
+      "OutOfephemeral-storage",
+    ],
+    [
+      "but not for what the node lacks and it does not ask for",
+      makePod(),
+      [podRequesting({ cpu: "5" })],
+      undefined,
+    ],
     [
       "where another has its host port",
       opens({ containerPort: 80, hostPort: 80 }),
@@ -100,8 +123,18 @@ describe("a pod is refused", () => {
       "NodeAffinity",
       "Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector",
     ],
-    ["where its affinity wants another", makePod({ affinity: affinity(["hdd"]) }), [], "NodeAffinity"],
-    ["but not where both fit", makePod({ nodeSelector: { disk: "ssd" }, affinity: affinity(["hdd", "ssd"]) }), [], undefined],
+    [
+      "where its affinity wants another",
+      makePod({ affinity: affinity(["hdd"]) }),
+      [],
+      "NodeAffinity",
+    ],
+    [
+      "but not where both fit",
+      makePod({ nodeSelector: { disk: "ssd" }, affinity: affinity(["hdd", "ssd"]) }),
+      [],
+      undefined,
+    ],
     ["where it names another node", makePod({ nodeName: "n2" }), [], "NodeName"],
     [
       "that is of another system",
@@ -110,7 +143,12 @@ describe("a pod is refused", () => {
       "PodOSNotSupported",
       "Failed to admit pod as the OS field doesn't match node OS",
     ],
-    ["that says so by a label", makePod({}, { labels: { "kubernetes.io/os": "windows" } }), [], "PodOSSelectorNodeLabelDoesNotMatch"],
+    [
+      "that says so by a label",
+      makePod({}, { labels: { "kubernetes.io/os": "windows" } }),
+      [],
+      "PodOSSelectorNodeLabelDoesNotMatch",
+    ],
     [
       "where the node has a NoExecute taint that it does not tolerate",
       makePod({ tolerations: [{ key: "old", operator: "Exists" }] }),
@@ -118,7 +156,12 @@ describe("a pod is refused", () => {
       "TaintToleration",
       "Predicate TaintToleration failed: node(s) had taints that the pod didn't tolerate",
     ],
-    ["but not a static one for that", makePod({ tolerations: [] }, { annotations: { [CONFIG_SOURCE_ANNOTATION]: "file" } }), [], undefined],
+    [
+      "but not a static one for that",
+      makePod({ tolerations: [] }, { annotations: { [CONFIG_SOURCE_ANNOTATION]: "file" } }),
+      [],
+      undefined,
+    ],
     [
       "that would set the machine's kernel",
       makePod({ securityContext: { sysctls: [{ name: "vm.swappiness", value: "1" }] } }),
@@ -128,12 +171,21 @@ describe("a pod is refused", () => {
     ],
     [
       "that wants to be kept in by an AppArmor that is not there",
-      makePod({ containers: [{ name: "a", securityContext: { appArmorProfile: { type: "RuntimeDefault" } } }] }),
+      makePod({
+        containers: [
+          { name: "a", securityContext: { appArmorProfile: { type: "RuntimeDefault" } } },
+        ],
+      }),
       [],
       "AppArmor",
       "Cannot enforce AppArmor: AppArmor is not enabled on the host",
     ],
-    ["but not one that wants none", makePod({ securityContext: { appArmorProfile: { type: "Unconfined" } } }), [], undefined],
+    [
+      "but not one that wants none",
+      makePod({ securityContext: { appArmorProfile: { type: "Unconfined" } } }),
+      [],
+      undefined,
+    ],
     [
       "that needs what its runtime can't",
       makePod({ securityContext: { supplementalGroupsPolicy: "Strict" } }),

@@ -21,21 +21,34 @@ const podRequesting = (cpu: string, status?: coreV1.PodStatus): coreV1.Pod => ({
 const given = (pod: coreV1.Pod) => pod.spec.containers[0]!.resources?.requests?.cpu;
 
 describe("a pod that is resized to more resources", () => {
-  const cases: [title: string, cpu: string, others: coreV1.Pod[], has: string, pending?: { reason: string; message: string }][] = [
+  const cases: [
+    title: string,
+    cpu: string,
+    others: coreV1.Pod[],
+    has: string,
+    pending?: { reason: string; message: string },
+  ][] = [
     ["gets it where the node has room", "1500m", [podRequesting("500m")], "1500m"],
     [
       "keeps what it has while others have the rest",
       "1500m",
       [podRequesting("600m")],
       "1",
-      { reason: "Deferred", message: "Node didn't have enough resource: cpu, requested: 1500, used: 600, capacity: 2000" },
+      {
+        reason: "Deferred",
+        message:
+          "Node didn't have enough resource: cpu, requested: 1500, used: 600, capacity: 2000",
+      },
     ],
     [
       "keeps it for good where the node is too small",
       "3",
       [],
       "1",
-      { reason: "Infeasible", message: "Node didn't have enough capacity: cpu, requested: 3000, capacity: 2000" },
+      {
+        reason: "Infeasible",
+        message: "Node didn't have enough capacity: cpu, requested: 3000, capacity: 2000",
+      },
     ],
   ];
   for (const [title, cpu, others, has, pending] of cases)
@@ -49,17 +62,31 @@ describe("a pod that is resized to more resources", () => {
   test("gets them once the other pods are gone", () => {
     const allocations = new Allocations();
     allocations.add(podRequesting("1"));
-    expect(allocations.allocate(podRequesting("2"), [podRequesting("1")], place).pending?.reason).toBe("Deferred");
-    expect(allocations.allocate(podRequesting("2"), [], place)).toEqual({ pod: podRequesting("2"), resized: true });
-    expect(allocations.allocate(podRequesting("2"), [podRequesting("1")], place)).toEqual({ pod: podRequesting("2") });
+    expect(
+      allocations.allocate(podRequesting("2"), [podRequesting("1")], place).pending?.reason,
+    ).toBe("Deferred");
+    expect(allocations.allocate(podRequesting("2"), [], place)).toEqual({
+      pod: podRequesting("2"),
+      resized: true,
+    });
+    expect(allocations.allocate(podRequesting("2"), [podRequesting("1")], place)).toEqual({
+      pod: podRequesting("2"),
+    });
   });
 
   test("has its allocation restored from its status after a kubelet restart", () => {
-    const conditions = [{ type: "PodResizePending", status: "True", reason: "Deferred", message: "full" } as const];
+    const conditions = [
+      { type: "PodResizePending", status: "True", reason: "Deferred", message: "full" } as const,
+    ];
     const resources = { requests: { cpu: "1" } };
-    const containerStatuses = [{ name: "a", ready: true, restartCount: 0, image: "i", imageID: "", resources }];
+    const containerStatuses = [
+      { name: "a", ready: true, restartCount: 0, image: "i", imageID: "", resources },
+    ];
     const taken = new Allocations().add(podRequesting("2", { conditions, containerStatuses }));
-    expect([given(taken.pod), taken.pending]).toEqual(["1", { reason: "Deferred", message: "full" }]);
+    expect([given(taken.pod), taken.pending]).toEqual([
+      "1",
+      { reason: "Deferred", message: "full" },
+    ]);
   });
 });
 
@@ -77,7 +104,10 @@ test("pending resizes are ordered by growth, priority, QoS class and age", () =>
     const sized = (cpu: string) => {
       const requests = { cpu, memory: "1Mi" };
       const resources = limited ? { requests, limits: requests } : { requests };
-      return { ...makePod({ priority, containers: [{ name: "a", image: "i", resources }] }), metadata: { uid } };
+      return {
+        ...makePod({ priority, containers: [{ name: "a", image: "i", resources }] }),
+        metadata: { uid },
+      };
     };
     allocations.add(sized("1"));
     return sized(cpu);
@@ -89,7 +119,8 @@ test("pending resizes are ordered by growth, priority, QoS class and age", () =>
     waits("late", "2"),
     waits("smaller", "500m"),
   ];
-  const order = (preempts: boolean) => allocations.sortPendingResizes(waiting, preempts).map((pod) => pod.metadata.uid);
+  const order = (preempts: boolean) =>
+    allocations.sortPendingResizes(waiting, preempts).map((pod) => pod.metadata.uid);
   waiting[1]!.spec.preemptionPolicy = "Never";
   expect(order(false)).toEqual(["smaller", "important", "guaranteed", "early", "late"]);
   expect(order(true)).toEqual(["smaller", "important", "early", "late", "guaranteed"]);
@@ -101,12 +132,11 @@ test("the scheduler is asked again once for each shortage that it did not see", 
   const pod = podRequesting("2", { conditions: [resizeEvaluatedCondition] });
   const beside = (cpu: string) => allocations.allocate(pod, [podRequesting(cpu)], place).pending!;
   expect(allocations.shouldRequestReevaluation(podRequesting("2"), beside("1"))).toBe(false);
-  expect(["1", "1", "500m", "500m"].map((cpu) => allocations.shouldRequestReevaluation(pod, beside(cpu)))).toEqual([
-    true,
-    false,
-    true,
-    false,
-  ]);
+  expect(
+    ["1", "1", "500m", "500m"].map((cpu) =>
+      allocations.shouldRequestReevaluation(pod, beside(cpu)),
+    ),
+  ).toEqual([true, false, true, false]);
   allocations.clearReevaluationRequests();
   expect(allocations.shouldRequestReevaluation(pod, beside("500m"))).toBe(true);
 });
@@ -114,14 +144,23 @@ test("the scheduler is asked again once for each shortage that it did not see", 
 test("a container with swap gets other memory only by a restart", () => {
   const pod = (memory: string, restartPolicy: "NotRequired" | "RestartContainer") =>
     makePod({
-      containers: [{ name: "a", resources: { requests: { memory } }, resizePolicy: [{ resourceName: "memory", restartPolicy }] }],
+      containers: [
+        {
+          name: "a",
+          resources: { requests: { memory } },
+          resizePolicy: [{ resourceName: "memory", restartPolicy }],
+        },
+      ],
     });
   const pending = (policy: "NotRequired" | "RestartContainer") => {
     const allocations = new Allocations();
     allocations.add(pod("1Mi", policy));
     return allocations.allocate(pod("2Mi", policy), [], { ...place, usesSwap: () => true }).pending;
   };
-  expect(pending("NotRequired")).toEqual({ reason: "Infeasible", message: "In-place resize of containers with swap is not supported." });
+  expect(pending("NotRequired")).toEqual({
+    reason: "Infeasible",
+    message: "In-place resize of containers with swap is not supported.",
+  });
   expect(pending("RestartContainer")).toBeUndefined();
 });
 
@@ -129,29 +168,40 @@ describe("a new sizeLimit of a memory-backed volume", () => {
   const first = podRequesting("1");
   const sized = (sizeLimit: string, cpu = "1"): coreV1.Pod => ({
     ...first,
-    spec: { ...podRequesting(cpu).spec, volumes: [{ name: "v", emptyDir: { medium: "Memory", sizeLimit } }] },
+    spec: {
+      ...podRequesting(cpu).spec,
+      volumes: [{ name: "v", emptyDir: { medium: "Memory", sizeLimit } }],
+    },
   });
   const limit = (pod: coreV1.Pod) => pod.spec.volumes![0]!.emptyDir!.sizeLimit;
   function settle(next: coreV1.Pod, more: Partial<AdmissionContext> = {}) {
     const allocations = new Allocations();
     allocations.add(sized("1Mi"));
-    const { pod, pending, resized } = allocations.allocate(next, [podRequesting("600m")], { ...place, ...more });
+    const { pod, pending, resized } = allocations.allocate(next, [podRequesting("600m")], {
+      ...place,
+      ...more,
+    });
     return [limit(pod), resized ?? pending?.reason, pending?.message];
   }
 
   test("is granted", () => expect(settle(sized("2Mi"))).toEqual(["2Mi", true, undefined]));
 
-  test("waits with the rest of its resize", () => expect(settle(sized("2Mi", "1500m")).slice(0, 2)).toEqual(["1Mi", "Deferred"]));
+  test("waits with the rest of its resize", () =>
+    expect(settle(sized("2Mi", "1500m")).slice(0, 2)).toEqual(["1Mi", "Deferred"]));
 
   test("is infeasible on cgroup v1", () =>
-    expect(settle(sized("2Mi"), { volumeResizeUnsupportedReason: "is not supported on cgroups v1" })).toEqual([
+    expect(
+      settle(sized("2Mi"), { volumeResizeUnsupportedReason: "is not supported on cgroups v1" }),
+    ).toEqual([
       "1Mi",
       "Infeasible",
       "Memory-backed emptyDir volume resize is not supported on cgroups v1",
     ]));
 
   test("still waits after a restart of the kubelet", () => {
-    const status = { conditions: [{ type: "PodResizePending", status: "True", reason: "Deferred" }] };
+    const status = {
+      conditions: [{ type: "PodResizePending", status: "True", reason: "Deferred" }],
+    };
     const { pod, pending } = new Allocations().add(
       { ...sized("2Mi"), status },
       { pendingResizes: () => [{ name: "v", from: 4096, to: 2 ** 21 }] },
@@ -161,7 +211,9 @@ describe("a new sizeLimit of a memory-backed volume", () => {
 
   test("is in events from 1.38 on", () => {
     const volumes = '"volumes":[{"name":"v","emptyDir":{"medium":"Memory","sizeLimit":"2Mi"}}]';
-    expect(resizeMessage("started", sized("2Mi"), undefined, new FeatureGates({}, "1.38"))).toContain(volumes);
+    expect(
+      resizeMessage("started", sized("2Mi"), undefined, new FeatureGates({}, "1.38")),
+    ).toContain(volumes);
     expect(resizeMessage("started", sized("2Mi"))).not.toContain("volumes");
   });
 });

@@ -9,7 +9,9 @@ test("the delay doubles up to its maximum, counted from the failure", () => {
     delays.push(b.get("k"));
   }
   expect(delays).toEqual([10, 20, 35, 35]);
-  expect([b.remaining("k", 5, 10), b.remaining("k", 5, 40), b.remaining("other", 5, 6)]).toEqual([30, 0, 0]);
+  expect([b.remaining("k", 5, 10), b.remaining("k", 5, 40), b.remaining("other", 5, 6)]).toEqual([
+    30, 0, 0,
+  ]);
 });
 
 test("the delay starts over after twice the maximum without a failure", () => {
@@ -46,5 +48,7 @@ test("keys can be forgotten by prefix", () => {
 test("setting the clock back does not delay a retry", () => {
   const b = new Backoff(10_000, 300_000);
   b.next("k", 5_000_000);
-  expect([b.remaining("k", 5_000_000, 5_000_000), b.remaining("k", 5_000_000, 1_400_000)]).toEqual([10_000, 0]);
+  expect([b.remaining("k", 5_000_000, 5_000_000), b.remaining("k", 5_000_000, 1_400_000)]).toEqual([
+    10_000, 0,
+  ]);
 });

@@ -1,5 +1,6 @@
-// Per-key exponential backoff (k8s.io/client-go/util/flowcontrol). The delay doubles with each failure, and resets
-// when the time from a retry to the next failure exceeds twice the maximum delay.
+// Per-key exponential backoff (k8s.io/client-go/util/flowcontrol). The delay doubles with each
+// failure, and resets when the time from a retry to the next failure exceeds twice the maximum
+// delay.
 
 interface Entry {
   delay: number;
@@ -25,7 +26,10 @@ export class Backoff {
     return this.#entries.get(key)?.delay ?? 0;
   }
 
-  /** Returns the remaining milliseconds of the backoff that began at `since`, or 0 if the caller may retry now. */
+  /**
+   * Returns the remaining milliseconds of the backoff that began at `since`, or 0 if the caller may
+   * retry now.
+   */
   remaining(key: string, since: number, now: number): number {
     const entry = this.#entries.get(key);
     // If the clock was set back, the elapsed time is unknown.
@@ -41,7 +45,10 @@ export class Backoff {
   /** Records a failure at `failedAt` and a retry at `now`. */
   next(key: string, failedAt: number, now = failedAt): void {
     const entry = this.#entries.get(key);
-    const delay = !entry || this.#expired(entry, failedAt) ? this.#initial : Math.min(entry.delay * 2, this.#max);
+    const delay =
+      !entry || this.#expired(entry, failedAt)
+        ? this.#initial
+        : Math.min(entry.delay * 2, this.#max);
     this.#entries.set(key, { delay, updated: now });
   }
 

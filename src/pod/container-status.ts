@@ -24,15 +24,22 @@ export interface ContainerView {
   ready(containerId: string): boolean;
   /** A container's actual resources; undefined to use the spec's. */
   resources?(container: RuntimeContainer): coreV1.ResourceRequirements | undefined;
-  /** Whether the pod's runtime handler supports recursive read-only mounts. Used for containers that do not exist yet. */
+  /**
+   * Whether the pod's runtime handler supports recursive read-only mounts. Used for containers that
+   * do not exist yet.
+   */
   supportsRecursiveReadOnly?: boolean | undefined;
-  /** The names of containers that are being stopped so that new ones can take their place, whatever their restart policy is. */
+  /**
+   * The names of containers that are being stopped so that new ones can take their place, whatever
+   * their restart policy is.
+   */
   containersBeingReplaced?: readonly string[];
   deviceHealth?(container: coreV1.Container): coreV1.ResourceStatus[];
 }
 
-export const requestsRecursiveReadOnly = ({ recursiveReadOnly = "Disabled" }: coreV1.VolumeMount): boolean =>
-  recursiveReadOnly !== "Disabled";
+export const requestsRecursiveReadOnly = ({
+  recursiveReadOnly = "Disabled",
+}: coreV1.VolumeMount): boolean => recursiveReadOnly !== "Disabled";
 
 const notLocated = {
   reason: "ContainerStatusUnknown",
@@ -53,7 +60,11 @@ function terminated(view: ContainerView, c: RuntimeContainer): coreV1.ContainerS
   };
 }
 
-function stateOf(view: ContainerView, c: RuntimeContainer, waiting: WaitReason): coreV1.ContainerState {
+function stateOf(
+  view: ContainerView,
+  c: RuntimeContainer,
+  waiting: WaitReason,
+): coreV1.ContainerState {
   switch (c.state) {
     case "running":
       return { running: { startedAt: timestamp(c.startedAt) } };
@@ -86,9 +97,11 @@ function containerStatus(
   isPodTerminating: boolean,
 ): coreV1.ContainerStatus {
   const newest = findContainer(rt, c.name);
-  const earlierRuns = rt.containers.filter((x) => x.name === c.name && x.id !== newest?.id && x.state === "exited");
-  // A restart counts only once the container has started, because clients assume that a waiting container's lastState
-  // belongs to the run that restartCount refers to.
+  const earlierRuns = rt.containers.filter(
+    (x) => x.name === c.name && x.id !== newest?.id && x.state === "exited",
+  );
+  // A restart counts only once the container has started, because clients assume that a waiting
+  // container's lastState belongs to the run that restartCount refers to.
   const isRestarting = newest?.state === "created" && earlierRuns.length > 0 && !isPodTerminating;
   const [current, previous] = isRestarting ? earlierRuns : [newest, earlierRuns[0]];
   const waitDefault: WaitReason = {
@@ -111,13 +124,19 @@ function containerStatus(
     status.imageID = current.imageId;
     status.containerID = id(view, current);
     if (current.user) status.user = { linux: current.user };
-    // If the container was reported as waiting, the old lastState describes the current run instead of the previous one.
-    // Upstream carries that over only with this feature gate.
+    // If the container was reported as waiting, the old lastState describes the current run instead
+    // of the previous one. Upstream carries that over only with this feature gate.
     const keepsCurrent = view.gates.enabled("RestartAllContainersOnContainerExits");
     const last = old?.restartCount === current.restartCount ? old.lastState?.terminated : undefined;
     if (previous) status.lastState = { terminated: terminated(view, previous) };
-    else if (last && (keepsCurrent || last.containerID !== status.containerID)) status.lastState = { terminated: last };
-  } else if (old?.containerID && kind !== "ephemeral" && !isPodTerminating && isRestartingAll(pod, rt)) {
+    else if (last && (keepsCurrent || last.containerID !== status.containerID))
+      status.lastState = { terminated: last };
+  } else if (
+    old?.containerID &&
+    kind !== "ephemeral" &&
+    !isPodTerminating &&
+    isRestartingAll(pod, rt)
+  ) {
     status.state = { waiting: removedForRestart };
     status.lastState = { terminated: { exitCode: 137, ...removedForRestart } };
     status.restartCount = old.restartCount + 1;
@@ -137,16 +156,22 @@ function containerStatus(
     }
   }
 
-  // Report a replaced container as waiting: the API server does not let it run again once it was reported as terminated.
+  // Report a replaced container as waiting: the API server does not let it run again once it was
+  // reported as terminated.
   const isReplaced =
-    current?.state === "exited" && view.containersBeingReplaced?.includes(c.name) && !shouldRestartAfterExit(c, pod.spec, current.exitCode);
+    current?.state === "exited" &&
+    view.containersBeingReplaced?.includes(c.name) &&
+    !shouldRestartAfterExit(c, pod.spec, current.exitCode);
   const reason = view.reasons.get(c.name) ?? (isRestarting || isReplaced ? waitDefault : undefined);
   const dead = !current || current.state === "exited" || current.state === "created";
   if (
     reason &&
     dead &&
     !isPodTerminating &&
-    (!current || isReplaced || newest?.state === "created" || shouldRestartAfterExit(c, pod.spec, current.exitCode))
+    (!current ||
+      isReplaced ||
+      newest?.state === "created" ||
+      shouldRestartAfterExit(c, pod.spec, current.exitCode))
   ) {
     if (status.state?.terminated) status.lastState = { terminated: status.state.terminated };
     status.state = { waiting: waitingState(reason) };
@@ -162,17 +187,25 @@ function containerStatus(
   } else if (current?.state === "running") status.ready = false;
   const recursive = (current?.recursiveReadOnly ?? []).map(cleanMountPath);
   const isRecursive = (m: coreV1.VolumeMount) =>
-    current ? recursive.includes(cleanMountPath(m.mountPath)) : requestsRecursiveReadOnly(m) && view.supportsRecursiveReadOnly;
+    current
+      ? recursive.includes(cleanMountPath(m.mountPath))
+      : requestsRecursiveReadOnly(m) && view.supportsRecursiveReadOnly;
   const mounts = (c.volumeMounts ?? []).map((m) => ({
     name: m.name,
     mountPath: m.mountPath,
-    ...(m.readOnly ? { readOnly: true, recursiveReadOnly: isRecursive(m) ? "Enabled" : "Disabled" } : {}),
+    ...(m.readOnly
+      ? { readOnly: true, recursiveReadOnly: isRecursive(m) ? "Enabled" : "Disabled" }
+      : {}),
   }));
   if (mounts.length > 0) status.volumeMounts = mounts;
   if (current) {
     const { limits, requests } = view.resources?.(current) ?? c.resources ?? {};
     const claims = c.resources?.claims;
-    status.resources = { ...(limits && { limits }), ...(requests && { requests }), ...(claims && { claims }) };
+    status.resources = {
+      ...(limits && { limits }),
+      ...(requests && { requests }),
+      ...(claims && { claims }),
+    };
     if (c.resources?.requests) status.allocatedResources = c.resources.requests;
   }
   const health = kind === "regular" ? view.deviceHealth?.(c) : undefined;
@@ -180,15 +213,23 @@ function containerStatus(
   return status;
 }
 
-/** The total size limit of a pod's termination messages, in bytes (upstream's MaxPodTerminationMessageLogLength). */
+/**
+ * The total size limit of a pod's termination messages, in bytes (upstream's
+ * MaxPodTerminationMessageLogLength).
+ */
 const MAX_MESSAGES = 12 * 1024;
 
-/** Truncates a container's termination messages to `limit` bytes, the container's share of the per-pod limit. */
+/**
+ * Truncates a container's termination messages to `limit` bytes, the container's share of the
+ * per-pod limit.
+ */
 function withinLimit(status: coreV1.ContainerStatus, limit: number): coreV1.ContainerStatus {
   const truncate = (state: coreV1.ContainerState | undefined) => {
     const end = state?.terminated;
     if (!end?.message || Buffer.byteLength(end.message) <= limit) return state;
-    return { terminated: { ...end, message: Buffer.from(end.message).subarray(0, limit).toString("utf8") } };
+    return {
+      terminated: { ...end, message: Buffer.from(end.message).subarray(0, limit).toString("utf8") },
+    };
   };
   return { ...status, state: truncate(status.state), lastState: truncate(status.lastState) };
 }
@@ -200,45 +241,95 @@ export interface ContainerStatuses {
 }
 
 /** @param isPodTerminating no container will be restarted */
-export function containerStatuses(pod: coreV1.Pod, rt: RuntimePod, view: ContainerView, isPodTerminating: boolean): ContainerStatuses {
+export function containerStatuses(
+  pod: coreV1.Pod,
+  rt: RuntimePod,
+  view: ContainerView,
+  isPodTerminating: boolean,
+): ContainerStatuses {
   const old = pod.status;
-  const find = (list: coreV1.ContainerStatus[] | undefined, name: string) => list?.find((s) => s.name === name);
-  const firstMissingInit = (pod.spec.initContainers ?? []).findIndex((c) => !findContainer(rt, c.name));
+  const find = (list: coreV1.ContainerStatus[] | undefined, name: string) =>
+    list?.find((s) => s.name === name);
+  const firstMissingInit = (pod.spec.initContainers ?? []).findIndex(
+    (c) => !findContainer(rt, c.name),
+  );
   const statuses: ContainerStatuses = {
     init: (pod.spec.initContainers ?? []).map((c) =>
-      containerStatus(c, "init", pod, rt, find(old?.initContainerStatuses, c.name), view, isPodTerminating),
+      containerStatus(
+        c,
+        "init",
+        pod,
+        rt,
+        find(old?.initContainerStatuses, c.name),
+        view,
+        isPodTerminating,
+      ),
     ),
     regular: pod.spec.containers
-      .map((c) => containerStatus(c, "regular", pod, rt, find(old?.containerStatuses, c.name), view, isPodTerminating))
+      .map((c) =>
+        containerStatus(
+          c,
+          "regular",
+          pod,
+          rt,
+          find(old?.containerStatuses, c.name),
+          view,
+          isPodTerminating,
+        ),
+      )
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
     ephemeral: (pod.spec.ephemeralContainers ?? [])
-      .map((c) => containerStatus(c, "ephemeral", pod, rt, find(old?.ephemeralContainerStatuses, c.name), view, isPodTerminating))
+      .map((c) =>
+        containerStatus(
+          c,
+          "ephemeral",
+          pod,
+          rt,
+          find(old?.ephemeralContainerStatuses, c.name),
+          view,
+          isPodTerminating,
+        ),
+      )
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
   };
   // Garbage-collected init containers count as succeeded once a later container exists.
-  if (firstMissingInit >= 0 && pod.spec.containers.some((c) => findContainer(rt, c.name)) && !isRestartingAll(pod, rt)) {
+  if (
+    firstMissingInit >= 0 &&
+    pod.spec.containers.some((c) => findContainer(rt, c.name)) &&
+    !isRestartingAll(pod, rt)
+  ) {
     for (const [i, s] of statuses.init.entries()) {
       if (isSidecar(pod.spec.initContainers![i]!)) continue;
-      if (s.state?.waiting && !view.reasons.has(s.name)) s.state = { terminated: { exitCode: 0, reason: "Completed" } };
+      if (s.state?.waiting && !view.reasons.has(s.name))
+        s.state = { terminated: { exitCode: 0, reason: "Completed" } };
       if (s.state?.terminated?.exitCode === 0) s.ready = true;
     }
   }
-  const limit = Math.floor(MAX_MESSAGES / (statuses.init.length + statuses.regular.length + statuses.ephemeral.length));
+  const limit = Math.floor(
+    MAX_MESSAGES / (statuses.init.length + statuses.regular.length + statuses.ephemeral.length),
+  );
   const truncateAll = (list: coreV1.ContainerStatus[]) => list.map((s) => withinLimit(s, limit));
-  return { init: truncateAll(statuses.init), regular: truncateAll(statuses.regular), ephemeral: truncateAll(statuses.ephemeral) };
+  return {
+    init: truncateAll(statuses.init),
+    regular: truncateAll(statuses.regular),
+    ephemeral: truncateAll(statuses.ephemeral),
+  };
 }
 
 /**
- * Returns the statuses of a terminated pod (upstream's TerminatePod). A container that was due to start counts as terminated
- * even if it never ran. Containers after an unfinished init container stay waiting.
+ * Returns the statuses of a terminated pod (upstream's TerminatePod). A container that was due to
+ * start counts as terminated even if it never ran. Containers after an unfinished init container
+ * stay waiting.
  */
 export function finalStatuses(
   pod: coreV1.Pod,
   { init, regular, ephemeral }: ContainerStatuses,
   wasInitialized: boolean,
 ): ContainerStatuses {
-  const hasRun = (s: coreV1.ContainerStatus) => !s.state?.waiting || s.lastState?.terminated !== undefined;
-  const asTerminated = (s: coreV1.ContainerStatus) => (s.state?.terminated ? s : { ...s, state: { terminated: notLocated } });
+  const hasRun = (s: coreV1.ContainerStatus) =>
+    !s.state?.waiting || s.lastState?.terminated !== undefined;
+  const asTerminated = (s: coreV1.ContainerStatus) =>
+    s.state?.terminated ? s : { ...s, state: { terminated: notLocated } };
   const last = init.at(-1);
   const isInitialized =
     wasInitialized ||

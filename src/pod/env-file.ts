@@ -1,8 +1,13 @@
-// Parses env files for fileKeyRef (KEP-3721). The syntax is a strict subset of the shell's: NAME='value'.
+// Parses env files for fileKeyRef (KEP-3721). The syntax is a strict subset of the shell's:
+// NAME='value'.
 
-const syntaxError = (line: number, why: string) => new Error(`invalid environment variable format at line ${line}: ${why}`);
+const syntaxError = (line: number, why: string) =>
+  new Error(`invalid environment variable format at line ${line}: ${why}`);
 
-/** Returns a variable's value, or undefined. Throws with the line number for a syntax error before the variable. */
+/**
+ * Returns a variable's value, or undefined. Throws with the line number for a syntax error before
+ * the variable.
+ */
 export function envFileValue(text: string, name: string): string | undefined {
   const lines = text.split("\n");
   for (let i = 0; i < lines.length; i++) {
@@ -28,7 +33,8 @@ export function envFileValue(text: string, name: string): string | undefined {
       rest += `\n${lines[i]}`;
     }
     const end = rest.indexOf("'");
-    if (!/^[ \t]*(#.*)?$/.test(rest.slice(end + 1))) throw syntaxError(i + 1, "unexpected content after closing quote");
+    if (!/^[ \t]*(#.*)?$/.test(rest.slice(end + 1)))
+      throw syntaxError(i + 1, "unexpected content after closing quote");
     if (key === name) return rest.slice(0, end) || undefined;
   }
   return undefined;

@@ -13,27 +13,51 @@ const sources = (services: Record<string, string> = {}): EnvSources => ({
     if (name !== "map") throw notFound({ resource: "configmaps" }, name);
     return { metadata: { name }, data: { a: "1", b: "2" } };
   },
-  secret: async (name) => ({ metadata: { name }, data: { s: Buffer.from("hidden").toString("base64") } }),
-  file: async (volume, path) => (volume === "v" && path === "env" ? "# made\nA='1 2' # first\nB='x\ny'\nC= 'no'\n" : "what is this"),
+  secret: async (name) => ({
+    metadata: { name },
+    data: { s: Buffer.from("hidden").toString("base64") },
+  }),
+  file: async (volume, path) =>
+    volume === "v" && path === "env"
+      ? "# made\nA='1 2' # first\nB='x\ny'\nC= 'no'\n"
+      : "what is this",
   addresses: { podIPs: ["10.0.0.2"], hostIPs: ["192.0.2.1"] },
   allocatable: { cpu: "4", memory: "1Gi", "ephemeral-storage": "1G" },
   services,
 });
 
-async function env(container: Partial<coreV1.Container>, services?: Record<string, string>): Promise<Record<string, string>> {
+async function env(
+  container: Partial<coreV1.Container>,
+  services?: Record<string, string>,
+): Promise<Record<string, string>> {
   const c = { name: "a", ...container };
-  return Object.fromEntries(await makeEnvironmentVariables(makePod({ containers: [c] }), c, sources(services)));
+  return Object.fromEntries(
+    await makeEnvironmentVariables(makePod({ containers: [c] }), c, sources(services)),
+  );
 }
 
 test("a Secret that is not UTF-8 keeps its bytes, also where it is expanded", async () => {
-  const secret = async (name: string) => ({ metadata: { namespace: "ns", name }, data: { k: Buffer.of(0x61, 0xff).toString("base64") } });
+  const secret = async (name: string) => ({
+    metadata: { namespace: "ns", name },
+    data: { k: Buffer.of(0x61, 0xff).toString("base64") },
+  });
   for (const container of [
     { envFrom: [{ secretRef: { name: "bin" } }] },
     { env: [{ name: "k", valueFrom: { secretKeyRef: { name: "bin", key: "k" } } }] },
   ]) {
-    const c = { name: "a", ...container, env: [...(container.env ?? []), { name: "COPY", value: "💀$(k)" }] };
-    const made = await makeEnvironmentVariables(makePod({ containers: [c] }), c, { ...sources(), secret });
-    expect(Array.from(made.values(), (value) => unescapedBytes(value).toHex())).toEqual(["61ff", "f09f928061ff"]);
+    const c = {
+      name: "a",
+      ...container,
+      env: [...(container.env ?? []), { name: "COPY", value: "💀$(k)" }],
+    };
+    const made = await makeEnvironmentVariables(makePod({ containers: [c] }), c, {
+      ...sources(),
+      secret,
+    });
+    expect(Array.from(made.values(), (value) => unescapedBytes(value).toHex())).toEqual([
+      "61ff",
+      "f09f928061ff",
+    ]);
   }
 });
 
@@ -49,7 +73,9 @@ describe("expand", () => {
     ["$(A", "$(A"],
     ["$A $", "$A $"],
   ];
-  for (const [text, expected] of cases) test(`${text} becomes ${expected}`, () => expect(expand(text, (n) => values[n])).toBe(expected));
+  for (const [text, expected] of cases)
+    test(`${text} becomes ${expected}`, () =>
+      expect(expand(text, (n) => values[n])).toBe(expected));
 
   test("leaves any text without a dollar as it is", () => {
     fc.assert(fc.property(fc.string(), (s) => s.includes("$") || expand(s, () => "x") === s));
@@ -83,20 +109,26 @@ describe("environment", () => {
   test("skips missing optional references", async () => {
     const got = await env({
       envFrom: [{ configMapRef: { name: "none", optional: true } }],
-      env: [{ name: "X", valueFrom: { configMapKeyRef: { name: "map", key: "z", optional: true } } }],
+      env: [
+        { name: "X", valueFrom: { configMapKeyRef: { name: "map", key: "z", optional: true } } },
+      ],
     });
     expect(got).toEqual({});
   });
 
   test("rejects missing references with upstream's messages", async () => {
-    expect(env({ envFrom: [{ configMapRef: { name: "none" } }] })).rejects.toThrow('configmaps "none" not found');
-    expect(env({ env: [{ name: "X", valueFrom: { secretKeyRef: { name: "s", key: "z" } } }] })).rejects.toThrow(
-      "couldn't find key z in Secret ns/s",
+    expect(env({ envFrom: [{ configMapRef: { name: "none" } }] })).rejects.toThrow(
+      'configmaps "none" not found',
     );
+    expect(
+      env({ env: [{ name: "X", valueFrom: { secretKeyRef: { name: "s", key: "z" } } }] }),
+    ).rejects.toThrow("couldn't find key z in Secret ns/s");
   });
 
   test("gives a limit that is not set as the node's allocatable", async () => {
-    const ref = (resource: string, divisor?: string) => ({ resourceFieldRef: { resource, ...(divisor ? { divisor } : {}) } });
+    const ref = (resource: string, divisor?: string) => ({
+      resourceFieldRef: { resource, ...(divisor ? { divisor } : {}) },
+    });
     const got = await env({
       resources: { requests: { cpu: "250m" }, limits: { memory: "64Mi" } },
       env: [
@@ -113,9 +145,15 @@ describe("environment", () => {
     const container: coreV1.Container = {
       name: "a",
       resources: { limits: { cpu: "0" } },
-      env: names.map((name) => ({ name, valueFrom: { resourceFieldRef: { resource: `limits.${name}` } } })),
+      env: names.map((name) => ({
+        name,
+        valueFrom: { resourceFieldRef: { resource: `limits.${name}` } },
+      })),
     };
-    const pod = makePod({ resources: { limits: { cpu: "2", memory: "64Mi" } }, containers: [container] });
+    const pod = makePod({
+      resources: { limits: { cpu: "2", memory: "64Mi" } },
+      containers: [container],
+    });
     expect(Object.fromEntries(await makeEnvironmentVariables(pod, container, sources()))).toEqual({
       cpu: "2",
       memory: String(64 * 2 ** 20),
@@ -143,13 +181,19 @@ test("Services become upstream's variables, always including the kubernetes Serv
     MY_APP_PORT: "tcp://10.96.0.9:80",
     MY_APP_PORT_80_TCP_ADDR: "10.96.0.9",
   });
-  expect(Object.keys(serviceEnv(all, "ns", true)).some((k) => k.startsWith("HEADLESS") || k.startsWith("X_"))).toBe(false);
+  expect(
+    Object.keys(serviceEnv(all, "ns", true)).some(
+      (k) => k.startsWith("HEADLESS") || k.startsWith("X_"),
+    ),
+  ).toBe(false);
   expect(Object.keys(serviceEnv(all, "ns", false)).some((k) => k.startsWith("MY_APP"))).toBe(false);
 });
 
 describe("a variable from a file in a volume", () => {
   const from = (key: string, path = "env", optional = false) =>
-    env({ env: [{ name: "X", valueFrom: { fileKeyRef: { volumeName: "v", path, key, optional } } }] });
+    env({
+      env: [{ name: "X", valueFrom: { fileKeyRef: { volumeName: "v", path, key, optional } } }],
+    });
 
   test("is the quoted text, including newlines", async () => {
     expect([(await from("A")).X, (await from("B")).X]).toEqual(["1 2", "x\ny"]);
@@ -158,7 +202,9 @@ describe("a variable from a file in a volume", () => {
   test("is unset if it is optional and the file lacks it", async () => {
     expect((await from("C", "env", true)).X).toBeUndefined();
     expect(from("C")).rejects.toThrow('environment variable key "C" not found in file "env"');
-    expect(from("A", "other")).rejects.toThrow("invalid environment variable format at line 1: missing '='");
+    expect(from("A", "other")).rejects.toThrow(
+      "invalid environment variable format at line 1: missing '='",
+    );
   });
 });
 
@@ -169,12 +215,19 @@ test("the total size of variables and arguments is limited, however they are bui
   for (const container of [
     { env: [large, ...copies] },
     { env: [large, { name: "M", value: "$(L)".repeat(100_000) }] },
-    { envFrom: Array.from({ length: 30 }, (_, i) => ({ prefix: `${large.value}${i}`, configMapRef: { name: "map" } })) },
+    {
+      envFrom: Array.from({ length: 30 }, (_, i) => ({
+        prefix: `${large.value}${i}`,
+        configMapRef: { name: "map" },
+      })),
+    },
   ])
     await expect(env(container)).rejects.toThrow("exceed the limit of 2 MiB");
 });
 
 test("text that only looks like references stays as it is", async () => {
   const unclosed = "$(".repeat(500_000);
-  expect(await env({ env: [{ name: "A", value: `$(constructor)${unclosed}$$` }] })).toEqual({ A: `$(constructor)${unclosed}$` });
+  expect(await env({ env: [{ name: "A", value: `$(constructor)${unclosed}$$` }] })).toEqual({
+    A: `$(constructor)${unclosed}$`,
+  });
 });

@@ -21,7 +21,10 @@ export interface EnvSources {
 
 export const decodeBase64 = (text: string): Buffer => Buffer.from(text, "base64");
 
-async function getReferenced<T>(get: Promise<T>, optional: boolean | undefined): Promise<T | undefined> {
+async function getReferenced<T>(
+  get: Promise<T>,
+  optional: boolean | undefined,
+): Promise<T | undefined> {
   try {
     return await get;
   } catch (error) {
@@ -36,7 +39,8 @@ function configMapEntries(map: coreV1.ConfigMap): [string, string][] {
 
 const secretText = (value: string): string => escapedText(decodeBase64(value));
 
-const secretEntries = (secret: coreV1.Secret): [string, string][] => Object.entries(secret.data ?? {}).map(([k, v]) => [k, secretText(v)]);
+const secretEntries = (secret: coreV1.Secret): [string, string][] =>
+  Object.entries(secret.data ?? {}).map(([k, v]) => [k, secretText(v)]);
 
 async function refValue(
   pod: coreV1.Pod,
@@ -45,19 +49,24 @@ async function refValue(
   sources: EnvSources,
 ): Promise<string | undefined> {
   if (from.fieldRef) return fieldValue(pod, from.fieldRef.fieldPath, sources.addresses);
-  if (from.resourceFieldRef) return resourceValue(pod, from.resourceFieldRef, container.name, sources.allocatable);
+  if (from.resourceFieldRef)
+    return resourceValue(pod, from.resourceFieldRef, container.name, sources.allocatable);
   if (from.configMapKeyRef) {
     const { name = "", key, optional } = from.configMapKeyRef;
     const map = await getReferenced(sources.configMap(name), optional);
     const value = map?.data?.[key];
-    if (value === undefined && !optional) throw new ConfigError(`couldn't find key ${key} in ConfigMap ${pod.metadata.namespace}/${name}`);
+    if (value === undefined && !optional)
+      throw new ConfigError(
+        `couldn't find key ${key} in ConfigMap ${pod.metadata.namespace}/${name}`,
+      );
     return value;
   }
   if (from.secretKeyRef) {
     const { name = "", key, optional } = from.secretKeyRef;
     const secret = await getReferenced(sources.secret(name), optional);
     const value = secret?.data?.[key];
-    if (value === undefined && !optional) throw new ConfigError(`couldn't find key ${key} in Secret ${pod.metadata.namespace}/${name}`);
+    if (value === undefined && !optional)
+      throw new ConfigError(`couldn't find key ${key} in Secret ${pod.metadata.namespace}/${name}`);
     return value === undefined ? undefined : secretText(value);
   }
   if (from.fileKeyRef) {
@@ -67,16 +76,23 @@ async function refValue(
     try {
       value = envFileValue(text, key);
     } catch (error) {
-      throw new ConfigError(`couldn't parse env file: ${(error as Error).message}`, { cause: error });
+      throw new ConfigError(`couldn't parse env file: ${(error as Error).message}`, {
+        cause: error,
+      });
     }
     if (value === undefined && !optional)
-      throw new ConfigError(`environment variable key ${JSON.stringify(key)} not found in file ${JSON.stringify(path)}`);
+      throw new ConfigError(
+        `environment variable key ${JSON.stringify(key)} not found in file ${JSON.stringify(path)}`,
+      );
     return value;
   }
   throw new ConfigError("environment variable has an unsupported source");
 }
 
-/** The variables in the order in which they are defined; `unescapedBytes` encodes their values. Throws ConfigError. */
+/**
+ * The variables in the order in which they are defined; `unescapedBytes` encodes their values.
+ * Throws ConfigError.
+ */
 export async function makeEnvironmentVariables(
   pod: coreV1.Pod,
   container: coreV1.Container,
@@ -91,15 +107,22 @@ export async function makeEnvironmentVariables(
   for (const from of container.envFrom ?? []) {
     let entries: [string, string][] = [];
     if (from.configMapRef) {
-      const map = await getReferenced(sources.configMap(from.configMapRef.name ?? ""), from.configMapRef.optional);
+      const map = await getReferenced(
+        sources.configMap(from.configMapRef.name ?? ""),
+        from.configMapRef.optional,
+      );
       if (map) entries = configMapEntries(map);
     } else if (from.secretRef) {
-      const secret = await getReferenced(sources.secret(from.secretRef.name ?? ""), from.secretRef.optional);
+      const secret = await getReferenced(
+        sources.secret(from.secretRef.name ?? ""),
+        from.secretRef.optional,
+      );
       if (secret) entries = secretEntries(secret);
     }
     for (const [k, v] of entries) put(`${from.prefix ?? ""}${k}`, v);
   }
-  const lookup = (name: string) => env.get(name) ?? (Object.hasOwn(sources.services, name) ? sources.services[name] : undefined);
+  const lookup = (name: string) =>
+    env.get(name) ?? (Object.hasOwn(sources.services, name) ? sources.services[name] : undefined);
   for (const v of container.env ?? []) {
     if (v.valueFrom) {
       const value = await refValue(pod, container, v.valueFrom, sources);
@@ -107,7 +130,10 @@ export async function makeEnvironmentVariables(
     } else env.set(v.name, expand(v.value ?? "", lookup, budget));
   }
   for (const [k, v] of Object.entries(sources.services)) if (!env.has(k)) env.set(k, v);
-  // runc also rejects NUL bytes, but some versions quote the value, which would put a Secret into the pod's status and Events.
-  for (const [name, value] of env) if (value.includes("\0")) throw new ConfigError(`environment variable ${name} contains a NUL byte`);
+  // runc also rejects NUL bytes, but some versions quote the value, which would put a Secret into
+  // the pod's status and Events.
+  for (const [name, value] of env)
+    if (value.includes("\0"))
+      throw new ConfigError(`environment variable ${name} contains a NUL byte`);
   return env;
 }

@@ -2,7 +2,11 @@ import { expect, test } from "bun:test";
 import { formatMap } from "./field-path.ts";
 
 test("labels and annotations are written as Go quotes them", () => {
-  const map = { b: 'a "word" \\ é 漢 😀', a: "line\n\ttab\x07\x1b\x7f", c: "\u00a0\u2028\u{e0001}\ud800" };
+  const map = {
+    b: 'a "word" \\ é 漢 😀',
+    a: "line\n\ttab\x07\x1b\x7f",
+    c: "\u00a0\u2028\u{e0001}\ud800",
+  };
   expect(formatMap(map).split("\n")).toEqual([
     String.raw`a="line\n\ttab\a\x1b\x7f"`,
     'b="a \\"word\\" \\\\ é 漢 😀"',

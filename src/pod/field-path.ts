@@ -34,7 +34,10 @@ export function goQuoted(text: string): string {
   return `"${escaped.join("")}"`;
 }
 
-/** Formats labels or annotations for the downward API: one key="escaped value" per line, sorted by key. */
+/**
+ * Formats labels or annotations for the downward API: one key="escaped value" per line, sorted by
+ * key.
+ */
 export function formatMap(map: Record<string, string> | undefined): string {
   return Object.keys(map ?? {})
     .sort()
@@ -45,7 +48,8 @@ export function formatMap(map: Record<string, string> | undefined): string {
 /** Resolves a fieldRef. Throws for an unsupported path. */
 export function fieldValue(pod: coreV1.Pod, path: string, addresses: PodAddresses): string {
   const subscript = /^metadata\.(labels|annotations)\['(.*)'\]$/.exec(path);
-  if (subscript) return pod.metadata[subscript[1] as "labels" | "annotations"]?.[subscript[2]!] ?? "";
+  if (subscript)
+    return pod.metadata[subscript[1] as "labels" | "annotations"]?.[subscript[2]!] ?? "";
   switch (path) {
     case "metadata.name":
       return pod.metadata.name ?? "";
@@ -80,7 +84,10 @@ export interface Allocatable {
   "ephemeral-storage": string;
 }
 
-/** The text of a resourceFieldRef; an unset limit defaults to the pod-level limit, and then to node allocatable. */
+/**
+ * The text of a resourceFieldRef; an unset limit defaults to the pod-level limit, and then to node
+ * allocatable.
+ */
 export function resourceValue(
   pod: coreV1.Pod,
   ref: coreV1.ResourceFieldSelector,
@@ -88,7 +95,9 @@ export function resourceValue(
   allocatable: Allocatable,
 ): string {
   const name = ref.containerName || containerName;
-  const container = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])].find((c) => c.name === name);
+  const container = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])].find(
+    (c) => c.name === name,
+  );
   if (!container) throw new Error(`container ${name} not found`);
   const match = /^(limits|requests)\.(.+)$/.exec(ref.resource);
   if (!match) throw new Error(`unsupported container resource : ${ref.resource}`);
@@ -97,9 +106,11 @@ export function resourceValue(
   const isSet = (text: string | undefined) => text !== undefined && toNumber(text) !== 0;
   const value =
     kind === "limits"
-      ? [limits?.[resource], pod.spec.resources?.limits?.[resource], (allocatable as unknown as Record<string, string>)[resource]].find(
-          isSet,
-        )
+      ? [
+          limits?.[resource],
+          pod.spec.resources?.limits?.[resource],
+          (allocatable as unknown as Record<string, string>)[resource],
+        ].find(isSet)
       : (requests?.[resource] ?? limits?.[resource]);
   const divisor = ref.divisor === undefined ? 1 : toNumber(ref.divisor) || 1;
   return String(Math.ceil(toNumber(value ?? "0") / divisor - 1e-9));

@@ -30,7 +30,9 @@ const portFields = ["name", "hostPort", "containerPort", "protocol", "hostIP"];
 /** A sidecar's index in start order. Upstream has no such annotation. */
 const SIDECAR_ANNOTATION = "kubun.dev/sidecar";
 
-/** The root directory of the kubelet that created a sandbox. Several kubelets may share one runtime. */
+/**
+ * The root directory of the kubelet that created a sandbox. Several kubelets may share one runtime.
+ */
 export const OWNER_ANNOTATION = "kubun.dev/kubelet-root";
 
 /** A pod's source: "api", unless it is a static pod. */
@@ -38,10 +40,12 @@ export const CONFIG_SOURCE_ANNOTATION = "kubernetes.io/config.source";
 const CONFIG_SEEN_ANNOTATION = "kubernetes.io/config.seen";
 export const CONFIG_HASH_ANNOTATION = "kubernetes.io/config.hash";
 
-export const isStaticPod = (pod: coreV1.Pod) => (pod.metadata.annotations?.[CONFIG_SOURCE_ANNOTATION] ?? "api") !== "api";
+export const isStaticPod = (pod: coreV1.Pod) =>
+  (pod.metadata.annotations?.[CONFIG_SOURCE_ANNOTATION] ?? "api") !== "api";
 
 /** Whether a pod is node-critical or cluster-critical (upstream's IsCriticalPod). */
-export const isCritical = (pod: coreV1.Pod) => isStaticPod(pod) || isMirrorPod(pod) || (pod.spec.priority ?? 0) >= SYSTEM_CLUSTER_CRITICAL;
+export const isCritical = (pod: coreV1.Pod) =>
+  isStaticPod(pod) || isMirrorPod(pod) || (pod.spec.priority ?? 0) >= SYSTEM_CLUSTER_CRITICAL;
 
 export function sandboxLabels(pod: coreV1.Pod): Record<string, string> {
   return { ...pod.metadata.labels, ...podLabels(pod) };
@@ -65,7 +69,10 @@ export function sandboxAnnotations(pod: coreV1.Pod, rootDir: string): Record<str
   };
 }
 
-export const containerLabels = (pod: coreV1.Pod, container: coreV1.Container): Record<string, string> => ({
+export const containerLabels = (
+  pod: coreV1.Pod,
+  container: coreV1.Container,
+): Record<string, string> => ({
   ...podLabels(pod),
   [CONTAINER_NAME_LABEL]: container.name,
 });
@@ -87,11 +94,17 @@ export function containerAnnotations(
     [MESSAGE_PATH_ANNOTATION]: container.terminationMessagePath ?? "",
     [MESSAGE_POLICY_ANNOTATION]: container.terminationMessagePolicy ?? "File",
     [RESOURCES_ANNOTATION]: JSON.stringify(container.resources ?? {}),
-    ...(pod.spec.resources ? { [POD_LIMITS_ANNOTATION]: JSON.stringify(pod.spec.resources.limits ?? {}) } : {}),
+    ...(pod.spec.resources
+      ? { [POD_LIMITS_ANNOTATION]: JSON.stringify(pod.spec.resources.limits ?? {}) }
+      : {}),
     ...(devices ? { [DEVICES_ANNOTATION]: JSON.stringify(devices) } : {}),
     ...(grace === undefined ? {} : { [POD_GRACE_ANNOTATION]: String(grace) }),
-    ...(container.lifecycle?.preStop ? { [PRE_STOP_ANNOTATION]: JSON.stringify(container.lifecycle.preStop) } : {}),
-    ...(container.ports?.length ? { [PORTS_ANNOTATION]: JSON.stringify(container.ports, portFields) } : {}),
+    ...(container.lifecycle?.preStop
+      ? { [PRE_STOP_ANNOTATION]: JSON.stringify(container.lifecycle.preStop) }
+      : {}),
+    ...(container.ports?.length
+      ? { [PORTS_ANNOTATION]: JSON.stringify(container.ports, portFields) }
+      : {}),
     ...(sidecar >= 0 ? { [SIDECAR_ANNOTATION]: String(sidecar) } : {}),
   };
 }
@@ -149,15 +162,19 @@ export function containerInfo(annotations: Record<string, string>): ContainerInf
 /** Returns the hash in hexadecimal. */
 const hashOf = (text: string) => fnv32a(text).toString(16);
 
-const identity = (c: { name: string; image?: string }) => `{"image":${JSON.stringify(c.image ?? "")},"name":${JSON.stringify(c.name)}}`;
+const identity = (c: { name: string; image?: string }) =>
+  `{"image":${JSON.stringify(c.image ?? "")},"name":${JSON.stringify(c.name)}}`;
 
 /**
- * Hashes the fields whose change replaces a running container: its name and image (upstream's pickFieldsToHash). The
- * bytes are formatted as Go prints them, so that kubun's and upstream's kubelets can adopt each other's containers.
+ * Hashes the fields whose change replaces a running container: its name and image (upstream's
+ * pickFieldsToHash). The bytes are formatted as Go prints them, so that kubun's and upstream's
+ * kubelets can adopt each other's containers.
  */
 export const containerHash = (c: { name: string; image?: string }): string =>
   hashOf(`([]uint8)[${new TextEncoder().encode(identity(c)).join(" ")}]`);
 
-/** Whether a container's hash matches this spec. Earlier kubun versions hashed the JSON text itself. */
+/**
+ * Whether a container's hash matches this spec. Earlier kubun versions hashed the JSON text itself.
+ */
 export const matchesHash = (hash: string, c: { name: string; image?: string }): boolean =>
   hash === "" || hash === containerHash(c) || hash === hashOf(identity(c));

@@ -57,16 +57,25 @@ export function nextStep(stage: Stage, { pod, removed, termination, phase }: Obs
   const deleted = removed || Boolean(pod.metadata.deletionTimestamp);
   switch (stage) {
     case "running":
-      if (!deleted && !termination && !isTerminalPhase(phase)) return { stage, effects: ["sync"], next: stage };
+      if (!deleted && !termination && !isTerminalPhase(phase))
+        return { stage, effects: ["sync"], next: stage };
       return { stage: "terminating", effects: ["killPod"], next: "terminated" };
     case "terminating":
       return { stage, effects: ["killPod"], next: "terminated" };
     case "terminated":
-      return { stage, effects: ["publishFinalStatus", deleted ? "cleanUp" : "cleanUpKeepingData"], next: "cleaned" };
+      return {
+        stage,
+        effects: ["publishFinalStatus", deleted ? "cleanUp" : "cleanUpKeepingData"],
+        next: "cleaned",
+      };
     case "cleaned": {
       if (!deleted) return { stage, effects: [], next: stage };
       const isInApi = !removed && !isStaticPod(pod);
-      return { stage, effects: [...(isInApi ? ["deleteFromApi" as const] : []), "removeLocalState"], next: "finished" };
+      return {
+        stage,
+        effects: [...(isInApi ? ["deleteFromApi" as const] : []), "removeLocalState"],
+        next: "finished",
+      };
     }
     case "finished":
       return { stage, effects: [], next: stage };
@@ -74,8 +83,13 @@ export function nextStep(stage: Stage, { pod, removed, termination, phase }: Obs
 }
 
 /** Returns the milliseconds until activeDeadlineSeconds expires, if it is set. */
-export function timeUntilActiveDeadline(pod: coreV1.Pod, status: coreV1.PodStatus | undefined, now: number): number | undefined {
+export function timeUntilActiveDeadline(
+  pod: coreV1.Pod,
+  status: coreV1.PodStatus | undefined,
+  now: number,
+): number | undefined {
   const seconds = pod.spec.activeDeadlineSeconds;
-  if (seconds === undefined || status?.startTime === undefined || isTerminalPhase(status.phase)) return undefined;
+  if (seconds === undefined || status?.startTime === undefined || isTerminalPhase(status.phase))
+    return undefined;
   return Date.parse(status.startTime) + seconds * 1000 - now;
 }

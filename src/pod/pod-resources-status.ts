@@ -5,11 +5,15 @@ import { fromMilli, fromValue } from "../api/quantity.ts";
 import { type Amounts, podRequests } from "../api/rules/resources.ts";
 import { PAGE_SIZE, podTotals, reportedLimits } from "./resources.ts";
 
-/** In milli-CPUs. Requests up to this all map to the minimum cpu.shares, so they cannot be read back from the cgroup. */
+/**
+ * In milli-CPUs. Requests up to this all map to the minimum cpu.shares, so they cannot be read back
+ * from the cgroup.
+ */
 const MIN_REQUEST = 2;
 const MIN_LIMIT = 10;
 
-const quantity = (name: string, amount: number) => (name === "cpu" ? fromMilli(amount) : fromValue(amount, "BinarySI"));
+const quantity = (name: string, amount: number) =>
+  name === "cpu" ? fromMilli(amount) : fromValue(amount, "BinarySI");
 
 const listOf = (amounts: Amounts): Record<string, string> =>
   Object.fromEntries(Array.from(amounts, ([name, amount]) => [name, quantity(name, amount)]));
@@ -22,14 +26,17 @@ const totalsOf = (spec: coreV1.PodSpec, gates: FeatureGates): Resources => ({
 });
 
 /**
- * The resources that a running pod's cgroup enforces. From 1.38 on, the pod's totals are reported for resources that a cgroup
- * does not record.
+ * The resources that a running pod's cgroup enforces. From 1.38 on, the pod's totals are reported
+ * for resources that a cgroup does not record.
  */
 function enforced(spec: coreV1.PodSpec, gates: FeatureGates): Resources {
   const declared = gates.has("PodStatusTotals") ? totalsOf(spec, gates) : spec.resources;
   const { cpuRequest, cpuLimit = 0, memoryLimit } = podTotals(spec);
   // Only Kubernetes 1.37 reports a pod-level memory request without the pod's overhead.
-  const memory = gates.has("PodStatusDeclaredMemory") && declared?.requests?.memory ? undefined : podRequests(spec).get("memory");
+  const memory =
+    gates.has("PodStatusDeclaredMemory") && declared?.requests?.memory
+      ? undefined
+      : podRequests(spec).get("memory");
   return {
     requests: {
       ...declared?.requests,
@@ -39,7 +46,9 @@ function enforced(spec: coreV1.PodSpec, gates: FeatureGates): Resources {
     limits: {
       ...declared?.limits,
       ...(cpuLimit > MIN_LIMIT ? { cpu: quantity("cpu", cpuLimit) } : {}),
-      ...(memoryLimit ? { memory: quantity("memory", memoryLimit - (memoryLimit % PAGE_SIZE)) } : {}),
+      ...(memoryLimit
+        ? { memory: quantity("memory", memoryLimit - (memoryLimit % PAGE_SIZE)) }
+        : {}),
     },
   };
 }
@@ -48,7 +57,8 @@ const isSet = (list: object) => Object.keys(list).length > 0;
 
 /**
  * @param allocated the spec with the resources that the node has granted
- * @param actuated the spec with the resources that the pod's cgroup enforces; undefined unless the pod is running
+ * @param actuated the spec with the resources that the pod's cgroup enforces; undefined unless the
+ *   pod is running
  */
 export function podResourcesStatus(
   allocated: coreV1.PodSpec,

@@ -6,7 +6,14 @@ import { makePod } from "./testing.ts";
 
 const GI = 2 ** 30;
 const pod = (requests?: Record<string, string>, limits?: Record<string, string>) =>
-  makePod({ containers: [{ name: "a", resources: { ...(requests ? { requests } : {}), ...(limits ? { limits } : {}) } }] });
+  makePod({
+    containers: [
+      {
+        name: "a",
+        resources: { ...(requests ? { requests } : {}), ...(limits ? { limits } : {}) },
+      },
+    ],
+  });
 
 test("CPU becomes shares, quota and weight within the kernel's ranges", () => {
   expect([0, 1, 250, 1000, 1_000_000].map(cpuShares)).toEqual([2, 2, 256, 1024, 262_144]);
@@ -44,29 +51,50 @@ test("a pod's totals are its containers and sidecars, or its largest init contai
       { name: "b", ...resources("500m") },
     ],
   }).spec;
-  expect(podTotals(spec)).toMatchObject({ cpuRequest: 3000, cpuLimit: 3000, memoryLimit: undefined });
+  expect(podTotals(spec)).toMatchObject({
+    cpuRequest: 3000,
+    cpuLimit: 3000,
+    memoryLimit: undefined,
+  });
   expect(podTotals({ ...spec, overhead: { cpu: "250m" } }).cpuRequest).toBe(3250);
 });
 
 test("a pod has no limit where one of its containers has none, or one of zero", () => {
-  const limited = (...cpus: string[]) => makePod({ containers: cpus.map((cpu, i) => ({ name: `c${i}`, resources: { limits: { cpu } } })) });
+  const limited = (...cpus: string[]) =>
+    makePod({
+      containers: cpus.map((cpu, i) => ({ name: `c${i}`, resources: { limits: { cpu } } })),
+    });
   expect(podTotals(limited("1", "500m").spec).cpuLimit).toBe(1500);
   expect(podTotals(limited("1", "0").spec).cpuLimit).toBeUndefined();
   expect(podTotals(limited("1").spec).memoryLimit).toBeUndefined();
 });
 
 describe("a pod with pod-level resources", () => {
-  const whole = (resources: Record<string, Record<string, string>>, ...containers: Record<string, string>[]) =>
+  const whole = (
+    resources: Record<string, Record<string, string>>,
+    ...containers: Record<string, string>[]
+  ) =>
     makePod({
       resources,
-      containers: (containers.length ? containers : [{}]).map((requests, i) => ({ name: `c${i}`, resources: { requests } })),
+      containers: (containers.length ? containers : [{}]).map((requests, i) => ({
+        name: `c${i}`,
+        resources: { requests },
+      })),
     });
 
   test("uses them as its totals", () => {
     const limits = { cpu: "100m", memory: "64Mi" };
-    const totals = { cpuRequest: 100, cpuLimit: 100, memoryRequest: 64 * 2 ** 20, memoryLimit: 64 * 2 ** 20 };
+    const totals = {
+      cpuRequest: 100,
+      cpuLimit: 100,
+      memoryRequest: 64 * 2 ** 20,
+      memoryLimit: 64 * 2 ** 20,
+    };
     expect(podTotals(whole({ limits }, { cpu: "100m" }).spec)).toEqual(totals);
-    expect(podTotals(whole({ limits: { memory: "64Mi" } }, { cpu: "1" }).spec)).toMatchObject({ cpuRequest: 1000, cpuLimit: undefined });
+    expect(podTotals(whole({ limits: { memory: "64Mi" } }, { cpu: "1" }).spec)).toMatchObject({
+      cpuRequest: 1000,
+      cpuLimit: undefined,
+    });
   });
 
   test("limits containers that have no limit of their own", () => {
@@ -100,7 +128,9 @@ test("a sidecar is protected as well as the containers beside it", () => {
 test("a pod's cgroup is a child of its QoS cgroup", () => {
   expect(podCgroup({ cgroupRoot: "/kubun-x" }, pod())).toBe("/kubun-x/kubepods/besteffort/podu1");
   expect(podCgroup({ cgroupRoot: "/" }, pod({ cpu: "1" }))).toBe("/kubepods/burstable/podu1");
-  expect(podCgroup({ cgroupRoot: "/" }, pod(undefined, { cpu: "1", memory: "1Gi" }))).toBe("/kubepods/podu1");
+  expect(podCgroup({ cgroupRoot: "/" }, pod(undefined, { cpu: "1", memory: "1Gi" }))).toBe(
+    "/kubepods/podu1",
+  );
 });
 
 test("with the systemd driver a pod's cgroup is a slice", () => {
@@ -108,6 +138,8 @@ test("with the systemd driver a pod's cgroup is a slice", () => {
   const path = podCgroup({ cgroupRoot: "/", cgroupDriver: "systemd" }, burstable);
   expect(path).toBe("/kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod1a_2b.slice");
   expect(containerCgroup(path, "id")).toBe(`${path}/cri-containerd-id.scope`);
-  const roots = ["/", "/kubun-x/n2", "/my.slice/a"].map((cgroupRoot) => rootCgroup({ cgroupRoot, cgroupDriver: "systemd" }));
+  const roots = ["/", "/kubun-x/n2", "/my.slice/a"].map((cgroupRoot) =>
+    rootCgroup({ cgroupRoot, cgroupDriver: "systemd" }),
+  );
   expect(roots).toEqual(["/", "/kubun_x.slice/kubun_x-n2.slice", "/my.slice/my-a.slice"]);
 });

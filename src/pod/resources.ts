@@ -18,8 +18,11 @@ export const PAGE_SIZE = 4096;
 /** Microseconds. */
 export const DEFAULT_CPU_PERIOD = 100_000;
 
-/** Converts a request in millicores to cpu.shares: 1024 per CPU, clamped to the range 2 to 262144. */
-export const cpuShares = (milli: number): number => (milli === 0 ? 2 : Math.min(262_144, Math.max(2, Math.floor((milli * 1024) / 1000))));
+/**
+ * Converts a request in millicores to cpu.shares: 1024 per CPU, clamped to the range 2 to 262144.
+ */
+export const cpuShares = (milli: number): number =>
+  milli === 0 ? 2 : Math.min(262_144, Math.max(2, Math.floor((milli * 1024) / 1000)));
 
 /** Returns the CFS quota in microseconds per period: at least 1000, or 0 for no limit. */
 export const cpuQuota = (milli: number, period = DEFAULT_CPU_PERIOD): number =>
@@ -28,26 +31,37 @@ export const cpuQuota = (milli: number, period = DEFAULT_CPU_PERIOD): number =>
 const memoryRequest = ({ resources }: Pick<coreV1.Container, "resources">): number =>
   bytes(resources?.requests?.memory ?? resources?.limits?.memory);
 
-/** Divides the part of the pod-level memory request that no container requests among the containers, in bytes. */
+/**
+ * Divides the part of the pod-level memory request that no container requests among the containers,
+ * in bytes.
+ */
 function remainingMemoryPerContainer(spec: coreV1.PodSpec): number {
   const podLevel = spec.resources?.requests?.memory;
   if (podLevel === undefined) return 0;
   const { resources: _, overhead: __, ...containersOnly } = spec;
   return Math.trunc(
-    (bytes(podLevel) - (podRequests(containersOnly).get("memory") ?? 0)) / (spec.containers.length + (spec.initContainers?.length ?? 0)),
+    (bytes(podLevel) - (podRequests(containersOnly).get("memory") ?? 0)) /
+      (spec.containers.length + (spec.initContainers?.length ?? 0)),
   );
 }
 
 /** Returns a container's oom_score_adj (upstream's pkg/kubelet/qos). `nodeMemory` is in bytes. */
-export function oomScoreAdj(pod: coreV1.Pod, container: coreV1.Container, nodeMemory: number): number {
+export function oomScoreAdj(
+  pod: coreV1.Pod,
+  container: coreV1.Container,
+  nodeMemory: number,
+): number {
   const { spec } = pod;
   if ((spec.priority ?? 0) >= SYSTEM_NODE_CRITICAL) return -997;
   const qos = podQos(pod);
   if (qos === "Guaranteed") return -997;
   if (qos === "BestEffort") return 1000;
-  const adjust = (request: number) => 1000 - Math.trunc((1000 * (request + remainingMemoryPerContainer(spec))) / nodeMemory);
+  const adjust = (request: number) =>
+    1000 - Math.trunc((1000 * (request + remainingMemoryPerContainer(spec))) / nodeMemory);
   // A sidecar must not be OOM-killed before the regular containers.
-  const regularScore = isSidecar(container) ? adjust(Math.min(...spec.containers.map(memoryRequest))) : 1000;
+  const regularScore = isSidecar(container)
+    ? adjust(Math.min(...spec.containers.map(memoryRequest)))
+    : 1000;
   return Math.min(999, Math.max(3, Math.min(adjust(memoryRequest(container)), regularScore)));
 }
 
@@ -86,18 +100,25 @@ export interface PodTotals {
   memoryLimit?: number;
 }
 
-/** A pod's CPU or memory is limited if it has a pod-level limit, or if all of its containers have one. */
+/**
+ * A pod's CPU or memory is limited if it has a pod-level limit, or if all of its containers have
+ * one.
+ */
 function completeLimits(spec: coreV1.PodSpec): Amounts {
   const limits = podLimits(spec);
   const all = initAndRegularContainers(spec);
   for (const name of ["cpu", "memory"]) {
-    const isLimited = ({ resources }: Pick<coreV1.Container, "resources">) => resourceAmount(name, resources?.limits?.[name] ?? 0) !== 0;
+    const isLimited = ({ resources }: Pick<coreV1.Container, "resources">) =>
+      resourceAmount(name, resources?.limits?.[name] ?? 0) !== 0;
     if (!isLimited(spec) && !all.every(isLimited)) limits.delete(name);
   }
   return limits;
 }
 
-/** The limits for a pod's sandbox and status. Before 1.38, they include sums that leave out containers without a limit. */
+/**
+ * The limits for a pod's sandbox and status. Before 1.38, they include sums that leave out
+ * containers without a limit.
+ */
 export const reportedLimits = (spec: coreV1.PodSpec, gates: FeatureGates): Amounts =>
   gates.has("CompletePodLimits") ? completeLimits(spec) : podLimits(spec);
 

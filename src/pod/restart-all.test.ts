@@ -6,7 +6,9 @@ import type { RuntimeContainer } from "./runtime-pod.ts";
 import { podStatus } from "./status.ts";
 import { container, exited, makePod, probeResults, runtimePod, sandbox } from "./testing.ts";
 
-const restartPolicyRules: coreV1.ContainerRestartRule[] = [{ action: "RestartAllContainers", exitCodes: { operator: "In", values: [42] } }];
+const restartPolicyRules: coreV1.ContainerRestartRule[] = [
+  { action: "RestartAllContainers", exitCodes: { operator: "In", values: [42] } },
+];
 const watched = makePod({
   restartPolicy: "Never",
   initContainers: [
@@ -15,12 +17,24 @@ const watched = makePod({
   ],
 });
 
-const inputs = { runtimeName: "r", reasons: new Map(), started: () => true, ready: () => true, now: 0, hostIPs: [], terminal: false };
+const inputs = {
+  runtimeName: "r",
+  reasons: new Map(),
+  started: () => true,
+  ready: () => true,
+  now: 0,
+  hostIPs: [],
+  terminal: false,
+};
 
 /** Runs one sync. Returns the pod with its new status, and the actions. */
 function sync(pod: coreV1.Pod, ...containers: RuntimeContainer[]) {
   const rt = runtimePod([sandbox()], containers);
-  const status = podStatus(pod, rt, { ...inputs, probeResults: probeResults(), gates: new FeatureGates({}, "1.36") });
+  const status = podStatus(pod, rt, {
+    ...inputs,
+    probeResults: probeResults(),
+    gates: new FeatureGates({}, "1.36"),
+  });
   const condition = (type: string) => status.conditions?.find((c) => c.type === type)?.status;
   const next = { ...pod, status };
   return { pod: next, status, condition, actions: computePodActions(next, rt, probeResults()) };
@@ -28,7 +42,9 @@ function sync(pod: coreV1.Pod, ...containers: RuntimeContainer[]) {
 
 test("an exit that matches the rule removes all containers, its own last, and the pod starts over", () => {
   const running = sync(watched, container("a"), container("watcher"), exited("init", 0));
-  expect([running.condition("AllContainersRestarting"), running.actions.containersToReset]).toEqual(["False", undefined]);
+  expect([running.condition("AllContainersRestarting"), running.actions.containersToReset]).toEqual(
+    ["False", undefined],
+  );
 
   const due = sync(running.pod, container("a"), exited("watcher", 42), exited("init", 0));
   expect(due.condition("AllContainersRestarting")).toBe("True");
@@ -44,19 +60,30 @@ test("an exit that matches the rule removes all containers, its own last, and th
   });
 
   const removed = sync(halfway.pod);
-  expect([removed.status.phase, removed.condition("AllContainersRestarting"), removed.condition("Initialized")]).toEqual([
-    "Running",
-    "False",
-    "True",
-  ]);
+  expect([
+    removed.status.phase,
+    removed.condition("AllContainersRestarting"),
+    removed.condition("Initialized"),
+  ]).toEqual(["Running", "False", "True"]);
   expect(removed.status.containerStatuses).toMatchObject([
-    { restartCount: 1, state: { waiting: { reason: "RestartingAllContainers" } }, lastState: { terminated: { exitCode: 137 } } },
+    {
+      restartCount: 1,
+      state: { waiting: { reason: "RestartingAllContainers" } },
+      lastState: { terminated: { exitCode: 137 } },
+    },
   ]);
-  expect(removed.actions).toMatchObject({ createSandbox: false, initContainers: [{ name: "init" }], containers: [] });
+  expect(removed.actions).toMatchObject({
+    createSandbox: false,
+    initContainers: [{ name: "init" }],
+    containers: [],
+  });
   expect(sync(removed.pod).status.containerStatuses?.[0]?.restartCount).toBe(1);
 });
 
 test("another exit code restarts the sidecar alone", () => {
   const { actions } = sync(watched, container("a"), exited("watcher", 1), exited("init", 0));
-  expect([actions.containersToReset, actions.initContainers.map((c) => c.name)]).toEqual([undefined, ["watcher"]]);
+  expect([actions.containersToReset, actions.initContainers.map((c) => c.name)]).toEqual([
+    undefined,
+    ["watcher"],
+  ]);
 });

@@ -22,7 +22,10 @@ export interface CrashLoopWait extends WaitReason {
   remainingMs: number;
 }
 
-/** Returns why a container must not start again yet. If it may, the restart is recorded in `backoff`. */
+/**
+ * Returns why a container must not start again yet. If it may, the restart is recorded in
+ * `backoff`.
+ */
 export function crashLoopWait(
   backoff: Backoff,
   pod: coreV1.Pod,
@@ -44,13 +47,24 @@ export function crashLoopWait(
   };
 }
 
-/** Returns the restart count from the pod's last status, for a container that the runtime no longer has. */
+/**
+ * Returns the restart count from the pod's last status, for a container that the runtime no longer
+ * has.
+ */
 function restartsBefore(pod: coreV1.Pod, name: string): number {
-  const all = [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])];
+  const all = [
+    ...(pod.status?.containerStatuses ?? []),
+    ...(pod.status?.initContainerStatuses ?? []),
+  ];
   const old = all.find((s) => s.name === name);
   if (!old) return 0;
   // The container's removal has already counted as the restart.
-  if (old.state?.waiting && !old.containerID && old.lastState?.terminated?.reason === removedForRestart.reason) return old.restartCount;
+  if (
+    old.state?.waiting &&
+    !old.containerID &&
+    old.lastState?.terminated?.reason === removedForRestart.reason
+  )
+    return old.restartCount;
   return old.containerID || old.lastState?.terminated ? old.restartCount + 1 : old.restartCount;
 }
 

@@ -64,15 +64,22 @@ export const emptyRuntimePod = (uid: string, name = "", namespace = ""): Runtime
 });
 
 /** Returns the most recent instance of the named container. */
-export const findContainer = (rt: RuntimePod, name: string): RuntimeContainer | undefined => rt.containers.find((c) => c.name === name);
+export const findContainer = (rt: RuntimePod, name: string): RuntimeContainer | undefined =>
+  rt.containers.find((c) => c.name === name);
 
-export const isLive = (c: RuntimeContainer): boolean => c.state === "running" || c.state === "unknown";
+export const isLive = (c: RuntimeContainer): boolean =>
+  c.state === "running" || c.state === "unknown";
 
 /** Reconstructs enough of an orphaned pod's spec to terminate it gracefully. */
 export function restoredPod(rt: RuntimePod): coreV1.Pod {
-  const newest = [...new Set(rt.containers.map((c) => c.name))].map((name) => findContainer(rt, name)!);
+  const newest = [...new Set(rt.containers.map((c) => c.name))].map(
+    (name) => findContainer(rt, name)!,
+  );
   const graces = newest.flatMap((c) => c.termination?.grace ?? []);
-  const spec = ({ name, termination: { preStop, ports } = {} }: RuntimeContainer): coreV1.Container => ({
+  const spec = ({
+    name,
+    termination: { preStop, ports } = {},
+  }: RuntimeContainer): coreV1.Container => ({
     name,
     ...(preStop ? { lifecycle: { preStop } } : {}),
     ...(ports ? { ports } : {}),

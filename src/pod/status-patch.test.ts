@@ -14,7 +14,16 @@ const before: coreV1.PodStatus = {
     { type: "Ready", status: "False", reason: "ContainersNotReady", message: "x" },
     { type: "PodScheduled", status: "True" },
   ],
-  containerStatuses: [{ name: "a", ready: false, restartCount: 0, image: "", imageID: "", state: { waiting: { reason: "x" } } }],
+  containerStatuses: [
+    {
+      name: "a",
+      ready: false,
+      restartCount: 0,
+      image: "",
+      imageID: "",
+      state: { waiting: { reason: "x" } },
+    },
+  ],
 };
 const after: coreV1.PodStatus = {
   phase: "Running",
@@ -24,14 +33,25 @@ const after: coreV1.PodStatus = {
     { type: "Ready", status: "True" },
     { type: "PodScheduled", status: "True" },
   ],
-  containerStatuses: [{ name: "a", ready: true, restartCount: 0, image: "", imageID: "", state: { running: {} } }],
+  containerStatuses: [
+    { name: "a", ready: true, restartCount: 0, image: "", imageID: "", state: { running: {} } },
+  ],
 };
 
 test("a patch holds only the changes, and preserves the fields of other writers", () => {
   const patch = statusPatch(before, after)!;
-  expect(patch.conditions).toEqual([{ reason: null, message: null, type: "Ready", status: "True" }]);
-  const live = { ...before, conditions: [...before.conditions!, { type: "example.com/gate", status: "True" }] };
-  const result = applyStrategicMergePatch({ status: live }, { status: patch }, messageSchema("k8s.io.api.core.v1.Pod")) as {
+  expect(patch.conditions).toEqual([
+    { reason: null, message: null, type: "Ready", status: "True" },
+  ]);
+  const live = {
+    ...before,
+    conditions: [...before.conditions!, { type: "example.com/gate", status: "True" }],
+  };
+  const result = applyStrategicMergePatch(
+    { status: live },
+    { status: patch },
+    messageSchema("k8s.io.api.core.v1.Pod"),
+  ) as {
     status: coreV1.PodStatus;
   };
   expect(result.status).toMatchObject({
@@ -55,5 +75,7 @@ test("nothing is patched where nothing changed", () => {
 
 test("the scheduler's evaluation of a resize is removed only on request", () => {
   expect(statusPatch(before, before)).toBeUndefined();
-  expect(statusPatch(before, before, true)).toEqual({ conditions: [{ $patch: "delete", type: "SchedulerEvaluationCompleted" }] });
+  expect(statusPatch(before, before, true)).toEqual({
+    conditions: [{ $patch: "delete", type: "SchedulerEvaluationCompleted" }],
+  });
 });

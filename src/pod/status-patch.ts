@@ -25,10 +25,13 @@ export function statusPatch(
   const b = after as Record<string, unknown>;
   for (const key of new Set([...Object.keys(a), ...Object.keys(b)])) {
     if (key === "conditions" || deepEqual(a[key], b[key])) continue;
-    // Never delete a field that another component owns: the status that the kubelet computes may simply omit it.
+    // Never delete a field that another component owns: the status that the kubelet computes may
+    // simply omit it.
     if (b[key] === undefined && !kubeletFields.has(key)) continue;
-    if (key === "podIPs" || key === "hostIPs") patch[key] = addressPatch(a[key] as Addresses, b[key] as Addresses);
-    else if (key === "resources" || key === "allocatedResources") patch[key] = { $patch: "replace", ...(b[key] as object) };
+    if (key === "podIPs" || key === "hostIPs")
+      patch[key] = addressPatch(a[key] as Addresses, b[key] as Addresses);
+    else if (key === "resources" || key === "allocatedResources")
+      patch[key] = { $patch: "replace", ...(b[key] as object) };
     else patch[key] = b[key] ?? null;
   }
   const conditions = (after.conditions ?? []).filter(
@@ -44,7 +47,10 @@ export function statusPatch(
   );
   const changes = [
     ...conditions.map((c) => ({ reason: null, message: null, ...c })),
-    ...(deleteEvaluatedCondition ? [...removedConditions, resizeEvaluatedCondition] : removedConditions).map(({ type }) => ({
+    ...(deleteEvaluatedCondition
+      ? [...removedConditions, resizeEvaluatedCondition]
+      : removedConditions
+    ).map(({ type }) => ({
       $patch: "delete",
       type,
     })),
@@ -54,15 +60,25 @@ export function statusPatch(
 }
 
 /**
- * A permanently terminated container can run again, in a new sandbox or on a node that lost its containers. The
- * API server would reject the whole status, so such containers keep the terminated state that was last sent.
+ * A permanently terminated container can run again, in a new sandbox or on a node that lost its
+ * containers. The API server would reject the whole status, so such containers keep the terminated
+ * state that was last sent.
  */
-export function preserveTerminatedStates(spec: coreV1.PodSpec, sent: coreV1.PodStatus, desired: coreV1.PodStatus): coreV1.PodStatus {
+export function preserveTerminatedStates(
+  spec: coreV1.PodSpec,
+  sent: coreV1.PodStatus,
+  desired: coreV1.PodStatus,
+): coreV1.PodStatus {
   let status = desired;
   for (const list of statusLists) {
     const terminated = illegallyRestarted(spec, list, sent, desired);
     if (terminated.length > 0)
-      status = { ...status, [list]: desired[list]!.map((current) => terminated.find(({ name }) => name === current.name) ?? current) };
+      status = {
+        ...status,
+        [list]: desired[list]!.map(
+          (current) => terminated.find(({ name }) => name === current.name) ?? current,
+        ),
+      };
   }
   return status;
 }

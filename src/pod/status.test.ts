@@ -29,17 +29,37 @@ const two: Partial<coreV1.PodSpec> = {
   ],
 };
 
-function phase(spec: Partial<coreV1.PodSpec>, rt: RuntimePod, overrides?: Partial<StatusInput>): string | undefined {
+function phase(
+  spec: Partial<coreV1.PodSpec>,
+  rt: RuntimePod,
+  overrides?: Partial<StatusInput>,
+): string | undefined {
   return podStatus(makePod(spec), rt, input(overrides)).phase;
 }
 
 describe("the phase", () => {
-  const cases: [title: string, spec: Partial<coreV1.PodSpec>, rt: RuntimePod, expected: string, terminal?: boolean][] = [
+  const cases: [
+    title: string,
+    spec: Partial<coreV1.PodSpec>,
+    rt: RuntimePod,
+    expected: string,
+    terminal?: boolean,
+  ][] = [
     ["is Pending before a container runs", two, runtimePod([], []), "Pending"],
     ["is Pending until every container runs", two, runtimePod(up, [container("a")]), "Pending"],
     ["is Running when all run", two, runtimePod(up, [container("a"), container("b")]), "Running"],
-    ["is Running while one runs and one has ended", two, runtimePod(up, [container("a"), exited("b", 1)]), "Running"],
-    ["is Running while all are to be restarted", two, runtimePod(up, [exited("a", 1), exited("b", 0)]), "Running"],
+    [
+      "is Running while one runs and one has ended",
+      two,
+      runtimePod(up, [container("a"), exited("b", 1)]),
+      "Running",
+    ],
+    [
+      "is Running while all are to be restarted",
+      two,
+      runtimePod(up, [exited("a", 1), exited("b", 0)]),
+      "Running",
+    ],
     [
       "is Succeeded when all ended well and none restarts",
       { ...two, restartPolicy: "Never" },
@@ -58,7 +78,12 @@ describe("the phase", () => {
       runtimePod(up, [exited("a", 0), exited("b", 3)]),
       "Running",
     ],
-    ["is Pending while an init container runs", { initContainers: [{ name: "i" }] }, runtimePod(up, [container("i")]), "Pending"],
+    [
+      "is Pending while an init container runs",
+      { initContainers: [{ name: "i" }] },
+      runtimePod(up, [container("i")]),
+      "Pending",
+    ],
     [
       "is Failed when an init container fails for good",
       { initContainers: [{ name: "i" }], restartPolicy: "Never" },
@@ -86,7 +111,10 @@ describe("the phase", () => {
 describe("conditions", () => {
   const conditions = (status: coreV1.PodStatus) =>
     Object.fromEntries(
-      (status.conditions ?? []).map((c) => [c.type, [c.status, c.reason, c.message].filter((x) => x !== undefined).join(": ")]),
+      (status.conditions ?? []).map((c) => [
+        c.type,
+        [c.status, c.reason, c.message].filter((x) => x !== undefined).join(": "),
+      ]),
     );
 
   test("are all True for a pod that runs and is ready", () => {
@@ -101,15 +129,27 @@ describe("conditions", () => {
 
   test("name the containers that are not ready", () => {
     const got = conditions(
-      podStatus(makePod(two), runtimePod(up, [container("a"), container("b")]), input({ ready: (id) => id === "a-0" })),
+      podStatus(
+        makePod(two),
+        runtimePod(up, [container("a"), container("b")]),
+        input({ ready: (id) => id === "a-0" }),
+      ),
     );
     expect(got.Ready).toBe("False: ContainersNotReady: containers with unready status: [b]");
     expect(got.ContainersReady).toBe(got.Ready!);
   });
 
   test("name the init containers that are not done", () => {
-    const got = conditions(podStatus(makePod({ initContainers: [{ name: "i" }] }), runtimePod(up, [container("i")]), input()));
-    expect(got.Initialized).toBe("False: ContainersNotInitialized: containers with incomplete status: [i]");
+    const got = conditions(
+      podStatus(
+        makePod({ initContainers: [{ name: "i" }] }),
+        runtimePod(up, [container("i")]),
+        input(),
+      ),
+    );
+    expect(got.Initialized).toBe(
+      "False: ContainersNotInitialized: containers with incomplete status: [i]",
+    );
   });
 
   test("wait for readiness gates of others", () => {
@@ -118,7 +158,10 @@ describe("conditions", () => {
     expect(conditions(podStatus(pod, rt, input())).Ready).toBe(
       'False: ReadinessGatesNotReady: corresponding condition of pod readiness gate "example.com/gate" does not exist.',
     );
-    const passed = { ...pod, status: { conditions: [{ type: "example.com/gate", status: "True" }] } };
+    const passed = {
+      ...pod,
+      status: { conditions: [{ type: "example.com/gate", status: "True" }] },
+    };
     expect(conditions(podStatus(passed, rt, input())).Ready).toBe("True");
   });
 
@@ -131,7 +174,8 @@ describe("conditions", () => {
       runtimePod(up, [exited("a", 1)]),
       input({ now: now + 5000 }),
     );
-    const time = (s: coreV1.PodStatus, type: string) => s.conditions!.find((c) => c.type === type)!.lastTransitionTime;
+    const time = (s: coreV1.PodStatus, type: string) =>
+      s.conditions!.find((c) => c.type === type)!.lastTransitionTime;
     expect(time(later, "Initialized")).toBe("2026-01-02T00:00:00Z");
     expect(time(later, "Ready")).toBe("2026-01-02T00:00:05Z");
     expect(later.conditions).toContainEqual(foreign);
@@ -143,17 +187,26 @@ describe("container statuses", () => {
     podStatus(pod, rt, input(overrides)).containerStatuses![0]!;
 
   test("wait as ContainerCreating, or as PodInitializing behind init containers", () => {
-    expect(first(makePod(), runtimePod([], [])).state).toEqual({ waiting: { reason: "ContainerCreating" } });
+    expect(first(makePod(), runtimePod([], [])).state).toEqual({
+      waiting: { reason: "ContainerCreating" },
+    });
     expect(first(makePod({ initContainers: [{ name: "i" }] }), runtimePod([], [])).state).toEqual({
       waiting: { reason: "PodInitializing" },
     });
   });
 
   test("show how the last one ended and how often it was restarted", () => {
-    const rt = runtimePod(up, [container("a", { id: "a-1", restartCount: 1 }), exited("a", 137, { reason: "OOMKilled" })]);
+    const rt = runtimePod(up, [
+      container("a", { id: "a-1", restartCount: 1 }),
+      exited("a", 137, { reason: "OOMKilled" }),
+    ]);
     const status = first(makePod(), rt);
     expect(status.restartCount).toBe(1);
-    expect(status.lastState?.terminated).toMatchObject({ exitCode: 137, reason: "OOMKilled", containerID: "containerd://a-0" });
+    expect(status.lastState?.terminated).toMatchObject({
+      exitCode: 137,
+      reason: "OOMKilled",
+      containerID: "containerd://a-0",
+    });
     expect(status.state?.running?.startedAt).toBe("1970-01-01T00:00:02Z");
   });
 
@@ -163,37 +216,58 @@ describe("container statuses", () => {
       up,
       names.map((name) => exited(name, 1, { message: "é".repeat(2048) })),
     );
-    const { containerStatuses } = podStatus(makePod({ containers: names.map((name) => ({ name })), restartPolicy: "Never" }), rt, input());
-    expect(containerStatuses?.map((s) => s.state?.terminated?.message)).toEqual(Array(4).fill("é".repeat(1536)));
+    const { containerStatuses } = podStatus(
+      makePod({ containers: names.map((name) => ({ name })), restartPolicy: "Never" }),
+      rt,
+      input(),
+    );
+    expect(containerStatuses?.map((s) => s.state?.terminated?.message)).toEqual(
+      Array(4).fill("é".repeat(1536)),
+    );
   });
 
   test("in a crash loop are waiting, with the exit as their last state", () => {
     const reasons = new Map([["a", { reason: "CrashLoopBackOff", message: "back-off 10s" }]]);
     const status = first(makePod(), runtimePod(up, [exited("a", 1)]), { reasons });
-    expect(status.state).toEqual({ waiting: { reason: "CrashLoopBackOff", message: "back-off 10s" } });
+    expect(status.state).toEqual({
+      waiting: { reason: "CrashLoopBackOff", message: "back-off 10s" },
+    });
     expect(status.lastState?.terminated?.exitCode).toBe(1);
     expect(status.ready).toBe(false);
   });
 
   test("that end with their pod while they wait keep their only run as the last state from 1.36 on", () => {
     const rt = runtimePod(up, [exited("a", 1)]);
-    const waiting = podStatus(makePod(), rt, input({ reasons: new Map([["a", { reason: "CrashLoopBackOff", message: "" }]]) }));
+    const waiting = podStatus(
+      makePod(),
+      rt,
+      input({ reasons: new Map([["a", { reason: "CrashLoopBackOff", message: "" }]]) }),
+    );
     const { state, lastState } = first({ ...makePod(), status: waiting }, rt, { terminal: true });
     expect([state?.terminated?.exitCode, lastState]).toEqual([1, {}]);
-    const newer = first({ ...makePod(), status: waiting }, rt, { terminal: true, gates: new FeatureGates({}, "1.36") });
+    const newer = first({ ...makePod(), status: waiting }, rt, {
+      terminal: true,
+      gates: new FeatureGates({}, "1.36"),
+    });
     expect([newer.state, newer.lastState]).toEqual([state, state]);
   });
 
   test("whose image cannot be pulled report why", () => {
-    const reasons = new Map([["a", { reason: "ImagePullBackOff", message: "Back-off pulling image" }]]);
+    const reasons = new Map([
+      ["a", { reason: "ImagePullBackOff", message: "Back-off pulling image" }],
+    ]);
     expect(first(makePod(), runtimePod(up, []), { reasons }).state).toEqual({
       waiting: { reason: "ImagePullBackOff", message: "Back-off pulling image" },
     });
   });
 
   test("report Completed after exit code 0, and Error otherwise", () => {
-    expect(first(makePod(), runtimePod(up, [exited("a", 0)])).state?.terminated?.reason).toBe("Completed");
-    expect(first(makePod(), runtimePod(up, [exited("a", 2)])).state?.terminated?.reason).toBe("Error");
+    expect(first(makePod(), runtimePod(up, [exited("a", 0)])).state?.terminated?.reason).toBe(
+      "Completed",
+    );
+    expect(first(makePod(), runtimePod(up, [exited("a", 2)])).state?.terminated?.reason).toBe(
+      "Error",
+    );
   });
 
   test("are ready only once started", () => {
@@ -203,12 +277,22 @@ describe("container statuses", () => {
 
   test("of a terminal pod do not wait for a restart", () => {
     const reasons = new Map([["a", { reason: "CrashLoopBackOff", message: "" }]]);
-    expect(first(makePod(), runtimePod(up, [exited("a", 1)]), { reasons, terminal: true }).state?.terminated?.exitCode).toBe(1);
+    expect(
+      first(makePod(), runtimePod(up, [exited("a", 1)]), { reasons, terminal: true }).state
+        ?.terminated?.exitCode,
+    ).toBe(1);
   });
 
   test("outlive their container in the runtime", () => {
-    const before = podStatus(makePod({ restartPolicy: "Never" }), runtimePod(up, [exited("a", 3)]), input());
-    const after = first({ ...makePod({ restartPolicy: "Never" }), status: before }, runtimePod([], []));
+    const before = podStatus(
+      makePod({ restartPolicy: "Never" }),
+      runtimePod(up, [exited("a", 3)]),
+      input(),
+    );
+    const after = first(
+      { ...makePod({ restartPolicy: "Never" }), status: before },
+      runtimePod([], []),
+    );
     expect(after.state?.terminated?.exitCode).toBe(3);
   });
 });
@@ -216,7 +300,11 @@ describe("container statuses", () => {
 test("addresses are the sandbox's, or the node's on its network", () => {
   const own = podStatus(makePod(), runtimePod(up, [container("a")]), input());
   expect([own.podIP, own.hostIP]).toEqual(["10.0.0.2", "192.0.2.1"]);
-  const host = podStatus(makePod({ hostNetwork: true }), runtimePod([sandbox({ ips: [], hostNetwork: true })], []), input());
+  const host = podStatus(
+    makePod({ hostNetwork: true }),
+    runtimePod([sandbox({ ips: [], hostNetwork: true })], []),
+    input(),
+  );
   expect(host.podIPs).toEqual([{ ip: "192.0.2.1" }]);
 });
 
@@ -226,7 +314,11 @@ test("a pod that the kubelet ends is Failed with the reason", () => {
     runtimePod(up, [container("a")]),
     input({ termination: { reason: "DeadlineExceeded", message: "too long" } }),
   );
-  expect(status).toMatchObject({ phase: "Failed", reason: "DeadlineExceeded", message: "too long" });
+  expect(status).toMatchObject({
+    phase: "Failed",
+    reason: "DeadlineExceeded",
+    message: "too long",
+  });
 });
 
 test("a mount with recursiveReadOnly: IfPossible reports whether it is", () => {
@@ -237,26 +329,43 @@ test("a mount with recursiveReadOnly: IfPossible reports whether it is", () => {
     recursiveReadOnly: "IfPossible",
   }));
   const pod = makePod({ containers: [{ name: "a", volumeMounts }] });
-  const { containerStatuses } = podStatus(pod, runtimePod([sandbox()], [container("a", { recursiveReadOnly: ["/yes"] })]), input());
-  expect(containerStatuses![0]!.volumeMounts!.map((m) => m.recursiveReadOnly)).toEqual(["Enabled", "Disabled"]);
+  const { containerStatuses } = podStatus(
+    pod,
+    runtimePod([sandbox()], [container("a", { recursiveReadOnly: ["/yes"] })]),
+    input(),
+  );
+  expect(containerStatuses![0]!.volumeMounts!.map((m) => m.recursiveReadOnly)).toEqual([
+    "Enabled",
+    "Disabled",
+  ]);
 });
 
 test("a waiting container's mount is recursively read-only if the runtime supports that", () => {
-  const volumeMounts = [{ name: "v", mountPath: "/v", readOnly: true, recursiveReadOnly: "IfPossible" }];
+  const volumeMounts = [
+    { name: "v", mountPath: "/v", readOnly: true, recursiveReadOnly: "IfPossible" },
+  ];
   const pod = makePod({ containers: [{ name: "a", volumeMounts }] });
   const mode = (supportsRecursiveReadOnly: boolean) =>
-    podStatus(pod, runtimePod(up, []), input({ supportsRecursiveReadOnly })).containerStatuses![0]!.volumeMounts![0]!.recursiveReadOnly;
+    podStatus(pod, runtimePod(up, []), input({ supportsRecursiveReadOnly })).containerStatuses![0]!
+      .volumeMounts![0]!.recursiveReadOnly;
   expect([mode(true), mode(false)]).toEqual(["Enabled", "Disabled"]);
 });
 
 test("a running pod's resources are its cgroup's: whole pages, and no CPU for a BestEffort pod's overhead", () => {
   const running = (spec: coreV1.PodSpec) => podResourcesStatus(spec, spec, defaultGates).resources;
-  expect(running({ containers: [{ name: "a", resources: { limits: { memory: "12345678" } } }] })?.limits).toEqual({ memory: "12056Ki" });
-  expect(running({ containers: [{ name: "a" }], overhead: { cpu: "4m", memory: "8Mi" } })).toEqual({ requests: { memory: "8Mi" } });
+  expect(
+    running({ containers: [{ name: "a", resources: { limits: { memory: "12345678" } } }] })?.limits,
+  ).toEqual({ memory: "12056Ki" });
+  expect(running({ containers: [{ name: "a" }], overhead: { cpu: "4m", memory: "8Mi" } })).toEqual({
+    requests: { memory: "8Mi" },
+  });
 });
 
 test("from 1.38, a pod's resources have no limit that a container lacks, and have what no cgroup records", () => {
-  const resources = { requests: { "ephemeral-storage": "1Mi" }, limits: { cpu: "1", "ephemeral-storage": "1Gi" } };
+  const resources = {
+    requests: { "ephemeral-storage": "1Mi" },
+    limits: { cpu: "1", "ephemeral-storage": "1Gi" },
+  };
   const spec = { containers: [{ name: "a", resources }, { name: "b" }] };
   const pendingAndRunning = (gates: FeatureGates) =>
     [undefined, spec].map((actuated) => podResourcesStatus(spec, actuated, gates).resources);
@@ -269,14 +378,30 @@ test.each([
   ["1.36", "136Mi"],
   ["1.37", "128Mi"],
   ["1.38", "136Mi"],
-] as const)("in %s, a pod-level memory request with overhead is reported as %s", (version, memory) => {
-  const spec = { containers: [{ name: "a" }], resources: { requests: { memory: "128Mi" } }, overhead: { memory: "8Mi" } };
-  expect(podResourcesStatus(spec, spec, new FeatureGates({}, version)).resources?.requests).toEqual({ memory });
-});
+] as const)(
+  "in %s, a pod-level memory request with overhead is reported as %s",
+  (version, memory) => {
+    const spec = {
+      containers: [{ name: "a" }],
+      resources: { requests: { memory: "128Mi" } },
+      overhead: { memory: "8Mi" },
+    };
+    expect(
+      podResourcesStatus(spec, spec, new FeatureGates({}, version)).resources?.requests,
+    ).toEqual({ memory });
+  },
+);
 
 test("computing the status is idempotent for any runtime state", () => {
-  const state = fc.constantFrom("created", "running", "exited", "unknown") as fc.Arbitrary<"created" | "running" | "exited" | "unknown">;
-  const anyContainer = fc.record({ name: fc.constantFrom("a", "b", "i"), state, exitCode: fc.constantFrom(0, 1), restartCount: fc.nat(3) });
+  const state = fc.constantFrom("created", "running", "exited", "unknown") as fc.Arbitrary<
+    "created" | "running" | "exited" | "unknown"
+  >;
+  const anyContainer = fc.record({
+    name: fc.constantFrom("a", "b", "i"),
+    state,
+    exitCode: fc.constantFrom(0, 1),
+    restartCount: fc.nat(3),
+  });
   fc.assert(
     fc.property(
       fc.array(anyContainer, { maxLength: 5 }),
@@ -285,7 +410,13 @@ test("computing the status is idempotent for any runtime state", () => {
       (containers, ready, restartPolicy) => {
         const rt = runtimePod(
           [sandbox({ ready })],
-          containers.map((c, i) => container(c.name, { ...c, id: `${c.name}-${i}`, finishedAt: c.state === "exited" ? 3000 : 0 })),
+          containers.map((c, i) =>
+            container(c.name, {
+              ...c,
+              id: `${c.name}-${i}`,
+              finishedAt: c.state === "exited" ? 3000 : 0,
+            }),
+          ),
         );
         const pod = makePod({ ...two, initContainers: [{ name: "i" }], restartPolicy });
         const once = podStatus(pod, rt, input());
@@ -298,27 +429,45 @@ test("computing the status is idempotent for any runtime state", () => {
 
 test("a restart is counted when the new container has started, and not when it is created", () => {
   const told = (state: "created" | "running") => {
-    const rt = runtimePod(up, [{ ...container("a"), id: "next", restartCount: 1, state }, exited("a", 1)]);
+    const rt = runtimePod(up, [
+      { ...container("a"), id: "next", restartCount: 1, state },
+      exited("a", 1),
+    ]);
     const [status] = podStatus(makePod(two), rt, input()).containerStatuses!;
-    return [status!.restartCount, Object.keys(status!.state!), status!.lastState?.terminated?.exitCode];
+    return [
+      status!.restartCount,
+      Object.keys(status!.state!),
+      status!.lastState?.terminated?.exitCode,
+    ];
   };
   expect(told("created")).toEqual([0, ["waiting"], 1]);
   expect(told("running")).toEqual([1, ["running"], 1]);
 });
 
 describe("the last status of a pod", () => {
-  const reasons = (list: coreV1.ContainerStatus[] | undefined) => list?.map(({ state }) => (state?.terminated ?? state?.waiting)?.reason);
+  const reasons = (list: coreV1.ContainerStatus[] | undefined) =>
+    list?.map(({ state }) => (state?.terminated ?? state?.waiting)?.reason);
 
   test("containers that never ran count as terminated, unless an init container kept them waiting", () => {
-    const last = (spec: Partial<coreV1.PodSpec>) => podStatus(makePod(spec), runtimePod([], []), input({ terminal: true }));
-    expect(last({}).containerStatuses).toMatchObject([{ state: { terminated: { reason: "ContainerStatusUnknown", exitCode: 137 } } }]);
+    const last = (spec: Partial<coreV1.PodSpec>) =>
+      podStatus(makePod(spec), runtimePod([], []), input({ terminal: true }));
+    expect(last({}).containerStatuses).toMatchObject([
+      { state: { terminated: { reason: "ContainerStatusUnknown", exitCode: 137 } } },
+    ]);
     const status = last({ initContainers: ["i", "j"].map((name) => ({ name, image: "img:1" })) });
-    expect(reasons(status.initContainerStatuses)).toEqual(["ContainerStatusUnknown", "PodInitializing"]);
+    expect(reasons(status.initContainerStatuses)).toEqual([
+      "ContainerStatusUnknown",
+      "PodInitializing",
+    ]);
     expect(reasons(status.containerStatuses)).toEqual(["PodInitializing"]);
   });
 
   test("a rejected pod has no conditions and no addresses", () => {
-    const status = podStatus(makePod(), runtimePod([], []), input({ termination: { reason: "OutOfcpu", message: "why", rejected: true } }));
+    const status = podStatus(
+      makePod(),
+      runtimePod([], []),
+      input({ termination: { reason: "OutOfcpu", message: "why", rejected: true } }),
+    );
     expect(status).toEqual({
       phase: "Failed",
       reason: "OutOfcpu",
@@ -340,13 +489,31 @@ test("a pod that never restarts does not fail while its container is replaced fo
 test("a pod that has ended keeps its status when its containers are removed", () => {
   const pod = makePod({ restartPolicy: "Never" });
   const user = { uid: 1000, gid: 0, supplementalGroups: [] };
-  const status = podStatus(pod, runtimePod([sandbox({ ready: false })], [exited("a", 0, { user })]), input({ terminal: true }));
-  expect(podStatus({ ...pod, status }, runtimePod([], []), input({ terminal: true }))).toEqual(status);
+  const status = podStatus(
+    pod,
+    runtimePod([sandbox({ ready: false })], [exited("a", 0, { user })]),
+    input({ terminal: true }),
+  );
+  expect(podStatus({ ...pod, status }, runtimePod([], []), input({ terminal: true }))).toEqual(
+    status,
+  );
 });
 
 test("a recursive read-only mount with a relative path is reported as enabled", () => {
-  const pod = makePod({ containers: [{ name: "a", image: "img:1", volumeMounts: [{ name: "v", mountPath: "data/", readOnly: true }] }] });
-  const status = podStatus(pod, runtimePod(up, [container("a", { recursiveReadOnly: ["/data"] })]), input());
+  const pod = makePod({
+    containers: [
+      {
+        name: "a",
+        image: "img:1",
+        volumeMounts: [{ name: "v", mountPath: "data/", readOnly: true }],
+      },
+    ],
+  });
+  const status = podStatus(
+    pod,
+    runtimePod(up, [container("a", { recursiveReadOnly: ["/data"] })]),
+    input(),
+  );
   expect(status.containerStatuses?.[0]?.volumeMounts?.[0]?.recursiveReadOnly).toBe("Enabled");
 });
 
@@ -357,15 +524,25 @@ test("a container that never restarts is waiting, not terminated, while it is re
     input({ containersBeingReplaced: ["a"] }),
   );
   expect(containerStatuses).toMatchObject([
-    { state: { waiting: { reason: "ContainerCreating" } }, lastState: { terminated: { exitCode: 143 } } },
+    {
+      state: { waiting: { reason: "ContainerCreating" } },
+      lastState: { terminated: { exitCode: 143 } },
+    },
     { state: { terminated: { exitCode: 1 } } },
   ]);
 });
 
 test("a pod whose sidecars had started stays initialized, and its containers that never ran end with it", () => {
   const status = { conditions: [{ type: "Initialized", status: "True" }] };
-  const pod = { ...makePod({ initContainers: [{ name: "side", restartPolicy: "Always" }] }), status };
-  const last = podStatus(pod, runtimePod(up, [exited("side", 143)]), input({ terminal: true, gates: new FeatureGates({}, "1.36") }));
+  const pod = {
+    ...makePod({ initContainers: [{ name: "side", restartPolicy: "Always" }] }),
+    status,
+  };
+  const last = podStatus(
+    pod,
+    runtimePod(up, [exited("side", 143)]),
+    input({ terminal: true, gates: new FeatureGates({}, "1.36") }),
+  );
   expect(last.conditions?.find(({ type }) => type === "Initialized")?.status).toBe("True");
   expect(last.containerStatuses?.[0]?.state?.terminated?.reason).toBe("ContainerStatusUnknown");
 });
@@ -373,13 +550,20 @@ test("a pod whose sidecars had started stays initialized, and its containers tha
 test.each([
   [true, { terminated: { reason: "ContainerStatusUnknown" } }],
   [false, { waiting: { reason: "PodInitializing" } }],
-])("in 1.35, containers that never ran end with a deleted pod only if its last sidecar had started: %p", (started, state) => {
-  const pod = makePod({ initContainers: [{ name: "side", restartPolicy: "Always" }] });
-  const statusAtDeletion = { initContainerStatuses: [{ name: "side", image: "", imageID: "", ready: started, restartCount: 0, started }] };
-  const last = podStatus(
-    pod,
-    runtimePod(up, [exited("side", 143)]),
-    input({ terminal: true, gates: new FeatureGates({}, "1.35"), statusAtDeletion }),
-  );
-  expect(last.containerStatuses?.[0]?.state).toMatchObject(state);
-});
+])(
+  "in 1.35, containers that never ran end with a deleted pod only if its last sidecar had started: %p",
+  (started, state) => {
+    const pod = makePod({ initContainers: [{ name: "side", restartPolicy: "Always" }] });
+    const statusAtDeletion = {
+      initContainerStatuses: [
+        { name: "side", image: "", imageID: "", ready: started, restartCount: 0, started },
+      ],
+    };
+    const last = podStatus(
+      pod,
+      runtimePod(up, [exited("side", 143)]),
+      input({ terminal: true, gates: new FeatureGates({}, "1.35"), statusAtDeletion }),
+    );
+    expect(last.containerStatuses?.[0]?.state).toMatchObject(state);
+  },
+);

@@ -2,7 +2,12 @@
 // (upstream's generateAPIPodStatus and getPhase).
 import type { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { isSidecar, isTerminalPhase, longRunningContainers, sidecarsOf } from "../api/rules/pods.ts";
+import {
+  isSidecar,
+  isTerminalPhase,
+  longRunningContainers,
+  sidecarsOf,
+} from "../api/rules/pods.ts";
 import { qosClass } from "../api/rules/qos.ts";
 import { canRestartAll, shouldRestartAfterExit } from "../api/rules/restarts.ts";
 import { timestamp } from "../api/rules/time.ts";
@@ -38,7 +43,11 @@ export interface StatusInput extends ContainerView {
   statusAtDeletion?: coreV1.PodStatus | undefined;
 }
 
-const willRestart = (c: coreV1.Container, pod: coreV1.Pod, end: coreV1.ContainerStateTerminated): boolean =>
+const willRestart = (
+  c: coreV1.Container,
+  pod: coreV1.Pod,
+  end: coreV1.ContainerStateTerminated,
+): boolean =>
   end.reason === removedForRestart.reason || shouldRestartAfterExit(c, pod.spec, end.exitCode);
 
 type Counts = { pendingInit: number; pendingSidecars: number; failedInit: number };
@@ -88,7 +97,8 @@ export function podPhase(
     else unknown++;
   }
   if (counts.failedInit > 0) return "Failed";
-  if (counts.pendingInit > 0 || (counts.pendingSidecars > 0 && !initialized) || waiting > 0) return "Pending";
+  if (counts.pendingInit > 0 || (counts.pendingSidecars > 0 && !initialized) || waiting > 0)
+    return "Pending";
   if (running > 0 && unknown === 0) return "Running";
   if (running === 0 && stopped > 0 && unknown === 0) {
     if (stopped !== stoppedPermanently && (!terminal || isStaticPod(pod))) return "Running";
@@ -120,9 +130,13 @@ function initializedCondition(
     const s = init.find((x) => x.name === c.name);
     return isSidecar(c) ? !s?.started : !s?.ready;
   });
-  // The pod stays Initialized when a sidecar restarts later, and during a restart of all containers.
-  const hasRegularStarted = regular.some((s) => s.state?.running || s.state?.terminated || s.lastState?.terminated);
-  if (incomplete.length === 0 || hasRegularStarted || staysTrue) return trueCondition("Initialized");
+  // The pod stays Initialized when a sidecar restarts later, and during a restart of all
+  // containers.
+  const hasRegularStarted = regular.some(
+    (s) => s.state?.running || s.state?.terminated || s.lastState?.terminated,
+  );
+  if (incomplete.length === 0 || hasRegularStarted || staysTrue)
+    return trueCondition("Initialized");
   return falseCondition(
     "Initialized",
     "ContainersNotInitialized",
@@ -130,23 +144,36 @@ function initializedCondition(
   );
 }
 
-/** Whether the last init container is a sidecar that has started, which allows the regular containers to start. */
+/**
+ * Whether the last init container is a sidecar that has started, which allows the regular
+ * containers to start.
+ */
 function lastSidecarRan({ spec }: coreV1.Pod, status: coreV1.PodStatus | undefined): boolean {
   const last = spec.initContainers?.at(-1);
-  return last !== undefined && isSidecar(last) && status?.initContainerStatuses?.at(-1)?.started === true;
+  return (
+    last !== undefined && isSidecar(last) && status?.initContainerStatuses?.at(-1)?.started === true
+  );
 }
 
-function containersReady(pod: coreV1.Pod, statuses: coreV1.ContainerStatus[], phase: string): ConditionDraft {
+function containersReady(
+  pod: coreV1.Pod,
+  statuses: coreV1.ContainerStatus[],
+  phase: string,
+): ConditionDraft {
   const type = "ContainersReady";
   if (phase === "Succeeded") return falseCondition(type, "PodCompleted");
   if (phase === "Failed") return falseCondition(type, "PodFailed");
   const specs = longRunningContainers(pod.spec);
   const unknown = specs.filter((c) => !statuses.some((s) => s.name === c.name)).map((c) => c.name);
-  const unready = specs.filter((c) => statuses.some((s) => s.name === c.name && !s.ready)).map((c) => c.name);
+  const unready = specs
+    .filter((c) => statuses.some((s) => s.name === c.name && !s.ready))
+    .map((c) => c.name);
   const messages: string[] = [];
   if (unknown.length > 0) messages.push(`containers with unknown status: [${unknown.join(" ")}]`);
   if (unready.length > 0) messages.push(`containers with unready status: [${unready.join(" ")}]`);
-  return messages.length === 0 ? trueCondition(type) : falseCondition(type, "ContainersNotReady", messages.join(", "));
+  return messages.length === 0
+    ? trueCondition(type)
+    : falseCondition(type, "ContainersNotReady", messages.join(", "));
 }
 
 function readyCondition(pod: coreV1.Pod, containers: ConditionDraft): ConditionDraft {
@@ -154,11 +181,18 @@ function readyCondition(pod: coreV1.Pod, containers: ConditionDraft): ConditionD
   const messages: string[] = [];
   for (const gate of pod.spec.readinessGates ?? []) {
     const condition = pod.status?.conditions?.find((c) => c.type === gate.conditionType);
-    if (!condition) messages.push(`corresponding condition of pod readiness gate "${gate.conditionType}" does not exist.`);
+    if (!condition)
+      messages.push(
+        `corresponding condition of pod readiness gate "${gate.conditionType}" does not exist.`,
+      );
     else if (condition.status !== "True")
-      messages.push(`the status of pod readiness gate "${gate.conditionType}" is not "True", but ${condition.status}`);
+      messages.push(
+        `the status of pod readiness gate "${gate.conditionType}" is not "True", but ${condition.status}`,
+      );
   }
-  return messages.length === 0 ? trueCondition("Ready") : falseCondition("Ready", "ReadinessGatesNotReady", messages.join(", "));
+  return messages.length === 0
+    ? trueCondition("Ready")
+    : falseCondition("Ready", "ReadinessGatesNotReady", messages.join(", "));
 }
 
 function restartingCondition(phase: string, isRestarting: boolean): ConditionDraft {
@@ -175,7 +209,9 @@ function restartingCondition(phase: string, isRestarting: boolean): ConditionDra
 function sandboxCondition(problem: string | undefined, gates: FeatureGates): ConditionDraft {
   const type = "PodReadyToStartContainers";
   if (!problem) return trueCondition(type);
-  return gates.has("SandboxConditionReason") ? falseCondition(type, "PodSandboxNotReady", problem) : { type, status: "False" };
+  return gates.has("SandboxConditionReason")
+    ? falseCondition(type, "PodSandboxNotReady", problem)
+    : { type, status: "False" };
 }
 
 const PENDING = "PodResizePending";
@@ -196,7 +232,10 @@ const ownedConditions: ReadonlySet<string> = new Set([
 const BY_KUBELET = "TerminationByKubelet";
 
 /** Whether the kubelet owns a condition. */
-export const isKubeletCondition = ({ type, reason }: Pick<coreV1.PodCondition, "type" | "reason">): boolean =>
+export const isKubeletCondition = ({
+  type,
+  reason,
+}: Pick<coreV1.PodCondition, "type" | "reason">): boolean =>
   ownedConditions.has(type) || (type === "DisruptionTarget" && reason === BY_KUBELET);
 
 function withTransitionTime(
@@ -206,12 +245,16 @@ function withTransitionTime(
   now: number,
 ): coreV1.PodCondition {
   // PodResizePending is always True, so a new reason counts as a transition.
-  const isSame = before?.status === draft.status && (draft.type !== PENDING || before.reason === draft.reason);
+  const isSame =
+    before?.status === draft.status && (draft.type !== PENDING || before.reason === draft.reason);
   return {
     type: draft.type,
-    ...(pod.metadata.generation && draft.type !== RESTARTING_CONDITION ? { observedGeneration: pod.metadata.generation } : {}),
+    ...(pod.metadata.generation && draft.type !== RESTARTING_CONDITION
+      ? { observedGeneration: pod.metadata.generation }
+      : {}),
     status: draft.status,
-    lastTransitionTime: isSame && before.lastTransitionTime ? before.lastTransitionTime : timestamp(now),
+    lastTransitionTime:
+      isSame && before.lastTransitionTime ? before.lastTransitionTime : timestamp(now),
     ...(draft.reason ? { reason: draft.reason } : {}),
     ...(draft.message ? { message: draft.message } : {}),
   };
@@ -221,7 +264,10 @@ function withTransitionTime(
 export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): coreV1.PodStatus {
   const old = pod.status ?? {};
   const termination =
-    input.termination ?? (old.phase === "Failed" && old.reason ? { reason: old.reason, message: old.message ?? "" } : undefined);
+    input.termination ??
+    (old.phase === "Failed" && old.reason
+      ? { reason: old.reason, message: old.message ?? "" }
+      : undefined);
   const common = {
     ...(pod.metadata.generation ? { observedGeneration: pod.metadata.generation } : {}),
     ...(termination?.message ? { message: termination.message } : {}),
@@ -230,21 +276,38 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
     qosClass: old.qosClass ?? qosClass(pod.spec),
   };
   // A pod that failed admission has no containers, and so no container conditions.
-  if (input.termination?.rejected ?? (old.phase === "Failed" && old.reason !== undefined && !old.containerStatuses))
-    return { ...common, phase: "Failed", conditions: (old.conditions ?? []).filter((c) => !ownedConditions.has(c.type)) };
+  if (
+    input.termination?.rejected ??
+    (old.phase === "Failed" && old.reason !== undefined && !old.containerStatuses)
+  )
+    return {
+      ...common,
+      phase: "Failed",
+      conditions: (old.conditions ?? []).filter((c) => !ownedConditions.has(c.type)),
+    };
 
-  // Keep the last status of a terminal pod whose containers were removed: the runtime has no state to recompute it from.
+  // Keep the last status of a terminal pod whose containers were removed: the runtime has no state
+  // to recompute it from.
   const isGone = rt.sandboxes.length === 0 && rt.containers.length === 0;
-  if (isGone && isTerminalPhase(old.phase) && old.containerStatuses?.every(({ state }) => !state?.running)) return old;
+  if (
+    isGone &&
+    isTerminalPhase(old.phase) &&
+    old.containerStatuses?.every(({ state }) => !state?.running)
+  )
+    return old;
 
   const isPodTerminating =
-    input.terminal || input.terminating || input.termination !== undefined || Boolean(pod.metadata.deletionTimestamp);
+    input.terminal ||
+    input.terminating ||
+    input.termination !== undefined ||
+    Boolean(pod.metadata.deletionTimestamp);
   const statuses = containerStatuses(pod, rt, input, isPodTerminating);
   const initialized = hasInitialized(pod, rt, input.probeResults);
   let phase = podPhase(pod, statuses.init, statuses.regular, input.terminal, initialized);
   const isRestarting = !isPodTerminating && containersToRemove(pod, rt).length > 0;
   // Containers that are killed for a restart look as if they had terminated permanently.
-  if ((isRestarting || input.containersBeingReplaced?.length) && isTerminalPhase(phase)) phase = old.phase ?? "Pending";
+  if ((isRestarting || input.containersBeingReplaced?.length) && isTerminalPhase(phase))
+    phase = old.phase ?? "Pending";
   // A terminal phase never changes.
   if (isTerminalPhase(old.phase)) phase = old.phase;
   if (input.termination) phase = "Failed";
@@ -252,9 +315,11 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
   const sandbox = rt.sandboxes[0];
   const sandboxUp = sandbox?.ready === true && (sandbox.hostNetwork || sandbox.ips.length > 0);
   const ready = containersReady(pod, [...statuses.init, ...statuses.regular], phase);
-  // Since 1.36, a pod stays Initialized when its sidecars stop before any regular container has run.
+  // Since 1.36, a pod stays Initialized when its sidecars stop before any regular container has
+  // run.
   const wasInitialized =
-    input.gates.has("InitializedStaysTrue") && (old.conditions ?? []).some((c) => c.type === "Initialized" && c.status === "True");
+    input.gates.has("InitializedStaysTrue") &&
+    (old.conditions ?? []).some((c) => c.type === "Initialized" && c.status === "True");
   const drafts: ConditionDraft[] = [
     sandboxCondition(sandboxProblem(pod, rt), input.gates),
     initializedCondition(pod, statuses.init, statuses.regular, phase, wasInitialized),
@@ -269,7 +334,13 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
         ? [trueCondition(IN_PROGRESS)]
         : []),
     ...(input.termination?.disruption
-      ? [{ ...trueCondition("DisruptionTarget"), reason: BY_KUBELET, message: input.termination.message }]
+      ? [
+          {
+            ...trueCondition("DisruptionTarget"),
+            reason: BY_KUBELET,
+            message: input.termination.message,
+          },
+        ]
       : []),
   ];
   const before = old.conditions ?? [];
@@ -287,14 +358,16 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
 
   const hostIP = input.hostIPs[0];
   // A pod that waits for a new sandbox must not claim an IP that another pod may have by now.
-  const lastIPs = isPodTerminating || isTerminalPhase(phase) ? (old.podIPs ?? []).map((p) => p.ip) : [];
+  const lastIPs =
+    isPodTerminating || isTerminalPhase(phase) ? (old.podIPs ?? []).map((p) => p.ip) : [];
   const ips = pod.spec.hostNetwork ? input.hostIPs : sandboxUp ? sandbox.ips : lastIPs;
   const { init, regular, ephemeral } = input.terminal
     ? finalStatuses(pod, statuses, wasInitialized || lastSidecarRan(pod, input.statusAtDeletion))
     : statuses;
   return {
     ...common,
-    // A pod that is terminated before all its containers ran has failed. As upstream, it keeps the conditions of a pending pod.
+    // A pod that is terminated before all its containers ran has failed. As upstream, it keeps the
+    // conditions of a pending pod.
     phase: input.terminal && !isStaticPod(pod) && !isTerminalPhase(phase) ? "Failed" : phase,
     conditions,
     ...(hostIP ? { hostIP, hostIPs: input.hostIPs.map((ip) => ({ ip })) } : {}),
@@ -303,7 +376,11 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
     containerStatuses: regular,
     ...(ephemeral.length > 0 ? { ephemeralContainerStatuses: ephemeral } : {}),
     ...(input.gates.enabled("InPlacePodLevelResourcesVerticalScaling")
-      ? podResourcesStatus(pod.spec, phase === "Running" ? (input.podResources ?? pod.spec) : undefined, input.gates)
+      ? podResourcesStatus(
+          pod.spec,
+          phase === "Running" ? (input.podResources ?? pod.spec) : undefined,
+          input.gates,
+        )
       : {}),
   };
 }

@@ -38,12 +38,21 @@ export class SysctlAllowlist {
   readonly #names = new Set<string>();
   readonly #prefixes: string[] = [];
 
-  /** `patterns` are the allowed unsafe sysctls; a trailing "*" matches a prefix. Throws upstream's message for an invalid pattern. */
+  /**
+   * `patterns` are the allowed unsafe sysctls; a trailing "*" matches a prefix. Throws upstream's
+   * message for an invalid pattern.
+   */
   constructor(patterns: readonly string[] = [], gates: FeatureGates = defaultGates) {
     const namespaceOf = gates.enabled("DefaultPodSysctls") ? sysctlNamespace : ipcOrNet;
-    for (const raw of [...safe, ...(gates.has("MoreSafeSysctls") ? safeSince137 : []), ...patterns]) {
+    for (const raw of [
+      ...safe,
+      ...(gates.has("MoreSafeSysctls") ? safeSince137 : []),
+      ...patterns,
+    ]) {
       if (raw.length > MAX_LENGTH || !allowedPattern.test(raw))
-        throw new Error(`sysctl ${JSON.stringify(raw)} must have at most ${MAX_LENGTH} characters and match regex ${PATTERN_FORMAT}`);
+        throw new Error(
+          `sysctl ${JSON.stringify(raw)} must have at most ${MAX_LENGTH} characters and match regex ${PATTERN_FORMAT}`,
+        );
       const pattern = dottedSysctl(raw);
       const name = pattern.replace(/\*$/, "");
       if (namespaceOf(name) === undefined) {
@@ -60,7 +69,9 @@ export class SysctlAllowlist {
     const host = hostNamespaces(spec);
     for (const { name: raw } of spec.securityContext?.sysctls ?? []) {
       const name = dottedSysctl(raw);
-      const allowed = namePattern.test(raw) && (this.#names.has(name) || this.#prefixes.some((prefix) => name.startsWith(prefix)));
+      const allowed =
+        namePattern.test(raw) &&
+        (this.#names.has(name) || this.#prefixes.some((prefix) => name.startsWith(prefix)));
       if (!allowed) return `forbidden sysctl: ${JSON.stringify(raw)} not allowlisted`;
       const namespace = sysctlNamespace(name)!;
       // As upstream, the runtime, and not the kubelet, rejects sysctls in the host's UTS namespace.
@@ -71,23 +82,35 @@ export class SysctlAllowlist {
   }
 }
 
-/** Parses "name=value,..." into a map keyed by dotted name. Throws an Error for a name that is invalid, not namespaced or repeated. */
+/**
+ * Parses "name=value,..." into a map keyed by dotted name. Throws an Error for a name that is
+ * invalid, not namespaced or repeated.
+ */
 export function parseDefaultSysctls(text: string): Record<string, string> {
   const values: Record<string, string> = {};
-  // Split only at commas that precede "name=", because a value can contain commas (net.ipv4.ip_local_reserved_ports).
+  // Split only at commas that precede "name=", because a value can contain commas
+  // (net.ipv4.ip_local_reserved_ports).
   for (const pair of text.split(/,(?=[^,=]*=)/).filter(Boolean)) {
     const [, raw = "", value = ""] = /^([^=]*)=(.*)$/.exec(pair) ?? [];
-    if (raw.length > MAX_LENGTH || !namePattern.test(raw)) throw new Error(`${JSON.stringify(pair)} is not a sysctl name with a value`);
+    if (raw.length > MAX_LENGTH || !namePattern.test(raw))
+      throw new Error(`${JSON.stringify(pair)} is not a sysctl name with a value`);
     const name = dottedSysctl(raw);
-    if (!sysctlNamespace(name)) throw new Error(`${JSON.stringify(raw)} is not a sysctl that is known to be namespaced`);
+    if (!sysctlNamespace(name))
+      throw new Error(`${JSON.stringify(raw)} is not a sysctl that is known to be namespaced`);
     if (name in values) throw new Error(`duplicate sysctl ${JSON.stringify(name)}`);
     values[name] = value;
   }
   return values;
 }
 
-/** Returns the pod's sysctls, plus the node's defaults for the namespaces that the pod does not share with the node. */
-export function podSysctls(spec: coreV1.PodSpec, defaults: Readonly<Record<string, string>> = {}): Record<string, string> {
+/**
+ * Returns the pod's sysctls, plus the node's defaults for the namespaces that the pod does not
+ * share with the node.
+ */
+export function podSysctls(
+  spec: coreV1.PodSpec,
+  defaults: Readonly<Record<string, string>> = {},
+): Record<string, string> {
   const host = hostNamespaces(spec);
   return Object.fromEntries([
     ...Object.entries(defaults).filter(([name]) => !host[sysctlNamespace(name)!]),

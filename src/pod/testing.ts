@@ -8,7 +8,10 @@ import type { ProbeResults } from "./probe-results.ts";
 import type { RuntimeContainer, RuntimePod, RuntimeSandbox } from "./runtime-pod.ts";
 
 /** Returns a pod as the API server would serve it. */
-export function makePod(spec: Partial<coreV1.PodSpec> = {}, metadata: Partial<coreV1.Pod["metadata"]> = {}): coreV1.Pod {
+export function makePod(
+  spec: Partial<coreV1.PodSpec> = {},
+  metadata: Partial<coreV1.Pod["metadata"]> = {},
+): coreV1.Pod {
   const pod: coreV1.Pod = structuredClone({
     apiVersion: "v1",
     kind: "Pod",
@@ -30,7 +33,10 @@ export const sandbox = (overrides: Partial<RuntimeSandbox> = {}): RuntimeSandbox
   ...overrides,
 });
 
-export const container = (name: string, overrides: Partial<RuntimeContainer> = {}): RuntimeContainer => ({
+export const container = (
+  name: string,
+  overrides: Partial<RuntimeContainer> = {},
+): RuntimeContainer => ({
   id: `${name}-0`,
   sandboxId: "s0",
   name,
@@ -49,10 +55,17 @@ export const container = (name: string, overrides: Partial<RuntimeContainer> = {
   ...overrides,
 });
 
-export const exited = (name: string, exitCode: number, overrides: Partial<RuntimeContainer> = {}): RuntimeContainer =>
+export const exited = (
+  name: string,
+  exitCode: number,
+  overrides: Partial<RuntimeContainer> = {},
+): RuntimeContainer =>
   container(name, { state: "exited", exitCode, finishedAt: 3000, ...overrides });
 
-export const runtimePod = (sandboxes: RuntimeSandbox[], containers: RuntimeContainer[]): RuntimePod => ({
+export const runtimePod = (
+  sandboxes: RuntimeSandbox[],
+  containers: RuntimeContainer[],
+): RuntimePod => ({
   uid: "u1",
   name: "p",
   namespace: "ns",

@@ -16,10 +16,16 @@ export function usedVolumes({ spec }: coreV1.Pod): coreV1.Volume[] {
 /** Returns why a pod cannot have an emptyDir of this medium, or undefined if it can. */
 export function emptyDirMediumError({ spec }: coreV1.Pod, medium = ""): string | undefined {
   if (medium === "" || medium === "Memory") return undefined;
-  if (!/^HugePages($|-)/.test(medium)) return `emptyDir medium ${JSON.stringify(medium)} is not supported`;
+  if (!/^HugePages($|-)/.test(medium))
+    return `emptyDir medium ${JSON.stringify(medium)} is not supported`;
   const sizes = hugePagesOf(spec).map(pageSize);
-  if (sizes.length === 0) return `medium ${medium}: hugePages storage requested, but there is no resource request for huge pages`;
+  if (sizes.length === 0)
+    return `medium ${medium}: hugePages storage requested, but there is no resource request for huge pages`;
   if (medium === "HugePages")
-    return sizes.length > 1 ? `medium: ${medium} can't be used if container requests multiple huge page sizes` : undefined;
-  return sizes.includes(pageSize(medium)) ? undefined : `medium ${medium}: no container of the pod requests huge pages of that size`;
+    return sizes.length > 1
+      ? `medium: ${medium} can't be used if container requests multiple huge page sizes`
+      : undefined;
+  return sizes.includes(pageSize(medium))
+    ? undefined
+    : `medium ${medium}: no container of the pod requests huge pages of that size`;
 }

@@ -9,11 +9,17 @@ import { localVolumes, type VolumeType } from "./volume-types.ts";
 
 const HOSTNAME_LABEL = "kubernetes.io/hostname";
 
-const hostnameOf = ({ metadata }: core.Node): string => metadata.labels?.[HOSTNAME_LABEL] ?? metadata.name!;
+const hostnameOf = ({ metadata }: core.Node): string =>
+  metadata.labels?.[HOSTNAME_LABEL] ?? metadata.name!;
 
 /** Whether the PVC is waiting to be provisioned, and the scheduler selected this node for it. */
-export const shouldProvision = (claim: core.PersistentVolumeClaim, node: string, type: VolumeType): boolean =>
-  isWaitingForVolume(claim, type.provisioner) && claim.metadata.annotations?.[volumeAnnotations.selectedNode] === node;
+export const shouldProvision = (
+  claim: core.PersistentVolumeClaim,
+  node: string,
+  type: VolumeType,
+): boolean =>
+  isWaitingForVolume(claim, type.provisioner) &&
+  claim.metadata.annotations?.[volumeAnnotations.selectedNode] === node;
 
 /** Returns why a local directory cannot satisfy the PVC, or undefined. */
 export function unsupportedReason(
@@ -24,15 +30,22 @@ export function unsupportedReason(
   const modes = spec.accessModes ?? [];
   if (modes.some((mode) => mode === "ReadWriteMany" || mode === "ReadOnlyMany"))
     return `local volumes support only ReadWriteOnce and ReadWriteOncePod, not ${modes.join(", ")}`;
-  if (spec.volumeMode === "Block") return "block volumes are not supported by the local volume provisioner";
+  if (spec.volumeMode === "Block")
+    return "block volumes are not supported by the local volume provisioner";
   if (spec.selector) return "claim Selector is not supported";
   if (spec.dataSource || spec.dataSourceRef) return "data sources are not supported";
-  if (spec.volumeAttributesClassName) return "VolumeAttributesClasses are not supported by the local volume provisioner";
+  if (spec.volumeAttributesClassName)
+    return "VolumeAttributesClasses are not supported by the local volume provisioner";
   const unknown = Object.keys(parameters).find(type.rejectsParameter);
-  return unknown === undefined ? undefined : `unknown parameter ${JSON.stringify(unknown)} of the StorageClass`;
+  return unknown === undefined
+    ? undefined
+    : `unknown parameter ${JSON.stringify(unknown)} of the StorageClass`;
 }
 
-/** The project ID for a volume's disk quota. It is large, to avoid collisions with programs that allocate project IDs from 1. */
+/**
+ * The project ID for a volume's disk quota. It is large, to avoid collisions with programs that
+ * allocate project IDs from 1.
+ */
 export const quotaProjectId = (volume: string): number =>
   (createHash("sha256").update(volume).digest().readUInt32LE(0) & 0x3fff_ffff) | 0x4000_0000;
 
@@ -50,17 +63,29 @@ export function volumeFor(
       ...spec,
       ...type.source(path),
       nodeAffinity: {
-        required: { nodeSelectorTerms: [{ matchExpressions: [{ key: HOSTNAME_LABEL, operator: "In", values: [hostnameOf(node)] }] }] },
+        required: {
+          nodeSelectorTerms: [
+            {
+              matchExpressions: [
+                { key: HOSTNAME_LABEL, operator: "In", values: [hostnameOf(node)] },
+              ],
+            },
+          ],
+        },
       },
     },
   };
 }
 
 /**
- * Whether the PV's path is `root`/NAME. Only such directories are deleted, so that permission to write PVs does not
- * allow deleting other directories.
+ * Whether the PV's path is `root`/NAME. Only such directories are deleted, so that permission to
+ * write PVs does not allow deleting other directories.
  */
-export function isProvisionedUnder(volume: core.PersistentVolume, root: string, type: VolumeType): boolean {
+export function isProvisionedUnder(
+  volume: core.PersistentVolume,
+  root: string,
+  type: VolumeType,
+): boolean {
   const { name = "", annotations } = volume.metadata;
   const directory = type.directoryName(name, volume.spec.claimRef);
   return (
@@ -71,8 +96,12 @@ export function isProvisionedUnder(volume: core.PersistentVolume, root: string, 
   );
 }
 
-/** Checks the PV's node affinity. The path cannot identify the node: nodes use identical paths, and a data directory can be moved. */
+/**
+ * Checks the PV's node affinity. The path cannot identify the node: nodes use identical paths, and
+ * a data directory can be moved.
+ */
 export function isOnNode({ spec }: core.PersistentVolume, node: core.Node): boolean {
-  const hostnames = spec.nodeAffinity?.required?.nodeSelectorTerms[0]?.matchExpressions?.[0]?.values;
+  const hostnames =
+    spec.nodeAffinity?.required?.nodeSelectorTerms[0]?.matchExpressions?.[0]?.values;
   return hostnames?.includes(hostnameOf(node)) ?? true;
 }

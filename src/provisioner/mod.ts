@@ -1,5 +1,6 @@
-// The local volume provisioner of the default StorageClass. Each node runs one, which creates a directory for each PVC
-// whose first pod is scheduled there. core.ts has its decisions, and csi/ the separate controller for CSI drivers.
+// The local volume provisioner of the default StorageClass. Each node runs one, which creates a
+// directory for each PVC whose first pod is scheduled there. core.ts has its decisions, and csi/
+// the separate controller for CSI drivers.
 
 import { existsSync } from "node:fs";
 import { chmod, mkdir } from "node:fs/promises";
@@ -12,7 +13,13 @@ import { storageClassOf } from "../api/rules/volumes.ts";
 import { isAlreadyExists, isNotFound } from "../api/status.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
-import { keyOf, nodes, persistentVolumeClaims, persistentVolumes, storageClasses } from "../client/resources.ts";
+import {
+  keyOf,
+  nodes,
+  persistentVolumeClaims,
+  persistentVolumes,
+  storageClasses,
+} from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { WorkQueue } from "../client/workqueue.ts";
 import type { Component } from "../platform/component.ts";
@@ -21,7 +28,14 @@ import { setDirectoryQuota } from "../platform/linux/project-quota.ts";
 import { checkMountResponsive } from "../platform/linux/remote-mounts.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { removeTree } from "../platform/remove-tree.ts";
-import { isOnNode, isProvisionedUnder, quotaProjectId, shouldProvision, unsupportedReason, volumeFor } from "./core.ts";
+import {
+  isOnNode,
+  isProvisionedUnder,
+  quotaProjectId,
+  shouldProvision,
+  unsupportedReason,
+  volumeFor,
+} from "./core.ts";
 import { localPathVolumes, localVolumes, type VolumeType } from "./volume-types.ts";
 
 export { PROVISIONER } from "./settings.ts";
@@ -43,7 +57,8 @@ interface Pool {
   root: string;
 }
 
-const pathIn = ({ type, root }: Pool, name: string, claim?: core.ObjectReference): string => join(root, type.directoryName(name, claim));
+const pathIn = ({ type, root }: Pool, name: string, claim?: core.ObjectReference): string =>
+  join(root, type.directoryName(name, claim));
 
 const PATH_ANNOTATION = "kubun.dev/path";
 const CLAIM_KEY_PREFIX = "claim ";
@@ -64,10 +79,16 @@ export class Provisioner implements Component {
   constructor(options: ProvisionerOptions) {
     this.#options = options;
     const { root, localPathRoot } = options;
-    this.#pools = [{ type: localVolumes, root }, ...(localPathRoot ? [{ type: localPathVolumes, root: localPathRoot }] : [])];
+    this.#pools = [
+      { type: localVolumes, root },
+      ...(localPathRoot ? [{ type: localPathVolumes, root: localPathRoot }] : []),
+    ];
     this.#log = options.log ?? logger("kubun-provisioner");
     this.#informers = new InformerFactory(options.transport, { log: this.#log });
-    this.#events = new EventRecorder(options.transport, { component: this.name, host: options.nodeName });
+    this.#events = new EventRecorder(options.transport, {
+      component: this.name,
+      host: options.nodeName,
+    });
     this.#queue = new WorkQueue(this.name, (key) => this.#reconcile(key), { log: this.#log });
   }
 
@@ -76,9 +97,11 @@ export class Provisioner implements Component {
     if (existsSync(this.#options.root)) makePrivateDirectory(this.#options.root);
     const claims = this.#informers.for(persistentVolumeClaims);
     const volumes = this.#informers.for(persistentVolumes);
-    const enqueueClaim = (claim: core.PersistentVolumeClaim) => this.#queue.add(CLAIM_KEY_PREFIX + keyOf(claim));
+    const enqueueClaim = (claim: core.PersistentVolumeClaim) =>
+      this.#queue.add(CLAIM_KEY_PREFIX + keyOf(claim));
     claims.on({ add: enqueueClaim, update: (_, claim) => enqueueClaim(claim) });
-    const enqueueVolume = (volume: core.PersistentVolume) => this.#queue.add(VOLUME_KEY_PREFIX + volume.metadata.name);
+    const enqueueVolume = (volume: core.PersistentVolume) =>
+      this.#queue.add(VOLUME_KEY_PREFIX + volume.metadata.name);
     volumes.on({ add: enqueueVolume, update: (_, volume) => enqueueVolume(volume) });
     this.#informers.start();
     // Do not block other components: the node registers later, and the API server may be down.
@@ -89,7 +112,9 @@ export class Provisioner implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#informers.trouble ?? (this.#synced ? undefined : "waiting for the PVC cache to sync");
+    return (
+      this.#informers.trouble ?? (this.#synced ? undefined : "waiting for the PVC cache to sync")
+    );
   }
 
   async stop(): Promise<void> {
@@ -100,14 +125,23 @@ export class Provisioner implements Component {
 
   async #reconcile(key: string): Promise<void> {
     if (key.startsWith(VOLUME_KEY_PREFIX)) {
-      const volume = this.#informers.for(persistentVolumes).lister.get(key.slice(VOLUME_KEY_PREFIX.length));
+      const volume = this.#informers
+        .for(persistentVolumes)
+        .lister.get(key.slice(VOLUME_KEY_PREFIX.length));
       const pool = volume && (await this.#poolOf(volume));
-      if (pool) await (shouldDelete(volume) ? this.#delete(pool, volume) : this.#annotatePath(pool, volume));
+      if (pool)
+        await (shouldDelete(volume)
+          ? this.#delete(pool, volume)
+          : this.#annotatePath(pool, volume));
       return;
     }
-    const claim = this.#informers.for(persistentVolumeClaims).lister.get(key.slice(CLAIM_KEY_PREFIX.length));
+    const claim = this.#informers
+      .for(persistentVolumeClaims)
+      .lister.get(key.slice(CLAIM_KEY_PREFIX.length));
     if (!claim) return;
-    const pool = this.#pools.find(({ type }) => shouldProvision(claim, this.#options.nodeName, type));
+    const pool = this.#pools.find(({ type }) =>
+      shouldProvision(claim, this.#options.nodeName, type),
+    );
     await (pool ? this.#provision(pool, claim) : this.#expand(claim));
   }
 
@@ -123,9 +157,12 @@ export class Provisioner implements Component {
   /** Annotates the PV with its real path after the data directory has moved. */
   async #annotatePath(pool: Pool, { metadata, spec }: core.PersistentVolume): Promise<void> {
     const path = pathIn(pool, metadata.name!, spec.claimRef);
-    if ((metadata.annotations?.[PATH_ANNOTATION] ?? (spec.local ?? spec.hostPath)?.path) === path) return;
+    if ((metadata.annotations?.[PATH_ANNOTATION] ?? (spec.local ?? spec.hostPath)?.path) === path)
+      return;
     const patch = { metadata: { annotations: { [PATH_ANNOTATION]: path } } };
-    await this.#options.transport.patch({ ...persistentVolumes, name: metadata.name! }, "merge", patch).catch(ignoreMissing);
+    await this.#options.transport
+      .patch({ ...persistentVolumes, name: metadata.name! }, "merge", patch)
+      .catch(ignoreMissing);
   }
 
   async #provision(pool: Pool, claim: core.PersistentVolumeClaim): Promise<void> {
@@ -149,16 +186,33 @@ export class Provisioner implements Component {
     await mkdir(path, { recursive: true, mode: 0o755 });
     // The pod may run as any user.
     await chmod(path, 0o777);
-    const noQuotaReason = this.#setQuota(pool, volumeName(claim), claim.spec.resources?.requests?.storage ?? "0");
+    const noQuotaReason = this.#setQuota(
+      pool,
+      volumeName(claim),
+      claim.spec.resources?.requests?.storage ?? "0",
+    );
     try {
-      await transport.create(persistentVolumes, volumeFor(claim, storageClass, node, path, pool.type));
+      await transport.create(
+        persistentVolumes,
+        volumeFor(claim, storageClass, node, path, pool.type),
+      );
     } catch (error) {
       if (isAlreadyExists(error)) return;
       throw error;
     }
-    this.#events.event(ref, "Normal", "ProvisioningSucceeded", `Successfully provisioned volume ${volumeName(claim)}`);
+    this.#events.event(
+      ref,
+      "Normal",
+      "ProvisioningSucceeded",
+      `Successfully provisioned volume ${volumeName(claim)}`,
+    );
     if (noQuotaReason !== undefined)
-      this.#events.event(ref, "Normal", "SizeNotEnforced", `The volume's size is not enforced, so it can fill the disk: ${noQuotaReason}`);
+      this.#events.event(
+        ref,
+        "Normal",
+        "SizeNotEnforced",
+        `The volume's size is not enforced, so it can fill the disk: ${noQuotaReason}`,
+      );
   }
 
   /** Sets the volume's disk quota. Returns the reason if that is not possible. */
@@ -177,13 +231,17 @@ export class Provisioner implements Component {
     const { transport } = this.#options;
     const name = volume.metadata.name!;
     // Check the live PV, because deleting data on a stale cache cannot be undone.
-    const live = await transport.get<core.PersistentVolume>({ ...persistentVolumes, name }).catch(ignoreMissing);
+    const live = await transport
+      .get<core.PersistentVolume>({ ...persistentVolumes, name })
+      .catch(ignoreMissing);
     if (!live || live.metadata.uid !== volume.metadata.uid || !shouldDelete(live)) return;
     const path = pathIn(pool, name, volume.spec.claimRef);
     await checkMountResponsive(path);
     if (existsSync(path)) this.#setQuota(pool, name, "0");
     await removeTree(path);
-    await transport.delete({ ...persistentVolumes, name }, { preconditions: { uid: live.metadata.uid } }).catch(ignoreMissing);
+    await transport
+      .delete({ ...persistentVolumes, name }, { preconditions: { uid: live.metadata.uid } })
+      .catch(ignoreMissing);
     this.#log.info("Deleted volume", { volume: name });
   }
 
@@ -197,7 +255,10 @@ export class Provisioner implements Component {
     const size = expandedSize(claim, volume);
     if (size !== undefined) this.#setQuota(pool, volume.metadata.name!, size);
     const patch = (storage: string) => ({ capacity: { storage } });
-    if (size !== undefined) await transport.patch({ ...persistentVolumes, name: volume.metadata.name! }, "merge", { spec: patch(size) });
+    if (size !== undefined)
+      await transport.patch({ ...persistentVolumes, name: volume.metadata.name! }, "merge", {
+        spec: patch(size),
+      });
     const capacity = size ?? volume.spec.capacity?.storage ?? "0";
     if (claim.status.capacity?.storage === capacity) return;
     const { namespace, name } = claim.metadata;

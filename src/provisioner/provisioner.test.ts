@@ -3,7 +3,14 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
-import { coreEvents, nodes, persistentVolumeClaims, persistentVolumes, resource, storageClasses } from "../client/resources.ts";
+import {
+  coreEvents,
+  nodes,
+  persistentVolumeClaims,
+  persistentVolumes,
+  resource,
+  storageClasses,
+} from "../client/resources.ts";
 import { ControllerManager } from "../controllers/mod.ts";
 import { setDirectoryQuota } from "../platform/linux/project-quota.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
@@ -24,7 +31,9 @@ async function cluster() {
   const root = join(dataDir, "node/volumes");
   mkdirSync(root, { recursive: true });
   const api = new MemoryApi();
-  await api.create(nodes, { metadata: { name: "one", labels: { "kubernetes.io/hostname": "one" } } });
+  await api.create(nodes, {
+    metadata: { name: "one", labels: { "kubernetes.io/hostname": "one" } },
+  });
   await api.create(storageClasses, {
     metadata: { name: "standard" },
     provisioner: PROVISIONER,
@@ -32,7 +41,10 @@ async function cluster() {
     reclaimPolicy: "Delete",
     allowVolumeExpansion: true,
   });
-  const manager = new ControllerManager({ transport: api, controllers: ["persistentvolume-binder-controller"] });
+  const manager = new ControllerManager({
+    transport: api,
+    controllers: ["persistentvolume-binder-controller"],
+  });
   const provisioner = new Provisioner({ transport: api, nodeName: "one", root });
   ends.push(async () => {
     await provisioner.stop();
@@ -44,8 +56,17 @@ async function cluster() {
   const claims = resource(api, persistentVolumeClaims, "default");
   const claim = (name: string, node: string, spec: Partial<core.PersistentVolumeClaimSpec> = {}) =>
     claims.create({
-      metadata: { name, namespace: "default", annotations: { "volume.kubernetes.io/selected-node": node } },
-      spec: { storageClassName: "standard", accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } }, ...spec },
+      metadata: {
+        name,
+        namespace: "default",
+        annotations: { "volume.kubernetes.io/selected-node": node },
+      },
+      spec: {
+        storageClassName: "standard",
+        accessModes: ["ReadWriteOnce"],
+        resources: { requests: { storage: "1Gi" } },
+        ...spec,
+      },
     });
   const bound = (name: string) =>
     until(`${name} to be bound`, async () => {
@@ -70,7 +91,11 @@ test("a PVC for this node gets a world-writable directory, which is deleted with
 
 test("rancher.io/local-path ignores the StorageClass parameters that the original does not read", () => {
   const reasonFor = (parameter: string, type = localPathVolumes) =>
-    unsupportedReason({ metadata: {}, spec: {} }, { metadata: {}, provisioner: type.provisioner, parameters: { [parameter]: "x" } }, type);
+    unsupportedReason(
+      { metadata: {}, spec: {} },
+      { metadata: {}, provisioner: type.provisioner, parameters: { [parameter]: "x" } },
+      type,
+    );
   expect(reasonFor("type")).toBeUndefined();
   expect(reasonFor("pathPattern")).toContain('parameter "pathPattern"');
   expect(reasonFor("type", localVolumes)).toContain('parameter "type"');
@@ -92,11 +117,17 @@ test.skipIf(lacks(["a disk without project quotas", noQuotas !== undefined]))(
     const { api, claim, bound, root } = await cluster();
     await claim("data", "one");
     const { spec } = await bound("data");
-    const reason = setDirectoryQuota(join(root, spec.volumeName!), quotaProjectId(spec.volumeName!), 2 ** 30);
+    const reason = setDirectoryQuota(
+      join(root, spec.volumeName!),
+      quotaProjectId(spec.volumeName!),
+      2 ** 30,
+    );
     const event = await until("the event", async () =>
       (await api.list<core.Event>(coreEvents)).items.find((e) => e.reason === "SizeNotEnforced"),
     );
-    expect(event.message).toBe(`The volume's size is not enforced, so it can fill the disk: ${reason}`);
+    expect(event.message).toBe(
+      `The volume's size is not enforced, so it can fill the disk: ${reason}`,
+    );
   },
 );
 
@@ -107,8 +138,11 @@ test("PVCs of other nodes are ignored, and unsupported requests get an event", a
   const event = await until("the refusal", async () =>
     (await api.list<core.Event>(coreEvents)).items.find((e) => e.reason === "ProvisioningFailed"),
   );
-  expect(event.message).toContain("local volumes support only ReadWriteOnce and ReadWriteOncePod, not ReadWriteMany");
-  for (const name of ["elsewhere", "shared"]) expect((await claims.get(name)).spec.volumeName).toBeUndefined();
+  expect(event.message).toContain(
+    "local volumes support only ReadWriteOnce and ReadWriteOncePod, not ReadWriteMany",
+  );
+  for (const name of ["elsewhere", "shared"])
+    expect((await claims.get(name)).spec.volumeName).toBeUndefined();
 });
 
 test("a PVC can be expanded", async () => {
@@ -116,7 +150,10 @@ test("a PVC can be expanded", async () => {
   await claim("data", "one");
   await bound("data");
   await claims.patch("data", "merge", { spec: { resources: { requests: { storage: "3Gi" } } } });
-  await until("its new size", async () => (await claims.get("data")).status?.capacity?.storage === "3Gi");
+  await until(
+    "its new size",
+    async () => (await claims.get("data")).status?.capacity?.storage === "3Gi",
+  );
 });
 
 test("a manually written PV cannot cause the deletion of another directory", async () => {
@@ -134,7 +171,10 @@ test("a manually written PV cannot cause the deletion of another directory", asy
       metadata: { name, annotations: { "pv.kubernetes.io/provisioned-by": PROVISIONER } },
       spec: { persistentVolumeReclaimPolicy: "Delete", claimRef: gone, local: { path } },
     });
-  await until("its own to go", async () => (await volumes.list()).items.length === 2 && api.drained);
+  await until(
+    "its own to go",
+    async () => (await volumes.list()).items.length === 2 && api.drained,
+  );
   expect(existsSync(join(theirs, "deep"))).toBe(true);
 });
 
@@ -142,7 +182,9 @@ test("a volume from before the data directory moved is found in the new one, but
   const { root, api, volumes } = await cluster();
   const create = (name: string, node: string, policy: "Delete" | "Retain") => {
     mkdirSync(join(root, name));
-    const matchExpressions = [{ key: "kubernetes.io/hostname", operator: "In" as const, values: [node] }];
+    const matchExpressions = [
+      { key: "kubernetes.io/hostname", operator: "In" as const, values: [node] },
+    ];
     return volumes.create({
       metadata: { name, annotations: { "pv.kubernetes.io/provisioned-by": PROVISIONER } },
       spec: {
@@ -156,8 +198,18 @@ test("a volume from before the data directory moved is found in the new one, but
   await create("pvc-other", "two", "Delete");
   await create("pvc-kept", "one", "Retain");
   await create("pvc-released", "one", "Delete");
-  const pathOf = async (name: string) => (await volumes.get(name)).metadata.annotations?.["kubun.dev/path"];
-  await until("its own to be handled", async () => (await volumes.list()).items.length === 2 && (await pathOf("pvc-kept")) && api.drained);
-  expect([await pathOf("pvc-kept"), await pathOf("pvc-other")]).toEqual([join(root, "pvc-kept"), undefined]);
-  expect(["pvc-other", "pvc-kept", "pvc-released"].map((name) => existsSync(join(root, name)))).toEqual([true, true, false]);
+  const pathOf = async (name: string) =>
+    (await volumes.get(name)).metadata.annotations?.["kubun.dev/path"];
+  await until(
+    "its own to be handled",
+    async () =>
+      (await volumes.list()).items.length === 2 && (await pathOf("pvc-kept")) && api.drained,
+  );
+  expect([await pathOf("pvc-kept"), await pathOf("pvc-other")]).toEqual([
+    join(root, "pvc-kept"),
+    undefined,
+  ]);
+  expect(
+    ["pvc-other", "pvc-kept", "pvc-released"].map((name) => existsSync(join(root, name))),
+  ).toEqual([true, true, false]);
 });

@@ -5,7 +5,10 @@ import { LOCAL_PROVISIONER, localPathOf } from "../api/rules/local-volumes.ts";
 export interface VolumeType {
   /** The `provisioner` of its StorageClasses. */
   readonly provisioner: string;
-  /** Whether the volumes' parent directory is kubun's, which then closes it to other users, and sets disk quotas. */
+  /**
+   * Whether the volumes' parent directory is kubun's, which then closes it to other users, and sets
+   * disk quotas.
+   */
   readonly ownsRoot: boolean;
   /** Whether a StorageClass with this parameter cannot be served. Other parameters are ignored. */
   rejectsParameter(name: string): boolean;
@@ -26,7 +29,10 @@ export const localVolumes: VolumeType = {
 /** Users of kind mount a directory of their machine here, to keep their volumes. */
 export const LOCAL_PATH_ROOT = "/var/local-path-provisioner";
 
-/** Those of kind's local-path-provisioner. `fsGroup` does not apply to a hostPath, and PostgreSQL's charts rely on that. */
+/**
+ * Those of kind's local-path-provisioner. `fsGroup` does not apply to a hostPath, and PostgreSQL's
+ * charts rely on that.
+ */
 export const localPathVolumes: VolumeType = {
   provisioner: "rancher.io/local-path",
   ownsRoot: false,

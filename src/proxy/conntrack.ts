@@ -1,4 +1,5 @@
-// Deletes conntrack entries that send UDP to removed endpoints. A TCP client notices a dead endpoint, but a UDP client does not.
+// Deletes conntrack entries that send UDP to removed endpoints. A TCP client notices a dead
+// endpoint, but a UDP client does not.
 import type { Family } from "../api/rules/ip.ts";
 import type { Conntrack, TrackedFlow } from "../network/conntrack.ts";
 import type { ServicePort } from "./service-ports.ts";
@@ -18,19 +19,29 @@ export function udpFrontends(services: Iterable<readonly ServicePort[]>): UdpFro
     for (const p of ports) {
       if (p.protocol !== "udp") continue;
       const backends = new Set([...p.cluster, ...p.local].map((e) => `${e.ip}:${e.port}`));
-      for (const ip of [...p.clusterIPs, ...p.externalIPs, ...p.loadBalancerVIPs]) addresses.set(`${ip}:${p.port}`, backends);
+      for (const ip of [...p.clusterIPs, ...p.externalIPs, ...p.loadBalancerVIPs])
+        addresses.set(`${ip}:${p.port}`, backends);
       if (p.nodePort > 0) nodePorts.set(p.nodePort, backends);
     }
   }
   return { addresses, nodePorts };
 }
 
-/** Whether a conntrack entry sends a Service's traffic to an address that is not one of the Service's current endpoints. */
-export function isStale(entry: TrackedFlow, frontends: UdpFrontends, isLocal: (ip: string) => boolean): boolean {
+/**
+ * Whether a conntrack entry sends a Service's traffic to an address that is not one of the
+ * Service's current endpoints.
+ */
+export function isStale(
+  entry: TrackedFlow,
+  frontends: UdpFrontends,
+  isLocal: (ip: string) => boolean,
+): boolean {
   const backend = `${entry.backend}:${entry.backendPort}`;
   const service = frontends.addresses.get(`${entry.destination}:${entry.destinationPort}`);
   if (service) return !service.has(backend);
-  const nodePort = isLocal(entry.destination) ? frontends.nodePorts.get(entry.destinationPort) : undefined;
+  const nodePort = isLocal(entry.destination)
+    ? frontends.nodePorts.get(entry.destinationPort)
+    : undefined;
   return nodePort !== undefined && !nodePort.has(backend);
 }
 

@@ -24,12 +24,21 @@ import {
 } from "./table.ts";
 import type { LocalNode } from "./topology.ts";
 
-/** Above this many Services, the drift check skips set elements, because nft takes seconds to list 100,000. */
+/**
+ * Above this many Services, the drift check skips set elements, because nft takes seconds to list
+ * 100,000.
+ */
 const MAX_LISTED_SERVICES = 1000;
-/** The drift check also skips set elements if there are more than this many. One Maglev table has up to a thousand elements. */
+/**
+ * The drift check also skips set elements if there are more than this many. One Maglev table has up
+ * to a thousand elements.
+ */
 const MAX_LISTED_ELEMENTS = 30_000;
 
-/** The keys of the table's fragments that belong to no Service. The leading colon avoids collisions with Service keys. */
+/**
+ * The keys of the table's fragments that belong to no Service. The leading colon avoids collisions
+ * with Service keys.
+ */
 const NETWORKS = ":networks";
 const LOCAL_NETWORKS = ":local";
 const NODE_PORTS = ":nodeports";
@@ -67,13 +76,17 @@ export class FamilyTable {
     };
     this.#needed = family === "IPv4" || this.#options.podCidrs.length > 0;
     const id = { family: familySyntax[family].ip, name: options.name };
-    // Updates need not be atomic, because every address maps to an old or a new endpoint at all times.
+    // Updates need not be atomic, because every address maps to an old or a new endpoint at all
+    // times.
     this.#table = new NftTable(id, proxyBase({ ...this.#options, family }), { nonAtomic: true });
   }
 
   /** Whether listing the table is slow. */
   get isLarge(): boolean {
-    return this.#ports.size > MAX_LISTED_SERVICES || this.#elements.values().reduce((sum, n) => sum + n, 0) > MAX_LISTED_ELEMENTS;
+    return (
+      this.#ports.size > MAX_LISTED_SERVICES ||
+      this.#elements.values().reduce((sum, n) => sum + n, 0) > MAX_LISTED_ELEMENTS
+    );
   }
   get needed(): boolean {
     return this.#needed;
@@ -104,7 +117,10 @@ export class FamilyTable {
     this.#table.set(NODE_PORTS, nodePortsFragment(this.family, networks));
   }
 
-  /** Sets the node's own addresses from its routes, on a kernel without fib. Returns whether they changed. */
+  /**
+   * Sets the node's own addresses from its routes, on a kernel without fib. Returns whether they
+   * changed.
+   */
   setLocalNetworks(routes: readonly ListedRoute[]): boolean {
     const networks = localNetworks(this.family, routes);
     if (networks.join() === this.#localNetworks.join()) return false;
@@ -119,10 +135,25 @@ export class FamilyTable {
   }
 
   /** Updates a Service's rules, or removes them if `service` is undefined. */
-  set(key: string, service: coreV1.Service | undefined, slices: readonly discoveryV1.EndpointSlice[], localNode: LocalNode): void {
-    const { podCidrs, hostCidrs, chainPerService, missingExpressions, maglev, loadBalancing, sharedPorts } = this.#options;
+  set(
+    key: string,
+    service: coreV1.Service | undefined,
+    slices: readonly discoveryV1.EndpointSlice[],
+    localNode: LocalNode,
+  ): void {
+    const {
+      podCidrs,
+      hostCidrs,
+      chainPerService,
+      missingExpressions,
+      maglev,
+      loadBalancing,
+      sharedPorts,
+    } = this.#options;
     const ports = service
-      ? servicePorts(service, slices, localNode, this.family, loadBalancing).map((p) => sharedPorts?.withoutConflicts(key, p) ?? p)
+      ? servicePorts(service, slices, localNode, this.family, loadBalancing).map(
+          (p) => sharedPorts?.withoutConflicts(key, p) ?? p,
+        )
       : [];
     const before = this.#ports.get(key) ?? [];
     if (JSON.stringify(before) === JSON.stringify(ports)) return;
@@ -131,14 +162,24 @@ export class FamilyTable {
       this.#ports.set(key, ports);
       this.#needed = true;
     } else this.#ports.delete(key);
-    const context = { family: this.family, hasPodCidrs: podCidrs.length > 0, hostCidrs, chainPerService, missingExpressions, maglev };
+    const context = {
+      family: this.family,
+      hasPodCidrs: podCidrs.length > 0,
+      hostCidrs,
+      chainPerService,
+      missingExpressions,
+      maglev,
+    };
     const fragment = ports.length > 0 ? serviceFragment(ports, context) : undefined;
     if (fragment) this.#elements.set(key, fragment.elements!.size);
     else this.#elements.delete(key);
     this.#table.set(key, fragment);
   }
 
-  /** Applies pending changes, and returns their number. After a failure, the next call recreates the table. */
+  /**
+   * Applies pending changes, and returns their number. After a failure, the next call recreates the
+   * table.
+   */
   async apply(nft: Nft): Promise<number> {
     const script = this.#needed ? this.#table.script() : undefined;
     if (!script) return 0;
@@ -160,8 +201,8 @@ export class FamilyTable {
   }
 
   /**
-   * Compares a listing with the baseline, which is the first listing after a change. If they differ, the next `apply`
-   * recreates the table.
+   * Compares a listing with the baseline, which is the first listing after a change. If they
+   * differ, the next `apply` recreates the table.
    */
   matchesBaseline(listing: string | undefined): boolean {
     this.#baseline ??= listing;
@@ -170,9 +211,13 @@ export class FamilyTable {
     return false;
   }
 
-  /** Forces a table rebuild and a conntrack cleanup. A UDP flow that began while the table was missing would keep bypassing NAT. */
+  /**
+   * Forces a table rebuild and a conntrack cleanup. A UDP flow that began while the table was
+   * missing would keep bypassing NAT.
+   */
   #invalidate(): void {
     this.#table.invalidate();
-    for (const [key, ports] of this.#ports) if (ports.some((p) => p.protocol === "udp")) this.#udpChanged.add(key);
+    for (const [key, ports] of this.#ports)
+      if (ports.some((p) => p.protocol === "udp")) this.#udpChanged.add(key);
   }
 }

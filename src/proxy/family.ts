@@ -35,7 +35,9 @@ export const addressesOf = (family: Family, list: readonly string[]): string[] =
     return address?.family === family ? [formatAddress(address)] : [];
   });
 
-export const networksOf = (family: Family, list: readonly string[]): string[] => list.filter((n) => parseNetwork(n).family === family);
+export const networksOf = (family: Family, list: readonly string[]): string[] =>
+  list.filter((n) => parseNetwork(n).family === family);
 
 /** An address with a port, as in a URL. */
-export const hostPort = (ip: string, port: number): string => (ip.includes(":") ? `[${ip}]:${port}` : `${ip}:${port}`);
+export const hostPort = (ip: string, port: number): string =>
+  ip.includes(":") ? `[${ip}]:${port}` : `${ip}:${port}`;

@@ -6,7 +6,10 @@ import { service, slice } from "./testing.ts";
 
 let healthy = true;
 const failures: string[] = [];
-const checks = new HealthChecks({ isHealthy: () => healthy, onListenError: (s, port) => failures.push(`${s.metadata.name} ${port}`) });
+const checks = new HealthChecks({
+  isHealthy: () => healthy,
+  onListenError: (s, port) => failures.push(`${s.metadata.name} ${port}`),
+});
 afterEach(() => checks.stop());
 
 const balancer = (port: number): coreV1.Service =>
@@ -19,7 +22,11 @@ const balancer = (port: number): coreV1.Service =>
   });
 const probe = async (port: number) => {
   const answer = await fetch(`http://127.0.0.1:${port}/`);
-  return [answer.status, answer.headers.get("X-Load-Balancing-Endpoint-Weight"), await answer.json()];
+  return [
+    answer.status,
+    answer.headers.get("X-Load-Balancing-Endpoint-Weight"),
+    await answer.json(),
+  ];
 };
 
 test("a health check reports the number of ready local endpoints", async () => {
@@ -34,7 +41,12 @@ test("a health check reports the number of ready local endpoints", async () => {
     localEndpoints,
     serviceProxyHealthy: healthy,
   });
-  set({ ip: "10.0.0.1" }, { ip: "10.0.0.2" }, { ip: "10.0.0.3", ready: false }, { ip: "10.0.0.4", node: "n2" });
+  set(
+    { ip: "10.0.0.1" },
+    { ip: "10.0.0.2" },
+    { ip: "10.0.0.3", ready: false },
+    { ip: "10.0.0.4", node: "n2" },
+  );
   expect(await probe(port)).toEqual([200, "2", body(2)]);
   set({ ip: "10.0.0.4", node: "n2" });
   expect(await probe(port)).toEqual([503, "0", body(0)]);
@@ -63,9 +75,9 @@ test("only LoadBalancer Services with externalTrafficPolicy Local have a health 
     return healthCheckOf({ ...s, spec: { ...s.spec!, ...spec } }, [], "n1");
   };
   expect(withSpec({})).toEqual({ port: 30_000, endpoints: 0 });
-  expect([withSpec({ type: "NodePort" }), withSpec({ externalTrafficPolicy: "Cluster" }), withSpec({ clusterIP: "None" })]).toEqual([
-    undefined,
-    undefined,
-    undefined,
-  ]);
+  expect([
+    withSpec({ type: "NodePort" }),
+    withSpec({ externalTrafficPolicy: "Cluster" }),
+    withSpec({ clusterIP: "None" }),
+  ]).toEqual([undefined, undefined, undefined]);
 });

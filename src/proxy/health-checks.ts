@@ -1,5 +1,5 @@
-// Serves each Service's healthCheckNodePort, from which external load balancers learn whether this node has endpoints
-// (k8s.io/kubernetes/pkg/proxy/healthcheck).
+// Serves each Service's healthCheckNodePort, from which external load balancers learn whether this
+// node has endpoints (k8s.io/kubernetes/pkg/proxy/healthcheck).
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import { type HttpServer, serveHttp } from "../platform/runtime/serve-http.ts";
@@ -18,7 +18,14 @@ export function healthCheckOf(
   node: string,
 ): HealthCheck | undefined {
   const { type, externalTrafficPolicy, healthCheckNodePort: port } = service?.spec ?? {};
-  if (!service || !port || type !== "LoadBalancer" || externalTrafficPolicy !== "Local" || !isProxied(service)) return undefined;
+  if (
+    !service ||
+    !port ||
+    type !== "LoadBalancer" ||
+    externalTrafficPolicy !== "Local" ||
+    !isProxied(service)
+  )
+    return undefined;
   // A dual-stack Service lists each pod once per family.
   const counts = ["IPv4", "IPv6"].map((family) => {
     const local = slices
@@ -103,7 +110,10 @@ export class HealthChecks {
       { service: { namespace, name }, localEndpoints, serviceProxyHealthy },
       {
         status: localEndpoints > 0 && serviceProxyHealthy ? 200 : 503,
-        headers: { "X-Content-Type-Options": "nosniff", "X-Load-Balancing-Endpoint-Weight": String(localEndpoints) },
+        headers: {
+          "X-Content-Type-Options": "nosniff",
+          "X-Load-Balancing-Endpoint-Weight": String(localEndpoints),
+        },
       },
     );
   }

@@ -8,15 +8,22 @@ import { LOAD_BALANCING_ANNOTATION, type LoadBalancing, loadBalancingModes } fro
 export const hashes = ["flow-hash", "client-hash"] as const;
 export type Hash = (typeof hashes)[number];
 
-const annotationOf = (service: coreV1.Service): string | undefined => service.metadata.annotations?.[LOAD_BALANCING_ANNOTATION];
+const annotationOf = (service: coreV1.Service): string | undefined =>
+  service.metadata.annotations?.[LOAD_BALANCING_ANNOTATION];
 
-/** Returns the load balancing mode from the Service's annotation, or `fallback` if the annotation is absent or invalid. */
+/**
+ * Returns the load balancing mode from the Service's annotation, or `fallback` if the annotation is
+ * absent or invalid.
+ */
 export function loadBalancingOf(service: coreV1.Service, fallback: LoadBalancing): LoadBalancing {
   return loadBalancingModes.find((mode) => mode === annotationOf(service)) ?? fallback;
 }
 
 /** The message for an invalid annotation; undefined for a valid or absent one. */
-export function annotationError(service: coreV1.Service, fallback: LoadBalancing): string | undefined {
+export function annotationError(
+  service: coreV1.Service,
+  fallback: LoadBalancing,
+): string | undefined {
   const value = annotationOf(service);
   if (value === undefined || value === loadBalancingOf(service, fallback)) return undefined;
   const quoted = JSON.stringify(value.slice(0, 64));
@@ -25,7 +32,8 @@ export function annotationError(service: coreV1.Service, fallback: LoadBalancing
 
 /**
  * Returns the hash that a load balancing mode uses, or undefined if endpoints are chosen at random.
- * @param external for node ports, external IPs and load balancer IPs, where a flow may move to another node
+ * @param external for node ports, external IPs and load balancer IPs, where a flow may move to
+ *   another node
  */
 export function hashFor(mode: LoadBalancing, external: boolean): Hash | undefined {
   if (mode === "auto") return external ? "flow-hash" : undefined;
@@ -33,19 +41,24 @@ export function hashFor(mode: LoadBalancing, external: boolean): Hash | undefine
 }
 
 /**
- * Returns the size of a Maglev table. Resizing remaps most keys. Conntrack keeps existing flows in place, but not a client's next
- * connection, so a client-hash table starts with room for 25 endpoints.
+ * Returns the size of a Maglev table. Resizing remaps most keys. Conntrack keeps existing flows in
+ * place, but not a client's next connection, so a client-hash table starts with room for 25
+ * endpoints.
  */
 export const slotCount = (hash: Hash, endpoints: number): number =>
   endpoints === 1 ? 1 : tableSize(hash === "client-hash" ? Math.max(endpoints, 25) : endpoints);
 
 /**
- * Returns the nftables expression for a packet's slot in a Maglev table. All nodes must compute the same slot. So the hash omits the
- * destination, which differs between nodes for a NodePort, and has a fixed seed instead of the kernel's random one.
+ * Returns the nftables expression for a packet's slot in a Maglev table. All nodes must compute the
+ * same slot. So the hash omits the destination, which differs between nodes for a NodePort, and has
+ * a fixed seed instead of the kernel's random one.
  */
 export const slotExpression = (ip: "ip" | "ip6", hash: Hash, slots: number): string =>
   `jhash ${ip} saddr${hash === "flow-hash" ? " . th sport" : ""} mod ${slots} seed 0x6b756275`;
 
-/** Returns the nftables expression for a random number below `count`. Without numgen, only a hash can scale a number to a range. */
+/**
+ * Returns the nftables expression for a random number below `count`. Without numgen, only a hash
+ * can scale a number to a range.
+ */
 export const randomExpression = (count: number, missing: readonly OptionalExpression[]): string =>
   missing.includes("numgen") ? `jhash meta random mod ${count}` : `numgen random mod ${count}`;

@@ -19,10 +19,23 @@ test("a TCP NodePort is forwarded while it has endpoints, as soon as its port is
   const [a, b, holder] = await Promise.all([backend("a"), backend("b"), backend("holder")]);
   let failures = 0;
   const metrics = { setListenerCount() {}, listenFailed: () => void failures++ };
-  const listeners = new LocalhostListeners("IPv4", { clock: realClock, log: { error() {} } as unknown as Logger, metrics });
+  const listeners = new LocalhostListeners("IPv4", {
+    clock: realClock,
+    log: { error() {} } as unknown as Logger,
+    metrics,
+  });
   const sync = (overrides: Partial<ServicePort>) =>
-    listeners.sync([{ nodePort: holder.port, protocol: "tcp", cluster: [a], local: [b], ...overrides } as ServicePort]);
-  const probe = () => text(connect(holder.port, "127.0.0.1")).catch((error: NodeJS.ErrnoException) => error.code);
+    listeners.sync([
+      {
+        nodePort: holder.port,
+        protocol: "tcp",
+        cluster: [a],
+        local: [b],
+        ...overrides,
+      } as ServicePort,
+    ]);
+  const probe = () =>
+    text(connect(holder.port, "127.0.0.1")).catch((error: NodeJS.ErrnoException) => error.code);
   try {
     await sync({});
     expect([await probe(), failures]).toEqual(["holder", 1]);

@@ -1,5 +1,6 @@
-// A userspace proxy for TCP NodePorts on the loopback addresses from which the kernel cannot forward: on ::1,
-// and on 127.0.0.1 without route_localnet (upstream's pkg/proxy/localnodeportproxy).
+// A userspace proxy for TCP NodePorts on the loopback addresses from which the kernel cannot
+// forward: on ::1, and on 127.0.0.1 without route_localnet (upstream's
+// pkg/proxy/localnodeportproxy).
 import { connect, createServer, type Server, type Socket } from "node:net";
 import type { Family } from "../api/rules/ip.ts";
 import type { Logger } from "../platform/log.ts";
@@ -22,11 +23,15 @@ interface Listener {
   readonly server: Server;
   readonly sockets: Set<Socket>;
   port: ServicePort;
-  /** The endpoint of the last connection. All clients have the same address, so they share one session affinity. */
+  /**
+   * The endpoint of the last connection. All clients have the same address, so they share one
+   * session affinity.
+   */
   last?: { endpoint: Endpoint; at: number };
 }
 
-const endpointsOf = (port: ServicePort): Endpoint[] => (port.externalPolicyLocal ? port.local : port.cluster);
+const endpointsOf = (port: ServicePort): Endpoint[] =>
+  port.externalPolicyLocal ? port.local : port.cluster;
 
 export class LocalhostListeners {
   readonly #family: Family;
@@ -39,10 +44,15 @@ export class LocalhostListeners {
     this.#options = options;
   }
 
-  /** Listens on exactly those node ports that have endpoints. A port that is in use is retried in the next call. */
+  /**
+   * Listens on exactly those node ports that have endpoints. A port that is in use is retried in
+   * the next call.
+   */
   async sync(ports: readonly ServicePort[]): Promise<void> {
     const desired = new Map(
-      ports.filter((p) => p.nodePort && p.protocol === "tcp" && endpointsOf(p).length > 0).map((p) => [p.nodePort, p]),
+      ports
+        .filter((p) => p.nodePort && p.protocol === "tcp" && endpointsOf(p).length > 0)
+        .map((p) => [p.nodePort, p]),
     );
     for (const [nodePort, { server, sockets }] of this.#listeners) {
       if (desired.has(nodePort)) continue;
@@ -61,7 +71,9 @@ export class LocalhostListeners {
   }
 
   #listen(port: ServicePort): Promise<void> {
-    const server = createServer({ allowHalfOpen: true, noDelay: true }, (client) => this.#forward(listener, client));
+    const server = createServer({ allowHalfOpen: true, noDelay: true }, (client) =>
+      this.#forward(listener, client),
+    );
     const listener: Listener = { server, sockets: new Set(), port };
     const { nodePort } = port;
     this.#listeners.set(nodePort, listener);
@@ -85,15 +97,22 @@ export class LocalhostListeners {
     const { port, last } = listener;
     const [endpoints, at] = [endpointsOf(port), this.#options.clock.elapsed()];
     const isPinned = last && port.affinity !== undefined && at - last.at <= port.affinity * 1000;
-    const pinned = isPinned ? endpoints.find((e) => e.ip === last.endpoint.ip && e.port === last.endpoint.port) : undefined;
-    listener.last = { endpoint: pinned ?? endpoints[Math.floor(Math.random() * endpoints.length)]!, at };
+    const pinned = isPinned
+      ? endpoints.find((e) => e.ip === last.endpoint.ip && e.port === last.endpoint.port)
+      : undefined;
+    listener.last = {
+      endpoint: pinned ?? endpoints[Math.floor(Math.random() * endpoints.length)]!,
+      at,
+    };
     return listener.last.endpoint;
   }
 
   #forward(listener: Listener, client: Socket): void {
     const { ip, port } = this.#pick(listener);
     const backend = connect({ host: ip, port, allowHalfOpen: true, noDelay: true });
-    const timer = this.#options.clock.after(CONNECT_TIMEOUT, () => backend.destroy(new Error("timed out")));
+    const timer = this.#options.clock.after(CONNECT_TIMEOUT, () =>
+      backend.destroy(new Error("timed out")),
+    );
     for (const event of ["connect", "close"]) backend.once(event, () => timer.cancel());
     for (const socket of [client, backend]) {
       listener.sockets.add(socket);

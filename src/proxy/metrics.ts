@@ -44,7 +44,10 @@ export class Metrics {
     "kubun_proxy_drift_repairs_total",
     "Number of times the nftables table was recreated because it differed from what had been applied",
   );
-  readonly #conntrack = this.#set.counter("kubeproxy_conntrack_reconciler_deleted_entries_total", "Cumulative conntrack flows deleted");
+  readonly #conntrack = this.#set.counter(
+    "kubeproxy_conntrack_reconciler_deleted_entries_total",
+    "Cumulative conntrack flows deleted",
+  );
   readonly #listeners = this.#set.gauge(
     "kubeproxy_nftables_localhost_nodeport_listeners",
     "NodePorts that kube-proxy itself listens on at localhost",

@@ -1,6 +1,11 @@
 import { expect, test } from "bun:test";
 import { defaultGates, FeatureGates } from "../api/features/gates.ts";
-import { checkNodePortAddresses, includesLocalhostExplicitly, nodePortNetworks, parseNodePortAddresses } from "./node-port-addresses.ts";
+import {
+  checkNodePortAddresses,
+  includesLocalhostExplicitly,
+  nodePortNetworks,
+  parseNodePortAddresses,
+} from "./node-port-addresses.ts";
 
 const families = ["IPv4", "IPv6"] as const;
 
@@ -19,11 +24,14 @@ test.each<[string, string[][], boolean[]]>([
   ["127.0.0.2/32,::1/128", [["127.0.0.2/32"], ["::1/128"]], [false, true]],
 ])("%s", (text, networks, isNamed) => {
   const list = parseNodePortAddresses(text);
-  expect(families.map((family) => nodePortNetworks(list, family, ["10.0.0.1", "fd00::1", "10.0.0.2"]))).toEqual(networks);
+  expect(
+    families.map((family) => nodePortNetworks(list, family, ["10.0.0.1", "fd00::1", "10.0.0.2"])),
+  ).toEqual(networks);
   expect(families.map((family) => includesLocalhostExplicitly(list, family))).toEqual(isNamed);
 });
 
-test("no address is the primary one until the node has one", () => expect(nodePortNetworks(["primary"], "IPv4")).toEqual([]));
+test("no address is the primary one until the node has one", () =>
+  expect(nodePortNetworks(["primary"], "IPv4")).toEqual([]));
 
 test("the list has CIDRs and keywords, and needs the feature gate", () => {
   expect(() => parseNodePortAddresses("10.0.0.1")).toThrow("must be a valid CIDR");

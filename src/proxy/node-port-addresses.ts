@@ -15,24 +15,38 @@ export function parseNodePortAddresses(text: string): string[] {
     try {
       parseNetwork(entry);
     } catch (cause) {
-      throw new Error(`${JSON.stringify(entry)} must be a valid CIDR or one of the keywords ${keywords.join(", ")}`, { cause });
+      throw new Error(
+        `${JSON.stringify(entry)} must be a valid CIDR or one of the keywords ${keywords.join(", ")}`,
+        { cause },
+      );
     }
   }
   return list;
 }
 
 /** Throws a UsageError where the list needs a feature gate that is off. */
-export function checkNodePortAddresses(list: readonly string[] | undefined, gates: FeatureGates): void {
+export function checkNodePortAddresses(
+  list: readonly string[] | undefined,
+  gates: FeatureGates,
+): void {
   if (list?.length && !gates.enabled("KubeProxyNFTablesLocalhostNodePorts"))
-    throw new UsageError("--nodeport-addresses needs Kubernetes 1.38, or the feature gate KubeProxyNFTablesLocalhostNodePorts in 1.37");
+    throw new UsageError(
+      "--nodeport-addresses needs Kubernetes 1.38, or the feature gate KubeProxyNFTablesLocalhostNodePorts in 1.37",
+    );
 }
 
 /**
  * The CIDRs of one family. As upstream, a family that the list does not mention uses all addresses.
  * @param nodeIPs The node's addresses, with each family's primary one first.
  */
-export function nodePortNetworks(list: readonly string[], family: Family, nodeIPs: readonly string[] = []): string[] {
-  const entries = list.filter((entry) => keywords.includes(entry) || networksOf(family, [entry]).length > 0);
+export function nodePortNetworks(
+  list: readonly string[],
+  family: Family,
+  nodeIPs: readonly string[] = [],
+): string[] {
+  const entries = list.filter(
+    (entry) => keywords.includes(entry) || networksOf(family, [entry]).length > 0,
+  );
   if (entries.length === 0) return [allAddresses[family]];
   return entries.flatMap((entry) => {
     if (entry === "all") return [allAddresses[family]];

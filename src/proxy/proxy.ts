@@ -1,5 +1,5 @@
-// The sync loop: watches Services and EndpointSlices, and updates nftables at a bounded frequency. It also
-// repairs changes by other programs.
+// The sync loop: watches Services and EndpointSlices, and updates nftables at a bounded frequency.
+// It also repairs changes by other programs.
 
 import { networkInterfaces } from "node:os";
 import { type ComponentInfo, componentInfo } from "../api/features/z-pages.ts";
@@ -38,7 +38,12 @@ import { Metrics } from "./metrics.ts";
 import { includesLocalhostExplicitly, nodePortNetworks } from "./node-port-addresses.ts";
 import { proxyOptions } from "./settings.ts";
 import { SharedPorts } from "./shared-ports.ts";
-import { isNodeTerminating, type ProxyStatus, type StatusAddresses, serveStatus } from "./status.ts";
+import {
+  isNodeTerminating,
+  type ProxyStatus,
+  type StatusAddresses,
+  serveStatus,
+} from "./status.ts";
 import { needsChainPerService } from "./table.ts";
 import type { LocalNode } from "./topology.ts";
 
@@ -53,15 +58,24 @@ export interface ProxyOptions extends Partial<ProxySettings> {
   tableName: string;
   /** Traffic that leaves these CIDRs, or reaches a cluster IP from outside them, is masqueraded. */
   podCidrs: readonly string[];
-  /** The pod CIDRs whose egress the proxy masquerades. The pod network handles the others. Default: all. */
+  /**
+   * The pod CIDRs whose egress the proxy masquerades. The pod network handles the others. Default:
+   * all.
+   */
   masqueradeCidrs?: readonly string[];
-  /** The entries of `podCidrs` that contain worker nodes routed through this host. Services treat these nodes as external clients. */
+  /**
+   * The entries of `podCidrs` that contain worker nodes routed through this host. Services treat
+   * these nodes as external clients.
+   */
   hostCidrs?: readonly string[];
-  /** Service CIDRs in addition to the ServiceCIDR objects. Their unallocated addresses are rejected instead of routed. */
+  /**
+   * Service CIDRs in addition to the ServiceCIDR objects. Their unallocated addresses are rejected
+   * instead of routed.
+   */
   serviceCidrs?: readonly string[];
   /**
-   * The parts of the Service CIDRs that the host routes elsewhere, such as to a VPN, which are not rejected. Polled
-   * often, so it must be cheap.
+   * The parts of the Service CIDRs that the host routes elsewhere, such as to a VPN, which are not
+   * rejected. Polled often, so it must be cheap.
    */
   hostRoutedCidrs?: () => readonly string[];
   /**
@@ -69,7 +83,10 @@ export interface ProxyOptions extends Partial<ProxySettings> {
    * old value. If this callback is given, NodePorts are served on 127.0.0.1 as well.
    */
   setSysctl?: (key: string, value: string) => void;
-  /** Keeps the proxy from taking node ports and external IPs that another cluster on the machine has. */
+  /**
+   * Keeps the proxy from taking node ports and external IPs that another cluster on the machine
+   * has.
+   */
   portClaims?: Pick<PortClaims, "claim">;
   /** Where to serve health checks and metrics. Addresses that are in use are skipped. */
   status?: StatusAddresses;
@@ -135,28 +152,49 @@ export class KubeProxy implements Component, ProxyStatus {
   #stopped = false;
 
   constructor(options: ProxyOptions) {
-    this.componentInfo = componentInfo("kube-proxy", proxyOptions, options, [...healthPaths, "/metrics", "/proxyMode"]);
+    this.componentInfo = componentInfo("kube-proxy", proxyOptions, options, [
+      ...healthPaths,
+      "/metrics",
+      "/proxyMode",
+    ]);
     this.metrics = new Metrics(this.componentInfo.gates);
     const transport = this.metrics.requests.wrap(options.transport);
     this.#options = { ...options, ...withDefaults(proxyOptions, options), transport };
     this.#clock = options.clock ?? realClock;
     this.#syncLimit = new TokenBucket(1000 / this.#options.nftablesMinSyncPeriod, BURST);
     this.#log = options.log ?? logger("kube-proxy");
-    this.#informers = options.informers ?? new InformerFactory(transport, { clock: this.#clock, log: this.#log });
+    this.#informers =
+      options.informers ?? new InformerFactory(transport, { clock: this.#clock, log: this.#log });
     this.#nft = new Nft(options.commandPrefix);
-    this.#conntrack = new Conntrack(options.commandPrefix ?? [], this.#log, "UDP clients may keep sending to removed endpoints");
+    this.#conntrack = new Conntrack(
+      options.commandPrefix ?? [],
+      this.#log,
+      "UDP clients may keep sending to removed endpoints",
+    );
     const { tableName: name, nodeName, podCidrs, hostCidrs, masqueradeCidrs, setSysctl } = options;
     this.#localNode = { node: nodeName };
-    this.#events = new EventRecorder(transport, { component: "kube-proxy", host: nodeName, clock: this.#clock, log: this.#log });
+    this.#events = new EventRecorder(transport, {
+      component: "kube-proxy",
+      host: nodeName,
+      clock: this.#clock,
+      log: this.#log,
+    });
     this.#healthChecks = new HealthChecks({
       isHealthy: () => this.notReady() === undefined,
       onListenError: (service, port, reason) => {
         const message = `node ${nodeName} failed to start healthcheck "${keyOf(service)}" on port ${port}: ${reason}`;
         this.#log.warn(message);
-        this.#events.event(referenceTo(service, services), "Warning", "FailedToStartServiceHealthcheck", message);
+        this.#events.event(
+          referenceTo(service, services),
+          "Warning",
+          "FailedToStartServiceHealthcheck",
+          message,
+        );
       },
     });
-    this.#sharedPorts = options.portClaims && new SharedPorts(options.portClaims, (key, message) => this.#reportConflict(key, message));
+    this.#sharedPorts =
+      options.portClaims &&
+      new SharedPorts(options.portClaims, (key, message) => this.#reportConflict(key, message));
     const common = {
       name,
       podCidrs,
@@ -172,7 +210,14 @@ export class KubeProxy implements Component, ProxyStatus {
     for (const table of this.#tables) {
       const isInKernel = common.localhostNodePorts && table.family === "IPv4";
       if (!isInKernel && includesLocalhostExplicitly(this.#options.nodeportAddresses, table.family))
-        this.#listeners.set(table, new LocalhostListeners(table.family, { clock: this.#clock, log: this.#log, metrics: this.metrics }));
+        this.#listeners.set(
+          table,
+          new LocalhostListeners(table.family, {
+            clock: this.#clock,
+            log: this.#log,
+            metrics: this.metrics,
+          }),
+        );
     }
   }
 
@@ -182,7 +227,9 @@ export class KubeProxy implements Component, ProxyStatus {
       const key = serviceKeyOf(s);
       return key ? [key] : [];
     });
-    const nodeInformer = this.#informers.for(nodes, { fieldSelector: `metadata.name=${this.#options.nodeName}` });
+    const nodeInformer = this.#informers.for(nodes, {
+      fieldSelector: `metadata.name=${this.#options.nodeName}`,
+    });
     const cidrInformer = this.#informers.for(serviceCidrs);
     const networksChanged = () => this.#networksChanged();
     this.#removeHandlers.push(
@@ -196,31 +243,47 @@ export class KubeProxy implements Component, ProxyStatus {
         update: (before, s) => this.#sliceChanged(s, before),
         delete: (s) => this.#sliceChanged(s),
       }),
-      nodeInformer.on({ add: (n) => this.#onNodeChange(n), update: (_, n) => this.#onNodeChange(n) }),
+      nodeInformer.on({
+        add: (n) => this.#onNodeChange(n),
+        update: (_, n) => this.#onNodeChange(n),
+      }),
       cidrInformer.on({ add: networksChanged, update: networksChanged, delete: networksChanged }),
     );
     networksChanged();
     if (this.#options.informers === undefined) this.#informers.start();
-    await Promise.all([serviceInformer.synced, sliceInformer.synced, nodeInformer.synced, this.#adaptToNft()]);
+    await Promise.all([
+      serviceInformer.synced,
+      sliceInformer.synced,
+      nodeInformer.synced,
+      this.#adaptToNft(),
+    ]);
     if (this.#stopped) return;
     this.#poll();
     this.#started = true;
     if (this.#options.status) this.#status = serveStatus(this, this.#options.status, this.#log);
     await this.#run();
     if (this.#notReadyReason) throw new Error(this.#notReadyReason);
-    // Enable route_localnet only after the table has the rule that drops external packets to 127.0.0.0/8.
+    // Enable route_localnet only after the table has the rule that drops external packets to
+    // 127.0.0.0/8.
     this.#options.setSysctl?.("net/ipv4/conf/all/route_localnet", "1");
     this.#scheduleResync();
   }
 
   async #adaptToNft(): Promise<void> {
-    const [version, missingExpressions] = await Promise.all([this.#nft.version(), findMissingExpressions(this.#nft)]);
+    const [version, missingExpressions] = await Promise.all([
+      this.#nft.version(),
+      findMissingExpressions(this.#nft),
+    ]);
     const chainPerService = needsChainPerService(version);
     if (chainPerService)
-      this.#log.info("Using one chain per Service; with nft 1.0.6 or newer, endpoint updates are faster in large clusters", {
-        version: version.trim(),
-      });
-    if (missingExpressions.includes("jhash")) this.#log.warn("The kernel lacks the module nft_hash; all Services pick endpoints at random");
+      this.#log.info(
+        "Using one chain per Service; with nft 1.0.6 or newer, endpoint updates are faster in large clusters",
+        {
+          version: version.trim(),
+        },
+      );
+    if (missingExpressions.includes("jhash"))
+      this.#log.warn("The kernel lacks the module nft_hash; all Services pick endpoints at random");
     for (const table of this.#tables) table.setLimits({ chainPerService, missingExpressions });
     if (!missingExpressions.includes("fib")) return;
     await this.#readLocalNetworks();
@@ -230,7 +293,8 @@ export class KubeProxy implements Component, ProxyStatus {
   async #readLocalNetworks(): Promise<void> {
     const routes = await new IpRoute(this.#options.commandPrefix).routes();
     // Most changes are of pods' routes, and must not use up the rate limit of syncs.
-    if (this.#tables.filter((table) => table.setLocalNetworks(routes)).length > 0) this.#networksChanged();
+    if (this.#tables.filter((table) => table.setLocalNetworks(routes)).length > 0)
+      this.#networksChanged();
   }
 
   notReady(): string | undefined {
@@ -255,28 +319,46 @@ export class KubeProxy implements Component, ProxyStatus {
     if (this.#options.informers === undefined) await this.#informers.stop();
     await this.#runningSync;
     for (const listeners of this.#listeners.values()) await listeners.sync([]);
-    await Promise.all([this.#healthChecks.stop(), this.#events.stop(), ...this.#status.map((server) => server.stop())]);
+    await Promise.all([
+      this.#healthChecks.stop(),
+      this.#events.stop(),
+      ...this.#status.map((server) => server.stop()),
+    ]);
   }
 
   /** The node's zone affects topology hints, and its addresses affect loadBalancerSourceRanges. */
   #onNodeChange(node: coreV1.Node): void {
     this.#isNodeTerminating = isNodeTerminating(node);
     const { metadata, status } = node;
-    const addresses = (status?.addresses ?? []).filter((a) => a.type === "InternalIP").map((a) => a.address);
-    const localNode = { node: this.#options.nodeName, zone: metadata.labels?.[ZONE_LABEL], addresses };
+    const addresses = (status?.addresses ?? [])
+      .filter((a) => a.type === "InternalIP")
+      .map((a) => a.address);
+    const localNode = {
+      node: this.#options.nodeName,
+      zone: metadata.labels?.[ZONE_LABEL],
+      addresses,
+    };
     if (JSON.stringify(localNode) === JSON.stringify(this.#localNode)) return;
     this.#localNode = localNode;
     if (this.#options.nodeportAddresses.includes("primary")) this.#networksChanged();
-    for (const service of this.#informers.for(services).lister.list()) this.#markDirty(keyOf(service));
+    for (const service of this.#informers.for(services).lister.list())
+      this.#markDirty(keyOf(service));
   }
 
   #networksChanged(): void {
     const cidrObjects = this.#informers.for(serviceCidrs).lister.list();
-    const cidrs = [...(this.#options.serviceCidrs ?? []), ...cidrObjects.flatMap((c) => c.spec?.cidrs ?? [])];
-    for (const table of this.#tables) table.setNetworks({ serviceCidrs: cidrs, hostRoutedCidrs: this.#hostRoutedCidrs });
+    const cidrs = [
+      ...(this.#options.serviceCidrs ?? []),
+      ...cidrObjects.flatMap((c) => c.spec?.cidrs ?? []),
+    ];
+    for (const table of this.#tables)
+      table.setNetworks({ serviceCidrs: cidrs, hostRoutedCidrs: this.#hostRoutedCidrs });
     const { nodeportAddresses: listed } = this.#options;
     if (listed.length > 0)
-      for (const table of this.#tables) table.setNodePortNetworks(nodePortNetworks(listed, table.family, this.#localNode.addresses));
+      for (const table of this.#tables)
+        table.setNodePortNetworks(
+          nodePortNetworks(listed, table.family, this.#localNode.addresses),
+        );
     this.#networksDirty = true;
     if (this.#started) this.#schedule();
   }
@@ -286,7 +368,12 @@ export class KubeProxy implements Component, ProxyStatus {
     const problemOf = (s: coreV1.Service) => annotationError(s, this.#options.serviceLoadBalancing);
     const problem = problemOf(service);
     if (problem && problem !== (before && problemOf(before)))
-      this.#events.event(referenceTo(service, services), "Warning", "InvalidLoadBalancing", problem);
+      this.#events.event(
+        referenceTo(service, services),
+        "Warning",
+        "InvalidLoadBalancing",
+        problem,
+      );
   }
 
   #serviceChanged(service: coreV1.Service): void {
@@ -298,7 +385,8 @@ export class KubeProxy implements Component, ProxyStatus {
     this.metrics.endpointsChanged();
     const time = Date.parse(slice.metadata.annotations?.[TRIGGER_TIME] ?? "");
     if (!Number.isNaN(time) && this.#started) this.#triggerTimes.push(time);
-    for (const key of new Set([serviceKeyOf(slice), before && serviceKeyOf(before)])) if (key) this.#markDirty(key);
+    for (const key of new Set([serviceKeyOf(slice), before && serviceKeyOf(before)]))
+      if (key) this.#markDirty(key);
   }
 
   #markDirty(service: string): void {
@@ -340,7 +428,9 @@ export class KubeProxy implements Component, ProxyStatus {
       this.#failures++;
       this.metrics.recordSyncFailure();
       this.#notReadyReason = `sync of the nftables table failed: ${error instanceof Error ? error.message : String(error)}`;
-      this.#log.error("Failed to sync the nftables table; will recreate it", error, { table: this.#options.tableName });
+      this.#log.error("Failed to sync the nftables table; will recreate it", error, {
+        table: this.#options.tableName,
+      });
     }
   }
 
@@ -359,12 +449,20 @@ export class KubeProxy implements Component, ProxyStatus {
     for (const table of this.#tables) {
       const udp = table.takeUdpChanges();
       if (udp.length === 0) continue;
-      this.metrics.conntrackDeleted(await cleanStaleEntries(this.#conntrack, table.family, udpFrontends(udp), localAddressMatcher()));
+      this.metrics.conntrackDeleted(
+        await cleanStaleEntries(
+          this.#conntrack,
+          table.family,
+          udpFrontends(udp),
+          localAddressMatcher(),
+        ),
+      );
     }
   }
 
   async #syncListeners(): Promise<void> {
-    for (const [table, listeners] of this.#listeners) if (!this.#stopped) await listeners.sync(table.ports);
+    for (const [table, listeners] of this.#listeners)
+      if (!this.#stopped) await listeners.sync(table.ports);
   }
 
   /** Recomputes the rules of the changed Services. */
@@ -385,8 +483,11 @@ export class KubeProxy implements Component, ProxyStatus {
   #service(key: string): coreV1.Service | undefined {
     const service = this.#informers.for(services).lister.get(key);
     const { gates } = this.componentInfo;
-    const allowsExternalIPs = !gates.has("ExternalIPsDeprecated") || gates.enabled("AllowServiceExternalIPs");
-    return !service || allowsExternalIPs ? service : { ...service, spec: { ...service.spec, externalIPs: [] } };
+    const allowsExternalIPs =
+      !gates.has("ExternalIPsDeprecated") || gates.enabled("AllowServiceExternalIPs");
+    return !service || allowsExternalIPs
+      ? service
+      : { ...service, spec: { ...service.spec, externalIPs: [] } };
   }
 
   #claimPorts(): void {
@@ -404,7 +505,8 @@ export class KubeProxy implements Component, ProxyStatus {
   #reportConflict(key: string, message: string): void {
     this.#log.warn(message, { service: key });
     const service = this.#informers.for(services).lister.get(key);
-    if (service) this.#events.event(referenceTo(service, services), "Warning", "PortInUse", message);
+    if (service)
+      this.#events.event(referenceTo(service, services), "Warning", "PortInUse", message);
   }
 
   /** Records the drift baseline once changes have paused, because listing the table is slow. */
@@ -432,7 +534,9 @@ export class KubeProxy implements Component, ProxyStatus {
       else if (!this.#baselineTimer) this.#scheduleBaseline();
       this.#polledGeneration = generation;
     } catch (error) {
-      this.#log.error("Failed to check the nftables table", error, { table: this.#options.tableName });
+      this.#log.error("Failed to check the nftables table", error, {
+        table: this.#options.tableName,
+      });
     }
   }
 
@@ -443,7 +547,9 @@ export class KubeProxy implements Component, ProxyStatus {
     try {
       const found = hostRoutedCidrs();
       if (found.join() !== this.#hostRoutedCidrs.join()) {
-        this.#log.info("Excluding CIDRs that the host routes elsewhere from the service range", { networks: found.join(" ") });
+        this.#log.info("Excluding CIDRs that the host routes elsewhere from the service range", {
+          networks: found.join(" "),
+        });
         this.#hostRoutedCidrs = found;
         this.#networksChanged();
       }
@@ -459,7 +565,10 @@ export class KubeProxy implements Component, ProxyStatus {
     });
   }
 
-  /** Recreates the table if it has drifted from the baseline. The first call after a change only records the baseline. */
+  /**
+   * Recreates the table if it has drifted from the baseline. The first call after a change only
+   * records the baseline.
+   */
   async resync(): Promise<void> {
     this.#healthChecks.retry();
     if (this.#listeners.size > 0) await this.#syncListeners();
@@ -478,26 +587,35 @@ export class KubeProxy implements Component, ProxyStatus {
         return;
       }
     } catch (error) {
-      this.#log.error("Failed to check the nftables table", error, { table: this.#options.tableName });
+      this.#log.error("Failed to check the nftables table", error, {
+        table: this.#options.tableName,
+      });
       return;
     }
     await this.#repair();
   }
 
   async #repair(): Promise<void> {
-    this.#log.warn("Another program changed the nftables table; recreating it", { table: this.#options.tableName });
+    this.#log.warn("Another program changed the nftables table; recreating it", {
+      table: this.#options.tableName,
+    });
     this.metrics.recordDriftRepair();
     await this.#run();
   }
 }
 
 function localAddressMatcher(): (ip: string) => boolean {
-  const localAddresses = new Set(Object.values(networkInterfaces()).flatMap((list) => (list ?? []).map((a) => a.address)));
+  const localAddresses = new Set(
+    Object.values(networkInterfaces()).flatMap((list) => (list ?? []).map((a) => a.address)),
+  );
   return (ip) => localAddresses.has(ip);
 }
 
 /** Removes the proxy's tables and its rules in other firewalls, if they exist. */
-export async function cleanup(tableName: string, commandPrefix: readonly string[] = []): Promise<void> {
+export async function cleanup(
+  tableName: string,
+  commandPrefix: readonly string[] = [],
+): Promise<void> {
   const nft = new Nft(commandPrefix);
   for (const { ip } of Object.values(familySyntax)) {
     const id = { family: ip, name: tableName };

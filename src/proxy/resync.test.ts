@@ -64,16 +64,26 @@ const hold = (what: "list" | "apply") => writeFileSync(join(dir, `hold-${what}`)
 const release = (what: "list" | "apply") => rmSync(join(dir, `hold-${what}`), { force: true });
 const table = () => readFileSync(join(dir, "table"), "utf8");
 const log = () => readFileSync(join(dir, "log"), "utf8").trim().split("\n");
-const metric = (name: string) => Number(new RegExp(`^${name} (\\S+)$`, "m").exec(proxy.metrics.text())?.[1] ?? 0);
+const metric = (name: string) =>
+  Number(new RegExp(`^${name} (\\S+)$`, "m").exec(proxy.metrics.text())?.[1] ?? 0);
 const syncs = () => metric("kubeproxy_sync_proxy_rules_duration_seconds_count");
 const repairs = () => metric("kubun_proxy_drift_repairs_total");
 
 /** Creates a Service, and waits until the proxy has scheduled its sync. */
 async function make(name: string, clusterIP: string): Promise<void> {
   const before = metric("kubeproxy_sync_proxy_rules_endpoint_changes_total");
-  await api.create({ ...services, ...inDefault }, service(name, { clusterIP, ports: [{ port: 80, protocol: "TCP" }] }));
-  await api.create({ ...endpointSlices, ...inDefault }, slice(name, [{ ip: "10.0.0.9" }], [{ port: 80, protocol: "TCP" }]));
-  await until("the change is known", () => metric("kubeproxy_sync_proxy_rules_endpoint_changes_total") > before);
+  await api.create(
+    { ...services, ...inDefault },
+    service(name, { clusterIP, ports: [{ port: 80, protocol: "TCP" }] }),
+  );
+  await api.create(
+    { ...endpointSlices, ...inDefault },
+    slice(name, [{ ip: "10.0.0.9" }], [{ port: 80, protocol: "TCP" }]),
+  );
+  await until(
+    "the change is known",
+    () => metric("kubeproxy_sync_proxy_rules_endpoint_changes_total") > before,
+  );
 }
 
 test("a listing from before a sync does not become the baseline", async () => {
@@ -105,7 +115,8 @@ test("concurrent resyncs all wait for the repair", async () => {
   // Give the second resync time to return too early.
   await Promise.race([...seen, Bun.sleep(200)]);
   release("apply");
-  for (const text of await Promise.all(seen)) expect(text).not.toContain("changed by another program");
+  for (const text of await Promise.all(seen))
+    expect(text).not.toContain("changed by another program");
   expect(repairs()).toBe(1);
 });
 

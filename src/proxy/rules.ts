@@ -6,7 +6,13 @@ import type { Maglev } from "../network/maglev/maglev.ts";
 import type { OptionalExpression } from "../network/nft-expressions.ts";
 import type { NftFragment } from "../network/table.ts";
 import { familySyntax, hostPort } from "./family.ts";
-import { type Hash, hashFor, randomExpression, slotCount, slotExpression } from "./load-balancing.ts";
+import {
+  type Hash,
+  hashFor,
+  randomExpression,
+  slotCount,
+  slotExpression,
+} from "./load-balancing.ts";
 import type { Endpoint, ServicePort } from "./service-ports.ts";
 
 interface MutableFragment extends NftFragment {
@@ -46,11 +52,18 @@ export const MAX_MAP_ENDPOINTS = 100;
 export const randomChain = (endpoints: number): string => `to-one-of-${endpoints}`;
 
 /** The shared chain that hashes into a Maglev table with this many slots. */
-export const hashChain = (address: "cluster-ip" | "external-ip" | "nodeport", hash: Hash, slots: number): string =>
-  `${address}-${hash}-${slots}`;
+export const hashChain = (
+  address: "cluster-ip" | "external-ip" | "nodeport",
+  hash: Hash,
+  slots: number,
+): string => `${address}-${hash}-${slots}`;
 
 /** Matches packets from or to one of the node's own addresses. */
-export const localMatch = (ip: "ip" | "ip6", field: "saddr" | "daddr", missing: readonly OptionalExpression[]): string =>
+export const localMatch = (
+  ip: "ip" | "ip6",
+  field: "saddr" | "daddr",
+  missing: readonly OptionalExpression[],
+): string =>
   missing.includes("fib") ? `${ip} ${field} @local-networks` : `fib ${field} type local`;
 
 /** An element's key: the name of its map, then the key in nft syntax. */
@@ -79,7 +92,14 @@ export function serviceFragment(ports: readonly ServicePort[], context: RuleCont
 function addPort(
   fragment: MutableFragment,
   p: ServicePort,
-  { family, hasPodCidrs, hostCidrs = [], chainPerService, missingExpressions = [], maglev }: RuleContext,
+  {
+    family,
+    hasPodCidrs,
+    hostCidrs = [],
+    chainPerService,
+    missingExpressions = [],
+    maglev,
+  }: RuleContext,
 ): void {
   const { ip: proto, address } = familySyntax[family];
   const { chains, elements, sets } = fragment;
@@ -90,37 +110,55 @@ function addPort(
   const externalChain = `external-${id}`;
   // nftables names cannot contain colons.
   const nameOf = (e: Endpoint) => `${name}__${e.ip.replaceAll(":", ".")}/${e.port}`;
-  const endpointChain = (e: Endpoint) => `endpoint-${hashOf(`${name}__${e.ip}/${e.port}`)}-${nameOf(e)}`;
+  const endpointChain = (e: Endpoint) =>
+    `endpoint-${hashOf(`${name}__${e.ip}/${e.port}`)}-${nameOf(e)}`;
   // A set's timeout cannot be changed, so the timeout is part of its name.
-  const affinitySet = (e: Endpoint) => `affinity-${hashOf(`${name}__${e.ip}/${e.port}__${p.affinity}`)}-${nameOf(e)}`;
+  const affinitySet = (e: Endpoint) =>
+    `affinity-${hashOf(`${name}__${e.ip}/${e.port}__${p.affinity}`)}-${nameOf(e)}`;
   const allExternalIPs = [...p.externalIPs, ...p.loadBalancerVIPs];
 
   const external = p.nodePort > 0 || allExternalIPs.length > 0;
   const destination = (e: Endpoint) => `${e.ip} . ${e.port}`;
-  /** Returns the endpoint lookup table, indexed by the packet's hash (Maglev) or by a random number. */
+  /**
+   * Returns the endpoint lookup table, indexed by the packet's hash (Maglev) or by a random number.
+   */
   const slotsOf = (endpoints: readonly Endpoint[], hash: Hash | undefined): readonly Endpoint[] => {
     if (hash === undefined || endpoints.length === 1) return endpoints;
-    // Hash the endpoints without their port, so that a client reaches the same pod on every port of the Service.
+    // Hash the endpoints without their port, so that a client reaches the same pod on every port of
+    // the Service.
     const names = endpoints.map((e) => e.ip);
     return Array.from(maglev.table(names, slotCount(hash, names.length)), (i) => endpoints[i]!);
   };
   const loadBalancing = missingExpressions.includes("jhash") ? "random" : p.loadBalancing;
   const chainHash = hashFor(loadBalancing, external);
   /** Renders the endpoint selection for one of the Service's own chains. */
-  const pick = (endpoints: readonly Endpoint[], kind: "map" | "vmap", target: (e: Endpoint) => string): string => {
+  const pick = (
+    endpoints: readonly Endpoint[],
+    kind: "map" | "vmap",
+    target: (e: Endpoint) => string,
+  ): string => {
     const slots = slotsOf(endpoints, chainHash);
-    const slot = chainHash ? slotExpression(proto, chainHash, slots.length) : randomExpression(slots.length, missingExpressions);
+    const slot = chainHash
+      ? slotExpression(proto, chainHash, slots.length)
+      : randomExpression(slots.length, missingExpressions);
     return `${slot} ${kind} { ${intervals(slots, target)} }`;
   };
-  /** Uses one rule instead of a chain per endpoint. The kernel takes minutes to load 100,000 chains. */
+  /**
+   * Uses one rule instead of a chain per endpoint. The kernel takes minutes to load 100,000 chains.
+   */
   const dnatRules = (endpoints: readonly Endpoint[]): string[] => {
     const [first] = endpoints;
-    if (endpoints.length === 1) return [`meta l4proto ${p.protocol} dnat to ${hostPort(first!.ip, first!.port)}`];
-    return [`meta l4proto ${p.protocol} dnat ${proto} addr . port to ${pick(endpoints, "map", destination)}`];
+    if (endpoints.length === 1)
+      return [`meta l4proto ${p.protocol} dnat to ${hostPort(first!.ip, first!.port)}`];
+    return [
+      `meta l4proto ${p.protocol} dnat ${proto} addr . port to ${pick(endpoints, "map", destination)}`,
+    ];
   };
   /** Sends a client to its previous endpoint, or picks one if its affinity has expired. */
   const affinityRules = (endpoints: readonly Endpoint[]): string[] => {
-    const affinityChecks = endpoints.map((e) => `${proto} saddr @${affinitySet(e)} goto ${endpointChain(e)}`);
+    const affinityChecks = endpoints.map(
+      (e) => `${proto} saddr @${affinitySet(e)} goto ${endpointChain(e)}`,
+    );
     if (endpoints.length === 1) return [...affinityChecks, `goto ${endpointChain(endpoints[0]!)}`];
     return [...affinityChecks, pick(endpoints, "vmap", (e) => `goto ${endpointChain(e)}`)];
   };
@@ -128,10 +166,13 @@ function addPort(
   const addSlots = (map: string, key: readonly (string | number)[], slots: readonly Endpoint[]) =>
     slots.forEach((e, n) => elements.set(element(map, ...key, n), destination(e)));
 
-  // If all endpoints are remote, drop instead of rejecting, because the client's retry may reach another node.
-  const noEndpointsVerdict = p.cluster.length > 0 || p.local.length > 0 ? "drop" : "goto reject-chain";
+  // If all endpoints are remote, drop instead of rejecting, because the client's retry may reach
+  // another node.
+  const noEndpointsVerdict =
+    p.cluster.length > 0 || p.local.length > 0 ? "drop" : "goto reject-chain";
   const internal = p.internalPolicyLocal ? p.local : p.cluster;
-  // Most Services use only map elements, because nft rereads all chains and rules whenever one changes.
+  // Most Services use only map elements, because nft rereads all chains and rules whenever one
+  // changes.
   const fitsMaps = (endpoints: readonly Endpoint[]) =>
     !chainPerService && p.affinity === undefined && endpoints.length <= MAX_MAP_ENDPOINTS;
   const usesMaps = fitsMaps(internal);
@@ -140,10 +181,17 @@ function addPort(
   const usesLocal = (p.internalPolicyLocal && !usesMaps) || (external && p.externalPolicyLocal);
   if (usesCluster && p.cluster.length > 0) chains.set(clusterChain, balance(p.cluster));
   if (usesLocal && p.local.length > 0) chains.set(localChain, balance(p.local));
-  for (const e of new Set([...internal, ...(usesCluster || external ? p.cluster : []), ...(usesLocal ? p.local : [])])) {
+  for (const e of new Set([
+    ...internal,
+    ...(usesCluster || external ? p.cluster : []),
+    ...(usesLocal ? p.local : []),
+  ])) {
     elements.set(element("hairpins", e.ip, e.ip), "");
     if (p.affinity === undefined) continue;
-    sets.set(affinitySet(e), `{ type ${address}; size 65535; flags dynamic,timeout; timeout ${p.affinity}s; }`);
+    sets.set(
+      affinitySet(e),
+      `{ type ${address}; size 65535; flags dynamic,timeout; timeout ${p.affinity}s; }`,
+    );
     chains.set(endpointChain(e), [
       `update @${affinitySet(e)} { ${proto} saddr }`,
       `meta l4proto ${p.protocol} dnat to ${hostPort(e.ip, e.port)}`,
@@ -153,8 +201,13 @@ function addPort(
   for (const ip of p.clusterIPs) {
     elements.set(element("cluster-ips", ip), "");
     const key = [ip, p.protocol, p.port];
-    if (internal.length === 0) elements.set(element("no-endpoint-services", ...key), noEndpointsVerdict);
-    else if (!usesMaps) elements.set(element("service-ips", ...key), `goto ${p.internalPolicyLocal ? localChain : clusterChain}`);
+    if (internal.length === 0)
+      elements.set(element("no-endpoint-services", ...key), noEndpointsVerdict);
+    else if (!usesMaps)
+      elements.set(
+        element("service-ips", ...key),
+        `goto ${p.internalPolicyLocal ? localChain : clusterChain}`,
+      );
     else {
       const hash = hashFor(loadBalancing, false);
       const slots = slotsOf(internal, hash);
@@ -171,16 +224,23 @@ function addPort(
   if (p.loadBalancerSourceRanges.length > 0) {
     const firewallChain = `firewall-${id}`;
     chains.set(firewallChain, [`${proto} saddr != ${setOf(p.loadBalancerSourceRanges)} drop`]);
-    for (const ip of p.loadBalancerVIPs) elements.set(element("firewall-ips", ip, p.protocol, p.port), `goto ${firewallChain}`);
+    for (const ip of p.loadBalancerVIPs)
+      elements.set(element("firewall-ips", ip, p.protocol, p.port), `goto ${firewallChain}`);
   }
   if (externalMapHash && p.cluster.length > 0) {
     const slots = slotsOf(p.cluster, externalMapHash);
     for (const ip of allExternalIPs) {
-      elements.set(element("service-ips", ip, p.protocol, p.port), `goto ${hashChain("external-ip", externalMapHash, slots.length)}`);
+      elements.set(
+        element("service-ips", ip, p.protocol, p.port),
+        `goto ${hashChain("external-ip", externalMapHash, slots.length)}`,
+      );
       addSlots("endpoints", [ip, p.protocol, p.port], slots);
     }
     if (p.nodePort > 0) {
-      elements.set(element("service-nodeports", p.protocol, p.nodePort), `goto ${hashChain("nodeport", externalMapHash, slots.length)}`);
+      elements.set(
+        element("service-nodeports", p.protocol, p.nodePort),
+        `goto ${hashChain("nodeport", externalMapHash, slots.length)}`,
+      );
       addSlots("nodeport-endpoints", [p.protocol, p.nodePort], slots);
     }
   } else if (p.cluster.length > 0 || (p.externalPolicyLocal && p.local.length > 0)) {
@@ -190,18 +250,23 @@ function addPort(
       if (p.cluster.length > 0) {
         // externalTrafficPolicy Local does not apply to traffic from pods or from this node.
         const excludeHosts = hostCidrs.map((cidr) => `${proto} saddr != ${cidr} `).join("");
-        if (hasPodCidrs) rules.push(`${proto} saddr @pod-networks ${excludeHosts}goto ${clusterChain}`);
+        if (hasPodCidrs)
+          rules.push(`${proto} saddr @pod-networks ${excludeHosts}goto ${clusterChain}`);
         const fromNode = localMatch(proto, "saddr", missingExpressions);
         rules.push(`${fromNode} jump mark-for-masquerade`, `${fromNode} goto ${clusterChain}`);
       }
       if (p.local.length > 0) rules.push(`goto ${localChain}`);
     }
     chains.set(externalChain, rules);
-    for (const ip of allExternalIPs) elements.set(element("service-ips", ip, p.protocol, p.port), `goto ${externalChain}`);
-    if (p.nodePort > 0) elements.set(element("service-nodeports", p.protocol, p.nodePort), `goto ${externalChain}`);
+    for (const ip of allExternalIPs)
+      elements.set(element("service-ips", ip, p.protocol, p.port), `goto ${externalChain}`);
+    if (p.nodePort > 0)
+      elements.set(element("service-nodeports", p.protocol, p.nodePort), `goto ${externalChain}`);
   }
   if ((p.externalPolicyLocal ? p.local : p.cluster).length === 0) {
-    for (const ip of allExternalIPs) elements.set(element("no-endpoint-services", ip, p.protocol, p.port), noEndpointsVerdict);
-    if (p.nodePort > 0) elements.set(element("no-endpoint-nodeports", p.protocol, p.nodePort), noEndpointsVerdict);
+    for (const ip of allExternalIPs)
+      elements.set(element("no-endpoint-services", ip, p.protocol, p.port), noEndpointsVerdict);
+    if (p.nodePort > 0)
+      elements.set(element("no-endpoint-nodeports", p.protocol, p.nodePort), noEndpointsVerdict);
   }
 }

@@ -1,7 +1,14 @@
-// Converts a Service and its EndpointSlices to one entry per port, with the endpoints that may serve it.
+// Converts a Service and its EndpointSlices to one entry per port, with the endpoints that may
+// serve it.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
-import { contains, type Family, formatNetwork, parseAddress, parseNetwork } from "../api/rules/ip.ts";
+import {
+  contains,
+  type Family,
+  formatNetwork,
+  parseAddress,
+  parseNetwork,
+} from "../api/rules/ip.ts";
 import { clusterIPsOf } from "../api/rules/services.ts";
 import { addressesOf } from "./family.ts";
 import { loadBalancingOf } from "./load-balancing.ts";
@@ -46,9 +53,16 @@ const skipLabels = ["service.kubernetes.io/service-proxy-name", "service.kuberne
 const isSkipped = ({ metadata }: coreV1.Service | discoveryV1.EndpointSlice) =>
   skipLabels.some((label) => metadata.labels?.[label] !== undefined);
 
-/** False for headless and ExternalName Services, and for Services that are labeled for another service proxy. */
+/**
+ * False for headless and ExternalName Services, and for Services that are labeled for another
+ * service proxy.
+ */
 export function isProxied(service: coreV1.Service): boolean {
-  return clusterIPsOf(service.spec).length > 0 && service.spec?.type !== "ExternalName" && !isSkipped(service);
+  return (
+    clusterIPsOf(service.spec).length > 0 &&
+    service.spec?.type !== "ExternalName" &&
+    !isSkipped(service)
+  );
 }
 
 interface Candidate extends Endpoint {
@@ -68,7 +82,9 @@ function candidates(
   const found = new Map<string, Candidate>();
   for (const slice of slices) {
     if (slice.addressType !== family || isSkipped(slice)) continue;
-    const port = (slice.ports ?? []).find((p) => (p.name ?? "") === portName && (p.protocol ?? "TCP") === protocol)?.port;
+    const port = (slice.ports ?? []).find(
+      (p) => (p.name ?? "") === portName && (p.protocol ?? "TCP") === protocol,
+    )?.port;
     if (!port) continue;
     for (const { addresses, conditions, nodeName, hints } of slice.endpoints ?? []) {
       const [ip] = addressesOf(family, addresses.slice(0, 1));
@@ -88,10 +104,15 @@ function candidates(
       if (!before || (!before.ready && ready)) found.set(`${ip}:${port}`, candidate);
     }
   }
-  return [...found.values()].sort((a, b) => (a.ip === b.ip ? a.port - b.port : a.ip < b.ip ? -1 : 1));
+  return [...found.values()].sort((a, b) =>
+    a.ip === b.ip ? a.port - b.port : a.ip < b.ip ? -1 : 1,
+  );
 }
 
-function usableEndpoints(all: readonly Candidate[], filterReady = (ready: readonly Candidate[]) => ready): Endpoint[] {
+function usableEndpoints(
+  all: readonly Candidate[],
+  filterReady = (ready: readonly Candidate[]) => ready,
+): Endpoint[] {
   const ready = all.filter((e) => e.ready);
   const selected = ready.length > 0 ? filterReady(ready) : all.filter((e) => e.servingTerminating);
   return selected.map(({ ip, port, local }) => ({ ip, port, local }));
@@ -104,12 +125,15 @@ function sourceRangesOf(
   loadBalancerIPs: string[],
   localNode: LocalNode,
 ): string[] {
-  const networks = loadBalancerSourceRanges.map((text) => parseNetwork(text.trim())).filter((n) => n.family === family);
+  const networks = loadBalancerSourceRanges
+    .map((text) => parseNetwork(text.trim()))
+    .filter((n) => n.family === family);
   if (networks.length === 0 || networks.some((n) => n.prefix === 0)) return [];
   const isNodeAllowed = (localNode.addresses ?? [])
     .flatMap((text) => parseAddress(text) ?? [])
     .some((a) => networks.some((n) => contains(n, a)));
-  // If the node is allowed, also allow the load balancer IPs: a node that has such an IP assigned uses it as the source address.
+  // If the node is allowed, also allow the load balancer IPs: a node that has such an IP assigned
+  // uses it as the source address.
   return [...new Set([...networks.map(formatNetwork), ...(isNodeAllowed ? loadBalancerIPs : [])])];
 }
 
@@ -125,9 +149,13 @@ export function servicePorts(
   const { spec, metadata, status } = service;
   const clusterIPs = addressesOf(family, clusterIPsOf(spec));
   if (clusterIPs.length === 0) return [];
-  const loadBalancerIPs = (status?.loadBalancer?.ingress ?? []).filter((i) => (i.ipMode ?? "VIP") === "VIP").map((i) => i.ip ?? "");
+  const loadBalancerIPs = (status?.loadBalancer?.ingress ?? [])
+    .filter((i) => (i.ipMode ?? "VIP") === "VIP")
+    .map((i) => i.ip ?? "");
   const loadBalancerVIPs = [...new Set(addressesOf(family, loadBalancerIPs))];
-  const externalIPs = [...new Set(addressesOf(family, spec.externalIPs ?? []))].filter((ip) => !loadBalancerVIPs.includes(ip));
+  const externalIPs = [...new Set(addressesOf(family, spec.externalIPs ?? []))].filter(
+    (ip) => !loadBalancerVIPs.includes(ip),
+  );
   const sticky = spec.sessionAffinity === "ClientIP";
   return (spec.ports ?? []).map((p) => {
     const protocol = p.protocol ?? "TCP";
@@ -142,8 +170,13 @@ export function servicePorts(
       nodePort: p.nodePort ?? 0,
       externalIPs,
       loadBalancerVIPs,
-      loadBalancerSourceRanges: loadBalancerVIPs.length > 0 ? sourceRangesOf(spec, family, loadBalancerVIPs, localNode) : [],
-      affinity: sticky ? (spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? 10_800) : undefined,
+      loadBalancerSourceRanges:
+        loadBalancerVIPs.length > 0
+          ? sourceRangesOf(spec, family, loadBalancerVIPs, localNode)
+          : [],
+      affinity: sticky
+        ? (spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? 10_800)
+        : undefined,
       loadBalancing: loadBalancingOf(service, defaultLoadBalancing),
       internalPolicyLocal: spec.internalTrafficPolicy === "Local",
       externalPolicyLocal: spec.externalTrafficPolicy === "Local",

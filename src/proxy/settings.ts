@@ -16,11 +16,18 @@ export const serviceLoadBalancing = choice(
 export const proxyOptions = {
   kubernetesVersion,
   featureGates: nodeGatesOption,
-  nftablesSyncPeriod: duration(30_000, "interval between checks for changes to the nftables table by other programs"),
+  nftablesSyncPeriod: duration(
+    30_000,
+    "interval between checks for changes to the nftables table by other programs",
+  ),
   nftablesMinSyncPeriod: duration(100, "minimum interval between updates of the nftables table"),
   serviceLoadBalancing,
   nodeportAddresses: {
-    ...list("CIDR,…", [], "addresses that serve NodePorts: CIDRs, primary, localhost or all (default: all); from Kubernetes 1.38"),
+    ...list(
+      "CIDR,…",
+      [],
+      "addresses that serve NodePorts: CIDRs, primary, localhost or all (default: all); from Kubernetes 1.38",
+    ),
     parse: parseNodePortAddresses,
   },
 };

@@ -1,4 +1,5 @@
-// Claims the NodePorts and external IPs of Services, which other clusters on the machine may also use.
+// Claims the NodePorts and external IPs of Services, which other clusters on the machine may also
+// use.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { describeClaim, type PortClaim, type PortClaims } from "../network/port-claims.ts";
 import { addressesOf } from "./family.ts";
@@ -10,7 +11,10 @@ function claimsOf(service: coreV1.Service | undefined): PortClaim[] {
   const addresses = [...addressesOf("IPv4", externalIPs), ...addressesOf("IPv6", externalIPs)];
   return ports.flatMap(({ port, nodePort, protocol: name = "TCP" }) => {
     const protocol = name.toLowerCase();
-    return [...(nodePort ? [{ protocol, port: nodePort }] : []), ...addresses.map((address) => ({ protocol, port, address }))];
+    return [
+      ...(nodePort ? [{ protocol, port: nodePort }] : []),
+      ...addresses.map((address) => ({ protocol, port, address })),
+    ];
   });
 }
 
@@ -19,13 +23,19 @@ export class SharedPorts {
   readonly #onConflict: (key: string, message: string) => void;
   /** The desired claims, by Service key. */
   readonly #desired = new Map<string, PortClaim[]>();
-  /** Maps a Service key to its port claims that were refused because another cluster holds the port (see `describeClaim`). */
+  /**
+   * Maps a Service key to its port claims that were refused because another cluster holds the port
+   * (see `describeClaim`).
+   */
   #refused = new Map<string, string[]>();
   /** True at first, to drop the claims of Services that were deleted while the proxy was down. */
   #changed = true;
 
   /** @param onConflict called once for each port that a Service is refused */
-  constructor(claims: Pick<PortClaims, "claim">, onConflict: (key: string, message: string) => void) {
+  constructor(
+    claims: Pick<PortClaims, "claim">,
+    onConflict: (key: string, message: string) => void,
+  ) {
     this.#claims = claims;
     this.#onConflict = onConflict;
   }
@@ -43,7 +53,10 @@ export class SharedPorts {
     return [...this.#refused.keys()];
   }
 
-  /** Claims the Services' ports, and retries rejected claims. Returns the Services whose rules may have to change. */
+  /**
+   * Claims the Services' ports, and retries rejected claims. Returns the Services whose rules may
+   * have to change.
+   */
   syncClaims(): string[] {
     if (!this.#changed && this.#refused.size === 0) return [];
     const owners = this.#claims.claim("services", [...this.#desired.values()].flat());
@@ -55,7 +68,10 @@ export class SharedPorts {
       if (refused.length > 0) this.#refused.set(key, refused.map(describeClaim));
       for (const claim of refused.filter((c) => !before.get(key)?.includes(describeClaim(c)))) {
         const what = `${claim.address ? "External IP" : "Node port"} ${describeClaim(claim)}`;
-        this.#onConflict(key, `${what} is in use by ${owners.get(claim)}; this Service gets it when that cluster releases it`);
+        this.#onConflict(
+          key,
+          `${what} is in use by ${owners.get(claim)}; this Service gets it when that cluster releases it`,
+        );
       }
     }
     return [...before.keys(), ...this.#refused.keys()];
@@ -66,7 +82,13 @@ export class SharedPorts {
     const refused = this.#refused.get(key);
     if (!refused) return p;
     const isClaimed = (port: number, address?: string) =>
-      !refused.includes(describeClaim({ protocol: p.protocol, port, ...(address ? { address } : {}) }));
-    return { ...p, nodePort: isClaimed(p.nodePort) ? p.nodePort : 0, externalIPs: p.externalIPs.filter((ip) => isClaimed(p.port, ip)) };
+      !refused.includes(
+        describeClaim({ protocol: p.protocol, port, ...(address ? { address } : {}) }),
+      );
+    return {
+      ...p,
+      nodePort: isClaimed(p.nodePort) ? p.nodePort : 0,
+      externalIPs: p.externalIPs.filter((ip) => isClaimed(p.port, ip)),
+    };
   }
 }

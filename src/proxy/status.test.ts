@@ -11,7 +11,11 @@ const status = {
   isNodeTerminating: false,
   metrics: { text: () => "kubeproxy_x 1\n" },
 };
-const request = async (answer: typeof handleStatusRequest, path: string, changed: Partial<typeof status> = {}) => {
+const request = async (
+  answer: typeof handleStatusRequest,
+  path: string,
+  changed: Partial<typeof status> = {},
+) => {
   const response = await answer({ ...status, ...changed }, new Request(`http://node${path}`));
   return [response.status, await response.text()] as const;
 };
@@ -19,22 +23,34 @@ const request = async (answer: typeof handleStatusRequest, path: string, changed
 test("/healthz reports whether the node is eligible, and /livez only whether the proxy is healthy", async () => {
   const [code, body] = await request(handleHealthRequest, "/healthz");
   expect(code).toBe(200);
-  expect(JSON.parse(body)).toMatchObject({ healthy: true, nodeEligible: true, lastUpdated: expect.any(String) });
-  expect((await request(handleHealthRequest, "/healthz", { isNodeTerminating: true }))[0]).toBe(503);
+  expect(JSON.parse(body)).toMatchObject({
+    healthy: true,
+    nodeEligible: true,
+    lastUpdated: expect.any(String),
+  });
+  expect((await request(handleHealthRequest, "/healthz", { isNodeTerminating: true }))[0]).toBe(
+    503,
+  );
   expect((await request(handleHealthRequest, "/livez", { isNodeTerminating: true }))[0]).toBe(200);
-  expect((await request(handleHealthRequest, "/livez", { notReady: () => "no table" }))[0]).toBe(503);
+  expect((await request(handleHealthRequest, "/livez", { notReady: () => "no table" }))[0]).toBe(
+    503,
+  );
 });
 
 test("the proxy mode and metrics are served only on the metrics address", async () => {
   expect(await request(handleStatusRequest, "/proxyMode")).toEqual([200, "nftables"]);
   expect(await request(handleStatusRequest, "/metrics")).toEqual([200, "kubeproxy_x 1\n"]);
-  expect((await request(handleStatusRequest, "/flagz"))[1]).toContain("\nkubernetes-version=1.36\n");
+  expect((await request(handleStatusRequest, "/flagz"))[1]).toContain(
+    "\nkubernetes-version=1.36\n",
+  );
   expect((await request(handleStatusRequest, "/livez"))[0]).toBe(200);
-  for (const path of ["/proxyMode", "/metrics", "/flagz"]) expect((await request(handleHealthRequest, path))[0]).toBe(404);
+  for (const path of ["/proxyMode", "/metrics", "/flagz"])
+    expect((await request(handleHealthRequest, path))[0]).toBe(404);
 });
 
 test("a node is ineligible once it is being deleted or has the autoscaler's taint", () => {
-  const node = (metadata: object, taints: { key: string }[] = []) => ({ metadata, spec: { taints } }) as coreV1.Node;
+  const node = (metadata: object, taints: { key: string }[] = []) =>
+    ({ metadata, spec: { taints } }) as coreV1.Node;
   expect(isNodeTerminating(node({}, [{ key: "other" }]))).toBe(false);
   expect(isNodeTerminating(node({ deletionTimestamp: "2026-01-01T00:00:00Z" }))).toBe(true);
   expect(isNodeTerminating(node({}, [{ key: "ToBeDeletedByClusterAutoscaler" }]))).toBe(true);

@@ -18,26 +18,36 @@ export interface ProxyStatus {
 /** The cluster autoscaler sets this on nodes that it is about to delete. */
 const TO_BE_DELETED_TAINT = "ToBeDeletedByClusterAutoscaler";
 export const isNodeTerminating = ({ metadata, spec }: coreV1.Node): boolean =>
-  metadata.deletionTimestamp !== undefined || (spec?.taints ?? []).some((t) => t.key === TO_BE_DELETED_TAINT);
+  metadata.deletionTimestamp !== undefined ||
+  (spec?.taints ?? []).some((t) => t.key === TO_BE_DELETED_TAINT);
 
 const plain = { "content-type": "text/plain; charset=utf-8" };
 
 function health(status: ProxyStatus, isForBalancers: boolean): Response {
   const now = new Date().toISOString();
   const healthy = status.notReady() === undefined && !(isForBalancers && status.isNodeTerminating);
-  const body = { lastUpdated: now, currentTime: now, ...(isForBalancers ? { nodeEligible: !status.isNodeTerminating } : {}), healthy };
+  const body = {
+    lastUpdated: now,
+    currentTime: now,
+    ...(isForBalancers ? { nodeEligible: !status.isNodeTerminating } : {}),
+    healthy,
+  };
   return Response.json(body, { status: healthy ? 200 : 503 });
 }
 
 /** Handles requests on the healthz address. */
 export function handleHealthRequest(status: ProxyStatus, { url }: Request): Response {
   const { pathname } = new URL(url);
-  if (["/healthz", "/livez", "/readyz"].includes(pathname)) return health(status, pathname === "/healthz");
+  if (["/healthz", "/livez", "/readyz"].includes(pathname))
+    return health(status, pathname === "/healthz");
   return new Response("404 page not found\n", { status: 404, headers: plain });
 }
 
 /** Handles requests on the metrics address, which also serves the health checks. */
-export function handleStatusRequest(status: ProxyStatus, request: Request): Response | Promise<Response> {
+export function handleStatusRequest(
+  status: ProxyStatus,
+  request: Request,
+): Response | Promise<Response> {
   const { pathname } = new URL(request.url);
   if (enabledZPagePaths(status.componentInfo.gates).includes(pathname))
     return zPageResponse(status.componentInfo, pathname, request.headers.get("accept"));
@@ -52,12 +62,20 @@ export interface StatusAddresses {
 }
 
 /** Skips addresses that are in use, for example by another cluster's proxy. */
-export function serveStatus(proxy: ProxyStatus, addresses: StatusAddresses, log: Logger): HttpServer[] {
+export function serveStatus(
+  proxy: ProxyStatus,
+  addresses: StatusAddresses,
+  log: Logger,
+): HttpServer[] {
   const serve = (address: HostPort, answer: typeof handleStatusRequest) => {
     try {
       return [serveHttp(address, (request) => answer(proxy, request))];
     } catch (error) {
-      log.info("Failed to listen for healthz or metrics", { address: `${address.host}:${address.port}`, err: (error as Error).message }, 2);
+      log.info(
+        "Failed to listen for healthz or metrics",
+        { address: `${address.host}:${address.port}`, err: (error as Error).message },
+        2,
+      );
       return [];
     }
   };

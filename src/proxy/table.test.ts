@@ -43,9 +43,21 @@ function piece(c: Change) {
   const policy = (local: boolean) => (local ? "Local" : "Cluster") as "Local" | "Cluster";
   const s = service(c.name, {
     clusterIP: `10.96.0.${c.name.charCodeAt(0)}`,
-    ports: [{ name: "p", port: 80, protocol: "TCP", ...(c.nodePort ? { nodePort: c.nodePort + c.name.charCodeAt(0) } : {}) }],
+    ports: [
+      {
+        name: "p",
+        port: 80,
+        protocol: "TCP",
+        ...(c.nodePort ? { nodePort: c.nodePort + c.name.charCodeAt(0) } : {}),
+      },
+    ],
     ...(c.external ? { externalIPs: ["192.0.2.1"] } : {}),
-    ...(c.affinity ? { sessionAffinity: "ClientIP", sessionAffinityConfig: { clientIP: { timeoutSeconds: c.affinity } } } : {}),
+    ...(c.affinity
+      ? {
+          sessionAffinity: "ClientIP",
+          sessionAffinityConfig: { clientIP: { timeoutSeconds: c.affinity } },
+        }
+      : {}),
     loadBalancerSourceRanges: [...c.sources],
     externalTrafficPolicy: policy(c.externalPolicyLocal),
     internalTrafficPolicy: policy(c.internalPolicyLocal),
@@ -53,9 +65,17 @@ function piece(c: Change) {
   s.metadata.annotations = { [LOAD_BALANCING_ANNOTATION]: c.mode };
   // All Services share one load balancer IP, on different ports.
   if (c.balancer) s.status = { loadBalancer: { ingress: [{ ip: "198.51.100.1" }] } };
-  const backends = c.endpoints.map((n) => ({ ip: `10.244.0.${n}`, node: n >= c.remote ? "n2" : "n1" }));
+  const backends = c.endpoints.map((n) => ({
+    ip: `10.244.0.${n}`,
+    node: n >= c.remote ? "n2" : "n1",
+  }));
   return serviceFragment(
-    servicePorts(s, [slice(c.name, backends, [{ name: "p", port: 8080, protocol: "TCP" }])], onThisNode, "IPv4"),
+    servicePorts(
+      s,
+      [slice(c.name, backends, [{ name: "p", port: 8080, protocol: "TCP" }])],
+      onThisNode,
+      "IPv4",
+    ),
     context,
   );
 }
@@ -63,28 +83,31 @@ function piece(c: Change) {
 describe("the table", () => {
   test("reaches the same state by incremental updates as by a full rebuild, with only valid operations", () => {
     fc.assert(
-      fc.property(fc.array(fc.array(change, { maxLength: 3 }), { minLength: 1, maxLength: 8 }), (batches) => {
-        const table = makeTable(0);
-        const [kernel, inSteps] = [new FakeNft(), new FakeNft()];
-        const last = new Map<string, Change>();
-        for (const batch of batches) {
-          for (const c of batch) {
-            table.set(c.name, piece(c));
-            last.set(c.name, c);
+      fc.property(
+        fc.array(fc.array(change, { maxLength: 3 }), { minLength: 1, maxLength: 8 }),
+        (batches) => {
+          const table = makeTable(0);
+          const [kernel, inSteps] = [new FakeNft(), new FakeNft()];
+          const last = new Map<string, Change>();
+          for (const batch of batches) {
+            for (const c of batch) {
+              table.set(c.name, piece(c));
+              last.set(c.name, c);
+            }
+            const script = table.script();
+            if (!script) continue;
+            kernel.apply(script.text);
+            inSteps.applyScript(script);
+            expect(inSteps.state).toEqual(kernel.state);
+            script.commit();
           }
-          const script = table.script();
-          if (!script) continue;
-          kernel.apply(script.text);
-          inSteps.applyScript(script);
-          expect(inSteps.state).toEqual(kernel.state);
-          script.commit();
-        }
-        const fresh = makeTable();
-        const expected = new FakeNft();
-        for (const [name, c] of last) fresh.set(name, piece(c));
-        expected.apply(fresh.script()!.text);
-        expect(kernel.state).toEqual(expected.state);
-      }),
+          const fresh = makeTable();
+          const expected = new FakeNft();
+          for (const [name, c] of last) fresh.set(name, piece(c));
+          expected.apply(fresh.script()!.text);
+          expect(kernel.state).toEqual(expected.state);
+        },
+      ),
       { numRuns: 200 },
     );
   });
@@ -111,7 +134,12 @@ describe("the table", () => {
     expect(table.script()).toBeUndefined();
     table.set("a", piece({ ...base, endpoints: [1, 2, 3] }));
     const lines = table.script()!.text.trimEnd().split("\n");
-    expect(lines.map((l) => l.split(" ").slice(0, 2).join(" "))).toEqual(["delete element", "add element", "add element", "add element"]);
+    expect(lines.map((l) => l.split(" ").slice(0, 2).join(" "))).toEqual([
+      "delete element",
+      "add element",
+      "add element",
+      "add element",
+    ]);
   });
 
   test("picks any endpoint for a client whose affinity has expired", () => {
@@ -120,28 +148,49 @@ describe("the table", () => {
       sessionAffinityConfig: { clientIP: { timeoutSeconds: 10 } },
     });
     const backends = [{ ip: "10.244.0.1" }, { ip: "10.244.0.2" }];
-    const ports = servicePorts(sticky, [slice("s", backends, [{ port: 8080 }])], onThisNode, "IPv4");
+    const ports = servicePorts(
+      sticky,
+      [slice("s", backends, [{ port: 8080 }])],
+      onThisNode,
+      "IPv4",
+    );
     const chains = [...serviceFragment(ports, context).chains!];
     const rules = chains.find(([name]) => name.startsWith("service-"))![1];
     expect(rules).toHaveLength(3);
-    expect(rules[2]).toMatch(/^numgen random mod 2 vmap \{ 0 : goto endpoint-.*, 1 : goto endpoint-.* \}$/);
+    expect(rules[2]).toMatch(
+      /^numgen random mod 2 vmap \{ 0 : goto endpoint-.*, 1 : goto endpoint-.* \}$/,
+    );
   });
 
   test("joins neighbouring slots of a table to intervals", () => {
-    expect(intervals(Int32Array.of(0, 0, 1, 0, 1, 1, 1), (b) => `e${b}`)).toBe("0-1 : e0, 2 : e1, 3 : e0, 4-6 : e1");
+    expect(intervals(Int32Array.of(0, 0, 1, 0, 1, 1, 1), (b) => `e${b}`)).toBe(
+      "0-1 : e0, 2 : e1, 3 : e0, 4-6 : e1",
+    );
   });
 });
 
 describe("servicePorts", () => {
   const ports = [{ name: "p", port: 80, protocol: "TCP" as const }];
-  const slices = (...b: Parameters<typeof slice>[1]) => [slice("s", b, [{ name: "p", port: 8080, protocol: "TCP" }])];
+  const slices = (...b: Parameters<typeof slice>[1]) => [
+    slice("s", b, [{ name: "p", port: 8080, protocol: "TCP" }]),
+  ];
 
   test("skips headless and ExternalName Services, and those of another proxy", () => {
-    expect(servicePorts(service("s", { clusterIP: "None", ports }), [], onThisNode, "IPv4")).toEqual([]);
     expect(
-      servicePorts(service("s", { type: "ExternalName", externalName: "example.com", clusterIP: "" }), [], onThisNode, "IPv4"),
+      servicePorts(service("s", { clusterIP: "None", ports }), [], onThisNode, "IPv4"),
     ).toEqual([]);
-    for (const label of ["service.kubernetes.io/service-proxy-name", "service.kubernetes.io/headless"]) {
+    expect(
+      servicePorts(
+        service("s", { type: "ExternalName", externalName: "example.com", clusterIP: "" }),
+        [],
+        onThisNode,
+        "IPv4",
+      ),
+    ).toEqual([]);
+    for (const label of [
+      "service.kubernetes.io/service-proxy-name",
+      "service.kubernetes.io/headless",
+    ]) {
       const labels = { [label]: "" };
       const other = service("s", { clusterIP: "10.96.0.1", ports });
       const [one] = slices({ ip: "10.0.0.1" }) as [discoveryV1.EndpointSlice];
@@ -155,10 +204,13 @@ describe("servicePorts", () => {
 
   test("takes ready endpoints, else those that serve while they terminate, never those that do neither", () => {
     const s = service("s", { clusterIP: "10.96.0.1", ports });
-    const of = (...b: Parameters<typeof slice>[1]) => servicePorts(s, slices(...b), onThisNode, "IPv4")[0]!.cluster.map((e) => e.ip);
+    const of = (...b: Parameters<typeof slice>[1]) =>
+      servicePorts(s, slices(...b), onThisNode, "IPv4")[0]!.cluster.map((e) => e.ip);
     const ending = { ready: false, serving: true, terminating: true };
     expect(of({ ip: "10.0.0.1" }, { ip: "10.0.0.2", ...ending })).toEqual(["10.0.0.1"]);
-    expect(of({ ip: "10.0.0.2", ...ending }, { ip: "10.0.0.3", ready: false, serving: false })).toEqual(["10.0.0.2"]);
+    expect(
+      of({ ip: "10.0.0.2", ...ending }, { ip: "10.0.0.3", ready: false, serving: false }),
+    ).toEqual(["10.0.0.2"]);
     expect(of({ ip: "10.0.0.3", ready: false, serving: false })).toEqual([]);
   });
 });
@@ -171,13 +223,30 @@ test("changes of Service CIDRs and host routes do not touch the Services' rules"
     const script = table.script();
     if (script) kernel.apply(script.text);
     script?.commit();
-    const of = (set: string) => [...kernel.elements.keys()].flatMap((id) => (id.startsWith(`${set} `) ? [id.slice(set.length + 1)] : []));
-    return { commands: script?.text.trimEnd().split("\n").length ?? 0, service: of("service-networks"), routed: of("routed-networks") };
+    const of = (set: string) =>
+      [...kernel.elements.keys()].flatMap((id) =>
+        id.startsWith(`${set} `) ? [id.slice(set.length + 1)] : [],
+      );
+    return {
+      commands: script?.text.trimEnd().split("\n").length ?? 0,
+      service: of("service-networks"),
+      routed: of("routed-networks"),
+    };
   };
-  expect(apply(["10.96.0.0/16", "fd00::/112"], [])).toMatchObject({ service: ["10.96.0.0/16"], routed: [] });
+  expect(apply(["10.96.0.0/16", "fd00::/112"], [])).toMatchObject({
+    service: ["10.96.0.0/16"],
+    routed: [],
+  });
   // An interval set rejects overlapping CIDRs.
-  const wider = apply(["10.96.0.0/16", "10.96.0.0/12", "10.200.0.0/24"], ["10.100.1.0/24", "10.100.0.0/16"]);
-  expect(wider).toEqual({ commands: 3, service: ["10.96.0.0/12", "10.200.0.0/24"], routed: ["10.100.0.0/16"] });
+  const wider = apply(
+    ["10.96.0.0/16", "10.96.0.0/12", "10.200.0.0/24"],
+    ["10.100.1.0/24", "10.100.0.0/16"],
+  );
+  expect(wider).toEqual({
+    commands: 3,
+    service: ["10.96.0.0/12", "10.200.0.0/24"],
+    routed: ["10.100.0.0/16"],
+  });
   expect(apply(["10.96.0.0/12", "10.200.0.0/24"], ["10.100.0.0/16"]).commands).toBe(0);
 });
 
@@ -194,9 +263,14 @@ describe("hints of EndpointSlices", () => {
     base.endpoints!.forEach((e, i) => {
       const { nodes, zones } = hinted[i]!;
       const named = (names: string[]) => names.map((name) => ({ name }));
-      e.hints = { ...(nodes ? { forNodes: named(nodes) } : {}), ...(zones ? { forZones: named(zones) } : {}) };
+      e.hints = {
+        ...(nodes ? { forNodes: named(nodes) } : {}),
+        ...(zones ? { forZones: named(zones) } : {}),
+      };
     });
-    return servicePorts(s, [base], localNode, "IPv4")[0]!.cluster.map((e) => Number(e.ip.split(".")[3]));
+    return servicePorts(s, [base], localNode, "IPv4")[0]!.cluster.map((e) =>
+      Number(e.ip.split(".")[3]),
+    );
   };
 
   test("lead to this node's endpoints, else to its zone's, else to all", () => {
@@ -213,7 +287,9 @@ describe("hints of EndpointSlices", () => {
     const localNode = { node: "n1", zone: "a" };
     expect(chosen(localNode, { nodes: ["n1"] }, {})).toEqual([1, 2]);
     expect(chosen(localNode, { nodes: ["n1"] }, { ready: false })).toEqual([1]);
-    expect(chosen(localNode, { nodes: ["n1"], zones: ["a"] }, { zones: ["a"] }, { zones: ["b"] })).toEqual([1, 2]);
+    expect(
+      chosen(localNode, { nodes: ["n1"], zones: ["a"] }, { zones: ["a"] }, { zones: ["b"] }),
+    ).toEqual([1, 2]);
   });
 });
 
@@ -228,25 +304,41 @@ describe("load balancers", () => {
       }),
       status: { loadBalancer: { ingress } },
     }) as coreV1.Service;
-  const portOf = (s: coreV1.Service, addresses: string[] = []) => servicePorts(s, [], { node: "n1", addresses }, "IPv4")[0]!;
+  const portOf = (s: coreV1.Service, addresses: string[] = []) =>
+    servicePorts(s, [], { node: "n1", addresses }, "IPv4")[0]!;
 
   test("allow their source ranges of either family, and everyone if a range is /0", () => {
     const ip = [{ ip: "198.51.100.1" }];
     expect(portOf(balanced([], ip)).loadBalancerSourceRanges).toEqual([]);
-    expect(portOf(balanced([" 10.1.2.0/28", "fd00::/8"], ip)).loadBalancerSourceRanges).toEqual(["10.1.2.0/28"]);
+    expect(portOf(balanced([" 10.1.2.0/28", "fd00::/8"], ip)).loadBalancerSourceRanges).toEqual([
+      "10.1.2.0/28",
+    ]);
     expect(portOf(balanced(["10.1.2.0/28", "0.0.0.0/0"], ip)).loadBalancerSourceRanges).toEqual([]);
     // A node that holds the load balancer IP connects from it.
-    expect(portOf(balanced(["10.1.2.0/28"], ip), ["10.1.2.3"]).loadBalancerSourceRanges).toEqual(["10.1.2.0/28", "198.51.100.1"]);
+    expect(portOf(balanced(["10.1.2.0/28"], ip), ["10.1.2.3"]).loadBalancerSourceRanges).toEqual([
+      "10.1.2.0/28",
+      "198.51.100.1",
+    ]);
   });
 
   test("with ipMode Proxy are not intercepted", () => {
-    const s = balanced([], [{ ip: "198.51.100.1", ipMode: "Proxy" }, { ip: "198.51.100.2", ipMode: "VIP" }, { hostname: "lb.example" }]);
+    const s = balanced(
+      [],
+      [
+        { ip: "198.51.100.1", ipMode: "Proxy" },
+        { ip: "198.51.100.2", ipMode: "VIP" },
+        { hostname: "lb.example" },
+      ],
+    );
     expect(portOf(s).loadBalancerVIPs).toEqual(["198.51.100.2"]);
   });
 });
 
 test("pod CIDRs may overlap, as an IP pool and the cluster CIDR do", () => {
-  const { sets } = proxyBase({ ...options, podCidrs: ["10.244.0.0/16", "10.244.3.0/24", "100.64.0.0/24"] });
+  const { sets } = proxyBase({
+    ...options,
+    podCidrs: ["10.244.0.0/16", "10.244.3.0/24", "100.64.0.0/24"],
+  });
   expect(sets!["pod-networks"]).toContain("elements = { 10.244.0.0/16, 100.64.0.0/24 }");
 });
 
@@ -262,10 +354,21 @@ describe("with an old nft", () => {
   });
 
   test("a Service has a chain, and no key includes a random number", () => {
-    const table = new NftTable({ family: "ip", name: "t" }, proxyBase({ ...options, chainPerService: true }));
+    const table = new NftTable(
+      { family: "ip", name: "t" },
+      proxyBase({ ...options, chainPerService: true }),
+    );
     const web = service("web", { clusterIP: "10.96.0.7", ports: [{ port: 80, protocol: "TCP" }] });
-    const slices = [slice("web", [{ ip: "10.244.0.1" }, { ip: "10.244.0.2" }], [{ port: 8080, protocol: "TCP" }])];
-    table.set("web", serviceFragment(servicePorts(web, slices, onThisNode, "IPv4"), { ...context, chainPerService: true }));
+    const slices = [
+      slice("web", [{ ip: "10.244.0.1" }, { ip: "10.244.0.2" }], [{ port: 8080, protocol: "TCP" }]),
+    ];
+    table.set(
+      "web",
+      serviceFragment(servicePorts(web, slices, onThisNode, "IPv4"), {
+        ...context,
+        chainPerService: true,
+      }),
+    );
     const { text } = table.script()!;
     new FakeNft().apply(text);
     expect(text).toContain("10.96.0.7 . tcp . 80 : goto service-");

@@ -16,13 +16,22 @@ export interface TableOptions {
   masqueradeCidrs?: readonly string[];
   /** The entries of `podCidrs` that hold worker nodes. */
   hostCidrs?: readonly string[];
-  /** Serve NodePorts on 127.0.0.0/8 too, which needs net.ipv4.conf.all.route_localnet. Ignored for IPv6, which has no such sysctl. */
+  /**
+   * Serve NodePorts on 127.0.0.0/8 too, which needs net.ipv4.conf.all.route_localnet. Ignored for
+   * IPv6, which has no such sysctl.
+   */
   localhostNodePorts: boolean;
   /** Serve NodePorts only on the addresses passed to `nodePortsFragment`. */
   limitsNodePorts?: boolean;
-  /** Gives each Service a chain instead of elements of the shared endpoints map: see needsChainPerService. */
+  /**
+   * Gives each Service a chain instead of elements of the shared endpoints map: see
+   * needsChainPerService.
+   */
   chainPerService?: boolean;
-  /** The expressions that rules must do without. Without fib, the table needs `localNetworksFragment`. */
+  /**
+   * The expressions that rules must do without. Without fib, the table needs
+   * `localNetworksFragment`.
+   */
   missingExpressions?: readonly OptionalExpression[];
 }
 
@@ -46,21 +55,33 @@ const MASQUERADE_MARK = "0x4000";
 export interface ServiceNetworks {
   /** Traffic to unallocated addresses in these CIDRs is rejected, and never leaves the node. */
   serviceCidrs: readonly string[];
-  /** CIDRs for which the host has its own route. Their unallocated addresses are routed normally. */
+  /**
+   * CIDRs for which the host has its own route. Their unallocated addresses are routed normally.
+   */
   hostRoutedCidrs: readonly string[];
 }
 
 /** The set elements for the Service CIDRs and host routes. */
-export function networksFragment(family: Family, { serviceCidrs, hostRoutedCidrs }: ServiceNetworks): NftFragment {
+export function networksFragment(
+  family: Family,
+  { serviceCidrs, hostRoutedCidrs }: ServiceNetworks,
+): NftFragment {
   const elements = new Map<string, string>();
-  for (const network of withoutOverlaps(family, serviceCidrs)) elements.set(`service-networks ${network}`, "");
-  for (const network of withoutOverlaps(family, hostRoutedCidrs)) elements.set(`routed-networks ${network}`, "");
+  for (const network of withoutOverlaps(family, serviceCidrs))
+    elements.set(`service-networks ${network}`, "");
+  for (const network of withoutOverlaps(family, hostRoutedCidrs))
+    elements.set(`routed-networks ${network}`, "");
   return { elements };
 }
 
-/** The set elements for the CIDRs whose addresses serve NodePorts. Requires a table with `limitsNodePorts`. */
+/**
+ * The set elements for the CIDRs whose addresses serve NodePorts. Requires a table with
+ * `limitsNodePorts`.
+ */
 export const nodePortsFragment = (family: Family, networks: readonly string[]): NftFragment => ({
-  elements: new Map(withoutOverlaps(family, networks).map((network) => [`nodeport-networks ${network}`, ""])),
+  elements: new Map(
+    withoutOverlaps(family, networks).map((network) => [`nodeport-networks ${network}`, ""]),
+  ),
 });
 
 /** The set elements for the node's own addresses. */
@@ -68,16 +89,24 @@ export const localNetworksFragment = (networks: readonly string[]): NftFragment 
   elements: new Map(networks.map((network) => [`local-networks ${network}`, ""])),
 });
 
-/** The chains that all Services with a Maglev table share. The tables themselves are elements of the endpoint maps. */
+/**
+ * The chains that all Services with a Maglev table share. The tables themselves are elements of the
+ * endpoint maps.
+ */
 function hashChains(ip: "ip" | "ip6"): NftBase["chains"] {
   return hashes.flatMap((hash) =>
-    [...new Set(Array.from({ length: MAX_MAP_ENDPOINTS }, (_, i) => slotCount(hash, i + 1)))].flatMap((slots) => {
+    [
+      ...new Set(Array.from({ length: MAX_MAP_ENDPOINTS }, (_, i) => slotCount(hash, i + 1))),
+    ].flatMap((slots) => {
       const key = `meta l4proto . th dport . ${slotExpression(ip, hash, slots)}`;
       const byAddress = `dnat ${ip} addr . port to ${ip} daddr . ${key} map @endpoints`;
       const byPort = `dnat ${ip} addr . port to ${key} map @nodeport-endpoints`;
       return [
         { name: hashChain("cluster-ip", hash, slots), rules: [byAddress] },
-        { name: hashChain("external-ip", hash, slots), rules: ["jump mark-for-masquerade", byAddress] },
+        {
+          name: hashChain("external-ip", hash, slots),
+          rules: ["jump mark-for-masquerade", byAddress],
+        },
         { name: hashChain("nodeport", hash, slots), rules: ["jump mark-for-masquerade", byPort] },
       ];
     }),
@@ -85,14 +114,22 @@ function hashChains(ip: "ip" | "ip6"): NftBase["chains"] {
 }
 
 export function proxyBase(options: TableOptions): NftBase {
-  const { family, podCidrs, masqueradeCidrs = podCidrs, localhostNodePorts, limitsNodePorts, chainPerService } = options;
+  const {
+    family,
+    podCidrs,
+    masqueradeCidrs = podCidrs,
+    localhostNodePorts,
+    limitsNodePorts,
+    chainPerService,
+  } = options;
   const { ip, address, loopback, noMasquerade, unreachable } = familySyntax[family];
   const onLoopback = localhostNodePorts && family === "IPv4";
   const pods = withoutOverlaps(family, podCidrs);
   const masqueradeSet = `{ ${masqueradeCidrs.join(", ")} }`;
   const missing = options.missingExpressions ?? [];
   const serviceKey = `${ip} daddr . meta l4proto . th dport`;
-  // nft has no name for the type of a slot, a 32-bit integer in host byte order. `meta cpu` is one, and `meta random` is not.
+  // nft has no name for the type of a slot, a 32-bit integer in host byte order. `meta cpu` is one,
+  // and `meta random` is not.
   const slotType = missing.includes("numgen") ? "meta cpu" : "numgen random mod 2";
   const endpointMaps = {
     endpoints: `{ typeof ${serviceKey} . ${slotType} : ${ip} daddr . th dport; }`,
@@ -105,9 +142,15 @@ export function proxyBase(options: TableOptions): NftBase {
       "cluster-ips": `{ type ${address}; }`,
       // Pairs each endpoint with itself, to match a pod that reaches itself through a Service.
       hairpins: `{ type ${address} . ${address}; }`,
-      ...(pods.length > 0 ? { "pod-networks": `{ type ${address}; flags interval; elements = { ${pods.join(", ")} }; }` } : {}),
+      ...(pods.length > 0
+        ? {
+            "pod-networks": `{ type ${address}; flags interval; elements = { ${pods.join(", ")} }; }`,
+          }
+        : {}),
       ...(limitsNodePorts ? { "nodeport-networks": `{ type ${address}; flags interval; }` } : {}),
-      ...(missing.includes("fib") ? { "local-networks": `{ type ${address}; flags interval; }` } : {}),
+      ...(missing.includes("fib")
+        ? { "local-networks": `{ type ${address}; flags interval; }` }
+        : {}),
       "load-balancer-ips": `{ type ${address}; }`,
       "service-networks": `{ type ${address}; flags interval; }`,
       "routed-networks": `{ type ${address}; flags interval; }`,
@@ -125,7 +168,9 @@ export function proxyBase(options: TableOptions): NftBase {
       // The endpoints map is keyed by address, protocol, port and endpoint index.
       ...Array.from({ length: chainPerService ? 0 : MAX_MAP_ENDPOINTS }, (_, i) => ({
         name: randomChain(i + 1),
-        rules: [`dnat ${ip} addr . port to ${serviceKey} . ${randomExpression(i + 1, missing)} map @endpoints`],
+        rules: [
+          `dnat ${ip} addr . port to ${serviceKey} . ${randomExpression(i + 1, missing)} map @endpoints`,
+        ],
       })),
       ...(chainPerService || missing.includes("jhash") ? [] : hashChains(ip)),
       // The kernel rate-limits ICMP errors, so TCP gets a reset instead.
@@ -133,13 +178,20 @@ export function proxyBase(options: TableOptions): NftBase {
       {
         name: "services",
         rules: [
-          // Masquerade clients outside the pod network, so that replies return through this node, which reverses the DNAT.
-          ...(podCidrs.length > 0 ? [`${ip} daddr @cluster-ips ${ip} saddr != @pod-networks jump mark-for-masquerade`] : []),
+          // Masquerade clients outside the pod network, so that replies return through this node,
+          // which reverses the DNAT.
+          ...(podCidrs.length > 0
+            ? [`${ip} daddr @cluster-ips ${ip} saddr != @pod-networks jump mark-for-masquerade`]
+            : []),
           `${ip} daddr . meta l4proto . th dport vmap @service-ips`,
           `${nodePorts} @service-nodeports`,
         ],
       },
-      { name: "nat-prerouting", hook: "nat hook prerouting priority dstnat", rules: ["jump services"] },
+      {
+        name: "nat-prerouting",
+        hook: "nat hook prerouting priority dstnat",
+        rules: ["jump services"],
+      },
       { name: "nat-output", hook: "nat hook output priority -100", rules: ["jump services"] },
       {
         name: "nat-postrouting",
@@ -149,7 +201,9 @@ export function proxyBase(options: TableOptions): NftBase {
           `ct status dnat ${ip} saddr . ${ip} daddr @hairpins masquerade fully-random`,
           // The CNI plugin leaves the masquerading of pod egress to the proxy.
           ...(masqueradeCidrs.length > 0
-            ? [`${ip} saddr ${masqueradeSet} ${ip} daddr != @pod-networks ${ip} daddr != ${noMasquerade} masquerade fully-random`]
+            ? [
+                `${ip} saddr ${masqueradeSet} ${ip} daddr != @pod-networks ${ip} daddr != ${noMasquerade} masquerade fully-random`,
+              ]
             : []),
         ],
       },
@@ -158,25 +212,51 @@ export function proxyBase(options: TableOptions): NftBase {
         rules: [
           `${ip} daddr . meta l4proto . th dport vmap @no-endpoint-services`,
           `${ip} daddr @cluster-ips goto reject-chain`,
-          // Outside the Service CIDRs, a load balancer IP may be the host's own, with other ports in use.
+          // Outside the Service CIDRs, a load balancer IP may be the host's own, with other ports
+          // in use.
           `${ip} daddr @service-networks ${ip} daddr @load-balancer-ips goto reject-chain`,
           `${ip} daddr != @routed-networks ${ip} daddr @service-networks reject with ${unreachable}`,
         ],
       },
       // Source ranges are checked before DNAT, and only for new connections.
-      { name: "firewall", rules: [`ct state new ${ip} daddr . meta l4proto . th dport vmap @firewall-ips`] },
-      { name: "firewall-prerouting", hook: "filter hook prerouting priority dstnat - 10", rules: ["jump firewall"] },
-      { name: "firewall-output", hook: "filter hook output priority -110", rules: ["jump firewall"] },
+      {
+        name: "firewall",
+        rules: [`ct state new ${ip} daddr . meta l4proto . th dport vmap @firewall-ips`],
+      },
+      {
+        name: "firewall-prerouting",
+        hook: "filter hook prerouting priority dstnat - 10",
+        rules: ["jump firewall"],
+      },
+      {
+        name: "firewall-output",
+        hook: "filter hook output priority -110",
+        rules: ["jump firewall"],
+      },
       {
         name: "filter-input",
         hook: "filter hook input priority filter",
         rules: [`ct state new ${nodePorts} @no-endpoint-nodeports`],
       },
-      { name: "filter-forward", hook: "filter hook forward priority filter", rules: ["ct state new jump unserved"] },
-      { name: "filter-output", hook: "filter hook output priority filter", rules: ["ct state new jump unserved"] },
+      {
+        name: "filter-forward",
+        hook: "filter hook forward priority filter",
+        rules: ["ct state new jump unserved"],
+      },
+      {
+        name: "filter-output",
+        hook: "filter hook output priority filter",
+        rules: ["ct state new jump unserved"],
+      },
       // route_localnet would let other machines reach loopback addresses (CVE-2020-8558).
       ...(onLoopback
-        ? [{ name: "loopback-guard", hook: "filter hook prerouting priority raw", rules: [`iif != lo ${ip} daddr ${loopback} drop`] }]
+        ? [
+            {
+              name: "loopback-guard",
+              hook: "filter hook prerouting priority raw",
+              rules: [`iif != lo ${ip} daddr ${loopback} drop`],
+            },
+          ]
         : []),
     ],
   };

@@ -20,11 +20,19 @@ export interface Backend {
   terminating?: boolean;
 }
 
-export function slice(serviceName: string, backends: Backend[], ports: discoveryV1.EndpointPort[]): discoveryV1.EndpointSlice {
+export function slice(
+  serviceName: string,
+  backends: Backend[],
+  ports: discoveryV1.EndpointPort[],
+): discoveryV1.EndpointSlice {
   return {
     apiVersion: "discovery.k8s.io/v1",
     kind: "EndpointSlice",
-    metadata: { name: `${serviceName}-1`, namespace: "default", labels: { "kubernetes.io/service-name": serviceName } },
+    metadata: {
+      name: `${serviceName}-1`,
+      namespace: "default",
+      labels: { "kubernetes.io/service-name": serviceName },
+    },
     addressType: backends[0]?.ip.includes(":") ? "IPv6" : "IPv4",
     endpoints: backends.map(({ ip, node = "n1", ...conditions }) => ({
       addresses: [ip],
@@ -38,15 +46,19 @@ export function slice(serviceName: string, backends: Backend[], ports: discovery
 /** Runs a command, and throws with its output if it fails. */
 export async function sh(...command: string[]): Promise<string> {
   const child = Bun.spawn(command, { stdin: "ignore", stdout: "pipe", stderr: "pipe" });
-  const [out, err, code] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited]);
+  const [out, err, code] = await Promise.all([
+    new Response(child.stdout).text(),
+    new Response(child.stderr).text(),
+    child.exited,
+  ]);
   if (code !== 0) throw new Error(`${command.join(" ")}: ${err || out || `exit code ${code}`}`);
   return out;
 }
 
 /**
- * A node and its pods, each in a network namespace. The pods are 10.99.0.2, .3, … on the node's bridge (10.99.0.1). The
- * node is 10.98.0.1 on the link to `outside` (10.98.0.2). For IPv6, fd99:: replaces 10.99.0., and fd98:: replaces
- * 10.98.0.
+ * A node and its pods, each in a network namespace. The pods are 10.99.0.2, .3, … on the node's
+ * bridge (10.99.0.1). The node is 10.98.0.1 on the link to `outside` (10.98.0.2). For IPv6, fd99::
+ * replaces 10.99.0., and fd98:: replaces 10.98.0.
  */
 export class TestNode implements AsyncDisposable {
   readonly name = `kbpx-${randomBytes(3).toString("hex")}`;
@@ -96,7 +108,10 @@ export class TestNode implements AsyncDisposable {
       Bun.serve({ port: ${port}, hostname: "::", fetch: (r, s) => new Response("${name} " + plain(s.requestIP(r).address)) });
       await Bun.udpSocket({ port: ${port}, hostname: "::", socket: { data(s, d, p, a) { s.send("${name} " + plain(a), p, a); } } });
       console.log("up");`;
-    const child = Bun.spawn([...this.prefix(where), process.execPath, "-e", code], { stdout: "pipe", stderr: "inherit" });
+    const child = Bun.spawn([...this.prefix(where), process.execPath, "-e", code], {
+      stdout: "pipe",
+      stderr: "inherit",
+    });
     this.#children.push(child);
     await child.stdout.getReader().read();
   }
@@ -106,8 +121,16 @@ export class TestNode implements AsyncDisposable {
     return this.in(where, "curl", "-sS", "--max-time", String(seconds), `http://${address}/`);
   }
 
-  /** Sends a UDP datagram, and returns the reply "name client-address", or "no answer" after 20 seconds. */
-  queryUdp(where: number | "node" | "outside", ip: string, port: number, options: { from?: number } = {}): Promise<string> {
+  /**
+   * Sends a UDP datagram, and returns the reply "name client-address", or "no answer" after 20
+   * seconds.
+   */
+  queryUdp(
+    where: number | "node" | "outside",
+    ip: string,
+    port: number,
+    options: { from?: number } = {},
+  ): Promise<string> {
     const code = `
       const s = await Bun.udpSocket({ port: ${options.from ?? 0}, hostname: "${ip.includes(":") ? "::" : "0.0.0.0"}", socket: { data(_, d) { console.log(d.toString()); process.exit(0); } } });
       s.send("?", ${port}, "${ip}");
@@ -128,17 +151,41 @@ export class TestNode implements AsyncDisposable {
     await sh("ip", "-n", this.name, "link", "set", "cni0", "up");
     for (let i = 0; i < pods; i++) {
       await add(this.netns(i));
-      await this.#wire(this.netns(i), `p${i}`, [`${this.podIP(i)}/24`, `${this.podIPv6(i)}/64`], ["10.99.0.1", "fd99::1"], async () => {
-        // As the bridge CNI plugin does with hairpinMode: a pod may reach itself through its service.
-        await sh("ip", "-n", this.name, "link", "set", `p${i}`, "master", "cni0");
-        await sh("ip", "-n", this.name, "link", "set", `p${i}`, "type", "bridge_slave", "hairpin", "on");
-      });
+      await this.#wire(
+        this.netns(i),
+        `p${i}`,
+        [`${this.podIP(i)}/24`, `${this.podIPv6(i)}/64`],
+        ["10.99.0.1", "fd99::1"],
+        async () => {
+          // As the bridge CNI plugin does with hairpinMode: a pod may reach itself through its
+          // service.
+          await sh("ip", "-n", this.name, "link", "set", `p${i}`, "master", "cni0");
+          await sh(
+            "ip",
+            "-n",
+            this.name,
+            "link",
+            "set",
+            `p${i}`,
+            "type",
+            "bridge_slave",
+            "hairpin",
+            "on",
+          );
+        },
+      );
     }
     await add(this.netns("outside"));
-    await this.#wire(this.netns("outside"), "up0", ["10.98.0.2/24", "fd98::2/64"], [this.ip, this.ipv6], async () => {
-      await sh("ip", "-n", this.name, "addr", "add", `${this.ip}/24`, "dev", "up0");
-      await sh("ip", "-n", this.name, "addr", "add", `${this.ipv6}/64`, "dev", "up0", "nodad");
-    });
+    await this.#wire(
+      this.netns("outside"),
+      "up0",
+      ["10.98.0.2/24", "fd98::2/64"],
+      [this.ip, this.ipv6],
+      async () => {
+        await sh("ip", "-n", this.name, "addr", "add", `${this.ip}/24`, "dev", "up0");
+        await sh("ip", "-n", this.name, "addr", "add", `${this.ipv6}/64`, "dev", "up0", "nodad");
+      },
+    );
     await sh("ip", "-n", this.name, "route", "add", "default", "via", "10.98.0.2");
     await sh("ip", "-n", this.name, "route", "add", "default", "via", "fd98::2");
     this.sysctl("net/ipv4/ip_forward", "1");
@@ -147,14 +194,45 @@ export class TestNode implements AsyncDisposable {
     this.sysctl("net/bridge/bridge-nf-call-ip6tables", "1");
   }
 
-  async #wire(netns: string, device: string, addresses: string[], gateways: string[], attach: () => Promise<void>): Promise<void> {
-    await sh("ip", "link", "add", device, "netns", this.name, "type", "veth", "peer", "name", "eth0", "netns", netns);
+  async #wire(
+    netns: string,
+    device: string,
+    addresses: string[],
+    gateways: string[],
+    attach: () => Promise<void>,
+  ): Promise<void> {
+    await sh(
+      "ip",
+      "link",
+      "add",
+      device,
+      "netns",
+      this.name,
+      "type",
+      "veth",
+      "peer",
+      "name",
+      "eth0",
+      "netns",
+      netns,
+    );
     await attach();
     await sh("ip", "-n", this.name, "link", "set", device, "up");
     for (const address of addresses)
-      await sh("ip", "-n", netns, "addr", "add", address, "dev", "eth0", ...(address.includes(":") ? ["nodad"] : []));
+      await sh(
+        "ip",
+        "-n",
+        netns,
+        "addr",
+        "add",
+        address,
+        "dev",
+        "eth0",
+        ...(address.includes(":") ? ["nodad"] : []),
+      );
     await sh("ip", "-n", netns, "link", "set", "eth0", "up");
-    for (const gateway of gateways) await sh("ip", "-n", netns, "route", "add", "default", "via", gateway);
+    for (const gateway of gateways)
+      await sh("ip", "-n", netns, "route", "add", "default", "via", gateway);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -14,11 +14,15 @@ interface Hinted {
 }
 
 /**
- * Returns the endpoints that are hinted for this node, else those for its zone, else all. A kind of hint is used only
- * if every endpoint has one.
+ * Returns the endpoints that are hinted for this node, else those for its zone, else all. A kind of
+ * hint is used only if every endpoint has one.
  */
-export function filterByHints<E extends Hinted>(ready: readonly E[], { node, zone }: LocalNode): readonly E[] {
-  const isFor = (list: readonly { name: string }[] | undefined, name: string | undefined) => list?.some((l) => l.name === name) ?? false;
+export function filterByHints<E extends Hinted>(
+  ready: readonly E[],
+  { node, zone }: LocalNode,
+): readonly E[] {
+  const isFor = (list: readonly { name: string }[] | undefined, name: string | undefined) =>
+    list?.some((l) => l.name === name) ?? false;
   if (ready.every((e) => e.hints?.forNodes?.length)) {
     const forNode = ready.filter((e) => isFor(e.hints?.forNodes, node));
     if (forNode.length > 0) return forNode;

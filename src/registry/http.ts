@@ -1,4 +1,5 @@
-// The request and response types of the registry's handlers, independent of the HTTP server implementation.
+// The request and response types of the registry's handlers, independent of the HTTP server
+// implementation.
 import type { Readable } from "node:stream";
 
 export interface RegistryRequest {
@@ -18,7 +19,10 @@ export interface RepositoryRequest extends RegistryRequest {
 export interface RegistryResponse {
   status: number;
   headers?: Record<string, string | number>;
-  /** A buffer, or a function that opens a stream. A streamed body needs content-length in `headers`, and is not opened for HEAD. */
+  /**
+   * A buffer, or a function that opens a stream. A streamed body needs content-length in `headers`,
+   * and is not opened for HEAD.
+   */
   body?: Buffer | (() => Readable);
 }
 

@@ -10,6 +10,9 @@ export interface SourceImage {
 
 export interface ImageSource {
   list(): Promise<SourceImage[]>;
-  /** Writes the image's layers to `dir` durably, each named by the hex of its SHA-256 digest, and returns its OCI manifest and config. */
+  /**
+   * Writes the image's layers to `dir` durably, each named by the hex of its SHA-256 digest, and
+   * returns its OCI manifest and config.
+   */
   export(name: string, dir: string): Promise<{ manifest: Buffer; config: Uint8Array }>;
 }

@@ -13,12 +13,19 @@ const dir = mkdtempSync(join(tmpdir(), "kubun-registry-"));
 const digestOf = (text: string) => `sha256:${hash("sha256", text)}`;
 const descriptor = (text: string) => ({ digest: digestOf(text), size: text.length });
 const manifestOf = (layer: string, more = {}) =>
-  JSON.stringify({ schemaVersion: 2, config: descriptor("{}"), layers: [descriptor(layer)], ...more });
+  JSON.stringify({
+    schemaVersion: 2,
+    config: descriptor("{}"),
+    layers: [descriptor(layer)],
+    ...more,
+  });
 
 /** The content of the cluster's one image, and how often it was exported. */
 const imported = { layer: "first", exports: 0 };
 const source: ImageSource = {
-  list: async () => [{ repository: "imported", tag: "1", name: "docker.io/library/imported:1", id: imported.layer }],
+  list: async () => [
+    { repository: "imported", tag: "1", name: "docker.io/library/imported:1", id: imported.layer },
+  ],
   async export(_, blobs) {
     imported.exports++;
     writeFileSync(join(blobs, hash("sha256", imported.layer)), imported.layer);
@@ -34,7 +41,10 @@ afterAll(async () => {
 });
 
 const send = (method: string, path: string, body?: string, headers: Record<string, string> = {}) =>
-  fetch(`${registry.address!.replace("localhost", "127.0.0.1")}${path.startsWith("/") ? "" : "/v2/"}${path}`, { method, body, headers });
+  fetch(
+    `${registry.address!.replace("localhost", "127.0.0.1")}${path.startsWith("/") ? "" : "/v2/"}${path}`,
+    { method, body, headers },
+  );
 const text = async (path: string) => (await send("GET", path)).text();
 const refusal = async (response: Response) => [
   response.status,
@@ -42,21 +52,35 @@ const refusal = async (response: Response) => [
 ];
 
 async function push(repository: string, tag: string, layer: string, more = {}): Promise<string> {
-  for (const blob of ["{}", layer]) await send("POST", `${repository}/blobs/uploads/?digest=${digestOf(blob)}`, blob);
-  const response = await send("PUT", `${repository}/manifests/${tag}`, manifestOf(layer, more), { "content-type": MediaType.manifest });
+  for (const blob of ["{}", layer])
+    await send("POST", `${repository}/blobs/uploads/?digest=${digestOf(blob)}`, blob);
+  const response = await send("PUT", `${repository}/manifests/${tag}`, manifestOf(layer, more), {
+    "content-type": MediaType.manifest,
+  });
   expect(response.status).toBe(201);
   return response.headers.get("docker-content-digest")!;
 }
 
 test("a blob is uploaded in chunks, in order, and read in ranges", async () => {
   const upload = (await send("POST", "a/b/blobs/uploads/")).headers.get("location")!;
-  expect((await send("PATCH", upload, "hello ", { "content-range": "0-5" })).headers.get("range")).toBe("0-5");
-  expect(await refusal(await send("PATCH", upload, "again", { "content-range": "0-4" }))).toEqual([416, "BLOB_UPLOAD_INVALID"]);
-  const blob = (await send("PUT", `${upload}?digest=${digestOf("hello world")}`, "world")).headers.get("location")!;
+  expect(
+    (await send("PATCH", upload, "hello ", { "content-range": "0-5" })).headers.get("range"),
+  ).toBe("0-5");
+  expect(await refusal(await send("PATCH", upload, "again", { "content-range": "0-4" }))).toEqual([
+    416,
+    "BLOB_UPLOAD_INVALID",
+  ]);
+  const blob = (
+    await send("PUT", `${upload}?digest=${digestOf("hello world")}`, "world")
+  ).headers.get("location")!;
   expect(await text(blob)).toBe("hello world");
   expect((await send("HEAD", blob)).headers.get("content-length")).toBe("11");
   const part = await send("GET", blob, undefined, { range: "bytes=6-" });
-  expect([part.status, part.headers.get("content-range"), await part.text()]).toEqual([206, "bytes 6-10/11", "world"]);
+  expect([part.status, part.headers.get("content-range"), await part.text()]).toEqual([
+    206,
+    "bytes 6-10/11",
+    "world",
+  ]);
   expect(await (await send("GET", blob, undefined, { range: "bytes=-3" })).text()).toBe("rld");
 });
 
@@ -64,7 +88,9 @@ test("a repository has another one's blob only once it is mounted", async () => 
   await push("source", "1", "shared");
   const digest = digestOf("shared");
   expect((await send("HEAD", `target/blobs/${digest}`)).status).toBe(404);
-  expect((await send("POST", `target/blobs/uploads/?mount=${digest}&from=source`)).status).toBe(201);
+  expect((await send("POST", `target/blobs/uploads/?mount=${digest}&from=source`)).status).toBe(
+    201,
+  );
   expect(await text(`target/blobs/${digest}`)).toBe("shared");
 });
 
@@ -76,7 +102,13 @@ test.each<[string, string, string | undefined, number, string]>([
   ["PATCH", "a/blobs/uploads/..%2Fport", "x", 404, "BLOB_UPLOAD_UNKNOWN"],
   ["PUT", "a/manifests/1", manifestOf("absent"), 400, "MANIFEST_BLOB_UNKNOWN"],
   ["PUT", "a/manifests/1", "null", 400, "MANIFEST_INVALID"],
-  ["PUT", "a/manifests/1", '{"schemaVersion":2,"config":{"digest":"../x"}}', 400, "MANIFEST_INVALID"],
+  [
+    "PUT",
+    "a/manifests/1",
+    '{"schemaVersion":2,"config":{"digest":"../x"}}',
+    400,
+    "MANIFEST_INVALID",
+  ],
   ["PUT", "a/manifests/1", " ".repeat(5 << 20), 413, "SIZE_INVALID"],
   ["PUT", `a/manifests/${digestOf("x")}`, manifestOf("x"), 400, "DIGEST_INVALID"],
   ["GET", "a/manifests/..%2F_blobs", undefined, 404, "MANIFEST_UNKNOWN"],
@@ -89,7 +121,9 @@ test.each<[string, string, string | undefined, number, string]>([
 test("a request for another host than localhost is refused", async () => {
   const { port } = new URL(registry.address!);
   const status = await new Promise((resolve) =>
-    get({ host: "127.0.0.1", port, path: "/v2/", headers: { host: "localhost.example" } }, (r) => resolve(r.resume().statusCode)),
+    get({ host: "127.0.0.1", port, path: "/v2/", headers: { host: "localhost.example" } }, (r) =>
+      resolve(r.resume().statusCode),
+    ),
   );
   expect(status).toBe(403);
 });
@@ -110,15 +144,22 @@ test.each<Record<string, string>>([
 
 test("tags are listed in pages, and referrers by their type", async () => {
   const subject = await push("listed", "a", "x");
-  const signature = await push("listed", "b", "y", { subject: { digest: subject }, artifactType: "signature" });
+  const signature = await push("listed", "b", "y", {
+    subject: { digest: subject },
+    artifactType: "signature",
+  });
   const first = await send("GET", "listed/tags/list?n=1");
   expect(await first.json()).toEqual({ name: "listed", tags: ["a"] });
-  expect(JSON.parse(await text(/<(.*)>/.exec(first.headers.get("link")!)![1]!)).tags).toEqual(["b"]);
+  expect(JSON.parse(await text(/<(.*)>/.exec(first.headers.get("link")!)![1]!)).tags).toEqual([
+    "b",
+  ]);
   expect(JSON.parse(await text(`listed/referrers/${subject}`))).toMatchObject({
     mediaType: MediaType.index,
     manifests: [{ digest: signature }],
   });
-  expect(JSON.parse(await text(`listed/referrers/${subject}?artifactType=other`)).manifests).toEqual([]);
+  expect(
+    JSON.parse(await text(`listed/referrers/${subject}?artifactType=other`)).manifests,
+  ).toEqual([]);
 });
 
 test("an image of the cluster is exported once for each version, until its tag is pushed", async () => {
@@ -126,7 +167,10 @@ test("an image of the cluster is exported once for each version, until its tag i
     manifestOf("first"),
     manifestOf("first"),
   ]);
-  expect([await text(`imported/blobs/${digestOf("first")}`), imported.exports]).toEqual(["first", 1]);
+  expect([await text(`imported/blobs/${digestOf("first")}`), imported.exports]).toEqual([
+    "first",
+    1,
+  ]);
   imported.layer = "second";
   expect(await text("imported/manifests/1")).toBe(manifestOf("second"));
   await push("imported", "1", "pushed");
@@ -135,10 +179,14 @@ test("an image of the cluster is exported once for each version, until its tag i
 
 test("pushed images survive a restart, and unreferenced blobs are garbage-collected", async () => {
   await push("kept", "1", "kept layer");
-  expect((await send("DELETE", `gone/manifests/${await push("gone", "1", "gone layer")}`)).status).toBe(202);
+  expect(
+    (await send("DELETE", `gone/manifests/${await push("gone", "1", "gone layer")}`)).status,
+  ).toBe(202);
   await registry.stop();
   const blobs = () =>
-    ["kept layer", "gone layer", "first"].map((blob) => readdirSync(join(dir, "blobs/sha256")).includes(hash("sha256", blob)));
+    ["kept layer", "gone layer", "first"].map((blob) =>
+      readdirSync(join(dir, "blobs/sha256")).includes(hash("sha256", blob)),
+    );
   new Storage(dir).collectGarbage(0);
   expect(blobs()).toEqual([true, true, true]);
   new Storage(dir).collectGarbage(Number.POSITIVE_INFINITY);

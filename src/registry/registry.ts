@@ -1,5 +1,5 @@
-// The registry's listeners: plain HTTP on loopback for local clients, and HTTPS for nodes on other machines, which present a
-// client certificate and may only pull.
+// The registry's listeners: plain HTTP on loopback for local clients, and HTTPS for nodes on other
+// machines, which present a client certificate and may only pull.
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { createSecureServer, type Http2SecureServer } from "node:http2";
@@ -31,37 +31,64 @@ export interface RegistryOptions {
   port: number;
   source: ImageSource;
   nodes?: NodeAccess;
-  /** A container's address, at which its published ports arrive. It is served like the loopback, without authentication. */
+  /**
+   * A container's address, at which its published ports arrive. It is served like the loopback,
+   * without authentication.
+   */
   publishedHost?: string | undefined;
 }
 
-/** Milliseconds for which an upload or an unreferenced blob is kept, as it may belong to a push. Also the GC interval. */
+/**
+ * Milliseconds for which an upload or an unreferenced blob is kept, as it may belong to a push.
+ * Also the GC interval.
+ */
 const GARBAGE_AGE = 3_600_000;
 const LOOPBACK_HOST = /^(?:(?:[\w-]+\.)*localhost|127\.0\.0\.1)(?::\d+)?$/i;
 
-/** The pushing client chooses a manifest's Content-Type. The CSP sandbox keeps browsers from running it as a page of this origin. */
-const commonHeaders = { "docker-distribution-api-version": "registry/2.0", "content-security-policy": "sandbox" };
+/**
+ * The pushing client chooses a manifest's Content-Type. The CSP sandbox keeps browsers from running
+ * it as a page of this origin.
+ */
+const commonHeaders = {
+  "docker-distribution-api-version": "registry/2.0",
+  "content-security-policy": "sandbox",
+};
 
 const log = logger("registry");
 
-/** Rejects requests from web pages, which can send a POST without a preflight, or any request through DNS rebinding. */
-function checkLocal({ headers: { host = "", origin, "sec-fetch-site": site } }: IncomingMessage): void {
-  if ((origin !== undefined && origin !== `http://${host}`) || site === "cross-site" || site === "same-site")
+/**
+ * Rejects requests from web pages, which can send a POST without a preflight, or any request
+ * through DNS rebinding.
+ */
+function checkLocal({
+  headers: { host = "", origin, "sec-fetch-site": site },
+}: IncomingMessage): void {
+  if (
+    (origin !== undefined && origin !== `http://${host}`) ||
+    site === "cross-site" ||
+    site === "same-site"
+  )
     throw new RegistryError("DENIED", "this registry does not answer requests from web pages");
   if (!LOOPBACK_HOST.test(host))
-    throw new RegistryError("DENIED", `this registry answers only as localhost, not as ${JSON.stringify(host)}`);
+    throw new RegistryError(
+      "DENIED",
+      `this registry answers only as localhost, not as ${JSON.stringify(host)}`,
+    );
 }
 
 function checkNode({ socket, method }: IncomingMessage, group: string): void {
   const tls = socket as TLSSocket;
   if (!tls.authorized || ![tls.getPeerCertificate().subject?.O].flat().includes(group))
     throw new RegistryError("DENIED", "this port needs the client certificate of a node");
-  if (method !== "GET" && method !== "HEAD") throw new RegistryError("DENIED", "nodes may only pull: push on the registry's own machine");
+  if (method !== "GET" && method !== "HEAD")
+    throw new RegistryError("DENIED", "nodes may only pull: push on the registry's own machine");
 }
 
 function failure(error: unknown, { method, url }: IncomingMessage): RegistryResponse {
-  if (!(error instanceof RegistryError)) log.error("Failed to handle request", error, { method, path: url });
-  const { code, status } = error instanceof RegistryError ? error : { code: "UNKNOWN", status: 500 };
+  if (!(error instanceof RegistryError))
+    log.error("Failed to handle request", error, { method, path: url });
+  const { code, status } =
+    error instanceof RegistryError ? error : { code: "UNKNOWN", status: 500 };
   return { ...json({ errors: [{ code, message: (error as Error).message }] }), status };
 }
 
@@ -76,13 +103,21 @@ async function serve(
     check(request);
     return api({ method, url: new URL(`http://registry${url}`), headers, body: request });
   };
-  const { status, headers: fields, body } = await handle().catch((error: unknown) => failure(error, request));
+  const {
+    status,
+    headers: fields,
+    body,
+  } = await handle().catch((error: unknown) => failure(error, request));
   log.info("Handled request", { method, path: url, status }, 3);
-  const length = typeof body === "function" || status === 204 ? {} : { "content-length": body?.length ?? 0 };
+  const length =
+    typeof body === "function" || status === 204 ? {} : { "content-length": body?.length ?? 0 };
   response.writeHead(status, { ...commonHeaders, ...length, ...fields });
   if (method === "HEAD" || body === undefined) response.end();
   else if (typeof body !== "function") response.end(body);
-  else await pipeline(body(), response).catch((error: unknown) => log.info("A download was interrupted", { path: url, err: error }, 2));
+  else
+    await pipeline(body(), response).catch((error: unknown) =>
+      log.info("A download was interrupted", { path: url, err: error }, 2),
+    );
 }
 
 export class Registry implements Component {
@@ -112,13 +147,23 @@ export class Registry implements Component {
     const api = registryApi(storage, source);
     // A large layer may take longer than the default of five minutes.
     const createLocal = (): Server =>
-      createServer({ requestTimeout: 0 }, (request, response) => void serve(api, checkLocal, request, response));
+      createServer(
+        { requestTimeout: 0 },
+        (request, response) => void serve(api, checkLocal, request, response),
+      );
     const port = await this.#listen(createLocal(), "127.0.0.1", this.#options.port);
-    if (publishedHost && publishedHost !== nodes?.host) await this.#listen(createLocal(), publishedHost, port);
+    if (publishedHost && publishedHost !== nodes?.host)
+      await this.#listen(createLocal(), publishedHost, port);
     if (nodes) {
       const { host, group, ...pem } = nodes;
-      // node:https does not expose the client certificate on Bun, so use node:http2. For HTTP/1.1, it emits node:http request objects.
-      const remote = createSecureServer({ ...pem, allowHTTP1: true, requestCert: true, rejectUnauthorized: true });
+      // node:https does not expose the client certificate on Bun, so use node:http2. For HTTP/1.1,
+      // it emits node:http request objects.
+      const remote = createSecureServer({
+        ...pem,
+        allowHTTP1: true,
+        requestCert: true,
+        rejectUnauthorized: true,
+      });
       remote.on("request", (request: IncomingMessage, response: ServerResponse) => {
         void serve(api, (incoming) => checkNode(incoming, group), request, response);
       });
@@ -149,7 +194,9 @@ export class Registry implements Component {
     });
     await once(server.listen(port, host), "listening").catch(async (error: Error) => {
       await this.stop();
-      throw new Error(`the registry failed to listen on ${host}:${port}: ${error.message}`, { cause: error });
+      throw new Error(`the registry failed to listen on ${host}:${port}: ${error.message}`, {
+        cause: error,
+      });
     });
     this.#servers.push(server);
     return (server.address() as AddressInfo).port;
@@ -158,7 +205,9 @@ export class Registry implements Component {
   async stop(): Promise<void> {
     this.#port = undefined;
     clearInterval(this.#timer);
-    const closed = this.#servers.splice(0).map((server) => new Promise((resolve) => server.close(resolve)));
+    const closed = this.#servers
+      .splice(0)
+      .map((server) => new Promise((resolve) => server.close(resolve)));
     for (const socket of this.#sockets) socket.destroy();
     await Promise.all(closed);
   }

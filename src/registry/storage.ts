@@ -1,13 +1,23 @@
-// The registry's files. Content is stored once, and a repository has a link file per blob, manifest and tag. No part of a repository's name
-// begins with an underscore.
+// The registry's files. Content is stored once, and a repository has a link file per blob, manifest
+// and tag. No part of a repository's name begins with an underscore.
 //
 //   blobs/ALGORITHM/HEX                  layers, configs and manifests
 //   repositories/NAME/_blobs/DIGEST      empty
 //   repositories/NAME/_manifests/DIGEST  the media type
-//   repositories/NAME/_exports/DIGEST    the media type of a manifest exported from the cluster's image store; removed on open
+//   repositories/NAME/_exports/DIGEST    the media type of a manifest exported from the cluster's
+//                                        image store; removed on open
 //   repositories/NAME/_tags/TAG          the digest
 //   uploads/ID                           removed on open
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, utimesSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { readText, syncDirectory, writeDurable } from "../platform/files.ts";
 import { blobsOf, parseManifest } from "./manifest.ts";
@@ -36,8 +46,10 @@ export class Storage {
     this.uploadsDir = join(root, "uploads");
     this.sha256Dir = join(root, "blobs/sha256");
     rmSync(this.uploadsDir, { recursive: true, force: true });
-    for (const dir of [this.uploadsDir, this.sha256Dir, join(root, "blobs/sha512")]) mkdirSync(dir, { recursive: true, mode: 0o700 });
-    for (const repository of this.repositories()) rmSync(this.#path(repository, "_exports"), { recursive: true, force: true });
+    for (const dir of [this.uploadsDir, this.sha256Dir, join(root, "blobs/sha512")])
+      mkdirSync(dir, { recursive: true, mode: 0o700 });
+    for (const repository of this.repositories())
+      rmSync(this.#path(repository, "_exports"), { recursive: true, force: true });
   }
 
   #path(repository: string, kind: Kind, name = ""): string {
@@ -65,14 +77,21 @@ export class Storage {
 
   repositories(parent = ""): string[] {
     const names = namesIn(join(this.#root, "repositories", parent));
-    const nested = names.filter((name) => !name.startsWith("_")).flatMap((name) => this.repositories(join(parent, name)));
+    const nested = names
+      .filter((name) => !name.startsWith("_"))
+      .flatMap((name) => this.repositories(join(parent, name)));
     return names.some((name) => name.startsWith("_")) ? [parent, ...nested] : nested;
   }
 
-  /** Returns a repository's blob, if it exists. A client skips pushing a blob that it finds, so its mtime is refreshed to delay GC. */
+  /**
+   * Returns a repository's blob, if it exists. A client skips pushing a blob that it finds, so its
+   * mtime is refreshed to delay GC.
+   */
   blob(repository: string, digest: string): { path: string; size: number } | undefined {
     const path = this.#blobPath(digest);
-    const found = existsSync(this.#path(repository, "_blobs", digest)) ? statSync(path, { throwIfNoEntry: false }) : undefined;
+    const found = existsSync(this.#path(repository, "_blobs", digest))
+      ? statSync(path, { throwIfNoEntry: false })
+      : undefined;
     if (found) utimesSync(path, new Date(), new Date());
     return found && { path, size: found.size };
   }
@@ -98,8 +117,12 @@ export class Storage {
   }
 
   manifest(repository: string, digest: string): StoredManifest | undefined {
-    const [mediaType] = manifestKinds.flatMap((kind) => readText(this.#path(repository, kind, digest)) ?? []);
-    return mediaType === undefined ? undefined : { digest, mediaType, bytes: readFileSync(this.#blobPath(digest)) };
+    const [mediaType] = manifestKinds.flatMap(
+      (kind) => readText(this.#path(repository, kind, digest)) ?? [],
+    );
+    return mediaType === undefined
+      ? undefined
+      : { digest, mediaType, bytes: readFileSync(this.#blobPath(digest)) };
   }
 
   manifests(repository: string): StoredManifest[] {
@@ -107,21 +130,29 @@ export class Storage {
     return [...digests].filter(isDigest).map((digest) => this.manifest(repository, digest)!);
   }
 
-  addManifest(repository: string, { digest, mediaType, bytes }: StoredManifest, kind: ManifestKind = "_manifests"): void {
+  addManifest(
+    repository: string,
+    { digest, mediaType, bytes }: StoredManifest,
+    kind: ManifestKind = "_manifests",
+  ): void {
     writeDurable(this.#blobPath(digest), bytes);
     this.#write(repository, kind, digest, mediaType);
   }
 
   /** Also removes the tags that point to the manifest. */
   removeManifest(repository: string, digest: string): boolean {
-    for (const tag of this.tags(repository)) if (this.resolveTag(repository, tag) === digest) this.untag(repository, tag);
+    for (const tag of this.tags(repository))
+      if (this.resolveTag(repository, tag) === digest) this.untag(repository, tag);
     return this.#remove(repository, "_manifests", digest);
   }
 
   tags(repository: string): string[] {
     // An interrupted write of kubun 0.2.0 could leave an empty file whose name is a valid tag.
-    const isLeftover = (name: string): boolean => name.endsWith(".tmp") && !this.resolveTag(repository, name);
-    return namesIn(this.#path(repository, "_tags")).filter((name) => isTag(name) && !isLeftover(name));
+    const isLeftover = (name: string): boolean =>
+      name.endsWith(".tmp") && !this.resolveTag(repository, name);
+    return namesIn(this.#path(repository, "_tags")).filter(
+      (name) => isTag(name) && !isLeftover(name),
+    );
   }
 
   resolveTag(repository: string, tag: string): string | undefined {
@@ -136,12 +167,17 @@ export class Storage {
     return this.#remove(repository, "_tags", tag);
   }
 
-  /** Deletes the uploads, and the blobs that no manifest refers to, unless they were used at or after `since` (milliseconds). */
+  /**
+   * Deletes the uploads, and the blobs that no manifest refers to, unless they were used at or
+   * after `since` (milliseconds).
+   */
   collectGarbage(since: number): void {
     const repositories = this.repositories();
     const manifests = repositories.flatMap((repository) => this.manifests(repository));
     const used = new Set(
-      manifests.flatMap(({ digest, bytes }) => [digest, ...blobsOf(parseManifest(bytes))].map((d) => this.#blobPath(d))),
+      manifests.flatMap(({ digest, bytes }) =>
+        [digest, ...blobsOf(parseManifest(bytes))].map((d) => this.#blobPath(d)),
+      ),
     );
     for (const dir of [this.uploadsDir, this.sha256Dir, join(this.#root, "blobs/sha512")])
       for (const path of namesIn(dir).map((name) => join(dir, name)))

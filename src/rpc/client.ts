@@ -8,7 +8,10 @@ import { Channel, type ChannelOptions } from "./transport/channel.ts";
 
 export type { Channel, ChannelOptions } from "./transport/channel.ts";
 
-/** Creates a channel to a server. It connects on the first call, and reconnects when the connection is lost. */
+/**
+ * Creates a channel to a server. It connects on the first call, and reconnects when the connection
+ * is lost.
+ */
 export function connect(address: Address, options: ChannelOptions = {}): Channel {
   return new Channel(address, options);
 }
@@ -23,7 +26,8 @@ export function connect(address: Address, options: ChannelOptions = {}): Channel
  */
 export function createClient<S extends DescService>(service: S, channel: Channel): Client<S> {
   const client: Record<string, unknown> = {};
-  for (const method of service.methods) client[method.localName] = calls[method.methodKind](channel, method);
+  for (const method of service.methods)
+    client[method.localName] = calls[method.methodKind](channel, method);
   return client as Client<S>;
 }
 
@@ -31,13 +35,28 @@ type Requests = AsyncIterable<Message>;
 
 const calls = {
   unary: (channel: Channel, method: DescMethod) => (request: Message, options?: CallOptions) =>
-    callWithSingleResponse(channel, method, options, (call) => sendOne(call, request), decoderOf(method)),
-  client_streaming: (channel: Channel, method: DescMethod) => (requests: Requests, options?: CallOptions) =>
-    callWithSingleResponse(channel, method, options, (call) => sendAll(call, requests), decoderOf(method)),
-  server_streaming: (channel: Channel, method: DescMethod) => (request: Message, options?: CallOptions) =>
-    stream(channel, method, options, (call) => sendOne(call, request), decoderOf(method)),
-  bidi_streaming: (channel: Channel, method: DescMethod) => (requests: Requests, options?: CallOptions) =>
-    stream(channel, method, options, (call) => sendAll(call, requests), decoderOf(method)),
+    callWithSingleResponse(
+      channel,
+      method,
+      options,
+      (call) => sendOne(call, request),
+      decoderOf(method),
+    ),
+  client_streaming:
+    (channel: Channel, method: DescMethod) => (requests: Requests, options?: CallOptions) =>
+      callWithSingleResponse(
+        channel,
+        method,
+        options,
+        (call) => sendAll(call, requests),
+        decoderOf(method),
+      ),
+  server_streaming:
+    (channel: Channel, method: DescMethod) => (request: Message, options?: CallOptions) =>
+      stream(channel, method, options, (call) => sendOne(call, request), decoderOf(method)),
+  bidi_streaming:
+    (channel: Channel, method: DescMethod) => (requests: Requests, options?: CallOptions) =>
+      stream(channel, method, options, (call) => sendAll(call, requests), decoderOf(method)),
 };
 
 /** The sending side of a call, for requests that are already encoded. */
@@ -47,7 +66,8 @@ export interface RequestStream {
 }
 
 /**
- * Starts a client-streaming call without an iterator: each request goes straight to the connection's output buffer.
+ * Starts a client-streaming call without an iterator: each request goes straight to the
+ * connection's output buffer.
  *
  * @param onEnd called once, with the error if the call failed
  */
@@ -60,7 +80,10 @@ export function openRequestStream(
   const captureCall = (call: GrpcClientCall) => {
     opened = call;
   };
-  callWithSingleResponse(channel, method, {}, captureCall, decoderOf(method)).then(() => onEnd(undefined), onEnd);
+  callWithSingleResponse(channel, method, {}, captureCall, decoderOf(method)).then(
+    () => onEnd(undefined),
+    onEnd,
+  );
   return opened!;
 }
 
@@ -79,7 +102,9 @@ function sendAll<T>(call: GrpcClientCall<T>, requests: Requests): void {
     }
     await iterator.return?.();
   };
-  run().catch((error) => call.cancel(new RpcError(Code.Canceled, `the requests failed: ${error}`, { cause: error })));
+  run().catch((error) =>
+    call.cancel(new RpcError(Code.Canceled, `the requests failed: ${error}`, { cause: error })),
+  );
 }
 
 /** Decodes a response. It may retain the bytes. */
@@ -116,7 +141,8 @@ export const streamWithDecoder = <T extends object>(
   requests: AsyncIterable<object>,
   options: CallOptions,
   decode: Decode<T>,
-): AsyncIterable<T> => stream(channel, method, options, (call) => sendAll(call, requests as Requests), decode);
+): AsyncIterable<T> =>
+  stream(channel, method, options, (call) => sendAll(call, requests as Requests), decode);
 
 /** Makes a call that has one response. */
 function callWithSingleResponse<T extends object>(
@@ -135,7 +161,8 @@ function callWithSingleResponse<T extends object>(
     {
       message(message, cost) {
         call.consume(cost);
-        if (response) call.cancel(new RpcError(Code.Internal, "more than one response to a unary call"));
+        if (response)
+          call.cancel(new RpcError(Code.Internal, "more than one response to a unary call"));
         response = message;
       },
       end(error) {

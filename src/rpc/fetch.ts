@@ -10,15 +10,22 @@ const log = logger("rpc");
 /** Handles requests that are not RPCs. Request bodies are not read. */
 export type Fetch = (request: Request) => Response | Promise<Response>;
 
-export function serveFetch(exchange: Exchange, fields: readonly string[], fetch: Fetch): StreamListener {
+export function serveFetch(
+  exchange: Exchange,
+  fields: readonly string[],
+  fetch: Fetch,
+): StreamListener {
   let aborted = false;
   let sentHead = false;
   let drained: (() => void) | undefined;
   const respond = async () => {
     const url = `${headerValue(fields, ":scheme")}://${headerValue(fields, ":authority") || "localhost"}${headerValue(fields, ":path")}`;
-    const response = await fetch(new Request(url, { method: headerValue(fields, ":method"), headers: toHeaders(fields) }));
+    const response = await fetch(
+      new Request(url, { method: headerValue(fields, ":method"), headers: toHeaders(fields) }),
+    );
     const head = [":status", String(response.status)];
-    for (const [name, value] of response.headers) if (name !== "connection" && name !== "transfer-encoding") head.push(name, value);
+    for (const [name, value] of response.headers)
+      if (name !== "connection" && name !== "transfer-encoding") head.push(name, value);
     sentHead = true;
     exchange.sendHeaders(head, response.body === null);
     for await (const chunk of response.body ?? []) {

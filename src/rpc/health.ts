@@ -1,5 +1,8 @@
 // grpc.health.v1.Health (grpc/grpc, doc/health-checking.md).
-import { Health, HealthCheckResponse_ServingStatus as Serving } from "./gen/grpc/health/v1/health_pb.ts";
+import {
+  Health,
+  HealthCheckResponse_ServingStatus as Serving,
+} from "./gen/grpc/health/v1/health_pb.ts";
 import { type Service, service } from "./model/service.ts";
 import { Code, RpcError } from "./model/types.ts";
 

@@ -1,6 +1,11 @@
 // Server reflection (grpc/grpc, doc/server-reflection.md), so that tools can
 // call the services without their proto files.
-import { createFileRegistry, type DescFile, type DescService, type MessageInitShape } from "@bufbuild/protobuf";
+import {
+  createFileRegistry,
+  type DescFile,
+  type DescService,
+  type MessageInitShape,
+} from "@bufbuild/protobuf";
 import { FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
 import {
   file_grpc_reflection_v1_reflection as file,
@@ -16,8 +21,12 @@ type MessageResponse = MessageInitShape<typeof ServerReflectionResponseSchema>["
 
 /** Derives the v1alpha service, which differs from v1 only in its package name. */
 function deriveV1alphaService(): DescService {
-  const rename = (name: string) => name.replace(/\bgrpc\.reflection\.v1\b/, "grpc.reflection.v1alpha");
-  const proto = fromBinary(FileDescriptorProtoSchema, toBinary(FileDescriptorProtoSchema, file.proto));
+  const rename = (name: string) =>
+    name.replace(/\bgrpc\.reflection\.v1\b/, "grpc.reflection.v1alpha");
+  const proto = fromBinary(
+    FileDescriptorProtoSchema,
+    toBinary(FileDescriptorProtoSchema, file.proto),
+  );
   proto.name = proto.name.replace("/v1/", "/v1alpha/");
   proto.package = rename(proto.package);
   for (const { method } of proto.service) {
@@ -26,7 +35,8 @@ function deriveV1alphaService(): DescService {
       each.outputType = rename(each.outputType);
     }
   }
-  for (const { field } of proto.messageType) for (const each of field) each.typeName = rename(each.typeName);
+  for (const { field } of proto.messageType)
+    for (const each of field) each.typeName = rename(each.typeName);
   return createFileRegistry(proto, () => undefined).getService(rename(ServerReflection.typeName))!;
 }
 
@@ -35,14 +45,21 @@ function deriveV1alphaService(): DescService {
  *
  * @param admit rejects if the caller is not authorized
  */
-export function reflection(services: readonly DescService[], admit?: (call: HandlerContext) => Promise<unknown>): Service[] {
+export function reflection(
+  services: readonly DescService[],
+  admit?: (call: HandlerContext) => Promise<unknown>,
+): Service[] {
   const v1alpha = deriveV1alphaService();
   const index = new DescriptorIndex([...services, ServerReflection, v1alpha]);
   async function* handle(requests: AsyncIterable<ServerReflectionRequest>, call: HandlerContext) {
     await admit?.(call);
     for await (const request of requests) {
       const { host, messageRequest } = request;
-      yield { validHost: host, originalRequest: { host, messageRequest }, messageResponse: index.lookUp(messageRequest) };
+      yield {
+        validHost: host,
+        originalRequest: { host, messageRequest },
+        messageResponse: index.lookUp(messageRequest),
+      };
     }
   }
   const impl = { serverReflectionInfo: handle };
@@ -71,7 +88,8 @@ class DescriptorIndex {
     const types = [...file.messages];
     for (const message of types) {
       types.push(...message.nestedMessages);
-      for (const type of [message, ...message.nestedEnums, ...message.nestedExtensions]) this.#symbols.set(type.typeName, file);
+      for (const type of [message, ...message.nestedEnums, ...message.nestedExtensions])
+        this.#symbols.set(type.typeName, file);
     }
     for (const type of [...file.enums, ...file.extensions]) this.#symbols.set(type.typeName, file);
     for (const dependency of file.dependencies) this.#add(dependency);
@@ -80,28 +98,41 @@ class DescriptorIndex {
   lookUp({ case: kind, value }: ServerReflectionRequest["messageRequest"]): MessageResponse {
     switch (kind) {
       case "listServices":
-        return { case: "listServicesResponse", value: { service: this.#services.map(({ typeName: name }) => ({ name })) } };
+        return {
+          case: "listServicesResponse",
+          value: { service: this.#services.map(({ typeName: name }) => ({ name })) },
+        };
       case "fileByFilename":
         return this.#file(this.#files.get(value), value);
       case "fileContainingSymbol":
         return this.#file(this.#symbols.get(value), value);
       case "fileContainingExtension": {
         const { containingType, extensionNumber } = value;
-        const found = this.#extensions(containingType).find(({ number }) => number === extensionNumber);
+        const found = this.#extensions(containingType).find(
+          ({ number }) => number === extensionNumber,
+        );
         return this.#file(found?.file, `extension ${extensionNumber} of ${containingType}`);
       }
       case "allExtensionNumbersOfType": {
         if (!this.#symbols.has(value)) return notFound(value);
         const extensionNumber = this.#extensions(value).map(({ number }) => number);
-        return { case: "allExtensionNumbersResponse", value: { baseTypeName: value, extensionNumber } };
+        return {
+          case: "allExtensionNumbersResponse",
+          value: { baseTypeName: value, extensionNumber },
+        };
       }
       default:
-        return { case: "errorResponse", value: { errorCode: Code.InvalidArgument, errorMessage: "no message_request" } };
+        return {
+          case: "errorResponse",
+          value: { errorCode: Code.InvalidArgument, errorMessage: "no message_request" },
+        };
     }
   }
 
   #extensions(type: string) {
-    return [...this.#files.values()].flatMap((file) => file.extensions.filter(({ extendee }) => extendee.typeName === type));
+    return [...this.#files.values()].flatMap((file) =>
+      file.extensions.filter(({ extendee }) => extendee.typeName === type),
+    );
   }
 
   /** Returns a file with its transitive imports, which saves the client round trips. */
@@ -109,7 +140,9 @@ class DescriptorIndex {
     if (!file) return notFound(name);
     const all = new Set([file]);
     for (const each of all) for (const dependency of each.dependencies) all.add(dependency);
-    const fileDescriptorProto = [...all].map(({ proto }) => toBinary(FileDescriptorProtoSchema, proto));
+    const fileDescriptorProto = [...all].map(({ proto }) =>
+      toBinary(FileDescriptorProtoSchema, proto),
+    );
     return { case: "fileDescriptorResponse", value: { fileDescriptorProto } };
   }
 }

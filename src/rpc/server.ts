@@ -1,5 +1,5 @@
-// A server for the services in proto/. One port serves gRPC over HTTP/2, and gRPC-Web, Connect and grpc-gateway's JSON
-// over HTTP/2 and HTTP/1.1.
+// A server for the services in proto/. One port serves gRPC over HTTP/2, and gRPC-Web, Connect and
+// grpc-gateway's JSON over HTTP/2 and HTTP/1.1.
 
 import { createRequire, lacksRequire } from "../platform/require.ts";
 import type { Clock } from "../platform/time/clock.ts";
@@ -34,7 +34,10 @@ export interface RpcOptions {
   compressFrom?: number;
   /** Origins whose pages may call over gRPC-Web and Connect, "*" for all. Default: none. */
   cors?: readonly string[];
-  /** Enables gRPC server reflection, and authorizes each reflection call: a rejection denies it. Default: no reflection. */
+  /**
+   * Enables gRPC server reflection, and authorizes each reflection call: a rejection denies it.
+   * Default: no reflection.
+   */
   reflection?(call: HandlerContext): Promise<unknown>;
   /** JSON routes in the style of grpc-gateway. Default: none. */
   gateway?: Gateway;
@@ -56,7 +59,9 @@ export interface RpcServerOptions extends RpcOptions {
   /** How often clients may ping. Default: once in five minutes, as in grpc-go. */
   pings?: PingPolicy;
   http2?: ConnectionOptions;
-  /** Called when a TLS handshake fails or a client certificate is rejected. `address` is HOST:PORT. */
+  /**
+   * Called when a TLS handshake fails or a client certificate is rejected. `address` is HOST:PORT.
+   */
   handshakeFailed?(error: Error | undefined, address: string): void;
 }
 
@@ -133,27 +138,53 @@ export function createRpcHandler(options: RpcOptions): RpcHandler {
     return reflectionMethods.get(path);
   };
   /** Handles every protocol except native gRPC, over HTTP/1.1 or HTTP/2. */
-  const serveNonGrpc = (plain: Exchange, fields: readonly string[], end: boolean, head: RequestHead, peer: Peer): StreamListener => {
+  const serveNonGrpc = (
+    plain: Exchange,
+    fields: readonly string[],
+    end: boolean,
+    head: RequestHead,
+    peer: Peer,
+  ): StreamListener => {
     const exchange = cors?.wrap(plain, fields) ?? plain;
     if (head.method === "OPTIONS" && cors) {
       const preflight = cors.preflight(fields);
       if (preflight) return respondEmpty(plain, preflight);
     }
     if (options.gateway?.owns(head.path)) {
-      return loadGateway().serveGateway(exchange, fields, end, head, options.gateway, methods, peer, grpc);
+      return loadGateway().serveGateway(
+        exchange,
+        fields,
+        end,
+        head,
+        options.gateway,
+        methods,
+        peer,
+        grpc,
+      );
     }
     if (isWebContentType(head.contentType)) {
       if (head.method !== "POST") return respondWithStatus(exchange, "405");
       const bound = methodAt(head.path);
       if (!bound) return respondWithStatus(exchange, "404");
-      return serveWeb(exchange, fields, end, bound, head.contentType, peer, grpc) ?? respondWithStatus(exchange, "415");
+      return (
+        serveWeb(exchange, fields, end, bound, head.contentType, peer, grpc) ??
+        respondWithStatus(exchange, "415")
+      );
     }
     const query = head.method === "GET" ? head.path.indexOf("?") : -1;
     const bound = query > 0 ? methods.get(head.path.slice(0, query)) : undefined;
     if (bound?.method.methodKind === "unary") {
-      if (bound.method.idempotency !== NO_SIDE_EFFECTS) return respondWithStatus(exchange, "405", ["allow", "POST"]);
+      if (bound.method.idempotency !== NO_SIDE_EFFECTS)
+        return respondWithStatus(exchange, "405", ["allow", "POST"]);
       return (
-        connectGet(exchange, fields, new URLSearchParams(head.path.slice(query)), bound, peer, grpc) ?? respondWithStatus(exchange, "415")
+        connectGet(
+          exchange,
+          fields,
+          new URLSearchParams(head.path.slice(query)),
+          bound,
+          peer,
+          grpc,
+        ) ?? respondWithStatus(exchange, "415")
       );
     }
     if (head.method === "POST" && methods.has(head.path)) return respondWithStatus(exchange, "415");
@@ -184,7 +215,9 @@ const loadGateway = () =>
 
 /** Loaded lazily: it needs all of protobuf-es, which would add 20 ms to startup. */
 const loadReflection = () =>
-  (lacksRequire ? createRequire(import.meta.url)("./reflection.ts") : require("./reflection.ts")) as typeof import("./reflection.ts");
+  (lacksRequire
+    ? createRequire(import.meta.url)("./reflection.ts")
+    : require("./reflection.ts")) as typeof import("./reflection.ts");
 
 /** google.protobuf.MethodOptions.IdempotencyLevel. */
 const NO_SIDE_EFFECTS = 1;
@@ -209,8 +242,11 @@ const requestHead = memoizeByFields((fields): RequestHead => {
   return head;
 });
 
-const respondWithStatus = (exchange: Exchange, status: string, extraHeaders: readonly string[] = []) =>
-  respondEmpty(exchange, [":status", status, ...extraHeaders]);
+const respondWithStatus = (
+  exchange: Exchange,
+  status: string,
+  extraHeaders: readonly string[] = [],
+) => respondEmpty(exchange, [":status", status, ...extraHeaders]);
 
 function respondEmpty(exchange: Exchange, fields: readonly string[]): StreamListener {
   exchange.sendHeaders(fields, true);

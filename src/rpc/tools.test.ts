@@ -9,7 +9,10 @@ import { FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
 import { lacks } from "../testing/needs.ts";
 import { connect, createClient } from "./client.ts";
 import { KV } from "./gen/etcd/rpc_pb.ts";
-import { Health, HealthCheckResponse_ServingStatus as Serving } from "./gen/grpc/health/v1/health_pb.ts";
+import {
+  Health,
+  HealthCheckResponse_ServingStatus as Serving,
+} from "./gen/grpc/health/v1/health_pb.ts";
 import { ServerReflection } from "./gen/grpc/reflection/v1/reflection_pb.ts";
 import { HealthStatus } from "./health.ts";
 import { Code, type RpcError } from "./model/types.ts";
@@ -20,7 +23,9 @@ const health = new HealthStatus();
 let listener: RpcListener;
 beforeAll(async () => {
   const kv = service(KV, { range: ({ key }) => ({ count: BigInt(key.length) }) });
-  listener = await createRpcServer({ services: [kv, health.service, ...reflection([KV, Health])] }).listen({ host: "127.0.0.1", port: 0 });
+  listener = await createRpcServer({
+    services: [kv, health.service, ...reflection([KV, Health])],
+  }).listen({ host: "127.0.0.1", port: 0 });
 });
 afterAll(() => listener.close());
 
@@ -45,16 +50,24 @@ test("reflection lists services, and returns an error for unknown symbols", asyn
   async function* requests() {
     yield { messageRequest: { case: "listServices" as const, value: "" } };
     yield { messageRequest: { case: "fileContainingSymbol" as const, value: "no.Such" } };
-    yield { messageRequest: { case: "fileContainingSymbol" as const, value: "etcdserverpb.KV.Put" } };
+    yield {
+      messageRequest: { case: "fileContainingSymbol" as const, value: "etcdserverpb.KV.Put" },
+    };
   }
   const responses = [];
-  for await (const { messageResponse } of createClient(ServerReflection, channel).serverReflectionInfo(requests()))
+  for await (const { messageResponse } of createClient(
+    ServerReflection,
+    channel,
+  ).serverReflectionInfo(requests()))
     responses.push(messageResponse);
   expect(responses[0]).toMatchObject({
     case: "listServicesResponse",
     value: { service: [{ name: "etcdserverpb.KV" }, { name: "grpc.health.v1.Health" }, {}, {}] },
   });
-  expect(responses[1]).toMatchObject({ case: "errorResponse", value: { errorCode: Code.NotFound } });
+  expect(responses[1]).toMatchObject({
+    case: "errorResponse",
+    value: { errorCode: Code.NotFound },
+  });
   expect(responses[2]).toMatchObject({ case: "fileDescriptorResponse" });
 });
 
@@ -78,30 +91,48 @@ test("reflection is also served and listed as v1alpha", async () => {
       value: { service: [{}, {}, { name: ServerReflection.typeName }, { name: older.typeName }] },
     },
   });
-  const { fileDescriptorProto } = (responses[1] as { messageResponse: { value: { fileDescriptorProto: Uint8Array[] } } }).messageResponse
-    .value;
+  const { fileDescriptorProto } = (
+    responses[1] as { messageResponse: { value: { fileDescriptorProto: Uint8Array[] } } }
+  ).messageResponse.value;
   const proto = fromBinary(FileDescriptorProtoSchema, fileDescriptorProto[0]!);
-  expect([proto.name, proto.package]).toEqual(["grpc/reflection/v1alpha/reflection.proto", "grpc.reflection.v1alpha"]);
+  expect([proto.name, proto.package]).toEqual([
+    "grpc/reflection/v1alpha/reflection.proto",
+    "grpc.reflection.v1alpha",
+  ]);
 });
 
 const bufHome = mkdtempSync(join(tmpdir(), "kubun-buf-"));
 afterAll(() => rmSync(bufHome, { recursive: true }));
 
-const buf = Bun.which("buf", { PATH: `${import.meta.dir}/../../node_modules/.bin:${process.env.PATH}` });
+const buf = Bun.which("buf", {
+  PATH: `${import.meta.dir}/../../node_modules/.bin:${process.env.PATH}`,
+});
 
 describe.skipIf(lacks(["buf", buf !== null]))("buf curl", () => {
   const curl = async (...flags: string[]) => {
     const url = `http://127.0.0.1:${(listener.address as { port: number }).port}/`;
     const all = [buf!, "curl", ...flags.slice(0, -1), url + flags.at(-1)];
-    const child = Bun.spawn(all, { stdout: "pipe", stderr: "pipe", cwd: "/", env: { ...process.env, HOME: bufHome } });
-    const [out, err] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text()]);
+    const child = Bun.spawn(all, {
+      stdout: "pipe",
+      stderr: "pipe",
+      cwd: "/",
+      env: { ...process.env, HOME: bufHome },
+    });
+    const [out, err] = await Promise.all([
+      new Response(child.stdout).text(),
+      new Response(child.stderr).text(),
+    ]);
     return { out: out.replace(/\s/g, ""), err, code: await child.exited };
   };
 
   for (const protocol of ["grpc", "grpcweb", "connect"]) {
     test(`calls a method it knows by reflection, over ${protocol}`, async () => {
       const flags = ["--http2-prior-knowledge", "--protocol", protocol, "-d", '{"key":"YWJj"}'];
-      expect(await curl(...flags, "etcdserverpb.KV/Range")).toEqual({ out: '{"count":"3"}', err: "", code: 0 });
+      expect(await curl(...flags, "etcdserverpb.KV/Range")).toEqual({
+        out: '{"count":"3"}',
+        err: "",
+        code: 0,
+      });
     });
   }
 });

@@ -1,8 +1,10 @@
-// Connections that a node opens to an API server, so that the server can reach a node behind NAT or a firewall. Each
-// carries one TCP connection, so TCP provides flow control, and a slow reader does not block other tunnels.
+// Connections that a node opens to an API server, so that the server can reach a node behind NAT or
+// a firewall. Each carries one TCP connection, so TCP provides flow control, and a slow reader does
+// not block other tunnels.
 //
-// After the upgrade, both ends send lines. Empty ones are heartbeats. The server requests a connection with "HOST PORT".
-// The node replies with an error message or with "OK", after which the tunnel carries that connection's bytes.
+// After the upgrade, both ends send lines. Empty ones are heartbeats. The server requests a
+// connection with "HOST PORT". The node replies with an error message or with "OK", after which the
+// tunnel carries that connection's bytes.
 
 import { Buffer } from "../platform/buffer.ts";
 import type { ByteChannel } from "./model/bytes.ts";
@@ -35,7 +37,8 @@ export class TunnelEnd {
     this.#channel = channel;
     this.events = events;
     this.#heartbeat = setInterval(
-      () => (performance.now() - this.#lastReceivedAt > HEARTBEAT_TIMEOUT ? this.close() : this.send("")),
+      () =>
+        performance.now() - this.#lastReceivedAt > HEARTBEAT_TIMEOUT ? this.close() : this.send(""),
       HEARTBEAT,
     );
   }
@@ -56,7 +59,10 @@ export class TunnelEnd {
     this.#channel.write(Buffer.from(`${line.replaceAll("\n", " ")}\n`));
   }
 
-  /** Call this once the connection is requested, or a heartbeat could end up among the connection's bytes. */
+  /**
+   * Call this once the connection is requested, or a heartbeat could end up among the connection's
+   * bytes.
+   */
   stopHeartbeats(): void {
     clearInterval(this.#heartbeat);
   }
@@ -82,7 +88,11 @@ export class TunnelEnd {
     if (this.#spliced) return void (this.#spliced.write(chunk) || this.#channel.pause());
     this.#lastReceivedAt = performance.now();
     this.#buffered = Buffer.concat([this.#buffered, chunk]);
-    for (let end = this.#buffered.indexOf(NEWLINE); end >= 0 && !this.#spliced; end = this.#buffered.indexOf(NEWLINE)) {
+    for (
+      let end = this.#buffered.indexOf(NEWLINE);
+      end >= 0 && !this.#spliced;
+      end = this.#buffered.indexOf(NEWLINE)
+    ) {
       const line = this.#buffered.toString("utf8", 0, Math.min(end, MAX_LINE));
       this.#buffered = this.#buffered.subarray(end + 1);
       if (line !== "") this.events.line(line);

@@ -14,7 +14,12 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { run } from "../platform/process.ts";
-import { ContainerEventType, ContainerState, NamespaceMode, PodSandboxState } from "../rpc/gen/cri/runtime_pb.ts";
+import {
+  ContainerEventType,
+  ContainerState,
+  NamespaceMode,
+  PodSandboxState,
+} from "../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../rpc/model/types.ts";
 import { containers, lacks } from "../testing/needs.ts";
 import { freePort } from "../testing/ports.ts";
@@ -50,7 +55,9 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
   });
 
   test("a pod gets an address, and its containers share its hostname, resolver and network", async () => {
-    const pod = await runPod(host, { dnsConfig: { servers: ["10.96.0.10"], searches: ["svc.test"], options: ["ndots:5"] } } as never);
+    const pod = await runPod(host, {
+      dnsConfig: { servers: ["10.96.0.10"], searches: ["svc.test"], options: ["ndots:5"] },
+    } as never);
     const { status } = await host.runtime.podSandboxStatus({ podSandboxId: pod.id });
     expect(status?.state).toBe(PodSandboxState.SANDBOX_READY);
     expect(status?.network?.ip).toMatch(/^10\.199\.\d+\.\d+$/);
@@ -67,8 +74,12 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
       `${pod.config.hostname}\nsearch svc.test\nnameserver 10.96.0.10\noptions ndots:5\ninet ${status?.network?.ip}\n1`,
     );
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
-    expect((await refused(host.runtime.podSandboxStatus({ podSandboxId: pod.id }))).code).toBe(Code.NotFound);
-    expect((await refused(host.runtime.containerStatus({ containerId: id }))).code).toBe(Code.NotFound);
+    expect((await refused(host.runtime.podSandboxStatus({ podSandboxId: pod.id }))).code).toBe(
+      Code.NotFound,
+    );
+    expect((await refused(host.runtime.containerStatus({ containerId: id }))).code).toBe(
+      Code.NotFound,
+    );
   });
 
   test("a container ends no earlier than it began, though the exit file's time is of a coarser clock", async () => {
@@ -89,9 +100,20 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
   test("stopping sends the stop signal, then kills after the grace period", async () => {
     const pod = await runPod(host);
     // It exits with 0 only if it is given time after the signal.
-    const kind = await startContainer(host, pod, "trap 'sleep 1; exit 0' TERM; echo up; while :; do sleep 0.05; done");
-    const ignoresSignal = await startContainer(host, pod, "trap '' TERM; echo up; while :; do sleep 0.05; done");
-    await until("both containers to start", async () => (await logOf(host, kind)) && (await logOf(host, ignoresSignal)));
+    const kind = await startContainer(
+      host,
+      pod,
+      "trap 'sleep 1; exit 0' TERM; echo up; while :; do sleep 0.05; done",
+    );
+    const ignoresSignal = await startContainer(
+      host,
+      pod,
+      "trap '' TERM; echo up; while :; do sleep 0.05; done",
+    );
+    await until(
+      "both containers to start",
+      async () => (await logOf(host, kind)) && (await logOf(host, ignoresSignal)),
+    );
     await host.runtime.stopContainer({ containerId: kind, timeout: 100n });
     expect((await statusOf(host, kind)).exitCode).toBe(0);
     await host.runtime.stopContainer({ containerId: ignoresSignal, timeout: 1n });
@@ -102,13 +124,28 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
 
   test("a missing command fails the start and shows in the container's status", async () => {
     const pod = await runPod(host);
-    const config = { metadata: { name: "no" }, image: { image: "test.local/busybox:1" }, command: ["/no/such"], linux: {} };
-    const { containerId } = await host.runtime.createContainer({ podSandboxId: pod.id, config, sandboxConfig: pod.config });
+    const config = {
+      metadata: { name: "no" },
+      image: { image: "test.local/busybox:1" },
+      command: ["/no/such"],
+      linux: {},
+    };
+    const { containerId } = await host.runtime.createContainer({
+      podSandboxId: pod.id,
+      config,
+      sandboxConfig: pod.config,
+    });
     const error = await refused(host.runtime.startContainer({ containerId }));
     expect(error.message).toContain('exec: "/no/such": stat /no/such: no such file or directory');
-    expect(error.message).toStartWith("failed to create containerd task: failed to create shim task: OCI runtime create failed: ");
+    expect(error.message).toStartWith(
+      "failed to create containerd task: failed to create shim task: OCI runtime create failed: ",
+    );
     const status = await statusOf(host, containerId);
-    expect([status.state, status.exitCode, status.reason]).toEqual([ContainerState.CONTAINER_EXITED, 128, "StartError"]);
+    expect([status.state, status.exitCode, status.reason]).toEqual([
+      ContainerState.CONTAINER_EXITED,
+      128,
+      "StartError",
+    ]);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
@@ -119,7 +156,12 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
       { name: "data/there", content: "from the image" },
     ]);
     const volumes = { "/data": {}, "/new/place/": {}, "/mounted": {} };
-    writeFileSync(file, await dockerArchive("test.local/volumes:1", [(await busyboxLayer())!, layer], { Volumes: volumes }));
+    writeFileSync(
+      file,
+      await dockerArchive("test.local/volumes:1", [(await busyboxLayer())!, layer], {
+        Volumes: volumes,
+      }),
+    );
     await host.imports.import({ path: file });
     const pod = await runPod(host);
     mkdirSync(join(host.dir, "mounted"));
@@ -137,7 +179,11 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await waitForExit(host, id);
     const lines = (await logOf(host, id)).split("\n");
     expect(lines[0]).toMatch(/^drwxrwxrwt +\d+ 7 /);
-    expect(lines.slice(1)).toEqual(["from the image", "own", "sh: can't create /root: Read-only file system"]);
+    expect(lines.slice(1)).toEqual([
+      "from the image",
+      "own",
+      "sh: can't create /root: Read-only file system",
+    ]);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
@@ -148,31 +194,55 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
       { containerPath: "/whole", image },
       { containerPath: "/part", image, imageSubPath: "bin" },
     ];
-    const id = await startContainer(host, pod, "ls /part/sh; touch /whole/x; /part/sh -c true; echo $?", { mounts } as never);
+    const id = await startContainer(
+      host,
+      pod,
+      "ls /part/sh; touch /whole/x; /part/sh -c true; echo $?",
+      { mounts } as never,
+    );
     await waitForExit(host, id);
     const log = await logOf(host, id);
     expect(log).toContain("/part/sh\n");
     expect(log).toContain("Read-only file system");
     expect(log).toContain("126");
     const missing = { mounts: [{ containerPath: "/part", image, imageSubPath: "none" }] } as never;
-    expect((await refused(startContainer(host, pod, "true", missing))).message).toContain('"none" is not in');
+    expect((await refused(startContainer(host, pod, "true", missing))).message).toContain(
+      '"none" is not in',
+    );
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
   test("execSync gives both streams and the code, and ends at its timeout", async () => {
     const pod = await runPod(host);
     const containerId = await startContainer(host, pod, "sleep 100");
-    const result = await host.runtime.execSync({ containerId, cmd: ["sh", "-c", "echo out; echo err >&2; exit 3"], timeout: 60n });
-    expect([text(result.stdout), text(result.stderr), result.exitCode]).toEqual(["out\n", "err\n", 3]);
-    const late = await refused(host.runtime.execSync({ containerId, cmd: ["sleep", "50"], timeout: 1n }));
+    const result = await host.runtime.execSync({
+      containerId,
+      cmd: ["sh", "-c", "echo out; echo err >&2; exit 3"],
+      timeout: 60n,
+    });
+    expect([text(result.stdout), text(result.stderr), result.exitCode]).toEqual([
+      "out\n",
+      "err\n",
+      3,
+    ]);
+    const late = await refused(
+      host.runtime.execSync({ containerId, cmd: ["sleep", "50"], timeout: 1n }),
+    );
     expect(late.code).toBe(Code.DeadlineExceeded);
-    const absent = await refused(host.runtime.execSync({ containerId, cmd: ["/absent"], timeout: 60n }));
+    const absent = await refused(
+      host.runtime.execSync({ containerId, cmd: ["/absent"], timeout: 60n }),
+    );
     expect(absent.message).toContain("/absent");
     const ps = await host.runtime.execSync({ containerId, cmd: ["ps"], timeout: 60n });
     expect(text(ps.stdout)).not.toContain("sleep 50");
-    // As in containerd, the answer waits for the children of a killed shell, so the next probe finds none.
+    // As in containerd, the answer waits for the children of a killed shell, so the next probe
+    // finds none.
     const shell = await refused(
-      host.runtime.execSync({ containerId, cmd: ["sh", "-c", "(sleep 1.5; touch /done) & exec sleep 500"], timeout: 1n }),
+      host.runtime.execSync({
+        containerId,
+        cmd: ["sh", "-c", "(sleep 1.5; touch /done) & exec sleep 500"],
+        timeout: 1n,
+      }),
     );
     expect(shell.code).toBe(Code.DeadlineExceeded);
     expect((await host.runtime.execSync({ containerId, cmd: ["ls", "/done"] })).exitCode).toBe(0);
@@ -219,10 +289,18 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
 
   test("with the default seccomp profile programs run and mounting doesn't", async () => {
     const pod = await runPod(host);
-    const security = { seccomp: { profileType: 0 }, capabilities: { addCapabilities: ["SYS_PTRACE"] } };
-    const id = await startContainer(host, pod, "grep Seccomp: /proc/self/status; mount -t tmpfs x /tmp; ls / | head -1", {
-      linux: { securityContext: security },
-    } as never);
+    const security = {
+      seccomp: { profileType: 0 },
+      capabilities: { addCapabilities: ["SYS_PTRACE"] },
+    };
+    const id = await startContainer(
+      host,
+      pod,
+      "grep Seccomp: /proc/self/status; mount -t tmpfs x /tmp; ls / | head -1",
+      {
+        linux: { securityContext: security },
+      } as never,
+    );
     await waitForExit(host, id);
     const log = await logOf(host, id);
     expect(log).toContain("Seccomp:\t2");
@@ -234,13 +312,23 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
   test("resources become limits of the container's group, and can change", async () => {
     const pod = await runPod(host);
     const containerId = await startContainer(host, pod, "sleep 100", {
-      linux: { resources: { memoryLimitInBytes: BigInt(64 << 20), cpuShares: 512n, cpuQuota: 50_000n, cpuPeriod: 100_000n } },
+      linux: {
+        resources: {
+          memoryLimitInBytes: BigInt(64 << 20),
+          cpuShares: 512n,
+          cpuQuota: 50_000n,
+          cpuPeriod: 100_000n,
+        },
+      },
     } as never);
     const { stats } = await host.runtime.containerStats({ containerId });
     expect(stats?.memory?.workingSetBytes?.value).toBeGreaterThan(0n);
     expect(stats?.memory?.availableBytes?.value).toBeLessThan(BigInt(64 << 20));
     expect(stats?.cpu?.usageCoreNanoSeconds?.value).toBeGreaterThan(0n);
-    await host.runtime.updateContainerResources({ containerId, linux: { memoryLimitInBytes: BigInt(128 << 20) } });
+    await host.runtime.updateContainerResources({
+      containerId,
+      linux: { memoryLimitInBytes: BigInt(128 << 20) },
+    });
     const after = await host.runtime.containerStats({ containerId });
     expect(after.stats?.memory?.availableBytes?.value).toBeGreaterThan(BigInt(64 << 20));
     const podStats = await host.runtime.podSandboxStats({ podSandboxId: pod.id });
@@ -256,23 +344,31 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
-  test.each([true, false])("a container that exceeds its memory limit is OOMKilled (with conmon's marker: %p)", async (reported) => {
-    const pod = await runPod(host);
-    const config = {
-      metadata: { name: "greedy", attempt: 0 },
-      image: { image: BUSYBOX },
-      command: ["dd", "if=/dev/zero", "of=/dev/null", "bs=200M", "count=2"],
-      logPath: "greedy/0.log",
-      linux: { resources: { memoryLimitInBytes: BigInt(16 << 20), memorySwapLimitInBytes: 0n } },
-    };
-    const { containerId } = await host.runtime.createContainer({ podSandboxId: pod.id, config, sandboxConfig: pod.config } as never);
-    // conmon's OOM marker, which may also be written too late.
-    if (!reported) symlinkSync("/nowhere/at/all", join(layout.containerDir(host.options, containerId), "oom"));
-    await host.runtime.startContainer({ containerId });
-    const status = await waitForExit(host, containerId);
-    expect([status.exitCode, status.reason]).toEqual([137, "OOMKilled"]);
-    await host.runtime.removePodSandbox({ podSandboxId: pod.id });
-  });
+  test.each([true, false])(
+    "a container that exceeds its memory limit is OOMKilled (with conmon's marker: %p)",
+    async (reported) => {
+      const pod = await runPod(host);
+      const config = {
+        metadata: { name: "greedy", attempt: 0 },
+        image: { image: BUSYBOX },
+        command: ["dd", "if=/dev/zero", "of=/dev/null", "bs=200M", "count=2"],
+        logPath: "greedy/0.log",
+        linux: { resources: { memoryLimitInBytes: BigInt(16 << 20), memorySwapLimitInBytes: 0n } },
+      };
+      const { containerId } = await host.runtime.createContainer({
+        podSandboxId: pod.id,
+        config,
+        sandboxConfig: pod.config,
+      } as never);
+      // conmon's OOM marker, which may also be written too late.
+      if (!reported)
+        symlinkSync("/nowhere/at/all", join(layout.containerDir(host.options, containerId), "oom"));
+      await host.runtime.startContainer({ containerId });
+      const status = await waitForExit(host, containerId);
+      expect([status.exitCode, status.reason]).toEqual([137, "OOMKilled"]);
+      await host.runtime.removePodSandbox({ podSandboxId: pod.id });
+    },
+  );
 
   test("containers of a pod share a PID namespace where it asks for that", async () => {
     const namespaceOptions = { pid: NamespaceMode.POD };
@@ -288,17 +384,24 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
   });
 
   test("a pod on the host's network has the host's links and no address of its own", async () => {
-    const pod = await runPod(host, { linux: { securityContext: { namespaceOptions: { network: NamespaceMode.NODE } } } } as never);
+    const pod = await runPod(host, {
+      linux: { securityContext: { namespaceOptions: { network: NamespaceMode.NODE } } },
+    } as never);
     const { status } = await host.runtime.podSandboxStatus({ podSandboxId: pod.id });
     expect(status?.network?.ip).toBe("");
     const links = () => readdirSync("/sys/class/net").sort();
     // Other tests add and remove links, so compare only when the list was stable.
-    const [before, inside] = await until("a listing while the interfaces do not change", async () => {
-      const before = links();
-      const id = await startContainer(host, pod, "ls /sys/class/net");
-      await waitForExit(host, id);
-      return Bun.deepEquals(before, links()) ? [before, (await logOf(host, id)).split("\n").sort()] : undefined;
-    });
+    const [before, inside] = await until(
+      "a listing while the interfaces do not change",
+      async () => {
+        const before = links();
+        const id = await startContainer(host, pod, "ls /sys/class/net");
+        await waitForExit(host, id);
+        return Bun.deepEquals(before, links())
+          ? [before, (await logOf(host, id)).split("\n").sort()]
+          : undefined;
+      },
+    );
     expect(inside).toEqual(before!);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
@@ -308,12 +411,16 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const seen: string[] = [];
     const stream = (async () => {
       for await (const event of host.runtime.getContainerEvents({}, { signal: stop.signal })) {
-        seen.push(`${event.containerId.slice(0, 6)} ${ContainerEventType[event.containerEventType]}`);
+        seen.push(
+          `${event.containerId.slice(0, 6)} ${ContainerEventType[event.containerEventType]}`,
+        );
       }
     })().catch((error: unknown) => error);
     // The stream is open once an event comes through.
     const first = await runPod(host);
-    const pod = await until("the first event", async () => (seen.length > 0 ? first : undefined)).catch(() => first);
+    const pod = await until("the first event", async () =>
+      seen.length > 0 ? first : undefined,
+    ).catch(() => first);
     const id = await startContainer(host, pod, "exit 0");
     // The events of the first pod may still be arriving, so filter by ID.
     const own = () => seen.filter((s) => s.startsWith(id.slice(0, 6)));
@@ -321,7 +428,11 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await until("the STOPPED event", () => own().some((s) => s.includes("STOPPED")));
     await host.runtime.removeContainer({ containerId: id });
     await until("the DELETED event", () => own().some((s) => s.includes("DELETED")));
-    expect(own()).toEqual(["CREATED", "STARTED", "STOPPED", "DELETED"].map((e) => `${id.slice(0, 6)} CONTAINER_${e}_EVENT`));
+    expect(own()).toEqual(
+      ["CREATED", "STARTED", "STOPPED", "DELETED"].map(
+        (e) => `${id.slice(0, 6)} CONTAINER_${e}_EVENT`,
+      ),
+    );
     stop.abort();
     await stream;
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
@@ -335,7 +446,10 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const reported = (async () => {
       for await (const event of host.runtime.getContainerEvents({}, { signal: stop.signal })) {
         open.resolve();
-        if (event.containerId === containerId && event.containerEventType === ContainerEventType.CONTAINER_STOPPED_EVENT)
+        if (
+          event.containerId === containerId &&
+          event.containerEventType === ContainerEventType.CONTAINER_STOPPED_EVENT
+        )
           return event.podSandboxStatus?.state;
       }
       return undefined;
@@ -350,8 +464,14 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
 
   test("a pod in a user namespace sees ID-mapped file owners", async () => {
     const ids = [{ containerId: 0, hostId: 1_000_000, length: 65_536 }];
-    const namespaceOptions = { pid: NamespaceMode.POD, usernsOptions: { mode: NamespaceMode.POD, uids: ids, gids: ids } };
-    const linux = { securityContext: { namespaceOptions }, sysctls: { "net.ipv4.ip_unprivileged_port_start": "1" } };
+    const namespaceOptions = {
+      pid: NamespaceMode.POD,
+      usernsOptions: { mode: NamespaceMode.POD, uids: ids, gids: ids },
+    };
+    const linux = {
+      securityContext: { namespaceOptions },
+      sysctls: { "net.ipv4.ip_unprivileged_port_start": "1" },
+    };
     const pod = await runPod(host, { linux } as never);
     const hostPath = join(host.dir, "owned");
     mkdirSync(hostPath);
@@ -360,16 +480,34 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
       touch /made /data/made && hostname pod && ls /sys/class/net | wc -l`;
     const mounts = [{ containerPath: "/data", hostPath, uidMappings: ids, gidMappings: ids }];
     const capabilities = { addCapabilities: ["SYS_ADMIN"] };
-    const id = await startContainer(host, pod, script, { linux: { securityContext: { namespaceOptions, capabilities } }, mounts } as never);
+    const id = await startContainer(host, pod, script, {
+      linux: { securityContext: { namespaceOptions, capabilities } },
+      mounts,
+    } as never);
     expect((await waitForExit(host, id)).exitCode).toBe(0);
-    expect((await logOf(host, id)).trim().split(/\s+/)).toEqual(["0", "1000000", "65536", "1", "0", "0", "0", "0", "0", "2"]);
+    expect((await logOf(host, id)).trim().split(/\s+/)).toEqual([
+      "0",
+      "1000000",
+      "65536",
+      "1",
+      "0",
+      "0",
+      "0",
+      "0",
+      "0",
+      "2",
+    ]);
     expect(statSync(join(hostPath, "made"))).toMatchObject({ uid: 0, gid: 0 });
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
   test("a log is reopened after it was renamed", async () => {
     const pod = await runPod(host);
-    const containerId = await startContainer(host, pod, "echo one; while [ ! -e /tmp/go ]; do sleep 0.02; done; echo two");
+    const containerId = await startContainer(
+      host,
+      pod,
+      "echo one; while [ ! -e /tmp/go ]; do sleep 0.02; done; echo two",
+    );
     const { logPath } = await statusOf(host, containerId);
     await until("the log line", () => readFileSync(logPath, "utf8").includes("one"));
     renameSync(logPath, `${logPath}.1`);
@@ -385,7 +523,10 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const pod = await runPod(host, {}, "bun");
     const app = join(host.dir, "app");
     mkdirSync(app);
-    writeFileSync(join(app, "main.ts"), "const answer: number = 42; console.log(answer, Bun.version, process.argv[2]);");
+    writeFileSync(
+      join(app, "main.ts"),
+      "const answer: number = 42; console.log(answer, Bun.version, process.argv[2]);",
+    );
     const { image } = await host.images.imageStatus({ image: { image: "kubun.dev/bun" } });
     expect(image?.pinned).toBe(true);
     const id = await startContainer(host, pod, "", {
@@ -399,55 +540,87 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
-  test.skipIf(lacks("nft"))("a host port leads into the pod, from loopback too, and is closed with it", async () => {
-    const port = freePort();
-    const pod = await runPod(host, { portMappings: [{ protocol: 0, hostPort: port, containerPort: 8080, hostIp: "" }] } as never);
-    const shell = "while :; do echo -e 'HTTP/1.0 200 OK\\r\\n\\r\\nfrom the pod' | nc -l -p 8080; done";
-    await startContainer(host, pod, shell);
-    const get = (address: string) => fetch(`http://${address}:${port}/`, { signal: AbortSignal.timeout(1000) }).then((r) => r.text());
-    expect(await until("the host port on loopback", () => get("127.0.0.1").catch(() => undefined))).toContain("from the pod");
-    const gateway = (await host.runtime.podSandboxStatus({ podSandboxId: pod.id })).status!.network!.ip.replace(/\d+$/, "1");
-    expect(await until("the host port on the bridge", () => get(gateway).catch(() => undefined))).toContain("from the pod");
-    await host.runtime.removePodSandbox({ podSandboxId: pod.id });
-    await expect(get("127.0.0.1")).rejects.toThrow();
-    expect((await run(["nft", "list", "tables"])).stdout).not.toContain(`kubun-hostport-${host.id}`);
-  });
-
-  test.skipIf(lacks("nft", "conntrack"))("a UDP client that keeps its socket reaches each pod that gets the host port", async () => {
-    const port = freePort();
-    const answers = new Set<string>();
-    const client = await Bun.udpSocket({
-      hostname: "127.0.0.1",
-      socket: { data: (_, data) => void answers.add(String(data)), error() {} },
-    });
-    try {
-      for (const name of ["first", "second"]) {
-        const pod = await runPod(
-          host,
-          { portMappings: [{ protocol: 1, hostPort: port, containerPort: 8125, hostIp: "" }] } as never,
-          "bun",
+  test.skipIf(lacks("nft"))(
+    "a host port leads into the pod, from loopback too, and is closed with it",
+    async () => {
+      const port = freePort();
+      const pod = await runPod(host, {
+        portMappings: [{ protocol: 0, hostPort: port, containerPort: 8080, hostIp: "" }],
+      } as never);
+      const shell =
+        "while :; do echo -e 'HTTP/1.0 200 OK\\r\\n\\r\\nfrom the pod' | nc -l -p 8080; done";
+      await startContainer(host, pod, shell);
+      const get = (address: string) =>
+        fetch(`http://${address}:${port}/`, { signal: AbortSignal.timeout(1000) }).then((r) =>
+          r.text(),
         );
-        const script = `Bun.udpSocket({ port: 8125, socket: { data: (s, _, port, ip) => s.send("${name}", port, ip) } })`;
-        await startContainer(host, pod, "", { image: { image: "kubun.dev/bun:latest" }, command: ["bun", "-e", script] } as never);
-        await until("an answer from the pod", async () => {
-          // A send reports the ICMP error of an earlier one.
-          await Promise.try(() => client.send("?", port, "127.0.0.1")).catch(() => false);
-          return answers.has(name);
-        });
-        await host.runtime.removePodSandbox({ podSandboxId: pod.id });
+      expect(
+        await until("the host port on loopback", () => get("127.0.0.1").catch(() => undefined)),
+      ).toContain("from the pod");
+      const gateway = (
+        await host.runtime.podSandboxStatus({ podSandboxId: pod.id })
+      ).status!.network!.ip.replace(/\d+$/, "1");
+      expect(
+        await until("the host port on the bridge", () => get(gateway).catch(() => undefined)),
+      ).toContain("from the pod");
+      await host.runtime.removePodSandbox({ podSandboxId: pod.id });
+      await expect(get("127.0.0.1")).rejects.toThrow();
+      expect((await run(["nft", "list", "tables"])).stdout).not.toContain(
+        `kubun-hostport-${host.id}`,
+      );
+    },
+  );
+
+  test.skipIf(lacks("nft", "conntrack"))(
+    "a UDP client that keeps its socket reaches each pod that gets the host port",
+    async () => {
+      const port = freePort();
+      const answers = new Set<string>();
+      const client = await Bun.udpSocket({
+        hostname: "127.0.0.1",
+        socket: { data: (_, data) => void answers.add(String(data)), error() {} },
+      });
+      try {
+        for (const name of ["first", "second"]) {
+          const pod = await runPod(
+            host,
+            {
+              portMappings: [{ protocol: 1, hostPort: port, containerPort: 8125, hostIp: "" }],
+            } as never,
+            "bun",
+          );
+          const script = `Bun.udpSocket({ port: 8125, socket: { data: (s, _, port, ip) => s.send("${name}", port, ip) } })`;
+          await startContainer(host, pod, "", {
+            image: { image: "kubun.dev/bun:latest" },
+            command: ["bun", "-e", script],
+          } as never);
+          await until("an answer from the pod", async () => {
+            // A send reports the ICMP error of an earlier one.
+            await Promise.try(() => client.send("?", port, "127.0.0.1")).catch(() => false);
+            return answers.has(name);
+          });
+          await host.runtime.removePodSandbox({ podSandboxId: pod.id });
+        }
+      } finally {
+        client.close();
       }
-    } finally {
-      client.close();
-    }
-  });
+    },
+  );
 
   test("a container whose monitor was killed is noticed, and can be stopped", async () => {
     const pod = await runPod(host);
     const id = await startContainer(host, pod, "trap '' PIPE; while :; do sleep 0.1; done");
-    process.kill(Number(readFileSync(join(host.options.root, "containers", id, "conmon.pid"), "utf8")), "SIGKILL");
+    process.kill(
+      Number(readFileSync(join(host.options.root, "containers", id, "conmon.pid"), "utf8")),
+      "SIGKILL",
+    );
     await host.runtime.stopContainer({ containerId: id, timeout: 0n });
     const status = await statusOf(host, id);
-    expect([status.state, status.exitCode, status.reason]).toEqual([ContainerState.CONTAINER_EXITED, 255, "Unknown"]);
+    expect([status.state, status.exitCode, status.reason]).toEqual([
+      ContainerState.CONTAINER_EXITED,
+      255,
+      "Unknown",
+    ]);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
@@ -473,12 +646,22 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
   test("errors use familiar messages", async () => {
     const pod = await runPod(host);
     const absent = await refused(
-      host.runtime.createContainer({ podSandboxId: pod.id, config: { image: { image: "absent:1" } }, sandboxConfig: pod.config }),
+      host.runtime.createContainer({
+        podSandboxId: pod.id,
+        config: { image: { image: "absent:1" } },
+        sandboxConfig: pod.config,
+      }),
     );
     expect(absent.code).toBe(Code.NotFound);
-    const handler = await refused(host.runtime.runPodSandbox({ config: podConfig(host), runtimeHandler: "gvisor" }));
-    expect(handler.message).toBe('failed to get sandbox runtime: no runtime for "gvisor" is configured');
-    expect((await refused(host.runtime.createContainer({ podSandboxId: "nope", config: {} }))).code).toBe(Code.NotFound);
+    const handler = await refused(
+      host.runtime.runPodSandbox({ config: podConfig(host), runtimeHandler: "gvisor" }),
+    );
+    expect(handler.message).toBe(
+      'failed to get sandbox runtime: no runtime for "gvisor" is configured',
+    );
+    expect(
+      (await refused(host.runtime.createContainer({ podSandboxId: "nope", config: {} }))).code,
+    ).toBe(Code.NotFound);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
     await host.runtime.stopPodSandbox({ podSandboxId: "nope" });
@@ -487,10 +670,13 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
 
 describe.skipIf(lacks(...containers))("after kill -9", () => {
   async function serve(host: TestHost) {
-    const child = Bun.spawn([process.execPath, join(import.meta.dir, "testing/serve.ts"), JSON.stringify(host.options)], {
-      stdout: "pipe",
-      stderr: "ignore",
-    });
+    const child = Bun.spawn(
+      [process.execPath, join(import.meta.dir, "testing/serve.ts"), JSON.stringify(host.options)],
+      {
+        stdout: "pipe",
+        stderr: "ignore",
+      },
+    );
     const { value } = await child.stdout.getReader().read();
     expect(text(value!)).toBe("ready\n");
     return child;
@@ -503,9 +689,17 @@ describe.skipIf(lacks(...containers))("after kill -9", () => {
     await host.busybox();
     const pod = await runPod(host);
     const runs = await startContainer(host, pod, "echo alive; while :; do sleep 0.1; done");
-    const ends = await startContainer(host, pod, "while [ ! -e /tmp/go ]; do sleep 0.02; done; exit 9");
+    const ends = await startContainer(
+      host,
+      pod,
+      "while [ ! -e /tmp/go ]; do sleep 0.02; done; exit 9",
+    );
     const before = await statusOf(host, runs);
-    await host.runtime.execSync({ containerId: runs, cmd: ["sh", "-c", "echo kept > /tmp/kept"], timeout: 60n });
+    await host.runtime.execSync({
+      containerId: runs,
+      cmd: ["sh", "-c", "echo kept > /tmp/kept"],
+      timeout: 60n,
+    });
     first.kill("SIGKILL");
     await first.exited;
     await host.down();
@@ -514,8 +708,15 @@ describe.skipIf(lacks(...containers))("after kill -9", () => {
 
     await host.up();
     const after = await statusOf(host, runs);
-    expect([after.state, after.startedAt]).toEqual([ContainerState.CONTAINER_RUNNING, before.startedAt]);
-    const kept = await host.runtime.execSync({ containerId: runs, cmd: ["cat", "/tmp/kept"], timeout: 60n });
+    expect([after.state, after.startedAt]).toEqual([
+      ContainerState.CONTAINER_RUNNING,
+      before.startedAt,
+    ]);
+    const kept = await host.runtime.execSync({
+      containerId: runs,
+      cmd: ["cat", "/tmp/kept"],
+      timeout: 60n,
+    });
     expect(text(kept.stdout)).toBe("kept\n");
     expect((await statusOf(host, ends)).exitCode).toBe(9);
     const { status } = await host.runtime.podSandboxStatus({ podSandboxId: pod.id });
@@ -542,7 +743,9 @@ describe.skipIf(lacks(...containers))("after kill -9", () => {
     expect((await host.runtime.listContainers({})).containers).toEqual([]);
     expect([taken(), await host.podLinks()]).toEqual([[], []]);
     const again = await runPod(host);
-    expect((await host.runtime.podSandboxStatus({ podSandboxId: again.id })).status?.state).toBe(PodSandboxState.SANDBOX_READY);
+    expect((await host.runtime.podSandboxStatus({ podSandboxId: again.id })).status?.state).toBe(
+      PodSandboxState.SANDBOX_READY,
+    );
   });
 
   test("removeAll leaves the machine as it was, half-written files included", async () => {
@@ -572,7 +775,9 @@ describe.skipIf(lacks(...containers))("after kill -9", () => {
     rmSync(other);
     await removeAll(host.options);
     const bridge = `link kb-${host.id}`;
-    expect((await machineState([...marks, ...links])).filter((line) => line !== bridge)).toEqual(before);
+    expect((await machineState([...marks, ...links])).filter((line) => line !== bridge)).toEqual(
+      before,
+    );
     expect(readdirSync(join(host.dir, "ipam"))).toEqual([]);
     await host.up();
     expect((await host.runtime.listPodSandbox({})).items).toEqual([]);

@@ -103,7 +103,8 @@ export class EmbeddedRuntime implements Component {
     if (!lock) throw new Error(`${o.root} is in use by another runtime`);
     try {
       for (const dir of layout.privateDirs(o)) makePrivateDirectory(dir);
-      // An interrupted OCI runtime leaves orphans in the container, which cannot exit until they are reaped.
+      // An interrupted OCI runtime leaves orphans in the container, which cannot exit until they
+      // are reaped.
       adoptOrphans();
       const oci = new OciRuntime(o.ociRuntime ?? findOciRuntime(), layout.runcRoot(o));
       const settings: layout.Settings = {
@@ -165,13 +166,22 @@ export class EmbeddedRuntime implements Component {
       ],
       // Matches the kubelet's size limit for CRI messages.
       maxReceiveSize: 16 << 20,
-      // No stream limit: the kubelet uses one connection, and hung pulls, hooks and probes must not block its other calls.
+      // No stream limit: the kubelet uses one connection, and hung pulls, hooks and probes must not
+      // block its other calls.
       http2: { maxConcurrentStreams: 0xffffffff },
     });
     rmSync(o.socketPath, { force: true });
     const listener = await server.listen({ unix: o.socketPath });
     chmodSync(o.socketPath, 0o600);
-    return { lock, images, containers, streaming, listener, plugins, stopRepairs: reconcileAttachments(o.clusterId, sandboxes) };
+    return {
+      lock,
+      images,
+      containers,
+      streaming,
+      listener,
+      plugins,
+      stopRepairs: reconcileAttachments(o.clusterId, sandboxes),
+    };
   }
 
   async stop(): Promise<void> {

@@ -1,5 +1,5 @@
-// Removes a cluster's runtime state from the host, except images. It works from names and on-disk state, so it also
-// handles crashes and corrupt files.
+// Removes a cluster's runtime state from the host, except images. It works from names and on-disk
+// state, so it also handles crashes and corrupt files.
 
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -45,7 +45,9 @@ export function storedSettings(paths: layout.RuntimePaths): Partial<layout.Setti
   try {
     return readJson<layout.Settings>(layout.settingsFile(paths)) ?? {};
   } catch (error) {
-    log.warn("Failed to read the runtime's settings file; using defaults", { err: errorMessage(error) });
+    log.warn("Failed to read the runtime's settings file; using defaults", {
+      err: errorMessage(error),
+    });
     return {};
   }
 }
@@ -55,18 +57,22 @@ function findConmonProcesses(paths: layout.RuntimePaths): ProcessId[] {
   const found: ProcessId[] = [];
   for (const id of entries(layout.containers(paths))) {
     const file = conmonPidFile(layout.containerDir(paths, id));
-    const process = existsSync(file) ? identifyProcess(Number(readFileSync(file, "utf8"))) : undefined;
-    if (process && readFileSync(`/proc/${process.pid}/cmdline`, "utf8").includes(id)) found.push(process);
+    const process = existsSync(file)
+      ? identifyProcess(Number(readFileSync(file, "utf8")))
+      : undefined;
+    if (process && readFileSync(`/proc/${process.pid}/cmdline`, "utf8").includes(id))
+      found.push(process);
   }
   return found;
 }
 
 /**
- * Deletes a pod's interface directly. Without the sandbox's record the CNI plugins cannot be called, and the kernel removes the links of a
- * released namespace only after a delay.
+ * Deletes a pod's interface directly. Without the sandbox's record the CNI plugins cannot be
+ * called, and the kernel removes the links of a released namespace only after a delay.
  */
 async function removeLink(netns: string): Promise<void> {
-  if (existsSync(netns)) await new IpRoute(["nsenter", `--net=${netns}`, "--"]).apply("ip", ["link del eth0"]);
+  if (existsSync(netns))
+    await new IpRoute(["nsenter", `--net=${netns}`, "--"]).apply("ip", ["link del eth0"]);
 }
 
 async function tearDownPodNetwork(
@@ -81,10 +87,20 @@ async function tearDownPodNetwork(
     if (record.network === undefined) return;
     const net = record.namespaces.net;
     const netns = net !== undefined && existsSync(net) ? net : "";
-    const target = { containerId: id, netns, ifName: "eth0", args: {}, portMappings: [], inProcessPlugins: paths.cniPrograms };
+    const target = {
+      containerId: id,
+      netns,
+      ifName: "eth0",
+      args: {},
+      portMappings: [],
+      inProcessPlugins: paths.cniPrograms,
+    };
     await delNetwork(record.network.config, target, binDirs, record.network.result);
   } catch (error) {
-    log.warn("Failed to destroy network for sandbox", { podSandboxID: id, err: errorMessage(error) });
+    log.warn("Failed to destroy network for sandbox", {
+      podSandboxID: id,
+      err: errorMessage(error),
+    });
     await removeLink(layout.netnsFile(paths, id)).catch(() => undefined);
   }
 }
@@ -94,7 +110,10 @@ const HOST_LOCAL_DIR = "/var/lib/cni/networks";
 /** host-local's files that are not IP allocations. */
 const IPAM_METADATA_FILE = /^(lock|last_reserved_ip\.\d+)$/;
 
-/** Releases the host-local IPs of our sandboxes, identified by each file's first line. Other runtimes may share the network. */
+/**
+ * Releases the host-local IPs of our sandboxes, identified by each file's first line. Other
+ * runtimes may share the network.
+ */
 function freeAddresses(confDir: string | undefined, sandboxes: ReadonlySet<string>): void {
   if (confDir === undefined || !existsSync(confDir)) return;
   try {
@@ -104,12 +123,15 @@ function freeAddresses(confDir: string | undefined, sandboxes: ReadonlySet<strin
       const dataDir = ipam.dataDir ?? HOST_LOCAL_DIR;
       const dir = join(dataDir, config.name);
       const files = entries(dir).filter((name) => !IPAM_METADATA_FILE.test(name));
-      const ours = files.filter((name) => sandboxes.has((readText(join(dir, name)) ?? "").split(/\r?\n/)[0]!.trim()));
+      const ours = files.filter((name) =>
+        sandboxes.has((readText(join(dir, name)) ?? "").split(/\r?\n/)[0]!.trim()),
+      );
       for (const name of ours) rmSync(join(dir, name), { force: true });
       if (ours.length < files.length || !existsSync(dir)) continue;
       for (const name of entries(dir)) rmSync(join(dir, name), { force: true });
       rmdirSync(dir);
-      if (ipam.dataDir === undefined) for (const directory of [dataDir, dirname(dataDir)]) removeDirIfEmpty(directory);
+      if (ipam.dataDir === undefined)
+        for (const directory of [dataDir, dirname(dataDir)]) removeDirIfEmpty(directory);
     }
   } catch (error) {
     log.warn("Failed to release pod IP addresses", { err: errorMessage(error) });
@@ -117,11 +139,15 @@ function freeAddresses(confDir: string | undefined, sandboxes: ReadonlySet<strin
 }
 
 /**
- * Removes all of a cluster's containers and sandboxes, with their resources. Idempotent. Throws if something cannot be
- * deleted, such as a user's mount.
+ * Removes all of a cluster's containers and sandboxes, with their resources. Idempotent. Throws if
+ * something cannot be deleted, such as a user's mount.
  */
 export async function removeAll(unresolved: RemoveAllOptions): Promise<void> {
-  const options = { ...unresolved, root: realPath(unresolved.root), runDir: realPath(unresolved.runDir) };
+  const options = {
+    ...unresolved,
+    root: realPath(unresolved.root),
+    runDir: realPath(unresolved.runDir),
+  };
   const settings = storedSettings(options);
   const parents = new Set([
     options.cgroupParent ?? `/kubun-${options.clusterId}`,
@@ -136,26 +162,41 @@ export async function removeAll(unresolved: RemoveAllOptions): Promise<void> {
     await Promise.all(ociContainers.map((id) => oci.delete(id)));
   }
   await killAfter(conmons, CONMON_EXIT_TIMEOUT);
-  for (const id of [...entries(layout.containers(options)), ...entries(layout.sandboxes(options))]) removeExposedRoot(id);
-  const sandboxes = new Set([...entries(layout.sandboxes(options)), ...entries(join(options.runDir, "ns"))]);
-  for (const id of entries(layout.sandboxes(options))) await tearDownPodNetwork(options, id, binDirs);
+  for (const id of [...entries(layout.containers(options)), ...entries(layout.sandboxes(options))])
+    removeExposedRoot(id);
+  const sandboxes = new Set([
+    ...entries(layout.sandboxes(options)),
+    ...entries(join(options.runDir, "ns")),
+  ]);
+  for (const id of entries(layout.sandboxes(options)))
+    await tearDownPodNetwork(options, id, binDirs);
   for (const id of entries(join(options.runDir, "ns"))) await releaseKernelState(options, id);
   // In a multi-node cluster, host ports disappear with the node's network namespace.
-  if (options.cgroupParent === undefined && existsSync("/usr/sbin/nft")) await removeAllHostPorts(options.clusterId);
+  if (options.cgroupParent === undefined && existsSync("/usr/sbin/nft"))
+    await removeAllHostPorts(options.clusterId);
   if (options.cgroupParent === undefined) removeProfile(profileName(options.clusterId));
   freeAddresses(settings.cniConfDir, sandboxes);
   for (const parent of parents) await removeCgroup(parent);
-  // Unmount only below these directories, not the whole root: the user may have mounted a disk for images there.
-  for (const dir of [layout.containers(options), layout.sandboxes(options), layout.exits(options), options.runDir]) {
+  // Unmount only below these directories, not the whole root: the user may have mounted a disk for
+  // images there.
+  for (const dir of [
+    layout.containers(options),
+    layout.sandboxes(options),
+    layout.exits(options),
+    options.runDir,
+  ]) {
     detachAllUnder(dir);
     await removeTree(dir);
   }
 }
 
-/** Removes what `removeAll` leaves: the images, and the root directory unless it has other files. */
+/**
+ * Removes what `removeAll` leaves: the images, and the root directory unless it has other files.
+ */
 export async function removeImages(unresolved: layout.RuntimePaths): Promise<void> {
   const paths = { ...unresolved, root: realPath(unresolved.root) };
   await removeTree(layout.images(paths));
-  for (const file of [layout.settingsFile(paths), layout.lockFile(paths)]) rmSync(file, { force: true });
+  for (const file of [layout.settingsFile(paths), layout.lockFile(paths)])
+    rmSync(file, { force: true });
   removeDirIfEmpty(paths.root);
 }

@@ -5,7 +5,13 @@ export const runtimeOptions = {
   cniConfDir: text("DIR", "/etc/cni/net.d", "directory of the CNI configuration"),
   cniBinDirs: list(
     "DIRS",
-    ["/usr/lib/cni", "/opt/cni/bin", "/usr/libexec/cni", "/usr/local/libexec/cni", "/usr/local/lib/cni"],
+    [
+      "/usr/lib/cni",
+      "/opt/cni/bin",
+      "/usr/libexec/cni",
+      "/usr/local/libexec/cni",
+      "/usr/local/lib/cni",
+    ],
     "directories of the CNI plugin binaries",
   ),
 };

@@ -8,7 +8,10 @@ export interface AffinityTerm {
   readonly key: string;
   readonly topologyKey: string;
   readonly namespaces: ReadonlySet<string>;
-  /** Matches a namespace's labels against the term's namespaceSelector. Undefined if the term has no namespaceSelector. */
+  /**
+   * Matches a namespace's labels against the term's namespaceSelector. Undefined if the term has no
+   * namespaceSelector.
+   */
   readonly matchesNamespaceLabels: LabelMatcher | undefined;
   readonly matchesAllNamespaces: boolean;
   readonly selector: coreV1.PodAffinityTerm["labelSelector"];
@@ -40,7 +43,8 @@ export interface AffinityTerms {
 function parse(term: coreV1.PodAffinityTerm, pod: coreV1.Pod): AffinityTerm {
   const { namespaceSelector, labelSelector, topologyKey } = term;
   const named = term.namespaces ?? [];
-  const namespaces = named.length === 0 && !namespaceSelector ? [pod.metadata.namespace!] : [...named].sort();
+  const namespaces =
+    named.length === 0 && !namespaceSelector ? [pod.metadata.namespace!] : [...named].sort();
   return {
     key: JSON.stringify([namespaces, namespaceSelector, labelSelector]),
     topologyKey,
@@ -58,7 +62,10 @@ export function affinityTerms(pod: coreV1.Pod): AffinityTerms | undefined {
   if (!podAffinity && !podAntiAffinity) return undefined;
   const required = (affinity: coreV1.PodAffinity | coreV1.PodAntiAffinity | undefined) =>
     (affinity?.requiredDuringSchedulingIgnoredDuringExecution ?? []).map((t) => parse(t, pod));
-  const preferred = (affinity: coreV1.PodAffinity | coreV1.PodAntiAffinity | undefined, sign: number) =>
+  const preferred = (
+    affinity: coreV1.PodAffinity | coreV1.PodAntiAffinity | undefined,
+    sign: number,
+  ) =>
     (affinity?.preferredDuringSchedulingIgnoredDuringExecution ?? []).map((w) => ({
       term: parse(w.podAffinityTerm, pod),
       weight: sign * w.weight,
@@ -66,8 +73,13 @@ export function affinityTerms(pod: coreV1.Pod): AffinityTerms | undefined {
   const requiredAffinity = required(podAffinity);
   const requiredAntiAffinity = required(podAntiAffinity);
   const weighted = [...preferred(podAffinity, 1), ...preferred(podAntiAffinity, -1)];
-  if (requiredAffinity.length + requiredAntiAffinity.length + weighted.length === 0) return undefined;
-  const existingTerm = (term: AffinityTerm, weight: number, required?: "anti-affinity" | "affinity"): ExistingPodTerm => ({
+  if (requiredAffinity.length + requiredAntiAffinity.length + weighted.length === 0)
+    return undefined;
+  const existingTerm = (
+    term: AffinityTerm,
+    weight: number,
+    required?: "anti-affinity" | "affinity",
+  ): ExistingPodTerm => ({
     key: JSON.stringify([term.key, term.topologyKey, weight, required]),
     term,
     weight,
@@ -86,14 +98,20 @@ export function affinityTerms(pod: coreV1.Pod): AffinityTerms | undefined {
   };
 }
 
-/** Whether a pod matches a term's namespaces and label selector. `namespaceLabels` are the labels of the pod's namespace. */
+/**
+ * Whether a pod matches a term's namespaces and label selector. `namespaceLabels` are the labels of
+ * the pod's namespace.
+ */
 export function termMatches(term: AffinityTerm, pod: coreV1.Pod, namespaceLabels: Labels): boolean {
   const { namespace, labels } = pod.metadata;
   const matchesNamespace =
-    term.matchesAllNamespaces || term.namespaces.has(namespace!) || (term.matchesNamespaceLabels?.(namespaceLabels) ?? false);
+    term.matchesAllNamespaces ||
+    term.namespaces.has(namespace!) ||
+    (term.matchesNamespaceLabels?.(namespaceLabels) ?? false);
   return matchesNamespace && term.matchesPodLabels(labels);
 }
 
 /** Like `termMatches`, but assumes that any namespaceSelector matches. */
 export const termMayMatch = (term: AffinityTerm, { metadata }: coreV1.Pod): boolean =>
-  (term.matchesNamespaceLabels !== undefined || term.namespaces.has(metadata.namespace!)) && term.matchesPodLabels(metadata.labels);
+  (term.matchesNamespaceLabels !== undefined || term.namespaces.has(metadata.namespace!)) &&
+  term.matchesPodLabels(metadata.labels);

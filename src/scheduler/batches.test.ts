@@ -17,7 +17,11 @@ const required = (...terms: Term[]) => ({ requiredDuringSchedulingIgnoredDuringE
 const preferred = (weight: number, podAffinityTerm: Term) => ({
   preferredDuringSchedulingIgnoredDuringExecution: [{ weight, podAffinityTerm }],
 });
-const spread = (topologyKey: string, maxSkew: number, whenUnsatisfiable: "DoNotSchedule" | "ScheduleAnyway") => ({
+const spread = (
+  topologyKey: string,
+  maxSkew: number,
+  whenUnsatisfiable: "DoNotSchedule" | "ScheduleAnyway",
+) => ({
   topologySpreadConstraints: [{ topologyKey, maxSkew, whenUnsatisfiable, labelSelector }],
 });
 const others = { matchLabels: { app: "db" } };
@@ -28,7 +32,10 @@ const constraints: Partial<coreV1.PodSpec>[] = [
   spread(HOST, 2, "DoNotSchedule"),
   spread("zone", 1, "ScheduleAnyway"),
   spread(HOST, 1, "ScheduleAnyway"),
-  { ...spread("zone", 2, "DoNotSchedule"), affinity: { podAntiAffinity: preferred(5, { topologyKey: HOST, labelSelector }) } },
+  {
+    ...spread("zone", 2, "DoNotSchedule"),
+    affinity: { podAntiAffinity: preferred(5, { topologyKey: HOST, labelSelector }) },
+  },
   { affinity: { podAntiAffinity: required({ topologyKey: HOST, labelSelector }) } },
   { affinity: { podAffinity: required({ topologyKey: "zone", labelSelector }) } },
   { affinity: { podAffinity: required({ topologyKey: "zone", labelSelector: others }) } },
@@ -41,12 +48,19 @@ const constraints: Partial<coreV1.PodSpec>[] = [
   // This pod has no constraints, but those of existing pods apply to it.
   {},
 ];
-const rows = fc.array(fc.record({ zone: fc.constantFrom("a", "b", undefined), cpu: fc.constantFrom("1", "2", "4") }), {
-  minLength: 1,
-  maxLength: 9,
-});
+const rows = fc.array(
+  fc.record({ zone: fc.constantFrom("a", "b", undefined), cpu: fc.constantFrom("1", "2", "4") }),
+  {
+    minLength: 1,
+    maxLength: 9,
+  },
+);
 const existingPods = fc.array(
-  fc.record({ at: fc.nat(8), app: fc.constantFrom("web", "db"), constraint: fc.constantFrom(...constraints) }),
+  fc.record({
+    at: fc.nat(8),
+    app: fc.constantFrom("web", "db"),
+    constraint: fc.constantFrom(...constraints),
+  }),
   {
     maxLength: 8,
   },
@@ -64,20 +78,33 @@ test("a batch of identical pods gets the same nodes as when scheduled one by one
       fc.integer({ min: 2, max: 12 }),
       (nodes, pods, constraint, isWeb, count) => {
         const place = (batched: boolean) => {
-          for (const [i, { zone, cpu }] of nodes.entries()) cache.setNode(node(`n${i}`, { cpu, ...(zone ? { labels: { zone } } : {}) }));
+          for (const [i, { zone, cpu }] of nodes.entries())
+            cache.setNode(node(`n${i}`, { cpu, ...(zone ? { labels: { zone } } : {}) }));
           const makePod = (name: string, app: string, spec: Partial<coreV1.PodSpec>) => {
             const one = pod(name, { requests: { cpu: "300m" }, spec });
             return { ...one, metadata: { ...one.metadata, labels: { app } } };
           };
           for (const [i, p] of pods.entries())
-            cache.setPod(makePod(`p${i}`, p.app, { ...p.constraint, nodeName: `n${p.at % nodes.length}` }));
+            cache.setPod(
+              makePod(`p${i}`, p.app, { ...p.constraint, nodeName: `n${p.at % nodes.length}` }),
+            );
           let next = 7;
           const random = () => {
             next = (Math.imul(next, 1664525) + 1013904223) >>> 0;
             return next / 2 ** 32;
           };
-          const empty = { services: new Store(), replicationControllers: new Store(), replicaSets: new Store(), statefulSets: new Store() };
-          const cycle = new Cycle(cache, random, undefined, new Topology(cache, { defaultSelectorListers: empty as never }));
+          const empty = {
+            services: new Store(),
+            replicationControllers: new Store(),
+            replicaSets: new Store(),
+            statefulSets: new Store(),
+          };
+          const cycle = new Cycle(
+            cache,
+            random,
+            undefined,
+            new Topology(cache, { defaultSelectorListers: empty as never }),
+          );
           const batch = Array.from({ length: count }, (_, i) =>
             podInfo(makePod(`new${i}`, isWeb ? "web" : "db", constraint), cache.columns),
           );

@@ -37,25 +37,46 @@ export class Binder {
   /** Whether Permit or PreBind may block. */
   mayWait(info: PodInfo, node: coreV1.Node | undefined): boolean {
     const { plugins } = info.profile;
-    return plugins.permit.length + plugins.preBind.length + this.#delayedBindings(info, node).length > 0;
+    return (
+      plugins.permit.length + plugins.preBind.length + this.#delayedBindings(info, node).length > 0
+    );
   }
 
   #delayedBindings(info: PodInfo, node: coreV1.Node | undefined): BindingInfo[] {
-    return (node && info.hasPvcs && this.#options.volumes.podVolumes(info.pod, info.profile.enabledPlugins.filter)?.bindings(node)) || [];
+    return (
+      (node &&
+        info.hasPvcs &&
+        this.#options.volumes
+          .podVolumes(info.pod, info.profile.enabledPlugins.filter)
+          ?.bindings(node)) ||
+      []
+    );
   }
 
-  /** Runs Permit and PreBind, including volume binding. Throws if a plugin rejects the pod or fails. */
-  async prepare(info: PodInfo, node: coreV1.Node | undefined, nodeName: string, attempt: Attempt): Promise<void> {
+  /**
+   * Runs Permit and PreBind, including volume binding. Throws if a plugin rejects the pod or fails.
+   */
+  async prepare(
+    info: PodInfo,
+    node: coreV1.Node | undefined,
+    nodeName: string,
+    attempt: Attempt,
+  ): Promise<void> {
     const { plugins } = info.profile;
     for (const { name, plugin } of plugins.permit) {
       const reason = await plugin.permit!(attempt, nodeName);
       if (reason !== undefined) throw new PluginRejectedError(name, reason);
     }
     await runPreBindPlugin("VolumeBinding", () => this.#bindVolumes(info, node, nodeName));
-    for (const { name, plugin } of plugins.preBind) await runPreBindPlugin(name, () => plugin.preBind!(attempt, nodeName));
+    for (const { name, plugin } of plugins.preBind)
+      await runPreBindPlugin(name, () => plugin.preBind!(attempt, nodeName));
   }
 
-  async #bindVolumes(info: PodInfo, node: coreV1.Node | undefined, nodeName: string): Promise<void> {
+  async #bindVolumes(
+    info: PodInfo,
+    node: coreV1.Node | undefined,
+    nodeName: string,
+  ): Promise<void> {
     const { volumes, volumeBinding } = this.#options;
     const bindings = this.#delayedBindings(info, node);
     if (bindings.length === 0) return;
@@ -68,18 +89,28 @@ export class Binder {
     }
   }
 
-  async bind({ pod, profile }: PodInfo, nodeName: string, attempt: Attempt | undefined, extender: Extender | undefined): Promise<void> {
+  async bind(
+    { pod, profile }: PodInfo,
+    nodeName: string,
+    attempt: Attempt | undefined,
+    extender: Extender | undefined,
+  ): Promise<void> {
     if (extender) return extender.bind(pod, nodeName);
-    for (const { plugin } of profile.plugins.bind) if (await plugin.bind!(attempt!, nodeName)) return;
+    for (const { plugin } of profile.plugins.bind)
+      if (await plugin.bind!(attempt!, nodeName)) return;
     const { namespace, name, uid } = pod.metadata;
-    if (!profile.enabledPlugins.bind.has("DefaultBinder")) throw new Error(`no bind plugin has bound pod ${namespace}/${name}`);
+    if (!profile.enabledPlugins.bind.has("DefaultBinder"))
+      throw new Error(`no bind plugin has bound pod ${namespace}/${name}`);
     const binding: coreV1.Binding = {
       apiVersion: "v1",
       kind: "Binding",
       metadata: { namespace, name, uid },
       target: { kind: "Node", name: nodeName },
     };
-    await this.#options.transport.create({ ...pods, namespace, name, subresource: "binding" }, binding);
+    await this.#options.transport.create(
+      { ...pods, namespace, name, subresource: "binding" },
+      binding,
+    );
   }
 }
 
@@ -87,6 +118,8 @@ async function runPreBindPlugin(plugin: string, work: () => Promise<void>): Prom
   try {
     await work();
   } catch (error) {
-    throw new Error(`running PreBind plugin ${JSON.stringify(plugin)}: ${error instanceof Error ? error.message : String(error)}`);
+    throw new Error(
+      `running PreBind plugin ${JSON.stringify(plugin)}: ${error instanceof Error ? error.message : String(error)}`,
+    );
   }
 }

@@ -7,7 +7,8 @@ test("assumed pods expire if their binding is never confirmed", () => {
   const cache = new Cache();
   cache.setNode(node("a"));
   const [one, two, three, four] = ["one", "two", "three", "four"].map((name) => pod(name));
-  for (const assumed of [one, two, three, four]) cache.assumePod(podInfo(assumed!, cache.columns), "a");
+  for (const assumed of [one, two, three, four])
+    cache.assumePod(podInfo(assumed!, cache.columns), "a");
   cache.finishBinding("default/two", 100);
   cache.finishBinding("default/one", 200);
   cache.finishBinding("default/three", 300);
@@ -18,5 +19,8 @@ test("assumed pods expire if their binding is never confirmed", () => {
   expect(cache.cleanupAssumedPods(200)).toEqual(["default/one"]);
   cache.forgetPod("default/three");
   // The fourth pod's binding is still in progress.
-  expect([cache.nextExpiry, [...cache.node("a")!.pods.keys()]]).toEqual([undefined, ["default/four", "default/two"]]);
+  expect([cache.nextExpiry, [...cache.node("a")!.pods.keys()]]).toEqual([
+    undefined,
+    ["default/four", "default/two"],
+  ]);
 });

@@ -1,4 +1,5 @@
-// The scheduler cache: nodes in columns, their pods, and the assumed pods whose binding the API server has yet to confirm.
+// The scheduler cache: nodes in columns, their pods, and the assumed pods whose binding the API
+// server has yet to confirm.
 
 import { FLAG_PRESENT, FLAG_UNSCHEDULABLE } from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
@@ -31,7 +32,10 @@ export class Cache {
   /** Image name → row → bytes. */
   readonly #images = new Map<string, Map<number, number>>();
   #nodeCount = 0;
-  /** Increases when a node is added or removed, or changes its labels, taints or declared features. Invalidates derived data. */
+  /**
+   * Increases when a node is added or removed, or changes its labels, taints or declared features.
+   * Invalidates derived data.
+   */
   generation = 0;
 
   constructor(columns = new Columns()) {
@@ -101,7 +105,10 @@ export class Cache {
     if (podState) this.#removePod(podState);
   }
 
-  /** Adds a pod to a node ahead of its binding. `counted` means that the WebAssembly kernel has already added its requests. */
+  /**
+   * Adds a pod to a node ahead of its binding. `counted` means that the WebAssembly kernel has
+   * already added its requests.
+   */
   assumePod(info: PodInfo, node: string, counted = false): void {
     if (this.#pods.has(info.key)) throw new Error(`pod ${info.key} is in the cache already`);
     this.#addPod(info, node, true, !counted);
@@ -142,8 +149,8 @@ export class Cache {
   }
 
   /**
-   * Temporarily adds a pod to a node (1) or removes it (-1). The caller must undo this before it yields. A `nominated`
-   * pod does not satisfy other pods' required affinity.
+   * Temporarily adds a pod to a node (1) or removes it (-1). The caller must undo this before it
+   * yields. A `nominated` pod does not satisfy other pods' required affinity.
    */
   simulatePod(info: PodInfo, nodeInfo: NodeInfo, sign: 1 | -1, nominated = false): void {
     if (sign === 1) nodeInfo.pods.set(info.key, info);
@@ -155,7 +162,13 @@ export class Cache {
   #nodeInfo(name: string): NodeInfo {
     let info = this.#nodes.get(name);
     if (!info) {
-      info = { name, row: this.columns.addRow(), node: undefined, pods: new Map(), slotlessAllocatable: new Map() };
+      info = {
+        name,
+        row: this.columns.addRow(),
+        node: undefined,
+        pods: new Map(),
+        slotlessAllocatable: new Map(),
+      };
       this.#nodes.set(name, info);
       this.#byRow[info.row] = info;
       this.generation++;

@@ -1,5 +1,5 @@
-// Stores node data by column in the memory of the WebAssembly scheduling kernel. Each node is a row, and each resource has a slot
-// (a column index). wasm/scheduler/layout.ts defines the layout.
+// Stores node data by column in the memory of the WebAssembly scheduling kernel. Each node is a
+// row, and each resource has a slot (a column index). wasm/scheduler/layout.ts defines the layout.
 
 import * as L from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
@@ -16,7 +16,10 @@ const BYTES_PER_ROW = (2 * L.RESOURCES_MAX + 2) * 8 + 4 * 4;
 
 const fixedSlotResources = ["cpu", "memory", "ephemeral-storage", "pods"];
 
-/** A pod's requests. Resources without a slot are in `slotlessRequests`, and are checked in TypeScript. */
+/**
+ * A pod's requests. Resources without a slot are in `slotlessRequests`, and are checked in
+ * TypeScript.
+ */
 export interface Usage {
   readonly slots: readonly (readonly [slot: number, amount: number])[];
   readonly slotlessRequests: readonly (readonly [name: string, amount: number])[];
@@ -40,7 +43,10 @@ export class Columns {
   i32 = new Int32Array(this.#memory.buffer);
   u8 = new Uint8Array(this.#memory.buffer);
 
-  /** @internal Keeps the types of WebAssembly, which Node.js lacks, out of the declarations of `kubun/scheduler`. */
+  /**
+   * @internal Keeps the types of WebAssembly, which Node.js lacks, out of the declarations of
+   *   `kubun/scheduler`.
+   */
   constructor(load: (memory: WebAssembly.Memory) => Kernel = loadKernel) {
     this.#kernel = load(this.#memory);
     this.#layOut(64);
@@ -53,7 +59,9 @@ export class Columns {
   get resources(): readonly string[] {
     return [...this.#slots.keys()];
   }
-  /** The distinct lists of node taints seen so far, indexed by taint set ID. ID 0 is the empty list. */
+  /**
+   * The distinct lists of node taints seen so far, indexed by taint set ID. ID 0 is the empty list.
+   */
   get taintSets(): readonly (readonly coreV1.Taint[])[] {
     return this.#taints;
   }
@@ -88,15 +96,22 @@ export class Columns {
   }
 
   /** `allocatable` is indexed by slot, and `flags` is a set of FLAG_* bits. */
-  setNode(row: number, allocatable: ReadonlyMap<number, number>, flags: number, taints: readonly coreV1.Taint[]): void {
-    for (let r = 0; r < this.#slots.size; r++) this.f64[this.#cell(L.HEADER_ALLOC, r, row)] = allocatable.get(r) ?? 0;
+  setNode(
+    row: number,
+    allocatable: ReadonlyMap<number, number>,
+    flags: number,
+    taints: readonly coreV1.Taint[],
+  ): void {
+    for (let r = 0; r < this.#slots.size; r++)
+      this.f64[this.#cell(L.HEADER_ALLOC, r, row)] = allocatable.get(r) ?? 0;
     this.i32[this.#word(L.HEADER_FLAGS) / 4 + row] = flags;
     this.i32[this.#word(L.HEADER_TAINTS) / 4 + row] = this.#taintSet(taints);
   }
 
   /** Adds a pod's requests to a row (1), or subtracts them (-1). */
   addUsage(row: number, usage: Usage, sign: 1 | -1): void {
-    for (const [slot, amount] of usage.slots) this.f64[this.#cell(L.HEADER_USED, slot, row)]! += sign * amount;
+    for (const [slot, amount] of usage.slots)
+      this.f64[this.#cell(L.HEADER_USED, slot, row)]! += sign * amount;
     this.f64[this.#cell(L.HEADER_NONZERO, 0, row)]! += sign * usage.nonzeroCpu;
     this.f64[this.#cell(L.HEADER_NONZERO, 1, row)]! += sign * usage.nonzeroMemory;
   }
@@ -107,7 +122,10 @@ export class Columns {
   used(row: number, slot: number): number {
     return this.f64[this.#cell(L.HEADER_USED, slot, row)]!;
   }
-  /** Like `used`, but with scoring's default requests for containers that have none. Slot 0 is CPU, and 1 is memory. */
+  /**
+   * Like `used`, but with scoring's default requests for containers that have none. Slot 0 is CPU,
+   * and 1 is memory.
+   */
   nonzeroRequested(row: number, slot: number): number {
     return this.f64[this.#cell(L.HEADER_NONZERO, slot, row)]!;
   }
@@ -125,7 +143,10 @@ export class Columns {
     this.i32.fill(0, PODS_AT / 4, (PODS_AT + MAX_BATCH * L.POD_BYTES) / 4);
   }
 
-  /** Allocates zeroed bytes for the current batch, and returns their offset. May replace the typed array views. */
+  /**
+   * Allocates zeroed bytes for the current batch, and returns their offset. May replace the typed
+   * array views.
+   */
   allocate(bytes: number): number {
     const at = this.#scratch;
     this.#scratch += Math.ceil(bytes / 16) * 16;
@@ -171,7 +192,10 @@ export class Columns {
   #layOut(capacity: number): void {
     const oldCapacity = this.#capacity;
     const oldHeader = oldCapacity === 0 ? [] : Array.from({ length: 10 }, (_, i) => this.#word(i));
-    const copy = oldCapacity === 0 ? undefined : this.u8.slice(columnsAt, columnsAt + oldCapacity * BYTES_PER_ROW);
+    const copy =
+      oldCapacity === 0
+        ? undefined
+        : this.u8.slice(columnsAt, columnsAt + oldCapacity * BYTES_PER_ROW);
     this.#capacity = capacity;
     this.#scratchAt = columnsAt + capacity * BYTES_PER_ROW;
     this.#scratch = this.#scratchAt;
@@ -202,7 +226,10 @@ export class Columns {
     const move = (index: number, columns: number, width: number) => {
       for (let c = 0; c < columns; c++) {
         const from = oldHeader[index]! - columnsAt + c * oldCapacity * width;
-        this.u8.set(copy.subarray(from, from + oldCapacity * width), header[index]! + c * capacity * width);
+        this.u8.set(
+          copy.subarray(from, from + oldCapacity * width),
+          header[index]! + c * capacity * width,
+        );
       }
     };
     move(L.HEADER_ALLOC, L.RESOURCES_MAX, 8);

@@ -1,4 +1,5 @@
-// One scheduling cycle: encodes pods for the WebAssembly kernel, runs it, and reads the chosen nodes.
+// One scheduling cycle: encodes pods for the WebAssembly kernel, runs it, and reads the chosen
+// nodes.
 
 import * as L from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
@@ -12,7 +13,11 @@ import {
   requiredAffinityCacheKey,
   requiredNodeNames,
 } from "../api/rules/node-affinity.ts";
-import { countIntolerablePreferNoSchedule, findUntoleratedTaint, toleratesUnschedulable } from "../api/rules/taints.ts";
+import {
+  countIntolerablePreferNoSchedule,
+  findUntoleratedTaint,
+  toleratesUnschedulable,
+} from "../api/rules/taints.ts";
 import type { Cache } from "./cache.ts";
 import { MAX_BATCH } from "./columns.ts";
 import { slotlessRequests, slotlessUsage } from "./diagnosis.ts";
@@ -22,7 +27,15 @@ import type { NodeInfo } from "./node-info.ts";
 import type { PodInfo } from "./pod-info.ts";
 import { balanceScore, capacityScore, fitScore } from "./resource-scores.ts";
 import type { Topology, TopologyRules } from "./topology.ts";
-import { MASK_AFFINITY, MASK_LIMITS, MASK_PLUGINS, MASK_PORTS, MASK_RESOURCES, MASK_TOPOLOGY, MASK_VOLUMES } from "./verdicts.ts";
+import {
+  MASK_AFFINITY,
+  MASK_LIMITS,
+  MASK_PLUGINS,
+  MASK_PORTS,
+  MASK_RESOURCES,
+  MASK_TOPOLOGY,
+  MASK_VOLUMES,
+} from "./verdicts.ts";
 import type { Volumes } from "./volumes.ts";
 import { writeTopology } from "./write-topology.ts";
 
@@ -66,8 +79,9 @@ export class Cycle {
   }
 
   /**
-   * Pods with the same key can share a batch: all pods without inter-pod constraints, or pods from the same template. Returns
-   * undefined if the pod must be scheduled alone. `before` is the previous pod's key.
+   * Pods with the same key can share a batch: all pods without inter-pod constraints, or pods from
+   * the same template. Returns undefined if the pod must be scheduled alone. `before` is the
+   * previous pod's key.
    */
   batchKey(info: PodInfo, before?: string): string | undefined {
     if (!usesOnlyColumns(info) || !usesKernelScoring(info.profile)) return undefined;
@@ -84,15 +98,23 @@ export class Cycle {
   #rules(info: PodInfo): TopologyRules | undefined {
     const last = this.#lastRules;
     this.#lastRules = undefined;
-    return last?.info === info && last.version === this.#cache.counts.version ? last.rules : this.#topology?.rules(info);
+    return last?.info === info && last.version === this.#cache.counts.version
+      ? last.rules
+      : this.#topology?.rules(info);
   }
 
   /**
-   * Finds a node for each of at most `MAX_BATCH` pods with the same batch key. With `commit`, each pod's requests are
-   * added to its node before the next is evaluated. `pluginResults` is only for a batch of one.
+   * Finds a node for each of at most `MAX_BATCH` pods with the same batch key. With `commit`, each
+   * pod's requests are added to its node before the next is evaluated. `pluginResults` is only for
+   * a batch of one.
    */
-  run(infos: readonly PodInfo[], commit: boolean, pluginResults?: PluginResults): (NodeInfo | undefined)[] {
-    if (infos.length > MAX_BATCH) throw new RangeError(`${infos.length} pods in a batch of ${MAX_BATCH}`);
+  run(
+    infos: readonly PodInfo[],
+    commit: boolean,
+    pluginResults?: PluginResults,
+  ): (NodeInfo | undefined)[] {
+    if (infos.length > MAX_BATCH)
+      throw new RangeError(`${infos.length} pods in a batch of ${MAX_BATCH}`);
     const { columns } = this.#cache;
     this.#evictStaleResults();
     columns.beginBatch();
@@ -100,11 +122,13 @@ export class Cycle {
     const rules = infos.length > 0 ? this.#rules(infos[0]!) : undefined;
     this.#checksPinnedOnly = commit && !rules;
     const singlePodRules = infos.length === 1 ? rules : undefined;
-    for (let i = 0; i < infos.length; i++) this.#write(infos[i]!, columns.podsOffset + i * L.POD_BYTES, singlePodRules, pluginResults);
+    for (let i = 0; i < infos.length; i++)
+      this.#write(infos[i]!, columns.podsOffset + i * L.POD_BYTES, singlePodRules, pluginResults);
     if (singlePodRules?.scores) this.#addScores(singlePodRules.scores);
     else if (rules?.encodeBatch && !singlePodRules) {
       const at = writeTopology(rules.encodeBatch(), columns);
-      for (let i = 0; i < infos.length; i++) columns.i32[(columns.podsOffset + i * L.POD_BYTES) / 4 + L.POD_TOPOLOGY] = at;
+      for (let i = 0; i < infos.length; i++)
+        columns.i32[(columns.podsOffset + i * L.POD_BYTES) / 4 + L.POD_TOPOLOGY] = at;
     }
     columns.run(infos.length, commit);
     return infos.map((_, i) => {
@@ -117,36 +141,53 @@ export class Cycle {
   feasible(): NodeInfo[] {
     const { columns } = this.#cache;
     const nodes: NodeInfo[] = [];
-    for (const at of this.#cache.nodes()) if (at.node && columns.verdict(at.row) === 0) nodes.push(at);
+    for (const at of this.#cache.nodes())
+      if (at.node && columns.verdict(at.row) === 0) nodes.push(at);
     return nodes;
   }
 
-  /** Adds topology spread and inter-pod affinity scores. They are normalized over the feasible nodes, so the kernel filters first. */
+  /**
+   * Adds topology spread and inter-pod affinity scores. They are normalized over the feasible
+   * nodes, so the kernel filters first.
+   */
   #addScores(scoresOf: NonNullable<TopologyRules["scores"]>): void {
     const { columns } = this.#cache;
     columns.run(1, false);
     let count = 0;
     const feasible = new Int32Array(columns.rows);
-    for (let row = 0; row < feasible.length; row++) if (columns.verdict(row) === 0) feasible[count++] = row;
+    for (let row = 0; row < feasible.length; row++)
+      if (columns.verdict(row) === 0) feasible[count++] = row;
     const rows = feasible.subarray(0, count);
     const scores = scoresOf(rows);
     const word = columns.podsOffset / 4 + L.POD_EXTRA;
     const before = columns.i32[word]!;
     const at = columns.allocate(Math.ceil(columns.rows / 4) * 16);
     const { i32 } = columns;
-    for (let i = 0; i < count; i++) i32[at / 4 + rows[i]!] = (before === 0 ? 0 : i32[before / 4 + rows[i]!]!) + scores[i]!;
+    for (let i = 0; i < count; i++)
+      i32[at / 4 + rows[i]!] = (before === 0 ? 0 : i32[before / 4 + rows[i]!]!) + scores[i]!;
     i32[word] = at;
   }
 
-  #write(info: PodInfo, at: number, topology: TopologyRules | undefined, pluginResults: PluginResults | undefined): void {
+  #write(
+    info: PodInfo,
+    at: number,
+    topology: TopologyRules | undefined,
+    pluginResults: PluginResults | undefined,
+  ): void {
     const { columns } = this.#cache;
     const { spec } = info.pod;
     const { profile } = info;
     const tolerations = spec.tolerations ?? [];
-    const taints = this.#taintTable(tolerations, profile.enabledPlugins.filter.has("TaintToleration"));
+    const taints = this.#taintTable(
+      tolerations,
+      profile.enabledPlugins.filter.has("TaintToleration"),
+    );
     const name = this.#checksPinnedOnly && !pluginResults ? pinnedNode(info) : undefined;
     const pinned = name === undefined ? undefined : this.#cache.node(name);
-    const fits = pinned?.node && matchesNodeSelectorAndAffinity(spec, pinned.node) && matchesAffinity(profile.addedAffinity, pinned.node);
+    const fits =
+      pinned?.node &&
+      matchesNodeSelectorAndAffinity(spec, pinned.node) &&
+      matchesAffinity(profile.addedAffinity, pinned.node);
     const mask = name === undefined ? this.#mask(info, topology, pluginResults) : 0;
     const preferred = this.#preferences(spec, profile);
     const extra = this.#extraScores(info, pluginResults);
@@ -154,7 +195,9 @@ export class Cycle {
     const { i32, f64 } = columns;
     const word = at / 4;
     i32[word + L.POD_RANDOM] = Math.floor(this.#random() * 2 ** 32);
-    i32[word + L.POD_NODE] = spec.nodeName ? (this.#cache.node(spec.nodeName)?.row ?? L.NODE_UNKNOWN) : L.NODE_ANY;
+    i32[word + L.POD_NODE] = spec.nodeName
+      ? (this.#cache.node(spec.nodeName)?.row ?? L.NODE_UNKNOWN)
+      : L.NODE_ANY;
     if (name !== undefined) {
       i32[word + L.POD_ONLY] = 1 + (pinned?.row ?? 0);
       if (!fits) i32[word + L.POD_NODE] = L.NODE_UNKNOWN;
@@ -167,13 +210,16 @@ export class Cycle {
     i32[word + L.POD_BEST_EFFORT] = info.bestEffort ? 1 : 0;
     i32[word + L.POD_IGNORED] = info.ignoredVerdictBits;
     i32[word + L.POD_WEIGHT_FIT] = profile.fitScoring ? 0 : profile.weight("NodeResourcesFit");
-    i32[word + L.POD_WEIGHT_BALANCE] = profile.balancedResources ? 0 : profile.weight("NodeResourcesBalancedAllocation");
+    i32[word + L.POD_WEIGHT_BALANCE] = profile.balancedResources
+      ? 0
+      : profile.weight("NodeResourcesBalancedAllocation");
     i32[word + L.POD_BALANCE_CHANGE] = profile.scoresBalanceChange ? 1 : 0;
     i32[word + L.POD_WEIGHT_TAINTS] = profile.weight("TaintToleration");
     i32[word + L.POD_WEIGHT_AFFINITY] = profile.weight("NodeAffinity");
     f64[(at + L.POD_NONZERO_BYTE) / 8] = info.usage.nonzeroCpu;
     f64[(at + L.POD_NONZERO_BYTE) / 8 + 1] = info.usage.nonzeroMemory;
-    for (const [slot, amount] of info.usage.slots) f64[(at + L.POD_REQUEST_BYTE) / 8 + slot] = amount;
+    for (const [slot, amount] of info.usage.slots)
+      f64[(at + L.POD_REQUEST_BYTE) / 8 + slot] = amount;
   }
 
   #evictStaleResults(): void {
@@ -182,7 +228,8 @@ export class Cycle {
       this.#preferred.clear();
       this.#generation = this.#cache.generation;
     }
-    for (const resultCache of [this.#affinity, this.#preferred, this.#taints]) if (resultCache.size > MAX_CACHED) resultCache.clear();
+    for (const resultCache of [this.#affinity, this.#preferred, this.#taints])
+      if (resultCache.size > MAX_CACHED) resultCache.clear();
   }
 
   /** Copies a table into the kernel's memory, once per batch. */
@@ -196,7 +243,10 @@ export class Cycle {
     return at;
   }
 
-  /** Writes the pod's result for each taint set, and returns the table's offset. With `filters`, untolerated taints reject a node. */
+  /**
+   * Writes the pod's result for each taint set, and returns the table's offset. With `filters`,
+   * untolerated taints reject a node.
+   */
   #taintTable(tolerations: readonly coreV1.Toleration[], filters: boolean): number {
     const sets = this.#cache.columns.taintSets;
     if (sets.length === 1) return 0;
@@ -204,7 +254,9 @@ export class Cycle {
     let table = this.#taints.get(key);
     if (!table || table.length < sets.length) {
       table = Int32Array.from(sets, (set) =>
-        filters && findUntoleratedTaint(set, tolerations) ? L.TAINT_UNTOLERATED : countIntolerablePreferNoSchedule(set, tolerations),
+        filters && findUntoleratedTaint(set, tolerations)
+          ? L.TAINT_UNTOLERATED
+          : countIntolerablePreferNoSchedule(set, tolerations),
       );
       this.#taints.set(key, table);
     }
@@ -216,15 +268,25 @@ export class Cycle {
     return into;
   }
 
-  /** `spec` is undefined if node affinity is not checked. Declared features use the same mask bit, since both depend only on the Node. */
-  #affinityBytes(spec: coreV1.PodSpec | undefined, features: readonly string[], { addedAffinity }: Profile, key: string): Uint8Array {
+  /**
+   * `spec` is undefined if node affinity is not checked. Declared features use the same mask bit,
+   * since both depend only on the Node.
+   */
+  #affinityBytes(
+    spec: coreV1.PodSpec | undefined,
+    features: readonly string[],
+    { addedAffinity }: Profile,
+    key: string,
+  ): Uint8Array {
     const fits = (node: coreV1.Node) =>
-      (!spec || (matchesNodeSelectorAndAffinity(spec, node) && matchesAffinity(addedAffinity, node))) &&
+      (!spec ||
+        (matchesNodeSelectorAndAffinity(spec, node) && matchesAffinity(addedAffinity, node))) &&
       missingFeatures(features, node.status?.declaredFeatures).length === 0;
     const matches = ({ node }: NodeInfo) => (node && fits(node) ? 0 : MASK_AFFINITY);
     const named = spec && requiredNodeNames(spec);
     if (named) {
-      // Each DaemonSet pod names a different node, so evaluate only that node, and do not cache the result.
+      // Each DaemonSet pod names a different node, so evaluate only that node, and do not cache the
+      // result.
       const mask = new Uint8Array(this.#cache.columns.rows).fill(MASK_AFFINITY);
       for (const name of named) {
         const at = this.#cache.node(name);
@@ -243,38 +305,64 @@ export class Cycle {
   #affinityOf({ pod: { spec }, profile }: PodInfo): { key: string; bytes: Uint8Array } | undefined {
     const isEnabled = profile.enabledPlugins.filter.has("NodeAffinity");
     const required = isEnabled ? requiredAffinityCacheKey(spec) : undefined;
-    const added = isEnabled ? profile.addedAffinity?.requiredDuringSchedulingIgnoredDuringExecution : undefined;
-    const features = profile.enabledPlugins.filter.has("NodeDeclaredFeatures") ? featuresRequiredByPod(spec) : [];
+    const added = isEnabled
+      ? profile.addedAffinity?.requiredDuringSchedulingIgnoredDuringExecution
+      : undefined;
+    const features = profile.enabledPlugins.filter.has("NodeDeclaredFeatures")
+      ? featuresRequiredByPod(spec)
+      : [];
     if (required === undefined && !added && features.length === 0) return undefined;
-    const key = added || features.length > 0 ? JSON.stringify([required, added, features]) : required!;
-    return { key, bytes: this.#affinityBytes(isEnabled ? spec : undefined, features, profile, key) };
+    const key =
+      added || features.length > 0 ? JSON.stringify([required, added, features]) : required!;
+    return {
+      key,
+      bytes: this.#affinityBytes(isEnabled ? spec : undefined, features, profile, key),
+    };
   }
 
-  #mask(info: PodInfo, topology: TopologyRules | undefined, pluginResults: PluginResults | undefined): number {
+  #mask(
+    info: PodInfo,
+    topology: TopologyRules | undefined,
+    pluginResults: PluginResults | undefined,
+  ): number {
     const found = this.#affinityOf(info);
     const affinity = found?.bytes;
     if (usesOnlyColumns(info) && !topology?.markRejectedRows && !pluginResults)
       return found ? this.#writeTable(`mask ${found.key}`, found.bytes) : 0;
     const mask = affinity ? affinity.slice() : new Uint8Array(this.#cache.columns.rows);
-    if (!usesOnlyColumns(info)) for (const at of this.#cache.nodes()) mask[at.row]! |= conflictMask(info, at);
-    const podVolumes = info.hasPvcs ? this.#volumes?.podVolumes(info.pod, info.profile.enabledPlugins.filter) : undefined;
+    if (!usesOnlyColumns(info))
+      for (const at of this.#cache.nodes()) mask[at.row]! |= conflictMask(info, at);
+    const podVolumes = info.hasPvcs
+      ? this.#volumes?.podVolumes(info.pod, info.profile.enabledPlugins.filter)
+      : undefined;
     if (podVolumes)
-      for (const at of this.#cache.nodes()) if (at.node && podVolumes.rejection(at.node) !== undefined) mask[at.row]! |= MASK_VOLUMES;
-    const limits = info.hasPvcs ? this.#volumes?.volumeLimitFilter(info.pod, info.profile) : undefined;
+      for (const at of this.#cache.nodes())
+        if (at.node && podVolumes.rejection(at.node) !== undefined) mask[at.row]! |= MASK_VOLUMES;
+    const limits = info.hasPvcs
+      ? this.#volumes?.volumeLimitFilter(info.pod, info.profile)
+      : undefined;
     if (limits) for (const at of this.#cache.nodes()) if (limits(at)) mask[at.row]! |= MASK_LIMITS;
     topology?.markRejectedRows?.(mask, MASK_TOPOLOGY);
-    if (pluginResults) for (let row = 0; row < mask.length; row++) if (!pluginResults.feasible[row]) mask[row]! |= MASK_PLUGINS;
+    if (pluginResults)
+      for (let row = 0; row < mask.length; row++)
+        if (!pluginResults.feasible[row]) mask[row]! |= MASK_PLUGINS;
     return this.#writeTable(`mask of ${info.key}`, mask);
   }
 
   #preferences(spec: coreV1.PodSpec, { addedAffinity }: Profile): number {
-    const [podTermsKey, added] = [preferredAffinityCacheKey(spec.affinity?.nodeAffinity), preferredAffinityCacheKey(addedAffinity)];
+    const [podTermsKey, added] = [
+      preferredAffinityCacheKey(spec.affinity?.nodeAffinity),
+      preferredAffinityCacheKey(addedAffinity),
+    ];
     if (podTermsKey === undefined && added === undefined) return 0;
     const key = `${podTermsKey} ${added}`;
     let weights = this.#preferred.get(key);
     if (!weights) {
       weights = this.#perRow(new Int32Array(this.#cache.columns.rows), ({ node }) =>
-        node ? preferredTermsScore(spec.affinity?.nodeAffinity, node) + preferredTermsScore(addedAffinity, node) : 0,
+        node
+          ? preferredTermsScore(spec.affinity?.nodeAffinity, node) +
+            preferredTermsScore(addedAffinity, node)
+          : 0,
       );
       this.#preferred.set(key, weights);
     }
@@ -286,7 +374,10 @@ export class Cycle {
     const weight = profile.weight("ImageLocality");
     const key = `images ${weight} ${imagesOf(info).join(" ")}`;
     const { storageShape } = profile;
-    const podVolumes = info.hasPvcs && storageShape ? this.#volumes?.podVolumes(info.pod, profile.enabledPlugins.filter) : undefined;
+    const podVolumes =
+      info.hasPvcs && storageShape
+        ? this.#volumes?.podVolumes(info.pod, profile.enabledPlugins.filter)
+        : undefined;
     const isPodSpecific =
       pluginResults !== undefined ||
       podVolumes !== undefined ||
@@ -295,53 +386,91 @@ export class Cycle {
     const cachedOffset = isPodSpecific ? undefined : this.#offsets.get(key);
     if (cachedOffset !== undefined) return cachedOffset;
     const images = weight === 0 ? undefined : imageScores(info, this.#cache);
-    if (!isPodSpecific) return images ? this.#writeTable(key, bytesOf(weight === 1 ? images : images.map((s) => s * weight))) : 0;
+    if (!isPodSpecific)
+      return images
+        ? this.#writeTable(key, bytesOf(weight === 1 ? images : images.map((s) => s * weight)))
+        : 0;
     const { columns } = this.#cache;
     const sums = new Int32Array(columns.rows);
     const add = (factor: number, score: (row: number) => number) => {
-      if (factor !== 0) for (let row = 0; row < sums.length; row++) sums[row]! += factor * score(row);
+      if (factor !== 0)
+        for (let row = 0; row < sums.length; row++) sums[row]! += factor * score(row);
     };
     if (images) add(weight, (row) => images[row]!);
-    if (profile.fitScoring) add(profile.weight("NodeResourcesFit"), fitScore(profile.fitScoring, info, columns));
+    if (profile.fitScoring)
+      add(profile.weight("NodeResourcesFit"), fitScore(profile.fitScoring, info, columns));
     if (profile.balancedResources)
-      add(profile.weight("NodeResourcesBalancedAllocation"), balanceScore(profile.balancedResources, info, columns));
+      add(
+        profile.weight("NodeResourcesBalancedAllocation"),
+        balanceScore(profile.balancedResources, info, columns),
+      );
     if (podVolumes)
       for (const { node, row } of this.#cache.nodes())
-        if (node) sums[row]! += profile.weight("VolumeBinding") * capacityScore(podVolumes.utilization(node), storageShape!);
+        if (node)
+          sums[row]! +=
+            profile.weight("VolumeBinding") *
+            capacityScore(podVolumes.utilization(node), storageShape!);
     if (pluginResults) add(1, (row) => pluginResults.scores[row] ?? 0);
     return this.#writeTable(`scores for ${info.key}`, bytesOf(sums));
   }
 }
 
-/** Returns a pod's template key. Pods with equal keys have the same affinity and spread terms, and are selected by the same terms. */
-function templateOf({ metadata: { namespace, labels, ownerReferences }, spec }: coreV1.Pod): string {
+/**
+ * Returns a pod's template key. Pods with equal keys have the same affinity and spread terms, and
+ * are selected by the same terms.
+ */
+function templateOf({
+  metadata: { namespace, labels, ownerReferences },
+  spec,
+}: coreV1.Pod): string {
   const owner = ownerReferences?.find((o) => o.controller)?.uid;
   const { affinity, topologySpreadConstraints, nodeSelector, tolerations } = spec;
-  return JSON.stringify([namespace, labels, owner, affinity, topologySpreadConstraints, nodeSelector, tolerations, spec.schedulerName]);
+  return JSON.stringify([
+    namespace,
+    labels,
+    owner,
+    affinity,
+    topologySpreadConstraints,
+    nodeSelector,
+    tolerations,
+    spec.schedulerName,
+  ]);
 }
 
 /** The only node that the pod's affinity allows by name, if there is one. */
 function pinnedNode({ pod: { spec }, profile }: PodInfo): string | undefined {
-  if (!spec.affinity?.nodeAffinity || !profile.enabledPlugins.filter.has("NodeAffinity")) return undefined;
+  if (!spec.affinity?.nodeAffinity || !profile.enabledPlugins.filter.has("NodeAffinity"))
+    return undefined;
   const named = requiredNodeNames(spec);
   return named?.size === 1 ? [...named][0] : undefined;
 }
 
-const bytesOf = (table: Int32Array) => new Uint8Array(table.buffer, table.byteOffset, table.byteLength);
+const bytesOf = (table: Int32Array) =>
+  new Uint8Array(table.buffer, table.byteOffset, table.byteLength);
 
-/** Whether the pod needs only resources that the kernel tracks: no host ports, no PVCs, and no resources without a column. */
-const usesOnlyColumns = (info: PodInfo) => info.ports.length === 0 && info.usage.slotlessRequests.length === 0 && !info.hasPvcs;
+/**
+ * Whether the pod needs only resources that the kernel tracks: no host ports, no PVCs, and no
+ * resources without a column.
+ */
+const usesOnlyColumns = (info: PodInfo) =>
+  info.ports.length === 0 && info.usage.slotlessRequests.length === 0 && !info.hasPvcs;
 
 /** Whether all scores come from data that the kernel keeps up to date during a batch. */
-const usesKernelScoring = ({ fitScoring, balancedResources, kernelOnly }: Profile) => !fitScoring && !balancedResources && kernelOnly;
+const usesKernelScoring = ({ fitScoring, balancedResources, kernelOnly }: Profile) =>
+  !fitScoring && !balancedResources && kernelOnly;
 
-/** The mask bits for conflicts with the node's pods: over host ports, and over resources that have no column. */
+/**
+ * The mask bits for conflicts with the node's pods: over host ports, and over resources that have
+ * no column.
+ */
 export function conflictMask(info: PodInfo, at: NodeInfo): number {
   let mask = 0;
   if (info.ports.length > 0) {
-    for (const other of at.pods.values()) if (info.ports.some((a) => other.ports.some((b) => portsConflict(a, b)))) mask |= MASK_PORTS;
+    for (const other of at.pods.values())
+      if (info.ports.some((a) => other.ports.some((b) => portsConflict(a, b)))) mask |= MASK_PORTS;
   }
   for (const [name, requested] of slotlessRequests(info))
-    if ((at.slotlessAllocatable.get(name) ?? 0) - slotlessUsage(at, name) < requested) mask |= MASK_RESOURCES;
+    if ((at.slotlessAllocatable.get(name) ?? 0) - slotlessUsage(at, name) < requested)
+      mask |= MASK_RESOURCES;
   return mask;
 }

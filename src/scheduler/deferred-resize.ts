@@ -1,35 +1,66 @@
-// Checks whether a pod's deferred resize fits on its node (upstream's DeferredPodScheduling, and NodeResourcesFit for
-// such a pod). No other filter, custom plugin or extender runs, because the pod is already bound to the node.
+// Checks whether a pod's deferred resize fits on its node (upstream's DeferredPodScheduling, and
+// NodeResourcesFit for such a pod). No other filter, custom plugin or extender runs, because the
+// pod is already bound to the node.
 import { RESOURCE_PODS } from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { disablesResizePreemption, isResizeDeferred } from "../api/rules/deferred-resize.ts";
 import type { Cache } from "./cache.ts";
 import type { Columns } from "./columns.ts";
-import { type Diagnosis, fitErrorMessage, insufficientResources, type Rejection } from "./diagnosis.ts";
+import {
+  type Diagnosis,
+  fitErrorMessage,
+  insufficientResources,
+  type Rejection,
+} from "./diagnosis.ts";
 import type { Profile } from "./framework/profile.ts";
 import type { NodeInfo } from "./node-info.ts";
 import { type PodInfo, podInfo } from "./pod-info.ts";
 
 const NAME = "DeferredPodScheduling";
 
-export const evaluatesResizes = ({ enabledPlugins }: Profile): boolean => enabledPlugins.filter.has(NAME) && enabledPlugins.bind.has(NAME);
+export const evaluatesResizes = ({ enabledPlugins }: Profile): boolean =>
+  enabledPlugins.filter.has(NAME) && enabledPlugins.bind.has(NAME);
 
-/** The PodInfo to queue for a resize. It omits the host ports and the pod slot, which the pod already holds. */
+/**
+ * The PodInfo to queue for a resize. It omits the host ports and the pod slot, which the pod
+ * already holds.
+ */
 export function resizeInfo(pod: coreV1.Pod, columns: Columns, profile: Profile): PodInfo {
   const info = podInfo(pod, columns, profile);
-  return { ...info, ports: [], usage: { ...info.usage, slots: info.usage.slots.filter(([slot]) => slot !== RESOURCE_PODS) } };
+  return {
+    ...info,
+    ports: [],
+    usage: { ...info.usage, slots: info.usage.slots.filter(([slot]) => slot !== RESOURCE_PODS) },
+  };
 }
 
 /** Counts the pod with its allocated resources, as if its resize were infeasible. */
 function withoutResize(info: PodInfo, columns: Columns): PodInfo {
-  const conditions: coreV1.PodCondition[] = [{ type: "PodResizePending", status: "True", reason: "Infeasible" }];
-  return { ...info, usage: podInfo({ ...info.pod, status: { ...info.pod.status, conditions } }, columns).usage };
+  const conditions: coreV1.PodCondition[] = [
+    { type: "PodResizePending", status: "True", reason: "Infeasible" },
+  ];
+  return {
+    ...info,
+    usage: podInfo({ ...info.pod, status: { ...info.pod.status, conditions } }, columns).usage,
+  };
 }
 
-/** Runs `work` on the kubelet's view of the node: without this pod, and without other pods' deferred resizes. */
-export function withKubeletNodeView<R>(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, work: () => R): R {
-  const deferred = [...nodeInfo.pods.values()].filter((p) => p.key === info.key || isResizeDeferred(p.pod));
-  const allocated = deferred.filter((p) => p.key !== info.key).map((p) => withoutResize(p, cache.columns));
+/**
+ * Runs `work` on the kubelet's view of the node: without this pod, and without other pods' deferred
+ * resizes.
+ */
+export function withKubeletNodeView<R>(
+  info: PodInfo,
+  nodeInfo: NodeInfo,
+  cache: Cache,
+  work: () => R,
+): R {
+  const deferred = [...nodeInfo.pods.values()].filter(
+    (p) => p.key === info.key || isResizeDeferred(p.pod),
+  );
+  const allocated = deferred
+    .filter((p) => p.key !== info.key)
+    .map((p) => withoutResize(p, cache.columns));
   const swap = (out: readonly PodInfo[], into: readonly PodInfo[]) => {
     for (const p of out) cache.simulatePod(p, nodeInfo, -1);
     for (const p of into) cache.simulatePod(p, nodeInfo, 1);
@@ -55,7 +86,11 @@ function filterResize(info: PodInfo, nodeInfo: NodeInfo, cache: Cache): Rejectio
 }
 
 /** Why the resize does not fit, or undefined if it does. Call it within `withKubeletNodeView`. */
-export function diagnoseResize(info: PodInfo, nodeInfo: NodeInfo, cache: Cache): Diagnosis | undefined {
+export function diagnoseResize(
+  info: PodInfo,
+  nodeInfo: NodeInfo,
+  cache: Cache,
+): Diagnosis | undefined {
   const rejection = filterResize(info, nodeInfo, cache);
   if (!rejection) return undefined;
   const message = fitErrorMessage(1, new Map(rejection.reasons.map((reason) => [reason, 1])));

@@ -1,4 +1,5 @@
-// Assigns a numeric ID to each topology domain, such as a zone, and maps each node's row in the node table to its domain ID.
+// Assigns a numeric ID to each topology domain, such as a zone, and maps each node's row in the
+// node table to its domain ID.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { Cache } from "./cache.ts";
 import type { TopologyScope } from "./pod-counts.ts";
@@ -15,9 +16,15 @@ export class Domains {
     this.#cache = cache;
   }
 
-  /** Call this before evaluating a pod. It drops the cached scopes and counts if nodes have changed. */
+  /**
+   * Call this before evaluating a pod. It drops the cached scopes and counts if nodes have changed.
+   */
   refresh(): void {
-    if (this.#generation === this.#cache.generation && this.#unfilteredScopes.size + this.#filteredScopes.size <= MAX_CACHED_SCOPES) return;
+    if (
+      this.#generation === this.#cache.generation &&
+      this.#unfilteredScopes.size + this.#filteredScopes.size <= MAX_CACHED_SCOPES
+    )
+      return;
     this.#generation = this.#cache.generation;
     this.#unfilteredScopes.clear();
     this.#filteredScopes.clear();
@@ -43,8 +50,15 @@ export class Domains {
     return scope;
   }
 
-  /** Like `forAllNodes`, with the same domain IDs, but only for nodes that satisfy `includes`. `key` is the predicate's cache key. */
-  forMatchingNodes(topologyKey: string, key: string, includes: (node: coreV1.Node) => boolean): TopologyScope {
+  /**
+   * Like `forAllNodes`, with the same domain IDs, but only for nodes that satisfy `includes`. `key`
+   * is the predicate's cache key.
+   */
+  forMatchingNodes(
+    topologyKey: string,
+    key: string,
+    includes: (node: coreV1.Node) => boolean,
+  ): TopologyScope {
     const name = JSON.stringify([topologyKey, key]);
     let scope = this.#filteredScopes.get(name);
     if (!scope) {

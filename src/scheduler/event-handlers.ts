@@ -1,5 +1,5 @@
-// The informers' event handlers. Nodes and bound pods go to the cache, pending pods to the queue, and changes that may
-// make a pod schedulable become cluster events.
+// The informers' event handlers. Nodes and bound pods go to the cache, pending pods to the queue,
+// and changes that may make a pod schedulable become cluster events.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { awaitsResizeEvaluation } from "../api/rules/deferred-resize.ts";
 import { isTerminal } from "../api/rules/pods.ts";
@@ -43,15 +43,29 @@ export class EventHandlers {
   addAllEventHandlers(sources: SchedulerInformers): (() => void)[] {
     const { emitClusterEvent, devices } = this.#options;
     const namespaceLabels = this.#options.namespaces;
-    const { nodes, pods, namespaces, pvcs, volumes, storageClasses, drivers, capacities, csiNodes, attachments } = sources;
+    const {
+      nodes,
+      pods,
+      namespaces,
+      pvcs,
+      volumes,
+      storageClasses,
+      drivers,
+      capacities,
+      csiNodes,
+      attachments,
+    } = sources;
     const onNamespace = (namespace: coreV1.Namespace) => {
       if (namespaceLabels.set(namespace)) emitClusterEvent({ resource: "namespace" });
     };
-    const onClaim = (claim: coreV1.PersistentVolumeClaim) => emitClusterEvent({ resource: "claim", claim });
+    const onClaim = (claim: coreV1.PersistentVolumeClaim) =>
+      emitClusterEvent({ resource: "claim", claim });
     const onStorage = () => emitClusterEvent({ resource: "volume" });
-    // Re-evaluate pending pods: a pod needs the DynamicResources plugin if a DeviceClass provides one of its extended resources.
+    // Re-evaluate pending pods: a pod needs the DynamicResources plugin if a DeviceClass provides
+    // one of its extended resources.
     const onDeviceClass = () => {
-      for (const pod of pods.lister.list()) if (!pod.spec.nodeName && !isTerminal(pod)) this.#podUpdated(pod, pod);
+      for (const pod of pods.lister.list())
+        if (!pod.spec.nodeName && !isTerminal(pod)) this.#podUpdated(pod, pod);
     };
     return [
       nodes.on({
@@ -76,7 +90,11 @@ export class EventHandlers {
       capacities.on({ add: onStorage, update: onStorage }),
       csiNodes.on({ add: onStorage, update: onStorage }),
       attachments.on({ delete: onStorage }),
-      sources.deviceClasses.on({ add: onDeviceClass, update: onDeviceClass, delete: onDeviceClass }),
+      sources.deviceClasses.on({
+        add: onDeviceClass,
+        update: onDeviceClass,
+        delete: onDeviceClass,
+      }),
       ...devices.addEventHandlers(sources, emitClusterEvent),
     ];
   }
@@ -100,11 +118,13 @@ export class EventHandlers {
   }
 
   #podUpdated(before: coreV1.Pod | undefined, pod: coreV1.Pod): void {
-    const { cache, queue, nominator, profiles, devices, clock, emitClusterEvent, wake } = this.#options;
+    const { cache, queue, nominator, profiles, devices, clock, emitClusterEvent, wake } =
+      this.#options;
     const key = podKey(pod);
     if (pod.spec.nodeName || isTerminal(pod)) {
       if (!this.#evaluatesResizes || !this.#queueResize(pod)) queue.remove(key);
-      if (nominator.remove(key, pod.spec.nodeName)) emitClusterEvent({ resource: "pod", change: "removed", pod });
+      if (nominator.remove(key, pod.spec.nodeName))
+        emitClusterEvent({ resource: "pod", change: "removed", pod });
       cache.setPod(pod);
       for (const change of podEvents(before, pod)) emitClusterEvent(change);
       return;
@@ -126,7 +146,8 @@ export class EventHandlers {
 
   /** Returns whether the pod is in the queue for a deferred resize. */
   #queueResize(pod: coreV1.Pod): boolean {
-    if (!awaitsResizeEvaluation(pod) || isTerminal(pod) || pod.metadata.deletionTimestamp) return false;
+    if (!awaitsResizeEvaluation(pod) || isTerminal(pod) || pod.metadata.deletionTimestamp)
+      return false;
     const { cache, queue, profiles, clock, wake } = this.#options;
     const profile = profiles.get(pod.spec.schedulerName || "default-scheduler");
     if (!profile || !evaluatesResizes(profile)) return false;
@@ -145,6 +166,7 @@ export class EventHandlers {
     const nominated = nominator.remove(key);
     preemptions.end(key);
     cache.removePod(key);
-    if ((pod.spec.nodeName && !isTerminal(pod)) || nominated) emitClusterEvent({ resource: "pod", change: "removed", pod });
+    if ((pod.spec.nodeName && !isTerminal(pod)) || nominated)
+      emitClusterEvent({ resource: "pod", change: "removed", pod });
   }
 }

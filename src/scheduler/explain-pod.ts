@@ -27,7 +27,10 @@ export async function explainPod(
     plugins = [],
     transport,
     ...features
-  }: Pick<SchedulerOptions, "configuration" | "plugins" | "transport" | "featureGates" | "kubernetesVersion">,
+  }: Pick<
+    SchedulerOptions,
+    "configuration" | "plugins" | "transport" | "featureGates" | "kubernetesVersion"
+  >,
 ): Promise<Explanation> {
   const schedulerName = pod.spec.schedulerName || "default-scheduler";
   const gates = gatesOf(features);
@@ -40,7 +43,9 @@ export async function explainPod(
       `no profile is known for schedulerName ${JSON.stringify(schedulerName)}: pass that scheduler's configuration file with --config`,
     );
   const forbidden = Promise.withResolvers<never>();
-  await using informers = new InformerFactory(transport, { onForbidden: (error: StatusError) => forbidden.reject(error) });
+  await using informers = new InformerFactory(transport, {
+    onForbidden: (error: StatusError) => forbidden.reject(error),
+  });
   const sources = new SchedulerInformers(informers, gates);
   informers.start();
   await Promise.race([sources.synced(), forbidden.promise]);
@@ -55,7 +60,11 @@ export async function explainPod(
   );
   return explain(simulated.pod, devices.profileFor(pod, profile), {
     cache,
-    topology: new Topology(cache, { defaultSelectorListers: sources.defaultSelectorListers, namespaces, claims: sources.pvcs.lister }),
+    topology: new Topology(cache, {
+      defaultSelectorListers: sources.defaultSelectorListers,
+      namespaces,
+      claims: sources.pvcs.lister,
+    }),
     volumes: new Volumes(sources.storage),
   });
 }

@@ -39,7 +39,10 @@ test("the plugins' scores add up to the kernel's total", async () => {
     }),
     { minLength: 1, maxLength: 12 },
   );
-  const pods = fc.array(fc.record({ at: fc.nat(11), cpu: fc.constantFrom("100m", "900m"), blue: fc.boolean() }), { maxLength: 20 });
+  const pods = fc.array(
+    fc.record({ at: fc.nat(11), cpu: fc.constantFrom("100m", "900m"), blue: fc.boolean() }),
+    { maxLength: 20 },
+  );
   const arbitraryPod = fc.record({
     cpu: fc.constantFrom("100m", "1"),
     hasNodeAffinity: fc.boolean(),
@@ -53,34 +56,61 @@ test("the plugins' scores add up to the kernel's total", async () => {
           cpu,
           memory,
           labels: { zone },
-          taints: Array.from({ length: soft }, (_, t) => ({ key: `t${t}`, effect: "PreferNoSchedule" as const })),
+          taints: Array.from({ length: soft }, (_, t) => ({
+            key: `t${t}`,
+            effect: "PreferNoSchedule" as const,
+          })),
           images: image ? [{ names: ["example/c:latest"], sizeBytes: 700 * 2 ** 20 }] : [],
         }),
       );
       const blue = { color: "blue" };
       const term = { topologyKey: "zone", labelSelector: { matchLabels: blue } };
       const placed = existing.map(({ at, cpu, blue: isBlue }, i) => {
-        const bound = pod(`p${i}`, { requests: { cpu }, spec: { nodeName: `n${at % rows.length}` } });
+        const bound = pod(`p${i}`, {
+          requests: { cpu },
+          spec: { nodeName: `n${at % rows.length}` },
+        });
         return { ...bound, metadata: { ...bound.metadata, labels: isBlue ? blue : {} } };
       });
-      const preference = { matchExpressions: [{ key: "zone", operator: "In" as const, values: ["a"] }] };
+      const preference = {
+        matchExpressions: [{ key: "zone", operator: "In" as const, values: ["a"] }],
+      };
       const incoming = pod("incoming", {
         requests: { cpu: traits.cpu },
         spec: {
           affinity: {
             ...(traits.hasNodeAffinity
-              ? { nodeAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 3, preference }] } }
+              ? {
+                  nodeAffinity: {
+                    preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 3, preference }],
+                  },
+                }
               : {}),
             ...(traits.hasAntiAffinity
-              ? { podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 7, podAffinityTerm: term }] } }
+              ? {
+                  podAntiAffinity: {
+                    preferredDuringSchedulingIgnoredDuringExecution: [
+                      { weight: 7, podAffinityTerm: term },
+                    ],
+                  },
+                }
               : {}),
           },
-          ...(traits.spread ? { topologySpreadConstraints: [{ ...term, maxSkew: 1, whenUnsatisfiable: "ScheduleAnyway" as const }] } : {}),
+          ...(traits.spread
+            ? {
+                topologySpreadConstraints: [
+                  { ...term, maxSkew: 1, whenUnsatisfiable: "ScheduleAnyway" as const },
+                ],
+              }
+            : {}),
         },
       });
       const state = contextFor(all, placed);
       for (const { name, total } of (await explain(incoming, defaultProfile, state)).nodes)
-        expect([name, total ?? -1]).toEqual([name, state.cache.columns.score(state.cache.node(name)!.row)]);
+        expect([name, total ?? -1]).toEqual([
+          name,
+          state.cache.columns.score(state.cache.node(name)!.row),
+        ]);
     }),
     { numRuns: 60, seed },
   );
@@ -94,9 +124,15 @@ test("every filter that rejects a node is named, also for a pod that is already 
   const web = pod("web", { requests: { cpu: "1" }, spec: { nodeName: "here" } });
   state.cache.setPod(web);
   const { nodes, weights } = await explain(web, defaultProfile, state);
-  expect(nodes.map((n) => [n.name, n.current, n.refused.map((r) => `${r.plugin}: ${r.reason}`)])).toEqual([
+  expect(
+    nodes.map((n) => [n.name, n.current, n.refused.map((r) => `${r.plugin}: ${r.reason}`)]),
+  ).toEqual([
     ["here", true, []],
-    ["full", false, ["NodeUnschedulable: node(s) were unschedulable", "NodeResourcesFit: Insufficient cpu"]],
+    [
+      "full",
+      false,
+      ["NodeUnschedulable: node(s) were unschedulable", "NodeResourcesFit: Insufficient cpu"],
+    ],
   ]);
   expect(nodes[0]!.scores).toMatchObject({ TaintToleration: 100, NodeResourcesFit: 48 });
   expect(weights.TaintToleration).toBe(3);

@@ -19,7 +19,9 @@ export interface ExplainedNode {
   name: string;
   /** Whether the pod is bound to this node. */
   current: boolean;
-  /** The filter plugins that rejected the node, with their reasons. Empty if the node is feasible. */
+  /**
+   * The filter plugins that rejected the node, with their reasons. Empty if the node is feasible.
+   */
   refused: { plugin: string; reason: string }[];
   /** Each plugin's score from 0 to 100, if the node is feasible. */
   scores: Record<string, number>;
@@ -67,7 +69,12 @@ function scoreByPlugin(
     topology,
     attempt,
     podVolumes,
-  }: { cache: Cache; podVolumes: PodVolumes | undefined; topology: TopologyRules | undefined; attempt: Attempt | undefined },
+  }: {
+    cache: Cache;
+    podVolumes: PodVolumes | undefined;
+    topology: TopologyRules | undefined;
+    attempt: Attempt | undefined;
+  },
 ): PluginScores[] {
   const { profile, pod } = info;
   const { storageShape } = profile;
@@ -75,50 +82,82 @@ function scoreByPlugin(
   const scoreNodes = (score: (row: number) => number) => nodes.map(({ row }) => score(row));
   const images = imageScores(info, cache);
   const preferred = ({ node }: NodeInfo) =>
-    preferredTermsScore(pod.spec.affinity?.nodeAffinity, node!) + preferredTermsScore(profile.addedAffinity, node!);
+    preferredTermsScore(pod.spec.affinity?.nodeAffinity, node!) +
+    preferredTermsScore(profile.addedAffinity, node!);
   const balance =
-    info.bestEffort && !profile.balancedResources ? () => 0 : balanceScore(profile.balancedResources ?? ["cpu", "memory"], info, columns);
+    info.bestEffort && !profile.balancedResources
+      ? () => 0
+      : balanceScore(profile.balancedResources ?? ["cpu", "memory"], info, columns);
   const taints = normalized(
-    nodes.map(({ node }) => countIntolerablePreferNoSchedule(node!.spec?.taints ?? [], pod.spec.tolerations ?? [])),
+    nodes.map(({ node }) =>
+      countIntolerablePreferNoSchedule(node!.spec?.taints ?? [], pod.spec.tolerations ?? []),
+    ),
   );
-  if (attempt && nodes.length > 0) for (const { plugin } of profile.plugins.preScore) plugin.preScore!(attempt, nodes.map(toNodeState));
+  if (attempt && nodes.length > 0)
+    for (const { plugin } of profile.plugins.preScore)
+      plugin.preScore!(attempt, nodes.map(toNodeState));
   return [
     { plugin: "TaintToleration", scores: taints.map((part) => 100 - part) },
     { plugin: "NodeAffinity", scores: normalized(nodes.map(preferred)) },
-    { plugin: "NodeResourcesFit", scores: scoreNodes(fitScore(profile.fitScoring ?? defaultFit, info, columns)) },
+    {
+      plugin: "NodeResourcesFit",
+      scores: scoreNodes(fitScore(profile.fitScoring ?? defaultFit, info, columns)),
+    },
     ...(podVolumes && storageShape
-      ? [{ plugin: "VolumeBinding", scores: nodes.map(({ node }) => capacityScore(podVolumes.utilization(node!), storageShape)) }]
+      ? [
+          {
+            plugin: "VolumeBinding",
+            scores: nodes.map(({ node }) =>
+              capacityScore(podVolumes.utilization(node!), storageShape),
+            ),
+          },
+        ]
       : []),
     ...(topology?.scoresByPlugin(Int32Array.from(nodes, ({ row }) => row)) ?? []),
     { plugin: "NodeResourcesBalancedAllocation", scores: scoreNodes(balance) },
     { plugin: "ImageLocality", scores: scoreNodes((row) => images?.[row] ?? 0) },
-    ...(attempt ? profile.plugins.score.map((custom) => ({ plugin: custom.name, scores: runScorePlugin(custom, attempt, nodes) })) : []),
+    ...(attempt
+      ? profile.plugins.score.map((custom) => ({
+          plugin: custom.name,
+          scores: runScorePlugin(custom, attempt, nodes),
+        }))
+      : []),
   ].filter(({ plugin }) => profile.weight(plugin) > 0);
 }
 
 /** A bound pod is evaluated as if it were pending. */
-export async function explain(pod: core.Pod, profile: Profile, { cache, topology, volumes }: ExplainContext): Promise<Explanation> {
+export async function explain(
+  pod: core.Pod,
+  profile: Profile,
+  { cache, topology, volumes }: ExplainContext,
+): Promise<Explanation> {
   const currentNode = pod.spec.nodeName;
   cache.removePod(podKey(pod));
   const { nodeName: _, ...spec } = pod.spec;
   const info = podInfo({ ...pod, spec }, cache.columns, profile);
   new Cycle(cache, () => 0, volumes, topology).run([info], false);
   const rules = topology.rules(info);
-  const podVolumes = info.hasPvcs ? volumes.podVolumes(info.pod, profile.enabledPlugins.filter) : undefined;
+  const podVolumes = info.hasPvcs
+    ? volumes.podVolumes(info.pod, profile.enabledPlugins.filter)
+    : undefined;
   const limits = info.hasPvcs ? volumes.volumeLimitFilter(info.pod, profile) : undefined;
   const nodes = [...cache.nodes()].filter((nodeInfo) => nodeInfo.node);
   const attempt = newAttempt(info);
   let preFilterReason: string | undefined;
-  for (const { plugin } of profile.plugins.preFilter) preFilterReason ??= await plugin.preFilter!(attempt);
+  for (const { plugin } of profile.plugins.preFilter)
+    preFilterReason ??= await plugin.preFilter!(attempt);
   const rejectionsByNode = new Map<NodeInfo, Rejection[]>();
   for (const nodeInfo of nodes) {
-    const custom = preFilterReason === undefined ? await prepareAndFilter(info, attempt, nodeInfo) : undefined;
+    const custom =
+      preFilterReason === undefined ? await prepareAndFilter(info, attempt, nodeInfo) : undefined;
     rejectionsByNode.set(nodeInfo, [
       ...rejections(info, nodeInfo, cache, { volumes: podVolumes, limits, topology: rules }),
       ...(custom ? [custom] : []),
     ]);
   }
-  const feasible = nodes.filter((nodeInfo) => rejectionsByNode.get(nodeInfo)!.length === 0).sort((a, b) => a.row - b.row);
+  const feasible = nodes
+    .filter((nodeInfo) => rejectionsByNode.get(nodeInfo)!.length === 0)
+    .sort((a, b) => a.row - b.row);
   const pluginScores = scoreByPlugin(info, feasible, {
     cache,
     podVolumes,
@@ -128,13 +167,21 @@ export async function explain(pod: core.Pod, profile: Profile, { cache, topology
   const indexes = new Map(feasible.map((nodeInfo, i) => [nodeInfo, i]));
   const explained = nodes.map((nodeInfo): ExplainedNode => {
     const index = indexes.get(nodeInfo) ?? -1;
-    const scores = index < 0 ? [] : pluginScores.map(({ plugin, scores: all }) => [plugin, all[index]!] as const);
+    const scores =
+      index < 0
+        ? []
+        : pluginScores.map(({ plugin, scores: all }) => [plugin, all[index]!] as const);
     return {
       name: nodeInfo.name,
       current: nodeInfo.name === currentNode,
-      refused: rejectionsByNode.get(nodeInfo)!.flatMap(({ plugin, reasons }) => reasons.map((reason) => ({ plugin, reason }))),
+      refused: rejectionsByNode
+        .get(nodeInfo)!
+        .flatMap(({ plugin, reasons }) => reasons.map((reason) => ({ plugin, reason }))),
       scores: Object.fromEntries(scores),
-      total: index < 0 ? undefined : scores.reduce((sum, [plugin, score]) => sum + score * profile.weight(plugin), 0),
+      total:
+        index < 0
+          ? undefined
+          : scores.reduce((sum, [plugin, score]) => sum + score * profile.weight(plugin), 0),
     };
   });
   return {
@@ -143,6 +190,8 @@ export async function explain(pod: core.Pod, profile: Profile, { cache, topology
     nowhere: podVolumes?.preFilterReason ?? preFilterReason,
     filters: [...profile.enabledPlugins.filter],
     weights: Object.fromEntries(pluginScores.map(({ plugin }) => [plugin, profile.weight(plugin)])),
-    nodes: explained.sort((a, b) => (b.total ?? -1) - (a.total ?? -1) || a.name.localeCompare(b.name)),
+    nodes: explained.sort(
+      (a, b) => (b.total ?? -1) - (a.total ?? -1) || a.name.localeCompare(b.name),
+    ),
   };
 }

@@ -33,8 +33,17 @@ export type Plugin =
   | "InterPodAffinity";
 
 export type ClusterEvent =
-  | { resource: "node"; change: "added" | "removed" | "allows resize preemption"; node: coreV1.Node }
-  | { resource: "node"; change: "allocatable" | "labels" | "taints" | "features"; node: coreV1.Node; before: coreV1.Node }
+  | {
+      resource: "node";
+      change: "added" | "removed" | "allows resize preemption";
+      node: coreV1.Node;
+    }
+  | {
+      resource: "node";
+      change: "allocatable" | "labels" | "taints" | "features";
+      node: coreV1.Node;
+      before: coreV1.Node;
+    }
   /** Events of bound pods. A "leaving" pod is terminating, and still holds its resources. */
   | { resource: "pod"; change: "added" | "leaving" | "removed" | "resized"; pod: coreV1.Pod }
   | { resource: "pod"; change: "labels"; pod: coreV1.Pod; before: coreV1.Pod }
@@ -50,46 +59,68 @@ export type ClusterEvent =
 type QueueingHint = (pod: coreV1.Pod, event: ClusterEvent) => boolean;
 
 const onNode =
-  (changes: readonly string[], helps: (pod: coreV1.Pod, node: coreV1.Node) => boolean): QueueingHint =>
+  (
+    changes: readonly string[],
+    helps: (pod: coreV1.Pod, node: coreV1.Node) => boolean,
+  ): QueueingHint =>
   (pod, event) =>
     event.resource === "node" && changes.includes(event.change) && helps(pod, event.node);
 
 /** Whether the pod would fit on this node if it were empty. */
 function couldFit(pod: coreV1.Pod, node: coreV1.Node): boolean {
   for (const [name, wanted] of podRequests(pod.spec))
-    if (wanted > 0 && resourceAmount(name, node.status?.allocatable?.[name] ?? "0") < wanted) return false;
+    if (wanted > 0 && resourceAmount(name, node.status?.allocatable?.[name] ?? "0") < wanted)
+      return false;
   return true;
 }
 
 const anyNode = () => true;
 
-/** Whether the event changes the pods or nodes that count for one of the pod's spread constraints. */
+/**
+ * Whether the event changes the pods or nodes that count for one of the pod's spread constraints.
+ */
 function topologySpreadHint(pod: coreV1.Pod, event: ClusterEvent): boolean {
   const constraints = spreadConstraints(pod, "DoNotSchedule");
   // The profile's default constraints rejected the pod.
   if (constraints.length === 0) return event.resource === "node" || event.resource === "pod";
   if (event.resource === "node") {
-    const hasTopologyKeys = (node: coreV1.Node) => constraints.every((c) => node.metadata.labels?.[c.topologyKey] !== undefined);
-    return event.change !== "allocatable" && (hasTopologyKeys(event.node) || ("before" in event && hasTopologyKeys(event.before)));
+    const hasTopologyKeys = (node: coreV1.Node) =>
+      constraints.every((c) => node.metadata.labels?.[c.topologyKey] !== undefined);
+    return (
+      event.change !== "allocatable" &&
+      (hasTopologyKeys(event.node) || ("before" in event && hasTopologyKeys(event.before)))
+    );
   }
-  if (event.resource !== "pod" || event.change === "resized" || event.pod.metadata.namespace !== pod.metadata.namespace) return false;
+  if (
+    event.resource !== "pod" ||
+    event.change === "resized" ||
+    event.pod.metadata.namespace !== pod.metadata.namespace
+  )
+    return false;
   return constraints.some((c) => {
     const matches = ({ metadata }: coreV1.Pod) => labelMatcher(c.selector)(metadata.labels);
-    return event.change === "labels" ? matches(event.before) !== matches(event.pod) : matches(event.pod);
+    return event.change === "labels"
+      ? matches(event.before) !== matches(event.pod)
+      : matches(event.pod);
   });
 }
 
-/** Whether the event adds an affinity match, removes an anti-affinity match, or changes a node's domains. */
+/**
+ * Whether the event adds an affinity match, removes an anti-affinity match, or changes a node's
+ * domains.
+ */
 function interPodAffinityHint(pod: coreV1.Pod, event: ClusterEvent): boolean {
   const { requiredAffinity = [], requiredAntiAffinity = [] } = affinityTerms(pod) ?? {};
-  if (event.resource === "namespace") return [...requiredAffinity, ...requiredAntiAffinity].some((t) => t.matchesNamespaceLabels);
+  if (event.resource === "namespace")
+    return [...requiredAffinity, ...requiredAntiAffinity].some((t) => t.matchesNamespaceLabels);
   if (event.resource === "node") {
     if (event.change === "added") return true;
     // Any label may matter, because the terms of existing pods apply too.
     return event.change === "labels";
   }
   if (event.resource !== "pod") return false;
-  const matchesAffinity = (other: coreV1.Pod) => requiredAffinity.length > 0 && requiredAffinity.every((t) => termMayMatch(t, other));
+  const matchesAffinity = (other: coreV1.Pod) =>
+    requiredAffinity.length > 0 && requiredAffinity.every((t) => termMayMatch(t, other));
   const matchesAntiAffinity = (other: coreV1.Pod) =>
     requiredAntiAffinity.some((t) => termMayMatch(t, other)) ||
     (affinityTerms(other)?.requiredAntiAffinity.some((t) => termMayMatch(t, pod)) ?? false);
@@ -108,16 +139,27 @@ const queueingHints: Record<Plugin, QueueingHint> = {
     (pod, node) => !node.spec?.unschedulable || toleratesUnschedulable(pod.spec.tolerations ?? []),
   ),
   NodeName: onNode(["added"], (pod, node) => pod.spec.nodeName === node.metadata.name),
-  TaintToleration: onNode(["added", "taints"], (pod, node) => !findUntoleratedTaint(node.spec?.taints ?? [], pod.spec.tolerations ?? [])),
-  NodeAffinity: onNode(["added", "labels"], (pod, node) => matchesNodeSelectorAndAffinity(pod.spec, node)),
+  TaintToleration: onNode(
+    ["added", "taints"],
+    (pod, node) => !findUntoleratedTaint(node.spec?.taints ?? [], pod.spec.tolerations ?? []),
+  ),
+  NodeAffinity: onNode(["added", "labels"], (pod, node) =>
+    matchesNodeSelectorAndAffinity(pod.spec, node),
+  ),
   NodeDeclaredFeatures: onNode(
     ["added", "features"],
-    (pod, node) => missingFeatures(featuresRequiredByPod(pod.spec), node.status?.declaredFeatures).length === 0,
+    (pod, node) =>
+      missingFeatures(featuresRequiredByPod(pod.spec), node.status?.declaredFeatures).length === 0,
   ),
   NodePorts: (pod, event) =>
     onNode(["added"], anyNode)(pod, event) ||
-    (event.resource === "pod" && event.change === "removed" && hostPorts(event.pod.spec).length > 0),
-  DeferredPodScheduling: onNode(["added", "allows resize preemption"], (_, node) => !disablesResizePreemption(node)),
+    (event.resource === "pod" &&
+      event.change === "removed" &&
+      hostPorts(event.pod.spec).length > 0),
+  DeferredPodScheduling: onNode(
+    ["added", "allows resize preemption"],
+    (_, node) => !disablesResizePreemption(node),
+  ),
   VolumeBinding: (pod, event) =>
     onNode(["added", "labels"], anyNode)(pod, event) ||
     event.resource === "volume" ||
@@ -144,13 +186,22 @@ const queueingHints: Record<Plugin, QueueingHint> = {
 function isOnOtherNode(event: ClusterEvent, node: string): boolean {
   if (event.resource === "node") return event.node.metadata.name !== node;
   // A nomination may not have reached the pod's status yet.
-  return event.resource === "pod" && (event.pod.spec.nodeName || event.pod.status?.nominatedNodeName || node) !== node;
+  return (
+    event.resource === "pod" &&
+    (event.pod.spec.nodeName || event.pod.status?.nominatedNodeName || node) !== node
+  );
 }
 
 /** Whether to retry a pod that these plugins rejected after this event. */
-export function isPodWorthRequeuing({ key, pod, profile }: PodInfo, plugins: ReadonlySet<string>, event: ClusterEvent): boolean {
-  // Ignore the event caused by releasing this pod's own reservation. Otherwise the pod would retry in a loop and starve other pods.
-  if (event.resource === "pod" && event.change === "removed" && podKey(event.pod) === key) return false;
+export function isPodWorthRequeuing(
+  { key, pod, profile }: PodInfo,
+  plugins: ReadonlySet<string>,
+  event: ClusterEvent,
+): boolean {
+  // Ignore the event caused by releasing this pod's own reservation. Otherwise the pod would retry
+  // in a loop and starve other pods.
+  if (event.resource === "pod" && event.change === "removed" && podKey(event.pod) === key)
+    return false;
   // Only a change on the pod's own node can make room for a resize.
   if (pod.spec.nodeName && isOnOtherNode(event, pod.spec.nodeName)) return false;
   if (event.resource === "*" || plugins.size === 0) return true;
@@ -173,32 +224,48 @@ const same = (a: unknown, b: unknown) => stringifyJson(a ?? null) === stringifyJ
 /** The cluster events that a node update causes. */
 export function nodeEvents(before: coreV1.Node, node: coreV1.Node): ClusterEvent[] {
   const events: ClusterEvent[] = [];
-  const changed = (change: "allocatable" | "labels" | "taints" | "features") => events.push({ resource: "node", change, node, before });
+  const changed = (change: "allocatable" | "labels" | "taints" | "features") =>
+    events.push({ resource: "node", change, node, before });
   if (!same(before.status?.allocatable, node.status?.allocatable)) changed("allocatable");
   if (!same(before.metadata.labels, node.metadata.labels)) changed("labels");
   if (!same(before.status?.declaredFeatures, node.status?.declaredFeatures)) changed("features");
-  if (!same(before.spec?.taints, node.spec?.taints) || (before.spec?.unschedulable ?? false) !== (node.spec?.unschedulable ?? false))
+  if (
+    !same(before.spec?.taints, node.spec?.taints) ||
+    (before.spec?.unschedulable ?? false) !== (node.spec?.unschedulable ?? false)
+  )
     changed("taints");
   if (disablesResizePreemption(before) && !disablesResizePreemption(node))
     events.push({ resource: "node", change: "allows resize preemption", node });
   return events;
 }
 
-/** Whether the pod's effective requests decreased. This happens when the kubelet applies a resize, in a status-only update. */
+/**
+ * Whether the pod's effective requests decreased. This happens when the kubelet applies a resize,
+ * in a status-only update.
+ */
 function hasShrunk(before: coreV1.Pod, pod: coreV1.Pod): boolean {
   if (pod.metadata.generation === 1) return false;
   const currentRequests = effectiveRequests(pod);
-  return [...effectiveRequests(before)].some(([name, amount]) => (currentRequests.get(name) ?? 0) < amount);
+  return [...effectiveRequests(before)].some(
+    ([name, amount]) => (currentRequests.get(name) ?? 0) < amount,
+  );
 }
 
 /** The cluster events that an update of a bound or finished pod causes. */
 export function podEvents(before: coreV1.Pod | undefined, pod: coreV1.Pod): ClusterEvent[] {
-  const event = (change: "added" | "leaving" | "removed" | "resized"): ClusterEvent => ({ resource: "pod", change, pod });
+  const event = (change: "added" | "leaving" | "removed" | "resized"): ClusterEvent => ({
+    resource: "pod",
+    change,
+    pod,
+  });
   if (isTerminal(pod)) return before && !isTerminal(before) ? [event("removed")] : [];
   if (!before?.spec.nodeName) return [event("added")];
   const events: ClusterEvent[] = [];
-  if (before.metadata.generation !== pod.metadata.generation || hasShrunk(before, pod)) events.push(event("resized"));
-  if (!same(before.metadata.labels, pod.metadata.labels)) events.push({ resource: "pod", change: "labels", pod, before });
-  if (pod.metadata.deletionTimestamp && !before.metadata.deletionTimestamp) events.push(event("leaving"));
+  if (before.metadata.generation !== pod.metadata.generation || hasShrunk(before, pod))
+    events.push(event("resized"));
+  if (!same(before.metadata.labels, pod.metadata.labels))
+    events.push({ resource: "pod", change: "labels", pod, before });
+  if (pod.metadata.deletionTimestamp && !before.metadata.deletionTimestamp)
+    events.push(event("leaving"));
   return events;
 }

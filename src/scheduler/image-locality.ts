@@ -10,7 +10,9 @@ const MAX_CONTAINER_THRESHOLD = 1000 * MEBIBYTE;
 
 /** Returns the images of the pod's containers and, since Kubernetes 1.36, of its image volumes. */
 export function imagesOf({ pod: { spec }, profile }: PodInfo): (string | undefined)[] {
-  const volumes = profile.gates.has("ImageVolumesScored") ? (spec.volumes ?? []).flatMap(({ image }) => image?.reference ?? []) : [];
+  const volumes = profile.gates.has("ImageVolumesScored")
+    ? (spec.volumes ?? []).flatMap(({ image }) => image?.reference ?? [])
+    : [];
   return [...initAndRegularContainers(spec).map(({ image }) => image), ...volumes];
 }
 
@@ -22,7 +24,8 @@ export function imageScores(info: PodInfo, cache: Cache): Int32Array | undefined
     const rows = image ? cache.image(withDefaultTag(image)) : undefined;
     if (!rows) continue;
     sums ??= new Float64Array(cache.columns.rows);
-    // Scale by the fraction of nodes that have the image, so that pods do not pile up on a few nodes.
+    // Scale by the fraction of nodes that have the image, so that pods do not pile up on a few
+    // nodes.
     for (const [row, bytes] of rows) sums[row]! += Math.trunc(bytes * (rows.size / cache.size));
   }
   if (!sums) return undefined;
@@ -30,9 +33,14 @@ export function imageScores(info: PodInfo, cache: Cache): Int32Array | undefined
   // In 1.36, image volumes count toward the sum, but do not raise the maximum threshold.
   const maxThreshold =
     MAX_CONTAINER_THRESHOLD *
-    (info.profile.gates.has("ImageVolumesInThreshold") ? images.length : containers.length + initContainers.length);
+    (info.profile.gates.has("ImageVolumesInThreshold")
+      ? images.length
+      : containers.length + initContainers.length);
   const scores = Int32Array.from(sums, (sum) =>
-    Math.trunc((100 * (Math.min(Math.max(sum, MIN_THRESHOLD), maxThreshold) - MIN_THRESHOLD)) / (maxThreshold - MIN_THRESHOLD)),
+    Math.trunc(
+      (100 * (Math.min(Math.max(sum, MIN_THRESHOLD), maxThreshold) - MIN_THRESHOLD)) /
+        (maxThreshold - MIN_THRESHOLD),
+    ),
   );
   return scores.some((s) => s > 0) ? scores : undefined;
 }

@@ -43,7 +43,10 @@ export class SchedulerInformers {
   readonly deviceClasses;
   readonly resourceSlices;
   readonly taintRules;
-  /** Informers for Services and workload controllers. Default topology spread constraints use the selectors of these objects. */
+  /**
+   * Informers for Services and workload controllers. Default topology spread constraints use the
+   * selectors of these objects.
+   */
   readonly #defaultSelectorInformers;
   readonly #hasDevices: boolean;
 
@@ -61,7 +64,8 @@ export class SchedulerInformers {
     this.csiNodes = informers.for(csiNodes);
     this.attachments = informers.for(volumeAttachments);
     this.#hasDevices = gates.enabled("DynamicResourceAllocation");
-    // Without the feature, the API may not be served. The informers of a factory that never starts stay empty.
+    // Without the feature, the API may not be served. The informers of a factory that never starts
+    // stay empty.
     const devices = this.#hasDevices ? informers : new InformerFactory(informers.transport);
     this.resourceClaims = devices.for(resourceClaims);
     this.deviceClasses = devices.for(deviceClasses);
@@ -77,7 +81,15 @@ export class SchedulerInformers {
   }
 
   get storage(): StorageListers {
-    const { pvcs, volumes, storageClasses: classes, drivers, capacities, csiNodes, attachments } = this;
+    const {
+      pvcs,
+      volumes,
+      storageClasses: classes,
+      drivers,
+      capacities,
+      csiNodes,
+      attachments,
+    } = this;
     return {
       claims: pvcs.lister,
       volumes: volumes.lister,
@@ -99,7 +111,8 @@ export class SchedulerInformers {
   }
 
   get defaultSelectorListers(): DefaultSelectorListers {
-    const { services, replicationControllers, replicaSets, statefulSets } = this.#defaultSelectorInformers;
+    const { services, replicationControllers, replicaSets, statefulSets } =
+      this.#defaultSelectorInformers;
     return {
       services: services.lister,
       replicationControllers: replicationControllers.lister,
@@ -109,9 +122,32 @@ export class SchedulerInformers {
   }
 
   async synced(): Promise<void> {
-    const general = [this.nodes, this.pods, this.podDisruptionBudgets, this.namespaces, ...Object.values(this.#defaultSelectorInformers)];
-    const storage = [this.pvcs, this.volumes, this.storageClasses, this.drivers, this.capacities, this.csiNodes, this.attachments];
-    const devices = [this.resourceClaims, this.deviceClasses, this.resourceSlices, ...(this.taintRules ? [this.taintRules] : [])];
-    await Promise.all([...general, ...storage, ...(this.#hasDevices ? devices : [])].map((informer) => informer.synced));
+    const general = [
+      this.nodes,
+      this.pods,
+      this.podDisruptionBudgets,
+      this.namespaces,
+      ...Object.values(this.#defaultSelectorInformers),
+    ];
+    const storage = [
+      this.pvcs,
+      this.volumes,
+      this.storageClasses,
+      this.drivers,
+      this.capacities,
+      this.csiNodes,
+      this.attachments,
+    ];
+    const devices = [
+      this.resourceClaims,
+      this.deviceClasses,
+      this.resourceSlices,
+      ...(this.taintRules ? [this.taintRules] : []),
+    ];
+    await Promise.all(
+      [...general, ...storage, ...(this.#hasDevices ? devices : [])].map(
+        (informer) => informer.synced,
+      ),
+    );
   }
 }

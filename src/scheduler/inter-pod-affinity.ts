@@ -10,7 +10,8 @@ import type { PodInfo } from "./pod-info.ts";
 
 export const REASON_AFFINITY = "node(s) didn't match pod affinity rules";
 export const REASON_ANTI_AFFINITY = "node(s) didn't match pod anti-affinity rules";
-export const REASON_EXISTING_ANTI_AFFINITY = "node(s) didn't satisfy existing pods anti-affinity rules";
+export const REASON_EXISTING_ANTI_AFFINITY =
+  "node(s) didn't satisfy existing pods anti-affinity rules";
 
 /** Looks up namespace labels, for affinity terms that have a namespaceSelector. */
 export interface NamespaceLabels {
@@ -26,13 +27,25 @@ interface AffinityContext {
 }
 
 /** Counts the pods that match all the terms. */
-function countMatching(terms: readonly AffinityTerm[], { pods, namespaces }: AffinityContext, excludesNominated = false): PodCount {
+function countMatching(
+  terms: readonly AffinityTerm[],
+  { pods, namespaces }: AffinityContext,
+  excludesNominated = false,
+): PodCount {
   // The matches of a namespaceSelector change with the namespaces' labels.
   const byLabels = terms.some((t) => t.matchesNamespaceLabels && !t.matchesAllNamespaces);
   const [first] = terms;
   return pods.countMatching({
-    key: JSON.stringify(["affinity", excludesNominated, byLabels && namespaces.generation, ...terms.map((t) => t.key)]),
-    namespace: first && !first.matchesNamespaceLabels && first.namespaces.size === 1 ? [...first.namespaces][0] : undefined,
+    key: JSON.stringify([
+      "affinity",
+      excludesNominated,
+      byLabels && namespaces.generation,
+      ...terms.map((t) => t.key),
+    ]),
+    namespace:
+      first && !first.matchesNamespaceLabels && first.namespaces.size === 1
+        ? [...first.namespaces][0]
+        : undefined,
     selector: first?.selector,
     matches: (pod) => {
       const labels = byLabels ? namespaces.labelsOf(pod.metadata.namespace!) : undefined;
@@ -42,8 +55,14 @@ function countMatching(terms: readonly AffinityTerm[], { pods, namespaces }: Aff
   });
 }
 
-/** Returns a filter that gives the reason for rejecting a row, or undefined if no term applies. The filter reads live counts. */
-export function affinityFilter(info: PodInfo, context: AffinityContext): ((row: number) => string | undefined) | undefined {
+/**
+ * Returns a filter that gives the reason for rejecting a row, or undefined if no term applies. The
+ * filter reads live counts.
+ */
+export function affinityFilter(
+  info: PodInfo,
+  context: AffinityContext,
+): ((row: number) => string | undefined) | undefined {
   const { domains, pods, namespaces } = context;
   const { requiredAffinity = [], requiredAntiAffinity = [] } = info.affinityTerms ?? {};
   const labels = namespaces.labelsOf(info.pod.metadata.namespace!);
@@ -55,15 +74,23 @@ export function affinityFilter(info: PodInfo, context: AffinityContext): ((row: 
   for (const { existing, count } of pods.existing)
     if (existing.isRequiredAntiAffinity && termMatches(existing.term, info.pod, labels))
       existingAntiAffinityCounts.push(byDomain(count, existing.term.topologyKey));
-  if (requiredAffinity.length + requiredAntiAffinity.length + existingAntiAffinityCounts.length === 0) return undefined;
+  if (
+    requiredAffinity.length + requiredAntiAffinity.length + existingAntiAffinityCounts.length ===
+    0
+  )
+    return undefined;
 
-  const matching = requiredAffinity.length > 0 ? countMatching(requiredAffinity, context, true) : undefined;
+  const matching =
+    requiredAffinity.length > 0 ? countMatching(requiredAffinity, context, true) : undefined;
   const affinityCounts = requiredAffinity.map((t) => byDomain(matching!, t.topologyKey));
-  const antiAffinityCounts = requiredAntiAffinity.map((t) => byDomain(countMatching([t], context), t.topologyKey));
+  const antiAffinityCounts = requiredAntiAffinity.map((t) =>
+    byDomain(countMatching([t], context), t.topologyKey),
+  );
   // A pod that matches its own affinity terms may go anywhere if no other pod matches them.
   const matchesOwnAffinity = requiredAffinity.every((t) => termMatches(t, info.pod, labels));
   const noPodMatches = () => affinityCounts.every(({ counts }) => counts.every((n) => n === 0));
-  const hasMatch = ({ domainOf, counts }: ReturnType<typeof byDomain>, row: number) => domainOf[row]! >= 0 && counts[domainOf[row]!]! > 0;
+  const hasMatch = ({ domainOf, counts }: ReturnType<typeof byDomain>, row: number) =>
+    domainOf[row]! >= 0 && counts[domainOf[row]!]! > 0;
   // This runs for every node, and plain loops are several times faster here.
   const anyHasMatch = (termCounts: readonly ReturnType<typeof byDomain>[], row: number) => {
     for (let i = 0; i < termCounts.length; i++) if (hasMatch(termCounts[i]!, row)) return true;
@@ -104,7 +131,8 @@ function* preferences(info: PodInfo, context: AffinityContext): Generator<Prefer
   const { hardPodAffinityWeight, ignorePreferredTermsOfExistingPods } = info.profile;
   const podTerms = info.affinityTerms?.preferred ?? [];
   if (ignorePreferredTermsOfExistingPods && podTerms.length === 0) return;
-  for (const { term, weight } of podTerms) yield { count: countMatching([term], context), topologyKey: term.topologyKey, weight };
+  for (const { term, weight } of podTerms)
+    yield { count: countMatching([term], context), topologyKey: term.topologyKey, weight };
   for (const { existing, count } of pods.existing) {
     const weight = existing.isRequiredAffinity ? hardPodAffinityWeight : existing.weight;
     if (weight !== 0 && count.total > 0 && termMatches(existing.term, info.pod, labels))
@@ -112,10 +140,18 @@ function* preferences(info: PodInfo, context: AffinityContext): Generator<Prefer
   }
 }
 
-export const hasPreferences = (info: PodInfo, context: AffinityContext): boolean => !preferences(info, context).next().done;
+export const hasPreferences = (info: PodInfo, context: AffinityContext): boolean =>
+  !preferences(info, context).next().done;
 
-/** Scores the feasible nodes in `rows` from 0 to 100 by weighted affinity terms. Returns undefined if no term applies. */
-export function affinityScores(info: PodInfo, context: AffinityContext, rows: Int32Array): Int32Array | undefined {
+/**
+ * Scores the feasible nodes in `rows` from 0 to 100 by weighted affinity terms. Returns undefined
+ * if no term applies.
+ */
+export function affinityScores(
+  info: PodInfo,
+  context: AffinityContext,
+  rows: Int32Array,
+): Int32Array | undefined {
   const byKey = new Map<string, Float64Array>();
   for (const { count, topologyKey, weight } of preferences(info, context)) {
     const scope = context.domains.forAllNodes(topologyKey);
@@ -140,30 +176,54 @@ export function affinityScores(info: PodInfo, context: AffinityContext, rows: In
     if (raw[at]! > max) max = raw[at]!;
   }
   const scores = new Int32Array(rows.length);
-  if (max > min) for (let at = 0; at < raw.length; at++) scores[at] = Math.floor(100 * ((raw[at]! - min) / (max - min)));
+  if (max > min)
+    for (let at = 0; at < raw.length; at++)
+      scores[at] = Math.floor(100 * ((raw[at]! - min) / (max - min)));
   return scores;
 }
 
-/** Encodes affinity terms for the kernel to schedule a batch of equivalent pods, including terms by which these pods match each other. */
+/**
+ * Encodes affinity terms for the kernel to schedule a batch of equivalent pods, including terms by
+ * which these pods match each other.
+ */
 export function affinityTermsOfBatch(
   info: PodInfo,
   context: AffinityContext,
   { filters, scores }: { filters: boolean; scores: boolean },
 ): { terms: BatchTerm[]; matchesOwnAffinity: boolean } {
   const { domains, pods, namespaces } = context;
-  const { requiredAffinity = [], requiredAntiAffinity = [], asExistingPod: podTerms = [] } = info.affinityTerms ?? {};
+  const {
+    requiredAffinity = [],
+    requiredAntiAffinity = [],
+    asExistingPod: podTerms = [],
+  } = info.affinityTerms ?? {};
   const labels = namespaces.labelsOf(info.pod.metadata.namespace!);
   const matchesPod = (term: AffinityTerm) => termMatches(term, info.pod, labels);
-  const term = (kind: number, topologyKey: string, count: PodCount, selfMatches: boolean, value = 0) => {
+  const term = (
+    kind: number,
+    topologyKey: string,
+    count: PodCount,
+    selfMatches: boolean,
+    value = 0,
+  ) => {
     const scope = domains.forAllNodes(topologyKey);
     return newBatchTerm(kind, scope, count.perDomain(scope), selfMatches, value);
   };
   const terms: BatchTerm[] = [];
   const matchesOwnAffinity = requiredAffinity.every(matchesPod);
   if (filters) {
-    const matching = requiredAffinity.length > 0 ? countMatching(requiredAffinity, context, true) : undefined;
-    terms.push(...requiredAffinity.map((t) => term(TERM_AFFINITY, t.topologyKey, matching!, matchesOwnAffinity)));
-    terms.push(...requiredAntiAffinity.map((t) => term(TERM_ANTI_AFFINITY, t.topologyKey, countMatching([t], context), matchesPod(t))));
+    const matching =
+      requiredAffinity.length > 0 ? countMatching(requiredAffinity, context, true) : undefined;
+    terms.push(
+      ...requiredAffinity.map((t) =>
+        term(TERM_AFFINITY, t.topologyKey, matching!, matchesOwnAffinity),
+      ),
+    );
+    terms.push(
+      ...requiredAntiAffinity.map((t) =>
+        term(TERM_ANTI_AFFINITY, t.topologyKey, countMatching([t], context), matchesPod(t)),
+      ),
+    );
     // The terms above already cover anti-affinity within the batch.
     for (const { existing, count } of pods.existing)
       if (existing.isRequiredAntiAffinity && matchesPod(existing.term))
@@ -174,12 +234,24 @@ export function affinityTermsOfBatch(
     const added = new Set<string>();
     const podHasTerm = (existing: ExistingPodTerm) => podTerms.some((o) => o.key === existing.key);
     const preferred = info.affinityTerms?.preferred ?? [];
-    for (const [i, { count, topologyKey, weight, existing }] of [...preferences(info, context)].entries()) {
+    for (const [i, { count, topologyKey, weight, existing }] of [
+      ...preferences(info, context),
+    ].entries()) {
       if (existing) added.add(existing.key);
-      terms.push(term(TERM_PREFERRED, topologyKey, count, existing ? podHasTerm(existing) : matchesPod(preferred[i]!.term), weight));
+      terms.push(
+        term(
+          TERM_PREFERRED,
+          topologyKey,
+          count,
+          existing ? podHasTerm(existing) : matchesPod(preferred[i]!.term),
+          weight,
+        ),
+      );
     }
     // Terms that no existing pod has take effect once the batch's first pod is placed.
-    for (const existing of ignorePreferredTermsOfExistingPods && preferred.length === 0 ? [] : podTerms) {
+    for (const existing of ignorePreferredTermsOfExistingPods && preferred.length === 0
+      ? []
+      : podTerms) {
       const weight = existing.isRequiredAffinity ? hardPodAffinityWeight : existing.weight;
       if (weight !== 0 && !added.has(existing.key) && matchesPod(existing.term))
         terms.push(term(TERM_PREFERRED, existing.term.topologyKey, new PodCount(), true, weight));

@@ -1,4 +1,5 @@
-// Compiles the scheduler's kernel on first use. The build for workerd replaces this file (scripts/web-build.ts).
+// Compiles the scheduler's kernel on first use. The build for workerd replaces this file
+// (scripts/web-build.ts).
 import { compileFirstSupported } from "../platform/wasm-kernel.ts";
 import builds from "./gen/kernel.ts";
 

@@ -4,7 +4,9 @@ import type { Kernel } from "./kernel.ts";
 import { ReferenceTopology } from "./topology-twin.ts";
 
 function leastRequestedScore(capacity: number, requested: number): number {
-  return capacity !== 0 && requested <= capacity ? Math.floor(((capacity - requested) * 100) / capacity) : 0;
+  return capacity !== 0 && requested <= capacity
+    ? Math.floor(((capacity - requested) * 100) / capacity)
+    : 0;
 }
 
 function leastAllocated(cpu: number, cpuUsed: number, memory: number, memoryUsed: number): number {
@@ -39,21 +41,29 @@ export function referenceKernel(memory: WebAssembly.Memory): Kernel {
     for (let p = 0; p < count; p++) {
       const pod = (pods + p * L.POD_BYTES) / 4;
       const request = (r: number) => f64[(pods + p * L.POD_BYTES + L.POD_REQUEST_BYTE) / 8 + r]!;
-      const nonzeroRequest = (r: number) => f64[(pods + p * L.POD_BYTES + L.POD_NONZERO_BYTE) / 8 + r]!;
+      const nonzeroRequest = (r: number) =>
+        f64[(pods + p * L.POD_BYTES + L.POD_NONZERO_BYTE) / 8 + r]!;
       const field = (i: number) => u32[pod + i]!;
-      const intolerableTaints = (row: number) => (field(L.POD_TAINTS) === 0 ? 0 : i32[field(L.POD_TAINTS) / 4 + i32[taints + row]!]!);
-      const preferred = (row: number) => (field(L.POD_PREFERRED) === 0 ? 0 : i32[field(L.POD_PREFERRED) / 4 + row]!);
+      const intolerableTaints = (row: number) =>
+        field(L.POD_TAINTS) === 0 ? 0 : i32[field(L.POD_TAINTS) / 4 + i32[taints + row]!]!;
+      const preferred = (row: number) =>
+        field(L.POD_PREFERRED) === 0 ? 0 : i32[field(L.POD_PREFERRED) / 4 + row]!;
 
       const verdict = (row: number): number => {
         let v = 0;
         if (!(i32[flags + row]! & L.FLAG_PRESENT)) v |= L.VERDICT_ABSENT;
-        if (i32[flags + row]! & L.FLAG_UNSCHEDULABLE && field(L.POD_TOLERATES_UNSCHEDULABLE) === 0) v |= L.VERDICT_UNSCHEDULABLE;
+        if (i32[flags + row]! & L.FLAG_UNSCHEDULABLE && field(L.POD_TOLERATES_UNSCHEDULABLE) === 0)
+          v |= L.VERDICT_UNSCHEDULABLE;
         const node = i32[pod + L.POD_NODE]!;
         if (node !== L.NODE_ANY && node !== row) v |= L.VERDICT_NODE_NAME;
         if (intolerableTaints(row) < 0) v |= L.VERDICT_TAINT;
         if (field(L.POD_MASK) !== 0) v |= u8[field(L.POD_MASK) + row]! << L.VERDICT_MASK_SHIFT;
         for (let r = 0; r < resources; r++) {
-          if (request(r) !== 0 && f64[alloc + r * stride + row]! - f64[used + r * stride + row]! < request(r)) v |= 1 << r;
+          if (
+            request(r) !== 0 &&
+            f64[alloc + r * stride + row]! - f64[used + r * stride + row]! < request(r)
+          )
+            v |= 1 << r;
         }
         return v & ~field(L.POD_IGNORED);
       };
@@ -62,15 +72,32 @@ export function referenceKernel(memory: WebAssembly.Memory): Kernel {
         const bytes = f64[alloc + stride + row]!;
         let score =
           field(L.POD_WEIGHT_FIT) *
-          leastAllocated(cpu, f64[nonzero + row]! + nonzeroRequest(0), bytes, f64[nonzero + stride + row]! + nonzeroRequest(1));
+          leastAllocated(
+            cpu,
+            f64[nonzero + row]! + nonzeroRequest(0),
+            bytes,
+            f64[nonzero + stride + row]! + nonzeroRequest(1),
+          );
         const before = balanced(cpu, f64[used + row]!, bytes, f64[used + stride + row]!);
-        const after = balanced(cpu, f64[used + row]! + request(0), bytes, f64[used + stride + row]! + request(1));
+        const after = balanced(
+          cpu,
+          f64[used + row]! + request(0),
+          bytes,
+          f64[used + stride + row]! + request(1),
+        );
         if (field(L.POD_BEST_EFFORT) === 0)
-          score += field(L.POD_WEIGHT_BALANCE) * (field(L.POD_BALANCE_CHANGE) === 0 ? after : 50 + Math.trunc((50 + after - before) / 2));
+          score +=
+            field(L.POD_WEIGHT_BALANCE) *
+            (field(L.POD_BALANCE_CHANGE) === 0
+              ? after
+              : 50 + Math.trunc((50 + after - before) / 2));
         return score + (field(L.POD_EXTRA) === 0 ? 0 : i32[field(L.POD_EXTRA) / 4 + row]!);
       };
 
-      const topology = field(L.POD_TOPOLOGY) === 0 ? undefined : new ReferenceTopology(memory, field(L.POD_TOPOLOGY));
+      const topology =
+        field(L.POD_TOPOLOGY) === 0
+          ? undefined
+          : new ReferenceTopology(memory, field(L.POD_TOPOLOGY));
       const feasible: number[] = [];
       const pinnedRow = field(L.POD_ONLY) - 1;
       // The kernel processes four rows at a time.
@@ -85,10 +112,14 @@ export function referenceKernel(memory: WebAssembly.Memory): Kernel {
       const maxTaints = Math.max(0, ...feasible.map(intolerableTaints));
       const maxPreferred = Math.max(0, ...feasible.map(preferred));
       for (const [i, row] of feasible.entries()) {
-        const taint = maxTaints > 0 ? 100 - Math.trunc((100 * intolerableTaints(row)) / maxTaints) : 100;
+        const taint =
+          maxTaints > 0 ? 100 - Math.trunc((100 * intolerableTaints(row)) / maxTaints) : 100;
         const affinity = maxPreferred > 0 ? Math.trunc((100 * preferred(row)) / maxPreferred) : 0;
         i32[scores + row] =
-          base(row) + (topologyScores?.[i] ?? 0) + taint * field(L.POD_WEIGHT_TAINTS) + affinity * field(L.POD_WEIGHT_AFFINITY);
+          base(row) +
+          (topologyScores?.[i] ?? 0) +
+          taint * field(L.POD_WEIGHT_TAINTS) +
+          affinity * field(L.POD_WEIGHT_AFFINITY);
       }
       const best = Math.max(-1, ...feasible.map((row) => i32[scores + row]!));
       const tied = feasible.filter((row) => i32[scores + row] === best);

@@ -33,7 +33,14 @@ interface Pod {
   only?: number | undefined;
 }
 interface Topology {
-  terms: { kind: number; domains: number[]; counts: number[]; adds: boolean; value: number; list: readonly number[] }[];
+  terms: {
+    kind: number;
+    domains: number[];
+    counts: number[];
+    adds: boolean;
+    value: number;
+    list: readonly number[];
+  }[];
   mayBeFirst: boolean;
   requireAllTopologies: boolean;
   weights: number[];
@@ -79,7 +86,18 @@ function writeInputs(
     preferred: take(capacity * 4),
     extra: take(capacity * 4),
   };
-  const words = [capacity, RESOURCES, capacity * 8, at.alloc, at.used, at.nonzero, at.flags, at.taints, at.verdict, at.score];
+  const words = [
+    capacity,
+    RESOURCES,
+    capacity * 8,
+    at.alloc,
+    at.used,
+    at.nonzero,
+    at.flags,
+    at.taints,
+    at.verdict,
+    at.score,
+  ];
   i32.set(words, header / 4);
   rows.forEach((row, i) => {
     row.cells.forEach(([a, u], r) => {
@@ -87,7 +105,8 @@ function writeInputs(
       f64[at.used / 8 + r * capacity + i] = u;
       if (r < 2) f64[at.nonzero / 8 + r * capacity + i] = u + 7;
     });
-    i32[at.flags / 4 + i] = (row.present ? L.FLAG_PRESENT : 0) | (row.cordoned ? L.FLAG_UNSCHEDULABLE : 0);
+    i32[at.flags / 4 + i] =
+      (row.present ? L.FLAG_PRESENT : 0) | (row.cordoned ? L.FLAG_UNSCHEDULABLE : 0);
     i32[at.taints / 4 + i] = row.taints;
     u8[at.mask + i] = row.mask;
     i32[at.preferred / 4 + i] = row.preferred;
@@ -110,14 +129,34 @@ function writeInputs(
     for (let n = 0; n < capacity + 4; n++) f64[logarithms / 8 + n] = Math.log(n + 2);
     const words = terms.flatMap((t) => {
       const isRow = t.kind === L.TERM_SOFT_SPREAD_ROWS;
-      const domains = Array.from({ length: capacity }, (_, i) => (isRow && t.domains[i]! >= 0 ? i : (t.domains[i] ?? -1)));
+      const domains = Array.from({ length: capacity }, (_, i) =>
+        isRow && t.domains[i]! >= 0 ? i : (t.domains[i] ?? -1),
+      );
       const marks = t.kind === L.TERM_SOFT_SPREAD ? SCRATCH + 1800 : 0;
       const counts = put(t.counts, isRow ? Math.max(capacity, DOMAINS) : DOMAINS);
       const list = t.kind === L.TERM_SPREAD ? put(t.list) : marks;
       const at = put(domains);
-      return [t.kind, at, counts, t.adds ? at : 0, t.value, list, t.kind === L.TERM_SPREAD ? t.list.length : 0, DOMAINS];
+      return [
+        t.kind,
+        at,
+        counts,
+        t.adds ? at : 0,
+        t.value,
+        list,
+        t.kind === L.TERM_SPREAD ? t.list.length : 0,
+        DOMAINS,
+      ];
     });
-    return put([terms.length, SCRATCH, SCRATCH + 400, logarithms, mayBeFirst ? 1 : 0, requireAllTopologies ? 1 : 0, ...weights, ...words]);
+    return put([
+      terms.length,
+      SCRATCH,
+      SCRATCH + 400,
+      logarithms,
+      mayBeFirst ? 1 : 0,
+      requireAllTopologies ? 1 : 0,
+      ...weights,
+      ...words,
+    ]);
   };
   pods.forEach((pod, p) => {
     const base = podsAt + p * L.POD_BYTES;
@@ -170,19 +209,42 @@ const row: fc.Arbitrary<Row> = fc.record({
   extra: fc.integer({ min: 0, max: 100 }),
 });
 const pod: fc.Arbitrary<Omit<Pod, "topology">> = fc.record({
-  requests: fc.array(fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 20_000 })), { minLength: RESOURCES, maxLength: RESOURCES }),
+  requests: fc.array(fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 20_000 })), {
+    minLength: RESOURCES,
+    maxLength: RESOURCES,
+  }),
   node: fc.constantFrom(L.NODE_ANY, L.NODE_ANY, L.NODE_ANY, L.NODE_UNKNOWN, 0, 3),
   tolerates: fc.boolean(),
-  table: fc.option(fc.array(fc.constantFrom(-1, 0, 1, 2, 3), { minLength: TAINT_SETS, maxLength: TAINT_SETS }), { nil: undefined }),
+  table: fc.option(
+    fc.array(fc.constantFrom(-1, 0, 1, 2, 3), { minLength: TAINT_SETS, maxLength: TAINT_SETS }),
+    { nil: undefined },
+  ),
   masked: fc.boolean(),
   preferring: fc.boolean(),
   scored: fc.boolean(),
   random: fc.integer(),
   only: fc.constantFrom(undefined, undefined, undefined, 0, 5, 17),
-  ignored: fc.constantFrom(0, 0, 0, L.VERDICT_TAINT, L.VERDICT_UNSCHEDULABLE | 2, 1 << L.VERDICT_MASK_SHIFT),
-  weights: fc.oneof(fc.constant<number[]>([1, 1, 3, 2]), fc.array(fc.integer({ min: 0, max: 5 }), { minLength: 4, maxLength: 4 })),
+  ignored: fc.constantFrom(
+    0,
+    0,
+    0,
+    L.VERDICT_TAINT,
+    L.VERDICT_UNSCHEDULABLE | 2,
+    1 << L.VERDICT_MASK_SHIFT,
+  ),
+  weights: fc.oneof(
+    fc.constant<number[]>([1, 1, 3, 2]),
+    fc.array(fc.integer({ min: 0, max: 5 }), { minLength: 4, maxLength: 4 }),
+  ),
 });
-const kinds = [L.TERM_SPREAD, L.TERM_AFFINITY, L.TERM_ANTI_AFFINITY, L.TERM_PREFERRED, L.TERM_SOFT_SPREAD, L.TERM_SOFT_SPREAD_ROWS];
+const kinds = [
+  L.TERM_SPREAD,
+  L.TERM_AFFINITY,
+  L.TERM_ANTI_AFFINITY,
+  L.TERM_PREFERRED,
+  L.TERM_SOFT_SPREAD,
+  L.TERM_SOFT_SPREAD_ROWS,
+];
 const term = fc.record({
   kind: fc.constantFrom(...kinds),
   domains: fc.array(fc.integer({ min: -1, max: DOMAINS - 1 }), { minLength: 40, maxLength: 40 }),
@@ -199,8 +261,19 @@ const topology: fc.Arbitrary<Topology> = fc.record({
 });
 /** Pods of one template are consecutive. */
 const batch = fc
-  .array(fc.tuple(pod, fc.array(fc.integer(), { maxLength: 8 }), fc.option(topology, { nil: undefined })), { minLength: 1, maxLength: 4 })
-  .map((groups) => groups.flatMap(([one, more, around]) => [one.random, ...more].map((random) => ({ ...one, random, topology: around }))));
+  .array(
+    fc.tuple(
+      pod,
+      fc.array(fc.integer(), { maxLength: 8 }),
+      fc.option(topology, { nil: undefined }),
+    ),
+    { minLength: 1, maxLength: 4 },
+  )
+  .map((groups) =>
+    groups.flatMap(([one, more, around]) =>
+      [one.random, ...more].map((random) => ({ ...one, random, topology: around })),
+    ),
+  );
 
 describe.each([
   ["fastest", builds],
@@ -213,19 +286,24 @@ describe.each([
     const [ours, theirs] = [newMemory(), newMemory()];
     const [kernel, reference] = [loadKernel(ours, module), referenceKernel(theirs)];
     fc.assert(
-      fc.property(fc.array(row, { minLength: 0, maxLength: 40 }), batch, fc.boolean(), (rows, pods, commit) => {
-        const a = writeInputs(rows, pods, ours);
-        const b = writeInputs(rows, pods, theirs);
-        kernel(a.header, a.pods, pods.length, commit);
-        reference(b.header, b.pods, pods.length, commit);
-        if (a.used > SCRATCH) throw new Error("the tables reach into the scratch");
-        const left = new Uint8Array(a.memory.buffer, 0, a.used);
-        const right = new Uint8Array(b.memory.buffer, 0, b.used);
-        if (Buffer.compare(left, right) !== 0) {
-          const i = left.findIndex((v, k) => v !== right[k]);
-          throw new Error(`byte ${i}: kernel ${left[i]}, twin ${right[i]}`);
-        }
-      }),
+      fc.property(
+        fc.array(row, { minLength: 0, maxLength: 40 }),
+        batch,
+        fc.boolean(),
+        (rows, pods, commit) => {
+          const a = writeInputs(rows, pods, ours);
+          const b = writeInputs(rows, pods, theirs);
+          kernel(a.header, a.pods, pods.length, commit);
+          reference(b.header, b.pods, pods.length, commit);
+          if (a.used > SCRATCH) throw new Error("the tables reach into the scratch");
+          const left = new Uint8Array(a.memory.buffer, 0, a.used);
+          const right = new Uint8Array(b.memory.buffer, 0, b.used);
+          if (Buffer.compare(left, right) !== 0) {
+            const i = left.findIndex((v, k) => v !== right[k]);
+            throw new Error(`byte ${i}: kernel ${left[i]}, twin ${right[i]}`);
+          }
+        },
+      ),
       { numRuns: 500 },
     );
   });
@@ -256,6 +334,8 @@ describe.each([
     const m = writeInputs([same, same, same], pods);
     loadKernel(m.memory, module)(m.header, m.pods, pods.length, false);
     const i32 = new Int32Array(m.memory.buffer);
-    expect(pods.map((_, p) => i32[(m.pods + p * L.POD_BYTES) / 4 + L.POD_ROW])).toEqual([0, 1, 2, 0]);
+    expect(pods.map((_, p) => i32[(m.pods + p * L.POD_BYTES) / 4 + L.POD_ROW])).toEqual([
+      0, 1, 2, 0,
+    ]);
   });
 });

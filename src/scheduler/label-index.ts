@@ -1,5 +1,6 @@
-// Indexes nodes and selectors by pod label. A new selector scans only the nodes that have pods with a label it requires, and a
-// new pod is matched only against selectors that require one of its labels.
+// Indexes nodes and selectors by pod label. A new selector scans only the nodes that have pods with
+// a label it requires, and a new pod is matched only against selectors that require one of its
+// labels.
 import type { Label } from "../api/rules/label-matcher.ts";
 import { labelOf } from "../api/rules/selectors.ts";
 import type { NodeInfo } from "./node-info.ts";
@@ -23,7 +24,12 @@ function entryOf<T>(values: ByValue<T>, value: string): LabelEntry<T> {
 }
 
 /** Updates the node's count, and returns the label's subscribers. */
-function count<T>(values: ByValue<T>, value: string, nodeInfo: NodeInfo, sign: 1 | -1): readonly T[] {
+function count<T>(
+  values: ByValue<T>,
+  value: string,
+  nodeInfo: NodeInfo,
+  sign: 1 | -1,
+): readonly T[] {
   const { nodes, subscribers } = entryOf(values, value);
   const pods = (nodes.get(nodeInfo) ?? 0) + sign;
   if (pods > 0) nodes.set(nodeInfo, pods);
@@ -41,7 +47,10 @@ export class LabelIndex<T> {
     this.#nodes = nodes;
   }
 
-  /** Records that a pod was added to a node (1) or removed (-1), and notifies the subscribers that may match it. */
+  /**
+   * Records that a pod was added to a node (1) or removed (-1), and notifies the subscribers that
+   * may match it.
+   */
   add({ pod }: PodInfo, nodeInfo: NodeInfo, sign: 1 | -1, notify: (subscriber: T) => void): void {
     for (const [key, values] of this.#keys) {
       const value = labelOf(pod.metadata.labels, key);
@@ -49,13 +58,18 @@ export class LabelIndex<T> {
     }
   }
 
-  /** Subscribes to the rarest of `labels`, which must not be empty. Returns the nodes that may already have matching pods. */
+  /**
+   * Subscribes to the rarest of `labels`, which must not be empty. Returns the nodes that may
+   * already have matching pods.
+   */
   subscribe(labels: readonly Label[], subscriber: T): Iterable<NodeInfo> {
     const cost = ([key, value]: Label) => {
       const found = this.#valuesOf(key).get(value);
       return found ? found.nodes.size + found.subscribers.length : 0;
     };
-    const [key, value] = labels.reduce((rarest, label) => (cost(label) < cost(rarest) ? label : rarest));
+    const [key, value] = labels.reduce((rarest, label) =>
+      cost(label) < cost(rarest) ? label : rarest,
+    );
     const { nodes, subscribers } = entryOf(this.#valuesOf(key), value);
     subscribers.push(subscriber);
     return nodes.keys();

@@ -12,7 +12,10 @@ const resizeMetrics = (set: MetricSet) => ({
     "Seconds taken to evaluate a deferred resize",
     exponentialBuckets(0.001, 2, 15),
   ),
-  preemptions: set.counter("scheduler_resize_preemption_attempts_total", "Number of attempts to preempt pods for a deferred resize"),
+  preemptions: set.counter(
+    "scheduler_resize_preemption_attempts_total",
+    "Number of attempts to preempt pods for a deferred resize",
+  ),
   victims: set.histogram(
     "scheduler_resize_preemption_victims",
     "Number of victims selected for a deferred resize",
@@ -25,7 +28,10 @@ export class Metrics {
   readonly native: readonly Histogram[] | undefined;
   readonly #gates: FeatureGates;
   readonly #set = new MetricSet();
-  readonly #attempts = this.#set.counter("scheduler_schedule_attempts_total", "Number of attempts to schedule pods, by the result.");
+  readonly #attempts = this.#set.counter(
+    "scheduler_schedule_attempts_total",
+    "Number of attempts to schedule pods, by the result.",
+  );
   readonly #attemptDuration = this.#set.histogram(
     "scheduler_scheduling_attempt_duration_seconds",
     "Scheduling attempt latency in seconds (scheduling algorithm + binding)",
@@ -41,28 +47,41 @@ export class Metrics {
     "E2e latency for a pod being scheduled, from the time the pod enters the scheduling queue.",
     exponentialBuckets(0.01, 2, 20),
   );
-  readonly #preemptions = this.#set.counter("scheduler_preemption_attempts_total", "Total preemption attempts in the cluster till now");
+  readonly #preemptions = this.#set.counter(
+    "scheduler_preemption_attempts_total",
+    "Total preemption attempts in the cluster till now",
+  );
   readonly #victims = this.#set.histogram(
     "scheduler_preemption_victims",
     "Number of selected preemption victims",
     exponentialBuckets(1, 2, 7),
   );
-  readonly #pending = this.#set.gauge("scheduler_pending_pods", "Number of pending pods, by the queue type.");
+  readonly #pending = this.#set.gauge(
+    "scheduler_pending_pods",
+    "Number of pending pods, by the queue type.",
+  );
   readonly #resizes: ReturnType<typeof resizeMetrics> | undefined;
 
   constructor(gates: FeatureGates) {
     this.#gates = gates;
-    this.#resizes = gates.enabled("InPlacePodVerticalScalingSchedulerPreemption") ? resizeMetrics(this.#set) : undefined;
+    this.#resizes = gates.enabled("InPlacePodVerticalScalingSchedulerPreemption")
+      ? resizeMetrics(this.#set)
+      : undefined;
     this.native = enableNativeHistograms(gates, this.#set, this.requests);
   }
 
-  /** Records a scheduling attempt. `ms` is the time from the start of the scheduling cycle to its result. */
+  /**
+   * Records a scheduling attempt. `ms` is the time from the start of the scheduling cycle to its
+   * result.
+   */
   observeAttempt(profile: string, result: Result, ms: number): void {
     const labels = { profile, result };
     this.#attempts.inc(1, labels);
     this.#attemptDuration.observe(ms / 1000, labels);
   }
-  /** Records the algorithm latency of a batch of `pods` pods, as one observation of `ms` per pod. */
+  /**
+   * Records the algorithm latency of a batch of `pods` pods, as one observation of `ms` per pod.
+   */
   observeAlgorithmLatency(ms: number, pods: number): void {
     this.#algorithm.observe(ms / 1000, {}, pods);
   }

@@ -19,8 +19,9 @@ export class Nominator {
   }
 
   /**
-   * Syncs with `status.nominatedNodeName`, for example after a restart. An empty field may come from a stale pod, so it clears
-   * the nomination only if the field's previous value, `before`, was set. Returns whether a nomination was removed.
+   * Syncs with `status.nominatedNodeName`, for example after a restart. An empty field may come
+   * from a stale pod, so it clears the nomination only if the field's previous value, `before`, was
+   * set. Returns whether a nomination was removed.
    */
   syncFromPodStatus(before: string | undefined, info: PodInfo): boolean {
     const node = info.pod.status?.nominatedNodeName;
@@ -30,7 +31,10 @@ export class Nominator {
     return false;
   }
 
-  /** Removes a pod's nomination. Returns whether capacity was freed: false if `node`, where the pod is bound, is its nominated node. */
+  /**
+   * Removes a pod's nomination. Returns whether capacity was freed: false if `node`, where the pod
+   * is bound, is its nominated node.
+   */
   remove(key: string, node?: string): boolean {
     const nomination = this.#pods.get(key);
     this.#pods.delete(key);
@@ -39,14 +43,18 @@ export class Nominator {
 
   /** Pods of lower priority that are nominated to the same node, and may no longer fit. */
   lowerPriorityNominatedPods(info: PodInfo, node: string): PodInfo[] {
-    return [...this.#pods.values()].filter((n) => n.node === node && n.info.priority < info.priority).map((n) => n.info);
+    return [...this.#pods.values()]
+      .filter((n) => n.node === node && n.info.priority < info.priority)
+      .map((n) => n.info);
   }
 
   /** Runs `work` with the nominated pods of equal or higher priority added to their nodes. */
   withNominatedPods<R>(info: PodInfo, cache: Cache, work: () => R): R {
     const counted = [...this.#pods.values()].flatMap((n) => {
       const nodeInfo = cache.node(n.node);
-      return nodeInfo && n.info.key !== info.key && n.info.priority >= info.priority ? [{ at: nodeInfo, info: n.info }] : [];
+      return nodeInfo && n.info.key !== info.key && n.info.priority >= info.priority
+        ? [{ at: nodeInfo, info: n.info }]
+        : [];
     });
     for (const { at: nodeInfo, info } of counted) cache.simulatePod(info, nodeInfo, 1, true);
     try {

@@ -14,8 +14,11 @@ const MIN_FEASIBLE_NODES_PERCENTAGE = 5;
 
 /** Applies percentageOfNodesToScore. With 0, the percentage shrinks as the cluster grows. */
 export function numFeasibleNodesToFind(nodes: number, percentage: number): number {
-  const percent = percentage || Math.max(MIN_FEASIBLE_NODES_PERCENTAGE, 50 - Math.floor(nodes / 125));
-  return nodes < MIN_FEASIBLE_NODES_TO_FIND ? nodes : Math.max(MIN_FEASIBLE_NODES_TO_FIND, Math.floor((nodes * percent) / 100));
+  const percent =
+    percentage || Math.max(MIN_FEASIBLE_NODES_PERCENTAGE, 50 - Math.floor(nodes / 125));
+  return nodes < MIN_FEASIBLE_NODES_TO_FIND
+    ? nodes
+    : Math.max(MIN_FEASIBLE_NODES_TO_FIND, Math.floor((nodes * percent) / 100));
 }
 
 /** The results of the framework plugins and extenders for one pod. */
@@ -38,7 +41,9 @@ export const newAttempt = ({ pod }: PodInfo): Attempt => ({ pod, state: new Map(
 /** Calls a plugin, and prefixes its errors with "running WHAT", as upstream does. */
 export function runPlugin<T>(what: string, call: () => T): T {
   const fail = (cause: unknown): never => {
-    throw new Error(`running ${what}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
+    throw new Error(`running ${what}: ${cause instanceof Error ? cause.message : String(cause)}`, {
+      cause,
+    });
   };
   try {
     const result = call();
@@ -49,11 +54,17 @@ export function runPlugin<T>(what: string, call: () => T): T {
 }
 
 /** Returns the first filter plugin's rejection of the node. */
-export function runFilterPlugins({ profile }: PodInfo, attempt: Attempt, nodeInfo: NodeInfo): Rejection | undefined {
+export function runFilterPlugins(
+  { profile }: PodInfo,
+  attempt: Attempt,
+  nodeInfo: NodeInfo,
+): Rejection | undefined {
   if (profile.plugins.filter.length === 0) return undefined;
   const state = toNodeState(nodeInfo);
   for (const { name, plugin } of profile.plugins.filter) {
-    const status = runPlugin(`${JSON.stringify(name)} filter plugin`, () => plugin.filter!(attempt, state));
+    const status = runPlugin(`${JSON.stringify(name)} filter plugin`, () =>
+      plugin.filter!(attempt, state),
+    );
     if (status === undefined) continue;
     const { reason, resolvable = false } = typeof status === "string" ? { reason: status } : status;
     return { plugin: name, reasons: [reason], resolvable };
@@ -69,7 +80,9 @@ export function prepareAndFilter(
 ): Rejection | undefined | Promise<Rejection | undefined> {
   const waits = info.profile.plugins.filter.flatMap(
     ({ name, plugin }) =>
-      runPlugin(`${JSON.stringify(name)} filter plugin`, () => plugin.beforeFilter?.(attempt, toNodeState(nodeInfo))) ?? [],
+      runPlugin(`${JSON.stringify(name)} filter plugin`, () =>
+        plugin.beforeFilter?.(attempt, toNodeState(nodeInfo)),
+      ) ?? [],
   );
   return waits.length > 0
     ? Promise.all(waits).then(() => runFilterPlugins(info, attempt, nodeInfo))
@@ -77,7 +90,11 @@ export function prepareAndFilter(
 }
 
 /** Returns each node's normalized score, from 0 to 100. */
-export function runScorePlugin({ name, plugin }: FrameworkPlugin, attempt: Attempt, passed: readonly NodeInfo[]): number[] {
+export function runScorePlugin(
+  { name, plugin }: FrameworkPlugin,
+  attempt: Attempt,
+  passed: readonly NodeInfo[],
+): number[] {
   const raw = passed.map((nodeInfo) => plugin.score!(attempt, toNodeState(nodeInfo)));
   const scores = plugin.normalize?.(attempt, raw) ?? raw;
   return passed.map((_, i) => {
@@ -93,7 +110,9 @@ export function runScorePlugin({ name, plugin }: FrameworkPlugin, attempt: Attem
 export class PluginRunner {
   readonly #cache: Cache;
   readonly #extenders: readonly Extender[];
-  /** Rotates the start of the search, so that all nodes get a chance when only some are evaluated. */
+  /**
+   * Rotates the start of the search, so that all nodes get a chance when only some are evaluated.
+   */
   #nextStartNodeIndex = 0;
 
   constructor(cache: Cache, extenders: readonly Extender[]) {
@@ -107,11 +126,20 @@ export class PluginRunner {
   }
 
   extendersFor(pod: core.Pod): readonly Extender[] {
-    return this.#extenders.length === 0 ? this.#extenders : this.#extenders.filter((e) => e.isInterested(pod));
+    return this.#extenders.length === 0
+      ? this.#extenders
+      : this.#extenders.filter((e) => e.isInterested(pod));
   }
 
-  /** `feasible` has passed the kernel's filters. Throws if a plugin, or an extender that is not ignorable, fails. */
-  async evaluate(info: PodInfo, attempt: Attempt, feasible: readonly NodeInfo[]): Promise<PluginEvaluation> {
+  /**
+   * `feasible` has passed the kernel's filters. Throws if a plugin, or an extender that is not
+   * ignorable, fails.
+   */
+  async evaluate(
+    info: PodInfo,
+    attempt: Attempt,
+    feasible: readonly NodeInfo[],
+  ): Promise<PluginEvaluation> {
     const { profile, pod } = info;
     const rejected = new Map<NodeInfo, Rejection>();
     const nodesToFind = numFeasibleNodesToFind(this.#cache.size, profile.percentageOfNodesToScore);
@@ -127,22 +155,34 @@ export class PluginRunner {
     }
     this.#nextStartNodeIndex = from + evaluated;
     const extenders = this.extendersFor(pod);
-    for (const extender of extenders) if (passed.length > 0) passed = await this.#filter(extender, pod, passed, rejected);
+    for (const extender of extenders)
+      if (passed.length > 0) passed = await this.#filter(extender, pod, passed, rejected);
     const rows = this.#cache.columns.rows;
     const results: PluginResults = { feasible: new Uint8Array(rows), scores: new Int32Array(rows) };
     for (const nodeInfo of passed) results.feasible[nodeInfo.row] = 1;
     if (passed.length > 0) {
       for (const { name, plugin } of profile.plugins.preScore)
-        runPlugin(`PreScore plugin ${JSON.stringify(name)}`, () => plugin.preScore!(attempt, passed.map(toNodeState)));
+        runPlugin(`PreScore plugin ${JSON.stringify(name)}`, () =>
+          plugin.preScore!(attempt, passed.map(toNodeState)),
+        );
       for (const entry of profile.plugins.score)
-        for (const [i, score] of runPlugin("Score plugins", () => runScorePlugin(entry, attempt, passed)).entries())
+        for (const [i, score] of runPlugin("Score plugins", () =>
+          runScorePlugin(entry, attempt, passed),
+        ).entries())
           results.scores[passed[i]!.row]! += score * entry.weight;
-      await Promise.all(extenders.map((extender) => this.#prioritize(extender, pod, passed, results.scores)));
+      await Promise.all(
+        extenders.map((extender) => this.#prioritize(extender, pod, passed, results.scores)),
+      );
     }
     return { results, rejected };
   }
 
-  async #filter(extender: Extender, pod: core.Pod, nodes: NodeInfo[], rejected: Map<NodeInfo, Rejection>): Promise<NodeInfo[]> {
+  async #filter(
+    extender: Extender,
+    pod: core.Pod,
+    nodes: NodeInfo[],
+    rejected: Map<NodeInfo, Rejection>,
+  ): Promise<NodeInfo[]> {
     try {
       const result = await extender.filter(
         pod,
@@ -164,13 +204,19 @@ export class PluginRunner {
   }
 
   /** An extender that fails here is ignored. */
-  async #prioritize(extender: Extender, pod: core.Pod, passed: readonly NodeInfo[], sums: Int32Array): Promise<void> {
+  async #prioritize(
+    extender: Extender,
+    pod: core.Pod,
+    passed: readonly NodeInfo[],
+    sums: Int32Array,
+  ): Promise<void> {
     const scores = await extender
       .prioritize(
         pod,
         passed.map((nodeInfo) => nodeInfo.node!),
       )
       .catch(() => undefined);
-    if (scores) for (const nodeInfo of passed) sums[nodeInfo.row]! += scores.get(nodeInfo.name) ?? 0;
+    if (scores)
+      for (const nodeInfo of passed) sums[nodeInfo.row]! += scores.get(nodeInfo.name) ?? 0;
   }
 }

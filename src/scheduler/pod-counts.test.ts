@@ -6,7 +6,10 @@ import { node, pod } from "./testing.ts";
 const labelsOf = (app: number) => ({ team: "all", app: `app-${app}` });
 
 function place(cache: Cache, name: string, app: number, namespace = "default"): void {
-  cache.setPod({ ...pod(name, { spec: { nodeName: `n${app}` } }), metadata: { name, namespace, labels: labelsOf(app) } });
+  cache.setPod({
+    ...pod(name, { spec: { nodeName: `n${app}` } }),
+    metadata: { name, namespace, labels: labelsOf(app) },
+  });
 }
 
 test("a selector is evaluated only on its own pods, however many other applications there are", () => {
@@ -19,7 +22,10 @@ test("a selector is evaluated only on its own pods, however many other applicati
   let evaluations = 0;
   const counts = apps.map((app) => {
     const kind = spreadMatcher("default", { matchLabels: labelsOf(app) });
-    return cache.counts.countMatching({ ...kind, matches: (one) => ++evaluations > 0 && kind.matches(one) });
+    return cache.counts.countMatching({
+      ...kind,
+      matches: (one) => ++evaluations > 0 && kind.matches(one),
+    });
   });
   for (const app of apps) place(cache, `second-${app}`, app);
   expect(counts.map((count) => count.total)).toEqual(apps.map(() => 2));
@@ -30,7 +36,9 @@ test("counts follow relabeled, removed and re-added pods, and exclude other name
   const cache = new Cache();
   const one = cache.counts.countMatching(spreadMatcher("default", { matchLabels: labelsOf(1) }));
   const either = cache.counts.countMatching(
-    spreadMatcher("default", { matchExpressions: [{ key: "app", operator: "In", values: ["app-1", "app-2"] }] }),
+    spreadMatcher("default", {
+      matchExpressions: [{ key: "app", operator: "In", values: ["app-1", "app-2"] }],
+    }),
   );
   const totals = () => [one.total, either.total];
   place(cache, "a", 1);

@@ -1,5 +1,5 @@
-// Counts matching pods per node and per topology domain. The counts are updated as pods are added and removed, not
-// recomputed in each cycle.
+// Counts matching pods per node and per topology domain. The counts are updated as pods are added
+// and removed, not recomputed in each cycle.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as metaV1 from "../api/gen/meta/v1.ts";
 import { requiredLabels } from "../api/rules/label-matcher.ts";
@@ -36,16 +36,21 @@ export class PodCount {
     this.perNode[row]! += pods;
     this.total += pods;
     this.version++;
-    for (const [{ domainOf }, counts] of this.#perDomain) if (domainOf[row]! >= 0) counts[domainOf[row]!]! += pods;
+    for (const [{ domainOf }, counts] of this.#perDomain)
+      if (domainOf[row]! >= 0) counts[domainOf[row]!]! += pods;
   }
 
-  /** The count per domain on the scope's nodes. The array stays up to date until `clearDomainCounts`. */
+  /**
+   * The count per domain on the scope's nodes. The array stays up to date until
+   * `clearDomainCounts`.
+   */
   perDomain(scope: TopologyScope): Int32Array {
     let counts = this.#perDomain.get(scope);
     if (!counts) {
       counts = new Int32Array(scope.size);
       const rows = Math.min(this.perNode.length, scope.domainOf.length);
-      for (let row = 0; row < rows; row++) if (scope.domainOf[row]! >= 0) counts[scope.domainOf[row]!]! += this.perNode[row]!;
+      for (let row = 0; row < rows; row++)
+        if (scope.domainOf[row]! >= 0) counts[scope.domainOf[row]!]! += this.perNode[row]!;
       this.#perDomain.set(scope, counts);
     }
     return counts;
@@ -69,7 +74,8 @@ export interface PodMatcher {
 }
 
 const isMatch = (matcher: PodMatcher, pod: coreV1.Pod) =>
-  (matcher.namespace === undefined || pod.metadata.namespace === matcher.namespace) && matcher.matches(pod);
+  (matcher.namespace === undefined || pod.metadata.namespace === matcher.namespace) &&
+  matcher.matches(pod);
 
 interface MatcherCount {
   readonly matcher: PodMatcher;
@@ -106,7 +112,8 @@ export class PodCounts {
     if (nominated && sign === 1) this.#nominated.add(info);
     else if (nominated) this.#nominated.delete(info);
     const update = ({ matcher, count }: MatcherCount) => {
-      if (!(nominated && matcher.excludesNominated) && isMatch(matcher, info.pod)) count.add(nodeInfo.row, sign);
+      if (!(nominated && matcher.excludesNominated) && isMatch(matcher, info.pod))
+        count.add(nodeInfo.row, sign);
     };
     this.#byLabel.add(info, nodeInfo, sign, update);
     this.#byNamespace.get(info.pod.metadata.namespace)?.forEach(update);
@@ -128,13 +135,17 @@ export class PodCounts {
     for (const nodeInfo of this.#register(entry)) {
       let pods = 0;
       for (const info of nodeInfo.pods.values())
-        if (!(matcher.excludesNominated && this.#nominated.has(info)) && isMatch(matcher, info.pod)) pods++;
+        if (!(matcher.excludesNominated && this.#nominated.has(info)) && isMatch(matcher, info.pod))
+          pods++;
       if (pods > 0) entry.count.add(nodeInfo.row, pods);
     }
     return entry.count;
   }
 
-  /** Indexes the matcher, so that `add` keeps its count up to date. Returns the nodes that may already have matching pods. */
+  /**
+   * Indexes the matcher, so that `add` keeps its count up to date. Returns the nodes that may
+   * already have matching pods.
+   */
   #register(entry: MatcherCount): Iterable<NodeInfo> {
     const { selector, namespace } = entry.matcher;
     const labels = requiredLabels(selector);
@@ -147,7 +158,8 @@ export class PodCounts {
 
   /** Drops all matchers if there are too many. Call this only while no count is in use. */
   trim(): void {
-    for (const key of this.#unusedTerms) if (this.#existingTerms.get(key)?.count.total === 0) this.#existingTerms.delete(key);
+    for (const key of this.#unusedTerms)
+      if (this.#existingTerms.get(key)?.count.total === 0) this.#existingTerms.delete(key);
     this.#unusedTerms.clear();
     if (this.#matchers.size < MAX_MATCHERS) return;
     this.#matchers.clear();

@@ -29,7 +29,10 @@ const defaultRequests = { cpu: "100m", memory: "200Mi" };
 
 export const podKey = (pod: coreV1.Pod) => `${pod.metadata.namespace}/${pod.metadata.name}`;
 
-/** Whether the pod is queued for a deferred resize. That is the only reason for a bound pod to be in the queue. */
+/**
+ * Whether the pod is queued for a deferred resize. That is the only reason for a bound pod to be in
+ * the queue.
+ */
 export const isResize = ({ pod }: PodInfo): boolean => !!pod.spec.nodeName;
 
 export function podInfo(pod: coreV1.Pod, columns: Columns, profile = defaultProfile): PodInfo {
@@ -48,12 +51,18 @@ export function podInfo(pod: coreV1.Pod, columns: Columns, profile = defaultProf
     pod,
     key: podKey(pod),
     priority: pod.spec.priority ?? 0,
-    usage: { slots, slotlessRequests, nonzeroCpu: nonzero.get("cpu") ?? 0, nonzeroMemory: nonzero.get("memory") ?? 0 },
+    usage: {
+      slots,
+      slotlessRequests,
+      nonzeroCpu: nonzero.get("cpu") ?? 0,
+      nonzeroMemory: nonzero.get("memory") ?? 0,
+    },
     bestEffort: !requests.get("cpu") && !requests.get("memory"),
     ports: hostPorts(pod.spec),
     hasPvcs: pvcNamesOf(pod).size > 0,
     affinityTerms: affinityTerms(pod),
     profile,
-    ignoredVerdictBits: profile === defaultProfile ? 0 : ignoredVerdicts(profile, columns.resources),
+    ignoredVerdictBits:
+      profile === defaultProfile ? 0 : ignoredVerdicts(profile, columns.resources),
   };
 }

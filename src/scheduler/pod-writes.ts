@@ -30,18 +30,30 @@ export class PodWrites {
   }
 
   /** Sets PodScheduled to False. `nominated` sets the nominated node, and null clears it. */
-  async markUnscheduled(info: PodInfo, reason: string, message: string, nominated?: string | null): Promise<void> {
+  async markUnscheduled(
+    info: PodInfo,
+    reason: string,
+    message: string,
+    nominated?: string | null,
+  ): Promise<void> {
     const { pod } = info;
     const before = pod.status?.conditions?.find((c) => c.type === "PodScheduled");
-    const same = before?.status === "False" && before.reason === reason && before.message === message;
-    if (same && (nominated === undefined || (nominated ?? undefined) === pod.status?.nominatedNodeName)) return;
+    const same =
+      before?.status === "False" && before.reason === reason && before.message === message;
+    if (
+      same &&
+      (nominated === undefined || (nominated ?? undefined) === pod.status?.nominatedNodeName)
+    )
+      return;
     const condition: coreV1.PodCondition = {
       type: "PodScheduled",
       status: "False",
       reason,
       message,
       ...(pod.metadata.generation ? { observedGeneration: pod.metadata.generation } : {}),
-      ...(before?.status === "False" ? {} : { lastTransitionTime: timestamp(this.#options.clock.now()) }),
+      ...(before?.status === "False"
+        ? {}
+        : { lastTransitionTime: timestamp(this.#options.clock.now()) }),
     };
     await this.#patchStatus("update the status of a pod", info, {
       conditions: [condition],
@@ -49,7 +61,10 @@ export class PodWrites {
     });
   }
 
-  /** Sets nominatedNodeName while the binding is prepared, so that components such as autoscalers know the pod's node. */
+  /**
+   * Sets nominatedNodeName while the binding is prepared, so that components such as autoscalers
+   * know the pod's node.
+   */
   async nominate(info: PodInfo, node: string): Promise<void> {
     await this.#patchStatus("set the nominated node of a pod", info, { nominatedNodeName: node });
   }
@@ -58,11 +73,21 @@ export class PodWrites {
     await this.#patchStatus("clear the nominated node of a pod", info, { nominatedNodeName: null });
   }
 
-  /** Records that the pod's deferred resize fits. Returns true if that was written, or if the pod is gone. */
+  /**
+   * Records that the pod's deferred resize fits. Returns true if that was written, or if the pod is
+   * gone.
+   */
   markResizeEvaluated(info: PodInfo): Promise<boolean> {
-    const lastTransitionTime = resizeEvaluationOf(info.pod)?.lastTransitionTime ?? timestamp(this.#options.clock.now());
-    const condition = { ...resizeEvaluatedCondition, observedGeneration: info.pod.metadata.generation, lastTransitionTime };
-    return this.#patchStatus("mark the resize of a pod as evaluated", info, { conditions: [condition] });
+    const lastTransitionTime =
+      resizeEvaluationOf(info.pod)?.lastTransitionTime ?? timestamp(this.#options.clock.now());
+    const condition = {
+      ...resizeEvaluatedCondition,
+      observedGeneration: info.pod.metadata.generation,
+      lastTransitionTime,
+    };
+    return this.#patchStatus("mark the resize of a pod as evaluated", info, {
+      conditions: [condition],
+    });
   }
 
   /** Returns whether the victim is terminating or deleted. */
@@ -91,7 +116,13 @@ export class PodWrites {
   #patchStatus(what: string, info: PodInfo, status: object): Promise<boolean> {
     const { uid } = info.pod.metadata;
     const body = { ...(uid ? { metadata: { uid } } : {}), status };
-    return this.#try(what, info, () => this.#options.transport.patch({ ...targetOf(info), subresource: "status" }, "strategic", body));
+    return this.#try(what, info, () =>
+      this.#options.transport.patch(
+        { ...targetOf(info), subresource: "status" },
+        "strategic",
+        body,
+      ),
+    );
   }
 
   async #try(what: string, info: PodInfo, write: () => Promise<unknown>): Promise<boolean> {
@@ -100,10 +131,15 @@ export class PodWrites {
       return true;
     } catch (error) {
       if (isNotFound(error)) return true;
-      if (!isConflict(error)) this.#options.log.error(`Failed to ${what}`, error, { pod: info.key });
+      if (!isConflict(error))
+        this.#options.log.error(`Failed to ${what}`, error, { pod: info.key });
       return false;
     }
   }
 }
 
-const targetOf = ({ pod }: PodInfo) => ({ ...pods, namespace: pod.metadata.namespace, name: pod.metadata.name ?? "" });
+const targetOf = ({ pod }: PodInfo) => ({
+  ...pods,
+  namespace: pod.metadata.namespace,
+  name: pod.metadata.name ?? "",
+});

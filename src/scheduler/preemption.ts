@@ -1,4 +1,5 @@
-// Selects a node and the lower-priority victims to evict so that a pending pod fits (upstream's DefaultPreemption).
+// Selects a node and the lower-priority victims to evict so that a pending pod fits (upstream's
+// DefaultPreemption).
 import { VERDICT_MASK_SHIFT } from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as policyV1 from "../api/gen/policy/v1.ts";
@@ -11,13 +12,17 @@ import { isResize, type PodInfo } from "./pod-info.ts";
 import { MASK_PORTS } from "./verdicts.ts";
 
 /** Returns the pods that would exceed a PodDisruptionBudget if all were preempted in this order. */
-function filterPodsWithPdbViolation(pods: readonly PodInfo[], budgets: readonly policyV1.PodDisruptionBudget[]): Set<PodInfo> {
+function filterPodsWithPdbViolation(
+  pods: readonly PodInfo[],
+  budgets: readonly policyV1.PodDisruptionBudget[],
+): Set<PodInfo> {
   const found = new Set<PodInfo>();
   const disruptionsAllowed = new Map(budgets.map((b) => [b, b.status?.disruptionsAllowed ?? 0]));
   for (const info of pods) {
     const { namespace, name = "", labels } = info.pod.metadata;
     for (const [budget, allowed] of disruptionsAllowed) {
-      if (budget.metadata.namespace !== namespace || !labelMatcher(budget.spec.selector)(labels)) continue;
+      if (budget.metadata.namespace !== namespace || !labelMatcher(budget.spec.selector)(labels))
+        continue;
       // This pod's eviction is already counted.
       if (budget.status?.disruptedPods?.[name]) continue;
       disruptionsAllowed.set(budget, allowed - 1);
@@ -35,7 +40,10 @@ export interface Candidate {
   numPdbViolations: number;
 }
 
-/** Runs the filters other than resources and ports on the node's current pods. Returns a reason if one rejects it. */
+/**
+ * Runs the filters other than resources and ports on the node's current pods. Returns a reason if
+ * one rejects it.
+ */
 export type OtherFilters = (nodeInfo: NodeInfo) => string | undefined;
 
 /** More important first: higher priority, then longer running. */
@@ -43,15 +51,22 @@ function byImportance(a: PodInfo, b: PodInfo): number {
   if (a.priority !== b.priority) return b.priority - a.priority;
   return startOf(a).localeCompare(startOf(b));
 }
-const startOf = (info: PodInfo) => info.pod.status?.startTime ?? info.pod.metadata.creationTimestamp ?? "9999";
+const startOf = (info: PodInfo) =>
+  info.pod.status?.startTime ?? info.pod.metadata.creationTimestamp ?? "9999";
 
 /** Whether the pod fits alongside the pods that the cache currently has on the node. */
-function fits(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, otherFilters: OtherFilters): boolean {
+function fits(
+  info: PodInfo,
+  nodeInfo: NodeInfo,
+  cache: Cache,
+  otherFilters: OtherFilters,
+): boolean {
   const { columns } = cache;
   return (
     info.usage.slots.every(
       ([slot, wanted]) =>
-        info.ignoredVerdictBits & (1 << slot) || columns.allocatable(nodeInfo.row, slot) - columns.used(nodeInfo.row, slot) >= wanted,
+        info.ignoredVerdictBits & (1 << slot) ||
+        columns.allocatable(nodeInfo.row, slot) - columns.used(nodeInfo.row, slot) >= wanted,
     ) &&
     (conflictMask(info, nodeInfo) & ~(info.ignoredVerdictBits >>> VERDICT_MASK_SHIFT)) === 0 &&
     !otherFilters(nodeInfo)
@@ -59,14 +74,22 @@ function fits(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, otherFilters: Oth
 }
 
 /** The filters' reasons why the pod does not fit. */
-function filterReasons(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, otherFilters: OtherFilters): string[] {
+function filterReasons(
+  info: PodInfo,
+  nodeInfo: NodeInfo,
+  cache: Cache,
+  otherFilters: OtherFilters,
+): string[] {
   if (conflictMask(info, nodeInfo) & MASK_PORTS) return [REASON_NODE_PORTS];
   const insufficient = insufficientResources(info, nodeInfo, cache).map((s) => s.reason);
   const rejectionReason = insufficient.length > 0 ? undefined : otherFilters(nodeInfo);
   return rejectionReason ? [rejectionReason] : insufficient;
 }
 
-/** Returns the fewest and least important victims, or the reasons why preempting all lower-priority pods would not help. */
+/**
+ * Returns the fewest and least important victims, or the reasons why preempting all lower-priority
+ * pods would not help.
+ */
 function selectVictimsOnNode(
   info: PodInfo,
   nodeInfo: NodeInfo,
@@ -74,8 +97,11 @@ function selectVictimsOnNode(
   budgets: readonly policyV1.PodDisruptionBudget[],
   otherFilters: OtherFilters,
 ): Candidate | string[] {
-  const potentialVictims = [...nodeInfo.pods.values()].filter((p) => p.priority < info.priority).sort(byImportance);
-  if (potentialVictims.length === 0) return [`No preemption victims found for ${isResize(info) ? "pod resize" : "incoming pod"}`];
+  const potentialVictims = [...nodeInfo.pods.values()]
+    .filter((p) => p.priority < info.priority)
+    .sort(byImportance);
+  if (potentialVictims.length === 0)
+    return [`No preemption victims found for ${isResize(info) ? "pod resize" : "incoming pod"}`];
   const removed = new Set<PodInfo>();
   const removePod = (pod: PodInfo) => {
     cache.simulatePod(pod, nodeInfo, -1);
@@ -87,7 +113,8 @@ function selectVictimsOnNode(
   };
   try {
     for (const pod of potentialVictims) removePod(pod);
-    if (!fits(info, nodeInfo, cache, otherFilters)) return filterReasons(info, nodeInfo, cache, otherFilters);
+    if (!fits(info, nodeInfo, cache, otherFilters))
+      return filterReasons(info, nodeInfo, cache, otherFilters);
     const violating = filterPodsWithPdbViolation(potentialVictims, budgets);
     // Reprieve as many pods as possible, starting with those that a PDB protects.
     for (const pod of [...violating, ...potentialVictims.filter((p) => !violating.has(p))]) {
@@ -120,13 +147,22 @@ function isBetterCandidate(a: Candidate, b: Candidate): boolean {
 
 const isTerminatingByPreemption = ({ metadata, status }: coreV1.Pod) =>
   !!metadata.deletionTimestamp &&
-  !!status?.conditions?.some((c) => c.type === "DisruptionTarget" && c.status === "True" && c.reason === "PreemptionByScheduler");
+  !!status?.conditions?.some(
+    (c) =>
+      c.type === "DisruptionTarget" && c.status === "True" && c.reason === "PreemptionByScheduler",
+  );
 
 /** Returns upstream's reason if the pod may not preempt now. It then keeps its nomination. */
-export function ineligibleToPreempt(info: PodInfo, candidates: readonly NodeInfo[]): string | undefined {
+export function ineligibleToPreempt(
+  info: PodInfo,
+  candidates: readonly NodeInfo[],
+): string | undefined {
   const { spec, status } = info.pod;
-  if (spec.preemptionPolicy === "Never") return `preemption: not eligible due to preemptionPolicy=Never.`;
-  const [name, which] = isResize(info) ? [spec.nodeName, "assigned"] : [status?.nominatedNodeName, "nominated"];
+  if (spec.preemptionPolicy === "Never")
+    return `preemption: not eligible due to preemptionPolicy=Never.`;
+  const [name, which] = isResize(info)
+    ? [spec.nodeName, "assigned"]
+    : [status?.nominatedNodeName, "nominated"];
   for (const pod of candidates.find((nodeInfo) => nodeInfo.name === name)?.pods.values() ?? [])
     if (pod.priority < info.priority && isTerminatingByPreemption(pod.pod))
       return `preemption: not eligible due to a terminating pod on the ${which} node.`;
@@ -134,8 +170,8 @@ export function ineligibleToPreempt(info: PodInfo, candidates: readonly NodeInfo
 }
 
 /**
- * Returns the nodes on which preemption helps, or upstream's reason if there are none. The search starts at a random
- * node, and stops at the profile's number of candidates.
+ * Returns the nodes on which preemption helps, or upstream's reason if there are none. The search
+ * starts at a random node, and stops at the profile's number of candidates.
  */
 export function findCandidates(
   info: PodInfo,
@@ -151,13 +187,21 @@ export function findCandidates(
   const numCandidates = Math.max(absolute, Math.floor((nodes.length * percentage) / 100));
   const from = nodes.length > numCandidates ? Math.floor(random() * nodes.length) : 0;
   for (let i = 0; i < nodes.length && found.length < numCandidates; i++) {
-    const candidate = selectVictimsOnNode(info, nodes[(from + i) % nodes.length]!, cache, budgets, otherFilters);
-    if (Array.isArray(candidate)) for (const reason of candidate) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
+    const candidate = selectVictimsOnNode(
+      info,
+      nodes[(from + i) % nodes.length]!,
+      cache,
+      budgets,
+      otherFilters,
+    );
+    if (Array.isArray(candidate))
+      for (const reason of candidate) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
     else found.push(candidate);
   }
   if (found.length > 0) return found;
   const [nodeCount, purpose] = isResize(info) ? [1, "pod resize"] : [cache.size, "scheduling"];
-  if (nodes.length < nodeCount) reasons.set(`Preemption is not helpful for ${purpose}`, nodeCount - nodes.length);
+  if (nodes.length < nodeCount)
+    reasons.set(`Preemption is not helpful for ${purpose}`, nodeCount - nodes.length);
   return `preemption: ${fitErrorMessage(nodeCount, reasons)}`;
 }
 
@@ -176,7 +220,10 @@ export class Preemptions {
     this.#byPod.delete(key);
   }
 
-  /** Whether a victim is not terminating yet. Another attempt during that time could choose additional victims. */
+  /**
+   * Whether a victim is not terminating yet. Another attempt during that time could choose
+   * additional victims.
+   */
   isInProgress(key: string): boolean {
     const candidate = this.#byPod.get(key);
     const hasRunningVictim = candidate?.victims.some((v) => {

@@ -16,14 +16,24 @@ const errorOf = (config: object, plugins: readonly PluginFactory[] = []): string
     return (error as Error).message;
   }
 };
-const args = (name: string, given: object): ProfileConfig => ({ pluginConfig: [{ name, args: given }] });
+const args = (name: string, given: object): ProfileConfig => ({
+  pluginConfig: [{ name, args: given }],
+});
 const withProfile = (profile: ProfileConfig) => ({ configuration: { profiles: [profile] } });
-const custom = (name: string, plugin: SchedulerPlugin): PluginFactory => ({ name, create: () => plugin });
+const custom = (name: string, plugin: SchedulerPlugin): PluginFactory => ({
+  name,
+  create: () => plugin,
+});
 
 describe("a configuration", () => {
   test("is rejected with all errors at once, in upstream's wording", () => {
     const profile = (more: ProfileConfig) => errorOf({ profiles: [more] });
-    expect(errorOf({ profiles: [{}, { schedulerName: "a" }, { schedulerName: "a" }], podInitialBackoffSeconds: 20 })).toBe(
+    expect(
+      errorOf({
+        profiles: [{}, { schedulerName: "a" }, { schedulerName: "a" }],
+        podInitialBackoffSeconds: 20,
+      }),
+    ).toBe(
       'profiles[0].schedulerName: Required value, profiles[2].schedulerName: Duplicate value: "profiles[1].schedulerName", ' +
         "podMaxBackoffSeconds: Invalid value: 10: must be greater than or equal to PodInitialBackoffSeconds",
     );
@@ -36,7 +46,11 @@ describe("a configuration", () => {
     expect(profile(args("NodeResourcesFit", { scoringStrategy: { type: "Best" } }))).toBe(
       'profiles[0].pluginConfig[0].args.scoringStrategy.type: Unsupported value: "Best": supported values: "LeastAllocated", "MostAllocated", "RequestedToCapacityRatio"',
     );
-    expect(profile(args("PodTopologySpread", { defaultConstraints: [{ maxSkew: 0, topologyKey: "zone" }] }))).toBe(
+    expect(
+      profile(
+        args("PodTopologySpread", { defaultConstraints: [{ maxSkew: 0, topologyKey: "zone" }] }),
+      ),
+    ).toBe(
       'profiles[0].pluginConfig[0].args.defaultingType: Invalid value: "System": when .defaultConstraints are not empty, ' +
         "profiles[0].pluginConfig[0].args.defaultConstraints[0].maxSkew: Invalid value: 0: not in valid range (0, inf), " +
         "profiles[0].pluginConfig[0].args.defaultConstraints[0].whenUnsatisfiable: Required value: can not be empty",
@@ -44,20 +58,32 @@ describe("a configuration", () => {
     expect(profile(args("InterPodAffinity", { hardPodAffinityWeigth: 5 }))).toBe(
       'unknown field "profiles[0].pluginConfig[0].args.hardPodAffinityWeigth"',
     );
-    expect(profile({ plugins: { score: { enabled: [{ name: "Coscheduling" }] } } })).toContain("no such plugin");
-    expect(profile({ plugins: { multiPoint: { enabled: [{ name: "GangScheduling" }] } } })).toContain(
-      "its feature gate is disabled by default",
+    expect(profile({ plugins: { score: { enabled: [{ name: "Coscheduling" }] } } })).toContain(
+      "no such plugin",
     );
+    expect(
+      profile({ plugins: { multiPoint: { enabled: [{ name: "GangScheduling" }] } } }),
+    ).toContain("its feature gate is disabled by default");
     expect(profile(args("DynamicResources", { filterTimeout: "1s", bindingTimeout: "9s" }))).toBe(
       "profiles[0].pluginConfig[0].args.bindingTimeout: Forbidden: DRADeviceBindingConditions or DRAResourceClaimDeviceStatus feature gate is disabled",
     );
-    expect(profile({ plugins: { multiPoint: { disabled: [{ name: "DynamicResources" }] } } })).toBe("");
-    expect(profile({ plugins: { filter: { enabled: [{ name: "ImageLocality" }] } } })).toContain("the plugin does not extend filter");
+    expect(profile({ plugins: { multiPoint: { disabled: [{ name: "DynamicResources" }] } } })).toBe(
+      "",
+    );
+    expect(profile({ plugins: { filter: { enabled: [{ name: "ImageLocality" }] } } })).toContain(
+      "the plugin does not extend filter",
+    );
     expect(profile({ plugins: { filter: { disabled: [{ name: "NodePorts" }] } } })).toBe(
       'profiles[0].plugins.preFilter: Invalid value: "NodePorts": cannot be enabled at this extension point alone: it must match filter',
     );
-    expect(profile({ plugins: { bind: { disabled: [{ name: "*" }] } } })).toContain("at least one bind plugin is needed");
-    const extender = { urlPrefix: "http://127.0.0.1:1/", prioritizeVerb: "prioritize", managedResources: [{ name: "cpu" }] };
+    expect(profile({ plugins: { bind: { disabled: [{ name: "*" }] } } })).toContain(
+      "at least one bind plugin is needed",
+    );
+    const extender = {
+      urlPrefix: "http://127.0.0.1:1/",
+      prioritizeVerb: "prioritize",
+      managedResources: [{ name: "cpu" }],
+    };
     expect(errorOf({ extenders: [extender, { urlPrefix: "x", httpTimeout: "soon" }] })).toBe(
       'extenders[1].httpTimeout: must be a duration such as 10s, not "soon"',
     );
@@ -69,9 +95,20 @@ describe("a configuration", () => {
 
   test("that is empty gives upstream's default profile", () => {
     const profile = profilesOf({}, parts).get("default-scheduler")!;
-    const scorers = ["TaintToleration", "NodeAffinity", "NodeResourcesFit", "PodTopologySpread", "InterPodAffinity", "ImageLocality"];
+    const scorers = [
+      "TaintToleration",
+      "NodeAffinity",
+      "NodeResourcesFit",
+      "PodTopologySpread",
+      "InterPodAffinity",
+      "ImageLocality",
+    ];
     expect(scorers.map((name) => profile.weight(name))).toEqual([3, 2, 1, 2, 2, 1]);
-    expect([profile.weight("NodePorts"), profile.kernelOnly, profile.enabledPlugins.filter.has("NodePorts")]).toEqual([0, true, true]);
+    expect([
+      profile.weight("NodePorts"),
+      profile.kernelOnly,
+      profile.enabledPlugins.filter.has("NodePorts"),
+    ]).toEqual([0, true, true]);
   });
 });
 
@@ -80,16 +117,26 @@ describe("a profile", () => {
     const packs = args("NodeResourcesFit", {
       scoringStrategy: { type: "MostAllocated", resources: [{ name: "cpu", weight: 1 }] },
     });
-    const configuration = { profiles: [{ schedulerName: "default-scheduler" }, { schedulerName: "packing", ...packs }] };
+    const configuration = {
+      profiles: [{ schedulerName: "default-scheduler" }, { schedulerName: "packing", ...packs }],
+    };
     await using c = await clusterWith({ configuration }, node("a"), node("b"), node("c"));
     await c.create(pod("first", { requests: { cpu: "1", memory: "2Gi" } }));
     const used = await c.bound("first");
-    await c.create(pod("second", { requests: { cpu: "1", memory: "2Gi" }, spec: { schedulerName: "packing" } }));
+    await c.create(
+      pod("second", { requests: { cpu: "1", memory: "2Gi" }, spec: { schedulerName: "packing" } }),
+    );
     expect(await c.bound("second")).toBe(used);
     await c.create(pod("third", { requests: { cpu: "1", memory: "2Gi" } }));
     expect(await c.bound("third")).not.toBe(used);
     expect(
-      (await c.api.list<{ reportingController: string }>({ group: "events.k8s.io", version: "v1", resource: "events" })).items.length,
+      (
+        await c.api.list<{ reportingController: string }>({
+          group: "events.k8s.io",
+          version: "v1",
+          resource: "events",
+        })
+      ).items.length,
     ).toBe(3);
   });
 
@@ -99,9 +146,16 @@ describe("a profile", () => {
       { utilization: 50, score: 10 },
       { utilization: 100, score: 0 },
     ];
-    const strategy = { type: "RequestedToCapacityRatio", resources: [{ name: "cpu" }], requestedToCapacityRatio: { shape } };
+    const strategy = {
+      type: "RequestedToCapacityRatio",
+      resources: [{ name: "cpu" }],
+      requestedToCapacityRatio: { shape },
+    };
     const off = ["NodeResourcesBalancedAllocation"].map((name) => ({ name }));
-    const profile = { ...args("NodeResourcesFit", { scoringStrategy: strategy }), plugins: { multiPoint: { disabled: off } } };
+    const profile = {
+      ...args("NodeResourcesFit", { scoringStrategy: strategy }),
+      plugins: { multiPoint: { disabled: off } },
+    };
     await using c = await clusterWith(
       withProfile(profile),
       node("small", { cpu: "1" }),
@@ -117,34 +171,65 @@ describe("a profile", () => {
     const configuration: SchedulerConfiguration = {
       profiles: [
         { schedulerName: "bold", plugins: { filter: { disabled: off("TaintToleration") } } },
-        { schedulerName: "blind", ...args("NodeResourcesFit", { ignoredResourceGroups: ["example.com"] }) },
+        {
+          schedulerName: "blind",
+          ...args("NodeResourcesFit", { ignoredResourceGroups: ["example.com"] }),
+        },
       ],
     };
     const withoutNodeAffinity = { disabled: [{ name: "NodeAffinity" }] };
-    configuration.profiles!.push({ schedulerName: "anywhere", plugins: { preFilter: withoutNodeAffinity, filter: withoutNodeAffinity } });
+    configuration.profiles!.push({
+      schedulerName: "anywhere",
+      plugins: { preFilter: withoutNodeAffinity, filter: withoutNodeAffinity },
+    });
     const taints = [{ key: "gpu", effect: "NoSchedule" as const }];
-    await using c = await clusterWith({ configuration }, node("a", { taints }), node("b", { cpu: "1" }));
+    await using c = await clusterWith(
+      { configuration },
+      node("a", { taints }),
+      node("b", { cpu: "1" }),
+    );
     await c.create(pod("big", { requests: { cpu: "2" }, spec: { schedulerName: "bold" } }));
     expect(await c.bound("big")).toBe("a");
-    await c.create(pod("odd", { requests: { "example.com/x": "3" }, spec: { schedulerName: "blind" } }));
+    await c.create(
+      pod("odd", { requests: { "example.com/x": "3" }, spec: { schedulerName: "blind" } }),
+    );
     expect(await c.bound("odd")).toBe("b");
-    const nodeSelectorTerms = [{ matchFields: [{ key: "metadata.name", operator: "In" as const, values: ["gone"] }] }];
+    const nodeSelectorTerms = [
+      { matchFields: [{ key: "metadata.name", operator: "In" as const, values: ["gone"] }] },
+    ];
     const nodeAffinity = { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } };
-    for (const name of ["lost1", "lost2"]) await c.create(pod(name, { spec: { schedulerName: "anywhere", affinity: { nodeAffinity } } }));
+    for (const name of ["lost1", "lost2"])
+      await c.create(
+        pod(name, { spec: { schedulerName: "anywhere", affinity: { nodeAffinity } } }),
+      );
     expect([await c.bound("lost1"), await c.bound("lost2")]).toEqual(["b", "b"]);
-    await c.create(pod("full", { requests: { "example.com/x": "3", cpu: "2" }, spec: { schedulerName: "blind" } }));
+    await c.create(
+      pod("full", {
+        requests: { "example.com/x": "3", cpu: "2" },
+        spec: { schedulerName: "blind" },
+      }),
+    );
     expect((await c.refused("full")).message).toContain("1 Insufficient cpu");
   });
 
   test("enforces addedAffinity, and names it in the reason", async () => {
-    const nodeSelectorTerms = [{ matchExpressions: [{ key: "team", operator: "In", values: ["a"] }] }];
+    const nodeSelectorTerms = [
+      { matchExpressions: [{ key: "team", operator: "In", values: ["a"] }] },
+    ];
     const preference = { matchExpressions: [{ key: "disk", operator: "Exists" }] };
     const addedAffinity = {
       requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms },
       preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 10, preference }],
     };
-    const nodes = [node("a1", { labels: { team: "a" } }), node("a2", { labels: { team: "a", disk: "ssd" } }), node("b")];
-    await using c = await clusterWith(withProfile(args("NodeAffinity", { addedAffinity })), ...nodes);
+    const nodes = [
+      node("a1", { labels: { team: "a" } }),
+      node("a2", { labels: { team: "a", disk: "ssd" } }),
+      node("b"),
+    ];
+    await using c = await clusterWith(
+      withProfile(args("NodeAffinity", { addedAffinity })),
+      ...nodes,
+    );
     await c.create(pod("one"));
     expect(await c.bound("one")).toBe("a2");
     await c.create(pod("lost", { spec: { nodeSelector: { disk: "hdd" } } }));
@@ -154,7 +239,9 @@ describe("a profile", () => {
   });
 
   test("spreads pods of a Service by its default constraints", async () => {
-    const defaultConstraints = [{ maxSkew: 1, topologyKey: "zone", whenUnsatisfiable: "DoNotSchedule" }];
+    const defaultConstraints = [
+      { maxSkew: 1, topologyKey: "zone", whenUnsatisfiable: "DoNotSchedule" },
+    ];
     const profile = args("PodTopologySpread", { defaultConstraints, defaultingType: "List" });
     await using c = await clusterWith(
       withProfile(profile),
@@ -170,9 +257,13 @@ describe("a profile", () => {
       return { ...base, metadata: { ...base.metadata, labels: { app: "web" } } };
     };
     for (const name of ["p0", "p1", "p2"]) await c.create(web(name));
-    expect((await Promise.all(["p0", "p1", "p2"].map((name) => c.bound(name)))).filter((n) => n === "b")).toHaveLength(1);
+    expect(
+      (await Promise.all(["p0", "p1", "p2"].map((name) => c.bound(name)))).filter((n) => n === "b"),
+    ).toHaveLength(1);
     await c.create(web("p3"));
-    expect((await c.refused("p3")).message).toContain("1 node(s) didn't match pod topology spread constraints");
+    expect((await c.refused("p3")).message).toContain(
+      "1 node(s) didn't match pod topology spread constraints",
+    );
   });
 
   test("without preemption leaves others alone", async () => {
@@ -197,7 +288,8 @@ describe("a custom plugin", () => {
     const plugin: SchedulerPlugin = {
       preEnqueue: (p) => (p.metadata.labels?.hold ? "held" : undefined),
       preFilter: (attempt) => record("preFilter")(attempt.state.set("seen", true)),
-      filter: (attempt, { node }) => (attempt.state.get("seen") && node.metadata.name === "a" ? "node(s) were a" : undefined),
+      filter: (attempt, { node }) =>
+        attempt.state.get("seen") && node.metadata.name === "a" ? "node(s) were a" : undefined,
       preScore: (_, left) => record(`preScore of ${left.length}`)(),
       score: (_, { node }) => (node.metadata.name === "c" ? 9 : 1),
       normalize: (_, scores) => scores.map((s) => (100 * s) / Math.max(...scores)),
@@ -210,12 +302,25 @@ describe("a custom plugin", () => {
       },
       postBind: (_, at) => record("postBind")(at),
     };
-    await using c = await clusterWith({ plugins: [custom("Mine", plugin)] }, node("a"), node("b"), node("c"));
+    await using c = await clusterWith(
+      { plugins: [custom("Mine", plugin)] },
+      node("a"),
+      node("b"),
+      node("c"),
+    );
     const held = pod("web");
     await c.create({ ...held, metadata: { ...held.metadata, labels: { hold: "yes" } } });
     await c.create(pod("other"));
     expect(await c.bound("other")).toBe("c");
-    expect(calls).toEqual(["preFilter", "preScore of 2", "reserve c", "permit c", "preBind c", "bind c", "postBind c"]);
+    expect(calls).toEqual([
+      "preFilter",
+      "preScore of 2",
+      "reserve c",
+      "permit c",
+      "preBind c",
+      "bind c",
+      "postBind c",
+    ]);
     expect((await c.get("web")).spec.nodeName).toBeUndefined();
     const waiting = await c.get("web");
     await c.api.update(
@@ -228,11 +333,20 @@ describe("a custom plugin", () => {
   test("that rejects every node has its reason reported, and is retried after a change", async () => {
     let open = false;
     const plugin: SchedulerPlugin = { filter: () => (open ? undefined : "node(s) were closed") };
-    await using c = await clusterWith({ plugins: [custom("Doors", plugin)] }, node("a"), node("b", { unschedulable: true }));
+    await using c = await clusterWith(
+      { plugins: [custom("Doors", plugin)] },
+      node("a"),
+      node("b", { unschedulable: true }),
+    );
     await c.create(pod("web"));
-    expect((await c.refused("web")).message).toStartWith("0/2 nodes are available: 1 node(s) were closed, 1 node(s) were unschedulable.");
+    expect((await c.refused("web")).message).toStartWith(
+      "0/2 nodes are available: 1 node(s) were closed, 1 node(s) were unschedulable.",
+    );
     open = true;
-    await c.api.create({ group: "", version: "v1", resource: "nodes" }, node("c", { unschedulable: true }));
+    await c.api.create(
+      { group: "", version: "v1", resource: "nodes" },
+      node("c", { unschedulable: true }),
+    );
     expect(await c.bound("web")).toBe("a");
   });
 
@@ -243,7 +357,10 @@ describe("a custom plugin", () => {
       reserve: () => undefined,
       unreserve: ({ pod: p }, at) => void freed.push(`${p.metadata.name} ${at}`),
     };
-    await using c = await clusterWith({ plugins: [custom("Gate", plugin)] }, node("a", { cpu: "1" }));
+    await using c = await clusterWith(
+      { plugins: [custom("Gate", plugin)] },
+      node("a", { cpu: "1" }),
+    );
     await c.create(pod("no", { requests: { cpu: "1" } }));
     expect((await c.refused("no")).message).toBe("not today");
     await c.create(pod("yes", { requests: { cpu: "1" } }));
@@ -253,9 +370,15 @@ describe("a custom plugin", () => {
   test("that fails late for a deleted pod does not affect a recreated one", async () => {
     const permits: PromiseWithResolvers<string | undefined>[] = [];
     const plugin: SchedulerPlugin = {
-      permit: ({ pod: p }) => (p.metadata.name === "db" ? permits[permits.push(Promise.withResolvers()) - 1]!.promise : undefined),
+      permit: ({ pod: p }) =>
+        p.metadata.name === "db"
+          ? permits[permits.push(Promise.withResolvers()) - 1]!.promise
+          : undefined,
     };
-    await using c = await clusterWith({ plugins: [custom("Gate", plugin)] }, node("a", { cpu: "1" }));
+    await using c = await clusterWith(
+      { plugins: [custom("Gate", plugin)] },
+      node("a", { cpu: "1" }),
+    );
     for (const count of [1, 2]) {
       if (count === 2) await c.remove("db");
       await c.create(pod("db", { requests: { cpu: "1" } }));
@@ -269,7 +392,9 @@ describe("a custom plugin", () => {
   });
 
   test("sorts the queue if the profile enables it, but not together with another sort plugin", () => {
-    const sorts = custom("ByName", { queueSort: (a, b) => a.pod.metadata.name! < b.pod.metadata.name! });
+    const sorts = custom("ByName", {
+      queueSort: (a, b) => a.pod.metadata.name! < b.pod.metadata.name!,
+    });
     expect(errorOf({}, [sorts])).toContain("only one queue sort plugin can be enabled");
     const queueSort = { enabled: [{ name: "ByName" }], disabled: [{ name: "*" }] };
     expect(errorOf({ profiles: [{ plugins: { queueSort } }] }, [sorts])).toBe("");
@@ -280,8 +405,15 @@ describe("a custom plugin", () => {
       },
     };
     const enabled = [{ name: "Broken" }];
-    expect(errorOf({ profiles: [{ plugins: { score: { enabled } }, pluginConfig: [{ name: "Broken", args: {} }] }] }, [broken])).toBe(
-      "profiles[0].pluginConfig[0].args: Broken: needs a color",
-    );
+    expect(
+      errorOf(
+        {
+          profiles: [
+            { plugins: { score: { enabled } }, pluginConfig: [{ name: "Broken", args: {} }] },
+          ],
+        },
+        [broken],
+      ),
+    ).toBe("profiles[0].pluginConfig[0].args: Broken: needs a color");
   });
 });

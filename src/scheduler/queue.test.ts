@@ -6,7 +6,8 @@ import { SchedulingQueue } from "./queue.ts";
 import { node, pod } from "./testing.ts";
 
 const columns = new Columns();
-const info = (name: string, priority = 0) => podInfo(pod(name, { requests: { cpu: "2" }, spec: { priority } }), columns);
+const info = (name: string, priority = 0) =>
+  podInfo(pod(name, { requests: { cpu: "2" }, spec: { priority } }), columns);
 const rejectedBy = (...plugins: Plugin[]) => new Set(plugins);
 
 describe("SchedulingQueue", () => {
@@ -42,9 +43,18 @@ describe("SchedulingQueue", () => {
     const q = new SchedulingQueue({ maxUnschedulableDuration: 300_000 });
     q.add(info("p"), 0);
     q.requeueUnschedulable(q.pop(0)!.key, rejectedBy("NodeResourcesFit"), 0);
-    expect(q.onClusterEvent({ resource: "node", change: "added", node: node("small", { cpu: "1" }) }, 1)).toBe(false);
-    expect(q.onClusterEvent({ resource: "node", change: "taints", node: node("a"), before: node("a") }, 1)).toBe(false);
-    expect(q.onClusterEvent({ resource: "node", change: "added", node: node("big", { cpu: "4" }) }, 1)).toBe(true);
+    expect(
+      q.onClusterEvent({ resource: "node", change: "added", node: node("small", { cpu: "1" }) }, 1),
+    ).toBe(false);
+    expect(
+      q.onClusterEvent(
+        { resource: "node", change: "taints", node: node("a"), before: node("a") },
+        1,
+      ),
+    ).toBe(false);
+    expect(
+      q.onClusterEvent({ resource: "node", change: "added", node: node("big", { cpu: "4" }) }, 1),
+    ).toBe(true);
     expect(q.pop(1)?.key).toBe("default/p");
   });
 

@@ -1,5 +1,6 @@
-// The scheduling queue: activeQ has the pods that are ready, backoffQ those that wait out a backoff, and
-// unschedulablePods those that wait for a cluster event. It has no clock: callers pass the time in milliseconds.
+// The scheduling queue: activeQ has the pods that are ready, backoffQ those that wait out a
+// backoff, and unschedulablePods those that wait for a cluster event. It has no clock: callers pass
+// the time in milliseconds.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { Heap } from "../platform/heap.ts";
 import { type ClusterEvent, isPodWorthRequeuing } from "./hints.ts";
@@ -29,7 +30,10 @@ export interface Backoff {
 }
 
 interface QueueOptions extends Backoff {
-  /** Milliseconds after which an unschedulable pod is retried even if no cluster event has requeued it. */
+  /**
+   * Milliseconds after which an unschedulable pod is retried even if no cluster event has requeued
+   * it.
+   */
   maxUnschedulableDuration: number;
   /** Whether `a` is scheduled before `b`. By default, pods are sorted by priority, then by age. */
   less?: ((a: QueuedPodInfo, b: QueuedPodInfo) => boolean) | undefined;
@@ -37,11 +41,14 @@ interface QueueOptions extends Backoff {
 
 /** Whether a scheduling gate or a PreEnqueue plugin holds the pod back. */
 const isGated = ({ pod, profile }: PodInfo) =>
-  ((pod.spec.schedulingGates?.length ?? 0) > 0 && profile.enabledPlugins.preEnqueue.has("SchedulingGates")) ||
+  ((pod.spec.schedulingGates?.length ?? 0) > 0 &&
+    profile.enabledPlugins.preEnqueue.has("SchedulingGates")) ||
   profile.plugins.preEnqueue.some(({ plugin }) => plugin.preEnqueue!(pod) !== undefined);
 
 const byPriority = (a: QueuedPodInfo, b: QueuedPodInfo) =>
-  a.info.priority !== b.info.priority ? a.info.priority > b.info.priority : a.enqueuedAt < b.enqueuedAt;
+  a.info.priority !== b.info.priority
+    ? a.info.priority > b.info.priority
+    : a.enqueuedAt < b.enqueuedAt;
 
 export class SchedulingQueue {
   readonly #initialBackoff: number;
@@ -114,7 +121,8 @@ export class SchedulingQueue {
     if (queueName === "active") this.#activeQ.push(queued);
     else if (queueName === "gated") {
       if (!isGated(info)) this.#move(queued, "active", now);
-    } else if (queueName === "unschedulable" && specOrLabelsChanged(before.pod, info.pod)) this.#retry(queued, now);
+    } else if (queueName === "unschedulable" && specOrLabelsChanged(before.pod, info.pod))
+      this.#retry(queued, now);
   }
 
   remove(key: string): void {
@@ -125,7 +133,10 @@ export class SchedulingQueue {
     if (isResize(queued.info)) this.#resizes.delete(queued);
   }
 
-  /** Pops the next pod. If activeQ is empty, it pops from backoffQ early (KEP-5142), unless that pod's last attempt ended in an error. */
+  /**
+   * Pops the next pod. If activeQ is empty, it pops from backoffQ early (KEP-5142), unless that
+   * pod's last attempt ended in an error.
+   */
   pop(now: number): QueuedPodInfo | undefined {
     this.flush(now);
     let queued = this.#activeQ.peek();
@@ -145,7 +156,10 @@ export class SchedulingQueue {
     this.remove(key);
   }
 
-  /** Requeues a popped pod that `plugins` rejected. The pod goes to backoffQ if a relevant cluster event arrived during the attempt. */
+  /**
+   * Requeues a popped pod that `plugins` rejected. The pod goes to backoffQ if a relevant cluster
+   * event arrived during the attempt.
+   */
   requeueUnschedulable(key: string, plugins: ReadonlySet<string>, now: number): void {
     const queued = this.#pods.get(key);
     if (queued?.queueName !== "in flight") return;
@@ -153,11 +167,15 @@ export class SchedulingQueue {
     queued.lastAttemptErrored = false;
     queued.backoffUntil = now + this.#backoffOf(queued);
     const missed = this.#inFlightEvents.slice(queued.firstInFlightEvent - this.#firstEvent);
-    if (missed.some((event) => isPodWorthRequeuing(queued.info, plugins, event))) this.#move(queued, "backoff", now);
+    if (missed.some((event) => isPodWorthRequeuing(queued.info, plugins, event)))
+      this.#move(queued, "backoff", now);
     else this.#move(queued, "unschedulable", now);
   }
 
-  /** Requeues a popped pod whose scheduling attempt ended in an error. The pod is retried after its backoff. */
+  /**
+   * Requeues a popped pod whose scheduling attempt ended in an error. The pod is retried after its
+   * backoff.
+   */
   requeueAfterError(key: string, now: number): void {
     const queued = this.#pods.get(key);
     if (queued?.queueName !== "in flight") return;
@@ -187,7 +205,11 @@ export class SchedulingQueue {
 
   /** Requeues the pods whose backoff or maximum wait is over. */
   flush(now: number): void {
-    for (let first = this.#backoffQ.peek(); first && first.backoffUntil <= now; first = this.#backoffQ.peek())
+    for (
+      let first = this.#backoffQ.peek();
+      first && first.backoffUntil <= now;
+      first = this.#backoffQ.peek()
+    )
       this.#move(first, "active", now);
     for (const queued of this.#unschedulablePods) {
       // The set is in insertion order, so the remaining pods are newer.

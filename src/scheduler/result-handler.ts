@@ -1,4 +1,5 @@
-// Acts on the result of a scheduling cycle: binds the pod, or reports the failure, preempts and requeues.
+// Acts on the result of a scheduling cycle: binds the pod, or reports the failure, preempts and
+// requeues.
 import { isConflict, isNamespaceTerminating, isNotFound } from "../api/status.ts";
 import { type EventSink, referenceTo } from "../client/events.ts";
 import type { Logger } from "../platform/log.ts";
@@ -28,7 +29,10 @@ export interface ResultHandlerOptions {
   metrics: Metrics;
   clock: Clock;
   log: Logger;
-  /** Milliseconds for which a bound pod stays assumed in the cache if the informer does not report the binding. */
+  /**
+   * Milliseconds for which a bound pod stays assumed in the cache if the informer does not report
+   * the binding.
+   */
   assumedTtl: number;
   /** Aborted when the scheduler stops. Errors caused by the shutdown are not reported on pods. */
   signal: AbortSignal;
@@ -59,7 +63,12 @@ export class ResultHandler {
     await Promise.all(this.#writes);
   }
 
-  assumeAndBind(queued: QueuedPodInfo, nodeInfo: NodeInfo, startedAt: number, attempt?: Attempt): void {
+  assumeAndBind(
+    queued: QueuedPodInfo,
+    nodeInfo: NodeInfo,
+    startedAt: number,
+    attempt?: Attempt,
+  ): void {
     this.#options.cache.assumePod(queued.info, nodeInfo.name);
     for (const { name, plugin } of attempt ? queued.info.profile.plugins.reserve : []) {
       const cause = plugin.reserve!(attempt!, nodeInfo.name);
@@ -70,13 +79,23 @@ export class ResultHandler {
     this.trackWrite(this.bindingCycle(queued, nodeInfo.name, startedAt, attempt));
   }
 
-  handleSchedulingFailure(queued: QueuedPodInfo, failure: SchedulingFailure, startedAt: number): void {
+  handleSchedulingFailure(
+    queued: QueuedPodInfo,
+    failure: SchedulingFailure,
+    startedAt: number,
+  ): void {
     const { info } = queued;
     const { postFilterMessage: cause } = failure;
-    const candidate = failure.candidatesWithVictims?.length ? pickOneNodeForPreemption(failure.candidatesWithVictims) : undefined;
+    const candidate = failure.candidatesWithVictims?.length
+      ? pickOneNodeForPreemption(failure.candidatesWithVictims)
+      : undefined;
     if (failure.preemptionInProgress) {
       // The deletion of its victims will requeue the pod.
-      this.#options.queue.requeueUnschedulable(info.key, failure.unschedulablePlugins, this.#options.clock.elapsed());
+      this.#options.queue.requeueUnschedulable(
+        info.key,
+        failure.unschedulablePlugins,
+        this.#options.clock.elapsed(),
+      );
       return;
     }
     let nominated: string | null | undefined;
@@ -86,12 +105,26 @@ export class ResultHandler {
       freed = this.#options.nominator.remove(info.key);
       if (freed || info.pod.status?.nominatedNodeName) nominated = null;
     }
-    this.#options.metrics.observeAttempt(info.profile.schedulerName, "unschedulable", performance.now() - startedAt);
-    this.#options.queue.requeueUnschedulable(info.key, failure.unschedulablePlugins, this.#options.clock.elapsed());
+    this.#options.metrics.observeAttempt(
+      info.profile.schedulerName,
+      "unschedulable",
+      performance.now() - startedAt,
+    );
+    this.#options.queue.requeueUnschedulable(
+      info.key,
+      failure.unschedulablePlugins,
+      this.#options.clock.elapsed(),
+    );
     if (candidate) this.#preempt(info, candidate);
     // Removing the nomination frees capacity for other pods.
-    if (freed) this.#options.emitClusterEvent({ resource: "pod", change: "removed", pod: info.pod });
-    this.#report(info, "Unschedulable", cause ? `${failure.message} ${cause}` : failure.message, nominated);
+    if (freed)
+      this.#options.emitClusterEvent({ resource: "pod", change: "removed", pod: info.pod });
+    this.#report(
+      info,
+      "Unschedulable",
+      cause ? `${failure.message} ${cause}` : failure.message,
+      nominated,
+    );
   }
 
   #preempt(info: PodInfo, candidate: Candidate): void {
@@ -101,12 +134,18 @@ export class ResultHandler {
   }
 
   /**
-   * Handles a resize that does not fit. The pod keeps its PodScheduled condition, and needs no nomination, because the cache already counts
-   * its desired requests.
+   * Handles a resize that does not fit. The pod keeps its PodScheduled condition, and needs no
+   * nomination, because the cache already counts its desired requests.
    */
   handleResizeFailure(
     { info }: QueuedPodInfo,
-    { unschedulablePlugins, message, postFilterMessage: cause, candidatesWithVictims, preemptionInProgress }: SchedulingFailure,
+    {
+      unschedulablePlugins,
+      message,
+      postFilterMessage: cause,
+      candidatesWithVictims,
+      preemptionInProgress,
+    }: SchedulingFailure,
   ): void {
     const { queue, clock, metrics } = this.#options;
     queue.requeueUnschedulable(info.key, unschedulablePlugins, clock.elapsed());
@@ -127,7 +166,8 @@ export class ResultHandler {
     const isWritten = await podWrites.markResizeEvaluated(info);
     if (this.#isReplaced(queued)) return;
     // The pod may have been resized again meanwhile.
-    if (isWritten && queued.info.pod.metadata.generation === info.pod.metadata.generation) queue.done(info.key);
+    if (isWritten && queued.info.pod.metadata.generation === info.pod.metadata.generation)
+      queue.done(info.key);
     else queue.requeueAfterError(info.key, clock.elapsed());
     wake();
   }
@@ -155,22 +195,33 @@ export class ResultHandler {
     void write.finally(() => this.#writes.delete(write));
   }
 
-  async bindingCycle(queued: QueuedPodInfo, node: string, startedAt: number, attempt?: Attempt): Promise<void> {
+  async bindingCycle(
+    queued: QueuedPodInfo,
+    node: string,
+    startedAt: number,
+    attempt?: Attempt,
+  ): Promise<void> {
     const { info } = queued;
     // The pod is assumed now, so it must not also count as nominated.
     if (this.#options.nominator.remove(info.key, node))
       this.#options.emitClusterEvent({ resource: "pod", change: "removed", pod: info.pod });
     if (Binder.needsPrepare(info)) {
-      // Preparation does not count toward the limit on concurrent bindings, because a provisioner may take minutes.
+      // Preparation does not count toward the limit on concurrent bindings, because a provisioner
+      // may take minutes.
       const { binder, podWrites } = this.#options;
       const nodeObject = this.#options.cache.node(node)?.node;
       // Not awaited: `prepare` must reserve the pod's volumes before the next pod is placed.
       const nominating =
-        info.profile.gates.enabled("NominatedNodeNameForExpectation") && binder.mayWait(info, nodeObject) && podWrites.nominate(info, node);
+        info.profile.gates.enabled("NominatedNodeNameForExpectation") &&
+        binder.mayWait(info, nodeObject) &&
+        podWrites.nominate(info, node);
       try {
-        await binder.prepare(info, nodeObject, node, attempt ?? newAttempt(info)).finally(() => nominating);
+        await binder
+          .prepare(info, nodeObject, node, attempt ?? newAttempt(info))
+          .finally(() => nominating);
       } catch (error) {
-        if (nominating && !this.#options.signal.aborted && !this.#isReplaced(queued)) await podWrites.clearNomination(info);
+        if (nominating && !this.#options.signal.aborted && !this.#isReplaced(queued))
+          await podWrites.clearNomination(info);
         this.#unreserveAndForget(queued, node, attempt);
         if (this.#options.signal.aborted || this.#isReplaced(queued)) return;
         if (error instanceof PluginRejectedError) this.handleRejection(queued, startedAt, error);
@@ -184,18 +235,31 @@ export class ResultHandler {
       const extender = this.#options.pluginRunner.extendersFor(info.pod).find((e) => e.isBinder);
       await this.#options.binder.bind(info, node, attempt, extender);
       if (!this.#isReplaced(queued)) this.#onBound(queued, node, startedAt);
-      for (const { plugin } of attempt ? info.profile.plugins.postBind : []) plugin.postBind!(attempt!, node);
+      for (const { plugin } of attempt ? info.profile.plugins.postBind : [])
+        plugin.postBind!(attempt!, node);
     } catch (error) {
       this.#unreserveAndForget(queued, node, attempt);
       if (this.#isReplaced(queued)) return;
       // The pod was deleted or is already bound. The informer will remove it from the queue.
       if (isNotFound(error) || isConflict(error) || isNamespaceTerminating(error)) {
-        this.#options.metrics.observeAttempt(info.profile.schedulerName, "error", performance.now() - startedAt);
-        this.#options.log.info("Did not bind pod: it was deleted or is already bound", { pod: info.key, err: (error as Error).message }, 2);
+        this.#options.metrics.observeAttempt(
+          info.profile.schedulerName,
+          "error",
+          performance.now() - startedAt,
+        );
+        this.#options.log.info(
+          "Did not bind pod: it was deleted or is already bound",
+          { pod: info.key, err: (error as Error).message },
+          2,
+        );
         this.#options.queue.requeueAfterError(info.key, this.#options.clock.elapsed());
       } else {
         this.#options.log.error("Failed to bind pod; will retry", error, { pod: info.key, node });
-        this.handleError(queued, startedAt, `binding rejected: ${error instanceof Error ? error.message : String(error)}`);
+        this.handleError(
+          queued,
+          startedAt,
+          `binding rejected: ${error instanceof Error ? error.message : String(error)}`,
+        );
       }
       this.#options.emitClusterEvent({ resource: "pod", change: "removed", pod: info.pod });
     } finally {
@@ -206,15 +270,27 @@ export class ResultHandler {
 
   #onBound({ info, firstSeen, attempts }: QueuedPodInfo, node: string, startedAt: number): void {
     const { namespace, name } = info.pod.metadata;
-    this.#options.cache.finishBinding(info.key, this.#options.clock.elapsed() + this.#options.assumedTtl);
+    this.#options.cache.finishBinding(
+      info.key,
+      this.#options.clock.elapsed() + this.#options.assumedTtl,
+    );
     this.#options.queue.done(info.key);
-    this.#options.metrics.observeAttempt(info.profile.schedulerName, "scheduled", performance.now() - startedAt);
+    this.#options.metrics.observeAttempt(
+      info.profile.schedulerName,
+      "scheduled",
+      performance.now() - startedAt,
+    );
     this.#options.metrics.observePodScheduled(this.#options.clock.elapsed() - firstSeen, attempts);
     const message = `Successfully assigned ${namespace}/${name} to ${node}`;
-    this.#options.recorderOf(info).event(referenceTo(info.pod, podKind), "Normal", "Scheduled", message, { action: "Binding" });
+    this.#options
+      .recorderOf(info)
+      .event(referenceTo(info.pod, podKind), "Normal", "Scheduled", message, { action: "Binding" });
   }
 
-  /** Whether the pod was recreated with the same name during its binding. The queue and cache entries then belong to the new pod. */
+  /**
+   * Whether the pod was recreated with the same name during its binding. The queue and cache
+   * entries then belong to the new pod.
+   */
   #isReplaced(queued: QueuedPodInfo): boolean {
     return (this.#options.queue.get(queued.info.key) ?? queued) !== queued;
   }
@@ -222,30 +298,56 @@ export class ResultHandler {
   #unreserveAndForget(queued: QueuedPodInfo, node: string, attempt: Attempt | undefined): void {
     const { info } = queued;
     if (!this.#isReplaced(queued)) this.#options.cache.forgetPod(info.key);
-    for (const { plugin } of attempt ? info.profile.plugins.reserve : []) plugin.unreserve?.(attempt!, node);
+    for (const { plugin } of attempt ? info.profile.plugins.reserve : [])
+      plugin.unreserve?.(attempt!, node);
   }
 
   /** Handles a plugin's rejection of the pod. */
-  handleRejection({ info }: QueuedPodInfo, startedAt: number, { plugin, message }: PluginRejectedError): void {
-    this.#options.metrics.observeAttempt(info.profile.schedulerName, "unschedulable", performance.now() - startedAt);
-    this.#options.queue.requeueUnschedulable(info.key, new Set([plugin]), this.#options.clock.elapsed());
+  handleRejection(
+    { info }: QueuedPodInfo,
+    startedAt: number,
+    { plugin, message }: PluginRejectedError,
+  ): void {
+    this.#options.metrics.observeAttempt(
+      info.profile.schedulerName,
+      "unschedulable",
+      performance.now() - startedAt,
+    );
+    this.#options.queue.requeueUnschedulable(
+      info.key,
+      new Set([plugin]),
+      this.#options.clock.elapsed(),
+    );
     this.#report(info, "Unschedulable", message);
   }
 
   /** Handles an error in the attempt. */
   handleError({ info }: QueuedPodInfo, startedAt: number, message: string): void {
-    this.#options.metrics.observeAttempt(info.profile.schedulerName, "error", performance.now() - startedAt);
+    this.#options.metrics.observeAttempt(
+      info.profile.schedulerName,
+      "error",
+      performance.now() - startedAt,
+    );
     this.#options.queue.requeueAfterError(info.key, this.#options.clock.elapsed());
     this.#report(info, "SchedulerError", message);
   }
 
   /** Records the failure in an event and in the PodScheduled condition. */
-  #report(info: PodInfo, reason: "Unschedulable" | "SchedulerError", message: string, nominated?: string | null): void {
+  #report(
+    info: PodInfo,
+    reason: "Unschedulable" | "SchedulerError",
+    message: string,
+    nominated?: string | null,
+  ): void {
     this.#warn(info, message);
     this.trackWrite(this.#options.podWrites.markUnscheduled(info, reason, message, nominated));
   }
 
   #warn(info: PodInfo, message: string): void {
-    this.#options.recorderOf(info).event(referenceTo(info.pod, podKind), "Warning", "FailedScheduling", message, { action: "Scheduling" });
+    this.#options
+      .recorderOf(info)
+      .event(referenceTo(info.pod, podKind), "Warning", "FailedScheduling", message, {
+        action: "Scheduling",
+      });
   }
 }

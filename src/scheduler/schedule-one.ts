@@ -10,9 +10,19 @@ import { type Diagnosis, diagnose } from "./diagnosis.ts";
 import type { Attempt } from "./framework/plugin.ts";
 import type { NodeInfo } from "./node-info.ts";
 import type { Nominator } from "./nominator.ts";
-import { type PluginEvaluation, type PluginRunner, runFilterPlugins, runPlugin } from "./plugin-runner.ts";
+import {
+  type PluginEvaluation,
+  type PluginRunner,
+  runFilterPlugins,
+  runPlugin,
+} from "./plugin-runner.ts";
 import type { PodInfo } from "./pod-info.ts";
-import { type Candidate, findCandidates, ineligibleToPreempt, type Preemptions } from "./preemption.ts";
+import {
+  type Candidate,
+  findCandidates,
+  ineligibleToPreempt,
+  type Preemptions,
+} from "./preemption.ts";
 import { type Topology, topologyRejection } from "./topology.ts";
 import type { Volumes } from "./volumes.ts";
 
@@ -50,11 +60,16 @@ export class SchedulingAlgorithm {
     this.#options = options;
   }
 
-  /** Runs the framework plugins and extenders. Throws `PluginRejectedError` if a PreFilter plugin rejects the pod. */
+  /**
+   * Runs the framework plugins and extenders. Throws `PluginRejectedError` if a PreFilter plugin
+   * rejects the pod.
+   */
   async runPlugins(info: PodInfo, attempt: Attempt): Promise<PluginEvaluation> {
     const { cache, cycle, pluginRunner } = this.#options;
     for (const { name, plugin } of info.profile.plugins.preFilter) {
-      const reason = await runPlugin(`PreFilter plugin ${JSON.stringify(name)}`, () => plugin.preFilter!(attempt));
+      const reason = await runPlugin(`PreFilter plugin ${JSON.stringify(name)}`, () =>
+        plugin.preFilter!(attempt),
+      );
       if (reason === undefined) continue;
       const { postFilterMessage: preemptionMessage } = this.#preempt(
         info,
@@ -70,23 +85,38 @@ export class SchedulingAlgorithm {
     return pluginRunner.evaluate(info, attempt, cycle.feasible());
   }
 
-  /** Finds a node for the pod. Nominated pods of equal or higher priority count as running on their nodes. */
+  /**
+   * Finds a node for the pod. Nominated pods of equal or higher priority count as running on their
+   * nodes.
+   */
   findNode(info: PodInfo): NodeInfo | undefined {
-    return this.#options.nominator.withNominatedPods(info, this.#options.cache, () => this.#options.cycle.run([info], false)[0]);
+    return this.#options.nominator.withNominatedPods(
+      info,
+      this.#options.cache,
+      () => this.#options.cycle.run([info], false)[0],
+    );
   }
 
-  /** Filters the preemption candidates and their victims through the extenders that support preemption. */
+  /**
+   * Filters the preemption candidates and their victims through the extenders that support
+   * preemption.
+   */
   async callExtenders({ pod }: PodInfo, candidatesWithVictims: Candidate[]): Promise<Candidate[]> {
     for (const extender of this.#options.pluginRunner.extendersFor(pod)) {
       if (!extender.supportsPreemption || candidatesWithVictims.length === 0) continue;
       const victims = new Map(
-        candidatesWithVictims.map((c) => [c.nodeInfo.name, { pods: c.victims.map((v) => v.pod), violations: c.numPdbViolations }]),
+        candidatesWithVictims.map((c) => [
+          c.nodeInfo.name,
+          { pods: c.victims.map((v) => v.pod), violations: c.numPdbViolations },
+        ]),
       );
       try {
         const victimsByNode = await extender.preempt(pod, victims);
         candidatesWithVictims = candidatesWithVictims.flatMap((c) => {
           const uids = victimsByNode.get(c.nodeInfo.name);
-          return uids ? [{ ...c, victims: c.victims.filter((v) => uids.includes(v.pod.metadata.uid!)) }] : [];
+          return uids
+            ? [{ ...c, victims: c.victims.filter((v) => uids.includes(v.pod.metadata.uid!)) }]
+            : [];
         });
       } catch (error) {
         if (!extender.ignorable) throw error;
@@ -101,11 +131,21 @@ export class SchedulingAlgorithm {
       const [nodeInfo] = this.#options.cycle.run([info], false, run?.evaluation.results);
       if (nodeInfo) return nodeInfo;
       const topology = this.#options.topology.rules(info);
-      const volumes = info.hasPvcs ? this.#options.volumes.podVolumes(info.pod, info.profile.enabledPlugins.filter) : undefined;
+      const volumes = info.hasPvcs
+        ? this.#options.volumes.podVolumes(info.pod, info.profile.enabledPlugins.filter)
+        : undefined;
       const pluginRejections = run?.evaluation.rejected;
-      const limits = info.hasPvcs ? this.#options.volumes.volumeLimitFilter(info.pod, info.profile) : undefined;
-      const diagnosis = diagnose(info, this.#options.cache, { volumes, limits, topology, pluginRejections });
-      // After a PreFilter failure, upstream's DynamicResources has no cycle state, and fails PostFilter with this error.
+      const limits = info.hasPvcs
+        ? this.#options.volumes.volumeLimitFilter(info.pod, info.profile)
+        : undefined;
+      const diagnosis = diagnose(info, this.#options.cache, {
+        volumes,
+        limits,
+        topology,
+        pluginRejections,
+      });
+      // After a PreFilter failure, upstream's DynamicResources has no cycle state, and fails
+      // PostFilter with this error.
       if (diagnosis.failedPreFilter && hasDraPostFilter(info))
         return { ...diagnosis, postFilterMessage: "not found", keepsNomination: true };
       const otherFilters = (node: NodeInfo) =>
@@ -114,20 +154,32 @@ export class SchedulingAlgorithm {
         topologyRejection(topology, node)?.reason ??
         (run && runFilterPlugins(info, run.attempt, node)?.reasons.join(", "));
       const outcome = { ...diagnosis, ...this.#preempt(info, diagnosis, otherFilters) };
-      // DynamicResources does not run for a pod without ResourceClaims, so add the message that upstream's plugin would return.
-      if (outcome.postFilterMessage && !info.profile.plugins.postFilter.some(({ name }) => name === DYNAMIC_RESOURCES_PLUGIN))
+      // DynamicResources does not run for a pod without ResourceClaims, so add the message that
+      // upstream's plugin would return.
+      if (
+        outcome.postFilterMessage &&
+        !info.profile.plugins.postFilter.some(({ name }) => name === DYNAMIC_RESOURCES_PLUGIN)
+      )
         outcome.postFilterMessage = withDraMessage(info, outcome.postFilterMessage);
       return outcome;
     });
   }
 
-  /** Returns why a deferred resize does not fit, with candidates for preemption, or undefined if it fits. */
+  /**
+   * Returns why a deferred resize does not fit, with candidates for preemption, or undefined if it
+   * fits.
+   */
   evaluateResize(info: PodInfo): SchedulingFailure | undefined {
     const { cache, nominator } = this.#options;
     const name = info.pod.spec.nodeName!;
     const nodeInfo = cache.node(name);
     if (!nodeInfo?.node)
-      return { nodeCount: 0, unschedulablePlugins: new Set(["NodeName"]), message: `node "${name}" not found`, preemptionCandidates: [] };
+      return {
+        nodeCount: 0,
+        unschedulablePlugins: new Set(["NodeName"]),
+        message: `node "${name}" not found`,
+        preemptionCandidates: [],
+      };
     return withKubeletNodeView(info, nodeInfo, cache, () =>
       nominator.withNominatedPods(info, cache, () => {
         const diagnosis = diagnoseResize(info, nodeInfo, cache);
@@ -137,15 +189,25 @@ export class SchedulingAlgorithm {
   }
 
   /** Runs the PostFilter plugins, and adds their messages to `outcome`. */
-  async postFilter({ profile }: PodInfo, { attempt, evaluation }: PluginRun, outcome: SchedulingFailure): Promise<void> {
+  async postFilter(
+    { profile }: PodInfo,
+    { attempt, evaluation }: PluginRun,
+    outcome: SchedulingFailure,
+  ): Promise<void> {
     if (outcome.failedPreFilter) return;
-    const rejectionReasons = new Map([...evaluation.rejected].map(([node, r]) => [node.name, r.reasons.join(", ")]));
+    const rejectionReasons = new Map(
+      [...evaluation.rejected].map(([node, r]) => [node.name, r.reasons.join(", ")]),
+    );
     for (const { name, plugin } of profile.plugins.postFilter) {
       const message = await plugin.postFilter!(attempt, rejectionReasons);
       if (message === undefined) continue;
       const { postFilterMessage: reason } = outcome;
       // DynamicResources comes before DefaultPreemption in upstream's order.
-      outcome.postFilterMessage = !reason ? message : name === DYNAMIC_RESOURCES_PLUGIN ? `${message}, ${reason}` : `${reason}, ${message}`;
+      outcome.postFilterMessage = !reason
+        ? message
+        : name === DYNAMIC_RESOURCES_PLUGIN
+          ? `${message}, ${reason}`
+          : `${reason}, ${message}`;
     }
   }
 
@@ -155,7 +217,8 @@ export class SchedulingAlgorithm {
     { nodeCount, preemptionCandidates }: Pick<Diagnosis, "nodeCount" | "preemptionCandidates">,
     otherFilters: (nodeInfo: NodeInfo) => string | undefined,
   ): Partial<SchedulingFailure> {
-    if (nodeCount === 0 || !info.profile.enabledPlugins.postFilter.has("DefaultPreemption")) return {};
+    if (nodeCount === 0 || !info.profile.enabledPlugins.postFilter.has("DefaultPreemption"))
+      return {};
     if (this.#options.preemptions.isInProgress(info.key)) return { preemptionInProgress: true };
     const reason = ineligibleToPreempt(info, preemptionCandidates);
     if (reason) return { postFilterMessage: reason, keepsNomination: true };
@@ -167,13 +230,18 @@ export class SchedulingAlgorithm {
       otherFilters,
       this.#options.random,
     );
-    return typeof candidatesWithVictims === "string" ? { postFilterMessage: candidatesWithVictims } : { candidatesWithVictims };
+    return typeof candidatesWithVictims === "string"
+      ? { postFilterMessage: candidatesWithVictims }
+      : { candidatesWithVictims };
   }
 }
 
 const hasDraPostFilter = ({ profile }: PodInfo): boolean =>
-  profile.enabledPlugins.postFilter.has(DYNAMIC_RESOURCES_PLUGIN) && profile.gates.enabled("DynamicResourceAllocation");
+  profile.enabledPlugins.postFilter.has(DYNAMIC_RESOURCES_PLUGIN) &&
+  profile.gates.enabled("DynamicResourceAllocation");
 
 /** Before 1.37, upstream prefixes preemption's message with that of DynamicResources. */
 const withDraMessage = (info: PodInfo, reason: string) =>
-  hasDraPostFilter(info) && !info.profile.gates.has("NoDeallocationMessage") ? `no new claims to deallocate, ${reason}` : reason;
+  hasDraPostFilter(info) && !info.profile.gates.has("NoDeallocationMessage")
+    ? `no new claims to deallocate, ${reason}`
+    : reason;

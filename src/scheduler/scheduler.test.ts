@@ -9,15 +9,21 @@ describe("Scheduler", () => {
     await using c = await cluster(node("a"));
     await c.create(pod("web"));
     await c.bound("web");
-    await until("the event", async () => (await c.events()).includes("Normal Scheduled Successfully assigned default/web to a"));
+    await until("the event", async () =>
+      (await c.events()).includes("Normal Scheduled Successfully assigned default/web to a"),
+    );
   });
 
   test("keeps a pod from nodes that do not declare a feature that it needs, until one does", async () => {
     await using c = await cluster(node("a"));
     const restarting = pod("web");
-    restarting.spec.containers[0]!.restartPolicyRules = [{ action: "RestartAllContainers", exitCodes: { operator: "In", values: [42] } }];
+    restarting.spec.containers[0]!.restartPolicyRules = [
+      { action: "RestartAllContainers", exitCodes: { operator: "In", values: [42] } },
+    ];
     await c.create(restarting);
-    expect((await c.refused("web")).message).toContain("1 node(s) didn't match Pod's required features.");
+    expect((await c.refused("web")).message).toContain(
+      "1 node(s) didn't match Pod's required features.",
+    );
     const status = { declaredFeatures: ["RestartAllContainersOnContainerExits"] };
     await c.api.patch({ ...nodes, name: "a", subresource: "status" }, "merge", { status });
     await c.bound("web");
@@ -36,15 +42,31 @@ describe("Scheduler", () => {
       "0/3 nodes are available: 1 Insufficient cpu, 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable. " +
         "no new claims to deallocate, preemption: 0/3 nodes are available: 3 Preemption is not helpful for scheduling.",
     );
-    await until("the event", async () => (await c.events()).includes(`Warning FailedScheduling ${condition.message}`));
+    await until("the event", async () =>
+      (await c.events()).includes(`Warning FailedScheduling ${condition.message}`),
+    );
   });
 
   test("evaluates only the nodes that a pod names, as DaemonSet pods do", async () => {
-    await using c = await cluster(node("a", { cpu: "1" }), node("b", { unschedulable: true }), node("c"));
+    await using c = await cluster(
+      node("a", { cpu: "1" }),
+      node("b", { unschedulable: true }),
+      node("c"),
+    );
     const named = (...terms: string[][]): Partial<coreV1.PodSpec> => {
-      const matchFields = terms.map((values) => ({ key: "metadata.name", operator: "In" as const, values }));
+      const matchFields = terms.map((values) => ({
+        key: "metadata.name",
+        operator: "In" as const,
+        values,
+      }));
       return {
-        affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [{ matchFields }] } } },
+        affinity: {
+          nodeAffinity: {
+            requiredDuringSchedulingIgnoredDuringExecution: {
+              nodeSelectorTerms: [{ matchFields }],
+            },
+          },
+        },
       };
     };
     await c.create(pod("agent", { requests: { cpu: "2" }, spec: named(["a"]) }));
@@ -52,7 +74,9 @@ describe("Scheduler", () => {
       "0/3 nodes are available: 1 Insufficient cpu, 2 node(s) didn't satisfy plugin(s) [NodeAffinity]. ",
     );
     await c.create(pod("torn", { spec: named(["a"], ["c"]) }));
-    expect((await c.refused("torn")).message).toBe("0/3 nodes are available: pod affinity terms conflict. not found");
+    expect((await c.refused("torn")).message).toBe(
+      "0/3 nodes are available: pod affinity terms conflict. not found",
+    );
   });
 
   test("schedules pinned pods only to their nodes, also in a batch", async () => {
@@ -63,10 +87,20 @@ describe("Scheduler", () => {
       node("d"),
     );
     const at = (name: string): Partial<coreV1.PodSpec> => {
-      const nodeSelectorTerms = [{ matchFields: [{ key: "metadata.name", operator: "In" as const, values: [name] }] }];
-      return { affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } } };
+      const nodeSelectorTerms = [
+        { matchFields: [{ key: "metadata.name", operator: "In" as const, values: [name] }] },
+      ];
+      return {
+        affinity: {
+          nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } },
+        },
+      };
     };
-    await Promise.all(["d", "a", "b", "c", "gone"].map((name) => c.create(pod(`on-${name}`, { requests: { cpu: "2" }, spec: at(name) }))));
+    await Promise.all(
+      ["d", "a", "b", "c", "gone"].map((name) =>
+        c.create(pod(`on-${name}`, { requests: { cpu: "2" }, spec: at(name) })),
+      ),
+    );
     expect([await c.bound("on-a"), await c.bound("on-d")]).toEqual(["a", "d"]);
     const rejectionOf = async (name: string) => (await c.refused(name)).message?.split(". ")[0];
     expect(await rejectionOf("on-b")).toBe(
@@ -82,7 +116,9 @@ describe("Scheduler", () => {
     await c.create(pod("lesser", { requests: { cpu: "500m" } }));
     await Promise.all([c.bound("equal"), c.bound("lesser")]);
     await c.create(pod("big", { requests: { cpu: "1500m" }, spec: { priority: 5 } }));
-    expect((await c.refused("big")).message).toEndWith("preemption: 0/1 nodes are available: 1 Insufficient cpu.");
+    expect((await c.refused("big")).message).toEndWith(
+      "preemption: 0/1 nodes are available: 1 Insufficient cpu.",
+    );
   });
 
   test("reports that there are no nodes, and binds when one is added", async () => {
@@ -99,7 +135,9 @@ describe("Scheduler", () => {
     const at = await Promise.all(Array.from({ length: 12 }, (_, i) => c.bound(`p${i}`)));
     expect(["a", "b", "c"].map((n) => at.filter((x) => x === n).length)).toEqual([4, 4, 4]);
     await c.create(pod("thirteenth", { requests: { cpu: "1" } }));
-    expect((await c.refused("thirteenth")).message).toStartWith("0/3 nodes are available: 3 Insufficient cpu.");
+    expect((await c.refused("thirteenth")).message).toStartWith(
+      "0/3 nodes are available: 3 Insufficient cpu.",
+    );
   });
 
   test("follows node selectors, required and preferred affinity", async () => {
@@ -110,11 +148,17 @@ describe("Scheduler", () => {
     );
     await c.create(pod("selected", { spec: { nodeSelector: { disk: "hdd" } } }));
     expect(await c.bound("selected")).toBe("a");
-    const term = (key: string, ...values: string[]) => ({ matchExpressions: [{ key, operator: "In" as const, values }] });
+    const term = (key: string, ...values: string[]) => ({
+      matchExpressions: [{ key, operator: "In" as const, values }],
+    });
     const affinity: coreV1.Affinity = {
       nodeAffinity: {
-        requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [term("disk", "ssd")] },
-        preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 50, preference: term("zone", "2") }],
+        requiredDuringSchedulingIgnoredDuringExecution: {
+          nodeSelectorTerms: [term("disk", "ssd")],
+        },
+        preferredDuringSchedulingIgnoredDuringExecution: [
+          { weight: 50, preference: term("zone", "2") },
+        ],
       },
     };
     await c.create(pod("preferring", { spec: { affinity } }));
@@ -128,7 +172,9 @@ describe("Scheduler", () => {
   test("lets a tolerating pod onto tainted nodes, and others as soon as the taint is gone", async () => {
     const taint: coreV1.Taint = { key: "dedicated", value: "db", effect: "NoSchedule" };
     await using c = await cluster(node("a", { taints: [taint] }));
-    await c.create(pod("db", { spec: { tolerations: [{ key: "dedicated", operator: "Exists" }] } }));
+    await c.create(
+      pod("db", { spec: { tolerations: [{ key: "dedicated", operator: "Exists" }] } }),
+    );
     expect(await c.bound("db")).toBe("a");
     await c.create(pod("web"));
     await c.refused("web");
@@ -137,7 +183,10 @@ describe("Scheduler", () => {
   });
 
   test("avoids PreferNoSchedule taints while it can", async () => {
-    await using c = await cluster(node("a", { taints: [{ key: "x", effect: "PreferNoSchedule" }] }), node("b"));
+    await using c = await cluster(
+      node("a", { taints: [{ key: "x", effect: "PreferNoSchedule" }] }),
+      node("b"),
+    );
     await c.create(pod("web"));
     expect(await c.bound("web")).toBe("b");
   });
@@ -156,35 +205,51 @@ describe("Scheduler", () => {
 
   test("counts extended resources, also more kinds than the kernel has columns", async () => {
     const names = Array.from({ length: 25 }, (_, i) => `example.com/r${i}`);
-    await using c = await cluster(node("a", { extraAllocatable: Object.fromEntries(names.map((n) => [n, "1"])) }));
+    await using c = await cluster(
+      node("a", { extraAllocatable: Object.fromEntries(names.map((n) => [n, "1"])) }),
+    );
     const all = Object.fromEntries(names.map((n) => [n, "1"]));
     await c.create(pod("first", { requests: all }));
     await c.bound("first");
     for (const [i, name] of [names[0]!, names[24]!].entries()) {
       await c.create(pod(`next${i}`, { requests: { [name]: "1" } }));
-      expect((await c.refused(`next${i}`)).message).toStartWith(`0/1 nodes are available: 1 Insufficient ${name}.`);
+      expect((await c.refused(`next${i}`)).message).toStartWith(
+        `0/1 nodes are available: 1 Insufficient ${name}.`,
+      );
     }
   });
 
   test("leaves gated pods alone until the last gate is gone", async () => {
     await using c = await cluster(node("a"));
-    const gated = await c.create(pod("gated", { spec: { schedulingGates: [{ name: "example.com/wait" }] } }));
+    const gated = await c.create(
+      pod("gated", { spec: { schedulingGates: [{ name: "example.com/wait" }] } }),
+    );
     await c.create(pod("other"));
     await c.bound("other");
     expect((await c.get("gated")).spec.nodeName).toBeUndefined();
-    await c.api.update({ ...pods, namespace: "default", name: "gated" }, { ...gated, spec: { ...gated.spec, schedulingGates: [] } });
+    await c.api.update(
+      { ...pods, namespace: "default", name: "gated" },
+      { ...gated, spec: { ...gated.spec, schedulingGates: [] } },
+    );
     expect(await c.bound("gated")).toBe("a");
   });
 
   test("preempts the least important pods that make room, and nominates the node", async () => {
     await using c = await cluster(node("a", { cpu: "2" }), node("b", { cpu: "2" }));
-    await c.create(pod("low", { requests: { cpu: "1500m" }, spec: { priority: 5, nodeName: "a" } }));
-    await c.create(pod("lower", { requests: { cpu: "1500m" }, spec: { priority: 1, nodeName: "b" } }));
+    await c.create(
+      pod("low", { requests: { cpu: "1500m" }, spec: { priority: 5, nodeName: "a" } }),
+    );
+    await c.create(
+      pod("lower", { requests: { cpu: "1500m" }, spec: { priority: 1, nodeName: "b" } }),
+    );
     await until("both to be seen", () => c.api.drained);
     await c.create(pod("important", { requests: { cpu: "1" }, spec: { priority: 100 } }));
     await until("a deletion", async () => (await c.get("lower")).metadata.deletionTimestamp);
     expect((await c.get("low")).metadata.deletionTimestamp).toBeUndefined();
-    await until("the nomination", async () => (await c.get("important")).status?.nominatedNodeName === "b");
+    await until(
+      "the nomination",
+      async () => (await c.get("important")).status?.nominatedNodeName === "b",
+    );
     // Simulate what the kubelet does at the end of the grace period.
     const refused = (await c.get("important")).spec.nodeName;
     expect(refused).toBeUndefined();
@@ -195,12 +260,18 @@ describe("Scheduler", () => {
     await c.create(pod("old", { requests: { cpu: "2" }, spec: { nodeName: "a" } }));
     await until("it to be seen", () => c.api.drained);
     await c.create(pod("important", { requests: { cpu: "2" }, spec: { priority: 100 } }));
-    await until("the nomination", async () => (await c.get("important")).status?.nominatedNodeName === "a");
+    await until(
+      "the nomination",
+      async () => (await c.get("important")).status?.nominatedNodeName === "a",
+    );
     await c.create(pod("meek", { requests: { cpu: "1" } }));
     await c.refused("meek");
     c.api.beforeWrite = undefined;
     const old = await c.get("old");
-    await c.api.update({ ...pods, namespace: "default", name: "old", subresource: "status" }, { ...old, status: { phase: "Failed" } });
+    await c.api.update(
+      { ...pods, namespace: "default", name: "old", subresource: "status" },
+      { ...old, status: { phase: "Failed" } },
+    );
     expect(await c.bound("important")).toBe("a");
     expect((await c.get("meek")).spec.nodeName).toBeUndefined();
   });
@@ -210,19 +281,33 @@ describe("Scheduler", () => {
     await c.create(pod("old", { requests: { cpu: "2" }, spec: { nodeName: "a" } }));
     await until("it to be seen", () => c.api.drained);
     await c.create(pod("important", { requests: { cpu: "2" }, spec: { priority: 100 } }));
-    await until("the nomination", async () => (await c.get("important")).status?.nominatedNodeName === "a");
-    await c.create(pod("meek", { requests: { cpu: "1" }, spec: { nodeSelector: { "kubernetes.io/hostname": "a" } } }));
+    await until(
+      "the nomination",
+      async () => (await c.get("important")).status?.nominatedNodeName === "a",
+    );
+    await c.create(
+      pod("meek", {
+        requests: { cpu: "1" },
+        spec: { nodeSelector: { "kubernetes.io/hostname": "a" } },
+      }),
+    );
     await c.refused("meek");
     await c.api.create(nodes, node("b", { cpu: "2" }));
     expect([await c.bound("important"), await c.bound("meek")]).toEqual(["b", "a"]);
   });
 
   test("counts a nominated pod once while it is being bound", async () => {
-    await using c = await clusterWith({ backoff: { initialBackoff: 0, maxBackoff: 0 } }, node("a", { cpu: "3" }));
+    await using c = await clusterWith(
+      { backoff: { initialBackoff: 0, maxBackoff: 0 } },
+      node("a", { cpu: "3" }),
+    );
     await c.create(pod("old", { requests: { cpu: "3" }, spec: { nodeName: "a" } }));
     await until("it to be seen", () => c.api.drained);
     await c.create(pod("important", { requests: { cpu: "2" }, spec: { priority: 100 } }));
-    await until("the nomination", async () => (await c.get("important")).status?.nominatedNodeName === "a");
+    await until(
+      "the nomination",
+      async () => (await c.get("important")).status?.nominatedNodeName === "a",
+    );
     await c.create(pod("meek", { requests: { cpu: "1" } }));
     await c.refused("meek");
     await c.remove("old");
@@ -230,7 +315,13 @@ describe("Scheduler", () => {
   });
 
   describe("preempts", () => {
-    const on = (name: string, at: string, cpu: string, priority: number, labels?: Record<string, string>) => {
+    const on = (
+      name: string,
+      at: string,
+      cpu: string,
+      priority: number,
+      labels?: Record<string, string>,
+    ) => {
       const p = pod(name, { requests: { cpu }, spec: { priority, nodeName: at } });
       return { ...p, metadata: { ...p.metadata, ...(labels ? { labels } : {}) } };
     };
@@ -238,11 +329,18 @@ describe("Scheduler", () => {
     const budget = (c: Cluster, app: string, disruptionsAllowed: number) =>
       c.api.create(
         { ...podDisruptionBudgets, namespace: "default" },
-        { metadata: { name: app }, spec: { minAvailable: 1, selector: { matchLabels: { app } } }, status: { disruptionsAllowed } },
+        {
+          metadata: { name: app },
+          spec: { minAvailable: 1, selector: { matchLabels: { app } } },
+          status: { disruptionsAllowed },
+        },
       );
     const leaving = async (c: Cluster) =>
-      (await c.api.list<coreV1.Pod>(pods)).items.filter((p) => p.metadata.deletionTimestamp).map((p) => p.metadata.name);
-    const podRequesting = (name: string, cpu: string, priority: number) => pod(name, { requests: { cpu }, spec: { priority } });
+      (await c.api.list<coreV1.Pod>(pods)).items
+        .filter((p) => p.metadata.deletionTimestamp)
+        .map((p) => p.metadata.name);
+    const podRequesting = (name: string, cpu: string, priority: number) =>
+      pod(name, { requests: { cpu }, spec: { priority } });
 
     test("where no budget is violated, also when that costs more important pods", async () => {
       await using c = await cluster(node("a", { cpu: "2" }), node("b", { cpu: "2" }));
@@ -273,14 +371,20 @@ describe("Scheduler", () => {
       await c.create(on("old2", "a", "500m", 0));
       await until("all to be seen", () => c.api.drained);
       await c.create(podRequesting("boss", "1400m", 1000));
-      await until("its nomination", async () => (await c.get("boss")).status?.nominatedNodeName === "a");
+      await until(
+        "its nomination",
+        async () => (await c.get("boss")).status?.nominatedNodeName === "a",
+      );
       await c.create(podRequesting("late", "650m", 10));
       await c.refused("late");
       expect(await leaving(c)).toEqual(["old1"]);
       expect((await c.get("late")).status?.nominatedNodeName).toBeUndefined();
       await c.remove("old1");
       await c.bound("boss");
-      await until("its nomination to be over", async () => !(await c.get("boss")).status?.nominatedNodeName);
+      await until(
+        "its nomination to be over",
+        async () => !(await c.get("boss")).status?.nominatedNodeName,
+      );
       await c.create(podRequesting("tiny", "50m", 0));
       expect(await c.bound("tiny")).toBe("a");
     });
@@ -290,11 +394,17 @@ describe("Scheduler", () => {
       await c.create(on("old", "a", "2", 0));
       await until("it to be seen", () => c.api.drained);
       await c.create(podRequesting("important", "2", 100));
-      await until("its nomination", async () => (await c.get("important")).status?.nominatedNodeName === "a");
+      await until(
+        "its nomination",
+        async () => (await c.get("important")).status?.nominatedNodeName === "a",
+      );
       await c.api.update({ ...nodes, name: "a", subresource: "status" }, node("a", { cpu: "1" }));
       await until("it to be seen", () => c.api.drained);
       await c.remove("old");
-      await until("the end of that", async () => !(await c.get("important")).status?.nominatedNodeName);
+      await until(
+        "the end of that",
+        async () => !(await c.get("important")).status?.nominatedNodeName,
+      );
       await c.create(podRequesting("small", "1", 0));
       expect(await c.bound("small")).toBe("a");
     });
@@ -304,10 +414,19 @@ describe("Scheduler", () => {
       await c.create(on("old", "a", "2", 0));
       await until("it to be seen", () => c.api.drained);
       await c.create(podRequesting("first", "2", 10));
-      await until("its nomination", async () => (await c.get("first")).status?.nominatedNodeName === "a");
+      await until(
+        "its nomination",
+        async () => (await c.get("first")).status?.nominatedNodeName === "a",
+      );
       await c.create(podRequesting("second", "2", 20));
-      await until("the other's", async () => (await c.get("second")).status?.nominatedNodeName === "a");
-      await until("the end of the first", async () => !(await c.get("first")).status?.nominatedNodeName);
+      await until(
+        "the other's",
+        async () => (await c.get("second")).status?.nominatedNodeName === "a",
+      );
+      await until(
+        "the end of the first",
+        async () => !(await c.get("first")).status?.nominatedNodeName,
+      );
       await c.remove("old");
       expect(await c.bound("second")).toBe("a");
     });
@@ -322,7 +441,11 @@ describe("Scheduler", () => {
     await c.create(pod("web"));
     expect(await c.bound("web")).toBe("a");
     expect(failures).toBeLessThan(0);
-    expect((await c.events()).some((e) => e === "Warning FailedScheduling binding rejected: etcd is away")).toBe(true);
+    expect(
+      (await c.events()).some(
+        (e) => e === "Warning FailedScheduling binding rejected: etcd is away",
+      ),
+    ).toBe(true);
   });
 
   test("prefers the node that has the image", async () => {

@@ -1,4 +1,5 @@
-// The scheduling loop: pops pods from the queue in batches, runs the scheduling cycle, and starts their bindings.
+// The scheduling loop: pops pods from the queue in batches, runs the scheduling cycle, and starts
+// their bindings.
 import { type ComponentInfo, componentInfo } from "../api/features/z-pages.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { type EventSink, referenceTo, SeriesRecorder } from "../client/events.ts";
@@ -41,12 +42,18 @@ export interface SchedulerOptions extends Partial<Settings<typeof schedulerOptio
   transport: ApiTransport;
   /** Informers that other components share. Their owner starts and stops them. */
   informers?: InformerFactory;
-  /** The profiles and extenders of a KubeSchedulerConfiguration. Default: upstream's default profile. */
+  /**
+   * The profiles and extenders of a KubeSchedulerConfiguration. Default: upstream's default
+   * profile.
+   */
   configuration?: SchedulerConfiguration;
   /** Custom plugins, which profiles enable by name. Without profiles, all are enabled. */
   plugins?: readonly PluginFactory[];
   backoff?: Backoff;
-  /** Milliseconds for which a bound pod stays assumed in the cache if the informer does not report the binding. Default: 30 s. */
+  /**
+   * Milliseconds for which a bound pod stays assumed in the cache if the informer does not report
+   * the binding. Default: 30 s.
+   */
   assumedTtl?: number;
   /** Returns numbers in [0, 1), to break ties between nodes. */
   random?: () => number;
@@ -103,7 +110,10 @@ export class Scheduler implements Component {
   /** @throws {Error} if the configuration is invalid */
   constructor(options: SchedulerOptions) {
     const { configuration = {}, plugins = [] } = options;
-    this.described = componentInfo("kube-scheduler", schedulerOptions, options, [...healthPaths, "/metrics"]);
+    this.described = componentInfo("kube-scheduler", schedulerOptions, options, [
+      ...healthPaths,
+      "/metrics",
+    ]);
     const { gates } = this.described;
     this.metrics = new Metrics(gates);
     const transport = this.metrics.requests.wrap(options.transport);
@@ -120,21 +130,32 @@ export class Scheduler implements Component {
     this.#profiles = profilesOf(configuration, { plugins, handle, gates });
     const extenders = (configuration.extenders ?? []).map((e) => new Extender(e));
     this.#ownsInformers = options.informers === undefined;
-    this.#informers = options.informers ?? new InformerFactory(transport, { clock: this.#clock, log: this.#log });
+    this.#informers =
+      options.informers ?? new InformerFactory(transport, { clock: this.#clock, log: this.#log });
     this.#sources = new SchedulerInformers(this.#informers, gates);
-    const { podInitialBackoffSeconds: initialBackoff = 1, podMaxBackoffSeconds: maxBackoff = 10 } = configuration;
+    const { podInitialBackoffSeconds: initialBackoff = 1, podMaxBackoffSeconds: maxBackoff = 10 } =
+      configuration;
     const sort = [...this.#profiles.values()][0]!.plugins.queueSort[0]?.plugin;
-    const toSortable = ({ info, enqueuedAt }: QueuedPodInfo) => ({ pod: info.pod, since: enqueuedAt });
+    const toSortable = ({ info, enqueuedAt }: QueuedPodInfo) => ({
+      pod: info.pod,
+      since: enqueuedAt,
+    });
     this.#queue = new SchedulingQueue({
       initialBackoff: 1000 * initialBackoff,
       maxBackoff: 1000 * maxBackoff,
       ...options.backoff,
-      maxUnschedulableDuration: withDefaults(schedulerOptions, options).podMaxInUnschedulablePodsDuration,
+      maxUnschedulableDuration: withDefaults(schedulerOptions, options)
+        .podMaxInUnschedulablePodsDuration,
       less: sort && ((a, b) => sort.queueSort!(toSortable(a), toSortable(b))),
     });
     const { pvcs, defaultSelectorListers, storage } = this.#sources;
     this.#volumes = new Volumes(storage);
-    const volumeBinding = new VolumeBinding(transport, pvcs, this.#clock, this.#stopController.signal);
+    const volumeBinding = new VolumeBinding(
+      transport,
+      pvcs,
+      this.#clock,
+      this.#stopController.signal,
+    );
     this.#devices = new Devices(this.#sources.devices, {
       transport,
       gates,
@@ -146,7 +167,11 @@ export class Scheduler implements Component {
           ?.event(referenceTo(pod, podKind), "Normal", reason, message, { action: "Scheduling" }),
       warn: (message, error) => this.#log.error(message, error),
     });
-    const topology = new Topology(this.#cache, { defaultSelectorListers, namespaces: this.#namespaces, claims: pvcs.lister });
+    const topology = new Topology(this.#cache, {
+      defaultSelectorListers,
+      namespaces: this.#namespaces,
+      claims: pvcs.lister,
+    });
     this.#cycle = new Cycle(this.#cache, random, this.#volumes, topology);
     this.#pluginRunner = new PluginRunner(this.#cache, extenders);
     this.#algorithm = new SchedulingAlgorithm({
@@ -162,11 +187,18 @@ export class Scheduler implements Component {
     });
     const { recorder } = options;
     const recorderEntries = [...this.#profiles.keys()].map(
-      (component) => [component, recorder ?? new SeriesRecorder(transport, { component, clock: this.#clock, log: this.#log })] as const,
+      (component) =>
+        [
+          component,
+          recorder ??
+            new SeriesRecorder(transport, { component, clock: this.#clock, log: this.#log }),
+        ] as const,
     );
     const recorders: ReadonlyMap<string, EventSink> = new Map(recorderEntries);
     const recorderOf = ({ profile }: PodInfo) => recorders.get(profile.schedulerName)!;
-    this.#ownRecorders = recorderEntries.flatMap(([, r]) => (r instanceof SeriesRecorder && r !== recorder ? [r] : []));
+    this.#ownRecorders = recorderEntries.flatMap(([, r]) =>
+      r instanceof SeriesRecorder && r !== recorder ? [r] : [],
+    );
     const common = { clock: this.#clock, log: this.#log };
     this.#results = new ResultHandler({
       ...common,
@@ -208,7 +240,8 @@ export class Scheduler implements Component {
 
   notReady(): string | undefined {
     if (this.#stopped) return "stopped";
-    if (!this.#ready) return this.#informers.trouble ?? "waiting for the node and pod caches to sync";
+    if (!this.#ready)
+      return this.#informers.trouble ?? "waiting for the node and pod caches to sync";
     return this.#informers.trouble;
   }
 
@@ -256,7 +289,10 @@ export class Scheduler implements Component {
     this.#armWakeTimer();
   }
 
-  /** Pops a batch of pods. If the last popped pod cannot be batched with the earlier pods, it is returned as a second batch. */
+  /**
+   * Pops a batch of pods. If the last popped pod cannot be batched with the earlier pods, it is
+   * returned as a second batch.
+   */
   #nextBatches(now: number): QueuedPodInfo[][] {
     const limit = Math.min(MAX_BATCH, MAX_BINDINGS - this.#results.inFlightBindings);
     const batch: QueuedPodInfo[] = [];
@@ -265,7 +301,10 @@ export class Scheduler implements Component {
       const queued = this.#queue.pop(now);
       if (!queued) break;
       // Nominations, resizes and framework plugins must be evaluated for each pod separately.
-      const cannotBatch = this.#nominator.size > 0 || isResize(queued.info) || this.#pluginRunner.appliesTo(queued.info);
+      const cannotBatch =
+        this.#nominator.size > 0 ||
+        isResize(queued.info) ||
+        this.#pluginRunner.appliesTo(queued.info);
       const key = cannotBatch ? undefined : this.#cycle.batchKey(queued.info, batchKey);
       if (batch.length > 0 && (key === undefined || key !== batchKey)) return [batch, [queued]];
       batch.push(queued);
@@ -282,12 +321,16 @@ export class Scheduler implements Component {
     // No timer is needed: the loop is woken when a binding completes or the plugins return.
     if (this.#results.inFlightBindings >= MAX_BINDINGS || this.#awaitingPlugins) return;
     const due = [this.#queue.nextDeadline(), this.#cache.nextExpiry].filter((t) => t !== undefined);
-    if (due.length > 0) this.#timer = this.#clock.after(Math.max(0, Math.min(...due) - this.#clock.elapsed()), () => this.#wake());
+    if (due.length > 0)
+      this.#timer = this.#clock.after(Math.max(0, Math.min(...due) - this.#clock.elapsed()), () =>
+        this.#wake(),
+      );
   }
 
   #scheduleBatch(batch: QueuedPodInfo[]): void {
     if (isResize(batch[0]!.info)) return this.#scheduleResize(batch[0]!);
-    if (this.#pluginRunner.appliesTo(batch[0]!.info)) return this.#results.trackWrite(this.#scheduleOne(batch[0]!));
+    if (this.#pluginRunner.appliesTo(batch[0]!.info))
+      return this.#results.trackWrite(this.#scheduleOne(batch[0]!));
     const startedAt = performance.now();
     const selectedNodes =
       batch.length > 1
@@ -296,7 +339,10 @@ export class Scheduler implements Component {
             true,
           )
         : [this.#algorithm.findNode(batch[0]!.info)];
-    this.metrics.observeAlgorithmLatency((performance.now() - startedAt) / batch.length, batch.length);
+    this.metrics.observeAlgorithmLatency(
+      (performance.now() - startedAt) / batch.length,
+      batch.length,
+    );
     // Assume all placed pods first, because the diagnoses below must see them.
     batch.forEach((queued, i) => {
       const nodeInfo = selectedNodes[i];
@@ -304,8 +350,12 @@ export class Scheduler implements Component {
     });
     batch.forEach((queued, i) => {
       const nodeInfo = selectedNodes[i];
-      if (nodeInfo) return this.#results.trackWrite(this.#results.bindingCycle(queued, nodeInfo.name, startedAt));
-      // Evaluate the pod again: the kernel keeps only the last pod's verdicts, and capacity may have been freed.
+      if (nodeInfo)
+        return this.#results.trackWrite(
+          this.#results.bindingCycle(queued, nodeInfo.name, startedAt),
+        );
+      // Evaluate the pod again: the kernel keeps only the last pod's verdicts, and capacity may
+      // have been freed.
       const outcome = this.#algorithm.schedulePod(queued.info);
       if ("row" in outcome) this.#results.assumeAndBind(queued, outcome, startedAt);
       else this.#results.handleSchedulingFailure(queued, outcome, startedAt);
@@ -335,15 +385,25 @@ export class Scheduler implements Component {
       if ("row" in outcome) return this.#results.assumeAndBind(queued, outcome, startedAt, attempt);
       await this.#algorithm.postFilter(info, { attempt, evaluation }, outcome);
       if (outcome.candidatesWithVictims)
-        outcome.candidatesWithVictims = await this.#algorithm.callExtenders(info, outcome.candidatesWithVictims);
+        outcome.candidatesWithVictims = await this.#algorithm.callExtenders(
+          info,
+          outcome.candidatesWithVictims,
+        );
       if (!isObsolete()) this.#results.handleSchedulingFailure(queued, outcome, startedAt);
     } catch (error) {
       if (isObsolete()) return;
-      if (error instanceof PluginRejectedError) this.#results.handleRejection(queued, startedAt, error);
-      else this.#results.handleError(queued, startedAt, error instanceof Error ? error.message : String(error));
+      if (error instanceof PluginRejectedError)
+        this.#results.handleRejection(queued, startedAt, error);
+      else
+        this.#results.handleError(
+          queued,
+          startedAt,
+          error instanceof Error ? error.message : String(error),
+        );
     } finally {
       this.#awaitingPlugins = false;
-      // Plugins that resolve immediately would otherwise starve the event loop until the queue is empty.
+      // Plugins that resolve immediately would otherwise starve the event loop until the queue is
+      // empty.
       onNextTurn(() => this.#wake());
     }
   }

@@ -5,5 +5,8 @@ import { duration } from "../api/options/option.ts";
 export const schedulerOptions = {
   kubernetesVersion,
   featureGates: controlPlaneGatesOption,
-  podMaxInUnschedulablePodsDuration: duration(300_000, "maximum time before an unschedulable pod is retried"),
+  podMaxInUnschedulablePodsDuration: duration(
+    300_000,
+    "maximum time before an unschedulable pod is retried",
+  ),
 };

@@ -1,4 +1,5 @@
-// Parses a pod's topologySpreadConstraints, or derives the default constraints for a pod that has none.
+// Parses a pod's topologySpreadConstraints, or derives the default constraints for a pod that has
+// none.
 import type * as appsV1 from "../api/gen/apps/v1.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as metaV1 from "../api/gen/meta/v1.ts";
@@ -38,13 +39,21 @@ function withMatchLabelKeys(
     const value = labelOf(pod.metadata.labels, key);
     return value === undefined ? [] : [{ key, operator: "In", values: [value] }];
   });
-  // The API server has already merged matchLabelKeys into the selector, unless the feature gate is off.
+  // The API server has already merged matchLabelKeys into the selector, unless the feature gate is
+  // off.
   const existing = selector?.matchExpressions ?? [];
-  const missing = fromLabelKeys.filter((m) => !existing.some((k) => JSON.stringify(k) === JSON.stringify(m)));
-  return selector && missing.length > 0 ? { ...selector, matchExpressions: [...existing, ...missing] } : selector;
+  const missing = fromLabelKeys.filter(
+    (m) => !existing.some((k) => JSON.stringify(k) === JSON.stringify(m)),
+  );
+  return selector && missing.length > 0
+    ? { ...selector, matchExpressions: [...existing, ...missing] }
+    : selector;
 }
 
-function constraint(c: coreV1.TopologySpreadConstraint, selector: metaV1.LabelSelector | undefined): SpreadConstraint {
+function constraint(
+  c: coreV1.TopologySpreadConstraint,
+  selector: metaV1.LabelSelector | undefined,
+): SpreadConstraint {
   return {
     topologyKey: c.topologyKey,
     maxSkew: c.maxSkew,
@@ -69,8 +78,13 @@ export interface DefaultSelectorListers {
   statefulSets: Lister<appsV1.StatefulSet>;
 }
 
-/** Selects the pods of the same Services and controller. Returns undefined if the pod has neither. */
-export function defaultSelector(pod: coreV1.Pod, listers: DefaultSelectorListers): metaV1.LabelSelector | undefined {
+/**
+ * Selects the pods of the same Services and controller. Returns undefined if the pod has neither.
+ */
+export function defaultSelector(
+  pod: coreV1.Pod,
+  listers: DefaultSelectorListers,
+): metaV1.LabelSelector | undefined {
   const { namespace, labels, ownerReferences } = pod.metadata;
   const matchLabels: Record<string, string> = {};
   for (const { spec } of listers.services.list(namespace))
@@ -79,9 +93,12 @@ export function defaultSelector(pod: coreV1.Pod, listers: DefaultSelectorListers
   const key = `${namespace}/${owner?.name}`;
   let selector: metaV1.LabelSelector | undefined;
   const ownerType = owner && `${owner.apiVersion} ${owner.kind}`;
-  if (ownerType === "v1 ReplicationController") Object.assign(matchLabels, listers.replicationControllers.get(key)?.spec.selector);
-  else if (ownerType === "apps/v1 ReplicaSet") selector = listers.replicaSets.get(key)?.spec.selector;
-  else if (ownerType === "apps/v1 StatefulSet") selector = listers.statefulSets.get(key)?.spec.selector;
+  if (ownerType === "v1 ReplicationController")
+    Object.assign(matchLabels, listers.replicationControllers.get(key)?.spec.selector);
+  else if (ownerType === "apps/v1 ReplicaSet")
+    selector = listers.replicaSets.get(key)?.spec.selector;
+  else if (ownerType === "apps/v1 StatefulSet")
+    selector = listers.statefulSets.get(key)?.spec.selector;
   const matchExpressions = [
     ...toRequirements(matchLabels),
     ...toRequirements(selector?.matchLabels),
@@ -90,7 +107,10 @@ export function defaultSelector(pod: coreV1.Pod, listers: DefaultSelectorListers
   return matchExpressions.length > 0 ? { matchExpressions } : undefined;
 }
 
-/** Returns the default constraints for a pod that has none: the profile's, or else upstream's system defaults. */
+/**
+ * Returns the default constraints for a pod that has none: the profile's, or else upstream's system
+ * defaults.
+ */
 export function defaultConstraints(
   pod: coreV1.Pod,
   when: WhenUnsatisfiable,
@@ -102,7 +122,10 @@ export function defaultConstraints(
   return selector ? applicable.map((c) => constraint(c, selector)) : [];
 }
 
-/** Matches the pods that count for a constraint. Terminating pods do not count, and an empty selector counts none. */
+/**
+ * Matches the pods that count for a constraint. Terminating pods do not count, and an empty
+ * selector counts none.
+ */
 export function spreadMatcher(namespace: string, selector: metaV1.LabelSelector | undefined) {
   const selects = labelMatcher(selector);
   const none = selectsAll(selector);
@@ -110,6 +133,7 @@ export function spreadMatcher(namespace: string, selector: metaV1.LabelSelector 
     key: JSON.stringify(["spread", namespace, selector]),
     namespace,
     selector,
-    matches: ({ metadata }: coreV1.Pod) => !none && !metadata.deletionTimestamp && selects(metadata.labels),
+    matches: ({ metadata }: coreV1.Pod) =>
+      !none && !metadata.deletionTimestamp && selects(metadata.labels),
   };
 }

@@ -25,9 +25,17 @@ export function node(
     apiVersion: "v1",
     kind: "Node",
     metadata: { name, labels: { "kubernetes.io/hostname": name, ...options.labels } },
-    spec: { ...(options.taints ? { taints: options.taints } : {}), ...(options.unschedulable ? { unschedulable: true } : {}) },
+    spec: {
+      ...(options.taints ? { taints: options.taints } : {}),
+      ...(options.unschedulable ? { unschedulable: true } : {}),
+    },
     status: {
-      allocatable: { cpu: options.cpu ?? "4", memory: options.memory ?? "8Gi", pods: options.pods ?? "110", ...options.extraAllocatable },
+      allocatable: {
+        cpu: options.cpu ?? "4",
+        memory: options.memory ?? "8Gi",
+        pods: options.pods ?? "110",
+        ...options.extraAllocatable,
+      },
       ...(options.images ? { images: options.images } : {}),
     },
   } as coreV1.Node;
@@ -35,7 +43,12 @@ export function node(
 
 export function pod(
   name: string,
-  options: { requests?: Record<string, string>; hostPort?: number; spec?: Partial<coreV1.PodSpec>; image?: string } = {},
+  options: {
+    requests?: Record<string, string>;
+    hostPort?: number;
+    spec?: Partial<coreV1.PodSpec>;
+    image?: string;
+  } = {},
 ): coreV1.Pod {
   return {
     apiVersion: "v1",
@@ -47,7 +60,9 @@ export function pod(
           name: "c",
           image: options.image ?? "example/c",
           ...(options.requests ? { resources: { requests: options.requests } } : {}),
-          ...(options.hostPort ? { ports: [{ containerPort: 80, hostPort: options.hostPort }] } : {}),
+          ...(options.hostPort
+            ? { ports: [{ containerPort: 80, hostPort: options.hostPort }] }
+            : {}),
         },
       ],
       ...options.spec,
@@ -62,11 +77,22 @@ export class BindingApi extends MemoryApi {
     this.beforeWrite?.("create", target);
     const at = { ...pods, namespace: target.namespace, name: target.name! };
     const found = await this.get<coreV1.Pod>(at);
-    if (found.spec.nodeName) throw conflict(pods, at.name, `pod ${at.name} is already assigned to node "${found.spec.nodeName}"`);
+    if (found.spec.nodeName)
+      throw conflict(
+        pods,
+        at.name,
+        `pod ${at.name} is already assigned to node "${found.spec.nodeName}"`,
+      );
     if (found.status?.nominatedNodeName)
-      await this.patch({ ...at, subresource: "status" }, "merge", { status: { nominatedNodeName: null } });
+      await this.patch({ ...at, subresource: "status" }, "merge", {
+        status: { nominatedNodeName: null },
+      });
     const { resourceVersion: _, ...metadata } = found.metadata;
-    await this.update(at, { ...found, metadata, spec: { ...found.spec, nodeName: (object as coreV1.Binding).target.name } });
+    await this.update(at, {
+      ...found,
+      metadata,
+      spec: { ...found.spec, nodeName: (object as coreV1.Binding).target.name },
+    });
     return object as T;
   }
 }
@@ -77,7 +103,12 @@ export const cluster = (...at: coreV1.Node[]) => clusterWith({}, ...at);
 export async function clusterWith(options: Partial<SchedulerOptions>, ...at: coreV1.Node[]) {
   const api = new BindingApi();
   for (const n of at) await api.create(nodes, n);
-  const scheduler = new Scheduler({ transport: api, random: () => 0, backoff: { initialBackoff: 20, maxBackoff: 100 }, ...options });
+  const scheduler = new Scheduler({
+    transport: api,
+    random: () => 0,
+    backoff: { initialBackoff: 20, maxBackoff: 100 },
+    ...options,
+  });
   await scheduler.start();
   const get = (name: string) => api.get<coreV1.Pod>({ ...pods, namespace: "default", name });
   return {
@@ -85,16 +116,21 @@ export async function clusterWith(options: Partial<SchedulerOptions>, ...at: cor
     scheduler,
     get,
     create: (p: coreV1.Pod) => api.create<coreV1.Pod>({ ...pods, namespace: "default" }, p),
-    remove: (name: string) => api.delete({ ...pods, namespace: "default", name }, { gracePeriodSeconds: 0 }),
+    remove: (name: string) =>
+      api.delete({ ...pods, namespace: "default", name }, { gracePeriodSeconds: 0 }),
     updateNode: (n: coreV1.Node) => api.update({ ...nodes, name: n.metadata.name! }, n),
     /** Waits until the pod is bound, and returns its node name. */
-    bound: (name: string) => until(`${name} to be bound`, async () => (await get(name)).spec.nodeName),
+    bound: (name: string) =>
+      until(`${name} to be bound`, async () => (await get(name)).spec.nodeName),
     /** Waits until the pod is unschedulable, and returns its PodScheduled condition. */
     refused: (name: string) =>
       until(`${name} to be refused`, async () =>
-        (await get(name)).status?.conditions?.find((c) => c.type === "PodScheduled" && c.status === "False"),
+        (await get(name)).status?.conditions?.find(
+          (c) => c.type === "PodScheduled" && c.status === "False",
+        ),
       ),
-    events: async () => (await api.list<eventsV1.Event>(events)).items.map((e) => `${e.type} ${e.reason} ${e.note}`),
+    events: async () =>
+      (await api.list<eventsV1.Event>(events)).items.map((e) => `${e.type} ${e.reason} ${e.note}`),
     [Symbol.asyncDispose]: () => scheduler.stop(),
   };
 }

@@ -29,13 +29,18 @@ class Oracle {
   }
 
   #constraints(when: string): Constraint[] {
-    return (this.#pod.spec.topologySpreadConstraints ?? []).filter((c) => c.whenUnsatisfiable === when);
+    return (this.#pod.spec.topologySpreadConstraints ?? []).filter(
+      (c) => c.whenUnsatisfiable === when,
+    );
   }
   #keys(c: Constraint): string[] {
     return (c.matchLabelKeys ?? []).filter((k) => this.#pod.metadata.labels?.[k] !== undefined);
   }
   #selects(c: Constraint, labels: Record<string, string> | undefined): boolean {
-    return labelMatcher(c.labelSelector)(labels) && this.#keys(c).every((k) => labels?.[k] === this.#pod.metadata.labels![k]);
+    return (
+      labelMatcher(c.labelSelector)(labels) &&
+      this.#keys(c).every((k) => labels?.[k] === this.#pod.metadata.labels![k])
+    );
   }
   #on(c: Constraint, at: coreV1.Node): number {
     // Upstream counts no pods for an empty selector.
@@ -52,7 +57,8 @@ class Oracle {
     return (
       all.every((o) => at.metadata.labels?.[o.topologyKey] !== undefined) &&
       (c.nodeAffinityPolicy === "Ignore" || matchesNodeSelectorAndAffinity(this.#pod.spec, at)) &&
-      (c.nodeTaintsPolicy !== "Honor" || !findUntoleratedTaint(at.spec?.taints ?? [], this.#pod.spec.tolerations ?? []))
+      (c.nodeTaintsPolicy !== "Honor" ||
+        !findUntoleratedTaint(at.spec?.taints ?? [], this.#pod.spec.tolerations ?? []))
     );
   }
   #perDomain(c: Constraint, all: readonly Constraint[]): Map<string, number> {
@@ -80,14 +86,22 @@ class Oracle {
 
   scores(feasible: readonly coreV1.Node[]): number[] {
     const all = this.#constraints("ScheduleAnyway");
-    const complete = feasible.filter((n) => all.every((c) => n.metadata.labels?.[c.topologyKey] !== undefined));
+    const complete = feasible.filter((n) =>
+      all.every((c) => n.metadata.labels?.[c.topologyKey] !== undefined),
+    );
     const raw = complete.map((n) => {
       let sum = 0;
       for (const c of all) {
         const domain = n.metadata.labels![c.topologyKey]!;
         const host = c.topologyKey === HOST;
-        const size = host ? complete.length : new Set(complete.map((m) => m.metadata.labels![c.topologyKey])).size;
-        sum += (host ? this.#on(c, n) : (this.#perDomain(c, all).get(domain) ?? 0)) * Math.log(size + 2) + c.maxSkew - 1;
+        const size = host
+          ? complete.length
+          : new Set(complete.map((m) => m.metadata.labels![c.topologyKey])).size;
+        sum +=
+          (host ? this.#on(c, n) : (this.#perDomain(c, all).get(domain) ?? 0)) *
+            Math.log(size + 2) +
+          c.maxSkew -
+          1;
       }
       return Math.round(sum);
     });
@@ -101,9 +115,10 @@ class Oracle {
 }
 
 const taint: coreV1.Taint = { key: "dedicated", value: "db", effect: "NoSchedule" };
-const labels = fc.record({ app: fc.constantFrom("web", "db"), version: fc.constantFrom("1", "2") }, { requiredKeys: [] }) as fc.Arbitrary<
-  Record<string, string>
->;
+const labels = fc.record(
+  { app: fc.constantFrom("web", "db"), version: fc.constantFrom("1", "2") },
+  { requiredKeys: [] },
+) as fc.Arbitrary<Record<string, string>>;
 const someNode = fc.record({
   zone: fc.constantFrom("a", "b", "c", undefined),
   tainted: fc.integer({ min: 0, max: 3 }).map((n) => n === 0),
@@ -124,7 +139,11 @@ const constraint: fc.Arbitrary<Constraint> = fc.record(
     minDomains: fc.integer({ min: 1, max: 5 }),
     nodeAffinityPolicy: fc.constantFrom("Honor", "Ignore"),
     nodeTaintsPolicy: fc.constantFrom("Honor", "Ignore"),
-    labelSelector: fc.constantFrom({ matchLabels: { app: "web" } }, { matchLabels: { app: "db" } }, {}),
+    labelSelector: fc.constantFrom(
+      { matchLabels: { app: "web" } },
+      { matchLabels: { app: "db" } },
+      {},
+    ),
     matchLabelKeys: fc.constantFrom([], ["version"], ["absent"]),
   },
   { requiredKeys: ["topologyKey", "maxSkew", "whenUnsatisfiable"] },
@@ -144,7 +163,10 @@ describe("PodTopologySpread", () => {
           const cache = new Cache();
           const topology = new Topology(cache);
           const all = rows.map(({ zone, tainted }, i) =>
-            node(`n${i}`, { ...(zone ? { labels: { zone } } : {}), ...(tainted ? { taints: [taint] } : {}) }),
+            node(`n${i}`, {
+              ...(zone ? { labels: { zone } } : {}),
+              ...(tainted ? { taints: [taint] } : {}),
+            }),
           );
           for (const n of all) cache.setNode(n);
           const incoming = pod("incoming", {
@@ -169,9 +191,13 @@ describe("PodTopologySpread", () => {
           const rules = topology.rules(info)!;
           const oracle = new Oracle(all, existing, incoming);
           const at = all.map((n) => cache.node(n.metadata.name!)!);
-          expect(at.map((a) => topologyRejection(rules, a)?.reason)).toEqual(all.map((n) => oracle.rejection(n)));
+          expect(at.map((a) => topologyRejection(rules, a)?.reason)).toEqual(
+            all.map((n) => oracle.rejection(n)),
+          );
           if (topologySpreadConstraints.some((c) => c.whenUnsatisfiable === "ScheduleAnyway"))
-            expect([...rules.scores!(Int32Array.from(at, (a) => a.row))]).toEqual(oracle.scores(all).map((score) => 2 * score));
+            expect([...rules.scores!(Int32Array.from(at, (a) => a.row))]).toEqual(
+              oracle.scores(all).map((score) => 2 * score),
+            );
         },
       ),
       { numRuns: 60 },
@@ -180,10 +206,20 @@ describe("PodTopologySpread", () => {
 
   const spread = (overrides: Partial<Constraint> = {}): Partial<coreV1.PodSpec> => ({
     topologySpreadConstraints: [
-      { topologyKey: "zone", maxSkew: 1, whenUnsatisfiable: "DoNotSchedule", labelSelector: { matchLabels: { app: "web" } }, ...overrides },
+      {
+        topologyKey: "zone",
+        maxSkew: 1,
+        whenUnsatisfiable: "DoNotSchedule",
+        labelSelector: { matchLabels: { app: "web" } },
+        ...overrides,
+      },
     ],
   });
-  const web = (name: string, spec: Partial<coreV1.PodSpec>, requests?: Record<string, string>): coreV1.Pod => {
+  const web = (
+    name: string,
+    spec: Partial<coreV1.PodSpec>,
+    requests?: Record<string, string>,
+  ): coreV1.Pod => {
     const bound = pod(name, { spec, ...(requests ? { requests } : {}) });
     return { ...bound, metadata: { ...bound.metadata, labels: { app: "web" } } };
   };
@@ -221,7 +257,10 @@ describe("PodTopologySpread", () => {
   });
 
   test("preempts pods whose absence makes the skew small enough", async () => {
-    await using c = await cluster(node("a1", { labels: { zone: "a" } }), node("b1", { labels: { zone: "b" }, unschedulable: true }));
+    await using c = await cluster(
+      node("a1", { labels: { zone: "a" } }),
+      node("b1", { labels: { zone: "b" }, unschedulable: true }),
+    );
     await c.create(web("old", { nodeName: "a1", priority: 0 }));
     await c.create({ ...pod("bystander", { spec: { nodeName: "a1", priority: 0 } }) });
     await until("both to be seen", () => c.api.drained);
@@ -239,10 +278,16 @@ describe("PodTopologySpread", () => {
     };
     // Without spreading, the larger node would score higher.
     expect([await placed("p0", {}), await placed("p1", {})]).toEqual(["a", "a"]);
-    await c.api.create({ ...services, namespace: "default" }, { metadata: { name: "web" }, spec: { selector: { app: "web" } } });
+    await c.api.create(
+      { ...services, namespace: "default" },
+      { metadata: { name: "web" }, spec: { selector: { app: "web" } } },
+    );
     await until("it to be seen", () => c.api.drained);
     const labels = { app: "web" };
-    expect([await placed("w0", { labels }), await placed("w1", { labels })].sort()).toEqual(["a", "b"]);
+    expect([await placed("w0", { labels }), await placed("w1", { labels })].sort()).toEqual([
+      "a",
+      "b",
+    ]);
     await c.api.create(
       { ...replicaSets, namespace: "default" },
       { metadata: { name: "rs" }, spec: { selector: { matchLabels: { app: "db" } } } },
@@ -250,7 +295,9 @@ describe("PodTopologySpread", () => {
     await until("it to be seen", () => c.api.drained);
     const owned = {
       labels: { app: "db" },
-      ownerReferences: [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: "rs", uid: "1", controller: true }],
+      ownerReferences: [
+        { apiVersion: "apps/v1", kind: "ReplicaSet", name: "rs", uid: "1", controller: true },
+      ],
     };
     expect([await placed("d0", owned), await placed("d1", owned)].sort()).toEqual(["a", "b"]);
   });

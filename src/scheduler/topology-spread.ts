@@ -1,9 +1,17 @@
-// The PodTopologySpread plugin: filters and scores nodes by how evenly matching pods are spread over domains.
+// The PodTopologySpread plugin: filters and scores nodes by how evenly matching pods are spread
+// over domains.
 
-import { TERM_SOFT_SPREAD, TERM_SOFT_SPREAD_ROWS, TERM_SPREAD } from "../../wasm/scheduler/layout.ts";
+import {
+  TERM_SOFT_SPREAD,
+  TERM_SOFT_SPREAD_ROWS,
+  TERM_SPREAD,
+} from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { labelMatcher } from "../api/rules/label-matcher.ts";
-import { matchesNodeSelectorAndAffinity, requiredAffinityCacheKey } from "../api/rules/node-affinity.ts";
+import {
+  matchesNodeSelectorAndAffinity,
+  requiredAffinityCacheKey,
+} from "../api/rules/node-affinity.ts";
 import { findUntoleratedTaint } from "../api/rules/taints.ts";
 import { type BatchTerm, newBatchTerm } from "./batch-terms.ts";
 import type { Domains } from "./domains.ts";
@@ -15,8 +23,16 @@ const HOST = "kubernetes.io/hostname";
 export const REASON_CONSTRAINTS = "node(s) didn't match pod topology spread constraints";
 export const REASON_NODE_LABEL = `${REASON_CONSTRAINTS} (missing required label)`;
 
-/** Returns the nodes that are eligible for a constraint's skew calculation. A node must have every label in `keys`. */
-function scopeOf(c: SpreadConstraint, pod: coreV1.Pod, keys: readonly string[], domains: Domains): TopologyScope {
+/**
+ * Returns the nodes that are eligible for a constraint's skew calculation. A node must have every
+ * label in `keys`.
+ */
+function scopeOf(
+  c: SpreadConstraint,
+  pod: coreV1.Pod,
+  keys: readonly string[],
+  domains: Domains,
+): TopologyScope {
   const affinity = c.honorsAffinity ? requiredAffinityCacheKey(pod.spec) : undefined;
   const tolerations = c.honorsTaints ? (pod.spec.tolerations ?? []) : undefined;
   return domains.forMatchingNodes(
@@ -46,7 +62,10 @@ function minMatchNum(count: PodCount, scope: TopologyScope, minDomains: number):
   };
 }
 
-/** Returns a filter for the DoNotSchedule constraints, which gives the reason for rejecting a row. It reads live counts. */
+/**
+ * Returns a filter for the DoNotSchedule constraints, which gives the reason for rejecting a row.
+ * It reads live counts.
+ */
 export function spreadFilter(
   pod: coreV1.Pod,
   constraints: readonly SpreadConstraint[],
@@ -75,7 +94,10 @@ export function spreadFilter(
   };
 }
 
-/** Counts the distinct topology domains of the nodes in `rows`. All nodes without the topology label form one additional domain. */
+/**
+ * Counts the distinct topology domains of the nodes in `rows`. All nodes without the topology label
+ * form one additional domain.
+ */
 function countDomains(rows: Int32Array, { domainOf, size }: TopologyScope): number {
   const seen = new Uint8Array(size + 1);
   let found = 0;
@@ -90,8 +112,8 @@ function countDomains(rows: Int32Array, { domainOf, size }: TopologyScope): numb
 }
 
 /**
- * Scores each of `rows` from 0 to 100 by the ScheduleAnyway constraints. With `requireAllTopologies`, a node that lacks
- * a topology key scores 0.
+ * Scores each of `rows` from 0 to 100 by the ScheduleAnyway constraints. With
+ * `requireAllTopologies`, a node that lacks a topology key scores 0.
  */
 export function spreadScores(
   pod: coreV1.Pod,
@@ -162,14 +184,32 @@ export function spreadTerms(
     ...hard.map((c): BatchTerm => {
       const { count, scope, matchesSelf, all } = stateFor(c, hardKeys);
       const selfMatch = labelMatcher(c.selector)(pod.metadata.labels) ? 1 : 0;
-      const eligibleDomains = scope.nonEmptyDomains.length < c.minDomains ? [] : scope.nonEmptyDomains;
-      const term = newBatchTerm(TERM_SPREAD, all, count.perDomain(scope), matchesSelf, c.maxSkew - selfMatch);
-      return { ...term, domainToIncrement: matchesSelf ? scope.domainOf : undefined, eligibleDomains };
+      const eligibleDomains =
+        scope.nonEmptyDomains.length < c.minDomains ? [] : scope.nonEmptyDomains;
+      const term = newBatchTerm(
+        TERM_SPREAD,
+        all,
+        count.perDomain(scope),
+        matchesSelf,
+        c.maxSkew - selfMatch,
+      );
+      return {
+        ...term,
+        domainToIncrement: matchesSelf ? scope.domainOf : undefined,
+        eligibleDomains,
+      };
     }),
     ...soft.map((c): BatchTerm => {
       const { count, scope, matchesSelf, all } = stateFor(c, softKeys);
-      const term = newBatchTerm(TERM_SOFT_SPREAD, all, count.perDomain(scope), matchesSelf, c.maxSkew - 1);
-      if (c.topologyKey !== HOST) return { ...term, domainToIncrement: matchesSelf ? scope.domainOf : undefined };
+      const term = newBatchTerm(
+        TERM_SOFT_SPREAD,
+        all,
+        count.perDomain(scope),
+        matchesSelf,
+        c.maxSkew - 1,
+      );
+      if (c.topologyKey !== HOST)
+        return { ...term, domainToIncrement: matchesSelf ? scope.domainOf : undefined };
       const rows = all.domainOf.length;
       const counts = new Int32Array(rows);
       counts.set(count.perNode.subarray(0, rows));

@@ -1,4 +1,5 @@
-// A TypeScript reference implementation of wasm/scheduler/topology.ts, with the same memory layout, for tests.
+// A TypeScript reference implementation of wasm/scheduler/topology.ts, with the same memory layout,
+// for tests.
 import * as L from "../../wasm/scheduler/layout.ts";
 
 interface Term {
@@ -21,7 +22,9 @@ export class ReferenceTopology {
   constructor(memory: WebAssembly.Memory, at: number) {
     this.#memory = memory;
     this.#at = at;
-    this.#terms = Array.from({ length: this.word(L.TOPOLOGY_TERMS) }, (_, i) => this.#term(at / 4 + L.TOPOLOGY_WORDS + i * L.TERM_WORDS));
+    this.#terms = Array.from({ length: this.word(L.TOPOLOGY_TERMS) }, (_, i) =>
+      this.#term(at / 4 + L.TOPOLOGY_WORDS + i * L.TERM_WORDS),
+    );
   }
 
   word(index: number): number {
@@ -38,7 +41,9 @@ export class ReferenceTopology {
       size: field(L.TERM_SIZE),
       domainOf: (row) => value(L.TERM_DOMAINS, row),
       count: (domain) => value(L.TERM_COUNTS, domain),
-      eligibleDomains: Array.from({ length: field(L.TERM_LIST_LENGTH) }, (_, i) => value(L.TERM_LIST, i)),
+      eligibleDomains: Array.from({ length: field(L.TERM_LIST_LENGTH) }, (_, i) =>
+        value(L.TERM_LIST, i),
+      ),
       add(row) {
         const domain = field(L.TERM_ADDS) === 0 ? -1 : value(L.TERM_ADDS, row);
         if (domain >= 0) i32[field(L.TERM_COUNTS) / 4 + domain]!++;
@@ -53,13 +58,18 @@ export class ReferenceTopology {
   /** Whether the row passes the affinity and spread filters. */
   allows(row: number): boolean {
     const required = this.#termsOfKind(L.TERM_AFFINITY);
-    const noPodMatches = required.every((t) => Array.from({ length: t.size }, (_, d) => t.count(d)).every((n) => n === 0));
+    const noPodMatches = required.every((t) =>
+      Array.from({ length: t.size }, (_, d) => t.count(d)).every((n) => n === 0),
+    );
     const first = this.word(L.TOPOLOGY_MAY_BE_FIRST) !== 0 && noPodMatches;
     return (
       required.every((t) => t.domainOf(row) >= 0 && (first || t.count(t.domainOf(row)) > 0)) &&
-      this.#termsOfKind(L.TERM_ANTI_AFFINITY).every((t) => t.domainOf(row) < 0 || t.count(t.domainOf(row)) === 0) &&
+      this.#termsOfKind(L.TERM_ANTI_AFFINITY).every(
+        (t) => t.domainOf(row) < 0 || t.count(t.domainOf(row)) === 0,
+      ) &&
       this.#termsOfKind(L.TERM_SPREAD).every((t) => {
-        const min = t.eligibleDomains.length === 0 ? 0 : Math.min(...t.eligibleDomains.map(t.count));
+        const min =
+          t.eligibleDomains.length === 0 ? 0 : Math.min(...t.eligibleDomains.map(t.count));
         return t.domainOf(row) >= 0 && t.count(t.domainOf(row)) - min <= t.value;
       })
     );
@@ -68,25 +78,45 @@ export class ReferenceTopology {
   /** The weighted affinity and spread scores of the feasible rows. */
   scores(rows: readonly number[]): number[] {
     const [spread, affinity] = [this.#spreadScores(rows), this.#affinityScores(rows)];
-    return rows.map((_, i) => this.word(L.TOPOLOGY_WEIGHT_SPREAD) * spread[i]! + this.word(L.TOPOLOGY_WEIGHT_AFFINITY) * affinity[i]!);
+    return rows.map(
+      (_, i) =>
+        this.word(L.TOPOLOGY_WEIGHT_SPREAD) * spread[i]! +
+        this.word(L.TOPOLOGY_WEIGHT_AFFINITY) * affinity[i]!,
+    );
   }
 
   #affinityScores(rows: readonly number[]): number[] {
     const terms = this.#termsOfKind(L.TERM_PREFERRED);
-    const sums = rows.map((row) => terms.reduce((sum, t) => sum + (t.domainOf(row) < 0 ? 0 : t.value * t.count(t.domainOf(row))), 0));
+    const sums = rows.map((row) =>
+      terms.reduce(
+        (sum, t) => sum + (t.domainOf(row) < 0 ? 0 : t.value * t.count(t.domainOf(row))),
+        0,
+      ),
+    );
     const [min, max] = [Math.min(...sums), Math.max(...sums)];
     return sums.map((sum) => (max > min ? Math.floor(100 * ((sum - min) / (max - min))) : 0));
   }
 
   #spreadScores(rows: readonly number[]): number[] {
     const terms = this.#termsOfKind(L.TERM_SOFT_SPREAD, L.TERM_SOFT_SPREAD_ROWS);
-    const isComplete = (row: number) => this.word(L.TOPOLOGY_NEEDS_ALL) === 0 || terms.every((t) => t.domainOf(row) >= 0);
+    const isComplete = (row: number) =>
+      this.word(L.TOPOLOGY_NEEDS_ALL) === 0 || terms.every((t) => t.domainOf(row) >= 0);
     const complete = rows.filter(isComplete);
     const weights = terms.map((t) =>
-      Math.log((t.kind === L.TERM_SOFT_SPREAD_ROWS ? complete.length : new Set(complete.map(t.domainOf)).size) + 2),
+      Math.log(
+        (t.kind === L.TERM_SOFT_SPREAD_ROWS
+          ? complete.length
+          : new Set(complete.map(t.domainOf)).size) + 2,
+      ),
     );
     const sumOf = (row: number) =>
-      Math.round(terms.reduce((sum, t, i) => sum + (t.domainOf(row) < 0 ? 0 : t.count(t.domainOf(row)) * weights[i]! + t.value), 0));
+      Math.round(
+        terms.reduce(
+          (sum, t, i) =>
+            sum + (t.domainOf(row) < 0 ? 0 : t.count(t.domainOf(row)) * weights[i]! + t.value),
+          0,
+        ),
+      );
     const sums = complete.map(sumOf);
     const [min, max] = [Math.min(...sums), Math.max(0, ...sums)];
     return rows.map((row) => {

@@ -1,4 +1,5 @@
-// Combines the plugins that depend on where other pods run: PodTopologySpread, InterPodAffinity and VolumeRestrictions.
+// Combines the plugins that depend on where other pods run: PodTopologySpread, InterPodAffinity and
+// VolumeRestrictions.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { Lister } from "../client/store.ts";
 import type { BatchTopology } from "./batch-terms.ts";
@@ -15,9 +16,18 @@ import {
 } from "./inter-pod-affinity.ts";
 import type { NodeInfo } from "./node-info.ts";
 import type { PodInfo } from "./pod-info.ts";
-import { type DefaultSelectorListers, defaultConstraints, spreadConstraints, type WhenUnsatisfiable } from "./spread-constraints.ts";
+import {
+  type DefaultSelectorListers,
+  defaultConstraints,
+  spreadConstraints,
+  type WhenUnsatisfiable,
+} from "./spread-constraints.ts";
 import { REASON_NODE_LABEL, spreadFilter, spreadScores, spreadTerms } from "./topology-spread.ts";
-import { podsUsingPvc, REASON_READ_WRITE_ONCE_POD, readWriteOncePodClaims } from "./volume-restrictions.ts";
+import {
+  podsUsingPvc,
+  REASON_READ_WRITE_ONCE_POD,
+  readWriteOncePodClaims,
+} from "./volume-restrictions.ts";
 
 export interface TopologyRejection {
   plugin: Plugin;
@@ -36,11 +46,16 @@ export interface TopologyRules {
   /** Encodes the rules for a batch of identical pods. Undefined if they cannot be batched. */
   readonly encodeBatch: (() => BatchTopology) | undefined;
   /** Each plugin's scores, from 0 to 100. */
-  readonly scoresByPlugin: (rows: Int32Array) => { plugin: Plugin; weight: number; scores: Int32Array }[];
+  readonly scoresByPlugin: (
+    rows: Int32Array,
+  ) => { plugin: Plugin; weight: number; scores: Int32Array }[];
 }
 
 /** Returns the first plugin's rejection. */
-export function topologyRejection(rules: TopologyRules | undefined, nodeInfo: NodeInfo): TopologyRejection | undefined {
+export function topologyRejection(
+  rules: TopologyRules | undefined,
+  nodeInfo: NodeInfo,
+): TopologyRejection | undefined {
   for (const first of rules?.rejections(nodeInfo) ?? []) return first;
   return undefined;
 }
@@ -62,7 +77,10 @@ export class Topology {
   readonly #namespaces: NamespaceLabels;
   readonly #claims: Lister<coreV1.PersistentVolumeClaim> | undefined;
 
-  constructor(cache: Cache, { defaultSelectorListers, namespaces = unlabelled, claims }: TopologySources = {}) {
+  constructor(
+    cache: Cache,
+    { defaultSelectorListers, namespaces = unlabelled, claims }: TopologySources = {},
+  ) {
     this.#claims = claims;
     this.#cache = cache;
     this.#domains = new Domains(cache);
@@ -91,39 +109,69 @@ export class Topology {
     const spread = hard.length > 0 ? spreadFilter(pod, hard, domains, pods) : undefined;
     const affinity = filter.has("InterPodAffinity") ? affinityFilter(info, context) : undefined;
     // Counts the existing pods that use each of this pod's ReadWriteOncePod PVCs.
-    const pvcUserCounts = (this.#claims && filter.has("VolumeRestrictions") ? readWriteOncePodClaims(pod, this.#claims) : []).map((claim) =>
-      pods.countMatching(podsUsingPvc(claim)),
-    );
+    const pvcUserCounts = (
+      this.#claims && filter.has("VolumeRestrictions")
+        ? readWriteOncePodClaims(pod, this.#claims)
+        : []
+    ).map((claim) => pods.countMatching(podsUsingPvc(claim)));
     const isClaimInUse = () => pvcUserCounts.some((count) => count.total > 0);
     const hasScores = soft.length > 0 || (weights.affinity > 0 && hasPreferences(info, context));
     if (!spread && !affinity && !hasScores && pvcUserCounts.length === 0) return undefined;
     const mask = (into: Uint8Array, bit: number) => {
       const rejectsAllNodes = isClaimInUse();
       for (let row = 0; row < into.length; row++)
-        if (rejectsAllNodes || spread?.(row) !== undefined || affinity?.(row) !== undefined) into[row]! |= bit;
+        if (rejectsAllNodes || spread?.(row) !== undefined || affinity?.(row) !== undefined)
+          into[row]! |= bit;
     };
     const scoresByPlugin: TopologyRules["scoresByPlugin"] = (rows) => {
-      const spreads = soft.length > 0 && spreadScores(pod, soft, hasConstraints || !!profile.defaultConstraints, domains, pods, rows);
+      const spreads =
+        soft.length > 0 &&
+        spreadScores(
+          pod,
+          soft,
+          hasConstraints || !!profile.defaultConstraints,
+          domains,
+          pods,
+          rows,
+        );
       const interPod = weights.affinity > 0 && affinityScores(info, context, rows);
       return [
-        ...(spreads ? [{ plugin: "PodTopologySpread" as const, weight: weights.spread, scores: spreads }] : []),
-        ...(interPod ? [{ plugin: "InterPodAffinity" as const, weight: weights.affinity, scores: interPod }] : []),
+        ...(spreads
+          ? [{ plugin: "PodTopologySpread" as const, weight: weights.spread, scores: spreads }]
+          : []),
+        ...(interPod
+          ? [{ plugin: "InterPodAffinity" as const, weight: weights.affinity, scores: interPod }]
+          : []),
       ];
     };
     const scores = (rows: Int32Array) => {
       const sums = new Int32Array(rows.length);
-      for (const { weight, scores: part } of scoresByPlugin(rows)) for (let i = 0; i < part.length; i++) sums[i]! += weight * part[i]!;
+      for (const { weight, scores: part } of scoresByPlugin(rows))
+        for (let i = 0; i < part.length; i++) sums[i]! += weight * part[i]!;
       return sums;
     };
     return {
       *rejections({ row }) {
-        if (isClaimInUse()) yield { plugin: "VolumeRestrictions", reason: REASON_READ_WRITE_ONCE_POD, resolvable: true };
+        if (isClaimInUse())
+          yield {
+            plugin: "VolumeRestrictions",
+            reason: REASON_READ_WRITE_ONCE_POD,
+            resolvable: true,
+          };
         const spreadReason = spread?.(row);
         if (spreadReason !== undefined)
-          yield { plugin: "PodTopologySpread", reason: spreadReason, resolvable: spreadReason !== REASON_NODE_LABEL };
+          yield {
+            plugin: "PodTopologySpread",
+            reason: spreadReason,
+            resolvable: spreadReason !== REASON_NODE_LABEL,
+          };
         const affinityReason = affinity?.(row);
         if (affinityReason !== undefined)
-          yield { plugin: "InterPodAffinity", reason: affinityReason, resolvable: affinityReason !== REASON_AFFINITY };
+          yield {
+            plugin: "InterPodAffinity",
+            reason: affinityReason,
+            resolvable: affinityReason !== REASON_AFFINITY,
+          };
       },
       scoresByPlugin,
       encodeBatch:
@@ -136,7 +184,10 @@ export class Topology {
               });
               const requireAllTopologies = hasConstraints || !!profile.defaultConstraints;
               return {
-                terms: [...spreadTerms(pod, hard, soft, requireAllTopologies, domains, pods), ...interPod.terms],
+                terms: [
+                  ...spreadTerms(pod, hard, soft, requireAllTopologies, domains, pods),
+                  ...interPod.terms,
+                ],
                 matchesOwnAffinity: interPod.matchesOwnAffinity,
                 requireAllTopologies,
                 weights,

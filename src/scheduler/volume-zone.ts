@@ -1,4 +1,5 @@
-// The VolumeZone plugin: matches the zone and region labels of PVs, which predate node affinity on volumes.
+// The VolumeZone plugin: matches the zone and region labels of PVs, which predate node affinity on
+// volumes.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 
 /** Separates the zones of a multi-zone volume. */

@@ -22,15 +22,34 @@ import { inZoneOf } from "./volume-zone.ts";
 async function cluster(kubernetesVersion?: KubernetesVersion) {
   const api = new BindingApi();
   for (const name of ["a", "b"]) await api.create(nodes, node(name));
-  const scheduler = new Scheduler({ transport: api, kubernetesVersion, random: () => 0, backoff: { initialBackoff: 20, maxBackoff: 100 } });
-  const manager = new ControllerManager({ transport: api, controllers: ["persistentvolume-binder-controller"] });
+  const scheduler = new Scheduler({
+    transport: api,
+    kubernetesVersion,
+    random: () => 0,
+    backoff: { initialBackoff: 20, maxBackoff: 100 },
+  });
+  const manager = new ControllerManager({
+    transport: api,
+    controllers: ["persistentvolume-binder-controller"],
+  });
   await Promise.all([scheduler.start(), manager.start()]);
   const inDefault = { namespace: "default" };
   return {
     api,
     storageClass: (name: string, provisioner: string, overrides: object = {}) =>
-      api.create(storageClasses, { metadata: { name }, provisioner, volumeBindingMode: "WaitForFirstConsumer", ...overrides }),
-    volume: (name: string, on: string, storageClassName = "", storage = "1Gi", claimRef?: coreV1.ObjectReference) =>
+      api.create(storageClasses, {
+        metadata: { name },
+        provisioner,
+        volumeBindingMode: "WaitForFirstConsumer",
+        ...overrides,
+      }),
+    volume: (
+      name: string,
+      on: string,
+      storageClassName = "",
+      storage = "1Gi",
+      claimRef?: coreV1.ObjectReference,
+    ) =>
       api.create(persistentVolumes, {
         metadata: { name },
         spec: {
@@ -40,7 +59,15 @@ async function cluster(kubernetesVersion?: KubernetesVersion) {
           ...(claimRef ? { claimRef } : {}),
           local: { path: "/mnt" },
           nodeAffinity: {
-            required: { nodeSelectorTerms: [{ matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values: [on] }] }] },
+            required: {
+              nodeSelectorTerms: [
+                {
+                  matchExpressions: [
+                    { key: "kubernetes.io/hostname", operator: "In", values: [on] },
+                  ],
+                },
+              ],
+            },
           },
         },
       }),
@@ -49,22 +76,39 @@ async function cluster(kubernetesVersion?: KubernetesVersion) {
         { ...persistentVolumeClaims, ...inDefault },
         {
           metadata: { name, ...inDefault },
-          spec: { storageClassName, accessModes: [accessMode], resources: { requests: { storage } } },
+          spec: {
+            storageClassName,
+            accessModes: [accessMode],
+            resources: { requests: { storage } },
+          },
         },
       ),
     pod: (name: string, ...claims: string[]) =>
       api.create(
         { ...pods, ...inDefault },
-        pod(name, { spec: { volumes: claims.map((claimName) => ({ name: claimName, persistentVolumeClaim: { claimName } })) } }),
+        pod(name, {
+          spec: {
+            volumes: claims.map((claimName) => ({
+              name: claimName,
+              persistentVolumeClaim: { claimName },
+            })),
+          },
+        }),
       ),
-    remove: (name: string) => api.delete({ ...pods, ...inDefault, name }, { gracePeriodSeconds: 0 }),
-    getClaim: (name: string) => api.get<coreV1.PersistentVolumeClaim>({ ...persistentVolumeClaims, ...inDefault, name }),
+    remove: (name: string) =>
+      api.delete({ ...pods, ...inDefault, name }, { gracePeriodSeconds: 0 }),
+    getClaim: (name: string) =>
+      api.get<coreV1.PersistentVolumeClaim>({ ...persistentVolumeClaims, ...inDefault, name }),
     nodeOf: (name: string) =>
-      until(`${name} to be bound`, async () => (await api.get<coreV1.Pod>({ ...pods, ...inDefault, name })).spec.nodeName),
+      until(
+        `${name} to be bound`,
+        async () => (await api.get<coreV1.Pod>({ ...pods, ...inDefault, name })).spec.nodeName,
+      ),
     rejectionOf: (name: string) =>
       until(`${name} to be refused`, async () => {
         const { status } = await api.get<coreV1.Pod>({ ...pods, ...inDefault, name });
-        return status?.conditions?.find((c) => c.type === "PodScheduled" && c.status === "False")?.message;
+        return status?.conditions?.find((c) => c.type === "PodScheduled" && c.status === "False")
+          ?.message;
       }),
     async [Symbol.asyncDispose]() {
       await scheduler.stop();
@@ -76,9 +120,13 @@ async function cluster(kubernetesVersion?: KubernetesVersion) {
 test("a pod waits for its claim, and then follows the volume to its node", async () => {
   await using c = await cluster();
   await c.pod("db", "data");
-  expect(await c.rejectionOf("db")).toBe('0/2 nodes are available: persistentvolumeclaim "data" not found. not found');
+  expect(await c.rejectionOf("db")).toBe(
+    '0/2 nodes are available: persistentvolumeclaim "data" not found. not found',
+  );
   await c.claim("data");
-  await until("another reason", async () => (await c.rejectionOf("db")).includes("pod has unbound immediate PersistentVolumeClaims"));
+  await until("another reason", async () =>
+    (await c.rejectionOf("db")).includes("pod has unbound immediate PersistentVolumeClaims"),
+  );
   await c.volume("disk", "b");
   expect(await c.nodeOf("db")).toBe("b");
 });
@@ -103,12 +151,16 @@ test("a pod whose unbound PVCs fit on no node reports that", async () => {
   await c.storageClass("disks", "kubernetes.io/no-provisioner");
   await c.claim("data", "disks");
   await c.pod("db", "data");
-  expect(await c.rejectionOf("db")).toStartWith("0/2 nodes are available: 2 node(s) didn't find available persistent volumes to bind.");
+  expect(await c.rejectionOf("db")).toStartWith(
+    "0/2 nodes are available: 2 node(s) didn't find available persistent volumes to bind.",
+  );
 });
 
 test("a provisioner learns the node, and the pod is bound once the volume exists", async () => {
   await using c = await cluster();
-  const allowedTopologies = [{ matchLabelExpressions: [{ key: "kubernetes.io/hostname", values: ["b"] }] }];
+  const allowedTopologies = [
+    { matchLabelExpressions: [{ key: "kubernetes.io/hostname", values: ["b"] }] },
+  ];
   await c.storageClass("made", "example.com/disk", { allowedTopologies });
   await c.claim("data", "made");
   await c.pod("db", "data");
@@ -127,43 +179,67 @@ test("a provisioner learns the node, and the pod is bound once the volume exists
 
 test("a volume is provisioned where its driver reports enough capacity", async () => {
   await using c = await cluster();
-  await c.api.create(csiDrivers, { metadata: { name: "disk.example.com" }, spec: { storageCapacity: true } });
+  await c.api.create(csiDrivers, {
+    metadata: { name: "disk.example.com" },
+    spec: { storageCapacity: true },
+  });
   await c.storageClass("made", "disk.example.com");
   const createCapacity = (name: string, on: string, sizes: object, storageClassName = "made") =>
     c.api.create(
       { ...csiStorageCapacities, namespace: "default" },
-      { metadata: { name }, storageClassName, nodeTopology: { matchLabels: { "kubernetes.io/hostname": on } }, ...sizes },
+      {
+        metadata: { name },
+        storageClassName,
+        nodeTopology: { matchLabels: { "kubernetes.io/hostname": on } },
+        ...sizes,
+      },
     );
   await createCapacity("in-pieces", "a", { capacity: "1Ti", maximumVolumeSize: "1Gi" });
   await createCapacity("of-another-class", "a", { capacity: "1Ti" }, "other");
   await c.claim("data", "made", "5Gi");
   await c.pod("db", "data");
-  expect(await c.rejectionOf("db")).toStartWith("0/2 nodes are available: 2 node(s) did not have enough free storage.");
+  expect(await c.rejectionOf("db")).toStartWith(
+    "0/2 nodes are available: 2 node(s) did not have enough free storage.",
+  );
   await createCapacity("enough", "b", { capacity: "5Gi" });
-  const selected = async () => (await c.getClaim("data")).metadata.annotations?.["volume.kubernetes.io/selected-node"];
+  const selected = async () =>
+    (await c.getClaim("data")).metadata.annotations?.["volume.kubernetes.io/selected-node"];
   expect(await until("a node for the claim", selected)).toBe("b");
-  const nominated = async () => (await c.api.get<coreV1.Pod>({ ...pods, namespace: "default", name: "db" })).status?.nominatedNodeName;
+  const nominated = async () =>
+    (await c.api.get<coreV1.Pod>({ ...pods, namespace: "default", name: "db" })).status
+      ?.nominatedNodeName;
   expect(await until("the pod to show where it will go", nominated)).toBe("b");
 });
 
 test.each([
-  ["1.33", "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode"],
-  ["1.35", "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod"],
-] as const)("in %s, a claim of ReadWriteOncePod is for one pod at a time", async (version, reason) => {
-  await using c = await cluster(version);
-  await c.claim("data", "", "1Gi", "ReadWriteOncePod");
-  await c.volume("disk", "b");
-  await c.pod("first", "data");
-  expect(await c.nodeOf("first")).toBe("b");
-  await c.pod("second", "data");
-  expect(await c.rejectionOf("second")).toStartWith(`0/2 nodes are available: 2 ${reason}.`);
-  await c.remove("first");
-  expect(await c.nodeOf("second")).toBe("b");
-});
+  [
+    "1.33",
+    "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode",
+  ],
+  [
+    "1.35",
+    "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod",
+  ],
+] as const)(
+  "in %s, a claim of ReadWriteOncePod is for one pod at a time",
+  async (version, reason) => {
+    await using c = await cluster(version);
+    await c.claim("data", "", "1Gi", "ReadWriteOncePod");
+    await c.volume("disk", "b");
+    await c.pod("first", "data");
+    expect(await c.nodeOf("first")).toBe("b");
+    await c.pod("second", "data");
+    expect(await c.rejectionOf("second")).toStartWith(`0/2 nodes are available: 2 ${reason}.`);
+    await c.remove("first");
+    expect(await c.nodeOf("second")).toBe("b");
+  },
+);
 
 test("a node's attach limit is respected, and a shared volume counts once", async () => {
   await using c = await cluster();
-  const drivers = (count: number) => [{ name: "csi.example", nodeID: "x", topologyKeys: [], allocatable: { count } }];
+  const drivers = (count: number) => [
+    { name: "csi.example", nodeID: "x", topologyKeys: [], allocatable: { count } },
+  ];
   for (const [name, count] of [
     ["a", 1],
     ["b", 0],
@@ -176,7 +252,11 @@ test("a node's attach limit is respected, and a shared volume counts once", asyn
       spec: { capacity: { storage: "1Gi" }, accessModes: ["ReadWriteMany"], csi },
     });
     const annotations = { "pv.kubernetes.io/bind-completed": "yes" };
-    const spec = { volumeName: name, accessModes: ["ReadWriteMany"], resources: { requests: { storage: "1Gi" } } };
+    const spec = {
+      volumeName: name,
+      accessModes: ["ReadWriteMany"],
+      resources: { requests: { storage: "1Gi" } },
+    };
     await c.api.create(
       { ...persistentVolumeClaims, namespace: "default" },
       { metadata: { name, namespace: "default", annotations }, spec, status: { phase: "Bound" } },
@@ -186,8 +266,14 @@ test("a node's attach limit is respected, and a shared volume counts once", asyn
   await c.pod("shares", "one");
   expect([await c.nodeOf("first"), await c.nodeOf("shares")]).toEqual(["a", "a"]);
   await c.pod("second", "two");
-  expect(await c.rejectionOf("second")).toStartWith("0/2 nodes are available: 2 node(s) exceed max volume count.");
-  const attached = { attacher: "csi.example", nodeName: "a", source: { persistentVolumeName: "one" } };
+  expect(await c.rejectionOf("second")).toStartWith(
+    "0/2 nodes are available: 2 node(s) exceed max volume count.",
+  );
+  const attached = {
+    attacher: "csi.example",
+    nodeName: "a",
+    source: { persistentVolumeName: "one" },
+  };
   await c.api.create(volumeAttachments, { metadata: { name: "still" }, spec: attached });
   for (const name of ["first", "shares"]) await c.remove(name);
   await until("that to be seen", () => c.api.drained);
@@ -199,7 +285,8 @@ test("a node's attach limit is respected, and a shared volume counts once", asyn
 
 test("a volume with the label of a zone keeps its pod to the nodes there", () => {
   const ZONE = "topology.kubernetes.io/zone";
-  const volume = (labels: Record<string, string>) => ({ metadata: { name: "v", labels } }) as coreV1.PersistentVolume;
+  const volume = (labels: Record<string, string>) =>
+    ({ metadata: { name: "v", labels } }) as coreV1.PersistentVolume;
   const [a, nowhere] = [node("a", { labels: { [ZONE]: "a" } }), node("nowhere")];
   const old = "failure-domain.beta.kubernetes.io/zone";
   const annotated = [
@@ -225,7 +312,10 @@ test("a volume with the label of a zone keeps its pod to the nodes there", () =>
 
 test("since 1.37 a new volume goes to the node with the most free storage", async () => {
   await using c = await cluster("1.37");
-  await c.api.create(csiDrivers, { metadata: { name: "example.com" }, spec: { storageCapacity: true } });
+  await c.api.create(csiDrivers, {
+    metadata: { name: "example.com" },
+    spec: { storageCapacity: true },
+  });
   await c.storageClass("fast", "example.com");
   for (const [name, capacity] of [
     ["a", "2Gi"],
@@ -239,21 +329,29 @@ test("since 1.37 a new volume goes to the node with the most free storage", asyn
   }
   await c.claim("data", "fast");
   await c.pod("db", "data");
-  const selected = async () => (await c.getClaim("data")).metadata.annotations?.["volume.kubernetes.io/selected-node"];
+  const selected = async () =>
+    (await c.getClaim("data")).metadata.annotations?.["volume.kubernetes.io/selected-node"];
   expect(await until("a node to be selected", selected)).toBe("b");
 });
 
 test("since 1.37 a CSIDriver can keep pods from nodes that lack it", async () => {
   await using c = await cluster("1.37");
-  await c.api.create(csiDrivers, { metadata: { name: "example.com" }, spec: { preventPodSchedulingIfMissing: true } });
+  await c.api.create(csiDrivers, {
+    metadata: { name: "example.com" },
+    spec: { preventPodSchedulingIfMissing: true },
+  });
   await c.storageClass("fast", "example.com");
   await c.claim("data", "fast");
   await c.pod("db", "data");
   expect(await c.rejectionOf("db")).toStartWith(
     "0/2 nodes are available: 2 example.com CSI driver is not installed on the node. preemption:",
   );
-  await c.api.create(csiNodes, { metadata: { name: "b" }, spec: { drivers: [{ name: "example.com", nodeID: "b" }] } });
-  const selected = async () => (await c.getClaim("data")).metadata.annotations?.["volume.kubernetes.io/selected-node"];
+  await c.api.create(csiNodes, {
+    metadata: { name: "b" },
+    spec: { drivers: [{ name: "example.com", nodeID: "b" }] },
+  });
+  const selected = async () =>
+    (await c.getClaim("data")).metadata.annotations?.["volume.kubernetes.io/selected-node"];
   expect(await until("a node to be selected", selected)).toBe("b");
 });
 
@@ -261,12 +359,18 @@ test("no pod is preempted on a node that cannot access the pod's volume", async 
   await using c = await cluster();
   await c.volume("disk", "a");
   await c.claim("data");
-  await until("the claim to be bound", async () => (await c.getClaim("data")).status?.phase === "Bound");
+  await until(
+    "the claim to be bound",
+    async () => (await c.getClaim("data")).status?.phase === "Bound",
+  );
   const create = (name: string, spec: Partial<coreV1.PodSpec>) =>
     c.api.create({ ...pods, namespace: "default" }, pod(name, { hostPort: 80, spec }));
   await create("important", { nodeName: "a", priority: 9 });
   await create("humble", { nodeName: "b", priority: 0 });
-  await create("db", { priority: 5, volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }] });
+  await create("db", {
+    priority: 5,
+    volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }],
+  });
   expect(await c.rejectionOf("db")).toEndWith(
     "1 No preemption victims found for incoming pod, 1 node(s) didn't match PersistentVolume's node affinity.",
   );

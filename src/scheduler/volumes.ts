@@ -1,4 +1,5 @@
-// VolumeBinding's filter: checks the node affinity of bound PVs, and finds PVs or capacity for WaitForFirstConsumer PVCs.
+// VolumeBinding's filter: checks the node affinity of bound PVs, and finds PVs or capacity for
+// WaitForFirstConsumer PVCs.
 import type * as core from "../api/gen/core/v1.ts";
 import { toValue } from "../api/quantity.ts";
 import { pvcNameOf } from "../api/rules/pod-references.ts";
@@ -12,7 +13,12 @@ import {
 } from "../api/rules/volumes.ts";
 import type { Profile } from "./framework/profile.ts";
 import { type CapacityCheck, type CapacityListers, capacityCheckFor } from "./storage-capacity.ts";
-import { type LimitListers, missingDrivers, type VolumeLimitFilter, volumeLimits } from "./volume-limits.ts";
+import {
+  type LimitListers,
+  missingDrivers,
+  type VolumeLimitFilter,
+  volumeLimits,
+} from "./volume-limits.ts";
 import { inZoneOf } from "./volume-zone.ts";
 
 type Claim = core.PersistentVolumeClaim;
@@ -43,7 +49,10 @@ export interface PodVolumes {
   rejection(node: core.Node): string | undefined;
   /** Returns the PVC bindings that must complete before the pod can be bound to this node. */
   bindings(node: core.Node): BindingInfo[];
-  /** For each StorageClass, the bytes that the unbound PVCs request and the capacity available to them on the node. */
+  /**
+   * For each StorageClass, the bytes that the unbound PVCs request and the capacity available to
+   * them on the node.
+   */
   utilization(node: core.Node): { requested: number; capacity: number }[];
 }
 
@@ -51,7 +60,8 @@ const REASON_NODE_CONFLICT = "node(s) didn't match PersistentVolume's node affin
 const REASON_BIND_CONFLICT = "node(s) didn't find available persistent volumes to bind";
 const REASON_NOT_ENOUGH_SPACE = "node(s) did not have enough free storage";
 const REASON_ZONE_CONFLICT = "node(s) had no available volume zone";
-const REASON_PV_NOT_EXIST = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)";
+const REASON_PV_NOT_EXIST =
+  "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)";
 
 const unschedulable = (preFilterReason: string): PodVolumes => ({
   preFilterReason,
@@ -92,11 +102,24 @@ export class Volumes {
         return unschedulable(
           `persistentvolumeclaim ${quoted} bound to non-existent persistentvolume ${JSON.stringify(claim.spec.volumeName ?? "")}`,
         );
-      if (claim.metadata.deletionTimestamp) return unschedulable(`persistentvolumeclaim ${quoted} is being deleted`);
-      if (volume.ephemeral && !claim.metadata.ownerReferences?.some((o) => o.controller && o.uid === pod.metadata.uid))
-        return unschedulable(`PVC ${namespace}/${name} was not created for pod ${namespace}/${pod.metadata.name} (pod is not owner)`);
-      if (claim.spec.volumeName && claim.metadata.annotations?.[volumeAnnotations.bindCompleted] !== undefined) bound.push(claim);
-      else if (!claim.spec.volumeName && isDelayBindingMode(this.#listers.classes.get(storageClassOf(claim))))
+      if (claim.metadata.deletionTimestamp)
+        return unschedulable(`persistentvolumeclaim ${quoted} is being deleted`);
+      if (
+        volume.ephemeral &&
+        !claim.metadata.ownerReferences?.some((o) => o.controller && o.uid === pod.metadata.uid)
+      )
+        return unschedulable(
+          `PVC ${namespace}/${name} was not created for pod ${namespace}/${pod.metadata.name} (pod is not owner)`,
+        );
+      if (
+        claim.spec.volumeName &&
+        claim.metadata.annotations?.[volumeAnnotations.bindCompleted] !== undefined
+      )
+        bound.push(claim);
+      else if (
+        !claim.spec.volumeName &&
+        isDelayBindingMode(this.#listers.classes.get(storageClassOf(claim)))
+      )
         delayed.push({
           claim,
           candidates: candidateVolumes(claim, this.#listers.volumes),
@@ -109,13 +132,19 @@ export class Volumes {
     delayed.sort((a, b) => sizeOf(a.claim) - sizeOf(b.claim));
     return {
       rejection: (node) =>
-        this.#checkBoundClaims(bound, node, checksAffinity, checksZones) ?? this.#findMatchingVolumes(delayed, node).rejection,
+        this.#checkBoundClaims(bound, node, checksAffinity, checksZones) ??
+        this.#findMatchingVolumes(delayed, node).rejection,
       bindings: (node) => this.#findMatchingVolumes(delayed, node).chosen ?? [],
       utilization: (node) => utilizationOf(this.#findMatchingVolumes(delayed, node).chosen ?? []),
     };
   }
 
-  #checkBoundClaims(claims: readonly Claim[], node: core.Node, checksAffinity: boolean, checksZones: boolean): string | undefined {
+  #checkBoundClaims(
+    claims: readonly Claim[],
+    node: core.Node,
+    checksAffinity: boolean,
+    checksZones: boolean,
+  ): string | undefined {
     for (const claim of claims) {
       const volume = this.#listers.volumes.get(claim.spec.volumeName!);
       if (!volume) return REASON_PV_NOT_EXIST;
@@ -126,13 +155,17 @@ export class Volumes {
   }
 
   /** Finds a PV for each PVC, or checks that one can be provisioned. */
-  #findMatchingVolumes(claims: readonly UnboundClaim[], node: core.Node): { chosen?: BindingInfo[]; rejection?: string } {
+  #findMatchingVolumes(
+    claims: readonly UnboundClaim[],
+    node: core.Node,
+  ): { chosen?: BindingInfo[]; rejection?: string } {
     const chosen: BindingInfo[] = [];
     const excludedVolumes = new Set(this.#reserved.keys());
     for (const { claim, candidates, checkCapacity } of claims) {
       const selected = claim.metadata.annotations?.[volumeAnnotations.selectedNode];
       // The volume is already being provisioned for another node.
-      if (selected !== undefined && selected !== node.metadata.name) return { rejection: REASON_BIND_CONFLICT };
+      if (selected !== undefined && selected !== node.metadata.name)
+        return { rejection: REASON_BIND_CONFLICT };
       const volume = findVolume(claim, candidates, { node, excludedVolumes });
       if (volume) {
         excludedVolumes.add(volume.metadata.name!);
@@ -155,15 +188,22 @@ export class Volumes {
     return (
       topologies.length === 0 ||
       topologies.some((t) =>
-        (t.matchLabelExpressions ?? []).every(({ key, values }) => labels[key] !== undefined && values.includes(labels[key])),
+        (t.matchLabelExpressions ?? []).every(
+          ({ key, values }) => labels[key] !== undefined && values.includes(labels[key]),
+        ),
       )
     );
   }
 
   /** Returns the NodeVolumeLimits filter, or undefined if no limit applies to the pod's volumes. */
-  volumeLimitFilter(pod: core.Pod, { enabledPlugins, gates }: Profile): VolumeLimitFilter | undefined {
+  volumeLimitFilter(
+    pod: core.Pod,
+    { enabledPlugins, gates }: Profile,
+  ): VolumeLimitFilter | undefined {
     if (!enabledPlugins.filter.has("NodeVolumeLimits")) return undefined;
-    const missing = gates.enabled("VolumeLimitScaling") ? missingDrivers(pod, this.#listers) : undefined;
+    const missing = gates.enabled("VolumeLimitScaling")
+      ? missingDrivers(pod, this.#listers)
+      : undefined;
     const attachLimits = volumeLimits(pod, this.#listers);
     return missing || attachLimits ? (at) => missing?.(at) ?? attachLimits?.(at) : undefined;
   }
@@ -180,13 +220,19 @@ export class Volumes {
 
 const sizeOf = (claim: Claim): number => toValue(claim.spec.resources?.requests?.storage ?? "0");
 
-/** Computes the utilization of the matched PVs or, if there are none, of the capacity for provisioning. */
+/**
+ * Computes the utilization of the matched PVs or, if there are none, of the capacity for
+ * provisioning.
+ */
 function utilizationOf(chosen: readonly BindingInfo[]): ReturnType<PodVolumes["utilization"]> {
   const existing = chosen.filter(({ volume }) => volume);
-  const counted = existing.length > 0 ? existing : chosen.filter(({ capacity }) => capacity !== undefined);
+  const counted =
+    existing.length > 0 ? existing : chosen.filter(({ capacity }) => capacity !== undefined);
   return [...Map.groupBy(counted, ({ claim }) => storageClassOf(claim)).values()].map((all) => ({
     requested: all.reduce((sum, { claim }) => sum + sizeOf(claim), 0),
-    capacity: all.at(-1)!.capacity ?? all.reduce((sum, { volume }) => sum + toValue(volume!.spec.capacity?.storage ?? "0"), 0),
+    capacity:
+      all.at(-1)!.capacity ??
+      all.reduce((sum, { volume }) => sum + toValue(volume!.spec.capacity?.storage ?? "0"), 0),
   }));
 }
 

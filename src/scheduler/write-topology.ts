@@ -7,15 +7,25 @@ let logarithms = new Float64Array(0);
 
 /** A table of Math.log(n + 2), for n from 0 to rows + 1. */
 function logarithmsFor(rows: number): Float64Array {
-  if (logarithms.length < rows + 2) logarithms = Float64Array.from({ length: 2 * rows + 2 }, (_, n) => Math.log(n + 2));
+  if (logarithms.length < rows + 2)
+    logarithms = Float64Array.from({ length: 2 * rows + 2 }, (_, n) => Math.log(n + 2));
   return logarithms.subarray(0, rows + 2);
 }
 
-/** Returns the byte offset of the topology. The memory may grow, which replaces the typed arrays of `columns`. */
-export function writeTopology({ terms, matchesOwnAffinity, requireAllTopologies, weights }: BatchTopology, columns: Columns): number {
+/**
+ * Returns the byte offset of the topology. The memory may grow, which replaces the typed arrays of
+ * `columns`.
+ */
+export function writeTopology(
+  { terms, matchesOwnAffinity, requireAllTopologies, weights }: BatchTopology,
+  columns: Columns,
+): number {
   const rows = Math.ceil(columns.rows / 4) * 4;
   const offsetByTable = new Map<Int32Array, number>();
-  /** Copies a per-node table of domain IDs into kernel memory once, and returns its byte offset. Padding rows get -1 (no domain). */
+  /**
+   * Copies a per-node table of domain IDs into kernel memory once, and returns its byte offset.
+   * Padding rows get -1 (no domain).
+   */
   const writeRowTable = (table: Int32Array) => {
     let at = offsetByTable.get(table);
     if (at === undefined) {
@@ -32,7 +42,10 @@ export function writeTopology({ terms, matchesOwnAffinity, requireAllTopologies,
     return at;
   };
   const words = terms.flatMap((t) => {
-    const list = t.kind === L.TERM_SOFT_SPREAD ? columns.allocate((t.domainCount + 1) * 4) : writeInt32s(t.eligibleDomains ?? []);
+    const list =
+      t.kind === L.TERM_SOFT_SPREAD
+        ? columns.allocate((t.domainCount + 1) * 4)
+        : writeInt32s(t.eligibleDomains ?? []);
     return [
       t.kind,
       writeRowTable(t.domains),
@@ -48,6 +61,11 @@ export function writeTopology({ terms, matchesOwnAffinity, requireAllTopologies,
   const logsAt = columns.allocate(logs.byteLength);
   columns.f64.set(logs, logsAt / 8);
   const [base, sums] = [columns.allocate(rows * 4), columns.allocate(rows * 8)];
-  const flags = [matchesOwnAffinity ? 1 : 0, requireAllTopologies ? 1 : 0, weights.spread, weights.affinity];
+  const flags = [
+    matchesOwnAffinity ? 1 : 0,
+    requireAllTopologies ? 1 : 0,
+    weights.spread,
+    weights.affinity,
+  ];
   return writeInt32s([terms.length, base, sums, logsAt, ...flags, ...words]);
 }

@@ -1,7 +1,9 @@
-// Allocates simulated IP addresses from the reserved 240.0.0.0/4, so that traffic to them reaches no real host.
+// Allocates simulated IP addresses from the reserved 240.0.0.0/4, so that traffic to them reaches
+// no real host.
 import { SIMULATED_NODE_NETWORK } from "../api/rules/simulated.ts";
 
-const formatIPv4 = (n: number): string => [n >>> 24, (n >>> 16) & 255, (n >>> 8) & 255, n & 255].join(".");
+const formatIPv4 = (n: number): string =>
+  [n >>> 24, (n >>> 16) & 255, (n >>> 8) & 255, n & 255].join(".");
 
 export class SimulatedIpAllocator {
   readonly #first: number;

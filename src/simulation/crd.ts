@@ -22,7 +22,10 @@ const kinds = [
   ["ClusterResourceUsage", "Cluster"],
 ] as const;
 
-/** Creates the KWOK CRDs that are missing. Their schemas accept any fields, because the objects are validated when they are used. */
+/**
+ * Creates the KWOK CRDs that are missing. Their schemas accept any fields, because the objects are
+ * validated when they are used.
+ */
 export async function installKwokCrds(api: ApiTransport): Promise<void> {
   const group = "kwok.x-k8s.io";
   const version = {
@@ -30,7 +33,13 @@ export async function installKwokCrds(api: ApiTransport): Promise<void> {
     served: true,
     storage: true,
     subresources: { status: {} },
-    schema: { openAPIV3Schema: { type: "object", required: ["spec"], properties: { spec: anyObjectSchema, status: anyObjectSchema } } },
+    schema: {
+      openAPIV3Schema: {
+        type: "object",
+        required: ["spec"],
+        properties: { spec: anyObjectSchema, status: anyObjectSchema },
+      },
+    },
   };
   await inParallel(kinds, async ([kind, scope]) => {
     const singular = kind.toLowerCase();

@@ -1,4 +1,5 @@
-// Sets a load balancer IP in the status of Ingresses, as kubun's gateway does on real nodes. No traffic is served at that IP.
+// Sets a load balancer IP in the status of Ingresses, as kubun's gateway does on real nodes. No
+// traffic is served at that IP.
 import type * as networking from "../api/gen/networking/v1.ts";
 import type { InformerFactory } from "../client/informer.ts";
 import { builtin, keyOf } from "../client/resources.ts";
@@ -9,8 +10,13 @@ import type { Clock } from "../platform/time/clock.ts";
 const ingresses = builtin("networking.k8s.io/v1/Ingress");
 const ingressClasses = builtin("networking.k8s.io/v1/IngressClass");
 
-/** Given the cluster's IngressClasses, returns a predicate for the Ingresses that no other controller serves. */
-export type IngressFilter = (classes: readonly networking.IngressClass[]) => (ingress: networking.Ingress) => boolean;
+/**
+ * Given the cluster's IngressClasses, returns a predicate for the Ingresses that no other
+ * controller serves.
+ */
+export type IngressFilter = (
+  classes: readonly networking.IngressClass[],
+) => (ingress: networking.Ingress) => boolean;
 
 export interface IngressesOptions {
   informers: InformerFactory;
@@ -32,7 +38,9 @@ export class SimulatedIngresses {
 
   start(): void {
     const enqueue = (ingress: networking.Ingress) => this.#queue.add(keyOf(ingress));
-    this.#removeHandlers = this.#options.informers.for(ingresses).on({ add: enqueue, update: (_, ingress) => enqueue(ingress) });
+    this.#removeHandlers = this.#options.informers
+      .for(ingresses)
+      .on({ add: enqueue, update: (_, ingress) => enqueue(ingress) });
     this.#queue.start();
   }
 
@@ -47,10 +55,18 @@ export class SimulatedIngresses {
     const ingress = informers.for(ingresses).lister.get(key);
     if (!ingress || ingress.status?.loadBalancer?.ingress?.length) return;
     const ip = address();
-    if (!ip || !filter((await api.list<networking.IngressClass>(ingressClasses)).items)(ingress)) return;
+    if (!ip || !filter((await api.list<networking.IngressClass>(ingressClasses)).items)(ingress))
+      return;
     const { namespace, name, resourceVersion } = ingress.metadata;
     // The precondition protects an address that another controller has just written.
-    const patch = { metadata: { resourceVersion }, status: { loadBalancer: { ingress: [{ ip }] } } };
-    await api.patch({ ...ingresses, namespace, name: name!, subresource: "status" }, "merge", patch);
+    const patch = {
+      metadata: { resourceVersion },
+      status: { loadBalancer: { ingress: [{ ip }] } },
+    };
+    await api.patch(
+      { ...ingresses, namespace, name: name!, subresource: "status" },
+      "merge",
+      patch,
+    );
   }
 }

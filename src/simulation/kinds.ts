@@ -9,14 +9,22 @@ interface ResourceList {
 }
 
 /** Resolves a kind such as "apps/v1/Deployment". Undefined if the cluster does not serve it. */
-export async function collectionOf(api: ApiTransport, name: string): Promise<Collection<KubeObject> | undefined> {
+export async function collectionOf(
+  api: ApiTransport,
+  name: string,
+): Promise<Collection<KubeObject> | undefined> {
   const cut = name.lastIndexOf("/");
   const [apiVersion, kind] = [name.slice(0, cut), name.slice(cut + 1)];
   const { group, version } = parseApiVersion(apiVersion);
   try {
-    const { resources = [] } = (await api.raw(group ? `/apis/${group}/${version}` : `/api/${version}`)) as ResourceList;
+    const { resources = [] } = (await api.raw(
+      group ? `/apis/${group}/${version}` : `/api/${version}`,
+    )) as ResourceList;
     const found = resources.find((r) => r.kind === kind && !r.name.includes("/"));
-    return found && collection(group, version, found.name, kind, found.namespaced ? "Namespaced" : "Cluster");
+    return (
+      found &&
+      collection(group, version, found.name, kind, found.namespaced ? "Namespaced" : "Cluster")
+    );
   } catch (error) {
     if (isNotFound(error)) return undefined;
     throw error;

@@ -12,7 +12,10 @@ import { inParallel } from "./parallel.ts";
 const NAMESPACE = "kube-node-lease";
 /** Milliseconds between checks for due renewals. */
 const TICK = 1000;
-/** A Lease is renewed after this fraction of its duration. The kubelet uses 0.25, which would add needless load with thousands of nodes. */
+/**
+ * A Lease is renewed after this fraction of its duration. The kubelet uses 0.25, which would add
+ * needless load with thousands of nodes.
+ */
 const RENEW_FRACTION = 0.6;
 
 export class NodeLeases {
@@ -65,7 +68,8 @@ export class NodeLeases {
           return this.#renew();
         })
         .then(() => {
-          if (!this.#renewalScheduled && !this.#stopped) this.#timer = this.#clock.after(TICK, () => this.#scheduleRenewal());
+          if (!this.#renewalScheduled && !this.#stopped)
+            this.#timer = this.#clock.after(TICK, () => this.#scheduleRenewal());
         });
     });
   }
@@ -103,7 +107,11 @@ export class NodeLeases {
         apiVersion: "coordination.k8s.io/v1",
         kind: "Lease",
         metadata: { name, namespace: NAMESPACE, ownerReferences: [owner] },
-        spec: { holderIdentity: name, leaseDurationSeconds: Math.round(this.#duration / 1000), renewTime },
+        spec: {
+          holderIdentity: name,
+          leaseDurationSeconds: Math.round(this.#duration / 1000),
+          renewTime,
+        },
       };
       await this.#api.create(target, lease).catch((e: unknown) => {
         if (!isAlreadyExists(e)) throw e;

@@ -43,7 +43,9 @@ function newNode(index: number, template: NodeTemplate, now: string): core.Node 
   const name = `${PREFIX}${index}`;
   const network = FIRST_NETWORK + index;
   const podCIDR = `${network >>> 16}.${(network >>> 8) & 255}.${network & 255}.0/24`;
-  const amounts = Object.fromEntries(capacity.split(",").map((part) => part.split("=") as [string, string]));
+  const amounts = Object.fromEntries(
+    capacity.split(",").map((part) => part.split("=") as [string, string]),
+  );
   const labels: Record<string, string> = {
     "beta.kubernetes.io/arch": "amd64",
     "beta.kubernetes.io/os": "linux",
@@ -51,7 +53,12 @@ function newNode(index: number, template: NodeTemplate, now: string): core.Node 
     "kubernetes.io/hostname": name,
     "kubernetes.io/os": "linux",
     type: "kwok",
-    ...(zones > 0 ? { "topology.kubernetes.io/region": "simulated", "topology.kubernetes.io/zone": `zone-${index % zones}` } : {}),
+    ...(zones > 0
+      ? {
+          "topology.kubernetes.io/region": "simulated",
+          "topology.kubernetes.io/zone": `zone-${index % zones}`,
+        }
+      : {}),
   };
   const annotations = {
     [FAKE_NODE_ANNOTATION]: "fake",
@@ -62,7 +69,11 @@ function newNode(index: number, template: NodeTemplate, now: string): core.Node 
     apiVersion: "v1",
     kind: "Node",
     metadata: { name, labels, annotations },
-    spec: { podCIDR, podCIDRs: [podCIDR], ...(taints.length > 0 ? { taints: taints.map(parseTaint) } : {}) },
+    spec: {
+      podCIDR,
+      podCIDRs: [podCIDR],
+      ...(taints.length > 0 ? { taints: taints.map(parseTaint) } : {}),
+    },
     status: { capacity: amounts, allocatable: amounts } as core.NodeStatus,
   };
   return { ...node, status: nodeStatus(node, now, template.nextAddress(), version) };
@@ -82,11 +93,13 @@ export async function ensureNodes(
   for (const node of existingNodes) {
     const { metadata } = node;
     const name = metadata.name!;
-    if (metadata.annotations?.[FAKE_NODE_ANNOTATION] === undefined || !/^simulated-\d+$/.test(name)) continue;
+    if (metadata.annotations?.[FAKE_NODE_ANNOTATION] === undefined || !/^simulated-\d+$/.test(name))
+      continue;
     const index = Number(name.slice(PREFIX.length));
     if (index < count) existingIndexes.add(index);
     else surplus.push(name);
-    if (index < count && template.isStrict !== undefined && template.isStrict !== isStrict(node)) outdated.push(name);
+    if (index < count && template.isStrict !== undefined && template.isStrict !== isStrict(node))
+      outdated.push(name);
   }
   const missing = Array.from({ length: count }, (_, i) => i).filter((i) => !existingIndexes.has(i));
   await inParallel(missing, async (i) => {
@@ -94,7 +107,9 @@ export async function ensureNodes(
       if (!isAlreadyExists(error)) throw error;
     });
   });
-  const annotations = { [simulationAnnotationKey("simulate")]: template.isStrict ? "strict" : null };
+  const annotations = {
+    [simulationAnnotationKey("simulate")]: template.isStrict ? "strict" : null,
+  };
   await inParallel(outdated, async (name) => {
     await api.patch({ ...nodes, name }, "merge", { metadata: { annotations } });
   });

@@ -32,7 +32,10 @@ async function simulated(options: Partial<SimulationOptions> = {}) {
         },
       ),
     phase: (name: string, phase: string) =>
-      until(`${name} to be ${phase}`, async () => (await pod(name)).status?.phase === phase && pod(name)),
+      until(
+        `${name} to be ${phase}`,
+        async () => (await pod(name)).status?.phase === phase && pod(name),
+      ),
     [Symbol.asyncDispose]: () => simulation.stop(),
   };
 }
@@ -46,7 +49,10 @@ const stage = (name: string, spec: Stage["spec"]): Stage => ({
 const ofPods = { apiGroup: "v1", kind: "Pod" };
 
 test("nodes are ready, are spread over zones, and renew their Leases", async () => {
-  await using s = await simulated({ nodeCapacity: "cpu=8,memory=1Gi,pods=10", nodeTaints: ["a=b:NoSchedule", "c:NoExecute"] });
+  await using s = await simulated({
+    nodeCapacity: "cpu=8,memory=1Gi,pods=10",
+    nodeTaints: ["a=b:NoSchedule", "c:NoExecute"],
+  });
   const node = await s.node("simulated-1");
   expect(node.status?.allocatable).toEqual({ cpu: "8", memory: "1Gi", pods: "10" });
   expect(node.status?.conditions?.find((c) => c.type === "Ready")?.status).toBe("True");
@@ -55,15 +61,24 @@ test("nodes are ready, are spread over zones, and renew their Leases", async () 
     { key: "a", value: "b", effect: "NoSchedule" },
     { key: "c", effect: "NoExecute" },
   ]);
-  await until("its lease", () => s.api.get({ ...leases, namespace: "kube-node-lease", name: "simulated-1" }));
+  await until("its lease", () =>
+    s.api.get({ ...leases, namespace: "kube-node-lease", name: "simulated-1" }),
+  );
 });
 
 test("pods run at once, those of Jobs complete, and they go when they are deleted", async () => {
   await using s = await simulated();
   await s.run("web");
   const web = await s.phase("web", "Running");
-  expect([web.status?.containerStatuses?.[0]?.ready, web.status?.podIP]).toEqual([true, "240.0.0.1"]);
-  await s.run("job", { ownerReferences: [{ apiVersion: "batch/v1", kind: "Job", name: "j", uid: "1", controller: true }] });
+  expect([web.status?.containerStatuses?.[0]?.ready, web.status?.podIP]).toEqual([
+    true,
+    "240.0.0.1",
+  ]);
+  await s.run("job", {
+    ownerReferences: [
+      { apiVersion: "batch/v1", kind: "Job", name: "j", uid: "1", controller: true },
+    ],
+  });
   await s.phase("job", "Succeeded");
   await s.api.delete({ ...pods, namespace: "default", name: "web" });
   await until("the end of web", async () => (await s.api.list(pods)).items.length === 1);
@@ -91,7 +106,10 @@ test("other nodes are simulated only if they have KWOK's annotation", async () =
       { type: "Hostname", address: "kwok-1" },
     ],
   ]);
-  expect([(await s.pod("on-real")).status?.phase, (await s.node("real")).status]).toEqual(["Pending", undefined]);
+  expect([(await s.pod("on-real")).status?.phase, (await s.node("real")).status]).toEqual([
+    "Pending",
+    undefined,
+  ]);
 });
 
 test("a restart adjusts the number of nodes", async () => {
@@ -99,7 +117,9 @@ test("a restart adjusts the number of nodes", async () => {
   await s.simulation.stop();
   const next = new Simulation({ transport: s.api, simulatedNodes: 1 });
   await next.start();
-  expect((await s.api.list<core.Node>(nodes)).items.map((n) => n.metadata.name)).toEqual(["simulated-0"]);
+  expect((await s.api.list<core.Node>(nodes)).items.map((n) => n.metadata.name)).toEqual([
+    "simulated-0",
+  ]);
   await next.stop();
 });
 
@@ -108,7 +128,10 @@ test("a KWOK stage takes its delay from a pod annotation, and renders its templa
   const slow = stage("slow", {
     resourceRef: ofPods,
     selector: { matchExpressions: [{ key: ".status.phase", operator: "In", values: ["Pending"] }] },
-    delay: { durationMilliseconds: 1000, durationFrom: { expressionFrom: '.metadata.annotations["delay"]' } },
+    delay: {
+      durationMilliseconds: 1000,
+      durationFrom: { expressionFrom: '.metadata.annotations["delay"]' },
+    },
     next: {
       event: { type: "Normal", reason: "Started", message: "at last" },
       finalizers: { add: [{ value: "example.com/hold" }] },
@@ -130,7 +153,10 @@ containerStatuses:
   await clock.advance(2);
   const web = await s.phase("web", "Running");
   expect(web.metadata.finalizers).toEqual(["example.com/hold"]);
-  expect(web.status).toMatchObject({ podIP: "240.0.0.1", containerStatuses: [{ name: "c", ready: true }] });
+  expect(web.status).toMatchObject({
+    podIP: "240.0.0.1",
+    containerStatuses: [{ name: "c", ready: true }],
+  });
 });
 
 test("stages choose by weight, and by CEL", async () => {
@@ -140,7 +166,9 @@ test("stages choose by weight, and by CEL", async () => {
     weight,
     steps: [{ patch: { subresource: "status", root: "status", template: `phase: ${phase}` } }],
   });
-  await using s = await simulated({ stages: [stage("never", spec(0, "Failed")), stage("always", spec(1, "Succeeded"))] });
+  await using s = await simulated({
+    stages: [stage("never", spec(0, "Failed")), stage("always", spec(1, "Succeeded"))],
+  });
   await s.run("web");
   await s.phase("web", "Succeeded");
 });
@@ -149,12 +177,25 @@ test("Stage objects apply from their creation until their deletion", async () =>
   await using s = await simulated({ installCrds: true });
   const [definition] = (await s.api.list<KubeObject>(crds)).items;
   const established = { conditions: [{ type: "Established", status: "True" }] };
-  await s.api.update({ ...crds, name: definition!.metadata.name!, subresource: "status" }, { ...definition, status: established });
+  await s.api.update(
+    { ...crds, name: definition!.metadata.name!, subresource: "status" },
+    { ...definition, status: established },
+  );
   const stages = { group: "kwok.x-k8s.io", version: "v1alpha1", resource: "stages" };
-  const selector = { matchExpressions: [{ key: ".status.phase", operator: "In", values: ["Pending"] }] };
-  await s.api.create(stages, stage("fails", { resourceRef: ofPods, selector, next: { statusTemplate: "phase: Failed" } }));
-  await s.api.create(stages, stage("odd", { resourceRef: ofPods, selector, next: { statusTemplate: "{{ frob }}" } }));
-  await until("word of the odd one", async () => (await s.api.list<core.Event>(coreEvents)).items.some((e) => e.message?.includes("frob")));
+  const selector = {
+    matchExpressions: [{ key: ".status.phase", operator: "In", values: ["Pending"] }],
+  };
+  await s.api.create(
+    stages,
+    stage("fails", { resourceRef: ofPods, selector, next: { statusTemplate: "phase: Failed" } }),
+  );
+  await s.api.create(
+    stages,
+    stage("odd", { resourceRef: ofPods, selector, next: { statusTemplate: "{{ frob }}" } }),
+  );
+  await until("word of the odd one", async () =>
+    (await s.api.list<core.Event>(coreEvents)).items.some((e) => e.message?.includes("frob")),
+  );
   await s.run("web");
   await s.phase("web", "Failed");
   for (const name of ["fails", "odd"]) await s.api.delete({ ...stages, name });
@@ -165,7 +206,9 @@ test("Stage objects apply from their creation until their deletion", async () =>
 
 test("the example's pods are slow to start and to end, and some crash", async () => {
   const file = join(import.meta.dirname, "../../examples/simulation/slow-pods.yaml");
-  const stages = [...parseAllDocuments(readFileSync(file, "utf8"))].map((document) => document.toJS() as Stage);
+  const stages = [...parseAllDocuments(readFileSync(file, "utf8"))].map(
+    (document) => document.toJS() as Stage,
+  );
   const clock = new SimulatedClock();
   await using s = await simulated({ stages, clock, random: () => 0.5 });
   for (const name of ["web-1", "web-10"]) await s.run(name);
@@ -191,15 +234,28 @@ test("the example's pods are slow to start and to end, and some crash", async ()
 test("an unsupported stage is rejected by name", () => {
   const errorOf = (spec: Partial<Stage["spec"]>) => {
     try {
-      new Simulation({ transport: new MemoryApi(), stages: [stage("bad", { resourceRef: ofPods, selector: {}, ...spec })] });
+      new Simulation({
+        transport: new MemoryApi(),
+        stages: [stage("bad", { resourceRef: ofPods, selector: {}, ...spec })],
+      });
       return "";
     } catch (error) {
       return (error as Error).message;
     }
   };
-  expect(errorOf({ next: { statusTemplate: "{{ frob }}" } })).toBe('stage "bad": function "frob" not defined in {{frob}}');
-  expect(errorOf({ delay: { miliseconds: 5 } as object })).toBe('stage "bad": unknown field "spec.delay.miliseconds"');
-  expect(errorOf({ selector: { matchExpressions: [{ key: ".a", operator: "Like", values: ["x"] }] } })).toContain("is not supported");
-  expect(errorOf({ next: { statusTemplate: "a: 1", statusPatchAs: { username: "x" } } })).toContain("impersonation is not supported");
-  expect(errorOf({ selector: { matchExpressions: [{ cel: { expression: "self.(" } }] } })).toContain("Syntax error");
+  expect(errorOf({ next: { statusTemplate: "{{ frob }}" } })).toBe(
+    'stage "bad": function "frob" not defined in {{frob}}',
+  );
+  expect(errorOf({ delay: { miliseconds: 5 } as object })).toBe(
+    'stage "bad": unknown field "spec.delay.miliseconds"',
+  );
+  expect(
+    errorOf({ selector: { matchExpressions: [{ key: ".a", operator: "Like", values: ["x"] }] } }),
+  ).toContain("is not supported");
+  expect(errorOf({ next: { statusTemplate: "a: 1", statusPatchAs: { username: "x" } } })).toContain(
+    "impersonation is not supported",
+  );
+  expect(
+    errorOf({ selector: { matchExpressions: [{ cel: { expression: "self.(" } }] } }),
+  ).toContain("Syntax error");
 });

@@ -1,5 +1,5 @@
-// Creates the simulated nodes, renews their Leases, and runs one controller per kind: a StageController if the kind has
-// Stages, and kubun's built-in simulation otherwise.
+// Creates the simulated nodes, renews their Leases, and runs one controller per kind: a
+// StageController if the kind has Stages, and kubun's built-in simulation otherwise.
 
 import { type Features, gatesOf } from "../api/features/gates.ts";
 import type * as core from "../api/gen/core/v1.ts";
@@ -35,7 +35,10 @@ import { SimulatedVolumes } from "./volumes.ts";
 
 export interface SimulationOptions extends Partial<Settings<typeof simulationOptions>>, Features {
   transport: ApiTransport;
-  /** Whether the nodes simulated-N reject the pods that a kubelet would. If undefined, existing nodes stay as they are. */
+  /**
+   * Whether the nodes simulated-N reject the pods that a kubelet would. If undefined, existing
+   * nodes stay as they are.
+   */
   strict?: boolean | undefined;
   onStartCheck?: StartCheckListener | undefined;
   /** Default "cluster.local". */
@@ -80,7 +83,10 @@ export class Simulation implements Component {
   readonly #leases: NodeLeases;
   readonly #podAddresses = SimulatedIpAllocator.forPods();
   readonly #nodeAddresses = SimulatedIpAllocator.forNodes();
-  /** IPs allocated to nodes that have no InternalIP in their status, by node name. Pods use them as their hostIP. */
+  /**
+   * IPs allocated to nodes that have no InternalIP in their status, by node name. Pods use them as
+   * their hostIP.
+   */
   readonly #unpublishedIps = new Map<string, string>();
   /** The names of the nodes that have a kubelet. */
   readonly #realNodes = new Set<string>();
@@ -111,7 +117,12 @@ export class Simulation implements Component {
     this.#pods = this.#informers.for(pods);
     this.#pods.addIndex(BY_NODE, (pod) => (pod.spec.nodeName ? [pod.spec.nodeName] : []));
     this.#recorder = new EventRecorder(this.#api, { component: "kwok", ...common });
-    this.#leases = new NodeLeases(this.#api, this.#settings.nodeLeaseDuration, this.#clock, this.#log);
+    this.#leases = new NodeLeases(
+      this.#api,
+      this.#settings.nodeLeaseDuration,
+      this.#clock,
+      this.#log,
+    );
   }
 
   async start(): Promise<void> {
@@ -125,7 +136,9 @@ export class Simulation implements Component {
       },
     });
     this.#pods.on({ add: (pod) => this.#podAddresses.markUsed(pod.status?.podIP) });
-    const crdInformer = this.#informers.for(crds, { fieldSelector: "metadata.name=stages.kwok.x-k8s.io" });
+    const crdInformer = this.#informers.for(crds, {
+      fieldSelector: "metadata.name=stages.kwok.x-k8s.io",
+    });
     crdInformer.on({
       add: (crd) => this.#onCrd(crd),
       update: (_, crd) => this.#onCrd(crd),
@@ -147,7 +160,13 @@ export class Simulation implements Component {
       isStrict: this.#options.strict,
       nextAddress: () => (this.#hasNoRealNodes ? this.#nodeAddresses.allocate() : undefined),
     };
-    await ensureNodes(this.#api, this.#nodes.lister.list(), simulatedNodes, nodeTemplate, timestamp(this.#clock.now()));
+    await ensureNodes(
+      this.#api,
+      this.#nodes.lister.list(),
+      simulatedNodes,
+      nodeTemplate,
+      timestamp(this.#clock.now()),
+    );
     this.#leases.start();
     this.#queueReload();
     await this.#reloading;
@@ -162,7 +181,10 @@ export class Simulation implements Component {
     if (this.#stopped) return;
     this.#stopped = true;
     await this.#reloading;
-    await Promise.all([this.#leases.stop(), ...this.#controllers.map((controller) => controller.stop())]);
+    await Promise.all([
+      this.#leases.stop(),
+      ...this.#controllers.map((controller) => controller.stop()),
+    ]);
     await this.#informers.stop();
     await this.#recorder.stop();
   }
@@ -176,7 +198,10 @@ export class Simulation implements Component {
     return this.#isFake(node) ? node : undefined;
   }
 
-  /** If the cluster has real nodes, simulated nodes publish no InternalIP, because CNI plugins would add routes to that IP. */
+  /**
+   * If the cluster has real nodes, simulated nodes publish no InternalIP, because CNI plugins would
+   * add routes to that IP.
+   */
   get #hasNoRealNodes(): boolean {
     return this.#realNodes.size === 0;
   }
@@ -189,9 +214,13 @@ export class Simulation implements Component {
       return this.#leases.remove(name);
     }
     this.#realNodes.delete(name);
-    // Resync the node's pods: they may have reached the cache before the node, or been marked not ready while the node was down.
+    // Resync the node's pods: they may have reached the cache before the node, or been marked not
+    // ready while the node was down.
     const isNew = this.#leases.add(node);
-    if (isNew || (before && (isReady(node) > isReady(before) || isStrict(node) !== isStrict(before))))
+    if (
+      isNew ||
+      (before && (isReady(node) > isReady(before) || isStrict(node) !== isStrict(before)))
+    )
       for (const pod of this.#pods.lister.byIndex(BY_NODE, name)) this.#podController?.enqueue(pod);
   }
 
@@ -212,17 +241,32 @@ export class Simulation implements Component {
   }
 
   async #reload(): Promise<void> {
-    const rules = Map.groupBy([...this.#configuredRules, ...this.#compileClusterStages()], (rule) => rule.kind);
-    const key = stringifyJson([...rules].map(([kind, kindRules]) => [kind, kindRules.map((r) => r.name)]));
-    const versions = (this.#stages?.lister.list() ?? []).map((s) => s.metadata.resourceVersion).join();
+    const rules = Map.groupBy(
+      [...this.#configuredRules, ...this.#compileClusterStages()],
+      (rule) => rule.kind,
+    );
+    const key = stringifyJson(
+      [...rules].map(([kind, kindRules]) => [kind, kindRules.map((r) => r.name)]),
+    );
+    const versions = (this.#stages?.lister.list() ?? [])
+      .map((s) => s.metadata.resourceVersion)
+      .join();
     // An earlier reload may already have covered this change.
     if (this.#fingerprint === key + versions) return;
     this.#fingerprint = key + versions;
     await Promise.all(this.#controllers.map((controller) => controller.stop()));
     this.#controllers = this.#defaultControllers(rules);
     for (const [kind, kindRules] of rules) {
-      const resource = kind === "v1/Node" ? nodes : kind === "v1/Pod" ? pods : await collectionOf(this.#api, kind).catch(() => undefined);
-      if (resource) this.#controllers.push(this.#stageController(resource as Collection<KubeObject>, kindRules));
+      const resource =
+        kind === "v1/Node"
+          ? nodes
+          : kind === "v1/Pod"
+            ? pods
+            : await collectionOf(this.#api, kind).catch(() => undefined);
+      if (resource)
+        this.#controllers.push(
+          this.#stageController(resource as Collection<KubeObject>, kindRules),
+        );
       else
         this.#log.warn("Ignoring stages for a kind that the API server does not serve", {
           kind,
@@ -235,11 +279,19 @@ export class Simulation implements Component {
   /** Creates the controllers for the kinds that have no Stages. */
   #defaultControllers(rulesByKind: ReadonlyMap<string, unknown>): Controller[] {
     const { ingressFilter: filter, kubernetesVersion } = this.#options;
-    const common = { informers: this.#informers, recorder: this.#recorder, clock: this.#clock, log: this.#log };
-    const candidateNodes = () => (this.#hasNoRealNodes ? this.#nodes.lister.list().filter((node) => this.#isFake(node)) : []);
-    const publishedIp = ({ metadata }: core.Node) => (this.#hasNoRealNodes ? this.#nodeIp(metadata.name!) : undefined);
+    const common = {
+      informers: this.#informers,
+      recorder: this.#recorder,
+      clock: this.#clock,
+      log: this.#log,
+    };
+    const candidateNodes = () =>
+      this.#hasNoRealNodes ? this.#nodes.lister.list().filter((node) => this.#isFake(node)) : [];
+    const publishedIp = ({ metadata }: core.Node) =>
+      this.#hasNoRealNodes ? this.#nodeIp(metadata.name!) : undefined;
     const controllers: Controller[] = [];
-    if (!rulesByKind.has("v1/Node")) controllers.push(this.#stageController(nodes, nodeStages(publishedIp, kubernetesVersion)));
+    if (!rulesByKind.has("v1/Node"))
+      controllers.push(this.#stageController(nodes, nodeStages(publishedIp, kubernetesVersion)));
     if (!rulesByKind.has("v1/Pod")) {
       const kubelet = new SimulatedKubelet({
         ...common,
@@ -256,9 +308,21 @@ export class Simulation implements Component {
       controllers.push(kubelet);
     }
     if (!rulesByKind.has("v1/PersistentVolumeClaim"))
-      controllers.push(new SimulatedVolumes({ ...common, getNode: (name) => this.#fakeNode(name), candidateNodes }));
+      controllers.push(
+        new SimulatedVolumes({
+          ...common,
+          getNode: (name) => this.#fakeNode(name),
+          candidateNodes,
+        }),
+      );
     if (filter && !rulesByKind.has("networking.k8s.io/v1/Ingress"))
-      controllers.push(new SimulatedIngresses({ ...common, filter, address: () => candidateNodes().slice(0, 1).map(publishedIp)[0] }));
+      controllers.push(
+        new SimulatedIngresses({
+          ...common,
+          filter,
+          address: () => candidateNodes().slice(0, 1).map(publishedIp)[0],
+        }),
+      );
     return controllers;
   }
 
@@ -268,7 +332,12 @@ export class Simulation implements Component {
         return compileStage(stage) ?? [];
       } catch (error) {
         this.#log.warn("Ignoring unsupported stage", { err: (error as Error).message });
-        this.#recorder.event(referenceTo(stage, stageObjects), "Warning", "StageNotSupported", (error as Error).message);
+        this.#recorder.event(
+          referenceTo(stage, stageObjects),
+          "Warning",
+          "StageNotSupported",
+          (error as Error).message,
+        );
         return [];
       }
     });
@@ -292,14 +361,16 @@ export class Simulation implements Component {
   }
 
   #isManaged(resource: Collection<KubeObject>, object: KubeObject): boolean {
-    if (resource.resource === nodes.resource && resource.group === "") return this.#isFake(object as core.Node);
+    if (resource.resource === nodes.resource && resource.group === "")
+      return this.#isFake(object as core.Node);
     if (resource.resource !== pods.resource || resource.group !== "") return true;
     return this.#fakeNode((object as core.Pod).spec.nodeName) !== undefined;
   }
 
   #nodeIp(node: string): string {
     const published = internalIpOf(this.#nodes.lister.get(node));
-    if (!published && !this.#unpublishedIps.has(node)) this.#unpublishedIps.set(node, this.#nodeAddresses.allocate());
+    if (!published && !this.#unpublishedIps.has(node))
+      this.#unpublishedIps.set(node, this.#nodeAddresses.allocate());
     return published ?? this.#unpublishedIps.get(node)!;
   }
 

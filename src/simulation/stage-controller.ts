@@ -81,7 +81,11 @@ export class StageController {
     const known = this.#planned.get(key);
     if (known && known.resourceVersion === version) return known;
     const rule = matchStage(rules, object, random);
-    const planned = { resourceVersion: version, rule, dueAt: now + (rule?.delay(object, now, random) ?? 0) };
+    const planned = {
+      resourceVersion: version,
+      rule,
+      dueAt: now + (rule?.delay(object, now, random) ?? 0),
+    };
     this.#planned.set(key, planned);
     return planned;
   }
@@ -100,7 +104,8 @@ export class StageController {
       const next: KubeObject | undefined = await this.#playStage(rule, object);
       object = next;
       rule = rule.immediateNextStage && next ? matchStage(rules, next, random) : undefined;
-      // If the next stage has a delay, stop here. The sync triggered by the object's watch event will schedule that stage.
+      // If the next stage has a delay, stop here. The sync triggered by the object's watch event
+      // will schedule that stage.
       if (rule && next && rule.delay(next, clock.now(), random) > 0) rule = undefined;
     }
     planned.rule = undefined;
@@ -121,14 +126,22 @@ export class StageController {
     return current;
   }
 
-  async #step(step: Step, object: KubeObject, current: KubeObject | undefined): Promise<KubeObject | undefined> {
+  async #step(
+    step: Step,
+    object: KubeObject,
+    current: KubeObject | undefined,
+  ): Promise<KubeObject | undefined> {
     const { api, collection, recorder } = this.#options;
     const { name, namespace, uid } = object.metadata;
     const target = { ...collection, name: name!, ...(namespace ? { namespace } : {}) };
     if (step.type === "event") {
       const { type = "Normal", reason = "", message = "" } = step.event;
       recorder.event(
-        referenceTo(object, { group: collection.group, version: collection.version, kind: collection.kind }),
+        referenceTo(object, {
+          group: collection.group,
+          version: collection.version,
+          kind: collection.kind,
+        }),
         type as EventType,
         reason,
         message,
@@ -143,14 +156,19 @@ export class StageController {
       return api.patch(target, "merge", { metadata: { finalizers: next, resourceVersion } });
     }
     if (step.type === "delete") {
-      await api.delete(target, { gracePeriodSeconds: 0, ...(uid ? { preconditions: { uid } } : {}) });
+      await api.delete(target, {
+        gracePeriodSeconds: 0,
+        ...(uid ? { preconditions: { uid } } : {}),
+      });
       return undefined;
     }
     const subresource = step.subresource ? { subresource: step.subresource } : {};
     if (step.type === "patch") {
       // Include the UID, because the object may have been recreated.
       const body =
-        step.patchType === "json" ? step.body : { ...(step.body as object), metadata: { ...(step.body as KubeObject).metadata, uid } };
+        step.patchType === "json"
+          ? step.body
+          : { ...(step.body as object), metadata: { ...(step.body as KubeObject).metadata, uid } };
       return api.patch({ ...target, ...subresource }, step.patchType, body);
     }
     const kind = `${step.object.apiVersion}/${step.object.kind}`;

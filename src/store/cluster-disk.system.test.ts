@@ -9,8 +9,10 @@ import { Members } from "./testing/members.ts";
 import { WalError } from "./wal/wal.ts";
 
 const bytes = (s: string) => new TextEncoder().encode(s);
-const put = (client: StoreClient, key: string, value: Uint8Array) => client.txn([], [{ type: "put", key: bytes(key), value }]);
-const count = async (client: StoreClient) => (await client.range(Uint8Array.of(0), { end: Uint8Array.of(0), countOnly: true })).count;
+const put = (client: StoreClient, key: string, value: Uint8Array) =>
+  client.txn([], [{ type: "put", key: bytes(key), value }]);
+const count = async (client: StoreClient) =>
+  (await client.range(Uint8Array.of(0), { end: Uint8Array.of(0), countOnly: true })).count;
 
 test.skipIf(lacks("root", "mount"))(
   "a leader with a full disk steps down, raises NOSPACE everywhere, loses nothing, and recovers when space is freed",
@@ -31,26 +33,33 @@ test.skipIf(lacks("root", "mount"))(
       await until("a leads", () => a.member.consensus.isLeader);
       const full = until("the disk is full", () => a.member.failure);
       let written = 0;
-      // Other members may have the entries that this member cannot write, so their outcome is unknown.
+      // Other members may have the entries that this member cannot write, so their outcome is
+      // unknown.
       while (!a.member.failure) {
         const done = put(members.get("b").client(), `k${written++}`, new Uint8Array(30_000));
         await Promise.race([done.catch(() => {}), full]);
       }
       await until(
         "another leads",
-        () => members.get("b").member.consensus.leader !== members.id("a") && members.get("b").member.consensus.leader !== 0n,
+        () =>
+          members.get("b").member.consensus.leader !== members.id("a") &&
+          members.get("b").member.consensus.leader !== 0n,
       );
       const alarm = { memberId: members.id("a"), kind: "nospace" as const };
       for (const name of ["a", "b", "c"]) {
         const { member } = members.get(name);
         await until(`${name} knows of the alarm`, () => member.alarms.length > 0);
         expect([name, member.alarms]).toEqual([name, [alarm]]);
-        const refused = await put(members.get(name).client(), "x", new Uint8Array(1)).catch((e: Error) => e.message);
+        const refused = await put(members.get(name).client(), "x", new Uint8Array(1)).catch(
+          (e: Error) => e.message,
+        );
         expect([name, refused]).toEqual([name, "etcdserver: mvcc: database space exceeded"]);
       }
       // Deleting is allowed, and needs only a majority.
       const b = members.get("b");
-      expect((await b.client().txn([], [{ type: "delete", key: bytes("k0") }])).succeeded).toBe(true);
+      expect((await b.client().txn([], [{ type: "delete", key: bytes("k0") }])).succeeded).toBe(
+        true,
+      );
       // An alarm that is disarmed too early is raised again.
       await b.member.alarm(false, alarm);
       await until("it is raised again", () => b.member.alarms.length > 0);
@@ -58,7 +67,10 @@ test.skipIf(lacks("root", "mount"))(
       await until("it takes writes again", () => a.member.failure === undefined);
       await b.member.alarm(false, alarm);
       for (let i = 0; i < 20; i++) await put(b.client(), `more${i}`, new Uint8Array(30_000));
-      await until("it has what it missed", () => a.member.state.mvcc.revision === members.get("b").member.state.mvcc.revision);
+      await until(
+        "it has what it missed",
+        () => a.member.state.mvcc.revision === members.get("b").member.state.mvcc.revision,
+      );
       expect<unknown>([a.member.failure, a.member.alarms]).toEqual([undefined, []]);
       expect(await count(a.client())).toBe(await count(members.get("c").client()));
     } finally {

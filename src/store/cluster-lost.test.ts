@@ -1,4 +1,5 @@
-// A member with a lost or outdated data directory lacks entries that it acknowledged, and must not count toward a quorum.
+// A member with a lost or outdated data directory lacks entries that it acknowledged, and must not
+// count toward a quorum.
 import { expect, test } from "bun:test";
 import { cpSync, rmSync } from "node:fs";
 import { until } from "../testing/until.ts";
@@ -6,7 +7,8 @@ import type { Store } from "./mod.ts";
 import { Members } from "./testing/members.ts";
 
 const bytes = (s: string) => new TextEncoder().encode(s);
-const put = (store: Store, key: string) => store.client().txn([], [{ type: "put", key: bytes(key), value: bytes(key) }]);
+const put = (store: Store, key: string) =>
+  store.client().txn([], [{ type: "put", key: bytes(key), value: bytes(key) }]);
 
 const losses: Record<string, (dir: string, copy: string) => void> = {
   "is gone": (dir) => rmSync(dir, { recursive: true }),
@@ -30,7 +32,10 @@ for (const [what, lose] of Object.entries(losses)) {
     cpSync(members.dataDir(name), copy, { recursive: true });
     const restarted = await members.start(name);
     await put(await members.leader(), "after");
-    await until("it has that too", () => restarted.member.state.index === leader.member.state.index);
+    await until(
+      "it has that too",
+      () => restarted.member.state.index === leader.member.state.index,
+    );
     await members.stop(name);
 
     lose(members.dataDir(name), copy);
@@ -50,7 +55,11 @@ for (const [what, lose] of Object.entries(losses)) {
 
     await leader.member.changeMembership({ kind: "remove", id, peerUrls: [] });
     rmSync(members.dataDir(name), { recursive: true });
-    await leader.member.changeMembership({ kind: "add", id: 0n, peerUrls: [members.peerUrl(name)] });
+    await leader.member.changeMembership({
+      kind: "add",
+      id: 0n,
+      peerUrls: [members.peerUrl(name)],
+    });
     const rejoined = await members.start(name, { initialClusterState: "existing" });
     await until("it has it all", () => rejoined.member.state.index === leader.member.state.index);
     expect((await rejoined.client().range(bytes("after"))).kvs.length).toBe(1);

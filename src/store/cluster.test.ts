@@ -1,5 +1,5 @@
-// Several members: writes and reads through any of them, leaders that stop and return, and members that are added,
-// promoted, updated and removed.
+// Several members: writes and reads through any of them, leaders that stop and return, and members
+// that are added, promoted, updated and removed.
 import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import type { StoreClient, StoreMember } from "../client/etcd.ts";
@@ -47,7 +47,8 @@ test("a write through any member is read from any other, and survives the leader
   expect(new Set(ids).size).toBe(1);
   for (const [i, store] of [...members.stores.values()].entries()) {
     await put(store.client(), "k", String(i));
-    for (const other of members.stores.values()) expect(await get(other.client(), "k")).toBe(String(i));
+    for (const other of members.stores.values())
+      expect(await get(other.client(), "k")).toBe(String(i));
   }
   const stopped = [...members.stores].find(([, s]) => s === leader)![0];
   await members.stop(stopped);
@@ -59,7 +60,8 @@ test("a write through any member is read from any other, and survives the leader
   for (const name of ["a", "b", "c"]) await members.stop(name);
   await Promise.all(["a", "b", "c"].map((name) => members.start(name)));
   await members.leader();
-  for (const store of members.stores.values()) expect(await get(store.client(), "without")).toBe(stopped);
+  for (const store of members.stores.values())
+    expect(await get(store.client(), "without")).toBe(stopped);
 });
 
 test("clients get the members, the leader, and each member's latency or error", async () => {
@@ -68,13 +70,18 @@ test("clients get the members, the leader, and each member's latency or error", 
   const over = new EtcdClient({ endpoints: [leader.address!] });
   const leaderName = [...members.stores].find(([, s]) => s === leader)![0];
   const stopped = ["a", "b", "c"].find((name) => name !== leaderName)!;
-  const seen = async (client: StoreClient) => (await client.members!()).sort((a, b) => a.name.localeCompare(b.name));
-  const answers = ({ latency, problem }: StoreMember) => latency !== undefined && problem === undefined;
+  const seen = async (client: StoreClient) =>
+    (await client.members!()).sort((a, b) => a.name.localeCompare(b.name));
+  const answers = ({ latency, problem }: StoreMember) =>
+    latency !== undefined && problem === undefined;
   // Followers exchange no Raft messages, but still report each other's status.
   const follower = (await members.follower()).client();
   for (const client of [leader.client(), follower, over]) {
     await until("all have answered", async () =>
-      (await seen(client)).every((m) => answers(m) || (client !== over && m.latency === undefined && m.problem === undefined)),
+      (await seen(client)).every(
+        (m) =>
+          answers(m) || (client !== over && m.latency === undefined && m.problem === undefined),
+      ),
     );
     expect((await seen(client)).map(({ name, role }) => [name, role])).toEqual(
       ["a", "b", "c"].map((name) => [name, name === leaderName ? "leader" : "follower"]),
@@ -82,7 +89,9 @@ test("clients get the members, the leader, and each member's latency or error", 
   }
   await members.stop(stopped);
   for (const client of [leader.client(), over])
-    await until(`${stopped} does not`, async () => (await seen(client)).every((m) => (m.problem !== undefined) === (m.name === stopped)));
+    await until(`${stopped} does not`, async () =>
+      (await seen(client)).every((m) => (m.problem !== undefined) === (m.name === stopped)),
+    );
   await over.close();
 });
 
@@ -122,17 +131,34 @@ test("a learner only serves serializable reads, and can be promoted, updated and
   const more = f.cluster.memberAdd({ peerURLs: ["http://127.0.0.1:1"], isLearner: true });
   expect((await failure(more)).message).toBe("etcdserver: too many learner members in cluster");
   const early = await failure(f.cluster.memberPromote({ ID: member!.ID }));
-  expect(early.message).toBe("etcdserver: can only promote a learner member which is in sync with leader");
+  expect(early.message).toBe(
+    "etcdserver: can only promote a learner member which is in sync with leader",
+  );
 
   const joined = await members.start("d", { initialClusterState: "existing" });
-  expect(joined.member.identity).toEqual({ clusterId: leader.member.identity.clusterId, memberId: member!.ID });
-  await until("the learner has it all", () => joined.member.isLearner && joined.member.state.index === leader.member.state.index);
+  expect(joined.member.identity).toEqual({
+    clusterId: leader.member.identity.clusterId,
+    memberId: member!.ID,
+  });
+  await until(
+    "the learner has it all",
+    () => joined.member.isLearner && joined.member.state.index === leader.member.state.index,
+  );
   using d = api(joined);
   expect((await d.maintenance.status({})).isLearner).toBe(true);
-  expect((await failure(d.cluster.memberList({}))).message).toBe("etcdserver: rpc not supported for learner");
-  await until("promoted", async () => (await failure(f.cluster.memberPromote({ ID: member!.ID }))) === undefined);
-  expect((await failure(f.cluster.memberPromote({ ID: member!.ID }))).message).toBe("etcdserver: can only promote a learner member");
-  expect([...members.stores.values()].map((store) => store.member.metrics.promotions).sort()).toEqual([0, 0, 0, 1]);
+  expect((await failure(d.cluster.memberList({}))).message).toBe(
+    "etcdserver: rpc not supported for learner",
+  );
+  await until(
+    "promoted",
+    async () => (await failure(f.cluster.memberPromote({ ID: member!.ID }))) === undefined,
+  );
+  expect((await failure(f.cluster.memberPromote({ ID: member!.ID }))).message).toBe(
+    "etcdserver: can only promote a learner member",
+  );
+  expect(
+    [...members.stores.values()].map((store) => store.member.metrics.promotions).sort(),
+  ).toEqual([0, 0, 0, 1]);
   await put(joined.client(), "from-d", "1");
   expect(await get(follower.client(), "from-d")).toBe("1");
   const list = await until("it has said its name", async () => {
@@ -141,14 +167,24 @@ test("a learner only serves serializable reads, and can be promoted, updated and
   });
   expect(list.map((m) => m.name).sort()).toEqual(["a", "b", "c", "d"]);
 
-  expect((await failure(f.cluster.memberUpdate({ ID: 5n, peerURLs: ["http://127.0.0.1:1"] }))).message).toBe(
-    "etcdserver: member not found",
+  expect(
+    (await failure(f.cluster.memberUpdate({ ID: 5n, peerURLs: ["http://127.0.0.1:1"] }))).message,
+  ).toBe("etcdserver: member not found");
+  await f.cluster.memberUpdate({
+    ID: member!.ID,
+    peerURLs: [url.replace("127.0.0.1", "localhost")],
+  });
+  await until(
+    "it is told",
+    () =>
+      joined.member.state.membership.get(member!.ID)?.peerUrls[0] ===
+      url.replace("127.0.0.1", "localhost"),
   );
-  await f.cluster.memberUpdate({ ID: member!.ID, peerURLs: [url.replace("127.0.0.1", "localhost")] });
-  await until("it is told", () => joined.member.state.membership.get(member!.ID)?.peerUrls[0] === url.replace("127.0.0.1", "localhost"));
   await f.cluster.memberRemove({ ID: member!.ID });
   await until("the removed one has stopped", () => !joined.member.running);
-  expect((await failure(f.cluster.memberRemove({ ID: member!.ID }))).message).toBe("etcdserver: member not found");
+  expect((await failure(f.cluster.memberRemove({ ID: member!.ID }))).message).toBe(
+    "etcdserver: member not found",
+  );
   members.stores.delete("d");
   await put(follower.client(), "after", "d");
   expect((await failure(members.start("d"))).message).toContain("permanently removed");
@@ -158,12 +194,19 @@ test("a learner only serves serializable reads, and can be promoted, updated and
 test("peers use TLS and require a client certificate", async () => {
   const pki = testPki();
   const { cert, key } = pki.issue("peer");
-  const peer = { listen: [], tls: { cert, key, clientCa: pki.ca, requireClientCert: true }, clientTls: { cert, key, ca: pki.ca } };
+  const peer = {
+    listen: [],
+    tls: { cert, key, clientCa: pki.ca, requireClientCert: true },
+    clientTls: { cert, key, ca: pki.ca },
+  };
   await using members = await Members.start(["a", "b", "c"], { peer });
   const follower = await members.follower();
   await put(follower.client(), "k", "1");
   expect(await get((await members.leader()).client(), "k")).toBe("1");
-  using channel = connect({ host: "127.0.0.1", port: Number(new URL(members.peerUrl("a")).port) }, { tls: { ca: pki.ca } });
+  using channel = connect(
+    { host: "127.0.0.1", port: Number(new URL(members.peerUrl("a")).port) },
+    { tls: { ca: pki.ca } },
+  );
   expect((await failure(createClient(Peer, channel).describe({}))).message).toMatch(/./);
 });
 
@@ -174,13 +217,23 @@ test("a wrong cluster or member ID is rejected, and a member cannot bootstrap tw
   using channel = connect({ host: "127.0.0.1", port: Number(new URL(members.peerUrl("a")).port) });
   const peer = createClient(Peer, channel);
   const as = (cluster: bigint, to: bigint) =>
-    failure(peer.renewLease({ id: 1n }, { headers: identityHeaders({ clusterId: cluster, memberId: b.memberId }, to) }));
+    failure(
+      peer.renewLease(
+        { id: 1n },
+        { headers: identityHeaders({ clusterId: cluster, memberId: b.memberId }, to) },
+      ),
+    );
   expect((await as(1n, a.memberId)).message).toContain("cluster ID mismatch");
   expect((await as(a.clusterId, 1n)).message).toContain("member ID mismatch");
-  await until("b is known", () => members.get("a").member.state.membership.get(b.memberId)?.clientUrls.length);
+  await until(
+    "b is known",
+    () => members.get("a").member.state.membership.get(b.memberId)?.clientUrls.length,
+  );
   await members.stop("b");
   rmSync(members.dataDir("b"), { recursive: true });
-  expect((await failure(members.start("b"))).message).toBe(`member ${b.memberId.toString(16)} has already been bootstrapped`);
+  expect((await failure(members.start("b"))).message).toBe(
+    `member ${b.memberId.toString(16)} has already been bootstrapped`,
+  );
   members.stores.delete("b");
 });
 
@@ -195,15 +248,21 @@ test("a corrupt member raises a cluster-wide alarm, and fails the initial check"
   broken.member.state.mvcc.write(() => broken.member.state.mvcc.put(bytes("k"), bytes("?"), 0n));
   await put(leader.client(), "k", "2");
   await until("the alarm", () =>
-    [...members.stores.values()].every((s) => s.member.alarms.some((a) => a.memberId === id && a.kind === "corrupt")),
+    [...members.stores.values()].every((s) =>
+      s.member.alarms.some((a) => a.memberId === id && a.kind === "corrupt"),
+    ),
   );
-  expect((await failure(put(leader.client(), "k", "3"))).message).toBe("etcdserver: corrupt cluster");
+  expect((await failure(put(leader.client(), "k", "3"))).message).toBe(
+    "etcdserver: corrupt cluster",
+  );
   using l = api(leader);
   expect((await l.maintenance.status({})).errors).toEqual([`memberID:${id} alarm:CORRUPT `]);
   await broken.member.snapshot();
   await members.stop(name);
   const again = members.start(name, { initialCorruptCheck: true });
-  expect((await failure(again)).message).toBe(`${id.toString(16)} found data inconsistency with peers`);
+  expect((await failure(again)).message).toBe(
+    `${id.toString(16)} found data inconsistency with peers`,
+  );
   members.stores.delete(name);
 });
 
@@ -232,11 +291,14 @@ test("require-leader requests fail without a leader, and such watches end", asyn
   expect((await answers.next()).value.created).toBe(true);
   for (const [name, store] of members.stores) if (store !== follower) await members.stop(name);
   await until("no leader", () => follower.member.consensus.leader === 0n);
-  const range = (options?: CallOptions) => kv.range({ key: bytes("k"), serializable: true }, options);
+  const range = (options?: CallOptions) =>
+    kv.range({ key: bytes("k"), serializable: true }, options);
   expect((await failure(range({ headers }))).message).toBe("etcdserver: no leader");
   expect((await range()).count).toBe(0n);
   expect((await failure(answers.next())).message).toBe("etcdserver: no leader");
-  expect((await failure(kv.put({ key: bytes("k") }))).message).toMatch(/^etcdserver: request timed out/);
+  expect((await failure(kv.put({ key: bytes("k") }))).message).toMatch(
+    /^etcdserver: request timed out/,
+  );
 });
 
 test("MoveLeader transfers leadership, and only works on the leader", async () => {
@@ -246,8 +308,12 @@ test("MoveLeader transfers leadership, and only works on the leader", async () =
   using l = api(leader);
   using f = api(follower);
   const targetID = follower.member.identity.memberId;
-  expect((await failure(f.maintenance.moveLeader({ targetID }))).message).toBe("etcdserver: not leader");
-  expect((await failure(l.maintenance.moveLeader({ targetID: 77n }))).message).toBe("etcdserver: bad leader transferee");
+  expect((await failure(f.maintenance.moveLeader({ targetID }))).message).toBe(
+    "etcdserver: not leader",
+  );
+  expect((await failure(l.maintenance.moveLeader({ targetID: 77n }))).message).toBe(
+    "etcdserver: bad leader transferee",
+  );
   await l.maintenance.moveLeader({ targetID });
   expect(await members.leader()).toBe(follower);
   const { index } = follower.member.state;
@@ -255,7 +321,11 @@ test("MoveLeader transfers leadership, and only works on the leader", async () =
     const status = await l.maintenance.status({});
     return Number(status.raftAppliedIndex) >= index && status;
   });
-  expect([status.leader, status.errors, status.raftTerm]).toEqual([targetID, [], BigInt(follower.member.consensus.term)]);
+  expect([status.leader, status.errors, status.raftTerm]).toEqual([
+    targetID,
+    [],
+    BigInt(follower.member.consensus.term),
+  ]);
 });
 
 test("a lease is kept alive through any member, outlives its leader, and expires once it is not renewed", async () => {
@@ -267,13 +337,20 @@ test("a lease is kept alive through any member, outlives its leader, and expires
   const leader = await members.leader();
   await members.stop([...members.stores].find(([, s]) => s === leader)![0]);
   await members.leader();
-  const beforeExpiry = new Promise((resolve) => members.clock.after(4999, () => resolve(follower.member.state.lessor.has(id))));
+  const beforeExpiry = new Promise((resolve) =>
+    members.clock.after(4999, () => resolve(follower.member.state.lessor.has(id))),
+  );
   expect(await follower.client().leaseKeepAlive(id)).toEqual({ ttl: 5 });
   const { ttl, grantedTtl, keys } = await follower.member.leaseKeeper.timeToLive(id);
   expect([ttl > 0, grantedTtl, keys.map(text)]).toEqual([true, 5, ["leased"]]);
   expect(await beforeExpiry).toBe(true);
-  await until("the lease has expired", async () => (await get(follower.client(), "leased")) === undefined);
-  expect((await failure(follower.client().leaseKeepAlive(id))).message).toBe("etcdserver: requested lease not found");
+  await until(
+    "the lease has expired",
+    async () => (await get(follower.client(), "leased")) === undefined,
+  );
+  expect((await failure(follower.client().leaseKeepAlive(id))).message).toBe(
+    "etcdserver: requested lease not found",
+  );
 });
 
 test("a member that was down for long gets a snapshot, and its watches miss nothing", async () => {
@@ -284,11 +361,17 @@ test("a member that was down for long gets a snapshot, and its watches miss noth
   await members.stop("c");
   const leader = await members.leader();
   // The leader keeps its log for a follower that it still considers active.
-  await until("c is inactive", () => leader.member.consensus.followers.some(({ id, active }) => id === stopped && !active));
+  await until("c is inactive", () =>
+    leader.member.consensus.followers.some(({ id, active }) => id === stopped && !active),
+  );
   const client = leader.client();
   const value = "x".repeat(20_000);
   for (let i = 1; i <= 9000; i += 100) {
-    await Promise.all(Array.from({ length: 100 }, (_, j) => put(client, `k${j}`, i === 8901 ? value : String(i + j))));
+    await Promise.all(
+      Array.from({ length: 100 }, (_, j) =>
+        put(client, `k${j}`, i === 8901 ? value : String(i + j)),
+      ),
+    );
   }
   const store = await members.start("c");
   const seen = new WatchRecorder();

@@ -44,7 +44,11 @@ storeContract("the store in memory", async () => {
 
 storeContract("the store over gRPC on a unix socket", async () => {
   const dir = tempDirectory();
-  const store = new Store({ dataDir: join(dir, "data"), listen: [{ unix: join(dir, "etcd.sock") }], clock });
+  const store = new Store({
+    dataDir: join(dir, "data"),
+    listen: [{ unix: join(dir, "etcd.sock") }],
+    clock,
+  });
   await store.start();
   const client = new EtcdClient({ endpoints: [store.address!] });
   return {

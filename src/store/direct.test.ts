@@ -17,13 +17,19 @@ const withoutLeader: ErrorReason[] = [
   "unavailable",
 ];
 
-test.each(withoutLeader)("%s can be retried, and has the same reason in-process as over gRPC", (refusal) => {
-  const error = storeError(new Refused(refusal)) as StoreError;
-  expect(isUnavailable(error)).toBe(true);
-  expect(error.reason).toBe((overGrpc(rpcError(new Refused(refusal))) as StoreError).reason);
-});
+test.each(withoutLeader)(
+  "%s can be retried, and has the same reason in-process as over gRPC",
+  (refusal) => {
+    const error = storeError(new Refused(refusal)) as StoreError;
+    expect(isUnavailable(error)).toBe(true);
+    expect(error.reason).toBe((overGrpc(rpcError(new Refused(refusal))) as StoreError).reason);
+  },
+);
 
 test("a full proposal queue is busy in-process as over gRPC, so that clients get 429 and retry", () => {
   const refused = new Refused("too-many-requests");
-  expect([storeError(refused), overGrpc(rpcError(refused))]).toMatchObject([{ reason: "busy" }, { reason: "busy" }]);
+  expect([storeError(refused), overGrpc(rpcError(refused))]).toMatchObject([
+    { reason: "busy" },
+    { reason: "busy" },
+  ]);
 });

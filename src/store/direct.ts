@@ -1,4 +1,5 @@
-// The store's in-process client. It neither encodes nor copies, so callers must not modify what it returns.
+// The store's in-process client. It neither encodes nor copies, so callers must not modify what it
+// returns.
 import {
   type Compare,
   type Op,
@@ -72,16 +73,23 @@ export class DirectClient implements StoreClient {
     return this.#run(async () => {
       const request = { compare, success, failure };
       checkTxn(request);
-      if (!isReadOnly(request)) return resultOf(await this.#member.propose({ type: "txn", ...request }));
+      if (!isReadOnly(request))
+        return resultOf(await this.#member.propose({ type: "txn", ...request }));
       await this.#member.consensus.readBarrier();
       return resultOf(this.#member.state.read(request));
     });
   }
 
   watch(key: Uint8Array, options: WatchOptions, handler: WatchHandler): Watch {
-    const watch = new DirectWatch(this.#member, key, options, handler, () => this.#watches.delete(watch));
+    const watch = new DirectWatch(this.#member, key, options, handler, () =>
+      this.#watches.delete(watch),
+    );
     this.#watches.add(watch);
-    watch.start(this.#closed || !this.#member.running ? new StoreError("unavailable", "etcdserver: server stopped") : undefined);
+    watch.start(
+      this.#closed || !this.#member.running
+        ? new StoreError("unavailable", "etcdserver: server stopped")
+        : undefined,
+    );
     return watch;
   }
 
@@ -114,7 +122,9 @@ export class DirectClient implements StoreClient {
 
   async status(): Promise<{ revision: number; dbSize: number; version: string; errors: string[] }> {
     const { mvcc, size } = this.#member.state;
-    const errors = this.#member.alarms.map((a) => `memberID:${a.memberId} alarm:${a.kind.toUpperCase()} `);
+    const errors = this.#member.alarms.map(
+      (a) => `memberID:${a.memberId} alarm:${a.kind.toUpperCase()} `,
+    );
     if (this.#member.failure) errors.push(this.#member.failure);
     return { revision: mvcc.revision, dbSize: size, version: VERSION, errors };
   }
@@ -129,7 +139,8 @@ export class DirectClient implements StoreClient {
   }
 
   async #run<T>(call: () => Promise<T>): Promise<T> {
-    if (this.#closed || !this.#member.running) throw new StoreError("unavailable", "etcdserver: server stopped");
+    if (this.#closed || !this.#member.running)
+      throw new StoreError("unavailable", "etcdserver: server stopped");
     try {
       return await call();
     } catch (error) {
@@ -142,7 +153,8 @@ function resultOf(answer: MvccTxnResult): TxnResult {
   return answer as { revision: number; succeeded: boolean; results: OpResult[] };
 }
 
-const withoutPrevious = (event: Event): WatchEvent => (event.prevKv ? { type: event.type, kv: event.kv } : event);
+const withoutPrevious = (event: Event): WatchEvent =>
+  event.prevKv ? { type: event.type, kv: event.kv } : event;
 
 class DirectWatch implements Watch {
   readonly #member: DirectHost;
@@ -156,7 +168,13 @@ class DirectWatch implements Watch {
   #isIdle = true;
   #ended = false;
 
-  constructor(member: DirectHost, key: Uint8Array, options: WatchOptions, handler: WatchHandler, onEnd: () => void) {
+  constructor(
+    member: DirectHost,
+    key: Uint8Array,
+    options: WatchOptions,
+    handler: WatchHandler,
+    onEnd: () => void,
+  ) {
     this.#member = member;
     this.#key = key;
     this.#options = options;
@@ -181,7 +199,11 @@ class DirectWatch implements Watch {
             this.#call(() => this.#handler.events(delivered, revision));
             this.#notifyProgress();
           },
-          compacted: (compacted) => this.#end({ compacted, error: new StoreError("compacted", new Refused("compacted").message) }),
+          compacted: (compacted) =>
+            this.#end({
+              compacted,
+              error: new StoreError("compacted", new Refused("compacted").message),
+            }),
           closed: (error) => this.#end({ error: storeError(error) as Error }),
         },
       );

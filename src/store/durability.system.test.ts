@@ -19,7 +19,10 @@ function tempDirectory(): string {
   return dir;
 }
 
-async function open(dataDir: string, options: Partial<StoreOptions> = {}): Promise<{ store: Store; client: StoreClient }> {
+async function open(
+  dataDir: string,
+  options: Partial<StoreOptions> = {},
+): Promise<{ store: Store; client: StoreClient }> {
   const store = new Store({ dataDir, ...options });
   await store.start();
   cleanup.push(() => store.stop());
@@ -31,7 +34,17 @@ const text = (b: Uint8Array) => new TextDecoder().decode(b);
 const end = Uint8Array.of(0);
 const readAll = (client: StoreClient) => client.range(end, { end: end });
 const put = (client: StoreClient, key: string, value: string | Uint8Array, lease?: bigint) =>
-  client.txn([], [{ type: "put", key: bytes(key), value: typeof value === "string" ? bytes(value) : value, lease }]);
+  client.txn(
+    [],
+    [
+      {
+        type: "put",
+        key: bytes(key),
+        value: typeof value === "string" ? bytes(value) : value,
+        lease,
+      },
+    ],
+  );
 const errorOf = async (promise: Promise<unknown>) =>
   (await promise.then(
     () => undefined,
@@ -60,7 +73,10 @@ test("acknowledged writes survive repeated kill -9", async () => {
   const dir = tempDirectory();
   const acknowledged: string[] = [];
   for (let round = 0; round < 6; round++) {
-    const child = Bun.spawn([process.execPath, "-e", WRITER, join(import.meta.dir, "mod.ts"), dir, String(round)], { stderr: "pipe" });
+    const child = Bun.spawn(
+      [process.execPath, "-e", WRITER, join(import.meta.dir, "mod.ts"), dir, String(round)],
+      { stderr: "pipe" },
+    );
     const minWrites = 150 + round * 170;
     let seen = "";
     for await (const chunk of child.stdout) {
@@ -87,7 +103,9 @@ test("a data directory is locked while a store uses it", async () => {
   const dir = tempDirectory();
   const { store } = await open(dir);
   const second = new Store({ dataDir: dir });
-  expect((await errorOf(second.start())).message).toBe(`data directory ${dir} is in use by process ${process.pid}`);
+  expect((await errorOf(second.start())).message).toBe(
+    `data directory ${dir} is in use by process ${process.pid}`,
+  );
   await store.stop();
   await open(dir);
 });
@@ -106,7 +124,10 @@ test("keys, leases, history and watches from the past survive a restart, from th
     await store.stop();
     ({ store, client } = await open(dir));
     expect((await client.status()).revision).toBe(revision);
-    expect((await client.range(bytes("a"))).kvs[0]).toMatchObject({ version: 1, createRevision: revision });
+    expect((await client.range(bytes("a"))).kvs[0]).toMatchObject({
+      version: 1,
+      createRevision: revision,
+    });
     expect(text((await client.range(bytes("a"), { revision: first })).kvs[0]!.value)).toBe("1");
     expect(await client.leaseKeepAlive(id)).toEqual({ ttl: 100 });
     const seen = new WatchRecorder();
@@ -123,7 +144,8 @@ test("a snapshot releases the log before it, and concurrent writes are kept", as
   const dir = tempDirectory();
   const { store, client } = await open(dir, { segmentBytes: 32_768, snapshotCount: 100_000 });
   const value = new Uint8Array(1000).fill(7);
-  for (let i = 0; i < 2000; i += 100) await Promise.all(Array.from({ length: 100 }, (_, j) => put(client, `k${i + j}`, value)));
+  for (let i = 0; i < 2000; i += 100)
+    await Promise.all(Array.from({ length: 100 }, (_, j) => put(client, `k${i + j}`, value)));
   await client.compact(1000);
   const before = readdirSync(join(dir, "wal")).length;
   const writing = store.member.snapshot();
@@ -134,7 +156,9 @@ test("a snapshot releases the log before it, and concurrent writes are kept", as
   await store.stop();
   const reopened = await open(dir);
   expect((await readAll(reopened.client)).count).toBe(2500);
-  expect((await errorOf(reopened.client.range(bytes("k1"), { revision: 1400 }))).reason).toBe("compacted");
+  expect((await errorOf(reopened.client.range(bytes("k1"), { revision: 1400 }))).reason).toBe(
+    "compacted",
+  );
 });
 
 test("a damaged snapshot is refused, naming file and offset", async () => {
@@ -149,11 +173,15 @@ test("a damaged snapshot is refused, naming file and offset", async () => {
     const damaged = Buffer.from(whole);
     damaged[at]! ^= 4;
     writeFileSync(path, damaged);
-    expect((await errorOf(new Store({ dataDir: dir }).start())).message).toMatch(/\.snap: corrupt at offset \d+/);
+    expect((await errorOf(new Store({ dataDir: dir }).start())).message).toMatch(
+      /\.snap: corrupt at offset \d+/,
+    );
   }
   for (const size of [whole.length - 1, whole.length - 12, 20, 3]) {
     writeFileSync(path, whole.subarray(0, size));
-    expect((await errorOf(new Store({ dataDir: dir }).start())).message).toMatch(/\.snap: corrupt at offset \d+/);
+    expect((await errorOf(new Store({ dataDir: dir }).start())).message).toMatch(
+      /\.snap: corrupt at offset \d+/,
+    );
   }
   writeFileSync(path, whole);
   await open(dir);
@@ -162,7 +190,9 @@ test("a damaged snapshot is refused, naming file and offset", async () => {
 test("upstream etcd's data directory is rejected", async () => {
   const dir = tempDirectory();
   mkdirSync(join(dir, "member"));
-  expect((await errorOf(new Store({ dataDir: dir }).start())).message).toContain("is the data directory of upstream etcd");
+  expect((await errorOf(new Store({ dataDir: dir }).start())).message).toContain(
+    "is the data directory of upstream etcd",
+  );
 });
 
 test("a store as large as its quota raises NOSPACE, and takes puts again after compaction, defragmentation and disarming", async () => {
@@ -170,7 +200,10 @@ test("a store as large as its quota raises NOSPACE, and takes puts again after c
   const value = new Uint8Array(10_000);
   let error: StoreError | undefined;
   for (let i = 0; i < 20 && !error; i++) error = await errorOf(put(client, "a", value));
-  expect([error?.reason, error?.message]).toEqual(["no-space", "etcdserver: mvcc: database space exceeded"]);
+  expect([error?.reason, error?.message]).toEqual([
+    "no-space",
+    "etcdserver: mvcc: database space exceeded",
+  ]);
   const { revision, errors } = await client.status();
   expect(errors).toEqual([`memberID:${store.member.identity.memberId} alarm:NOSPACE `]);
   expect(store.notReady()).toBe("alarm NOSPACE");
@@ -188,41 +221,55 @@ test("a store as large as its quota raises NOSPACE, and takes puts again after c
 
 test("a request larger than the limit is refused", async () => {
   const { client } = await open(tempDirectory());
-  expect((await errorOf(put(client, "a", new Uint8Array(1.5 * 1024 * 1024)))).message).toBe("etcdserver: request is too large");
+  expect((await errorOf(put(client, "a", new Uint8Array(1.5 * 1024 * 1024)))).message).toBe(
+    "etcdserver: request is too large",
+  );
 });
 
-test.skipIf(lacks("root", "mount"))("a full disk stops the writes, is reported, and loses nothing", async () => {
-  const dir = tempDirectory();
-  const run = (...argv: string[]) => expect(Bun.spawnSync(argv).exitCode).toBe(0);
-  run("mount", "-t", "tmpfs", "-o", "size=2m", "tmpfs", dir);
-  cleanup.push(() => run("umount", dir));
-  const filler = join(dir, "filler");
-  writeFileSync(filler, new Uint8Array(512 * 1024));
-  const dataDir = join(dir, "data");
-  let { store, client } = await open(dataDir, { segmentBytes: 256 * 1024 });
-  const acknowledged: string[] = [];
-  let error: StoreError | undefined;
-  for (let i = 0; i < 1000 && !error; i++) {
-    error = await errorOf(put(client, `k${i}`, new Uint8Array(5000).fill(i)));
-    if (!error) acknowledged.push(`k${i}`);
-  }
-  expect([error?.reason, error?.message]).toEqual(["no-space", "etcdserver: mvcc: database space exceeded"]);
-  expect(acknowledged.length).toBeGreaterThan(100);
-  expect(store.member.alarms).toEqual([{ memberId: store.member.identity.memberId, kind: "nospace" }]);
-  expect(store.notReady()).toMatch(/no space left on device/);
-  // The store still serves reads.
-  expect((await readAll(client)).count).toBe(acknowledged.length);
+test.skipIf(lacks("root", "mount"))(
+  "a full disk stops the writes, is reported, and loses nothing",
+  async () => {
+    const dir = tempDirectory();
+    const run = (...argv: string[]) => expect(Bun.spawnSync(argv).exitCode).toBe(0);
+    run("mount", "-t", "tmpfs", "-o", "size=2m", "tmpfs", dir);
+    cleanup.push(() => run("umount", dir));
+    const filler = join(dir, "filler");
+    writeFileSync(filler, new Uint8Array(512 * 1024));
+    const dataDir = join(dir, "data");
+    let { store, client } = await open(dataDir, { segmentBytes: 256 * 1024 });
+    const acknowledged: string[] = [];
+    let error: StoreError | undefined;
+    for (let i = 0; i < 1000 && !error; i++) {
+      error = await errorOf(put(client, `k${i}`, new Uint8Array(5000).fill(i)));
+      if (!error) acknowledged.push(`k${i}`);
+    }
+    expect([error?.reason, error?.message]).toEqual([
+      "no-space",
+      "etcdserver: mvcc: database space exceeded",
+    ]);
+    expect(acknowledged.length).toBeGreaterThan(100);
+    expect(store.member.alarms).toEqual([
+      { memberId: store.member.identity.memberId, kind: "nospace" },
+    ]);
+    expect(store.notReady()).toMatch(/no space left on device/);
+    // The store still serves reads.
+    expect((await readAll(client)).count).toBe(acknowledged.length);
 
-  await store.stop();
-  ({ store, client } = await open(dataDir, { segmentBytes: 256 * 1024 }));
-  expect((await readAll(client)).kvs.map((kv) => text(kv.key)).sort()).toEqual(acknowledged.sort());
-  expect((await errorOf(put(client, "still-full", new Uint8Array(300_000)))).reason).toBe("no-space");
-  rmSync(filler);
-  const { memberId } = store.member.identity;
-  expect(await store.member.alarm(false, { memberId, kind: "nospace" })).toBe(true);
-  await put(client, "room", "again");
-  expect(store.notReady()).toBeUndefined();
-  await store.stop();
-  ({ client } = await open(dataDir));
-  expect((await readAll(client)).count).toBe(acknowledged.length + 1);
-});
+    await store.stop();
+    ({ store, client } = await open(dataDir, { segmentBytes: 256 * 1024 }));
+    expect((await readAll(client)).kvs.map((kv) => text(kv.key)).sort()).toEqual(
+      acknowledged.sort(),
+    );
+    expect((await errorOf(put(client, "still-full", new Uint8Array(300_000)))).reason).toBe(
+      "no-space",
+    );
+    rmSync(filler);
+    const { memberId } = store.member.identity;
+    expect(await store.member.alarm(false, { memberId, kind: "nospace" })).toBe(true);
+    await put(client, "room", "again");
+    expect(store.notReady()).toBeUndefined();
+    await store.stop();
+    ({ client } = await open(dataDir));
+    expect((await readAll(client)).count).toBe(acknowledged.length + 1);
+  },
+);

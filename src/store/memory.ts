@@ -13,7 +13,10 @@ import { StateMachine } from "./state/machine.ts";
 
 const REVISIONS_PER_YIELD = 512;
 
-/** Makes a command durable, and then calls `apply`, in the order of the commands. If it rejects, it has not called `apply`. */
+/**
+ * Makes a command durable, and then calls `apply`, in the order of the commands. If it rejects, it
+ * has not called `apply`.
+ */
 export type Commit = <T>(command: Command, apply: () => T) => Promise<T>;
 
 class MemoryHost implements DirectHost {
@@ -28,7 +31,10 @@ class MemoryHost implements DirectHost {
   readonly #commit: Commit | undefined;
   #running = true;
   #publishing = false;
-  /** The revision up to which the history is dropped next, and the bytes that had been written at that revision. */
+  /**
+   * The revision up to which the history is dropped next, and the bytes that had been written at
+   * that revision.
+   */
   #historyMark = { revision: 0, putBytes: 0 };
 
   constructor(clock: Clock, state: StateMachine, commit: Commit | undefined) {
@@ -36,7 +42,11 @@ class MemoryHost implements DirectHost {
     this.state = state;
     this.watches = new Watches(state.mvcc, REVISIONS_PER_YIELD);
     this.clock = clock;
-    this.#leases = new LeaseExpirer(this.state.lessor, (id) => this.propose({ type: "leaseRevoke", id }), clock);
+    this.#leases = new LeaseExpirer(
+      this.state.lessor,
+      (id) => this.propose({ type: "leaseRevoke", id }),
+      clock,
+    );
     this.#leases.start();
   }
 
@@ -58,7 +68,11 @@ class MemoryHost implements DirectHost {
   }
 
   grantLease(ttl: number, id: bigint): Promise<ResultOf<Command & { type: "leaseGrant" }>> {
-    return this.propose({ type: "leaseGrant", id: id || generateLeaseId(this.state.lessor), ttl: Math.ceil(ttl) });
+    return this.propose({
+      type: "leaseGrant",
+      id: id || generateLeaseId(this.state.lessor),
+      ttl: Math.ceil(ttl),
+    });
   }
 
   async compact(revision: number): Promise<void> {
@@ -73,7 +87,10 @@ class MemoryHost implements DirectHost {
     this.watches.close(new Refused("unavailable"));
   }
 
-  /** Defers watch notifications to a microtask, so that the write resolves first, as it does on a Raft member. */
+  /**
+   * Defers watch notifications to a microtask, so that the write resolves first, as it does on a
+   * Raft member.
+   */
   #publish(): void {
     if (this.#publishing) return;
     this.#publishing = true;
@@ -85,7 +102,10 @@ class MemoryHost implements DirectHost {
     });
   }
 
-  /** Drops the older half of the history when it reaches its limit. The newer half stays for watchers that are behind. */
+  /**
+   * Drops the older half of the history when it reaches its limit. The newer half stays for
+   * watchers that are behind.
+   */
   #limitHistory(): void {
     const { mvcc } = this.state;
     const { revision, putBytes } = this.#historyMark;
@@ -111,7 +131,10 @@ export class MemoryStore extends DirectClient {
     this.#host = host;
   }
 
-  /** Compresses the values that are written from now on. The caller supplies the compressor, because browsers have no synchronous codec. */
+  /**
+   * Compresses the values that are written from now on. The caller supplies the compressor, because
+   * browsers have no synchronous codec.
+   */
   enableCompression(compressor: ValueCompressor): void {
     this.#host.state.mvcc.compressor = compressor;
   }

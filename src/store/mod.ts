@@ -1,8 +1,8 @@
 // An implementation of etcd, usable in-process (direct.ts) or over gRPC (server/).
 //
-// Start at member/member.ts. A write is proposed there, ordered by raft/ (which consensus/ drives), made durable in
-// wal/, and applied by state/machine.ts to mvcc/, lease/ and auth/. peer/ connects members, and backup/ reads and
-// writes upstream's snapshots.
+// Start at member/member.ts. A write is proposed there, ordered by raft/ (which consensus/ drives),
+// made durable in wal/, and applied by state/machine.ts to mvcc/, lease/ and auth/. peer/ connects
+// members, and backup/ reads and writes upstream's snapshots.
 import { withDefaults } from "../api/options/settings.ts";
 import type { StoreClient } from "../client/etcd.ts";
 import type { Component } from "../platform/component.ts";
@@ -18,7 +18,9 @@ import { publishMember } from "./member/publish.ts";
 import { type StoreSettings, storeOptions } from "./member/settings.ts";
 import type { EtcdServerOptions } from "./server/server.ts";
 
-export interface StoreOptions extends MemberOptions, Omit<Partial<EtcdServerOptions>, keyof StoreSettings> {
+export interface StoreOptions
+  extends MemberOptions,
+    Omit<Partial<EtcdServerOptions>, keyof StoreSettings> {
   /** Where to serve the etcd API; nowhere by default. */
   listen?: readonly Address[];
   /** Periodic compaction, which is off by default. */
@@ -28,7 +30,9 @@ export interface StoreOptions extends MemberOptions, Omit<Partial<EtcdServerOpti
 }
 
 /** How clients and other members reach a member. */
-export type StoreNetwork = Required<Pick<StoreOptions, "name" | "listen" | "tls" | "advertiseClientUrls" | "peerUrls" | "peer">>;
+export type StoreNetwork = Required<
+  Pick<StoreOptions, "name" | "listen" | "tls" | "advertiseClientUrls" | "peerUrls" | "peer">
+>;
 
 /**
  * One etcd member, in a single-member or multi-member cluster.
@@ -71,7 +75,8 @@ export class Store implements Component {
   async start(): Promise<void> {
     await this.member.open();
     const { initialCorruptCheck, corruptCheckTime } = this.#options;
-    if (initialCorruptCheck || corruptCheckTime > 0) await this.#checkCorruption(initialCorruptCheck === true, corruptCheckTime);
+    if (initialCorruptCheck || corruptCheckTime > 0)
+      await this.#checkCorruption(initialCorruptCheck === true, corruptCheckTime);
     try {
       await this.#serve(this.#options);
     } catch (error) {
@@ -86,7 +91,8 @@ export class Store implements Component {
   }
 
   /**
-   * Opens the peer and client ports of a running store that started without them, so that members can be added.
+   * Opens the peer and client ports of a running store that started without them, so that members
+   * can be added.
    * @throws ListenError, after which the store runs as before
    */
   async expose(network: StoreNetwork): Promise<void> {
@@ -111,16 +117,25 @@ export class Store implements Component {
       this.methods = server.methods;
       this.#urls = this.#listeners.map((l) => urlOf(l.address, tls !== undefined));
     }
-    this.#published = publishMember(this.member, name, advertiseClientUrls?.length ? advertiseClientUrls : this.#urls);
+    this.#published = publishMember(
+      this.member,
+      name,
+      advertiseClientUrls?.length ? advertiseClientUrls : this.#urls,
+    );
   }
 
-  /** Resolves with true once the member is published, which needs a leader, or with false if it stops first. */
+  /**
+   * Resolves with true once the member is published, which needs a leader, or with false if it
+   * stops first.
+   */
   get joined(): Promise<boolean> {
     return this.#published;
   }
 
   async #checkCorruption(atStart: boolean, interval: number): Promise<void> {
-    const { checkCorruptionAtStartup, startPeriodicCorruptionCheck } = await import("./member/corrupt.ts");
+    const { checkCorruptionAtStartup, startPeriodicCorruptionCheck } = await import(
+      "./member/corrupt.ts"
+    );
     try {
       if (atStart) await checkCorruptionAtStartup(this.member);
     } catch (error) {
@@ -134,12 +149,17 @@ export class Store implements Component {
     if (!this.#started) return "the data directory is being read";
     if (!this.member.running) return "stopped";
     if (this.member.failure) return this.member.failure;
-    return this.member.alarms.length > 0 ? `alarm ${this.member.alarms.map((a) => a.kind.toUpperCase()).join(", ")}` : undefined;
+    return this.member.alarms.length > 0
+      ? `alarm ${this.member.alarms.map((a) => a.kind.toUpperCase()).join(", ")}`
+      : undefined;
   }
 
   /** Rotates the certificate that new client and peer connections use. */
   async useCertificate(pair: KeyPair): Promise<void> {
-    await Promise.all([this.member.transport.useCertificate(pair), ...this.#listeners.map((l) => l.useCertificate(pair))]);
+    await Promise.all([
+      this.member.transport.useCertificate(pair),
+      ...this.#listeners.map((l) => l.useCertificate(pair)),
+    ]);
   }
 
   /** Returns an in-process client, which copies no bytes. */

@@ -34,14 +34,22 @@ export interface TestApiServer extends AsyncDisposable {
   kubeconfigFor(user: string, ...groups: string[]): Promise<string>;
   /** Sends a request as the admin. The body is encoded as JSON, whatever the content type. */
   call(method: string, path: string, body?: unknown, type?: string): Promise<ApiResponse>;
-  /** Runs kubectl. Throws with its output if it fails, or if it succeeds although `fails` is set. */
-  kubectl(args: string[], options?: { stdin?: string; fails?: boolean; kubeconfig?: string }): Promise<string>;
+  /**
+   * Runs kubectl. Throws with its output if it fails, or if it succeeds although `fails` is set.
+   */
+  kubectl(
+    args: string[],
+    options?: { stdin?: string; fails?: boolean; kubeconfig?: string },
+  ): Promise<string>;
 }
 
 export async function startApiServer({
   certificateHosts = [],
   ...options
-}: Partial<ApiServerOptions> & { store?: StoreClient; certificateHosts?: string[] } = {}): Promise<TestApiServer> {
+}: Partial<ApiServerOptions> & {
+  store?: StoreClient;
+  certificateHosts?: string[];
+} = {}): Promise<TestApiServer> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-apiserver-"));
   const pki = Pki.open(dir);
   const keys = await pki.serviceAccountKeys();
@@ -50,12 +58,20 @@ export async function startApiServer({
     commonName: "kube-apiserver",
     hosts: ["localhost", "127.0.0.1", ...certificateHosts],
   });
-  const admin = pki.leaf({ name: "admin", commonName: "kubernetes-admin", organizations: ["system:masters"] });
+  const admin = pki.leaf({
+    name: "admin",
+    commonName: "kubernetes-admin",
+    organizations: ["system:masters"],
+  });
   const api = new ApiServer({
     store: new MemoryStore(),
     listen: [{ host: "127.0.0.1", port: 0 }],
     tls: { cert: serving.cert, key: serving.key, clientCa: pki.ca.cert },
-    serviceAccount: { issuer: "https://kubernetes.default.svc", signingKeyPem: keys.privateKey, publicKeysPem: [keys.publicKey] },
+    serviceAccount: {
+      issuer: "https://kubernetes.default.svc",
+      signingKeyPem: keys.privateKey,
+      publicKeysPem: [keys.publicKey],
+    },
     serviceCidr: "10.96.0.0/16",
     advertiseAddress: "192.0.2.1",
     explainers,
@@ -70,8 +86,15 @@ export async function startApiServer({
     const config = {
       apiVersion: "v1",
       kind: "Config",
-      clusters: [{ name: "test", cluster: { server, "certificate-authority-data": b64(pki.ca.cert) } }],
-      users: [{ name: "test", user: { "client-certificate-data": b64(pair.cert), "client-key-data": b64(pair.key) } }],
+      clusters: [
+        { name: "test", cluster: { server, "certificate-authority-data": b64(pki.ca.cert) } },
+      ],
+      users: [
+        {
+          name: "test",
+          user: { "client-certificate-data": b64(pair.cert), "client-key-data": b64(pair.key) },
+        },
+      ],
       contexts: [{ name: "test", context: { cluster: "test", user: "test" } }],
       "current-context": "test",
     };
@@ -82,21 +105,42 @@ export async function startApiServer({
   const kubeconfig = write("admin", admin);
   /** Adds apiVersion and kind to a custom resource that lacks them. The kind comes from its CRD. */
   async function withTypeMeta(path: string, body: unknown): Promise<unknown> {
-    const [, group = "", version, plural] = /^\/apis\/([^/]+)\/([^/]+)\/(?:namespaces\/[^/]+\/)?([^/?]+)/.exec(path) ?? [];
-    if (!isObject(body) || (body.kind && body.apiVersion) || path.includes("/scale") || resourceKinds.some((kind) => kind.group === group))
+    const [, group = "", version, plural] =
+      /^\/apis\/([^/]+)\/([^/]+)\/(?:namespaces\/[^/]+\/)?([^/?]+)/.exec(path) ?? [];
+    if (
+      !isObject(body) ||
+      (body.kind && body.apiVersion) ||
+      path.includes("/scale") ||
+      resourceKinds.some((kind) => kind.group === group)
+    )
       return body;
-    const definition = await call("GET", `/apis/apiextensions.k8s.io/v1/customresourcedefinitions/${plural}.${group}`);
-    return definition.code === 200 ? { apiVersion: `${group}/${version}`, kind: definition.body.spec.names.kind, ...body } : body;
+    const definition = await call(
+      "GET",
+      `/apis/apiextensions.k8s.io/v1/customresourcedefinitions/${plural}.${group}`,
+    );
+    return definition.code === 200
+      ? { apiVersion: `${group}/${version}`, kind: definition.body.spec.names.kind, ...body }
+      : body;
   }
   const call: TestApiServer["call"] = async (method, path, body, type = "application/json") => {
     const response = await fetch(server + path, {
       method,
       headers: { "content-type": type },
-      body: body === undefined ? undefined : stringifyJson(method === "POST" || method === "PUT" ? await withTypeMeta(path, body) : body),
+      body:
+        body === undefined
+          ? undefined
+          : stringifyJson(
+              method === "POST" || method === "PUT" ? await withTypeMeta(path, body) : body,
+            ),
       tls: { ca: pki.ca.cert, cert: admin.cert, key: admin.key },
     });
-    const isText = response.status === 404 && response.headers.get("content-type")?.startsWith("text/plain");
-    return { code: response.status, headers: response.headers, body: await (isText ? response.text() : response.json()) };
+    const isText =
+      response.status === 404 && response.headers.get("content-type")?.startsWith("text/plain");
+    return {
+      code: response.status,
+      headers: response.headers,
+      body: await (isText ? response.text() : response.json()),
+    };
   };
   return {
     api,
@@ -108,7 +152,11 @@ export async function startApiServer({
     async kubeconfigFor(user, ...groups) {
       return write(
         user.replaceAll(":", "-"),
-        pki.leaf({ name: `user-${user.replaceAll(":", "-")}`, commonName: user, organizations: groups }),
+        pki.leaf({
+          name: `user-${user.replaceAll(":", "-")}`,
+          commonName: user,
+          organizations: groups,
+        }),
       );
     },
     call,
@@ -119,8 +167,13 @@ export async function startApiServer({
         stdout: "pipe",
         stderr: "pipe",
       });
-      const [out, err, code] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited]);
-      if ((code !== 0) !== (fails ?? false)) throw new Error(`kubectl ${args.join(" ")} ended with ${code}:\n${out}${err}`);
+      const [out, err, code] = await Promise.all([
+        new Response(child.stdout).text(),
+        new Response(child.stderr).text(),
+        child.exited,
+      ]);
+      if ((code !== 0) !== (fails ?? false))
+        throw new Error(`kubectl ${args.join(" ")} ended with ${code}:\n${out}${err}`);
       return fails ? err : out;
     },
     async [Symbol.asyncDispose]() {

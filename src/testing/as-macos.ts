@@ -1,6 +1,7 @@
-// Preloaded into Bun on Linux, this makes the process look to kubun as it would on macOS: there is no /proc, /sys or /run,
-// no O_PATH and no libc.so, and libSystem has macOS's functions, constants and structures. Bun itself still runs on Linux.
-// KUBUN_TEST_SYNCS names a file that gets a line for each fsync, fdatasync and F_FULLFSYNC.
+// Preloaded into Bun on Linux, this makes the process look to kubun as it would on macOS: there is
+// no /proc, /sys or /run, no O_PATH and no libc.so, and libSystem has macOS's functions, constants
+// and structures. Bun itself still runs on Linux. KUBUN_TEST_SYNCS names a file that gets a line
+// for each fsync, fdatasync and F_FULLFSYNC.
 import type { Pointer } from "bun:ffi";
 
 // These are not imported, because an import would freeze the exports before they are replaced.
@@ -12,25 +13,34 @@ Object.defineProperty(process, "platform", { value: "darwin" });
 // Tests may run as root, but macOS users do not.
 if (process.getuid!() === 0) process.getuid = () => 501;
 
-const failure = (code: string, what: string): Error => Object.assign(new Error(`${code}: ${what}`), { code });
+const failure = (code: string, what: string): Error =>
+  Object.assign(new Error(`${code}: ${what}`), { code });
 const O_PATH = 0o10000000;
 
 function checkCall(name: string, [path, flags]: unknown[]): void {
   const text = typeof path === "string" || Buffer.isBuffer(path) ? String(path) : "";
   if (/^\/(proc|sys|run)(\/|$)/.test(text)) throw failure("ENOENT", `${name} ${text}`);
-  if (name.startsWith("open") && typeof flags === "number" && flags & O_PATH) throw failure("EINVAL", `O_PATH ${text}`);
-  if (name.startsWith("unlink") && lstatSync(text, { throwIfNoEntry: false })?.isDirectory()) throw failure("EPERM", `unlink ${text}`);
+  if (name.startsWith("open") && typeof flags === "number" && flags & O_PATH)
+    throw failure("EINVAL", `O_PATH ${text}`);
+  if (name.startsWith("unlink") && lstatSync(text, { throwIfNoEntry: false })?.isDirectory())
+    throw failure("EPERM", `unlink ${text}`);
   if (/^f(data)?sync/.test(name)) record("fsync", path as number);
 }
 
 function record(call: string, fd: number): void {
-  if (process.env.KUBUN_TEST_SYNCS) appendFileSync(process.env.KUBUN_TEST_SYNCS, `${call} ${readlinkSync(`/proc/self/fd/${fd}`)}\n`);
+  if (process.env.KUBUN_TEST_SYNCS)
+    appendFileSync(
+      process.env.KUBUN_TEST_SYNCS,
+      `${call} ${readlinkSync(`/proc/self/fd/${fd}`)}\n`,
+    );
 }
 
 type Functions = Record<string, (...args: unknown[]) => unknown>;
 
 for (const module of [fs, fs.promises] as unknown as Functions[])
-  for (const name of Object.keys(module).filter((name) => /^[a-z]/.test(name) && typeof module[name] === "function")) {
+  for (const name of Object.keys(module).filter(
+    (name) => /^[a-z]/.test(name) && typeof module[name] === "function",
+  )) {
     const original = module[name]!;
     const checked = (...args: unknown[]) => {
       try {
@@ -55,7 +65,8 @@ const linux = ffi.dlopen("libc.so.6", {
 }).symbols;
 
 const errno = new Int32Array(1);
-const memory = (at: Pointer, length: number): Buffer => Buffer.from(ffi.toArrayBuffer(at, 0, length));
+const memory = (at: Pointer, length: number): Buffer =>
+  Buffer.from(ffi.toArrayBuffer(at, 0, length));
 
 function fail(number: number): number {
   errno[0] = number;
@@ -72,10 +83,12 @@ function proc(pid: number, file: string): Buffer | undefined {
 
 const libSystem = {
   __error: () => ffi.ptr(errno),
-  clock_gettime: (clock: number, time: Pointer) => (clock === 6 ? linux.clock_gettime(7, time) : fail(22)),
+  clock_gettime: (clock: number, time: Pointer) =>
+    clock === 6 ? linux.clock_gettime(7, time) : fail(22),
   dup: linux.dup,
   dup2: linux.dup2,
-  fcntl: (fd: number, command: number) => (command === 51 ? (record("F_FULLFSYNC", fd) ?? 0) : fail(22)),
+  fcntl: (fd: number, command: number) =>
+    command === 51 ? (record("F_FULLFSYNC", fd) ?? 0) : fail(22),
   flock: (fd: number, operation: number) => linux.flock(fd, operation) && fail(35),
   sync: () => 0,
   utimensat: (dir: number, path: Pointer, times: Pointer, flags: number) =>
@@ -107,13 +120,16 @@ const libSystem = {
     if (kern !== 1 || what !== 49 || !args?.length || !env) return fail(22);
     const argc = Buffer.from(Int32Array.of(args.filter((byte) => byte === 0).length).buffer);
     const strings = Buffer.concat([argc, Buffer.from("/path/of/program\0\0\0\0"), args, env]);
-    memory(length, 8).writeBigUInt64LE(BigInt(strings.copy(memory(at, Number(memory(length, 8).readBigUInt64LE())))));
+    memory(length, 8).writeBigUInt64LE(
+      BigInt(strings.copy(memory(at, Number(memory(length, 8).readBigUInt64LE())))),
+    );
     return 0;
   },
 };
 
 (ffi as { dlopen: unknown }).dlopen = (library: string, signatures: object) => {
   const missing = Object.keys(signatures).filter((name) => !(name in libSystem));
-  if (library !== "/usr/lib/libSystem.B.dylib" || missing.length > 0) throw new Error(`macOS has no ${library} with ${missing.join(", ")}`);
+  if (library !== "/usr/lib/libSystem.B.dylib" || missing.length > 0)
+    throw new Error(`macOS has no ${library} with ${missing.join(", ")}`);
   return { symbols: libSystem };
 };

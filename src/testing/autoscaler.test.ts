@@ -1,5 +1,5 @@
-// HorizontalPodAutoscalers with custom and external metrics. The adapter is an aggregated API server, which the
-// controller queries as its own service account.
+// HorizontalPodAutoscalers with custom and external metrics. The adapter is an aggregated API
+// server, which the controller queries as its own service account.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type * as autoscaling from "../api/gen/autoscaling/v2.ts";
 import type { Incoming } from "../apiserver/http/incoming.ts";
@@ -48,19 +48,39 @@ const handle = async ({ target }: Incoming): Promise<Response> => {
 async function register(group: string, port: number, ca: KeyPair): Promise<void> {
   const name = `v1beta1.${group}`;
   const service = { namespace: "default", name: "adapter", port };
-  const spec = { group, version: "v1beta1", groupPriorityMinimum: 100, versionPriority: 100, service, caBundle: btoa(ca.cert) };
+  const spec = {
+    group,
+    version: "v1beta1",
+    groupPriorityMinimum: 100,
+    versionPriority: 100,
+    service,
+    caBundle: btoa(ca.cert),
+  };
   const path = "/apis/apiregistration.k8s.io/v1/apiservices";
-  await server.call("POST", path, { apiVersion: "apiregistration.k8s.io/v1", kind: "APIService", metadata: { name }, spec });
+  await server.call("POST", path, {
+    apiVersion: "apiregistration.k8s.io/v1",
+    kind: "APIService",
+    metadata: { name },
+    spec,
+  });
   await until(`${group} is served`, async () => {
     const { body } = await server.call("GET", `${path}/${name}`);
-    return body.status?.conditions?.some((c: { type: string; status: string }) => c.type === "Available" && c.status === "True");
+    return body.status?.conditions?.some(
+      (c: { type: string; status: string }) => c.type === "Available" && c.status === "True",
+    );
   });
 }
 
 beforeAll(async () => {
-  const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
+  const times = {
+    notBefore: new Date(Date.now() - 60_000),
+    notAfter: new Date(Date.now() + 3_600_000),
+  };
   const ca = await issueCertificate({ commonName: "ca", isCa: true, ...times });
-  const serving = await issueCertificate({ commonName: "adapter", hosts: ["adapter.default.svc"], usages: ["serverAuth"], ...times }, ca);
+  const serving = await issueCertificate(
+    { commonName: "adapter", hosts: ["adapter.default.svc"], usages: ["serverAuth"], ...times },
+    ca,
+  );
   server = await startApiServer({ disabledAdmission: ["ServiceAccount"] });
   const tls = { ...serving, clientCa: ca.cert };
   adapter = new Listener({
@@ -99,20 +119,37 @@ afterAll(async () => {
 });
 
 /** Returns the autoscaler's status for one metric of a Deployment with two pods. */
-async function scaled(name: string, metric: autoscaling.MetricSpec): Promise<autoscaling.HorizontalPodAutoscalerStatus> {
+async function scaled(
+  name: string,
+  metric: autoscaling.MetricSpec,
+): Promise<autoscaling.HorizontalPodAutoscalerStatus> {
   const labels = { app: name };
   const template = { metadata: { labels }, spec: { containers: [{ name: "c", image: "i" }] } };
   const deploymentClient = resource(admin, deployments, "default");
-  const created = await deploymentClient.create({ metadata: { name }, spec: { replicas: 2, selector: { matchLabels: labels }, template } });
+  const created = await deploymentClient.create({
+    metadata: { name },
+    spec: { replicas: 2, selector: { matchLabels: labels }, template },
+  });
   await deploymentClient.updateStatus({ ...created, status: { replicas: 2 } });
   for (const pod of [`${name}-0`, `${name}-1`]) {
-    const created = await resource(admin, pods, "default").create({ metadata: { name: pod, labels }, spec: template.spec });
-    const conditions = [{ type: "Ready" as const, status: "True" as const, lastTransitionTime: LONG_AGO }];
-    await resource(admin, pods, "default").updateStatus({ ...created, status: { phase: "Running", startTime: LONG_AGO, conditions } });
+    const created = await resource(admin, pods, "default").create({
+      metadata: { name: pod, labels },
+      spec: template.spec,
+    });
+    const conditions = [
+      { type: "Ready" as const, status: "True" as const, lastTransitionTime: LONG_AGO },
+    ];
+    await resource(admin, pods, "default").updateStatus({
+      ...created,
+      status: { phase: "Running", startTime: LONG_AGO, conditions },
+    });
   }
   const all = resource(admin, horizontalPodAutoscalers, "default");
   const scaleTargetRef = { apiVersion: "apps/v1", kind: "Deployment", name };
-  await all.create({ metadata: { name }, spec: { scaleTargetRef, maxReplicas: 10, metrics: [metric] } });
+  await all.create({
+    metadata: { name },
+    spec: { scaleTargetRef, maxReplicas: 10, metrics: [metric] },
+  });
   return until(`a verdict on ${name}`, async () => {
     const { status } = await all.get(name);
     return status?.currentMetrics?.length ? status : undefined;
@@ -123,19 +160,36 @@ test("scales on a Pods metric, from an adapter that serves only v1beta1", async 
   const target = { type: "AverageValue" as const, averageValue: "10" };
   const metric = { name: "requests", selector: { matchLabels: { path: "x" } } };
   const status = await scaled("web", { type: "Pods", pods: { metric, target } });
-  expect([status.desiredReplicas, status.currentMetrics?.[0]?.pods?.current.averageValue]).toEqual([4, "20"]);
-  expect(requests).toContain(`${CUSTOM}/pods/*/requests?labelSelector=app=web&metricLabelSelector=path=x`);
+  expect([status.desiredReplicas, status.currentMetrics?.[0]?.pods?.current.averageValue]).toEqual([
+    4,
+    "20",
+  ]);
+  expect(requests).toContain(
+    `${CUSTOM}/pods/*/requests?labelSelector=app=web&metricLabelSelector=path=x`,
+  );
 });
 
 test("scales on an Object metric", async () => {
   const describedObject = { apiVersion: "v1", kind: "Service", name: "front" };
   const target = { type: "Value" as const, value: "30" };
-  const status = await scaled("api", { type: "Object", object: { describedObject, metric: { name: "requests" }, target } });
-  expect([status.desiredReplicas, status.currentMetrics?.[0]?.object?.current.value]).toEqual([4, "60"]);
+  const status = await scaled("api", {
+    type: "Object",
+    object: { describedObject, metric: { name: "requests" }, target },
+  });
+  expect([status.desiredReplicas, status.currentMetrics?.[0]?.object?.current.value]).toEqual([
+    4,
+    "60",
+  ]);
 });
 
 test("scales on an External metric", async () => {
   const target = { type: "AverageValue" as const, averageValue: "3" };
-  const status = await scaled("work", { type: "External", external: { metric: { name: "queue" }, target } });
-  expect([status.desiredReplicas, status.currentMetrics?.[0]?.external?.current.averageValue]).toEqual([3, "4500m"]);
+  const status = await scaled("work", {
+    type: "External",
+    external: { metric: { name: "queue" }, target },
+  });
+  expect([
+    status.desiredReplicas,
+    status.currentMetrics?.[0]?.external?.current.averageValue,
+  ]).toEqual([3, "4500m"]);
 });

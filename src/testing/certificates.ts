@@ -9,7 +9,10 @@ export interface TestPki {
 }
 
 export function testPki(): TestPki {
-  const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
+  const times = {
+    notBefore: new Date(Date.now() - 60_000),
+    notAfter: new Date(Date.now() + 3_600_000),
+  };
   const ca = issueCertificate({ commonName: "test-ca", isCa: true, ...times });
   return {
     ca: ca.cert,

@@ -28,7 +28,14 @@ export interface Certificate {
 }
 
 /** The codes of non-character keys. */
-const keyCodes: Readonly<Record<string, number>> = { Enter: 13, Tab: 9, Backspace: 8, Escape: 27, End: 35, ArrowDown: 40 };
+const keyCodes: Readonly<Record<string, number>> = {
+  Enter: 13,
+  Tab: 9,
+  Backspace: 8,
+  Escape: 27,
+  End: 35,
+  ArrowDown: 40,
+};
 
 function mustRun(command: string[]): void {
   const { exitCode, stderr } = Bun.spawnSync(command, { stdout: "ignore", stderr: "pipe" });
@@ -36,25 +43,66 @@ function mustRun(command: string[]): void {
 }
 
 /**
- * Installs a client certificate in the home directory `dir`, and returns a command prefix for the browser. Only a
- * machine-wide policy suppresses the certificate prompt, so the prefix mounts a private /etc/chromium.
+ * Installs a client certificate in the home directory `dir`, and returns a command prefix for the
+ * browser. Only a machine-wide policy suppresses the certificate prompt, so the prefix mounts a
+ * private /etc/chromium.
  */
 function withCertificate(dir: string, { cert, key }: Certificate): string[] {
-  const [store, file, policies] = [join(dir, ".pki/nssdb"), join(dir, "client.p12"), join(dir, "etc/policies/managed")];
+  const [store, file, policies] = [
+    join(dir, ".pki/nssdb"),
+    join(dir, "client.p12"),
+    join(dir, "etc/policies/managed"),
+  ];
   mkdirSync(store, { recursive: true });
   mkdirSync(policies, { recursive: true });
   mustRun(["certutil", "-N", "-d", `sql:${store}`, "--empty-password"]);
-  mustRun(["openssl", "pkcs12", "-export", "-in", cert, "-inkey", key, "-out", file, "-passout", "pass:", "-name", "client"]);
+  mustRun([
+    "openssl",
+    "pkcs12",
+    "-export",
+    "-in",
+    cert,
+    "-inkey",
+    key,
+    "-out",
+    file,
+    "-passout",
+    "pass:",
+    "-name",
+    "client",
+  ]);
   mustRun(["pk12util", "-i", file, "-d", `sql:${store}`, "-W", ""]);
   const rule = JSON.stringify({ pattern: "*", filter: {} });
-  writeFileSync(join(policies, "certificate.json"), JSON.stringify({ AutoSelectCertificateForUrls: [rule] }));
-  return ["unshare", "--mount", "sh", "-ec", `mount --bind "$0" /etc/chromium; exec "$@"`, join(dir, "etc")];
+  writeFileSync(
+    join(policies, "certificate.json"),
+    JSON.stringify({ AutoSelectCertificateForUrls: [rule] }),
+  );
+  return [
+    "unshare",
+    "--mount",
+    "sh",
+    "-ec",
+    `mount --bind "$0" /etc/chromium; exec "$@"`,
+    join(dir, "etc"),
+  ];
 }
 
-/** Opens a URL in a new browser, which exits when the page is disposed. A client certificate requires root. */
-export async function openPage(url: string, flags: readonly string[] = [], certificate?: Certificate): Promise<BrowserPage> {
+/**
+ * Opens a URL in a new browser, which exits when the page is disposed. A client certificate
+ * requires root.
+ */
+export async function openPage(
+  url: string,
+  flags: readonly string[] = [],
+  certificate?: Certificate,
+): Promise<BrowserPage> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-chromium-"));
-  const quiet = ["--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-gpu"];
+  const quiet = [
+    "--no-first-run",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-gpu",
+  ];
   const browser = Bun.spawn(
     [
       // The parent-death signal kills the browser if the test process is killed.
@@ -101,7 +149,10 @@ interface CdpResponse {
 
 async function connectTo(address: string, closeBrowser: () => Promise<void>): Promise<BrowserPage> {
   const socket = new WebSocket(address);
-  const calls = new Map<number, { resolve(result: Record<string, unknown>): void; reject(error: Error): void }>();
+  const calls = new Map<
+    number,
+    { resolve(result: Record<string, unknown>): void; reject(error: Error): void }
+  >();
   socket.onmessage = ({ data }) => {
     const { id, error, result = {} } = JSON.parse(String(data)) as CdpResponse;
     const call = id === undefined ? undefined : calls.get(id);
@@ -123,7 +174,11 @@ async function connectTo(address: string, closeBrowser: () => Promise<void>): Pr
       socket.send(JSON.stringify({ id: lastId, method, params }));
     });
   const evaluate = async <T>(expression: string): Promise<T> => {
-    const { result, exceptionDetails } = (await send("Runtime.evaluate", { expression, awaitPromise: true, returnByValue: true })) as {
+    const { result, exceptionDetails } = (await send("Runtime.evaluate", {
+      expression,
+      awaitPromise: true,
+      returnByValue: true,
+    })) as {
       result: { value: T; description?: string };
       exceptionDetails?: object;
     };
@@ -148,12 +203,26 @@ async function connectTo(address: string, closeBrowser: () => Promise<void>): Pr
       // Like a user, wait until the typed text has been rendered.
       await evaluate("new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))");
       const text = key === "Enter" ? "\r" : key.length === 1 && !modifiers ? key : undefined;
-      await send("Input.dispatchKeyEvent", { type: "keyDown", key, modifiers, text, windowsVirtualKeyCode: keyCodes[key] });
-      await send("Input.dispatchKeyEvent", { type: "keyUp", key, modifiers, windowsVirtualKeyCode: keyCodes[key] });
+      await send("Input.dispatchKeyEvent", {
+        type: "keyDown",
+        key,
+        modifiers,
+        text,
+        windowsVirtualKeyCode: keyCodes[key],
+      });
+      await send("Input.dispatchKeyEvent", {
+        type: "keyUp",
+        key,
+        modifiers,
+        windowsVirtualKeyCode: keyCodes[key],
+      });
     },
     async openTab(url) {
       const { targetId } = await send("Target.createTarget", { url });
-      return connectTo(new URL(String(targetId), address).href, async () => void (await send("Target.closeTarget", { targetId })));
+      return connectTo(
+        new URL(String(targetId), address).href,
+        async () => void (await send("Target.closeTarget", { targetId })),
+      );
     },
     async [Symbol.asyncDispose]() {
       socket.close();

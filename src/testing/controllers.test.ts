@@ -1,5 +1,5 @@
-// The controllers against kubun's API server and the real kubectl, over both transports. A fake kubelet marks pods as
-// running and finalizes their deletion.
+// The controllers against kubun's API server and the real kubectl, over both transports. A fake
+// kubelet marks pods as running and finalizes their deletion.
 import { afterAll, describe, expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -11,7 +11,17 @@ import { isConflict, isNotFound } from "../api/status.ts";
 import { ApiServer } from "../apiserver/mod.ts";
 import { HttpTransport } from "../client/http.ts";
 import { InformerFactory } from "../client/informer.ts";
-import { deployments, endpointSlices, endpoints, jobs, namespaces, nodes, pods, replicaSets, resource } from "../client/resources.ts";
+import {
+  deployments,
+  endpointSlices,
+  endpoints,
+  jobs,
+  namespaces,
+  nodes,
+  pods,
+  replicaSets,
+  resource,
+} from "../client/resources.ts";
 import { ServiceAccountTransports } from "../client/service-account.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { ControllerManager } from "../controllers/mod.ts";
@@ -32,7 +42,10 @@ const keys = generateKeyPairSync("ec", { namedCurve: "P-256" });
 async function cluster(over: "direct" | "http"): Promise<TestCluster> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-controllers-"));
   const pki = testPki();
-  const [serving, client] = await Promise.all([pki.issue("kube-apiserver"), pki.issue("admin", "system:masters")]);
+  const [serving, client] = await Promise.all([
+    pki.issue("kube-apiserver"),
+    pki.issue("admin", "system:masters"),
+  ]);
   const api = new ApiServer({
     store: new MemoryStore(),
     listen: [{ host: "127.0.0.1", port: 0 }],
@@ -49,13 +62,19 @@ async function cluster(over: "direct" | "http"): Promise<TestCluster> {
   const config = { server, ca: pki.ca, ...client };
   const http = new HttpTransport(config, { userAgent: "kube-controller-manager/v1.35.0" });
   const accounts = new ServiceAccountTransports(config, http);
-  const direct = api.transport({ name: "admin", groups: ["system:masters", "system:authenticated"] });
+  const direct = api.transport({
+    name: "admin",
+    groups: ["system:masters", "system:authenticated"],
+  });
   // Each controller has only its upstream RBAC permissions.
   const as = (name: string) => api.transport({ name, groups: ["system:authenticated"] });
   const manager = new ControllerManager({
     ...(over === "http"
       ? { transport: http, transportAs: (account) => accounts.forServiceAccount(account) }
-      : { transport: as("system:kube-controller-manager"), transportAs: (account) => as(`system:serviceaccount:kube-system:${account}`) }),
+      : {
+          transport: as("system:kube-controller-manager"),
+          transportAs: (account) => as(`system:serviceaccount:kube-system:${account}`),
+        }),
     rootCaPem: pki.ca,
     clusterCidr: "10.244.0.0/16",
     // The fake kubelet sends no heartbeats.
@@ -72,18 +91,30 @@ async function cluster(over: "direct" | "http"): Promise<TestCluster> {
       kind: "Config",
       "current-context": "test",
       clusters: [{ name: "test", cluster: { server, "certificate-authority-data": b64(pki.ca) } }],
-      users: [{ name: "test", user: { "client-certificate-data": b64(client.cert), "client-key-data": b64(client.key) } }],
+      users: [
+        {
+          name: "test",
+          user: { "client-certificate-data": b64(client.cert), "client-key-data": b64(client.key) },
+        },
+      ],
       contexts: [{ name: "test", context: { cluster: "test", user: "test" } }],
     }),
   );
   return {
     admin: direct,
     async kubectl(...args) {
-      const p = Bun.spawn(["kubectl", "--kubeconfig", kubeconfig, "--cache-dir", join(dir, "cache"), ...args], {
-        stdout: "pipe",
-        stderr: "pipe",
-      });
-      const [out, err, code] = await Promise.all([new Response(p.stdout).text(), new Response(p.stderr).text(), p.exited]);
+      const p = Bun.spawn(
+        ["kubectl", "--kubeconfig", kubeconfig, "--cache-dir", join(dir, "cache"), ...args],
+        {
+          stdout: "pipe",
+          stderr: "pipe",
+        },
+      );
+      const [out, err, code] = await Promise.all([
+        new Response(p.stdout).text(),
+        new Response(p.stderr).text(),
+        p.exited,
+      ]);
       if (code !== 0) throw new Error(`kubectl ${args.join(" ")}: ${err}${out}`);
       return out.trim();
     },
@@ -98,10 +129,18 @@ async function cluster(over: "direct" | "http"): Promise<TestCluster> {
   };
 }
 
-/** Simulates one ready node. Every pod is bound to it and runs, unless its image is "broken". Deleted pods are removed immediately. */
+/**
+ * Simulates one ready node. Every pod is bound to it and runs, unless its image is "broken".
+ * Deleted pods are removed immediately.
+ */
 async function fakeKubelet(transport: ApiTransport): Promise<{ stop(): Promise<void> }> {
   const now = () => `${new Date().toISOString().slice(0, 19)}Z`;
-  await resource(transport, nodes).create({ apiVersion: "v1", kind: "Node", metadata: { name: "node-1" }, spec: {} });
+  await resource(transport, nodes).create({
+    apiVersion: "v1",
+    kind: "Node",
+    metadata: { name: "node-1" },
+    spec: {},
+  });
   const node = await resource(transport, nodes).get("node-1");
   const ready: coreV1.NodeCondition = {
     type: "Ready",
@@ -111,7 +150,10 @@ async function fakeKubelet(transport: ApiTransport): Promise<{ stop(): Promise<v
     reason: "KubeletReady",
   };
   await transport
-    .update({ ...nodes, name: "node-1", subresource: "status" }, { ...node, status: { conditions: [ready] } })
+    .update(
+      { ...nodes, name: "node-1", subresource: "status" },
+      { ...node, status: { conditions: [ready] } },
+    )
     .catch(async () => {
       // The controllers have updated the node in the meantime.
       const latest = await resource(transport, nodes).get("node-1");
@@ -124,7 +166,10 @@ async function fakeKubelet(transport: ApiTransport): Promise<{ stop(): Promise<v
     const at = { ...pods, namespace: pod.metadata.namespace, name: pod.metadata.name! };
     try {
       if (pod.metadata.deletionTimestamp) {
-        await transport.delete(at, { gracePeriodSeconds: 0, preconditions: { uid: pod.metadata.uid } });
+        await transport.delete(at, {
+          gracePeriodSeconds: 0,
+          preconditions: { uid: pod.metadata.uid },
+        });
       } else if (!pod.spec.nodeName) {
         const binding = {
           apiVersion: "v1",
@@ -199,21 +244,34 @@ for (const over of ["direct", "http"] as const) {
         spec: {
           replicas: 3,
           selector: { matchLabels: { app: "quick" } },
-          template: { metadata: { labels: { app: "quick" } }, spec: { containers: [{ name: "c", image: "i" }] } },
+          template: {
+            metadata: { labels: { app: "quick" } },
+            spec: { containers: [{ name: "c", image: "i" }] },
+          },
         },
       };
       await resource(admin, deployments, "default").create(web);
       await until(
         "three pods",
-        async () => (await resource(admin, pods, "default").list({ labelSelector: "app=quick" })).items.length === 3,
+        async () =>
+          (await resource(admin, pods, "default").list({ labelSelector: "app=quick" })).items
+            .length === 3,
       );
-      await admin.delete({ ...deployments, namespace: "default", name: "quick" }, { propagationPolicy: "Background" });
+      await admin.delete(
+        { ...deployments, namespace: "default", name: "quick" },
+        { propagationPolicy: "Background" },
+      );
       await until(
         "its pods collected",
-        async () => (await resource(admin, pods, "default").list({ labelSelector: "app=quick" })).items.length === 0,
+        async () =>
+          (await resource(admin, pods, "default").list({ labelSelector: "app=quick" })).items
+            .length === 0,
       );
       await eventually(async () =>
-        expect((await resource(admin, replicaSets, "default").list({ labelSelector: "app=quick" })).items).toEqual([]),
+        expect(
+          (await resource(admin, replicaSets, "default").list({ labelSelector: "app=quick" }))
+            .items,
+        ).toEqual([]),
       );
     });
 
@@ -237,7 +295,11 @@ for (const over of ["direct", "http"] as const) {
           selector: { matchLabels: { app: "back" } },
           template: {
             metadata: { labels: { app: "back" } },
-            spec: { containers: [{ name: "c", image: "i", ports: [{ name: "web", containerPort: 8080 }] }] },
+            spec: {
+              containers: [
+                { name: "c", image: "i", ports: [{ name: "web", containerPort: 8080 }] },
+              ],
+            },
           },
         },
       });
@@ -250,8 +312,13 @@ for (const over of ["direct", "http"] as const) {
           spec: { selector: { app: "back" }, ports: [{ port: 80, targetPort: "web" }] },
         },
       );
-      const slices = () => resource(admin, endpointSlices, "default").list({ labelSelector: "kubernetes.io/service-name=back" });
-      const ready = async () => (await slices()).items.flatMap((s) => s.endpoints ?? []).filter((e) => e.conditions?.ready).length;
+      const slices = () =>
+        resource(admin, endpointSlices, "default").list({
+          labelSelector: "kubernetes.io/service-name=back",
+        });
+      const ready = async () =>
+        (await slices()).items.flatMap((s) => s.endpoints ?? []).filter((e) => e.conditions?.ready)
+          .length;
       await until("two endpoints", async () => (await ready()) === 2);
       await eventually(async () => expect((await slices()).items.length).toBe(1));
       expect((await slices()).items[0]!.ports).toMatchObject([{ port: 8080, protocol: "TCP" }]);
@@ -260,25 +327,59 @@ for (const over of ["direct", "http"] as const) {
         return e.subsets?.[0]?.addresses?.length === 2 && e;
       });
       expect(classic.subsets?.[0]?.ports?.[0]?.port).toBe(8080);
-      await admin.patch({ ...deployments, namespace: "default", name: "back", subresource: "scale" }, "merge", { spec: { replicas: 1 } });
-      await until("one endpoint", async () => (await ready()) === 1 && (await slices()).items[0]!.endpoints?.length === 1);
-      await admin.delete({ group: "", version: "v1", resource: "services", namespace: "default", name: "back" });
+      await admin.patch(
+        { ...deployments, namespace: "default", name: "back", subresource: "scale" },
+        "merge",
+        { spec: { replicas: 1 } },
+      );
+      await until(
+        "one endpoint",
+        async () => (await ready()) === 1 && (await slices()).items[0]!.endpoints?.length === 1,
+      );
+      await admin.delete({
+        group: "",
+        version: "v1",
+        resource: "services",
+        namespace: "default",
+        name: "back",
+      });
       await until("no slices", async () => (await slices()).items.length === 0);
       await until("no endpoints", () => absent(resource(admin, endpoints, "default").get("back")));
     });
 
     test("a namespace gets its service account and root CA, and is deleted with its contents", async () => {
       const { admin } = await shared();
-      await resource(admin, namespaces).create({ apiVersion: "v1", kind: "Namespace", metadata: { name: "team" }, spec: {} });
+      await resource(admin, namespaces).create({
+        apiVersion: "v1",
+        kind: "Namespace",
+        metadata: { name: "team" },
+        spec: {},
+      });
       await until(
         "its account",
         async () =>
-          !(await absent(admin.get({ group: "", version: "v1", resource: "serviceaccounts", namespace: "team", name: "default" }))),
+          !(await absent(
+            admin.get({
+              group: "",
+              version: "v1",
+              resource: "serviceaccounts",
+              namespace: "team",
+              name: "default",
+            }),
+          )),
       );
       await until(
         "its authority",
         async () =>
-          !(await absent(admin.get({ group: "", version: "v1", resource: "configmaps", namespace: "team", name: "kube-root-ca.crt" }))),
+          !(await absent(
+            admin.get({
+              group: "",
+              version: "v1",
+              resource: "configmaps",
+              namespace: "team",
+              name: "kube-root-ca.crt",
+            }),
+          )),
       );
       await resource(admin, deployments, "team").create({
         apiVersion: "apps/v1",
@@ -287,10 +388,16 @@ for (const over of ["direct", "http"] as const) {
         spec: {
           replicas: 2,
           selector: { matchLabels: { a: "b" } },
-          template: { metadata: { labels: { a: "b" } }, spec: { containers: [{ name: "c", image: "i" }] } },
+          template: {
+            metadata: { labels: { a: "b" } },
+            spec: { containers: [{ name: "c", image: "i" }] },
+          },
         },
       });
-      await until("its pods", async () => (await resource(admin, pods, "team").list()).items.length === 2);
+      await until(
+        "its pods",
+        async () => (await resource(admin, pods, "team").list()).items.length === 2,
+      );
       await admin.delete({ ...namespaces, name: "team" });
       await until("the end of it", () => absent(resource(admin, namespaces).get("team")));
       expect((await resource(admin, pods, "team").list()).items).toEqual([]);
@@ -302,7 +409,11 @@ for (const over of ["direct", "http"] as const) {
         apiVersion: "batch/v1",
         kind: "Job",
         metadata: { name: "sum", namespace: "default" },
-        spec: { completions: 3, parallelism: 2, template: { spec: { restartPolicy: "Never", containers: [{ name: "c", image: "i" }] } } },
+        spec: {
+          completions: 3,
+          parallelism: 2,
+          template: { spec: { restartPolicy: "Never", containers: [{ name: "c", image: "i" }] } },
+        },
       });
       const job = await until("its completion", async () => {
         const j = await resource(admin, jobs, "default").get("sum");
@@ -312,54 +423,85 @@ for (const over of ["direct", "http"] as const) {
       const all = await resource(admin, pods, "default").list({ labelSelector: "job-name=sum" });
       expect(all.items.length).toBe(3);
       await until("pods that nothing holds", async () =>
-        (await resource(admin, pods, "default").list({ labelSelector: "job-name=sum" })).items.every((p) => !p.metadata.finalizers?.length),
+        (
+          await resource(admin, pods, "default").list({ labelSelector: "job-name=sum" })
+        ).items.every((p) => !p.metadata.finalizers?.length),
       );
     });
 
-    test.skipIf(lacks("kubectl"))("kubectl creates, scales, rolls out, undoes, pauses and restarts", async () => {
-      const { kubectl } = await shared();
-      await kubectl("create", "deployment", "web", "--image=v1", "--replicas=3");
-      expect(await kubectl("rollout", "status", "deployment/web", "--timeout=100s")).toContain('deployment "web" successfully rolled out');
-      await kubectl("scale", "deployment/web", "--replicas=5");
-      await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
-      expect((await kubectl("get", "pods", "-l", "app=web", "-o", "name")).split("\n").length).toBe(5);
-      await kubectl("set", "image", "deployment/web", "*=v2");
-      await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
-      const history = await kubectl("rollout", "history", "deployment/web");
-      expect(history).toMatch(/^1\s/m);
-      expect(history).toMatch(/^2\s/m);
-      expect(await kubectl("rollout", "undo", "deployment/web")).toContain("rolled back");
-      await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
-      const images = "-o=jsonpath={.items[*].spec.containers[0].image}";
-      // Deleted pods may briefly outlast the rollout.
-      const run = (expected: string) =>
-        until(expected, async () => {
-          return (await kubectl("get", "pods", "-l", "app=web", "--field-selector=status.phase=Running", images)) === expected;
-        });
-      await run("v1 v1 v1 v1 v1");
-      expect(await kubectl("get", "deployment", "web", "-o=jsonpath={.metadata.annotations.deployment\\.kubernetes\\.io/revision}")).toBe(
-        "3",
-      );
-      await kubectl("rollout", "pause", "deployment/web");
-      await kubectl("set", "image", "deployment/web", "*=v3");
-      expect(await kubectl("get", "rs", "-l", "app=web", "-o=jsonpath={.items[*].spec.template.spec.containers[0].image}")).not.toContain(
-        "v3",
-      );
-      await kubectl("rollout", "resume", "deployment/web");
-      await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
-      await run("v3 v3 v3 v3 v3");
-      await kubectl("rollout", "restart", "deployment/web");
-      await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
-      expect(await kubectl("describe", "deployment", "web")).toContain("ScalingReplicaSet");
-      expect(await kubectl("wait", "--for=condition=Available", "deployment/web", "--timeout=100s")).toContain("condition met");
-      await kubectl("set", "image", "deployment/web", "*=broken");
-      const stuck = kubectl("rollout", "status", "deployment/web", "--timeout=1s");
-      expect(stuck).rejects.toThrow(/timed out/);
-      await stuck.catch(() => undefined);
-      await kubectl("rollout", "undo", "deployment/web");
-      await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
-      await kubectl("delete", "deployment", "web", "--cascade=foreground", "--timeout=100s");
-      expect(await kubectl("get", "rs,pods", "-l", "app=web", "-o", "name")).toBe("");
-    });
+    test.skipIf(lacks("kubectl"))(
+      "kubectl creates, scales, rolls out, undoes, pauses and restarts",
+      async () => {
+        const { kubectl } = await shared();
+        await kubectl("create", "deployment", "web", "--image=v1", "--replicas=3");
+        expect(await kubectl("rollout", "status", "deployment/web", "--timeout=100s")).toContain(
+          'deployment "web" successfully rolled out',
+        );
+        await kubectl("scale", "deployment/web", "--replicas=5");
+        await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
+        expect(
+          (await kubectl("get", "pods", "-l", "app=web", "-o", "name")).split("\n").length,
+        ).toBe(5);
+        await kubectl("set", "image", "deployment/web", "*=v2");
+        await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
+        const history = await kubectl("rollout", "history", "deployment/web");
+        expect(history).toMatch(/^1\s/m);
+        expect(history).toMatch(/^2\s/m);
+        expect(await kubectl("rollout", "undo", "deployment/web")).toContain("rolled back");
+        await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
+        const images = "-o=jsonpath={.items[*].spec.containers[0].image}";
+        // Deleted pods may briefly outlast the rollout.
+        const run = (expected: string) =>
+          until(expected, async () => {
+            return (
+              (await kubectl(
+                "get",
+                "pods",
+                "-l",
+                "app=web",
+                "--field-selector=status.phase=Running",
+                images,
+              )) === expected
+            );
+          });
+        await run("v1 v1 v1 v1 v1");
+        expect(
+          await kubectl(
+            "get",
+            "deployment",
+            "web",
+            "-o=jsonpath={.metadata.annotations.deployment\\.kubernetes\\.io/revision}",
+          ),
+        ).toBe("3");
+        await kubectl("rollout", "pause", "deployment/web");
+        await kubectl("set", "image", "deployment/web", "*=v3");
+        expect(
+          await kubectl(
+            "get",
+            "rs",
+            "-l",
+            "app=web",
+            "-o=jsonpath={.items[*].spec.template.spec.containers[0].image}",
+          ),
+        ).not.toContain("v3");
+        await kubectl("rollout", "resume", "deployment/web");
+        await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
+        await run("v3 v3 v3 v3 v3");
+        await kubectl("rollout", "restart", "deployment/web");
+        await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
+        expect(await kubectl("describe", "deployment", "web")).toContain("ScalingReplicaSet");
+        expect(
+          await kubectl("wait", "--for=condition=Available", "deployment/web", "--timeout=100s"),
+        ).toContain("condition met");
+        await kubectl("set", "image", "deployment/web", "*=broken");
+        const stuck = kubectl("rollout", "status", "deployment/web", "--timeout=1s");
+        expect(stuck).rejects.toThrow(/timed out/);
+        await stuck.catch(() => undefined);
+        await kubectl("rollout", "undo", "deployment/web");
+        await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
+        await kubectl("delete", "deployment", "web", "--cascade=foreground", "--timeout=100s");
+        expect(await kubectl("get", "rs,pods", "-l", "app=web", "-o", "name")).toBe("");
+      },
+    );
   });
 }

@@ -1,5 +1,5 @@
-// Service account token Secrets and CertificateSigningRequests. The controllers issue the credentials with their real
-// RBAC permissions, and the API server must accept them.
+// Service account token Secrets and CertificateSigningRequests. The controllers issue the
+// credentials with their real RBAC permissions, and the API server must accept them.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import type * as certificates from "../api/gen/certificates/v1.ts";
@@ -11,7 +11,13 @@ import {
   SERVICE_ACCOUNT_TOKEN_TYPE,
 } from "../api/rules/account-secrets.ts";
 import { isNotFound } from "../api/status.ts";
-import { certificateSigningRequests, type Resource, resource, secrets, serviceAccounts } from "../client/resources.ts";
+import {
+  certificateSigningRequests,
+  type Resource,
+  resource,
+  secrets,
+  serviceAccounts,
+} from "../client/resources.ts";
 import { ControllerManager } from "../controllers/mod.ts";
 import { generateEcKeys, privatePem } from "../platform/crypto/certificate.ts";
 import { signerOf } from "../platform/crypto/x509/algorithms.ts";
@@ -30,7 +36,8 @@ let requests: Resource<certificates.CertificateSigningRequest>;
 
 beforeAll(async () => {
   s = await startApiServer();
-  const as = (name: string, ...groups: string[]) => s.api.transport({ name, groups: [...groups, "system:authenticated"] });
+  const as = (name: string, ...groups: string[]) =>
+    s.api.transport({ name, groups: [...groups, "system:authenticated"] });
   manager = new ControllerManager({
     transport: as("system:kube-controller-manager"),
     rootCaPem: s.ca,
@@ -83,12 +90,19 @@ async function tokenOf(account: string, name: string): Promise<string> {
 test("a service account token Secret gets a token that is valid until the Secret is deleted", async () => {
   const token = await tokenOf("robot", "robot-token");
   expect(await whoIs(token)).toBe("system:serviceaccount:default:robot");
-  expect(await until("the day of use", async () => (await tokens.get("robot-token")).metadata.labels?.[LAST_USED_LABEL])).toMatch(
-    /^\d{4}-\d\d-\d\d$/,
-  );
-  await tokens.patch("robot-token", "merge", { metadata: { labels: { [INVALID_SINCE_LABEL]: "2020-01-01" } } });
+  expect(
+    await until(
+      "the day of use",
+      async () => (await tokens.get("robot-token")).metadata.labels?.[LAST_USED_LABEL],
+    ),
+  ).toMatch(/^\d{4}-\d\d-\d\d$/);
+  await tokens.patch("robot-token", "merge", {
+    metadata: { labels: { [INVALID_SINCE_LABEL]: "2020-01-01" } },
+  });
   expect(await whoIs(token)).toBe(401);
-  await tokens.patch("robot-token", "merge", { metadata: { labels: { [INVALID_SINCE_LABEL]: null } } });
+  await tokens.patch("robot-token", "merge", {
+    metadata: { labels: { [INVALID_SINCE_LABEL]: null } },
+  });
   expect(await whoIs(token)).toBe("system:serviceaccount:default:robot");
   await tokens.delete("robot-token");
   expect(await whoIs(token)).toBe(401);
@@ -106,9 +120,15 @@ test("deleting a service account deletes its tokens, and a missing one gets none
   await until("the end of the Secret", () => gone(tokens, "nobody"));
 });
 
-const conditionsOf = async (name: string) => (await requests.get(name)).status?.conditions?.map((c) => `${c.type} ${c.reason}`) ?? [];
+const conditionsOf = async (name: string) =>
+  (await requests.get(name)).status?.conditions?.map((c) => `${c.type} ${c.reason}`) ?? [];
 
-async function createCsr(name: string, subject: string, spec: Partial<certificates.CertificateSigningRequestSpec>, as = "admin") {
+async function createCsr(
+  name: string,
+  subject: string,
+  spec: Partial<certificates.CertificateSigningRequestSpec>,
+  as = "admin",
+) {
   const groups = as === "admin" ? ["system:masters"] : ["system:authenticated"];
   const csrs = resource(s.api.transport({ name: as, groups }), certificateSigningRequests);
   const request = await certificateRequest(subject);
@@ -122,7 +142,9 @@ async function createCsr(name: string, subject: string, spec: Partial<certificat
 }
 
 async function approve(name: string): Promise<void> {
-  const status = { conditions: [{ type: "Approved", status: "True", reason: "Test", message: "" }] };
+  const status = {
+    conditions: [{ type: "Approved", status: "True", reason: "Test", message: "" }],
+  };
   await requests.patch(name, "merge", { status }, { subresource: "approval" });
 }
 
@@ -149,32 +171,59 @@ test("a signer says why it refuses a request", async () => {
   await approve("server");
   await until("the refusal", async () => (await conditionsOf("server")).length === 2);
   expect(await conditionsOf("server")).toEqual(["Approved Test", "Failed SignerValidationFailure"]);
-  expect((await requests.get("server")).status?.conditions?.[1]?.message).toBe("invalid usage for client certificate: server auth");
+  expect((await requests.get("server")).status?.conditions?.[1]?.message).toBe(
+    "invalid usage for client certificate: server auth",
+  );
 });
 
-test.skipIf(lacks("kubectl"))("a new kubelet's CSR is approved only if its user has the RBAC permission", async () => {
-  const signerName = "kubernetes.io/kube-apiserver-client-kubelet";
-  const kubelet: Partial<certificates.CertificateSigningRequestSpec> = { signerName, usages: ["digital signature", "client auth"] };
-  const bind = (name: string, user: string, role: string) =>
-    s.kubectl(["create", "clusterrolebinding", name, `--user=${user}`, `--clusterrole=${role}`]);
-  await bind("asks-1", "joiner", "system:node-bootstrapper");
-  await bind("asks-2", "stranger", "system:node-bootstrapper");
-  await bind("joins", "joiner", "system:certificates.k8s.io:certificatesigningrequests:nodeclient");
-  await createCsr("stranger", "CN=system:node:two, O=system:nodes", kubelet, "stranger");
-  await createCsr("joiner", "CN=system:node:one, O=system:nodes", kubelet, "joiner");
-  expect((await issued("joiner")).subject).toContain("CN=system:node:one");
-  expect(await conditionsOf("joiner")).toEqual(["Approved AutoApproved"]);
-  expect(await conditionsOf("stranger")).toEqual([]);
-});
+test.skipIf(lacks("kubectl"))(
+  "a new kubelet's CSR is approved only if its user has the RBAC permission",
+  async () => {
+    const signerName = "kubernetes.io/kube-apiserver-client-kubelet";
+    const kubelet: Partial<certificates.CertificateSigningRequestSpec> = {
+      signerName,
+      usages: ["digital signature", "client auth"],
+    };
+    const bind = (name: string, user: string, role: string) =>
+      s.kubectl(["create", "clusterrolebinding", name, `--user=${user}`, `--clusterrole=${role}`]);
+    await bind("asks-1", "joiner", "system:node-bootstrapper");
+    await bind("asks-2", "stranger", "system:node-bootstrapper");
+    await bind(
+      "joins",
+      "joiner",
+      "system:certificates.k8s.io:certificatesigningrequests:nodeclient",
+    );
+    await createCsr("stranger", "CN=system:node:two, O=system:nodes", kubelet, "stranger");
+    await createCsr("joiner", "CN=system:node:one, O=system:nodes", kubelet, "joiner");
+    expect((await issued("joiner")).subject).toContain("CN=system:node:one");
+    expect(await conditionsOf("joiner")).toEqual(["Approved AutoApproved"]);
+    expect(await conditionsOf("stranger")).toEqual([]);
+  },
+);
 
 test("the user that was approved is the user that is authenticated, however many CNs the request has", async () => {
   const { publicKey, privateKey } = generateEcKeys();
-  const rdn = (type: string, value: string) => der(Tag.set, sequence(oid(type), der(Tag.utf8, Buffer.from(value))));
-  const subject = sequence(rdn("2.5.4.10", "system:nodes"), rdn("2.5.4.3", "alice"), rdn("2.5.4.3", "system:node:three"));
-  const info = sequence(der(Tag.integer, Uint8Array.of(0)), subject, spkiOf(publicKey), der(constructedTag(0)));
-  const request = Buffer.from(signedPem("CERTIFICATE REQUEST", info, signerOf(privateKey))).toString("base64");
+  const rdn = (type: string, value: string) =>
+    der(Tag.set, sequence(oid(type), der(Tag.utf8, Buffer.from(value))));
+  const subject = sequence(
+    rdn("2.5.4.10", "system:nodes"),
+    rdn("2.5.4.3", "alice"),
+    rdn("2.5.4.3", "system:node:three"),
+  );
+  const info = sequence(
+    der(Tag.integer, Uint8Array.of(0)),
+    subject,
+    spkiOf(publicKey),
+    der(constructedTag(0)),
+  );
+  const request = Buffer.from(
+    signedPem("CERTIFICATE REQUEST", info, signerOf(privateKey)),
+  ).toString("base64");
   const signerName = "kubernetes.io/kube-apiserver-client-kubelet";
-  await requests.create({ metadata: { name: "two-names" }, spec: { signerName, usages: ["digital signature", "client auth"], request } });
+  await requests.create({
+    metadata: { name: "two-names" },
+    spec: { signerName, usages: ["digital signature", "client auth"], request },
+  });
   const review = await fetch(`${s.server}/apis/authentication.k8s.io/v1/selfsubjectreviews`, {
     method: "POST",
     headers: { "content-type": "application/json" },
@@ -183,6 +232,8 @@ test("the user that was approved is the user that is authenticated, however many
   });
   expect(await conditionsOf("two-names")).toEqual(["Approved AutoApproved"]);
   expect(await review.json()).toMatchObject({
-    status: { userInfo: { username: "system:node:three", groups: ["system:nodes", "system:authenticated"] } },
+    status: {
+      userInfo: { username: "system:node:three", groups: ["system:nodes", "system:authenticated"] },
+    },
   });
 });

@@ -1,5 +1,5 @@
-// A CSI driver for tests, whose volumes are bind-mounted directories. It records its calls, is idempotent, and rejects
-// calls in the wrong order.
+// A CSI driver for tests, whose volumes are bind-mounted directories. It records its calls, is
+// idempotent, and rejects calls in the wrong order.
 import { existsSync, mkdirSync, rmdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { bindMount, detachMount } from "../platform/linux/mount.ts";
@@ -34,10 +34,17 @@ export class TestCsiDriver implements AsyncDisposable {
   /** The arguments of the last NodePublishVolume, by volume ID. */
   readonly lastPublish = new Map<
     string,
-    { context: Record<string, string>; secrets: Record<string, string>; publishContext: Record<string, string> }
+    {
+      context: Record<string, string>;
+      secrets: Record<string, string>;
+      publishContext: Record<string, string>;
+    }
   >();
   maxVolumes = 5n;
-  /** If set, CreateVolume and NodePublishVolume require this value under the key "password" in their secrets. */
+  /**
+   * If set, CreateVolume and NodePublishVolume require this value under the key "password" in their
+   * secrets.
+   */
   password: string | undefined;
   /** The error for the next call, by method. */
   readonly failures = new Map<string, string | RpcError>();
@@ -65,14 +72,21 @@ export class TestCsiDriver implements AsyncDisposable {
   async register(registry: string, endpoint = this.socket): Promise<string> {
     const { promise, resolve } = Promise.withResolvers<string>();
     const registration = service(Registration, {
-      getInfo: () => ({ type: "CSIPlugin", name: this.name, endpoint, supportedVersions: ["1.0.0"] }),
+      getInfo: () => ({
+        type: "CSIPlugin",
+        name: this.name,
+        endpoint,
+        supportedVersions: ["1.0.0"],
+      }),
       notifyRegistrationStatus: ({ pluginRegistered, error }) => {
         resolve(pluginRegistered ? "" : error);
         return {};
       },
     });
     const socket = join(registry, `${this.name}-reg.sock`);
-    this.#listeners.push(await createRpcServer({ services: [registration] }).listen({ unix: socket }));
+    this.#listeners.push(
+      await createRpcServer({ services: [registration] }).listen({ unix: socket }),
+    );
     return promise;
   }
 
@@ -81,7 +95,13 @@ export class TestCsiDriver implements AsyncDisposable {
   }
 
   addVolume(id: string, size = 0n): Volume {
-    const volume = { id, size, nodes: new Set<string>(), staged: new Set<string>(), published: new Set<string>() };
+    const volume = {
+      id,
+      size,
+      nodes: new Set<string>(),
+      staged: new Set<string>(),
+      published: new Set<string>(),
+    };
     this.volumes.set(id, volume);
     mkdirSync(this.directory(id), { recursive: true });
     return volume;
@@ -97,11 +117,13 @@ export class TestCsiDriver implements AsyncDisposable {
     this.calls.push(`${call} ${id}`);
     const failure = this.failures.get(call);
     this.failures.delete(call);
-    if (failure !== undefined) throw typeof failure === "string" ? new RpcError(Code.Internal, failure) : failure;
+    if (failure !== undefined)
+      throw typeof failure === "string" ? new RpcError(Code.Internal, failure) : failure;
   }
 
   #authenticate({ password }: Record<string, string>): void {
-    if (this.password && password !== this.password) throw new RpcError(Code.Unauthenticated, "wrong password");
+    if (this.password && password !== this.password)
+      throw new RpcError(Code.Unauthenticated, "wrong password");
   }
 
   #bind(source: string, target: string, readonly = false): void {
@@ -115,11 +137,15 @@ export class TestCsiDriver implements AsyncDisposable {
   }
 
   #services() {
-    const rpc = <T extends number>(type: T) => ({ type: { case: "rpc" as const, value: { type } } });
+    const rpc = <T extends number>(type: T) => ({
+      type: { case: "rpc" as const, value: { type } },
+    });
     const identity = service(Identity, {
       getPluginInfo: () => ({ name: this.name, vendorVersion: "1" }),
       getPluginCapabilities: () => ({
-        capabilities: [{ type: { case: "service" as const, value: { type: ServiceType.CONTROLLER_SERVICE } } }],
+        capabilities: [
+          { type: { case: "service" as const, value: { type: ServiceType.CONTROLLER_SERVICE } } },
+        ],
       }),
       probe: () => ({}),
     });
@@ -141,7 +167,8 @@ export class TestCsiDriver implements AsyncDisposable {
       deleteVolume: ({ volumeId }) => {
         this.#record("DeleteVolume", volumeId);
         const volume = this.volumes.get(volumeId);
-        if (volume && volume.nodes.size > 0) throw new RpcError(Code.FailedPrecondition, `${volumeId} is attached`);
+        if (volume && volume.nodes.size > 0)
+          throw new RpcError(Code.FailedPrecondition, `${volumeId} is attached`);
         if (volume) this.#remove(volume);
         return {};
       },
@@ -154,7 +181,8 @@ export class TestCsiDriver implements AsyncDisposable {
       controllerUnpublishVolume: ({ volumeId, nodeId }) => {
         this.#record("ControllerUnpublishVolume", volumeId);
         const volume = this.volumes.get(volumeId);
-        if (volume && volume.staged.size > 0) throw new RpcError(Code.FailedPrecondition, `${volumeId} is in use`);
+        if (volume && volume.staged.size > 0)
+          throw new RpcError(Code.FailedPrecondition, `${volumeId} is in use`);
         volume?.nodes.delete(nodeId);
         return {};
       },
@@ -171,31 +199,53 @@ export class TestCsiDriver implements AsyncDisposable {
         accessibleTopology: { segments: { [`topology.${this.name}/node`]: "a" } },
       }),
       nodeGetCapabilities: () => ({
-        capabilities: [NodeCapability.STAGE_UNSTAGE_VOLUME, NodeCapability.EXPAND_VOLUME, NodeCapability.GET_VOLUME_STATS].map(rpc),
+        capabilities: [
+          NodeCapability.STAGE_UNSTAGE_VOLUME,
+          NodeCapability.EXPAND_VOLUME,
+          NodeCapability.GET_VOLUME_STATS,
+        ].map(rpc),
       }),
       nodeStageVolume: ({ volumeId, stagingTargetPath }) => {
         this.#record("NodeStageVolume", volumeId);
         const volume = this.#find(volumeId);
-        if (!volume.staged.has(stagingTargetPath)) this.#bind(this.directory(volumeId), stagingTargetPath);
+        if (!volume.staged.has(stagingTargetPath))
+          this.#bind(this.directory(volumeId), stagingTargetPath);
         volume.staged.add(stagingTargetPath);
         return {};
       },
       nodeUnstageVolume: ({ volumeId, stagingTargetPath }) => {
         this.#record("NodeUnstageVolume", volumeId);
         const volume = this.#find(volumeId);
-        if (volume.published.size > 0) throw new RpcError(Code.FailedPrecondition, `${volumeId} is published`);
+        if (volume.published.size > 0)
+          throw new RpcError(Code.FailedPrecondition, `${volumeId} is published`);
         detachMount(stagingTargetPath);
         volume.staged.delete(stagingTargetPath);
         return {};
       },
-      nodePublishVolume: ({ volumeId, stagingTargetPath, targetPath, readonly, volumeContext: context, secrets, publishContext }) => {
+      nodePublishVolume: ({
+        volumeId,
+        stagingTargetPath,
+        targetPath,
+        readonly,
+        volumeContext: context,
+        secrets,
+        publishContext,
+      }) => {
         this.#authenticate(secrets);
         this.#record("NodePublishVolume", volumeId);
         const isInline = context["csi.storage.k8s.io/ephemeral"] === "true";
-        const volume = this.volumes.get(volumeId) ?? (isInline ? this.addVolume(volumeId) : this.#find(volumeId));
-        if (isInline) writeFileSync(join(this.directory(volumeId), "who"), context["csi.storage.k8s.io/pod.name"]!);
-        else if (!volume.staged.has(stagingTargetPath)) throw new RpcError(Code.FailedPrecondition, `${volumeId} is not staged`);
-        if (!volume.published.has(targetPath)) this.#bind(isInline ? this.directory(volumeId) : stagingTargetPath, targetPath, readonly);
+        const volume =
+          this.volumes.get(volumeId) ??
+          (isInline ? this.addVolume(volumeId) : this.#find(volumeId));
+        if (isInline)
+          writeFileSync(
+            join(this.directory(volumeId), "who"),
+            context["csi.storage.k8s.io/pod.name"]!,
+          );
+        else if (!volume.staged.has(stagingTargetPath))
+          throw new RpcError(Code.FailedPrecondition, `${volumeId} is not staged`);
+        if (!volume.published.has(targetPath))
+          this.#bind(isInline ? this.directory(volumeId) : stagingTargetPath, targetPath, readonly);
         volume.published.add(targetPath);
         this.lastPublish.set(volumeId, { context, secrets, publishContext });
         return {};
@@ -206,7 +256,13 @@ export class TestCsiDriver implements AsyncDisposable {
         if (existsSync(targetPath)) rmdirSync(targetPath);
         const volume = this.volumes.get(volumeId);
         volume?.published.delete(targetPath);
-        if (volume && volume.staged.size === 0 && volume.published.size === 0 && volumeId.startsWith("csi-")) this.#remove(volume);
+        if (
+          volume &&
+          volume.staged.size === 0 &&
+          volume.published.size === 0 &&
+          volumeId.startsWith("csi-")
+        )
+          this.#remove(volume);
         return {};
       },
       nodeGetVolumeStats: ({ volumeId, volumePath }) => {
@@ -229,6 +285,7 @@ export class TestCsiDriver implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#listeners.map((l) => l.close()));
-    for (const { staged, published } of this.volumes.values()) for (const path of [...published, ...staged]) detachMount(path);
+    for (const { staged, published } of this.volumes.values())
+      for (const path of [...published, ...staged]) detachMount(path);
   }
 }

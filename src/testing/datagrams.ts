@@ -20,7 +20,8 @@ export function listenDatagrams(name: string): Datagrams {
   });
   const fd = libc.socket(AF_UNIX, SOCK_DGRAM, 0);
   const address = Buffer.concat([Buffer.from([AF_UNIX, 0]), Buffer.from(name)]);
-  if (fd < 0 || libc.bind(fd, address, address.length) !== 0) throw new Error(`can't listen at ${name}`);
+  if (fd < 0 || libc.bind(fd, address, address.length) !== 0)
+    throw new Error(`can't listen at ${name}`);
   const into = Buffer.alloc(256);
   return {
     next() {

@@ -25,7 +25,10 @@ export async function startEmbedded(parent = tmpdir()): Promise<TestRuntime> {
     routes: [{ dst: "0.0.0.0/0" }],
   };
   const plugins = [{ type: "bridge", bridge, isGateway: true, ipMasq: false, ipam }];
-  writeFileSync(join(dir, "cni/10-test.conflist"), JSON.stringify({ cniVersion: "0.4.0", name: `test-${clusterId}`, plugins }));
+  writeFileSync(
+    join(dir, "cni/10-test.conflist"),
+    JSON.stringify({ cniVersion: "0.4.0", name: `test-${clusterId}`, plugins }),
+  );
   const socketPath = join(dir, "cri.sock");
   const runtime = new EmbeddedRuntime({
     ...paths,

@@ -24,7 +24,10 @@ export interface RealEtcd extends AsyncDisposable {
  *
  * @param scheme with "https", `flags` must name the certificates
  */
-export async function startEtcd(flags: readonly string[] = [], scheme: "http" | "https" = "http"): Promise<RealEtcd> {
+export async function startEtcd(
+  flags: readonly string[] = [],
+  scheme: "http" | "https" = "http",
+): Promise<RealEtcd> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-etcd-"));
   const [clientPort, peer, metrics] = freePorts(3) as [number, number, number];
   const endpoint = `127.0.0.1:${clientPort}`;
@@ -32,11 +35,30 @@ export async function startEtcd(flags: readonly string[] = [], scheme: "http" | 
     [
       ...dieWithParent,
       "etcd",
-      ...["--data-dir", dir, "--listen-client-urls", `${scheme}://${endpoint}`, "--advertise-client-urls", `${scheme}://${endpoint}`],
+      ...[
+        "--data-dir",
+        dir,
+        "--listen-client-urls",
+        `${scheme}://${endpoint}`,
+        "--advertise-client-urls",
+        `${scheme}://${endpoint}`,
+      ],
       // Serve /health without TLS.
       ...(scheme === "https" ? ["--listen-metrics-urls", `http://127.0.0.1:${metrics}`] : []),
-      ...["--listen-peer-urls", `http://127.0.0.1:${peer}`, "--initial-advertise-peer-urls", `http://127.0.0.1:${peer}`],
-      ...["--initial-cluster", `default=http://127.0.0.1:${peer}`, "--logger", "zap", "--log-level", "error"],
+      ...[
+        "--listen-peer-urls",
+        `http://127.0.0.1:${peer}`,
+        "--initial-advertise-peer-urls",
+        `http://127.0.0.1:${peer}`,
+      ],
+      ...[
+        "--initial-cluster",
+        `default=http://127.0.0.1:${peer}`,
+        "--logger",
+        "zap",
+        "--log-level",
+        "error",
+      ],
       ...flags,
     ],
     { stdout: "ignore", stderr: "ignore" },
@@ -74,8 +96,13 @@ function isHealthy(url: string): Promise<boolean> {
 
 /** For a test of the workarounds for an etcd that sends progress ahead of events. */
 export function oldEtcd(): Need {
-  const version = Bun.which("etcd") && /etcd Version: (\S+)/.exec(Bun.spawnSync(["etcd", "--version"]).stdout.toString())?.[1];
-  return ["etcd before 3.4.25, or 3.5 before 3.5.8", typeof version === "string" && !sendsProgressInOrder(version)];
+  const version =
+    Bun.which("etcd") &&
+    /etcd Version: (\S+)/.exec(Bun.spawnSync(["etcd", "--version"]).stdout.toString())?.[1];
+  return [
+    "etcd before 3.4.25, or 3.5 before 3.5.8",
+    typeof version === "string" && !sendsProgressInOrder(version),
+  ];
 }
 
 export interface EtcdMembers extends AsyncDisposable {
@@ -87,7 +114,9 @@ export interface EtcdMembers extends AsyncDisposable {
   start(index: number): void;
 }
 
-/** Starts an upstream etcd cluster with `count` members, and resolves when every member is healthy. */
+/**
+ * Starts an upstream etcd cluster with `count` members, and resolves when every member is healthy.
+ */
 export async function startEtcdMembers(count: number): Promise<EtcdMembers> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-etcds-"));
   const ports = freePorts(2 * count);
@@ -111,7 +140,10 @@ export async function startEtcdMembers(count: number): Promise<EtcdMembers> {
       "log-level": "error",
     };
     const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
-    children[i] = Bun.spawn([...dieWithParent, "etcd", ...args], { stdout: "ignore", stderr: "ignore" });
+    children[i] = Bun.spawn([...dieWithParent, "etcd", ...args], {
+      stdout: "ignore",
+      stderr: "ignore",
+    });
   };
   const kill = async (i: number) => {
     children[i]!.kill("SIGKILL");
@@ -123,7 +155,8 @@ export async function startEtcdMembers(count: number): Promise<EtcdMembers> {
   };
   for (let i = 0; i < count; i++) start(i);
   try {
-    for (const { client } of members) await until(`etcd to serve at ${client}`, () => isHealthy(client));
+    for (const { client } of members)
+      await until(`etcd to serve at ${client}`, () => isHealthy(client));
   } catch (error) {
     await stop();
     throw error;

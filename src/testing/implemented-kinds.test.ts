@@ -14,7 +14,9 @@ const forOthers = [
   "certificates.k8s.io/certificatesigningrequests",
   "storage.k8s.io/volumeattributesclasses",
 ];
-/** Admission finds these by the name of their policy's kind, which the search below does not see. */
+/**
+ * Admission finds these by the name of their policy's kind, which the search below does not see.
+ */
 const namedIndirectly = ["admissionregistration.k8s.io/validatingadmissionpolicybindings"];
 /** Files that write a kind without implementing it. */
 const onlyStored = [
@@ -35,17 +37,31 @@ async function scanSources(): Promise<(info: Kind) => boolean> {
   const root = join(import.meta.dir, "..");
   const paths = [...new Glob("**/*.ts").scanSync(root)].filter((path) => !GENERAL.test(path));
   const sources = await Promise.all(
-    paths.map(async (path) => [path, (await Bun.file(join(root, path)).text()).replace(/^\s*(\/\/|\/?\*).*$/gm, "")] as const),
+    paths.map(
+      async (path) =>
+        [
+          path,
+          (await Bun.file(join(root, path)).text()).replace(/^\s*(\/\/|\/?\*).*$/gm, ""),
+        ] as const,
+    ),
   );
   return ({ group, plural }) => {
-    const constants = Object.entries(collections).filter(([, c]) => "resource" in c && c.group === group && c.resource === plural);
+    const constants = Object.entries(collections).filter(
+      ([, c]) => "resource" in c && c.group === group && c.resource === plural,
+    );
     const named = new RegExp(`\\b(${[plural, ...constants.map(([name]) => name)].join("|")})\\b`);
-    return sources.some(([path, text]) => named.test(text) && !onlyStored.includes(`${path} ${plural}`));
+    return sources.some(
+      ([path, text]) => named.test(text) && !onlyStored.includes(`${path} ${plural}`),
+    );
   };
 }
 
 test("every kind is implemented, except those that upstream also leaves to others", async () => {
   const isImplemented = await scanSources();
-  const unimplemented = kinds.filter((k) => !k.virtual && !isImplemented(k)).map((k) => `${k.group}/${k.plural}`);
-  expect(unimplemented.filter((name) => ![...forOthers, ...namedIndirectly].includes(name))).toEqual([]);
+  const unimplemented = kinds
+    .filter((k) => !k.virtual && !isImplemented(k))
+    .map((k) => `${k.group}/${k.plural}`);
+  expect(
+    unimplemented.filter((name) => ![...forOthers, ...namedIndirectly].includes(name)),
+  ).toEqual([]);
 });

@@ -1,4 +1,5 @@
-// A node joins by a bootstrap token and renews its certificate, with the apiserver and the controllers that approve and sign.
+// A node joins by a bootstrap token and renews its certificate, with the apiserver and the
+// controllers that approve and sign.
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
@@ -25,26 +26,45 @@ let manager: ControllerManager;
 
 describe.skipIf(lacks("kubectl"))("with a real API server", () => {
   beforeAll(async () => {
-    s = await startApiServer({ bootstrapTokens: true, tokens: [{ token: "guest", user: "guest", groups: ["guests"] }] });
+    s = await startApiServer({
+      bootstrapTokens: true,
+      tokens: [{ token: "guest", user: "guest", groups: ["guests"] }],
+    });
     manager = new ControllerManager({
-      transport: s.api.transport({ name: "system:kube-controller-manager", groups: ["system:authenticated"] }),
+      transport: s.api.transport({
+        name: "system:kube-controller-manager",
+        groups: ["system:authenticated"],
+      }),
       signingCaOf: () => s.pki.ca,
     });
     await manager.start();
     await s.call("POST", "/api/v1/namespaces/kube-system/secrets", {
       metadata: { name: "bootstrap-token-abcdef" },
       type: "bootstrap.kubernetes.io/token",
-      stringData: { "token-id": "abcdef", "token-secret": "0123456789abcdef", "usage-bootstrap-authentication": "true" },
+      stringData: {
+        "token-id": "abcdef",
+        "token-secret": "0123456789abcdef",
+        "usage-bootstrap-authentication": "true",
+      },
     });
     const bind = (name: string, role: string, ...groups: string[]) =>
-      s.kubectl(["create", "clusterrolebinding", name, `--clusterrole=${role}`, ...groups.map((group) => `--group=${group}`)]);
+      s.kubectl([
+        "create",
+        "clusterrolebinding",
+        name,
+        `--clusterrole=${role}`,
+        ...groups.map((group) => `--group=${group}`),
+      ]);
     await bind("ask", "system:node-bootstrapper", "system:bootstrappers", "system:nodes", "guests");
     await bind("join", `${ROLE}:nodeclient`, "system:bootstrappers");
     await bind("renew", `${ROLE}:selfnodeclient`, "system:nodes");
     const cluster = { server: s.server, "certificate-authority-data": btoa(s.ca) };
     writeFileSync(
       bootstrapKubeconfig,
-      JSON.stringify({ clusters: [{ cluster }], users: [{ user: { token: "abcdef.0123456789abcdef" } }] }),
+      JSON.stringify({
+        clusters: [{ cluster }],
+        users: [{ user: { token: "abcdef.0123456789abcdef" } }],
+      }),
     );
   });
   afterAll(async () => {
@@ -55,7 +75,13 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
   });
 
   const certificateOf = (nodeName: string, kubeconfig = join(dir, nodeName, "kubeconfig")) =>
-    new ClientCertificate({ nodeName, kubeconfig, bootstrapKubeconfig, certDir: join(dir, nodeName, "pki"), signal: end.signal });
+    new ClientCertificate({
+      nodeName,
+      kubeconfig,
+      bootstrapKubeconfig,
+      certDir: join(dir, nodeName, "pki"),
+      signal: end.signal,
+    });
 
   /** The users who have created CSRs since the last call. */
   async function requesters(): Promise<string> {
@@ -65,8 +91,17 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
   }
 
   async function userOf(transport: HttpTransport) {
-    const reviews = { group: "authentication.k8s.io", version: "v1", resource: "selfsubjectreviews" };
-    return (await transport.create<{ status: { userInfo: { username: string; extra: object } } }>(reviews, {})).status.userInfo;
+    const reviews = {
+      group: "authentication.k8s.io",
+      version: "v1",
+      resource: "selfsubjectreviews",
+    };
+    return (
+      await transport.create<{ status: { userInfo: { username: string; extra: object } } }>(
+        reviews,
+        {},
+      )
+    ).status.userInfo;
   }
 
   test("a node bootstraps once with a token, and then uses its own kubeconfig", async () => {
@@ -74,7 +109,9 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
     const again = new HttpTransport(await certificateOf("one").loadOrBootstrap());
     expect((await userOf(again)).username).toBe("system:node:one");
     expect(await requesters()).toBe("system:bootstrap:abcdef");
-    expect(await s.kubectl(["auth", "whoami"], { kubeconfig: join(dir, "one/kubeconfig") })).toContain("system:node:one");
+    expect(
+      await s.kubectl(["auth", "whoami"], { kubeconfig: join(dir, "one/kubeconfig") }),
+    ).toContain("system:node:one");
     expect(statSync(join(dir, "one/pki/kubelet-client-current.pem")).mode & 0o777).toBe(0o600);
   });
 
@@ -85,12 +122,16 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
     const transport = new HttpTransport(config);
     const before = await userOf(transport);
     expect(await certificate.renew()).toBeUndefined();
-    transport.useCertificate((await certificate.renew(new X509Certificate(config.cert!).validToDate.getTime() - DAY))!);
+    transport.useCertificate(
+      (await certificate.renew(new X509Certificate(config.cert!).validToDate.getTime() - DAY))!,
+    );
     expect(await requesters()).toBe("system:node:two");
     const now = await userOf(transport);
     expect(now.username).toBe(before.username);
     expect(now.extra).not.toEqual(before.extra);
-    expect(await userOf(new HttpTransport(await certificateOf("two", kubeconfig).loadOrBootstrap()))).toEqual(now);
+    expect(
+      await userOf(new HttpTransport(await certificateOf("two", kubeconfig).loadOrBootstrap())),
+    ).toEqual(now);
   });
 
   test("a node whose certificate has expired bootstraps again", async () => {
@@ -107,7 +148,9 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
       kubeletRequest("four"),
       end.signal,
     ).catch(String);
-    const name = await until("the request", async () => (await s.kubectl(["get", "csr", "-o", "name"])).trim());
+    const name = await until("the request", async () =>
+      (await s.kubectl(["get", "csr", "-o", "name"])).trim(),
+    );
     await s.kubectl(["certificate", "deny", name]);
     expect(await outcome).toMatch(/CertificateSigningRequest csr-\w+ is Denied/);
     await requesters();
@@ -117,12 +160,17 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
     const used: KeyPair[] = [];
     const certificate = (...hosts: string[]) =>
       new ServingCertificate({
-        transport: s.api.transport({ name: "system:node:five", groups: ["system:nodes", "system:authenticated"] }),
+        transport: s.api.transport({
+          name: "system:node:five",
+          groups: ["system:nodes", "system:authenticated"],
+        }),
         ...{ nodeName: "five", hosts, certDir: join(dir, "five"), signal: end.signal },
         onCertificate: async (pair) => void used.push(pair),
       });
     async function approved(renewal: Promise<void>): Promise<X509Certificate> {
-      const name = await until("the request", async () => (await s.kubectl(["get", "csr", "-o", "name"])).trim());
+      const name = await until("the request", async () =>
+        (await s.kubectl(["get", "csr", "-o", "name"])).trim(),
+      );
       await s.kubectl(["certificate", "approve", name]);
       await renewal;
       expect(await requesters()).toBe("system:node:five");
@@ -135,7 +183,11 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
     const restarted = certificate("five", "192.0.2.5", "2001:db8::5");
     await restarted.renew();
     expect(new X509Certificate(used.at(-1)!.cert).serialNumber).toBe(first.serialNumber);
-    expect((await approved(restarted.renew(first.validToDate.getTime() - DAY))).serialNumber).not.toBe(first.serialNumber);
-    expect((await approved(certificate("five", "192.0.2.6").renew())).checkIP("192.0.2.6")).toBe("192.0.2.6");
+    expect(
+      (await approved(restarted.renew(first.validToDate.getTime() - DAY))).serialNumber,
+    ).not.toBe(first.serialNumber);
+    expect((await approved(certificate("five", "192.0.2.6").renew())).checkIP("192.0.2.6")).toBe(
+      "192.0.2.6",
+    );
   });
 });

@@ -38,7 +38,9 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
     mount("small", disk, "tmpfs", 0, "size=400m,mode=755");
     runtime = await startEmbedded(disk);
     node = await TestNode.start(runtime, { podPidsLimit: PIDS, maxPods: 250 });
-    await node.run("witness", FOREVER, { livenessProbe: { exec: { command: ["true"] }, periodSeconds: 1, timeoutSeconds: 60 } });
+    await node.run("witness", FOREVER, {
+      livenessProbe: { exec: { command: ["true"] }, periodSeconds: 1, timeoutSeconds: 60 },
+    });
     witness = container(await node.waitForReady("witness")).containerID;
   });
   afterAll(async () => {
@@ -50,7 +52,11 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
 
   async function untouched(): Promise<void> {
     const { containerID, restartCount, ready } = container(await node.pod("witness"));
-    expect({ containerID, restartCount, ready }).toEqual({ containerID: witness!, restartCount: 0, ready: true });
+    expect({ containerID, restartCount, ready }).toEqual({
+      containerID: witness!,
+      restartCount: 0,
+      ready: true,
+    });
   }
 
   test.skipIf(lacks("/dev/fuse"))("while a mount in a volume does not answer", async () => {
@@ -68,15 +74,30 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
     // Nothing reads the requests to these FUSE mounts.
     const servers = ["below/m", "over"].map((point) => {
       const fd = openSync("/dev/fuse", "r+");
-      mount("silent", join(dir, point), "fuse.silent", 0, `fd=${fd},rootmode=40000,user_id=0,group_id=0,allow_other`);
+      mount(
+        "silent",
+        join(dir, point),
+        "fuse.silent",
+        0,
+        `fd=${fd},rootmode=40000,user_id=0,group_id=0,allow_other`,
+      );
       return fd;
     });
     try {
       const hostPath = { path: join(dir, "below/link/data") };
-      await node.run("behind", FOREVER, { volumeMounts: [{ name: "v", mountPath: "/v" }] }, { volumes: [{ name: "v", hostPath }] });
-      const { pods } = (await (await node.get("/stats/summary")).json()) as { pods: { volume: { name: string }[] }[] };
+      await node.run(
+        "behind",
+        FOREVER,
+        { volumeMounts: [{ name: "v", mountPath: "/v" }] },
+        { volumes: [{ name: "v", hostPath }] },
+      );
+      const { pods } = (await (await node.get("/stats/summary")).json()) as {
+        pods: { volume: { name: string }[] }[];
+      };
       expect(pods.flatMap((pod) => pod.volume.map(({ name }) => name))).toEqual(["below"]);
-      await until("the reason", async () => (await node.events("behind")).some((e) => e.includes("did not respond")));
+      await until("the reason", async () =>
+        (await node.events("behind")).some((e) => e.includes("did not respond")),
+      );
       for (const name of ["behind", "fuse"]) await node.delete(name);
       for (const name of ["behind", "fuse"]) await node.waitForDeletion(name);
     } finally {
@@ -86,9 +107,14 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
   });
 
   test("while one has variables that double in size 40 times, also after a kubelet restart", async () => {
-    const env = Array.from({ length: 40 }, (_, i) => ({ name: `V${i}`, value: i === 0 ? "x".repeat(100) : `$(V${i - 1})$(V${i - 1})` }));
+    const env = Array.from({ length: 40 }, (_, i) => ({
+      name: `V${i}`,
+      value: i === 0 ? "x".repeat(100) : `$(V${i - 1})$(V${i - 1})`,
+    }));
     await node.run("doubling", FOREVER, { env });
-    await node.until("doubling", "is refused", (pod) => container(pod)?.state?.waiting?.message?.includes("exceed the limit of 2 MiB"));
+    await node.until("doubling", "is refused", (pod) =>
+      container(pod)?.state?.waiting?.message?.includes("exceed the limit of 2 MiB"),
+    );
     await node.restart();
     await node.delete("doubling");
     await node.waitForDeletion("doubling");
@@ -113,15 +139,22 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
         ],
       },
     );
-    await until("the secret is written", async () => (await node.logs("private")).includes("top-secret"));
+    await until("the secret is written", async () =>
+      (await node.logs("private")).includes("top-secret"),
+    );
     chmodSync(runtime.dir, 0o755);
     // Assume that file names are known, so a searchable directory counts as exposed.
     const exposed = (path: string): string[] => {
       const found = lstatSync(path);
       if (found.isSymbolicLink() || (found.mode & 0o7) === 0) return [];
       if (found.mode & 0o2) return [path];
-      if (found.isDirectory()) return readdirSync(path).flatMap((name) => exposed(join(path, name)));
-      return found.isFile() && found.size > 0 && /top-secret|dG9wLXNlY3Jl/.test(readFileSync(path, "latin1")) ? [path] : [];
+      if (found.isDirectory())
+        return readdirSync(path).flatMap((name) => exposed(join(path, name)));
+      return found.isFile() &&
+        found.size > 0 &&
+        /top-secret|dG9wLXNlY3Jl/.test(readFileSync(path, "latin1"))
+        ? [path]
+        : [];
     };
     const id = container(await node.waitForReady("private")).containerID!.split("//")[1];
     expect([runtime.dir, `/run/kubun-roots/${id}`].flatMap(exposed)).toEqual([]);
@@ -142,7 +175,12 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
     const names = Array.from({ length: crashing }, (_, i) => `crash-${i}`);
     const before = openFiles();
     await Promise.all(names.map((name) => node.run(name, "exit 1")));
-    for (const name of names) await node.until(name, "backs off", (p) => container(p)?.state?.waiting?.reason === "CrashLoopBackOff");
+    for (const name of names)
+      await node.until(
+        name,
+        "backs off",
+        (p) => container(p)?.state?.waiting?.reason === "CrashLoopBackOff",
+      );
     await untouched();
     // Two containers are kept per pod, and older ones leave no open files.
     const kept = join(runtime.dir, "root/containers");
@@ -158,7 +196,9 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
       for (const hours of [1, -1]) {
         setSystemTime(Date.now() + hours * 3_600_000 * (hours < 0 ? 2 : 1));
         const name = `jump-${hours < 0 ? "back" : "ahead"}`;
-        await node.run(name, FOREVER, { readinessProbe: { exec: { command: ["true"] }, periodSeconds: 1, timeoutSeconds: 60 } });
+        await node.run(name, FOREVER, {
+          readinessProbe: { exec: { command: ["true"] }, periodSeconds: 1, timeoutSeconds: 60 },
+        });
         await node.waitForReady(name);
         await untouched();
         await node.delete(name);
@@ -175,7 +215,9 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
       for (;;) writeFileSync(filler, Buffer.alloc(1 << 20), { flag: "a" });
     }).toThrow("ENOSPC");
     await node.run("late", FOREVER);
-    await until("a failure that is told", async () => (await node.events("late")).some((e) => e.includes("no space left")));
+    await until("a failure that is told", async () =>
+      (await node.events("late")).some((e) => e.includes("no space left")),
+    );
     await untouched();
     rmSync(filler);
     await node.waitForReady("late");

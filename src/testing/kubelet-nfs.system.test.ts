@@ -1,4 +1,5 @@
-// NFS volumes, with the kernel's NFS server. That server is machine-wide, so this runs only in the disposable `scripts/machine`.
+// NFS volumes, with the kernel's NFS server. That server is machine-wide, so this runs only in the
+// disposable `scripts/machine`.
 import { expect, test } from "bun:test";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -38,24 +39,43 @@ test.skipIf(lacks(...containers, ["scripts/machine with nfs-kernel-server", Bool
         { volumes: [{ name: "v", nfs: { server: "127.0.0.1", path: "/", ...nfs } }] },
       );
     const untilLogged = (name: string, text: string) =>
-      until(`${name} to say ${text}`, async () => (await node.logs(name)).includes(text), { productDelay: 90_000 });
+      until(`${name} to say ${text}`, async () => (await node.logs(name)).includes(text), {
+        productDelay: 90_000,
+      });
 
-    await run("writer", "echo of a pod > /v/made; echo done; exec sleep 600", {}, { subPath: "part" });
+    await run(
+      "writer",
+      "echo of a pod > /v/made; echo done; exec sleep 600",
+      {},
+      { subPath: "part" },
+    );
     await untilLogged("writer", "done");
-    await run("reader", "cat /v/given /v/part/made; touch /v/no; exec sleep 600", { readOnly: true });
+    await run("reader", "cat /v/given /v/part/made; touch /v/no; exec sleep 600", {
+      readOnly: true,
+    });
     await untilLogged("reader", "Read-only file system");
     expect(await node.logs("reader")).toContain("of the server\nof a pod\n");
     await run("lost", "true", { path: "/nowhere" });
-    await until("the reason", async () => (await node.events("lost")).some((e) => /FailedMount.*mount\.nfs: /s.test(e)), {
-      productDelay: 90_000,
-    });
+    await until(
+      "the reason",
+      async () => (await node.events("lost")).some((e) => /FailedMount.*mount\.nfs: /s.test(e)),
+      {
+        productDelay: 90_000,
+      },
+    );
 
     await sh(CUT);
     const writer = await node.pod("writer");
-    await killCgroup(`${podCgroup(runtime, writer)}/${container(writer).containerID!.split("//")[1]}`);
-    await until("the wait to be told", async () => (await node.events("writer")).some((e) => e.includes("did not respond")), {
-      productDelay: 90_000,
-    });
+    await killCgroup(
+      `${podCgroup(runtime, writer)}/${container(writer).containerID!.split("//")[1]}`,
+    );
+    await until(
+      "the wait to be told",
+      async () => (await node.events("writer")).some((e) => e.includes("did not respond")),
+      {
+        productDelay: 90_000,
+      },
+    );
     await node.run("other", "echo done; exec sleep 600");
     await untilLogged("other", "done");
     const { pods } = await (await node.get("/stats/summary")).json();

@@ -1,12 +1,20 @@
-// A small in-memory API server for controller tests. It has resource versions, generations, conflicts, finalizers, merge patches and
-// watches, but no validation, defaulting or authorization. Watch events are delivered in a later task, so that caches lag as they do over a
-// network.
+// A small in-memory API server for controller tests. It has resource versions, generations,
+// conflicts, finalizers, merge patches and watches, but no validation, defaulting or authorization.
+// Watch events are delivered in a later task, so that caches lag as they do over a network.
 import { copy, deepEqual, deepFreeze } from "../api/equal.ts";
 import type { GroupVersionResource, KubeList, KubeObject } from "../api/object.ts";
 import { parseLabelSelector } from "../api/rules/selectors.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { alreadyExists, conflict, notFound } from "../api/status.ts";
-import type { ApiTransport, DeleteOptions, ListOptions, PatchType, Target, WatchEvent, WatchOptions } from "../client/transport.ts";
+import type {
+  ApiTransport,
+  DeleteOptions,
+  ListOptions,
+  PatchType,
+  Target,
+  WatchEvent,
+  WatchOptions,
+} from "../client/transport.ts";
 import { type Clock, realClock } from "../platform/time/clock.ts";
 import { nextTurn } from "../platform/time/timers.ts";
 import { until } from "./until.ts";
@@ -49,7 +57,11 @@ export class MemoryApi implements ApiTransport {
       if (!key.startsWith(prefix)) continue;
       if (target.namespace && object.metadata.namespace !== target.namespace) continue;
       if (!matchesFields(object, options.fieldSelector)) continue;
-      if (options.labelSelector && !parseLabelSelector(options.labelSelector).matches(object.metadata.labels)) continue;
+      if (
+        options.labelSelector &&
+        !parseLabelSelector(options.labelSelector).matches(object.metadata.labels)
+      )
+        continue;
       items.push(object);
     }
     return { metadata: { resourceVersion: String(this.#version) }, items: items as T[] };
@@ -66,7 +78,11 @@ export class MemoryApi implements ApiTransport {
     meta.uid = `uid-${this.#sequence++}`;
     meta.creationTimestamp = timestamp(this.#clock.now());
     meta.generation = 1;
-    const created = this.#store({ ...target, name: meta.name }, { ...given, metadata: meta }, "ADDED");
+    const created = this.#store(
+      { ...target, name: meta.name },
+      { ...given, metadata: meta },
+      "ADDED",
+    );
     this.writes.push({ verb: "create", target, object: created });
     return created as T;
   }
@@ -77,7 +93,11 @@ export class MemoryApi implements ApiTransport {
     const current = this.#find(target);
     const version = given.metadata.resourceVersion;
     if (version && version !== current.metadata.resourceVersion) {
-      throw conflict(target, target.name, "the object has been modified; please apply your changes to the latest version and try again");
+      throw conflict(
+        target,
+        target.name,
+        "the object has been modified; please apply your changes to the latest version and try again",
+      );
     }
     return this.#write(target, current, given, "update") as T;
   }
@@ -86,9 +106,15 @@ export class MemoryApi implements ApiTransport {
     this.beforeWrite?.("patch", target);
     const current = this.#find(target);
     const { uid, resourceVersion } = (patch as KubeObject).metadata ?? {};
-    if (resourceVersion && resourceVersion !== current.metadata.resourceVersion) throw conflict(target, target.name, "the version differs");
-    if (uid && uid !== current.metadata.uid) throw conflict(target, target.name, "the uid in the precondition differs");
-    const next = merge(current as unknown as Json, patch as Json, type === "strategic") as unknown as KubeObject;
+    if (resourceVersion && resourceVersion !== current.metadata.resourceVersion)
+      throw conflict(target, target.name, "the version differs");
+    if (uid && uid !== current.metadata.uid)
+      throw conflict(target, target.name, "the uid in the precondition differs");
+    const next = merge(
+      current as unknown as Json,
+      patch as Json,
+      type === "strategic",
+    ) as unknown as KubeObject;
     return this.#write(target, current, next, "patch") as T;
   }
 
@@ -96,33 +122,56 @@ export class MemoryApi implements ApiTransport {
     const current = this.#find(target);
     this.beforeWrite?.("delete", target, current);
     const { uid, resourceVersion } = options.preconditions ?? {};
-    if (uid && uid !== current.metadata.uid) throw conflict(target, target.name, "the UID in the precondition differs");
-    if (resourceVersion && resourceVersion !== current.metadata.resourceVersion) throw conflict(target, target.name, "the version differs");
+    if (uid && uid !== current.metadata.uid)
+      throw conflict(target, target.name, "the UID in the precondition differs");
+    if (resourceVersion && resourceVersion !== current.metadata.resourceVersion)
+      throw conflict(target, target.name, "the version differs");
     const finalizers = [...(current.metadata.finalizers ?? [])];
-    if (options.propagationPolicy === "Foreground" && !finalizers.includes("foregroundDeletion")) finalizers.push("foregroundDeletion");
-    if (options.propagationPolicy === "Orphan" && !finalizers.includes("orphan")) finalizers.push("orphan");
+    if (options.propagationPolicy === "Foreground" && !finalizers.includes("foregroundDeletion"))
+      finalizers.push("foregroundDeletion");
+    if (options.propagationPolicy === "Orphan" && !finalizers.includes("orphan"))
+      finalizers.push("orphan");
     this.writes.push({ verb: "delete", target, object: current });
-    const spec = (current as { spec?: { finalizers?: string[]; terminationGracePeriodSeconds?: number } }).spec;
-    const graceful = target.resource === "pods" && options.gracePeriodSeconds !== 0 && (current as { spec?: Json }).spec?.nodeName;
-    if (finalizers.length === 0 && !spec?.finalizers?.length && !graceful) return this.#drop(target, current) as T;
+    const spec = (
+      current as { spec?: { finalizers?: string[]; terminationGracePeriodSeconds?: number } }
+    ).spec;
+    const graceful =
+      target.resource === "pods" &&
+      options.gracePeriodSeconds !== 0 &&
+      (current as { spec?: Json }).spec?.nodeName;
+    if (finalizers.length === 0 && !spec?.finalizers?.length && !graceful)
+      return this.#drop(target, current) as T;
     if (current.metadata.deletionTimestamp) return current as T;
     const metadata = {
       ...current.metadata,
       deletionTimestamp: timestamp(this.#clock.now()),
-      deletionGracePeriodSeconds: graceful ? (options.gracePeriodSeconds ?? spec?.terminationGracePeriodSeconds ?? 30) : 0,
+      deletionGracePeriodSeconds: graceful
+        ? (options.gracePeriodSeconds ?? spec?.terminationGracePeriodSeconds ?? 30)
+        : 0,
     };
-    return this.#store(target, { ...current, metadata: { ...metadata, ...(finalizers.length ? { finalizers } : {}) } }, "MODIFIED") as T;
+    return this.#store(
+      target,
+      { ...current, metadata: { ...metadata, ...(finalizers.length ? { finalizers } : {}) } },
+      "MODIFIED",
+    ) as T;
   }
 
   async deleteCollection(target: Target, options: DeleteOptions & ListOptions = {}): Promise<void> {
     const { items } = await this.list<KubeObject>(target, options);
-    for (const o of items) await this.delete({ ...target, namespace: o.metadata.namespace, name: o.metadata.name! }, {});
+    for (const o of items)
+      await this.delete({ ...target, namespace: o.metadata.namespace, name: o.metadata.name! }, {});
   }
 
-  async *watch<T>(target: Target, options: WatchOptions, signal: AbortSignal): AsyncIterable<WatchEvent<T>> {
+  async *watch<T>(
+    target: Target,
+    options: WatchOptions,
+    signal: AbortSignal,
+  ): AsyncIterable<WatchEvent<T>> {
     let wake = () => {};
     const since = Number(options.resourceVersion || this.#version);
-    const missed = this.#history.filter((h) => h.version > since && matchesWatch(target, h.target, h.event)).map((h) => h.event);
+    const missed = this.#history
+      .filter((h) => h.version > since && matchesWatch(target, h.target, h.event))
+      .map((h) => h.event);
     const watcher: Watcher = { target, queue: missed, wake: () => wake() };
     this.#watchers.add(watcher);
     options.opened?.();
@@ -150,13 +199,30 @@ export class MemoryApi implements ApiTransport {
     const groups = new Map<string, Json[]>();
     for (const r of this.resources) {
       const key = r.group === "" ? `/api/${r.version}` : `/apis/${r.group}/${r.version}`;
-      const verbs = ["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
-      groups.set(key, [...(groups.get(key) ?? []), { name: r.resource, kind: r.kind, namespaced: r.namespaced, verbs }]);
+      const verbs = [
+        "create",
+        "delete",
+        "deletecollection",
+        "get",
+        "list",
+        "patch",
+        "update",
+        "watch",
+      ];
+      groups.set(key, [
+        ...(groups.get(key) ?? []),
+        { name: r.resource, kind: r.kind, namespaced: r.namespaced, verbs },
+      ]);
     }
     if (path === "/api") return { versions: ["v1"] };
     if (path === "/apis") {
       const names = [...new Set(this.resources.map((r) => r.group).filter((g) => g !== ""))];
-      return { groups: names.map((name) => ({ name, preferredVersion: { groupVersion: `${name}/v1`, version: "v1" } })) };
+      return {
+        groups: names.map((name) => ({
+          name,
+          preferredVersion: { groupVersion: `${name}/v1`, version: "v1" },
+        })),
+      };
     }
     const found = groups.get(path);
     if (!found) throw notFound({ resource: "paths" }, path);
@@ -165,7 +231,9 @@ export class MemoryApi implements ApiTransport {
 
   /** The current objects of a collection. */
   all<T extends KubeObject>(of: GroupVersionResource & { item?: T }): T[] {
-    return [...this.#objects].flatMap(([key, object]) => (key.startsWith(collectionKey(of)) ? [object as T] : []));
+    return [...this.#objects].flatMap(([key, object]) =>
+      key.startsWith(collectionKey(of)) ? [object as T] : [],
+    );
   }
 
   /** Whether all events have been delivered. */
@@ -173,7 +241,10 @@ export class MemoryApi implements ApiTransport {
     return [...this.#watchers].every((w) => w.queue.length === 0);
   }
 
-  /** Resolves once clients have stopped reacting. It counts turns of the event loop, which do not depend on the machine's load. */
+  /**
+   * Resolves once clients have stopped reacting. It counts turns of the event loop, which do not
+   * depend on the machine's load.
+   */
   async idle(): Promise<void> {
     await until("the clients to stop writing", async () => {
       const wasDrained = this.drained;
@@ -189,7 +260,12 @@ export class MemoryApi implements ApiTransport {
     return found;
   }
 
-  #write(target: Target & { name: string }, current: KubeObject, given: KubeObject, verb: Verb): KubeObject {
+  #write(
+    target: Target & { name: string },
+    current: KubeObject,
+    given: KubeObject,
+    verb: Verb,
+  ): KubeObject {
     const next = { ...given } as KubeObject & { status?: unknown; spec?: unknown };
     const before = current as typeof next;
     if (target.subresource === "status") {
@@ -204,8 +280,14 @@ export class MemoryApi implements ApiTransport {
       deletionGracePeriodSeconds: current.metadata.deletionGracePeriodSeconds,
       generation: (current.metadata.generation ?? 1) + (changed ? 1 : 0),
     };
-    const finalizers = next.metadata.finalizers?.length || (next.spec as { finalizers?: string[] } | undefined)?.finalizers?.length;
-    if (current.metadata.deletionTimestamp && !finalizers && !current.metadata.deletionGracePeriodSeconds)
+    const finalizers =
+      next.metadata.finalizers?.length ||
+      (next.spec as { finalizers?: string[] } | undefined)?.finalizers?.length;
+    if (
+      current.metadata.deletionTimestamp &&
+      !finalizers &&
+      !current.metadata.deletionGracePeriodSeconds
+    )
       return this.#drop(target, current);
     const isUnchanged = deepEqual(
       { ...next, metadata: { ...next.metadata, resourceVersion: "" } },
@@ -220,8 +302,15 @@ export class MemoryApi implements ApiTransport {
     return stored;
   }
 
-  #store(target: Target & { name: string }, object: KubeObject, type: "ADDED" | "MODIFIED"): KubeObject {
-    const stored = deepFreeze({ ...object, metadata: { ...object.metadata, resourceVersion: String(++this.#version) } });
+  #store(
+    target: Target & { name: string },
+    object: KubeObject,
+    type: "ADDED" | "MODIFIED",
+  ): KubeObject {
+    const stored = deepFreeze({
+      ...object,
+      metadata: { ...object.metadata, resourceVersion: String(++this.#version) },
+    });
     this.#objects.set(objectKey(target), stored);
     this.#broadcast(target, { type, object: stored });
     return stored;
@@ -229,7 +318,10 @@ export class MemoryApi implements ApiTransport {
 
   #drop(target: Target & { name: string }, object: KubeObject): KubeObject {
     this.#objects.delete(objectKey(target));
-    const last = deepFreeze({ ...object, metadata: { ...object.metadata, resourceVersion: String(++this.#version) } });
+    const last = deepFreeze({
+      ...object,
+      metadata: { ...object.metadata, resourceVersion: String(++this.#version) },
+    });
     this.#broadcast(target, { type: "DELETED", object: last });
     return last;
   }
@@ -248,7 +340,8 @@ const collectionKey = (t: Target) => `${t.group}/${t.resource}/`;
 const objectKey = (t: Target) => `${collectionKey(t)}${t.namespace ?? ""}/${t.name}`;
 
 const matchesWatch = (watched: Target, target: Target, event: WatchEvent) =>
-  collectionKey(watched) === collectionKey(target) && (!watched.namespace || watched.namespace === event.object.metadata.namespace);
+  collectionKey(watched) === collectionKey(target) &&
+  (!watched.namespace || watched.namespace === event.object.metadata.namespace);
 
 function matchesFields(object: KubeObject, selector: string | undefined): boolean {
   return (selector ?? "")
@@ -266,8 +359,10 @@ function merge(current: Json, patch: Json, strategic: boolean): Json {
   const next: Json = { ...current };
   for (const [k, v] of Object.entries(patch)) {
     if (v === null) delete next[k];
-    else if (strategic && k === "ownerReferences") next[k] = mergeOwners((current[k] ?? []) as Json[], v as Json[]);
-    else if (typeof v === "object" && !Array.isArray(v)) next[k] = merge((current[k] ?? {}) as Json, v as Json, strategic);
+    else if (strategic && k === "ownerReferences")
+      next[k] = mergeOwners((current[k] ?? []) as Json[], v as Json[]);
+    else if (typeof v === "object" && !Array.isArray(v))
+      next[k] = merge((current[k] ?? {}) as Json, v as Json, strategic);
     else next[k] = v;
   }
   return next;
@@ -276,5 +371,8 @@ function merge(current: Json, patch: Json, strategic: boolean): Json {
 function mergeOwners(current: Json[], patch: Json[]): Json[] {
   const deletedUids = new Set(patch.filter((p) => p.$patch === "delete").map((p) => p.uid));
   const added = patch.filter((p) => p.$patch !== "delete");
-  return [...current.filter((o) => !deletedUids.has(o.uid) && !added.some((a) => a.uid === o.uid)), ...added];
+  return [
+    ...current.filter((o) => !deletedUids.has(o.uid) && !added.some((a) => a.uid === o.uid)),
+    ...added,
+  ];
 }

@@ -6,14 +6,29 @@
 // skipped test that is not listed in scripts/tests/allowed-skips.ts.
 import { existsSync } from "node:fs";
 
-/** "root", the name of a program, an absolute path, or a custom requirement such as `["IPv6", hasIPv6]`. */
+/**
+ * "root", the name of a program, an absolute path, or a custom requirement such as
+ * `["IPv6", hasIPv6]`.
+ */
 export type Need = string | readonly [what: string, isMet: boolean];
 
 /** What the embedded runtime needs to run a test's containers. */
-export const containers: readonly Need[] = ["root", "runc", "conmon", "/usr/lib/cni/bridge", "busybox"];
+export const containers: readonly Need[] = [
+  "root",
+  "runc",
+  "conmon",
+  "/usr/lib/cni/bridge",
+  "busybox",
+];
 
 /** What containerd needs to run a test's containers. */
-export const containerdContainers: readonly Need[] = ["root", "containerd", "runc", "/usr/lib/cni/bridge", "busybox"];
+export const containerdContainers: readonly Need[] = [
+  "root",
+  "containerd",
+  "runc",
+  "/usr/lib/cni/bridge",
+  "busybox",
+];
 
 /** What a test needs to simulate hosts with network namespaces. */
 export const hosts: readonly Need[] = ["root", "ip", "bridge", "nsenter", "busybox"];
@@ -27,12 +42,16 @@ const DAEMON_PATH = "/usr/sbin:/sbin:/usr/lib/frr";
 function isMet(need: Need): boolean {
   if (typeof need !== "string") return need[1];
   if (need === "root") return process.getuid?.() === 0;
-  return need.startsWith("/") ? existsSync(need) : Bun.which(need, { PATH: `${process.env.PATH}:${DAEMON_PATH}` }) !== null;
+  return need.startsWith("/")
+    ? existsSync(need)
+    : Bun.which(need, { PATH: `${process.env.PATH}:${DAEMON_PATH}` }) !== null;
 }
 
 /** A sentence such as "needs root, bird" that names the unmet needs; undefined if all are met. */
 export function unmet(...needs: readonly Need[]): string | undefined {
-  const names = needs.filter((need) => !isMet(need)).map((need) => (typeof need === "string" ? need : need[0]));
+  const names = needs
+    .filter((need) => !isMet(need))
+    .map((need) => (typeof need === "string" ? need : need[0]));
   return names.length > 0 ? `needs ${names.join(", ")}` : undefined;
 }
 

@@ -11,7 +11,8 @@ import { until } from "./until.ts";
 const SLOW = "trap 'sleep 1; cat /proc/uptime; exit 0' TERM; while :; do sleep 0.1; done";
 const MESSAGE = "Pod was terminated in response to imminent node shutdown.";
 
-const condition = (of: coreV1.Pod | coreV1.Node, type: string) => of.status?.conditions?.find((c) => c.type === type);
+const condition = (of: coreV1.Pod | coreV1.Node, type: string) =>
+  of.status?.conditions?.find((c) => c.type === type);
 
 describe.skipIf(lacks(...containers, "dbus-daemon"))("a machine that shuts down", () => {
   const before = process.env.DBUS_SYSTEM_BUS_ADDRESS;
@@ -49,9 +50,15 @@ describe.skipIf(lacks(...containers, "dbus-daemon"))("a machine that shuts down"
     const ended = { low: await node.pod("low"), high: await node.pod("high") };
     for (const pod of Object.values(ended)) {
       expect(pod.status).toMatchObject({ phase: "Failed", reason: "Terminated", message: MESSAGE });
-      expect(condition(pod, "DisruptionTarget")).toMatchObject({ status: "True", reason: "TerminationByKubelet", message: MESSAGE });
+      expect(condition(pod, "DisruptionTarget")).toMatchObject({
+        status: "True",
+        reason: "TerminationByKubelet",
+        message: MESSAGE,
+      });
     }
-    expect(Number.parseFloat(await node.logs("high")) - Number.parseFloat(await node.logs("low"))).toBeGreaterThan(0.9);
+    expect(
+      Number.parseFloat(await node.logs("high")) - Number.parseFloat(await node.logs("low")),
+    ).toBeGreaterThan(0.9);
 
     const ready = await until("the node is not Ready", async () => {
       const found = condition(await node.node(), "Ready");
@@ -65,7 +72,11 @@ describe.skipIf(lacks(...containers, "dbus-daemon"))("a machine that shuts down"
     });
     const metrics = await (await node.get("/metrics")).text();
     const [begin, end] = ["start", "end"].map((which) =>
-      Number(new RegExp(`^kubelet_graceful_shutdown_${which}_time_seconds (\\d+)$`, "m").exec(metrics)?.[1]),
+      Number(
+        new RegExp(`^kubelet_graceful_shutdown_${which}_time_seconds (\\d+)$`, "m").exec(
+          metrics,
+        )?.[1],
+      ),
     );
     expect(end! - begin!).toBeGreaterThanOrEqual(1);
   });
@@ -73,7 +84,10 @@ describe.skipIf(lacks(...containers, "dbus-daemon"))("a machine that shuts down"
   test("admits pods again if the shutdown is canceled", async () => {
     logind.emitPrepareForShutdown(false);
     await until("the kubelet has its lock", () => logind.inhibitors === 1);
-    await until("the node is Ready", async () => condition(await node.node(), "Ready")?.status === "True");
+    await until(
+      "the node is Ready",
+      async () => condition(await node.node(), "Ready")?.status === "True",
+    );
     await node.run("after", SLOW);
     await node.waitForReady("after");
   });

@@ -1,10 +1,18 @@
-// ClusterTrustBundles and pod certificates, from the API server and its controllers to the files of a projected volume.
+// ClusterTrustBundles and pod certificates, from the API server and its controllers to the files of
+// a projected volume.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import type * as certificatesV1 from "../api/gen/certificates/v1.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import { timestamp } from "../api/rules/time.ts";
-import { clusterRoles, clusterTrustBundles, nodes, podCertificateRequests, pods, serviceAccounts } from "../client/resources.ts";
+import {
+  clusterRoles,
+  clusterTrustBundles,
+  nodes,
+  podCertificateRequests,
+  pods,
+  serviceAccounts,
+} from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { ControllerManager } from "../controllers/mod.ts";
 import { ObjectCache } from "../kubelet/config/objects.ts";
@@ -24,11 +32,13 @@ const HOUR = 3_600_000;
 const SIGNER = "example.com/signer";
 const clusterRoleBindings = { ...clusterRoles, resource: "clusterrolebindings" };
 const NAMESPACE = "default";
-const validity = { notBefore: new Date(Date.now() - HOUR), notAfter: new Date(Date.now() + 100 * HOUR) };
-const [first, second] = ["first", "second"].map((commonName) => issueCertificate({ commonName, isCa: true, ...validity })) as [
-  ReturnType<typeof issueCertificate>,
-  ReturnType<typeof issueCertificate>,
-];
+const validity = {
+  notBefore: new Date(Date.now() - HOUR),
+  notAfter: new Date(Date.now() + 100 * HOUR),
+};
+const [first, second] = ["first", "second"].map((commonName) =>
+  issueCertificate({ commonName, isCa: true, ...validity }),
+) as [ReturnType<typeof issueCertificate>, ReturnType<typeof issueCertificate>];
 
 let server: TestApiServer;
 let admin: ApiTransport;
@@ -36,12 +46,19 @@ let kubelet: ApiTransport;
 let objects: ObjectCache;
 
 beforeAll(async () => {
-  server = await startApiServer({ kubernetesVersion: "1.37", enabledAdmission: ["NodeRestriction"], authorizationModes: ["Node", "RBAC"] });
+  server = await startApiServer({
+    kubernetesVersion: "1.37",
+    enabledAdmission: ["NodeRestriction"],
+    authorizationModes: ["Node", "RBAC"],
+  });
   admin = server.api.transport({ name: "admin", groups: ["system:masters"] });
   kubelet = server.api.transport({ name: "system:node:n1", groups: ["system:nodes"] });
   objects = new ObjectCache(kubelet, () => {});
   await admin.create(nodes, { metadata: { name: "n1" } });
-  await admin.create({ ...serviceAccounts, namespace: NAMESPACE }, { metadata: { name: "default" } });
+  await admin.create(
+    { ...serviceAccounts, namespace: NAMESPACE },
+    { metadata: { name: "default" } },
+  );
 });
 
 afterAll(async () => {
@@ -60,7 +77,11 @@ const createPod = (name: string, source: core.VolumeProjection, nodeName = "n1")
     { ...pods, namespace: NAMESPACE },
     {
       metadata: { name },
-      spec: { nodeName, containers: [{ name: "c", image: "i" }], volumes: [{ name: "v", projected: { sources: [source] } }] },
+      spec: {
+        nodeName,
+        containers: [{ name: "c", image: "i" }],
+        volumes: [{ name: "v", projected: { sources: [source] } }],
+      },
     },
   );
 
@@ -68,7 +89,11 @@ const createPod = (name: string, source: core.VolumeProjection, nodeName = "n1")
 async function userWith(name: string, ...verbs: string[]): Promise<ApiTransport> {
   const apiGroups = ["certificates.k8s.io"];
   const rules = [
-    { apiGroups, resources: ["clustertrustbundles", "podcertificaterequests/status"], verbs: ["*"] },
+    {
+      apiGroups,
+      resources: ["clustertrustbundles", "podcertificaterequests/status"],
+      verbs: ["*"],
+    },
     { apiGroups, resources: ["signers"], resourceNames: ["example.com/*"], verbs },
   ];
   await admin.create(clusterRoles, { metadata: { name }, rules });
@@ -88,10 +113,19 @@ describe("ClusterTrustBundles", () => {
 
   test.each([
     [bundle("empty", "text"), "at least one trust anchor must be provided"],
-    [bundle("twice", first.cert + second.cert + first.cert), "duplicate trust anchor (indices [0 2])"],
-    [bundle("leaf", issueCertificate({ commonName: "leaf", ...validity }, first).cert), "entry 0 does not have the CA bit set"],
+    [
+      bundle("twice", first.cert + second.cert + first.cert),
+      "duplicate trust anchor (indices [0 2])",
+    ],
+    [
+      bundle("leaf", issueCertificate({ commonName: "leaf", ...validity }, first).cert),
+      "entry 0 does not have the CA bit set",
+    ],
     [bundle("key", first.cert + first.key), "entry 1 has bad block type: EC PRIVATE KEY"],
-    [bundle("junk", encodePem("CERTIFICATE", Buffer.from("junk"))), "entry 0 does not parse as X.509"],
+    [
+      bundle("junk", encodePem("CERTIFICATE", Buffer.from("junk"))),
+      "entry 0 does not parse as X.509",
+    ],
     [bundle("a:b", first.cert), 'without signer name must not have ":" in its name'],
     [bundle("plain", first.cert, SIGNER), "must be named with prefix example.com:signer:"],
   ])("an invalid one is refused (%#)", async (object, reason) => {
@@ -100,34 +134,68 @@ describe("ClusterTrustBundles", () => {
 
   test("one with a signer needs the permission to attest for it", async () => {
     const object = bundle("example.com:attested:1", first.cert, "example.com/attested");
-    const refused = await refusalOf((await userWith("reader", "get")).create(clusterTrustBundles, object));
+    const refused = await refusalOf(
+      (await userWith("reader", "get")).create(clusterTrustBundles, object),
+    );
     expect(refused).toContain('user not permitted to attest for signerName "example.com/attested"');
     await (await userWith("attester", "attest")).create(clusterTrustBundles, object);
   });
 
   test("a kubelet projects the selected ones, each certificate once", async () => {
-    await admin.create(clusterTrustBundles, bundle("example.com:signer:1", `a comment\n${first.cert}`, SIGNER, { live: "no" }));
-    await admin.create(clusterTrustBundles, bundle("example.com:signer:2", first.cert + second.cert, SIGNER, { live: "yes" }));
-    const pod = await createPod("trusting", { clusterTrustBundle: { name: "example.com:signer:1", path: "ca.pem" } });
+    await admin.create(
+      clusterTrustBundles,
+      bundle("example.com:signer:1", `a comment\n${first.cert}`, SIGNER, { live: "no" }),
+    );
+    await admin.create(
+      clusterTrustBundles,
+      bundle("example.com:signer:2", first.cert + second.cert, SIGNER, { live: "yes" }),
+    );
+    const pod = await createPod("trusting", {
+      clusterTrustBundle: { name: "example.com:signer:1", path: "ca.pem" },
+    });
     const bundles = [...(await objects.trustBundles(pod))];
-    const anchors = (projection: object) => trustAnchors(bundles, { path: "ca.pem", ...projection });
+    const anchors = (projection: object) =>
+      trustAnchors(bundles, { path: "ca.pem", ...projection });
     expect(anchors({ name: "example.com:signer:1" })).toBe(first.cert);
-    expect(anchors({ signerName: SIGNER, labelSelector: {} })).toBe([first.cert, second.cert].sort().join(""));
-    expect(anchors({ signerName: SIGNER, labelSelector: { matchLabels: { live: "no" } } })).toBe(first.cert);
+    expect(anchors({ signerName: SIGNER, labelSelector: {} })).toBe(
+      [first.cert, second.cert].sort().join(""),
+    );
+    expect(anchors({ signerName: SIGNER, labelSelector: { matchLabels: { live: "no" } } })).toBe(
+      first.cert,
+    );
     expect(anchors({ signerName: SIGNER, optional: true })).toBe("");
     expect(() => anchors({ name: "absent" })).toThrow('"absent" not found');
   });
 });
 
 describe("pod certificates", () => {
-  const projection = (keyType = "ECDSAP256") => ({ signerName: SIGNER, keyType, credentialBundlePath: "bundle.pem" });
-  const condition = (type: string) => ({ type, status: "True", reason: "Test", message: "why", lastTransitionTime: timestamp(Date.now()) });
+  const projection = (keyType = "ECDSAP256") => ({
+    signerName: SIGNER,
+    keyType,
+    credentialBundlePath: "bundle.pem",
+  });
+  const condition = (type: string) => ({
+    type,
+    status: "True",
+    reason: "Test",
+    message: "why",
+    lastTransitionTime: timestamp(Date.now()),
+  });
   const requestsOf = async ({ metadata }: core.Pod) =>
-    (await admin.list<Request>({ ...podCertificateRequests, namespace: NAMESPACE }, { fieldSelector: `spec.podName=${metadata.name}` }))
-      .items;
+    (
+      await admin.list<Request>(
+        { ...podCertificateRequests, namespace: NAMESPACE },
+        { fieldSelector: `spec.podName=${metadata.name}` },
+      )
+    ).items;
   const setStatus = (request: Request, status: object, as = admin) =>
     as.update(
-      { ...podCertificateRequests, namespace: NAMESPACE, name: request.metadata.name!, subresource: "status" },
+      {
+        ...podCertificateRequests,
+        namespace: NAMESPACE,
+        name: request.metadata.name!,
+        subresource: "status",
+      },
       { ...request, status },
     );
 
@@ -137,7 +205,11 @@ describe("pod certificates", () => {
     const pem = encodePem("CERTIFICATE REQUEST", Buffer.from(stub, "base64"));
     return {
       conditions: [condition("Issued")],
-      certificateChain: signCsr(pem, { keyUsages: [], extendedUsages: [], notBefore, notAfter }, first),
+      certificateChain: signCsr(
+        pem,
+        { keyUsages: [], extendedUsages: [], notBefore, notAfter },
+        first,
+      ),
       notBefore: timestamp(notBefore.getTime()),
       notAfter: timestamp(notAfter.getTime()),
       beginRefreshAt: timestamp(notBefore.getTime() + (hours * HOUR) / 2),
@@ -147,18 +219,27 @@ describe("pod certificates", () => {
   async function requesting(name: string, keyType?: string) {
     const pod = await createPod(name, { podCertificate: projection(keyType) });
     const [clock, events] = [new SimulatedClock(Date.now()), [] as string[]];
-    const manager = new PodCertificates({ transport: kubelet, objects, nodeName: "n1", clock, warn: (_, reason) => events.push(reason) });
+    const manager = new PodCertificates({
+      transport: kubelet,
+      objects,
+      nodeName: "n1",
+      clock,
+      warn: (_, reason) => events.push(reason),
+    });
     const get = () => manager.get(pod, "v/0", projection(keyType));
     expect(await refusalOf(get())).toBe("credential bundle is not issued yet");
     return { pod, clock, events, manager, get, request: (await requestsOf(pod))[0]! };
   }
 
-  test.each(["ECDSAP256", "ECDSAP521", "ED25519"])("a pod gets a %s key with its certificate", async (keyType) => {
-    const { get, request } = await requesting(keyType.toLowerCase(), keyType);
-    await setStatus(request, issued(request.spec.stubPKCS10Request!));
-    const { key, chain } = await until("it is issued", () => get().catch(() => undefined));
-    expect(new X509Certificate(chain).checkPrivateKey(createPrivateKey(key))).toBe(true);
-  });
+  test.each(["ECDSAP256", "ECDSAP521", "ED25519"])(
+    "a pod gets a %s key with its certificate",
+    async (keyType) => {
+      const { get, request } = await requesting(keyType.toLowerCase(), keyType);
+      await setStatus(request, issued(request.spec.stubPKCS10Request!));
+      const { key, chain } = await until("it is issued", () => get().catch(() => undefined));
+      expect(new X509Certificate(chain).checkPrivateKey(createPrivateKey(key))).toBe(true);
+    },
+  );
 
   test("the old certificate stays until its renewal is issued, and events report the delay", async () => {
     const { pod, clock, events, manager, get, request } = await requesting("renewing");
@@ -182,7 +263,9 @@ describe("pod certificates", () => {
       value,
     }));
     const path = `/apis/certificates.k8s.io/v1/namespaces/${NAMESPACE}/podcertificaterequests/${request.metadata.name}/status`;
-    expect((await server.call("PATCH", path, patch, "application/json-patch+json")).body).toMatchObject({
+    expect(
+      (await server.call("PATCH", path, patch, "application/json-patch+json")).body,
+    ).toMatchObject({
       status: { conditions: [{ type: "Issued" }] },
     });
   });
@@ -190,19 +273,37 @@ describe("pod certificates", () => {
   test("a denial is final", async () => {
     const { pod, events, manager, get, request } = await requesting("denied");
     await setStatus(request, { conditions: [condition("Denied")] });
-    await until("the denial", async () => (await refusalOf(get())).includes('permanently denied: reason="Test" message="why"'));
-    expect([events, manager.nextRenewalTime(pod.metadata.uid!), (await requestsOf(pod)).length]).toEqual([["Denied"], undefined, 1]);
+    await until("the denial", async () =>
+      (await refusalOf(get())).includes('permanently denied: reason="Test" message="why"'),
+    );
+    expect([
+      events,
+      manager.nextRenewalTime(pod.metadata.uid!),
+      (await requestsOf(pod)).length,
+    ]).toEqual([["Denied"], undefined, 1]);
   });
 
   test("only a signer may issue, for the requested key and lifetime", async () => {
     const { request } = await requesting("signed");
     const stub = request.spec.stubPKCS10Request!;
     const other = (await generateStubCsr("ECDSAP256")).request.toString("base64");
-    expect(await refusalOf(setStatus(request, issued(other)))).toContain("was not issued to the requested public key");
-    expect(await refusalOf(setStatus(request, issued(stub, 25)))).toContain("lifetime must be <= spec.maxExpirationSeconds (86400)");
-    expect(await refusalOf(setStatus(request, issued(stub), await userWith("writer", "get")))).toContain('is not permitted to "sign"');
-    const signed = (await setStatus(request, issued(stub), await userWith("signer", "sign"))) as Request;
-    expect(await refusalOf(setStatus(signed, { conditions: [condition("Failed")] }))).toContain("immutable after");
+    expect(await refusalOf(setStatus(request, issued(other)))).toContain(
+      "was not issued to the requested public key",
+    );
+    expect(await refusalOf(setStatus(request, issued(stub, 25)))).toContain(
+      "lifetime must be <= spec.maxExpirationSeconds (86400)",
+    );
+    expect(
+      await refusalOf(setStatus(request, issued(stub), await userWith("writer", "get"))),
+    ).toContain('is not permitted to "sign"');
+    const signed = (await setStatus(
+      request,
+      issued(stub),
+      await userWith("signer", "sign"),
+    )) as Request;
+    expect(await refusalOf(setStatus(signed, { conditions: [condition("Failed")] }))).toContain(
+      "immutable after",
+    );
   });
 
   test("a node may request only for its own pods, and from the signers that they name", async () => {
@@ -217,10 +318,18 @@ describe("pod certificates", () => {
       );
     expect(await requestError({})).toBe("accepted");
     expect(await requestError({ nodeName: "n2" })).toContain("not the requesting node");
-    expect(await requestError({ podName: "elsewhere", podUID: elsewhere.metadata.uid })).toContain("is not running on node");
-    expect(await requestError({ signerName: "example.com/other" })).toContain("does not mount a podCertificate projected volume");
-    expect(await requestError({ serviceAccountUID: "x" })).toContain("differs from the running service account");
-    expect(await refusalOf(kubelet.list({ ...podCertificateRequests, namespace: NAMESPACE }))).toContain("with nodeName field selector");
+    expect(await requestError({ podName: "elsewhere", podUID: elsewhere.metadata.uid })).toContain(
+      "is not running on node",
+    );
+    expect(await requestError({ signerName: "example.com/other" })).toContain(
+      "does not mount a podCertificate projected volume",
+    );
+    expect(await requestError({ serviceAccountUID: "x" })).toContain(
+      "differs from the running service account",
+    );
+    expect(
+      await refusalOf(kubelet.list({ ...podCertificateRequests, namespace: NAMESPACE })),
+    ).toContain("with nodeName field selector");
   });
 
   test.each([
@@ -230,27 +339,47 @@ describe("pod certificates", () => {
     [{ keyPath: "../key" }, "must not contain '..'"],
     [{ userAnnotations: { plain: "" } }, "must be a domain-prefixed key"],
   ])("a projection with %j is refused", async (fields, reason) => {
-    expect(await refusalOf(createPod("invalid", { podCertificate: { ...projection(), ...fields } }))).toContain(reason);
+    expect(
+      await refusalOf(createPod("invalid", { podCertificate: { ...projection(), ...fields } })),
+    ).toContain(reason);
   });
 
   test("controllers publish the API server's CA alone, and delete old requests", async () => {
     await requesting("forgotten");
     const signerName = "kubernetes.io/kube-apiserver-serving";
     const metadata = { name: "kubernetes.io:kube-apiserver-serving:old" };
-    await admin.create(clusterTrustBundles, { metadata, spec: { signerName, trustBundle: second.cert } });
+    await admin.create(clusterTrustBundles, {
+      metadata,
+      spec: { signerName, trustBundle: second.cert },
+    });
     const manager = new ControllerManager({
       transport: admin,
       kubernetesVersion: "1.37",
       rootCaPem: first.cert,
       clock: new SimulatedClock(Date.now() + HOUR),
-      controllers: ["kube-apiserver-serving-clustertrustbundle-publisher-controller", "podcertificaterequest-cleaner-controller"],
+      controllers: [
+        "kube-apiserver-serving-clustertrustbundle-publisher-controller",
+        "podcertificaterequest-cleaner-controller",
+      ],
     });
     await using _ = { [Symbol.asyncDispose]: () => manager.stop() };
     await manager.start();
     const published = async () =>
-      (await admin.list<certificatesV1.ClusterTrustBundle>(clusterTrustBundles, { fieldSelector: `spec.signerName=${signerName}` })).items;
-    await until("the CA is published", async () => (await published()).map((b) => b.spec.trustBundle).join() === first.cert);
-    expect((await published())[0]!.metadata.name).toMatch(/^kubernetes\.io:kube-apiserver-serving:[0-9a-f]{24}$/);
-    await until("the requests are deleted", async () => (await admin.list(podCertificateRequests)).items.length === 0);
+      (
+        await admin.list<certificatesV1.ClusterTrustBundle>(clusterTrustBundles, {
+          fieldSelector: `spec.signerName=${signerName}`,
+        })
+      ).items;
+    await until(
+      "the CA is published",
+      async () => (await published()).map((b) => b.spec.trustBundle).join() === first.cert,
+    );
+    expect((await published())[0]!.metadata.name).toMatch(
+      /^kubernetes\.io:kube-apiserver-serving:[0-9a-f]{24}$/,
+    );
+    await until(
+      "the requests are deleted",
+      async () => (await admin.list(podCertificateRequests)).items.length === 0,
+    );
   });
 });

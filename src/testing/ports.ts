@@ -20,7 +20,10 @@ const allocated = new Set<number>();
 /** Returns unused, non-ephemeral ports that this process has not recently returned. */
 export function freePorts(count: number): number[] {
   const end = Math.min(END, firstEphemeral());
-  if (end - FIRST < 1000) throw new Error(`the kernel gives out ports from ${end} on, so none are left for tests (ip_local_port_range)`);
+  if (end - FIRST < 1000)
+    throw new Error(
+      `the kernel gives out ports from ${end} on, so none are left for tests (ip_local_port_range)`,
+    );
   if (allocated.size > (end - FIRST) / 2) allocated.clear();
   const ports: number[] = [];
   for (let attempt = 0; ports.length < count; attempt++) {

@@ -1,4 +1,5 @@
-// Parsers for Prometheus' text (version 0.0.4) and protobuf exposition formats. The text parser is as strict as Prometheus.
+// Parsers for Prometheus' text (version 0.0.4) and protobuf exposition formats. The text parser is
+// as strict as Prometheus.
 import { sizeDelimitedDecodeStream } from "@bufbuild/protobuf/wire";
 import { type MetricFamily, MetricFamilySchema } from "../rpc/gen/prometheus/metrics_pb.ts";
 
@@ -10,11 +11,15 @@ export interface Family {
 }
 
 const NAME = /^[a-zA-Z_:][a-zA-Z0-9_:]*$/;
-const SAMPLE = /^([a-zA-Z_:][a-zA-Z0-9_:]*)(\{(?:[a-zA-Z_][a-zA-Z0-9_]*="(?:[^"\\\n]|\\["\\n])*"(?:,|(?=\})))*\})? (\S+)$/;
+const SAMPLE =
+  /^([a-zA-Z_:][a-zA-Z0-9_:]*)(\{(?:[a-zA-Z_][a-zA-Z0-9_]*="(?:[^"\\\n]|\\["\\n])*"(?:,|(?=\})))*\})? (\S+)$/;
 const VALUE = /^([+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?|[+-]?Inf|NaN)$/;
 const types = new Set(["counter", "gauge", "histogram", "summary", "untyped"]);
 /** The sample name suffixes of each type. */
-const suffixes: Record<string, readonly string[]> = { histogram: ["_bucket", "_sum", "_count"], summary: ["", "_sum", "_count"] };
+const suffixes: Record<string, readonly string[]> = {
+  histogram: ["_bucket", "_sum", "_count"],
+  summary: ["", "_sum", "_count"],
+};
 
 /** The families by name. Throws an Error that says which line is wrong. */
 export function parseMetrics(text: string): Map<string, Family> {
@@ -38,13 +43,16 @@ export function parseMetrics(text: string): Map<string, Family> {
     }
     const [, sample, labels = "", value] = SAMPLE.exec(line) ?? [];
     if (!sample || !value || !VALUE.test(value)) throw syntaxError("not a sample");
-    const { name: family = "", family: { type, samples } = { type: "", samples: new Map() } } = current ?? {};
-    if (!(suffixes[type] ?? [""]).some((s) => sample === family + s)) throw syntaxError(`a sample of another family than ${family}`);
+    const { name: family = "", family: { type, samples } = { type: "", samples: new Map() } } =
+      current ?? {};
+    if (!(suffixes[type] ?? [""]).some((s) => sample === family + s))
+      throw syntaxError(`a sample of another family than ${family}`);
     if (samples.has(sample + labels)) throw syntaxError("a sample twice");
     if (type === "counter" && Number(value) < 0) throw syntaxError("a counter below 0");
     samples.set(sample + labels, Number(value));
   }
-  for (const [name, { type, help }] of families) if (!type || !help) throw new Error(`${name} has no type or no help`);
+  for (const [name, { type, help }] of families)
+    if (!type || !help) throw new Error(`${name} has no type or no help`);
   return families;
 }
 

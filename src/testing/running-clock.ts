@@ -5,13 +5,17 @@ import { every, realClock, SimulatedClock, type Timer } from "../platform/time/c
 const STEP = 10;
 
 /**
- * A simulated clock that advances by itself, at most one step per turn of the event loop. A process that gets no CPU
- * loses no simulated time, so a timeout expires only if the awaited event does not come.
+ * A simulated clock that advances by itself, at most one step per turn of the event loop. A process
+ * that gets no CPU loses no simulated time, so a timeout expires only if the awaited event does not
+ * come.
  */
 export class RunningClock extends SimulatedClock implements Disposable {
   readonly #timer: Timer;
 
-  /** @param isPaused whether work outside the event loop, such as a write to the disk, is in progress */
+  /**
+   * @param isPaused whether work outside the event loop, such as a write to the disk, is in
+   *   progress
+   */
   constructor(isPaused: () => boolean = () => false) {
     super();
     this.#timer = every(realClock, 1, () => {

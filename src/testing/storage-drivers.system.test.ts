@@ -1,5 +1,5 @@
-// A CSI driver with all the components involved: the API server with node authorization, the controllers, the CSI
-// controller and the kubelet's volume manager.
+// A CSI driver with all the components involved: the API server with node authorization, the
+// controllers, the CSI controller and the kubelet's volume manager.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -46,15 +46,30 @@ beforeAll(async () => {
   mkdirSync(rootDir);
   s = await startApiServer({ enabledAdmission: ["NodeRestriction"] });
   admin = s.api.transport({ name: "admin", groups: ["system:masters", "system:authenticated"] });
-  const kubelet = s.api.transport({ name: "system:node:one", groups: ["system:nodes", "system:authenticated"] });
+  const kubelet = s.api.transport({
+    name: "system:node:one",
+    groups: ["system:nodes", "system:authenticated"],
+  });
   await kubelet.create(nodes, { metadata: { name: "one" } });
   driver = await TestCsiDriver.start(join(dir, "driver"));
-  await admin.create(csiDrivers, { metadata: { name: driver.name }, spec: { podInfoOnMount: true } });
-  await admin.create(storageClasses, { metadata: { name: "disk" }, provisioner: driver.name, allowVolumeExpansion: true });
+  await admin.create(csiDrivers, {
+    metadata: { name: driver.name },
+    spec: { podInfoOnMount: true },
+  });
+  await admin.create(storageClasses, {
+    metadata: { name: "disk" },
+    provisioner: driver.name,
+    allowVolumeExpansion: true,
+  });
 
   const drivers = new CsiDrivers(kubelet, "one");
   const tokens = new TokenManager(kubelet);
-  const registry = new PluginRegistry({ rootDir, handlers: { CSIPlugin: drivers }, log: logger("drivers-test"), clock: realClock });
+  const registry = new PluginRegistry({
+    rootDir,
+    handlers: { CSIPlugin: drivers },
+    log: logger("drivers-test"),
+    clock: realClock,
+  });
   volumes = new VolumeManager({
     rootDir,
     objects: {} as never,
@@ -63,11 +78,23 @@ beforeAll(async () => {
     addresses: () => ({ podIPs: [], hostIPs: [] }),
     claim: (namespace, name) => kubelet.get({ ...persistentVolumeClaims, namespace, name }),
     persistentVolume: (name) => kubelet.get({ ...persistentVolumes, name }),
-    csi: csiHost({ transport: kubelet, drivers, tokens, rootDir, nodeName: "one", onVolumesInUseChanged: () => {} }),
+    csi: csiHost({
+      transport: kubelet,
+      drivers,
+      tokens,
+      rootDir,
+      nodeName: "one",
+      onVolumesInUseChanged: () => {},
+    }),
   });
   await registry.start();
   expect(await driver.register(registryDir(rootDir))).toBe("");
-  const controllers = ["persistentvolume-binder", "attachdetach", "pvc-protection", "pv-protection"];
+  const controllers = [
+    "persistentvolume-binder",
+    "attachdetach",
+    "pvc-protection",
+    "pv-protection",
+  ];
   const manager = new ControllerManager({ transport: admin, controllers });
   const controller = new CsiController({ transport: admin, endpoint: driver.socket });
   await Promise.all([manager.start(), controller.start()]);
@@ -101,7 +128,9 @@ test.skipIf(lacks("root"))(
     });
     const id = bound.spec.volumeName!;
     const volume: core.Volume = { name: "v", persistentVolumeClaim: { claimName: "data" } };
-    await s.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
+    await s.call("POST", "/api/v1/namespaces/default/serviceaccounts", {
+      metadata: { name: "default" },
+    });
     const pod = await resource(admin, pods, "default").create({
       metadata: { name: "p", namespace: "default" },
       spec: { nodeName: "one", containers: [{ name: "c", image: "i" }], volumes: [volume] },
@@ -112,14 +141,21 @@ test.skipIf(lacks("root"))(
     expect(driver.lastPublish.get(id)?.publishContext).toEqual({ device: `/dev/${id}` });
 
     await claims.patch("data", "merge", { spec: requesting("2Gi") });
-    await until("a larger volume", async () => (await resource(admin, persistentVolumes).get(id)).spec.capacity?.storage === "2Gi");
+    await until(
+      "a larger volume",
+      async () =>
+        (await resource(admin, persistentVolumes).get(id)).spec.capacity?.storage === "2Gi",
+    );
     expect(await volumes.reconcile()).toEqual([]);
     const { status } = await claims.get("data");
     expect([status?.capacity, status?.conditions ?? []]).toEqual([{ storage: "2Gi" }, []]);
 
     await volumes.tearDown(pod.metadata.uid!, false);
     await resource(admin, pods, "default").delete("p", { gracePeriodSeconds: 0 });
-    await until("nothing attached", async () => (await resource(admin, volumeAttachments).list()).items.length === 0);
+    await until(
+      "nothing attached",
+      async () => (await resource(admin, volumeAttachments).list()).items.length === 0,
+    );
     await claims.delete("data");
     await until("the end of its data", async () => !existsSync(driver.directory(id)));
   },

@@ -1,6 +1,14 @@
-// The StoreClient contract. The same tests run against the in-process store, over gRPC, and against a real etcd.
+// The StoreClient contract. The same tests run against the in-process store, over gRPC, and against
+// a real etcd.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { type Compare, type StoreClient, StoreError, type WatchEvent, type WatchHandler, type WatchOptions } from "../client/etcd.ts";
+import {
+  type Compare,
+  type StoreClient,
+  StoreError,
+  type WatchEvent,
+  type WatchHandler,
+  type WatchOptions,
+} from "../client/etcd.ts";
 import type { SimulatedClock } from "../platform/time/clock.ts";
 import { until } from "./until.ts";
 
@@ -47,7 +55,9 @@ export class WatchRecorder implements WatchHandler {
   }
 
   lines(): string[] {
-    return this.seen.map((e) => (e.type === "put" ? `put ${text(e.kv.key)}=${text(e.kv.value)}` : `delete ${text(e.kv.key)}`));
+    return this.seen.map((e) =>
+      e.type === "put" ? `put ${text(e.kv.key)}=${text(e.kv.value)}` : `delete ${text(e.kv.key)}`,
+    );
   }
 }
 
@@ -76,9 +86,13 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
     const k = (key: string) => bytes(prefix + key);
     const put = async (key: string, value: string, lease?: bigint) =>
       (await c.txn([], [{ type: "put", key: k(key), value: bytes(value), lease }])).revision;
-    const remove = async (key: string) => (await c.txn([], [{ type: "delete", key: k(key) }])).revision;
+    const remove = async (key: string) =>
+      (await c.txn([], [{ type: "delete", key: k(key) }])).revision;
     const all = (options = {}) => c.range(bytes(prefix), { end: prefixEnd(prefix), ...options });
-    const names = async (options = {}) => (await all(options)).kvs.map((kv) => `${text(kv.key).slice(prefix.length)}=${text(kv.value)}`);
+    const names = async (options = {}) =>
+      (await all(options)).kvs.map(
+        (kv) => `${text(kv.key).slice(prefix.length)}=${text(kv.value)}`,
+      );
     const watch = (options: WatchOptions = {}, collector = new WatchRecorder()) => {
       const handle = c.watch(bytes(prefix), { end: prefixEnd(prefix), ...options }, collector);
       return Object.assign(collector, { handle });
@@ -98,7 +112,12 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       expect(second).toBe(first + 1);
       const { kvs, count, more, revision } = await c.range(k("a"));
       expect(kvs).toHaveLength(1);
-      expect(kvs[0]).toMatchObject({ createRevision: first, modRevision: second, version: 2, lease: 0n });
+      expect(kvs[0]).toMatchObject({
+        createRevision: first,
+        modRevision: second,
+        version: 2,
+        lease: 0n,
+      });
       expect(text(kvs[0]!.value)).toBe("2");
       expect([count, more]).toEqual([1, false]);
       expect(revision).toBeGreaterThanOrEqual(second);
@@ -137,7 +156,10 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       await put("c", "3");
       await remove("c");
       const { kvs, count } = await all({ minModRevision: second, keysOnly: true });
-      expect([kvs.map((kv) => [text(kv.key), kv.modRevision]), count]).toEqual([[[`${prefix}b`, second]], 2]);
+      expect([kvs.map((kv) => [text(kv.key), kv.modRevision]), count]).toEqual([
+        [[`${prefix}b`, second]],
+        2,
+      ]);
       expect((await all({ minModRevision: second + 1 })).kvs).toEqual([]);
     });
 
@@ -149,14 +171,24 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       expect(await names({ revision: first })).toEqual(["a=1"]);
       expect(await names({ revision: third })).toEqual(["b=2"]);
       expect(await names()).toEqual(["a=4", "b=2"]);
-      expect((await expectStoreError(all({ revision: third + 1000 }))).reason).toBe("future-revision");
+      expect((await expectStoreError(all({ revision: third + 1000 }))).reason).toBe(
+        "future-revision",
+      );
     });
 
     contract("a transaction compares, and runs one branch as one revision", async () => {
       const absent: Compare[] = [{ key: k("a"), op: "=", target: "modRevision", value: 0 }];
-      const created = await c.txn(absent, [{ type: "put", key: k("a"), value: bytes("1") }], [{ type: "range", key: k("a") }]);
+      const created = await c.txn(
+        absent,
+        [{ type: "put", key: k("a"), value: bytes("1") }],
+        [{ type: "range", key: k("a") }],
+      );
       expect(created.succeeded).toBe(true);
-      const refused = await c.txn(absent, [{ type: "put", key: k("a"), value: bytes("2") }], [{ type: "range", key: k("a") }]);
+      const refused = await c.txn(
+        absent,
+        [{ type: "put", key: k("a"), value: bytes("2") }],
+        [{ type: "range", key: k("a") }],
+      );
       expect(refused.succeeded).toBe(false);
       expect(refused.results[0]).toMatchObject({ type: "range", count: 1 });
       const both = await c.txn(
@@ -199,18 +231,35 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
     contract("a key put twice in one transaction is refused", async () => {
       const op = { type: "put" as const, key: k("a"), value: bytes("1") };
       const error = await expectStoreError(c.txn([], [op, op]));
-      expect([error.reason, error.message]).toEqual(["invalid", "etcdserver: duplicate key given in txn request"]);
-      expect((await expectStoreError(c.range(bytes("")))).message).toBe("etcdserver: key is not provided");
+      expect([error.reason, error.message]).toEqual([
+        "invalid",
+        "etcdserver: duplicate key given in txn request",
+      ]);
+      expect((await expectStoreError(c.range(bytes("")))).message).toBe(
+        "etcdserver: key is not provided",
+      );
     });
 
     contract("previous pairs come with puts and deletes that ask for them", async () => {
       await put("a", "1");
-      const again = await c.txn([], [{ type: "put", key: k("a"), value: bytes("2"), prevKv: true }]);
+      const again = await c.txn(
+        [],
+        [{ type: "put", key: k("a"), value: bytes("2"), prevKv: true }],
+      );
       expect(again.results[0]).toMatchObject({ type: "put", prevKv: { version: 1 } });
-      const fresh = await c.txn([], [{ type: "put", key: k("b"), value: bytes("2"), prevKv: true }]);
+      const fresh = await c.txn(
+        [],
+        [{ type: "put", key: k("b"), value: bytes("2"), prevKv: true }],
+      );
       expect((fresh.results[0] as { prevKv?: unknown }).prevKv).toBeUndefined();
-      const gone = await c.txn([], [{ type: "delete", key: bytes(prefix), end: prefixEnd(prefix), prevKv: true }]);
-      expect(gone.results[0]).toMatchObject({ deleted: 2, prevKvs: [{ version: 2 }, { version: 1 }] });
+      const gone = await c.txn(
+        [],
+        [{ type: "delete", key: bytes(prefix), end: prefixEnd(prefix), prevKv: true }],
+      );
+      expect(gone.results[0]).toMatchObject({
+        deleted: 2,
+        prevKvs: [{ version: 2 }, { version: 1 }],
+      });
     });
 
     contract("binary keys and values round-trip", async () => {
@@ -242,24 +291,35 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       other.handle.cancel();
     });
 
-    contract("a watch from a past revision replays, then follows, with previous values", async () => {
-      const start = await put("a", "1");
-      for (let i = 2; i <= 50; i++) await put("a", String(i));
-      const w = watch({ startRevision: start, prevKv: true });
-      await put("b", "last");
-      await w.until((s) => s.seen.length === 51);
-      expect(w.seen.slice(0, 50).map((e) => text(e.kv.value))).toEqual(Array.from({ length: 50 }, (_, i) => String(i + 1)));
-      expect(w.seen[0]!.prevKv).toBeUndefined();
-      expect(w.seen.slice(1, 50).map((e) => text(e.prevKv!.value))).toEqual(Array.from({ length: 49 }, (_, i) => String(i + 1)));
-      w.handle.cancel();
-    });
+    contract(
+      "a watch from a past revision replays, then follows, with previous values",
+      async () => {
+        const start = await put("a", "1");
+        for (let i = 2; i <= 50; i++) await put("a", String(i));
+        const w = watch({ startRevision: start, prevKv: true });
+        await put("b", "last");
+        await w.until((s) => s.seen.length === 51);
+        expect(w.seen.slice(0, 50).map((e) => text(e.kv.value))).toEqual(
+          Array.from({ length: 50 }, (_, i) => String(i + 1)),
+        );
+        expect(w.seen[0]!.prevKv).toBeUndefined();
+        expect(w.seen.slice(1, 50).map((e) => text(e.prevKv!.value))).toEqual(
+          Array.from({ length: 49 }, (_, i) => String(i + 1)),
+        );
+        w.handle.cancel();
+      },
+    );
 
     contract("events of one revision come together", async () => {
       const w = watch();
       await w.until((s) => s.createdAt !== undefined);
       const { revision } = await c.txn(
         [],
-        Array.from({ length: 20 }, (_, i) => ({ type: "put" as const, key: k(`many-${i}`), value: bytes(String(i)) })),
+        Array.from({ length: 20 }, (_, i) => ({
+          type: "put" as const,
+          key: k(`many-${i}`),
+          value: bytes(String(i)),
+        })),
       );
       await w.until((s) => s.seen.length === 20);
       expect(w.batches).toHaveLength(1);
@@ -347,7 +407,10 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       await put("a", "3");
       await c.compact(at, { physical: true });
       const compacted = await expectStoreError(all({ revision: first }));
-      expect([compacted.reason, compacted.message]).toEqual(["compacted", "etcdserver: mvcc: required revision has been compacted"]);
+      expect([compacted.reason, compacted.message]).toEqual([
+        "compacted",
+        "etcdserver: mvcc: required revision has been compacted",
+      ]);
       expect(await names({ revision: at })).toEqual(["a=2", "b=1"]);
       expect((await expectStoreError(c.compact(at))).reason).toBe("compacted");
       expect((await expectStoreError(c.compact(at + 1000))).reason).toBe("future-revision");

@@ -4,13 +4,19 @@ import { type Clock, realClock, wait } from "../platform/time/clock.ts";
 
 type Condition<T> = () => T | undefined | false | Promise<T | undefined | false>;
 
-/** In milliseconds. It only ends a wait that would never end, so it is far above what a busy machine needs. */
+/**
+ * In milliseconds. It only ends a wait that would never end, so it is far above what a busy machine
+ * needs.
+ */
 export const DEADLINE = 100_000;
 
 const MAX_INTERVAL = 750;
 
 export interface WaitOptions {
-  /** Milliseconds that the product itself waits by design, such as a grace period. They are added to the deadline. */
+  /**
+   * Milliseconds that the product itself waits by design, such as a grace period. They are added to
+   * the deadline.
+   */
   productDelay?: number;
   /** What to print if the deadline passes, such as a log. */
   details?: () => unknown;
@@ -24,8 +30,15 @@ function describe(value: unknown): string {
   return typeof value === "string" ? value : Bun.inspect(value, { depth: 8 });
 }
 
-/** Polls until `condition` returns a truthy value, and returns it. By default, NotFound is retried and other errors propagate. */
-export async function until<T>(description: string, condition: Condition<T>, options: WaitOptions = {}): Promise<T> {
+/**
+ * Polls until `condition` returns a truthy value, and returns it. By default, NotFound is retried
+ * and other errors propagate.
+ */
+export async function until<T>(
+  description: string,
+  condition: Condition<T>,
+  options: WaitOptions = {},
+): Promise<T> {
   const { productDelay = 0, details, isRetriable = isNotFound, clock = realClock } = options;
   const startedAt = clock.elapsed();
   for (;;) {
@@ -40,7 +53,9 @@ export async function until<T>(description: string, condition: Condition<T>, opt
     }
     const waited = polledAt - startedAt;
     if (waited > DEADLINE + productDelay) {
-      const lines = [`timed out waiting for: ${description}`, cause, await details?.()].filter((line) => line !== undefined);
+      const lines = [`timed out waiting for: ${description}`, cause, await details?.()].filter(
+        (line) => line !== undefined,
+      );
       throw new Error(lines.map(describe).join("\n"), { cause });
     }
     // A costly poll, such as one that starts kubectl, must leave the CPU to what it waits for.
@@ -50,16 +65,23 @@ export async function until<T>(description: string, condition: Condition<T>, opt
 }
 
 /** Like `until`, with the condition's source text as its description. */
-export const untilTrue = (condition: Condition<boolean>): Promise<boolean> => until(String(condition), condition);
+export const untilTrue = (condition: Condition<boolean>): Promise<boolean> =>
+  until(String(condition), condition);
 
 /**
- * Repeats an assertion until it no longer throws, and returns its result. Prefer this to waiting for one thing and then
- * asserting another, which fails when the two do not change together.
+ * Repeats an assertion until it no longer throws, and returns its result. Prefer this to waiting
+ * for one thing and then asserting another, which fails when the two do not change together.
  *
  * @example await eventually(async () => expect(await podNames()).toEqual(["web-0"]));
  */
-export async function eventually<T>(assertion: () => T | Promise<T>, options: WaitOptions = {}): Promise<T> {
+export async function eventually<T>(
+  assertion: () => T | Promise<T>,
+  options: WaitOptions = {},
+): Promise<T> {
   const attempt = async (): Promise<{ result: T }> => ({ result: await assertion() });
-  const { result } = await until("an assertion to pass", attempt, { isRetriable: () => true, ...options });
+  const { result } = await until("an assertion to pass", attempt, {
+    isRetriable: () => true,
+    ...options,
+  });
   return result;
 }

@@ -2,7 +2,11 @@
 import { generateKeyPairSync } from "node:crypto";
 import { Authentication } from "../../src/apiserver/auth/tokens/mod.ts";
 import { Encryption } from "../../src/apiserver/encryption/mod.ts";
-import { type RawRequest, type RawResponse, send } from "../../src/apiserver/testing/raw-requests.ts";
+import {
+  type RawRequest,
+  type RawResponse,
+  send,
+} from "../../src/apiserver/testing/raw-requests.ts";
 import { OffsetClock } from "../../src/client/offset-clock.ts";
 import { startApiServer } from "../../src/testing/api-server.ts";
 import { testPki } from "../../src/testing/certificates.ts";
@@ -17,23 +21,37 @@ export interface Server extends AsyncDisposable {
   skip(ms: number): Promise<void>;
 }
 
-export type Serve = (etcd: RealEtcd, files: { encryption?: string; authentication?: string }) => Promise<Server>;
+export type Serve = (
+  etcd: RealEtcd,
+  files: { encryption?: string; authentication?: string },
+) => Promise<Server>;
 
 export const serveKubun: Serve = async (etcd, { encryption, authentication }) => {
   const timing = { clock: new OffsetClock(), interval: 50 };
   const server = await startApiServer({
     store: etcd.client(),
-    encryption: encryption ? await Encryption.open({ path: encryption, reload: true, ...timing }) : undefined,
-    authentication: authentication ? await Authentication.open({ path: authentication, serviceAccountIssuers: [], ...timing }) : undefined,
+    encryption: encryption
+      ? await Encryption.open({ path: encryption, reload: true, ...timing })
+      : undefined,
+    authentication: authentication
+      ? await Authentication.open({ path: authentication, serviceAccountIssuers: [], ...timing })
+      : undefined,
   });
-  return { ...server, send: (request) => send(server, request), skip: (ms) => timing.clock.advance(ms) };
+  return {
+    ...server,
+    send: (request) => send(server, request),
+    skip: (ms) => timing.clock.advance(ms),
+  };
 };
 
 export const serveUpstream: Serve = async (etcd, { encryption, authentication }) => {
   await using fixture = new Fixture();
   const [pki, port] = [testPki(), freePort()];
   const admin = pki.issue("admin", "system:masters");
-  const signingKey = generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey.export({ type: "sec1", format: "pem" });
+  const signingKey = generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey.export({
+    type: "sec1",
+    format: "pem",
+  });
   const flags = {
     "etcd-servers": `http://${etcd.endpoint}`,
     "bind-address": "127.0.0.1",
@@ -52,25 +70,50 @@ export const serveUpstream: Serve = async (etcd, { encryption, authentication })
   };
   const log = Bun.file(fixture.file("log", ""));
   const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-  const child = Bun.spawn([upstream("kube-apiserver"), ...args], { stdout: "ignore", stderr: log, env: { GOGC: "400" } });
+  const child = Bun.spawn([upstream("kube-apiserver"), ...args], {
+    stdout: "ignore",
+    stderr: log,
+    env: { GOGC: "400" },
+  });
   fixture.defer(async () => {
     child.kill("SIGKILL");
     await child.exited;
   });
   const request: Server["send"] = async (raw) => {
-    if (child.exitCode !== null) throw new Error(`kube-apiserver exited:\n${(await log.text()).slice(-3000)}`);
-    return send({ server: `https://127.0.0.1:${port}`, ca: pki.ca, admin }, raw).catch(() => ({ code: 0, text: "", warnings: "" }));
+    if (child.exitCode !== null)
+      throw new Error(`kube-apiserver exited:\n${(await log.text()).slice(-3000)}`);
+    return send({ server: `https://127.0.0.1:${port}`, ca: pki.ca, admin }, raw).catch(() => ({
+      code: 0,
+      text: "",
+      warnings: "",
+    }));
   };
-  await settles("start", async () => String((await request({ method: "GET", path: "/api/v1/namespaces/default" })).code), "200");
+  await settles(
+    "start",
+    async () => String((await request({ method: "GET", path: "/api/v1/namespaces/default" })).code),
+    "200",
+  );
   const owned = fixture.move();
   return { send: request, skip: async () => {}, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 };
 
 /** Waits until a reload of a configuration file has ended with this status. */
-export function reloadEnds(server: Server, kind: string, status: "success" | "failure"): Promise<void> {
+export function reloadEnds(
+  server: Server,
+  kind: string,
+  status: "success" | "failure",
+): Promise<void> {
   const metrics = async (): Promise<string> => {
     await server.skip(10_000);
-    return (await server.send({ method: "GET", path: "/metrics" })).text.match(/^.*_reloads_total\{.*$/gm)?.join("\n") ?? "";
+    return (
+      (await server.send({ method: "GET", path: "/metrics" })).text
+        .match(/^.*_reloads_total\{.*$/gm)
+        ?.join("\n") ?? ""
+    );
   };
-  return settles("reload", metrics, new RegExp(`${kind}_config_controller_automatic_reloads_total.*"${status}"`));
+  return settles(
+    "reload",
+    metrics,
+    new RegExp(`${kind}_config_controller_automatic_reloads_total.*"${status}"`),
+  );
 }

@@ -17,7 +17,10 @@ export class Fixture extends AsyncDisposableStack {
 
   /** Writes a file, and returns its path. */
   file(name: string, content: string | object): string {
-    writeFileSync(join(this.dir, name), typeof content === "string" ? content : JSON.stringify(content));
+    writeFileSync(
+      join(this.dir, name),
+      typeof content === "string" ? content : JSON.stringify(content),
+    );
     return join(this.dir, name);
   }
 }
@@ -25,7 +28,9 @@ export class Fixture extends AsyncDisposableStack {
 /** A dependency, initially down, and the component that uses it. */
 export interface Dependency {
   set(state: State): Promise<void>;
-  /** Replaces its keys or credentials, and does what the operator would then do, short of a restart. */
+  /**
+   * Replaces its keys or credentials, and does what the operator would then do, short of a restart.
+   */
   rotate(): Promise<unknown>;
   /** Uses it, and describes the result. Throws for a result that is never right. */
   probe(): Promise<string>;
@@ -51,14 +56,21 @@ function shorten(timeouts: readonly number[] = []): Disposable {
   if (timeouts.length === 0) return spies;
   const short = (ms: number): number => (timeouts.includes(ms) ? 200 : ms);
   const [timer, signal] = [setTimeout, AbortSignal.timeout];
-  const shortTimer = (run: () => void, ms: number, ...args: []): unknown => timer(run, short(ms), ...args);
+  const shortTimer = (run: () => void, ms: number, ...args: []): unknown =>
+    timer(run, short(ms), ...args);
   spies.use(spyOn(globalThis, "setTimeout").mockImplementation(shortTimer as typeof setTimeout));
-  spies.use(spyOn(AbortSignal, "timeout").mockImplementation((ms) => signal.call(AbortSignal, short(ms))));
+  spies.use(
+    spyOn(AbortSignal, "timeout").mockImplementation((ms) => signal.call(AbortSignal, short(ms))),
+  );
   return spies;
 }
 
 /** Waits for a result. Upstream takes up to two minutes to notice a change. */
-export async function settles(name: string, probe: () => Promise<string>, expected: Result): Promise<void> {
+export async function settles(
+  name: string,
+  probe: () => Promise<string>,
+  expected: Result,
+): Promise<void> {
   let result = "";
   const isExpected = async (): Promise<boolean> => {
     result = await probe();
@@ -67,7 +79,15 @@ export async function settles(name: string, probe: () => Promise<string>, expect
   await until(`${name}: ${expected}`, isExpected, { productDelay: 120_000, details: () => result });
 }
 
-export async function runCases({ start, works, down, absent = down, hanging = down, rotated = works, timeouts }: Row): Promise<void> {
+export async function runCases({
+  start,
+  works,
+  down,
+  absent = down,
+  hanging = down,
+  rotated = works,
+  timeouts,
+}: Row): Promise<void> {
   await using fixture = new Fixture();
   const { set, rotate, probe } = await start(fixture);
   const cases: [name: string, state: State, expected: Result][] = [

@@ -20,14 +20,22 @@ export class Issuer {
   readonly #keys = new Map<string, KeyPairKeyObjectResult>();
 
   constructor(fixture: Fixture) {
-    const jwk = (kid: string): object => ({ ...this.#key(kid).publicKey.export({ format: "jwk" }), kid });
+    const jwk = (kid: string): object => ({
+      ...this.#key(kid).publicKey.export({ format: "jwk" }),
+      kid,
+    });
     const server = Bun.serve({
       hostname: "127.0.0.1",
       port: 0,
       tls: pki.issue("issuer"),
       routes: {
-        "/.well-known/openid-configuration": () => Response.json({ issuer: this.url, jwks_uri: `${this.url}/keys` }),
-        "/keys": () => Response.json({ keys: this.published.map(jwk) }, { headers: { "cache-control": this.cacheControl } }),
+        "/.well-known/openid-configuration": () =>
+          Response.json({ issuer: this.url, jwks_uri: `${this.url}/keys` }),
+        "/keys": () =>
+          Response.json(
+            { keys: this.published.map(jwk) },
+            { headers: { "cache-control": this.cacheControl } },
+          ),
         "/groups/:key": async ({ headers, params }) =>
           headers.get("authorization") === "Bearer access"
             ? new Response(await this.sign({ groups: ["far"] }, params.key))
@@ -46,7 +54,14 @@ export class Issuer {
 
   /** No two tokens are equal, so none is answered from a cache. */
   sign(claims: object = {}, key = "one", header: object = { kid: key }): Promise<string> {
-    const payload = { iss: this.url, aud: "kubernetes", sub: "jane", exp: fromNow(86_400), jti: crypto.randomUUID(), ...claims };
+    const payload = {
+      iss: this.url,
+      aud: "kubernetes",
+      sub: "jane",
+      exp: fromNow(86_400),
+      jti: crypto.randomUUID(),
+      ...claims,
+    };
     return new CompactSign(Buffer.from(JSON.stringify(payload)))
       .setProtectedHeader({ alg: "ES256", ...header })
       .sign(this.#key(key).privateKey);
@@ -55,29 +70,50 @@ export class Issuer {
   config(prefix = ""): object {
     const authenticator = {
       issuer: { url: this.url, audiences: ["kubernetes"], certificateAuthority: pki.ca },
-      claimMappings: { username: { claim: "sub", prefix }, groups: { claim: "groups", prefix: "" } },
+      claimMappings: {
+        username: { claim: "sub", prefix },
+        groups: { claim: "groups", prefix: "" },
+      },
       claimValidationRules: [
         { expression: "!has(claims.level) || claims.level / 2.0 == 1.5" },
         { expression: "!has(claims.is__dash__locked)" },
       ],
     };
-    return { apiVersion: "apiserver.config.k8s.io/v1", kind: "AuthenticationConfiguration", jwt: [authenticator] };
+    return {
+      apiVersion: "apiserver.config.k8s.io/v1",
+      kind: "AuthenticationConfiguration",
+      jwt: [authenticator],
+    };
   }
 }
 
 /** The user's name and groups, or the status code. */
-export async function whoIs(server: Pick<Server, "send">, token: string | Promise<string>): Promise<string> {
+export async function whoIs(
+  server: Pick<Server, "send">,
+  token: string | Promise<string>,
+): Promise<string> {
   const headers = { authorization: `Bearer ${await token}` };
   const path = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
-  const { code, text } = await server.send({ method: "POST", path, body: {}, headers, anonymous: true });
+  const { code, text } = await server.send({
+    method: "POST",
+    path,
+    body: {},
+    headers,
+    anonymous: true,
+  });
   if (code !== 201) return String(code);
-  const { username, groups } = JSON.parse(text).status.userInfo as { username: string; groups: string[] };
+  const { username, groups } = JSON.parse(text).status.userInfo as {
+    username: string;
+    groups: string[];
+  };
   return [username, ...groups.filter((group) => group !== "system:authenticated")].join(" ");
 }
 
 export async function serveWith(fixture: Fixture, serve: Serve, issuer: Issuer): Promise<Server> {
   const etcd = fixture.use(await startEtcd(["--unsafe-no-fsync"]));
-  return fixture.use(await serve(etcd, { authentication: fixture.file("authentication.json", issuer.config()) }));
+  return fixture.use(
+    await serve(etcd, { authentication: fixture.file("authentication.json", issuer.config()) }),
+  );
 }
 
 export const issuerRow = (serve: Serve): Row => ({
@@ -91,7 +127,8 @@ export const issuerRow = (serve: Serve): Row => ({
     return {
       set: (state) => issuer.link.set(state).then(() => server.skip(3_600_000)),
       rotate: async () => issuer.published.fill("two"),
-      probe: async () => `old key: ${await whoIs(server, issuer.sign())}, new key: ${await whoIs(server, issuer.sign({}, "two"))}`,
+      probe: async () =>
+        `old key: ${await whoIs(server, issuer.sign())}, new key: ${await whoIs(server, issuer.sign({}, "two"))}`,
     };
   },
 });
@@ -107,7 +144,11 @@ export async function checkIssuerRules(serve: Serve): Promise<void> {
     _claim_sources: { a: { endpoint, access_token: token } },
   });
   for (const { url } of [issuer, other])
-    await settles("distributed groups", () => whoIs(server, issuer.sign(distributed(`${url}/groups/one`))), "jane far");
+    await settles(
+      "distributed groups",
+      () => whoIs(server, issuer.sign(distributed(`${url}/groups/one`))),
+      "jane far",
+    );
   const rows: [claims: object, expected: string][] = [
     [{ nbf: fromNow(55) }, "jane"],
     [{ nbf: fromNow(200) }, "401"],
@@ -129,11 +170,18 @@ export async function checkIssuerRules(serve: Serve): Promise<void> {
     [{ ...distributed(`${issuer.url}/groups/one`), groups: ["near"] }, "jane near"],
     [distributed(`${issuer.url}/groups/one`, "wrong"), "401"],
     [distributed(`${issuer.url}/groups/unpublished`), "401"],
-    [distributed(`file://${fixture.file("groups", await issuer.sign({ groups: ["file"] }))}`), "401"],
+    [
+      distributed(`file://${fixture.file("groups", await issuer.sign({ groups: ["file"] }))}`),
+      "401",
+    ],
     [distributed(""), "jane"],
     [{ _claim_names: { groups: "a" } }, "401"],
   ];
-  expect(await Promise.all(rows.map(async ([claims]) => [claims, await whoIs(server, issuer.sign(claims))]))).toEqual(rows);
+  expect(
+    await Promise.all(
+      rows.map(async ([claims]) => [claims, await whoIs(server, issuer.sign(claims))]),
+    ),
+  ).toEqual(rows);
 
   issuer.published.push("two");
   issuer.cacheControl = "max-age=300";

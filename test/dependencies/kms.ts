@@ -23,18 +23,34 @@ export interface Plugin {
 }
 
 /** @param responses overrides fields of the valid responses */
-export async function startPlugin(fixture: Fixture, name: string, responses: Responses = {}): Promise<Plugin> {
+export async function startPlugin(
+  fixture: Fixture,
+  name: string,
+  responses: Responses = {},
+): Promise<Plugin> {
   const socket = join(fixture.dir, crypto.randomUUID().slice(0, 8));
   const link = new Link(socket, `${socket}.sock`);
-  const plugin = { keyId: "key-1", link, provider: { kms: { apiVersion: "v2", name, endpoint: `unix://${link.address}`, timeout: "1s" } } };
+  const plugin = {
+    keyId: "key-1",
+    link,
+    provider: {
+      kms: { apiVersion: "v2", name, endpoint: `unix://${link.address}`, timeout: "1s" },
+    },
+  };
   const cipher = (keyId: string): Cipher => aesGcm(Buffer.alloc(32, keyId));
   const context = Buffer.from(name);
   const kms = service(KeyManagementService, {
     status: () => ({ version: "v2", healthz: "ok", keyId: plugin.keyId, ...responses.status }),
-    encrypt: ({ plaintext }) => ({ ciphertext: cipher(plugin.keyId).seal(context, plaintext), keyId: plugin.keyId, ...responses.encrypt }),
+    encrypt: ({ plaintext }) => ({
+      ciphertext: cipher(plugin.keyId).seal(context, plaintext),
+      keyId: plugin.keyId,
+      ...responses.encrypt,
+    }),
     decrypt: ({ ciphertext, keyId }) => ({ plaintext: cipher(keyId).open(context, ciphertext) }),
   });
-  fixture.adopt(await createRpcServer({ services: [kms] }).listen({ unix: socket }), (listener) => listener.close());
+  fixture.adopt(await createRpcServer({ services: [kms] }).listen({ unix: socket }), (listener) =>
+    listener.close(),
+  );
   await fixture.use(link).set("up");
   return plugin;
 }
@@ -48,7 +64,8 @@ export const encryptionConfig = (providers: object[], resources = ["secrets"]): 
 export const createSecret = async (server: Server, name: string): Promise<number> =>
   (await server.send({ method: "POST", path: SECRETS, body: { metadata: { name } } })).code;
 
-export const codeOf = async (server: Server, path: string): Promise<number> => (await server.send({ method: "GET", path })).code;
+export const codeOf = async (server: Server, path: string): Promise<number> =>
+  (await server.send({ method: "GET", path })).code;
 
 export const kmsRow = (serve: Serve): Row => ({
   absent: "health 500, get 500, list 500, create 500",
@@ -62,7 +79,11 @@ export const kmsRow = (serve: Serve): Row => ({
     const encryption = fixture.file("encryption.json", encryptionConfig([plugin.provider]));
     {
       await using earlier = await serve(etcd, { encryption });
-      await settles("an earlier Secret", async () => String(await createSecret(earlier, "earlier")), "201");
+      await settles(
+        "an earlier Secret",
+        async () => String(await createSecret(earlier, "earlier")),
+        "201",
+      );
     }
     await plugin.link.set("down");
     const server = fixture.use(await serve(etcd, { encryption }));
@@ -74,7 +95,9 @@ export const kmsRow = (serve: Serve): Row => ({
       },
       async probe() {
         const health = await codeOf(server, "/healthz/kms-providers");
-        expect((await server.send({ method: "GET", path: "/livez?verbose" })).text).not.toContain("kms");
+        expect((await server.send({ method: "GET", path: "/livez?verbose" })).text).not.toContain(
+          "kms",
+        );
         const list = await server.send({ method: "GET", path: `${SECRETS}?limit=500` });
         if (list.code === 200) expect(list.text).toContain("earlier");
         const name = `later-${crypto.randomUUID()}`;
@@ -99,16 +122,30 @@ const faulty: Readonly<Record<string, Responses>> = {
   "long-annotation": { encrypt: { annotations: { "kms.example.com": Buffer.alloc(32 * 1024) } } },
 };
 
-/** Faulty plugins are unhealthy, unencrypted data needs `identity`, and a reload needs healthy plugins. */
+/**
+ * Faulty plugins are unhealthy, unencrypted data needs `identity`, and a reload needs healthy
+ * plugins.
+ */
 export async function checkKmsRules(serve: Serve): Promise<void> {
   await using fixture = new Fixture();
   const etcd = fixture.use(await startEtcd(["--unsafe-no-fsync"]));
   const good = await startPlugin(fixture, "good", { status: { version: "v2beta1" } });
-  const others = await Promise.all(Object.entries(faulty).map(([name, responses]) => startPlugin(fixture, name, responses)));
-  const configure = (...providers: object[]): string => fixture.file("encryption.json", encryptionConfig(providers));
-  const server = fixture.use(await serve(etcd, { encryption: configure(good.provider, ...others.map(({ provider }) => provider)) }));
+  const others = await Promise.all(
+    Object.entries(faulty).map(([name, responses]) => startPlugin(fixture, name, responses)),
+  );
+  const configure = (...providers: object[]): string =>
+    fixture.file("encryption.json", encryptionConfig(providers));
+  const server = fixture.use(
+    await serve(etcd, {
+      encryption: configure(good.provider, ...others.map(({ provider }) => provider)),
+    }),
+  );
   const unhealthy = async (): Promise<string> =>
-    String((await server.send({ method: "GET", path: "/healthz/kms-providers" })).text.match(/(?<=Provider )[\w-]+/g));
+    String(
+      (await server.send({ method: "GET", path: "/healthz/kms-providers" })).text.match(
+        /(?<=Provider )[\w-]+/g,
+      ),
+    );
   await settles("health", unhealthy, Object.keys(faulty).join());
 
   const late = await startPlugin(fixture, "late");
@@ -117,9 +154,18 @@ export async function checkKmsRules(serve: Serve): Promise<void> {
   await reloadEnds(server, "encryption", "failure");
   await settles("a write", async () => String(await createSecret(server, "a")), "201");
 
-  const value = Buffer.from(JSON.stringify({ apiVersion: "v1", kind: "Secret", metadata: { namespace: "default", name: "plain" } }));
-  await etcd.client().txn([], [{ type: "put", key: Buffer.from("/registry/secrets/default/plain"), value }]);
-  const reads = async (): Promise<string> => `${await codeOf(server, `${SECRETS}/plain`)} ${await codeOf(server, `${SECRETS}?limit=500`)}`;
+  const value = Buffer.from(
+    JSON.stringify({
+      apiVersion: "v1",
+      kind: "Secret",
+      metadata: { namespace: "default", name: "plain" },
+    }),
+  );
+  await etcd
+    .client()
+    .txn([], [{ type: "put", key: Buffer.from("/registry/secrets/default/plain"), value }]);
+  const reads = async (): Promise<string> =>
+    `${await codeOf(server, `${SECRETS}/plain`)} ${await codeOf(server, `${SECRETS}?limit=500`)}`;
   await settles("without identity", reads, "500 500");
   await late.link.set("up");
   await reloadEnds(server, "encryption", "success");

@@ -8,7 +8,8 @@ export type State = "up" | "down" | "hanging";
 /** A port on loopback, or the path of a Unix socket. */
 type Address = number | string;
 
-const optionsOf = (address: Address) => (typeof address === "number" ? { host: "127.0.0.1", port: address } : { path: address });
+const optionsOf = (address: Address) =>
+  typeof address === "number" ? { host: "127.0.0.1", port: address } : { path: address };
 
 /** Starts in the "down" state. */
 export class Link implements AsyncDisposable {

@@ -2,7 +2,15 @@
 import { chmodSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type * as core from "../../src/api/gen/core/v1.ts";
-import { csiDrivers, events, nodes, persistentVolumeClaims, resource, secrets, storageClasses } from "../../src/client/resources.ts";
+import {
+  csiDrivers,
+  events,
+  nodes,
+  persistentVolumeClaims,
+  resource,
+  secrets,
+  storageClasses,
+} from "../../src/client/resources.ts";
 import type { ApiTransport } from "../../src/client/transport.ts";
 import { TokenManager } from "../../src/kubelet/config/tokens.ts";
 import { CsiDrivers } from "../../src/kubelet/plugins/csi-drivers.ts";
@@ -29,13 +37,17 @@ const NAMESPACE = "default";
 async function startDriver(
   fixture: Fixture,
 ): Promise<{ api: ApiTransport; driver: TestCsiDriver; link: Link; rotate(): Promise<unknown> }> {
-  const api = fixture.use(await startApiServer()).api.transport({ name: "admin", groups: ["system:masters"] });
+  const api = fixture
+    .use(await startApiServer())
+    .api.transport({ name: "admin", groups: ["system:masters"] });
   const driver = fixture.use(await TestCsiDriver.start(join(fixture.dir, "driver")));
   const link = fixture.use(new Link(driver.socket, join(fixture.dir, "csi.sock")));
   await api.create({ ...secrets, namespace: NAMESPACE }, { metadata: { name: "login" } });
   const rotate = (): Promise<unknown> => {
     driver.password = crypto.randomUUID();
-    return resource(api, secrets, NAMESPACE).patch("login", "merge", { stringData: { password: driver.password } });
+    return resource(api, secrets, NAMESPACE).patch("login", "merge", {
+      stringData: { password: driver.password },
+    });
   };
   await rotate();
   return { api, driver, link, rotate };
@@ -52,7 +64,12 @@ export const csiNode: Row["start"] = async (fixture) => {
   const drivers = fixture.adopt(new CsiDrivers(transport, "one"), (opened) => opened.close());
   const tokens = new TokenManager(transport);
   const plugins = fixture.adopt(
-    new PluginRegistry({ rootDir, handlers: { CSIPlugin: drivers }, log: logger("test"), clock: realClock }),
+    new PluginRegistry({
+      rootDir,
+      handlers: { CSIPlugin: drivers },
+      log: logger("test"),
+      clock: realClock,
+    }),
     (opened) => opened.stop(),
   );
   const volumes = new VolumeManager({
@@ -63,11 +80,21 @@ export const csiNode: Row["start"] = async (fixture) => {
     addresses: () => ({ podIPs: [], hostIPs: [] }),
     claim: () => Promise.reject(new Error("the pods have no PVCs")),
     persistentVolume: () => Promise.reject(new Error("the pods have no PVCs")),
-    csi: csiHost({ transport, drivers, tokens, rootDir, nodeName: "one", onVolumesInUseChanged: () => {} }),
+    csi: csiHost({
+      transport,
+      drivers,
+      tokens,
+      rootDir,
+      nodeName: "one",
+      onVolumesInUseChanged: () => {},
+    }),
   });
   await plugins.start();
   await driver.register(registryDir(rootDir), String(link.address));
-  const volume: core.Volume = { name: "v", csi: { driver: driver.name, nodePublishSecretRef: { name: "login" } } };
+  const volume: core.Volume = {
+    name: "v",
+    csi: { driver: driver.name, nodePublishSecretRef: { name: "login" } },
+  };
   const pod = (): core.Pod => ({
     metadata: { name: "p", namespace: NAMESPACE, uid: crypto.randomUUID() },
     spec: { containers: [], volumes: [volume] },
@@ -81,8 +108,15 @@ export const csiController: Row["start"] = async (fixture) => {
     "csi.storage.k8s.io/provisioner-secret-name": "login",
     "csi.storage.k8s.io/provisioner-secret-namespace": NAMESPACE,
   };
-  await api.create(storageClasses, { metadata: { name: "disk" }, provisioner: driver.name, parameters });
-  const controller = fixture.adopt(new CsiController({ transport: api, endpoint: String(link.address) }), (opened) => opened.stop());
+  await api.create(storageClasses, {
+    metadata: { name: "disk" },
+    provisioner: driver.name,
+    parameters,
+  });
+  const controller = fixture.adopt(
+    new CsiController({ transport: api, endpoint: String(link.address) }),
+    (opened) => opened.stop(),
+  );
   await controller.start();
   const claims: string[] = [];
   let needsClaim = true;
@@ -96,14 +130,23 @@ export const csiController: Row["start"] = async (fixture) => {
     async probe() {
       if (needsClaim) {
         const { metadata } = await resource(api, persistentVolumeClaims, NAMESPACE).create({
-          metadata: { generateName: "data-", annotations: { "volume.kubernetes.io/storage-provisioner": driver.name } },
-          spec: { storageClassName: "disk", accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } },
+          metadata: {
+            generateName: "data-",
+            annotations: { "volume.kubernetes.io/storage-provisioner": driver.name },
+          },
+          spec: {
+            storageClassName: "disk",
+            accessModes: ["ReadWriteOnce"],
+            resources: { requests: { storage: "1Gi" } },
+          },
         });
         claims.push(metadata.name!);
         needsClaim = false;
       }
       if (driver.volumes.size === claims.length) return "ok";
-      const { items } = await resource(api, events, NAMESPACE).list({ fieldSelector: `regarding.name=${claims.at(-1)},type=Warning` });
+      const { items } = await resource(api, events, NAMESPACE).list({
+        fieldSelector: `regarding.name=${claims.at(-1)},type=Warning`,
+      });
       return controller.notReady() ?? items.map(({ note }) => note).join();
     },
   };
@@ -111,11 +154,16 @@ export const csiController: Row["start"] = async (fixture) => {
 
 export const cni: Row["start"] = async (fixture) => {
   let token = "";
-  const install = (script: string): void => chmodSync(fixture.file("plugin", `#!/bin/sh\n${script}\n`), 0o755);
+  const install = (script: string): void =>
+    chmodSync(fixture.file("plugin", `#!/bin/sh\n${script}\n`), 0o755);
   const work = (): void => install(`grep -q ${token} && echo '{"cniVersion": "1.0.0"}'`);
   const configure = (): void => {
     token = crypto.randomUUID();
-    fixture.file("net.conflist", { cniVersion: "1.0.0", name: "net", plugins: [{ type: "plugin", token }] });
+    fixture.file("net.conflist", {
+      cniVersion: "1.0.0",
+      name: "net",
+      plugins: [{ type: "plugin", token }],
+    });
   };
   configure();
   const target = { containerId: "a", netns: "", ifName: "eth0", args: {}, portMappings: [] };
@@ -123,8 +171,10 @@ export const cni: Row["start"] = async (fixture) => {
     async set(state) {
       rmSync(join(fixture.dir, "plugin"), { force: true });
       if (state === "up") work();
-      // Hang in a child process, as an IPAM plugin might. It outlives its parent until the test ends.
-      if (state === "hanging") install(`(while [ -d '${fixture.dir}' ]; do sleep 0.2; done) & wait`);
+      // Hang in a child process, as an IPAM plugin might. It outlives its parent until the test
+      // ends.
+      if (state === "hanging")
+        install(`(while [ -d '${fixture.dir}' ]; do sleep 0.2; done) & wait`);
     },
     async rotate() {
       configure();
@@ -147,13 +197,18 @@ export const registry: Row["start"] = async (fixture) => {
     server.intercept = ({ headers }) =>
       headers.get("authorization") === `Basic ${btoa(`jane:${login.password}`)}`
         ? undefined
-        : new Response(null, { status: 401, headers: { "www-authenticate": 'Basic realm="registry"' } });
+        : new Response(null, {
+            status: 401,
+            headers: { "www-authenticate": 'Basic realm="registry"' },
+          });
     await server.putImage(login.password, "v1");
     fixture.file(`${host}/ca.crt`, pki.ca);
     link.target = Number(new URL(server.origin).port);
   };
   await serve();
-  const puller = new Puller(new ImageStore(join(fixture.dir, "images")), (domain) => hostsOf(domain, [fixture.dir]));
+  const puller = new Puller(new ImageStore(join(fixture.dir, "images")), (domain) =>
+    hostsOf(domain, [fixture.dir]),
+  );
   return {
     set: link.set,
     rotate: () => serve().then(() => link.set("up")),

@@ -17,14 +17,27 @@ export const externalEtcd: Row["start"] = async (fixture) => {
   // etcd reads its own certificate again for each connection.
   const install = (pki: typeof first) => {
     const { cert, key } = pki.issue("etcd");
-    return { caFile: fixture.file("ca.crt", pki.ca), certFile: fixture.file("tls.crt", cert), keyFile: fixture.file("tls.key", key) };
+    return {
+      caFile: fixture.file("ca.crt", pki.ca),
+      certFile: fixture.file("tls.crt", cert),
+      keyFile: fixture.file("tls.key", key),
+    };
   };
   const files = install(first);
   const trusted = fixture.file("trusted.crt", `${first.ca}\n${second.ca}`);
-  const flags = [`--cert-file=${files.certFile}`, `--key-file=${files.keyFile}`, `--trusted-ca-file=${trusted}`, "--client-cert-auth"];
+  const flags = [
+    `--cert-file=${files.certFile}`,
+    `--key-file=${files.keyFile}`,
+    `--trusted-ca-file=${trusted}`,
+    "--client-cert-auth",
+  ];
   const etcd = fixture.use(await startEtcd(flags, "https"));
   const link = fixture.use(new Link(Number(etcd.endpoint.split(":")[1])));
-  const store = new EtcdClient({ endpoints: [`https://localhost:${link.address}`], tls: etcdTls(files), requestTimeout: 3000 });
+  const store = new EtcdClient({
+    endpoints: [`https://localhost:${link.address}`],
+    tls: etcdTls(files),
+    requestTimeout: 3000,
+  });
   fixture.defer(() => store.close());
   const ended = fixture.adopt(Promise.withResolvers<void>(), ({ resolve }) => resolve());
   let api: TestApiServer | undefined;
@@ -41,8 +54,12 @@ export const externalEtcd: Row["start"] = async (fixture) => {
     async probe() {
       await Promise.race([started, Bun.sleep(200)]);
       if (!api) return "waiting";
-      const [created, list] = await Promise.all([api.call("POST", SECRETS, { metadata: { generateName: "a" } }), api.call("GET", SECRETS)]);
-      if (list.code === 200) for (const name of acknowledged) expect(JSON.stringify(list.body)).toContain(name);
+      const [created, list] = await Promise.all([
+        api.call("POST", SECRETS, { metadata: { generateName: "a" } }),
+        api.call("GET", SECRETS),
+      ]);
+      if (list.code === 200)
+        for (const name of acknowledged) expect(JSON.stringify(list.body)).toContain(name);
       if (created.code === 201) acknowledged.push(created.body.metadata.name);
       return `create ${created.code}, list ${list.code}`;
     },
@@ -55,9 +72,12 @@ export const s3: Row["start"] = async (fixture) => {
     hostname: "127.0.0.1",
     port: 0,
     async fetch(request) {
-      if (!request.headers.get("authorization")?.includes(`Credential=${accessKey}/`)) return new Response(null, { status: 403 });
+      if (!request.headers.get("authorization")?.includes(`Credential=${accessKey}/`))
+        return new Response(null, { status: 403 });
       if (request.method === "PUT") stored = await request.text();
-      return new Response(request.url.includes("list-type") ? "<ListBucketResult></ListBucketResult>" : stored);
+      return new Response(
+        request.url.includes("list-type") ? "<ListBucketResult></ListBucketResult>" : stored,
+      );
     },
   });
   fixture.defer(() => server.stop(true));
@@ -84,7 +104,9 @@ export const s3: Row["start"] = async (fixture) => {
         location.list(),
         location.delete("b"),
       ];
-      return (await Promise.all(calls.map(outcome))).map((result) => /\((\w+)\)$/.exec(result)?.[1] ?? result).join();
+      return (await Promise.all(calls.map(outcome)))
+        .map((result) => /\((\w+)\)$/.exec(result)?.[1] ?? result)
+        .join();
     },
   };
 };

@@ -18,7 +18,10 @@ interface Webhook {
   flags?(kubeconfig: string, fixture: Fixture): string[];
   /** The API objects that configure the webhook, by path. */
   objects?(clientConfig: { url: string; caBundle: string }): Record<string, object>;
-  /** Requests of which the last depends on the webhook. @param name is new each time, to avoid caches */
+  /**
+   * Requests of which the last depends on the webhook. @param name is new each time, to avoid
+   * caches
+   */
   requests(name: string): RawRequest[];
 }
 
@@ -29,15 +32,27 @@ const webhookStarter =
     const url = `https://127.0.0.1:${link.address}`;
     /** Serves with a new CA, and a new token for clients that have a kubeconfig. */
     const serve = (): string => {
-      const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
+      const times = {
+        notBefore: new Date(Date.now() - 60_000),
+        notAfter: new Date(Date.now() + 3_600_000),
+      };
       const ca = issueCertificate({ commonName: "ca", isCa: true, ...times });
       const token = crypto.randomUUID();
       const server = Bun.serve({
         hostname: "127.0.0.1",
         port: 0,
-        tls: issueCertificate({ commonName: "webhook", hosts: ["127.0.0.1", "webhook.default.svc"], usages: ["serverAuth"], ...times }, ca),
+        tls: issueCertificate(
+          {
+            commonName: "webhook",
+            hosts: ["127.0.0.1", "webhook.default.svc"],
+            usages: ["serverAuth"],
+            ...times,
+          },
+          ca,
+        ),
         async fetch(request) {
-          if (webhook.flags && request.headers.get("authorization") !== `Bearer ${token}`) return new Response(null, { status: 401 });
+          if (webhook.flags && request.headers.get("authorization") !== `Bearer ${token}`)
+            return new Response(null, { status: 401 });
           const review = JSON.parse((await request.text()) || "{}") as Review;
           return Response.json({ ...review, ...webhook.respond(review) });
         },
@@ -53,7 +68,9 @@ const webhookStarter =
       clusters: [{ name: "a", cluster: { server: url, "certificate-authority": "ca.crt" } }],
       users: [{ name: "a", user: { tokenFile: "token" } }],
     });
-    const base = { serviceAccount: { issuer: "https://kubernetes.default.svc", publicKeysPem: [] } };
+    const base = {
+      serviceAccount: { issuer: "https://kubernetes.default.svc", publicKeysPem: [] },
+    };
     const { serviceAccount: _, ...options } = await configureApiServer(
       base,
       webhook.flags?.(kubeconfig, fixture) ?? [],
@@ -62,7 +79,12 @@ const webhookStarter =
     const api = fixture.use(await startApiServer(options));
     const apply = async (caBundle: string): Promise<void> => {
       for (const [path, body] of Object.entries(webhook.objects?.({ url, caBundle }) ?? {})) {
-        const { code, text } = await send(api, { method: "PATCH", path: `${path}?fieldManager=test`, type: types.apply, body });
+        const { code, text } = await send(api, {
+          method: "PATCH",
+          path: `${path}?fieldManager=test`,
+          type: types.apply,
+          body,
+        });
         expect(code, text).toBeLessThan(300);
       }
     };
@@ -72,16 +94,24 @@ const webhookStarter =
       rotate: () => apply(serve()).then(() => link.set("up")),
       async probe() {
         let code = 0;
-        for (const request of webhook.requests(`n${crypto.randomUUID()}`)) ({ code } = await send(api, request));
+        for (const request of webhook.requests(`n${crypto.randomUUID()}`))
+          ({ code } = await send(api, request));
         return String(code);
       },
     };
   };
 
 const CORE = "/api/v1/namespaces/default";
-const create = (path: string, name: string, more?: object): RawRequest => ({ method: "POST", path, body: { metadata: { name }, ...more } });
+const create = (path: string, name: string, more?: object): RawRequest => ({
+  method: "POST",
+  path,
+  body: { metadata: { name }, ...more },
+});
 
-export const admission = (kind: "Mutating" | "Validating", failurePolicy: "Fail" | "Ignore"): Row["start"] =>
+export const admission = (
+  kind: "Mutating" | "Validating",
+  failurePolicy: "Fail" | "Ignore",
+): Row["start"] =>
   webhookStarter({
     respond: ({ request: { uid } }) => ({ response: { uid, allowed: failurePolicy === "Fail" } }),
     objects: (clientConfig) => ({
@@ -94,7 +124,14 @@ export const admission = (kind: "Mutating" | "Validating", failurePolicy: "Fail"
             name: "a.example.com",
             clientConfig,
             failurePolicy,
-            rules: [{ operations: ["CREATE"], apiGroups: [""], apiVersions: ["v1"], resources: ["secrets"] }],
+            rules: [
+              {
+                operations: ["CREATE"],
+                apiGroups: [""],
+                apiVersions: ["v1"],
+                resources: ["secrets"],
+              },
+            ],
             admissionReviewVersions: ["v1"],
             sideEffects: "None",
           },
@@ -106,7 +143,11 @@ export const admission = (kind: "Mutating" | "Validating", failurePolicy: "Fail"
 
 export const conversion: Row["start"] = webhookStarter({
   respond: ({ request: { uid, objects, desiredAPIVersion: apiVersion } }) => ({
-    response: { uid, result: { status: "Success" }, convertedObjects: objects.map((object) => ({ ...object, apiVersion })) },
+    response: {
+      uid,
+      result: { status: "Success" },
+      convertedObjects: objects.map((object) => ({ ...object, apiVersion })),
+    },
   }),
   objects: (clientConfig) => ({
     "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/things.example.com": {
@@ -123,7 +164,10 @@ export const conversion: Row["start"] = webhookStarter({
           storage: name === "v1",
           schema: { openAPIV3Schema: { type: "object" } },
         })),
-        conversion: { strategy: "Webhook", webhook: { clientConfig, conversionReviewVersions: ["v1"] } },
+        conversion: {
+          strategy: "Webhook",
+          webhook: { clientConfig, conversionReviewVersions: ["v1"] },
+        },
       },
     },
   }),
@@ -136,13 +180,20 @@ export const conversion: Row["start"] = webhookStarter({
 export const authentication: Row["start"] = webhookStarter({
   respond: () => ({ status: { authenticated: true, user: { username: "jane" } } }),
   flags: (kubeconfig) => [`authentication-token-webhook-config-file=${kubeconfig}`],
-  requests: (name) => [{ method: "GET", path: "/api", anonymous: true, headers: { authorization: `Bearer ${name}` } }],
+  requests: (name) => [
+    { method: "GET", path: "/api", anonymous: true, headers: { authorization: `Bearer ${name}` } },
+  ],
 });
 
 export const authorization: Row["start"] = webhookStarter({
   respond: () => ({ status: { allowed: true } }),
-  flags: (kubeconfig) => ["authorization-mode=Node,Webhook,RBAC", `authorization-webhook-config-file=${kubeconfig}`],
-  requests: (name) => [{ method: "GET", path: `${CORE}/secrets`, headers: { "impersonate-user": name } }],
+  flags: (kubeconfig) => [
+    "authorization-mode=Node,Webhook,RBAC",
+    `authorization-webhook-config-file=${kubeconfig}`,
+  ],
+  requests: (name) => [
+    { method: "GET", path: `${CORE}/secrets`, headers: { "impersonate-user": name } },
+  ],
 });
 
 export const audit: Row["start"] = webhookStarter({
@@ -159,15 +210,23 @@ export const audit: Row["start"] = webhookStarter({
 export const imagePolicy: Row["start"] = webhookStarter({
   respond: () => ({ status: { allowed: true } }),
   flags(kubeConfigFile, fixture) {
-    const plugins = [{ name: "ImagePolicyWebhook", configuration: { imagePolicy: { kubeConfigFile } } }];
-    const file = fixture.file("admission", { apiVersion: "apiserver.config.k8s.io/v1", kind: "AdmissionConfiguration", plugins });
+    const plugins = [
+      { name: "ImagePolicyWebhook", configuration: { imagePolicy: { kubeConfigFile } } },
+    ];
+    const file = fixture.file("admission", {
+      apiVersion: "apiserver.config.k8s.io/v1",
+      kind: "AdmissionConfiguration",
+      plugins,
+    });
     return [
       "enable-admission-plugins=ImagePolicyWebhook",
       "disable-admission-plugins=ServiceAccount",
       `admission-control-config-file=${file}`,
     ];
   },
-  requests: (name) => [create(`${CORE}/pods`, name, { spec: { containers: [{ name, image: name }] } })],
+  requests: (name) => [
+    create(`${CORE}/pods`, name, { spec: { containers: [{ name, image: name }] } }),
+  ],
 });
 
 export const aggregated: Row["start"] = webhookStarter({

@@ -13,6 +13,6 @@ const areas: Readonly<Record<string, readonly Row[]>> = {
   "Ingress proxy, beside nginx and Traefik": proxyDifferences,
 };
 
-export const acceptedDifferences: readonly (Row & { area: string })[] = Object.entries(areas).flatMap(([area, rows]) =>
-  rows.map((row) => ({ area, ...row })),
-);
+export const acceptedDifferences: readonly (Row & { area: string })[] = Object.entries(
+  areas,
+).flatMap(([area, rows]) => rows.map((row) => ({ area, ...row })));

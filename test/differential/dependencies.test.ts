@@ -1,4 +1,5 @@
-// kube-apiserver gets the KMS plugin, the issuer and the expected results that kubun gets in test/dependencies.
+// kube-apiserver gets the KMS plugin, the issuer and the expected results that kubun gets in
+// test/dependencies.
 import { describe, setDefaultTimeout, test } from "bun:test";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { serveUpstream } from "../dependencies/api-servers.ts";
@@ -9,9 +10,14 @@ import { upstreamProgram } from "./setup.ts";
 
 setDefaultTimeout(900_000);
 
-describe.skipIf(lacks(exhaustive, "etcd", upstreamProgram("kube-apiserver")))("kube-apiserver has kubun's results", () => {
-  test("with a KMS plugin that is late, down, hanging or has new keys", () => runCases(kmsRow(serveUpstream)));
-  test("with an issuer that is late, down, hanging or has new keys", () => runCases(issuerRow(serveUpstream)));
-  test("for unusual tokens, and reloads of issuers", () => checkIssuerRules(serveUpstream));
-  test("for faulty KMS plugins, and their reloads", () => checkKmsRules(serveUpstream));
-});
+describe.skipIf(lacks(exhaustive, "etcd", upstreamProgram("kube-apiserver")))(
+  "kube-apiserver has kubun's results",
+  () => {
+    test("with a KMS plugin that is late, down, hanging or has new keys", () =>
+      runCases(kmsRow(serveUpstream)));
+    test("with an issuer that is late, down, hanging or has new keys", () =>
+      runCases(issuerRow(serveUpstream)));
+    test("for unusual tokens, and reloads of issuers", () => checkIssuerRules(serveUpstream));
+    test("for faulty KMS plugins, and their reloads", () => checkKmsRules(serveUpstream));
+  },
+);

@@ -11,7 +11,8 @@ const EXAMPLES = 2;
 const PROGRESS_INTERVAL = 100;
 
 /** Its path without the names and numbers of containers. */
-const kindOf = ({ path }: Difference): string => path.replace(/\[(app|init|debug|\d)[^\]]*\]/g, "[]");
+const kindOf = ({ path }: Difference): string =>
+  path.replace(/\[(app|init|debug|\d)[^\]]*\]/g, "[]");
 
 export class Findings {
   /** Names of cases, by kind of difference. */
@@ -27,12 +28,14 @@ export class Findings {
     if (kinds.values().some((kind) => this.#cases.get(kind)!.length <= EXAMPLES)) {
       const text = (value: unknown) => (typeof value === "string" ? value : JSON.stringify(value));
       const lines = differences.map(
-        ({ path, ours, upstream }) => `  ${path}\n    ours:     ${text(ours)}\n    upstream: ${text(upstream)}`,
+        ({ path, ours, upstream }) =>
+          `  ${path}\n    ours:     ${text(ours)}\n    upstream: ${text(upstream)}`,
       );
       console.log([`${name} differs:`, ...lines, `  input: ${JSON.stringify(input)}`].join("\n"));
     }
     if (kinds.size > 0) this.differing++;
-    if (++this.#compared % PROGRESS_INTERVAL === 0) console.log(`Compared ${this.#compared} cases; ${this.differing} differ`);
+    if (++this.#compared % PROGRESS_INTERVAL === 0)
+      console.log(`Compared ${this.#compared} cases; ${this.differing} differ`);
   }
 
   /** One line for each kind of difference, the most frequent first. */

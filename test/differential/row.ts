@@ -9,5 +9,8 @@ export interface Row<Pattern = unknown> {
   onlyAgainst?: "emulation";
 }
 
-/** The versions of a pattern that names none. Against a new release it accepts nothing, until someone has checked it and added the release. */
+/**
+ * The versions of a pattern that names none. Against a new release it accepts nothing, until
+ * someone has checked it and added the release.
+ */
 export const comparedVersions: readonly string[] = ["1.33", "1.34", "1.35", "1.36", "1.37", "1.38"];

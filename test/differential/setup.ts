@@ -1,4 +1,5 @@
-// What the differential tests share: the Kubernetes version to compare, and how many cases to generate.
+// What the differential tests share: the Kubernetes version to compare, and how many cases to
+// generate.
 import { existsSync } from "node:fs";
 import { isKubernetesVersion, kubernetesVersions, minorOf } from "../../src/api/version.ts";
 import { isExhaustive, type Need } from "../../src/testing/needs.ts";
@@ -16,7 +17,10 @@ export interface Versions {
   flags: readonly string[];
 }
 
-/** The version of one of upstream's programs, or the older one that KUBUN_EMULATED_VERSION makes it emulate. */
+/**
+ * The version of one of upstream's programs, or the older one that KUBUN_EMULATED_VERSION makes it
+ * emulate.
+ */
 export function versionsOf(program: string): Versions {
   const printed = Bun.spawnSync([upstream(program), "--version"]).stdout.toString();
   const binary = /v(1\.\d+)\./.exec(printed)?.[1];
@@ -31,11 +35,16 @@ export function versionsOf(program: string): Versions {
 }
 
 /**
- * The feature gates for both sides. Beside 1.34, an odd seed turns on those that 1.35 does, so that the default version's features are
- * compared too. An even seed compares the defaults.
+ * The feature gates for both sides. Beside 1.34, an odd seed turns on those that 1.35 does, so that
+ * the default version's features are compared too. An even seed compares the defaults.
  */
-export const gatesBeside = ({ upstream }: Versions, onSince135: readonly string[]): Record<string, boolean> =>
-  upstream === "1.34" && seed % 2 === 1 ? Object.fromEntries(onSince135.map((gate) => [gate, true])) : {};
+export const gatesBeside = (
+  { upstream }: Versions,
+  onSince135: readonly string[],
+): Record<string, boolean> =>
+  upstream === "1.34" && seed % 2 === 1
+    ? Object.fromEntries(onSince135.map((gate) => [gate, true]))
+    : {};
 
 export const gatesFlag = (gates: Readonly<Record<string, boolean>>): string =>
   `--feature-gates=${Object.entries(gates).map((pair) => pair.join("="))}`;
@@ -53,5 +62,9 @@ export const upstreamBefore = (version: string): Need => [
   upstreamThat((minor) => minor < minorOf(version)),
 ];
 
-/** How many requests, scenarios or pods a test generates: KUBUN_CASES, or else its sample for CI or its number for `test:all`. */
-export const cases = (sample: number, all: number): number => Number(process.env.KUBUN_CASES ?? (isExhaustive ? all : sample));
+/**
+ * How many requests, scenarios or pods a test generates: KUBUN_CASES, or else its sample for CI or
+ * its number for `test:all`.
+ */
+export const cases = (sample: number, all: number): number =>
+  Number(process.env.KUBUN_CASES ?? (isExhaustive ? all : sample));

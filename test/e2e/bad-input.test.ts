@@ -11,8 +11,14 @@ describe("flags", () => {
   const rows: [args: string[], says: string][] = [
     [["up", "--no-such-flag"], "unknown flag: --no-such-flag"],
     [["up", "--port"], "flag needs an argument: --port"],
-    [["up", "--port=70000"], 'invalid value "70000" for flag --port: must be a whole number from 0 to 65535'],
-    [["up", "--pod-cidr=10.0.0.0/33"], 'invalid value "10.0.0.0/33" for flag --pod-cidr: must be a network such as "10.244.0.0/16"'],
+    [
+      ["up", "--port=70000"],
+      'invalid value "70000" for flag --port: must be a whole number from 0 to 65535',
+    ],
+    [
+      ["up", "--pod-cidr=10.0.0.0/33"],
+      'invalid value "10.0.0.0/33" for flag --pod-cidr: must be a network such as "10.244.0.0/16"',
+    ],
     [["up", "--pod-cidr=10.1.2.3/16"], "did you mean 10.1.0.0/16?"],
     [["up", "--pod-cidr=10.96.0.0/16"], "overlap"],
     [["up", "--runtime=docker"], "must be one of auto, containerd, embedded"],
@@ -87,7 +93,10 @@ describe("data directories", () => {
     await ok(["mount", "-t", "tmpfs", "-o", "size=200k", "tmpfs", dir]);
     try {
       const r = await up(join(dir, "data"));
-      expect(r).toMatchObject({ code: 2, stderr: expect.stringContaining("is full: free some space, or choose another --data-dir") });
+      expect(r).toMatchObject({
+        code: 2,
+        stderr: expect.stringContaining("is full: free some space, or choose another --data-dir"),
+      });
     } finally {
       await kubun(["down", `--data-dir=${join(dir, "data")}`]);
       await ok(["umount", dir]);
@@ -100,7 +109,8 @@ describe("data directories", () => {
     const data = join(dir, "data");
     try {
       expect(await up(data)).toMatchObject({ code: 0 });
-      const kubectl = (...args: string[]) => run(["kubectl", `--kubeconfig=${data}/admin.kubeconfig`, ...args]);
+      const kubectl = (...args: string[]) =>
+        run(["kubectl", `--kubeconfig=${data}/admin.kubeconfig`, ...args]);
       await ok(["sh", "-c", `head -c 200m /dev/zero > ${dir}/filler || true`]);
       const value = `--from-literal=v=${"x".repeat(100_000)}`;
       const written: string[] = [];
@@ -115,7 +125,9 @@ describe("data directories", () => {
       rmSync(join(dir, "filler"));
       await kubun(["down", `--data-dir=${data}`]);
       expect(await up(data)).toMatchObject({ code: 0 });
-      const names = (await kubectl("get", "configmaps", "-o", "jsonpath={.items[*].metadata.name}")).stdout.split(" ");
+      const names = (
+        await kubectl("get", "configmaps", "-o", "jsonpath={.items[*].metadata.name}")
+      ).stdout.split(" ");
       for (const w of written) expect(names).toContain(w);
     } finally {
       await kubun(["down", `--data-dir=${data}`]);
@@ -126,7 +138,13 @@ describe("data directories", () => {
   test("a port in use", async () => {
     using taken = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
     const dir = join(fresh(), "data");
-    const r = await kubun(["up", "--control-plane-only", "--detach", `--port=${taken.port}`, `--data-dir=${dir}`]);
+    const r = await kubun([
+      "up",
+      "--control-plane-only",
+      "--detach",
+      `--port=${taken.port}`,
+      `--data-dir=${dir}`,
+    ]);
     expect(r).toMatchObject({ code: 2 });
     expect(r.stderr).toContain(`--port ${taken.port} is in use by another process`);
     await kubun(["down", "--purge", `--data-dir=${dir}`]);
@@ -147,7 +165,12 @@ describe("manifests and requests", () => {
   afterAll(() => cluster?.[Symbol.asyncDispose]());
   const apply = (manifest: object, ...more: string[]) =>
     cluster.tryKubectl(["apply", "-f", "-", ...more], { stdin: JSON.stringify(manifest) });
-  const pod = (spec: object) => ({ apiVersion: "v1", kind: "Pod", metadata: { name: "bad" }, spec });
+  const pod = (spec: object) => ({
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name: "bad" },
+    spec,
+  });
 
   const rows: [name: string, manifest: object, flags: string[], says: string][] = [
     [
@@ -168,7 +191,12 @@ describe("manifests and requests", () => {
       ["--validate=strict"],
       'unknown field "spec.containers[0].imagee"',
     ],
-    ["an unknown kind", { apiVersion: "v1", kind: "Podd", metadata: { name: "x" } }, [], 'no matches for kind "Podd" in version "v1"'],
+    [
+      "an unknown kind",
+      { apiVersion: "v1", kind: "Podd", metadata: { name: "x" } },
+      [],
+      'no matches for kind "Podd" in version "v1"',
+    ],
     [
       "a wrong type",
       pod({ containers: [{ name: "a", image: "b", ports: [{ containerPort: "http" }] }] }),
@@ -189,7 +217,10 @@ describe("manifests and requests", () => {
         metadata: { name: "d" },
         spec: {
           selector: { matchLabels: { a: "1" } },
-          template: { metadata: { labels: { a: "2" } }, spec: { containers: [{ name: "a", image: "b" }] } },
+          template: {
+            metadata: { labels: { a: "2" } },
+            spec: { containers: [{ name: "a", image: "b" }] },
+          },
         },
       },
       [],
@@ -197,7 +228,11 @@ describe("manifests and requests", () => {
     ],
     [
       "limits below requests",
-      pod({ containers: [{ name: "a", image: "b", resources: { requests: { cpu: "2" }, limits: { cpu: "1" } } }] }),
+      pod({
+        containers: [
+          { name: "a", image: "b", resources: { requests: { cpu: "2" }, limits: { cpu: "1" } } },
+        ],
+      }),
       [],
       "must be less than or equal to cpu limit of 1",
     ],
@@ -222,30 +257,52 @@ describe("manifests and requests", () => {
 
   test("a wrong token", async () => {
     const server = cluster.state.server;
-    const r = await run(["kubectl", `--server=${server}`, "--insecure-skip-tls-verify", "--token=wrong", "get", "pods"], {
-      env: { HOME: cluster.dir, KUBECONFIG: "/dev/null" },
-    });
+    const r = await run(
+      [
+        "kubectl",
+        `--server=${server}`,
+        "--insecure-skip-tls-verify",
+        "--token=wrong",
+        "get",
+        "pods",
+      ],
+      {
+        env: { HOME: cluster.dir, KUBECONFIG: "/dev/null" },
+      },
+    );
     expect(r.stderr).toContain("You must be logged in to the server");
     const anonymous = await run(["curl", "-sk", `${server}/api/v1/pods`]);
     expect(JSON.parse(anonymous.stdout)).toMatchObject({
       code: 403,
       reason: "Forbidden",
-      message: 'pods is forbidden: User "system:anonymous" cannot list resource "pods" in API group "" at the cluster scope',
+      message:
+        'pods is forbidden: User "system:anonymous" cannot list resource "pods" in API group "" at the cluster scope',
     });
   });
 
   test("an invalid path, method and body", async () => {
     const raw = (...args: string[]) => cluster.tryKubectl(args);
-    expect((await raw("get", "--raw", "/apis/nope/v1")).stderr).toContain("could not find the requested resource");
-    expect((await raw("get", "--raw", "/api/v1/namespaces/default/pods?limit=x")).stderr).toContain('parsing "x": invalid syntax');
-    expect((await raw("get", "pods", "-l", "a in b")).stderr).toContain("unable to parse requirement");
-    expect((await raw("create", "--raw", "/api/v1/namespaces/default/configmaps", "-f", "/dev/null")).code).toBe(1);
+    expect((await raw("get", "--raw", "/apis/nope/v1")).stderr).toContain(
+      "could not find the requested resource",
+    );
+    expect((await raw("get", "--raw", "/api/v1/namespaces/default/pods?limit=x")).stderr).toContain(
+      'parsing "x": invalid syntax',
+    );
+    expect((await raw("get", "pods", "-l", "a in b")).stderr).toContain(
+      "unable to parse requirement",
+    );
+    expect(
+      (await raw("create", "--raw", "/api/v1/namespaces/default/configmaps", "-f", "/dev/null"))
+        .code,
+    ).toBe(1);
   });
 
   test("the control plane alone runs without a node", async () => {
     expect(await cluster.kubectl(["get", "nodes"])).toBe("");
     await cluster.kubectl(["create", "deployment", "waiting", "--image=x"]);
-    await until("the event", async () => (await cluster.kubectl(["get", "events"])).includes("no nodes available to schedule pods"));
+    await until("the event", async () =>
+      (await cluster.kubectl(["get", "events"])).includes("no nodes available to schedule pods"),
+    );
   });
 });
 
@@ -261,13 +318,17 @@ test("--control-plane-only needs no root, and pods run on simulated nodes, of wh
     const start = ["up", "--control-plane-only", "--detach", "--port=0", `--data-dir=${dir}/data`];
     const up = await asUser(...start, "--simulated-nodes=2");
     expect(up, up.stderr).toMatchObject({ code: 0 });
-    const kubectl = (...args: string[]) => ok(["kubectl", `--kubeconfig=${dir}/data/admin.kubeconfig`, ...args]);
+    const kubectl = (...args: string[]) =>
+      ok(["kubectl", `--kubeconfig=${dir}/data/admin.kubeconfig`, ...args]);
     expect(await kubectl("get", "namespaces")).toContain("kube-system");
     await kubectl("create", "deployment", "web", "--image=any", "--replicas=3");
     await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
     await asUser("down", `--data-dir=${dir}/data`);
     expect(await asUser(...start)).toMatchObject({ code: 0 });
-    expect((await kubectl("get", "nodes", "-o", "name")).trim().split("\n")).toEqual(["node/simulated-0", "node/simulated-1"]);
+    expect((await kubectl("get", "nodes", "-o", "name")).trim().split("\n")).toEqual([
+      "node/simulated-0",
+      "node/simulated-1",
+    ]);
     expect((await asUser("status", `--data-dir=${dir}/data`)).stdout).toContain("kube-apiserver");
     expect((await asUser("down", "--purge", `--data-dir=${dir}/data`)).code).toBe(0);
     const refused = await asUser("up", `--data-dir=${dir}/data`);

@@ -8,13 +8,26 @@ import { OwnMachine } from "./support/own-machine.ts";
 import { root } from "./support/tools.ts";
 
 interface Pods {
-  items: { metadata: { name: string }; spec: { nodeName: string }; status: { podIPs: { ip: string }[] } }[];
+  items: {
+    metadata: { name: string };
+    spec: { nodeName: string };
+    status: { podIPs: { ip: string }[] };
+  }[];
 }
 
 const look = (machine: OwnMachine) =>
-  machine.ok(["sh", "-c", "ip -o link | cut -d: -f2; ip -4 route; ip -6 route; ip rule; ip netns; nft list tables; ls -R /run"]);
+  machine.ok([
+    "sh",
+    "-c",
+    "ip -o link | cut -d: -f2; ip -4 route; ip -6 route; ip rule; ip netns; nft list tables; ls -R /run",
+  ]);
 
-const calico = (kind: string, name: string, spec: object) => ({ apiVersion: "projectcalico.org/v3", kind, metadata: { name }, spec });
+const calico = (kind: string, name: string, spec: object) => ({
+  apiVersion: "projectcalico.org/v3",
+  kind,
+  metadata: { name },
+  spec,
+});
 
 const onRouter = ["ip", "netns", "exec", "router"];
 const ROUTER_LINK = `ip netns add router
@@ -33,7 +46,12 @@ async function startRouter(machine: OwnMachine, cluster: TestCluster, node: stri
     protocol bgp { local as 65000; neighbor 192.0.2.1 as 64512; passive; ipv4 { import all; export none; }; }`,
   );
   await machine.ok([...onRouter, "bird", "-c", config, "-s", join(cluster.dir, "bird.ctl")]);
-  const peer = calico("BGPPeer", "router", { node, peerIP: "192.0.2.2", asNumber: 65_000, sourceAddress: "None" });
+  const peer = calico("BGPPeer", "router", {
+    node,
+    peerIP: "192.0.2.2",
+    asNumber: 65_000,
+    sourceAddress: "None",
+  });
   await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify(peer) });
 }
 
@@ -43,66 +61,137 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
   const before = await look(machine);
   {
     const both = ["--pod-cidr=10.244.0.0/16,fd44::/56", "--service-cidr=10.96.0.0/16,fd96::/112"];
-    await using cluster = await TestCluster.up(["--nodes=3", "--network=calico", ...both], { machine });
+    await using cluster = await TestCluster.up(["--nodes=3", "--network=calico", ...both], {
+      machine,
+    });
     await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
     const { items } = await cluster.json<Pods>(["get", "pods", "-l", "app=hello"]);
     expect(new Set(items.map((p) => p.spec.nodeName)).size).toBe(3);
 
-    const urls = items.flatMap((p) => p.status.podIPs.map(({ ip }) => `http://${ip.includes(":") ? `[${ip}]` : ip}:8080/`));
+    const urls = items.flatMap((p) =>
+      p.status.podIPs.map(({ ip }) => `http://${ip.includes(":") ? `[${ip}]` : ip}:8080/`),
+    );
     /** Makes each pod call all others, and the Service. */
     const everybodyAnswers = async () => {
       const ask = `const signal = () => ({ signal: AbortSignal.timeout(3000) });
         for (const url of ${JSON.stringify([...urls, "http://hello/"])}) console.log((await (await fetch(url, signal())).text()).trim());`;
       for (const client of items) {
-        const said = await cluster.kubectl(["exec", client.metadata.name, "--", "bun", "-e", ask], { timeout: 20_000 });
+        const said = await cluster.kubectl(["exec", client.metadata.name, "--", "bun", "-e", ask], {
+          timeout: 20_000,
+        });
         const lines = said.trim().split("\n");
-        expect(lines.slice(0, 6)).toEqual(items.flatMap((p) => Array(2).fill(`Hello from ${p.metadata.name}`)));
+        expect(lines.slice(0, 6)).toEqual(
+          items.flatMap((p) => Array(2).fill(`Hello from ${p.metadata.name}`)),
+        );
         expect(lines[6]).toStartWith("Hello from hello-");
       }
     };
     const sessions = async () => {
-      const said = await cluster.kubun(["calicoctl", "node", "status", `--data-dir=${cluster.dataDir}`]);
-      return [...said.stdout.matchAll(/^\| (\S+) +\| ([^|]+?) +\| up /gm)].map(([, , type]) => type);
+      const said = await cluster.kubun([
+        "calicoctl",
+        "node",
+        "status",
+        `--data-dir=${cluster.dataDir}`,
+      ]);
+      return [...said.stdout.matchAll(/^\| (\S+) +\| ([^|]+?) +\| up /gm)].map(
+        ([, , type]) => type,
+      );
     };
     await until("the mesh", async () => (await sessions()).length === 4);
     await everybodyAnswers();
 
     // The first node reflects for the others, who don't talk to each other any more.
-    const [first] = (await cluster.kubectl(["get", "nodes", "-o", "jsonpath={.items[*].metadata.name}"])).split(" ");
+    const [first] = (
+      await cluster.kubectl(["get", "nodes", "-o", "jsonpath={.items[*].metadata.name}"])
+    ).split(" ");
     await cluster.kubectl(["label", "node", first!, "route-reflector=true"]);
-    await cluster.kubectl(["annotate", "node", first!, "projectcalico.org/RouteReflectorClusterID=244.0.0.1"]);
+    await cluster.kubectl([
+      "annotate",
+      "node",
+      first!,
+      "projectcalico.org/RouteReflectorClusterID=244.0.0.1",
+    ]);
     const items2 = [
-      calico("BGPPeer", "reflectors", { nodeSelector: "all()", peerSelector: "route-reflector == 'true'" }),
+      calico("BGPPeer", "reflectors", {
+        nodeSelector: "all()",
+        peerSelector: "route-reflector == 'true'",
+      }),
       calico("BGPConfiguration", "default", { nodeToNodeMeshEnabled: false }),
     ];
-    await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items: items2 }) });
-    await until("sessions with the reflector", async () => (await sessions()).join() === Array(4).fill("node specific").join());
+    await cluster.kubectl(["apply", "-f", "-"], {
+      stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items: items2 }),
+    });
+    await until(
+      "sessions with the reflector",
+      async () => (await sessions()).join() === Array(4).fill("node specific").join(),
+    );
     await everybodyAnswers();
 
-    // A new Service gets its address from a pool, which a router learns of, and an older one keeps kubun's.
-    const externalIp = (name: string) => cluster.kubectl(["get", "service", name, "-o", "jsonpath={.status.loadBalancer.ingress[*].ip}"]);
+    // A new Service gets its address from a pool, which a router learns of, and an older one keeps
+    // kubun's.
+    const externalIp = (name: string) =>
+      cluster.kubectl([
+        "get",
+        "service",
+        name,
+        "-o",
+        "jsonpath={.status.loadBalancer.ingress[*].ip}",
+      ]);
     const expose = async (name: string) => {
-      await cluster.kubectl(["expose", "deployment", "hello", `--name=${name}`, "--type=LoadBalancer", "--port=80", "--target-port=8080"]);
+      await cluster.kubectl([
+        "expose",
+        "deployment",
+        "hello",
+        `--name=${name}`,
+        "--type=LoadBalancer",
+        "--port=80",
+        "--target-port=8080",
+      ]);
       return until("an external IP", () => externalIp(name).then((ip) => ip || undefined));
     };
     const older = await expose("older");
     const balancers = [
       calico("IPPool", "balancers", { cidr: "203.0.113.0/26", allowedUses: ["LoadBalancer"] }),
-      calico("BGPConfiguration", "default", { nodeToNodeMeshEnabled: false, serviceLoadBalancerIPs: [{ cidr: "203.0.113.0/26" }] }),
+      calico("BGPConfiguration", "default", {
+        nodeToNodeMeshEnabled: false,
+        serviceLoadBalancerIPs: [{ cidr: "203.0.113.0/26" }],
+      }),
     ];
-    await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items: balancers }) });
+    await cluster.kubectl(["apply", "-f", "-"], {
+      stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items: balancers }),
+    });
     expect(await expose("pooled")).toBe("203.0.113.0");
     await startRouter(machine, cluster, first!);
     await until("an answer by the route that the router has learned", async () =>
-      (await machine.run([...onRouter, "curl", "-s", "--connect-timeout", "1", "http://203.0.113.0/"])).stdout.startsWith("Hello from"),
+      (
+        await machine.run([
+          ...onRouter,
+          "curl",
+          "-s",
+          "--connect-timeout",
+          "1",
+          "http://203.0.113.0/",
+        ])
+      ).stdout.startsWith("Hello from"),
     );
     expect(await externalIp("older")).toBe(older);
 
     // The same pods inside vxlan.
-    await cluster.kubectl(["patch", "ippool", "default-ipv4-ippool", "--type=merge", "-p", '{"spec":{"vxlanMode":"Always"}}']);
-    const ways = () => machine.ok(["ip", "route", "show", "root", cluster.state.podCidr, "proto", "80"]);
-    await until("routes over vxlan", async () => (await ways()).split(`dev cv-${cluster.state.id} onlink`).length === 3);
+    await cluster.kubectl([
+      "patch",
+      "ippool",
+      "default-ipv4-ippool",
+      "--type=merge",
+      "-p",
+      '{"spec":{"vxlanMode":"Always"}}',
+    ]);
+    const ways = () =>
+      machine.ok(["ip", "route", "show", "root", cluster.state.podCidr, "proto", "80"]);
+    await until(
+      "routes over vxlan",
+      async () => (await ways()).split(`dev cv-${cluster.state.id} onlink`).length === 3,
+    );
     await until("everybody's end of it", async () => {
       const said = await cluster.kubectl([
         "get",
@@ -114,7 +203,8 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
     });
     await everybodyAnswers();
 
-    // Automatic host endpoints block no traffic until a policy selects them. Tunnels and failsafe ports stay open even then.
+    // Automatic host endpoints block no traffic until a policy selects them. Tunnels and failsafe
+    // ports stay open even then.
     const controllers = { node: { hostEndpoint: { autoCreate: "Enabled" } } };
     await cluster.kubectl([
       "patch",
@@ -124,7 +214,9 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
       "-p",
       JSON.stringify({ spec: { controllers } }),
     ]);
-    await until("the first node's host endpoint", async () => (await machine.ok(["nft", "list", "ruleset"])).includes("chain any-host-in"));
+    await until("the first node's host endpoint", async () =>
+      (await machine.ok(["nft", "list", "ruleset"])).includes("chain any-host-in"),
+    );
     const remote = items.find(({ spec }) => spec.nodeName !== first)!;
     const local = items.find(({ spec }) => spec.nodeName === first)!;
     const node = await cluster.kubectl([
@@ -134,28 +226,43 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
       "-o",
       "jsonpath={.spec.expectedIPs[0]}",
     ]);
-    const answers = async (url: string) => (await machine.run(["curl", "-s", "--connect-timeout", "0.5", url])).code === 0;
+    const answers = async (url: string) =>
+      (await machine.run(["curl", "-s", "--connect-timeout", "0.5", url])).code === 0;
     expect(await answers(`http://${node}:10256/healthz`)).toBe(true);
     const deny = calico("GlobalNetworkPolicy", "hosts", {
       selector: `kubernetes.io/hostname == '${remote.spec.nodeName}'`,
       types: ["Ingress", "Egress"],
     });
     await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify(deny) });
-    await until("the policy of hosts", async () => !(await answers(`http://${node}:10256/healthz`)));
+    await until(
+      "the policy of hosts",
+      async () => !(await answers(`http://${node}:10256/healthz`)),
+    );
     const ask = `console.log(await (await fetch("http://${remote.status.podIPs[0]!.ip}:8080/", { signal: AbortSignal.timeout(3000) })).text())`;
-    expect(await cluster.kubectl(["exec", local.metadata.name, "--", "bun", "-e", ask])).toContain(remote.metadata.name);
+    expect(await cluster.kubectl(["exec", local.metadata.name, "--", "bun", "-e", ask])).toContain(
+      remote.metadata.name,
+    );
     await cluster.kubectl(["delete", "globalnetworkpolicy", "hosts"]);
     await until("the end of that policy", () => answers(`http://${node}:10256/healthz`));
 
     // Policies hold on pods' own links.
     const [closed, other] = items as [Pods["items"][0], Pods["items"][0]];
     const policy = {
-      ...{ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata: { name: "closed" } },
+      ...{
+        apiVersion: "networking.k8s.io/v1",
+        kind: "NetworkPolicy",
+        metadata: { name: "closed" },
+      },
       spec: { podSelector: {} },
     };
     await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify(policy) });
     const reach = `process.exit(await fetch("http://${closed.status.podIPs[0]!.ip}:8080/", { signal: AbortSignal.timeout(300) }).then(() => 0, () => 7))`;
-    await until("the policy", async () => (await cluster.tryKubectl(["exec", other.metadata.name, "--", "bun", "-e", reach])).code === 7);
+    await until(
+      "the policy",
+      async () =>
+        (await cluster.tryKubectl(["exec", other.metadata.name, "--", "bun", "-e", reach])).code ===
+        7,
+    );
 
     // down has to do without what died.
     await machine.ok(["kill", "-9", String(cluster.state.pid)]);
@@ -163,11 +270,18 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
   expect(await look(machine)).toBe(before);
 });
 
-test.skipIf(lacks(exhaustive, ...containerdContainers))("on containerd, down removes pods through the CNI plugins", async () => {
-  await using machine = await OwnMachine.boot();
-  await using cluster = await TestCluster.up(["--network=calico", "--runtime=containerd"], { machine });
-  await buildBox(cluster);
-  await cluster.kubectl(["run", "p", `--image=${BOX}`, "--command", "--", "sleep", "1000"]);
-  await cluster.kubectl(["wait", "--for=condition=Ready", "pod/p", "--timeout=120s"]);
-  expect(await cluster.kubun(["down", "--grace-period=1", `--data-dir=${cluster.dataDir}`])).toMatchObject({ code: 0, stderr: "" });
-});
+test.skipIf(lacks(exhaustive, ...containerdContainers))(
+  "on containerd, down removes pods through the CNI plugins",
+  async () => {
+    await using machine = await OwnMachine.boot();
+    await using cluster = await TestCluster.up(["--network=calico", "--runtime=containerd"], {
+      machine,
+    });
+    await buildBox(cluster);
+    await cluster.kubectl(["run", "p", `--image=${BOX}`, "--command", "--", "sleep", "1000"]);
+    await cluster.kubectl(["wait", "--for=condition=Ready", "pod/p", "--timeout=120s"]);
+    expect(
+      await cluster.kubun(["down", "--grace-period=1", `--data-dir=${cluster.dataDir}`]),
+    ).toMatchObject({ code: 0, stderr: "" });
+  },
+);

@@ -36,12 +36,19 @@ const application = (name: string): string => `
 
 /** @param isAbandoned the application is deleted while it starts */
 async function round(cluster: TestCluster, name: string, isAbandoned: boolean): Promise<void> {
-  const kubectl = (args: string, stdin?: string): Promise<string> => cluster.kubectl(["-n", name, ...args.split(" ")], { stdin });
+  const kubectl = (args: string, stdin?: string): Promise<string> =>
+    cluster.kubectl(["-n", name, ...args.split(" ")], { stdin });
   await kubectl("create --validate=false -f -", `---${application(name)}`);
   if (!isAbandoned) {
     await kubectl("rollout status deployment/web");
-    await kubectl("create --validate=false -f -", `---\n{apiVersion: ${name}.${GROUP}/v1, kind: Widget, metadata: {name: one}}`);
-    await until("the Service to answer", async () => (await kubectl("exec deployment/web -- wget -qO- web")) === "hello");
+    await kubectl(
+      "create --validate=false -f -",
+      `---\n{apiVersion: ${name}.${GROUP}/v1, kind: Widget, metadata: {name: one}}`,
+    );
+    await until(
+      "the Service to answer",
+      async () => (await kubectl("exec deployment/web -- wget -qO- web")) === "hello",
+    );
     expect(await kubectl("logs deployment/web")).toBe("started\n");
     expect(await kubectl("get --raw /metrics")).toContain(`${name}.${GROUP}`);
   }
@@ -54,15 +61,22 @@ test(
     await using cluster = await TestCluster.up(isExhaustive ? ["--nodes=2"] : []);
     await buildBox(cluster);
     for (let i = 0; i < rounds; i++) await round(cluster, `churn-${i}`, i % 3 === 1);
-    await until("all to be deleted", async () => !(await cluster.kubectl(["get", "namespaces,crds,pv"])).includes("churn"));
+    await until(
+      "all to be deleted",
+      async () => !(await cluster.kubectl(["get", "namespaces,crds,pv"])).includes("churn"),
+    );
 
     const dir = join(cluster.dataDir, "log");
-    const lines = readdirSync(dir).flatMap((file) => readFileSync(join(dir, file), "utf8").split("\n"));
+    const lines = readdirSync(dir).flatMap((file) =>
+      readFileSync(join(dir, file), "utf8").split("\n"),
+    );
     expect(lines.some((line) => /^I\d{4} /.test(line))).toBe(true);
     // Other warnings can be about the machine, such as that it is busy.
     expect(lines.filter((line) => /^E\d{4} |Another program/.test(line))).toEqual([]);
     await until("the series to be removed", async () => {
-      const left = (await cluster.kubectl(["get", "--raw", "/metrics"])).split("\n").filter((line) => line.includes(GROUP));
+      const left = (await cluster.kubectl(["get", "--raw", "/metrics"]))
+        .split("\n")
+        .filter((line) => line.includes(GROUP));
       if (left.length > 0) throw new Error(left.slice(0, 10).join("\n"));
       return true;
     });

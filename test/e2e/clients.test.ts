@@ -14,7 +14,16 @@ beforeAll(async () => {
   cluster = await TestCluster.up();
   await buildBox(cluster);
   // Port 7 echoes.
-  await cluster.kubectl(["run", "echo", `--image=${BOX}`, "--command", "--", "sh", "-c", "trap exit TERM; nc -ll -p 7 -e cat & wait"]);
+  await cluster.kubectl([
+    "run",
+    "echo",
+    `--image=${BOX}`,
+    "--command",
+    "--",
+    "sh",
+    "-c",
+    "trap exit TERM; nc -ll -p 7 -e cat & wait",
+  ]);
   await cluster.kubectl(["wait", "--for=condition=Ready", "pod/echo", "--timeout=120s"]);
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
@@ -44,10 +53,13 @@ const compiled = [
 
 for (const part of ["exec", "copy", "port_forward", "watch", "apply"]) {
   test.skipIf(lacks("python3"))(`Python: ${part}`, async () => {
-    const r = await run(["python3", join(import.meta.dirname, "support/client-python.py"), `Client.test_${part}`], {
-      // The dynamic client caches discovery in the temporary directory.
-      env: { ...cluster.env(), PYTHONPATH: pythonClient(), TMPDIR: cluster.dir },
-    });
+    const r = await run(
+      ["python3", join(import.meta.dirname, "support/client-python.py"), `Client.test_${part}`],
+      {
+        // The dynamic client caches discovery in the temporary directory.
+        env: { ...cluster.env(), PYTHONPATH: pythonClient(), TMPDIR: cluster.dir },
+      },
+    );
     expect(r.code, r.stderr).toBe(0);
   });
 
@@ -60,7 +72,13 @@ for (const part of ["exec", "copy", "port_forward", "watch", "apply"]) {
 }
 
 test("as with kubeadm, the kubeconfig has an RSA key, and a node without CSI drivers has a CSINode", async () => {
-  const key = await cluster.kubectl(["config", "view", "--raw", "-o", "jsonpath={.users[0].user.client-key-data}"]);
+  const key = await cluster.kubectl([
+    "config",
+    "view",
+    "--raw",
+    "-o",
+    "jsonpath={.users[0].user.client-key-data}",
+  ]);
   expect(Buffer.from(key, "base64").toString()).toStartWith("-----BEGIN RSA PRIVATE KEY-----");
   expect(await cluster.kubectl(["get", "csinodes", "--no-headers"])).toMatch(/^\S+ +0 /);
 });

@@ -16,8 +16,10 @@ import { kubectlOnPath } from "./support/tools.ts";
 const root = mkdtempSync(join(tmpdir(), "kubun-clone-"));
 const env = { KUBUN_HOME: join(root, "home") };
 const dirOf = (name: string): string => join(root, name);
-const run = (...args: string[]): Promise<string> => ok([...program, ...args], { env, timeout: 300_000 });
-const configOf = (name: string): Promise<RestConfig> => loadKubeconfig(join(dirOf(name), "admin.kubeconfig"));
+const run = (...args: string[]): Promise<string> =>
+  ok([...program, ...args], { env, timeout: 300_000 });
+const configOf = (name: string): Promise<RestConfig> =>
+  loadKubeconfig(join(dirOf(name), "admin.kubeconfig"));
 const up = (name: string, ...flags: string[]) =>
   run("up", "--detach", "--control-plane-only", "--port=0", `--data-dir=${dirOf(name)}`, ...flags);
 
@@ -37,7 +39,10 @@ beforeAll(async () => {
   await up("source", "--secrets-encryption");
   source = connect(await configOf("source"));
   await source.create({ ...maps, resource: "serviceaccounts" }, { metadata: { name: "robot" } });
-  const metadata = { name: "robot", annotations: { "kubernetes.io/service-account.name": "robot" } };
+  const metadata = {
+    name: "robot",
+    annotations: { "kubernetes.io/service-account.name": "robot" },
+  };
   await source.create(
     { ...secrets, namespace: "default" },
     { metadata, type: "kubernetes.io/service-account-token", stringData: { own: "kept" } },
@@ -45,7 +50,8 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   for (const transport of transports) transport.close();
-  for (const name of readdirSync(root)) if (name !== "home") await kubun(["down", "--purge", `--data-dir=${dirOf(name)}`], { env });
+  for (const name of readdirSync(root))
+    if (name !== "home") await kubun(["down", "--purge", `--data-dir=${dirOf(name)}`], { env });
   rmSync(root, { recursive: true, force: true });
 });
 
@@ -56,7 +62,8 @@ test("the history survives kill -9, and a clone of an earlier time has its own c
   await source.list(maps);
   await source.patch({ ...maps, name: "m" }, "merge", { data: { a: "2" } });
   await source.delete({ ...maps, name: "m" });
-  const pid = () => JSON.parse(readFileSync(join(dirOf("source"), "cluster.json"), "utf8")).pid as number;
+  const pid = () =>
+    JSON.parse(readFileSync(join(dirOf("source"), "cluster.json"), "utf8")).pid as number;
   const killed = pid();
   process.kill(killed, "SIGKILL");
   await until("the restart", async () => pid() !== killed && (await source.list(maps)));
@@ -85,27 +92,43 @@ test("the history survives kill -9, and a clone of an earlier time has its own c
   expect((await inMemory.in("v1/Secret", "default").get("robot")).data?.own).toBe(btoa("kept"));
 });
 
-async function expectIndependentClones(count: number, crds: number, objects: number): Promise<void> {
+async function expectIndependentClones(
+  count: number,
+  crds: number,
+  objects: number,
+): Promise<void> {
   const name = `large-${count}`;
   await up(name);
   const original = connect(await configOf(name));
   await fillCluster(original, crds, objects);
   const names = Array.from({ length: count }, (_, i) => `${name}-${i}`);
-  for (let i = 0; i < count; i += 2) await Promise.all(names.slice(i, i + 2).map((clone) => run("clone", dirOf(name), dirOf(clone))));
+  for (let i = 0; i < count; i += 2)
+    await Promise.all(
+      names.slice(i, i + 2).map((clone) => run("clone", dirOf(name), dirOf(clone))),
+    );
   const all = [original, ...(await Promise.all(names.map(configOf))).map(connect)];
-  for (const [i, api] of all.entries()) await api.create(maps, { metadata: { name: `own-${i}`, labels: { own: "" } } });
-  const last = { group: `g${(crds - 1) % 30}.example.com`, version: "v1", resource: `things${crds - 1}`, namespace: "default" };
+  for (const [i, api] of all.entries())
+    await api.create(maps, { metadata: { name: `own-${i}`, labels: { own: "" } } });
+  const last = {
+    group: `g${(crds - 1) % 30}.example.com`,
+    version: "v1",
+    resource: `things${crds - 1}`,
+    namespace: "default",
+  };
   const things = (await original.list(last)).items;
   expect(things).not.toBeEmpty();
   for (const [i, api] of all.entries()) {
-    expect((await api.list(maps, { labelSelector: "own" })).items.map(({ metadata }) => metadata.name)).toEqual([`own-${i}`]);
+    expect(
+      (await api.list(maps, { labelSelector: "own" })).items.map(({ metadata }) => metadata.name),
+    ).toEqual([`own-${i}`]);
     expect((await api.list(maps, { labelSelector: "app" })).items).toHaveLength(objects / 2);
     expect((await api.list(last)).items).toEqual(things);
     if (i === 0) await run("down", "--purge", `--data-dir=${dirOf(name)}`);
   }
 }
 
-test("two clones run side by side and outlive their source, and a write to one is in no other", () => expectIndependentClones(2, 3, 20));
+test("two clones run side by side and outlive their source, and a write to one is in no other", () =>
+  expectIndependentClones(2, 3, 20));
 
 test.skipIf(lacks(exhaustive))(
   "20 clones with 300 CRDs and 5000 objects do the same",

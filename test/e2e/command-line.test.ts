@@ -12,7 +12,9 @@ describe.skipIf(lacks(...containers))("with two named clusters", () => {
   beforeAll(async () => {
     network = await TestNetwork.create();
     host = await network.host("laptop");
-    started = await host.sh("KUBUN_KUBERNETES_VERSION=1.36 kubun up --name dev --detach --simulated-nodes 9 --registry --testing");
+    started = await host.sh(
+      "KUBUN_KUBERNETES_VERSION=1.36 kubun up --name dev --detach --simulated-nodes 9 --registry --testing",
+    );
     await host.sh("kubun up --name api --detach --control-plane-only");
   }, TIMEOUT);
   afterAll(() => network?.[Symbol.asyncDispose]());
@@ -21,15 +23,23 @@ describe.skipIf(lacks(...containers))("with two named clusters", () => {
 
   check("one variable chooses the version of new clusters, and upgrades none", async () => {
     expect(started).toMatch(/^The cluster dev runs Kubernetes v1\.36\.\d+\.$/m);
-    expect(await host.sh("KUBUN_KUBERNETES_VERSION=1.38 kubun up --name api --detach")).toContain("api runs Kubernetes v1.37.");
+    expect(await host.sh("KUBUN_KUBERNETES_VERSION=1.38 kubun up --name api --detach")).toContain(
+      "api runs Kubernetes v1.37.",
+    );
     expect(await host.sh("kubun list")).toMatch(/^dev +\w+ +running +10 +\S+ +\S+ +1\.36\b/m);
-    const withVersion = (script: string) => host.run(["env", "KUBUN_KUBERNETES_VERSION=1.36", "sh", "-ec", script]);
-    for (const script of ["kubun run -- kubectl get --raw /version", "$(kubun envtest)/kube-apiserver --version"])
+    const withVersion = (script: string) =>
+      host.run(["env", "KUBUN_KUBERNETES_VERSION=1.36", "sh", "-ec", script]);
+    for (const script of [
+      "kubun run -- kubectl get --raw /version",
+      "$(kubun envtest)/kube-apiserver --version",
+    ])
       expect(await withVersion(script)).toMatchObject({
         stdout: expect.stringContaining("v1.36."),
         stderr: expect.stringContaining("Kubernetes v1.36."),
       });
-    expect(await host.run(["env", "KUBUN_KUBERNETES_VERSION=old", "kubun", "up", "--name=new"])).toMatchObject({
+    expect(
+      await host.run(["env", "KUBUN_KUBERNETES_VERSION=old", "kubun", "up", "--name=new"]),
+    ).toMatchObject({
       code: 2,
       stderr: expect.stringContaining("KUBUN_KUBERNETES_VERSION=old: must be one of 1.33"),
     });
@@ -43,10 +53,16 @@ describe.skipIf(lacks(...containers))("with two named clusters", () => {
     for (const row of rows) await host.sh(`kubun logs --name dev --tail 1 ${row.split("  ")[0]}`);
     expect(await host.sh("kubun clock now --name dev")).toMatch(/^\d{4}-/);
     expect((await host.run(["kubun", "clock", "now"])).stderr).toContain("not started for testing");
-    await host.sh(`kubectl --context kubun-dev run web -n kube-public --image=none --overrides='{"spec":{"nodeName":"simulated-1"}}'`);
-    expect(await host.sh("kubun explain-scheduling --name dev kube-public/web")).toStartWith("kube-public/web: ");
+    await host.sh(
+      `kubectl --context kubun-dev run web -n kube-public --image=none --overrides='{"spec":{"nodeName":"simulated-1"}}'`,
+    );
+    expect(await host.sh("kubun explain-scheduling --name dev kube-public/web")).toStartWith(
+      "kube-public/web: ",
+    );
     // A script may use "kubun-dev" as the name of a cluster of its own.
-    expect(await host.sh("kubun down --name kubun-dev --purge")).toStartWith("no cluster named kubun-dev");
+    expect(await host.sh("kubun down --name kubun-dev --purge")).toStartWith(
+      "no cluster named kubun-dev",
+    );
   });
 
   check("bash completes clusters, images, nodes and kubectl's arguments", async () => {
@@ -68,12 +84,15 @@ describe.skipIf(lacks(...containers))("with two named clusters", () => {
       ["kubun kubectl --name dev logs -n kube-public w", "web"],
       ["kubun kubectl get pods --namespace=kube-p", "kube-public"],
     ];
-    for (const [line, proposed] of rows) expect([line, await complete(line!)]).toEqual([line, proposed]);
+    for (const [line, proposed] of rows)
+      expect([line, await complete(line!)]).toEqual([line, proposed]);
   });
 
   check("a cluster keeps its Ingress ports, whichever starts first", async () => {
     const up = async (name: string, flags = "") =>
-      /http:\/\/\S*localhost\S*/.exec(await host.sh(`kubun up --name ${name} --detach ${flags}`))?.[0];
+      /http:\/\/\S*localhost\S*/.exec(
+        await host.sh(`kubun up --name ${name} --detach ${flags}`),
+      )?.[0];
     expect(started).toMatch(/http:\/\/\S*localhost /);
     await host.sh("kubun down --name dev --grace-period 0");
     expect(await up("second")).toEndWith("localhost:8880");
@@ -87,7 +106,16 @@ describe.skipIf(lacks(...containers))("with two named clusters", () => {
 
   check("messages call a stopped cluster by its name", async () => {
     await host.sh("kubun down --name api");
-    for (const command of ["status", "history", "token list", "machines list", "calicoctl get ippools"])
-      expect((await host.run(["sh", "-c", `kubun ${command} --name api`])).stderr, command).toContain("the cluster api is not running");
+    for (const command of [
+      "status",
+      "history",
+      "token list",
+      "machines list",
+      "calicoctl get ippools",
+    ])
+      expect(
+        (await host.run(["sh", "-c", `kubun ${command} --name api`])).stderr,
+        command,
+      ).toContain("the cluster api is not running");
   });
 });

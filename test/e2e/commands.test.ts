@@ -1,4 +1,5 @@
-// Generated sequences of commands, with injected faults, against a model of what must stay true. See docs/internals/testing.md.
+// Generated sequences of commands, with injected faults, against a model of what must stay true.
+// See docs/internals/testing.md.
 import { test } from "bun:test";
 import fc from "fast-check";
 import { containers, hosts, isExhaustive, lacks } from "../../src/testing/needs.ts";
@@ -20,21 +21,41 @@ const cases = Number(process.env.KUBUN_CASES ?? (isExhaustive ? 21 : 2));
 const shrinkRuns = Number(process.env.KUBUN_SHRINK ?? (isExhaustive ? 30 : 0));
 
 const faults: fc.Arbitrary<Fault> = fc.oneof(
-  { weight: 3, arbitrary: fc.record({ kind: fc.constant("kill"), after: fc.integer({ min: 20, max: 500 }), withChildren: fc.boolean() }) },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constant("full disk"), free: fc.constantFrom(0, 16, 512) }) },
+  {
+    weight: 3,
+    arbitrary: fc.record({
+      kind: fc.constant("kill"),
+      after: fc.integer({ min: 20, max: 500 }),
+      withChildren: fc.boolean(),
+    }),
+  },
+  {
+    weight: 2,
+    arbitrary: fc.record({ kind: fc.constant("full disk"), free: fc.constantFrom(0, 16, 512) }),
+  },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("busy port") }) },
 );
 
 /** Shrinks to undefined first. */
-const optional = <T>(arbitrary: fc.Arbitrary<T>, absent: number, present: number): fc.Arbitrary<T | undefined> =>
-  fc.oneof({ withCrossShrink: true }, { weight: absent, arbitrary: fc.constant(undefined) }, { weight: present, arbitrary });
+const optional = <T>(
+  arbitrary: fc.Arbitrary<T>,
+  absent: number,
+  present: number,
+): fc.Arbitrary<T | undefined> =>
+  fc.oneof(
+    { withCrossShrink: true },
+    { weight: absent, arbitrary: fc.constant(undefined) },
+    { weight: present, arbitrary },
+  );
 
 const step = fc.record({ seed: fc.noShrink(fc.nat()), fault: optional(fc.noShrink(faults), 3, 2) });
 const sequences = fc.tuple(...Array.from({ length: STEPS }, () => optional(step, 1, 1e9)));
 
 for (let seed = firstSeed; seed < firstSeed + cases; seed++) {
   const isSingle = seed % SEVERAL_MACHINES !== 0;
-  const names = isSingle ? ["one"] : ["one", "two", "three", "four"].slice(0, seed % 3 === 0 ? 4 : 3);
+  const names = isSingle
+    ? ["one"]
+    : ["one", "two", "three", "four"].slice(0, seed % 3 === 0 ? 4 : 3);
   const hasKind = isSingle && seed % KIND_CLUSTERS === 0;
   const actionsAt = (i: number) =>
     isSingle
@@ -53,12 +74,18 @@ for (let seed = firstSeed; seed < firstSeed + cases; seed++) {
         await Sequence.play(String(seed), names, async (sequence) => {
           for (const [i, step] of steps.entries())
             if (step)
-              taken.push(`${await sequence.choose(actionsAt(i), step.seed, step.fault)}${step.fault ? ` (${step.fault.kind})` : ""}`);
+              taken.push(
+                `${await sequence.choose(actionsAt(i), step.seed, step.fault)}${step.fault ? ` (${step.fault.kind})` : ""}`,
+              );
         });
         console.log(`${seed}: ${taken.join("; ")}`);
       });
       // The first values of neighboring seeds are alike.
-      const { failed, errorInstance } = await fc.check(property, { seed: Bun.hash.crc32(String(seed)), numRuns: 1, unbiased: true });
+      const { failed, errorInstance } = await fc.check(property, {
+        seed: Bun.hash.crc32(String(seed)),
+        numRuns: 1,
+        unbiased: true,
+      });
       if (failed) throw errorInstance;
     },
     TIMEOUT,

@@ -12,40 +12,68 @@ import { onDeno, root } from "./support/tools.ts";
 interface PodList {
   items: {
     metadata: { name: string; uid: string };
-    status: { podIP: string; containerStatuses: { containerID: string; restartCount: number; ready: boolean }[] };
+    status: {
+      podIP: string;
+      containerStatuses: { containerID: string; restartCount: number; ready: boolean }[];
+    };
   }[];
 }
 
 const runs: (ComponentsOptions & { title: string; onDeno?: true; needs: Need[] })[] = [
   { title: "over our store", store: "kubun", kubeletCertificate: false, needs: [] },
-  { title: "over Debian's etcd", store: "etcd", kubeletCertificate: true, needs: ["etcd", exhaustive] },
-  { title: "with a control plane on Deno", store: "kubun", kubeletCertificate: true, onDeno: true, needs: [] },
+  {
+    title: "over Debian's etcd",
+    store: "etcd",
+    kubeletCertificate: true,
+    needs: ["etcd", exhaustive],
+  },
+  {
+    title: "with a control plane on Deno",
+    store: "kubun",
+    kubeletCertificate: true,
+    onDeno: true,
+    needs: [],
+  },
 ];
 
 for (const { title, needs, ...options } of runs) {
   describe.skipIf(lacks(...needs))(`separate processes ${title}`, () => {
     let cluster: ComponentCluster;
     beforeAll(async () => {
-      cluster = await ComponentCluster.start({ ...options, ...(options.onDeno ? { plane: onDeno() } : {}) });
+      cluster = await ComponentCluster.start({
+        ...options,
+        ...(options.onDeno ? { plane: onDeno() } : {}),
+      });
     });
     afterAll(() => cluster?.[Symbol.asyncDispose]());
 
     const pods = async () =>
-      (JSON.parse(await cluster.kubectl(["get", "pods", "-l", "app=hello", "-o", "json"])) as PodList).items
+      (
+        JSON.parse(
+          await cluster.kubectl(["get", "pods", "-l", "app=hello", "-o", "json"]),
+        ) as PodList
+      ).items
         .map((p) => ({
           name: p.metadata.name,
           uid: p.metadata.uid,
           ip: p.status.podIP,
-          ...p.status.containerStatuses.map((c) => ({ container: c.containerID, restarts: c.restartCount }))[0]!,
+          ...p.status.containerStatuses.map((c) => ({
+            container: c.containerID,
+            restarts: c.restartCount,
+          }))[0]!,
         }))
         .sort((a, b) => (a.name < b.name ? -1 : 1));
     let address = "";
     const page = () => ok(["curl", "-sS", "--max-time", "5", `http://${address}/`]);
-    /** Refusals of requests for resources since the apiserver started, as its metrics count them. */
+    /**
+     * Refusals of requests for resources since the apiserver started, as its metrics count them.
+     */
     const refusals = async () => {
       const { probes } = cluster.process("kube-apiserver").spec;
       const text = await answerOf(probes.find((p) => p.url.endsWith("/metrics"))!);
-      return text.split("\n").filter((l) => /^apiserver_request_total\{.*resource="\w.*code="403"/.test(l));
+      return text
+        .split("\n")
+        .filter((l) => /^apiserver_request_total\{.*resource="\w.*code="403"/.test(l));
     };
     const nobodyRefused = async () => {
       expect(await refusals()).toEqual([]);
@@ -56,28 +84,46 @@ for (const { title, needs, ...options } of runs) {
     test("the example rolls out, and its page is served over the ClusterIP", async () => {
       await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
       await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
-      address = (await cluster.kubectl(["get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}"])).trim();
+      address = (
+        await cluster.kubectl(["get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}"])
+      ).trim();
       expect(await until("the page", page)).toMatch(/^Hello from hello-/);
     });
 
     test("logs and exec reach the kubelet, and a pod finds the page by its name", async () => {
       const [pod] = await pods();
       expect(await cluster.kubectl(["logs", pod!.name])).toContain("listening on port 8080");
-      const script = "console.log(await (await fetch('http://hello.default.svc.cluster.local')).text())";
-      expect(await cluster.kubectl(["exec", pod!.name, "--", "bun", "-e", script])).toMatch(/^Hello from hello-/);
+      const script =
+        "console.log(await (await fetch('http://hello.default.svc.cluster.local')).text())";
+      expect(await cluster.kubectl(["exec", pod!.name, "--", "bun", "-e", script])).toMatch(
+        /^Hello from hello-/,
+      );
     });
 
     test("every component reports its health and its metrics", async () => {
       for (const { spec } of cluster.processes.values())
-        for (const probe of spec.probes) expect(await answerOf(probe)).toContain(probe.holds as string);
+        for (const probe of spec.probes)
+          expect(await answerOf(probe)).toContain(probe.holds as string);
     });
 
     test("kubectl watches what it applies, changes and deletes", async () => {
-      const watch = Bun.spawn(["kubectl", "get", "configmaps", "-l", "of=watch", "--watch", "--output-watch-events", "--no-headers"], {
-        env: { ...process.env, KUBECONFIG: cluster.kubeconfig, HOME: cluster.dir },
-        stdout: "pipe",
-        stderr: "inherit",
-      });
+      const watch = Bun.spawn(
+        [
+          "kubectl",
+          "get",
+          "configmaps",
+          "-l",
+          "of=watch",
+          "--watch",
+          "--output-watch-events",
+          "--no-headers",
+        ],
+        {
+          env: { ...process.env, KUBECONFIG: cluster.kubeconfig, HOME: cluster.dir },
+          stdout: "pipe",
+          stderr: "inherit",
+        },
+      );
       try {
         let seen = "";
         const reading = (async () => {
@@ -112,7 +158,8 @@ for (const { title, needs, ...options } of runs) {
     test("no component made a request that its role does not allow", nobodyRefused);
 
     test("every identity holds its role and no more", async () => {
-      const may = async (as: string, ...what: string[]) => (await cluster.tryKubectl(["auth", "can-i", ...what], as)).stdout.trim();
+      const may = async (as: string, ...what: string[]) =>
+        (await cluster.tryKubectl(["auth", "can-i", ...what], as)).stdout.trim();
       expect(await may("kube-scheduler", "create", "pods", "--subresource=binding")).toBe("yes");
       expect(await may("kube-scheduler", "get", "secrets")).toBe("no");
       expect(await may("kube-proxy", "watch", "endpointslices.discovery.k8s.io")).toBe("yes");
@@ -133,11 +180,14 @@ for (const { title, needs, ...options } of runs) {
         p.start();
         await p.ready();
         expect(p.pid).not.toBe(pid);
-        await until(`the node after ${p.name}`, async () => (await cluster.kubectl(["get", "nodes"])).includes(" Ready "));
+        await until(`the node after ${p.name}`, async () =>
+          (await cluster.kubectl(["get", "nodes"])).includes(" Ready "),
+        );
         expect(await pods()).toEqual(running);
         expect(await page()).toMatch(/^Hello from hello-/);
       }
-      for (const p of cluster.processes.values()) expect(p.running, `${p.name}\n${p.log()}`).toBe(true);
+      for (const p of cluster.processes.values())
+        expect(p.running, `${p.name}\n${p.log()}`).toBe(true);
     });
 
     test("afterwards every part still works", async () => {
@@ -146,22 +196,34 @@ for (const { title, needs, ...options } of runs) {
       const all = await pods();
       expect(all).toHaveLength(4);
       const script = "console.log(await (await fetch('http://hello')).text())";
-      for (const p of all) expect(await cluster.kubectl(["exec", p.name, "--", "bun", "-e", script])).toMatch(/^Hello from hello-/);
+      for (const p of all)
+        expect(await cluster.kubectl(["exec", p.name, "--", "bun", "-e", script])).toMatch(
+          /^Hello from hello-/,
+        );
       await nobodyRefused();
     });
 
     test("the API server and the kubelet trust a CA while --client-ca-file has it", async () => {
-      const times = { notBefore: new Date(Date.now() - 3_600_000), notAfter: new Date(Date.now() + 3_600_000) };
+      const times = {
+        notBefore: new Date(Date.now() - 3_600_000),
+        notAfter: new Date(Date.now() + 3_600_000),
+      };
       const authority = issueCertificate({ commonName: "another authority", isCa: true, ...times });
       const client = issueCertificate(
         { commonName: "zoe", organizations: ["system:masters"], usages: ["clientAuth"], ...times },
         authority,
       );
-      const kubelet = cluster.process("kubelet").spec.probes.find((p) => p.url.startsWith("https:"))!;
+      const kubelet = cluster
+        .process("kubelet")
+        .spec.probes.find((p) => p.url.startsWith("https:"))!;
       const urls = [`${cluster.server}/api`, new URL("/pods", kubelet.url)];
       const status = async (url: string | URL) =>
-        (await fetch(url, { keepalive: false, tls: { rejectUnauthorized: false, ...client } })).status;
-      const bothAnswer = (code: number) => until(`${code}`, async () => (await Promise.all(urls.map(status))).every((s) => s === code));
+        (await fetch(url, { keepalive: false, tls: { rejectUnauthorized: false, ...client } }))
+          .status;
+      const bothAnswer = (code: number) =>
+        until(`${code}`, async () =>
+          (await Promise.all(urls.map(status))).every((s) => s === code),
+        );
       const file = join(cluster.dir, "pki/ca.crt");
       const before = await Bun.file(file).text();
       await bothAnswer(401);
@@ -175,7 +237,10 @@ for (const { title, needs, ...options } of runs) {
 
     test("deleting the example ends its pods", async () => {
       await cluster.kubectl(["delete", "-f", join(root, "examples/hello")]);
-      await until("no pods", async () => (await cluster.kubectl(["get", "pods", "-o", "name"])) === "");
+      await until(
+        "no pods",
+        async () => (await cluster.kubectl(["get", "pods", "-o", "name"])) === "",
+      );
     });
 
     test(`SIGTERM ends each component with exit code 0, ${options.store === "etcd" ? "also once what it needs is gone" : "one after another"}`, async () => {
@@ -184,7 +249,10 @@ for (const { title, needs, ...options } of runs) {
       const codes: Record<string, number | undefined> = {};
       for (const p of order) codes[p.name] = await p.end("SIGTERM");
       // Debian's etcd ends itself by the same signal once it has closed its files.
-      const wanted = order.map((p) => [p.name, p.name === "etcd" && options.store === "etcd" ? undefined : 0]);
+      const wanted = order.map((p) => [
+        p.name,
+        p.name === "etcd" && options.store === "etcd" ? undefined : 0,
+      ]);
       expect(codes).toEqual(Object.fromEntries(wanted));
     });
 

@@ -1,4 +1,5 @@
-// Daily work in the console of `kubun console`, mostly with the keyboard. KUBUN_PICTURES=DIR keeps pictures at three widths.
+// Daily work in the console of `kubun console`, mostly with the keyboard. KUBUN_PICTURES=DIR keeps
+// pictures at three widths.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -31,8 +32,19 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
     served = await startConsoleCommand([...program, "console", "--name=shop"]);
     page = await openPage(served.signInUrl, ["--window-size=1366,768"]);
     user = userOf(page);
-    await until("the second start", async () => (await cluster.kubectl(["logs", "deployment/storefront", "--tail=1"])) === "3000\n");
-    pod = await cluster.kubectl(["get", "pods", "-l", "app=storefront", "-o", "jsonpath={.items[0].metadata.name}"]);
+    await until(
+      "the second start",
+      async () =>
+        (await cluster.kubectl(["logs", "deployment/storefront", "--tail=1"])) === "3000\n",
+    );
+    pod = await cluster.kubectl([
+      "get",
+      "pods",
+      "-l",
+      "app=storefront",
+      "-o",
+      "jsonpath={.items[0].metadata.name}",
+    ]);
     await user.waitForLoad();
   }, 400_000);
   afterAll(async () => {
@@ -41,9 +53,12 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
 
   const shows = (text: string) => page.waitForText(text);
   const holds = (expression: string) => page.until(expression);
-  const textOf = (selector: string) => `document.querySelector(${JSON.stringify(selector)})?.innerText`;
-  const has = (selector: string, text: string) => holds(`${textOf(selector)}.includes(${JSON.stringify(text)})`);
-  const names = (kind: string) => cluster.kubectl(["get", kind, "-o", "jsonpath={.items[*].metadata.name}"]);
+  const textOf = (selector: string) =>
+    `document.querySelector(${JSON.stringify(selector)})?.innerText`;
+  const has = (selector: string, text: string) =>
+    holds(`${textOf(selector)}.includes(${JSON.stringify(text)})`);
+  const names = (kind: string) =>
+    cluster.kubectl(["get", kind, "-o", "jsonpath={.items[*].metadata.name}"]);
   const get = async (url: string, headers = {}) => (await fetch(url, { headers })).text();
   const press = async (...keys: string[]) => {
     for (const key of keys) await page.press(key);
@@ -63,11 +78,23 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
     await page.press("a", CTRL);
     await page.type(text);
   };
-  /** Checks the view with axe, and that it fits a phone. CI checks those that console.test.ts has no part of. */
+  /**
+   * Checks the view with axe, and that it fits a phone. CI checks those that console.test.ts has no
+   * part of.
+   */
   const inspect = async (name: string) => {
     if (!pictures && !isExhaustive && !["menu", "created"].includes(name)) return;
-    for (const [width, height] of [...(pictures ? [[960, 700] as const] : []), [390, 844], [1366, 768]]) {
-      await page.send("Emulation.setDeviceMetricsOverride", { width, height, deviceScaleFactor: 1, mobile: false });
+    for (const [width, height] of [
+      ...(pictures ? [[960, 700] as const] : []),
+      [390, 844],
+      [1366, 768],
+    ]) {
+      await page.send("Emulation.setDeviceMetricsOverride", {
+        width,
+        height,
+        deviceScaleFactor: 1,
+        mobile: false,
+      });
       await holds(
         `innerWidth === ${width} && [document.documentElement, document.querySelector("main")].every((box) => box.scrollWidth <= box.clientWidth)`,
       );
@@ -79,7 +106,9 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
   };
 
   test("the title and the header name the cluster, and an Ingress without endpoints needs attention", async () => {
-    await holds(`document.title === "shop · Overview · kubun" && ${textOf("header .brand")} === "shop"`);
+    await holds(
+      `document.title === "shop · Overview · kubun" && ${textOf("header .brand")} === "shop"`,
+    );
     await shows("Service cart has no ready endpoints");
     await holds("!document.body.innerText.includes('Service store has')");
     await inspect("overview");
@@ -90,7 +119,9 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
       await user.navigate(`#/ingresses.networking.k8s.io${hash}`);
       await holds(`document.querySelector('main a[href="http://site.localhost:8890/"]')`);
     }
-    await until("the Ingress", async () => (await get("http://127.0.0.1:8890/", { host: "site.localhost" })).includes("storefront"));
+    await until("the Ingress", async () =>
+      (await get("http://127.0.0.1:8890/", { host: "site.localhost" })).includes("storefront"),
+    );
   });
 
   test("the search finds an object by part of its name", async () => {
@@ -136,7 +167,9 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
     await user.click("Debug");
     await user.fill("dialog input", BOX);
     await user.click("Debug");
-    await holds("location.hash.includes('container=debugger-') && document.activeElement.closest('.shell')");
+    await holds(
+      "location.hash.includes('container=debugger-') && document.activeElement.closest('.shell')",
+    );
     await press(..."busybox ps", "Enter");
     await has(".shell", "httpd");
     await user.click(`Close ${pod}/web`);
@@ -172,12 +205,20 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
     await press(" ", "j", " ", "j", " ");
     await shows("3 selected");
     await inspect("list");
-    await page.send("Emulation.setDeviceMetricsOverride", { width: 960, height: 700, deviceScaleFactor: 1, mobile: false });
+    await page.send("Emulation.setDeviceMetricsOverride", {
+      width: 960,
+      height: 700,
+      deviceScaleFactor: 1,
+      mobile: false,
+    });
     const edges = (row: number) =>
       `[...document.querySelectorAll(".rows [role=row]")[${row}].children].map((cell) => cell.offsetLeft).join()`;
     await holds(`innerWidth === 960 && ${edges(0)} === ${edges(1)}`);
     await page.press("d", CTRL);
-    await has("dialog", "Delete 3 Pods\n\nIn cluster shop, namespace default\n\nold-1\nold-2\nold-3");
+    await has(
+      "dialog",
+      "Delete 3 Pods\n\nIn cluster shop, namespace default\n\nold-1\nold-2\nold-3",
+    );
     await inspect("delete");
     await press("Tab", "Enter");
     await shows("Deleted 3 Pods.");
@@ -225,7 +266,9 @@ spec: {ports: [{port: 80}]}
     await user.navigate("#/services?namespace=default&filter=cart");
     await has(".rows", "cart");
     await press("e");
-    await holds("document.activeElement.matches('.cm-content') && document.activeElement.innerText.includes('kind: Service')");
+    await holds(
+      "document.activeElement.matches('.cm-content') && document.activeElement.innerText.includes('kind: Service')",
+    );
     await page.press("End", CTRL);
     await page.type("colour: red\n");
     await has(".dock", "Unsaved Service cart");
@@ -235,7 +278,9 @@ spec: {ports: [{port: 80}]}
     await user.click("Review changes");
     await has(".problems", 'unknown field "colour"');
     await has(".cm-problem", "colour: red");
-    await edit("{apiVersion: v1, kind: Service, metadata: {name: cart}}\n---\n{apiVersion: v1, kind: Secret}");
+    await edit(
+      "{apiVersion: v1, kind: Service, metadata: {name: cart}}\n---\n{apiVersion: v1, kind: Secret}",
+    );
     await user.click("Review changes");
     await shows("Line 3: this tab edits one object");
     await user.click("Discard");
@@ -249,9 +294,13 @@ spec: {ports: [{port: 80}]}
     await inspect("history");
     await user.fill("[name=kind]", "replicasets.apps");
     await has(".timeline", "0 of the last");
-    const controller = await page.evaluate<string>("document.querySelector('[name=by]').options[2].value");
+    const controller = await page.evaluate<string>(
+      "document.querySelector('[name=by]').options[2].value",
+    );
     await user.fill("[name=by]", controller);
     await has(".timeline", `by ${controller.replace("user:", "")}`);
-    await holds(`[...document.querySelectorAll(".timeline li a")].every((link) => link.textContent.startsWith("replicasets.apps"))`);
+    await holds(
+      `[...document.querySelectorAll(".timeline li a")].every((link) => link.textContent.startsWith("replicasets.apps"))`,
+    );
   });
 });

@@ -12,7 +12,10 @@ import { root } from "./support/tools.ts";
 
 const pictures = process.env.KUBUN_PICTURES;
 
-/** Each view, and a text that it has once it has loaded. A word in capitals stands for a name that the cluster chooses. */
+/**
+ * Each view, and a text that it has once it has loaded. A word in capitals stands for a name that
+ * the cluster chooses.
+ */
 const views: readonly [name: string, hash: string, shows: string][] = [
   ["overview", "#/", "Recent warnings"],
   ["table", "#/pods", "too-large"],
@@ -33,7 +36,10 @@ const views: readonly [name: string, hash: string, shows: string][] = [
   ["reachability", "#/reachability?from=shop/WEB&to=192.0.2.1&port=443&protocol=TCP", "may reach"],
 ];
 
-/** These are built from the same parts as the summaries above, so only `test:all` has axe check them. */
+/**
+ * These are built from the same parts as the summaries above, so only `test:all` has axe check
+ * them.
+ */
 const summaries: typeof views = [
   ["pod", "#/pods/shop/WEB", "DB_PASSWORD from Secret database key password"],
   ["unschedulable", "#/pods/shop/too-large", "Insufficient cpu"],
@@ -45,7 +51,11 @@ const summaries: typeof views = [
   ["job", "#/jobs.batch/shop/JOB", "1 succeeded"],
   ["ingress", "#/ingresses.networking.k8s.io/shop/web", "web:http"],
   ["endpointslice", "#/endpointslices.discovery.k8s.io/shop/SLICE", "http 8080/TCP"],
-  ["networkpolicy", "#/networkpolicies.networking.k8s.io/shop/postgres", "pods with app=web in this namespace"],
+  [
+    "networkpolicy",
+    "#/networkpolicies.networking.k8s.io/shop/postgres",
+    "pods with app=web in this namespace",
+  ],
   ["configmap", "#/configmaps/shop/settings", "currency: EUR"],
   ["autoscaler", "#/horizontalpodautoscalers.autoscaling/shop/payments", "80%"],
   ["budget", "#/poddisruptionbudgets.policy/shop/web", "2 of 2, 1 required"],
@@ -58,7 +68,11 @@ const summaries: typeof views = [
   ["binding", "#/rolebindings.rbac.authorization.k8s.io/shop/web-reader", "ServiceAccount web"],
   ["namespace", "#/namespaces/-/shop", "postgres-0"],
   ["event", "#/events/shop/EVENT", "Last seen"],
-  ["crd", "#/customresourcedefinitions.apiextensions.k8s.io/-/catalogs.shop.example.com", "Versions"],
+  [
+    "crd",
+    "#/customresourcedefinitions.apiextensions.k8s.io/-/catalogs.shop.example.com",
+    "Versions",
+  ],
   ["custom", "#/catalogs.shop.example.com/shop/spring", "garden"],
 ];
 
@@ -81,21 +95,32 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
   let command: Bun.Subprocess | undefined;
   const shop = (...args: string[]) => cluster.kubectl(["-n", "shop", ...args]);
   const rolledOut = (workload: string) => shop("rollout", "status", workload, "--timeout=120s");
-  const field = (path: string, ...what: string[]) => shop("get", ...what, "-o", `jsonpath={${path}}`);
+  const field = (path: string, ...what: string[]) =>
+    shop("get", ...what, "-o", `jsonpath={${path}}`);
 
   beforeAll(async () => {
     cluster = await TestCluster.up(["--control-planes=3", "--nodes=2"]);
     await buildBox(cluster);
     await cluster.kubectl(["apply", "-f", join(root, "test/e2e/testdata/console.yaml")]);
-    for (const workload of ["deployment/web", "statefulset/postgres", "daemonset/log-agent"]) await rolledOut(workload);
+    for (const workload of ["deployment/web", "statefulset/postgres", "daemonset/log-agent"])
+      await rolledOut(workload);
     const spec = { sections: [{ name: "garden", tags: ["new", "sale"] }], currency: "EUR" };
-    const catalog = { apiVersion: "shop.example.com/v1", kind: "Catalog", metadata: { name: "spring", namespace: "shop" }, spec };
+    const catalog = {
+      apiVersion: "shop.example.com/v1",
+      kind: "Catalog",
+      metadata: { name: "spring", namespace: "shop" },
+      spec,
+    };
     await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify(catalog) });
     const pki = (file: string) => join(cluster.dataDir, "pki", file);
-    page = await openPage(`${cluster.state.server}/console/`, ["--ignore-certificate-errors", "--window-size=1280,800"], {
-      cert: pki("admin.crt"),
-      key: pki("admin.key"),
-    });
+    page = await openPage(
+      `${cluster.state.server}/console/`,
+      ["--ignore-certificate-errors", "--window-size=1280,800"],
+      {
+        cert: pki("admin.crt"),
+        key: pki("admin.key"),
+      },
+    );
     user = userOf(page);
   });
   afterAll(async () => {
@@ -107,7 +132,8 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
   const names = new Map<string, Promise<string>>();
   const go = async (hash: string) => {
     const [word] = Object.keys(queries).filter((one) => hash.includes(one));
-    if (word && !names.has(word)) names.set(word, field(".items[0].metadata.name", ...queries[word]!));
+    if (word && !names.has(word))
+      names.set(word, field(".items[0].metadata.name", ...queries[word]!));
     await user.navigate(word ? hash.replace(word, await names.get(word)!) : hash);
   };
 
@@ -127,8 +153,14 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
       expect(output).toContain(`${cluster.state.server}/console/`);
     const [browser, opened] = [join(cluster.dir, "browser"), join(cluster.dir, "opened")];
     writeFileSync(browser, `#!/bin/sh\necho "$1" > ${opened}\n`, { mode: 0o755 });
-    command = Bun.spawn([...program, "console", dataDir], { env: { ...process.env, BROWSER: browser, SUDO_UID: "" }, stdout: "ignore" });
-    const url = await until("the browser to be started", () => existsSync(opened) && readFileSync(opened, "utf8").trim());
+    command = Bun.spawn([...program, "console", dataDir], {
+      env: { ...process.env, BROWSER: browser, SUDO_UID: "" },
+      stdout: "ignore",
+    });
+    const url = await until(
+      "the browser to be started",
+      () => existsSync(opened) && readFileSync(opened, "utf8").trim(),
+    );
     expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/console\/#code=/);
     await page.send("Page.navigate", { url });
     await page.until("location.protocol === 'http:'");
@@ -136,7 +168,9 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     await page.waitForText("kubernetes-admin");
     expect(
       JSON.stringify(
-        await page.send("Page.getNavigationHistory").then(({ entries }) => (entries as { url: string }[]).map((one) => one.url)),
+        await page
+          .send("Page.getNavigationHistory")
+          .then(({ entries }) => (entries as { url: string }[]).map((one) => one.url)),
       ),
     ).not.toContain("code=");
   });
@@ -167,7 +201,10 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
   });
 
   test("the logs of a whole Deployment are in color, each line with its pod", async () => {
-    await until("two pods", async () => (await field(".items[*].metadata.name", ...queries.WEB!)).split(" ").length === 2);
+    await until(
+      "two pods",
+      async () => (await field(".items[*].metadata.name", ...queries.WEB!)).split(" ").length === 2,
+    );
     await go("#/deployments.apps/shop/web/logs");
     for (const pod of (await field(".items[*].metadata.name", ...queries.WEB!)).split(" "))
       await page.waitForText(`${pod} INFO GET /cart 200`);
@@ -206,18 +243,34 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
   const screens = [
     { name: "wide-light", scheme: "light", width: 1280, height: 800, rules: {} },
     { name: "phone-light", scheme: "light", width: 390, height: 844, rules: {} },
-    { name: "wide-dark", scheme: "dark", width: 1280, height: 800, rules: { runOnly: ["color-contrast"] } },
+    {
+      name: "wide-dark",
+      scheme: "dark",
+      width: 1280,
+      height: 800,
+      rules: { runOnly: ["color-contrast"] },
+    },
   ];
   for (const screen of screens)
     test(`axe finds nothing wrong with any view, and each fits the screen: ${screen.name}`, async () => {
       const { scheme, width, height, rules } = screen;
-      await page.send("Emulation.setEmulatedMedia", { features: [{ name: "prefers-color-scheme", value: scheme }] });
-      await page.send("Emulation.setDeviceMetricsOverride", { width, height, deviceScaleFactor: 1, mobile: width < 600 });
+      await page.send("Emulation.setEmulatedMedia", {
+        features: [{ name: "prefers-color-scheme", value: scheme }],
+      });
+      await page.send("Emulation.setDeviceMetricsOverride", {
+        width,
+        height,
+        deviceScaleFactor: 1,
+        mobile: width < 600,
+      });
       const found: string[] = [];
       const inspect = async (name: string, withAxe = true) => {
-        if (withAxe) found.push(...(await user.accessibilityProblems(rules)).map((one) => `${name}: ${one}`));
+        if (withAxe)
+          found.push(...(await user.accessibilityProblems(rules)).map((one) => `${name}: ${one}`));
         if (
-          await page.evaluate("[document.documentElement, document.querySelector('main')].some((box) => box.scrollWidth > box.clientWidth)")
+          await page.evaluate(
+            "[document.documentElement, document.querySelector('main')].some((box) => box.scrollWidth > box.clientWidth)",
+          )
         )
           found.push(`${name} is wider than the screen`);
         await keepPicture(`${name}-${screen.name}`);
@@ -226,7 +279,9 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
       for (const view of [...views, ...(screen === screens[0] || isThorough ? summaries : [])]) {
         const [name, hash, text] = view;
         await go(hash);
-        await page.until(`document.querySelector("main").innerText.includes(${JSON.stringify(text)})`);
+        await page.until(
+          `document.querySelector("main").innerText.includes(${JSON.stringify(text)})`,
+        );
         await inspect(name, views.includes(view) || isThorough);
       }
       for (const [hash, verb, text] of [
@@ -266,6 +321,12 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     await go(`#/nodes/-/${node}`);
     await user.clickAndConfirm("Drain");
     await page.waitForText("Cordoned");
-    expect(await field(".items[*].metadata.labels.app", "pods", `--field-selector=spec.nodeName=${node}`)).toBe("log-agent");
+    expect(
+      await field(
+        ".items[*].metadata.labels.app",
+        "pods",
+        `--field-selector=spec.nodeName=${node}`,
+      ),
+    ).toBe("log-agent");
   });
 });

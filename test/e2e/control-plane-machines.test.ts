@@ -1,4 +1,5 @@
-// Control plane machines that share only a network, joined by the lines that `kubun token create` prints.
+// Control plane machines that share only a network, joined by the lines that `kubun token create`
+// prints.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -45,9 +46,16 @@ async function roles(host: TestHost): Promise<string[]> {
 
 /** The ready addresses of a Service. */
 async function endpointsOf(host: TestHost, service: string): Promise<string[]> {
-  const listed = await kubectl(host, `get endpointslices -A -l kubernetes.io/service-name=${service} -o json`);
-  const endpoints = (JSON.parse(listed) as { items: discovery.EndpointSlice[] }).items.flatMap((slice) => slice.endpoints ?? []);
-  return endpoints.filter(({ conditions }) => conditions?.ready).flatMap(({ addresses }) => addresses);
+  const listed = await kubectl(
+    host,
+    `get endpointslices -A -l kubernetes.io/service-name=${service} -o json`,
+  );
+  const endpoints = (JSON.parse(listed) as { items: discovery.EndpointSlice[] }).items.flatMap(
+    (slice) => slice.endpoints ?? [],
+  );
+  return endpoints
+    .filter(({ conditions }) => conditions?.ready)
+    .flatMap(({ addresses }) => addresses);
 }
 
 /** On how many machines the controller manager, and the scheduler, are active. */
@@ -58,10 +66,14 @@ async function leadersAmong(planes: readonly TestHost[]): Promise<number[]> {
   );
 }
 
-const poll = <T>(what: string, probe: () => Promise<T | false>): Promise<T> => until(what, probe, FAILOVER);
+const poll = <T>(what: string, probe: () => Promise<T | false>): Promise<T> =>
+  until(what, probe, FAILOVER);
 
 /** The survivors take over: endpoints, DNS, leaders, and the heartbeats of their nodes. */
-async function expectTakeover(planes: readonly TestHost[], workers: readonly TestHost[]): Promise<void> {
+async function expectTakeover(
+  planes: readonly TestHost[],
+  workers: readonly TestHost[],
+): Promise<void> {
   const [host] = planes as [TestHost];
   const heartbeats = () =>
     kubectl(
@@ -70,14 +82,24 @@ async function expectTakeover(planes: readonly TestHost[], workers: readonly Tes
     );
   const before = (await poll("the API", heartbeats)).split(" ");
   for (const service of ["kubernetes", "kube-dns"])
-    await poll(`the endpoints of ${service}`, async () => (await endpointsOf(host, service)).length === planes.length);
+    await poll(
+      `the endpoints of ${service}`,
+      async () => (await endpointsOf(host, service)).length === planes.length,
+    );
   await poll("one of each leader", async () => Bun.deepEquals(await leadersAmong(planes), [1, 1]));
-  await poll("a heartbeat of every node", async () => (await heartbeats()).split(" ").every((time, i) => time !== before[i]));
-  const clusterIp = (service: string) => kubectl(host, `get service ${service} -o jsonpath={.spec.clusterIP}`);
-  const [dns, api] = await Promise.all([clusterIp("kube-dns -n kube-system"), clusterIp("kubernetes")]);
+  await poll("a heartbeat of every node", async () =>
+    (await heartbeats()).split(" ").every((time, i) => time !== before[i]),
+  );
+  const clusterIp = (service: string) =>
+    kubectl(host, `get service ${service} -o jsonpath={.spec.clusterIP}`);
+  const [dns, api] = await Promise.all([
+    clusterIp("kube-dns -n kube-system"),
+    clusterIp("kubernetes"),
+  ]);
   // Each query picks an endpoint at random.
   const lookups = `for i in $(seq 12); do busybox timeout 2 busybox nslookup -type=a kubernetes.default.svc.cluster.local ${dns}; done`;
-  for (const node of [...planes, ...workers]) await poll(`cluster DNS on ${node.name}`, async () => (await node.sh(lookups)).includes(api));
+  for (const node of [...planes, ...workers])
+    await poll(`cluster DNS on ${node.name}`, async () => (await node.sh(lookups)).includes(api));
 }
 
 describe.skipIf(lacks(...needs))("three control plane machines and a worker", () => {
@@ -107,13 +129,18 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
   test(
     "a running cluster grows without a restart, and only a control plane's token brings its keys and settings",
     async () => {
-      const pid = async () => (await statusOf(one)).components.find(({ name }) => name === "kube-apiserver")!.pid;
+      const pid = async () =>
+        (await statusOf(one)).components.find(({ name }) => name === "kube-apiserver")!.pid;
       const before = await pid();
       await kubectl(one, "create secret generic before --from-literal=key=value");
       const [workerLine, line] = [await tokenLine(one, ""), await tokenLine(one)];
       const key = line.split(".").at(-1)!;
-      expect(await failure(two, `${workerLine}.${key} --control-plane`)).toContain("this token is for workers only");
-      expect(await failure(two, line.replace(key, "0".repeat(key.length)))).toContain("does not decrypt");
+      expect(await failure(two, `${workerLine}.${key} --control-plane`)).toContain(
+        "this token is for workers only",
+      );
+      expect(await failure(two, line.replace(key, "0".repeat(key.length)))).toContain(
+        "does not decrypt",
+      );
       expect(existsSync(joinedDir(two))).toBe(false);
       await Promise.all([worker.sh(`${workerLine} --detach`), two.sh(`${line} --detach`)]);
       expect(await problemsOf(one)).toContain("TwoEtcdMembers");
@@ -128,8 +155,12 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
       expect(await pid()).toBe(before);
       expect(await leadersAmong([one, two, three])).toEqual([1, 1]);
       expect(await kubectl(three, "get secret before -o jsonpath={.data.key}")).toBe(btoa("value"));
-      await until("the audit log", () => readFileSync(join(three.dir, "log/audit.log"), "utf8").includes("/secrets/before"));
-      expect((await worker.run(["sh", "-c", "find /var/lib/kubun -name ca.key -o -name sa.key"])).stdout).toBe("");
+      await until("the audit log", () =>
+        readFileSync(join(three.dir, "log/audit.log"), "utf8").includes("/secrets/before"),
+      );
+      expect(
+        (await worker.run(["sh", "-c", "find /var/lib/kubun -name ca.key -o -name sa.key"])).stdout,
+      ).toBe("");
       await eventually(async () => expect(await endpointsOf(one, "kube-dns")).toHaveLength(3));
     },
     TIMEOUT,
@@ -138,11 +169,18 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
   test(
     "the first machine loses power under load: no acknowledged write is lost, the other nodes stay Ready, and Ingresses answer",
     async () => {
-      await worker.sh("mkdir www; echo served >www/index.html; busybox httpd -h www -p 8000 >/dev/null 2>&1");
+      await worker.sh(
+        "mkdir www; echo served >www/index.html; busybox httpd -h www -p 8000 >/dev/null 2>&1",
+      );
       await kubectl(one, `create service externalname web --external-name ${worker.address}`);
       // With the Lease, the first machine's gateway is sure to be the one that is lost.
       const spec = { holderIdentity: "one", leaseDurationSeconds: 600 };
-      const held = JSON.stringify({ apiVersion: "coordination.k8s.io/v1", kind: "Lease", metadata: { name: "kubun-gateway" }, spec });
+      const held = JSON.stringify({
+        apiVersion: "coordination.k8s.io/v1",
+        kind: "Lease",
+        metadata: { name: "kubun-gateway" },
+        spec,
+      });
       await one.sh(`echo '${held}' >lease.json`);
       await kubectl(one, "create -n kube-system -f lease.json");
       await kubectl(one, "create ingress web '--rule=/*=web:8000'");
@@ -151,7 +189,9 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
       );
       const served = (from: TestHost, address: string) =>
         poll(`${address} from ${from.name}`, async () =>
-          (await from.sh(`busybox timeout 2 busybox wget -qO- ${address} || true`)).includes("served"),
+          (await from.sh(`busybox timeout 2 busybox wget -qO- ${address} || true`)).includes(
+            "served",
+          ),
         );
       await served(worker, ingress);
       await using load = new Load(worker, kubeconfig, [one, two, three]);
@@ -160,7 +200,11 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
       await killKubun(one);
       await load.progress(50);
       await expectTakeover([two, three], [worker]);
-      await Promise.all([served(worker, ingress), served(two, "127.0.0.1"), served(three, "127.0.0.1")]);
+      await Promise.all([
+        served(worker, ingress),
+        served(two, "127.0.0.1"),
+        served(three, "127.0.0.1"),
+      ]);
       await kubectl(two, "delete ingress web");
       await load.check(two);
       expect([...load.notReady].filter((name) => name !== "one")).toEqual([]);
@@ -170,7 +214,8 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
   );
 
   describe.skipIf(lacks(exhaustive))("failing in every way", () => {
-    const start = (host: TestHost) => host.sh(host === one ? "kubun up --name ha --detach" : "kubun join --detach");
+    const start = (host: TestHost) =>
+      host.sh(host === one ? "kubun up --name ha --detach" : "kubun join --detach");
     const others = (host: TestHost) => [one, two, three].filter((other) => other !== host);
 
     test(
@@ -207,16 +252,24 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
     test(
       "the machines are upgraded one at a time under load, with the same containers",
       async () => {
-        await two.sh(`mkdir -p box/bin; cp $(command -v busybox) box/bin; kubun image build box -t kubun.dev/box:local`);
+        await two.sh(
+          `mkdir -p box/bin; cp $(command -v busybox) box/bin; kubun image build box -t kubun.dev/box:local`,
+        );
         await kubectl(
           two,
           `run box --image kubun.dev/box:local --overrides '{"spec":{"nodeName":"two","terminationGracePeriodSeconds":0}}' -- /bin/busybox sleep 9999`,
         );
-        const container = () => kubectl(one, "get pod box -o jsonpath={.status.containerStatuses[?\\(@.ready==true\\)].containerID}");
+        const container = () =>
+          kubectl(
+            one,
+            "get pod box -o jsonpath={.status.containerStatuses[?\\(@.ready==true\\)].containerID}",
+          );
         const before = await poll("the pod", container);
         await using load = new Load(worker, kubeconfig, [one, two, three]);
         for (const host of [one, two, three]) {
-          const { pid } = (await statusOf(host)).components.find(({ name }) => name === "kube-apiserver")!;
+          const { pid } = (await statusOf(host)).components.find(
+            ({ name }) => name === "kube-apiserver",
+          )!;
           await host.sh(`kill ${pid}; while [ -e /proc/${pid}/fd/0 ]; do sleep 0.1; done`);
           await load.progress(20);
           await start(host);
@@ -282,7 +335,9 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
         await killKubun(worker);
         await poll("the removal", () => two.sh("kubun machines remove worker"));
         expect(await roles(two)).toEqual(["three control-plane Ready", "two control-plane Ready"]);
-        expect(await failure(worker, "kubun join --detach")).toContain("was removed from the cluster");
+        expect(await failure(worker, "kubun join --detach")).toContain(
+          "was removed from the cluster",
+        );
         await worker.sh("kubun leave");
         await worker.sh(`${await tokenLine(two, "")} --detach`);
         await expectTakeover([two, three], [worker]);
@@ -293,13 +348,18 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
     test(
       "a lost quorum is recovered on the last machine, with its pods and workers, and the cluster grows again",
       async () => {
-        const container = () => kubectl(two, "get pod box -o jsonpath={.status.containerStatuses[0].containerID}");
+        const container = () =>
+          kubectl(two, "get pod box -o jsonpath={.status.containerStatuses[0].containerID}");
         const before = await container();
         expect(await failure(two, "kubun machines recover --force")).toContain("etcd has a quorum");
         await three[Symbol.asyncDispose]();
         await poll("the loss", async () => (await problemsOf(two)).includes("QuorumLost"));
-        expect(await failure(two, "kubun machines remove three")).toContain("kubun machines recover");
-        await two.sh("kubun machines recover --force; kubun join --detach; kubun machines remove three");
+        expect(await failure(two, "kubun machines remove three")).toContain(
+          "kubun machines recover",
+        );
+        await two.sh(
+          "kubun machines recover --force; kubun join --detach; kubun machines remove three",
+        );
         await one.sh(`rm admin.conf; ${await tokenLine(two)} --detach`);
         await expectTakeover([two, one], [worker]);
         expect(await container()).toBe(before);
@@ -309,69 +369,87 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
   });
 });
 
-describe.skipIf(lacks(...needs, exhaustive))("control plane machines, failing in every way,", () => {
-  test(
-    "on an external etcd: two tolerate the loss of one, and get its client certificate",
-    async () => {
-      await using network = await TestNetwork.create();
-      const [store, one, two] = [await network.host("store"), await network.host("one"), await network.host("two")];
-      const pki = Pki.open(join(one.home, "etcd-pki"));
-      pki.leaf({ name: "server", commonName: "etcd", hosts: [store.address], peer: true });
-      pki.leaf({ name: "client", commonName: "client" });
-      const [url, dir] = [`https://${store.address}:2379`, join(one.home, "etcd-pki")];
-      await store.sh(`kubun etcd --data-dir=etcd --listen-client-urls=${url} --advertise-client-urls=${url} --client-cert-auth \
+describe.skipIf(lacks(...needs, exhaustive))(
+  "control plane machines, failing in every way,",
+  () => {
+    test(
+      "on an external etcd: two tolerate the loss of one, and get its client certificate",
+      async () => {
+        await using network = await TestNetwork.create();
+        const [store, one, two] = [
+          await network.host("store"),
+          await network.host("one"),
+          await network.host("two"),
+        ];
+        const pki = Pki.open(join(one.home, "etcd-pki"));
+        pki.leaf({ name: "server", commonName: "etcd", hosts: [store.address], peer: true });
+        pki.leaf({ name: "client", commonName: "client" });
+        const [url, dir] = [`https://${store.address}:2379`, join(one.home, "etcd-pki")];
+        await store.sh(`kubun etcd --data-dir=etcd --listen-client-urls=${url} --advertise-client-urls=${url} --client-cert-auth \
         --trusted-ca-file=${dir}/ca.crt --cert-file=${dir}/server.crt --key-file=${dir}/server.key >etcd.log 2>&1 &`);
-      await poll("the cluster", () =>
-        one.sh(
-          `kubun up --detach --etcd-servers=${url} --etcd-cafile=${dir}/ca.crt --etcd-certfile=${dir}/client.crt --etcd-keyfile=${dir}/client.key`,
-        ),
-      );
-      await two.sh(`${await tokenLine(one)} --detach`);
-      expect(readFileSync(join(joinedDir(two), "cluster.json"), "utf8")).not.toContain(dir);
-      expect(await problemsOf(two)).not.toContain("TwoEtcdMembers");
-      expect(await leadersAmong([one, two])).toEqual([1, 1]);
-      await using load = new Load(store, await one.sh("kubun kubeconfig"), [one, two]);
-      await load.progress(50);
-      await killKubun(one);
-      await expectTakeover([two], []);
-      await load.check(two);
-      await two.sh("kubun machines remove one");
-      expect(await roles(two)).toEqual(["two control-plane Ready"]);
-    },
-    TIMEOUT,
-  );
+        await poll("the cluster", () =>
+          one.sh(
+            `kubun up --detach --etcd-servers=${url} --etcd-cafile=${dir}/ca.crt --etcd-certfile=${dir}/client.crt --etcd-keyfile=${dir}/client.key`,
+          ),
+        );
+        await two.sh(`${await tokenLine(one)} --detach`);
+        expect(readFileSync(join(joinedDir(two), "cluster.json"), "utf8")).not.toContain(dir);
+        expect(await problemsOf(two)).not.toContain("TwoEtcdMembers");
+        expect(await leadersAmong([one, two])).toEqual([1, 1]);
+        await using load = new Load(store, await one.sh("kubun kubeconfig"), [one, two]);
+        await load.progress(50);
+        await killKubun(one);
+        await expectTakeover([two], []);
+        await load.check(two);
+        await two.sh("kubun machines remove one");
+        expect(await roles(two)).toEqual(["two control-plane Ready"]);
+      },
+      TIMEOUT,
+    );
 
-  test.skipIf(lacks(history, ["libfaketime", fakeClocks.some(existsSync)]))(
-    "a cluster of the first release grows to five, renews its certificates on day 800, and outlives two",
-    async () => {
-      await using release = await checkOutRelease(releases.first);
-      using clock = new Clock();
-      await using network = await TestNetwork.create();
-      const planes: TestHost[] = [];
-      for (const name of ["one", "two", "three", "four", "five"]) planes.push(await network.host(name));
-      const [one, two, three] = planes as [TestHost, TestHost, TestHost];
-      one.install(release.program);
-      await one.sh("kubun up --detach; kubectl --kubeconfig .kubun/admin.kubeconfig create configmap old; kubun down");
-      one.install(program);
-      await one.sh("kubun up --detach");
-      const line = await tokenLine(one);
-      await Promise.all(planes.slice(1).map((host) => host.sh(`${line} --detach`)));
+    test.skipIf(lacks(history, ["libfaketime", fakeClocks.some(existsSync)]))(
+      "a cluster of the first release grows to five, renews its certificates on day 800, and outlives two",
+      async () => {
+        await using release = await checkOutRelease(releases.first);
+        using clock = new Clock();
+        await using network = await TestNetwork.create();
+        const planes: TestHost[] = [];
+        for (const name of ["one", "two", "three", "four", "five"])
+          planes.push(await network.host(name));
+        const [one, two, three] = planes as [TestHost, TestHost, TestHost];
+        one.install(release.program);
+        await one.sh(
+          "kubun up --detach; kubectl --kubeconfig .kubun/admin.kubeconfig create configmap old; kubun down",
+        );
+        one.install(program);
+        await one.sh("kubun up --detach");
+        const line = await tokenLine(one);
+        await Promise.all(planes.slice(1).map((host) => host.sh(`${line} --detach`)));
 
-      clock.jump(800 * DAY);
-      const isRenewed = (host: TestHost, name: string): boolean => {
-        const file = join(host === one ? join(one.home, ".kubun") : joinedDir(host), "pki", name);
-        return expiryOf(readFileSync(file, "utf8")) > Date.now() + 800 * DAY * 1000;
-      };
-      await poll("renewals", async () =>
-        planes.every((host) => ["etcd/member.crt", "apiserver.crt", "admin.crt"].every((name) => isRenewed(host, name))),
-      );
-      // Its new connections need the renewed certificates on both ends.
-      await killKubun(three);
-      await three.sh("kubun join --detach");
-      await untilHealthy(planes);
-      await Promise.all([one, two].map(killKubun));
-      expect(await poll("a write", () => kubectl(three, "annotate configmap old --overwrite survived=true"))).toContain("annotated");
-    },
-    TIMEOUT,
-  );
-});
+        clock.jump(800 * DAY);
+        const isRenewed = (host: TestHost, name: string): boolean => {
+          const file = join(host === one ? join(one.home, ".kubun") : joinedDir(host), "pki", name);
+          return expiryOf(readFileSync(file, "utf8")) > Date.now() + 800 * DAY * 1000;
+        };
+        await poll("renewals", async () =>
+          planes.every((host) =>
+            ["etcd/member.crt", "apiserver.crt", "admin.crt"].every((name) =>
+              isRenewed(host, name),
+            ),
+          ),
+        );
+        // Its new connections need the renewed certificates on both ends.
+        await killKubun(three);
+        await three.sh("kubun join --detach");
+        await untilHealthy(planes);
+        await Promise.all([one, two].map(killKubun));
+        expect(
+          await poll("a write", () =>
+            kubectl(three, "annotate configmap old --overwrite survived=true"),
+          ),
+        ).toContain("annotated");
+      },
+      TIMEOUT,
+    );
+  },
+);

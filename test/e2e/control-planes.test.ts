@@ -44,7 +44,11 @@ class Writer {
     for (let i = 0; !this.#stopped; i++) {
       const name = `${this.#prefix}-${n}-${i}`;
       try {
-        await this.#api.create(configMaps, { apiVersion: "v1", kind: "ConfigMap", metadata: { name, labels: { writer: this.#prefix } } });
+        await this.#api.create(configMaps, {
+          apiVersion: "v1",
+          kind: "ConfigMap",
+          metadata: { name, labels: { writer: this.#prefix } },
+        });
         this.acknowledged.push(name);
       } catch (error) {
         // The write was not acknowledged, so it may or may not be stored.
@@ -57,14 +61,19 @@ class Writer {
   /** Resolves once this many more were acknowledged. */
   async progress(count: number): Promise<void> {
     const from = this.acknowledged.length;
-    await until(`${count} writes after the ${from}th`, () => this.acknowledged.length >= from + count);
+    await until(
+      `${count} writes after the ${from}th`,
+      () => this.acknowledged.length >= from + count,
+    );
   }
 
   /** Stops the writer, and checks that every acknowledged write is stored. */
   async check(): Promise<void> {
     this.#stopped = true;
     await this.#running;
-    const { items } = await this.#api.list<KubeObject>(configMaps, { labelSelector: `writer=${this.#prefix}` });
+    const { items } = await this.#api.list<KubeObject>(configMaps, {
+      labelSelector: `writer=${this.#prefix}`,
+    });
     const names = new Set(items.map((o) => o.metadata.name!));
     expect(this.acknowledged.filter((name) => !names.has(name))).toEqual([]);
     expect(this.acknowledged.length).toBeGreaterThan(20);
@@ -82,8 +91,13 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
       .filter((line) => line.includes(id) || line.includes(cluster.dataDir));
 
   const status = async (): Promise<Row[]> =>
-    (JSON.parse((await kubun(["status", `--data-dir=${cluster.dataDir}`, "-o", "json"])).stdout) as { components: Row[] }).components;
-  const row = async (plane: string, component: string) => (await status()).find((r) => r.node === plane && r.name === component);
+    (
+      JSON.parse(
+        (await kubun(["status", `--data-dir=${cluster.dataDir}`, "-o", "json"])).stdout,
+      ) as { components: Row[] }
+    ).components;
+  const row = async (plane: string, component: string) =>
+    (await status()).find((r) => r.node === plane && r.name === component);
   const well = () =>
     until("every plane to be well", async () => {
       const rows = await status();
@@ -91,7 +105,8 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
       if (unwell.length > 0) throw new Error(unwell.join("; "));
       return planes.every((p) => rows.filter((r) => r.node === p).length === 4);
     });
-  const leads = async (component: string) => (await status()).find((r) => r.name === component && r.address === "leader");
+  const leads = async (component: string) =>
+    (await status()).find((r) => r.name === component && r.address === "leader");
 
   /** The plane whose member of the store leads, as etcdctl sees it. */
   const storeLeader = () => until("a leader of the store", askedForLeader);
@@ -108,7 +123,10 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
       ].concat(["endpoint", "status", "-w", "json"]),
       { env: { ETCDCTL_API: "3" } },
     );
-    const told = JSON.parse(out) as { Endpoint: string; Status: { header: { member_id: number }; leader: number } }[];
+    const told = JSON.parse(out) as {
+      Endpoint: string;
+      Status: { header: { member_id: number }; leader: number };
+    }[];
     const leader = told.find((t) => t.Status.leader === t.Status.header.member_id);
     return leader && (await status()).find((r) => r.address === leader.Endpoint)?.node;
   };
@@ -123,7 +141,9 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
       return rows.length === 4 && rows.every((r) => r.healthy && r.pid !== killed);
     });
   const page = async () => {
-    const ip = (await cluster.kubectl(["get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}"])).trim();
+    const ip = (
+      await cluster.kubectl(["get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}"])
+    ).trim();
     return ok(["curl", "-sS", "--max-time", "5", `http://${ip}/`]);
   };
 
@@ -140,14 +160,25 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     const rows = await status();
     for (const plane of planes) {
       const own = rows.filter((r) => r.node === plane);
-      expect(own.map((r) => r.name)).toEqual(["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"]);
+      expect(own.map((r) => r.name)).toEqual([
+        "etcd",
+        "kube-apiserver",
+        "kube-controller-manager",
+        "kube-scheduler",
+      ]);
       expect(new Set(own.map((r) => r.pid)).size).toBe(1);
     }
     expect(new Set(rows.filter((r) => planes.includes(r.node)).map((r) => r.pid)).size).toBe(3);
-    expect(rows.filter((r) => r.name === "balancer").map((r) => r.address)).toEqual([cluster.state.server]);
+    expect(rows.filter((r) => r.name === "balancer").map((r) => r.address)).toEqual([
+      cluster.state.server,
+    ]);
     for (const component of ["kube-controller-manager", "kube-scheduler"]) {
       await until(`a leading ${component}`, () => leads(component));
-      await eventually(async () => expect((await status()).filter((r) => r.name === component && r.address === "leader")).toHaveLength(1));
+      await eventually(async () =>
+        expect(
+          (await status()).filter((r) => r.name === component && r.address === "leader"),
+        ).toHaveLength(1),
+      );
     }
   });
 
@@ -155,7 +186,16 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
     expect(await until("the page", page)).toMatch(/^Hello from hello-/);
-    const pod = (await cluster.kubectl(["get", "pods", "-l", "app=hello", "-o", "jsonpath={.items[0].metadata.name}"])).trim();
+    const pod = (
+      await cluster.kubectl([
+        "get",
+        "pods",
+        "-l",
+        "app=hello",
+        "-o",
+        "jsonpath={.items[0].metadata.name}",
+      ])
+    ).trim();
     expect(await cluster.kubectl(["logs", pod])).toContain("listening on port 8080");
     const script = `const ca = Bun.file("/var/run/secrets/kubernetes.io/serviceaccount/ca.crt");
       console.log((await fetch("https://kubernetes.default.svc/readyz", { tls: { ca } })).status);`;
@@ -166,7 +206,11 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     const config = await loadKubeconfig(cluster.kubeconfig);
     const apis = await Promise.all(
       planes.map(
-        async (plane) => new HttpTransport({ ...config, server: (await row(plane, "kube-apiserver"))!.address }, { timeout: 15_000 }),
+        async (plane) =>
+          new HttpTransport(
+            { ...config, server: (await row(plane, "kube-apiserver"))!.address },
+            { timeout: 15_000 },
+          ),
       ),
     );
     const target = { group: "", version: "v1", resource: "services", namespace: "default" };
@@ -189,13 +233,27 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
 
   test("the endpoints of kubernetes are the apiservers that run", async () => {
     const endpoints = async () =>
-      (await cluster.kubectl(["get", "endpointslice", "kubernetes", "-o", "jsonpath={.endpoints[*].addresses[0]}"])).trim().split(" ");
-    const all = (await status()).filter((r) => r.name === "kube-apiserver").map((r) => new URL(r.address).hostname);
+      (
+        await cluster.kubectl([
+          "get",
+          "endpointslice",
+          "kubernetes",
+          "-o",
+          "jsonpath={.endpoints[*].addresses[0]}",
+        ])
+      )
+        .trim()
+        .split(" ");
+    const all = (await status())
+      .filter((r) => r.name === "kube-apiserver")
+      .map((r) => new URL(r.address).hostname);
     await until("all of them", async () => Bun.deepEquals(await endpoints(), all));
     const frozen = (await row(planes[2]!, "etcd"))!;
     process.kill(frozen.pid, "SIGSTOP");
     try {
-      await until("the frozen one's lease to run out", async () => Bun.deepEquals(await endpoints(), all.slice(0, 2)));
+      await until("the frozen one's lease to run out", async () =>
+        Bun.deepEquals(await endpoints(), all.slice(0, 2)),
+      );
     } finally {
       process.kill(frozen.pid, "SIGCONT");
     }
@@ -214,8 +272,15 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     await writer.progress(20);
     await writer.check();
     await well();
-    const history = await kubun(["history", "configmaps", "--since=1h", `--kubeconfig=${cluster.kubeconfig}`]);
-    const recorded = [...history.stdout.matchAll(/created +default +configmaps\/(\S+) +kubernetes-admin/g)].map(([, name]) => name);
+    const history = await kubun([
+      "history",
+      "configmaps",
+      "--since=1h",
+      `--kubeconfig=${cluster.kubeconfig}`,
+    ]);
+    const recorded = [
+      ...history.stdout.matchAll(/created +default +configmaps\/(\S+) +kubernetes-admin/g),
+    ].map(([, name]) => name);
     expect(recorded).toEqual(expect.arrayContaining(writer.acknowledged));
   });
 
@@ -226,9 +291,16 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
       try {
         await until(
           `a write without ${plane}`,
-          async () => (await cluster.tryKubectl(["create", "configmap", `without-${plane}`], { timeout: 20_000 })).code === 0,
+          async () =>
+            (
+              await cluster.tryKubectl(["create", "configmap", `without-${plane}`], {
+                timeout: 20_000,
+              })
+            ).code === 0,
         );
-        expect(await cluster.kubectl(["get", "configmap", `without-${plane}`, "-o", "name"])).toContain(plane);
+        expect(
+          await cluster.kubectl(["get", "configmap", `without-${plane}`, "-o", "name"]),
+        ).toContain(plane);
       } finally {
         process.kill(pid, "SIGCONT");
       }
@@ -242,7 +314,9 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     await cluster.kubectl(["scale", "deployment/hello", "--replicas=4"]);
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
     for (const component of ["kube-controller-manager", "kube-scheduler"])
-      await eventually(async () => expect((await until(`a leading ${component}`, () => leads(component))).pid).not.toBe(pid));
+      await eventually(async () =>
+        expect((await until(`a leading ${component}`, () => leads(component))).pid).not.toBe(pid),
+      );
     await well();
   });
 
@@ -252,11 +326,17 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     const writer = new Writer(api, "cut");
     await writer.progress(20);
     // Packets are dropped, because kubun would attach a detached link again.
-    const drop = (hook: string, match: string) => `chain ${hook} { type filter hook ${hook} priority 0; ${match} "${link}" drop; };`;
-    await ok(["nft", `table bridge ${link} { ${drop("prerouting", "iifname")} ${drop("postrouting", "oifname")} }`]);
+    const drop = (hook: string, match: string) =>
+      `chain ${hook} { type filter hook ${hook} priority 0; ${match} "${link}" drop; };`;
+    await ok([
+      "nft",
+      `table bridge ${link} { ${drop("prerouting", "iifname")} ${drop("postrouting", "oifname")} }`,
+    ]);
     try {
       await writer.progress(50);
-      await until(`${plane} to be told as unwell`, async () => (await status()).some((r) => r.node === plane && !r.healthy));
+      await until(`${plane} to be told as unwell`, async () =>
+        (await status()).some((r) => r.node === plane && !r.healthy),
+      );
       expect(await cluster.kubectl(["get", "nodes"])).toContain(" Ready ");
     } finally {
       await ok(["nft", "delete", "table", "bridge", link]);
@@ -271,7 +351,9 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     const writer = new Writer(api, "balanced");
     await writer.progress(20);
     process.kill(pid, "SIGKILL");
-    await until("another balancer", async () => (await status()).some((r) => r.name === "balancer" && r.healthy && r.pid !== pid));
+    await until("another balancer", async () =>
+      (await status()).some((r) => r.name === "balancer" && r.healthy && r.pid !== pid),
+    );
     await writer.progress(20);
     await writer.check();
     await well();
@@ -283,14 +365,19 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     const writer = new Writer(api, "headless");
     await writer.progress(20);
     process.kill(pid, "SIGKILL");
-    await until("another process of up", () => cluster.state.pid !== undefined && cluster.state.pid !== pid);
+    await until(
+      "another process of up",
+      () => cluster.state.pid !== undefined && cluster.state.pid !== pid,
+    );
     await well();
     await writer.progress(20);
     await writer.check();
     expect(writer.failures).toEqual([]);
     const after = (await status()).filter((r) => r.pid !== cluster.state.pid);
     expect(after.map((r) => r.pid)).toEqual(before.map((r) => r.pid));
-    expect(await cluster.kubectl(["get", "configmap", "without-control-plane-1", "-o", "name"])).toContain("without");
+    expect(
+      await cluster.kubectl(["get", "configmap", "without-control-plane-1", "-o", "name"]),
+    ).toContain("without");
     expect(await until("the page", page)).toMatch(/^Hello from hello-/);
   });
 
@@ -305,18 +392,33 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     expect(other.code).toBe(2);
     cluster.flags.push("--nodes=2");
     await cluster.start();
-    expect(await cluster.kubectl(["get", "configmap", "without-control-plane-3", "-o", "name"])).toContain("without");
-    await until("two nodes", async () => (await cluster.kubectl(["get", "nodes"])).match(/ Ready /g)?.length === 2);
+    expect(
+      await cluster.kubectl(["get", "configmap", "without-control-plane-3", "-o", "name"]),
+    ).toContain("without");
+    await until(
+      "two nodes",
+      async () => (await cluster.kubectl(["get", "nodes"])).match(/ Ready /g)?.length === 2,
+    );
     // A node that has become ready keeps its taint for a moment, and gets no pods until it is gone.
     const taints = ["get", "nodes", "-o", "jsonpath={.items[*].spec.taints}"];
-    await until("pods to be taken by both", async () => (await cluster.kubectl(taints)).trim() === "");
+    await until(
+      "pods to be taken by both",
+      async () => (await cluster.kubectl(taints)).trim() === "",
+    );
     await cluster.kubectl(["rollout", "restart", "deployment/hello"]);
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=120s"]);
     // While a rollout goes on, old pods weigh too; of new ones, each goes where fewer are.
     await cluster.kubectl(["scale", "deployment/hello", "--replicas=8"]);
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=120s"]);
     expect(await until("the page", page)).toMatch(/^Hello from hello-/);
-    const places = await cluster.kubectl(["get", "pods", "-l", "app=hello", "-o", "jsonpath={.items[*].spec.nodeName}"]);
+    const places = await cluster.kubectl([
+      "get",
+      "pods",
+      "-l",
+      "app=hello",
+      "-o",
+      "jsonpath={.items[*].spec.nodeName}",
+    ]);
     expect(new Set(places.trim().split(" ")).size).toBe(2);
   });
 
@@ -342,7 +444,11 @@ describe.skipIf(lacks("etcdctl"))("one control plane that becomes three, and the
     await cluster.start();
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=120s"]);
     const components = async () =>
-      (JSON.parse((await kubun(["status", `--data-dir=${cluster.dataDir}`, "-o", "json"])).stdout) as { components: Row[] }).components;
+      (
+        JSON.parse(
+          (await kubun(["status", `--data-dir=${cluster.dataDir}`, "-o", "json"])).stdout,
+        ) as { components: Row[] }
+      ).components;
     // A control plane that is slow to report has no rows of its own for the moment.
     const etcdRows = (count: number) =>
       until(`${count} members`, async () => {
@@ -354,18 +460,31 @@ describe.skipIf(lacks("etcdctl"))("one control plane that becomes three, and the
     const pki = (file: string) => join(cluster.dataDir, "pki/etcd", file);
     const list = await ok(
       [
-        ...["etcdctl", `--endpoints=${members[2]!.address}`, `--cacert=${pki("ca.crt")}`, `--cert=${pki("client.crt")}`],
+        ...[
+          "etcdctl",
+          `--endpoints=${members[2]!.address}`,
+          `--cacert=${pki("ca.crt")}`,
+          `--cert=${pki("client.crt")}`,
+        ],
         ...[`--key=${pki("client.key")}`, "member", "list"],
       ],
       { env: { ETCDCTL_API: "3" } },
     );
     // Check each member's name and URL, and that it votes.
-    for (const plane of planes) expect(list).toMatch(new RegExp(`started, ${plane}, https://\\S+:2380, https://\\S+:2379, false`));
+    for (const plane of planes)
+      expect(list).toMatch(
+        new RegExp(`started, ${plane}, https://\\S+:2380, https://\\S+:2379, false`),
+      );
     // The one that had it all alone.
     process.kill(members[0]!.pid, "SIGKILL");
-    await until("a write without it", async () => (await cluster.tryKubectl(["create", "configmap", "without"])).code === 0);
+    await until(
+      "a write without it",
+      async () => (await cluster.tryKubectl(["create", "configmap", "without"])).code === 0,
+    );
     await until("it again", async () => (await components()).every((r) => r.healthy));
-    expect(await cluster.kubectl(["get", "configmap", "without", "-o", "name"])).toContain("without");
+    expect(await cluster.kubectl(["get", "configmap", "without", "-o", "name"])).toContain(
+      "without",
+    );
 
     await kubun(["down", `--data-dir=${cluster.dataDir}`]);
     cluster.flags.push("--control-planes=5");
@@ -375,9 +494,13 @@ describe.skipIf(lacks("etcdctl"))("one control plane that becomes three, and the
     // Stop both of the oldest members. The others have all their data.
     for (const { pid } of five.slice(0, 2)) process.kill(pid, "SIGSTOP");
     try {
-      const created = async () => (await cluster.tryKubectl(["create", "configmap", "without-two"], { timeout: 20_000 })).code === 0;
+      const created = async () =>
+        (await cluster.tryKubectl(["create", "configmap", "without-two"], { timeout: 20_000 }))
+          .code === 0;
       await until("a write without two", created);
-      expect(await cluster.kubectl(["get", "configmap", "without", "-o", "name"])).toContain("without");
+      expect(await cluster.kubectl(["get", "configmap", "without", "-o", "name"])).toContain(
+        "without",
+      );
     } finally {
       for (const { pid } of five.slice(0, 2)) process.kill(pid, "SIGCONT");
     }

@@ -12,7 +12,12 @@ const labels = { app: "pg" };
 const ready = { exec: { command: ["pg_isready", "-h", "127.0.0.1"] }, periodSeconds: 1 };
 
 const database = [
-  { apiVersion: "v1", kind: "Service", metadata: { name: "pg" }, spec: { clusterIP: "None", selector: labels, ports: [{ port: 5432 }] } },
+  {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: { name: "pg" },
+    spec: { clusterIP: "None", selector: labels, ports: [{ port: 5432 }] },
+  },
   {
     apiVersion: "apps/v1",
     kind: "StatefulSet",
@@ -26,7 +31,11 @@ const database = [
         metadata: { labels },
         spec: {
           terminationGracePeriodSeconds: 5,
-          securityContext: { runAsUser: POSTGRES_USER, runAsGroup: POSTGRES_USER, fsGroup: POSTGRES_USER },
+          securityContext: {
+            runAsUser: POSTGRES_USER,
+            runAsGroup: POSTGRES_USER,
+            fsGroup: POSTGRES_USER,
+          },
           containers: [
             {
               name: "postgres",
@@ -43,7 +52,10 @@ const database = [
         },
       },
       volumeClaimTemplates: [
-        { metadata: { name: "data" }, spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } } },
+        {
+          metadata: { name: "data" },
+          spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } },
+        },
       ],
     },
   },
@@ -81,9 +93,12 @@ const writer = (folder: string) => ({
 
 let cluster: TestCluster;
 let acks: string;
-const sql = (pod: string, text: string) => cluster.kubectl(["exec", pod, "--", "psql", "-h", "127.0.0.1", "-U", "postgres", "-Atc", text]);
+const sql = (pod: string, text: string) =>
+  cluster.kubectl(["exec", pod, "--", "psql", "-h", "127.0.0.1", "-U", "postgres", "-Atc", text]);
 const acknowledged = () =>
-  existsSync(join(acks, "numbers")) ? readFileSync(join(acks, "numbers"), "utf8").split("\n").filter(Boolean).map(Number) : [];
+  existsSync(join(acks, "numbers"))
+    ? readFileSync(join(acks, "numbers"), "utf8").split("\n").filter(Boolean).map(Number)
+    : [];
 
 /** Checks that all three respond, the writer continues, and no write is missing. */
 async function expectAll(): Promise<void> {
@@ -95,7 +110,10 @@ async function expectAll(): Promise<void> {
     await until(`${pod} to have all rows`, async () => {
       const rows = new Set((await sql(pod, "select n from t")).split("\n").map(Number));
       const lost = wanted.filter((n) => !rows.has(n));
-      if (lost.length > 0) throw new Error(`${lost.length} of ${wanted.length} rows are missing, such as ${lost.slice(0, 3)}`);
+      if (lost.length > 0)
+        throw new Error(
+          `${lost.length} of ${wanted.length} rows are missing, such as ${lost.slice(0, 3)}`,
+        );
       return true;
     });
   }
@@ -107,30 +125,42 @@ beforeAll(async () => {
   acks = join(cluster.dir, "acks");
   mkdirSync(acks);
   await buildPostgres(cluster);
-  await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items: database }) });
-  await until("the first server", async () => (await sql("pg-0", "create table if not exists t (n int)")) !== undefined);
+  await cluster.kubectl(["apply", "-f", "-"], {
+    stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items: database }),
+  });
+  await until(
+    "the first server",
+    async () => (await sql("pg-0", "create table if not exists t (n int)")) !== undefined,
+  );
   await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify(writer(acks)) });
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 test.skipIf(lacks(...postgres))("every acknowledged row is on all three servers", expectAll);
 
-test.skipIf(lacks(...postgres))("so it is after kill -9 of kubun, and of the database's own programs", async () => {
-  const { pid } = cluster.state;
-  process.kill(pid, "SIGKILL");
-  await until("the process to end", () => !identifyProcess(pid));
-  for (const name of readdirSync("/proc")) {
-    const server = /^\d+$/.test(name) && isPostgresOf(`/proc/${name}`) && identifyProcess(Number(name));
-    if (server) signalProcess(server, "SIGKILL");
-  }
-  await cluster.start();
-  await expectAll();
-});
+test.skipIf(lacks(...postgres))(
+  "so it is after kill -9 of kubun, and of the database's own programs",
+  async () => {
+    const { pid } = cluster.state;
+    process.kill(pid, "SIGKILL");
+    await until("the process to end", () => !identifyProcess(pid));
+    for (const name of readdirSync("/proc")) {
+      const server =
+        /^\d+$/.test(name) && isPostgresOf(`/proc/${name}`) && identifyProcess(Number(name));
+      if (server) signalProcess(server, "SIGKILL");
+    }
+    await cluster.start();
+    await expectAll();
+  },
+);
 
 /** Whether a process is a server of this cluster's, and no other PostgreSQL of the machine. */
 function isPostgresOf(proc: string): boolean {
   try {
-    return readFileSync(`${proc}/comm`, "utf8") === "postgres\n" && readFileSync(`${proc}/mountinfo`, "utf8").includes(cluster.dir);
+    return (
+      readFileSync(`${proc}/comm`, "utf8") === "postgres\n" &&
+      readFileSync(`${proc}/mountinfo`, "utf8").includes(cluster.dir)
+    );
   } catch {
     // It has ended meanwhile.
     return false;
@@ -139,7 +169,14 @@ function isPostgresOf(proc: string): boolean {
 
 test.skipIf(lacks(...postgres))("so it is after its node was drained", async () => {
   const { nodeName } = cluster.state;
-  await cluster.kubectl(["drain", nodeName, "--force", "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=100s"]);
+  await cluster.kubectl([
+    "drain",
+    nodeName,
+    "--force",
+    "--ignore-daemonsets",
+    "--delete-emptydir-data",
+    "--timeout=100s",
+  ]);
   await cluster.kubectl(["uncordon", nodeName]);
   await expectAll();
 });

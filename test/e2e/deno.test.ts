@@ -29,7 +29,10 @@ afterAll(async () => {
 test("'deno task up' starts a control plane, and kubectl works with it", async () => {
   expect(await ok([deno[0]!, "task", "up", ...flags], { env })).not.toContain("console");
   await kubectl("create", "deployment", "web", "--image=web", "--replicas=2");
-  await until("two pods", async () => (await kubectl("get", "pods", "-o", "name")).trim().split("\n").length === 2);
+  await until(
+    "two pods",
+    async () => (await kubectl("get", "pods", "-o", "name")).trim().split("\n").length === 2,
+  );
   const status = await ok([...deno, "status", `--data-dir=${data}`], { env });
   expect(status).toContain("kube-apiserver");
   expect(status).not.toContain("console");
@@ -41,26 +44,51 @@ test("data written on Deno is read on Bun, and the other way round, also after k
     await kubectl("create", "configmap", `before-${i}`);
     // With its supervisor, which would start it again on the same runtime.
     const all = findProcesses((args) => (args.includes(`--data-dir=${data}`) ? {} : undefined));
-    for (const signal of ["SIGSTOP", "SIGKILL"]) for (const found of all) process.kill(found.process.pid, signal);
+    for (const signal of ["SIGSTOP", "SIGKILL"])
+      for (const found of all) process.kill(found.process.pid, signal);
     await up(on);
-    expect(await kubectl("get", "configmap", `before-${i}`, "-o", "name")).toBe(`configmap/before-${i}\n`);
+    expect(await kubectl("get", "configmap", `before-${i}`, "-o", "name")).toBe(
+      `configmap/before-${i}\n`,
+    );
   }
 });
 
 test("a store answers as etcd's JSON gateway does", async () => {
   const [port, peer] = (await freePorts(2)) as [number, number];
   const url = `http://127.0.0.1:${port}`;
-  const flags = [`--data-dir=${join(dir, "store")}`, `--listen-client-urls=${url}`, `--advertise-client-urls=${url}`];
-  const peers = [`--listen-peer-urls=http://127.0.0.1:${peer}`, `--initial-advertise-peer-urls=http://127.0.0.1:${peer}`];
-  const store = Bun.spawn([...deno, "store", ...flags, ...peers, `--initial-cluster=default=http://127.0.0.1:${peer}`], {
-    stdio: ["ignore", "ignore", "ignore"],
-  });
+  const flags = [
+    `--data-dir=${join(dir, "store")}`,
+    `--listen-client-urls=${url}`,
+    `--advertise-client-urls=${url}`,
+  ];
+  const peers = [
+    `--listen-peer-urls=http://127.0.0.1:${peer}`,
+    `--initial-advertise-peer-urls=http://127.0.0.1:${peer}`,
+  ];
+  const store = Bun.spawn(
+    [...deno, "store", ...flags, ...peers, `--initial-cluster=default=http://127.0.0.1:${peer}`],
+    {
+      stdio: ["ignore", "ignore", "ignore"],
+    },
+  );
   try {
     const ask = async (method: string, body: unknown) =>
-      (await fetch(`${url}/v3/kv/${method}`, { method: "POST", body: JSON.stringify(body) })).json();
+      (
+        await fetch(`${url}/v3/kv/${method}`, { method: "POST", body: JSON.stringify(body) })
+      ).json();
     await until("the store", () => ask("put", { key: btoa("a"), value: btoa("b") }));
-    expect(await ask("range", { key: btoa("a") })).toMatchObject({ count: "1", kvs: [{ key: btoa("a"), value: btoa("b") }] });
-    const buf = [join(root, "node_modules/.bin/buf"), "curl", "--protocol=grpc", "--http2-prior-knowledge", "--list-services", url];
+    expect(await ask("range", { key: btoa("a") })).toMatchObject({
+      count: "1",
+      kvs: [{ key: btoa("a"), value: btoa("b") }],
+    });
+    const buf = [
+      join(root, "node_modules/.bin/buf"),
+      "curl",
+      "--protocol=grpc",
+      "--http2-prior-knowledge",
+      "--list-services",
+      url,
+    ];
     expect(await ok(buf)).toContain("etcdserverpb.KV");
   } finally {
     store.kill();
@@ -69,15 +97,28 @@ test("a store answers as etcd's JSON gateway does", async () => {
 });
 
 test("an edge function that may read no file serves a view of a cluster", async () => {
-  await ok([process.execPath, "build", "examples/edge/worker.ts", "--target=node", `--outdir=${join(dir, "edge")}`]);
+  await ok([
+    process.execPath,
+    "build",
+    "examples/edge/worker.ts",
+    "--target=node",
+    `--outdir=${join(dir, "edge")}`,
+  ]);
   const [port] = freePorts(1);
-  const serving = Bun.spawn([deno[0]!, "serve", "--host=127.0.0.1", `--port=${port}`, join(dir, "edge/worker.js")], {
-    stdio: ["ignore", "ignore", "ignore"],
-  });
+  const serving = Bun.spawn(
+    [deno[0]!, "serve", "--host=127.0.0.1", `--port=${port}`, join(dir, "edge/worker.js")],
+    {
+      stdio: ["ignore", "ignore", "ignore"],
+    },
+  );
   const view = (...args: string[]) =>
-    ok([kubectlOnPath(), `--server=http://127.0.0.1:${port}`, ...args], { env: { HOME: dir, KUBECONFIG: "" } });
+    ok([kubectlOnPath(), `--server=http://127.0.0.1:${port}`, ...args], {
+      env: { HOME: dir, KUBECONFIG: "" },
+    });
   try {
-    await eventually(async () => expect(await view("get", "pods", "-o", "name")).toBe("pod/web-0\npod/web-1\n"));
+    await eventually(async () =>
+      expect(await view("get", "pods", "-o", "name")).toBe("pod/web-0\npod/web-1\n"),
+    );
   } finally {
     serving.kill();
     await serving.exited;
@@ -85,23 +126,35 @@ test("an edge function that may read no file serves a view of a cluster", async 
 });
 
 test("a command that needs Bun is rejected with a message", async () => {
-  const server = (await kubectl("config", "view", "-o", "jsonpath={.clusters[0].cluster.server}")).trim();
+  const server = (
+    await kubectl("config", "view", "-o", "jsonpath={.clusters[0].cluster.server}")
+  ).trim();
   const page = await fetch(`${server}/console/`, { tls: { rejectUnauthorized: false } });
   expect([page.status, await page.text()]).toEqual([501, expect.stringContaining("needs Bun")]);
   expect(await run([...deno, "up", `--data-dir=${join(dir, "node")}`])).toMatchObject({
     code: 2,
-    stderr: "kubun: a node needs Bun, and this is Deno: run with --control-plane-only, or 'npm run up'\n",
+    stderr:
+      "kubun: a node needs Bun, and this is Deno: run with --control-plane-only, or 'npm run up'\n",
   });
   expect(await run([...deno, "kubelet"])).toMatchObject({
     code: 2,
-    stderr: "kubun: 'kubelet' needs Bun, and this is Deno: run it with 'npm run kubun -- kubelet'\n",
+    stderr:
+      "kubun: 'kubelet' needs Bun, and this is Deno: run it with 'npm run kubun -- kubelet'\n",
   });
 });
 
 test("the manual lists exactly the commands that need Bun", async () => {
-  const rows = (await Bun.file(join(root, "docs/reference/machine.md")).text()).match(/^\| (Commands|Components) \|.*/gm)!.join();
+  const rows = (await Bun.file(join(root, "docs/reference/machine.md")).text())
+    .match(/^\| (Commands|Components) \|.*/gm)!
+    .join();
   const listed = [...rows.matchAll(/`(.+?)`/g)].map(([, name]) => name!);
-  const shown = commandGroups.filter(({ title }) => !title.startsWith("Internal")).flatMap((group) => group.rows);
+  const shown = commandGroups
+    .filter(({ title }) => !title.startsWith("Internal"))
+    .flatMap((group) => group.rows);
   const isListed = (name: string) => listed.some((each) => `${name} `.startsWith(`${each} `));
-  expect(shown.filter(({ name, needsBun = false }) => isListed(name) !== needsBun).map(({ name }) => name)).toEqual([]);
+  expect(
+    shown
+      .filter(({ name, needsBun = false }) => isListed(name) !== needsBun)
+      .map(({ name }) => name),
+  ).toEqual([]);
 });

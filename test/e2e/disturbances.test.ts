@@ -1,5 +1,6 @@
-// Three joined machines get new addresses and interfaces, and lose their tables, routes, Nodes and power, in an order
-// that a seed decides. Within a minute, everything has to work again. Each seed continues on the healed cluster.
+// Three joined machines get new addresses and interfaces, and lose their tables, routes, Nodes and
+// power, in an order that a seed decides. Within a minute, everything has to work again. Each seed
+// continues on the healed cluster.
 import { test } from "bun:test";
 import { exhaustive, isExhaustive, lacks } from "../../src/testing/needs.ts";
 import { seed, seeded } from "../../src/testing/seed.ts";
@@ -40,9 +41,16 @@ const on = (script: string) => (draw: Draw) => draw.machine.isOn && draw.machine
 
 /** Each returns false if it needs a machine that is off. */
 const disturbances: Record<string, (draw: Draw) => false | Promise<unknown>> = {
-  // From a small pool, so that a machine often gets an address that the cluster still knows as another's.
+  // From a small pool, so that a machine often gets an address that the cluster still knows as
+  // another's.
   "new address": ({ cluster, machine, pick }) =>
-    machine.takeAddress(pick([11, 12, 13, 14, 15].filter((free) => cluster.machines.every(({ number }) => number !== free)))),
+    machine.takeAddress(
+      pick(
+        [11, 12, 13, 14, 15].filter((free) =>
+          cluster.machines.every(({ number }) => number !== free),
+        ),
+      ),
+    ),
   "swapped address": async ({ cluster, machine, pick }) => {
     const other = pick(cluster.machines.slice(1).filter((other) => other !== machine));
     const [mine, theirs] = [machine.number, other.number];
@@ -50,33 +58,46 @@ const disturbances: Record<string, (draw: Draw) => false | Promise<unknown>> = {
     await machine.takeAddress(theirs);
     await other.takeAddress(mine);
   },
-  "replaced interface": ({ machine, pick }) => machine.isOn && machine.replaceInterface(pick(["eth0", "eth1", "usb0"])),
+  "replaced interface": ({ machine, pick }) =>
+    machine.isOn && machine.replaceInterface(pick(["eth0", "eth1", "usb0"])),
   "flushed ruleset": on("nft flush ruleset"),
   "emptied tables": on("nft list tables | sed 's/^/flush /' | nft -f - || nft flush ruleset"),
   "flushed routes": ({ machine }) => machine.isOn && machine.flushRoutes(),
-  "deleted links and reset sysctls": on(`for link in $(ls /sys/class/net | grep -E '^k[bfx]-'); do ip link del $link || true; done
+  "deleted links and reset sysctls":
+    on(`for link in $(ls /sys/class/net | grep -E '^k[bfx]-'); do ip link del $link || true; done
     echo 0 | tee /proc/sys/net/ipv4/ip_forward /proc/sys/net/bridge/bridge-nf-call-iptables`),
   "deleted Node": ({ cluster, machine }) =>
     cluster.machines[0].isOn &&
-    cluster.eventually(() => cluster.request(`/api/v1/nodes?fieldSelector=metadata.name=${machine.name}`, "-XDELETE")),
+    cluster.eventually(() =>
+      cluster.request(`/api/v1/nodes?fieldSelector=metadata.name=${machine.name}`, "-XDELETE"),
+    ),
   "power cut": ({ machine }) => machine.isOn && machine.cutPower(),
   reset: ({ machine }) => machine.cutPower().then(() => machine.boot()),
 };
 
-/** The one thing that cannot heal: a worker has no way to find the new address of the only API server. */
+/**
+ * The one thing that cannot heal: a worker has no way to find the new address of the only API
+ * server.
+ */
 async function followRemedy(cluster: ChangingCluster, worker: Machine): Promise<void> {
   await cluster.eventually(() => cluster.request("/livez"));
   const command = await cluster.eventually(async () => {
     const { problems = [] } = await worker.status();
-    const [, command] = /'[^']*(kubun join https:[^']+)'/.exec(problems.map(({ remedy }) => remedy).join()) ?? [];
-    if (!command) throw new Error(`status on ${worker.name} has no remedy: ${JSON.stringify(problems)}`);
+    const [, command] =
+      /'[^']*(kubun join https:[^']+)'/.exec(problems.map(({ remedy }) => remedy).join()) ?? [];
+    if (!command)
+      throw new Error(`status on ${worker.name} has no remedy: ${JSON.stringify(problems)}`);
     return command;
   });
   await worker.host.sh(command.replace("ADDRESS", cluster.machines[0].address));
 }
 
 /** Returns the seconds from the last disturbance until everything worked. */
-async function play(cluster: ChangingCluster, random: () => number, history: string[]): Promise<number> {
+async function play(
+  cluster: ChangingCluster,
+  random: () => number,
+  history: string[],
+): Promise<number> {
   const pick = <T>(from: readonly T[]): T => from[Math.floor(random() * from.length)]!;
   while (history.length < DISTURBANCES_PER_SEED) {
     const [[name, disturb], machine] = [pick(Object.entries(disturbances)), pick(cluster.machines)];

@@ -1,7 +1,18 @@
-// Runs the commands of README.md and docs/ as a reader does: as a user with sudo, in a directory that looks like a
-// clone, in the order of the page, in one shell. scripts/doc-blocks.ts describes the comment before each block.
+// Runs the commands of README.md and docs/ as a reader does: as a user with sudo, in a directory
+// that looks like a clone, in the order of the page, in one shell. scripts/doc-blocks.ts describes
+// the comment before each block.
 import { expect, test } from "bun:test";
-import { chmodSync, cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { type Block, blocksOf, firstLineNotPrinted, pages } from "../../scripts/doc-blocks.ts";
 import { OwnMachine } from "./support/own-machine.ts";
@@ -21,7 +32,8 @@ class Clone implements Disposable {
     chmodSync(this.dir, 0o755);
     // Programs are built in examples/.
     const own = [".git", ".kubun", ".cache", "dist", "examples"];
-    for (const name of readdirSync(root)) if (!own.includes(name)) symlinkSync(join(CHECKOUT, name), join(this.dir, name));
+    for (const name of readdirSync(root))
+      if (!own.includes(name)) symlinkSync(join(CHECKOUT, name), join(this.dir, name));
     cpSync(join(root, "examples"), join(this.dir, "examples"), { recursive: true });
   }
   [Symbol.dispose](): void {
@@ -30,8 +42,9 @@ class Clone implements Disposable {
 }
 
 /**
- * Makes $1 this machine's /var/lib/kubun, where named clusters are. The mount point must be the machine's own too:
- * when another test removes the shared directory, the kernel unmounts it everywhere.
+ * Makes $1 this machine's /var/lib/kubun, where named clusters are. The mount point must be the
+ * machine's own too: when another test removes the shared directory, the kernel unmounts it
+ * everywhere.
  */
 const OWN_STATE = `mkdir -p "$1" /run/lib/kubun
 for dir in /var/lib/*/; do
@@ -51,7 +64,13 @@ mount -t tmpfs tmpfs /tmp
 async function furnish(machine: OwnMachine, clone: Clone): Promise<void> {
   await machine.ok(["sh", "-ec", OWN_TMP, "sh", root, helm()]);
   await machine.ok(["sh", "-ec", OWN_STATE, "sh", join(clone.dir, "state")]);
-  await machine.ok(["sh", "-ec", `hostname vm\n${ADD_USER}\nchown -R jo: "$1/examples"; chown jo: "$1"`, "sh", clone.dir]);
+  await machine.ok([
+    "sh",
+    "-ec",
+    `hostname vm\n${ADD_USER}\nchown -R jo: "$1/examples"; chown jo: "$1"`,
+    "sh",
+    clone.dir,
+  ]);
 }
 
 /** Seconds for which a long-running command must keep running. */
@@ -68,7 +87,10 @@ function scriptOf(block: Block): string {
   return [`echo; echo "${headingOf(block)}"`, first, stays ? staying : text, check].join("\n");
 }
 
-/** Runs blocks one after another, and compares their output. Throws with what they printed since the last one began. */
+/**
+ * Runs blocks one after another, and compares their output. Throws with what they printed since the
+ * last one began.
+ */
 async function follow(wanted: readonly Block[], clone: Clone, machine: OwnMachine): Promise<void> {
   const script = join(clone.dir, "script.sh");
   // What a page leaves running would hold a pipe open.
@@ -84,10 +106,13 @@ async function follow(wanted: readonly Block[], clone: Clone, machine: OwnMachin
   const shell = ["bash", "-e", "-o", "pipefail", "-c", `. "${script}" >"${said}" 2>&1`];
   const path = `${process.env.PATH}:/run/tools`;
   await furnish(machine, clone);
-  const command = wanted.some(({ asRoot }) => asRoot) ? ["env", "-i", `HOME=${clone.dir}`, `PATH=${path}`, ...shell] : asUser(path, shell);
+  const command = wanted.some(({ asRoot }) => asRoot)
+    ? ["env", "-i", `HOME=${clone.dir}`, `PATH=${path}`, ...shell]
+    : asUser(path, shell);
   const { code } = await machine.run(command, { timeout: 840_000 });
   const output = readFileSync(said, "utf8");
-  if (code !== 0) throw new Error(`exit code ${code} in ${output.slice(output.lastIndexOf("\n== ") + 1)}`);
+  if (code !== 0)
+    throw new Error(`exit code ${code} in ${output.slice(output.lastIndexOf("\n== ") + 1)}`);
 
   const notPrinted = wanted.flatMap((block) => {
     const printed = output.split(`\n${headingOf(block)}\n`)[1]!.split("\n== ")[0]!;
@@ -111,7 +136,15 @@ test("the commands of the README and the manual give the cluster that they descr
   } finally {
     // Without the mount, this would find a developer's own cluster of that name.
     if (existsSync(join(clone.dir, "state/clusters/dev")))
-      await machine.run(asUser(process.env.PATH!, ["sudo", `${CHECKOUT}/bin/kubun`, "down", "--name=dev", "--purge"]));
+      await machine.run(
+        asUser(process.env.PATH!, [
+          "sudo",
+          `${CHECKOUT}/bin/kubun`,
+          "down",
+          "--name=dev",
+          "--purge",
+        ]),
+      );
   }
 }, 900_000);
 

@@ -1,7 +1,18 @@
-// envtest's etcd runs the first API server in its own process. A suite must still be able to treat them as two programs.
+// envtest's etcd runs the first API server in its own process. A suite must still be able to treat
+// them as two programs.
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { once } from "node:events";
-import { chmodSync, chownSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, watch, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  chownSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  watch,
+  writeFileSync,
+} from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import type { Subprocess } from "bun";
@@ -54,16 +65,38 @@ function stop(child: Program, signal: NodeJS.Signals = "SIGTERM"): Promise<numbe
 }
 
 async function startEtcd(env: Environment = {}, command = [...program, "etcd"]): Promise<Program> {
-  const urlFlags = [`--listen-client-urls=${etcdUrl}`, `--advertise-client-urls=${etcdUrl}`, "--listen-peer-urls=http://localhost:0"];
+  const urlFlags = [
+    `--listen-client-urls=${etcdUrl}`,
+    `--advertise-client-urls=${etcdUrl}`,
+    "--listen-peer-urls=http://localhost:0",
+  ];
   const etcd = spawn([...command, "--data-dir=etcd", ...urlFlags], env);
   await until("etcd is healthy", async () => (await directFetch(`${etcdUrl}/health`)).ok);
   return etcd;
 }
 
 function spawnApiServer(flags: string[] = [], env: Environment = {}): Program {
-  const servingFlags = [`--secure-port=${apiPort}`, "--bind-address=127.0.0.1", "--cert-dir=certs", "--token-auth-file=tokens.csv"];
-  const tokenFlags = ["--service-account-issuer=https://test", "--service-account-signing-key-file=sa.key"];
-  return spawn([...program, "kube-apiserver", `--etcd-servers=${etcdUrl}`, ...servingFlags, ...tokenFlags, ...flags], env);
+  const servingFlags = [
+    `--secure-port=${apiPort}`,
+    "--bind-address=127.0.0.1",
+    "--cert-dir=certs",
+    "--token-auth-file=tokens.csv",
+  ];
+  const tokenFlags = [
+    "--service-account-issuer=https://test",
+    "--service-account-signing-key-file=sa.key",
+  ];
+  return spawn(
+    [
+      ...program,
+      "kube-apiserver",
+      `--etcd-servers=${etcdUrl}`,
+      ...servingFlags,
+      ...tokenFlags,
+      ...flags,
+    ],
+    env,
+  );
 }
 
 async function startApiServer(flags: string[] = [], env: Environment = {}): Promise<Program> {
@@ -81,10 +114,15 @@ const request = (path: string, body?: object, port = apiPort): Promise<Response>
     keepalive: false,
   });
 
-const untilReady = (port = apiPort) => until("the API server is ready", async () => (await request("/readyz", undefined, port)).ok);
-const createConfigMap = async (name: string) => expect((await request(CONFIG_MAPS, { metadata: { name } })).status).toBe(201);
+const untilReady = (port = apiPort) =>
+  until("the API server is ready", async () => (await request("/readyz", undefined, port)).ok);
+const createConfigMap = async (name: string) =>
+  expect((await request(CONFIG_MAPS, { metadata: { name } })).status).toBe(201);
 
-/** Whether an API server has written to etcd over the network, which one in etcd's process never does. */
+/**
+ * Whether an API server has written to etcd over the network, which one in etcd's process never
+ * does.
+ */
 async function hasNetworkWrites(): Promise<boolean> {
   const metrics = await (await directFetch(`${etcdUrl}/metrics`)).text();
   return /^grpc_server_started_total\{.*"Txn".*\} [1-9]/m.test(metrics);
@@ -92,8 +130,15 @@ async function hasNetworkWrites(): Promise<boolean> {
 
 /** A program's exit code and output, without the times, process IDs and durations of log lines. */
 async function outcomeOf(child: Program) {
-  const stderr = (await new Response(child.stderr).text()).replace(/^([IWE])\d{4} \S+ +\d+| milliseconds=\d+/gm, "$1");
-  return { code: await child.exited, stdout: await new Response(child.stdout).text(), stderr: stderr.split("\n").sort() };
+  const stderr = (await new Response(child.stderr).text()).replace(
+    /^([IWE])\d{4} \S+ +\d+| milliseconds=\d+/gm,
+    "$1",
+  );
+  return {
+    code: await child.exited,
+    stdout: await new Response(child.stdout).text(),
+    stderr: stderr.split("\n").sort(),
+  };
 }
 
 test("etcd's clients and a second API server share the data of the API server in etcd's process", async () => {
@@ -103,58 +148,75 @@ test("etcd's clients and a second API server share the data of the API server in
   await createConfigMap("deleted");
   expect(await hasNetworkWrites()).toBe(false);
   const body = JSON.stringify({ key: btoa("/registry/configmaps/default/deleted") });
-  expect(await (await directFetch(`${etcdUrl}/v3/kv/deleterange`, { method: "POST", body })).json()).toMatchObject({ deleted: "1" });
+  expect(
+    await (await directFetch(`${etcdUrl}/v3/kv/deleterange`, { method: "POST", body })).json(),
+  ).toMatchObject({ deleted: "1" });
   const secondPort = freePort();
   spawnApiServer([`--secure-port=${secondPort}`]);
   await untilReady(secondPort);
   for (const port of [apiPort, secondPort])
-    expect(await (await request(CONFIG_MAPS, undefined, port)).json()).toMatchObject({ items: [{ metadata: { name: "kept" } }] });
+    expect(await (await request(CONFIG_MAPS, undefined, port)).json()).toMatchObject({
+      items: [{ metadata: { name: "kept" } }],
+    });
 });
 
-test.each(["SIGTERM", "SIGKILL"] as const)("after %s, watches end and the API server restarts with other flags", async (signal) => {
-  const env = { KUBUN_ENVTEST: "full" };
-  const etcd = await startEtcd(env);
-  const server = await startApiServer(["--shutdown-delay-duration=100ms"], env);
-  await createConfigMap("kept");
-  expect(await hasNetworkWrites()).toBe(false);
-  const watchEnded = Promise.allSettled([(await request(`${CONFIG_MAPS}?watch=true`)).text()]);
-  expect(await stop(server, signal)).toBe(signal === "SIGTERM" ? 0 : 137);
-  await watchEnded;
-  await expect(request("/livez")).rejects.toThrow();
-  const restarted = await startApiServer(["--runtime-config=batch/v1=false"]);
-  expect([(await request(`${CONFIG_MAPS}/kept`)).status, (await request("/apis/batch/v1/jobs")).status]).toEqual([200, 404]);
-  expect([await stop(restarted), await stop(etcd), readdirSync(socketDir)]).toEqual([0, 0, []]);
-});
+test.each(["SIGTERM", "SIGKILL"] as const)(
+  "after %s, watches end and the API server restarts with other flags",
+  async (signal) => {
+    const env = { KUBUN_ENVTEST: "full" };
+    const etcd = await startEtcd(env);
+    const server = await startApiServer(["--shutdown-delay-duration=100ms"], env);
+    await createConfigMap("kept");
+    expect(await hasNetworkWrites()).toBe(false);
+    const watchEnded = Promise.allSettled([(await request(`${CONFIG_MAPS}?watch=true`)).text()]);
+    expect(await stop(server, signal)).toBe(signal === "SIGTERM" ? 0 : 137);
+    await watchEnded;
+    await expect(request("/livez")).rejects.toThrow();
+    const restarted = await startApiServer(["--runtime-config=batch/v1=false"]);
+    expect([
+      (await request(`${CONFIG_MAPS}/kept`)).status,
+      (await request("/apis/batch/v1/jobs")).status,
+    ]).toEqual([200, 404]);
+    expect([await stop(restarted), await stop(etcd), readdirSync(socketDir)]).toEqual([0, 0, []]);
+  },
+);
 
-test.each(["SIGTERM", "SIGKILL"] as const)("the API server serves again when etcd restarts after %s", async (signal) => {
-  const etcd = await startEtcd();
-  const server = await startApiServer();
-  await createConfigMap("kept");
-  expect(await stop(etcd, signal)).toBe(signal === "SIGTERM" ? 0 : 137);
-  await startEtcd();
-  await untilReady();
-  expect([(await request(`${CONFIG_MAPS}/kept`)).status, await stop(server)]).toEqual([200, 0]);
-});
+test.each(["SIGTERM", "SIGKILL"] as const)(
+  "the API server serves again when etcd restarts after %s",
+  async (signal) => {
+    const etcd = await startEtcd();
+    const server = await startApiServer();
+    await createConfigMap("kept");
+    expect(await stop(etcd, signal)).toBe(signal === "SIGTERM" ? 0 : 137);
+    await startEtcd();
+    await untilReady();
+    expect([(await request(`${CONFIG_MAPS}/kept`)).status, await stop(server)]).toEqual([200, 0]);
+  },
+);
 
 test.each([
   ["a verbose run", () => ["-v=2"], 0],
   ["an unknown flag", () => ["--no-such-flag"], 2],
   ["a port that is in use", () => [`--secure-port=${new URL(etcdUrl).port}`], 2],
-])("both programs have the output and exit codes of separate processes for %s", async (_, flags, code) => {
-  const run = async (env: Environment) => {
-    for (const name of ["etcd", "certs"]) rmSync(join(dir, name), { recursive: true, force: true });
-    const etcd = await startEtcd(env);
-    const server = spawnApiServer(flags(), env);
-    if (code === 0) {
-      await untilReady();
-      expect(await hasNetworkWrites()).toBe(env === separateProcesses);
-      server.kill();
-    }
-    expect([await server.exited, await stop(etcd)]).toEqual([code, 0]);
-    return Promise.all([etcd, server].map(outcomeOf));
-  };
-  expect(await run({})).toEqual(await run(separateProcesses));
-});
+])(
+  "both programs have the output and exit codes of separate processes for %s",
+  async (_, flags, code) => {
+    const run = async (env: Environment) => {
+      for (const name of ["etcd", "certs"])
+        rmSync(join(dir, name), { recursive: true, force: true });
+      const etcd = await startEtcd(env);
+      const server = spawnApiServer(flags(), env);
+      if (code === 0) {
+        await untilReady();
+        expect(await hasNetworkWrites()).toBe(env === separateProcesses);
+        server.kill();
+      }
+      expect([await server.exited, await stop(etcd)]).toEqual([code, 0]);
+      return Promise.all([etcd, server].map(outcomeOf));
+    };
+    expect(await run({})).toEqual(await run(separateProcesses));
+  },
+);
 
 test("etcd's and gRPC's request size limits apply to the API server in its process", async () => {
   await startEtcd();
@@ -164,9 +226,17 @@ test("etcd's and gRPC's request size limits apply to the API server in its proce
     [2_200_000, "trying to send message larger than max"],
   ]);
   for (const [size, error] of errorsBySize) {
-    const template = { spec: { containers: [{ name: "a", image: "a", args: ["x".repeat(size)] }] } };
-    const response = await request("/api/v1/namespaces/default/podtemplates", { metadata: { name: "large" }, template });
-    expect(await response.json()).toMatchObject({ code: 500, message: expect.stringContaining(error) });
+    const template = {
+      spec: { containers: [{ name: "a", image: "a", args: ["x".repeat(size)] }] },
+    };
+    const response = await request("/api/v1/namespaces/default/podtemplates", {
+      metadata: { name: "large" },
+      template,
+    });
+    expect(await response.json()).toMatchObject({
+      code: 500,
+      message: expect.stringContaining(error),
+    });
   }
 });
 
@@ -184,21 +254,24 @@ test("etcd's script prints its flags to a pipe, and its whole help to a terminal
   await until("the help lists the subcommands", () => output.includes("Subcommands"));
 });
 
-test.each(["SIGTERM", "SIGKILL"] as const)("%s during the API server's start leaves etcd running and the port free", async (signal) => {
-  const env = { KUBUN_ENVTEST: "full" };
-  const etcd = await startEtcd(env);
-  await until("the socket exists", () => readdirSync(socketDir).length > 0);
-  // etcd removes its socket when the API server connects.
-  const watcher = watch(socketDir);
-  const server = spawnApiServer([], env);
-  await once(watcher, "change");
-  watcher.close();
-  await stop(server, signal);
-  const restarted = spawnApiServer();
-  await until("the new API server writes", hasNetworkWrites);
-  await untilReady();
-  expect([await stop(restarted), await stop(etcd)]).toEqual([0, 0]);
-});
+test.each(["SIGTERM", "SIGKILL"] as const)(
+  "%s during the API server's start leaves etcd running and the port free",
+  async (signal) => {
+    const env = { KUBUN_ENVTEST: "full" };
+    const etcd = await startEtcd(env);
+    await until("the socket exists", () => readdirSync(socketDir).length > 0);
+    // etcd removes its socket when the API server connects.
+    const watcher = watch(socketDir);
+    const server = spawnApiServer([], env);
+    await once(watcher, "change");
+    watcher.close();
+    await stop(server, signal);
+    const restarted = spawnApiServer();
+    await until("the new API server writes", hasNetworkWrites);
+    await untilReady();
+    expect([await stop(restarted), await stop(etcd)]).toEqual([0, 0]);
+  },
+);
 
 test.each([
   ["a different environment", [], { TZ: "Pacific/Nauru" }],
@@ -209,18 +282,24 @@ test.each([
   expect(await hasNetworkWrites()).toBe(true);
 });
 
-test.skipIf(lacks("etcd"))("the API server runs on upstream's etcd, also where a killed etcd has left its socket", async () => {
-  const killed = await startEtcd();
-  await until("the socket exists", () => readdirSync(socketDir).length > 0);
-  expect(statSync(socketDir).mode & 0o777).toBe(0o700);
-  await stop(killed, "SIGKILL");
-  rmSync(join(dir, "etcd"), { recursive: true });
-  await startEtcd({}, ["etcd"]);
-  await startApiServer();
-  await createConfigMap("stored");
-});
+test.skipIf(lacks("etcd"))(
+  "the API server runs on upstream's etcd, also where a killed etcd has left its socket",
+  async () => {
+    const killed = await startEtcd();
+    await until("the socket exists", () => readdirSync(socketDir).length > 0);
+    expect(statSync(socketDir).mode & 0o777).toBe(0o700);
+    await stop(killed, "SIGKILL");
+    rmSync(join(dir, "etcd"), { recursive: true });
+    await startEtcd({}, ["etcd"]);
+    await startApiServer();
+    await createConfigMap("stored");
+  },
+);
 
-/** Listens where etcd would, and expects that neither program replaces that socket or connects to it. */
+/**
+ * Listens where etcd would, and expects that neither program replaces that socket or connects to
+ * it.
+ */
 async function expectSocketIsIgnored(changeDirectory: () => void): Promise<void> {
   mkdirSync(socketDir, { mode: 0o700 });
   changeDirectory();
@@ -234,10 +313,15 @@ async function expectSocketIsIgnored(changeDirectory: () => void): Promise<void>
   const { ctimeMs } = statSync(path);
   await startEtcd();
   await startApiServer();
-  expect([connections, statSync(path).ctimeMs, await hasNetworkWrites()]).toEqual([0, ctimeMs, true]);
+  expect([connections, statSync(path).ctimeMs, await hasNetworkWrites()]).toEqual([
+    0,
+    ctimeMs,
+    true,
+  ]);
 }
 
-test("a socket directory that other users can access is not used", () => expectSocketIsIgnored(() => chmodSync(socketDir, 0o777)));
+test("a socket directory that other users can access is not used", () =>
+  expectSocketIsIgnored(() => chmodSync(socketDir, 0o777)));
 
 test.skipIf(lacks("root"))("a socket directory of another user is not used", () =>
   expectSocketIsIgnored(() => chownSync(socketDir, 65_534, 65_534)),

@@ -22,12 +22,16 @@ beforeAll(async () => {
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 const status = async () =>
-  JSON.parse((await cluster.kubun(["status", "-o", "json", `--data-dir=${cluster.dataDir}`])).stdout) as ClusterStatus;
+  JSON.parse(
+    (await cluster.kubun(["status", "-o", "json", `--data-dir=${cluster.dataDir}`])).stdout,
+  ) as ClusterStatus;
 const codes = ({ problems = [] }: ClusterStatus) => problems.map(({ code }) => code);
 
 /** The PIDs of the cluster's processes, by the word that tells them apart. */
 function processes(): Record<"main" | "node" | "dns" | "supervisor", number[]> {
-  const found = findProcesses((args) => (args.includes(`--data-dir=${cluster.dataDir}`) ? { args } : undefined));
+  const found = findProcesses((args) =>
+    args.includes(`--data-dir=${cluster.dataDir}`) ? { args } : undefined,
+  );
   const pids = (matches: (args: readonly string[]) => boolean) =>
     found.filter(({ args }) => matches(args)).map(({ process }) => process.pid);
   return {
@@ -41,10 +45,14 @@ type Part = keyof ReturnType<typeof processes>;
 const pidOf = (part: Part): number => processes()[part][0]!;
 const none = { main: [], node: [], dns: [], supervisor: [] };
 
-/** Resolves once the cluster is ready with exactly one process of each kind, none of which is `gone`. */
+/**
+ * Resolves once the cluster is ready with exactly one process of each kind, none of which is
+ * `gone`.
+ */
 const recovered = (...gone: number[]) =>
   until("the cluster to recover", async () => {
-    const isWhole = () => Object.values(processes()).every((pids) => pids.length === 1 && !gone.includes(pids[0]!));
+    const isWhole = () =>
+      Object.values(processes()).every((pids) => pids.length === 1 && !gone.includes(pids[0]!));
     return isWhole() && (await status()).ready && isWhole();
   });
 
@@ -59,11 +67,16 @@ function hang(part: Part): Disposable {
 function resolve(service: string): Promise<string> {
   const resolver = new Resolver({ timeout: 1000, tries: 1 });
   resolver.setServers([nthAddressInCidr(cluster.state.serviceCidr, 10)]);
-  return until(`${service} to resolve`, async () => (await resolver.resolve4(`${service}.default.svc.cluster.local`))[0]);
+  return until(
+    `${service} to resolve`,
+    async () => (await resolver.resolve4(`${service}.default.svc.cluster.local`))[0],
+  );
 }
 
 const page = (ip: string) =>
-  until("the page", async () => (await fetch(`http://${ip}/`, { keepalive: false, signal: AbortSignal.timeout(2000) })).text());
+  until("the page", async () =>
+    (await fetch(`http://${ip}/`, { keepalive: false, signal: AbortSignal.timeout(2000) })).text(),
+  );
 
 const containers = () =>
   cluster.kubectl([
@@ -77,8 +90,22 @@ const containers = () =>
 
 /** Has the API server, etcd and a controller do something. */
 async function createService(name: string): Promise<void> {
-  await cluster.kubectl(["expose", "deployment", "hello", `--name=${name}`, "--port=80", "--target-port=8080"]);
-  const slices = ["get", "endpointslices", "-l", `kubernetes.io/service-name=${name}`, "-o", "name"];
+  await cluster.kubectl([
+    "expose",
+    "deployment",
+    "hello",
+    `--name=${name}`,
+    "--port=80",
+    "--target-port=8080",
+  ]);
+  const slices = [
+    "get",
+    "endpointslices",
+    "-l",
+    `kubernetes.io/service-name=${name}`,
+    "-o",
+    "name",
+  ];
   await until("the Service's EndpointSlice", () => cluster.kubectl(slices));
 }
 
@@ -108,7 +135,9 @@ describe("with pods", () => {
     await resolve("during-node");
     expect(await page(hello)).toStartWith("Hello from");
     const { ready, components } = await status();
-    const silent = components.filter((c) => c.message.startsWith("does not answer")).map((c) => c.name);
+    const silent = components
+      .filter((c) => c.message.startsWith("does not answer"))
+      .map((c) => c.name);
     expect(ready).toBe(false);
     expect(silent).toEqual(expect.arrayContaining(["kubelet", "kube-proxy", "felix"]));
     expect(components.filter((c) => c.node === "" && !c.healthy)).toEqual([]);
@@ -117,11 +146,17 @@ describe("with pods", () => {
   test("while DNS hangs, everything else keeps working", async () => {
     using _ = hang("dns");
     await createService("during-dns");
-    expect(await page(await cluster.kubectl(["get", "service", "during-dns", "-o", "jsonpath={.spec.clusterIP}"]))).toStartWith(
-      "Hello from",
-    );
-    expect(await cluster.kubectl(["exec", "deployment/hello", "--", "bun", "-e", "console.log(6 * 7)"])).toBe("42\n");
-    expect((await status()).components.filter((c) => !c.healthy).map((c) => c.name)).toEqual(["kube-dns"]);
+    expect(
+      await page(
+        await cluster.kubectl(["get", "service", "during-dns", "-o", "jsonpath={.spec.clusterIP}"]),
+      ),
+    ).toStartWith("Hello from");
+    expect(
+      await cluster.kubectl(["exec", "deployment/hello", "--", "bun", "-e", "console.log(6 * 7)"]),
+    ).toBe("42\n");
+    expect((await status()).components.filter((c) => !c.healthy).map((c) => c.name)).toEqual([
+      "kube-dns",
+    ]);
   });
 
   test("while the API server hangs, pods, Services and DNS keep working", async () => {
@@ -133,24 +168,30 @@ describe("with pods", () => {
   test("while the API server is down, pods, Services and DNS keep working", async () => {
     using _ = hang("supervisor");
     process.kill(pidOf("main"), "SIGKILL");
-    await until("the restart to be reported", async () => codes(await status()).includes("Restarting"));
+    await until("the restart to be reported", async () =>
+      codes(await status()).includes("Restarting"),
+    );
     expect(await page(await resolve("during-dns"))).toStartWith("Hello from");
   });
 
-  test.each(["node", "dns", "supervisor", "main"] as const)("after kill -9 of %s, it alone is restarted", async (part) => {
-    await recovered();
-    const address = async () => (await status()).components.find((c) => c.name === "kube-dns")!.address;
-    const [before, dnsAddress] = [processes(), await address()];
-    process.kill(pidOf(part), "SIGKILL");
-    await recovered(...before[part]);
-    // A main process starts a supervisor of its own.
-    const replaced = { [part]: [], supervisor: [] };
-    expect({ ...processes(), ...replaced }).toEqual({ ...before, ...replaced });
-    expect(await address()).toBe(dnsAddress);
-    await createService(`after-${part}`);
-    expect(await page(await resolve(`after-${part}`))).toStartWith("Hello from");
-    expect(await containers()).toBe(running);
-  });
+  test.each(["node", "dns", "supervisor", "main"] as const)(
+    "after kill -9 of %s, it alone is restarted",
+    async (part) => {
+      await recovered();
+      const address = async () =>
+        (await status()).components.find((c) => c.name === "kube-dns")!.address;
+      const [before, dnsAddress] = [processes(), await address()];
+      process.kill(pidOf(part), "SIGKILL");
+      await recovered(...before[part]);
+      // A main process starts a supervisor of its own.
+      const replaced = { [part]: [], supervisor: [] };
+      expect({ ...processes(), ...replaced }).toEqual({ ...before, ...replaced });
+      expect(await address()).toBe(dnsAddress);
+      await createService(`after-${part}`);
+      expect(await page(await resolve(`after-${part}`))).toStartWith("Hello from");
+      expect(await containers()).toBe(running);
+    },
+  );
 
   test("a process that keeps crashing is restarted ever later, and reported", async () => {
     for (let i = 0; i < CRASH_LOOP_THRESHOLD; i++) {
@@ -159,9 +200,13 @@ describe("with pods", () => {
       await until("another process", () => processes().dns.some((other) => other !== pid));
     }
     const { problems = [] } = await status();
-    expect(problems.find((p) => p.message.includes("addon dns"))).toMatchObject({ code: "CrashLoop" });
+    expect(problems.find((p) => p.message.includes("addon dns"))).toMatchObject({
+      code: "CrashLoop",
+    });
     const log = readFileSync(join(cluster.dataDir, "log/kubun.log"), "utf8");
-    const delays = [...log.matchAll(/restarting it command="addon dns".* milliseconds=(\d+)/g)].map((match) => Number(match[1]));
+    const delays = [...log.matchAll(/restarting it command="addon dns".* milliseconds=(\d+)/g)].map(
+      (match) => Number(match[1]),
+    );
     expect(delays.slice(-CRASH_LOOP_THRESHOLD)).toEqual([100, 200, 400]);
     await recovered();
   });
@@ -169,7 +214,9 @@ describe("with pods", () => {
   test.skipIf(lacks(exhaustive))("processes that hang for two minutes are restarted", async () => {
     const hung = [pidOf("main"), pidOf("node"), pidOf("dns")];
     for (const pid of hung) process.kill(pid, "SIGSTOP");
-    await until("the watchdogs", () => !processes().main.includes(hung[0]!), { productDelay: 50_000 });
+    await until("the watchdogs", () => !processes().main.includes(hung[0]!), {
+      productDelay: 50_000,
+    });
     await recovered(...hung);
     expect(await containers()).toBe(running);
   });
@@ -185,8 +232,17 @@ describe("with pods", () => {
   test("up --control-plane-only after a crash leaves no node or DNS process", async () => {
     process.kill(pidOf("supervisor"), "SIGSTOP");
     process.kill(pidOf("main"), "SIGKILL");
-    const { code, stderr } = await cluster.kubun(["up", "--detach", "--control-plane-only", `--data-dir=${cluster.dataDir}`]);
+    const { code, stderr } = await cluster.kubun([
+      "up",
+      "--detach",
+      "--control-plane-only",
+      `--data-dir=${cluster.dataDir}`,
+    ]);
     expect(code, stderr).toBe(0);
-    expect(processes()).toEqual({ ...none, main: [cluster.state.pid], supervisor: [expect.any(Number)] });
+    expect(processes()).toEqual({
+      ...none,
+      main: [cluster.state.pid],
+      supervisor: [expect.any(Number)],
+    });
   });
 });

@@ -1,4 +1,5 @@
-// An ordinary user with real sudo follows the README in a fresh clone, which has no npm packages yet.
+// An ordinary user with real sudo follows the README in a fresh clone, which has no npm packages
+// yet.
 import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { blocksOf } from "../../scripts/doc-blocks.ts";
@@ -24,11 +25,26 @@ git -C "$2" ls-files -z --cached --others --exclude-standard | tar -C "$2" --nul
 chown -R newcomer: /var/lib/home`;
 
 const asUser = (...command: string[]): string[] => [
-  ...["setpriv", "--reuid=newcomer", "--regid=newcomer", "--init-groups", "env", "-i", "-C", "/var/lib/home/kubun"],
-  ...["HOME=/var/lib/home", "PATH=/run/bin:/usr/local/bin:/usr/bin:/bin:/var/lib/home/kubun/bin", ...command],
+  ...[
+    "setpriv",
+    "--reuid=newcomer",
+    "--regid=newcomer",
+    "--init-groups",
+    "env",
+    "-i",
+    "-C",
+    "/var/lib/home/kubun",
+  ],
+  ...[
+    "HOME=/var/lib/home",
+    "PATH=/run/bin:/usr/local/bin:/usr/bin:/bin:/var/lib/home/kubun/bin",
+    ...command,
+  ],
 ];
 
-const [quickStart = "", example = ""] = blocksOf("README.md").flatMap(({ test, text }) => (test === "cluster" ? text : []));
+const [quickStart = "", example = ""] = blocksOf("README.md").flatMap(({ test, text }) =>
+  test === "cluster" ? text : [],
+);
 
 test.skipIf(lacks("sudo", "chromium", "git"))(
   "the example answers and the console works, also after an update and after kubun install",
@@ -36,14 +52,38 @@ test.skipIf(lacks("sudo", "chromium", "git"))(
     const dir = mkdtempSync("/var/tmp/kubun-first-run-");
     using _ = { [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
     await using machine = await bootWithOpenRc();
-    await machine.ok(["sh", "-ec", ADD_USER, "sh", dir, root, kubectlOnPath(), readFileSync("/etc/resolv.conf", "utf8")]);
-    const user = (script: string): Promise<string> => machine.ok(asUser("bash", "-ec", `exec 2>&1\n${script}`), { timeout: 280_000 });
-    const exampleAnswers = (before = "") => until("the example", async () => (await user(before + example)).includes("Hello from hello-"));
+    await machine.ok([
+      "sh",
+      "-ec",
+      ADD_USER,
+      "sh",
+      dir,
+      root,
+      kubectlOnPath(),
+      readFileSync("/etc/resolv.conf", "utf8"),
+    ]);
+    const user = (script: string): Promise<string> =>
+      machine.ok(asUser("bash", "-ec", `exec 2>&1\n${script}`), { timeout: 280_000 });
+    const exampleAnswers = (before = "") =>
+      until("the example", async () =>
+        (await user(before + example)).includes("Hello from hello-"),
+      );
 
     // Outside the machine's network, which reaches no npm registry.
-    const twoAtOnce = asUser("bash", "-ec", "exec 2>&1; sudo bin/kubun version & sudo bin/kubun version; wait $!");
-    const first = await ok(machine.inside(twoAtOnce, ["mount", "pid", "uts"]), { timeout: 400_000 });
-    expect(first.match(/installing|compiling|^kubun(?= \d)/gm), first).toEqual(["installing", "compiling", "kubun", "kubun"]);
+    const twoAtOnce = asUser(
+      "bash",
+      "-ec",
+      "exec 2>&1; sudo bin/kubun version & sudo bin/kubun version; wait $!",
+    );
+    const first = await ok(machine.inside(twoAtOnce, ["mount", "pid", "uts"]), {
+      timeout: 400_000,
+    });
+    expect(first.match(/installing|compiling|^kubun(?= \d)/gm), first).toEqual([
+      "installing",
+      "compiling",
+      "kubun",
+      "kubun",
+    ]);
     expect(Number.parseInt(await user("du -sm node_modules"), 10)).toBeLessThan(200);
 
     expect(await user(quickStart)).toMatch(/first-run +Ready/);
@@ -51,7 +91,8 @@ test.skipIf(lacks("sudo", "chromium", "git"))(
     await exampleAnswers();
     await visitConsole(machine, asUser("kubun", "console"));
 
-    const processes = (): Promise<string> => user("pgrep -u root -f 'dist/kubun (up|node|addon dns)|conmon'");
+    const processes = (): Promise<string> =>
+      user("pgrep -u root -f 'dist/kubun (up|node|addon dns)|conmon'");
     const before = await processes();
     expect(await user("echo >>src/main.ts; kubun status")).toContain("compiling");
     expect(await user("kubectl exec deployment/hello -- bun -p 6*7")).toBe("42\n");

@@ -1,6 +1,16 @@
-// A cluster whose data is behind a symbolic link, in a directory with an awkward name and a default ACL, beside the user's own files.
+// A cluster whose data is behind a symbolic link, in a directory with an awkward name and a default
+// ACL, beside the user's own files.
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setXattr } from "../../src/platform/ffi.ts";
@@ -15,14 +25,19 @@ const disk = join(place, `disk é:,\\%20#'"$HOME\n-x`);
 const mine = join(place, "mine");
 let cluster: TestCluster;
 
-/** What `setfacl -dm u:1001:rwx` sets on a directory with mode 755: a version, and the tag, permissions and ID of each entry. */
-const DEFAULT_ACL = "02000000 01000700ffffffff 02000700e9030000 04000500ffffffff 10000700ffffffff 20000500ffffffff";
+/**
+ * What `setfacl -dm u:1001:rwx` sets on a directory with mode 755: a version, and the tag,
+ * permissions and ID of each entry.
+ */
+const DEFAULT_ACL =
+  "02000000 01000700ffffffff 02000700e9030000 04000500ffffffff 10000700ffffffff 20000500ffffffff";
 
 beforeAll(async () => {
   mkdirSync(disk);
   setXattr(disk, "system.posix_acl_default", Buffer.from(DEFAULT_ACL.replaceAll(" ", ""), "hex"));
   mkdirSync(join(mine, "sub/deep"), { recursive: true });
-  for (const file of ["file", "sub/file", "sub/deep/file"]) writeFileSync(join(mine, file), "theirs");
+  for (const file of ["file", "sub/file", "sub/deep/file"])
+    writeFileSync(join(mine, file), "theirs");
   symlinkSync(disk, join(place, "link"));
   // As hardened machines have it for root.
   const umask = process.umask(0o077);
@@ -55,7 +70,9 @@ async function create(name: string, script: string): Promise<void> {
       { name: "conf", configMap: { name: "conf" } },
     ],
   };
-  await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name }, spec }) });
+  await cluster.kubectl(["create", "-f", "-"], {
+    stdin: JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name }, spec }),
+  });
 }
 
 const files = () => (readdirSync(mine, { recursive: true }) as string[]).sort();
@@ -86,10 +103,21 @@ test("neither the default ACL nor the umask reaches a container", async () => {
       metadata,
       spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } },
     },
-    { apiVersion: "v1", kind: "Pod", metadata, spec: { restartPolicy: "Never", containers, volumes } },
+    {
+      apiVersion: "v1",
+      kind: "Pod",
+      metadata,
+      spec: { restartPolicy: "Never", containers, volumes },
+    },
   ];
-  await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items }) });
-  await eventually(async () => expect(await cluster.kubectl(["logs", "modes"])).toBe("0022\n600\n600\n600\n755\n777\nwritten\n"));
+  await cluster.kubectl(["create", "-f", "-"], {
+    stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items }),
+  });
+  await eventually(async () =>
+    expect(await cluster.kubectl(["logs", "modes"])).toBe(
+      "0022\n600\n600\n600\n755\n777\nwritten\n",
+    ),
+  );
   await cluster.kubectl(["delete", "pod/modes", "pvc/modes", "--timeout=100s"]);
 });
 
@@ -97,8 +125,14 @@ test("pods run, end and go, and the user's files stay", async () => {
   await cluster.kubectl(["create", "configmap", "conf", "--from-literal=a=1"]);
   await create("ends", "cat /host/sub/file /part/deep/file /conf/a");
   await create("stays", "while :; do sleep 1; done");
-  const { uid } = (await cluster.json<{ metadata: { uid: string } }>(["get", "pod", "ends"])).metadata;
-  await cluster.kubectl(["wait", "pod/ends", "--for=jsonpath={.status.phase}=Succeeded", "--timeout=100s"]);
+  const { uid } = (await cluster.json<{ metadata: { uid: string } }>(["get", "pod", "ends"]))
+    .metadata;
+  await cluster.kubectl([
+    "wait",
+    "pod/ends",
+    "--for=jsonpath={.status.phase}=Succeeded",
+    "--timeout=100s",
+  ]);
   expect(await cluster.kubectl(["logs", "ends"])).toBe("theirstheirs1");
   const folder = join(cluster.dataDir, "node/kubelet/pods", uid);
   await until("its volumes to go", () => !existsSync(join(folder, "volume-subpaths")));
@@ -111,10 +145,16 @@ test("pods run, end and go, and the user's files stay", async () => {
 test("after a crash, down --purge takes the cluster away and nothing else", async () => {
   writeFileSync(join(cluster.dataDir, "notes"), "theirs");
   process.kill(cluster.state.pid, "SIGKILL");
-  const { code, stdout, stderr } = await kubun(["down", "--purge", `--data-dir=${cluster.dataDir}`]);
+  const { code, stdout, stderr } = await kubun([
+    "down",
+    "--purge",
+    `--data-dir=${cluster.dataDir}`,
+  ]);
   expect([code, stderr]).toEqual([0, ""]);
   // On a busy machine, `up` may also print what it is waiting for.
-  expect(stdout).toEndWith(`stopped, data deleted except for files that do not belong to the cluster: notes in ${join(disk, "data")}\n`);
+  expect(stdout).toEndWith(
+    `stopped, data deleted except for files that do not belong to the cluster: notes in ${join(disk, "data")}\n`,
+  );
   expect(readdirSync(cluster.dataDir)).toEqual(["notes"]);
   expect(mountsUnder(place)).toEqual([]);
   expect(files()).toEqual(["file", "sub", "sub/deep", "sub/deep/file", "sub/file"]);

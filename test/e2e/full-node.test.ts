@@ -18,20 +18,37 @@ const OBJECTS_PER_POD = 10;
 const TIMEOUT = 600_000;
 
 const objectsOf = (pod: string) =>
-  Array.from({ length: OBJECTS_PER_POD }, (_, i) => ({ ...(i % 2 ? secrets : configMaps), namespace: "default", name: `${pod}-${i}` }));
-const dataOf = (resource: string, value: string) => ({ data: { key: resource === "secrets" ? btoa(value) : value } });
-const isReady = (object: core.Pod | core.Node): boolean => condition(object as core.Pod, "Ready")?.status === "True";
+  Array.from({ length: OBJECTS_PER_POD }, (_, i) => ({
+    ...(i % 2 ? secrets : configMaps),
+    namespace: "default",
+    name: `${pod}-${i}`,
+  }));
+const dataOf = (resource: string, value: string) => ({
+  data: { key: resource === "secrets" ? btoa(value) : value },
+});
+const isReady = (object: core.Pod | core.Node): boolean =>
+  condition(object as core.Pod, "Ready")?.status === "True";
 
 async function createPod(api: HttpTransport, name: string): Promise<void> {
   const objects = objectsOf(name);
-  await Promise.all(objects.map(({ name, ...of }) => api.create(of, { metadata: { name }, ...dataOf(of.resource, "old") })));
+  await Promise.all(
+    objects.map(({ name, ...of }) =>
+      api.create(of, { metadata: { name }, ...dataOf(of.resource, "old") }),
+    ),
+  );
   const volumes = objects.map(({ name, resource }) =>
     resource === "secrets" ? { name, secret: { secretName: name } } : { name, configMap: { name } },
   );
   const volumeMounts = objects.map(({ name }) => ({ name, mountPath: `/${name}` }));
   await api.create(
     { ...pods, namespace: "default" },
-    { metadata: { name }, spec: { volumes, containers: [{ name: "c", image: BOX, command: ["sleep", "1d"], volumeMounts }] } },
+    {
+      metadata: { name },
+      spec: {
+        volumes,
+        containers: [{ name: "c", image: BOX, command: ["sleep", "1d"], volumeMounts }],
+      },
+    },
   );
 }
 
@@ -50,10 +67,18 @@ test.skipIf(lacks(exhaustive))(
     informers.for(pods).on({ update });
     informers.start();
     const ready = (): core.Pod[] => [...informers.for(pods).lister.list()].filter(isReady);
-    const containerIds = (): Set<unknown> => new Set(ready().map(({ status }) => status!.containerStatuses![0]!.containerID));
+    const containerIds = (): Set<unknown> =>
+      new Set(ready().map(({ status }) => status!.containerStatuses![0]!.containerID));
     const shows = ({ metadata }: core.Pod, value: string): boolean =>
       objectsOf(metadata.name!).every(({ resource, name }) => {
-        const volume = join(cluster.dataDir, "node/kubelet/pods", metadata.uid!, "volumes", `kubernetes.io~${resource.slice(0, -1)}`, name);
+        const volume = join(
+          cluster.dataDir,
+          "node/kubelet/pods",
+          metadata.uid!,
+          "volumes",
+          `kubernetes.io~${resource.slice(0, -1)}`,
+          name,
+        );
         return readFileSync(join(volume, "key"), "utf8") === value;
       });
 
@@ -61,28 +86,44 @@ test.skipIf(lacks(exhaustive))(
     await until("all pods to be ready", () => ready().length === PODS, { productDelay: TIMEOUT });
     const started = containerIds();
 
-    const [node] = findProcesses((args) => (args.includes(`--data-dir=${cluster.dataDir}`) && args.includes("node") ? {} : undefined));
+    const [node] = findProcesses((args) =>
+      args.includes(`--data-dir=${cluster.dataDir}`) && args.includes("node") ? {} : undefined,
+    );
     process.kill(node!.process.pid, "SIGKILL");
     // The new kubelet may get the first value from its lists. The second needs every watch.
     for (const value of ["listed", "watched"]) {
       for (const { metadata } of ready())
-        await Promise.all(objectsOf(metadata.name!).map((o) => api.patch(o, "merge", dataOf(o.resource, value))));
-      await until(`all volumes to show "${value}"`, () => ready().every((pod) => shows(pod, value)), { productDelay: TIMEOUT });
+        await Promise.all(
+          objectsOf(metadata.name!).map((o) => api.patch(o, "merge", dataOf(o.resource, value))),
+        );
+      await until(
+        `all volumes to show "${value}"`,
+        () => ready().every((pod) => shows(pod, value)),
+        { productDelay: TIMEOUT },
+      );
     }
     const lease = async () =>
-      (await api.get({ ...leases, namespace: "kube-node-lease", name: cluster.state.nodeName })).metadata.resourceVersion;
+      (await api.get({ ...leases, namespace: "kube-node-lease", name: cluster.state.nodeName }))
+        .metadata.resourceVersion;
     const renewed = await lease();
     await until("the node to renew its lease", async () => (await lease()) !== renewed);
     expect(lostReadiness).toEqual([]);
     expect(containerIds()).toEqual(started);
 
-    expect(await cluster.kubun(["down", `--data-dir=${cluster.dataDir}`], { timeout: TIMEOUT })).toMatchObject({ code: 0 });
+    expect(
+      await cluster.kubun(["down", `--data-dir=${cluster.dataDir}`], { timeout: TIMEOUT }),
+    ).toMatchObject({ code: 0 });
     await cluster.start();
     const after = new HttpTransport(await loadKubeconfig(cluster.kubeconfig));
-    const isNew = (pod: core.Pod): boolean => isReady(pod) && !started.has(pod.status!.containerStatuses![0]!.containerID);
-    await until("all pods to start again", async () => (await after.list<core.Pod>(pods)).items.filter(isNew).length === PODS, {
-      productDelay: TIMEOUT,
-    });
+    const isNew = (pod: core.Pod): boolean =>
+      isReady(pod) && !started.has(pod.status!.containerStatuses![0]!.containerID);
+    await until(
+      "all pods to start again",
+      async () => (await after.list<core.Pod>(pods)).items.filter(isNew).length === PODS,
+      {
+        productDelay: TIMEOUT,
+      },
+    );
     expect((await after.list<core.Node>(nodes)).items.map(isReady)).toEqual([true]);
   },
   3 * TIMEOUT,

@@ -1,4 +1,5 @@
-// Replacing the control plane of several machines, with the checks of commands.test.ts after every step.
+// Replacing the control plane of several machines, with the checks of commands.test.ts after every
+// step.
 
 import { describe, expect, test } from "bun:test";
 import { GENERATED_MARKER } from "../../src/cluster/service/service.ts";
@@ -6,7 +7,14 @@ import { shellQuote } from "../../src/platform/shell-word.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";
 import { checkStatus } from "./support/commands/checks.ts";
-import { backUp, create, restore, start, stop, switchOff } from "./support/commands/cluster-actions.ts";
+import {
+  backUp,
+  create,
+  restore,
+  start,
+  stop,
+  switchOff,
+} from "./support/commands/cluster-actions.ts";
 import { join, leave, move, recover, remove, replace } from "./support/commands/machine-actions.ts";
 import { type Part, slots } from "./support/commands/model.ts";
 import { Sequence } from "./support/commands/sequence.ts";
@@ -27,7 +35,9 @@ function scenario<const R extends Role[]>(
       create(step, { machine: await s.machine("one"), ...slots.a }, "--secrets-encryption"),
     );
     const joined = await s.step("join", (step) =>
-      Array.fromAsync(roles, async (role, i) => join(step, first, await s.machine(names[i + 1]!), role, true)),
+      Array.fromAsync(roles, async (role, i) =>
+        join(step, first, await s.machine(names[i + 1]!), role, true),
+      ),
     );
     await play(s, first, joined as { [K in keyof R]: Part });
   };
@@ -37,7 +47,10 @@ function scenario<const R extends Role[]>(
 const refusal = async (s: Sequence, part: Part, line: string): Promise<string> =>
   (await s.step(line, (step) => step.refused(part, line))).stderr;
 
-/** Runs `uninstall` where the node has a service file, and the real machine's installation is out of sight. */
+/**
+ * Runs `uninstall` where the node has a service file, and the real machine's installation is out of
+ * sight.
+ */
 const uninstall = `unshare --mount sh -ec 'mount -t tmpfs tmpfs /etc; mount -t tmpfs tmpfs /usr/local
   mkdir /etc/init.d; echo "$0" >/etc/init.d/kubun-join; kubun uninstall join --init openrc' ${shellQuote(GENERATED_MARKER)}`;
 
@@ -46,13 +59,23 @@ describe.skipIf(lacks(...containers, ...hosts, "kubectl", "nft"))("several machi
     "a restore stops the survivors, which move to it with their volumes",
     ["control-plane", "worker"],
     async (s, one, [two, three]) => {
-      expect(await refusal(s, two, `kubun down --purge ${two.flag}`)).toContain("two shares a control plane with one");
+      expect(await refusal(s, two, `kubun down --purge ${two.flag}`)).toContain(
+        "two shares a control plane with one",
+      );
       expect(await refusal(s, two, uninstall)).toContain("two shares a control plane with one");
-      expect(await refusal(s, three, uninstall)).toContain("three holds the data of the PersistentVolumes");
-      expect(await refusal(s, one, "kubun machines remove three")).toContain("three holds the data of the PersistentVolumes");
-      expect(await refusal(s, two, `kubun join https://${three.machine.address}:6443 --detach`)).toContain("no API server");
+      expect(await refusal(s, three, uninstall)).toContain(
+        "three holds the data of the PersistentVolumes",
+      );
+      expect(await refusal(s, one, "kubun machines remove three")).toContain(
+        "three holds the data of the PersistentVolumes",
+      );
+      expect(
+        await refusal(s, two, `kubun join https://${three.machine.address}:6443 --detach`),
+      ).toContain("no API server");
       await s.step("restore", (step) => replace(step, one, one.machine));
-      expect(await refusal(s, two, `kubun status ${two.flag}`)).toContain(`restored or recovered at https://${one.machine.address}:6443`);
+      expect(await refusal(s, two, `kubun status ${two.flag}`)).toContain(
+        `restored or recovered at https://${one.machine.address}:6443`,
+      );
       await s.step("move", (step) => move(step, two, s.model.servers[0]!));
     },
   );
@@ -64,10 +87,14 @@ describe.skipIf(lacks(...containers, ...hosts, "kubectl", "nft"))("several machi
       await s.step("leave", (step) => leave(step, two, "--purge"));
     });
 
-    scenario("the first machine leaves, and returns as a worker", ["control-plane"], async (s, one, [two]) => {
-      await s.step("leave", (step) => leave(step, one, "--purge"));
-      await s.step("return", (step) => join(step, two, one.machine, "worker", false));
-    });
+    scenario(
+      "the first machine leaves, and returns as a worker",
+      ["control-plane"],
+      async (s, one, [two]) => {
+        await s.step("leave", (step) => leave(step, one, "--purge"));
+        await s.step("return", (step) => join(step, two, one.machine, "worker", false));
+      },
+    );
 
     scenario(
       "survivors with a quorum stop too, and can leave and return with their volumes",
@@ -79,7 +106,9 @@ describe.skipIf(lacks(...containers, ...hosts, "kubectl", "nft"))("several machi
         await s.step("move", (step) => move(step, two, restored));
         await s.step("leave", (step) => leave(step, three, "--keep-volumes"));
         await s.step("remove", (step) => remove(step, restored, "three"));
-        const worker = await s.step("return", (step) => join(step, restored, three.machine, "worker", false));
+        const worker = await s.step("return", (step) =>
+          join(step, restored, three.machine, "worker", false),
+        );
         expect(worker.files.size).toBe(1);
       },
     );
@@ -91,10 +120,15 @@ describe.skipIf(lacks(...containers, ...hosts, "kubectl", "nft"))("several machi
         await s.step("lose the first machine", (step) => switchOff(step, one.machine));
         await eventually(async () => {
           for (const part of [two, four]) await checkStatus(s.model, part);
-          expect((await two.machine.look("kubun status")).stdout).toContain("node one is not ready");
+          expect((await two.machine.look("kubun status")).stdout).toContain(
+            "node one is not ready",
+          );
         });
-        await s.step("recover", (step) => switchOff(step, three.machine).then(() => recover(step, two)));
-        for (const part of [one, three]) expect(await s.step("return", (step) => start(step, part))).toBe(false);
+        await s.step("recover", (step) =>
+          switchOff(step, three.machine).then(() => recover(step, two)),
+        );
+        for (const part of [one, three])
+          expect(await s.step("return", (step) => start(step, part))).toBe(false);
         await s.step("move", (step) => move(step, one, two));
       },
     );
@@ -104,12 +138,20 @@ describe.skipIf(lacks(...containers, ...hosts, "kubectl", "nft"))("several machi
       ["control-plane", "worker"],
       async (s, one, [two, three]) => {
         const backup = await s.step("backup", (step) => backUp(step, one, true));
-        await s.step("restore elsewhere", async (step) => restore(step, backup, { machine: await s.machine("spare"), ...slots.a }));
+        await s.step("restore elsewhere", async (step) =>
+          restore(step, backup, { machine: await s.machine("spare"), ...slots.a }),
+        );
         await s.step("stop", (step) => stop(step, one));
-        expect(await refusal(s, one, "kubun down --purge --name a")).toContain("one shares a control plane with two");
-        await s.step("restore beside", (step) => restore(step, backup, { machine: one.machine, ...slots.b }));
+        expect(await refusal(s, one, "kubun down --purge --name a")).toContain(
+          "one shares a control plane with two",
+        );
+        await s.step("restore beside", (step) =>
+          restore(step, backup, { machine: one.machine, ...slots.b }),
+        );
         await s.step("move", (step) => move(step, three, s.model.successorsOf(three)[0]!));
-        expect(await refusal(s, three, `kubun join https://${two.machine.address}:6443 --detach`)).toContain("does not go back");
+        expect(
+          await refusal(s, three, `kubun join https://${two.machine.address}:6443 --detach`),
+        ).toContain("does not go back");
       },
     );
   });

@@ -16,21 +16,36 @@ for (const version of clientVersions) {
 
     /** `kubun kubectl`, which has to pick the kubectl of this version from PATH. */
     async function kubectl(args: string[], stdin?: string): Promise<string> {
-      const env = { PATH: `${bin}:${process.env.PATH}`, HOME: cluster.env().HOME!, KUBUN_HOME: join(cluster.dir, "kubun") };
-      return ok([...cluster.program, "kubectl", `--data-dir=${cluster.dataDir}`, ...args], { env, stdin });
+      const env = {
+        PATH: `${bin}:${process.env.PATH}`,
+        HOME: cluster.env().HOME!,
+        KUBUN_HOME: join(cluster.dir, "kubun"),
+      };
+      return ok([...cluster.program, "kubectl", `--data-dir=${cluster.dataDir}`, ...args], {
+        env,
+        stdin,
+      });
     }
 
     beforeAll(async () => {
       cluster = await TestCluster.up([`--kubernetes-version=${version}`]);
       await buildBox(cluster);
-      const spec = { terminationGracePeriodSeconds: 0, containers: [{ name: "web", image: BOX, command: ["sh", "-c", SERVE] }] };
-      await kubectl(["apply", "-f", "-"], JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name: "web" }, spec }));
+      const spec = {
+        terminationGracePeriodSeconds: 0,
+        containers: [{ name: "web", image: BOX, command: ["sh", "-c", SERVE] }],
+      };
+      await kubectl(
+        ["apply", "-f", "-"],
+        JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name: "web" }, spec }),
+      );
       await kubectl(["wait", "--for=condition=Ready", "pod/web", "--timeout=100s"]);
     });
     afterAll(() => cluster?.[Symbol.asyncDispose]());
 
     test("client-go discovers, writes, informs, applies and streams", async () => {
-      expect((await ok([join(bin, "client-go")], { env: cluster.env() })).trim().split("\n")).toEqual([
+      expect(
+        (await ok([join(bin, "client-go")], { env: cluster.env() })).trim().split("\n"),
+      ).toEqual([
         `version: ${minorOf(version)}`,
         "built-in resources without a type: []",
         "create: POST application/vnd.kubernetes.protobuf",
@@ -48,8 +63,19 @@ for (const version of clientVersions) {
       expect(await kubectl(["get", "all", "-o", "wide"])).toMatch(/pod\/web +1\/1 +Running/);
       expect(await kubectl(["describe", "nodes"])).toContain(releaseOf(version));
       expect(await kubectl(["explain", "pod.spec.containers"])).toContain("imagePullPolicy");
-      const manifest = await kubectl(["create", "deployment", "none", `--image=${BOX}`, "--replicas=0", "--dry-run=client", "-o", "yaml"]);
-      expect(await kubectl(["apply", "--server-side", "-f", "-"], manifest)).toBe("deployment.apps/none serverside-applied\n");
+      const manifest = await kubectl([
+        "create",
+        "deployment",
+        "none",
+        `--image=${BOX}`,
+        "--replicas=0",
+        "--dry-run=client",
+        "-o",
+        "yaml",
+      ]);
+      expect(await kubectl(["apply", "--server-side", "-f", "-"], manifest)).toBe(
+        "deployment.apps/none serverside-applied\n",
+      );
       expect(await kubectl(["logs", "web"])).toBe("serving\n");
       expect(await kubectl(["exec", "-i", "web", "--", "cat"], "input")).toBe("input");
     });

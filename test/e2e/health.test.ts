@@ -18,23 +18,41 @@ test("damage is reported with a code, and its remedy works", async () => {
   expect(await status()).toEqual([0]);
 
   const kubeconfig = readFileSync(cluster.kubeconfig, "utf8");
-  writeFileSync(cluster.kubeconfig, kubeconfig.replace(/client-certificate-data: .*\n.*/, "token: wrong"));
+  writeFileSync(
+    cluster.kubeconfig,
+    kubeconfig.replace(/client-certificate-data: .*\n.*/, "token: wrong"),
+  );
   expect(await status()).toEqual([1, "KubeconfigUnusable"]);
   rmSync(cluster.kubeconfig);
   expect(await status()).toEqual([0, "KubeconfigMissing"]);
   await kubun("up", `--kubeconfig=${cluster.kubeconfig}`);
 
   await buildBox(cluster);
-  const overrides = JSON.stringify({ spec: { securityContext: { sysctls: [{ name: "net.ipv4.tcp_syncookies", value: "no" }] } } });
-  await cluster.kubectl(["run", "broken", `--image=${BOX}`, `--overrides=${overrides}`, "--", "true"]);
+  const overrides = JSON.stringify({
+    spec: { securityContext: { sysctls: [{ name: "net.ipv4.tcp_syncookies", value: "no" }] } },
+  });
+  await cluster.kubectl([
+    "run",
+    "broken",
+    `--image=${BOX}`,
+    `--overrides=${overrides}`,
+    "--",
+    "true",
+  ]);
   await until("a failing sandbox", async () => (await status()).join() === "0,PodSandboxFailing");
   await cluster.kubectl(["delete", "pod", "broken", "--now"]);
 
   const keyFile = join(cluster.dataDir, "pki/sa.key");
   const key = readFileSync(keyFile);
   writeFileSync(keyFile, "");
-  expect(await kubun("status")).toMatchObject({ code: 1, stdout: expect.stringContaining("error ServiceAccountKeyDamaged: sa.key") });
-  expect(await kubun("doctor")).toMatchObject({ code: 1, stdout: expect.stringContaining("ServiceAccountKeyDamaged") });
+  expect(await kubun("status")).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining("error ServiceAccountKeyDamaged: sa.key"),
+  });
+  expect(await kubun("doctor")).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining("ServiceAccountKeyDamaged"),
+  });
   writeFileSync(keyFile, key);
 
   await kubun("down");

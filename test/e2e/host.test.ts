@@ -28,7 +28,8 @@ function temporaryDirectory(): { path: string } & Disposable {
 
 function writeFiles(dir: string, files: Record<string, string>): string {
   mkdirSync(dir);
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(dir, name), text, { mode: 0o755 });
+  for (const [name, text] of Object.entries(files))
+    writeFileSync(join(dir, name), text, { mode: 0o755 });
   return dir;
 }
 
@@ -38,9 +39,13 @@ test("after sudo up on overlayfs, with a long host name, the user builds an imag
   const home = join(temp.path, "home");
   mkdirSync(home);
   chownSync(home, USER, USER);
-  const overlay = 'cd "$1" && mkdir l u w m && mount -t overlay overlay -o lowerdir=l,upperdir=u,workdir=w m';
+  const overlay =
+    'cd "$1" && mkdir l u w m && mount -t overlay overlay -o lowerdir=l,upperdir=u,workdir=w m';
   await machine.ok(["sh", "-c", overlay, "sh", temp.path]);
-  await machine.ok(["hostname", "runner-abcdefgh-project-12345678-concurrent-0.ci.corp.example.io"]);
+  await machine.ok([
+    "hostname",
+    "runner-abcdefgh-project-12345678-concurrent-0.ci.corp.example.io",
+  ]);
   const data = join(temp.path, "m/new/data");
   const kubun = (...args: string[]) => [...program, ...args, `--data-dir=${data}`];
   // The other user is in the same group.
@@ -53,19 +58,26 @@ test("after sudo up on overlayfs, with a long host name, the user builds an imag
     `HOME=${home}`,
     ...command,
   ];
-  const kubectl = (...args: string[]) => machine.ok(as(USER, ["kubectl", `--kubeconfig=${data}/admin.kubeconfig`, ...args]));
+  const kubectl = (...args: string[]) =>
+    machine.ok(as(USER, ["kubectl", `--kubeconfig=${data}/admin.kubeconfig`, ...args]));
 
   const base = writeFiles(join(temp.path, "base"), {
     Dockerfile: "FROM scratch\nCOPY busybox /bin/\nCOPY passwd /etc/\n",
     passwd: "web:x:33:33::/:/bin/sh\n",
   });
   copyFileSync(Bun.which("busybox")!, join(base, "busybox"));
-  const app = writeFiles(join(temp.path, "app"), { Dockerfile: "FROM base:1\nCOPY --chown=web note /etc\n", note: "" });
+  const app = writeFiles(join(temp.path, "app"), {
+    Dockerfile: "FROM base:1\nCOPY --chown=web note /etc\n",
+    note: "",
+  });
   try {
     await machine.ok(kubun("up", "--detach"), sudo);
     await machine.ok(as(USER, kubun("image", "build", base, "-t", "base:1")));
     const refused = await machine.run(as(USER, kubun("down")));
-    expect(refused).toMatchObject({ code: 2, stderr: expect.stringMatching(/\n {2}sudo \S*\/bin\/kubun down --data-dir=/) });
+    expect(refused).toMatchObject({
+      code: 2,
+      stderr: expect.stringMatching(/\n {2}sudo \S*\/bin\/kubun down --data-dir=/),
+    });
 
     // As after a reboot, when no sudo is involved. Images and the owner are kept.
     await machine.ok(kubun("down"));
@@ -73,13 +85,25 @@ test("after sudo up on overlayfs, with a long host name, the user builds an imag
     await machine.ok(kubun("up", "--detach"));
     await machine.ok(as(USER, kubun("image", "build", app, "-t", "app:1")));
     await kubectl("config", "set-context", "--current", "--namespace=default");
-    await kubectl("run", "app", "--image=app:1", "--restart=Never", "--", "/bin/busybox", "stat", "-c", "%u", "/etc/note");
+    await kubectl(
+      "run",
+      "app",
+      "--image=app:1",
+      "--restart=Never",
+      "--",
+      "/bin/busybox",
+      "stat",
+      "-c",
+      "%u",
+      "/etc/note",
+    );
     await kubectl("wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/app", "--timeout=100s");
     expect(await kubectl("logs", "app")).toBe("33\n");
     expect(await machine.ok(as(USER, kubun("status")))).toContain(": ready");
     await machine.ok(as(USER, kubun("logs")));
 
-    const readable = (uid: number) => machine.run(as(uid, ["find", data, "-type", "f", "-readable", "-printf", "%P\n"]));
+    const readable = (uid: number) =>
+      machine.run(as(uid, ["find", data, "-type", "f", "-readable", "-printf", "%P\n"]));
     expect((await readable(USER)).stdout.trim().split("\n").sort()).toEqual([
       ".gitignore",
       "admin.kubeconfig",
@@ -88,7 +112,8 @@ test("after sudo up on overlayfs, with a long host name, the user builds an imag
     ]);
     expect((await readable(USER + 1)).stdout).toBe("");
     const sockets = await machine.ok(["sh", "-c", "ls /run/kubun/*/*.sock"]);
-    for (const socket of sockets.trim().split("\n")) expect((await machine.run(as(USER + 1, ["test", "-w", socket]))).code).toBe(1);
+    for (const socket of sockets.trim().split("\n"))
+      expect((await machine.run(as(USER + 1, ["test", "-w", socket]))).code).toBe(1);
   } finally {
     await machine.ok(kubun("down", "--purge"));
   }
@@ -103,7 +128,10 @@ test("root gives away no file that a link in place of the kubeconfig leads to", 
   symlinkSync(target, link);
   const dataDir = `--data-dir=${temp.path}/data`;
   try {
-    await machine.ok([...program, "up", "--detach", "--control-plane-only", `--kubeconfig=${link}`, dataDir], sudo);
+    await machine.ok(
+      [...program, "up", "--detach", "--control-plane-only", `--kubeconfig=${link}`, dataDir],
+      sudo,
+    );
     expect(statSync(target).uid).toBe(0);
   } finally {
     await machine.ok([...program, "down", "--purge", dataDir]);
@@ -114,7 +142,12 @@ test("up refuses a machine where no pod could start, as doctor does, and a start
   using temp = temporaryDirectory();
   await using machine = await OwnMachine.boot();
   const data = join(temp.path, "data");
-  const state = () => machine.ok(["sh", "-c", "ip -br link; ip rule; nft list ruleset; cat /proc/sys/net/ipv4/ip_forward; ls /run"]);
+  const state = () =>
+    machine.ok([
+      "sh",
+      "-c",
+      "ip -br link; ip rule; nft list ruleset; cat /proc/sys/net/ipv4/ip_forward; ls /run",
+    ]);
   const before = await state();
   const withNft = (name: string, script: string) => ({
     env: {
@@ -123,7 +156,10 @@ test("up refuses a machine where no pod could start, as doctor does, and a start
     timeout: 120_000,
   });
 
-  const old = withNft("old", 'if [ "$1" = --check ]; then echo "Error: syntax error" >&2; exit 1; fi');
+  const old = withNft(
+    "old",
+    'if [ "$1" = --check ]; then echo "Error: syntax error" >&2; exit 1; fi',
+  );
   const reason = "the rules for Services are rejected (Error: syntax error)";
   expect(await machine.run([...program, "doctor", `--data-dir=${data}`], old)).toMatchObject({
     code: 1,
@@ -135,7 +171,13 @@ test("up refuses a machine where no pod could start, as doctor does, and a start
   expect(await state()).toBe(before);
 
   // The apiserver has started by the time that the kubeconfig is written.
-  const failed = await machine.run([...program, "up", "--detach", "--kubeconfig=/proc/none/config", `--data-dir=${data}`]);
+  const failed = await machine.run([
+    ...program,
+    "up",
+    "--detach",
+    "--kubeconfig=/proc/none/config",
+    `--data-dir=${data}`,
+  ]);
   expect(failed).toMatchObject({ code: 2, stdout: expect.stringContaining("✓ kube-apiserver") });
   expect(await state()).toBe(before);
 });

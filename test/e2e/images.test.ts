@@ -1,4 +1,5 @@
-// Images on their way to every node: of a cluster that grows by a worker node and by another machine.
+// Images on their way to every node: of a cluster that grows by a worker node and by another
+// machine.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { runtime, until } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
@@ -13,15 +14,24 @@ let one: TestHost;
 let two: TestHost;
 
 const sh = async (script: string) =>
-  (await one.sh(`export KUBUN_CLUSTER=./data KUBECONFIG=config; kubectl() { '${kubectlOnPath()}' "$@"; }\n${script}`)).trim();
+  (
+    await one.sh(
+      `export KUBUN_CLUSTER=./data KUBECONFIG=config; kubectl() { '${kubectlOnPath()}' "$@"; }\n${script}`,
+    )
+  ).trim();
 
 /** Builds an image whose container prints the text. */
-const build = (text: string, flags: string) => sh(`echo ${text} >app/text; kubun image build app ${flags}`);
+const build = (text: string, flags: string) =>
+  sh(`echo ${text} >app/text; kubun image build app ${flags}`);
 
 let pods = 0;
 
 /** What the image prints on each of the nodes. */
-function printed(image: string, nodes: readonly string[], policy: "Never" | "Always"): Promise<string[]> {
+function printed(
+  image: string,
+  nodes: readonly string[],
+  policy: "Never" | "Always",
+): Promise<string[]> {
   return Promise.all(
     nodes.map((nodeName) => {
       const pod = `p${pods++}`;
@@ -58,8 +68,15 @@ test("a registry of the user's on the machine's localhost works from every local
   await sh(`echo '{version: 0.1, storage: {inmemory: {}}, http: {addr: "127.0.0.1:5999"}}' >registry.yaml
     docker-registry serve registry.yaml >/dev/null 2>&1 &`);
   await build("theirs", "-t theirs:1 -o theirs.tar");
-  await until("the push", () => sh(`${SKOPEO} copy --dest-tls-verify=false oci-archive:theirs.tar docker://localhost:5999/theirs:1`));
-  expect(await printed("localhost:5999/theirs:1", allNodes.slice(0, 2), "Always")).toEqual(["theirs", "theirs"]);
+  await until("the push", () =>
+    sh(
+      `${SKOPEO} copy --dest-tls-verify=false oci-archive:theirs.tar docker://localhost:5999/theirs:1`,
+    ),
+  );
+  expect(await printed("localhost:5999/theirs:1", allNodes.slice(0, 2), "Always")).toEqual([
+    "theirs",
+    "theirs",
+  ]);
 });
 
 test("a machine that joins gets the imported images, not the pulled ones, and then every build", async () => {
@@ -73,26 +90,51 @@ test("a machine that joins gets the imported images, not the pulled ones, and th
 });
 
 test("the registry is announced, takes a push from skopeo, and serves every node under one name", async () => {
-  const hosting = await sh("kubectl get configmap -n kube-public local-registry-hosting -o jsonpath='{.data.localRegistryHosting\\.v1}'");
+  const hosting = await sh(
+    "kubectl get configmap -n kube-public local-registry-hosting -o jsonpath='{.data.localRegistryHosting\\.v1}'",
+  );
   expect(hosting).toBe('host: "localhost:5000"');
   await build("pushed", "-t pushed:1 -o pushed.tar");
-  await sh(`${SKOPEO} copy --dest-tls-verify=false oci-archive:pushed.tar docker://localhost:5000/team/pushed:1`);
-  expect(await printed("localhost:5000/team/pushed:1", allNodes, "Always")).toEqual(["pushed", "pushed", "pushed"]);
+  await sh(
+    `${SKOPEO} copy --dest-tls-verify=false oci-archive:pushed.tar docker://localhost:5000/team/pushed:1`,
+  );
+  expect(await printed("localhost:5000/team/pushed:1", allNodes, "Always")).toEqual([
+    "pushed",
+    "pushed",
+    "pushed",
+  ]);
 });
 
 test("the registry serves the imported images too, and not the pulled ones", async () => {
-  await sh(`${SKOPEO} copy --src-tls-verify=false docker://localhost:5000/app:1 oci:layout:1; kubun image import layout -t again:1`);
+  await sh(
+    `${SKOPEO} copy --src-tls-verify=false docker://localhost:5000/app:1 oci:layout:1; kubun image import layout -t again:1`,
+  );
   expect(await printed("again:1", ["two"], "Never")).toEqual(["rebuilt"]);
-  const { repositories } = JSON.parse(await sh("curl -sS localhost:5000/v2/_catalog")) as { repositories: string[] };
-  expect(repositories.filter((name) => !name.startsWith("kubun.dev/"))).toEqual(["again", "app", "base", "team/pushed"]);
+  const { repositories } = JSON.parse(await sh("curl -sS localhost:5000/v2/_catalog")) as {
+    repositories: string[];
+  };
+  expect(repositories.filter((name) => !name.startsWith("kubun.dev/"))).toEqual([
+    "again",
+    "app",
+    "base",
+    "team/pushed",
+  ]);
 });
 
 test("beyond localhost, only a node's agent may use the registry, and only to pull", async () => {
   const address = await sh("kubectl get node one -o jsonpath='{.status.addresses[0].address}'");
   const status = (flags: string, host = address) =>
-    sh(`curl -s -o /dev/null -w '%{http_code}' --cacert data/pki/ca.crt ${flags} https://${host}:5000/v2/app/tags/list || true`);
+    sh(
+      `curl -s -o /dev/null -w '%{http_code}' --cacert data/pki/ca.crt ${flags} https://${host}:5000/v2/app/tags/list || true`,
+    );
   const as = (name: string) => `--cert data/pki/${name}.crt --key data/pki/${name}.key`;
   const agent = as("one-agent-client");
-  const statuses = [status(agent), status(`${agent} -X DELETE`), status(as("one-kubelet-client")), status(""), status("", one.address)];
+  const statuses = [
+    status(agent),
+    status(`${agent} -X DELETE`),
+    status(as("one-kubelet-client")),
+    status(""),
+    status("", one.address),
+  ];
   expect(await Promise.all(statuses)).toEqual(["200", "403", "403", "000", "000"]);
 });

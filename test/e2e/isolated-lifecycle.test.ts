@@ -1,4 +1,5 @@
-// One cluster with isolated nodes, from an unusual start to its deletion, and one of an earlier release.
+// One cluster with isolated nodes, from an unusual start to its deletion, and one of an earlier
+// release.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { containers, exhaustive, lacks } from "../../src/testing/needs.ts";
@@ -8,53 +9,68 @@ import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { checkOutRelease, releaseInHistory, releases } from "./support/release.ts";
 import { root } from "./support/tools.ts";
 
-const NETWORK = { cniVersion: "1.0.0", name: "own", plugins: [{ type: "bridge", ipam: { type: "host-local", subnet: "192.0.2.0/24" } }] };
+const NETWORK = {
+  cniVersion: "1.0.0",
+  name: "own",
+  plugins: [{ type: "bridge", ipam: { type: "host-local", subnet: "192.0.2.0/24" } }],
+};
 
-describe.skipIf(lacks(...containers, "slirp4netns", "kubectl"))("a cluster with isolated nodes", () => {
-  let network: TestNetwork;
-  let host: TestHost;
+describe.skipIf(lacks(...containers, "slirp4netns", "kubectl"))(
+  "a cluster with isolated nodes",
+  () => {
+    let network: TestNetwork;
+    let host: TestHost;
 
-  const sh = (script: string): Promise<string> => host.sh(`cd disk; export KUBECONFIG=/run/job/config; ${script}`, { timeout: 300_000 });
+    const sh = (script: string): Promise<string> =>
+      host.sh(`cd disk; export KUBECONFIG=/run/job/config; ${script}`, { timeout: 300_000 });
 
-  beforeAll(async () => {
-    network = await TestNetwork.create();
-    host = await network.host("laptop");
-    await host.sh("mkdir disk /run/job; mount -t tmpfs -o size=4G tmpfs disk");
-  });
-  afterAll(() => network?.[Symbol.asyncDispose]());
+    beforeAll(async () => {
+      network = await TestNetwork.create();
+      host = await network.host("laptop");
+      await host.sh("mkdir disk /run/job; mount -t tmpfs -o size=4G tmpfs disk");
+    });
+    afterAll(() => network?.[Symbol.asyncDispose]());
 
-  test("starts on port 443, with a kubeconfig and manifests in the machine's /run", async () => {
-    await sh(`mkdir /run/manifests; echo '{ apiVersion: v1, kind: Namespace, metadata: { name: given } }' >/run/manifests/given.yaml
+    test("starts on port 443, with a kubeconfig and manifests in the machine's /run", async () => {
+      await sh(`mkdir /run/manifests; echo '{ apiVersion: v1, kind: Namespace, metadata: { name: given } }' >/run/manifests/given.yaml
       kubun up --detach --isolate-nodes --nodes 2 --port 443 --kubeconfig $KUBECONFIG --manifests /run/manifests`);
-    await eventually(() => sh("kubectl get namespace given"));
-    expect(JSON.parse(await sh("cat .kubun/cluster.json"))).toMatchObject({ port: 443 });
-    await sh("kubun up --detach --port 443");
-  });
+      await eventually(() => sh("kubectl get namespace given"));
+      expect(JSON.parse(await sh("cat .kubun/cluster.json"))).toMatchObject({ port: 443 });
+      await sh("kubun up --detach --port 443");
+    });
 
-  test("does not upgrade if the new port is in use on the machine", async () => {
-    await sh("busybox httpd -p 127.0.0.1:7443");
-    expect(await sh("! kubun up --detach --port 7443 --kubernetes-version 1.36 2>&1")).toContain("7443 is in use by another process");
-    expect(JSON.parse(await sh("kubectl get --raw /version"))).toMatchObject({ minor: "35" });
-  });
+    test("does not upgrade if the new port is in use on the machine", async () => {
+      await sh("busybox httpd -p 127.0.0.1:7443");
+      expect(await sh("! kubun up --detach --port 7443 --kubernetes-version 1.36 2>&1")).toContain(
+        "7443 is in use by another process",
+      );
+      expect(JSON.parse(await sh("kubectl get --raw /version"))).toMatchObject({ minor: "35" });
+    });
 
-  test("reports that the holder of its namespaces was killed, and `up` repairs it", async () => {
-    await sh(`kill -9 ${JSON.parse(await sh("cat .kubun/cluster.json")).namespaces.holder.pid}`);
-    await eventually(async () => expect(await sh("! kubun status -o json")).toContain("NamespacesLost"));
-    expect(await sh("! kubun hosts exec laptop -- true 2>&1")).toContain("restarts all pods");
-    expect(await sh("kubun up --detach >/dev/null; kubun status")).toContain("https://127.0.0.1:443");
-  });
+    test("reports that the holder of its namespaces was killed, and `up` repairs it", async () => {
+      await sh(`kill -9 ${JSON.parse(await sh("cat .kubun/cluster.json")).namespaces.holder.pid}`);
+      await eventually(async () =>
+        expect(await sh("! kubun status -o json")).toContain("NamespacesLost"),
+      );
+      expect(await sh("! kubun hosts exec laptop -- true 2>&1")).toContain("restarts all pods");
+      expect(await sh("kubun up --detach >/dev/null; kubun status")).toContain(
+        "https://127.0.0.1:443",
+      );
+    });
 
-  test("is deleted on a full disk, and leaves the machine's files at the node's paths", async () => {
-    const onNode = "cat >/etc/cni/net.d/00-own.conflist; rm -rf /var/lib/kubelet/pods; ln -s /var/lib/cni /var/lib/kubelet/pods";
-    await sh(`mkdir -p /var/lib/cni/networks/own; touch /var/lib/cni/networks/own/lock
+    test("is deleted on a full disk, and leaves the machine's files at the node's paths", async () => {
+      const onNode =
+        "cat >/etc/cni/net.d/00-own.conflist; rm -rf /var/lib/kubelet/pods; ln -s /var/lib/cni /var/lib/kubelet/pods";
+      await sh(`mkdir -p /var/lib/cni/networks/own; touch /var/lib/cni/networks/own/lock
       echo '${JSON.stringify(NETWORK)}' | kubun hosts exec laptop -- sh -ec '${onNode}'`);
-    // Hard links keep the disk full while the cluster deletes its files.
-    await sh(`cp -al .kubun links; mount -o remount,size=$(($(df --output=used . | tail -1) + 8192))k $PWD
+      // Hard links keep the disk full while the cluster deletes its files.
+      await sh(`cp -al .kubun links; mount -o remount,size=$(($(df --output=used . | tail -1) + 8192))k $PWD
       cat /dev/zero >filler || true`);
-    await sh("kubun down --purge; test ! -e .kubun");
-    expect(await sh("ls /var/lib/cni/networks/own")).toBe("lock\n");
-  });
-});
+      await sh("kubun down --purge; test ! -e .kubun");
+      expect(await sh("ls /var/lib/cni/networks/own")).toBe("lock\n");
+    });
+  },
+);
 
 const CLAIM = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "data" } };
 const WRITER = {
@@ -67,7 +83,12 @@ const WRITER = {
       {
         name: "box",
         image: "box:local",
-        command: ["/busybox", "sh", "-c", "trap 'echo stopped >>/data/log; exit' TERM; echo started >>/data/log; sleep 9999 & wait"],
+        command: [
+          "/busybox",
+          "sh",
+          "-c",
+          "trap 'echo stopped >>/data/log; exit' TERM; echo started >>/data/log; sleep 9999 & wait",
+        ],
         volumeMounts: [{ name: "data", mountPath: "/data" }],
       },
     ],
@@ -78,7 +99,11 @@ const inHistory = await releaseInHistory(releases.latest);
 
 for (const [title, roles, needs] of [
   ["a kind cluster", ["control-plane", "worker"], []],
-  ["in test:all, one with three control planes", ["control-plane", "control-plane", "control-plane", "worker"], [exhaustive]],
+  [
+    "in test:all, one with three control planes",
+    ["control-plane", "control-plane", "control-plane", "worker"],
+    [exhaustive],
+  ],
 ] as const)
   test.skipIf(lacks(...containers, "slirp4netns", "kubectl", inHistory, ...needs))(
     `${title} of ${releases.latest} keeps its addresses and volumes, and gets the nodes of this version`,
@@ -87,12 +112,17 @@ for (const [title, roles, needs] of [
       await using network = await TestNetwork.create();
       const host = await network.host("laptop");
       const sh = (script: string, stdin?: object): Promise<string> =>
-        host.sh(`export KUBECONFIG=$HOME/config; ${script}`, { stdin: JSON.stringify(stdin), timeout: 300_000 });
+        host.sh(`export KUBECONFIG=$HOME/config; ${script}`, {
+          stdin: JSON.stringify(stdin),
+          timeout: 300_000,
+        });
       const addresses = () =>
         sh(`kubectl get nodes -o jsonpath='{..addresses} {..podCIDRs}'; kubectl get endpointslice kubernetes -o jsonpath={..port}
           kubectl config view -o jsonpath={..server}`);
       const expectLog = (text: string) =>
-        eventually(async () => expect(await sh("kubectl exec writer -- /busybox cat /data/log")).toBe(text));
+        eventually(async () =>
+          expect(await sh("kubectl exec writer -- /busybox cat /data/log")).toBe(text),
+        );
 
       host.install(release.program);
       // The release's packages are links to these directories.
@@ -106,8 +136,13 @@ for (const [title, roles, needs] of [
         apiVersion: "kind.x-k8s.io/v1alpha4",
         nodes: roles.map((role) => ({ role, extraMounts })),
       });
-      await sh("mkdir box; cp $(command -v busybox) box; kubun image build box -t box:local --name kind");
-      const claim = { ...CLAIM, spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } } };
+      await sh(
+        "mkdir box; cp $(command -v busybox) box; kubun image build box -t box:local --name kind",
+      );
+      const claim = {
+        ...CLAIM,
+        spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } },
+      };
       await sh("kubectl create -f -", { apiVersion: "v1", kind: "List", items: [claim, WRITER] });
       await expectLog("started\n");
       const before = await addresses();
@@ -116,8 +151,12 @@ for (const [title, roles, needs] of [
       expect(await sh("kubun up --detach --name kind")).toContain("an earlier release started it");
       await expectLog("started\nstopped\nstarted\n");
       expect(await addresses()).toBe(before);
-      await eventually(() => sh("kubectl exec writer -- /busybox nslookup -type=a kubernetes.default.svc.cluster.local"));
-      expect(await sh("kubun hosts exec --name kind kind-worker -- cat /proc/1/root/etc/hostname")).toBe("kind-worker\n");
+      await eventually(() =>
+        sh("kubectl exec writer -- /busybox nslookup -type=a kubernetes.default.svc.cluster.local"),
+      );
+      expect(
+        await sh("kubun hosts exec --name kind kind-worker -- cat /proc/1/root/etc/hostname"),
+      ).toBe("kind-worker\n");
       await sh("kubun status --name kind; kubun kind delete cluster");
     },
     900_000,

@@ -5,7 +5,8 @@ import { until } from "./support/cluster.ts";
 import { type HostOptions, type TestHost, TestNetwork } from "./support/hosts.ts";
 import { Admin, buildBoxOn, webPod } from "./support/joined.ts";
 
-const DUAL_STACK = "--pod-cidr 10.244.0.0/16,fd00:10:244::/56 --service-cidr 10.96.0.0/16,fd00:10:96::/112";
+const DUAL_STACK =
+  "--pod-cidr 10.244.0.0/16,fd00:10:244::/56 --service-cidr 10.96.0.0/16,fd00:10:96::/112";
 
 /** Drops what no rule accepts, as ufw does. Only the API's port is the user's to open. */
 const FIREWALL = `nft -f - <<EOF
@@ -25,9 +26,18 @@ interface Shape {
 
 const shapes: Record<string, Shape> = {
   "the default network, across a router": { flags: "", third: { subnet: 1 } },
-  "the default network with dual stack and a node in a namespace": { flags: `${DUAL_STACK} --nodes 2`, third: { subnet: 1 } },
-  "Flannel's vxlan with dual stack, across a router": { flags: `--network flannel ${DUAL_STACK}`, third: { subnet: 1 } },
-  "Flannel's udp, across a router": { flags: "--network flannel --flannel-backend udp", third: { subnet: 1 } },
+  "the default network with dual stack and a node in a namespace": {
+    flags: `${DUAL_STACK} --nodes 2`,
+    third: { subnet: 1 },
+  },
+  "Flannel's vxlan with dual stack, across a router": {
+    flags: `--network flannel ${DUAL_STACK}`,
+    third: { subnet: 1 },
+  },
+  "Flannel's udp, across a router": {
+    flags: "--network flannel --flannel-backend udp",
+    third: { subnet: 1 },
+  },
   "Flannel's host-gw": { flags: "--network flannel --flannel-backend host-gw", third: {} },
   "Calico with dual stack": { flags: `--network calico ${DUAL_STACK}`, third: {} },
   "Calico with VXLAN, across a router": {
@@ -38,7 +48,10 @@ const shapes: Record<string, Shape> = {
 };
 
 for (const [i, [title, shape]] of Object.entries(shapes).entries())
-  describe.skipIf(i > 0 && lacks(exhaustive))(`${i === 0 ? "three" : "in test:all, three"} hosts on ${title}`, () => hostTests(shape));
+  describe.skipIf(i > 0 && lacks(exhaustive))(
+    `${i === 0 ? "three" : "in test:all, three"} hosts on ${title}`,
+    () => hostTests(shape),
+  );
 
 function hostTests({ flags, third, setup }: Shape): void {
   const names = ["one", "two", "three"];
@@ -52,7 +65,13 @@ function hostTests({ flags, third, setup }: Shape): void {
   let printed: string[];
 
   const containers = (pod: string) =>
-    admin.kubectl("get", "pod", pod, "-o", "jsonpath={.status.podIP} {.status.containerStatuses[*]['containerID','restartCount']}");
+    admin.kubectl(
+      "get",
+      "pod",
+      pod,
+      "-o",
+      "jsonpath={.status.podIP} {.status.containerStatuses[*]['containerID','restartCount']}",
+    );
   const service = (name: string) => ({
     apiVersion: "v1",
     kind: "Service",
@@ -67,7 +86,11 @@ function hostTests({ flags, third, setup }: Shape): void {
 
   beforeAll(async () => {
     network = await TestNetwork.create();
-    [one, two, three] = await Promise.all([network.host("one"), network.host("two"), network.host("three", third)]);
+    [one, two, three] = await Promise.all([
+      network.host("one"),
+      network.host("two"),
+      network.host("three", third),
+    ]);
     await Promise.all([one, two].map((host) => host.sh(FIREWALL)));
     admin = new Admin(one);
     await one.sh(`kubun up --name test --detach ${flags}\n${setup ?? ""}`);
@@ -81,7 +104,9 @@ function hostTests({ flags, third, setup }: Shape): void {
     const claim = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } };
     await admin.apply(
       { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "data" }, spec: claim },
-      webPod("two", "two", { volumes: [{ name: "data", persistentVolumeClaim: { claimName: "data" } }] }),
+      webPod("two", "two", {
+        volumes: [{ name: "data", persistentVolumeClaim: { claimName: "data" } }],
+      }),
       webPod("three", "three"),
       ...names.map(service),
     );
@@ -93,11 +118,18 @@ function hostTests({ flags, third, setup }: Shape): void {
   test("the joins report no problem, and the pod of before is undisturbed", async () => {
     for (const output of printed) expect(output).not.toContain("✗");
     expect(await containers("one")).toBe(firstContainer);
-    for (const host of [one, two]) await until(`${host.name} to be ready`, () => host.sh("kubun status"));
+    for (const host of [one, two])
+      await until(`${host.name} to be ready`, () => host.sh("kubun status"));
   });
 
   test("every pod reaches every pod by its addresses and by its Service's name", async () => {
-    const addresses = await admin.kubectl("get", "pods", ...names, "-o", "jsonpath={.items[*].status.podIPs[*].ip}");
+    const addresses = await admin.kubectl(
+      "get",
+      "pods",
+      ...names,
+      "-o",
+      "jsonpath={.items[*].status.podIPs[*].ip}",
+    );
     const urls = [
       ...addresses.split(" ").map((ip) => `http://${ip.includes(":") ? `[${ip}]` : ip}:8080`),
       ...names.map((name) => `http://to-${name}`),
@@ -111,17 +143,29 @@ function hostTests({ flags, third, setup }: Shape): void {
       ["one", "three"],
       ["three", "one"],
     ] as const)
-      expect(await admin.kubectl("exec", pod, "--", "sh", "-c", `timeout 10 wget -qO- http://to-${other}/large | wc -c`)).toBe("1000000");
+      expect(
+        await admin.kubectl(
+          "exec",
+          pod,
+          "--",
+          "sh",
+          "-c",
+          `timeout 10 wget -qO- http://to-${other}/large | wc -c`,
+        ),
+      ).toBe("1000000");
   });
 
   test("hosts reach the API's Service, and NodePorts lead to pods on other hosts", async () => {
-    for (const host of [two, three]) expect(await host.sh("curl -sSk --max-time 10 https://10.96.0.1/readyz")).toBe("ok");
+    for (const host of [two, three])
+      expect(await host.sh("curl -sSk --max-time 10 https://10.96.0.1/readyz")).toBe("ok");
     const urls = [`${one.address}:30001`, `${two.address}:30002`, `${three.address}:30000`];
     expect(await network.sh(`curl -sS --max-time 10 ${urls.join(" ")}`)).toBe("two\nthree\none\n");
   });
 
   test("the firewall lets in nothing else of the other machines", async () => {
-    expect((await three.run(["curl", "-sS", "--max-time", "1", `${two.address}:10256/healthz`])).code).toBe(28);
+    expect(
+      (await three.run(["curl", "-sS", "--max-time", "1", `${two.address}:10256/healthz`])).code,
+    ).toBe(28);
   });
 
   test("a NetworkPolicy distinguishes pods of other hosts", async () => {
@@ -129,10 +173,26 @@ function hostTests({ flags, third, setup }: Shape): void {
       podSelector: { matchLabels: { app: "two" } },
       ingress: [{ from: [{ podSelector: { matchLabels: { app: "three" } } }] }],
     };
-    await admin.apply({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata: { name: "from-three" }, spec });
+    await admin.apply({
+      apiVersion: "networking.k8s.io/v1",
+      kind: "NetworkPolicy",
+      metadata: { name: "from-three" },
+      spec,
+    });
     await until(
       "the policy",
-      async () => (await one.run(["kubectl", "exec", "one", "--", "sh", "-c", "timeout 1 wget -qO- http://to-two"])).code === 143,
+      async () =>
+        (
+          await one.run([
+            "kubectl",
+            "exec",
+            "one",
+            "--",
+            "sh",
+            "-c",
+            "timeout 1 wget -qO- http://to-two",
+          ])
+        ).code === 143,
     );
     expect(await admin.fetchFrom("three", "http://to-two")).toEqual(["two"]);
     await admin.kubectl("delete", "networkpolicy", "from-three");
@@ -141,25 +201,39 @@ function hostTests({ flags, third, setup }: Shape): void {
   test("a volume is on its pod's host, and `leave` does not delete it unasked", async () => {
     await admin.kubectl("exec", "two", "--", "sh", "-c", "echo kept >/data/word");
     expect(await two.sh("cat /var/lib/kubun/join/node/volumes/*/word")).toBe("kept\n");
-    expect(await two.run(["kubun", "leave"])).toMatchObject({ code: 2, stderr: expect.stringContaining("add --purge") });
+    expect(await two.run(["kubun", "leave"])).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining("add --purge"),
+    });
   });
 
   test("a worker restarts without a token while the API is down, and its pods keep running", async () => {
     const before = await containers("two");
     const stop = (file: string) =>
       `pid=$(sed -n 's/.*"pid": \\([0-9]*\\).*/\\1/p' ${file}); kill $pid; while kill -0 $pid 2>/dev/null; do sleep 0.1; done`;
-    await Promise.all([one.sh(stop("/var/lib/kubun/clusters/test/cluster.json")), two.sh(stop("/var/lib/kubun/join/cluster.json"))]);
+    await Promise.all([
+      one.sh(stop("/var/lib/kubun/clusters/test/cluster.json")),
+      two.sh(stop("/var/lib/kubun/join/cluster.json")),
+    ]);
     expect(await two.sh("kubun join --detach")).toContain("the node connects when it is back");
     await one.sh("kubun up --name test --detach");
     await until("the worker to be ready", () => two.sh("kubun status"));
     expect([await containers("one"), await containers("two")]).toEqual([firstContainer, before]);
-    expect(await admin.fetchFrom("two", "http://to-one", "http://to-three")).toEqual(["one", "three"]);
+    expect(await admin.fetchFrom("two", "http://to-one", "http://to-three")).toEqual([
+      "one",
+      "three",
+    ]);
   });
 
   test("a host that leaves is gone from the cluster and its firewalls, and keeps nothing", async () => {
     await three.sh("kubun leave");
     expect(await admin.kubectl("get", "nodes,pods", "-o", "name")).not.toContain("three");
-    expect(await three.sh("ls /var/lib /run; nft list ruleset; ls /sys/class/net; ip route")).not.toMatch(/kubun|k[bfx]-|cv-|10\.244/);
-    await until("the rules to go", async () => !(await two.sh("nft list table inet guard")).includes(three.address));
+    expect(
+      await three.sh("ls /var/lib /run; nft list ruleset; ls /sys/class/net; ip route"),
+    ).not.toMatch(/kubun|k[bfx]-|cv-|10\.244/);
+    await until(
+      "the rules to go",
+      async () => !(await two.sh("nft list table inet guard")).includes(three.address),
+    );
   });
 }

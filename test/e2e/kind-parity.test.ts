@@ -1,5 +1,5 @@
-// The same configuration under the real kind with the node image, and under `kubun kind`. What a client and a privileged pod see has
-// to be equal, but for the differences that the manual lists.
+// The same configuration under the real kind with the node image, and under `kubun kind`. What a
+// client and a privileged pod see has to be equal, but for the differences that the manual lists.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -22,10 +22,20 @@ const CONFIG = JSON.stringify({
 });
 
 const container = { name: "box", image: "box:1", command: ["/busybox", "sleep", "9999"] };
-const pod = (name: string, spec: object): object => ({ apiVersion: "v1", kind: "Pod", metadata: { name }, spec });
+const pod = (name: string, spec: object): object => ({
+  apiVersion: "v1",
+  kind: "Pod",
+  metadata: { name },
+  spec,
+});
 const WORKLOAD = [
   ...NODES.map((nodeName) =>
-    pod(nodeName, { nodeName, hostPID: true, hostNetwork: true, containers: [{ ...container, securityContext: { privileged: true } }] }),
+    pod(nodeName, {
+      nodeName,
+      hostPID: true,
+      hostNetwork: true,
+      containers: [{ ...container, securityContext: { privileged: true } }],
+    }),
   ),
   {
     apiVersion: "v1",
@@ -47,14 +57,19 @@ const clientQuestions: Readonly<Record<string, string>> = {
   node: `kubectl get nodes --no-headers -o custom-columns=:metadata.name,:spec.providerID,:spec.podCIDR,:spec.taints,:status.addresses,:metadata.labels`,
   runtime: `kubectl get nodes -o jsonpath='{range .items[*]}{..containerRuntimeVersion}{"\\n"}{end}' | cut -d: -f1`,
   endpoint: "kubectl get endpointslice kubernetes -o jsonpath={..addresses[*]}:{..port}",
-  clusterIP: "kubectl get services -A --no-headers -o custom-columns=:metadata.name,:spec.clusterIP",
-  class: "kubectl get storageclass --no-headers -o custom-columns=:provisioner,:reclaimPolicy,:volumeBindingMode,:allowVolumeExpansion",
-  volume: "kubectl get pv -o jsonpath={..hostPath}; echo; kubectl exec plain -- /busybox stat -c %a:%g /data",
+  clusterIP:
+    "kubectl get services -A --no-headers -o custom-columns=:metadata.name,:spec.clusterIP",
+  class:
+    "kubectl get storageclass --no-headers -o custom-columns=:provisioner,:reclaimPolicy,:volumeBindingMode,:allowVolumeExpansion",
+  volume:
+    "kubectl get pv -o jsonpath={..hostPath}; echo; kubectl exec plain -- /busybox stat -c %a:%g /data",
   kubeadm:
     "kubectl get -n kube-system configmap kubeadm-config -o jsonpath={.data.*} | grep -E 'clusterName|Endpoint|Subnet|kubernetesVersion'",
-  context: "kubectl config current-context; kubectl get -n kube-public configmap cluster-info -o yaml | grep -o 'https://[^\"]*'",
+  context:
+    "kubectl config current-context; kubectl get -n kube-public configmap cluster-info -o yaml | grep -o 'https://[^\"]*'",
   lookup: `for name in ${NODES.join(" ")}; do kubectl exec plain -- /busybox nslookup -type=a $name. | tail -n +3 | grep Address; done`,
-  loadBalancer: "kubectl get service balanced -o jsonpath={.status.loadBalancer} | grep -c ingress || true",
+  loadBalancer:
+    "kubectl get service balanced -o jsonpath={.status.loadBalancer} | grep -c ingress || true",
 };
 
 /** What a privileged pod asks in the namespaces of its node's PID 1. */
@@ -73,7 +88,8 @@ const nodeQuestions: Readonly<Record<string, string>> = {
 /** The facts that may differ, by the first cell of their row in the manual. */
 const differences: Readonly<Record<string, RegExp>> = {
   "PID 1 of a node": / init: /,
-  "Programs of a node": / file: (\/kind\/(kubeadm\.conf|manifests)|\/etc\/kubernetes\/start-kubun)$/,
+  "Programs of a node":
+    / file: (\/kind\/(kubeadm\.conf|manifests)|\/etc\/kubernetes\/start-kubun)$/,
   "Container runtime": /^runtime: /,
   "Pod network": / file: \/etc\/cni\/net\.d\/|^object: ConfigMap kube-system kindnet$/,
   "CNI plugins": / file: \/opt\/cni\/bin\//,
@@ -85,9 +101,14 @@ async function observe(sh: Shell): Promise<{ facts: Set<string>; addresses: stri
   await sh(
     'kubectl create service loadbalancer balanced --tcp 80 --dry-run=client -o json | sed \'s/"spec": {/&"clusterIP": "10.96.0.80",/\' | kubectl create -f -',
   );
-  await sh("kubectl create -f -", JSON.stringify({ apiVersion: "v1", kind: "List", items: WORKLOAD }));
+  await sh(
+    "kubectl create -f -",
+    JSON.stringify({ apiVersion: "v1", kind: "List", items: WORKLOAD }),
+  );
   await eventually(() => sh("kubectl wait --for=condition=Ready pods --all --all-namespaces"));
-  const addresses = (await sh(`kubectl get nodes -o jsonpath='{..addresses[?(@.type=="InternalIP")].address}'`)).split(" ");
+  const addresses = (
+    await sh(`kubectl get nodes -o jsonpath='{..addresses[?(@.type=="InternalIP")].address}'`)
+  ).split(" ");
   const onNodes = NODES.flatMap((node) =>
     Object.entries(nodeQuestions).map(([topic, script]) => [
       `${node} ${topic}`,
@@ -96,59 +117,84 @@ async function observe(sh: Shell): Promise<{ facts: Set<string>; addresses: stri
   );
   const facts = new Set<string>();
   for (const [topic, script] of [...Object.entries(clientQuestions), ...onNodes]) {
-    const named = addresses.reduce((text, address, i) => text.replaceAll(address, `ADDRESS${i}`), await sh(script!));
+    const named = addresses.reduce(
+      (text, address, i) => text.replaceAll(address, `ADDRESS${i}`),
+      await sh(script!),
+    );
     const lines = named.replace(/pvc-[\w-]{36}/g, "pvc-UID").split("\n");
-    for (const line of lines.filter(Boolean)) facts.add(`${topic}: ${line.trim().replace(/ +/g, " ")}`);
+    for (const line of lines.filter(Boolean))
+      facts.add(`${topic}: ${line.trim().replace(/ +/g, " ")}`);
   }
   return { facts, addresses };
 }
 
-describe.skipIf(lacks(exhaustive, ...containers, "containerd", "mmdebstrap", "slirp4netns"))("kind's cluster, both ways", () => {
-  const undo = new AsyncDisposableStack();
-  let image: Awaited<ReturnType<typeof observe>>;
-  let isolated: typeof image;
+describe.skipIf(lacks(exhaustive, ...containers, "containerd", "mmdebstrap", "slirp4netns"))(
+  "kind's cluster, both ways",
+  () => {
+    const undo = new AsyncDisposableStack();
+    let image: Awaited<ReturnType<typeof observe>>;
+    let isolated: typeof image;
 
-  beforeAll(async () => {
-    const dir = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-docker-")), (path) => rmSync(path, { recursive: true, force: true }));
-    await buildNodeImage(dir);
-    const docker = undo.use(await DockerHost.boot(dir));
-    await docker.sh(`kind create cluster --image ${NODE_IMAGE} --config -`, CONFIG);
-    await docker.sh("tar -C $(dirname $(command -v busybox)) -c busybox | docker import - box:1; kind load docker-image box:1");
-    image = await observe((script, stdin) => docker.sh(script, stdin));
+    beforeAll(async () => {
+      const dir = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-docker-")), (path) =>
+        rmSync(path, { recursive: true, force: true }),
+      );
+      await buildNodeImage(dir);
+      const docker = undo.use(await DockerHost.boot(dir));
+      await docker.sh(`kind create cluster --image ${NODE_IMAGE} --config -`, CONFIG);
+      await docker.sh(
+        "tar -C $(dirname $(command -v busybox)) -c busybox | docker import - box:1; kind load docker-image box:1",
+      );
+      image = await observe((script, stdin) => docker.sh(script, stdin));
 
-    const host = await undo.use(await TestNetwork.create()).host("laptop");
-    const sh: Shell = (script, stdin) => host.sh(`export KUBECONFIG=$HOME/config; ${script}`, { stdin });
-    await sh("kubun kind create cluster --config -", CONFIG);
-    await sh("mkdir box; cp $(command -v busybox) box; kubun image build box -t box:1 --name kind");
-    isolated = await observe(sh);
-  }, TIMEOUT);
-  afterAll(() => undo.disposeAsync());
+      const host = await undo.use(await TestNetwork.create()).host("laptop");
+      const sh: Shell = (script, stdin) =>
+        host.sh(`export KUBECONFIG=$HOME/config; ${script}`, { stdin });
+      await sh("kubun kind create cluster --config -", CONFIG);
+      await sh(
+        "mkdir box; cp $(command -v busybox) box; kubun image build box -t box:1 --name kind",
+      );
+      isolated = await observe(sh);
+    }, TIMEOUT);
+    afterAll(() => undo.disposeAsync());
 
-  const differing = (): string[] => [...image.facts.symmetricDifference(isolated.facts)];
+    const differing = (): string[] => [...image.facts.symmetricDifference(isolated.facts)];
 
-  test("all nodes are on one subnet outside the pod CIDR", () => {
-    for (const { addresses } of [image, isolated]) {
-      const [first, second] = addresses.map((address) => parseNetwork(`${address}/24`));
-      expect([overlaps(first!, second!), overlaps(first!, parseNetwork("10.244.0.0/16"))]).toEqual([true, false]);
-    }
-  });
+    test("all nodes are on one subnet outside the pod CIDR", () => {
+      for (const { addresses } of [image, isolated]) {
+        const [first, second] = addresses.map((address) => parseNetwork(`${address}/24`));
+        expect([
+          overlaps(first!, second!),
+          overlaps(first!, parseNetwork("10.244.0.0/16")),
+        ]).toEqual([true, false]);
+      }
+    });
 
-  test("objects, addresses, names, files and processes are the same, but for the listed differences", () => {
-    const unlisted = differing().filter((fact) => !Object.values(differences).some((pattern) => pattern.test(fact)));
-    expect(unlisted.map((fact) => `${image.facts.has(fact) ? "image" : "kubun kind"}: ${fact}`)).toEqual([]);
-    expect([...isolated.facts]).toEqual(
-      expect.arrayContaining([
-        "endpoint: ADDRESS0:6443",
-        "lookup: Address: ADDRESS1",
-        "volume: 777:0",
-        "kind-worker process: none outside",
-      ]),
-    );
-  });
+    test("objects, addresses, names, files and processes are the same, but for the listed differences", () => {
+      const unlisted = differing().filter(
+        (fact) => !Object.values(differences).some((pattern) => pattern.test(fact)),
+      );
+      expect(
+        unlisted.map((fact) => `${image.facts.has(fact) ? "image" : "kubun kind"}: ${fact}`),
+      ).toEqual([]);
+      expect([...isolated.facts]).toEqual(
+        expect.arrayContaining([
+          "endpoint: ADDRESS0:6443",
+          "lookup: Address: ADDRESS1",
+          "volume: 777:0",
+          "kind-worker process: none outside",
+        ]),
+      );
+    });
 
-  test("each listed difference exists, and has a row in the manual", () => {
-    const manual = readFileSync(join(root, "docs/coming-from-kind-or-k3s.md"), "utf8");
-    for (const [row, pattern] of Object.entries(differences))
-      expect([row, manual.includes(`\n| ${row} |`), differing().some((fact) => pattern.test(fact))]).toEqual([row, true, true]);
-  });
-});
+    test("each listed difference exists, and has a row in the manual", () => {
+      const manual = readFileSync(join(root, "docs/coming-from-kind-or-k3s.md"), "utf8");
+      for (const [row, pattern] of Object.entries(differences))
+        expect([
+          row,
+          manual.includes(`\n| ${row} |`),
+          differing().some((fact) => pattern.test(fact)),
+        ]).toEqual([row, true, true]);
+    });
+  },
+);

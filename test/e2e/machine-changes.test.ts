@@ -1,44 +1,77 @@
-// Changes of machines that need a story of their own. disturbances.test.ts draws the others at random.
+// Changes of machines that need a story of their own. disturbances.test.ts draws the others at
+// random.
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
-import { ChangingCluster, fetchFrom, must, podIpOf, ports, serviceIp, servingPod } from "./support/changing/cluster.ts";
+import {
+  ChangingCluster,
+  fetchFrom,
+  must,
+  podIpOf,
+  ports,
+  serviceIp,
+  servingPod,
+} from "./support/changing/cluster.ts";
 import type { Machine } from "./support/changing/machine.ts";
 import { TestNetwork } from "./support/hosts.ts";
 import { Admin } from "./support/joined.ts";
 
 setDefaultTimeout(600_000);
 
-const problemsOn = async (machine: Machine): Promise<string[]> => ((await machine.status()).problems ?? []).map(({ code }) => code);
+const problemsOn = async (machine: Machine): Promise<string[]> =>
+  ((await machine.status()).problems ?? []).map(({ code }) => code);
 const stopProcess = ({ host, record }: Machine): Promise<string> =>
   host.sh(`kill ${record.pid}; while kill -0 ${record.pid} 2>/dev/null; do sleep 0.1; done`);
 
 describe.skipIf(lacks(exhaustive))("on machines that change", () => {
-  test.each(["bridge", "flannel"])("a worker on %s boots without the API server, with its Services and policies", async (network) => {
-    await using cluster = await ChangingCluster.create({
-      flags: `--network ${network}`,
-      joinFlags: "--kubelet-arg pod-manifest-path=/var/lib/static",
-    });
-    const [one, two, three] = cluster.machines;
-    await one.cutPower();
-    await cluster.eventually(async () => expect(await problemsOn(two)).toContain("ApiServerUnreachable"));
-    await two.cutPower();
-    await Bun.write(`${two.host.dir}/lib/static/pod.json`, JSON.stringify(servingPod("static", "two")));
-    await two.boot();
-    await cluster.eventually(async () => expect(await fetchFrom(two.processOf("static"), serviceIp("three"), ports.open)).toBe("three"));
-    const ip = podIpOf(two.processOf("static"));
-    expect(await fetchFrom(three.processOf("three"), ip, ports.guarded)).toBe("static");
-    const fromHost = `/proc/${three.host.networkPid}`;
-    expect([await fetchFrom(fromHost, ip, ports.open), await fetchFrom(fromHost, ip, ports.guarded)]).toEqual(["static", "nothing"]);
-    await one.boot();
-    await cluster.healed();
-  });
+  test.each(["bridge", "flannel"])(
+    "a worker on %s boots without the API server, with its Services and policies",
+    async (network) => {
+      await using cluster = await ChangingCluster.create({
+        flags: `--network ${network}`,
+        joinFlags: "--kubelet-arg pod-manifest-path=/var/lib/static",
+      });
+      const [one, two, three] = cluster.machines;
+      await one.cutPower();
+      await cluster.eventually(async () =>
+        expect(await problemsOn(two)).toContain("ApiServerUnreachable"),
+      );
+      await two.cutPower();
+      await Bun.write(
+        `${two.host.dir}/lib/static/pod.json`,
+        JSON.stringify(servingPod("static", "two")),
+      );
+      await two.boot();
+      await cluster.eventually(async () =>
+        expect(await fetchFrom(two.processOf("static"), serviceIp("three"), ports.open)).toBe(
+          "three",
+        ),
+      );
+      const ip = podIpOf(two.processOf("static"));
+      expect(await fetchFrom(three.processOf("three"), ip, ports.guarded)).toBe("static");
+      const fromHost = `/proc/${three.host.networkPid}`;
+      expect([
+        await fetchFrom(fromHost, ip, ports.open),
+        await fetchFrom(fromHost, ip, ports.guarded),
+      ]).toEqual(["static", "nothing"]);
+      await one.boot();
+      await cluster.healed();
+    },
+  );
 
   test("a Calico worker restarts without the API server, and restores its annotations with it", async () => {
     await using cluster = await ChangingCluster.create({ flags: "--network calico" });
     const [one, two, three] = cluster.machines;
-    const annotations = () => cluster.admin.kubectl("get", "nodes", "-o", "jsonpath={.items[*].metadata.annotations}");
+    const annotations = () =>
+      cluster.admin.kubectl("get", "nodes", "-o", "jsonpath={.items[*].metadata.annotations}");
     const before = await annotations();
-    await cluster.admin.kubectl("patch", "node", "one", "two", "--type=merge", '--patch={"metadata":{"annotations":null}}');
+    await cluster.admin.kubectl(
+      "patch",
+      "node",
+      "one",
+      "two",
+      "--type=merge",
+      '--patch={"metadata":{"annotations":null}}',
+    );
     await cluster.eventually(async () => expect(await annotations()).toBe(before));
     await cluster.healed();
     await one.cutPower();
@@ -59,7 +92,9 @@ describe.skipIf(lacks(exhaustive))("on machines that change", () => {
       // This also stalls its connections to the API server, whose segments are now too large.
       await three.host.sh("ip link set eth0 mtu 1400");
       await cluster.eventually(async () =>
-        expect(await three.host.sh("cat /var/lib/kubun/join/node/cni/net.d/*")).toContain('"mtu": 1350'),
+        expect(await three.host.sh("cat /var/lib/kubun/join/node/cni/net.d/*")).toContain(
+          '"mtu": 1350',
+        ),
       );
       await three.host.sh("ip link del $(ls /sys/class/net | grep ^veth)");
       await cluster.healed();
@@ -70,7 +105,12 @@ describe.skipIf(lacks(exhaustive))("on machines that change", () => {
       const podCIDR = await podCidr();
       await cluster.network.sh("ip link set dev two nomaster");
       await admin.kubectl("delete", "node", "two");
-      await admin.apply({ apiVersion: "v1", kind: "Node", metadata: { name: "four" }, spec: { podCIDR } });
+      await admin.apply({
+        apiVersion: "v1",
+        kind: "Node",
+        metadata: { name: "four" },
+        spec: { podCIDR },
+      });
       await cluster.network.sh("ip link set dev two master subnet0");
       expect(await cluster.eventually(podCidr)).not.toBe(podCIDR);
       await admin.kubectl("delete", "node", "four");
@@ -81,12 +121,22 @@ describe.skipIf(lacks(exhaustive))("on machines that change", () => {
   test("a worker whose overlay is blocked takes no new pods, and the server's status names it", async () => {
     await using cluster = await ChangingCluster.create();
     const [one, two] = cluster.machines;
-    const taints = () => cluster.admin.kubectl("get", "node", "two", "-o", "jsonpath={.spec.taints[*].key}");
-    await two.host.sh("nft 'table ip block { chain in { type filter hook prerouting priority 0; udp dport 8472 drop; }; }'");
-    await cluster.eventually(async () => expect(await problemsOn(one)).toContain("PodNetworkFailing"));
+    const taints = () =>
+      cluster.admin.kubectl("get", "node", "two", "-o", "jsonpath={.spec.taints[*].key}");
+    await two.host.sh(
+      "nft 'table ip block { chain in { type filter hook prerouting priority 0; udp dport 8472 drop; }; }'",
+    );
+    await cluster.eventually(async () =>
+      expect(await problemsOn(one)).toContain("PodNetworkFailing"),
+    );
     await cluster.eventually(async () => expect(await problemsOn(one)).toContain("PodNetworkDown"));
-    expect(await one.host.run(["kubun", "status"])).toMatchObject({ code: 1, stdout: expect.stringContaining("UDP port 8472") });
-    await cluster.eventually(async () => expect(await taints()).toBe("node.kubernetes.io/network-unavailable"));
+    expect(await one.host.run(["kubun", "status"])).toMatchObject({
+      code: 1,
+      stdout: expect.stringContaining("UDP port 8472"),
+    });
+    await cluster.eventually(async () =>
+      expect(await taints()).toBe("node.kubernetes.io/network-unavailable"),
+    );
     await two.host.sh("nft delete table ip block");
     await cluster.healed();
     await cluster.eventually(async () => expect(await taints()).toBe(""));
@@ -133,9 +183,13 @@ describe.skipIf(lacks(exhaustive))("on machines that change", () => {
         ip address add 192.0.2.15/24 dev nat; ip route replace default via 192.0.2.2`);
     await one.sh("kubun up --name test --detach");
     const admin = new Admin(one);
-    expect(await two.sh(await admin.joinLine(`--server https://${one.address}:6443`))).not.toContain("✗");
+    expect(
+      await two.sh(await admin.joinLine(`--server https://${one.address}:6443`)),
+    ).not.toContain("✗");
     expect(await admin.joinLine()).toContain(one.address);
     await one.sh("kubun down --name test; kubun up --name test --detach");
-    expect(await two.sh(`curl -sSk --retry 30 --retry-connrefused https://${one.address}:6443/readyz`)).toBe("ok");
+    expect(
+      await two.sh(`curl -sSk --retry 30 --retry-connrefused https://${one.address}:6443/readyz`),
+    ).toBe("ok");
   });
 });

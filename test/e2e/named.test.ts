@@ -7,7 +7,8 @@ import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { applyDatabase, askDatabase } from "./support/stateful.ts";
 
 const UID = 4321;
-const OTHERS = "# mine\napiVersion: v1\nkind: Config\nclusters:\n- name: work\n  cluster:\n    server: https://192.0.2.1\n";
+const OTHERS =
+  "# mine\napiVersion: v1\nkind: Config\nclusters:\n- name: work\n  cluster:\n    server: https://192.0.2.1\n";
 
 describe.skipIf(lacks(...containers, "setpriv"))("on a machine", () => {
   let network: TestNetwork;
@@ -20,26 +21,48 @@ describe.skipIf(lacks(...containers, "setpriv"))("on a machine", () => {
   afterAll(() => network?.[Symbol.asyncDispose]());
 
   const list = async (run: (script: string) => Promise<string>) =>
-    (JSON.parse(await run("kubun list -o json")) as Record<string, unknown>[]).map(({ name, status, current }) => [name, status, current]);
+    (JSON.parse(await run("kubun list -o json")) as Record<string, unknown>[]).map(
+      ({ name, status, current }) => [name, status, current],
+    );
 
   test("a user starts named clusters with and without sudo, finds them from anywhere, and deletes only what is named", async () => {
     const home = join(host.dir, "jo");
     const config = join(home, ".kube/config");
-    await host.sh(`mkdir -p ${home}/.kube; cat >${config}; chown -R ${UID}:${UID} ${home}`, { stdin: OTHERS });
-    await host.sh(`{ cat /etc/passwd; echo jo:x:${UID}:${UID}::${home}:/bin/sh; } >passwd; mount --bind passwd /etc/passwd`);
-    const asUser = ["setpriv", `--reuid=${UID}`, `--regid=${UID}`, "--clear-groups", "env", "-u", "XDG_DATA_HOME", `HOME=${home}`];
+    await host.sh(`mkdir -p ${home}/.kube; cat >${config}; chown -R ${UID}:${UID} ${home}`, {
+      stdin: OTHERS,
+    });
+    await host.sh(
+      `{ cat /etc/passwd; echo jo:x:${UID}:${UID}::${home}:/bin/sh; } >passwd; mount --bind passwd /etc/passwd`,
+    );
+    const asUser = [
+      "setpriv",
+      `--reuid=${UID}`,
+      `--regid=${UID}`,
+      "--clear-groups",
+      "env",
+      "-u",
+      "XDG_DATA_HOME",
+      `HOME=${home}`,
+    ];
     const tryUser = (script: string) => host.run([...asUser, "sh", "-ec", `cd /; ${script}`]);
     const user = (script: string) => host.ok([...asUser, "sh", "-ec", `cd /; ${script}`]);
-    const sudo = (script: string) => host.sh(`export SUDO_UID=${UID} SUDO_GID=${UID}; unset XDG_DATA_HOME; ${script}`);
+    const sudo = (script: string) =>
+      host.sh(`export SUDO_UID=${UID} SUDO_GID=${UID}; unset XDG_DATA_HOME; ${script}`);
 
-    expect(await sudo("kubun up --name dev --detach")).toContain(`kubectl's current context is now kubun-dev, in ${config}`);
-    expect([statSync(config).uid, existsSync(join(host.home, ".kube")), existsSync(join(host.home, ".kubun"))]).toEqual([
-      UID,
-      false,
-      false,
-    ]);
-    expect(await host.sh("ss -Hltn 'sport = 6443' | awk '{ print $4 }' | sort")).toBe("10.244.0.1:6443\n127.0.0.1:6443\n");
-    expect(await user("kubectl get nodes -o name; kubun status")).toStartWith("node/laptop\ncluster dev ");
+    expect(await sudo("kubun up --name dev --detach")).toContain(
+      `kubectl's current context is now kubun-dev, in ${config}`,
+    );
+    expect([
+      statSync(config).uid,
+      existsSync(join(host.home, ".kube")),
+      existsSync(join(host.home, ".kubun")),
+    ]).toEqual([UID, false, false]);
+    expect(await host.sh("ss -Hltn 'sport = 6443' | awk '{ print $4 }' | sort")).toBe(
+      "10.244.0.1:6443\n127.0.0.1:6443\n",
+    );
+    expect(await user("kubectl get nodes -o name; kubun status")).toStartWith(
+      "node/laptop\ncluster dev ",
+    );
 
     await user("kubun up --name api --control-plane-only --detach");
     expect(existsSync(join(home, ".local/share/kubun/clusters/api/cluster.json"))).toBe(true);
@@ -47,9 +70,18 @@ describe.skipIf(lacks(...containers, "setpriv"))("on a machine", () => {
       ["api", "running", true],
       ["dev", "running", false],
     ]);
-    expect(await user(`KUBUN_CLUSTER=dev kubun kubeconfig >~/dev; kubectl --kubeconfig ~/dev get nodes -o name`)).toBe("node/laptop\n");
-    expect((await tryUser("KUBECONFIG=/dev/null kubun status")).stderr).toContain("choose one with --name api or --name dev");
-    expect(await tryUser("kubun down --purge")).toMatchObject({ code: 2, stderr: expect.stringContaining("add --name api") });
+    expect(
+      await user(
+        `KUBUN_CLUSTER=dev kubun kubeconfig >~/dev; kubectl --kubeconfig ~/dev get nodes -o name`,
+      ),
+    ).toBe("node/laptop\n");
+    expect((await tryUser("KUBECONFIG=/dev/null kubun status")).stderr).toContain(
+      "choose one with --name api or --name dev",
+    );
+    expect(await tryUser("kubun down --purge")).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining("add --name api"),
+    });
     expect((await tryUser("kubun down --name dev")).stderr).toContain("this cluster runs as root");
 
     await sudo("kubun down --name api");
@@ -59,7 +91,9 @@ describe.skipIf(lacks(...containers, "setpriv"))("on a machine", () => {
     ]);
     await user("kubun down --name api --purge");
     await sudo("kubun down --name dev --purge");
-    expect(readFileSync(config, "utf8")).toBe(`${OTHERS}users: []\ncontexts: []\ncurrent-context: ""\n`);
+    expect(readFileSync(config, "utf8")).toBe(
+      `${OTHERS}users: []\ncontexts: []\ncurrent-context: ""\n`,
+    );
     expect(await host.sh(`ls -A /var/lib ${home}/.local/share`)).not.toContain("\nkubun");
   });
 

@@ -26,20 +26,47 @@ test("partitioned hosts cannot reach each other, lose the requested packets, and
     expect(r, r.stderr).toMatchObject({ code: 0 });
     return r.stdout;
   };
-  const all = JSON.parse(await hosts("list", "-o", "json")) as { name: string; address: string; faults: string[] }[];
+  const all = JSON.parse(await hosts("list", "-o", "json")) as {
+    name: string;
+    address: string;
+    faults: string[];
+  }[];
   const [first, second, third] = all.map((h) => h.name) as [string, string, string];
   /** How many of 20 packets are answered. */
   const answered = async (from: string, to: string) => {
-    const ping = ["busybox", "ping", "-q", "-c", "20", "-i", "0.02", "-W", "1", all.find((h) => h.name === to)!.address];
-    const { stdout } = await cluster.kubun(["hosts", "exec", `--data-dir=${cluster.dataDir}`, from, "--", ...ping]);
+    const ping = [
+      "busybox",
+      "ping",
+      "-q",
+      "-c",
+      "20",
+      "-i",
+      "0.02",
+      "-W",
+      "1",
+      all.find((h) => h.name === to)!.address,
+    ];
+    const { stdout } = await cluster.kubun([
+      "hosts",
+      "exec",
+      `--data-dir=${cluster.dataDir}`,
+      from,
+      "--",
+      ...ping,
+    ]);
     return Number(/(\d+) packets received/.exec(stdout)![1]);
   };
 
   await hosts("partition", second, third);
-  expect(await Promise.all([answered(second, third), answered(third, second), answered(second, first)])).toEqual([0, 0, 20]);
+  expect(
+    await Promise.all([answered(second, third), answered(third, second), answered(second, first)]),
+  ).toEqual([0, 0, 20]);
   await hosts("heal");
   // Both have cached the other's address as unreachable, and resolve it again a second later.
-  await until("the hosts to find each other again", async () => (await answered(second, third)) === 20);
+  await until(
+    "the hosts to find each other again",
+    async () => (await answered(second, third)) === 20,
+  );
 
   await hosts("partition", "--one-way", first, second);
   const faults = (JSON.parse(await hosts("list", "-o", "json")) as typeof all).map((h) => h.faults);
@@ -49,7 +76,9 @@ test("partitioned hosts cannot reach each other, lose the requested packets, and
   await hosts("heal");
   await hosts("netem", second, "--loss", "100%", "--rate", "10mbit");
   expect(await Promise.all([answered(third, second), answered(third, first)])).toEqual([0, 20]);
-  expect(await hosts("exec", second, "--", "tc", "qdisc", "show", "dev", "eth0")).toContain("rate 10Mbit");
+  expect(await hosts("exec", second, "--", "tc", "qdisc", "show", "dev", "eth0")).toContain(
+    "rate 10Mbit",
+  );
 });
 
 /** Bytes that a backend takes of the uplink's MTU. */
@@ -75,29 +104,57 @@ describe.each(["vxlan", "host-gw", "udp"] as const)("flannel over %s", (backend)
       "dev",
       "eth0",
     ]);
-    await machine.ok(["sh", "-c", "mkdir /run/flannel /run/netns && echo FLANNEL_MTU=1450 > /run/flannel/subnet.env"]);
+    await machine.ok([
+      "sh",
+      "-c",
+      "mkdir /run/flannel /run/netns && echo FLANNEL_MTU=1450 > /run/flannel/subnet.env",
+    ]);
     await machine.ok(["ip", "link", "set", "eth0", "mtu", "1460"]);
     const before = await look(machine);
     {
-      await using cluster = await TestCluster.up(["--nodes=3", "--network=flannel", `--flannel-backend=${backend}`], { machine });
+      await using cluster = await TestCluster.up(
+        ["--nodes=3", "--network=flannel", `--flannel-backend=${backend}`],
+        { machine },
+      );
       await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
       await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
       const { items } = await cluster.json<Pods>(["get", "pods", "-l", "app=hello"]);
       expect(new Set(items.map((p) => p.spec.nodeName)).size).toBe(3);
       // Red Hat's distributions use strict reverse path filtering, which drops asymmetric traffic.
       const strict = "for f in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 1 > $f; done";
-      for (const inside of [[], ...[2, 3].map((n) => ["ip", "netns", "exec", `kubun-${cluster.state.id}-node${n}`])])
+      for (const inside of [
+        [],
+        ...[2, 3].map((n) => ["ip", "netns", "exec", `kubun-${cluster.state.id}-node${n}`]),
+      ])
         await machine.ok([...inside, "sh", "-c", strict]);
-      const port = await cluster.kubectl(["get", "service", "hello", "-o", "jsonpath={.spec.ports[0].nodePort}"]);
-      const nodes = await cluster.kubectl(["get", "nodes", "-o", "jsonpath={.items[*].status.addresses[0].address}"]);
-      const services = ["http://hello/", ...nodes.split(" ").map((node) => `http://${node}:${port}/`)];
+      const port = await cluster.kubectl([
+        "get",
+        "service",
+        "hello",
+        "-o",
+        "jsonpath={.spec.ports[0].nodePort}",
+      ]);
+      const nodes = await cluster.kubectl([
+        "get",
+        "nodes",
+        "-o",
+        "jsonpath={.items[*].status.addresses[0].address}",
+      ]);
+      const services = [
+        "http://hello/",
+        ...nodes.split(" ").map((node) => `http://${node}:${port}/`),
+      ];
       const urls = [...items.map((p) => `http://${p.status.podIP}:8080/`), ...services];
       // A body of many packets, each as large as the way takes them.
       const ask = `const body = "x".repeat(300_000);
         for (const url of ${JSON.stringify(urls)}) console.log((await (await fetch(url, { method: "POST", body })).text()).trim());
         console.log(require("fs").readFileSync("/sys/class/net/eth0/mtu", "utf8").trim());`;
       for (const client of items) {
-        const lines = (await cluster.kubectl(["exec", client.metadata.name, "--", "bun", "-e", ask], { timeout: 20_000 }))
+        const lines = (
+          await cluster.kubectl(["exec", client.metadata.name, "--", "bun", "-e", ask], {
+            timeout: 20_000,
+          })
+        )
           .trim()
           .split("\n");
         expect(lines.slice(0, 3)).toEqual(items.map((p) => `Hello from ${p.metadata.name}`));
@@ -105,7 +162,9 @@ describe.each(["vxlan", "host-gw", "udp"] as const)("flannel over %s", (backend)
         expect(lines.slice(7)).toEqual([String(1460 - overhead[backend])]);
       }
       // The only ways to other hosts are flannel's own.
-      const routes = (await machine.ok(["ip", "route", "show", "root", cluster.state.podCidr])).split("\n");
+      const routes = (
+        await machine.ok(["ip", "route", "show", "root", cluster.state.podCidr])
+      ).split("\n");
       const ways = routes.filter((route) => route.includes(" via "));
       expect(ways).toHaveLength(backend === "udp" ? 0 : 2);
       for (const way of ways) expect(way).toContain("proto 107");

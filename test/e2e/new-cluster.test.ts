@@ -15,22 +15,35 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-const kubun = (...args: string[]): Promise<string> => ok([...cluster.program, ...args, "--data-dir", cluster.dataDir]);
+const kubun = (...args: string[]): Promise<string> =>
+  ok([...cluster.program, ...args, "--data-dir", cluster.dataDir]);
 
 test("a new cluster has exactly the objects in public-objects.txt", async () => {
-  const api = new HttpTransport(await parseKubeconfig(readFileSync(cluster.kubeconfig, "utf8"), cluster.dir));
+  const api = new HttpTransport(
+    await parseKubeconfig(readFileSync(cluster.kubeconfig, "utf8"), cluster.dir),
+  );
   await eventually(async () => expect(await currentObjects(api)).toEqual(recordedObjects("up")));
 });
 
 test("kubectl apply replaces the RuntimeClass bun", async () => {
-  const stdin = JSON.stringify({ apiVersion: "node.k8s.io/v1", kind: "RuntimeClass", metadata: { name: "bun" }, handler: "own" });
+  const stdin = JSON.stringify({
+    apiVersion: "node.k8s.io/v1",
+    kind: "RuntimeClass",
+    metadata: { name: "bun" },
+    handler: "own",
+  });
   expect(await cluster.kubectl(["apply", "-f-", "-o=jsonpath={.handler}"], { stdin })).toBe("own");
   expect(await cluster.kubectl(["apply", "-f-"], { stdin })).toContain("unchanged");
 });
 
 test("Helm replaces the StorageClass standard with --take-ownership", async () => {
   const chart = join(cluster.dir, "chart");
-  const own = { apiVersion: "storage.k8s.io/v1", kind: "StorageClass", metadata: { name: "standard" }, provisioner: "example.com/own" };
+  const own = {
+    apiVersion: "storage.k8s.io/v1",
+    kind: "StorageClass",
+    metadata: { name: "standard" },
+    provisioner: "example.com/own",
+  };
   mkdirSync(join(chart, "templates"), { recursive: true });
   writeFileSync(join(chart, "Chart.yaml"), "apiVersion: v2\nname: storage\nversion: 1.0.0\n");
   writeFileSync(join(chart, "templates/class.yaml"), JSON.stringify(own));
@@ -43,22 +56,36 @@ test("--secrets-encryption revokes an unused control plane token, which lacks th
   await kubun("token", "create");
   await kubun("down");
   await kubun("up", "--detach", "--secrets-encryption");
-  expect(JSON.parse(await kubun("token", "list", "-o", "json"))).toMatchObject([{ role: "worker" }]);
+  expect(JSON.parse(await kubun("token", "list", "-o", "json"))).toMatchObject([
+    { role: "worker" },
+  ]);
 });
 
 test("rotate changes no key while a webhook refuses to update a Secret", async () => {
-  const rules = [{ operations: ["UPDATE"], apiGroups: [""], apiVersions: ["v1"], resources: ["secrets"] }];
+  const rules = [
+    { operations: ["UPDATE"], apiGroups: [""], apiVersions: ["v1"], resources: ["secrets"] },
+  ];
   const clientConfig = { service: { namespace: "default", name: "absent" } };
   const stdin = JSON.stringify({
     apiVersion: "admissionregistration.k8s.io/v1",
     kind: "ValidatingWebhookConfiguration",
     metadata: { name: "down" },
-    webhooks: [{ name: "down.example.com", clientConfig, rules, admissionReviewVersions: ["v1"], sideEffects: "None" }],
+    webhooks: [
+      {
+        name: "down.example.com",
+        clientConfig,
+        rules,
+        admissionReviewVersions: ["v1"],
+        sideEffects: "None",
+      },
+    ],
   });
   await cluster.kubectl(["create", "secret", "generic", "password"]);
   await cluster.kubectl(["create", "-f-"], { stdin });
   const update = ["label", "secret/password", "a=b", "--dry-run=server"];
-  await eventually(async () => expect((await cluster.tryKubectl(update)).stderr).toContain("down.example.com"));
+  await eventually(async () =>
+    expect((await cluster.tryKubectl(update)).stderr).toContain("down.example.com"),
+  );
   const readCa = (): string => readFileSync(join(cluster.dataDir, "pki/ca.crt"), "utf8");
   const before = readCa();
   const { code, stderr } = await cluster.kubun(["rotate", "--data-dir", cluster.dataDir]);

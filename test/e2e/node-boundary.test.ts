@@ -1,13 +1,23 @@
-// What a kind cluster's node is from the inside: its own machine, with the DNS of the user's. test/machine/kind.test.ts has cgroup v2.
+// What a kind cluster's node is from the inside: its own machine, with the DNS of the user's.
+// test/machine/kind.test.ts has cgroup v2.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { containers, exhaustive, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
-import { MACHINE_STATE, PREPARE_MACHINE, runNodeAgents, type Shell, VOLUMES_DIR } from "./support/node-agents.ts";
+import {
+  MACHINE_STATE,
+  PREPARE_MACHINE,
+  runNodeAgents,
+  type Shell,
+  VOLUMES_DIR,
+} from "./support/node-agents.ts";
 import { addUser, userCommand } from "./support/ordinary-user.ts";
 
-/** If the boundary fails, pods write to these mounts of the test's host, and not to the real machine. */
+/**
+ * If the boundary fails, pods write to these mounts of the test's host, and not to the real
+ * machine.
+ */
 const GUARD = `
   mkdir /run/etc /run/etc.work
   mount -t overlay -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/etc.work overlay /etc
@@ -27,7 +37,14 @@ const DNS_SERVER = `
 const setResolvConf = (...servers: string[]): string =>
   `printf '${servers.map((server) => `nameserver ${server}\\n`).join("")}' >/etc/resolv.new; mv /etc/resolv.new /etc/resolv.conf`;
 
-const needs = [...containers, "setpriv", "newuidmap", "slirp4netns", "kubectl", "/etc/subuid"] as const;
+const needs = [
+  ...containers,
+  "setpriv",
+  "newuidmap",
+  "slirp4netns",
+  "kubectl",
+  "/etc/subuid",
+] as const;
 
 for (const [who, needsOfUser] of [
   ["root", []],
@@ -38,9 +55,12 @@ for (const [who, needsOfUser] of [
     let host: TestHost;
     let sh: Shell;
 
-    const lookUp = (name: string): Promise<string> => eventually(() => sh(`kubectl exec client -- /busybox nslookup -type=a ${name}.`));
+    const lookUp = (name: string): Promise<string> =>
+      eventually(() => sh(`kubectl exec client -- /busybox nslookup -type=a ${name}.`));
     const startClient = () =>
-      sh("kubectl run client --image box:local -- /busybox sleep 9999; kubectl wait --for=condition=Ready --timeout=3m pod/client");
+      sh(
+        "kubectl run client --image box:local -- /busybox sleep 9999; kubectl wait --for=condition=Ready --timeout=3m pod/client",
+      );
 
     beforeAll(async () => {
       host = await undo.use(await TestNetwork.create()).host("laptop");
@@ -50,7 +70,9 @@ for (const [who, needsOfUser] of [
       await host.sh(`${PREPARE_MACHINE}; ${process.execPath} -e '${DNS_SERVER}' >/dev/null 2>&1 &`);
       const prefix = "export KUBECONFIG=$HOME/config";
       sh = (script) =>
-        who === "root" ? host.sh(`${prefix}; ${script}`) : host.ok(userCommand(home, `${prefix}; ${script}`), { timeout: 300_000 });
+        who === "root"
+          ? host.sh(`${prefix}; ${script}`)
+          : host.ok(userCommand(home, `${prefix}; ${script}`), { timeout: 300_000 });
     });
     afterAll(() => undo.disposeAsync());
 
@@ -65,22 +87,30 @@ for (const [who, needsOfUser] of [
 
     test("the agents run again after a restart, with the same address", async () => {
       const address = "kubectl get nodes -o jsonpath={..addresses[0].address}";
-      const { firstNodeIp } = JSON.parse(await sh(`cat ${JSON.parse(await sh("kubun list -o json"))[0].dataDir}/cluster.json`));
+      const { firstNodeIp } = JSON.parse(
+        await sh(`cat ${JSON.parse(await sh("kubun list -o json"))[0].dataDir}/cluster.json`),
+      );
       expect(await sh(`kubun up --detach --name kind >/dev/null; ${address}`)).toBe(firstNodeIp);
       await eventually(async () =>
-        expect(await sh("kubectl get pod csi -o jsonpath={..restartCount}; kubectl logs csi")).toBe("2staged\ntoken\ndone\n"),
+        expect(await sh("kubectl get pod csi -o jsonpath={..restartCount}; kubectl logs csi")).toBe(
+          "2staged\ntoken\ndone\n",
+        ),
       );
     });
 
     test("the control plane runs in the node, with a CPU share of its own", async () => {
       const script =
         'for command in control-plane node; do grep -hE ":cpu[,:]|^0::" /proc/$(pgrep -f " $command --data-di[r]")/cgroup | head -1; done';
-      expect(await sh(`kubun hosts exec --name kind kind-control-plane -- sh -c '${script}'`)).toMatch(/:\/control-plane\n.*:\/init\n$/);
+      expect(
+        await sh(`kubun hosts exec --name kind kind-control-plane -- sh -c '${script}'`),
+      ).toMatch(/:\/control-plane\n.*:\/init\n$/);
     });
 
     test("pods resolve the node, and what the machine resolves, also after its resolv.conf was replaced", async () => {
       await startClient();
-      expect(await lookUp("kind-control-plane")).toContain(await sh("kubectl get nodes -o jsonpath={..addresses[0].address}"));
+      expect(await lookUp("kind-control-plane")).toContain(
+        await sh("kubectl get nodes -o jsonpath={..addresses[0].address}"),
+      );
       expect(await lookUp("first.test")).toContain("192.0.2.1");
       // Nothing listens on the first server.
       await host.sh(setResolvConf("127.0.0.2", "127.0.0.1"));

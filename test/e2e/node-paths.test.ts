@@ -25,7 +25,9 @@ beforeAll(async () => {
   await machine.ok(["sh", "-c", SETUP]);
   cluster = await TestCluster.up(["--nodes=2"], { machine });
   await buildBox(cluster);
-  nodes = (await cluster.kubectl(["get", "nodes", "-o", "jsonpath={.items[*].metadata.name}"])).split(" ");
+  nodes = (
+    await cluster.kubectl(["get", "nodes", "-o", "jsonpath={.items[*].metadata.name}"])
+  ).split(" ");
 });
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
@@ -48,24 +50,43 @@ async function start(name: string, nodeName: string, mounts: Mount[] = []): Prom
     securityContext: { privileged: true },
     volumeMounts: mounts.map(({ path: _, ...mount }, i) => ({ name: `v${i}`, ...mount })),
   };
-  const volumes = mounts.map(({ path }, i) => ({ name: `v${i}`, hostPath: { path, type: "Directory" } }));
+  const volumes = mounts.map(({ path }, i) => ({
+    name: `v${i}`,
+    hostPath: { path, type: "Directory" },
+  }));
   const spec = { nodeName, terminationGracePeriodSeconds: 0, containers: [container], volumes };
-  await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name }, spec }) });
+  await cluster.kubectl(["create", "-f", "-"], {
+    stdin: JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name }, spec }),
+  });
   await cluster.kubectl(["wait", `pod/${name}`, "--for=condition=Ready", "--timeout=100s"]);
 }
 
-const inPod = async (pod: string, script: string) => (await cluster.kubectl(["exec", pod, "--", "sh", "-c", script])).trim();
-const onMachine = async () => (await machine.run(["sh", "-c", `find ${DIRECTORIES} | sort`])).stdout.trim().split("\n");
+const inPod = async (pod: string, script: string) =>
+  (await cluster.kubectl(["exec", pod, "--", "sh", "-c", script])).trim();
+const onMachine = async () =>
+  (await machine.run(["sh", "-c", `find ${DIRECTORIES} | sort`])).stdout.trim().split("\n");
 
 test("a hostPath of /var/log has the machine's logs and those of the node's containers, by upstream's names", async () => {
-  await Promise.all(nodes.map((node, i) => start(`logs${i}`, node, [{ path: "/var/log", mountPath: "/var/log", readOnly: true }])));
+  await Promise.all(
+    nodes.map((node, i) =>
+      start(`logs${i}`, node, [{ path: "/var/log", mountPath: "/var/log", readOnly: true }]),
+    ),
+  );
   for (const pod of ["logs0", "logs1"]) {
     const [uid, id] = (
-      await cluster.kubectl(["get", "pod", pod, "-o", "jsonpath={.metadata.uid} {.status.containerStatuses[0].containerID}"])
+      await cluster.kubectl([
+        "get",
+        "pod",
+        pod,
+        "-o",
+        "jsonpath={.metadata.uid} {.status.containerStatuses[0].containerID}",
+      ])
     ).split(/ .*\/\//);
     const link = `${pod}_default_c-${id}.log`;
     expect(await inPod(pod, "ls /var/log/containers")).toBe(link);
-    expect(await inPod(pod, `busybox readlink /var/log/containers/${link}`)).toBe(`/var/log/pods/default_${pod}_${uid}/c/0.log`);
+    expect(await inPod(pod, `busybox readlink /var/log/containers/${link}`)).toBe(
+      `/var/log/pods/default_${pod}_${uid}/c/0.log`,
+    );
     expect(await inPod(pod, "cat /var/log/containers/*.log")).toEndWith(`stdout F from ${pod}`);
     expect(await inPod(pod, "cat /var/log/syslog")).toBe("machine");
   }
@@ -75,7 +96,10 @@ test("a link is removed with its container", async () => {
   await start("brief", nodes[1]!);
   expect(await inPod("logs1", "ls /var/log/containers")).toContain("brief_default_c-");
   await cluster.kubectl(["delete", "pod", "brief"]);
-  await until("the link to go", async () => !(await inPod("logs1", "ls /var/log/containers")).includes("brief"));
+  await until(
+    "the link to go",
+    async () => !(await inPod("logs1", "ls /var/log/containers")).includes("brief"),
+  );
 });
 
 test("the node's directories are the same by their own path, by a sub-path and below /", async () => {
@@ -89,10 +113,16 @@ test("the node's directories are the same by their own path, by a sub-path and b
     { path: "/opt/cni/bin", mountPath: "/plugins" },
   ]);
   const uid = await cluster.kubectl(["get", "pod", "agent", "-o", "jsonpath={.metadata.uid}"]);
-  for (const dir of ["/pods", "/sub", "/host/var/lib/kubelet/pods"]) expect(await inPod("agent", `ls ${dir}`)).toContain(uid);
+  for (const dir of ["/pods", "/sub", "/host/var/lib/kubelet/pods"])
+    expect(await inPod("agent", `ls ${dir}`)).toContain(uid);
   expect(await inPod("agent", "ls /host/run/netns")).toBe(await inPod("agent", "ls /netns"));
-  await inPod("agent", `cd /pods/${uid} && busybox mkdir m && busybox mount -t tmpfs tmpfs m && echo mounted >m/file`);
-  expect(await machine.ok(["cat", `${cluster.dataDir}/node2/kubelet/pods/${uid}/m/file`])).toBe("mounted\n");
+  await inPod(
+    "agent",
+    `cd /pods/${uid} && busybox mkdir m && busybox mount -t tmpfs tmpfs m && echo mounted >m/file`,
+  );
+  expect(await machine.ok(["cat", `${cluster.dataDir}/node2/kubelet/pods/${uid}/m/file`])).toBe(
+    "mounted\n",
+  );
   expect(await machine.ok(["ls", "/var/lib/kubelet"])).toBe("theirs\n");
 });
 
@@ -101,23 +131,60 @@ test("a CNI plugin that a pod installs runs with the node's /etc/cni/net.d and a
 [ "$CNI_COMMAND" = ADD ] || exit 0
 nsenter --net="$CNI_NETNS" true && echo "$(cat /etc/cni/net.d/token) $CNI_NETNS" >/etc/cni/net.d/seen
 ${process.execPath} -e 'console.log(JSON.stringify((await Bun.stdin.json()).prevResult))'`;
-  await cluster.kubectl(["exec", "-i", "agent", "--", "sh", "-c", "cat >/plugins/chained && busybox chmod +x /plugins/chained"], {
-    stdin: plugin,
-  });
-  const config = JSON.parse(await inPod("agent", "cat /cni/net.d/*.conflist")) as { plugins: object[] };
+  await cluster.kubectl(
+    [
+      "exec",
+      "-i",
+      "agent",
+      "--",
+      "sh",
+      "-c",
+      "cat >/plugins/chained && busybox chmod +x /plugins/chained",
+    ],
+    {
+      stdin: plugin,
+    },
+  );
+  const config = JSON.parse(await inPod("agent", "cat /cni/net.d/*.conflist")) as {
+    plugins: object[];
+  };
   config.plugins.push({ type: "chained" });
-  await cluster.kubectl(["exec", "-i", "agent", "--", "sh", "-c", "cd /cni/net.d && echo secret >token && cat >$(ls *.conflist)"], {
-    stdin: JSON.stringify(config),
-  });
+  await cluster.kubectl(
+    [
+      "exec",
+      "-i",
+      "agent",
+      "--",
+      "sh",
+      "-c",
+      "cd /cni/net.d && echo secret >token && cat >$(ls *.conflist)",
+    ],
+    {
+      stdin: JSON.stringify(config),
+    },
+  );
   await start("chained", nodes[1]!);
-  const [token, netns] = (await inPod("agent", "cat /cni/net.d/seen")).split(" ") as [string, string];
+  const [token, netns] = (await inPod("agent", "cat /cni/net.d/seen")).split(" ") as [
+    string,
+    string,
+  ];
   expect([token, netns.slice(0, 19)]).toEqual(["secret", "/var/run/netns/cni-"]);
   const ip = await cluster.kubectl(["get", "pod", "chained", "-o", "jsonpath={.status.podIP}"]);
-  expect(await inPod("agent", `busybox nsenter -n${netns.replace("/var/run", "")} busybox ip -4 addr show eth0`)).toContain(`${ip}/`);
+  expect(
+    await inPod(
+      "agent",
+      `busybox nsenter -n${netns.replace("/var/run", "")} busybox ip -4 addr show eth0`,
+    ),
+  ).toContain(`${ip}/`);
 });
 
 test("the machine gets only empty mount points, and down removes them", async () => {
-  const theirs = ["/var/lib/kubelet", "/var/lib/kubelet/theirs", "/var/log/pods", "/var/log/pods/theirs"];
+  const theirs = [
+    "/var/lib/kubelet",
+    "/var/lib/kubelet/theirs",
+    "/var/log/pods",
+    "/var/log/pods/theirs",
+  ];
   const points = ["/etc/cni", "/etc/cni/net.d", "/opt/cni", "/opt/cni/bin", "/var/log/containers"];
   expect((await onMachine()).sort()).toEqual([...theirs, ...points].sort());
   expect((await cluster.kubun(["down", `--data-dir=${cluster.dataDir}`])).code).toBe(0);

@@ -21,19 +21,33 @@ afterAll(() => cluster?.[Symbol.asyncDispose]());
 interface Node {
   metadata: { name: string };
   spec: { podCIDR: string; unschedulable?: boolean };
-  status: { addresses: { type: string; address: string }[]; conditions: { type: string; status: string }[] };
+  status: {
+    addresses: { type: string; address: string }[];
+    conditions: { type: string; status: string }[];
+  };
 }
 interface Pod {
   metadata: { name: string; uid: string };
   spec: { nodeName: string };
   status: {
     podIP: string;
-    containerStatuses: { containerID: string; restartCount: number; state: { running: { startedAt: string } } }[];
+    containerStatuses: {
+      containerID: string;
+      restartCount: number;
+      state: { running: { startedAt: string } };
+    }[];
   };
 }
 interface Status {
   ready: boolean;
-  components: { name: string; node: string; healthy: boolean; message: string; pid: number; memory: number }[];
+  components: {
+    name: string;
+    node: string;
+    healthy: boolean;
+    message: string;
+    pid: number;
+    memory: number;
+  }[];
   nodes: { name: string; ready: boolean; pods: number }[];
 }
 
@@ -52,31 +66,63 @@ const pods = async (label = "app=hello") => {
 };
 /** What would be different if a container had been restarted. */
 const containers = async () => {
-  const { items } = await cluster.json<{ items: Pod[] }>(["get", "pods", "-l", "app in (hello, client)"]);
+  const { items } = await cluster.json<{ items: Pod[] }>([
+    "get",
+    "pods",
+    "-l",
+    "app in (hello, client)",
+  ]);
   return items
     .map(({ metadata, spec, status }) => {
       const c = status.containerStatuses[0]!;
-      return [metadata.name, metadata.uid, spec.nodeName, status.podIP, c.containerID, c.restartCount, c.state.running?.startedAt].join(
-        " ",
-      );
+      return [
+        metadata.name,
+        metadata.uid,
+        spec.nodeName,
+        status.podIP,
+        c.containerID,
+        c.restartCount,
+        c.state.running?.startedAt,
+      ].join(" ");
     })
     .sort();
 };
 const status = async () =>
-  JSON.parse((await kubun(["status", "-o", "json", `--data-dir=${cluster.dataDir}`])).stdout.replace(/^$/, "{}")) as Status;
-const processOf = async (node: string) => (await status()).components.find((c) => c.node === node)!.pid;
+  JSON.parse(
+    (await kubun(["status", "-o", "json", `--data-dir=${cluster.dataDir}`])).stdout.replace(
+      /^$/,
+      "{}",
+    ),
+  ) as Status;
+const processOf = async (node: string) =>
+  (await status()).components.find((c) => c.node === node)!.pid;
 const ready = (count: number) =>
   until(
     `${count} ready pods`,
-    async () => (await cluster.kubectl(["get", "deployment", "hello", "-o", "jsonpath={.status.readyReplicas}"])) === String(count),
+    async () =>
+      (await cluster.kubectl([
+        "get",
+        "deployment",
+        "hello",
+        "-o",
+        "jsonpath={.status.readyReplicas}",
+      ])) === String(count),
   );
-const nodesReady = () => until("every node to be ready", async () => (await nodes()).every((n) => n.ready));
+const nodesReady = () =>
+  until("every node to be ready", async () => (await nodes()).every((n) => n.ready));
 const portOf = async (service: string) =>
-  (await cluster.kubectl(["get", "service", service, "-o", "jsonpath={.spec.ports[0].nodePort}"])).trim();
+  (
+    await cluster.kubectl(["get", "service", service, "-o", "jsonpath={.spec.ports[0].nodePort}"])
+  ).trim();
 const page = (url: string) => ok(["curl", "-sS", "--max-time", "5", url]);
 /** Asks for pages one after the other inside a pod; returns their lines. */
 const wget = async (pod: string, ...urls: string[]) =>
-  (await cluster.kubectl(["exec", pod, "--", "sh", "-c", urls.map((u) => `wget -qO- ${u}`).join(" && ")], { timeout: 20_000 }))
+  (
+    await cluster.kubectl(
+      ["exec", pod, "--", "sh", "-c", urls.map((u) => `wget -qO- ${u}`).join(" && ")],
+      { timeout: 20_000 },
+    )
+  )
     .trimEnd()
     .split("\n");
 const times = <T>(count: number, value: T): T[] => Array<T>(count).fill(value);
@@ -108,12 +154,25 @@ test("an image that was built is on every node", async () => {
     spec: {
       nodeName: name,
       terminationGracePeriodSeconds: 0,
-      containers: [{ name: "c", image: BOX, command: ["sh", "-c", "echo here; while :; do sleep 3600; done"] }],
+      containers: [
+        { name: "c", image: BOX, command: ["sh", "-c", "echo here; while :; do sleep 3600; done"] },
+      ],
     },
   }));
-  await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items: clients }) });
-  await cluster.kubectl(["wait", "--for=condition=Ready", "pod", "-l", "app=client", "--timeout=100s"]);
-  const listed = JSON.parse((await kubun(["image", "list", "-o", "json", `--data-dir=${cluster.dataDir}`])).stdout) as {
+  await cluster.kubectl(["create", "-f", "-"], {
+    stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items: clients }),
+  });
+  await cluster.kubectl([
+    "wait",
+    "--for=condition=Ready",
+    "pod",
+    "-l",
+    "app=client",
+    "--timeout=100s",
+  ]);
+  const listed = JSON.parse(
+    (await kubun(["image", "list", "-o", "json", `--data-dir=${cluster.dataDir}`])).stdout,
+  ) as {
     names: string[];
     nodes: string[];
   }[];
@@ -125,32 +184,61 @@ describe("network", () => {
     const servers = await pods();
     const expected = servers.map((s) => `Hello from ${s.name}`);
     for (const client of await pods("app=client"))
-      expect(await wget(client.name, ...servers.map((s) => `http://${s.ip}:8080/`))).toEqual(expected);
+      expect(await wget(client.name, ...servers.map((s) => `http://${s.ip}:8080/`))).toEqual(
+        expected,
+      );
   });
 
   test("a service is reached from every node by address and by name", async () => {
-    const ip = (await cluster.kubectl(["get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}"])).trim();
+    const ip = (
+      await cluster.kubectl(["get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}"])
+    ).trim();
     for (const client of await pods("app=client")) {
-      const lines = await wget(client.name, ...times(12, `http://${ip}/`), "http://hello/", "http://hello.default.svc.cluster.local/");
+      const lines = await wget(
+        client.name,
+        ...times(12, `http://${ip}/`),
+        "http://hello/",
+        "http://hello.default.svc.cluster.local/",
+      );
       expect(lines).toSatisfy(fromHello);
-      expect(new Set(lines).size, `backends that ${client.name} on ${client.node} reached`).toBeGreaterThan(1);
+      expect(
+        new Set(lines).size,
+        `backends that ${client.name} on ${client.node} reached`,
+      ).toBeGreaterThan(1);
     }
     expect(await page(`http://${ip}/`)).toMatch(/^Hello from hello-/);
     // From the node itself, not from a pod of it.
     const inside = ["ip", "netns", "exec", `kubun-${cluster.state.id}-node2`];
-    expect(await ok([...inside, "curl", "-sS", "--max-time", "5", `http://${ip}/`])).toMatch(/^Hello from hello-/);
+    expect(await ok([...inside, "curl", "-sS", "--max-time", "5", `http://${ip}/`])).toMatch(
+      /^Hello from hello-/,
+    );
   });
 
   test("with externalTrafficPolicy Local, another node is answered only where an endpoint is", async () => {
     const [first, , third] = await nodes();
     const pod = (await pods()).find((p) => p.node === third!.name)!.name;
     await cluster.kubectl(["label", "pod", pod, "only=here"]);
-    const spec = { type: "NodePort", externalTrafficPolicy: "Local", selector: { only: "here" }, ports: [{ port: 8080 }] };
+    const spec = {
+      type: "NodePort",
+      externalTrafficPolicy: "Local",
+      selector: { only: "here" },
+      ports: [{ port: 8080 }],
+    };
     const service = { apiVersion: "v1", kind: "Service", metadata: { name: "local" }, spec };
     await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify(service) });
     const port = await portOf("local");
     const fromSecond = (ip: string) =>
-      ok(["ip", "netns", "exec", `kubun-${cluster.state.id}-node2`, "curl", "-sS", "--max-time", "1", `http://${ip}:${port}/`]);
+      ok([
+        "ip",
+        "netns",
+        "exec",
+        `kubun-${cluster.state.id}-node2`,
+        "curl",
+        "-sS",
+        "--max-time",
+        "1",
+        `http://${ip}:${port}/`,
+      ]);
     expect(await until("the page", () => fromSecond(third!.ip))).toContain(pod);
     await until("the first node to answer itself", () => page(`http://${first!.ip}:${port}/`));
     await expect(fromSecond(first!.ip)).rejects.toThrow();
@@ -161,10 +249,15 @@ describe("network", () => {
     const port = await portOf("hello");
     const addresses = (await nodes()).map((n) => n.ip);
     for (const host of [...addresses, "127.0.0.1"])
-      for (let i = 0; i < 4; i++) expect(await page(`http://${host}:${port}/`)).toMatch(/^Hello from hello-/);
-    // Often enough that backends on the pod's own node, on the asked one and elsewhere all had their turn.
+      for (let i = 0; i < 4; i++)
+        expect(await page(`http://${host}:${port}/`)).toMatch(/^Hello from hello-/);
+    // Often enough that backends on the pod's own node, on the asked one and elsewhere all had
+    // their turn.
     for (const client of await pods("app=client"))
-      for (const host of addresses) expect(await wget(client.name, ...times(8, `http://${host}:${port}/`))).toSatisfy(fromHello);
+      for (const host of addresses)
+        expect(await wget(client.name, ...times(8, `http://${host}:${port}/`))).toSatisfy(
+          fromHello,
+        );
   });
 
   test("externalTrafficPolicy Local leads to pods of the receiving node, which see the client's address", async () => {
@@ -172,12 +265,18 @@ describe("network", () => {
       apiVersion: "v1",
       kind: "Service",
       metadata: { name: "local" },
-      spec: { type: "NodePort", externalTrafficPolicy: "Local", selector: { app: "hello" }, ports: [{ port: 80, targetPort: 8080 }] },
+      spec: {
+        type: "NodePort",
+        externalTrafficPolicy: "Local",
+        selector: { app: "hello" },
+        ports: [{ port: 80, targetPort: 8080 }],
+      },
     };
     await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify(service) });
     const port = await portOf("local");
     const running = await pods();
-    // The machine's own address counts as the cluster's inside, so only the other two are asked from outside.
+    // The machine's own address counts as the cluster's inside, so only the other two are asked
+    // from outside.
     for (const node of (await nodes()).slice(1)) {
       const own = running.filter((p) => p.node === node.name).map((p) => `Hello from ${p.name}\n`);
       await until(`${node.name} to serve the port`, () => page(`http://${node.ip}:${port}/`));
@@ -190,7 +289,11 @@ test("logs, exec, cp and port-forward reach pods on every node", async () => {
   const scratch = mkdtempSync(join(cluster.dir, "cp-"));
   for (const [i, client] of (await pods("app=client")).entries()) {
     expect(await cluster.kubectl(["logs", client.name])).toBe("here\n");
-    expect(await cluster.kubectl(["exec", "-i", client.name, "--", "cat"], { stdin: `to ${client.node}` })).toBe(`to ${client.node}`);
+    expect(
+      await cluster.kubectl(["exec", "-i", client.name, "--", "cat"], {
+        stdin: `to ${client.node}`,
+      }),
+    ).toBe(`to ${client.node}`);
     writeFileSync(join(scratch, "up"), client.name);
     await cluster.kubectl(["cp", join(scratch, "up"), `${client.name}:/tmp/file`]);
     await cluster.kubectl(["cp", `${client.name}:/tmp/file`, join(scratch, `down${i}`)]);
@@ -232,11 +335,19 @@ test("status shows the components of every node, with the process and memory of 
 describe("maintenance", () => {
   test("a drained node has no pods left of a deployment, and an uncordoned one gets pods again", async () => {
     const [, node] = await nodes();
-    const drained = await cluster.kubectl(["drain", node!.name, "--ignore-daemonsets", "--force", "--timeout=100s"]);
+    const drained = await cluster.kubectl([
+      "drain",
+      node!.name,
+      "--ignore-daemonsets",
+      "--force",
+      "--timeout=100s",
+    ]);
     expect(drained).toContain(`node/${node!.name} drained`);
     await ready(6);
     expect((await pods()).filter((p) => p.node === node!.name)).toEqual([]);
-    expect(await cluster.kubectl(["get", "node", node!.name])).toContain("Ready,SchedulingDisabled");
+    expect(await cluster.kubectl(["get", "node", node!.name])).toContain(
+      "Ready,SchedulingDisabled",
+    );
     await cluster.kubectl(["uncordon", node!.name]);
     await cluster.kubectl(["scale", "deployment/hello", "--replicas=9"]);
     await ready(9);
@@ -257,7 +368,8 @@ describe("maintenance", () => {
 
   test("a deleted node comes back, as its kubelet still runs", async () => {
     const [, , node] = await nodes();
-    const uid = () => cluster.kubectl(["get", "node", node!.name, "-o", "jsonpath={.metadata.uid}"]);
+    const uid = () =>
+      cluster.kubectl(["get", "node", node!.name, "-o", "jsonpath={.metadata.uid}"]);
     const old = await uid();
     await cluster.kubectl(["delete", "node", node!.name]);
     await until("the node", async () => (await uid()) !== old);
@@ -279,7 +391,10 @@ describe("crashes", () => {
     });
     expect(await containers()).toEqual(running);
     const [pod] = (await pods()).filter((p) => p.node === node!.name);
-    if (pod) expect(await cluster.kubectl(["exec", pod.name, "--", "bun", "-e", "console.log(6 * 7)"])).toBe("42\n");
+    if (pod)
+      expect(
+        await cluster.kubectl(["exec", pod.name, "--", "bun", "-e", "console.log(6 * 7)"]),
+      ).toBe("42\n");
     await nodesReady();
   });
 
@@ -295,8 +410,10 @@ describe("crashes", () => {
     expect((await status()).nodes).toHaveLength(3);
     expect(await containers()).toEqual(running);
     const port = await portOf("hello");
-    for (const { ip } of await nodes()) expect(await page(`http://${ip}:${port}/`)).toMatch(/^Hello from hello-/);
-    for (const client of await pods("app=client")) expect(await wget(client.name, "http://hello/")).toSatisfy(fromHello);
+    for (const { ip } of await nodes())
+      expect(await page(`http://${ip}:${port}/`)).toMatch(/^Hello from hello-/);
+    for (const client of await pods("app=client"))
+      expect(await wget(client.name, "http://hello/")).toSatisfy(fromHello);
   });
 
   test("status reports a node that hangs", async () => {
@@ -306,29 +423,43 @@ describe("crashes", () => {
     try {
       const s = await status();
       expect(s.ready).toBe(false);
-      expect(s.components.find((c) => c.node === node!.name)!.message).toStartWith("does not answer");
+      expect(s.components.find((c) => c.node === node!.name)!.message).toStartWith(
+        "does not answer",
+      );
     } finally {
       process.kill(pid, "SIGCONT");
     }
     await until("the node to be well", async () => (await status()).ready);
   });
 
-  test.skipIf(lacks(exhaustive))("a node that is silent for the grace period is NotReady until it is back", async () => {
-    const [, node] = await nodes();
-    const pid = await processOf(node!.name);
-    process.kill(pid, "SIGSTOP");
-    try {
-      await until("the node to be lost", async () => !(await nodes()).find((n) => n.name === node!.name)!.ready);
-      await eventually(async () =>
-        expect(await cluster.kubectl(["get", "node", node!.name, "-o", "jsonpath={.spec.taints[*].key}"])).toContain(
-          "node.kubernetes.io/unreachable",
-        ),
-      );
-    } finally {
-      process.kill(pid, "SIGCONT");
-    }
-    await nodesReady();
-  });
+  test.skipIf(lacks(exhaustive))(
+    "a node that is silent for the grace period is NotReady until it is back",
+    async () => {
+      const [, node] = await nodes();
+      const pid = await processOf(node!.name);
+      process.kill(pid, "SIGSTOP");
+      try {
+        await until(
+          "the node to be lost",
+          async () => !(await nodes()).find((n) => n.name === node!.name)!.ready,
+        );
+        await eventually(async () =>
+          expect(
+            await cluster.kubectl([
+              "get",
+              "node",
+              node!.name,
+              "-o",
+              "jsonpath={.spec.taints[*].key}",
+            ]),
+          ).toContain("node.kubernetes.io/unreachable"),
+        );
+      } finally {
+        process.kill(pid, "SIGCONT");
+      }
+      await nodesReady();
+    },
+  );
 });
 
 describe("another number of nodes", () => {

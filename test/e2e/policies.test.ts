@@ -1,6 +1,7 @@
 // Random network policies, Kubernetes' and Calico's, on a cluster of two nodes: every
 // pod tries every other over TCP, UDP and SCTP, and gets through where the
-// specification says so. Before that, flow logs record some of the pods, and policies are made from them.
+// specification says so. Before that, flow logs record some of the pods, and policies are made from
+// them.
 import { expect, test } from "bun:test";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +10,12 @@ import type * as coreV1 from "../../src/api/gen/core/v1.ts";
 import type { KubeObject } from "../../src/api/object.ts";
 import { arbitraryPolicy } from "../../src/calico/felix/testing/random.ts";
 import { arbitraryCalicoPolicy } from "../../src/calico/felix/testing/random-calico.ts";
-import { type ConnectionAttempt, type ModelPod, mayConnect, type World } from "../../src/calico/felix/testing/reference.ts";
+import {
+  type ConnectionAttempt,
+  type ModelPod,
+  mayConnect,
+  type World,
+} from "../../src/calico/felix/testing/reference.ts";
 import {
   type CalicoWorld,
   decide,
@@ -19,7 +25,14 @@ import {
 } from "../../src/calico/felix/testing/reference-calico.ts";
 import { HttpTransport } from "../../src/client/http.ts";
 import { defaultConfig } from "../../src/client/kubeconfig.ts";
-import { type Collection, collection, configMaps, namespaces, networkPolicies, pods } from "../../src/client/resources.ts";
+import {
+  type Collection,
+  collection,
+  configMaps,
+  namespaces,
+  networkPolicies,
+  pods,
+} from "../../src/client/resources.ts";
 import { TestCluster, until } from "./support/cluster.ts";
 import { checkFlowLogs } from "./support/flow-logs.ts";
 import type { Asked, Target } from "./testdata/policy-pod.ts";
@@ -77,7 +90,11 @@ function kubernetesRounds(all: readonly ModelPod[], podCidr: string, seed: numbe
       { protocol: "SCTP", port: 81 },
     ],
   });
-  const several = fc.uniqueArray(policy, { minLength: 1, maxLength: 4, selector: (p) => `${p.metadata.namespace}/${p.metadata.name}` });
+  const several = fc.uniqueArray(policy, {
+    minLength: 1,
+    maxLength: 4,
+    selector: (p) => `${p.metadata.namespace}/${p.metadata.name}`,
+  });
   return [[], ...fc.sample(several, { seed, numRuns: 8 })].map((policies) => {
     const world: World = { namespaces: teams, policies };
     return {
@@ -103,7 +120,12 @@ function calicoRounds(all: readonly ModelPod[], podCidr: string, seed: number): 
     ports,
   });
   const policy = arbitraryCalicoPolicy({
-    ...{ namespaces: Object.keys(teams), tiers: tiers.map(({ name }) => name), teams: ["red", "blue"], apps: ["a", "b"] },
+    ...{
+      namespaces: Object.keys(teams),
+      tiers: tiers.map(({ name }) => name),
+      teams: ["red", "blue"],
+      apps: ["a", "b"],
+    },
     ...{
       accounts: ["default", "other"],
       levels: ["low"],
@@ -111,9 +133,19 @@ function calicoRounds(all: readonly ModelPod[], podCidr: string, seed: number): 
       ports: [80, "80:81", "web", "dns"],
     },
   });
-  const several = fc.uniqueArray(policy, { minLength: 1, maxLength: 5, selector: (p) => `${p.namespace}/${p.name}` });
+  const several = fc.uniqueArray(policy, {
+    minLength: 1,
+    maxLength: 5,
+    selector: (p) => `${p.namespace}/${p.name}`,
+  });
   return fc.sample(several, { seed, numRuns: 8 }).map((policies) => {
-    const world: CalicoWorld = { namespaces: teams, accounts: {}, endpoints: all.map(endOf), tiers, policies };
+    const world: CalicoWorld = {
+      namespaces: teams,
+      accounts: {},
+      endpoints: all.map(endOf),
+      tiers,
+      policies,
+    };
     return {
       policies: policies.map((plan) => ({
         of: plan.namespace
@@ -123,7 +155,13 @@ function calicoRounds(all: readonly ModelPod[], podCidr: string, seed: number): 
       })),
       may: ({ from, to, protocol, port }) => {
         const [source, destination] = [from, to] as [ModelPod, ModelPod];
-        const packet = { source: source.ip, destination: destination.ip, protocol, sourcePort: 40_000, destinationPort: port };
+        const packet = {
+          source: source.ip,
+          destination: destination.ip,
+          protocol,
+          sourcePort: 40_000,
+          destinationPort: port,
+        };
         const says = (direction: "ingress" | "egress", end: ModelPod) =>
           decide(direction, endOf(end), packet, world, () => true) !== "Deny";
         return source === destination || (says("egress", source) && says("ingress", destination));
@@ -151,12 +189,17 @@ test.each(rows)(
     const made = await Promise.all(
       Object.entries(teams).map(async ([namespace, labels], i) => {
         await api.create(namespaces, { metadata: { name: namespace, labels } });
-        await api.create({ ...configMaps, namespace }, { metadata: { name: "app" }, data: { "pod.ts": script } });
+        await api.create(
+          { ...configMaps, namespace },
+          { metadata: { name: "app" }, data: { "pod.ts": script } },
+        );
         return Promise.all(
           ["a", "b"].map(async (name, j): Promise<ModelPod> => {
             const node = nodes[(i + j) % 2]!;
             await until("the namespace's account", () =>
-              api.create({ ...pods, namespace }, podObject(namespace, name, node, folder)).then(() => true),
+              api
+                .create({ ...pods, namespace }, podObject(namespace, name, node, folder))
+                .then(() => true),
             );
             return { namespace, name, labels: { app: name }, node, ports: namedPorts, ip: "" };
           }),
@@ -166,22 +209,40 @@ test.each(rows)(
     const all = made.flat();
     for (const pod of all) {
       pod.ip = await until(`an address of ${pod.namespace}/${pod.name}`, async () => {
-        const { status } = await api.get<coreV1.Pod>({ ...pods, namespace: pod.namespace, name: pod.name });
+        const { status } = await api.get<coreV1.Pod>({
+          ...pods,
+          namespace: pod.namespace,
+          name: pod.name,
+        });
         return status?.phase === "Running" && status.podIP;
       });
     }
 
     /** What each pod reaches, in the order of `attemptsOf`. */
     const attemptsOf = (from: ModelPod): ConnectionAttempt[] =>
-      all.flatMap((to) => (["TCP", "UDP", "SCTP"] as const).flatMap((protocol) => [80, 81].map((port) => ({ from, to, protocol, port }))));
-    const connect = async (from: ModelPod, targets: readonly Target[], patience: number): Promise<boolean[]> => {
+      all.flatMap((to) =>
+        (["TCP", "UDP", "SCTP"] as const).flatMap((protocol) =>
+          [80, 81].map((port) => ({ from, to, protocol, port })),
+        ),
+      );
+    const connect = async (
+      from: ModelPod,
+      targets: readonly Target[],
+      patience: number,
+    ): Promise<boolean[]> => {
       const unix = join(folder, `${from.namespace}-${from.name}.sock`);
       return (
-        await fetch("http://pod/", { unix, method: "POST", body: JSON.stringify({ targets, patience } satisfies Asked) })
+        await fetch("http://pod/", {
+          unix,
+          method: "POST",
+          body: JSON.stringify({ targets, patience } satisfies Asked),
+        })
       ).json() as Promise<boolean[]>;
     };
     const ask = (from: ModelPod, patience: number): Promise<boolean[]> => {
-      const targets = attemptsOf(from).map(({ to, protocol, port }): Target => ({ ip: (to as ModelPod).ip, protocol, port }));
+      const targets = attemptsOf(from).map(
+        ({ to, protocol, port }): Target => ({ ip: (to as ModelPod).ip, protocol, port }),
+      );
       return connect(from, targets, patience);
     };
     const wordsOf = ({ from, to, protocol, port }: ConnectionAttempt, says: boolean) =>
@@ -191,27 +252,42 @@ test.each(rows)(
 
     if (network === "calico") {
       const { name, ...spec } = tiers[0]!;
-      await api.create(ofCalico("tiers", "Tier", "Cluster"), { metadata: { name }, spec } as KubeObject);
+      await api.create(ofCalico("tiers", "Tier", "Cluster"), {
+        metadata: { name },
+        spec,
+      } as KubeObject);
     }
     for (const { policies, may } of roundsOf(all, cluster.state.podCidr, seed)) {
       const placed = policies.map(({ of, object }) => ({
         object,
-        at: { ...of, ...(object.metadata.namespace ? { namespace: object.metadata.namespace } : {}) },
+        at: {
+          ...of,
+          ...(object.metadata.namespace ? { namespace: object.metadata.namespace } : {}),
+        },
       }));
       for (const { at, object } of placed) await api.create(at, object);
       const expected = all.flatMap((from) => attemptsOf(from).map((a) => wordsOf(a, may(a))));
       let found: string[] = [];
-      // Policies take time to apply, and a loaded machine responds late, so each attempt has a longer timeout.
+      // Policies take time to apply, and a loaded machine responds late, so each attempt has a
+      // longer timeout.
       let patience = 300;
       await until("pods to get through where they may", async () => {
         found = (
-          await Promise.all(all.map(async (from) => (await ask(from, patience)).map((says, i) => wordsOf(attemptsOf(from)[i]!, says))))
+          await Promise.all(
+            all.map(async (from) =>
+              (await ask(from, patience)).map((says, i) => wordsOf(attemptsOf(from)[i]!, says)),
+            ),
+          )
         ).flat();
         patience *= 2;
         return found.join() === expected.join();
       }).catch((error: Error) => {
         console.error(error.message);
-        expect({ seed, policies, found: found.filter((f, i) => f !== expected[i]) }).toEqual({ seed, policies, found: [] });
+        expect({ seed, policies, found: found.filter((f, i) => f !== expected[i]) }).toEqual({
+          seed,
+          policies,
+          found: [],
+        });
       });
       for (const { at, object } of placed) await api.delete({ ...at, name: object.metadata.name! });
     }

@@ -1,4 +1,5 @@
-// Publishes a release to a local file server, OCI registry and npm registry, and runs the example from each without the checkout.
+// Publishes a release to a local file server, OCI registry and npm registry, and runs the example
+// from each without the checkout.
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -24,13 +25,19 @@ const RELEASE_PATH = `${REPOSITORY}/releases/download/v${VERSION}`;
 /** On the loopback of a test's host. */
 const FILE_SERVER = "http://127.0.0.1:8080";
 
-const APPLY = "kubectl apply -f examples/hello; kubectl rollout status deployment/hello --timeout=100s";
+const APPLY =
+  "kubectl apply -f examples/hello; kubectl rollout status deployment/hello --timeout=100s";
 const greeting = (address = "127.0.0.1"): string =>
   `curl -sS --max-time 5 "http://${address}:$(kubectl get service hello -o jsonpath='{..nodePort}')"`;
 
-async function expectExample(sh: (script: string) => Promise<string>, address?: string): Promise<void> {
+async function expectExample(
+  sh: (script: string) => Promise<string>,
+  address?: string,
+): Promise<void> {
   await sh(APPLY);
-  await eventually(async () => expect(await sh(greeting(address))).toStartWith("Hello from hello-"));
+  await eventually(async () =>
+    expect(await sh(greeting(address))).toStartWith("Hello from hello-"),
+  );
 }
 
 async function freePort(): Promise<number> {
@@ -38,7 +45,9 @@ async function freePort(): Promise<number> {
   return server.port!;
 }
 
-describe.skipIf(lacks(exhaustive, ...containers, "sudo", "curl", "kubectl", "mmdebstrap", "docker-registry"))("a published release", () => {
+describe.skipIf(
+  lacks(exhaustive, ...containers, "sudo", "curl", "kubectl", "mmdebstrap", "docker-registry"),
+)("a published release", () => {
   const undo = new AsyncDisposableStack();
   let scratch: string;
   let checkout: string;
@@ -47,16 +56,31 @@ describe.skipIf(lacks(exhaustive, ...containers, "sudo", "curl", "kubectl", "mmd
   const commitLine = `\ncommit ${commitOf(root)}\n`;
 
   const publish = (args: string[], env: Record<string, string>): Promise<string> =>
-    ok([process.execPath, "scripts/publish.ts", ...args, `--from=${release}`], { cwd: checkout, env, timeout: TIMEOUT });
-  const hideCheckouts = (): string => `for dir in '${checkout}' '${root}'; do mount -t tmpfs -o mode=755 none "$dir"; done`;
+    ok([process.execPath, "scripts/publish.ts", ...args, `--from=${release}`], {
+      cwd: checkout,
+      env,
+      timeout: TIMEOUT,
+    });
+  const hideCheckouts = (): string =>
+    `for dir in '${checkout}' '${root}'; do mount -t tmpfs -o mode=755 none "$dir"; done`;
 
   beforeAll(async () => {
-    scratch = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-rehearsal-")), (dir) => rmSync(dir, { recursive: true, force: true }));
+    scratch = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-rehearsal-")), (dir) =>
+      rmSync(dir, { recursive: true, force: true }),
+    );
     checkout = join(scratch, "checkout");
     release = join(scratch, "site", RELEASE_PATH);
     await copyCheckout(checkout);
-    const flags = [`--out=${release}`, `--platform=linux-${process.arch}`, `--url=${FILE_SERVER}/${RELEASE_PATH}`, "--package"];
-    await ok([join(checkout, "scripts/release"), ...flags, `--repository=${FILE_SERVER}/${REPOSITORY}`], { timeout: TIMEOUT });
+    const flags = [
+      `--out=${release}`,
+      `--platform=linux-${process.arch}`,
+      `--url=${FILE_SERVER}/${RELEASE_PATH}`,
+      "--package",
+    ];
+    await ok(
+      [join(checkout, "scripts/release"), ...flags, `--repository=${FILE_SERVER}/${REPOSITORY}`],
+      { timeout: TIMEOUT },
+    );
     network = undo.use(await TestNetwork.create());
   }, TIMEOUT);
   afterAll(() => undo.disposeAsync());
@@ -76,14 +100,20 @@ describe.skipIf(lacks(exhaustive, ...containers, "sudo", "curl", "kubectl", "mmd
     const user = (script: string): Promise<string> => runAsUser(host, script);
     await user(`curl -fsS ${FILE_SERVER}/${RELEASE_PATH}/install.sh | sh -s -- --dir bin`);
     expect(await user("kubun version")).toContain(commitLine);
-    expect(await user("kubun licenses")).toBe(readFileSync(join(release, "THIRD-PARTY-NOTICES.txt"), "utf8"));
+    expect(await user("kubun licenses")).toBe(
+      readFileSync(join(release, "THIRD-PARTY-NOTICES.txt"), "utf8"),
+    );
     await user("sudo bin/kubun up --name dev --detach");
     await expectExample(user);
   });
 
   test("runs the example through the action", async () => {
     await using host = await bootHost("action");
-    const env = { GITHUB_SERVER_URL: FILE_SERVER, GITHUB_ACTION_REPOSITORY: REPOSITORY, GITHUB_ACTION_REF: `v${VERSION}` };
+    const env = {
+      GITHUB_SERVER_URL: FILE_SERVER,
+      GITHUB_ACTION_REPOSITORY: REPOSITORY,
+      GITHUB_ACTION_REF: `v${VERSION}`,
+    };
     const job = await startJob(host, { env });
     await expectExample(job.step);
     await job.end();
@@ -92,11 +122,29 @@ describe.skipIf(lacks(exhaustive, ...containers, "sudo", "curl", "kubectl", "mmd
   test("runs the example through the npm package", async () => {
     const registry = `127.0.0.1:${await freePort()}`;
     // Only the dependencies come from the machine's registry.
-    const uplinks = { outside: { url: (await ok(["npm", "config", "get", "registry"])).trim(), cache: false } };
-    const packages = { kubun: { access: "$all", publish: "$all" }, "**": { access: "$all", proxy: "outside" } };
-    const config = { storage: "npm", uplinks, packages, max_body_size: "100mb", middlewares: {}, log: { level: "error" } };
+    const uplinks = {
+      outside: { url: (await ok(["npm", "config", "get", "registry"])).trim(), cache: false },
+    };
+    const packages = {
+      kubun: { access: "$all", publish: "$all" },
+      "**": { access: "$all", proxy: "outside" },
+    };
+    const config = {
+      storage: "npm",
+      uplinks,
+      packages,
+      max_body_size: "100mb",
+      middlewares: {},
+      log: { level: "error" },
+    };
     writeFileSync(join(scratch, "verdaccio.yaml"), JSON.stringify(config));
-    await using _server = Bun.spawn([verdaccio(), "--config", join(scratch, "verdaccio.yaml"), "--listen", registry]);
+    await using _server = Bun.spawn([
+      verdaccio(),
+      "--config",
+      join(scratch, "verdaccio.yaml"),
+      "--listen",
+      registry,
+    ]);
     await eventually(() => fetch(`http://${registry}/-/ping`));
     writeFileSync(join(scratch, "npmrc"), `//${registry}/:_authToken=anonymous\n`);
     const env = {
@@ -110,11 +158,14 @@ describe.skipIf(lacks(exhaustive, ...containers, "sudo", "curl", "kubectl", "mmd
     await using host = await bootHost("package");
     const project = join(host.dir, "lib/jo");
     writeFileSync(join(project, "package.json"), "{}");
-    await ok(["npm", "install", "--no-audit", "--no-fund", "--no-update-notifier", `kubun@${VERSION}`], {
-      cwd: project,
-      env,
-      timeout: TIMEOUT,
-    });
+    await ok(
+      ["npm", "install", "--no-audit", "--no-fund", "--no-update-notifier", `kubun@${VERSION}`],
+      {
+        cwd: project,
+        env,
+        timeout: TIMEOUT,
+      },
+    );
     await host.sh("chown -R jo: /var/lib/jo");
     const user = (script: string): Promise<string> => runAsUser(host, script);
     expect(await user("node_modules/.bin/kubun version")).toContain(commitLine);
@@ -139,9 +190,19 @@ describe.skipIf(lacks(exhaustive, ...containers, "sudo", "curl", "kubectl", "mmd
       const address = `127.0.0.1:${await freePort()}`;
       await using _registry = Bun.spawn(serve(address), { stdout: "ignore", stderr: "ignore" });
       const images = [`${address}/kubun`, `--kubernetes=${LATEST_VERSION}`];
-      const dockerFlags = ["--network=host", `--build-arg=BASE=${BASE}`, `--build-arg=BUILD_BASE=${BASE}`];
-      await publish(["images", ...images, ...dockerFlags.map((flag) => `--docker-flag=${flag}`)], env);
-      await publish(["manifests", ...images, `--arch=${process.arch.replace("x64", "amd64")}`], env);
+      const dockerFlags = [
+        "--network=host",
+        `--build-arg=BASE=${BASE}`,
+        `--build-arg=BUILD_BASE=${BASE}`,
+      ];
+      await publish(
+        ["images", ...images, ...dockerFlags.map((flag) => `--docker-flag=${flag}`)],
+        env,
+      );
+      await publish(
+        ["manifests", ...images, `--arch=${process.arch.replace("x64", "amd64")}`],
+        env,
+      );
     });
 
     // A Docker without images, on a machine whose registry has the same storage.
@@ -156,11 +217,22 @@ describe.skipIf(lacks(exhaustive, ...containers, "sudo", "curl", "kubectl", "mmd
     expect(await sh(`ls -A '${root}'`)).toBe(".cache");
     await sh(`${serve("127.0.0.1:5000").join(" ")} >/dev/null 2>&1 &`);
     await eventually(() => sh("docker pull 127.0.0.1:5000/kubun"));
-    const notices = await sh("docker run --rm --network=none 127.0.0.1:5000/kubun cat /usr/share/doc/kubun/THIRD-PARTY-NOTICES.txt");
+    const notices = await sh(
+      "docker run --rm --network=none 127.0.0.1:5000/kubun cat /usr/share/doc/kubun/THIRD-PARTY-NOTICES.txt",
+    );
     expect(notices).toBe(readFileSync(join(release, "THIRD-PARTY-NOTICES.txt"), "utf8").trim());
-    await sh(`kind create cluster --image 127.0.0.1:5000/kubun-node:v${LATEST_VERSION} --wait 100s`);
-    expect(await sh("kubectl get nodes -o jsonpath='{..kubeletVersion}'")).toBe(releaseOf(LATEST_VERSION));
-    await expectExample(sh, await sh("docker inspect -f '{{.NetworkSettings.Networks.kind.IPAddress}}' kind-control-plane"));
+    await sh(
+      `kind create cluster --image 127.0.0.1:5000/kubun-node:v${LATEST_VERSION} --wait 100s`,
+    );
+    expect(await sh("kubectl get nodes -o jsonpath='{..kubeletVersion}'")).toBe(
+      releaseOf(LATEST_VERSION),
+    );
+    await expectExample(
+      sh,
+      await sh(
+        "docker inspect -f '{{.NetworkSettings.Networks.kind.IPAddress}}' kind-control-plane",
+      ),
+    );
     await sh("kind delete cluster");
   });
 });

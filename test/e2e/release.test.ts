@@ -23,7 +23,9 @@ describe.skipIf(lacks(exhaustive, "curl"))("a release", () => {
     const serve = ({ url }: Request) => new Response(Bun.file(join(out, new URL(url).pathname)));
     server = Bun.serve({ hostname: "127.0.0.1", port: 0, idleTimeout: 0, fetch: serve });
     await copyCheckout(join(scratch, "checkout"));
-    await ok([join(root, "scripts/release"), `--out=${out}`, `--url=${server.url}`], { timeout: TIMEOUT });
+    await ok([join(root, "scripts/release"), `--out=${out}`, `--url=${server.url}`], {
+      timeout: TIMEOUT,
+    });
   }, TIMEOUT);
 
   afterAll(async () => {
@@ -45,16 +47,23 @@ describe.skipIf(lacks(exhaustive, "curl"))("a release", () => {
     for (const [platform, start] of Object.entries(starts)) {
       expect(checked).toContain(`kubun-${platform}: OK`);
       const bytes = readFileSync(join(out, `kubun-${platform}`));
-      expect([platform, bytes.toString("latin1", 0, 4096).includes(start), bytes.includes(root)]).toEqual([platform, true, false]);
+      expect([
+        platform,
+        bytes.toString("latin1", 0, 4096).includes(start),
+        bytes.includes(root),
+      ]).toEqual([platform, true, false]);
     }
   });
 
   test("is installed by its script, piped from a server", async () => {
     const dir = join(scratch, "bin");
     const env = { no_proxy: "127.0.0.1" };
-    expect(await ok(["sh", "-c", 'curl -fsS "$0"install.sh | sh -s -- --dir "$1"', server.url.href, dir], { env })).toMatch(
-      /^Installed kubun /,
-    );
+    expect(
+      await ok(
+        ["sh", "-c", 'curl -fsS "$0"install.sh | sh -s -- --dir "$1"', server.url.href, dir],
+        { env },
+      ),
+    ).toMatch(/^Installed kubun /);
     expect(await ok([join(dir, "kubun"), "version"])).toContain(`Bun ${Bun.version}`);
   });
 
@@ -66,7 +75,8 @@ describe.skipIf(lacks(exhaustive, "curl"))("a release", () => {
         env: { TZ: "Asia/Tokyo" },
         timeout: TIMEOUT,
       });
-      const sumOf = (dir: string) => Bun.SHA256.hash(readFileSync(join(dir, `kubun-${own}`)), "hex");
+      const sumOf = (dir: string) =>
+        Bun.SHA256.hash(readFileSync(join(dir, `kubun-${own}`)), "hex");
       expect(sumOf(again)).toBe(sumOf(out));
     },
     TIMEOUT,
@@ -75,7 +85,12 @@ describe.skipIf(lacks(exhaustive, "curl"))("a release", () => {
 
 const base = process.env.KUBUN_TEST_BASE_IMAGE;
 
-test.skipIf(lacks(exhaustive, "root", "buildah", "podman", ["a Debian 13 image in KUBUN_TEST_BASE_IMAGE", base !== undefined]))(
+test.skipIf(
+  lacks(exhaustive, "root", "buildah", "podman", [
+    "a Debian 13 image in KUBUN_TEST_BASE_IMAGE",
+    base !== undefined,
+  ]),
+)(
   "the image runs a control plane in a plain container, and the example in a privileged one",
   async () => {
     const out = mkdtempSync(join(tmpdir(), "kubun-image-"));
@@ -83,24 +98,47 @@ test.skipIf(lacks(exhaustive, "root", "buildah", "podman", ["a Debian 13 image i
     const flags = [`--out=${out}`, `--platform=linux-${process.arch}`, "--image", `--base=${base}`];
     await ok([join(root, "scripts/release"), ...flags], { timeout: TIMEOUT });
     await using machine = await OwnMachine.boot();
-    const store = [`--root=${join(out, "storage")}`, "--runroot=/run/containers", "--tmpdir=/run/libpod"];
+    const store = [
+      `--root=${join(out, "storage")}`,
+      "--runroot=/run/containers",
+      "--tmpdir=/run/libpod",
+    ];
     const podman = (...args: string[]) => ok(["podman", ...store, ...args], { machine });
-    const kubectl = (...args: string[]) => ok([kubectlOnPath(), `--kubeconfig=${join(out, "kubeconfig")}`, ...args], { machine });
-    const [image] = /localhost\S+/.exec(await podman("load", "-q", "-i", join(out, `kubun-image-${process.arch}.tar`)))!;
+    const kubectl = (...args: string[]) =>
+      ok([kubectlOnPath(), `--kubeconfig=${join(out, "kubeconfig")}`, ...args], { machine });
+    const [image] = /localhost\S+/.exec(
+      await podman("load", "-q", "-i", join(out, `kubun-image-${process.arch}.tar`)),
+    )!;
     for (const privileged of [false, true]) {
-      await podman("run", "-d", "--name=kubun", "--network=host", `--privileged=${privileged}`, image);
-      await using _container = { [Symbol.asyncDispose]: async () => void (await podman("rm", "--force", "--volumes", "kubun")) };
-      const isReady = async () => (await run(["podman", ...store, "exec", "kubun", "kubun", "status"], { machine })).code === 0;
+      await podman(
+        "run",
+        "-d",
+        "--name=kubun",
+        "--network=host",
+        `--privileged=${privileged}`,
+        image,
+      );
+      await using _container = {
+        [Symbol.asyncDispose]: async () =>
+          void (await podman("rm", "--force", "--volumes", "kubun")),
+      };
+      const isReady = async () =>
+        (await run(["podman", ...store, "exec", "kubun", "kubun", "status"], { machine })).code ===
+        0;
       await until("the cluster", isReady, { productDelay: 140_000 });
       writeFileSync(join(out, "kubeconfig"), await podman("exec", "kubun", "kubun", "kubeconfig"));
-      expect(await kubectl("get", "nodes", "-o", "name")).toMatch(privileged ? /^node\/\S+\n$/ : /^$/);
+      expect(await kubectl("get", "nodes", "-o", "name")).toMatch(
+        privileged ? /^node\/\S+\n$/ : /^$/,
+      );
       if (!privileged) continue;
       await kubectl("apply", "-f", join(root, "examples/hello"));
       await kubectl("rollout", "status", "deployment/hello");
       const script = 'console.log(await (await fetch("http://hello")).text())';
-      expect(await until("the page", () => kubectl("exec", "deployment/hello", "--", "bun", "-e", script))).toStartWith(
-        "Hello from hello-",
-      );
+      expect(
+        await until("the page", () =>
+          kubectl("exec", "deployment/hello", "--", "bun", "-e", script),
+        ),
+      ).toStartWith("Hello from hello-");
     }
   },
   TIMEOUT,

@@ -21,7 +21,11 @@ interface PodList {
     metadata: { name: string; uid: string };
     status: {
       podIP: string;
-      containerStatuses: { containerID: string; restartCount: number; state: { running: { startedAt: string } } }[];
+      containerStatuses: {
+        containerID: string;
+        restartCount: number;
+        state: { running: { startedAt: string } };
+      }[];
     };
   }[];
 }
@@ -38,8 +42,15 @@ const pods = async () =>
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 
 const page = async () => {
-  const port = (await cluster.kubectl(["get", "service", "hello", "-o", "jsonpath={.spec.ports[0].nodePort}"])).trim();
-  return (await fetch(`http://127.0.0.1:${port}/`, { keepalive: false, signal: AbortSignal.timeout(10_000) })).text();
+  const port = (
+    await cluster.kubectl(["get", "service", "hello", "-o", "jsonpath={.spec.ports[0].nodePort}"])
+  ).trim();
+  return (
+    await fetch(`http://127.0.0.1:${port}/`, {
+      keepalive: false,
+      signal: AbortSignal.timeout(10_000),
+    })
+  ).text();
 };
 
 test("kill -9 of kubun and up again finds every object, and no container was restarted", async () => {
@@ -50,13 +61,19 @@ test("kill -9 of kubun and up again finds every object, and no container was res
   await until("the process to end", () => !identifyProcess(pid));
   await cluster.start();
   expect(cluster.state.pid).not.toBe(pid);
-  expect(await cluster.kubectl(["get", "configmap", "last", "-o", "jsonpath={.data.word}"])).toBe("kept");
-  await until("the node", async () => (await cluster.kubectl(["get", "nodes"])).includes(" Ready "));
+  expect(await cluster.kubectl(["get", "configmap", "last", "-o", "jsonpath={.data.word}"])).toBe(
+    "kept",
+  );
+  await until("the node", async () =>
+    (await cluster.kubectl(["get", "nodes"])).includes(" Ready "),
+  );
   expect(await pods()).toEqual(running);
   expect(await page()).toMatch(/^Hello from hello-/);
   const pod = running[0]!.name;
   expect(await cluster.kubectl(["logs", pod])).toContain("listening on port 8080");
-  expect(await cluster.kubectl(["exec", pod, "--", "bun", "-e", "console.log(6 * 7)"])).toBe("42\n");
+  expect(await cluster.kubectl(["exec", pod, "--", "bun", "-e", "console.log(6 * 7)"])).toBe(
+    "42\n",
+  );
 });
 
 test("a container that ended while kubun was away is restarted, and its exit code is known", async () => {
@@ -68,9 +85,19 @@ test("a container that ended while kubun was away is restarted, and its exit cod
   await until("the process to end", () => !identifyProcess(main));
   process.kill(pid, "SIGKILL");
   await cluster.start();
-  await until("the restart", async () => (await pods()).find((p) => p.name === victim.name)?.restarts === victim.restarts + 1);
+  await until(
+    "the restart",
+    async () =>
+      (await pods()).find((p) => p.name === victim.name)?.restarts === victim.restarts + 1,
+  );
   expect(
-    await cluster.kubectl(["get", "pod", victim.name, "-o", "jsonpath={.status.containerStatuses[0].lastState.terminated.exitCode}"]),
+    await cluster.kubectl([
+      "get",
+      "pod",
+      victim.name,
+      "-o",
+      "jsonpath={.status.containerStatuses[0].lastState.terminated.exitCode}",
+    ]),
   ).toBe("137");
 });
 
@@ -103,7 +130,11 @@ require("node:fs").writeFileSync("/saved/up", "");`;
     command: ["bun", "-e", program],
     volumeMounts: [{ name: "s", mountPath: "/saved" }],
   };
-  const spec = { runtimeClassName: "bun", containers: [container], volumes: [{ name: "s", hostPath: { path: saved } }] };
+  const spec = {
+    runtimeClassName: "bun",
+    containers: [container],
+    volumes: [{ name: "s", hostPath: { path: saved } }],
+  };
   const pod = { apiVersion: "v1", kind: "Pod", metadata: { name: "keeper" }, spec };
   await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify(pod) });
   await until("the program to run", () => existsSync(join(saved, "up")));
@@ -121,7 +152,14 @@ test("up after down starts the stored pods again", async () => {
   await cluster.start();
   await until(
     "the pods",
-    async () => (await cluster.kubectl(["get", "deployment", "hello", "-o", "jsonpath={.status.readyReplicas}"])) === "3",
+    async () =>
+      (await cluster.kubectl([
+        "get",
+        "deployment",
+        "hello",
+        "-o",
+        "jsonpath={.status.readyReplicas}",
+      ])) === "3",
   );
   expect(await until("the page", page)).toMatch(/^Hello from hello-/);
 });

@@ -5,7 +5,14 @@ import { join } from "node:path";
 import { certificatesIn } from "../../src/platform/crypto/certificate.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";
 import { until } from "./support/cluster.ts";
-import { FAILOVER, killKubun, problemsOf, SETTLE, statusOf, untilHealthy } from "./support/control-plane-hosts.ts";
+import {
+  FAILOVER,
+  killKubun,
+  problemsOf,
+  SETTLE,
+  statusOf,
+  untilHealthy,
+} from "./support/control-plane-hosts.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { Admin, buildBoxOn, webPod } from "./support/joined.ts";
 
@@ -14,8 +21,10 @@ const ROTATE = "kubun rotate --grace-period 1s";
 const PKI = "/var/lib/kubun/clusters/dev/pki";
 const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-const poll = <T>(what: string, probe: () => Promise<T | false>): Promise<T> => until(what, probe, FAILOVER);
-const rotate = (host: TestHost, flags = ""): Promise<string> => host.sh(`${ROTATE} ${flags}`, { timeout: TIMEOUT / 2 });
+const poll = <T>(what: string, probe: () => Promise<T | false>): Promise<T> =>
+  until(what, probe, FAILOVER);
+const rotate = (host: TestHost, flags = ""): Promise<string> =>
+  host.sh(`${ROTATE} ${flags}`, { timeout: TIMEOUT / 2 });
 
 async function refusal(host: TestHost, script: string): Promise<string> {
   const { code, stderr } = await host.run(["sh", "-c", script], { timeout: SETTLE });
@@ -34,41 +43,81 @@ const killRotationAt = (host: TestHost, text: string): Promise<string> =>
 
 /** The HTTP status for a client that has loaded the CA before the rotation. */
 const statusFor = (host: TestHost, credentials: string, server = "127.0.0.1"): Promise<string> =>
-  host.sh(`curl -sS --noproxy '*' -o /dev/null -w '%{http_code}' --cacert old/ca.crt ${credentials} https://${server}:6443/api`);
+  host.sh(
+    `curl -sS --noproxy '*' -o /dev/null -w '%{http_code}' --cacert old/ca.crt ${credentials} https://${server}:6443/api`,
+  );
 
 const bearer = (token: string): string => `-H 'Authorization: Bearer ${token}'`;
 
-/** Creates pods, Secrets, credentials and a backup. Returns the check of what a rotation has to make of them. */
-async function populate(admin: Admin, nodes: readonly string[]): Promise<(servers?: readonly string[]) => Promise<void>> {
+/**
+ * Creates pods, Secrets, credentials and a backup. Returns the check of what a rotation has to make
+ * of them.
+ */
+async function populate(
+  admin: Admin,
+  nodes: readonly string[],
+): Promise<(servers?: readonly string[]) => Promise<void>> {
   const { host } = admin;
   const annotations = { "kubernetes.io/service-account.name": "default" };
   await admin.apply(
     ...nodes.map((node) => webPod(node, node)),
-    { apiVersion: "v1", kind: "Secret", metadata: { name: "password" }, immutable: true, stringData: { value: "swordfish" } },
-    { apiVersion: "v1", kind: "Secret", metadata: { name: "legacy", annotations }, type: "kubernetes.io/service-account-token" },
+    {
+      apiVersion: "v1",
+      kind: "Secret",
+      metadata: { name: "password" },
+      immutable: true,
+      stringData: { value: "swordfish" },
+    },
+    {
+      apiVersion: "v1",
+      kind: "Secret",
+      metadata: { name: "legacy", annotations },
+      type: "kubernetes.io/service-account-token",
+    },
   );
   await admin.untilPodsReady();
-  const inPods = (file: string) => Promise.all(nodes.map((pod) => admin.kubectl("exec", pod, "--", "cat", `${ACCOUNT}/${file}`)));
-  const tokens = async () => [atob(await admin.kubectl("get", "secret/legacy", "-o=jsonpath={.data.token}")), ...(await inPods("token"))];
-  const containerIds = () => admin.kubectl("get", "pods", "-o=jsonpath={..containerID} {..restartCount}");
+  const inPods = (file: string) =>
+    Promise.all(nodes.map((pod) => admin.kubectl("exec", pod, "--", "cat", `${ACCOUNT}/${file}`)));
+  const tokens = async () => [
+    atob(await admin.kubectl("get", "secret/legacy", "-o=jsonpath={.data.token}")),
+    ...(await inPods("token")),
+  ];
+  const containerIds = () =>
+    admin.kubectl("get", "pods", "-o=jsonpath={..containerID} {..restartCount}");
   const joinToken = /--token (\w+\.\w+)/.exec(await admin.joinLine())![1]!;
-  const old = ["--cert old/admin.crt --key old/admin.key", ...[joinToken, ...(await tokens())].map(bearer)];
+  const old = [
+    "--cert old/admin.crt --key old/admin.key",
+    ...[joinToken, ...(await tokens())].map(bearer),
+  ];
   const before = await containerIds();
   await host.sh(`cp -r ${PKI} old; kubun backup before.kubun`);
   for (const credentials of old) expect(await statusFor(host, credentials)).toBe("200");
 
   return async (servers = ["127.0.0.1"]) => {
-    for (const server of servers) for (const credentials of old) expect(await statusFor(host, credentials, server)).toBe("401");
+    for (const server of servers)
+      for (const credentials of old) expect(await statusFor(host, credentials, server)).toBe("401");
     const ca = (await host.sh(`cat ${PKI}/ca.crt`)).trim();
     expect(certificatesIn(ca)).toHaveLength(1);
-    await poll("the new CA in pods", async () => (await inPods("ca.crt")).every((text) => text === ca));
+    await poll("the new CA in pods", async () =>
+      (await inPods("ca.crt")).every((text) => text === ca),
+    );
     for (const token of await tokens()) expect(await statusFor(host, bearer(token))).toBe("200");
-    expect(await admin.kubectl("--certificate-authority=old/ca.crt", "get", "--raw=/livez")).toBe("ok");
+    expect(await admin.kubectl("--certificate-authority=old/ca.crt", "get", "--raw=/livez")).toBe(
+      "ok",
+    );
     expect(await containerIds()).toBe(before);
-    expect(await admin.kubectl("get", "secrets", "-A", "-o=jsonpath={..data.value}")).toBe(btoa("swordfish"));
-    expect(await host.sh(`cd old; for file in $(find . -type f); do ! cmp -s $file ${PKI}/$file || echo $file; done`)).toBe("");
+    expect(await admin.kubectl("get", "secrets", "-A", "-o=jsonpath={..data.value}")).toBe(
+      btoa("swordfish"),
+    );
+    expect(
+      await host.sh(
+        `cd old; for file in $(find . -type f); do ! cmp -s $file ${PKI}/$file || echo $file; done`,
+      ),
+    ).toBe("");
     const published = await admin.kubectl("get", "configmaps", "-A", "-o=jsonpath={..data}");
-    for (const line of (await host.sh("sed -sn 2p old/ca.crt old/front-proxy/ca.crt")).trim().split("\n"))
+    for (const line of (await host.sh("sed -sn 2p old/ca.crt old/front-proxy/ca.crt"))
+      .trim()
+      .split("\n"))
       expect(published).not.toContain(line);
     expect(published).not.toContain("rotation");
     await poll("a healthy cluster", async () => (await statusOf(host)).ready);
@@ -76,8 +125,12 @@ async function populate(admin: Admin, nodes: readonly string[]): Promise<(server
 }
 
 async function expectBackupRestores(from: TestHost, to: TestHost): Promise<void> {
-  await to.sh(`kubun restore ${from.home}/before.kubun --name earlier; kubun up --name earlier --detach --control-plane-only`);
-  expect(await new Admin(to).kubectl("get", "secret/password", "-o=jsonpath={.data.value}")).toBe(btoa("swordfish"));
+  await to.sh(
+    `kubun restore ${from.home}/before.kubun --name earlier; kubun up --name earlier --detach --control-plane-only`,
+  );
+  expect(await new Admin(to).kubectl("get", "secret/password", "-o=jsonpath={.data.value}")).toBe(
+    btoa("swordfish"),
+  );
 }
 
 describe.skipIf(lacks(...containers, ...hosts, "kubectl", "curl", "nft"))("a rotation", () => {
@@ -103,10 +156,14 @@ describe.skipIf(lacks(...containers, ...hosts, "kubectl", "curl", "nft"))("a rot
       const file = join(one.dir, PKI.replace("/var", ""), "encryption.json");
       const configuration = JSON.parse(readFileSync(file, "utf8"));
       configuration.resources[0].providers[0].secretbox.keys.length = 1;
-      expect(await one.sh("cat old/encryption.json")).not.toContain(configuration.resources[0].providers[0].secretbox.keys[0].secret);
+      expect(await one.sh("cat old/encryption.json")).not.toContain(
+        configuration.resources[0].providers[0].secretbox.keys[0].secret,
+      );
       writeFileSync(file, JSON.stringify(configuration));
       await one.sh("kubun down; kubun up --name dev --detach --control-plane-only");
-      expect(await admin.kubectl("get", "secrets", "-A", "-o=jsonpath={..data.value}")).toBe(btoa("swordfish"));
+      expect(await admin.kubectl("get", "secrets", "-A", "-o=jsonpath={..data.value}")).toBe(
+        btoa("swordfish"),
+      );
       await one.sh("kubun down --name dev --purge; ! grep -s kubun-dev .kube/config");
       await expectBackupRestores(one, one);
     },
@@ -118,16 +175,27 @@ describe.skipIf(lacks(...containers, ...hosts, "kubectl", "curl", "nft"))("a rot
       "reaches three control plane machines and a worker, which are off or killed on the way",
       async () => {
         await using network = await TestNetwork.create();
-        const [one, two, three] = [await network.host("one"), await network.host("two"), await network.host("three")];
+        const [one, two, three] = [
+          await network.host("one"),
+          await network.host("two"),
+          await network.host("three"),
+        ];
         const [worker, spare] = [await network.host("worker"), await network.host("spare")];
         const planes = [one, two, three];
         const admin = new Admin(one);
         await one.sh("kubun up --name dev --detach --secrets-encryption");
-        const [planeLine, workerLine] = [await admin.joinLine("--control-plane"), await admin.joinLine()];
+        const [planeLine, workerLine] = [
+          await admin.joinLine("--control-plane"),
+          await admin.joinLine(),
+        ];
         // As a service runs: in the foreground, and with its first token at every start.
         const serve = async (host: TestHost, line: string) => {
-          await host.sh(`setsid ${line.replace("--detach", "--data-dir=/var/lib/kubun/join")} >service.log 2>&1 </dev/null &`);
-          await poll(`${host.name} to start`, async () => readFileSync(join(host.home, "service.log"), "utf8").includes("Ctrl-C"));
+          await host.sh(
+            `setsid ${line.replace("--detach", "--data-dir=/var/lib/kubun/join")} >service.log 2>&1 </dev/null &`,
+          );
+          await poll(`${host.name} to start`, async () =>
+            readFileSync(join(host.home, "service.log"), "utf8").includes("Ctrl-C"),
+          );
         };
         await two.sh(planeLine);
         await serve(three, planeLine);
@@ -137,7 +205,9 @@ describe.skipIf(lacks(...containers, ...hosts, "kubectl", "curl", "nft"))("a rot
         await worker.sh(`cp /var/lib/kubun/join/node/pki/kubelet-client.pem ${one.home}`);
 
         await killKubun(worker);
-        expect(await refusal(one, ROTATE)).toMatch(/no response from worker.*machines remove worker.*No key was changed/s);
+        expect(await refusal(one, ROTATE)).toMatch(
+          /no response from worker.*machines remove worker.*No key was changed/s,
+        );
         await one.sh(`diff -r old ${PKI}`);
         await serve(worker, workerLine);
 
@@ -146,8 +216,12 @@ describe.skipIf(lacks(...containers, ...hosts, "kubectl", "curl", "nft"))("a rot
         await one.sh("kubun up --name dev --detach");
         await untilHealthy(planes);
         const rotation = two.sh(`${ROTATE} >out`, { timeout: TIMEOUT / 2 });
-        const isRetiring = () => readFileSync(join(two.home, "out"), "utf8").includes("removing the old keys on one");
-        await Promise.race([rotation, until("the last stage", isRetiring, { productDelay: TIMEOUT / 2 })]);
+        const isRetiring = () =>
+          readFileSync(join(two.home, "out"), "utf8").includes("removing the old keys on one");
+        await Promise.race([
+          rotation,
+          until("the last stage", isRetiring, { productDelay: TIMEOUT / 2 }),
+        ]);
         await killKubun(worker);
         await serve(worker, workerLine);
         await rotation;
@@ -172,7 +246,9 @@ describe.skipIf(lacks(...containers, ...hosts, "kubectl", "curl", "nft"))("a rot
         await using network = await TestNetwork.create();
         const one = await network.host("one");
         const admin = new Admin(one);
-        await one.sh("kubun up --name dev --detach --secrets-encryption --control-planes 3 --nodes 2 --bind-address 0.0.0.0");
+        await one.sh(
+          "kubun up --name dev --detach --secrets-encryption --control-planes 3 --nodes 2 --bind-address 0.0.0.0",
+        );
         await buildBoxOn(one);
         const check = await populate(
           admin,
@@ -191,8 +267,13 @@ describe.skipIf(lacks(...containers, ...hosts, "kubectl", "curl", "nft"))("a rot
         const one = await network.host("one");
         await one.sh(`echo secret,jane,1 >tokens.csv
           kubun up --name dev --detach --control-plane-only --apiserver-arg token-auth-file=tokens.csv; cp -r ${PKI} old`);
-        const [, printed] = /cannot replace the keys of --apiserver-arg token-auth-file.*'(.*)'/.exec(await refusal(one, ROTATE))!;
-        expect(await one.sh(`diff -r old ${PKI}; ${printed}`)).toMatch(/Replace .*tokens.csv yourself/);
+        const [, printed] =
+          /cannot replace the keys of --apiserver-arg token-auth-file.*'(.*)'/.exec(
+            await refusal(one, ROTATE),
+          )!;
+        expect(await one.sh(`diff -r old ${PKI}; ${printed}`)).toMatch(
+          /Replace .*tokens.csv yourself/,
+        );
         expect(await statusFor(one, "--cert old/admin.crt --key old/admin.key")).toBe("401");
         expect(await statusFor(one, bearer("secret"))).toBe("200");
       },

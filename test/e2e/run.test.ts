@@ -1,7 +1,15 @@
 // `kubun run`, `kubun envtest`, and the commands for faults and the clock.
 
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isReady } from "../../src/api/rules/conditions.ts";
@@ -24,7 +32,8 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-const leftovers = (): string[] => readdirSync(env.TMPDIR!).filter((name) => name.startsWith("kubun"));
+const leftovers = (): string[] =>
+  readdirSync(env.TMPDIR!).filter((name) => name.startsWith("kubun"));
 
 /** Starts `kubun run` with a command that waits, and resolves once that runs. */
 async function startWaiting(script = "") {
@@ -34,8 +43,14 @@ async function startWaiting(script = "") {
     env: { ...process.env, ...env },
     stdio: ["ignore", "pipe", "pipe"],
   });
-  const [pid, dataDir] = (await until("the command", () => readFileSync(join(dir, "started"), "utf8"))).trim().split(" ");
-  const cluster = JSON.parse(readFileSync(join(dataDir!, "cluster.json"), "utf8")) as { pid: number };
+  const [pid, dataDir] = (
+    await until("the command", () => readFileSync(join(dir, "started"), "utf8"))
+  )
+    .trim()
+    .split(" ");
+  const cluster = JSON.parse(readFileSync(join(dataDir!, "cluster.json"), "utf8")) as {
+    pid: number;
+  };
   return { child, pids: [Number(pid), cluster.pid] };
 }
 
@@ -54,7 +69,10 @@ test("a command gets a cluster, its input, faults and the clock; its failure is 
     metadata: { name: "web" },
     spec: { containers: [{ name: "a", image: "a" }] },
   });
-  const { code, stdout, stderr } = await kubun(["run", "--keep-on-failure=kept", "--", "sh", "-ec", script], { cwd: dir, env, stdin });
+  const { code, stdout, stderr } = await kubun(
+    ["run", "--keep-on-failure=kept", "--", "sh", "-ec", script],
+    { cwd: dir, env, stdin },
+  );
   expect(code, stderr).toBe(3);
   expect(stdout).toMatch(/^1\nError from server \(Forbidden\): not today\nID .*\n1 +error +1 /);
   expect(leftovers()).toEqual([]);
@@ -100,14 +118,23 @@ test("run names the pods that a kubelet would reject, also deleted ones, and --s
 test("after kill -9, the command is terminated and the cluster deleted", async () => {
   const { child, pids } = await startWaiting();
   child.kill("SIGKILL");
-  await until("the cleanup", () => leftovers().length === 0 && pids.every((pid) => !identifyProcess(pid)));
-  await eventually(async () => expect((await kubun(["list", "-o", "json"], { env })).stdout.trim()).toBe("[]"));
+  await until(
+    "the cleanup",
+    () => leftovers().length === 0 && pids.every((pid) => !identifyProcess(pid)),
+  );
+  await eventually(async () =>
+    expect((await kubun(["list", "-o", "json"], { env })).stdout.trim()).toBe("[]"),
+  );
 });
 
 test("a signal reaches the command, which still has its cluster", async () => {
   const { child } = await startWaiting("trap 'kubectl get nodes -o name; exit 7' TERM");
   child.kill("SIGTERM");
-  expect([await child.exited, await new Response(child.stdout).text(), leftovers()]).toEqual([7, "node/simulated-0\n", []]);
+  expect([await child.exited, await new Response(child.stdout).text(), leftovers()]).toEqual([
+    7,
+    "node/simulated-0\n",
+    [],
+  ]);
 });
 
 test("a command that does not exist and flags that do not work start nothing", async () => {
@@ -115,7 +142,10 @@ test("a command that does not exist and flags that do not work start nothing", a
     code: 127,
     stderr: "kubun: no-such-command: command not found\n",
   });
-  const { code, stderr } = await kubun(["run", "--manifests=missing", "--", "touch", "ran"], { cwd: dir, env });
+  const { code, stderr } = await kubun(["run", "--manifests=missing", "--", "touch", "ran"], {
+    cwd: dir,
+    env,
+  });
   expect([code, existsSync(join(dir, "ran")), leftovers()]).toEqual([2, false, []]);
   expect(stderr).toContain("no such directory");
 });
@@ -128,7 +158,11 @@ async function startEnvtest(mode: string, programs: AsyncDisposableStack): Promi
   writeFileSync(join(dir, "tokens.csv"), "secret,admin,1,system:masters\n");
   const start = (name: string, ...args: string[]) =>
     programs.use(
-      Bun.spawn([join(assets, name), ...args], { cwd: dir, env: { ...process.env, ...env, KUBUN_ENVTEST: mode }, stderr: "ignore" }),
+      Bun.spawn([join(assets, name), ...args], {
+        cwd: dir,
+        env: { ...process.env, ...env, KUBUN_ENVTEST: mode },
+        stderr: "ignore",
+      }),
     );
   start(
     "etcd",
@@ -139,17 +173,35 @@ async function startEnvtest(mode: string, programs: AsyncDisposableStack): Promi
   );
   start(
     "kube-apiserver",
-    ...[`--etcd-servers=${etcd}`, `--secure-port=${port}`, "--bind-address=127.0.0.1", "--cert-dir=certs", "--token-auth-file=tokens.csv"],
+    ...[
+      `--etcd-servers=${etcd}`,
+      `--secure-port=${port}`,
+      "--bind-address=127.0.0.1",
+      "--cert-dir=certs",
+      "--token-auth-file=tokens.csv",
+    ],
     ...["--service-account-issuer=https://test", "--service-account-signing-key-file=sa.key"],
   );
-  return new Client(new HttpTransport({ server: `https://127.0.0.1:${port}`, token: "secret", insecureSkipTlsVerify: true }), "test");
+  return new Client(
+    new HttpTransport({
+      server: `https://127.0.0.1:${port}`,
+      token: "secret",
+      insecureSkipTlsVerify: true,
+    }),
+    "test",
+  );
 }
 
 test("with KUBUN_ENVTEST=full, a pod with a PVC becomes ready", async () => {
   await using programs = new AsyncDisposableStack();
   const pods = (await startEnvtest("full", programs)).in(builtin("v1/Pod"), "default");
-  const volumeClaimTemplate = { spec: { accessModes: ["ReadWriteOnce" as const], resources: { requests: { storage: "1Gi" } } } };
-  const spec = { containers: [{ name: "a", image: "a" }], volumes: [{ name: "data", ephemeral: { volumeClaimTemplate } }] };
+  const volumeClaimTemplate = {
+    spec: { accessModes: ["ReadWriteOnce" as const], resources: { requests: { storage: "1Gi" } } },
+  };
+  const spec = {
+    containers: [{ name: "a", image: "a" }],
+    volumes: [{ name: "data", ephemeral: { volumeClaimTemplate } }],
+  };
   await until("the API server", () => pods.create({ metadata: { name: "db" }, spec }));
   await until("the pod is ready", async () => isReady(await pods.get("db")));
 });
@@ -161,17 +213,22 @@ test("envtest's API server deletes namespaces with KUBUN_ENVTEST=gc, and runs no
   await until("the API server", () => namespaces.create({ metadata: { name: "team" }, spec: {} }));
   await client.in(builtin("v1/ConfigMap"), "team").create({ metadata: { name: "settings" } });
   await namespaces.delete("team");
-  await until("the namespace's end", async () => (await namespaces.list()).items.every(({ metadata }) => metadata.name !== "team"));
+  await until("the namespace's end", async () =>
+    (await namespaces.list()).items.every(({ metadata }) => metadata.name !== "team"),
+  );
   expect((await client.in(builtin("v1/Node")).list()).items).toEqual([]);
 });
 
-test.each(["etcd", "kube-apiserver"])("envtest's %s lists the same flags as kubun's", async (name) => {
-  const assets = (await kubun(["envtest"], { env })).stdout.trim();
-  const flagsIn = (help: string) => help.match(/^ {2,6}--[\w-]+/gm);
-  const flags = flagsIn((await run([join(assets, name), "--help"])).stdout);
-  expect(flags?.length).toBeGreaterThan(20);
-  expect(flags).toEqual(flagsIn((await kubun([name, "--help"], { env })).stdout));
-});
+test.each(["etcd", "kube-apiserver"])(
+  "envtest's %s lists the same flags as kubun's",
+  async (name) => {
+    const assets = (await kubun(["envtest"], { env })).stdout.trim();
+    const flagsIn = (help: string) => help.match(/^ {2,6}--[\w-]+/gm);
+    const flags = flagsIn((await run([join(assets, name), "--help"])).stdout);
+    expect(flags?.length).toBeGreaterThan(20);
+    expect(flags).toEqual(flagsIn((await kubun([name, "--help"], { env })).stdout));
+  },
+);
 
 test("envtest does not overwrite another kube-apiserver", async () => {
   writeFileSync(join(dir, "kube-apiserver"), "upstream's");

@@ -24,7 +24,10 @@ find /run /etc /usr/local /var/lib /var/log -path /run/openrc -prune -o -path /r
 ls /run/kubun | grep -v '^[0-9a-f]*$'
 ps -eo stat=,comm= | grep -v '^Z' | sed 's/^[^ ]* *//' | grep -v '^\\(ps\\|sed\\|sort\\|sh\\|grep\\)$'`;
 
-/** Kernel settings are put back by the last cluster or component of a machine, which here is the control plane. */
+/**
+ * Kernel settings are put back by the last cluster or component of a machine, which here is the
+ * control plane.
+ */
 const isShared = (line: string) => line.includes("route_localnet") || line === "sysctls.json";
 
 test("a node's services leave nothing behind when they are uninstalled", async () => {
@@ -42,7 +45,8 @@ test("a node's services leave nothing behind when they are uninstalled", async (
     const config = "--kubeconfig=/run/cluster/admin.kubeconfig";
     const socket = "/run/kubun-cri/cri.sock";
     await kubun("install", "cri", "--cni-conf-dir=/run/net.d", `--id=${id}`);
-    const installed = (...args: string[]) => machine.ok(["/usr/local/bin/kubun", "install", ...args], { env });
+    const installed = (...args: string[]) =>
+      machine.ok(["/usr/local/bin/kubun", "install", ...args], { env });
     await installed(
       "kubelet",
       config,
@@ -57,23 +61,44 @@ test("a node's services leave nothing behind when they are uninstalled", async (
       metadata: { name: "web", labels: { app: "web" } },
       spec: {
         nodeName: "one",
-        containers: [{ name: "c", image: "kubun.dev/bun", args: ["-e", "Bun.serve({ port: 80, fetch: () => new Response('page') })"] }],
+        containers: [
+          {
+            name: "c",
+            image: "kubun.dev/bun",
+            args: ["-e", "Bun.serve({ port: 80, fetch: () => new Response('page') })"],
+          },
+        ],
         runtimeClassName: "bun",
         volumes: [{ name: "v", emptyDir: { medium: "Memory" } }],
       },
     };
-    const runtimeClass = { apiVersion: "node.k8s.io/v1", kind: "RuntimeClass", metadata: { name: "bun" }, handler: "bun" };
+    const runtimeClass = {
+      apiVersion: "node.k8s.io/v1",
+      kind: "RuntimeClass",
+      metadata: { name: "bun" },
+      handler: "bun",
+    };
     const list = { apiVersion: "v1", kind: "List", items: [runtimeClass, pod] };
     // The class has to be known before its first pod.
     await until("the pod", async () => {
-      const { code } = await machine.run([kubectlOnPath(), "apply", "-f", "-"], { env, stdin: JSON.stringify(list) });
+      const { code } = await machine.run([kubectlOnPath(), "apply", "-f", "-"], {
+        env,
+        stdin: JSON.stringify(list),
+      });
       return code === 0;
     });
     await kubectl("expose", "pod", "web", "--port=80");
     await kubectl("wait", "--for=condition=Ready", "pod/web", "--timeout=100s");
     const address = await kubectl("get", "service", "web", "-o", "jsonpath={.spec.clusterIP}");
-    await until("the page", async () => (await machine.run(["curl", "-sS", "--max-time", "3", `http://${address}/`])).stdout === "page");
-    expect(await kubun("uninstall")).toContain("uninstalled: kubun-kubelet, kubun-cri, kubun-proxy");
+    await until(
+      "the page",
+      async () =>
+        (await machine.run(["curl", "-sS", "--max-time", "3", `http://${address}/`])).stdout ===
+        "page",
+    );
+    expect(await kubun("uninstall")).toContain(
+      "uninstalled: kubun-kubelet, kubun-cri, kubun-proxy",
+    );
     const after = await state();
     expect(after.filter((line) => !isShared(line) && !before.includes(line))).toEqual([]);
     expect(before.filter((line) => !isShared(line) && !after.includes(line))).toEqual([]);
@@ -90,11 +115,16 @@ test("install adopts a named cluster with its pods, refuses what up refuses, and
   const kubectl = (line: string) => machine.ok([kubectlOnPath(), ...line.split(" ")], options);
   const sh = (script: string) => machine.ok(["sh", "-ec", script]);
   const says = (pattern: RegExp) => ({ stderr: expect.stringMatching(pattern) });
-  await sh(`mkdir /run/home; echo '{"apiVersion":"audit.k8s.io/v1","kind":"Policy","rules":[{"level":"None"}]}' >/run/policy.json`);
-  const failing = "--apiserver-arg=audit-policy-file=/run/policy.json --apiserver-arg=audit-log-path=/proc/nope/a.log";
+  await sh(
+    `mkdir /run/home; echo '{"apiVersion":"audit.k8s.io/v1","kind":"Policy","rules":[{"level":"None"}]}' >/run/policy.json`,
+  );
+  const failing =
+    "--apiserver-arg=audit-policy-file=/run/policy.json --apiserver-arg=audit-log-path=/proc/nope/a.log";
   expect(await kubun("up --name dev --detach")).toMatchObject({ code: 0 });
   try {
-    await kubectl('run a --image=kubun.dev/bun --overrides={"spec":{"runtimeClassName":"bun"}} -- -e setInterval(()=>{},1e6)');
+    await kubectl(
+      'run a --image=kubun.dev/bun --overrides={"spec":{"runtimeClassName":"bun"}} -- -e setInterval(()=>{},1e6)',
+    );
     await kubectl("wait --for=condition=Ready pod/a --timeout=60s");
     const container = () => kubectl("get pod a -o jsonpath={..containerID}");
     const before = await container();
@@ -102,16 +132,36 @@ test("install adopts a named cluster with its pods, refuses what up refuses, and
     expect(await kubun(`install up --name dev ${failing}`)).toMatchObject(
       says(/\/proc\/nope.*was undone; the cluster .* is running as before/s),
     );
-    expect(await sh("find /etc/kubun /etc/init.d /etc/runlevels/default /usr/local/lib/kubun ! -type d -path '*kubun*'")).toBe("");
-    expect(await kubun("install up --name dev")).toMatchObject({ code: 0, stdout: expect.stringContaining("runs the cluster dev") });
-    const [settings, pid] = [() => sh("cat /etc/kubun/up.yaml"), () => sh("cat /run/openrc/options/kubun/child_pid")];
+    expect(
+      await sh(
+        "find /etc/kubun /etc/init.d /etc/runlevels/default /usr/local/lib/kubun ! -type d -path '*kubun*'",
+      ),
+    ).toBe("");
+    expect(await kubun("install up --name dev")).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining("runs the cluster dev"),
+    });
+    const [settings, pid] = [
+      () => sh("cat /etc/kubun/up.yaml"),
+      () => sh("cat /run/openrc/options/kubun/child_pid"),
+    ];
     const installed = [await settings(), await pid()];
-    expect(await sh("cat /var/lib/kubun/clusters/dev/cluster.json")).toContain(`"pid": ${installed[1]}`);
+    expect(await sh("cat /var/lib/kubun/clusters/dev/cluster.json")).toContain(
+      `"pid": ${installed[1]}`,
+    );
 
-    expect(await kubun("install up --service-cidr 10.77.0.0/16")).toMatchObject({ code: 2, ...says(/which can't change/) });
-    expect(await kubun("install up --data-dir /var/lib/other")).toMatchObject({ code: 2, ...says(/has the flags of the cluster/) });
+    expect(await kubun("install up --service-cidr 10.77.0.0/16")).toMatchObject({
+      code: 2,
+      ...says(/which can't change/),
+    });
+    expect(await kubun("install up --data-dir /var/lib/other")).toMatchObject({
+      code: 2,
+      ...says(/has the flags of the cluster/),
+    });
     expect([await settings(), await pid()]).toEqual(installed);
-    expect(await kubun(`install up ${failing}`)).toMatchObject(says(/\/proc\/nope.*was restored and is running/s));
+    expect(await kubun(`install up ${failing}`)).toMatchObject(
+      says(/\/proc\/nope.*was restored and is running/s),
+    );
     expect([await settings(), await container()]).toEqual([installed[0]!, before]);
     expect(await kubectl("exec a -- bun -p 6*7")).toBe("42\n");
 

@@ -18,7 +18,10 @@ Bun.listen({ hostname: "127.0.0.1", port: 3128, socket: { data } });
 console.log("serves");
 `;
 
-/** Answers every question for an IPv4 address with the last argument, at the address of the one before. */
+/**
+ * Answers every question for an IPv4 address with the last argument, at the address of the one
+ * before.
+ */
 const RESOLVER = `
 const { decode, encode } = require("dns-packet");
 const [host, address] = process.argv.slice(-2);
@@ -43,7 +46,10 @@ const pod = (name: string, more: object = {}) =>
         {
           name: "c",
           image: "kubun.dev/bun",
-          args: ["-e", "console.log('here'); Bun.serve({ port: 8080, fetch: () => new Response('page') })"],
+          args: [
+            "-e",
+            "console.log('here'); Bun.serve({ port: 8080, fetch: () => new Response('page') })",
+          ],
           ...more,
         },
       ],
@@ -54,23 +60,47 @@ describe("surroundings", () => {
   test("a proxy is used for external images, and for nothing within the cluster", async () => {
     await using machine = await OwnMachine.boot();
     await machine.serve([process.execPath, "-e", PROXY]);
-    const names = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"].flatMap((name) => [name, name.toLowerCase()]);
+    const names = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"].flatMap((name) => [
+      name,
+      name.toLowerCase(),
+    ]);
     // NO_PROXY as people have it: it says nothing of pods.
-    const environment = [...names.map((name) => `${name}=http://127.0.0.1:3128`), "NO_PROXY=.corp.test,localhost"];
-    await using cluster = await TestCluster.up([], { machine, program: ["env", ...environment, ...program] });
+    const environment = [
+      ...names.map((name) => `${name}=http://127.0.0.1:3128`),
+      "NO_PROXY=.corp.test,localhost",
+    ];
+    await using cluster = await TestCluster.up([], {
+      machine,
+      program: ["env", ...environment, ...program],
+    });
     const httpGet = { path: "/", port: 8080 };
     const probes = { readinessProbe: { httpGet, periodSeconds: 1 }, livenessProbe: { httpGet } };
-    await cluster.kubectl(["create", "-f", "-"], { stdin: pod("web", { ...probes, lifecycle: { postStart: { httpGet } } }) });
+    await cluster.kubectl(["create", "-f", "-"], {
+      stdin: pod("web", { ...probes, lifecycle: { postStart: { httpGet } } }),
+    });
     await cluster.kubectl(["wait", "--for=condition=Ready", "pod/web", "--timeout=100s"]);
     expect(await cluster.kubectl(["logs", "web"])).toBe("here\n");
-    expect(await cluster.kubectl(["exec", "web", "--", "bun", "-e", "console.log('ran')"])).toBe("ran\n");
-    expect(await cluster.kubectl(["get", "--raw", "/api/v1/namespaces/default/pods/web:8080/proxy/"])).toBe("page");
+    expect(await cluster.kubectl(["exec", "web", "--", "bun", "-e", "console.log('ran')"])).toBe(
+      "ran\n",
+    );
+    expect(
+      await cluster.kubectl(["get", "--raw", "/api/v1/namespaces/default/pods/web:8080/proxy/"]),
+    ).toBe("page");
     expect(await machine.ok(["cat", "/run/proxy.log"])).toBe("");
     await cluster.kubectl(["run", "outside", "--image=registry.test/some/image:1"]);
     await cluster.kubectl(["run", "local", "--image=127.0.0.1:5000/some/image:1"]);
     await cluster.kubectl(["run", "near", "--image=registry.corp.test/some/image:1"]);
-    const waiting = ["get", "pods", "-o", "jsonpath={.items[*].status.containerStatuses[*].state.waiting.reason}"];
-    await until("all pulls to fail", async () => (await cluster.kubectl(waiting)).split(" ").filter((r) => /Pull/.test(r)).length === 3);
+    const waiting = [
+      "get",
+      "pods",
+      "-o",
+      "jsonpath={.items[*].status.containerStatuses[*].state.waiting.reason}",
+    ];
+    await until(
+      "all pulls to fail",
+      async () =>
+        (await cluster.kubectl(waiting)).split(" ").filter((r) => /Pull/.test(r)).length === 3,
+    );
     const asked = (await machine.ok(["cat", "/run/proxy.log"])).trim().split("\n");
     expect(new Set(asked)).toEqual(new Set(["CONNECT registry.test:443 HTTP/1.1"]));
   });
@@ -79,7 +109,9 @@ describe("surroundings", () => {
     await using machine = await OwnMachine.boot();
     const shell = (script: string) => machine.ok(["sh", "-c", script]);
     const link = async () =>
-      /inet6 (fe80::[^/]+)\/64 scope link \n/.exec(await machine.ok(["ip", "-6", "addr", "show", "dev", "eth0"]))?.[1];
+      /inet6 (fe80::[^/]+)\/64 scope link \n/.exec(
+        await machine.ok(["ip", "-6", "addr", "show", "dev", "eth0"]),
+      )?.[1];
     const zoned = `${await until("an address of eth0's link", link)}%eth0`;
     await machine.serve([process.execPath, "-e", RESOLVER, "::1", "203.0.113.1"]);
     await machine.serve([process.execPath, "-e", RESOLVER, zoned, "203.0.113.2"]);
@@ -87,7 +119,8 @@ describe("surroundings", () => {
     await using cluster = await TestCluster.up([], { machine });
     await cluster.kubectl(["create", "-f", "-"], { stdin: pod("client") });
     await cluster.kubectl(["wait", "--for=condition=Ready", "pod/client", "--timeout=100s"]);
-    const lookUp = "console.log(await require('node:dns').promises.resolve4('www.example.test').catch((e) => e.code))";
+    const lookUp =
+      "console.log(await require('node:dns').promises.resolve4('www.example.test').catch((e) => e.code))";
     const answer = () => cluster.kubectl(["exec", "client", "--", "bun", "-e", lookUp]);
     expect(await answer()).toContain("SERVFAIL");
     // No server listens on the first of the two.
@@ -104,25 +137,40 @@ describe("surroundings", () => {
     await using machine = await OwnMachine.boot();
     const dir = mkdtempSync(join(tmpdir(), "kubun-kubeconfig-"));
     const file = join(dir, "config");
-    const theirs = "apiVersion: v1\nkind: Config\ncontexts:\n- name: prod # not mine\n  context:\n    cluster: prod\n";
+    const theirs =
+      "apiVersion: v1\nkind: Config\ncontexts:\n- name: prod # not mine\n  context:\n    cluster: prod\n";
     writeFileSync(file, theirs);
     try {
       await using one = await TestCluster.up(["--control-plane-only"], { machine });
       {
         await using two = await TestCluster.up(["--control-plane-only", "--port=0"], { machine });
         const env = { KUBECONFIG: `${one.kubeconfig}:${two.kubeconfig}` };
-        const names = (await one.kubectl(["config", "get-contexts", "-o", "name"], { env })).trim().split("\n");
+        const names = (await one.kubectl(["config", "get-contexts", "-o", "name"], { env }))
+          .trim()
+          .split("\n");
         expect(names).toHaveLength(2);
         const uid = ["get", "namespace", "kube-system", "-o", "jsonpath={.metadata.uid}"];
-        const uids = await Promise.all(names.map((name) => one.kubectl(["--context", name, ...uid], { env })));
+        const uids = await Promise.all(
+          names.map((name) => one.kubectl(["--context", name, ...uid], { env })),
+        );
         expect(new Set(uids)).toEqual(new Set([await one.kubectl(uid), await two.kubectl(uid)]));
         // Both run already: this only writes them to one more file.
-        for (const cluster of [one, two]) await cluster.kubun(["up", "--detach", `--data-dir=${cluster.dataDir}`, `--kubeconfig=${file}`]);
-        const all = await one.kubectl(["config", "get-contexts", "-o", "name"], { env: { KUBECONFIG: file } });
+        for (const cluster of [one, two])
+          await cluster.kubun([
+            "up",
+            "--detach",
+            `--data-dir=${cluster.dataDir}`,
+            `--kubeconfig=${file}`,
+          ]);
+        const all = await one.kubectl(["config", "get-contexts", "-o", "name"], {
+          env: { KUBECONFIG: file },
+        });
         expect(all.trim().split("\n").sort()).toEqual([...names, "prod"].sort());
         expect(await one.kubectl(uid, { env: { KUBECONFIG: file } })).toBe(await two.kubectl(uid));
       }
-      const left = await one.kubectl(["config", "get-contexts", "-o", "name"], { env: { KUBECONFIG: file } });
+      const left = await one.kubectl(["config", "get-contexts", "-o", "name"], {
+        env: { KUBECONFIG: file },
+      });
       expect(left.trim().split("\n")).toHaveLength(2);
       expect(readFileSync(file, "utf8")).toContain("- name: prod # not mine\n");
     } finally {

@@ -24,14 +24,21 @@ describe("on two nodes", () => {
   afterAll(() => cluster?.[Symbol.asyncDispose]());
 
   const dnsPod = (what: string, matches: (pod: core.Pod) => boolean): Promise<core.Pod> =>
-    until(`a DNS pod that is ${what}`, async () => (await podsOf(cluster, "--selector=k8s-app=kube-dns")).find(matches));
+    until(`a DNS pod that is ${what}`, async () =>
+      (await podsOf(cluster, "--selector=k8s-app=kube-dns")).find(matches),
+    );
   const logs = (...args: string[]): Promise<string> => cluster.kubectl(["logs", SYSTEM, ...args]);
 
   test("each component has a pod, and is still one endpoint of its metrics Service", async () => {
     expect((await readyPods(cluster, 9)).join(" ")).toBe(
       "coredns-a etcd-a kindnet-a kindnet-a-2 kube-apiserver-a kube-controller-manager-a kube-proxy-a kube-proxy-a-2 kube-scheduler-a",
     );
-    const { subsets } = await cluster.json<core.Endpoints>(["get", "endpoints", "kube-scheduler", SYSTEM]);
+    const { subsets } = await cluster.json<core.Endpoints>([
+      "get",
+      "endpoints",
+      "kube-scheduler",
+      SYSTEM,
+    ]);
     expect(subsets?.flatMap(({ addresses }) => addresses)).toHaveLength(1);
   });
 
@@ -39,10 +46,16 @@ describe("on two nodes", () => {
     const all = await logs("etcd-a");
     expect(all).toContain(" etcd] ");
     expect(all.match(/Health check passed/g)).toHaveLength(1);
-    expect((await cluster.kubun(["logs", "etcd", `--data-dir=${cluster.dataDir}`])).stdout).toStartWith(all);
+    expect(
+      (await cluster.kubun(["logs", "etcd", `--data-dir=${cluster.dataDir}`])).stdout,
+    ).toStartWith(all);
     expect(await logs("etcd-a", "--limit-bytes=10", "--follow")).toBe(all.slice(0, 10));
     expect(await logs("etcd-a", "--tail=1", "--timestamps")).toMatch(/^\S+Z [IW].*\n?$/);
-    const [worker] = await podsOf(cluster, "--selector=k8s-app=kube-proxy", "--field-selector=spec.nodeName=a-2");
+    const [worker] = await podsOf(
+      cluster,
+      "--selector=k8s-app=kube-proxy",
+      "--field-selector=spec.nodeName=a-2",
+    );
     expect(await logs("kube-proxy-a-2")).toContain(` ${pidOf(worker!)} kube-proxy] `);
   });
 
@@ -50,7 +63,9 @@ describe("on two nodes", () => {
     const pid = pidOf(await dnsPod("ready", isReady));
     process.kill(pid, "SIGSTOP");
     await dnsPod("not ready", (pod) => !isReady(pod)).finally(() => process.kill(pid, "SIGKILL"));
-    expect((await dnsPod("ready again", isReady)).status?.containerStatuses).toMatchObject([{ restartCount: 1 }]);
+    expect((await dnsPod("ready again", isReady)).status?.containerStatuses).toMatchObject([
+      { restartCount: 1 },
+    ]);
   });
 
   test("deleted pods come back, and do not block a drain", async () => {
@@ -71,7 +86,13 @@ test.skipIf(lacks(exhaustive)).each([
   ["flannel", "kube-flannel-ds-a"],
   ["calico", "calico-node-a"],
 ])("each control plane replica has its pods, and so has %s", async (network, pod) => {
-  await using cluster = await TestCluster.up(["--system-pods", "--control-planes=3", "-v=2", "--node-name=a", `--network=${network}`]);
+  await using cluster = await TestCluster.up([
+    "--system-pods",
+    "--control-planes=3",
+    "-v=2",
+    "--node-name=a",
+    `--network=${network}`,
+  ]);
   expect(await readyPods(cluster, 15)).toContain(pod);
   expect(await cluster.kubectl(["logs", SYSTEM, "etcd-control-plane-3"])).toContain(" etcd] ");
 });

@@ -28,7 +28,11 @@ interface Pod extends ApiObject {
     phase: string;
     podIP: string;
     startTime: string;
-    containerStatuses: { containerID: string; restartCount: number; state: Record<string, { startedAt: string; finishedAt?: string }> }[];
+    containerStatuses: {
+      containerID: string;
+      restartCount: number;
+      state: Record<string, { startedAt: string; finishedAt?: string }>;
+    }[];
   };
 }
 
@@ -70,13 +74,15 @@ spec:
 for (const released of [releases.first, releases.second, releases.latest]) {
   const inHistory = await releaseInHistory(released);
   describe.skipIf(lacks(inHistory))(`a cluster of ${released}`, () => upgradeTests(released, []));
-  describe.skipIf(lacks(inHistory, exhaustive))(`in test:all, one of ${released} with three control planes`, () =>
-    upgradeTests(released, ["--control-planes=3"]),
+  describe.skipIf(lacks(inHistory, exhaustive))(
+    `in test:all, one of ${released} with three control planes`,
+    () => upgradeTests(released, ["--control-planes=3"]),
   );
 }
 
-describe.skipIf(lacks(await releaseInHistory(releases.third), exhaustive))(`in test:all, a cluster of ${releases.third}`, () =>
-  upgradeTests(releases.third, []),
+describe.skipIf(lacks(await releaseInHistory(releases.third), exhaustive))(
+  `in test:all, a cluster of ${releases.third}`,
+  () => upgradeTests(releases.third, []),
 );
 
 function upgradeTests(released: string, flags: readonly string[]): void {
@@ -111,18 +117,38 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     }));
 
   const page = async () => {
-    const port = await cluster.kubectl(["get", "service", "hello", "-o", "jsonpath={.spec.ports[0].nodePort}"]);
-    const ip = await cluster.kubectl(["get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}"]);
-    return Promise.all([`127.0.0.1:${port}`, ip].map((host) => ok(["curl", "-sS", "--max-time", "5", `http://${host}/`])));
+    const port = await cluster.kubectl([
+      "get",
+      "service",
+      "hello",
+      "-o",
+      "jsonpath={.spec.ports[0].nodePort}",
+    ]);
+    const ip = await cluster.kubectl([
+      "get",
+      "service",
+      "hello",
+      "-o",
+      "jsonpath={.spec.clusterIP}",
+    ]);
+    return Promise.all(
+      [`127.0.0.1:${port}`, ip].map((host) =>
+        ok(["curl", "-sS", "--max-time", "5", `http://${host}/`]),
+      ),
+    );
   };
-  const greetings = [expect.stringMatching(/^Hello from hello-/), expect.stringMatching(/^Hello from hello-/)];
+  const greetings = [
+    expect.stringMatching(/^Hello from hello-/),
+    expect.stringMatching(/^Hello from hello-/),
+  ];
 
   beforeAll(async () => {
     release = await checkOutRelease(released);
     cluster = await TestCluster.up(["--nodes=2", ...flags], { program: release.program });
     await buildBox(cluster);
     await cluster.kubectl(["create", "-f", join(root, "test/e2e/testdata/every-kind.yaml")]);
-    if (released === releases.first) await cluster.kubectl(["create", "-f", "-"], { stdin: REFUSED_NOW });
+    if (released === releases.first)
+      await cluster.kubectl(["create", "-f", "-"], { stdin: REFUSED_NOW });
     await cluster.kubectl(["create", "-f", "-"], { stdin: PODS });
     await cluster.kubectl(["create", "-f", join(root, "examples/hello")]);
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
@@ -131,7 +157,15 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     expect(await until("the page", page)).toEqual(greetings);
 
     const names = async (namespaced: boolean) =>
-      (await cluster.kubectl(["api-resources", "--verbs=list,create", `--namespaced=${namespaced}`, "-o", "name"]))
+      (
+        await cluster.kubectl([
+          "api-resources",
+          "--verbs=list,create",
+          `--namespaced=${namespaced}`,
+          "-o",
+          "name",
+        ])
+      )
         .trim()
         .replaceAll("\n", ",");
     kinds = { namespaced: await names(true), global: await names(false) };
@@ -152,21 +186,35 @@ function upgradeTests(released: string, flags: readonly string[]): void {
 
   async function expectEveryObject(): Promise<void> {
     expect(objects.length).toBeGreaterThan(40);
-    const now = new Map((await stored()).map((object) => [`${object.apiVersion} ${object.kind} ${object.metadata.name}`, object]));
-    for (const object of objects) expect(now.get(`${object.apiVersion} ${object.kind} ${object.metadata.name}`)).toMatchObject(object);
+    const now = new Map(
+      (await stored()).map((object) => [
+        `${object.apiVersion} ${object.kind} ${object.metadata.name}`,
+        object,
+      ]),
+    );
+    for (const object of objects)
+      expect(now.get(`${object.apiVersion} ${object.kind} ${object.metadata.name}`)).toMatchObject(
+        object,
+      );
   }
 
   test("every object keeps its content", expectEveryObject);
 
   test("no container was restarted, and a Job that is done is not run again", async () => {
-    await until("both nodes", async () => (await cluster.kubectl(["get", "nodes"])).match(/ Ready /g)?.length === 2);
+    await until(
+      "both nodes",
+      async () => (await cluster.kubectl(["get", "nodes"])).match(/ Ready /g)?.length === 2,
+    );
     expect(await running()).toEqual(pods);
   });
 
   if (released === releases.second)
     test("it is upgraded to the newest Kubernetes version in steps, with every object and container kept", async () => {
       const up = (version: string) =>
-        cluster.kubun(["up", "--detach", `--data-dir=${cluster.dataDir}`, `--kubernetes-version=${version}`], { timeout: 180_000 });
+        cluster.kubun(
+          ["up", "--detach", `--data-dir=${cluster.dataDir}`, `--kubernetes-version=${version}`],
+          { timeout: 180_000 },
+        );
       const refusal = (text: string) => ({ stderr: expect.stringContaining(text) });
       expect(await up("1.37")).toMatchObject(refusal("upgrade to 1.36 first"));
       for (const version of kubernetesVersions.slice(kubernetesVersions.indexOf("1.36"))) {
@@ -174,8 +222,13 @@ function upgradeTests(released: string, flags: readonly string[]): void {
         expect(r, r.stderr).toMatchObject({ code: 0 });
         expect(await cluster.kubectl(["get", "--raw", "/version"])).toContain(releaseOf(version));
         await until(`both nodes at ${version}`, async () => {
-          const lines = (await cluster.kubectl(["get", "nodes", "--no-headers"])).trim().split("\n");
-          return lines.length === 2 && lines.every((line) => line.includes(" Ready ") && line.endsWith(releaseOf(version)));
+          const lines = (await cluster.kubectl(["get", "nodes", "--no-headers"]))
+            .trim()
+            .split("\n");
+          return (
+            lines.length === 2 &&
+            lines.every((line) => line.includes(" Ready ") && line.endsWith(releaseOf(version)))
+          );
         });
       }
       await expectEveryObject();
@@ -188,7 +241,9 @@ function upgradeTests(released: string, flags: readonly string[]): void {
   test("the Service answers, from outside and by its name from a pod of before", async () => {
     expect(await until("the page", page)).toEqual(greetings);
     await eventually(async () =>
-      expect(await cluster.kubectl(["exec", "bare", "--", "wget", "-qO-", "http://hello"])).toMatch(/^Hello from hello-/),
+      expect(await cluster.kubectl(["exec", "bare", "--", "wget", "-qO-", "http://hello"])).toMatch(
+        /^Hello from hello-/,
+      ),
     );
   });
 
@@ -196,8 +251,21 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     expect(await cluster.kubectl(["exec", "bare", "--", "cat", "/scratch/word"])).toBe("kept\n");
     expect(await cluster.kubectl(["logs", "bare"])).toBe("started\n");
     expect(await cluster.kubectl(["logs", "job/done"])).toBe("result\n");
-    await cluster.kubectl(["run", "new", `--image=${BOX}`, "--image-pull-policy=Never", "--restart=Never", "--", "true"]);
-    await cluster.kubectl(["wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/new", "--timeout=100s"]);
+    await cluster.kubectl([
+      "run",
+      "new",
+      `--image=${BOX}`,
+      "--image-pull-policy=Never",
+      "--restart=Never",
+      "--",
+      "true",
+    ]);
+    await cluster.kubectl([
+      "wait",
+      "--for=jsonpath={.status.phase}=Succeeded",
+      "pod/new",
+      "--timeout=100s",
+    ]);
   });
 
   test("controllers continue with the existing objects", async () => {
@@ -221,98 +289,153 @@ function upgradeTests(released: string, flags: readonly string[]): void {
   });
 }
 
-describe.skipIf(lacks(await releaseInHistory(releases.latest), ...containers, ...hosts, exhaustive))(
-  `in test:all, three control plane machines and a worker of ${releases.latest}`,
-  () => {
-    const undo = new AsyncDisposableStack();
-    let network: TestNetwork;
-    let planes: TestHost[];
-    let worker: TestHost;
-    let before: string;
-    const dirOf = (host: TestHost) => `/var/lib/kubun/${host.name === "one" ? "clusters/ha" : "join"}`;
-    const podStates = () => kubectl(planes[0]!, "get pods -o 'jsonpath={..containerID} {..restartCount} {..podIP} {..ready}'");
-    const password = (host: TestHost) => kubectl(host, "get secret login -o jsonpath={.data.password} | base64 -d");
+describe.skipIf(
+  lacks(await releaseInHistory(releases.latest), ...containers, ...hosts, exhaustive),
+)(`in test:all, three control plane machines and a worker of ${releases.latest}`, () => {
+  const undo = new AsyncDisposableStack();
+  let network: TestNetwork;
+  let planes: TestHost[];
+  let worker: TestHost;
+  let before: string;
+  const dirOf = (host: TestHost) =>
+    `/var/lib/kubun/${host.name === "one" ? "clusters/ha" : "join"}`;
+  const podStates = () =>
+    kubectl(
+      planes[0]!,
+      "get pods -o 'jsonpath={..containerID} {..restartCount} {..podIP} {..ready}'",
+    );
+  const password = (host: TestHost) =>
+    kubectl(host, "get secret login -o jsonpath={.data.password} | base64 -d");
 
-    beforeAll(async () => {
-      const release = undo.use(await checkOutRelease(releases.latest));
-      network = undo.use(await TestNetwork.create());
-      planes = [await network.host("one"), await network.host("two"), await network.host("three")];
-      worker = await network.host("worker");
-      const [one, ...joined] = planes as [TestHost, ...TestHost[]];
-      for (const host of [...planes, worker]) host.install(release.program);
-      await one.sh(
-        "kubun up --name ha --detach --kubernetes-version 1.36 --secrets-encryption --tls-san api.test --kubelet-arg max-pods=42",
-      );
-      for (const host of joined) await host.sh(`${(await one.sh("kubun token create --control-plane")).trim()} --detach`);
-      await worker.sh(`${(await one.sh("kubun token create")).trim()} --detach --node-label tier=edge`);
-      await kubectl(one, "create secret generic login --from-literal password=kept");
-      const claim = {
-        apiVersion: "v1",
-        kind: "PersistentVolumeClaim",
-        metadata: { name: "data" },
-        spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } },
+  beforeAll(async () => {
+    const release = undo.use(await checkOutRelease(releases.latest));
+    network = undo.use(await TestNetwork.create());
+    planes = [await network.host("one"), await network.host("two"), await network.host("three")];
+    worker = await network.host("worker");
+    const [one, ...joined] = planes as [TestHost, ...TestHost[]];
+    for (const host of [...planes, worker]) host.install(release.program);
+    await one.sh(
+      "kubun up --name ha --detach --kubernetes-version 1.36 --secrets-encryption --tls-san api.test --kubelet-arg max-pods=42",
+    );
+    for (const host of joined)
+      await host.sh(`${(await one.sh("kubun token create --control-plane")).trim()} --detach`);
+    await worker.sh(
+      `${(await one.sh("kubun token create")).trim()} --detach --node-label tier=edge`,
+    );
+    await kubectl(one, "create secret generic login --from-literal password=kept");
+    const claim = {
+      apiVersion: "v1",
+      kind: "PersistentVolumeClaim",
+      metadata: { name: "data" },
+      spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } },
+    };
+    await kubectl(one, `create -f - <<END\n${JSON.stringify(claim)}\nEND`);
+    await one.sh(
+      `mkdir -p box/bin; cp $(command -v busybox) box/bin; kubun image build box -t ${BOX}`,
+    );
+    for (const { name } of [...planes, worker]) {
+      const spec = {
+        nodeSelector: { "kubernetes.io/hostname": name },
+        containers: [
+          {
+            name,
+            image: BOX,
+            command: ["/bin/busybox", "sleep", "9999"],
+            volumeMounts: [{ name: "v", mountPath: "/v" }],
+          },
+        ],
+        volumes: [
+          {
+            name: "v",
+            ...(name === "one"
+              ? { persistentVolumeClaim: { claimName: "data" } }
+              : { emptyDir: {} }),
+          },
+        ],
       };
-      await kubectl(one, `create -f - <<END\n${JSON.stringify(claim)}\nEND`);
-      await one.sh(`mkdir -p box/bin; cp $(command -v busybox) box/bin; kubun image build box -t ${BOX}`);
-      for (const { name } of [...planes, worker]) {
-        const spec = {
-          nodeSelector: { "kubernetes.io/hostname": name },
-          containers: [{ name, image: BOX, command: ["/bin/busybox", "sleep", "9999"], volumeMounts: [{ name: "v", mountPath: "/v" }] }],
-          volumes: [{ name: "v", ...(name === "one" ? { persistentVolumeClaim: { claimName: "data" } } : { emptyDir: {} }) }],
-        };
-        await kubectl(one, `run ${name} --image ${BOX} --overrides '${JSON.stringify({ spec })}'`);
-      }
-      await until("the pods", () => kubectl(one, "wait --for=condition=Ready pods --all --timeout=15s"), FAILOVER);
-      await kubectl(one, "exec one -- /bin/busybox sh -c 'echo kept >/v/word'");
-      before = await podStates();
-      for (const host of planes.slice(0, 2)) await host.sh("kubun backup saved.backup --volumes");
-    }, 900_000);
+      await kubectl(one, `run ${name} --image ${BOX} --overrides '${JSON.stringify({ spec })}'`);
+    }
+    await until(
+      "the pods",
+      () => kubectl(one, "wait --for=condition=Ready pods --all --timeout=15s"),
+      FAILOVER,
+    );
+    await kubectl(one, "exec one -- /bin/busybox sh -c 'echo kept >/v/word'");
+    before = await podStates();
+    for (const host of planes.slice(0, 2)) await host.sh("kubun backup saved.backup --volumes");
+  }, 900_000);
 
-    afterAll(() => undo.disposeAsync());
+  afterAll(() => undo.disposeAsync());
 
-    test("go to this version one at a time, with their settings and the same containers", async () => {
-      for (const host of [...planes, worker]) {
-        const config = async () => (host === worker ? {} : JSON.parse(await host.sh("kubun config -o json")));
-        const [settings, { pid }] = [await config(), JSON.parse(await host.sh(`cat ${dirOf(host)}/cluster.json`))];
-        await host.sh(`kill ${pid}; while [ -e /proc/${pid}/fd/0 ]; do sleep 0.1; done`);
-        host.install(program);
-        await host.sh(`kubun ${host.name === "one" ? "up --name ha" : "join"} --detach`);
-        expect(await config()).toMatchObject(settings);
-        await untilHealthy(planes);
-      }
-      for (const { name } of [...planes, worker])
-        await until(`exec on ${name}`, () => kubectl(planes[2]!, `exec ${name} -- /bin/busybox hostname`));
-      expect(await podStates()).toBe(before);
-      expect(await Promise.all(planes.map(password))).toEqual(["kept", "kept", "kept"]);
-      expect(await kubectl(planes[0]!, "get nodes -l tier=edge -o jsonpath={..capacity.pods}")).toBe("42");
-    }, 900_000);
-
-    test(`${releases.second} refuses the worker's directory`, async () => {
-      await using earlier = await checkOutRelease(releases.second);
-      expect((await worker.run([...earlier.program, "up", "--detach", `--data-dir=${dirOf(worker)}`])).stderr).toContain(
-        "written by a newer version of kubun",
+  test("go to this version one at a time, with their settings and the same containers", async () => {
+    for (const host of [...planes, worker]) {
+      const config = async () =>
+        host === worker ? {} : JSON.parse(await host.sh("kubun config -o json"));
+      const [settings, { pid }] = [
+        await config(),
+        JSON.parse(await host.sh(`cat ${dirOf(host)}/cluster.json`)),
+      ];
+      await host.sh(`kill ${pid}; while [ -e /proc/${pid}/fd/0 ]; do sleep 0.1; done`);
+      host.install(program);
+      await host.sh(`kubun ${host.name === "one" ? "up --name ha" : "join"} --detach`);
+      expect(await config()).toMatchObject(settings);
+      await untilHealthy(planes);
+    }
+    for (const { name } of [...planes, worker])
+      await until(`exec on ${name}`, () =>
+        kubectl(planes[2]!, `exec ${name} -- /bin/busybox hostname`),
       );
-    });
+    expect(await podStates()).toBe(before);
+    expect(await Promise.all(planes.map(password))).toEqual(["kept", "kept", "kept"]);
+    expect(await kubectl(planes[0]!, "get nodes -l tier=edge -o jsonpath={..capacity.pods}")).toBe(
+      "42",
+    );
+  }, 900_000);
 
-    test("without a quorum, an upgrade is refused before anything stops", async () => {
-      const [one, ...others] = planes as [TestHost, ...TestHost[]];
-      for (const host of others) await host[Symbol.asyncDispose]();
-      await until("the lost quorum", async () => (await problemsOf(one)).includes("QuorumLost"), FAILOVER);
-      const { stderr } = await one.run(["kubun", "up", "--name=ha", "--detach", "--kubernetes-version=1.37"]);
-      expect(stderr).toMatch(/QuorumLost.*is still running/s);
-    });
+  test(`${releases.second} refuses the worker's directory`, async () => {
+    await using earlier = await checkOutRelease(releases.second);
+    expect(
+      (await worker.run([...earlier.program, "up", "--detach", `--data-dir=${dirOf(worker)}`]))
+        .stderr,
+    ).toContain("written by a newer version of kubun");
+  });
 
-    test.each([0, 1])("that release's backup of control plane %d restores on another machine", async (index) => {
+  test("without a quorum, an upgrade is refused before anything stops", async () => {
+    const [one, ...others] = planes as [TestHost, ...TestHost[]];
+    for (const host of others) await host[Symbol.asyncDispose]();
+    await until(
+      "the lost quorum",
+      async () => (await problemsOf(one)).includes("QuorumLost"),
+      FAILOVER,
+    );
+    const { stderr } = await one.run([
+      "kubun",
+      "up",
+      "--name=ha",
+      "--detach",
+      "--kubernetes-version=1.37",
+    ]);
+    expect(stderr).toMatch(/QuorumLost.*is still running/s);
+  });
+
+  test.each([0, 1])(
+    "that release's backup of control plane %d restores on another machine",
+    async (index) => {
       await Promise.all([...planes, worker].map((host) => host[Symbol.asyncDispose]()));
       await using host = await network.host(`new${index}`);
-      await host.sh(`kubun restore ${planes[index]!.home}/saved.backup --name ha; kubun up --name ha --detach`);
+      await host.sh(
+        `kubun restore ${planes[index]!.home}/saved.backup --name ha; kubun up --name ha --detach`,
+      );
       expect(await password(host)).toBe("kept");
-      expect(await kubectl(host, "get pods -o jsonpath={.items[*].metadata.name}")).toBe("one three two worker");
+      expect(await kubectl(host, "get pods -o jsonpath={.items[*].metadata.name}")).toBe(
+        "one three two worker",
+      );
       expect(JSON.parse(await host.sh("kubun config -o json")).apiServer).toMatchObject({
         secretsEncryption: true,
         tlsSANs: ["api.test"],
       });
-      if (index === 0) expect(await host.sh("cat /var/lib/kubun/clusters/ha/node/volumes/*/word")).toBe("kept\n");
-    });
-  },
-);
+      if (index === 0)
+        expect(await host.sh("cat /var/lib/kubun/clusters/ha/node/volumes/*/word")).toBe("kept\n");
+    },
+  );
+});

@@ -19,7 +19,12 @@ const deployment = (replicas: number) => ({
 });
 const objects = [
   deployment(2),
-  { apiVersion: "v1", kind: "Service", metadata: { name: "web" }, spec: { selector: labels, ports: [{ port: 80 }] } },
+  {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: { name: "web" },
+    spec: { selector: labels, ports: [{ port: 80 }] },
+  },
   { apiVersion: "v1", kind: "Secret", metadata: { name: "web" }, stringData: { password: "kept" } },
 ];
 const kinds = ["apps/v1/Deployment", "v1/Service", "v1/Secret", "v1/Pod"] as const;
@@ -32,7 +37,10 @@ interface Written {
   time: number;
 }
 
-/** Runs in the release's checkout. It copies the records before it stops, as a closed tab leaves them. */
+/**
+ * Runs in the release's checkout. It copies the records before it stops, as a closed tab leaves
+ * them.
+ */
 const WRITER = `import { Cluster, createApp } from "./src/library/web.ts";
 import { MapStorage } from "./src/testing/map-storage.ts";
 const storage = new MapStorage();
@@ -51,20 +59,30 @@ test.skipIf(lacks(await releaseInHistory(releases.latest)))(
     await using release = await checkOutRelease(releases.latest);
     writeFileSync(join(release.dir, "writer.ts"), WRITER);
     await ok([release.program[0]!, "writer.ts"], { cwd: release.dir });
-    const { records, lists, token, time } = JSON.parse(readFileSync(join(release.dir, "written.json"), "utf8")) as Written;
+    const { records, lists, token, time } = JSON.parse(
+      readFileSync(join(release.dir, "written.json"), "utf8"),
+    ) as Written;
     expect(lists.at(-1)).toHaveLength(2);
 
-    const storage = new MapStorage(new Map(records.map(([name, value]) => [name, Buffer.from(value, "base64")])));
+    const storage = new MapStorage(
+      new Map(records.map(([name, value]) => [name, Buffer.from(value, "base64")])),
+    );
     await using cluster = await Cluster.start({ nodes: 2, simulated: true, storage });
     expect(cluster.clock.now()).toBeGreaterThanOrEqual(time);
     await cluster.clock.advance(60_000);
-    const found: KubeObject[][] = await Promise.all(kinds.map(async (kind) => (await cluster.in(kind, "default").list()).items));
+    const found: KubeObject[][] = await Promise.all(
+      kinds.map(async (kind) => (await cluster.in(kind, "default").list()).items),
+    );
     expect(found).toEqual(lists);
     const headers = { authorization: `Bearer ${token}` };
-    expect((await createApp(cluster, { token: "admin" }).request("/api", { headers })).status).toBe(200);
+    expect((await createApp(cluster, { token: "admin" }).request("/api", { headers })).status).toBe(
+      200,
+    );
 
     await cluster.apply(deployment(3));
     await cluster.clock.advance(60_000);
-    expect((await cluster.in("apps/v1/Deployment", "default").get("web")).status?.readyReplicas).toBe(3);
+    expect(
+      (await cluster.in("apps/v1/Deployment", "default").get("web")).status?.readyReplicas,
+    ).toBe(3);
   },
 );

@@ -1,6 +1,16 @@
-// kubun/web, as package.json exports it, in workerd, `wrangler dev` and Deno, with kubectl and Helm as clients.
+// kubun/web, as package.json exports it, in workerd, `wrangler dev` and Deno, with kubectl and Helm
+// as clients.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { buildWeb } from "../../scripts/web-build.ts";
@@ -21,7 +31,8 @@ const server = `https://127.0.0.1:${serving.port}/k8s`;
 const env = { HOME: dir, KUBECONFIG: join(dir, "kubeconfig") };
 
 const kubectl = (...args: string[]) => ok([kubectl135(), ...args], { env });
-const installChart = (...args: string[]) => ok([helm(), ...args, "demo", "examples/chart", "--wait", "--timeout=100s"], { env });
+const installChart = (...args: string[]) =>
+  ok([helm(), ...args, "demo", "examples/chart", "--wait", "--timeout=100s"], { env });
 const request = (path: string, method = "GET", body?: object) =>
   fetch(server + path, {
     method,
@@ -29,7 +40,8 @@ const request = (path: string, method = "GET", body?: object) =>
     body: body && JSON.stringify(body),
     tls: { ca: pki.ca },
   });
-const expectReady = async () => expect(await (await until("the server", () => request("/readyz"))).text()).toBe("ok");
+const expectReady = async () =>
+  expect(await (await until("the server", () => request("/readyz"))).text()).toBe("ok");
 
 beforeAll(async () => {
   const installed = join(dir, "node_modules/kubun");
@@ -38,7 +50,10 @@ beforeAll(async () => {
   await buildWeb({ entrypoints, outdir: join(installed, "dist/workerd"), target: "workerd" });
   cpSync(join(root, "package.json"), join(installed, "package.json"));
   cpSync(join(root, "node_modules/hono"), join(dir, "node_modules/hono"), { recursive: true });
-  writeFileSync(join(dir, "package.json"), JSON.stringify({ type: "module", dependencies: { hono: "*", kubun: "*" } }));
+  writeFileSync(
+    join(dir, "package.json"),
+    JSON.stringify({ type: "module", dependencies: { hono: "*", kubun: "*" } }),
+  );
   const kubeconfig = {
     clusters: [{ name: "web", cluster: { server, "certificate-authority-data": btoa(pki.ca) } }],
     users: [{ name: "web", user: { token: TOKEN } }],
@@ -47,7 +62,17 @@ beforeAll(async () => {
   };
   writeFileSync(env.KUBECONFIG, JSON.stringify(kubeconfig), { mode: 0o600 });
   cpSync(join(root, "examples/web/worker.ts"), join(dir, "worker.ts"));
-  await ok([process.execPath, "build", "worker.ts", "--conditions=workerd", "--external=*.wasm", "--outfile=worker.js"], { cwd: dir });
+  await ok(
+    [
+      process.execPath,
+      "build",
+      "worker.ts",
+      "--conditions=workerd",
+      "--external=*.wasm",
+      "--outfile=worker.js",
+    ],
+    { cwd: dir },
+  );
 });
 
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -66,7 +91,14 @@ async function expectExactInt64(): Promise<void> {
   await until("the CRD", async () => (await request("/apis/example.com/v1/counters")).ok);
   const counter = { apiVersion: "example.com/v1", kind: "Counter", metadata: { name: "large" } };
   await request("/apis/example.com/v1/counters", "POST", counter);
-  const patched = await kubectl("patch", "counters.example.com/large", "--type=merge", '--patch={"id":9007199254740993}', "-o", "json");
+  const patched = await kubectl(
+    "patch",
+    "counters.example.com/large",
+    "--type=merge",
+    '--patch={"id":9007199254740993}',
+    "-o",
+    "json",
+  );
   expect(patched).toContain('"id": 9007199254740993');
 }
 
@@ -83,12 +115,21 @@ async function useCluster(): Promise<string> {
     expect(await kubectl("explain", "pod.spec", "-o", output)).toContain("nodeName");
   expect(await kubectl("top", "nodes")).toContain("simulated-0");
   await kubectl("logs", "deployment/hello");
-  const nodes = await request("/kubun.cluster.v1.Objects/List", "POST", { apiVersion: "v1", kind: "Node" });
+  const nodes = await request("/kubun.cluster.v1.Objects/List", "POST", {
+    apiVersion: "v1",
+    kind: "Node",
+  });
   expect((await nodes.json()).items).toHaveLength(3);
 
   await expectExactInt64();
 
-  await kubectl("create", "rolebinding", "view", "--clusterrole=view", "--serviceaccount=default:default");
+  await kubectl(
+    "create",
+    "rolebinding",
+    "view",
+    "--clusterrole=view",
+    "--serviceaccount=default:default",
+  );
   const token = (await kubectl("create", "token", "default")).trim();
   expect(await kubectl("--token", token, "get", "pods")).toContain("hello-");
   await expect(kubectl("--token", token, "get", "secrets")).rejects.toThrow("Forbidden");
@@ -124,12 +165,22 @@ test("in a Durable Object, kubectl and Helm work, and every acknowledged write s
   await using killed = serveInWorkerd(TOKEN, serving);
   const token = await useCluster();
   await expect(kubectl("exec", "deployment/hello", "--", "true")).rejects.toThrow("kubun/web");
-  const uids = () => kubectl("get", "pods,deployments,services,nodes,websites", "-o", "jsonpath={.items[*].metadata.uid}");
+  const uids = () =>
+    kubectl(
+      "get",
+      "pods,deployments,services,nodes,websites",
+      "-o",
+      "jsonpath={.items[*].metadata.uid}",
+    );
   const uidsBefore = await uids();
   // JSON doubles each quote, which takes the value above the Durable Object's limit of 2 MB.
   const data = { quotes: '"'.repeat(1_048_000) };
-  for (const name of ["large", "shrunk"]) expect((await request(CONFIG_MAPS, "POST", { metadata: { name }, data })).status).toBe(201);
-  await request(`${CONFIG_MAPS}/shrunk`, "PUT", { metadata: { name: "shrunk" }, data: { quotes: "none" } });
+  for (const name of ["large", "shrunk"])
+    expect((await request(CONFIG_MAPS, "POST", { metadata: { name }, data })).status).toBe(201);
+  await request(`${CONFIG_MAPS}/shrunk`, "PUT", {
+    metadata: { name: "shrunk" },
+    data: { quotes: "none" },
+  });
   const acknowledged: object[] = [];
   const writers = Array.from({ length: 4 }, () => writeUntilKilled(acknowledged));
   await until("some writes", () => acknowledged.length > 40);
@@ -139,17 +190,23 @@ test("in a Durable Object, kubectl and Helm work, and every acknowledged write s
   await using _ = serveInWorkerd(TOKEN, serving);
   await expectReady();
   expect(await uids()).toBe(uidsBefore);
-  const items: { metadata: object; data?: { quotes?: string } }[] = (await (await request(CONFIG_MAPS)).json()).items;
+  const items: { metadata: object; data?: { quotes?: string } }[] = (
+    await (await request(CONFIG_MAPS)).json()
+  ).items;
   expect(items.map(({ metadata }) => metadata)).toEqual(expect.arrayContaining(acknowledged));
   expect(items.flatMap((item) => item.data?.quotes ?? [])).toEqual([data.quotes, "none"]);
   expect(await kubectl("--token", token, "get", "pods")).toContain("hello-");
   expect(await installChart("upgrade", "--set=replicas=4")).toContain("REVISION: 2");
 });
 
-/** Copies what wrangler reads in a clone, so that the test leaves nothing in the real one. Returns the example's directory. */
+/**
+ * Copies what wrangler reads in a clone, so that the test leaves nothing in the real one. Returns
+ * the example's directory.
+ */
 function copyClone(): string {
   const clone = join(dir, "clone");
-  for (const path of ["package.json", "tsconfig.json", "examples/web"]) cpSync(join(root, path), join(clone, path), { recursive: true });
+  for (const path of ["package.json", "tsconfig.json", "examples/web"])
+    cpSync(join(root, path), join(clone, path), { recursive: true });
   cpSync(join(dir, "node_modules/kubun/dist"), join(clone, "dist"), { recursive: true });
   symlinkSync(join(root, "src"), join(clone, "src"));
   mkdirSync(join(clone, "node_modules/.bin"), { recursive: true });
@@ -161,29 +218,46 @@ test.skipIf(lacks(join(nodeJsDirectory, "bin/node")))(
   "the example's own wrangler command serves watches, for kubectl and Helm",
   async () => {
     const cwd = copyClone();
-    const [serve, getNodes] = [...readFileSync(join(cwd, "worker.ts"), "utf8").matchAll(/^\/\/ {3}(.*)$/gm)].map(([, line]) => line!);
+    const [serve, getNodes] = [
+      ...readFileSync(join(cwd, "worker.ts"), "utf8").matchAll(/^\/\/ {3}(.*)$/gm),
+    ].map(([, line]) => line!);
     const offline = {
       WRANGLER_SEND_METRICS: "false",
       WRANGLER_HIDE_BANNER: "true",
       CLOUDFLARE_CF_FETCH_ENABLED: "false",
       npm_config_offline: "true",
     };
-    const shell = { HOME: dir, PATH: [join(nodeJsDirectory, "bin"), dirname(kubectl135()), process.env.PATH].join(":") };
-    // In a PID namespace, killing the first process ends all of wrangler's. Each test file has its own network, so the port is free.
-    await using _ = Bun.spawn(["unshare", "--pid", "--fork", "--kill-child=SIGKILL", "sh", "-c", serve!], {
-      cwd,
-      env: { ...shell, ...offline },
-      stdio: ["ignore", "inherit", "inherit"],
-      killSignal: "SIGKILL",
-    });
+    const shell = {
+      HOME: dir,
+      PATH: [join(nodeJsDirectory, "bin"), dirname(kubectl135()), process.env.PATH].join(":"),
+    };
+    // In a PID namespace, killing the first process ends all of wrangler's. Each test file has its
+    // own network, so the port is free.
+    await using _ = Bun.spawn(
+      ["unshare", "--pid", "--fork", "--kill-child=SIGKILL", "sh", "-c", serve!],
+      {
+        cwd,
+        env: { ...shell, ...offline },
+        stdio: ["ignore", "inherit", "inherit"],
+        killSignal: "SIGKILL",
+      },
+    );
     const sh = (script: string): Promise<string> => ok(["sh", "-c", script], { env: shell });
     await eventually(async () => expect(await sh(getNodes!)).toMatch(/^simulated-2 +Ready/m));
-    const helmFlags = "--kube-apiserver=https://localhost:8787/k8s --kube-token=my-token --kube-insecure-skip-tls-verify";
-    expect(await sh(`${helm()} --kubeconfig /dev/null ${helmFlags} install demo examples/chart --wait --timeout=100s`)).toContain(
-      "deployed",
+    const helmFlags =
+      "--kube-apiserver=https://localhost:8787/k8s --kube-token=my-token --kube-insecure-skip-tls-verify";
+    expect(
+      await sh(
+        `${helm()} --kubeconfig /dev/null ${helmFlags} install demo examples/chart --wait --timeout=100s`,
+      ),
+    ).toContain("deployed");
+    const watch = getNodes!.replace(
+      "get nodes",
+      "get --raw '/api/v1/pods?watch=1&timeoutSeconds=600'",
     );
-    const watch = getNodes!.replace("get nodes", "get --raw '/api/v1/pods?watch=1&timeoutSeconds=600'");
-    expect(await sh(`mkfifo ${dir}/events; ${watch} >${dir}/events & head -n1 ${dir}/events; kill $!`)).toContain('"type":"ADDED"');
+    expect(
+      await sh(`mkfifo ${dir}/events; ${watch} >${dir}/events & head -n1 ${dir}/events; kill $!`),
+    ).toContain('"type":"ADDED"');
   },
 );
 
@@ -202,7 +276,10 @@ describe.skipIf(lacks(exhaustive))("in test:all, within Cloudflare's limits", ()
       await request(CONFIG_MAPS, "POST", { metadata, data });
       let peak = 0;
       for (let i = 1; i <= 5000; i++) {
-        const response = await request(`${CONFIG_MAPS}/changing`, "PUT", { metadata: { ...metadata, labels: { i: `${i}` } }, data });
+        const response = await request(`${CONFIG_MAPS}/changing`, "PUT", {
+          metadata: { ...metadata, labels: { i: `${i}` } },
+          data,
+        });
         expect([response.status, (await response.bytes()).length > 500_000]).toEqual([200, true]);
         if (i % 250 === 0) peak = Math.max(peak, await workerdMemory(inspectorPort));
       }
@@ -218,13 +295,26 @@ describe.skipIf(lacks(exhaustive))("in test:all, within Cloudflare's limits", ()
       await using _ = serveInWorkerd(TOKEN, serving);
       await expectReady();
       const due = new Date(Date.now() + 13 * MINUTE);
-      await kubectl("create", "cronjob", "later", "--image=job:1", `--schedule=${due.getUTCMinutes()} * * * *`);
+      await kubectl(
+        "create",
+        "cronjob",
+        "later",
+        "--image=job:1",
+        `--schedule=${due.getUTCMinutes()} * * * *`,
+      );
       await kubectl("patch", "cronjob", "later", '--patch={"spec": {"timeZone": "UTC"}}');
-      await kubectl("wait", "node", "simulated-0", "--for=condition=Never", "--timeout=2s").catch(() => undefined);
-      const files = (): string[] => [...new Bun.Glob("clusters/*").scanSync({ cwd: dir, absolute: true })];
+      await kubectl("wait", "node", "simulated-0", "--for=condition=Never", "--timeout=2s").catch(
+        () => undefined,
+      );
+      const files = (): string[] => [
+        ...new Bun.Glob("clusters/*").scanSync({ cwd: dir, absolute: true }),
+      ];
       const lastWrite = (): number => Math.max(...files().map((file) => statSync(file).mtimeMs));
-      await until("ten minutes without a write", () => Date.now() - lastWrite() > 10 * MINUTE, { productDelay: 11 * MINUTE });
-      const hasJob = (): boolean => files().some((file) => readFileSync(file).includes("/registry/jobs/default/later-"));
+      await until("ten minutes without a write", () => Date.now() - lastWrite() > 10 * MINUTE, {
+        productDelay: 11 * MINUTE,
+      });
+      const hasJob = (): boolean =>
+        files().some((file) => readFileSync(file).includes("/registry/jobs/default/later-"));
       await until("the Job in the storage", hasJob, { productDelay: 3 * MINUTE });
     },
     20 * MINUTE,

@@ -1,4 +1,5 @@
-// Encryption between nodes. test/machine/wireguard.test.ts runs this file on a kernel that has WireGuard.
+// Encryption between nodes. test/machine/wireguard.test.ts runs this file on a kernel that has
+// WireGuard.
 import { expect, test } from "bun:test";
 import { probeLinkType } from "../../src/network/host.ts";
 import { exhaustive, lacks, type Need } from "../../src/testing/needs.ts";
@@ -17,9 +18,16 @@ const TIMEOUT = 1_800_000;
 const PAYLOAD = "payload-between-pods";
 
 /** The bytes of all packets on a host's eth0 while `traffic` runs. */
-async function capture(host: { inside(command: readonly string[]): string[] }, traffic: () => Promise<unknown>): Promise<string> {
+async function capture(
+  host: { inside(command: readonly string[]): string[] },
+  traffic: () => Promise<unknown>,
+): Promise<string> {
   const script = "tcpdump -i eth0 -Z root --immediate-mode -U -w - & read -r _; kill $!; wait";
-  const tcpdump = Bun.spawn(host.inside(["sh", "-c", script]), { stdin: "pipe", stdout: "pipe", stderr: "pipe" });
+  const tcpdump = Bun.spawn(host.inside(["sh", "-c", script]), {
+    stdin: "pipe",
+    stdout: "pipe",
+    stderr: "pipe",
+  });
   const packets = new Response(tcpdump.stdout).bytes();
   try {
     // It reports that it is listening.
@@ -40,7 +48,9 @@ for (const [type, needs, mtu] of [
     `with flanneld as the other node, a capture of ${type} shows ${type === "vxlan" ? "the" : "no"} payload`,
     async () => {
       const psk = Buffer.alloc(32, 7).toString("base64");
-      await using net = await Net.open("kubun", { Backend: { Type: type, PSK: psk, PersistentKeepaliveInterval: 25 } });
+      await using net = await Net.open("kubun", {
+        Backend: { Type: type, PSK: psk, PersistentKeepaliveInterval: 25 },
+      });
       const withKey = (name: string, command: readonly string[]) => ({
         name,
         command: ["env", `WIREGUARD_KEY_FILE=${net.lab.dir}/${name}.key`, ...command],
@@ -53,13 +63,19 @@ for (const [type, needs, mtu] of [
       const [a, b] = [await ours.host.pod(), await theirs.host.pod()];
       await a.reaches(b.address!);
       const right = { got: net.lab.page.sum, sent: net.lab.page.sum };
-      const packets = await capture({ inside: (command) => net.lab.machine.inside(ours.host.inside(command)) }, async () => {
-        expect(await a.exchanges(b.address!)).toEqual(right);
-        expect(await b.exchanges(a.address!)).toEqual(right);
-      });
+      const packets = await capture(
+        { inside: (command) => net.lab.machine.inside(ours.host.inside(command)) },
+        async () => {
+          expect(await a.exchanges(b.address!)).toEqual(right);
+          expect(await b.exchanges(a.address!)).toEqual(right);
+        },
+      );
       const page = Buffer.from(await Bun.file(net.lab.page.path).bytes()).toString("latin1");
       expect(packets.length).toBeGreaterThan(page.length / 10);
-      expect(["HTTP/1.1", page.slice(0, 32)].map((text) => packets.includes(text))).toEqual([type === "vxlan", type === "vxlan"]);
+      expect(["HTTP/1.1", page.slice(0, 32)].map((text) => packets.includes(text))).toEqual([
+        type === "vxlan",
+        type === "vxlan",
+      ]);
 
       const leases = await net.store.leases();
       await ours.flannel.end("SIGKILL");
@@ -79,10 +95,15 @@ for (const [name, deviceMtus] of [
     `--wireguard encrypts ${name} through NAT, and switching it off removes its devices`,
     async () => {
       await using network = await TestNetwork.create();
-      const [one, two] = [await network.host("one"), await network.host("two", { subnet: 1, behindNat: true })];
+      const [one, two] = [
+        await network.host("one"),
+        await network.host("two", { subnet: 1, behindNat: true }),
+      ];
       const admin = new Admin(one);
       const dualStack = "--pod-cidr 10.244.0.0/16,fd44::/48 --service-cidr 10.96.0.0/12,fd96::/112";
-      await one.sh(`kubun up --name test --detach --network ${name} --wireguard ${dualStack}`, { timeout: TIMEOUT });
+      await one.sh(`kubun up --name test --detach --network ${name} --wireguard ${dualStack}`, {
+        timeout: TIMEOUT,
+      });
       await buildBoxOn(one);
       await two.sh(await admin.joinLine(), { timeout: TIMEOUT });
       const service = {
@@ -94,12 +115,18 @@ for (const [name, deviceMtus] of [
       await admin.apply(webPod(PAYLOAD, "one"), webPod("b", "two"), service);
       await admin.untilPodsReady();
       const urlsOf = async (pod: string) => {
-        const [v4, v6] = (await admin.kubectl("get", "pod", pod, "-o", "jsonpath={.status.podIPs[*].ip}")).split(" ");
+        const [v4, v6] = (
+          await admin.kubectl("get", "pod", pod, "-o", "jsonpath={.status.podIPs[*].ip}")
+        ).split(" ");
         return [`http://${v4}:8080`, `http://[${v6}]:8080`];
       };
       const [onOne, onTwo] = [await urlsOf(PAYLOAD), await urlsOf("b")];
       const packets = await capture(one, async () => {
-        expect(await admin.fetchFrom("b", ...onOne, "http://web")).toEqual([PAYLOAD, PAYLOAD, PAYLOAD]);
+        expect(await admin.fetchFrom("b", ...onOne, "http://web")).toEqual([
+          PAYLOAD,
+          PAYLOAD,
+          PAYLOAD,
+        ]);
         expect(await admin.fetchFrom(PAYLOAD, ...onTwo)).toEqual(["b", "b"]);
         const download = `for url in '${onOne.join("' '")}'; do wget -qO- "$url/large"; done | wc -c`;
         expect(await admin.kubectl("exec", "b", "--", "sh", "-c", download)).toBe("2000000");
@@ -107,14 +134,24 @@ for (const [name, deviceMtus] of [
       expect([packets.length > 100_000, packets.includes(PAYLOAD)]).toEqual([true, false]);
 
       expect(await admin.kubectl("exec", "b", "--", "cat", "/sys/class/net/eth0/mtu")).toBe("1420");
-      const devices = JSON.parse(await two.sh("ip -json link show type wireguard")) as { mtu?: number }[];
+      const devices = JSON.parse(await two.sh("ip -json link show type wireguard")) as {
+        mtu?: number;
+      }[];
       expect(devices.flatMap(({ mtu }) => mtu ?? []).sort()).toEqual([...deviceMtus]);
-      // With an MTU that is too large, the transfer still works: the kernel fragments the encrypted packets.
-      const { kernel } = JSON.parse(await one.sh("nstat --json --ignore --noupdate --zeros IpFragCreates Ip6FragCreates"));
+      // With an MTU that is too large, the transfer still works: the kernel fragments the encrypted
+      // packets.
+      const { kernel } = JSON.parse(
+        await one.sh("nstat --json --ignore --noupdate --zeros IpFragCreates Ip6FragCreates"),
+      );
       expect(kernel).toEqual({ IpFragCreates: 0, Ip6FragCreates: 0 });
 
-      await one.sh("kubun down --name test; kubun up --name test --detach --wireguard=false", { timeout: TIMEOUT });
-      await until("the devices to be removed", async () => (await one.sh("ip -br link show type wireguard")) === "");
+      await one.sh("kubun down --name test; kubun up --name test --detach --wireguard=false", {
+        timeout: TIMEOUT,
+      });
+      await until(
+        "the devices to be removed",
+        async () => (await one.sh("ip -br link show type wireguard")) === "",
+      );
       await two.sh("kubun leave");
       expect(await two.sh("ip -br link show type wireguard; ip rule show priority 99")).toBe("");
       await one.sh("kubun down --name test --purge");
@@ -122,13 +159,21 @@ for (const [name, deviceMtus] of [
     TIMEOUT,
   );
 
-test.skipIf(lacks(withoutWireGuard))("up refuses --wireguard on the default network, and on a kernel without it", async () => {
-  await using network = await TestNetwork.create();
-  const host = await network.host("one");
-  const up = async (...flags: string[]) => (await host.run(["kubun", "up", "--wireguard", ...flags])).stderr;
-  expect(await up()).toContain("--wireguard needs a cluster made with --network flannel or --network calico");
-  expect(await up("--network=calico")).toContain("--wireguard: this machine's kernel has no WireGuard");
-});
+test.skipIf(lacks(withoutWireGuard))(
+  "up refuses --wireguard on the default network, and on a kernel without it",
+  async () => {
+    await using network = await TestNetwork.create();
+    const host = await network.host("one");
+    const up = async (...flags: string[]) =>
+      (await host.run(["kubun", "up", "--wireguard", ...flags])).stderr;
+    expect(await up()).toContain(
+      "--wireguard needs a cluster made with --network flannel or --network calico",
+    );
+    expect(await up("--network=calico")).toContain(
+      "--wireguard: this machine's kernel has no WireGuard",
+    );
+  },
+);
 
 test.skipIf(lacks(withoutWireGuard, exhaustive))(
   "Calico rejects traffic between nodes while it cannot encrypt it",
@@ -140,7 +185,8 @@ test.skipIf(lacks(withoutWireGuard, exhaustive))(
     await buildBoxOn(host);
     await admin.apply(webPod("a", "one"), webPod("b", "one-2"), webPod("c", "one"));
     await admin.untilPodsReady();
-    const urlOf = async (pod: string) => `http://${await admin.kubectl("get", "pod", pod, "-o", "jsonpath={.status.podIP}")}:8080`;
+    const urlOf = async (pod: string) =>
+      `http://${await admin.kubectl("get", "pod", pod, "-o", "jsonpath={.status.podIP}")}:8080`;
     const [remote, local] = [await urlOf("b"), await urlOf("c")];
     expect(await admin.fetchFrom("a", remote)).toEqual(["b"]);
     const configure = (wireguardEnabled: boolean) =>
@@ -153,7 +199,9 @@ test.skipIf(lacks(withoutWireGuard, exhaustive))(
 
     await configure(true);
     await until("the remote pod to be unreachable", async () =>
-      (await host.run(["kubectl", "exec", "a", "--", "timeout", "3", "wget", "-qO-", remote])).stderr.includes("No route to host"),
+      (
+        await host.run(["kubectl", "exec", "a", "--", "timeout", "3", "wget", "-qO-", remote])
+      ).stderr.includes("No route to host"),
     );
     expect(await admin.fetchFrom("a", local)).toEqual(["c"]);
     await until("status to say why", async () =>

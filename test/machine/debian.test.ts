@@ -3,7 +3,17 @@
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
 import { type Registry, startRegistry } from "./support/registry.ts";
-import { ASK_HELLO, askFromPod, CURL, HELLO_TWICE, README_ENV, RUN_HELLO, runPod, trust, WAIT } from "./support/steps.ts";
+import {
+  ASK_HELLO,
+  askFromPod,
+  CURL,
+  HELLO_TWICE,
+  README_ENV,
+  RUN_HELLO,
+  runPod,
+  trust,
+  WAIT,
+} from "./support/steps.ts";
 import { TEST_TIMEOUT, VirtualMachine, virtualMachines } from "./support/virtual-machine.ts";
 
 setDefaultTimeout(TEST_TIMEOUT);
@@ -26,7 +36,9 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))("on a stock Debian
   async function expectPromptPowerOff(): Promise<void> {
     await vm.powerOff();
     expect(vm.console).toContain("reboot: Power down");
-    expect(vm.console).not.toMatch(/Waiting for process|Failed with result 'timeout'|Stopped \(with error\)/);
+    expect(vm.console).not.toMatch(
+      /Waiting for process|Failed with result 'timeout'|Stopped \(with error\)/,
+    );
   }
 
   beforeAll(async () => {
@@ -56,7 +68,11 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))("on a stock Debian
   });
 
   test("a privileged pod is in the host's cgroup namespace, and leaves the host's cgroup mount as it was", async () => {
-    const log = await asUser(runPod(registry, "privileged", "cat /proc/self/cgroup", { securityContext: { privileged: true } }));
+    const log = await asUser(
+      runPod(registry, "privileged", "cat /proc/self/cgroup", {
+        securityContext: { privileged: true },
+      }),
+    );
     expect(log).toContain("kubepods");
     expect(await vm.root("findmnt -no OPTIONS /sys/fs/cgroup")).toContain("nsdelegate");
   });
@@ -70,7 +86,9 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))("on a stock Debian
   test("the cluster and its containers survive the end of the user's sessions", async () => {
     const processes = "pgrep -x conmon; grep -E '\"pid\"' .kubun/cluster.json";
     const before = await vm.root(processes);
-    await vm.root("loginctl terminate-user user || true; while systemctl -q is-active user-1000.slice; do sleep 1; done");
+    await vm.root(
+      "loginctl terminate-user user || true; while systemctl -q is-active user-1000.slice; do sleep 1; done",
+    );
     expect(await vm.root(processes)).toBe(before);
     expect(await asUser(ASK_HELLO)).toMatch(HELLO_TWICE);
   });
@@ -81,15 +99,26 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))("on a stock Debian
   });
 
   describe("booted without the memory controller, on a CPU without AVX", () => {
-    const boot = () => vm.boot({ cpu: "Nehalem", kernelArgs: ["cgroup_disable=memory"], forwardedPorts: [registry.port] });
+    const boot = () =>
+      vm.boot({
+        cpu: "Nehalem",
+        kernelArgs: ["cgroup_disable=memory"],
+        forwardedPorts: [registry.port],
+      });
     // It is still on if only these tests were selected.
     beforeAll(() => vm.powerOff().then(boot));
 
     test("kubun install starts a cluster, and pods with a memory limit run", async () => {
-      expect(await vm.root("grep -ow avx /proc/cpuinfo || true; grep -ow memory /sys/fs/cgroup/cgroup.controllers || true")).toBe("");
+      expect(
+        await vm.root(
+          "grep -ow avx /proc/cpuinfo || true; grep -ow memory /sys/fs/cgroup/cgroup.controllers || true",
+        ),
+      ).toBe("");
       await vm.user("sudo bin/kubun install");
       expect(await withService(RUN_HELLO)).toMatch(HELLO_TWICE);
-      expect(await withService(askFromPod(registry, { resources: { limits: { memory: "64Mi" } } }))).toStartWith("Hello from hello-");
+      expect(
+        await withService(askFromPod(registry, { resources: { limits: { memory: "64Mi" } } })),
+      ).toStartWith("Hello from hello-");
       expect(await withService("kubectl get events")).toContain("LimitNotEnforced");
     });
 
@@ -103,10 +132,16 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))("on a stock Debian
         systemctl enable --now nftables
         ${askHostPort}`);
       const containers = await vm.root("pgrep -x conmon");
-      expect(await vm.root("nft add table ip witness; systemctl reload nftables; nft list tables")).not.toContain("witness");
+      expect(
+        await vm.root("nft add table ip witness; systemctl reload nftables; nft list tables"),
+      ).not.toContain("witness");
       expect(await withService(askHostPort)).toStartWith("published");
       expect(await withService(ASK_HELLO)).toMatch(HELLO_TWICE);
-      expect(await withService("kubectl exec published -- wget -qO- http://hello.default.svc.cluster.local")).toStartWith("Hello from");
+      expect(
+        await withService(
+          "kubectl exec published -- wget -qO- http://hello.default.svc.cluster.local",
+        ),
+      ).toStartWith("Hello from");
       expect(await vm.root("pgrep -x conmon")).toBe(containers);
     });
 
@@ -114,7 +149,9 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))("on a stock Debian
       await withService("kubectl create configmap last-write");
       await vm.cutPower();
       await boot();
-      await withService("until kubectl get --raw /readyz; do sleep 5; done; kubectl get configmap last-write");
+      await withService(
+        "until kubectl get --raw /readyz; do sleep 5; done; kubectl get configmap last-write",
+      );
       expect(await withService(ASK_HELLO)).toMatch(HELLO_TWICE);
       expect(await withService(askHostPort)).toStartWith("published");
       await withService(`
@@ -124,12 +161,20 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))("on a stock Debian
     });
 
     test("install refuses what up refuses, and rolls back settings with which the service fails", async () => {
-      const state = () => vm.root("cat /etc/kubun/up.yaml; pgrep -x conmon; systemctl is-active kubun");
+      const state = () =>
+        vm.root("cat /etc/kubun/up.yaml; pgrep -x conmon; systemctl is-active kubun");
       const before = await state();
-      expect(await vm.root("kubun install up --service-cidr 10.77.0.0/16 2>&1 || true")).toContain("which can't change");
-      await vm.root(`echo '{"apiVersion":"audit.k8s.io/v1","kind":"Policy","rules":[{"level":"None"}]}' >/run/policy.json`);
-      const failing = "--apiserver-arg audit-policy-file=/run/policy.json --apiserver-arg audit-log-path=/proc/nope/a.log";
-      expect(await vm.root(`kubun install up ${failing} 2>&1 || true`)).toMatch(/\/proc\/nope.*was restored and is running/s);
+      expect(await vm.root("kubun install up --service-cidr 10.77.0.0/16 2>&1 || true")).toContain(
+        "which can't change",
+      );
+      await vm.root(
+        `echo '{"apiVersion":"audit.k8s.io/v1","kind":"Policy","rules":[{"level":"None"}]}' >/run/policy.json`,
+      );
+      const failing =
+        "--apiserver-arg audit-policy-file=/run/policy.json --apiserver-arg audit-log-path=/proc/nope/a.log";
+      expect(await vm.root(`kubun install up ${failing} 2>&1 || true`)).toMatch(
+        /\/proc\/nope.*was restored and is running/s,
+      );
       expect(await state()).toBe(before);
     });
 
@@ -140,8 +185,14 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))("on a stock Debian
 
     test("after a reboot the service and its pods come back", async () => {
       await boot();
-      expect(await withService(`until kubectl get --raw /readyz; do sleep 5; done >&2\n${ASK_HELLO}`)).toMatch(HELLO_TWICE);
-      expect(await withService(runPod(registry, "later", "wget -qO- http://hello.default.svc.cluster.local"))).toStartWith("Hello from");
+      expect(
+        await withService(`until kubectl get --raw /readyz; do sleep 5; done >&2\n${ASK_HELLO}`),
+      ).toMatch(HELLO_TWICE);
+      expect(
+        await withService(
+          runPod(registry, "later", "wget -qO- http://hello.default.svc.cluster.local"),
+        ),
+      ).toStartWith("Hello from");
       await withService("until pgrep -x sleep; do sleep 2; done; systemctl is-active kubun");
     });
   });

@@ -36,7 +36,8 @@ describe.skipIf(lacks(...virtualMachines))("two machines with Debian 13", () => 
     const ports = [freePort(), freePort()];
     machines = [undo.use(await VirtualMachine.create()), undo.use(await VirtualMachine.create())];
     // Under its usual name, the card would get the uplink's configuration.
-    const boot = (vm: VirtualMachine, i: number) => vm.boot({ qemuArgs: card(i, ports), kernelArgs: [`ifname=lan0:${macOf(i)}`] });
+    const boot = (vm: VirtualMachine, i: number) =>
+      vm.boot({ qemuArgs: card(i, ports), kernelArgs: [`ifname=lan0:${macOf(i)}`] });
     await Promise.all(machines.map((vm, i) => boot(vm, i).then(() => vm.root(configure(i)))));
   });
   afterAll(() => undo.disposeAsync());
@@ -48,7 +49,8 @@ describe.skipIf(lacks(...virtualMachines))("two machines with Debian 13", () => 
     expect(line).toStartWith(`kubun join https://${addresses[0]}:6443 --token `);
     await second(`sudo bin/${line} --detach`);
 
-    const onMachine = (i: number) => quote(JSON.stringify({ spec: { nodeName: `machine-${i}`, runtimeClassName: "bun" } }));
+    const onMachine = (i: number) =>
+      quote(JSON.stringify({ spec: { nodeName: `machine-${i}`, runtimeClassName: "bun" } }));
     const run = (i: number) =>
       `kubectl run web-${i} --image=kubun.dev/bun --image-pull-policy=IfNotPresent --overrides=${onMachine(i)} --port=8080 --expose \\
         -- -e 'Bun.serve({ port: 8080, fetch: () => new Response("web-${i}") }); console.log("serving")'`;
@@ -61,7 +63,8 @@ describe.skipIf(lacks(...virtualMachines))("two machines with Debian 13", () => 
   });
 
   test("the worker becomes a systemd service with its pod running, and then leaves", async () => {
-    const container = () => first("kubectl get pod web-2 -o jsonpath='{.status.containerStatuses[0].containerID}'");
+    const container = () =>
+      first("kubectl get pod web-2 -o jsonpath='{.status.containerStatuses[0].containerID}'");
     const before = await container();
     await machines[1]!.root(`
       pid=$(sed -n 's/.*"pid": \\([0-9]*\\).*/\\1/p' /var/lib/kubun/join/cluster.json)

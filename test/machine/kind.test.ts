@@ -1,4 +1,5 @@
-// `kind create cluster` on Debian 13 with Docker: as on a hosted runner of GitHub Actions, and then rootless.
+// `kind create cluster` on Debian 13 with Docker: as on a hosted runner of GitHub Actions, and then
+// rootless.
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
 import { MACHINE_STATE, PREPARE_MACHINE, runNodeAgents } from "../e2e/support/node-agents.ts";
@@ -42,13 +43,21 @@ const pod = {
   kind: "Pod",
   metadata: { name: "box" },
   spec: {
-    volumes: hostPaths.map(([name, path]) => ({ name, hostPath: { path, type: "DirectoryOrCreate" } })),
+    volumes: hostPaths.map(([name, path]) => ({
+      name,
+      hostPath: { path, type: "DirectoryOrCreate" },
+    })),
     containers: [
       {
         name: "box",
         image: "box:local",
         imagePullPolicy: "Never",
-        command: ["/busybox", "sh", "-ec", "for dir in /node/*; do echo $dir >$dir/written; done; exec /busybox httpd -f -h /node"],
+        command: [
+          "/busybox",
+          "sh",
+          "-ec",
+          "for dir in /node/*; do echo $dir >$dir/written; done; exec /busybox httpd -f -h /node",
+        ],
         ports: [{ containerPort: 80, hostPort: 80 }],
         resources: { limits: { memory: "64Mi" } },
         volumeMounts: hostPaths.map(([name]) => ({ name, mountPath: `/node/${name}` })),
@@ -67,7 +76,9 @@ describe.skipIf(lacks(...virtualMachines))("kind on Debian 13 with Docker", () =
     const before = await vm.root(STATE);
     await using cleanup = new AsyncDisposableStack();
     cleanup.defer(async () => void (await asUser("kind delete cluster")));
-    const created = await asUser(`echo ${quote(JSON.stringify(config))} | kind create cluster --config - 2>&1`);
+    const created = await asUser(
+      `echo ${quote(JSON.stringify(config))} | kind create cluster --config - 2>&1`,
+    );
     const answers = await asUser(`
       kind load docker-image box:local >&2
       echo ${quote(JSON.stringify(pod))} | kubectl create -f - >&2
@@ -76,7 +87,9 @@ describe.skipIf(lacks(...virtualMachines))("kind on Debian 13 with Docker", () =
       kubectl exec box -- /busybox sh -c '/busybox wget -qO- http://outside.test:7000/; /busybox cat /sys/fs/cgroup/memory.max'`);
     expect(answers).toBe(`/node/etc\noutside\n${64 * 2 ** 20}\n`);
     await cleanup.disposeAsync();
-    expect(await asUser("kind get clusters; cat ~/shared/written; rm -rf ~/shared")).toBe("/node/shared\n");
+    expect(await asUser("kind get clusters; cat ~/shared/written; rm -rf ~/shared")).toBe(
+      "/node/shared\n",
+    );
     expect(await vm.root(STATE)).toBe(before);
     return created;
   }
@@ -87,8 +100,11 @@ describe.skipIf(lacks(...virtualMachines))("kind on Debian 13 with Docker", () =
     await using cleanup = new AsyncDisposableStack();
     cleanup.defer(async () => void (await asUser("kind delete cluster")));
     await asUser("kind create cluster; kind load docker-image box:local");
-    const withSudo = 'kubun() { if [ -e /var/lib/kubun/clusters/kind ]; then sudo bin/kubun "$@"; else bin/kubun "$@"; fi; }';
-    await runNodeAgents((script) => asUser(`set +o pipefail; ${withSudo}\n${script}`), { productDelay: 600_000 });
+    const withSudo =
+      'kubun() { if [ -e /var/lib/kubun/clusters/kind ]; then sudo bin/kubun "$@"; else bin/kubun "$@"; fi; }';
+    await runNodeAgents((script) => asUser(`set +o pipefail; ${withSudo}\n${script}`), {
+      productDelay: 600_000,
+    });
     await cleanup.disposeAsync();
     expect(await vm.root(MACHINE_STATE)).toBe(before);
   }
@@ -102,7 +118,8 @@ describe.skipIf(lacks(...virtualMachines))("kind on Debian 13 with Docker", () =
   afterAll(() => vm?.[Symbol.asyncDispose]());
 
   test("on a hosted runner, it uses sudo and installs what it needs", async () => {
-    // Ubuntu restricts user namespaces with AppArmor, for which Debian's kernel has this switch instead.
+    // Ubuntu restricts user namespaces with AppArmor, for which Debian's kernel has this switch
+    // instead.
     await vm.root("sysctl -w kernel.unprivileged_userns_clone=0");
     const facts = await asUser(
       "sudo iptables -S FORWARD; cat /etc/resolv.conf; unshare --user true || echo restricted; sudo which kind || echo hidden",

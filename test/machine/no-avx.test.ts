@@ -24,8 +24,19 @@ process.exit(0);`;
 test.skipIf(lacks("qemu-x86_64", ["an x86-64 CPU", process.arch === "x64"]))(
   "the control plane schedules pods on a CPU that runs only the scalar builds of the kernels",
   async () => {
-    const output = await mustRun(["qemu-x86_64", "-cpu", "Nehalem", process.execPath, "-e", program]);
-    expect(JSON.parse(output)).toEqual({ scheduler: [false, true], overlay: [false, true], nodes: 3 });
+    const output = await mustRun([
+      "qemu-x86_64",
+      "-cpu",
+      "Nehalem",
+      process.execPath,
+      "-e",
+      program,
+    ]);
+    expect(JSON.parse(output)).toEqual({
+      scheduler: [false, true],
+      overlay: [false, true],
+      nodes: 3,
+    });
   },
   1_200_000,
 );

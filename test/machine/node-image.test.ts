@@ -1,4 +1,5 @@
-// The node image under the real kind on Debian 13: cgroup v2, AppArmor, and a kernel that lacks the same nftables modules as LinuxKit's.
+// The node image under the real kind on Debian 13: cgroup v2, AppArmor, and a kernel that lacks the
+// same nftables modules as LinuxKit's.
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { lacks } from "../../src/testing/needs.ts";
@@ -33,7 +34,12 @@ test.skipIf(lacks(...virtualMachines, "containerd", "runc"))(
     await using vm = await VirtualMachine.create();
     const saveDisks = `cd ${quote(vm.dir)}; docker save -o image.tar ${NODE_IMAGE}; cp ${quote(realKind())} kind; tar -cf kind.tar kind`;
     await buildNodeImage(join(vm.dir, "docker"), { script: saveDisks });
-    await vm.boot({ qemuArgs: ["image.tar", "kind.tar"].flatMap((file) => ["-drive", `file=${file},format=raw,if=virtio`]) });
+    await vm.boot({
+      qemuArgs: ["image.tar", "kind.tar"].flatMap((file) => [
+        "-drive",
+        `file=${file},format=raw,if=virtio`,
+      ]),
+    });
     await vm.root(PREPARE);
 
     await vm.root(`kind create cluster --retain --image ${NODE_IMAGE} --config - <<<${quote(JSON.stringify(config))}
@@ -42,8 +48,15 @@ test.skipIf(lacks(...virtualMachines, "containerd", "runc"))(
     expect(await vm.root(CALL_EXAMPLE)).toStartWith("Hello from hello-");
 
     const resources = { limits: { memory: "64Mi" } };
-    const command = ["/busybox", "sh", "-c", "/busybox cat /sys/fs/cgroup/memory.max; /busybox wget -qO- http://hello"];
-    const overrides = { spec: { containers: [{ name: "box", image: "box:1", resources, command }] } };
+    const command = [
+      "/busybox",
+      "sh",
+      "-c",
+      "/busybox cat /sys/fs/cgroup/memory.max; /busybox wget -qO- http://hello",
+    ];
+    const overrides = {
+      spec: { containers: [{ name: "box", image: "box:1", resources, command }] },
+    };
     const logs = await vm.root(`kind load docker-image box:1
       ${KUBECTL} run box --image box:1 --restart OnFailure --overrides ${quote(JSON.stringify(overrides))}
       ${KUBECTL} wait pod/box --for jsonpath={.status.phase}=Succeeded --timeout 300s
@@ -51,7 +64,9 @@ test.skipIf(lacks(...virtualMachines, "containerd", "runc"))(
       cat ~/logs/*/containers/box_*`);
     expect(logs).toMatch(/ 67108864\n.* Hello from hello-/);
 
-    expect(await vm.root(`docker restart $(kind get nodes) >/dev/null${CALL_EXAMPLE}`)).toStartWith("Hello from hello-");
+    expect(await vm.root(`docker restart $(kind get nodes) >/dev/null${CALL_EXAMPLE}`)).toStartWith(
+      "Hello from hello-",
+    );
     expect(await vm.root("cat /proc/modules")).not.toMatch(/nft_numgen|nft_fib_ipv4/);
     expect(await vm.root("kind delete cluster; docker ps -aq")).toBe("");
   },

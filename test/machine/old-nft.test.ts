@@ -46,17 +46,33 @@ test.skipIf(lacks("root", ["KUBUN_TEST_NFT", nft !== ""])).each(["bridge", "flan
     ]);
     await using cluster = await TestCluster.up(["--nodes=2", `--network=${network}`], { machine });
     const { nodeName } = cluster.state;
-    await cluster.kubectl(["apply", "-f", join(root, "examples/hello"), "-f", "-"], { stdin: CLIENT.replace("NODE", nodeName) });
+    await cluster.kubectl(["apply", "-f", join(root, "examples/hello"), "-f", "-"], {
+      stdin: CLIENT.replace("NODE", nodeName),
+    });
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
-    const curl = (port: string) => until(`port ${port}`, () => machine.ok(["curl", "-sS", "--max-time", "2", `http://127.0.0.1:${port}/`]));
-    expect(await curl(await cluster.kubectl(["get", "service", "hello", "-o", "jsonpath={.spec.ports[0].nodePort}"]))).toStartWith("Hello");
+    const curl = (port: string) =>
+      until(`port ${port}`, () =>
+        machine.ok(["curl", "-sS", "--max-time", "2", `http://127.0.0.1:${port}/`]),
+      );
+    expect(
+      await curl(
+        await cluster.kubectl([
+          "get",
+          "service",
+          "hello",
+          "-o",
+          "jsonpath={.spec.ports[0].nodePort}",
+        ]),
+      ),
+    ).toStartWith("Hello");
     expect(await curl("8081")).toBe("client");
 
     const ask = `console.log(await fetch("http://hello/", { signal: AbortSignal.timeout(3000) }).then(() => "allowed", () => "denied"))`;
     const clientIs = (outcome: string) =>
       until(
         `the client to be ${outcome}`,
-        async () => (await cluster.kubectl(["exec", "client", "--", "bun", "-e", ask])).trim() === outcome,
+        async () =>
+          (await cluster.kubectl(["exec", "client", "--", "bun", "-e", ask])).trim() === outcome,
       );
     await clientIs("allowed");
     await cluster.kubectl(["apply", "-f", "-"], { stdin: POLICY });
@@ -64,8 +80,14 @@ test.skipIf(lacks("root", ["KUBUN_TEST_NFT", nft !== ""])).each(["bridge", "flan
     await cluster.kubectl(["label", "pod", "client", "role=friend"]);
     await clientIs("allowed");
 
-    for (const fault of [["netem", `${nodeName}-2`, "--loss=10%"], ["partition", nodeName, `${nodeName}-2`], ["heal"]])
-      expect(await cluster.kubun(["hosts", ...fault, `--data-dir=${cluster.dataDir}`])).toMatchObject({ code: 0 });
+    for (const fault of [
+      ["netem", `${nodeName}-2`, "--loss=10%"],
+      ["partition", nodeName, `${nodeName}-2`],
+      ["heal"],
+    ])
+      expect(
+        await cluster.kubun(["hosts", ...fault, `--data-dir=${cluster.dataDir}`]),
+      ).toMatchObject({ code: 0 });
   },
   600_000,
 );

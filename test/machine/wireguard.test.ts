@@ -1,4 +1,5 @@
-// Runs the WireGuard tests on Debian 13's kernel. Their hosts are namespaces of one virtual machine.
+// Runs the WireGuard tests on Debian 13's kernel. Their hosts are namespaces of one virtual
+// machine.
 import { expect, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
 import { flanneld, upstreamFlanneld } from "../e2e/support/flannel/flanneld.ts";
@@ -9,7 +10,9 @@ test.skipIf(lacks(...virtualMachines, upstreamFlanneld))(
   async () => {
     await using vm = await VirtualMachine.create();
     await vm.boot();
-    const copy = Bun.spawn([...vm.ssh("root"), "install /dev/stdin /usr/local/bin/flanneld"], { stdin: Bun.file(Bun.which(flanneld)!) });
+    const copy = Bun.spawn([...vm.ssh("root"), "install /dev/stdin /usr/local/bin/flanneld"], {
+      stdin: Bun.file(Bun.which(flanneld)!),
+    });
     expect(await copy.exited).toBe(0);
     const output = await vm.root(`
     # busybox-static would rebuild the initrd, which takes minutes.

@@ -8,7 +8,9 @@ const DAY = 86_400_000;
 const SERVER = "1.3.6.1.5.5.7.3.1";
 const CLIENT = "1.3.6.1.5.5.7.3.2";
 
-/** Recursively reissues every leaf certificate so that it expired yesterday. Returns their number. */
+/**
+ * Recursively reissues every leaf certificate so that it expired yesterday. Returns their number.
+ */
 export function expireCertificates(dir: string): number {
   const caFiles = ["ca.crt", "ca.key"].map((file) => join(dir, file));
   if (!caFiles.every(existsSync)) return 0;
@@ -20,13 +22,19 @@ export function expireCertificates(dir: string): number {
     if (!entry.name.endsWith(".crt") || entry.name === "ca.crt") continue;
     const old = new X509Certificate(readFileSync(file));
     const subjectValues = (attribute: string) =>
-      old.subject.split("\n").flatMap((part) => (part.startsWith(`${attribute}=`) ? [part.slice(attribute.length + 1)] : []));
+      old.subject
+        .split("\n")
+        .flatMap((part) =>
+          part.startsWith(`${attribute}=`) ? [part.slice(attribute.length + 1)] : [],
+        );
     const usages = old.keyUsage ?? [];
     const pair = issueCertificate(
       {
         commonName: subjectValues("CN")[0]!,
         organizations: subjectValues("O"),
-        hosts: old.subjectAltName?.split(", ").map((name) => name.replace(/^(DNS|IP Address):/, "")),
+        hosts: old.subjectAltName
+          ?.split(", ")
+          .map((name) => name.replace(/^(DNS|IP Address):/, "")),
         usages: [
           ...(usages.includes(SERVER) ? (["serverAuth"] as const) : []),
           ...(usages.includes(CLIENT) ? (["clientAuth"] as const) : []),

@@ -1,4 +1,5 @@
-// A fake wall clock (libfaketime) for processes started from now on. It does not affect Go programs or containers.
+// A fake wall clock (libfaketime) for processes started from now on. It does not affect Go programs
+// or containers.
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

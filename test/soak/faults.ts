@@ -2,7 +2,12 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { identifyProcess, isProcessAlive, type ProcessId, signalProcess } from "../../src/platform/process.ts";
+import {
+  identifyProcess,
+  isProcessAlive,
+  type ProcessId,
+  signalProcess,
+} from "../../src/platform/process.ts";
 import { executable } from "../../src/testing/executable.ts";
 import type { TestCluster } from "../e2e/support/cluster.ts";
 import { expireCertificates } from "./certificates.ts";
@@ -27,7 +32,10 @@ function commandLines(): { id: ProcessId; args: string[] }[] {
   return readdirSync("/proc").flatMap((pid) => {
     if (!/^\d+$/.test(pid)) return [];
     try {
-      const [args, id] = [readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0"), identifyProcess(Number(pid))];
+      const [args, id] = [
+        readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0"),
+        identifyProcess(Number(pid)),
+      ];
       return id ? [{ id, args }] : [];
     } catch (error) {
       if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return [];
@@ -41,7 +49,9 @@ export function processesOf(cluster: TestCluster): ClusterProcess[] {
   return commandLines().flatMap(({ id, args }) => {
     const at = args.indexOf(executable);
     if (at < 0 || !args.includes(`--data-dir=${cluster.dataDir}`)) return [];
-    return [{ ...id, name: [args[at + 1], ...args.filter((a) => a.startsWith("--index="))].join(" ") }];
+    return [
+      { ...id, name: [args[at + 1], ...args.filter((a) => a.startsWith("--index="))].join(" ") },
+    ];
   });
 }
 
@@ -49,7 +59,9 @@ export function processesOf(cluster: TestCluster): ClusterProcess[] {
 function runtimesOf(cluster: TestCluster): ClusterProcess[] {
   return commandLines().flatMap(({ id, args: [program = "", ...args] }) => {
     const name = basename(program);
-    const isOurs = args.some((arg) => arg.includes(cluster.dataDir) || arg.includes(cluster.state.runDir));
+    const isOurs = args.some(
+      (arg) => arg.includes(cluster.dataDir) || arg.includes(cluster.state.runDir),
+    );
     return isOurs && (name === "containerd" || name === "conmon") ? [{ ...id, name }] : [];
   });
 }
@@ -57,14 +69,19 @@ function runtimesOf(cluster: TestCluster): ClusterProcess[] {
 /** Injects a fault. Returns its target and, if needed, a function that undoes it. */
 type Fault = (context: FaultContext) => Promise<{ target: string; undo?: () => Promise<unknown> }>;
 
-export async function kubun({ cluster }: Pick<FaultContext, "cluster">, ...args: string[]): Promise<string> {
+export async function kubun(
+  { cluster }: Pick<FaultContext, "cluster">,
+  ...args: string[]
+): Promise<string> {
   const { code, stdout, stderr } = await cluster.kubun([...args, `--data-dir=${cluster.dataDir}`]);
   if (code !== 0) throw new Error(`kubun ${args.join(" ")}: exit code ${code}\n${stderr}`);
   return stdout;
 }
 
 const hosts = async (context: FaultContext): Promise<string[]> =>
-  JSON.parse(await kubun(context, "hosts", "list", "-o", "json")).map((h: { name: string }) => h.name);
+  JSON.parse(await kubun(context, "hosts", "list", "-o", "json")).map(
+    (h: { name: string }) => h.name,
+  );
 
 /** Creates a network fault from a `kubun hosts` command. */
 function network(args: (hosts: readonly string[], pick: Choose) => string[]): Fault {
@@ -91,7 +108,10 @@ export const faults: Record<string, Fault> = {
   async freeze({ cluster, pick }) {
     const victim = pick(processesOf(cluster));
     signalProcess(victim, "SIGSTOP");
-    return { target: victim.name, undo: async () => isProcessAlive(victim) && signalProcess(victim, "SIGCONT") };
+    return {
+      target: victim.name,
+      undo: async () => isProcessAlive(victim) && signalProcess(victim, "SIGCONT"),
+    };
   },
   /** Like a power cut, except that the page cache survives. */
   async "kill -9 at once"({ cluster }) {
@@ -115,13 +135,17 @@ export const faults: Record<string, Fault> = {
     const delay = [`--delay=${context.pick([20, 100, 500])}ms`, "--jitter=10ms"];
     // If the kernel cannot delay packets, limit the bandwidth instead.
     const rateLimit = ["--rate=500kbit"];
-    const shape = (flags: string[]) => kubun(context, "hosts", "netem", host, ...flags).then(() => flags);
+    const shape = (flags: string[]) =>
+      kubun(context, "hosts", "netem", host, ...flags).then(() => flags);
     const flags = await shape(delay).catch(() => shape(rateLimit));
     return { target: [host, ...flags].join(" "), undo: () => kubun(context, "hosts", "heal") };
   },
   async "expired certificates"(context) {
     await kubun(context, "down");
-    return { target: `all ${expireCertificates(join(context.cluster.dataDir, "pki"))}`, undo: () => context.cluster.start() };
+    return {
+      target: `all ${expireCertificates(join(context.cluster.dataDir, "pki"))}`,
+      undo: () => context.cluster.start(),
+    };
   },
   async "full disk"({ disk }) {
     disk.fill();
@@ -134,7 +158,10 @@ export const faults: Record<string, Fault> = {
   async "clock that jumps"({ clock, pick }) {
     const seconds = pick([-3600, -60, 60, 3600]);
     clock.jump(seconds);
-    return { target: `${seconds} s${clock.isAvailable ? "" : ", for want of libfaketime not done"}`, undo: async () => clock.jump(0) };
+    return {
+      target: `${seconds} s${clock.isAvailable ? "" : ", for want of libfaketime not done"}`,
+      undo: async () => clock.jump(0),
+    };
   },
   async "slow disk"({ disk }) {
     return { target: disk.owner, undo: disk.slow() };

@@ -1,4 +1,5 @@
-// Leader election candidates for one Lease, each on a different API server. No two may ever lead at once.
+// Leader election candidates for one Lease, each on a different API server. No two may ever lead at
+// once.
 import type { RestConfig } from "../../src/client/http.ts";
 import { HttpTransport } from "../../src/client/http.ts";
 import { LeaderElector } from "../../src/client/leaderelection.ts";
@@ -16,7 +17,9 @@ export class Leaders {
   terms = 0;
 
   constructor(servers: readonly RestConfig[], namespace: string) {
-    this.#running = servers.map((server, i) => this.#campaign(new HttpTransport(server, { timeout: 5000 }), namespace, `candidate ${i}`));
+    this.#running = servers.map((server, i) =>
+      this.#campaign(new HttpTransport(server, { timeout: 5000 }), namespace, `candidate ${i}`),
+    );
   }
 
   /** Throws an Error if two led at once. */
@@ -36,8 +39,13 @@ export class Leaders {
         onStartedLeading: (leadership) => {
           this.#leading.add(identity);
           this.terms++;
-          if (this.#leading.size > 1) this.#violations.push(`${new Date().toISOString()} several lead: ${[...this.#leading].join(", ")}`);
-          leadership.addEventListener("abort", () => this.#leading.delete(identity), { once: true });
+          if (this.#leading.size > 1)
+            this.#violations.push(
+              `${new Date().toISOString()} several lead: ${[...this.#leading].join(", ")}`,
+            );
+          leadership.addEventListener("abort", () => this.#leading.delete(identity), {
+            once: true,
+          });
           timer = setTimeout(() => stepDown.abort(), TERM);
         },
         onStoppedLeading: () => {},

@@ -28,7 +28,8 @@ function subdirectories(dir: string): string[] {
   }
 }
 
-const entries = (dir: string) => (existsSync(dir) ? readdirSync(dir).map((name) => join(dir, name)) : []);
+const entries = (dir: string) =>
+  existsSync(dir) ? readdirSync(dir).map((name) => join(dir, name)) : [];
 
 /** Returns the cgroups, files, mounts, network namespaces and veth links of a cluster's nodes. */
 export async function podResources(cluster: TestCluster): Promise<Set<string>> {
@@ -39,17 +40,23 @@ export async function podResources(cluster: TestCluster): Promise<Set<string>> {
     .filter((path) => path.includes("/pod"));
   const nodes = readdirSync(cluster.dataDir).filter((name) => /^node\d*$/.test(name));
   const files = nodes
-    .flatMap((node) => perPod.flatMap((directory) => entries(join(cluster.dataDir, node, directory))))
+    .flatMap((node) =>
+      perPod.flatMap((directory) => entries(join(cluster.dataDir, node, directory))),
+    )
     .filter((path) => !/\/(lock|last_reserved_ip\.\d)$/.test(path));
   const mounts = readFileSync("/proc/self/mountinfo", "utf8")
     .split("\n")
     .map((line) => line.split(" ")[4] ?? "")
-    .filter((at) => at.startsWith(cluster.dir) || at.startsWith(runDir) || at.startsWith("/run/netns/"));
+    .filter(
+      (at) => at.startsWith(cluster.dir) || at.startsWith(runDir) || at.startsWith("/run/netns/"),
+    );
   const hosts = [[], ...entries("/run/netns").map((file) => ["nsenter", `--net=${file}`])];
   const links = await Promise.all(
     hosts.map(async (host) => {
       const { stdout } = await run([...host, "ip", "-json", "link", "show", "type", "veth"]);
-      return (JSON.parse(stdout || "[]") as { ifname: string }[]).map(({ ifname }) => `${host[1] ?? "machine"} ${ifname}`);
+      return (JSON.parse(stdout || "[]") as { ifname: string }[]).map(
+        ({ ifname }) => `${host[1] ?? "machine"} ${ifname}`,
+      );
     }),
   );
   return new Set([...groups, ...files, ...mounts.map((at) => `mount ${at}`), ...links.flat()]);
@@ -68,6 +75,7 @@ export function processUsage(cluster: TestCluster): ProcessUsage[] {
     name,
     pid,
     descriptors: readdirSync(`/proc/${pid}/fd`).length,
-    memory: Number(/^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) * 1024,
+    memory:
+      Number(/^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) * 1024,
   }));
 }

@@ -1,4 +1,5 @@
-// The soak test: runs a workload on a multi-host cluster under a seeded sequence of faults, then checks consistency and leaks.
+// The soak test: runs a workload on a multi-host cluster under a seeded sequence of faults, then
+// checks consistency and leaks.
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EtcdClient } from "../../src/client/etcd-grpc.ts";
@@ -52,14 +53,22 @@ const definition = {
   spec: {
     group: GROUP,
     scope: "Namespaced",
-    names: { plural: "registers", singular: "register", kind: "Register", listKind: "RegisterList" },
+    names: {
+      plural: "registers",
+      singular: "register",
+      kind: "Register",
+      listKind: "RegisterList",
+    },
     versions: [
       {
         name: "v1",
         served: true,
         storage: true,
         schema: {
-          openAPIV3Schema: { type: "object", properties: { spec: { type: "object", properties: { value: { type: "string" } } } } },
+          openAPIV3Schema: {
+            type: "object",
+            properties: { spec: { type: "object", properties: { value: { type: "string" } } } },
+          },
         },
       },
     ],
@@ -75,12 +84,16 @@ interface ComponentRow {
 }
 
 const components = async (cluster: TestCluster): Promise<ComponentRow[]> =>
-  JSON.parse((await cluster.kubun(["status", `--data-dir=${cluster.dataDir}`, "-o", "json"])).stdout).components;
+  JSON.parse(
+    (await cluster.kubun(["status", `--data-dir=${cluster.dataDir}`, "-o", "json"])).stdout,
+  ).components;
 
 async function waitUntilHealthy(cluster: TestCluster): Promise<ComponentRow[]> {
   return until("every component to be well", async () => {
     const rows = await components(cluster);
-    const unhealthy = rows.filter((r) => !r.healthy).map((r) => `${r.node} ${r.name}: ${r.message}`);
+    const unhealthy = rows
+      .filter((r) => !r.healthy)
+      .map((r) => `${r.node} ${r.name}: ${r.message}`);
     if (unhealthy.length > 0) throw new Error(unhealthy.join("; "));
     return rows;
   });
@@ -127,15 +140,24 @@ async function upgrade(cluster: TestCluster): Promise<void> {
 
 /** Rejects on the first violation, and keeps the cluster's logs. */
 export async function soak(options: SoakOptions): Promise<void> {
-  const missing = options.flags?.length ? "it may not know the flags" : unmet(await releaseInHistory(released));
+  const missing = options.flags?.length
+    ? "it may not know the flags"
+    : unmet(await releaseInHistory(released));
   if (missing) options.log(`no cluster of an earlier version is taken over: ${missing}`);
   await using release = missing ? undefined : await checkOutRelease(released);
   using clock = new Clock();
   using disk = new SoakDisk();
-  const flags = ["--control-planes=3", "--nodes=3", `--port=${freePort()}`, ...(options.flags ?? [])];
+  const flags = [
+    "--control-planes=3",
+    "--nodes=3",
+    `--port=${freePort()}`,
+    ...(options.flags ?? []),
+  ];
   // Backdate, so that the earlier release's certificates stay valid when the clock jumps back.
   if (release) clock.jump(-AGE);
-  await using cluster = await retryOnTimeout(() => TestCluster.up(flags, { program: release?.program }));
+  await using cluster = await retryOnTimeout(() =>
+    TestCluster.up(flags, { program: release?.program }),
+  );
   await kubun({ cluster }, "down");
   clock.jump(0);
   disk.takeOver(cluster.dataDir);
@@ -153,7 +175,10 @@ export async function soak(options: SoakOptions): Promise<void> {
   }
 }
 
-async function runUnderFaults(parts: Omit<FaultContext, "pick">, { minutes, seed, signal, log }: SoakOptions): Promise<void> {
+async function runUnderFaults(
+  parts: Omit<FaultContext, "pick">,
+  { minutes, seed, signal, log }: SoakOptions,
+): Promise<void> {
   const { cluster } = parts;
   // A generator each, so that faults don't depend on how many calls the clients make.
   const [random, calls, acts] = [seeded(seed), seeded(seed + 1e6), seeded(seed + 2e6)];
@@ -161,7 +186,12 @@ async function runUnderFaults(parts: Omit<FaultContext, "pick">, { minutes, seed
   await buildBox(cluster);
   const rows = await waitUntilHealthy(cluster);
   const config = await loadKubeconfig(cluster.kubeconfig);
-  const servers = [config, ...rows.filter((r) => r.name === "kube-apiserver").map((r) => ({ ...config, server: r.address }))];
+  const servers = [
+    config,
+    ...rows
+      .filter((r) => r.name === "kube-apiserver")
+      .map((r) => ({ ...config, server: r.address })),
+  ];
   const pki = (file: string) => readFileSync(join(cluster.dataDir, "pki/etcd", file), "utf8");
   const members = rows.filter((r) => r.name === "etcd").map((r) => r.address);
   const tls = { ca: pki("ca.crt"), cert: pki("client.crt"), key: pki("client.key") };
@@ -172,10 +202,16 @@ async function runUnderFaults(parts: Omit<FaultContext, "pick">, { minutes, seed
     { group: "", version: "v1", resource: "namespaces" },
     { apiVersion: "v1", kind: "Namespace", metadata: { name: NAMESPACE } },
   );
-  await api.create({ group: "apiextensions.k8s.io", version: "v1", resource: "customresourcedefinitions" }, definition);
+  await api.create(
+    { group: "apiextensions.k8s.io", version: "v1", resource: "customresourcedefinitions" },
+    definition,
+  );
   for (const server of servers) {
     const served = new HttpTransport(server);
-    await until("the custom resource to be served", async () => (await served.list(customResources.target)).items);
+    await until(
+      "the custom resource to be served",
+      async () => (await served.list(customResources.target)).items,
+    );
     served.close();
   }
   const randomInt = (n: number) => Math.floor(calls() * n);
@@ -211,8 +247,12 @@ async function runUnderFaults(parts: Omit<FaultContext, "pick">, { minutes, seed
   log(`settled, after ${[...workload.done].map(([name, n]) => `${name} ${n} times`).join(", ")}`);
   await invariants.stop();
   const { samples, reached, refused } = invariants.seen;
-  log(`${samples} looks at the machine; the Service answered ${reached} times, and strangers got none of ${refused} answers`);
-  log(`while a pod of it answered, the Service was silent for ${invariants.outages.longest.toFixed(0)} s at most`);
+  log(
+    `${samples} looks at the machine; the Service answered ${reached} times, and strangers got none of ${refused} answers`,
+  );
+  log(
+    `while a pod of it answered, the Service was silent for ${invariants.outages.longest.toFixed(0)} s at most`,
+  );
   if (Math.min(samples, reached, refused) === 0) throw new Error("nobody looked");
   await workload.checkVolumes();
   await leaders.end();
@@ -220,7 +260,9 @@ async function runUnderFaults(parts: Omit<FaultContext, "pick">, { minutes, seed
   const memberClients = members.map((member) => store([member]));
   for (const written of [clients, customClients]) {
     await written.verify(memberClients);
-    log(`${written.acknowledged} writes, and ${written.unanswered} calls without an answer: one history, the same everywhere`);
+    log(
+      `${written.acknowledged} writes, and ${written.unanswered} calls without an answer: one history, the same everywhere`,
+    );
   }
   for (const member of memberClients) await member.close();
   await workload.remove();
@@ -252,7 +294,10 @@ async function checkUsage(cluster: TestCluster, log: SoakOptions["log"]): Promis
     const baseline = fresh.find((use) => use.name === name)!;
     const message = `${name}: ${descriptors} descriptors and ${mib(memory)} MiB; after a restart ${baseline.descriptors} and ${mib(baseline.memory)} MiB`;
     log(message);
-    if (descriptors > baseline.descriptors + MAX_EXTRA_DESCRIPTORS || memory > baseline.memory * MAX_MEMORY_FACTOR)
+    if (
+      descriptors > baseline.descriptors + MAX_EXTRA_DESCRIPTORS ||
+      memory > baseline.memory * MAX_MEMORY_FACTOR
+    )
       throw new Error(message);
   }
 }

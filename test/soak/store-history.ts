@@ -9,7 +9,9 @@ const PROTOBUF = "k8s\0";
 
 function decode(value: Uint8Array): unknown {
   const isProtobuf = Buffer.from(value).toString("latin1", 0, PROTOBUF.length) === PROTOBUF;
-  return isProtobuf ? decodeProtobuf(value, builtinSchema) : JSON.parse(Buffer.from(value).toString());
+  return isProtobuf
+    ? decodeProtobuf(value, builtinSchema)
+    : JSON.parse(Buffer.from(value).toString());
 }
 
 /** The values of all objects at a revision, by name. */
@@ -30,7 +32,12 @@ export class StoreHistory<T> {
   #failure: string | undefined;
 
   /** @param directory the key prefix of the collection */
-  constructor(client: StoreClient, directory: string, namePrefix: string, read: (object: T) => string) {
+  constructor(
+    client: StoreClient,
+    directory: string,
+    namePrefix: string,
+    read: (object: T) => string,
+  ) {
     this.#client = client;
     this.#directory = directory;
     this.#prefix = `${directory}/${namePrefix}`;
@@ -65,13 +72,20 @@ export class StoreHistory<T> {
 
   /** Reads one member's local state. */
   async at(member: StoreClient): Promise<Snapshot> {
-    const { revision, kvs } = await member.range(Buffer.from(this.#prefix), { end: endOf(this.#prefix), serializable: true });
+    const { revision, kvs } = await member.range(Buffer.from(this.#prefix), {
+      end: endOf(this.#prefix),
+      serializable: true,
+    });
     return { revision, values: new Map(kvs.map((kv) => [this.#name(kv), this.#value(kv)])) };
   }
 
   async reached(revision: number): Promise<void> {
-    await until(`the store to tell of revision ${revision}`, () => this.#failure !== undefined || this.#last >= revision);
-    if (this.#failure !== undefined) throw new Error(`the store's history ends at revision ${this.#last}: ${this.#failure}`);
+    await until(
+      `the store to tell of revision ${revision}`,
+      () => this.#failure !== undefined || this.#last >= revision,
+    );
+    if (this.#failure !== undefined)
+      throw new Error(`the store's history ends at revision ${this.#last}: ${this.#failure}`);
   }
 
   close(): Promise<void> {

@@ -1,4 +1,5 @@
-// A typical workload: rollouts, pod deletions, Jobs, Services, policies, exec, logs and large lists.
+// A typical workload: rollouts, pod deletions, Jobs, Services, policies, exec, logs and large
+// lists.
 import type * as apps from "../../src/api/gen/apps/v1.ts";
 import type * as batch from "../../src/api/gen/batch/v1.ts";
 import type * as core from "../../src/api/gen/core/v1.ts";
@@ -33,21 +34,36 @@ const SERVE = `mkdir -p /tmp/www; echo "$APP $POD" > /tmp/www/index.html; echo s
 const COUNT = `n=$(busybox tail -n 1 /data/count 2>/dev/null || echo 0); echo started
 while :; do n=$((n + 1)); echo $n >> /data/count; busybox usleep 200000; done`;
 
-const field = (name: string, fieldPath: string) => ({ name, valueFrom: { fieldRef: { fieldPath } } });
+const field = (name: string, fieldPath: string) => ({
+  name,
+  valueFrom: { fieldRef: { fieldPath } },
+});
 
 function template(app: string, script: string, overrides: object = {}) {
   const tolerations = ["not-ready", "unreachable"].map((reason) => {
-    return { key: `node.kubernetes.io/${reason}`, operator: "Exists", effect: "NoExecute", tolerationSeconds: TOLERATION_SECONDS };
+    return {
+      key: `node.kubernetes.io/${reason}`,
+      operator: "Exists",
+      effect: "NoExecute",
+      tolerationSeconds: TOLERATION_SECONDS,
+    };
   });
   const container = {
     name: "main",
     image: BOX,
     imagePullPolicy: "IfNotPresent",
     command: ["sh", "-c", script],
-    env: [{ name: "APP", value: app }, field("POD", "metadata.name"), field("POD_UID", "metadata.uid")],
+    env: [
+      { name: "APP", value: app },
+      field("POD", "metadata.name"),
+      field("POD_UID", "metadata.uid"),
+    ],
     ...overrides,
   };
-  return { metadata: { labels: { app } }, spec: { terminationGracePeriodSeconds: 3, tolerations, containers: [container] } };
+  return {
+    metadata: { labels: { app } },
+    spec: { terminationGracePeriodSeconds: 3, tolerations, containers: [container] },
+  };
 }
 
 const served = {
@@ -76,7 +92,10 @@ const statefulSet = (name: string, spec: object) => ({
   spec: { serviceName: name, selector: selector(name), ...spec },
 });
 
-const claim = { metadata: { name: "data" }, spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } } };
+const claim = {
+  metadata: { name: "data" },
+  spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } },
+};
 
 const objects: [Target, object][] = [
   [
@@ -85,7 +104,10 @@ const objects: [Target, object][] = [
       apiVersion: "networking.k8s.io/v1",
       kind: "NetworkPolicy",
       metadata: { name: "vault" },
-      spec: { podSelector: selector("vault"), ingress: [{ from: [{ podSelector: selector("friend") }] }] },
+      spec: {
+        podSelector: selector("vault"),
+        ingress: [{ from: [{ podSelector: selector("friend") }] }],
+      },
     },
   ],
   ...(["web", "vault", "friend", "stranger"] as const).map((name): [Target, object] => [
@@ -93,12 +115,17 @@ const objects: [Target, object][] = [
     deployment(name, name === "web" ? WEB_REPLICAS : 1),
   ]),
   // One StatefulSet without a volume, and one with.
-  [targetOf("statefulsets", "apps"), statefulSet("single", { replicas: 1, template: template("single", SERVE, served) })],
+  [
+    targetOf("statefulsets", "apps"),
+    statefulSet("single", { replicas: 1, template: template("single", SERVE, served) }),
+  ],
   [
     targetOf("statefulsets", "apps"),
     statefulSet("counter", {
       replicas: 2,
-      template: template("counter", COUNT, { volumeMounts: [{ name: "data", mountPath: "/data" }] }),
+      template: template("counter", COUNT, {
+        volumeMounts: [{ name: "data", mountPath: "/data" }],
+      }),
       volumeClaimTemplates: [claim],
     }),
   ],
@@ -113,12 +140,16 @@ const objects: [Target, object][] = [
   ],
 ];
 
-const staticNames = Array.from({ length: STATIC_OBJECTS }, (_, i) => `shelf-${String(i).padStart(4, "0")}`);
+const staticNames = Array.from(
+  { length: STATIC_OBJECTS },
+  (_, i) => `shelf-${String(i).padStart(4, "0")}`,
+);
 
 class InvalidResponse extends Error {}
 
 /** Any other error is expected under faults. */
-const isClientError = (e: unknown): e is StatusError => e instanceof StatusError && e.code < 500 && e.code !== 429;
+const isClientError = (e: unknown): e is StatusError =>
+  e instanceof StatusError && e.code < 500 && e.code !== 429;
 
 export class Workload {
   readonly #api: HttpTransport;
@@ -141,7 +172,11 @@ export class Workload {
   async start(): Promise<void> {
     for (const [target, object] of objects) await this.#create(target, object);
     for (const name of staticNames)
-      await this.#create(targetOf("configmaps"), { apiVersion: "v1", kind: "ConfigMap", metadata: { name, labels: { soak: "shelf" } } });
+      await this.#create(targetOf("configmaps"), {
+        apiVersion: "v1",
+        kind: "ConfigMap",
+        metadata: { name, labels: { soak: "shelf" } },
+      });
     await this.settled();
     this.#running = this.#run().catch((error) => {
       this.#failure = error;
@@ -179,11 +214,16 @@ export class Workload {
           ...deployments.items
             .filter(({ metadata, spec, status }) => {
               const all = [status?.replicas, status?.updatedReplicas, status?.availableReplicas];
-              return status?.observedGeneration !== metadata?.generation || all.some((n) => n !== spec?.replicas);
+              return (
+                status?.observedGeneration !== metadata?.generation ||
+                all.some((n) => n !== spec?.replicas)
+              );
             })
             .map((d) => `Deployment ${d.metadata?.name}: ${JSON.stringify(d.status)}`),
           ...sets.items
-            .filter(({ spec, status }) => [status?.replicas, status?.readyReplicas].some((n) => n !== spec?.replicas))
+            .filter(({ spec, status }) =>
+              [status?.replicas, status?.readyReplicas].some((n) => n !== spec?.replicas),
+            )
             .map((s) => `StatefulSet ${s.metadata?.name}: ${JSON.stringify(s.status)}`),
           ...jobs.items
             .filter(({ spec, status }) => status?.succeeded !== spec?.completions)
@@ -200,15 +240,23 @@ export class Workload {
   /** Throws unless each volume has an unbroken count. */
   async checkVolumes(): Promise<void> {
     for (const pod of ["counter-0", "counter-1"]) {
-      const numbers = (await this.#cluster.kubectl(["exec", "-n", NAMESPACE, pod, "--", "cat", "/data/count"])).trim().split("\n");
+      const numbers = (
+        await this.#cluster.kubectl(["exec", "-n", NAMESPACE, pod, "--", "cat", "/data/count"])
+      )
+        .trim()
+        .split("\n");
       const wrong = numbers.findIndex((n, i) => Number(n) !== i + 1);
       if (wrong >= 0)
-        throw new Error(`the volume of ${pod} has ${numbers.slice(Math.max(0, wrong - 3), wrong + 3)} from line ${wrong - 2} on`);
+        throw new Error(
+          `the volume of ${pod} has ${numbers.slice(Math.max(0, wrong - 3), wrong + 3)} from line ${wrong - 2} on`,
+        );
     }
   }
 
   async remove(): Promise<void> {
-    await this.#cluster.kubectl(["delete", "namespace", NAMESPACE, "--timeout=120s"], { timeout: 130_000 });
+    await this.#cluster.kubectl(["delete", "namespace", NAMESPACE, "--timeout=120s"], {
+      timeout: 130_000,
+    });
   }
 
   async #run(): Promise<void> {
@@ -219,7 +267,8 @@ export class Workload {
         this.done.set(name, (this.done.get(name) ?? 0) + 1);
       } catch (error) {
         if (error instanceof InvalidResponse) throw error;
-        if (isClientError(error) && ![404, 409, 410].includes(error.code)) throw new Error(`${name}: ${error.message}`, { cause: error });
+        if (isClientError(error) && ![404, 409, 410].includes(error.code))
+          throw new Error(`${name}: ${error.message}`, { cause: error });
       }
       await Bun.sleep(500);
     }
@@ -229,7 +278,9 @@ export class Workload {
     rollout: () => {
       const name = this.#pick(["web", "web", "vault", "stranger", "friend"]);
       const annotations = { round: `${++this.#sequence}` };
-      return this.#api.patch({ ...targetOf("deployments", "apps"), name }, "merge", { spec: { template: { metadata: { annotations } } } });
+      return this.#api.patch({ ...targetOf("deployments", "apps"), name }, "merge", {
+        spec: { template: { metadata: { annotations } } },
+      });
     },
     "delete a pod": async () => {
       const { items } = await this.#api.list<core.Pod>(pods);
@@ -242,13 +293,21 @@ export class Workload {
       const { items } = await this.#api.list<batch.Job>(targetOf("jobs", "batch"));
       for (const job of items.slice(0, -3)) {
         if (job.status?.succeeded === 2)
-          await this.#api.delete({ ...targetOf("jobs", "batch"), name: job.metadata!.name! }, { propagationPolicy: "Background" });
+          await this.#api.delete(
+            { ...targetOf("jobs", "batch"), name: job.metadata!.name! },
+            { propagationPolicy: "Background" },
+          );
       }
       await this.#api.create(targetOf("jobs", "batch"), {
         apiVersion: "batch/v1",
         kind: "Job",
         metadata: { name },
-        spec: { completions: 2, parallelism: 2, backoffLimit: 20, template: { metadata, spec: { ...spec, restartPolicy: "Never" } } },
+        spec: {
+          completions: 2,
+          parallelism: 2,
+          backoffLimit: 20,
+          template: { metadata, spec: { ...spec, restartPolicy: "Never" } },
+        },
       });
     },
     service: async () => {
@@ -258,7 +317,11 @@ export class Workload {
         apiVersion: "v1",
         kind: "Service",
         metadata: { name },
-        spec: { type: "NodePort", selector: { app: "web" }, ports: [{ port: 80, targetPort: PORT }] },
+        spec: {
+          type: "NodePort",
+          selector: { app: "web" },
+          ports: [{ port: 80, targetPort: PORT }],
+        },
       });
       await Bun.sleep(1000);
       await this.#api.delete(target);
@@ -283,7 +346,9 @@ export class Workload {
       const name = this.#pick(items).metadata!.name!;
       const on = ["-n", NAMESPACE, name];
       const [executed, logged] = await Promise.all([
-        this.#cluster.tryKubectl(["exec", ...on, "--", "sh", "-c", "echo $POD"], { timeout: 10_000 }),
+        this.#cluster.tryKubectl(["exec", ...on, "--", "sh", "-c", "echo $POD"], {
+          timeout: 10_000,
+        }),
         this.#cluster.tryKubectl(["logs", ...on], { timeout: 10_000 }),
       ]);
       // kubectl may fall back to SPDY, where it treats a dropped connection as success.
@@ -296,13 +361,19 @@ export class Workload {
       const names: string[] = [];
       let next: string | undefined;
       do {
-        const page = await this.#api.list(targetOf("configmaps"), { labelSelector: "soak=shelf", limit: PAGE, continue: next });
+        const page = await this.#api.list(targetOf("configmaps"), {
+          labelSelector: "soak=shelf",
+          limit: PAGE,
+          continue: next,
+        });
         names.push(...page.items.map(({ metadata }) => metadata.name!));
         next = page.metadata.continue;
       } while (next);
       const missing = staticNames.filter((name) => !names.includes(name));
       if (names.length !== STATIC_OBJECTS || missing.length > 0)
-        throw new InvalidResponse(`a list of ${STATIC_OBJECTS} objects has ${names.length}, and not ${missing.slice(0, 5).join(", ")}`);
+        throw new InvalidResponse(
+          `a list of ${STATIC_OBJECTS} objects has ${names.length}, and not ${missing.slice(0, 5).join(", ")}`,
+        );
     },
   };
 }

@@ -1,4 +1,5 @@
-// Auth and locks on three members: a change at one member applies at all, even across a leader failure.
+// Auth and locks on three members: a change at one member applies at all, even across a leader
+// failure.
 import { afterEach, describe, expect, test } from "bun:test";
 import { parseEndpoint } from "../../src/client/etcd-grpc-endpoints.ts";
 import { type Channel, connect, createClient } from "../../src/rpc/client.ts";
@@ -51,10 +52,13 @@ const code = (promise: Promise<unknown>) =>
 const LEADER_CHANGED = "etcdserver: leader changed";
 
 const isLeaderless = (error: unknown): boolean =>
-  error instanceof RpcError && ([Code.Unavailable, Code.DeadlineExceeded].includes(error.code) || error.message === LEADER_CHANGED);
+  error instanceof RpcError &&
+  ([Code.Unavailable, Code.DeadlineExceeded].includes(error.code) ||
+    error.message === LEADER_CHANGED);
 
 /** Retries while there is no leader. */
-const retryWithoutLeader = <T>(call: () => Promise<T>): Promise<T> => eventually(call, { isRetriable: isLeaderless });
+const retryWithoutLeader = <T>(call: () => Promise<T>): Promise<T> =>
+  eventually(call, { isRetriable: isLeaderless });
 
 for (const kind of kinds) {
   describe.skipIf(kind === "etcd" && lacks("etcd"))(`three members of ${kind}`, () => {
@@ -71,16 +75,30 @@ for (const kind of kinds) {
       await auth.userGrantRole({ user: "alice", role: "r" });
       await auth.authEnable({});
       // Once one member acknowledges the change, all enforce it.
-      for (const { kv } of all) expect(await code(kv.put({ key: bytes("a") }))).toBe("InvalidArgument");
-      const token = async (name: string, password: string, from = first!): Promise<CallOptions> => ({
-        headers: { token: (await retryWithoutLeader(() => from.auth.authenticate({ name, password }, { timeout: 5000 }))).token },
+      for (const { kv } of all)
+        expect(await code(kv.put({ key: bytes("a") }))).toBe("InvalidArgument");
+      const token = async (
+        name: string,
+        password: string,
+        from = first!,
+      ): Promise<CallOptions> => ({
+        headers: {
+          token: (
+            await retryWithoutLeader(() =>
+              from.auth.authenticate({ name, password }, { timeout: 5000 }),
+            )
+          ).token,
+        },
         timeout: 5000,
       });
       const [root, alice] = [await token("root", "pw"), await token("alice", "apw")];
       const perm = { permType: Permission_Type.READWRITE, key: bytes("a") };
-      // A lagging etcd member proposes with an old auth revision, and leaves the retry to the client.
+      // A lagging etcd member proposes with an old auth revision, and leaves the retry to the
+      // client.
       const retryStaleAuth = <T>(call: () => Promise<T>): Promise<T> =>
-        eventually(call, { isRetriable: (error) => kind === "etcd" && String(error).includes("auth store is old") });
+        eventually(call, {
+          isRetriable: (error) => kind === "etcd" && String(error).includes("auth store is old"),
+        });
       for (let round = 0; round < 12; round++) {
         const [writer, reader] = [all[round % 3]!, all[(round + 1 + (round % 2)) % 3]!];
         const grant = round % 2 === 0;
@@ -91,43 +109,74 @@ for (const kind of kinds) {
           code(retryStaleAuth(() => reader.kv.range({ key: bytes("a") }, alice))),
           code(retryStaleAuth(() => reader.kv.put({ key: bytes("a") }, alice))),
           code(
-            retryStaleAuth(() => reader.kv.txn({ success: [{ request: { case: "requestRange", value: { key: bytes("a") } } }] }, alice)),
+            retryStaleAuth(() =>
+              reader.kv.txn(
+                { success: [{ request: { case: "requestRange", value: { key: bytes("a") } } }] },
+                alice,
+              ),
+            ),
           ),
         ]);
         expect([round, ...responses]).toEqual([round, wanted, wanted, wanted]);
       }
       await first!.auth.roleGrantPermission({ name: "r", perm }, root);
 
-      const retry = <T>(call: () => Promise<T>): Promise<T> => retryStaleAuth(() => retryWithoutLeader(call));
+      const retry = <T>(call: () => Promise<T>): Promise<T> =>
+        retryStaleAuth(() => retryWithoutLeader(call));
       const survivors = members.filter((m) => m !== leader);
       await leader.kill();
       for (const m of survivors) {
         expect(await code(retry(() => connectTo(m).kv.put({ key: bytes("a") }, alice)))).toBe("OK");
-        expect(await code(retry(() => connectTo(m).kv.range({ key: bytes("b") }, alice)))).toBe("PermissionDenied");
+        expect(await code(retry(() => connectTo(m).kv.range({ key: bytes("b") }, alice)))).toBe(
+          "PermissionDenied",
+        );
       }
       leader.start();
       const restarted = connectTo(leader);
       // All members accept the restarted member's token, and none accepts the old password.
       await until(
         "the member that was killed",
-        async () => (await code(restarted.auth.authenticate({ name: "alice", password: "apw" }, { timeout: 1000 }))) === "OK",
+        async () =>
+          (await code(
+            restarted.auth.authenticate({ name: "alice", password: "apw" }, { timeout: 1000 }),
+          )) === "OK",
         RETRY_ERRORS,
       );
       const fresh = await token("alice", "apw", restarted);
-      for (const m of members) expect(await code(retry(() => connectTo(m).kv.range({ key: bytes("a") }, fresh)))).toBe("OK");
-      await retryWithoutLeader(() => connectTo(survivors[0]!).auth.userChangePassword({ name: "alice", password: "new" }, root));
+      for (const m of members)
+        expect(await code(retry(() => connectTo(m).kv.range({ key: bytes("a") }, fresh)))).toBe(
+          "OK",
+        );
+      await retryWithoutLeader(() =>
+        connectTo(survivors[0]!).auth.userChangePassword({ name: "alice", password: "new" }, root),
+      );
       for (const m of members) {
         const written = () => code(retry(() => connectTo(m).kv.put({ key: bytes("a") }, fresh)));
         // A lagging etcd member still accepts the token.
-        if (kind === "etcd") await until("etcd to refuse the token", async () => (await written()) === "Unauthenticated", RETRY_ERRORS);
+        if (kind === "etcd")
+          await until(
+            "etcd to refuse the token",
+            async () => (await written()) === "Unauthenticated",
+            RETRY_ERRORS,
+          );
         else expect(await written()).toBe("Unauthenticated");
         expect(
-          await code(retryWithoutLeader(() => connectTo(m).auth.authenticate({ name: "alice", password: "apw" }, { timeout: 5000 }))),
+          await code(
+            retryWithoutLeader(() =>
+              connectTo(m).auth.authenticate({ name: "alice", password: "apw" }, { timeout: 5000 }),
+            ),
+          ),
         ).toBe("InvalidArgument");
       }
-      expect(await code(retryWithoutLeader(() => connectTo(survivors[1]!).auth.authDisable({}, root)))).toBe("OK");
+      expect(
+        await code(retryWithoutLeader(() => connectTo(survivors[1]!).auth.authDisable({}, root))),
+      ).toBe("OK");
       for (const m of members)
-        expect(await code(retryWithoutLeader(() => connectTo(m).kv.put({ key: bytes("x") }, { timeout: 5000 })))).toBe("OK");
+        expect(
+          await code(
+            retryWithoutLeader(() => connectTo(m).kv.put({ key: bytes("x") }, { timeout: 5000 })),
+          ),
+        ).toBe("OK");
     });
 
     test("pass on a lock that is released at another member, or whose lease expires after a leader failure", async () => {
@@ -140,7 +189,11 @@ for (const kind of kinds) {
       const waiting = two.lock.lock({ name: bytes("l") });
       const count = async (n: number) => {
         const range = { key: bytes("l/"), rangeEnd: bytes("l0"), countOnly: true };
-        await until(`${n} keys`, async () => Number((await two.kv.range(range)).count) === n, RETRY_ERRORS);
+        await until(
+          `${n} keys`,
+          async () => Number((await two.kv.range(range)).count) === n,
+          RETRY_ERRORS,
+        );
       };
       await count(2);
       await lead.lock.unlock({ key });
@@ -149,7 +202,11 @@ for (const kind of kinds) {
       await lead.lock.unlock({ key: next.key });
 
       const waits = (n: number) =>
-        until(`${n} waiting for a lock`, async () => (await watchersAt(followers[1].endpoint)) === n, RETRY_ERRORS);
+        until(
+          `${n} waiting for a lock`,
+          async () => (await watchersAt(followers[1].endpoint)) === n,
+          RETRY_ERRORS,
+        );
       await waits(0);
       const { ID } = await one.lease.leaseGrant({ TTL: 2n });
       await one.lock.lock({ name: bytes("l"), lease: ID });

@@ -1,4 +1,5 @@
-// Members are killed, frozen and partitioned while clients read and write. The history must stay linearizable.
+// Members are killed, frozen and partitioned while clients read and write. The history must stay
+// linearizable.
 import { afterEach, describe, expect, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
 import { until } from "../../src/testing/until.ts";
@@ -103,7 +104,10 @@ describe.skipIf(lacks("root", "ip", "nft"))(`three members of ${kind} on separat
   });
 
   test("report compaction to the watches of a partitioned member", async () => {
-    const { cluster, load, watchers, compaction } = await compactedScenario({ hosts: true, flags: smallLog });
+    const { cluster, load, watchers, compaction } = await compactedScenario({
+      hosts: true,
+      flags: smallLog,
+    });
     // The member with the pinned watch.
     const isolated = cluster.members[0]!;
     const pinned = watchers[1]!;
@@ -127,7 +131,10 @@ describe.skipIf(lacks("root", "ip", "nft"))(`three members of ${kind} on separat
 
   test("keep their leader when a follower is cut off, and when it comes back", async () => {
     // A long timeout, so that a pause on a busy machine causes no election.
-    const { cluster, load, watchers } = await scenario({ hosts: true, flags: ["--election-timeout", "2000"] });
+    const { cluster, load, watchers } = await scenario({
+      hosts: true,
+      flags: ["--election-timeout", "2000"],
+    });
     const leader = await leaderOf(cluster);
     const follower = others(cluster, leader)[0]!;
     for (const [what, cut] of cuts) {
@@ -135,7 +142,11 @@ describe.skipIf(lacks("root", "ip", "nft"))(`three members of ${kind} on separat
       const missed = load.unanswered;
       await until("the follower's clients to go without answers", () => load.unanswered > missed);
       if (what !== "is not heard any more")
-        await until("the follower to miss its leader", async () => (await statusOf(follower)).leader === 0n, RETRY_ERRORS);
+        await until(
+          "the follower to miss its leader",
+          async () => (await statusOf(follower)).leader === 0n,
+          RETRY_ERRORS,
+        );
       await load.progress(50, leader.index);
       cluster.hosts!.heal();
       await serving(follower);

@@ -1,7 +1,12 @@
 // A full disk, and logs that a crash or a bad disk left damaged.
 import { afterEach, describe, expect, test } from "bun:test";
 import { createClient } from "../../src/rpc/client.ts";
-import { AlarmRequest_AlarmAction, AlarmType, KV, Maintenance } from "../../src/rpc/gen/etcd/rpc_pb.ts";
+import {
+  AlarmRequest_AlarmAction,
+  AlarmType,
+  KV,
+  Maintenance,
+} from "../../src/rpc/gen/etcd/rpc_pb.ts";
 import { Code, RpcError } from "../../src/rpc/model/types.ts";
 import { lacks } from "../../src/testing/needs.ts";
 import { until } from "../../src/testing/until.ts";
@@ -27,7 +32,9 @@ async function startCluster(options: Partial<ClusterOptions> = {}): Promise<Stor
 }
 
 const put = (m: Member, key: string, value: string) =>
-  withChannel(m.endpoint, (c) => createClient(KV, c).put({ key: bytes(key), value: bytes(value) }, { timeout: 10_000 }));
+  withChannel(m.endpoint, (c) =>
+    createClient(KV, c).put({ key: bytes(key), value: bytes(value) }, { timeout: 10_000 }),
+  );
 
 async function all(m: Member, prefix: string): Promise<Map<string, string>> {
   const r = await withChannel(m.endpoint, (c) =>
@@ -36,8 +43,16 @@ async function all(m: Member, prefix: string): Promise<Map<string, string>> {
   return new Map(r.kvs.map((kv) => [text(kv.key), text(kv.value)]));
 }
 
-/** Writes until the disk is full, and returns that error. Records acknowledged writes and those with an unknown outcome. */
-async function fill(m: Member, acknowledged: Map<string, string>, unknown: Set<string>, bytesEach: number): Promise<RpcError> {
+/**
+ * Writes until the disk is full, and returns that error. Records acknowledged writes and those with
+ * an unknown outcome.
+ */
+async function fill(
+  m: Member,
+  acknowledged: Map<string, string>,
+  unknown: Set<string>,
+  bytesEach: number,
+): Promise<RpcError> {
   for (let n = 0; ; n++) {
     const key = `/fill/${n}`;
     const value = `${n} `.repeat(bytesEach / 4);
@@ -55,12 +70,18 @@ async function fill(m: Member, acknowledged: Map<string, string>, unknown: Set<s
 }
 
 /** Returns the entries under a prefix, except those with an unknown outcome. */
-async function known(m: Member, prefix: string, unknown: ReadonlySet<string>): Promise<Map<string, string>> {
+async function known(
+  m: Member,
+  prefix: string,
+  unknown: ReadonlySet<string>,
+): Promise<Map<string, string>> {
   return new Map([...(await all(m, prefix))].filter(([key]) => !unknown.has(key)));
 }
 
 const alarms = (m: Member) =>
-  withChannel(m.endpoint, (c) => createClient(Maintenance, c).alarm({ action: AlarmRequest_AlarmAction.GET }, { timeout: 5000 }));
+  withChannel(m.endpoint, (c) =>
+    createClient(Maintenance, c).alarm({ action: AlarmRequest_AlarmAction.GET }, { timeout: 5000 }),
+  );
 /** Clears the alarm of `memberID`, by default that of `m`. */
 const disarm = (m: Member, memberID = 0n) =>
   withChannel(m.endpoint, (c) =>
@@ -71,7 +92,9 @@ const disarm = (m: Member, memberID = 0n) =>
   );
 
 const remove = (m: Member, key: string) =>
-  withChannel(m.endpoint, (c) => createClient(KV, c).deleteRange({ key: bytes(key) }, { timeout: 10_000 }));
+  withChannel(m.endpoint, (c) =>
+    createClient(KV, c).deleteRange({ key: bytes(key) }, { timeout: 10_000 }),
+  );
 
 describe.skipIf(lacks("root"))("a member whose disk is full", () => {
   const MIB = 1024 * 1024;
@@ -81,7 +104,10 @@ describe.skipIf(lacks("root"))("a member whose disk is full", () => {
     const member = cluster.members[0]!;
     const acknowledged = new Map<string, string>();
     const refused = await fill(member, acknowledged, new Set(), 100_000);
-    expect([refused.code, refused.message]).toEqual([Code.ResourceExhausted, "etcdserver: mvcc: database space exceeded"]);
+    expect([refused.code, refused.message]).toEqual([
+      Code.ResourceExhausted,
+      "etcdserver: mvcc: database space exceeded",
+    ]);
     expect(acknowledged.size).toBeGreaterThan(10);
     expect((await alarms(member)).alarms.map((a) => a.alarm)).toEqual([AlarmType.NOSPACE]);
     expect(await all(member, "/fill/")).toEqual(acknowledged);
@@ -109,7 +135,10 @@ describe.skipIf(lacks("root"))("a member whose disk is full", () => {
     const acknowledged = new Map<string, string>();
     const unknown = new Set<string>();
     const refused = await fill(other, acknowledged, unknown, 100_000);
-    expect([refused.code, refused.message]).toEqual([Code.ResourceExhausted, "etcdserver: mvcc: database space exceeded"]);
+    expect([refused.code, refused.message]).toEqual([
+      Code.ResourceExhausted,
+      "etcdserver: mvcc: database space exceeded",
+    ]);
     const id = await idOf(full);
     for (const m of cluster.members) {
       await until(`${m.name} to say so`, async () => (await alarms(m)).alarms.length > 0, {

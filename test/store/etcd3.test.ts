@@ -1,6 +1,13 @@
 // Runs the npm client etcd3 against Debian's etcd and against our store.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { Etcd3, EtcdLeaseInvalidError, EtcdLockFailedError, type IOptions, type Namespace, type Watcher } from "etcd3";
+import {
+  Etcd3,
+  EtcdLeaseInvalidError,
+  EtcdLockFailedError,
+  type IOptions,
+  type Namespace,
+  type Watcher,
+} from "etcd3";
 import { lacks } from "../../src/testing/needs.ts";
 import { until } from "../../src/testing/until.ts";
 import { allServing, serving } from "./support/checks.ts";
@@ -12,8 +19,12 @@ const kinds: readonly Kind[] = ["etcd", "kubun"];
 /** What a watcher saw, as "put key=value" and "delete key". */
 function events(watcher: Watcher): string[] {
   const seen: string[] = [];
-  watcher.on("put", (kv, previous) => seen.push(`put ${kv.key}=${kv.value}${previous ? ` before ${previous.value}` : ""}`));
-  watcher.on("delete", (kv, previous) => seen.push(`delete ${kv.key}${previous ? ` before ${previous.value}` : ""}`));
+  watcher.on("put", (kv, previous) =>
+    seen.push(`put ${kv.key}=${kv.value}${previous ? ` before ${previous.value}` : ""}`),
+  );
+  watcher.on("delete", (kv, previous) =>
+    seen.push(`delete ${kv.key}${previous ? ` before ${previous.value}` : ""}`),
+  );
   return seen;
 }
 
@@ -98,7 +109,8 @@ for (const kind of kinds) {
     });
 
     namespacedTest("compares and sets in transactions", async () => {
-      const set = (value: string) => ns.if("k", "Create", "==", 0).then(ns.put("k").value(value)).else(ns.get("k")).commit();
+      const set = (value: string) =>
+        ns.if("k", "Create", "==", 0).then(ns.put("k").value(value)).else(ns.get("k")).commit();
       expect((await set("1")).succeeded).toBe(true);
       const second = await set("2");
       expect(second.succeeded).toBe(false);
@@ -127,9 +139,18 @@ for (const kind of kinds) {
       await ns.put("b").value("1");
       await ns.delete().key("a");
       await ns.put("end").value("x");
-      await until("the end", () => all.length === 4 && one.length === 2 && past.length === 5 && puts.length === 3 && deletes.length === 1, {
-        details: () => JSON.stringify({ all, one, past, puts, deletes }),
-      });
+      await until(
+        "the end",
+        () =>
+          all.length === 4 &&
+          one.length === 2 &&
+          past.length === 5 &&
+          puts.length === 3 &&
+          deletes.length === 1,
+        {
+          details: () => JSON.stringify({ all, one, past, puts, deletes }),
+        },
+      );
       expect(all).toEqual(["put a=2 before 1", "put b=1", "delete a before 2", "put end=x"]);
       expect(one).toEqual(["put a=2", "delete a"]);
       expect(past).toEqual(["put a=1", "put a=2", "put b=1", "delete a", "put end=x"]);
@@ -150,12 +171,18 @@ for (const kind of kinds) {
       const id = await lost.grant();
       const lostEvent = new Promise((resolve) => lost.on("lost", resolve));
       await root.leaseClient.leaseRevoke({ ID: id });
-      await lost.keepaliveOnce().catch((e: unknown) => expect(e).toBeInstanceOf(EtcdLeaseInvalidError));
+      await lost
+        .keepaliveOnce()
+        .catch((e: unknown) => expect(e).toBeInstanceOf(EtcdLeaseInvalidError));
       expect(await lostEvent).toBeInstanceOf(EtcdLeaseInvalidError);
 
       const short = ns.lease(1, { autoKeepAlive: false });
       await short.put("short").value("1");
-      await until("the key to go with its lease", async () => (await ns.get("short").string()) === null, RETRY_ERRORS);
+      await until(
+        "the key to go with its lease",
+        async () => (await ns.get("short").string()) === null,
+        RETRY_ERRORS,
+      );
 
       const renewed = ns.lease(1);
       let renewals = 0;
@@ -164,7 +191,11 @@ for (const kind of kinds) {
       await until("more keep-alives than one TTL has", () => renewals > 3);
       expect(await ns.get("kept").string()).toBe("1");
       renewed.release();
-      await until("the key of a lease that was let go", async () => (await ns.get("kept").string()) === null, RETRY_ERRORS);
+      await until(
+        "the key of a lease that was let go",
+        async () => (await ns.get("kept").string()) === null,
+        RETRY_ERRORS,
+      );
     });
 
     namespacedTest("locks are exclusive until released", async () => {
@@ -195,30 +226,33 @@ for (const kind of kinds) {
       expect(acquisitions).toEqual(Array(8).fill(true));
     });
 
-    namespacedTest("elections have one leader, who can proclaim and resign, and observers see each", async () => {
-      const election = ns.election("boss", 30);
-      const observer = await election.observe();
-      const first = election.campaign("one");
-      await first.wait();
-      // An observer that learns of two candidates at once takes the later for the leader.
-      await until("the first to be seen", () => observer.leader() === "one");
-      const second = election.campaign("two");
-      let won = false;
-      const next = second.wait().then(() => {
-        won = true;
-      });
-      expect(await election.leader()).toBe("one");
-      await first.proclaim("one again");
-      await until("what it proclaimed", () => observer.leader() === "one again");
-      expect(won).toBe(false);
-      await first.resign();
-      await next;
-      await until("the second to be seen", () => observer.leader() === "two");
-      expect(await election.leader()).toBe("two");
-      await second.resign();
-      await until("nobody to be seen", () => observer.leader() === undefined);
-      await observer.cancel();
-    });
+    namespacedTest(
+      "elections have one leader, who can proclaim and resign, and observers see each",
+      async () => {
+        const election = ns.election("boss", 30);
+        const observer = await election.observe();
+        const first = election.campaign("one");
+        await first.wait();
+        // An observer that learns of two candidates at once takes the later for the leader.
+        await until("the first to be seen", () => observer.leader() === "one");
+        const second = election.campaign("two");
+        let won = false;
+        const next = second.wait().then(() => {
+          won = true;
+        });
+        expect(await election.leader()).toBe("one");
+        await first.proclaim("one again");
+        await until("what it proclaimed", () => observer.leader() === "one again");
+        expect(won).toBe(false);
+        await first.resign();
+        await next;
+        await until("the second to be seen", () => observer.leader() === "two");
+        expect(await election.leader()).toBe("two");
+        await second.resign();
+        await until("nobody to be seen", () => observer.leader() === undefined);
+        await observer.cancel();
+      },
+    );
 
     namespacedTest("software transactions of many clients add up", async () => {
       await ns.put("count").value(0);
@@ -242,31 +276,34 @@ for (const kind of kinds) {
       expect(await ns.get("ten").string()).toBeNull();
     });
 
-    namespacedTest("watchers resume without a gap after the store is killed and restarted", async () => {
-      const watcher = await ns.watch().prefix("").create();
-      const seen = events(watcher);
-      const expected: string[] = [];
-      const member = cluster.members[0]!;
-      for (let round = 0; round < 3; round++) {
-        for (let i = 0; i < 5; i++) {
-          const value = `${round}.${i}`;
-          await ns.put("k").value(value);
-          expected.push(`put k=${value}`);
+    namespacedTest(
+      "watchers resume without a gap after the store is killed and restarted",
+      async () => {
+        const watcher = await ns.watch().prefix("").create();
+        const seen = events(watcher);
+        const expected: string[] = [];
+        const member = cluster.members[0]!;
+        for (let round = 0; round < 3; round++) {
+          for (let i = 0; i < 5; i++) {
+            const value = `${round}.${i}`;
+            await ns.put("k").value(value);
+            expected.push(`put k=${value}`);
+          }
+          if (round === 1) await until("what came before", () => seen.length === expected.length);
+          await member.kill();
+          member.start();
+          await serving(member);
+          await until("the client to be connected again", () =>
+            ns
+              .get("k")
+              .string()
+              .catch(() => undefined),
+          );
         }
-        if (round === 1) await until("what came before", () => seen.length === expected.length);
-        await member.kill();
-        member.start();
-        await serving(member);
-        await until("the client to be connected again", () =>
-          ns
-            .get("k")
-            .string()
-            .catch(() => undefined),
-        );
-      }
-      await until("all events", () => seen.length >= expected.length);
-      expect(seen).toEqual(expected);
-    });
+        await until("all events", () => seen.length >= expected.length);
+        expect(seen).toEqual(expected);
+      },
+    );
 
     namespacedTest("users may do what their roles say, and no more", async () => {
       const admin = root.role("root");
@@ -289,13 +326,16 @@ for (const kind of kinds) {
         const ann = connect({ auth: { username: "ann", password: "pass" } });
         expect(await ann.get("/open/a").string()).toBe("1");
         await ann.put("/open/own").value("2");
-        const errorOf = async (promise: Promise<unknown>) => ((await failure(promise)) as Error | undefined)?.message ?? "nothing";
+        const errorOf = async (promise: Promise<unknown>) =>
+          ((await failure(promise)) as Error | undefined)?.message ?? "nothing";
         expect(await errorOf(ann.put("/open/a").value("3").exec())).toContain("permission denied");
         expect(await errorOf(ann.get("/closed").string())).toContain("permission denied");
         const wrong = connect({ auth: { username: "ann", password: "wrong" } });
         expect(await errorOf(wrong.get("/open/a").string())).toContain("authentication failed");
         expect(await errorOf(root.get("/open/a").string())).toContain("user name is empty");
-        await authed.role("reader").revoke({ permission: "Read", range: root.range({ prefix: "/open/" }) });
+        await authed
+          .role("reader")
+          .revoke({ permission: "Read", range: root.range({ prefix: "/open/" }) });
         expect(await errorOf(ann.get("/open/b").string())).toContain("permission denied");
       } finally {
         await authed.auth.authDisable();

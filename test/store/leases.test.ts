@@ -1,4 +1,5 @@
-// Leases across leader failures: none expires early, renewed leases never expire, and the others do.
+// Leases across leader failures: none expires early, renewed leases never expire, and the others
+// do.
 import { afterEach, describe, expect, test } from "bun:test";
 import { EtcdClient } from "../../src/client/etcd-grpc.ts";
 import { until } from "../../src/testing/until.ts";
@@ -19,7 +20,8 @@ describe(`leases of three members of ${kind}`, () => {
     await allServing(cluster);
     const client = new EtcdClient({ endpoints: cluster.endpoints });
     open.push({ [Symbol.asyncDispose]: () => client.close() });
-    const put = (key: string, lease: bigint) => client.txn([], [{ type: "put", key: bytes(key), value: bytes("x"), lease }]);
+    const put = (key: string, lease: bigint) =>
+      client.txn([], [{ type: "put", key: bytes(key), value: bytes("x"), lease }]);
 
     /** These leases are not renewed. */
     const abandoned: string[] = [];
@@ -58,7 +60,9 @@ describe(`leases of three members of ${kind}`, () => {
         leader.start();
         await serving(leader);
       }
-      await until("the leases that nobody keeps to end", () => abandoned.every((key) => ended().includes(key)));
+      await until("the leases that nobody keeps to end", () =>
+        abandoned.every((key) => ended().includes(key)),
+      );
     } finally {
       renewing = false;
       await renewer;

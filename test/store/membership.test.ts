@@ -27,7 +27,10 @@ const waitUntilRemoved = (m: Member) =>
 
 describe(`three members of ${kind} under load`, () => {
   test("add a learner, promote it, and survive the removal of the leader", async () => {
-    const { cluster, load, watchers } = await scenario({ flags: ["--snapshot-count", "100"] }, [1, 2]);
+    const { cluster, load, watchers } = await scenario(
+      { flags: ["--snapshot-count", "100"] },
+      [1, 2],
+    );
     const before = cluster.members.slice();
     const learner = await addMember(cluster, before[1]!, { learner: true });
     expect(
@@ -69,7 +72,10 @@ describe(`three members of ${kind} under load`, () => {
   test.skipIf(lacks(["kubun's log format", kind === "kubun"]))(
     "replace one whose log is damaged: it refuses to start, is removed and added, and catches up",
     async () => {
-      const { cluster, load, watchers } = await scenario({ flags: ["--snapshot-count", "100"] }, [0, 1]);
+      const { cluster, load, watchers } = await scenario(
+        { flags: ["--snapshot-count", "100"] },
+        [0, 1],
+      );
       const victim = cluster.members[2]!;
       const id = await idOf(victim);
       await load.progress(150);

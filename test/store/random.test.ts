@@ -1,4 +1,5 @@
-// Combines all kinds of faults in a seeded order. A seed reproduces the faults, but not the scheduling of processes.
+// Combines all kinds of faults in a seeded order. A seed reproduces the faults, but not the
+// scheduling of processes.
 import { afterEach, expect, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
 import { until } from "../../src/testing/until.ts";
@@ -57,7 +58,10 @@ const faults: Record<string, (s: Scenario, pick: Pick) => Promise<void> | void> 
 const waitForActivity = (load: Load, writes: number) => {
   const missed = () => load.unanswered + load.refused;
   const [acknowledged, before] = [load.total, missed()];
-  return until("clients to be told anything", () => load.total >= acknowledged + writes || missed() >= before + 4);
+  return until(
+    "clients to be told anything",
+    () => load.total >= acknowledged + writes || missed() >= before + 4,
+  );
 };
 
 /** Modes of linearizable reads. etcd has only ReadIndex. */
@@ -102,6 +106,8 @@ test.skipIf(lacks("root", "ip", "nft")).each(reads)(title, async (_, flags) => {
     expect(load.total).toBeGreaterThan(50);
     await verifyHistory(cluster, load, watchers, compaction);
   } catch (error) {
-    throw new Error(`seed ${seed}: ${done.join(", ")}: ${(error as Error).message}`, { cause: error });
+    throw new Error(`seed ${seed}: ${done.join(", ")}: ${(error as Error).message}`, {
+      cause: error,
+    });
   }
 });

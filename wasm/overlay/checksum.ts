@@ -1,5 +1,5 @@
-// The Internet checksum (RFC 1071). Words are summed in memory order, which needs no byte swaps. An odd last byte is
-// padded with zero.
+// The Internet checksum (RFC 1071). Words are summed in memory order, which needs no byte swaps. An
+// odd last byte is padded with zero.
 
 /** Folds the carries into 16 bits. */
 export function fold(total: u64): u32 {
@@ -30,7 +30,8 @@ export function sum(at: i32, length: i32): u32 {
       lanes = i32x4.add(lanes, i32x4.add(pairs(v128.load(at)), pairs(v128.load(at, 16))));
       others = i32x4.add(others, i32x4.add(pairs(v128.load(at, 32)), pairs(v128.load(at, 48))));
     }
-    for (const end = at + (length & 48); at < end; at += 16) lanes = i32x4.add(lanes, pairs(v128.load(at)));
+    for (const end = at + (length & 48); at < end; at += 16)
+      lanes = i32x4.add(lanes, pairs(v128.load(at)));
     added = total(i32x4.add(lanes, others));
     length &= 15;
   }

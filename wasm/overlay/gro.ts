@@ -1,5 +1,6 @@
-// Generic receive offload: coalesces consecutive packets of a flow by the rules of Linux's GRO, so that they pass the
-// network stack as one. Linux trusts the result's checksum, so each packet's is verified first.
+// Generic receive offload: coalesces consecutive packets of a flow by the rules of Linux's GRO, so
+// that they pass the network stack as one. Linux trusts the result's checksum, so each packet's is
+// verified first.
 import { sameBlock } from "./blocks";
 import { fold, sum } from "./checksum";
 import { extend, recentWrite, VIRTIO, write } from "./device";
@@ -58,9 +59,18 @@ function hasFlow(at: i32, total: i32): bool {
 }
 
 function sameFlow(at: i32, other: i32): bool {
-  if (load<u8>(at) >> 4 !== load<u8>(other) >> 4 || load<u32>(at + transport) !== load<u32>(other + transport)) return false;
-  if (!isV6(at)) return load<u64>(at, 12) === load<u64>(other, 12) && load<u8>(at, 9) === load<u8>(other, 9);
-  return sameBlock(at + 8, other + 8) && sameBlock(at + 24, other + 24) && load<u8>(at, 6) === load<u8>(other, 6);
+  if (
+    load<u8>(at) >> 4 !== load<u8>(other) >> 4 ||
+    load<u32>(at + transport) !== load<u32>(other + transport)
+  )
+    return false;
+  if (!isV6(at))
+    return load<u64>(at, 12) === load<u64>(other, 12) && load<u8>(at, 9) === load<u8>(other, 9);
+  return (
+    sameBlock(at + 8, other + 8) &&
+    sameBlock(at + 24, other + 24) &&
+    load<u8>(at, 6) === load<u8>(other, 6)
+  );
 }
 
 /** The open write that has the packet's flow, or 0. */
@@ -68,7 +78,8 @@ function find(at: i32): i32 {
   for (let back = 0; back < MAX_OPEN_FLOWS; back++) {
     const record = recentWrite(back);
     if (record === 0) return 0;
-    if (load<i32>(record, STATE) !== CLOSED && sameFlow(at, load<i32>(record, PACKET))) return record;
+    if (load<i32>(record, STATE) !== CLOSED && sameFlow(at, load<i32>(record, PACKET)))
+      return record;
   }
   return 0;
 }
@@ -79,7 +90,11 @@ function canCoalesce(at: i32, total: i32): bool {
   const inner = at + transport;
   if (protocol === TCP) return (load<u8>(inner, 13) & ~(FIN_PSH | ECE)) === ACK;
   const datagrams = (load<i32>(OFFLOAD) & OFFLOAD_DATAGRAMS) !== 0;
-  return datagrams && load<u16>(inner, 6) !== 0 && <i32>bswap<u16>(load<u16>(inner, 4)) === total - transport;
+  return (
+    datagrams &&
+    load<u16>(inner, 6) !== 0 &&
+    <i32>bswap<u16>(load<u16>(inner, 4)) === total - transport
+  );
 }
 
 /** Whether the packet directly follows the write's data. */
@@ -98,18 +113,30 @@ function continues(record: i32, at: i32, total: i32): bool {
   if (isV6(at)) {
     if (load<u32>(at) !== load<u32>(first) || load<u8>(at, 7) !== load<u8>(first, 7)) return false;
   } else {
-    if (load<u8>(at, 1) !== load<u8>(first, 1) || load<u8>(at, 8) !== load<u8>(first, 8) || load<u8>(at, 6) !== load<u8>(first, 6))
+    if (
+      load<u8>(at, 1) !== load<u8>(first, 1) ||
+      load<u8>(at, 8) !== load<u8>(first, 8) ||
+      load<u8>(at, 6) !== load<u8>(first, 6)
+    )
       return false;
     // Without the DF flag, IP IDs must be consecutive, as Linux would regenerate them.
-    if (load<u8>(at, 6) === 0 && bswap<u16>(load<u16>(at, 4)) !== <u16>(bswap<u16>(load<u16>(first, 4)) + parts)) return false;
+    if (
+      load<u8>(at, 6) === 0 &&
+      bswap<u16>(load<u16>(at, 4)) !== <u16>(bswap<u16>(load<u16>(first, 4)) + parts)
+    )
+      return false;
   }
   if (protocol === UDP) return true;
   const inner = at + transport;
   const other = first + transport;
-  if (bswap<u32>(load<u32>(inner, 4)) !== bswap<u32>(load<u32>(other, 4)) + before || load<u32>(inner, 8) !== load<u32>(other, 8))
+  if (
+    bswap<u32>(load<u32>(inner, 4)) !== bswap<u32>(load<u32>(other, 4)) + before ||
+    load<u32>(inner, 8) !== load<u32>(other, 8)
+  )
     return false;
   if (((load<u32>(inner, 12) ^ load<u32>(other, 12)) & ~FIN_PSH_WORD) !== 0) return false;
-  for (let i = 20; i < headerLength - transport; i += 4) if (load<u32>(inner + i) !== load<u32>(other + i)) return false;
+  for (let i = 20; i < headerLength - transport; i += 4)
+    if (load<u32>(inner + i) !== load<u32>(other + i)) return false;
   return true;
 }
 
@@ -125,7 +152,10 @@ function hasValidChecksum(at: i32, total: i32): bool {
 
 /** Whether this packet must be the write's last part. */
 function ends(record: i32, at: i32, length: i32): bool {
-  return length < load<i32>(record, SIZE) || (protocol === TCP && (load<u8>(at + transport, 13) & FIN) !== 0);
+  return (
+    length < load<i32>(record, SIZE) ||
+    (protocol === TCP && (load<u8>(at + transport, 13) & FIN) !== 0)
+  );
 }
 
 function append(record: i32, at: i32, total: i32): void {
@@ -134,7 +164,12 @@ function append(record: i32, at: i32, total: i32): void {
   extend(record, at + headerLength, length);
   store<i32>(record, load<i32>(record, TOTAL) + length, TOTAL);
   store<i32>(record, load<i32>(record, PART_COUNT) + 1, PART_COUNT);
-  if (protocol === TCP) store<u8>(first + transport, load<u8>(first + transport, 13) | (load<u8>(at + transport, 13) & FIN_PSH), 13);
+  if (protocol === TCP)
+    store<u8>(
+      first + transport,
+      load<u8>(first + transport, 13) | (load<u8>(at + transport, 13) & FIN_PSH),
+      13,
+    );
   if (ends(record, at, length)) store<i32>(record, CLOSED, STATE);
 }
 
@@ -151,11 +186,19 @@ export function coalesce(at: i32, total: i32): void {
       const first = load<i32>(found, PACKET);
       store<i32>(
         found,
-        eligible && hasValidChecksum(first, load<i32>(found, HEADER_LENGTH) + load<i32>(found, SIZE)) ? CHECKED : CLOSED,
+        eligible &&
+          hasValidChecksum(first, load<i32>(found, HEADER_LENGTH) + load<i32>(found, SIZE))
+          ? CHECKED
+          : CLOSED,
         STATE,
       );
     }
-    if (eligible && load<i32>(found, STATE) === CHECKED && continues(found, at, total) && hasValidChecksum(at, total)) {
+    if (
+      eligible &&
+      load<i32>(found, STATE) === CHECKED &&
+      continues(found, at, total) &&
+      hasValidChecksum(at, total)
+    ) {
       append(found, at, total);
       return;
     }
@@ -173,7 +216,10 @@ export function coalesce(at: i32, total: i32): void {
   store<i32>(record, eligible && !ends(record, at, total - headerLength) ? OPEN : CLOSED, STATE);
 }
 
-/** Rewrites the IP and transport headers of each coalesced packet, and fills in its virtio-net header. */
+/**
+ * Rewrites the IP and transport headers of each coalesced packet, and fills in its virtio-net
+ * header.
+ */
 export function finishCoalesced(): void {
   for (let back = 0; ; back++) {
     const record = recentWrite(back);
@@ -187,7 +233,8 @@ export function finishCoalesced(): void {
     const total = headerLength + load<i32>(record, TOTAL);
     const length = total - transport;
     const check = protocol === UDP ? 6 : 16;
-    // struct virtio_net_hdr: flags (NEEDS_CSUM), gso_type, hdr_len, gso_size, csum_start and csum_offset.
+    // struct virtio_net_hdr: flags (NEEDS_CSUM), gso_type, hdr_len, gso_size, csum_start and
+    // csum_offset.
     store<u8>(record, 1, VIRTIO);
     store<u8>(record, protocol === UDP ? 5 : isV6(at) ? 4 : 1, VIRTIO + 1);
     store<u16>(record, <u16>headerLength, VIRTIO + 2);

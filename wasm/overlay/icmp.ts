@@ -1,8 +1,18 @@
-// Builds ICMP errors for undeliverable packets. They are written to the TUN device, and Linux routes them to the source.
+// Builds ICMP errors for undeliverable packets. They are written to the TUN device, and Linux
+// routes them to the source.
 import { copyBlock } from "./blocks";
 import { fold, sum } from "./checksum";
 import { write } from "./device";
-import { DEVICE4, DEVICE6, ICMP_ERROR_BYTES, ICMP_ERRORS, ICMP_ERRORS_MAX, MTU, TOO_BIG, TTL_EXCEEDED } from "./layout";
+import {
+  DEVICE4,
+  DEVICE6,
+  ICMP_ERROR_BYTES,
+  ICMP_ERRORS,
+  ICMP_ERRORS_MAX,
+  MTU,
+  TOO_BIG,
+  TTL_EXCEEDED,
+} from "./layout";
 import { isV6 } from "./packet";
 
 let area: i32 = 0;
@@ -13,11 +23,15 @@ export function resetIcmpErrors(start: i32): void {
   icmpErrorCount = 0;
 }
 
-/** No error is sent for multicast, invalid sources, other ICMP errors or non-first fragments (RFC 1812, 4.3.2.7). */
+/**
+ * No error is sent for multicast, invalid sources, other ICMP errors or non-first fragments (RFC
+ * 1812, 4.3.2.7).
+ */
 function maySendIcmp4(at: i32, length: i32): bool {
   const source = bswap<u32>(load<u32>(at, 12));
   if (source >>> 24 === 0 || source >>> 24 === 127 || source >= 0xe0000000) return false;
-  if (bswap<u32>(load<u32>(at, 16)) >= 0xe0000000 || (load<u16>(at, 6) & 0xff1f) !== 0) return false;
+  if (bswap<u32>(load<u32>(at, 16)) >= 0xe0000000 || (load<u16>(at, 6) & 0xff1f) !== 0)
+    return false;
   if (load<u8>(at, 9) !== 1) return true;
   const header: i32 = (load<u8>(at) & 15) << 2;
   const type = load<u8>(at + header);

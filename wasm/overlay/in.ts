@@ -74,7 +74,9 @@ export function beginIn(): void {
   clear(IN_MESSAGES_MAX);
 }
 
-/** Checks that the packet's source is in the sending host's subnet. Returns -1, or a drop reason. */
+/**
+ * Checks that the packet's source is in the sending host's subnet. Returns -1, or a drop reason.
+ */
 function checkSource(at: i32, name: i32): i32 {
   const hop = isV6(at)
     ? lookup6(table, bswap<u64>(load<u64>(at, 8)), bswap<u64>(load<u64>(at, 16)))
@@ -83,7 +85,10 @@ function checkSource(at: i32, name: i32): i32 {
   const host = table + load<u32>(table, NEXT_HOPS) + hop * HOP_BYTES;
   if (load<u16>(host) !== load<u16>(name)) return FOREIGN_SOURCE;
   // Ignore the port, which NAT may have changed.
-  const same = load<u16>(host) === AF_INET ? load<u32>(host, 4) === load<u32>(name, 4) : sameBlock(host + 8, name + 8);
+  const same =
+    load<u16>(host) === AF_INET
+      ? load<u32>(host, 4) === load<u32>(name, 4)
+      : sameBlock(host + 8, name + 8);
   return same ? -1 : FOREIGN_SOURCE;
 }
 
@@ -115,7 +120,10 @@ function takeDatagram(at: i32, length: i32, name: i32): void {
   coalesce(at, total);
 }
 
-/** Processes the result of recvmmsg, and prepares the next call. Returns the number of writes to the TUN device. */
+/**
+ * Processes the result of recvmmsg, and prepares the next call. Returns the number of writes to the
+ * TUN device.
+ */
 export function takeIn(count: i32): i32 {
   table = acquire();
   resetWrites(AREA_IN);
@@ -132,7 +140,10 @@ export function takeIn(count: i32): i32 {
       continue;
     }
     // UDP GRO coalesces datagrams of one size. The last may be shorter.
-    const isGro = load<u64>(message, MESSAGE_CONTROL_LENGTH) > 0 && load<u32>(control, 8) === SOL_UDP && load<u32>(control, 12) === UDP_GRO;
+    const isGro =
+      load<u64>(message, MESSAGE_CONTROL_LENGTH) > 0 &&
+      load<u32>(control, 8) === SOL_UDP &&
+      load<u32>(control, 12) === UDP_GRO;
     const size = isGro ? load<i32>(control, 16) : length;
     let at = AREA_IN + ARENA + i * IN_BUFFER_BYTES;
     for (let left = length; left > 0; left -= size) {

@@ -1,7 +1,7 @@
 // The data path of flannel's udp backend: the packet processing between its worker's system calls.
 //
-// Start with layout.ts, which describes the memory. out.ts is the send path, and in.ts the receive path.
-// src/flannel/udp/kernel-twin.ts is the same in TypeScript.
+// Start with layout.ts, which describes the memory. out.ts is the send path, and in.ts the receive
+// path. src/flannel/udp/kernel-twin.ts is the same in TypeScript.
 
 export { sum } from "./checksum";
 export { drop } from "./counters";

@@ -1,5 +1,6 @@
-// The memory that the udp backend shares with its worker. "Out" is from the TUN device to the socket, and "in" is the
-// reverse. It also holds system call structures (msghdr, iovec, sockaddr), whose pointers are process addresses.
+// The memory that the udp backend shares with its worker. "Out" is from the TUN device to the
+// socket, and "in" is the reverse. It also holds system call structures (msghdr, iovec, sockaddr),
+// whose pointers are process addresses.
 
 /** Pages of 64 KiB. Untouched pages use no memory. */
 export const PAGES = 1024;
@@ -17,7 +18,10 @@ export const OFFLOAD = 16;
 export const MTU = 20;
 /** The device's IPv4 address, which is the source of ICMP errors. 0 if it has none. */
 export const DEVICE4 = 24;
-/** The host's own subnet: first address and mask. Without one nothing matches: the mask is 0, the address 1. */
+/**
+ * The host's own subnet: first address and mask. Without one nothing matches: the mask is 0, the
+ * address 1.
+ */
 export const OWN4 = 28;
 export const OWN4_MASK = 32;
 /** The IPv6 equivalents, each as two u64: the upper and the lower half. */
@@ -62,8 +66,8 @@ export const TRUNCATED = 8;
 export const SEND_FAILED = 9;
 export const WRITE_FAILED = 10;
 
-// A routing table's header: u32 fields by byte offset. Array fields hold offsets from the table's start. The address
-// ranges are sorted, have no gaps, and start at address 0.
+// A routing table's header: u32 fields by byte offset. Array fields hold offsets from the table's
+// start. The address ranges are sorted, have no gaps, and start at address 0.
 /** An array of u32: each IPv4 range's first address. */
 export const STARTS4 = 0;
 /** How many ranges there are. */
@@ -75,7 +79,10 @@ export const FIRST4 = 8;
 export const SPAN4 = 12;
 /** That span is divided into buckets of 1 << SHIFT4 addresses. */
 export const SHIFT4 = 16;
-/** An array of i32: each bucket's next hop, -1 for none, or -2 - r if it spans several ranges from index r. */
+/**
+ * An array of i32: each bucket's next hop, -1 for none, or -2 - r if it spans several ranges from
+ * index r.
+ */
 export const BUCKETS4 = 20;
 /** The number of IPv6 ranges. */
 export const ROUTES6 = 24;
@@ -131,7 +138,10 @@ export const SEND_IOVECS = 0x10000;
 export const ICMP_ERRORS = 0x20000;
 export const ICMP_ERRORS_MAX = 8;
 export const ICMP_ERROR_BYTES = 1536;
-/** Write records for the TUN device, WRITE_BYTES each: the u32 offset and count of the iovecs, then internal state. */
+/**
+ * Write records for the TUN device, WRITE_BYTES each: the u32 offset and count of the iovecs, then
+ * internal state.
+ */
 export const WRITES = 0x40000;
 export const WRITE_BYTES = 64;
 export const WRITES_MAX = 4096;
@@ -148,12 +158,20 @@ export const OUT_MAX = 128;
 /** A copy of the headers of the GSO packet that is being segmented, and their maximum size. */
 export const GSO_HEADERS = 0x30000;
 export const HEADERS_MAX = 256;
-/** Segments are written from the arena's start. Packets are read this far into it, which leaves space for the added headers. */
+/**
+ * Segments are written from the arena's start. Packets are read this far into it, which leaves
+ * space for the added headers.
+ */
 export const GSO_HEADROOM = 0x1000;
-/** Where a batch's first packet is read to. Packets start at a multiple of 64, their virtio-net headers before them. */
+/**
+ * Where a batch's first packet is read to. Packets start at a multiple of 64, their virtio-net
+ * headers before them.
+ */
 export const FIRST_OUT = AREA_OUT + ARENA + GSO_HEADROOM - HEADER_BYTES;
 export const OUT_ARENA_BYTES = 0x40000;
-/** The packets and sockaddr of a message that is held back for more datagrams, and its maximum size. */
+/**
+ * The packets and sockaddr of a message that is held back for more datagrams, and its maximum size.
+ */
 export const KEPT = 0xd0000;
 export const KEPT_NAME = 0xcf000;
 export const KEPT_MAX = 0x4000;

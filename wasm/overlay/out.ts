@@ -28,7 +28,15 @@ import {
 } from "./layout";
 import { decrementTtl, hopsLeft, isV6, packetLength, TCP, UDP } from "./packet";
 import { acquire, lookup4, lookup6, release } from "./routes";
-import { DATAGRAM_MAX, datagram, hasCapacity, isShort, keepLast, messageCount, resetMessages } from "./send";
+import {
+  DATAGRAM_MAX,
+  datagram,
+  hasCapacity,
+  isShort,
+  keepLast,
+  messageCount,
+  resetMessages,
+} from "./send";
 
 const GSO_TCP4 = 1;
 const GSO_TCP6 = 4;
@@ -48,7 +56,8 @@ let stacked: bool = false;
 /** Whether the last message is held back. */
 let kept: bool = false;
 
-// The GSO packet that is being segmented: its remaining payload, and the values that its segments share.
+// The GSO packet that is being segmented: its remaining payload, and the values that its segments
+// share.
 let next: i32 = 0;
 let end: i32 = 0;
 let headerLength: i32 = 0;
@@ -59,7 +68,8 @@ let hop: i32 = 0;
 let id: u32 = 0;
 let sequence: u32 = 0;
 let flags: u32 = 0;
-// The checksums of the constant fields of the IP header, and of the transport header with its pseudo-header.
+// The checksums of the constant fields of the IP header, and of the transport header with its
+// pseudo-header.
 let outer: u32 = 0;
 let inner: u64 = 0;
 
@@ -107,10 +117,16 @@ function parseGso(at: i32, total: i32, header: i32): bool {
   size = load<u16>(header, 4);
   if (kind !== GSO_UDP && kind !== (isV6(at) ? GSO_TCP6 : GSO_TCP4)) return false;
   const smallest = isV6(at) ? 40 : (load<u8>(at) & 15) << 2;
-  if (size === 0 || transport < smallest || transport + 20 > HEADERS_MAX || transport + 8 > total) return false;
+  if (size === 0 || transport < smallest || transport + 20 > HEADERS_MAX || transport + 8 > total)
+    return false;
   if (!isV6(at) && (transport !== smallest || load<u8>(at, 9) !== protocol)) return false;
   headerLength = transport + (protocol === UDP ? 8 : (load<u8>(at + transport, 12) >> 4) << 2);
-  if (headerLength >= total || headerLength > HEADERS_MAX || (protocol === TCP && headerLength < transport + 20)) return false;
+  if (
+    headerLength >= total ||
+    headerLength > HEADERS_MAX ||
+    (protocol === TCP && headerLength < transport + 20)
+  )
+    return false;
   next = at + headerLength;
   end = at + total;
   return true;
@@ -142,8 +158,8 @@ function saveHeaders(at: i32): void {
 }
 
 /**
- * Writes as many segments as fit, back to back. Checksums use known values, because reading fresh stores back in
- * another width stalls the CPU for as long as half a packet takes.
+ * Writes as many segments as fit, back to back. Checksums use known values, because reading fresh
+ * stores back in another width stalls the CPU for as long as half a packet takes.
  */
 function segmentPacket(): void {
   const v6 = isV6(HEADERS);
@@ -189,8 +205,8 @@ function segmentPacket(): void {
 }
 
 /**
- * Processes a packet that was read to `at`, which is FIRST_OUT for a batch's first. Returns where to read the next, or
- * 0 if the messages must be sent first.
+ * Processes a packet that was read to `at`, which is FIRST_OUT for a batch's first. Returns where
+ * to read the next, or 0 if the messages must be sent first.
  */
 export function takeOut(at: i32, length: i32): i32 {
   if (table === 0) start();
@@ -214,7 +230,8 @@ export function takeOut(at: i32, length: i32): i32 {
   let reason = -1;
   if (hop < 0) reason = NO_ROUTE;
   else if (hopsLeft(packet) <= 1) reason = TTL_EXCEEDED;
-  else if (largest > DATAGRAM_MAX || (largest > <i32>load<u32>(MTU) && !mayFragment(packet))) reason = TOO_BIG;
+  else if (largest > DATAGRAM_MAX || (largest > <i32>load<u32>(MTU) && !mayFragment(packet)))
+    reason = TOO_BIG;
   if (reason >= 0) {
     reject(packet, total, reason);
     next = end;
@@ -227,7 +244,11 @@ export function takeOut(at: i32, length: i32): i32 {
     if (!stacked) segmentPacket();
     return 0;
   }
-  if (virtio && (load<u8>(at) & NEEDS_CHECKSUM) !== 0 && !finishChecksum(packet, total, load<u16>(at, 6), load<u16>(at, 8))) {
+  if (
+    virtio &&
+    (load<u8>(at) & NEEDS_CHECKSUM) !== 0 &&
+    !finishChecksum(packet, total, load<u16>(at, 6), load<u16>(at, 8))
+  ) {
     drop(AREA_OUT, MALFORMED, 1);
     return again;
   }
@@ -238,8 +259,8 @@ export function takeOut(at: i32, length: i32): i32 {
 }
 
 /**
- * Returns the number of messages for sendmmsg. Call `moreOut` after sending them. A short last message is held back
- * while more packets can be read immediately.
+ * Returns the number of messages for sendmmsg. Call `moreOut` after sending them. A short last
+ * message is held back while more packets can be read immediately.
  * @param again Whether the worker's next action is another read.
  */
 export function messagesOut(again: bool): i32 {
@@ -247,7 +268,10 @@ export function messagesOut(again: bool): i32 {
   return kept ? messageCount() - 1 : messageCount();
 }
 
-/** Continues after a send: with the remaining segments of a GSO packet, and finally with the ICMP errors. */
+/**
+ * Continues after a send: with the remaining segments of a GSO packet, and finally with the ICMP
+ * errors.
+ */
 export function moreOut(): i32 {
   if (kept) keepLast();
   else resetMessages();

@@ -1,5 +1,19 @@
-// Longest-prefix route lookup. src/flannel/udp/routes.ts flattens the CIDRs into disjoint ranges, so this is a binary search.
-import { BUCKETS4, FIRST4, HOPS4, HOPS6, ROUTES4, ROUTES6, SHIFT4, SPAN4, STARTS4, STARTS6, TABLE, USING } from "./layout";
+// Longest-prefix route lookup. src/flannel/udp/routes.ts flattens the CIDRs into disjoint ranges,
+// so this is a binary search.
+import {
+  BUCKETS4,
+  FIRST4,
+  HOPS4,
+  HOPS6,
+  ROUTES4,
+  ROUTES6,
+  SHIFT4,
+  SPAN4,
+  STARTS4,
+  STARTS6,
+  TABLE,
+  USING,
+} from "./layout";
 
 /** Marks the active table as in use, so that the backend does not overwrite it. */
 export function acquire(): i32 {
@@ -19,7 +33,9 @@ export function release(): void {
 export function lookup4(table: i32, address: u32): i32 {
   const offset: u32 = address - load<u32>(table, FIRST4);
   if (offset > load<u32>(table, SPAN4)) return -1;
-  const bucket = load<i32>(table + load<i32>(table, BUCKETS4) + ((offset >>> load<u32>(table, SHIFT4)) << 2));
+  const bucket = load<i32>(
+    table + load<i32>(table, BUCKETS4) + ((offset >>> load<u32>(table, SHIFT4)) << 2),
+  );
   if (bucket >= -1) return bucket;
   const starts = table + load<i32>(table, STARTS4);
   let low: u32 = -2 - bucket;

@@ -1,5 +1,5 @@
-// Builds the messages for sendmmsg. With UDP GSO (UDP_SEGMENT), one message carries several datagrams for the same
-// host, which must have the same size except for a shorter last one.
+// Builds the messages for sendmmsg. With UDP GSO (UDP_SEGMENT), one message carries several
+// datagrams for the same host, which must have the same size except for a shorter last one.
 import { sameBlock } from "./blocks";
 import {
   AREA_OUT,
@@ -41,7 +41,8 @@ let datagrams: i32 = 0;
 let iovecs: i32 = AREA_OUT + SEND_IOVECS;
 /** The end of the last iovec's data. */
 let iovecEnd: i32 = 0;
-// The last message's destination, segment size, datagram count and bytes, and whether it accepts more.
+// The last message's destination, segment size, datagram count and bytes, and whether it accepts
+// more.
 let host: i32 = 0;
 let size: i32 = 0;
 let count: i32 = 0;
@@ -118,8 +119,8 @@ function enableGso(): void {
 }
 
 /**
- * Splits a GSO message into single datagrams at SINGLES, which Linux can fragment if they exceed the route's MTU.
- * Returns their number, or 0 if it was no GSO message.
+ * Splits a GSO message into single datagrams at SINGLES, which Linux can fragment if they exceed
+ * the route's MTU. Returns their number, or 0 if it was no GSO message.
  */
 export function splitMessage(index: i32): i32 {
   const message = AREA_OUT + MESSAGES + index * MESSAGE_BYTES;
@@ -149,7 +150,8 @@ export function splitMessage(index: i32): i32 {
 
 /** Adds an iovec to the last message, or extends the previous one if they are adjacent. */
 function add(at: i32, length: i32): void {
-  if (at === iovecEnd) store<u64>(iovecs - IOVEC_BYTES, load<u64>(iovecs - IOVEC_BYTES, 8) + length, 8);
+  if (at === iovecEnd)
+    store<u64>(iovecs - IOVEC_BYTES, load<u64>(iovecs - IOVEC_BYTES, 8) + length, 8);
   else {
     store<u64>(iovecs, load<u64>(ORIGIN) + at);
     store<u64>(iovecs, length, 8);
@@ -168,7 +170,13 @@ function sameHost(a: i32, b: i32): bool {
 /** Adds a datagram. @param name the next hop's sockaddr, in the table of routes */
 export function datagram(name: i32, at: i32, length: i32): void {
   datagrams++;
-  if (open && sameHost(name, host) && length <= size && count < SEGMENTS_MAX && bytes + length <= DATAGRAM_MAX) {
+  if (
+    open &&
+    sameHost(name, host) &&
+    length <= size &&
+    count < SEGMENTS_MAX &&
+    bytes + length <= DATAGRAM_MAX
+  ) {
     if (count === 1) enableGso();
     count++;
     bytes += length;

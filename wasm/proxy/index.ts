@@ -28,7 +28,14 @@ function murmur3(at: usize, length: i32, seed: u32): u32 {
  *   scratch   u32 × 2·count written: the next slot that each backend wants, and its step
  *   table     i32 × size    written
  */
-export function build(ends: usize, names: usize, count: i32, scratch: usize, table: usize, size: i32): void {
+export function build(
+  ends: usize,
+  names: usize,
+  count: i32,
+  scratch: usize,
+  table: usize,
+  size: i32,
+): void {
   memory.fill(table, 0xff, (<usize>size) << 2);
   if (count === 0) return;
   let start: u32 = 0;
@@ -37,7 +44,10 @@ export function build(ends: usize, names: usize, count: i32, scratch: usize, tab
     const at = names + <usize>start;
     const length = <i32>(end - start);
     store<u32>(scratch + ((<usize>i) << 3), murmur3(at, length, 0xdeafbabe) % <u32>size);
-    store<u32>(scratch + ((<usize>i) << 3) + 4, (murmur3(at, length, 0x000decaf) % <u32>(size - 1)) + 1);
+    store<u32>(
+      scratch + ((<usize>i) << 3) + 4,
+      (murmur3(at, length, 0x000decaf) % <u32>(size - 1)) + 1,
+    );
     start = end;
   }
   let filled = 0;

@@ -1,5 +1,6 @@
-// The scheduler's kernel: filters and scores every node for a batch of pods. Start with layout.ts, which describes the
-// memory, and `schedule` at the end of this file. src/scheduler/kernel-twin.ts is the same in TypeScript.
+// The scheduler's kernel: filters and scores every node for a batch of pods. Start with layout.ts,
+// which describes the memory, and `schedule` at the end of this file. src/scheduler/kernel-twin.ts
+// is the same in TypeScript.
 
 import {
   FLAG_PRESENT,
@@ -63,7 +64,9 @@ function largest(lanes: v128): i32 {
 /** 100 × free / capacity, rounded down; 0 if the request does not fit. */
 function leftover(capacity: v128, requested: v128): v128 {
   const zero = f64x2.splat(0);
-  const score = f64x2.floor(f64x2.div(f64x2.mul(f64x2.sub(capacity, requested), f64x2.splat(100)), capacity));
+  const score = f64x2.floor(
+    f64x2.div(f64x2.mul(f64x2.sub(capacity, requested), f64x2.splat(100)), capacity),
+  );
   const fits = v128.and(f64x2.ne(capacity, zero), f64x2.le(requested, capacity));
   return v128.and(score, fits);
 }
@@ -87,9 +90,14 @@ function balanced(cpu: v128, cpuUsed: v128, memory: v128, memoryUsed: v128): v12
   return f64x2.floor(f64x2.mul(f64x2.sub(one, deviation), f64x2.splat(100)));
 }
 
-/** Scores the change in balance: 75 if the pod leaves it unchanged, and up to 100 if the pod improves it. */
+/**
+ * Scores the change in balance: 75 if the pod leaves it unchanged, and up to 100 if the pod
+ * improves it.
+ */
 function balanceChange(after: v128, before: v128): v128 {
-  return f64x2.floor(f64x2.add(f64x2.mul(f64x2.sub(after, before), f64x2.splat(0.5)), f64x2.splat(75)));
+  return f64x2.floor(
+    f64x2.add(f64x2.mul(f64x2.sub(after, before), f64x2.splat(0.5)), f64x2.splat(75)),
+  );
 }
 
 // The previous pod's results, which an identical pod reuses.
@@ -105,7 +113,8 @@ function filterAndScore(header: usize, pod: usize, from: i32, to: i32, scores: u
   if (ASC_FEATURE_SIMD) filterAndScoreSimd(header, pod, from, to, scores);
   else {
     // Process whole groups of four rows, so that the SIMD and scalar builds write the same bytes.
-    for (let row = from; row < ((to + 3) & ~3); row++) put(scores, row, filter(header, pod, row) ? baseScore(header, pod, row) : -1);
+    for (let row = from; row < ((to + 3) & ~3); row++)
+      put(scores, row, filter(header, pod, row) ? baseScore(header, pod, row) : -1);
     findMaxima(header, pod, from, (to + 3) & ~3, scores);
   }
 }
@@ -132,7 +141,8 @@ function filterAndScoreSimd(header: usize, pod: usize, from: i32, to: i32, score
 
   const zeroes = i32x4.splat(0);
   const counting = v128.not(i32x4.splat(word(pod, POD_IGNORED)));
-  const cordoned = word(pod, POD_TOLERATES_UNSCHEDULABLE) !== 0 ? zeroes : i32x4.splat(VERDICT_UNSCHEDULABLE);
+  const cordoned =
+    word(pod, POD_TOLERATES_UNSCHEDULABLE) !== 0 ? zeroes : i32x4.splat(VERDICT_UNSCHEDULABLE);
   const cpuNonzero = f64x2.splat(load<f64>(pod + POD_NONZERO_BYTE));
   const memoryNonzero = f64x2.splat(load<f64>(pod + POD_NONZERO_BYTE + 8));
   const cpuRequest = f64x2.splat(load<f64>(requests));
@@ -144,23 +154,50 @@ function filterAndScoreSimd(header: usize, pod: usize, from: i32, to: i32, score
     const at4 = (<usize>i) << 2;
     const at8 = (<usize>i) << 3;
     const flag = v128.load(flags + at4);
-    let verdict = v128.and(i32x4.eq(v128.and(flag, i32x4.splat(FLAG_PRESENT)), zeroes), i32x4.splat(VERDICT_ABSENT));
-    verdict = v128.or(verdict, v128.and(i32x4.ne(v128.and(flag, i32x4.splat(FLAG_UNSCHEDULABLE)), zeroes), cordoned));
+    let verdict = v128.and(
+      i32x4.eq(v128.and(flag, i32x4.splat(FLAG_PRESENT)), zeroes),
+      i32x4.splat(VERDICT_ABSENT),
+    );
+    verdict = v128.or(
+      verdict,
+      v128.and(i32x4.ne(v128.and(flag, i32x4.splat(FLAG_UNSCHEDULABLE)), zeroes), cordoned),
+    );
     if (node !== NODE_ANY) {
       const row = i32x4.add(i32x4.splat(i), i32x4(0, 1, 2, 3));
-      verdict = v128.or(verdict, v128.and(i32x4.ne(row, i32x4.splat(node)), i32x4.splat(VERDICT_NODE_NAME)));
+      verdict = v128.or(
+        verdict,
+        v128.and(i32x4.ne(row, i32x4.splat(node)), i32x4.splat(VERDICT_NODE_NAME)),
+      );
     }
     let soft = zeroes;
     if (taintTable !== 0) {
       const sets = v128.load(taints + at4);
-      soft = i32x4.replace_lane(soft, 0, load<i32>(taintTable + ((<usize>i32x4.extract_lane(sets, 0)) << 2)));
-      soft = i32x4.replace_lane(soft, 1, load<i32>(taintTable + ((<usize>i32x4.extract_lane(sets, 1)) << 2)));
-      soft = i32x4.replace_lane(soft, 2, load<i32>(taintTable + ((<usize>i32x4.extract_lane(sets, 2)) << 2)));
-      soft = i32x4.replace_lane(soft, 3, load<i32>(taintTable + ((<usize>i32x4.extract_lane(sets, 3)) << 2)));
+      soft = i32x4.replace_lane(
+        soft,
+        0,
+        load<i32>(taintTable + ((<usize>i32x4.extract_lane(sets, 0)) << 2)),
+      );
+      soft = i32x4.replace_lane(
+        soft,
+        1,
+        load<i32>(taintTable + ((<usize>i32x4.extract_lane(sets, 1)) << 2)),
+      );
+      soft = i32x4.replace_lane(
+        soft,
+        2,
+        load<i32>(taintTable + ((<usize>i32x4.extract_lane(sets, 2)) << 2)),
+      );
+      soft = i32x4.replace_lane(
+        soft,
+        3,
+        load<i32>(taintTable + ((<usize>i32x4.extract_lane(sets, 3)) << 2)),
+      );
       verdict = v128.or(verdict, v128.and(i32x4.lt_s(soft, zeroes), i32x4.splat(VERDICT_TAINT)));
     }
     if (mask !== 0) {
-      const bytes = i32x4.extend_low_i16x8_u(i16x8.extend_low_i8x16_u(v128.load32_zero(mask + <usize>i)));
+      const bytes = i32x4.extend_low_i16x8_u(
+        i16x8.extend_low_i8x16_u(v128.load32_zero(mask + <usize>i)),
+      );
       verdict = v128.or(verdict, i32x4.shl(bytes, VERDICT_MASK_SHIFT));
     }
     for (let r = 0; r < resources; r++) {
@@ -169,7 +206,10 @@ function filterAndScoreSimd(header: usize, pod: usize, from: i32, to: i32, score
       const request = f64x2.splat(amount);
       const column = stride * <usize>r + at8;
       const low = f64x2.lt(f64x2.sub(v128.load(alloc + column), v128.load(used + column)), request);
-      const high = f64x2.lt(f64x2.sub(v128.load(alloc + column, 16), v128.load(used + column, 16)), request);
+      const high = f64x2.lt(
+        f64x2.sub(v128.load(alloc + column, 16), v128.load(used + column, 16)),
+        request,
+      );
       verdict = v128.or(verdict, v128.and(narrow(low, high), i32x4.splat(1 << r)));
     }
     verdict = v128.and(verdict, counting);
@@ -227,13 +267,26 @@ function filterAndScoreSimd(header: usize, pod: usize, from: i32, to: i32, score
         f64x2.add(v128.load(used + memoryAt, 16), memoryRequest),
       );
       if (byChange) {
-        balance0 = balanceChange(balance0, balanced(cpu0, v128.load(used + at8), memory0, v128.load(used + memoryAt)));
-        balance1 = balanceChange(balance1, balanced(cpu1, v128.load(used + at8, 16), memory1, v128.load(used + memoryAt, 16)));
+        balance0 = balanceChange(
+          balance0,
+          balanced(cpu0, v128.load(used + at8), memory0, v128.load(used + memoryAt)),
+        );
+        balance1 = balanceChange(
+          balance1,
+          balanced(cpu1, v128.load(used + at8, 16), memory1, v128.load(used + memoryAt, 16)),
+        );
       }
       low = f64x2.add(low, f64x2.mul(balance0, balanceFactor));
       high = f64x2.add(high, f64x2.mul(balance1, balanceFactor));
     }
-    let score = v128.shuffle<i32>(i32x4.trunc_sat_f64x2_s_zero(low), i32x4.trunc_sat_f64x2_s_zero(high), 0, 1, 4, 5);
+    let score = v128.shuffle<i32>(
+      i32x4.trunc_sat_f64x2_s_zero(low),
+      i32x4.trunc_sat_f64x2_s_zero(high),
+      0,
+      1,
+      4,
+      5,
+    );
     if (extra !== 0) score = i32x4.add(score, v128.load(extra + at4));
     v128.store(scores + at4, v128.bitselect(score, i32x4.splat(-1), fits));
   }
@@ -255,7 +308,9 @@ function addNormalizedScores(header: usize, pod: usize, from: i32, to: i32): voi
     if (plain) score += 100 * taintWeight;
     else {
       let taint = 100;
-      if (maxTaints > 0) taint = 100 - (100 * load<i32>(taintTable + ((<usize>load<i32>(taints + at)) << 2))) / maxTaints;
+      if (maxTaints > 0)
+        taint =
+          100 - (100 * load<i32>(taintTable + ((<usize>load<i32>(taints + at)) << 2))) / maxTaints;
       let affinity = 0;
       if (maxPreferred > 0) affinity = (100 * load<i32>(preferred + at)) / maxPreferred;
       score += taint * taintWeight + affinity * affinityWeight;
@@ -279,7 +334,10 @@ function equalsPreviousPod(pod: usize): bool {
   return true;
 }
 
-/** Updates the previous pod's results, in which only its chosen row can have changed. Returns false if that affects normalization. */
+/**
+ * Updates the previous pod's results, in which only its chosen row can have changed. Returns false
+ * if that affects normalization.
+ */
 function rescoreChosen(header: usize, pod: usize, rows: i32): bool {
   if (chosen < 0) return true;
   const scores = <usize>word(header, HEADER_SCORE);
@@ -291,7 +349,8 @@ function rescoreChosen(header: usize, pod: usize, rows: i32): bool {
     if (score === best) ties--;
   }
   filterAndScore(header, pod, from, from + 4, scores);
-  if (load<i32>(scores + ((<usize>chosen) << 2)) < 0 && (maxTaints > 0 || maxPreferred > 0)) return false;
+  if (load<i32>(scores + ((<usize>chosen) << 2)) < 0 && (maxTaints > 0 || maxPreferred > 0))
+    return false;
   if (ties > 0) {
     addNormalizedScores(header, pod, from, from + 4);
     return true;
@@ -316,7 +375,9 @@ function resetTotals(): void {
   ties = 0;
 }
 
-/** Counts the feasible rows, and finds the maxima by which taint and affinity scores are normalized. */
+/**
+ * Counts the feasible rows, and finds the maxima by which taint and affinity scores are normalized.
+ */
 function findMaxima(header: usize, pod: usize, from: i32, to: i32, scores: usize): void {
   const taints = <usize>word(header, HEADER_TAINTS);
   const taintTable = <usize>word(pod, POD_TAINTS);
@@ -325,7 +386,8 @@ function findMaxima(header: usize, pod: usize, from: i32, to: i32, scores: usize
     const at = (<usize>i) << 2;
     if (load<i32>(scores + at) < 0) continue;
     feasible++;
-    if (taintTable !== 0) maxTaints = max(maxTaints, load<i32>(taintTable + ((<usize>load<i32>(taints + at)) << 2)));
+    if (taintTable !== 0)
+      maxTaints = max(maxTaints, load<i32>(taintTable + ((<usize>load<i32>(taints + at)) << 2)));
     if (preferred !== 0) maxPreferred = max(maxPreferred, load<i32>(preferred + at));
   }
 }
@@ -393,12 +455,16 @@ function scheduleOne(header: usize, pod: usize, commit: bool, isRepeat: bool): v
     store<f64>(cell, load<f64>(cell) + load<f64>(requests + ((<usize>r) << 3)));
   }
   store<f64>(nonzero + at, load<f64>(nonzero + at) + load<f64>(pod + POD_NONZERO_BYTE));
-  store<f64>(nonzero + stride + at, load<f64>(nonzero + stride + at) + load<f64>(pod + POD_NONZERO_BYTE + 8));
+  store<f64>(
+    nonzero + stride + at,
+    load<f64>(nonzero + stride + at) + load<f64>(pod + POD_NONZERO_BYTE + 8),
+  );
 }
 
 /**
- * Picks a row for each of `count` consecutive pods at `pods`. With `commit`, a pod's requests are added to its row before the
- * next is evaluated. For a pod that equals the previous one, only the previously chosen row is evaluated again.
+ * Picks a row for each of `count` consecutive pods at `pods`. With `commit`, a pod's requests are
+ * added to its row before the next is evaluated. For a pod that equals the previous one, only the
+ * previously chosen row is evaluated again.
  */
 export function schedule(header: usize, pods: usize, count: i32, commit: bool): void {
   for (let p = 0; p < count; p++) {

@@ -62,7 +62,10 @@ export const POD_RANDOM = 4;
 export const POD_NODE = 5;
 /** 1 when the pod tolerates the unschedulable taint. */
 export const POD_TOLERATES_UNSCHEDULABLE = 6;
-/** i32 by taint set: TAINT_UNTOLERATED, or how many PreferNoSchedule taints it does not tolerate. 0: no table. */
+/**
+ * i32 by taint set: TAINT_UNTOLERATED, or how many PreferNoSchedule taints it does not tolerate. 0:
+ * no table.
+ */
 export const POD_TAINTS = 7;
 /** u8 by row: reasons found outside of the kernel. 0: no mask. */
 export const POD_MASK = 8;
@@ -94,8 +97,8 @@ export const POD_BYTES = 256;
 /** Pods are identical if they are equal from this word to their end. */
 export const POD_INPUTS = POD_NODE;
 
-// The topology has a batch's affinity and spread terms: u32 words, then terms of TERM_WORDS each. Each term has its own
-// counts by domain, which are updated as pods are placed.
+// The topology has a batch's affinity and spread terms: u32 words, then terms of TERM_WORDS each.
+// Each term has its own counts by domain, which are updated as pods are placed.
 export const TOPOLOGY_TERMS = 0;
 /** i32 by row: scores without topology, kept from one pod to the next. */
 export const TOPOLOGY_BASE = 1;
@@ -116,11 +119,20 @@ export const TERM_KIND = 0;
 export const TERM_DOMAINS = 1;
 /** i32 by domain. */
 export const TERM_COUNTS = 2;
-/** i32 by row: the domain in which a placed pod is counted, or -1. The offset is 0 if the pods match no domain. */
+/**
+ * i32 by row: the domain in which a placed pod is counted, or -1. The offset is 0 if the pods match
+ * no domain.
+ */
 export const TERM_ADDS = 3;
-/** TERM_SPREAD: the allowed skew. TERM_PREFERRED: the weight. TERM_SOFT_SPREAD: a constant that is added for each row. */
+/**
+ * TERM_SPREAD: the allowed skew. TERM_PREFERRED: the weight. TERM_SOFT_SPREAD: a constant that is
+ * added for each row.
+ */
 export const TERM_VALUE = 4;
-/** TERM_SPREAD: the i32 domains over which the minimum is taken. TERM_SOFT_SPREAD: i32 scratch space by domain. */
+/**
+ * TERM_SPREAD: the i32 domains over which the minimum is taken. TERM_SOFT_SPREAD: i32 scratch space
+ * by domain.
+ */
 export const TERM_LIST = 5;
 /** The length of TERM_LIST. 0 makes the minimum 0. */
 export const TERM_LIST_LENGTH = 6;

@@ -50,13 +50,19 @@ export function filter(header: usize, pod: usize, row: i32): bool {
   const mask = word(pod, POD_MASK);
   let verdict = 0;
   if ((flags & FLAG_PRESENT) === 0) verdict |= VERDICT_ABSENT;
-  if ((flags & FLAG_UNSCHEDULABLE) !== 0 && word(pod, POD_TOLERATES_UNSCHEDULABLE) === 0) verdict |= VERDICT_UNSCHEDULABLE;
+  if ((flags & FLAG_UNSCHEDULABLE) !== 0 && word(pod, POD_TOLERATES_UNSCHEDULABLE) === 0)
+    verdict |= VERDICT_UNSCHEDULABLE;
   if (node !== NODE_ANY && node !== row) verdict |= VERDICT_NODE_NAME;
-  if (taintTable !== 0 && <i32>word(taintTable, word(word(header, HEADER_TAINTS), row)) < 0) verdict |= VERDICT_TAINT;
+  if (taintTable !== 0 && <i32>word(taintTable, word(word(header, HEADER_TAINTS), row)) < 0)
+    verdict |= VERDICT_TAINT;
   if (mask !== 0) verdict |= (<i32>load<u8>(mask + row)) << VERDICT_MASK_SHIFT;
   for (let r = 0; r < <i32>word(header, HEADER_RESOURCES); r++) {
     const request = load<f64>(pod + POD_REQUEST_BYTE + (r << 3));
-    if (request !== 0 && cell(header, HEADER_ALLOC, r, row) - cell(header, HEADER_USED, r, row) < request) verdict |= 1 << r;
+    if (
+      request !== 0 &&
+      cell(header, HEADER_ALLOC, r, row) - cell(header, HEADER_USED, r, row) < request
+    )
+      verdict |= 1 << r;
   }
   verdict &= ~word(pod, POD_IGNORED);
   put(word(header, HEADER_VERDICT), row, verdict);
@@ -64,7 +70,9 @@ export function filter(header: usize, pod: usize, row: i32): bool {
 }
 
 function leftover(capacity: f64, requested: f64): f64 {
-  return capacity !== 0 && requested <= capacity ? floor(((capacity - requested) * 100) / capacity) : 0;
+  return capacity !== 0 && requested <= capacity
+    ? floor(((capacity - requested) * 100) / capacity)
+    : 0;
 }
 
 /** The part of a feasible row's score that does not depend on other rows. */
@@ -81,8 +89,14 @@ export function baseScore(header: usize, pod: usize, row: i32): i32 {
   if (word(pod, POD_BEST_EFFORT) === 0) {
     const cpuUsed = cell(header, HEADER_USED, 0, row);
     const memoryUsed = cell(header, HEADER_USED, 1, row);
-    let balance = balanced(cpu, cpuUsed + load<f64>(pod + POD_REQUEST_BYTE), memory, memoryUsed + load<f64>(pod + POD_REQUEST_BYTE + 8));
-    if (word(pod, POD_BALANCE_CHANGE) !== 0) balance = floor((balance - balanced(cpu, cpuUsed, memory, memoryUsed)) * 0.5 + 75);
+    let balance = balanced(
+      cpu,
+      cpuUsed + load<f64>(pod + POD_REQUEST_BYTE),
+      memory,
+      memoryUsed + load<f64>(pod + POD_REQUEST_BYTE + 8),
+    );
+    if (word(pod, POD_BALANCE_CHANGE) !== 0)
+      balance = floor((balance - balanced(cpu, cpuUsed, memory, memoryUsed)) * 0.5 + 75);
     score += balance * <f64>word(pod, POD_WEIGHT_BALANCE);
   }
   const extra = word(pod, POD_EXTRA);

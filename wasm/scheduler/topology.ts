@@ -1,5 +1,5 @@
-// Applies inter-pod affinity and topology spread to the next pod of a batch. layout.ts describes the terms, and
-// src/scheduler/topology-twin.ts is the same in TypeScript.
+// Applies inter-pod affinity and topology spread to the next pod of a batch. layout.ts describes
+// the terms, and src/scheduler/topology-twin.ts is the same in TypeScript.
 import {
   TERM_ADDS,
   TERM_AFFINITY,
@@ -50,8 +50,18 @@ function minMatchNum(t: usize): i32 {
   return lowest;
 }
 
-/** Rejects rows whose domain's count is outside [lowest, highest]. Rows without a domain pass only with `allowsMissing`. */
-function filterByCount(t: usize, scores: usize, rows: i32, lowest: i32, highest: i32, allowsMissing: bool): void {
+/**
+ * Rejects rows whose domain's count is outside [lowest, highest]. Rows without a domain pass only
+ * with `allowsMissing`.
+ */
+function filterByCount(
+  t: usize,
+  scores: usize,
+  rows: i32,
+  lowest: i32,
+  highest: i32,
+  allowsMissing: bool,
+): void {
   const domains = <usize>word(t, TERM_DOMAINS);
   const counts = <usize>word(t, TERM_COUNTS);
   for (let i = 0; i < rows; i++) {
@@ -92,7 +102,8 @@ function addAffinityScores(topology: usize, terms: i32, scores: usize, rows: i32
     const value = <i32>word(t, TERM_VALUE);
     for (let i = 0; i < rows; i++) {
       const domain = at(domains, i);
-      if (domain >= 0) store<f64>(sumAt(sums, i), load<f64>(sumAt(sums, i)) + <f64>(value * at(counts, domain)));
+      if (domain >= 0)
+        store<f64>(sumAt(sums, i), load<f64>(sumAt(sums, i)) + <f64>(value * at(counts, domain)));
     }
   }
   if (!found) return;
@@ -136,7 +147,8 @@ function topologySize(t: usize, sums: usize, rows: i32): i32 {
   const marks = <usize>word(t, TERM_LIST);
   const size = <i32>word(t, TERM_SIZE);
   memory.fill(marks, 0, (<usize>(size + 1)) << 2);
-  for (let i = 0; i < rows; i++) if (load<f64>(sumAt(sums, i)) >= 0) store<i32>(marks + ((<usize>(at(domains, i) + 1)) << 2), 1);
+  for (let i = 0; i < rows; i++)
+    if (load<f64>(sumAt(sums, i)) >= 0) store<i32>(marks + ((<usize>(at(domains, i) + 1)) << 2), 1);
   for (let d = 0; d <= size; d++) found += at(marks, d);
   return found;
 }
@@ -147,7 +159,8 @@ function addSpreadScores(topology: usize, terms: i32, scores: usize, rows: i32):
   const logarithms = <usize>word(topology, TOPOLOGY_LOGARITHMS);
   const weight = <i32>word(topology, TOPOLOGY_WEIGHT_SPREAD);
   let found = false;
-  for (let k = 0; k < terms; k++) found = found || <i32>word(term(topology, k), TERM_KIND) >= TERM_SOFT_SPREAD;
+  for (let k = 0; k < terms; k++)
+    found = found || <i32>word(term(topology, k), TERM_KIND) >= TERM_SOFT_SPREAD;
   if (!found) return;
   initSums(topology, terms, scores, sums, rows);
   for (let k = 0; k < terms; k++) {
@@ -159,7 +172,11 @@ function addSpreadScores(topology: usize, terms: i32, scores: usize, rows: i32):
     const factor = load<f64>(sumAt(logarithms, topologySize(t, sums, rows)));
     for (let i = 0; i < rows; i++) {
       const domain = at(domains, i);
-      if (domain >= 0) store<f64>(sumAt(sums, i), load<f64>(sumAt(sums, i)) + (<f64>at(counts, domain) * factor + value));
+      if (domain >= 0)
+        store<f64>(
+          sumAt(sums, i),
+          load<f64>(sumAt(sums, i)) + (<f64>at(counts, domain) * factor + value),
+        );
     }
   }
   let lowest = Infinity;
@@ -187,8 +204,10 @@ export function applyTopology(topology: usize, base: usize, scores: usize, rows:
   for (let k = 0; k < terms; k++) {
     const t = term(topology, k);
     const kind = word(t, TERM_KIND);
-    if (kind === TERM_SPREAD) filterByCount(t, scores, rows, 0, minMatchNum(t) + <i32>word(t, TERM_VALUE), false);
-    else if (kind === TERM_AFFINITY) filterByCount(t, scores, rows, isFirst ? 0 : 1, i32.MAX_VALUE, false);
+    if (kind === TERM_SPREAD)
+      filterByCount(t, scores, rows, 0, minMatchNum(t) + <i32>word(t, TERM_VALUE), false);
+    else if (kind === TERM_AFFINITY)
+      filterByCount(t, scores, rows, isFirst ? 0 : 1, i32.MAX_VALUE, false);
     else if (kind === TERM_ANTI_AFFINITY) filterByCount(t, scores, rows, 0, 0, true);
   }
   addSpreadScores(topology, terms, scores, rows);

@@ -15,18 +15,32 @@ interface Team {
 async function call(method: string, path: string, body?: object): Promise<Response> {
   const response = await fetch(api + path, {
     method,
-    headers: { authorization: `Bearer ${await Bun.file(`${ACCOUNT}/token`).text()}`, "content-type": "application/apply-patch+yaml" },
+    headers: {
+      authorization: `Bearer ${await Bun.file(`${ACCOUNT}/token`).text()}`,
+      "content-type": "application/apply-patch+yaml",
+    },
     body: body && JSON.stringify(body),
     tls: { ca: Bun.file(`${ACCOUNT}/ca.crt`) },
   });
-  if (!response.ok) throw new Error(`${method} ${path}: ${response.status} ${await response.text()}`);
+  if (!response.ok)
+    throw new Error(`${method} ${path}: ${response.status} ${await response.text()}`);
   return response;
 }
 
-const apply = (path: string, object: object) => call("PATCH", `${path}?fieldManager=teams&force=true`, object);
+const apply = (path: string, object: object) =>
+  call("PATCH", `${path}?fieldManager=teams&force=true`, object);
 
-/** Namespace, quota and role binding of one team. The Team owns the namespace, so they are deleted with it. */
-async function serve({ apiVersion, kind, metadata: { name, uid, generation }, spec, status }: Team): Promise<void> {
+/**
+ * Namespace, quota and role binding of one team. The Team owns the namespace, so they are deleted
+ * with it.
+ */
+async function serve({
+  apiVersion,
+  kind,
+  metadata: { name, uid, generation },
+  spec,
+  status,
+}: Team): Promise<void> {
   if (status?.observedGeneration === generation) return;
   const ownerReferences = [{ apiVersion, kind, name, uid, controller: true }];
   await apply(`/api/v1/namespaces/${name}`, {
@@ -45,7 +59,11 @@ async function serve({ apiVersion, kind, metadata: { name, uid, generation }, sp
     kind: "RoleBinding",
     metadata: { name: "team" },
     roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "edit" },
-    subjects: spec.members.map((member) => ({ apiGroup: "rbac.authorization.k8s.io", kind: "User", name: member })),
+    subjects: spec.members.map((member) => ({
+      apiGroup: "rbac.authorization.k8s.io",
+      kind: "User",
+      name: member,
+    })),
   });
   await apply(`/apis/example.com/v1/teams/${name}/status`, {
     apiVersion,
@@ -59,9 +77,16 @@ async function serve({ apiVersion, kind, metadata: { name, uid, generation }, sp
 /** Reconciles all teams, then each one that changes, until the watch closes. */
 async function follow(): Promise<void> {
   const teams = "/apis/example.com/v1/teams";
-  const list = (await (await call("GET", teams)).json()) as { metadata: { resourceVersion: string }; items: Team[] };
-  for (const team of list.items) await serve({ ...team, apiVersion: "example.com/v1", kind: "Team" });
-  const watch = await call("GET", `${teams}?watch=true&timeoutSeconds=240&resourceVersion=${list.metadata.resourceVersion}`);
+  const list = (await (await call("GET", teams)).json()) as {
+    metadata: { resourceVersion: string };
+    items: Team[];
+  };
+  for (const team of list.items)
+    await serve({ ...team, apiVersion: "example.com/v1", kind: "Team" });
+  const watch = await call(
+    "GET",
+    `${teams}?watch=true&timeoutSeconds=240&resourceVersion=${list.metadata.resourceVersion}`,
+  );
   let text = "";
   for await (const chunk of watch.body!.pipeThrough(new TextDecoderStream())) {
     const lines = (text + chunk).split("\n");
@@ -85,7 +110,11 @@ interface Review {
 function convert(object: Record<string, unknown>, apiVersion: string): object {
   const { owner, members, ...spec } = object.spec as { owner?: string; members?: string[] };
   const all = members ?? [owner];
-  return { ...object, apiVersion, spec: apiVersion.endsWith("/v1") ? { ...spec, members: all } : { ...spec, owner: all[0] } };
+  return {
+    ...object,
+    apiVersion,
+    spec: apiVersion.endsWith("/v1") ? { ...spec, members: all } : { ...spec, owner: all[0] },
+  };
 }
 
 const hooks: Record<string, (request: Review["request"]) => object> = {
@@ -107,7 +136,10 @@ const hooks: Record<string, (request: Review["request"]) => object> = {
     const may = members.includes(userInfo.username) || userInfo.groups.includes("system:masters");
     return may
       ? { allowed: true }
-      : { allowed: false, status: { code: 403, message: `only its members may delete it: ${members.join(", ")}` } };
+      : {
+          allowed: false,
+          status: { code: 403, message: `only its members may delete it: ${members.join(", ")}` },
+        };
   },
 };
 
@@ -118,7 +150,11 @@ Bun.serve({
     const hook = hooks[new URL(request.url).pathname];
     if (!hook) return new Response("ok\n");
     const review = (await request.json()) as Review;
-    return Response.json({ ...review, request: undefined, response: { uid: review.request.uid, ...hook(review.request) } });
+    return Response.json({
+      ...review,
+      request: undefined,
+      response: { uid: review.request.uid, ...hook(review.request) },
+    });
   },
 });
 process.on("SIGTERM", () => process.exit(0));

@@ -1,4 +1,5 @@
-// Finds the field paths in which two objects differ. Identical subtrees are skipped, so a small change to a shared object is cheap.
+// Finds the field paths in which two objects differ. Identical subtrees are skipped, so a small
+// change to a shared object is cheap.
 import { parseInternedJson } from "../codec/raw-json.ts";
 import { deepEqual, isObject } from "../equal.ts";
 import { type ListType, type MergeType, type SetType, untyped } from "../merge-type.ts";
@@ -20,7 +21,8 @@ function isEmptyMap(v: unknown): boolean {
   for (const key in v) if (v[key] !== undefined) return false;
   return true;
 }
-const isEmptyList = (v: unknown) => v === undefined || v === null || (Array.isArray(v) && v.length === 0);
+const isEmptyList = (v: unknown) =>
+  v === undefined || v === null || (Array.isArray(v) && v.length === 0);
 
 const leaf: MergeType = { kind: "leaf" };
 
@@ -74,7 +76,13 @@ class Walker implements Comparison {
       case "leaf":
         return true;
       case "untyped":
-        if (!(isObject(a) || isObject(b)) || (a && !isObject(a)) || (b && !isObject(b)) || (isEmptyMap(a) && isEmptyMap(b))) return true;
+        if (
+          !(isObject(a) || isObject(b)) ||
+          (a && !isObject(a)) ||
+          (b && !isObject(b)) ||
+          (isEmptyMap(a) && isEmptyMap(b))
+        )
+          return true;
         this.members(a as Json, b as Json, () => type.element);
         return false;
       case "struct":
@@ -95,7 +103,12 @@ class Walker implements Comparison {
 
   members(a: Json | undefined, b: Json | undefined, typeOf: (key: string) => MergeType): void {
     const depth = this.path.length;
-    const skip = depth === 0 ? this.#ignored : depth === 1 && this.path[0] === "f:metadata" ? unownedMetadata : none;
+    const skip =
+      depth === 0
+        ? this.#ignored
+        : depth === 1 && this.path[0] === "f:metadata"
+          ? unownedMetadata
+          : none;
     if (a)
       for (const key in a) {
         const x = a[key];
@@ -108,15 +121,25 @@ class Walker implements Comparison {
       }
     if (b)
       for (const key in b) {
-        if (b[key] === undefined || (a && Object.hasOwn(a, key) && a[key] !== undefined) || skip.has(key)) continue;
+        if (
+          b[key] === undefined ||
+          (a && Object.hasOwn(a, key) && a[key] !== undefined) ||
+          skip.has(key)
+        )
+          continue;
         this.path.push(`f:${key}`);
         this.value(typeOf(key), undefined, b[key]);
         this.path.pop();
       }
   }
 
-  elements(type: ListType | SetType, a: unknown[] | null | undefined, b: unknown[] | null | undefined): void {
-    const typeOf = (value: unknown) => (type.kind === "list" && !(value instanceof Duplicates) ? type.element : leaf);
+  elements(
+    type: ListType | SetType,
+    a: unknown[] | null | undefined,
+    b: unknown[] | null | undefined,
+  ): void {
+    const typeOf = (value: unknown) =>
+      type.kind === "list" && !(value instanceof Duplicates) ? type.element : leaf;
     const right = index(type, b ?? []);
     for (const [key, x] of index(type, a ?? [])) {
       const y = right.get(key);
@@ -138,7 +161,10 @@ class Walker implements Comparison {
   }
 }
 
-/** Elements with the same key. They are owned as a whole, because their field paths would be ambiguous. */
+/**
+ * Elements with the same key. They are owned as a whole, because their field paths would be
+ * ambiguous.
+ */
 class Duplicates {
   readonly elements: unknown[];
   constructor(elements: unknown[]) {
@@ -163,7 +189,12 @@ function index(type: ListType | SetType, list: unknown[]): Map<string, unknown> 
  * Compares two objects of one type.
  * @param ignored names of members to skip
  */
-export function compare(type: MergeType, previous: unknown, next: unknown, ignored: readonly string[] = []): Comparison {
+export function compare(
+  type: MergeType,
+  previous: unknown,
+  next: unknown,
+  ignored: readonly string[] = [],
+): Comparison {
   const walker = new Walker(ignored);
   walker.value(type, previous, next);
   return walker;

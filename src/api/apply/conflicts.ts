@@ -35,7 +35,9 @@ export function applyConflict(conflicts: Conflict[]): StatusError {
       ? `Apply failed with 1 conflict: ${causes[0]!.message}: ${causes[0]!.field}`
       : `Apply failed with ${count} conflicts: ${[...byManager]
           .sort(([a], [b]) => (a < b ? -1 : 1))
-          .map(([who, fields]) => `conflicts with ${who}:\n${fields.map((f) => `- ${f}`).join("\n")}`)
+          .map(
+            ([who, fields]) => `conflicts with ${who}:\n${fields.map((f) => `- ${f}`).join("\n")}`,
+          )
           .join("\n")}`;
   return new StatusError({
     kind: "Status",

@@ -1,5 +1,5 @@
-// Serializes the field set of a newly added value. Most new values have the same fields as earlier ones, so the text
-// is used as a cache key, and equal field sets share one parsed object.
+// Serializes the field set of a newly added value. Most new values have the same fields as earlier
+// ones, so the text is used as a cache key, and equal field sets share one parsed object.
 
 import { deepEqual, isObject } from "../equal.ts";
 import { memo } from "../memo.ts";
@@ -14,7 +14,10 @@ export const fieldKeyJson = memo((field) => `${JSON.stringify(`f:${field}`)}:`);
 
 const leaf: MergeType = { kind: "leaf" };
 
-/** Returns the FieldsV1 JSON of the fields that `value` sets, or "" if it sets none beyond those of the zero value `empty`. */
+/**
+ * Returns the FieldsV1 JSON of the fields that `value` sets, or "" if it sets none beyond those of
+ * the zero value `empty`.
+ */
 export function fieldSetText(type: MergeType, empty: unknown, value: unknown): string {
   if (value === undefined || value === empty) return "";
   const parts = membersText(type, empty, value);
@@ -23,7 +26,10 @@ export function fieldSetText(type: MergeType, empty: unknown, value: unknown): s
   return parts === "" ? "" : `{${parts}}`;
 }
 
-/** Returns the FieldsV1 JSON of a value's children, without the outer braces, or undefined for a leaf or an empty container. */
+/**
+ * Returns the FieldsV1 JSON of a value's children, without the outer braces, or undefined for a
+ * leaf or an empty container.
+ */
 function membersText(type: MergeType, empty: unknown, value: unknown): string | undefined {
   switch (type.kind) {
     case "leaf":

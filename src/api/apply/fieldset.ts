@@ -1,7 +1,14 @@
 // Computes an object's field set: the paths of all fields that are present in the object.
 
 import { isObject } from "../equal.ts";
-import type { ListType, MapType, MergeType, SetType, StructType, UntypedType } from "../merge-type.ts";
+import type {
+  ListType,
+  MapType,
+  MergeType,
+  SetType,
+  StructType,
+  UntypedType,
+} from "../merge-type.ts";
 import { emptySet, type FieldSet, insert, isEmpty } from "./sets.ts";
 import { listElementKey } from "./types.ts";
 
@@ -40,7 +47,8 @@ class Walker {
       if (member === undefined) continue;
       this.path[depth] = `f:${key}`;
       this.value(type.kind === "struct" ? type.field(key) : type.element, member);
-      if (type.kind !== "struct" || type.isUndeclared?.(key) || isEmptyValue(member)) insert(this.set, this.path);
+      if (type.kind !== "struct" || type.isUndeclared?.(key) || isEmptyValue(member))
+        insert(this.set, this.path);
       this.path.length = depth;
     }
   }
@@ -62,7 +70,10 @@ export function fieldSetOf(type: MergeType, object: unknown): FieldSet {
   return walker.set;
 }
 
-/** Adds the parent struct fields of each path: .spec.replicas also adds .spec (upstream's EnsureNamedFieldsAreMembers). */
+/**
+ * Adds the parent struct fields of each path: .spec.replicas also adds .spec (upstream's
+ * EnsureNamedFieldsAreMembers).
+ */
 export function withNamedFields(type: MergeType | undefined, set: FieldSet): FieldSet {
   const out: Record<string, FieldSet> = {};
   let hasChildren = false;
@@ -75,13 +86,21 @@ export function withNamedFields(type: MergeType | undefined, set: FieldSet): Fie
     const child = set[key]!;
     const childType = childTypeOf(type, key);
     const below = withNamedFields(childType, child);
-    const isField = type?.kind === "struct" && key.startsWith("f:") && childType !== undefined && !type.isUndeclared?.(key.slice(2));
-    out[key] = isField && !("." in below) && Object.keys(below).length > 0 ? { ".": {}, ...below } : below;
+    const isField =
+      type?.kind === "struct" &&
+      key.startsWith("f:") &&
+      childType !== undefined &&
+      !type.isUndeclared?.(key.slice(2));
+    out[key] =
+      isField && !("." in below) && Object.keys(below).length > 0 ? { ".": {}, ...below } : below;
   }
   return hasChildren ? out : set;
 }
 
-/** Adapts a set to a schema change: a manager of part of a value that is now atomic manages all of it. */
+/**
+ * Adapts a set to a schema change: a manager of part of a value that is now atomic manages all of
+ * it.
+ */
 export function reconcileWithSchema(type: MergeType | undefined, set: FieldSet): FieldSet {
   if (type === undefined || type.kind === "untyped" || isEmpty(set)) return set;
   if (type.kind === "leaf") return emptySet;

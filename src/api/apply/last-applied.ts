@@ -16,9 +16,13 @@ type Json = Record<string, unknown>;
 
 export const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
 
-const annotationsOf = (metadata: unknown): Json => (metadata as { annotations?: Json } | undefined)?.annotations ?? {};
+const annotationsOf = (metadata: unknown): Json =>
+  (metadata as { annotations?: Json } | undefined)?.annotations ?? {};
 
-/** The fields that kubectl applied client-side and that have not changed since. kubectl can take ownership of them without force. */
+/**
+ * The fields that kubectl applied client-side and that have not changed since. kubectl can take
+ * ownership of them without force.
+ */
 export function lastAppliedPaths(type: MergeType, live: Json, apiVersion: string): FieldSet {
   const text = annotationsOf(live.metadata)[LAST_APPLIED];
   if (typeof text !== "string") return emptySet;
@@ -41,7 +45,12 @@ export function lastAppliedPaths(type: MergeType, live: Json, apiVersion: string
 /** Go writes the members of untyped objects in alphabetical order. */
 function sorted(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(sorted);
-  if (typeof value !== "object" || value === null || Object.getPrototypeOf(value) !== Object.prototype) return value;
+  if (
+    typeof value !== "object" ||
+    value === null ||
+    Object.getPrototypeOf(value) !== Object.prototype
+  )
+    return value;
   return Object.fromEntries(
     Object.entries(value)
       .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -50,7 +59,8 @@ function sorted(value: unknown): unknown {
 }
 
 /**
- * Updates the annotation, if the object has one, so that a later client-side apply computes the right patch.
+ * Updates the annotation, if the object has one, so that a later client-side apply computes the
+ * right patch.
  * @param metadata of the object after the apply; changed in place
  */
 export function syncLastApplied(config: Json, metadata: Json): void {
@@ -63,7 +73,10 @@ export function syncLastApplied(config: Json, metadata: Json): void {
   };
   const text = `${goJson(sorted({ ...config, metadata: applied }))}\n`;
   const updated = { ...others, [LAST_APPLIED]: text };
-  const bytes = Object.entries(updated).reduce((sum, [key, value]) => sum + Buffer.byteLength(`${key}${value}`), 0);
+  const bytes = Object.entries(updated).reduce(
+    (sum, [key, value]) => sum + Buffer.byteLength(`${key}${value}`),
+    0,
+  );
   // Objects that outgrow the annotation are the usual reason to switch to server-side apply.
   metadata.annotations = bytes > MAX_ANNOTATIONS_BYTES ? others : updated;
 }

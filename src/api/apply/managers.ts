@@ -22,11 +22,15 @@ export type Managers = Map<string, Manager>;
 const MAX_UPDATE_MANAGERS = 10;
 const ANCIENT_CHANGES = "ancient-changes";
 
-export const managerId = (m: Pick<Manager, "manager" | "operation" | "apiVersion" | "subresource">): string =>
+export const managerId = (
+  m: Pick<Manager, "manager" | "operation" | "apiVersion" | "subresource">,
+): string =>
   `${quoteJson(m.manager)},${m.operation},${quoteJson(m.operation === "Apply" ? "" : m.apiVersion)},${quoteJson(m.subresource)}`;
 
 /** Reads managedFields; undefined when an entry is not understood. */
-export function decodeManagers(entries: readonly ManagedFieldsEntry[] | null | undefined): Managers | undefined {
+export function decodeManagers(
+  entries: readonly ManagedFieldsEntry[] | null | undefined,
+): Managers | undefined {
   const managers: Managers = new Map();
   for (const e of entries ?? []) {
     if (e.operation !== "Apply" && e.operation !== "Update") return undefined;

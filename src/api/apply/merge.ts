@@ -16,13 +16,19 @@ export function merge(type: MergeType, live: unknown, config: unknown): unknown 
     case "leaf":
       return config;
     case "untyped":
-      return isObject(live) && isObject(config) ? mergeMembers(live, config, () => type.element) : config;
+      return isObject(live) && isObject(config)
+        ? mergeMembers(live, config, () => type.element)
+        : config;
     case "struct":
       if (config === null) return live;
-      return isObject(live) && isObject(config) ? mergeMembers(live, config, (key) => type.field(key) ?? untyped) : config;
+      return isObject(live) && isObject(config)
+        ? mergeMembers(live, config, (key) => type.field(key) ?? untyped)
+        : config;
     case "map":
       if (config === null) return live;
-      return isObject(live) && isObject(config) ? mergeMembers(live, config, () => type.element) : config;
+      return isObject(live) && isObject(config)
+        ? mergeMembers(live, config, () => type.element)
+        : config;
     default:
       if (config === null) return live;
       return Array.isArray(live) && Array.isArray(config) ? mergeLists(type, live, config) : config;
@@ -38,7 +44,10 @@ function mergeMembers(live: Json, config: Json, typeOf: (key: string) => MergeTy
   return out;
 }
 
-/** Merges two lists. Applied elements take the configuration's order, and the others keep their relative positions. */
+/**
+ * Merges two lists. Applied elements take the configuration's order, and the others keep their
+ * relative positions.
+ */
 function mergeLists(type: ListType | SetType, live: unknown[], config: unknown[]): unknown[] {
   const element: MergeType = type.kind === "list" ? type.element : { kind: "leaf" };
   const liveKeys = live.map((x, i) => listElementKey(type, x) ?? `i:${i}`);
@@ -114,7 +123,11 @@ export function remove(type: MergeType | undefined, value: unknown, set: FieldSe
   }
 }
 
-function removeMembers(value: Json, set: FieldSet, typeOf: (key: string) => MergeType | undefined): Json | null {
+function removeMembers(
+  value: Json,
+  set: FieldSet,
+  typeOf: (key: string) => MergeType | undefined,
+): Json | null {
   const out: Json = {};
   let hasMembers = false;
   for (const key in value) {

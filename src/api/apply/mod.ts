@@ -1,5 +1,5 @@
-// Field management and server-side apply (sigs.k8s.io/structured-merge-diff and apimachinery's managedfields). Start at
-// `updateManagedFields` and `apply`.
+// Field management and server-side apply (sigs.k8s.io/structured-merge-diff and apimachinery's
+// managedfields). Start at `updateManagedFields` and `apply`.
 import { decodeJson } from "../codec/json.ts";
 import { parseInternedJson } from "../codec/raw-json.ts";
 import { deepEqual, deepFreeze } from "../equal.ts";
@@ -38,7 +38,13 @@ import {
 } from "./sets.ts";
 import { mergeTypeOf } from "./types.ts";
 import { TypedError, validateTyped } from "./validate.ts";
-import { ConversionError, type VersionConverter, VersionedObject, type VersionSchema, withErrorContext } from "./versions.ts";
+import {
+  ConversionError,
+  type VersionConverter,
+  VersionedObject,
+  type VersionSchema,
+  withErrorContext,
+} from "./versions.ts";
 
 type Json = Record<string, unknown>;
 
@@ -62,14 +68,22 @@ export interface ApplyOptions extends ManagerOptions {
 }
 
 export interface ApplyResult {
-  /** The object to admit, default and validate: live and configuration merged, managedFields set. Not yet canonical. */
+  /**
+   * The object to admit, default and validate: live and configuration merged, managedFields set.
+   * Not yet canonical.
+   */
   object: Json;
   /** False when neither the object nor the managers' fields differ from live. */
   changed: boolean;
 }
 
 const unownedPaths: FieldSet = {};
-for (const path of [["f:apiVersion"], ["f:kind"], ["f:metadata"], ...[...unownedMetadata].map((name) => ["f:metadata", `f:${name}`])])
+for (const path of [
+  ["f:apiVersion"],
+  ["f:kind"],
+  ["f:metadata"],
+  ...[...unownedMetadata].map((name) => ["f:metadata", `f:${name}`]),
+])
   insert(unownedPaths, path);
 
 const resetSets = new WeakMap<readonly string[], FieldSet>();
@@ -101,16 +115,23 @@ export function emptyObject(schema: MessageSchema): Json {
   return object;
 }
 
-const metadataOf = (object: Json | undefined) => object?.metadata as { managedFields?: ManagedFieldsEntry[] | null } | undefined;
+const metadataOf = (object: Json | undefined) =>
+  object?.metadata as { managedFields?: ManagedFieldsEntry[] | null } | undefined;
 
-/** Decodes the request's managedFields. Falls back to the live object's if they are empty or invalid, and for subresources. */
+/**
+ * Decodes the request's managedFields. Falls back to the live object's if they are empty or
+ * invalid, and for subresources.
+ */
 function managersOf(
   live: Json | undefined,
   next: Json,
   options: ManagerOptions,
 ): { managers: Managers; entries?: ManagedFieldsEntry[] | null } {
   const liveEntries = metadataOf(live)?.managedFields;
-  const fromLive = () => ({ managers: decodeManagers(liveEntries) ?? new Map<string, Manager>(), entries: liveEntries });
+  const fromLive = () => ({
+    managers: decodeManagers(liveEntries) ?? new Map<string, Manager>(),
+    entries: liveEntries,
+  });
   if (options.subresource) return fromLive();
   const entries = metadataOf(next)?.managedFields;
   // A single empty entry resets the managers.
@@ -134,8 +155,15 @@ const versionOf = ({ apiVersion }: Manager, options: ManagerOptions): VersionSch
 const versioned = (object: Json, options: ManagerOptions): VersionedObject =>
   new VersionedObject(object, options, options.versionConverter);
 
-/** Updates each manager's field set to the current schema of its version. As upstream, throws if the live object violates the schema. */
-function reconcile(managers: Managers, live: VersionedObject | undefined, options: ManagerOptions): void {
+/**
+ * Updates each manager's field set to the current schema of its version. As upstream, throws if the
+ * live object violates the schema.
+ */
+function reconcile(
+  managers: Managers,
+  live: VersionedObject | undefined,
+  options: ManagerOptions,
+): void {
   if (!options.schema.customShape) return;
   for (const [id, manager] of managers) {
     const version = versionOf(manager, options);
@@ -161,20 +189,37 @@ function changesIn({ resetFields }: VersionSchema, comparison: Comparison): Chan
 }
 
 /** What a write changes in each manager's version, given the changes in the request's version. */
-function changesByVersion(live: VersionedObject | undefined, next: Json, requestChanges: Changes, options: ManagerOptions): ChangesFor {
+function changesByVersion(
+  live: VersionedObject | undefined,
+  next: Json,
+  requestChanges: Changes,
+  options: ManagerOptions,
+): ChangesFor {
   const byVersion = new Map([[options.apiVersion, requestChanges]]);
   return (manager) => {
     const version = versionOf(manager, options);
     if (!byVersion.has(version.apiVersion)) {
-      const before = withErrorContext("failed to convert old object", () => live?.convertTo(version).value ?? emptyObject(version.schema));
-      const after = withErrorContext("failed to convert new object", () => versioned(next, options).convertTo(version).value);
-      byVersion.set(version.apiVersion, changesIn(version, compare(mergeTypeOf(version.schema), before, after)));
+      const before = withErrorContext(
+        "failed to convert old object",
+        () => live?.convertTo(version).value ?? emptyObject(version.schema),
+      );
+      const after = withErrorContext(
+        "failed to convert new object",
+        () => versioned(next, options).convertTo(version).value,
+      );
+      byVersion.set(
+        version.apiVersion,
+        changesIn(version, compare(mergeTypeOf(version.schema), before, after)),
+      );
     }
     return byVersion.get(version.apiVersion)!;
   };
 }
 
-/** Removes the changed paths from all managers but `except`, and drops managers that have no paths left. */
+/**
+ * Removes the changed paths from all managers but `except`, and drops managers that have no paths
+ * left.
+ */
 function removeChangedPaths(managers: Managers, changesFor: ChangesFor, except?: string): void {
   for (const [id, m] of managers) {
     if (id === except) continue;
@@ -186,14 +231,19 @@ function removeChangedPaths(managers: Managers, changesFor: ChangesFor, except?:
 }
 
 /**
- * Explains why a custom resource does not fit its merge type; undefined if it does. Such an object can be stored: its CRD can change, and
- * validation accepts a list in a string field that has a format.
+ * Explains why a custom resource does not fit its merge type; undefined if it does. Such an object
+ * can be stored: its CRD can change, and validation accepts a list in a string field that has a
+ * format.
  */
 function customTypeError(object: object, { schema }: ManagerOptions): string | undefined {
   if (!schema.customShape) return undefined;
   try {
     // Decoding has already checked the metadata.
-    validateTyped(mergeTypeOf(schema), { ...object, metadata: undefined }, { allowDuplicates: true });
+    validateTyped(
+      mergeTypeOf(schema),
+      { ...object, metadata: undefined },
+      { allowDuplicates: true },
+    );
     return undefined;
   } catch (error) {
     if (!(error instanceof TypedError)) throw error;
@@ -206,12 +256,20 @@ function customTypeError(object: object, { schema }: ManagerOptions): string | u
  * @param live the stored object; absent on create
  * @param next the object to be stored, canonical, with the managedFields of the request
  */
-export function updateManagedFields(live: object | undefined, next: object, options: ManagerOptions): ManagedFieldsEntry[] | undefined {
+export function updateManagedFields(
+  live: object | undefined,
+  next: object,
+  options: ManagerOptions,
+): ManagedFieldsEntry[] | undefined {
   const { resetFields = [] } = options;
   // As upstream, a write of a custom resource that does not fit its merge type is not recorded.
   if (customTypeError(next, options) || (live && customTypeError(live, options)))
     return metadataOf(live as Json | undefined)?.managedFields ?? undefined;
-  if (live === undefined && !metadataOf(next as Json)?.managedFields?.length && resetFields.every((path) => !path.includes(".")))
+  if (
+    live === undefined &&
+    !metadataOf(next as Json)?.managedFields?.length &&
+    resetFields.every((path) => !path.includes("."))
+  )
     return initialManagedFields(next as Json, options, resetFields);
   const { managers, entries } = managersOf(live as Json | undefined, next as Json, options);
   // An object without managers stays untracked until its first apply.
@@ -220,7 +278,8 @@ export function updateManagedFields(live: object | undefined, next: object, opti
     update(managers, live && versioned(live as Json, options), next as Json, options);
   } catch (error) {
     if (!(error instanceof ConversionError)) throw error;
-    // Unlike an apply, an update must not fail on a field management error, so keep the existing managedFields.
+    // Unlike an apply, an update must not fail on a field management error, so keep the existing
+    // managedFields.
     return metadataOf(live as Json | undefined)?.managedFields ?? undefined;
   }
   const result = encodeManagers(managers);
@@ -228,7 +287,10 @@ export function updateManagedFields(live: object | undefined, next: object, opti
   return result.length > 0 ? internFieldSets(result) : undefined;
 }
 
-/** Returns the managedFields of a newly created object, or undefined if the object sets no field that a manager can own. */
+/**
+ * Returns the managedFields of a newly created object, or undefined if the object sets no field
+ * that a manager can own.
+ */
 function initialManagedFields(
   next: Json,
   { schema, manager, apiVersion, time, subresource, empty }: ManagerOptions,
@@ -237,22 +299,51 @@ function initialManagedFields(
   const text = createdFields(mergeTypeOf(schema), empty ?? emptyObject(schema), next, ignored);
   if (!text) return undefined;
   const set = parseInternedJson(text) as FieldSet;
-  return [encodeManager({ manager, operation: "Update", apiVersion, time, subresource: subresource ?? "", set })];
+  return [
+    encodeManager({
+      manager,
+      operation: "Update",
+      apiVersion,
+      time,
+      subresource: subresource ?? "",
+      set,
+    }),
+  ];
 }
 
-function sameEntries(a: readonly ManagedFieldsEntry[] | null | undefined, b: ManagedFieldsEntry[]): boolean {
+function sameEntries(
+  a: readonly ManagedFieldsEntry[] | null | undefined,
+  b: ManagedFieldsEntry[],
+): boolean {
   return (
     a?.length === b.length &&
     b.every(
-      (e, i) => e.fieldsV1 === a[i]!.fieldsV1 && e.time === a[i]!.time && e.manager === a[i]!.manager && e.apiVersion === a[i]!.apiVersion,
+      (e, i) =>
+        e.fieldsV1 === a[i]!.fieldsV1 &&
+        e.time === a[i]!.time &&
+        e.manager === a[i]!.manager &&
+        e.apiVersion === a[i]!.apiVersion,
     )
   );
 }
 
-function update(managers: Managers, live: VersionedObject | undefined, next: Json, options: ManagerOptions): void {
+function update(
+  managers: Managers,
+  live: VersionedObject | undefined,
+  next: Json,
+  options: ManagerOptions,
+): void {
   const { schema, resetFields } = options;
   reconcile(managers, live, options);
-  const changes = changesIn(options, compare(mergeTypeOf(schema), live?.value ?? options.empty ?? emptyObject(schema), next, resetFields));
+  const changes = changesIn(
+    options,
+    compare(
+      mergeTypeOf(schema),
+      live?.value ?? options.empty ?? emptyObject(schema),
+      next,
+      resetFields,
+    ),
+  );
   const written = changes.written;
   removeChangedPaths(managers, changesByVersion(live, next, changes, options));
   if (isEmpty(written)) return;
@@ -274,10 +365,15 @@ function update(managers: Managers, live: VersionedObject | undefined, next: Jso
  * Server-side apply of a configuration.
  * @param live the stored object; absent when the apply creates it
  * @param config the parsed configuration as the client sent it
- * @throws StatusError 409 if the apply would change a field that another manager owns and `force` is not set; 500 if the object cannot
- * be converted to another manager's API version, or does not fit its CRD's types
+ * @throws StatusError 409 if the apply would change a field that another manager owns and `force`
+ *   is not set; 500 if the object cannot be converted to another manager's API version, or does not
+ *   fit its CRD's types
  */
-export function apply(live: object | undefined, config: object, options: ApplyOptions): ApplyResult {
+export function apply(
+  live: object | undefined,
+  config: object,
+  options: ApplyOptions,
+): ApplyResult {
   try {
     return applyConfiguration(live, config as Json, options);
   } catch (error) {
@@ -285,11 +381,16 @@ export function apply(live: object | undefined, config: object, options: ApplyOp
   }
 }
 
-function applyConfiguration(live: object | undefined, patch: Json, options: ApplyOptions): ApplyResult {
+function applyConfiguration(
+  live: object | undefined,
+  patch: Json,
+  options: ApplyOptions,
+): ApplyResult {
   checkConfiguration(patch, options);
   const type = mergeTypeOf(options.schema);
   const base = (live as Json | undefined) ?? options.empty ?? emptyObject(options.schema);
-  const managers: Managers = (live && decodeManagers(metadataOf(base)?.managedFields)) || new Map<string, Manager>();
+  const managers: Managers =
+    (live && decodeManagers(metadataOf(base)?.managedFields)) || new Map<string, Manager>();
   const before = new Map(managers);
   const liveTypeError = live && customTypeError(live, options);
   if (live && managers.size === 0) {
@@ -301,7 +402,10 @@ function applyConfiguration(live: object | undefined, patch: Json, options: Appl
   }
   const ignored = resetSet(options.resetFields);
   const configured = recursiveDifference(configuredPaths(type, patch, options), ignored);
-  if (liveTypeError) throw unknownError(`failed to create typed live object (${describeObject(base, options)}): ${liveTypeError}`);
+  if (liveTypeError)
+    throw unknownError(
+      `failed to create typed live object (${describeObject(base, options)}): ${liveTypeError}`,
+    );
   const set = difference(configured, unownedPaths);
   const current = versioned(base, options);
   reconcile(managers, current, options);
@@ -323,7 +427,11 @@ function applyConfiguration(live: object | undefined, patch: Json, options: Appl
   if (!options.force) checkConflicts(type, base, managers, id, changesFor, options);
   removeChangedPaths(managers, changesFor, id);
   // The comparison does not see a list whose elements have only changed their order.
-  const isSame = isEmpty(comparison.added) && isEmpty(comparison.modified) && isEmpty(comparison.removed) && deepEqual(base, object);
+  const isSame =
+    isEmpty(comparison.added) &&
+    isEmpty(comparison.modified) &&
+    isEmpty(comparison.removed) &&
+    deepEqual(base, object);
   if (isEmpty(set)) managers.delete(id);
   else managers.set(id, { ...applier, time: isSame ? last?.time : options.time });
   capManagers(managers);
@@ -338,7 +446,8 @@ function applyConfiguration(live: object | undefined, patch: Json, options: Appl
 }
 
 function checkConfiguration(patch: Json, options: ApplyOptions): void {
-  if ((metadataOf(patch)?.managedFields?.length ?? 0) > 0) throw badRequest("metadata.managedFields must be nil");
+  if ((metadataOf(patch)?.managedFields?.length ?? 0) > 0)
+    throw badRequest("metadata.managedFields must be nil");
   if (patch.apiVersion !== options.apiVersion)
     throw badRequest(
       `Incorrect version specified in apply patch. Specified patch version: ${String(patch.apiVersion ?? "")}, expected: ${options.apiVersion}`,
@@ -358,11 +467,20 @@ function configuredPaths(type: MergeType, patch: Json, options: ApplyOptions): F
   } catch (error) {
     if (!(error instanceof TypedError)) throw error;
     const message = `failed to create typed patch object (${describeObject(patch, options)}): ${error.message}`;
-    throw new StatusError({ kind: "Status", apiVersion: "v1", metadata: {}, status: "Failure", message, code: 500 }, { cause: error });
+    throw new StatusError(
+      { kind: "Status", apiVersion: "v1", metadata: {}, status: "Failure", message, code: 500 },
+      { cause: error },
+    );
   }
 }
 
-function pruneUnapplied(merged: Json, managers: Managers, last: Manager, configured: FieldSet, options: ApplyOptions): Json {
+function pruneUnapplied(
+  merged: Json,
+  managers: Managers,
+  last: Manager,
+  configured: FieldSet,
+  options: ApplyOptions,
+): Json {
   const version = versionOf(last, options);
   const set = recursiveDifference(last.set, resetSet(version.resetFields));
   if (version === options && isEmpty(difference(set, configured))) return merged;
@@ -389,7 +507,8 @@ function checkConflicts(
   for (const [id, manager] of managers) {
     const changes = changesFor(manager).written;
     if (id === self || !intersects(manager.set, changes)) continue;
-    allowed ??= options.manager === "kubectl" ? lastAppliedPaths(type, live, options.apiVersion) : emptySet;
+    allowed ??=
+      options.manager === "kubectl" ? lastAppliedPaths(type, live, options.apiVersion) : emptySet;
     const set = difference(intersection(manager.set, changes), allowed);
     if (!isEmpty(set)) conflicts.push({ manager, set });
   }
@@ -405,17 +524,25 @@ function sameManagers(a: Managers, b: Managers): boolean {
   return true;
 }
 
-/** Whether two versions of an object differ only in their managers' timestamps and order, which is not worth a write. */
+/**
+ * Whether two versions of an object differ only in their managers' timestamps and order, which is
+ * not worth a write.
+ */
 export function differsOnlyInManagerTimes(a: object, b: object): boolean {
   const [x, y] = [metadataOf(a as Json), metadataOf(b as Json)];
   const [ours, theirs] = [x?.managedFields ?? [], y?.managedFields ?? []];
   if (ours.length !== theirs.length) return false;
   if (!deepEqual({ ...a, metadata: undefined }, { ...b, metadata: undefined })) return false;
-  if (!deepEqual({ ...x, managedFields: undefined }, { ...y, managedFields: undefined })) return false;
-  const idOf = (e: ManagedFieldsEntry) => JSON.stringify([e.manager, e.operation, e.apiVersion, e.subresource]);
+  if (!deepEqual({ ...x, managedFields: undefined }, { ...y, managedFields: undefined }))
+    return false;
+  const idOf = (e: ManagedFieldsEntry) =>
+    JSON.stringify([e.manager, e.operation, e.apiVersion, e.subresource]);
   const isContainedIn = (entries: typeof ours) => {
     const byId = new Map(entries.map((entry) => [idOf(entry), entry]));
-    return (one: ManagedFieldsEntry) => deepEqual({ ...one, time: byId.get(idOf(one))?.time }, byId.get(idOf(one)));
+    return (one: ManagedFieldsEntry) =>
+      deepEqual({ ...one, time: byId.get(idOf(one))?.time }, byId.get(idOf(one)));
   };
-  return ours === theirs || (ours.every(isContainedIn(theirs)) && theirs.every(isContainedIn(ours)));
+  return (
+    ours === theirs || (ours.every(isContainedIn(theirs)) && theirs.every(isContainedIn(ours)))
+  );
 }

@@ -1,6 +1,7 @@
-// Sets of field paths, kept in the format of metav1.FieldsV1: an object whose members are path elements ("f:name", `k:{"name":"a"}`,
-// `v:"x"`, "i:0"). An element belongs to the set itself when its object is empty or holds ".". Sets are never changed once built;
-// operations share what stays the same.
+// Sets of field paths, kept in the format of metav1.FieldsV1: an object whose members are path
+// elements ("f:name", `k:{"name":"a"}`, `v:"x"`, "i:0"). An element belongs to the set itself when
+// its object is empty or holds ".". Sets are never changed once built; operations share what stays
+// the same.
 
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { parseJson } from "../codec/exact.ts";
@@ -24,8 +25,8 @@ const validatedSets = new Set<object>();
 const MAX_CACHED_SETS = 2000;
 
 /**
- * Parses a client's FieldsV1, usually without copying; undefined if it is invalid. Older versions of kubun wrote keys
- * without Go's escapes.
+ * Parses a client's FieldsV1, usually without copying; undefined if it is invalid. Older versions
+ * of kubun wrote keys without Go's escapes.
  */
 export function readFieldSet(value: unknown): FieldSet | undefined {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
@@ -53,7 +54,10 @@ function hasChildren(node: FieldSet): boolean {
   return false;
 }
 
-/** Builds a FieldsV1 node. Returns undefined if the node's own path is not in the set and the node has no children. */
+/**
+ * Builds a FieldsV1 node. Returns undefined if the node's own path is not in the set and the node
+ * has no children.
+ */
 function node(member: boolean, children: Record<string, FieldSet>): FieldSet | undefined {
   if (isEmpty(children)) return member ? leaf : undefined;
   return member ? { ".": leaf, ...children } : children;
@@ -69,7 +73,8 @@ export function insert(set: FieldSet, path: readonly string[], below?: FieldSet)
   for (let i = 0; i <= last; i++) {
     const element = path[i]!;
     const next = at[element] as Record<string, FieldSet> | undefined;
-    // Childless nodes all share the `leaf` object, so compare by identity. isEmpty() would enumerate the parent's keys on every insert.
+    // Childless nodes all share the `leaf` object, so compare by identity. isEmpty() would
+    // enumerate the parent's keys on every insert.
     if (i === last) {
       if (next === undefined) at[element] = below ?? leaf;
       else if (next !== leaf) next["."] = leaf;
@@ -116,10 +121,13 @@ export function difference(a: FieldSet, b: FieldSet): FieldSet {
   return combine(a, b, child);
 }
 
-/** The paths of a that are neither in b nor below a path of b. Returns a itself if none is removed. */
+/**
+ * The paths of a that are neither in b nor below a path of b. Returns a itself if none is removed.
+ */
 export function recursiveDifference(a: FieldSet, b: FieldSet): FieldSet {
   if (isEmpty(b)) return a;
-  const child: Merge = (x, y) => (isMember(y) ? undefined : node(isMember(x), combine(x, y, child)));
+  const child: Merge = (x, y) =>
+    isMember(y) ? undefined : node(isMember(x), combine(x, y, child));
   return combine(a, b, child);
 }
 
@@ -174,8 +182,15 @@ export function lookUp(set: FieldSet, element: string): { isMember: boolean; chi
   return { isMember: isMember(found), children: hasChildren(found) ? found : undefined };
 }
 
-/** Calls back with every path in upstream's order: at each level, the direct members come before the nested paths. */
-export function forEachPath(set: FieldSet, each: (path: string[]) => void, prefix: string[] = []): void {
+/**
+ * Calls back with every path in upstream's order: at each level, the direct members come before the
+ * nested paths.
+ */
+export function forEachPath(
+  set: FieldSet,
+  each: (path: string[]) => void,
+  prefix: string[] = [],
+): void {
   const elements = Object.keys(set)
     .filter((key) => key !== ".")
     .sort();

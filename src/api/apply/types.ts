@@ -3,7 +3,14 @@
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { goJson } from "../codec/go-json.ts";
 import { memo } from "../memo.ts";
-import { type LeafType, type ListType, type MergeType, type SetType, type StructType, untyped } from "../merge-type.ts";
+import {
+  type LeafType,
+  type ListType,
+  type MergeType,
+  type SetType,
+  type StructType,
+  untyped,
+} from "../merge-type.ts";
 import type { FieldSchema, MessageSchema } from "../schema.ts";
 
 const leaf: LeafType = { kind: "leaf" };
@@ -43,7 +50,15 @@ function structOf(schema: MessageSchema): Struct {
 function valueType(f: FieldSchema): MergeType {
   if (f.any) return untyped;
   if (f.message === undefined)
-    return { kind: "leaf", scalar: f.type === "bool" ? "boolean" : f.type === "string" || f.type === "bytes" ? "string" : "numeric" };
+    return {
+      kind: "leaf",
+      scalar:
+        f.type === "bool"
+          ? "boolean"
+          : f.type === "string" || f.type === "bytes"
+            ? "string"
+            : "numeric",
+    };
   const { json } = f.message;
   if (json === "OBJECT") return structOf(f.message);
   return json.startsWith("SCHEMA_OR") ? untyped : leaf;
@@ -66,11 +81,17 @@ function fieldType(f: FieldSchema): MergeType {
       const fields = f.message!.byJsonName;
       const defaults = Object.fromEntries(keys.map((key) => [key, keyDefault(fields.get(key))]));
       // Each atomic element is owned as a whole.
-      return { kind: "list", keys, defaults, element: f.message!.structType === "atomic" ? atomicOf(element) : element };
+      return {
+        kind: "list",
+        keys,
+        defaults,
+        element: f.message!.structType === "atomic" ? atomicOf(element) : element,
+      };
     }
     return { kind: f.listType === "set" || merges ? "set" : "leaf", element };
   }
-  if (f.map) return f.mapType === "atomic" ? atomicOf({ kind: "map", element }) : { kind: "map", element };
+  if (f.map)
+    return f.mapType === "atomic" ? atomicOf({ kind: "map", element }) : { kind: "map", element };
   if (element.kind === "struct") {
     const atomic = f.structType ?? f.mapType ?? f.message!.structType;
     return atomic === "atomic" ? atomicOf(element) : element;
@@ -79,7 +100,8 @@ function fieldType(f: FieldSchema): MergeType {
 }
 
 /** The merge type of a message. */
-export const mergeTypeOf = (schema: MessageSchema): StructType => schema.customShape?.mergeType ?? structOf(schema);
+export const mergeTypeOf = (schema: MessageSchema): StructType =>
+  schema.customShape?.mergeType ?? structOf(schema);
 
 type Json = Record<string, unknown>;
 
@@ -89,7 +111,10 @@ export const quoteJson = memo((text) => JSON.stringify(text));
 /** Path elements are compared as text, so they are spelled as upstream spells them. */
 const keyText = memo((text) => goJson(text));
 
-/** Most lists are keyed by name. A cached string is hashed only once, however many maps it is looked up in. */
+/**
+ * Most lists are keyed by name. A cached string is hashed only once, however many maps it is looked
+ * up in.
+ */
 const nameKey = memo((name) => `k:{"name":${goJson(name)}}`);
 
 /** The path element that identifies a list element; undefined if it lacks all keys. */
@@ -97,7 +122,8 @@ export function listElementKey(type: ListType | SetType, element: unknown): stri
   if (type.kind === "set") return `v:${goJson(element)}`;
   if (typeof element !== "object" || element === null) return undefined;
   const { name } = element as Json;
-  if (typeof name === "string" && type.keys.length === 1 && type.keys[0] === "name") return nameKey(name);
+  if (typeof name === "string" && type.keys.length === 1 && type.keys[0] === "name")
+    return nameKey(name);
   let text = "";
   for (const k of type.keys) {
     // An explicit null is a key like any other value, and is not defaulted.
@@ -108,8 +134,15 @@ export function listElementKey(type: ListType | SetType, element: unknown): stri
   return text === "" ? undefined : `k:{${text}}`;
 }
 
-/** Whether a path of field names, without list indexes and map keys, leads through a list that is owned as a whole. */
-export function crossesAtomicList(schema: MessageSchema | undefined, [name, ...rest]: readonly string[], isInAtomic = false): boolean {
+/**
+ * Whether a path of field names, without list indexes and map keys, leads through a list that is
+ * owned as a whole.
+ */
+export function crossesAtomicList(
+  schema: MessageSchema | undefined,
+  [name, ...rest]: readonly string[],
+  isInAtomic = false,
+): boolean {
   if (!schema || name === undefined) return false;
   const [type, field] = [mergeTypeOf(schema), schema.byJsonName.get(name)];
   const isAtomic = isInAtomic || type.kind !== "struct" || type.field(name)?.kind === "leaf";

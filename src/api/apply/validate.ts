@@ -12,7 +12,8 @@ export class TypedError extends Error {
   override name = "TypedError";
 }
 
-const scalarOf = (value: unknown): string => (typeof value === "number" || typeof value === "bigint" ? "numeric" : typeof value);
+const scalarOf = (value: unknown): string =>
+  typeof value === "number" || typeof value === "bigint" ? "numeric" : typeof value;
 
 const matchesScalar = (scalar: Scalar, value: unknown): boolean =>
   scalar === "any scalar" ? typeof value !== "object" : scalar === scalarOf(value);
@@ -25,7 +26,8 @@ function goType(value: unknown): string {
 function mismatch(expected: Scalar | "map" | "list", value: unknown): string {
   if (expected === "numeric") return `expected numeric (int or float), got ${goType(value)}`;
   if (expected !== "string") return `expected ${expected}, got &{${goText(value)}}`;
-  const literal = typeof value === "object" ? `${goType(value)}{${stringifyJson(value).slice(1, -1)}}` : value;
+  const literal =
+    typeof value === "object" ? `${goType(value)}{${stringifyJson(value).slice(1, -1)}}` : value;
   return `expected string, got &value.valueUnstructured{Value:${literal}}`;
 }
 
@@ -35,7 +37,8 @@ function keyProblem(type: ListType | SetType, element: unknown): string {
     if (Array.isArray(element)) return "not supported: associative list with lists as elements";
     return `associative list without keys has an element that's ${element === null ? "an explicit null" : "a map type"}`;
   }
-  if (!isObject(element)) return `associative list with keys may not have ${element === null ? "a null element" : "non-map elements"}`;
+  if (!isObject(element))
+    return `associative list with keys may not have ${element === null ? "a null element" : "non-map elements"}`;
   const keys = type.keys.map((key) => JSON.stringify(key)).join(" ");
   return `associative list with keys has an element that omits all key fields [${keys}] (and doesn't have default values for any key fields)`;
 }
@@ -64,13 +67,20 @@ class Validator {
     if (value === null || type.kind === "untyped") return;
     if (type.kind === "struct" || type.kind === "map") {
       if (!isObject(value)) this.#fail(mismatch("map", value));
-      for (const key in value) this.#validateChild(`f:${key}`, type.kind === "map" ? type.element : type.field(key), value[key]);
+      for (const key in value)
+        this.#validateChild(
+          `f:${key}`,
+          type.kind === "map" ? type.element : type.field(key),
+          value[key],
+        );
     } else if (type.kind !== "leaf" || type.element) {
       if (!Array.isArray(value)) this.#fail(mismatch("list", value));
       const keys = type.kind === "leaf" ? value.map((_, i) => `i:${i}`) : this.#keys(type, value);
-      if (type.element) for (const [i, key] of keys.entries()) this.#validateChild(key, type.element, value[i]);
+      if (type.element)
+        for (const [i, key] of keys.entries()) this.#validateChild(key, type.element, value[i]);
     } else if (type.underlying) this.value(type.underlying, value);
-    else if (type.scalar && !matchesScalar(type.scalar, value)) this.#fail(mismatch(type.scalar, value));
+    else if (type.scalar && !matchesScalar(type.scalar, value))
+      this.#fail(mismatch(type.scalar, value));
   }
 
   #validateChild(element: string, type: MergeType | undefined, value: unknown): void {
@@ -88,9 +98,12 @@ class Validator {
         this.#fail(
           `element ${i}: associative list with keys has an element that omits key field "${missing}" (and doesn't have default value)`,
         );
-      const key = (type.kind === "set" ? typeof element !== "object" : isObject(element)) ? listElementKey(type, element) : undefined;
+      const key = (type.kind === "set" ? typeof element !== "object" : isObject(element))
+        ? listElementKey(type, element)
+        : undefined;
       if (key === undefined) this.#fail(`element ${i}: ${keyProblem(type, element)}`);
-      if (seen.has(key) && !this.#options.allowDuplicates) this.#fail(`duplicate entries for key ${formatPath([key])}`);
+      if (seen.has(key) && !this.#options.allowDuplicates)
+        this.#fail(`duplicate entries for key ${formatPath([key])}`);
       seen.add(key);
       return key;
     });
@@ -102,5 +115,8 @@ class Validator {
 }
 
 /** @throws {TypedError} for the first value that does not fit */
-export const validateTyped = (type: MergeType, object: unknown, options: ValidateOptions = {}): void =>
-  new Validator(options).value(type, object);
+export const validateTyped = (
+  type: MergeType,
+  object: unknown,
+  options: ValidateOptions = {},
+): void => new Validator(options).value(type, object);

@@ -1,4 +1,5 @@
-// A manager's field paths refer to the API version that the manager used, so objects are converted to that version before comparison.
+// A manager's field paths refer to the API version that the manager used, so objects are converted
+// to that version before comparison.
 import type { MessageSchema } from "../schema.ts";
 import { mergeTypeOf } from "./types.ts";
 import { TypedError, validateTyped } from "./validate.ts";
@@ -13,9 +14,14 @@ export interface VersionSchema {
   resetFields?: readonly string[];
 }
 
-/** The versions of a kind besides the request's. Both methods can throw a {@link ConversionError}. */
+/**
+ * The versions of a kind besides the request's. Both methods can throw a {@link ConversionError}.
+ */
 export interface VersionConverter {
-  /** Looks up a version. Returns undefined if its field paths are the same as those of the request's version. */
+  /**
+   * Looks up a version. Returns undefined if its field paths are the same as those of the request's
+   * version.
+   */
   find(apiVersion: string): VersionSchema | undefined;
   convert(object: Json, from: VersionSchema, to: VersionSchema): Json;
 }
@@ -29,7 +35,9 @@ export function withErrorContext<T>(prefix: string, work: () => T): T {
   try {
     return work();
   } catch (error) {
-    throw error instanceof ConversionError ? new ConversionError(`${prefix}: ${error.message}`) : error;
+    throw error instanceof ConversionError
+      ? new ConversionError(`${prefix}: ${error.message}`)
+      : error;
   }
 }
 
@@ -57,7 +65,11 @@ export class VersionedObject {
     this.#converted ??= new Map();
     let converted = this.#converted.get(version.apiVersion);
     if (converted) return converted;
-    converted = new VersionedObject(this.#converter!.convert(this.value, this.#version, version), version, this.#converter);
+    converted = new VersionedObject(
+      this.#converter!.convert(this.value, this.#version, version),
+      version,
+      this.#converter,
+    );
     try {
       validateTyped(mergeTypeOf(version.schema), converted.value);
     } catch (error) {

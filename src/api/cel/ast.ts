@@ -1,5 +1,5 @@
-// The syntax tree of a CEL expression. Macros such as all() are expanded to comprehensions, so the checker, the cost
-// estimator and the compiler handle few node types.
+// The syntax tree of a CEL expression. Macros such as all() are expanded to comprehensions, so the
+// checker, the cost estimator and the compiler handle few node types.
 import type { Value } from "./model/values.ts";
 
 interface Node {
@@ -11,9 +11,22 @@ interface Node {
 
 export type Literal = Node & { readonly kind: "literal"; readonly value: Value };
 export type Ident = Node & { readonly kind: "ident"; readonly name: string };
-/** A field selection, operand.field. If `testOnly` is true, the node is the presence test has(operand.field). */
-export type Select = Node & { readonly kind: "select"; readonly operand: Expr; readonly field: string; readonly testOnly: boolean };
-export type Call = Node & { readonly kind: "call"; readonly name: string; readonly target?: Expr; readonly args: readonly Expr[] };
+/**
+ * A field selection, operand.field. If `testOnly` is true, the node is the presence test
+ * has(operand.field).
+ */
+export type Select = Node & {
+  readonly kind: "select";
+  readonly operand: Expr;
+  readonly field: string;
+  readonly testOnly: boolean;
+};
+export type Call = Node & {
+  readonly kind: "call";
+  readonly name: string;
+  readonly target?: Expr;
+  readonly args: readonly Expr[];
+};
 export interface Element {
   readonly value: Expr;
   /** The element is omitted if its value is an empty optional. */
@@ -28,11 +41,18 @@ export interface Field extends Element {
 }
 export type ListLiteral = Node & { readonly kind: "list"; readonly elements: readonly Element[] };
 export type MapLiteral = Node & { readonly kind: "map"; readonly entries: readonly Entry[] };
-export type Struct = Node & { readonly kind: "struct"; readonly type: string; readonly fields: readonly Field[] };
+export type Struct = Node & {
+  readonly kind: "struct";
+  readonly type: string;
+  readonly fields: readonly Field[];
+};
 export type Comprehension = Node & {
   readonly kind: "loop";
   readonly range: Expr;
-  /** The loop variable, which holds a list's element or a map's key. In a two-variable loop, it holds the list index or map key. */
+  /**
+   * The loop variable, which holds a list's element or a map's key. In a two-variable loop, it
+   * holds the list index or map key.
+   */
   readonly iterVar: string;
   /** The second variable, which holds a list's element or a map's value. */
   readonly iterVar2?: string;
@@ -43,11 +63,28 @@ export type Comprehension = Node & {
   readonly resultExpr: Expr;
 };
 /** cel.bind(name, value, body). */
-export type Bind = Node & { readonly kind: "bind"; readonly name: string; readonly value: Expr; readonly body: Expr };
+export type Bind = Node & {
+  readonly kind: "bind";
+  readonly name: string;
+  readonly value: Expr;
+  readonly body: Expr;
+};
 
-export type Expr = Literal | Ident | Select | Call | ListLiteral | MapLiteral | Struct | Comprehension | Bind;
+export type Expr =
+  | Literal
+  | Ident
+  | Select
+  | Call
+  | ListLiteral
+  | MapLiteral
+  | Struct
+  | Comprehension
+  | Bind;
 
-/** Returns "a.b.c" for a chain of field selections on an identifier. Such a chain may be the qualified name of a variable or type. */
+/**
+ * Returns "a.b.c" for a chain of field selections on an identifier. Such a chain may be the
+ * qualified name of a variable or type.
+ */
 export function qualifiedName(e: Expr): string | undefined {
   if (e.kind === "ident") return e.name;
   if (e.kind !== "select" || e.testOnly) return undefined;

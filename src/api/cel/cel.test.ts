@@ -29,7 +29,11 @@ const schema: Schema = {
         properties: { "host-name": { type: "string", maxLength: 20 }, port: { type: "integer" } },
       },
     },
-    labels: { type: "object", maxProperties: 3, additionalProperties: { type: "string", maxLength: 5 } },
+    labels: {
+      type: "object",
+      maxProperties: 3,
+      additionalProperties: { type: "string", maxLength: 5 },
+    },
     limit: { "x-kubernetes-int-or-string": true },
     since: { type: "string", format: "date-time" },
     wait: { type: "string", format: "duration" },
@@ -52,7 +56,10 @@ function evaluate(source: string, limit?: number) {
   const compiled = compileExpression(source, { variables });
   if ("error" in compiled) throw new Error(compiled.error);
   const meter = new CostTracker(limit);
-  const value = compiled.program((name) => (name === "self" ? fromJson(self, schema) : undefined), meter);
+  const value = compiled.program(
+    (name) => (name === "self" ? fromJson(self, schema) : undefined),
+    meter,
+  );
   return { value, spent: meter.actualCost, most: compiled.maxCost };
 }
 
@@ -112,17 +119,31 @@ test("lists of type map are equal in any order", () => {
   });
   if ("error" in compiled) throw new Error(compiled.error);
   const hosts = { a: [host("x"), host("y")], b: [host("y"), host("x")] };
-  expect(compiled.program((name) => fromJson(hosts[name as "a"], schema.properties!.hosts!))).toBe(true);
+  expect(compiled.program((name) => fromJson(hosts[name as "a"], schema.properties!.hosts!))).toBe(
+    true,
+  );
 });
 
 test.each([
   ["self.size", "ERROR: <input>:1:5: undefined field 'size'\n | self.size\n | ....^"],
-  ["self.replicas == 'a'", "ERROR: <input>:1:15: found no matching overload for '_==_' applied to '(int, string)'"],
+  [
+    "self.replicas == 'a'",
+    "ERROR: <input>:1:15: found no matching overload for '_==_' applied to '(int, string)'",
+  ],
   ["self.name.foo(1)", "ERROR: <input>:1:14: undeclared reference to 'foo' (in container '')"],
-  ["true &&\n other", "ERROR: <input>:2:2: undeclared reference to 'other' (in container '')\n |  other\n | .^"],
-  ["self.name.startsWith(1)", "found no matching overload for 'startsWith' applied to 'string.(int)'"],
+  [
+    "true &&\n other",
+    "ERROR: <input>:2:2: undeclared reference to 'other' (in container '')\n |  other\n | .^",
+  ],
+  [
+    "self.name.startsWith(1)",
+    "found no matching overload for 'startsWith' applied to 'string.(int)'",
+  ],
   ["[1, 'a']", "expected type 'int' but found 'string'"],
-  ["self.replicas.all(x, true)", "expression of type 'int' cannot be range of a comprehension (must be list, map, or dynamic)"],
+  [
+    "self.replicas.all(x, true)",
+    "expression of type 'int' cannot be range of a comprehension (must be list, map, or dynamic)",
+  ],
   ["has(self)", "invalid argument to has() macro"],
   ["1 +", "Syntax error: mismatched input '<EOF>' expecting"],
   ["'a", "Syntax error: token recognition error at: ''a'"],
@@ -140,7 +161,10 @@ test.each([
   ["1 / (self.replicas - 3) == 1", "division by zero"],
   ["9223372036854775807 + self.replicas > 0", "integer overflow"],
   ["self.limit > 5", "no such overload"],
-  ["duration(self.name) == duration('1s')", "type conversion error from 'string' to 'google.protobuf.Duration'"],
+  [
+    "duration(self.name) == duration('1s')",
+    "type conversion error from 'string' to 'google.protobuf.Duration'",
+  ],
   ["self.name.matches('(')", "missing closing )"],
 ])("%s fails with: %s", (rule, error) => {
   expect(() => evaluate(rule)).toThrow(error);
@@ -149,17 +173,25 @@ test.each([
 
 test("exceeding the cost limit aborts evaluation, even inside ||", () => {
   const many = "lists.range(1000)";
-  expect(() => evaluate(`${many}.all(x, ${many}.all(y, x + y >= 0)) || true`, PER_CALL_COST_LIMIT)).toThrow(CostExceeded);
+  expect(() =>
+    evaluate(`${many}.all(x, ${many}.all(y, x + y >= 0)) || true`, PER_CALL_COST_LIMIT),
+  ).toThrow(CostExceeded);
 });
 
 test("a pattern that makes other engines backtrack matches in linear time", () => {
-  expect(evaluate(`'${"a".repeat(40)}'.matches('^(a+)+$') && !'${"a".repeat(40)}!'.matches('^(a+)+$')`).value).toBe(true);
-  // A backtracking engine never gets to the second alternative: it runs for years, or gives up and reports no match.
+  expect(
+    evaluate(`'${"a".repeat(40)}'.matches('^(a+)+$') && !'${"a".repeat(40)}!'.matches('^(a+)+$')`)
+      .value,
+  ).toBe(true);
+  // A backtracking engine never gets to the second alternative: it runs for years, or gives up and
+  // reports no match.
   expect(evaluate(`'${"a".repeat(100)}!'.matches('^(a+)+$|^a+!$')`).value).toBe(true);
 });
 
 test("variables have their declared types", () => {
-  const compiled = compileExpression("request.user.name + x", { variables: { x: types.stringType, request: types.dynType } });
+  const compiled = compileExpression("request.user.name + x", {
+    variables: { x: types.stringType, request: types.dynType },
+  });
   if ("error" in compiled) throw new Error(compiled.error);
   expect(compiled.type.kind).toBe("string");
   expect([...compiled.usedVariables].sort()).toEqual(["request", "x"]);
@@ -170,7 +202,9 @@ test.each([
   ["timestamp('today') > timestamp(0)", "1:11: invalid timestamp argument"],
   ["'a'.matches('(')", "1:13: invalid matches argument"],
 ])("%s is refused when it is new, and stays usable where it is stored", (source, why) => {
-  expect(compileExpression(source, { variables: {}, isNew: true })).toEqual({ error: expect.stringContaining(why) });
+  expect(compileExpression(source, { variables: {}, isNew: true })).toEqual({
+    error: expect.stringContaining(why),
+  });
   expect(compileExpression(source, { variables: {} })).toHaveProperty("program");
 });
 
@@ -178,9 +212,15 @@ test.each(["namespace", "package", "if"])("a field named %s needs no escape", (w
   const schema: Schema = { type: "object", properties: { [word]: { type: "string" } } };
   const rule = `has(self.${word}) && self.${word} == 'x' && self.?${word}.value() == self.__${word}__`;
   const compiled = compileExpression(rule, { variables: { self: typeOfSchema(schema)! } });
-  expect("error" in compiled ? compiled.error : compiled.program(() => fromJson({ [word]: "x" }, schema), new CostTracker())).toBe(true);
+  expect(
+    "error" in compiled
+      ? compiled.error
+      : compiled.program(() => fromJson({ [word]: "x" }, schema), new CostTracker()),
+  ).toBe(true);
 });
 
 test("a stored expression keeps the functions that only kubun had", () => {
-  expect(evaluate("quantity('1').sign() == 1 && jsonpatch.escapeKey('/') == '~1'").value).toBe(true);
+  expect(evaluate("quantity('1').sign() == 1 && jsonpatch.escapeKey('/') == '~1'").value).toBe(
+    true,
+  );
 });

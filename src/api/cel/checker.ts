@@ -1,5 +1,14 @@
-// The type checker: infers the type of each node and resolves overloads, with upstream's error messages.
-import { type Call, type Comprehension, type Expr, type Issue, qualifiedName, type Select, type Struct } from "./ast.ts";
+// The type checker: infers the type of each node and resolves overloads, with upstream's error
+// messages.
+import {
+  type Call,
+  type Comprehension,
+  type Expr,
+  type Issue,
+  qualifiedName,
+  type Select,
+  type Struct,
+} from "./ast.ts";
 import type { Functions, Overload } from "./model/functions.ts";
 import {
   boolType,
@@ -43,7 +52,10 @@ interface Scope {
   readonly outer?: Scope;
 }
 
-export function check(expr: Expr, declarations: Declarations): { checked: CheckedAst } | { issues: Issue[] } {
+export function check(
+  expr: Expr,
+  declarations: Declarations,
+): { checked: CheckedAst } | { issues: Issue[] } {
   const checker = new Checker(declarations);
   checker.check(expr);
   return checker.issues.length > 0 ? { issues: checker.issues } : { checked: checker.result(expr) };
@@ -103,11 +115,21 @@ class Checker {
       case "call":
         return this.#call(e);
       case "list":
-        return list(this.#join(e.elements.map(({ value, optional: isOptionalSyntax }) => this.#element(value, isOptionalSyntax))));
+        return list(
+          this.#join(
+            e.elements.map(({ value, optional: isOptionalSyntax }) =>
+              this.#element(value, isOptionalSyntax),
+            ),
+          ),
+        );
       case "map":
         return map(
           this.#join(e.entries.map(({ key }) => this.check(key))),
-          this.#join(e.entries.map(({ value, optional: isOptionalSyntax }) => this.#element(value, isOptionalSyntax))),
+          this.#join(
+            e.entries.map(({ value, optional: isOptionalSyntax }) =>
+              this.#element(value, isOptionalSyntax),
+            ),
+          ),
         );
       case "struct":
         return this.#struct(e);
@@ -126,7 +148,10 @@ class Checker {
     return result;
   }
 
-  /** Returns the type of an identifier, which names either a variable or a type that is used as a value, such as `int`. */
+  /**
+   * Returns the type of an identifier, which names either a variable or a type that is used as a
+   * value, such as `int`.
+   */
   #resolveName(e: Expr, sourceName: string): Type | undefined {
     if (!sourceName.startsWith(".")) {
       for (let scope = this.#scope; scope; scope = scope.outer) {
@@ -197,19 +222,24 @@ class Checker {
 
   #logic(e: Call, args: readonly Type[]): Type {
     args.forEach((arg, i) => {
-      if (!this.#bindings.unify([arg], [boolType])) this.#mismatch(e.args[i]!.offset, boolType, arg);
+      if (!this.#bindings.unify([arg], [boolType]))
+        this.#mismatch(e.args[i]!.offset, boolType, arg);
     });
     return boolType;
   }
 
   #ternary(e: Call, args: readonly Type[]): Type {
     const branch = this.#newTypeVariable();
-    if (this.#bindings.unify(args, [boolType, branch, branch])) return this.#bindings.resolve(branch);
+    if (this.#bindings.unify(args, [boolType, branch, branch]))
+      return this.#bindings.resolve(branch);
     return this.#noOverload(e.offset, e.name, args, false);
   }
 
   #mismatch(offset: number, expected: Type, found: Type): Type {
-    return this.#reportIssue(offset, `expected type '${this.#formatType(expected)}' but found '${this.#formatType(found)}'`);
+    return this.#reportIssue(
+      offset,
+      `expected type '${this.#formatType(expected)}' but found '${this.#formatType(found)}'`,
+    );
   }
 
   #formatType(t: Type): string {
@@ -218,8 +248,13 @@ class Checker {
 
   #noOverload(offset: number, name: string, args: readonly Type[], member: boolean): Type {
     const shown = args.map((arg) => this.#formatType(arg));
-    const signature = member ? `${shown[0]}.(${shown.slice(1).join(", ")})` : `(${shown.join(", ")})`;
-    return this.#reportIssue(offset, `found no matching overload for '${name}' applied to '${signature}'`);
+    const signature = member
+      ? `${shown[0]}.(${shown.slice(1).join(", ")})`
+      : `(${shown.join(", ")})`;
+    return this.#reportIssue(
+      offset,
+      `found no matching overload for '${name}' applied to '${signature}'`,
+    );
   }
 
   #resolve(e: Call, name: string, args: readonly Type[], member: boolean): Type {
@@ -229,7 +264,11 @@ class Checker {
       if (overload.member !== member) continue;
       const typeVariables = new Map<string, Type>();
       const instantiate = (t: Type): Type => {
-        if (t.kind === "param") return typeVariables.get(t.name) ?? typeVariables.set(t.name, this.#newTypeVariable()).get(t.name)!;
+        if (t.kind === "param")
+          return (
+            typeVariables.get(t.name) ??
+            typeVariables.set(t.name, this.#newTypeVariable()).get(t.name)!
+          );
         return t.params.length === 0 ? t : { ...t, params: t.params.map(instantiate) };
       };
       if (!this.#bindings.unify(args, overload.args.map(instantiate))) continue;
@@ -246,11 +285,15 @@ class Checker {
   #element(value: Expr, isOptionalSyntax: boolean): Type {
     const found = this.#bindings.resolve(this.check(value));
     if (!isOptionalSyntax) return found;
-    if (!isOptional(found) && found.kind !== "dyn") this.#mismatch(value.offset, optional(found), found);
+    if (!isOptional(found) && found.kind !== "dyn")
+      this.#mismatch(value.offset, optional(found), found);
     return unwrapOptional(found);
   }
 
-  /** The common type of the elements of a list or map literal. As upstream, mixed types are reported only after the check. */
+  /**
+   * The common type of the elements of a list or map literal. As upstream, mixed types are reported
+   * only after the check.
+   */
   #join(types: readonly Type[]): Type {
     let joined: Type | undefined;
     for (const t of types) {
@@ -267,7 +310,8 @@ class Checker {
       for (const { value } of e.fields) this.check(value);
       return this.#undeclared(e.offset, e.type);
     }
-    if (type.kind !== "object") return this.#reportIssue(e.offset, `'${type.name}' is not a message type`);
+    if (type.kind !== "object")
+      return this.#reportIssue(e.offset, `'${type.name}' is not a message type`);
     for (const field of e.fields) {
       const given = this.#element(field.value, field.optional);
       const wanted = fieldType(type, field.name);
@@ -287,7 +331,8 @@ class Checker {
     return this.#withScope(new Map([[e.accuVar, result]]), () => {
       this.#withScope(this.#variables(e, range), () => {
         const condition = this.check(e.condition);
-        if (!this.#bindings.unify([boolType], [condition])) this.#mismatch(e.condition.offset, boolType, condition);
+        if (!this.#bindings.unify([boolType], [condition]))
+          this.#mismatch(e.condition.offset, boolType, condition);
         const step = this.check(e.step);
         if (!this.#bindings.unify([result], [step])) this.#mismatch(e.step.offset, result, step);
       });

@@ -1,4 +1,5 @@
-// The conformance cases of the CEL specification, as far as Kubernetes' environment has what they use.
+// The conformance cases of the CEL specification, as far as Kubernetes' environment has what they
+// use.
 import { expect, test } from "bun:test";
 import { tests as conformance } from "@bufbuild/cel-spec/testdata/conformance.js";
 import { CelError, compileExpression, types, type Value } from "./mod.ts";
@@ -50,7 +51,8 @@ const otherSuites = [
   "dynamic",
   "wrappers",
 ];
-const USES_MESSAGES = /TestAllTypes|google\.protobuf\.(?!Timestamp$|Duration$)|objectValue|messageType/;
+const USES_MESSAGES =
+  /TestAllTypes|google\.protobuf\.(?!Timestamp$|Duration$)|objectValue|messageType/;
 
 const primitives: Record<string, types.Type> = {
   BOOL: types.boolType,
@@ -74,7 +76,11 @@ function valueFrom(v: SpecValue): Value {
   if (v.bytesValue !== undefined) return new Uint8Array(Buffer.from(v.bytesValue, "base64"));
   if (v.typeValue !== undefined) return new TypeValue(types.opaque(v.typeValue));
   if (v.listValue) return new List((v.listValue.values ?? []).map(valueFrom));
-  if (v.mapValue) return (v.mapValue.entries ?? []).reduce((map, e) => map.add(valueFrom(e.key), valueFrom(e.value)), new MutableMap());
+  if (v.mapValue)
+    return (v.mapValue.entries ?? []).reduce(
+      (map, e) => map.add(valueFrom(e.key), valueFrom(e.value)),
+      new MutableMap(),
+    );
   return v.boolValue ?? v.stringValue ?? null;
 }
 
@@ -91,7 +97,9 @@ function describe(v: Value): string {
 
 /** The result, or the error of compiling or evaluating. */
 function outcome({ expr, typeEnv = [], bindings = {} }: Case): string {
-  const variables = Object.fromEntries(typeEnv.flatMap(({ name, ident }) => (ident ? [[name, typeFrom(ident.type)]] : [])));
+  const variables = Object.fromEntries(
+    typeEnv.flatMap(({ name, ident }) => (ident ? [[name, typeFrom(ident.type)]] : [])),
+  );
   const compiled = compileExpression(expr, { variables, hasBind: true });
   if ("error" in compiled) return `error: ${compiled.error}`;
   try {
@@ -112,7 +120,11 @@ const cases = (conformance.suites ?? [])
   .flatMap((suite) =>
     (suite.suites ?? []).flatMap((section) =>
       (section.tests ?? []).map(
-        ({ original }) => ({ ...original, name: `${suite.name}/${section.name}/${original.name}` }) as unknown as Case,
+        ({ original }) =>
+          ({
+            ...original,
+            name: `${suite.name}/${section.name}/${original.name}`,
+          }) as unknown as Case,
       ),
     ),
   )
@@ -128,18 +140,26 @@ const asInKubernetes: Readonly<Record<string, string>> = {
 };
 
 /** Kubernetes has version 2 of the strings extension, which formats these in its own way. */
-const usesOldFormat = ({ name }: Case): boolean => /^string_ext\/format\/.*(scientific|NaN|infinity|list|map)/.test(name);
+const usesOldFormat = ({ name }: Case): boolean =>
+  /^string_ext\/format\/.*(scientific|NaN|infinity|list|map)/.test(name);
 
 /** Kubernetes type-checks every expression, and refuses literal lists and maps of mixed types. */
 const isRefusedByChecker = (c: Case, got: string): boolean =>
-  c.disableCheck ? got.startsWith("error: compilation failed: ERROR: <input>") : /expected type '.*' but found/.test(got);
+  c.disableCheck
+    ? got.startsWith("error: compilation failed: ERROR: <input>")
+    : /expected type '.*' but found/.test(got);
 
 test("the specification's cases give its results", () => {
   const run = cases.filter((c) => !usesOldFormat(c)).map((c) => [c, outcome(c)] as const);
   const others = run.filter(([c, got]) => !agrees(c, got));
   const unexplained = others.filter(([c, got]) => !isRefusedByChecker(c, got));
-  expect(Object.fromEntries(unexplained.map(([{ name }, got]) => [name, got]))).toEqual(asInKubernetes);
-  expect({ agree: run.length - others.length, refused: others.length - unexplained.length }).toEqual({ agree: 1306, refused: 71 });
+  expect(Object.fromEntries(unexplained.map(([{ name }, got]) => [name, got]))).toEqual(
+    asInKubernetes,
+  );
+  expect({
+    agree: run.length - others.length,
+    refused: others.length - unexplained.length,
+  }).toEqual({ agree: 1306, refused: 71 });
 });
 
 test.each([

@@ -9,7 +9,10 @@ const resultOf = (source: string): string => {
 // The expected results are kube-apiserver's.
 test.each([
   ["device.driver == 'a.example.com'", "fine"],
-  ["device.attributes['a.b'].c == 'x' && device.capacity['a.b'].mem.compareTo(quantity('1Gi')) >= 0", "fine"],
+  [
+    "device.attributes['a.b'].c == 'x' && device.capacity['a.b'].mem.compareTo(quantity('1Gi')) >= 0",
+    "fine",
+  ],
   ["device.attributes['a.b'].version.isGreaterThan(semver('1.0.0'))", "fine"],
   ["cel.bind(d, device.attributes['x'], d.a && d.b)", "fine"],
   ["1", "must evaluate to bool or the unknown type, not int"],

@@ -21,34 +21,55 @@ const MAX_VALUE_LENGTH = 64;
 const MAX_ENTRIES = 32;
 
 const text = (max: number): types.Type => ({ ...types.stringType, maxElements: max });
-/** The type of a two-level map that is keyed by domain and then by name, as in device.attributes["example.com"].model. */
+/**
+ * The type of a two-level map that is keyed by domain and then by name, as in
+ * device.attributes["example.com"].model.
+ */
 const byDomain = (value: types.Type) =>
-  types.map(text(MAX_DOMAIN_LENGTH), types.map(text(MAX_NAME_LENGTH), value, MAX_ENTRIES), MAX_ENTRIES);
+  types.map(
+    text(MAX_DOMAIN_LENGTH),
+    types.map(text(MAX_NAME_LENGTH), value, MAX_ENTRIES),
+    MAX_ENTRIES,
+  );
 
 const fields: [name: string, type: types.Type][] = [
   ["driver", text(MAX_DOMAIN_LENGTH)],
-  ["attributes", byDomain({ ...types.dynType, maxElements: MAX_VALUE_LENGTH, isSizedAsField: true })],
+  [
+    "attributes",
+    byDomain({ ...types.dynType, maxElements: MAX_VALUE_LENGTH, isSizedAsField: true }),
+  ],
   ["capacity", byDomain(quantityType)],
 ];
 const deviceType = (hasConsumableCapacity: boolean) =>
   types.object(
     "kubernetes.DRADevice",
-    new Map([...fields, ...(hasConsumableCapacity ? [["allowMultipleAllocations", types.boolType] as const] : [])]),
+    new Map([
+      ...fields,
+      ...(hasConsumableCapacity ? [["allowMultipleAllocations", types.boolType] as const] : []),
+    ]),
   );
 
 /**
  * Compiles a device selector, or returns the error.
  * @param hasConsumableCapacity whether devices have the field allowMultipleAllocations
  */
-export function compileSelector(source: string, hasConsumableCapacity = false): CompiledExpression | { error: string } {
-  const compiled = compileExpression(source, { variables: { device: deviceType(hasConsumableCapacity) }, hasBind: true });
+export function compileSelector(
+  source: string,
+  hasConsumableCapacity = false,
+): CompiledExpression | { error: string } {
+  const compiled = compileExpression(source, {
+    variables: { device: deviceType(hasConsumableCapacity) },
+    hasBind: true,
+  });
   if ("error" in compiled) return compiled;
   const { kind } = compiled.type;
-  if (kind !== "bool" && kind !== "dyn") return { error: `must evaluate to bool or the unknown type, not ${formatType(compiled.type)}` };
+  if (kind !== "bool" && kind !== "dyn")
+    return { error: `must evaluate to bool or the unknown type, not ${formatType(compiled.type)}` };
   return compiled;
 }
 
-export const exceedsCostLimit = ({ maxCost }: CompiledExpression): boolean => maxCost > PER_CALL_COST_LIMIT;
+export const exceedsCostLimit = ({ maxCost }: CompiledExpression): boolean =>
+  maxCost > PER_CALL_COST_LIMIT;
 
 const emptyEntries = new MutableMap();
 
@@ -63,7 +84,11 @@ class Domains extends MutableMap {
 }
 
 function attributeValue({ int, bool, string, version, ...lists }: resource.DeviceAttribute): Value {
-  const list = lists.ints?.map(BigInt) ?? lists.bools ?? lists.strings ?? lists.versions?.map((text) => toSemver(text));
+  const list =
+    lists.ints?.map(BigInt) ??
+    lists.bools ??
+    lists.strings ??
+    lists.versions?.map((text) => toSemver(text));
   if (list) return new List([...list]);
   if (int !== undefined) return BigInt(int);
   const value = bool ?? string ?? (version !== undefined ? toSemver(version) : undefined);
@@ -72,7 +97,11 @@ function attributeValue({ int, bool, string, version, ...lists }: resource.Devic
 }
 
 /** An unqualified name belongs to the driver's domain. */
-function byDomainOf<T>(driver: string, properties: Readonly<Record<string, T>>, convert: (property: T) => Value): MapValue {
+function byDomainOf<T>(
+  driver: string,
+  properties: Readonly<Record<string, T>>,
+  convert: (property: T) => Value,
+): MapValue {
   const domains = new Map<string, MutableMap>();
   for (const [name, property] of Object.entries(properties)) {
     const at = name.indexOf("/");
@@ -102,8 +131,13 @@ export function deviceValue(
 
 /** Whether the selector matches the device. Throws on an evaluation error. */
 export function deviceMatches({ program }: CompiledExpression, device: MapValue): boolean {
-  const result = program((name) => (name === "device" ? device : undefined), new CostTracker(PER_CALL_COST_LIMIT));
+  const result = program(
+    (name) => (name === "device" ? device : undefined),
+    new CostTracker(PER_CALL_COST_LIMIT),
+  );
   if (typeof result !== "boolean")
-    throw new CelError(`CEL result of type ${formatType(runtimeType(result))} could not be converted to bool`);
+    throw new CelError(
+      `CEL result of type ${formatType(runtimeType(result))} could not be converted to bool`,
+    );
   return result;
 }

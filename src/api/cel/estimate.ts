@@ -1,5 +1,5 @@
-// Estimates an expression's worst-case cost from the schema of its input, exactly as cel-go does. CRD validation rejects
-// a rule whose estimate exceeds the cost limit.
+// Estimates an expression's worst-case cost from the schema of its input, exactly as cel-go does.
+// CRD validation rejects a rule whose estimate exceeds the cost limit.
 import type { Call, Comprehension, Expr } from "./ast.ts";
 import type { CheckedAst } from "./checker.ts";
 import {
@@ -33,8 +33,16 @@ interface EntrySizes {
   readonly value: Range;
 }
 
-const scalars: ReadonlySet<Type["kind"]> = new Set(["bool", "double", "duration", "int", "timestamp", "uint"]);
-const isScalar = (t: Type): boolean => scalars.has(t.kind) || (isOptional(t) && isScalar(t.params[0]!));
+const scalars: ReadonlySet<Type["kind"]> = new Set([
+  "bool",
+  "double",
+  "duration",
+  "int",
+  "timestamp",
+  "uint",
+]);
+const isScalar = (t: Type): boolean =>
+  scalars.has(t.kind) || (isOptional(t) && isScalar(t.params[0]!));
 const zeroRange = exactRange(0);
 /** Upstream gives no size to type names, or to the elements of computed values. */
 const sizeless: Type = { ...dynType, minSerializedSize: 0 };
@@ -72,12 +80,17 @@ class Estimator {
         return this.#call(e);
       case "list": {
         const sum = this.#sum(e.elements.map(({ value }) => value));
-        this.#entries.set(e.id, { kind: "list", key: exactRange(1), value: this.#sizeRangeOf(e.elements.map(({ value }) => value)) });
+        this.#entries.set(e.id, {
+          kind: "list",
+          key: exactRange(1),
+          value: this.#sizeRangeOf(e.elements.map(({ value }) => value)),
+        });
         return add(sum, exactRange(LIST_COST));
       }
       case "map": {
         const sum = this.#sum(e.entries.flatMap(({ key, value }) => [key, value]));
-        const span = (part: "key" | "value") => this.#sizeRangeOf(e.entries.map((entry) => entry[part]));
+        const span = (part: "key" | "value") =>
+          this.#sizeRangeOf(e.entries.map((entry) => entry[part]));
         this.#entries.set(e.id, { kind: "map", key: span("key"), value: span("value") });
         return add(sum, exactRange(MAP_COST));
       }
@@ -87,7 +100,11 @@ class Estimator {
         return this.#loop(e);
       case "bind": {
         const cost = add(this.cost(e.value), exactRange(LIST_COST));
-        const known = { schema: this.#schemas.get(e.value.id), size: this.#size(e.value), entries: this.#entriesOf(e.value) };
+        const known = {
+          schema: this.#schemas.get(e.value.id),
+          size: this.#size(e.value),
+          entries: this.#entriesOf(e.value),
+        };
         const body = this.#withLocals({ [e.name]: known }, () => this.cost(e.body));
         this.#recordSizes(e, this.#size(e.body), this.#entriesOf(e.body));
         return add(cost, body);
@@ -105,7 +122,8 @@ class Estimator {
   }
 
   #withLocals<T>(names: Readonly<Record<string, SizeInfo>>, inside: () => T): T {
-    for (const [name, known] of Object.entries(names)) this.#locals.set(name, [...(this.#locals.get(name) ?? []), known]);
+    for (const [name, known] of Object.entries(names))
+      this.#locals.set(name, [...(this.#locals.get(name) ?? []), known]);
     const result = inside();
     for (const name of Object.keys(names)) this.#locals.get(name)!.pop();
     return result;
@@ -122,11 +140,15 @@ class Estimator {
 
   /** The union of the parts' size ranges. */
   #sizeRangeOf(parts: readonly Expr[]): Range {
-    return parts.length === 0 ? zeroRange : parts.reduce((span, part) => union(span, this.#size(part) ?? unboundedRange), emptyRange);
+    return parts.length === 0
+      ? zeroRange
+      : parts.reduce((span, part) => union(span, this.#size(part) ?? unboundedRange), emptyRange);
   }
 
   #entriesOf(e: Expr): EntrySizes | undefined {
-    return this.#entries.get(e.id) ?? (e.kind === "ident" ? this.#local(e.name)?.entries : undefined);
+    return (
+      this.#entries.get(e.id) ?? (e.kind === "ident" ? this.#local(e.name)?.entries : undefined)
+    );
   }
 
   #size(e: Expr): Range | undefined {
@@ -151,9 +173,14 @@ class Estimator {
     if (e.testOnly) return operand;
     const target = this.#checked.typeOf(e.operand);
     const schema = this.#schemas.get(e.operand.id);
-    const field = schema?.kind === "map" ? schema.params.find((value) => value.isSizedAsField) : schema?.fields?.get(e.field);
+    const field =
+      schema?.kind === "map"
+        ? schema.params.find((value) => value.isSizedAsField)
+        : schema?.fields?.get(e.field);
     if (field) this.#schemas.set(e.id, field);
-    return target.kind === "map" || target.kind === "object" ? add(operand, exactRange(1)) : operand;
+    return target.kind === "map" || target.kind === "object"
+      ? add(operand, exactRange(1))
+      : operand;
   }
 
   #call(e: Call): Range {
@@ -174,7 +201,9 @@ class Estimator {
     // Comparing opaque values has a constant cost.
     const compared = name === "_==_" ? this.#checked.typeOf(parts[0]!) : undefined;
     if (compared?.kind === "opaque" && !isOptional(compared)) return add(sum, exactRange(1));
-    const estimates = this.#checked.overloadsOf(e).map((o) => o.cost.estimate(this.#sizesOf(parts)));
+    const estimates = this.#checked
+      .overloadsOf(e)
+      .map((o) => o.cost.estimate(this.#sizesOf(parts)));
     const [first, ...more] = estimates;
     if (!first) return zeroRange;
     this.#trackResult(e, name, parts, first);
@@ -199,7 +228,9 @@ class Estimator {
       sizeOf: (i) => this.#size(parts[i]!) ?? unboundedRange,
       elementSizeOf: (i) => {
         const schema = this.#schemas.get(parts[i]!.id)?.params[0];
-        return schema?.maxElements !== undefined ? { min: 0, max: schema.maxElements } : unboundedRange;
+        return schema?.maxElements !== undefined
+          ? { min: 0, max: schema.maxElements }
+          : unboundedRange;
       },
       type: (i) => this.#checked.typeOf(parts[i]!),
       constant: (i) => {
@@ -220,7 +251,11 @@ class Estimator {
       this.#recordSizes(e, this.#entriesOf(container)?.value);
     }
     if (name === "_+_" && container && other && size)
-      this.#recordSizes(e, undefined, unionEntrySizes(this.#entriesOf(container), this.#entriesOf(other)));
+      this.#recordSizes(
+        e,
+        undefined,
+        unionEntrySizes(this.#entriesOf(container), this.#entriesOf(other)),
+      );
   }
 
   #loop(e: Comprehension): Range {
@@ -228,12 +263,26 @@ class Estimator {
     const entries = this.#entriesOf(e.range);
     const schema = this.#schemas.get(e.range.id);
     const isMap = (entries?.kind ?? this.#checked.typeOf(e.range).kind) === "map";
-    const keys: SizeInfo = { schema: schema ? (isMap ? schema.params[0] : undefined) : sizeless, size: entries?.key };
-    const values: SizeInfo = { schema: schema ? schema.params[isMap ? 1 : 0] : sizeless, size: entries?.value };
-    const variables = e.iterVar2 === undefined ? { [e.iterVar]: isMap ? keys : values } : { [e.iterVar]: keys, [e.iterVar2]: values };
-    const accumulated: SizeInfo = { size: this.#size(e.accuInit), entries: this.#entriesOf(e.accuInit) };
+    const keys: SizeInfo = {
+      schema: schema ? (isMap ? schema.params[0] : undefined) : sizeless,
+      size: entries?.key,
+    };
+    const values: SizeInfo = {
+      schema: schema ? schema.params[isMap ? 1 : 0] : sizeless,
+      size: entries?.value,
+    };
+    const variables =
+      e.iterVar2 === undefined
+        ? { [e.iterVar]: isMap ? keys : values }
+        : { [e.iterVar]: keys, [e.iterVar2]: values };
+    const accumulated: SizeInfo = {
+      size: this.#size(e.accuInit),
+      entries: this.#entriesOf(e.accuInit),
+    };
     return this.#withLocals({ [e.accuVar]: accumulated }, () => {
-      const iteration = this.#withLocals(variables, () => add(this.cost(e.condition), this.cost(e.step)));
+      const iteration = this.#withLocals(variables, () =>
+        add(this.cost(e.condition), this.cost(e.step)),
+      );
       const resultCost = this.cost(e.resultExpr);
       const iterations = this.#size(e.range) ?? unboundedRange;
       if (e.accuInit.kind === "literal") this.#recordSizes(e, this.#size(e.accuInit));
@@ -243,5 +292,8 @@ class Estimator {
   }
 }
 
-const unionEntrySizes = (a: EntrySizes | undefined, b: EntrySizes | undefined): EntrySizes | undefined =>
+const unionEntrySizes = (
+  a: EntrySizes | undefined,
+  b: EntrySizes | undefined,
+): EntrySizes | undefined =>
   a && b ? { kind: a.kind, key: union(a.key, b.key), value: union(a.value, b.value) } : undefined;

@@ -1,4 +1,5 @@
-// Creates syntax nodes and expands macros. As in cel-go, all(), exists() and map() become comprehensions, so their costs match cel-go's.
+// Creates syntax nodes and expands macros. As in cel-go, all(), exists() and map() become
+// comprehensions, so their costs match cel-go's.
 
 import { ACCUMULATOR, type Element, type Entry, type Expr, type Field } from "./ast.ts";
 import { SyntaxIssue } from "./lexer.ts";
@@ -110,7 +111,12 @@ function existsOne(macroCall: MacroCall): Expr {
 }
 
 /** Accumulates the result of `add` for each element that passes the filter. */
-function accumulate(macroCall: MacroCall, accuInit: Expr, filter: Expr | undefined, add: (accumulated: Expr) => Expr): Expr {
+function accumulate(
+  macroCall: MacroCall,
+  accuInit: Expr,
+  filter: Expr | undefined,
+  add: (accumulated: Expr) => Expr,
+): Expr {
   const { factory, offset, target, variables } = macroCall;
   const added = add(accumulator(macroCall));
   return factory.loop(offset, target, variables, {
@@ -128,10 +134,13 @@ function toList(macroCall: MacroCall, filter: Expr | undefined, element: Expr): 
   );
 }
 
-const filterAndValue = (args: readonly Expr[]) => [args.length > 1 ? args[0] : undefined, args.at(-1)!] as const;
+const filterAndValue = (args: readonly Expr[]) =>
+  [args.length > 1 ? args[0] : undefined, args.at(-1)!] as const;
 
 /** The macros, keyed by name and number of arguments. */
-const macros: Readonly<Record<string, { variables: number; expand: (macroCall: MacroCall) => Expr }>> = {
+const macros: Readonly<
+  Record<string, { variables: number; expand: (macroCall: MacroCall) => Expr }>
+> = {
   "all/2": { variables: 1, expand: (macroCall) => quantifier(macroCall, "_&&_") },
   "all/3": { variables: 2, expand: (macroCall) => quantifier(macroCall, "_&&_") },
   "exists/2": { variables: 1, expand: (macroCall) => quantifier(macroCall, "_||_") },
@@ -142,12 +151,29 @@ const macros: Readonly<Record<string, { variables: number; expand: (macroCall: M
   "existsOne/3": { variables: 2, expand: existsOne },
   "filter/2": {
     variables: 1,
-    expand: (macroCall) => toList(macroCall, macroCall.args[0], macroCall.factory.ident(macroCall.offset, macroCall.variables[0]!)),
+    expand: (macroCall) =>
+      toList(
+        macroCall,
+        macroCall.args[0],
+        macroCall.factory.ident(macroCall.offset, macroCall.variables[0]!),
+      ),
   },
-  "map/2": { variables: 1, expand: (macroCall) => toList(macroCall, undefined, macroCall.args[0]!) },
-  "map/3": { variables: 1, expand: (macroCall) => toList(macroCall, ...filterAndValue(macroCall.args)) },
-  "transformList/3": { variables: 2, expand: (macroCall) => toList(macroCall, ...filterAndValue(macroCall.args)) },
-  "transformList/4": { variables: 2, expand: (macroCall) => toList(macroCall, ...filterAndValue(macroCall.args)) },
+  "map/2": {
+    variables: 1,
+    expand: (macroCall) => toList(macroCall, undefined, macroCall.args[0]!),
+  },
+  "map/3": {
+    variables: 1,
+    expand: (macroCall) => toList(macroCall, ...filterAndValue(macroCall.args)),
+  },
+  "transformList/3": {
+    variables: 2,
+    expand: (macroCall) => toList(macroCall, ...filterAndValue(macroCall.args)),
+  },
+  "transformList/4": {
+    variables: 2,
+    expand: (macroCall) => toList(macroCall, ...filterAndValue(macroCall.args)),
+  },
   "transformMap/3": { variables: 2, expand: toMap },
   "transformMap/4": { variables: 2, expand: toMap },
   "transformMapEntry/3": { variables: 2, expand: toEntries },
@@ -165,14 +191,28 @@ function toMap(macroCall: MacroCall): Expr {
 function toEntries(macroCall: MacroCall): Expr {
   const { factory, offset } = macroCall;
   const [filter, entry] = filterAndValue(macroCall.args);
-  return accumulate(macroCall, factory.map(offset, []), filter, (map) => factory.call(offset, "cel.@mapInsert", map, entry));
+  return accumulate(macroCall, factory.map(offset, []), filter, (map) =>
+    factory.call(offset, "cel.@mapInsert", map, entry),
+  );
 }
 
 /** Binds an optional's value to a variable, if it is present. */
-function expandOptMap(factory: ExprFactory, offset: number, name: string, target: Expr, args: readonly Expr[]): Expr {
+function expandOptMap(
+  factory: ExprFactory,
+  offset: number,
+  name: string,
+  target: Expr,
+  args: readonly Expr[],
+): Expr {
   const variable = args[0]!;
-  if (variable.kind !== "ident") throw new SyntaxIssue(variable.offset, `${name}() variable name must be a simple identifier`);
-  const body = factory.bind(offset, variable.name, factory.member(offset, "value", target), args[1]!);
+  if (variable.kind !== "ident")
+    throw new SyntaxIssue(variable.offset, `${name}() variable name must be a simple identifier`);
+  const body = factory.bind(
+    offset,
+    variable.name,
+    factory.member(offset, "value", target),
+    args[1]!,
+  );
   return factory.call(
     offset,
     "_?_:_",
@@ -186,28 +226,53 @@ function expandOptMap(factory: ExprFactory, offset: number, name: string, target
 function sortBy(factory: ExprFactory, offset: number, target: Expr, args: readonly Expr[]): Expr {
   const input = factory.ident(offset, "@input");
   const keys = expandCall(factory, offset, "map", input, args);
-  return factory.bind(offset, "@input", target, factory.member(offset, SORT_BY_KEYS, factory.ident(offset, "@input"), keys));
+  return factory.bind(
+    offset,
+    "@input",
+    target,
+    factory.member(offset, SORT_BY_KEYS, factory.ident(offset, "@input"), keys),
+  );
 }
 
 /** Expands a macro, or returns a plain call. */
-export function expandCall(factory: ExprFactory, offset: number, name: string, target: Expr | undefined, args: readonly Expr[]): Expr {
+export function expandCall(
+  factory: ExprFactory,
+  offset: number,
+  name: string,
+  target: Expr | undefined,
+  args: readonly Expr[],
+): Expr {
   if (!target) {
     if (name !== "has" || args.length !== 1) return factory.call(offset, name, ...args);
     const [tested] = args;
-    if (tested?.kind !== "select" || tested.testOnly) throw new SyntaxIssue(tested!.offset, "invalid argument to has() macro");
+    if (tested?.kind !== "select" || tested.testOnly)
+      throw new SyntaxIssue(tested!.offset, "invalid argument to has() macro");
     return factory.select(offset, tested.operand, tested.field, true);
   }
-  if ((name === "optMap" || name === "optFlatMap") && args.length === 2) return expandOptMap(factory, offset, name, target, args);
-  if (factory.macros.hasBind && name === "bind" && args.length === 3 && target.kind === "ident" && target.name === "cel") {
+  if ((name === "optMap" || name === "optFlatMap") && args.length === 2)
+    return expandOptMap(factory, offset, name, target, args);
+  if (
+    factory.macros.hasBind &&
+    name === "bind" &&
+    args.length === 3 &&
+    target.kind === "ident" &&
+    target.name === "cel"
+  ) {
     const [variable, value, body] = args as [Expr, Expr, Expr];
-    if (variable.kind !== "ident") throw new SyntaxIssue(variable.offset, "cel.bind() variable names must be simple identifiers");
+    if (variable.kind !== "ident")
+      throw new SyntaxIssue(
+        variable.offset,
+        "cel.bind() variable names must be simple identifiers",
+      );
     return factory.bind(offset, variable.name, value, body);
   }
-  if (factory.macros.hasSortBy && name === "sortBy" && args.length === 2) return sortBy(factory, offset, target, args);
+  if (factory.macros.hasSortBy && name === "sortBy" && args.length === 2)
+    return sortBy(factory, offset, target, args);
   const macro = macros[`${name}/${args.length}`];
   if (!macro) return factory.member(offset, name, target, ...args);
   const variables = args.slice(0, macro.variables).map((v) => {
-    if (v.kind !== "ident" || v.name.startsWith(".")) throw new SyntaxIssue(v.offset, "argument must be a simple name");
+    if (v.kind !== "ident" || v.name.startsWith("."))
+      throw new SyntaxIssue(v.offset, "argument must be a simple name");
     return v.name;
   });
   if (variables.length === 2 && variables[0] === variables[1])

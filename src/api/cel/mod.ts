@@ -1,7 +1,8 @@
-// The Common Expression Language of Kubernetes, for CRD validation rules, admission policies, match conditions and
-// device selectors. Start at `compileExpression`.
+// The Common Expression Language of Kubernetes, for CRD validation rules, admission policies, match
+// conditions and device selectors. Start at `compileExpression`.
 //
-// No JavaScript library has the type checker, cost estimates and optional fields that Kubernetes relies on.
+// No JavaScript library has the type checker, cost estimates and optional fields that Kubernetes
+// relies on.
 
 import type { FeatureGates } from "../features/gates.ts";
 import type { KubernetesVersion } from "../version.ts";
@@ -15,7 +16,12 @@ import { operators } from "./library/operators.ts";
 import { standard } from "./library/standard.ts";
 import { failingOnEmptyString, jsonPatch, strings } from "./library/strings.ts";
 import { time } from "./library/time.ts";
-import { formatCallIssue, invalidLiteralIssue, mixedTypeIssues, quotedFieldNameIssues } from "./literals.ts";
+import {
+  formatCallIssue,
+  invalidLiteralIssue,
+  mixedTypeIssues,
+  quotedFieldNameIssues,
+} from "./literals.ts";
 import { type Functions, merge, SORT_BY_KEYS } from "./model/functions.ts";
 import {
   boolType,
@@ -42,14 +48,29 @@ export * as types from "./model/types.ts";
 export { formatType } from "./model/types.ts";
 export { CelError, Optional, type Value } from "./model/values.ts";
 export { CostExceeded, CostTracker, type Program, type Variables } from "./program.ts";
-export { escapeName, fromJson, fromUntypedJson, type Schema, typeOfSchema, withTypeAndObjectMeta } from "./schema.ts";
+export {
+  escapeName,
+  fromJson,
+  fromUntypedJson,
+  type Schema,
+  typeOfSchema,
+  withTypeAndObjectMeta,
+} from "./schema.ts";
 
 /** The runtime cost limit of one expression. */
 export const PER_CALL_COST_LIMIT = 1_000_000;
 /** The runtime cost budget for all rules of one object. */
 export const PER_OBJECT_COST_BUDGET = 10_000_000;
 
-const latestFunctions: Functions = merge(operators, standard, time, strings, collections, kubernetes, includes);
+const latestFunctions: Functions = merge(
+  operators,
+  standard,
+  time,
+  strings,
+  collections,
+  kubernetes,
+  includes,
+);
 /** Includes functions that earlier versions of kubun accepted and upstream does not. */
 const storedFunctions: Functions = merge(latestFunctions, jsonPatch, {
   sign: kubernetes.sign!.map((overload) => ({ ...overload, member: true })),
@@ -66,7 +87,10 @@ export interface CompiledExpression {
 
 export interface CompileError {
   readonly error: string;
-  /** The expression passed the type checker, but one of its constant parts cannot be evaluated, such as `int('a')`. */
+  /**
+   * The expression passed the type checker, but one of its constant parts cannot be evaluated, such
+   * as `int('a')`.
+   */
   readonly isInstantiationError?: boolean;
 }
 
@@ -80,11 +104,14 @@ export interface Environment {
   /** Whether cel.bind() is available. */
   readonly hasBind?: boolean;
   /**
-   * The expression is about to be stored, so its duration, time and pattern literals are validated. In a stored
-   * expression, an invalid literal fails only when it is evaluated.
+   * The expression is about to be stored, so its duration, time and pattern literals are validated.
+   * In a stored expression, an invalid literal fails only when it is evaluated.
    */
   readonly isNew?: boolean;
-  /** Limits the functions to those that new expressions can call in this version. Stored expressions can call every function. */
+  /**
+   * Limits the functions to those that new expressions can call in this version. Stored expressions
+   * can call every function.
+   */
   readonly gates?: FeatureGates | undefined;
   /** The version whose results the functions give. Defaults to the latest. */
   readonly version?: KubernetesVersion | undefined;
@@ -115,7 +142,15 @@ const compileFailure = (source: string, issues: readonly Issue[]): CompileError 
   error: `compilation failed: ${formatIssues(source, issues)}`,
 });
 
-const listFunctions = ["distinct", "flatten", "lists.range", "reverse", "slice", "sort", SORT_BY_KEYS];
+const listFunctions = [
+  "distinct",
+  "flatten",
+  "lists.range",
+  "reverse",
+  "slice",
+  "sort",
+  SORT_BY_KEYS,
+];
 
 /** The names of the functions that new expressions cannot call yet. */
 const laterFunctions = (gates: FeatureGates): string[] => [
@@ -127,28 +162,42 @@ const laterFunctions = (gates: FeatureGates): string[] => [
 function callableFunctions({ gates, isNew }: Environment): Functions {
   const missing = gates ? laterFunctions(gates) : [];
   if (missing.length === 0) return isNew ? latestFunctions : storedFunctions;
-  return Object.fromEntries(Object.entries(latestFunctions).filter(([name]) => !missing.includes(name)));
+  return Object.fromEntries(
+    Object.entries(latestFunctions).filter(([name]) => !missing.includes(name)),
+  );
 }
 
 function functionsIn(environment: Environment): Functions {
   const functions = callableFunctions(environment);
-  return environment.version === "1.33" ? { ...functions, lastIndexOf: functions.lastIndexOf!.map(failingOnEmptyString) } : functions;
+  return environment.version === "1.33"
+    ? { ...functions, lastIndexOf: functions.lastIndexOf!.map(failingOnEmptyString) }
+    : functions;
 }
 
 /** Parses, checks and compiles an expression, or returns all errors in upstream's format. */
-export function compileExpression(source: string, environment: Environment): CompiledExpression | CompileError {
+export function compileExpression(
+  source: string,
+  environment: Environment,
+): CompiledExpression | CompileError {
   const functions = functionsIn(environment);
-  const parsed = parse(source, { hasBind: environment.hasBind === true, hasSortBy: SORT_BY_KEYS in functions });
+  const parsed = parse(source, {
+    hasBind: environment.hasBind === true,
+    hasSortBy: SORT_BY_KEYS in functions,
+  });
   if ("issues" in parsed) return compileFailure(source, parsed.issues);
   const declarations: Declarations = {
     variables: new Map(Object.entries(environment.variables)),
-    types: (name) => (Object.hasOwn(builtinTypes, name) ? builtinTypes[name] : environment.types?.(name)),
+    types: (name) =>
+      Object.hasOwn(builtinTypes, name) ? builtinTypes[name] : environment.types?.(name),
     functions: environment.functions ? merge(functions, environment.functions) : functions,
   };
   const result = check(parsed.expr, declarations);
   if ("issues" in result) return compileFailure(source, result.issues);
   const { isNew = false } = environment;
-  const invalidLiterals = [...(isNew ? quotedFieldNameIssues(source) : []), ...literalIssues(parsed.expr, result.checked, isNew)];
+  const invalidLiterals = [
+    ...(isNew ? quotedFieldNameIssues(source) : []),
+    ...literalIssues(parsed.expr, result.checked, isNew),
+  ];
   if (invalidLiterals.length > 0) return compileFailure(source, invalidLiterals);
   const { checked } = result;
   const type = checked.typeOf(parsed.expr);
@@ -158,7 +207,10 @@ export function compileExpression(source: string, environment: Environment): Com
   collectUsedVariables(parsed.expr, checked, usedVariables);
   const { program, constantErrors } = compile(checked);
   if (isNew && constantErrors[0])
-    return { error: `program instantiation failed: ${constantErrors[0].message}`, isInstantiationError: true };
+    return {
+      error: `program instantiation failed: ${constantErrors[0].message}`,
+      isInstantiationError: true,
+    };
   return { program, type, maxCost: estimateCost(checked).max, usedVariables };
 }
 
@@ -168,12 +220,22 @@ function collectUsedVariables(e: Expr, checked: CheckedAst, usedVariables: Set<s
   for (const part of childrenOf(e)) collectUsedVariables(part, checked, usedVariables);
 }
 
-/** @param isFormatted whether the expression is inside a call of `format`, whose arguments can have any types */
+/**
+ * @param isFormatted whether the expression is inside a call of `format`, whose arguments can have
+ *   any types
+ */
 function literalIssues(e: Expr, checked: CheckedAst, isNew: boolean, isFormatted = false): Issue[] {
   const callIssue = isNew ? (invalidLiteralIssue(e) ?? formatCallIssue(e, checked)) : undefined;
   const nodeIssues = callIssue ?? (isFormatted ? [] : mixedTypeIssues(e, checked, isNew));
   return childrenOf(e)
-    .flatMap((part) => literalIssues(part, checked, isNew, isFormatted || (e.kind === "call" && e.name === "format")))
+    .flatMap((part) =>
+      literalIssues(
+        part,
+        checked,
+        isNew,
+        isFormatted || (e.kind === "call" && e.name === "format"),
+      ),
+    )
     .concat(nodeIssues);
 }
 

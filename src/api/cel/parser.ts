@@ -18,15 +18,32 @@ const levels: readonly Readonly<Record<string, string>>[] = [
 ];
 
 const reserved = new Set(
-  "as break const continue else false for function if import in let loop null package namespace return true var void while".split(" "),
+  "as break const continue else false for function if import in let loop null package namespace return true var void while".split(
+    " ",
+  ),
 );
-const constants: Readonly<Record<string, boolean | null>> = { true: true, false: false, null: null };
-const OPERAND = "{'[', '{', '(', '.', '-', '!', 'true', 'false', 'null', NUM_FLOAT, NUM_INT, NUM_UINT, STRING, BYTES, IDENTIFIER}";
+const constants: Readonly<Record<string, boolean | null>> = {
+  true: true,
+  false: false,
+  null: null,
+};
+const OPERAND =
+  "{'[', '{', '(', '.', '-', '!', 'true', 'false', 'null', NUM_FLOAT, NUM_INT, NUM_UINT, STRING, BYTES, IDENTIFIER}";
 
-export function parse(source: string, macros: OptionalMacros): { expr: Expr } | { issues: Issue[] } {
+export function parse(
+  source: string,
+  macros: OptionalMacros,
+): { expr: Expr } | { issues: Issue[] } {
   const size = [...source].length;
   if (size > MAX_CODE_POINTS)
-    return { issues: [{ offset: 0, message: `expression code point size exceeds limit: size: ${size}, limit ${MAX_CODE_POINTS}` }] };
+    return {
+      issues: [
+        {
+          offset: 0,
+          message: `expression code point size exceeds limit: size: ${size}, limit ${MAX_CODE_POINTS}`,
+        },
+      ],
+    };
   try {
     return { expr: new Parser(tokenize(source), new ExprFactory(macros)).parse() };
   } catch (e) {
@@ -49,7 +66,11 @@ class Parser {
   parse(): Expr {
     const expr = this.#expression();
     const token = this.#peek();
-    if (token.kind !== "end") throw new SyntaxIssue(token.offset, `Syntax error: extraneous input '${token.text}' expecting <EOF>`);
+    if (token.kind !== "end")
+      throw new SyntaxIssue(
+        token.offset,
+        `Syntax error: extraneous input '${token.text}' expecting <EOF>`,
+      );
     return expr;
   }
 
@@ -75,7 +96,11 @@ class Parser {
   }
 
   #expression(): Expr {
-    if (++this.#depth > MAX_DEPTH) throw new SyntaxIssue(this.#peek().offset, `expression recursion limit exceeded: ${MAX_DEPTH}`);
+    if (++this.#depth > MAX_DEPTH)
+      throw new SyntaxIssue(
+        this.#peek().offset,
+        `expression recursion limit exceeded: ${MAX_DEPTH}`,
+      );
     const condition = this.#binary(0);
     const question = this.#accept("?");
     let expr = condition;
@@ -94,7 +119,8 @@ class Parser {
     let left = this.#binary(level + 1);
     for (;;) {
       const token = this.#peek();
-      const name = token.kind === "symbol" || token.text === "in" ? operators[token.text] : undefined;
+      const name =
+        token.kind === "symbol" || token.text === "in" ? operators[token.text] : undefined;
       if (name === undefined) return left;
       this.#consume();
       left = this.#factory.call(token.offset, name, left, this.#binary(level + 1));
@@ -103,19 +129,29 @@ class Parser {
 
   #unary(): Expr {
     const first = this.#peek();
-    const operator = first.kind === "symbol" && (first.text === "!" || first.text === "-") ? first.text : undefined;
+    const operator =
+      first.kind === "symbol" && (first.text === "!" || first.text === "-")
+        ? first.text
+        : undefined;
     if (operator === undefined) return this.#member(this.#primary());
     let count = 0;
     while (this.#accept(operator)) count++;
     // Pairs of unary operators cancel out.
     const odd = count % 2 === 1;
     const token = this.#peek();
-    if (operator === "-" && odd && token.kind === "literal" && (typeof token.value === "bigint" || typeof token.value === "number")) {
+    if (
+      operator === "-" &&
+      odd &&
+      token.kind === "literal" &&
+      (typeof token.value === "bigint" || typeof token.value === "number")
+    ) {
       this.#consume();
       return this.#member(this.#factory.literal(first.offset, -token.value));
     }
     const operand = this.#member(this.#primary());
-    return odd ? this.#factory.call(first.offset, operator === "!" ? "!_" : "-_", operand) : operand;
+    return odd
+      ? this.#factory.call(first.offset, operator === "!" ? "!_" : "-_", operand)
+      : operand;
   }
 
   #member(primary: Expr): Expr {
@@ -126,8 +162,15 @@ class Parser {
         const optional = this.#accept("?") !== undefined;
         const name = this.#fieldName();
         const bracket = optional || name.kind === "quoted" ? undefined : this.#accept("(");
-        if (bracket) expr = expandCall(this.#factory, bracket.offset, name.text, expr, this.#arguments());
-        else if (optional) expr = this.#factory.call(dot.offset, "_?._", expr, this.#factory.literal(name.offset, unquoted(name)));
+        if (bracket)
+          expr = expandCall(this.#factory, bracket.offset, name.text, expr, this.#arguments());
+        else if (optional)
+          expr = this.#factory.call(
+            dot.offset,
+            "_?._",
+            expr,
+            this.#factory.literal(name.offset, unquoted(name)),
+          );
         else expr = this.#factory.select(dot.offset, expr, unquoted(name));
         continue;
       }
@@ -139,7 +182,10 @@ class Parser {
         expr = this.#factory.call(bracket.offset, name, expr, index);
         continue;
       }
-      const type = this.#peek().text === "{" && this.#peek().kind === "symbol" ? qualifiedName(expr) : undefined;
+      const type =
+        this.#peek().text === "{" && this.#peek().kind === "symbol"
+          ? qualifiedName(expr)
+          : undefined;
       if (type === undefined) return expr;
       expr = this.#factory.struct(this.#consume().offset, type, this.#fields());
     }
@@ -147,8 +193,15 @@ class Parser {
 
   #fieldName(): Token {
     const token = this.#consume();
-    if ((token.kind === "ident" && !Object.hasOwn(constants, token.text) && token.text !== "in") || token.kind === "quoted") return token;
-    throw new SyntaxIssue(token.offset, `Syntax error: no viable alternative at input '.${token.text}'`);
+    if (
+      (token.kind === "ident" && !Object.hasOwn(constants, token.text) && token.text !== "in") ||
+      token.kind === "quoted"
+    )
+      return token;
+    throw new SyntaxIssue(
+      token.offset,
+      `Syntax error: no viable alternative at input '.${token.text}'`,
+    );
   }
 
   #primary(): Expr {
@@ -169,13 +222,22 @@ class Parser {
       if (token.text === "." && this.#peek().kind === "ident")
         return this.#identOrCall(this.#consume(), `.${this.#tokens[this.#next - 1]!.text}`);
     }
-    throw new SyntaxIssue(token.offset, `Syntax error: mismatched input '${token.text}' expecting ${OPERAND}`);
+    throw new SyntaxIssue(
+      token.offset,
+      `Syntax error: mismatched input '${token.text}' expecting ${OPERAND}`,
+    );
   }
 
   #identOrCall(token: Token, name: string): Expr {
-    if (Object.hasOwn(constants, token.text)) return this.#factory.literal(token.offset, constants[token.text]!);
-    if (token.text === "in") throw new SyntaxIssue(token.offset, `Syntax error: mismatched input 'in' expecting ${OPERAND}`);
-    if (reserved.has(token.text)) throw new SyntaxIssue(token.offset, `reserved identifier: ${token.text}`);
+    if (Object.hasOwn(constants, token.text))
+      return this.#factory.literal(token.offset, constants[token.text]!);
+    if (token.text === "in")
+      throw new SyntaxIssue(
+        token.offset,
+        `Syntax error: mismatched input 'in' expecting ${OPERAND}`,
+      );
+    if (reserved.has(token.text))
+      throw new SyntaxIssue(token.offset, `reserved identifier: ${token.text}`);
     const bracket = this.#accept("(");
     return bracket
       ? expandCall(this.#factory, bracket.offset, name, undefined, this.#arguments())
@@ -203,7 +265,10 @@ class Parser {
   }
 
   #elements(): Element[] {
-    return this.#commaSeparated("]", () => ({ optional: this.#accept("?") !== undefined, value: this.#expression() }));
+    return this.#commaSeparated("]", () => ({
+      optional: this.#accept("?") !== undefined,
+      value: this.#expression(),
+    }));
   }
 
   #entries(): Entry[] {
@@ -225,4 +290,5 @@ class Parser {
   }
 }
 
-const unquoted = (name: Token): string => (name.kind === "quoted" ? name.text.slice(1, -1) : name.text);
+const unquoted = (name: Token): string =>
+  name.kind === "quoted" ? name.text.slice(1, -1) : name.text;

@@ -1,5 +1,12 @@
 // Compiles a checked expression into closures that track their runtime cost.
-import { ACCUMULATOR, type Call, type Comprehension, type Element, type Entry, type Expr } from "./ast.ts";
+import {
+  ACCUMULATOR,
+  type Call,
+  type Comprehension,
+  type Element,
+  type Entry,
+  type Expr,
+} from "./ast.ts";
 import type { CheckedAst } from "./checker.ts";
 import { index, optionalIndex } from "./library/operators.ts";
 import { compileRegex } from "./library/regex.ts";
@@ -56,18 +63,28 @@ interface Node {
   readonly run: Evaluator;
   /** The value of a constant node, which costs nothing. */
   readonly constant?: Value;
-  /** Set for an attribute path such as a.b[0]. Evaluates like `run`, but skips the base cost of 1, which a nested path does not incur. */
+  /**
+   * Set for an attribute path such as a.b[0]. Evaluates like `run`, but skips the base cost of 1,
+   * which a nested path does not incur.
+   */
   readonly resolveAttribute?: Evaluator;
 }
 
 export type Program = (variables: Variables, costTracker?: CostTracker) => Value;
 
-/** Compiles an expression. `constantErrors` lists invalid constant conversions and regular expressions, such as int("x"). */
-export function compile(checked: CheckedAst): { program: Program; constantErrors: readonly CelError[] } {
+/**
+ * Compiles an expression. `constantErrors` lists invalid constant conversions and regular
+ * expressions, such as int("x").
+ */
+export function compile(checked: CheckedAst): {
+  program: Program;
+  constantErrors: readonly CelError[];
+} {
   const compiler = new Compiler(checked);
   const { run } = compiler.node(checked.expr);
   return {
-    program: (variables, costTracker = new CostTracker()) => run({ variables, locals: [], costTracker }),
+    program: (variables, costTracker = new CostTracker()) =>
+      run({ variables, locals: [], costTracker }),
     constantErrors: compiler.constantErrors,
   };
 }
@@ -82,7 +99,9 @@ const attributeNode = (run: Evaluator): Node => ({
 });
 
 /** Functions that are folded if their argument is a constant. */
-const conversions = new Set("bool bytes double duration dyn int string timestamp type uint".split(" "));
+const conversions = new Set(
+  "bool bytes double duration dyn int string timestamp type uint".split(" "),
+);
 
 const takesPattern = new Set(["matches", "find", "findAll"]);
 
@@ -111,7 +130,11 @@ class Compiler {
       case "map":
         return this.#map(e.entries);
       case "struct": {
-        const fields = e.fields.map(({ name, value, optional }) => ({ key: constant(name), value: this.node(value), optional }));
+        const fields = e.fields.map(({ name, value, optional }) => ({
+          key: constant(name),
+          value: this.node(value),
+          optional,
+        }));
         return { run: entries(fields, STRUCT_COST, this.#checked.typeOf(e).name) };
       }
       case "loop":
@@ -162,7 +185,8 @@ class Compiler {
         },
       };
     return this.#step(operand, (target) => {
-      if (target instanceof Optional) return target.value === undefined ? target : new Optional(fieldOf(target.value, field));
+      if (target instanceof Optional)
+        return target.value === undefined ? target : new Optional(fieldOf(target.value, field));
       const found = fieldOf(target, field);
       if (found === undefined) throw new CelError(`no such key: ${field}`);
       return found;
@@ -195,8 +219,15 @@ class Compiler {
   }
 
   #map(literal: readonly Entry[]): Node {
-    const parts = literal.map(({ key, value, optional }) => ({ key: this.node(key), value: this.node(value), optional }));
-    return foldConstants(entries(parts, MAP_COST), [...parts, ...parts.map(({ key }) => ({ value: key, optional: false }))]);
+    const parts = literal.map(({ key, value, optional }) => ({
+      key: this.node(key),
+      value: this.node(value),
+      optional,
+    }));
+    return foldConstants(entries(parts, MAP_COST), [
+      ...parts,
+      ...parts.map(({ key }) => ({ value: key, optional: false })),
+    ]);
   }
 
   #call(e: Call): Node {
@@ -211,7 +242,13 @@ class Compiler {
       case "_||_":
         return { run: logic(first.run, second.run, true) };
       case "_?_:_":
-        return { run: ternary(first.run, second.resolveAttribute ?? second.run, third.resolveAttribute ?? third.run) };
+        return {
+          run: ternary(
+            first.run,
+            second.resolveAttribute ?? second.run,
+            third.resolveAttribute ?? third.run,
+          ),
+        };
       case "@not_strictly_false":
         return {
           run: (frame) => {
@@ -229,7 +266,8 @@ class Compiler {
         return attributeNode((frame) => {
           const found = get(container(frame), at(frame));
           // Selecting an absent optional costs nothing.
-          if (!(found instanceof Optional) || found.value !== undefined) frame.costTracker.charge(1);
+          if (!(found instanceof Optional) || found.value !== undefined)
+            frame.costTracker.charge(1);
           return found;
         });
       }
@@ -262,7 +300,8 @@ class Compiler {
       args.map((arg) => arg.run),
     );
     const pattern = takesPattern.has(name) ? second.constant : undefined;
-    if (typeof pattern === "string") foldConstants(() => compileRegex(pattern).pattern(), [], this.constantErrors);
+    if (typeof pattern === "string")
+      foldConstants(() => compileRegex(pattern).pattern(), [], this.constantErrors);
     return conversions.has(name) && target.length === 0
       ? foldConstants(run, [{ value: first, optional: false }], this.constantErrors)
       : { run };
@@ -271,7 +310,13 @@ class Compiler {
   /** Appends to a comprehension's accumulator in place. */
   #accumulate(name: string, parts: readonly Expr[], args: readonly Node[]): Evaluator | undefined {
     const [into, added] = parts;
-    if (name !== "_+_" || into?.kind !== "ident" || into.name !== ACCUMULATOR || added?.kind !== "list") return undefined;
+    if (
+      name !== "_+_" ||
+      into?.kind !== "ident" ||
+      into.name !== ACCUMULATOR ||
+      added?.kind !== "list"
+    )
+      return undefined;
     const [accumulator, list] = args as [Node, Node];
     return (frame) => {
       const result = accumulator.run(frame) as List;
@@ -286,7 +331,10 @@ class Compiler {
     const range = this.node(e.range).run;
     const init = e.accuInit;
     const [result] = this.#declare(e.accuVar) as [number];
-    const [variable, second] = this.#declare(e.iterVar, ...(e.iterVar2 === undefined ? [] : [e.iterVar2])) as [number, number | undefined];
+    const [variable, second] = this.#declare(
+      e.iterVar,
+      ...(e.iterVar2 === undefined ? [] : [e.iterVar2]),
+    ) as [number, number | undefined];
     const condition = this.node(e.condition).run;
     const step = this.node(e.step).run;
     this.#locals.length = result + 1;
@@ -295,13 +343,20 @@ class Compiler {
     const canShortCircuit = e.condition.kind !== "literal";
     return (frame) => {
       const iterable = range(frame);
-      const items = iterable instanceof List ? iterable.items : isMap(iterable) ? iterable.keys() : undefined;
+      const items =
+        iterable instanceof List ? iterable.items : isMap(iterable) ? iterable.keys() : undefined;
       if (!items) throw new CelError(`got '${runtimeType(iterable).name}', expected iterable type`);
       const { locals } = frame;
       // Accumulators are mutated, so each evaluation needs a new one.
-      const initial = init.kind === "literal" ? init.value : init.kind === "list" ? new List([]) : new MutableMap();
+      const initial =
+        init.kind === "literal"
+          ? init.value
+          : init.kind === "list"
+            ? new List([])
+            : new MutableMap();
       locals[result] = initial;
-      // all() and exists() continue after an error, because the error is ignored if a later element determines the result.
+      // all() and exists() continue after an error, because the error is ignored if a later element
+      // determines the result.
       let firstError: CelError | undefined;
       for (let i = 0; i < items.length; i++) {
         const item = items[i]!;
@@ -328,14 +383,23 @@ interface Part {
 
 /** Constant folding: a node with only constant operands is evaluated once, and costs nothing. */
 function foldConstants(run: Evaluator, parts: readonly Part[], errors?: CelError[]): Node {
-  if (!parts.every(({ value, optional }) => value.constant !== undefined && !optional)) return { run };
-  const value = evalOrError(run, { variables: () => undefined, locals: [], costTracker: new CostTracker() });
+  if (!parts.every(({ value, optional }) => value.constant !== undefined && !optional))
+    return { run };
+  const value = evalOrError(run, {
+    variables: () => undefined,
+    locals: [],
+    costTracker: new CostTracker(),
+  });
   if (!(value instanceof CelError)) return constant(value);
   errors?.push(value);
   return { run };
 }
 
-function entries(parts: readonly (Part & { readonly key: Node })[], cost: number, typeName?: string): Evaluator {
+function entries(
+  parts: readonly (Part & { readonly key: Node })[],
+  cost: number,
+  typeName?: string,
+): Evaluator {
   return (frame) => {
     const literal = new MutableMap(typeName);
     for (const { key, value, optional } of parts) {
@@ -401,21 +465,31 @@ function matchesType(t: Type, v: Value): boolean {
     : given.kind === t.kind && (t.kind !== "opaque" || given.name === t.name);
 }
 
-/** The operators and functions for which cel-go's error does not name the types of the arguments. */
+/**
+ * The operators and functions for which cel-go's error does not name the types of the arguments.
+ */
 const WITHOUT_SIGNATURE = /^([^a-z]|(size|matches|contains|startsWith|endsWith)$)/;
 
 const overloadError = (name: string, args: readonly Value[]): CelError =>
   WITHOUT_SIGNATURE.test(name)
     ? noSuchOverload()
-    : new CelError(`no such overload: ${name}(${args.map((arg) => runtimeType(arg).name).join(", ")})`);
+    : new CelError(
+        `no such overload: ${name}(${args.map((arg) => runtimeType(arg).name).join(", ")})`,
+      );
 
-function dispatch(name: string, overloads: readonly Overload[], args: readonly Evaluator[]): Evaluator {
+function dispatch(
+  name: string,
+  overloads: readonly Overload[],
+  args: readonly Evaluator[],
+): Evaluator {
   const single = overloads.length === 1 ? overloads[0] : undefined;
   return (frame) => {
     try {
       const values = args.map((arg) => arg(frame));
-      const overload = single ?? overloads.find((o) => o.args.every((t, i) => matchesType(t, values[i]!)));
-      if (!overload || (single && !single.args.every((t, i) => matchesType(t, values[i]!)))) throw overloadError(name, values);
+      const overload =
+        single ?? overloads.find((o) => o.args.every((t, i) => matchesType(t, values[i]!)));
+      if (!overload || (single && !single.args.every((t, i) => matchesType(t, values[i]!))))
+        throw overloadError(name, values);
       const result = overload.call(...values);
       frame.costTracker.charge(overload.cost.actual(values, result));
       return result;

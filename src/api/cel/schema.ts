@@ -18,7 +18,14 @@ import {
   type Type,
   timestampType,
 } from "./model/types.ts";
-import { CelError, List, type ListKeyFunction, type MapValue, noSuchOverload, type Value } from "./model/values.ts";
+import {
+  CelError,
+  List,
+  type ListKeyFunction,
+  type MapValue,
+  noSuchOverload,
+  type Value,
+} from "./model/values.ts";
 
 /** The parts of an OpenAPI v3 schema that CEL needs. */
 export interface Schema {
@@ -43,7 +50,12 @@ export interface Schema {
 
 /** The request size that upstream assumes for cost estimates. */
 const MAX_REQUEST_BYTES = 3 * 1024 * 1024;
-const escapes: Readonly<Record<string, string>> = { __: "underscores", ".": "dot", "-": "dash", "/": "slash" };
+const escapes: Readonly<Record<string, string>> = {
+  __: "underscores",
+  ".": "dot",
+  "-": "dash",
+  "/": "slash",
+};
 
 /** Escapes a field name for CEL. Returns undefined if expressions cannot access the field. */
 export function escapeName(name: string): string | undefined {
@@ -59,11 +71,20 @@ const resource: Readonly<Record<string, Schema>> = {
   metadata: { type: "object", properties: { name: stringSchema, generateName: stringSchema } },
 };
 
-/** Adds the fields that expressions can always read on a resource: apiVersion, kind, metadata.name and metadata.generateName. */
+/**
+ * Adds the fields that expressions can always read on a resource: apiVersion, kind, metadata.name
+ * and metadata.generateName.
+ */
 export function withTypeAndObjectMeta(schema: Schema): Schema {
   const { kind, apiVersion, metadata } = schema.properties ?? {};
-  // A schema that already declares all four fields is left unchanged, so its other metadata fields stay accessible.
-  const isDeclared = [kind, apiVersion, metadata?.properties?.name, metadata?.properties?.generateName].every((s) => s?.type === "string");
+  // A schema that already declares all four fields is left unchanged, so its other metadata fields
+  // stay accessible.
+  const isDeclared = [
+    kind,
+    apiVersion,
+    metadata?.properties?.name,
+    metadata?.properties?.generateName,
+  ].every((s) => s?.type === "string");
   return isDeclared ? schema : { ...schema, properties: { ...schema.properties, ...resource } };
 }
 
@@ -92,20 +113,33 @@ function typeOfString({ format, maxLength, enum: values }: Schema): Type {
 }
 
 /** The CEL type of a schema; undefined if expressions cannot access the value. */
-export function typeOfSchema(given: Schema, isResource = given["x-kubernetes-embedded-resource"] === true): Type | undefined {
+export function typeOfSchema(
+  given: Schema,
+  isResource = given["x-kubernetes-embedded-resource"] === true,
+): Type | undefined {
   if (given["x-kubernetes-int-or-string"])
-    return withSizeBounds(dynType, 1, given.maxLength === undefined ? MAX_REQUEST_BYTES - 2 : given.maxLength * 4);
+    return withSizeBounds(
+      dynType,
+      1,
+      given.maxLength === undefined ? MAX_REQUEST_BYTES - 2 : given.maxLength * 4,
+    );
   const schema = isResource ? withTypeAndObjectMeta(given) : given;
   switch (schema.type) {
     case "array": {
       const element = schema.items && typeOfSchema(schema.items);
       return (
         element &&
-        withSizeBounds(list(element), 2, schema.maxItems ?? Math.floor((MAX_REQUEST_BYTES - 2) / (element.minSerializedSize! + 1)))
+        withSizeBounds(
+          list(element),
+          2,
+          schema.maxItems ?? Math.floor((MAX_REQUEST_BYTES - 2) / (element.minSerializedSize! + 1)),
+        )
       );
     }
     case "object":
-      return typeof schema.additionalProperties === "object" ? mapType(schema, schema.additionalProperties) : objectType(schema);
+      return typeof schema.additionalProperties === "object"
+        ? mapType(schema, schema.additionalProperties)
+        : objectType(schema);
     case "string":
       return typeOfString(schema);
     case "boolean":
@@ -121,7 +155,8 @@ export function typeOfSchema(given: Schema, isResource = given["x-kubernetes-emb
 
 function mapType({ maxProperties }: Schema, values: Schema): Type | undefined {
   const value = typeOfSchema(values);
-  // Each JSON map entry is counted as its value plus 6 bytes for the key, its quotes, a colon and a comma.
+  // Each JSON map entry is counted as its value plus 6 bytes for the key, its quotes, a colon and a
+  // comma.
   return (
     value &&
     withSizeBounds(
@@ -141,7 +176,8 @@ function objectType({ properties = {}, required = [] }: Schema): Type {
     const escaped = escapeName(name);
     if (escaped !== undefined) fields.set(escaped, type);
     // A field with a default can be omitted from the request.
-    if (required.includes(name) && property.default === undefined) minSerializedSize += name.length + type.minSerializedSize! + 4;
+    if (required.includes(name) && property.default === undefined)
+      minSerializedSize += name.length + type.minSerializedSize! + 4;
   }
   return withSizeBounds(object("object", fields), minSerializedSize);
 }
@@ -154,7 +190,8 @@ function listKeyFunction(schema: Schema): ListKeyFunction | undefined {
   return (v) => JSON.stringify(keys.map((key) => keyText((v as MapValue).get(key) ?? null)));
 }
 
-const keyText = (v: Value): string => (typeof v === "bigint" || typeof v === "number" ? `n${v}` : `${typeof v}${String(v)}`);
+const keyText = (v: Value): string =>
+  typeof v === "bigint" || typeof v === "number" ? `n${v}` : `${typeof v}${String(v)}`;
 
 /** Returns the name of the Go type that a JSON value decodes to, for error messages. */
 function goType(json: unknown): string {
@@ -175,12 +212,14 @@ export function fromJson(json: unknown, schema: Schema): Value {
   }
   if (schema["x-kubernetes-int-or-string"]) {
     if (typeof json === "string") return json;
-    if (typeof json === "bigint" || (typeof json === "number" && Number.isInteger(json))) return BigInt(json);
+    if (typeof json === "bigint" || (typeof json === "number" && Number.isInteger(json)))
+      return BigInt(json);
     throw typeError("XIntOrString value to be either a string or integer");
   }
   switch (schema.type) {
     case "object":
-      if (typeof json !== "object" || Array.isArray(json)) throw typeError("a map for the provided schema with type=object");
+      if (typeof json !== "object" || Array.isArray(json))
+        throw typeError("a map for the provided schema with type=object");
       return new ObjectValue(
         json as Record<string, unknown>,
         schema["x-kubernetes-embedded-resource"] ? withTypeAndObjectMeta(schema) : schema,
@@ -198,10 +237,12 @@ export function fromJson(json: unknown, schema: Schema): Value {
       if (typeof json !== "boolean") throw typeError(`bool, got ${goType(json)}`);
       return json;
     case "number":
-      if (typeof json !== "number" && typeof json !== "bigint") throw typeError(`float, got ${goType(json)}`);
+      if (typeof json !== "number" && typeof json !== "bigint")
+        throw typeError(`float, got ${goType(json)}`);
       return Number(json);
     case "integer":
-      if (typeof json !== "bigint" && !Number.isInteger(json)) throw typeError(`int, got ${goType(json)}`);
+      if (typeof json !== "bigint" && !Number.isInteger(json))
+        throw typeError(`int, got ${goType(json)}`);
       return BigInt(json as number | bigint);
     default:
       return fromUntypedJson(json);
@@ -219,12 +260,18 @@ const durationUnits: readonly (readonly [name: RegExp, factor: number, unit: str
   [/^w/i, 168, "h"],
 ];
 
-/** Rewrites an OpenAPI duration in Go's units. OpenAPI also allows days, weeks and spelled-out units: "2d", "5 minutes". */
+/**
+ * Rewrites an OpenAPI duration in Go's units. OpenAPI also allows days, weeks and spelled-out
+ * units: "2d", "5 minutes".
+ */
 const inGoUnits = (text: string): string =>
-  text.replace(/([+-]?)([\d.]+)\s*([a-zµμ]+)\s*/giy, (term, sign: string, amount: string, name: string) => {
-    const [, factor, unit] = durationUnits.find(([pattern]) => pattern.test(name)) ?? [];
-    return factor ? `${sign}${factor === 1 ? amount : Number(amount) * factor}${unit}` : term;
-  });
+  text.replace(
+    /([+-]?)([\d.]+)\s*([a-zµμ]+)\s*/giy,
+    (term, sign: string, amount: string, name: string) => {
+      const [, factor, unit] = durationUnits.find(([pattern]) => pattern.test(name)) ?? [];
+      return factor ? `${sign}${factor === 1 ? amount : Number(amount) * factor}${unit}` : term;
+    },
+  );
 
 function fromText(text: string, format?: string): Value {
   try {
@@ -232,12 +279,14 @@ function fromText(text: string, format?: string): Value {
     if (format === "date") return parseTimestamp(`${text}T00:00:00Z`);
     if (format === "date-time") return parseTimestamp(text);
   } catch (e) {
-    if (e instanceof CelError) throw new CelError(`Invalid ${format} formatted string ${text}: ${e.message}`);
+    if (e instanceof CelError)
+      throw new CelError(`Invalid ${format} formatted string ${text}: ${e.message}`);
     throw e;
   }
   if (format !== "byte") return text;
   const bytes = Buffer.from(text, "base64");
-  if (bytes.toString("base64") !== text) throw new CelError(`Invalid byte formatted string ${text}: illegal base64 data`);
+  if (bytes.toString("base64") !== text)
+    throw new CelError(`Invalid byte formatted string ${text}: illegal base64 data`);
   return new Uint8Array(bytes);
 }
 
@@ -260,7 +309,10 @@ class ObjectValue implements MapValue {
   constructor(json: Readonly<Record<string, unknown>>, schema: Schema) {
     this.#json = json;
     // All fields of an object that declares none are unknown, so expressions cannot access them.
-    const declaresNoFields = schema.type === "object" && !schema.properties && typeof schema.additionalProperties !== "object";
+    const declaresNoFields =
+      schema.type === "object" &&
+      !schema.properties &&
+      typeof schema.additionalProperties !== "object";
     this.#schema = declaresNoFields ? { ...schema, properties: {} } : schema;
   }
 
@@ -271,7 +323,9 @@ class ObjectValue implements MapValue {
   keys(): Value[] {
     const { properties } = this.#schema;
     if (!properties) return Object.keys(this.#json);
-    return Object.keys(this.#json).flatMap((name) => (Object.hasOwn(properties, name) ? [escapeName(name) ?? name] : []));
+    return Object.keys(this.#json).flatMap((name) =>
+      Object.hasOwn(properties, name) ? [escapeName(name) ?? name] : [],
+    );
   }
 
   get(key: Value): Value | undefined {
@@ -287,16 +341,26 @@ class ObjectValue implements MapValue {
     const unknown = Object.keys(this.#json).filter((name) => !Object.hasOwn(properties, name));
     // Upstream can compare unknown fields only if both objects have a schema.
     if (unknown.length > 0 && !other.#schema.type) throw noSuchOverload();
-    return unknown.every((name) => !Object.hasOwn(other.#json, name) || deepEqual(this.#json[name], other.#json[name]));
+    return unknown.every(
+      (name) => !Object.hasOwn(other.#json, name) || deepEqual(this.#json[name], other.#json[name]),
+    );
   }
 
   #read(key: string): Value | undefined {
     const { properties, additionalProperties } = this.#schema;
-    const name = properties && key.includes("__") ? Object.keys(properties).find((p) => escapeName(p) === key) : key;
+    const name =
+      properties && key.includes("__")
+        ? Object.keys(properties).find((p) => escapeName(p) === key)
+        : key;
     if (name === undefined || !Object.hasOwn(this.#json, name)) return undefined;
     const json = this.#json[name];
-    if (!properties) return typeof additionalProperties === "object" ? fromJson(json, additionalProperties) : fromUntypedJson(json);
+    if (!properties)
+      return typeof additionalProperties === "object"
+        ? fromJson(json, additionalProperties)
+        : fromUntypedJson(json);
     // A null field counts as absent.
-    return json === null || !Object.hasOwn(properties, name) ? undefined : fromJson(json, properties[name]!);
+    return json === null || !Object.hasOwn(properties, name)
+      ? undefined
+      : fromJson(json, properties[name]!);
   }
 }

@@ -10,8 +10,12 @@ test("bodies begin with the tag of self-described CBOR", () => {
 });
 
 test("strings may come as bytes, and bytes tagged for base64 become base64", () => {
-  // {'kind': 'Pod', "data": 22(h'0102')} with byte strings for keys and values, as client-go writes them.
-  expect(decodeCbor(hex("d9d9f7 a2 446b696e64 43506f64 4464617461 d6 420102"))).toEqual({ kind: "Pod", data: "AQI=" });
+  // {'kind': 'Pod', "data": 22(h'0102')} with byte strings for keys and values, as client-go writes
+  // them.
+  expect(decodeCbor(hex("d9d9f7 a2 446b696e64 43506f64 4464617461 d6 420102"))).toEqual({
+    kind: "Pod",
+    data: "AQI=",
+  });
 });
 
 test("a sequence holds one event after the other", () => {

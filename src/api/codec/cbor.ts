@@ -1,5 +1,5 @@
-// application/cbor as Kubernetes uses it (KEP-4222): one self-described item per body, with strings as text or bytes.
-// Import it lazily: few clients use it.
+// application/cbor as Kubernetes uses it (KEP-4222): one self-described item per body, with strings
+// as text or bytes. Import it lazily: few clients use it.
 
 import { Buffer } from "../../platform/buffer.ts";
 import { Decoder, Encoder, Tag } from "../../platform/cbor.ts";
@@ -16,18 +16,30 @@ export class CborError extends Error {
 
 const selfDescribed = Uint8Array.of(0xd9, 0xd9, 0xf7);
 const SELF_DESCRIBED_TAG = 55799;
-/** The CBOR tags that mark a byte string for conversion to base64url, base64 or base16 text in JSON (RFC 8949, 3.4.5.2). */
+/**
+ * The CBOR tags that mark a byte string for conversion to base64url, base64 or base16 text in JSON
+ * (RFC 8949, 3.4.5.2).
+ */
 const encodingsByTag: Record<number, BufferEncoding> = { 21: "base64url", 22: "base64", 23: "hex" };
 
-const decoder = new Decoder({ mapsAsObjects: false, useRecords: false, tagUint8Array: false } as never);
-const encoder = new Encoder({ mapsAsObjects: true, useRecords: false, tagUint8Array: false, variableMapSize: true } as never);
+const decoder = new Decoder({
+  mapsAsObjects: false,
+  useRecords: false,
+  tagUint8Array: false,
+} as never);
+const encoder = new Encoder({
+  mapsAsObjects: true,
+  useRecords: false,
+  tagUint8Array: false,
+  variableMapSize: true,
+} as never);
 
 const text = (bytes: Uint8Array, encoding: BufferEncoding = "utf8") =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString(encoding);
 
 /**
- * The remaining output budget, which starts at the input's size. The decoder resolves shared and packed values, with which a few bytes
- * can expand to gigabytes.
+ * The remaining output budget, which starts at the input's size. The decoder resolves shared and
+ * packed values, with which a few bytes can expand to gigabytes.
  */
 interface Budget {
   bytes: number;
@@ -36,9 +48,11 @@ interface Budget {
 function toJsonValue(value: unknown, budget: Budget, depth = 1): unknown {
   budget.bytes -= 1 + (typeof value === "string" || value instanceof Uint8Array ? value.length : 0);
   if (budget.bytes < 0) throw new CborError("shared and packed CBOR values are not supported");
-  if (typeof value === "bigint" && !fitsInt64(value)) throw new CborError(`cbor: ${value} overflows Go's int64`);
+  if (typeof value === "bigint" && !fitsInt64(value))
+    throw new CborError(`cbor: ${value} overflows Go's int64`);
   if (typeof value === "bigint") return untypedInteger(value);
-  if (typeof value === "number" && !Number.isFinite(value)) throw new CborError(`cbor: floating-point ${value} is not supported`);
+  if (typeof value === "number" && !Number.isFinite(value))
+    throw new CborError(`cbor: floating-point ${value} is not supported`);
   if (typeof value !== "object" || value === null) return value === undefined ? null : value;
   if (depth > MAX_DEPTH) throw new CborError(`exceeded max depth of ${MAX_DEPTH}`);
   if (Array.isArray(value)) return value.map((item) => toJsonValue(item, budget, depth + 1));
@@ -47,14 +61,16 @@ function toJsonValue(value: unknown, budget: Budget, depth = 1): unknown {
   if (value instanceof Tag) {
     if (value.tag === SELF_DESCRIBED_TAG) return toJsonValue(value.value, budget, depth);
     const encoding = encodingsByTag[value.tag];
-    if (encoding === undefined || !(value.value instanceof Uint8Array)) throw new CborError(`unexpected CBOR tag ${value.tag}`);
+    if (encoding === undefined || !(value.value instanceof Uint8Array))
+      throw new CborError(`unexpected CBOR tag ${value.tag}`);
     budget.bytes -= value.value.length;
     return text(value.value, encoding);
   }
   if (!(value instanceof Map)) throw new CborError("unexpected CBOR value");
   const out: Record<string, unknown> = {};
   for (const [key, v] of value) {
-    if (typeof key !== "string" && !(key instanceof Uint8Array)) throw new CborError("the keys of a CBOR map must be strings");
+    if (typeof key !== "string" && !(key instanceof Uint8Array))
+      throw new CborError("the keys of a CBOR map must be strings");
     setKey(out, toJsonValue(key, budget) as string, toJsonValue(v, budget, depth + 1));
   }
   return out;
@@ -75,23 +91,34 @@ function withCborErrors<T>(read: () => T): T {
   }
 }
 
-/** The JSON values of a sequence (application/cbor-seq), as a watch sends them. Throws a CborError. */
+/**
+ * The JSON values of a sequence (application/cbor-seq), as a watch sends them. Throws a CborError.
+ */
 export function decodeCborSequence(bytes: Uint8Array): unknown[] {
   return withCborErrors(() =>
-    ((decoder.decodeMultiple(bytes) ?? []) as unknown[]).map((item) => toJsonValue(item, { bytes: bytes.length })),
+    ((decoder.decodeMultiple(bytes) ?? []) as unknown[]).map((item) =>
+      toJsonValue(item, { bytes: bytes.length }),
+    ),
   );
 }
 
-/** A copy without undefined members, and with a BigInt for each integer beyond 32 bits, which cbor-x would write as a float. */
+/**
+ * A copy without undefined members, and with a BigInt for each integer beyond 32 bits, which cbor-x
+ * would write as a float.
+ */
 function withCborIntegers(value: unknown): unknown {
   if (typeof value === "number") {
-    const isWide = Number.isInteger(value) && (value < -(2 ** 31) || value >= 2 ** 32) && Math.abs(value) < 2 ** 63;
+    const isWide =
+      Number.isInteger(value) &&
+      (value < -(2 ** 31) || value >= 2 ** 32) &&
+      Math.abs(value) < 2 ** 63;
     return isWide ? integerOf(value) : value;
   }
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map(withCborIntegers);
   const copy: Record<string, unknown> = {};
-  for (const [key, member] of Object.entries(value)) if (member !== undefined) setKey(copy, key, withCborIntegers(member));
+  for (const [key, member] of Object.entries(value))
+    if (member !== undefined) setKey(copy, key, withCborIntegers(member));
   return copy;
 }
 

@@ -1,5 +1,6 @@
-// Fields that earlier Kubernetes versions write as null where later ones omit them. Objects are stored without the nulls: in a pod
-// template, they would be a change after an upgrade, and start a rollout.
+// Fields that earlier Kubernetes versions write as null where later ones omit them. Objects are
+// stored without the nulls: in a pod template, they would be a change after an upgrade, and start a
+// rollout.
 import { type MessageSchema, reachableMessages } from "../schema.ts";
 import { existsIn, type KubernetesVersion } from "../version.ts";
 
@@ -13,7 +14,8 @@ const nullFields: Readonly<Record<string, readonly [field: string, until: Kubern
 };
 
 /** The versions that write such nulls. */
-export const writesNulls = (version: KubernetesVersion): boolean => version === "1.33" || version === "1.34";
+export const writesNulls = (version: KubernetesVersion): boolean =>
+  version === "1.33" || version === "1.34";
 
 const affected = new WeakMap<MessageSchema, boolean>();
 
@@ -29,16 +31,22 @@ function hasNullFields(schema: MessageSchema): boolean {
 }
 
 /** Returns the object with the nulls of a version. Copies only the parts that change. */
-export function withEarlierNulls<T extends object>(version: KubernetesVersion, schema: MessageSchema, object: T): T {
+export function withEarlierNulls<T extends object>(
+  version: KubernetesVersion,
+  schema: MessageSchema,
+  object: T,
+): T {
   const [own, until] = nullFields[schema.name] ?? [];
   let result = object as Json;
-  if (own && result[own] === undefined && existsIn(version, { until })) result = { ...result, [own]: null };
+  if (own && result[own] === undefined && existsIn(version, { until }))
+    result = { ...result, [own]: null };
   for (const { json, message, list, map } of schema.jsonFields) {
     const value = result[json];
     if (!value || map || message?.json !== "OBJECT" || !hasNullFields(message)) continue;
     const before = (list ? value : [value]) as object[];
     const after = before.map((inner) => withEarlierNulls(version, message, inner));
-    if (after.some((inner, i) => inner !== before[i])) result = { ...result, [json]: list ? after : after[0] };
+    if (after.some((inner, i) => inner !== before[i]))
+      result = { ...result, [json]: list ? after : after[0] };
   }
   return result as T;
 }

@@ -1,8 +1,12 @@
-// Go's 64-bit integers in JavaScript's types. In untyped JSON, such as a custom resource, an int64 that a double would round is a
-// BigInt. A typed int64 field is always a number. Serialize anything that may hold untyped JSON with `stringifyJson`.
+// Go's 64-bit integers in JavaScript's types. In untyped JSON, such as a custom resource, an int64
+// that a double would round is a BigInt. A typed int64 field is always a number. Serialize anything
+// that may hold untyped JSON with `stringifyJson`.
 import { setKey } from "../equal.ts";
 
-/** The largest double in the range of int64. Go's MaxInt64 rounds to 2^63, which clients cannot decode and protobuf makes negative. */
+/**
+ * The largest double in the range of int64. Go's MaxInt64 rounds to 2^63, which clients cannot
+ * decode and protobuf makes negative.
+ */
 export const MAX_INT64_DOUBLE = 2 ** 63 - 1024;
 
 /** The number of digits from which an integer can exceed 2^53. */
@@ -11,15 +15,20 @@ const LONG_DIGITS = 16;
 export const fitsInt64 = (integer: bigint): boolean => BigInt.asIntN(64, integer) === integer;
 
 /** The nearest double in the range of int64. */
-export const roundInt64 = (integer: bigint | number): number => Math.max(-MAX_INT64_DOUBLE, Math.min(Number(integer), MAX_INT64_DOUBLE));
+export const roundInt64 = (integer: bigint | number): number =>
+  Math.max(-MAX_INT64_DOUBLE, Math.min(Number(integer), MAX_INT64_DOUBLE));
 
-/** An integer as untyped JSON holds it. Outside the range of int64, Go also decodes a number as a float. */
+/**
+ * An integer as untyped JSON holds it. Outside the range of int64, Go also decodes a number as a
+ * float.
+ */
 export const untypedInteger = (integer: bigint): bigint | number =>
   fitsInt64(integer) && !Number.isSafeInteger(Number(integer)) ? integer : Number(integer);
 
 /**
- * The integer that a whole number below 10^21 stands for: the one that JSON shows. Beyond 2^53 its last digits differ from those of
- * the double, so binary formats must write this to agree with JSON.
+ * The integer that a whole number below 10^21 stands for: the one that JSON shows. Beyond 2^53 its
+ * last digits differ from those of the double, so binary formats must write this to agree with
+ * JSON.
  */
 export const integerOf = (whole: number): bigint => BigInt(String(whole));
 
@@ -27,7 +36,8 @@ export const integerOf = (whole: number): bigint => BigInt(String(whole));
 export function roundIntegers<T>(value: T): T {
   if (typeof value === "bigint") return roundInt64(value) as T;
   if (typeof value !== "object" || value === null) return value;
-  for (const [key, member] of Object.entries(value)) setKey(value as Record<string, unknown>, key, roundIntegers(member));
+  for (const [key, member] of Object.entries(value))
+    setKey(value as Record<string, unknown>, key, roundIntegers(member));
   return value;
 }
 
@@ -36,7 +46,8 @@ const isDigit = (code: number): boolean => code >= 48 && code <= 57;
 /** Whether a JSON text may have an integer beyond 2^53. It reads about one character in sixteen. */
 export function hasLongInteger(text: string): boolean {
   for (let at = LONG_DIGITS - 1; at < text.length; at += LONG_DIGITS) {
-    // Not a call of isDigit: so many calls would start the top JIT tier in an idle node, which costs 2 MiB.
+    // Not a call of isDigit: so many calls would start the top JIT tier in an idle node, which
+    // costs 2 MiB.
     const code = text.charCodeAt(at);
     if (code < 48 || code > 57) continue;
     let start = at;
@@ -73,15 +84,22 @@ function quoteLongIntegers(text: string): string {
 
 /** Takes the digits of each number of `rounded` that is a string in `quoted`. */
 function withExactIntegers(rounded: unknown, quoted: unknown): unknown {
-  if (typeof rounded === "number" && typeof quoted === "string") return untypedInteger(BigInt(quoted));
+  if (typeof rounded === "number" && typeof quoted === "string")
+    return untypedInteger(BigInt(quoted));
   if (typeof rounded !== "object" || rounded === null) return rounded;
   const members = rounded as Record<string, unknown>;
-  for (const key in members) setKey(members, key, withExactIntegers(members[key], (quoted as typeof members)[key]));
+  for (const key in members)
+    setKey(members, key, withExactIntegers(members[key], (quoted as typeof members)[key]));
   return rounded;
 }
 
-/** Like JSON.parse, but an int64 beyond 2^53 becomes a BigInt. A reviver could not do this on Node.js 20, which hides the source text. */
+/**
+ * Like JSON.parse, but an int64 beyond 2^53 becomes a BigInt. A reviver could not do this on
+ * Node.js 20, which hides the source text.
+ */
 export function parseJson(text: string): unknown {
   const rounded: unknown = JSON.parse(text);
-  return hasLongInteger(text) ? withExactIntegers(rounded, JSON.parse(quoteLongIntegers(text))) : rounded;
+  return hasLongInteger(text)
+    ? withExactIntegers(rounded, JSON.parse(quoteLongIntegers(text)))
+    : rounded;
 }

@@ -1,4 +1,5 @@
-// Each corrupted body must decode or fail with a decoding error. The seed is fixed, so failures are reproducible.
+// Each corrupted body must decode or fail with a decoding error. The seed is fixed, so failures are
+// reproducible.
 import { expect, test } from "bun:test";
 import { corruptBytes } from "../../testing/damaged.ts";
 import { rounds, seeded } from "../../testing/seed.ts";
@@ -14,7 +15,12 @@ const schema = messageSchema("k8s.io.api.core.v1.Pod");
 const { object: pod } = decodeJson(schema, {
   apiVersion: "v1",
   kind: "Pod",
-  metadata: { name: "a", labels: { app: "web", "a.b/c": "ü" }, creationTimestamp: "2026-01-02T03:04:05Z", finalizers: ["a.b/c"] },
+  metadata: {
+    name: "a",
+    labels: { app: "web", "a.b/c": "ü" },
+    creationTimestamp: "2026-01-02T03:04:05Z",
+    finalizers: ["a.b/c"],
+  },
   spec: {
     containers: [
       {
@@ -31,19 +37,47 @@ const { object: pod } = decodeJson(schema, {
 });
 
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
-const rows: [name: string, good: Uint8Array, read: (bytes: Uint8Array) => unknown, refusals: (new (...args: never[]) => Error)[]][] = [
-  ["protobuf", encodeProtobuf(schema, pod as never), (b) => decodeProtobuf(b, () => schema), [WireError, DecodeError]],
+const rows: [
+  name: string,
+  good: Uint8Array,
+  read: (bytes: Uint8Array) => unknown,
+  refusals: (new (...args: never[]) => Error)[],
+][] = [
+  [
+    "protobuf",
+    encodeProtobuf(schema, pod as never),
+    (b) => decodeProtobuf(b, () => schema),
+    [WireError, DecodeError],
+  ],
   ["CBOR", encodeCbor(pod), (b) => decodeJson(schema, decodeCbor(b)), [CborError, DecodeError]],
-  ["a sequence of CBOR", Buffer.concat([encodeCbor(pod), encodeCbor(pod)]), decodeCborSequence, [CborError]],
-  ["JSON", Buffer.from(JSON.stringify(pod)), (b) => decodeJson(schema, parseJsonStrict(text(b)).value), [JsonSyntaxError, DecodeError]],
-  ["YAML", Buffer.from(encodeYaml(pod)), (b) => decodeJson(schema, decodeYaml(b).value), [YamlError, DecodeError]],
+  [
+    "a sequence of CBOR",
+    Buffer.concat([encodeCbor(pod), encodeCbor(pod)]),
+    decodeCborSequence,
+    [CborError],
+  ],
+  [
+    "JSON",
+    Buffer.from(JSON.stringify(pod)),
+    (b) => decodeJson(schema, parseJsonStrict(text(b)).value),
+    [JsonSyntaxError, DecodeError],
+  ],
+  [
+    "YAML",
+    Buffer.from(encodeYaml(pod)),
+    (b) => decodeJson(schema, decodeYaml(b).value),
+    [YamlError, DecodeError],
+  ],
 ];
 
 test("unbounded nesting and alias bombs are rejected", () => {
   const open = "[".repeat(500_000);
   expect(() => parseJsonStrict(open)).toThrow(JsonSyntaxError);
   expect(() => parseJsonStrict(`${open}${"]".repeat(500_000)}`)).toThrow("exceeded max depth");
-  const lines = ["a: &a [x]", ..."bcdefgh".split("").map((c, i) => `${c}: &${c} [${`*${"abcdefg"[i]},`.repeat(9)}]`)];
+  const lines = [
+    "a: &a [x]",
+    ..."bcdefgh".split("").map((c, i) => `${c}: &${c} [${`*${"abcdefg"[i]},`.repeat(9)}]`),
+  ];
   expect(() => decodeYaml(lines.join("\n"))).toThrow("excessive aliasing");
 });
 
@@ -59,7 +93,9 @@ test("an object may be as deep as Go's are, and no deeper", () => {
 test("deeply nested YAML is rejected early, and brackets in strings do not count", () => {
   const before = process.cpuUsage();
   for (const open of ["[", "{a: ", "- "])
-    expect(() => decodeYaml(`${open === "- " ? "" : "a: "}${open.repeat(300_000)}`)).toThrow("exceeded max depth");
+    expect(() => decodeYaml(`${open === "- " ? "" : "a: "}${open.repeat(300_000)}`)).toThrow(
+      "exceeded max depth",
+    );
   // CPU time, which other processes do not change.
   expect(process.cpuUsage(before).user).toBeLessThan(5_000_000);
   const text = "\u001b[31m".repeat(12_000);
@@ -73,7 +109,9 @@ test("deeply nested YAML is rejected early, and brackets in strings do not count
 });
 
 test("an invalid date is rejected", () => {
-  expect(() => decodeCbor(Uint8Array.from([0xc1, 0xfb, 0x7e, 0x37, 0xe4, 0x3c, 0x88, 0, 0x75, 0x9c]))).toThrow(CborError);
+  expect(() =>
+    decodeCbor(Uint8Array.from([0xc1, 0xfb, 0x7e, 0x37, 0xe4, 0x3c, 0x88, 0, 0x75, 0x9c])),
+  ).toThrow(CborError);
 });
 
 for (const [name, good, read, refusals] of rows)

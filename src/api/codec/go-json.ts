@@ -1,4 +1,5 @@
-// JSON as Go's encoding/json writes it. Controllers find a template's current revision by comparing these bytes.
+// JSON as Go's encoding/json writes it. Controllers find a template's current revision by comparing
+// these bytes.
 
 const ESCAPES = /[<>&\u2028\u2029]/g;
 const escaped = (c: string) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`;
@@ -18,5 +19,7 @@ function serialize(value: unknown): string {
 /** JSON text with the characters escaped that Go escapes and JavaScript does not. */
 export const goEscaped = (json: string): string => json.replace(ESCAPES, escaped);
 
-/** Keeps the order of keys, but sorts objects that JavaScript has reordered because of integer keys. */
+/**
+ * Keeps the order of keys, but sorts objects that JavaScript has reordered because of integer keys.
+ */
 export const goJson = (value: unknown): string => goEscaped(serialize(value));

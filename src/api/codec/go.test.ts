@@ -1,4 +1,5 @@
-// Compares the codec with Go's, through kubectl: `set image --local` decodes an object into Go's types and prints it again.
+// Compares the codec with Go's, through kubectl: `set image --local` decodes an object into Go's
+// types and prints it again.
 import { expect, test } from "bun:test";
 import { lacks } from "../../testing/needs.ts";
 import { copy } from "../equal.ts";
@@ -14,7 +15,11 @@ async function throughGo(object: object): Promise<Record<string, unknown>> {
     stderr: "pipe",
     env: { ...process.env, KUBECONFIG: "/dev/null" },
   });
-  const [out, err] = await Promise.all([new Response(p.stdout).text(), new Response(p.stderr).text(), p.exited]);
+  const [out, err] = await Promise.all([
+    new Response(p.stdout).text(),
+    new Response(p.stderr).text(),
+    p.exited,
+  ]);
   if (out === "") throw new Error(err);
   return JSON.parse(out) as Record<string, unknown>;
 }
@@ -41,7 +46,15 @@ const spec = {
         { name: "B", valueFrom: { resourceFieldRef: { resource: "limits.cpu" } } },
       ],
       ports: [{ containerPort: 80, hostPort: 0 }],
-      resources: { limits: { cpu: 0.5, memory: "1024Mi", "example.com/x": "1000", "ephemeral-storage": "1.5Gi" }, requests: {} },
+      resources: {
+        limits: {
+          cpu: 0.5,
+          memory: "1024Mi",
+          "example.com/x": "1000",
+          "ephemeral-storage": "1.5Gi",
+        },
+        requests: {},
+      },
       livenessProbe: { httpGet: { port: "web", path: "/" }, periodSeconds: 0 },
       lifecycle: { preStop: { exec: {} } },
       stdin: false,
@@ -65,10 +78,17 @@ const objects: Record<string, object> = {
   pod: {
     apiVersion: "v1",
     kind: "Pod",
-    metadata: { name: "p", labels: {}, annotations: { a: "" }, ownerReferences: [{ apiVersion: "v1", kind: "X", name: "n", uid: "" }] },
+    metadata: {
+      name: "p",
+      labels: {},
+      annotations: { a: "" },
+      ownerReferences: [{ apiVersion: "v1", kind: "X", name: "n", uid: "" }],
+    },
     spec,
     status: {
-      conditions: [{ type: "Ready", status: "True", lastTransitionTime: "2026-01-02T03:04:05+02:00" }],
+      conditions: [
+        { type: "Ready", status: "True", lastTransitionTime: "2026-01-02T03:04:05+02:00" },
+      ],
       containerStatuses: [{ name: "c", state: { running: {} } }],
       podIPs: [{}],
     },
@@ -77,7 +97,11 @@ const objects: Record<string, object> = {
     apiVersion: "apps/v1",
     kind: "Deployment",
     metadata: { name: "d" },
-    spec: { replicas: 0, strategy: { rollingUpdate: { maxSurge: "25%", maxUnavailable: 0 } }, template: { spec } },
+    spec: {
+      replicas: 0,
+      strategy: { rollingUpdate: { maxSurge: "25%", maxUnavailable: 0 } },
+      template: { spec },
+    },
   },
   statefulSet: {
     apiVersion: "apps/v1",
@@ -86,12 +110,24 @@ const objects: Record<string, object> = {
     spec: {
       selector: {},
       template: { spec },
-      volumeClaimTemplates: [{ metadata: { name: "v" }, spec: { resources: { requests: { storage: "1000Mi" } } } }],
+      volumeClaimTemplates: [
+        { metadata: { name: "v" }, spec: { resources: { requests: { storage: "1000Mi" } } } },
+      ],
     },
   },
-  daemonSet: { apiVersion: "apps/v1", kind: "DaemonSet", metadata: {}, spec: { template: { spec } } },
+  daemonSet: {
+    apiVersion: "apps/v1",
+    kind: "DaemonSet",
+    metadata: {},
+    spec: { template: { spec } },
+  },
   job: { apiVersion: "batch/v1", kind: "Job", metadata: {}, spec: { template: { spec } } },
-  cronJob: { apiVersion: "batch/v1", kind: "CronJob", metadata: {}, spec: { schedule: "", jobTemplate: { spec: { template: { spec } } } } },
+  cronJob: {
+    apiVersion: "batch/v1",
+    kind: "CronJob",
+    metadata: {},
+    spec: { schedule: "", jobTemplate: { spec: { template: { spec } } } },
+  },
 };
 
 for (const [name, object] of Object.entries(objects)) {
@@ -99,7 +135,9 @@ for (const [name, object] of Object.entries(objects)) {
     const input = copy(object) as { apiVersion: string; kind: string };
     const theirs = await throughGo(JSON.parse(JSON.stringify(input).replace('"changed"', '"old"')));
     withoutNullCreation(theirs);
-    const [group, version] = input.apiVersion.includes("/") ? input.apiVersion.split("/") : ["", input.apiVersion];
+    const [group, version] = input.apiVersion.includes("/")
+      ? input.apiVersion.split("/")
+      : ["", input.apiVersion];
     const info = kindOf({ group: group!, version: version!, kind: input.kind })!;
     expect(decodeJson(info.schema, input).object).toEqual(theirs);
   });

@@ -1,6 +1,6 @@
-// Converts JSON to the canonical in-memory form, as a round trip through Go's types would. Unknown fields are dropped
-// and reported, quantities and times are canonicalized, empty optional values are omitted, and fields that Go always
-// writes are added.
+// Converts JSON to the canonical in-memory form, as a round trip through Go's types would. Unknown
+// fields are dropped and reported, quantities and times are canonicalized, empty optional values
+// are omitted, and fields that Go always writes are added.
 
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { Decoded, DecodeOptions } from "../decoded.ts";
@@ -57,7 +57,10 @@ interface MessagePlan {
 
 class Decoder {
   unknownFields: string[] = [];
-  /** The path to the value being decoded: field names, list indices and map keys. Map keys are prefixed with a NUL character. */
+  /**
+   * The path to the value being decoded: field names, list indices and map keys. Map keys are
+   * prefixed with a NUL character.
+   */
   stack: (string | number)[] = [];
   structName = "";
 
@@ -78,7 +81,13 @@ class Decoder {
 }
 
 const kindOfValue = (v: unknown): string =>
-  Array.isArray(v) ? "array" : typeof v === "boolean" ? "bool" : typeof v === "bigint" ? "number" : typeof v;
+  Array.isArray(v)
+    ? "array"
+    : typeof v === "boolean"
+      ? "bool"
+      : typeof v === "bigint"
+        ? "number"
+        : typeof v;
 
 const text: Decode = (d, v, f) => {
   if (typeof v !== "string") throw d.mismatch(kindOfValue(v), f.goType);
@@ -88,7 +97,8 @@ const bool: Decode = (d, v, f) => {
   if (typeof v !== "boolean") throw d.mismatch(kindOfValue(v), f.goType);
   return v;
 };
-const isNumeric = (v: unknown): v is number | bigint => typeof v === "number" || typeof v === "bigint";
+const isNumeric = (v: unknown): v is number | bigint =>
+  typeof v === "number" || typeof v === "bigint";
 const fitsInt32 = (v: number | bigint): boolean => (Number(v) | 0) === Number(v);
 /** Go quotes the literal, and JavaScript would round the digits of 2^63. */
 const allDigits = (v: number | bigint): number | bigint => (v === 2 ** 63 ? BigInt(v) : v);
@@ -118,10 +128,14 @@ const bytes: Decode = (d, v, f) => {
   const clean = v.replace(/[\r\n]/g, "");
   if (BASE64.test(clean)) return clean;
   const bad = /[^A-Za-z0-9+/\r\n]/.exec(v);
-  throw new DecodeError(`illegal base64 data at input byte ${bad ? bad.index : Math.floor(v.length / 4) * 4}`);
+  throw new DecodeError(
+    `illegal base64 data at input byte ${bad ? bad.index : Math.floor(v.length / 4) * 4}`,
+  );
 };
 
-/** Runs a parser and rethrows its RangeError, which has upstream's error message, as a DecodeError. */
+/**
+ * Runs a parser and rethrows its RangeError, which has upstream's error message, as a DecodeError.
+ */
 function withDecodeErrors<T>(parse: () => T): T {
   try {
     return parse();
@@ -150,7 +164,10 @@ const quantity: Decode = (_d, v) => {
 const intOrString: Decode = (d, v) => {
   if (typeof v === "string") return v;
   if (!isNumeric(v)) throw valueMismatch(d, v, "int32");
-  if (!fitsInt32(v)) throw new DecodeError(`json: cannot unmarshal number ${allDigits(v)} into Go value of type int32`);
+  if (!fitsInt32(v))
+    throw new DecodeError(
+      `json: cannot unmarshal number ${allDigits(v)} into Go value of type int32`,
+    );
   return Number(v);
 };
 /** Errors from Go's custom unmarshalers do not name the field. */
@@ -179,9 +196,14 @@ const stringList: Decode = (d, v, f) => {
   });
 };
 
-const schemaProps = messageSchema("k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps");
+const schemaProps = messageSchema(
+  "k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps",
+);
 
-/** Decodes the schema in a union such as JSONSchemaPropsOrBool. Like upstream's custom unmarshalers, it reports no unknown fields. */
+/**
+ * Decodes the schema in a union such as JSONSchemaPropsOrBool. Like upstream's custom unmarshalers,
+ * it reports no unknown fields.
+ */
 function jsonSchema(d: Decoder, v: unknown): Json {
   const reported = d.unknownFields.length;
   const schema = decodeMessage(d, v, planOf(schemaProps), "v1.JSONSchemaProps");
@@ -189,15 +211,18 @@ function jsonSchema(d: Decoder, v: unknown): Json {
   return schema;
 }
 
-const schemaOrArray: Decode = (d, v) => (Array.isArray(v) ? v.map((s) => jsonSchema(d, s ?? {})) : jsonSchema(d, v));
+const schemaOrArray: Decode = (d, v) =>
+  Array.isArray(v) ? v.map((s) => jsonSchema(d, s ?? {})) : jsonSchema(d, v);
 const schemaOrBool: Decode = (d, v) => (typeof v === "boolean" ? v : jsonSchema(d, v));
-const schemaOrStrings: Decode = (d, v, f) => (Array.isArray(v) ? stringList(d, v, f) : jsonSchema(d, v));
+const schemaOrStrings: Decode = (d, v, f) =>
+  Array.isArray(v) ? stringList(d, v, f) : jsonSchema(d, v);
 
 const innerPlan = (f: FieldPlan): MessagePlan => {
   f.plan ??= planOf(f.message!);
   return f.plan;
 };
-const message: Decode = (d, v, f) => cachedCanonicalForm(v, () => decodeMessage(d, v, innerPlan(f), f.goType));
+const message: Decode = (d, v, f) =>
+  cachedCanonicalForm(v, () => decodeMessage(d, v, innerPlan(f), f.goType));
 
 const scalars: Record<string, { decode: Decode; zero: unknown; goType: string }> = {
   string: { decode: text, zero: "", goType: "string" },
@@ -226,7 +251,10 @@ const customCodecs: Record<string, { decode: Decode; zero: unknown }> = {
 /** "k8s.io.api.core.v1.Container" is v1.Container in Go. */
 const goName = ({ name }: { name: string }) => name.split(".").slice(-2).join(".");
 
-/** Every map of quantities in the core group is a ResourceList, which upstream's defaulting rounds up to thousandths. */
+/**
+ * Every map of quantities in the core group is a ResourceList, which upstream's defaulting rounds
+ * up to thousandths.
+ */
 const isResourceList = (owner: MessageSchema, f: FieldSchema): boolean =>
   f.map === true && f.message?.json === "QUANTITY" && owner.name.startsWith("k8s.io.api.core.");
 
@@ -243,7 +271,15 @@ function planField(owner: MessageSchema, f: FieldSchema): FieldPlan {
     name: f.json,
     goType,
     shape,
-    decode: f.any ? raw : scalar ? scalar.decode : isResourceList(owner, f) ? resourceQuantity : customCodec ? customCodec.decode : message,
+    decode: f.any
+      ? raw
+      : scalar
+        ? scalar.decode
+        : isResourceList(owner, f)
+          ? resourceQuantity
+          : customCodec
+            ? customCodec.decode
+            : message,
     absent: Absent.Omit,
     zero: undefined,
     dropZero: false,
@@ -312,7 +348,8 @@ function typeMeta(d: Decoder, value: Json, out: Json, key: "kind" | "apiVersion"
 }
 
 function decodeMessage(d: Decoder, value: unknown, plan: MessagePlan, goType: string): Json {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw d.mismatch(kindOfValue(value), goType);
+  if (typeof value !== "object" || value === null || Array.isArray(value))
+    throw d.mismatch(kindOfValue(value), goType);
   const input = value as Json;
   const outer = d.structName;
   d.structName = plan.name;
@@ -354,7 +391,13 @@ function decodeField(d: Decoder, v: unknown, f: FieldPlan): unknown {
   let result: unknown;
   if (f.shape === "one") {
     result = f.decode(d, v, f);
-    if (f.dropZero && (result === "" || result === 0 || result === false || (Array.isArray(result) && result.length === 0)))
+    if (
+      f.dropZero &&
+      (result === "" ||
+        result === 0 ||
+        result === false ||
+        (Array.isArray(result) && result.length === 0))
+    )
       result = undefined;
   } else if (f.shape === "list") result = decodeList(d, v, f);
   else result = decodeMap(d, v, f);
@@ -369,14 +412,16 @@ function decodeList(d: Decoder, v: unknown, f: FieldPlan): unknown[] | undefined
   for (let i = 0; i < v.length; i++) {
     const item = v[i];
     d.stack.push(i);
-    list[i] = item === null && f.nullElement !== undefined ? f.nullElement : f.decode(d, item ?? empty, f);
+    list[i] =
+      item === null && f.nullElement !== undefined ? f.nullElement : f.decode(d, item ?? empty, f);
     d.stack.pop();
   }
   return list;
 }
 
 function decodeMap(d: Decoder, v: unknown, f: FieldPlan): Json | undefined {
-  if (typeof v !== "object" || Array.isArray(v)) throw d.mismatch(kindOfValue(v), `map[string]${f.goType}`);
+  if (typeof v !== "object" || Array.isArray(v))
+    throw d.mismatch(kindOfValue(v), `map[string]${f.goType}`);
   const map: Json = {};
   let hasEntries = false;
   const nested = f.message !== undefined;
@@ -385,7 +430,11 @@ function decodeMap(d: Decoder, v: unknown, f: FieldPlan): Json | undefined {
     if (item === undefined) continue;
     hasEntries = true;
     if (nested) d.stack.push(`\0${key}`);
-    setKey(map, key, item === null && f.nullElement !== undefined ? f.nullElement : f.decode(d, item ?? empty, f));
+    setKey(
+      map,
+      key,
+      item === null && f.nullElement !== undefined ? f.nullElement : f.decode(d, item ?? empty, f),
+    );
     if (nested) d.stack.pop();
   }
   return hasEntries ? map : undefined;
@@ -393,8 +442,10 @@ function decodeMap(d: Decoder, v: unknown, f: FieldPlan): Json | undefined {
 
 function reportUnknown(d: Decoder, input: Json, plan: MessagePlan): void {
   for (const key in input) {
-    const isKnown = plan.indexByName.has(key) || (plan.isKind && (key === "kind" || key === "apiVersion"));
-    if (isKnown || input[key] === undefined || d.unknownFields.length >= MAX_STRICT_ERRORS) continue;
+    const isKnown =
+      plan.indexByName.has(key) || (plan.isKind && (key === "kind" || key === "apiVersion"));
+    if (isKnown || input[key] === undefined || d.unknownFields.length >= MAX_STRICT_ERRORS)
+      continue;
     d.stack.push(key);
     d.unknownFields.push(`unknown field "${d.path()}"`);
     d.stack.pop();
@@ -405,10 +456,18 @@ function reportUnknown(d: Decoder, input: Json, plan: MessagePlan): void {
  * Turns parsed JSON into the in-memory form of a message.
  * Throws a DecodeError with upstream's text when a value does not fit.
  */
-export function decodeJson(schema: MessageSchema, value: unknown, options: DecodeOptions = {}): Decoded {
+export function decodeJson(
+  schema: MessageSchema,
+  value: unknown,
+  options: DecodeOptions = {},
+): Decoded {
   if (schema.customShape) return schema.customShape.decode(value, options);
   const d = new Decoder();
   const plan = planOf(schema);
   const object = decodeMessage(d, value, plan, plan.goType);
-  return { object, unknownFields: d.unknownFields, duplicates: (options.duplicates ?? []).map((p) => `duplicate field "${p}"`) };
+  return {
+    object,
+    unknownFields: d.unknownFields,
+    duplicates: (options.duplicates ?? []).map((p) => `duplicate field "${p}"`),
+  };
 }

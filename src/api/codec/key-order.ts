@@ -1,5 +1,6 @@
-// The order in which Go writes JSON keys: a struct's fields as declared, and a map's keys sorted. The order is visible to clients that
-// iterate over a map, or keep a part of a custom resource as raw JSON and hash it.
+// The order in which Go writes JSON keys: a struct's fields as declared, and a map's keys sorted.
+// The order is visible to clients that iterate over a map, or keep a part of a custom resource as
+// raw JSON and hash it.
 import { setKey } from "../equal.ts";
 import { isDeeperThan } from "../limits.ts";
 import type { KubeObject } from "../object.ts";
@@ -15,8 +16,13 @@ type Layout = ReadonlyMap<string, { readonly rank: number; readonly field?: Fiel
 /** Deeper values keep their order, because sorting is recursive. */
 const MAX_SORTED_DEPTH = 100;
 
-const schemaProps = messageSchema("k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps");
-/** A `default`, `enum` value or `example` in a CRD. Upstream parses it into maps, whereas it keeps other raw JSON as it was sent. */
+const schemaProps = messageSchema(
+  "k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps",
+);
+/**
+ * A `default`, `enum` value or `example` in a CRD. Upstream parses it into maps, whereas it keeps
+ * other raw JSON as it was sent.
+ */
 const SCHEMA_VALUE = "k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSON";
 const typeMeta = [
   ["kind", { rank: -2 }],
@@ -38,7 +44,10 @@ const isComposite = (value: unknown): value is Json => typeof value === "object"
 
 /** Copies only the parts that are out of order. */
 class Sorter {
-  /** Whether a map key starts with a digit. JavaScript puts integer keys such as "10" first, regardless of insertion order. */
+  /**
+   * Whether a map key starts with a digit. JavaScript puts integer keys such as "10" first,
+   * regardless of insertion order.
+   */
   hasDigitKey = false;
   #depth = 0;
 
@@ -46,7 +55,12 @@ class Sorter {
   value(value: unknown, schema: MessageSchema | undefined, isMap = !schema): unknown {
     if (schema?.json.startsWith("SCHEMA_OR")) schema = schemaProps;
     else if (schema?.name === SCHEMA_VALUE) return this.value(value, undefined);
-    if (!isComposite(value) || this.#depth > MAX_SORTED_DEPTH || (schema && !isMap && schema.json !== "OBJECT")) return value;
+    if (
+      !isComposite(value) ||
+      this.#depth > MAX_SORTED_DEPTH ||
+      (schema && !isMap && schema.json !== "OBJECT")
+    )
+      return value;
     this.#depth++;
     const sorted = Array.isArray(value)
       ? this.#list(value, schema)
@@ -76,7 +90,8 @@ class Sorter {
       if (key < last) isSorted = false;
       if (key >= "0" && key < ":") this.hasDigitKey = true;
       last = key;
-      // Field sets are left unsorted, because they and their cached JSON text are shared between objects.
+      // Field sets are left unsorted, because they and their cached JSON text are shared between
+      // objects.
       const member = key === "fieldsV1" ? map[key] : this.value(map[key], schema);
       if (member === map[key]) continue;
       if (result === map) result = { ...map };
@@ -93,12 +108,17 @@ class Sorter {
       const given = struct[key];
       if (given === undefined) continue;
       const fieldInfo = layout.get(key);
-      // The schema gives no position for a field from a later Kubernetes version, so keep the existing order.
+      // The schema gives no position for a field from a later Kubernetes version, so keep the
+      // existing order.
       if (!fieldInfo) return result;
       if (fieldInfo.rank < last) isSorted = false;
       last = fieldInfo.rank;
       if (!isComposite(given)) continue;
-      const member = this.value(given, fieldInfo.field?.message, fieldInfo.field?.map || !fieldInfo.field?.message);
+      const member = this.value(
+        given,
+        fieldInfo.field?.message,
+        fieldInfo.field?.map || !fieldInfo.field?.message,
+      );
       if (member === given) continue;
       if (result === struct) result = { ...struct };
       result[key] = member;
@@ -113,14 +133,21 @@ function inOrder(object: Json, keys: Iterable<string>): Json {
   return ordered;
 }
 
-/** Returns undefined for a custom resource. Upstream represents one as nested maps, so all keys are sorted, even in metadata. */
-const structOf = (schema: MessageSchema): MessageSchema | undefined => (schema.customShape ? undefined : schema);
+/**
+ * Returns undefined for a custom resource. Upstream represents one as nested maps, so all keys are
+ * sorted, even in metadata.
+ */
+const structOf = (schema: MessageSchema): MessageSchema | undefined =>
+  schema.customShape ? undefined : schema;
 
-export const withGoKeyOrder = <T extends object>(schema: MessageSchema, object: T): T => new Sorter().value(object, structOf(schema)) as T;
+export const withGoKeyOrder = <T extends object>(schema: MessageSchema, object: T): T =>
+  new Sorter().value(object, structOf(schema)) as T;
 
 /** Compact JSON with upstream's order of keys and its escapes. */
 export function responseJson(schema: MessageSchema, object: KubeObject): string {
   const sorter = new Sorter();
   const sorted = sorter.value(object, structOf(schema)) as KubeObject;
-  return sorter.hasDigitKey && !isDeeperThan(sorted, MAX_SORTED_DEPTH) ? goJson(sorted) : goEscaped(objectJson(sorted));
+  return sorter.hasDigitKey && !isDeeperThan(sorted, MAX_SORTED_DEPTH)
+    ? goJson(sorted)
+    : goEscaped(objectJson(sorted));
 }

@@ -17,17 +17,25 @@ test("the client's preferred supported format is chosen", () => {
     ["application/json;q=0", undefined],
     ["application/cbor-seq", "cbor"],
   ];
-  for (const [accept, want] of cases) expect(negotiate(accept, { formats })?.format).toBe(want as never);
+  for (const [accept, want] of cases)
+    expect(negotiate(accept, { formats })?.format).toBe(want as never);
 });
 
 test("kubectl's request for a Table is met, and falls back where there is none", () => {
-  const accept = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json;as=Table;v=v1beta1;g=meta.k8s.io,application/json";
-  expect(negotiate(accept, { formats, transforms: metaTransforms })?.as).toEqual({ kind: "Table", version: "v1", group: "meta.k8s.io" });
+  const accept =
+    "application/json;as=Table;v=v1;g=meta.k8s.io,application/json;as=Table;v=v1beta1;g=meta.k8s.io,application/json";
+  expect(negotiate(accept, { formats, transforms: metaTransforms })?.as).toEqual({
+    kind: "Table",
+    version: "v1",
+    group: "meta.k8s.io",
+  });
   expect(negotiate(accept, { formats })).toEqual({ format: "json", pretty: false, stream: false });
 });
 
 test("a watch may ask for its stream", () => {
-  expect(negotiate("application/vnd.kubernetes.protobuf;stream=watch", { formats, stream: true })).toMatchObject({
+  expect(
+    negotiate("application/vnd.kubernetes.protobuf;stream=watch", { formats, stream: true }),
+  ).toMatchObject({
     format: "protobuf",
     stream: true,
   });

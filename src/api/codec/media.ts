@@ -70,7 +70,10 @@ export function parseAccept(header: string): MediaType[] {
     .map((c) => c.media);
 }
 
-/** Caches parsed Accept headers, because clients send the same few headers with all of their requests. */
+/**
+ * Caches parsed Accept headers, because clients send the same few headers with all of their
+ * requests.
+ */
 const parsed = new Map<string, readonly MediaType[]>();
 const MAX_CACHED_HEADERS = 100;
 
@@ -114,17 +117,29 @@ export interface NegotiateOptions {
 
 /** The transforms that every resource can be read as. */
 export const metaTransforms: readonly Transform[] = ["v1", "v1beta1"].flatMap((version) =>
-  ["Table", "PartialObjectMetadata", "PartialObjectMetadataList"].map((kind) => ({ group: "meta.k8s.io", version, kind })),
+  ["Table", "PartialObjectMetadata", "PartialObjectMetadataList"].map((kind) => ({
+    group: "meta.k8s.io",
+    version,
+    kind,
+  })),
 );
 
 const matches = (pattern: string, type: string) =>
-  pattern === "*/*" || pattern === type || (pattern.endsWith("/*") && type.startsWith(pattern.slice(0, -1)));
+  pattern === "*/*" ||
+  pattern === type ||
+  (pattern.endsWith("/*") && type.startsWith(pattern.slice(0, -1)));
 
 /** Maps alternative media types that clients send to the canonical media type. */
-const aliases: Record<string, string> = { "application/cbor-seq": "application/cbor", "text/yaml": "application/yaml" };
+const aliases: Record<string, string> = {
+  "application/cbor-seq": "application/cbor",
+  "text/yaml": "application/yaml",
+};
 
 /** Chooses the response's representation; undefined if none is acceptable (406). */
-export function negotiate(accept: string | null | undefined, options: NegotiateOptions): NegotiatedMedia | undefined {
+export function negotiate(
+  accept: string | null | undefined,
+  options: NegotiateOptions,
+): NegotiatedMedia | undefined {
   const { formats, transformFormats = formats } = options;
   const first = formats[0]!;
   if (!accept) return { format: first, pretty: false, stream: options.stream ?? false };
@@ -139,11 +154,21 @@ export function negotiate(accept: string | null | undefined, options: NegotiateO
   return undefined;
 }
 
-function parametersOf(p: Record<string, string>, format: Format, options: NegotiateOptions): NegotiatedMedia | undefined {
-  const out: NegotiatedMedia = { format, pretty: p.pretty === "1" || p.pretty === "true", stream: options.stream ?? false };
+function parametersOf(
+  p: Record<string, string>,
+  format: Format,
+  options: NegotiateOptions,
+): NegotiatedMedia | undefined {
+  const out: NegotiatedMedia = {
+    format,
+    pretty: p.pretty === "1" || p.pretty === "true",
+    stream: options.stream ?? false,
+  };
   if (p.as !== undefined) {
     const as = { kind: p.as, group: p.g ?? "", version: p.v ?? "" };
-    const ok = (options.transforms ?? []).some((t) => t.kind === as.kind && t.group === as.group && t.version === as.version);
+    const ok = (options.transforms ?? []).some(
+      (t) => t.kind === as.kind && t.group === as.group && t.version === as.version,
+    );
     if (!ok) return undefined;
     out.as = as;
   }
@@ -156,7 +181,9 @@ function parametersOf(p: Record<string, string>, format: Format, options: Negoti
   return out;
 }
 
-const byType = new Map(Object.entries(mediaTypes).map(([format, type]) => [type, format as Format]));
+const byType = new Map(
+  Object.entries(mediaTypes).map(([format, type]) => [type, format as Format]),
+);
 
 /** The format of a request body: JSON by default, undefined if unsupported (415). */
 export function bodyFormat(contentType: string | null | undefined): Format | undefined {
@@ -180,5 +207,7 @@ export const patchMediaTypes: readonly string[] = Object.keys(patchTypes);
 export function patchFormat(
   contentType: string | null | undefined,
 ): { patch: "json" | "merge" | "strategic" | "apply"; format: Format } | undefined {
-  return contentType ? patchTypes[parseMediaType(contentType).type as keyof typeof patchTypes] : undefined;
+  return contentType
+    ? patchTypes[parseMediaType(contentType).type as keyof typeof patchTypes]
+    : undefined;
 }

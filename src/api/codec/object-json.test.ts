@@ -30,9 +30,21 @@ test("an object with managers has the text that JSON.stringify gives it", () => 
   const labels = { fieldsV1: "0", text: gap, [gap]: gap };
   const objects = [
     pod([]),
-    pod([entry("none"), entry(gap, status("10.0.0.1")), entry("shared", internFieldSet(status("10.0.0.1")))]),
-    pod([entry('é"\\', { "f:spec": {} })], { status: { managedFields: [{ fieldsV1: 0 }], absent: undefined } }),
-    { kind: "Pod", metadata: { labels, managedFields: [entry("a", { "f:metadata": { "f:labels": { [`f:${gap}`]: {} } } })] } },
+    pod([
+      entry("none"),
+      entry(gap, status("10.0.0.1")),
+      entry("shared", internFieldSet(status("10.0.0.1"))),
+    ]),
+    pod([entry('é"\\', { "f:spec": {} })], {
+      status: { managedFields: [{ fieldsV1: 0 }], absent: undefined },
+    }),
+    {
+      kind: "Pod",
+      metadata: {
+        labels,
+        managedFields: [entry("a", { "f:metadata": { "f:labels": { [`f:${gap}`]: {} } } })],
+      },
+    },
     { spec: { fieldsV1: 0 }, metadata: { managedFields: [entry("a", status("::1"))] } },
   ] as KubeObject[];
   for (const object of objects) expect(objectJson(object)).toBe(JSON.stringify(object));

@@ -1,11 +1,15 @@
-// A faster JSON.stringify for objects with managedFields. JavaScriptCore leaves its fast path for the whole object if a
-// key needs escapes, as `k:{"type":"Ready"}` does. So field sets are serialized separately, and cached.
+// A faster JSON.stringify for objects with managedFields. JavaScriptCore leaves its fast path for
+// the whole object if a key needs escapes, as `k:{"type":"Ready"}` does. So field sets are
+// serialized separately, and cached.
 
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { KubeObject } from "../object.ts";
 import { fieldsJson } from "./raw-json.ts";
 
-/** Marks the position of a field set. It cannot occur inside a string, where its quotes would be escaped. */
+/**
+ * Marks the position of a field set. It cannot occur inside a string, where its quotes would be
+ * escaped.
+ */
 const PLACEHOLDER = '"fieldsV1":0';
 
 /** Only kind and apiVersion may precede metadata: other fields could contain the placeholder. */

@@ -14,10 +14,13 @@ import { Reader, Wire, WireError } from "./wire.ts";
 
 type Json = Record<string, unknown>;
 
-const schemaProps = messageSchema("k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps");
+const schemaProps = messageSchema(
+  "k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps",
+);
 
 /** Whether the bytes start with the format's magic number. */
-export const isProtobuf = (bytes: Uint8Array): boolean => bytes.length >= 4 && magic.every((b, i) => bytes[i] === b);
+export const isProtobuf = (bytes: Uint8Array): boolean =>
+  bytes.length >= 4 && magic.every((b, i) => bytes[i] === b);
 
 interface ReadPlan {
   name: string;
@@ -37,7 +40,10 @@ const scalarReads: Record<ScalarName, (r: Reader) => unknown> = {
   float: (r) => r.double(),
 };
 
-/** Reads a message such as Time. `varints` is indexed by field number, and `text` is the message's string field. */
+/**
+ * Reads a message such as Time. `varints` is indexed by field number, and `text` is the message's
+ * string field.
+ */
 function readScalars(r: Reader): { hasFields: boolean; varints: number[]; text: string } {
   const out = { hasFields: false, varints: [0, 0, 0, 0], text: "" };
   while (!r.done) {
@@ -55,7 +61,10 @@ const readJson = (r: Reader): unknown => {
   return text === "" ? null : parseInternedJson(text);
 };
 
-/** Calls `each` with the number and wire type of every field of a message. The callback must read or skip the field's value. */
+/**
+ * Calls `each` with the number and wire type of every field of a message. The callback must read or
+ * skip the field's value.
+ */
 function forEachField(r: Reader, each: (number: number, r: Reader, wire: number) => void): void {
   while (!r.done) {
     const tag = r.varint();
@@ -100,7 +109,9 @@ const customReaders: Record<string, (r: Reader) => unknown> = {
       else x.skip(wire);
     });
     if (!raw || raw.length === 0) return null;
-    return isProtobuf(raw) ? decodeEmbeddedObject(raw) : parseJson(Buffer.from(raw.buffer, raw.byteOffset, raw.length).toString("utf8"));
+    return isProtobuf(raw)
+      ? decodeEmbeddedObject(raw)
+      : parseJson(Buffer.from(raw.buffer, raw.byteOffset, raw.length).toString("utf8"));
   },
   STRING_LIST: (r) => {
     const list: string[] = [];
@@ -136,7 +147,10 @@ const customReaders: Record<string, (r: Reader) => unknown> = {
   },
 };
 
-/** Indexed by protobuf field number. An array works well because Kubernetes' field numbers have few gaps. */
+/**
+ * Indexed by protobuf field number. An array works well because Kubernetes' field numbers have few
+ * gaps.
+ */
 type MessagePlan = (ReadPlan | undefined)[];
 
 const readPlans = new WeakMap<MessageSchema, MessagePlan>();
@@ -163,11 +177,14 @@ function readerOf(f: FieldSchema): (r: Reader) => unknown {
     const inner = r.nested();
     const text = inner.internMessages ? inner.peekLatin1(MAX_INTERNED_MESSAGE_BYTES) : undefined;
     if (text === undefined) return readPlanned(inner, plan, {});
-    return internedMessages.get(text) ?? internedMessages.intern(text, readPlanned(inner, plan, {}));
+    return (
+      internedMessages.get(text) ?? internedMessages.intern(text, readPlanned(inner, plan, {}))
+    );
   };
 }
 
-const readFields = (r: Reader, schema: MessageSchema, into: Json = {}): Json => readPlanned(r, readPlanOf(schema), into);
+const readFields = (r: Reader, schema: MessageSchema, into: Json = {}): Json =>
+  readPlanned(r, readPlanOf(schema), into);
 
 function readPlanned(r: Reader, plan: MessagePlan, into: Json): Json {
   while (!r.done) {
@@ -180,7 +197,12 @@ function readPlanned(r: Reader, plan: MessagePlan, into: Json): Json {
     else if (f.schema.list) {
       into[f.name] ??= [];
       const list = into[f.name] as unknown[];
-      if (wire === Wire.Bytes && f.schema.message === undefined && f.schema.type !== "string" && f.schema.type !== "bytes") {
+      if (
+        wire === Wire.Bytes &&
+        f.schema.message === undefined &&
+        f.schema.type !== "string" &&
+        f.schema.type !== "bytes"
+      ) {
         for (const packed = r.nested(); !packed.done; ) list.push(f.read(packed));
       } else list.push(f.read(r));
     } else into[f.name] = f.read(r);
@@ -198,13 +220,26 @@ function readEntry(r: Reader, f: ReadPlan, into: Json): void {
     else r.skip(tag % 8);
   }
   into[f.name] ??= {};
-  const zero = f.schema.message === undefined ? (f.schema.type === "string" || f.schema.type === "bytes" ? "" : 0) : {};
+  const zero =
+    f.schema.message === undefined
+      ? f.schema.type === "string" || f.schema.type === "bytes"
+        ? ""
+        : 0
+      : {};
   setKey(into[f.name] as Json, key, value ?? zero);
 }
 
 /** The parts of the envelope. `raw` is a view of the bytes. Throws a WireError. */
-export function unwrapMessage(bytes: Uint8Array): { apiVersion: string; kind: string; raw: Uint8Array; contentType: string } {
-  if (!isProtobuf(bytes)) throw new WireError("provided data does not appear to be a protobuf message, expected prefix [107 56 115 0]");
+export function unwrapMessage(bytes: Uint8Array): {
+  apiVersion: string;
+  kind: string;
+  raw: Uint8Array;
+  contentType: string;
+} {
+  if (!isProtobuf(bytes))
+    throw new WireError(
+      "provided data does not appear to be a protobuf message, expected prefix [107 56 115 0]",
+    );
   const out = { apiVersion: "", kind: "", raw: new Uint8Array() as Uint8Array, contentType: "" };
   forEachField(new Reader(bytes, magic.length), (number, r, wire) => {
     if (number === 1)
@@ -237,9 +272,13 @@ export function decodeProtobuf(
 ): Json {
   const { apiVersion, kind, raw, contentType } = unwrapMessage(bytes);
   const type = { apiVersion, kind };
-  if (contentType === "application/json") return parseJson(Buffer.from(raw).toString("utf8")) as Json;
+  if (contentType === "application/json")
+    return parseJson(Buffer.from(raw).toString("utf8")) as Json;
   const schema = schemaOf(type);
-  if (!schema) throw new WireError(`no kind ${JSON.stringify(kind)} is registered for version ${JSON.stringify(apiVersion)}`);
+  if (!schema)
+    throw new WireError(
+      `no kind ${JSON.stringify(kind)} is registered for version ${JSON.stringify(apiVersion)}`,
+    );
   return { kind, apiVersion, ...decodeMessage(schema, raw, intern) };
 }
 
@@ -249,7 +288,10 @@ function decodeEmbeddedObject(bytes: Uint8Array): Json {
 }
 
 /** Returns the protobuf message schema of a built-in kind, or undefined for any other kind. */
-export function builtinSchema(type: { apiVersion: string; kind: string }): MessageSchema | undefined {
+export function builtinSchema(type: {
+  apiVersion: string;
+  kind: string;
+}): MessageSchema | undefined {
   const row = kindRows.get(kindRowKey({ ...parseApiVersion(type.apiVersion), kind: type.kind }));
   return row && messageSchema(row.message);
 }

@@ -1,5 +1,5 @@
-// Encodes objects in Kubernetes' protobuf format. As in upstream's generated code, non-pointer fields are always
-// written and maps are sorted.
+// Encodes objects in Kubernetes' protobuf format. As in upstream's generated code, non-pointer
+// fields are always written and maps are sorted.
 
 import { type FieldSchema, type MessageSchema, messageSchema, type ScalarName } from "../schema.ts";
 import { integerOf, roundInt64 } from "./exact.ts";
@@ -40,7 +40,12 @@ const scalarWrites: Record<ScalarName, { wire: Wire; write: Write; zero: unknown
   bytes: { wire: Wire.Bytes, write: (w, v: string) => w.base64(v), zero: undefined },
   bool: { wire: Wire.Varint, write: (w, v: boolean) => w.varint(v ? 1 : 0), zero: false },
   int32: { wire: Wire.Varint, write: (w, v: number) => w.int(v), zero: 0 },
-  int64: { wire: Wire.Varint, write: (w, v: number) => (Number.isSafeInteger(v) ? w.int(v) : w.int64(integerOf(roundInt64(v)))), zero: 0 },
+  int64: {
+    wire: Wire.Varint,
+    write: (w, v: number) =>
+      Number.isSafeInteger(v) ? w.int(v) : w.int64(integerOf(roundInt64(v))),
+    zero: 0,
+  },
   uint32: { wire: Wire.Varint, write: (w, v: number) => w.varint(v), zero: 0 },
   uint64: { wire: Wire.Varint, write: (w, v: number) => w.varint(v), zero: 0 },
   double: { wire: Wire.Fixed64, write: (w, v: number) => w.double(v), zero: 0 },
@@ -63,7 +68,9 @@ const json: Write = (w, v: unknown) =>
     if (v !== null && v !== undefined) w.stringField(1, cachedGoJson(v));
   });
 
-const schemaProps = messageSchema("k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps");
+const schemaProps = messageSchema(
+  "k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps",
+);
 const listMeta = messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ListMeta");
 const schemaField = (w: ReverseWriter, number: number, v: unknown) =>
   w.nested(number, () => writeFields(w, v as Json, planOf(schemaProps)));
@@ -145,7 +152,12 @@ const customZeroValues: Record<string, unknown> = {
 
 function planField(f: FieldSchema): FieldPlan {
   const shape = f.inline ? "inline" : f.list ? "list" : f.map ? "map" : "one";
-  const base = { name: f.json, number: f.number, shape, isText: shape === "one" && f.type === "string" } as const;
+  const base = {
+    name: f.json,
+    number: f.number,
+    shape,
+    isText: shape === "one" && f.type === "string",
+  } as const;
   if (f.message === undefined) {
     const { wire, write, zero } = scalarWrites[f.type!];
     return { ...base, wire, write, zero: f.pointer ? undefined : zero };
@@ -153,7 +165,12 @@ function planField(f: FieldSchema): FieldPlan {
   const { message } = f;
   const { json: form } = message;
   if (form !== "OBJECT")
-    return { ...base, wire: Wire.Bytes, write: customWriters[form]!, zero: f.pointer ? undefined : customZeroValues[form] };
+    return {
+      ...base,
+      wire: Wire.Bytes,
+      write: customWriters[form]!,
+      zero: f.pointer ? undefined : customZeroValues[form],
+    };
   let plan: Plan | undefined;
   const write: Write = (w, v: Json) => {
     const before = w.length;
@@ -173,7 +190,9 @@ function planOf(schema: MessageSchema): Plan {
     plan = {
       fields,
       indexByName: new Map(fields.map((f, i) => [f.name, i])),
-      zeros: fields.map((f) => (f.shape === "inline" ? true : f.shape === "one" ? f.zero : undefined)),
+      zeros: fields.map((f) =>
+        f.shape === "inline" ? true : f.shape === "one" ? f.zero : undefined,
+      ),
     };
     plans.set(schema, plan);
   }
@@ -243,7 +262,11 @@ function writeEncoding(w: ReverseWriter): void {
 }
 
 /** Wraps the output of `write` in the envelope. */
-function encodeEnvelope(w: ReverseWriter, type: { apiVersion: string; kind: string }, write: () => void): Uint8Array<ArrayBuffer> {
+function encodeEnvelope(
+  w: ReverseWriter,
+  type: { apiVersion: string; kind: string },
+  write: () => void,
+): Uint8Array<ArrayBuffer> {
   writeEncoding(w);
   w.nested(2, write);
   writeType(w, type);
@@ -251,16 +274,27 @@ function encodeEnvelope(w: ReverseWriter, type: { apiVersion: string; kind: stri
 }
 
 /** Puts a message into the envelope. */
-export function wrapMessage(type: { apiVersion: string; kind: string }, raw: Uint8Array): Uint8Array<ArrayBuffer> {
+export function wrapMessage(
+  type: { apiVersion: string; kind: string },
+  raw: Uint8Array,
+): Uint8Array<ArrayBuffer> {
   const w = new ReverseWriter(raw.length + 128);
   return encodeEnvelope(w, type, () => w.raw(raw));
 }
 
-/** Encodes an object and wraps it in the runtime.Unknown envelope, which takes its kind and apiVersion from the object. */
-export function encodeProtobuf(schema: MessageSchema, object: { apiVersion?: string; kind?: string }): Uint8Array<ArrayBuffer> {
+/**
+ * Encodes an object and wraps it in the runtime.Unknown envelope, which takes its kind and
+ * apiVersion from the object.
+ */
+export function encodeProtobuf(
+  schema: MessageSchema,
+  object: { apiVersion?: string; kind?: string },
+): Uint8Array<ArrayBuffer> {
   const { apiVersion = "", kind = "" } = object;
   const w = new ReverseWriter();
-  return encodeEnvelope(w, { apiVersion, kind }, () => writeFields(w, object as Json, planOf(schema)));
+  return encodeEnvelope(w, { apiVersion, kind }, () =>
+    writeFields(w, object as Json, planOf(schema)),
+  );
 }
 
 /** Returns the output of `write`, which is expected to be small. */
@@ -281,18 +315,33 @@ const payloadHeader = (length: number): Uint8Array =>
  * Encodes a list as chunks. Joining them would copy a long list for every request.
  * @param items results of encodeMessage
  */
-export function encodeList(type: { apiVersion: string; kind: string }, metadata: object, items: readonly Uint8Array[]): Uint8Array[] {
+export function encodeList(
+  type: { apiVersion: string; kind: string },
+  metadata: object,
+  items: readonly Uint8Array[],
+): Uint8Array[] {
   const headersByLength = new Map<number, Uint8Array>();
-  const list = [encodeSmall((w) => w.nested(1, () => writeFields(w, metadata as Json, planOf(listMeta))))];
+  const list = [
+    encodeSmall((w) => w.nested(1, () => writeFields(w, metadata as Json, planOf(listMeta)))),
+  ];
   for (const item of items) {
-    if (!headersByLength.has(item.length)) headersByLength.set(item.length, payloadHeader(item.length));
+    if (!headersByLength.has(item.length))
+      headersByLength.set(item.length, payloadHeader(item.length));
     list.push(headersByLength.get(item.length)!, item);
   }
   const length = list.reduce((sum, part) => sum + part.length, 0);
-  return [encodeSmall((w) => writeType(w, type), magic), payloadHeader(length), ...list, encodeSmall(writeEncoding)];
+  return [
+    encodeSmall((w) => writeType(w, type), magic),
+    payloadHeader(length),
+    ...list,
+    encodeSmall(writeEncoding),
+  ];
 }
 
-/** Encodes a watch frame: a 4-byte length and a WatchEvent. The WatchEvent has no envelope, but `object` must already be wrapped in one. */
+/**
+ * Encodes a watch frame: a 4-byte length and a WatchEvent. The WatchEvent has no envelope, but
+ * `object` must already be wrapped in one.
+ */
 export function encodeWatchEvent(type: string, object: Uint8Array): Uint8Array<ArrayBuffer> {
   const w = new ReverseWriter(object.length + 64);
   w.nested(2, () => {

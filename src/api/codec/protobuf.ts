@@ -12,10 +12,19 @@ export {
   isProtobuf,
   unwrapMessage,
 } from "./protobuf-decode.ts";
-export { encodeList, encodeMessage, encodeProtobuf, encodeWatchEvent, wrapMessage } from "./protobuf-encode.ts";
+export {
+  encodeList,
+  encodeMessage,
+  encodeProtobuf,
+  encodeWatchEvent,
+  wrapMessage,
+} from "./protobuf-encode.ts";
 export { WireError } from "./wire.ts";
 
-/** The schemas of meta.k8s.io are registered under the core group. The discovery documents of that group have no apiVersion. */
+/**
+ * The schemas of meta.k8s.io are registered under the core group. The discovery documents of that
+ * group have no apiVersion.
+ */
 function schemaVersionOf(apiVersion: string): string {
   if (apiVersion === "" || apiVersion.startsWith("meta.k8s.io/")) return "v1";
   return apiVersion === "apidiscovery.k8s.io/v2beta1" ? "apidiscovery.k8s.io/v2" : apiVersion;

@@ -11,19 +11,32 @@ const strings = (values: Values): string[] => values;
 const boolean = ([text]: Values): boolean => text !== "0" && text.toLowerCase() !== "false";
 
 /** Go's strconv.ParseBool, with false for an error. An empty value counts as absent. */
-const strictBoolean = ([text]: Values): boolean | undefined => (text === "" ? undefined : /^(1|t|T|true|True|TRUE)$/.test(text));
+const strictBoolean = ([text]: Values): boolean | undefined =>
+  text === "" ? undefined : /^(1|t|T|true|True|TRUE)$/.test(text);
 
-/** Parses an int64 and clamps it to the safe integer range. Clamping is harmless because the parameters are counts and durations. */
+/**
+ * Parses an int64 and clamps it to the safe integer range. Clamping is harmless because the
+ * parameters are counts and durations.
+ */
 function int64([text]: Values): number {
-  const fail = (why: string): Error => badRequest(`strconv.ParseInt: parsing ${JSON.stringify(text)}: ${why}`);
+  const fail = (why: string): Error =>
+    badRequest(`strconv.ParseInt: parsing ${JSON.stringify(text)}: ${why}`);
   if (!/^[+-]?\d+$/.test(text)) throw fail("invalid syntax");
-  if (Math.abs(Number(text)) > 2 ** 63 || BigInt.asIntN(64, BigInt(text)) !== BigInt(text)) throw fail("value out of range");
+  if (Math.abs(Number(text)) > 2 ** 63 || BigInt.asIntN(64, BigInt(text)) !== BigInt(text))
+    throw fail("value out of range");
   return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number(text), Number.MAX_SAFE_INTEGER));
 }
 
 function port(text: string): number {
-  const why = !/^\d+$/.test(text) ? "invalid syntax" : Number(text) > 65535 ? "value out of range" : undefined;
-  if (why) throw badRequest(`cannot convert to []int32: strconv.ParseUint: parsing ${JSON.stringify(text)}: ${why}`);
+  const why = !/^\d+$/.test(text)
+    ? "invalid syntax"
+    : Number(text) > 65535
+      ? "value out of range"
+      : undefined;
+  if (why)
+    throw badRequest(
+      `cannot convert to []int32: strconv.ParseUint: parsing ${JSON.stringify(text)}: ${why}`,
+    );
   return Number(text);
 }
 
@@ -89,13 +102,18 @@ const conversions = {
   error: boolean,
 } satisfies Record<string, (values: Values) => unknown>;
 
-export type QueryParameters = { [N in keyof typeof conversions]?: ReturnType<(typeof conversions)[N]> };
+export type QueryParameters = {
+  [N in keyof typeof conversions]?: ReturnType<(typeof conversions)[N]>;
+};
 
 /**
  * Converts the named parameters. Absent ones are left out.
  * @throws {StatusError} 400 for an invalid number, port or time
  */
-export function decodeParameters<N extends keyof QueryParameters>(query: URLSearchParams, names: readonly N[]): Pick<QueryParameters, N> {
+export function decodeParameters<N extends keyof QueryParameters>(
+  query: URLSearchParams,
+  names: readonly N[],
+): Pick<QueryParameters, N> {
   const decoded: Record<string, unknown> = {};
   for (const name of query.size === 0 ? [] : names) {
     const value = query.has(name) ? conversions[name](query.getAll(name) as Values) : undefined;

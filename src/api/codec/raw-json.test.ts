@@ -8,13 +8,25 @@ const fields = { "f:data": { ".": {}, "f:shared-by-a-test": {} } };
 const configMap = (name: string) => ({
   apiVersion: "v1",
   kind: "ConfigMap",
-  metadata: { name, managedFields: [{ manager: "m", operation: "Update", apiVersion: "v1", fieldsType: "FieldsV1", fieldsV1: fields }] },
+  metadata: {
+    name,
+    managedFields: [
+      {
+        manager: "m",
+        operation: "Update",
+        apiVersion: "v1",
+        fieldsType: "FieldsV1",
+        fieldsV1: fields,
+      },
+    ],
+  },
 });
 type Read = ReturnType<typeof configMap>;
 
 test("equal field sets are shared, except those that a client sends", () => {
   const read = (name: string) =>
-    decodeJson(schema, decodeProtobuf(encodeProtobuf(schema, configMap(name)), builtinSchema)).object as unknown as Read;
+    decodeJson(schema, decodeProtobuf(encodeProtobuf(schema, configMap(name)), builtinSchema))
+      .object as unknown as Read;
   const [a, b] = [read("a"), read("b")];
   const fieldsOf = (o: Read) => o.metadata.managedFields[0]!.fieldsV1;
   expect(fieldsOf(a)).toEqual(fields);
@@ -24,6 +36,8 @@ test("equal field sets are shared, except those that a client sends", () => {
 });
 
 test("managed fields are written in Go's key order, regardless of the input order", () => {
-  const fields = internFieldSet({ "f:metadata": { "f:labels": { "f:b": {}, "f:a": {}, ".": {} } } });
+  const fields = internFieldSet({
+    "f:metadata": { "f:labels": { "f:b": {}, "f:a": {}, ".": {} } },
+  });
   expect(cachedGoJson(fields)).toBe('{"f:metadata":{"f:labels":{".":{},"f:a":{},"f:b":{}}}}');
 });

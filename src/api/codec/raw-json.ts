@@ -1,5 +1,5 @@
-// Interns FieldsV1 values, which protobuf holds as JSON text. All pods of a Deployment have the same field sets, so
-// each is parsed, serialized and stored once.
+// Interns FieldsV1 values, which protobuf holds as JSON text. All pods of a Deployment have the
+// same field sets, so each is parsed, serialized and stored once.
 
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { deepFreeze } from "../equal.ts";
@@ -31,8 +31,9 @@ class Plain {
 }
 
 /**
- * A field set that is unique to one object. It caches its serialized forms in a private field, because the `texts` WeakMap would
- * otherwise have one entry per pod for every garbage collection to visit.
+ * A field set that is unique to one object. It caches its serialized forms in a private field,
+ * because the `texts` WeakMap would otherwise have one entry per pod for every garbage collection
+ * to visit.
  */
 class UnsharedFields extends Plain {
   readonly #texts: SerializedForms;
@@ -48,9 +49,14 @@ class UnsharedFields extends Plain {
 }
 
 const textsOf = (value: unknown): SerializedForms | undefined =>
-  typeof value === "object" && value !== null ? (texts.get(value) ?? UnsharedFields.texts(value)) : undefined;
+  typeof value === "object" && value !== null
+    ? (texts.get(value) ?? UnsharedFields.texts(value))
+    : undefined;
 
-/** A ring buffer. The JSON of an unshared field set is large, so it is cached only while its object is being written. */
+/**
+ * A ring buffer. The JSON of an unshared field set is large, so it is cached only while its object
+ * is being written.
+ */
 const recentTexts: SerializedForms[] = [];
 const MAX_RECENT_TEXTS = 256;
 let nextSlot = 0;
@@ -77,7 +83,10 @@ export function parseInternedJson(text: string): unknown {
   return isFields(text) ? intern(text, value as object) : value;
 }
 
-/** Sorts a field set's keys recursively, as Go does. The order matters because clients compare the encoded bytes. */
+/**
+ * Sorts a field set's keys recursively, as Go does. The order matters because clients compare the
+ * encoded bytes.
+ */
 const sorted = (value: object): object =>
   Object.fromEntries(
     Object.entries(value)
@@ -116,7 +125,10 @@ export function cachedGoJson(value: unknown): string {
   return cached.goJson;
 }
 
-/** Above this number of keys, a field set has few cached subtrees, and JSON.stringify is faster than joining the subtrees' texts. */
+/**
+ * Above this number of keys, a field set has few cached subtrees, and JSON.stringify is faster than
+ * joining the subtrees' texts.
+ */
 const MAX_JOINED_MEMBERS = 256;
 
 /** Serializes a field set like JSON.stringify, but reuses the cached text of interned subtrees. */
@@ -128,7 +140,8 @@ export function fieldsJson(fields: object): string {
   for (const name in fields) {
     if (++members > MAX_JOINED_MEMBERS) return stringifyJson(fields);
     const child = (fields as Fields)[name];
-    const part = typeof child === "object" && child !== null ? fieldsJson(child) : stringifyJson(child);
+    const part =
+      typeof child === "object" && child !== null ? fieldsJson(child) : stringifyJson(child);
     if (part !== undefined) text += `${text && ","}${JSON.stringify(name)}:${part}`;
   }
   return `{${text}}`;

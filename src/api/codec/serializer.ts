@@ -1,5 +1,6 @@
-// The boundary between encoded objects and objects in memory, for the server, the client and the console. exact.ts describes how
-// integers are held. serializers.ts has the other media types, which clients do not load.
+// The boundary between encoded objects and objects in memory, for the server, the client and the
+// console. exact.ts describes how integers are held. serializers.ts has the other media types,
+// which clients do not load.
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { parseJson } from "./exact.ts";
 import { goEscaped } from "./go-json.ts";
@@ -16,7 +17,10 @@ export interface DecodedObject {
 }
 
 export interface DecodeObjectOptions {
-  /** For a request's body: reports duplicate keys, gives Go's syntax errors, and limits depth and size. */
+  /**
+   * For a request's body: reports duplicate keys, gives Go's syntax errors, and limits depth and
+   * size.
+   */
   readonly strict?: boolean;
 }
 

@@ -19,7 +19,8 @@ interface Read {
 
 test("stored objects share equal messages as frozen values, and a client's object shares none", () => {
   const read = (name: string, shares: boolean) =>
-    decodeJson(schema, decodeProtobuf(bytes(name), builtinSchema, shares)).object as unknown as Read;
+    decodeJson(schema, decodeProtobuf(bytes(name), builtinSchema, shares))
+      .object as unknown as Read;
   const [a, b] = [read("a", true), read("b", true)];
   expect([a, b].map((o) => [o.metadata.name, o.spec.containers[0]!.name])).toEqual([
     ["a", "a"],

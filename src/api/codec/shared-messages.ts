@@ -1,5 +1,5 @@
-// Interns small messages that repeat across objects, such as probes and tolerations. Equal bytes give the same value,
-// before and after decodeJson.
+// Interns small messages that repeat across objects, such as probes and tolerations. Equal bytes
+// give the same value, before and after decodeJson.
 import { deepFreeze } from "../equal.ts";
 
 /** The size limit for interning. Longer messages rarely repeat. */

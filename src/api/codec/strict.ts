@@ -27,7 +27,8 @@ export function parseJsonStrict(text: string): StrictJson {
     return parse(text);
   } catch (error) {
     // Very deep nesting overflows the stack.
-    if (error instanceof RangeError) throw new JsonSyntaxError(`exceeded max depth of ${MAX_DEPTH}`, 0, { cause: error });
+    if (error instanceof RangeError)
+      throw new JsonSyntaxError(`exceeded max depth of ${MAX_DEPTH}`, 0, { cause: error });
     throw error;
   }
 }
@@ -39,7 +40,9 @@ function parse(text: string): StrictJson {
   } catch (error) {
     new Walker(text).run();
     // Reached only if the walker has a bug and accepts text that JSON.parse rejects.
-    throw new JsonSyntaxError(error instanceof Error ? error.message : String(error), 0, { cause: error });
+    throw new JsonSyntaxError(error instanceof Error ? error.message : String(error), 0, {
+      cause: error,
+    });
   }
   if (countColons(text) === countMembers(value)) return { value, duplicates: [] };
   const walker = new Walker(text);
@@ -70,7 +73,10 @@ function countColons(text: string): number {
 /** Go's nesting limit. */
 export const MAX_DEPTH = 10_000;
 
-/** Counts members. Throws a RangeError if the value is too deep, because recursive code could later overflow the stack on it. */
+/**
+ * Counts members. Throws a RangeError if the value is too deep, because recursive code could later
+ * overflow the stack on it.
+ */
 function countMembers(value: unknown, depth = 1): number {
   if (typeof value !== "object" || value === null) return 0;
   if (depth > MAX_DEPTH) throw new RangeError("too deep");
@@ -106,7 +112,8 @@ class Walker {
   }
 
   #invalid(where: string): JsonSyntaxError {
-    if (this.#offset >= this.#text.length) return new JsonSyntaxError("unexpected end of JSON input", this.#offset);
+    if (this.#offset >= this.#text.length)
+      return new JsonSyntaxError("unexpected end of JSON input", this.#offset);
     const c = String.fromCodePoint(this.#text.codePointAt(this.#offset)!);
     const shown = c === "'" ? `'\\''` : c === '"' ? `'"'` : `'${JSON.stringify(c).slice(1, -1)}'`;
     return new JsonSyntaxError(`invalid character ${shown} ${where}`, this.#offset);
@@ -133,10 +140,12 @@ class Walker {
       return;
     }
     for (;;) {
-      if (this.#text[this.#offset] !== '"') throw this.#invalid("looking for beginning of object key string");
+      if (this.#text[this.#offset] !== '"')
+        throw this.#invalid("looking for beginning of object key string");
       const key = this.#string();
       const keyPath = path === "" ? key : `${path}.${key}`;
-      if (seen.has(key) && this.duplicates.length < MAX_STRICT_ERRORS) this.duplicates.push(keyPath);
+      if (seen.has(key) && this.duplicates.length < MAX_STRICT_ERRORS)
+        this.duplicates.push(keyPath);
       seen.add(key);
       this.#space();
       if (this.#text[this.#offset] !== ":") throw this.#invalid("after object key");
@@ -179,10 +188,12 @@ class Walker {
       if (c === '"') return JSON.parse(this.#text.slice(start, this.#offset)) as string;
       if (c !== "\\") continue;
       const e = this.#text[this.#offset];
-      if (e === undefined || !'"\\/bfnrtu'.includes(e)) throw this.#invalid("in string escape code");
+      if (e === undefined || !'"\\/bfnrtu'.includes(e))
+        throw this.#invalid("in string escape code");
       this.#offset++;
       for (let i = 0; e === "u" && i < 4; i++, this.#offset++) {
-        if (!/[\da-fA-F]/.test(this.#text[this.#offset] ?? "")) throw this.#invalid("in \\u hexadecimal character escape");
+        if (!/[\da-fA-F]/.test(this.#text[this.#offset] ?? ""))
+          throw this.#invalid("in \\u hexadecimal character escape");
       }
     }
   }
@@ -212,7 +223,8 @@ class Walker {
 
   #word(word: string): void {
     for (let i = 0; i < word.length; i++, this.#offset++) {
-      if (this.#text[this.#offset] !== word[i]) throw this.#invalid(`in literal ${word} (expecting '${word[i]}')`);
+      if (this.#text[this.#offset] !== word[i])
+        throw this.#invalid(`in literal ${word} (expecting '${word[i]}')`);
     }
     if (LITERAL.test(this.#text[this.#offset] ?? "")) throw this.#invalid("after top-level value");
   }

@@ -59,9 +59,17 @@ const RFC3339 = /^(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:[.,](\d+))?(Z|[+-
 export function parseInstant(text: string): Instant {
   const m = RFC3339.exec(text);
   if (!m) throw new RangeError(parseErrorMessage(text));
-  const [year, month, day, hour, minute, second] = m.slice(1, 7).map(Number) as [number, number, number, number, number, number];
+  const [year, month, day, hour, minute, second] = m.slice(1, 7).map(Number) as [
+    number,
+    number,
+    number,
+    number,
+    number,
+    number,
+  ];
   const leap = (year % 4 === 0 && year % 100 !== 0) || year % 400 === 0;
-  const bad = (what: string) => new RangeError(`parsing time ${JSON.stringify(text)}: ${what} out of range`);
+  const bad = (what: string) =>
+    new RangeError(`parsing time ${JSON.stringify(text)}: ${what} out of range`);
   if (month < 1 || month > 12) throw bad("month");
   if (day < 1 || day > days[month - 1]! || (month === 2 && day === 29 && !leap)) throw bad("day");
   if (hour > 23) throw bad("hour");
@@ -86,30 +94,44 @@ export const formatTime = (seconds: number): string => timestamp(seconds * 1000)
 export const formatMicroTime = (i: Instant): string =>
   `${formatTime(i.seconds).slice(0, -1)}.${String(Math.trunc(i.nanos / 1000)).padStart(6, "0")}Z`;
 
-const CANONICAL_TIME = /^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|1\d|2[0-8])T([01]\d|2[0-3]):[0-5]\d:[0-5]\dZ$/;
+const CANONICAL_TIME =
+  /^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|1\d|2[0-8])T([01]\d|2[0-3]):[0-5]\d:[0-5]\dZ$/;
 const MICRO = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[.,]\d{6}(Z|[+-]\d\d:\d\d)$/;
-const CANONICAL_MICRO_TIME = /^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|1\d|2[0-8])T([01]\d|2[0-3]):[0-5]\d:[0-5]\d\.\d{6}Z$/;
+const CANONICAL_MICRO_TIME =
+  /^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|1\d|2[0-8])T([01]\d|2[0-3]):[0-5]\d:[0-5]\d\.\d{6}Z$/;
 
 /** A metav1.Time in its stored form: UTC, whole seconds. Throws a RangeError with Go's text. */
-export const canonicalTime = (text: string): string => (CANONICAL_TIME.test(text) ? text : formatTime(parseInstant(text).seconds));
+export const canonicalTime = (text: string): string =>
+  CANONICAL_TIME.test(text) ? text : formatTime(parseInstant(text).seconds);
 
-/** A metav1.MicroTime in its stored form, in UTC. Six fractional digits are required. Throws a RangeError with Go's text. */
+/**
+ * A metav1.MicroTime in its stored form, in UTC. Six fractional digits are required. Throws a
+ * RangeError with Go's text.
+ */
 export function canonicalMicroTime(text: string): string {
   if (CANONICAL_MICRO_TIME.test(text)) return text;
   if (!MICRO.test(text)) throw new RangeError(parseErrorMessage(text, microElements));
   return formatMicroTime(parseInstant(text));
 }
 
-const units = new Map(Object.entries({ ns: 1, us: 1e3, µs: 1e3, μs: 1e3, ms: 1e6, s: 1e9, m: 60e9, h: 3600e9 }));
+const units = new Map(
+  Object.entries({ ns: 1, us: 1e3, µs: 1e3, μs: 1e3, ms: 1e6, s: 1e9, m: 60e9, h: 3600e9 }),
+);
 
-/** Parses a Go duration such as "1h30m" or "-1.5s" into nanoseconds. Throws a RangeError with Go's text. */
+/**
+ * Parses a Go duration such as "1h30m" or "-1.5s" into nanoseconds. Throws a RangeError with Go's
+ * text.
+ */
 export function parseExactDuration(text: string): bigint {
-  const error = (problem: string) => new RangeError(`time: ${problem} duration ${JSON.stringify(text)}`);
+  const error = (problem: string) =>
+    new RangeError(`time: ${problem} duration ${JSON.stringify(text)}`);
   let rest = text.replace(/^[+-]/, "");
   if (rest === "0") return 0n;
   let total = 0n;
   do {
-    const [part, whole = "", fraction = "", name = ""] = /^(\d*)(?:\.(\d{0,19})\d*)?([^\d.]*)/.exec(rest)!;
+    const [part, whole = "", fraction = "", name = ""] = /^(\d*)(?:\.(\d{0,19})\d*)?([^\d.]*)/.exec(
+      rest,
+    )!;
     if (whole + fraction === "" || Number(whole) > 2 ** 63) throw error("invalid");
     const unit = units.get(name);
     if (!unit) throw error(name ? `unknown unit ${JSON.stringify(name)} in` : "missing unit in");
@@ -121,7 +143,10 @@ export function parseExactDuration(text: string): bigint {
   return nanos;
 }
 
-/** Like `parseExactDuration`, but returns a number, which loses precision above 2^53 nanoseconds (104 days). */
+/**
+ * Like `parseExactDuration`, but returns a number, which loses precision above 2^53 nanoseconds
+ * (104 days).
+ */
 export const parseDuration = (text: string): number => Number(parseExactDuration(text));
 
 /** Formats nanoseconds as a Go duration: "1h30m0s", "1.5s", "100ms". */

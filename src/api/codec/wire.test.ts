@@ -11,8 +11,14 @@ type Op =
   | { do: "tag"; value: number };
 
 const op: fc.Arbitrary<Op> = fc.oneof(
-  fc.record({ do: fc.constant("varint" as const), value: fc.oneof(fc.integer({ min: 0, max: 300 }), fc.maxSafeNat()) }),
-  fc.record({ do: fc.constant("int" as const), value: fc.oneof(fc.integer(), fc.maxSafeInteger()) }),
+  fc.record({
+    do: fc.constant("varint" as const),
+    value: fc.oneof(fc.integer({ min: 0, max: 300 }), fc.maxSafeNat()),
+  }),
+  fc.record({
+    do: fc.constant("int" as const),
+    value: fc.oneof(fc.integer(), fc.maxSafeInteger()),
+  }),
   fc.record({ do: fc.constant("double" as const), value: fc.double({ noNaN: true }) }),
   fc.record({
     do: fc.constant("string" as const),
@@ -34,18 +40,22 @@ function read(r: Reader, o: Op): unknown {
 
 test("a message written backwards is read correctly, wherever the buffer has to grow", () => {
   fc.assert(
-    fc.property(fc.array(op, { minLength: 1, maxLength: 60 }), fc.integer({ min: 1, max: 64 }), (ops, size) => {
-      // Take the spare buffer, so that the next writer starts with a new one.
-      new ReverseWriter(1);
-      const w = new ReverseWriter(size);
-      for (const o of ops) write(w, o);
-      const { length } = w;
-      const bytes = w.finish();
-      expect(bytes.length).toBe(length);
-      const r = new Reader(bytes);
-      for (const o of ops.toReversed()) expect(read(r, o)).toEqual(o.value);
-      expect(r.done).toBe(true);
-    }),
+    fc.property(
+      fc.array(op, { minLength: 1, maxLength: 60 }),
+      fc.integer({ min: 1, max: 64 }),
+      (ops, size) => {
+        // Take the spare buffer, so that the next writer starts with a new one.
+        new ReverseWriter(1);
+        const w = new ReverseWriter(size);
+        for (const o of ops) write(w, o);
+        const { length } = w;
+        const bytes = w.finish();
+        expect(bytes.length).toBe(length);
+        const r = new Reader(bytes);
+        for (const o of ops.toReversed()) expect(read(r, o)).toEqual(o.value);
+        expect(r.done).toBe(true);
+      },
+    ),
     { numRuns: 1000 },
   );
 });
@@ -58,5 +68,9 @@ test("concurrent writers do not share a buffer, and returned bytes are not overw
   const c = new ReverseWriter();
   c.string("third");
   const [second, third] = [b.finish(), c.finish()];
-  expect([first, second, third].map((bytes) => new Reader(bytes).string())).toEqual(["first", "second", "third"]);
+  expect([first, second, third].map((bytes) => new Reader(bytes).string())).toEqual([
+    "first",
+    "second",
+    "third",
+  ]);
 });

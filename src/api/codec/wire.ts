@@ -1,5 +1,5 @@
-// The protobuf wire format. Messages are written from their end to their beginning, so that the length of a nested one is known when its
-// tag is written.
+// The protobuf wire format. Messages are written from their end to their beginning, so that the
+// length of a nested one is known when its tag is written.
 import { Buffer } from "../../platform/buffer.ts";
 
 export enum Wire {
@@ -16,7 +16,10 @@ const MAX_SPARE_BYTES = 1 << 20;
 /** Up to this length, a copy loop is faster than a native call. */
 const SHORT_STRING_LENGTH = 64;
 
-/** Writes backwards into a buffer that grows at its front. The writer must not be used after finish(). */
+/**
+ * Writes backwards into a buffer that grows at its front. The writer must not be used after
+ * finish().
+ */
 export class ReverseWriter {
   #buffer: Buffer;
   #offset: number;
@@ -73,7 +76,10 @@ export class ReverseWriter {
     this.#buffer[offset] = value;
   }
 
-  /** Writes an int32 or int64 as a varint. Negative values use 64-bit two's complement, which takes 10 bytes. */
+  /**
+   * Writes an int32 or int64 as a varint. Negative values use 64-bit two's complement, which takes
+   * 10 bytes.
+   */
   int(value: number): void {
     if (value >= 0) this.varint(value);
     else this.int64(BigInt(value));
@@ -160,7 +166,10 @@ const MAX_INTERNED_BYTES = 64;
 const SLOTS = 8192;
 const internedStrings: (string | undefined)[] = new Array(SLOTS).fill(undefined);
 
-/** Interns a string. Objects of one kind repeat most of their strings, which account for a third of their memory. */
+/**
+ * Interns a string. Objects of one kind repeat most of their strings, which account for a third of
+ * their memory.
+ */
 function internString(text: string, hash: number): string {
   const slot = hash & (SLOTS - 1);
   const known = internedStrings[slot];
@@ -169,7 +178,10 @@ function internString(text: string, hash: number): string {
   return text;
 }
 
-/** Reads the fields of one message. Throws a WireError if the input is truncated or has an unexpected wire type. */
+/**
+ * Reads the fields of one message. Throws a WireError if the input is truncated or has an
+ * unexpected wire type.
+ */
 export class Reader {
   /** The whole input buffer. This reader's message may be only a part of it. */
   readonly source: Uint8Array;
@@ -197,7 +209,10 @@ export class Reader {
     return this.#offset;
   }
 
-  /** The number of the next field, 0 at the end. The value that is read next must have that field's wire type. */
+  /**
+   * The number of the next field, 0 at the end. The value that is read next must have that field's
+   * wire type.
+   */
   nextField(): number {
     if (this.done) return 0;
     const tag = this.#varint();
@@ -209,12 +224,15 @@ export class Reader {
   /** The Buffer is created lazily, because most etcd messages have no string. */
   get #buffer(): Buffer {
     const { source } = this;
-    this.#asBuffer ??= Buffer.isBuffer(source) ? source : Buffer.from(source.buffer, source.byteOffset, source.byteLength);
+    this.#asBuffer ??= Buffer.isBuffer(source)
+      ? source
+      : Buffer.from(source.buffer, source.byteOffset, source.byteLength);
     return this.#asBuffer;
   }
 
   #expect(wire: Wire): void {
-    if (this.#wire !== undefined && this.#wire !== wire) throw new WireError(`proto: wrong wireType = ${this.#wire}`);
+    if (this.#wire !== undefined && this.#wire !== wire)
+      throw new WireError(`proto: wrong wireType = ${this.#wire}`);
   }
 
   #advance(size: number): number {
@@ -245,7 +263,8 @@ export class Reader {
       const part = byte & 127;
       if (shift < 32) low |= part << shift;
       if (shift >= 28) high |= shift === 28 ? part >> 4 : part << (shift - 32);
-      if (byte < 128) return high === 0 ? BigInt(low >>> 0) : (BigInt(high) << 32n) | BigInt(low >>> 0);
+      if (byte < 128)
+        return high === 0 ? BigInt(low >>> 0) : (BigInt(high) << 32n) | BigInt(low >>> 0);
     }
     throw new WireError("proto: integer overflow");
   }
@@ -259,7 +278,8 @@ export class Reader {
   /** A safe integer that is not negative. */
   uint(): number {
     const value = this.varint();
-    if (value < 0 || value > Number.MAX_SAFE_INTEGER) throw new WireError("proto: integer out of range");
+    if (value < 0 || value > Number.MAX_SAFE_INTEGER)
+      throw new WireError("proto: integer out of range");
     return value;
   }
 
@@ -282,7 +302,10 @@ export class Reader {
     return this.#buffer.readDoubleLE(this.#advance(8));
   }
 
-  /** Skips a length-delimited value and returns its start offset in `source`. Afterwards, `position` is its end offset. */
+  /**
+   * Skips a length-delimited value and returns its start offset in `source`. Afterwards, `position`
+   * is its end offset.
+   */
   skipDelimited(): number {
     this.#expect(Wire.Bytes);
     return this.#advance(this.#varint());
@@ -295,11 +318,18 @@ export class Reader {
     if (size >= 256) return utf8.decode(buffer.subarray(offset, offset + size));
     const text = buffer.toString("utf8", offset, offset + size);
     if (size > MAX_INTERNED_BYTES || size === 0) return text;
-    const [first, middle, last] = [buffer[offset]!, buffer[offset + (size >> 1)]!, buffer[offset + size - 1]!];
+    const [first, middle, last] = [
+      buffer[offset]!,
+      buffer[offset + (size >> 1)]!,
+      buffer[offset + size - 1]!,
+    ];
     return internString(text, size * 523 + first * 31 + middle * 131 + last * 1031);
   }
 
-  /** Reads a bytes field without copying. The result is a view, which keeps all of `source` in memory. */
+  /**
+   * Reads a bytes field without copying. The result is a view, which keeps all of `source` in
+   * memory.
+   */
   bytes(): Uint8Array {
     return this.source.subarray(this.skipDelimited(), this.#offset);
   }
@@ -319,7 +349,9 @@ export class Reader {
   /** The remaining bytes as Latin-1; undefined if they are empty or exceed the limit. */
   peekLatin1(max: number): string | undefined {
     const size = this.#end - this.#offset;
-    return size === 0 || size > max ? undefined : this.#buffer.toString("latin1", this.#offset, this.#end);
+    return size === 0 || size > max
+      ? undefined
+      : this.#buffer.toString("latin1", this.#offset, this.#end);
   }
 
   /** A reader for the nested message at this position. */
@@ -345,16 +377,29 @@ export class Reader {
   }
 }
 
-/** Created once, because leaving a fast path is no error, and a stack trace would cost more than the slow path. */
+/**
+ * Created once, because leaving a fast path is no error, and a stack trace would cost more than the
+ * slow path.
+ */
 const fastPathExit = new WireError("an uncommon message");
 
-/** Aborts the `read` callback of {@link tryFastDecode}, so that the caller falls back to the general decoder. */
+/**
+ * Aborts the `read` callback of {@link tryFastDecode}, so that the caller falls back to the general
+ * decoder.
+ */
 export function leaveFastPath(): never {
   throw fastPathExit;
 }
 
-/** Runs a fast decoder for a message's common forms. Returns undefined for other or malformed bytes, which protobuf-es then decodes. */
-export function tryFastDecode<T>(bytes: Uint8Array, start: number, read: (reader: Reader) => T): T | undefined {
+/**
+ * Runs a fast decoder for a message's common forms. Returns undefined for other or malformed bytes,
+ * which protobuf-es then decodes.
+ */
+export function tryFastDecode<T>(
+  bytes: Uint8Array,
+  start: number,
+  read: (reader: Reader) => T,
+): T | undefined {
   try {
     return read(new Reader(bytes, start));
   } catch (error) {

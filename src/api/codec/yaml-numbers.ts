@@ -1,5 +1,6 @@
-// Makes the YAML parser recognize the same unquoted scalars as numbers that go-yaml does. The default YAML 1.1 patterns
-// wrongly match strings such as "." and "e2", and do not match the octal form 0o644.
+// Makes the YAML parser recognize the same unquoted scalars as numbers that go-yaml does. The
+// default YAML 1.1 patterns wrongly match strings such as "." and "e2", and do not match the octal
+// form 0o644.
 import type { ScalarTag, Tags } from "yaml";
 
 const NUMBER_START = /[-+]?(?:0x_*[\da-fA-F]|0b_*[01]|0(?![xb])|[1-9]|\.\d|\.[iInN])/;

@@ -6,7 +6,10 @@ import { isObject, setKey } from "../equal.ts";
 import { MAX_EXPANSION_BYTES, MAX_STRICT_ERRORS } from "../limits.ts";
 import { untypedInteger } from "./exact.ts";
 
-/** The maximum nesting depth. The parser is recursive, and overflows the stack at a few times this depth. */
+/**
+ * The maximum nesting depth. The parser is recursive, and overflows the stack at a few times this
+ * depth.
+ */
 export const MAX_YAML_DEPTH = 1000;
 
 /** A document that has no JSON value, or exceeds a limit. */
@@ -30,7 +33,8 @@ interface Anchored {
 }
 
 const isMergeKey = (key: unknown): boolean =>
-  isScalar(key) && (typeof key.value === "symbol" || (key.value === "<<" && key.type === Scalar.PLAIN));
+  isScalar(key) &&
+  (typeof key.value === "symbol" || (key.value === "<<" && key.type === Scalar.PLAIN));
 
 export class YamlConverter {
   readonly duplicates: Duplicate[] = [];
@@ -50,7 +54,8 @@ export class YamlConverter {
     this.#deepest = depth;
     const value = this.#plain(node, path, depth);
     // A node inside this one may have redefined the anchor, and the later definition counts.
-    if (!this.#anchors.get(anchor)) this.#anchors.set(anchor, { value, size: this.#size - size, height: this.#deepest - depth });
+    if (!this.#anchors.get(anchor))
+      this.#anchors.set(anchor, { value, size: this.#size - size, height: this.#deepest - depth });
     this.#recordDepth(deepest);
     return value;
   }
@@ -63,11 +68,17 @@ export class YamlConverter {
   #alias(name: string, depth: number): unknown {
     const anchored = this.#anchors.get(name);
     if (!anchored)
-      throw new YamlValueError(this.#anchors.has(name) ? `anchor '${name}' value contains itself` : `unknown anchor '${name}' referenced`);
+      throw new YamlValueError(
+        this.#anchors.has(name)
+          ? `anchor '${name}' value contains itself`
+          : `unknown anchor '${name}' referenced`,
+      );
     this.#size += anchored.size;
     this.#aliasedBytes += anchored.size;
     if (this.#aliasedBytes > MAX_EXPANSION_BYTES)
-      throw new YamlValueError(`document contains excessive aliasing: aliases may add at most ${MAX_EXPANSION_BYTES} bytes`);
+      throw new YamlValueError(
+        `document contains excessive aliasing: aliases may add at most ${MAX_EXPANSION_BYTES} bytes`,
+      );
     this.#recordDepth(depth + anchored.height);
     return anchored.value;
   }
@@ -75,14 +86,16 @@ export class YamlConverter {
   #plain(node: unknown, path: string, depth: number): unknown {
     this.#size += 2;
     if (isScalar(node)) {
-      const value = node.value instanceof Uint8Array ? Buffer.from(node.value).toString() : node.value;
+      const value =
+        node.value instanceof Uint8Array ? Buffer.from(node.value).toString() : node.value;
       const scalar = typeof value === "symbol" ? value.description : value;
       this.#size += String(scalar).length;
       return typeof scalar === "bigint" ? untypedInteger(scalar) : scalar;
     }
     if (!node) return null;
     this.#recordDepth(depth + 1);
-    if (isSeq(node)) return node.items.map((item, i) => this.convert(item, `${path}[${i}]`, depth + 1));
+    if (isSeq(node))
+      return node.items.map((item, i) => this.convert(item, `${path}[${i}]`, depth + 1));
     // The items of !!omap and !!pairs are bare pairs.
     return this.#map(isMap(node) ? node.items : [node].filter(isPair), path, depth + 1);
   }
@@ -96,11 +109,16 @@ export class YamlConverter {
         continue;
       }
       const converted = this.convert(key, path, depth) ?? "";
-      if (typeof converted === "object") throw new YamlValueError(`invalid map key${path && ` in ${path}`}: a key must be a scalar`);
+      if (typeof converted === "object")
+        throw new YamlValueError(`invalid map key${path && ` in ${path}`}: a key must be a scalar`);
       const name = String(converted);
       const keyPath = path === "" ? name : `${path}.${name}`;
       if (seen.has(name) && this.duplicates.length < MAX_STRICT_ERRORS)
-        this.duplicates.push({ path: keyPath, name, offset: (key as Node | null)?.range?.[0] ?? 0 });
+        this.duplicates.push({
+          path: keyPath,
+          name,
+          offset: (key as Node | null)?.range?.[0] ?? 0,
+        });
       seen.add(name);
       setKey(map, name, this.convert(value, keyPath, depth));
     }
@@ -108,10 +126,14 @@ export class YamlConverter {
   }
 }
 
-/** Applies a YAML merge key (<<). Keys already in `map` take precedence, and earlier source maps take precedence over later ones. */
+/**
+ * Applies a YAML merge key (<<). Keys already in `map` take precedence, and earlier source maps
+ * take precedence over later ones.
+ */
 function merge(map: Record<string, unknown>, sources: unknown): void {
   for (const source of Array.isArray(sources) ? sources : [sources]) {
-    if (!isObject(source)) throw new YamlValueError("map merge requires map or sequence of maps as the value");
+    if (!isObject(source))
+      throw new YamlValueError("map merge requires map or sequence of maps as the value");
     for (const key in source) if (!Object.hasOwn(map, key)) setKey(map, key, source[key]);
   }
 }

@@ -4,7 +4,8 @@ import { parseJson } from "./exact.ts";
 import { decodeYaml, encodeYaml } from "./yaml.ts";
 
 test("scalars read as Go's YAML reads them", () => {
-  const text = 'a: yes\nb: "yes"\nc: 0644\nd: 12:30\ne: 2026-01-01\nf: 2026-01-01T00:00:00Z\ng: ~\nh: 1.5\ni: 1e3\nj: 0x10\n1: one';
+  const text =
+    'a: yes\nb: "yes"\nc: 0644\nd: 12:30\ne: 2026-01-01\nf: 2026-01-01T00:00:00Z\ng: ~\nh: 1.5\ni: 1e3\nj: 0x10\n1: one';
   expect(decodeYaml(text).value).toEqual({
     a: true,
     b: "yes",
@@ -21,7 +22,10 @@ test("scalars read as Go's YAML reads them", () => {
 });
 
 test("anchors and merge keys are followed", () => {
-  expect(decodeYaml("a: &x {b: 1}\nc:\n  <<: *x\n  d: 2").value).toEqual({ a: { b: 1 }, c: { b: 1, d: 2 } });
+  expect(decodeYaml("a: &x {b: 1}\nc:\n  <<: *x\n  d: 2").value).toEqual({
+    a: { b: 1 },
+    c: { b: 1, d: 2 },
+  });
 });
 
 test("duplicate keys are reported by path, and the last one wins", () => {
@@ -52,12 +56,19 @@ test("bytes are read in the encodings that YAML has, and refused in others", () 
 test("all line endings are accepted, and a pasted code fence is reported", () => {
   expect(decodeYaml("a: 1\rb:\r  c: 2\r").value).toEqual({ a: 1, b: { c: 2 } });
   expect(decodeYaml("a: |\r\n  x\r\n  y\r\n").value).toEqual({ a: "x\ny\n" });
-  expect(() => decodeYaml("```yaml\na: 1\nb: 2\n```\n")).toThrow("yaml: line 1: found ```, a Markdown code fence, which is not YAML");
+  expect(() => decodeYaml("```yaml\na: 1\nb: 2\n```\n")).toThrow(
+    "yaml: line 1: found ```, a Markdown code fence, which is not YAML",
+  );
   expect(decodeYaml("a: |\n  ```\n  b\n").value).toEqual({ a: "```\nb\n" });
 });
 
 test("keys and values that resemble a merge key do not merge", () => {
-  for (const value of [{ "<<": [] }, { "<<": 0 }, { a: ["<<"] }, { "": { "<<": { "<<": { b: 1 } } } }])
+  for (const value of [
+    { "<<": [] },
+    { "<<": 0 },
+    { a: ["<<"] },
+    { "": { "<<": { "<<": { b: 1 } } } },
+  ])
     expect(decodeYaml(encodeYaml(value)).value).toEqual(value as never);
   expect(decodeYaml("a: &a\n  b: 1\nc:\n  <<: *a\n").value).toEqual({ a: { b: 1 }, c: { b: 1 } });
 });

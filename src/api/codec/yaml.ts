@@ -28,9 +28,16 @@ const customTags = (tags: Tags): Tags =>
     .filter((t) => typeof t === "string" || !t.tag.endsWith(":timestamp"));
 
 /** The tags for encoding, without merge keys. */
-const plainTags = (tags: Tags): Tags => customTags(tags).filter((t) => typeof t === "string" || !t.tag.endsWith(":merge"));
+const plainTags = (tags: Tags): Tags =>
+  customTags(tags).filter((t) => typeof t === "string" || !t.tag.endsWith(":merge"));
 
-const options = { version: "1.1", customTags, merge: true, prettyErrors: false, logLevel: "silent" } as const;
+const options = {
+  version: "1.1",
+  customTags,
+  merge: true,
+  prettyErrors: false,
+  logLevel: "silent",
+} as const;
 
 function lineOf(text: string, offset: number): number {
   let line = 1;
@@ -39,13 +46,19 @@ function lineOf(text: string, offset: number): number {
 }
 
 /** The text encodings, by their byte order marks. */
-const encodings: readonly (readonly [mark: readonly number[], name: "utf-8" | "utf-16le" | "utf-16be"])[] = [
+const encodings: readonly (readonly [
+  mark: readonly number[],
+  name: "utf-8" | "utf-16le" | "utf-16be",
+])[] = [
   [[0xef, 0xbb, 0xbf], "utf-8"],
   [[0xff, 0xfe], "utf-16le"],
   [[0xfe, 0xff], "utf-16be"],
 ];
 
-/** Decodes bytes in an encoding that YAML allows. Throws a YamlError for any other encoding, which would corrupt the text. */
+/**
+ * Decodes bytes in an encoding that YAML allows. Throws a YamlError for any other encoding, which
+ * would corrupt the text.
+ */
 function textOf(bytes: Uint8Array): string {
   const name = encodings.find(([mark]) => mark.every((b, i) => bytes[i] === b))?.[1] ?? "utf-8";
   try {
@@ -54,7 +67,10 @@ function textOf(bytes: Uint8Array): string {
     // Latin-1 has one character per byte, which preserves offsets.
     const text = Buffer.from(bytes).toString("latin1");
     const at = name === "utf-8" ? firstInvalidByte(bytes) : 0;
-    throw new YamlError(`yaml: line ${lineOf(text, at)}: the text is not ${name.toUpperCase()}; save it in that encoding`, { cause });
+    throw new YamlError(
+      `yaml: line ${lineOf(text, at)}: the text is not ${name.toUpperCase()}; save it in that encoding`,
+      { cause },
+    );
   }
 }
 
@@ -65,7 +81,8 @@ function firstInvalidByte(bytes: Uint8Array): number {
   while (bad - good > 1) {
     const middle = (good + bad) >> 1;
     // A truncated character at the end counts as valid.
-    if (decoder.decode(bytes.subarray(0, middle), { stream: true }).includes("\ufffd")) bad = middle;
+    if (decoder.decode(bytes.subarray(0, middle), { stream: true }).includes("\ufffd"))
+      bad = middle;
     else good = middle;
     decoder.decode();
   }
@@ -75,7 +92,10 @@ function firstInvalidByte(bytes: Uint8Array): number {
 /** A Markdown code fence that was pasted with the text. */
 const FENCE = /^[ \t]*(```|~~~)/m;
 
-/** Throws if the text is too deep, or has too many tokens: the parser would take seconds and much memory to find out. */
+/**
+ * Throws if the text is too deep, or has too many tokens: the parser would take seconds and much
+ * memory to find out.
+ */
 function checkSize(text: string, maxTokens: number): void {
   // Most texts are too short to exceed either limit, and skip this pass.
   if (text.length <= maxTokens && (text.match(/[[{?-]/g)?.length ?? 0) <= MAX_YAML_DEPTH) return;
@@ -85,8 +105,10 @@ function checkSize(text: string, maxTokens: number): void {
     else if (token === "]" || token === "}") flowDepth--;
     else if (token === "[" || token === "{") flowDepth++;
     else if (token === "-" || token === "?") line++;
-    if (flowDepth + line > MAX_YAML_DEPTH) throw new YamlError(`yaml: exceeded max depth of ${MAX_YAML_DEPTH}`);
-    if (++tokens > maxTokens) throw new YamlError(`yaml: document has more than ${maxTokens} tokens; send it as JSON`);
+    if (flowDepth + line > MAX_YAML_DEPTH)
+      throw new YamlError(`yaml: exceeded max depth of ${MAX_YAML_DEPTH}`);
+    if (++tokens > maxTokens)
+      throw new YamlError(`yaml: document has more than ${maxTokens} tokens; send it as JSON`);
   }
 }
 
@@ -94,13 +116,15 @@ function convert(converter: YamlConverter, document: Document.Parsed): unknown {
   try {
     return converter.convert(document.contents);
   } catch (error) {
-    throw error instanceof YamlValueError ? new YamlError(`yaml: ${error.message}`, { cause: error }) : error;
+    throw error instanceof YamlValueError
+      ? new YamlError(`yaml: ${error.message}`, { cause: error })
+      : error;
   }
 }
 
 /**
- * A fast path for JSON, which most programs send and which parses 100 times faster. Undefined for other text, or if a
- * YAML error message is needed.
+ * A fast path for JSON, which most programs send and which parses 100 times faster. Undefined for
+ * other text, or if a YAML error message is needed.
  */
 function fromJson(text: string): DecodedYaml | undefined {
   if (!/^\s*\{/.test(text)) return undefined;
@@ -109,16 +133,21 @@ function fromJson(text: string): DecodedYaml | undefined {
     return decoded.duplicates.length === 0 ? decoded : undefined;
   } catch (error) {
     if (!(error instanceof JsonSyntaxError)) throw error;
-    if (error.cause instanceof RangeError) throw new YamlError(`yaml: ${error.message}`, { cause: error });
+    if (error.cause instanceof RangeError)
+      throw new YamlError(`yaml: ${error.message}`, { cause: error });
     return undefined;
   }
 }
 
 /**
- * Decodes the first YAML document. Bytes must be UTF-8, or UTF-16 with a byte order mark. Throws a YamlError.
+ * Decodes the first YAML document. Bytes must be UTF-8, or UTF-16 with a byte order mark. Throws a
+ * YamlError.
  * @param maxTokens bounds the memory of the parser, which takes about 200 bytes a token
  */
-export function decodeYaml(source: string | Uint8Array, maxTokens = Number.POSITIVE_INFINITY): DecodedYaml {
+export function decodeYaml(
+  source: string | Uint8Array,
+  maxTokens = Number.POSITIVE_INFINITY,
+): DecodedYaml {
   const given = typeof source === "string" ? source : textOf(source);
   // A lone carriage return also ends a line, but the parser does not support that.
   const text = given.includes("\r") ? given.replace(/\r\n?/g, "\n") : given;
@@ -129,39 +158,60 @@ export function decodeYaml(source: string | Uint8Array, maxTokens = Number.POSIT
   const document = Array.isArray(documents) ? documents[0] : undefined;
   if (!document) return { value: null, duplicates: [] };
   const [error] = document.errors;
-  if (error?.code === "RESOURCE_EXHAUSTION") throw new YamlError(`yaml: exceeded max depth of ${MAX_YAML_DEPTH}`, { cause: error });
+  if (error?.code === "RESOURCE_EXHAUSTION")
+    throw new YamlError(`yaml: exceeded max depth of ${MAX_YAML_DEPTH}`, { cause: error });
   const fenced = error && FENCE.exec(text);
   if (fenced)
-    throw new YamlError(`yaml: line ${lineOf(text, fenced.index)}: found ${fenced[1]}, a Markdown code fence, which is not YAML`, {
+    throw new YamlError(
+      `yaml: line ${lineOf(text, fenced.index)}: found ${fenced[1]}, a Markdown code fence, which is not YAML`,
+      {
+        cause: error,
+      },
+    );
+  if (error)
+    throw new YamlError(`yaml: line ${lineOf(text, error.pos[0])}: ${error.message}`, {
       cause: error,
     });
-  if (error) throw new YamlError(`yaml: line ${lineOf(text, error.pos[0])}: ${error.message}`, { cause: error });
   const converter = new YamlConverter();
   const value = convert(converter, document);
   const found = converter.duplicates;
   const decoded = { value, duplicates: found.map((d) => d.path) };
   if (found.length === 0) return decoded;
-  const lines = found.map(({ name, offset }) => `  line ${lineOf(text, offset)}: key ${JSON.stringify(name)} already set in map`);
+  const lines = found.map(
+    ({ name, offset }) =>
+      `  line ${lineOf(text, offset)}: key ${JSON.stringify(name)} already set in map`,
+  );
   return { ...decoded, duplicatesMessage: ["yaml: unmarshal errors:", ...lines].join("\n") };
 }
 
 /** YAML text of a JSON value, keys sorted. */
 export function encodeYaml(value: unknown): string {
-  const document = new Document(value, { version: "1.1", sortMapEntries: true, aliasDuplicateObjects: false, customTags: plainTags });
+  const document = new Document(value, {
+    version: "1.1",
+    sortMapEntries: true,
+    aliasDuplicateObjects: false,
+    customTags: plainTags,
+  });
   document.directives!.yaml.explicit = false;
-  // Quote "<<" and timestamps. Unquoted, << is a merge key, and most parsers read a timestamp as a date.
+  // Quote "<<" and timestamps. Unquoted, << is a merge key, and most parsers read a timestamp as a
+  // date.
   visit(document, {
     Scalar: (_, node) => {
-      if (node.value === "<<" || /^\d{4}-\d\d?-\d\d?($|[Tt ]\d)/.test(String(node.value))) node.type = Scalar.QUOTE_DOUBLE;
+      if (node.value === "<<" || /^\d{4}-\d\d?-\d\d?($|[Tt ]\d)/.test(String(node.value)))
+        node.type = Scalar.QUOTE_DOUBLE;
     },
   });
   return document.toString({ lineWidth: 0, indentSeq: false });
 }
 
-/** The token limit for a YAML body. A typical manifest of the maximum size, 3 MiB, has about 500,000 tokens. */
+/**
+ * The token limit for a YAML body. A typical manifest of the maximum size, 3 MiB, has about 500,000
+ * tokens.
+ */
 const MAX_BODY_TOKENS = 1_000_000;
 
 export const yamlSerializer: Serializer<string> = {
-  decodeObject: (encoded, options) => decodeYaml(encoded, options?.strict ? MAX_BODY_TOKENS : undefined),
+  decodeObject: (encoded, options) =>
+    decodeYaml(encoded, options?.strict ? MAX_BODY_TOKENS : undefined),
   encodeObject: encodeYaml,
 };

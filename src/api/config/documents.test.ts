@@ -2,8 +2,14 @@ import { expect, test } from "bun:test";
 import { parseDocuments } from "./documents.ts";
 
 test("documents end only at markers in the first column, and empty ones are dropped", () => {
-  const text = "a: |\n  ---\n  ...\nb: ---\n---x: 1\n--- {c: 1}\n---\n# nothing\n---\n\ufeffd: 1\n...\ne: 1\n";
-  expect(parseDocuments(text)).toEqual([{ a: "---\n...\n", b: "---", "---x": 1 }, { c: 1 }, { d: 1 }, { e: 1 }]);
+  const text =
+    "a: |\n  ---\n  ...\nb: ---\n---x: 1\n--- {c: 1}\n---\n# nothing\n---\n\ufeffd: 1\n...\ne: 1\n";
+  expect(parseDocuments(text)).toEqual([
+    { a: "---\n...\n", b: "---", "---x": 1 },
+    { c: 1 },
+    { d: 1 },
+    { e: 1 },
+  ]);
 });
 
 test("no is false even where a directive asks for YAML 1.2", () => {
@@ -17,5 +23,7 @@ test("names and paths that resemble numbers stay strings, and both octal forms a
 });
 
 test("a syntax error names its line in the file, and a no-break space that may have caused it", () => {
-  expect(() => parseDocuments("a: 1\n---\nb:\u00a01\nc: 2\n")).toThrow(/^yaml: line 3: .*; line 3 has a no-break space/);
+  expect(() => parseDocuments("a: 1\n---\nb:\u00a01\nc: 2\n")).toThrow(
+    /^yaml: line 3: .*; line 3 has a no-break space/,
+  );
 });

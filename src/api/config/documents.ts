@@ -1,6 +1,6 @@
 // The one parser of YAML and JSON configuration. It reads YAML 1.1 with merge keys, as upstream's
-// components do, so `no` is false. Read the text with `readTextFile`, and check the result with shape.ts.
-// Import it lazily: the parser is large.
+// components do, so `no` is false. Read the text with `readTextFile`, and check the result with
+// shape.ts. Import it lazily: the parser is large.
 
 import { roundIntegers } from "../codec/exact.ts";
 import { decodeYaml, YamlError } from "../codec/yaml.ts";
@@ -11,7 +11,10 @@ export interface ParseOptions {
   readonly allowDuplicates?: boolean;
 }
 
-/** Matches before a line that starts a document, and after one that ends a document. YAML allows neither within a scalar. */
+/**
+ * Matches before a line that starts a document, and after one that ends a document. YAML allows
+ * neither within a scalar.
+ */
 const BOUNDARY = /(?<=\n)(?=---(?:\s|$))|(?<=(?:^|\n)\.\.\.(?:[ \t][^\n]*)?\n)/;
 
 function decode(text: string, { allowDuplicates }: ParseOptions): unknown {
@@ -25,13 +28,20 @@ function decode(text: string, { allowDuplicates }: ParseOptions): unknown {
 function withFilePosition(error: unknown, before: string, document: string): unknown {
   if (!(error instanceof YamlError)) return error;
   const offset = before.split("\n").length - 1;
-  const message = error.message.replace(/^yaml: line (\d+)/, (_, line: string) => `yaml: line ${Number(line) + offset}`);
+  const message = error.message.replace(
+    /^yaml: line (\d+)/,
+    (_, line: string) => `yaml: line ${Number(line) + offset}`,
+  );
   return new YamlError(message + noBreakSpaceHint(document, offset), { cause: error });
 }
 
-/** The values of all documents that are not empty, with exact integers, for objects that are sent on. @throws YamlError with the line */
+/**
+ * The values of all documents that are not empty, with exact integers, for objects that are sent
+ * on. @throws YamlError with the line
+ */
 export function parseManifestDocuments(source: string, options: ParseOptions = {}): unknown[] {
-  // Strip byte order marks, which concatenated files have in the middle, and %YAML directives, which would change how `no` is parsed.
+  // Strip byte order marks, which concatenated files have in the middle, and %YAML directives,
+  // which would change how `no` is parsed.
   const text = source.replace(/\r\n?/g, "\n").replace(/^(\ufeff|%YAML .*)/gm, "");
   const parts = text.split(BOUNDARY);
   return parts.flatMap((part, i) => {
@@ -45,12 +55,18 @@ export function parseManifestDocuments(source: string, options: ParseOptions = {
   });
 }
 
-/** The documents of a configuration, whose integers are all numbers. @throws YamlError with the line */
-export const parseDocuments = (source: string, options?: ParseOptions): unknown[] => roundIntegers(parseManifestDocuments(source, options));
+/**
+ * The documents of a configuration, whose integers are all numbers. @throws YamlError with the line
+ */
+export const parseDocuments = (source: string, options?: ParseOptions): unknown[] =>
+  roundIntegers(parseManifestDocuments(source, options));
 
 /** The value of the only document; undefined if there is none. @throws YamlError with the line */
 export function parseDocument(source: string, options?: ParseOptions): unknown {
   const documents = parseDocuments(source, options);
-  if (documents.length > 1) throw new YamlError(`yaml: expected one document, found ${documents.length} separated by "---"`);
+  if (documents.length > 1)
+    throw new YamlError(
+      `yaml: expected one document, found ${documents.length} separated by "---"`,
+    );
   return documents[0];
 }

@@ -1,5 +1,5 @@
-// YAML as a syntax tree, for files that are edited in place and for errors that name the line of a key.
-// Import it lazily: the parser is large.
+// YAML as a syntax tree, for files that are edited in place and for errors that name the line of a
+// key. Import it lazily: the parser is large.
 import { type Document, isScalar, LineCounter, parseAllDocuments, parseDocument } from "yaml";
 import { noBreakSpaceHint } from "./no-break-space.ts";
 
@@ -17,29 +17,43 @@ export interface SyntaxTree {
 const schemas = {
   /** Every scalar is the string that was written. */
   strings: { schema: "failsafe", merge: true },
-  /** Scalars are written back as they were read, whichever version of YAML the file's other readers use. */
+  /**
+   * Scalars are written back as they were read, whichever version of YAML the file's other readers
+   * use.
+   */
   preserving: { intAsBigInt: true, uniqueKeys: false },
 } as const;
 
 const isEmpty = ({ contents, errors }: Document): boolean =>
   errors.length === 0 && (contents === null || (isScalar(contents) && contents.source === ""));
 
-/** Parses a text with one document. Empty documents around it, as after a trailing `---`, are dropped. */
+/**
+ * Parses a text with one document. Empty documents around it, as after a trailing `---`, are
+ * dropped.
+ */
 export function parseTree(text: string, scalars: keyof typeof schemas): SyntaxTree {
   const lineCounter = new LineCounter();
   const options = { ...schemas[scalars], prettyErrors: false };
   const lineAt = (offset: number) => lineCounter.linePos(offset).line;
-  const [document, second] = parseAllDocuments(text, { ...options, lineCounter }).filter((each) => !isEmpty(each));
+  const [document, second] = parseAllDocuments(text, { ...options, lineCounter }).filter(
+    (each) => !isEmpty(each),
+  );
   if (document === undefined) {
     const comments: Document = parseDocument(text.replace(/^(---|\.\.\.)/gm, ""), options);
     return { document: comments, lineAt };
   }
   const [first] = document.errors;
   if (first !== undefined)
-    return { document, lineAt, error: { line: lineAt(first.pos[0]), message: first.message + noBreakSpaceHint(text) } };
+    return {
+      document,
+      lineAt,
+      error: { line: lineAt(first.pos[0]), message: first.message + noBreakSpaceHint(text) },
+    };
   return {
     document,
     lineAt,
-    ...(second && { error: { line: lineAt(second.range[0]), message: "expected one document, found a second" } }),
+    ...(second && {
+      error: { line: lineAt(second.range[0]), message: "expected one document, found a second" },
+    }),
   };
 }

@@ -3,7 +3,10 @@ import { defaultGates } from "../features/gates.ts";
 import type * as core from "../gen/core/v1.ts";
 import { setPodDefaults } from "./pod.ts";
 
-const defaulted = (resources: core.ResourceRequirements, ...containers: core.ResourceRequirements[]) => {
+const defaulted = (
+  resources: core.ResourceRequirements,
+  ...containers: core.ResourceRequirements[]
+) => {
   const result: core.Pod = {
     metadata: { name: "p" },
     spec: { resources, containers: containers.map((r, i) => ({ name: `c${i}`, resources: r })) },
@@ -14,12 +17,18 @@ const defaulted = (resources: core.ResourceRequirements, ...containers: core.Res
 
 test("pod-level requests default to the containers' requests, or else to the pod's limits", () => {
   const limits = { cpu: "2", memory: "1Gi" };
-  const resources = defaulted({ limits }, { requests: { cpu: "100m" } }, { limits: { cpu: "200m" } });
+  const resources = defaulted(
+    { limits },
+    { requests: { cpu: "100m" } },
+    { limits: { cpu: "200m" } },
+  );
   expect(resources).toEqual({ limits, requests: { cpu: "300m", memory: "1Gi" } });
 });
 
 test("a pod without pod-level limits keeps its requests", () => {
-  expect(defaulted({ requests: { cpu: "1" } }, { requests: { memory: "1Gi" } })).toEqual({ requests: { cpu: "1" } });
+  expect(defaulted({ requests: { cpu: "1" } }, { requests: { memory: "1Gi" } })).toEqual({
+    requests: { cpu: "1" },
+  });
   expect(defaulted({}, { requests: { memory: "1Gi" } })).toEqual({});
 });
 
@@ -34,10 +43,29 @@ test("hugepages of containers limit the pod that has them", () => {
 test("the pull policy defaults to Always for the latest tag", () => {
   const digest = `sha256:${"a".repeat(64)}`;
   const policy = (image: string) => {
-    const result: core.Pod = { metadata: { name: "p" }, spec: { containers: [{ name: "c", image }] } };
+    const result: core.Pod = {
+      metadata: { name: "p" },
+      spec: { containers: [{ name: "c", image }] },
+    };
     setPodDefaults(result, defaultGates);
     return result.spec.containers[0]!.imagePullPolicy;
   };
-  const images = ["a", "localhost:5000/a", "a:latest", `a:latest@${digest}`, "a:1", `a@${digest}`, "NO IMAGE"];
-  expect(images.map(policy)).toEqual(["Always", "Always", "Always", "Always", "IfNotPresent", "IfNotPresent", "IfNotPresent"]);
+  const images = [
+    "a",
+    "localhost:5000/a",
+    "a:latest",
+    `a:latest@${digest}`,
+    "a:1",
+    `a@${digest}`,
+    "NO IMAGE",
+  ];
+  expect(images.map(policy)).toEqual([
+    "Always",
+    "Always",
+    "Always",
+    "Always",
+    "IfNotPresent",
+    "IfNotPresent",
+    "IfNotPresent",
+  ]);
 });

@@ -8,7 +8,10 @@ import { allContainers, initAndRegularContainers } from "../rules/pods.ts";
 import { defaultPodResources } from "./pod-resources.ts";
 import { defaultVolumeSource } from "./volume.ts";
 
-/** Always if the tag is latest or absent. IfNotPresent for other tags, digests and invalid references. */
+/**
+ * Always if the tag is latest or absent. IfNotPresent for other tags, digests and invalid
+ * references.
+ */
 const pullPolicy = memo((image): core.PullPolicy => {
   try {
     return parseReference(image).tag === "latest" ? "Always" : "IfNotPresent";
@@ -74,8 +77,10 @@ function volume(v: core.Volume, gates: FeatureGates): void {
     v.projected.sources?.forEach(projection);
   }
   defaultVolumeSource(v);
-  if (v.image && gates.allEnabled("ImageVolume")) v.image.pullPolicy ||= pullPolicy(v.image.reference ?? "");
-  if (v.ephemeral?.volumeClaimTemplate) v.ephemeral.volumeClaimTemplate.spec.volumeMode ??= "Filesystem";
+  if (v.image && gates.allEnabled("ImageVolume"))
+    v.image.pullPolicy ||= pullPolicy(v.image.reference ?? "");
+  if (v.ephemeral?.volumeClaimTemplate)
+    v.ephemeral.volumeClaimTemplate.spec.volumeMode ??= "Filesystem";
 }
 
 /** Defaults that a pod and a template share. */
@@ -101,7 +106,8 @@ function requestsFromLimits(c: { resources?: core.ResourceRequirements }): void 
 /** Syncs podIP with the first of podIPs. If they differ, podIP wins. */
 function addresses(status: core.PodStatus | undefined): void {
   if (!status) return;
-  if (status.podIP && status.podIPs?.[0]?.ip !== status.podIP) status.podIPs = [{ ip: status.podIP }];
+  if (status.podIP && status.podIPs?.[0]?.ip !== status.podIP)
+    status.podIPs = [{ ip: status.podIP }];
   else if (status.podIPs?.length) status.podIP = status.podIPs[0]!.ip;
 }
 
@@ -116,7 +122,8 @@ export function setPodDefaults(p: core.Pod, gates: FeatureGates): void {
     // Templates do not get this default, or they would always differ from their manifests.
     if (p.spec.hostNetwork) for (const port of c.ports ?? []) port.hostPort ||= port.containerPort;
   }
-  // With PodLevelResourcesFixDefaulting, the registry applies these defaults after admission has set the containers' resources.
+  // With PodLevelResourcesFixDefaulting, the registry applies these defaults after admission has
+  // set the containers' resources.
   if (!gates.enabled("PodLevelResourcesFixDefaulting")) defaultPodResources(p.spec, gates);
 }
 

@@ -1,7 +1,13 @@
 // Defaults of the volume types that both pods and PersistentVolumes have.
 import type * as core from "../gen/core/v1.ts";
 
-export function defaultVolumeSource({ azureDisk, hostPath, iscsi, rbd, scaleIO }: core.Volume | core.PersistentVolumeSpec): void {
+export function defaultVolumeSource({
+  azureDisk,
+  hostPath,
+  iscsi,
+  rbd,
+  scaleIO,
+}: core.Volume | core.PersistentVolumeSpec): void {
   if (azureDisk) {
     azureDisk.cachingMode ??= "ReadWrite";
     azureDisk.fsType ??= "ext4";

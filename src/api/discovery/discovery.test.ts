@@ -6,7 +6,9 @@ const discovery = new Discovery(kinds);
 
 test("storage version hashes are upstream's", () => {
   const of = (group: string, version: string, resource: string) =>
-    storageVersionHash(kinds.find((k) => k.group === group && k.version === version && k.plural === resource)!);
+    storageVersionHash(
+      kinds.find((k) => k.group === group && k.version === version && k.plural === resource)!,
+    );
   expect(of("", "v1", "pods")).toBe("xPOwRZ+Yhw8=");
   expect(of("", "v1", "configmaps")).toBe("qFsyl6wFWjQ=");
   expect(of("apps", "v1", "deployments")).toBe("8aSe+NMegvE=");
@@ -37,7 +39,13 @@ test("resources are listed with their subresources, by name", () => {
       kind: "Scale",
       verbs: ["get", "patch", "update"],
     },
-    { name: "deployments/status", singularName: "", namespaced: true, kind: "Deployment", verbs: ["get", "patch", "update"] },
+    {
+      name: "deployments/status",
+      singularName: "",
+      namespaced: true,
+      kind: "Deployment",
+      verbs: ["get", "patch", "update"],
+    },
   ]);
   expect(discovery.resources({ group: "apps", version: "v2" })).toBeUndefined();
 });
@@ -58,7 +66,15 @@ test("groups name their versions, the preferred one first", () => {
 
 test("the aggregated document agrees with the legacy ones", () => {
   const core = discovery.aggregated("api") as {
-    items: { versions: { resources: { resource: string; verbs: string[]; subresources?: { subresource: string }[] }[] }[] }[];
+    items: {
+      versions: {
+        resources: {
+          resource: string;
+          verbs: string[];
+          subresources?: { subresource: string }[];
+        }[];
+      }[];
+    }[];
   };
   const names = core.items[0]!.versions[0]!.resources.flatMap((r) => [
     r.resource,
@@ -73,13 +89,7 @@ test("the aggregated document agrees with the legacy ones", () => {
 });
 
 test("versions sort by stability, then by number", () => {
-  expect(["v1beta1", "v1", "v2", "v1alpha2", "v2beta1", "foo", "v10"].sort(compareVersions)).toEqual([
-    "v10",
-    "v2",
-    "v1",
-    "v2beta1",
-    "v1beta1",
-    "v1alpha2",
-    "foo",
-  ]);
+  expect(
+    ["v1beta1", "v1", "v2", "v1alpha2", "v2beta1", "foo", "v10"].sort(compareVersions),
+  ).toEqual(["v10", "v2", "v1", "v2beta1", "v1beta1", "v1alpha2", "foo"]);
 });

@@ -34,17 +34,30 @@ const subresources: Record<string, Subresource> = {
   resize: { verbs: readWrite },
   scale: { verbs: readWrite, kind: { group: "autoscaling", version: "v1", kind: "Scale" } },
   status: { verbs: readWrite },
-  token: { verbs: createOnly, kind: { group: "authentication.k8s.io", version: "v1", kind: "TokenRequest" } },
+  token: {
+    verbs: createOnly,
+    kind: { group: "authentication.k8s.io", version: "v1", kind: "TokenRequest" },
+  },
   proxy: { verbs: ["create", "delete", "get", "patch", "update"] },
 };
 
 /** The verbs and the response kind of a subresource. */
-export function subresourceOf(info: Kind, name: string): { verbs: readonly string[]; kind: GroupVersionKind } {
+export function subresourceOf(
+  info: Kind,
+  name: string,
+): { verbs: readonly string[]; kind: GroupVersionKind } {
   const s = subresources[name] ?? { verbs: readWrite };
-  return { verbs: s.verbs, kind: info.subresourceKinds[name] ?? s.kind ?? { group: info.group, version: info.version, kind: info.kind } };
+  return {
+    verbs: s.verbs,
+    kind: info.subresourceKinds[name] ??
+      s.kind ?? { group: info.group, version: info.version, kind: info.kind },
+  };
 }
 
-/** The order of groups in discovery. If two groups have a kind of the same name, clients use the first. Unlisted groups come last. */
+/**
+ * The order of groups in discovery. If two groups have a kind of the same name, clients use the
+ * first. Unlisted groups come last.
+ */
 const groupOrder = [
   "",
   "apiregistration.k8s.io",
@@ -77,7 +90,13 @@ const rank = (group: string) => {
 export function compareVersions(a: string, b: string): number {
   const parse = (v: string) => {
     const m = /^v(\d+)(?:(alpha|beta)(\d+))?$/.exec(v);
-    return m ? { stage: m[2] === "alpha" ? 1 : m[2] === "beta" ? 2 : 3, major: Number(m[1]), minor: Number(m[3] ?? 0) } : undefined;
+    return m
+      ? {
+          stage: m[2] === "alpha" ? 1 : m[2] === "beta" ? 2 : 3,
+          major: Number(m[1]),
+          minor: Number(m[3] ?? 0),
+        }
+      : undefined;
   };
   const x = parse(a);
   const y = parse(b);
@@ -86,7 +105,10 @@ export function compareVersions(a: string, b: string): number {
 }
 
 /** Lets clients detect whether two resources have the same storage version. */
-export function storageVersionHash(info: Kind, version: KubernetesVersion = DEFAULT_VERSION): string {
+export function storageVersionHash(
+  info: Kind,
+  version: KubernetesVersion = DEFAULT_VERSION,
+): string {
   const s = info.storedAs ?? info;
   const digest = createHash("sha256")
     .update(`${s.group}/${storageVersionOf(info, version)}/${s.kind}`)
@@ -103,14 +125,19 @@ interface Group {
   priority: number;
 }
 
-const byName = (a: { name: string }, b: { name: string }) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0);
+const byName = (a: { name: string }, b: { name: string }) =>
+  a.name < b.name ? -1 : a.name > b.name ? 1 : 0;
 
 /** Builds the documents for one set of resources; make a new one when the set changes. */
 export class Discovery {
   readonly #groups: Group[];
   readonly #version: KubernetesVersion;
 
-  constructor(resources: Iterable<Kind>, remote: Iterable<RemoteVersion> = [], version: KubernetesVersion = DEFAULT_VERSION) {
+  constructor(
+    resources: Iterable<Kind>,
+    remote: Iterable<RemoteVersion> = [],
+    version: KubernetesVersion = DEFAULT_VERSION,
+  ) {
     this.#version = version;
     const groups = new Map<string, Group>();
     const groupOf = (name: string, priority: number): Group => {
@@ -120,7 +147,10 @@ export class Discovery {
       return g;
     };
     for (const kind of resources) {
-      const { versions } = groupOf(kind.group, crdPriority.group - Number(isCalicoAliasGroup(kind)));
+      const { versions } = groupOf(
+        kind.group,
+        crdPriority.group - Number(isCalicoAliasGroup(kind)),
+      );
       versions.set(kind.version, [...(versions.get(kind.version) ?? []), kind]);
     }
     for (const served of remote) {
@@ -129,20 +159,33 @@ export class Discovery {
       g.remote.set(served.version, served);
     }
     for (const g of groups.values()) {
-      const priority = (version: string) => g.remote.get(version)?.priority.version ?? crdPriority.version;
-      g.versions = new Map([...g.versions].sort(([a], [b]) => priority(b) - priority(a) || compareVersions(a, b)));
+      const priority = (version: string) =>
+        g.remote.get(version)?.priority.version ?? crdPriority.version;
+      g.versions = new Map(
+        [...g.versions].sort(([a], [b]) => priority(b) - priority(a) || compareVersions(a, b)),
+      );
     }
-    this.#groups = [...groups.values()].sort((a, b) => rank(a.name) - rank(b.name) || b.priority - a.priority || byName(a, b));
+    this.#groups = [...groups.values()].sort(
+      (a, b) => rank(a.name) - rank(b.name) || b.priority - a.priority || byName(a, b),
+    );
   }
 
   /** /api; `serverAddress` is "host:port" as clients reach it. */
   versions(serverAddress: string): metaV1.APIVersions & { kind: string } {
-    return { kind: "APIVersions", versions: ["v1"], serverAddressByClientCIDRs: [{ clientCIDR: "0.0.0.0/0", serverAddress }] };
+    return {
+      kind: "APIVersions",
+      versions: ["v1"],
+      serverAddressByClientCIDRs: [{ clientCIDR: "0.0.0.0/0", serverAddress }],
+    };
   }
 
   /** /apis */
   groups(): metaV1.APIGroupList {
-    return { kind: "APIGroupList", apiVersion: "v1", groups: this.#groups.filter((g) => g.name !== "").map(describeGroup) };
+    return {
+      kind: "APIGroupList",
+      apiVersion: "v1",
+      groups: this.#groups.filter((g) => g.name !== "").map(describeGroup),
+    };
   }
 
   /** /apis/GROUP; undefined if it is not served. */
@@ -169,7 +212,9 @@ export class Discovery {
 
   /** Groups and versions that are served, as "v1" and "apps/v1". */
   groupVersions(): { group: string; version: string }[] {
-    return this.#groups.flatMap((g) => [...g.versions.keys()].map((version) => ({ group: g.name, version })));
+    return this.#groups.flatMap((g) =>
+      [...g.versions.keys()].map((version) => ({ group: g.name, version })),
+    );
   }
 
   /** /api or /apis as APIGroupDiscoveryList (g=apidiscovery.k8s.io, v=v2 or v2beta1). */
@@ -186,7 +231,9 @@ export class Discovery {
             const remote = g.remote.get(v);
             return {
               version: v,
-              resources: (remote ? aggregateRemote(remote) : served.map(aggregate)).sort(byResource),
+              resources: (remote ? aggregateRemote(remote) : served.map(aggregate)).sort(
+                byResource,
+              ),
               freshness: remote?.stale ? "Stale" : "Current",
             };
           }),
@@ -195,10 +242,14 @@ export class Discovery {
   }
 }
 
-const byResource = (a: { resource: string }, b: { resource: string }) => (a.resource < b.resource ? -1 : 1);
+const byResource = (a: { resource: string }, b: { resource: string }) =>
+  a.resource < b.resource ? -1 : 1;
 
 function describeGroup(g: Group): metaV1.APIGroup {
-  const versions = [...g.versions.keys()].map((version) => ({ groupVersion: `${g.name}/${version}`, version }));
+  const versions = [...g.versions.keys()].map((version) => ({
+    groupVersion: `${g.name}/${version}`,
+    version,
+  }));
   return { name: g.name, versions, preferredVersion: versions[0]! };
 }
 
@@ -211,7 +262,9 @@ function describeResource(info: Kind, version: KubernetesVersion): metaV1.APIRes
     verbs: [...info.verbs],
     ...(info.shortNames.length > 0 ? { shortNames: [...info.shortNames] } : {}),
     ...(info.categories.length > 0 ? { categories: [...info.categories] } : {}),
-    ...(info.verbs.includes("list") && !info.virtual ? { storageVersionHash: storageVersionHash(info, version) } : {}),
+    ...(info.verbs.includes("list") && !info.virtual
+      ? { storageVersionHash: storageVersionHash(info, version) }
+      : {}),
   };
 }
 
@@ -248,6 +301,10 @@ function aggregate(info: Kind) {
   };
 }
 
-/** Calico's alias group gets a lower priority: `kubectl get ippools` uses the first matching group, which should be the documented one. */
+/**
+ * Calico's alias group gets a lower priority: `kubectl get ippools` uses the first matching group,
+ * which should be the documented one.
+ */
 const isCalicoAliasGroup = ({ group, definition }: Kind): boolean =>
-  group === CALICO_V1_GROUP && definition?.metadata.annotations?.[STORAGE_GROUP_ANNOTATION] !== undefined;
+  group === CALICO_V1_GROUP &&
+  definition?.metadata.annotations?.[STORAGE_GROUP_ANNOTATION] !== undefined;

@@ -27,9 +27,12 @@ interface ResourceDiscovery {
 /** Converts a legacy resource list to aggregated discovery. */
 export function aggregateRemote({ group, version, resources }: RemoteVersion): ResourceDiscovery[] {
   const responseKind = (r: metaV1.APIResource) =>
-    r.kind ? { group: r.group || group, version: r.version || version, kind: r.kind } : { group: "", version: "", kind: "" };
+    r.kind
+      ? { group: r.group || group, version: r.version || version, kind: r.kind }
+      : { group: "", version: "", kind: "" };
   const scope = (r: metaV1.APIResource) => (r.namespaced ? "Namespaced" : "Cluster");
-  const optional = (name: string, values: readonly string[] | undefined) => (values?.length ? { [name]: values } : {});
+  const optional = (name: string, values: readonly string[] | undefined) =>
+    values?.length ? { [name]: values } : {};
   const found = new Map<string, ResourceDiscovery>();
   for (const r of resources.filter(({ name }) => !name.includes("/")))
     found.set(r.name, {
@@ -54,7 +57,10 @@ export function aggregateRemote({ group, version, resources }: RemoteVersion): R
     };
     const parentResource: ResourceDiscovery = found.get(parent) ?? placeholder;
     const entry = { subresource, responseKind: responseKind(r), verbs: r.verbs ?? [] };
-    found.set(parent, { ...parentResource, subresources: [...(parentResource.subresources ?? []), entry] });
+    found.set(parent, {
+      ...parentResource,
+      subresources: [...(parentResource.subresources ?? []), entry],
+    });
   }
   return [...found.values()];
 }

@@ -6,14 +6,24 @@ import { defaultGates, FeatureGates } from "./gates.ts";
 const deployment = kindNamed("apps/v1/Deployment").schema;
 const claim = kindNamed("v1/PersistentVolumeClaim").schema;
 
-const withContainers = (...containers: object[]) => ({ spec: { template: { spec: { containers } } } });
+const withContainers = (...containers: object[]) => ({
+  spec: { template: { spec: { containers } } },
+});
 const stopped = { name: "a", lifecycle: { stopSignal: "SIGINT" } };
-const hooked = { name: "b", lifecycle: { stopSignal: "SIGINT", preStop: { sleep: { seconds: 1 } } } };
+const hooked = {
+  name: "b",
+  lifecycle: { stopSignal: "SIGINT", preStop: { sleep: { seconds: 1 } } },
+};
 
 test("fields of disabled features are dropped, and so is a message that this leaves empty", () => {
-  const object = withContainers({ ...stopped, lifecycle: { ...stopped.lifecycle } }, structuredClone(hooked));
+  const object = withContainers(
+    { ...stopped, lifecycle: { ...stopped.lifecycle } },
+    structuredClone(hooked),
+  );
   dropDisabled(deployment, defaultGates, object);
-  expect(object).toEqual(withContainers({ name: "a" }, { name: "b", lifecycle: { preStop: { sleep: { seconds: 1 } } } }));
+  expect(object).toEqual(
+    withContainers({ name: "a" }, { name: "b", lifecycle: { preStop: { sleep: { seconds: 1 } } } }),
+  );
 });
 
 test("a field that the stored object already uses is kept, in every container", () => {
@@ -23,14 +33,22 @@ test("a field that the stored object already uses is kept, in every container", 
 });
 
 test("a gate that is on keeps its fields, and one that is switched off drops them", () => {
-  const object: object = { spec: { template: { spec: { hostnameOverride: "h", containers: [structuredClone(stopped)] } } } };
-  dropDisabled(deployment, new FeatureGates({ ContainerStopSignals: true, HostnameOverride: false }), object);
+  const object: object = {
+    spec: { template: { spec: { hostnameOverride: "h", containers: [structuredClone(stopped)] } } },
+  };
+  dropDisabled(
+    deployment,
+    new FeatureGates({ ContainerStopSignals: true, HostnameOverride: false }),
+    object,
+  );
   expect(object).toEqual(withContainers(stopped));
 });
 
 test("a cross-namespace reference is dropped as a whole", () => {
   const dataSourceRef = { kind: "VolumeSnapshot", name: "s" };
-  const object = (ref?: object) => ({ spec: { ...(ref ? { dataSourceRef: ref } : {}), storageClassName: "c" } });
+  const object = (ref?: object) => ({
+    spec: { ...(ref ? { dataSourceRef: ref } : {}), storageClassName: "c" },
+  });
   const otherNamespace = object({ ...dataSourceRef, namespace: "other" });
   dropDisabled(claim, defaultGates, otherNamespace);
   expect(otherNamespace).toEqual(object());
@@ -40,7 +58,11 @@ test("a cross-namespace reference is dropped as a whole", () => {
 });
 
 test("a pod loses image volumes with their mounts, restart rules with their policy, and its procMount", () => {
-  const gates = new FeatureGates({ ImageVolume: false, ContainerRestartRules: false, ProcMountType: false });
+  const gates = new FeatureGates({
+    ImageVolume: false,
+    ContainerRestartRules: false,
+    ProcMountType: false,
+  });
   const spec = () => ({
     volumes: [
       { name: "i", image: { reference: "r" } },
@@ -67,7 +89,9 @@ test("a pod loses image volumes with their mounts, restart rules with their poli
     spec: {
       volumes: [{ name: "e", emptyDir: {} }],
       initContainers: [{ name: "sidecar", restartPolicy: "Always" }, { name: "once" }],
-      containers: [{ name: "a", securityContext: { procMount: "Default" }, volumeMounts: [{ name: "e" }] }],
+      containers: [
+        { name: "a", securityContext: { procMount: "Default" }, volumeMounts: [{ name: "e" }] },
+      ],
     },
   });
   const kept = { spec: spec() };

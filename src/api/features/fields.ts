@@ -1,5 +1,5 @@
-// Drops the fields of disabled features from a write, unless the stored object already has them (dropDisabledFields in
-// upstream's strategies).
+// Drops the fields of disabled features from a write, unless the stored object already has them
+// (dropDisabledFields in upstream's strategies).
 
 import type * as coreV1 from "../gen/core/v1.ts";
 import { type FieldSchema, type MessageSchema, reachableMessages } from "../schema.ts";
@@ -12,15 +12,19 @@ type Json = Record<string, unknown>;
 /** Gated fields that are never dropped, each with the reason. */
 export const keptFields: Readonly<Record<string, string>> = {
   "AllocationResult.allocationTimestamp": "upstream drops only the binding conditions",
-  "ContainerStatus.allocatedResources": "upstream asks InPlacePodVerticalScaling instead, which can't be off",
+  "ContainerStatus.allocatedResources":
+    "upstream asks InPlacePodVerticalScaling instead, which can't be off",
   "ContainerStatus.stopSignal": "the kubelet reports what the runtime says",
   "DeviceRequestAllocationResult.tolerations": "upstream drops only those of the requests",
   "ListMeta.shardInfo": "only the server writes it",
   "ListOptions.shardSelector": "a parameter of a request",
-  "NodeRuntimeHandlerFeatures.userNamespaces": "upstream drops handlers only where RecursiveReadOnlyMounts is off too, and it can't be",
-  "NodeStatus.runtimeHandlers": "upstream drops them only where RecursiveReadOnlyMounts is off too, and it can't be",
+  "NodeRuntimeHandlerFeatures.userNamespaces":
+    "upstream drops handlers only where RecursiveReadOnlyMounts is off too, and it can't be",
+  "NodeStatus.runtimeHandlers":
+    "upstream drops them only where RecursiveReadOnlyMounts is off too, and it can't be",
   "PodLogOptions.stream": "a parameter of a request, which the log's reader refuses",
-  "PodSpec.podNetwork": "without it an isolated pod would join the pod network, so validation refuses it",
+  "PodSpec.podNetwork":
+    "without it an isolated pod would join the pod network, so validation refuses it",
   "SeccompProfile.oci": "validation refuses the type that it belongs to",
   "TokenRequestSpec.attestations": "the request is not stored, and tokens have no attestations",
 };
@@ -33,12 +37,16 @@ const keptUntil135: readonly string[] = [
 
 function isKept(name: string, gates: FeatureGates): boolean {
   if (gates.has("DeviceRequestFieldsDropped")) return name in keptFields;
-  return keptUntil135.includes(name) || (name in keptFields && name !== "AllocationResult.allocationTimestamp");
+  return (
+    keptUntil135.includes(name) ||
+    (name in keptFields && name !== "AllocationResult.allocationTimestamp")
+  );
 }
 
 /**
- * Fields whose parent struct is dropped with them. "always" is for an object reference, which would point to a different object
- * without the field. "empty" drops the parent only if it has no other fields.
+ * Fields whose parent struct is dropped with them. "always" is for an object reference, which would
+ * point to a different object without the field. "empty" drops the parent only if it has no other
+ * fields.
  */
 const parents: Readonly<Record<string, "always" | "empty">> = {
   "TypedObjectReference.namespace": "always",
@@ -49,19 +57,29 @@ const parents: Readonly<Record<string, "always" | "empty">> = {
 const onlyIn: Readonly<Record<string, string>> = {
   "TypedObjectReference.namespace": "k8s.io.api.core.v1.PersistentVolumeClaim",
   "PersistentVolumeClaimSpec.volumeAttributesClassName": "k8s.io.api.core.v1.PersistentVolumeClaim",
-  "PersistentVolumeClaimStatus.currentVolumeAttributesClassName": "k8s.io.api.core.v1.PersistentVolumeClaim",
+  "PersistentVolumeClaimStatus.currentVolumeAttributesClassName":
+    "k8s.io.api.core.v1.PersistentVolumeClaim",
   "PersistentVolumeClaimStatus.modifyVolumeStatus": "k8s.io.api.core.v1.PersistentVolumeClaim",
   "PersistentVolumeSpec.volumeAttributesClassName": "k8s.io.api.core.v1.PersistentVolume",
 };
 
-/** Returns a field's name with its message's name as a prefix, such as "ContainerStatus.stopSignal". */
-export const fieldName = (message: MessageSchema, field: FieldSchema): string => `${message.name.split(".").at(-1)}.${field.json}`;
+/**
+ * Returns a field's name with its message's name as a prefix, such as "ContainerStatus.stopSignal".
+ */
+export const fieldName = (message: MessageSchema, field: FieldSchema): string =>
+  `${message.name.split(".").at(-1)}.${field.json}`;
 
-/** The fields of a message to visit: `disabled` lists its own disabled fields, and `nested` the fields that have nested disabled fields. */
+/**
+ * The fields of a message to visit: `disabled` lists its own disabled fields, and `nested` the
+ * fields that have nested disabled fields.
+ */
 interface Plan {
   /** Custom logic for messages in which a disabled feature spans several fields. */
   readonly customDrop?: (object: Json, old: Json | undefined) => void;
-  readonly disabled: readonly { readonly field: FieldSchema; readonly dropParent?: "always" | "empty" }[];
+  readonly disabled: readonly {
+    readonly field: FieldSchema;
+    readonly dropParent?: "always" | "empty";
+  }[];
   /** By JSON name. Objects are sparse, so a walk looks up their keys here. */
   readonly nested: ReadonlyMap<string, NestedField>;
 }
@@ -82,7 +100,11 @@ interface FieldsInUse {
 }
 
 /** Selects the direct fields of a message to check. */
-type Select = (message: MessageSchema, gates: FeatureGates, root: MessageSchema) => Pick<Plan, "disabled" | "customDrop">;
+type Select = (
+  message: MessageSchema,
+  gates: FeatureGates,
+  root: MessageSchema,
+) => Pick<Plan, "disabled" | "customDrop">;
 
 const selectDisabled: Select = (message, gates, root) => ({
   disabled: message.jsonFields.flatMap((field) => {
@@ -93,22 +115,34 @@ const selectDisabled: Select = (message, gates, root) => ({
   }),
   customDrop:
     message.name === POD_SPEC && hasDisabledPodFeatures(gates)
-      ? (spec, old) => dropFromPodSpec(spec as unknown as coreV1.PodSpec, old as coreV1.PodSpec | undefined, gates)
+      ? (spec, old) =>
+          dropFromPodSpec(
+            spec as unknown as coreV1.PodSpec,
+            old as coreV1.PodSpec | undefined,
+            gates,
+          )
       : undefined,
 });
 
 const selectUnimplemented: Select = (message, gates) => ({
   disabled: message.jsonFields
-    .filter(({ featureGate = "" }) => unimplementedGates.has(featureGate) && gates.allEnabled(featureGate))
+    .filter(
+      ({ featureGate = "" }) =>
+        unimplementedGates.has(featureGate) && gates.allEnabled(featureGate),
+    )
     .map((field) => ({ field })),
 });
 
 function makePlan(schema: MessageSchema, gates: FeatureGates, select: Select): Plan | undefined {
   const all = reachableMessages(schema);
-  const plans = new Map<MessageSchema, Pick<Plan, "disabled" | "customDrop"> & { nested: Map<string, NestedField> }>();
+  const plans = new Map<
+    MessageSchema,
+    Pick<Plan, "disabled" | "customDrop"> & { nested: Map<string, NestedField> }
+  >();
   for (const message of all) {
     const { customDrop, disabled } = select(message, gates, schema);
-    if (customDrop || disabled.length > 0) plans.set(message, { customDrop, disabled, nested: new Map() });
+    if (customDrop || disabled.length > 0)
+      plans.set(message, { customDrop, disabled, nested: new Map() });
   }
   // Add the enclosing messages until nothing changes.
   for (let previousSize = -1; previousSize !== plans.size; ) {
@@ -141,7 +175,9 @@ function planner(select: Select): (schema: MessageSchema, gates: FeatureGates) =
 const planOf = planner(selectDisabled);
 const warningPlanOf = planner(selectUnimplemented);
 
-/** Returns the messages that a field holds: a single message, a list's elements or a map's values. */
+/**
+ * Returns the messages that a field holds: a single message, a list's elements or a map's values.
+ */
 function messagesIn({ list, map }: FieldSchema, value: unknown): Json[] {
   if (typeof value !== "object" || value === null) return [];
   return (list ? (value as Json[]) : map ? Object.values(value as Json) : [value]) as Json[];
@@ -152,7 +188,9 @@ function collect(object: Json, { customDrop, disabled, nested }: Plan, found: Fi
   for (const { field } of disabled) if (object[field.json] !== undefined) found.fields.add(field);
   for (const name in object) {
     const member = nested.get(name);
-    if (member) for (const inner of messagesIn(member.field, object[name])) collect(inner, member.plan, found);
+    if (member)
+      for (const inner of messagesIn(member.field, object[name]))
+        collect(inner, member.plan, found);
   }
 }
 
@@ -160,15 +198,22 @@ function collect(object: Json, { customDrop, disabled, nested }: Plan, found: Fi
  * Returns whether the object itself must be dropped too.
  * @param old the previous value; parts that both share are skipped
  */
-function drop(object: Json, { customDrop, disabled, nested }: Plan, usedByOld: () => FieldsInUse, old?: Json): boolean {
+function drop(
+  object: Json,
+  { customDrop, disabled, nested }: Plan,
+  usedByOld: () => FieldsInUse,
+  old?: Json,
+): boolean {
   let dropsParent = false;
   customDrop?.(object, usedByOld().podSpec);
   for (const { field, dropParent } of disabled) {
     if (object[field.json] === undefined || usedByOld().fields.has(field)) continue;
-    // An empty namespace means the object's own namespace, so the reference does not use the feature. A stored reference is never dropped.
+    // An empty namespace means the object's own namespace, so the reference does not use the
+    // feature. A stored reference is never dropped.
     if (dropParent === "always" && (object[field.json] === "" || old)) continue;
     delete object[field.json];
-    dropsParent ||= dropParent === "always" || (dropParent === "empty" && Object.keys(object).length === 0);
+    dropsParent ||=
+      dropParent === "always" || (dropParent === "empty" && Object.keys(object).length === 0);
   }
   for (const name in object) {
     const member = nested.get(name);
@@ -177,14 +222,26 @@ function drop(object: Json, { customDrop, disabled, nested }: Plan, usedByOld: (
     const value = object[name];
     const oldValue = old?.[name];
     if (value === undefined || value === null || value === oldValue) continue;
-    if (field.list || field.map) for (const inner of messagesIn(field, value)) drop(inner, plan, usedByOld);
-    else if (typeof value === "object" && drop(value as Json, plan, usedByOld, oldValue as Json | undefined)) delete object[name];
+    if (field.list || field.map)
+      for (const inner of messagesIn(field, value)) drop(inner, plan, usedByOld);
+    else if (
+      typeof value === "object" &&
+      drop(value as Json, plan, usedByOld, oldValue as Json | undefined)
+    )
+      delete object[name];
   }
   return dropsParent;
 }
 
-/** Removes the fields of disabled features from `object`, except for those that `old` uses anywhere. */
-export function dropDisabled(schema: MessageSchema, gates: FeatureGates, object: object, old?: object): void {
+/**
+ * Removes the fields of disabled features from `object`, except for those that `old` uses anywhere.
+ */
+export function dropDisabled(
+  schema: MessageSchema,
+  gates: FeatureGates,
+  object: object,
+  old?: object,
+): void {
   const plan = planOf(schema, gates);
   if (!plan) return;
   let found: FieldsInUse | undefined;
@@ -198,7 +255,12 @@ export function dropDisabled(schema: MessageSchema, gates: FeatureGates, object:
 }
 
 /** A warning for each field of a feature that kubun lacks, unless `old` has that field already. */
-export function unimplementedWarnings(schema: MessageSchema, gates: FeatureGates, object: object, old?: object): string[] {
+export function unimplementedWarnings(
+  schema: MessageSchema,
+  gates: FeatureGates,
+  object: object,
+  old?: object,
+): string[] {
   const plan = warningPlanOf(schema, gates);
   if (!plan) return [];
   const usedBy = (one: object): Set<FieldSchema> => {

@@ -10,7 +10,10 @@ export type Stage = "ALPHA" | "BETA" | "" | "DEPRECATED";
 export interface Gate {
   readonly stage: Stage;
   readonly enabledByDefault: boolean;
-  /** The version of Kubernetes that brought it into this stage. A stage that began before the oldest supported version may name that one. */
+  /**
+   * The version of Kubernetes that brought it into this stage. A stage that began before the oldest
+   * supported version may name that one.
+   */
   readonly since: string;
   /** The gate is locked to its default. */
   readonly locked?: boolean;
@@ -26,7 +29,12 @@ const alpha = (since: string): Gate => ({ stage: "ALPHA", enabledByDefault: fals
 const beta = (since: string): Gate => ({ stage: "BETA", enabledByDefault: true, since });
 const betaOff = (since: string): Gate => ({ stage: "BETA", enabledByDefault: false, since });
 const ga = (since: string): Gate => ({ stage: "", enabledByDefault: true, since, locked: true });
-const gaUnlocked = (since: string): Gate => ({ stage: "", enabledByDefault: true, since, locked: false });
+const gaUnlocked = (since: string): Gate => ({
+  stage: "",
+  enabledByDefault: true,
+  since,
+  locked: false,
+});
 const deprecated = (since: string, enabledByDefault: boolean, locked = false): Gate => ({
   stage: "DEPRECATED",
   enabledByDefault,
@@ -42,11 +50,19 @@ export const featureGateTable = {
   APIServerTracing: [beta("1.33"), ga("1.34"), removed("1.37")],
   APIServerWebhookAuthenticationToken: [alpha("1.37")],
   APIServingWithRoutine: [alpha("1.30")],
-  AggregatedDiscoveryRemoveBetaType: [deprecated("1.33", true), deprecated("1.35", true, true), removed("1.38")],
+  AggregatedDiscoveryRemoveBetaType: [
+    deprecated("1.33", true),
+    deprecated("1.35", true, true),
+    removed("1.38"),
+  ],
   AllocatorPoolBufferCap: [beta("1.38")],
   AllowDNSOnlyNodeCSR: [deprecated("1.31", false)],
   AllowInsecureKubeletCertificateSigningRequests: [deprecated("1.31", false)],
-  AllowOverwriteTerminationGracePeriodSeconds: [deprecated("1.33", false), deprecated("1.35", false, true), removed("1.38")],
+  AllowOverwriteTerminationGracePeriodSeconds: [
+    deprecated("1.33", false),
+    deprecated("1.35", false, true),
+    removed("1.38"),
+  ],
   AllowParsingUserUIDFromCertAuth: [beta("1.33")],
   AllowServiceExternalIPs: [gaUnlocked("1.36")],
   AllowServiceLBStatusOnNonLB: [deprecated("1.33", false, true), removed("1.35")],
@@ -55,7 +71,11 @@ export const featureGateTable = {
   AnyVolumeDataSource: [ga("1.33"), removed("1.37")],
   AtomicFIFO: [beta("1.36")],
   AtomicWriteVolumeUserFields: [alpha("1.37"), beta("1.38")],
-  AuthorizeNodeWithSelectors: [beta("1.33"), needs(ga("1.34"), "AuthorizeWithSelectors"), removed("1.37")],
+  AuthorizeNodeWithSelectors: [
+    beta("1.33"),
+    needs(ga("1.34"), "AuthorizeWithSelectors"),
+    removed("1.37"),
+  ],
   AuthorizePodWebsocketUpgradeCreatePermission: [beta("1.35"), ga("1.38")],
   AuthorizeWithSelectors: [beta("1.33"), ga("1.34"), removed("1.37")],
   BtreeWatchCache: [ga("1.33"), removed("1.37")],
@@ -90,7 +110,10 @@ export const featureGateTable = {
   ComponentFlagz: [alpha("1.32"), beta("1.36")],
   ComponentSLIs: [ga("1.33"), removed("1.35")],
   ComponentStatusz: [alpha("1.32"), beta("1.36")],
-  CompositePodGroup: [needs(alpha("1.37"), "GenericWorkload", "TopologyAwareWorkloadScheduling"), betaOff("1.38")],
+  CompositePodGroup: [
+    needs(alpha("1.37"), "GenericWorkload", "TopologyAwareWorkloadScheduling"),
+    betaOff("1.38"),
+  ],
   ConcurrentWatchObjectDecode: [betaOff("1.31"), beta("1.37")],
   ConditionalAuthorization: [alpha("1.38")],
   ConsistentGetFromCache: [beta("1.38")],
@@ -109,28 +132,78 @@ export const featureGateTable = {
   CustomCPUCFSQuotaPeriod: [alpha("1.12"), gaUnlocked("1.36")],
   CustomResourceFieldSelectors: [ga("1.32"), removed("1.38")],
   DRAAdminAccess: [alpha("1.33"), needs(beta("1.34"), "DynamicResourceAllocation"), ga("1.36")],
-  DRAConsumableCapacity: [needs(alpha("1.34"), "DynamicResourceAllocation"), beta("1.36"), gaUnlocked("1.38")],
+  DRAConsumableCapacity: [
+    needs(alpha("1.34"), "DynamicResourceAllocation"),
+    beta("1.36"),
+    gaUnlocked("1.38"),
+  ],
   DRADerivedAttributes: [needs(alpha("1.37"), "DynamicResourceAllocation")],
-  DRADeviceBindingConditions: [needs(alpha("1.34"), "DRAResourceClaimDeviceStatus", "DynamicResourceAllocation"), beta("1.36"), ga("1.38")],
-  DRADeviceCompatibilityGroups: [needs(alpha("1.37"), "DRAPartitionableDevices", "DynamicResourceAllocation")],
-  DRADeviceTaintRules: [needs(alpha("1.35"), "DRADeviceTaints"), betaOff("1.36"), gaUnlocked("1.37"), ga("1.38")],
-  DRADeviceTaints: [needs(alpha("1.33"), "DynamicResourceAllocation"), beta("1.36"), gaUnlocked("1.37"), ga("1.38")],
-  DRAExtendedResource: [needs(alpha("1.34"), "DynamicResourceAllocation"), beta("1.36"), ga("1.37")],
+  DRADeviceBindingConditions: [
+    needs(alpha("1.34"), "DRAResourceClaimDeviceStatus", "DynamicResourceAllocation"),
+    beta("1.36"),
+    ga("1.38"),
+  ],
+  DRADeviceCompatibilityGroups: [
+    needs(alpha("1.37"), "DRAPartitionableDevices", "DynamicResourceAllocation"),
+  ],
+  DRADeviceTaintRules: [
+    needs(alpha("1.35"), "DRADeviceTaints"),
+    betaOff("1.36"),
+    gaUnlocked("1.37"),
+    ga("1.38"),
+  ],
+  DRADeviceTaints: [
+    needs(alpha("1.33"), "DynamicResourceAllocation"),
+    beta("1.36"),
+    gaUnlocked("1.37"),
+    ga("1.38"),
+  ],
+  DRAExtendedResource: [
+    needs(alpha("1.34"), "DynamicResourceAllocation"),
+    beta("1.36"),
+    ga("1.37"),
+  ],
   DRAExtendedResourceCapacity: [needs(alpha("1.38"), "DRAConsumableCapacity")],
   DRAFractionalCapacityRange: [needs(betaOff("1.37"), "DRAConsumableCapacity"), gaUnlocked("1.38")],
   DRAListTypeAttributes: [needs(alpha("1.36"), "DynamicResourceAllocation"), beta("1.38")],
   DRANodeAllocatableResources: [needs(alpha("1.36"), "DynamicResourceAllocation"), betaOff("1.38")],
-  DRAOptionalNodeOperations: [needs(alpha("1.37"), "DynamicResourceAllocation", "NodeDeclaredFeatures"), beta("1.38")],
-  DRAPartitionableDevices: [needs(alpha("1.33"), "DynamicResourceAllocation"), beta("1.36"), ga("1.38")],
-  DRAPartitionableDevicesType: [needs(alpha("1.37"), "DRAPartitionableDevices", "DRAResourcePoolStatus", "DynamicResourceAllocation")],
+  DRAOptionalNodeOperations: [
+    needs(alpha("1.37"), "DynamicResourceAllocation", "NodeDeclaredFeatures"),
+    beta("1.38"),
+  ],
+  DRAPartitionableDevices: [
+    needs(alpha("1.33"), "DynamicResourceAllocation"),
+    beta("1.36"),
+    ga("1.38"),
+  ],
+  DRAPartitionableDevicesType: [
+    needs(
+      alpha("1.37"),
+      "DRAPartitionableDevices",
+      "DRAResourcePoolStatus",
+      "DynamicResourceAllocation",
+    ),
+  ],
   DRAPreemption: [alpha("1.38")],
-  DRAPrioritizedList: [alpha("1.33"), needs(beta("1.34"), "DynamicResourceAllocation"), gaUnlocked("1.36"), ga("1.37")],
+  DRAPrioritizedList: [
+    alpha("1.33"),
+    needs(beta("1.34"), "DynamicResourceAllocation"),
+    gaUnlocked("1.36"),
+    ga("1.37"),
+  ],
   DRAResourceClaimDeviceStatus: [beta("1.33"), ga("1.37")],
-  DRAResourceClaimGranularStatusAuthorization: [needs(beta("1.36"), "DRAResourceClaimDeviceStatus", "DynamicResourceAllocation")],
+  DRAResourceClaimGranularStatusAuthorization: [
+    needs(beta("1.36"), "DRAResourceClaimDeviceStatus", "DynamicResourceAllocation"),
+  ],
   DRAResourcePoolStatus: [needs(alpha("1.36"), "DynamicResourceAllocation")],
   DRASchedulerFilterTimeout: [needs(beta("1.34"), "DynamicResourceAllocation")],
-  DRASharedConsumableCapacity: [needs(alpha("1.38"), "DRAConsumableCapacity", "DRAPartitionableDevices")],
-  DRAWorkloadResourceClaims: [needs(alpha("1.36"), "DynamicResourceAllocation", "GenericWorkload"), betaOff("1.37")],
+  DRASharedConsumableCapacity: [
+    needs(alpha("1.38"), "DRAConsumableCapacity", "DRAPartitionableDevices"),
+  ],
+  DRAWorkloadResourceClaims: [
+    needs(alpha("1.36"), "DynamicResourceAllocation", "GenericWorkload"),
+    betaOff("1.37"),
+  ],
   DeclarativeValidation: [beta("1.33"), ga("1.36")],
   DeclarativeValidationBeta: [needs(beta("1.36"), "DeclarativeValidation")],
   DeclarativeValidationTakeover: [
@@ -142,10 +215,21 @@ export const featureGateTable = {
   DeploymentReplicaSetTerminatingReplicas: [alpha("1.33"), beta("1.35")],
   DetectCacheInconsistency: [beta("1.34")],
   DevicePluginCDIDevices: [ga("1.33"), removed("1.34")],
-  DisableAllocatorDualWrite: [betaOff("1.33"), gaUnlocked("1.34"), needs(ga("1.35"), "MultiCIDRServiceAllocator"), removed("1.38")],
-  DisableCPUQuotaWithExclusiveCPUs: [beta("1.33"), deprecated("1.36", true), deprecated("1.37", true, true)],
+  DisableAllocatorDualWrite: [
+    betaOff("1.33"),
+    gaUnlocked("1.34"),
+    needs(ga("1.35"), "MultiCIDRServiceAllocator"),
+    removed("1.38"),
+  ],
+  DisableCPUQuotaWithExclusiveCPUs: [
+    beta("1.33"),
+    deprecated("1.36", true),
+    deprecated("1.37", true, true),
+  ],
   DisableNodeKubeProxyVersion: [deprecated("1.33", true), deprecated("1.36", true, true)],
-  DynamicContainers: [needs(alpha("1.38"), "InPlacePodLevelResourcesVerticalScaling", "NodeDeclaredFeatures")],
+  DynamicContainers: [
+    needs(alpha("1.38"), "InPlacePodLevelResourcesVerticalScaling", "NodeDeclaredFeatures"),
+  ],
   DynamicNodeLocalEphemeralVolumes: [needs(alpha("1.38"), "NodeDeclaredFeatures")],
   DynamicResourceAllocation: [betaOff("1.33"), gaUnlocked("1.34"), ga("1.35"), removed("1.38")],
   ElasticIndexedJob: [ga("1.33"), removed("1.34")],
@@ -184,12 +268,26 @@ export const featureGateTable = {
     ga("1.38"),
   ],
   InPlacePodVerticalScaling: [beta("1.33"), ga("1.35"), removed("1.38")],
-  InPlacePodVerticalScalingAllocatedStatus: [needs(deprecated("1.33", false), "InPlacePodVerticalScaling"), removed("1.36")],
+  InPlacePodVerticalScalingAllocatedStatus: [
+    needs(deprecated("1.33", false), "InPlacePodVerticalScaling"),
+    removed("1.36"),
+  ],
   InPlacePodVerticalScalingExclusiveCPUs: [needs(alpha("1.32"), "InPlacePodVerticalScaling")],
-  InPlacePodVerticalScalingExclusiveMemory: [needs(alpha("1.34"), "InPlacePodVerticalScaling", "MemoryManager")],
-  InPlacePodVerticalScalingInitContainers: [needs(beta("1.36"), "InPlacePodVerticalScaling", "NodeDeclaredFeatures"), ga("1.37")],
-  InPlacePodVerticalScalingMemoryBackedVolumes: [needs(alpha("1.37"), "InPlacePodVerticalScaling", "NodeDeclaredFeatures"), beta("1.38")],
-  InPlacePodVerticalScalingSchedulerPreemption: [needs(alpha("1.37"), "InPlacePodVerticalScaling"), beta("1.38")],
+  InPlacePodVerticalScalingExclusiveMemory: [
+    needs(alpha("1.34"), "InPlacePodVerticalScaling", "MemoryManager"),
+  ],
+  InPlacePodVerticalScalingInitContainers: [
+    needs(beta("1.36"), "InPlacePodVerticalScaling", "NodeDeclaredFeatures"),
+    ga("1.37"),
+  ],
+  InPlacePodVerticalScalingMemoryBackedVolumes: [
+    needs(alpha("1.37"), "InPlacePodVerticalScaling", "NodeDeclaredFeatures"),
+    beta("1.38"),
+  ],
+  InPlacePodVerticalScalingSchedulerPreemption: [
+    needs(alpha("1.37"), "InPlacePodVerticalScaling"),
+    beta("1.38"),
+  ],
   InTreePluginPortworxUnregister: [alpha("1.23"), removed("1.36")],
   InformerResourceVersion: [alpha("1.33"), gaUnlocked("1.35")],
   InterPodAffinityHostnameFastPath: [alpha("1.37")],
@@ -198,10 +296,14 @@ export const featureGateTable = {
   JobPodReplacementPolicy: [beta("1.33"), ga("1.34"), removed("1.37")],
   JobSuccessPolicy: [ga("1.33"), removed("1.37")],
   KMSv1: [deprecated("1.29", false)],
-  KubeAPIServerWorkloadsTrust: [needs(alpha("1.38"), "ClusterTrustBundle", "ClusterTrustBundleProjection")],
+  KubeAPIServerWorkloadsTrust: [
+    needs(alpha("1.38"), "ClusterTrustBundle", "ClusterTrustBundleProjection"),
+  ],
   KubeProxyIPVS: [deprecated("1.37", true)],
   KubeProxyNFTablesLocalhostNodePorts: [alpha("1.37"), beta("1.38")],
-  KubeServingCertificatesSigner: [needs(alpha("1.38"), "ClusterTrustBundle", "PodCertificateRequest")],
+  KubeServingCertificatesSigner: [
+    needs(alpha("1.38"), "ClusterTrustBundle", "PodCertificateRequest"),
+  ],
   KubeletAllocatedPodsEndpoint: [needs(alpha("1.37"), "InPlacePodVerticalScaling")],
   KubeletCgroupDriverFromCRI: [beta("1.33"), ga("1.34")],
   KubeletCrashLoopBackOffMax: [alpha("1.33"), beta("1.35")],
@@ -229,7 +331,9 @@ export const featureGateTable = {
   ManifestBasedAdmissionControlConfig: [alpha("1.36"), beta("1.37")],
   MatchLabelKeysInPodAffinity: [ga("1.33"), removed("1.38")],
   MatchLabelKeysInPodTopologySpread: [beta("1.27")],
-  MatchLabelKeysInPodTopologySpreadSelectorMerge: [needs(beta("1.34"), "MatchLabelKeysInPodTopologySpread")],
+  MatchLabelKeysInPodTopologySpreadSelectorMerge: [
+    needs(beta("1.34"), "MatchLabelKeysInPodTopologySpread"),
+  ],
   MaxUnavailableStatefulSet: [alpha("1.33"), betaOff("1.35"), beta("1.37")],
   MemoryManager: [ga("1.32"), removed("1.36")],
   MemoryQoS: [alpha("1.22"), beta("1.37")],
@@ -260,7 +364,12 @@ export const featureGateTable = {
   PersistentVolumeClaimUnusedSinceTime: [alpha("1.36"), beta("1.37")],
   PodAndContainerStatsFromCRI: [alpha("1.23"), betaOff("1.37")],
   PodCertificateMLDSA: [betaOff("1.38")],
-  PodCertificateRequest: [alpha("1.34"), needs(betaOff("1.35"), "AuthorizeNodeWithSelectors"), gaUnlocked("1.37"), ga("1.38")],
+  PodCertificateRequest: [
+    alpha("1.34"),
+    needs(betaOff("1.35"), "AuthorizeNodeWithSelectors"),
+    gaUnlocked("1.37"),
+    ga("1.38"),
+  ],
   PodDeletionCost: [beta("1.22")],
   PodDisruptionConditions: [ga("1.33"), removed("1.34")],
   PodFailurePolicyName: [alpha("1.38")],
@@ -272,7 +381,11 @@ export const featureGateTable = {
   PodLevelResourcesFixInitContainerLimits: [needs(beta("1.38"), "PodLevelResources")],
   PodLevelResourcesFixKubeletQOSClass: [needs(beta("1.37"), "PodLevelResources"), ga("1.38")],
   PodLifecycleSleepAction: [beta("1.33"), ga("1.34"), removed("1.37")],
-  PodLifecycleSleepActionAllowZero: [beta("1.33"), needs(ga("1.34"), "PodLifecycleSleepAction"), removed("1.37")],
+  PodLifecycleSleepActionAllowZero: [
+    beta("1.33"),
+    needs(ga("1.34"), "PodLifecycleSleepAction"),
+    removed("1.37"),
+  ],
   PodLogsQuerySplitStreams: [alpha("1.32")],
   PodObservedGenerationTracking: [alpha("1.33"), beta("1.34"), ga("1.35")],
   PodReadyToStartContainersCondition: [beta("1.29"), ga("1.37")],
@@ -298,7 +411,10 @@ export const featureGateTable = {
   ResilientWatchCacheInitialization: [beta("1.33"), ga("1.34"), removed("1.37")],
   ResourceHealthStatus: [needs(alpha("1.31"), "DynamicResourceAllocation"), beta("1.36")],
   ResourceHealthStatusMessage: [needs(beta("1.36"), "ResourceHealthStatus")],
-  RestartAllContainersOnContainerExits: [needs(alpha("1.35"), "ContainerRestartRules", "NodeDeclaredFeatures"), beta("1.36")],
+  RestartAllContainersOnContainerExits: [
+    needs(alpha("1.35"), "ContainerRestartRules", "NodeDeclaredFeatures"),
+    beta("1.36"),
+  ],
   RetryGenerateName: [ga("1.32"), removed("1.37")],
   RotateKubeletServerCertificate: [beta("1.12")],
   RuntimeClassInImageCriApi: [alpha("1.29")],
@@ -316,7 +432,10 @@ export const featureGateTable = {
   ServiceAccountNodeAudienceRestriction: [beta("1.33")],
   ServiceAccountTokenJTI: [ga("1.32"), removed("1.38")],
   ServiceAccountTokenMLDSA: [betaOff("1.38")],
-  ServiceAccountTokenNodeBinding: [needs(ga("1.33"), "ServiceAccountTokenNodeBindingValidation"), removed("1.38")],
+  ServiceAccountTokenNodeBinding: [
+    needs(ga("1.33"), "ServiceAccountTokenNodeBindingValidation"),
+    removed("1.38"),
+  ],
   ServiceAccountTokenNodeBindingValidation: [ga("1.32"), removed("1.38")],
   ServiceAccountTokenPodNodeInfo: [ga("1.32"), removed("1.38")],
   ServiceCIDRStatusFieldWiping: [deprecated("1.36", true)],
@@ -345,8 +464,12 @@ export const featureGateTable = {
   StrictCostEnforcementForWebhooks: [ga("1.33"), removed("1.35")],
   StrictIPCIDRValidation: [alpha("1.33"), beta("1.36"), ga("1.38")],
   StructuredAuthenticationConfiguration: [beta("1.33"), ga("1.34"), removed("1.37")],
-  StructuredAuthenticationConfigurationEgressSelector: [needs(beta("1.34"), "StructuredAuthenticationConfiguration")],
-  StructuredAuthenticationConfigurationJWKSMetrics: [needs(beta("1.35"), "StructuredAuthenticationConfiguration")],
+  StructuredAuthenticationConfigurationEgressSelector: [
+    needs(beta("1.34"), "StructuredAuthenticationConfiguration"),
+  ],
+  StructuredAuthenticationConfigurationJWKSMetrics: [
+    needs(beta("1.35"), "StructuredAuthenticationConfiguration"),
+  ],
   StructuredAuthorizationConfiguration: [ga("1.32"), removed("1.36")],
   SupplementalGroupsPolicy: [beta("1.33"), ga("1.35"), removed("1.38")],
   SystemdWatchdog: [beta("1.33"), ga("1.35"), removed("1.38")],
@@ -361,7 +484,10 @@ export const featureGateTable = {
   UnauthenticatedHTTP2DOSMitigation: [beta("1.29")],
   UnknownVersionInteroperabilityProxy: [needs(alpha("1.28"), "APIServerIdentity"), beta("1.36")],
   UnlockWhileProcessingFIFO: [beta("1.36")],
-  UserNamespacesHostNetworkSupport: [needs(alpha("1.35"), "UserNamespacesSupport"), needs(alpha("1.36"), "NodeDeclaredFeatures")],
+  UserNamespacesHostNetworkSupport: [
+    needs(alpha("1.35"), "UserNamespacesSupport"),
+    needs(alpha("1.36"), "NodeDeclaredFeatures"),
+  ],
   UserNamespacesPodSecurityStandards: [alpha("1.33"), removed("1.35")],
   UserNamespacesSupport: [beta("1.33"), ga("1.36")],
   VolumeAttributesClass: [betaOff("1.33"), gaUnlocked("1.34"), ga("1.36")],
@@ -392,7 +518,13 @@ export function gatesIn(version: KubernetesVersion): Map<string, Gate> {
   const found = new Map<string, Gate>();
   for (const [name, history] of Object.entries<readonly StageChange[]>(featureGateTable)) {
     const reached = history.filter(({ since }) => minorOf(since) <= minorOf(version));
-    if (reached.length > 0) found.set(name, Object.assign({}, ...reached, { dependsOn: reached.flatMap((step) => step.dependsOn ?? []) }));
+    if (reached.length > 0)
+      found.set(
+        name,
+        Object.assign({}, ...reached, {
+          dependsOn: reached.flatMap((step) => step.dependsOn ?? []),
+        }),
+      );
   }
   return found;
 }
@@ -401,7 +533,10 @@ export type Feature = keyof typeof featureGateTable;
 
 const componentBase = ["ComponentFlagz", "ComponentStatusz", "NativeHistograms"] as const;
 
-/** The gates that each component reads. The API server also reads the gates that guard API fields, on every write. */
+/**
+ * The gates that each component reads. The API server also reads the gates that guard API fields,
+ * on every write.
+ */
 export const gatesByComponent = {
   apiserver: [
     ...componentBase,
@@ -525,7 +660,9 @@ export const gatesByComponent = {
 
 export type ComponentGate = (typeof gatesByComponent)[keyof typeof gatesByComponent][number];
 
-/** Gates whose fields are stored while the gate is on, but whose behavior kubun does not implement. */
+/**
+ * Gates whose fields are stored while the gate is on, but whose behavior kubun does not implement.
+ */
 export const unimplementedGates: ReadonlySet<string> = new Set<Feature>([
   "CSIControllerGetNodeInfo",
   "CSIVolumeHealth",

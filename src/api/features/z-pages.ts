@@ -17,7 +17,10 @@ export interface ComponentInfo {
   flags(): FlagValues;
 }
 
-/** @param settings /flagz shows `settings.flags`, the command-line flags. If absent, flag values are derived from the settings. */
+/**
+ * @param settings /flagz shows `settings.flags`, the command-line flags. If absent, flag values are
+ *   derived from the settings.
+ */
 export const componentInfo = (
   name: string,
   table: Options,
@@ -62,7 +65,14 @@ function statusz({ gates, paths: others }: ComponentInfo): Content {
   const twoDigits = (n: number) => String(Math.floor(n) % 60).padStart(2, "0");
   return {
     kind: "Statusz",
-    fields: { startTime, uptimeSeconds: seconds, goVersion: "", binaryVersion, emulationVersion: gates.version, paths },
+    fields: {
+      startTime,
+      uptimeSeconds: seconds,
+      goVersion: "",
+      binaryVersion,
+      emulationVersion: gates.version,
+      paths,
+    },
     lines: [
       "",
       `Started: ${startTime}`,
@@ -76,15 +86,23 @@ function statusz({ gates, paths: others }: ComponentInfo): Content {
 
 function flagz(component: ComponentInfo): Content {
   const flags = Object.entries(component.flags()).sort(([a], [b]) => (a < b ? -1 : 1));
-  return { kind: "Flagz", fields: { flags: Object.fromEntries(flags) }, lines: flags.map(([name, value]) => `${name}=${value}`) };
+  return {
+    kind: "Flagz",
+    fields: { flags: Object.fromEntries(flags) },
+    lines: flags.map(([name, value]) => `${name}=${value}`),
+  };
 }
 
 /**
- * Renders /statusz or /flagz, as plain text by default. For JSON or YAML, the Accept header must give the version, group and kind:
- * `application/json;v=v1beta1;g=config.k8s.io;as=Statusz`.
+ * Renders /statusz or /flagz, as plain text by default. For JSON or YAML, the Accept header must
+ * give the version, group and kind: `application/json;v=v1beta1;g=config.k8s.io;as=Statusz`.
  * @param path one of {@link enabledZPagePaths}
  */
-export async function renderZPage(component: ComponentInfo, path: string, accept: string | null | undefined): Promise<Page> {
+export async function renderZPage(
+  component: ComponentInfo,
+  path: string,
+  accept: string | null | undefined,
+): Promise<Page> {
   const { kind, fields, lines } = path === "/flagz" ? flagz(component) : statusz(component);
   const hasBeta = component.gates.has("ZPagesV1beta1");
   for (const { type, parameters } of parseAccept(accept?.trim() || TEXT)) {
@@ -95,17 +113,37 @@ export async function renderZPage(component: ComponentInfo, path: string, accept
     }
     if (as !== kind || g !== GROUP || !(v === "v1alpha1" || (hasBeta && v === "v1beta1"))) continue;
     if (type !== mediaTypes.json && type !== mediaTypes.yaml) continue;
-    const object = { kind, apiVersion: `${GROUP}/${v}`, metadata: { name: component.name }, ...fields };
-    const body = type === mediaTypes.json ? JSON.stringify(object) : (await import("../codec/yaml.ts")).encodeYaml(object);
+    const object = {
+      kind,
+      apiVersion: `${GROUP}/${v}`,
+      metadata: { name: component.name },
+      ...fields,
+    };
+    const body =
+      type === mediaTypes.json
+        ? JSON.stringify(object)
+        : (await import("../codec/yaml.ts")).encodeYaml(object);
     const warning = `299 - "This version of the ${path.slice(1)} endpoint is deprecated. Please use a newer version."`;
-    return { status: 200, headers: { "content-type": type, ...(hasBeta && v === "v1alpha1" && { warning }) }, body };
+    return {
+      status: 200,
+      headers: { "content-type": type, ...(hasBeta && v === "v1alpha1" && { warning }) },
+      body,
+    };
   }
   const { status } = notAcceptable([mediaTypes.json, mediaTypes.yaml, TEXT]);
-  return { status: 406, headers: { "content-type": mediaTypes.json }, body: JSON.stringify(status) };
+  return {
+    status: 406,
+    headers: { "content-type": mediaTypes.json },
+    body: JSON.stringify(status),
+  };
 }
 
 /** {@link renderZPage} for servers that answer with a Response. */
-export async function zPageResponse(component: ComponentInfo, path: string, accept: string | null | undefined): Promise<Response> {
+export async function zPageResponse(
+  component: ComponentInfo,
+  path: string,
+  accept: string | null | undefined,
+): Promise<Response> {
   const page = await renderZPage(component, path, accept);
   return new Response(page.body, page);
 }

@@ -18,7 +18,11 @@ function methodsOf({ group, version }: Kind): ReadonlySet<string> {
 }
 
 test("a collection can be deleted where upstream's can", () => {
-  const theirs = stored.filter((k) => methodsOf(k).has(`deleteCollection${k.namespaced ? "Namespaced" : ""}${k.kind}`));
-  expect(stored.filter((k) => k.verbs.includes("deletecollection")).map(nameOfKind)).toEqual(theirs.map(nameOfKind));
+  const theirs = stored.filter((k) =>
+    methodsOf(k).has(`deleteCollection${k.namespaced ? "Namespaced" : ""}${k.kind}`),
+  );
+  expect(stored.filter((k) => k.verbs.includes("deletecollection")).map(nameOfKind)).toEqual(
+    theirs.map(nameOfKind),
+  );
   expect(theirs.length).toBe(stored.length - 1);
 });

@@ -1,5 +1,5 @@
-// Upstream's OpenAPI markers (+required, +optional, +enum, +listType) that cannot be derived from proto/.
-// The markers affect only the OpenAPI documents, not encoding or validation.
+// Upstream's OpenAPI markers (+required, +optional, +enum, +listType) that cannot be derived from
+// proto/. The markers affect only the OpenAPI documents, not encoding or validation.
 import type { FieldSchema } from "../schema.ts";
 import { existsIn, type KubernetesVersion, type VersionRange } from "../version.ts";
 
@@ -131,7 +131,9 @@ const required: Readonly<Record<string, VersionRange>> = {
   "storagemigration.v1.StorageVersionMigration.spec": since138,
 };
 
-/** Fields whose values are not a closed type in proto/, because handwritten validation checks them. */
+/**
+ * Fields whose values are not a closed type in proto/, because handwritten validation checks them.
+ */
 const enums: Readonly<Record<string, readonly string[]>> = {
   "core.v1.PersistentVolumeClaimStatus.allocatedResourceStatuses": [
     "ControllerResizeInProgress",
@@ -162,24 +164,41 @@ const markedAsList: Readonly<Record<string, VersionRange>> = {
   "k8s.io.apimachinery.pkg.apis.meta.v1.Status.details": until135,
 };
 
-const keyOf = (message: string, { json }: FieldSchema): string => `${message.replace("k8s.io.api.", "")}.${json}`;
+const keyOf = (message: string, { json }: FieldSchema): string =>
+  `${message.replace("k8s.io.api.", "")}.${json}`;
 
-export function isRequired(message: string, field: FieldSchema, version: KubernetesVersion): boolean {
+export function isRequired(
+  message: string,
+  field: FieldSchema,
+  version: KubernetesVersion,
+): boolean {
   const lifetime = required[keyOf(message, field)];
   return lifetime ? existsIn(version, lifetime) : field.required === true;
 }
 
-/** Returns the sorted allowed values of an enum field, or undefined if the field is not a closed enum. */
-export function enumOf(message: string, field: FieldSchema, version: KubernetesVersion): readonly string[] | undefined {
+/**
+ * Returns the sorted allowed values of an enum field, or undefined if the field is not a closed
+ * enum.
+ */
+export function enumOf(
+  message: string,
+  field: FieldSchema,
+  version: KubernetesVersion,
+): readonly string[] | undefined {
   const key = keyOf(message, field);
   if (key in withoutEnum && existsIn(version, withoutEnum[key]!)) return undefined;
   return field.values?.closed ? field.values.values.toSorted() : enums[key];
 }
 
-export function listTypeOf(message: string, field: FieldSchema, version: KubernetesVersion): string | undefined {
+export function listTypeOf(
+  message: string,
+  field: FieldSchema,
+  version: KubernetesVersion,
+): string | undefined {
   const lifetime = markedAsList[keyOf(message, field)];
   return lifetime && existsIn(version, lifetime) ? "atomic" : field.listType;
 }
 
 /** Serializes the tables, so that the OpenAPI documents' hashes change when the tables do. */
-export const annotationsText = (): string => JSON.stringify([required, enums, withoutEnum, markedAsList]);
+export const annotationsText = (): string =>
+  JSON.stringify([required, enums, withoutEnum, markedAsList]);

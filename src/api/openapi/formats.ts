@@ -13,22 +13,33 @@ export interface Format {
   paths(paths: readonly Path[]): Uint8Array;
   definition(name: string, schema: Json): Uint8Array;
   /** @param version of the server */
-  document(version: string, paths: readonly Uint8Array[], definitions: readonly Uint8Array[]): Uint8Array[];
+  document(
+    version: string,
+    paths: readonly Uint8Array[],
+    definitions: readonly Uint8Array[],
+  ): Uint8Array[];
 }
 
 const patchSchema: Json = { type: "object", description: "A patch of the request's content type." };
 
-const itemsOf = (paths: readonly Path[], item: (path: Path) => Json): Json => Object.fromEntries(paths.map((p) => [p.path, item(p)]));
+const itemsOf = (paths: readonly Path[], item: (path: Path) => Json): Json =>
+  Object.fromEntries(paths.map((p) => [p.path, item(p)]));
 
-/** Serializes an object's members for concatenation, without braces and with a leading comma: `,"a":1,"b":2`. */
-const members = (object: Json): Uint8Array => Buffer.from(Object.keys(object).length > 0 ? `,${stringifyJson(object).slice(1, -1)}` : "");
+/**
+ * Serializes an object's members for concatenation, without braces and with a leading comma:
+ * `,"a":1,"b":2`.
+ */
+const members = (object: Json): Uint8Array =>
+  Buffer.from(Object.keys(object).length > 0 ? `,${stringifyJson(object).slice(1, -1)}` : "");
 
 function withoutFirstComma(parts: readonly Uint8Array[]): Uint8Array[] {
   const [first, ...rest] = parts.filter((part) => part.length > 0);
   return first ? [first.subarray(1), ...rest] : [];
 }
 
-/** A placeholder in the serialized document that is replaced by the encoded paths or definitions. */
+/**
+ * A placeholder in the serialized document that is replaced by the encoded paths or definitions.
+ */
 const PLACEHOLDER = "\0";
 
 function json(dialect: Dialect, item: (path: Path) => Json, frame: typeof v2Document): Format {
@@ -37,7 +48,9 @@ function json(dialect: Dialect, item: (path: Path) => Json, frame: typeof v2Docu
     paths: (paths) => members(itemsOf(paths, item)),
     definition: (name, schema) => members({ [name]: schema }),
     document(version, paths, definitions) {
-      const [head, middle, tail] = JSON.stringify(frame(version, PLACEHOLDER, PLACEHOLDER)).split(JSON.stringify(PLACEHOLDER));
+      const [head, middle, tail] = JSON.stringify(frame(version, PLACEHOLDER, PLACEHOLDER)).split(
+        JSON.stringify(PLACEHOLDER),
+      );
       return [
         Buffer.from(`${head}{`),
         ...withoutFirstComma(paths),
@@ -57,5 +70,9 @@ export const v2Protobuf: Format = {
   dialect: 2,
   paths: (paths) => encodeV2({ paths: itemsOf(paths, v2PathItem) }),
   definition: (name, schema) => encodeV2({ definitions: { [name]: schema } }),
-  document: (version, paths, definitions) => [...paths, ...definitions, encodeV2(v2Document(version, {}, { [PATCH_NAME]: patchSchema }))],
+  document: (version, paths, definitions) => [
+    ...paths,
+    ...definitions,
+    encodeV2(v2Document(version, {}, { [PATCH_NAME]: patchSchema })),
+  ],
 };

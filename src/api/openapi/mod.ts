@@ -1,6 +1,6 @@
-// The OpenAPI documents of the apiserver, built when first asked for. A document is a list of encoded parts, one for each kind's paths
-// and one for each schema. Parts are cached separately, so a changed CRD rebuilds only its own parts. The build yields to other requests
-// between parts.
+// The OpenAPI documents of the apiserver, built when first asked for. A document is a list of
+// encoded parts, one for each kind's paths and one for each schema. Parts are cached separately, so
+// a changed CRD rebuilds only its own parts. The build yields to other requests between parts.
 
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
@@ -24,16 +24,26 @@ export interface Document {
   readonly hash: string;
 }
 
-/** The bounds of a time slice in milliseconds. After each slice, the build yields to the event loop. */
+/**
+ * The bounds of a time slice in milliseconds. After each slice, the build yields to the event loop.
+ */
 const [MIN_SLICE, MAX_SLICE] = [10, 50];
 
 /** "api/v1" or "apis/apps/v1": the key of a group version in /openapi/v3. */
-const pathOf = (gv: { group: string; version: string }) => `${gv.group === "" ? "api" : "apis"}/${apiVersion(gv)}`;
+const pathOf = (gv: { group: string; version: string }) =>
+  `${gv.group === "" ? "api" : "apis"}/${apiVersion(gv)}`;
 
 const sha = (text: string) => hexDigest("sha512", text).toUpperCase();
 
-/** Maps items in time slices, yielding to other requests. Items are immutable, so each result is cached with its item. */
-async function cachedMap<K extends object, V>(items: Iterable<K>, cache: WeakMap<K, V>, make: (item: K) => V): Promise<V[]> {
+/**
+ * Maps items in time slices, yielding to other requests. Items are immutable, so each result is
+ * cached with its item.
+ */
+async function cachedMap<K extends object, V>(
+  items: Iterable<K>,
+  cache: WeakMap<K, V>,
+  make: (item: K) => V,
+): Promise<V[]> {
   const results: V[] = [];
   let sliceEnd = performance.now() + MIN_SLICE;
   for (const item of items) {
@@ -42,7 +52,8 @@ async function cachedMap<K extends object, V>(items: Iterable<K>, cache: WeakMap
     const pausedAt = performance.now();
     if (pausedAt < sliceEnd) continue;
     await nextTurn();
-    // Work for as long as the other requests took. With short slices, a busy server would not finish before kubectl times out.
+    // Work for as long as the other requests took. With short slices, a busy server would not
+    // finish before kubectl times out.
     const now = performance.now();
     sliceEnd = now + Math.min(Math.max(now - pausedAt, MIN_SLICE), MAX_SLICE);
   }
@@ -50,7 +61,9 @@ async function cachedMap<K extends object, V>(items: Iterable<K>, cache: WeakMap
 }
 
 /** Upstream defines these for every built-in group version, for its discovery and watch paths. */
-const sharedSchemas = ["APIResourceList", "WatchEvent"].map((name) => messageSchema(`k8s.io.apimachinery.pkg.apis.meta.v1.${name}`));
+const sharedSchemas = ["APIResourceList", "WatchEvent"].map((name) =>
+  messageSchema(`k8s.io.apimachinery.pkg.apis.meta.v1.${name}`),
+);
 
 class Builder {
   readonly #format: Format;
@@ -65,15 +78,24 @@ class Builder {
     const format = this.#format;
     const paths = await cachedMap(kinds, this.#paths, (kind) => {
       const all = pathsOf(kind).sort((a, b) => (a.path < b.path ? -1 : 1));
-      const bodies = all.flatMap((path) => path.operations.flatMap((operation) => [operation.body, operation.response]));
-      return { part: format.paths(all), schemas: [...new Set(bodies.filter((body) => typeof body === "object"))] };
+      const bodies = all.flatMap((path) =>
+        path.operations.flatMap((operation) => [operation.body, operation.response]),
+      );
+      return {
+        part: format.paths(all),
+        schemas: [...new Set(bodies.filter((body) => typeof body === "object"))],
+      };
     });
     const define = definitionBuilder(format.dialect, kinds, version);
-    const roots = [...paths.flatMap((p) => p.schemas), ...(kinds.some((kind) => !kind.definition) ? sharedSchemas : [])];
-    const schemas = [...reachableMessages(roots.map((schema) => schemaForVersion(version, schema)))].sort((a, b) =>
-      a.name < b.name ? -1 : 1,
-    );
-    // Deduplicate by definition name, because a custom kind can have the same name as a built-in schema.
+    const roots = [
+      ...paths.flatMap((p) => p.schemas),
+      ...(kinds.some((kind) => !kind.definition) ? sharedSchemas : []),
+    ];
+    const schemas = [
+      ...reachableMessages(roots.map((schema) => schemaForVersion(version, schema))),
+    ].sort((a, b) => (a.name < b.name ? -1 : 1));
+    // Deduplicate by definition name, because a custom kind can have the same name as a built-in
+    // schema.
     const schemasByName = new Map(schemas.map((schema) => [definitionName(schema.name), schema]));
     const definitions = await cachedMap(schemasByName.values(), this.#definitions, (s) =>
       format.definition(definitionName(s.name), define(s)),
@@ -86,7 +108,11 @@ class Builder {
   }
 }
 
-const builders = { v2Json: new Builder(v2Json), v2Protobuf: new Builder(v2Protobuf), v3: new Builder(v3Json) };
+const builders = {
+  v2Json: new Builder(v2Json),
+  v2Protobuf: new Builder(v2Protobuf),
+  v3: new Builder(v3Json),
+};
 const kindHashes = new WeakMap<Kind, string>();
 let builtinHash: string | undefined;
 
@@ -108,11 +134,19 @@ export class OpenApi {
 
   #kindHashes(kinds: readonly Kind[]): Promise<string[]> {
     return cachedMap(kinds, kindHashes, (kind) =>
-      sha(stringifyJson({ ...kind, definition: kind.definition?.spec ?? kind.schema.customShape?.openApiSchema(3) })),
+      sha(
+        stringifyJson({
+          ...kind,
+          definition: kind.definition?.spec ?? kind.schema.customShape?.openApiSchema(3),
+        }),
+      ),
     );
   }
 
-  /** Hashes a document's inputs, so that the /openapi/v3 index can list the hash without building the document. */
+  /**
+   * Hashes a document's inputs, so that the /openapi/v3 index can list the hash without building
+   * the document.
+   */
   async #hash(kinds: readonly Kind[], format = ""): Promise<string> {
     builtinHash ??= sha(schemaText() + docsText() + annotationsText());
     return sha([builtinHash, this.#version, format, ...(await this.#kindHashes(kinds))].join());
@@ -125,7 +159,9 @@ export class OpenApi {
       await this.#kindHashes([...this.#resources.values()].flat());
       const paths: Record<string, object> = {};
       for (const path of [...this.#resources.keys()].sort())
-        paths[path] = { serverRelativeURL: `/openapi/v3/${path}?hash=${await this.#hash(this.#resources.get(path)!)}` };
+        paths[path] = {
+          serverRelativeURL: `/openapi/v3/${path}?hash=${await this.#hash(this.#resources.get(path)!)}`,
+        };
       const text = JSON.stringify({ paths });
       return { parts: [Buffer.from(text)], hash: sha(text) };
     });
@@ -146,7 +182,10 @@ export class OpenApi {
     const builder = mediaType === "application/json" ? builders.v2Json : builders.v2Protobuf;
     return this.#cached(mediaType, async () => {
       const kinds = [...this.#resources.values()].flat();
-      return { parts: await builder.build(kinds, this.#version), hash: await this.#hash(kinds, mediaType) };
+      return {
+        parts: await builder.build(kinds, this.#version),
+        hash: await this.#hash(kinds, mediaType),
+      };
     });
   }
 }

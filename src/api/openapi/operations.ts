@@ -44,7 +44,9 @@ export interface Operation {
 export function responseTypes({ response, formats, stream }: Operation): readonly string[] {
   if (response === "string") return ["*/*"];
   const objects = formats.map((f) => mediaTypes[f]);
-  return stream ? [...objects, ...formats.filter((f) => f !== "yaml").map((f) => streamTypes[f])] : objects;
+  return stream
+    ? [...objects, ...formats.filter((f) => f !== "yaml").map((f) => streamTypes[f])]
+    : objects;
 }
 
 export interface Path {
@@ -59,9 +61,19 @@ const statusSchema = messageSchema(`${META}Status`);
 export const deleteOptionsSchema = messageSchema(`${META}DeleteOptions`);
 const podLogOptions = messageSchema("k8s.io.api.core.v1.PodLogOptions");
 
-const query = (name: string, type: Parameter["type"], description: string): Parameter => ({ name, in: "query", type, description });
+const query = (name: string, type: Parameter["type"], description: string): Parameter => ({
+  name,
+  in: "query",
+  type,
+  description,
+});
 const pretty = query("pretty", "string", "If 'true', the output is pretty printed.");
-const nameParameter = (kind: string): Parameter => ({ name: "name", in: "path", type: "string", description: `name of the ${kind}` });
+const nameParameter = (kind: string): Parameter => ({
+  name: "name",
+  in: "path",
+  type: "string",
+  description: `name of the ${kind}`,
+});
 const namespaceParameter: Parameter = {
   name: "namespace",
   in: "path",
@@ -69,30 +81,78 @@ const namespaceParameter: Parameter = {
   description: "object name and auth scope, such as for teams and projects",
 };
 
-const dryRun = query("dryRun", "string", "With 'All', the request is processed but nothing is persisted.");
-const fieldManager = query("fieldManager", "string", "The name of the actor that makes the change, for managed fields.");
-const fieldValidation = query("fieldValidation", "string", "What to do about unknown and duplicate fields: Ignore, Warn or Strict.");
-const force = query("force", "boolean", "Force an apply to take over conflicting fields from other managers.");
+const dryRun = query(
+  "dryRun",
+  "string",
+  "With 'All', the request is processed but nothing is persisted.",
+);
+const fieldManager = query(
+  "fieldManager",
+  "string",
+  "The name of the actor that makes the change, for managed fields.",
+);
+const fieldValidation = query(
+  "fieldValidation",
+  "string",
+  "What to do about unknown and duplicate fields: Ignore, Warn or Strict.",
+);
+const force = query(
+  "force",
+  "boolean",
+  "Force an apply to take over conflicting fields from other managers.",
+);
 
 const writeParameters = [dryRun, fieldManager, fieldValidation];
 const listParameters = [
   query("allowWatchBookmarks", "boolean", "Request watch events of type BOOKMARK."),
   query("continue", "string", "The token of the previous page of a list."),
-  query("fieldSelector", "string", "Restricts the returned objects by their fields; everything by default."),
-  query("labelSelector", "string", "Restricts the returned objects by their labels; everything by default."),
+  query(
+    "fieldSelector",
+    "string",
+    "Restricts the returned objects by their fields; everything by default.",
+  ),
+  query(
+    "labelSelector",
+    "string",
+    "Restricts the returned objects by their labels; everything by default.",
+  ),
   query("limit", "integer", "The maximum number of objects in a page of a list."),
-  query("resourceVersion", "string", "Sets a constraint on which resource versions the request may be served from."),
-  query("resourceVersionMatch", "string", "How resourceVersion is applied to a list: Exact or NotOlderThan."),
-  query("sendInitialEvents", "boolean", "Begin a watch with events for all existing objects, followed by a bookmark."),
+  query(
+    "resourceVersion",
+    "string",
+    "Sets a constraint on which resource versions the request may be served from.",
+  ),
+  query(
+    "resourceVersionMatch",
+    "string",
+    "How resourceVersion is applied to a list: Exact or NotOlderThan.",
+  ),
+  query(
+    "sendInitialEvents",
+    "boolean",
+    "Begin a watch with events for all existing objects, followed by a bookmark.",
+  ),
   query("timeoutSeconds", "integer", "Timeout of the list or watch in seconds."),
   query("watch", "boolean", "Watch for changes instead of listing."),
 ];
 const deleteParameters = [
   dryRun,
-  query("gracePeriodSeconds", "integer", "Seconds that the object has to terminate; zero deletes it immediately."),
-  query("ignoreStoreReadErrorWithClusterBreakingPotential", "boolean", "Delete an object even though it can't be read."),
+  query(
+    "gracePeriodSeconds",
+    "integer",
+    "Seconds that the object has to terminate; zero deletes it immediately.",
+  ),
+  query(
+    "ignoreStoreReadErrorWithClusterBreakingPotential",
+    "boolean",
+    "Delete an object even though it can't be read.",
+  ),
   query("orphanDependents", "boolean", "Deprecated: use propagationPolicy."),
-  query("propagationPolicy", "string", "How dependents are garbage collected: Orphan, Background or Foreground."),
+  query(
+    "propagationPolicy",
+    "string",
+    "How dependents are garbage collected: Orphan, Background or Foreground.",
+  ),
 ];
 
 const capitalize = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
@@ -135,7 +195,8 @@ export function pathsOf(info: Kind): Path[] {
     has("create") ? create(info) : undefined,
     has("deletecollection") ? deleteCollection(info) : undefined,
   ]);
-  if (info.namespaced && has("list")) add(`${root}/${info.plural}`, [pretty], [list(info, "ForAllNamespaces")]);
+  if (info.namespaced && has("list"))
+    add(`${root}/${info.plural}`, [pretty], [list(info, "ForAllNamespaces")]);
   add(
     `${scope}/${info.plural}/{name}`,
     [name, ...shared],
@@ -146,7 +207,8 @@ export function pathsOf(info: Kind): Path[] {
       has("delete") ? remove(info) : undefined,
     ],
   );
-  for (const s of info.subresources) add(`${scope}/${info.plural}/{name}/${s}`, [name, ...shared], subresource(info, s));
+  for (const s of info.subresources)
+    add(`${scope}/${info.plural}/{name}/${s}`, [name, ...shared], subresource(info, s));
   return out;
 }
 
@@ -188,9 +250,20 @@ const deleteCollection = (info: Kind): Operation => ({
   ...common(info, info),
   method: "delete",
   action: "deletecollection",
-  id: operationId("delete", { ...info, kind: `Collection${info.namespaced ? "Namespaced" : ""}${info.kind}`, namespaced: false }, ""),
+  id: operationId(
+    "delete",
+    {
+      ...info,
+      kind: `Collection${info.namespaced ? "Namespaced" : ""}${info.kind}`,
+      namespaced: false,
+    },
+    "",
+  ),
   description: `delete collection of ${info.kind}`,
-  parameters: [...deleteParameters, ...listParameters.filter((p) => p.name !== "allowWatchBookmarks" && p.name !== "watch")],
+  parameters: [
+    ...deleteParameters,
+    ...listParameters.filter((p) => p.name !== "allowWatchBookmarks" && p.name !== "watch"),
+  ],
   body: deleteOptionsSchema,
   response: statusSchema,
   successCodes: [200],
@@ -245,7 +318,13 @@ const remove = (info: Kind): Operation => ({
 
 /** Subresources whose requests are upgraded to a stream or proxied. */
 const connectSubresources = new Set(["attach", "exec", "portforward", "proxy"]);
-const connectMethods: Record<string, Method> = { create: "post", get: "get", update: "put", patch: "patch", delete: "delete" };
+const connectMethods: Record<string, Method> = {
+  create: "post",
+  get: "get",
+  update: "put",
+  patch: "patch",
+  delete: "delete",
+};
 
 function subresource(info: Kind, name: string): Operation[] {
   const { verbs, kind } = subresourceOf(info, name);
@@ -265,7 +344,8 @@ function subresource(info: Kind, name: string): Operation[] {
   const operations: Operation[] = [];
   if (verbs.includes("get")) {
     const operation = read(info, suffix, kind);
-    if (name === "log") Object.assign(operation, { response: "string", parameters: optionParameters(podLogOptions) });
+    if (name === "log")
+      Object.assign(operation, { response: "string", parameters: optionParameters(podLogOptions) });
     operations.push(operation);
   }
   if (verbs.includes("create"))

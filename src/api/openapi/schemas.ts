@@ -22,7 +22,9 @@ export const definitionName = (message: string): string =>
 export const PATCH_NAME = "io.k8s.apimachinery.pkg.apis.meta.v1.Patch";
 
 const prefix = { 2: "#/definitions/", 3: "#/components/schemas/" } as const;
-export const schemaRef = ({ name }: MessageSchema, dialect: Dialect): Json => ({ $ref: prefix[dialect] + definitionName(name) });
+export const schemaRef = ({ name }: MessageSchema, dialect: Dialect): Json => ({
+  $ref: prefix[dialect] + definitionName(name),
+});
 
 const scalars: Record<string, Json> = {
   string: { type: "string" },
@@ -39,9 +41,12 @@ const customJsonSchemas: Record<string, (dialect: Dialect) => Json> = {
   TIME: () => ({ type: "string", format: "date-time" }),
   MICRO_TIME: () => ({ type: "string", format: "date-time" }),
   DURATION: () => ({ type: "string" }),
-  QUANTITY: (d) => (d === 2 ? { type: "string" } : { oneOf: [{ type: "string" }, { type: "number" }] }),
+  QUANTITY: (d) =>
+    d === 2 ? { type: "string" } : { oneOf: [{ type: "string" }, { type: "number" }] },
   INT_OR_STRING: (d) =>
-    d === 2 ? { type: "string", format: "int-or-string" } : { format: "int-or-string", oneOf: [{ type: "integer" }, { type: "string" }] },
+    d === 2
+      ? { type: "string", format: "int-or-string" }
+      : { format: "int-or-string", oneOf: [{ type: "integer" }, { type: "string" }] },
   RAW_JSON: () => ({ description: "Any JSON value." }),
   RAW_OBJECT: () => ({ type: "object" }),
   STRING_LIST: () => ({ type: "array", items: { type: "string" } }),
@@ -53,35 +58,55 @@ const customJsonSchemas: Record<string, (dialect: Dialect) => Json> = {
 /** A list of strings is a message only on the wire, and has no definition of its own. */
 const isInlined = (message: MessageSchema): boolean => message.json === "STRING_LIST";
 
-function valueSchema(message: string, f: FieldSchema, dialect: Dialect, version: KubernetesVersion): Json {
+function valueSchema(
+  message: string,
+  f: FieldSchema,
+  dialect: Dialect,
+  version: KubernetesVersion,
+): Json {
   if (f.any) return { type: "object" };
   if (f.message === undefined) {
     const values = enumOf(message, f, version);
     return { ...scalars[f.type!]!, ...(values && { enum: values }) };
   }
-  return isInlined(f.message) ? customJsonSchemas.STRING_LIST!(dialect) : schemaRef(f.message, dialect);
+  return isInlined(f.message)
+    ? customJsonSchemas.STRING_LIST!(dialect)
+    : schemaRef(f.message, dialect);
 }
 
 /** In v3, $ref cannot have siblings, so further keywords need a wrapper. */
 const withSiblings = (schema: Json, keywords: Json, dialect: Dialect): Json => {
   if (Object.keys(keywords).length === 0) return schema;
-  return dialect === 3 && "$ref" in schema ? { allOf: [schema], ...keywords } : { ...schema, ...keywords };
+  return dialect === 3 && "$ref" in schema
+    ? { allOf: [schema], ...keywords }
+    : { ...schema, ...keywords };
 };
 
 function withDefault(f: FieldSchema, schema: Json, dialect: Dialect, inList: boolean): Json {
   if (dialect === 2) return schema;
-  if (f.message !== undefined) return f.pointer && !inList ? schema : withSiblings(schema, isStruct(f) ? { default: {} } : {}, dialect);
+  if (f.message !== undefined)
+    return f.pointer && !inList
+      ? schema
+      : withSiblings(schema, isStruct(f) ? { default: {} } : {}, dialect);
   const zero = zeros[f.type!];
-  return zero === undefined || (f.pointer && !inList) || (!inList && !f.required) ? schema : { ...schema, default: zero };
+  return zero === undefined || (f.pointer && !inList) || (!inList && !f.required)
+    ? schema
+    : { ...schema, default: zero };
 }
 
 const isStruct = (f: FieldSchema) => f.message!.json === "OBJECT";
 
-function property(message: string, f: FieldSchema, dialect: Dialect, version: KubernetesVersion): Json {
+function property(
+  message: string,
+  f: FieldSchema,
+  dialect: Dialect,
+  version: KubernetesVersion,
+): Json {
   const value = valueSchema(message, f, dialect, version);
   let schema: Json;
   if (f.list) schema = { type: "array", items: withDefault(f, value, dialect, true) };
-  else if (f.map) schema = { type: "object", additionalProperties: withDefault(f, value, dialect, true) };
+  else if (f.map)
+    schema = { type: "object", additionalProperties: withDefault(f, value, dialect, true) };
   else schema = withDefault(f, value, dialect, false);
   const keywords: Json = {};
   const doc = docOf(message, f.json);
@@ -100,7 +125,8 @@ function property(message: string, f: FieldSchema, dialect: Dialect, version: Ku
 export const typeMeta: Json = {
   apiVersion: {
     type: "string",
-    description: "APIVersion defines the version of the schema that this object is written in, such as apps/v1.",
+    description:
+      "APIVersion defines the version of the schema that this object is written in, such as apps/v1.",
   },
   kind: { type: "string", description: "What kind of object this is, in camel case." },
 };
@@ -118,7 +144,9 @@ function kindLookup(served: readonly Kind[]): KindsOf {
   const customKinds = served.filter((k) => !builtinKinds.has(k.schema));
   return (schema) =>
     builtinKinds.get(schema) ??
-    customKinds.flatMap((k) => (k.schema === schema ? [k] : k.listSchema === schema ? [{ ...k, kind: k.listKind }] : []));
+    customKinds.flatMap((k) =>
+      k.schema === schema ? [k] : k.listSchema === schema ? [{ ...k, kind: k.listKind }] : [],
+    );
 }
 
 function groupVersionKinds(schema: MessageSchema, kindsOf: KindsOf): Json[] {
@@ -130,16 +158,26 @@ function groupVersionKinds(schema: MessageSchema, kindsOf: KindsOf): Json[] {
       return { group, kind: short, version };
     });
   }
-  return kindsOf(schema.unfilteredSchema ?? schema).map((k) => ({ group: k.group, kind: k.kind, version: k.version }));
+  return kindsOf(schema.unfilteredSchema ?? schema).map((k) => ({
+    group: k.group,
+    kind: k.kind,
+    version: k.version,
+  }));
 }
 
 /** The schema of one message. */
-function definition(schema: MessageSchema, dialect: Dialect, kindsOf: KindsOf, version: KubernetesVersion): Json {
+function definition(
+  schema: MessageSchema,
+  dialect: Dialect,
+  kindsOf: KindsOf,
+  version: KubernetesVersion,
+): Json {
   const gvks = groupVersionKinds(schema, kindsOf);
   const kinds = gvks.length > 0 ? { "x-kubernetes-group-version-kind": gvks } : {};
   if (schema.customShape) return { ...schema.customShape.openApiSchema(dialect), ...kinds };
   const description = docOf(schema.name);
-  if (schema.json !== "OBJECT") return { ...customJsonSchemas[schema.json]!(dialect), ...(description ? { description } : {}) };
+  if (schema.json !== "OBJECT")
+    return { ...customJsonSchemas[schema.json]!(dialect), ...(description ? { description } : {}) };
   const properties: Json = schema.isKind ? { ...typeMeta } : {};
   const required: string[] = [];
   const inlines = schema.fields.some((f) => f.inline);
@@ -175,14 +213,19 @@ export function reachableMessages(roots: Iterable<MessageSchema>): Set<MessageSc
     if (seen.has(schema)) return;
     seen.add(schema);
     if (schema.json !== "OBJECT") return;
-    for (const f of schema.jsonFields) if (f.message && !f.any && !isInlined(f.message)) visit(f.message);
+    for (const f of schema.jsonFields)
+      if (f.message && !f.any && !isInlined(f.message)) visit(f.message);
   };
   for (const r of roots) visit(r);
   return seen;
 }
 
 /** Returns a function that builds message schemas for a document with the `served` kinds. */
-export function definitionBuilder(dialect: Dialect, served: readonly Kind[], version: KubernetesVersion): (schema: MessageSchema) => Json {
+export function definitionBuilder(
+  dialect: Dialect,
+  served: readonly Kind[],
+  version: KubernetesVersion,
+): (schema: MessageSchema) => Json {
   const kindsOf = kindLookup(served);
   return (schema) => definition(schema, dialect, kindsOf, version);
 }

@@ -19,7 +19,10 @@ function message(w: ReverseWriter, write: () => void): void {
   w.varint(w.length - before);
 }
 
-/** Writes an object's members. The writer goes backwards, so it starts with the highest field number. */
+/**
+ * Writes an object's members. The writer goes backwards, so it starts with the highest field
+ * number.
+ */
 function fields(w: ReverseWriter, object: Json, table: Fields, extensions?: number): void {
   if (extensions !== undefined)
     for (const key of Object.keys(object).reverse()) {
@@ -89,7 +92,13 @@ const schemaFields: Fields = {
   properties: [25, named(1, schema)],
 };
 
-const bodyParameter: Fields = { description: [1, text], name: [2, text], in: [3, text], required: [4, text], schema: [5, schema] };
+const bodyParameter: Fields = {
+  description: [1, text],
+  name: [2, text],
+  in: [3, text],
+  required: [4, text],
+  schema: [5, schema],
+};
 const pathParameter: Fields = {
   required: [1, text],
   in: [2, text],
@@ -105,7 +114,10 @@ const parameter: Write = (w, v) => {
   const writeByLocation =
     where === "body"
       ? wrap(1, struct(bodyParameter))
-      : wrap(2, where === "path" ? wrap(4, struct(pathParameter)) : wrap(3, struct(queryParameter)));
+      : wrap(
+          2,
+          where === "path" ? wrap(4, struct(pathParameter)) : wrap(3, struct(queryParameter)),
+        );
   wrap(1, writeByLocation)(w, v);
 };
 
@@ -147,7 +159,13 @@ const document: Fields = {
       }),
     ),
   ],
-  securityDefinitions: [13, named(1, wrap(2, struct({ type: [1, text], name: [2, text], in: [3, text], description: [4, text] })))],
+  securityDefinitions: [
+    13,
+    named(
+      1,
+      wrap(2, struct({ type: [1, text], name: [2, text], in: [3, text], description: [4, text] })),
+    ),
+  ],
 };
 
 /** The protobuf form of a document, or of some of its members. */

@@ -1,8 +1,19 @@
 // The OpenAPI v2 (Swagger) document of all served resources (/openapi/v2).
-import { deleteOptionsSchema, type Operation, type Parameter, type Path, responseTypes } from "./operations.ts";
+import {
+  deleteOptionsSchema,
+  type Operation,
+  type Parameter,
+  type Path,
+  responseTypes,
+} from "./operations.ts";
 import { type Json, PATCH_NAME, schemaRef } from "./schemas.ts";
 
-const codes: Record<number, string> = { 200: "OK", 201: "Created", 202: "Accepted", 401: "Unauthorized" };
+const codes: Record<number, string> = {
+  200: "OK",
+  201: "Created",
+  202: "Accepted",
+  401: "Unauthorized",
+};
 
 const parameter = (p: Parameter): Json => ({
   uniqueItems: true,
@@ -15,8 +26,14 @@ const parameter = (p: Parameter): Json => ({
 
 function body(o: Operation): Json | undefined {
   if (o.body === undefined) return undefined;
-  const schema = o.body === "patch" ? { $ref: `#/definitions/${PATCH_NAME}` } : schemaRef(o.body, 2);
-  return { name: "body", in: "body", ...(o.body === deleteOptionsSchema ? {} : { required: true }), schema };
+  const schema =
+    o.body === "patch" ? { $ref: `#/definitions/${PATCH_NAME}` } : schemaRef(o.body, 2);
+  return {
+    name: "body",
+    in: "body",
+    ...(o.body === deleteOptionsSchema ? {} : { required: true }),
+    schema,
+  };
 }
 
 function operation(o: Operation): Json {
@@ -51,7 +68,12 @@ export function v2Document(version: string, paths: unknown, definitions: unknown
     paths,
     definitions,
     securityDefinitions: {
-      BearerToken: { description: "Bearer Token authentication", type: "apiKey", name: "authorization", in: "header" },
+      BearerToken: {
+        description: "Bearer Token authentication",
+        type: "apiKey",
+        name: "authorization",
+        in: "header",
+      },
     },
     security: [{ BearerToken: [] }],
   };

@@ -1,8 +1,19 @@
 // OpenAPI v3.0 of one group version (/openapi/v3/apis/GROUP/VERSION).
-import { deleteOptionsSchema, type Operation, type Parameter, type Path, responseTypes } from "./operations.ts";
+import {
+  deleteOptionsSchema,
+  type Operation,
+  type Parameter,
+  type Path,
+  responseTypes,
+} from "./operations.ts";
 import { type Json, PATCH_NAME, schemaRef } from "./schemas.ts";
 
-const codes: Record<number, string> = { 200: "OK", 201: "Created", 202: "Accepted", 401: "Unauthorized" };
+const codes: Record<number, string> = {
+  200: "OK",
+  201: "Created",
+  202: "Accepted",
+  401: "Unauthorized",
+};
 
 const parameter = (p: Parameter): Json => ({
   name: p.name,
@@ -12,7 +23,8 @@ const parameter = (p: Parameter): Json => ({
   schema: { type: p.type, uniqueItems: true },
 });
 
-const content = (types: readonly string[], schema: Json): Json => Object.fromEntries(types.map((t) => [t, { schema }]));
+const content = (types: readonly string[], schema: Json): Json =>
+  Object.fromEntries(types.map((t) => [t, { schema }]));
 
 function operation(o: Operation): Json {
   const schema = o.response === "string" ? { type: "string" } : schemaRef(o.response, 3);
@@ -24,9 +36,15 @@ function operation(o: Operation): Json {
     ...(o.parameters.length > 0 ? { parameters: o.parameters.map(parameter) } : {}),
   };
   if (o.body === "patch")
-    out.requestBody = { content: content(o.patchMediaTypes, { $ref: `#/components/schemas/${PATCH_NAME}` }), required: true };
+    out.requestBody = {
+      content: content(o.patchMediaTypes, { $ref: `#/components/schemas/${PATCH_NAME}` }),
+      required: true,
+    };
   else if (o.body !== undefined)
-    out.requestBody = { content: content(["*/*"], schemaRef(o.body, 3)), ...(o.body === deleteOptionsSchema ? {} : { required: true }) };
+    out.requestBody = {
+      content: content(["*/*"], schemaRef(o.body, 3)),
+      ...(o.body === deleteOptionsSchema ? {} : { required: true }),
+    };
   out.responses = Object.fromEntries([
     ...o.successCodes.map((c) => [c, { description: codes[c], content: content(types, schema) }]),
     [401, { description: codes[401] }],
@@ -48,7 +66,14 @@ export function v3Document(version: string, paths: unknown, definitions: unknown
     paths,
     components: {
       schemas: definitions,
-      securitySchemes: { BearerToken: { type: "apiKey", description: "Bearer Token authentication", name: "authorization", in: "header" } },
+      securitySchemes: {
+        BearerToken: {
+          type: "apiKey",
+          description: "Bearer Token authentication",
+          name: "authorization",
+          in: "header",
+        },
+      },
     },
     security: [{ BearerToken: [] }],
   };

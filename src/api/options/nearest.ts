@@ -22,9 +22,13 @@ function distance(a: string, b: string): number {
   return rows[a.length]![b.length]!;
 }
 
-/** The closest name that differs in at most a third of its letters or starts with the text, if any. */
+/**
+ * The closest name that differs in at most a third of its letters or starts with the text, if any.
+ */
 export function closestMatch(input: string, names: readonly string[]): string | undefined {
-  const ranked = names.map((name) => ({ name, edits: distance(input, name) })).sort((a, b) => a.edits - b.edits);
+  const ranked = names
+    .map((name) => ({ name, edits: distance(input, name) }))
+    .sort((a, b) => a.edits - b.edits);
   const best = ranked[0];
   if (best && best.edits <= Math.max(1, Math.floor(best.name.length / 3))) return best.name;
   return input.length > 1 ? names.find((name) => name.startsWith(input)) : undefined;

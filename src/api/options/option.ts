@@ -1,5 +1,5 @@
-// An option has a parser, a default and a help text. Components declare their settings as options (settings.ts), and
-// commands expose them as flags.
+// An option has a parser, a default and a help text. Components declare their settings as options
+// (settings.ts), and commands expose them as flags.
 
 import { homedir, join } from "../../platform/file-system.ts";
 import { formatDuration, parseDuration } from "../codec/time.ts";
@@ -29,7 +29,9 @@ export interface Option<T> {
   readonly hidden?: boolean;
   /** The valid values, if they can be listed. */
   readonly choices?: readonly string[];
-  /** The flag's value is optional. It defaults to `text` unless the next argument matches `value`. */
+  /**
+   * The flag's value is optional. It defaults to `text` unless the next argument matches `value`.
+   */
   readonly optionalValue?: { text: string; value: RegExp };
 }
 
@@ -37,7 +39,10 @@ export interface Option<T> {
 const parseText = (placeholder: string) => (s: string) =>
   /^(FILE|DIR)$/.test(placeholder) && /^~(\/|$)/.test(s) ? join(homedir(), s.slice(1)) : s;
 
-/** Quotes a string default in the help text, as pflag does. `text` skips this for IP addresses, which pflag does not quote. */
+/**
+ * Quotes a string default in the help text, as pflag does. `text` skips this for IP addresses,
+ * which pflag does not quote.
+ */
 const quoted = (s: string) => (s === "" ? "" : JSON.stringify(s));
 
 export const text = (placeholder: string, fallback: string, help: string): Option<string> => ({
@@ -55,7 +60,11 @@ export const optionalText = (placeholder: string, help: string): Option<string |
   parse: parseText(placeholder),
 });
 
-export function choice<const C extends string>(choices: readonly C[], fallback: C, help: string): Option<C> {
+export function choice<const C extends string>(
+  choices: readonly C[],
+  fallback: C,
+  help: string,
+): Option<C> {
   return {
     placeholder: choices.join("|"),
     choices,
@@ -63,7 +72,8 @@ export function choice<const C extends string>(choices: readonly C[], fallback: 
     help,
     show: quoted,
     parse: (s) => {
-      if (!(choices as readonly string[]).includes(s)) throw new Error(`must be one of ${choices.join(", ")}`);
+      if (!(choices as readonly string[]).includes(s))
+        throw new Error(`must be one of ${choices.join(", ")}`);
       return s as C;
     },
   };
@@ -81,7 +91,8 @@ export function integer(
     help,
     parse: (s) => {
       const n = Number(s);
-      if (!/^-?\d+$/.test(s) || n < range[0] || n > range[1]) throw new Error(`must be a whole number from ${range[0]} to ${range[1]}`);
+      if (!/^-?\d+$/.test(s) || n < range[0] || n > range[1])
+        throw new Error(`must be a whole number from ${range[0]} to ${range[1]}`);
       return n;
     },
   };
@@ -99,7 +110,11 @@ export const bool = (fallback: boolean, help: string): Option<boolean> => ({
 });
 
 /** Comma-separated, and may be given more than once. */
-export const list = (placeholder: string, fallback: readonly string[], help: string): Option<readonly string[]> => ({
+export const list = (
+  placeholder: string,
+  fallback: readonly string[],
+  help: string,
+): Option<readonly string[]> => ({
   placeholder,
   fallback,
   help,
@@ -128,8 +143,9 @@ export const takesBooleans = (name: string, flag: Option<unknown>): boolean =>
   flag.boolean === true || name === "feature-gates" || name === "runtime-config";
 
 /**
- * Marks an option that earlier releases ignored, so a cluster's saved configuration may have an invalid value for it.
- * `kubun status` reports an invalid value as a problem, and the cluster still starts.
+ * Marks an option that earlier releases ignored, so a cluster's saved configuration may have an
+ * invalid value for it. `kubun status` reports an invalid value as a problem, and the cluster still
+ * starts.
  */
 export const lenient = <T>(option: Option<T>): Option<T> => ({
   ...option,

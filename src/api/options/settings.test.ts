@@ -11,12 +11,24 @@ const options = {
 };
 
 test("a flag's name derives from the setting's, unless the option overrides it", () => {
-  expect(Object.keys(flagsOf(options))).toEqual(["max-pods", "pod-cidr", "pod-manifest-path", "cluster-dns", "sync-period"]);
+  expect(Object.keys(flagsOf(options))).toEqual([
+    "max-pods",
+    "pod-cidr",
+    "pod-manifest-path",
+    "cluster-dns",
+    "sync-period",
+  ]);
   expect(flagsByField(options)).toEqual({ staticPodPath: "pod-manifest-path" });
 });
 
 test("flag values are returned under the names of the settings", () => {
-  const flags = { "max-pods": 7, "pod-manifest-path": "/etc/pods", "cluster-dns": ["10.0.0.10"], "sync-period": 1000, v: 2 };
+  const flags = {
+    "max-pods": 7,
+    "pod-manifest-path": "/etc/pods",
+    "cluster-dns": ["10.0.0.10"],
+    "sync-period": 1000,
+    v: 2,
+  };
   expect(settingsOf(options, flags)).toEqual({
     maxPods: 7,
     podCIDR: undefined,
@@ -27,5 +39,9 @@ test("flag values are returned under the names of the settings", () => {
 });
 
 test("absent and undefined settings get their defaults", () => {
-  expect(withDefaults(options, { maxPods: undefined, syncPeriod: 0 })).toMatchObject({ maxPods: 110, clusterDNS: [], syncPeriod: 0 });
+  expect(withDefaults(options, { maxPods: undefined, syncPeriod: 0 })).toMatchObject({
+    maxPods: 110,
+    clusterDNS: [],
+    syncPeriod: 0,
+  });
 });

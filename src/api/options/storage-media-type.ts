@@ -6,6 +6,10 @@ export type StorageMediaType = (typeof types)[number];
 
 /** Upstream's --storage-media-type. */
 export const storageMediaType: Option<StorageMediaType> = {
-  ...choice(types, "application/vnd.kubernetes.protobuf", `encoding of objects in etcd: ${types.join(" or ")}; both can be read`),
+  ...choice(
+    types,
+    "application/vnd.kubernetes.protobuf",
+    `encoding of objects in etcd: ${types.join(" or ")}; both can be read`,
+  ),
   placeholder: "TYPE",
 };

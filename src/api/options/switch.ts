@@ -7,6 +7,8 @@ export const isTrue = (value: string): boolean => yes.includes(value);
 
 export function parseNamedBool(name: string, value: string): boolean {
   if (!isTrue(value) && !no.includes(value))
-    throw new Error(`invalid value of ${name}=${value}, err: strconv.ParseBool: parsing ${JSON.stringify(value)}: invalid syntax`);
+    throw new Error(
+      `invalid value of ${name}=${value}, err: strconv.ParseBool: parsing ${JSON.stringify(value)}: invalid syntax`,
+    );
   return isTrue(value);
 }

@@ -5,11 +5,19 @@ import type { Settings } from "./settings.ts";
 import { UsageError } from "./usage-error.ts";
 
 const TLS_1_3 = 0x0304;
-const SUITE = /^TLS_(?:(ECDHE)_)?(RSA|ECDSA)_WITH_(?:AES_(128|256)_(GCM|CBC)_(SHA(?:256|384)?)|(CHACHA20_POLY1305)(?:_SHA256)?)$/;
-/** Suites that cannot be configured: those of TLS 1.3 are always on, as in Go, and weak ones are always off. */
-const FIXED_SUITE = /^TLS_(AES|CHACHA20)_|_WITH_(RC4_128|3DES_EDE_CBC)_SHA$|^TLS_RSA_WITH_AES_128_CBC_SHA256$/;
+const SUITE =
+  /^TLS_(?:(ECDHE)_)?(RSA|ECDSA)_WITH_(?:AES_(128|256)_(GCM|CBC)_(SHA(?:256|384)?)|(CHACHA20_POLY1305)(?:_SHA256)?)$/;
+/**
+ * Suites that cannot be configured: those of TLS 1.3 are always on, as in Go, and weak ones are
+ * always off.
+ */
+const FIXED_SUITE =
+  /^TLS_(AES|CHACHA20)_|_WITH_(RC4_128|3DES_EDE_CBC)_SHA$|^TLS_RSA_WITH_AES_128_CBC_SHA256$/;
 
-/** Converts IANA cipher suite names to OpenSSL's, such as ECDHE-RSA-AES128-GCM-SHA256. Throws for an unknown suite. */
+/**
+ * Converts IANA cipher suite names to OpenSSL's, such as ECDHE-RSA-AES128-GCM-SHA256. Throws for an
+ * unknown suite.
+ */
 export function openSslNames(suites: readonly string[]): string[] {
   return suites
     .filter((name) => !FIXED_SUITE.test(name))
@@ -17,7 +25,9 @@ export function openSslNames(suites: readonly string[]): string[] {
       const [, exchange, signature, bits, mode, hash, chacha] = SUITE.exec(name) ?? [];
       if (!signature) throw new UsageError(`unexpected TLS cipher suite ${JSON.stringify(name)}`);
       const head = exchange ? `${exchange}-${signature}-` : "";
-      return head + (chacha ? "CHACHA20-POLY1305" : `AES${bits}-${mode === "GCM" ? "GCM-" : ""}${hash}`);
+      return (
+        head + (chacha ? "CHACHA20-POLY1305" : `AES${bits}-${mode === "GCM" ? "GCM-" : ""}${hash}`)
+      );
     });
 }
 
@@ -31,11 +41,16 @@ const curves: ReadonlyMap<string, string> = new Map([
 ]);
 
 function checkCurves(ids: readonly string[]): void {
-  if (!ids.every((id) => /^\d+$/.test(id))) throw new Error("must be numbers, such as 29 for X25519");
-  if (ids.length > 0 && !ids.some((id) => ["23", "24", "29"].includes(id))) throw new Error("kubun's own clients need 23, 24 or 29");
+  if (!ids.every((id) => /^\d+$/.test(id)))
+    throw new Error("must be numbers, such as 29 for X25519");
+  if (ids.length > 0 && !ids.some((id) => ["23", "24", "29"].includes(id)))
+    throw new Error("kubun's own clients need 23, 24 or 29");
 }
 
-/** Wraps an option that restricts TLS. Restrictions work only on Bun, so on other runtimes the option rejects a restrictive value. */
+/**
+ * Wraps an option that restricts TLS. Restrictions work only on Bun, so on other runtimes the
+ * option rejects a restrictive value.
+ */
 const tlsRestriction = <T>(option: Option<T>, check?: (value: T) => unknown): Option<T> =>
   lenient({
     ...option,
@@ -49,7 +64,11 @@ const tlsRestriction = <T>(option: Option<T>, check?: (value: T) => unknown): Op
 
 export const tlsOptions = {
   tlsCipherSuites: tlsRestriction(
-    list("NAMES", [], "cipher suites to allow in TLS 1.2, by their IANA names (default: BoringSSL's)"),
+    list(
+      "NAMES",
+      [],
+      "cipher suites to allow in TLS 1.2, by their IANA names (default: BoringSSL's)",
+    ),
     openSslNames,
   ),
   tlsMinVersion: tlsRestriction(
@@ -68,7 +87,11 @@ export const tlsOptions = {
 export type TlsSettings = Settings<typeof tlsOptions>;
 
 /** Converts the settings to a listener's options. */
-export function tlsLimitsOf(settings: TlsSettings): { ciphers: string; curves: string; minVersion?: number } {
+export function tlsLimitsOf(settings: TlsSettings): {
+  ciphers: string;
+  curves: string;
+  minVersion?: number;
+} {
   const { tlsCipherSuites: suites, tlsMinVersion, tlsCurvePreferences: ids } = settings;
   const ciphers = openSslNames(suites).join(":");
   const excludesTls12 = tlsMinVersion === "VersionTLS13" || (suites.length > 0 && ciphers === "");

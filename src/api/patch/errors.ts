@@ -6,8 +6,8 @@ type PatchProblem = "malformed" | "unprocessable" | "internal" | "too-large";
 export class PatchError extends Error {
   override name = "PatchError";
   /**
-   * "malformed" is an invalid patch (400), "unprocessable" one that does not apply (422), "internal" an error without
-   * a code upstream (500), and "too-large" is 413.
+   * "malformed" is an invalid patch (400), "unprocessable" one that does not apply (422),
+   * "internal" an error without a code upstream (500), and "too-large" is 413.
    */
   readonly reason: PatchProblem;
   constructor(reason: PatchProblem, message: string) {

@@ -18,11 +18,16 @@ const malformed = (message: string) => new PatchError("malformed", message);
 const unprocessable = (message: string) => new PatchError("unprocessable", message);
 
 function readOperations(patch: unknown): Operation[] {
-  if (!Array.isArray(patch)) throw malformed("json: cannot unmarshal object into Go value of type jsonpatch.Patch");
+  if (!Array.isArray(patch))
+    throw malformed("json: cannot unmarshal object into Go value of type jsonpatch.Patch");
   if (patch.length > MAX_OPERATIONS)
-    throw new PatchError("too-large", `The allowed maximum operations in a JSON patch is ${MAX_OPERATIONS}, got ${patch.length}`);
+    throw new PatchError(
+      "too-large",
+      `The allowed maximum operations in a JSON patch is ${MAX_OPERATIONS}, got ${patch.length}`,
+    );
   return patch.map((o) => {
-    if (!isObject(o)) throw malformed("json: cannot unmarshal array into Go value of type jsonpatch.Operation");
+    if (!isObject(o))
+      throw malformed("json: cannot unmarshal array into Go value of type jsonpatch.Operation");
     if (typeof o.op !== "string") throw malformed("Unexpected kind: unknown");
     if (typeof o.path !== "string") throw malformed(`${o.op} operation: missing path`);
     return o as unknown as Operation;
@@ -38,7 +43,10 @@ const pointer = (path: string): string[] =>
 type Container = Record<string, unknown> | unknown[];
 const missing = Symbol();
 
-/** Returns the parent object or array of a JSON pointer's target, or undefined if the parent does not exist. */
+/**
+ * Returns the parent object or array of a JSON pointer's target, or undefined if the parent does
+ * not exist.
+ */
 function parentOf(root: unknown, tokens: string[]): Container | undefined {
   let node: unknown = root;
   for (const token of tokens.slice(0, -1)) {
@@ -57,7 +65,9 @@ function child(node: unknown, token: string): unknown {
   return isObject(node) && Object.hasOwn(node, token) ? node[token] : missing;
 }
 
-/** Parses a list index. A negative index counts from the end, as in upstream's JSON patch library. */
+/**
+ * Parses a list index. A negative index counts from the end, as in upstream's JSON patch library.
+ */
 function index(token: string, length: number, insert: boolean): number | undefined {
   if (token === "-" && insert) return length;
   if (!/^-?\d+$/.test(token)) return undefined;
@@ -74,12 +84,17 @@ function add(root: { value: unknown }, path: string, value: unknown): void {
   }
   const tokens = pointer(path);
   const parent = parentOf(root.value, tokens);
-  if (!parent) throw unprocessable(`add operation does not apply: doc is missing path: "${path}": missing value`);
+  if (!parent)
+    throw unprocessable(
+      `add operation does not apply: doc is missing path: "${path}": missing value`,
+    );
   const key = tokens[tokens.length - 1]!;
   if (Array.isArray(parent)) {
     const i = index(key, parent.length, true);
     if (i === undefined)
-      throw unprocessable(`error in add for path: '${path}': Unable to access invalid index: ${key}: invalid index referenced`);
+      throw unprocessable(
+        `error in add for path: '${path}': Unable to access invalid index: ${key}: invalid index referenced`,
+      );
     parent.splice(i, 0, value);
   } else setKey(parent, key, value);
 }
@@ -87,16 +102,23 @@ function add(root: { value: unknown }, path: string, value: unknown): void {
 function remove(root: { value: unknown }, path: string, op: string): unknown {
   const tokens = pointer(path);
   const parent = parentOf(root.value, tokens);
-  if (!parent) throw unprocessable(`${op} operation does not apply: doc is missing path: "${path}": missing value`);
+  if (!parent)
+    throw unprocessable(
+      `${op} operation does not apply: doc is missing path: "${path}": missing value`,
+    );
   const key = tokens[tokens.length - 1]!;
   const value = child(parent, key);
   if (Array.isArray(parent)) {
     if (value === missing)
-      throw unprocessable(`error in ${op} for path: '${path}': Unable to access invalid index: ${key}: invalid index referenced`);
+      throw unprocessable(
+        `error in ${op} for path: '${path}': Unable to access invalid index: ${key}: invalid index referenced`,
+      );
     parent.splice(index(key, parent.length, false)!, 1);
   } else {
     if (value === missing)
-      throw unprocessable(`error in ${op} for path: '${path}': Unable to remove nonexistent key: ${key}: missing value`);
+      throw unprocessable(
+        `error in ${op} for path: '${path}': Unable to remove nonexistent key: ${key}: missing value`,
+      );
     delete parent[key];
   }
   return value;
@@ -118,11 +140,18 @@ function replace(root: { value: unknown }, path: string, value: unknown): void {
   }
   const tokens = pointer(path);
   const parent = parentOf(root.value, tokens);
-  if (!parent) throw unprocessable(`replace operation does not apply: doc is missing path: ${path}: missing value`);
+  if (!parent)
+    throw unprocessable(
+      `replace operation does not apply: doc is missing path: ${path}: missing value`,
+    );
   const key = tokens[tokens.length - 1]!;
-  // Contrary to RFC 6902, replacing an absent member sets it. Upstream's library does that, and controllers rely on it.
+  // Contrary to RFC 6902, replacing an absent member sets it. Upstream's library does that, and
+  // controllers rely on it.
   if (!Array.isArray(parent)) return setKey(parent, key, value);
-  if (child(parent, key) === missing) throw unprocessable(`replace operation does not apply: doc is missing key: ${path}: missing value`);
+  if (child(parent, key) === missing)
+    throw unprocessable(
+      `replace operation does not apply: doc is missing key: ${path}: missing value`,
+    );
   parent[index(key, parent.length, false)!] = value;
 }
 
@@ -133,7 +162,9 @@ function sourceValue(root: { value: unknown }, o: Operation): unknown {
   if (value !== missing) return value;
   const parent = parentOf(root.value, pointer(o.from));
   if (parent && !Array.isArray(parent)) return null;
-  throw unprocessable(`${o.op} operation does not apply: doc is missing from path: ${o.from}: missing value`);
+  throw unprocessable(
+    `${o.op} operation does not apply: doc is missing from path: ${o.from}: missing value`,
+  );
 }
 
 interface Document {
@@ -164,10 +195,13 @@ const operations: Record<string, (root: Document, o: Operation) => void> = {
   copy: (root, o) => add(root, o.path, copySourceValue(root, o)),
   test: (root, o) => {
     if (o.path !== "" && !parentOf(root.value, pointer(o.path)))
-      throw unprocessable(`test operation does not apply: is missing path: ${o.path}: missing value`);
+      throw unprocessable(
+        `test operation does not apply: is missing path: ${o.path}: missing value`,
+      );
     const found = read(root, o.path);
     // An absent member equals null.
-    if (!deepEqual(found === missing ? null : found, o.value ?? null)) throw unprocessable(`testing value ${o.path} failed: test failed`);
+    if (!deepEqual(found === missing ? null : found, o.value ?? null))
+      throw unprocessable(`testing value ${o.path} failed: test failed`);
   },
 };
 
@@ -180,18 +214,25 @@ export function applyJsonPatch(original: unknown, patch: unknown): unknown {
     if (!run) throw unprocessable(`Unexpected kind: ${o.op}`);
     run(root, o);
   }
-  // The parsers limit the depth of the object and the patch, but combining the two can exceed the limit.
-  if (isDeeperThan(root.value, MAX_DEPTH)) throw unprocessable(`exceeded max depth of ${MAX_DEPTH}`);
+  // The parsers limit the depth of the object and the patch, but combining the two can exceed the
+  // limit.
+  if (isDeeperThan(root.value, MAX_DEPTH))
+    throw unprocessable(`exceeded max depth of ${MAX_DEPTH}`);
   return root.value;
 }
 
-/** The values that a patch adds, each at its path, in the shape of a merge patch. List indexes become keys. */
+/**
+ * The values that a patch adds, each at its path, in the shape of a merge patch. List indexes
+ * become keys.
+ */
 export function valuesAddedByPatch(patch: unknown): unknown {
   const root: Record<string, unknown> = {};
-  // Tracks the objects created here. Only these may be mutated, because all other values belong to the patch.
+  // Tracks the objects created here. Only these may be mutated, because all other values belong to
+  // the patch.
   const created = new Set<unknown>();
   for (const operation of Array.isArray(patch) ? patch : []) {
-    if (typeof operation?.path !== "string" || !["add", "replace", "remove"].includes(operation.op)) continue;
+    if (typeof operation?.path !== "string" || !["add", "replace", "remove"].includes(operation.op))
+      continue;
     const tokens = ["value", ...pointer(operation.path)].slice(0, MAX_DEPTH);
     let node = root;
     for (const token of tokens.slice(0, -1)) {

@@ -53,7 +53,11 @@ const template = (spec: object) => ({ spec: { template: { spec } } });
 const order = (...names: string[]) => names.map((name) => ({ name }));
 
 const patches: [type: "strategic" | "merge" | "json", what: string, patch: unknown][] = [
-  ["strategic", "changes an element by its key", template({ containers: [{ name: "b", image: "b:2" }] })],
+  [
+    "strategic",
+    "changes an element by its key",
+    template({ containers: [{ name: "b", image: "b:2" }] }),
+  ],
   ["strategic", "adds an element", template({ containers: [{ name: "n", image: "n:1" }] })],
   [
     "strategic",
@@ -66,7 +70,11 @@ const patches: [type: "strategic" | "merge" | "json", what: string, patch: unkno
     }),
   ],
   ["strategic", "deletes an element", template({ containers: [{ name: "s", $patch: "delete" }] })],
-  ["strategic", "replaces a list", template({ containers: [{ name: "z", image: "z" }, { $patch: "replace" }] })],
+  [
+    "strategic",
+    "replaces a list",
+    template({ containers: [{ name: "z", image: "z" }, { $patch: "replace" }] }),
+  ],
   [
     "strategic",
     "replaces lists without a merge key",
@@ -91,24 +99,47 @@ const patches: [type: "strategic" | "merge" | "json", what: string, patch: unkno
   [
     "strategic",
     "orders as it is told",
-    template({ "$setElementOrder/containers": order("b", "n", "a"), containers: [{ name: "n", image: "n:1" }] }),
+    template({
+      "$setElementOrder/containers": order("b", "n", "a"),
+      containers: [{ name: "n", image: "n:1" }],
+    }),
   ],
-  ["strategic", "orders without changing", template({ "$setElementOrder/containers": order("b", "a") })],
+  [
+    "strategic",
+    "orders without changing",
+    template({ "$setElementOrder/containers": order("b", "a") }),
+  ],
   ["strategic", "unites lists of strings", { metadata: { finalizers: ["x/c", "x/a"] } }],
   [
     "strategic",
     "takes out of lists of strings",
-    { metadata: { "$deleteFromPrimitiveList/finalizers": ["x/a"], "$setElementOrder/finalizers": ["x/c", "x/b"], finalizers: ["x/c"] } },
+    {
+      metadata: {
+        "$deleteFromPrimitiveList/finalizers": ["x/a"],
+        "$setElementOrder/finalizers": ["x/c", "x/b"],
+        finalizers: ["x/c"],
+      },
+    },
   ],
-  ["strategic", "retains keys", { spec: { strategy: { $retainKeys: ["type"], type: "Recreate" } } }],
+  [
+    "strategic",
+    "retains keys",
+    { spec: { strategy: { $retainKeys: ["type"], type: "Recreate" } } },
+  ],
   [
     "strategic",
     "retains keys of an element",
-    template({ volumes: [{ name: "v", $retainKeys: ["name", "secret"], secret: { secretName: "q" } }] }),
+    template({
+      volumes: [{ name: "v", $retainKeys: ["name", "secret"], secret: { secretName: "q" } }],
+    }),
   ],
   ["strategic", "replaces a map", { metadata: { labels: { $patch: "replace", c: "3" } } }],
   ["strategic", "empties a map", { metadata: { labels: { $patch: "delete" } } }],
-  ["strategic", "deletes by null", { metadata: { labels: { a: null, z: null } }, spec: { replicas: null } }],
+  [
+    "strategic",
+    "deletes by null",
+    { metadata: { labels: { a: null, z: null } }, spec: { replicas: null } },
+  ],
   ["merge", "replaces lists", template({ containers: [{ name: "b", image: "b:2" }] })],
   ["merge", "deletes by null", { metadata: { labels: { a: null } }, spec: { strategy: null } }],
   [
@@ -137,12 +168,31 @@ const canonical = (value: unknown) => decodeJson(schema, value).object;
 async function kubectlPatch(directory: string, type: string, patch: unknown): Promise<unknown> {
   const file = join(directory, "object.json");
   writeFileSync(file, JSON.stringify(original));
-  const p = Bun.spawn([kubectl!, "patch", "--local", "-f", file, "--type", type, "-p", JSON.stringify(patch), "-o", "json"], {
-    stdout: "pipe",
-    stderr: "pipe",
-    env: { ...process.env, KUBECONFIG: "/dev/null" },
-  });
-  const [out, err] = await Promise.all([new Response(p.stdout).text(), new Response(p.stderr).text(), p.exited]);
+  const p = Bun.spawn(
+    [
+      kubectl!,
+      "patch",
+      "--local",
+      "-f",
+      file,
+      "--type",
+      type,
+      "-p",
+      JSON.stringify(patch),
+      "-o",
+      "json",
+    ],
+    {
+      stdout: "pipe",
+      stderr: "pipe",
+      env: { ...process.env, KUBECONFIG: "/dev/null" },
+    },
+  );
+  const [out, err] = await Promise.all([
+    new Response(p.stdout).text(),
+    new Response(p.stderr).text(),
+    p.exited,
+  ]);
   if (out === "") throw new Error(err);
   return JSON.parse(out) as unknown;
 }
@@ -151,7 +201,9 @@ for (const [type, what, patch] of patches) {
   test.skipIf(lacks("kubectl"))(`a ${type} patch ${what} as in kubectl`, async () => {
     const directory = mkdtempSync(join(tmpdir(), "kubun-patch-"));
     try {
-      expect(canonical(ours[type](original, patch))).toEqual(canonical(await kubectlPatch(directory, type, patch)));
+      expect(canonical(ours[type](original, patch))).toEqual(
+        canonical(await kubectlPatch(directory, type, patch)),
+      );
     } finally {
       rmSync(directory, { recursive: true });
     }

@@ -1,9 +1,13 @@
-// Orders a merged list. Patched elements take the patch's order, the rest keep theirs, and the two are interleaved.
+// Orders a merged list. Patched elements take the patch's order, the rest keep theirs, and the two
+// are interleaved.
 
 import { isObject } from "../equal.ts";
 import { goText } from "./errors.ts";
 
-/** Returns a Map key that identifies a list element: the value of its merge key, or the element itself if the list has no merge key. */
+/**
+ * Returns a Map key that identifies a list element: the value of its merge key, or the element
+ * itself if the list has no merge key.
+ */
 export function mergeKeyValue(element: unknown, key: string): unknown {
   const id = key !== "" && isObject(element) ? element[key] : element;
   return typeof id === "object" && id !== null ? `\0${goText(id)}` : id;
@@ -42,7 +46,12 @@ function interleave(patchItems: unknown[], serverOnlyItems: unknown[], inLive: I
 }
 
 /** Orders `merged` by a $setElementOrder list, which holds elements or their merge keys. */
-export function orderBySetElementOrder(merged: unknown[], order: unknown[], live: unknown[], key: string): unknown[] {
+export function orderBySetElementOrder(
+  merged: unknown[],
+  order: unknown[],
+  live: unknown[],
+  key: string,
+): unknown[] {
   const [inOrder, inLive] = [indexer(order, key), indexer(live, key)];
   const patchItems = merged.filter((x) => inOrder(x) >= 0);
   const serverOnlyItems = merged.filter((x) => inOrder(x) < 0);
@@ -50,7 +59,12 @@ export function orderBySetElementOrder(merged: unknown[], order: unknown[], live
 }
 
 /** Orders `merged` by the elements of the patch itself. */
-export function orderByPatch(merged: unknown[], patch: unknown[], live: unknown[], key: string): unknown[] {
+export function orderByPatch(
+  merged: unknown[],
+  patch: unknown[],
+  live: unknown[],
+  key: string,
+): unknown[] {
   return orderBySetElementOrder(
     merged,
     patch.filter((x) => !(isObject(x) && "$patch" in x)),

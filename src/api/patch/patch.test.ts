@@ -6,12 +6,17 @@ import { applyMergePatch } from "./merge.ts";
 import { applyStrategicMergePatch } from "./strategic.ts";
 
 const pod = (original: unknown, patch: unknown) =>
-  applyStrategicMergePatch(deepFreeze(original), deepFreeze(patch), messageSchema("k8s.io.api.core.v1.Pod")) as Record<string, never>;
+  applyStrategicMergePatch(
+    deepFreeze(original),
+    deepFreeze(patch),
+    messageSchema("k8s.io.api.core.v1.Pod"),
+  ) as Record<string, never>;
 const deployment = (original: unknown, patch: unknown) =>
-  applyStrategicMergePatch(deepFreeze(original), deepFreeze(patch), messageSchema("k8s.io.api.apps.v1.Deployment")) as Record<
-    string,
-    never
-  >;
+  applyStrategicMergePatch(
+    deepFreeze(original),
+    deepFreeze(patch),
+    messageSchema("k8s.io.api.apps.v1.Deployment"),
+  ) as Record<string, never>;
 
 test("RFC 7386's examples merge as the RFC says", () => {
   const cases: [unknown, unknown, unknown][] = [
@@ -32,7 +37,8 @@ test("RFC 7386's examples merge as the RFC says", () => {
     [{ a: [1] }, { a: [{ b: null, c: [{ d: null }] }, null] }, { a: [{ c: [{}] }, null] }],
     [{ a: {} }, { a: [{ b: null }] }, { a: [{ b: null }] }],
   ];
-  for (const [original, patch, want] of cases) expect(applyMergePatch(deepFreeze(original), patch)).toEqual(want);
+  for (const [original, patch, want] of cases)
+    expect(applyMergePatch(deepFreeze(original), patch)).toEqual(want);
 });
 
 test("JSON patch operations apply in order", () => {
@@ -56,15 +62,31 @@ test("JSON patch operations apply in order", () => {
 test("a JSON patch that does not apply fails with upstream's message", () => {
   const cases: [unknown, string][] = [
     [[{ op: "test", path: "/a", value: 2 }], "testing value /a failed: test failed"],
-    [[{ op: "replace", path: "/b/c", value: 2 }], "replace operation does not apply: doc is missing path: /b/c: missing value"],
-    [[{ op: "replace", path: "/list/1", value: 2 }], "replace operation does not apply: doc is missing key: /list/1: missing value"],
-    [[{ op: "move", from: "/b", path: "/c" }], "Unable to remove nonexistent key: b: missing value"],
-    [[{ op: "add", path: "/b/c", value: 2 }], 'add operation does not apply: doc is missing path: "/b/c": missing value'],
-    [[{ op: "remove", path: "/b" }], "error in remove for path: '/b': Unable to remove nonexistent key: b: missing value"],
+    [
+      [{ op: "replace", path: "/b/c", value: 2 }],
+      "replace operation does not apply: doc is missing path: /b/c: missing value",
+    ],
+    [
+      [{ op: "replace", path: "/list/1", value: 2 }],
+      "replace operation does not apply: doc is missing key: /list/1: missing value",
+    ],
+    [
+      [{ op: "move", from: "/b", path: "/c" }],
+      "Unable to remove nonexistent key: b: missing value",
+    ],
+    [
+      [{ op: "add", path: "/b/c", value: 2 }],
+      'add operation does not apply: doc is missing path: "/b/c": missing value',
+    ],
+    [
+      [{ op: "remove", path: "/b" }],
+      "error in remove for path: '/b': Unable to remove nonexistent key: b: missing value",
+    ],
     [[{ op: "spin", path: "/b" }], "Unexpected kind: spin"],
     [{}, "json: cannot unmarshal object into Go value of type jsonpatch.Patch"],
   ];
-  for (const [patch, error] of cases) expect(() => applyJsonPatch({ a: 1, list: [0] }, patch)).toThrow(error);
+  for (const [patch, error] of cases)
+    expect(() => applyJsonPatch({ a: 1, list: [0] }, patch)).toThrow(error);
 });
 
 test("lists merge by their merge key; what is new comes first, the rest keeps its order", () => {
@@ -94,14 +116,25 @@ test("lists merge by their merge key; what is new comes first, the rest keeps it
   expect(pod(original, { spec: { containers: [{ name: "a", $patch: "delete" }] } }).spec).toEqual({
     containers: [{ name: "b", image: "1" }],
   } as never);
-  expect(pod(original, { spec: { containers: [{ name: "z" }, { $patch: "replace" }] } }).spec).toEqual({
+  expect(
+    pod(original, { spec: { containers: [{ name: "z" }, { $patch: "replace" }] } }).spec,
+  ).toEqual({
     containers: [{ name: "z" }],
   } as never);
 });
 
 test("atomic lists and fields with strategy replace are replaced", () => {
-  const original = { spec: { containers: [{ name: "a", command: ["x", "y"], args: ["1"] }], tolerations: [{ key: "a" }] } };
-  expect(pod(original, { spec: { containers: [{ name: "a", command: ["z"] }], tolerations: [{ key: "b" }] } }).spec).toEqual({
+  const original = {
+    spec: {
+      containers: [{ name: "a", command: ["x", "y"], args: ["1"] }],
+      tolerations: [{ key: "a" }],
+    },
+  };
+  expect(
+    pod(original, {
+      spec: { containers: [{ name: "a", command: ["z"] }], tolerations: [{ key: "b" }] },
+    }).spec,
+  ).toEqual({
     containers: [{ name: "a", command: ["z"], args: ["1"] }],
     tolerations: [{ key: "b" }],
   } as never);
@@ -109,8 +142,12 @@ test("atomic lists and fields with strategy replace are replaced", () => {
 
 test("lists of strings with the merge strategy are united, and $deleteFromPrimitiveList removes items", () => {
   const original = { metadata: { finalizers: ["a", "b"] } };
-  expect(pod(original, { metadata: { finalizers: ["c", "a"] } }).metadata).toEqual({ finalizers: ["c", "a", "b"] } as never);
-  expect(pod(original, { metadata: { "$deleteFromPrimitiveList/finalizers": ["a"] } }).metadata).toEqual({ finalizers: ["b"] } as never);
+  expect(pod(original, { metadata: { finalizers: ["c", "a"] } }).metadata).toEqual({
+    finalizers: ["c", "a", "b"],
+  } as never);
+  expect(
+    pod(original, { metadata: { "$deleteFromPrimitiveList/finalizers": ["a"] } }).metadata,
+  ).toEqual({ finalizers: ["b"] } as never);
 });
 
 test("$setElementOrder sorts the listed elements, and server-only elements keep their positions", () => {
@@ -123,26 +160,41 @@ test("$setElementOrder sorts the listed elements, and server-only elements keep 
     },
   };
   Reflect.deleteProperty(patch.spec, "$setElementOrder");
-  expect(pod(original, patch).spec).toEqual({ containers: [{ name: "server" }, { name: "b" }, { name: "c" }, { name: "a" }] } as never);
+  expect(pod(original, patch).spec).toEqual({
+    containers: [{ name: "server" }, { name: "b" }, { name: "c" }, { name: "a" }],
+  } as never);
 });
 
 test("$retainKeys clears the members it does not name", () => {
-  const original = { spec: { strategy: { type: "RollingUpdate", rollingUpdate: { maxSurge: 1 } } } };
-  expect(deployment(original, { spec: { strategy: { $retainKeys: ["type"], type: "Recreate" } } }).spec).toEqual({
+  const original = {
+    spec: { strategy: { type: "RollingUpdate", rollingUpdate: { maxSurge: 1 } } },
+  };
+  expect(
+    deployment(original, { spec: { strategy: { $retainKeys: ["type"], type: "Recreate" } } }).spec,
+  ).toEqual({
     strategy: { type: "Recreate" },
   } as never);
 });
 
 test("$patch replaces or empties a map", () => {
   const original = { metadata: { labels: { a: "1", b: "2" } } };
-  expect(pod(original, { metadata: { labels: { $patch: "replace", c: "3" } } }).metadata).toEqual({ labels: { c: "3" } } as never);
-  expect(pod(original, { metadata: { labels: { $patch: "delete" } } }).metadata).toEqual({ labels: {} } as never);
-  expect(() => pod(original, { metadata: { labels: { $patch: "spin" } } })).toThrow("unknown patch type");
+  expect(pod(original, { metadata: { labels: { $patch: "replace", c: "3" } } }).metadata).toEqual({
+    labels: { c: "3" },
+  } as never);
+  expect(pod(original, { metadata: { labels: { $patch: "delete" } } }).metadata).toEqual({
+    labels: {},
+  } as never);
+  expect(() => pod(original, { metadata: { labels: { $patch: "spin" } } })).toThrow(
+    "unknown patch type",
+  );
 });
 
 test("null deletes a field, and is ignored if the field is absent", () => {
   expect(
-    pod({ metadata: { labels: { a: "1" } } }, { metadata: { labels: { a: null }, annotations: { x: null, y: "1" } } }).metadata,
+    pod(
+      { metadata: { labels: { a: "1" } } },
+      { metadata: { labels: { a: null }, annotations: { x: null, y: "1" } } },
+    ).metadata,
   ).toEqual({
     labels: {},
     annotations: { y: "1" },
@@ -150,12 +202,17 @@ test("null deletes a field, and is ignored if the field is absent", () => {
 });
 
 test("an element without its merge key is refused", () => {
-  expect(() => pod({ spec: { containers: [{ name: "a" }] } }, { spec: { containers: [{ image: "x" }] } })).toThrow(
-    "map: map[image:x] does not contain declared merge key: name",
-  );
+  expect(() =>
+    pod({ spec: { containers: [{ name: "a" }] } }, { spec: { containers: [{ image: "x" }] } }),
+  ).toThrow("map: map[image:x] does not contain declared merge key: name");
 });
 
 test("a JSON patch replaces members that are not there, and tests nothing below a value", () => {
-  expect(applyJsonPatch({ a: 1 }, [{ op: "replace", path: "/b", value: 2 }])).toEqual({ a: 1, b: 2 });
-  expect(() => applyJsonPatch({ a: "x" }, [{ op: "test", path: "/a/b", value: null }])).toThrow("missing path");
+  expect(applyJsonPatch({ a: 1 }, [{ op: "replace", path: "/b", value: 2 }])).toEqual({
+    a: 1,
+    b: 2,
+  });
+  expect(() => applyJsonPatch({ a: "x" }, [{ op: "test", path: "/a/b", value: null }])).toThrow(
+    "missing path",
+  );
 });

@@ -41,11 +41,18 @@ const ruleOf = (schema: MessageSchema | undefined, key: string): Rule => {
 
 /** Strips directives and nulls from a patch value that has no counterpart in the original. */
 function withoutDirectives(value: unknown): unknown {
-  if (Array.isArray(value)) return value.filter((v) => !(isObject(v) && DIRECTIVE in v)).map(withoutDirectives);
+  if (Array.isArray(value))
+    return value.filter((v) => !(isObject(v) && DIRECTIVE in v)).map(withoutDirectives);
   if (!isObject(value)) return value;
   const out: Json = {};
   for (const key in value) {
-    if (key === DIRECTIVE || key === RETAIN_KEYS || key.startsWith(DELETE_PRIMITIVES) || key.startsWith(SET_ELEMENT_ORDER)) continue;
+    if (
+      key === DIRECTIVE ||
+      key === RETAIN_KEYS ||
+      key.startsWith(DELETE_PRIMITIVES) ||
+      key.startsWith(SET_ELEMENT_ORDER)
+    )
+      continue;
     if (value[key] !== null) setKey(out, key, withoutDirectives(value[key]));
   }
   return out;
@@ -81,7 +88,13 @@ function mergeMap(original: Json, patch: Json, schema: MessageSchema | undefined
   }
   for (const key in patch) {
     const v = patch[key];
-    if (key === DIRECTIVE || key === RETAIN_KEYS || key.startsWith(SET_ELEMENT_ORDER) || ordered.has(key)) continue;
+    if (
+      key === DIRECTIVE ||
+      key === RETAIN_KEYS ||
+      key.startsWith(SET_ELEMENT_ORDER) ||
+      ordered.has(key)
+    )
+      continue;
     if (key.startsWith(DELETE_PRIMITIVES)) {
       const field = key.slice(DELETE_PRIMITIVES.length);
       const list = out[field];
@@ -89,22 +102,33 @@ function mergeMap(original: Json, patch: Json, schema: MessageSchema | undefined
       const deleted = new Set(v);
       out[field] = list.filter((x) => !deleted.has(x));
     } else if (v === null) delete out[key];
-    else setKey(out, key, mergeValue(Object.hasOwn(out, key) ? out[key] : undefined, v, ruleOf(schema, key)));
+    else
+      setKey(
+        out,
+        key,
+        mergeValue(Object.hasOwn(out, key) ? out[key] : undefined, v, ruleOf(schema, key)),
+      );
   }
   return out;
 }
 
 function mergeValue(original: unknown, patch: unknown, rule: Rule): unknown {
-  if (isObject(patch)) return isObject(original) && !rule.replaceMap ? mergeMap(original, patch, rule.schema) : mapWithoutDirectives(patch);
-  if (Array.isArray(patch) && Array.isArray(original) && rule.mergeList) return mergeList(original, patch, rule);
+  if (isObject(patch))
+    return isObject(original) && !rule.replaceMap
+      ? mergeMap(original, patch, rule.schema)
+      : mapWithoutDirectives(patch);
+  if (Array.isArray(patch) && Array.isArray(original) && rule.mergeList)
+    return mergeList(original, patch, rule);
   return withoutDirectives(patch);
 }
 
 /** Like `withoutDirectives`, for a map. `$patch: delete` yields an empty one. */
-const mapWithoutDirectives = (patch: Json): unknown => (patch[DIRECTIVE] === "delete" ? {} : withoutDirectives(patch));
+const mapWithoutDirectives = (patch: Json): unknown =>
+  patch[DIRECTIVE] === "delete" ? {} : withoutDirectives(patch);
 
 function mergeOrdered(out: Json, patch: Json, field: string, order: unknown, rule: Rule): void {
-  if (!Array.isArray(order)) throw malformed(`invalid patch format of ${SET_ELEMENT_ORDER}${field}`);
+  if (!Array.isArray(order))
+    throw malformed(`invalid patch format of ${SET_ELEMENT_ORDER}${field}`);
   const original = out[field];
   const change = patch[field];
   if (change === null) {
@@ -113,9 +137,14 @@ function mergeOrdered(out: Json, patch: Json, field: string, order: unknown, rul
   }
   if (!Array.isArray(original) && !Array.isArray(change)) return;
   let merged: unknown[];
-  if (Array.isArray(original) && Array.isArray(change)) merged = mergeElements(original, change, rule);
+  if (Array.isArray(original) && Array.isArray(change))
+    merged = mergeElements(original, change, rule);
   else merged = Array.isArray(original) ? original : (withoutDirectives(change) as unknown[]);
-  setKey(out, field, orderBySetElementOrder(merged, order, Array.isArray(original) ? original : [], rule.mergeKey));
+  setKey(
+    out,
+    field,
+    orderBySetElementOrder(merged, order, Array.isArray(original) ? original : [], rule.mergeKey),
+  );
 }
 
 function mergeList(original: unknown[], patch: unknown[], rule: Rule): unknown[] {
@@ -124,39 +153,61 @@ function mergeList(original: unknown[], patch: unknown[], rule: Rule): unknown[]
 }
 
 function mergeElements(original: unknown[], patch: unknown[], rule: Rule): unknown[] {
-  if (!patch.some(isObject) && !original.some(isObject)) return [...new Set([...original, ...patch])];
-  if (rule.mergeKey === "") throw malformed(`cannot merge lists without merge key for ${rule.schema?.name ?? "list"}`);
+  if (!patch.some(isObject) && !original.some(isObject))
+    return [...new Set([...original, ...patch])];
+  if (rule.mergeKey === "")
+    throw malformed(`cannot merge lists without merge key for ${rule.schema?.name ?? "list"}`);
   const key = rule.mergeKey;
   const deleted = new Set<unknown>();
   const changes: Json[] = [];
   let replace = false;
   for (const element of patch) {
-    if (!isObject(element)) throw malformed(`delete patch type with no merge key defined: ${show(element)}`);
+    if (!isObject(element))
+      throw malformed(`delete patch type with no merge key defined: ${show(element)}`);
     const directive = element[DIRECTIVE];
     if (directive === undefined) {
-      if (!(key in element)) throw internalPatchError(`map: ${goText(element)} does not contain declared merge key: ${key}`);
+      if (!(key in element))
+        throw internalPatchError(
+          `map: ${goText(element)} does not contain declared merge key: ${key}`,
+        );
       changes.push(element);
     } else if (directive === "delete") {
-      if (!(key in element)) throw internalPatchError(`map: ${goText(element)} does not contain declared merge key: ${key}`);
+      if (!(key in element))
+        throw internalPatchError(
+          `map: ${goText(element)} does not contain declared merge key: ${key}`,
+        );
       deleted.add(mergeKeyValue(element, key));
     } else if (directive === "replace") replace = true;
-    else if (directive === "merge") throw internalPatchError("merging lists cannot yet be specified in the patch");
-    else throw internalPatchError(`unknown patch type: ${goText(directive)} in map: ${goText(element)}`);
+    else if (directive === "merge")
+      throw internalPatchError("merging lists cannot yet be specified in the patch");
+    else
+      throw internalPatchError(
+        `unknown patch type: ${goText(directive)} in map: ${goText(element)}`,
+      );
   }
   if (replace) return changes.map(withoutDirectives);
   const out = original.filter((x) => !(isObject(x) && deleted.has(mergeKeyValue(x, key))));
   const indexes = new Map<unknown, number>();
-  for (let i = out.length - 1; i >= 0; i--) if (isObject(out[i])) indexes.set(mergeKeyValue(out[i], key), i);
+  for (let i = out.length - 1; i >= 0; i--)
+    if (isObject(out[i])) indexes.set(mergeKeyValue(out[i], key), i);
   for (const change of changes) {
     const at = indexes.get(mergeKeyValue(change, key));
-    if (at === undefined) indexes.set(mergeKeyValue(change, key), out.push(withoutDirectives(change)) - 1);
+    if (at === undefined)
+      indexes.set(mergeKeyValue(change, key), out.push(withoutDirectives(change)) - 1);
     else out[at] = mergeMap(out[at] as Json, change, rule.schema);
   }
   return out;
 }
 
-/** Applies a strategic merge patch, using the schema's merge keys. Neither argument is changed. Throws a PatchError. */
-export function applyStrategicMergePatch(original: unknown, patch: unknown, schema: MessageSchema): unknown {
+/**
+ * Applies a strategic merge patch, using the schema's merge keys. Neither argument is changed.
+ * Throws a PatchError.
+ */
+export function applyStrategicMergePatch(
+  original: unknown,
+  patch: unknown,
+  schema: MessageSchema,
+): unknown {
   if (!isObject(patch)) throw malformed("invalid JSON document");
   return mergeMap(isObject(original) ? original : {}, patch, schema);
 }

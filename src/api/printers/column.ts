@@ -11,7 +11,10 @@ export interface Printer<T = never> {
   columns: readonly Column[];
   /** @param listed all objects of the table, if it shows a list */
   cells(object: T, listed?: readonly T[]): Cell[];
-  /** Returns the table row's conditions. Clients can use the Completed condition to hide finished objects. */
+  /**
+   * Returns the table row's conditions. Clients can use the Completed condition to hide finished
+   * objects.
+   */
   conditions?(object: T): metaV1.TableRowCondition[] | undefined;
   /** Overrides for later Kubernetes versions, oldest first. */
   readonly later?: readonly (readonly [since: KubernetesVersion, printer: Partial<Printer<T>>])[];
@@ -35,7 +38,10 @@ export const objectNameColumn = define("string", 0, "name");
 export const booleanColumn = define("boolean", 0);
 /** A column that only `-o wide` shows. */
 export const wide = define("string", 1);
-export const nameColumn: Column = { ...define("string", 0, "name")("Name"), description: "Unique within its namespace." };
+export const nameColumn: Column = {
+  ...define("string", 0, "name")("Name"),
+  description: "Unique within its namespace.",
+};
 export const ageColumn = text("Age", "Time since the object was created.");
 
 const units: [under: number, text: (s: number) => string][] = [
@@ -50,7 +56,13 @@ const units: [under: number, text: (s: number) => string][] = [
 ];
 
 /** Formats a duration in two units, such as "2m30s". The smaller unit is omitted if it is zero. */
-function twoUnits(seconds: number, big: number, bigName: string, small: number, smallName: string): string {
+function twoUnits(
+  seconds: number,
+  big: number,
+  bigName: string,
+  small: number,
+  smallName: string,
+): string {
   const rest = Math.floor((seconds % big) / small);
   return `${Math.floor(seconds / big)}${bigName}${rest ? `${rest}${smallName}` : ""}`;
 }
@@ -60,27 +72,40 @@ export function humanDuration(milliseconds: number): string {
   const seconds = Math.trunc(milliseconds / 1000);
   if (seconds < -1) return "<invalid>";
   if (seconds < 0) return "0s";
-  return units.find(([under]) => seconds < under)?.[1](seconds) ?? `${Math.floor(seconds / (365 * 86_400))}y`;
+  return (
+    units.find(([under]) => seconds < under)?.[1](seconds) ??
+    `${Math.floor(seconds / (365 * 86_400))}y`
+  );
 }
 
 /** The time elapsed since a timestamp; "<unknown>" without one. */
-export const timeSince = (time: string | undefined): string => (time ? humanDuration(Date.now() - Date.parse(time)) : "<unknown>");
+export const timeSince = (time: string | undefined): string =>
+  time ? humanDuration(Date.now() - Date.parse(time)) : "<unknown>";
 
-export const age = (o: { metadata: metaV1.ObjectMeta }): string => timeSince(o.metadata.creationTimestamp);
+export const age = (o: { metadata: metaV1.ObjectMeta }): string =>
+  timeSince(o.metadata.creationTimestamp);
 export const name = (o: { metadata: metaV1.ObjectMeta }): string => o.metadata.name ?? "";
 
 /** Joins the non-empty values with commas, or returns "<none>" if there are none. */
-export const joinOrNone = (values: readonly (string | undefined)[] | undefined): string => values?.filter(Boolean).join(",") || "<none>";
+export const joinOrNone = (values: readonly (string | undefined)[] | undefined): string =>
+  values?.filter(Boolean).join(",") || "<none>";
 
 export const keyCount = (o: object | undefined): number => (o ? Object.keys(o).length : 0);
 
 /** Names and images of containers, as wide tables of workloads show them. */
-export const containerCells = (spec: { containers?: { name: string; image?: string }[] } | undefined): [string, string] => [
+export const containerCells = (
+  spec: { containers?: { name: string; image?: string }[] } | undefined,
+): [string, string] => [
   spec?.containers?.map((c) => c.name).join(",") ?? "",
   spec?.containers?.map((c) => c.image ?? "").join(",") ?? "",
 ];
 
-const modes: Record<string, string> = { ReadWriteOnce: "RWO", ReadOnlyMany: "ROX", ReadWriteMany: "RWX", ReadWriteOncePod: "RWOP" };
+const modes: Record<string, string> = {
+  ReadWriteOnce: "RWO",
+  ReadOnlyMany: "ROX",
+  ReadWriteMany: "RWX",
+  ReadWriteOncePod: "RWOP",
+};
 /** Abbreviates access modes, in a fixed order. */
 export const accessModes = (list: readonly string[] = []) =>
   Object.entries(modes)
@@ -91,17 +116,27 @@ const MAX_LISTED = 3;
 
 /** The first few values, and a count of the rest. */
 export const listWithMore = (values: readonly string[], total = values.length): string =>
-  values.length > MAX_LISTED ? `${values.slice(0, MAX_LISTED).join(",")} + ${total - MAX_LISTED} more...` : values.join(",");
+  values.length > MAX_LISTED
+    ? `${values.slice(0, MAX_LISTED).join(",")} + ${total - MAX_LISTED} more...`
+    : values.join(",");
 
 /** The distinct IPs and hostnames of a load balancer, sorted. */
-export const loadBalancerAddresses = (ingress: readonly { ip?: string; hostname?: string }[] = []): string[] =>
+export const loadBalancerAddresses = (
+  ingress: readonly { ip?: string; hostname?: string }[] = [],
+): string[] =>
   [...new Set(ingress.map(({ ip, hostname }) => ip || hostname || ""))].filter(Boolean).sort();
 
 /** For kinds without a printer upstream. Shows the creation time instead of the age. */
 export const createdAtTable: Printer<{ metadata: metaV1.ObjectMeta }> = {
-  columns: [nameColumn, { ...define("date", 0)("Created At"), description: "When the object was created." }],
+  columns: [
+    nameColumn,
+    { ...define("date", 0)("Created At"), description: "When the object was created." },
+  ],
   cells: (o) => [name(o), o.metadata.creationTimestamp ?? ""],
 };
 
 /** The default printer. */
-export const defaultTable: Printer<{ metadata: metaV1.ObjectMeta }> = { columns: [nameColumn, ageColumn], cells: (o) => [name(o), age(o)] };
+export const defaultTable: Printer<{ metadata: metaV1.ObjectMeta }> = {
+  columns: [nameColumn, ageColumn],
+  cells: (o) => [name(o), age(o)],
+};

@@ -1,8 +1,18 @@
-// The table for `kubectl get pods`. The STATUS column summarizes the states of the pod's containers.
+// The table for `kubectl get pods`. The STATUS column summarizes the states of the pod's
+// containers.
 import type * as core from "../gen/core/v1.ts";
 import { condition, isReady } from "../rules/conditions.ts";
 import { isTerminal, sidecarsOf } from "../rules/pods.ts";
-import { ageColumn, humanDuration, name, nameColumn, type Printer, text, timeSince, wide } from "./column.ts";
+import {
+  ageColumn,
+  humanDuration,
+  name,
+  nameColumn,
+  type Printer,
+  text,
+  timeSince,
+  wide,
+} from "./column.ts";
 
 interface Summary {
   reason: string;
@@ -21,9 +31,13 @@ function terminatedReason(t: core.ContainerStateTerminated): string {
   return t.signal ? `Signal:${t.signal}` : `ExitCode:${t.exitCode}`;
 }
 
-const isSidecar = (pod: core.Pod, name: string) => sidecarsOf(pod.spec).some((c) => c.name === name);
+const isSidecar = (pod: core.Pod, name: string) =>
+  sidecarsOf(pod.spec).some((c) => c.name === name);
 
-/** The status of the first init container that blocks the pod, or undefined if none does. Later ones are ignored. */
+/**
+ * The status of the first init container that blocks the pod, or undefined if none does. Later ones
+ * are ignored.
+ */
 function summarizeInitContainers(pod: core.Pod, s: Summary): string | undefined {
   for (const [i, c] of (pod.status?.initContainerStatuses ?? []).entries()) {
     addRestarts(c, s);
@@ -36,7 +50,9 @@ function summarizeInitContainers(pod: core.Pod, s: Summary): string | undefined 
     }
     if (terminated) return `Init:${terminatedReason(terminated)}`;
     const why = c.state?.waiting?.reason;
-    return why && why !== "PodInitializing" ? `Init:${why}` : `Init:${i}/${pod.spec.initContainers?.length ?? 0}`;
+    return why && why !== "PodInitializing"
+      ? `Init:${why}`
+      : `Init:${i}/${pod.spec.initContainers?.length ?? 0}`;
   }
   return undefined;
 }
@@ -77,15 +93,20 @@ export function summarizePod(pod: core.Pod): Summary {
     ready: 0,
     total: (pod.spec.containers?.length ?? 0) + sidecars,
   };
-  if (status.conditions?.some((c) => c.type === "PodScheduled" && c.reason === "SchedulingGated")) s.reason = "SchedulingGated";
+  if (status.conditions?.some((c) => c.type === "PodScheduled" && c.reason === "SchedulingGated"))
+    s.reason = "SchedulingGated";
   const blocked = summarizeInitContainers(pod, s);
-  const initialized = status.conditions?.some((c) => c.type === "Initialized" && c.status === "True");
+  const initialized = status.conditions?.some(
+    (c) => c.type === "Initialized" && c.status === "True",
+  );
   if (blocked !== undefined) s.reason = blocked;
   if (blocked === undefined || initialized) {
-    // Restarts of init containers count only during initialization. Restarts of sidecars always count.
+    // Restarts of init containers count only during initialization. Restarts of sidecars always
+    // count.
     s.restarts = 0;
     s.lastRestart = 0;
-    for (const c of status.initContainerStatuses ?? []) if (isSidecar(pod, c.name)) addRestarts(c, s);
+    for (const c of status.initContainerStatuses ?? [])
+      if (isSidecar(pod, c.name)) addRestarts(c, s);
     summarizeContainers(pod, s);
   }
   if (pod.metadata.deletionTimestamp && status.reason === "NodeLost") s.reason = "Unknown";
@@ -100,7 +121,10 @@ function readinessGates(pod: core.Pod): string {
   return `${met}/${gates.length}`;
 }
 
-const completionMessages: Record<string, string> = { Succeeded: "The pod has completed successfully.", Failed: "The pod failed." };
+const completionMessages: Record<string, string> = {
+  Succeeded: "The pod has completed successfully.",
+  Failed: "The pod failed.",
+};
 
 export const pod: Printer<core.Pod> = {
   columns: [
@@ -117,7 +141,9 @@ export const pod: Printer<core.Pod> = {
   cells(p) {
     const s = summarizePod(p);
     const restarts =
-      s.restarts !== 0 && s.lastRestart > 0 ? `${s.restarts} (${humanDuration(Date.now() - s.lastRestart)} ago)` : String(s.restarts);
+      s.restarts !== 0 && s.lastRestart > 0
+        ? `${s.restarts} (${humanDuration(Date.now() - s.lastRestart)} ago)`
+        : String(s.restarts);
     return [
       name(p),
       `${s.ready}/${s.total}`,

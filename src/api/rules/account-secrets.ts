@@ -1,5 +1,5 @@
-// Legacy service account token Secrets. kube-controller-manager signs the tokens, and the API server verifies them
-// (k8s.io/kubernetes/pkg/serviceaccount/legacy.go).
+// Legacy service account token Secrets. kube-controller-manager signs the tokens, and the API
+// server verifies them (k8s.io/kubernetes/pkg/serviceaccount/legacy.go).
 import type * as core from "../gen/core/v1.ts";
 import type { ObjectMeta } from "../gen/meta/v1.ts";
 
@@ -22,10 +22,14 @@ export const LEGACY_TOKEN_ISSUER = "kubernetes/serviceaccount";
 
 const CLAIM = "kubernetes.io/serviceaccount";
 
-export const serviceAccountUsername = (namespace: string, name: string) => `system:serviceaccount:${namespace}:${name}`;
+export const serviceAccountUsername = (namespace: string, name: string) =>
+  `system:serviceaccount:${namespace}:${name}`;
 
 /** The claims of a legacy token, without the issuer. */
-export function legacyTokenClaims({ metadata }: core.ServiceAccount, secret: string): Record<string, string> {
+export function legacyTokenClaims(
+  { metadata }: core.ServiceAccount,
+  secret: string,
+): Record<string, string> {
   const { namespace = "", name = "", uid = "" } = metadata;
   return {
     sub: serviceAccountUsername(namespace, name),
@@ -42,10 +46,23 @@ export interface SecretToken {
 }
 
 /** The service account and Secret that a legacy token names; undefined for other tokens. */
-export function parseLegacyTokenClaims(claims: Readonly<Record<string, unknown>>): SecretToken | undefined {
+export function parseLegacyTokenClaims(
+  claims: Readonly<Record<string, unknown>>,
+): SecretToken | undefined {
   const read = (what: string) => String(claims[`${CLAIM}/${what}`] ?? "");
-  const [namespace, name, uid] = [read("namespace"), read("service-account.name"), read("service-account.uid")];
+  const [namespace, name, uid] = [
+    read("namespace"),
+    read("service-account.name"),
+    read("service-account.uid"),
+  ];
   const secret = read("secret.name");
-  if (!namespace || !name || !uid || !secret || claims.sub !== serviceAccountUsername(namespace, name)) return undefined;
+  if (
+    !namespace ||
+    !name ||
+    !uid ||
+    !secret ||
+    claims.sub !== serviceAccountUsername(namespace, name)
+  )
+    return undefined;
   return { account: { namespace, name, uid }, secret };
 }

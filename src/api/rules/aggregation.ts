@@ -4,7 +4,10 @@ import type * as rbac from "../gen/rbac/v1.ts";
 import { labelSelectorAsSelector } from "./selectors.ts";
 
 /** The rules of the selected roles, in order of role name; undefined without an aggregationRule. */
-export function aggregatedRules(role: rbac.ClusterRole, all: Iterable<rbac.ClusterRole>): rbac.PolicyRule[] | undefined {
+export function aggregatedRules(
+  role: rbac.ClusterRole,
+  all: Iterable<rbac.ClusterRole>,
+): rbac.PolicyRule[] | undefined {
   const { aggregationRule } = role;
   if (!aggregationRule) return undefined;
   const others = [...all]
@@ -13,6 +16,7 @@ export function aggregatedRules(role: rbac.ClusterRole, all: Iterable<rbac.Clust
   const rules: rbac.PolicyRule[] = [];
   for (const selector of (aggregationRule.clusterRoleSelectors ?? []).map(labelSelectorAsSelector))
     for (const { metadata, rules: more } of others)
-      if (selector.matches(metadata.labels)) for (const rule of more ?? []) if (!rules.some((r) => deepEqual(r, rule))) rules.push(rule);
+      if (selector.matches(metadata.labels))
+        for (const rule of more ?? []) if (!rules.some((r) => deepEqual(r, rule))) rules.push(rule);
   return rules;
 }

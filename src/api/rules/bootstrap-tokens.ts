@@ -1,4 +1,5 @@
-// Bootstrap token Secrets, with which a new node and a cluster authenticate each other (k8s.io/cluster-bootstrap/token).
+// Bootstrap token Secrets, with which a new node and a cluster authenticate each other
+// (k8s.io/cluster-bootstrap/token).
 
 import { Buffer } from "../../platform/buffer.ts";
 import type * as core from "../gen/core/v1.ts";
@@ -9,7 +10,9 @@ export const BOOTSTRAP_PREFIX = "bootstrap-token-";
 export const bootstrapField = (secret: Pick<core.Secret, "data">, key: string): string =>
   Buffer.from(secret.data?.[key] ?? "", "base64").toString();
 
-/** The expiration in milliseconds since the epoch, or Infinity. An invalid time counts as expired. */
+/**
+ * The expiration in milliseconds since the epoch, or Infinity. An invalid time counts as expired.
+ */
 export function bootstrapTokenExpiration(secret: Pick<core.Secret, "data">): number {
   const text = bootstrapField(secret, "expiration");
   return text === "" ? Number.POSITIVE_INFINITY : Date.parse(text) || 0;

@@ -32,6 +32,7 @@ export const extendedUsages = {
 } as const;
 
 export const isKeyUsage = (usage: string): usage is keyof typeof keyUsages => usage in keyUsages;
-export const isExtendedUsage = (usage: string): usage is keyof typeof extendedUsages => usage in extendedUsages;
+export const isExtendedUsage = (usage: string): usage is keyof typeof extendedUsages =>
+  usage in extendedUsages;
 
 export const allUsages = [...Object.keys(keyUsages), ...Object.keys(extendedUsages)].sort();

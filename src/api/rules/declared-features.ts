@@ -6,7 +6,10 @@ import { resizesMemoryVolume } from "./memory-volumes.ts";
 import { isSidecar } from "./pods.ts";
 import { canRestartAll } from "./restarts.ts";
 
-/** The features that kubun's kubelet supports, each named after its feature gate. The API requires them to be sorted. */
+/**
+ * The features that kubun's kubelet supports, each named after its feature gate. The API requires
+ * them to be sorted.
+ */
 export const supportedFeatures = [
   "DRAOptionalNodeOperations",
   "InPlacePodLevelResourcesVerticalScaling",
@@ -17,15 +20,25 @@ export const supportedFeatures = [
 
 /**
  * status.declaredFeatures of a node with these gates.
- * @param streamsWebSockets whether the container runtime supports WebSockets for exec, attach and port-forward. The kubelet
- * does not translate between streaming protocols.
+ * @param streamsWebSockets whether the container runtime supports WebSockets for exec, attach and
+ *   port-forward. The kubelet does not translate between streaming protocols.
  */
 export function declaredFeatures(
-  gates: { enabled(name: "NodeDeclaredFeatures" | "ExtendWebSocketsToKubelet" | (typeof supportedFeatures)[number]): boolean },
+  gates: {
+    enabled(
+      name:
+        | "NodeDeclaredFeatures"
+        | "ExtendWebSocketsToKubelet"
+        | (typeof supportedFeatures)[number],
+    ): boolean;
+  },
   streamsWebSockets = false,
 ): string[] {
   if (!gates.enabled("NodeDeclaredFeatures")) return [];
-  const streaming = streamsWebSockets && gates.enabled("ExtendWebSocketsToKubelet") ? ["ExtendWebSocketsToKubelet"] : [];
+  const streaming =
+    streamsWebSockets && gates.enabled("ExtendWebSocketsToKubelet")
+      ? ["ExtendWebSocketsToKubelet"]
+      : [];
   return [...streaming, ...supportedFeatures.filter((name) => gates.enabled(name))].sort();
 }
 
@@ -36,10 +49,13 @@ export const featuresRequiredByPod = (spec: core.PodSpec): string[] =>
 /** The features that a node must declare to apply this update to a running pod. */
 export function featuresRequiredByUpdate(old: core.PodSpec, spec: core.PodSpec): string[] {
   const resizesInit = old.initContainers?.some(
-    (c, i) => !isSidecar(c) && !deepEqual(c.resources ?? {}, spec.initContainers?.[i]?.resources ?? {}),
+    (c, i) =>
+      !isSidecar(c) && !deepEqual(c.resources ?? {}, spec.initContainers?.[i]?.resources ?? {}),
   );
   return [
-    ...(deepEqual(old.resources, spec.resources) ? [] : ["InPlacePodLevelResourcesVerticalScaling"]),
+    ...(deepEqual(old.resources, spec.resources)
+      ? []
+      : ["InPlacePodLevelResourcesVerticalScaling"]),
     ...(resizesInit ? ["InPlacePodVerticalScalingInitContainers"] : []),
     ...(resizesMemoryVolume(old, spec) ? ["InPlacePodVerticalScalingMemoryBackedVolumes"] : []),
   ];
@@ -49,5 +65,7 @@ export function featuresRequiredByUpdate(old: core.PodSpec, spec: core.PodSpec):
 export const supportsOptionalNodeOperations = ({ status }: core.Node): boolean =>
   status?.declaredFeatures?.includes("DRAOptionalNodeOperations") ?? false;
 
-export const missingFeatures = (needed: readonly string[], declared: readonly string[] = []): string[] =>
-  needed.filter((name) => !declared.includes(name));
+export const missingFeatures = (
+  needed: readonly string[],
+  declared: readonly string[] = [],
+): string[] => needed.filter((name) => !declared.includes(name));

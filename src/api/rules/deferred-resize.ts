@@ -1,14 +1,23 @@
-// The conditions by which the kubelet and the scheduler coordinate a resize that does not fit on the node
-// (InPlacePodVerticalScalingSchedulerPreemption).
+// The conditions by which the kubelet and the scheduler coordinate a resize that does not fit on
+// the node (InPlacePodVerticalScalingSchedulerPreemption).
 import type * as coreV1 from "../gen/core/v1.ts";
 
-/** The scheduler sets this condition when it finds that a deferred resize fits on the node. The kubelet removes it. */
-export const resizeEvaluatedCondition = { type: "SchedulerEvaluationCompleted", status: "True", reason: "DeferredPodResize" } as const;
+/**
+ * The scheduler sets this condition when it finds that a deferred resize fits on the node. The
+ * kubelet removes it.
+ */
+export const resizeEvaluatedCondition = {
+  type: "SchedulerEvaluationCompleted",
+  status: "True",
+  reason: "DeferredPodResize",
+} as const;
 
 export const isResizeDeferred = ({ status }: coreV1.Pod): boolean =>
   status?.conditions?.find((c) => c.type === "PodResizePending")?.reason === "Deferred";
 
-/** Returns the pod's SchedulerEvaluationCompleted condition, regardless of its observedGeneration. */
+/**
+ * Returns the pod's SchedulerEvaluationCompleted condition, regardless of its observedGeneration.
+ */
 export const resizeEvaluationOf = ({ status }: coreV1.Pod): coreV1.PodCondition | undefined =>
   status?.conditions?.find(
     (c) =>
@@ -23,4 +32,5 @@ export function awaitsResizeEvaluation(pod: coreV1.Pod): boolean {
   return !evaluation || evaluation.observedGeneration !== pod.metadata.generation;
 }
 
-export const disablesResizePreemption = ({ spec }: coreV1.Node): boolean => !!spec?.podPreemptionPolicy?.disableResizePreemption?.length;
+export const disablesResizePreemption = ({ spec }: coreV1.Node): boolean =>
+  !!spec?.podPreemptionPolicy?.disableResizePreemption?.length;

@@ -1,4 +1,5 @@
-// The DisruptionAllowed condition of a PodDisruptionBudget, which the controller and evictions both update.
+// The DisruptionAllowed condition of a PodDisruptionBudget, which the controller and evictions both
+// update.
 import type * as meta from "../gen/meta/v1.ts";
 import type * as policy from "../gen/policy/v1.ts";
 import { timestamp } from "./time.ts";
@@ -11,7 +12,9 @@ type ConditionState = Pick<meta.Condition, "status" | "reason" | "message">;
 
 /** The condition for a number of allowed disruptions. */
 export const disruptionAllowedState = (pods: number): ConditionState =>
-  pods > 0 ? { status: "True", reason: "SufficientPods", message: "" } : { status: "False", reason: "InsufficientPods", message: "" };
+  pods > 0
+    ? { status: "True", reason: "SufficientPods", message: "" }
+    : { status: "False", reason: "InsufficientPods", message: "" };
 
 /** The budget's conditions with DisruptionAllowed set. */
 export function withDisruptionAllowed(
@@ -25,7 +28,8 @@ export function withDisruptionAllowed(
   const next: meta.Condition = {
     type: DISRUPTION_ALLOWED,
     ...state,
-    lastTransitionTime: before?.status === state.status ? before.lastTransitionTime : timestamp(now),
+    lastTransitionTime:
+      before?.status === state.status ? before.lastTransitionTime : timestamp(now),
     ...(observedGeneration === undefined ? {} : { observedGeneration }),
   };
   return [...present.filter((c) => c !== before), next];

@@ -8,5 +8,8 @@ test("a slice belongs to the Service that its label names, in its namespace", ()
     endpoints: [],
   });
   expect(serviceKeyOf(slice({ "kubernetes.io/service-name": "web" }))).toBe("shop/web");
-  expect([slice(), slice({ "kubernetes.io/service-name": "" })].map(serviceKeyOf)).toEqual([undefined, undefined]);
+  expect([slice(), slice({ "kubernetes.io/service-name": "" })].map(serviceKeyOf)).toEqual([
+    undefined,
+    undefined,
+  ]);
 });

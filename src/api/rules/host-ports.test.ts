@@ -2,7 +2,12 @@ import { expect, test } from "bun:test";
 import type * as coreV1 from "../gen/core/v1.ts";
 import { hostPorts, portsConflict } from "./host-ports.ts";
 
-const port = (hostIP?: string, protocol?: coreV1.Protocol): coreV1.ContainerPort => ({ containerPort: 1, hostPort: 80, hostIP, protocol });
+const port = (hostIP?: string, protocol?: coreV1.Protocol): coreV1.ContainerPort => ({
+  containerPort: 1,
+  hostPort: 80,
+  hostIP,
+  protocol,
+});
 
 test("containers and sidecars take ports of their node, init containers do not", () => {
   const ports = [port(), { containerPort: 81 }];
@@ -27,7 +32,9 @@ test.each([
   // Upstream does not treat "::" as a wildcard.
   [port("::"), port("10.0.0.1"), false],
 ])("whether %j and %j conflict", (a, b, expected) => {
-  const [ours, theirs] = [a, b].map((p) => hostPorts({ containers: [{ name: "a", ports: [p] }] })[0]!) as [never, never];
+  const [ours, theirs] = [a, b].map(
+    (p) => hostPorts({ containers: [{ name: "a", ports: [p] }] })[0]!,
+  ) as [never, never];
   expect(portsConflict(ours, theirs)).toBe(expected);
   expect(portsConflict(theirs, ours)).toBe(expected);
 });

@@ -1,4 +1,5 @@
-// The host ports that pods use, and conflicts between them (the NodePorts plugin of k8s.io/kubernetes/pkg/scheduler).
+// The host ports that pods use, and conflicts between them (the NodePorts plugin of
+// k8s.io/kubernetes/pkg/scheduler).
 import type * as coreV1 from "../gen/core/v1.ts";
 import { longRunningContainers } from "./pods.ts";
 
@@ -15,7 +16,13 @@ const WILDCARD_IP = "0.0.0.0";
 export const hostPorts = (spec: coreV1.PodSpec): HostPort[] =>
   longRunningContainers(spec)
     .flatMap((c) => c.ports ?? [])
-    .flatMap((p) => (p.hostPort ? [{ ip: p.hostIP || WILDCARD_IP, protocol: p.protocol || "TCP", port: p.hostPort }] : []));
+    .flatMap((p) =>
+      p.hostPort
+        ? [{ ip: p.hostIP || WILDCARD_IP, protocol: p.protocol || "TCP", port: p.hostPort }]
+        : [],
+    );
 
 export const portsConflict = (a: HostPort, b: HostPort): boolean =>
-  a.port === b.port && a.protocol === b.protocol && (a.ip === b.ip || a.ip === WILDCARD_IP || b.ip === WILDCARD_IP);
+  a.port === b.port &&
+  a.protocol === b.protocol &&
+  (a.ip === b.ip || a.ip === WILDCARD_IP || b.ip === WILDCARD_IP);

@@ -1,4 +1,5 @@
-// The OCI descriptor, index and manifest (opencontainers/image-spec), which the runtime and the registry share.
+// The OCI descriptor, index and manifest (opencontainers/image-spec), which the runtime and the
+// registry share.
 import { hash } from "node:crypto";
 
 export interface Platform {
@@ -46,4 +47,5 @@ export const MediaType = {
 } as const;
 
 /** Returns the digest of content, such as "sha256:…". */
-export const digestOf = (bytes: Uint8Array | string, algorithm = "sha256"): string => `${algorithm}:${hash(algorithm, bytes)}`;
+export const digestOf = (bytes: Uint8Array | string, algorithm = "sha256"): string =>
+  `${algorithm}:${hash(algorithm, bytes)}`;

@@ -22,12 +22,16 @@ test.each(cases)("%s is %s", (text, full) => {
 });
 
 test("normalization is idempotent", () => {
-  for (const [text] of cases) expect(normalizeReference(normalizeReference(text))).toBe(normalizeReference(text));
+  for (const [text] of cases)
+    expect(normalizeReference(normalizeReference(text))).toBe(normalizeReference(text));
 });
 
-test.each(["", "Foo", "a b", "a:", ":a", "a@sha256:1", "a/../b", "-/b", "a//b", "http://a/b"])("%j is refused", (text) => {
-  expect(() => parseReference(text)).toThrow("invalid reference format");
-});
+test.each(["", "Foo", "a b", "a:", ":a", "a@sha256:1", "a/../b", "-/b", "a//b", "http://a/b"])(
+  "%j is refused",
+  (text) => {
+    expect(() => parseReference(text)).toThrow("invalid reference format");
+  },
+);
 
 test("the error mentions uppercase letters", () => {
   expect(() => parseReference("Foo")).toThrow("repository name (library/Foo) must be lowercase");
@@ -45,5 +49,9 @@ test.each([
 
 test("a name without a tag or digest gets the default tag", () => {
   const names = ["localhost:5000/a", "localhost:5000/a:1", `a@sha256:${hex}`];
-  expect(names.map(withDefaultTag)).toEqual(["localhost:5000/a:latest", "localhost:5000/a:1", `a@sha256:${hex}`]);
+  expect(names.map(withDefaultTag)).toEqual([
+    "localhost:5000/a:latest",
+    "localhost:5000/a:1",
+    `a@sha256:${hex}`,
+  ]);
 });

@@ -26,16 +26,27 @@ test.each([
   expect(formatAddress(parseAddress(text)!)).toBe(canonical);
 });
 
-test.each(["", "10.0.0", "10.0.0.256", "010.0.0.1", "10.0.0.1 ", "1::2::3", ":1", "1:2:3:4:5:6:7", "g::", "1:2:3:4:5:6:7::8"])(
-  "%p is not an address",
+test.each([
+  "",
+  "10.0.0",
+  "10.0.0.256",
+  "010.0.0.1",
+  "10.0.0.1 ",
+  "1::2::3",
+  ":1",
+  "1:2:3:4:5:6:7",
+  "g::",
+  "1:2:3:4:5:6:7::8",
+])("%p is not an address", (text) => {
+  expect(parseAddress(text)).toBeUndefined();
+});
+
+test.each(["10.0.0.0", "10.0.0.0/33", "10.0.0.0/08", "10.0.0.0/8/8", "fd00::/129", "/8", "x/8"])(
+  "%p is not a CIDR",
   (text) => {
-    expect(parseAddress(text)).toBeUndefined();
+    expect(() => parseNetwork(text)).toThrow(`invalid CIDR address: ${text}`);
   },
 );
-
-test.each(["10.0.0.0", "10.0.0.0/33", "10.0.0.0/08", "10.0.0.0/8/8", "fd00::/129", "/8", "x/8"])("%p is not a CIDR", (text) => {
-  expect(() => parseNetwork(text)).toThrow(`invalid CIDR address: ${text}`);
-});
 
 test("a CIDR contains its own addresses, and no others", () => {
   const network = parseNetwork("10.244.1.7/23");
@@ -43,12 +54,11 @@ test("a CIDR contains its own addresses, and no others", () => {
   expect(formatAddress(nthAddress(network, 511))).toBe("10.244.1.255");
   expect(nthAddressInCidr("10.96.0.0/12", 10)).toBe("10.96.0.10");
   expect(() => nthAddress(network, 512)).toThrow("10.244.0.0/23 has no address 512");
-  expect(["10.244.0.0", "10.244.1.255", "10.244.2.0", "::af4:1"].map((a) => contains(network, parseAddress(a)!))).toEqual([
-    true,
-    true,
-    false,
-    false,
-  ]);
+  expect(
+    ["10.244.0.0", "10.244.1.255", "10.244.2.0", "::af4:1"].map((a) =>
+      contains(network, parseAddress(a)!),
+    ),
+  ).toEqual([true, true, false, false]);
 });
 
 test("networks overlap where one holds the other, within a family", () => {
@@ -58,12 +68,20 @@ test("networks overlap where one holds the other, within a family", () => {
     ["10.1.0.0/16", "10.2.0.0/16"],
     ["0.0.0.0/0", "::/0"],
   ] as const;
-  expect(pairs.map(([a, b]) => overlaps(parseNetwork(a), parseNetwork(b)))).toEqual([true, true, false, false]);
+  expect(pairs.map(([a, b]) => overlaps(parseNetwork(a), parseNetwork(b)))).toEqual([
+    true,
+    true,
+    false,
+    false,
+  ]);
 });
 
 test("a network splits into equal subnets", () => {
   const network = parseNetwork("10.244.0.0/22");
-  expect([0, 3].map((n) => formatNetwork(nthSubnet(network, 24, n)))).toEqual(["10.244.0.0/24", "10.244.3.0/24"]);
+  expect([0, 3].map((n) => formatNetwork(nthSubnet(network, 24, n)))).toEqual([
+    "10.244.0.0/24",
+    "10.244.3.0/24",
+  ]);
   expect(() => nthSubnet(network, 24, 4)).toThrow("10.244.0.0/22 has no /24 number 4");
   expect(() => nthSubnet(network, 16, 0)).toThrow(RangeError);
 });
@@ -71,7 +89,10 @@ test("a network splits into equal subnets", () => {
 test("an address survives being written and read, and has its bytes", () => {
   fc.assert(
     fc.property(fc.uint8Array({ minLength: 16, maxLength: 16 }), (bytes) => {
-      const address = { family: "IPv6", value: BigInt(`0x${Buffer.from(bytes).toString("hex")}`) } as const;
+      const address = {
+        family: "IPv6",
+        value: BigInt(`0x${Buffer.from(bytes).toString("hex")}`),
+      } as const;
       expect(parseAddress(formatAddress(address))).toEqual(address);
       expect(bytesOf(address)).toEqual(bytes);
     }),

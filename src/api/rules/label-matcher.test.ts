@@ -19,8 +19,18 @@ test.each<[metaV1.LabelSelector | undefined, boolean]>([
 });
 
 test("a Service's selector has to match something, an empty LabelSelector selects all", () => {
-  const wanted: (Record<string, string> | undefined)[] = [{ app: "web" }, { app: "db" }, {}, undefined];
+  const wanted: (Record<string, string> | undefined)[] = [
+    { app: "web" },
+    { app: "db" },
+    {},
+    undefined,
+  ];
   expect(wanted.map((w) => matchesLabels(w, labels))).toEqual([true, false, false, false]);
-  const selectors: (metaV1.LabelSelector | undefined)[] = [{}, { matchLabels: {} }, { matchLabels: { app: "web" } }, undefined];
+  const selectors: (metaV1.LabelSelector | undefined)[] = [
+    {},
+    { matchLabels: {} },
+    { matchLabels: { app: "web" } },
+    undefined,
+  ];
   expect(selectors.map(selectsAll)).toEqual([true, true, false, false]);
 });

@@ -1,6 +1,12 @@
 // Compiles LabelSelector objects to predicates, for matching many objects.
 import type * as metaV1 from "../gen/meta/v1.ts";
-import { type LabelSelector, type Labels, labelSelectorAsSelector, nothing, SelectorError } from "./selectors.ts";
+import {
+  type LabelSelector,
+  type Labels,
+  labelSelectorAsSelector,
+  nothing,
+  SelectorError,
+} from "./selectors.ts";
 
 export type LabelMatcher = (labels: Labels) => boolean;
 
@@ -33,7 +39,8 @@ export function labelMatcher(selector: metaV1.LabelSelector | undefined): LabelM
 }
 
 /** True when no term limits the selector, so that it matches every object. */
-export const selectsAll = (selector: metaV1.LabelSelector | undefined): boolean => selectorOf(selector).isEverything;
+export const selectsAll = (selector: metaV1.LabelSelector | undefined): boolean =>
+  selectorOf(selector).isEverything;
 
 export type Label = readonly [key: string, value: string];
 
@@ -46,7 +53,10 @@ export function requiredLabels(selector: metaV1.LabelSelector | undefined): Labe
   });
 }
 
-/** Whether `labels` has every label in `wanted`, a Service's or ReplicationController's selector. An empty selector matches nothing. */
+/**
+ * Whether `labels` has every label in `wanted`, a Service's or ReplicationController's selector. An
+ * empty selector matches nothing.
+ */
 export function matchesLabels(wanted: Record<string, string> | undefined, labels: Labels): boolean {
   let hasLabels = false;
   for (const key in wanted) {

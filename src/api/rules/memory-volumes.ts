@@ -8,7 +8,8 @@ export const memoryVolumesOf = ({ volumes = [] }: core.PodSpec): MemoryVolume[] 
   volumes.filter((v): v is MemoryVolume => v.emptyDir?.medium === "Memory");
 
 /** Returns an emptyDir's sizeLimit in bytes, or 0 if it has no limit. */
-export const sizeLimitBytes = ({ sizeLimit }: core.EmptyDirVolumeSource): number => toBytes(sizeLimit ?? "0");
+export const sizeLimitBytes = ({ sizeLimit }: core.EmptyDirVolumeSource): number =>
+  toBytes(sizeLimit ?? "0");
 
 /** Whether the sizeLimit of any memory-backed emptyDir volume differs between `old` and `spec`. */
 export function resizesMemoryVolume(old: core.PodSpec, spec: core.PodSpec): boolean {

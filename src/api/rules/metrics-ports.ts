@@ -1,4 +1,7 @@
-/** Where upstream's components serve their metrics. Monitoring stacks have these ports in their Services. */
+/**
+ * Where upstream's components serve their metrics. Monitoring stacks have these ports in their
+ * Services.
+ */
 export const metricsPorts = {
   "kube-controller-manager": 10257,
   "kube-scheduler": 10259,

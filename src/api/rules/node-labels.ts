@@ -16,12 +16,15 @@ const kubeletLabels: ReadonlySet<string> = new Set([
   "failure-domain.beta.kubernetes.io/region",
 ]);
 
-const isWithin = (domain: string, ...parents: string[]) => parents.some((parent) => domain === parent || domain.endsWith(`.${parent}`));
+const isWithin = (domain: string, ...parents: string[]) =>
+  parents.some((parent) => domain === parent || domain.endsWith(`.${parent}`));
 
 /** Whether a node label is reserved for administrators, so that a kubelet may not set it. */
 export function isReservedNodeLabel(label: string): boolean {
   const domain = label.includes("/") ? label.slice(0, label.indexOf("/")) : "";
   if (isWithin(domain, "node-restriction.kubernetes.io")) return true;
   if (!isWithin(domain, "kubernetes.io", "k8s.io")) return false;
-  return !kubeletLabels.has(label) && !isWithin(domain, "kubelet.kubernetes.io", "node.kubernetes.io");
+  return (
+    !kubeletLabels.has(label) && !isWithin(domain, "kubelet.kubernetes.io", "node.kubernetes.io")
+  );
 }

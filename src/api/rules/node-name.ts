@@ -2,10 +2,16 @@
 import { createHash } from "../../platform/hash.ts";
 import { hostname } from "../../platform/process-info.ts";
 
-/** A node's name must be valid as its kubernetes.io/hostname label. Label values allow 63 characters, but Linux host names allow 64. */
+/**
+ * A node's name must be valid as its kubernetes.io/hostname label. Label values allow 63
+ * characters, but Linux host names allow 64.
+ */
 export const MAX_NODE_NAME = 63;
 
-/** Truncates a name that is longer than `max`, and appends a hash of the full name to keep the result unique. */
+/**
+ * Truncates a name that is longer than `max`, and appends a hash of the full name to keep the
+ * result unique.
+ */
 export function truncateWithHash(name: string, max: number = MAX_NODE_NAME): string {
   if (name.length <= max) return name;
   const hash = createHash("sha256").update(name).digest("hex").slice(0, 8);

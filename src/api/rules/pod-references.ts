@@ -1,5 +1,5 @@
-// Finds the Secrets, ConfigMaps and claims that a kubelet needs to run a pod (k8s.io/kubernetes/pkg/api/v1/pod and
-// pkg/api/v1/persistentvolume).
+// Finds the Secrets, ConfigMaps and claims that a kubelet needs to run a pod
+// (k8s.io/kubernetes/pkg/api/v1/pod and pkg/api/v1/persistentvolume).
 import type * as core from "../gen/core/v1.ts";
 import { allContainers } from "./pods.ts";
 
@@ -10,7 +10,15 @@ const nonEmptyNames = (names: readonly (string | undefined)[]): Set<string> =>
 
 /** The Secrets that a volume mounts or authenticates with. */
 function volumeSecrets(v: core.Volume): (string | undefined)[] {
-  const withSecret: Named[] = [v.cephfs, v.cinder, v.flexVolume, v.rbd, v.scaleIO, v.iscsi, v.storageos].map((source) => source?.secretRef);
+  const withSecret: Named[] = [
+    v.cephfs,
+    v.cinder,
+    v.flexVolume,
+    v.rbd,
+    v.scaleIO,
+    v.iscsi,
+    v.storageos,
+  ].map((source) => source?.secretRef);
   return [
     v.secret?.secretName,
     v.azureFile?.secretName,
@@ -39,13 +47,20 @@ export function configMapsOf({ spec }: Pick<core.Pod, "spec">): Set<string> {
       ...(c.envFrom ?? []).map((from) => from.configMapRef?.name),
       ...(c.env ?? []).map((env) => env.valueFrom?.configMapKeyRef?.name),
     ]),
-    ...(spec.volumes ?? []).flatMap((v) => [v.configMap?.name, ...(v.projected?.sources ?? []).map((source) => source.configMap?.name)]),
+    ...(spec.volumes ?? []).flatMap((v) => [
+      v.configMap?.name,
+      ...(v.projected?.sources ?? []).map((source) => source.configMap?.name),
+    ]),
   ]);
 }
 
 /** The name of a volume's PVC. A generic ephemeral volume's PVC is named "<pod>-<volume>". */
-export const pvcNameOf = ({ metadata }: Pick<core.Pod, "metadata">, volume: core.Volume): string | undefined =>
-  volume.persistentVolumeClaim?.claimName ?? (volume.ephemeral ? `${metadata.name}-${volume.name}` : undefined);
+export const pvcNameOf = (
+  { metadata }: Pick<core.Pod, "metadata">,
+  volume: core.Volume,
+): string | undefined =>
+  volume.persistentVolumeClaim?.claimName ??
+  (volume.ephemeral ? `${metadata.name}-${volume.name}` : undefined);
 
 /** Names of the PersistentVolumeClaims in the pod's namespace. */
 export const pvcNamesOf = (pod: Pick<core.Pod, "metadata" | "spec">): Set<string> =>
@@ -53,24 +68,40 @@ export const pvcNamesOf = (pod: Pick<core.Pod, "metadata" | "spec">): Set<string
 
 /** The names of the pod's ResourceClaims, except those not yet created from their templates. */
 export function resourceClaimsOf({ spec, status }: Pick<core.Pod, "spec" | "status">): Set<string> {
-  const generatedNames = new Map((status?.resourceClaimStatuses ?? []).map((s) => [s.name, s.resourceClaimName]));
+  const generatedNames = new Map(
+    (status?.resourceClaimStatuses ?? []).map((s) => [s.name, s.resourceClaimName]),
+  );
   return nonEmptyNames([
-    ...(spec.resourceClaims ?? []).map((claim) => claim.resourceClaimName ?? generatedNames.get(claim.name)),
+    ...(spec.resourceClaims ?? []).map(
+      (claim) => claim.resourceClaimName ?? generatedNames.get(claim.name),
+    ),
     status?.extendedResourceClaimStatus?.resourceClaimName,
   ]);
 }
 
 /** The Secrets that a kubelet needs to mount a volume. */
-export function volumeSecretsOf({ spec }: Pick<core.PersistentVolume, "spec">): { namespace: string; name: string }[] {
+export function volumeSecretsOf({
+  spec,
+}: Pick<core.PersistentVolume, "spec">): { namespace: string; name: string }[] {
   const { azureFile, csi } = spec;
-  const refs = [spec.cinder?.secretRef, csi?.nodePublishSecretRef, csi?.nodeStageSecretRef, csi?.nodeExpandSecretRef];
+  const refs = [
+    spec.cinder?.secretRef,
+    csi?.nodePublishSecretRef,
+    csi?.nodeStageSecretRef,
+    csi?.nodeExpandSecretRef,
+  ];
   // The namespace of these references defaults to the PVC's.
   const inTreeRefs = [
-    ...[spec.cephfs, spec.flexVolume, spec.rbd, spec.scaleIO, spec.iscsi, spec.storageos].map((source) => source?.secretRef),
+    ...[spec.cephfs, spec.flexVolume, spec.rbd, spec.scaleIO, spec.iscsi, spec.storageos].map(
+      (source) => source?.secretRef,
+    ),
     azureFile && { name: azureFile.secretName, namespace: azureFile.secretNamespace },
   ];
   const claimNamespace = spec.claimRef?.namespace;
-  return [...refs, ...inTreeRefs.map((ref) => ref && { ...ref, namespace: ref.namespace || claimNamespace })].flatMap((ref) =>
+  return [
+    ...refs,
+    ...inTreeRefs.map((ref) => ref && { ...ref, namespace: ref.namespace || claimNamespace }),
+  ].flatMap((ref) =>
     ref?.name && ref.namespace ? [{ namespace: ref.namespace, name: ref.name }] : [],
   );
 }

@@ -3,13 +3,19 @@ import type * as coreV1 from "../gen/core/v1.ts";
 import { condition, isReady } from "./conditions.ts";
 import { isActive, isTerminal, longRunningContainers, sidecarsOf } from "./pods.ts";
 
-const pod = (phase: coreV1.PodPhase, metadata: Partial<coreV1.Pod["metadata"]> = {}): coreV1.Pod => ({
+const pod = (
+  phase: coreV1.PodPhase,
+  metadata: Partial<coreV1.Pod["metadata"]> = {},
+): coreV1.Pod => ({
   metadata: { name: "p", ...metadata },
   spec: {
     initContainers: [{ name: "init" }, { name: "side", restartPolicy: "Always" }],
     containers: [{ name: "main", restartPolicy: "Always" }],
   },
-  status: { phase, conditions: [{ type: "Ready", status: phase === "Running" ? "True" : "False" }] },
+  status: {
+    phase,
+    conditions: [{ type: "Ready", status: phase === "Running" ? "True" : "False" }],
+  },
 });
 
 test("a pod is terminal once it has succeeded or failed, and active until then unless it is being deleted", () => {
@@ -26,6 +32,8 @@ test("a sidecar is an init container that restarts, and lasts as long as the con
 });
 
 test("pods and nodes are ready when their condition says so", () => {
-  expect([pod("Running"), pod("Pending"), { status: {} }, {}].map((object) => isReady(object))).toEqual([true, false, false, false]);
+  expect(
+    [pod("Running"), pod("Pending"), { status: {} }, {}].map((object) => isReady(object)),
+  ).toEqual([true, false, false, false]);
   expect(condition(pod("Pending"), "Ready")?.status).toBe("False");
 });

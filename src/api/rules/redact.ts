@@ -7,13 +7,19 @@ type Values = Readonly<Record<string, string>> | undefined;
 export type Placeholder = (valueIn: (secret: core.Secret) => string | undefined) => string;
 
 /**
- * A Secret with the keys of its data and annotations, but not their values. kubectl, kapp, OpenShift and others
- * copy the data into annotations, in encodings of their own, so no annotation is known to be safe.
+ * A Secret with the keys of its data and annotations, but not their values. kubectl, kapp,
+ * OpenShift and others copy the data into annotations, in encodings of their own, so no annotation
+ * is known to be safe.
  */
 export function redactSecret(secret: core.Secret, placeholder: Placeholder): core.Secret {
   const redact = (field: (secret: core.Secret) => Values): Values => {
     const values = field(secret);
-    return values && Object.fromEntries(Object.keys(values).map((key) => [key, placeholder((version) => field(version)?.[key])]));
+    return (
+      values &&
+      Object.fromEntries(
+        Object.keys(values).map((key) => [key, placeholder((version) => field(version)?.[key])]),
+      )
+    );
   };
   return {
     ...secret,

@@ -3,8 +3,14 @@ import type * as coreV1 from "../gen/core/v1.ts";
 import { podLimits, podRequests } from "./resources.ts";
 
 type List = Record<string, string>;
-const container = (requests: List, limits: List = {}): coreV1.Container => ({ name: "c", resources: { requests, limits } });
-const sidecar = (requests: List): coreV1.Container => ({ ...container(requests), restartPolicy: "Always" });
+const container = (requests: List, limits: List = {}): coreV1.Container => ({
+  name: "c",
+  resources: { requests, limits },
+});
+const sidecar = (requests: List): coreV1.Container => ({
+  ...container(requests),
+  restartPolicy: "Always",
+});
 
 // The expected values are those of k8s.io/component-helpers v0.35.
 const cases: [title: string, spec: coreV1.PodSpec, requests: Record<string, number>][] = [
@@ -21,7 +27,11 @@ const cases: [title: string, spec: coreV1.PodSpec, requests: Record<string, numb
     "what an init container does with the sidecars before it, where that is more",
     {
       containers: [container({ cpu: "100m" })],
-      initContainers: [sidecar({ cpu: "50m" }), container({ cpu: "400m" }), sidecar({ cpu: "10m" })],
+      initContainers: [
+        sidecar({ cpu: "50m" }),
+        container({ cpu: "400m" }),
+        sidecar({ cpu: "10m" }),
+      ],
     },
     { cpu: 450 },
   ],
@@ -36,7 +46,12 @@ const cases: [title: string, spec: coreV1.PodSpec, requests: Record<string, numb
   ],
   [
     "whole bytes and thousandths of the sum, not of each part",
-    { containers: [container({ cpu: "100u", memory: "1500m" }), container({ cpu: "100u", memory: "500m" })] },
+    {
+      containers: [
+        container({ cpu: "100u", memory: "1500m" }),
+        container({ cpu: "100u", memory: "500m" }),
+      ],
+    },
     { cpu: 1, memory: 2 },
   ],
 ];
@@ -51,7 +66,13 @@ test("an unset request can have an assumed value, but an explicit zero cannot", 
 });
 
 test("overhead is added only to limits that are set", () => {
-  const spec = { containers: [container({}, { cpu: "1", memory: "0" })], overhead: { cpu: "250m", memory: "1Ki", "example.com/x": "1" } };
+  const spec = {
+    containers: [container({}, { cpu: "1", memory: "0" })],
+    overhead: { cpu: "250m", memory: "1Ki", "example.com/x": "1" },
+  };
   expect(Object.fromEntries(podLimits(spec))).toEqual({ cpu: 1250, memory: 0 });
-  expect(Object.fromEntries(podLimits({ ...spec, resources: { limits: { cpu: "3" } } }))).toEqual({ cpu: 3250, memory: 0 });
+  expect(Object.fromEntries(podLimits({ ...spec, resources: { limits: { cpu: "3" } } }))).toEqual({
+    cpu: 3250,
+    memory: 0,
+  });
 });

@@ -1,20 +1,37 @@
 // Computes a pod's resource requests and limits (k8s.io/component-helpers/resource).
 import type * as coreV1 from "../gen/core/v1.ts";
-import { compareQuantity, milliOfQuantity, parseQuantity, type Quantity, sumOf, toMilli, toValue, valueOfQuantity } from "../quantity.ts";
+import {
+  compareQuantity,
+  milliOfQuantity,
+  parseQuantity,
+  type Quantity,
+  sumOf,
+  toMilli,
+  toValue,
+  valueOfQuantity,
+} from "../quantity.ts";
 import { isSidecar } from "./pods.ts";
 
 type ResourceList = Readonly<Record<string, string>> | undefined;
 
-/** Exact quantities by resource name. Rounding each part before summing would overstate the total. */
+/**
+ * Exact quantities by resource name. Rounding each part before summing would overstate the total.
+ */
 export type Quantities = Map<string, Quantity>;
 
 /** By resource name: millicores for cpu, bytes or counts for the rest. */
 export type Amounts = Map<string, number>;
 
-export const resourceAmount = (name: string, quantity: string | number): number => (name === "cpu" ? toMilli(quantity) : toValue(quantity));
+export const resourceAmount = (name: string, quantity: string | number): number =>
+  name === "cpu" ? toMilli(quantity) : toValue(quantity);
 
 const amounts = (exact: Quantities): Amounts =>
-  new Map(Array.from(exact, ([name, quantity]) => [name, name === "cpu" ? milliOfQuantity(quantity) : valueOfQuantity(quantity)]));
+  new Map(
+    Array.from(exact, ([name, quantity]) => [
+      name,
+      name === "cpu" ? milliOfQuantity(quantity) : valueOfQuantity(quantity),
+    ]),
+  );
 
 export const quantities = (list: ResourceList): Quantities =>
   new Map(Object.entries(list ?? {}).map(([name, quantity]) => [name, parseQuantity(quantity)]));
@@ -33,8 +50,14 @@ function raiseToMax(to: Quantities, from: Quantities): void {
   }
 }
 
-/** The peak usage: containers and sidecars together, or an init container with the sidecars before it (KEP-753). */
-function aggregate(spec: coreV1.PodSpec, resourcesOf: (container: coreV1.Container) => ResourceList): Quantities {
+/**
+ * The peak usage: containers and sidecars together, or an init container with the sidecars before
+ * it (KEP-753).
+ */
+function aggregate(
+  spec: coreV1.PodSpec,
+  resourcesOf: (container: coreV1.Container) => ResourceList,
+): Quantities {
   const total: Quantities = new Map();
   // Admission runs before validation, so containers may be missing.
   for (const container of spec.containers ?? []) add(total, quantities(resourcesOf(container)));
@@ -56,21 +79,32 @@ function aggregate(spec: coreV1.PodSpec, resourcesOf: (container: coreV1.Contain
 }
 
 /** Whether a resource is native, as opposed to extended. */
-export const isNativeResource = (name: string): boolean => !name.includes("/") || name.includes("kubernetes.io/");
+export const isNativeResource = (name: string): boolean =>
+  !name.includes("/") || name.includes("kubernetes.io/");
 
 /** Whether a resource can be set at the pod level. */
-export const isPodLevelResource = (name: string): boolean => name === "cpu" || name === "memory" || name.startsWith("hugepages-");
+export const isPodLevelResource = (name: string): boolean =>
+  name === "cpu" || name === "memory" || name.startsWith("hugepages-");
 
 /** Pod-level resources replace the containers' total. */
 function override(total: Quantities, podLevel: ResourceList): void {
-  for (const [name, quantity] of quantities(podLevel)) if (isPodLevelResource(name)) total.set(name, quantity);
+  for (const [name, quantity] of quantities(podLevel))
+    if (isPodLevelResource(name)) total.set(name, quantity);
 }
 
-/** The containers' total requests. `defaultRequests` has the values to assume for unset requests. */
-export const containerRequests = (spec: coreV1.PodSpec, defaultRequests?: Readonly<Record<string, string>>): Quantities =>
-  aggregate(spec, ({ resources }) => (defaultRequests ? { ...defaultRequests, ...resources?.requests } : resources?.requests));
+/**
+ * The containers' total requests. `defaultRequests` has the values to assume for unset requests.
+ */
+export const containerRequests = (
+  spec: coreV1.PodSpec,
+  defaultRequests?: Readonly<Record<string, string>>,
+): Quantities =>
+  aggregate(spec, ({ resources }) =>
+    defaultRequests ? { ...defaultRequests, ...resources?.requests } : resources?.requests,
+  );
 
-export const containerLimits = (spec: coreV1.PodSpec): Quantities => aggregate(spec, ({ resources }) => resources?.limits);
+export const containerLimits = (spec: coreV1.PodSpec): Quantities =>
+  aggregate(spec, ({ resources }) => resources?.limits);
 
 /** Applies pod-level requests and overhead to the containers' total. */
 function requestsOfPod(total: Quantities, spec: coreV1.PodSpec): Quantities {
@@ -91,20 +125,34 @@ function limitsOfPod(total: Quantities, spec: coreV1.PodSpec): Quantities {
 }
 
 /** A defaulted pod's total requests, including overhead. */
-export const podRequests = (spec: coreV1.PodSpec, defaultRequests?: Readonly<Record<string, string>>): Amounts =>
-  amounts(requestsOfPod(containerRequests(spec, defaultRequests), spec));
+export const podRequests = (
+  spec: coreV1.PodSpec,
+  defaultRequests?: Readonly<Record<string, string>>,
+): Amounts => amounts(requestsOfPod(containerRequests(spec, defaultRequests), spec));
 
 /** The sum of the limits that are set, even if some containers have none. */
-export const podLimits = (spec: coreV1.PodSpec): Amounts => amounts(limitsOfPod(containerLimits(spec), spec));
+export const podLimits = (spec: coreV1.PodSpec): Amounts =>
+  amounts(limitsOfPod(containerLimits(spec), spec));
 
-/** A pod's usage during a resize: the maximum of each container's desired, allocated and actual resources (KEP-1287). */
+/**
+ * A pod's usage during a resize: the maximum of each container's desired, allocated and actual
+ * resources (KEP-1287).
+ */
 export function usageDuringResize(
   { spec, status }: coreV1.Pod,
   defaultRequests?: Readonly<Record<string, string>>,
 ): { requests: Quantities; limits: Quantities } {
-  const isInfeasible = status?.conditions?.find(({ type }) => type === "PodResizePending")?.reason === "Infeasible";
-  const longRunning = new Set([...spec.containers, ...(spec.initContainers ?? []).filter(isSidecar)].map(({ name }) => name));
-  const statuses = new Map([...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])].map((c) => [c.name, c]));
+  const isInfeasible =
+    status?.conditions?.find(({ type }) => type === "PodResizePending")?.reason === "Infeasible";
+  const longRunning = new Set(
+    [...spec.containers, ...(spec.initContainers ?? []).filter(isSidecar)].map(({ name }) => name),
+  );
+  const statuses = new Map(
+    [...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])].map((c) => [
+      c.name,
+      c,
+    ]),
+  );
   const max = (what: "requests" | "limits") => (container: coreV1.Container) => {
     const desired = container.resources?.[what];
     const containerStatus = statuses.get(container.name);
@@ -115,7 +163,10 @@ export function usageDuringResize(
       what === "requests" ? containerStatus.allocatedResources : undefined,
     );
   };
-  const requests = aggregate(spec, (container) => ({ ...defaultRequests, ...max("requests")(container) }));
+  const requests = aggregate(spec, (container) => ({
+    ...defaultRequests,
+    ...max("requests")(container),
+  }));
   const podLevel = (what: "requests" | "limits") => {
     const desired = spec.resources?.[what];
     if (!desired || !status?.resources) return desired;
@@ -126,12 +177,24 @@ export function usageDuringResize(
     );
     return Object.fromEntries(Object.entries(all).filter(([name]) => name in desired));
   };
-  const resized = { ...spec, resources: { requests: podLevel("requests"), limits: podLevel("limits") } };
-  return { requests: requestsOfPod(requests, resized), limits: limitsOfPod(aggregate(spec, max("limits")), resized) };
+  const resized = {
+    ...spec,
+    resources: { requests: podLevel("requests"), limits: podLevel("limits") },
+  };
+  return {
+    requests: requestsOfPod(requests, resized),
+    limits: limitsOfPod(aggregate(spec, max("limits")), resized),
+  };
 }
 
-/** The requests that count against the node. They can differ from the spec's requests only after an in-place resize. */
-export const effectiveRequests = (pod: coreV1.Pod, defaultRequests?: Readonly<Record<string, string>>): Amounts =>
+/**
+ * The requests that count against the node. They can differ from the spec's requests only after an
+ * in-place resize.
+ */
+export const effectiveRequests = (
+  pod: coreV1.Pod,
+  defaultRequests?: Readonly<Record<string, string>>,
+): Amounts =>
   (pod.metadata.generation ?? 0) === 1 || !pod.status?.containerStatuses
     ? podRequests(pod.spec, defaultRequests)
     : amounts(usageDuringResize(pod, defaultRequests).requests);

@@ -1,5 +1,5 @@
-// Label and field selectors: their text forms, the LabelSelector object, and matching (k8s.io/apimachinery/pkg/labels
-// and pkg/fields), with upstream's error messages.
+// Label and field selectors: their text forms, the LabelSelector object, and matching
+// (k8s.io/apimachinery/pkg/labels and pkg/fields), with upstream's error messages.
 import type * as metaV1 from "../gen/meta/v1.ts";
 import { labelValue, qualifiedName } from "../names.ts";
 import { parseInt64 } from "./int64.ts";
@@ -20,11 +20,15 @@ export interface Requirement {
 
 export type Labels = Readonly<Record<string, string>> | undefined;
 
-/** The maximum number of terms in a selector string. It is limited because a list or watch evaluates every term for every object. */
+/**
+ * The maximum number of terms in a selector string. It is limited because a list or watch evaluates
+ * every term for every object.
+ */
 const MAX_TERMS = 1000;
 
 function checkTerms(count: number): void {
-  if (count > MAX_TERMS) throw new SelectorError(`a selector may have at most ${MAX_TERMS} terms, got ${count}`);
+  if (count > MAX_TERMS)
+    throw new SelectorError(`a selector may have at most ${MAX_TERMS} terms, got ${count}`);
 }
 
 const longLists = new WeakMap<readonly string[], ReadonlySet<string>>();
@@ -37,21 +41,32 @@ function has(values: readonly string[], value: string): boolean {
 
 function requirement(key: string, operator: Operator, values: string[]): Requirement {
   const keyError = qualifiedName(key);
-  if (keyError.length > 0) throw new SelectorError(`key: Invalid value: ${JSON.stringify(key)}: ${keyError.join("; ")}`);
+  if (keyError.length > 0)
+    throw new SelectorError(`key: Invalid value: ${JSON.stringify(key)}: ${keyError.join("; ")}`);
   if ((operator === "in" || operator === "notin") && values.length === 0)
-    throw new SelectorError("values: Invalid value: []: for 'in', 'notin' operators, values set can't be empty");
+    throw new SelectorError(
+      "values: Invalid value: []: for 'in', 'notin' operators, values set can't be empty",
+    );
   for (let i = 0; i < values.length; i++) {
     const v = values[i]!;
     if ((operator === "gt" || operator === "lt") && parseInt64(v) === undefined)
-      throw new SelectorError(`values[${i}]: Invalid value: ${JSON.stringify(v)}: for 'Gt', 'Lt' operators, the value must be an integer`);
+      throw new SelectorError(
+        `values[${i}]: Invalid value: ${JSON.stringify(v)}: for 'Gt', 'Lt' operators, the value must be an integer`,
+      );
     const errors = labelValue(v);
-    if (errors.length > 0) throw new SelectorError(`values[${i}][${key}]: Invalid value: ${JSON.stringify(v)}: ${errors.join("; ")}`);
+    if (errors.length > 0)
+      throw new SelectorError(
+        `values[${i}][${key}]: Invalid value: ${JSON.stringify(v)}: ${errors.join("; ")}`,
+      );
   }
   return { key, operator, values: [...new Set(values)].sort() };
 }
 
 /** Whether a label's value, or its absence, satisfies a requirement. */
-export function satisfiesRequirement({ operator, values }: Pick<Requirement, "operator" | "values">, value: string | undefined): boolean {
+export function satisfiesRequirement(
+  { operator, values }: Pick<Requirement, "operator" | "values">,
+  value: string | undefined,
+): boolean {
   switch (operator) {
     case "=":
     case "==":
@@ -67,13 +82,18 @@ export function satisfiesRequirement({ operator, values }: Pick<Requirement, "op
       return value === undefined;
     default: {
       const [number, bound] = [parseInt64(value), parseInt64(values[0])];
-      return number !== undefined && bound !== undefined && (operator === "gt" ? number > bound : number < bound);
+      return (
+        number !== undefined &&
+        bound !== undefined &&
+        (operator === "gt" ? number > bound : number < bound)
+      );
     }
   }
 }
 
 /** A label's value; undefined where it is absent. */
-export const labelOf = (labels: Labels, key: string) => (labels !== undefined && Object.hasOwn(labels, key) ? labels[key] : undefined);
+export const labelOf = (labels: Labels, key: string) =>
+  labels !== undefined && Object.hasOwn(labels, key) ? labels[key] : undefined;
 
 /** Matches labels. Without requirements it matches everything. */
 export class LabelSelector {
@@ -90,13 +110,18 @@ export class LabelSelector {
   }
   matches(labels: Labels): boolean {
     if (this.isNothing) return false;
-    for (const r of this.requirements) if (!satisfiesRequirement(r, labelOf(labels, r.key))) return false;
+    for (const r of this.requirements)
+      if (!satisfiesRequirement(r, labelOf(labels, r.key))) return false;
     return true;
   }
   /** The one value that the selector demands for a key, if there is one. */
   requiresExact(key: string): string | undefined {
     const r = this.requirements.find(
-      (q) => q.key === key && (q.operator === "=" || q.operator === "==" || (q.operator === "in" && q.values.length === 1)),
+      (q) =>
+        q.key === key &&
+        (q.operator === "=" ||
+          q.operator === "==" ||
+          (q.operator === "in" && q.values.length === 1)),
     );
     return r?.values[0];
   }
@@ -128,14 +153,23 @@ export const nothing = new LabelSelector([], true);
 
 const TOKEN = /\s*(?:(==|!=|[=!<>(),])|([^\s=!<>(),]+))/y;
 const BINARY_OPERATORS = "in, notin, =, ==, !=, gt, lt";
-const operators: Record<string, Operator> = { in: "in", notin: "notin", "=": "=", "==": "==", "!=": "!=", ">": "gt", "<": "lt" };
+const operators: Record<string, Operator> = {
+  in: "in",
+  notin: "notin",
+  "=": "=",
+  "==": "==",
+  "!=": "!=",
+  ">": "gt",
+  "<": "lt",
+};
 
 class LabelParser {
   readonly #tokens: { text: string; word: boolean }[] = [];
   #at = 0;
   constructor(text: string) {
     TOKEN.lastIndex = 0;
-    for (let m = TOKEN.exec(text); m; m = TOKEN.exec(text)) this.#tokens.push({ text: m[0].trim(), word: m[2] !== undefined });
+    for (let m = TOKEN.exec(text); m; m = TOKEN.exec(text))
+      this.#tokens.push({ text: m[0].trim(), word: m[2] !== undefined });
   }
 
   #peek(): { text: string; word: boolean } {
@@ -152,7 +186,8 @@ class LabelParser {
     for (;;) {
       const t = this.#peek();
       if (this.#at >= this.#tokens.length) return list;
-      if (!t.word && t.text !== "!") throw new SelectorError(`found '${t.text}', expected: !, identifier, or 'end of string'`);
+      if (!t.word && t.text !== "!")
+        throw new SelectorError(`found '${t.text}', expected: !, identifier, or 'end of string'`);
       try {
         list.push(this.#requirement());
       } catch (error) {
@@ -161,9 +196,11 @@ class LabelParser {
       }
       if (this.#at >= this.#tokens.length) return list;
       const comma = this.#next();
-      if (comma.text !== ",") throw new SelectorError(`found '${comma.text}', expected: ',' or 'end of string'`);
+      if (comma.text !== ",")
+        throw new SelectorError(`found '${comma.text}', expected: ',' or 'end of string'`);
       const after = this.#peek();
-      if (!after.word && after.text !== "!") throw new SelectorError(`found '${after.text}', expected: identifier after ','`);
+      if (!after.word && after.text !== "!")
+        throw new SelectorError(`found '${after.text}', expected: identifier after ','`);
     }
   }
 
@@ -174,13 +211,17 @@ class LabelParser {
     if (!key.word) throw new SelectorError(`found '${key.text}', expected: identifier`);
     const t = this.#peek();
     if (negated) return requirement(key.text, "!", []);
-    if (this.#at >= this.#tokens.length || t.text === ",") return requirement(key.text, "exists", []);
+    if (this.#at >= this.#tokens.length || t.text === ",")
+      return requirement(key.text, "exists", []);
     this.#at++;
     const operator = Object.hasOwn(operators, t.text) ? operators[t.text] : undefined;
-    if (operator === undefined) throw new SelectorError(`found '${t.text}', expected: ${BINARY_OPERATORS}`);
-    if (operator === "in" || operator === "notin") return requirement(key.text, operator, this.#set());
+    if (operator === undefined)
+      throw new SelectorError(`found '${t.text}', expected: ${BINARY_OPERATORS}`);
+    if (operator === "in" || operator === "notin")
+      return requirement(key.text, operator, this.#set());
     const value = this.#peek();
-    if (this.#at >= this.#tokens.length || value.text === ",") return requirement(key.text, operator, [""]);
+    if (this.#at >= this.#tokens.length || value.text === ",")
+      return requirement(key.text, operator, [""]);
     if (!value.word) throw new SelectorError(`found '${value.text}', expected: identifier`);
     this.#at++;
     return requirement(key.text, operator, [value.text]);
@@ -214,10 +255,15 @@ export function parseLabelSelector(text: string): LabelSelector {
   const requirements = new LabelParser(text).parse();
   checkTerms(requirements.length);
   if (requirements.length === 0) return everything;
-  return new LabelSelector(requirements.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0)));
+  return new LabelSelector(
+    requirements.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0)),
+  );
 }
 
-/** Builds a selector that requires key=value for each label. An empty set of labels matches everything. */
+/**
+ * Builds a selector that requires key=value for each label. An empty set of labels matches
+ * everything.
+ */
 export function selectorFromSet(labels: Labels): LabelSelector {
   const keys = Object.keys(labels ?? {}).sort();
   if (keys.length === 0) return everything;
@@ -225,25 +271,46 @@ export function selectorFromSet(labels: Labels): LabelSelector {
 }
 
 /** The operators of matchExpressions. */
-export const expressionOperators: Readonly<Record<string, Operator>> = { In: "in", NotIn: "notin", Exists: "exists", DoesNotExist: "!" };
+export const expressionOperators: Readonly<Record<string, Operator>> = {
+  In: "in",
+  NotIn: "notin",
+  Exists: "exists",
+  DoesNotExist: "!",
+};
 
-/** Compiles a metav1.LabelSelector. A missing selector matches nothing, and an empty one matches everything. Throws a SelectorError. */
-export function labelSelectorAsSelector(selector: metaV1.LabelSelector | null | undefined): LabelSelector {
+/**
+ * Compiles a metav1.LabelSelector. A missing selector matches nothing, and an empty one matches
+ * everything. Throws a SelectorError.
+ */
+export function labelSelectorAsSelector(
+  selector: metaV1.LabelSelector | null | undefined,
+): LabelSelector {
   if (selector === undefined || selector === null) return nothing;
   const list: Requirement[] = [];
-  for (const [key, v] of Object.entries(selector.matchLabels ?? {})) list.push(requirement(key, "=", [v]));
+  for (const [key, v] of Object.entries(selector.matchLabels ?? {}))
+    list.push(requirement(key, "=", [v]));
   for (const e of selector.matchExpressions ?? []) {
-    const operator = Object.hasOwn(expressionOperators, e.operator) ? expressionOperators[e.operator] : undefined;
-    if (operator === undefined) throw new SelectorError(`${JSON.stringify(e.operator)} is not a valid label selector operator`);
+    const operator = Object.hasOwn(expressionOperators, e.operator)
+      ? expressionOperators[e.operator]
+      : undefined;
+    if (operator === undefined)
+      throw new SelectorError(
+        `${JSON.stringify(e.operator)} is not a valid label selector operator`,
+      );
     if ((operator === "exists" || operator === "!") && (e.values?.length ?? 0) > 0)
-      throw new SelectorError("values: Invalid value: values set must be empty for exists and does not exist");
+      throw new SelectorError(
+        "values: Invalid value: values set must be empty for exists and does not exist",
+      );
     list.push(requirement(e.key, operator, [...(e.values ?? [])]));
   }
   if (list.length === 0) return everything;
   return new LabelSelector(list.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0)));
 }
 
-/** The text of a LabelSelector object as kubectl prints it: "a=b,c in (d)"; "<none>" when absent or empty. */
+/**
+ * The text of a LabelSelector object as kubectl prints it: "a=b,c in (d)"; "<none>" when absent or
+ * empty.
+ */
 export function formatLabelSelector(selector: metaV1.LabelSelector | null | undefined): string {
   const s = labelSelectorAsSelector(selector);
   return s.toString() || "<none>";
@@ -267,14 +334,17 @@ export class FieldSelector {
   }
   /** `get` gives a field's value, "" when it is absent. */
   matches(get: (field: string) => string): boolean {
-    for (const r of this.requirements) if ((get(r.field) === r.value) !== (r.operator === "=")) return false;
+    for (const r of this.requirements)
+      if ((get(r.field) === r.value) !== (r.operator === "=")) return false;
     return true;
   }
   requiresExact(field: string): string | undefined {
     return this.requirements.find((r) => r.field === field && r.operator === "=")?.value;
   }
   toString(): string {
-    return this.requirements.map((r) => `${r.field}${r.operator}${r.value.replace(/[\\,=]/g, "\\$&")}`).join(",");
+    return this.requirements
+      .map((r) => `${r.field}${r.operator}${r.value.replace(/[\\,=]/g, "\\$&")}`)
+      .join(",");
   }
 }
 
@@ -289,7 +359,10 @@ function unescapeValue(text: string): string {
   });
 }
 
-/** Reads `metadata.name=x,status.phase!=Running`; `\` escapes `,`, `=` and itself. Throws a SelectorError. */
+/**
+ * Reads `metadata.name=x,status.phase!=Running`; `\` escapes `,`, `=` and itself. Throws a
+ * SelectorError.
+ */
 export function parseFieldSelector(text: string): FieldSelector {
   const list: FieldRequirement[] = [];
   for (const term of text.match(/(?:\\.|[^,\\])+|\\$/gs) ?? []) {
@@ -301,7 +374,10 @@ export function parseFieldSelector(text: string): FieldSelector {
   return new FieldSelector(list);
 }
 
-/** A field selector's requirements, for authorization. An invalid selector has none, and the handler rejects it later. */
+/**
+ * A field selector's requirements, for authorization. An invalid selector has none, and the handler
+ * rejects it later.
+ */
 export function fieldRequirements(text: string | undefined): readonly FieldRequirement[] {
   if (!text) return [];
   try {

@@ -2,17 +2,25 @@
 import type * as core from "../gen/core/v1.ts";
 import { FAKE_NODE_ANNOTATION } from "./well-known.ts";
 
-/** The first octet of simulated nodes' IP addresses. 250.0.0.0/8 is reserved, so the addresses cannot conflict with a real host's. */
+/**
+ * The first octet of simulated nodes' IP addresses. 250.0.0.0/8 is reserved, so the addresses
+ * cannot conflict with a real host's.
+ */
 export const SIMULATED_NODE_NETWORK = 250;
 
-export const isSimulatedAddress = (address: string): boolean => address.startsWith(`${SIMULATED_NODE_NETWORK}.`);
+export const isSimulatedAddress = (address: string): boolean =>
+  address.startsWith(`${SIMULATED_NODE_NETWORK}.`);
 
-export const hasFakeAnnotation = (node: core.Node): boolean => node.metadata.annotations?.[FAKE_NODE_ANNOTATION] !== undefined;
+export const hasFakeAnnotation = (node: core.Node): boolean =>
+  node.metadata.annotations?.[FAKE_NODE_ANNOTATION] !== undefined;
 
 export const internalIpOf = (node: core.Node | undefined): string | undefined =>
   node?.status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
 
-/** Whether the node has no kubelet API. False for a KWOK node with an InternalIP, because KWOK serves the kubelet API at that address. */
+/**
+ * Whether the node has no kubelet API. False for a KWOK node with an InternalIP, because KWOK
+ * serves the kubelet API at that address.
+ */
 export function lacksKubelet(node: core.Node): boolean {
   const address = internalIpOf(node);
   return address === undefined ? hasFakeAnnotation(node) : isSimulatedAddress(address);
@@ -23,7 +31,9 @@ export const SIMULATED_RUNTIME = "simulated";
 
 export const isSimulatedPod = ({ status }: core.Pod): boolean =>
   isSimulatedAddress(status?.hostIP ?? "") ||
-  (status?.containerStatuses ?? []).some(({ containerID }) => containerID?.startsWith(`${SIMULATED_RUNTIME}:`));
+  (status?.containerStatuses ?? []).some(({ containerID }) =>
+    containerID?.startsWith(`${SIMULATED_RUNTIME}:`),
+  );
 
 /** `simulate` says how containers behave, and `logs` what they print. */
 type Topic = "simulate" | "logs";

@@ -26,8 +26,17 @@ test.each(cases)("whether %j tolerates load=950:NoExecute", (toleration, expecte
 test("a taint either excludes a node or lowers its score", () => {
   const soft: coreV1.Taint = { key: "old", effect: "PreferNoSchedule" };
   expect(findUntoleratedTaint([soft, taint], [])).toBe(taint);
-  expect(findUntoleratedTaint([soft, taint], [{ key: "load", operator: "Exists" }])).toBeUndefined();
+  expect(
+    findUntoleratedTaint([soft, taint], [{ key: "load", operator: "Exists" }]),
+  ).toBeUndefined();
   expect(countIntolerablePreferNoSchedule([soft, taint], [])).toBe(1);
-  expect(countIntolerablePreferNoSchedule([soft, taint], [{ key: "old", operator: "Exists", effect: "NoExecute" }])).toBe(1);
-  expect(countIntolerablePreferNoSchedule([soft, taint], [{ key: "old", operator: "Exists" }])).toBe(0);
+  expect(
+    countIntolerablePreferNoSchedule(
+      [soft, taint],
+      [{ key: "old", operator: "Exists", effect: "NoExecute" }],
+    ),
+  ).toBe(1);
+  expect(
+    countIntolerablePreferNoSchedule([soft, taint], [{ key: "old", operator: "Exists" }]),
+  ).toBe(0);
 });

@@ -1,5 +1,12 @@
 import { expect, test } from "bun:test";
-import { escapedPath, isRequestUri, parseRequestUri, parseUrl, queryValues, type UrlParts } from "./url.ts";
+import {
+  escapedPath,
+  isRequestUri,
+  parseRequestUri,
+  parseUrl,
+  queryValues,
+  type UrlParts,
+} from "./url.ts";
 
 const parts = (text: string) => parseUrl(text) as UrlParts;
 
@@ -17,10 +24,19 @@ test.each([
   ["https://a b@c", "net/url: invalid userinfo"],
   ["https://a/\n", "net/url: invalid control character in URL"],
 ])("%j is not a request URI: %s", (text, problem) => {
-  expect(parseRequestUri(text)).toEqual(new SyntaxError(`parse ${JSON.stringify(text)}: ${problem}`));
+  expect(parseRequestUri(text)).toEqual(
+    new SyntaxError(`parse ${JSON.stringify(text)}: ${problem}`),
+  );
 });
 
-test.each(["*", "https://", "https://<a>", "https://a?%", "mailto:%", "https://[fe80::1%25eth0]:80"])("%j is a request URI", (text) => {
+test.each([
+  "*",
+  "https://",
+  "https://<a>",
+  "https://a?%",
+  "mailto:%",
+  "https://[fe80::1%25eth0]:80",
+])("%j is a request URI", (text) => {
   expect(isRequestUri(text)).toBe(true);
 });
 
@@ -36,9 +52,15 @@ test("only the scheme and the host are normalized", () => {
 });
 
 test("a path is encoded again only if its encoding is invalid", () => {
-  expect(["/%2f(", "/%2f( é", "mailto:a"].map(parts).map(escapedPath)).toEqual(["/%2f(", "//%28%20%C3%A9", ""]);
+  expect(["/%2f(", "/%2f( é", "mailto:a"].map(parts).map(escapedPath)).toEqual([
+    "/%2f(",
+    "//%28%20%C3%A9",
+    "",
+  ]);
 });
 
 test("a query loses its invalid pairs", () => {
-  expect(Object.fromEntries(queryValues(parts("/?a=1+%2B&a&b=%&c=1;d=2")))).toEqual({ a: ["1 +", ""] });
+  expect(Object.fromEntries(queryValues(parts("/?a=1+%2B&a&b=%&c=1;d=2")))).toEqual({
+    a: ["1 +", ""],
+  });
 });

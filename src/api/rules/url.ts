@@ -1,4 +1,5 @@
-// Parses URLs as Go's net/url does. JavaScript's URL class is unsuitable, because it accepts different inputs and normalizes them.
+// Parses URLs as Go's net/url does. JavaScript's URL class is unsuitable, because it accepts
+// different inputs and normalizes them.
 
 import { Buffer } from "../../platform/buffer.ts";
 import { parseAddress } from "./ip.ts";
@@ -16,7 +17,10 @@ export interface UrlParts {
 }
 
 const BAD_ESCAPE = /%(?![\da-f]{2}).{0,2}/is;
-/** Matches an invalid character or escape in a host. Only "%" and non-ASCII bytes may be percent-encoded. */
+/**
+ * Matches an invalid character or escape in a host. Only "%" and non-ASCII bytes may be
+ * percent-encoded.
+ */
 const BAD_IN_HOST = /%(?!25|[89a-f][\da-f]).{0,2}|[ #\\^`{|}]/is;
 
 function cut(text: string, separator: string): [before: string, after: string] {
@@ -35,7 +39,9 @@ const unescaped = (text: string): string => Buffer.from(bytesOf(text), "latin1")
 function escapeProblem(text: string, pattern = BAD_ESCAPE): string | undefined {
   const [bad] = pattern.exec(text) ?? [];
   if (bad === undefined) return undefined;
-  return bad.startsWith("%") ? `invalid URL escape ${JSON.stringify(bad)}` : `invalid character ${JSON.stringify(bad)} in host name`;
+  return bad.startsWith("%")
+    ? `invalid URL escape ${JSON.stringify(bad)}`
+    : `invalid character ${JSON.stringify(bad)} in host name`;
 }
 
 function hostProblem(host: string): string | undefined {
@@ -47,7 +53,9 @@ function hostProblem(host: string): string | undefined {
   if (!/^(:\d*)?$/.test(port)) return `invalid port ${JSON.stringify(port)} after host`;
   const problem = escapeProblem(host, BAD_IN_HOST);
   if (problem || !isLiteral) return problem;
-  return parseAddress(host.slice(1, portAt - 1).replace(/%25.+/s, ""))?.family === "IPv6" ? undefined : "invalid IP-literal";
+  return parseAddress(host.slice(1, portAt - 1).replace(/%25.+/s, ""))?.family === "IPv6"
+    ? undefined
+    : "invalid IP-literal";
 }
 
 const userProblem = (user = ""): string | undefined =>
@@ -60,23 +68,36 @@ function split(text: string, isRequest: boolean): UrlParts | string {
   if (text.startsWith(":")) return "missing protocol scheme";
   const [prefix = "", scheme = ""] = /^([a-z][a-z\d+.-]*):/i.exec(text) ?? [];
   const [rest, query] = cut(text.slice(prefix.length), "?");
-  const url: UrlParts = { scheme: scheme.toLowerCase(), user: undefined, host: "", path: rest, query, fragment: "" };
+  const url: UrlParts = {
+    scheme: scheme.toLowerCase(),
+    user: undefined,
+    host: "",
+    path: rest,
+    query,
+    fragment: "",
+  };
   if (!rest.startsWith("/") && text !== "*") {
     if (scheme) return { ...url, path: "" };
     if (isRequest) return "invalid URI for request";
     if (cut(rest, "/")[0].includes(":")) return "first path segment in URL cannot contain colon";
   }
-  const hasAuthority = rest.startsWith("//") && (scheme !== "" || (!isRequest && !rest.startsWith("///")));
+  const hasAuthority =
+    rest.startsWith("//") && (scheme !== "" || (!isRequest && !rest.startsWith("///")));
   if (!hasAuthority) return escapeProblem(rest) ?? url;
   const [, user, host = "", path = ""] = /^\/\/(?:([^/]*)@)?([^/]*)(.*)$/s.exec(rest)!;
-  return hostProblem(host) ?? userProblem(user) ?? escapeProblem(path) ?? { ...url, user, host: unescaped(host), path };
+  return (
+    hostProblem(host) ??
+    userProblem(user) ??
+    escapeProblem(path) ?? { ...url, user, host: unescaped(host), path }
+  );
 }
 
 const toParseResult = (text: string, result: UrlParts | string): UrlParts | SyntaxError =>
   typeof result === "string" ? new SyntaxError(`parse ${JSON.stringify(text)}: ${result}`) : result;
 
 /** As url.ParseRequestURI: an absolute URL or path, in which "#" starts no fragment. */
-export const parseRequestUri = (text: string): UrlParts | SyntaxError => toParseResult(text, split(text, true));
+export const parseRequestUri = (text: string): UrlParts | SyntaxError =>
+  toParseResult(text, split(text, true));
 
 /** OpenAPI's format "uri", and CEL's isURL. */
 export const isRequestUri = (text: string): boolean => typeof split(text, true) !== "string";
@@ -85,13 +106,18 @@ export const isRequestUri = (text: string): boolean => typeof split(text, true) 
 export function parseUrl(text: string): UrlParts | SyntaxError {
   const [start, fragment] = cut(text, "#");
   const url = split(start, false);
-  return typeof url === "string" ? toParseResult(start, url) : toParseResult(text, escapeProblem(fragment) ?? { ...url, fragment });
+  return typeof url === "string"
+    ? toParseResult(start, url)
+    : toParseResult(text, escapeProblem(fragment) ?? { ...url, fragment });
 }
 
 /** The path as it was written if that is a valid encoding, and otherwise its canonical encoding. */
 export function escapedPath({ path }: UrlParts): string {
   if (!/[^\w.~$&+,/:;=@%!'()*[\]-]/.test(path)) return path;
-  return bytesOf(path).replace(/[^\w.~$&+,/:;=@-]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`);
+  return bytesOf(path).replace(
+    /[^\w.~$&+,/:;=@-]/g,
+    (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`,
+  );
 }
 
 /** The values of each query parameter. Leaves out pairs with a semicolon or an invalid escape. */

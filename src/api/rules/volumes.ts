@@ -1,4 +1,5 @@
-// Matches PersistentVolumes to PVCs, for the binding controller and the scheduler (k8s.io/component-helpers/storage/volume).
+// Matches PersistentVolumes to PVCs, for the binding controller and the scheduler
+// (k8s.io/component-helpers/storage/volume).
 import type * as core from "../gen/core/v1.ts";
 import type * as storage from "../gen/storage/v1.ts";
 import { compareQuantity, toValue } from "../quantity.ts";
@@ -35,7 +36,12 @@ export const isDelayBindingMode = (storageClass: storage.StorageClass | undefine
 /** Whether the volume's claimRef points to this claim. */
 export function isVolumeBoundToClaim(volume: Volume, { metadata }: Claim): boolean {
   const ref = volume.spec.claimRef;
-  return ref !== undefined && ref.name === metadata.name && ref.namespace === metadata.namespace && (!ref.uid || ref.uid === metadata.uid);
+  return (
+    ref !== undefined &&
+    ref.name === metadata.name &&
+    ref.namespace === metadata.namespace &&
+    (!ref.uid || ref.uid === metadata.uid)
+  );
 }
 
 /** Whether pods of the node can use the volume. */
@@ -46,27 +52,43 @@ export function volumeMatchesNode({ spec }: Volume, node: core.Node): boolean {
 
 /** The indexes for finding a PVC's candidate volumes. */
 export const volumeIndexes = {
-  "claim of volume": ({ spec: { claimRef } }: Volume): string[] => (claimRef ? [`${claimRef.namespace}/${claimRef.name}`] : []),
-  "class of free volume": (volume: Volume): string[] => (volume.spec.claimRef ? [] : [storageClassOf(volume)]),
+  "claim of volume": ({ spec: { claimRef } }: Volume): string[] =>
+    claimRef ? [`${claimRef.namespace}/${claimRef.name}`] : [],
+  "class of free volume": (volume: Volume): string[] =>
+    volume.spec.claimRef ? [] : [storageClassOf(volume)],
 };
 
 /** The volumes that are pre-bound to the claim, and the unbound ones of its StorageClass. */
-export const candidateVolumes = (claim: Claim, volumes: { byIndex(index: string, value: string): Volume[] }): Volume[] => [
-  ...volumes.byIndex("claim of volume" satisfies keyof typeof volumeIndexes, `${claim.metadata.namespace}/${claim.metadata.name}`),
-  ...volumes.byIndex("class of free volume" satisfies keyof typeof volumeIndexes, storageClassOf(claim)),
+export const candidateVolumes = (
+  claim: Claim,
+  volumes: { byIndex(index: string, value: string): Volume[] },
+): Volume[] => [
+  ...volumes.byIndex(
+    "claim of volume" satisfies keyof typeof volumeIndexes,
+    `${claim.metadata.namespace}/${claim.metadata.name}`,
+  ),
+  ...volumes.byIndex(
+    "class of free volume" satisfies keyof typeof volumeIndexes,
+    storageClassOf(claim),
+  ),
 ];
 
 const requested = ({ spec }: Claim): string => spec.resources?.requests?.storage ?? "0";
 const capacity = ({ spec }: Volume): string => spec.capacity?.storage ?? "0";
-const sameMode = (volume: Volume, claim: Claim) => (volume.spec.volumeMode ?? "Filesystem") === (claim.spec.volumeMode ?? "Filesystem");
+const sameMode = (volume: Volume, claim: Claim) =>
+  (volume.spec.volumeMode ?? "Filesystem") === (claim.spec.volumeMode ?? "Filesystem");
 const sameAttributes = (volume: Volume, claim: Claim) =>
   (volume.spec.volumeAttributesClassName ?? "") === (claim.spec.volumeAttributesClassName ?? "");
 const hasModes = (volume: Volume, claim: Claim) =>
   (claim.spec.accessModes ?? []).every((mode) => volume.spec.accessModes?.includes(mode) ?? false);
 
-/** Returns the reason why a PVC cannot bind to the PV in its spec.volumeName, or undefined if it can. */
+/**
+ * Returns the reason why a PVC cannot bind to the PV in its spec.volumeName, or undefined if it
+ * can.
+ */
 export function volumeMismatchReason(volume: Volume, claim: Claim): string | undefined {
-  if (volume.metadata.deletionTimestamp) return `the volume is marked for deletion ${JSON.stringify(volume.metadata.name)}`;
+  if (volume.metadata.deletionTimestamp)
+    return `the volume is marked for deletion ${JSON.stringify(volume.metadata.name)}`;
   if (toValue(capacity(volume)) < toValue(requested(claim))) return "requested PV is too small";
   if (storageClassOf(volume) !== storageClassOf(claim)) return "storageClassName does not match";
   if (!sameAttributes(volume, claim)) return "volumeAttributesClassName does not match";
@@ -96,12 +118,23 @@ export function findVolume(
     if (excludedVolumes?.has(volume.metadata.name!) || volume.metadata.deletionTimestamp) continue;
     const reserved = isVolumeBoundToClaim(volume, claim);
     if (volume.spec.claimRef && !reserved) continue;
-    if (compareQuantity(capacity(volume), requested(claim)) < 0 || !sameMode(volume, claim) || !sameAttributes(volume, claim)) continue;
+    if (
+      compareQuantity(capacity(volume), requested(claim)) < 0 ||
+      !sameMode(volume, claim) ||
+      !sameAttributes(volume, claim)
+    )
+      continue;
     const reachable = !node || volumeMatchesNode(volume, node);
-    // A pre-bound PV is the only candidate: binding the PVC to another PV would leave the pre-bound PV reserved forever.
+    // A pre-bound PV is the only candidate: binding the PVC to another PV would leave the pre-bound
+    // PV reserved forever.
     if (reserved) return reachable ? volume : undefined;
     if (preBoundOnly || !reachable) continue;
-    if (storageClassOf(volume) !== storageClassOf(claim) || !matches(volume.metadata.labels) || !hasModes(volume, claim)) continue;
+    if (
+      storageClassOf(volume) !== storageClassOf(claim) ||
+      !matches(volume.metadata.labels) ||
+      !hasModes(volume, claim)
+    )
+      continue;
     if (!best || compareQuantity(capacity(volume), capacity(best)) < 0) best = volume;
   }
   return best;

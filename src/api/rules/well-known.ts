@@ -8,7 +8,10 @@ export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
 /** Marks the mirror pod of a static pod. */
 export const MIRROR_ANNOTATION = "kubernetes.io/config.mirror";
-/** The value of MIRROR_ANNOTATION on a mirror pod that represents a kubun process. Other mirror pods have their manifest's hash. */
+/**
+ * The value of MIRROR_ANNOTATION on a mirror pod that represents a kubun process. Other mirror pods
+ * have their manifest's hash.
+ */
 export const COMPONENT_MIRROR = "kubun";
 
 /** The keys of the taints that reflect a node's state. */

@@ -1,6 +1,15 @@
-// IP addresses and CIDRs (k8s.io/apimachinery/pkg/util/validation, ip.go). Leading zeros are always rejected,
-// because programs disagree on whether they mean octal. Upstream accepts them without StrictIPCIDRValidation.
-import { contains, formatAddress, formatNetwork, isIPv4Mapped, parseAddress, parseNetwork, unmapIPv4 } from "../rules/ip.ts";
+// IP addresses and CIDRs (k8s.io/apimachinery/pkg/util/validation, ip.go). Leading zeros are always
+// rejected, because programs disagree on whether they mean octal. Upstream accepts them without
+// StrictIPCIDRValidation.
+import {
+  contains,
+  formatAddress,
+  formatNetwork,
+  isIPv4Mapped,
+  parseAddress,
+  parseNetwork,
+  unmapIPv4,
+} from "../rules/ip.ts";
 import type { Errors } from "./errors.ts";
 
 export const isAddress = (text: string): boolean => parseAddress(text) !== undefined;
@@ -18,7 +27,12 @@ export function isCIDR(text: string): boolean {
 /** Whether a list of IP addresses or CIDRs has exactly one IPv4 entry and one IPv6 entry. */
 export function isDualStack(texts: readonly string[]): boolean {
   const [first, second] = texts.map((text) => parseAddress(text.split("/")[0]!));
-  return texts.length === 2 && !!first && !!second && unmapIPv4(first).family !== unmapIPv4(second).family;
+  return (
+    texts.length === 2 &&
+    !!first &&
+    !!second &&
+    unmapIPv4(first).family !== unmapIPv4(second).family
+  );
 }
 
 export const withoutLeadingZeros = (text: string): string => text.replace(/\b0+(?=\d)/g, "");
@@ -26,7 +40,8 @@ export const withoutLeadingZeros = (text: string): string => text.replace(/\b0+(
 /** Returns upstream's error for an invalid IP address. */
 export function addressProblem(text: string, isStrict: boolean): string | undefined {
   const parsed = parseAddress(text);
-  if (parsed) return isStrict && isIPv4Mapped(parsed) ? "must not be an IPv4-mapped IPv6 address" : undefined;
+  if (parsed)
+    return isStrict && isIPv4Mapped(parsed) ? "must not be an IPv4-mapped IPv6 address" : undefined;
   return isAddress(withoutLeadingZeros(text))
     ? "must not have leading 0s"
     : "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
@@ -37,7 +52,9 @@ export function canonicalAddressProblem(text: string): string | undefined {
   const problem = addressProblem(text, true);
   if (problem) return problem;
   const canonical = formatAddress(parseAddress(text)!);
-  return canonical === text ? undefined : `must be in canonical form (${JSON.stringify(canonical)})`;
+  return canonical === text
+    ? undefined
+    : `must be in canonical form (${JSON.stringify(canonical)})`;
 }
 
 function cidrProblem(text: string, isStrict: boolean): string | undefined {
@@ -48,7 +65,9 @@ function cidrProblem(text: string, isStrict: boolean): string | undefined {
   if (!isStrict) return undefined;
   const first = parseAddress(text.split("/")[0]!)!;
   if (isIPv4Mapped(first)) return "must not have an IPv4-mapped IPv6 address";
-  return first.value === parseNetwork(text).base ? undefined : "must not have bits set beyond the prefix length";
+  return first.value === parseNetwork(text).base
+    ? undefined
+    : "must not have bits set beyond the prefix length";
 }
 
 /** Validates an IP address, and returns whether it is valid. */
@@ -77,7 +96,8 @@ export function validateCanonicalCIDR(value: string, field: string, errors: Erro
   const problem = cidrProblem(value, true);
   if (problem) return errors.invalid(field, value, problem);
   const canonical = formatNetwork(parseNetwork(value));
-  if (canonical !== value) errors.invalid(field, value, `must be in canonical form (${JSON.stringify(canonical)})`);
+  if (canonical !== value)
+    errors.invalid(field, value, `must be in canonical form (${JSON.stringify(canonical)})`);
 }
 
 const unroutable: readonly [name: string, cidrs: readonly string[]][] = [
@@ -85,12 +105,15 @@ const unroutable: readonly [name: string, cidrs: readonly string[]][] = [
   ["link-local range (169.254.0.0/16, fe80::/10)", ["169.254.0.0/16", "fe80::/10"]],
   ["link-local multicast range (224.0.0.0/24, ff02::/10)", ["224.0.0.0/24", "ff02::/16"]],
 ];
-const unroutableNetworks = unroutable.flatMap(([name, cidrs]) => cidrs.map((cidr) => [name, parseNetwork(cidr)] as const));
+const unroutableNetworks = unroutable.flatMap(([name, cidrs]) =>
+  cidrs.map((cidr) => [name, parseNetwork(cidr)] as const),
+);
 
 /** Validates that an address is routable from other nodes. */
 export function validateEndpointIP(ip: string, field: string, errors: Errors): void {
   if (!validateIP(ip, field, errors)) return;
   const parsed = unmapIPv4(parseAddress(ip)!);
   if (parsed.value === 0n) errors.invalid(field, ip, `may not be unspecified (${ip})`);
-  for (const [name, network] of unroutableNetworks) if (contains(network, parsed)) errors.invalid(field, ip, `may not be in the ${name}`);
+  for (const [name, network] of unroutableNetworks)
+    if (contains(network, parsed)) errors.invalid(field, ip, `may not be in the ${name}`);
 }

@@ -2,9 +2,17 @@
 import type * as core from "../gen/core/v1.ts";
 import { asGoStruct, type Errors } from "./errors.ts";
 import { validateLabelSelector } from "./meta.ts";
-import { expirationRange, trustBundleNameErrors, validateSignerName, validateUserAnnotations } from "./signers.ts";
+import {
+  expirationRange,
+  trustBundleNameErrors,
+  validateSignerName,
+  validateUserAnnotations,
+} from "./signers.ts";
 
-/** Validates a file path in the projected volume, and records it so that duplicate paths are detected. */
+/**
+ * Validates a file path in the projected volume, and records it so that duplicate paths are
+ * detected.
+ */
 type AddPath = (path: string, field: string) => void;
 
 export function validateTrustBundleProjection(
@@ -15,13 +23,21 @@ export function validateTrustBundleProjection(
 ): void {
   const { name, signerName: signer, labelSelector: selector, path = "" } = source;
   if (name !== undefined && signer !== undefined) {
-    const badValue = { ...asGoStruct(source, ["name", "signerName", "labelSelector", "optional"]), Path: path };
+    const badValue = {
+      ...asGoStruct(source, ["name", "signerName", "labelSelector", "optional"]),
+      Path: path,
+    };
     errors.invalid(field, badValue, "only one of name and signerName may be used");
   } else if (name !== undefined) {
     if (!name) errors.required(`${field}.name`, "must be a valid object name");
     for (const why of trustBundleNameErrors(name, name.split(":").slice(0, -1).join("/")))
       errors.invalid(`${field}.name`, name, `not a valid clustertrustbundlename: ${why}`);
-    if (selector) errors.invalid(`${field}.labelSelector`, selector, "labelSelector must be unset if name is specified");
+    if (selector)
+      errors.invalid(
+        `${field}.labelSelector`,
+        selector,
+        "labelSelector must be unset if name is specified",
+      );
   } else if (signer !== undefined) {
     if (!signer) errors.required(`${field}.signerName`, "must be a valid signer name");
     validateSignerName(signer, `${field}.signerName`, errors);
@@ -47,9 +63,17 @@ export function validatePodCertificateProjection(
   const { min, max } = expirationRange(source.signerName);
   if (seconds !== undefined && (seconds < min || seconds > max)) {
     const bound = seconds < min ? `>= ${min}` : `<= ${max}`;
-    errors.invalid(`${field}.maxExpirationSeconds`, seconds, `if provided, maxExpirationSeconds must be ${bound}`);
+    errors.invalid(
+      `${field}.maxExpirationSeconds`,
+      seconds,
+      `if provided, maxExpirationSeconds must be ${bound}`,
+    );
   }
   const given = pathFields.filter((name) => source[name]);
   for (const name of given) addPath(source[name]!, `${field}.${name}`);
-  if (given.length === 0) errors.required(field, "specify at least one of credentialBundlePath, keyPath, and certificateChainPath");
+  if (given.length === 0)
+    errors.required(
+      field,
+      "specify at least one of credentialBundlePath, keyPath, and certificateChainPath",
+    );
 }

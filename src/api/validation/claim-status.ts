@@ -1,4 +1,5 @@
-// Validates the status of a ResourceClaim (pkg/apis/resource/validation, validateResourceClaimStatusUpdate).
+// Validates the status of a ResourceClaim (pkg/apis/resource/validation,
+// validateResourceClaimStatusUpdate).
 
 import { Buffer } from "../../platform/buffer.ts";
 import { copy, deepEqual } from "../equal.ts";
@@ -14,13 +15,22 @@ import {
   validatePoolName,
   validateSkippedOperations,
 } from "./device-slice.ts";
-import { requestNames, validateConfiguration, validateRawObject, validateRequestReference, validateRequestReferences } from "./devices.ts";
+import {
+  requestNames,
+  validateConfiguration,
+  validateRawObject,
+  validateRequestReference,
+  validateRequestReferences,
+} from "./devices.ts";
 import { type Errors, IMMUTABLE } from "./errors.ts";
 import { validateNodeSelector } from "./node-selector.ts";
 
 const MAX_CONSUMERS = 256;
 const MAX_RESULTS = 32;
-/** The limit on an allocation's config entries, from the DeviceClasses and the ResourceClaim combined. */
+/**
+ * The limit on an allocation's config entries, from the DeviceClasses and the ResourceClaim
+ * combined.
+ */
 const MAX_CONFIGURATIONS = 64;
 const MAX_CONDITIONS = 8;
 
@@ -30,21 +40,28 @@ const MAX_IPS = 16;
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
 type DeviceRef = Pick<resource.AllocatedDeviceStatus, "driver" | "pool" | "device" | "shareID">;
-const deviceId = ({ driver, pool, device, shareID }: DeviceRef) => [driver, pool, device, ...(shareID ? [shareID] : [])].join("/");
+const deviceId = ({ driver, pool, device, shareID }: DeviceRef) =>
+  [driver, pool, device, ...(shareID ? [shareID] : [])].join("/");
 
 function validateConsumers(status: resource.ResourceClaimStatus, errors: Errors): void {
   const { reservedFor = [] } = status;
-  if (reservedFor.length > MAX_CONSUMERS) errors.tooMany("status.reservedFor", reservedFor.length, MAX_CONSUMERS);
+  if (reservedFor.length > MAX_CONSUMERS)
+    errors.tooMany("status.reservedFor", reservedFor.length, MAX_CONSUMERS);
   const seen = new Set<string>();
   reservedFor.forEach((consumer, i) => {
     const at = `status.reservedFor[${i}]`;
-    for (const key of ["resource", "name", "uid"] as const) if (!consumer[key]) errors.required(`${at}.${key}`);
+    for (const key of ["resource", "name", "uid"] as const)
+      if (!consumer[key]) errors.required(`${at}.${key}`);
     if (seen.has(consumer.uid)) errors.duplicate(duplicatePath(at, "uid", errors), consumer);
     seen.add(consumer.uid);
   });
 }
 
-function validateDevice({ driver, pool, device: name, shareID }: DeviceRef, at: string, errors: Errors): void {
+function validateDevice(
+  { driver, pool, device: name, shareID }: DeviceRef,
+  at: string,
+  errors: Errors,
+): void {
   validateDriverName(driver ?? "", `${at}.driver`, errors);
   validatePoolName(pool ?? "", `${at}.pool`, errors);
   errors.invalidEach(`${at}.device`, name, dns1123Label(name));
@@ -57,8 +74,10 @@ function validateNetworkData(
   at: string,
   errors: Errors,
 ): void {
-  if (Buffer.byteLength(interfaceName) > MAX_INTERFACE_NAME) errors.tooLong(`${at}.interfaceName`, MAX_INTERFACE_NAME);
-  if (Buffer.byteLength(hardwareAddress) > MAX_HARDWARE_ADDRESS) errors.tooLong(`${at}.hardwareAddress`, MAX_HARDWARE_ADDRESS);
+  if (Buffer.byteLength(interfaceName) > MAX_INTERFACE_NAME)
+    errors.tooLong(`${at}.interfaceName`, MAX_INTERFACE_NAME);
+  if (Buffer.byteLength(hardwareAddress) > MAX_HARDWARE_ADDRESS)
+    errors.tooLong(`${at}.hardwareAddress`, MAX_HARDWARE_ADDRESS);
   if (ips.length > MAX_IPS) return errors.tooMany(`${at}.ips`, ips.length, MAX_IPS);
   ips.forEach((ip, i) => {
     validateInterfaceAddress(ip, `${at}.ips[${i}]`, errors);
@@ -84,7 +103,8 @@ function validateAllocation(
     validateCapacityAmounts(result.consumedCapacity, `${field}.consumedCapacity`, errors);
     validateSkippedOperations(result.skipNodeOperations, `${field}.skipNodeOperations`, errors);
   });
-  if (config.length > MAX_CONFIGURATIONS) errors.tooMany(`${at}.config`, config.length, MAX_CONFIGURATIONS);
+  if (config.length > MAX_CONFIGURATIONS)
+    errors.tooMany(`${at}.config`, config.length, MAX_CONFIGURATIONS);
   config.forEach((c, i) => {
     const field = `${at}.config[${i}]`;
     if (!c.source) errors.required(`${field}.source`);
@@ -97,7 +117,10 @@ function validateAllocation(
 }
 
 /** Validates the status that drivers report for allocated devices. */
-function validateDeviceStatuses({ devices = [], allocation: given }: resource.ResourceClaimStatus, errors: Errors): void {
+function validateDeviceStatuses(
+  { devices = [], allocation: given }: resource.ResourceClaimStatus,
+  errors: Errors,
+): void {
   const allocated = new Set((given?.devices?.results ?? []).map(deviceId));
   const seen = new Set<string>();
   devices.forEach((report, i) => {
@@ -110,26 +133,39 @@ function validateDeviceStatuses({ devices = [], allocation: given }: resource.Re
     if (report.networkData) validateNetworkData(report.networkData, `${at}.networkData`, errors);
     const { conditions, data } = report;
     validateConditions(conditions, `${at}.conditions`, errors);
-    if ((conditions?.length ?? 0) > MAX_CONDITIONS) errors.tooMany(`${at}.conditions`, conditions!.length, MAX_CONDITIONS);
+    if ((conditions?.length ?? 0) > MAX_CONDITIONS)
+      errors.tooMany(`${at}.conditions`, conditions!.length, MAX_CONDITIONS);
     if (data !== undefined && data !== null) validateRawObject(data, `${at}.data`, errors);
   });
 }
 
 export function setAllocationDefaults(given: resource.AllocationResult | undefined): void {
-  for (const { tolerations = [] } of given?.devices?.results ?? []) for (const toleration of tolerations) toleration.operator ||= "Equal";
+  for (const { tolerations = [] } of given?.devices?.results ?? [])
+    for (const toleration of tolerations) toleration.operator ||= "Equal";
 }
 
 /** An allocation is immutable until it is cleared. */
-export function validateResourceClaimStatus(claim: resource.ResourceClaim, old: resource.ResourceClaim | undefined, errors: Errors): void {
+export function validateResourceClaimStatus(
+  claim: resource.ResourceClaim,
+  old: resource.ResourceClaim | undefined,
+  errors: Errors,
+): void {
   const { status = {} } = claim;
   const before = old?.status ?? {};
   validateConsumers(status, errors);
   validateDeviceStatuses(status, errors);
   if (status.reservedFor?.length) {
     const oldConsumers = new Set(before.reservedFor?.map((r) => r.uid));
-    if (!status.allocation) errors.forbidden("status.reservedFor", "may not be specified when `allocated` is not set");
-    else if (claim.metadata.deletionTimestamp && status.reservedFor.some((r) => !oldConsumers.has(r.uid)))
-      errors.forbidden("status.reservedFor", "new entries may not be added while `deallocationRequested` or `deletionTimestamp` are set");
+    if (!status.allocation)
+      errors.forbidden("status.reservedFor", "may not be specified when `allocated` is not set");
+    else if (
+      claim.metadata.deletionTimestamp &&
+      status.reservedFor.some((r) => !oldConsumers.has(r.uid))
+    )
+      errors.forbidden(
+        "status.reservedFor",
+        "new entries may not be added while `deallocationRequested` or `deletionTimestamp` are set",
+      );
   }
   if (!status.allocation) return;
   if (!before.allocation) return validateAllocation(status.allocation, claim, errors);
@@ -149,7 +185,9 @@ export function dropDeallocatedDeviceStatuses(
 ): resource.ResourceClaimStatus {
   const { devices, ...rest } = next;
   const allocated = new Set((next.allocation?.devices?.results ?? []).map(deviceId));
-  const deallocated = new Set((old.allocation?.devices?.results ?? []).map(deviceId)).difference(allocated);
+  const deallocated = new Set((old.allocation?.devices?.results ?? []).map(deviceId)).difference(
+    allocated,
+  );
   const remaining = (devices ?? []).filter((d) => !deallocated.has(deviceId(d)));
   return { ...rest, ...(remaining.length > 0 ? { devices: remaining } : {}) };
 }

@@ -18,19 +18,29 @@ import { validateVolumeDevices, validateVolumeMounts } from "./volume.ts";
 function portName(name: string): string[] {
   const errors: string[] = [];
   if (name.length > 15) errors.push("must be no more than 15 characters");
-  if (!/^[-a-z0-9]+$/.test(name)) errors.push("must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)");
+  if (!/^[-a-z0-9]+$/.test(name))
+    errors.push("must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)");
   if (!/[a-z]/.test(name)) errors.push("must contain at least one letter (a-z)");
   if (name.includes("--")) errors.push("must not contain consecutive hyphens");
-  if (name.startsWith("-") || name.endsWith("-")) errors.push("must not begin or end with a hyphen");
+  if (name.startsWith("-") || name.endsWith("-"))
+    errors.push("must not begin or end with a hyphen");
   return errors;
 }
 
-export function validatePortNumOrName(value: number | string | undefined, field: string, errors: Errors): void {
+export function validatePortNumOrName(
+  value: number | string | undefined,
+  field: string,
+  errors: Errors,
+): void {
   if (typeof value === "string") errors.invalidEach(field, value, portName(value));
   else errors.checkPort(field, value);
 }
 
-function validatePorts(list: readonly core.ContainerPort[] | undefined, field: string, errors: Errors): void {
+function validatePorts(
+  list: readonly core.ContainerPort[] | undefined,
+  field: string,
+  errors: Errors,
+): void {
   const names = new Set<string>();
   (list ?? []).forEach((p, i) => {
     const at = `${field}[${i}]`;
@@ -47,14 +57,28 @@ function validatePorts(list: readonly core.ContainerPort[] | undefined, field: s
 }
 
 /** Validates a fileKeyRef: a variable from a file that an earlier container has written. */
-function validateFileKeyRef(ref: core.FileKeySelector, volumes: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
-  for (const key of ["key", "volumeName", "path"] as const) if (!ref[key]) errors.required(`${field}.${key}`);
-  if (ref.key && !isEnvVarName(ref.key)) errors.invalid(`${field}.key`, ref.key, INVALID_ENV_VAR_NAME_MESSAGE);
-  if (ref.path?.split("/").includes("..")) errors.invalid(`${field}.path`, ref.path, "must not contain '..'");
-  if (ref.volumeName) errors.invalidEach(`${field}.volumeName`, ref.volumeName, dns1123Label(ref.volumeName));
+function validateFileKeyRef(
+  ref: core.FileKeySelector,
+  volumes: ReadonlyMap<string, core.Volume>,
+  field: string,
+  errors: Errors,
+): void {
+  for (const key of ["key", "volumeName", "path"] as const)
+    if (!ref[key]) errors.required(`${field}.${key}`);
+  if (ref.key && !isEnvVarName(ref.key))
+    errors.invalid(`${field}.key`, ref.key, INVALID_ENV_VAR_NAME_MESSAGE);
+  if (ref.path?.split("/").includes(".."))
+    errors.invalid(`${field}.path`, ref.path, "must not contain '..'");
+  if (ref.volumeName)
+    errors.invalidEach(`${field}.volumeName`, ref.volumeName, dns1123Label(ref.volumeName));
   const volume = volumes.get(ref.volumeName);
   if (!volume) errors.notFound(`${field}.volumeName`, ref.volumeName);
-  else if (!volume.emptyDir) errors.invalid(`${field}.volumeName`, ref.volumeName, "referenced volume must be of type emptyDir");
+  else if (!volume.emptyDir)
+    errors.invalid(
+      `${field}.volumeName`,
+      ref.volumeName,
+      "referenced volume must be of type emptyDir",
+    );
 }
 
 function validateEnv(
@@ -66,7 +90,8 @@ function validateEnv(
   (list ?? []).forEach((e, i) => {
     const at = `${field}[${i}]`;
     if (!e.name) errors.required(`${at}.name`);
-    else if (!isEnvVarName(e.name)) errors.invalid(`${at}.name`, e.name, INVALID_ENV_VAR_NAME_MESSAGE);
+    else if (!isEnvVarName(e.name))
+      errors.invalid(`${at}.name`, e.name, INVALID_ENV_VAR_NAME_MESSAGE);
     const from = e.valueFrom;
     if (!from) return;
     const sources = Object.keys(from);
@@ -78,11 +103,15 @@ function validateEnv(
           ? "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`"
           : "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef` or `secretKeyRef`",
       );
-    else if (e.value) errors.invalid(`${at}.valueFrom`, "", "may not be specified when `value` is not empty");
-    else if (sources.length > 1) errors.invalid(`${at}.valueFrom`, "", "may not have more than one field specified at a time");
+    else if (e.value)
+      errors.invalid(`${at}.valueFrom`, "", "may not be specified when `value` is not empty");
+    else if (sources.length > 1)
+      errors.invalid(`${at}.valueFrom`, "", "may not have more than one field specified at a time");
     if (from.fieldRef) validateFieldRef(from.fieldRef, `${at}.valueFrom.fieldRef`, errors);
-    if (from.resourceFieldRef) validateResourceFieldRef(from.resourceFieldRef, `${at}.valueFrom.resourceFieldRef`, errors);
-    if (from.fileKeyRef) validateFileKeyRef(from.fileKeyRef, volumes, `${at}.valueFrom.fileKeyRef`, errors);
+    if (from.resourceFieldRef)
+      validateResourceFieldRef(from.resourceFieldRef, `${at}.valueFrom.resourceFieldRef`, errors);
+    if (from.fileKeyRef)
+      validateFileKeyRef(from.fileKeyRef, volumes, `${at}.valueFrom.fileKeyRef`, errors);
     for (const key of ["configMapKeyRef", "secretKeyRef"] as const) {
       const ref = from[key];
       if (ref) validateKeyRef(ref, `${at}.valueFrom.${key}`, errors);
@@ -93,7 +122,9 @@ function validateEnv(
 type Handler = core.ProbeHandler | core.LifecycleHandler;
 
 function validateHandler(h: Handler, field: string, errors: Errors): void {
-  const kinds = (["exec", "httpGet", "tcpSocket", "grpc", "sleep"] as const).filter((k) => (h as Record<string, unknown>)[k] !== undefined);
+  const kinds = (["exec", "httpGet", "tcpSocket", "grpc", "sleep"] as const).filter(
+    (k) => (h as Record<string, unknown>)[k] !== undefined,
+  );
   if (kinds.length === 0) errors.required(field, "must specify a handler type");
   for (const k of kinds.slice(1)) {
     errors.forbidden(`${field}.${k}`, "may not specify more than 1 handler type");
@@ -116,23 +147,40 @@ function validateAction(h: Handler, field: string, errors: Errors): void {
   });
   if (h.httpGet?.protocol === "HTTP2") {
     const { scheme, host } = h.httpGet;
-    if (scheme !== "HTTP") errors.invalid(`${field}.httpGet.protocol`, "HTTP2", "is only supported with HTTP (H2C)");
-    else if (host) errors.invalid(`${field}.httpGet.host`, host, 'must be empty when `protocol` is "HTTP2"');
+    if (scheme !== "HTTP")
+      errors.invalid(`${field}.httpGet.protocol`, "HTTP2", "is only supported with HTTP (H2C)");
+    else if (host)
+      errors.invalid(`${field}.httpGet.host`, host, 'must be empty when `protocol` is "HTTP2"');
   }
   if (h.tcpSocket) validatePortNumOrName(h.tcpSocket.port, `${field}.tcpSocket.port`, errors);
   const grpc = (h as core.ProbeHandler).grpc;
   if (grpc) errors.checkPort(`${field}.grpc.port`, grpc.port);
 }
 
-function validateProbe(p: core.Probe | undefined, field: string, errors: Errors, requiresSingleSuccess: boolean): void {
+function validateProbe(
+  p: core.Probe | undefined,
+  field: string,
+  errors: Errors,
+  requiresSingleSuccess: boolean,
+): void {
   if (!p) return;
   validateHandler(p, field, errors);
-  for (const key of ["initialDelaySeconds", "timeoutSeconds", "periodSeconds", "successThreshold", "failureThreshold"] as const)
+  for (const key of [
+    "initialDelaySeconds",
+    "timeoutSeconds",
+    "periodSeconds",
+    "successThreshold",
+    "failureThreshold",
+  ] as const)
     errors.nonNegative(`${field}.${key}`, p[key]);
   if (requiresSingleSuccess && p.successThreshold !== undefined && p.successThreshold !== 1)
     errors.invalid(`${field}.successThreshold`, p.successThreshold, "must be 1");
   if (p.terminationGracePeriodSeconds !== undefined && p.terminationGracePeriodSeconds <= 0) {
-    errors.invalid(`${field}.terminationGracePeriodSeconds`, p.terminationGracePeriodSeconds, "must be greater than 0");
+    errors.invalid(
+      `${field}.terminationGracePeriodSeconds`,
+      p.terminationGracePeriodSeconds,
+      "must be greater than 0",
+    );
   }
 }
 
@@ -158,7 +206,11 @@ function validateResizePolicy(
       else if (!supported.includes(value)) errors.notSupported(field, value, supported);
     }
     if (podRestartPolicy === "Never" && restartPolicy !== "NotRequired")
-      errors.invalid(field, restartPolicy ?? "", "must be 'NotRequired' when `restartPolicy` is 'Never'");
+      errors.invalid(
+        field,
+        restartPolicy ?? "",
+        "must be 'NotRequired' when `restartPolicy` is 'Never'",
+      );
   });
 }
 
@@ -177,7 +229,12 @@ export interface ContainerContext {
   names: Set<string>;
 }
 
-export function validateContainer(c: core.Container, field: string, context: ContainerContext, errors: Errors): void {
+export function validateContainer(
+  c: core.Container,
+  field: string,
+  context: ContainerContext,
+  errors: Errors,
+): void {
   if (!c.name) errors.required(`${field}.name`);
   else errors.invalidEach(`${field}.name`, c.name, dns1123Label(c.name));
   if (context.names.has(c.name)) errors.duplicate(`${field}.name`, c.name);
@@ -190,17 +247,32 @@ export function validateContainer(c: core.Container, field: string, context: Con
   validateVolumeDevices(c, context.volumes, `${field}.volumeDevices`, errors);
   validateResizePolicy(c.resizePolicy, context.restartPolicy, `${field}.resizePolicy`, errors);
   validateResourceRequirements(c.resources, `${field}.resources`, errors);
-  if (c.securityContext) validateContainerSecurityContext(c.securityContext, context.hasUserNamespace, `${field}.securityContext`, errors);
+  if (c.securityContext)
+    validateContainerSecurityContext(
+      c.securityContext,
+      context.hasUserNamespace,
+      `${field}.securityContext`,
+      errors,
+    );
 }
 
 /** Validates the probes and lifecycle hooks of a regular container or a sidecar. */
-export function validateProbesAndHooks(c: core.Container, field: string, { gracePeriod }: ContainerContext, errors: Errors): void {
+export function validateProbesAndHooks(
+  c: core.Container,
+  field: string,
+  { gracePeriod }: ContainerContext,
+  errors: Errors,
+): void {
   validateProbe(c.livenessProbe, `${field}.livenessProbe`, errors, true);
   validateProbe(c.readinessProbe, `${field}.readinessProbe`, errors, false);
   validateProbe(c.startupProbe, `${field}.startupProbe`, errors, true);
   const grace = c.readinessProbe?.terminationGracePeriodSeconds;
   if (grace !== undefined)
-    errors.invalid(`${field}.readinessProbe.terminationGracePeriodSeconds`, grace, "must not be set for readinessProbes");
+    errors.invalid(
+      `${field}.readinessProbe.terminationGracePeriodSeconds`,
+      grace,
+      "must not be set for readinessProbes",
+    );
   for (const key of ["postStart", "preStop"] as const) {
     const hook = c.lifecycle?.[key];
     if (!hook) continue;

@@ -10,12 +10,21 @@ describe("a schedule's next times", () => {
     ["* * * * *", "2026-01-01T00:00:00Z", ["2026-01-01T00:01:00Z"]],
     ["0 9-17/4 * * mon-FRI", "2026-01-02T17:00:00Z", ["2026-01-05T09:00:00Z"]],
     ["30 3 1,15 * ?", "2026-01-15T03:30:00Z", ["2026-02-01T03:30:00Z"]],
-    ["0 0 13 * fri", "2026-01-01T00:00:00Z", ["2026-01-02T00:00:00Z", "2026-01-09T00:00:00Z", "2026-01-13T00:00:00Z"]],
+    [
+      "0 0 13 * fri",
+      "2026-01-01T00:00:00Z",
+      ["2026-01-02T00:00:00Z", "2026-01-09T00:00:00Z", "2026-01-13T00:00:00Z"],
+    ],
     // With a step, "*" is not a wildcard for the day fields.
     [
       "0 0 */20 * mon",
       "2026-01-01T00:00:00Z",
-      ["2026-01-05T00:00:00Z", "2026-01-12T00:00:00Z", "2026-01-19T00:00:00Z", "2026-01-21T00:00:00Z"],
+      [
+        "2026-01-05T00:00:00Z",
+        "2026-01-12T00:00:00Z",
+        "2026-01-19T00:00:00Z",
+        "2026-01-21T00:00:00Z",
+      ],
     ],
     ["0 0 */1 * mon", "2026-01-01T00:00:00Z", ["2026-01-05T00:00:00Z", "2026-01-12T00:00:00Z"]],
     ["0 0 29 2 *", "2026-01-01T00:00:00Z", ["2028-02-29T00:00:00Z"]],
@@ -31,14 +40,29 @@ describe("a schedule's next times", () => {
     ["@every -5m", "2026-01-01T00:00:10Z", ["2026-01-01T00:00:11Z"]],
     ["0 8 * * *", "2026-01-01T00:00:00Z", ["2026-01-01T07:00:00Z"], "Europe/Berlin"],
     ["0 8 * * *", "2026-07-01T00:00:00Z", ["2026-07-01T06:00:00Z"], "Europe/Berlin"],
-    ["TZ=Asia/Kolkata 0 8 * * *", "2026-07-01T00:00:00Z", ["2026-07-01T02:30:00Z"], "Europe/Berlin"],
+    [
+      "TZ=Asia/Kolkata 0 8 * * *",
+      "2026-07-01T00:00:00Z",
+      ["2026-07-01T02:30:00Z"],
+      "Europe/Berlin",
+    ],
     ["CRON_TZ=UTC @daily", "2026-07-01T00:00:00Z", ["2026-07-02T00:00:00Z"], "Europe/Berlin"],
     // The clock jumps from 02:00 to 03:00 on that day.
     ["30 2 * * *", "2026-03-28T12:00:00Z", ["2026-03-30T00:30:00Z"], "Europe/Berlin"],
     ["0 3 * * *", "2026-03-28T12:00:00Z", ["2026-03-29T01:00:00Z"], "Europe/Berlin"],
     // 01:00 comes twice, and both count.
-    ["0 1 * * *", "2026-11-01T00:00:00Z", ["2026-11-01T05:00:00Z", "2026-11-01T06:00:00Z", "2026-11-02T06:00:00Z"], "America/New_York"],
-    ["30 2 * * *", "2026-10-24T12:00:00Z", ["2026-10-25T00:30:00Z", "2026-10-25T01:30:00Z", "2026-10-26T01:30:00Z"], "Europe/Berlin"],
+    [
+      "0 1 * * *",
+      "2026-11-01T00:00:00Z",
+      ["2026-11-01T05:00:00Z", "2026-11-01T06:00:00Z", "2026-11-02T06:00:00Z"],
+      "America/New_York",
+    ],
+    [
+      "30 2 * * *",
+      "2026-10-24T12:00:00Z",
+      ["2026-10-25T00:30:00Z", "2026-10-25T01:30:00Z", "2026-10-26T01:30:00Z"],
+      "Europe/Berlin",
+    ],
     // The day has 25 hours.
     ["0 0 26 10 *", "2026-10-25T00:00:00Z", ["2026-10-25T23:00:00Z"], "Europe/Berlin"],
     // Midnight itself does not exist on that day.
@@ -48,13 +72,18 @@ describe("a schedule's next times", () => {
     test(`${schedule} ${zone ?? ""} after ${after}`, () => {
       const found: (string | 0 | undefined)[] = [];
       const parsed = parseSchedule(schedule, loadZone(zone ?? "UTC"));
-      for (let at: number | undefined = Date.parse(after); at !== undefined && found.length < expected.length; found.push(iso(at)))
+      for (
+        let at: number | undefined = Date.parse(after);
+        at !== undefined && found.length < expected.length;
+        found.push(iso(at))
+      )
         at = parsed.next(at);
       expect(found).toEqual(expected);
     });
 
   test("are absent for an impossible date", () => {
-    for (const never of ["0 0 30 2 *", "59 23 31 2 *", ", * * * *"]) expect(parseSchedule(never).next(0)).toBeUndefined();
+    for (const never of ["0 0 30 2 *", "59 23 31 2 *", ", * * * *"])
+      expect(parseSchedule(never).next(0)).toBeUndefined();
   });
 });
 
@@ -81,11 +110,21 @@ test("an invalid schedule is rejected with upstream's message", () => {
     ["@every 5d", 'failed to parse duration @every 5d: time: unknown unit "d" in duration "5d"'],
     ["TZ=Mars/Base * * * * *", "provided bad location Mars/Base: unknown time zone Mars/Base"],
   ];
-  for (const [schedule, message] of cases) expect(() => parseSchedule(schedule)).toThrow(new RangeError(message));
+  for (const [schedule, message] of cases)
+    expect(() => parseSchedule(schedule)).toThrow(new RangeError(message));
 });
 
 test("a time zone has one name", () => {
-  for (const name of ["", "UTC", "Europe/Berlin", "US/Eastern", "Asia/Calcutta", "EST5EDT", "Etc/GMT+1"]) loadZone(name);
+  for (const name of [
+    "",
+    "UTC",
+    "Europe/Berlin",
+    "US/Eastern",
+    "Asia/Calcutta",
+    "EST5EDT",
+    "Etc/GMT+1",
+  ])
+    loadZone(name);
   for (const name of ["Europe/Atlantis", "europe/berlin", "+01:00", "+0100", "utc"])
     expect(() => loadZone(name)).toThrow(new RangeError(`unknown time zone ${name}`));
 });

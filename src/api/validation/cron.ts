@@ -1,10 +1,13 @@
-// Cron schedules, following the standard parser of github.com/robfig/cron/v3, including its errors and its handling of
-// daylight saving time.
+// Cron schedules, following the standard parser of github.com/robfig/cron/v3, including its errors
+// and its handling of daylight saving time.
 import { parseDuration } from "../codec/time.ts";
 import { loadZone, localZone, type Zone } from "./zone.ts";
 
 export interface Schedule {
-  /** The first time after `after`, both in milliseconds since the epoch; undefined when there is none within five years. */
+  /**
+   * The first time after `after`, both in milliseconds since the epoch; undefined when there is
+   * none within five years.
+   */
   next(after: number): number | undefined;
 }
 
@@ -36,7 +39,8 @@ const descriptors: Record<string, string> = {
 
 /**
  * Reads five fields, a descriptor such as "@hourly", or "@every 90m".
- * @param zone the schedule's time zone; defaults to the process's. A "TZ=" or "CRON_TZ=" prefix in the schedule overrides it.
+ * @param zone the schedule's time zone; defaults to the process's. A "TZ=" or "CRON_TZ=" prefix in
+ *   the schedule overrides it.
  * @throws RangeError with upstream's text.
  */
 export function parseSchedule(text: string, zone?: Zone): Schedule {
@@ -45,7 +49,8 @@ export function parseSchedule(text: string, zone?: Zone): Schedule {
   let location = zone;
   if (/^(CRON_)?TZ=/.test(text)) {
     const end = text.indexOf(" ");
-    if (end < 0) throw new RangeError(`invalid schedule format: nothing follows the time zone: ${text}`);
+    if (end < 0)
+      throw new RangeError(`invalid schedule format: nothing follows the time zone: ${text}`);
     const name = text.slice(text.indexOf("=") + 1, end);
     try {
       location = loadZone(name);
@@ -61,8 +66,16 @@ export function parseSchedule(text: string, zone?: Zone): Schedule {
   }
   const texts = spec.split(/\s+/).filter((t) => t !== "");
   if (texts.length !== bounds.length)
-    throw new RangeError(`expected exactly ${bounds.length} fields, found ${texts.length}: [${texts.join(" ")}]`);
-  const [minute, hour, day, month, weekday] = texts.map((t, i) => field(t, bounds[i]!)) as [Field, Field, Field, Field, Field];
+    throw new RangeError(
+      `expected exactly ${bounds.length} fields, found ${texts.length}: [${texts.join(" ")}]`,
+    );
+  const [minute, hour, day, month, weekday] = texts.map((t, i) => field(t, bounds[i]!)) as [
+    Field,
+    Field,
+    Field,
+    Field,
+    Field,
+  ];
   return new FieldSchedule({ minute, hour, day, month, weekday }, location ?? localZone());
 }
 
@@ -79,7 +92,10 @@ function every(spec: string): Schedule {
 
 interface Field {
   values: ReadonlySet<number>;
-  /** The field is a wildcard. If day-of-month or day-of-week is a wildcard, only the other day field restricts the schedule. */
+  /**
+   * The field is a wildcard. If day-of-month or day-of-week is a wildcard, only the other day field
+   * restricts the schedule.
+   */
   star: boolean;
 }
 
@@ -94,8 +110,14 @@ function field(text: string, limits: Bounds): Field {
   return { values, star };
 }
 
-/** Parses a value ("5", "mon"), a range ("1-5") or a wildcard ("*", "?"), each with an optional step ("/15"). */
-function range(expression: string, { min, max, names }: Bounds): { start: number; end: number; step: number; star: boolean } {
+/**
+ * Parses a value ("5", "mon"), a range ("1-5") or a wildcard ("*", "?"), each with an optional step
+ * ("/15").
+ */
+function range(
+  expression: string,
+  { min, max, names }: Bounds,
+): { start: number; end: number; step: number; star: boolean } {
   const [span = "", steps, ...tooManySlashes] = expression.split("/");
   const [low = "", high, ...tooManyHyphens] = span.split("-");
   const everything = low === "*" || low === "?";
@@ -110,9 +132,14 @@ function range(expression: string, { min, max, names }: Bounds): { start: number
   const step = steps === undefined ? 1 : number(steps);
   // "5/15" ranges from 5 to the field's maximum.
   if (steps !== undefined && high === undefined) end = max;
-  if (start < min) throw new RangeError(`beginning of range (${start}) below minimum (${min}): ${expression}`);
-  if (end > max) throw new RangeError(`end of range (${end}) above maximum (${max}): ${expression}`);
-  if (start > end) throw new RangeError(`beginning of range (${start}) beyond end of range (${end}): ${expression}`);
+  if (start < min)
+    throw new RangeError(`beginning of range (${start}) below minimum (${min}): ${expression}`);
+  if (end > max)
+    throw new RangeError(`end of range (${end}) above maximum (${max}): ${expression}`);
+  if (start > end)
+    throw new RangeError(
+      `beginning of range (${start}) beyond end of range (${end}): ${expression}`,
+    );
   if (step === 0) throw new RangeError(`step of range should be a positive number: ${expression}`);
   return { start, end, step, star: everything && step === 1 };
 }
@@ -123,7 +150,10 @@ function numberOrName(text: string, names: readonly string[] | undefined, first:
 }
 
 function number(text: string): number {
-  const failed = (why: string) => new RangeError(`failed to parse int from ${text}: strconv.Atoi: parsing ${JSON.stringify(text)}: ${why}`);
+  const failed = (why: string) =>
+    new RangeError(
+      `failed to parse int from ${text}: strconv.Atoi: parsing ${JSON.stringify(text)}: ${why}`,
+    );
   if (!/^[+-]?\d+$/.test(text)) throw failed("invalid syntax");
   const value = Number(text);
   if (value >= 2 ** 63) throw failed("value out of range");
@@ -150,7 +180,10 @@ class FieldSchedule implements Schedule {
     this.#zone = zone;
   }
 
-  /** Advances field by field as robfig's SpecSchedule.Next does, which determines the result for repeated and skipped hours. */
+  /**
+   * Advances field by field as robfig's SpecSchedule.Next does, which determines the result for
+   * repeated and skipped hours.
+   */
   next(after: number): number | undefined {
     const { minute, hour, month } = this.#fields;
     // "," is an empty field, for which the loop below would search every minute of five years.
@@ -178,14 +211,22 @@ class FieldSchedule implements Schedule {
         reset(() => this.#toInstant(c.getUTCFullYear(), c.getUTCMonth(), c.getUTCDate()));
         c = clock(t);
         t = this.#toInstant(c.getUTCFullYear(), c.getUTCMonth(), c.getUTCDate() + 1, timeOf(c));
-        // If a daylight saving change skips midnight, the result is 23:00 or 01:00. Correct it as robfig/cron does.
+        // If a daylight saving change skips midnight, the result is 23:00 or 01:00. Correct it as
+        // robfig/cron does.
         const h = clock(t).getUTCHours();
         if (h !== 0) t += (h > 12 ? 24 - h : -h) * HOUR;
         c = clock(t);
         if (c.getUTCDate() === 1) continue search;
       }
       while (!hour.values.has(c.getUTCHours())) {
-        reset(() => this.#toInstant(c.getUTCFullYear(), c.getUTCMonth(), c.getUTCDate(), c.getUTCHours() * HOUR));
+        reset(() =>
+          this.#toInstant(
+            c.getUTCFullYear(),
+            c.getUTCMonth(),
+            c.getUTCDate(),
+            c.getUTCHours() * HOUR,
+          ),
+        );
         t += HOUR;
         c = clock(t);
         if (c.getUTCHours() === 0) continue search;
@@ -210,11 +251,14 @@ class FieldSchedule implements Schedule {
     return day.star || weekday.star ? byDate && byWeekday : byDate || byWeekday;
   }
 
-  /** Converts local time to an instant. Ambiguous and skipped times resolve as in Go's time.Date. */
+  /**
+   * Converts local time to an instant. Ambiguous and skipped times resolve as in Go's time.Date.
+   */
   #toInstant(year: number, month: number, day: number, time = 0): number {
     const localTime = Date.UTC(year, month, day) + time;
     return localTime - this.#zone.offset(localTime - this.#zone.offset(localTime));
   }
 }
 
-const timeOf = (c: Date) => c.getTime() - Date.UTC(c.getUTCFullYear(), c.getUTCMonth(), c.getUTCDate());
+const timeOf = (c: Date) =>
+  c.getTime() - Date.UTC(c.getUTCFullYear(), c.getUTCMonth(), c.getUTCDate());

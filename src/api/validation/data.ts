@@ -25,6 +25,9 @@ export function validateImmutableData<T extends { immutable?: boolean }>(
   errors: Errors,
 ): void {
   if (!old?.immutable) return;
-  if (!object.immutable) errors.forbidden("immutable", "field is immutable when `immutable` is set");
-  for (const f of fields) if (!deepEqual(object[f], old[f])) errors.forbidden(f, "field is immutable when `immutable` is set");
+  if (!object.immutable)
+    errors.forbidden("immutable", "field is immutable when `immutable` is set");
+  for (const f of fields)
+    if (!deepEqual(object[f], old[f]))
+      errors.forbidden(f, "field is immutable when `immutable` is set");
 }

@@ -31,13 +31,23 @@ const semver = new RegExp(
 /** A number of 19 or more digits in a valid version, before its build metadata. */
 const LONG_NUMBER = /^(?:[^+]*\.|[\d.]+-)?\d{19,}(?:$|[.+])|^\d+\.\d+\.\d{19,}/;
 
-/** Returns the field path of a map entry. A key longer than `max` is shortened by replacing its middle with "...". */
-function entryPath(field: string, key: string, max = MAX_DOMAIN_LENGTH + 1 + MAX_NAME_LENGTH): string {
+/**
+ * Returns the field path of a map entry. A key longer than `max` is shortened by replacing its
+ * middle with "...".
+ */
+function entryPath(
+  field: string,
+  key: string,
+  max = MAX_DOMAIN_LENGTH + 1 + MAX_NAME_LENGTH,
+): string {
   const kept = (max - 3) / 2;
   return `${field}[${key.length > max ? `${key.slice(0, Math.ceil(kept))}...${key.slice(-Math.floor(kept))}` : key}]`;
 }
 
-/** Returns the error path for an invalid map key: the map's path from 1.36 on, and the entry's path in earlier versions. */
+/**
+ * Returns the error path for an invalid map key: the map's path from 1.36 on, and the entry's path
+ * in earlier versions.
+ */
 const keyPath = (field: string, key: string, errors: Errors, max?: number): string =>
   errors.gates.has("DeviceKeyErrorPath") ? field : entryPath(field, key, max);
 
@@ -49,7 +59,10 @@ export const taintEffects = ({ gates }: Errors): string[] => [
   ...(gates.has("DeviceTaintEffectNone") ? ["None"] : []),
 ];
 
-/** The error path for a list element whose key is repeated: the element from 1.35 on, and its key in earlier versions. */
+/**
+ * The error path for a list element whose key is repeated: the element from 1.35 on, and its key in
+ * earlier versions.
+ */
 export const duplicatePath = (element: string, key: string, { gates }: Errors): string =>
   gates.has("DeclarativeDeviceValidation") ? element : `${element}.${key}`;
 
@@ -71,12 +84,14 @@ export function validatePoolName(name: string, field: string, errors: Errors): v
 export function validateQualifiedName(name: string, field: string, errors: Errors): void {
   const at = name.indexOf("/");
   if (at !== name.lastIndexOf("/")) {
-    if (errors.gates.has("DeviceNameSingleSlash")) errors.invalid(field, name, "must not contain more than one slash");
+    if (errors.gates.has("DeviceNameSingleSlash"))
+      errors.invalid(field, name, "must not contain more than one slash");
     return;
   }
   const id = name.slice(at + 1);
   const isDeclarative = errors.gates.has("DeclarativeDeviceValidation");
-  const reportEmpty = (detail: string) => (isDeclarative ? errors.invalid(field, "", detail) : errors.required(field, detail));
+  const reportEmpty = (detail: string) =>
+    isDeclarative ? errors.invalid(field, "", detail) : errors.required(field, detail);
   if (!name && !isDeclarative) return errors.required(field, "name required");
   if (at === 0) reportEmpty("the domain must not be empty");
   else if (at > 0) validateDriverName(name.slice(0, at), field, errors);
@@ -91,11 +106,16 @@ export function validateQualifiedName(name: string, field: string, errors: Error
 }
 
 function validateNonNegative(amount: string, field: string, errors: Errors): void {
-  if (compareQuantity(amount, "0") < 0) errors.invalid(field, amount, "must be greater than or equal to 0");
+  if (compareQuantity(amount, "0") < 0)
+    errors.invalid(field, amount, "must be greater than or equal to 0");
 }
 
 /** The capacity that a request asks for, or that its allocation consumes. */
-export function validateCapacityAmounts(amounts: Readonly<Record<string, string>> | undefined, field: string, errors: Errors): void {
+export function validateCapacityAmounts(
+  amounts: Readonly<Record<string, string>> | undefined,
+  field: string,
+  errors: Errors,
+): void {
   if (!errors.gates.has("DeviceAmountsValidated")) return;
   for (const [name, amount] of Object.entries(amounts ?? {})) {
     validateQualifiedName(name, field, errors);
@@ -107,7 +127,8 @@ function validateVersion(value: string, field: string, errors: Errors): void {
   const text = "must be a string compatible with semver.org spec 2.0.0";
   if (!errors.gates.has("DeviceVersionDigits")) {
     if (!semver.test(value)) errors.invalid(field, value, text);
-  } else if (!semver.test(value) || LONG_NUMBER.test(value)) errors.invalid(field, value, `${text}, with at most 18 digits in numbers`);
+  } else if (!semver.test(value) || LONG_NUMBER.test(value))
+    errors.invalid(field, value, `${text}, with at most 18 digits in numbers`);
 }
 
 function validateAttribute(a: resource.DeviceAttribute, field: string, errors: Errors): void {
@@ -120,22 +141,32 @@ function validateAttribute(a: resource.DeviceAttribute, field: string, errors: E
     a[`${key}s`]?.forEach((value, i) => text(value, `${field}.${key}s[${i}]`, key === "version"));
   }
   for (const [key, list] of Object.entries(a))
-    if (Array.isArray(list) && list.length === 0) errors.invalid(`${field}.${key}`, list, "must not be empty if specified");
+    if (Array.isArray(list) && list.length === 0)
+      errors.invalid(`${field}.${key}`, list, "must not be empty if specified");
   const given = Object.values(a).filter((value) => value !== undefined).length;
-  if (given === 0 && !errors.gates.has("DeclarativeDeviceValidation")) errors.required(field, "exactly one value must be specified");
-  else if (given !== 1) errors.invalid(field, given ? a : "", "exactly one value must be specified");
+  if (given === 0 && !errors.gates.has("DeclarativeDeviceValidation"))
+    errors.required(field, "exactly one value must be specified");
+  else if (given !== 1)
+    errors.invalid(field, given ? a : "", "exactly one value must be specified");
 }
 
-const hasLists = ({ attributes = {} }: resource.Device): boolean => Object.values(attributes).flatMap(Object.values).some(Array.isArray);
+const hasLists = ({ attributes = {} }: resource.Device): boolean =>
+  Object.values(attributes).flatMap(Object.values).some(Array.isArray);
 
 /** Validates the names of counters or counter sets. */
-function validateCounters(map: Record<string, resource.Counter> | undefined, field: string, errors: Errors): void {
+function validateCounters(
+  map: Record<string, resource.Counter> | undefined,
+  field: string,
+  errors: Errors,
+): void {
   const names = Object.keys(map ?? {});
   if (names.length === 0) return errors.required(field);
   if (names.length > MAX_COUNTERS) return errors.tooMany(field, names.length, MAX_COUNTERS);
-  for (const name of names) errors.invalidEach(keyPath(field, name, errors, 63), name, dns1123Label(name));
+  for (const name of names)
+    errors.invalidEach(keyPath(field, name, errors, 63), name, dns1123Label(name));
   if (errors.gates.has("DeviceAmountsValidated"))
-    for (const name of names) validateNonNegative(map![name]!.value ?? "0", `${field}[${name}].value`, errors);
+    for (const name of names)
+      validateNonNegative(map![name]!.value ?? "0", `${field}[${name}].value`, errors);
 }
 
 /** Validates a list whose items have unique names. */
@@ -153,7 +184,12 @@ function validateNamedItems<T>(
     const at = `${field}[${i}]`;
     check(item, at);
     if (seen.has(nameOf(item)))
-      errors.duplicate(isObject(item) ? duplicatePath(at, "counterSet" in item ? "counterSet" : "name", errors) : at, nameOf(item));
+      errors.duplicate(
+        isObject(item)
+          ? duplicatePath(at, "counterSet" in item ? "counterSet" : "name", errors)
+          : at,
+        nameOf(item),
+      );
     seen.add(nameOf(item));
   });
 }
@@ -161,30 +197,52 @@ function validateNamedItems<T>(
 type NodeSelection = Pick<resource.Device, "nodeName" | "nodeSelector" | "allNodes">;
 
 /** Validates the node selection fields, and returns those that are set. */
-function validateNodeSelection(selection: NodeSelection & { perDeviceNodeSelection?: boolean }, field: string, errors: Errors): string[] {
+function validateNodeSelection(
+  selection: NodeSelection & { perDeviceNodeSelection?: boolean },
+  field: string,
+  errors: Errors,
+): string[] {
   const setFields: string[] = [];
   if (selection.nodeName) {
     setFields.push("nodeName");
-    errors.invalidEach(`${field}.nodeName`, selection.nodeName, dns1123Subdomain(selection.nodeName));
-  } else if (selection.nodeName === "") errors.invalid(`${field}.nodeName`, "", "must be either unset or set to a non-empty string");
+    errors.invalidEach(
+      `${field}.nodeName`,
+      selection.nodeName,
+      dns1123Subdomain(selection.nodeName),
+    );
+  } else if (selection.nodeName === "")
+    errors.invalid(`${field}.nodeName`, "", "must be either unset or set to a non-empty string");
   if (selection.nodeSelector) {
     setFields.push("nodeSelector");
     validateNodeSelector(selection.nodeSelector, `${field}.nodeSelector`, errors);
   }
   for (const key of ["allNodes", "perDeviceNodeSelection"] as const)
     if (selection[key]) setFields.push(key);
-    else if (selection[key] === false) errors.invalid(`${field}.${key}`, false, "must be either unset or set to true");
+    else if (selection[key] === false)
+      errors.invalid(`${field}.${key}`, false, "must be either unset or set to true");
   return setFields;
 }
 
 /** Requires a single term, so that the selectors of several devices can be combined. */
-function validateSingleTermSelector({ nodeSelector: selector }: NodeSelection, field: string, errors: Errors): void {
+function validateSingleTermSelector(
+  { nodeSelector: selector }: NodeSelection,
+  field: string,
+  errors: Errors,
+): void {
   const terms = selector?.nodeSelectorTerms;
   if (selector && terms?.length !== 1)
-    errors.invalid(`${field}.nodeSelector.nodeSelectorTerms`, terms, "must have exactly one node selector term");
+    errors.invalid(
+      `${field}.nodeSelector.nodeSelectorTerms`,
+      terms,
+      "must have exactly one node selector term",
+    );
 }
 
-export function validateTaint({ key = "", value = "", effect }: resource.DeviceTaint, field: string, errors: Errors): void {
+export function validateTaint(
+  { key = "", value = "", effect }: resource.DeviceTaint,
+  field: string,
+  errors: Errors,
+): void {
   errors.invalidEach(`${field}.key`, key, qualifiedName(key));
   if (value) errors.invalidEach(`${field}.value`, value, labelValue(value));
   const effects = taintEffects(errors);
@@ -198,7 +256,10 @@ export function validateBindingConditions(
   errors: Errors,
 ): void {
   const { bindingConditions: binding = [], bindingFailureConditions: failing = [] } = device;
-  for (const [name, list] of Object.entries({ bindingConditions: binding, bindingFailureConditions: failing }))
+  for (const [name, list] of Object.entries({
+    bindingConditions: binding,
+    bindingFailureConditions: failing,
+  }))
     validateNamedItems(
       list,
       MAX_CONDITIONS,
@@ -216,20 +277,43 @@ export function validateBindingConditions(
       );
   });
   if (!binding.length && failing.length)
-    errors.invalid(`${field}.bindingConditions`, binding, "bindingConditions are required to use bindingFailureConditions");
+    errors.invalid(
+      `${field}.bindingConditions`,
+      binding,
+      "bindingConditions are required to use bindingFailureConditions",
+    );
   if (binding.length && !failing.length)
-    errors.invalid(`${field}.bindingFailureConditions`, failing, "bindingFailureConditions are required to use bindingConditions");
+    errors.invalid(
+      `${field}.bindingFailureConditions`,
+      failing,
+      "bindingFailureConditions are required to use bindingConditions",
+    );
 }
 
-function validateDevice(d: resource.Device, field: string, errors: Errors, perDeviceNodeSelection: boolean): void {
+function validateDevice(
+  d: resource.Device,
+  field: string,
+  errors: Errors,
+  perDeviceNodeSelection: boolean,
+): void {
   errors.invalidEach(`${field}.name`, d.name, dns1123Label(d.name));
   const { attributes = {}, capacity = {} } = d;
   const properties = Object.keys(attributes).length + Object.keys(capacity).length;
   if (properties > MAX_PROPERTIES)
-    errors.invalid(field, properties, `the total number of attributes and capacities must not exceed ${MAX_PROPERTIES}`);
-  const values = Object.values(attributes).flatMap((attribute) => Object.values(attribute).flat()).length;
+    errors.invalid(
+      field,
+      properties,
+      `the total number of attributes and capacities must not exceed ${MAX_PROPERTIES}`,
+    );
+  const values = Object.values(attributes).flatMap((attribute) =>
+    Object.values(attribute).flat(),
+  ).length;
   if (errors.gates.enabled("DRAListTypeAttributes") && values > MAX_ATTRIBUTE_VALUES)
-    errors.invalid(field, values, `the total number of attribute values must not exceed ${MAX_ATTRIBUTE_VALUES}`);
+    errors.invalid(
+      field,
+      values,
+      `the total number of attribute values must not exceed ${MAX_ATTRIBUTE_VALUES}`,
+    );
   for (const [name, value] of Object.entries(attributes)) {
     validateQualifiedName(name, keyPath(`${field}.attributes`, name, errors), errors);
     validateAttribute(value, entryPath(`${field}.attributes`, name), errors);
@@ -237,10 +321,12 @@ function validateDevice(d: resource.Device, field: string, errors: Errors, perDe
   for (const [name, { value = "0", requestPolicy: policy }] of Object.entries(capacity)) {
     validateQualifiedName(name, keyPath(`${field}.capacity`, name, errors), errors);
     const at = `${entryPath(`${field}.capacity`, name)}.requestPolicy`;
-    if (policy && !d.allowMultipleAllocations) errors.forbidden(at, "allowMultipleAllocations must be true");
+    if (policy && !d.allowMultipleAllocations)
+      errors.forbidden(at, "allowMultipleAllocations must be true");
     else if (policy) validateRequestPolicy(policy, value, at, errors);
   }
-  if ((d.taints?.length ?? 0) > MAX_TAINTS) errors.tooMany(`${field}.taints`, d.taints!.length, MAX_TAINTS);
+  if ((d.taints?.length ?? 0) > MAX_TAINTS)
+    errors.tooMany(`${field}.taints`, d.taints!.length, MAX_TAINTS);
   else (d.taints ?? []).forEach((t, i) => validateTaint(t, `${field}.taints[${i}]`, errors));
   validateNamedItems(
     d.consumesCounters,
@@ -255,7 +341,8 @@ function validateDevice(d: resource.Device, field: string, errors: Errors, perDe
     },
   );
   const setFields = perDeviceNodeSelection ? validateNodeSelection(d, field, errors) : [];
-  if (perDeviceNodeSelection && errors.gates.has("DeviceNodeSelectorOneTerm")) validateSingleTermSelector(d, field, errors);
+  if (perDeviceNodeSelection && errors.gates.has("DeviceNodeSelectorOneTerm"))
+    validateSingleTermSelector(d, field, errors);
   const exactlyOneMessage = `exactly one of ${quoted(["nodeName", "nodeSelector"])}, or \`allNodes\` is required when \`perDeviceNodeSelection\` is set to true in the ResourceSlice spec`;
   if (!perDeviceNodeSelection && (d.nodeName ?? d.nodeSelector ?? d.allNodes) !== undefined)
     errors.invalid(
@@ -263,30 +350,55 @@ function validateDevice(d: resource.Device, field: string, errors: Errors, perDe
       undefined,
       "`nodeName`, `nodeSelector` and `allNodes` can only be set if `perDeviceNodeSelection` is set to true in the ResourceSlice spec",
     );
-  else if (perDeviceNodeSelection && setFields.length === 0) errors.required(field, exactlyOneMessage);
+  else if (perDeviceNodeSelection && setFields.length === 0)
+    errors.required(field, exactlyOneMessage);
   else if (setFields.length > 1) errors.invalid(field, `{${quoted(setFields)}}`, exactlyOneMessage);
   validateBindingConditions(d, field, errors);
 }
 
-export function validateSkippedOperations(skipped: readonly string[] = [], field: string, errors: Errors): void {
+export function validateSkippedOperations(
+  skipped: readonly string[] = [],
+  field: string,
+  errors: Errors,
+): void {
   skipped.forEach((operation, i) => {
     if (skipped.indexOf(operation) < i) errors.duplicate(`${field}[${i}]`, operation);
   });
-  if (skipped.includes("NodePrepareResources") && !skipped.includes("NodeUnprepareResources") && !skipped.includes("*"))
-    errors.invalid(field, skipped, "NodePrepareResources cannot be skipped unless NodeUnprepareResources is also skipped");
+  if (
+    skipped.includes("NodePrepareResources") &&
+    !skipped.includes("NodeUnprepareResources") &&
+    !skipped.includes("*")
+  )
+    errors.invalid(
+      field,
+      skipped,
+      "NodePrepareResources cannot be skipped unless NodeUnprepareResources is also skipped",
+    );
 }
 
-export function validateResourceSliceSpec(spec: resource.ResourceSliceSpec, field: string, errors: Errors): void {
+export function validateResourceSliceSpec(
+  spec: resource.ResourceSliceSpec,
+  field: string,
+  errors: Errors,
+): void {
   validateDriverName(spec.driver, `${field}.driver`, errors);
   const setFields = validateNodeSelection(spec, field, errors);
-  const exactlyOneMessage = "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required";
+  const exactlyOneMessage =
+    "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required";
   if (setFields.length === 0) errors.required(field, exactlyOneMessage);
-  else if (setFields.length > 1) errors.invalid(field, `{${quoted(setFields)}}`, `${exactlyOneMessage}, but multiple fields are set`);
+  else if (setFields.length > 1)
+    errors.invalid(
+      field,
+      `{${quoted(setFields)}}`,
+      `${exactlyOneMessage}, but multiple fields are set`,
+    );
   validateSingleTermSelector(spec, field, errors);
   validateSkippedOperations(spec.skipNodeOperations, `${field}.skipNodeOperations`, errors);
   if (spec.sharedCounters && spec.devices && errors.gates.has("CountersInOwnSlice"))
     errors.invalid(field, "", "only one of `sharedCounters` or `devices` is allowed");
-  const hasAdvancedFeatures = (spec.devices ?? []).some((d) => d.taints?.length || d.consumesCounters?.length || hasLists(d));
+  const hasAdvancedFeatures = (spec.devices ?? []).some(
+    (d) => d.taints?.length || d.consumesCounters?.length || hasLists(d),
+  );
   validateNamedItems(
     spec.devices,
     hasAdvancedFeatures ? MAX_ADVANCED_DEVICES : MAX_DEVICES,

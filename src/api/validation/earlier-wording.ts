@@ -1,4 +1,5 @@
-// The wording of errors before 1.35, for changes that upstream made in many rules at once. Validation writes the newer wording.
+// The wording of errors before 1.35, for changes that upstream made in many rules at once.
+// Validation writes the newer wording.
 import type { FeatureGates } from "../features/gates.ts";
 import type { FieldError } from "../status.ts";
 
@@ -17,31 +18,66 @@ const fieldNames: readonly Rewording[] = [
   [/ownerReferences\.name$/, "must not be empty", "name $&"],
   [/ownerReferences\.uid$/, "must not be empty", "uid $&"],
   [/conditions\[\d+\]\.(lastTransitionTime|reason)$/, /^Required value$/, "$&: must be set"],
-  [/^(FlowSchema|PriorityLevelConfiguration) status\.conditions\[\d+\]\.type$/, /^Required value$/, "$&: must not be empty"],
-  [/ spec\.type$/, "must be 'Exempt' if and only if `name`", "type must be 'Exempt' if and only if name"],
-  [/ status\.completionTime$/, "must be equal to or after `startTime`", "completionTime cannot be set before startTime"],
-  [/ status\.uncountedTerminatedPods$/, "must be empty for", "uncountedTerminatedPods needs to be empty for"],
+  [
+    /^(FlowSchema|PriorityLevelConfiguration) status\.conditions\[\d+\]\.type$/,
+    /^Required value$/,
+    "$&: must not be empty",
+  ],
+  [
+    / spec\.type$/,
+    "must be 'Exempt' if and only if `name`",
+    "type must be 'Exempt' if and only if name",
+  ],
+  [
+    / status\.completionTime$/,
+    "must be equal to or after `startTime`",
+    "completionTime cannot be set before startTime",
+  ],
+  [
+    / status\.uncountedTerminatedPods$/,
+    "must be empty for",
+    "uncountedTerminatedPods needs to be empty for",
+  ],
   [/^Ingress(Class)? .*(resource|parameters)\.kind$/, /^Required value$/, "$&: kind is required"],
   [/^Ingress(Class)? .*(resource|parameters)\.name$/, /^Required value$/, "$&: name is required"],
   [/lientConfig\.service\.name$/, /^Required value$/, "$&: service name is required"],
   [/lientConfig\.service\.namespace$/, /^Required value$/, "$&: service namespace is required"],
   [/spec\.os\.name$/, /^Required value$/, "$&: cannot be empty"],
-  [/variables\[\d+\]\.name$/, "must be a valid CEL identifier", "name is not a valid CEL identifier"],
+  [
+    /variables\[\d+\]\.name$/,
+    "must be a valid CEL identifier",
+    "name is not a valid CEL identifier",
+  ],
   [/dnsConfig\.searches/, /_\?(\[a-z0-9\]\(\[-)_/g, "$1"],
   [ANY, "when `hostUsers` is false", "when `pod.Spec.HostUsers` is false"],
   [/validations\[\d+\]\.message$/, /must (be non-empty|not contain line)/, "message $&"],
-  [/validations\[\d+\]\.fieldPath$/, /must (be non-empty|not contain line|be a valid path)/, "fieldPath $&"],
-  [/\.selectableFields$/, "may only be set when `version.schema.openAPIV3Schema`", "may only be set when version.schema.openAPIV3Schema"],
+  [
+    /validations\[\d+\]\.fieldPath$/,
+    /must (be non-empty|not contain line|be a valid path)/,
+    "fieldPath $&",
+  ],
+  [
+    /\.selectableFields$/,
+    "may only be set when `version.schema.openAPIV3Schema`",
+    "may only be set when version.schema.openAPIV3Schema",
+  ],
   [/\.selectableFields$/, "may only be set when", "selectableFields $&"],
   [/\.schema\.openAPIV3Schema$/, /^Required value$/, "$&: schemas are required"],
 ];
 
 const limits: readonly Rewording[] = [[ANY, /^Too (long|many).* 1 (byte|item)$/, "$&s"]];
 
-/** The path of a toleration's field, which 1.34 and earlier spell "scheduling.tolerations.tolerations[0].key". */
+/**
+ * The path of a toleration's field, which 1.34 and earlier spell
+ * "scheduling.tolerations.tolerations[0].key".
+ */
 const RUNTIME_CLASS_TOLERATION = /^scheduling\.tolerations(?=\[\d+\]\.)/;
 
-export function withEarlierWording(kind: string, errors: readonly FieldError[], gates: FeatureGates): readonly FieldError[] {
+export function withEarlierWording(
+  kind: string,
+  errors: readonly FieldError[],
+  gates: FeatureGates,
+): readonly FieldError[] {
   const rewordings = [
     ...(gates.has("LabelErrorsReworded") ? [] : labelErrors),
     ...(gates.has("ErrorsOmitFieldName") ? [] : fieldNames),
@@ -51,7 +87,16 @@ export function withEarlierWording(kind: string, errors: readonly FieldError[], 
   return errors.map((error) => {
     const applying = rewordings.filter(([where]) => where.test(`${kind} ${error.field}`));
     const repeatsField = kind === "RuntimeClass" && !gates.has("RuntimeClassTolerationsPath");
-    const field = repeatsField ? error.field.replace(RUNTIME_CLASS_TOLERATION, "$&.tolerations") : error.field;
-    return { ...error, field, message: applying.reduce((text, [, newer, earlier]) => text.replace(newer, earlier), error.message) };
+    const field = repeatsField
+      ? error.field.replace(RUNTIME_CLASS_TOLERATION, "$&.tolerations")
+      : error.field;
+    return {
+      ...error,
+      field,
+      message: applying.reduce(
+        (text, [, newer, earlier]) => text.replace(newer, earlier),
+        error.message,
+      ),
+    };
   });
 }

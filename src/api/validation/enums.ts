@@ -9,12 +9,18 @@ interface EnumField {
   map: boolean;
   /** An empty value differs from an absent one. */
   pointer: boolean;
-  /** An enum field has its allowed values in `values`. A message field has its nested enum fields in `nestedFields`. */
+  /**
+   * An enum field has its allowed values in `values`. A message field has its nested enum fields in
+   * `nestedFields`.
+   */
   values?: StringType;
   nestedFields?: readonly EnumField[];
 }
 
-/** Enum fields that are left to the kind's own validator, because upstream's error has a non-standard path or message. */
+/**
+ * Enum fields that are left to the kind's own validator, because upstream's error has a
+ * non-standard path or message.
+ */
 const validatedByKind = new Set([
   "DeploymentStrategy.type",
   "DaemonSetUpdateStrategy.type",
@@ -87,7 +93,8 @@ function enumFields(schema: MessageSchema): readonly EnumField[] {
         nestedFields: undefined,
       };
       if (f.values?.closed) found.push({ ...field, values: f.values });
-      else if (f.message && enumFields(f.message).length > 0) found.push({ ...field, nestedFields: enumFields(f.message) });
+      else if (f.message && enumFields(f.message).length > 0)
+        found.push({ ...field, nestedFields: enumFields(f.message) });
     }
   }
   cache.set(schema, found);
@@ -96,24 +103,40 @@ function enumFields(schema: MessageSchema): readonly EnumField[] {
 
 type Json = Record<string, unknown>;
 
-/** A possibly invalid enum value: it is either unknown, or valid only in some Kubernetes versions. */
+/**
+ * A possibly invalid enum value: it is either unknown, or valid only in some Kubernetes versions.
+ */
 interface SuspectValue {
   path: string;
   readonly value: unknown;
   readonly type: StringType;
 }
 
-/** Prepends a path segment to the entries from index `from` on. Paths are built as the recursion returns, so valid values need none. */
+/**
+ * Prepends a path segment to the entries from index `from` on. Paths are built as the recursion
+ * returns, so valid values need none.
+ */
 function prefix(found: SuspectValue[], from: number, step: string): void {
   for (let i = from; i < found.length; i++) found[i]!.path = step + found[i]!.path;
 }
 
-function checkValue({ values, nestedFields }: EnumField, value: unknown, found: SuspectValue[], old?: unknown): void {
+function checkValue(
+  { values, nestedFields }: EnumField,
+  value: unknown,
+  found: SuspectValue[],
+  old?: unknown,
+): void {
   if (nestedFields) checkMessage(nestedFields, value, found, old);
-  else if (!values!.values.includes(value as string) || values!.since?.[value as string]) found.push({ path: "", value, type: values! });
+  else if (!values!.values.includes(value as string) || values!.since?.[value as string])
+    found.push({ path: "", value, type: values! });
 }
 
-function checkMessage(fields: readonly EnumField[], object: unknown, found: SuspectValue[], old: unknown): void {
+function checkMessage(
+  fields: readonly EnumField[],
+  object: unknown,
+  found: SuspectValue[],
+  old: unknown,
+): void {
   if (object === null || typeof object !== "object") return;
   for (const field of fields) {
     const value = (object as Json)[field.json];
@@ -135,17 +158,24 @@ function checkMessage(fields: readonly EnumField[], object: unknown, found: Susp
 }
 
 /**
- * Adds a NotSupported error for each invalid enum value. An empty string counts as unset, unless the field is a pointer in Go.
+ * Adds a NotSupported error for each invalid enum value. An empty string counts as unset, unless
+ * the field is a pointer in Go.
  * @param old the stored object; members that it shares with `object` are unchanged
  */
-export function validateEnums(schema: MessageSchema, object: object, errors: Errors, old?: object): void {
+export function validateEnums(
+  schema: MessageSchema,
+  object: object,
+  errors: Errors,
+  old?: object,
+): void {
   const found: SuspectValue[] = [];
   checkMessage(enumFields(schema), object, found, old);
   for (const { path, value, type } of found) {
     const ordered = orders[type.name.split(".").at(-1)!];
     const supported = ordered ?? valuesIn(errors.gates.version, type);
     if (value === "" && type.name.endsWith(".PreemptionPolicy")) errors.required(path.slice(1));
-    else if (!supported.includes(value as string)) errors.notSupported(path.slice(1), value, supported, ordered !== undefined);
+    else if (!supported.includes(value as string))
+      errors.notSupported(path.slice(1), value, supported, ordered !== undefined);
   }
 }
 

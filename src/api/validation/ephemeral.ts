@@ -17,7 +17,8 @@ const forbidden = [
 ] as const;
 
 /** Empty resources count as unset, but an empty hook or probe does not. */
-const isEmpty = (key: string, value: unknown) => value === undefined || (key === "resources" && Object.keys(value as object).length === 0);
+const isEmpty = (key: string, value: unknown) =>
+  value === undefined || (key === "resources" && Object.keys(value as object).length === 0);
 
 /** @param context has the names of all other containers */
 export function validateEphemeralContainers(
@@ -30,15 +31,21 @@ export function validateEphemeralContainers(
   (list ?? []).forEach((c, i) => {
     const at = `${field}[${i}]`;
     validateContainer(c as core.Container, at, context, errors);
-    if (c.image && c.image !== c.image.trim()) errors.invalid(`${at}.image`, c.image, "must not have leading or trailing whitespace");
-    if (c.targetContainerName && !others.has(c.targetContainerName)) errors.notFound(`${at}.targetContainerName`, c.targetContainerName);
+    if (c.image && c.image !== c.image.trim())
+      errors.invalid(`${at}.image`, c.image, "must not have leading or trailing whitespace");
+    if (c.targetContainerName && !others.has(c.targetContainerName))
+      errors.notFound(`${at}.targetContainerName`, c.targetContainerName);
     for (const key of forbidden.filter((name) => !isEmpty(name, c[name]))) {
       errors.forbidden(`${at}.${key}`, "cannot be set for an Ephemeral Container");
       if (key !== "ports") errors.skip(`${at}.${key}`);
     }
     (c.volumeMounts ?? []).forEach((m, j) => {
       for (const key of ["subPath", "subPathExpr"] as const)
-        if (m[key]) errors.forbidden(`${at}.volumeMounts[${j}].${key}`, "cannot be set for an Ephemeral Container");
+        if (m[key])
+          errors.forbidden(
+            `${at}.volumeMounts[${j}].${key}`,
+            "cannot be set for an Ephemeral Container",
+          );
     });
   });
 }

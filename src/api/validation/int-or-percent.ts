@@ -13,16 +13,31 @@ const percentOf = (value: IntOrPercent): number | undefined => {
 
 /** The number before the "%", or the count itself; 0 where it is neither. */
 export const intOrPercentValue = (value: IntOrPercent = 0): number =>
-  typeof value === "number" ? value : (percentOf(value) ?? (/^[+-]?\d+$/.test(value) ? Number(value) : 0));
+  typeof value === "number"
+    ? value
+    : (percentOf(value) ?? (/^[+-]?\d+$/.test(value) ? Number(value) : 0));
 
 /** Validates a non-negative count or percentage (upstream's ValidatePositiveIntOrPercent). */
-export function validatePositiveIntOrPercent(value: IntOrPercent | undefined, field: string, errors: Errors): void {
+export function validatePositiveIntOrPercent(
+  value: IntOrPercent | undefined,
+  field: string,
+  errors: Errors,
+): void {
   if (typeof value === "number") errors.nonNegative(field, value);
-  else if (value !== undefined && percentOf(value) === undefined) errors.invalid(field, value, INVALID_PERCENT_MESSAGE);
+  else if (value !== undefined && percentOf(value) === undefined)
+    errors.invalid(field, value, INVALID_PERCENT_MESSAGE);
 }
 
-/** Like `validatePositiveIntOrPercent`, but a percentage may not exceed 100 (upstream's IsNotMoreThan100Percent). */
-export function validateIntOrPercentUpTo100(value: IntOrPercent | undefined, field: string, errors: Errors): void {
+/**
+ * Like `validatePositiveIntOrPercent`, but a percentage may not exceed 100 (upstream's
+ * IsNotMoreThan100Percent).
+ */
+export function validateIntOrPercentUpTo100(
+  value: IntOrPercent | undefined,
+  field: string,
+  errors: Errors,
+): void {
   validatePositiveIntOrPercent(value, field, errors);
-  if (value !== undefined && (percentOf(value) ?? 0) > 100) errors.invalid(field, value, "must not be greater than 100%");
+  if (value !== undefined && (percentOf(value) ?? 0) > 100)
+    errors.invalid(field, value, "must not be greater than 100%");
 }

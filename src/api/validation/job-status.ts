@@ -1,4 +1,5 @@
-// Validates a Job's status and its transitions. Third-party controllers write it too (spec.managedBy).
+// Validates a Job's status and its transitions. Third-party controllers write it too
+// (spec.managedBy).
 import type * as batch from "../gen/batch/v1.ts";
 import { condition } from "../rules/conditions.ts";
 import { type Errors, IMMUTABLE } from "./errors.ts";
@@ -9,7 +10,11 @@ const hasTrueCondition = (job: batch.Job, type: string): boolean =>
 
 /** Reports invalid conditions. As upstream, the error shows no value. */
 const reportConditions = (errors: Errors, why: string) =>
-  errors.list.push({ reason: "FieldValueInvalid", field: "status.conditions", message: `Invalid value: ${why}` });
+  errors.list.push({
+    reason: "FieldValueInvalid",
+    field: "status.conditions",
+    message: `Invalid value: ${why}`,
+  });
 
 const exclusiveConditions = [
   ["Complete", "Failed"],
@@ -30,13 +35,24 @@ function validateConditions(job: batch.Job, old: batch.Job, errors: Errors): voi
       reportConditions(errors, `cannot set ${one}=True and ${other}=true conditions`);
   for (const [end, before] of interimConditions)
     if (hasTrueCondition(job, end) && !hasTrueCondition(job, before))
-      reportConditions(errors, `cannot set ${end}=True condition without the ${before}=true condition`);
-  if (job.spec.successPolicy && hasTrueCondition(job, "Complete") && !hasTrueCondition(job, "SuccessCriteriaMet"))
-    reportConditions(errors, "cannot set Complete=True for Job with SuccessPolicy unless SuccessCriteriaMet=True");
+      reportConditions(
+        errors,
+        `cannot set ${end}=True condition without the ${before}=true condition`,
+      );
+  if (
+    job.spec.successPolicy &&
+    hasTrueCondition(job, "Complete") &&
+    !hasTrueCondition(job, "SuccessCriteriaMet")
+  )
+    reportConditions(
+      errors,
+      "cannot set Complete=True for Job with SuccessPolicy unless SuccessCriteriaMet=True",
+    );
   const isRevoked = (type: string) => hasTrueCondition(old, type) && !hasTrueCondition(job, type);
   for (const type of ["Failed", "Complete", "FailureTarget"].filter(isRevoked))
     reportConditions(errors, `cannot disable the terminal ${type}=True condition`);
-  if (isRevoked("SuccessCriteriaMet")) reportConditions(errors, "cannot disable the SuccessCriteriaMet=True condition");
+  if (isRevoked("SuccessCriteriaMet"))
+    reportConditions(errors, "cannot disable the SuccessCriteriaMet=True condition");
 }
 
 function validateTimes(job: batch.Job, old: batch.Job, errors: Errors): void {
@@ -44,18 +60,32 @@ function validateTimes(job: batch.Job, old: batch.Job, errors: Errors): void {
   const at = "status.completionTime";
   if (hasTrueCondition(job, "Complete")) {
     if (!completionTime) errors.required(at, "completionTime is required for Complete jobs");
-  } else if (completionTime) errors.invalid(at, completionTime, "cannot set completionTime when there is no Complete=True condition");
+  } else if (completionTime)
+    errors.invalid(
+      at,
+      completionTime,
+      "cannot set completionTime when there is no Complete=True condition",
+    );
   if (completionTime && startTime && completionTime < startTime)
     errors.invalid(at, completionTime, "must be equal to or after `startTime`");
-  if (completionTime && before.completionTime && completionTime !== before.completionTime) errors.invalid(at, completionTime, IMMUTABLE);
-  const resumes = hasTrueCondition(old, "Suspended") && condition(job, "Suspended")?.status === "False";
+  if (completionTime && before.completionTime && completionTime !== before.completionTime)
+    errors.invalid(at, completionTime, IMMUTABLE);
+  const resumes =
+    hasTrueCondition(old, "Suspended") && condition(job, "Suspended")?.status === "False";
   if (before.startTime && startTime !== before.startTime && !job.spec.suspend && !resumes)
     if (errors.gates.has("JobStartTimeImmutableError"))
-      errors.invalid("status.startTime", startTime, "field is immutable for unsuspended job once set");
+      errors.invalid(
+        "status.startTime",
+        startTime,
+        "field is immutable for unsuspended job once set",
+      );
     else errors.required("status.startTime", "startTime cannot be removed for unsuspended job");
 }
 
-function validateUncountedPods({ uncountedTerminatedPods: uncounted }: batch.JobStatus, errors: Errors): void {
+function validateUncountedPods(
+  { uncountedTerminatedPods: uncounted }: batch.JobStatus,
+  errors: Errors,
+): void {
   const seen = new Set<string>();
   for (const list of ["succeeded", "failed"] as const)
     uncounted?.[list]?.forEach((uid, i) => {
@@ -66,8 +96,13 @@ function validateUncountedPods({ uncountedTerminatedPods: uncounted }: batch.Job
     });
 }
 
-function validateCounters({ spec, status = {} }: batch.Job, { status: before = {} }: batch.Job, errors: Errors): void {
-  for (const name of ["active", "succeeded", "failed", "ready", "terminating"] as const) errors.nonNegative(`status.${name}`, status[name]);
+function validateCounters(
+  { spec, status = {} }: batch.Job,
+  { status: before = {} }: batch.Job,
+  errors: Errors,
+): void {
+  for (const name of ["active", "succeeded", "failed", "ready", "terminating"] as const)
+    errors.nonNegative(`status.${name}`, status[name]);
   if (status.ready !== undefined && status.ready > (status.active ?? 0))
     errors.invalid("status.ready", status.ready, "cannot set more ready pods than active");
   validateUncountedPods(status, errors);
@@ -80,7 +115,8 @@ function validateCounters({ spec, status = {} }: batch.Job, { status: before = {
 
 function validateFinishedJob({ spec, status = {} }: batch.Job, errors: Errors): void {
   for (const name of ["active", "terminating"] as const)
-    if ((status[name] ?? 0) > 0) errors.invalid(`status.${name}`, status[name], `${name}>0 is invalid for finished job`);
+    if ((status[name] ?? 0) > 0)
+      errors.invalid(`status.${name}`, status[name], `${name}>0 is invalid for finished job`);
   if (!status.startTime && !(spec.suspend && spec.completions === 0))
     errors.required("status.startTime", "startTime is required for finished job");
   const uncounted = status.uncountedTerminatedPods;
@@ -91,9 +127,17 @@ function validateFinishedJob({ spec, status = {} }: batch.Job, errors: Errors): 
 function validateIndexes({ spec, status = {} }: batch.Job, errors: Errors): void {
   const { completedIndexes, failedIndexes } = status;
   if (completedIndexes && spec.completionMode !== "Indexed")
-    errors.invalid("status.completedIndexes", completedIndexes, "cannot set non-empty completedIndexes when non-indexed completion mode");
+    errors.invalid(
+      "status.completedIndexes",
+      completedIndexes,
+      "cannot set non-empty completedIndexes when non-indexed completion mode",
+    );
   if (failedIndexes !== undefined && spec.backoffLimitPerIndex === undefined)
-    errors.invalid("status.failedIndexes", failedIndexes, "cannot set non-null failedIndexes when backoffLimitPerIndex is null");
+    errors.invalid(
+      "status.failedIndexes",
+      failedIndexes,
+      "cannot set non-null failedIndexes when backoffLimitPerIndex is null",
+    );
   const before = errors.list.length;
   for (const [name, text] of Object.entries({ completedIndexes, failedIndexes })) {
     try {
@@ -103,10 +147,20 @@ function validateIndexes({ spec, status = {} }: batch.Job, errors: Errors): void
       errors.invalid(`status.${name}`, text, `error parsing ${name}: ${(error as Error).message}`);
     }
   }
-  if (errors.list.length > before || spec.completions === undefined || !completedIndexes || !failedIndexes) return;
+  if (
+    errors.list.length > before ||
+    spec.completions === undefined ||
+    !completedIndexes ||
+    !failedIndexes
+  )
+    return;
   const commonIndex = firstCommonIndex(completedIndexes, failedIndexes);
   if (commonIndex !== undefined)
-    errors.invalid("status.failedIndexes", failedIndexes, `failedIndexes and completedIndexes overlap at index: ${commonIndex}`);
+    errors.invalid(
+      "status.failedIndexes",
+      failedIndexes,
+      `failedIndexes and completedIndexes overlap at index: ${commonIndex}`,
+    );
 }
 
 /** The lowest index that two valid index lists share. */
@@ -120,6 +174,7 @@ export function validateJobStatusUpdate(job: batch.Job, old: batch.Job, errors: 
   validateConditions(job, old, errors);
   validateTimes(job, old, errors);
   validateCounters(job, old, errors);
-  if (hasTrueCondition(job, "Complete") || hasTrueCondition(job, "Failed")) validateFinishedJob(job, errors);
+  if (hasTrueCondition(job, "Complete") || hasTrueCondition(job, "Failed"))
+    validateFinishedJob(job, errors);
   validateIndexes(job, errors);
 }

@@ -8,14 +8,22 @@ import type { Errors } from "./errors.ts";
 
 export const MAX_ANNOTATIONS_BYTES = 256 * 1024;
 
-export function validateLabels(map: Record<string, string> | undefined, field: string, errors: Errors): void {
+export function validateLabels(
+  map: Record<string, string> | undefined,
+  field: string,
+  errors: Errors,
+): void {
   for (const key in map) {
     errors.invalidEach(field, key, qualifiedName(key));
     errors.invalidEach(field, map[key]!, labelValue(map[key]!));
   }
 }
 
-export function validateAnnotations(map: Record<string, string> | undefined, field: string, errors: Errors): void {
+export function validateAnnotations(
+  map: Record<string, string> | undefined,
+  field: string,
+  errors: Errors,
+): void {
   let size = 0;
   for (const key in map) {
     errors.invalidEach(field, key, qualifiedName(key.toLowerCase()));
@@ -27,7 +35,10 @@ export function validateAnnotations(map: Record<string, string> | undefined, fie
 /** Whether an apiVersion has the form "VERSION" or "GROUP/VERSION". */
 const hasVersion = (apiVersion = ""): boolean => /^([^/]*\/)?[^/]+$/.test(apiVersion);
 
-function validateOwnerReferences(refs: readonly metaV1.OwnerReference[] | undefined, errors: Errors): void {
+function validateOwnerReferences(
+  refs: readonly metaV1.OwnerReference[] | undefined,
+  errors: Errors,
+): void {
   const controllers = (refs ?? []).filter((r) => r.controller);
   const at = "metadata.ownerReferences";
   // Before 1.37, upstream's error path is metadata.ownerReferences, without the element's index.
@@ -35,7 +46,9 @@ function validateOwnerReferences(refs: readonly metaV1.OwnerReference[] | undefi
   (refs ?? []).forEach((r, i) => {
     const field = isIndexed ? `${at}[${i}]` : at;
     const reportEmpty = (key: string) =>
-      isIndexed ? errors.required(`${field}.${key}`, "must not be empty") : errors.invalid(`${field}.${key}`, "", "must not be empty");
+      isIndexed
+        ? errors.required(`${field}.${key}`, "must not be empty")
+        : errors.invalid(`${field}.${key}`, "", "must not be empty");
     if (isIndexed && !r.apiVersion) reportEmpty("apiVersion");
     else if (!hasVersion(r.apiVersion))
       errors.invalid(
@@ -45,7 +58,8 @@ function validateOwnerReferences(refs: readonly metaV1.OwnerReference[] | undefi
       );
     for (const key of ["kind", "name", "uid"] as const) if (!r[key]) reportEmpty(key);
     // Events expire, and their dependents would be garbage collected.
-    if (r.apiVersion === "v1" && r.kind === "Event") errors.invalid(field, r, "/v1, Kind=Event is disallowed from being an owner");
+    if (r.apiVersion === "v1" && r.kind === "Event")
+      errors.invalid(field, r, "/v1, Kind=Event is disallowed from being an owner");
   });
   if (controllers.length > 1) {
     errors.invalid(
@@ -57,11 +71,23 @@ function validateOwnerReferences(refs: readonly metaV1.OwnerReference[] | undefi
 }
 
 /** A template's metadata may have only labels and annotations. */
-export function validateTemplateMeta(meta: metaV1.ObjectMeta | undefined, field: string, errors: Errors): void {
+export function validateTemplateMeta(
+  meta: metaV1.ObjectMeta | undefined,
+  field: string,
+  errors: Errors,
+): void {
   validateAnnotations(meta?.annotations, `${field}.annotations`, errors);
   validateLabels(meta?.labels, `${field}.labels`, errors);
   for (const [key, value] of Object.entries(meta ?? {})) {
-    if (key === "labels" || key === "annotations" || value === undefined || value === null || value === "" || value === 0) continue;
+    if (
+      key === "labels" ||
+      key === "annotations" ||
+      value === undefined ||
+      value === null ||
+      value === "" ||
+      value === 0
+    )
+      continue;
     errors.forbidden(`${field}.${key === "uid" ? "uID" : key}`, "cannot be set");
   }
 }
@@ -70,10 +96,17 @@ export function validateTemplateMeta(meta: metaV1.ObjectMeta | undefined, field:
 export const isQualifiedFinalizer = (finalizer: string): boolean =>
   finalizer.includes("/") || ["orphan", "foregroundDeletion", "kubernetes"].includes(finalizer);
 
-export function validateQualifiedFinalizers(finalizers: readonly string[] | undefined, errors: Errors): void {
+export function validateQualifiedFinalizers(
+  finalizers: readonly string[] | undefined,
+  errors: Errors,
+): void {
   finalizers?.forEach((name, i) => {
     if (!isQualifiedFinalizer(name))
-      errors.invalid(`metadata.finalizers[${i}]`, name, "name is neither a standard finalizer name nor is it fully qualified");
+      errors.invalid(
+        `metadata.finalizers[${i}]`,
+        name,
+        "name is neither a standard finalizer name nor is it fully qualified",
+      );
   });
 }
 
@@ -86,10 +119,20 @@ export interface NamingRules {
 }
 
 /** Checks the metadata of an object about to be stored. */
-export function validateObjectMeta(kind: NamingRules, meta: metaV1.ObjectMeta, errors: Errors): void {
+export function validateObjectMeta(
+  kind: NamingRules,
+  meta: metaV1.ObjectMeta,
+  errors: Errors,
+): void {
   if (meta.generateName) {
-    const prefix = meta.generateName.endsWith("-") ? meta.generateName.replace(/-+$/, "a") : meta.generateName;
-    errors.invalidEach("metadata.generateName", meta.generateName, kind.nameErrors(prefix, errors.gates));
+    const prefix = meta.generateName.endsWith("-")
+      ? meta.generateName.replace(/-+$/, "a")
+      : meta.generateName;
+    errors.invalidEach(
+      "metadata.generateName",
+      meta.generateName,
+      kind.nameErrors(prefix, errors.gates),
+    );
   }
   if (!meta.name) errors.required("metadata.name", "name or generateName is required");
   else errors.invalidEach("metadata.name", meta.name, kind.nameErrors(meta.name, errors.gates));
@@ -104,23 +147,44 @@ export function validateObjectMeta(kind: NamingRules, meta: metaV1.ObjectMeta, e
   validateAnnotations(meta.annotations, "metadata.annotations", errors);
   validateOwnerReferences(meta.ownerReferences, errors);
   if (meta.finalizers?.includes("orphan") && meta.finalizers.includes("foregroundDeletion"))
-    errors.invalid("metadata.finalizers", meta.finalizers, "finalizer orphan and foregroundDeletion cannot be both set");
-  for (const name of meta.finalizers ?? []) errors.invalidEach("metadata.finalizers", name, qualifiedName(name));
+    errors.invalid(
+      "metadata.finalizers",
+      meta.finalizers,
+      "finalizer orphan and foregroundDeletion cannot be both set",
+    );
+  for (const name of meta.finalizers ?? [])
+    errors.invalidEach("metadata.finalizers", name, qualifiedName(name));
   if (!kind.allowUnqualifiedFinalizers) validateQualifiedFinalizers(meta.finalizers, errors);
 }
 
 /** Checks what an update may not change. */
-export function validateObjectMetaUpdate(meta: metaV1.ObjectMeta, old: metaV1.ObjectMeta, errors: Errors): void {
-  for (const key of ["name", "namespace", "uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"] as const) {
+export function validateObjectMetaUpdate(
+  meta: metaV1.ObjectMeta,
+  old: metaV1.ObjectMeta,
+  errors: Errors,
+): void {
+  for (const key of [
+    "name",
+    "namespace",
+    "uid",
+    "creationTimestamp",
+    "deletionTimestamp",
+    "deletionGracePeriodSeconds",
+  ] as const) {
     if (meta[key] !== old[key] && !(key.startsWith("deletion") && old[key] === undefined)) {
       errors.invalid(`metadata.${key}`, meta[key], "field is immutable");
     }
   }
-  if (old.deletionTimestamp && (meta.finalizers ?? []).some((f) => !(old.finalizers ?? []).includes(f))) {
+  if (
+    old.deletionTimestamp &&
+    (meta.finalizers ?? []).some((f) => !(old.finalizers ?? []).includes(f))
+  ) {
     const added = (meta.finalizers ?? []).filter((f) => !(old.finalizers ?? []).includes(f));
     errors.forbidden(
       "metadata.finalizers",
-      `no new finalizers can be added if the object is being deleted, found new finalizers []string{${[...new Set(added)]
+      `no new finalizers can be added if the object is being deleted, found new finalizers []string{${[
+        ...new Set(added),
+      ]
         .sort()
         .map((f) => JSON.stringify(f))
         .join(", ")}}`,
@@ -128,7 +192,11 @@ export function validateObjectMetaUpdate(meta: metaV1.ObjectMeta, old: metaV1.Ob
   }
 }
 
-export function validateLabelSelector(selector: metaV1.LabelSelector | undefined, field: string, errors: Errors): void {
+export function validateLabelSelector(
+  selector: metaV1.LabelSelector | undefined,
+  field: string,
+  errors: Errors,
+): void {
   if (!selector) return;
   for (const [key, value] of Object.entries(selector.matchLabels ?? {})) {
     errors.invalidEach(`${field}.matchLabels`, key, qualifiedName(key));
@@ -137,9 +205,13 @@ export function validateLabelSelector(selector: metaV1.LabelSelector | undefined
   (selector.matchExpressions ?? []).forEach((e, i) => {
     const at = `${field}.matchExpressions[${i}]`;
     const needsValues = e.operator === "In" || e.operator === "NotIn";
-    if (needsValues && !e.values?.length) errors.required(`${at}.values`, "must be specified when `operator` is 'In' or 'NotIn'");
+    if (needsValues && !e.values?.length)
+      errors.required(`${at}.values`, "must be specified when `operator` is 'In' or 'NotIn'");
     if (["Exists", "DoesNotExist"].includes(e.operator) && e.values?.length)
-      errors.forbidden(`${at}.values`, "may not be specified when `operator` is 'Exists' or 'DoesNotExist'");
+      errors.forbidden(
+        `${at}.values`,
+        "may not be specified when `operator` is 'Exists' or 'DoesNotExist'",
+      );
     if (!["In", "NotIn", "Exists", "DoesNotExist"].includes(e.operator))
       errors.invalid(`${at}.operator`, e.operator, "not a valid selector operator");
     errors.invalidEach(`${at}.key`, e.key, qualifiedName(e.key));

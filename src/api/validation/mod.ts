@@ -19,14 +19,20 @@ interface ValidatedKind extends NamingRules {
   validate?(...args: Parameters<Validator<KubeObject>>): void;
 }
 
-function validateImmutable(kind: ValidatedKind, object: KubeObject, old: KubeObject, errors: Errors): void {
+function validateImmutable(
+  kind: ValidatedKind,
+  object: KubeObject,
+  old: KubeObject,
+  errors: Errors,
+): void {
   for (const field of kind.immutable) {
     const value = fieldAt(object, field);
     if (deepEqual(value, fieldAt(old, field))) continue;
     // An earlier release may have stored the object without a default that every update now gets.
     const defaulted = copy(old);
     kind.defaults?.(defaulted, errors.gates);
-    if (!deepEqual(fieldAt(withoutEmptyFields(object), field), fieldAt(defaulted, field))) errors.invalid(field, value, IMMUTABLE);
+    if (!deepEqual(fieldAt(withoutEmptyFields(object), field), fieldAt(defaulted, field)))
+      errors.invalid(field, value, IMMUTABLE);
   }
 }
 
@@ -54,18 +60,26 @@ function check(
   const enumErrorsEnd = errors.list.length;
   kind.validate?.(validated, errors, old, subresource);
   if (enumErrorsStart === enumErrorsEnd) return errors.list;
-  return errors.list.filter(({ field }, i) => i < enumErrorsStart || i >= enumErrorsEnd || !isWithin(field, errors.skipped));
+  return errors.list.filter(
+    ({ field }, i) => i < enumErrorsStart || i >= enumErrorsEnd || !isWithin(field, errors.skipped),
+  );
 }
 
 const textOf = ({ field, message }: FieldError) => `${field}: ${message}`;
 
 /**
- * Validates a defaulted object for a create or an update. Errors that the stored object already has are ignored
- * (ratcheting), because an older version may have accepted it.
+ * Validates a defaulted object for a create or an update. Errors that the stored object already has
+ * are ignored (ratcheting), because an older version may have accepted it.
  * @param subresource the target of an update
  * @param gates defaults to the feature gates of 1.35
  */
-export function validate(kind: ValidatedKind, object: KubeObject, old?: KubeObject, subresource = "", gates?: FeatureGates): FieldError[] {
+export function validate(
+  kind: ValidatedKind,
+  object: KubeObject,
+  old?: KubeObject,
+  subresource = "",
+  gates?: FeatureGates,
+): FieldError[] {
   const found = check(kind, object, old, subresource, gates);
   if (!old || found.length === 0) return found;
   const before = new Set(check(kind, old, old, subresource, gates).map(textOf));

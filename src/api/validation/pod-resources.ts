@@ -1,7 +1,13 @@
-// Validates pod-level resources against the containers' (KEP-2837; pkg/apis/core/validation, validatePodResources).
+// Validates pod-level resources against the containers' (KEP-2837; pkg/apis/core/validation,
+// validatePodResources).
 import type * as core from "../gen/core/v1.ts";
 import { compareQuantity, formatQuantity, type Quantity } from "../quantity.ts";
-import { containerLimits, containerRequests, isPodLevelResource, type Quantities } from "../rules/resources.ts";
+import {
+  containerLimits,
+  containerRequests,
+  isPodLevelResource,
+  type Quantities,
+} from "../rules/resources.ts";
 import type { Errors } from "./errors.ts";
 import { validateResourceRequirements } from "./quantities.ts";
 import { isHugePages, validateResourceName } from "./resource-names.ts";
@@ -9,7 +15,8 @@ import { isHugePages, validateResourceName } from "./resource-names.ts";
 function validatePodResourceName(name: string, field: string, errors: Errors): void {
   const before = errors.list.length;
   validateResourceName(name, field, errors);
-  if (errors.list.length === before && !isPodLevelResource(name)) errors.notSupported(field, name, ["cpu", "hugepages-", "memory"]);
+  if (errors.list.length === before && !isPodLevelResource(name))
+    errors.notSupported(field, name, ["cpu", "hugepages-", "memory"]);
 }
 
 /** Each pod-level amount must cover the containers' total. */
@@ -31,27 +38,56 @@ function validateCoversContainers(
   }
 }
 
-const filterByName = (quantities: Quantities, matches: (name: string) => boolean): Map<string, Quantity> =>
-  new Map([...quantities].filter(([name]) => matches(name)));
+const filterByName = (
+  quantities: Quantities,
+  matches: (name: string) => boolean,
+): Map<string, Quantity> => new Map([...quantities].filter(([name]) => matches(name)));
 
 export function validatePodResources(spec: core.PodSpec, specField: string, errors: Errors): void {
   const field = `${specField}.resources`;
   const { resources } = spec;
   if (!resources) return;
-  if (spec.os?.name === "windows") return errors.forbidden(field, "may not be set for a windows pod");
-  if (resources.claims) errors.forbidden(`${field}.claims`, "claims may not be set for Resources at pod-level");
+  if (spec.os?.name === "windows")
+    return errors.forbidden(field, "may not be set for a windows pod");
+  if (resources.claims)
+    errors.forbidden(`${field}.claims`, "claims may not be set for Resources at pod-level");
   validateResourceRequirements(resources, field, errors, validatePodResourceName);
-  validateCoversContainers(resources.requests, containerRequests(spec), "requests", `${field}.requests`, errors);
-  validateCoversContainers(resources.limits, filterByName(containerLimits(spec), isHugePages), "limits", `${field}.limits`, errors);
-  const validateContainerLimits = (containers: readonly core.Container[] | undefined, at: (i: number, name: string) => string): void =>
+  validateCoversContainers(
+    resources.requests,
+    containerRequests(spec),
+    "requests",
+    `${field}.requests`,
+    errors,
+  );
+  validateCoversContainers(
+    resources.limits,
+    filterByName(containerLimits(spec), isHugePages),
+    "limits",
+    `${field}.limits`,
+    errors,
+  );
+  const validateContainerLimits = (
+    containers: readonly core.Container[] | undefined,
+    at: (i: number, name: string) => string,
+  ): void =>
     containers?.forEach((c, i) => {
       for (const [name, limit] of Object.entries(c.resources?.limits ?? {})) {
         const podLevel = resources.limits?.[name];
         if (podLevel !== undefined && compareQuantity(limit, podLevel) > 0)
-          errors.invalid(at(i, name), limit, `must be less than or equal to pod limits of ${podLevel}`);
+          errors.invalid(
+            at(i, name),
+            limit,
+            `must be less than or equal to pod limits of ${podLevel}`,
+          );
       }
     });
-  validateContainerLimits(spec.containers, (i, name) => `${field}.containers[${i}][${name}].limits`);
+  validateContainerLimits(
+    spec.containers,
+    (i, name) => `${field}.containers[${i}][${name}].limits`,
+  );
   if (errors.gates.enabled("PodLevelResourcesFixInitContainerLimits"))
-    validateContainerLimits(spec.initContainers, (i, name) => `${specField}.initContainers[${i}].resources.limits[${name}]`);
+    validateContainerLimits(
+      spec.initContainers,
+      (i, name) => `${specField}.initContainers[${i}].resources.limits[${name}]`,
+    );
 }

@@ -9,10 +9,15 @@ import { type Errors, IMMUTABLE } from "./errors.ts";
 import { validateUnixId } from "./security-context.ts";
 
 function validateGeneration(value: number | undefined, field: string, errors: Errors): void {
-  if (value !== undefined && value < 0) errors.invalid(`${field}.observedGeneration`, value, "must be a non-negative integer");
+  if (value !== undefined && value < 0)
+    errors.invalid(`${field}.observedGeneration`, value, "must be a non-negative integer");
 }
 
-function validateAddresses(list: readonly { ip?: string }[] | undefined, field: string, errors: Errors): void {
+function validateAddresses(
+  list: readonly { ip?: string }[] | undefined,
+  field: string,
+  errors: Errors,
+): void {
   if (!list) return;
   list.forEach(({ ip = "" }, i) => validateIP(ip, `${field}[${i}]`, errors));
   if (list.length < 2 || isDualStack(list.map(({ ip = "" }) => ip))) return;
@@ -25,7 +30,10 @@ function validateNominatedNodeName({ status }: core.Pod, old: core.Pod, errors: 
   if (!name || name === old.status?.nominatedNodeName) return;
   errors.invalidEach("status.nominatedNodeName", name, dns1123Subdomain(name));
   if (old.spec.nodeName && errors.gates.enabled("ClearingNominatedNodeNameAfterBinding"))
-    errors.forbidden("status.nominatedNodeName", "may not be set on pods that are already bound to a node");
+    errors.forbidden(
+      "status.nominatedNodeName",
+      "may not be set on pods that are already bound to a node",
+    );
 }
 
 function validateClaims({ spec, status }: core.Pod, errors: Errors): void {
@@ -34,7 +42,9 @@ function validateClaims({ spec, status }: core.Pod, errors: Errors): void {
     if (!spec.resourceClaims?.some((c) => c.name === name))
       errors.invalid(at, name, "must match the name of an entry in `spec.resourceClaims`");
     if (all.findIndex((other) => other.name === name) < i) errors.duplicate(at, name);
-    const claimField = errors.gates.has("ClaimStatusErrorPath") ? `status.resourceClaimStatuses[${i}].resourceClaimName` : at;
+    const claimField = errors.gates.has("ClaimStatusErrorPath")
+      ? `status.resourceClaimStatuses[${i}].resourceClaimName`
+      : at;
     if (claim !== undefined) errors.invalidEach(claimField, claim, dns1123Subdomain(claim));
   });
 }
@@ -43,7 +53,8 @@ function validateExtendedResourceClaim({ spec, status }: core.Pod, errors: Error
   if (!status?.extendedResourceClaimStatus) return;
   const field = "status.extendedResourceClaimStatus";
   const { requestMappings, resourceClaimName: claim } = status.extendedResourceClaimStatus;
-  if (!requestMappings?.length) errors.required(`${field}.requestMappings`, "at least one request mapping is required");
+  if (!requestMappings?.length)
+    errors.required(`${field}.requestMappings`, "at least one request mapping is required");
   const containers = [...(spec.containers ?? []), ...(spec.initContainers ?? [])];
   const seen = new Set<string>();
   requestMappings?.forEach(({ containerName, resourceName, requestName }, i) => {
@@ -64,7 +75,8 @@ function validateExtendedResourceClaim({ spec, status }: core.Pod, errors: Error
     errors.invalidEach(`${field}.requestName`, requestName, dns1123Label(requestName));
     const key = JSON.stringify([containerName, resourceName, requestName]);
     if (seen.has(key))
-      for (const [name, value] of Object.entries({ containerName, resourceName, requestName })) errors.duplicate(`${at}.${name}`, value);
+      for (const [name, value] of Object.entries({ containerName, resourceName, requestName }))
+        errors.duplicate(`${at}.${name}`, value);
     seen.add(key);
   });
   if (claim) errors.invalidEach(`${field}.resourceClaimName`, claim, dns1123Subdomain(claim));
@@ -74,23 +86,34 @@ function validateExtendedResourceClaim({ spec, status }: core.Pod, errors: Error
 const healths: readonly string[] = ["Healthy", "Unhealthy", "Unknown"];
 const MAX_HEALTH_MESSAGE = 1024;
 
-function validateDeviceHealth(devices: readonly core.ResourceHealth[] | undefined, field: string, errors: Errors): void {
+function validateDeviceHealth(
+  devices: readonly core.ResourceHealth[] | undefined,
+  field: string,
+  errors: Errors,
+): void {
   const seen = new Set<string>();
   devices?.forEach(({ resourceID, health = "", message }, i) => {
     if (!healths.includes(health)) errors.notSupported(`${field}[${i}].health`, health, healths);
     if (message === "") errors.required(`${field}[${i}].message`, "must be non-empty if specified");
-    if (message && Buffer.byteLength(message) > MAX_HEALTH_MESSAGE) errors.tooLong(`${field}[${i}].message`, MAX_HEALTH_MESSAGE);
+    if (message && Buffer.byteLength(message) > MAX_HEALTH_MESSAGE)
+      errors.tooLong(`${field}[${i}].message`, MAX_HEALTH_MESSAGE);
     if (seen.has(resourceID)) errors.duplicate(`${field}[${i}].resourceID`, resourceID);
     seen.add(resourceID);
   });
 }
 
 /** Returns the resource names that are valid in a container's allocatedResourcesStatus. */
-function deviceResources({ name, resources }: core.Container, { extendedResourceClaimStatus: extended }: core.PodStatus): string[] {
-  const mappings = extended?.requestMappings?.filter(({ containerName }) => containerName === name) ?? [];
+function deviceResources(
+  { name, resources }: core.Container,
+  { extendedResourceClaimStatus: extended }: core.PodStatus,
+): string[] {
+  const mappings =
+    extended?.requestMappings?.filter(({ containerName }) => containerName === name) ?? [];
   return [
     ...Object.keys(resources?.requests ?? {}),
-    ...(resources?.claims ?? []).map(({ name, request }) => (request ? `claim:${name}/${request}` : `claim:${name}`)),
+    ...(resources?.claims ?? []).map(({ name, request }) =>
+      request ? `claim:${name}/${request}` : `claim:${name}`,
+    ),
     ...mappings.map(({ requestName }) => `claim:${extended!.resourceClaimName}/${requestName}`),
   ];
 }
@@ -106,13 +129,20 @@ function validateAllocatedResources({ spec, status = {} }: core.Pod, errors: Err
         const container = containers?.find((one) => one.name === name);
         const kinds = resource.startsWith("claim:") ? "claims" : "requests";
         if (container && !deviceResources(container, status).includes(resource))
-          errors.invalid(`${at}.name`, resource, `must match one of the container's resource ${kinds}`);
+          errors.invalid(
+            `${at}.name`,
+            resource,
+            `must match one of the container's resource ${kinds}`,
+          );
         validateDeviceHealth(resources, `${at}.resources`, errors);
       });
     });
   status.ephemeralContainerStatuses?.forEach(({ allocatedResourcesStatus }, i) => {
     if (allocatedResourcesStatus?.length)
-      errors.forbidden(`status.ephemeralContainerStatuses[${i}].allocatedResourcesStatus`, "must not be specified in container status");
+      errors.forbidden(
+        `status.ephemeralContainerStatuses[${i}].allocatedResourcesStatus`,
+        "must not be specified in container status",
+      );
   });
 }
 
@@ -124,10 +154,18 @@ function validateUsers({ spec, status = {} }: core.Pod, errors: Errors): void {
     status[list]?.forEach(({ user }, i) => {
       const at = `status.${list}[${i}].user.linux`;
       if (!user?.linux) return;
-      if (spec.os?.name === "windows") return errors.forbidden(at, "cannot be set for a windows pod");
-      validateUnixId(user.linux.uid, `${at}.uid`, errors, errors.gates.has("LargeReportedUID") ? MAX_REPORTED_UID : undefined);
+      if (spec.os?.name === "windows")
+        return errors.forbidden(at, "cannot be set for a windows pod");
+      validateUnixId(
+        user.linux.uid,
+        `${at}.uid`,
+        errors,
+        errors.gates.has("LargeReportedUID") ? MAX_REPORTED_UID : undefined,
+      );
       validateUnixId(user.linux.gid, `${at}.gid`, errors);
-      user.linux.supplementalGroups?.forEach((group, j) => validateUnixId(group, `${at}.supplementalGroups[${j}]`, errors));
+      user.linux.supplementalGroups?.forEach((group, j) =>
+        validateUnixId(group, `${at}.supplementalGroups[${j}]`, errors),
+      );
     });
 }
 
@@ -139,16 +177,25 @@ export function validatePodStatusUpdate(pod: core.Pod, old: core.Pod, errors: Er
   });
   validateNominatedNodeName(pod, old, errors);
   validateGeneration(status.observedGeneration, "status", errors);
-  if (before.qosClass && status.qosClass !== before.qosClass) errors.invalid("status.qosClass", status.qosClass, IMMUTABLE);
+  if (before.qosClass && status.qosClass !== before.qosClass)
+    errors.invalid("status.qosClass", status.qosClass, IMMUTABLE);
   for (const list of statusLists)
     for (const restarted of before[list] ? illegallyRestarted(old.spec, list, before, status) : [])
-      errors.forbidden(`status.${list}[${before[list]!.indexOf(restarted)}].state`, "may not be transitioned to non-terminated state");
+      errors.forbidden(
+        `status.${list}[${before[list]!.indexOf(restarted)}].state`,
+        "may not be transitioned to non-terminated state",
+      );
   validateClaims(pod, errors);
   validateExtendedResourceClaim(pod, errors);
   validateUsers(pod, errors);
   validateAllocatedResources(pod, errors);
-  validateAddresses(status.podIPs ?? (status.podIP ? [{ ip: status.podIP }] : undefined), "status.podIPs", errors);
+  validateAddresses(
+    status.podIPs ?? (status.podIP ? [{ ip: status.podIP }] : undefined),
+    "status.podIPs",
+    errors,
+  );
   const [first] = status.hostIPs ?? [];
-  if (first && (first.ip ?? "") !== (status.hostIP ?? "")) errors.invalid("status.hostIPs[0].ip", first.ip, "must be equal to `hostIP`");
+  if (first && (first.ip ?? "") !== (status.hostIP ?? ""))
+    errors.invalid("status.hostIPs[0].ip", first.ip, "must be equal to `hostIP`");
   validateAddresses(status.hostIPs, "status.hostIPs", errors);
 }

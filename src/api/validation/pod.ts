@@ -19,7 +19,12 @@ import { validateVolumes } from "./volume.ts";
 import { validateWindows } from "./windows.ts";
 
 /** @param ephemeral the ephemeral containers, which only existing pods can have */
-export function validatePodSpec(spec: core.PodSpec, field: string, errors: Errors, ephemeral?: readonly core.EphemeralContainer[]): void {
+export function validatePodSpec(
+  spec: core.PodSpec,
+  field: string,
+  errors: Errors,
+  ephemeral?: readonly core.EphemeralContainer[],
+): void {
   const context: ContainerContext = {
     volumes: validateVolumes(spec.volumes, `${field}.volumes`, errors),
     allVolumes: new Map(spec.volumes?.map((volume) => [volume.name, volume])),
@@ -40,28 +45,54 @@ export function validatePodSpec(spec: core.PodSpec, field: string, errors: Error
     // Among init containers, only sidecars can have probes and hooks.
     for (const key of ["lifecycle", "livenessProbe", "readinessProbe", "startupProbe"] as const) {
       if (!c[key]) continue;
-      errors.forbidden(`${at}.${key}`, "may not be set for init containers without restartPolicy=Always");
+      errors.forbidden(
+        `${at}.${key}`,
+        "may not be set for init containers without restartPolicy=Always",
+      );
       errors.skip(`${at}.${key}`);
     }
   });
-  // An unnamed ephemeral container is reported as a duplicate of an unnamed init container. Two unnamed init containers are not.
+  // An unnamed ephemeral container is reported as a duplicate of an unnamed init container. Two
+  // unnamed init containers are not.
   if (spec.initContainers?.some(({ name }) => !name)) context.names.add("");
   validateEphemeralContainers(ephemeral, `${field}.ephemeralContainers`, context, errors);
   if (spec.nodeSelector) validateLabels(spec.nodeSelector, `${field}.nodeSelector`, errors);
   if (spec.serviceAccountName)
-    errors.invalidEach(`${field}.serviceAccountName`, spec.serviceAccountName, dns1123Subdomain(spec.serviceAccountName));
-  if (spec.nodeName) errors.invalidEach(`${field}.nodeName`, spec.nodeName, dns1123Subdomain(spec.nodeName));
-  if (spec.hostname) errors.invalidEach(`${field}.hostname`, spec.hostname, dns1123Label(spec.hostname));
-  if (spec.subdomain) errors.invalidEach(`${field}.subdomain`, spec.subdomain, dns1123Label(spec.subdomain));
+    errors.invalidEach(
+      `${field}.serviceAccountName`,
+      spec.serviceAccountName,
+      dns1123Subdomain(spec.serviceAccountName),
+    );
+  if (spec.nodeName)
+    errors.invalidEach(`${field}.nodeName`, spec.nodeName, dns1123Subdomain(spec.nodeName));
+  if (spec.hostname)
+    errors.invalidEach(`${field}.hostname`, spec.hostname, dns1123Label(spec.hostname));
+  if (spec.subdomain)
+    errors.invalidEach(`${field}.subdomain`, spec.subdomain, dns1123Label(spec.subdomain));
   validateHostnameOverride(spec, `${field}.hostnameOverride`, errors);
   if (spec.podNetwork !== undefined && !errors.gates.allEnabled("NetworkIsolatedPods"))
     errors.forbidden(`${field}.podNetwork`, "the NetworkIsolatedPods feature gate is disabled");
   if (spec.runtimeClassName !== undefined)
-    errors.invalidEach(`${field}.runtimeClassName`, spec.runtimeClassName, dns1123Subdomain(spec.runtimeClassName));
+    errors.invalidEach(
+      `${field}.runtimeClassName`,
+      spec.runtimeClassName,
+      dns1123Subdomain(spec.runtimeClassName),
+    );
   if (spec.priorityClassName)
-    errors.invalidEach(`${field}.priorityClassName`, spec.priorityClassName, dns1123Subdomain(spec.priorityClassName));
-  if (spec.activeDeadlineSeconds !== undefined && (spec.activeDeadlineSeconds < 1 || spec.activeDeadlineSeconds > 2 ** 31 - 1)) {
-    errors.invalid(`${field}.activeDeadlineSeconds`, spec.activeDeadlineSeconds, "must be between 1 and 2147483647, inclusive");
+    errors.invalidEach(
+      `${field}.priorityClassName`,
+      spec.priorityClassName,
+      dns1123Subdomain(spec.priorityClassName),
+    );
+  if (
+    spec.activeDeadlineSeconds !== undefined &&
+    (spec.activeDeadlineSeconds < 1 || spec.activeDeadlineSeconds > 2 ** 31 - 1)
+  ) {
+    errors.invalid(
+      `${field}.activeDeadlineSeconds`,
+      spec.activeDeadlineSeconds,
+      "must be between 1 and 2147483647, inclusive",
+    );
   }
   if (spec.overhead) validateOverhead(spec.overhead, `${field}.overhead`, errors);
   validatePodResources(spec, field, errors);
@@ -70,7 +101,11 @@ export function validatePodSpec(spec: core.PodSpec, field: string, errors: Error
   validateRestarts(spec, field, errors);
   validateTolerations(spec.tolerations, `${field}.tolerations`, errors);
   validateAffinity(spec.affinity, `${field}.affinity`, errors);
-  validateTopologySpreadConstraints(spec.topologySpreadConstraints, `${field}.topologySpreadConstraints`, errors);
+  validateTopologySpreadConstraints(
+    spec.topologySpreadConstraints,
+    `${field}.topologySpreadConstraints`,
+    errors,
+  );
 }
 
 /** The kernel's limit on the length of a hostname. */
@@ -82,23 +117,35 @@ function validateHostnameOverride(
   errors: Errors,
 ): void {
   if (name === undefined) return;
-  if (setHostnameAsFQDN) errors.forbidden(field, "may not be specified when setHostnameAsFQDN is true");
+  if (setHostnameAsFQDN)
+    errors.forbidden(field, "may not be specified when setHostnameAsFQDN is true");
   if (hostNetwork) errors.forbidden(field, "may not be specified when hostNetwork is true");
   if (Buffer.byteLength(name) > MAX_HOSTNAME) errors.tooLong(field, MAX_HOSTNAME);
   errors.invalidEach(field, name, dns1123Subdomain(name));
 }
 
-export function validatePodTemplateMetadata({ metadata, spec }: core.PodTemplateSpec, field: string, errors: Errors): void {
+export function validatePodTemplateMetadata(
+  { metadata, spec }: core.PodTemplateSpec,
+  field: string,
+  errors: Errors,
+): void {
   validateLabels(metadata?.labels, `${field}.labels`, errors);
   validateAnnotations(metadata?.annotations, `${field}.annotations`, errors);
   if (spec) validatePodAnnotations(metadata?.annotations, spec, `${field}.annotations`, errors);
 }
 
-export function validatePodTemplate(t: core.PodTemplateSpec | undefined, field: string, errors: Errors): void {
+export function validatePodTemplate(
+  t: core.PodTemplateSpec | undefined,
+  field: string,
+  errors: Errors,
+): void {
   if (!t) return;
   validatePodTemplateMetadata(t, field, errors);
   if (t.spec?.ephemeralContainers?.length)
-    errors.forbidden(`${field}.spec.ephemeralContainers`, "ephemeral containers not allowed in pod template");
+    errors.forbidden(
+      `${field}.spec.ephemeralContainers`,
+      "ephemeral containers not allowed in pod template",
+    );
   if (!t.spec) return errors.required(`${field}.spec.containers`);
   validatePodSpec(t.spec, `${field}.spec`, errors, t.spec.ephemeralContainers);
   validateAnnotationsMatchFields(t.metadata?.annotations, t.spec, `${field}.spec`, errors);

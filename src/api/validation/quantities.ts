@@ -2,12 +2,24 @@
 import type * as core from "../gen/core/v1.ts";
 import { compareQuantity, toMilli, toValue } from "../quantity.ts";
 import type { Errors } from "./errors.ts";
-import { isHugePages, isIntegerResource, mayOvercommit, validateContainerResourceName } from "./resource-names.ts";
+import {
+  isHugePages,
+  isIntegerResource,
+  mayOvercommit,
+  validateContainerResourceName,
+} from "./resource-names.ts";
 
 /** @param name of the resource, which decides whether fractions are allowed */
-export function validateResourceQuantity(name: string, quantity: string, field: string, errors: Errors): void {
-  if (compareQuantity(quantity, "0") < 0) errors.invalid(field, quantity, "must be greater than or equal to 0");
-  if (isIntegerResource(name) && toMilli(quantity) % 1000 !== 0) errors.invalid(field, quantity, "must be an integer");
+export function validateResourceQuantity(
+  name: string,
+  quantity: string,
+  field: string,
+  errors: Errors,
+): void {
+  if (compareQuantity(quantity, "0") < 0)
+    errors.invalid(field, quantity, "must be greater than or equal to 0");
+  if (isIntegerResource(name) && toMilli(quantity) % 1000 !== 0)
+    errors.invalid(field, quantity, "must be an integer");
 }
 
 export function validateResourceList(
@@ -32,10 +44,15 @@ function validateHugePages(r: core.ResourceRequirements, field: string, errors: 
       hasHugePages = true;
       const size = sizeOfPage(name);
       if (size === undefined || toValue(quantity) % size !== 0)
-        errors.invalid(`${field}.${key}[${name}]`, quantity, `${quantity} is not positive integer multiple of ${name}`);
+        errors.invalid(
+          `${field}.${key}[${name}]`,
+          quantity,
+          `${quantity} is not positive integer multiple of ${name}`,
+        );
     }
   const has = (name: string) => r.limits?.[name] !== undefined || r.requests?.[name] !== undefined;
-  if (hasHugePages && !has("cpu") && !has("memory")) errors.forbidden(field, "HugePages require cpu or memory");
+  if (hasHugePages && !has("cpu") && !has("memory"))
+    errors.forbidden(field, "HugePages require cpu or memory");
 }
 
 /** The page size in bytes, from the resource name. */
@@ -49,10 +66,16 @@ function sizeOfPage(name: string): number | undefined {
 }
 
 /** Pod overhead follows the rules for a container's limits. */
-export const validateOverhead = (list: Record<string, string> | undefined, field: string, errors: Errors): void =>
-  validateResourceRequirements({ limits: list }, field, errors);
+export const validateOverhead = (
+  list: Record<string, string> | undefined,
+  field: string,
+  errors: Errors,
+): void => validateResourceRequirements({ limits: list }, field, errors);
 
-/** @param checkName validates a resource name; containers and pod-level resources allow different names */
+/**
+ * @param checkName validates a resource name; containers and pod-level resources allow different
+ *   names
+ */
 export function validateResourceRequirements(
   r: core.ResourceRequirements | undefined,
   field: string,
@@ -68,7 +91,8 @@ export function validateResourceRequirements(
     const limit = r.limits?.[name];
     const at = `${field}.requests`;
     if (limit === undefined) {
-      if (!mayOvercommit(name)) errors.required(`${field}.limits`, `Limit must be set for non overcommitable resources`);
+      if (!mayOvercommit(name))
+        errors.required(`${field}.limits`, `Limit must be set for non overcommitable resources`);
     } else if (!mayOvercommit(name) && compareQuantity(request, limit) !== 0) {
       errors.invalid(at, request, `must be equal to ${name} limit of ${limit}`);
     } else if (compareQuantity(request, limit) > 0) {

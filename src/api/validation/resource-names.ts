@@ -17,18 +17,28 @@ const standardQuotaResources = new Set([
 
 export const isHugePages = (name: string): boolean => name.startsWith("hugepages-");
 /** Extended resources and huge pages cannot be overcommitted. */
-export const mayOvercommit = (name: string): boolean => isNativeResource(name) && !isHugePages(name);
+export const mayOvercommit = (name: string): boolean =>
+  isNativeResource(name) && !isHugePages(name);
 
 export const isExtendedResource = (name: string) =>
-  !isNativeResource(name) && !name.startsWith("requests.") && qualifiedName(`requests.${name}`).length === 0;
+  !isNativeResource(name) &&
+  !name.startsWith("requests.") &&
+  qualifiedName(`requests.${name}`).length === 0;
 
-export const isStandardForQuota = (name: string): boolean => standardQuotaResources.has(name) || /^(requests\.)?hugepages-/.test(name);
-export const isIntegerResource = (name: string): boolean => integerResources.includes(name) || isExtendedResource(name);
+export const isStandardForQuota = (name: string): boolean =>
+  standardQuotaResources.has(name) || /^(requests\.)?hugepages-/.test(name);
+export const isIntegerResource = (name: string): boolean =>
+  integerResources.includes(name) || isExtendedResource(name);
 
 export function validateResourceName(name: string, field: string, errors: Errors): void {
   const messages = qualifiedName(name);
   errors.invalidEach(field, name, messages);
-  if (messages.length === 0 && !name.includes("/") && !isStandardForQuota(name) && name !== "storage")
+  if (
+    messages.length === 0 &&
+    !name.includes("/") &&
+    !isStandardForQuota(name) &&
+    name !== "storage"
+  )
     errors.invalid(field, name, "must be a standard resource type or fully qualified");
 }
 
@@ -43,5 +53,6 @@ export function validateContainerResourceName(name: string, field: string, error
 
 export function validateQuotaResourceName(name: string, field: string, errors: Errors): void {
   validateResourceName(name, field, errors);
-  if (!name.includes("/") && !isStandardForQuota(name)) errors.invalid(field, name, "must be a standard resource for quota");
+  if (!name.includes("/") && !isStandardForQuota(name))
+    errors.invalid(field, name, "must be a standard resource for quota");
 }

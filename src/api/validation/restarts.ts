@@ -6,16 +6,29 @@ const policies = ["Always", "Never", "OnFailure"];
 const operators = ["In", "NotIn"];
 const windowsSignals = ["SIGKILL", "SIGTERM"];
 
-function validateStopSignal(signal: core.Signal | undefined, os: string | undefined, field: string, errors: Errors): void {
+function validateStopSignal(
+  signal: core.Signal | undefined,
+  os: string | undefined,
+  field: string,
+  errors: Errors,
+): void {
   if (!signal) return;
   if (os !== "linux") errors.skip(field);
   if (!os) errors.forbidden(field, "may not be set for containers with empty `spec.os.name`");
-  else if (os === "windows" && !windowsSignals.includes(signal)) errors.notSupported(field, signal, windowsSignals);
+  else if (os === "windows" && !windowsSignals.includes(signal))
+    errors.notSupported(field, signal, windowsSignals);
 }
 
-function validateRestartRules({ restartPolicy, restartPolicyRules: rules = [] }: core.Container, field: string, errors: Errors): void {
+function validateRestartRules(
+  { restartPolicy, restartPolicyRules: rules = [] }: core.Container,
+  field: string,
+  errors: Errors,
+): void {
   if (rules.length > 0 && restartPolicy === undefined) {
-    errors.required(`${field}.restartPolicy`, "must specify restartPolicy when restart rules are used");
+    errors.required(
+      `${field}.restartPolicy`,
+      "must specify restartPolicy when restart rules are used",
+    );
     if (field.includes(".initContainers[")) return;
   }
   // An empty string counts as set.
@@ -26,7 +39,9 @@ function validateRestartRules({ restartPolicy, restartPolicyRules: rules = [] }:
     if (errors.gates.has("RestartRulesTooMany")) errors.tooMany(at, length, max);
     else errors.tooLong(at, max);
   };
-  const actions = errors.gates.enabled("RestartAllContainersOnContainerExits") ? ["Restart", "RestartAllContainers"] : ["Restart"];
+  const actions = errors.gates.enabled("RestartAllContainersOnContainerExits")
+    ? ["Restart", "RestartAllContainers"]
+    : ["Restart"];
   limit(`${field}.restartPolicyRules`, rules.length, 20);
   rules.forEach(({ action, exitCodes }, i) => {
     const at = `${field}.restartPolicyRules[${i}]`;
@@ -34,19 +49,31 @@ function validateRestartRules({ restartPolicy, restartPolicyRules: rules = [] }:
     if (!exitCodes) errors.required(`${at}.exitCodes`, "must be specified");
     else {
       const { operator, values = [] } = exitCodes;
-      if (!operators.includes(operator ?? "")) errors.notSupported(`${at}.exitCodes.operator`, operator ?? "", operators);
+      if (!operators.includes(operator ?? ""))
+        errors.notSupported(`${at}.exitCodes.operator`, operator ?? "", operators);
       limit(`${at}.exitCodes.values`, values.length, 255);
     }
   });
 }
 
-function validateOnlySidecars({ restartPolicy }: core.Container, list: string, field: string, errors: Errors): void {
+function validateOnlySidecars(
+  { restartPolicy }: core.Container,
+  list: string,
+  field: string,
+  errors: Errors,
+): void {
   if (restartPolicy === undefined) return;
-  if (list === "containers") errors.forbidden(`${field}.restartPolicy`, "may not be set for non-init containers");
-  else if (restartPolicy !== "Always") errors.notSupported(`${field}.restartPolicy`, restartPolicy, ["Always"]);
+  if (list === "containers")
+    errors.forbidden(`${field}.restartPolicy`, "may not be set for non-init containers");
+  else if (restartPolicy !== "Always")
+    errors.notSupported(`${field}.restartPolicy`, restartPolicy, ["Always"]);
 }
 
-function validateInitResizePolicy({ resizePolicy }: core.Container, field: string, errors: Errors): void {
+function validateInitResizePolicy(
+  { resizePolicy }: core.Container,
+  field: string,
+  errors: Errors,
+): void {
   resizePolicy?.forEach(({ restartPolicy }, i) => {
     if (restartPolicy === "RestartContainer")
       errors.invalid(
@@ -63,11 +90,21 @@ export function validateRestarts(spec: core.PodSpec, field: string, errors: Erro
       const at = `${field}.${list}[${i}]`;
       const isSidecar = list === "initContainers" && c.restartPolicy === "Always";
       if (list === "containers" || isSidecar)
-        validateStopSignal(c.lifecycle?.stopSignal, spec.os?.name, `${at}.lifecycle.stopSignal`, errors);
-      if (list === "initContainers" && !isSidecar && errors.gates.has("InitContainerResize")) validateInitResizePolicy(c, at, errors);
+        validateStopSignal(
+          c.lifecycle?.stopSignal,
+          spec.os?.name,
+          `${at}.lifecycle.stopSignal`,
+          errors,
+        );
+      if (list === "initContainers" && !isSidecar && errors.gates.has("InitContainerResize"))
+        validateInitResizePolicy(c, at, errors);
       if (!errors.gates.has("ContainerRestartPolicy")) validateOnlySidecars(c, list, at, errors);
-      else if (!isSidecar || errors.gates.enabled("RestartAllContainersOnContainerExits")) validateRestartRules(c, at, errors);
+      else if (!isSidecar || errors.gates.enabled("RestartAllContainersOnContainerExits"))
+        validateRestartRules(c, at, errors);
       else if (c.restartPolicyRules?.length)
-        errors.forbidden(`${at}.restartPolicyRules`, "restartPolicyRules are not allowed for init containers with restart policy Always");
+        errors.forbidden(
+          `${at}.restartPolicyRules`,
+          "restartPolicyRules are not allowed for init containers with restart policy Always",
+        );
     });
 }

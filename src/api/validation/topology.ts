@@ -8,24 +8,36 @@ import { validateNodeSelector, validateNodeSelectorTerm } from "./node-selector.
 
 /** Except in a template, matchLabelKeys have already been merged into the selector. */
 function validateLabelKeys(
-  { matchLabelKeys = [], mismatchLabelKeys = [] }: Pick<core.PodAffinityTerm, "matchLabelKeys" | "mismatchLabelKeys">,
+  {
+    matchLabelKeys = [],
+    mismatchLabelKeys = [],
+  }: Pick<core.PodAffinityTerm, "matchLabelKeys" | "mismatchLabelKeys">,
   selector: meta.LabelSelector | undefined,
   field: string,
   errors: Errors,
 ): void {
   for (const [name, keys] of Object.entries({ matchLabelKeys, mismatchLabelKeys })) {
-    if (keys.length > 0 && !selector) errors.forbidden(`${field}.${name}`, "must not be specified when labelSelector is not set");
-    else keys.forEach((key, i) => errors.invalidEach(`${field}.${name}[${i}]`, key, qualifiedName(key)));
+    if (keys.length > 0 && !selector)
+      errors.forbidden(`${field}.${name}`, "must not be specified when labelSelector is not set");
+    else
+      keys.forEach((key, i) =>
+        errors.invalidEach(`${field}.${name}[${i}]`, key, qualifiedName(key)),
+      );
   }
   const seen = new Set(Object.keys(selector?.matchLabels ?? {}));
   for (const { key } of selector?.matchExpressions ?? []) {
     const i = matchLabelKeys.lastIndexOf(key);
-    if (i >= 0 && seen.has(key)) errors.invalid(`${field}[${i}]`, key, "exists in both matchLabelKeys and labelSelector");
+    if (i >= 0 && seen.has(key))
+      errors.invalid(`${field}[${i}]`, key, "exists in both matchLabelKeys and labelSelector");
     seen.add(key);
   }
   matchLabelKeys.forEach((key, i) => {
     if (mismatchLabelKeys.includes(key))
-      errors.invalid(`${field}.matchLabelKeys[${i}]`, key, "exists in both matchLabelKeys and mismatchLabelKeys");
+      errors.invalid(
+        `${field}.matchLabelKeys[${i}]`,
+        key,
+        "exists in both matchLabelKeys and mismatchLabelKeys",
+      );
   });
 }
 
@@ -34,27 +46,52 @@ function validateUnmergedLabelKeys(
   field: string,
   errors: Errors,
 ): void {
-  if (matchLabelKeys.length > 0 && !labelSelector) errors.forbidden(field, "must not be specified when labelSelector is not set");
-  const selected = [...Object.keys(labelSelector?.matchLabels ?? {}), ...(labelSelector?.matchExpressions ?? []).map(({ key }) => key)];
+  if (matchLabelKeys.length > 0 && !labelSelector)
+    errors.forbidden(field, "must not be specified when labelSelector is not set");
+  const selected = [
+    ...Object.keys(labelSelector?.matchLabels ?? {}),
+    ...(labelSelector?.matchExpressions ?? []).map(({ key }) => key),
+  ];
   matchLabelKeys.forEach((key, i) => {
     errors.invalidEach(`${field}[${i}]`, key, qualifiedName(key));
-    if (selected.includes(key)) errors.invalid(`${field}[${i}]`, key, "exists in both matchLabelKeys and labelSelector");
+    if (selected.includes(key))
+      errors.invalid(`${field}[${i}]`, key, "exists in both matchLabelKeys and labelSelector");
   });
 }
 
-function validatePodAffinityTerm(term: core.PodAffinityTerm | undefined, field: string, errors: Errors): void {
+function validatePodAffinityTerm(
+  term: core.PodAffinityTerm | undefined,
+  field: string,
+  errors: Errors,
+): void {
   validateLabelSelector(term?.labelSelector, `${field}.labelSelector`, errors);
   validateLabelSelector(term?.namespaceSelector, `${field}.namespaceSelector`, errors);
-  for (const name of term?.namespaces ?? []) errors.invalidEach(`${field}.namespace`, name, dns1123Label(name));
+  for (const name of term?.namespaces ?? [])
+    errors.invalidEach(`${field}.namespace`, name, dns1123Label(name));
   validateLabelKeys(term ?? {}, term?.labelSelector, field, errors);
   if (!term?.topologyKey) errors.required(`${field}.topologyKey`, "can not be empty");
-  errors.invalidEach(`${field}.topologyKey`, term?.topologyKey ?? "", qualifiedName(term?.topologyKey ?? ""));
+  errors.invalidEach(
+    `${field}.topologyKey`,
+    term?.topologyKey ?? "",
+    qualifiedName(term?.topologyKey ?? ""),
+  );
 }
 
-export function validateAffinity(a: core.Affinity | undefined, field: string, errors: Errors): void {
-  const { requiredDuringSchedulingIgnoredDuringExecution: required, preferredDuringSchedulingIgnoredDuringExecution: preferred = [] } =
-    a?.nodeAffinity ?? {};
-  if (required) validateNodeSelector(required, `${field}.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution`, errors);
+export function validateAffinity(
+  a: core.Affinity | undefined,
+  field: string,
+  errors: Errors,
+): void {
+  const {
+    requiredDuringSchedulingIgnoredDuringExecution: required,
+    preferredDuringSchedulingIgnoredDuringExecution: preferred = [],
+  } = a?.nodeAffinity ?? {};
+  if (required)
+    validateNodeSelector(
+      required,
+      `${field}.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution`,
+      errors,
+    );
   preferred.forEach((term, i) =>
     validateNodeSelectorTerm(
       term.preference,
@@ -65,7 +102,11 @@ export function validateAffinity(a: core.Affinity | undefined, field: string, er
   );
   for (const kind of ["podAffinity", "podAntiAffinity"] as const) {
     (a?.[kind]?.requiredDuringSchedulingIgnoredDuringExecution ?? []).forEach((term, i) =>
-      validatePodAffinityTerm(term, `${field}.${kind}.requiredDuringSchedulingIgnoredDuringExecution[${i}]`, errors),
+      validatePodAffinityTerm(
+        term,
+        `${field}.${kind}.requiredDuringSchedulingIgnoredDuringExecution[${i}]`,
+        errors,
+      ),
     );
     (a?.[kind]?.preferredDuringSchedulingIgnoredDuringExecution ?? []).forEach((weighted, i) =>
       validatePodAffinityTerm(
@@ -86,9 +127,11 @@ export function validateTopologySpreadConstraints(
     const at = `${field}[${i}]`;
     if (c.maxSkew <= 0) errors.invalid(`${at}.maxSkew`, c.maxSkew, "must be greater than zero");
     if (!c.topologyKey) errors.required(`${at}.topologyKey`, "can not be empty");
-    if (!c.whenUnsatisfiable) errors.notSupported(`${at}.whenUnsatisfiable`, "", ["DoNotSchedule", "ScheduleAnyway"]);
+    if (!c.whenUnsatisfiable)
+      errors.notSupported(`${at}.whenUnsatisfiable`, "", ["DoNotSchedule", "ScheduleAnyway"]);
     if (c.minDomains !== undefined) {
-      if (c.minDomains <= 0) errors.invalid(`${at}.minDomains`, c.minDomains, "must be greater than zero");
+      if (c.minDomains <= 0)
+        errors.invalid(`${at}.minDomains`, c.minDomains, "must be greater than zero");
       if (c.whenUnsatisfiable !== "DoNotSchedule")
         errors.invalid(
           `${at}.minDomains`,
@@ -96,7 +139,8 @@ export function validateTopologySpreadConstraints(
           `can only use minDomains if whenUnsatisfiable=DoNotSchedule, not ${c.whenUnsatisfiable}`,
         );
     }
-    if (errors.gates.enabled("MatchLabelKeysInPodTopologySpreadSelectorMerge")) validateLabelKeys(c, c.labelSelector, at, errors);
+    if (errors.gates.enabled("MatchLabelKeysInPodTopologySpreadSelectorMerge"))
+      validateLabelKeys(c, c.labelSelector, at, errors);
     else validateUnmergedLabelKeys(c, `${at}.matchLabelKeys`, errors);
     validateLabelSelector(c.labelSelector, `${at}.labelSelector`, errors);
   });

@@ -1,4 +1,5 @@
-// Immutable fields cannot change through any subresource, and objects that an older version accepted can still be updated.
+// Immutable fields cannot change through any subresource, and objects that an older version
+// accepted can still be updated.
 
 import { describe, expect, test } from "bun:test";
 import { copy } from "../equal.ts";
@@ -14,11 +15,15 @@ function change(kind: string, before: Loose, after: Loose, subresource = ""): st
   const info = kinds.findLast((k) => k.kind === kind)!;
   const { namespace: _, ...clusterWide } = metadata;
   const build = (o: Loose) => {
-    const object = copy({ metadata: info.namespaced ? metadata : clusterWide, ...o }) as Loose & { metadata: object };
+    const object = copy({ metadata: info.namespaced ? metadata : clusterWide, ...o }) as Loose & {
+      metadata: object;
+    };
     info.defaults?.(object, defaultGates);
     return object;
   };
-  return validate(info, build(after), build(before), subresource).map((e) => `${e.field}: ${e.message}`);
+  return validate(info, build(after), build(before), subresource).map(
+    (e) => `${e.field}: ${e.message}`,
+  );
 }
 
 const container = (more: object = {}) => ({ name: "c", image: "i", ...more });
@@ -26,10 +31,17 @@ const spec = (more: object = {}) => ({ spec: { containers: [container()], ...mor
 
 describe("pods", () => {
   test("mutable fields are validated as in a new pod", () => {
-    const to = (more: object) => change("Pod", spec(), spec({ containers: [container({ imagePullPolicy: "Always", ...more })] }));
+    const to = (more: object) =>
+      change(
+        "Pod",
+        spec(),
+        spec({ containers: [container({ imagePullPolicy: "Always", ...more })] }),
+      );
     expect(to({ image: "other" })).toEqual([]);
     expect(to({ image: "" })).toEqual(["spec.containers[0].image: Required value"]);
-    expect(to({ image: " x " })).toEqual(['spec.containers[0].image: Invalid value: " x ": must not have leading or trailing whitespace']);
+    expect(to({ image: " x " })).toEqual([
+      'spec.containers[0].image: Invalid value: " x ": must not have leading or trailing whitespace',
+    ]);
     expect(change("Pod", spec(), spec({ activeDeadlineSeconds: 0 }))).toHaveLength(1);
     expect(change("Pod", spec(), spec({ activeDeadlineSeconds: -1 }))).toContain(
       "spec.activeDeadlineSeconds: Invalid value: -1: must be between 0 and 2147483647, inclusive",
@@ -44,7 +56,15 @@ describe("pods", () => {
       spec({
         schedulingGates: [{ name: "example.com/gate" }],
         ...(nodeSelector ? { nodeSelector } : {}),
-        ...(terms ? { affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: terms } } } } : {}),
+        ...(terms
+          ? {
+              affinity: {
+                nodeAffinity: {
+                  requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: terms },
+                },
+              },
+            }
+          : {}),
       });
     const zone = (...values: string[]) => ({ key: "zone", operator: "In", values });
     expect(change("Pod", gated({ a: "1" }), gated({ a: "1", b: "2" }))).toEqual([]);
@@ -52,7 +72,10 @@ describe("pods", () => {
       'spec.nodeSelector: Invalid value: {"a":"2"}: only additions to spec.nodeSelector are allowed (no mutations or deletions)',
     ]);
     expect(change("Pod", gated({ a: "1" }), gated())).toHaveLength(1);
-    const [one, two] = [{ matchExpressions: [zone("a")] }, { matchExpressions: [zone("a"), { key: "disk", operator: "Exists" }] }];
+    const [one, two] = [
+      { matchExpressions: [zone("a")] },
+      { matchExpressions: [zone("a"), { key: "disk", operator: "Exists" }] },
+    ];
     expect(change("Pod", gated(), gated(undefined, [one]))).toEqual([]);
     expect(change("Pod", gated(undefined, [one]), gated(undefined, [two]))).toEqual([]);
     expect(change("Pod", gated(undefined, [two]), gated(undefined, [one]))).toHaveLength(1);
@@ -62,10 +85,13 @@ describe("pods", () => {
   test("ephemeral containers can be added, and neither changed nor removed", () => {
     const with_ = (...list: object[]) => spec({ ephemeralContainers: list });
     const e = { name: "e", image: "e" };
-    const add = (more: object) => change("Pod", spec(), with_({ ...e, ...more }), "ephemeralcontainers");
+    const add = (more: object) =>
+      change("Pod", spec(), with_({ ...e, ...more }), "ephemeralcontainers");
     expect(add({})).toEqual([]);
     expect(add({ targetContainerName: "c" })).toEqual([]);
-    expect(add({ targetContainerName: "x" })).toEqual(['spec.ephemeralContainers[0].targetContainerName: Not found: "x"']);
+    expect(add({ targetContainerName: "x" })).toEqual([
+      'spec.ephemeralContainers[0].targetContainerName: Not found: "x"',
+    ]);
     expect(add({ name: "c" })).toEqual(['spec.ephemeralContainers[0].name: Duplicate value: "c"']);
     expect(add({ ports: [{ containerPort: 80 }] })).toEqual([
       "spec.ephemeralContainers[0].ports: Forbidden: cannot be set for an Ephemeral Container",
@@ -79,48 +105,92 @@ describe("pods", () => {
   });
 
   test("a resize changes CPU and memory, and takes neither away", () => {
-    const sized = (requests: object) => spec({ containers: [container({ resources: { requests } })] });
-    const resize = (requests: object) => change("Pod", sized({ cpu: "1" }), sized(requests), "resize");
+    const sized = (requests: object) =>
+      spec({ containers: [container({ resources: { requests } })] });
+    const resize = (requests: object) =>
+      change("Pod", sized({ cpu: "1" }), sized(requests), "resize");
     expect(resize({ cpu: "2" })).toEqual([]);
-    const classChange = 'spec: Invalid value: "Burstable": Pod QOS Class may not change as a result of resizing';
-    expect(resize({})).toEqual([classChange, "spec.containers[0].resources.requests: Forbidden: resource requests cannot be removed"]);
-    expect(resize({ cpu: "1", "ephemeral-storage": "1Gi" })).toEqual(["spec: Forbidden: only cpu and memory resources are mutable"]);
+    const classChange =
+      'spec: Invalid value: "Burstable": Pod QOS Class may not change as a result of resizing';
+    expect(resize({})).toEqual([
+      classChange,
+      "spec.containers[0].resources.requests: Forbidden: resource requests cannot be removed",
+    ]);
+    expect(resize({ cpu: "1", "ephemeral-storage": "1Gi" })).toEqual([
+      "spec: Forbidden: only cpu and memory resources are mutable",
+    ]);
   });
 
   test("a resize cannot change the container list or other container fields", () => {
-    const [a, b] = ["a", "b"].map((name) => container({ name, resources: { requests: { cpu: "1" } } }));
+    const [a, b] = ["a", "b"].map((name) =>
+      container({ name, resources: { requests: { cpu: "1" } } }),
+    );
     const more = { resources: { requests: { cpu: "2" } } };
-    const resize = (before: object, after: object) => change("Pod", spec(before), spec(after), "resize");
-    const moved = (i: number) => `spec.containers[${i}].name: Forbidden: containers may not be renamed or reordered on resize`;
+    const resize = (before: object, after: object) =>
+      change("Pod", spec(before), spec(after), "resize");
+    const moved = (i: number) =>
+      `spec.containers[${i}].name: Forbidden: containers may not be renamed or reordered on resize`;
     expect(resize({ containers: [a, b] }, { containers: [b, a] })).toEqual([moved(0), moved(1)]);
     expect(resize({ containers: [a, b] }, { containers: [a] })).toEqual([
       "spec.containers: Forbidden: containers may not be added or removed on resize",
     ]);
     expect(
-      resize({ containers: [a] }, { containers: [{ ...a, resizePolicy: [{ resourceName: "cpu", restartPolicy: "RestartContainer" }] }] }),
+      resize(
+        { containers: [a] },
+        {
+          containers: [
+            { ...a, resizePolicy: [{ resourceName: "cpu", restartPolicy: "RestartContainer" }] },
+          ],
+        },
+      ),
     ).toEqual(["spec: Forbidden: only cpu and memory resources are mutable"]);
     const init = { containers: [a], initContainers: [b] };
     expect(resize(init, { ...init, initContainers: [{ ...b, ...more }] })).toEqual([
       "spec: Forbidden: resources for non-sidecar init containers are immutable",
     ]);
     const sidecar = { ...b, restartPolicy: "Always" };
-    expect(resize({ ...init, initContainers: [sidecar] }, { ...init, initContainers: [{ ...sidecar, ...more }] })).toEqual([]);
+    expect(
+      resize(
+        { ...init, initContainers: [sidecar] },
+        { ...init, initContainers: [{ ...sidecar, ...more }] },
+      ),
+    ).toEqual([]);
   });
 });
 
 test("immutable fields cannot change", () => {
   const rows: [kind: string, before: Loose, after: Loose, field: string][] = [
-    ["ControllerRevision", { data: { a: 1 }, revision: 1 }, { data: { a: 2 }, revision: 1 }, "data"],
+    [
+      "ControllerRevision",
+      { data: { a: 1 }, revision: 1 },
+      { data: { a: 2 }, revision: 1 },
+      "data",
+    ],
     ["PriorityClass", { value: 1 }, { value: 1, preemptionPolicy: "Never" }, "preemptionPolicy"],
-    ["ServiceCIDR", { spec: { cidrs: ["10.0.0.0/24"] } }, { spec: { cidrs: ["10.0.1.0/24"] } }, "spec.cidrs[0]"],
-    ["IngressClass", { spec: { controller: "a.com/b" } }, { spec: { controller: "a.com/c" } }, "spec.controller"],
+    [
+      "ServiceCIDR",
+      { spec: { cidrs: ["10.0.0.0/24"] } },
+      { spec: { cidrs: ["10.0.1.0/24"] } },
+      "spec.cidrs[0]",
+    ],
+    [
+      "IngressClass",
+      { spec: { controller: "a.com/b" } },
+      { spec: { controller: "a.com/c" } },
+      "spec.controller",
+    ],
     [
       "PersistentVolume",
       { spec: { nfs: { server: "a", path: "/" } } },
       { spec: { nfs: { server: "b", path: "/" } } },
       "spec.persistentvolumesource",
     ],
-    ["PersistentVolumeClaim", { spec: { accessModes: ["ReadWriteOnce"] } }, { spec: { accessModes: ["ReadOnlyMany"] } }, "spec"],
+    [
+      "PersistentVolumeClaim",
+      { spec: { accessModes: ["ReadWriteOnce"] } },
+      { spec: { accessModes: ["ReadOnlyMany"] } },
+      "spec",
+    ],
     [
       "Service",
       { spec: { type: "LoadBalancer", loadBalancerClass: "a.com/b", ports: [{ port: 1 }] } },
@@ -129,20 +199,31 @@ test("immutable fields cannot change", () => {
     ],
   ];
   for (const [kind, before, after, field] of rows) {
-    expect([kind, change(kind, before, after).map((e) => e.split(": ")[0])]).toEqual([kind, [field]]);
+    expect([kind, change(kind, before, after).map((e) => e.split(": ")[0])]).toEqual([
+      kind,
+      [field],
+    ]);
     expect(change(kind, before, before)).toEqual([]);
   }
 });
 
 test("a claim that is bound gets its volume's name, and can ask for more", () => {
   const claim = (storage: string, volumeName?: string, phase = "Pending") => ({
-    spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage } }, ...(volumeName ? { volumeName } : {}) },
+    spec: {
+      accessModes: ["ReadWriteOnce"],
+      resources: { requests: { storage } },
+      ...(volumeName ? { volumeName } : {}),
+    },
     status: { phase },
   });
   expect(change("PersistentVolumeClaim", claim("1Gi"), claim("1Gi", "v"))).toEqual([]);
   expect(change("PersistentVolumeClaim", claim("1Gi"), claim("2Gi"))).toHaveLength(1);
-  expect(change("PersistentVolumeClaim", claim("1Gi", "v", "Bound"), claim("2Gi", "v", "Bound"))).toEqual([]);
-  expect(change("PersistentVolumeClaim", claim("1Gi", "v", "Bound"), claim("1Gi", "w", "Bound"))).toHaveLength(1);
+  expect(
+    change("PersistentVolumeClaim", claim("1Gi", "v", "Bound"), claim("2Gi", "v", "Bound")),
+  ).toEqual([]);
+  expect(
+    change("PersistentVolumeClaim", claim("1Gi", "v", "Bound"), claim("1Gi", "w", "Bound")),
+  ).toHaveLength(1);
 });
 
 test("an invalid stored object can be updated, but cannot gain new errors", () => {
@@ -153,7 +234,12 @@ test("an invalid stored object can be updated, but cannot gain new errors", () =
 
 test("a Service's new healthCheckNodePort is also checked for its range", () => {
   const service = (healthCheckNodePort: number) => ({
-    spec: { type: "LoadBalancer", externalTrafficPolicy: "Local", ports: [{ port: 80 }], healthCheckNodePort },
+    spec: {
+      type: "LoadBalancer",
+      externalTrafficPolicy: "Local",
+      ports: [{ port: 80 }],
+      healthCheckNodePort,
+    },
   });
   expect(change("Service", service(30_000), service(-1))).toEqual([
     "spec.healthCheckNodePort: Forbidden: field is immutable",

@@ -11,7 +11,10 @@ import { validate } from "./mod.ts";
 /** As in 1.35.0; a later patch turned this gate off. */
 const gates = new FeatureGates({ MaxUnavailableStatefulSet: true });
 
-/** Results of upstream's strategies (1.35.0) for random objects and unusual pods. Each line has a kind, errors and an object. */
+/**
+ * Results of upstream's strategies (1.35.0) for random objects and unusual pods. Each line has a
+ * kind, errors and an object.
+ */
 const recorded = readFileSync(join(import.meta.dir, "testdata/upstream.txt"), "utf8")
   .trimEnd()
   .split("\n");
@@ -23,7 +26,9 @@ test(`${recorded.length} objects are accepted or rejected as by upstream's strat
     const object = decodeJson(info.schema, JSON.parse(text)).object as unknown as KubeObject;
     info.defaults?.(object as never, gates);
     dropDisabled(info.schema, gates, object, undefined);
-    const found = validate(info, object).map((e) => `${e.field}: ${/^[A-Z][a-z]+( value| found| long| many)?/.exec(e.message)?.[0]}`);
+    const found = validate(info, object).map(
+      (e) => `${e.field}: ${/^[A-Z][a-z]+( value| found| long| many)?/.exec(e.message)?.[0]}`,
+    );
     const actual = [...new Set(found)].sort().join("; ");
     return actual === expected ? [] : [{ name, expected, actual }];
   });

@@ -3,20 +3,31 @@
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label } from "../names.ts";
 import { compareQuantity } from "../quantity.ts";
-import { validatePodCertificateProjection, validateTrustBundleProjection } from "./certificate-projections.ts";
+import {
+  validatePodCertificateProjection,
+  validateTrustBundleProjection,
+} from "./certificate-projections.ts";
 import type { Errors } from "./errors.ts";
 import { validateRelativePath } from "./paths.ts";
 import { validateFieldRef, validateResourceFieldRef } from "./references.ts";
 import { validateUnixId } from "./security-context.ts";
 import { validateInlineVolumeSource, volumeType } from "./volume-sources.ts";
 
-/** Validates the path of a projected file. Names that start with ".." are reserved for atomic updates. */
+/**
+ * Validates the path of a projected file. Names that start with ".." are reserved for atomic
+ * updates.
+ */
 function validateLocalNonReservedPath(path: string, field: string, errors: Errors): void {
   validateRelativePath(path, field, errors);
-  if (path.startsWith("..") && path !== ".." && !path.startsWith("../")) errors.invalid(field, path, "must not start with '..'");
+  if (path.startsWith("..") && path !== ".." && !path.startsWith("../"))
+    errors.invalid(field, path, "must not start with '..'");
 }
 
-function validateDownwardFiles(list: readonly core.DownwardAPIVolumeFile[] | undefined, field: string, errors: Errors): void {
+function validateDownwardFiles(
+  list: readonly core.DownwardAPIVolumeFile[] | undefined,
+  field: string,
+  errors: Errors,
+): void {
   // Upstream's error paths omit the ".items[i]" segment.
   const at = field.replace(/\.items$/, "");
   list?.forEach((item) => {
@@ -25,9 +36,14 @@ function validateDownwardFiles(list: readonly core.DownwardAPIVolumeFile[] | und
     validateMode(item.mode, `${at}.mode`, errors);
     validateUnixId(item.user, `${at}.user`, errors);
     if (item.fieldRef && item.resourceFieldRef)
-      errors.invalid(at, "resource", "fieldRef and resourceFieldRef can not be specified simultaneously");
+      errors.invalid(
+        at,
+        "resource",
+        "fieldRef and resourceFieldRef can not be specified simultaneously",
+      );
     if (item.fieldRef) validateFieldRef(item.fieldRef, `${at}.fieldRef`, errors, true);
-    else if (item.resourceFieldRef) validateResourceFieldRef(item.resourceFieldRef, `${at}.resourceFieldRef`, errors, true);
+    else if (item.resourceFieldRef)
+      validateResourceFieldRef(item.resourceFieldRef, `${at}.resourceFieldRef`, errors, true);
     else errors.required(at, "one of fieldRef and resourceFieldRef is required");
   });
 }
@@ -37,7 +53,11 @@ function validateMode(value: number | undefined, field: string, errors: Errors):
     errors.invalid(field, value, "must be a number between 0 and 0777 (octal), both inclusive");
 }
 
-function validateItems(list: readonly core.KeyToPath[] | undefined, field: string, errors: Errors): void {
+function validateItems(
+  list: readonly core.KeyToPath[] | undefined,
+  field: string,
+  errors: Errors,
+): void {
   (list ?? []).forEach((item, i) => {
     if (!item.key) errors.required(`${field}[${i}].key`);
     if (!item.path) errors.required(`${field}[${i}].path`);
@@ -47,7 +67,11 @@ function validateItems(list: readonly core.KeyToPath[] | undefined, field: strin
   });
 }
 
-function validateProjected(source: core.ProjectedVolumeSource, field: string, errors: Errors): void {
+function validateProjected(
+  source: core.ProjectedVolumeSource,
+  field: string,
+  errors: Errors,
+): void {
   validateMode(source.defaultMode, `${field}.defaultMode`, errors);
   validateUnixId(source.defaultUser, `${field}.defaultUser`, errors);
   const paths = new Set<string>();
@@ -72,7 +96,11 @@ function validateProjected(source: core.ProjectedVolumeSource, field: string, er
     if (s.serviceAccountToken) {
       const { expirationSeconds: seconds, path } = s.serviceAccountToken;
       const invalid = (why: string) =>
-        errors.invalid(`${at}.serviceAccountToken.expirationSeconds`, seconds, `may not specify a duration ${why}`);
+        errors.invalid(
+          `${at}.serviceAccountToken.expirationSeconds`,
+          seconds,
+          `may not specify a duration ${why}`,
+        );
       if (seconds !== undefined && seconds < 600) invalid("less than 10 minutes");
       if (seconds !== undefined && seconds > 2 ** 32) invalid("larger than 2^32 seconds");
       if (!path) errors.required(`${field}.path`);
@@ -80,9 +108,17 @@ function validateProjected(source: core.ProjectedVolumeSource, field: string, er
     }
     for (const type of ["serviceAccountToken", "clusterTrustBundle", "podCertificate"] as const)
       validateUnixId(s[type]?.user, `${at}.${type}.user`, errors);
-    if (s.clusterTrustBundle) validateTrustBundleProjection(s.clusterTrustBundle, `${at}.clusterTrustBundle`, errors, addPath);
-    if (s.podCertificate) validatePodCertificateProjection(s.podCertificate, `${at}.podCertificate`, errors, addPath);
-    if (Object.keys(s).length > 1) errors.forbidden(at, "may not specify more than 1 volume type per source");
+    if (s.clusterTrustBundle)
+      validateTrustBundleProjection(
+        s.clusterTrustBundle,
+        `${at}.clusterTrustBundle`,
+        errors,
+        addPath,
+      );
+    if (s.podCertificate)
+      validatePodCertificateProjection(s.podCertificate, `${at}.podCertificate`, errors, addPath);
+    if (Object.keys(s).length > 1)
+      errors.forbidden(at, "may not specify more than 1 volume type per source");
   });
 }
 
@@ -92,9 +128,16 @@ function validateContents(v: core.Volume, at: string, errors: Errors): void {
   if (type === "emptyDir") {
     const { sizeLimit, mode: bits } = v.emptyDir!;
     if (sizeLimit !== undefined && compareQuantity(sizeLimit, "0") < 0)
-      errors.forbidden(`${at}.emptyDir.sizeLimit`, "SizeLimit field must be a valid resource quantity");
+      errors.forbidden(
+        `${at}.emptyDir.sizeLimit`,
+        "SizeLimit field must be a valid resource quantity",
+      );
     if (bits !== undefined && (bits < 0 || bits > 0o1777))
-      errors.invalid(`${at}.emptyDir.mode`, bits, "must be a number between 0 and 01777 (octal), both inclusive");
+      errors.invalid(
+        `${at}.emptyDir.mode`,
+        bits,
+        "must be a number between 0 and 01777 (octal), both inclusive",
+      );
   }
   if (type === "projected") validateProjected(v.projected!, `${at}.projected`, errors);
   if (type !== "configMap" && type !== "secret" && type !== "downwardAPI") return;
@@ -107,10 +150,16 @@ function validateContents(v: core.Volume, at: string, errors: Errors): void {
 }
 
 /** Validates the volumes, and returns the valid ones by name. */
-export function validateVolumes(list: readonly core.Volume[] | undefined, field: string, errors: Errors): Map<string, core.Volume> {
+export function validateVolumes(
+  list: readonly core.Volume[] | undefined,
+  field: string,
+  errors: Errors,
+): Map<string, core.Volume> {
   const names = new Map<string, core.Volume>();
   // Volumes that failed earlier checks.
-  const faulty = new Set(errors.list.map((error) => error.field.slice(0, error.field.indexOf("]", field.length) + 1)));
+  const faulty = new Set(
+    errors.list.map((error) => error.field.slice(0, error.field.indexOf("]", field.length) + 1)),
+  );
   (list ?? []).forEach((v, i) => {
     const at = `${field}[${i}]`;
     const before = errors.list.length;
@@ -129,7 +178,12 @@ export function validateVolumes(list: readonly core.Volume[] | undefined, field:
 
 const propagations = ["Bidirectional", "HostToContainer", "None"];
 
-export function validateVolumeMounts(c: core.Container, volumes: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
+export function validateVolumeMounts(
+  c: core.Container,
+  volumes: ReadonlyMap<string, core.Volume>,
+  field: string,
+  errors: Errors,
+): void {
   const paths = new Set<string>();
   const privileged = c.securityContext?.privileged;
   const devices = new Map(c.volumeDevices?.map(({ name, devicePath }) => [name, devicePath]));
@@ -141,28 +195,55 @@ export function validateVolumeMounts(c: core.Container, volumes: ReadonlyMap<str
     if (!m.mountPath) errors.required(`${at}.mountPath`);
     if (paths.has(m.mountPath)) errors.invalid(`${at}.mountPath`, m.mountPath, "must be unique");
     paths.add(m.mountPath);
-    if (devices.has(m.name)) errors.invalid(`${at}.name`, m.name, "must not already exist in volumeDevices");
-    if (devicePaths.has(m.mountPath)) errors.invalid(`${at}.mountPath`, m.mountPath, "must not already exist as a path in volumeDevices");
-    if (m.subPath && m.subPathExpr) errors.invalid(`${at}.subPathExpr`, m.subPathExpr, "subPathExpr and subPath are mutually exclusive");
+    if (devices.has(m.name))
+      errors.invalid(`${at}.name`, m.name, "must not already exist in volumeDevices");
+    if (devicePaths.has(m.mountPath))
+      errors.invalid(
+        `${at}.mountPath`,
+        m.mountPath,
+        "must not already exist as a path in volumeDevices",
+      );
+    if (m.subPath && m.subPathExpr)
+      errors.invalid(
+        `${at}.subPathExpr`,
+        m.subPathExpr,
+        "subPathExpr and subPath are mutually exclusive",
+      );
     // For the remaining checks, upstream's error paths omit the mount's index.
     if (m.mountPropagation !== undefined && !propagations.includes(m.mountPropagation))
       errors.notSupported(`${field}.mountPropagation`, m.mountPropagation, propagations);
     if (m.mountPropagation === "Bidirectional" && !privileged)
-      errors.forbidden(`${field}.mountPropagation`, "Bidirectional mount propagation is available only to privileged containers");
+      errors.forbidden(
+        `${field}.mountPropagation`,
+        "Bidirectional mount propagation is available only to privileged containers",
+      );
     const recursive = ["Disabled", "Enabled", "IfPossible"];
     if (m.recursiveReadOnly !== undefined && !recursive.includes(m.recursiveReadOnly))
       errors.notSupported(`${field}.recursiveReadOnly`, m.recursiveReadOnly, recursive);
     else if (m.recursiveReadOnly !== undefined && m.recursiveReadOnly !== "Disabled") {
-      if (!m.readOnly) errors.forbidden(`${field}.recursiveReadOnly`, "may only be specified when readOnly is true");
+      if (!m.readOnly)
+        errors.forbidden(
+          `${field}.recursiveReadOnly`,
+          "may only be specified when readOnly is true",
+        );
       if (m.mountPropagation && m.mountPropagation !== "None")
-        errors.forbidden(`${field}.recursiveReadOnly`, "may only be specified when mountPropagation is None or not specified");
+        errors.forbidden(
+          `${field}.recursiveReadOnly`,
+          "may only be specified when mountPropagation is None or not specified",
+        );
     }
-    for (const key of ["subPath", "subPathExpr"] as const) if (m[key]) validateRelativePath(m[key], `${field}.${key}`, errors);
+    for (const key of ["subPath", "subPathExpr"] as const)
+      if (m[key]) validateRelativePath(m[key], `${field}.${key}`, errors);
   });
 }
 
 /** Validates raw block devices, which must be backed by PVCs. */
-export function validateVolumeDevices(c: core.Container, volumes: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
+export function validateVolumeDevices(
+  c: core.Container,
+  volumes: ReadonlyMap<string, core.Volume>,
+  field: string,
+  errors: Errors,
+): void {
   if (!c.volumeDevices) return;
   const mounts = new Map(c.volumeMounts?.map(({ name, mountPath }) => [name, mountPath]));
   const mountPaths = new Set(mounts.values());
@@ -175,13 +256,24 @@ export function validateVolumeDevices(c: core.Container, volumes: ReadonlyMap<st
     if (names.has(name)) errors.invalid(`${at}.name`, name, "must be unique");
     if (!volume) errors.notFound(`${at}.name`, name);
     else if (!volume.persistentVolumeClaim && !volume.ephemeral)
-      errors.invalid(`${at}.name`, name, "can only use volume source type of PersistentVolumeClaim or Ephemeral for block mode");
+      errors.invalid(
+        `${at}.name`,
+        name,
+        "can only use volume source type of PersistentVolumeClaim or Ephemeral for block mode",
+      );
     if (!devicePath) errors.required(`${at}.devicePath`);
     if (paths.has(devicePath)) errors.invalid(`${at}.devicePath`, devicePath, "must be unique");
-    if (devicePath?.split("/").includes("..")) errors.invalid(`${at}.devicePath`, devicePath, "can not contain backsteps ('..')");
+    if (devicePath?.split("/").includes(".."))
+      errors.invalid(`${at}.devicePath`, devicePath, "can not contain backsteps ('..')");
     else paths.add(devicePath);
-    if (mounts.has(name)) errors.invalid(`${at}.name`, name, "must not already exist in volumeMounts");
-    if (mountPaths.has(devicePath)) errors.invalid(`${at}.devicePath`, devicePath, "must not already exist as a path in volumeMounts");
+    if (mounts.has(name))
+      errors.invalid(`${at}.name`, name, "must not already exist in volumeMounts");
+    if (mountPaths.has(devicePath))
+      errors.invalid(
+        `${at}.devicePath`,
+        devicePath,
+        "must not already exist as a path in volumeMounts",
+      );
     if (name) names.add(name);
   });
 }

@@ -28,27 +28,47 @@ function isInvalidSelector(selector: metaV1.LabelSelector): boolean {
 type WorkloadKind = "Deployment" | "ReplicaSet" | "DaemonSet" | "StatefulSet";
 
 /** Validates the selector and the template, and that they match. */
-export function validateSelectorAndTemplate(kind: WorkloadKind, w: Workload, old: Workload | undefined, errors: Errors): void {
+export function validateSelectorAndTemplate(
+  kind: WorkloadKind,
+  w: Workload,
+  old: Workload | undefined,
+  errors: Errors,
+): void {
   const { selector, template } = w.spec;
   errors.nonNegative("spec.replicas", w.spec.replicas);
-  const empty = selector && !Object.keys(selector.matchLabels ?? {}).length && !selector.matchExpressions?.length;
+  const empty =
+    selector &&
+    !Object.keys(selector.matchLabels ?? {}).length &&
+    !selector.matchExpressions?.length;
   // A DaemonSet's missing selector is treated as selecting nothing.
   if (!selector && kind !== "DaemonSet") errors.required("spec.selector");
   validateLabelSelector(selector, "spec.selector", errors);
   if (empty)
-    errors.invalid("spec.selector", selector, `empty selector is invalid for ${kind === "ReplicaSet" ? "deployment" : kind.toLowerCase()}`);
-  if (old && !deepEqual(selector, old.spec.selector)) errors.invalid("spec.selector", selector, IMMUTABLE);
+    errors.invalid(
+      "spec.selector",
+      selector,
+      `empty selector is invalid for ${kind === "ReplicaSet" ? "deployment" : kind.toLowerCase()}`,
+    );
+  if (old && !deepEqual(selector, old.spec.selector))
+    errors.invalid("spec.selector", selector, IMMUTABLE);
   const problem = selector && isInvalidSelector(selector);
-  if (problem && kind !== "DaemonSet") errors.invalid("spec.selector", selector, kind === "StatefulSet" ? "" : "invalid label selector");
+  if (problem && kind !== "DaemonSet")
+    errors.invalid(
+      "spec.selector",
+      selector,
+      kind === "StatefulSet" ? "" : "invalid label selector",
+    );
   if (!empty && !problem) validateTemplateMatchesSelector(selector, template, errors);
   // If the selector is invalid, the template is not validated.
   if (problem && kind !== "DaemonSet") errors.skip("spec.template");
-  else if (kind === "StatefulSet" && !errors.gates.has("StatefulSetTemplatesValidated")) validateOnlyMetadata(template, errors);
+  else if (kind === "StatefulSet" && !errors.gates.has("StatefulSetTemplatesValidated"))
+    validateOnlyMetadata(template, errors);
   else validatePodTemplate(template, "spec.template", errors);
   if (!problem || kind === "DaemonSet" || kind === "StatefulSet")
     validateLongRunningTemplate(kind === "Deployment" ? "ReplicaSet" : kind, template, errors);
   errors.nonNegative("spec.minReadySeconds", w.spec.minReadySeconds);
-  if (kind !== "StatefulSet") errors.nonNegative("spec.revisionHistoryLimit", w.spec.revisionHistoryLimit);
+  if (kind !== "StatefulSet")
+    errors.nonNegative("spec.revisionHistoryLimit", w.spec.revisionHistoryLimit);
 }
 
 function validateOnlyMetadata(template: core.PodTemplateSpec | undefined, errors: Errors): void {
@@ -62,14 +82,26 @@ function validateTemplateMatchesSelector(
   errors: Errors,
 ): void {
   if (!selector || !labelSelectorAsSelector(selector).matches(template?.metadata?.labels)) {
-    errors.invalid("spec.template.metadata.labels", template?.metadata?.labels ?? null, "`selector` does not match template `labels`");
+    errors.invalid(
+      "spec.template.metadata.labels",
+      template?.metadata?.labels ?? null,
+      "`selector` does not match template `labels`",
+    );
   }
 }
 
 /** A workload's pods must keep running, or they would be recreated forever. */
-export function validateLongRunningTemplate(kind: string, template: core.PodTemplateSpec | undefined, errors: Errors): void {
+export function validateLongRunningTemplate(
+  kind: string,
+  template: core.PodTemplateSpec | undefined,
+  errors: Errors,
+): void {
   const policy = template?.spec?.restartPolicy;
-  if (policy && policy !== "Always") errors.notSupported("spec.template.spec.restartPolicy", policy, ["Always"]);
+  if (policy && policy !== "Always")
+    errors.notSupported("spec.template.spec.restartPolicy", policy, ["Always"]);
   if (template?.spec?.activeDeadlineSeconds !== undefined)
-    errors.forbidden("spec.template.spec.activeDeadlineSeconds", `activeDeadlineSeconds in ${kind} is not Supported`);
+    errors.forbidden(
+      "spec.template.spec.activeDeadlineSeconds",
+      `activeDeadlineSeconds in ${kind} is not Supported`,
+    );
 }

@@ -20,13 +20,16 @@ export function loadZone(name: string): Zone {
   } catch {
     throw new RangeError(`unknown time zone ${name}`);
   }
-  if (!isZoneinfoName(name, format.resolvedOptions().timeZone)) throw new RangeError(`unknown time zone ${name}`);
+  if (!isZoneinfoName(name, format.resolvedOptions().timeZone))
+    throw new RangeError(`unknown time zone ${name}`);
   return cachedZone((at) => offsetIn(format.format(at)));
 }
 
 /**
- * Whether a name that Intl accepts is also that of a zoneinfo file. Intl accepts offsets too, and ignores case.
- * @param resolved Intl's name for the zone. V8 resolves aliases, such as Asia/Kolkata to Asia/Calcutta, and JavaScriptCore does not.
+ * Whether a name that Intl accepts is also that of a zoneinfo file. Intl accepts offsets too, and
+ * ignores case.
+ * @param resolved Intl's name for the zone. V8 resolves aliases, such as Asia/Kolkata to
+ *   Asia/Calcutta, and JavaScriptCore does not.
  */
 export function isZoneinfoName(name: string, resolved: string): boolean {
   const isAlias = name.toLowerCase() !== resolved.toLowerCase();
@@ -40,13 +43,20 @@ export function localZone(): Zone {
   return file ? zoneOfFile(file) : { offset: (at) => -new Date(at).getTimezoneOffset() * 60_000 };
 }
 
-/** Takes the zone's name from the file's real path. Falls back to UTC, as Go does for an unreadable file. */
+/**
+ * Takes the zone's name from the file's real path. Falls back to UTC, as Go does for an unreadable
+ * file.
+ */
 function zoneOfFile(file: string): Zone {
-  const name = /\/zoneinfo\/(?:(?:posix|right)\/)?(.+)$/.exec(existsSync(file) ? realpathSync(file) : file)?.[1];
+  const name = /\/zoneinfo\/(?:(?:posix|right)\/)?(.+)$/.exec(
+    existsSync(file) ? realpathSync(file) : file,
+  )?.[1];
   return name ? loadZone(name) : utc;
 }
 
-/** Extracts the UTC offset, in milliseconds, from a formatted date such as "1/1/1970, GMT+05:30". */
+/**
+ * Extracts the UTC offset, in milliseconds, from a formatted date such as "1/1/1970, GMT+05:30".
+ */
 function offsetIn(text: string): number {
   const m = /GMT(?:([+-])(\d\d):(\d\d)(?::(\d\d))?)?$/.exec(text);
   if (!m?.[1]) return 0;
@@ -54,7 +64,10 @@ function offsetIn(text: string): number {
   return (m[1] === "-" ? -seconds : seconds) * 1000;
 }
 
-/** UTC offset lookups are slow, so the result is cached for a 15-minute slot. Offsets change only on quarter hours. */
+/**
+ * UTC offset lookups are slow, so the result is cached for a 15-minute slot. Offsets change only on
+ * quarter hours.
+ */
 const CACHE_SLOT_MS = 900_000;
 
 function cachedZone(offset: (at: number) => number): Zone {

@@ -1,5 +1,5 @@
-// Warnings for non-canonical IP addresses and CIDRs (k8s.io/apimachinery/pkg/util/validation, GetWarningsForIP and
-// GetWarningsForCIDR).
+// Warnings for non-canonical IP addresses and CIDRs (k8s.io/apimachinery/pkg/util/validation,
+// GetWarningsForIP and GetWarningsForCIDR).
 
 import type { FeatureGates } from "../features/gates.ts";
 import {
@@ -15,7 +15,10 @@ import {
 
 const SOON_INVALID = "will be considered invalid in a future Kubernetes release";
 
-/** Adapts an IP or CIDR warning to the cluster's version. From 1.36 on, it says "is invalid" instead of "will be considered invalid". */
+/**
+ * Adapts an IP or CIDR warning to the cluster's version. From 1.36 on, it says "is invalid" instead
+ * of "will be considered invalid".
+ */
 export const rewordForVersion = (warning: string, gates: FeatureGates): string =>
   gates.has("NonStandardIPInvalid") ? warning.replace(SOON_INVALID, "is invalid") : warning;
 
@@ -26,9 +29,13 @@ export function ipWarnings(field: string, text: string): string[] {
   if (!address) return [];
   const canonical = formatAddress(unmapIPv4(address));
   if (!standard || isIPv4Mapped(address))
-    return [`${field}: non-standard IP address ${JSON.stringify(text)} ${SOON_INVALID}: use ${JSON.stringify(canonical)}`];
+    return [
+      `${field}: non-standard IP address ${JSON.stringify(text)} ${SOON_INVALID}: use ${JSON.stringify(canonical)}`,
+    ];
   if (canonical === text) return [];
-  return [`${field}: IPv6 address ${JSON.stringify(text)} should be in RFC 5952 canonical format (${JSON.stringify(canonical)})`];
+  return [
+    `${field}: IPv6 address ${JSON.stringify(text)} should be in RFC 5952 canonical format (${JSON.stringify(canonical)})`,
+  ];
 }
 
 const isV6 = (family: Family) => family === "IPv6";
@@ -41,13 +48,17 @@ export function cidrWarnings(field: string, text: string): string[] {
   const found: string[] = [];
   if (network.base !== address.value) {
     const single = JSON.stringify(`${formatAddress(address)}/${addressBits(address.family)}`);
-    found.push(`${field}: CIDR value ${value} is ambiguous in this context (should be ${canonical} or ${single}?)`);
+    found.push(
+      `${field}: CIDR value ${value} is ambiguous in this context (should be ${canonical} or ${single}?)`,
+    );
   }
   if (isIPv4Mapped(address))
     found.push(
       `${field}: non-standard CIDR value ${value} ${SOON_INVALID}: use ${JSON.stringify(`${formatAddress(unmapIPv4(address))}/${network.prefix - 96}`)}`,
     );
   if (found.length === 0 && isV6(address.family) && value !== canonical)
-    found.push(`${field}: IPv6 CIDR value ${value} should be in RFC 5952 canonical format (${canonical})`);
+    found.push(
+      `${field}: IPv6 CIDR value ${value} should be in RFC 5952 canonical format (${canonical})`,
+    );
   return found;
 }

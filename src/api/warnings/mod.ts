@@ -8,15 +8,30 @@ import { podWarnings } from "./pod.ts";
 const templatePaths = ["spec.template", "spec.jobTemplate.spec.template", "template"];
 
 function templateField(object: KubeObject): string {
-  const has = (path: string) => path.split(".").reduce<unknown>((o, key) => (o as Record<string, unknown> | undefined)?.[key], object);
+  const has = (path: string) =>
+    path
+      .split(".")
+      .reduce<unknown>((o, key) => (o as Record<string, unknown> | undefined)?.[key], object);
   return templatePaths.find(has) ?? "";
 }
 
 /** The warnings for creating, updating or scaling an object. */
-export function warningsOf(kind: Kind, object: KubeObject, old: KubeObject | undefined, gates: FeatureGates = defaultGates): string[] {
+export function warningsOf(
+  kind: Kind,
+  object: KubeObject,
+  old: KubeObject | undefined,
+  gates: FeatureGates = defaultGates,
+): string[] {
   const kindWarnings = kind.warnings?.(object, old, gates) ?? [];
-  const generationOf = kind.templateGeneration ?? (({ metadata }: KubeObject) => metadata.generation);
+  const generationOf =
+    kind.templateGeneration ?? (({ metadata }: KubeObject) => metadata.generation);
   // Template warnings are repeated only if the generation changes.
-  const template = !old || generationOf(object) !== generationOf(old) ? kind.podTemplate?.(object) : undefined;
-  return template ? [...kindWarnings, ...podWarnings(template.spec, template.metadata, `${templateField(object)}.`)] : [...kindWarnings];
+  const template =
+    !old || generationOf(object) !== generationOf(old) ? kind.podTemplate?.(object) : undefined;
+  return template
+    ? [
+        ...kindWarnings,
+        ...podWarnings(template.spec, template.metadata, `${templateField(object)}.`),
+      ]
+    : [...kindWarnings];
 }

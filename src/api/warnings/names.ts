@@ -3,7 +3,10 @@ import { dns1123Label } from "../names.ts";
 import type { KubeObject } from "../object.ts";
 
 /** @param use what the name is used for */
-export function nameWarnings({ metadata: { name = "" } }: KubeObject, use = "Pod names and hostnames"): string[] {
+export function nameWarnings(
+  { metadata: { name = "" } }: KubeObject,
+  use = "Pod names and hostnames",
+): string[] {
   const messages = dns1123Label(name);
   if (messages.length === 0) return [];
   return [

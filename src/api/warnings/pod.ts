@@ -4,7 +4,11 @@ import { duplicateIndexes } from "../equal.ts";
 import type * as core from "../gen/core/v1.ts";
 import type * as metaV1 from "../gen/meta/v1.ts";
 import { toMilli } from "../quantity.ts";
-import { APP_ARMOR_ANNOTATION, APP_ARMOR_DEPRECATION, appArmorProfileFromAnnotation } from "../rules/apparmor.ts";
+import {
+  APP_ARMOR_ANNOTATION,
+  APP_ARMOR_DEPRECATION,
+  appArmorProfileFromAnnotation,
+} from "../rules/apparmor.ts";
 import { ipWarnings } from "./addresses.ts";
 import { labelDeprecationMessage, nodeSelectorTermWarnings } from "./node-labels.ts";
 import { overlappingPathWarnings } from "./paths.ts";
@@ -14,9 +18,12 @@ type AnyContainer = core.Container | core.EphemeralContainer;
 type ContainerWithPath = readonly [container: AnyContainer, field: string];
 
 const annotations: Readonly<Record<string, string>> = {
-  "scheduler.alpha.kubernetes.io/critical-pod": 'non-functional in v1.16+; use the "priorityClassName" field instead',
-  "security.alpha.kubernetes.io/sysctls": 'non-functional in v1.11+; use the "sysctls" field instead',
-  "security.alpha.kubernetes.io/unsafe-sysctls": 'non-functional in v1.11+; use the "sysctls" field instead',
+  "scheduler.alpha.kubernetes.io/critical-pod":
+    'non-functional in v1.16+; use the "priorityClassName" field instead',
+  "security.alpha.kubernetes.io/sysctls":
+    'non-functional in v1.11+; use the "sysctls" field instead',
+  "security.alpha.kubernetes.io/unsafe-sysctls":
+    'non-functional in v1.11+; use the "sysctls" field instead',
 };
 
 const SECCOMP = 'non-functional in v1.27+; use the "seccompProfile" field instead';
@@ -40,21 +47,31 @@ const displayName = (plugin: string) => (plugin === "storageos" ? "storageOS" : 
 /** Returns a warning for each deprecated volume plugin in `names` that the volume source uses. */
 export function pluginWarnings(source: object, field: string, names: readonly string[]): string[] {
   const warnings: string[] = [];
-  for (const name of names) if (name in source) warnings.push(`${field}.${displayName(name)}: ${plugins[name]}`);
+  for (const name of names)
+    if (name in source) warnings.push(`${field}.${displayName(name)}: ${plugins[name]}`);
   return warnings;
 }
 
 /** Warns about fractional bytes: "100m" of memory is a tenth of a byte. */
-function addFractionalByteWarning(warnings: string[], amounts: Record<string, string> | undefined, field: string, name: string): void {
+function addFractionalByteWarning(
+  warnings: string[],
+  amounts: Record<string, string> | undefined,
+  field: string,
+  name: string,
+): void {
   const amount = amounts?.[name];
   if (amount !== undefined && toMilli(amount) % 1000 !== 0)
-    warnings.push(`${field}[${name}]: fractional byte value ${JSON.stringify(amount)} is invalid, must be an integer`);
+    warnings.push(
+      `${field}[${name}]: fractional byte value ${JSON.stringify(amount)} is invalid, must be an integer`,
+    );
 }
 
 const byteResources = ["memory", "ephemeral-storage"];
 
-const duplicateWarnings = (values: readonly string[], warnAbout: (i: number, value: string) => string): string[] =>
-  [...duplicateIndexes(values)].map((i) => warnAbout(i, values[i]!));
+const duplicateWarnings = (
+  values: readonly string[],
+  warnAbout: (i: number, value: string) => string,
+): string[] => [...duplicateIndexes(values)].map((i) => warnAbout(i, values[i]!));
 
 function containersOf(spec: core.PodSpec, field: string): ContainerWithPath[] {
   const all: ContainerWithPath[] = [];
@@ -67,19 +84,26 @@ function containersOf(spec: core.PodSpec, field: string): ContainerWithPath[] {
 function addEnvWarnings(warnings: string[], list: readonly core.EnvVar[], field: string): void {
   const seen = new Set<string>();
   list.forEach(({ name, value = "", valueFrom }, i) => {
-    const hides = seen.has(name) && (valueFrom || value === `$(${name})` || !value.includes(`$(${name})`));
+    const hides =
+      seen.has(name) && (valueFrom || value === `$(${name})` || !value.includes(`$(${name})`));
     if (hides)
-      warnings.push(`${field}.env[${i}]: hides previous definition of ${JSON.stringify(name)}, which may be dropped when using apply`);
+      warnings.push(
+        `${field}.env[${i}]: hides previous definition of ${JSON.stringify(name)}, which may be dropped when using apply`,
+      );
     seen.add(name);
   });
 }
 
-/** Limits the port comparison, which is quadratic in the number of ports. A response cannot carry this many warnings anyway. */
+/**
+ * Limits the port comparison, which is quadratic in the number of ports. A response cannot carry
+ * this many warnings anyway.
+ */
 const MAX_PORT_WARNINGS = 100;
 
 function addPortWarnings(warnings: string[], containers: readonly ContainerWithPath[]): void {
   const all: { port: core.ContainerPort; field: string }[] = [];
-  for (const [c, field] of containers) c.ports?.forEach((port, i) => all.push({ port, field: `${field}.ports[${i}]` }));
+  for (const [c, field] of containers)
+    c.ports?.forEach((port, i) => all.push({ port, field: `${field}.ports[${i}]` }));
   const byNumber = new Map<string, typeof all>();
   all.forEach(({ port: p, field }) => {
     if (warnings.length > MAX_PORT_WARNINGS) return;
@@ -92,8 +116,10 @@ function addPortWarnings(warnings: string[], containers: readonly ContainerWithP
     for (const { port: o, field: other } of earlier) {
       const [ip, otherIp] = [p.hostIP ?? "", o.hostIP ?? ""];
       const [port, otherPort] = [p.hostPort ?? 0, o.hostPort ?? 0];
-      if (ip === otherIp && port === otherPort) warnings.push(`${field}: duplicate port definition with ${other}`);
-      else if (!port || !otherPort) warnings.push(`${field}: overlapping port definition with ${other}`);
+      if (ip === otherIp && port === otherPort)
+        warnings.push(`${field}: duplicate port definition with ${other}`);
+      else if (!port || !otherPort)
+        warnings.push(`${field}: overlapping port definition with ${other}`);
       else if (port === otherPort && (ip === "") !== (otherIp === ""))
         warnings.push(`${field}: dangerously ambiguous port definition with ${other}`);
     }
@@ -110,7 +136,8 @@ function addPortWarnings(warnings: string[], containers: readonly ContainerWithP
   });
 }
 
-const nullSelectorWarning = (field: string) => `${field}.labelSelector: a null labelSelector results in matching no pod`;
+const nullSelectorWarning = (field: string) =>
+  `${field}.labelSelector: a null labelSelector results in matching no pod`;
 
 function affinityWarnings({ affinity: a }: core.PodSpec, field: string): string[] {
   const [required, preferred] = [
@@ -122,7 +149,9 @@ function affinityWarnings({ affinity: a }: core.PodSpec, field: string): string[
       t.labelSelector ? [] : [nullSelectorWarning(`${field}.affinity.${kind}.${required}[${i}]`)],
     ),
     ...(a?.[kind]?.[preferred] ?? []).flatMap((t, i) =>
-      t.podAffinityTerm?.labelSelector ? [] : [nullSelectorWarning(`${field}.affinity.${kind}.${preferred}[${i}].podAffinityTerm`)],
+      t.podAffinityTerm?.labelSelector
+        ? []
+        : [nullSelectorWarning(`${field}.affinity.${kind}.${preferred}[${i}].podAffinityTerm`)],
     ),
   ]);
   return pods;
@@ -139,16 +168,27 @@ function nodeConstraintWarnings(
       const why = labelDeprecationMessage(key);
       return why ? [`${field}.nodeSelector[${key}]: ${why}`] : [];
     }),
-    ...(n?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? []).flatMap((term, i) =>
-      nodeSelectorTermWarnings(term, `${at}.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[${i}]`),
+    ...(n?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? []).flatMap(
+      (term, i) =>
+        nodeSelectorTermWarnings(
+          term,
+          `${at}.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[${i}]`,
+        ),
     ),
     ...(n?.preferredDuringSchedulingIgnoredDuringExecution ?? []).flatMap(({ preference }, i) =>
-      nodeSelectorTermWarnings(preference, `${at}.preferredDuringSchedulingIgnoredDuringExecution[${i}].preference`, true),
+      nodeSelectorTermWarnings(
+        preference,
+        `${at}.preferredDuringSchedulingIgnoredDuringExecution[${i}].preference`,
+        true,
+      ),
     ),
     ...spread.flatMap(({ topologyKey, labelSelector }, i) => {
       const where = `${field}.topologySpreadConstraints[${i}]`;
       const why = labelDeprecationMessage(topologyKey);
-      return [...(why ? [`${where}.topologyKey: ${topologyKey} is ${why}`] : []), ...(labelSelector ? [] : [nullSelectorWarning(where)])];
+      return [
+        ...(why ? [`${where}.topologyKey: ${topologyKey} is ${why}`] : []),
+        ...(labelSelector ? [] : [nullSelectorWarning(where)]),
+      ];
     }),
   ];
 }
@@ -170,10 +210,14 @@ function annotationWarnings(
   if (!podContext.seccompProfile) warnAbout("seccomp.security.alpha.kubernetes.io/pod", SECCOMP);
   const podProfile = JSON.stringify(podContext.appArmorProfile);
   for (const [{ name, securityContext: containerContext = {} }] of all) {
-    if (!containerContext.seccompProfile) warnAbout(`container.seccomp.security.alpha.kubernetes.io/${name}`, SECCOMP);
+    if (!containerContext.seccompProfile)
+      warnAbout(`container.seccomp.security.alpha.kubernetes.io/${name}`, SECCOMP);
     const appArmorKey = APP_ARMOR_ANNOTATION + name;
-    const matchesField = podProfile !== undefined && JSON.stringify(appArmorProfileFromAnnotation(given[appArmorKey] ?? "")) === podProfile;
-    if (!containerContext.appArmorProfile && !matchesField) warnAbout(appArmorKey, APP_ARMOR_DEPRECATION);
+    const matchesField =
+      podProfile !== undefined &&
+      JSON.stringify(appArmorProfileFromAnnotation(given[appArmorKey] ?? "")) === podProfile;
+    if (!containerContext.appArmorProfile && !matchesField)
+      warnAbout(appArmorKey, APP_ARMOR_DEPRECATION);
   }
 }
 
@@ -181,12 +225,20 @@ function addVolumeWarnings(warnings: string[], list: readonly core.Volume[], fie
   list.forEach((v, i) => {
     warnings.push(...pluginWarnings(v, `${field}[${i}]`, Object.keys(v).filter(isDeprecated)));
     if (v.ephemeral)
-      warnings.push(...claimWarnings(v.ephemeral.volumeClaimTemplate?.spec, `${field}[${i}].ephemeral.volumeClaimTemplate.spec`));
+      warnings.push(
+        ...claimWarnings(
+          v.ephemeral.volumeClaimTemplate?.spec,
+          `${field}[${i}].ephemeral.volumeClaimTemplate.spec`,
+        ),
+      );
   });
   for (const text of overlappingPathWarnings(list)) warnings.push(text);
 }
 
-const pullSecretWarnings = (list: readonly core.LocalObjectReference[], field: string): string[] => [
+const pullSecretWarnings = (
+  list: readonly core.LocalObjectReference[],
+  field: string,
+): string[] => [
   ...duplicateWarnings(
     list.map(({ name = "" }) => name),
     (i, name) => `${field}[${i}].name: duplicate name ${JSON.stringify(name)}`,
@@ -195,11 +247,21 @@ const pullSecretWarnings = (list: readonly core.LocalObjectReference[], field: s
 ];
 
 /** @param root a template's path with a trailing dot; "" for a pod */
-export function podWarnings(spec: core.PodSpec | undefined, meta: metaV1.ObjectMeta | undefined, root = ""): string[] {
+export function podWarnings(
+  spec: core.PodSpec | undefined,
+  meta: metaV1.ObjectMeta | undefined,
+  root = "",
+): string[] {
   if (!spec) return [];
   const field = `${root}spec`;
   const all = containersOf(spec, field);
-  const { hostAliases, imagePullSecrets, overhead, terminationGracePeriodSeconds: grace, dnsConfig } = spec;
+  const {
+    hostAliases,
+    imagePullSecrets,
+    overhead,
+    terminationGracePeriodSeconds: grace,
+    dnsConfig,
+  } = spec;
   const warnings: string[] = [];
   const add = (texts: readonly string[]) => {
     for (const text of texts) warnings.push(text);
@@ -209,9 +271,17 @@ export function podWarnings(spec: core.PodSpec | undefined, meta: metaV1.ObjectM
   if (meta?.annotations) annotationWarnings(warnings, meta.annotations, spec, all, root);
   if (spec.volumes) addVolumeWarnings(warnings, spec.volumes, `${field}.volumes`);
   const ips = hostAliases?.map(({ ip }) => ip);
-  if (ips) add(duplicateWarnings(ips, (i, ip) => `${field}.hostAliases[${i}].ip: duplicate ip ${JSON.stringify(ip)}`));
+  if (ips)
+    add(
+      duplicateWarnings(
+        ips,
+        (i, ip) => `${field}.hostAliases[${i}].ip: duplicate ip ${JSON.stringify(ip)}`,
+      ),
+    );
   if (imagePullSecrets) add(pullSecretWarnings(imagePullSecrets, `${field}.imagePullSecrets`));
-  if (overhead) for (const name of byteResources) addFractionalByteWarning(warnings, overhead, `${field}.overhead`, name);
+  if (overhead)
+    for (const name of byteResources)
+      addFractionalByteWarning(warnings, overhead, `${field}.overhead`, name);
   for (const [c, at] of all) {
     for (const name of byteResources) {
       addFractionalByteWarning(warnings, c.resources?.limits, `${at}.resources.limits`, name);
@@ -221,15 +291,27 @@ export function podWarnings(spec: core.PodSpec | undefined, meta: metaV1.ObjectM
   }
   addPortWarnings(warnings, all);
   if (grace !== undefined && grace < 0)
-    warnings.push(`${field}.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will be treated as 1`);
-  dnsConfig?.nameservers?.forEach((ip, i) => add(ipWarnings(`${field}.dnsConfig.nameservers[${i}]`, ip)));
+    warnings.push(
+      `${field}.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will be treated as 1`,
+    );
+  dnsConfig?.nameservers?.forEach((ip, i) =>
+    add(ipWarnings(`${field}.dnsConfig.nameservers[${i}]`, ip)),
+  );
   ips?.forEach((ip, i) => add(ipWarnings(`${field}.hostAliases[${i}].ip`, ip)));
   return warnings;
 }
 
-export function claimWarnings(spec: core.PersistentVolumeClaimSpec | undefined, field: string): string[] {
+export function claimWarnings(
+  spec: core.PersistentVolumeClaimSpec | undefined,
+  field: string,
+): string[] {
   const warnings: string[] = [];
   for (const part of ["requests", "limits"] as const)
-    addFractionalByteWarning(warnings, spec?.resources?.[part], `${field}.resources.${part}`, "storage");
+    addFractionalByteWarning(
+      warnings,
+      spec?.resources?.[part],
+      `${field}.resources.${part}`,
+      "storage",
+    );
   return warnings;
 }

@@ -22,11 +22,15 @@ test("a pod gets warnings for duplicate and deprecated settings", () => {
     [{ containers: [c({})] }, []],
     [
       { nodeSelector: { "beta.kubernetes.io/os": "linux" }, containers: [c({})] },
-      ['spec.nodeSelector[beta.kubernetes.io/os]: deprecated since v1.14; use "kubernetes.io/os" instead'],
+      [
+        'spec.nodeSelector[beta.kubernetes.io/os]: deprecated since v1.14; use "kubernetes.io/os" instead',
+      ],
     ],
     [
       { containers: [c({ resources: { requests: { memory: "100m" } } })] },
-      [`${AT}.resources.requests[memory]: fractional byte value "100m" is invalid, must be an integer`],
+      [
+        `${AT}.resources.requests[memory]: fractional byte value "100m" is invalid, must be an integer`,
+      ],
     ],
     [
       {
@@ -69,25 +73,32 @@ test("a pod gets warnings for duplicate and deprecated settings", () => {
       ["spec.volumes[0].rbd: deprecated in v1.28, non-functional in v1.31+"],
     ],
   ];
-  for (const [spec, warnings] of rows) expect(warningsOnCreate("v1/Pod", { spec })).toEqual(warnings);
+  for (const [spec, warnings] of rows)
+    expect(warningsOnCreate("v1/Pod", { spec })).toEqual(warnings);
 });
 
 test("a workload gets warnings for its name, and for its template under the template's path", () => {
-  const template = { spec: { nodeSelector: { "node-role.kubernetes.io/master": "" }, containers: [c({})] } };
+  const template = {
+    spec: { nodeSelector: { "node-role.kubernetes.io/master": "" }, containers: [c({})] },
+  };
   expect(
     warningsOnCreate("batch/v1/CronJob", {
       metadata: { name: "a.b" },
       spec: { schedule: "* * * * *", jobTemplate: { spec: { template } } },
     }),
   ).toEqual([
-    expect.stringMatching(/^metadata.name: this is used in Pod names and hostnames, .*a DNS label is recommended: /),
+    expect.stringMatching(
+      /^metadata.name: this is used in Pod names and hostnames, .*a DNS label is recommended: /,
+    ),
     'spec.jobTemplate.spec.template.spec.nodeSelector[node-role.kubernetes.io/master]: use "node-role.kubernetes.io/control-plane" instead',
   ]);
 });
 
 test("address warnings show the canonical form", () => {
   expect(ipWarnings("ip", "10.0.0.1")).toEqual([]);
-  expect(ipWarnings("ip", "FE80::1")).toEqual(['ip: IPv6 address "FE80::1" should be in RFC 5952 canonical format ("fe80::1")']);
+  expect(ipWarnings("ip", "FE80::1")).toEqual([
+    'ip: IPv6 address "FE80::1" should be in RFC 5952 canonical format ("fe80::1")',
+  ]);
   expect(ipWarnings("ip", "::ffff:1.2.3.4")).toEqual([
     'ip: non-standard IP address "::ffff:1.2.3.4" will be considered invalid in a future Kubernetes release: use "1.2.3.4"',
   ]);

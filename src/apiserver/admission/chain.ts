@@ -1,5 +1,11 @@
-// Calls the plugins of the mutating or the validating admission phase in order, and records their latency metrics.
-import { type AdmissionMetrics, type Observer, type Phase, secondsSince } from "../model/admission-metrics.ts";
+// Calls the plugins of the mutating or the validating admission phase in order, and records their
+// latency metrics.
+import {
+  type AdmissionMetrics,
+  type Observer,
+  type Phase,
+  secondsSince,
+} from "../model/admission-metrics.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
 import type { AdmissionPlugin } from "./model/admission.ts";
 
@@ -7,10 +13,17 @@ export class Chain {
   readonly #plugins: readonly { call: NonNullable<AdmissionPlugin[Phase]>; observe: Observer }[];
   readonly #observe: Observer;
 
-  constructor(phase: Phase, plugins: readonly (readonly [name: string, AdmissionPlugin])[], metrics: AdmissionMetrics) {
+  constructor(
+    phase: Phase,
+    plugins: readonly (readonly [name: string, AdmissionPlugin])[],
+    metrics: AdmissionMetrics,
+  ) {
     this.#plugins = plugins
       .filter(([, plugin]) => plugin[phase])
-      .map(([name, plugin]) => ({ call: plugin[phase]!.bind(plugin), observe: metrics.observer(phase, name) }));
+      .map(([name, plugin]) => ({
+        call: plugin[phase]!.bind(plugin),
+        observe: metrics.observer(phase, name),
+      }));
     this.#observe = metrics.observer(phase);
   }
 

@@ -22,7 +22,10 @@ const directory = mkdtempSync(join(tmpdir(), "kubun-admission-"));
 const read = (path: string) => readFileSync(path, "utf8");
 const config = (...plugins: string[]) => {
   const path = join(directory, "admission.yaml");
-  writeFileSync(path, `apiVersion: apiserver.config.k8s.io/v1\nkind: AdmissionConfiguration\nplugins:\n${plugins.join("\n")}`);
+  writeFileSync(
+    path,
+    `apiVersion: apiserver.config.k8s.io/v1\nkind: AdmissionConfiguration\nplugins:\n${plugins.join("\n")}`,
+  );
   return readAdmissionConfig(path, read);
 };
 
@@ -60,9 +63,17 @@ beforeAll(async () => {
     "current-context": "a",
   };
   writeFileSync(join(directory, "webhook.kubeconfig"), JSON.stringify(kubeconfig));
-  writeFileSync(join(directory, "images.yaml"), "imagePolicy: { kubeConfigFile: webhook.kubeconfig, allowTTL: 60 }");
+  writeFileSync(
+    join(directory, "images.yaml"),
+    "imagePolicy: { kubeConfigFile: webhook.kubeconfig, allowTTL: 60 }",
+  );
   s = await startApiServer({
-    enabledAdmission: ["EventRateLimit", "ImagePolicyWebhook", "NamespaceAutoProvision", "PodNodeSelector"],
+    enabledAdmission: [
+      "EventRateLimit",
+      "ImagePolicyWebhook",
+      "NamespaceAutoProvision",
+      "PodNodeSelector",
+    ],
     disabledAdmission: ["ServiceAccount"],
     admissionConfig: await config(...all),
   });
@@ -81,21 +92,38 @@ const pod = async (name: string, spec: object = {}, namespace?: string) => {
     { metadata: { name }, spec: { containers: [{ name: "c", image: "good/a" }], ...spec } },
     namespace,
   );
-  return code === 201 ? (body as { spec: { nodeSelector?: object } }).spec : (body as { message: string }).message;
+  return code === 201
+    ? (body as { spec: { nodeSelector?: object } }).spec
+    : (body as { message: string }).message;
 };
 
 test("a missing namespace is created for its first object, except in a dry run", async () => {
-  expect((await make("configmaps?dryRun=All", { metadata: { name: "a" } }, "later")).code).toBe(404);
+  expect((await make("configmaps?dryRun=All", { metadata: { name: "a" } }, "later")).code).toBe(
+    404,
+  );
   expect((await make("configmaps", { metadata: { name: "a" } }, "later")).code).toBe(201);
-  expect((await s.call("GET", "/api/v1/namespaces/later")).body).toMatchObject({ status: { phase: "Active" } });
+  expect((await s.call("GET", "/api/v1/namespaces/later")).body).toMatchObject({
+    status: { phase: "Active" },
+  });
 });
 
 test("events are rate limited per namespace", async () => {
-  const event = (name: string) => ({ metadata: { name }, involvedObject: { namespace: "default" } });
+  const event = (name: string) => ({
+    metadata: { name },
+    involvedObject: { namespace: "default" },
+  });
   const codes: number[] = [];
   for (const name of ["a", "b", "c"]) codes.push((await make("events", event(name))).code);
   expect(codes).toEqual([201, 201, 429]);
-  expect((await make("events", { metadata: { name: "a" }, involvedObject: { namespace: "free" } }, "free")).code).toBe(201);
+  expect(
+    (
+      await make(
+        "events",
+        { metadata: { name: "a" }, involvedObject: { namespace: "free" } },
+        "free",
+      )
+    ).code,
+  ).toBe(201);
 });
 
 test("a token bucket refills up to its burst, and an evicted one starts full", () => {
@@ -118,11 +146,15 @@ test("the image policy webhook decides on images, and its response is cached", a
 
 test("pods get the default node selector, and must match the namespace's allowlist", async () => {
   expect(await pod("placed")).toMatchObject({ nodeSelector: { pool: "b" } });
-  expect(await pod("lost", { nodeSelector: { disk: "ssd" } }, "picky")).toContain("labels conflict with its namespace whitelist");
+  expect(await pod("lost", { nodeSelector: { disk: "ssd" } }, "picky")).toContain(
+    "labels conflict with its namespace whitelist",
+  );
 });
 
 test("unlabeled namespaces get the default Pod Security level, unless exempt", async () => {
-  expect(await pod("host", { hostNetwork: true })).toContain('violates PodSecurity "baseline:latest"');
+  expect(await pod("host", { hostNetwork: true })).toContain(
+    'violates PodSecurity "baseline:latest"',
+  );
   expect(await pod("host", { hostNetwork: true }, "free")).toMatchObject({ hostNetwork: true });
 });
 
@@ -142,7 +174,10 @@ describe("an invalid configuration file is rejected with the reason", () => {
       "- { name: EventRateLimit, configuration: { apiVersion: eventratelimit.admission.k8s.io/v1alpha1, kind: Configuration } }",
       'plugin "EventRateLimit": limits: Invalid value: []: must not be empty',
     ],
-    ["- { name: ImagePolicyWebhook, configuration: {} }", "imagePolicy.kubeConfigFile: Required value"],
+    [
+      "- { name: ImagePolicyWebhook, configuration: {} }",
+      "imagePolicy.kubeConfigFile: Required value",
+    ],
     ["- { name: PodNodeSelector, configuration: { selectors: {} } }", 'unknown field "selectors"'],
     ["- { name: PodSecurity, path: none.yaml }", "none.yaml"],
   ];

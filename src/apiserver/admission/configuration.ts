@@ -1,5 +1,5 @@
-// Reads --admission-control-config-file. The file is an AdmissionConfiguration, which gives each plugin's
-// configuration either inline or as the path of another file.
+// Reads --admission-control-config-file. The file is an AdmissionConfiguration, which gives each
+// plugin's configuration either inline or as the path of another file.
 
 import { dirname, isAbsolute, resolve } from "node:path";
 import type { Fields, Shape } from "../../api/config/shape.ts";
@@ -32,7 +32,15 @@ const file: ConfigKind = {
 };
 
 const stringList: Shape = ["string"];
-const tolerations: Shape = [{ key: "string", operator: "string", value: "string", effect: "string", tolerationSeconds: "number" }];
+const tolerations: Shape = [
+  {
+    key: "string",
+    operator: "string",
+    value: "string",
+    effect: "string",
+    tolerationSeconds: "number",
+  },
+];
 
 /** Throws an Error that lists all validation errors. */
 function check(errors: Errors): void {
@@ -55,7 +63,8 @@ function eventLimits(text: string): readonly EventLimit[] {
     if (!types.includes(type)) errors.notSupported(`limits[${i}].type`, type, types);
     if (!(burst > 0)) errors.invalid(`limits[${i}].burst`, burst ?? 0, "must be positive");
     if (!(qps > 0)) errors.invalid(`limits[${i}].qps`, qps ?? 0, "must be positive");
-    if (type !== "Server" && cacheSize < 0) errors.invalid(`limits[${i}].cacheSize`, cacheSize, "must not be negative");
+    if (type !== "Server" && cacheSize < 0)
+      errors.invalid(`limits[${i}].cacheSize`, cacheSize, "must not be negative");
   });
   check(errors);
   return limits;
@@ -82,15 +91,32 @@ async function imagePolicy(text: string, baseDir: string): Promise<ImagePolicy> 
   const { kubeConfigFile, defaultAllow = false } = given;
   if (!kubeConfigFile) throw new Error("imagePolicy.kubeConfigFile: Required value");
   /** 0 selects the default, and -1 disables the setting. */
-  const milliseconds = (key: "allowTTL" | "denyTTL" | "retryBackoff", unit: number, max: number, fallback: number) => {
+  const milliseconds = (
+    key: "allowTTL" | "denyTTL" | "retryBackoff",
+    unit: number,
+    max: number,
+    fallback: number,
+  ) => {
     const value = given[key] ?? 0;
     if (value === -1) return 0;
-    if (value < 0 || value * unit > max) throw new Error(`imagePolicy.${key}: valid value is between 1 and ${max / unit}, got ${value}`);
+    if (value < 0 || value * unit > max)
+      throw new Error(
+        `imagePolicy.${key}: valid value is between 1 and ${max / unit}, got ${value}`,
+      );
     return value === 0 ? fallback : value * unit;
   };
-  const client = await ReviewClient.open(resolve(baseDir, kubeConfigFile), { backoff: milliseconds("retryBackoff", 1, 300_000, 500) });
+  const client = await ReviewClient.open(resolve(baseDir, kubeConfigFile), {
+    backoff: milliseconds("retryBackoff", 1, 300_000, 500),
+  });
   return {
-    review: (spec) => client.review({ kind: "ImageReview", apiVersion: "imagepolicy.k8s.io/v1alpha1", metadata: {}, spec, status: {} }),
+    review: (spec) =>
+      client.review({
+        kind: "ImageReview",
+        apiVersion: "imagepolicy.k8s.io/v1alpha1",
+        metadata: {},
+        spec,
+        status: {},
+      }),
     allowTtl: milliseconds("allowTTL", 1000, 1_800_000, 300_000),
     denyTtl: milliseconds("denyTTL", 1000, 1_800_000, 30_000),
     defaultAllow,
@@ -109,17 +135,30 @@ function podSecurity(text: string): PodSecurityDefaults {
       exemptions: { usernames: stringList, namespaces: stringList, runtimeClasses: stringList },
     },
   });
-  const { errors } = policyOf(Object.fromEntries(Object.entries(defaults).map(([mode, value]) => [SECURITY_LABEL + mode, value])));
+  const { errors } = policyOf(
+    Object.fromEntries(
+      Object.entries(defaults).map(([mode, value]) => [SECURITY_LABEL + mode, value]),
+    ),
+  );
   check(errors);
-  return { defaults, exemptions: { usernames: [], namespaces: [], runtimeClasses: [], ...exemptions } };
+  return {
+    defaults,
+    exemptions: { usernames: [], namespaces: [], runtimeClasses: [], ...exemptions },
+  };
 }
 
 const nodeSelectors = (text: string): Readonly<Record<string, string>> =>
-  readFields<{ podNodeSelectorPluginConfig?: Record<string, string> }>(text, { podNodeSelectorPluginConfig: { "*": "string" } })
-    .podNodeSelectorPluginConfig ?? {};
+  readFields<{ podNodeSelectorPluginConfig?: Record<string, string> }>(text, {
+    podNodeSelectorPluginConfig: { "*": "string" },
+  }).podNodeSelectorPluginConfig ?? {};
 
-function tolerationLists(text: string): NonNullable<PluginConfigurations["PodTolerationRestriction"]> {
-  const given = readConfig<{ default?: readonly core.Toleration[]; whitelist?: readonly core.Toleration[] }>(text, {
+function tolerationLists(
+  text: string,
+): NonNullable<PluginConfigurations["PodTolerationRestriction"]> {
+  const given = readConfig<{
+    default?: readonly core.Toleration[];
+    whitelist?: readonly core.Toleration[];
+  }>(text, {
     kind: "Configuration",
     group: "podtolerationrestriction.admission.k8s.io",
     versions: ["v1alpha1"],
@@ -130,12 +169,16 @@ function tolerationLists(text: string): NonNullable<PluginConfigurations["PodTol
 
 function limitedResources(text: string): readonly LimitedResource[] {
   const scope: Shape = { scopeName: "string", operator: "string", values: stringList };
-  const { limitedResources: list = [] } = readConfig<{ limitedResources?: readonly LimitedResource[] }>(text, {
+  const { limitedResources: list = [] } = readConfig<{
+    limitedResources?: readonly LimitedResource[];
+  }>(text, {
     kind: "ResourceQuotaConfiguration",
     group: CONFIG_GROUP,
     versions: ["v1"],
     fields: {
-      limitedResources: [{ apiGroup: "string", resource: "string", matchContains: stringList, matchScopes: [scope] }],
+      limitedResources: [
+        { apiGroup: "string", resource: "string", matchContains: stringList, matchScopes: [scope] },
+      ],
     },
   });
   list.forEach(({ resource }, i) => {
@@ -146,7 +189,10 @@ function limitedResources(text: string): readonly LimitedResource[] {
 
 type Reader = (text: string, baseDir: string, gates: FeatureGates) => unknown;
 
-/** Returns a reader for the plugin configuration `kind`, whose staticManifestsDir may contain manifests of the given `kinds`. */
+/**
+ * Returns a reader for the plugin configuration `kind`, whose staticManifestsDir may contain
+ * manifests of the given `kinds`.
+ */
 const manifestsReader =
   (kind: string, ...kinds: ManifestKind[]): Reader =>
   async (text, _baseDir, gates) => {
@@ -155,22 +201,36 @@ const manifestsReader =
       ...(kind === WEBHOOKS && { kubeConfigFile: "string" }),
       ...(kind === WEBHOOKS && gates.has("StaticWebhookOrder") && { staticOrder: "string" }),
     };
-    type PluginConfig = { staticManifestsDir?: string; kubeConfigFile?: string; staticOrder?: StaticOrder };
+    type PluginConfig = {
+      staticManifestsDir?: string;
+      kubeConfigFile?: string;
+      staticOrder?: StaticOrder;
+    };
     const {
       staticManifestsDir: dir,
       kubeConfigFile,
       staticOrder: order,
     } = readConfig<PluginConfig>(text, { kind, group: CONFIG_GROUP, versions: ["v1"], fields });
-    if (kubeConfigFile) throw new Error("kubeConfigFile is not supported: the API server presents no credentials to webhooks");
+    if (kubeConfigFile)
+      throw new Error(
+        "kubeConfigFile is not supported: the API server presents no credentials to webhooks",
+      );
     const errors = new Errors();
     const orders = kinds[0] === "MutatingWebhookConfiguration" ? staticOrders : ["StaticFirst"];
-    if (order && !orders.some((known) => known === order)) errors.notSupported("staticOrder", order, orders);
-    else if (order && !dir) errors.invalid("staticOrder", order, "may only be set when staticManifestsDir is set");
+    if (order && !orders.some((known) => known === order))
+      errors.notSupported("staticOrder", order, orders);
+    else if (order && !dir)
+      errors.invalid("staticOrder", order, "may only be set when staticManifestsDir is set");
     check(errors);
     if (!dir) return undefined;
     if (!gates.enabled("ManifestBasedAdmissionControlConfig"))
-      throw new Error("staticManifestsDir needs the feature gate ManifestBasedAdmissionControlConfig, which is on from Kubernetes 1.37");
-    if (!isAbsolute(dir)) throw new Error(`staticManifestsDir: Invalid value: ${JSON.stringify(dir)}: must be an absolute file path`);
+      throw new Error(
+        "staticManifestsDir needs the feature gate ManifestBasedAdmissionControlConfig, which is on from Kubernetes 1.37",
+      );
+    if (!isAbsolute(dir))
+      throw new Error(
+        `staticManifestsDir: Invalid value: ${JSON.stringify(dir)}: must be an absolute file path`,
+      );
     const directory = new (await import("./manifests.ts")).ManifestDirectory(dir, kinds, gates);
     return { objectsOfKind: (name) => directory.objectsOfKind(name), order } satisfies Manifests;
   };
@@ -207,22 +267,35 @@ export async function readAdmissionConfig(
   read: (path: string) => string,
   gates: FeatureGates = defaultGates,
 ): Promise<PluginConfigurations> {
-  type Plugin = { readonly name?: string; readonly path?: string; readonly configuration?: unknown };
+  type Plugin = {
+    readonly name?: string;
+    readonly path?: string;
+    readonly configuration?: unknown;
+  };
   const { plugins = [] } = readConfig<{ plugins?: readonly Plugin[] }>(read(path), file);
   const found: Record<string, unknown> = {};
   for (const { name = "", path: pluginPath, configuration } of plugins) {
-    const reader = Object.hasOwn(readers, name) ? readers[name as keyof PluginConfigurations] : undefined;
+    const reader = Object.hasOwn(readers, name)
+      ? readers[name as keyof PluginConfigurations]
+      : undefined;
     const configPath = pluginPath ? resolve(dirname(path), pluginPath) : path;
     if (!pluginPath && (configuration === undefined || configuration === null)) continue;
     if (!reader)
       throw new Error(
         `plugin ${JSON.stringify(name)} has no configuration in kubun; configurable plugins are ${Object.keys(readers).join(", ")}`,
       );
-    if (Object.hasOwn(found, name)) throw new Error(`plugin ${JSON.stringify(name)} is configured twice`);
+    if (Object.hasOwn(found, name))
+      throw new Error(`plugin ${JSON.stringify(name)} is configured twice`);
     try {
-      found[name] = await reader(pluginPath ? read(configPath) : JSON.stringify(configuration), dirname(configPath), gates);
+      found[name] = await reader(
+        pluginPath ? read(configPath) : JSON.stringify(configuration),
+        dirname(configPath),
+        gates,
+      );
     } catch (error) {
-      throw new Error(`plugin ${JSON.stringify(name)}: ${(error as Error).message}`, { cause: error });
+      throw new Error(`plugin ${JSON.stringify(name)}: ${(error as Error).message}`, {
+        cause: error,
+      });
     }
   }
   return found as PluginConfigurations;

@@ -17,9 +17,15 @@ const keys: Readonly<Record<EventLimit["type"], (request: AdmissionRequest) => s
   User: ({ context }) => context.user.name,
   SourceAndObject({ object }) {
     const { source, involvedObject: involved } = object as core.Event;
-    return [source?.component, source?.host, involved?.kind, involved?.namespace, involved?.name, involved?.uid, involved?.apiVersion].join(
-      "",
-    );
+    return [
+      source?.component,
+      source?.host,
+      involved?.kind,
+      involved?.namespace,
+      involved?.name,
+      involved?.uid,
+      involved?.apiVersion,
+    ].join("");
   },
 };
 
@@ -33,21 +39,37 @@ export class KeyedRateLimiter {
     this.#buckets = new LruCache(limit.cacheSize || CACHE_SIZE);
   }
 
-  /** Takes a token from the key's bucket, and returns false if the bucket is empty. `now` is in milliseconds. */
+  /**
+   * Takes a token from the key's bucket, and returns false if the bucket is empty. `now` is in
+   * milliseconds.
+   */
   tryAccept(key: string, now: number): boolean {
     const { qps, burst } = this.#limit;
-    return (this.#buckets.get(key) ?? this.#buckets.set(key, new TokenBucket(qps, burst))).tryTake(now);
+    return (this.#buckets.get(key) ?? this.#buckets.set(key, new TokenBucket(qps, burst))).tryTake(
+      now,
+    );
   }
 }
 
-export const eventRateLimit: AdmissionPluginFactory = (_source, _settings, { EventRateLimit: limits = [] }) => {
-  const limiters = limits.map((limit) => ({ type: limit.type, key: keys[limit.type], buckets: new KeyedRateLimiter(limit) }));
+export const eventRateLimit: AdmissionPluginFactory = (
+  _source,
+  _settings,
+  { EventRateLimit: limits = [] },
+) => {
+  const limiters = limits.map((limit) => ({
+    type: limit.type,
+    key: keys[limit.type],
+    buckets: new KeyedRateLimiter(limit),
+  }));
   return {
     validate(request) {
-      if (request.kind.kind !== "Event" || request.operation === "delete" || request.context.dryRun) return;
+      if (request.kind.kind !== "Event" || request.operation === "delete" || request.context.dryRun)
+        return;
       const messages = limiters.flatMap(({ type, key, buckets }) => {
         const bucketKey = key(request);
-        return buckets.tryAccept(bucketKey, performance.now()) ? [] : [`limit reached on type ${type} for key ${bucketKey}`];
+        return buckets.tryAccept(bucketKey, performance.now())
+          ? []
+          : [`limit reached on type ${type} for key ${bucketKey}`];
       });
       if (messages.length) throw tooManyRequests(aggregateMessages(messages), RETRY_AFTER_SECONDS);
     },

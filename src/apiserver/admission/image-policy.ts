@@ -12,7 +12,11 @@ const MAX_CACHED = 1024;
 
 type Verdict = Awaited<ReturnType<ImagePolicy["review"]>>;
 
-export const imagePolicyWebhook: AdmissionPluginFactory = (_source, _settings, { ImagePolicyWebhook: policy }) => {
+export const imagePolicyWebhook: AdmissionPluginFactory = (
+  _source,
+  _settings,
+  { ImagePolicyWebhook: policy },
+) => {
   if (!policy) return {};
   const cache = new LruCache<Verdict>(MAX_CACHED);
 
@@ -26,9 +30,12 @@ export const imagePolicyWebhook: AdmissionPluginFactory = (_source, _settings, {
       return cache.set(key, verdict, verdict.allowed ? policy!.allowTtl : policy!.denyTtl);
     } catch (error) {
       if (!policy!.defaultAllow) throw error;
-      log.warn("Failed to call the image policy webhook; allowing the images because defaultAllow is set", {
-        err: (error as Error).message,
-      });
+      log.warn(
+        "Failed to call the image policy webhook; allowing the images because defaultAllow is set",
+        {
+          err: (error as Error).message,
+        },
+      );
       return undefined;
     }
   }
@@ -36,13 +43,22 @@ export const imagePolicyWebhook: AdmissionPluginFactory = (_source, _settings, {
   return {
     async validate({ kind, subresource, operation, object, context }) {
       const addsEphemeralContainers = subresource === "ephemeralcontainers";
-      if (kind.group !== "" || kind.kind !== "Pod" || (subresource && !addsEphemeralContainers) || operation === "delete") return;
+      if (
+        kind.group !== "" ||
+        kind.kind !== "Pod" ||
+        (subresource && !addsEphemeralContainers) ||
+        operation === "delete"
+      )
+        return;
       const { metadata, spec } = object as core.Pod;
       const containers = addsEphemeralContainers
         ? (spec.ephemeralContainers ?? [])
         : [...(spec.containers ?? []), ...(spec.initContainers ?? [])];
-      const annotations = Object.entries(metadata.annotations ?? {}).filter(([key]) => key.includes(".image-policy.k8s.io/"));
-      const forbiddenError = (why: string) => forbidden({ resource: "pods" }, metadata.name ?? "", why);
+      const annotations = Object.entries(metadata.annotations ?? {}).filter(([key]) =>
+        key.includes(".image-policy.k8s.io/"),
+      );
+      const forbiddenError = (why: string) =>
+        forbidden({ resource: "pods" }, metadata.name ?? "", why);
       const verdict = await reviewImages({
         containers: containers.map(({ image }) => ({ image })),
         ...(annotations.length && { annotations: Object.fromEntries(annotations) }),
@@ -51,7 +67,8 @@ export const imagePolicyWebhook: AdmissionPluginFactory = (_source, _settings, {
         throw forbiddenError(error.message);
       });
       if (!verdict) return context.audit?.annotate(`${AUDIT_KEY_PREFIX}failed-open`, "true");
-      for (const [key, value] of Object.entries(verdict.auditAnnotations ?? {})) context.audit?.annotate(AUDIT_KEY_PREFIX + key, value);
+      for (const [key, value] of Object.entries(verdict.auditAnnotations ?? {}))
+        context.audit?.annotate(AUDIT_KEY_PREFIX + key, value);
       if (verdict.allowed) return;
       throw forbiddenError(
         verdict.reason

@@ -1,8 +1,14 @@
-// Applies the defaults and constraints of LimitRanges to pods and PVCs (k8s.io/kubernetes/plugin/pkg/admission/limitranger).
+// Applies the defaults and constraints of LimitRanges to pods and PVCs
+// (k8s.io/kubernetes/plugin/pkg/admission/limitranger).
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { exactMilliValue, formatQuantity, parseQuantity } from "../../api/quantity.ts";
-import { containerLimits, containerRequests, type Quantities, quantities } from "../../api/rules/resources.ts";
+import {
+  containerLimits,
+  containerRequests,
+  type Quantities,
+  quantities,
+} from "../../api/rules/resources.ts";
 import { aggregateMessages, forbidden } from "../../api/status.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
 import type { AdmissionPluginFactory } from "./model/admission.ts";
@@ -11,7 +17,12 @@ const ANNOTATION = "kubernetes.io/limit-ranger";
 
 /** Pods are checked on create and resize, and PVCs on every write. */
 function isLimited({ operation, kind, subresource, old }: AdmissionRequest): boolean {
-  if (kind.group !== "" || (operation !== "create" && operation !== "update") || old?.metadata.deletionTimestamp) return false;
+  if (
+    kind.group !== "" ||
+    (operation !== "create" && operation !== "update") ||
+    old?.metadata.deletionTimestamp
+  )
+    return false;
   if (kind.kind === "Pod") return operation === "create" ? !subresource : subresource === "resize";
   return kind.kind === "PersistentVolumeClaim" && !subresource;
 }
@@ -30,7 +41,9 @@ export const limitRanger: AdmissionPluginFactory = (source) => {
       for (const { spec } of rangesOf(request)) {
         const limits = spec?.limits ?? [];
         const violations =
-          kind.kind === "Pod" ? podViolations(object as core.Pod, limits) : claimViolations(object as core.PersistentVolumeClaim, limits);
+          kind.kind === "Pod"
+            ? podViolations(object as core.Pod, limits)
+            : claimViolations(object as core.PersistentVolumeClaim, limits);
         const messages = [...new Set(violations)];
         if (messages.length === 0) continue;
         const why = aggregateMessages(messages);
@@ -52,15 +65,24 @@ function applyDefaults({ metadata, spec }: core.Pod, range: core.LimitRange): vo
   const fill = (container: core.Container, containerType: string) => {
     for (const [field, word] of [["requests", "request"] as const, ["limits", "limit"] as const]) {
       const specified = container.resources?.[field];
-      const missing = Object.keys(defaults[field]).filter((name) => specified?.[name] === undefined);
+      const missing = Object.keys(defaults[field]).filter(
+        (name) => specified?.[name] === undefined,
+      );
       if (missing.length === 0) continue;
-      container.resources = { ...container.resources, [field]: { ...defaults[field], ...specified } };
+      container.resources = {
+        ...container.resources,
+        [field]: { ...defaults[field], ...specified },
+      };
       set.push(`${missing.sort().join(", ")} ${word} for ${containerType} ${container.name}`);
     }
   };
   for (const container of spec.containers ?? []) fill(container, "container");
   for (const container of spec.initContainers ?? []) fill(container, "init container");
-  if (set.length > 0) metadata.annotations = { ...metadata.annotations, [ANNOTATION]: `LimitRanger plugin set: ${set.join("; ")}` };
+  if (set.length > 0)
+    metadata.annotations = {
+      ...metadata.annotations,
+      [ANNOTATION]: `LimitRanger plugin set: ${set.join("; ")}`,
+    };
 }
 
 type Violations = Iterable<string>;
@@ -69,7 +91,11 @@ function* podViolations({ spec }: core.Pod, limits: readonly core.LimitRangeItem
   for (const item of limits) {
     if (item.type === "Container")
       for (const { resources } of [...spec.containers, ...(spec.initContainers ?? [])])
-        yield* limitViolations(item, quantities(resources?.requests), quantities(resources?.limits));
+        yield* limitViolations(
+          item,
+          quantities(resources?.requests),
+          quantities(resources?.limits),
+        );
     if (item.type === "Pod")
       yield* limitViolations(
         item,
@@ -79,14 +105,24 @@ function* podViolations({ spec }: core.Pod, limits: readonly core.LimitRangeItem
   }
 }
 
-/** Replaces the containers' total CPU and memory with the pod-level values, if set. LimitRanges ignore pod overhead. */
-function withPodLevel(sum: Quantities, specified: Readonly<Record<string, string>> | undefined): Quantities {
-  for (const name of ["cpu", "memory"]) if (specified?.[name] !== undefined) sum.set(name, parseQuantity(specified[name]));
+/**
+ * Replaces the containers' total CPU and memory with the pod-level values, if set. LimitRanges
+ * ignore pod overhead.
+ */
+function withPodLevel(
+  sum: Quantities,
+  specified: Readonly<Record<string, string>> | undefined,
+): Quantities {
+  for (const name of ["cpu", "memory"])
+    if (specified?.[name] !== undefined) sum.set(name, parseQuantity(specified[name]));
   return sum;
 }
 
 /** Only a PVC's requests are checked. */
-function* claimViolations({ spec }: core.PersistentVolumeClaim, limits: readonly core.LimitRangeItem[]): Violations {
+function* claimViolations(
+  { spec }: core.PersistentVolumeClaim,
+  limits: readonly core.LimitRangeItem[],
+): Violations {
   const requests = quantities(spec?.resources?.requests);
   for (const { type, min, max } of limits) {
     if (type !== "PersistentVolumeClaim") continue;
@@ -101,15 +137,25 @@ function* claimViolations({ spec }: core.PersistentVolumeClaim, limits: readonly
   }
 }
 
-function* limitViolations(item: core.LimitRangeItem, requests: Quantities, limits: Quantities): Violations {
+function* limitViolations(
+  item: core.LimitRangeItem,
+  requests: Quantities,
+  limits: Quantities,
+): Violations {
   const { type, max, maxLimitRequestRatio } = item;
   yield* minViolations(item, requests, limits);
   for (const [name, maximum] of byName(max)) {
     const bound = `maximum ${name} usage per ${type} is ${maximum}`;
-    const [request, limit, enforced] = [requests.get(name), limits.get(name), exactMilliValue(parseQuantity(maximum))];
+    const [request, limit, enforced] = [
+      requests.get(name),
+      limits.get(name),
+      exactMilliValue(parseQuantity(maximum)),
+    ];
     if (!limit) yield `${bound}.  No limit is specified`;
-    else if (exactMilliValue(limit) > enforced) yield `${bound}, but limit is ${formatQuantity(limit)}`;
-    else if (request && exactMilliValue(request) > enforced) yield `${bound}, but request is ${formatQuantity(request)}`;
+    else if (exactMilliValue(limit) > enforced)
+      yield `${bound}, but limit is ${formatQuantity(limit)}`;
+    else if (request && exactMilliValue(request) > enforced)
+      yield `${bound}, but request is ${formatQuantity(request)}`;
   }
   for (const [name, maximum] of byName(maxLimitRequestRatio)) {
     const bound = `${name} max limit to request ratio per ${type} is ${maximum}`;
@@ -118,18 +164,29 @@ function* limitViolations(item: core.LimitRangeItem, requests: Quantities, limit
     else if (!limit?.nano) yield `${bound}, but no limit is specified or limit is 0`;
     else {
       const ratio = Number(exactMilliValue(limit)) / Number(exactMilliValue(request));
-      if (ratio * 1000 > Number(exactMilliValue(parseQuantity(maximum)))) yield `${bound}, but provided ratio is ${ratio.toFixed(6)}`;
+      if (ratio * 1000 > Number(exactMilliValue(parseQuantity(maximum))))
+        yield `${bound}, but provided ratio is ${ratio.toFixed(6)}`;
     }
   }
 }
 
-function* minViolations({ type, min }: core.LimitRangeItem, requests: Quantities, limits: Quantities): Violations {
+function* minViolations(
+  { type, min }: core.LimitRangeItem,
+  requests: Quantities,
+  limits: Quantities,
+): Violations {
   for (const [name, minimum] of byName(min)) {
     const bound = `minimum ${name} usage per ${type} is ${minimum}`;
-    const [request, limit, enforced] = [requests.get(name), limits.get(name), exactMilliValue(parseQuantity(minimum))];
+    const [request, limit, enforced] = [
+      requests.get(name),
+      limits.get(name),
+      exactMilliValue(parseQuantity(minimum)),
+    ];
     if (!request) yield `${bound}.  No request is specified`;
-    else if (exactMilliValue(request) < enforced) yield `${bound}, but request is ${formatQuantity(request)}`;
-    else if (limit && exactMilliValue(limit) < enforced) yield `${bound}, but limit is ${formatQuantity(limit)}`;
+    else if (exactMilliValue(request) < enforced)
+      yield `${bound}, but request is ${formatQuantity(request)}`;
+    else if (limit && exactMilliValue(limit) < enforced)
+      yield `${bound}, but limit is ${formatQuantity(limit)}`;
   }
 }
 

@@ -39,10 +39,20 @@ const webhooks = (clientConfig: object) => ({
   kind: "ValidatingWebhookConfiguration",
   metadata: { name: "w.static.k8s.io" },
   webhooks: [
-    { name: "w.example.com", clientConfig, rules: [rule("", "secrets")], sideEffects: "NoneOnDryRun", admissionReviewVersions: ["v1"] },
+    {
+      name: "w.example.com",
+      clientConfig,
+      rules: [rule("", "secrets")],
+      sideEffects: "NoneOnDryRun",
+      admissionReviewVersions: ["v1"],
+    },
   ],
 });
-const kinds = ["ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding", "ValidatingWebhookConfiguration"] as const;
+const kinds = [
+  "ValidatingAdmissionPolicy",
+  "ValidatingAdmissionPolicyBinding",
+  "ValidatingWebhookConfiguration",
+] as const;
 
 const write = (dir: string, ...objects: object[]) =>
   writeFileSync(join(dir, "a.yaml"), objects.map((o) => JSON.stringify(o)).join("\n---\n"));
@@ -53,13 +63,19 @@ function directory(...objects: object[]): string {
   return dir;
 }
 
-function configure(features: FeatureGates, ...plugins: [name: string, kind: string, staticManifestsDir: string][]) {
+function configure(
+  features: FeatureGates,
+  ...plugins: [name: string, kind: string, staticManifestsDir: string][]
+) {
   const config = "apiserver.config.k8s.io/v1";
   const list = plugins.map(([name, kind, staticManifestsDir]) => ({
     name,
     configuration: { apiVersion: config, kind, staticManifestsDir },
   }));
-  const path = join(directory({ apiVersion: config, kind: "AdmissionConfiguration", plugins: list }), "a.yaml");
+  const path = join(
+    directory({ apiVersion: config, kind: "AdmissionConfiguration", plugins: list }),
+    "a.yaml",
+  );
   return readAdmissionConfig(path, (file) => readFileSync(file, "utf8"), features);
 }
 
@@ -68,30 +84,51 @@ test("webhooks and policies from files apply, also to admission configurations, 
   await using peer = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response() });
   const admissionConfig = await configure(
     gates,
-    ["ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyConfiguration", directory(policy(), binding)],
-    ["ValidatingAdmissionWebhook", "WebhookAdmissionConfiguration", directory(webhooks({ url: `https://127.0.0.1:${peer.port}` }))],
+    [
+      "ValidatingAdmissionPolicy",
+      "ValidatingAdmissionPolicyConfiguration",
+      directory(policy(), binding),
+    ],
+    [
+      "ValidatingAdmissionWebhook",
+      "WebhookAdmissionConfiguration",
+      directory(webhooks({ url: `https://127.0.0.1:${peer.port}` })),
+    ],
   );
   await using s = await startApiServer({ kubernetesVersion: "1.37", admissionConfig });
   const policies = `/apis/${API_VERSION}/validatingadmissionpolicies`;
-  expect((await s.call("POST", policies, policy("mine"))).body.message).toContain("with binding 'b.static.k8s.io' denied request: frozen");
+  expect((await s.call("POST", policies, policy("mine"))).body.message).toContain(
+    "with binding 'b.static.k8s.io' denied request: frozen",
+  );
   expect((await s.call("GET", policies)).body.items).toEqual([]);
-  const secret = await s.call("POST", "/api/v1/namespaces/default/secrets", { metadata: { name: "a" } });
+  const secret = await s.call("POST", "/api/v1/namespaces/default/secrets", {
+    metadata: { name: "a" },
+  });
   expect(secret.body.message).toContain('failed calling webhook "w.example.com"');
 });
 
 test("staticManifestsDir needs its gate and an absolute path", async () => {
-  const plugin = (dir: string): [string, string, string] => ["ValidatingAdmissionWebhook", "WebhookAdmissionConfiguration", dir];
+  const plugin = (dir: string): [string, string, string] => [
+    "ValidatingAdmissionWebhook",
+    "WebhookAdmissionConfiguration",
+    dir,
+  ];
   await expect(configure(new FeatureGates({}, "1.36"), plugin(root))).rejects.toThrow(
     "needs the feature gate ManifestBasedAdmissionControlConfig",
   );
-  await expect(configure(gates, plugin("relative"))).rejects.toThrow("must be an absolute file path");
+  await expect(configure(gates, plugin("relative"))).rejects.toThrow(
+    "must be an absolute file path",
+  );
 });
 
 test.each([
   [[policy("p")], 'must have a name ending with ".static.k8s.io"'],
   [[policy(), { kind: "List", items: [policy()] }], "duplicate name"],
   [[binding], "does not exist in the manifest directory"],
-  [[policy(undefined, { paramKind: { apiVersion: "v1", kind: "ConfigMap" } })], "spec.paramKind is not supported"],
+  [
+    [policy(undefined, { paramKind: { apiVersion: "v1", kind: "ConfigMap" } })],
+    "spec.paramKind is not supported",
+  ],
   [[policy(undefined, { validations: [{ expression: "1 +" }] })], "compilation failed"],
   [[policy(undefined, { typo: 1 })], 'unknown field "spec.typo"'],
   [[webhooks({ service: { name: "a", namespace: "b" } })], "clientConfig.service is not supported"],
@@ -107,7 +144,9 @@ test("changed files are loaded, and wrong ones leave the previous manifests in f
   const namesAfter = (...objects: object[]) => {
     write(dir, ...objects);
     now += 1000;
-    return manifests.objectsOfKind("ValidatingAdmissionPolicy").map(({ metadata }) => metadata.name);
+    return manifests
+      .objectsOfKind("ValidatingAdmissionPolicy")
+      .map(({ metadata }) => metadata.name);
   };
   expect(namesAfter(policy("q.static.k8s.io"))).toEqual(["q.static.k8s.io"]);
   expect(namesAfter(policy("wrong"))).toEqual(["q.static.k8s.io"]);
@@ -120,12 +159,22 @@ test.each([
   ["ByName", "a.example.com"],
 ] as const)("with staticOrder %s, the first mutating webhook is %s", async (order, first) => {
   await using peer = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response() });
-  const own = { ...webhooks({ url: `https://127.0.0.1:${peer.port}` }), kind: "MutatingWebhookConfiguration" };
+  const own = {
+    ...webhooks({ url: `https://127.0.0.1:${peer.port}` }),
+    kind: "MutatingWebhookConfiguration",
+  };
   const files = new ManifestDirectory(directory(own), ["MutatingWebhookConfiguration"], gates);
-  const admissionConfig = { MutatingAdmissionWebhook: { objectsOfKind: (kind: string) => files.objectsOfKind(kind), order } };
+  const admissionConfig = {
+    MutatingAdmissionWebhook: { objectsOfKind: (kind: string) => files.objectsOfKind(kind), order },
+  };
   await using s = await startApiServer({ kubernetesVersion: "1.38", admissionConfig });
-  const stored = { metadata: { name: "a" }, webhooks: [{ ...own.webhooks[0], name: "a.example.com" }] };
+  const stored = {
+    metadata: { name: "a" },
+    webhooks: [{ ...own.webhooks[0], name: "a.example.com" }],
+  };
   await s.call("POST", `/apis/${API_VERSION}/mutatingwebhookconfigurations`, stored);
-  const secret = await s.call("POST", "/api/v1/namespaces/default/secrets", { metadata: { name: "a" } });
+  const secret = await s.call("POST", "/api/v1/namespaces/default/secrets", {
+    metadata: { name: "a" },
+  });
   expect(secret.body.message).toContain(`failed calling webhook "${first}"`);
 });

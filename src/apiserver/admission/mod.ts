@@ -1,8 +1,14 @@
-// Admission control mutates or rejects authorized requests before they are stored. Start with the table of plugins below.
+// Admission control mutates or rejects authorized requests before they are stored. Start with the
+// table of plugins below.
 
 import type { ApiServerSettings } from "../model/settings.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
-import { certificateApproval, certificateSigning, certificateSubjectRestriction, clusterTrustBundleAttest } from "./certificates.ts";
+import {
+  certificateApproval,
+  certificateSigning,
+  certificateSubjectRestriction,
+  clusterTrustBundleAttest,
+} from "./certificates.ts";
 import { Chain } from "./chain.ts";
 import { eventRateLimit } from "./event-rate-limit.ts";
 import { imagePolicyWebhook } from "./image-policy.ts";
@@ -30,11 +36,17 @@ import { defaultTolerationSeconds, priority, runtimeClass } from "./pods.ts";
 import { mutatingAdmissionPolicy, validatingAdmissionPolicy } from "./policies/mod.ts";
 import { resourceQuota } from "./quota/mod.ts";
 import { serviceAccount } from "./service-account.ts";
-import { defaultStorageClass, persistentVolumeClaimResize, storageObjectInUseProtection } from "./storage.ts";
+import {
+  defaultStorageClass,
+  persistentVolumeClaimResize,
+  storageObjectInUseProtection,
+} from "./storage.ts";
 import { defaultIngressClass, podTopologyLabels } from "./topology.ts";
 import { mutatingAdmissionWebhook, validatingAdmissionWebhook } from "./webhooks/mod.ts";
 
-/** Every plugin by upstream's name, as --enable-admission-plugins takes it, and in upstream's order. */
+/**
+ * Every plugin by upstream's name, as --enable-admission-plugins takes it, and in upstream's order.
+ */
 const table: Readonly<Record<string, AdmissionPluginFactory>> = {
   AlwaysAdmit: () => ({}),
   NamespaceAutoProvision: namespaceAutoProvision,
@@ -77,9 +89,26 @@ const table: Readonly<Record<string, AdmissionPluginFactory>> = {
 };
 
 const offByDefault: readonly string[] = [
-  ...["AlwaysAdmit", "AlwaysDeny", "AlwaysPullImages", "DenyServiceExternalIPs", "ExtendedResourceToleration"],
-  ...["EventRateLimit", "ImagePolicyWebhook", "LimitPodHardAntiAffinityTopology", "NamespaceAutoProvision", "NamespaceExists"],
-  ...["NodeRestriction", "OwnerReferencesPermissionEnforcement", "PodNodeSelector", "PodTolerationRestriction"],
+  ...[
+    "AlwaysAdmit",
+    "AlwaysDeny",
+    "AlwaysPullImages",
+    "DenyServiceExternalIPs",
+    "ExtendedResourceToleration",
+  ],
+  ...[
+    "EventRateLimit",
+    "ImagePolicyWebhook",
+    "LimitPodHardAntiAffinityTopology",
+    "NamespaceAutoProvision",
+    "NamespaceExists",
+  ],
+  ...[
+    "NodeRestriction",
+    "OwnerReferencesPermissionEnforcement",
+    "PodNodeSelector",
+    "PodTolerationRestriction",
+  ],
 ];
 
 export const admissionPlugins: readonly string[] = Object.keys(table);
@@ -96,9 +125,14 @@ export class Admission {
       enabled = [],
       disabled = [],
       configured = {},
-    }: { enabled?: readonly string[]; disabled?: readonly string[]; configured?: PluginConfigurations } = {},
+    }: {
+      enabled?: readonly string[];
+      disabled?: readonly string[];
+      configured?: PluginConfigurations;
+    } = {},
   ) {
-    const isOn = (name: string) => !disabled.includes(name) && (enabled.includes(name) || !offByDefault.includes(name));
+    const isOn = (name: string) =>
+      !disabled.includes(name) && (enabled.includes(name) || !offByDefault.includes(name));
     const plugins = Object.entries(table).flatMap(([name, make]) =>
       isOn(name) ? [[name, make(source, settings, configured)] as const] : [],
     );

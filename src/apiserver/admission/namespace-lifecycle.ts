@@ -1,4 +1,5 @@
-// NamespaceLifecycle rejects new objects in missing or terminating namespaces, and the deletion of system namespaces.
+// NamespaceLifecycle rejects new objects in missing or terminating namespaces, and the deletion of
+// system namespaces.
 import type * as core from "../../api/gen/core/v1.ts";
 import { forbidden, notFound, StatusError } from "../../api/status.ts";
 import type { AdmissionPluginFactory } from "./model/admission.ts";
@@ -17,7 +18,9 @@ export const namespaceLifecycle: AdmissionPluginFactory = (source) => ({
     // Reviews are exempt, because they are never stored.
     if (kind.kind === "LocalSubjectAccessReview") return;
     const namespace = object.metadata.namespace ?? "";
-    const found = (await source.get("", "namespaces", undefined, namespace)) as core.Namespace | undefined;
+    const found = (await source.get("", "namespaces", undefined, namespace)) as
+      | core.Namespace
+      | undefined;
     if (!found) throw notFound({ resource: "namespaces" }, namespace);
     if (found.status?.phase !== "Terminating" && !found.metadata.deletionTimestamp) return;
     const error = forbidden(
@@ -29,7 +32,13 @@ export const namespaceLifecycle: AdmissionPluginFactory = (source) => ({
       ...error.status,
       details: {
         ...error.status.details,
-        causes: [{ reason: "NamespaceTerminating", message: `namespace ${namespace} is being terminated`, field: "metadata.namespace" }],
+        causes: [
+          {
+            reason: "NamespaceTerminating",
+            message: `namespace ${namespace} is being terminated`,
+            field: "metadata.namespace",
+          },
+        ],
       },
     });
   },

@@ -1,4 +1,5 @@
-// TaintNodesByCondition taints new nodes as not ready. The node lifecycle controller removes the taint.
+// TaintNodesByCondition taints new nodes as not ready. The node lifecycle controller removes the
+// taint.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { nodeTaints } from "../../api/rules/well-known.ts";
@@ -12,6 +13,7 @@ export const taintNodesByCondition: AdmissionPluginFactory = () => ({
     const node = object as core.Node;
     node.spec ??= {};
     const taints = node.spec.taints ?? [];
-    if (!taints.some((t) => t.key === notReady.key && t.effect === notReady.effect)) node.spec.taints = [...taints, { ...notReady }];
+    if (!taints.some((t) => t.key === notReady.key && t.effect === notReady.effect))
+      node.spec.taints = [...taints, { ...notReady }];
   },
 });

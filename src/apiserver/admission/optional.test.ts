@@ -21,7 +21,12 @@ beforeAll(async () => {
     disabledAdmission: ["DefaultTolerationSeconds", "ServiceAccount"],
     tokens: [{ token: "jane", user: "jane" }],
   });
-  await s.call("PATCH", "/api/v1/namespaces/default", { metadata: { annotations } }, "application/merge-patch+json");
+  await s.call(
+    "PATCH",
+    "/api/v1/namespaces/default",
+    { metadata: { annotations } },
+    "application/merge-patch+json",
+  );
 });
 afterAll(async () => {
   await s?.[Symbol.asyncDispose]();
@@ -33,40 +38,86 @@ const make = async (plural: string, object: object, path = NAMESPACE) => {
 };
 let created = 0;
 const pod = (spec: object = {}) =>
-  make("pods", { metadata: { name: `p${created++}` }, spec: { containers: [{ name: "c", image: "c:1" }], ...spec } });
+  make("pods", {
+    metadata: { name: `p${created++}` },
+    spec: { containers: [{ name: "c", image: "c:1" }], ...spec },
+  });
 
 test("pods get their namespace's defaults, and always pull images", async () => {
   const requests = { "acme.io/gpu": "1" };
-  const found = await pod({ containers: [{ name: "c", image: "c:1", resources: { requests, limits: requests } }] });
+  const found = await pod({
+    containers: [{ name: "c", image: "c:1", resources: { requests, limits: requests } }],
+  });
   expect(found.spec.containers[0].imagePullPolicy).toBe("Always");
   expect(found.spec.nodeSelector).toEqual({ pool: "a" });
   expect(found.spec.tolerations.map((t: { key: string }) => t.key)).toEqual(["a", "acme.io/gpu"]);
-  expect(await pod({ nodeSelector: { pool: "b" } })).toContain("conflicts with its namespace node label selector");
-  expect(await pod({ tolerations: [{ key: "b", operator: "Exists" }] })).toContain("conflict with its namespace whitelist");
-  const requiredDuringSchedulingIgnoredDuringExecution = [{ labelSelector: {}, topologyKey: "zone" }];
-  expect(await pod({ affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution } } })).toContain("TopologyKey zone");
+  expect(await pod({ nodeSelector: { pool: "b" } })).toContain(
+    "conflicts with its namespace node label selector",
+  );
+  expect(await pod({ tolerations: [{ key: "b", operator: "Exists" }] })).toContain(
+    "conflict with its namespace whitelist",
+  );
+  const requiredDuringSchedulingIgnoredDuringExecution = [
+    { labelSelector: {}, topologyKey: "zone" },
+  ];
+  expect(
+    await pod({
+      affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution } },
+    }),
+  ).toContain("TopologyKey zone");
 });
 
 test("a Service cannot set externalIPs", async () => {
-  const service = { metadata: { name: "s" }, spec: { ports: [{ port: 80 }], externalIPs: ["192.0.2.9"] } };
-  expect(await make("services", service)).toContain("Use of external IPs is denied by admission control");
+  const service = {
+    metadata: { name: "s" },
+    spec: { ports: [{ port: 80 }], externalIPs: ["192.0.2.9"] },
+  };
+  expect(await make("services", service)).toContain(
+    "Use of external IPs is denied by admission control",
+  );
 });
 
 test("a PVC gets the default class and a finalizer, and expands only if its class allows", async () => {
   const classes = "/apis/storage.k8s.io/v1";
   const isDefault = { "storageclass.kubernetes.io/is-default-class": "true" };
-  await make("storageclasses", { metadata: { name: "main", annotations: isDefault }, provisioner: "a.com/b" }, classes);
+  await make(
+    "storageclasses",
+    { metadata: { name: "main", annotations: isDefault }, provisioner: "a.com/b" },
+    classes,
+  );
   const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
   const claim = await make("persistentvolumeclaims", { metadata: { name: "c" }, spec });
-  expect([claim.spec.storageClassName, claim.metadata.finalizers]).toEqual(["main", ["kubernetes.io/pvc-protection"]]);
+  expect([claim.spec.storageClassName, claim.metadata.finalizers]).toEqual([
+    "main",
+    ["kubernetes.io/pvc-protection"],
+  ]);
   const grow = async () => {
     const patch = { spec: { resources: { requests: { storage: "2Gi" } } } };
-    return (await s.call("PATCH", `${NAMESPACE}/persistentvolumeclaims/c`, patch, "application/merge-patch+json")).body;
+    return (
+      await s.call(
+        "PATCH",
+        `${NAMESPACE}/persistentvolumeclaims/c`,
+        patch,
+        "application/merge-patch+json",
+      )
+    ).body;
   };
   const bound = { status: { phase: "Bound" } };
-  await s.call("PATCH", `${NAMESPACE}/persistentvolumeclaims/c/status`, bound, "application/merge-patch+json");
-  expect((await grow()).message).toContain("the storageclass that provisions the pvc must support resize");
-  await s.call("PATCH", `${classes}/storageclasses/main`, { allowVolumeExpansion: true }, "application/merge-patch+json");
+  await s.call(
+    "PATCH",
+    `${NAMESPACE}/persistentvolumeclaims/c/status`,
+    bound,
+    "application/merge-patch+json",
+  );
+  expect((await grow()).message).toContain(
+    "the storageclass that provisions the pvc must support resize",
+  );
+  await s.call(
+    "PATCH",
+    `${classes}/storageclasses/main`,
+    { allowVolumeExpansion: true },
+    "application/merge-patch+json",
+  );
   expect((await grow()).spec.resources.requests.storage).toBe("2Gi");
 });
 
@@ -77,12 +128,24 @@ test("blockOwnerDeletion needs permission to update the owner's finalizers", asy
   const subjects = [{ kind: "User", name: "jane" }];
   await make(
     "rolebindings",
-    { metadata: { name: "r" }, roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name: "r" }, subjects },
+    {
+      metadata: { name: "r" },
+      roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name: "r" },
+      subjects,
+    },
     rbac,
   );
   const owner = await make("configmaps", { metadata: { name: "owner" } });
   const create = async (name: string, blockOwnerDeletion: boolean) => {
-    const ownerReferences = [{ apiVersion: "v1", kind: "ConfigMap", name: "owner", uid: owner.metadata.uid, blockOwnerDeletion }];
+    const ownerReferences = [
+      {
+        apiVersion: "v1",
+        kind: "ConfigMap",
+        name: "owner",
+        uid: owner.metadata.uid,
+        blockOwnerDeletion,
+      },
+    ];
     const response = await fetch(`${s.server}${NAMESPACE}/configmaps`, {
       method: "POST",
       headers: { authorization: "Bearer jane", "content-type": "application/json" },

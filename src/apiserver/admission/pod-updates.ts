@@ -11,12 +11,16 @@ import type { AdmissionPluginFactory, AdmissionSource } from "./model/admission.
 function changedPod({ kind, operation, object, old }: AdmissionRequest): core.Pod | undefined {
   if (operation !== "update" || kind.group !== "" || kind.kind !== "Pod") return undefined;
   const pod = object as core.Pod;
-  return pod.spec.nodeName && pod.metadata.generation !== old?.metadata.generation ? pod : undefined;
+  return pod.spec.nodeName && pod.metadata.generation !== old?.metadata.generation
+    ? pod
+    : undefined;
 }
 
 function forbiddenError(pod: core.Pod, why: string, cause?: string): StatusError {
   const { status } = forbidden({ resource: "pods" }, pod.metadata.name ?? "", why);
-  return new StatusError(cause ? { ...status, details: { ...status.details, causes: [{ reason: cause }] } } : status);
+  return new StatusError(
+    cause ? { ...status, details: { ...status.details, causes: [{ reason: cause }] } } : status,
+  );
 }
 
 async function nodeOf(pod: core.Pod, source: AdmissionSource): Promise<core.Node> {
@@ -25,7 +29,11 @@ async function nodeOf(pod: core.Pod, source: AdmissionSource): Promise<core.Node
   return node as core.Node;
 }
 
-async function checkFeatures(pod: core.Pod, needed: readonly string[], source: AdmissionSource): Promise<void> {
+async function checkFeatures(
+  pod: core.Pod,
+  needed: readonly string[],
+  source: AdmissionSource,
+): Promise<void> {
   const missing = missingFeatures(needed, (await nodeOf(pod, source)).status?.declaredFeatures);
   if (missing.length > 0)
     throw forbiddenError(
@@ -36,7 +44,10 @@ async function checkFeatures(pod: core.Pod, needed: readonly string[], source: A
 
 export const nodeDeclaredFeatureValidator: AdmissionPluginFactory = (source) => ({
   validate(request) {
-    const pod = request.subresource === "resize" && source.gates.enabled("NodeDeclaredFeatures") && changedPod(request);
+    const pod =
+      request.subresource === "resize" &&
+      source.gates.enabled("NodeDeclaredFeatures") &&
+      changedPod(request);
     const needed = pod ? featuresRequiredByUpdate((request.old as core.Pod).spec, pod.spec) : [];
     if (pod && needed.length > 0) return checkFeatures(pod, needed, source);
   },
@@ -53,16 +64,28 @@ async function checkResize(pod: core.Pod, source: AdmissionSource): Promise<void
     );
   const requests = podRequests(pod.spec);
   const exceeded = ["cpu", "memory"].flatMap((name) => {
-    const [requested, allocatable] = [requests.get(name) ?? 0, resourceAmount(name, status?.allocatable?.[name] ?? 0)];
-    return requested > allocatable ? [`${name}, requested: ${requested}, allocatable: ${allocatable}`] : [];
+    const [requested, allocatable] = [
+      requests.get(name) ?? 0,
+      resourceAmount(name, status?.allocatable?.[name] ?? 0),
+    ];
+    return requested > allocatable
+      ? [`${name}, requested: ${requested}, allocatable: ${allocatable}`]
+      : [];
   });
   if (exceeded.length > 0)
-    throw forbiddenError(pod, `node didn't have enough allocatable resources: ${exceeded.join("; ")}`, "NodeCapacity");
+    throw forbiddenError(
+      pod,
+      `node didn't have enough allocatable resources: ${exceeded.join("; ")}`,
+      "NodeCapacity",
+    );
 }
 
 export const podResizeValidator: AdmissionPluginFactory = (source) => ({
   validate(request) {
-    const pod = request.subresource === "resize" && source.gates.has("PodResizeValidator") && changedPod(request);
+    const pod =
+      request.subresource === "resize" &&
+      source.gates.has("PodResizeValidator") &&
+      changedPod(request);
     if (pod) return checkResize(pod, source);
   },
 });

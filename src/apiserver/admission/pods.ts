@@ -1,4 +1,5 @@
-// The admission plugins DefaultTolerationSeconds, Priority and RuntimeClass, which set pod fields from cluster-wide configuration.
+// The admission plugins DefaultTolerationSeconds, Priority and RuntimeClass, which set pod fields
+// from cluster-wide configuration.
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -10,29 +11,50 @@ import { forbidden } from "../../api/status.ts";
 import { type AdmissionPluginFactory, isPodCreate, isPodWrite } from "./model/admission.ts";
 
 /** Adds default tolerations for the not-ready and unreachable taints. */
-export const defaultTolerationSeconds: AdmissionPluginFactory = (_, { notReadyToleration, unreachableToleration }) => ({
+export const defaultTolerationSeconds: AdmissionPluginFactory = (
+  _,
+  { notReadyToleration, unreachableToleration },
+) => ({
   admit(request) {
     if (!isPodWrite(request)) return;
     const { spec } = request.object as unknown as core.Pod;
     const tolerations = spec.tolerations ?? [];
     const add = (key: string, tolerationSeconds: number) => {
-      if (!tolerations.some((t) => (t.key === key || !t.key) && (t.effect === "NoExecute" || !t.effect)))
-        spec.tolerations = [...(spec.tolerations ?? []), { key, operator: "Exists", effect: "NoExecute", tolerationSeconds }];
+      if (
+        !tolerations.some(
+          (t) => (t.key === key || !t.key) && (t.effect === "NoExecute" || !t.effect),
+        )
+      )
+        spec.tolerations = [
+          ...(spec.tolerations ?? []),
+          { key, operator: "Exists", effect: "NoExecute", tolerationSeconds },
+        ];
     };
     add(nodeTaints.notReady, notReadyToleration);
     add(nodeTaints.unreachable, unreachableToleration);
   },
 });
 
-/** The default PriorityClass. If concurrent writes have left several defaults, returns the class with the lowest value. */
-function defaultClass(source: Parameters<AdmissionPluginFactory>[0]): scheduling.PriorityClass | undefined {
+/**
+ * The default PriorityClass. If concurrent writes have left several defaults, returns the class
+ * with the lowest value.
+ */
+function defaultClass(
+  source: Parameters<AdmissionPluginFactory>[0],
+): scheduling.PriorityClass | undefined {
   let found: scheduling.PriorityClass | undefined;
-  for (const c of source.list("scheduling.k8s.io", "priorityclasses") as Iterable<scheduling.PriorityClass>)
+  for (const c of source.list(
+    "scheduling.k8s.io",
+    "priorityclasses",
+  ) as Iterable<scheduling.PriorityClass>)
     if (c.globalDefault && (!found || c.value < found.value)) found = c;
   return found;
 }
 
-/** Resolves a pod's priorityClassName to a priority. Also protects system classes, and allows only one default class. */
+/**
+ * Resolves a pod's priorityClassName to a priority. Also protects system classes, and allows only
+ * one default class.
+ */
 export const priority: AdmissionPluginFactory = (source) => ({
   async admit(request) {
     if (!isPodWrite(request)) return;
@@ -46,9 +68,12 @@ export const priority: AdmissionPluginFactory = (source) => ({
     }
     let found: scheduling.PriorityClass | undefined;
     if (pod.spec.priorityClassName) {
-      found = (await source.get("scheduling.k8s.io", "priorityclasses", undefined, pod.spec.priorityClassName)) as
-        | scheduling.PriorityClass
-        | undefined;
+      found = (await source.get(
+        "scheduling.k8s.io",
+        "priorityclasses",
+        undefined,
+        pod.spec.priorityClassName,
+      )) as scheduling.PriorityClass | undefined;
       if (!found)
         throw forbidden(
           { resource: "pods" },
@@ -82,22 +107,32 @@ export const priority: AdmissionPluginFactory = (source) => ({
     if (kind.kind !== "PriorityClass" || kind.group !== "scheduling.k8s.io") return;
     const { metadata, globalDefault } = object as scheduling.PriorityClass;
     const { name = "" } = metadata;
-    const refuse = (why: string) => forbidden({ group: kind.group, resource: kind.plural }, name, why);
+    const refuse = (why: string) =>
+      forbidden({ group: kind.group, resource: kind.plural }, name, why);
     if (operation === "delete") {
-      if (name.startsWith("system-")) throw refuse("this is a system priority class and cannot be deleted");
+      if (name.startsWith("system-"))
+        throw refuse("this is a system priority class and cannot be deleted");
       return;
     }
     const other = globalDefault && defaultClass(source)?.metadata.name;
     if (other && (operation === "create" || other !== name))
-      throw refuse(`PriorityClass ${other} is already marked as default. Only one default can exist`);
+      throw refuse(
+        `PriorityClass ${other} is already marked as default. Only one default can exist`,
+      );
   },
 });
 
-const rejected = (pod: core.Pod, why: string) => forbidden({ resource: "pods" }, pod.metadata.name ?? "", `pod rejected: ${why}`);
+const rejected = (pod: core.Pod, why: string) =>
+  forbidden({ resource: "pods" }, pod.metadata.name ?? "", `pod rejected: ${why}`);
 
-async function classOf(source: Parameters<AdmissionPluginFactory>[0], pod: core.Pod): Promise<nodeV1.RuntimeClass> {
+async function classOf(
+  source: Parameters<AdmissionPluginFactory>[0],
+  pod: core.Pod,
+): Promise<nodeV1.RuntimeClass> {
   const className = pod.spec.runtimeClassName!;
-  const found = (await source.get("node.k8s.io", "runtimeclasses", undefined, className)) as nodeV1.RuntimeClass | undefined;
+  const found = (await source.get("node.k8s.io", "runtimeclasses", undefined, className)) as
+    | nodeV1.RuntimeClass
+    | undefined;
   if (!found) throw rejected(pod, `RuntimeClass "${className}" not found`);
   return found;
 }
@@ -107,7 +142,9 @@ function checkOverhead(pod: core.Pod, expected: core.PodSpec["overhead"] = {}): 
   const isSame =
     Object.keys(overhead).length === Object.keys(expected).length &&
     Object.entries(expected).every(
-      ([name, value]) => overhead[name] !== undefined && addQuantity(overhead[name], "0") === addQuantity(value, "0"),
+      ([name, value]) =>
+        overhead[name] !== undefined &&
+        addQuantity(overhead[name], "0") === addQuantity(value, "0"),
     );
   if (!isSame) throw rejected(pod, "Pod's Overhead doesn't match RuntimeClass's defined Overhead");
 }
@@ -120,8 +157,12 @@ export const runtimeClass: AdmissionPluginFactory = (source) => ({
     const pod = request.object as unknown as core.Pod;
     const found = pod.spec.runtimeClassName ? await classOf(source, pod) : undefined;
     if (found?.overhead) return checkOverhead(pod, found.overhead.podFixed);
-    // As upstream, `overhead: {}` counts as set. Decoding drops empty maps, so also check the request body.
-    if (pod.spec.overhead || (request.options?.requestBody as Partial<core.Pod> | undefined)?.spec?.overhead)
+    // As upstream, `overhead: {}` counts as set. Decoding drops empty maps, so also check the
+    // request body.
+    if (
+      pod.spec.overhead ||
+      (request.options?.requestBody as Partial<core.Pod> | undefined)?.spec?.overhead
+    )
       throw rejected(pod, "Pod Overhead set without corresponding RuntimeClass defined Overhead");
   },
   async admit(request) {
@@ -145,7 +186,9 @@ export const runtimeClass: AdmissionPluginFactory = (source) => ({
     }
     const existing = pod.spec.tolerations ?? [];
     // Skip tolerations that the pod already has, so that reinvoking this plugin adds no duplicates.
-    const missing = (found.scheduling?.tolerations ?? []).filter((t) => !existing.some((o) => deepEqual(o, t)));
+    const missing = (found.scheduling?.tolerations ?? []).filter(
+      (t) => !existing.some((o) => deepEqual(o, t)),
+    );
     if (missing.length > 0) pod.spec.tolerations = [...existing, ...missing.map((t) => ({ ...t }))];
   },
 });

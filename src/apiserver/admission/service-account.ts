@@ -1,5 +1,6 @@
-// The ServiceAccount admission plugin. It defaults a pod's serviceAccountName, mounts the service account's token
-// unless automountServiceAccountToken is false, and limits the Secrets that a pod may reference.
+// The ServiceAccount admission plugin. It defaults a pod's serviceAccountName, mounts the service
+// account's token unless automountServiceAccountToken is false, and limits the Secrets that a pod
+// may reference.
 
 import { deepFreeze } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -7,7 +8,11 @@ import { randomSuffix } from "../../api/rules/generated-names.ts";
 import { secretsOf } from "../../api/rules/pod-references.ts";
 import { initAndRegularContainers, isMirrorPod } from "../../api/rules/pods.ts";
 import { forbidden, unknownError } from "../../api/status.ts";
-import { type AdmissionPluginFactory, type AdmissionSource, isPodCreate } from "./model/admission.ts";
+import {
+  type AdmissionPluginFactory,
+  type AdmissionSource,
+  isPodCreate,
+} from "./model/admission.ts";
 import { mountableSecretsViolation } from "./mountable-secrets.ts";
 
 const MOUNT_PATH = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -20,20 +25,32 @@ const projected: core.ProjectedVolumeSource = deepFreeze({
   sources: [
     { serviceAccountToken: { expirationSeconds: EXPIRATION_SECONDS, path: "token" } },
     { configMap: { name: "kube-root-ca.crt", items: [{ key: "ca.crt", path: "ca.crt" }] } },
-    { downwardAPI: { items: [{ path: "namespace", fieldRef: { apiVersion: "v1", fieldPath: "metadata.namespace" } }] } },
+    {
+      downwardAPI: {
+        items: [
+          { path: "namespace", fieldRef: { apiVersion: "v1", fieldPath: "metadata.namespace" } },
+        ],
+      },
+    },
   ],
   defaultMode: 0o644,
 });
 
-const projectsToken = (volume: core.Volume): boolean => !!volume.projected?.sources?.some((s) => s.serviceAccountToken);
+const projectsToken = (volume: core.Volume): boolean =>
+  !!volume.projected?.sources?.some((s) => s.serviceAccountToken);
 
 function mountToken(pod: core.Pod): void {
-  const existing = pod.spec.volumes?.find((v) => v.name.startsWith(NAME_PREFIX) && projectsToken(v));
+  const existing = pod.spec.volumes?.find(
+    (v) => v.name.startsWith(NAME_PREFIX) && projectsToken(v),
+  );
   const volume = existing ?? { name: `${NAME_PREFIX}${randomSuffix()}`, projected };
   let used = false;
   for (const c of initAndRegularContainers(pod.spec)) {
     if (c.volumeMounts?.some((m) => m.mountPath === MOUNT_PATH)) continue;
-    c.volumeMounts = [...(c.volumeMounts ?? []), { name: volume.name, readOnly: true, mountPath: MOUNT_PATH }];
+    c.volumeMounts = [
+      ...(c.volumeMounts ?? []),
+      { name: volume.name, readOnly: true, mountPath: MOUNT_PATH },
+    ];
     used = true;
   }
   if (used && !existing) pod.spec.volumes = [...(pod.spec.volumes ?? []), volume];
@@ -47,15 +64,27 @@ function reject(pod: core.Pod, why: string): never {
 function validateMirrorPod(pod: core.Pod): void {
   if (pod.spec.serviceAccountName) reject(pod, "a mirror pod may not reference service accounts");
   if (secretsOf(pod).size > 0) reject(pod, "a mirror pod may not reference secrets");
-  if (pod.spec.volumes?.some(projectsToken)) reject(pod, "a mirror pod may not use ServiceAccountToken volume projections");
+  if (pod.spec.volumes?.some(projectsToken))
+    reject(pod, "a mirror pod may not use ServiceAccountToken volume projections");
 }
 
-async function serviceAccountOf(source: AdmissionSource, pod: core.Pod): Promise<core.ServiceAccount> {
+async function serviceAccountOf(
+  source: AdmissionSource,
+  pod: core.Pod,
+): Promise<core.ServiceAccount> {
   const { namespace } = pod.metadata;
   const name = pod.spec.serviceAccountName;
   if (!name) reject(pod, `no service account specified for pod ${namespace}/${pod.metadata.name}`);
-  const account = (await source.get("", "serviceaccounts", namespace, name)) as core.ServiceAccount | undefined;
-  return account ?? reject(pod, `error looking up service account ${namespace}/${name}: serviceaccount "${name}" not found`);
+  const account = (await source.get("", "serviceaccounts", namespace, name)) as
+    | core.ServiceAccount
+    | undefined;
+  return (
+    account ??
+    reject(
+      pod,
+      `error looking up service account ${namespace}/${name}: serviceaccount "${name}" not found`,
+    )
+  );
 }
 
 export const serviceAccount: AdmissionPluginFactory = (source) => ({
@@ -66,7 +95,8 @@ export const serviceAccount: AdmissionPluginFactory = (source) => ({
     pod.spec.serviceAccountName ||= "default";
     pod.spec.serviceAccount = pod.spec.serviceAccountName;
     const account = await serviceAccountOf(source, pod);
-    if (pod.spec.automountServiceAccountToken ?? account.automountServiceAccountToken ?? true) mountToken(pod);
+    if (pod.spec.automountServiceAccountToken ?? account.automountServiceAccountToken ?? true)
+      mountToken(pod);
     if (!pod.spec.imagePullSecrets?.length && account.imagePullSecrets?.length)
       pod.spec.imagePullSecrets = account.imagePullSecrets.map((s) => ({ ...s }));
   },
@@ -78,7 +108,10 @@ export const serviceAccount: AdmissionPluginFactory = (source) => ({
       if (violation) reject(pod, violation);
     } else if (request.subresource === "ephemeralcontainers") {
       const { ephemeralContainers } = pod.spec;
-      const violation = mountableSecretsViolation({ ephemeralContainers }, await serviceAccountOf(source, pod));
+      const violation = mountableSecretsViolation(
+        { ephemeralContainers },
+        await serviceAccountOf(source, pod),
+      );
       // Upstream responds with 500 here, not 403.
       if (violation) throw unknownError(violation);
     }

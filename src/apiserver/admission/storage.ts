@@ -10,14 +10,19 @@ import { newestDefault } from "./topology.ts";
 
 const CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class";
 
-const isClaim = ({ kind, subresource }: AdmissionRequest) => kind.group === "" && kind.kind === "PersistentVolumeClaim" && !subresource;
+const isClaim = ({ kind, subresource }: AdmissionRequest) =>
+  kind.group === "" && kind.kind === "PersistentVolumeClaim" && !subresource;
 
 /** Assigns the default StorageClass to a PVC without one. The newest default wins. */
 export const defaultStorageClass: AdmissionPluginFactory = (source) => ({
   admit(request) {
     if (!isClaim(request) || request.operation !== "create") return;
     const { metadata, spec } = request.object as core.PersistentVolumeClaim;
-    if (metadata.annotations?.[CLASS_ANNOTATION] !== undefined || spec.storageClassName !== undefined) return;
+    if (
+      metadata.annotations?.[CLASS_ANNOTATION] !== undefined ||
+      spec.storageClassName !== undefined
+    )
+      return;
     const found = newestDefault(source.list("storage.k8s.io", "storageclasses"), [
       "storageclass.kubernetes.io/is-default-class",
       "storageclass.beta.kubernetes.io/is-default-class",
@@ -26,24 +31,32 @@ export const defaultStorageClass: AdmissionPluginFactory = (source) => ({
   },
 });
 
-const classOf = ({ metadata, spec }: core.PersistentVolumeClaim) => metadata.annotations?.[CLASS_ANNOTATION] ?? spec.storageClassName ?? "";
+const classOf = ({ metadata, spec }: core.PersistentVolumeClaim) =>
+  metadata.annotations?.[CLASS_ANNOTATION] ?? spec.storageClassName ?? "";
 
 /** A PVC may grow only if its StorageClass allows volume expansion. */
 export const persistentVolumeClaimResize: AdmissionPluginFactory = (source) => ({
   async validate(request) {
     if (!isClaim(request) || request.operation !== "update" || !request.old) return;
     const [claim, old] = [request.object, request.old] as core.PersistentVolumeClaim[];
-    const size = (c: core.PersistentVolumeClaim | undefined) => c?.spec.resources?.requests?.storage ?? "0";
+    const size = (c: core.PersistentVolumeClaim | undefined) =>
+      c?.spec.resources?.requests?.storage ?? "0";
     if (compareQuantity(size(claim), size(old)) <= 0) return;
-    const refuse = (why: string) => forbidden({ resource: "persistentvolumeclaims" }, claim!.metadata.name ?? "", why);
-    if (old!.status?.phase !== "Bound") throw refuse("Only bound persistent volume claims can be expanded");
+    const refuse = (why: string) =>
+      forbidden({ resource: "persistentvolumeclaims" }, claim!.metadata.name ?? "", why);
+    if (old!.status?.phase !== "Bound")
+      throw refuse("Only bound persistent volume claims can be expanded");
     const name = classOf(claim!);
     const found =
       name && name === classOf(old!)
-        ? ((await source.get("storage.k8s.io", "storageclasses", undefined, name)) as storage.StorageClass | undefined)
+        ? ((await source.get("storage.k8s.io", "storageclasses", undefined, name)) as
+            | storage.StorageClass
+            | undefined)
         : undefined;
     if (!found?.allowVolumeExpansion)
-      throw refuse("only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize");
+      throw refuse(
+        "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize",
+      );
   },
 });
 
@@ -51,7 +64,13 @@ export const persistentVolumeClaimResize: AdmissionPluginFactory = (source) => (
 export const storageObjectInUseProtection: AdmissionPluginFactory = () => ({
   admit({ operation, kind, subresource, object }) {
     const finalizer = storageFinalizers[kind.plural as keyof typeof storageFinalizers];
-    if (operation !== "create" || subresource || !finalizer || (kind.group !== "" && kind.group !== "storage.k8s.io")) return;
+    if (
+      operation !== "create" ||
+      subresource ||
+      !finalizer ||
+      (kind.group !== "" && kind.group !== "storage.k8s.io")
+    )
+      return;
     const { finalizers = [] } = object.metadata;
     if (!finalizers.includes(finalizer)) object.metadata.finalizers = [...finalizers, finalizer];
   },

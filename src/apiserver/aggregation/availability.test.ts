@@ -1,10 +1,18 @@
 import { expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
 import { WatchCache } from "../storage/watch-cache.ts";
-import { allChecksPassed, failedCheck, localAvailability, serviceProblem, withAvailable } from "./availability.ts";
+import {
+  allChecksPassed,
+  failedCheck,
+  localAvailability,
+  serviceProblem,
+  withAvailable,
+} from "./availability.ts";
 import type { RemoteService } from "./service-resolver.ts";
 
-const service = { spec: { service: { namespace: "tools", name: "other", port: 443 } } } as unknown as RemoteService;
+const service = {
+  spec: { service: { namespace: "tools", name: "other", port: 443 } },
+} as unknown as RemoteService;
 
 function problem(spec: object | undefined, slice?: object) {
   const of = (name: string, labels: object, object: object | undefined) => {
@@ -18,14 +26,20 @@ function problem(spec: object | undefined, slice?: object) {
     services: of("services", {}, spec && { spec }),
     endpointslices: of("endpointslices", { "kubernetes.io/service-name": "other" }, slice),
   };
-  return serviceProblem({ mustFind: (_: string, __: string, plural: string) => ({ watchCache: watchCaches[plural]! }) }, service);
+  return serviceProblem(
+    { mustFind: (_: string, __: string, plural: string) => ({ watchCache: watchCaches[plural]! }) },
+    service,
+  );
 }
 
 const ports = [{ name: "https", port: 443 }];
 const endpoints = [{ addresses: ["10.0.0.1"] }];
 
 test("Service problems are reported with upstream's messages", () => {
-  expect(problem(undefined)).toMatchObject({ reason: "ServiceNotFound", message: 'service/other in "tools" is not present' });
+  expect(problem(undefined)).toMatchObject({
+    reason: "ServiceNotFound",
+    message: 'service/other in "tools" is not present',
+  });
   expect(problem({ ports: [{ port: 80 }] })).toMatchObject({
     reason: "ServicePortError",
     message: 'service/other in "tools" is not listening on port 443',
@@ -41,7 +55,9 @@ test("Service problems are reported with upstream's messages", () => {
   };
   expect(problem({ ports }, { endpoints, ports: [{ name: "http", port: 80 }] })).toEqual(missing);
   const unready = [{ addresses: ["10.0.0.1"], conditions: { ready: false } }];
-  expect(problem({ ports }, { endpoints: unready, ports: [{ name: "https", port: 8443 }] })).toEqual(missing);
+  expect(
+    problem({ ports }, { endpoints: unready, ports: [{ name: "https", port: 8443 }] }),
+  ).toEqual(missing);
   expect(problem({ ports }, { endpoints, ports: [{ name: "https", port: 8443 }] })).toBeUndefined();
   expect(problem({ type: "ExternalName", externalName: "a.example.com" })).toBeUndefined();
 });

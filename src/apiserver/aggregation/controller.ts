@@ -14,10 +14,23 @@ import { loopbackUser, type RequestContext } from "../model/request.ts";
 import { mutableCopy } from "../registry/patch.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
 import { update } from "../registry/write.ts";
-import { type Availability, allChecksPassed, failedCheck, localAvailability, serviceProblem, withAvailable } from "./availability.ts";
+import {
+  type Availability,
+  allChecksPassed,
+  failedCheck,
+  localAvailability,
+  serviceProblem,
+  withAvailable,
+} from "./availability.ts";
 import { identityHeaders } from "./headers.ts";
 import { sendRequest } from "./relay.ts";
-import { type Backend, backendOf, isRemote, type ProxyClient, type RemoteService } from "./service-resolver.ts";
+import {
+  type Backend,
+  backendOf,
+  isRemote,
+  type ProxyClient,
+  type RemoteService,
+} from "./service-resolver.ts";
 
 const log = logger("kube-apiserver");
 const loopbackContext: RequestContext = { user: loopbackUser, fieldManager: "kube-apiserver" };
@@ -80,7 +93,10 @@ export class AvailabilityController {
     };
     this.#unsubscribers.push(
       watchCache.listen(({ entry, before }) => {
-        if (isRemote(entry.object as apiregistration.APIService) || isRemote(before?.object as apiregistration.APIService | undefined))
+        if (
+          isRemote(entry.object as apiregistration.APIService) ||
+          isRemote(before?.object as apiregistration.APIService | undefined)
+        )
           this.#onDiscoveryChanged();
         this.#queue.add(entry.key);
       }),
@@ -90,17 +106,25 @@ export class AvailabilityController {
     const enqueueForService = (service: string | undefined) => {
       for (const { key, object } of watchCache.all()) {
         const apiService = object as apiregistration.APIService;
-        if (isRemote(apiService) && `${apiService.spec.service.namespace}/${apiService.spec.service.name}` === service)
+        if (
+          isRemote(apiService) &&
+          `${apiService.spec.service.namespace}/${apiService.spec.service.name}` === service
+        )
           this.#queue.add(key);
       }
     };
-    const serviceNameOf = (labels: Readonly<Record<string, string>> = {}) => labels["kubernetes.io/service-name"];
+    const serviceNameOf = (labels: Readonly<Record<string, string>> = {}) =>
+      labels["kubernetes.io/service-name"];
     this.#unsubscribers.push(
-      resources.mustFind("", "v1", "services").watchCache.listen(({ entry }) => enqueueForService(entry.key)),
-      resources.mustFind("discovery.k8s.io", "v1", "endpointslices").watchCache.listen(({ entry: { object } }) => {
-        const name = serviceNameOf(object.metadata.labels);
-        if (name) enqueueForService(`${object.metadata.namespace}/${name}`);
-      }),
+      resources
+        .mustFind("", "v1", "services")
+        .watchCache.listen(({ entry }) => enqueueForService(entry.key)),
+      resources
+        .mustFind("discovery.k8s.io", "v1", "endpointslices")
+        .watchCache.listen(({ entry: { object } }) => {
+          const name = serviceNameOf(object.metadata.labels);
+          if (name) enqueueForService(`${object.metadata.namespace}/${name}`);
+        }),
     );
     enqueueAll();
     this.#queue.start();
@@ -113,14 +137,17 @@ export class AvailabilityController {
   }
 
   async #reconcile(name: string): Promise<Outcome> {
-    const service = this.#resource.watchCache.get(name)?.object as apiregistration.APIService | undefined;
+    const service = this.#resource.watchCache.get(name)?.object as
+      | apiregistration.APIService
+      | undefined;
     if (!isRemote(service)) {
       this.#resourceLists.delete(name);
       this.#openapi.delete(name);
       if (service) await this.#updateCondition(name, localAvailability);
       return;
     }
-    const observed = serviceProblem(this.#registry.resources, service) ?? (await this.#check(name, service));
+    const observed =
+      serviceProblem(this.#registry.resources, service) ?? (await this.#check(name, service));
     if (this.#stopping.signal.aborted) return;
     await this.#updateCondition(name, observed);
     if (observed.status !== "True") return { requeueAfter: this.#retries.when(name) };
@@ -140,7 +167,8 @@ export class AvailabilityController {
       // OpenAPI is optional, and does not affect availability.
       const index = await this.#get(backend, "/openapi/v3").catch(() => undefined);
       const before = this.#openapi.get(name);
-      const document = index?.code === 200 ? openApiUrlOf(index.body.toString(), path.slice(1)) : undefined;
+      const document =
+        index?.code === 200 ? openApiUrlOf(index.body.toString(), path.slice(1)) : undefined;
       if (document) this.#openapi.set(name, document);
       else this.#openapi.delete(name);
       if (document !== before) this.#onDiscoveryChanged();
@@ -154,7 +182,10 @@ export class AvailabilityController {
   async #get(backend: Backend, path: string): Promise<{ code: number; body: Buffer }> {
     const signal = AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(CHECK_TIMEOUT)]);
     const headers = [["accept", "application/json"] as const, ...identityHeaders(aggregatorUser)];
-    const { status, body } = await sendRequest({ ...backend, method: "GET", path, headers }, signal);
+    const { status, body } = await sendRequest(
+      { ...backend, method: "GET", path, headers },
+      signal,
+    );
     return { code: status, body: Buffer.from(await new Response(body).arrayBuffer()) };
   }
 
@@ -164,7 +195,10 @@ export class AvailabilityController {
     try {
       list = JSON.parse(text) as metaV1.APIResourceList;
     } catch (error) {
-      log.warn("Failed to parse the discovery document of an aggregated API server", { apiService: name, err: (error as Error).message });
+      log.warn("Failed to parse the discovery document of an aggregated API server", {
+        apiService: name,
+        err: (error as Error).message,
+      });
       return;
     }
     if (!Array.isArray(list?.resources) || deepEqual(list, this.#resourceLists.get(name))) return;
@@ -174,8 +208,11 @@ export class AvailabilityController {
 
   async #updateCondition(name: string, observed: Availability): Promise<void> {
     const now = timestamp(this.#registry.now());
-    const next = ({ status }: apiregistration.APIService) => withAvailable(status?.conditions ?? [], observed, now);
-    const apiService = this.#resource.watchCache.get(name)?.object as apiregistration.APIService | undefined;
+    const next = ({ status }: apiregistration.APIService) =>
+      withAvailable(status?.conditions ?? [], observed, now);
+    const apiService = this.#resource.watchCache.get(name)?.object as
+      | apiregistration.APIService
+      | undefined;
     if (!apiService || next(apiService) === apiService.status?.conditions) return;
     if (observed.status !== "True" && condition(apiService, "Available")?.status === "True")
       this.#registry.metrics.unavailableApiServices.inc(1, { name, reason: observed.reason ?? "" });
@@ -208,7 +245,9 @@ export class AvailabilityController {
 /** A group version's URL in a server's OpenAPI index. */
 function openApiUrlOf(index: string, path: string): string | undefined {
   try {
-    const { paths } = JSON.parse(index) as { paths?: Record<string, { serverRelativeURL?: string } | undefined> };
+    const { paths } = JSON.parse(index) as {
+      paths?: Record<string, { serverRelativeURL?: string } | undefined>;
+    };
     const url = paths?.[path]?.serverRelativeURL;
     // Only this path is proxied to that server.
     return url?.split("?")[0] === `/openapi/v3/${path}` ? url : undefined;

@@ -1,4 +1,5 @@
-// Builds the request headers for aggregated API servers. The client's credentials are replaced by headers that identify the user.
+// Builds the request headers for aggregated API servers. The client's credentials are replaced by
+// headers that identify the user.
 import { badRequest } from "../../api/status.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { ipOf } from "../../rpc/model/peer.ts";
@@ -23,11 +24,17 @@ const notForwarded = new Set(["authorization", "connection", "te", "upgrade"]);
 /** The client's headers, without any that could spoof an identity. */
 export function forwardedHeaders({ fields, remoteAddress }: Incoming): HeaderList {
   const { headers } = readRequest(fields) ?? {};
-  if (!headers) throw badRequest("the request cannot be passed on: its method, path or a header is malformed");
+  if (!headers)
+    throw badRequest("the request cannot be passed on: its method, path or a header is malformed");
   const kept: [string, string][] = [];
   for (let i = 0; i < headers.length; i += 2) {
     const name = headers[i]!;
-    if (!notForwarded.has(name) && !name.startsWith("x-remote-") && !name.startsWith("impersonate-")) kept.push([name, headers[i + 1]!]);
+    if (
+      !notForwarded.has(name) &&
+      !name.startsWith("x-remote-") &&
+      !name.startsWith("impersonate-")
+    )
+      kept.push([name, headers[i + 1]!]);
   }
   const from = ipOf(remoteAddress);
   return from ? [...kept, ["x-forwarded-for", from]] : kept;
@@ -37,14 +44,22 @@ export function forwardedHeaders({ fields, remoteAddress }: Incoming): HeaderLis
 const NEEDS_ESCAPE = /[^!#$&'*+\-.^_`|~0-9A-Za-z]/gu;
 
 const escapeName = (key: string): string =>
-  key.replace(NEEDS_ESCAPE, (c) => [...Buffer.from(c)].map((byte) => `%${byte.toString(16).toUpperCase().padStart(2, "0")}`).join(""));
+  key.replace(NEEDS_ESCAPE, (c) =>
+    [...Buffer.from(c)]
+      .map((byte) => `%${byte.toString(16).toUpperCase().padStart(2, "0")}`)
+      .join(""),
+  );
 
-/** Returns a user's X-Remote-* headers. Each group is a separate header, because a comma-separated list is read as a single group. */
+/**
+ * Returns a user's X-Remote-* headers. Each group is a separate header, because a comma-separated
+ * list is read as a single group.
+ */
 export function identityHeaders({ name, uid, groups, extra = {} }: UserInfo): HeaderList {
   const fields: [string, string][] = [[identityHeaderNames.user, name]];
   if (uid) fields.push([identityHeaderNames.uid, uid]);
   for (const group of groups) fields.push([identityHeaderNames.group, group]);
-  for (const [key, values] of Object.entries(extra)) for (const v of values) fields.push([identityHeaderNames.extra + escapeName(key), v]);
+  for (const [key, values] of Object.entries(extra))
+    for (const v of values) fields.push([identityHeaderNames.extra + escapeName(key), v]);
   // Header values are byte strings, so non-ASCII text is encoded as UTF-8.
   return fields.map(([field, value]) => [field, Buffer.from(value).toString("latin1")]);
 }

@@ -14,10 +14,15 @@ export interface PeerAddress {
   readonly port: number;
 }
 
-/** Returns the watch cache of peer leases, keyed by API server identity. Must first be called before the caches are loaded. */
-export const peerLeases = ({ storage }: Registry): WatchCache => storage.addWatchCache("peerserverleases");
+/**
+ * Returns the watch cache of peer leases, keyed by API server identity. Must first be called before
+ * the caches are loaded.
+ */
+export const peerLeases = ({ storage }: Registry): WatchCache =>
+  storage.addWatchCache("peerserverleases");
 
-export const hostPortOf = ({ ip, port }: PeerAddress): string => `${ip.includes(":") ? `[${ip}]` : ip}:${port}`;
+export const hostPortOf = ({ ip, port }: PeerAddress): string =>
+  `${ip.includes(":") ? `[${ip}]` : ip}:${port}`;
 
 export function originOf(lease: KubeObject): string | undefined {
   const { addresses, ports } = (lease as core.Endpoints).subsets?.[0] ?? {};
@@ -44,7 +49,15 @@ export class PeerLease implements BootstrapTask {
     const subsets = [{ addresses: [{ ip }], ports: [{ name: "https", port, protocol: "TCP" }] }];
     await this.#registry.storage.update(peerLeases(this.#registry), this.#identity, (current) => {
       const generation = (current?.object.metadata.generation ?? 0) + 1;
-      return { put: { kind: "Endpoints", apiVersion: "v1", metadata: { generation, labels }, subsets } as KubeObject, ttl: TTL };
+      return {
+        put: {
+          kind: "Endpoints",
+          apiVersion: "v1",
+          metadata: { generation, labels },
+          subsets,
+        } as KubeObject,
+        ttl: TTL,
+      };
     });
   }
 

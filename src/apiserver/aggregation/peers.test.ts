@@ -18,23 +18,38 @@ const get = (path: string, headers: Record<string, string> = {}): Promise<Respon
 
 async function discovered(accept = AGGREGATED): Promise<string[]> {
   const { items } = (await (await get("/apis", { accept })).json()) as { items: GroupDiscovery[] };
-  return items.flatMap(({ versions = [] }) => versions.flatMap(({ resources = [] }) => resources.map(({ resource }) => resource)));
+  return items.flatMap(({ versions = [] }) =>
+    versions.flatMap(({ resources = [] }) => resources.map(({ resource }) => resource)),
+  );
 }
 
 beforeAll(async () => {
-  const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
+  const times = {
+    notBefore: new Date(Date.now() - 60_000),
+    notAfter: new Date(Date.now() + 3_600_000),
+  };
   const ca = issueCertificate({ commonName: "front-proxy-ca", isCa: true, ...times });
   const shared = {
     store: new MemoryStore(),
     advertiseAddress: "127.0.0.1",
     endpointReconciler: "none" as const,
     certificateHosts: ["kubernetes.default.svc"],
-    proxyClient: issueCertificate({ commonName: "front-proxy-client", usages: ["clientAuth"], ...times }, ca),
+    proxyClient: issueCertificate(
+      { commonName: "front-proxy-client", usages: ["clientAuth"], ...times },
+      ca,
+    ),
     requestHeaders: { ...proxiedHeaders, clientCa: ca.cert, allowedNames: ["front-proxy-client"] },
   };
   newer = await startApiServer({ ...shared, kubernetesVersion: "1.37" });
-  const versions = [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object" } } }];
-  const spec = { group: "example.com", scope: "Cluster", names: { plural: "things", kind: "Thing" }, versions };
+  const versions = [
+    { name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object" } } },
+  ];
+  const spec = {
+    group: "example.com",
+    scope: "Cluster",
+    names: { plural: "things", kind: "Thing" },
+    versions,
+  };
   await newer.call("POST", CRDS, { metadata: { name: "things.example.com" }, spec });
   await untilTrue(async () => (await newer.call("GET", "/apis/example.com/v1")).code === 200);
   older = await startApiServer({ ...shared, kubernetesVersion: "1.36", peers: { ca: newer.ca } });
@@ -47,11 +62,16 @@ afterAll(async () => {
 
 test("the older server forwards writes and watches of a kind that only the newer one has", async () => {
   const watch = (await get(`${RULES}?watch=1`)).body!.getReader();
-  const rule = { metadata: { name: "a" }, spec: { taint: { key: "example.com/broken", effect: "NoSchedule" } } };
+  const rule = {
+    metadata: { name: "a" },
+    spec: { taint: { key: "example.com/broken", effect: "NoSchedule" } },
+  };
   expect((await older.call("POST", RULES, rule)).code).toBe(201);
   expect(Buffer.from((await watch.read()).value!).toString()).toContain('"ADDED"');
   await watch.cancel();
-  expect(await (await get("/metrics")).text()).toContain('apiserver_rerouted_request_total{code="201",group="resource.k8s.io"');
+  expect(await (await get("/metrics")).text()).toContain(
+    'apiserver_rerouted_request_total{code="201",group="resource.k8s.io"',
+  );
 });
 
 test("a request is authorized as its user, and forwarded at most once", async () => {
@@ -62,7 +82,10 @@ test("a request is authorized as its user, and forwarded at most once", async ()
 
 test("aggregated discovery has the peer's resources once, unless the client asks for this server's own", async () => {
   const [merged, own] = [await discovered(), await discovered(`${AGGREGATED};profile=nopeer`)];
-  expect(merged.filter((name) => name === "devicetaintrules" || name === "deviceclasses")).toEqual(["deviceclasses", "devicetaintrules"]);
+  expect(merged.filter((name) => name === "devicetaintrules" || name === "deviceclasses")).toEqual([
+    "deviceclasses",
+    "devicetaintrules",
+  ]);
   expect(merged).toContain("storageversionmigrations");
   expect(own).not.toContain("devicetaintrules");
 });

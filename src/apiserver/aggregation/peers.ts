@@ -16,8 +16,13 @@ import { type Backend, isRemote, type ProxyClient } from "./service-resolver.ts"
 const log = logger("kube-apiserver");
 
 const TIMEOUT = 5000;
-const ACCEPT_LOCAL_DISCOVERY = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList;profile=nopeer";
-const apiServerUser = { name: "system:apiserver", uid: "system:apiserver", groups: ["system:authenticated"] };
+const ACCEPT_LOCAL_DISCOVERY =
+  "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList;profile=nopeer";
+const apiServerUser = {
+  name: "system:apiserver",
+  uid: "system:apiserver",
+  groups: ["system:authenticated"],
+};
 
 export interface PeersOptions {
   /** PEM; verifies the serving certificates of peers. */
@@ -69,7 +74,9 @@ export class Peers {
   /** A random peer that serves a resource. */
   backendOf({ group, version, resource }: Target): Backend | undefined {
     const serving = [...this.#peers.values()].filter(({ groups }) => {
-      const served = groups.find((each) => groupNameOf(each) === group)?.versions?.find((each) => each.version === version);
+      const served = groups
+        .find((each) => groupNameOf(each) === group)
+        ?.versions?.find((each) => each.version === version);
       return served?.resources?.some((each) => each.resource === resource);
     });
     const peer = serving[Math.floor(Math.random() * serving.length)];
@@ -83,13 +90,20 @@ export class Peers {
 
   #sync(identity: string): void {
     const leases = peerLeases(this.#registry);
-    const identities = this.#registry.resources.mustFind("coordination.k8s.io", "v1", "leases").watchCache;
-    for (const name of this.#peers.keys()) if (!leases.get(name) && this.#peers.delete(name)) this.#options.onGroupsChanged();
+    const identities = this.#registry.resources.mustFind(
+      "coordination.k8s.io",
+      "v1",
+      "leases",
+    ).watchCache;
+    for (const name of this.#peers.keys())
+      if (!leases.get(name) && this.#peers.delete(name)) this.#options.onGroupsChanged();
     for (const { key: name, object } of leases.all()) {
       const origin = originOf(object);
-      const holder = (identities.get(objectKey("kube-system", name))?.object as Lease | undefined)?.spec?.holderIdentity;
+      const holder = (identities.get(objectKey("kube-system", name))?.object as Lease | undefined)
+        ?.spec?.holderIdentity;
       const known = this.#peers.get(name);
-      if (name === identity || !origin || (known?.origin === origin && known.holder === holder)) continue;
+      if (name === identity || !origin || (known?.origin === origin && known.holder === holder))
+        continue;
       const peer: Peer = { origin, holder, groups: known?.groups ?? [] };
       this.#peers.set(name, peer);
       void this.#discover(name, peer);
@@ -99,19 +113,26 @@ export class Peers {
   async #discover(name: string, peer: Peer): Promise<void> {
     const { origin } = peer;
     try {
-      // Exclude CRDs and aggregated APIs. Every server watches them directly, and the cached peer discovery document
-      // would still list them after they are deleted.
+      // Exclude CRDs and aggregated APIs. Every server watches them directly, and the cached peer
+      // discovery document would still list them after they are deleted.
       const before = this.#extensions();
-      const groups = (await Promise.all(["/api", "/apis"].map((path) => this.#fetchGroups(origin, path)))).flat();
+      const groups = (
+        await Promise.all(["/api", "/apis"].map((path) => this.#fetchGroups(origin, path)))
+      ).flat();
       await this.#registry.storage.waitUntilFresh();
       const extensions = before.union(this.#extensions());
       peer.groups = groups.flatMap((group) => {
-        const versions = group.versions?.filter(({ version }) => !extensions.has(`${version}.${groupNameOf(group)}`));
+        const versions = group.versions?.filter(
+          ({ version }) => !extensions.has(`${version}.${groupNameOf(group)}`),
+        );
         return versions?.length ? [{ ...group, versions }] : [];
       });
     } catch (error) {
       if (this.#stopping.signal.aborted) return;
-      log.warn("Failed to discover the resources of a peer API server; retrying", { origin, err: error as Error });
+      log.warn("Failed to discover the resources of a peer API server; retrying", {
+        origin,
+        err: error as Error,
+      });
       // The peer's next lease renewal triggers another attempt.
       if (this.#peers.get(name) === peer) this.#peers.delete(name);
     }
@@ -119,9 +140,15 @@ export class Peers {
   }
 
   async #fetchGroups(origin: string, path: string): Promise<GroupDiscovery[]> {
-    const headers = [["accept", ACCEPT_LOCAL_DISCOVERY] as const, ...identityHeaders(apiServerUser)];
+    const headers = [
+      ["accept", ACCEPT_LOCAL_DISCOVERY] as const,
+      ...identityHeaders(apiServerUser),
+    ];
     const signal = AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(TIMEOUT)]);
-    const { status, body } = await sendRequest({ ...this.#backendAt(origin), method: "GET", path, headers }, signal);
+    const { status, body } = await sendRequest(
+      { ...this.#backendAt(origin), method: "GET", path, headers },
+      signal,
+    );
     const text = await new Response(body).text();
     if (status !== 200) throw new Error(`GET ${path}: HTTP ${status}`);
     return (JSON.parse(text) as { items?: GroupDiscovery[] }).items ?? [];
@@ -134,10 +161,15 @@ export class Peers {
         .mustFind(group, "v1", plural)
         .watchCache.all()
         .map(({ object }) => object as T);
-    const definitions = all<CustomResourceDefinition>("apiextensions.k8s.io", "customresourcedefinitions");
+    const definitions = all<CustomResourceDefinition>(
+      "apiextensions.k8s.io",
+      "customresourcedefinitions",
+    );
     const services = all<APIService>("apiregistration.k8s.io", "apiservices").filter(isRemote);
     return new Set([
-      ...definitions.flatMap(({ spec }) => spec.versions.map(({ name }) => `${name}.${spec.group}`)),
+      ...definitions.flatMap(({ spec }) =>
+        spec.versions.map(({ name }) => `${name}.${spec.group}`),
+      ),
       ...services.map(({ metadata }) => metadata.name!),
     ]);
   }

@@ -1,5 +1,5 @@
-// The discovery order of built-in groups and versions (upstream's pkg/controlplane/apiserver/aggregator.go and
-// cmd/kube-apiserver/app/aggregator.go).
+// The discovery order of built-in groups and versions (upstream's
+// pkg/controlplane/apiserver/aggregator.go and cmd/kube-apiserver/app/aggregator.go).
 
 interface Priorities {
   readonly group: number;

@@ -1,4 +1,5 @@
-// Proxies requests to aggregated API servers, with identity headers and the front proxy client certificate.
+// Proxies requests to aggregated API servers, with identity headers and the front proxy client
+// certificate.
 import type { APIService } from "../../api/gen/apiregistration/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { badRequest, methodNotAllowed } from "../../api/status.ts";
@@ -14,11 +15,20 @@ import type { Api } from "../verbs/api.ts";
 import { forwardedHeaders, type HeaderList, identityHeaders } from "./headers.ts";
 import type { Peers } from "./peers.ts";
 import { forwardRequest, forwardUpgrade, replyOf } from "./relay.ts";
-import { type Backend, backendOf, type ProxyClient, type RemoteService, remoteServiceOf } from "./service-resolver.ts";
+import {
+  type Backend,
+  backendOf,
+  type ProxyClient,
+  type RemoteService,
+  remoteServiceOf,
+} from "./service-resolver.ts";
 
 const log = logger("kube-apiserver");
 
-/** The timeout of a proxied discovery request, in milliseconds. It is short because clients wait for discovery at startup. */
+/**
+ * The timeout of a proxied discovery request, in milliseconds. It is short because clients wait for
+ * discovery at startup.
+ */
 const DISCOVERY_TIMEOUT = 5000;
 
 /** Marks a request that a peer has forwarded, so that it is not forwarded again. */
@@ -56,13 +66,16 @@ export class AggregationProxy {
 
   /** A peer that serves a resource which this server lacks. */
   peerOf(incoming: Incoming, { target }: RequestInfo): Backend | undefined {
-    if (!target || this.#api.kind(target) || incoming.header(PEER_PROXIED) === "true") return undefined;
+    if (!target || this.#api.kind(target) || incoming.header(PEER_PROXIED) === "true")
+      return undefined;
     return this.#peers.backendOf(target);
   }
 
   async proxyToPeer(peer: Backend, request: ProxiedRequest): Promise<Response> {
     await this.#authorize(request);
-    const reply = await this.#forward(request, peer, [[PEER_PROXIED, "true"]], { peer: peer.origin });
+    const reply = await this.#forward(request, peer, [[PEER_PROXIED, "true"]], {
+      peer: peer.origin,
+    });
     const { group, version, resource } = request.target!;
     this.#rerouted.inc(1, { code: String(reply.code), group, version, resource });
     return reply;
@@ -81,16 +94,31 @@ export class AggregationProxy {
 
   /** Whether a request is long-running. As upstream, the subresource's name decides. */
   isLongRunning({ path, target }: RequestInfo): boolean {
-    return longRunningSubresources.has(target?.subresource ?? "") && this.apiServiceForPath(path) !== undefined;
+    return (
+      longRunningSubresources.has(target?.subresource ?? "") &&
+      this.apiServiceForPath(path) !== undefined
+    );
   }
 
   /** Which APIServices are not available, for /metrics. */
   metrics(): string {
     const set = new MetricSet();
-    const unavailable = set.gauge("aggregator_unavailable_apiservice", "Whether an APIService is unavailable, by name.");
-    for (const { key, object } of this.#api.registry.resources.mustFind("apiregistration.k8s.io", "v1", "apiservices").watchCache.all())
-      unavailable.set(condition(object as APIService, "Available")?.status === "True" ? 0 : 1, { name: key });
-    return set.text() + (this.#api.registry.gates.enabled("UnknownVersionInteroperabilityProxy") ? this.#metrics.text() : "");
+    const unavailable = set.gauge(
+      "aggregator_unavailable_apiservice",
+      "Whether an APIService is unavailable, by name.",
+    );
+    for (const { key, object } of this.#api.registry.resources
+      .mustFind("apiregistration.k8s.io", "v1", "apiservices")
+      .watchCache.all())
+      unavailable.set(condition(object as APIService, "Available")?.status === "True" ? 0 : 1, {
+        name: key,
+      });
+    return (
+      set.text() +
+      (this.#api.registry.gates.enabled("UnknownVersionInteroperabilityProxy")
+        ? this.#metrics.text()
+        : "")
+    );
   }
 
   async handle(service: RemoteService, request: ProxiedRequest): Promise<Response> {
@@ -109,16 +137,29 @@ export class AggregationProxy {
   ): Promise<Reply> {
     const { incoming, target, path } = request;
     const isDiscovery = !target && path.split("/").filter(Boolean).length === 3;
-    const to = { ...backend, path: pathOf(request), headers: [...headersOf(request), ...extraHeaders] };
+    const to = {
+      ...backend,
+      path: pathOf(request),
+      headers: [...headersOf(request), ...extraHeaders],
+    };
     try {
       const response = await forwardRequest(
         incoming,
         to,
-        isDiscovery ? AbortSignal.any([incoming.signal, AbortSignal.timeout(DISCOVERY_TIMEOUT)]) : incoming.signal,
+        isDiscovery
+          ? AbortSignal.any([incoming.signal, AbortSignal.timeout(DISCOVERY_TIMEOUT)])
+          : incoming.signal,
       );
-      if (response.status >= 300 && response.status <= 399 && fieldValue(response.headers, "location")) {
+      if (
+        response.status >= 300 &&
+        response.status <= 399 &&
+        fieldValue(response.headers, "location")
+      ) {
         await response.body.cancel();
-        return textReply(502, "the backend attempted to redirect this request, which is not permitted");
+        return textReply(
+          502,
+          "the backend attempted to redirect this request, which is not permitted",
+        );
       }
       const reply = replyOf(response);
       // The backend repeats the ID that this server sends too.
@@ -134,14 +175,22 @@ export class AggregationProxy {
     }
   }
 
-  /** Proxies a connection upgrade to the aggregated API server, until either side closes the connection. */
+  /**
+   * Proxies a connection upgrade to the aggregated API server, until either side closes the
+   * connection.
+   */
   async upgrade(service: RemoteService, request: ProxiedRequest): Promise<Reply> {
     const { incoming } = request;
     await this.#authorize(request);
     const backend = await this.#backendOf(service);
     if (!backend) return textReply(503, "service unavailable\n");
     const method = incoming.method === "GET" ? "GET" : "POST";
-    return forwardUpgrade(incoming, { ...backend, method, path: pathOf(request), headers: headersOf(request) });
+    return forwardUpgrade(incoming, {
+      ...backend,
+      method,
+      path: pathOf(request),
+      headers: headersOf(request),
+    });
   }
 
   async #backendOf(service: RemoteService): Promise<Backend | undefined> {
@@ -149,13 +198,21 @@ export class AggregationProxy {
     try {
       return await backendOf(this.#api.registry.resources, service, this.#client);
     } catch (error) {
-      log.error("Failed to resolve the service of an aggregated API server", error, { apiService: service.metadata.name });
+      log.error("Failed to resolve the service of an aggregated API server", error, {
+        apiService: service.metadata.name,
+      });
       return undefined;
     }
   }
 
   /** This server authorizes the request before the aggregated server does. */
-  async #authorize({ incoming, user, path, target: parsedTarget, watch }: ProxiedRequest): Promise<void> {
+  async #authorize({
+    incoming,
+    user,
+    path,
+    target: parsedTarget,
+    watch,
+  }: ProxiedRequest): Promise<void> {
     // The backend could resolve dot segments to a path that was not authorized.
     if (path.split("/").some((part) => part === "." || part === ".."))
       throw badRequest("the path has a segment that consists only of dots");
@@ -178,14 +235,19 @@ function longestTarget(path: string): ResourcePath | undefined {
   return undefined;
 }
 
-/** Passes the audit ID to the backend, so both servers log the same ID. An Audit-Id header from the client is already forwarded. */
+/**
+ * Passes the audit ID to the backend, so both servers log the same ID. An Audit-Id header from the
+ * client is already forwarded.
+ */
 const auditIdHeader = (incoming: Incoming): [string, string][] =>
   incoming.audit && !incoming.header("audit-id") ? [["Audit-Id", incoming.audit.id]] : [];
 
 /** The authorized path, with the raw query. */
 function pathOf({ incoming, path }: ProxiedRequest): string {
   const at = incoming.target.indexOf("?");
-  return path.split("/").map(encodeURIComponent).join("/") + (at < 0 ? "" : incoming.target.slice(at));
+  return (
+    path.split("/").map(encodeURIComponent).join("/") + (at < 0 ? "" : incoming.target.slice(at))
+  );
 }
 
 const headersOf = ({ incoming, user }: ProxiedRequest): HeaderList => [

@@ -37,9 +37,19 @@ test("a CRD's APIService is created and deleted with it, and a user's is kept", 
   const group = "shop.example.com";
   const names = { plural: "orders", singular: "order", kind: "Order", listKind: "OrderList" };
   const schema = { openAPIV3Schema: { type: "object" } };
-  const versions = ["v1", "v2"].map((name) => ({ name, served: true, storage: name === "v1", schema }));
+  const versions = ["v1", "v2"].map((name) => ({
+    name,
+    served: true,
+    storage: name === "v1",
+    schema,
+  }));
   const own = { group, version: "v2", groupPriorityMinimum: 5, versionPriority: 5 };
-  const apiService = { apiVersion: "apiregistration.k8s.io/v1", kind: "APIService", metadata: { name: `v2.${group}` }, spec: own };
+  const apiService = {
+    apiVersion: "apiregistration.k8s.io/v1",
+    kind: "APIService",
+    metadata: { name: `v2.${group}` },
+    spec: own,
+  };
   expect((await s.call("POST", SERVICES, apiService)).code).toBe(201);
   const definition = {
     apiVersion: "apiextensions.k8s.io/v1",
@@ -59,7 +69,13 @@ test("a CRD's APIService is created and deleted with it, and a user's is kept", 
 });
 
 test("an invalid APIService is rejected", async () => {
-  const spec = { group: "a.example.com", version: "v1", groupPriorityMinimum: 0, versionPriority: 1001, insecureSkipTLSVerify: true };
+  const spec = {
+    group: "a.example.com",
+    version: "v1",
+    groupPriorityMinimum: 0,
+    versionPriority: 1001,
+    insecureSkipTLSVerify: true,
+  };
   const { code, body } = await s.call("POST", SERVICES, {
     apiVersion: "apiregistration.k8s.io/v1",
     kind: "APIService",

@@ -22,7 +22,12 @@ import { priorities } from "./priorities.ts";
 const AUTOMANAGED_LABEL = "kube-aggregator.kubernetes.io/automanaged";
 const loopbackContext: RequestContext = { user: loopbackUser, fieldManager: "kube-apiserver" };
 
-const localService = (group: string, version: string, syncMode: "onstart" | "true", priority: { group: number; version: number }) => ({
+const localService = (
+  group: string,
+  version: string,
+  syncMode: "onstart" | "true",
+  priority: { group: number; version: number },
+) => ({
   apiVersion: "apiregistration.k8s.io/v1",
   kind: "APIService",
   metadata: { name: `${version}.${group}`, labels: { [AUTOMANAGED_LABEL]: syncMode } },
@@ -31,7 +36,11 @@ const localService = (group: string, version: string, syncMode: "onstart" | "tru
 
 /** The APIServices of the built-in group versions. */
 export function builtinServices(now: number, disabledKinds: ReadonlySet<Kind>): KubeObject[] {
-  const served = new Set(resourceKinds.flatMap((kind) => (disabledKinds.has(kind) ? [] : [`${kind.group}/${kind.version}`])));
+  const served = new Set(
+    resourceKinds.flatMap((kind) =>
+      disabledKinds.has(kind) ? [] : [`${kind.group}/${kind.version}`],
+    ),
+  );
   const status = { conditions: withAvailable([], localAvailability, timestamp(now)) };
   return Object.entries(priorities).flatMap(([name, { group, versions }]) =>
     Object.entries(versions)
@@ -50,7 +59,11 @@ export class AutoRegisterController {
   constructor(registry: Registry) {
     this.#registry = registry;
     this.#services = registry.resources.mustFind("apiregistration.k8s.io", "v1", "apiservices");
-    this.#crds = registry.resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions");
+    this.#crds = registry.resources.mustFind(
+      "apiextensions.k8s.io",
+      "v1",
+      "customresourcedefinitions",
+    );
     this.#queue = new WorkQueue("autoregister", (name) => this.#reconcile(name), {
       log: logger("kube-apiserver"),
       metrics: registry.metrics.queues,
@@ -60,12 +73,14 @@ export class AutoRegisterController {
   /** The cache must be loaded. */
   start(): void {
     const enqueue = (object: KubeObject | undefined) => {
-      const { group, versions = [] } = (object as apiextensions.CustomResourceDefinition | undefined)?.spec ?? {};
+      const { group, versions = [] } =
+        (object as apiextensions.CustomResourceDefinition | undefined)?.spec ?? {};
       for (const { name } of versions) this.#queue.add(`${name}.${group}`);
     };
     const enqueueAll = () => {
       for (const { object } of this.#crds.watchCache.all()) enqueue(object);
-      for (const { key, object } of this.#services.watchCache.all()) if (isManaged(object)) this.#queue.add(key);
+      for (const { key, object } of this.#services.watchCache.all())
+        if (isManaged(object)) this.#queue.add(key);
     };
     this.#unsubscribers.push(
       this.#crds.watchCache.listen(({ entry, before }) => {
@@ -94,7 +109,9 @@ export class AutoRegisterController {
   async #reconcile(name: string): Promise<void> {
     const at = name.indexOf(".");
     const [version, group] = [name.slice(0, at), name.slice(at + 1)];
-    const found = this.#services.watchCache.get(name)?.object as apiregistration.APIService | undefined;
+    const found = this.#services.watchCache.get(name)?.object as
+      | apiregistration.APIService
+      | undefined;
     const isServed = this.#isServed(group, version);
     try {
       if (isServed && !found)
@@ -107,7 +124,10 @@ export class AutoRegisterController {
         );
       else if (!isServed && found && isManaged(found))
         await remove(this.#registry, this.#services, loopbackContext, undefined, name, {
-          preconditions: { uid: found.metadata.uid, resourceVersion: found.metadata.resourceVersion },
+          preconditions: {
+            uid: found.metadata.uid,
+            resourceVersion: found.metadata.resourceVersion,
+          },
         });
     } catch (error) {
       // Another API server has made the same change.
@@ -116,9 +136,18 @@ export class AutoRegisterController {
   }
 }
 
-/** Matches the APIService that an earlier release created for built-in metrics. It keeps Helm from installing metrics-server. */
-const isMetricsPlaceholder = ({ metadata: { name, managedFields = [] }, spec }: apiregistration.APIService): boolean =>
-  name === "v1beta1.metrics.k8s.io" && !spec?.service && managedFields.every(({ manager }) => manager === loopbackContext.fieldManager);
+/**
+ * Matches the APIService that an earlier release created for built-in metrics. It keeps Helm from
+ * installing metrics-server.
+ */
+const isMetricsPlaceholder = ({
+  metadata: { name, managedFields = [] },
+  spec,
+}: apiregistration.APIService): boolean =>
+  name === "v1beta1.metrics.k8s.io" &&
+  !spec?.service &&
+  managedFields.every(({ manager }) => manager === loopbackContext.fieldManager);
 
 const isManaged = (object: KubeObject): boolean =>
-  object.metadata.labels?.[AUTOMANAGED_LABEL] === "true" || isMetricsPlaceholder(object as apiregistration.APIService);
+  object.metadata.labels?.[AUTOMANAGED_LABEL] === "true" ||
+  isMetricsPlaceholder(object as apiregistration.APIService);

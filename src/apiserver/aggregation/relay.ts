@@ -12,7 +12,11 @@ const proxy = () => import("../../rpc/proxy/relay.ts");
 const MAX_BUFFERED_BODY = 4 * 1024 * 1024;
 
 /** Sends a request, and resolves as soon as the response headers arrive. */
-export async function sendRequest(request: RelayRequest, signal: AbortSignal, body?: AsyncIterable<Uint8Array>): Promise<RelayResponse> {
+export async function sendRequest(
+  request: RelayRequest,
+  signal: AbortSignal,
+  body?: AsyncIterable<Uint8Array>,
+): Promise<RelayResponse> {
   return (await proxy()).relay(request, body, signal);
 }
 
@@ -24,10 +28,16 @@ export async function forwardRequest(
 ): Promise<RelayResponse> {
   const request = { ...to, method: incoming.method };
   if (isRead(incoming.method) && !incoming.length) return sendRequest(request, signal);
-  if (incoming.length !== undefined || !incoming.bodyReader.complete) return sendRequest(request, signal, incoming.bodyStream());
-  // Many simple servers do not accept chunked encoding, so send a fully received body with a Content-Length.
+  if (incoming.length !== undefined || !incoming.bodyReader.complete)
+    return sendRequest(request, signal, incoming.bodyStream());
+  // Many simple servers do not accept chunked encoding, so send a fully received body with a
+  // Content-Length.
   const buffered = new Blob([(await incoming.body(MAX_BUFFERED_BODY)) as Uint8Array<ArrayBuffer>]);
-  return sendRequest({ ...request, headers: [...to.headers, ["content-length", String(buffered.size)]] }, signal, buffered.stream());
+  return sendRequest(
+    { ...request, headers: [...to.headers, ["content-length", String(buffered.size)]] },
+    signal,
+    buffered.stream(),
+  );
 }
 
 /** Proxies a connection upgrade to another server, until either side closes the connection. */
@@ -40,11 +50,15 @@ export function forwardUpgrade(incoming: Incoming, to: RelayRequest): UpgradeRep
   );
 }
 
-/** Streams a response to the client. Streaming ends when the client disconnects or this server stops. */
+/**
+ * Streams a response to the client. Streaming ends when the client disconnects or this server
+ * stops.
+ */
 export function replyOf({ status, headers, body }: RelayResponse): Reply {
   const fields: Record<string, string[]> = Object.create(null);
   for (let i = 0; i < headers.length; i += 2)
-    if (headers[i] !== "date") fields[headers[i]!] = [...(fields[headers[i]!] ?? []), headers[i + 1]!];
+    if (headers[i] !== "date")
+      fields[headers[i]!] = [...(fields[headers[i]!] ?? []), headers[i + 1]!];
   return new Reply(status, fields, async (sink) => {
     const shutdown = new AbortController();
     const undo = sink.onShutdown(() => shutdown.abort());

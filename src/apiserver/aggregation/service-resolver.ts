@@ -8,12 +8,19 @@ import { resolveServiceEndpoint, type ServiceResolverSource } from "../webhooks/
 export type ProxyClient = Pick<TlsClientOptions, "cert" | "key">;
 
 /** An APIService that is backed by a Service. */
-export type RemoteService = APIService & { readonly spec: { readonly service: { readonly namespace: string; readonly name: string } } };
+export type RemoteService = APIService & {
+  readonly spec: { readonly service: { readonly namespace: string; readonly name: string } };
+};
 
-export const isRemote = (service: APIService | undefined): service is RemoteService => service?.spec.service !== undefined;
+export const isRemote = (service: APIService | undefined): service is RemoteService =>
+  service?.spec.service !== undefined;
 
 /** The APIService of a group version, if it is aggregated. */
-export function remoteServiceOf(collections: ServiceResolverSource, group: string, version: string): RemoteService | undefined {
+export function remoteServiceOf(
+  collections: ServiceResolverSource,
+  group: string,
+  version: string,
+): RemoteService | undefined {
   const { watchCache } = collections.mustFind("apiregistration.k8s.io", "v1", "apiservices");
   const service = watchCache.get(`${version}.${group}`)?.object as APIService | undefined;
   return isRemote(service) ? service : undefined;
@@ -28,7 +35,11 @@ export interface Backend {
  * An endpoint of the APIService, with its TLS settings.
  * @throws {Error} if no endpoint is ready
  */
-export async function backendOf(collections: ServiceResolverSource, { spec }: RemoteService, client: ProxyClient): Promise<Backend> {
+export async function backendOf(
+  collections: ServiceResolverSource,
+  { spec }: RemoteService,
+  client: ProxyClient,
+): Promise<Backend> {
   const { origin, serverName } = await resolveServiceEndpoint(collections, spec.service);
   const ca = Buffer.from(spec.caBundle ?? "", "base64")
     .toString()

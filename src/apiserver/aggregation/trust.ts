@@ -20,7 +20,9 @@ type Data = Readonly<Record<string, string | undefined>>;
 
 /** Merges PEM bundles, without expired and duplicate certificates. */
 function bundle(pems: readonly (string | undefined)[], now: number): string {
-  const all = new Map(pems.flatMap((pem) => certificatesIn(pem ?? "")).map((pem) => [pem.replace(/\s/g, ""), pem]));
+  const all = new Map(
+    pems.flatMap((pem) => certificatesIn(pem ?? "")).map((pem) => [pem.replace(/\s/g, ""), pem]),
+  );
   const isUnexpired = (pem: string) => (notAfterOf(pem)?.getTime() ?? 0) > now - CLOCK_SKEW;
   return [...all.values().filter(isUnexpired)].map((pem) => `${pem}\n`).join("");
 }
@@ -36,8 +38,9 @@ function parseStringList(json = "[]"): string[] {
 }
 
 /**
- * Builds kube-system/extension-apiserver-authentication by merging into the stored data. During a CA rotation the API
- * servers have different CA bundles, and would otherwise keep overwriting each other's data.
+ * Builds kube-system/extension-apiserver-authentication by merging into the stored data. During a
+ * CA rotation the API servers have different CA bundles, and would otherwise keep overwriting each
+ * other's data.
  */
 export function authenticationConfig(
   clientCa: string,
@@ -68,5 +71,10 @@ export function authenticationConfig(
   };
   const metadata = { name: "extension-apiserver-authentication", namespace: "kube-system" };
   // An empty map is not stored, so it would always count as a change.
-  return { apiVersion: "v1", kind: "ConfigMap", metadata, data: Object.keys(data).length > 0 ? data : undefined };
+  return {
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata,
+    data: Object.keys(data).length > 0 ? data : undefined,
+  };
 }

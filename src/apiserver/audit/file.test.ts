@@ -14,7 +14,15 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true }));
 
 const open = (options: Partial<LogFileOptions> = {}) =>
-  new LogFile({ path: join(directory, "audit.log"), maxSize: 10, maxAge: 0, maxBackups: 0, compress: false, now: () => now, ...options });
+  new LogFile({
+    path: join(directory, "audit.log"),
+    maxSize: 10,
+    maxAge: 0,
+    maxBackups: 0,
+    compress: false,
+    now: () => now,
+    ...options,
+  });
 const read = (name: string) => readFileSync(join(directory, name), "utf8");
 
 test("a full file is rotated with a timestamp, including after a restart", () => {

@@ -1,4 +1,5 @@
-// A rotating log file, with the same file names and limits as upstream's (gopkg.in/natefinch/lumberjack.v2).
+// A rotating log file, with the same file names and limits as upstream's
+// (gopkg.in/natefinch/lumberjack.v2).
 import {
   closeSync,
   fstatSync,
@@ -89,12 +90,16 @@ export class LogFile {
     const oldest = maxAge > 0 ? this.#now() - maxAge : Number.NEGATIVE_INFINITY;
     const backups = readdirSync(directory).flatMap((name) => {
       const plain = name.endsWith(GZIP_SUFFIX) ? name.slice(0, -GZIP_SUFFIX.length) : name;
-      const time = plain.startsWith(start) && plain.endsWith(extension) ? plain.slice(start.length, plain.length - extension.length) : "";
+      const time =
+        plain.startsWith(start) && plain.endsWith(extension)
+          ? plain.slice(start.length, plain.length - extension.length)
+          : "";
       const m = /^(\d{4}-\d\d-\d\dT\d\d)-(\d\d)-(\d\d\.\d{3})$/.exec(time);
       return m ? [{ name, at: Date.parse(`${m[1]}:${m[2]}:${m[3]}Z`) }] : [];
     });
     backups.sort((a, b) => b.at - a.at);
     for (const [i, { name, at }] of backups.entries())
-      if (at < oldest || (maxBackups > 0 && i >= maxBackups)) rmSync(join(directory, name), { force: true });
+      if (at < oldest || (maxBackups > 0 && i >= maxBackups))
+        rmSync(join(directory, name), { force: true });
   }
 }

@@ -32,7 +32,11 @@ export function legacyLine({ fields }: Event): string {
     groups: user.username && user.groups?.length ? formatGroups(user.groups) : "<none>",
     as: as ? as.username : "<self>",
     asgroups: as?.groups ? formatGroups(as.groups) : "<lookup>",
-    ...{ "user-agent": e.userAgent ?? "", namespace: e.objectRef?.namespace || "<none>", uri: e.requestURI },
+    ...{
+      "user-agent": e.userAgent ?? "",
+      namespace: e.objectRef?.namespace || "<none>",
+      uri: e.requestURI,
+    },
     response: e.responseStatus ? String(e.responseStatus.code ?? 0) : "<deferred>",
   };
   const text = Object.entries(parts).map(([name, value]) => `${name}=${quoted(value)}`);

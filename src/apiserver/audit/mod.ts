@@ -25,7 +25,10 @@ export interface AuditOptions extends LogFileOptions {
   readonly path: string;
   readonly webhook?: AuditWebhookOptions | undefined;
   /** Per backend, the event size in bytes above which bodies are omitted. Unlimited by default. */
-  readonly maxEventSize?: { readonly log?: number | undefined; readonly webhook?: number | undefined };
+  readonly maxEventSize?: {
+    readonly log?: number | undefined;
+    readonly webhook?: number | undefined;
+  };
   readonly format: "json" | "legacy";
   /** Rejects requests that cannot be audited. */
   readonly strict: boolean;
@@ -42,7 +45,10 @@ export class Audit {
     "apiserver_audit_event_total",
     "Number of audit events generated and sent to the audit backend.",
   );
-  readonly #levels = this.#metrics.counter("apiserver_audit_level_total", "Number of requests by audit policy level.");
+  readonly #levels = this.#metrics.counter(
+    "apiserver_audit_level_total",
+    "Number of requests by audit policy level.",
+  );
   readonly #errors = this.#metrics.counter(
     "apiserver_audit_error_total",
     "Number of audit events that failed to be delivered, by backend.",
@@ -56,7 +62,10 @@ export class Audit {
   constructor(options: AuditOptions) {
     this.#options = options;
     if (options.path && options.path !== "-") this.#file = new LogFile(options);
-    if (options.webhook) this.#webhook = new AuditWebhook(options.webhook, (events) => this.#errors.inc(events, webhookLabels));
+    if (options.webhook)
+      this.#webhook = new AuditWebhook(options.webhook, (events) =>
+        this.#errors.inc(events, webhookLabels),
+      );
   }
 
   /** Starts a request's record. Returns undefined if the policy does not audit it. */
@@ -64,13 +73,19 @@ export class Audit {
     const auditConfig = evaluatePolicy(this.#options.policy, received.attributes);
     this.#levels.inc(1, labelText({ level: auditConfig.level }));
     if (auditConfig.level === "None") return undefined;
-    const record: AuditRecord = new AuditRecord(received, auditConfig, (event) => this.#write(event, record));
+    const record: AuditRecord = new AuditRecord(received, auditConfig, (event) =>
+      this.#write(event, record),
+    );
     // Unauthenticated requests are rejected anyway.
-    if (received.isUnauthenticated || record.emitStage("RequestReceived") || !this.#options.strict) return record;
+    if (received.isUnauthenticated || record.emitStage("RequestReceived") || !this.#options.strict)
+      return record;
     throw this.#rejectRequest();
   }
 
-  /** In strict mode, resolves once the webhook has the RequestReceived event, and rejects if delivery fails. */
+  /**
+   * In strict mode, resolves once the webhook has the RequestReceived event, and rejects if
+   * delivery fails.
+   */
   waitForDelivery(record: AuditRecord): Promise<void> | undefined {
     return this.#deliveries.get(record)?.then((isDelivered) => {
       if (!isDelivered) throw this.#rejectRequest();
@@ -123,9 +138,15 @@ export class Audit {
 }
 
 /** Drops the bodies of an oversized event. Returns undefined if it is still too large. */
-function truncated({ json, fields }: Event, maxSize = Number.POSITIVE_INFINITY): string | undefined {
+function truncated(
+  { json, fields }: Event,
+  maxSize = Number.POSITIVE_INFINITY,
+): string | undefined {
   if (json.length <= maxSize) return json;
-  const annotations = { ...(fields.annotations as object | undefined), "audit.k8s.io/truncated": "true" };
+  const annotations = {
+    ...(fields.annotations as object | undefined),
+    "audit.k8s.io/truncated": "true",
+  };
   const short = `${stringifyJson({ ...fields, annotations })}\n`;
   return short.length <= maxSize ? short : undefined;
 }

@@ -4,7 +4,8 @@ import type { Attributes } from "../model/request.ts";
 import { evaluatePolicy, parsePolicy } from "./policy.ts";
 
 const HEAD = "apiVersion: audit.k8s.io/v1\nkind: Policy\n";
-const read = (rules: string, warn: (text: string) => void = () => {}) => parsePolicy(`${HEAD}rules:\n${rules}`, warn);
+const read = (rules: string, warn: (text: string) => void = () => {}) =>
+  parsePolicy(`${HEAD}rules:\n${rules}`, warn);
 
 /** Parses a request such as "get pods/log team/web" for a user. */
 const attributesOf = (text: string, user = "jane", ...groups: string[]): Attributes => {
@@ -13,7 +14,11 @@ const attributesOf = (text: string, user = "jane", ...groups: string[]): Attribu
   if (path.startsWith("/")) return who;
   const [resource, subresource] = path.split("/") as [string, string?];
   const [namespace, name] = at.split("/");
-  const more = { ...(subresource && { subresource }), ...(namespace && { namespace }), ...(name && { name }) };
+  const more = {
+    ...(subresource && { subresource }),
+    ...(namespace && { namespace }),
+    ...(name && { name }),
+  };
   return { ...who, resource: { group: "", version: "v1", resource, ...more } };
 };
 
@@ -26,7 +31,8 @@ test("the first matching rule sets the level", () => {
 - { level: None, resources: [{ group: apps }], omitManagedFields: true }
 - { level: Metadata, nonResourceURLs: ["/metrics", "/health*"] }
 `);
-  const level = (...of: Parameters<typeof attributesOf>) => evaluatePolicy(policy, attributesOf(...of)).level;
+  const level = (...of: Parameters<typeof attributesOf>) =>
+    evaluatePolicy(policy, attributesOf(...of)).level;
   expect(level("get secrets team/a", "robot")).toBe("None");
   expect(level("delete secrets team/a", "jane", "ops")).toBe("Request");
   expect(level("get pods/log team/web")).toBe("Metadata");
@@ -39,7 +45,10 @@ test("the first matching rule sets the level", () => {
 });
 
 test("the policy's omitted stages are added to a rule's", () => {
-  const policy = parsePolicy(`${HEAD}omitStages: [RequestReceived]\nrules: [{ level: Metadata, omitStages: [Panic] }]`, () => {});
+  const policy = parsePolicy(
+    `${HEAD}omitStages: [RequestReceived]\nrules: [{ level: Metadata, omitStages: [Panic] }]`,
+    () => {},
+  );
   expect(evaluatePolicy(policy, attributesOf("get pods"))).toEqual({
     ...{ level: "Metadata", omitManagedFields: false },
     omitStages: ["RequestReceived", "Panic"],
@@ -49,8 +58,12 @@ test("the policy's omitted stages are added to a rule's", () => {
 test("an invalid policy is rejected with the field and reason", () => {
   expect(() => parsePolicy("rules: []", () => {})).toThrow("must be a Policy of audit.k8s.io/v1");
   expect(() => parsePolicy(`${HEAD}rules: []`, () => {})).toThrow("0 rules");
-  expect(() => read("- { level: Some }")).toThrow('rules[0].level: Unsupported value: "Some": supported values: "None", "Metadata"');
-  expect(() => read("- { level: None, users: robot }")).toThrow("rules[0].users: must be a list, not a string");
+  expect(() => read("- { level: Some }")).toThrow(
+    'rules[0].level: Unsupported value: "Some": supported values: "None", "Metadata"',
+  );
+  expect(() => read("- { level: None, users: robot }")).toThrow(
+    "rules[0].users: must be a list, not a string",
+  );
   expect(() => read('- { level: None, namespaces: [a], nonResourceURLs: ["/a*b"] }')).toThrow(
     "rules cannot apply to both regular resources and non-resource URLs",
   );

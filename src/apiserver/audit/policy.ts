@@ -1,5 +1,5 @@
-// Parses and evaluates the audit.k8s.io/v1 Policy, which decides which requests are audited and at what level
-// (k8s.io/apiserver/pkg/audit/policy).
+// Parses and evaluates the audit.k8s.io/v1 Policy, which decides which requests are audited and at
+// what level (k8s.io/apiserver/pkg/audit/policy).
 
 import { parseDocument } from "../../api/config/documents.ts";
 import { type Shape, validateShape } from "../../api/config/shape.ts";
@@ -48,7 +48,10 @@ export interface AuditConfig {
 const notAudited: AuditConfig = { level: "None", omitStages: [], omitManagedFields: false };
 
 /** The first matching rule wins. A request that matches none is not audited. */
-export function evaluatePolicy({ rules, omitStages = [], omitManagedFields = false }: Policy, attributes: Attributes): AuditConfig {
+export function evaluatePolicy(
+  { rules, omitStages = [], omitManagedFields = false }: Policy,
+  attributes: Attributes,
+): AuditConfig {
   const rule = rules.find((r) => ruleMatches(r, attributes));
   if (!rule) return notAudited;
   return {
@@ -63,13 +66,23 @@ const matchesAny = (list: readonly string[] | undefined, ...values: readonly str
   !list?.length || values.some((v) => list.includes(v));
 
 function ruleMatches(rule: Rule, { user, verb, resource, path }: Attributes): boolean {
-  if (!matchesAny(rule.users, user.name) || !matchesAny(rule.userGroups, ...user.groups) || !matchesAny(rule.verbs, verb)) return false;
+  if (
+    !matchesAny(rule.users, user.name) ||
+    !matchesAny(rule.userGroups, ...user.groups) ||
+    !matchesAny(rule.verbs, verb)
+  )
+    return false;
   if (rule.namespaces?.length || rule.resources?.length) {
     if (!resource || !matchesAny(rule.namespaces, resource.namespace ?? "")) return false;
     return !rule.resources?.length || rule.resources.some((r) => resourceMatches(r, resource));
   }
   if (!rule.nonResourceURLs?.length) return true;
-  return !resource && rule.nonResourceURLs.some((url) => url === path || (url.endsWith("*") && path.startsWith(url.slice(0, -1))));
+  return (
+    !resource &&
+    rule.nonResourceURLs.some(
+      (url) => url === path || (url.endsWith("*") && path.startsWith(url.slice(0, -1))),
+    )
+  );
 }
 
 function resourceMatches(
@@ -79,7 +92,12 @@ function resourceMatches(
   if (group !== requestGroup && group !== "*") return false;
   if (resources.length === 0) return true;
   const fullResource = subresource ? `${resource}/${subresource}` : resource;
-  const matchingPatterns = ["*", fullResource, `${resource}/*`, ...(subresource ? [`*/${subresource}`] : [])];
+  const matchingPatterns = [
+    "*",
+    fullResource,
+    `${resource}/*`,
+    ...(subresource ? [`*/${subresource}`] : []),
+  ];
   return matchesAny(resourceNames, name) && resources.some((r) => matchingPatterns.includes(r));
 }
 
@@ -109,11 +127,17 @@ const policyShape: Shape = {
  * Parses a policy from YAML or JSON. Throws if it is invalid.
  * @param warn called for unknown fields, which are ignored
  */
-export function parsePolicy(text: string, warn: (text: string) => void, gates?: FeatureGates): Policy {
+export function parsePolicy(
+  text: string,
+  warn: (text: string) => void,
+  gates?: FeatureGates,
+): Policy {
   const value = parseDocument(text);
   if (!isObject(value) || value.kind !== "Policy" || value.apiVersion !== "audit.k8s.io/v1") {
     const { apiVersion = "", kind = "" } = isObject(value) ? value : {};
-    throw new Error(`must be a Policy of audit.k8s.io/v1, not apiVersion ${JSON.stringify(apiVersion)} and kind ${JSON.stringify(kind)}`);
+    throw new Error(
+      `must be a Policy of audit.k8s.io/v1, not apiVersion ${JSON.stringify(apiVersion)} and kind ${JSON.stringify(kind)}`,
+    );
   }
   const unknown: string[] = [];
   const policy = validateShape<Policy>(value, policyShape, (message) => unknown.push(message));
@@ -129,28 +153,43 @@ export function parsePolicy(text: string, warn: (text: string) => void, gates?: 
 
 function checkStages(given: readonly string[] | undefined, errors: Errors, at: string): void {
   for (const [i, stage] of (given ?? []).entries())
-    if (!(stages as readonly string[]).includes(stage)) errors.invalid(`${at}[${i}]`, stage, `allowed stages are ${stages.join(",")}`);
+    if (!(stages as readonly string[]).includes(stage))
+      errors.invalid(`${at}[${i}]`, stage, `allowed stages are ${stages.join(",")}`);
 }
 
 function checkRule(rule: Rule, errors: Errors, at: string): void {
   if (!rule.level) errors.required(`${at}.level`);
-  else if (!auditLevels.includes(rule.level)) errors.notSupported(`${at}.level`, rule.level, auditLevels, true);
+  else if (!auditLevels.includes(rule.level))
+    errors.notSupported(`${at}.level`, rule.level, auditLevels, true);
   const urls = rule.nonResourceURLs ?? [];
   for (const [i, url] of urls.entries()) {
     if (url === "*") continue;
     const field = `${at}.nonResourceURLs[${i}]`;
-    if (!url.startsWith("/")) errors.invalid(field, url, "non-resource URL rules must begin with a '/' character");
+    if (!url.startsWith("/"))
+      errors.invalid(field, url, "non-resource URL rules must begin with a '/' character");
     if (url.slice(0, -1).includes("*"))
-      errors.invalid(field, url, "non-resource URL wildcards '*' must be the final character of the rule");
+      errors.invalid(
+        field,
+        url,
+        "non-resource URL wildcards '*' must be the final character of the rule",
+      );
   }
   for (const { group = "", resources = [], resourceNames = [] } of rule.resources ?? []) {
     const isAny = group === "*" && errors.gates.has("AuditGroupWildcard");
     const messages = group && !isAny ? dns1123Subdomain(group) : [];
     if (messages.length > 0) errors.invalid(`${at}.resources.group`, group, messages.join(","));
     if (resourceNames.length > 0 && resources.length === 0)
-      errors.invalid(`${at}.resources.resourceNames`, resourceNames, "using resourceNames requires at least one resource");
+      errors.invalid(
+        `${at}.resources.resourceNames`,
+        resourceNames,
+        "using resourceNames requires at least one resource",
+      );
   }
   checkStages(rule.omitStages, errors, `${at}.omitStages`);
   if (urls.length > 0 && (rule.resources?.length || rule.namespaces?.length))
-    errors.invalid(`${at}.nonResourceURLs`, urls, "rules cannot apply to both regular resources and non-resource URLs");
+    errors.invalid(
+      `${at}.nonResourceURLs`,
+      urls,
+      "rules cannot apply to both regular resources and non-resource URLs",
+    );
 }

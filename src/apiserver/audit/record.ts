@@ -1,4 +1,5 @@
-// Collects a request's audit data, and emits an audit.k8s.io/v1 Event at each stage (k8s.io/apiserver/pkg/audit).
+// Collects a request's audit data, and emits an audit.k8s.io/v1 Event at each stage
+// (k8s.io/apiserver/pkg/audit).
 import { parseJsonStrict } from "../../api/codec/strict.ts";
 import { apiVersion, type GroupVersionKind, type KubeObject } from "../../api/object.ts";
 import { microTimestamp } from "../../api/rules/time.ts";
@@ -40,8 +41,12 @@ type Part = { metadata?: { managedFields?: unknown } } | undefined;
 
 /** Removes managedFields from an object, list or table. */
 function withoutManagedFields(json: string): string {
-  const value = parseJsonStrict(json).value as { items?: Part[]; rows?: { object?: Part }[] } & NonNullable<Part>;
-  for (const part of [value, ...(value.items ?? []), ...(value.rows ?? []).map((r) => r.object)]) delete part?.metadata?.managedFields;
+  const value = parseJsonStrict(json).value as {
+    items?: Part[];
+    rows?: { object?: Part }[];
+  } & NonNullable<Part>;
+  for (const part of [value, ...(value.items ?? []), ...(value.rows ?? []).map((r) => r.object)])
+    delete part?.metadata?.managedFields;
   return stringifyJson(value);
 }
 
@@ -53,7 +58,8 @@ export class AuditRecord implements AuditContext {
   readonly #annotations = new Map<string, string>();
   #impersonated: UserInfo | undefined;
   #constraint: string | undefined;
-  #object: Partial<Record<"namespace" | "name" | "uid" | "resourceVersion", string | undefined>> = {};
+  #object: Partial<Record<"namespace" | "name" | "uid" | "resourceVersion", string | undefined>> =
+    {};
   #status: Partial<Status> | undefined;
   #request: string | undefined;
   #response: string | undefined;
@@ -100,7 +106,10 @@ export class AuditRecord implements AuditContext {
     const { namespace, name, uid, resourceVersion } = object.metadata ?? {};
     this.#object = { namespace, name, uid, resourceVersion };
     // Serialize the object now, because admission mutates it later.
-    if (this.hasLevel("Request")) this.#request = this.#bodyOf(stringifyJson({ ...object, kind: info.kind, apiVersion: apiVersion(info) }));
+    if (this.hasLevel("Request"))
+      this.#request = this.#bodyOf(
+        stringifyJson({ ...object, kind: info.kind, apiVersion: apiVersion(info) }),
+      );
   }
 
   logRequestBody(body: unknown): void {
@@ -124,7 +133,10 @@ export class AuditRecord implements AuditContext {
     this.#status = { ...this.#status, code };
   }
 
-  /** Emits a stage's event, and returns whether that succeeded. Ignores a repeated ResponseStarted, and stages after the last. */
+  /**
+   * Emits a stage's event, and returns whether that succeeded. Ignores a repeated ResponseStarted,
+   * and stages after the last.
+   */
   emitStage(stage: Stage): boolean {
     if (this.#isComplete || (stage === "ResponseStarted" && this.#responseStarted)) return true;
     this.#responseStarted ||= stage === "ResponseStarted";
@@ -134,13 +146,30 @@ export class AuditRecord implements AuditContext {
 
   #event(stage: Stage): Event {
     const { id, attributes, uri, userAgent, sourceIPs, isUnauthenticated } = this.#requestInfo;
-    const agent = userAgent.length > MAX_USER_AGENT_LENGTH ? `${userAgent.slice(0, MAX_USER_AGENT_LENGTH)}...TRUNCATED` : userAgent;
-    const annotations = Object.fromEntries([...this.#annotations].sort(([a], [b]) => (a < b ? -1 : 1)));
+    const agent =
+      userAgent.length > MAX_USER_AGENT_LENGTH
+        ? `${userAgent.slice(0, MAX_USER_AGENT_LENGTH)}...TRUNCATED`
+        : userAgent;
+    const annotations = Object.fromEntries(
+      [...this.#annotations].sort(([a], [b]) => (a < b ? -1 : 1)),
+    );
     const fieldsBeforeBodies = {
-      ...{ kind: "Event", apiVersion: "audit.k8s.io/v1", level: this.#config.level, auditID: id, stage },
-      ...{ requestURI: uri, verb: attributes.verb, user: isUnauthenticated ? {} : userOf(attributes.user) },
+      ...{
+        kind: "Event",
+        apiVersion: "audit.k8s.io/v1",
+        level: this.#config.level,
+        auditID: id,
+        stage,
+      },
+      ...{
+        requestURI: uri,
+        verb: attributes.verb,
+        user: isUnauthenticated ? {} : userOf(attributes.user),
+      },
       ...(this.#impersonated && { impersonatedUser: userOf(this.#impersonated) }),
-      ...(this.#constraint && { authenticationMetadata: { impersonationConstraint: this.#constraint } }),
+      ...(this.#constraint && {
+        authenticationMetadata: { impersonationConstraint: this.#constraint },
+      }),
       ...(sourceIPs.length > 0 && { sourceIPs }),
       ...(agent && { userAgent: agent }),
       ...(attributes.resource && { objectRef: this.#reference(attributes.resource) }),
@@ -160,11 +189,28 @@ export class AuditRecord implements AuditContext {
   }
 
   /** The objectRef. Fields that the path lacks come from the object. */
-  #reference({ group, version, resource, subresource, namespace, name }: NonNullable<Attributes["resource"]>) {
+  #reference({
+    group,
+    version,
+    resource,
+    subresource,
+    namespace,
+    name,
+  }: NonNullable<Attributes["resource"]>) {
     const object = this.#object;
     const all = {
-      ...{ resource, namespace: namespace || object.namespace, name: name || object.name, uid: object.uid },
-      ...{ apiGroup: group, apiVersion: version, resourceVersion: object.resourceVersion, subresource },
+      ...{
+        resource,
+        namespace: namespace || object.namespace,
+        name: name || object.name,
+        uid: object.uid,
+      },
+      ...{
+        apiGroup: group,
+        apiVersion: version,
+        resourceVersion: object.resourceVersion,
+        subresource,
+      },
     };
     return Object.fromEntries(Object.entries(all).filter(([, value]) => value));
   }

@@ -29,30 +29,52 @@ test("events are sent in batches, and large ones without their bodies", async ()
     "{apiVersion: audit.k8s.io/v1, kind: Policy, omitStages: [RequestReceived], rules: [{level: Request}]}",
     () => {},
   );
-  const file = { path: "", format: "json", maxSize: 0, maxAge: 0, maxBackups: 0, compress: false, strict: false } as const;
+  const file = {
+    path: "",
+    format: "json",
+    maxSize: 0,
+    maxAge: 0,
+    maxBackups: 0,
+    compress: false,
+    strict: false,
+  } as const;
   const webhook = { client, bufferSize: 100, batchSize: 3, batchBytes: 1e6, maxBatchWait: 60_000 };
-  const s = await startApiServer({ audit: { ...file, policy, webhook, maxEventSize: { webhook: 3000 } } });
+  const s = await startApiServer({
+    audit: { ...file, policy, webhook, maxEventSize: { webhook: 3000 } },
+  });
   const maps = "/api/v1/namespaces/default/configmaps";
   for (const [name, length] of [
     ["small", 10],
     ["large", 5000],
   ] as const)
-    await s.call("POST", `${maps}?name=${name}`, { metadata: { name }, data: { a: "x".repeat(length) } });
-  const metrics = await (await fetch(`${s.server}/metrics`, { tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key } })).text();
+    await s.call("POST", `${maps}?name=${name}`, {
+      metadata: { name },
+      data: { a: "x".repeat(length) },
+    });
+  const metrics = await (
+    await fetch(`${s.server}/metrics`, { tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key } })
+  ).text();
   expect(metrics).toContain('apiserver_audit_level_total{level="Request"} 3');
   await s[Symbol.asyncDispose]();
   expect(lists.every(({ items }) => items.length <= 3)).toBe(true);
-  const of = (name: string) => lists.flatMap(({ items }) => items).find((e) => e.requestURI === `${maps}?name=${name}`);
+  const of = (name: string) =>
+    lists.flatMap(({ items }) => items).find((e) => e.requestURI === `${maps}?name=${name}`);
   expect(of("small")?.requestObject).toMatchObject({ data: { a: "x".repeat(10) } });
-  expect([of("large")?.requestObject, of("large")?.annotations["audit.k8s.io/truncated"]]).toEqual([undefined, "true"]);
+  expect([of("large")?.requestObject, of("large")?.annotations["audit.k8s.io/truncated"]]).toEqual([
+    undefined,
+    "true",
+  ]);
 });
 
 test("events that the webhook rejects are counted as lost", async () => {
   let lost = 0;
   const client = { send: () => Promise.reject(new Error("down")) };
-  const webhook = new AuditWebhook({ client, bufferSize: 2, batchSize: 10, batchBytes: 100, maxBatchWait: 60_000 }, (n) => {
-    lost += n;
-  });
+  const webhook = new AuditWebhook(
+    { client, bufferSize: 2, batchSize: 10, batchBytes: 100, maxBatchWait: 60_000 },
+    (n) => {
+      lost += n;
+    },
+  );
   expect([1, 2, 3].map((n) => webhook.enqueue(String(n)))).toEqual([true, true, false]);
   await webhook.flush();
   expect(lost).toBe(3);
@@ -64,19 +86,43 @@ test("in strict mode, a request waits for the webhook and fails with it", async 
   const client = {
     async send(body: string) {
       if (!isUp) throw new Error("down");
-      delivered.push(...(JSON.parse(body) as { items: { stage: string }[] }).items.map(({ stage }) => stage));
+      delivered.push(
+        ...(JSON.parse(body) as { items: { stage: string }[] }).items.map(({ stage }) => stage),
+      );
       return new Response();
     },
   };
-  const policy = parsePolicy("{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata, verbs: [create]}]}", () => {});
-  const file = { path: "", format: "json", maxSize: 0, maxAge: 0, maxBackups: 0, compress: false, strict: false } as const;
-  const webhook = { client, bufferSize: 100, batchSize: 1, batchBytes: 1e6, maxBatchWait: 60_000, strict: true };
+  const policy = parsePolicy(
+    "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata, verbs: [create]}]}",
+    () => {},
+  );
+  const file = {
+    path: "",
+    format: "json",
+    maxSize: 0,
+    maxAge: 0,
+    maxBackups: 0,
+    compress: false,
+    strict: false,
+  } as const;
+  const webhook = {
+    client,
+    bufferSize: 100,
+    batchSize: 1,
+    batchBytes: 1e6,
+    maxBatchWait: 60_000,
+    strict: true,
+  };
   await using s = await startApiServer({ audit: { ...file, policy, webhook } });
-  const make = (name: string) => s.call("POST", "/api/v1/namespaces/default/configmaps", { metadata: { name } });
+  const make = (name: string) =>
+    s.call("POST", "/api/v1/namespaces/default/configmaps", { metadata: { name } });
   expect((await make("told")).code).toBe(201);
   expect(delivered[0]).toBe("RequestReceived");
   isUp = false;
-  expect(await make("untold")).toMatchObject({ code: 500, body: { message: expect.stringContaining("failed to store audit event") } });
+  expect(await make("untold")).toMatchObject({
+    code: 500,
+    body: { message: expect.stringContaining("failed to store audit event") },
+  });
   isUp = true;
   expect((await s.call("GET", "/api/v1/namespaces/default/configmaps/untold")).code).toBe(404);
 });

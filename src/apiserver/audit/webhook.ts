@@ -75,7 +75,9 @@ export class AuditWebhook {
 
   async #send(batch: readonly string[]): Promise<boolean> {
     try {
-      await this.#options.client.send(`{"kind":"EventList","apiVersion":"audit.k8s.io/v1","metadata":{},"items":[${batch.join(",")}]}`);
+      await this.#options.client.send(
+        `{"kind":"EventList","apiVersion":"audit.k8s.io/v1","metadata":{},"items":[${batch.join(",")}]}`,
+      );
       return true;
     } catch (error) {
       this.#onDropped(batch.length);

@@ -12,7 +12,9 @@ import { ServiceAccountTokens } from "./service-account-tokens.ts";
 async function keys(type: "ec" | "rsa" = "ec") {
   const { generateKeyPairSync } = await import("node:crypto");
   const { privateKey, publicKey } =
-    type === "ec" ? generateKeyPairSync("ec", { namedCurve: "P-256" }) : generateKeyPairSync("rsa", { modulusLength: 2048 });
+    type === "ec"
+      ? generateKeyPairSync("ec", { namedCurve: "P-256" })
+      : generateKeyPairSync("rsa", { modulusLength: 2048 });
   return {
     signingKeyPem: privateKey.export({ type: "pkcs8", format: "pem" }) as string,
     publicKeysPem: [publicKey.export({ type: "spki", format: "pem" }) as string],
@@ -29,37 +31,57 @@ const lookup: ConstructorParameters<typeof ServiceAccountTokens>[0]["lookup"] = 
 };
 
 async function tokens(pods: Map<string, string> = new Map()) {
-  const pod = (_ns: string, name: string) => (pods.has(name) ? { metadata: { name, uid: pods.get(name)! } } : undefined);
-  return new ServiceAccountTokens({ issuer: "https://issuer", ...(await keys()), lookup: { ...lookup, pod } });
+  const pod = (_ns: string, name: string) =>
+    pods.has(name) ? { metadata: { name, uid: pods.get(name)! } } : undefined;
+  return new ServiceAccountTokens({
+    issuer: "https://issuer",
+    ...(await keys()),
+    lookup: { ...lookup, pod },
+  });
 }
 
 describe("authentication", () => {
   const times = { notBefore: new Date(), notAfter: new Date() };
-  const jane = new X509Certificate(issueCertificate({ commonName: "jane", organizations: ["dev", "ops"], ...times }).cert);
+  const jane = new X509Certificate(
+    issueCertificate({ commonName: "jane", organizations: ["dev", "ops"], ...times }).cert,
+  );
   test("a certificate's subject is the user and its organizations the groups", async () => {
     const user = await new Authenticator({}).authenticate({ certificate: jane.raw });
     expect(user).toMatchObject({ name: "jane", groups: ["dev", "ops", "system:authenticated"] });
   });
   test("the subject's UID is the user's, unless its feature gate is off", async () => {
     const withUids = (...uids: string[]) => ({
-      certificate: new X509Certificate(issueCertificate({ commonName: "jane", uids, ...times }).cert).raw,
+      certificate: new X509Certificate(
+        issueCertificate({ commonName: "jane", uids, ...times }).cert,
+      ).raw,
     });
     expect((await new Authenticator({}).authenticate(withUids("42"))).uid).toBe("42");
-    expect((await new Authenticator({ readsCertificateUid: false }).authenticate(withUids("42"))).uid).toBeUndefined();
+    expect(
+      (await new Authenticator({ readsCertificateUid: false }).authenticate(withUids("42"))).uid,
+    ).toBeUndefined();
     for (const wrong of [withUids("1", "2"), withUids("")])
       await expect(new Authenticator({}).authenticate(wrong)).rejects.toThrow("Unauthorized");
   });
   test("a certificate's user has its credential ID", async () => {
     const user = await new Authenticator({}).authenticate({ certificate: jane.raw });
     expect(user.extra).toEqual({
-      "authentication.kubernetes.io/credential-id": [`X509SHA256=${jane.fingerprint256.replaceAll(":", "").toLowerCase()}`],
+      "authentication.kubernetes.io/credential-id": [
+        `X509SHA256=${jane.fingerprint256.replaceAll(":", "").toLowerCase()}`,
+      ],
     });
   });
   test("a request without credentials is anonymous, and a wrong token is rejected", async () => {
-    const a = new Authenticator({ tokens: [{ token: "right", user: "jane" }], serviceAccounts: await tokens() });
+    const a = new Authenticator({
+      tokens: [{ token: "right", user: "jane" }],
+      serviceAccounts: await tokens(),
+    });
     expect((await a.authenticate({})).name).toBe("system:anonymous");
     expect((await a.authenticate({ authorization: "Bearer right" })).name).toBe("jane");
-    for (const wrong of ["Bearer wrong", "Bearer a.b.c", "bearer eyJhbGciOiJub25lIn0.eyJzdWIiOiJ4In0."]) {
+    for (const wrong of [
+      "Bearer wrong",
+      "Bearer a.b.c",
+      "bearer eyJhbGciOiJub25lIn0.eyJzdWIiOiJ4In0.",
+    ]) {
       const refusal = await a.authenticate({ authorization: wrong }).catch((e: unknown) => e);
       expect(refusal).toBeInstanceOf(StatusError);
       expect((refusal as StatusError).code).toBe(401);
@@ -77,13 +99,19 @@ describe("authentication", () => {
 describe("service account tokens", () => {
   test("are valid while their service account exists", async () => {
     const t = await tokens();
-    const { token } = await t.create({ namespace: "default", name: "robot", uid: "u1" }, { audiences: [] });
+    const { token } = await t.create(
+      { namespace: "default", name: "robot", uid: "u1" },
+      { audiences: [] },
+    );
     expect(await t.verify(token)).toMatchObject({
       name: "system:serviceaccount:default:robot",
       uid: "u1",
       groups: ["system:serviceaccounts", "system:serviceaccounts:default", "system:authenticated"],
     });
-    const old = await t.create({ namespace: "default", name: "robot", uid: "of a deleted account" }, { audiences: [] });
+    const old = await t.create(
+      { namespace: "default", name: "robot", uid: "of a deleted account" },
+      { audiences: [] },
+    );
     expect(await t.verify(old.token)).toBeUndefined();
   });
   test("are invalid once their bound pod is deleted", async () => {
@@ -94,13 +122,18 @@ describe("service account tokens", () => {
       { audiences: [] },
       { kind: "Pod", name: "p", uid: "pod-uid" },
     );
-    expect((await t.verify(token))?.extra?.["authentication.kubernetes.io/pod-name"]).toEqual(["p"]);
+    expect((await t.verify(token))?.extra?.["authentication.kubernetes.io/pod-name"]).toEqual([
+      "p",
+    ]);
     pods.delete("p");
     expect(await t.verify(token)).toBeUndefined();
   });
   test("need the right audience and signing key", async () => {
     const t = await tokens();
-    const { token } = await t.create({ namespace: "default", name: "robot", uid: "u1" }, { audiences: ["vault"] });
+    const { token } = await t.create(
+      { namespace: "default", name: "robot", uid: "u1" },
+      { audiences: ["vault"] },
+    );
     expect(await t.verify(token)).toBeUndefined();
     expect(await t.review(token, ["vault", "other"])).toMatchObject({ audiences: ["vault"] });
     expect(await (await tokens()).review(token, ["vault"])).toBeUndefined();
@@ -109,14 +142,23 @@ describe("service account tokens", () => {
     const [ec, rsa] = [await keys(), await keys("rsa")];
     const options = { issuer: "https://issuer", lookup };
     const signed = new ServiceAccountTokens({ ...options, ...rsa });
-    const { token } = await signed.create({ namespace: "default", name: "robot", uid: "u1" }, { audiences: [] });
+    const { token } = await signed.create(
+      { namespace: "default", name: "robot", uid: "u1" },
+      { audiences: [] },
+    );
     expect(await new ServiceAccountTokens({ ...options, ...ec }).verify(token)).toBeUndefined();
-    const both = new ServiceAccountTokens({ ...options, publicKeysPem: [...ec.publicKeysPem, ...rsa.publicKeysPem] });
+    const both = new ServiceAccountTokens({
+      ...options,
+      publicKeysPem: [...ec.publicKeysPem, ...rsa.publicKeysPem],
+    });
     expect((await both.verify(token))?.uid).toBe("u1");
   });
   test("live at least ten minutes", async () => {
     const refusal = await (await tokens())
-      .create({ namespace: "default", name: "robot", uid: "u1" }, { audiences: [], expirationSeconds: 60 })
+      .create(
+        { namespace: "default", name: "robot", uid: "u1" },
+        { audiences: [], expirationSeconds: 60 },
+      )
       .catch((e: unknown) => e);
     expect((refusal as Error).message).toContain(
       "spec.expirationSeconds: Invalid value: 60: may not specify a duration less than 10 minutes",
@@ -126,7 +168,11 @@ describe("service account tokens", () => {
 
 describe("role-based access control", () => {
   const objects = bootstrapRbac();
-  const roles = new Map(objects.filter((o) => o.kind === "ClusterRole").map((o) => [o.metadata.name!, o as rbac.ClusterRole]));
+  const roles = new Map(
+    objects
+      .filter((o) => o.kind === "ClusterRole")
+      .map((o) => [o.metadata.name!, o as rbac.ClusterRole]),
+  );
   const reader: rbac.RoleBinding = {
     metadata: { name: "readers", namespace: "team" },
     roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "view" },
@@ -139,10 +185,14 @@ describe("role-based access control", () => {
     clusterRole: (name) => roles.get(name),
     role: () => undefined,
     generation: () => 0,
-    clusterRoleBindings: () => objects.filter((o) => o.kind === "ClusterRoleBinding") as rbac.ClusterRoleBinding[],
+    clusterRoleBindings: () =>
+      objects.filter((o) => o.kind === "ClusterRoleBinding") as rbac.ClusterRoleBinding[],
     roleBindings: (ns) => (ns === "team" ? [reader] : []),
   });
-  const user = (name: string, ...groups: string[]): UserInfo => ({ name, groups: [...groups, "system:authenticated"] });
+  const user = (name: string, ...groups: string[]): UserInfo => ({
+    name,
+    groups: [...groups, "system:authenticated"],
+  });
   const on = (u: UserInfo, verb: string, resource: string, namespace?: string): Attributes => {
     const [plural, subresource] = resource.split("/");
     return {
@@ -169,17 +219,34 @@ describe("role-based access control", () => {
       on(user("system:serviceaccount:team:robot"), "get", "pods/log", "team"),
       true,
     ],
-    ["of another namespace it is another", on(user("system:serviceaccount:other:robot"), "get", "pods", "team"), false],
-    ["a node has no rights from a role", on(user("system:node:a", "system:nodes"), "create", "serviceaccounts/token", "x"), false],
+    [
+      "of another namespace it is another",
+      on(user("system:serviceaccount:other:robot"), "get", "pods", "team"),
+      false,
+    ],
+    [
+      "a node has no rights from a role",
+      on(user("system:node:a", "system:nodes"), "create", "serviceaccounts/token", "x"),
+      false,
+    ],
     [
       "everyone may look at the version",
-      { user: { name: "system:anonymous", groups: ["system:unauthenticated"] }, verb: "get", path: "/version" },
+      {
+        user: { name: "system:anonymous", groups: ["system:unauthenticated"] },
+        verb: "get",
+        path: "/version",
+      },
       true,
     ],
     ["but not at metrics", { user: user("jane"), verb: "get", path: "/metrics" }, false],
-    ["discovery is for those who are known", { user: user("jane"), verb: "get", path: "/apis/apps/v1" }, true],
+    [
+      "discovery is for those who are known",
+      { user: user("jane"), verb: "get", path: "/apis/apps/v1" },
+      true,
+    ],
   ];
-  for (const [title, attributes, allowed] of rows) test(title, () => expect(authorizer.authorize(attributes).allowed).toBe(allowed));
+  for (const [title, attributes, allowed] of rows)
+    test(title, () => expect(authorizer.authorize(attributes).allowed).toBe(allowed));
 
   test("adding or removing a binding takes effect immediately", () => {
     const bound: rbac.RoleBinding[] = [];
@@ -202,10 +269,15 @@ describe("role-based access control", () => {
   });
 
   test("an allowed decision names its binding", () => {
-    expect(authorizer.authorize(on(user("system:serviceaccount:team:robot"), "get", "pods", "team")).reason).toBe(
+    expect(
+      authorizer.authorize(on(user("system:serviceaccount:team:robot"), "get", "pods", "team"))
+        .reason,
+    ).toBe(
       'RBAC: allowed by RoleBinding "readers/team" of ClusterRole "view" to ServiceAccount "robot/team"',
     );
-    expect(authorizer.authorize(on(user("root", "system:masters"), "get", "services", "x")).reason).toBe(
+    expect(
+      authorizer.authorize(on(user("root", "system:masters"), "get", "services", "x")).reason,
+    ).toBe(
       'RBAC: allowed by ClusterRoleBinding "cluster-admin" of ClusterRole "cluster-admin" to Group "system:masters"',
     );
   });

@@ -53,14 +53,22 @@ function credentialId(certificate: Uint8Array): string {
 function certificateUser(certificate: Uint8Array, readsUid: boolean): UserInfo | undefined {
   const { commonName: name, organizations, uids } = subjectOf(certificate);
   if (!name) return undefined;
-  const user = { name, groups: [...organizations, AUTHENTICATED], extra: { [CREDENTIAL_ID_KEY]: [credentialId(certificate)] } };
+  const user = {
+    name,
+    groups: [...organizations, AUTHENTICATED],
+    extra: { [CREDENTIAL_ID_KEY]: [credentialId(certificate)] },
+  };
   if (!readsUid || !uids) return user;
   if (uids.length > 1 || uids[0] === "") throw unauthorized();
   return { ...user, uid: uids[0]! };
 }
 
-/** Returns the token in an Authorization header, or undefined unless the header has the Bearer scheme. */
-export const bearerTokenOf = (authorization = ""): string | undefined => /^bearer +(\S+)$/i.exec(authorization.trim())?.[1];
+/**
+ * Returns the token in an Authorization header, or undefined unless the header has the Bearer
+ * scheme.
+ */
+export const bearerTokenOf = (authorization = ""): string | undefined =>
+  /^bearer +(\S+)$/i.exec(authorization.trim())?.[1];
 
 export class Authenticator {
   readonly #options: AuthenticatorOptions;
@@ -71,12 +79,21 @@ export class Authenticator {
     this.#options = options;
     for (const { token, user, uid, groups = [] } of options.tokens ?? [])
       if (!this.#staticUsers.has(token))
-        this.#staticUsers.set(token, { name: user, groups: [...groups, AUTHENTICATED], ...(uid ? { uid } : {}) });
+        this.#staticUsers.set(token, {
+          name: user,
+          groups: [...groups, AUTHENTICATED],
+          ...(uid ? { uid } : {}),
+        });
   }
 
   /** Throws 401 for invalid credentials. Returns the anonymous user if there are none. */
-  async authenticate({ certificate, certificateError, authorization }: Credentials): Promise<UserInfo> {
-    const user = certificate && certificateUser(certificate, this.#options.readsCertificateUid ?? true);
+  async authenticate({
+    certificate,
+    certificateError,
+    authorization,
+  }: Credentials): Promise<UserInfo> {
+    const user =
+      certificate && certificateUser(certificate, this.#options.readsCertificateUid ?? true);
     if (user) return user;
     const unauthenticated = () => {
       if (certificateError !== undefined) throw unauthorized();
@@ -97,19 +114,29 @@ export class Authenticator {
    * Authenticates a token. Returns undefined unless it is valid for one of the audiences.
    * @param audiences empty means the API server's own
    */
-  async review(token: string, audiences: readonly string[]): Promise<TokenReviewResult | undefined> {
+  async review(
+    token: string,
+    audiences: readonly string[],
+  ): Promise<TokenReviewResult | undefined> {
     const { serviceAccounts } = this.#options;
     const serverAudiences = serviceAccounts?.audiences ?? [];
     const requested = audiences.length ? audiences : serverAudiences;
     // A static token is valid only for the API server's audiences.
     const user = this.#staticUsers.get(token);
-    if (!user) return (await serviceAccounts?.review(token, requested)) ?? this.#authenticateExternally(token, requested);
+    if (!user)
+      return (
+        (await serviceAccounts?.review(token, requested)) ??
+        this.#authenticateExternally(token, requested)
+      );
     const common = serverAudiences.filter((a) => requested.includes(a));
     return common.length || !requested.length ? { user, audiences: common } : undefined;
   }
 
   /** Tries each token source. An error in one does not stop the next. */
-  async #authenticateExternally(token: string, audiences: readonly string[]): Promise<TokenReviewResult | undefined> {
+  async #authenticateExternally(
+    token: string,
+    audiences: readonly string[],
+  ): Promise<TokenReviewResult | undefined> {
     for (const source of this.#options.sources?.() ?? []) {
       try {
         const identity = await source.authenticateToken(token, audiences);
@@ -118,8 +145,13 @@ export class Authenticator {
         const matching = identity.audiences ?? serverAudiences.filter((a) => audiences.includes(a));
         if (audiences.length && !matching.length) continue;
         const { user } = identity;
-        const hasAuthGroup = user.name === anonymous.name || user.groups.some((g) => g === AUTHENTICATED || anonymous.groups.includes(g));
-        return { user: hasAuthGroup ? user : { ...user, groups: [...user.groups, AUTHENTICATED] }, audiences: matching };
+        const hasAuthGroup =
+          user.name === anonymous.name ||
+          user.groups.some((g) => g === AUTHENTICATED || anonymous.groups.includes(g));
+        return {
+          user: hasAuthGroup ? user : { ...user, groups: [...user.groups, AUTHENTICATED] },
+          audiences: matching,
+        };
       } catch (error) {
         log.warn("Unable to authenticate the bearer token", { problem: (error as Error).message });
       }
@@ -128,7 +160,10 @@ export class Authenticator {
   }
 }
 
-/** Parses a static token file with lines of `token,user,uid,"group1,group2"`. An error names the invalid line. */
+/**
+ * Parses a static token file with lines of `token,user,uid,"group1,group2"`. An error names the
+ * invalid line.
+ */
 export function parseTokenFile(text: string): StaticToken[] {
   return text
     .split("\n")
@@ -136,7 +171,8 @@ export function parseTokenFile(text: string): StaticToken[] {
     .filter(({ line }) => line !== "" && !line.startsWith("#"))
     .map(({ line, number }) => {
       const m = /^([^,]+),([^,]+),([^,]*)(?:,(?:"([^"]*)"|([^,]*)))?$/.exec(line);
-      if (!m) throw new Error(`token file line ${number}: must be token,user,uid[,"group1,group2"]`);
+      if (!m)
+        throw new Error(`token file line ${number}: must be token,user,uid[,"group1,group2"]`);
       const groups = (m[4] ?? m[5] ?? "").split(",").filter(Boolean);
       return { token: m[1]!.trim(), user: m[2]!.trim(), uid: m[3]!.trim(), groups };
     });

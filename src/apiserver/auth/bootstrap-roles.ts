@@ -1,5 +1,6 @@
 // The bootstrap roles and bindings: upstream's from roles/
-// (k8s.io/kubernetes/plugin/pkg/auth/authorizer/rbac/bootstrappolicy), and those of kubun's own components.
+// (k8s.io/kubernetes/plugin/pkg/auth/authorizer/rbac/bootstrappolicy), and those of kubun's own
+// components.
 
 import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
@@ -19,7 +20,10 @@ const GROUP = "rbac.authorization.k8s.io";
 const CALICO = "projectcalico.org crd.projectcalico.org";
 const METRICS_READER = "system:aggregate-metrics-to-view";
 
-/** The RBAC rules for all nodes. The Node authorizer and NodeRestriction further limit each node to its own objects. */
+/**
+ * The RBAC rules for all nodes. The Node authorizer and NodeRestriction further limit each node to
+ * its own objects.
+ */
 export const nodeRules = (gates: FeatureGates): readonly rbac.PolicyRule[] => [
   ...componentRoles["system:node"]!,
   ...(rulesByVersion(gates)["system:node"] ?? []),
@@ -28,7 +32,10 @@ export const nodeRules = (gates: FeatureGates): readonly rbac.PolicyRule[] => [
 /** Load balancer addresses are allocated as IPAddress objects. */
 const ipAddressRules = [rule("get list watch create delete", "networking.k8s.io", "ipaddresses")];
 
-/** The rules for kubun's controllers, which share one identity. Upstream uses one service account per controller. */
+/**
+ * The rules for kubun's controllers, which share one identity. Upstream uses one service account
+ * per controller.
+ */
 const controllerManagerRules: readonly rbac.PolicyRule[] = [
   rule(READ, "*", "*"),
   rule(
@@ -42,12 +49,18 @@ const controllerManagerRules: readonly rbac.PolicyRule[] = [
   rule(WRITE, "policy", "poddisruptionbudgets/status"),
   rule(WRITE, "resource.k8s.io", "resourceclaims resourceclaims/status"),
   rule(WRITE, "storage.k8s.io", "volumeattachments"),
-  // The garbage collector and the namespace controller must be able to update and delete objects of any kind.
+  // The garbage collector and the namespace controller must be able to update and delete objects of
+  // any kind.
   rule("update patch delete deletecollection", "*", "*"),
   rule("escalate", GROUP, "clusterroles"),
   ...controllers["certificate-controller"]!,
   // Needed to approve the CSRs of nodes that are added with `kubun join`.
-  rule("approve", "certificates.k8s.io", "signers", "kubernetes.io/kubelet-serving kubernetes.io/kube-apiserver-client"),
+  rule(
+    "approve",
+    "certificates.k8s.io",
+    "signers",
+    "kubernetes.io/kubelet-serving kubernetes.io/kube-apiserver-client",
+  ),
   ...controllers["horizontal-pod-autoscaler"]!,
   ...ipAddressRules,
   rule(ALL, "coordination.k8s.io", "leases"),
@@ -114,8 +127,16 @@ const kubunRoles: Rules = {
     rule("update", "networking.k8s.io", "ingresses/status"),
     rule("create", "coordination.k8s.io", "leases"),
     rule("get update", "coordination.k8s.io", "leases", "kubun-gateway"),
-    rule("list watch", "gateway.networking.k8s.io", "gatewayclasses gateways httproutes grpcroutes referencegrants"),
-    rule("update", "gateway.networking.k8s.io", "gateways/status httproutes/status grpcroutes/status"),
+    rule(
+      "list watch",
+      "gateway.networking.k8s.io",
+      "gatewayclasses gateways httproutes grpcroutes referencegrants",
+    ),
+    rule(
+      "update",
+      "gateway.networking.k8s.io",
+      "gateways/status httproutes/status grpcroutes/status",
+    ),
   ],
   "system:kube-controller-manager": controllerManagerRules,
   [`${CONTROLLER_ROLE_PREFIX}service-controller`]: ipAddressRules,
@@ -124,7 +145,11 @@ const kubunRoles: Rules = {
 };
 
 /** The aggregated roles, each with the role that it aggregates into. */
-const aggregated: readonly [name: string, partOf?: string][] = [["view", "edit"], ["edit", "admin"], ["admin"]];
+const aggregated: readonly [name: string, partOf?: string][] = [
+  ["view", "edit"],
+  ["edit", "admin"],
+  ["admin"],
+];
 
 const labelFor = (name: string) => ({ [`${GROUP}/aggregate-to-${name}`]: "true" });
 const labelsOf = (name: string): Record<string, string> => {
@@ -137,14 +162,24 @@ const writesEndpoints = rule(
   "core",
   "pods pods/attach pods/exec pods/portforward pods/proxy pods/eviction configmaps endpoints persistentvolumeclaims replicationcontrollers replicationcontrollers/scale secrets serviceaccounts services services/proxy events",
 );
-const deletesEvictions = { ...writesEndpoints, resources: writesEndpoints.resources!.filter((r) => r !== "endpoints") };
+const deletesEvictions = {
+  ...writesEndpoints,
+  resources: writesEndpoints.resources!.filter((r) => r !== "endpoints"),
+};
 
 /** Rules that earlier releases granted by mistake, by role name. */
-export const revokedRules: Rules = { admin: [writesEndpoints, deletesEvictions], edit: [writesEndpoints, deletesEvictions] };
+export const revokedRules: Rules = {
+  admin: [writesEndpoints, deletesEvictions],
+  edit: [writesEndpoints, deletesEvictions],
+};
 
 const group = (name: string): rbac.Subject => ({ kind: "Group", apiGroup: GROUP, name });
 const user = (name: string): rbac.Subject => ({ kind: "User", apiGroup: GROUP, name });
-const account = (name: string): rbac.Subject => ({ kind: "ServiceAccount", name, namespace: "kube-system" });
+const account = (name: string): rbac.Subject => ({
+  kind: "ServiceAccount",
+  name,
+  namespace: "kube-system",
+});
 
 const bindings: [role: string, ...subjects: rbac.Subject[]][] = [
   ["cluster-admin", group("system:masters")],
@@ -177,7 +212,11 @@ const meta = (name: string, labels: Record<string, string> = {}) => ({
   annotations: { [AUTOUPDATE]: "true" },
 });
 
-const clusterRole = (name: string, rules: readonly rbac.PolicyRule[], labels = labelsOf(name)): rbac.ClusterRole => ({
+const clusterRole = (
+  name: string,
+  rules: readonly rbac.PolicyRule[],
+  labels = labelsOf(name),
+): rbac.ClusterRole => ({
   apiVersion: `${GROUP}/v1`,
   kind: "ClusterRole",
   metadata: meta(name, labels),
@@ -190,10 +229,15 @@ const controllerRoles: Rules = Object.fromEntries(
 
 function clusterRoles(gates: FeatureGates): rbac.ClusterRole[] {
   const versioned = rulesByVersion(gates);
-  // kubun's controllers share one identity, which needs every rule that a version or a feature gate adds to any controller.
-  const added = Object.entries(versioned).flatMap(([name, rules]) => (name.startsWith(CONTROLLER_ROLE_PREFIX) ? rules : []));
+  // kubun's controllers share one identity, which needs every rule that a version or a feature gate
+  // adds to any controller.
+  const added = Object.entries(versioned).flatMap(([name, rules]) =>
+    name.startsWith(CONTROLLER_ROLE_PREFIX) ? rules : [],
+  );
   const shared: Rules = {
-    "system:kube-controller-manager": added.filter((rule) => uncoveredRules(controllerManagerRules, [rule]).length > 0),
+    "system:kube-controller-manager": added.filter(
+      (rule) => uncoveredRules(controllerManagerRules, [rule]).length > 0,
+    ),
   };
   const tables = [componentRoles, userFacingRoles, controllerRoles, versioned, kubunRoles, shared];
   const names = new Set(tables.flatMap(Object.keys));
@@ -223,16 +267,31 @@ const binding = (role: string, subjects: readonly rbac.Subject[]): KubeObject =>
   }) as KubeObject;
 
 const namespacedRbac = (): KubeObject[] =>
-  namespacedRoles.flatMap(({ namespace, name, rules, binding: bindingName = name, users = [], groups = [], serviceAccounts = [] }) => [
-    { apiVersion: `${GROUP}/v1`, kind: "Role", metadata: { ...meta(name), namespace }, rules } as KubeObject,
-    {
-      apiVersion: `${GROUP}/v1`,
-      kind: "RoleBinding",
-      metadata: { ...meta(bindingName), namespace },
-      roleRef: { apiGroup: GROUP, kind: "Role", name },
-      subjects: [...users.map(user), ...groups.map(group), ...serviceAccounts.map(account)],
-    } as KubeObject,
-  ]);
+  namespacedRoles.flatMap(
+    ({
+      namespace,
+      name,
+      rules,
+      binding: bindingName = name,
+      users = [],
+      groups = [],
+      serviceAccounts = [],
+    }) => [
+      {
+        apiVersion: `${GROUP}/v1`,
+        kind: "Role",
+        metadata: { ...meta(name), namespace },
+        rules,
+      } as KubeObject,
+      {
+        apiVersion: `${GROUP}/v1`,
+        kind: "RoleBinding",
+        metadata: { ...meta(bindingName), namespace },
+        roleRef: { apiGroup: GROUP, kind: "Role", name },
+        subjects: [...users.map(user), ...groups.map(group), ...serviceAccounts.map(account)],
+      } as KubeObject,
+    ],
+  );
 
 /** Builds the bootstrap roles and bindings from the tables above. */
 export function bootstrapRbac(gates: FeatureGates = defaultGates): KubeObject[] {
@@ -240,7 +299,9 @@ export function bootstrapRbac(gates: FeatureGates = defaultGates): KubeObject[] 
   const names = roles.map((role) => role.metadata.name!);
   return [
     ...roles,
-    ...bindings.filter(([role]) => names.includes(role)).map(([role, ...subjects]) => binding(role, subjects)),
+    ...bindings
+      .filter(([role]) => names.includes(role))
+      .map(([role, ...subjects]) => binding(role, subjects)),
     ...names
       .filter((name) => name.startsWith(CONTROLLER_ROLE_PREFIX))
       .map((name) => binding(name, [account(name.slice(CONTROLLER_ROLE_PREFIX.length))])),

@@ -17,7 +17,10 @@ const fullAuthority: readonly rbac.PolicyRule[] = [
   { verbs: ["*"], nonResourceURLs: ["*"] },
 ];
 
-/** A rule expands to the product of its lists' lengths, so 2 KB can yield a hundred million combinations. */
+/**
+ * A rule expands to the product of its lists' lengths, so 2 KB can yield a hundred million
+ * combinations.
+ */
 const MAX_COMBINATIONS = 20_000;
 const MAX_MESSAGE_LENGTH = 64 * 1024;
 
@@ -27,10 +30,17 @@ export interface EscalationOptions {
   /** The permissions that a user has in a namespace, or cluster-wide. */
   rulesFor(user: UserInfo, namespace: string | undefined): readonly rbac.PolicyRule[];
   /** A consistent read of a role. Throws 404 or a storage error. */
-  getRole(resource: "roles" | "clusterroles", namespace: string | undefined, name: string): Promise<Pick<rbac.ClusterRole, "rules">>;
+  getRole(
+    resource: "roles" | "clusterroles",
+    namespace: string | undefined,
+    name: string,
+  ): Promise<Pick<rbac.ClusterRole, "rules">>;
 }
 
-/** The metadata fields that the escalation check ignores, because the garbage collector or the server itself changes them. */
+/**
+ * The metadata fields that the escalation check ignores, because the garbage collector or the
+ * server itself changes them.
+ */
 const gcFields = {
   ownerReferences: undefined,
   finalizers: undefined,
@@ -45,19 +55,25 @@ const withoutGcFields = (o: KubeObject) => ({ ...o, metadata: { ...o.metadata, .
 
 /** system:masters is exempt, and so are updates of garbage collection fields only. */
 const isExempt = ({ object, old, context }: GuardedWrite<KubeObject>): boolean =>
-  context.user.groups.includes(MASTERS_GROUP) || (old !== undefined && deepEqual(withoutGcFields(object), withoutGcFields(old)));
+  context.user.groups.includes(MASTERS_GROUP) ||
+  (old !== undefined && deepEqual(withoutGcFields(object), withoutGcFields(old)));
 
 const roleResources: ReadonlyMap<string, string> = new Map([
   ["Role", "roles"],
   ["ClusterRole", "clusterroles"],
 ]);
 
-const aggregates = (role: Role | undefined) => (role as rbac.ClusterRole | undefined)?.aggregationRule?.clusterRoleSelectors?.length;
+const aggregates = (role: Role | undefined) =>
+  (role as rbac.ClusterRole | undefined)?.aggregationRule?.clusterRoleSelectors?.length;
 
 type ResourceAttributes = { group: string; resource: string; name?: string; namespace?: string };
 
-const isAllowed = ({ allowed }: EscalationOptions, user: UserInfo, verb: string, attributes: ResourceAttributes) =>
-  allowed({ user, verb, path: "", resource: { version: "*", ...attributes } });
+const isAllowed = (
+  { allowed }: EscalationOptions,
+  user: UserInfo,
+  verb: string,
+  attributes: ResourceAttributes,
+) => allowed({ user, verb, path: "", resource: { version: "*", ...attributes } });
 
 const missingPermissions = (
   { rulesFor }: EscalationOptions,
@@ -72,7 +88,8 @@ function confirmNoEscalation(
   write: GuardedWrite<KubeObject>,
   rules: readonly rbac.PolicyRule[],
 ): void {
-  const forbiddenError = (why: string) => forbidden({ group: GROUP, resource }, write.object.metadata.name ?? "", why);
+  const forbiddenError = (why: string) =>
+    forbidden({ group: GROUP, resource }, write.object.metadata.name ?? "", why);
   if (rules.reduce((sum, rule) => sum + countAtomicRules(rule), 0) > MAX_COMBINATIONS)
     throw forbiddenError(
       `the rules grant more than ${MAX_COMBINATIONS} combinations of group, resource, name and verb, which is too many to check without the "escalate" or "bind" permission`,
@@ -85,10 +102,16 @@ function confirmNoEscalation(
   throw forbiddenError(why);
 }
 
-/** Returns the privilege escalation check for writes to roles. @param resource "roles" or "clusterroles" */
+/**
+ * Returns the privilege escalation check for writes to roles. @param resource "roles" or
+ * "clusterroles"
+ */
 export const guardRoles =
   (resource: string) =>
-  async (write: GuardedWrite<Role>, { escalation }: { escalation: EscalationOptions }): Promise<void> => {
+  async (
+    write: GuardedWrite<Role>,
+    { escalation }: { escalation: EscalationOptions },
+  ): Promise<void> => {
     if (isExempt(write)) return;
     const { context, object, old, name } = write;
     const { namespace } = object.metadata;
@@ -103,7 +126,10 @@ export const guardRoles =
       return;
     confirmNoEscalation(escalation, resource, write, object.rules ?? []);
     // An aggregationRule can collect any permission, and removing it keeps the collected rules.
-    if ((aggregates(object) || aggregates(old)) && missingPermissions(escalation, write, fullAuthority).length)
+    if (
+      (aggregates(object) || aggregates(old)) &&
+      missingPermissions(escalation, write, fullAuthority).length
+    )
       throw forbidden(
         { group: GROUP, resource },
         object.metadata.name ?? "",
@@ -117,20 +143,39 @@ async function referencedRules(
   namespace: string | undefined,
 ): Promise<readonly rbac.PolicyRule[]> {
   if (kind === "ClusterRole") return (await getRole("clusterroles", undefined, name)).rules ?? [];
-  if (kind !== "Role") throw unknownError(`unsupported role reference kind: ${JSON.stringify(kind)}`);
+  if (kind !== "Role")
+    throw unknownError(`unsupported role reference kind: ${JSON.stringify(kind)}`);
   if (!namespace) throw badRequest("Namespace parameter required.");
   return (await getRole("roles", namespace, name)).rules ?? [];
 }
 
-/** Returns the privilege escalation check for writes to bindings. @param resource "rolebindings" or "clusterrolebindings" */
+/**
+ * Returns the privilege escalation check for writes to bindings. @param resource "rolebindings" or
+ * "clusterrolebindings"
+ */
 export const guardBindings =
   (resource: string) =>
-  async (write: GuardedWrite<Binding>, { escalation }: { escalation: EscalationOptions }): Promise<void> => {
+  async (
+    write: GuardedWrite<Binding>,
+    { escalation }: { escalation: EscalationOptions },
+  ): Promise<void> => {
     if (isExempt(write)) return;
     const { namespace } = write.object.metadata;
     const ref: rbac.RoleRef = { ...{ apiGroup: "", kind: "", name: "" }, ...write.object.roleRef };
     const roleResource = roleResources.get(ref.kind);
     const attributes = { group: ref.apiGroup, name: ref.name, ...(namespace ? { namespace } : {}) };
-    if (roleResource && (await isAllowed(escalation, write.context.user, "bind", { ...attributes, resource: roleResource }))) return;
-    confirmNoEscalation(escalation, resource, write, await referencedRules(escalation, ref, namespace));
+    if (
+      roleResource &&
+      (await isAllowed(escalation, write.context.user, "bind", {
+        ...attributes,
+        resource: roleResource,
+      }))
+    )
+      return;
+    confirmNoEscalation(
+      escalation,
+      resource,
+      write,
+      await referencedRules(escalation, ref, namespace),
+    );
   };

@@ -9,11 +9,17 @@ import { createRpcServer } from "../../rpc/server.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 import { ExternalSigner } from "./external-signer.ts";
 
-const keyOf = (id: string, isExcluded = false) => ({ id, isExcluded, ...generateKeyPairSync("ec", { namedCurve: "P-256" }) });
+const keyOf = (id: string, isExcluded = false) => ({
+  id,
+  isExcluded,
+  ...generateKeyPairSync("ec", { namedCurve: "P-256" }),
+});
 
 test("tokens are signed by an external signer, and verified by the keys that it has now", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const dir = cleanup.adopt(mkdtempSync(join(tmpdir(), "kubun-signer-")), (path) => rmSync(path, { recursive: true }));
+  const dir = cleanup.adopt(mkdtempSync(join(tmpdir(), "kubun-signer-")), (path) =>
+    rmSync(path, { recursive: true }),
+  );
   // The first key signs.
   let keys = [keyOf("one")];
   const impl = service(ExternalJWTSigner, {
@@ -28,24 +34,37 @@ test("tokens are signed by an external signer, and verified by the keys that it 
     }),
     sign({ claims }) {
       const { id: kid, privateKey: key } = keys[0]!;
-      const header = Buffer.from(JSON.stringify({ alg: "ES256", kid, typ: "JWT" })).toString("base64url");
+      const header = Buffer.from(JSON.stringify({ alg: "ES256", kid, typ: "JWT" })).toString(
+        "base64url",
+      );
       return {
         header,
-        signature: sign("sha256", Buffer.from(`${header}.${claims}`), { key, dsaEncoding: "ieee-p1363" }).toString("base64url"),
+        signature: sign("sha256", Buffer.from(`${header}.${claims}`), {
+          key,
+          dsaEncoding: "ieee-p1363",
+        }).toString("base64url"),
       };
     },
   });
   const socket = join(dir, "signer.sock");
-  cleanup.adopt(await createRpcServer({ services: [impl] }).listen({ unix: socket }), (listener) => listener.close());
+  cleanup.adopt(await createRpcServer({ services: [impl] }).listen({ unix: socket }), (listener) =>
+    listener.close(),
+  );
   let now = 0;
-  const signer = cleanup.adopt(await ExternalSigner.open(socket, () => now), (opened) => opened.close());
-  await using s = await startApiServer({ serviceAccount: { issuer: "https://issuer.example.com", publicKeysPem: [], signer } });
+  const signer = cleanup.adopt(await ExternalSigner.open(socket, () => now), (opened) =>
+    opened.close(),
+  );
+  await using s = await startApiServer({
+    serviceAccount: { issuer: "https://issuer.example.com", publicKeysPem: [], signer },
+  });
   const accounts = "/api/v1/namespaces/default/serviceaccounts";
   await s.call("POST", accounts, { metadata: { name: "app" } });
   const issue = () => s.call("POST", `${accounts}/app/token`, { spec: {} });
   const userOf = async (token: string) =>
-    (await s.call("POST", "/apis/authentication.k8s.io/v1/tokenreviews", { spec: { token } })).body.status.user?.username;
-  const published = async () => (await s.call("GET", "/openid/v1/jwks")).body.keys.map(({ kid }: { kid: string }) => kid);
+    (await s.call("POST", "/apis/authentication.k8s.io/v1/tokenreviews", { spec: { token } })).body
+      .status.user?.username;
+  const published = async () =>
+    (await s.call("GET", "/openid/v1/jwks")).body.keys.map(({ kid }: { kid: string }) => kid);
 
   const first = await issue();
   expect([first.body.spec.expirationSeconds, first.headers.get("warning")]).toEqual([
@@ -58,7 +77,10 @@ test("tokens are signed by an external signer, and verified by the keys that it 
 
   keys = [keyOf("two"), { ...keys[0]!, isExcluded: true }];
   expect(await userOf((await issue()).body.status.token)).toBeDefined();
-  expect([await published(), await userOf(token)]).toEqual([["two"], "system:serviceaccount:default:app"]);
+  expect([await published(), await userOf(token)]).toEqual([
+    ["two"],
+    "system:serviceaccount:default:app",
+  ]);
 
   keys.reverse();
   expect((await issue()).body.message).toContain("is excluded from OIDC discovery docs");

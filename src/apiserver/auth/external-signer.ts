@@ -1,4 +1,5 @@
-// Signs service account tokens through an external JWT signer (--service-account-signing-endpoint, KEP-740).
+// Signs service account tokens through an external JWT signer (--service-account-signing-endpoint,
+// KEP-740).
 import { createPublicKey } from "node:crypto";
 import { logger } from "../../platform/log.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
@@ -12,7 +13,10 @@ const log = logger("kube-apiserver");
 const START_TIMEOUT = 60_000;
 const CALL_TIMEOUT = 10_000;
 const RETRY_DELAY = 10_000;
-/** The minimum milliseconds between key fetches triggered by an unknown key ID. Any client can send such a token. */
+/**
+ * The minimum milliseconds between key fetches triggered by an unknown key ID. Any client can send
+ * such a token.
+ */
 const MIN_FETCH_INTERVAL = 1000;
 const MIN_LIFETIME_SECONDS = 600;
 const algorithms = ["RS256", "ES256", "ES384", "ES512"];
@@ -41,9 +45,13 @@ export class ExternalSigner implements Signer {
     const signer = new ExternalSigner(socket, now);
     try {
       await signer.#fetch({ timeout: START_TIMEOUT, waitForReady: true });
-      signer.maxSeconds = Number((await signer.#client.metadata({}, { timeout: CALL_TIMEOUT })).maxTokenExpirationSeconds);
+      signer.maxSeconds = Number(
+        (await signer.#client.metadata({}, { timeout: CALL_TIMEOUT })).maxTokenExpirationSeconds,
+      );
       if (signer.maxSeconds < MIN_LIFETIME_SECONDS)
-        throw new Error(`its maximum token lifetime (${signer.maxSeconds}s) is less than ${MIN_LIFETIME_SECONDS}s`);
+        throw new Error(
+          `its maximum token lifetime (${signer.maxSeconds}s) is less than ${MIN_LIFETIME_SECONDS}s`,
+        );
       return signer;
     } catch (error) {
       signer.close();
@@ -57,21 +65,35 @@ export class ExternalSigner implements Signer {
 
   async sign(claims: object): Promise<string> {
     const payload = Buffer.from(JSON.stringify(claims)).toString("base64url");
-    const { header, signature } = await this.#client.sign({ claims: payload }, { timeout: CALL_TIMEOUT });
+    const { header, signature } = await this.#client.sign(
+      { claims: payload },
+      { timeout: CALL_TIMEOUT },
+    );
     const { alg, kid, typ, ...others } = JSON.parse(Buffer.from(header, "base64url").toString());
-    if (typ !== "JWT" || !algorithms.includes(alg) || typeof kid !== "string" || !kid || Object.keys(others).length > 0)
-      throw new Error(`the external JWT signer's header must have exactly typ JWT, a kid, and an alg of ${algorithms.join(", ")}`);
+    if (
+      typ !== "JWT" ||
+      !algorithms.includes(alg) ||
+      typeof kid !== "string" ||
+      !kid ||
+      Object.keys(others).length > 0
+    )
+      throw new Error(
+        `the external JWT signer's header must have exactly typ JWT, a kid, and an alg of ${algorithms.join(", ")}`,
+      );
     if (!signature) throw new Error("the external JWT signer returned an empty signature");
     // If the signer used a new key, fetch it now so that the token can be verified immediately.
     if (!this.#keys.some(({ id }) => id === kid)) await this.#refresh();
     if (this.#keys.some(({ id, isPublished }) => id === kid && !isPublished))
-      throw new Error(`key used for signing JWT (kid: ${kid}) is excluded from OIDC discovery docs`);
+      throw new Error(
+        `key used for signing JWT (kid: ${kid}) is excluded from OIDC discovery docs`,
+      );
     return `${header}.${payload}.${signature}`;
   }
 
   async keys(id?: string): Promise<readonly SignerKey[]> {
     const matchingKeys = () => this.#keys.filter((key) => !id || key.id === id);
-    const refreshAt = matchingKeys().length > 0 ? this.#staleAt : this.#fetchedAt + MIN_FETCH_INTERVAL;
+    const refreshAt =
+      matchingKeys().length > 0 ? this.#staleAt : this.#fetchedAt + MIN_FETCH_INTERVAL;
     if (this.#now() >= refreshAt) await this.#refresh();
     return matchingKeys();
   }
@@ -80,7 +102,10 @@ export class ExternalSigner implements Signer {
   #refresh(): Promise<void> {
     this.#fetching ??= this.#fetch()
       .catch((error: unknown) => {
-        log.error("Failed to fetch keys from the external JWT signer; keeping the previous ones", error);
+        log.error(
+          "Failed to fetch keys from the external JWT signer; keeping the previous ones",
+          error,
+        );
         this.#staleAt = this.#now() + RETRY_DELAY;
       })
       .finally(() => {
@@ -92,11 +117,16 @@ export class ExternalSigner implements Signer {
 
   async #fetch(options: CallOptions = { timeout: CALL_TIMEOUT }): Promise<void> {
     const { keys, refreshHintSeconds } = await this.#client.fetchKeys({}, options);
-    if (refreshHintSeconds <= 0n) throw new Error(`found invalid refresh hint (${refreshHintSeconds}s)`);
+    if (refreshHintSeconds <= 0n)
+      throw new Error(`found invalid refresh hint (${refreshHintSeconds}s)`);
     if (keys.length === 0) throw new Error("found no keys");
     this.#keys = keys.map(({ keyId: id, key, excludeFromOidcDiscovery }) => {
       if (!id) throw new Error("found a key without an ID");
-      return { id, key: createPublicKey({ key: Buffer.from(key), format: "der", type: "spki" }), isPublished: !excludeFromOidcDiscovery };
+      return {
+        id,
+        key: createPublicKey({ key: Buffer.from(key), format: "der", type: "spki" }),
+        isPublished: !excludeFromOidcDiscovery,
+      };
     });
     this.#staleAt = this.#now() + Number(refreshHintSeconds) * 1000;
   }

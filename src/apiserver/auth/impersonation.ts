@@ -1,5 +1,5 @@
-// Authorizes impersonation (kubectl --as). The `impersonate` verb allows any request as the target user,
-// while constrained impersonation (KEP-5284) allows only specific requests.
+// Authorizes impersonation (kubectl --as). The `impersonate` verb allows any request as the target
+// user, while constrained impersonation (KEP-5284) allows only specific requests.
 import { dns1123Label, dns1123Subdomain } from "../../api/names.ts";
 import { StatusError } from "../../api/status.ts";
 import { LruCache } from "../../platform/lru-cache.ts";
@@ -11,19 +11,28 @@ type Check = (attributes: Attributes) => Promise<void> | void;
 
 export interface ImpersonationResult {
   readonly user: UserInfo;
-  /** The verb that allowed the impersonation, such as "impersonate:user-info". Absent for the unconstrained verb. */
+  /**
+   * The verb that allowed the impersonation, such as "impersonate:user-info". Absent for the
+   * unconstrained verb.
+   */
   readonly constraint?: string;
 }
 
 const GROUP = "authentication.k8s.io";
 const NODE_PREFIX = "system:node:";
-/** With at least this many groups or extra values, a single wildcard check is tried before checking each name. */
+/**
+ * With at least this many groups or extra values, a single wildcard check is tried before checking
+ * each name.
+ */
 const WILDCARD_CHECK_THRESHOLD = 4;
 const MAX_USERS = 10_000;
 
 function serviceAccountOf(username: string): { namespace: string; name: string } | undefined {
-  const [, namespace = "", name = ""] = /^system:serviceaccount:([^:]+):([^:]+)$/.exec(username) ?? [];
-  return dns1123Label(namespace).length + dns1123Subdomain(name).length === 0 ? { namespace, name } : undefined;
+  const [, namespace = "", name = ""] =
+    /^system:serviceaccount:([^:]+):([^:]+)$/.exec(username) ?? [];
+  return dns1123Label(namespace).length + dns1123Subdomain(name).length === 0
+    ? { namespace, name }
+    : undefined;
 }
 
 function nodeOf(username: string): string | undefined {
@@ -31,16 +40,21 @@ function nodeOf(username: string): string | undefined {
   return username.startsWith(NODE_PREFIX) && dns1123Subdomain(name).length === 0 ? name : undefined;
 }
 
-const hasOnlyName = ({ uid, groups, extra }: UserInfo): boolean => !uid && groups.length === 0 && !extra;
+const hasOnlyName = ({ uid, groups, extra }: UserInfo): boolean =>
+  !uid && groups.length === 0 && !extra;
 
 function runsOn(requester: UserInfo, node: string | undefined): boolean {
   const names = requester.extra?.["authentication.kubernetes.io/node-name"];
   return serviceAccountOf(requester.name) !== undefined && names?.length === 1 && names[0] === node;
 }
 
-/** The impersonation modes in the order in which they are tried, each with a test of whether it applies. */
+/**
+ * The impersonation modes in the order in which they are tried, each with a test of whether it
+ * applies.
+ */
 const modes = {
-  "associated-node": (wanted, requester) => hasOnlyName(wanted) && runsOn(requester, nodeOf(wanted.name)),
+  "associated-node": (wanted, requester) =>
+    hasOnlyName(wanted) && runsOn(requester, nodeOf(wanted.name)),
   "arbitrary-node": (wanted) => hasOnlyName(wanted) && nodeOf(wanted.name) !== undefined,
   serviceaccount: (wanted) => hasOnlyName(wanted) && serviceAccountOf(wanted.name) !== undefined,
   "user-info": ({ name }) => nodeOf(name) === undefined && serviceAccountOf(name) === undefined,
@@ -52,7 +66,10 @@ type Mode = keyof typeof modes;
 export class Impersonation {
   readonly #check: Check;
   readonly #modes: readonly Mode[];
-  /** The mode that last allowed each user. It is tried first, which saves calls of authorization webhooks. */
+  /**
+   * The mode that last allowed each user. It is tried first, which saves calls of authorization
+   * webhooks.
+   */
   readonly #lastMode = new LruCache<Mode>(MAX_USERS);
 
   /** @param isConstrained whether the gate ConstrainedImpersonation is on */
@@ -79,7 +96,10 @@ export class Impersonation {
         continue;
       }
       this.#lastMode.set(user.name, mode);
-      return { user: { ...wanted, groups: groupsOf(wanted, mode) }, ...(mode !== "legacy" && { constraint: `impersonate:${mode}` }) };
+      return {
+        user: { ...wanted, groups: groupsOf(wanted, mode) },
+        ...(mode !== "legacy" && { constraint: `impersonate:${mode}` }),
+      };
     }
     throw firstError;
   }
@@ -95,41 +115,69 @@ function groupsOf({ name, groups }: UserInfo, mode: Mode): string[] {
   return [...all];
 }
 
-async function authorizeIn(mode: Mode, request: Attributes, wanted: UserInfo, check: Check): Promise<void> {
+async function authorizeIn(
+  mode: Mode,
+  request: Attributes,
+  wanted: UserInfo,
+  check: Check,
+): Promise<void> {
   const isLegacy = mode === "legacy";
   // This permission applies to all nodes, so authorizers do not get the node's name.
   const isAssociated = mode === "associated-node";
-  const keys = () => ({ "authentication.kubernetes.io/associated-node-keys": Object.keys(request.user.extra ?? {}).sort() });
+  const keys = () => ({
+    "authentication.kubernetes.io/associated-node-keys": Object.keys(
+      request.user.extra ?? {},
+    ).sort(),
+  });
   const user = isAssociated ? { ...request.user, extra: keys() } : request.user;
   const verb = isLegacy ? "impersonate" : `impersonate:${mode}`;
-  const attributesFor = (resource: string, name: string, more?: Partial<NonNullable<Attributes["resource"]>>): Attributes => {
+  const attributesFor = (
+    resource: string,
+    name: string,
+    more?: Partial<NonNullable<Attributes["resource"]>>,
+  ): Attributes => {
     const group = isLegacy && resource !== "uids" && resource !== "userextras" ? "" : GROUP;
     return { user, verb, resource: { group, version: "v1", resource, name, ...more }, path: "" };
   };
   const checkEach = async (each: readonly Attributes[], all: Attributes) => {
-    if (!isLegacy && each.length >= WILDCARD_CHECK_THRESHOLD && (await passesAuthorization(check, all))) return;
+    if (
+      !isLegacy &&
+      each.length >= WILDCARD_CHECK_THRESHOLD &&
+      (await passesAuthorization(check, all))
+    )
+      return;
     for (const attributes of each) await check(attributes);
   };
 
   if (!isLegacy) await check({ ...request, user, verb: `impersonate-on:${mode}:${request.verb}` });
   const account = serviceAccountOf(wanted.name);
-  if (account) await check(attributesFor("serviceaccounts", account.name, { namespace: account.namespace }));
-  else if (mode.endsWith("-node")) await check(attributesFor("nodes", isAssociated ? "*" : nodeOf(wanted.name)!));
+  if (account)
+    await check(attributesFor("serviceaccounts", account.name, { namespace: account.namespace }));
+  else if (mode.endsWith("-node"))
+    await check(attributesFor("nodes", isAssociated ? "*" : nodeOf(wanted.name)!));
   else await check(attributesFor("users", wanted.name));
   if (wanted.uid) await check(attributesFor("uids", wanted.uid));
 
   for (const [name, what] of isLegacy ? [] : forbiddenGroups)
-    if (wanted.groups.includes(name)) throw forbiddenFor(attributesFor("groups", name), `impersonating the ${what} group is not allowed`);
+    if (wanted.groups.includes(name))
+      throw forbiddenFor(
+        attributesFor("groups", name),
+        `impersonating the ${what} group is not allowed`,
+      );
   await checkEach(
     wanted.groups.map((name) => attributesFor("groups", name)),
     attributesFor("groups", "*"),
   );
 
   const extra = Object.entries(wanted.extra ?? {});
-  const [problem] = isLegacy ? [] : extra.flatMap(([key, values]) => extraProblem(key, values) ?? []);
+  const [problem] = isLegacy
+    ? []
+    : extra.flatMap(([key, values]) => extraProblem(key, values) ?? []);
   if (problem) throw forbiddenFor(attributesFor("userextras", ""), problem);
   await checkEach(
-    extra.flatMap(([subresource, values]) => values.map((value) => attributesFor("userextras", value, { subresource }))),
+    extra.flatMap(([subresource, values]) =>
+      values.map((value) => attributesFor("userextras", value, { subresource })),
+    ),
     attributesFor("userextras", "*", { subresource: "*" }),
   );
 }
@@ -155,6 +203,9 @@ function extraProblem(key: string, values: readonly string[]): string | undefine
   const [, domain = ""] = /^([^/]+)\/[\w/\-.~%!$&'()*+,;=:]+$/.exec(key) ?? [];
   if (dns1123Subdomain(domain).length > 0)
     return `impersonating an invalid key in extra is not allowed: extra.key: Invalid value: ${JSON.stringify(key)}: must be a domain-prefixed path (such as "acme.io/foo")`;
-  if (key !== key.toLowerCase()) return `impersonating a non-lowercase key in extra is not allowed: ${JSON.stringify(key)}`;
-  return values.includes("") ? "impersonating the empty string value in extra is not allowed" : undefined;
+  if (key !== key.toLowerCase())
+    return `impersonating a non-lowercase key in extra is not allowed: ${JSON.stringify(key)}`;
+  return values.includes("")
+    ? "impersonating the empty string value in extra is not allowed"
+    : undefined;
 }

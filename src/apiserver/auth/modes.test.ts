@@ -8,7 +8,15 @@ import { RbacAuthorizer } from "./rbac.ts";
 const services = { verbs: ["get"], apiGroups: [""], resources: ["services"] };
 const none = () => undefined;
 const node = new NodeAuthorizer(
-  { podsOn: () => [], pod: none, volume: none, volumes: () => [], attachment: none, certificateRequest: () => undefined, slice: none },
+  {
+    podsOn: () => [],
+    pod: none,
+    volume: none,
+    volumes: () => [],
+    attachment: none,
+    certificateRequest: () => undefined,
+    slice: none,
+  },
   [services],
 );
 const subject = { kind: "User", name: "jane" };
@@ -17,7 +25,11 @@ const rbac = new RbacAuthorizer({
   role: none,
   generation: () => 0,
   clusterRoleBindings: () => [
-    { metadata: { name: "b" }, roleRef: { apiGroup: "", kind: "ClusterRole", name: "reader" }, subjects: [subject] },
+    {
+      metadata: { name: "b" },
+      roleRef: { apiGroup: "", kind: "ClusterRole", name: "reader" },
+      subjects: [subject],
+    },
   ],
   roleBindings: () => [],
 });
@@ -42,13 +54,22 @@ test("each mode allows its own users, and system:masters needs none", () => {
   expect(ask("node", "services", "RBAC").allowed).toBe(false);
   expect(ask("node", "secrets", "Node", "AlwaysAllow").allowed).toBe(true);
   expect(ask("root", "secrets", "Node").allowed).toBe(true);
-  expect(ask("node", "secrets", "Node", "RBAC").reason).toBe("can only read namespaced object of this type");
+  expect(ask("node", "secrets", "Node", "RBAC").reason).toBe(
+    "can only read namespaced object of this type",
+  );
 });
 
 test("a node's rules review is marked incomplete", () => {
   const modes = new UnionAuthorizer(["Node", "RBAC"], node, rbac);
-  expect(modes.rulesFor(users.jane, "default")).toEqual({ resourceRules: [services], nonResourceRules: [], incomplete: false });
-  expect(modes.rulesFor(users.node, "default")).toMatchObject({ resourceRules: [], incomplete: true });
+  expect(modes.rulesFor(users.jane, "default")).toEqual({
+    resourceRules: [services],
+    nonResourceRules: [],
+    incomplete: false,
+  });
+  expect(modes.rulesFor(users.node, "default")).toMatchObject({
+    resourceRules: [],
+    incomplete: true,
+  });
 });
 
 test("--authorization-mode takes each mode once", () => {

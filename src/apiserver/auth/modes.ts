@@ -26,8 +26,15 @@ export class UnionAuthorizer {
   readonly #node: NodeAuthorizer;
   readonly #rbac: RbacAuthorizer;
 
-  /** @param steps the authorizers in order, or a function that returns them if the configuration can be reloaded */
-  constructor(steps: readonly ChainAuthorizer[] | (() => readonly ChainAuthorizer[]), node: NodeAuthorizer, rbac: RbacAuthorizer) {
+  /**
+   * @param steps the authorizers in order, or a function that returns them if the configuration can
+   *   be reloaded
+   */
+  constructor(
+    steps: readonly ChainAuthorizer[] | (() => readonly ChainAuthorizer[]),
+    node: NodeAuthorizer,
+    rbac: RbacAuthorizer,
+  ) {
     this.#steps = typeof steps === "function" ? steps : () => steps;
     this.#node = node;
     this.#rbac = rbac;
@@ -39,7 +46,10 @@ export class UnionAuthorizer {
     return this.#decide(this.#steps(), 0, attributes, "");
   }
 
-  /** @param reasons the accumulated reasons from the earlier authorizers, all of which had no opinion */
+  /**
+   * @param reasons the accumulated reasons from the earlier authorizers, all of which had no
+   *   opinion
+   */
   #decide(
     steps: readonly ChainAuthorizer[],
     index: number,
@@ -71,13 +81,16 @@ export class UnionAuthorizer {
     if (typeof step === "object") return step.authorize(attributes);
     if (step === "Node") return this.#node.authorize(attributes);
     if (step === "RBAC") return this.#rbac.authorize(attributes);
-    return step === "AlwaysAllow" ? { allowed: true, reason: "" } : { allowed: false, reason: "Everything is forbidden." };
+    return step === "AlwaysAllow"
+      ? { allowed: true, reason: "" }
+      : { allowed: false, reason: "Everything is forbidden." };
   }
 
   /** A user's permissions in a namespace, as far as the authorizers can list them. */
   rulesFor(user: UserInfo, namespace: string): SubjectRules {
     const steps = this.#steps();
-    if (user.groups.includes(MASTERS_GROUP) || steps.includes("AlwaysAllow")) return { ...everything, incomplete: false };
+    if (user.groups.includes(MASTERS_GROUP) || steps.includes("AlwaysAllow"))
+      return { ...everything, incomplete: false };
     const rules = steps.includes("RBAC") ? this.#rbac.rulesFor(user, namespace) : [];
     const isNode = steps.includes("Node") && nodeNameOfUser(user) !== undefined;
     return {

@@ -10,7 +10,8 @@ function behind(store: StoreClient) {
   const client = new Proxy(store, {
     get(target, name: keyof StoreClient) {
       const value = target[name];
-      if (name !== "watch") return typeof value === "function" ? value.bind(target as never) : value;
+      if (name !== "watch")
+        return typeof value === "function" ? value.bind(target as never) : value;
       const watch: StoreClient["watch"] = (key, options, handler) => {
         const late = (deliver: () => void) => (held ? void held.push(deliver) : deliver());
         return store.watch(key, options, {
@@ -44,10 +45,19 @@ test("a stale cache does not cause a node's request to be denied", async () => {
   const secrets = { group: "", version: "v1", resource: "secrets", namespace: "default" };
   const node = second.api.transport({ name: "system:node:one", groups: ["system:nodes"] });
   await first.call("POST", "/api/v1/namespaces/default/secrets", { metadata: { name: "s" } });
-  await expect(node.get({ ...secrets, name: "s" })).rejects.toThrow("no relationship found between node 'one' and this object");
+  await expect(node.get({ ...secrets, name: "s" })).rejects.toThrow(
+    "no relationship found between node 'one' and this object",
+  );
   slow.hold();
-  const spec = { nodeName: "one", containers: [{ name: "c", image: "i" }], volumes: [{ name: "v", secret: { secretName: "s" } }] };
-  expect((await first.call("POST", "/api/v1/namespaces/default/pods", { metadata: { name: "p" }, spec })).code).toBe(201);
+  const spec = {
+    nodeName: "one",
+    containers: [{ name: "c", image: "i" }],
+    volumes: [{ name: "v", secret: { secretName: "s" } }],
+  };
+  expect(
+    (await first.call("POST", "/api/v1/namespaces/default/pods", { metadata: { name: "p" }, spec }))
+      .code,
+  ).toBe(201);
   const pending = node.get({ ...secrets, name: "s" });
   await new Promise((resolve) => setImmediate(resolve));
   slow.release();

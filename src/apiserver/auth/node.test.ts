@@ -1,4 +1,5 @@
-// Tests what a kubelet may read and write, given its node's pods. The expected decisions are those of upstream's authorizer.
+// Tests what a kubelet may read and write, given its node's pods. The expected decisions are those
+// of upstream's authorizer.
 
 import { expect, test } from "bun:test";
 import { defaultGates } from "../../api/features/gates.ts";
@@ -8,7 +9,12 @@ import type { Attributes } from "../model/request.ts";
 import { nodeRules } from "./bootstrap-roles.ts";
 import { NodeAuthorizer } from "./node.ts";
 
-const pod = (name: string, nodeName: string, spec: Partial<core.PodSpec>, annotations?: Record<string, string>): core.Pod => ({
+const pod = (
+  name: string,
+  nodeName: string,
+  spec: Partial<core.PodSpec>,
+  annotations?: Record<string, string>,
+): core.Pod => ({
   metadata: { name, namespace: "team", ...(annotations && { annotations }) },
   spec: { nodeName, containers: [], ...spec },
 });
@@ -18,18 +24,36 @@ const pods = [
   pod("mine", "one", {
     serviceAccountName: "robot",
     imagePullSecrets: [{ name: "pull" }],
-    containers: [{ name: "c", env: [{ name: "E", valueFrom: { configMapKeyRef: { name: "config", key: "k" } } }] }],
-    volumes: [secret("mounted"), { name: "disk", persistentVolumeClaim: { claimName: "data" } }, { name: "scratch", ephemeral: {} }],
+    containers: [
+      {
+        name: "c",
+        env: [{ name: "E", valueFrom: { configMapKeyRef: { name: "config", key: "k" } } }],
+      },
+    ],
+    volumes: [
+      secret("mounted"),
+      { name: "disk", persistentVolumeClaim: { claimName: "data" } },
+      { name: "scratch", ephemeral: {} },
+    ],
   }),
   pod("other", "two", { volumes: [secret("foreign")] }),
-  pod("mirror", "one", { volumes: [secret("of-mirror")] }, { "kubernetes.io/config.mirror": "hash" }),
+  pod(
+    "mirror",
+    "one",
+    { volumes: [secret("of-mirror")] },
+    { "kubernetes.io/config.mirror": "hash" },
+  ),
 ];
 const volumes: core.PersistentVolume[] = [
   {
     metadata: { name: "disk" },
     spec: {
       claimRef: { namespace: "team", name: "data" },
-      csi: { driver: "d", volumeHandle: "h", nodeStageSecretRef: { name: "stage", namespace: "storage" } },
+      csi: {
+        driver: "d",
+        volumeHandle: "h",
+        nodeStageSecretRef: { name: "stage", namespace: "storage" },
+      },
     },
   },
   { metadata: { name: "free" }, spec: {} },
@@ -37,7 +61,8 @@ const volumes: core.PersistentVolume[] = [
 const authorizer = new NodeAuthorizer(
   {
     podsOn: (node) => pods.filter((p) => p.spec.nodeName === node),
-    pod: (namespace, name) => pods.find((p) => p.metadata.namespace === namespace && p.metadata.name === name),
+    pod: (namespace, name) =>
+      pods.find((p) => p.metadata.namespace === namespace && p.metadata.name === name),
     volume: (name) => volumes.find((v) => v.metadata.name === name),
     volumes: () => volumes,
     attachment: () => undefined,
@@ -47,9 +72,15 @@ const authorizer = new NodeAuthorizer(
   nodeRules(defaultGates),
 );
 
-/** Authorizes a request of node one, such as "get secrets/mounted in team" or "list pods where spec.nodeName=one". */
+/**
+ * Authorizes a request of node one, such as "get secrets/mounted in team" or "list pods where
+ * spec.nodeName=one".
+ */
 function ask(question: string, user = "system:node:one"): string {
-  const m = /^(\w+) (?:([\w.]+):)?(\w+)(?:\/([\w-]+))?(?:\/(\w+))?(?: in ([\w-]+))?(?: where (.*))?$/.exec(question)!;
+  const m =
+    /^(\w+) (?:([\w.]+):)?(\w+)(?:\/([\w-]+))?(?:\/(\w+))?(?: in ([\w-]+))?(?: where (.*))?$/.exec(
+      question,
+    )!;
   const [, verb, group = "", resource, name, subresource, namespace, selector] = m;
   const attributes: Attributes = {
     user: { name: user, groups: ["system:nodes", "system:authenticated"] },
@@ -95,16 +126,21 @@ const answers: Record<string, string> = {
   "get pods/other in team": UNRELATED,
   "list pods where spec.nodeName=one": "yes",
   "list pods where spec.nodeName=two": "can only list/watch pods with spec.nodeName field selector",
-  "list pods where spec.nodeName!=one": "can only list/watch pods with spec.nodeName field selector",
+  "list pods where spec.nodeName!=one":
+    "can only list/watch pods with spec.nodeName field selector",
   "patch coordination.k8s.io:leases/one in kube-node-lease": "yes",
-  "patch coordination.k8s.io:leases/two in kube-node-lease": "can only access node lease with the same name as the requesting node",
-  "get coordination.k8s.io:leases/one in kube-system": 'can only access leases in the "kube-node-lease" system namespace',
-  "get storage.k8s.io:csinodes/two": "can only access CSINode with the same name as the requesting node",
+  "patch coordination.k8s.io:leases/two in kube-node-lease":
+    "can only access node lease with the same name as the requesting node",
+  "get coordination.k8s.io:leases/one in kube-system":
+    'can only access leases in the "kube-node-lease" system namespace',
+  "get storage.k8s.io:csinodes/two":
+    "can only access CSINode with the same name as the requesting node",
   "list services": "yes",
   "list apps:deployments": "no",
 };
 
-for (const [question, answer] of Object.entries(answers)) test(`${question}: ${answer}`, () => expect(ask(question)).toBe(answer));
+for (const [question, answer] of Object.entries(answers))
+  test(`${question}: ${answer}`, () => expect(ask(question)).toBe(answer));
 
 test("only node users get a decision, each for its own node", () => {
   expect(ask("list services", "jane")).toBe("no");

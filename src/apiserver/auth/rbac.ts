@@ -17,21 +17,34 @@ export interface RbacSource {
 
 /** Members of this group, including the server itself, bypass authorization. */
 export const MASTERS_GROUP = "system:masters";
-const has = (list: readonly string[] | undefined, value: string) => list?.includes("*") === true || list?.includes(value) === true;
+const has = (list: readonly string[] | undefined, value: string) =>
+  list?.includes("*") === true || list?.includes(value) === true;
 
 /** The resource as rules name it, such as "pods" or "pods/log". */
-const combinedResource = (r: Attributes["resource"]) => (r?.subresource ? `${r.resource}/${r.subresource}` : (r?.resource ?? ""));
+const combinedResource = (r: Attributes["resource"]) =>
+  r?.subresource ? `${r.resource}/${r.subresource}` : (r?.resource ?? "");
 
-function resourceMatches(resources: readonly string[] | undefined, requested: string, subresource: string | undefined): boolean {
+function resourceMatches(
+  resources: readonly string[] | undefined,
+  requested: string,
+  subresource: string | undefined,
+): boolean {
   if (!resources) return false;
   for (const x of resources)
-    if (x === requested || x === "*" || (subresource !== undefined && x.startsWith("*/") && x.slice(2) === subresource)) return true;
+    if (
+      x === requested ||
+      x === "*" ||
+      (subresource !== undefined && x.startsWith("*/") && x.slice(2) === subresource)
+    )
+      return true;
   return false;
 }
 
 function pathMatches(urls: readonly string[] | undefined, path: string): boolean {
   if (!urls) return false;
-  for (const u of urls) if (u === "*" || u === path || (u.endsWith("*") && path.startsWith(u.slice(0, -1)))) return true;
+  for (const u of urls)
+    if (u === "*" || u === path || (u.endsWith("*") && path.startsWith(u.slice(0, -1))))
+      return true;
   return false;
 }
 
@@ -62,19 +75,27 @@ export class RbacAuthorizer {
     this.#source = source;
   }
 
-  /** Authorizes a request. If it is not allowed, the reason lists any roles that the user's bindings reference but that do not exist. */
+  /**
+   * Authorizes a request. If it is not allowed, the reason lists any roles that the user's bindings
+   * reference but that do not exist.
+   */
   authorize(a: Attributes): Decision {
     const missingRoles: string[] = [];
     for (const grant of this.#grants(a.user, a.resource?.namespace)) {
       const role = this.#roleOf(grant);
       if (!role)
-        missingRoles.push(`${grant.roleRef.kind.toLowerCase()}.rbac.authorization.k8s.io ${JSON.stringify(grant.roleRef.name)} not found`);
+        missingRoles.push(
+          `${grant.roleRef.kind.toLowerCase()}.rbac.authorization.k8s.io ${JSON.stringify(grant.roleRef.name)} not found`,
+        );
       else if (rulesAllow(role.rules ?? [], a)) {
         grant.reason ??= `RBAC: allowed by ${describeGrant(grant)}`;
         return { allowed: true, reason: grant.reason };
       }
     }
-    return { allowed: false, reason: missingRoles.length > 0 ? `RBAC: ${aggregateMessages(missingRoles)}` : "" };
+    return {
+      allowed: false,
+      reason: missingRoles.length > 0 ? `RBAC: ${aggregateMessages(missingRoles)}` : "",
+    };
   }
 
   /** The rules of all roles bound to a user in a namespace, or in the whole cluster. */
@@ -114,19 +135,34 @@ export class RbacAuthorizer {
 }
 
 function describeGrant({ binding, namespace, roleRef, subject: s }: Grant): string {
-  const by = namespace === undefined ? `ClusterRoleBinding ${JSON.stringify(binding)}` : `RoleBinding "${binding}/${namespace}"`;
-  const to = s.kind === "ServiceAccount" ? `"${s.name}/${s.namespace || namespace}"` : JSON.stringify(s.name);
+  const by =
+    namespace === undefined
+      ? `ClusterRoleBinding ${JSON.stringify(binding)}`
+      : `RoleBinding "${binding}/${namespace}"`;
+  const to =
+    s.kind === "ServiceAccount"
+      ? `"${s.name}/${s.namespace || namespace}"`
+      : JSON.stringify(s.name);
   return `${by} of ${roleRef.kind} ${JSON.stringify(roleRef.name)} to ${s.kind} ${to}`;
 }
 
-/** Builds the 403 Forbidden error for an unauthorized request, with the same message as upstream. */
+/**
+ * Builds the 403 Forbidden error for an unauthorized request, with the same message as upstream.
+ */
 export function forbiddenFor(a: Attributes, reason = ""): StatusError {
   const user = JSON.stringify(a.user.name);
   const why = reason ? `: ${reason}` : "";
   const r = a.resource;
-  if (!r) return forbidden({ resource: "" }, "", `User ${user} cannot ${a.verb} path ${JSON.stringify(a.path)}${why}`);
+  if (!r)
+    return forbidden(
+      { resource: "" },
+      "",
+      `User ${user} cannot ${a.verb} path ${JSON.stringify(a.path)}${why}`,
+    );
   const resource = combinedResource(r);
-  const where = r.namespace ? `in the namespace ${JSON.stringify(r.namespace)}` : "at the cluster scope";
+  const where = r.namespace
+    ? `in the namespace ${JSON.stringify(r.namespace)}`
+    : "at the cluster scope";
   return forbidden(
     { group: r.group, resource: r.resource },
     r.name ?? "",

@@ -1,5 +1,6 @@
-// Reconciles stored bootstrap roles and bindings at startup. As upstream, it adds missing rules and keeps an
-// administrator's additions. It also removes rules that earlier releases granted by mistake.
+// Reconciles stored bootstrap roles and bindings at startup. As upstream, it adds missing rules and
+// keeps an administrator's additions. It also removes rules that earlier releases granted by
+// mistake.
 import { deepEqual } from "../../api/equal.ts";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -9,11 +10,14 @@ import { uncoveredRules } from "./covers.ts";
 /** Setting this annotation to "false" opts an object out. */
 export const AUTOUPDATE = "rbac.authorization.kubernetes.io/autoupdate";
 
-type RbacObject = KubeObject & Partial<Pick<rbac.ClusterRole, "rules" | "aggregationRule">> & { subjects?: readonly unknown[] };
+type RbacObject = KubeObject &
+  Partial<Pick<rbac.ClusterRole, "rules" | "aggregationRule">> & { subjects?: readonly unknown[] };
 
-const missing = <T>(live: readonly T[] = [], wanted: readonly T[] = []) => wanted.filter((w) => !live.some((l) => deepEqual(l, w)));
+const missing = <T>(live: readonly T[] = [], wanted: readonly T[] = []) =>
+  wanted.filter((w) => !live.some((l) => deepEqual(l, w)));
 
-const allowsAutoUpdate = ({ metadata }: KubeObject) => metadata.annotations?.[AUTOUPDATE] === "true";
+const allowsAutoUpdate = ({ metadata }: KubeObject) =>
+  metadata.annotations?.[AUTOUPDATE] === "true";
 
 /**
  * The updated object, or undefined if `live` is current or opts out.
@@ -28,7 +32,9 @@ export function reconcileRbacObject(
   const { aggregationRule } = live;
   const kept = missing(withdrawn, live.rules ?? []);
   // An aggregated role gets its rules from other roles.
-  const rules = aggregationRule ? [] : (wanted.rules ?? []).filter((rule) => uncoveredRules(kept, [rule]).length > 0);
+  const rules = aggregationRule
+    ? []
+    : (wanted.rules ?? []).filter((rule) => uncoveredRules(kept, [rule]).length > 0);
   const subjects = missing(live.subjects, wanted.subjects);
   const labels = { ...wanted.metadata.labels, ...live.metadata.labels };
   const next = {
@@ -36,15 +42,17 @@ export function reconcileRbacObject(
     metadata: { ...live.metadata, labels },
     ...(live.rules || rules.length ? { rules: [...kept, ...rules] } : {}),
     ...(subjects.length ? { subjects: [...(live.subjects ?? []), ...subjects] } : {}),
-    ...(wanted.aggregationRule && !aggregationRule && { aggregationRule: wanted.aggregationRule, rules: wanted.rules }),
+    ...(wanted.aggregationRule &&
+      !aggregationRule && { aggregationRule: wanted.aggregationRule, rules: wanted.rules }),
   };
   return deepEqual(next, live) ? undefined : next;
 }
 
 /**
- * In earlier releases, the user-facing roles were not aggregated. Moves an administrator's additions to the matching
- * aggregate-to role, since aggregation would overwrite them.
- * @param wanted this release's roles, which are modified in place. An aggregated role must come after the roles that it aggregates.
+ * In earlier releases, the user-facing roles were not aggregated. Moves an administrator's
+ * additions to the matching aggregate-to role, since aggregation would overwrite them.
+ * @param wanted this release's roles, which are modified in place. An aggregated role must come
+ *   after the roles that it aggregates.
  * @param stored looks up a stored role
  */
 export function migrateToAggregatedRoles(

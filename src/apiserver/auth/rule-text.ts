@@ -1,12 +1,16 @@
-// Formats rules for privilege escalation errors (pkg/registry/rbac/validation, CompactRules; pkg/apis/rbac/v1, CompactString).
+// Formats rules for privilege escalation errors (pkg/registry/rbac/validation, CompactRules;
+// pkg/apis/rbac/v1, CompactString).
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 
 type Rule = rbac.PolicyRule;
 
 /** Formats a list of strings like Go's %q verb: ["a" "b"]. */
-export const formatQuotedList = (list: readonly string[]): string => `[${list.map((x) => JSON.stringify(x)).join(" ")}]`;
+export const formatQuotedList = (list: readonly string[]): string =>
+  `[${list.map((x) => JSON.stringify(x)).join(" ")}]`;
 
-/** Merges the verbs of rules for the same resource. Rules with resource names or URLs are unchanged. */
+/**
+ * Merges the verbs of rules for the same resource. Rules with resource names or URLs are unchanged.
+ */
 function compact(parts: readonly Rule[]): Rule[] {
   const byResource = new Map<string, Rule>();
   const others: Rule[] = [];
@@ -35,4 +39,5 @@ function text(rule: Rule): string {
 }
 
 /** Formats atomic rules, sorted and one per line. */
-export const formatRules = (parts: readonly Rule[]): string => [...new Set(compact(parts).map(text))].sort().join("\n");
+export const formatRules = (parts: readonly Rule[]): string =>
+  [...new Set(compact(parts).map(text))].sort().join("\n");

@@ -14,7 +14,11 @@ import { timestamp } from "../../api/rules/time.ts";
 import { invalid } from "../../api/status.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { signingAlgorithm } from "../../platform/crypto/jwt.ts";
-import { createPrivateKey, createPublicKey, type KeyObject } from "../../platform/crypto/x509/keys.ts";
+import {
+  createPrivateKey,
+  createPublicKey,
+  type KeyObject,
+} from "../../platform/crypto/x509/keys.ts";
 import { randomUUID } from "../../platform/uuid.ts";
 import { CREDENTIAL_ID_KEY, type UserInfo } from "../model/request.ts";
 import type { Signer } from "../model/signer.ts";
@@ -34,7 +38,12 @@ export interface ServiceAccountTokenOptions {
   audiences?: readonly string[];
   /** The longest lifetime of a new token; 0 for no limit. */
   maxSeconds?: number;
-  lookup: { serviceAccount: Lookup; pod: Lookup; secret: Lookup; node(name: string): KubeObject | undefined };
+  lookup: {
+    serviceAccount: Lookup;
+    pod: Lookup;
+    secret: Lookup;
+    node(name: string): KubeObject | undefined;
+  };
   /** Called for each use of a legacy Secret-based token. */
   onLegacyTokenUsed?: (secret: KubeObject) => void;
 }
@@ -50,7 +59,13 @@ interface Claims {
   exp?: number;
   aud?: string | string[];
   jti?: string;
-  "kubernetes.io"?: { namespace: string; serviceaccount: Reference; pod?: Reference; secret?: Reference; node?: Reference };
+  "kubernetes.io"?: {
+    namespace: string;
+    serviceaccount: Reference;
+    pod?: Reference;
+    secret?: Reference;
+    node?: Reference;
+  };
 }
 
 export interface BoundObject {
@@ -79,10 +94,17 @@ const accountInfo = ({ namespace, name, uid }: { namespace: string } & Reference
   groups: ["system:serviceaccounts", `system:serviceaccounts:${namespace}`, "system:authenticated"],
 });
 
-const byCurve: Readonly<Record<string, string>> = { prime256v1: "ES256", secp384r1: "ES384", secp521r1: "ES512" };
+const byCurve: Readonly<Record<string, string>> = {
+  prime256v1: "ES256",
+  secp384r1: "ES384",
+  secp521r1: "ES512",
+};
 
 /** The JWT algorithms that fit a key's type. */
-function algorithmsOf({ asymmetricKeyType: type, asymmetricKeyDetails: details }: KeyObject): string[] {
+function algorithmsOf({
+  asymmetricKeyType: type,
+  asymmetricKeyDetails: details,
+}: KeyObject): string[] {
   if (type === "rsa") return ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"];
   return type === "ec" ? [byCurve[details?.namedCurve ?? ""] ?? "ES256"] : ["EdDSA", "Ed25519"];
 }
@@ -109,7 +131,10 @@ export class ServiceAccountTokens {
   }
 
   /** Verifies a token for the given audiences, and returns those that match. */
-  async review(token: string, audiences: readonly string[] = this.#audiences): Promise<TokenReviewResult | undefined> {
+  async review(
+    token: string,
+    audiences: readonly string[] = this.#audiences,
+  ): Promise<TokenReviewResult | undefined> {
     const claims = this.#verifiedClaims.get(token) ?? (await this.#check(token));
     if (claims?.iss === LEGACY_TOKEN_ISSUER) return this.#reviewSecret(token, claims, audiences);
     if (!claims || (claims.exp ?? 0) * 1000 <= Date.now()) return undefined;
@@ -119,8 +144,15 @@ export class ServiceAccountTokens {
     return user && { user, audiences: matching };
   }
 
-  /** A legacy token is valid while its Secret and service account exist, and only for the API server's audiences. */
-  #reviewSecret(token: string, claims: Claims, audiences: readonly string[]): TokenReviewResult | undefined {
+  /**
+   * A legacy token is valid while its Secret and service account exist, and only for the API
+   * server's audiences.
+   */
+  #reviewSecret(
+    token: string,
+    claims: Claims,
+    audiences: readonly string[],
+  ): TokenReviewResult | undefined {
     const matching = this.#audiences.filter((a) => audiences.includes(a));
     const secretClaims = parseLegacyTokenClaims({ ...claims });
     if (!secretClaims || !matching.length) return undefined;
@@ -128,7 +160,12 @@ export class ServiceAccountTokens {
     const { lookup, onLegacyTokenUsed } = this.#options;
     const secret = lookup.secret(namespace, secretClaims.secret) as core.Secret | undefined;
     const account = lookup.serviceAccount(namespace, name);
-    if (!secret || secret.metadata.deletionTimestamp || secret.data?.token !== Buffer.from(token).toString("base64")) return undefined;
+    if (
+      !secret ||
+      secret.metadata.deletionTimestamp ||
+      secret.data?.token !== Buffer.from(token).toString("base64")
+    )
+      return undefined;
     if (account?.metadata.uid !== uid || account.metadata.deletionTimestamp) return undefined;
     onLegacyTokenUsed?.(secret);
     if (secret.metadata.labels?.[INVALID_SINCE_LABEL]) return undefined;
@@ -136,10 +173,16 @@ export class ServiceAccountTokens {
   }
 
   async #check(token: string): Promise<Claims | undefined> {
-    const [{ jwtVerify }, errors] = await Promise.all([import("jose/jwt/verify"), import("jose/errors")]);
+    const [{ jwtVerify }, errors] = await Promise.all([
+      import("jose/jwt/verify"),
+      import("jose/errors"),
+    ]);
     for (const key of await this.#keysFor(token)) {
       try {
-        const options = { issuer: [...this.#issuers, LEGACY_TOKEN_ISSUER], algorithms: algorithmsOf(key) };
+        const options = {
+          issuer: [...this.#issuers, LEGACY_TOKEN_ISSUER],
+          algorithms: algorithmsOf(key),
+        };
         const { payload } = await jwtVerify(token, key, options);
         // Do not cache the result, because an external signer can revoke its key at any time.
         if (this.#options.signer) return payload as Claims;
@@ -165,10 +208,13 @@ export class ServiceAccountTokens {
     const k = claims["kubernetes.io"];
     if (!k) return undefined;
     const { lookup } = this.#options;
-    const stillExists = (ref: Reference | undefined, found: KubeObject | undefined) => ref === undefined || found?.metadata.uid === ref.uid;
-    if (!stillExists(k.serviceaccount, lookup.serviceAccount(k.namespace, k.serviceaccount.name))) return undefined;
+    const stillExists = (ref: Reference | undefined, found: KubeObject | undefined) =>
+      ref === undefined || found?.metadata.uid === ref.uid;
+    if (!stillExists(k.serviceaccount, lookup.serviceAccount(k.namespace, k.serviceaccount.name)))
+      return undefined;
     if (k.pod && !stillExists(k.pod, lookup.pod(k.namespace, k.pod.name))) return undefined;
-    if (k.secret && !stillExists(k.secret, lookup.secret(k.namespace, k.secret.name))) return undefined;
+    if (k.secret && !stillExists(k.secret, lookup.secret(k.namespace, k.secret.name)))
+      return undefined;
     // In a pod-bound token, the node claim is only informational.
     if (k.node && !k.pod && !stillExists(k.node, lookup.node(k.node.name))) return undefined;
     const extra: Record<string, string[]> = {};
@@ -181,7 +227,11 @@ export class ServiceAccountTokens {
       extra[`${EXTRA}/node-name`] = [k.node.name];
       extra[`${EXTRA}/node-uid`] = [k.node.uid];
     }
-    const { name, uid, groups } = accountInfo({ namespace: k.namespace, name: k.serviceaccount.name, uid: k.serviceaccount.uid });
+    const { name, uid, groups } = accountInfo({
+      namespace: k.namespace,
+      name: k.serviceaccount.name,
+      uid: k.serviceaccount.uid,
+    });
     return { name, uid, groups, extra };
   }
 
@@ -195,7 +245,10 @@ export class ServiceAccountTokens {
     return [...(spec.audiences?.length ? spec.audiences : this.#audiences)];
   }
 
-  /** Issues a signed token. The returned `id` is its credential ID, "JTI=<uuid>". Throws 422 for a lifetime out of range. */
+  /**
+   * Issues a signed token. The returned `id` is its credential ID, "JTI=<uuid>". Throws 422 for a
+   * lifetime out of range.
+   */
   async create(
     account: { namespace: string } & Reference,
     spec: authenticationV1.TokenRequestSpec,
@@ -203,21 +256,33 @@ export class ServiceAccountTokens {
   ): Promise<{ token: string; expirationTimestamp: string; id: string }> {
     const { issuer, signer } = this.#options;
     if (!this.#signingKey && !signer)
-      throw new Error("this apiserver has no key to sign service account tokens with (--service-account-signing-key-file)");
+      throw new Error(
+        "this apiserver has no key to sign service account tokens with (--service-account-signing-key-file)",
+      );
     const seconds = spec.expirationSeconds ?? 3600;
     const invalidExpiration = (message: string) =>
       invalid({ group: "authentication.k8s.io", kind: "TokenRequest" }, "", [
-        { reason: "FieldValueInvalid", field: "spec.expirationSeconds", message: `Invalid value: ${seconds}: ${message}` },
+        {
+          reason: "FieldValueInvalid",
+          field: "spec.expirationSeconds",
+          message: `Invalid value: ${seconds}: ${message}`,
+        },
       ]);
-    if (seconds < MIN_SECONDS) throw invalidExpiration("may not specify a duration less than 10 minutes");
-    if (seconds > MAX_SECONDS) throw invalidExpiration("may not specify a duration larger than 2^32 seconds");
+    if (seconds < MIN_SECONDS)
+      throw invalidExpiration("may not specify a duration less than 10 minutes");
+    if (seconds > MAX_SECONDS)
+      throw invalidExpiration("may not specify a duration larger than 2^32 seconds");
     const now = Math.floor(Date.now() / 1000);
     const reference = bound && {
       [bound.kind.toLowerCase()]: { name: bound.name, uid: bound.uid },
       ...(bound.node ? { node: bound.node } : {}),
     };
     const claims = {
-      "kubernetes.io": { namespace: account.namespace, serviceaccount: { name: account.name, uid: account.uid }, ...reference },
+      "kubernetes.io": {
+        namespace: account.namespace,
+        serviceaccount: { name: account.name, uid: account.uid },
+        ...reference,
+      },
       iss: issuer,
       sub: serviceAccountUsername(account.namespace, account.name),
       aud: this.audiencesOf(spec),
@@ -233,12 +298,16 @@ export class ServiceAccountTokens {
   /** The longest lifetime of a token. */
   get maxSeconds(): number {
     const { signer, maxSeconds } = this.#options;
-    return Math.min(signer?.maxSeconds ?? Number.POSITIVE_INFINITY, maxSeconds || Number.POSITIVE_INFINITY);
+    return Math.min(
+      signer?.maxSeconds ?? Number.POSITIVE_INFINITY,
+      maxSeconds || Number.POSITIVE_INFINITY,
+    );
   }
 }
 
 async function signWith(key: KeyObject, claims: Record<string, unknown>): Promise<string> {
-  // Import only the library's signing code, because this import delays the startup of the first pod.
+  // Import only the library's signing code, because this import delays the startup of the first
+  // pod.
   const { SignJWT } = await import("jose/jwt/sign");
   return new SignJWT(claims).setProtectedHeader({ alg: signingAlgorithm(key) }).sign(key);
 }

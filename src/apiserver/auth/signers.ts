@@ -1,7 +1,10 @@
 // Authorization for signers, which are not a stored resource.
 import type { AuthorizationCheck, UserInfo } from "../model/request.ts";
 
-/** Whether the user may use the verb on a signer, either by its exact name or through a domain wildcard such as "example.com/*". */
+/**
+ * Whether the user may use the verb on a signer, either by its exact name or through a domain
+ * wildcard such as "example.com/*".
+ */
 export async function isAllowedForSigner(
   allowed: AuthorizationCheck,
   user: UserInfo,
@@ -9,7 +12,14 @@ export async function isAllowedForSigner(
   signerName: string,
 ): Promise<boolean> {
   for (const name of [signerName, `${signerName.split("/")[0]}/*`])
-    if (await allowed({ user, verb, path: "", resource: { group: "certificates.k8s.io", version: "*", resource: "signers", name } }))
+    if (
+      await allowed({
+        user,
+        verb,
+        path: "",
+        resource: { group: "certificates.k8s.io", version: "*", resource: "signers", name },
+      })
+    )
       return true;
   return false;
 }

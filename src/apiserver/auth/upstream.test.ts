@@ -3,16 +3,27 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
-import { boundUsers, parseResourceName, recordedUser, recordedVerbs } from "../testing/recorded-rbac.ts";
+import {
+  boundUsers,
+  parseResourceName,
+  recordedUser,
+  recordedVerbs,
+} from "../testing/recorded-rbac.ts";
 import { bootstrapRbac } from "./bootstrap-roles.ts";
 import { RbacAuthorizer } from "./rbac.ts";
 
 const GROUP = "rbac.authorization.k8s.io";
-/** What upstream's rules (1.35.0) allow: a line each of user, namespace ("-" for paths), verbs and resources. */
+/**
+ * What upstream's rules (1.35.0) allow: a line each of user, namespace ("-" for paths), verbs and
+ * resources.
+ */
 const recorded = readFileSync(join(import.meta.dir, "testdata/upstream-rbac.txt"), "utf8")
   .trimEnd()
   .split("\n")
-  .map((line) => line.split("\t") as [user: string, namespace: string, verbs: string, resources: string]);
+  .map(
+    (line) =>
+      line.split("\t") as [user: string, namespace: string, verbs: string, resources: string],
+  );
 
 const objects = bootstrapRbac();
 const of = <T>(kind: string) => objects.filter((o) => o.kind === kind) as unknown as T[];
@@ -27,7 +38,10 @@ const bindings: rbac.RoleBinding[] = [
 ];
 const authorizer = new RbacAuthorizer({
   clusterRole: (name) => roles.get(name),
-  role: (namespace, name) => of<rbac.Role>("Role").find((r) => r.metadata.namespace === namespace && r.metadata.name === name),
+  role: (namespace, name) =>
+    of<rbac.Role>("Role").find(
+      (r) => r.metadata.namespace === namespace && r.metadata.name === name,
+    ),
   generation: () => 0,
   clusterRoleBindings: () => of<rbac.ClusterRoleBinding>("ClusterRoleBinding"),
   roleBindings: (namespace) => bindings.filter((b) => b.metadata.namespace === namespace),
@@ -35,25 +49,41 @@ const authorizer = new RbacAuthorizer({
 
 function attributes(user: UserInfo, verb: string, namespace: string, what: string): Attributes {
   if (namespace === "-") return { user, verb, path: what };
-  return { user, verb, path: "", resource: { ...parseResourceName(what), version: "v1", ...(namespace && { namespace }) } };
+  return {
+    user,
+    verb,
+    path: "",
+    resource: { ...parseResourceName(what), version: "v1", ...(namespace && { namespace }) },
+  };
 }
 
 test("the bootstrap users have exactly the permissions that upstream's rules give them", () => {
   const users = [...new Set(recorded.map(([user]) => user))];
-  const resources = [...new Set(recorded.flatMap(([, namespace, , names]) => (namespace === "-" ? [] : names.split(" "))))];
+  const resources = [
+    ...new Set(
+      recorded.flatMap(([, namespace, , names]) => (namespace === "-" ? [] : names.split(" "))),
+    ),
+  ];
   const allowed = new Set(
     recorded.flatMap(([user, namespace, can, names]) =>
       names.split(" ").flatMap((n) => can.split(",").map((v) => [user, namespace, v, n].join(" "))),
     ),
   );
-  const paths = [...new Set(recorded.flatMap(([, namespace, , names]) => (namespace === "-" ? names.split(" ") : [])))];
+  const paths = [
+    ...new Set(
+      recorded.flatMap(([, namespace, , names]) => (namespace === "-" ? names.split(" ") : [])),
+    ),
+  ];
   const requests = users.flatMap((user) => [
-    ...["default", "kube-system", ""].flatMap((ns) => resources.flatMap((r) => recordedVerbs.map((verb) => [user, ns, verb, r] as const))),
+    ...["default", "kube-system", ""].flatMap((ns) =>
+      resources.flatMap((r) => recordedVerbs.map((verb) => [user, ns, verb, r] as const)),
+    ),
     ...[...paths, "/logs", "/debug/pprof"].map((path) => [user, "-", "get", path] as const),
   ]);
   const differing = requests.filter(
     ([user, ns, verb, what]) =>
-      authorizer.authorize(attributes(recordedUser(user), verb, ns, what)).allowed !== allowed.has([user, ns, verb, what].join(" ")),
+      authorizer.authorize(attributes(recordedUser(user), verb, ns, what)).allowed !==
+      allowed.has([user, ns, verb, what].join(" ")),
   );
   expect(requests.length).toBeGreaterThan(40_000);
   expect(differing.map((d) => d.join(" "))).toEqual([]);

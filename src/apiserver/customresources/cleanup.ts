@@ -16,7 +16,10 @@ export async function deleteObjects(
     await removeCollection(registry, resource, context, undefined, {}, {});
     if (watchCache.size === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
-    const undo = [watchCache.listen(() => watchCache.size === 0 && resolve()), storage.onReset(resolve)];
+    const undo = [
+      watchCache.listen(() => watchCache.size === 0 && resolve()),
+      storage.onReset(resolve),
+    ];
     if (watchCache.size > 0) await promise;
     for (const end of undo) end();
   }

@@ -15,11 +15,21 @@ beforeAll(async () => {
       group: "example.com",
       scope: "Namespaced",
       names: { plural: "fleets", kind: "Fleet" },
-      versions: [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object" } } }],
+      versions: [
+        {
+          name: "v1",
+          served: true,
+          storage: true,
+          schema: { openAPIV3Schema: { type: "object" } },
+        },
+      ],
     },
   });
   await untilCode(`${at("default")}/fleets`, 200);
-  const transport = s.api.transport({ name: "system:kube-controller-manager", groups: ["system:masters"] });
+  const transport = s.api.transport({
+    name: "system:kube-controller-manager",
+    groups: ["system:masters"],
+  });
   const controllers = ["garbage-collector-controller", "namespace-controller"];
   manager = new ControllerManager({
     transport,
@@ -44,7 +54,9 @@ async function untilCode(path: string, code: number): Promise<void> {
 
 /** Creates an object with an optional owner. Returns an owner reference to it. */
 async function make(path: string, name: string, owner?: object) {
-  const { body } = await s.call("POST", path, { metadata: { name, ...(owner ? { ownerReferences: [owner] } : {}) } });
+  const { body } = await s.call("POST", path, {
+    metadata: { name, ...(owner ? { ownerReferences: [owner] } : {}) },
+  });
   return { apiVersion: body.apiVersion, kind: body.kind, name, uid: body.metadata.uid };
 }
 

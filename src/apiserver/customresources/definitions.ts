@@ -1,4 +1,5 @@
-// The CRD controller: serves each CRD's kinds, updates its status, and deletes its objects when it is deleted.
+// The CRD controller: serves each CRD's kinds, updates its status, and deletes its objects when it
+// is deleted.
 import { deepEqual } from "../../api/equal.ts";
 import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
 import { crdNameInOtherGroup } from "../../api/rules/calico-groups.ts";
@@ -36,7 +37,8 @@ const isSame = (a: CustomResourceDefinition, b: CustomResourceDefinition): boole
   deepEqual(a.status?.acceptedNames, b.status?.acceptedNames) &&
   (a.metadata.generation === b.metadata.generation || deepEqual(a.spec, b.spec)) &&
   // A CRD without served versions needs a hidden kind for cleanup when it is deleted.
-  (a.spec.versions.some((v) => v.served) || a.metadata.deletionTimestamp === b.metadata.deletionTimestamp);
+  (a.spec.versions.some((v) => v.served) ||
+    a.metadata.deletionTimestamp === b.metadata.deletionTimestamp);
 
 /** The retry backoff, in milliseconds. */
 const retryBackoff = { initial: 1000, max: 60_000 };
@@ -58,7 +60,11 @@ export class CrdController {
 
   constructor(registry: Registry) {
     this.#registry = registry;
-    this.#resource = registry.resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions");
+    this.#resource = registry.resources.mustFind(
+      "apiextensions.k8s.io",
+      "v1",
+      "customresourcedefinitions",
+    );
     this.#cleanupFinalizer = this.#resource.strategy.cleanupFinalizer!;
   }
 
@@ -67,10 +73,15 @@ export class CrdController {
     const { watchCache, storage } = this.#resource;
     this.#unsubscribers.push(watchCache.listen(({ entry }) => void this.#reconcile(entry.key)));
     const reconcileAll = () =>
-      Promise.all([...new Set([...this.#served.keys(), ...watchCache.all().map((e) => e.key)])].map((name) => this.#reconcile(name)));
+      Promise.all(
+        [...new Set([...this.#served.keys(), ...watchCache.all().map((e) => e.key)])].map((name) =>
+          this.#reconcile(name),
+        ),
+      );
     this.#unsubscribers.push(storage.onReset(() => void reconcileAll()));
     await reconcileAll();
-    // Syncing a Calico CRD can start a sync of the same kind in Calico's other API group. Wait for those syncs too.
+    // Syncing a Calico CRD can start a sync of the same kind in Calico's other API group. Wait for
+    // those syncs too.
     await Promise.all(this.#syncs.values());
   }
 
@@ -90,7 +101,9 @@ export class CrdController {
   }
 
   #reconcile(name: string): Promise<void> {
-    const step = (this.#syncs.get(name) ?? Promise.resolve()).then(() => this.#runWithRetry(name, () => this.#sync(name)));
+    const step = (this.#syncs.get(name) ?? Promise.resolve()).then(() =>
+      this.#runWithRetry(name, () => this.#sync(name)),
+    );
     this.#syncs.set(name, step);
     return step;
   }
@@ -113,7 +126,8 @@ export class CrdController {
     const definition = this.#find(name);
     const counterpart = crdNameInOtherGroup(name);
     if (!definition) {
-      const source = counterpart && this.#served.has(counterpart) ? this.#find(counterpart) : undefined;
+      const source =
+        counterpart && this.#served.has(counterpart) ? this.#find(counterpart) : undefined;
       const synthesized = source && synthesizeV1Crd(source);
       if (synthesized) return this.#serve(synthesized);
       const wasServed = this.#served.has(name);
@@ -123,24 +137,38 @@ export class CrdController {
       return;
     }
     // Names that the CRD has already accepted cannot conflict.
-    const groupCrds = deepEqual(definition.spec.names, definition.status?.acceptedNames) ? [] : this.#crdsInGroup(definition.spec.group);
+    const groupCrds = deepEqual(definition.spec.names, definition.status?.acceptedNames)
+      ? []
+      : this.#crdsInGroup(definition.spec.group);
     const status = statusOf(definition, groupCrds, timestamp(this.#registry.now()));
     const next = { ...definition, status };
     // Serve the kinds before reporting Established.
-    if (isCrdConditionTrue(next, "NamesAccepted") || isCrdConditionTrue(next, "Established")) await this.#serve(next);
+    if (isCrdConditionTrue(next, "NamesAccepted") || isCrdConditionTrue(next, "Established"))
+      await this.#serve(next);
     if (counterpart && !this.#find(counterpart)) void this.#reconcile(counterpart);
     if (status !== definition.status) {
       await this.#updateStatus(name, (current) =>
         statusOf(current, this.#crdsInGroup(current.spec.group), timestamp(this.#registry.now())),
       );
-      if (definition.status?.acceptedNames?.plural && !deepEqual(status.acceptedNames, definition.status.acceptedNames))
+      if (
+        definition.status?.acceptedNames?.plural &&
+        !deepEqual(status.acceptedNames, definition.status.acceptedNames)
+      )
         this.#resyncNameConflicts(definition.spec.group);
     }
     const { deletionTimestamp, finalizers } = definition.metadata;
-    if (!deletionTimestamp || !finalizers?.includes(this.#cleanupFinalizer) || this.#cleaning.has(name)) return;
-    // Clean up in the background, because it waits for the finalizers of the custom resources. The CRD is served in the meantime.
+    if (
+      !deletionTimestamp ||
+      !finalizers?.includes(this.#cleanupFinalizer) ||
+      this.#cleaning.has(name)
+    )
+      return;
+    // Clean up in the background, because it waits for the finalizers of the custom resources. The
+    // CRD is served in the meantime.
     this.#cleaning.add(name);
-    void this.#runWithRetry(name, () => this.#cleanUp(name).finally(() => this.#cleaning.delete(name)));
+    void this.#runWithRetry(name, () =>
+      this.#cleanUp(name).finally(() => this.#cleaning.delete(name)),
+    );
   }
 
   /** Resyncs the group's CRDs with name conflicts, since names may have been freed. */
@@ -151,8 +179,12 @@ export class CrdController {
 
   #crdsInGroup(group: string): CustomResourceDefinition[] {
     // A name is PLURAL.GROUP.
-    const entries = this.#resource.watchCache.all().filter(({ key }) => key.slice(key.indexOf(".") + 1) === group);
-    return entries.map((entry) => servedView(this.#resource, entry).object as CustomResourceDefinition);
+    const entries = this.#resource.watchCache
+      .all()
+      .filter(({ key }) => key.slice(key.indexOf(".") + 1) === group);
+    return entries.map(
+      (entry) => servedView(this.#resource, entry).object as CustomResourceDefinition,
+    );
   }
 
   async #updateStatus(
@@ -172,7 +204,8 @@ export class CrdController {
         if (finalizers) next.metadata.finalizers = finalizers(next.metadata.finalizers ?? []);
         return next;
       },
-      // Skip the strategy's prepare step when changing finalizers, because it would restore the old ones.
+      // Skip the strategy's prepare step when changing finalizers, because it would restore the old
+      // ones.
       { subresource: "status", ...(finalizers && { prepare: () => {} }) },
     );
   }
@@ -186,19 +219,26 @@ export class CrdController {
       const currentCrd = this.#find(name) ?? this.#find(crdNameInOtherGroup(name) ?? name);
       return currentCrd !== undefined && isCrdConditionTrue(currentCrd, "Terminating");
     };
-    const sendReview: SendReview = ({ clientConfig }, review) => callWebhook(resources, clientConfig!, review, CONVERSION_SECONDS);
-    const kinds = kindsOf(definition, { isTerminating, sendReview, gates: this.#registry.gates }).filter(({ info }) => {
+    const sendReview: SendReview = ({ clientConfig }, review) =>
+      callWebhook(resources, clientConfig!, review, CONVERSION_SECONDS);
+    const kinds = kindsOf(definition, {
+      isTerminating,
+      sendReview,
+      gates: this.#registry.gates,
+    }).filter(({ info }) => {
       const existing = resources.find(info.group, info.version, info.plural);
       // A CRD must not replace a built-in kind.
       return !existing || (before?.kinds.some((k) => k.info === existing.info) ?? false);
     });
     await Promise.all(kinds.map(({ info, strategy }) => resources.add(info, strategy)));
     this.#served.set(name, { definition, kinds });
-    for (const { info } of before?.kinds ?? []) if (!kinds.some((k) => k.info.version === info.version)) resources.remove(info);
+    for (const { info } of before?.kinds ?? [])
+      if (!kinds.some((k) => k.info.version === info.version)) resources.remove(info);
   }
 
   #stopServing(name: string): void {
-    for (const { info } of this.#served.get(name)?.kinds ?? []) this.#registry.resources.remove(info);
+    for (const { info } of this.#served.get(name)?.kinds ?? [])
+      this.#registry.resources.remove(info);
     this.#served.delete(name);
   }
 
@@ -222,20 +262,50 @@ export class CrdController {
         }),
         finalizers,
       );
-    const removeFinalizer = (before: readonly string[]) => before.filter((f) => f !== this.#cleanupFinalizer);
-    if (!kind) return setTerminating("False", "NeverEstablished", "resource was never established", removeFinalizer);
+    const removeFinalizer = (before: readonly string[]) =>
+      before.filter((f) => f !== this.#cleanupFinalizer);
+    if (!kind)
+      return setTerminating(
+        "False",
+        "NeverEstablished",
+        "resource was never established",
+        removeFinalizer,
+      );
     const { info } = kind;
     const definition = this.#find(name);
     const counterpart = this.#find(crdNameInOtherGroup(name) ?? name);
-    // If two CRDs share their stored objects, the objects are deleted only when both CRDs are deleted.
-    if (definition && counterpart && !counterpart.metadata.deletionTimestamp && storageGroupOf(counterpart) === storageGroupOf(definition))
-      return setTerminating("False", "InstancesShared", `the instances are kept for ${counterpart.metadata.name}`, removeFinalizer);
-    const before = condition({ status: { conditions: definition?.status?.conditions ?? [] } }, "Terminating");
+    // If two CRDs share their stored objects, the objects are deleted only when both CRDs are
+    // deleted.
+    if (
+      definition &&
+      counterpart &&
+      !counterpart.metadata.deletionTimestamp &&
+      storageGroupOf(counterpart) === storageGroupOf(definition)
+    )
+      return setTerminating(
+        "False",
+        "InstancesShared",
+        `the instances are kept for ${counterpart.metadata.name}`,
+        removeFinalizer,
+      );
+    const before = condition(
+      { status: { conditions: definition?.status?.conditions ?? [] } },
+      "Terminating",
+    );
     if (before?.reason !== "InstanceDeletionInProgress")
-      await setTerminating("True", "InstanceDeletionInProgress", "CustomResource deletion is in progress");
+      await setTerminating(
+        "True",
+        "InstanceDeletionInProgress",
+        "CustomResource deletion is in progress",
+      );
     const resource = this.#registry.resources.mustFind(info.group, info.version, info.plural);
     await deleteObjects(this.#registry, resource, loopbackContext, () => this.#stopped);
     if (this.#stopped) return;
-    await setTerminating("False", "InstanceDeletionCompleted", "removed all instances", removeFinalizer);
+    await setTerminating(
+      "False",
+      "InstanceDeletionCompleted",
+      "removed all instances",
+      removeFinalizer,
+    );
   }
 }

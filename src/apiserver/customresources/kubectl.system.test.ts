@@ -73,12 +73,17 @@ spec: ${spec}
 describe.skipIf(lacks("kubectl"))("kubectl on custom resources", () => {
   let s: TestApiServer;
   const k = (...args: string[]) => s.kubectl(args);
-  const apply = (stdin: string, ...args: string[]) => s.kubectl(["apply", "-f", "-", ...args], { stdin });
+  const apply = (stdin: string, ...args: string[]) =>
+    s.kubectl(["apply", "-f", "-", ...args], { stdin });
 
   beforeAll(async () => {
     s = await startApiServer();
-    expect(await apply(DEFINITIONS)).toBe("customresourcedefinition.apiextensions.k8s.io/bakeries.food.example.com created\n");
-    expect(await k("wait", "--for=condition=Established", "crd/bakeries.food.example.com")).toContain("condition met");
+    expect(await apply(DEFINITIONS)).toBe(
+      "customresourcedefinition.apiextensions.k8s.io/bakeries.food.example.com created\n",
+    );
+    expect(
+      await k("wait", "--for=condition=Established", "crd/bakeries.food.example.com"),
+    ).toContain("condition met");
   });
   afterAll(async () => {
     await s?.[Symbol.asyncDispose]();
@@ -86,19 +91,34 @@ describe.skipIf(lacks("kubectl"))("kubectl on custom resources", () => {
 
   test("definitions can be applied again, and are left as they are", async () => {
     expect(await apply(DEFINITIONS)).toContain("unchanged");
-    expect(await k("get", "crd")).toMatch(/^NAME +CREATED AT\nbakeries\.food\.example\.com +20\S+Z\n$/);
+    expect(await k("get", "crd")).toMatch(
+      /^NAME +CREATED AT\nbakeries\.food\.example\.com +20\S+Z\n$/,
+    );
   });
 
   test("objects are applied, and shown with their columns", async () => {
-    const north = bakery("north", "{town: Kiel, stock: [{name: rye, sacks: 2}], extra: {any: [1]}}");
+    const north = bakery(
+      "north",
+      "{town: Kiel, stock: [{name: rye, sacks: 2}], extra: {any: [1]}}",
+    );
     expect(await apply(north)).toBe("bakery.food.example.com/north created\n");
     expect(await apply(north)).toBe("bakery.food.example.com/north unchanged\n");
-    expect(await apply(north, "--server-side", "--force-conflicts")).toBe("bakery.food.example.com/north serverside-applied\n");
+    expect(await apply(north, "--server-side", "--force-conflicts")).toBe(
+      "bakery.food.example.com/north serverside-applied\n",
+    );
     await apply(bakery("south", "{town: Ulm, ovens: 2}"));
-    expect(await k("get", "bk")).toMatch(/^NAME +TOWN +OVENS +READY +AGE\nnorth +Kiel +1 +\d+s\nsouth +Ulm +2 +\d+s\n$/);
-    expect(await k("get", "bakery", "north", "-o", "wide")).toMatch(/FLOUR\nnorth +Kiel +1 +\d+s +rye\n$/);
-    expect(await k("get", "food", "-o", "name")).toBe("bakery.food.example.com/north\nbakery.food.example.com/south\n");
-    expect(await k("get", "bk", "--field-selector", "spec.town=Ulm", "-o", "name")).toBe("bakery.food.example.com/south\n");
+    expect(await k("get", "bk")).toMatch(
+      /^NAME +TOWN +OVENS +READY +AGE\nnorth +Kiel +1 +\d+s\nsouth +Ulm +2 +\d+s\n$/,
+    );
+    expect(await k("get", "bakery", "north", "-o", "wide")).toMatch(
+      /FLOUR\nnorth +Kiel +1 +\d+s +rye\n$/,
+    );
+    expect(await k("get", "food", "-o", "name")).toBe(
+      "bakery.food.example.com/north\nbakery.food.example.com/south\n",
+    );
+    expect(await k("get", "bk", "--field-selector", "spec.town=Ulm", "-o", "name")).toBe(
+      "bakery.food.example.com/south\n",
+    );
   });
 
   test("explain knows the fields", async () => {
@@ -107,24 +127,33 @@ describe.skipIf(lacks("kubectl"))("kubectl on custom resources", () => {
     expect(explained).toMatch(/town\t<string> -required-\n +Where it stands\./);
     expect(await k("explain", "bk", "--recursive")).toContain("sacks\t<integer>");
     // Words that upstream's conformance suite looks for.
-    expect(await k("explain", "bk")).toMatch(/A Bakery bakes.*apiVersion\t<string>\n +APIVersion defines/s);
+    expect(await k("explain", "bk")).toMatch(
+      /A Bakery bakes.*apiVersion\t<string>\n +APIVersion defines/s,
+    );
     expect(await k("explain", "bk.metadata")).toMatch(
       /Standard object's metadata.*creationTimestamp\t<string>\n +CreationTimestamp is a timestamp/s,
     );
     // The document in protobuf, which older clients read.
-    expect(await k("explain", "bakery.spec", "--output=plaintext-openapiv2")).toContain("What is baked, and where.");
+    expect(await k("explain", "bakery.spec", "--output=plaintext-openapiv2")).toContain(
+      "What is baked, and where.",
+    );
   });
 
   test("invalid objects are rejected by the schema and by its CEL rules", async () => {
-    const refused = (spec: string) => s.kubectl(["apply", "-f", "-"], { stdin: bakery("north", spec), fails: true });
-    expect(await refused("{town: Kiel, ovens: 10}")).toContain("spec.ovens in body should be less than or equal to 9");
+    const refused = (spec: string) =>
+      s.kubectl(["apply", "-f", "-"], { stdin: bakery("north", spec), fails: true });
+    expect(await refused("{town: Kiel, ovens: 10}")).toContain(
+      "spec.ovens in body should be less than or equal to 9",
+    );
     expect(await refused("{town: Bonn}")).toContain("a bakery does not move");
     expect(await refused("{town: Kiel, oven: 1}")).toContain('unknown field "spec.oven"');
   });
 
   test("diff shows what an apply would change, and edit changes it", async () => {
     // kubectl diff exits with 1 if there is a difference.
-    const diff = await s.kubectl(["diff", "-f", "-"], { stdin: bakery("south", "{town: Ulm, ovens: 3}") }).catch((e: Error) => e.message);
+    const diff = await s
+      .kubectl(["diff", "-f", "-"], { stdin: bakery("south", "{town: Ulm, ovens: 3}") })
+      .catch((e: Error) => e.message);
     expect(diff).toMatch(/- {2}ovens: 2\n\+ {2}ovens: 3/);
     process.env.KUBE_EDITOR = "sed -i 's/ovens: 2/ovens: 4/'";
     try {
@@ -136,29 +165,42 @@ describe.skipIf(lacks("kubectl"))("kubectl on custom resources", () => {
   });
 
   test("a status is patched and waited for, and replicas are scaled", async () => {
-    const status = JSON.stringify({ status: { ovens: 4, selector: "app=south", conditions: [{ type: "Ready", status: "True" }] } });
+    const status = JSON.stringify({
+      status: { ovens: 4, selector: "app=south", conditions: [{ type: "Ready", status: "True" }] },
+    });
     await k("patch", "bk", "south", "--subresource=status", "--type=merge", "-p", status);
     expect(await k("wait", "--for=condition=Ready", "bk/south")).toContain("condition met");
     expect(await k("scale", "bk/south", "--replicas=5")).toContain("scaled");
-    const scale = JSON.parse(await k("get", "--raw", "/apis/food.example.com/v1/namespaces/default/bakeries/south/scale"));
-    expect([scale.spec, scale.status]).toEqual([{ replicas: 5 }, { replicas: 4, selector: "app=south" }]);
+    const scale = JSON.parse(
+      await k("get", "--raw", "/apis/food.example.com/v1/namespaces/default/bakeries/south/scale"),
+    );
+    expect([scale.spec, scale.status]).toEqual([
+      { replicas: 5 },
+      { replicas: 4, selector: "app=south" },
+    ]);
     expect(await k("get", "bk", "south", "--no-headers")).toMatch(/^south +Ulm +5 +True/);
   });
 
   describe("server-side apply with kubectl's own field manager", () => {
     const ssa = (stdin: string, ...args: string[]) => apply(stdin, "--server-side", ...args);
-    const get = async (name: string) => JSON.parse(await k("get", "bk", name, "-o", "json", "--show-managed-fields"));
-    const lastApplied = async (name: string) => (await get(name)).metadata.annotations?.[LAST_APPLIED];
+    const get = async (name: string) =>
+      JSON.parse(await k("get", "bk", name, "-o", "json", "--show-managed-fields"));
+    const lastApplied = async (name: string) =>
+      (await get(name)).metadata.annotations?.[LAST_APPLIED];
 
     test("creates an object, also in a dry run and a diff", async () => {
       const east = bakery("east", "{town: Gera}");
       expect(await ssa(east, "--dry-run=server")).toContain("serverside-applied (server dry run)");
-      expect(await s.kubectl(["diff", "--server-side", "-f", "-"], { stdin: east }).catch((e: Error) => e.message)).toContain(
-        "+  town: Gera",
-      );
+      expect(
+        await s
+          .kubectl(["diff", "--server-side", "-f", "-"], { stdin: east })
+          .catch((e: Error) => e.message),
+      ).toContain("+  town: Gera");
       expect(await ssa(east)).toBe("bakery.food.example.com/east serverside-applied\n");
       const created = await get("east");
-      expect(created.metadata.managedFields).toMatchObject([{ manager: "kubectl", fieldsV1: { "f:spec": { "f:town": {} } } }]);
+      expect(created.metadata.managedFields).toMatchObject([
+        { manager: "kubectl", fieldsV1: { "f:spec": { "f:town": {} } } },
+      ]);
       expect(created.metadata.annotations).toBeUndefined();
       await ssa(east);
       expect(await get("east")).toEqual(created);
@@ -171,7 +213,9 @@ describe.skipIf(lacks("kubectl"))("kubectl on custom resources", () => {
       await ssa(bakery("east", "{town: Gera, ovens: 4}"));
       await k("scale", "bk/east", "--replicas=2");
       const stdin = bakery("east", "{town: Gera, ovens: 3}");
-      expect(await s.kubectl(["apply", "--server-side", "-f", "-"], { stdin, fails: true })).toContain('subresource "scale"');
+      expect(
+        await s.kubectl(["apply", "--server-side", "-f", "-"], { stdin, fails: true }),
+      ).toContain('subresource "scale"');
       await ssa(stdin, "--force-conflicts");
       expect(await get("east")).toMatchObject({ spec: { ovens: 3 }, status: { ovens: 1 } });
     });
@@ -180,21 +224,37 @@ describe.skipIf(lacks("kubectl"))("kubectl on custom resources", () => {
       await apply(bakery("west", "{town: Trier, ovens: 2, extra: {a: 1}}"));
       await ssa(bakery("west", "{town: Trier, ovens: 3, extra: {b: 1}}"));
       expect((await get("west")).spec).toEqual({ town: "Trier", ovens: 3, extra: { b: 1 } });
-      expect(JSON.parse(await lastApplied("west")).spec).toEqual({ town: "Trier", ovens: 3, extra: { b: 1 } });
+      expect(JSON.parse(await lastApplied("west")).spec).toEqual({
+        town: "Trier",
+        ovens: 3,
+        extra: { b: 1 },
+      });
       await apply(bakery("west", "{town: Trier, ovens: 3}"));
       expect((await get("west")).spec).toEqual({ town: "Trier", ovens: 3 });
     });
 
-    test.each(["null", "[1]", "{", '{"apiVersion":"food.example.com/v1","spec":5}', '{"apiVersion":"x/v2","spec":{"ovens":3}}'])(
-      "reports the conflict if the last-applied annotation is %s",
-      async (text) => {
-        const patch = JSON.stringify({ metadata: { annotations: { [LAST_APPLIED]: text } }, spec: { ovens: 7 } });
-        await k("patch", "bk", "west", "--type=merge", "-p", patch);
-        const path = "/apis/food.example.com/v1/namespaces/default/bakeries/west?fieldManager=kubectl";
-        const config = { apiVersion: "food.example.com/v1", kind: "Bakery", metadata: { name: "west" }, spec: { town: "Trier", ovens: 4 } };
-        expect((await s.call("PATCH", path, config, "application/apply-patch+yaml")).code).toBe(409);
-      },
-    );
+    test.each([
+      "null",
+      "[1]",
+      "{",
+      '{"apiVersion":"food.example.com/v1","spec":5}',
+      '{"apiVersion":"x/v2","spec":{"ovens":3}}',
+    ])("reports the conflict if the last-applied annotation is %s", async (text) => {
+      const patch = JSON.stringify({
+        metadata: { annotations: { [LAST_APPLIED]: text } },
+        spec: { ovens: 7 },
+      });
+      await k("patch", "bk", "west", "--type=merge", "-p", patch);
+      const path =
+        "/apis/food.example.com/v1/namespaces/default/bakeries/west?fieldManager=kubectl";
+      const config = {
+        apiVersion: "food.example.com/v1",
+        kind: "Bakery",
+        metadata: { name: "west" },
+        spec: { town: "Trier", ovens: 4 },
+      };
+      expect((await s.call("PATCH", path, config, "application/apply-patch+yaml")).code).toBe(409);
+    });
 
     test("drops a last-applied annotation that has become too large", async () => {
       await apply(bakery("large", "{town: Hof}"));

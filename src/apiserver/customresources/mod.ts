@@ -14,7 +14,11 @@ export class CustomResources {
 
   constructor(registry: Registry) {
     this.#registry = registry;
-    this.#watchCache = registry.resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions").watchCache;
+    this.#watchCache = registry.resources.mustFind(
+      "apiextensions.k8s.io",
+      "v1",
+      "customresourcedefinitions",
+    ).watchCache;
   }
 
   /** Resolves when the kinds of all stored CRDs are served. The cache must be loaded. */
@@ -28,7 +32,10 @@ export class CustomResources {
     void this.#controller?.then((d) => d.stop());
   }
 
-  /** Resolves when a cached CRD's resource is served. Returns undefined if the cache has no such CRD. */
+  /**
+   * Resolves when a cached CRD's resource is served. Returns undefined if the cache has no such
+   * CRD.
+   */
   whenServed({ group, resource }: GroupVersionResource): Promise<void> | undefined {
     const name = `${resource}.${group}`;
     if (this.#watchCache.get(name)) return this.#controller?.then((d) => d.waitForSync(name));
@@ -40,7 +47,9 @@ export class CustomResources {
 
   async #startController(): Promise<void> {
     this.#unsubscribe?.();
-    this.#controller ??= import("./definitions.ts").then(({ CrdController }) => new CrdController(this.#registry));
+    this.#controller ??= import("./definitions.ts").then(
+      ({ CrdController }) => new CrdController(this.#registry),
+    );
     await (await this.#controller).start();
   }
 }

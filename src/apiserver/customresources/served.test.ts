@@ -34,7 +34,15 @@ const definition = {
     group: "example.com",
     scope: "Namespaced",
     names: { plural: "widgets", kind: "Widget", shortNames: ["wd"] },
-    versions: [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema: schema }, subresources: { status: {} } }],
+    versions: [
+      {
+        name: "v1",
+        served: true,
+        storage: true,
+        schema: { openAPIV3Schema: schema },
+        subresources: { status: {} },
+      },
+    ],
   },
 };
 
@@ -62,10 +70,9 @@ test("a new CRD is served and reported as established", async () => {
   );
   expect(body).toMatchObject({ kind: "WidgetList", apiVersion: "example.com/v1", items: [] });
   const { status } = (await s.call("GET", `${DEFINITIONS}/widgets.example.com`)).body;
-  expect(status.conditions.map((c: { type: string; status: string }) => `${c.type}=${c.status}`)).toEqual([
-    "NamesAccepted=True",
-    "Established=True",
-  ]);
+  expect(
+    status.conditions.map((c: { type: string; status: string }) => `${c.type}=${c.status}`),
+  ).toEqual(["NamesAccepted=True", "Established=True"]);
   expect([status.acceptedNames.plural, status.storedVersions]).toEqual(["widgets", ["v1"]]);
 });
 
@@ -73,30 +80,50 @@ test("CRDs are served without waiting for a timer", async () => {
   await using own = await startApiServer();
   for (let i = 0; i < 9; i++) {
     const group = `g${i}.example.com`;
-    await own.call("POST", DEFINITIONS, { metadata: { name: `widgets.${group}` }, spec: { ...definition.spec, group } });
+    await own.call("POST", DEFINITIONS, {
+      metadata: { name: `widgets.${group}` },
+      spec: { ...definition.spec, group },
+    });
     // Counted in requests, which a busy machine slows down as much as the server.
     let misses = 0;
-    while ((await own.call("GET", `/apis/${group}/v1/widgets`)).code !== 200) expect(++misses).toBeLessThan(200);
+    while ((await own.call("GET", `/apis/${group}/v1/widgets`)).code !== 200)
+      expect(++misses).toBeLessThan(200);
   }
 });
 
 test("its OpenAPI document has all that it refers to", async () => {
   const { components } = (await s.call("GET", "/openapi/v3/apis/example.com/v1")).body;
-  const named = [...JSON.stringify(components).matchAll(/#\/components\/schemas\/([\w.-]+)/g)].map(([, name]) => name);
+  const named = [...JSON.stringify(components).matchAll(/#\/components\/schemas\/([\w.-]+)/g)].map(
+    ([, name]) => name,
+  );
   expect(named).toContain("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta");
   expect(named.filter((name) => !(name! in components.schemas))).toEqual([]);
 });
 
 test("objects are defaulted and validated against the schema", async () => {
-  const created = await s.call("POST", WIDGETS, { metadata: { name: "a" }, spec: { colour: "red", nope: 1 }, status: { ready: true } });
-  expect([created.code, created.headers.get("warning")]).toEqual([201, '299 - "unknown field \\"spec.nope\\""']);
-  expect([created.body.spec, created.body.status, created.body.metadata.generation]).toEqual([{ colour: "red", size: 3 }, undefined, 1]);
+  const created = await s.call("POST", WIDGETS, {
+    metadata: { name: "a" },
+    spec: { colour: "red", nope: 1 },
+    status: { ready: true },
+  });
+  expect([created.code, created.headers.get("warning")]).toEqual([
+    201,
+    '299 - "unknown field \\"spec.nope\\""',
+  ]);
+  expect([created.body.spec, created.body.status, created.body.metadata.generation]).toEqual([
+    { colour: "red", size: 3 },
+    undefined,
+    1,
+  ]);
   const wrong = await s.call("POST", WIDGETS, { metadata: { name: "b" }, spec: { size: 0 } });
   expect([wrong.code, wrong.body.message]).toEqual([
     422,
     'Widget.example.com "b" is invalid: [spec.size: Invalid value: 0: spec.size in body should be greater than or equal to 1, spec.colour: Required value]',
   ]);
-  const strict = await s.call("POST", `${WIDGETS}?fieldValidation=Strict`, { metadata: { name: "b" }, spec: { colour: "red", nope: 1 } });
+  const strict = await s.call("POST", `${WIDGETS}?fieldValidation=Strict`, {
+    metadata: { name: "b" },
+    spec: { colour: "red", nope: 1 },
+  });
   expect([strict.code, strict.body.message]).toEqual([
     400,
     'Widget in version "v1" cannot be handled as a Widget: strict decoding error: unknown field "spec.nope"',
@@ -104,12 +131,25 @@ test("objects are defaulted and validated against the schema", async () => {
 });
 
 test("an object is changed by every kind of patch but the strategic one", async () => {
-  const patch = (body: unknown, type: string, query = "") => s.call("PATCH", `${WIDGETS}/a${query}`, body, `application/${type}`);
+  const patch = (body: unknown, type: string, query = "") =>
+    s.call("PATCH", `${WIDGETS}/a${query}`, body, `application/${type}`);
   const merged = await patch({ spec: { size: 5 } }, "merge-patch+json");
-  expect([merged.code, merged.body.spec, merged.body.metadata.generation]).toEqual([200, { colour: "red", size: 5 }, 2]);
-  const replaced = await patch([{ op: "replace", path: "/spec/size", value: 6 }], "json-patch+json");
+  expect([merged.code, merged.body.spec, merged.body.metadata.generation]).toEqual([
+    200,
+    { colour: "red", size: 5 },
+    2,
+  ]);
+  const replaced = await patch(
+    [{ op: "replace", path: "/spec/size", value: 6 }],
+    "json-patch+json",
+  );
   expect([replaced.code, replaced.body.spec.size]).toEqual([200, 6]);
-  const applied = { apiVersion: "example.com/v1", kind: "Widget", metadata: { name: "a" }, spec: { colour: "blue" } };
+  const applied = {
+    apiVersion: "example.com/v1",
+    kind: "Widget",
+    metadata: { name: "a" },
+    spec: { colour: "blue" },
+  };
   const conflict = await patch(applied, "apply-patch+yaml", "?fieldManager=other");
   expect([conflict.code, conflict.body.details.causes[0].field]).toEqual([409, ".spec.colour"]);
   const forced = await patch(applied, "apply-patch+yaml", "?fieldManager=other&force=true");
@@ -120,46 +160,88 @@ test("an object is changed by every kind of patch but the strategic one", async 
 
 test("the status is written through its subresource", async () => {
   const { body } = await s.call("GET", `${WIDGETS}/a`);
-  const written = await s.call("PUT", `${WIDGETS}/a/status`, { ...body, spec: { colour: "green" }, status: { ready: true } });
-  expect([written.code, written.body.spec.colour, written.body.status]).toEqual([200, "blue", { ready: true }]);
+  const written = await s.call("PUT", `${WIDGETS}/a/status`, {
+    ...body,
+    spec: { colour: "green" },
+    status: { ready: true },
+  });
+  expect([written.code, written.body.spec.colour, written.body.status]).toEqual([
+    200,
+    "blue",
+    { ready: true },
+  ]);
   expect(written.body.metadata.generation).toBe(body.metadata.generation);
-  const wrong = await s.call("PUT", `${WIDGETS}/a/status`, { ...written.body, status: { ready: 1 } });
-  expect(wrong.body.message).toContain('status.ready: Invalid value: "integer": ready in body must be of type boolean: "integer"');
+  const wrong = await s.call("PUT", `${WIDGETS}/a/status`, {
+    ...written.body,
+    status: { ready: 1 },
+  });
+  expect(wrong.body.message).toContain(
+    'status.ready: Invalid value: "integer": ready in body must be of type boolean: "integer"',
+  );
 });
 
 test("objects are served as JSON, YAML and CBOR, but not as protobuf, which needs a message in proto/", async () => {
   const get = (accept: string) =>
-    fetch(`${s.server}${WIDGETS}/a`, { headers: { accept }, tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key } });
+    fetch(`${s.server}${WIDGETS}/a`, {
+      headers: { accept },
+      tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key },
+    });
   const protobuf = "application/vnd.kubernetes.protobuf";
   expect(await (await get("application/yaml")).text()).toContain("\n  colour: blue\n");
   const binary = await get("application/cbor");
-  expect([binary.headers.get("content-type"), decodeCbor(new Uint8Array(await binary.arrayBuffer()))]).toMatchObject([
-    "application/cbor",
-    { kind: "Widget", spec: { colour: "blue" } },
-  ]);
-  expect([(await get(protobuf)).status, (await get(`${protobuf},application/json`)).status]).toEqual([406, 200]);
+  expect([
+    binary.headers.get("content-type"),
+    decodeCbor(new Uint8Array(await binary.arrayBuffer())),
+  ]).toMatchObject(["application/cbor", { kind: "Widget", spec: { colour: "blue" } }]);
+  expect([
+    (await get(protobuf)).status,
+    (await get(`${protobuf},application/json`)).status,
+  ]).toEqual([406, 200]);
 });
 
 test("a 64-bit integer keeps its precision when other fields change", async () => {
   const send = async (path: string, method: string, body?: string, type = "application/json") => {
     const { cert, key } = s.admin;
-    const response = await fetch(s.server + path, { method, body, headers: { "content-type": type }, tls: { ca: s.ca, cert, key } });
+    const response = await fetch(s.server + path, {
+      method,
+      body,
+      headers: { "content-type": type },
+      tls: { ca: s.ca, cert, key },
+    });
     return response.text();
   };
   const size = '"size":9007199254740993';
   expect(
-    await send(WIDGETS, "POST", `{"apiVersion":"example.com/v1","kind":"Widget","metadata":{"name":"n"},"spec":{"colour":"red",${size}}}`),
+    await send(
+      WIDGETS,
+      "POST",
+      `{"apiVersion":"example.com/v1","kind":"Widget","metadata":{"name":"n"},"spec":{"colour":"red",${size}}}`,
+    ),
   ).toContain(size);
-  expect(await send(`${WIDGETS}/n`, "PATCH", '{"spec":{"colour":"blue"}}', "application/merge-patch+json")).toContain(size);
+  expect(
+    await send(
+      `${WIDGETS}/n`,
+      "PATCH",
+      '{"spec":{"colour":"blue"}}',
+      "application/merge-patch+json",
+    ),
+  ).toContain(size);
   expect(await send(WIDGETS, "GET")).toContain(size);
   // A server that starts now has only what is stored.
   await using other = await startApiServer({ store });
   const { cert, key } = other.admin;
-  expect(await (await fetch(`${other.server}${WIDGETS}/n`, { tls: { ca: other.ca, cert, key } })).text()).toContain(size);
+  expect(
+    await (await fetch(`${other.server}${WIDGETS}/n`, { tls: { ca: other.ca, cert, key } })).text(),
+  ).toContain(size);
   const apply = `{"apiVersion":"example.com/v1","kind":"Widget","metadata":{"name":"n"},"spec":{"size":9007199254740995}}`;
-  expect(await send(`${WIDGETS}/n?fieldManager=a&force=true`, "PATCH", apply, "application/apply-patch+yaml")).toContain(
-    "9007199254740995",
-  );
+  expect(
+    await send(
+      `${WIDGETS}/n?fieldManager=a&force=true`,
+      "PATCH",
+      apply,
+      "application/apply-patch+yaml",
+    ),
+  ).toContain("9007199254740995");
   await send(`${WIDGETS}/n`, "DELETE");
 });
 
@@ -180,15 +262,30 @@ test("a changed schema applies at once, and stored objects get its defaults", as
   properties.shape = { type: "string", enum: ["round", "square"], default: "round" };
   const changed = await s.call("PUT", `${DEFINITIONS}/widgets.example.com`, body);
   expect([changed.code, changed.body.metadata.generation]).toEqual([200, 2]);
-  expect((await s.call("GET", `${WIDGETS}/a`)).body.spec).toEqual({ colour: "blue", size: 6, shape: "round" });
-  const wrong = await s.call("POST", WIDGETS, { metadata: { name: "b" }, spec: { colour: "red", shape: "odd" } });
-  expect(wrong.body.message).toContain('spec.shape: Unsupported value: "odd": supported values: "round", "square"');
+  expect((await s.call("GET", `${WIDGETS}/a`)).body.spec).toEqual({
+    colour: "blue",
+    size: 6,
+    shape: "round",
+  });
+  const wrong = await s.call("POST", WIDGETS, {
+    metadata: { name: "b" },
+    spec: { colour: "red", shape: "odd" },
+  });
+  expect(wrong.body.message).toContain(
+    'spec.shape: Unsupported value: "odd": supported values: "round", "square"',
+  );
 });
 
 test("kinds are served after a restart, and by a second server", async () => {
   await using other = await startApiServer({ store });
-  expect((await other.call("GET", WIDGETS)).body.items.map((w: { metadata: { name: string } }) => w.metadata.name)).toEqual(["a"]);
-  expect((await other.call("POST", WIDGETS, { metadata: { name: "c" }, spec: { colour: "red" } })).code).toBe(201);
+  expect(
+    (await other.call("GET", WIDGETS)).body.items.map(
+      (w: { metadata: { name: string } }) => w.metadata.name,
+    ),
+  ).toEqual(["a"]);
+  expect(
+    (await other.call("POST", WIDGETS, { metadata: { name: "c" }, spec: { colour: "red" } })).code,
+  ).toBe(201);
   expect((await s.call("GET", `${WIDGETS}/c`)).code).toBe(200);
 });
 
@@ -197,15 +294,27 @@ test("a kind defined through one server is served at once by the others", async 
   await using one = await startApiServer({ store: shared });
   await using other = await startApiServer({ store: shared });
   await one.call("POST", DEFINITIONS, definition);
-  expect((await other.call("POST", WIDGETS, { metadata: { name: "a" }, spec: { colour: "red" } })).code).toBe(201);
+  expect(
+    (await other.call("POST", WIDGETS, { metadata: { name: "a" }, spec: { colour: "red" } })).code,
+  ).toBe(201);
 });
 
 test("deleting a CRD first deletes its objects", async () => {
   const { body } = await s.call("GET", `${WIDGETS}/a`);
-  await s.call("PUT", `${WIDGETS}/a`, { ...body, metadata: { ...body.metadata, finalizers: ["example.com/wait"] } });
+  await s.call("PUT", `${WIDGETS}/a`, {
+    ...body,
+    metadata: { ...body.metadata, finalizers: ["example.com/wait"] },
+  });
   const deleted = await s.call("DELETE", `${DEFINITIONS}/widgets.example.com`);
-  expect(deleted.body.status.conditions.at(-1)).toMatchObject({ type: "Terminating", status: "True", reason: "InstanceDeletionPending" });
-  const refused = await s.call("POST", WIDGETS, { metadata: { name: "d" }, spec: { colour: "red" } });
+  expect(deleted.body.status.conditions.at(-1)).toMatchObject({
+    type: "Terminating",
+    status: "True",
+    reason: "InstanceDeletionPending",
+  });
+  const refused = await s.call("POST", WIDGETS, {
+    metadata: { name: "d" },
+    spec: { colour: "red" },
+  });
   expect([refused.code, refused.body.message]).toEqual([
     403,
     'widgets.example.com "d" is forbidden: create not allowed while custom resource definition is terminating',
@@ -215,7 +324,12 @@ test("deleting a CRD first deletes its objects", async () => {
     (answer) => answer.body.items.length === 1,
   );
   expect(left.items[0].metadata.name).toBe("a");
-  await s.call("PATCH", `${WIDGETS}/a`, { metadata: { finalizers: null } }, "application/merge-patch+json");
+  await s.call(
+    "PATCH",
+    `${WIDGETS}/a`,
+    { metadata: { finalizers: null } },
+    "application/merge-patch+json",
+  );
   await untilAnswer(
     () => s.call("GET", `${DEFINITIONS}/widgets.example.com`),
     ({ code }) => code === 404,
@@ -238,7 +352,11 @@ test("a conflicting name is accepted once the other CRD is deleted", async () =>
     () => s.call("GET", `${DEFINITIONS}/gizmos.example.com`),
     (answer) => answer.body.status.conditions?.length > 0,
   );
-  expect(body.status.conditions[0]).toMatchObject({ type: "NamesAccepted", status: "False", reason: "ListKindConflict" });
+  expect(body.status.conditions[0]).toMatchObject({
+    type: "NamesAccepted",
+    status: "False",
+    reason: "ListKindConflict",
+  });
   expect((await s.call("GET", "/apis/example.com/v1/gizmos")).code).toBe(404);
   await s.call("DELETE", `${DEFINITIONS}/gadgets.example.com`);
   await untilAnswer(
@@ -259,7 +377,12 @@ test("objects are deleted with a CRD that has no served version", async () => {
     ({ code }) => code === 200,
   );
   await s.call("POST", crates, { metadata: { name: "a" }, spec: { colour: "red" } });
-  await s.call("PATCH", path, [{ op: "replace", path: "/spec/versions/0/served", value: false }], "application/json-patch+json");
+  await s.call(
+    "PATCH",
+    path,
+    [{ op: "replace", path: "/spec/versions/0/served", value: false }],
+    "application/json-patch+json",
+  );
   await untilAnswer(
     () => s.call("GET", crates),
     ({ code }) => code === 404,
@@ -269,6 +392,8 @@ test("objects are deleted with a CRD that has no served version", async () => {
     () => s.call("GET", path),
     ({ code }) => code === 404,
   );
-  const left = await store.range(Buffer.from("/registry/example.com/crates/"), { end: Buffer.from("/registry/example.com/crates0") });
+  const left = await store.range(Buffer.from("/registry/example.com/crates/"), {
+    end: Buffer.from("/registry/example.com/crates0"),
+  });
   expect(left.count).toBe(0);
 });

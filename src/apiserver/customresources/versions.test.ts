@@ -23,7 +23,10 @@ function convert(object: Tile, apiVersion: string): Tile {
     : { width: Number(size!.split("x")[0]), height: Number(size!.split("x")[1]) };
   return { ...object, apiVersion, spec };
 }
-const converted = ({ apiVersion, kind, request }: ConversionReview, change = (tile: Tile) => tile) => {
+const converted = (
+  { apiVersion, kind, request }: ConversionReview,
+  change = (tile: Tile) => tile,
+) => {
   const { uid, objects, desiredAPIVersion } = request!;
   const convertedObjects = objects.map((o) => change(convert(o as Tile, desiredAPIVersion)));
   return { apiVersion, kind, response: { uid, convertedObjects, result: { status: "Success" } } };
@@ -55,7 +58,9 @@ const versionOf = (name: string, properties: object, storage: boolean) => ({
   name,
   served: true,
   storage,
-  schema: { openAPIV3Schema: { type: "object", properties: { spec: { type: "object", properties } } } },
+  schema: {
+    openAPIV3Schema: { type: "object", properties: { spec: { type: "object", properties } } },
+  },
   subresources: { status: {} },
 });
 
@@ -79,15 +84,26 @@ async function define(plural: string, kind: string, conversion?: object) {
 
 test("without a webhook, versions differ only in apiVersion and in the fields that their schemas keep", async () => {
   await define("slabs", "Slab");
-  const created = await s.call("POST", "/apis/example.com/v2/slabs", { metadata: { name: "a" }, spec: { size: "1x1", width: 1 } });
+  const created = await s.call("POST", "/apis/example.com/v2/slabs", {
+    metadata: { name: "a" },
+    spec: { size: "1x1", width: 1 },
+  });
   // The storage version has no width.
-  expect([created.code, created.body.apiVersion, created.body.spec]).toEqual([201, "example.com/v2", { size: "1x1" }]);
+  expect([created.code, created.body.apiVersion, created.body.spec]).toEqual([
+    201,
+    "example.com/v2",
+    { size: "1x1" },
+  ]);
   const old = await s.call("GET", "/apis/example.com/v1/slabs/a");
   expect([old.body.apiVersion, old.body.spec]).toEqual(["example.com/v1", { size: "1x1" }]);
-  const hashOf = async (version: string) => (await s.call("GET", `/apis/example.com/${version}`)).body.resources[0].storageVersionHash;
+  const hashOf = async (version: string) =>
+    (await s.call("GET", `/apis/example.com/${version}`)).body.resources[0].storageVersionHash;
   expect(await hashOf("v2")).toBe(await hashOf("v1"));
   const list = await s.call("GET", "/apis/example.com/v1/slabs");
-  expect([list.body.apiVersion, list.body.items[0].apiVersion]).toEqual(["example.com/v1", "example.com/v1"]);
+  expect([list.body.apiVersion, list.body.items[0].apiVersion]).toEqual([
+    "example.com/v1",
+    "example.com/v1",
+  ]);
 });
 
 const V1 = "/apis/example.com/v1/tiles";
@@ -95,29 +111,44 @@ const V2 = "/apis/example.com/v2/tiles";
 
 test("a webhook converts what is written and what is read, each object once", async () => {
   answer = converted;
-  const webhook = { clientConfig: { url: `https://localhost:${hook.port}/convert`, caBundle }, conversionReviewVersions: ["v1"] };
+  const webhook = {
+    clientConfig: { url: `https://localhost:${hook.port}/convert`, caBundle },
+    conversionReviewVersions: ["v1"],
+  };
   await define("tiles", "Tile", { strategy: "Webhook", webhook });
   reviews.length = 0;
-  const created = await s.call("POST", V2, { metadata: { name: "a" }, spec: { width: 2, height: 3 } });
+  const created = await s.call("POST", V2, {
+    metadata: { name: "a" },
+    spec: { width: 2, height: 3 },
+  });
   expect([created.code, created.body.spec]).toEqual([201, { width: 2, height: 3 }]);
   expect((await s.call("GET", `${V1}/a`)).body.spec).toEqual({ size: "2x3" });
-  for (const name of ["b", "c"]) await s.call("POST", V1, { metadata: { name }, spec: { size: "4x5" } });
+  for (const name of ["b", "c"])
+    await s.call("POST", V1, { metadata: { name }, spec: { size: "4x5" } });
   reviews.length = 0;
   const list = await s.call("GET", V2);
   expect(list.body.items.map((t: Tile) => t.spec.width)).toEqual([2, 4, 4]);
   await s.call("GET", `${V2}/b`);
   // The create response has already converted the first object to this version.
   expect(reviews.map((r) => r.request!.objects.length)).toEqual([2]);
-  const patched = await s.call("PATCH", `${V2}/b`, { spec: { width: 9 } }, "application/merge-patch+json");
+  const patched = await s.call(
+    "PATCH",
+    `${V2}/b`,
+    { spec: { width: 9 } },
+    "application/merge-patch+json",
+  );
   expect([patched.code, patched.body.spec]).toEqual([200, { width: 9, height: 5 }]);
   expect((await s.call("GET", `${V1}/b`)).body.spec).toEqual({ size: "9x5" });
 });
 
 test("a watch shows its version, in order", async () => {
   const { body } = await s.call("GET", V2);
-  const response = await fetch(`${s.server}${V2}?watch=1&resourceVersion=${body.metadata.resourceVersion}`, {
-    tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key },
-  });
+  const response = await fetch(
+    `${s.server}${V2}?watch=1&resourceVersion=${body.metadata.resourceVersion}`,
+    {
+      tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key },
+    },
+  );
   await s.call("POST", V1, { metadata: { name: "d" }, spec: { size: "6x7" } });
   await s.call("DELETE", `${V1}/d`);
   const events: string[] = [];
@@ -144,7 +175,11 @@ test.each<[string, (review: ConversionReview) => unknown, string]>([
     }),
     "failed: no way",
   ],
-  ["answers for another", (r) => ({ ...converted(r), response: { ...converted(r).response, uid: "x" } }), "failed: expected response.uid="],
+  [
+    "answers for another",
+    (r) => ({ ...converted(r), response: { ...converted(r).response, uid: "x" } }),
+    "failed: expected response.uid=",
+  ],
   [
     "loses objects",
     (r) => ({ ...converted(r), response: { ...converted(r).response, convertedObjects: [] } }),
@@ -166,14 +201,28 @@ test.each<[string, (review: ConversionReview) => unknown, string]>([
   await s.call("POST", V1, { metadata: { name: "e" }, spec: { size: "1x1" } });
   answer = bad;
   const { code, body } = await s.call("GET", `${V2}/e`);
-  expect([code, body.message]).toEqual([500, expect.stringContaining(`conversion webhook for example.com/v1, Kind=Tile ${why}`)]);
+  expect([code, body.message]).toEqual([
+    500,
+    expect.stringContaining(`conversion webhook for example.com/v1, Kind=Tile ${why}`),
+  ]);
   // Reading the storage version needs no webhook.
   expect((await s.call("GET", `${V1}/e`)).code).toBe(200);
 });
 
 test("a webhook may change labels and annotations, and no other metadata", async () => {
-  answer = (r) => converted(r, (t) => ({ ...t, metadata: { ...t.metadata, labels: { by: "hook" }, generation: 99 } }));
-  await s.call("POST", V1, { metadata: { name: "f", annotations: { kept: "yes" } }, spec: { size: "1x1" } });
+  answer = (r) =>
+    converted(r, (t) => ({
+      ...t,
+      metadata: { ...t.metadata, labels: { by: "hook" }, generation: 99 },
+    }));
+  await s.call("POST", V1, {
+    metadata: { name: "f", annotations: { kept: "yes" } },
+    spec: { size: "1x1" },
+  });
   const { metadata } = (await s.call("GET", `${V2}/f`)).body;
-  expect([metadata.labels, metadata.annotations, metadata.generation]).toEqual([{ by: "hook" }, { kept: "yes" }, 1]);
+  expect([metadata.labels, metadata.annotations, metadata.generation]).toEqual([
+    { by: "hook" },
+    { kept: "yes" },
+    1,
+  ]);
 });

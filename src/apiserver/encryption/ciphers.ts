@@ -1,4 +1,5 @@
-// The ciphers for encryption at rest, compatible with upstream's (k8s.io/apiserver/pkg/storage/value/encrypt).
+// The ciphers for encryption at rest, compatible with upstream's
+// (k8s.io/apiserver/pkg/storage/value/encrypt).
 import { createCipheriv, createDecipheriv, createHmac, randomBytes } from "node:crypto";
 
 type Bytes = Uint8Array;
@@ -26,7 +27,9 @@ export function aesGcm(secret: Bytes): Cipher {
     open(key, sealed) {
       if (sealed.length < NONCE_LENGTH + TAG_LENGTH) throw tooShort();
       const end = sealed.length - TAG_LENGTH;
-      const cipher = createDecipheriv(name, secret, sealed.subarray(0, NONCE_LENGTH), { authTagLength: TAG_LENGTH })
+      const cipher = createDecipheriv(name, secret, sealed.subarray(0, NONCE_LENGTH), {
+        authTagLength: TAG_LENGTH,
+      })
         .setAAD(key)
         .setAuthTag(sealed.subarray(end));
       return Buffer.concat([cipher.update(sealed.subarray(NONCE_LENGTH, end)), cipher.final()]);

@@ -1,5 +1,5 @@
-// Parses the EncryptionConfiguration file passed to --encryption-provider-config, and validates it with
-// upstream's rules (k8s.io/apiserver/pkg/apis/apiserver/validation).
+// Parses the EncryptionConfiguration file passed to --encryption-provider-config, and validates it
+// with upstream's rules (k8s.io/apiserver/pkg/apis/apiserver/validation).
 
 import { parseDuration } from "../../api/codec/time.ts";
 import type { Shape } from "../../api/config/shape.ts";
@@ -44,7 +44,13 @@ export interface EncryptionConfig {
 const keys: Shape = { keys: [{ name: "string", secret: "string" }] };
 const provider: Shape = {
   ...{ aesgcm: keys, aescbc: keys, secretbox: keys, identity: {} },
-  kms: { apiVersion: "string", name: "string", endpoint: "string", cachesize: "number", timeout: "duration" },
+  kms: {
+    apiVersion: "string",
+    name: "string",
+    endpoint: "string",
+    cachesize: "number",
+    timeout: "duration",
+  },
 };
 const kind: ConfigKind = {
   kind: "EncryptionConfiguration",
@@ -61,10 +67,16 @@ export interface GroupResource {
 /** Splits "widgets.example.com" at its first dot. */
 export function parseGroupResource(text: string): GroupResource {
   const dot = text.indexOf(".");
-  return dot < 0 ? { group: "", resource: text } : { group: text.slice(dot + 1), resource: text.slice(0, dot) };
+  return dot < 0
+    ? { group: "", resource: text }
+    : { group: text.slice(dot + 1), resource: text.slice(0, dot) };
 }
 
-const keyLengths: Readonly<Record<string, readonly number[]>> = { aesgcm: [16, 24, 32], aescbc: [16, 24, 32], secretbox: [32] };
+const keyLengths: Readonly<Record<string, readonly number[]>> = {
+  aesgcm: [16, 24, 32],
+  aescbc: [16, 24, 32],
+  secretbox: [32],
+};
 
 /** Parses and validates the file. Throws an Error that lists all problems. */
 export function parseEncryptionConfig(text: string): EncryptionConfig {
@@ -74,14 +86,17 @@ export function parseEncryptionConfig(text: string): EncryptionConfig {
   const kmsNames = new Set<string>();
   for (const [i, { resources = [], providers = [] }] of (config.resources ?? []).entries()) {
     const at = `resources[${i}]`;
-    if (resources.length === 0) errors.required(`${at}.resources`, `at least one ${at}.resources is required`);
+    if (resources.length === 0)
+      errors.required(`${at}.resources`, `at least one ${at}.resources is required`);
     checkOverlaps(resources, `${at}.resources`, errors);
     for (const [j, name] of resources.entries()) {
       const why = nameError(name);
       if (why) errors.invalid(`${at}.resources[${j}]`, name, why);
     }
-    if (providers.length === 0) errors.required(`${at}.providers`, `at least one ${at}.providers is required`);
-    for (const [j, p] of providers.entries()) checkProvider(p, `${at}.providers[${j}]`, kmsNames, errors);
+    if (providers.length === 0)
+      errors.required(`${at}.providers`, `at least one ${at}.providers is required`);
+    for (const [j, p] of providers.entries())
+      checkProvider(p, `${at}.providers[${j}]`, kmsNames, errors);
   }
   checkMasked(config.resources ?? [], errors);
   const messages = errors.list.map(({ field, message }) => `${field}: ${message}`);
@@ -92,10 +107,18 @@ export function parseEncryptionConfig(text: string): EncryptionConfig {
 function checkOverlaps(resources: readonly string[], at: string, errors: Errors): void {
   const all = resources.map(parseGroupResource);
   const isAll = (r: GroupResource) => r.group === "*" && r.resource === "*";
-  const same = (a: GroupResource, b: GroupResource) => a.group === b.group && a.resource === b.resource;
+  const same = (a: GroupResource, b: GroupResource) =>
+    a.group === b.group && a.resource === b.resource;
   const pairs = all.flatMap((a, i) => all.flatMap((b, j) => (i === j ? [] : [[a, b] as const])));
-  if (pairs.some(([a, b]) => same(a, b))) errors.invalid(at, resources, "the same resource cannot be specified multiple times");
-  if (pairs.some(([a, b]) => !same(a, b) && (isAll(a) || (a.group === b.group && (a.resource === "*" || b.resource === "*")))))
+  if (pairs.some(([a, b]) => same(a, b)))
+    errors.invalid(at, resources, "the same resource cannot be specified multiple times");
+  if (
+    pairs.some(
+      ([a, b]) =>
+        !same(a, b) &&
+        (isAll(a) || (a.group === b.group && (a.resource === "*" || b.resource === "*"))),
+    )
+  )
     errors.invalid(
       at,
       resources,
@@ -106,13 +129,17 @@ function checkOverlaps(resources: readonly string[], at: string, errors: Errors)
 function nameError(name: string): string | undefined {
   const { group, resource } = parseGroupResource(name);
   if (name !== name.toLowerCase()) return "resource name should not contain capital letters";
-  if (name === "*") return "use '*.' to encrypt all the resources from core API group or *.* to encrypt all resources";
+  if (name === "*")
+    return "use '*.' to encrypt all the resources from core API group or *.* to encrypt all resources";
   if (["apiserveripinfo", "serviceipallocations", "servicenodeportallocations"].includes(name))
     return "resources which do not have REST API/s cannot be encrypted";
   if (group === "events.k8s.io")
     return "'*.events.k8s.io' objects are stored using the 'events' API group in etcd. Use 'events' instead in the config file";
-  if (group === "extensions") return "'extensions' group has been removed and cannot be used for encryption";
-  return group === "*" && resource !== "*" ? "encrypting the same resource across groups is not supported" : undefined;
+  if (group === "extensions")
+    return "'extensions' group has been removed and cannot be used for encryption";
+  return group === "*" && resource !== "*"
+    ? "encrypting the same resource across groups is not supported"
+    : undefined;
 }
 
 /** Reports resources that an earlier wildcard masks. */
@@ -122,13 +149,23 @@ function checkMasked(rules: readonly ResourceRule[], errors: Errors): void {
     for (const [j, name] of resources.entries()) {
       const { group } = parseGroupResource(name);
       const by = [`*.${group}`, "*.*"].find((wildcard) => seen.has(wildcard));
-      if (by) errors.invalid(`resources[${i}].resources[${j}]`, name, `resource ${JSON.stringify(name)} is masked by earlier rule "${by}"`);
+      if (by)
+        errors.invalid(
+          `resources[${i}].resources[${j}]`,
+          name,
+          `resource ${JSON.stringify(name)} is masked by earlier rule "${by}"`,
+        );
     }
     for (const name of resources) seen.add(name);
   }
 }
 
-function checkProvider(provider: Provider, at: string, kmsNames: Set<string>, errors: Errors): void {
+function checkProvider(
+  provider: Provider,
+  at: string,
+  kmsNames: Set<string>,
+  errors: Errors,
+): void {
   const given = Object.keys(provider ?? {});
   if (given.length === 0)
     return errors.invalid(
@@ -137,7 +174,11 @@ function checkProvider(provider: Provider, at: string, kmsNames: Set<string>, er
       "provider does not contain any of the expected providers: KMS, AESGCM, AESCBC, Secretbox, Identity",
     );
   if (given.length > 1)
-    return errors.invalid(at, given, "more than one provider specified in a single element, should split into different list elements");
+    return errors.invalid(
+      at,
+      given,
+      "more than one provider specified in a single element, should split into different list elements",
+    );
   const [name] = given as [keyof Provider];
   if (provider.kms) checkKms(provider.kms, `${at}.kms`, kmsNames, errors);
   const lengths = keyLengths[name];
@@ -147,7 +188,12 @@ function checkProvider(provider: Provider, at: string, kmsNames: Set<string>, er
   for (const [i, key] of list.entries()) checkKey(key, `${at}.${name}.keys[${i}]`, lengths, errors);
 }
 
-function checkKey({ name, secret }: Key, at: string, lengths: readonly number[], errors: Errors): void {
+function checkKey(
+  { name, secret }: Key,
+  at: string,
+  lengths: readonly number[],
+  errors: Errors,
+): void {
   if (!name) errors.required(`${at}.name`, "name is a mandatory field for a key");
   if (!secret) return errors.required(`${at}.secret`, "secret is a mandatory field for a key");
   const bytes = Buffer.from(secret, "base64");
@@ -163,10 +209,13 @@ function checkKey({ name, secret }: Key, at: string, lengths: readonly number[],
 
 function checkKms(kms: KmsConfig, at: string, names: Set<string>, errors: Errors): void {
   const { name = "", endpoint = "", apiVersion = "v1", cachesize, timeout } = kms;
-  if (timeout !== undefined && parseDuration(timeout) <= 0) errors.invalid(`${at}.timeout`, timeout, "timeout should be a positive value");
+  if (timeout !== undefined && parseDuration(timeout) <= 0)
+    errors.invalid(`${at}.timeout`, timeout, "timeout should be a positive value");
   if (!name) errors.required(`${at}.name`, "name is a mandatory field for a provider");
-  else if (name.includes(":")) errors.invalid(`${at}.name`, name, `invalid KMS provider name ${name}, must not contain ':'`);
-  else if (names.has(name)) errors.invalid(`${at}.name`, name, `duplicate KMS provider name ${name}, names must be unique`);
+  else if (name.includes(":"))
+    errors.invalid(`${at}.name`, name, `invalid KMS provider name ${name}, must not contain ':'`);
+  else if (names.has(name))
+    errors.invalid(`${at}.name`, name, `duplicate KMS provider name ${name}, names must be unique`);
   names.add(name);
   if (!endpoint) errors.required(`${at}.endpoint`, "endpoint is a mandatory field for a kms");
   else if (!endpoint.startsWith("unix:/"))
@@ -176,8 +225,17 @@ function checkKms(kms: KmsConfig, at: string, names: Set<string>, errors: Errors
       `unsupported scheme ${JSON.stringify(endpoint.split(":")[0])} for KMS provider, only unix is supported`,
     );
   if (apiVersion === "v1")
-    errors.invalid(`${at}.apiVersion`, apiVersion, "KMSv1 is deprecated and not supported. Use KMSv2 instead: apiVersion: v2");
+    errors.invalid(
+      `${at}.apiVersion`,
+      apiVersion,
+      "KMSv1 is deprecated and not supported. Use KMSv2 instead: apiVersion: v2",
+    );
   else if (apiVersion !== "v2")
-    errors.invalid(`${at}.apiVersion`, apiVersion, `unsupported apiVersion ${apiVersion} for KMS provider, only v1 and v2 are supported`);
-  else if (cachesize !== undefined) errors.invalid(`${at}.cachesize`, cachesize, "cachesize is not supported in v2");
+    errors.invalid(
+      `${at}.apiVersion`,
+      apiVersion,
+      `unsupported apiVersion ${apiVersion} for KMS provider, only v1 and v2 are supported`,
+    );
+  else if (cachesize !== undefined)
+    errors.invalid(`${at}.cachesize`, cachesize, "cachesize is not supported in v2");
 }

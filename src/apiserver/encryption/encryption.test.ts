@@ -18,23 +18,41 @@ test("upstream's ciphertexts decrypt, and authenticated ones only under their ow
     [aesGcm, "Gv+7cmryRIHlYj4w+HRX/4kkJAblALiGU1g17ilPL5DPPSLz"],
     [aesCbc, "7MCKHXVmzE/chKghruiEoEs8EiRf9PO7o1cEbZ6FqzQ="],
     [await secretbox(), "O3WGlkSt3wCAkQrVBjqH02VaiSbxqNMBdMGMWM2doDQLVOiohHlLskyqb2HpbLS4"],
-    [derivedGcm, "vaG3WwPB85Y+AXv9ttHnZPYZk5gkFV8/TV0imMC3kx55bi749wNi2avAqrCutBbUUTMvffnMR8CPRuV37nTDMXMftXU="],
+    [
+      derivedGcm,
+      "vaG3WwPB85Y+AXv9ttHnZPYZk5gkFV8/TV0imMC3kx55bi749wNi2avAqrCutBbUUTMvffnMR8CPRuV37nTDMXMftXU=",
+    ],
   ] as const;
   for (const [make, sealed] of rows)
-    expect(Buffer.from(make(secret).open(place, Buffer.from(sealed, "base64"))).toString()).toBe("a secret");
-  const elsewhere = () => aesGcm(secret).open(Buffer.from("/registry/secrets/default/b"), Buffer.from(rows[0][1], "base64"));
+    expect(Buffer.from(make(secret).open(place, Buffer.from(sealed, "base64"))).toString()).toBe(
+      "a secret",
+    );
+  const elsewhere = () =>
+    aesGcm(secret).open(
+      Buffer.from("/registry/secrets/default/b"),
+      Buffer.from(rows[0][1], "base64"),
+    );
   expect(elsewhere).toThrow();
 });
 
 const config = (resources: object[]) =>
-  JSON.stringify({ kind: "EncryptionConfiguration", apiVersion: "apiserver.config.k8s.io/v1", resources });
-const keys = (...names: string[]) => ({ keys: names.map((name) => ({ name, secret: Buffer.alloc(32, name).toString("base64") })) });
+  JSON.stringify({
+    kind: "EncryptionConfiguration",
+    apiVersion: "apiserver.config.k8s.io/v1",
+    resources,
+  });
+const keys = (...names: string[]) => ({
+  keys: names.map((name) => ({ name, secret: Buffer.alloc(32, name).toString("base64") })),
+});
 
 test("an invalid configuration is rejected with the reason", () => {
   const identity = [{ identity: {} }];
   const rows: [resources: object[], why: string][] = [
     [[], "resources: Required value: at least one resources is required"],
-    [[{ resources: ["*"], providers: identity }], "use '*.' to encrypt all the resources from core API group"],
+    [
+      [{ resources: ["*"], providers: identity }],
+      "use '*.' to encrypt all the resources from core API group",
+    ],
     [[{ resources: ["secrets", "*."], providers: identity }], "they will be masked"],
     [
       [
@@ -44,12 +62,32 @@ test("an invalid configuration is rejected with the reason", () => {
       'resource "secrets" is masked by earlier rule "*.*"',
     ],
     [[{ resources: ["a.events.k8s.io"], providers: identity }], "Use 'events' instead"],
-    [[{ resources: ["secrets"], providers: [{ aesgcm: { keys: [{ name: "a", secret: "YQ==" }] } }] }], "got 1, expected one of [16 24 32]"],
-    [[{ resources: ["secrets"], providers: [{ aesgcm: keys("a"), identity: {} }] }], "more than one provider specified"],
+    [
+      [
+        {
+          resources: ["secrets"],
+          providers: [{ aesgcm: { keys: [{ name: "a", secret: "YQ==" }] } }],
+        },
+      ],
+      "got 1, expected one of [16 24 32]",
+    ],
+    [
+      [{ resources: ["secrets"], providers: [{ aesgcm: keys("a"), identity: {} }] }],
+      "more than one provider specified",
+    ],
     [[{ resources: ["secrets"], provider: identity }], 'unknown field "resources[0].provider"'],
-    [[{ resources: ["secrets"], providers: [{ kms: { apiVersion: "v2", name: "a", endpoint: "http://a" } }] }], "only unix is supported"],
+    [
+      [
+        {
+          resources: ["secrets"],
+          providers: [{ kms: { apiVersion: "v2", name: "a", endpoint: "http://a" } }],
+        },
+      ],
+      "only unix is supported",
+    ],
   ];
-  for (const [resources, why] of rows) expect(() => parseEncryptionConfig(config(resources))).toThrow(why);
+  for (const [resources, why] of rows)
+    expect(() => parseEncryptionConfig(config(resources))).toThrow(why);
 });
 
 const undo: (() => unknown)[] = [];
@@ -82,19 +120,25 @@ test("Secrets are stored encrypted, read with an old key, and rewritten with the
   const plain = await serve(store);
   await plain.call("POST", SECRETS, { metadata: { name: "old" }, data: { a: "b2xk" } });
   const f = file();
-  f.write([{ resources: ["secrets", "*.apps"], providers: [{ aesgcm: keys("one") }, { identity: {} }] }]);
+  f.write([
+    { resources: ["secrets", "*.apps"], providers: [{ aesgcm: keys("one") }, { identity: {} }] },
+  ]);
   const s = await serve(store, f.path);
   await s.call("POST", SECRETS, { metadata: { name: "new" }, data: { a: "bmV3" } });
   expect(await stored(store, "secrets/default/new")).toStartWith("k8s:enc:aesgcm:v1:one:");
   expect(await stored(store, "secrets/default/old")).toStartWith("{");
   expect(await stored(store, "namespaces/default")).toStartWith("{");
-  const all = async () => (await s.call("GET", SECRETS)).body.items.map((i: { data: object }) => i.data);
+  const all = async () =>
+    (await s.call("GET", SECRETS)).body.items.map((i: { data: object }) => i.data);
   expect(await all()).toEqual([{ a: "bmV3" }, { a: "b2xk" }]);
   // A no-op update re-encrypts with the current key.
-  const again = async (name: string) => s.call("PUT", `${SECRETS}/${name}`, (await s.call("GET", `${SECRETS}/${name}`)).body);
+  const again = async (name: string) =>
+    s.call("PUT", `${SECRETS}/${name}`, (await s.call("GET", `${SECRETS}/${name}`)).body);
   await again("old");
   expect(await stored(store, "secrets/default/old")).toStartWith("k8s:enc:aesgcm:v1:one:");
-  f.write([{ resources: ["secrets"], providers: [{ aescbc: keys("two") }, { aesgcm: keys("one") }] }]);
+  f.write([
+    { resources: ["secrets"], providers: [{ aescbc: keys("two") }, { aesgcm: keys("one") }] },
+  ]);
   await eventually(async () => {
     await again("old");
     expect(await stored(store, "secrets/default/old")).toStartWith("k8s:enc:aescbc:v1:two:");
@@ -102,7 +146,10 @@ test("Secrets are stored encrypted, read with an old key, and rewritten with the
   expect((await s.call("GET", `${SECRETS}/new`)).body.data).toEqual({ a: "bmV3" });
   // A server without the keys must not report the Secrets as deleted.
   expect((await plain.call("GET", `${SECRETS}/new`)).code).toBe(500);
-  expect((await plain.call("GET", SECRETS)).body).toMatchObject({ code: 500, message: expect.stringContaining("secrets/default/new") });
+  expect((await plain.call("GET", SECRETS)).body).toMatchObject({
+    code: 500,
+    message: expect.stringContaining("secrets/default/new"),
+  });
   expect((await plain.call("GET", "/api/v1/namespaces/other/secrets")).code).toBe(200);
 });
 
@@ -111,7 +158,10 @@ test("with identity as the first provider, encrypted secrets are read and writte
   const f = file();
   const providers = [{ aesgcm: keys("one") }, { identity: {} }];
   f.write([{ resources: ["secrets"], providers }]);
-  await (await serve(store, f.path)).call("POST", SECRETS, { metadata: { name: "a" }, data: { a: "YQ==" } });
+  await (await serve(store, f.path)).call("POST", SECRETS, {
+    metadata: { name: "a" },
+    data: { a: "YQ==" },
+  });
   f.write([{ resources: ["secrets"], providers: providers.toReversed() }]);
   const s = await serve(store, f.path);
   const { body } = await s.call("GET", `${SECRETS}/a`);
@@ -126,16 +176,31 @@ test("concurrent writes are charged to encrypted quotas", async () => {
   const store = new MemoryStore();
   const s = await serve(store, f.path);
   const quotas = "/api/v1/namespaces/default/resourcequotas";
-  const created = await s.call("POST", quotas, { metadata: { name: "q" }, spec: { hard: { configmaps: "5" } } });
-  await s.call("PUT", `${quotas}/q/status`, { ...created.body, status: { hard: { configmaps: "5" }, used: { configmaps: "0" } } });
+  const created = await s.call("POST", quotas, {
+    metadata: { name: "q" },
+    spec: { hard: { configmaps: "5" } },
+  });
+  await s.call("PUT", `${quotas}/q/status`, {
+    ...created.body,
+    status: { hard: { configmaps: "5" }, used: { configmaps: "0" } },
+  });
   const codes = await Promise.all(
     Array.from(
       { length: 8 },
-      async (_, i) => (await s.call("POST", "/api/v1/namespaces/default/configmaps", { metadata: { name: `m${i}` } })).code,
+      async (_, i) =>
+        (
+          await s.call("POST", "/api/v1/namespaces/default/configmaps", {
+            metadata: { name: `m${i}` },
+          })
+        ).code,
     ),
   );
   expect(codes.sort()).toEqual([201, 201, 201, 201, 201, 403, 403, 403]);
-  expect(await stored(store, "configmaps/default/m0").catch(() => stored(store, "configmaps/default/m1"))).toStartWith("k8s:enc:aesgcm:");
+  expect(
+    await stored(store, "configmaps/default/m0").catch(() =>
+      stored(store, "configmaps/default/m1"),
+    ),
+  ).toStartWith("k8s:enc:aesgcm:");
 });
 
 test("closing stops the reloads, even during a poll", async () => {
@@ -154,10 +219,21 @@ test("keys of the same name are tried in turn, and a malformed KMS envelope fail
   const f = file();
   f.write([{ resources: ["secrets"], providers: [{ aesgcm: keys("one") }] }]);
   await (await serve(store, f.path)).call("POST", SECRETS, { metadata: { name: "a" } });
-  await store.txn([], [{ type: "put", key: Buffer.from("/registry/secrets/other/a"), value: Buffer.from("k8s:enc:kms:v2:a:zz") }]);
+  await store.txn(
+    [],
+    [
+      {
+        type: "put",
+        key: Buffer.from("/registry/secrets/other/a"),
+        value: Buffer.from("k8s:enc:kms:v2:a:zz"),
+      },
+    ],
+  );
   const sameName = { keys: [{ name: "one", secret: secret.toString("base64") }] };
   const kms = { apiVersion: "v2", name: "a", endpoint: `unix://${f.path}.sock` };
-  f.write([{ resources: ["secrets"], providers: [{ aesgcm: sameName }, { aesgcm: keys("one") }, { kms }] }]);
+  f.write([
+    { resources: ["secrets"], providers: [{ aesgcm: sameName }, { aesgcm: keys("one") }, { kms }] },
+  ]);
   const s = await serve(store, f.path);
   expect((await s.call("GET", SECRETS)).body.items).toHaveLength(1);
   expect((await s.call("GET", "/api/v1/secrets")).code).toBe(500);

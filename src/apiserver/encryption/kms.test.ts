@@ -36,7 +36,8 @@ test("one server decrypts another's KMS-encrypted values in lists and watches", 
       `{kind: EncryptionConfiguration, apiVersion: apiserver.config.k8s.io/v1, resources: [{resources: [secrets], providers: [${provider}]}]}`,
     );
     const store = new MemoryStore();
-    const serve = async () => startApiServer({ store, encryption: await Encryption.open({ path, reload: false }) });
+    const serve = async () =>
+      startApiServer({ store, encryption: await Encryption.open({ path, reload: false }) });
     await using first = await serve();
     const secrets = "/api/v1/namespaces/default/secrets";
     await first.call("POST", secrets, { metadata: { name: "a" }, data: { a: "YQ==" } });
@@ -46,10 +47,14 @@ test("one server decrypts another's KMS-encrypted values in lists and watches", 
     expect((await second.call("GET", secrets)).body.items[0].data).toEqual({ a: "YQ==" });
     await second.call("POST", secrets, { metadata: { name: "b" }, data: { b: "Yg==" } });
     // The first server receives the write by its watch, which a list waits for.
-    expect((await first.call("GET", secrets)).body.items.map((i: { data: object }) => i.data)).toEqual([{ a: "YQ==" }, { b: "Yg==" }]);
+    expect(
+      (await first.call("GET", secrets)).body.items.map((i: { data: object }) => i.data),
+    ).toEqual([{ a: "YQ==" }, { b: "Yg==" }]);
     // Each server has one seed, regardless of the number of values.
     expect(seen).toEqual(["7", "7"]);
-    const health = await fetch(`${first.server}/readyz/kms-providers`, { tls: { ca: first.ca, ...first.admin } });
+    const health = await fetch(`${first.server}/readyz/kms-providers`, {
+      tls: { ca: first.ca, ...first.admin },
+    });
     expect([health.status, await health.text()]).toEqual([200, "ok"]);
   } finally {
     await plugin.close();

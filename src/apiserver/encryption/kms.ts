@@ -6,13 +6,25 @@ import { parseDuration } from "../../api/codec/time.ts";
 import { logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
-import { EncryptedDEKSourceType, type EncryptedObject, EncryptedObjectSchema, KeyManagementService } from "../../rpc/gen/kms/v2_pb.ts";
+import {
+  EncryptedDEKSourceType,
+  type EncryptedObject,
+  EncryptedObjectSchema,
+  KeyManagementService,
+} from "../../rpc/gen/kms/v2_pb.ts";
 import { create, fromBinary, toBinary } from "../../rpc/model/protobuf.ts";
 import { type CallOptions, type Client, Code, RpcError } from "../../rpc/model/types.ts";
 import { startPolling } from "../model/poll.ts";
 import type { Cipher } from "./ciphers.ts";
 import type { KmsConfig } from "./config.ts";
-import { cacheKeyOf, checkEnvelope, checkKeyId, cipherOf, type Envelope, SEED_LENGTH } from "./envelope.ts";
+import {
+  cacheKeyOf,
+  checkEnvelope,
+  checkKeyId,
+  cipherOf,
+  type Envelope,
+  SEED_LENGTH,
+} from "./envelope.ts";
 import { type EncryptionMetrics, keyIdHash } from "./metrics.ts";
 import type { PrefixTransformer } from "./providers.ts";
 
@@ -23,7 +35,10 @@ type Bytes = Uint8Array;
 const pollInterval = { healthy: 60_000, unhealthy: 10_000 };
 /** How long health checks reuse the result of the last Status call, in milliseconds. */
 const statusTtl = { healthy: 20_000, unhealthy: 3000 };
-/** How long the current seed may encrypt new values after the plugin last confirmed its key ID, in milliseconds. */
+/**
+ * How long the current seed may encrypt new values after the plugin last confirmed its key ID, in
+ * milliseconds.
+ */
 const WRITE_TTL = 180_000;
 /** Milliseconds for which a decrypted seed is kept. */
 const CACHE_TTL = 24 * 3_600_000;
@@ -36,7 +51,8 @@ interface Seed {
 }
 
 /** "unix:///@name" is an abstract socket. */
-const socketOf = (endpoint: string): string => endpoint.replace(/^unix:(\/\/)?/, "").replace(/^\/@/, "\0");
+const socketOf = (endpoint: string): string =>
+  endpoint.replace(/^unix:(\/\/)?/, "").replace(/^\/@/, "\0");
 
 const decode = (sealed: Bytes): EncryptedObject => fromBinary(EncryptedObjectSchema, sealed);
 
@@ -61,7 +77,11 @@ export class KmsPlugin {
   #probing: Promise<void> | undefined;
   #stopPolling: (() => void) | undefined;
 
-  constructor({ name, endpoint, timeout = "3s" }: KmsConfig, clock: Clock, metrics: EncryptionMetrics) {
+  constructor(
+    { name, endpoint, timeout = "3s" }: KmsConfig,
+    clock: Clock,
+    metrics: EncryptionMetrics,
+  ) {
     this.name = name;
     this.timeout = parseDuration(timeout) / 1e6;
     this.#clock = clock;
@@ -84,7 +104,10 @@ export class KmsPlugin {
     this.#channel.close();
   }
 
-  /** Checks the plugin's health, and returns an error message if it is unhealthy. Rotates the seed if the plugin's key ID changed. */
+  /**
+   * Checks the plugin's health, and returns an error message if it is unhealthy. Rotates the seed
+   * if the plugin's key ID changed.
+   */
   async checkHealth(): Promise<string | undefined> {
     if (this.#clock.elapsed() >= this.#statusExpires) {
       this.#probing ??= this.#probe().finally(() => {
@@ -97,18 +120,24 @@ export class KmsPlugin {
 
   async #probe(): Promise<void> {
     try {
-      const { healthz, version, keyId } = await this.#call("Status", (options) => this.#client.status({}, options));
-      // As upstream, writes remain allowed as long as the key ID is valid, even if the plugin reports that it is unhealthy.
+      const { healthz, version, keyId } = await this.#call("Status", (options) =>
+        this.#client.status({}, options),
+      );
+      // As upstream, writes remain allowed as long as the key ID is valid, even if the plugin
+      // reports that it is unhealthy.
       const keyError = await this.#useKey(keyId).catch((error: Error) => error);
       if (healthz !== "ok") throw new Error(`got unexpected healthz status: ${healthz}`);
-      if (version !== "v2" && version !== "v2beta1") throw new Error(`expected KMSv2 API version v2, got ${version}`);
+      if (version !== "v2" && version !== "v2beta1")
+        throw new Error(`expected KMSv2 API version v2, got ${version}`);
       this.#version ??= version;
-      if (version !== this.#version) throw new Error(`KMSv2 API version changed from ${this.#version} to ${version}`);
+      if (version !== this.#version)
+        throw new Error(`KMSv2 API version changed from ${this.#version} to ${version}`);
       if (keyError) throw keyError;
       this.#healthError = undefined;
     } catch (error) {
       const problem = `kmsv2 Provider ${this.name} is not healthy, error: ${(error as Error).message}`;
-      if (problem !== this.#healthError) log.error("KMS plugin health check failed", error, { plugin: this.name });
+      if (problem !== this.#healthError)
+        log.error("KMS plugin health check failed", error, { plugin: this.name });
       this.#healthError = problem;
     }
     const now = this.#clock.elapsed();
@@ -119,14 +148,25 @@ export class KmsPlugin {
 
   async #useKey(keyId: string): Promise<void> {
     checkKeyId(keyId);
-    this.#metrics.keyLastStatusTime.set(this.#clock.now() / 1000, { key_id_hash: keyIdHash(keyId), provider_name: this.name });
+    this.#metrics.keyLastStatusTime.set(this.#clock.now() / 1000, {
+      key_id_hash: keyIdHash(keyId),
+      provider_name: this.name,
+    });
     if (this.#current?.envelope.keyID !== keyId) {
       const plaintext = randomBytes(SEED_LENGTH);
-      const response = await this.#call("Encrypt", (options) => this.#client.encrypt({ plaintext, uid: randomUUID() }, options));
+      const response = await this.#call("Encrypt", (options) =>
+        this.#client.encrypt({ plaintext, uid: randomUUID() }, options),
+      );
       const { keyId: keyID, ciphertext: encryptedDEKSource, annotations } = response;
-      const envelope = { keyID, encryptedDEKSource, encryptedDEKSourceType: SEED_TYPE, annotations };
+      const envelope = {
+        keyID,
+        encryptedDEKSource,
+        encryptedDEKSourceType: SEED_TYPE,
+        annotations,
+      };
       checkEnvelope(envelope);
-      if (keyID !== keyId) throw new Error("failed to rotate DEK: Status and Encrypt returned different key IDs");
+      if (keyID !== keyId)
+        throw new Error("failed to rotate DEK: Status and Encrypt returned different key IDs");
       this.#current = { seed: this.#cache(envelope, plaintext), envelope };
     }
     const { seed, envelope } = this.#current;
@@ -137,7 +177,11 @@ export class KmsPlugin {
 
   #cache(envelope: Envelope, plaintext: Bytes): Seed {
     const cipher = cipherOf(envelope.encryptedDEKSourceType, plaintext);
-    const seed = { cipher, keyIdHash: keyIdHash(envelope.keyID), expires: this.#clock.elapsed() + CACHE_TTL };
+    const seed = {
+      cipher,
+      keyIdHash: keyIdHash(envelope.keyID),
+      expires: this.#clock.elapsed() + CACHE_TTL,
+    };
     this.#seeds.set(cacheKeyOf(envelope), seed);
     return seed;
   }
@@ -152,7 +196,11 @@ export class KmsPlugin {
       code = Code[error instanceof RpcError ? error.code : Code.Unknown];
       throw error;
     } finally {
-      const labels = { grpc_status_code: code, method_name: `/v2.KeyManagementService/${method}`, provider_name: this.name };
+      const labels = {
+        grpc_status_code: code,
+        method_name: `/v2.KeyManagementService/${method}`,
+        provider_name: this.name,
+      };
       this.#metrics.latency.observe((performance.now() - began) / 1000, labels);
     }
   }
@@ -160,7 +208,10 @@ export class KmsPlugin {
   get transformer(): PrefixTransformer {
     return {
       prefix: `k8s:enc:kms:v2:${this.name}:`,
-      cipher: { seal: (key, plain) => this.#seal(key, plain), open: (key, sealed) => this.#open(key, decode(sealed)) },
+      cipher: {
+        seal: (key, plain) => this.#seal(key, plain),
+        open: (key, sealed) => this.#open(key, decode(sealed)),
+      },
       fetchKey: (sealed) => this.#decryptSeed(decode(sealed)),
       isCurrent: (sealed) => {
         const { keyID, encryptedDEKSourceType } = decode(sealed);
@@ -175,29 +226,44 @@ export class KmsPlugin {
       throw new Error(this.#healthError ?? `KMS provider ${this.name} has not confirmed its key`);
     }
     const encryptedData = this.#recordUse(this.#current.seed, "to_storage").seal(key, plain);
-    return toBinary(EncryptedObjectSchema, create(EncryptedObjectSchema, { ...this.#current.envelope, encryptedData }));
+    return toBinary(
+      EncryptedObjectSchema,
+      create(EncryptedObjectSchema, { ...this.#current.envelope, encryptedData }),
+    );
   }
 
   #open(key: Bytes, object: EncryptedObject): Bytes {
     const id = cacheKeyOf(object);
     const seed = this.#seeds.get(id);
-    if (!seed) throw new Error(`failed to decrypt DEK with KMS provider ${this.name}: ${this.#failures.get(id) ?? "no response yet"}`);
+    if (!seed)
+      throw new Error(
+        `failed to decrypt DEK with KMS provider ${this.name}: ${this.#failures.get(id) ?? "no response yet"}`,
+      );
     return this.#recordUse(seed, "from_storage").open(key, object.encryptedData);
   }
 
   #recordUse(seed: Seed, direction: "to_storage" | "from_storage"): Cipher {
-    const labels = { key_id_hash: seed.keyIdHash, provider_name: this.name, transformation_type: direction };
+    const labels = {
+      key_id_hash: seed.keyIdHash,
+      provider_name: this.name,
+      transformation_type: direction,
+    };
     this.#metrics.keyIdHashTotal.inc(1, labels);
     this.#metrics.keyLastUsedTime.set(this.#clock.now() / 1000, labels);
     return seed.cipher;
   }
 
-  /** Decrypts a seed once for all values that share it. Never rejects, because `#open` reports the failure. */
+  /**
+   * Decrypts a seed once for all values that share it. Never rejects, because `#open` reports the
+   * failure.
+   */
   #decryptSeed(envelope: Envelope): Promise<void> | undefined {
     const id = cacheKeyOf(envelope);
     if (this.#seeds.has(id) || this.#decrypting.has(id)) return this.#decrypting.get(id);
     const { encryptedDEKSource: ciphertext, keyID: keyId, annotations } = envelope;
-    const done = this.#call("Decrypt", (options) => this.#client.decrypt({ ciphertext, keyId, annotations, uid: randomUUID() }, options))
+    const done = this.#call("Decrypt", (options) =>
+      this.#client.decrypt({ ciphertext, keyId, annotations, uid: randomUUID() }, options),
+    )
       .then(({ plaintext }) => {
         this.#cache(envelope, plaintext);
         this.#failures.delete(id);

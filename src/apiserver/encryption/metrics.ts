@@ -1,9 +1,15 @@
 import { createHash } from "node:crypto";
-import { exponentialBuckets, type Histogram, MetricSet, type ScalarMetric } from "../../platform/metrics.ts";
+import {
+  exponentialBuckets,
+  type Histogram,
+  MetricSet,
+  type ScalarMetric,
+} from "../../platform/metrics.ts";
 
 const PREFIX = "apiserver_envelope_encryption";
 
-export const keyIdHash = (keyId: string): string => `sha256:${createHash("sha256").update(keyId).digest("hex")}`;
+export const keyIdHash = (keyId: string): string =>
+  `sha256:${createHash("sha256").update(keyId).digest("hex")}`;
 
 export class EncryptionMetrics extends MetricSet {
   readonly latency: Histogram = this.histogram(
@@ -23,5 +29,8 @@ export class EncryptionMetrics extends MetricSet {
     `${PREFIX}_key_id_hash_status_last_timestamp_seconds`,
     "Time at which a plugin's status last had a key ID.",
   );
-  readonly cacheSize: ScalarMetric = this.gauge(`${PREFIX}_dek_source_cache_size`, "Number of decrypted DEK sources in memory.");
+  readonly cacheSize: ScalarMetric = this.gauge(
+    `${PREFIX}_dek_source_cache_size`,
+    "Number of decrypted DEK sources in memory.",
+  );
 }

@@ -8,11 +8,19 @@ import { resourceOfStoragePath } from "../storage/paths.ts";
 import { parseEncryptionConfig } from "./config.ts";
 import { KmsPlugin } from "./kms.ts";
 import { EncryptionMetrics } from "./metrics.ts";
-import { buildTransformers, isEncrypted, type TransformersByResource, transformersFor } from "./providers.ts";
+import {
+  buildTransformers,
+  isEncrypted,
+  type TransformersByResource,
+  transformersFor,
+} from "./providers.ts";
 import { EncryptedStore } from "./store.ts";
 
 const log = logger("kube-apiserver");
-/** How long to wait for healthy KMS plugins, in milliseconds: the minimum on a reload, and the limit at startup. */
+/**
+ * How long to wait for healthy KMS plugins, in milliseconds: the minimum on a reload, and the limit
+ * at startup.
+ */
 const RELOAD_WAIT = 10_000;
 const START_WAIT = 60_000;
 
@@ -27,11 +35,15 @@ interface LoadedConfig {
 }
 
 async function checkPlugins({ plugins }: LoadedConfig): Promise<string | undefined> {
-  return (await Promise.all(plugins.map((plugin) => plugin.checkHealth()))).filter(Boolean).join(", ") || undefined;
+  return (
+    (await Promise.all(plugins.map((plugin) => plugin.checkHealth()))).filter(Boolean).join(", ") ||
+    undefined
+  );
 }
 
 /** The time within which all running KMS calls finish, in milliseconds. */
-const gracePeriodOf = ({ plugins }: LoadedConfig): number => 2 * plugins.reduce((sum, { timeout }) => sum + timeout, 0);
+const gracePeriodOf = ({ plugins }: LoadedConfig): number =>
+  2 * plugins.reduce((sum, { timeout }) => sum + timeout, 0);
 
 function closePlugins({ plugins }: LoadedConfig): void {
   for (const plugin of plugins) plugin.close();
@@ -55,7 +67,9 @@ export class Encryption {
     const text = await readConfigText(options.path);
     opened.#loaded = await opened.#load(text);
     if (options.reload)
-      opened.#stopReloading = reloadOnChange("encryption", options, text, opened.#metrics, (next) => opened.#reload(next));
+      opened.#stopReloading = reloadOnChange("encryption", options, text, opened.#metrics, (next) =>
+        opened.#reload(next),
+      );
     return opened;
   }
 
@@ -70,32 +84,48 @@ export class Encryption {
     return { rules, plugins };
   }
 
-  /** Waits up to a minute for the KMS plugins to become healthy. Skipped if KMS encrypts only Secrets, which startup does not need. */
+  /**
+   * Waits up to a minute for the KMS plugins to become healthy. Skipped if KMS encrypts only
+   * Secrets, which startup does not need.
+   */
   async waitForStart(): Promise<void> {
-    const isNeeded = [...this.#loaded.rules].some(([name, { usesKms }]) => usesKms && name !== "secrets.");
+    const isNeeded = [...this.#loaded.rules].some(
+      ([name, { usesKms }]) => usesKms && name !== "secrets.",
+    );
     if (!isNeeded || !(await this.healthError())) return;
     log.info("Waiting for KMS plugins");
     await this.#untilHealthy(this.#loaded, START_WAIT);
   }
 
-  /** Polls the KMS plugins until they are healthy. Returns the health error if they are still unhealthy after `timeout` milliseconds. */
+  /**
+   * Polls the KMS plugins until they are healthy. Returns the health error if they are still
+   * unhealthy after `timeout` milliseconds.
+   */
   async #untilHealthy(loaded: LoadedConfig, timeout: number): Promise<string | undefined> {
     const deadline = this.#clock.elapsed() + timeout;
     for (;;) {
       const problem = await checkPlugins(loaded);
-      if (!problem || this.#clock.elapsed() >= deadline || this.#closed.signal.aborted) return problem;
+      if (!problem || this.#clock.elapsed() >= deadline || this.#closed.signal.aborted)
+        return problem;
       await wait(this.#clock, 500, this.#closed.signal);
     }
   }
 
   /** @param prefix the storage prefix, such as "/registry" */
   wrap(store: StoreClient, prefix: string): EncryptedStore {
-    const wrapped = new EncryptedStore(store, `/${prefix.replace(/^\/+|\/+$/g, "")}/`, this.#loaded.rules);
+    const wrapped = new EncryptedStore(
+      store,
+      `/${prefix.replace(/^\/+|\/+$/g, "")}/`,
+      this.#loaded.rules,
+    );
     this.#stores.push(wrapped);
     return wrapped;
   }
 
-  /** A fingerprint of which resources are encrypted, for comparing configurations. Empty if no resource is encrypted. */
+  /**
+   * A fingerprint of which resources are encrypted, for comparing configurations. Empty if no
+   * resource is encrypted.
+   */
   get resourceFingerprint(): string {
     const rules = [...this.#loaded.rules];
     if (!rules.some(([, { encrypts }]) => encrypts)) return "";
@@ -106,12 +136,16 @@ export class Encryption {
   }
 
   /**
-   * Encrypts a value as a write to etcd would. An empty or already encrypted value is returned unchanged.
+   * Encrypts a value as a write to etcd would. An empty or already encrypted value is returned
+   * unchanged.
    * @param prefix the storage prefix, including its trailing slash
    */
   seal(prefix: string, path: string, value: Uint8Array): Uint8Array {
     if (value.length === 0 || isEncrypted(value)) return value;
-    return transformersFor(this.#loaded.rules, resourceOfStoragePath(path)).seal(Buffer.from(prefix + path), value);
+    return transformersFor(this.#loaded.rules, resourceOfStoragePath(path)).seal(
+      Buffer.from(prefix + path),
+      value,
+    );
   }
 
   /** Decrypts a value. Rejects if none of the configured keys can decrypt it. */
@@ -140,7 +174,9 @@ export class Encryption {
     }
     this.#loaded = next;
     for (const store of this.#stores) store.setTransformers(next.rules);
-    void wait(this.#clock, gracePeriodOf(previous), this.#closed.signal).then(() => closePlugins(previous));
+    void wait(this.#clock, gracePeriodOf(previous), this.#closed.signal).then(() =>
+      closePlugins(previous),
+    );
   }
 
   close(): void {

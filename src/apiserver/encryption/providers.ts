@@ -1,12 +1,21 @@
 // Builds the encryption providers of a configuration, and maps each resource to its providers.
 import { aesCbc, aesGcm, type Cipher, secretbox } from "./ciphers.ts";
-import { type EncryptionConfig, type GroupResource, type Key, type KmsConfig, type Provider, parseGroupResource } from "./config.ts";
+import {
+  type EncryptionConfig,
+  type GroupResource,
+  type Key,
+  type KmsConfig,
+  type Provider,
+  parseGroupResource,
+} from "./config.ts";
 
 type Bytes = Uint8Array;
 
 /** A cipher, and the prefix that identifies its values (upstream's PrefixTransformer). */
 export interface PrefixTransformer {
-  /** For example "k8s:enc:aesgcm:v1:KEY:". Empty for the identity provider, which stores plaintext. */
+  /**
+   * For example "k8s:enc:aesgcm:v1:KEY:". Empty for the identity provider, which stores plaintext.
+   */
   readonly prefix: string;
   readonly cipher: Cipher;
   /** Fetches the key for a value. Returns undefined if it is available already. Never rejects. */
@@ -15,7 +24,8 @@ export interface PrefixTransformer {
   isCurrent?(sealed: Bytes): boolean;
 }
 
-const text = (bytes: Bytes, end: number) => Buffer.from(bytes.buffer, bytes.byteOffset, Math.min(end, bytes.length)).toString("latin1");
+const text = (bytes: Bytes, end: number) =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, Math.min(end, bytes.length)).toString("latin1");
 /** The common prefix of all encrypted values. */
 const ENCRYPTED = "k8s:enc:";
 export const isEncrypted = (value: Bytes): boolean => text(value, ENCRYPTED.length) === ENCRYPTED;
@@ -37,8 +47,11 @@ export class PrefixTransformers {
   }
 
   #matching(value: Bytes): PrefixTransformer[] {
-    // During a migration to plaintext, the identity provider comes first. It must not match values that later providers encrypted.
-    return this.#list.filter(({ prefix }) => (prefix ? text(value, prefix.length) === prefix : !isEncrypted(value)));
+    // During a migration to plaintext, the identity provider comes first. It must not match values
+    // that later providers encrypted.
+    return this.#list.filter(({ prefix }) =>
+      prefix ? text(value, prefix.length) === prefix : !isEncrypted(value),
+    );
   }
 
   get encrypts(): boolean {
@@ -63,13 +76,21 @@ export class PrefixTransformers {
     let failure: unknown;
     for (const transformer of this.#matching(value)) {
       try {
-        return { transformer, plain: transformer.cipher.open(key, value.subarray(transformer.prefix.length)) };
+        return {
+          transformer,
+          plain: transformer.cipher.open(key, value.subarray(transformer.prefix.length)),
+        };
       } catch (error) {
         failure = error;
       }
     }
-    const missing = isEncrypted(value) ? "its key" : "the provider identity, which reads unencrypted objects";
-    throw failure ?? new Error(`no matching prefix found: the encryption configuration lacks ${missing}`);
+    const missing = isEncrypted(value)
+      ? "its key"
+      : "the provider identity, which reads unencrypted objects";
+    throw (
+      failure ??
+      new Error(`no matching prefix found: the encryption configuration lacks ${missing}`)
+    );
   }
 
   fetchKey(value: Bytes): Promise<void> | undefined {
@@ -85,17 +106,29 @@ export class PrefixTransformers {
   isCurrent(key: Bytes, value: Bytes): boolean {
     const matching = this.#matching(value);
     const found = matching.length > 1 ? this.#open(key, value).transformer : matching[0];
-    return found === this.#list[0] && found?.isCurrent?.(value.subarray(found.prefix.length)) !== false;
+    return (
+      found === this.#list[0] && found?.isCurrent?.(value.subarray(found.prefix.length)) !== false
+    );
   }
 }
 
-const byKey = (name: string, { keys }: { readonly keys: readonly Key[] }, make: (secret: Bytes) => Cipher): PrefixTransformer[] =>
-  keys.map((key) => ({ prefix: `${ENCRYPTED}${name}:v1:${key.name}:`, cipher: make(Buffer.from(key.secret, "base64")) }));
+const byKey = (
+  name: string,
+  { keys }: { readonly keys: readonly Key[] },
+  make: (secret: Bytes) => Cipher,
+): PrefixTransformer[] =>
+  keys.map((key) => ({
+    prefix: `${ENCRYPTED}${name}:v1:${key.name}:`,
+    cipher: make(Buffer.from(key.secret, "base64")),
+  }));
 
 /** Creates a KMS provider. */
 export type KmsProviderFactory = (kms: KmsConfig) => Promise<PrefixTransformer>;
 
-async function transformersOf(provider: Provider, plugin: KmsProviderFactory): Promise<PrefixTransformer[]> {
+async function transformersOf(
+  provider: Provider,
+  plugin: KmsProviderFactory,
+): Promise<PrefixTransformer[]> {
   if (provider.aesgcm) return byKey("aesgcm", provider.aesgcm, aesGcm);
   if (provider.aescbc) return byKey("aescbc", provider.aescbc, aesCbc);
   if (provider.secretbox) return byKey("secretbox", provider.secretbox, await secretbox());
@@ -107,10 +140,15 @@ const nameOf = ({ group, resource }: GroupResource) => `${resource}.${group}`;
 /** Providers by resource: "secrets.", "deployments.apps", "*.apps" or "*.*". */
 export type TransformersByResource = ReadonlyMap<string, PrefixTransformers>;
 
-export async function buildTransformers({ resources }: EncryptionConfig, plugin: KmsProviderFactory): Promise<TransformersByResource> {
+export async function buildTransformers(
+  { resources }: EncryptionConfig,
+  plugin: KmsProviderFactory,
+): Promise<TransformersByResource> {
   const lists = new Map<string, PrefixTransformer[]>();
   for (const rule of resources) {
-    const transformers = (await Promise.all(rule.providers.map((p) => transformersOf(p, plugin)))).flat();
+    const transformers = (
+      await Promise.all(rule.providers.map((p) => transformersOf(p, plugin)))
+    ).flat();
     for (const resource of rule.resources) {
       const name = nameOf(parseGroupResource(resource));
       lists.set(name, [...(lists.get(name) ?? []), ...transformers]);
@@ -122,7 +160,12 @@ export async function buildTransformers({ resources }: EncryptionConfig, plugin:
 const plain = new PrefixTransformers([identity]);
 
 /** The most specific rule for a resource. */
-export function transformersFor(rules: TransformersByResource, resource: GroupResource | undefined): PrefixTransformers {
+export function transformersFor(
+  rules: TransformersByResource,
+  resource: GroupResource | undefined,
+): PrefixTransformers {
   if (!resource) return plain;
-  return rules.get(nameOf(resource)) ?? rules.get(`*.${resource.group}`) ?? rules.get("*.*") ?? plain;
+  return (
+    rules.get(nameOf(resource)) ?? rules.get(`*.${resource.group}`) ?? rules.get("*.*") ?? plain
+  );
 }

@@ -18,13 +18,20 @@ import {
 } from "../../client/etcd.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { resourceOfStoragePath } from "../storage/paths.ts";
-import { type PrefixTransformers, type TransformersByResource, transformersFor } from "./providers.ts";
+import {
+  type PrefixTransformers,
+  type TransformersByResource,
+  transformersFor,
+} from "./providers.ts";
 
 type Bytes = Uint8Array;
 
 /** Bytes of recent writes that are kept for value comparisons in transactions. */
 const MAX_WRITTEN_BYTES = 1024 * 1024;
-/** Milliseconds that events wait for a KMS plugin. One watch feeds all resources, so a plugin that hangs must not stall it. */
+/**
+ * Milliseconds that events wait for a KMS plugin. One watch feeds all resources, so a plugin that
+ * hangs must not stall it.
+ */
 const MAX_EVENT_DELAY = 1000;
 
 export class EncryptedStore implements TransformingStore {
@@ -52,7 +59,10 @@ export class EncryptedStore implements TransformingStore {
   }
 
   #transformers(key: Bytes): PrefixTransformers {
-    const path = Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString("utf8", this.#prefix.length);
+    const path = Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString(
+      "utf8",
+      this.#prefix.length,
+    );
     const collection = path.split("/", 2).join("/");
     let found = this.#byCollection.get(collection);
     if (!found) {
@@ -104,7 +114,9 @@ export class EncryptedStore implements TransformingStore {
 
   /** Fetches the keys for these values. Returns undefined if all are available. */
   #fetchKeys(kvs: Iterable<KeyValue>): Promise<unknown> | undefined {
-    const waits = [...kvs].flatMap(({ key, value }) => (value.length > 0 && this.#transformers(key).fetchKey(value)) || []);
+    const waits = [...kvs].flatMap(
+      ({ key, value }) => (value.length > 0 && this.#transformers(key).fetchKey(value)) || [],
+    );
     return waits.length > 0 ? Promise.all(new Set(waits)) : undefined;
   }
 
@@ -128,17 +140,24 @@ export class EncryptedStore implements TransformingStore {
   }
 
   async txn(compare: Compare[], success: Op[], failure: Op[] = []): Promise<TxnResult> {
-    const sealed = (op: Op): Op => (op.type === "put" ? { ...op, value: this.#seal(op.key, op.value) } : op);
+    const sealed = (op: Op): Op =>
+      op.type === "put" ? { ...op, value: this.#seal(op.key, op.value) } : op;
     const result = await this.#store.txn(
       // Translate the comparisons first, because encrypting replaces the remembered values.
       compare.map((c) => this.#toCiphertextCompare(c)),
       success.map(sealed),
       failure.map(sealed),
     );
-    return { ...result, results: await Promise.all(result.results.map((r) => this.#openResult(r))) };
+    return {
+      ...result,
+      results: await Promise.all(result.results.map((r) => this.#openResult(r))),
+    };
   }
 
-  /** Replaces the plaintext in a value comparison with the ciphertext last written here. Encrypting it again would give other bytes. */
+  /**
+   * Replaces the plaintext in a value comparison with the ciphertext last written here. Encrypting
+   * it again would give other bytes.
+   */
   #toCiphertextCompare(c: Compare): Compare {
     if (c.target !== "value") return c;
     const last = this.#written.get(Buffer.from(c.key).toString("latin1"));
@@ -150,7 +169,9 @@ export class EncryptedStore implements TransformingStore {
     const before = result.type === "put" ? (result.prevKv ? [result.prevKv] : []) : result.prevKvs;
     if (before.length === 0) return result;
     const opened = await this.decrypt(before);
-    return result.type === "put" ? { ...result, prevKv: opened[0] } : { ...result, prevKvs: opened };
+    return result.type === "put"
+      ? { ...result, prevKv: opened[0] }
+      : { ...result, prevKvs: opened };
   }
 
   watch(key: Bytes, options: WatchOptions, handler: WatchHandler): Watch {
@@ -158,7 +179,10 @@ export class EncryptedStore implements TransformingStore {
     let before: Promise<unknown> | undefined;
     const inOrder = (wait: Promise<unknown> | undefined, deliver: () => void) => {
       if (!before && !wait) return deliver();
-      const delivery: Promise<unknown> = Promise.all([before, wait && waitAtMost(wait, MAX_EVENT_DELAY)]).then(() => {
+      const delivery: Promise<unknown> = Promise.all([
+        before,
+        wait && waitAtMost(wait, MAX_EVENT_DELAY),
+      ]).then(() => {
         if (before === delivery) before = undefined;
         deliver();
       });
@@ -172,8 +196,9 @@ export class EncryptedStore implements TransformingStore {
     return this.#store.watch(key, options, {
       created: (revision) => inOrder(undefined, () => handler.created?.(revision)),
       events: (events, revision) =>
-        inOrder(this.#fetchKeys(events.flatMap(({ kv, prevKv }) => (prevKv ? [kv, prevKv] : [kv]))), () =>
-          handler.events(events.map(open), revision),
+        inOrder(
+          this.#fetchKeys(events.flatMap(({ kv, prevKv }) => (prevKv ? [kv, prevKv] : [kv]))),
+          () => handler.events(events.map(open), revision),
         ),
       progress: (revision) => inOrder(undefined, () => handler.progress?.(revision)),
       closed: (reason) => inOrder(undefined, () => handler.closed(reason)),

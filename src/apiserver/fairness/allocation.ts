@@ -1,5 +1,5 @@
-// Divides the server's seats among priority levels: each gets the same fraction of its target, within its bounds
-// (k8s.io/apiserver/pkg/util/flowcontrol/conc_alloc.go).
+// Divides the server's seats among priority levels: each gets the same fraction of its target,
+// within its bounds (k8s.io/apiserver/pkg/util/flowcontrol/conc_alloc.go).
 
 export interface SeatRequest {
   readonly target: number;
@@ -24,7 +24,13 @@ export function allocate(sum: number, requests: readonly SeatRequest[]): Allocat
     requests.map(({ target, lowerBound, upperBound }) =>
       Math.min(upperBound, Math.max(lowerBound, fraction * Math.max(target, MIN_TARGET))),
     );
-  let [low, high] = [0, Math.max(0, ...requests.map(({ target, upperBound }) => upperBound / Math.max(target, MIN_TARGET)))];
+  let [low, high] = [
+    0,
+    Math.max(
+      0,
+      ...requests.map(({ target, upperBound }) => upperBound / Math.max(target, MIN_TARGET)),
+    ),
+  ];
   for (let i = 0; i < STEPS; i++) {
     const middle = (low + high) / 2;
     if (at(middle).reduce((a, b) => a + b, 0) < sum) low = middle;

@@ -5,7 +5,10 @@ import { deepEqual } from "../../api/equal.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as flowcontrol from "../../api/gen/flowcontrol/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { mandatoryFlowSchemas, mandatoryPriorityLevels } from "../../api/validation/mandatory-flow-control.ts";
+import {
+  mandatoryFlowSchemas,
+  mandatoryPriorityLevels,
+} from "../../api/validation/mandatory-flow-control.ts";
 
 /** If this annotation is "true", the server keeps the object's spec up to date. */
 export const AUTOUPDATE = "apf.kubernetes.io/autoupdate-spec";
@@ -16,14 +19,28 @@ const header = (kind: string, name: string) => ({
   metadata: { name, annotations: { [AUTOUPDATE]: "true" } },
 });
 
-function limited(name: string, shares: number, lendablePercent: number, [queues, handSize]: readonly [number, number]) {
-  const limitResponse = { type: "Queue" as const, queuing: { queues, handSize, queueLengthLimit: 50 } };
-  const spec = { type: "Limited" as const, limited: { nominalConcurrencyShares: shares, limitResponse, lendablePercent } };
+function limited(
+  name: string,
+  shares: number,
+  lendablePercent: number,
+  [queues, handSize]: readonly [number, number],
+) {
+  const limitResponse = {
+    type: "Queue" as const,
+    queuing: { queues, handSize, queueLengthLimit: 50 },
+  };
+  const spec = {
+    type: "Limited" as const,
+    limited: { nominalConcurrencyShares: shares, limitResponse, lendablePercent },
+  };
   return { ...header("PriorityLevelConfiguration", name), spec };
 }
 
 export const defaultLevels: readonly flowcontrol.PriorityLevelConfiguration[] = [
-  ...[...mandatoryPriorityLevels].map(([name, spec]) => ({ ...header("PriorityLevelConfiguration", name), spec })),
+  ...[...mandatoryPriorityLevels].map(([name, spec]) => ({
+    ...header("PriorityLevelConfiguration", name),
+    spec,
+  })),
 
   limited("system", 30, 33, [64, 6]),
   limited("node-high", 40, 25, [64, 6]),
@@ -37,11 +54,19 @@ type DistinguisherMethod = "ByUser" | "ByNamespace" | undefined;
 
 const group = (name: string): flowcontrol.Subject => ({ kind: "Group", group: { name } });
 const user = (name: string): flowcontrol.Subject => ({ kind: "User", user: { name } });
-const account = (namespace: string, name: string): flowcontrol.Subject => ({ kind: "ServiceAccount", serviceAccount: { namespace, name } });
+const account = (namespace: string, name: string): flowcontrol.Subject => ({
+  kind: "ServiceAccount",
+  serviceAccount: { namespace, name },
+});
 const accounts = (namespace: string): flowcontrol.Subject => account(namespace, "*");
 const everybody = [group("system:unauthenticated"), group("system:authenticated")];
 
-const resources = (verbs: string[], apiGroups: string[], names: string[], clusterScope: boolean): flowcontrol.ResourcePolicyRule => ({
+const resources = (
+  verbs: string[],
+  apiGroups: string[],
+  names: string[],
+  clusterScope: boolean,
+): flowcontrol.ResourcePolicyRule => ({
   verbs,
   apiGroups,
   resources: names,
@@ -86,22 +111,33 @@ export const defaultSchemas: readonly flowcontrol.FlowSchema[] = [
   schema(
     ["system-leader-election", "leader-election", 100],
     "ByUser",
-    [user("system:kube-controller-manager"), user("system:kube-scheduler"), accounts("kube-system")],
+    [
+      user("system:kube-controller-manager"),
+      user("system:kube-scheduler"),
+      accounts("kube-system"),
+    ],
     { resourceRules: [leases(...electionVerbs)] },
   ),
   schema(["system-node-high", "node-high", 400], "ByUser", [group("system:nodes")], {
     resourceRules: [resources(["*"], [""], ["nodes", "nodes/status"], true), leases("*")],
   }),
   schema(["system-nodes", "system", 500], "ByUser", [group("system:nodes")]),
-  schema(["kube-controller-manager", "workload-high", 800], "ByNamespace", [user("system:kube-controller-manager")]),
+  schema(["kube-controller-manager", "workload-high", 800], "ByNamespace", [
+    user("system:kube-controller-manager"),
+  ]),
   schema(["kube-scheduler", "workload-high", 800], "ByNamespace", [user("system:kube-scheduler")]),
-  schema(["kube-system-service-accounts", "workload-high", 900], "ByNamespace", [accounts("kube-system")]),
+  schema(["kube-system-service-accounts", "workload-high", 900], "ByNamespace", [
+    accounts("kube-system"),
+  ]),
   schema(["service-accounts", "workload-low", 9000], "ByUser", [group("system:serviceaccounts")]),
   schema(["global-default", "global-default", 9900], "ByUser", everybody),
   mandatorySchema("catch-all"),
 ];
 
-/** Those of 1.33 for leader election with Endpoints and ConfigMaps. The first keeps ordinary writes of Endpoints out of the second. */
+/**
+ * Those of 1.33 for leader election with Endpoints and ConfigMaps. The first keeps ordinary writes
+ * of Endpoints out of the second.
+ */
 export const earlierSchemas: readonly flowcontrol.FlowSchema[] = [
   schema(
     ["endpoint-controller", "workload-high", 150],
@@ -113,13 +149,24 @@ export const earlierSchemas: readonly flowcontrol.FlowSchema[] = [
     ],
     { resourceRules: [resources(electionVerbs, [""], ["endpoints"], false)] },
   ),
-  schema(["workload-leader-election", "leader-election", 200], "ByUser", [accounts("kube-system")], {
-    resourceRules: [resources(electionVerbs, [""], ["endpoints", "configmaps"], false), leases(...electionVerbs)],
-  }),
+  schema(
+    ["workload-leader-election", "leader-election", 200],
+    "ByUser",
+    [accounts("kube-system")],
+    {
+      resourceRules: [
+        resources(electionVerbs, [""], ["endpoints", "configmaps"], false),
+        leases(...electionVerbs),
+      ],
+    },
+  ),
 ];
 
 /** A FlowSchema's Dangling condition. */
-export const danglingCondition = (level: string, exists: boolean): flowcontrol.FlowSchemaCondition => ({
+export const danglingCondition = (
+  level: string,
+  exists: boolean,
+): flowcontrol.FlowSchemaCondition => ({
   type: "Dangling",
   status: exists ? "False" : "True",
   reason: exists ? "Found" : "NotFound",
@@ -127,22 +174,38 @@ export const danglingCondition = (level: string, exists: boolean): flowcontrol.F
 });
 
 /** The bootstrap flow control objects. */
-export const bootstrapFlowControlObjects = (lastTransitionTime: string, gates: FeatureGates): KubeObject[] => [
+export const bootstrapFlowControlObjects = (
+  lastTransitionTime: string,
+  gates: FeatureGates,
+): KubeObject[] => [
   ...defaultLevels,
-  ...[...defaultSchemas, ...(gates.has("NoWorkloadLeaderElection") ? [] : earlierSchemas)].map((s) => ({
-    ...s,
-    status: { conditions: [{ ...danglingCondition(s.spec.priorityLevelConfiguration.name, true), lastTransitionTime }] },
-  })),
+  ...[...defaultSchemas, ...(gates.has("NoWorkloadLeaderElection") ? [] : earlierSchemas)].map(
+    (s) => ({
+      ...s,
+      status: {
+        conditions: [
+          {
+            ...danglingCondition(s.spec.priorityLevelConfiguration.name, true),
+            lastTransitionTime,
+          },
+        ],
+      },
+    }),
+  ),
 ];
 
 type FlowControlObject = flowcontrol.FlowSchema | flowcontrol.PriorityLevelConfiguration;
 
 /** The object with this version's spec, or undefined if it is current or opts out of updates. */
-export function reconcileFlowControlObject(live: FlowControlObject, wanted: FlowControlObject): FlowControlObject | undefined {
+export function reconcileFlowControlObject(
+  live: FlowControlObject,
+  wanted: FlowControlObject,
+): FlowControlObject | undefined {
   const { name, annotations } = live.metadata;
   if (!mandatoryFlowSchemas.has(name!) && annotations?.[AUTOUPDATE] !== "true") return undefined;
   // Administrators may configure the exempt level's shares.
-  const exemptConfig = "exempt" in live.spec && live.spec.exempt ? { exempt: live.spec.exempt } : {};
+  const exemptConfig =
+    "exempt" in live.spec && live.spec.exempt ? { exempt: live.spec.exempt } : {};
   const spec = { ...wanted.spec, ...exemptConfig };
   return deepEqual(spec, live.spec) ? undefined : ({ ...live, spec } as FlowControlObject);
 }

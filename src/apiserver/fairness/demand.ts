@@ -30,7 +30,9 @@ export class SeatDemand {
   endPeriod(now: number): DemandStats {
     this.#accumulate(now);
     const average = this.#seconds ? this.#sum / this.#seconds : this.#value;
-    const deviation = this.#seconds ? Math.sqrt(Math.max(0, this.#squares / this.#seconds - average ** 2)) : 0;
+    const deviation = this.#seconds
+      ? Math.sqrt(Math.max(0, this.#squares / this.#seconds - average ** 2))
+      : 0;
     const envelope = average + deviation;
     const smoothed = Math.max(envelope, DECAY * this.stats.smoothed + (1 - DECAY) * envelope);
     this.stats = { highWatermark: this.#highest, average, deviation, smoothed };

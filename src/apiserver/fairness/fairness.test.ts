@@ -18,14 +18,25 @@ const account = (namespace: string) => ({
   groups: ["system:serviceaccounts", `system:serviceaccounts:${namespace}`, "system:authenticated"],
 });
 const nobody = { name: "system:anonymous", groups: ["system:unauthenticated"] };
-const on = (user: Attributes["user"], verb: string, resource: string, group = "", namespace?: string): Attributes => ({
+const on = (
+  user: Attributes["user"],
+  verb: string,
+  resource: string,
+  group = "",
+  namespace?: string,
+): Attributes => ({
   user,
   verb,
   path: "",
   resource: { group, version: "v1", resource, ...(namespace ? { namespace } : {}) },
 });
 
-const source = (more: { schemas?: flowcontrol.FlowSchema[]; levels?: flowcontrol.PriorityLevelConfiguration[] } = {}) => ({
+const source = (
+  more: {
+    schemas?: flowcontrol.FlowSchema[];
+    levels?: flowcontrol.PriorityLevelConfiguration[];
+  } = {},
+) => ({
   levels: () => [...defaultLevels, ...(more.levels ?? [])],
   schemas: () => [...defaultSchemas, ...(more.schemas ?? [])],
   generation: () => 0,
@@ -39,7 +50,10 @@ test("requests match the same FlowSchemas as upstream", () => {
     [{ user: nobody, verb: "get", path: "/livez" }, "probes"],
     [{ user: nobody, verb: "get", path: "/livez/ping" }, "probes"],
     [{ user: nobody, verb: "get", path: "/version" }, "global-default"],
-    [on(scheduler, "update", "leases", "coordination.k8s.io", "kube-system"), "system-leader-election"],
+    [
+      on(scheduler, "update", "leases", "coordination.k8s.io", "kube-system"),
+      "system-leader-election",
+    ],
     [on(scheduler, "list", "pods"), "kube-scheduler"],
     [on(node, "patch", "nodes"), "system-node-high"],
     [on(node, "update", "leases", "coordination.k8s.io", "kube-node-lease"), "system-node-high"],
@@ -48,15 +62,24 @@ test("requests match the same FlowSchemas as upstream", () => {
     [on(account("kube-system-2"), "get", "pods", "", "default"), "service-accounts"],
     [on(jane, "list", "pods"), "global-default"],
   ];
-  for (const [attributes, schema] of rows) expect(fairness.classify(attributes).schema.metadata.name).toBe(schema);
+  for (const [attributes, schema] of rows)
+    expect(fairness.classify(attributes).schema.metadata.name).toBe(schema);
 });
 
 test("the levels share the seats as upstream computes it", () => {
   const fairness = new FlowController(source(), { seats: 600, maxQueueWait: 1000 });
   fairness.classify(on(jane, "get", "pods"));
-  const found = Object.fromEntries([...fairness.levels].map((l) => [l.name, [l.nominalSeats, l.lowerBound]]));
+  const found = Object.fromEntries(
+    [...fairness.levels].map((l) => [l.name, [l.nominalSeats, l.lowerBound]]),
+  );
   expect(found).toEqual({
-    ...{ exempt: [0, 0], "catch-all": [13, 13], system: [74, 50], "node-high": [98, 73], "leader-election": [25, 25] },
+    ...{
+      exempt: [0, 0],
+      "catch-all": [13, 13],
+      system: [74, 50],
+      "node-high": [98, 73],
+      "leader-election": [25, 25],
+    },
     ...{ "workload-high": [98, 49], "workload-low": [245, 24], "global-default": [49, 24] },
   });
 });
@@ -71,7 +94,11 @@ test("a flow always gets the same few distinct queues", () => {
 });
 
 test("seats are allocated by demand, within the bounds", () => {
-  const rows: [sum: number, wants: [lowerBound: number, target: number, upperBound: number][], seats: number[]][] = [
+  const rows: [
+    sum: number,
+    wants: [lowerBound: number, target: number, upperBound: number][],
+    seats: number[],
+  ][] = [
     [
       100,
       [
@@ -153,7 +180,10 @@ test("a flood of one flow does not keep the others waiting", () => {
 test("a level without seats executes one request at a time if it has no queues, and none if it has queues", () => {
   const alone = new QueueSet(0);
   const [first, second] = [{ seats: 1 }, { seats: 1 }];
-  expect([alone.startRequest(first, [], 0), alone.startRequest(second, [], 0)]).toEqual(["execute", "concurrency-limit"]);
+  expect([alone.startRequest(first, [], 0), alone.startRequest(second, [], 0)]).toEqual([
+    "execute",
+    "concurrency-limit",
+  ]);
   alone.finish(first, 1);
   expect(alone.startRequest(second, [], 1)).toBe("execute");
   expect(new QueueSet(0, { queues: 1, lengthLimit: 5 }).startRequest(first, [0], 0)).toBe("wait");
@@ -161,7 +191,11 @@ test("a level without seats executes one request at a time if it has no queues, 
 
 test("a level borrows unused seats, and gives them back", async () => {
   let now = 1000;
-  const fairness = new FlowController(source(), { seats: 600, maxQueueWait: 60_000, now: () => now });
+  const fairness = new FlowController(source(), {
+    seats: 600,
+    maxQueueWait: 60_000,
+    now: () => now,
+  });
   const flow = fairness.classify(on(jane, "get", "pods"));
   const limit = () => flow.level.queues.limit;
   const before = limit();
@@ -187,19 +221,31 @@ test("responses name their FlowSchema, and a full level rejects requests", async
   });
   const api = "/apis/flowcontrol.apiserver.k8s.io/v1";
   const limitResponse = { type: "Queue", queuing: { queues: 1, handSize: 1, queueLengthLimit: 1 } };
-  const limited = { nominalConcurrencyShares: 0, limitResponse, lendablePercent: 0, borrowingLimitPercent: 0 };
+  const limited = {
+    nominalConcurrencyShares: 0,
+    limitResponse,
+    lendablePercent: 0,
+    borrowingLimitPercent: 0,
+  };
   const level = await s.call("POST", `${api}/prioritylevelconfigurations`, {
     metadata: { name: "none" },
     spec: { type: "Limited", limited },
   });
   const rules = [
-    { subjects: [{ kind: "User", user: { name: "joe" } }], nonResourceRules: [{ verbs: ["*"], nonResourceURLs: ["/version"] }] },
+    {
+      subjects: [{ kind: "User", user: { name: "joe" } }],
+      nonResourceRules: [{ verbs: ["*"], nonResourceURLs: ["/version"] }],
+    },
   ];
   const spec = { priorityLevelConfiguration: { name: "none" }, matchingPrecedence: 50, rules };
   const schema = await s.call("POST", `${api}/flowschemas`, { metadata: { name: "joe" }, spec });
   const end = new AbortController();
   const ask = (token: string, signal?: AbortSignal) =>
-    fetch(`${s.server}/version`, { headers: { authorization: `Bearer ${token}` }, tls: { ca: s.ca }, signal });
+    fetch(`${s.server}/version`, {
+      headers: { authorization: `Bearer ${token}` },
+      tls: { ca: s.ca },
+      signal,
+    });
   // One request waits in the queue, and the other finds it full.
   const two = [ask("joe", end.signal), ask("joe", end.signal)];
   const refused = await Promise.race(two);
@@ -210,15 +256,31 @@ test("responses name their FlowSchema, and a full level rejects requests", async
   expect(refused.headers.get("x-kubernetes-pf-prioritylevel-uid")).toBe(level.body.metadata.uid);
   expect((await ask("jane")).status).toBe(200);
   const { status } = (await s.call("GET", `${api}/flowschemas/joe`)).body;
-  expect(status.conditions[0]).toMatchObject({ type: "Dangling", status: "False", reason: "Found" });
-  const metrics = await (await fetch(`${s.server}/metrics`, { headers: { authorization: "Bearer jane" }, tls: { ca: s.ca } })).text();
-  expect(metrics).toContain('apiserver_flowcontrol_rejected_requests_total{priority_level="none",flow_schema="joe",reason="queue-full"} 1');
+  expect(status.conditions[0]).toMatchObject({
+    type: "Dangling",
+    status: "False",
+    reason: "Found",
+  });
+  const metrics = await (
+    await fetch(`${s.server}/metrics`, {
+      headers: { authorization: "Bearer jane" },
+      tls: { ca: s.ca },
+    })
+  ).text();
+  expect(metrics).toContain(
+    'apiserver_flowcontrol_rejected_requests_total{priority_level="none",flow_schema="joe",reason="queue-full"} 1',
+  );
   expect(metrics).toMatch(/^apiserver_request_terminations_total\{.*code="429"\} 1$/m);
 });
 
 test("lists take seats by object count, and writes by watcher count", () => {
   const work = (verb: string, query: string, objects: number, watches: number) => {
-    const { seats, additionalLatency } = estimateWork(verb, new URLSearchParams(query), objects, watches);
+    const { seats, additionalLatency } = estimateWork(
+      verb,
+      new URLSearchParams(query),
+      objects,
+      watches,
+    );
     return [seats, additionalLatency];
   };
   expect(work("list", "", 950, 0)).toEqual([10, 0]);
@@ -232,17 +294,28 @@ test("lists take seats by object count, and writes by watcher count", () => {
 });
 
 test("a watch holds a seat only during initialization", async () => {
-  await using s = await startApiServer({ tokens: [{ token: "jane", user: "jane", groups: ["system:masters-not"] }] });
+  await using s = await startApiServer({
+    tokens: [{ token: "jane", user: "jane", groups: ["system:masters-not"] }],
+  });
   const text = async () => {
-    const answer = await fetch(`${s.server}/metrics`, { tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key } });
+    const answer = await fetch(`${s.server}/metrics`, {
+      tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key },
+    });
     return answer.text();
   };
   const headers = { authorization: "Bearer jane" };
   const abort = new AbortController();
   // The watch is forbidden, but flow control dispatches it first.
-  await fetch(`${s.server}/api/v1/pods?watch=1`, { headers, tls: { ca: s.ca }, signal: abort.signal });
+  await fetch(`${s.server}/api/v1/pods?watch=1`, {
+    headers,
+    tls: { ca: s.ca },
+    signal: abort.signal,
+  });
   const metrics = await text();
-  const row = (name: string) => new RegExp(`^${name}\\{[^}]*priority_level="global-default"[^}]*\\} (\\d+)`, "m").exec(metrics)?.[1];
+  const row = (name: string) =>
+    new RegExp(`^${name}\\{[^}]*priority_level="global-default"[^}]*\\} (\\d+)`, "m").exec(
+      metrics,
+    )?.[1];
   expect(row("apiserver_flowcontrol_dispatched_requests_total")).toBe("1");
   expect(row("apiserver_flowcontrol_current_executing_seats")).toBe("0");
   abort.abort();

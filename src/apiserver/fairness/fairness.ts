@@ -1,4 +1,5 @@
-// API Priority and Fairness: executes, queues or rejects each request (k8s.io/apiserver/pkg/util/flowcontrol).
+// API Priority and Fairness: executes, queues or rejects each request
+// (k8s.io/apiserver/pkg/util/flowcontrol).
 import type * as flowcontrol from "../../api/gen/flowcontrol/v1.ts";
 import { tooManyRequests } from "../../api/status.ts";
 import type { Attributes } from "../model/request.ts";
@@ -39,7 +40,9 @@ export interface FairnessOptions {
 export interface Flow {
   readonly schema: flowcontrol.FlowSchema;
   readonly level: PriorityLevelState;
-  /** The response headers that identify the FlowSchema and the priority level, as names and values. */
+  /**
+   * The response headers that identify the FlowSchema and the priority level, as names and values.
+   */
   readonly headers: readonly string[];
   readonly labels: FlowLabels;
   /** Queue indexes by flow distinguisher. */
@@ -48,7 +51,8 @@ export interface Flow {
 
 export type ReleaseSeats = () => void;
 
-const sharesConfigOf = ({ spec }: flowcontrol.PriorityLevelConfiguration) => spec.limited ?? spec.exempt ?? {};
+const sharesConfigOf = ({ spec }: flowcontrol.PriorityLevelConfiguration) =>
+  spec.limited ?? spec.exempt ?? {};
 
 export class FlowController {
   readonly metrics = new FairnessMetrics();
@@ -73,7 +77,9 @@ export class FlowController {
   /** Finds the FlowSchema that matches a request. */
   classify(attributes: Attributes): Flow {
     if (this.#generation !== this.#source.generation()) this.#configure();
-    return this.#flows.find(({ schema }) => matchesFlowSchema(schema, attributes)) ?? this.#flows.at(-1)!;
+    return (
+      this.#flows.find(({ schema }) => matchesFlowSchema(schema, attributes)) ?? this.#flows.at(-1)!
+    );
   }
 
   /**
@@ -81,7 +87,12 @@ export class FlowController {
    * @param seats the work estimate
    * @param additionalLatency milliseconds for which the seats stay occupied after the request
    */
-  acquire(flow: Flow, attributes: Attributes, seats = 1, additionalLatency = 0): ReleaseSeats | Promise<ReleaseSeats> {
+  acquire(
+    flow: Flow,
+    attributes: Attributes,
+    seats = 1,
+    additionalLatency = 0,
+  ): ReleaseSeats | Promise<ReleaseSeats> {
     const { level, labels } = flow;
     const now = this.#now();
     if (now - this.#lastAdjustment >= BORROWING_PERIOD) this.#adjustBorrowing(now);
@@ -159,10 +170,15 @@ export class FlowController {
     const queuing = level.config.spec.limited?.limitResponse?.queuing;
     if (!queuing) return [];
     const method = schema.spec.distinguisherMethod?.type;
-    const distinguisher = method === "ByUser" ? user.name : method === "ByNamespace" ? (resource?.namespace ?? "") : "";
+    const distinguisher =
+      method === "ByUser" ? user.name : method === "ByNamespace" ? (resource?.namespace ?? "") : "";
     let hand = hands.get(distinguisher);
     if (!hand) {
-      hand = deal(flowHash(schema.metadata.name!, distinguisher), queuing.queues!, queuing.handSize!);
+      hand = deal(
+        flowHash(schema.metadata.name!, distinguisher),
+        queuing.queues!,
+        queuing.handSize!,
+      );
       if (hands.size >= MAX_CACHED_HANDS) hands.clear();
       hands.set(distinguisher, hand);
     }
@@ -175,21 +191,35 @@ export class FlowController {
     for (const mandatory of defaultLevels.slice(0, 2))
       if (!stored.has(mandatory.metadata.name!)) stored.set(mandatory.metadata.name!, mandatory);
     for (const name of this.#levels.keys()) if (!stored.has(name)) this.#levels.delete(name);
-    const shares = [...stored.values()].reduce((sum, l) => sum + (sharesConfigOf(l).nominalConcurrencyShares ?? 0), 0);
+    const shares = [...stored.values()].reduce(
+      (sum, l) => sum + (sharesConfigOf(l).nominalConcurrencyShares ?? 0),
+      0,
+    );
     for (const [name, config] of stored) this.#configureLevel(name, config, shares);
     const all = [...this.#source.schemas()];
-    for (const schema of all) this.#updateCondition(schema, stored.has(schema.spec.priorityLevelConfiguration.name));
+    for (const schema of all)
+      this.#updateCondition(schema, stored.has(schema.spec.priorityLevelConfiguration.name));
     const schemas = all.filter((s) => stored.has(s.spec.priorityLevelConfiguration.name));
     for (const mandatory of [defaultSchemas[0]!, defaultSchemas.at(-1)!])
-      if (!schemas.some((s) => s.metadata.name === mandatory.metadata.name)) schemas.push(mandatory);
-    schemas.sort((a, b) => a.spec.matchingPrecedence! - b.spec.matchingPrecedence! || (a.metadata.name! < b.metadata.name! ? -1 : 1));
+      if (!schemas.some((s) => s.metadata.name === mandatory.metadata.name))
+        schemas.push(mandatory);
+    schemas.sort(
+      (a, b) =>
+        a.spec.matchingPrecedence! - b.spec.matchingPrecedence! ||
+        (a.metadata.name! < b.metadata.name! ? -1 : 1),
+    );
     this.#flows = schemas.map((schema) => {
       const level = this.#levels.get(schema.spec.priorityLevelConfiguration.name)!;
       const uids = [schema.metadata.uid ?? "", level.config.metadata.uid ?? ""] as const;
       return {
         schema,
         level,
-        headers: ["x-kubernetes-pf-flowschema-uid", uids[0], "x-kubernetes-pf-prioritylevel-uid", uids[1]],
+        headers: [
+          "x-kubernetes-pf-flowschema-uid",
+          uids[0],
+          "x-kubernetes-pf-prioritylevel-uid",
+          uids[1],
+        ],
         labels: flowLabels(level.name, schema.metadata.name!),
         hands: new Map(),
       };
@@ -200,25 +230,43 @@ export class FlowController {
   #updateCondition(schema: flowcontrol.FlowSchema, hasLevel: boolean): void {
     const wanted = danglingCondition(schema.spec.priorityLevelConfiguration.name, hasLevel);
     const existing = schema.status?.conditions?.find((c) => c.type === wanted.type);
-    if (existing?.status !== wanted.status || existing?.message !== wanted.message) this.#source.setCondition(schema, wanted);
+    if (existing?.status !== wanted.status || existing?.message !== wanted.message)
+      this.#source.setCondition(schema, wanted);
   }
 
-  #configureLevel(name: string, config: flowcontrol.PriorityLevelConfiguration, shares: number): void {
+  #configureLevel(
+    name: string,
+    config: flowcontrol.PriorityLevelConfiguration,
+    shares: number,
+  ): void {
     const { nominalConcurrencyShares = 0, lendablePercent = 0 } = sharesConfigOf(config);
-    const nominalSeats = shares ? Math.ceil((this.#options.seats * nominalConcurrencyShares) / shares) : 0;
+    const nominalSeats = shares
+      ? Math.ceil((this.#options.seats * nominalConcurrencyShares) / shares)
+      : 0;
     const lendable = Math.round((nominalSeats * lendablePercent) / 100);
     const borrowing = config.spec.limited?.borrowingLimitPercent;
-    const upperBound = nominalSeats + (borrowing === undefined ? this.#options.seats : Math.round((nominalSeats * borrowing) / 100));
+    const upperBound =
+      nominalSeats +
+      (borrowing === undefined
+        ? this.#options.seats
+        : Math.round((nominalSeats * borrowing) / 100));
     const { queues, queueLengthLimit = 0 } = config.spec.limited?.limitResponse?.queuing ?? {};
     const queuing = queues ? { queues, lengthLimit: queueLengthLimit } : undefined;
     const existingLevel = this.#levels.get(name);
     if (existingLevel) {
       existingLevel.queues.configure(queuing);
-      Object.assign(existingLevel, { config, nominalSeats, lowerBound: nominalSeats - lendable, upperBound });
+      Object.assign(existingLevel, {
+        config,
+        nominalSeats,
+        lowerBound: nominalSeats - lendable,
+        upperBound,
+      });
       return;
     }
     const queueSet = new QueueSet(
-      config.spec.type === "Exempt" ? Number.POSITIVE_INFINITY : nominalSeats - Math.trunc(lendable / 2),
+      config.spec.type === "Exempt"
+        ? Number.POSITIVE_INFINITY
+        : nominalSeats - Math.trunc(lendable / 2),
       queuing,
     );
     this.#levels.set(name, {
@@ -241,14 +289,19 @@ export class FlowController {
     const limited: { level: PriorityLevelState; lowerBound: number; target: number }[] = [];
     for (const level of all) {
       const { highWatermark, smoothed } = level.demand.endPeriod(now);
-      if (level.config.spec.type === "Exempt") availableSeats -= Math.max(level.lowerBound, highWatermark);
+      if (level.config.spec.type === "Exempt")
+        availableSeats -= Math.max(level.lowerBound, highWatermark);
       else {
         const lowerBound = Math.max(level.lowerBound, Math.min(level.nominalSeats, highWatermark));
         limited.push({ level, lowerBound, target: Math.max(lowerBound, smoothed) });
       }
     }
-    const sum = (of: (l: (typeof limited)[number]) => number) => limited.reduce((total, l) => total + of(l), 0);
-    const [configuredMinimum, demandedMinimum] = [sum((l) => l.level.lowerBound), sum((l) => l.lowerBound)];
+    const sum = (of: (l: (typeof limited)[number]) => number) =>
+      limited.reduce((total, l) => total + of(l), 0);
+    const [configuredMinimum, demandedMinimum] = [
+      sum((l) => l.level.lowerBound),
+      sum((l) => l.lowerBound),
+    ];
     // Exempt levels are served first, and may leave less than the other levels' minimums.
     const demandFraction =
       availableSeats <= configuredMinimum
@@ -260,13 +313,19 @@ export class FlowController {
       demandFraction === undefined
         ? allocate(
             nominal,
-            limited.map(({ lowerBound, target, level }) => ({ lowerBound, target, upperBound: level.upperBound })),
+            limited.map(({ lowerBound, target, level }) => ({
+              lowerBound,
+              target,
+              upperBound: level.upperBound,
+            })),
           )
         : undefined;
     this.metrics.fairFraction = allocation?.fairFraction ?? 0;
     limited.forEach(({ level, lowerBound }, i) => {
       level.queues.limit = Math.round(
-        allocation ? allocation.seats[i]! : level.lowerBound + (lowerBound - level.lowerBound) * demandFraction!,
+        allocation
+          ? allocation.seats[i]!
+          : level.lowerBound + (lowerBound - level.lowerBound) * demandFraction!,
       );
       level.queues.dispatch(now);
     });

@@ -30,7 +30,10 @@ export class FairnessMetrics {
   fairFraction = 0;
   readonly #set = new MetricSet();
   readonly histograms = this.#set.histograms;
-  readonly #dispatched = this.#set.counter(`${PREFIX}_dispatched_requests_total`, "Number of requests that began executing.");
+  readonly #dispatched = this.#set.counter(
+    `${PREFIX}_dispatched_requests_total`,
+    "Number of requests that began executing.",
+  );
   readonly #rejected = this.#set.counter(
     `${PREFIX}_rejected_requests_total`,
     "Number of requests rejected by API Priority and Fairness, by reason.",
@@ -49,28 +52,67 @@ export class FairnessMetrics {
     `${PREFIX}_seat_fair_frac`,
     "Fraction of its target seats that each priority level gets, within its bounds.",
   );
-  readonly #queued = this.#set.gauge(`${PREFIX}_current_inqueue_requests`, "Number of requests waiting in queues.");
-  readonly #queuedSeats = this.#set.gauge(`${PREFIX}_current_inqueue_seats`, "Number of seats that queued requests are waiting for.");
-  readonly #executing = this.#set.gauge(`${PREFIX}_current_executing_requests`, "Number of requests currently executing.");
-  readonly #executingSeats = this.#set.gauge(`${PREFIX}_current_executing_seats`, "Number of seats occupied by executing requests.");
+  readonly #queued = this.#set.gauge(
+    `${PREFIX}_current_inqueue_requests`,
+    "Number of requests waiting in queues.",
+  );
+  readonly #queuedSeats = this.#set.gauge(
+    `${PREFIX}_current_inqueue_seats`,
+    "Number of seats that queued requests are waiting for.",
+  );
+  readonly #executing = this.#set.gauge(
+    `${PREFIX}_current_executing_requests`,
+    "Number of requests currently executing.",
+  );
+  readonly #executingSeats = this.#set.gauge(
+    `${PREFIX}_current_executing_seats`,
+    "Number of seats occupied by executing requests.",
+  );
   readonly #gauges = (
     [
-      ["nominal_limit_seats", "Nominal number of seats of the priority level, from its share.", (l) => l.nominalSeats],
-      ["lower_limit_seats", "Lower bound on the number of seats of the priority level.", (l) => l.lowerBound],
-      ["upper_limit_seats", "Upper bound on the number of seats of the priority level, including borrowed ones.", (l) => l.upperBound],
+      [
+        "nominal_limit_seats",
+        "Nominal number of seats of the priority level, from its share.",
+        (l) => l.nominalSeats,
+      ],
+      [
+        "lower_limit_seats",
+        "Lower bound on the number of seats of the priority level.",
+        (l) => l.lowerBound,
+      ],
+      [
+        "upper_limit_seats",
+        "Upper bound on the number of seats of the priority level, including borrowed ones.",
+        (l) => l.upperBound,
+      ],
       [
         "current_limit_seats",
         "Current number of seats that the priority level may use.",
         (l) => (Number.isFinite(l.queues.limit) ? l.queues.limit : l.demand.stats.highWatermark),
       ],
-      ["demand_seats_high_watermark", "Highest seat demand in the last adjustment period.", (l) => l.demand.stats.highWatermark],
-      ["demand_seats_average", "Average seat demand in the last adjustment period.", (l) => l.demand.stats.average],
-      ["demand_seats_stdev", "Standard deviation of seat demand in the last adjustment period.", (l) => l.demand.stats.deviation],
+      [
+        "demand_seats_high_watermark",
+        "Highest seat demand in the last adjustment period.",
+        (l) => l.demand.stats.highWatermark,
+      ],
+      [
+        "demand_seats_average",
+        "Average seat demand in the last adjustment period.",
+        (l) => l.demand.stats.average,
+      ],
+      [
+        "demand_seats_stdev",
+        "Standard deviation of seat demand in the last adjustment period.",
+        (l) => l.demand.stats.deviation,
+      ],
       ["demand_seats_smoothed", "Smoothed seat demand.", (l) => l.demand.stats.smoothed],
     ] as const satisfies [string, string, (l: PriorityLevelState) => number][]
   ).map(([name, help, value]) => ({ gauge: this.#set.gauge(`${PREFIX}_${name}`, help), value }));
 
-  /** @param change 1 when a request enters a queue, -1 when it leaves it, and 0 for one that does not wait */
+  /**
+   * @param change 1 when a request enters a queue, -1 when it leaves it, and 0 for one that does
+   *   not wait
+   */
   addQueued(labels: FlowLabels, seats: number, change: number): void {
     this.#queued.inc(change, labels.flow);
     this.#queuedSeats.inc(change * seats, labels.flow);
@@ -97,7 +139,9 @@ export class FairnessMetrics {
 
   text(levels: Iterable<PriorityLevelState>): string {
     this.#fairFractionGauge.set(this.fairFraction);
-    for (const level of levels) for (const { gauge, value } of this.#gauges) gauge.set(value(level), { priority_level: level.name });
+    for (const level of levels)
+      for (const { gauge, value } of this.#gauges)
+        gauge.set(value(level), { priority_level: level.name });
     return this.#set.text();
   }
 }

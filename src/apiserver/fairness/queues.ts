@@ -1,5 +1,6 @@
-// Fair queuing within a priority level (k8s.io/apiserver/pkg/util/flowcontrol/fairqueuing/queueset). The caller passes
-// the time, so that tests can simulate it.
+// Fair queuing within a priority level
+// (k8s.io/apiserver/pkg/util/flowcontrol/fairqueuing/queueset). The caller passes the time, so that
+// tests can simulate it.
 
 /** Milliseconds that a request is charged until its real duration is known. */
 const ESTIMATED_DURATION = 3;
@@ -21,7 +22,9 @@ interface Queue {
   executing: number;
   /** The seats of the queue's executing and waiting requests. */
   load: number;
-  /** The virtual start time of the next request. It is lower for queues that have had less service. */
+  /**
+   * The virtual start time of the next request. It is lower for queues that have had less service.
+   */
   virtualStart: number;
 }
 
@@ -53,10 +56,14 @@ export class QueueSet {
     this.configure(queuing);
   }
 
-  /** Applies a queuing configuration. If the queue count shrinks, the extra queues get no new requests but are still drained. */
+  /**
+   * Applies a queuing configuration. If the queue count shrinks, the extra queues get no new
+   * requests but are still drained.
+   */
   configure(queuing: Queuing | undefined): void {
     this.#queuing = queuing;
-    while (this.#queues.length < (queuing?.queues ?? 0)) this.#queues.push({ waiting: [], executing: 0, load: 0, virtualStart: 0 });
+    while (this.#queues.length < (queuing?.queues ?? 0))
+      this.#queues.push({ waiting: [], executing: 0, load: 0, virtualStart: 0 });
   }
 
   /** @param hand the indexes of the queues that shuffle sharding assigned to the request's flow */
@@ -64,12 +71,14 @@ export class QueueSet {
     this.#advanceTime(now);
     if (!this.#queuing) {
       // As upstream, a level without seats or queues executes one request at a time.
-      if (!this.#canAccommodate(request.seats) && (this.limit > 0 || this.executing > 0)) return "concurrency-limit";
+      if (!this.#canAccommodate(request.seats) && (this.limit > 0 || this.executing > 0))
+        return "concurrency-limit";
       this.#begin(request, undefined, now);
       return "execute";
     }
     const queue = this.#shortest(hand);
-    if (queue.waiting.length >= this.#queuing.lengthLimit && this.seatsInUse >= this.limit) return "queue-full";
+    if (queue.waiting.length >= this.#queuing.lengthLimit && this.seatsInUse >= this.limit)
+      return "queue-full";
     if (!this.#active.has(queue)) {
       this.#active.add(queue);
       queue.virtualStart = this.#virtualTime;
@@ -129,7 +138,9 @@ export class QueueSet {
 
   /** A request that needs more seats than the limit runs alone. */
   #canAccommodate(seats: number): boolean {
-    return seats > this.limit ? this.seatsInUse === 0 && this.limit > 0 : this.seatsInUse + seats <= this.limit;
+    return seats > this.limit
+      ? this.seatsInUse === 0 && this.limit > 0
+      : this.seatsInUse + seats <= this.limit;
   }
 
   #begin(request: QueueRequest, queue: Queue | undefined, now: number): void {
@@ -163,7 +174,10 @@ export class QueueSet {
   /** Virtual time advances at the rate at which each active queue is served. */
   #advanceTime(now: number): void {
     const active = this.#active.size;
-    if (active) this.#virtualTime += ((now - this.#updatedAt) * Math.min(this.seatsInUse + this.waitingSeats, this.limit)) / active;
+    if (active)
+      this.#virtualTime +=
+        ((now - this.#updatedAt) * Math.min(this.seatsInUse + this.waitingSeats, this.limit)) /
+        active;
     this.#updatedAt = now;
   }
 }

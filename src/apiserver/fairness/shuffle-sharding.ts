@@ -1,5 +1,5 @@
-// Shuffle sharding gives each flow a few of a level's queues, so that a heavy flow rarely affects others
-// (k8s.io/apiserver/pkg/util/shufflesharding).
+// Shuffle sharding gives each flow a few of a level's queues, so that a heavy flow rarely affects
+// others (k8s.io/apiserver/pkg/util/shufflesharding).
 import { createHash } from "../../platform/hash.ts";
 
 /** Hashes a flow's identifier. */

@@ -1,10 +1,16 @@
 import type { FaultInjector } from "./injector.ts";
 import type { KubectlDeletions } from "./kubectl-deletions.ts";
 
-/** The fault injection and clock controls that a test cluster's API server exposes to clients (proto/kubun/test). */
+/**
+ * The fault injection and clock controls that a test cluster's API server exposes to clients
+ * (proto/kubun/test).
+ */
 export interface TestControls {
   readonly faults: FaultInjector;
-  /** The simulated clock. Undefined if the cluster has real nodes, because their clocks cannot be advanced. */
+  /**
+   * The simulated clock. Undefined if the cluster has real nodes, because their clocks cannot be
+   * advanced.
+   */
   readonly clock?: { now(): number; advance(ms: number): Promise<void> } | undefined;
   /** Set in a cluster that empties deleted namespaces as early as it can. */
   readonly kubectlDeletions?: KubectlDeletions;

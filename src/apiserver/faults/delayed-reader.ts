@@ -1,7 +1,10 @@
 // Delays the events of a watch, preserving their order.
 import type { Clock } from "../../platform/time/clock.ts";
 
-/** The maximum number of buffered items. At this limit the watch is closed, just like a watch whose client reads too slowly. */
+/**
+ * The maximum number of buffered items. At this limit the watch is closed, just like a watch whose
+ * client reads too slowly.
+ */
 const MAX_PENDING = 10_000;
 
 export class DelayedReader<T> {
@@ -15,7 +18,8 @@ export class DelayedReader<T> {
 
   /**
    * @param read resolves with the next item, or with undefined at the end
-   * @param lag returns the current delay in milliseconds. Infinity holds back all items until the delay changes.
+   * @param lag returns the current delay in milliseconds. Infinity holds back all items until the
+   *   delay changes.
    */
   constructor(read: () => Promise<T | undefined>, lag: () => number, clock: Clock) {
     this.#read = read;
@@ -24,13 +28,15 @@ export class DelayedReader<T> {
   }
 
   /**
-   * Resolves with the next item once its delay has passed. The end of the watch is not delayed: the client gets the missed events when it
-   * resumes.
+   * Resolves with the next item once its delay has passed. The end of the watch is not delayed: the
+   * client gets the missed events when it resumes.
    */
   async next(): Promise<T | undefined> {
     for (;;) {
       const [first] = this.#pending;
-      const wait = first ? first.arrived + this.#lag() - this.#clock.elapsed() : Number.POSITIVE_INFINITY;
+      const wait = first
+        ? first.arrived + this.#lag() - this.#clock.elapsed()
+        : Number.POSITIVE_INFINITY;
       if (wait <= 0) return this.#pending.shift()!.item;
       if (this.#end || this.#pending.length >= MAX_PENDING) return this.#end;
       this.#readAhead();

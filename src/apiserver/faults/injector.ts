@@ -1,4 +1,5 @@
-// Applies a test cluster's fault injection rules, both to HTTP requests and to requests from in-process clients.
+// Applies a test cluster's fault injection rules, both to HTTP requests and to requests from
+// in-process clients.
 
 import type { StatusError } from "../../api/status.ts";
 import { checkFaultRule, type FaultRule, type InjectedFault } from "../../client/fault-rule.ts";
@@ -32,9 +33,11 @@ export interface RegisteredWatch<T> {
 }
 
 const endsWatches = ({ type }: FaultRule): boolean => type === "drop" || type === "expire";
-const actsOnWatches = (rule: FaultRule): boolean => endsWatches(rule) || rule.type === "lag" || rule.type === "hold";
+const actsOnWatches = (rule: FaultRule): boolean =>
+  endsWatches(rule) || rule.type === "lag" || rule.type === "hold";
 
-const lagOf = ({ rule }: ActiveFault): number => (rule.type === "hold" ? Number.POSITIVE_INFINITY : (rule.delayMs ?? 0));
+const lagOf = ({ rule }: ActiveFault): number =>
+  rule.type === "hold" ? Number.POSITIVE_INFINITY : (rule.delayMs ?? 0);
 
 function release(fault: ActiveFault, watch: OpenWatch): void {
   if (watch.delayedBy.delete(fault)) watch.events.wake();
@@ -67,10 +70,20 @@ export class FaultInjector {
   /** Throws a RangeError for a rule that is not valid. */
   add(rule: FaultRule): InjectedFault {
     checkFaultRule(rule);
-    const fault: ActiveFault = { id: ++this.#lastId, rule: structuredClone(rule), matched: 0, hits: 0, waiting: new Set() };
+    const fault: ActiveFault = {
+      id: ++this.#lastId,
+      rule: structuredClone(rule),
+      matched: 0,
+      hits: 0,
+      waiting: new Set(),
+    };
     this.#faults.set(fault.id, fault);
     const matchingWatches =
-      actsOnWatches(rule) && !rule.nth ? [...this.#watches].filter(({ request }) => matches(rule, { ...request, needsHistory: true })) : [];
+      actsOnWatches(rule) && !rule.nth
+        ? [...this.#watches].filter(({ request }) =>
+            matches(rule, { ...request, needsHistory: true }),
+          )
+        : [];
     if (matchingWatches.length > 0) fault.hits++;
     for (const watch of matchingWatches) this.#applyToWatch(fault, watch);
     return snapshot(fault);
@@ -94,10 +107,14 @@ export class FaultInjector {
     for (const id of [...this.#faults.keys()]) this.remove(id);
   }
 
-  /** Applies the rules to a request before it is handled: waits out their delays, and rejects with the first error. */
+  /**
+   * Applies the rules to a request before it is handled: waits out their delays, and rejects with
+   * the first error.
+   */
   async admit(request: FaultTarget): Promise<void> {
     for (const fault of this.#faults.values()) {
-      const actsLater = fault.rule.type === "lost" || (request.verb === "watch" && actsOnWatches(fault.rule));
+      const actsLater =
+        fault.rule.type === "lost" || (request.verb === "watch" && actsOnWatches(fault.rule));
       if (actsLater || !shouldInject(fault, request)) continue;
       if (fault.rule.delayMs) await new Promise<void>((resolve) => this.#delay(fault, resolve));
       const error = errorOf(fault.rule, request);
@@ -105,9 +122,14 @@ export class FaultInjector {
     }
   }
 
-  /** Applies the rules to a write that has succeeded, and rejects if a "lost" rule simulates a lost response. */
+  /**
+   * Applies the rules to a write that has succeeded, and rejects if a "lost" rule simulates a lost
+   * response.
+   */
   async afterWrite(request: FaultTarget): Promise<void> {
-    const fault = [...this.#faults.values()].find((each) => each.rule.type === "lost" && shouldInject(each, request));
+    const fault = [...this.#faults.values()].find(
+      (each) => each.rule.type === "lost" && shouldInject(each, request),
+    );
     if (fault?.rule.delayMs) await new Promise<void>((resolve) => this.#delay(fault, resolve));
     if (fault) throw errorOf(fault.rule, request);
   }
@@ -115,11 +137,20 @@ export class FaultInjector {
   /**
    * Registers an open watch, so that fault rules can terminate it or delay its events.
    * @param next returns the watch's next events, or undefined once the watch has ended
-   * @param end terminates the watch. Called at most once, possibly synchronously. The error is undefined for a "drop" rule.
+   * @param end terminates the watch. Called at most once, possibly synchronously. The error is
+   *   undefined for a "drop" rule.
    */
-  registerWatch<T>(request: FaultTarget, next: () => Promise<T | undefined>, end: OpenWatch["end"]): RegisteredWatch<T> {
+  registerWatch<T>(
+    request: FaultTarget,
+    next: () => Promise<T | undefined>,
+    end: OpenWatch["end"],
+  ): RegisteredWatch<T> {
     const delayedBy = new Set<ActiveFault>();
-    const events = new DelayedReader(next, () => Math.max(0, ...Array.from(delayedBy, lagOf)), this.#clock);
+    const events = new DelayedReader(
+      next,
+      () => Math.max(0, ...Array.from(delayedBy, lagOf)),
+      this.#clock,
+    );
     const watch = { request, delayedBy, events, end };
     this.#watches.add(watch);
     for (const fault of this.#faults.values()) {
@@ -133,7 +164,8 @@ export class FaultInjector {
   #applyToWatch(fault: ActiveFault, watch: OpenWatch): void {
     if (endsWatches(fault.rule)) return this.#end(fault, watch);
     watch.delayedBy.add(fault);
-    if (fault.rule.type === "hold" && fault.rule.delayMs) this.#delay(fault, () => release(fault, watch));
+    if (fault.rule.type === "hold" && fault.rule.delayMs)
+      this.#delay(fault, () => release(fault, watch));
   }
 
   #end(fault: ActiveFault, watch: OpenWatch): void {

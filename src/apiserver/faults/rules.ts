@@ -9,8 +9,8 @@ export interface FaultTarget extends Target {
   /** The RBAC verb, such as "list" or "create". */
   readonly verb: string;
   /**
-   * Whether the request continues from an earlier resource version, which can have expired: an open or resumed watch, or a later page of
-   * a list.
+   * Whether the request continues from an earlier resource version, which can have expired: an open
+   * or resumed watch, or a later page of a list.
    */
   readonly needsHistory: boolean;
 }
@@ -22,26 +22,39 @@ interface Position {
 }
 
 /** Whether a list or a watch with these options needs the history of its resource. */
-export function needsHistory(verb: string, { resourceVersion, resourceVersionMatch, continue: token }: Position): boolean {
+export function needsHistory(
+  verb: string,
+  { resourceVersion, resourceVersionMatch, continue: token }: Position,
+): boolean {
   if (verb === "list") return Boolean(token) || resourceVersionMatch === "Exact";
   // With resourceVersionMatch, the watch requests initial events.
   return verb === "watch" && Number(resourceVersion) > 0 && !resourceVersionMatch;
 }
 
 const isComponent = (user: string): boolean =>
-  user.startsWith("system:") && !user.startsWith("system:serviceaccount:") && user !== "system:anonymous";
+  user.startsWith("system:") &&
+  !user.startsWith("system:serviceaccount:") &&
+  user !== "system:anonymous";
 
-const allows = (values: readonly string[] | undefined, value = ""): boolean => !values?.length || values.includes(value);
+const allows = (values: readonly string[] | undefined, value = ""): boolean =>
+  !values?.length || values.includes(value);
 
 function isResource(pattern: string, { group, resource, subresource = "" }: Target): boolean {
   const [name, sub = ""] = pattern.split("/");
-  return (name === resource || name === `${resource}.${group}`) && (sub === "*" || sub === subresource);
+  return (
+    (name === resource || name === `${resource}.${group}`) && (sub === "*" || sub === subresource)
+  );
 }
 
 function typeApplies({ type, verbs }: FaultRule, request: FaultTarget): boolean {
   if (type === "expire") return request.needsHistory;
   if (verbsByFaultType[type]) return verbsByFaultType[type].includes(request.verb as FaultVerb);
-  return type !== "conflict" || Boolean(verbs?.length) || request.verb === "update" || request.verb === "patch";
+  return (
+    type !== "conflict" ||
+    Boolean(verbs?.length) ||
+    request.verb === "update" ||
+    request.verb === "patch"
+  );
 }
 
 export function matches(rule: FaultRule, request: FaultTarget): boolean {
@@ -55,7 +68,10 @@ export function matches(rule: FaultRule, request: FaultTarget): boolean {
   );
 }
 
-/** The Status reason for each HTTP code. Client helpers such as apierrors.IsNotFound classify errors by their reason. */
+/**
+ * The Status reason for each HTTP code. Client helpers such as apierrors.IsNotFound classify errors
+ * by their reason.
+ */
 const reasons: Readonly<Record<number, string>> = {
   400: "BadRequest",
   401: "Unauthorized",
@@ -74,20 +90,37 @@ const reasons: Readonly<Record<number, string>> = {
   504: "Timeout",
 };
 
-const MODIFIED = "the object has been modified; please apply your changes to the latest version and try again";
+const MODIFIED =
+  "the object has been modified; please apply your changes to the latest version and try again";
 
-function defaultError({ type, code, retryAfterSeconds }: FaultRule, request: FaultTarget): StatusError | undefined {
+function defaultError(
+  { type, code, retryAfterSeconds }: FaultRule,
+  request: FaultTarget,
+): StatusError | undefined {
   if (type === "conflict") return conflict(request, request.name ?? "", MODIFIED);
-  if (type === "throttle") return tooManyRequests("Too many requests, please try again later.", retryAfterSeconds || 1);
+  if (type === "throttle")
+    return tooManyRequests("Too many requests, please try again later.", retryAfterSeconds || 1);
   if (type === "expire") return gone("too old resource version");
   if (type !== "error" && type !== "lost") return undefined;
   const status = code || (type === "lost" ? 504 : 500);
-  const failure = { kind: "Status", apiVersion: "v1", metadata: {}, status: "Failure", message: "injected fault" };
-  return new StatusError({ ...failure, reason: reasons[status], code: status } as StatusError["status"]);
+  const failure = {
+    kind: "Status",
+    apiVersion: "v1",
+    metadata: {},
+    status: "Failure",
+    message: "injected fault",
+  };
+  return new StatusError({
+    ...failure,
+    reason: reasons[status],
+    code: status,
+  } as StatusError["status"]);
 }
 
 /** The error that a rule injects, or undefined if its type injects none. */
 export function errorOf(rule: FaultRule, request: FaultTarget): StatusError | undefined {
   const error = defaultError(rule, request);
-  return error && rule.message ? new StatusError({ ...error.status, message: rule.message }) : error;
+  return error && rule.message
+    ? new StatusError({ ...error.status, message: rule.message })
+    : error;
 }

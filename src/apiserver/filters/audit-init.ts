@@ -3,8 +3,8 @@ import { statusCodeOf } from "../http/reply.ts";
 import type { Filter } from "./context.ts";
 
 /**
- * Gives every request an Audit-Id, and audits the response. `withAudit` cannot do the latter, because it does not see the response to
- * a failed authentication or a timeout.
+ * Gives every request an Audit-Id, and audits the response. `withAudit` cannot do the latter,
+ * because it does not see the response to a failed authentication or a timeout.
  */
 export const withAuditInit: Filter = async (c, next) => {
   const { incoming } = c.env;

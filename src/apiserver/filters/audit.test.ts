@@ -11,14 +11,23 @@ import type { Filter } from "./context.ts";
 async function eventsOf(line: string, authenticate: Filter): Promise<unknown[]> {
   const events: unknown[] = [];
   const begin: Audit["begin"] = (request) =>
-    new AuditRecord(request, { level: "Metadata", omitStages: [], omitManagedFields: false }, ({ json }) => {
-      const { stage, user, responseStatus } = JSON.parse(json);
-      events.push([stage, user.username, responseStatus.code]);
-      return true;
-    });
+    new AuditRecord(
+      request,
+      { level: "Metadata", omitStages: [], omitManagedFields: false },
+      ({ json }) => {
+        const { stage, user, responseStatus } = JSON.parse(json);
+        events.push([stage, user.username, responseStatus.code]);
+        return true;
+      },
+    );
   const audit = { begin, waitForDelivery: (_: AuditRecord) => undefined } as Audit;
   const request = requestOf(line);
-  await chainOf([withAuditInit, withFailedAuthenticationAudit(audit), authenticate, withAudit(audit)])(request);
+  await chainOf([
+    withAuditInit,
+    withFailedAuthenticationAudit(audit),
+    authenticate,
+    withAudit(audit),
+  ])(request);
   events.push("sent");
   request.done();
   return events;
@@ -30,7 +39,10 @@ const asBob: Filter = (c, next) => {
 };
 
 test("a response is audited before it is sent, and a watch again when it ends", async () => {
-  expect(await eventsOf("GET /api/v1/pods", asBob)).toEqual([["ResponseComplete", "bob", 200], "sent"]);
+  expect(await eventsOf("GET /api/v1/pods", asBob)).toEqual([
+    ["ResponseComplete", "bob", 200],
+    "sent",
+  ]);
   expect(await eventsOf("GET /api/v1/pods?watch=1", asBob)).toEqual([
     ["ResponseStarted", "bob", 200],
     "sent",
@@ -39,5 +51,8 @@ test("a response is audited before it is sent, and a watch again when it ends", 
 });
 
 test("a failed authentication is audited once, without a user", async () => {
-  expect(await eventsOf("GET /api", () => Promise.reject(unauthorized()))).toEqual([["ResponseStarted", undefined, 401], "sent"]);
+  expect(await eventsOf("GET /api", () => Promise.reject(unauthorized()))).toEqual([
+    ["ResponseStarted", undefined, 401],
+    "sent",
+  ]);
 });

@@ -7,7 +7,11 @@ import type { ApiContext, Filter } from "./context.ts";
 
 const noUser: UserInfo = { name: "", groups: [] };
 
-function beginRecord(audit: Audit, c: ApiContext, user: UserInfo | undefined): AuditRecord | undefined {
+function beginRecord(
+  audit: Audit,
+  c: ApiContext,
+  user: UserInfo | undefined,
+): AuditRecord | undefined {
   const { incoming } = c.env;
   incoming.audit = audit.begin({
     id: c.get("auditId"),
@@ -20,7 +24,10 @@ function beginRecord(audit: Audit, c: ApiContext, user: UserInfo | undefined): A
   return incoming.audit;
 }
 
-/** Begins the audit record of an authenticated request. Later filters and the handler add their decisions to it. */
+/**
+ * Begins the audit record of an authenticated request. Later filters and the handler add their
+ * decisions to it.
+ */
 export const withAudit =
   (audit: Audit): Filter =>
   async (c, next) => {
@@ -29,7 +36,10 @@ export const withAudit =
     await next();
   };
 
-/** Begins the audit record of a request that ended before `withAudit`: its credentials or its `?timeout=` were rejected. */
+/**
+ * Begins the audit record of a request that ended before `withAudit`: its credentials or its
+ * `?timeout=` were rejected.
+ */
 export const withFailedAuthenticationAudit =
   (audit: Audit): Filter =>
   async (c, next) => {

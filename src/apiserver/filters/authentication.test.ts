@@ -7,7 +7,10 @@ import { withAuthentication } from "./authentication.ts";
 
 const filter = withAuthentication(
   {
-    authenticator: { authenticate: async ({ authorization }) => (authorization ? { name: "bob", groups: [] } : anonymous) },
+    authenticator: {
+      authenticate: async ({ authorization }) =>
+        authorization ? { name: "bob", groups: [] } : anonymous,
+    },
     revocation: { check: () => undefined },
     allowsAnonymous: (path) => path === "/healthz",
   },

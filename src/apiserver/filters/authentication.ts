@@ -34,7 +34,11 @@ export function withAuthentication(options: AuthenticationOptions, metrics: ApiM
     let user = incoming.preauthenticatedUser ?? options.frontProxy?.authenticate(incoming);
     if (!user) {
       const { certificate, certificateError } = incoming;
-      user = await options.authenticator.authenticate({ certificate, certificateError, authorization: incoming.header("authorization") });
+      user = await options.authenticator.authenticate({
+        certificate,
+        certificateError,
+        authorization: incoming.header("authorization"),
+      });
       admit(user, incoming, c.get("requestInfo"));
     }
     c.set("authenticatedUser", user);

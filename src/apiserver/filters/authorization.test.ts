@@ -10,7 +10,9 @@ test("a non-resource URL is authorized by its method and its decoded path", asyn
     asked.push(attributes);
     throw forbidden({ resource: "" }, "", "no");
   };
-  const reply = await chainOf([withAuthorization({ authorizeAttributes })])(requestOf("HEAD /%6detrics?a=b"));
+  const reply = await chainOf([withAuthorization({ authorizeAttributes })])(
+    requestOf("HEAD /%6detrics?a=b"),
+  );
   expect(reply.code).toBe(403);
   expect(asked).toMatchObject([{ user: { name: "alice" }, verb: "head", path: "/metrics" }]);
 });

@@ -4,8 +4,9 @@ import type { Api } from "../verbs/api.ts";
 import type { Filter } from "./context.ts";
 
 /**
- * Authorizes a non-resource URL. A resource request is authorized with the same `requestInfo.target` by the method of `Api` that
- * serves it, because in-process clients call those methods too.
+ * Authorizes a non-resource URL. A resource request is authorized with the same
+ * `requestInfo.target` by the method of `Api` that serves it, because in-process clients call those
+ * methods too.
  */
 export const withAuthorization =
   (api: Pick<Api, "authorizeAttributes">): Filter =>

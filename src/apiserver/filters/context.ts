@@ -6,7 +6,10 @@ import type { RequestInfo } from "../http/request-info.ts";
 import type { Warnings } from "../http/warnings.ts";
 import type { UserInfo } from "../model/request.ts";
 
-/** What the caller wants: a response, an upgraded connection, or only to know whether the request would be allowed. */
+/**
+ * What the caller wants: a response, an upgraded connection, or only to know whether the request
+ * would be allowed.
+ */
 export type Purpose = "response" | "upgrade" | "authorization";
 
 export interface ApiEnv {
@@ -14,11 +17,17 @@ export interface ApiEnv {
     /** Read this in place of `c.req`, whose URL is not decoded as Go decodes it. */
     incoming: Incoming;
     purpose: Purpose;
-    /** The only parse of the URL, or why it is malformed. Both the route and the variable `requestInfo` come from it. */
+    /**
+     * The only parse of the URL, or why it is malformed. Both the route and the variable
+     * `requestInfo` come from it.
+     */
     parsed: RequestInfo | StatusError;
     inProcessUser: UserInfo | undefined;
   };
-  /** Each variable is set by one filter. The filters before that one find it unset if the request has not come so far. */
+  /**
+   * Each variable is set by one filter. The filters before that one find it unset if the request
+   * has not come so far.
+   */
   Variables: {
     auditId: string;
     requestInfo: RequestInfo;
@@ -39,7 +48,10 @@ export interface ApiEnv {
 export type ApiContext = Context<ApiEnv>;
 export type Filter = MiddlewareHandler<ApiEnv>;
 
-/** Sets the response. Assigning to `c.res` a second time would copy it into a plain Response, which loses a Reply's payload. */
+/**
+ * Sets the response. Assigning to `c.res` a second time would copy it into a plain Response, which
+ * loses a Reply's payload.
+ */
 export function replaceResponse(c: ApiContext, response: Response): void {
   c.res = undefined;
   c.res = response;

@@ -6,9 +6,16 @@ import { chainOf, requestOf } from "../testing/filters.ts";
 import { withFaultInjection } from "./faults.ts";
 
 test("a lost response replaces only the success of a resource request", async () => {
-  const losesResponses = { admit: async () => {}, afterWrite: () => Promise.reject(timeout("lost")) } as unknown as FaultInjector;
+  const losesResponses = {
+    admit: async () => {},
+    afterWrite: () => Promise.reject(timeout("lost")),
+  } as unknown as FaultInjector;
   const codeOf = async (line: string, code: number) =>
-    (await chainOf([withFaultInjection(losesResponses)], () => textReply(code, ""))(requestOf(line))).code;
+    (
+      await chainOf([withFaultInjection(losesResponses)], () => textReply(code, ""))(
+        requestOf(line),
+      )
+    ).code;
   expect(await codeOf("POST /api/v1/nodes", 201)).toBe(504);
   expect(await codeOf("POST /api/v1/nodes", 409)).toBe(409);
   expect(await codeOf("GET /version", 200)).toBe(200);

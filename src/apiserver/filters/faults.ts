@@ -4,15 +4,25 @@ import type { KubectlDeletions } from "../faults/kubectl-deletions.ts";
 import { needsHistory } from "../faults/rules.ts";
 import type { Filter } from "./context.ts";
 
-/** Waits out injected delays, and answers with injected errors. Non-resource requests are never affected. */
+/**
+ * Waits out injected delays, and answers with injected errors. Non-resource requests are never
+ * affected.
+ */
 export const withFaultInjection =
   (faults: FaultInjector): Filter =>
   async (c, next) => {
     const { incoming } = c.env;
     const { target, query, watch, verb } = c.get("requestInfo");
     if (!target || !verb) return next();
-    const request = { ...target, user: c.get("user").name, verb, needsHistory: needsHistory(verb, Object.fromEntries(query)) };
-    if (watch) incoming.registerWatchForFaults = (nextEvent, end) => faults.registerWatch(request, nextEvent, end);
+    const request = {
+      ...target,
+      user: c.get("user").name,
+      verb,
+      needsHistory: needsHistory(verb, Object.fromEntries(query)),
+    };
+    if (watch)
+      incoming.registerWatchForFaults = (nextEvent, end) =>
+        faults.registerWatch(request, nextEvent, end);
     await faults.admit(request);
     await next();
     // This rejects if a rule simulates a lost response.

@@ -13,11 +13,15 @@ const asBob: Filter = (c, next) => {
 const onlyAsCarol = new Impersonation(({ resource }) => {
   if (resource?.name !== "carol") throw forbidden({ resource: "users" }, "", "no");
 }, false);
-const chain = chainOf([asBob, withImpersonation(onlyAsCarol)], (c) => textReply(200, c.get("user").name));
+const chain = chainOf([asBob, withImpersonation(onlyAsCarol)], (c) =>
+  textReply(200, c.get("user").name),
+);
 
 test("a request acts as its authenticated user, or as one whom that user may impersonate", async () => {
   expect((await chain(requestOf("GET /api"))).payload).toBe("bob");
-  expect((await chain(requestOf("GET /api", { "impersonate-user": "carol" }))).payload).toBe("carol");
+  expect((await chain(requestOf("GET /api", { "impersonate-user": "carol" }))).payload).toBe(
+    "carol",
+  );
   expect((await chain(requestOf("GET /api", { "impersonate-user": "dave" }))).code).toBe(403);
   expect((await chain(requestOf("GET /api", { "impersonate-group": "admins" }))).code).toBe(400);
 });

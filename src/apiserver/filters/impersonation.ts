@@ -23,7 +23,11 @@ export function parseImpersonationHeaders(incoming: Incoming): UserInfo | undefi
   return undefined;
 }
 
-async function impersonate(c: ApiContext, impersonation: Impersonation, requestedUser: UserInfo): Promise<void> {
+async function impersonate(
+  c: ApiContext,
+  impersonation: Impersonation,
+  requestedUser: UserInfo,
+): Promise<void> {
   const { incoming } = c.env;
   const authenticatedUser = c.get("authenticatedUser");
   const attributes = attributesOf(c.get("requestInfo"), incoming.method, authenticatedUser);

@@ -8,7 +8,10 @@ test.each([
   ["a string", "broken"],
 ])("throwing %s gives a Status with code 500", async (_, thrown) => {
   const reply = await chainOf([], () => Promise.reject(thrown))(requestOf("GET /api"));
-  expect(JSON.parse(String(reply.payload))).toMatchObject({ code: 500, message: expect.stringContaining("broken") });
+  expect(JSON.parse(String(reply.payload))).toMatchObject({
+    code: 500,
+    message: expect.stringContaining("broken"),
+  });
 });
 
 test("an error after the handler replaces its response, in the accepted media type", async () => {
@@ -17,5 +20,8 @@ test("an error after the handler replaces its response, in the accepted media ty
     throw forbidden({ resource: "pods" }, "a", "no");
   };
   const reply = await chainOf([failLate])(requestOf("GET /api", { accept: "application/yaml" }));
-  expect([reply.code, Buffer.from(reply.payload as Uint8Array).toString()]).toEqual([403, expect.stringContaining("reason: Forbidden\n")]);
+  expect([reply.code, Buffer.from(reply.payload as Uint8Array).toString()]).toEqual([
+    403,
+    expect.stringContaining("reason: Forbidden\n"),
+  ]);
 });

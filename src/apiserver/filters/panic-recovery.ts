@@ -16,7 +16,8 @@ export function errorResponse(error: unknown, incoming: Incoming, warnings?: War
   if (error instanceof StatusError) status = error;
   else {
     // Errors after a client disconnect are not logged.
-    if (!incoming.bodyReader.disconnected) log.error("Failed to handle request", error, { path: incoming.target });
+    if (!incoming.bodyReader.disconnected)
+      log.error("Failed to handle request", error, { path: incoming.target });
     status = internalError(error instanceof Error ? error.message : String(error));
   }
   incoming.audit?.logResponseStatus(status.status);
@@ -44,7 +45,10 @@ export function handleError(error: unknown, c: ApiContext): Response {
   return errorResponse(error, c.env.incoming, c.get("warnings"));
 }
 
-/** Answers 500 for a thrown value that is no Error, which Hono does not catch. Encodes every Status as the client accepts it. */
+/**
+ * Answers 500 for a thrown value that is no Error, which Hono does not catch. Encodes every Status
+ * as the client accepts it.
+ */
 export const withPanicRecovery: Filter = async (c, next) => {
   const { incoming, purpose } = c.env;
   try {
@@ -55,6 +59,7 @@ export const withPanicRecovery: Filter = async (c, next) => {
   const reply = c.res;
   const requestInfo: RequestInfo | undefined = c.get("requestInfo");
   if (!(reply instanceof ErrorReply) || !requestInfo || purpose !== "response") return;
-  // Fall back to JSON if the Status cannot be encoded as protobuf, which can happen with a Status from a webhook.
+  // Fall back to JSON if the Status cannot be encoded as protobuf, which can happen with a Status
+  // from a webhook.
   replaceResponse(c, await reply.inNegotiatedFormat(incoming, requestInfo).catch(() => reply));
 };

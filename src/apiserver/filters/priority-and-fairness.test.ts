@@ -5,7 +5,11 @@ import { withPriorityAndFairness } from "./priority-and-fairness.ts";
 
 test.each([
   ["a list holds its seat until it is sent", "/api/v1/pods", ["acquired", "answered", "released"]],
-  ["a watch holds its seat until it has started", "/api/v1/pods?watch=1", ["acquired", "released", "answered"]],
+  [
+    "a watch holds its seat until it has started",
+    "/api/v1/pods?watch=1",
+    ["acquired", "released", "answered"],
+  ],
   ["a log needs no seat", "/api/v1/namespaces/a/pods/b/log", ["answered"]],
 ])("%s", async (_, path, expected) => {
   const steps: string[] = [];

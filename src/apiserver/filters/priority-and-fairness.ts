@@ -4,7 +4,10 @@ import { attributesOf } from "../http/request-info.ts";
 import type { Resources } from "../registry/registry.ts";
 import type { Filter } from "./context.ts";
 
-/** Waits for seats at the request's priority level, or answers 429. Long-running requests other than watches are exempt. */
+/**
+ * Waits for seats at the request's priority level, or answers 429. Long-running requests other than
+ * watches are exempt.
+ */
 export const withPriorityAndFairness =
   (fairness: FlowController, resources: Pick<Resources, "find">): Filter =>
   async (c, next) => {
@@ -16,7 +19,9 @@ export const withPriorityAndFairness =
     const flow = fairness.classify(attributes);
     incoming.responseHeaders = [...incoming.responseHeaders, ...flow.headers];
     const resource = target && resources.find(target.group, target.version, target.resource);
-    const work = resource ? estimateWork(attributes.verb, query, resource.watchCache.size, resource.watchers.size) : oneSeat;
+    const work = resource
+      ? estimateWork(attributes.verb, query, resource.watchCache.size, resource.watchers.size)
+      : oneSeat;
     const seats = fairness.acquire(flow, attributes, work.seats, work.additionalLatency);
     const release = seats instanceof Promise ? await incoming.waitTracker.track(seats) : seats;
     try {

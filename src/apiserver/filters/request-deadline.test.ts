@@ -11,7 +11,9 @@ test("?timeout= is a duration, and empty or zero means the default", () => {
     1500,
     180_000,
   ]);
-  expect(() => timeoutOf("timeout=invalid")).toThrow('invalid timeout specified in the request URL - time: invalid duration "invalid"');
+  expect(() => timeoutOf("timeout=invalid")).toThrow(
+    'invalid timeout specified in the request URL - time: invalid duration "invalid"',
+  );
 });
 
 test("an invalid ?timeout= gets 400, unless the request is long-running", async () => {

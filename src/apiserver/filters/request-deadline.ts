@@ -1,9 +1,13 @@
-// The deadline that a client sets with ?timeout= (k8s.io/apiserver/pkg/endpoints/filters/request_deadline.go).
+// The deadline that a client sets with ?timeout=
+// (k8s.io/apiserver/pkg/endpoints/filters/request_deadline.go).
 import { parseDuration } from "../../api/codec/time.ts";
 import { badRequest } from "../../api/status.ts";
 import type { Filter } from "./context.ts";
 
-/** The requested timeout in milliseconds, or undefined for the server's default. Throws a StatusError for an invalid duration. */
+/**
+ * The requested timeout in milliseconds, or undefined for the server's default. Throws a
+ * StatusError for an invalid duration.
+ */
 export function requestedTimeout(query: URLSearchParams): number | undefined {
   const text = query.get("timeout");
   if (!text) return undefined;
@@ -17,7 +21,9 @@ export function requestedTimeout(query: URLSearchParams): number | undefined {
 
 /** Reads the deadline, which the timeout filter enforces. */
 export const withRequestDeadline: Filter = (c, next) => {
-  const requested = c.env.incoming.longRunning ? undefined : requestedTimeout(c.get("requestInfo").query);
+  const requested = c.env.incoming.longRunning
+    ? undefined
+    : requestedTimeout(c.get("requestInfo").query);
   if (requested !== undefined) c.set("requestedTimeout", requested);
   return next();
 };

@@ -4,7 +4,10 @@ import { chainOf, requestOf } from "../testing/filters.ts";
 
 test("a malformed URL gets 400 before any handler runs", async () => {
   const reply = await chainOf([])(requestOf("GET /api/v1/%zz"));
-  expect([reply.code, String(reply.payload)]).toEqual([400, expect.stringContaining("invalid URL escape")]);
+  expect([reply.code, String(reply.payload)]).toEqual([
+    400,
+    expect.stringContaining("invalid URL escape"),
+  ]);
 });
 
 test.each([

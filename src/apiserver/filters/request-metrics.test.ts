@@ -21,5 +21,7 @@ test("a 429 counts as a termination if it comes from a filter, and not from a ha
   }
   const text = metrics.text(inflight, new Map(), new Map());
   expect(text.match(/^apiserver_request_total\{.*code="429"/gm)).toHaveLength(2);
-  expect(text.match(/^apiserver_request_terminations_total\{.*/gm)).toEqual([expect.stringContaining('verb="POST"')]);
+  expect(text.match(/^apiserver_request_terminations_total\{.*/gm)).toEqual([
+    expect.stringContaining('verb="POST"'),
+  ]);
 });

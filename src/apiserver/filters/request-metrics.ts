@@ -4,13 +4,19 @@ import { dryRunOf, labelsOf, type RequestInfo } from "../http/request-info.ts";
 import type { Api } from "../verbs/api.ts";
 import type { ApiContext, Filter } from "./context.ts";
 
-/** The request info, or undefined if the URL is malformed or its resource is not served. Clients must not choose a label's value. */
+/**
+ * The request info, or undefined if the URL is malformed or its resource is not served. Clients
+ * must not choose a label's value.
+ */
 export function infoIfServed(c: ApiContext, api: Pick<Api, "serves">): RequestInfo | undefined {
   const requestInfo: RequestInfo | undefined = c.get("requestInfo");
   return requestInfo?.target && !api.serves(requestInfo.target) ? undefined : requestInfo;
 }
 
-/** Counts and times requests. Upstream does that in each handler (InstrumentRouteFunc), and so misses those that a filter rejects. */
+/**
+ * Counts and times requests. Upstream does that in each handler (InstrumentRouteFunc), and so
+ * misses those that a filter rejects.
+ */
 export const withRequestMetrics =
   (metrics: ApiMetrics, api: Pick<Api, "serves" | "kind">): Filter =>
   async (c, next) => {
@@ -23,12 +29,20 @@ export const withRequestMetrics =
     const labels = labelsOf(incoming, served);
     const isShed = !c.get("isAdmitted") && (code === 429 || code === 504);
     if (isShed || c.get("isTimedOut")) metrics.recordTermination(labels, code);
-    if (served?.target && api.kind(served.target)?.deprecated) metrics.recordDeprecatedRequest(labels);
+    if (served?.target && api.kind(served.target)?.deprecated)
+      metrics.recordDeprecatedRequest(labels);
     if (incoming.longRunning) incoming.whenDone(metrics.trackLongRunning(labels));
     incoming.whenDone((bytes) => {
       // The resource's CRD may have been deleted during the request.
       const finalLabels = infoIfServed(c, api) ? labels : labelsOf(incoming, undefined);
       const seconds = (performance.now() - started) / 1000;
-      metrics.observe(finalLabels, code, seconds, bytes, incoming.waitTracker.seconds, dryRunOf(c.get("requestInfo")));
+      metrics.observe(
+        finalLabels,
+        code,
+        seconds,
+        bytes,
+        incoming.waitTracker.seconds,
+        dryRunOf(c.get("requestInfo")),
+      );
     });
   };

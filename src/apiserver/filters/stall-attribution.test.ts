@@ -13,5 +13,7 @@ test("a stall in a handler is attributed to its request", async () => {
   });
   await chain(requestOf("GET /api/v1/pods"));
   stalls.tick();
-  expect(stalls.metrics()).toMatch(/^kubun_event_loop_stall_seconds_count\{.*resource="pods".*\} 1$/m);
+  expect(stalls.metrics()).toMatch(
+    /^kubun_event_loop_stall_seconds_count\{.*resource="pods".*\} 1$/m,
+  );
 });

@@ -11,7 +11,10 @@ test.each([
   ["?timeout=", 3_600_000, "?timeout=1ms"],
 ])("after %s, the client gets 504 and the handler a disconnect", async (_, limit, query) => {
   const request = requestOf(`GET /api/v1/pods${query}`);
-  const reply = await chainOf([withRequestDeadline, withTimeoutForNonLongRunningRequests(limit)], () => new Promise(() => {}))(request);
+  const reply = await chainOf(
+    [withRequestDeadline, withTimeoutForNonLongRunningRequests(limit)],
+    () => new Promise(() => {}),
+  )(request);
   expect([reply.code, request.signal.aborted]).toEqual([504, false]);
   request.done();
   expect(request.signal.aborted).toBe(true);
@@ -25,10 +28,17 @@ test("a request that timed out in a filter is not served later, and keeps its re
     await next().finally(() => ended.resolve(c.res));
   };
   let isServed = false;
-  const chain = chainOf([withTimeoutForNonLongRunningRequests(4), queue, withAuthorization({ authorizeAttributes() {} })], () => {
-    isServed = true;
-    return textReply(200, "");
-  });
+  const chain = chainOf(
+    [
+      withTimeoutForNonLongRunningRequests(4),
+      queue,
+      withAuthorization({ authorizeAttributes() {} }),
+    ],
+    () => {
+      isServed = true;
+      return textReply(200, "");
+    },
+  );
   const reply = await chain(requestOf("DELETE /api/v1/nodes/a"));
   resumed.resolve();
   expect(await ended.promise).toBe(reply);

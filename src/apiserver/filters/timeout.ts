@@ -8,15 +8,21 @@ const log = logger("kube-apiserver");
 
 function answerTimeout(c: ApiContext): void {
   const { incoming } = c.env;
-  if (!c.get("requestedTimeout")) log.error("Request timed out", undefined, { path: incoming.target, answered: false });
+  if (!c.get("requestedTimeout"))
+    log.error("Request timed out", undefined, { path: incoming.target, answered: false });
   c.set("isTimedOut", true);
-  replaceResponse(c, errorResponse(timeout("request did not complete within the allotted timeout"), incoming));
-  // The running handler sees this as a client disconnect. Any earlier, it would keep the response from being sent.
+  replaceResponse(
+    c,
+    errorResponse(timeout("request did not complete within the allotted timeout"), incoming),
+  );
+  // The running handler sees this as a client disconnect. Any earlier, it would keep the response
+  // from being sent.
   incoming.whenDone(() => incoming.bodyReader.failed());
 }
 
 /**
- * Answers 504 when the server's or the client's deadline passes. A write that has begun may still be stored.
+ * Answers 504 when the server's or the client's deadline passes. A write that has begun may still
+ * be stored.
  * @param limit milliseconds
  */
 export function withTimeoutForNonLongRunningRequests(limit: number): Filter {
@@ -34,7 +40,8 @@ export function withTimeoutForNonLongRunningRequests(limit: number): Filter {
       finish();
     };
     const requested = c.get("requestedTimeout");
-    const timer = requested !== undefined && requested < limit ? setTimeout(expire, requested) : undefined;
+    const timer =
+      requested !== undefined && requested < limit ? setTimeout(expire, requested) : undefined;
     deadlines.add(expire);
     next().then(finish, (error: unknown) => {
       reject(error);

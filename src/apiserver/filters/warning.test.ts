@@ -8,5 +8,7 @@ test("an error response has the warnings that preceded the error", async () => {
     c.get("warnings").add("deprecated");
     throw badRequest("wrong");
   });
-  expect((await chain(requestOf("POST /api/v1/nodes"))).headerFields.warning).toEqual(['299 - "deprecated"']);
+  expect((await chain(requestOf("POST /api/v1/nodes"))).headerFields.warning).toEqual([
+    '299 - "deprecated"',
+  ]);
 });

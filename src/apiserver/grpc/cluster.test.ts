@@ -15,11 +15,26 @@ beforeAll(async () => {
     ["large", "4"],
   ]) {
     await s.call("POST", "/api/v1/nodes", { metadata: { name }, spec: {} });
-    const status = { allocatable: { cpu, memory: "4Gi", pods: "9" }, conditions: [{ type: "Ready", status: "True" }] };
-    await s.call("PATCH", `/api/v1/nodes/${name}/status`, { status }, "application/merge-patch+json");
+    const status = {
+      allocatable: { cpu, memory: "4Gi", pods: "9" },
+      conditions: [{ type: "Ready", status: "True" }],
+    };
+    await s.call(
+      "PATCH",
+      `/api/v1/nodes/${name}/status`,
+      { status },
+      "application/merge-patch+json",
+    );
   }
   const pods = "/api/v1/namespaces/default/pods";
-  const containers = [{ name: "c", image: "x", resources: { requests: { cpu: "2" } }, ports: [{ name: "http", containerPort: 80 }] }];
+  const containers = [
+    {
+      name: "c",
+      image: "x",
+      resources: { requests: { cpu: "2" } },
+      ports: [{ name: "http", containerPort: 80 }],
+    },
+  ];
   for (const [name, ip] of [
     ["client", "10.0.0.1"],
     ["web", "10.0.0.2"],
@@ -46,10 +61,17 @@ const refused = (call: Promise<unknown>): Promise<[Code, string]> =>
   );
 
 test("explains a scheduling decision", async () => {
-  const { schedulerName, nodes } = await services.cluster.explainScheduling({ namespace: "default", pod: "web" });
+  const { schedulerName, nodes } = await services.cluster.explainScheduling({
+    namespace: "default",
+    pod: "web",
+  });
   expect(schedulerName).toBe("default-scheduler");
   expect(
-    nodes.map(({ name, total, refused }) => [name, total !== undefined, refused.map(({ plugin, reason }) => [plugin, reason])]),
+    nodes.map(({ name, total, refused }) => [
+      name,
+      total !== undefined,
+      refused.map(({ plugin, reason }) => [plugin, reason]),
+    ]),
   ).toEqual([
     ["large", true, []],
     ["small", false, [["NodeResourcesFit", "Insufficient cpu"]]],
@@ -59,14 +81,25 @@ test("explains a scheduling decision", async () => {
 
 test("explains reachability, with the deciding rule", async () => {
   const ask = (port: string) =>
-    services.cluster.explainReachability({ from: inDefault("client"), to: { case: "pod", value: inDefault("web") }, port });
+    services.cluster.explainReachability({
+      from: inDefault("client"),
+      to: { case: "pod", value: inDefault("web") },
+      port,
+    });
   expect(await ask("http")).toMatchObject({
     allowed: true,
     egress: "no policy selects it",
     ingress: expect.stringContaining("default/closed"),
   });
-  expect(await ask("81")).toMatchObject({ allowed: false, ingress: expect.stringContaining("allows it") });
-  const out = await services.cluster.explainReachability({ from: inDefault("web"), to: { case: "ip", value: "192.0.2.1" }, port: "443" });
+  expect(await ask("81")).toMatchObject({
+    allowed: false,
+    ingress: expect.stringContaining("allows it"),
+  });
+  const out = await services.cluster.explainReachability({
+    from: inDefault("web"),
+    to: { case: "ip", value: "192.0.2.1" },
+    port: "443",
+  });
   expect(out.allowed).toBe(true);
 });
 
@@ -74,13 +107,34 @@ test("rejects invalid requests with a message", async () => {
   const to = { case: "pod", value: inDefault("web") } as const;
   const { cluster } = services;
   const cases: [() => Promise<unknown>, Code, string][] = [
-    [() => cluster.explainScheduling({ namespace: "default", pod: "none" }), Code.NotFound, 'pods "none" not found'],
-    [() => cluster.explainScheduling({ pod: "web" }), Code.InvalidArgument, "the namespace of the pod is missing"],
-    [() => cluster.explainReachability({ from: inDefault("client"), port: "1" }), Code.InvalidArgument, "a destination is required"],
-    [() => cluster.explainReachability({ from: inDefault("client"), to }), Code.InvalidArgument, "the port is missing"],
-    [() => cluster.explainReachability({ from: inDefault("client"), to, port: "ssh" }), Code.InvalidArgument, '"ssh" is not a port number'],
     [
-      () => cluster.explainReachability({ from: inDefault("client"), to, port: "1", protocol: "ICMP" }),
+      () => cluster.explainScheduling({ namespace: "default", pod: "none" }),
+      Code.NotFound,
+      'pods "none" not found',
+    ],
+    [
+      () => cluster.explainScheduling({ pod: "web" }),
+      Code.InvalidArgument,
+      "the namespace of the pod is missing",
+    ],
+    [
+      () => cluster.explainReachability({ from: inDefault("client"), port: "1" }),
+      Code.InvalidArgument,
+      "a destination is required",
+    ],
+    [
+      () => cluster.explainReachability({ from: inDefault("client"), to }),
+      Code.InvalidArgument,
+      "the port is missing",
+    ],
+    [
+      () => cluster.explainReachability({ from: inDefault("client"), to, port: "ssh" }),
+      Code.InvalidArgument,
+      '"ssh" is not a port number',
+    ],
+    [
+      () =>
+        cluster.explainReachability({ from: inDefault("client"), to, port: "1", protocol: "ICMP" }),
       Code.InvalidArgument,
       'unknown protocol "ICMP"',
     ],
@@ -90,7 +144,8 @@ test("rejects invalid requests with a message", async () => {
       "pod none not found in namespace default",
     ],
   ];
-  for (const [call, code, message] of cases) expect(await refused(call())).toEqual([code, expect.stringContaining(message)]);
+  for (const [call, code, message] of cases)
+    expect(await refused(call())).toEqual([code, expect.stringContaining(message)]);
 });
 
 test("requires permission to read the underlying objects", async () => {
@@ -110,7 +165,10 @@ test("requires permission to read the underlying objects", async () => {
     () => bob.cluster.explainScheduling({ namespace: "default", pod: "web" }),
     () => bob.cluster.explainReachability({ from: inDefault("client"), to, port: "80" }),
   ])
-    expect(await refused(call())).toEqual([Code.PermissionDenied, expect.stringContaining('User "bob" cannot list')]);
+    expect(await refused(call())).toEqual([
+      Code.PermissionDenied,
+      expect.stringContaining('User "bob" cannot list'),
+    ]);
 });
 
 test("reports the topology", async () => {
@@ -132,7 +190,10 @@ test("reports etcd status and samples to users who may read metrics", async () =
   expect((await services.cluster.history({})).samples).toEqual([]);
   using bob = await connectServices({ kubeconfig: await s.kubeconfigFor("bob") });
   for (const call of [() => bob.cluster.store({}), () => bob.cluster.history({})])
-    expect(await refused(call())).toEqual([Code.PermissionDenied, expect.stringContaining('User "bob" cannot get path "/metrics"')]);
+    expect(await refused(call())).toEqual([
+      Code.PermissionDenied,
+      expect.stringContaining('User "bob" cannot get path "/metrics"'),
+    ]);
 });
 
 test("reads a node's overlay and its BGP sessions where flannel and Calico write them", () => {
@@ -153,9 +214,16 @@ test("reads a node's overlay and its BGP sessions where flannel and Calico write
   });
   const of = (pools: { vxlanMode?: string; ipipMode?: string }[]) =>
     topologyOf({
-      nodes: [node("a", flannel("vxlan")), node("b", flannel("host-gw")), node("c", { "projectcalico.org/IPv4Address": "192.0.2.3/24" })],
+      nodes: [
+        node("a", flannel("vxlan")),
+        node("b", flannel("host-gw")),
+        node("c", { "projectcalico.org/IPv4Address": "192.0.2.3/24" }),
+      ],
       pods: [],
-      nodeStatuses: [status("2026-01-01T00:00:00Z", "Idle"), status("2026-01-01T00:01:00Z", "Established")],
+      nodeStatuses: [
+        status("2026-01-01T00:00:00Z", "Idle"),
+        status("2026-01-01T00:01:00Z", "Established"),
+      ],
       pools: pools.map((spec) => ({ metadata: { name: "p" }, spec })),
     }).nodes!;
   expect(of([]).map(({ network, tunnelAddress }) => [network, tunnelAddress])).toEqual([
@@ -163,7 +231,14 @@ test("reads a node's overlay and its BGP sessions where flannel and Calico write
     ["flannel host-gw", ""],
     ["calico bgp", ""],
   ]);
-  expect(of([{ vxlanMode: "Always" }])[2]).toMatchObject({ network: "calico vxlan", tunnelAddress: "192.0.2.3" });
-  expect(of([{ vxlanMode: "Never", ipipMode: "CrossSubnet" }])[2]).toMatchObject({ network: "calico ipip" });
-  expect(of([])[2]!.peers).toEqual([{ ip: "192.0.2.9", type: "NodeMesh", state: "Established", since: "10:00" }]);
+  expect(of([{ vxlanMode: "Always" }])[2]).toMatchObject({
+    network: "calico vxlan",
+    tunnelAddress: "192.0.2.3",
+  });
+  expect(of([{ vxlanMode: "Never", ipipMode: "CrossSubnet" }])[2]).toMatchObject({
+    network: "calico ipip",
+  });
+  expect(of([])[2]!.peers).toEqual([
+    { ip: "192.0.2.9", type: "NodeMesh", state: "Established", since: "10:00" },
+  ]);
 });

@@ -6,7 +6,10 @@ import { isNotFound, StatusError } from "../../api/status.ts";
 import { type StoreClient, StoreError } from "../../client/etcd.ts";
 import { type Collection, collection, nodes, pods } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { Cluster, type ExplainReachabilityRequest } from "../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
+import {
+  Cluster,
+  type ExplainReachabilityRequest,
+} from "../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import type { Explainers } from "../model/explainers.ts";
@@ -15,11 +18,15 @@ import { invalidArgument, rpcErrorFromStatus } from "./errors.ts";
 import type { RestBridge } from "./rest.ts";
 import { type NodeStatus, type Pool, topologyOf } from "./topology.ts";
 
-const calico = <T extends KubeObject>(plural: string, kind: string) => collection<T>("projectcalico.org", "v3", plural, kind, "Cluster");
+const calico = <T extends KubeObject>(plural: string, kind: string) =>
+  collection<T>("projectcalico.org", "v3", plural, kind, "Cluster");
 const nodeStatuses = calico<NodeStatus>("caliconodestatuses", "CalicoNodeStatus");
 const pools = calico<Pool>("ippools", "IPPool");
 
-async function listAll<T extends KubeObject>(api: ApiTransport, of: Collection<T>): Promise<readonly T[]> {
+async function listAll<T extends KubeObject>(
+  api: ApiTransport,
+  of: Collection<T>,
+): Promise<readonly T[]> {
   // The result needs no consistent snapshot, so read from the cache.
   return (await api.list<T>(of, { resourceVersion: "0" })).items;
 }
@@ -33,7 +40,9 @@ const emptyIfNotFound = <T>(listed: Promise<readonly T[]>): Promise<readonly T[]
 
 function requirePodName(given: PodName | undefined, which: string): PodName {
   if (!given?.namespace || !given.name)
-    throw invalidArgument(`the ${given?.namespace ? "name" : "namespace"} of the pod${which} is missing`);
+    throw invalidArgument(
+      `the ${given?.namespace ? "name" : "namespace"} of the pod${which} is missing`,
+    );
   return { namespace: given.namespace, name: given.name };
 }
 
@@ -42,7 +51,9 @@ const protocols: readonly string[] = ["TCP", "UDP", "SCTP"] satisfies Connection
 function connectionOf({ from, to, protocol, port }: ExplainReachabilityRequest): Connection {
   if (to.case === undefined) throw invalidArgument("a destination is required: a pod or an ip");
   if (protocol && !protocols.includes(protocol))
-    throw invalidArgument(`unknown protocol ${JSON.stringify(protocol)}: must be one of ${protocols.join(", ")}`);
+    throw invalidArgument(
+      `unknown protocol ${JSON.stringify(protocol)}: must be one of ${protocols.join(", ")}`,
+    );
   if (!port) throw invalidArgument("the port is missing");
   return {
     from: requirePodName(from, " at the source"),
@@ -58,11 +69,18 @@ export interface ClusterDependencies {
   recorder: Pick<StatsRecorder, "samples">;
 }
 
-export function clusterService(rest: RestBridge, { explainers, store, recorder }: ClusterDependencies): Service {
+export function clusterService(
+  rest: RestBridge,
+  { explainers, store, recorder }: ClusterDependencies,
+): Service {
   /** Server statistics require permission to read /metrics. */
-  const checkMetrics = (context: HandlerContext) => rest.request(context, { path: "/metrics", accept: "text/plain" });
+  const checkMetrics = (context: HandlerContext) =>
+    rest.request(context, { path: "/metrics", accept: "text/plain" });
   /** Runs with the caller's permissions, and converts API errors to gRPC errors. */
-  const asCaller = async <T>(context: HandlerContext, answer: (api: ApiTransport) => Promise<T>): Promise<T> => {
+  const asCaller = async <T>(
+    context: HandlerContext,
+    answer: (api: ApiTransport) => Promise<T>,
+  ): Promise<T> => {
     try {
       return await answer(rest.transport(context));
     } catch (error) {
@@ -70,7 +88,11 @@ export function clusterService(rest: RestBridge, { explainers, store, recorder }
     }
   };
   const requireExplainers = (): Explainers => {
-    if (!explainers) throw new RpcError(Code.Unimplemented, "this API server cannot explain scheduling or network policies");
+    if (!explainers)
+      throw new RpcError(
+        Code.Unimplemented,
+        "this API server cannot explain scheduling or network policies",
+      );
     return explainers;
   };
 
@@ -83,16 +105,25 @@ export function clusterService(rest: RestBridge, { explainers, store, recorder }
           emptyIfNotFound(listAll(api, nodeStatuses)),
           emptyIfNotFound(listAll(api, pools)),
         ]);
-        return topologyOf({ nodes: nodeList, pods: running, nodeStatuses: statuses, pools: poolList });
+        return topologyOf({
+          nodes: nodeList,
+          pods: running,
+          nodeStatuses: statuses,
+          pools: poolList,
+        });
       }),
 
     explainScheduling: ({ namespace, pod }, context) =>
       asCaller(context, async (api) => {
         const { scheduling } = requireExplainers();
-        return scheduling(api, await api.get<core.Pod>({ ...pods, ...requirePodName({ namespace, name: pod }, "") }));
+        return scheduling(
+          api,
+          await api.get<core.Pod>({ ...pods, ...requirePodName({ namespace, name: pod }, "") }),
+        );
       }),
 
-    explainReachability: (request, context) => asCaller(context, (api) => requireExplainers().reachability(api, connectionOf(request))),
+    explainReachability: (request, context) =>
+      asCaller(context, (api) => requireExplainers().reachability(api, connectionOf(request))),
 
     async store(_, context) {
       await checkMetrics(context);
@@ -102,7 +133,8 @@ export function clusterService(rest: RestBridge, { explainers, store, recorder }
           readLatency(store),
           store.status(),
         ]);
-        const allErrors = latency === undefined ? [...errors, "no quorum confirmed a read"] : errors;
+        const allErrors =
+          latency === undefined ? [...errors, "no quorum confirmed a read"] : errors;
         return {
           members: members.map(({ urls, ...member }) => ({ ...member, urls: [...urls] })),
           readLatency: latency ?? 0,
@@ -111,14 +143,20 @@ export function clusterService(rest: RestBridge, { explainers, store, recorder }
           errors: allErrors,
         };
       } catch (error) {
-        throw error instanceof StoreError ? new RpcError(Code.Unavailable, error.message, { cause: error }) : error;
+        throw error instanceof StoreError
+          ? new RpcError(Code.Unavailable, error.message, { cause: error })
+          : error;
       }
     },
 
     async history(_, context) {
       await checkMetrics(context);
       return {
-        samples: recorder.samples.map(({ time, pods: running, ...sample }) => ({ ...sample, time: BigInt(time), pods: BigInt(running) })),
+        samples: recorder.samples.map(({ time, pods: running, ...sample }) => ({
+          ...sample,
+          time: BigInt(time),
+          pods: BigInt(running),
+        })),
       };
     },
   });

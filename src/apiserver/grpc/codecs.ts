@@ -43,7 +43,8 @@ const types: Readonly<Record<string, Type>> = {
   BOOKMARK: Type.BOOKMARK,
 };
 
-const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+const bufferOf = (bytes: Uint8Array): Buffer =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 const asJson = (typeMeta: KindName, text: Buffer): EncodedObject => ({
   ...typeMeta,
@@ -55,10 +56,16 @@ const json: ObjectCodec = {
   object: (typeMeta, body) => asJson(typeMeta, bufferOf(body)),
   list(typeMeta, body) {
     const parts = membersOf(bufferOf(body));
-    const metadata = JSON.parse(String(parts.get("metadata") ?? "{}")) as { resourceVersion?: string; continue?: string };
+    const metadata = JSON.parse(String(parts.get("metadata") ?? "{}")) as {
+      resourceVersion?: string;
+      continue?: string;
+    };
     const items = parts.get("items");
     return {
-      items: items && String(items) !== "null" ? elementsOf(items).map((item) => asJson(typeMeta, item)) : [],
+      items:
+        items && String(items) !== "null"
+          ? elementsOf(items).map((item) => asJson(typeMeta, item))
+          : [],
       resourceVersion: metadata.resourceVersion ?? "",
       continue: metadata.continue ?? "",
     };
@@ -97,14 +104,18 @@ function fieldsOf(message: Uint8Array): Map<number, Uint8Array[]> {
   return found;
 }
 
-const asProtobuf = (typeMeta: KindName, value: Uint8Array): EncodedObject => ({ ...typeMeta, content: { case: "protobuf", value } });
+const asProtobuf = (typeMeta: KindName, value: Uint8Array): EncodedObject => ({
+  ...typeMeta,
+  content: { case: "protobuf", value },
+});
 const textOf = (bytes: Uint8Array | undefined): string => (bytes ? bufferOf(bytes).toString() : "");
 
 const protobuf: ObjectCodec = {
   accept: "application/vnd.kubernetes.protobuf",
   object: (typeMeta, body) => asProtobuf(typeMeta, unwrapMessage(body).raw),
   list(typeMeta, body) {
-    // In every list type of k8s.io/api, protobuf field 1 is the metadata and field 2 holds the items.
+    // In every list type of k8s.io/api, protobuf field 1 is the metadata and field 2 holds the
+    // items.
     const list = fieldsOf(unwrapMessage(body).raw);
     const metadata = fieldsOf(list.get(1)?.[0] ?? new Uint8Array());
     return {

@@ -1,5 +1,10 @@
 // Converts REST API errors to gRPC errors.
-import { builtinSchema, decodeProtobuf, encodeMessage, isProtobuf } from "../../api/codec/protobuf.ts";
+import {
+  builtinSchema,
+  decodeProtobuf,
+  encodeMessage,
+  isProtobuf,
+} from "../../api/codec/protobuf.ts";
 import { messageSchema } from "../../api/schema.ts";
 import type { Status } from "../../api/status.ts";
 import { Buffer } from "../../platform/buffer.ts";
@@ -28,13 +33,16 @@ const codes: Readonly<Record<number, Code>> = {
 export function rpcErrorFromStatus(status: Status): RpcError {
   const { code: http = 500, reason, message = reason ?? `HTTP ${http}` } = status;
   const code = reason === "AlreadyExists" ? Code.AlreadyExists : (codes[http] ?? Code.Internal);
-  return new RpcError(code, message, { details: [{ type: STATUS, value: encodeMessage(messageSchema(STATUS), status) }] });
+  return new RpcError(code, message, {
+    details: [{ type: STATUS, value: encodeMessage(messageSchema(STATUS), status) }],
+  });
 }
 
 /** Converts a response body: a Status in JSON or protobuf, or plain text. */
 export function rpcErrorFromBody(http: number, body: Uint8Array): RpcError {
   const text = Buffer.from(body).toString();
-  if (isProtobuf(body)) return rpcErrorFromStatus(decodeProtobuf(body, builtinSchema) as unknown as Status);
+  if (isProtobuf(body))
+    return rpcErrorFromStatus(decodeProtobuf(body, builtinSchema) as unknown as Status);
   try {
     const status = JSON.parse(text) as Status;
     if (status.status === "Failure") return rpcErrorFromStatus({ code: http, ...status });
@@ -49,4 +57,5 @@ export function rpcErrorFromBody(http: number, body: Uint8Array): RpcError {
   });
 }
 
-export const invalidArgument = (message: string): RpcError => new RpcError(Code.InvalidArgument, message);
+export const invalidArgument = (message: string): RpcError =>
+  new RpcError(Code.InvalidArgument, message);

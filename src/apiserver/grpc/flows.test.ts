@@ -9,7 +9,8 @@ import { startKubelet } from "./testing/kubelet.ts";
 test("a permission in a namespace covers its flows only since it was created", async () => {
   await using s = await startApiServer();
   await using kubelet = await startKubelet(s);
-  const shop = (await s.call("POST", "/api/v1/namespaces", { metadata: { name: "shop" } })).body as KubeObject;
+  const shop = (await s.call("POST", "/api/v1/namespaces", { metadata: { name: "shop" } }))
+    .body as KubeObject;
   await s.call("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/shop/rolebindings", {
     metadata: { name: "ann" },
     roleRef: { kind: "ClusterRole", name: "cluster-admin" },
@@ -20,6 +21,8 @@ test("a permission in a namespace covers its flows only since it was created", a
   await expect(ann.flows.listFlows({})).rejects.toMatchObject({ code: Code.PermissionDenied });
   for (const { flows } of [admin, ann]) await flows.listFlows({ namespace: "shop" });
   const requests = kubelet.urls.flatMap((url) => /^\/flows\?request=(.*)/.exec(url)?.[1] ?? []);
-  const since = requests.map((text) => Number(fromBinary(ListFlowsRequestSchema, Buffer.from(text, "base64url")).since));
+  const since = requests.map((text) =>
+    Number(fromBinary(ListFlowsRequestSchema, Buffer.from(text, "base64url")).since),
+  );
   expect(since).toEqual([0, Date.parse(shop.metadata.creationTimestamp!)]);
 });

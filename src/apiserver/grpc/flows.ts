@@ -1,4 +1,5 @@
-// kubun.cluster.v1.FlowLogs, in place of Calico's Goldmane. It queries every node's kubelet for a caller who may list pods.
+// kubun.cluster.v1.FlowLogs, in place of Calico's Goldmane. It queries every node's kubelet for a
+// caller who may list pods.
 import type * as core from "../../api/gen/core/v1.ts";
 import { StatusError } from "../../api/status.ts";
 import { pods } from "../../client/resources.ts";
@@ -32,46 +33,85 @@ async function queryNode(
   signal: AbortSignal,
 ): Promise<ListFlowsResponse> {
   const name = node.metadata.name!;
-  const failed = (problem: string) => create(ListFlowsResponseSchema, { nodes: [{ node: name, problem }] });
-  if (node.status?.conditions?.some((c) => c.type === "Ready" && c.status === "Unknown")) return failed("the node is unreachable");
+  const failed = (problem: string) =>
+    create(ListFlowsResponseSchema, { nodes: [{ node: name, problem }] });
+  if (node.status?.conditions?.some((c) => c.type === "Ready" && c.status === "Unknown"))
+    return failed("the node is unreachable");
   try {
-    const nodeRequest = toBinary(ListFlowsRequestSchema, { ...request, cursors: { [name]: request.cursors[name] ?? 0n } });
-    const location = { origin: kubeletOrigin(node), node: name, path: `/flows?request=${Buffer.from(nodeRequest).toString("base64url")}` };
-    const response = await kubelets.get(location, AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT)]));
+    const nodeRequest = toBinary(ListFlowsRequestSchema, {
+      ...request,
+      cursors: { [name]: request.cursors[name] ?? 0n },
+    });
+    const location = {
+      origin: kubeletOrigin(node),
+      node: name,
+      path: `/flows?request=${Buffer.from(nodeRequest).toString("base64url")}`,
+    };
+    const response = await kubelets.get(
+      location,
+      AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT)]),
+    );
     return fromBinary(ListFlowsResponseSchema, await response.bytes());
   } catch (error) {
     const lacksFelix = error instanceof StatusError && error.code === 404;
-    return failed(lacksFelix ? "the node does not run kubun's Felix beside its kubelet" : (error as Error).message.trim());
+    return failed(
+      lacksFelix
+        ? "the node does not run kubun's Felix beside its kubelet"
+        : (error as Error).message.trim(),
+    );
   }
 }
 
-/** The earliest flow time visible to the caller, in Unix ms. For namespace-scoped access, this is the namespace's creation time. */
-async function visibleSince(grant: Grant, resources: Resources, namespace: string): Promise<number> {
+/**
+ * The earliest flow time visible to the caller, in Unix ms. For namespace-scoped access, this is
+ * the namespace's creation time.
+ */
+async function visibleSince(
+  grant: Grant,
+  resources: Resources,
+  namespace: string,
+): Promise<number> {
   if (!namespace || (await grant.covers(pods))) return 0;
   const { object } = await get(resources.mustFind("", "v1", "namespaces"), undefined, namespace);
   return Date.parse(object.metadata.creationTimestamp!);
 }
 
-export function flowLogsService(rest: RestBridge, resources: Resources, tls: TlsClientOptions): Service {
+export function flowLogsService(
+  rest: RestBridge,
+  resources: Resources,
+  tls: TlsClientOptions,
+): Service {
   return service(FlowLogs, {
     listFlows: (original, context) =>
       rest.runWithRequestLimits(context, async (signal) => {
         const { namespace, since } = original;
-        const earliest = await visibleSince(await rest.authorize(context, "GET", pathOf({ ...pods, namespace })), resources, namespace);
+        const earliest = await visibleSince(
+          await rest.authorize(context, "GET", pathOf({ ...pods, namespace })),
+          resources,
+          namespace,
+        );
         const request = since < earliest ? { ...original, since: BigInt(earliest) } : original;
-        // Nodes are listed with the server's own permissions, so the caller does not need permission to list nodes.
-        const { entries } = await list(resources.mustFind("", "v1", "nodes"), undefined, { resourceVersion: "0" });
+        // Nodes are listed with the server's own permissions, so the caller does not need
+        // permission to list nodes.
+        const { entries } = await list(resources.mustFind("", "v1", "nodes"), undefined, {
+          resourceVersion: "0",
+        });
         const waiting = entries.map((entry) => entry.object as core.Node).values();
         const kubelets = new KubeletClient({ tls, tunnels: resources.tunnels });
         const responses: ListFlowsResponse[] = [];
         const work = async () => {
-          for (const node of waiting) responses.push(await queryNode(kubelets, node, request, signal));
+          for (const node of waiting)
+            responses.push(await queryNode(kubelets, node, request, signal));
         };
         await Promise.all(Array.from({ length: MAX_CONCURRENT_NODES }, work));
-        const all = responses.flatMap((answer) => answer.flows).sort((a, b) => Number(b.lastSeen - a.lastSeen));
+        const all = responses
+          .flatMap((answer) => answer.flows)
+          .sort((a, b) => Number(b.lastSeen - a.lastSeen));
         return {
           flows: request.limit ? all.slice(0, request.limit) : all,
-          nodes: responses.flatMap((answer) => answer.nodes).sort((a, b) => a.node.localeCompare(b.node)),
+          nodes: responses
+            .flatMap((answer) => answer.nodes)
+            .sort((a, b) => a.node.localeCompare(b.node)),
         };
       }),
   });

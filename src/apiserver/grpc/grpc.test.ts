@@ -24,11 +24,21 @@ import { eventually, until, untilTrue } from "../../testing/until.ts";
 import { startKubelet } from "./testing/kubelet.ts";
 
 const text = (bytes: Uint8Array | undefined) => new TextDecoder().decode(bytes);
-const inDefault = (kind: string, name: string) => ({ apiVersion: "v1", kind, namespace: "default", name });
+const inDefault = (kind: string, name: string) => ({
+  apiVersion: "v1",
+  kind,
+  namespace: "default",
+  name,
+});
 const configMap = (name: string, data: Record<string, string>) =>
   ({
     case: "json",
-    value: JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata: { name, namespace: "default" }, data }),
+    value: JSON.stringify({
+      apiVersion: "v1",
+      kind: "ConfigMap",
+      metadata: { name, namespace: "default" },
+      data,
+    }),
   }) as const;
 
 let s: TestApiServer;
@@ -48,7 +58,8 @@ afterAll(async () => {
 
 /** Collects a command's output and exit status. */
 function collectOutput(answers: readonly ExecResponse[]) {
-  const all = (name: "stdout" | "stderr") => answers.map(({ response: r }) => (r.case === name ? text(r.value) : "")).join("");
+  const all = (name: "stdout" | "stderr") =>
+    answers.map(({ response: r }) => (r.case === name ? text(r.value) : "")).join("");
   return [all("stdout"), all("stderr"), answers.at(-1)?.response];
 }
 const ended = { case: "exitCode", value: 7 } as const;
@@ -62,7 +73,11 @@ const refused = async (call: Promise<unknown>): Promise<[Code, string]> => {
 };
 
 test("grpc-js applies, lists, watches, deletes, and runs a command", async () => {
-  const tls = grpc.credentials.createSsl(Buffer.from(s.ca), Buffer.from(s.admin.key), Buffer.from(s.admin.cert));
+  const tls = grpc.credentials.createSsl(
+    Buffer.from(s.ca),
+    Buffer.from(s.admin.key),
+    Buffer.from(s.admin.cert),
+  );
   const address = `localhost:${new URL(s.server).port}`;
   // biome-ignore lint/suspicious/noExplicitAny: grpc-js makes its methods at run time.
   const objects = grpcJsClient(Objects, address, tls) as any;
@@ -71,12 +86,16 @@ test("grpc-js applies, lists, watches, deletes, and runs a command", async () =>
   const call = (method: string, request: object) =>
     // biome-ignore lint/suspicious/noExplicitAny: any message.
     new Promise<any>((resolve, reject) =>
-      objects[method](request, (error: Error | null, answer: unknown) => (error ? reject(error) : resolve(answer))),
+      objects[method](request, (error: Error | null, answer: unknown) =>
+        error ? reject(error) : resolve(answer),
+      ),
     );
   const kind = { apiVersion: "v1", kind: "ConfigMap", namespace: "default" };
   await call("apply", { object: { content: configMap("js", { a: "1" }) }, fieldManager: "js" });
   const { items, resourceVersion } = await call("list", kind);
-  expect(items.map((o: { content: { value: string } }) => JSON.parse(o.content.value).data)).toEqual([{ a: "1" }]);
+  expect(
+    items.map((o: { content: { value: string } }) => JSON.parse(o.content.value).data),
+  ).toEqual([{ a: "1" }]);
   const watch = objects.watch({ ...kind, resourceVersion });
   const deleted = call("delete", { ...kind, name: "js" });
   const events: WatchEvent[] = [];
@@ -88,20 +107,41 @@ test("grpc-js applies, lists, watches, deletes, and runs a command", async () =>
   expect([events[0]?.type, (await deleted).pending]).toEqual([Type.DELETED, false]);
 
   const exec = pods.exec();
-  exec.write({ request: { case: "start", value: { namespace: "default", pod: "p", command: ["echo", "a b"], stdin: true } } });
+  exec.write({
+    request: {
+      case: "start",
+      value: { namespace: "default", pod: "p", command: ["echo", "a b"], stdin: true },
+    },
+  });
   exec.write({ request: { case: "stdin", value: Buffer.from("typed") } });
   exec.end();
-  expect(collectOutput(await Array.fromAsync(exec as AsyncIterable<ExecResponse>))).toEqual(["got typed", "ran echo a b\n", ended]);
+  expect(collectOutput(await Array.fromAsync(exec as AsyncIterable<ExecResponse>))).toEqual([
+    "got typed",
+    "ran echo a b\n",
+    ended,
+  ]);
   objects.close();
   pods.close();
 });
 
 test("the example for Bun runs a command in a pod", async () => {
-  const child = Bun.spawn([process.execPath, join(import.meta.dirname, "../../../examples/grpc/run.ts"), "p", "echo", "a"], {
-    env: { ...process.env, KUBECONFIG: s.kubeconfig },
-    stderr: "pipe",
-  });
-  expect([await new Response(child.stderr).text(), await child.exited]).toEqual(["ran echo a\n", 7]);
+  const child = Bun.spawn(
+    [
+      process.execPath,
+      join(import.meta.dirname, "../../../examples/grpc/run.ts"),
+      "p",
+      "echo",
+      "a",
+    ],
+    {
+      env: { ...process.env, KUBECONFIG: s.kubeconfig },
+      stderr: "pipe",
+    },
+  );
+  expect([await new Response(child.stderr).text(), await child.exited]).toEqual([
+    "ran echo a\n",
+    7,
+  ]);
 });
 
 const withTls = (url: RequestInfo | URL, init?: RequestInit) =>
@@ -114,20 +154,27 @@ for (const [name, make] of [
   test(`a client of ${name} reads objects and logs, runs a command, and receives errors`, async () => {
     const objects = createWebClient(Objects, make());
     const pods = createWebClient(Pods, make());
-    const pod = await objects.get(inDefault("Pod", "p"), { headers: { "user-agent": "Mozilla/5.0" } });
+    const pod = await objects.get(inDefault("Pod", "p"), {
+      headers: { "user-agent": "Mozilla/5.0" },
+    });
     expect(pod.content.value).not.toContain("\n");
     expect(JSON.parse(pod.content.value as string).spec.nodeName).toBe("n");
     const log = await Array.fromAsync(pods.logs({ namespace: "default", pod: "p" }));
     expect(log.map(({ data }) => text(data)).join("")).toBe("first\nsecond\n");
     const command = { namespace: "default", pod: "p", command: ["sh"] };
-    expect(collectOutput(await Array.fromAsync(pods.run({ command, stdin: Buffer.from("x") })))).toEqual(["got x", "ran sh\n", ended]);
+    expect(
+      collectOutput(await Array.fromAsync(pods.run({ command, stdin: Buffer.from("x") }))),
+    ).toEqual(["got x", "ran sh\n", ended]);
     const error = ConnectError.from(await objects.get(inDefault("Pod", "q")).catch((e) => e));
     expect([error.code, error.rawMessage]).toEqual([Code.NotFound as number, 'pods "q" not found']);
   });
 
 describe("a call", () => {
   test("has the caller's permissions, by certificate, token or impersonation, and no others", async () => {
-    const role = { metadata: { name: "reader", namespace: "default" }, rules: [{ apiGroups: [""], resources: ["pods"], verbs: ["get"] }] };
+    const role = {
+      metadata: { name: "reader", namespace: "default" },
+      rules: [{ apiGroups: [""], resources: ["pods"], verbs: ["get"] }],
+    };
     await s.call("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles", role);
     await s.call("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings", {
       metadata: { name: "reader" },
@@ -137,28 +184,47 @@ describe("a call", () => {
     const pod = inDefault("Pod", "p");
     using bob = await connectServices({ kubeconfig: await s.kubeconfigFor("bob", "team") });
     expect((await bob.objects.get(pod)).kind).toBe("Pod");
-    const noList = 'pods is forbidden: User "bob" cannot list resource "pods" in API group "" in the namespace "default"';
+    const noList =
+      'pods is forbidden: User "bob" cannot list resource "pods" in API group "" in the namespace "default"';
     expect(await refused(bob.objects.list({ ...pod }))).toEqual([Code.PermissionDenied, noList]);
     const command = { namespace: "default", pod: "p", command: ["sh"] };
     const [code, message] = await refused(Array.fromAsync(bob.pods.run({ command })));
-    expect([code, message]).toEqual([Code.PermissionDenied, expect.stringContaining('User "bob" cannot create resource "pods/exec"')]);
+    expect([code, message]).toEqual([
+      Code.PermissionDenied,
+      expect.stringContaining('User "bob" cannot create resource "pods/exec"'),
+    ]);
 
     const web = (headers: Record<string, string>) => {
-      const plain = ((url: string, init?: RequestInit) => fetch(url, { ...init, tls: { ca: s.ca } } as RequestInit)) as typeof fetch;
-      return createWebClient(Objects, createConnectTransport({ baseUrl: s.server, fetch: plain })).get(pod, { headers });
+      const plain = ((url: string, init?: RequestInit) =>
+        fetch(url, { ...init, tls: { ca: s.ca } } as RequestInit)) as typeof fetch;
+      return createWebClient(
+        Objects,
+        createConnectTransport({ baseUrl: s.server, fetch: plain }),
+      ).get(pod, { headers });
     };
     expect((await web({ authorization: "Bearer ann-1" })).kind).toBe("Pod");
     expect((await refused(web({ authorization: "Bearer ann-2" })))[0]).toBe(Code.Unauthenticated);
     expect((await refused(web({})))[0]).toBe(Code.PermissionDenied);
-    expect((await refused(cluster.objects.get(pod, { headers: { "impersonate-user": "eve" } })))[0]).toBe(Code.PermissionDenied);
+    expect(
+      (await refused(cluster.objects.get(pod, { headers: { "impersonate-user": "eve" } })))[0],
+    ).toBe(Code.PermissionDenied);
     const asTeam = { "impersonate-user": "eve", "impersonate-group": "team" };
     expect((await cluster.objects.get(pod, { headers: asTeam })).kind).toBe("Pod");
   });
 
   test("sends and receives objects as protobuf, and as JSON without losing precision", async () => {
-    const page = await cluster.objects.list({ apiVersion: "v1", kind: "Namespace", limit: 1n, encoding: Encoding.PROTOBUF });
+    const page = await cluster.objects.list({
+      apiVersion: "v1",
+      kind: "Namespace",
+      limit: 1n,
+      encoding: Encoding.PROTOBUF,
+    });
     expect([page.items.length, page.continue === ""]).toEqual([1, false]);
-    const rest = await cluster.objects.list({ apiVersion: "v1", kind: "Namespace", continue: page.continue });
+    const rest = await cluster.objects.list({
+      apiVersion: "v1",
+      kind: "Namespace",
+      continue: page.continue,
+    });
     expect(rest.items.length).toBeGreaterThan(1);
     const first = await cluster.objects.apply({
       object: { content: configMap("form", { a: "1" }) },
@@ -166,13 +232,19 @@ describe("a call", () => {
       encoding: Encoding.PROTOBUF,
     });
     // The metadata of a written object includes the fields that only the server sets.
-    expect((await refused(cluster.objects.apply({ object: first, fieldManager: "t" })))[1]).toContain("managedFields");
+    expect(
+      (await refused(cluster.objects.apply({ object: first, fieldManager: "t" })))[1],
+    ).toContain("managedFields");
 
     const value = encodeMessage(builtinSchema({ apiVersion: "v1", kind: "ConfigMap" })!, {
       metadata: { name: "binary", namespace: "default" },
       data: { a: "2" },
     });
-    const binary = { apiVersion: "v1", kind: "ConfigMap", content: { case: "protobuf", value } } as const;
+    const binary = {
+      apiVersion: "v1",
+      kind: "ConfigMap",
+      content: { case: "protobuf", value },
+    } as const;
     const second = await cluster.objects.apply({ object: binary, fieldManager: "t" });
     expect(JSON.parse(second.content.value as string).data).toEqual({ a: "2" });
 
@@ -187,18 +259,27 @@ describe("a call", () => {
             name: "v1",
             served: true,
             storage: true,
-            schema: { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } },
+            schema: {
+              openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true },
+            },
           },
         ],
       },
     });
     const mark = { apiVersion: "example.com/v1", kind: "Mark" };
     const json = '{"metadata":{"name":"m"},"at":9007199254740993}';
-    const applied = await cluster.objects.apply({ object: { ...mark, content: { case: "json", value: json } }, fieldManager: "t" });
+    const applied = await cluster.objects.apply({
+      object: { ...mark, content: { case: "json", value: json } },
+      fieldManager: "t",
+    });
     expect(applied.content.value).toContain('"at":9007199254740993');
     const { items } = await cluster.objects.list(mark);
-    expect(items.map(({ content }) => content.value)).toEqual([expect.stringContaining('"at":9007199254740993')]);
-    expect((await refused(cluster.objects.get({ ...mark, name: "m", encoding: Encoding.PROTOBUF })))[0]).toBe(Code.Unimplemented);
+    expect(items.map(({ content }) => content.value)).toEqual([
+      expect.stringContaining('"at":9007199254740993'),
+    ]);
+    expect(
+      (await refused(cluster.objects.get({ ...mark, name: "m", encoding: Encoding.PROTOBUF })))[0],
+    ).toBe(Code.Unimplemented);
   });
 
   test("is cleaned up when its client disconnects or the server stops", async () => {
@@ -207,14 +288,21 @@ describe("a call", () => {
         .transport({ name: "a", groups: ["system:masters"] })
         .raw("/metrics")
         .then((text) => ({ body: String(text) }));
-      return [...body.matchAll(/^apiserver_longrunning_requests\{.*verb="(?:WATCH|CONNECT)".*\} (\d+)$/gm)].map(([, n]) => n);
+      return [
+        ...body.matchAll(
+          /^apiserver_longrunning_requests\{.*verb="(?:WATCH|CONNECT)".*\} (\d+)$/gm,
+        ),
+      ].map(([, n]) => n);
     };
     const nobodyLeft = async () => {
       await untilTrue(async () => (await longRunningCount()).every((n) => n === "0"));
     };
     const pod = { apiVersion: "v1", kind: "Pod" };
     for await (const _ of cluster.objects.watch(pod)) break;
-    const start = { case: "start" as const, value: { namespace: "default", pod: "p", command: ["cat"], stdin: true } };
+    const start = {
+      case: "start" as const,
+      value: { namespace: "default", pod: "p", command: ["cat"], stdin: true },
+    };
     const forever = async function* (): AsyncGenerator<MessageInitShape<typeof ExecRequestSchema>> {
       yield { request: start };
       yield { request: { case: "stdin", value: Buffer.from("x") } as const };
@@ -226,14 +314,20 @@ describe("a call", () => {
     await using other = await startApiServer();
     using services = await connectServices({ kubeconfig: other.kubeconfig });
     let seen = 0;
-    for await (const _ of services.objects.watch({ apiVersion: "v1", kind: "Namespace" })) if (++seen === 1) void other.api.stop();
+    for await (const _ of services.objects.watch({ apiVersion: "v1", kind: "Namespace" }))
+      if (++seen === 1) void other.api.stop();
     expect(seen).toBeGreaterThan(0);
   });
 
   test("that times out gets an error, and releases its seat once its handler has ended", async () => {
     const webhook = Promise.withResolvers<void>();
     const key = await s.pki.leaf({ name: "hook", commonName: "hook", hosts: ["127.0.0.1"] });
-    const hook = Bun.serve({ hostname: "127.0.0.1", port: 0, tls: key, fetch: () => webhook.promise.then(() => new Response("{}")) });
+    const hook = Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      tls: key,
+      fetch: () => webhook.promise.then(() => new Response("{}")),
+    });
     await using slow = await startApiServer({
       requestTimeout: 300,
       maxMutatingRequestsInFlight: 1,
@@ -247,8 +341,18 @@ describe("a call", () => {
         webhooks: [
           {
             name: "slow.example.com",
-            clientConfig: { url: `https://127.0.0.1:${hook.port}/`, caBundle: Buffer.from(s.ca).toString("base64") },
-            rules: [{ apiGroups: [""], apiVersions: ["v1"], operations: ["*"], resources: ["configmaps"] }],
+            clientConfig: {
+              url: `https://127.0.0.1:${hook.port}/`,
+              caBundle: Buffer.from(s.ca).toString("base64"),
+            },
+            rules: [
+              {
+                apiGroups: [""],
+                apiVersions: ["v1"],
+                operations: ["*"],
+                resources: ["configmaps"],
+              },
+            ],
             admissionReviewVersions: ["v1"],
             sideEffects: "None",
           },
@@ -256,7 +360,8 @@ describe("a call", () => {
       });
     // This request has the short timeout too.
     await until("the webhook to be configured", async () => (await configure()).code === 409);
-    const apply = (name: string) => services.objects.apply({ object: { content: configMap(name, {}) }, fieldManager: "t" });
+    const apply = (name: string) =>
+      services.objects.apply({ object: { content: configMap(name, {}) }, fieldManager: "t" });
     expect((await refused(apply("a")))[0]).toBe(Code.DeadlineExceeded);
     webhook.resolve();
     // By then the call is denied by the webhook, and not because all seats are taken.
@@ -267,26 +372,55 @@ describe("a call", () => {
   test("that is invalid is rejected with a message", async () => {
     const { objects, pods } = cluster;
     const cases: [Promise<unknown>, string][] = [
-      [objects.get({ apiVersion: "v1", kind: "Pots", name: "p" }), 'no kind "Pots" is served in "v1"'],
-      [objects.get({ apiVersion: "v1", kind: "Pod", name: "p" }), 'the namespace of the Pod "p" is missing'],
-      [objects.get({ apiVersion: "v1", kind: "Pod", namespace: "default" }), "the name of the Pod is missing"],
-      [objects.get({ apiVersion: "v1", kind: "Node", namespace: "default", name: "n" }), "a Node is cluster-scoped: omit the namespace"],
-      [objects.list({ apiVersion: "v1", kind: "Pod", encoding: 9 as Encoding }), "unknown encoding 9"],
+      [
+        objects.get({ apiVersion: "v1", kind: "Pots", name: "p" }),
+        'no kind "Pots" is served in "v1"',
+      ],
+      [
+        objects.get({ apiVersion: "v1", kind: "Pod", name: "p" }),
+        'the namespace of the Pod "p" is missing',
+      ],
+      [
+        objects.get({ apiVersion: "v1", kind: "Pod", namespace: "default" }),
+        "the name of the Pod is missing",
+      ],
+      [
+        objects.get({ apiVersion: "v1", kind: "Node", namespace: "default", name: "n" }),
+        "a Node is cluster-scoped: omit the namespace",
+      ],
+      [
+        objects.list({ apiVersion: "v1", kind: "Pod", encoding: 9 as Encoding }),
+        "unknown encoding 9",
+      ],
       [objects.get(inDefault("Pod", "p/exec")), "may not contain '/'"],
       [objects.apply({}), "the object is missing"],
-      [objects.apply({ object: { content: { case: "json", value: "{" } } }), "failed to parse the object's JSON"],
-      [objects.apply({ object: { kind: "Pod", content: configMap("x", {}) } }), `the object's kind is "Pod", and "ConfigMap" in its JSON`],
+      [
+        objects.apply({ object: { content: { case: "json", value: "{" } } }),
+        "failed to parse the object's JSON",
+      ],
+      [
+        objects.apply({ object: { kind: "Pod", content: configMap("x", {}) } }),
+        `the object's kind is "Pod", and "ConfigMap" in its JSON`,
+      ],
       [objects.apply({ object: { content: configMap("x", {}) } }), "fieldManager: Required value"],
-      [Array.fromAsync(pods.run({ command: { namespace: "default", pod: "p" } })), "the command is missing"],
-      [Array.fromAsync(pods.exec((async function* () {})())), "the first request must start a command"],
+      [
+        Array.fromAsync(pods.run({ command: { namespace: "default", pod: "p" } })),
+        "the command is missing",
+      ],
+      [
+        Array.fromAsync(pods.exec((async function* () {})())),
+        "the first request must start a command",
+      ],
     ];
-    for (const [call, message] of cases) expect(await refused(call)).toEqual([Code.InvalidArgument, expect.stringContaining(message)]);
+    for (const [call, message] of cases)
+      expect(await refused(call)).toEqual([Code.InvalidArgument, expect.stringContaining(message)]);
   });
 });
 
 test("a caller without credentials gets the same code for a kind that is served and one that is not", async () => {
   using nobody = servicesOf({ server: s.server, ca: s.ca, token: "wrong" });
-  for (const kind of ["Pod", "Pots"]) expect((await refused(nobody.objects.get(inDefault(kind, "p"))))[0]).toBe(Code.Unauthenticated);
+  for (const kind of ["Pod", "Pots"])
+    expect((await refused(nobody.objects.get(inDefault(kind, "p"))))[0]).toBe(Code.Unauthenticated);
 });
 
 test.skipIf(lacks("kubectl"))("a default kubectl proxy passes reads, but no command", async () => {
@@ -298,8 +432,13 @@ test.skipIf(lacks("kubectl"))("a default kubectl proxy passes reads, but no comm
     const transport = createTransport({ baseUrl: `http://${address}` });
     expect((await createWebClient(Objects, transport).get(inDefault("Pod", "p"))).kind).toBe("Pod");
     for (const connection of ["keep-alive", "x-forwarded-for"]) {
-      const run = Array.fromAsync(createWebClient(Pods, transport).run({ command }, { headers: { connection } }));
-      expect(await refused(run)).toEqual([Code.PermissionDenied, expect.stringContaining("grpc-exec-through-proxy=true")]);
+      const run = Array.fromAsync(
+        createWebClient(Pods, transport).run({ command }, { headers: { connection } }),
+      );
+      expect(await refused(run)).toEqual([
+        Code.PermissionDenied,
+        expect.stringContaining("grpc-exec-through-proxy=true"),
+      ]);
     }
   }
 });

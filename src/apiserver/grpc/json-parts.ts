@@ -6,7 +6,8 @@ const COLON = 58;
 const BACKSLASH = 92;
 const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [91, 93, 123, 125];
 
-const isSpace = (byte: number | undefined) => byte === 32 || byte === 10 || byte === 13 || byte === 9;
+const isSpace = (byte: number | undefined) =>
+  byte === 32 || byte === 10 || byte === 13 || byte === 9;
 
 /** Returns the offset just past the JSON string that starts at `at`. */
 function endOfString(text: Buffer, at: number): number {

@@ -1,4 +1,5 @@
-// Serves the gRPC services of proto/kubun/cluster and proto/kubun/test on the same port as the REST API.
+// Serves the gRPC services of proto/kubun/cluster and proto/kubun/test on the same port as the REST
+// API.
 
 import type { StoreClient } from "../../client/etcd.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
@@ -57,5 +58,9 @@ export function createGrpcHandler({
     ...testControlServices(rest, testing),
   ];
   // Like discovery, reflection describes the API, so it needs the same permission.
-  return createRpcHandler({ services, reflection: (call) => rest.request(call, { path: "/api" }), compressFrom: MIN_GZIP_BYTES });
+  return createRpcHandler({
+    services,
+    reflection: (call) => rest.request(call, { path: "/api" }),
+    compressFrom: MIN_GZIP_BYTES,
+  });
 }

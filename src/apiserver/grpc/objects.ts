@@ -19,7 +19,9 @@ import type { RestBridge } from "./rest.ts";
 /** Builds a query string from the parameters that are set. */
 function queryOf(parameters: Readonly<Record<string, string | boolean | bigint>>): string {
   const set = Object.entries(parameters).filter(([, value]) => value);
-  return set.length > 0 ? `?${new URLSearchParams(set.map(([name, value]) => [name, String(value)]))}` : "";
+  return set.length > 0
+    ? `?${new URLSearchParams(set.map(([name, value]) => [name, String(value)]))}`
+    : "";
 }
 
 /** The body for a server-side apply. */
@@ -29,7 +31,11 @@ function manifestOf(given: GivenObject): { text: string; object: KubeObject } {
   if (content.case === "json") return withTypeMeta(given, content.value);
   const schema = builtinSchema({ apiVersion, kind });
   if (!schema) throw invalidArgument(`${apiVersion} ${kind} has no protobuf message: send JSON`);
-  const object = { apiVersion, kind, ...decodeMessage(schema, content.value) } as unknown as KubeObject;
+  const object = {
+    apiVersion,
+    kind,
+    ...decodeMessage(schema, content.value),
+  } as unknown as KubeObject;
   return { text: stringifyJson(object), object };
 }
 
@@ -40,7 +46,9 @@ function withTypeMeta(given: KindName, text: string): { text: string; object: Ku
   for (const name of ["apiVersion", "kind"] as const) {
     if (object[name] === undefined) missing[name] = given[name];
     else if (given[name] && given[name] !== object[name])
-      throw invalidArgument(`the object's ${name} is ${JSON.stringify(given[name])}, and ${JSON.stringify(object[name])} in its JSON`);
+      throw invalidArgument(
+        `the object's ${name} is ${JSON.stringify(given[name])}, and ${JSON.stringify(object[name])} in its JSON`,
+      );
   }
   const head = JSON.stringify(missing).slice(1, -1);
   const rest = text.trimStart().slice(1);
@@ -55,7 +63,8 @@ function parseObject(text: string): KubeObject {
   } catch (error) {
     throw invalidArgument(`failed to parse the object's JSON: ${(error as Error).message}`);
   }
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw invalidArgument("the object's JSON is not an object");
+  if (typeof value !== "object" || value === null || Array.isArray(value))
+    throw invalidArgument("the object's JSON is not an object");
   return value as KubeObject;
 }
 
@@ -69,13 +78,17 @@ const propagations: Readonly<Record<Propagation, string | undefined>> = {
 /** Whether a deleted object still exists, waiting for its grace period or finalizers. */
 function isPending(object: KubeObject & { spec?: { finalizers?: string[] } }): boolean {
   const { deletionTimestamp, deletionGracePeriodSeconds, finalizers } = object.metadata ?? {};
-  return deletionTimestamp !== undefined && Boolean(deletionGracePeriodSeconds || finalizers?.length || object.spec?.finalizers?.length);
+  return (
+    deletionTimestamp !== undefined &&
+    Boolean(deletionGracePeriodSeconds || finalizers?.length || object.spec?.finalizers?.length)
+  );
 }
 
 export function objectsService(rest: RestBridge, paths: RestPathResolver): Service {
   const pathFor = (context: HandlerContext, location: ObjectLocation): Promise<string> =>
     paths.resolve(location).catch(async (error: unknown) => {
-      // The error reveals which kinds are served, so first check that the caller may read discovery.
+      // The error reveals which kinds are served, so first check that the caller may read
+      // discovery.
       await rest.request(context, { path: "/api" });
       throw error;
     });
@@ -85,24 +98,48 @@ export function objectsService(rest: RestBridge, paths: RestPathResolver): Servi
       const codec = codecFor(request.encoding);
       return codec.object(
         typeMetaOf(request),
-        await rest.request(context, { path: await pathFor(context, request), accept: codec.accept }),
+        await rest.request(context, {
+          path: await pathFor(context, request),
+          accept: codec.accept,
+        }),
       );
     },
 
     async list(request, context) {
-      const { apiVersion, kind, namespace, limit, continue: continueToken, labelSelector, fieldSelector } = request;
+      const {
+        apiVersion,
+        kind,
+        namespace,
+        limit,
+        continue: continueToken,
+        labelSelector,
+        fieldSelector,
+      } = request;
       const codec = codecFor(request.encoding);
       const query = queryOf({ limit, continue: continueToken, labelSelector, fieldSelector });
       const path = (await pathFor(context, { apiVersion, kind, namespace })) + query;
-      return codec.list(typeMetaOf(request), await rest.request(context, { path, accept: codec.accept }));
+      return codec.list(
+        typeMetaOf(request),
+        await rest.request(context, { path, accept: codec.accept }),
+      );
     },
 
     async *watch(request, context) {
-      const { apiVersion, kind, namespace, resourceVersion, labelSelector, fieldSelector } = request;
+      const { apiVersion, kind, namespace, resourceVersion, labelSelector, fieldSelector } =
+        request;
       const codec = codecFor(request.encoding);
-      const query = queryOf({ watch: true, allowWatchBookmarks: true, resourceVersion, labelSelector, fieldSelector });
+      const query = queryOf({
+        watch: true,
+        allowWatchBookmarks: true,
+        resourceVersion,
+        labelSelector,
+        fieldSelector,
+      });
       const path = (await pathFor(context, { apiVersion, kind, namespace })) + query;
-      yield* codec.events(typeMetaOf(request), rest.stream(context, { path, accept: codec.accept }));
+      yield* codec.events(
+        typeMetaOf(request),
+        rest.stream(context, { path, accept: codec.accept }),
+      );
     },
 
     async apply(request: ApplyRequest, context) {
@@ -112,7 +149,12 @@ export function objectsService(rest: RestBridge, paths: RestPathResolver): Servi
       const { apiVersion = "", kind = "", metadata } = object;
       const codec = codecFor(request.encoding);
       const query = queryOf({ fieldManager, force, dryRun: dryRun && "All" });
-      const path = await pathFor(context, { apiVersion, kind, namespace: metadata?.namespace ?? "", name: metadata?.name ?? "" });
+      const path = await pathFor(context, {
+        apiVersion,
+        kind,
+        namespace: metadata?.namespace ?? "",
+        name: metadata?.name ?? "",
+      });
       const answer = await rest.request(context, {
         method: "PATCH",
         path: `${path}${subresource ? `/${escapePathSegment(subresource)}` : ""}${query}`,
@@ -128,7 +170,9 @@ export function objectsService(rest: RestBridge, paths: RestPathResolver): Servi
       const options = {
         apiVersion: "v1",
         kind: "DeleteOptions",
-        ...(gracePeriodSeconds === undefined ? {} : { gracePeriodSeconds: Number(gracePeriodSeconds) }),
+        ...(gracePeriodSeconds === undefined
+          ? {}
+          : { gracePeriodSeconds: Number(gracePeriodSeconds) }),
         ...(propagations[propagation] ? { propagationPolicy: propagations[propagation] } : {}),
         ...(uid ? { preconditions: { uid } } : {}),
       };

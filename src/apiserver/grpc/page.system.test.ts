@@ -16,16 +16,23 @@ test.skipIf(lacks("kubectl", "chromium"))(
     const dir = mkdtempSync(join(tmpdir(), "kubun-page-"));
     const example = join(import.meta.dirname, "../../../examples/pods-page/index.html");
     const calls = join(import.meta.dirname, "testing/page-calls.ts");
-    for (const entrypoint of [example, calls]) expect((await Bun.build({ entrypoints: [entrypoint], outdir: dir })).success).toBe(true);
-    const proxy = Bun.spawn(["kubectl", "proxy", "--port=0", `--www=${dir}`, "--www-prefix=/page/"], {
-      env: { ...process.env, KUBECONFIG: s.kubeconfig, HOME: dir },
-      stdout: "pipe",
-    });
+    for (const entrypoint of [example, calls])
+      expect((await Bun.build({ entrypoints: [entrypoint], outdir: dir })).success).toBe(true);
+    const proxy = Bun.spawn(
+      ["kubectl", "proxy", "--port=0", `--www=${dir}`, "--www-prefix=/page/"],
+      {
+        env: { ...process.env, KUBECONFIG: s.kubeconfig, HOME: dir },
+        stdout: "pipe",
+      },
+    );
     try {
       const reader = proxy.stdout.getReader();
       const started = new TextDecoder().decode((await reader.read()).value);
       const address = /127\.0\.0\.1:\d+/.exec(started)?.[0];
-      const pod = (name: string) => ({ metadata: { name }, spec: { containers: [{ name: "c", image: "x" }] } });
+      const pod = (name: string) => ({
+        metadata: { name },
+        spec: { containers: [{ name: "c", image: "x" }] },
+      });
       const pods = "/api/v1/namespaces/default/pods";
       await s.call("POST", pods, pod("first"));
       await using page = await openPage(`http://${address}/page/`);
@@ -34,8 +41,16 @@ test.skipIf(lacks("kubectl", "chromium"))(
       await page.until(`document.body.innerText.includes("second: Pending")`);
       await s.call("DELETE", `${pods}/first`);
       await page.until(`!document.body.innerText.includes("first")`);
-      const did = await page.evaluate(`import("/page/page-calls.js").then(({ callAll }) => callAll(location.origin))`);
-      expect(did).toEqual({ listed: 1, event: "DELETED", stdout: "got x", stderr: "ran echo a\n", exitCode: 7 });
+      const did = await page.evaluate(
+        `import("/page/page-calls.js").then(({ callAll }) => callAll(location.origin))`,
+      );
+      expect(did).toEqual({
+        listed: 1,
+        event: "DELETED",
+        stdout: "got x",
+        stderr: "ran echo a\n",
+        exitCode: 7,
+      });
     } finally {
       proxy.kill();
       await proxy.exited;

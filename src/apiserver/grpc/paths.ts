@@ -14,7 +14,10 @@ export interface ObjectLocation extends KindName {
   name?: string;
 }
 
-/** Escapes a name as a path segment. Slashes are rejected: the server would decode them and reach another resource. */
+/**
+ * Escapes a name as a path segment. Slashes are rejected: the server would decode them and reach
+ * another resource.
+ */
 export function escapePathSegment(name: string): string {
   if (name.includes("/")) throw invalidArgument(`${JSON.stringify(name)} may not contain '/'`);
   return encodeURIComponent(name);
@@ -38,10 +41,15 @@ export class RestPathResolver {
   async resolve({ apiVersion, kind, namespace, name }: ObjectLocation): Promise<string> {
     const { group, version } = parseVersion(apiVersion);
     const found = await this.#collection({ group, version, kind });
-    if (!found) throw invalidArgument(`no kind ${JSON.stringify(kind)} is served in ${JSON.stringify(apiVersion)}`);
-    if (namespace && !found.namespaced) throw invalidArgument(`a ${kind} is cluster-scoped: omit the namespace`);
+    if (!found)
+      throw invalidArgument(
+        `no kind ${JSON.stringify(kind)} is served in ${JSON.stringify(apiVersion)}`,
+      );
+    if (namespace && !found.namespaced)
+      throw invalidArgument(`a ${kind} is cluster-scoped: omit the namespace`);
     if (name !== undefined && !name) throw invalidArgument(`the name of the ${kind} is missing`);
-    if (name && found.namespaced && !namespace) throw invalidArgument(`the namespace of the ${kind} ${JSON.stringify(name)} is missing`);
+    if (name && found.namespaced && !namespace)
+      throw invalidArgument(`the namespace of the ${kind} ${JSON.stringify(name)} is missing`);
     return pathOf({ group, version, resource: found.resource, namespace, name });
   }
 
@@ -50,12 +58,17 @@ export class RestPathResolver {
     if (found) return found;
     // The CRD may have just been created.
     const resource = this.#pluralFromCrd(kind);
-    if (resource) await this.#api.whenServed({ group: kind.group, version: kind.version, resource });
+    if (resource)
+      await this.#api.whenServed({ group: kind.group, version: kind.version, resource });
     return resource ? this.#documents.collectionOf(kind) : undefined;
   }
 
   #pluralFromCrd({ group, kind }: GroupVersionKind): string | undefined {
-    const { watchCache } = this.#api.registry.resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions");
+    const { watchCache } = this.#api.registry.resources.mustFind(
+      "apiextensions.k8s.io",
+      "v1",
+      "customresourcedefinitions",
+    );
     const specs = watchCache.all().map(({ object }) => (object as CustomResourceDefinition).spec);
     return specs.find((spec) => spec.group === group && spec.names.kind === kind)?.names.plural;
   }

@@ -1,5 +1,10 @@
 // kubun.cluster.v1.Pods: logs, and commands in containers.
-import { type Command, type ExecRequest, type ExecResponse, Pods } from "../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
+import {
+  type Command,
+  type ExecRequest,
+  type ExecResponse,
+  Pods,
+} from "../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { MessageQueue } from "../../rpc/model/queue.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
@@ -19,7 +24,8 @@ interface PodName {
 }
 
 function podPath({ namespace, pod }: PodName, subresource: string, query: URLSearchParams): string {
-  if (!namespace || !pod) throw invalidArgument(`the ${namespace ? "name" : "namespace"} of the pod is missing`);
+  if (!namespace || !pod)
+    throw invalidArgument(`the ${namespace ? "name" : "namespace"} of the pod is missing`);
   return `/api/v1/namespaces/${escapePathSegment(namespace)}/pods/${escapePathSegment(pod)}/${subresource}?${query}`;
 }
 
@@ -40,7 +46,10 @@ function outputOf(command: RemoteCommand, inputTask?: Promise<void>): AsyncItera
       drained?.resolve();
     },
   );
-  const forward = async (name: "stdout" | "stderr", from: AsyncIterable<Uint8Array> | undefined) => {
+  const forward = async (
+    name: "stdout" | "stderr",
+    from: AsyncIterable<Uint8Array> | undefined,
+  ) => {
     for await (const value of from ?? []) {
       bufferedBytes += value.length;
       queue.push({ response: { case: name, value } }, value.length);
@@ -65,13 +74,17 @@ function outputOf(command: RemoteCommand, inputTask?: Promise<void>): AsyncItera
   return queue;
 }
 
-/** Detects a proxied call by its headers. kubectl proxy always adds X-Forwarded-For to TCP requests; clients cannot suppress it. */
+/**
+ * Detects a proxied call by its headers. kubectl proxy always adds X-Forwarded-For to TCP requests;
+ * clients cannot suppress it.
+ */
 const isProxied = ({ requestFields }: HandlerContext): boolean =>
   requestFields.some((field, i) => i % 2 === 0 && /^(x-forwarded-.+|forwarded|via)$/.test(field));
 
 export function podsService(rest: RestBridge, execThroughProxy: boolean): Service {
   const start = async (context: HandlerContext, given: Command): Promise<RemoteCommand> => {
-    // A proxy that adds its own credentials blocks exec by matching the REST path, which these gRPC methods do not have.
+    // A proxy that adds its own credentials blocks exec by matching the REST path, which these gRPC
+    // methods do not have.
     if (!execThroughProxy && isProxied(context))
       throw new RpcError(
         Code.PermissionDenied,
@@ -80,7 +93,9 @@ export function podsService(rest: RestBridge, execThroughProxy: boolean): Servic
     const { container, command, stdin, tty } = given;
     if (command.length === 0) throw invalidArgument("the command is missing");
     const streams = { stdin, stdout: true, stderr: !tty, tty };
-    const query = new URLSearchParams(Object.entries(streams).map(([name, on]) => [name, String(on)]));
+    const query = new URLSearchParams(
+      Object.entries(streams).map(([name, on]) => [name, String(on)]),
+    );
     if (container) query.set("container", container);
     for (const word of command) query.append("command", word);
     const running = await rest.exec(context, podPath(given, "exec", query), streams);
@@ -91,7 +106,9 @@ export function podsService(rest: RestBridge, execThroughProxy: boolean): Servic
   return service(Pods, {
     async *logs(request, context) {
       const { container, follow, previous, timestamps, tailLines, sinceSeconds } = request;
-      const set = Object.entries({ container, follow, previous, timestamps }).filter(([, value]) => value);
+      const set = Object.entries({ container, follow, previous, timestamps }).filter(
+        ([, value]) => value,
+      );
       const query = new URLSearchParams(set.map(([name, value]) => [name, String(value)]));
       if (tailLines !== undefined) query.set("tailLines", String(tailLines));
       if (sinceSeconds !== undefined) query.set("sinceSeconds", String(sinceSeconds));
@@ -102,7 +119,8 @@ export function podsService(rest: RestBridge, execThroughProxy: boolean): Servic
     async *exec(requests, context) {
       const input = requests[Symbol.asyncIterator]();
       const first = (await input.next()).value as ExecRequest | undefined;
-      if (first?.request.case !== "start") throw invalidArgument("the first request must start a command");
+      if (first?.request.case !== "start")
+        throw invalidArgument("the first request must start a command");
       const { stdin, tty } = first.request.value;
       const command = await start(context, first.request.value);
       yield* outputOf(command, forwardInput(command, input, { stdin, tty }));

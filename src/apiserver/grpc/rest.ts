@@ -1,4 +1,5 @@
-// Runs gRPC calls as REST requests, so that they get the same authentication, authorization and auditing.
+// Runs gRPC calls as REST requests, so that they get the same authentication, authorization and
+// auditing.
 import type { Duplex } from "node:stream";
 import { StatusError, timeout } from "../../api/status.ts";
 import { HttpTransport } from "../../client/http.ts";
@@ -7,14 +8,22 @@ import { Buffer } from "../../platform/buffer.ts";
 import { duplexPair } from "../../platform/node-streams.ts";
 import { streamChunks } from "../../platform/stream-chunks.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
-import { dialExec, type ExecStreams, type RemoteCommand, UpgradeRefused } from "../../rpc/remotecommand/mod.ts";
+import {
+  dialExec,
+  type ExecStreams,
+  type RemoteCommand,
+  UpgradeRefused,
+} from "../../rpc/remotecommand/mod.ts";
 import type { ShutdownHooks } from "../http/dispatcher.ts";
 import { Incoming } from "../http/incoming.ts";
 import { responseOf } from "../http/response.ts";
 import type { Grant } from "../model/request.ts";
 import { rpcErrorFromBody, rpcErrorFromStatus } from "./errors.ts";
 
-/** The REST handler chain. `authorize` rejects on failure; the other methods send an error response instead. */
+/**
+ * The REST handler chain. `authorize` rejects on failure; the other methods send an error response
+ * instead.
+ */
 export interface RestHandler {
   fetch(incoming: Incoming): Promise<Response>;
   authorize(incoming: Incoming): Promise<Grant>;
@@ -47,7 +56,8 @@ const credentialsOf = ({ requestFields: fields }: HandlerContext): string[] =>
   fields.filter((_, i) => !TRANSPORT_HEADER.test(fields[i - (i % 2)]!));
 
 /** Disables the pretty-printing that curl and browsers get by default. */
-const withoutPretty = (path: string): string => `${path}${path.includes("?") ? "&" : "?"}pretty=false`;
+const withoutPretty = (path: string): string =>
+  `${path}${path.includes("?") ? "&" : "?"}pretty=false`;
 
 export class RestBridge {
   readonly #handler: RestHandler;
@@ -63,7 +73,10 @@ export class RestBridge {
 
   /** Makes a request and returns the response body. Throws an RpcError if the request fails. */
   async request(context: HandlerContext, request: RestRequest): Promise<Uint8Array> {
-    const { response, done } = await this.#request(context, { ...request, path: withoutPretty(request.path) });
+    const { response, done } = await this.#request(context, {
+      ...request,
+      path: withoutPretty(request.path),
+    });
     let bytesSent = 0;
     try {
       const body = await response.bytes();
@@ -88,19 +101,35 @@ export class RestBridge {
     }
   }
 
-  /** Asks the authorizer whether the caller may make a request, and audits it, without making it. Rejects with a StatusError if not. */
+  /**
+   * Asks the authorizer whether the caller may make a request, and audits it, without making it.
+   * Rejects with a StatusError if not.
+   */
   authorize(context: HandlerContext, method: "GET" | "DELETE", path: string): Promise<Grant> {
-    return this.#handler.authorize(new Incoming([":method", method, ":path", path, ...credentialsOf(context)], true, context.client));
+    return this.#handler.authorize(
+      new Incoming(
+        [":method", method, ":path", path, ...credentialsOf(context)],
+        true,
+        context.client,
+      ),
+    );
   }
 
   /**
-   * Runs work that has no REST equivalent under a request's protections: the caller must be allowed to read discovery, the work occupies
-   * a flow control seat, and its signal aborts at the request timeout. The work must not make requests, which could wait for that seat.
+   * Runs work that has no REST equivalent under a request's protections: the caller must be allowed
+   * to read discovery, the work occupies a flow control seat, and its signal aborts at the request
+   * timeout. The work must not make requests, which could wait for that seat.
    */
-  async runWithRequestLimits<T>(context: HandlerContext, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  async runWithRequestLimits<T>(
+    context: HandlerContext,
+    work: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
     const { done } = await this.#request(context, { path: "/api" });
     const deadline = new AbortController();
-    const timer = setTimeout(() => deadline.abort(timeout("request did not complete within the allotted timeout")), this.#timeout);
+    const timer = setTimeout(
+      () => deadline.abort(timeout("request did not complete within the allotted timeout")),
+      this.#timeout,
+    );
     try {
       return await work(AbortSignal.any([context.signal, deadline.signal]));
     } catch (error) {
@@ -113,9 +142,17 @@ export class RestBridge {
 
   /** An ApiTransport with the caller's credentials. */
   transport(context: HandlerContext): ApiTransport {
-    const fetch = async (url: string, { method, headers, body, signal }: RequestInit): Promise<Response> => {
+    const fetch = async (
+      url: string,
+      { method, headers, body, signal }: RequestInit,
+    ): Promise<Response> => {
       const contentType = new Headers(headers).get("content-type") ?? undefined;
-      const request = { method, path: withoutPretty(url.slice(ORIGIN.length)), contentType, body: body as string | undefined };
+      const request = {
+        method,
+        path: withoutPretty(url.slice(ORIGIN.length)),
+        contentType,
+        body: body as string | undefined,
+      };
       const ended = signal ? AbortSignal.any([context.signal, signal]) : context.signal;
       const { response, done, incoming } = await this.#send(context, request, ended);
       if (incoming.longRunning) {
@@ -133,18 +170,24 @@ export class RestBridge {
   async #request(context: HandlerContext, request: RestRequest): Promise<RestResult> {
     const answer = await this.#send(context, request);
     const { response, done } = answer;
-    for (const [name, value] of response.headers) if (name === "warning") context.responseHeaders.append(name, value);
+    for (const [name, value] of response.headers)
+      if (name === "warning") context.responseHeaders.append(name, value);
     if (response.ok) return answer;
     const errorBody = await response.bytes();
     done(errorBody.length);
     throw rpcErrorFromBody(response.status, errorBody);
   }
 
-  async #send(context: HandlerContext, request: RestRequest, signal = context.signal): Promise<RestResult> {
+  async #send(
+    context: HandlerContext,
+    request: RestRequest,
+    signal = context.signal,
+  ): Promise<RestResult> {
     const { method = "GET", path, accept = "application/json", contentType, body } = request;
     const fields = [":method", method, ":path", path, "accept", accept, ...credentialsOf(context)];
     const bytes = Buffer.from(body ?? "");
-    if (contentType) fields.push("content-type", contentType, "content-length", String(bytes.length));
+    if (contentType)
+      fields.push("content-type", contentType, "content-length", String(bytes.length));
     const incoming = new Incoming(fields, bytes.length === 0, context.client);
     if (bytes.length > 0) incoming.bodyReader.data(bytes, true);
     const onAbort = () => incoming.bodyReader.failed();
@@ -154,7 +197,11 @@ export class RestBridge {
       signal.removeEventListener("abort", onAbort);
       incoming.done(bytesSent);
     };
-    return { response: responseOf(await this.#respond(incoming), incoming, this.#shutdownHooks.onShutdown), done, incoming };
+    return {
+      response: responseOf(await this.#respond(incoming), incoming, this.#shutdownHooks.onShutdown),
+      done,
+      incoming,
+    };
   }
 
   async #respond(incoming: Incoming): Promise<Response> {
@@ -172,14 +219,34 @@ export class RestBridge {
   async exec(context: HandlerContext, path: string, streams: ExecStreams): Promise<RemoteCommand> {
     const request = (headers: readonly (readonly [string, string])[]): Duplex => {
       const [clientEnd, serverEnd] = duplexPair();
-      const fields = [":method", "POST", ":path", path, "connection", "Upgrade", ...credentialsOf(context)];
+      const fields = [
+        ":method",
+        "POST",
+        ":path",
+        path,
+        "connection",
+        "Upgrade",
+        ...credentialsOf(context),
+      ];
       for (const [name, value] of headers) fields.push(name.toLowerCase(), value);
       serverEnd.on("error", () => serverEnd.destroy());
-      void this.#handler.upgrade(new Incoming(fields, true, context.client), serverEnd, Buffer.alloc(0));
+      void this.#handler.upgrade(
+        new Incoming(fields, true, context.client),
+        serverEnd,
+        Buffer.alloc(0),
+      );
       return clientEnd;
     };
     try {
-      return await dialExec({ url: `https://apiserver${path}`, request, signal: context.signal, timeout: this.#timeout }, streams);
+      return await dialExec(
+        {
+          url: `https://apiserver${path}`,
+          request,
+          signal: context.signal,
+          timeout: this.#timeout,
+        },
+        streams,
+      );
     } catch (error) {
       throw error instanceof UpgradeRefused ? rpcErrorFromBody(error.status, error.body) : error;
     }

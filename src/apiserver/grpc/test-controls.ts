@@ -7,18 +7,33 @@ import type { TestControls } from "../faults/controls.ts";
 import { invalidArgument } from "./errors.ts";
 import type { RestBridge } from "./rest.ts";
 
-/** Advancing the clock runs every timer that falls due, so a much longer step would keep the cluster busy for hours. */
+/**
+ * Advancing the clock runs every timer that falls due, so a much longer step would keep the cluster
+ * busy for hours.
+ */
 const MAX_ADVANCE = 366 * 86_400_000;
 
 const messageOf = ({ id, rule, hits }: InjectedFault) => ({ id, rule: messageOfRule(rule), hits });
 
-export function testControlServices(rest: RestBridge, controls: TestControls | undefined): Service[] {
-  const authorize = async (context: HandlerContext, method: "GET" | "POST", what: "clock" | "faults"): Promise<TestControls> => {
+export function testControlServices(
+  rest: RestBridge,
+  controls: TestControls | undefined,
+): Service[] {
+  const authorize = async (
+    context: HandlerContext,
+    method: "GET" | "POST",
+    what: "clock" | "faults",
+  ): Promise<TestControls> => {
     await rest.request(context, { method, path: `/testing/${what}` });
     if (controls) return controls;
-    throw new RpcError(Code.FailedPrecondition, "this cluster was not started for testing: use 'kubun run' or 'kubun up --testing'");
+    throw new RpcError(
+      Code.FailedPrecondition,
+      "this cluster was not started for testing: use 'kubun run' or 'kubun up --testing'",
+    );
   };
-  const time = (clock: TestControls["clock"]) => ({ milliseconds: BigInt(clock?.now() ?? Date.now()) });
+  const time = (clock: TestControls["clock"]) => ({
+    milliseconds: BigInt(clock?.now() ?? Date.now()),
+  });
 
   return [
     service(Clock, {
@@ -27,7 +42,10 @@ export function testControlServices(rest: RestBridge, controls: TestControls | u
       async advance({ milliseconds }, context) {
         const { clock } = await authorize(context, "POST", "clock");
         if (!clock)
-          throw new RpcError(Code.FailedPrecondition, "the clock of a cluster with real nodes cannot be advanced: use simulated nodes");
+          throw new RpcError(
+            Code.FailedPrecondition,
+            "the clock of a cluster with real nodes cannot be advanced: use simulated nodes",
+          );
         if (milliseconds < 0n || milliseconds > MAX_ADVANCE)
           throw invalidArgument(`the clock advances by 0 to 366 days: got ${milliseconds} ms`);
         await clock.advance(Number(milliseconds));
@@ -45,7 +63,9 @@ export function testControlServices(rest: RestBridge, controls: TestControls | u
         }
       },
 
-      list: async (_, context) => ({ faults: (await authorize(context, "GET", "faults")).faults.list().map(messageOf) }),
+      list: async (_, context) => ({
+        faults: (await authorize(context, "GET", "faults")).faults.list().map(messageOf),
+      }),
 
       async remove({ id }, context) {
         const removed = (await authorize(context, "POST", "faults")).faults.remove(id);

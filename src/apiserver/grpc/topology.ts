@@ -1,4 +1,5 @@
-// Derives the cluster's topology from its objects, including the node annotations of flannel and Calico.
+// Derives the cluster's topology from its objects, including the node annotations of flannel and
+// Calico.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -17,7 +18,10 @@ interface Peer {
 /** The fields of a CalicoNodeStatus that the topology uses. */
 export interface NodeStatus extends KubeObject {
   spec: { node: string };
-  status?: { lastUpdated?: string; bgp?: { peersV4?: Peer[] | null; peersV6?: Peer[] | null } | null };
+  status?: {
+    lastUpdated?: string;
+    bgp?: { peersV4?: Peer[] | null; peersV6?: Peer[] | null } | null;
+  };
 }
 
 /** The fields of a Calico IPPool that the topology uses. */
@@ -38,16 +42,26 @@ const CALICO = "projectcalico.org/";
 const isOn = (mode: string | undefined) => mode !== undefined && mode !== "Never";
 
 /** A node's pod network backend and tunnel address. */
-function networkOf({ metadata: { annotations = {} } }: core.Node, pools: readonly Pool[]): Pick<Node, "network" | "tunnelAddress"> {
+function networkOf(
+  { metadata: { annotations = {} } }: core.Node,
+  pools: readonly Pool[],
+): Pick<Node, "network" | "tunnelAddress"> {
   const flannel = annotations[`${FLANNEL}backend-type`];
   if (flannel) {
     const isOverlay = flannel !== "host-gw";
-    return { network: `flannel ${flannel}`, tunnelAddress: isOverlay ? (annotations[`${FLANNEL}public-ip`] ?? "") : "" };
+    return {
+      network: `flannel ${flannel}`,
+      tunnelAddress: isOverlay ? (annotations[`${FLANNEL}public-ip`] ?? "") : "",
+    };
   }
-  const address = (annotations[`${CALICO}IPv4Address`] ?? annotations[`${CALICO}IPv6Address`])?.split("/")[0];
+  const address = (
+    annotations[`${CALICO}IPv4Address`] ?? annotations[`${CALICO}IPv6Address`]
+  )?.split("/")[0];
   if (!address) return { network: "routes", tunnelAddress: "" };
-  if (pools.some(({ spec }) => isOn(spec.vxlanMode))) return { network: "calico vxlan", tunnelAddress: address };
-  if (pools.some(({ spec }) => isOn(spec.ipipMode))) return { network: "calico ipip", tunnelAddress: address };
+  if (pools.some(({ spec }) => isOn(spec.vxlanMode)))
+    return { network: "calico vxlan", tunnelAddress: address };
+  if (pools.some(({ spec }) => isOn(spec.ipipMode)))
+    return { network: "calico ipip", tunnelAddress: address };
   return { network: "calico bgp", tunnelAddress: "" };
 }
 
@@ -64,7 +78,9 @@ export function topologyOf({ nodes, pods, nodeStatuses, pools }: ClusterObjects)
   const nodeOf = (node: core.Node): Node => {
     const name = node.metadata.name!;
     const { conditions = [], addresses = [] } = node.status ?? {};
-    const unavailable = conditions.find(({ type, status }) => type === "NetworkUnavailable" && status === "True");
+    const unavailable = conditions.find(
+      ({ type, status }) => type === "NetworkUnavailable" && status === "True",
+    );
     // If a node has several CalicoNodeStatus objects, use the newest.
     const [newest] = nodeStatuses
       .filter(({ spec, status }) => spec.node === name && status?.bgp)
@@ -73,12 +89,21 @@ export function topologyOf({ nodes, pods, nodeStatuses, pools }: ClusterObjects)
     return {
       name,
       ready: conditions.some(({ type, status }) => type === "Ready" && status === "True"),
-      pressures: conditions.filter(({ type, status }) => type.endsWith("Pressure") && status === "True").map(({ type }) => type),
-      addresses: addresses.filter(({ type }) => type === "InternalIP").map(({ address }) => address),
+      pressures: conditions
+        .filter(({ type, status }) => type.endsWith("Pressure") && status === "True")
+        .map(({ type }) => type),
+      addresses: addresses
+        .filter(({ type }) => type === "InternalIP")
+        .map(({ address }) => address),
       podCidrs: node.spec?.podCIDRs ?? [],
       ...networkOf(node, pools),
       networkProblem: unavailable && (unavailable.message || unavailable.reason || "not available"),
-      peers: [...(peersV4 ?? []), ...(peersV6 ?? [])].map(({ peerIP: ip, type, state, since }) => ({ ip, type, state, since })),
+      peers: [...(peersV4 ?? []), ...(peersV6 ?? [])].map(({ peerIP: ip, type, state, since }) => ({
+        ip,
+        type,
+        state,
+        since,
+      })),
       pods: (byNode.get(name) ?? []).map(podOf),
     };
   };

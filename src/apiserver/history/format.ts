@@ -3,23 +3,31 @@
 //   file    "kubunhis" | version u32 | blocks
 //   block   CRC-32 of the rest u32 | index bytes u32 | values bytes u32 | index | values
 //
-// The index is JSON, so that a search decompresses only the blocks that it needs. The values section holds the old and
-// the new etcd value of each change, compressed together with zstd. Values that are encrypted in etcd stay encrypted.
+// The index is JSON, so that a search decompresses only the blocks that it needs. The values
+// section holds the old and the new etcd value of each change, compressed together with zstd.
+// Values that are encrypted in etcd stay encrypted.
 import { constants, crc32, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import type { Author } from "../storage/author.ts";
 
-export const segmentHeader: Buffer = Buffer.concat([Buffer.from("kubunhis"), Buffer.of(1, 0, 0, 0)]);
+export const segmentHeader: Buffer = Buffer.concat([
+  Buffer.from("kubunhis"),
+  Buffer.of(1, 0, 0, 0),
+]);
 const BLOCK_HEADER = 12;
 
 /**
- * The range of revisions that a block covers. The block contains every recorded change in this range.
- * Two blocks are contiguous if the newer block's `after` equals the older block's `through`; otherwise the history has a gap.
+ * The range of revisions that a block covers. The block contains every recorded change in this
+ * range. Two blocks are contiguous if the newer block's `after` equals the older block's `through`;
+ * otherwise the history has a gap.
  */
 export interface Span {
   /** The block covers the revisions from `after` (exclusive) to `through` (inclusive). */
   after: number;
   through: number;
-  /** The time of the last change before this block, or of the start of recording, in milliseconds since the epoch. */
+  /**
+   * The time of the last change before this block, or of the start of recording, in milliseconds
+   * since the epoch.
+   */
   since: number;
   /** The time of the last change in this block, or `since` if the block is empty. */
   until: number;
@@ -35,7 +43,9 @@ export interface ChangeMetadata extends Author {
   revision: number;
 }
 
-/** The stored values before and after a change. A value is empty if the object does not exist then. */
+/**
+ * The stored values before and after a change. A value is empty if the object does not exist then.
+ */
 export interface Values {
   before: Uint8Array;
   after: Uint8Array;
@@ -61,11 +71,23 @@ type Row = [
 
 export function encodeBlock(span: Span, changes: readonly (ChangeMetadata & Values)[]): Buffer {
   const rows = changes.map(
-    (c): Row => [c.path, c.revision, c.time, c.user, c.impersonator ?? "", c.manager ?? "", c.before.length, c.after.length],
+    (c): Row => [
+      c.path,
+      c.revision,
+      c.time,
+      c.user,
+      c.impersonator ?? "",
+      c.manager ?? "",
+      c.before.length,
+      c.after.length,
+    ],
   );
   const index = Buffer.from(JSON.stringify({ ...span, rows }));
   const plain = Buffer.concat(changes.flatMap(({ before, after }) => [before, after]));
-  const values = plain.length === 0 ? plain : zstdCompressSync(plain, { params: { [constants.ZSTD_c_compressionLevel]: 1 } });
+  const values =
+    plain.length === 0
+      ? plain
+      : zstdCompressSync(plain, { params: { [constants.ZSTD_c_compressionLevel]: 1 } });
   const block = Buffer.concat([Buffer.alloc(BLOCK_HEADER), index, values]);
   block.writeUInt32LE(index.length, 4);
   block.writeUInt32LE(values.length, 8);
@@ -89,7 +111,14 @@ function decodeBlock(block: Buffer): Block {
   };
   return {
     ...span,
-    changes: rows.map(([path, revision, time, user, impersonator, manager]) => ({ path, revision, time, user, impersonator, manager })),
+    changes: rows.map(([path, revision, time, user, impersonator, manager]) => ({
+      path,
+      revision,
+      time,
+      user,
+      impersonator,
+      manager,
+    })),
     values(position) {
       all ??= decompress();
       return all[position]!;
@@ -97,7 +126,10 @@ function decodeBlock(block: Buffer): Block {
   };
 }
 
-/** Splits a file into blocks, up to the first torn or corrupt one. A file of another format version yields none. */
+/**
+ * Splits a file into blocks, up to the first torn or corrupt one. A file of another format version
+ * yields none.
+ */
 export function splitSegment(file: Buffer): Buffer[] {
   const blocks: Buffer[] = [];
   if (!file.subarray(0, segmentHeader.length).equals(segmentHeader)) return blocks;
@@ -113,9 +145,14 @@ export function splitSegment(file: Buffer): Buffer[] {
 export const decodeSegment = (file: Buffer): Block[] => splitSegment(file).map(decodeBlock);
 
 /** Re-encodes a block without the dropped changes. It keeps its span, so that it leaves no gap. */
-export function withoutChanges(block: Buffer, isDropped: (change: ChangeMetadata) => boolean): Buffer {
+export function withoutChanges(
+  block: Buffer,
+  isDropped: (change: ChangeMetadata) => boolean,
+): Buffer {
   const { changes, values, ...span } = decodeBlock(block);
   if (!changes.some(isDropped)) return block;
-  const kept = changes.flatMap((change, i) => (isDropped(change) ? [] : { ...change, ...values(i) }));
+  const kept = changes.flatMap((change, i) =>
+    isDropped(change) ? [] : { ...change, ...values(i) },
+  );
   return encodeBlock(span, kept);
 }

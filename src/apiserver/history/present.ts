@@ -18,12 +18,19 @@ const isMap = (value: unknown): value is Record<string, unknown> =>
   typeof value === "object" && value !== null && Object.getPrototypeOf(value) === Object.prototype;
 
 /** The paths at which two objects differ. A list counts as one value. */
-export function changedFields(before: unknown, after: unknown, path: readonly string[] = []): string[] {
+export function changedFields(
+  before: unknown,
+  after: unknown,
+  path: readonly string[] = [],
+): string[] {
   if (deepEqual(before, after)) return [];
   const [a = {}, b = {}] = [before, after];
   if (path.length === FIELD_DEPTH || !isMap(a) || !isMap(b)) return [path.join(".")];
-  const own = (map: Record<string, unknown>, key: string) => (Object.hasOwn(map, key) ? map[key] : undefined);
-  const fields = Object.keys({ ...a, ...b }).flatMap((key) => changedFields(own(a, key), own(b, key), [...path, key]));
+  const own = (map: Record<string, unknown>, key: string) =>
+    Object.hasOwn(map, key) ? map[key] : undefined;
+  const fields = Object.keys({ ...a, ...b }).flatMap((key) =>
+    changedFields(own(a, key), own(b, key), [...path, key]),
+  );
   return fields.length > 0 || path.length === 0 ? fields : [path.join(".")];
 }
 
@@ -31,15 +38,28 @@ export function changedFields(before: unknown, after: unknown, path: readonly st
 export function isHeartbeat(sides: ObjectPair): boolean {
   const [before, after] = (sides as ObjectPair<core.Node>).map((node) => ({
     ...node,
-    status: { ...node?.status, conditions: node?.status?.conditions?.map(({ lastHeartbeatTime, ...condition }) => condition) },
+    status: {
+      ...node?.status,
+      conditions: node?.status?.conditions?.map(({ lastHeartbeatTime, ...condition }) => condition),
+    },
   }));
   return deepEqual(before, after);
 }
 
-/** Replaces a Secret's values with the placeholders of `kubectl diff`, which show whether a value changed. */
+/**
+ * Replaces a Secret's values with the placeholders of `kubectl diff`, which show whether a value
+ * changed.
+ */
 export function hideSecretValues(sides: ObjectPair): ObjectPair {
   const [before, after] = sides as ObjectPair<core.Secret>;
-  const hide = (own: core.Secret | undefined, other: core.Secret | undefined, side: string): core.Secret | undefined =>
-    own && redactSecret(own, (valueIn) => ((valueIn(other ?? own) ?? valueIn(own)) === valueIn(own) ? "***" : `*** (${side})`));
+  const hide = (
+    own: core.Secret | undefined,
+    other: core.Secret | undefined,
+    side: string,
+  ): core.Secret | undefined =>
+    own &&
+    redactSecret(own, (valueIn) =>
+      (valueIn(other ?? own) ?? valueIn(own)) === valueIn(own) ? "***" : `*** (${side})`,
+    );
   return [hide(before, after, "before"), hide(after, before, "after")];
 }

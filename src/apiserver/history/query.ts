@@ -6,7 +6,13 @@ import type { GroupResource } from "../encryption/config.ts";
 import { parseStoragePath } from "../storage/paths.ts";
 import { isErased } from "./erased-value.ts";
 import type { Block, ChangeMetadata, Values } from "./format.ts";
-import { changedFields, hideSecretValues, isHeartbeat, type ObjectPair, withoutBookkeeping } from "./present.ts";
+import {
+  changedFields,
+  hideSecretValues,
+  isHeartbeat,
+  type ObjectPair,
+  withoutBookkeeping,
+} from "./present.ts";
 
 const MAX_CHANGES = 1000;
 /** Many gRPC clients accept no more than 4 MiB. */
@@ -36,7 +42,10 @@ export interface Query {
 export interface HistorySource {
   /** Yields the blocks, newest first. */
   blocks(): AsyncIterable<Block>;
-  /** The last recorded revision. If the newest block ends at an earlier revision, the history has a gap. */
+  /**
+   * The last recorded revision. If the newest block ends at an earlier revision, the history has a
+   * gap.
+   */
   readonly revision: number;
   decode(path: string, value: Uint8Array): Promise<KubeObject>;
 }
@@ -58,9 +67,13 @@ export interface Page {
   next?: number;
 }
 
-export const isCoreResource = ({ group, resource }: GroupResource, plural: string): boolean => group === "" && resource === plural;
+export const isCoreResource = ({ group, resource }: GroupResource, plural: string): boolean =>
+  group === "" && resource === plural;
 
-/** Describes a change. Returns undefined for an update of only bookkeeping fields or Node heartbeats. */
+/**
+ * Describes a change. Returns undefined for an update of only bookkeeping fields or Node
+ * heartbeats.
+ */
 async function describe(
   source: HistorySource,
   { path, ...head }: ChangeMetadata,
@@ -72,7 +85,9 @@ async function describe(
   const change: FoundChange = { ...head, object, type, fields: [] };
   if (type !== "updated" && !withObjects) return change;
   const decode = async (value: Uint8Array) =>
-    value.length === 0 || isErased(value) ? undefined : withoutBookkeeping(await source.decode(path, value));
+    value.length === 0 || isErased(value)
+      ? undefined
+      : withoutBookkeeping(await source.decode(path, value));
   let sides: ObjectPair;
   try {
     sides = [await decode(before), await decode(after)];
@@ -85,14 +100,20 @@ async function describe(
   }
   if (type === "updated" && !isErased(before)) {
     change.fields = changedFields(...sides);
-    if (change.fields.length === 0 || (isCoreResource(object, "nodes") && isHeartbeat(sides))) return undefined;
+    if (change.fields.length === 0 || (isCoreResource(object, "nodes") && isHeartbeat(sides)))
+      return undefined;
   }
   if (!withObjects) return change;
-  const [old, next] = isCoreResource(object, "secrets") && !showSecrets ? hideSecretValues(sides) : sides;
+  const [old, next] =
+    isCoreResource(object, "secrets") && !showSecrets ? hideSecretValues(sides) : sides;
   return { ...change, before: old && objectJson(old), after: next && objectJson(next) };
 }
 
-export async function findChanges(source: HistorySource, query: Query, signal?: AbortSignal): Promise<Page> {
+export async function findChanges(
+  source: HistorySource,
+  query: Query,
+  signal?: AbortSignal,
+): Promise<Page> {
   const page: Page = { changes: [], gaps: [] };
   const limit = Math.min(query.limit || MAX_CHANGES, MAX_CHANGES);
   let [bytes, sliceEnd] = [0, performance.now() + TIME_SLICE];
@@ -100,19 +121,26 @@ export async function findChanges(source: HistorySource, query: Query, signal?: 
   for await (const block of source.blocks()) {
     signal?.throwIfAborted();
     newer ??= { after: Math.max(block.through, source.revision), since: Date.now() };
-    if (block.through !== newer.after && newer.after < query.beforeRevision) page.gaps.push({ from: block.until, to: newer.since });
+    if (block.through !== newer.after && newer.after < query.beforeRevision)
+      page.gaps.push({ from: block.until, to: newer.since });
     newer = block;
     for (let i = block.changes.length - 1; i >= 0; i--) {
       const head = block.changes[i]!;
-      const object = head.revision < query.beforeRevision && head.time >= query.since ? parseStoragePath(head.path) : undefined;
-      if (performance.now() > sliceEnd) sliceEnd = await nextTurn().then(() => performance.now() + TIME_SLICE);
+      const object =
+        head.revision < query.beforeRevision && head.time >= query.since
+          ? parseStoragePath(head.path)
+          : undefined;
+      if (performance.now() > sliceEnd)
+        sliceEnd = await nextTurn().then(() => performance.now() + TIME_SLICE);
       if (!object || !(await query.filter(object, head))) continue;
       const last = page.changes.at(-1)?.revision;
-      if ((page.changes.length >= limit || bytes >= PAGE_BYTES) && last !== head.revision) return { ...page, next: head.revision + 1 };
+      if ((page.changes.length >= limit || bytes >= PAGE_BYTES) && last !== head.revision)
+        return { ...page, next: head.revision + 1 };
       const change = await describe(source, head, object, block.values(i), query);
       if (!change) continue;
       page.changes.push(change);
-      bytes += (change.before?.length ?? 0) + (change.after?.length ?? 0) + change.fields.join().length;
+      bytes +=
+        (change.before?.length ?? 0) + (change.after?.length ?? 0) + change.fields.join().length;
     }
     if (block.since < query.since) return page;
   }

@@ -51,8 +51,15 @@ function setUp(maxBytes = 2 ** 20) {
     },
     async put(path: string, value = "") {
       const object = Buffer.from(JSON.stringify({ metadata: {}, data: { value } }));
-      const author = authorOp(Buffer.from(`/registry/${AUTHOR_KEY}`), { user: { name: "ann", groups: [] } });
-      return (await store.txn([], [{ type: "put", key: Buffer.from(`/registry/${path}`), value: object }, author])).revision;
+      const author = authorOp(Buffer.from(`/registry/${AUTHOR_KEY}`), {
+        user: { name: "ann", groups: [] },
+      });
+      return (
+        await store.txn(
+          [],
+          [{ type: "put", key: Buffer.from(`/registry/${path}`), value: object }, author],
+        )
+      ).revision;
     },
   };
 }
@@ -66,7 +73,8 @@ const all = (recorder: HistoryRecorder): Promise<Page> =>
     withObjects: false,
     showSecrets: false,
   });
-const names = ({ changes }: Page): string[] => changes.map(({ object, user }) => `${object.name} ${user}`).reverse();
+const names = ({ changes }: Page): string[] =>
+  changes.map(({ object, user }) => `${object.name} ${user}`).reverse();
 
 test("changes that a killed server had not written, or had written in part, are recorded by the next with their users", async () => {
   const { start, put, files } = setUp();
@@ -79,7 +87,10 @@ test("changes that a killed server had not written, or had written in part, are 
   // The first server's clock stands still, so it never records this change.
   await put("configmaps/default/c");
   const page = await all((await start()).recorder);
-  expect([names(page), page.gaps.map(({ from }) => from)]).toEqual([["a ann", "b ann", "c ann"], [0]]);
+  expect([names(page), page.gaps.map(({ from }) => from)]).toEqual([
+    ["a ann", "b ann", "c ann"],
+    [0],
+  ]);
 });
 
 test("changes that etcd compacted while nothing recorded them are reported as a gap", async () => {
@@ -106,7 +117,9 @@ test("the oldest changes are deleted to stay within the size, and the rest has n
   }
   const page = await all(recorder);
   expect(page.changes.length).toBeWithin(15, 30);
-  expect(names(page)).toEqual(Array.from({ length: 60 }, (_, i) => `m${i} ann`).slice(-page.changes.length));
+  expect(names(page)).toEqual(
+    Array.from({ length: 60 }, (_, i) => `m${i} ann`).slice(-page.changes.length),
+  );
   expect(page.gaps.map(({ from }) => from)).toEqual([0]);
 });
 
@@ -146,7 +159,9 @@ test("no damaged byte goes unnoticed", async () => {
   const file = fs.readFileSync(files()[0]!);
   const { length } = decodeSegment(file);
   for (let at = 0; at < file.length; at++)
-    expect(decodeSegment(Buffer.from(file).fill(file[at]! ^ 1, at, at + 1)).length).toBeLessThan(length);
+    expect(decodeSegment(Buffer.from(file).fill(file[at]! ^ 1, at, at + 1)).length).toBeLessThan(
+      length,
+    );
 });
 
 const shop = { group: "", resource: "namespaces", namespace: "", name: "shop" };
@@ -154,20 +169,29 @@ const admin = { user: { name: "admin", groups: [] } };
 
 test("every control plane erases a namespace, also one that was down until etcd compacted the request", async () => {
   const { start, put, store, dir } = setUp();
-  const [asked, running, down] = [await start(), await start(`${dir}-running`), await start(`${dir}-down`)];
-  for (const path of ["namespaces/shop", "secrets/shop/a", "example.com/things/shop/b"]) await put(path, "leaked");
+  const [asked, running, down] = [
+    await start(),
+    await start(`${dir}-running`),
+    await start(`${dir}-down`),
+  ];
+  for (const path of ["namespaces/shop", "secrets/shop/a", "example.com/things/shop/b"])
+    await put(path, "leaked");
   await put("secrets/shop2/kept");
   await all(running.recorder);
   await down.recorder.stop();
-  for (const other of ["running", "down"]) expect(historyText(`${dir}-${other}`)).toContain("leaked");
+  for (const other of ["running", "down"])
+    expect(historyText(`${dir}-${other}`)).toContain("leaked");
   expect(await asked.recorder.forget([shop], admin)).toBe(3);
   expect(historyText(dir)).not.toContain("leaked");
   await store.compact(await put("leases/default/a"));
   await put("secrets/shop/a", "rotated");
   const back = await start(`${dir}-down`);
-  for (const other of ["running", "down"]) await until(`${other} has erased it`, () => !historyText(`${dir}-${other}`).includes("leaked"));
-  for (const { recorder } of [asked, running, back]) expect(names(await all(recorder))).toEqual(["kept ann", "a ann"]);
-  for (const suffix of ["", "-running", "-down"]) expect(historyText(dir + suffix)).not.toContain("leaked");
+  for (const other of ["running", "down"])
+    await until(`${other} has erased it`, () => !historyText(`${dir}-${other}`).includes("leaked"));
+  for (const { recorder } of [asked, running, back])
+    expect(names(await all(recorder))).toEqual(["kept ann", "a ann"]);
+  for (const suffix of ["", "-running", "-down"])
+    expect(historyText(dir + suffix)).not.toContain("leaked");
   expect((await all(asked.recorder)).gaps).toMatchObject([{ from: 0 }]);
 });
 

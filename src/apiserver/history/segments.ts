@@ -1,11 +1,28 @@
-// Stores the object history in numbered segment files, and deletes the oldest files to stay within the size limit.
-// Only erasing calls fsync. Appended changes that are lost in a crash are still in etcd, and the recorder replays them.
-import { closeSync, existsSync, mkdirSync, openSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+// Stores the object history in numbered segment files, and deletes the oldest files to stay within
+// the size limit. Only erasing calls fsync. Appended changes that are lost in a crash are still in
+// etcd, and the recorder replays them.
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { writeDurable } from "../../platform/files.ts";
-import { type Block, type ChangeMetadata, decodeSegment, segmentHeader, splitSegment, withoutChanges } from "./format.ts";
+import {
+  type Block,
+  type ChangeMetadata,
+  decodeSegment,
+  segmentHeader,
+  splitSegment,
+  withoutChanges,
+} from "./format.ts";
 
 const MAX_SEGMENT_BYTES = 2 * 2 ** 20;
 /** The minimum number of segments, so that deleting one drops only a small part of the history. */
@@ -18,7 +35,9 @@ const namesIn = (dir: string): string[] =>
 
 /** Reads a segment file. Returns undefined if it was deleted after it was listed. */
 const readSegment = (path: string): Promise<Buffer | undefined> =>
-  readFile(path).catch((error: NodeJS.ErrnoException) => (error.code === "ENOENT" ? undefined : Promise.reject(error)));
+  readFile(path).catch((error: NodeJS.ErrnoException) =>
+    error.code === "ENOENT" ? undefined : Promise.reject(error),
+  );
 
 /** Yields the blocks, newest first. Another process may be writing concurrently. */
 export async function* readBlocks(dir: string): AsyncGenerator<Block> {
@@ -39,7 +58,10 @@ export class SegmentWriter {
   /** The oldest first. */
   #segments: { name: string; bytes: number }[] = [];
   #next = 1;
-  /** The file descriptor of the open segment. A restart always begins a new segment, since the previous one may end in a torn write. */
+  /**
+   * The file descriptor of the open segment. A restart always begins a new segment, since the
+   * previous one may end in a torn write.
+   */
   #fd: number | undefined;
 
   constructor(dir: string, maxBytes: number) {
@@ -47,13 +69,19 @@ export class SegmentWriter {
     this.#maxBytes = maxBytes;
   }
 
-  /** Appends a block. A block larger than the history's total size limit is dropped, which leaves a gap. */
+  /**
+   * Appends a block. A block larger than the history's total size limit is dropped, which leaves a
+   * gap.
+   */
   append(block: Buffer): void {
     const needed = segmentHeader.length + block.length;
     if (needed > this.#maxBytes) return;
     try {
       if (this.#fd === undefined) this.#loadSegments();
-      else if (this.#segments.at(-1)!.bytes >= Math.min(MAX_SEGMENT_BYTES, this.#maxBytes / MIN_SEGMENTS)) this.close();
+      else if (
+        this.#segments.at(-1)!.bytes >= Math.min(MAX_SEGMENT_BYTES, this.#maxBytes / MIN_SEGMENTS)
+      )
+        this.close();
       this.#shrinkTo(this.#maxBytes - needed);
       this.#fd ??= this.#create();
       this.#segments.at(-1)!.bytes += block.length;
@@ -65,19 +93,21 @@ export class SegmentWriter {
   }
 
   /**
-   * Rewrites the existing segments without the changes that match `isDropped`. Corrupt blocks are removed too, because they
-   * may contain such changes. Concurrent appends go to a new segment.
+   * Rewrites the existing segments without the changes that match `isDropped`. Corrupt blocks are
+   * removed too, because they may contain such changes. Concurrent appends go to a new segment.
    */
   async erase(isDropped: (change: ChangeMetadata) => boolean): Promise<void> {
     this.close();
     // Remove the temporary files that remain if the process was killed during an earlier erase.
-    for (const name of readdirSync(this.#dir)) if (/\.history\..*\.tmp$/.test(name)) rmSync(join(this.#dir, name));
+    for (const name of readdirSync(this.#dir))
+      if (/\.history\..*\.tmp$/.test(name)) rmSync(join(this.#dir, name));
     for (const name of namesIn(this.#dir)) {
       const path = join(this.#dir, name);
       const file = await readSegment(path);
       if (!file) continue;
       const parts = [segmentHeader];
-      for (const block of splitSegment(file)) parts.push(await nextTurn(withoutChanges(block, isDropped)));
+      for (const block of splitSegment(file))
+        parts.push(await nextTurn(withoutChanges(block, isDropped)));
       const rewritten = Buffer.concat(parts);
       if (!rewritten.equals(file) && existsSync(path)) writeDurable(path, rewritten, 0o600);
     }
@@ -95,10 +125,17 @@ export class SegmentWriter {
     this.#fd = undefined;
   }
 
-  /** Loads the segment names and sizes from disk. Deletes empty segments, which are left behind when the disk is full. */
+  /**
+   * Loads the segment names and sizes from disk. Deletes empty segments, which are left behind when
+   * the disk is full.
+   */
   #loadSegments(): void {
-    const all = namesIn(this.#dir).map((name) => ({ name, bytes: statSync(join(this.#dir, name)).size }));
-    for (const { name, bytes } of all) if (bytes <= segmentHeader.length) rmSync(join(this.#dir, name));
+    const all = namesIn(this.#dir).map((name) => ({
+      name,
+      bytes: statSync(join(this.#dir, name)).size,
+    }));
+    for (const { name, bytes } of all)
+      if (bytes <= segmentHeader.length) rmSync(join(this.#dir, name));
     this.#segments = all.filter(({ bytes }) => bytes > segmentHeader.length);
     this.#next = Math.max(this.#next, Number.parseInt(all.at(-1)?.name ?? "0", 10) + 1);
   }

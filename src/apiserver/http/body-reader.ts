@@ -23,7 +23,10 @@ interface PendingRead {
 }
 
 const noBytes = new Uint8Array(0);
-/** Bytes of an oversized body that are read and discarded: few clients read the response before they finish sending. */
+/**
+ * Bytes of an oversized body that are read and discarded: few clients read the response before they
+ * finish sending.
+ */
 const MAX_DRAIN_BYTES = 16 * 1024 * 1024;
 /** The maximum number of bytes that a body stream buffers, apart from the last chunk. */
 const STREAM_BUFFER_BYTES = 256 * 1024;
@@ -74,10 +77,15 @@ export class BodyReader implements StreamListener {
 
   /** Resolves when the send buffer has drained or the client has disconnected. */
   drained(): Promise<void> {
-    return this.#disconnected ? Promise.resolve() : new Promise((resolve) => (this.#onDrain = resolve));
+    return this.#disconnected
+      ? Promise.resolve()
+      : new Promise((resolve) => (this.#onDrain = resolve));
   }
 
-  /** Resolves when the body has arrived, the client has disconnected, or `timeout` milliseconds have passed. */
+  /**
+   * Resolves when the body has arrived, the client has disconnected, or `timeout` milliseconds have
+   * passed.
+   */
   waitUntilComplete(timeout: number): Promise<void> {
     if (this.#complete || this.#disconnected) return Promise.resolve();
     return new Promise((resolve) => {
@@ -97,20 +105,30 @@ export class BodyReader implements StreamListener {
    */
   read(limit: number, contentLength: number, timeout: number): Promise<Uint8Array | undefined> {
     if (this.#disconnected) return Promise.reject(new BodyError("the client closed the request"));
-    if (contentLength > limit && (this.#exchange?.withheld || contentLength > limit + MAX_DRAIN_BYTES)) {
+    if (
+      contentLength > limit &&
+      (this.#exchange?.withheld || contentLength > limit + MAX_DRAIN_BYTES)
+    ) {
       this.#takeBuffered();
       return Promise.resolve(undefined);
     }
     this.#exchange?.proceed?.();
     this.#exchange?.consume(this.#length);
-    if (this.#complete) return Promise.resolve(this.#length > limit ? undefined : this.#takeBuffered());
+    if (this.#complete)
+      return Promise.resolve(this.#length > limit ? undefined : this.#takeBuffered());
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => this.#fail(new BodyError("request did not complete within requested timeout", true)), timeout);
+      const timer = setTimeout(
+        () => this.#fail(new BodyError("request did not complete within requested timeout", true)),
+        timeout,
+      );
       this.#pendingRead = { limit, resolve, reject, timer };
     });
   }
 
-  /** Streams the body with backpressure, as an alternative to read(). The stream fails with a BodyError. */
+  /**
+   * Streams the body with backpressure, as an alternative to read(). The stream fails with a
+   * BodyError.
+   */
   stream(): ReadableStream<Uint8Array> {
     this.#exchange?.proceed?.();
     let unacknowledged = 0;
@@ -133,7 +151,10 @@ export class BodyReader implements StreamListener {
     const cancel = () => {
       this.#consumer = undefined;
     };
-    return new ReadableStream({ start, pull, cancel }, { highWaterMark: STREAM_BUFFER_BYTES, size: (chunk) => chunk?.length ?? 0 });
+    return new ReadableStream(
+      { start, pull, cancel },
+      { highWaterMark: STREAM_BUFFER_BYTES, size: (chunk) => chunk?.length ?? 0 },
+    );
   }
 
   /** Returns the buffered bytes and stops buffering. */

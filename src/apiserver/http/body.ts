@@ -3,7 +3,13 @@ import { bodyFormat, type Format, mediaTypes, patchFormat } from "../../api/code
 import { withTypedNumbers } from "../../api/codec/typed-numbers.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import { MAX_BODY_BYTES } from "../../api/limits.ts";
-import { badRequest, entityTooLarge, isReason, timeout, unsupportedMediaType } from "../../api/status.ts";
+import {
+  badRequest,
+  entityTooLarge,
+  isReason,
+  timeout,
+  unsupportedMediaType,
+} from "../../api/status.ts";
 import type { PatchType } from "../../client/transport.ts";
 import type { UserInfo } from "../model/request.ts";
 import { parseBody } from "../offload/codec.ts";
@@ -38,10 +44,15 @@ const rethrowWithMessage =
 function objectError(format: Format, kind: string, cause: string): string {
   if (format === "json")
     return `the object provided is unrecognized (must be of type ${kind}): couldn't get version/kind; json parse error: ${cause}`;
-  return format === "yaml" ? `error decoding YAML: ${cause}` : `unable to decode the body of the request: ${cause}`;
+  return format === "yaml"
+    ? `error decoding YAML: ${cause}`
+    : `unable to decode the body of the request: ${cause}`;
 }
 
-/** Returns upstream's message for a malformed patch. It changed in 1.37, where the conversion to JSON for auditing fails first. */
+/**
+ * Returns upstream's message for a malformed patch. It changed in 1.37, where the conversion to
+ * JSON for auditing fails first.
+ */
 function patchError(type: PatchType, format: Format, gates: FeatureGates, cause: string): string {
   if (gates.has("PatchDecodingErrors")) {
     if (format === "json") return "invalid JSON patch";
@@ -51,16 +62,27 @@ function patchError(type: PatchType, format: Format, gates: FeatureGates, cause:
   return `error decoding ${type === "apply" ? "YAML" : "patch"}: ${cause}`;
 }
 
-/** Reads and parses the body of a create, update or delete. Returns undefined if it is empty. Throws 415 for an unknown Content-Type. */
-export async function readBody({ incoming, user }: Sender, kind: string): Promise<Body | undefined> {
+/**
+ * Reads and parses the body of a create, update or delete. Returns undefined if it is empty. Throws
+ * 415 for an unknown Content-Type.
+ */
+export async function readBody(
+  { incoming, user }: Sender,
+  kind: string,
+): Promise<Body | undefined> {
   const format = bodyFormat(incoming.header("content-type"));
   if (!format) throw unsupportedMediaType(Object.values(mediaTypes));
   const bytes = await bytesOf(incoming);
   if (bytes.length === 0) return undefined;
-  return parseBody(bytes, format, user.name).catch(rethrowWithMessage((cause) => objectError(format, kind, cause)));
+  return parseBody(bytes, format, user.name).catch(
+    rethrowWithMessage((cause) => objectError(format, kind, cause)),
+  );
 }
 
-/** The type of a patch, and a function that reads its body. Throws 415 with the supported media types. */
+/**
+ * The type of a patch, and a function that reads its body. Throws 415 with the supported media
+ * types.
+ */
 export function patchOf(
   { incoming, user }: Sender,
   types: readonly string[],
@@ -73,7 +95,8 @@ export function patchOf(
   async function read(): Promise<Body> {
     const bytes = await bytesOf(incoming);
     const body = await parseBody(bytes, format, user.name).catch(failed);
-    // An apply is compared with the live object before it is decoded, so equal integers must have the same type.
+    // An apply is compared with the live object before it is decoded, so equal integers must have
+    // the same type.
     if (type === "apply") withTypedNumbers(body.value);
     return body;
   }

@@ -2,15 +2,27 @@ import { expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { AllowedOrigins } from "./cors.ts";
 
-async function ask({ server, ca }: TestApiServer, method: string, path: string, origin: string): Promise<[number, object]> {
+async function ask(
+  { server, ca }: TestApiServer,
+  method: string,
+  path: string,
+  origin: string,
+): Promise<[number, object]> {
   const response = await fetch(server + path, { method, headers: { origin }, tls: { ca } });
-  return [response.status, Object.fromEntries([...response.headers].filter(([name]) => name.startsWith("access-control-")))];
+  return [
+    response.status,
+    Object.fromEntries(
+      [...response.headers].filter(([name]) => name.startsWith("access-control-")),
+    ),
+  ];
 }
 
 const ORIGIN = "https://app.test:8443";
 
 test("an allowed origin gets kube-apiserver's headers, also on errors, and its preflight needs no credentials", async () => {
-  await using s = await startApiServer({ corsAllowedOrigins: ["^http://other$", "(?i)//APP\\.test(:|$)"] });
+  await using s = await startApiServer({
+    corsAllowedOrigins: ["^http://other$", "(?i)//APP\\.test(:|$)"],
+  });
   const headers = {
     "access-control-allow-credentials": "true",
     "access-control-allow-headers":
@@ -33,5 +45,7 @@ test("no origin is allowed by default", async () => {
 });
 
 test.each([".*", "app.test", "^app", "^($"])("the pattern %s is rejected", (pattern) => {
-  expect(() => new AllowedOrigins([pattern])).toThrow("--cors-allowed-origins has an invalid regular expression");
+  expect(() => new AllowedOrigins([pattern])).toThrow(
+    "--cors-allowed-origins has an invalid regular expression",
+  );
 });

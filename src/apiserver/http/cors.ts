@@ -1,9 +1,14 @@
-// Implements --cors-allowed-origins. As upstream, CORS precedes authentication, because a preflight has no credentials.
+// Implements --cors-allowed-origins. As upstream, CORS precedes authentication, because a preflight
+// has no credentials.
 import { RE2JS } from "re2js";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { headerValue } from "../../rpc/web/base.ts";
-import { corsExposeHeaders, corsPreflightHeaders, withResponseHeaders } from "../../rpc/web/cors.ts";
+import {
+  corsExposeHeaders,
+  corsPreflightHeaders,
+  withResponseHeaders,
+} from "../../rpc/web/cors.ts";
 
 /** The CORS response headers that kube-apiserver sends. */
 const restHeaders = Object.entries({
@@ -18,10 +23,14 @@ const MAX_ORIGIN_LENGTH = 300;
 
 function compile(pattern: string): RE2JS {
   const invalid = (why: string) =>
-    new UsageError(`--cors-allowed-origins has an invalid regular expression ${JSON.stringify(pattern)}: ${why}`);
+    new UsageError(
+      `--cors-allowed-origins has an invalid regular expression ${JSON.stringify(pattern)}: ${why}`,
+    );
   // "example.com" would also match example.com.evil.test (CVE-2022-1996).
   if (!/\^|\/\//.test(pattern) || !/[$:]/.test(pattern))
-    throw invalid("it does not pin to start/end of host in the origin header, as //example\\.com(:|$) does");
+    throw invalid(
+      "it does not pin to start/end of host in the origin header, as //example\\.com(:|$) does",
+    );
   try {
     return RE2JS.compile(pattern);
   } catch (error) {
@@ -38,17 +47,41 @@ export class AllowedOrigins {
   }
 
   /**
-   * Adds CORS headers to the exchange of an allowed origin. Returns "answered" after responding to a preflight.
+   * Adds CORS headers to the exchange of an allowed origin. Returns "answered" after responding to
+   * a preflight.
    *
-   * @param isGrpc whether the request is for a gRPC service, whose clients send and read more headers
+   * @param isGrpc whether the request is for a gRPC service, whose clients send and read more
+   *   headers
    */
-  admit(exchange: Exchange, fields: readonly string[], isGrpc: boolean): Exchange | "answered" | undefined {
+  admit(
+    exchange: Exchange,
+    fields: readonly string[],
+    isGrpc: boolean,
+  ): Exchange | "answered" | undefined {
     const origin = headerValue(fields, "origin");
-    if (!origin || origin.length > MAX_ORIGIN_LENGTH || !this.#patterns.some((pattern) => pattern.matcher(origin).find())) return undefined;
-    const allow = ["access-control-allow-origin", origin, "access-control-allow-credentials", "true", "vary", "origin"];
+    if (
+      !origin ||
+      origin.length > MAX_ORIGIN_LENGTH ||
+      !this.#patterns.some((pattern) => pattern.matcher(origin).find())
+    )
+      return undefined;
+    const allow = [
+      "access-control-allow-origin",
+      origin,
+      "access-control-allow-credentials",
+      "true",
+      "vary",
+      "origin",
+    ];
     if (headerValue(fields, ":method") !== "OPTIONS")
-      return withResponseHeaders(exchange, (head) => [...allow, ...(isGrpc ? corsExposeHeaders(head) : restHeaders)]);
-    exchange.sendHeaders([":status", "204", ...allow, ...(isGrpc ? corsPreflightHeaders(fields) : restHeaders)], true);
+      return withResponseHeaders(exchange, (head) => [
+        ...allow,
+        ...(isGrpc ? corsExposeHeaders(head) : restHeaders),
+      ]);
+    exchange.sendHeaders(
+      [":status", "204", ...allow, ...(isGrpc ? corsPreflightHeaders(fields) : restHeaders)],
+      true,
+    );
     return "answered";
   }
 }

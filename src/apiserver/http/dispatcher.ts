@@ -29,9 +29,14 @@ export interface DispatcherOptions {
   headers?: readonly string[];
   handler: Handler;
   cors?: AllowedOrigins | undefined;
-  /** Creates the gRPC, gRPC-Web and Connect handler on first use. Without it, calls go to `handler`. */
+  /**
+   * Creates the gRPC, gRPC-Web and Connect handler on first use. Without it, calls go to `handler`.
+   */
   createGrpcHandler?(shutdownHooks: ShutdownHooks): RpcHandler;
-  /** Milliseconds after which a response that is still being sent is aborted. Long-running requests are exempt. */
+  /**
+   * Milliseconds after which a response that is still being sent is aborted. Long-running requests
+   * are exempt.
+   */
   requestTimeout: number;
 }
 
@@ -41,8 +46,8 @@ export const STREAM_WINDOW = 256 * 1024;
 const BODY_WAIT = 1000;
 
 /**
- * Whether a response, such as 401, would precede the end of the request body. HTTP/2 then resets the stream, and some
- * clients discard the response (curl 7.88 does).
+ * Whether a response, such as 401, would precede the end of the request body. HTTP/2 then resets
+ * the stream, and some clients discard the response (curl 7.88 does).
  */
 const isEarlyResponse = ({ exchange, incoming }: ActiveRequest): boolean =>
   !incoming.bodyReader.complete &&
@@ -53,9 +58,12 @@ const isEarlyResponse = ({ exchange, incoming }: ActiveRequest): boolean =>
 
 export const GRPC_PATH = /^\/(kubun|grpc\.reflection)\./;
 
-/** Whether a request is for one of kubun's gRPC services, such as "/kubun.cluster.v1.Objects/Get". */
+/**
+ * Whether a request is for one of kubun's gRPC services, such as "/kubun.cluster.v1.Objects/Get".
+ */
 function isGrpcRequest(fields: readonly string[]): boolean {
-  for (let i = 0; i < fields.length; i += 2) if (fields[i] === ":path") return GRPC_PATH.test(fields[i + 1]!);
+  for (let i = 0; i < fields.length; i += 2)
+    if (fields[i] === ":path") return GRPC_PATH.test(fields[i + 1]!);
   return false;
 }
 
@@ -74,7 +82,9 @@ export class Dispatcher {
 
   constructor(options: DispatcherOptions) {
     this.#options = options;
-    this.#activeRequests = new Deadlines(options.requestTimeout, (expired) => this.#timeOut(expired));
+    this.#activeRequests = new Deadlines(options.requestTimeout, (expired) =>
+      this.#timeOut(expired),
+    );
     this.#activeCalls = new Deadlines(options.requestTimeout, () => undefined);
   }
 
@@ -93,15 +103,30 @@ export class Dispatcher {
   /** Ends watches, and waits up to `grace` milliseconds for in-flight requests. */
   async drain(grace: number): Promise<void> {
     for (const end of [...this.#shutdownCallbacks]) end();
-    if (grace > 0) await Promise.all([this.#activeRequests.waitUntilEmpty(grace), this.#activeCalls.waitUntilEmpty(grace)]);
+    if (grace > 0)
+      await Promise.all([
+        this.#activeRequests.waitUntilEmpty(grace),
+        this.#activeCalls.waitUntilEmpty(grace),
+      ]);
   }
 
-  /** Handles a cross-origin request from an allowed origin, which is never native gRPC. Returns undefined for other requests. */
-  #crossOrigin(plain: Exchange, fields: readonly string[], end: boolean, peer: Peer): StreamListener | undefined {
+  /**
+   * Handles a cross-origin request from an allowed origin, which is never native gRPC. Returns
+   * undefined for other requests.
+   */
+  #crossOrigin(
+    plain: Exchange,
+    fields: readonly string[],
+    end: boolean,
+    peer: Peer,
+  ): StreamListener | undefined {
     const exchange = this.#options.cors?.admit(plain, fields, isGrpcRequest(fields));
     if (!exchange) return undefined;
     if (exchange === "answered") return { headers() {}, data() {}, failed() {} };
-    return this.#grpcHandlerFor(fields)?.request1(exchange, fields, end, peer) ?? this.#handleRest(exchange, fields, end, peer);
+    return (
+      this.#grpcHandlerFor(fields)?.request1(exchange, fields, end, peer) ??
+      this.#handleRest(exchange, fields, end, peer)
+    );
   }
 
   #grpcHandlerFor(fields: readonly string[]): RpcHandler | undefined {
@@ -111,11 +136,19 @@ export class Dispatcher {
       this.#activeCalls.add(token);
       return () => this.#activeCalls.delete(token);
     };
-    this.#grpcHandler ??= this.#options.createGrpcHandler?.({ onShutdown: this.#onShutdown, trackOperation });
+    this.#grpcHandler ??= this.#options.createGrpcHandler?.({
+      onShutdown: this.#onShutdown,
+      trackOperation,
+    });
     return this.#grpcHandler;
   }
 
-  #handleRest(exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer): StreamListener {
+  #handleRest(
+    exchange: Exchange,
+    fields: readonly string[],
+    end: boolean,
+    peer: Peer,
+  ): StreamListener {
     const incoming = new Incoming(fields, end, peer, exchange);
     if (this.#options.headers) incoming.responseHeaders = this.#options.headers;
     void this.#run({ exchange, incoming });

@@ -1,6 +1,13 @@
 // Serves and caches the version, discovery, OpenAPI and service account key documents.
 
-import { type Format, mediaTypes, type NegotiatedMedia, negotiate, parseAccept, type Transform } from "../../api/codec/media.ts";
+import {
+  type Format,
+  mediaTypes,
+  type NegotiatedMedia,
+  negotiate,
+  parseAccept,
+  type Transform,
+} from "../../api/codec/media.ts";
 import { Discovery } from "../../api/discovery/discovery.ts";
 import { type GroupDiscovery, mergeDiscovery } from "../../api/discovery/peer-discovery.ts";
 import type { RemoteVersion } from "../../api/discovery/remote-discovery.ts";
@@ -18,7 +25,11 @@ import { encoderOf, wantsPretty, withTrailingNewline } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
 import { Reply } from "./reply.ts";
 
-const aggregated: Transform[] = ["v2", "v2beta1"].map((v) => ({ group: "apidiscovery.k8s.io", version: v, kind: "APIGroupDiscoveryList" }));
+const aggregated: Transform[] = ["v2", "v2beta1"].map((v) => ({
+  group: "apidiscovery.k8s.io",
+  version: v,
+  kind: "APIGroupDiscoveryList",
+}));
 
 const discoveryFormats: Format[] = ["json", "yaml", "protobuf"];
 
@@ -67,38 +78,66 @@ export class DiscoveryDocuments {
   }
 
   get discovery(): Discovery {
-    this.#discovery ??= new Discovery(this.#options.resources(), this.#options.remote?.(), this.#options.version);
+    this.#discovery ??= new Discovery(
+      this.#options.resources(),
+      this.#options.remote?.(),
+      this.#options.version,
+    );
     return this.#discovery;
   }
 
   /** The resource of a local or aggregated kind, or undefined if the kind is not served. */
-  collectionOf({ group, version, kind }: GroupVersionKind): { resource: string; namespaced: boolean } | undefined {
-    const matchesKind = (r: { name: string; kind: string }) => r.kind === kind && !r.name.includes("/");
-    const remote = [...(this.#options.remote?.() ?? [])].find((served) => served.group === group && served.version === version);
-    const found = (remote?.resources ?? this.discovery.resources({ group, version })?.resources)?.find(matchesKind);
+  collectionOf({
+    group,
+    version,
+    kind,
+  }: GroupVersionKind): { resource: string; namespaced: boolean } | undefined {
+    const matchesKind = (r: { name: string; kind: string }) =>
+      r.kind === kind && !r.name.includes("/");
+    const remote = [...(this.#options.remote?.() ?? [])].find(
+      (served) => served.group === group && served.version === version,
+    );
+    const found = (
+      remote?.resources ?? this.discovery.resources({ group, version })?.resources
+    )?.find(matchesKind);
     return found && { resource: found.name, namespaced: found.namespaced };
   }
 
   /** Loads the OpenAPI code on first use. */
   #openapi(): Promise<OpenApi> {
-    this.#api ??= import("../../api/openapi/mod.ts").then((m) => new m.OpenApi(this.#options.resources(), this.#options.version));
+    this.#api ??= import("../../api/openapi/mod.ts").then(
+      (m) => new m.OpenApi(this.#options.resources(), this.#options.version),
+    );
     return this.#api;
   }
 
   /** /openapi/v2, which older clients request in protobuf. */
   async openapiV2(incoming: Incoming): Promise<Reply> {
     const wanted = parseAccept(incoming.header("accept") ?? "*/*").map((m) => m.type);
-    const type = v2MediaTypes.find((t) => wanted.some((w) => w === t || w === "*/*" || w === "application/*")) ?? v2MediaTypes[0];
-    return this.#openapiReply(await (await this.#openapi()).v2(type), v2ContentTypes[type], incoming);
+    const type =
+      v2MediaTypes.find((t) =>
+        wanted.some((w) => w === t || w === "*/*" || w === "application/*"),
+      ) ?? v2MediaTypes[0];
+    return this.#openapiReply(
+      await (await this.#openapi()).v2(type),
+      v2ContentTypes[type],
+      incoming,
+    );
   }
 
   /** Serves the /openapi/v3 index and the document of each group version. */
-  async openapiV3(path: string, query: URLSearchParams, incoming: Incoming): Promise<Reply | undefined> {
+  async openapiV3(
+    path: string,
+    query: URLSearchParams,
+    incoming: Incoming,
+  ): Promise<Reply | undefined> {
     const openapi = await this.#openapi();
-    const document = path === "" ? this.#withRemote(await openapi.v3Index()) : await openapi.v3(path);
+    const document =
+      path === "" ? this.#withRemote(await openapi.v3Index()) : await openapi.v3(path);
     if (!document) return undefined;
     const hash = query.get("hash");
-    if (hash && hash !== document.hash) return new Reply(301, { location: `/openapi/v3/${path}?hash=${document.hash}` });
+    if (hash && hash !== document.hash)
+      return new Reply(301, { location: `/openapi/v3/${path}?hash=${document.hash}` });
     const reply = this.#openapiReply(document, "application/json", incoming);
     // A URL with a hash is immutable.
     if (hash) reply.headerFields["cache-control"] = "public, immutable";
@@ -109,7 +148,9 @@ export class DiscoveryDocuments {
   #withRemote(index: Document): Document {
     const remoteVersions = [...(this.#options.remote?.() ?? [])];
     if (remoteVersions.length === 0) return index;
-    const { paths } = JSON.parse(Buffer.concat(index.parts).toString()) as { paths: Record<string, object> };
+    const { paths } = JSON.parse(Buffer.concat(index.parts).toString()) as {
+      paths: Record<string, object>;
+    };
     for (const { group, version, openapi } of remoteVersions) {
       const path = `apis/${group}/${version}`;
       delete paths[path];
@@ -121,8 +162,15 @@ export class DiscoveryDocuments {
 
   #openapiReply(document: Document, type: string, incoming: Incoming): Reply {
     const etag = `"${document.hash}"`;
-    const fields = { "content-type": type, etag, vary: "Accept", "cache-control": "no-cache, private" };
-    return incoming.header("if-none-match") === etag ? new Reply(304, fields) : new Reply(200, fields, document.parts);
+    const fields = {
+      "content-type": type,
+      etag,
+      vary: "Accept",
+      "cache-control": "no-cache, private",
+    };
+    return incoming.header("if-none-match") === etag
+      ? new Reply(304, fields)
+      : new Reply(200, fields, document.parts);
   }
 
   version(): Reply {
@@ -135,18 +183,32 @@ export class DiscoveryDocuments {
 
   /** Serves /api or /apis, as aggregated or legacy discovery depending on the Accept header. */
   async root(which: "api" | "apis", request: DocumentRequest): Promise<Reply> {
-    const negotiated = negotiate(request.incoming.header("accept"), { formats: discoveryFormats, transforms: aggregated });
+    const negotiated = negotiate(request.incoming.header("accept"), {
+      formats: discoveryFormats,
+      transforms: aggregated,
+    });
     if (!negotiated) throw notAcceptable(Object.values(mediaTypes));
     const { as, format } = negotiated;
-    const type = as ? `${mediaTypes[format]};g=${as.group};v=${as.version};as=${as.kind}` : mediaTypes[format];
-    const peers = as && which === "apis" && negotiated.profile !== "nopeer" ? (this.#options.peers?.() ?? []) : [];
+    const type = as
+      ? `${mediaTypes[format]};g=${as.group};v=${as.version};as=${as.kind}`
+      : mediaTypes[format];
+    const peers =
+      as && which === "apis" && negotiated.profile !== "nopeer"
+        ? (this.#options.peers?.() ?? [])
+        : [];
     const document = () =>
       as
         ? withPeers(this.discovery.aggregated(which, as.version), peers)
         : which === "api"
           ? this.discovery.versions(this.#options.serverAddress())
           : this.discovery.groups();
-    return this.#document(`${which} ${type} ${peers.length > 0}`, type, request, negotiated, document);
+    return this.#document(
+      `${which} ${type} ${peers.length > 0}`,
+      type,
+      request,
+      negotiated,
+      document,
+    );
   }
 
   /** /apis/GROUP */
@@ -156,10 +218,16 @@ export class DiscoveryDocuments {
 
   /** /api/v1 and /apis/GROUP/VERSION */
   resources(group: string, v: string, request: DocumentRequest): Promise<Reply | undefined> {
-    return this.#legacyDiscovery(`resources ${group}/${v}`, request, () => this.discovery.resources({ group, version: v }));
+    return this.#legacyDiscovery(`resources ${group}/${v}`, request, () =>
+      this.discovery.resources({ group, version: v }),
+    );
   }
 
-  async #legacyDiscovery(name: string, request: DocumentRequest, make: () => object | undefined): Promise<Reply | undefined> {
+  async #legacyDiscovery(
+    name: string,
+    request: DocumentRequest,
+    make: () => object | undefined,
+  ): Promise<Reply | undefined> {
     const negotiated = negotiate(request.incoming.header("accept"), { formats: discoveryFormats });
     if (!negotiated) throw notAcceptable(Object.values(mediaTypes));
     const { format } = negotiated;
@@ -180,11 +248,18 @@ export class DiscoveryDocuments {
     const key = `${name} ${pretty}`;
     let found = this.#cache.get(key);
     if (!found) {
-      const body = Buffer.concat(withTrailingNewline({ format, pretty }, encoder.object(make() ?? {})));
+      const body = Buffer.concat(
+        withTrailingNewline({ format, pretty }, encoder.object(make() ?? {})),
+      );
       found = { body, etag: `"${createHash("sha512").update(body).digest("hex").toUpperCase()}"` };
       this.#cache.set(key, found);
     }
-    const fields = { "content-type": type, etag: found.etag, vary: "Accept", "cache-control": as ? "public" : "no-cache, private" };
+    const fields = {
+      "content-type": type,
+      etag: found.etag,
+      vary: "Accept",
+      "cache-control": as ? "public" : "no-cache, private",
+    };
     if (incoming.header("if-none-match") === found.etag) return new Reply(304, fields);
     return new Reply(200, fields, found.body);
   }
@@ -198,20 +273,35 @@ export class DiscoveryDocuments {
       subject_types_supported: ["public"],
       id_token_signing_alg_values_supported: [...new Set((await this.#keys()).map((k) => k.alg))],
     };
-    return new Reply(200, { "content-type": mediaTypes.json, ...keysCaching }, JSON.stringify(document));
+    return new Reply(
+      200,
+      { "content-type": mediaTypes.json, ...keysCaching },
+      JSON.stringify(document),
+    );
   }
 
   /** /openid/v1/jwks */
   async jwks(): Promise<Reply> {
-    return new Reply(200, { "content-type": "application/jwk-set+json", ...keysCaching }, JSON.stringify({ keys: await this.#keys() }));
+    return new Reply(
+      200,
+      { "content-type": "application/jwk-set+json", ...keysCaching },
+      JSON.stringify({ keys: await this.#keys() }),
+    );
   }
 
   async #keys() {
     const { publicKeysPem, signer } = this.#options;
-    const keys = signer ? (await signer.keys()).filter(({ isPublished }) => isPublished) : publicKeysPem.map(withId);
+    const keys = signer
+      ? (await signer.keys()).filter(({ isPublished }) => isPublished)
+      : publicKeysPem.map(withId);
     return keys.map(({ id, key }) => {
       const jwk = key.export({ format: "jwk" });
-      return { use: "sig", kid: id, alg: jwk.kty === "RSA" ? "RS256" : (curveAlgorithms[jwk.crv ?? ""] ?? "ES256"), ...jwk };
+      return {
+        use: "sig",
+        kid: id,
+        alg: jwk.kty === "RSA" ? "RS256" : (curveAlgorithms[jwk.crv ?? ""] ?? "ES256"),
+        ...jwk,
+      };
     });
   }
 }

@@ -5,7 +5,10 @@ import type { Encoder } from "./encoder.ts";
 /** Every item starts with the self-described CBOR tag (RFC 8949, 3.4.6). */
 const TAG_LENGTH = 3;
 
-/** Caches the bytes that precede the object in a watch event, per event type. They are cut from an event with a null object. */
+/**
+ * Caches the bytes that precede the object in a watch event, per event type. They are cut from an
+ * event with a null object.
+ */
 const heads = new Map<string, Uint8Array>();
 
 function head(type: string): Uint8Array {

@@ -1,5 +1,11 @@
 // The protobuf encoder. List items are bare messages, and top-level objects have an envelope.
-import { encodeList, encodeMessage, encodeWatchEvent, protobufSerializer, wrapMessage } from "../../api/codec/protobuf.ts";
+import {
+  encodeList,
+  encodeMessage,
+  encodeWatchEvent,
+  protobufSerializer,
+  wrapMessage,
+} from "../../api/codec/protobuf.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import type { Encoder } from "./encoder.ts";
 
@@ -7,6 +13,7 @@ export const protobufEncoder: Encoder = {
   object: (o) => protobufSerializer.encodeObject(o),
   item: (info, o: KubeObject) => encodeMessage(info.schema, o),
   wrapItem: (info, item) => wrapMessage({ apiVersion: apiVersion(info), kind: info.kind }, item),
-  list: (info, metadata, items) => encodeList({ apiVersion: apiVersion(info), kind: info.listKind }, metadata, items),
+  list: (info, metadata, items) =>
+    encodeList({ apiVersion: apiVersion(info), kind: info.listKind }, metadata, items),
   event: (type, object) => [encodeWatchEvent(type, object)],
 };

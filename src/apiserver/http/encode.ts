@@ -1,4 +1,5 @@
-// Encodes objects, lists, tables and watch events in the negotiated format, reusing each entry's cached encoding.
+// Encodes objects, lists, tables and watch events in the negotiated format, reusing each entry's
+// cached encoding.
 
 import { withEarlierNulls, writesNulls } from "../../api/codec/earlier-nulls.ts";
 import { goEscaped, goJson } from "../../api/codec/go-json.ts";
@@ -30,17 +31,28 @@ const comma = utf8(",");
 const openBrace = utf8("{");
 const commaOpenBrace = utf8(",{");
 const eventPrefixes: Record<string, Uint8Array> = Object.fromEntries(
-  ["ADDED", "MODIFIED", "DELETED", "BOOKMARK", "ERROR"].map((t) => [t, utf8(`{"type":"${t}","object":`)]),
+  ["ADDED", "MODIFIED", "DELETED", "BOOKMARK", "ERROR"].map((t) => [
+    t,
+    utf8(`{"type":"${t}","object":`),
+  ]),
 );
 const eventSuffix = utf8("}\n");
 
 /** As upstream, list items have a kind only if they are custom resources. */
 const itemsHaveKind = (info: Kind): boolean => info.schema.customShape !== undefined;
 
-/** Builds a list object. Upstream encodes a custom resource list from a Go map, so its keys are sorted and `continue` is always set. */
+/**
+ * Builds a list object. Upstream encodes a custom resource list from a Go map, so its keys are
+ * sorted and `continue` is always set.
+ */
 const listOf = (info: Kind, metadata: object, items: readonly object[]): object =>
   itemsHaveKind(info)
-    ? { apiVersion: apiVersion(info), items, kind: info.listKind, metadata: { continue: "", remainingItemCount: undefined, ...metadata } }
+    ? {
+        apiVersion: apiVersion(info),
+        items,
+        kind: info.listKind,
+        metadata: { continue: "", remainingItemCount: undefined, ...metadata },
+      }
     : { kind: info.listKind, apiVersion: apiVersion(info), metadata, items };
 
 /** An object as the cluster's version writes it in JSON. */
@@ -61,11 +73,15 @@ export const jsonEncoder: Encoder = {
   list(info, metadata, items) {
     const [head, end] = JSON.stringify(listOf(info, metadata, [])).split('"items":[');
     const parts: Uint8Array[] = [utf8(`${head}"items":[`)];
-    const typeMetaPrefix = utf8(`{"kind":${JSON.stringify(info.kind)},"apiVersion":${JSON.stringify(apiVersion(info))},`);
+    const typeMetaPrefix = utf8(
+      `{"kind":${JSON.stringify(info.kind)},"apiVersion":${JSON.stringify(apiVersion(info))},`,
+    );
     const keepsKind = itemsHaveKind(info);
     items.forEach((item, i) => {
-      const stripsTypeMeta = !keepsKind && typeMetaPrefix.compare(item, 0, typeMetaPrefix.length) === 0;
-      if (stripsTypeMeta) parts.push(i > 0 ? commaOpenBrace : openBrace, item.subarray(typeMetaPrefix.length));
+      const stripsTypeMeta =
+        !keepsKind && typeMetaPrefix.compare(item, 0, typeMetaPrefix.length) === 0;
+      if (stripsTypeMeta)
+        parts.push(i > 0 ? commaOpenBrace : openBrace, item.subarray(typeMetaPrefix.length));
       else if (i > 0) parts.push(comma, item);
       else parts.push(item);
     });
@@ -87,9 +103,16 @@ export async function encoderOf(format: Format, pretty = false): Promise<Encoder
   if (format === "protobuf") return (await import("./encode-protobuf.ts")).protobufEncoder;
   if (format === "cbor") return (await import("./encode-cbor.ts")).cborEncoder;
   const { yamlSerializer } = await import("../../api/codec/yaml.ts");
-  // Watch events are encoded synchronously, so they cannot use the YAML worker thread. Large or deeply nested objects are
-  // written as JSON instead, which is valid YAML and a hundred times faster to encode.
-  const object = (o: object) => utf8((isLarge(o) || isDeeperThan(o, MAX_INDENTED_DEPTH) ? jsonSerializer : yamlSerializer).encodeObject(o));
+  // Watch events are encoded synchronously, so they cannot use the YAML worker thread. Large or
+  // deeply nested objects are written as JSON instead, which is valid YAML and a hundred times
+  // faster to encode.
+  const object = (o: object) =>
+    utf8(
+      (isLarge(o) || isDeeperThan(o, MAX_INDENTED_DEPTH)
+        ? jsonSerializer
+        : yamlSerializer
+      ).encodeObject(o),
+    );
   return {
     object,
     item: (_info, o) => object(o),
@@ -104,11 +127,15 @@ export async function encoderOf(format: Format, pretty = false): Promise<Encoder
 
 /** Command-line tools and browsers get indented JSON unless the query says otherwise. */
 export const wantsPretty = (incoming: Incoming, query: URLSearchParams): boolean =>
-  decodeParameters(query, ["pretty"]).pretty ?? /^(curl|Wget|Mozilla)/.test(incoming.header("user-agent") ?? "");
+  decodeParameters(query, ["pretty"]).pretty ??
+  /^(curl|Wget|Mozilla)/.test(incoming.header("user-agent") ?? "");
 
 const newline = utf8("\n");
 
-/** Adds the final newline to a response body, if needed. Go ends compact JSON with a newline, and indented JSON without one. */
+/**
+ * Adds the final newline to a response body, if needed. Go ends compact JSON with a newline, and
+ * indented JSON without one.
+ */
 export function withTrailingNewline(
   { format, pretty }: Pick<NegotiatedMedia, "format" | "pretty">,
   body: Uint8Array | Uint8Array[],
@@ -127,7 +154,8 @@ export interface ResponseFormat {
   readonly version: KubernetesVersion;
 }
 
-const metaVersion = ({ negotiated }: ResponseFormat): string => `meta.k8s.io/${negotiated.as!.version}`;
+const metaVersion = ({ negotiated }: ResponseFormat): string =>
+  `meta.k8s.io/${negotiated.as!.version}`;
 
 const objectMeta = messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ObjectMeta");
 
@@ -143,39 +171,75 @@ interface Row {
   object?: unknown;
 }
 
-/** Returns a kind's table printer. Every version of a kind uses the columns of the storage version. */
-const printerOf = (info: Kind, { version }: ResponseFormat) => printerForVersion(version, (info.storedAs ?? info).table);
+/**
+ * Returns a kind's table printer. Every version of a kind uses the columns of the storage version.
+ */
+const printerOf = (info: Kind, { version }: ResponseFormat) =>
+  printerForVersion(version, (info.storedAs ?? info).table);
 
 const objectToPrint = (entry: Entry): KubeObject => (entry.storedEntry ?? entry).object;
 
-function row(printer: Printer<KubeObject>, entry: Entry, form: ResponseFormat, listed?: readonly KubeObject[]): Row {
+function row(
+  printer: Printer<KubeObject>,
+  entry: Entry,
+  form: ResponseFormat,
+  listed?: readonly KubeObject[],
+): Row {
   const { include } = form;
   const object = objectToPrint(entry);
   const conditions = printer.conditions?.(object);
   return {
     cells: printer.cells(object, listed),
     ...(conditions ? { conditions } : {}),
-    object: include === "None" ? null : include === "Object" ? entry.object : toPartialMetadata(form, entry.object),
+    object:
+      include === "None"
+        ? null
+        : include === "Object"
+          ? entry.object
+          : toPartialMetadata(form, entry.object),
   };
 }
 
-function table(info: Kind, form: ResponseFormat, metadata: object, entries: Entry | readonly Entry[], withColumns = true) {
+function table(
+  info: Kind,
+  form: ResponseFormat,
+  metadata: object,
+  entries: Entry | readonly Entry[],
+  withColumns = true,
+) {
   const printer = printerOf(info, form);
   const listed = Array.isArray(entries) ? entries.map(objectToPrint) : undefined;
   const rows = [entries].flat().map((entry) => row(printer, entry, form, listed));
-  return { kind: "Table", apiVersion: metaVersion(form), metadata, columnDefinitions: withColumns ? printer.columns : null, rows };
+  return {
+    kind: "Table",
+    apiVersion: metaVersion(form),
+    metadata,
+    columnDefinitions: withColumns ? printer.columns : null,
+    rows,
+  };
 }
 
 const isTable = (n: NegotiatedMedia) => n.as?.kind === "Table";
-const isPartial = (n: NegotiatedMedia) => n.as?.kind === "PartialObjectMetadata" || n.as?.kind === "PartialObjectMetadataList";
+const isPartial = (n: NegotiatedMedia) =>
+  n.as?.kind === "PartialObjectMetadata" || n.as?.kind === "PartialObjectMetadataList";
 
 /** Kinds that embed a raw object, such as ControllerRevision. Controllers compare its bytes. */
-const kindsWithRawObjects = new Set(kinds.filter(({ schema }) => schema.jsonFields.some((f) => f.message?.json === "RAW_OBJECT")));
+const kindsWithRawObjects = new Set(
+  kinds.filter(({ schema }) => schema.jsonFields.some((f) => f.message?.json === "RAW_OBJECT")),
+);
 
-function itemOf(info: Kind, entry: Entry, { negotiated: n, encoder, version }: ResponseFormat): Uint8Array {
+function itemOf(
+  info: Kind,
+  entry: Entry,
+  { negotiated: n, encoder, version }: ResponseFormat,
+): Uint8Array {
   if (n.format !== "json") return entry.encoded(n.format, (o) => encoder.item(info, o));
-  if (kindsWithRawObjects.has(info)) return entry.encoded("go-json", (o) => utf8(goJson(asWritten(info, o, version))));
-  if (writesNulls(version)) return entry.encoded("json", (o) => encoder.item(info, withEarlierNulls(version, info.schema, o)));
+  if (kindsWithRawObjects.has(info))
+    return entry.encoded("go-json", (o) => utf8(goJson(asWritten(info, o, version))));
+  if (writesNulls(version))
+    return entry.encoded("json", (o) =>
+      encoder.item(info, withEarlierNulls(version, info.schema, o)),
+    );
   return entry.json(info.schema);
 }
 
@@ -187,7 +251,9 @@ export function encodeEntry(info: Kind, entry: Entry, form: ResponseFormat): Uin
     return encoder.object(table(info, form, resourceVersion ? { resourceVersion } : {}, entry));
   }
   if (n.as?.kind === "PartialObjectMetadataList")
-    throw notAcceptableWithMessage("you requested PartialObjectMetadataList, but the requested object is not a list");
+    throw notAcceptableWithMessage(
+      "you requested PartialObjectMetadataList, but the requested object is not a list",
+    );
   if (isPartial(n)) return encoder.object(toPartialMetadata(form, entry.object));
   if (entry.object.kind !== info.kind) return encoder.object(entry.object);
   if (n.pretty) return encoder.object(asWritten(info, entry.object, form.version));
@@ -195,14 +261,19 @@ export function encodeEntry(info: Kind, entry: Entry, form: ResponseFormat): Uin
 }
 
 /**
- * Bounds of the time that encoding a list runs before it yields. Each slice is as long as the preceding pause, so that
- * a busy server does not starve the list.
+ * Bounds of the time that encoding a list runs before it yields. Each slice is as long as the
+ * preceding pause, so that a busy server does not starve the list.
  */
 const MIN_SLICE_MS = 1;
 const MAX_SLICE_MS = 50;
 
 /** Fills the entries' encoding caches in time slices, so that `encodeList` only concatenates. */
-export async function encodeItems(info: Kind, { entries }: ListResult, form: ResponseFormat, markActive?: () => void): Promise<void> {
+export async function encodeItems(
+  info: Kind,
+  { entries }: ListResult,
+  form: ResponseFormat,
+  markActive?: () => void,
+): Promise<void> {
   if (form.negotiated.as || !form.encoder.list) return;
   let end = performance.now() + MIN_SLICE_MS;
   for (const entry of entries) {
@@ -220,11 +291,15 @@ export async function encodeItems(info: Kind, { entries }: ListResult, form: Res
 export function encodeList(info: Kind, list: ListResult, form: ResponseFormat): Uint8Array[] {
   const { negotiated: n, encoder } = form;
   if (n.as?.kind === "PartialObjectMetadata")
-    throw notAcceptableWithMessage("you requested PartialObjectMetadata, but the requested object is a list");
+    throw notAcceptableWithMessage(
+      "you requested PartialObjectMetadata, but the requested object is a list",
+    );
   const metadata = {
     resourceVersion: list.resourceVersion,
     ...(list.continue ? { continue: list.continue } : {}),
-    ...(list.remainingItemCount === undefined ? {} : { remainingItemCount: list.remainingItemCount }),
+    ...(list.remainingItemCount === undefined
+      ? {}
+      : { remainingItemCount: list.remainingItemCount }),
     ...(list.shardInfo && { shardInfo: list.shardInfo }),
   };
   if (isTable(n)) return [encoder.object(table(info, form, metadata, list.entries))];
@@ -266,10 +341,16 @@ const MAX_CACHED_FRAMES = 100;
 const frameCache = new Map<Entry, CachedFrame>();
 
 /** The frame of a full-object event, shared by all watchers that use this encoding. */
-function cachedEventFrame(type: string, info: Kind, entry: Entry, form: ResponseFormat): Uint8Array {
+function cachedEventFrame(
+  type: string,
+  info: Kind,
+  entry: Entry,
+  form: ResponseFormat,
+): Uint8Array {
   const { encoder } = form;
   const cached = frameCache.get(entry);
-  if (cached && cached.type === type && cached.info === info && cached.encoder === encoder) return cached.bytes;
+  if (cached && cached.type === type && cached.info === info && cached.encoder === encoder)
+    return cached.bytes;
   const parts = encoder.event(type, encoder.wrapItem(info, itemOf(info, entry, form)));
   const bytes = parts.length === 1 ? parts[0]! : Buffer.concat(parts);
   if (frameCache.size >= MAX_CACHED_FRAMES) frameCache.clear();
@@ -293,7 +374,8 @@ export class EventEncoder {
     const parts: Uint8Array[] = [];
     const { encoder, negotiated: n } = this.#form;
     for (const item of items)
-      if ("entry" in item && !n.as) parts.push(cachedEventFrame(item.type, this.#info, item.entry, this.#form));
+      if ("entry" in item && !n.as)
+        parts.push(cachedEventFrame(item.type, this.#info, item.entry, this.#form));
       else parts.push(...encoder.event(item.type, this.#bytes(item)));
     return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
   }
@@ -301,7 +383,8 @@ export class EventEncoder {
   #bytes(item: WatchItem): Uint8Array {
     const { negotiated: n, encoder } = this.#form;
     if (item.type === "ERROR") return encoder.object(item.status);
-    if (item.type === "BOOKMARK") return encoder.object(this.#bookmark(item.resourceVersion, item.initialEventsEnd));
+    if (item.type === "BOOKMARK")
+      return encoder.object(this.#bookmark(item.resourceVersion, item.initialEventsEnd));
     if (isPartial(n)) return encoder.object(toPartialMetadata(this.#form, item.entry.object));
     const first = this.#first;
     this.#first = false;
@@ -311,10 +394,20 @@ export class EventEncoder {
 
   #bookmark(resourceVersion: string, initialEventsEnd?: boolean): object {
     const { negotiated: n } = this.#form;
-    const mark = bookmark(this.#info.kind, apiVersion(this.#info), resourceVersion, initialEventsEnd);
+    const mark = bookmark(
+      this.#info.kind,
+      apiVersion(this.#info),
+      resourceVersion,
+      initialEventsEnd,
+    );
     if (isPartial(n)) return toPartialMetadata(this.#form, mark);
     if (!isTable(n)) return mark;
-    const rows = [{ cells: printerOf(this.#info, this.#form).columns.map(() => ""), object: toPartialMetadata(this.#form, mark) }];
+    const rows = [
+      {
+        cells: printerOf(this.#info, this.#form).columns.map(() => ""),
+        object: toPartialMetadata(this.#form, mark),
+      },
+    ];
     return { ...table(this.#info, this.#form, { resourceVersion }, [], false), rows };
   }
 }

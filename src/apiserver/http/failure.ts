@@ -11,7 +11,10 @@ import type { Incoming } from "./incoming.ts";
 import { Reply, textReply } from "./reply.ts";
 import type { RequestInfo } from "./request-info.ts";
 
-/** Whether a path is in a built-in API group. Upstream's 404 for an unknown path is a Status there, and plain text elsewhere. */
+/**
+ * Whether a path is in a built-in API group. Upstream's 404 for an unknown path is a Status there,
+ * and plain text elsewhere.
+ */
 function isBuiltIn(path: string): boolean {
   const [, root, group] = path.split("/");
   return root === "api" || (root === "apis" && resourceKinds.some((kind) => kind.group === group));
@@ -29,10 +32,18 @@ export class ErrorReply extends Reply {
   /** Returns the Status in the format that the client asked for. */
   async inNegotiatedFormat(incoming: Incoming, { path, query }: RequestInfo): Promise<Reply> {
     const { code, headerFields } = this;
-    if (code === 404 && !isBuiltIn(path) && this.apiStatus.message === unknownPath().message) return textReply(404, "404 page not found\n");
-    const { format = "json", pretty = true } = negotiate(incoming.header("accept"), { formats: allFormats }) ?? {};
+    if (code === 404 && !isBuiltIn(path) && this.apiStatus.message === unknownPath().message)
+      return textReply(404, "404 page not found\n");
+    const { format = "json", pretty = true } =
+      negotiate(incoming.header("accept"), { formats: allFormats }) ?? {};
     if (format !== "json" && code !== 406)
-      return new Reply(code, { ...headerFields, "content-type": mediaTypes[format] }, (await encoderOf(format)).object(this.apiStatus));
-    return pretty || wantsPretty(incoming, query) ? new Reply(code, headerFields, goEscaped(stringifyJson(this.apiStatus, 2))) : this;
+      return new Reply(
+        code,
+        { ...headerFields, "content-type": mediaTypes[format] },
+        (await encoderOf(format)).object(this.apiStatus),
+      );
+    return pretty || wantsPretty(incoming, query)
+      ? new Reply(code, headerFields, goEscaped(stringifyJson(this.apiStatus, 2)))
+      : this;
   }
 }

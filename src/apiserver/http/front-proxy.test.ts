@@ -1,5 +1,9 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { type CertificateSpec, issueCertificate, type KeyPair } from "../../platform/crypto/certificate.ts";
+import {
+  type CertificateSpec,
+  issueCertificate,
+  type KeyPair,
+} from "../../platform/crypto/certificate.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { lacks } from "../../testing/needs.ts";
 import { FrontProxy } from "./front-proxy.ts";
@@ -54,7 +58,9 @@ test("a front proxy's certificate authenticates the user in its headers", async 
     groups: ["a, b", "system:authenticated"],
     extra: { "example.com/scopes": ["x"], "50%": ["y"] },
   });
-  expect(await whoami(signed(), { ...headers, "x-user": "first" })).toMatchObject({ username: "first" });
+  expect(await whoami(signed(), { ...headers, "x-user": "first" })).toMatchObject({
+    username: "first",
+  });
 });
 
 test.each<[string, () => KeyPair]>([
@@ -70,7 +76,10 @@ test.each<[string, () => KeyPair]>([
 test("a proxy's certificate is not a user's, and a user's is not a proxy's", async () => {
   expect(await whoami(signed({ organizations: ["system:masters"] }), {})).toBe(401);
   const user = s.pki.leaf({ name: "proxy", commonName: "proxy" });
-  expect(await whoami(user, root)).toMatchObject({ username: "proxy", groups: ["system:authenticated"] });
+  expect(await whoami(user, root)).toMatchObject({
+    username: "proxy",
+    groups: ["system:authenticated"],
+  });
   // Anonymous users may not create this review.
   expect(await whoami(undefined, root)).toBe(403);
 });
@@ -82,7 +91,11 @@ test("the headers are not forwarded, and a connection is trusted only until its 
   const peer = { address: "", certificate: undefined, certificateError: "unknown", unverified };
   const kept = [":method", "GET", "accept", "x-user"];
   const ask = () => {
-    const incoming = new Incoming([...kept, "x-user", bytes("zoë"), "x-remote-extra-a", "1"], true, peer);
+    const incoming = new Incoming(
+      [...kept, "x-user", bytes("zoë"), "x-remote-extra-a", "1"],
+      true,
+      peer,
+    );
     return [proxy.authenticate(incoming)?.name, incoming.fields];
   };
   expect(ask()).toEqual(["zoë", kept]);
@@ -91,6 +104,13 @@ test("the headers are not forwarded, and a connection is trusted only until its 
 });
 
 test.skipIf(lacks("kubectl"))("an impersonated user can have a non-ASCII name", async () => {
-  const out = await s.kubectl(["auth", "whoami", "--as=zoë", "--as-group=équipe", "-o", "jsonpath={.status.userInfo}"]);
+  const out = await s.kubectl([
+    "auth",
+    "whoami",
+    "--as=zoë",
+    "--as-group=équipe",
+    "-o",
+    "jsonpath={.status.userInfo}",
+  ]);
   expect(JSON.parse(out)).toEqual({ username: "zoë", groups: ["équipe", "system:authenticated"] });
 });

@@ -10,6 +10,9 @@ test("each chunk ends with a flush marker, without which client-go does not see 
   await writeGzipped(async (gzipped) => {
     for (const chunk of chunks) await gzipped.write(chunk);
   }, sink);
-  expect(sent.slice(1, -1).map((chunk) => chunk.subarray(-4).toString("hex"))).toEqual(["0000ffff", "0000ffff"]);
+  expect(sent.slice(1, -1).map((chunk) => chunk.subarray(-4).toString("hex"))).toEqual([
+    "0000ffff",
+    "0000ffff",
+  ]);
   expect(gunzipSync(Buffer.concat(sent)).toString()).toBe(chunks.join(""));
 });

@@ -1,16 +1,21 @@
-// gzip (RFC 1952) for responses: whole bodies, and streams that stay open for long, such as watches.
+// gzip (RFC 1952) for responses: whole bodies, and streams that stay open for long, such as
+// watches.
 import { promisify } from "node:util";
 import { constants, crc32, deflateRaw, gzip } from "node:zlib";
 import type { Sink } from "./reply.ts";
 
 const header = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff);
-/** The minimum chunk size for compression, in bytes. Single events are smaller, and would cost CPU once per watcher. */
+/**
+ * The minimum chunk size for compression, in bytes. Single events are smaller, and would cost CPU
+ * once per watcher.
+ */
 const MIN_COMPRESS_BYTES = 16 * 1024;
 
 const deflate = promisify(deflateRaw);
 
 /** Compresses a whole response body in another thread. */
-export const gzipBody = (body: Uint8Array): Promise<Buffer> => promisify(gzip)(body, { level: constants.Z_BEST_SPEED });
+export const gzipBody = (body: Uint8Array): Promise<Buffer> =>
+  promisify(gzip)(body, { level: constants.Z_BEST_SPEED });
 
 /** A DEFLATE block without compression (RFC 1951, 3.2.4). */
 function storedBlock(bytes: Uint8Array, isLast = false): Buffer {
@@ -20,14 +25,20 @@ function storedBlock(bytes: Uint8Array, isLast = false): Buffer {
   return Buffer.concat([head, bytes]);
 }
 
-/** The empty block that Z_SYNC_FLUSH writes. Go's gzip reader buffers decoded data until it reads such a block. */
+/**
+ * The empty block that Z_SYNC_FLUSH writes. Go's gzip reader buffers decoded data until it reads
+ * such a block.
+ */
 const flushMarker = storedBlock(new Uint8Array(0));
 
 /**
- * Runs a writer whose output is sent as one gzip member. Each chunk is compressed by itself and can be
- * decoded on arrival, so an idle stream holds no compressor. The writer has to await each write.
+ * Runs a writer whose output is sent as one gzip member. Each chunk is compressed by itself and can
+ * be decoded on arrival, so an idle stream holds no compressor. The writer has to await each write.
  */
-export async function writeGzipped(write: (sink: Sink) => Promise<void>, sink: Sink): Promise<void> {
+export async function writeGzipped(
+  write: (sink: Sink) => Promise<void>,
+  sink: Sink,
+): Promise<void> {
   let crc = 0;
   let size = 0;
   await sink.write(header);
@@ -39,7 +50,9 @@ export async function writeGzipped(write: (sink: Sink) => Promise<void>, sink: S
       size += bytes.length;
       const options = { level: constants.Z_BEST_SPEED, finishFlush: constants.Z_SYNC_FLUSH };
       await sink.write(
-        bytes.length < MIN_COMPRESS_BYTES ? Buffer.concat([storedBlock(bytes), flushMarker]) : await deflate(bytes, options),
+        bytes.length < MIN_COMPRESS_BYTES
+          ? Buffer.concat([storedBlock(bytes), flushMarker])
+          : await deflate(bytes, options),
       );
     },
   });

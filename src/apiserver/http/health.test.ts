@@ -7,7 +7,8 @@ test("health check metrics count by endpoint, and keep the last result", async (
   const checks = new Map([["etcd", () => problem]]);
   const results = new HealthResults();
   expect(results.text()).toContain("\nprocess_start_time_seconds ");
-  const ask = async (path: string) => (await health(path, new URLSearchParams(), { live: checks, ready: checks }, results))?.status;
+  const ask = async (path: string) =>
+    (await health(path, new URLSearchParams(), { live: checks, ready: checks }, results))?.status;
   expect([await ask("/livez"), await ask("/readyz/etcd")]).toEqual([200, 200]);
   problem = "away";
   expect(await ask("/livez")).toBe(500);

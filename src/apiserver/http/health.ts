@@ -1,4 +1,5 @@
-// Serves /healthz, /livez and /readyz. Each endpoint runs a list of named checks, and the results are exported at /metrics/slis.
+// Serves /healthz, /livez and /readyz. Each endpoint runs a list of named checks, and the results
+// are exported at /metrics/slis.
 import type { HealthResults } from "../../platform/health-results.ts";
 import { type Reply, textReply } from "./reply.ts";
 
@@ -20,21 +21,26 @@ export async function health(
   results: HealthResults,
 ): Promise<Reply | undefined> {
   const [, kind = "", single, ...more] = path.split("/");
-  const all = kind === "readyz" ? checks.ready : (kind === "healthz" && checks.healthy) || checks.live;
+  const all =
+    kind === "readyz" ? checks.ready : (kind === "healthz" && checks.healthy) || checks.live;
   if (single !== undefined && (more.length || !all.has(single))) return undefined;
   const excluded = query.getAll("exclude");
   const lines: string[] = [];
   let failed = 0;
   for (const [name, check] of single === undefined ? all : [[single, all.get(single)!] as const]) {
     // Excluding etcd also excludes the per-resource overrides.
-    if (excluded.includes(name) || excluded.includes(name.replace(/^etcd-override(-readiness)?-\d+$/, "etcd$1"))) {
+    if (
+      excluded.includes(name) ||
+      excluded.includes(name.replace(/^etcd-override(-readiness)?-\d+$/, "etcd$1"))
+    ) {
       lines.push(`[+]${name} excluded: ok`);
       continue;
     }
     const problem = await check();
     results.add(name, kind, problem === undefined);
     // Only a request for an individual check gets the reason.
-    if (problem !== undefined && single !== undefined) return textReply(500, `internal server error: ${problem}\n`);
+    if (problem !== undefined && single !== undefined)
+      return textReply(500, `internal server error: ${problem}\n`);
     if (problem === undefined) lines.push(`[+]${name} ok`);
     else {
       failed++;

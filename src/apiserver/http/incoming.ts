@@ -23,7 +23,10 @@ export class Incoming {
   readonly method: string;
   /** The raw path and query. */
   readonly target: string;
-  /** Alternating header names (lower case) and values, pseudo-headers first. FrontProxy strips the identity headers. */
+  /**
+   * Alternating header names (lower case) and values, pseudo-headers first. FrontProxy strips the
+   * identity headers.
+   */
   fields: readonly string[];
   readonly bodyReader: BodyReader;
   /** Extra response headers, as alternating names and values. */
@@ -38,9 +41,15 @@ export class Incoming {
   markActive: (() => void) | undefined;
   /** On a test cluster, lets injected faults end and delay this watch. */
   registerWatchForFaults:
-    | (<T>(next: () => Promise<T | undefined>, end: (error: StatusError | undefined) => void) => RegisteredWatch<T>)
+    | (<T>(
+        next: () => Promise<T | undefined>,
+        end: (error: StatusError | undefined) => void,
+      ) => RegisteredWatch<T>)
     | undefined;
-  /** Set if the client uses a node certificate, so that a long-running request can be ended when the certificate is revoked. */
+  /**
+   * Set if the client uses a node certificate, so that a long-running request can be ended when the
+   * certificate is revoked.
+   */
   subscribeToRevocation: SubscribeToRevocation | undefined;
   readonly waitTracker = new WaitTracker();
   /** Bytes of the response body sent so far. */
@@ -67,13 +76,19 @@ export class Incoming {
     return new Incoming([":method", "GET", ":path", target], true);
   }
 
-  /** Calls back with the body's size when the response is complete or aborted, or at once if it already is. */
+  /**
+   * Calls back with the body's size when the response is complete or aborted, or at once if it
+   * already is.
+   */
   whenDone(callback: (bytesSent: number) => void): void {
     if (this.#doneCallbacks) this.#doneCallbacks.push(callback);
     else callback(this.bytesSent);
   }
 
-  /** Marks the response as complete or aborted. Whoever passes a request to the handler chain must call this. Idempotent. */
+  /**
+   * Marks the response as complete or aborted. Whoever passes a request to the handler chain must
+   * call this. Idempotent.
+   */
   done(bytesSent = this.bytesSent): void {
     const callbacks = this.#doneCallbacks ?? [];
     this.#doneCallbacks = undefined;
@@ -140,7 +155,8 @@ export class Incoming {
 
   #forEachHeader(visit: (name: string, value: string) => void): void {
     const { fields } = this;
-    for (let i = 0; i < fields.length; i += 2) if (fields[i]!.charCodeAt(0) !== 58) visit(fields[i]!, fields[i + 1]!);
+    for (let i = 0; i < fields.length; i += 2)
+      if (fields[i]!.charCodeAt(0) !== 58) visit(fields[i]!, fields[i + 1]!);
   }
 
   /** Aborts when the client disconnects before the response is complete. */
@@ -151,7 +167,8 @@ export class Incoming {
   /** Sends 100 Continue if the client expects it. */
   #sendContinue(): void {
     // The HTTP/1.1 layer sends 100 Continue itself.
-    if (this.header("expect") === "100-continue" && !this.bodyReader.complete) this.#exchange?.sendHeaders([":status", "100"]);
+    if (this.header("expect") === "100-continue" && !this.bodyReader.complete)
+      this.#exchange?.sendHeaders([":status", "100"]);
   }
 
   /** The Content-Length, if any. */
@@ -182,9 +199,13 @@ export class Incoming {
 
 /** A request's source IPs: those in forwarding headers, then the peer's address. */
 export function sourceIPsOf(incoming: Incoming): string[] {
-  const forwardedFor = incoming.headerValues("x-forwarded-for").flatMap((value) => value.split(","));
+  const forwardedFor = incoming
+    .headerValues("x-forwarded-for")
+    .flatMap((value) => value.split(","));
   const real = incoming.header("x-real-ip");
-  const ips = (forwardedFor.length > 0 ? forwardedFor : real ? [real] : []).map((text) => text.trim()).filter((text) => isIP(text) !== 0);
+  const ips = (forwardedFor.length > 0 ? forwardedFor : real ? [real] : [])
+    .map((text) => text.trim())
+    .filter((text) => isIP(text) !== 0);
   const peer = incoming.remoteAddress
     .replace(/:\d*$/, "")
     .replace(/^\[|\]$/g, "")

@@ -31,7 +31,8 @@ beforeAll(async () => {
     maxStreams: 0,
     tls: { ...serving, clientCa: ca },
     async handler(request: Incoming) {
-      if (request.target === "/who") return jsonReply(200, request.certificate ? subjectOf(request.certificate) : null);
+      if (request.target === "/who")
+        return jsonReply(200, request.certificate ? subjectOf(request.certificate) : null);
       if (request.target === "/endless")
         return new Reply(200, {}, async (sink) => {
           while (!sink.signal.aborted) {
@@ -57,7 +58,10 @@ interface Answer {
 }
 
 /** A request over HTTP/1.1; `first` resolves with the first chunk and breaks off. */
-function one(path: string, options: { body?: Uint8Array; client?: KeyPair; first?: boolean } = {}): Promise<Answer> {
+function one(
+  path: string,
+  options: { body?: Uint8Array; client?: KeyPair; first?: boolean } = {},
+): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const req = httpsRequest(
       {
@@ -87,9 +91,16 @@ function one(path: string, options: { body?: Uint8Array; client?: KeyPair; first
 }
 
 /** Sends a request over HTTP/2. */
-function two(path: string, options: { body?: Uint8Array; client?: KeyPair; first?: boolean } = {}): Promise<Answer> {
+function two(
+  path: string,
+  options: { body?: Uint8Array; client?: KeyPair; first?: boolean } = {},
+): Promise<Answer> {
   return new Promise((resolve, reject) => {
-    const session = connectHttp2(`https://127.0.0.1:${port}`, { ca, cert: options.client?.cert, key: options.client?.key });
+    const session = connectHttp2(`https://127.0.0.1:${port}`, {
+      ca,
+      cert: options.client?.cert,
+      key: options.client?.key,
+    });
     session.on("error", reject);
     const stream = session.request({ ":path": path, ":method": options.body ? "POST" : "GET" });
     let status = 0;
@@ -116,11 +127,17 @@ for (const [protocol, send] of [
   ["HTTP/2", two],
 ] as const) {
   test(`${protocol}: a client is known by its certificate, and unknown without one`, async () => {
-    expect(JSON.parse((await send("/who", { client: jane })).body)).toMatchObject({ commonName: "jane", organizations: ["dev"] });
+    expect(JSON.parse((await send("/who", { client: jane })).body)).toMatchObject({
+      commonName: "jane",
+      organizations: ["dev"],
+    });
     expect((await send("/who")).body).toBe("null");
   });
   test(`${protocol}: a large body arrives whole`, async () => {
-    expect(await send("/size", { body: new Uint8Array(3_000_000) })).toEqual({ status: 200, body: "3000000" });
+    expect(await send("/size", { body: new Uint8Array(3_000_000) })).toEqual({
+      status: 200,
+      body: "3000000",
+    });
   });
   test(`${protocol}: a client's disconnect ends its response`, async () => {
     const before = cancelled;

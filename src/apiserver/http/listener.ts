@@ -1,4 +1,5 @@
-// Serves HTTP/1.1 and HTTP/2 on one TLS port with client certificates, using the connections of src/rpc.
+// Serves HTTP/1.1 and HTTP/2 on one TLS port with client certificates, using the connections of
+// src/rpc.
 
 import type { Duplex } from "node:stream";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
@@ -20,7 +21,10 @@ export interface ListenerOptions extends DispatcherOptions {
   port: number;
   tls: TlsServerOptions;
   upgrade: UpgradeHandler;
-  /** The maximum number of concurrent streams per HTTP/2 connection. Zero means upstream's default of 100. */
+  /**
+   * The maximum number of concurrent streams per HTTP/2 connection. Zero means upstream's default
+   * of 100.
+   */
   maxStreams: number;
   /** Called when a TLS handshake fails. */
   handshakeFailed?(): void;
@@ -28,7 +32,10 @@ export interface ListenerOptions extends DispatcherOptions {
   goawayChance?: number;
   /** The idle timeout of a connection, in milliseconds. Defaults to 90 seconds. */
   idleTimeout?: number;
-  /** The timeout for the TLS handshake and the first request's headers, in milliseconds. Defaults to 32 seconds. */
+  /**
+   * The timeout for the TLS handshake and the first request's headers, in milliseconds. Defaults to
+   * 32 seconds.
+   */
   headTimeout?: number;
 }
 
@@ -53,7 +60,15 @@ export class Listener {
 
   /** Resolves with the port. */
   async listen(): Promise<number> {
-    const { host, port, tls, upgrade, goawayChance, idleTimeout = 90_000, headTimeout = 32_000 } = this.#options;
+    const {
+      host,
+      port,
+      tls,
+      upgrade,
+      goawayChance,
+      idleTimeout = 90_000,
+      headTimeout = 32_000,
+    } = this.#options;
     const maxStreams = this.#options.maxStreams || 100;
     this.#listener = await listen(
       { host, port },
@@ -95,8 +110,8 @@ export class Listener {
   }
 
   /**
-   * Stops accepting connections, ends watches, waits up to `grace` milliseconds for in-flight requests,
-   * and then closes every connection.
+   * Stops accepting connections, ends watches, waits up to `grace` milliseconds for in-flight
+   * requests, and then closes every connection.
    */
   async close(grace = 0): Promise<void> {
     this.#listener?.drain();

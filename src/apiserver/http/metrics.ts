@@ -4,9 +4,15 @@ import { X509Certificate } from "../../platform/crypto/x509/keys.ts";
 import { exponentialBuckets, labelText, MetricSet, type Series } from "../../platform/metrics.ts";
 
 const sizes = exponentialBuckets(1000, 10, 7);
-const durations = [0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60];
+const durations = [
+  0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45,
+  60,
+];
 const sliDurations = durations.filter((seconds) => seconds >= 0.05);
-const lifetimes = [0, 1800, 3600, 7200, 21_600, 43_200, 86_400, 172_800, 345_600, 604_800, 2_592_000, 7_776_000, 15_552_000, 31_104_000];
+const lifetimes = [
+  0, 1800, 3600, 7200, 21_600, 43_200, 86_400, 172_800, 345_600, 604_800, 2_592_000, 7_776_000,
+  15_552_000, 31_104_000,
+];
 
 /** Caches the expiry of each connection's client certificate, in milliseconds since the epoch. */
 const expiries = new WeakMap<Uint8Array, number>();
@@ -68,16 +74,35 @@ export class ApiMetrics {
       lifetimes,
     )
     .series();
-  readonly #sizes = this.#set.histogram("apiserver_response_sizes", "Size in bytes of responses to read requests.", sizes);
-  readonly #handshakes = this.#set.counter("apiserver_tls_handshake_errors_total", "Number of failed TLS handshakes.");
-  readonly #inflight = this.#set.gauge("apiserver_current_inflight_requests", "Number of requests in flight, by request kind.");
+  readonly #sizes = this.#set.histogram(
+    "apiserver_response_sizes",
+    "Size in bytes of responses to read requests.",
+    sizes,
+  );
+  readonly #handshakes = this.#set.counter(
+    "apiserver_tls_handshake_errors_total",
+    "Number of failed TLS handshakes.",
+  );
+  readonly #inflight = this.#set.gauge(
+    "apiserver_current_inflight_requests",
+    "Number of requests in flight, by request kind.",
+  );
   readonly #longRunning = this.#set.gauge(
     "apiserver_longrunning_requests",
     "Number of open long-running requests: watches, logs, proxies and streams.",
   );
-  readonly #deprecated = this.#set.gauge("apiserver_requested_deprecated_apis", "1 for each deprecated API that has been requested.");
-  readonly #objects = this.#set.gauge("apiserver_storage_objects", "Number of stored objects at the last check, by resource.");
-  readonly #size = this.#set.gauge("apiserver_storage_size_bytes", "Size of the storage database file physically allocated in bytes.");
+  readonly #deprecated = this.#set.gauge(
+    "apiserver_requested_deprecated_apis",
+    "1 for each deprecated API that has been requested.",
+  );
+  readonly #objects = this.#set.gauge(
+    "apiserver_storage_objects",
+    "Number of stored objects at the last check, by resource.",
+  );
+  readonly #size = this.#set.gauge(
+    "apiserver_storage_size_bytes",
+    "Size of the storage database file physically allocated in bytes.",
+  );
   readonly #seriesByResource = new Map<string, RequestSeries[]>();
 
   /** The count and total duration of completed requests, except long-running ones. */
@@ -87,7 +112,14 @@ export class ApiMetrics {
    * Records a completed request.
    * @param waited the part of `seconds` that it spent in webhooks and queues
    */
-  observe(labels: RequestLabels, code: number, seconds: number, bytes: number, waited: number, dryRun = ""): void {
+  observe(
+    labels: RequestLabels,
+    code: number,
+    seconds: number,
+    bytes: number,
+    waited: number,
+    dryRun = "",
+  ): void {
     if (labels.verb !== "WATCH" && labels.verb !== "CONNECT") {
       this.total.count++;
       this.total.seconds += seconds;
@@ -103,7 +135,10 @@ export class ApiMetrics {
   #seriesOf(labels: RequestLabels, code: number, dryRun: string): RequestSeries {
     const { verb, resource } = labels;
     const known = this.#seriesByResource.get(resource) ?? [];
-    const cached = known.find((series) => series.code === code && series.dryRun === dryRun && areSameLabels(series.labels, labels));
+    const cached = known.find(
+      (series) =>
+        series.code === code && series.dryRun === dryRun && areSameLabels(series.labels, labels),
+    );
     if (cached) return cached;
     const all = labelText({ ...labels, component: "apiserver" });
     const withDryRun = `${all},dry_run="${dryRun}"`;
@@ -120,7 +155,10 @@ export class ApiMetrics {
     return series;
   }
 
-  /** Records the use of a deprecated API. removed_release is empty, since none that kubun serves by default has a removal date. */
+  /**
+   * Records the use of a deprecated API. removed_release is empty, since none that kubun serves by
+   * default has a removal date.
+   */
   recordDeprecatedRequest({ group, version, resource, subresource }: RequestLabels): void {
     this.#deprecated.set(1, { group, removed_release: "", resource, subresource, version });
   }
@@ -154,7 +192,8 @@ export class ApiMetrics {
     const all = { ...labels, component: "apiserver" };
     this.#longRunning.inc(1, all);
     return () => {
-      // A watch can end after `deleteResourceSeries` deleted its resource's series. Do not recreate the series with a negative value.
+      // A watch can end after `deleteResourceSeries` deleted its resource's series. Do not recreate
+      // the series with a negative value.
       if (this.#longRunning.get(all) > 0) this.#longRunning.inc(-1, all);
     };
   }

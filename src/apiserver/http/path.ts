@@ -7,7 +7,9 @@ export interface ResourcePath extends Target {
   proxyPath?: string;
 }
 
-/** The subresources of a Namespace. Any other segment in that position names a namespaced resource. */
+/**
+ * The subresources of a Namespace. Any other segment in that position names a namespaced resource.
+ */
 const namespaceSubresources = new Set(["status", "finalize"]);
 
 const ESCAPED = /%[0-9A-Fa-f]{2}/g;
@@ -21,7 +23,8 @@ const NEEDS_DECODING = /[%\x80-\xff]/;
 export function decodePath(raw: string): string {
   if (!NEEDS_DECODING.test(raw)) return raw;
   const invalidEscape = /%(?![0-9A-Fa-f]{2}).{0,2}/.exec(raw);
-  if (invalidEscape) throw new SyntaxError(`invalid URL escape ${JSON.stringify(invalidEscape[0])}`);
+  if (invalidEscape)
+    throw new SyntaxError(`invalid URL escape ${JSON.stringify(invalidEscape[0])}`);
   return Buffer.from(raw.replace(ESCAPED, character), "latin1").toString();
 }
 
@@ -29,22 +32,31 @@ const character = (hex: string) => String.fromCharCode(Number.parseInt(hex.slice
 
 const MALFORMED = /;|%(?![0-9A-Fa-f]{2})/;
 
-/** Whether a query parameter restricts a write. Dropping it would make the request change more than the client intended. */
+/**
+ * Whether a query parameter restricts a write. Dropping it would make the request change more than
+ * the client intended.
+ */
 const limitsWrite = (pair: string, method: string): boolean =>
   pair.startsWith("dryRun") || (method === "DELETE" && /^\w+Selector/.test(pair));
 
-/** Parses a query string. Like Go, drops parameters with a semicolon or an invalid escape. Non-ASCII bytes are decoded as UTF-8. */
+/**
+ * Parses a query string. Like Go, drops parameters with a semicolon or an invalid escape. Non-ASCII
+ * bytes are decoded as UTF-8.
+ */
 export function decodeQuery(raw: string, method: string): URLSearchParams {
   const isKept = (pair: string): boolean => !MALFORMED.test(pair) || limitsWrite(pair, method);
   const text = MALFORMED.test(raw) ? raw.split("&").filter(isKept).join("&") : raw;
-  return new URLSearchParams(/[\x80-\xff]/.test(text) ? Buffer.from(text, "latin1").toString() : text);
+  return new URLSearchParams(
+    /[\x80-\xff]/.test(text) ? Buffer.from(text, "latin1").toString() : text,
+  );
 }
 
 /** Paths that accept a trailing slash. */
 const WITH_SLASH = /^\/(apis?|version|openid|\.well-known)\/.*/;
 
 /** Normalizes a non-resource path for routing. */
-export const documentPath = (path: string): string => (path.endsWith("/") && WITH_SLASH.test(path) ? path.slice(0, -1) : path);
+export const documentPath = (path: string): string =>
+  path.endsWith("/") && WITH_SLASH.test(path) ? path.slice(0, -1) : path;
 
 /**
  * Parses a path below /api/v1 or /apis/GROUP/VERSION. Returns undefined for a non-resource path.
@@ -67,8 +79,16 @@ export function resourcePath(path: string, raw = path): ResourcePath | undefined
   if (parts[at] === "namespaces" && parts.length > at + 1) {
     const name = parts[at + 1]!;
     const next = parts[at + 2];
-    if (next === undefined || (core && !watch && namespaceSubresources.has(next) && parts.length === at + 3))
-      return { ...target, resource: "namespaces", name, ...(next === undefined ? {} : { subresource: next }) };
+    if (
+      next === undefined ||
+      (core && !watch && namespaceSubresources.has(next) && parts.length === at + 3)
+    )
+      return {
+        ...target,
+        resource: "namespaces",
+        name,
+        ...(next === undefined ? {} : { subresource: next }),
+      };
     target.namespace = name;
     at += 2;
   }
@@ -89,9 +109,11 @@ function rawPathSuffix(path: string, raw: string, from: number): string {
   const parts = raw.split("/");
   const before = parts.slice(0, from).join("/");
   // After an escaped slash, the segments of the raw and decoded paths no longer line up.
-  if (before.includes("%2f") || before.includes("%2F")) return `/${path.split("/").slice(from).map(encodeURIComponent).join("/")}`;
+  if (before.includes("%2f") || before.includes("%2F"))
+    return `/${path.split("/").slice(from).map(encodeURIComponent).join("/")}`;
   return `/${parts.slice(from).join("/")}`;
 }
 
 /** Whether the path uses the deprecated /watch/ prefix, as in /api/v1/watch/pods. */
-export const isLegacyWatchPath = (path: string): boolean => /^\/(api\/[^/]+|apis\/[^/]+\/[^/]+)\/watch(\/|$)/.test(path);
+export const isLegacyWatchPath = (path: string): boolean =>
+  /^\/(api\/[^/]+|apis\/[^/]+\/[^/]+)\/watch(\/|$)/.test(path);

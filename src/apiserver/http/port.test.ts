@@ -44,11 +44,18 @@ async function handler(request: Incoming): Promise<Response> {
       return body === undefined ? textReply(413, "too large") : textReply(200, String(body.length));
     }
     case "/hurried":
-      return textReply(504, await request.body(1000, 300).then(String, (error: Error) => error.message));
+      return textReply(
+        504,
+        await request.body(1000, 300).then(String, (error: Error) => error.message),
+      );
     case "/unread":
       return textReply(401, "no");
     case "/headers":
-      return new Reply(200, { warning: ['299 - "spec.č\r\nevil: 1"', "299 - two"], "x-latin": "\u010a\u010d" }, "x");
+      return new Reply(
+        200,
+        { warning: ['299 - "spec.č\r\nevil: 1"', "299 - two"], "x-latin": "\u010a\u010d" },
+        "x",
+      );
     case "/throws":
       throw new Error("a handler's own");
     case "/throws-late":
@@ -57,7 +64,9 @@ async function handler(request: Incoming): Promise<Response> {
         throw new Error("a writer's own");
       });
     case "/stuck":
-      return await new Promise<Response>((_, reject) => request.signal.addEventListener("abort", () => reject(new Error("gone"))));
+      return await new Promise<Response>((_, reject) =>
+        request.signal.addEventListener("abort", () => reject(new Error("gone"))),
+      );
     case "/numbered":
       return new Reply(
         200,
@@ -73,7 +82,10 @@ async function handler(request: Incoming): Promise<Response> {
         sink.flush();
         seen.streams++;
         while (!sink.signal.aborted) {
-          await Promise.race([tick.promise, new Promise((r) => sink.signal.addEventListener("abort", r))]);
+          await Promise.race([
+            tick.promise,
+            new Promise((r) => sink.signal.addEventListener("abort", r)),
+          ]);
           await sink.write("tick\n");
         }
         seen.ended++;
@@ -105,14 +117,20 @@ const start = async (options: Partial<ListenerOptions> = {}) => {
     handler,
     upgrade(request, socket, head) {
       seen.tunnels++;
-      socket.write(`HTTP/1.1 101 Switching Protocols\r\nupgrade: ${request.nodeRequest.headers.upgrade}\r\nconnection: upgrade\r\n\r\n`);
+      socket.write(
+        `HTTP/1.1 101 Switching Protocols\r\nupgrade: ${request.nodeRequest.headers.upgrade}\r\nconnection: upgrade\r\n\r\n`,
+      );
       if (head.length > 0) socket.write(head);
       socket.pipe(socket);
       socket.once("close", () => seen.tunnels--);
     },
     ...options,
   });
-  return { listener: created, port: await created.listen(), [Symbol.asyncDispose]: () => created.close() };
+  return {
+    listener: created,
+    port: await created.listen(),
+    [Symbol.asyncDispose]: () => created.close(),
+  };
 };
 
 beforeAll(async () => {
@@ -122,7 +140,11 @@ beforeAll(async () => {
   serving = pki.leaf({ name: "s", commonName: "server", hosts: ["localhost", "127.0.0.1"] });
   jane = pki.leaf({ name: "c", commonName: "jane", organizations: ["dev", "ops"] });
   const other = mkdtempSync(join(dir, "other-"));
-  untrusted = Pki.open(other).leaf({ name: "c", commonName: "jane", organizations: ["system:masters"] });
+  untrusted = Pki.open(other).leaf({
+    name: "c",
+    commonName: "jane",
+    organizations: ["system:masters"],
+  });
   writeFileSync(join(dir, "jane.crt"), jane.cert);
   writeFileSync(join(dir, "jane.key"), jane.key);
   writeFileSync(join(dir, "authority.crt"), ca);
@@ -157,7 +179,9 @@ async function wire(options: { at?: number; client?: KeyPair; alpn?: string } = 
   socket.on("end", () => (w.ended = true));
   socket.on("error", () => {});
   socket.on("close", () => (w.closed = w.ended = true));
-  await new Promise((resolve, reject) => socket.once("secureConnect", resolve).once("error", reject));
+  await new Promise((resolve, reject) =>
+    socket.once("secureConnect", resolve).once("error", reject),
+  );
   return w;
 }
 
@@ -184,7 +208,10 @@ async function session(at = port, client?: KeyPair): Promise<ClientHttp2Session>
 
 /** Sends a request and collects its response. */
 function ask(on: ClientHttp2Session, path: string, body?: Uint8Array) {
-  const stream = on.request({ ":path": path, ":method": body ? "POST" : "GET" }, { endStream: !body });
+  const stream = on.request(
+    { ":path": path, ":method": body ? "POST" : "GET" },
+    { endStream: !body },
+  );
   const state = { stream, status: 0, got: "", ended: false, failed: false };
   stream.on("response", (h) => (state.status = Number(h[":status"])));
   stream.on("data", (d) => (state.got += d));
@@ -197,23 +224,42 @@ function ask(on: ClientHttp2Session, path: string, body?: Uint8Array) {
 
 async function run(cmd: string[]): Promise<string> {
   const child = Bun.spawn(cmd, { stdout: "pipe", stderr: "pipe" });
-  const [out, err] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited]);
+  const [out, err] = await Promise.all([
+    new Response(child.stdout).text(),
+    new Response(child.stderr).text(),
+    child.exited,
+  ]);
   return out || err;
 }
 
 const curl = Bun.which("curl");
 describe.skipIf(lacks("curl"))(curl ? "curl" : "curl (not on PATH)", () => {
-  const base = (...args: string[]) => ["curl", "-sS", "--max-time", "20", "--cacert", join(dir, "authority.crt"), ...args];
+  const base = (...args: string[]) => [
+    "curl",
+    "-sS",
+    "--max-time",
+    "20",
+    "--cacert",
+    join(dir, "authority.crt"),
+    ...args,
+  ];
   for (const version of ["1.1", "2"]) {
     test(`HTTP/${version}: presents its certificate, sends a body, and gets 413 for one that is too long`, async () => {
       const flags = [`--http${version}`, "-w", " %{http_version} %{http_code}"];
       const cert = ["--cert", join(dir, "jane.crt"), "--key", join(dir, "jane.key")];
       const who = await run([...base(...flags, ...cert), `https://127.0.0.1:${port}/who`]);
-      expect(who).toMatch(/^\{"subject":\{.*"commonName":"jane".*\},"error":null,"remote":"127\.0\.0\.1:\d+"\} (1\.1|2) 200$/);
+      expect(who).toMatch(
+        /^\{"subject":\{.*"commonName":"jane".*\},"error":null,"remote":"127\.0\.0\.1:\d+"\} (1\.1|2) 200$/,
+      );
       expect(who).toContain(` ${version} 200`);
       const file = join(dir, `body-${version}`);
       writeFileSync(file, "x".repeat(1000));
-      expect(await run([...base(...flags, "--data-binary", `@${file}`), `https://127.0.0.1:${port}/limited`])).toBe(`1000 ${version} 200`);
+      expect(
+        await run([
+          ...base(...flags, "--data-binary", `@${file}`),
+          `https://127.0.0.1:${port}/limited`,
+        ]),
+      ).toBe(`1000 ${version} 200`);
       writeFileSync(file, "x".repeat(5_000_000));
       // With and without Content-Length.
       for (const more of [
@@ -222,7 +268,10 @@ describe.skipIf(lacks("curl"))(curl ? "curl" : "curl (not on PATH)", () => {
         ["-H", "expect: 100-continue"],
         ["-H", "expect:"],
       ]) {
-        const answer = await run([...base(...flags, ...more, "--data-binary", `@${file}`), `https://127.0.0.1:${port}/limited`]);
+        const answer = await run([
+          ...base(...flags, ...more, "--data-binary", `@${file}`),
+          `https://127.0.0.1:${port}/limited`,
+        ]);
         expect(answer).toStartWith(`too large ${version} 413`);
       }
     });
@@ -230,11 +279,20 @@ describe.skipIf(lacks("curl"))(curl ? "curl" : "curl (not on PATH)", () => {
 });
 
 const nghttp = Bun.which("nghttp");
-test.skipIf(lacks("nghttp"))(`nghttp gets an answer${nghttp ? "" : " (nghttp is not on PATH)"}`, async () => {
-  const out = await run(["nghttp", "-n", "-v", "--no-verify-peer", `https://127.0.0.1:${port}/who`]);
-  expect(out).toContain("SETTINGS_MAX_CONCURRENT_STREAMS(0x03):100");
-  expect(out).toContain(":status: 200");
-});
+test.skipIf(lacks("nghttp"))(
+  `nghttp gets an answer${nghttp ? "" : " (nghttp is not on PATH)"}`,
+  async () => {
+    const out = await run([
+      "nghttp",
+      "-n",
+      "-v",
+      "--no-verify-peer",
+      `https://127.0.0.1:${port}/who`,
+    ]);
+    expect(out).toContain("SETTINGS_MAX_CONCURRENT_STREAMS(0x03):100");
+    expect(out).toContain(":status: 200");
+  },
+);
 
 test("a client certificate applies to all requests of its connection, and an invalid one is reported", async () => {
   const request = "GET /who HTTP/1.1\r\nHost: a\r\n\r\n";
@@ -252,7 +310,8 @@ test("a client certificate applies to all requests of its connection, and an inv
     const two = await session(port, client);
     const requested = [ask(two, "/who"), ask(two, "/who")];
     await untilTrue(() => requested.every((a) => a.ended));
-    for (const body of [...bodies, ...requested.map((a) => JSON.parse(a.got))]) expect(body).toMatchObject({ subject, error });
+    for (const body of [...bodies, ...requested.map((a) => JSON.parse(a.got))])
+      expect(body).toMatchObject({ subject, error });
     two.destroy();
     one.socket.destroy();
   }
@@ -266,7 +325,9 @@ test("requests that are malformed get 400 over HTTP/1.1, and the connection ends
     "POST /limited HTTP/1.1\r\nHost: a\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
     "\x16\x03\x01\x02\x00\x01",
   ]) {
-    expect(await sendRaw(bytes + (bytes.startsWith("\x16") ? "\r\n\r\n" : ""))).toStartWith("HTTP/1.1 400 Bad Request\r\n");
+    expect(await sendRaw(bytes + (bytes.startsWith("\x16") ? "\r\n\r\n" : ""))).toStartWith(
+      "HTTP/1.1 400 Bad Request\r\n",
+    );
   }
 });
 
@@ -291,16 +352,22 @@ test("a handler that throws gives 500, and a writer that throws aborts the respo
 test("header values cannot inject line breaks", async () => {
   const got = await sendRaw("GET /headers HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
   const utf8 = Buffer.from(got, "latin1").toString();
-  expect(utf8).toContain('\r\nwarning: 299 - "spec.č  evil: 1"\r\nwarning: 299 - two\r\nx-latin: ĊČ'.slice(0, 40));
+  expect(utf8).toContain(
+    '\r\nwarning: 299 - "spec.č  evil: 1"\r\nwarning: 299 - two\r\nx-latin: ĊČ'.slice(0, 40),
+  );
   expect(utf8).toContain("\r\nx-latin: \u010a\u010d\r\n");
   expect(got.match(/^evil/m)).toBeNull();
 });
 
 test("an answer that does not read the body leaves the connection usable, or closes it", async () => {
   const next = "GET /who HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
-  const short = await sendRaw(`POST /unread HTTP/1.1\r\nHost: a\r\nContent-Length: 100000\r\n\r\n${"x".repeat(100_000)}${next}`);
+  const short = await sendRaw(
+    `POST /unread HTTP/1.1\r\nHost: a\r\nContent-Length: 100000\r\n\r\n${"x".repeat(100_000)}${next}`,
+  );
   expect(short).toMatch(/^HTTP\/1\.1 401 [\s\S]*HTTP\/1\.1 200 /);
-  const long = await sendRaw(`POST /unread HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000\r\n\r\n${"x".repeat(1_000_000)}${next}`);
+  const long = await sendRaw(
+    `POST /unread HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000\r\n\r\n${"x".repeat(1_000_000)}${next}`,
+  );
   expect(long).toStartWith("HTTP/1.1 401 ");
   expect(long).not.toContain("HTTP/1.1 200 ");
 });
@@ -377,10 +444,20 @@ for (const version of [1, 2]) {
 test.skipIf(lacks("curl"))("clients that are killed during a response leak nothing", async () => {
   const before = { ...seen };
   const children = Array.from({ length: 8 }, (_, i) =>
-    Bun.spawn(["curl", "-sSk", "--limit-rate", i % 2 ? "100M" : "1K", i % 3 ? "--http2" : "--http1.1", `https://127.0.0.1:${port}/flood`], {
-      stdout: "ignore",
-      stderr: "ignore",
-    }),
+    Bun.spawn(
+      [
+        "curl",
+        "-sSk",
+        "--limit-rate",
+        i % 2 ? "100M" : "1K",
+        i % 3 ? "--http2" : "--http1.1",
+        `https://127.0.0.1:${port}/flood`,
+      ],
+      {
+        stdout: "ignore",
+        stderr: "ignore",
+      },
+    ),
   );
   await untilTrue(() => seen.streams === before.streams + 8);
   for (const child of children) child.kill("SIGKILL");
@@ -417,18 +494,23 @@ test("a response of many chunks arrives intact at readers that stall", async () 
   w.socket.resume();
   await untilTrue(() => w.ended);
   const bodies = [w.got.slice(w.got.indexOf("\r\n\r\n") + 4), ...requested.map(({ got }) => got)];
-  expect(bodies.map((body) => Bun.hash(body))).toEqual(Array(3).fill(Bun.hash(numbered().join(""))));
+  expect(bodies.map((body) => Bun.hash(body))).toEqual(
+    Array(3).fill(Bun.hash(numbered().join(""))),
+  );
   two.destroy();
 });
 
 describe("an upgraded connection", () => {
-  const upgrade = "GET /exec HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: SPDY/3.1\r\n\r\n";
+  const upgrade =
+    "GET /exec HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: SPDY/3.1\r\n\r\n";
   test("carries data both ways, from the first byte, in any amount", async () => {
     const before = seen.tunnels;
     const w = await wire();
     w.socket.write(`GET /who HTTP/1.1\r\nHost: a\r\n\r\n${upgrade}first`);
     await untilTrue(() => w.got.endsWith("first"));
-    expect(w.got).toMatch(/^HTTP\/1\.1 200 [\s\S]*\}HTTP\/1\.1 101 Switching Protocols\r\nupgrade: spdy\/3\.1\r\n[\s\S]*\r\n\r\nfirst$/);
+    expect(w.got).toMatch(
+      /^HTTP\/1\.1 200 [\s\S]*\}HTTP\/1\.1 101 Switching Protocols\r\nupgrade: spdy\/3\.1\r\n[\s\S]*\r\n\r\nfirst$/,
+    );
     const head = w.got.length;
     const sent = "0123456789abcdef".repeat(512 * 1024);
     w.socket.write(sent);
@@ -449,7 +531,8 @@ describe("an upgraded connection", () => {
     const chunk = new Uint8Array(1024 * 1024);
     let sent = 0;
     const pump = (): void => {
-      while (sent < 200) if (!w.socket.write(chunk, () => sent++)) return void w.socket.once("drain", pump);
+      while (sent < 200)
+        if (!w.socket.write(chunk, () => sent++)) return void w.socket.once("drain", pump);
     };
     pump();
     let stuck = -1;
@@ -480,8 +563,14 @@ test("idle connections, and those that never send a request, are closed", async 
     w.socket.write(what);
     return w;
   };
-  const [silent, silent2] = [await wire({ at: own.port }), await wire({ at: own.port, alpn: "h2" })];
-  const [idle, slow] = [await receives("GET /who HTTP/1.1\r\nHost: a\r\n\r\n"), await receives("GET /who HTTP/1.1\r\nHost:")];
+  const [silent, silent2] = [
+    await wire({ at: own.port }),
+    await wire({ at: own.port, alpn: "h2" }),
+  ];
+  const [idle, slow] = [
+    await receives("GET /who HTTP/1.1\r\nHost: a\r\n\r\n"),
+    await receives("GET /who HTTP/1.1\r\nHost:"),
+  ];
   const two = await session(own.port);
   let warned = false;
   two.on("goaway", (code) => (warned = code === 0));
@@ -503,7 +592,10 @@ test("idle connections, and those that never send a request, are closed", async 
 test("closing sends GOAWAY, drains responses and ends streams", async () => {
   const release = Promise.withResolvers<void>();
   const own = await start({
-    handler: async (request) => (request.target === "/slow" ? release.promise.then(() => textReply(200, "whole")) : handler(request)),
+    handler: async (request) =>
+      request.target === "/slow"
+        ? release.promise.then(() => textReply(200, "whole"))
+        : handler(request),
   });
   const two = await session(own.port);
   let goaway = false;
@@ -534,7 +626,9 @@ test("a random GOAWAY loses no requests", async () => {
   expect([requested.status, code]).toEqual([200, 0]);
   // HTTP/1.1 has no GOAWAY.
   const w = await wire({ at: own.port });
-  w.socket.write("GET /who HTTP/1.1\r\nHost: a\r\n\r\nGET /who HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
+  w.socket.write(
+    "GET /who HTTP/1.1\r\nHost: a\r\n\r\nGET /who HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n",
+  );
   await untilTrue(() => w.ended);
   expect(w.got.match(/HTTP\/1\.1 200/g)).toHaveLength(2);
 });
@@ -542,7 +636,9 @@ test("a random GOAWAY loses no requests", async () => {
 test("slow handlers and slow readers time out", async () => {
   let requested = 0;
   let open = 0;
-  const chain = chainOf([withTimeoutForNonLongRunningRequests(200)], (c) => handler(c.env.incoming));
+  const chain = chainOf([withTimeoutForNonLongRunningRequests(200)], (c) =>
+    handler(c.env.incoming),
+  );
   await using own = await start({
     requestTimeout: 200,
     handler(request) {
@@ -612,7 +708,9 @@ test("gzip is used if the client accepts it and the body is not yet encoded", as
     ["br, gzip", "br", "/packed"],
   ] as const) {
     const stream = two.request({ ":path": path, "accept-encoding": accept });
-    const got = await new Promise((resolve) => stream.once("response", (h) => resolve(h["content-encoding"])));
+    const got = await new Promise((resolve) =>
+      stream.once("response", (h) => resolve(h["content-encoding"])),
+    );
     expect(got as string | undefined).toBe(encoding);
     stream.resume();
   }

@@ -20,16 +20,27 @@ function throwIfInvalid(kind: string, errors: Errors): void {
   if (errors.list.length) throw invalid({ group: "meta.k8s.io", kind }, "", errors.list);
 }
 
-export const wantsWatch = (q: URLSearchParams): boolean => decodeParameters(q, ["watch"]).watch === true;
+export const wantsWatch = (q: URLSearchParams): boolean =>
+  decodeParameters(q, ["watch"]).watch === true;
 
 const EXACT = "Exact";
 const NOT_OLDER = "NotOlderThan";
 const MATCH_FIELD = "resourceVersionMatch";
 
 const selection = ["labelSelector", "fieldSelector", "shardSelector", "resourceVersion"] as const;
-const listing = ["allowWatchBookmarks", MATCH_FIELD, "timeoutSeconds", "limit", "continue", "sendInitialEvents"] as const;
+const listing = [
+  "allowWatchBookmarks",
+  MATCH_FIELD,
+  "timeoutSeconds",
+  "limit",
+  "continue",
+  "sendInitialEvents",
+] as const;
 
-/** A malformed selector takes precedence, because upstream parses selectors before it validates the options. */
+/**
+ * A malformed selector takes precedence, because upstream parses selectors before it validates the
+ * options.
+ */
 function throwIfInvalidList(q: URLSearchParams, errors: Errors): void {
   if (errors.list.length === 0) return;
   const { labelSelector = "", fieldSelector = "" } = decodeParameters(q, selection);
@@ -42,15 +53,30 @@ export function listOptions(q: URLSearchParams): ListOptions {
   if (q.size === 0) return {};
   const errors = new Errors();
   const selected = decodeParameters(q, selection);
-  const { resourceVersionMatch: match, continue: token, limit = 0, sendInitialEvents } = decodeParameters(q, listing);
+  const {
+    resourceVersionMatch: match,
+    continue: token,
+    limit = 0,
+    sendInitialEvents,
+  } = decodeParameters(q, listing);
   if (match) {
-    if (!selected.resourceVersion) errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden unless resourceVersion is provided");
-    if (token) errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden when continue is provided");
-    if (match !== EXACT && match !== NOT_OLDER) errors.notSupported(MATCH_FIELD, match, [EXACT, NOT_OLDER, ""], true);
+    if (!selected.resourceVersion)
+      errors.forbidden(
+        MATCH_FIELD,
+        "resourceVersionMatch is forbidden unless resourceVersion is provided",
+      );
+    if (token)
+      errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden when continue is provided");
+    if (match !== EXACT && match !== NOT_OLDER)
+      errors.notSupported(MATCH_FIELD, match, [EXACT, NOT_OLDER, ""], true);
     if (match === EXACT && selected.resourceVersion === "0")
-      errors.forbidden(MATCH_FIELD, 'resourceVersionMatch "exact" is forbidden for resourceVersion "0"');
+      errors.forbidden(
+        MATCH_FIELD,
+        'resourceVersionMatch "exact" is forbidden for resourceVersion "0"',
+      );
   }
-  if (sendInitialEvents !== undefined) errors.forbidden("sendInitialEvents", "sendInitialEvents is forbidden for list");
+  if (sendInitialEvents !== undefined)
+    errors.forbidden("sendInitialEvents", "sendInitialEvents is forbidden for list");
   throwIfInvalidList(q, errors);
   return {
     ...selected,
@@ -62,19 +88,39 @@ export function listOptions(q: URLSearchParams): ListOptions {
 
 export function watchOptions(q: URLSearchParams, gates: FeatureGates): WatchOptions {
   const errors = new Errors();
-  const { resourceVersionMatch: match, continue: token, limit: _, ...options } = decodeParameters(q, listing);
+  const {
+    resourceVersionMatch: match,
+    continue: token,
+    limit: _,
+    ...options
+  } = decodeParameters(q, listing);
   const hasInitial = options.sendInitialEvents !== undefined;
   if (hasInitial && match !== NOT_OLDER)
-    errors.forbidden(MATCH_FIELD, `sendInitialEvents requires setting resourceVersionMatch to ${NOT_OLDER}`);
+    errors.forbidden(
+      MATCH_FIELD,
+      `sendInitialEvents requires setting resourceVersionMatch to ${NOT_OLDER}`,
+    );
   if (hasInitial && !gates.enabled("WatchList"))
-    errors.forbidden("sendInitialEvents", "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled");
+    errors.forbidden(
+      "sendInitialEvents",
+      "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled",
+    );
   if (match) {
-    if (!hasInitial) errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided");
+    if (!hasInitial)
+      errors.forbidden(
+        MATCH_FIELD,
+        "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided",
+      );
     if (match !== NOT_OLDER) errors.notSupported(MATCH_FIELD, match, [NOT_OLDER]);
-    if (token) errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden when continue is provided");
+    if (token)
+      errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden when continue is provided");
   }
   throwIfInvalidList(q, errors);
-  return { ...decodeParameters(q, selection), ...options, ...(match && { resourceVersionMatch: NOT_OLDER }) };
+  return {
+    ...decodeParameters(q, selection),
+    ...options,
+    ...(match && { resourceVersionMatch: NOT_OLDER }),
+  };
 }
 
 const validations = ["", "Ignore", "Strict", "Warn"];
@@ -83,7 +129,8 @@ const MAX_MANAGER_LENGTH = 128;
 const UNPRINTABLE = /[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/u;
 
 function checkManager(manager: string, errors: Errors): void {
-  if (Buffer.byteLength(manager) > MAX_MANAGER_LENGTH) errors.tooLong("fieldManager", MAX_MANAGER_LENGTH);
+  if (Buffer.byteLength(manager) > MAX_MANAGER_LENGTH)
+    errors.tooLong("fieldManager", MAX_MANAGER_LENGTH);
   let at = 0;
   for (const c of manager) {
     if (UNPRINTABLE.test(c)) {
@@ -108,12 +155,19 @@ export function writeOptions(
 ): WriteOptions {
   const errors = new Errors();
   const options = decodeParameters(q, ["fieldManager", "dryRun", "fieldValidation", "force"]);
-  const { fieldManager: manager = "", dryRun = [], fieldValidation: validation = "", force } = options;
+  const {
+    fieldManager: manager = "",
+    dryRun = [],
+    fieldValidation: validation = "",
+    force,
+  } = options;
   if (patch === "apply" && !manager) errors.required("fieldManager", "is required for apply patch");
-  if (patch && patch !== "apply" && force !== undefined) errors.forbidden("force", "may not be specified for non-apply patch");
+  if (patch && patch !== "apply" && force !== undefined)
+    errors.forbidden("force", "may not be specified for non-apply patch");
   if (manager) checkManager(manager, errors);
   checkDryRun(dryRun, errors);
-  if (!validations.includes(validation)) errors.notSupported("fieldValidation", validation, validations);
+  if (!validations.includes(validation))
+    errors.notSupported("fieldValidation", validation, validations);
   throwIfInvalid(kind, errors);
   return {
     dryRun: dryRun.length > 0,
@@ -153,12 +207,16 @@ function queryDeleteOptions(q: URLSearchParams): DeleteOptions {
     "resourceVersion",
   ]);
   return uid || resourceVersion
-    ? { ...options, preconditions: { ...(uid && { uid }), ...(resourceVersion && { resourceVersion }) } }
+    ? {
+        ...options,
+        preconditions: { ...(uid && { uid }), ...(resourceVersion && { resourceVersion }) },
+      }
     : options;
 }
 
 function decodeDeleteOptions({ value, duplicates }: Body): DeleteOptions {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw badRequest("the body of a DELETE must be a DeleteOptions");
+  if (typeof value !== "object" || value === null || Array.isArray(value))
+    throw badRequest("the body of a DELETE must be a DeleteOptions");
   const { kind, apiVersion } = value as { kind?: unknown; apiVersion?: unknown };
   // DeleteOptions exists in every group and version, so only the kind is checked.
   if (kind !== undefined && kind !== "" && kind !== "DeleteOptions")
@@ -168,7 +226,8 @@ function decodeDeleteOptions({ value, duplicates }: Body): DeleteOptions {
   try {
     return decodeJson(deleteOptionsSchema, value, { duplicates }).object as DeleteOptions;
   } catch (error) {
-    if (error instanceof DecodeError) throw badRequest(`the body of a DELETE must be a DeleteOptions: ${error.message}`);
+    if (error instanceof DecodeError)
+      throw badRequest(`the body of a DELETE must be a DeleteOptions: ${error.message}`);
     throw error;
   }
 }

@@ -1,5 +1,5 @@
-// A handler's response. Reply extends Response for Hono, but holds its payload separately, so that bytes reach the
-// socket without a ReadableStream.
+// A handler's response. Reply extends Response for Hono, but holds its payload separately, so that
+// bytes reach the socket without a ReadableStream.
 
 import { internalError, type Status, StatusError } from "../../api/status.ts";
 import { Buffer } from "../../platform/buffer.ts";
@@ -13,11 +13,19 @@ export interface Sink {
   flush(): void;
   /** Aborts when the client disconnects. Already aborted for a HEAD request. */
   readonly signal: AbortSignal;
-  /** Registers a callback for server shutdown, when streams should end. Returns a function that unregisters it. */
+  /**
+   * Registers a callback for server shutdown, when streams should end. Returns a function that
+   * unregisters it.
+   */
   onShutdown(callback: () => void): () => void;
 }
 
-export type Payload = string | Uint8Array | readonly Uint8Array[] | ((sink: Sink) => Promise<void>) | undefined;
+export type Payload =
+  | string
+  | Uint8Array
+  | readonly Uint8Array[]
+  | ((sink: Sink) => Promise<void>)
+  | undefined;
 
 /** Pipes a body to a sink, and cancels it when the client disconnects. */
 export async function pipeBody(body: ReadableStream<Uint8Array>, sink: Sink): Promise<void> {
@@ -27,9 +35,15 @@ export async function pipeBody(body: ReadableStream<Uint8Array>, sink: Sink): Pr
   if (sink.signal.aborted) return cancel();
   sink.signal.addEventListener("abort", cancel);
   try {
-    for (let part = await reader.read(); !part.done && !sink.signal.aborted; part = await reader.read()) await sink.write(part.value);
+    for (
+      let part = await reader.read();
+      !part.done && !sink.signal.aborted;
+      part = await reader.read()
+    )
+      await sink.write(part.value);
   } finally {
-    // The signal never aborts after a successful response. On Bun, leaving the listener attached would leak the request.
+    // The signal never aborts after a successful response. On Bun, leaving the listener attached
+    // would leak the request.
     sink.signal.removeEventListener("abort", cancel);
   }
 }
@@ -43,7 +57,8 @@ export class Reply extends Response {
   isCompressible = false;
 
   constructor(code: number, fields: Record<string, string | string[]>, payload?: Payload) {
-    // Reading the options is a measurable part of a get, and 200 is the default. The Fetch API does not allow 101.
+    // Reading the options is a measurable part of a get, and 200 is the default. The Fetch API does
+    // not allow 101.
     super(null, code === 200 || code === 101 ? undefined : { status: code });
     this.code = code;
     this.headerFields = fields;
@@ -51,18 +66,30 @@ export class Reply extends Response {
   }
 }
 
-export const statusCodeOf = (response: Response): number => (response instanceof Reply ? response.code : response.status);
+export const statusCodeOf = (response: Response): number =>
+  response instanceof Reply ? response.code : response.status;
 
 export const textReply = (code: number, body: string): Reply =>
-  new Reply(code, { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" }, body);
+  new Reply(
+    code,
+    { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" },
+    body,
+  );
 export const jsonReply = (code: number, value: unknown): Reply =>
   new Reply(code, { "content-type": "application/json" }, JSON.stringify(value));
 
-/** A Reply's parsed JSON or text, for in-process callers. Throws a StatusError for an error response. */
+/**
+ * A Reply's parsed JSON or text, for in-process callers. Throws a StatusError for an error
+ * response.
+ */
 export function parseReplyBody(reply: Response): unknown {
-  if (!(reply instanceof Reply) || typeof reply.payload === "function") throw new TypeError("a streamed response has no value");
+  if (!(reply instanceof Reply) || typeof reply.payload === "function")
+    throw new TypeError("a streamed response has no value");
   const { payload = "" } = reply;
-  const body = typeof payload === "string" ? payload : Buffer.concat(payload instanceof Uint8Array ? [payload] : payload).toString();
+  const body =
+    typeof payload === "string"
+      ? payload
+      : Buffer.concat(payload instanceof Uint8Array ? [payload] : payload).toString();
   const isJson = String(reply.headerFields["content-type"] ?? "").startsWith("application/json");
   const value = isJson ? (JSON.parse(body) as unknown) : body;
   if (reply.code < 400) return value;
@@ -70,7 +97,10 @@ export function parseReplyBody(reply: Response): unknown {
   throw internalError(body);
 }
 
-/** The reply to an accepted upgrade request. `session` writes the response to the socket, and resolves when the connection ends. */
+/**
+ * The reply to an accepted upgrade request. `session` writes the response to the socket, and
+ * resolves when the connection ends.
+ */
 export class UpgradeReply extends Reply {
   readonly session: (upgrade: Upgrade) => Promise<void>;
 

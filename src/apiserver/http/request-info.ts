@@ -1,11 +1,18 @@
-// Derives a request's RequestInfo, authorization attributes and metric labels from its method and URL.
+// Derives a request's RequestInfo, authorization attributes and metric labels from its method and
+// URL.
 import type { Mutable } from "../../api/equal.ts";
 import { fieldRequirements } from "../../api/rules/selectors.ts";
 import { badRequest, StatusError } from "../../api/status.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
 import type { Incoming } from "./incoming.ts";
 import type { RequestLabels } from "./metrics.ts";
-import { decodePath, decodeQuery, isLegacyWatchPath, type ResourcePath, resourcePath } from "./path.ts";
+import {
+  decodePath,
+  decodeQuery,
+  isLegacyWatchPath,
+  type ResourcePath,
+  resourcePath,
+} from "./path.ts";
 import { wantsWatch } from "./query.ts";
 
 export interface RequestInfo {
@@ -15,7 +22,10 @@ export interface RequestInfo {
   /** Undefined for a non-resource URL. */
   readonly target: ResourcePath | undefined;
   readonly watch: boolean;
-  /** The RBAC verb of a resource request. Undefined for a non-resource URL, and for a method that has no verb. */
+  /**
+   * The RBAC verb of a resource request. Undefined for a non-resource URL, and for a method that
+   * has no verb.
+   */
   readonly verb: string | undefined;
 }
 
@@ -34,8 +44,16 @@ export function parseRequestInfo(incoming: Incoming): RequestInfo | StatusError 
   if (path instanceof StatusError) return path;
   const target = path.startsWith("/api") ? targetOf(path, raw) : undefined;
   const watch =
-    target !== undefined && isRead(incoming.method) && (isLegacyWatchPath(path) || (wantsWatch(query) && target.name === undefined));
-  return { path, query, target, watch, verb: target && resourceVerb(incoming.method, target, watch) };
+    target !== undefined &&
+    isRead(incoming.method) &&
+    (isLegacyWatchPath(path) || (wantsWatch(query) && target.name === undefined));
+  return {
+    path,
+    query,
+    target,
+    watch,
+    verb: target && resourceVerb(incoming.method, target, watch),
+  };
 }
 
 /** Caches the parsed paths of collections. Paths of single objects repeat too rarely. */
@@ -71,7 +89,11 @@ const verbs: Readonly<Record<string, string>> = {
 };
 
 /** The RBAC verb of a resource request, or undefined if the method has none. */
-export function resourceVerb(method: string, { name }: ResourcePath, watch: boolean): string | undefined {
+export function resourceVerb(
+  method: string,
+  { name }: ResourcePath,
+  watch: boolean,
+): string | undefined {
   if (watch) return "watch";
   if (name === undefined && isRead(method)) return "list";
   return name === undefined && method === "DELETE" ? "deletecollection" : verbs[method];
@@ -84,9 +106,11 @@ export function attributesOf(requestInfo: RequestInfo, method: string, user: Use
   const { group, version, resource, subresource, namespace } = target;
   const isListOrWatch = verb === "list" || verb === "watch";
   const selector = isListOrWatch ? fieldRequirements(query.get("fieldSelector") ?? "") : [];
-  const name = target.name ?? selector.find((r) => r.field === "metadata.name" && r.operator === "=")?.value;
+  const name =
+    target.name ?? selector.find((r) => r.field === "metadata.name" && r.operator === "=")?.value;
   // A Namespace is authorized within its own namespace.
-  const effectiveNamespace = namespace ?? (group === "" && resource === "namespaces" ? target.name : undefined);
+  const effectiveNamespace =
+    namespace ?? (group === "" && resource === "namespaces" ? target.name : undefined);
   const attributes: Mutable<NonNullable<Attributes["resource"]>> = { group, version, resource };
   if (subresource) attributes.subresource = subresource;
   if (effectiveNamespace) attributes.namespace = effectiveNamespace;
@@ -94,14 +118,32 @@ export function attributesOf(requestInfo: RequestInfo, method: string, user: Use
   return { user, verb, path, resource: attributes };
 }
 
-const methods = new Set(["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "CONNECT", "OPTIONS", "TRACE"]);
+const methods = new Set([
+  "GET",
+  "HEAD",
+  "POST",
+  "PUT",
+  "PATCH",
+  "DELETE",
+  "CONNECT",
+  "OPTIONS",
+  "TRACE",
+]);
 
 /**
- * The metric labels of a request. They contain no client-chosen values, which bounds their cardinality.
+ * The metric labels of a request. They contain no client-chosen values, which bounds their
+ * cardinality.
  * @param requestInfo undefined if the URL is malformed or its resource is not served
  */
 export function labelsOf(incoming: Incoming, requestInfo: RequestInfo | undefined): RequestLabels {
-  const { group = "", version = "", resource = "", subresource = "", name, namespace } = requestInfo?.target ?? {};
+  const {
+    group = "",
+    version = "",
+    resource = "",
+    subresource = "",
+    name,
+    namespace,
+  } = requestInfo?.target ?? {};
   return {
     verb: verbOf(incoming, requestInfo),
     group,
@@ -118,16 +160,28 @@ export function dryRunOf(requestInfo: RequestInfo | undefined): string {
   return requestInfo.query.getAll("dryRun").every((value) => value === "All") ? "All" : "invalid";
 }
 
-const connectSubresources = new Set<string | undefined>(["log", "exec", "portforward", "attach", "proxy"]);
+const connectSubresources = new Set<string | undefined>([
+  "log",
+  "exec",
+  "portforward",
+  "attach",
+  "proxy",
+]);
 
 function verbOf(incoming: Incoming, requestInfo: RequestInfo | undefined): string {
   const { method } = incoming;
   if (requestInfo?.watch) return "WATCH";
-  if (connectSubresources.has(requestInfo?.target?.subresource) || (incoming.longRunning && incoming.header("upgrade"))) return "CONNECT";
+  if (
+    connectSubresources.has(requestInfo?.target?.subresource) ||
+    (incoming.longRunning && incoming.header("upgrade"))
+  )
+    return "CONNECT";
   if (!methods.has(method)) return "other";
   const collection = requestInfo?.target && requestInfo.target.name === undefined;
   if (isRead(method)) return collection ? "LIST" : method;
-  return method === "PATCH" && incoming.header("content-type") === "application/apply-patch+yaml" ? "APPLY" : method;
+  return method === "PATCH" && incoming.header("content-type") === "application/apply-patch+yaml"
+    ? "APPLY"
+    : method;
 }
 
 function scopeOf(resource: string, isSingle: boolean, namespace: string | undefined): string {
@@ -137,4 +191,5 @@ function scopeOf(resource: string, isSingle: boolean, namespace: string | undefi
 
 /** Whether the client requests a watch or a log over a WebSocket. */
 export const wantsWebSocket = (incoming: Incoming, { target, watch }: RequestInfo): boolean =>
-  (watch || (target?.resource === "pods" && target.subresource === "log")) && incoming.header("upgrade")?.toLowerCase() === "websocket";
+  (watch || (target?.resource === "pods" && target.subresource === "log")) &&
+  incoming.header("upgrade")?.toLowerCase() === "websocket";

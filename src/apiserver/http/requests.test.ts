@@ -37,7 +37,9 @@ function ask(path: string, headers: Record<string, string> = {}, on = session): 
   return new Promise((resolve, reject) => {
     const stream = on.request({ ":path": path, ...headers });
     const answer: Answer = { status: 0, headers: {}, text: "" };
-    stream.on("response", (h) => Object.assign(answer, { status: Number(h[":status"]), headers: h }));
+    stream.on("response", (h) =>
+      Object.assign(answer, { status: Number(h[":status"]), headers: h }),
+    );
     stream.on("data", (d) => (answer.text += d));
     stream.on("error", reject);
     stream.on("close", () => resolve(answer));
@@ -59,46 +61,76 @@ test("a path is percent-decoded, as in Go", () => {
   const proxy = (raw: string) => resourcePath(decodePath(raw), raw)?.proxyPath;
   expect(proxy("/api/v1/namespaces/d/pods/p/proxy/a%2Fb/c%3Fd/")).toBe("/a%2Fb/c%3Fd/");
   expect(proxy("/api/v1/namespaces/d/pods%2Fp/proxy/c%3Fd")).toBe("/c%3Fd");
-  expect(resourcePath(decodePath("/api/v1/namespaces/d%2Fpods/p"))).toMatchObject({ namespace: "d", resource: "pods", name: "p" });
+  expect(resourcePath(decodePath("/api/v1/namespaces/d%2Fpods/p"))).toMatchObject({
+    namespace: "d",
+    resource: "pods",
+    name: "p",
+  });
 });
 
 test("a path is decoded before authorization", async () => {
   expect(await ask("/api/v1/%6eamespaces/default")).toMatchObject({ status: 200 });
-  expect(JSON.parse((await ask("/api/v1/namespaces%2fdefault")).text)).toMatchObject({ kind: "Namespace" });
+  expect(JSON.parse((await ask("/api/v1/namespaces%2fdefault")).text)).toMatchObject({
+    kind: "Namespace",
+  });
   const wrong = await ask("/api/v1/namespaces/%zz");
-  expect(JSON.parse(wrong.text)).toMatchObject({ reason: "BadRequest", message: expect.stringContaining('invalid URL escape "%zz"') });
+  expect(JSON.parse(wrong.text)).toMatchObject({
+    reason: "BadRequest",
+    message: expect.stringContaining('invalid URL escape "%zz"'),
+  });
 });
 
 test("documents accept a trailing slash, and health checks do not", async () => {
   for (const path of ["/api/", "/apis/", "/api/v1/", "/apis/apps/", "/apis/apps/v1/", "/version/"])
-    expect(await ask(path)).toMatchObject({ status: 200, text: (await ask(path.slice(0, -1))).text });
+    expect(await ask(path)).toMatchObject({
+      status: 200,
+      text: (await ask(path.slice(0, -1))).text,
+    });
   expect((await ask("/healthz/")).status).toBe(404);
 });
 
 test("HEAD has the headers of GET and no body, and ends a watch at once", async () => {
   for (const path of ["/version", "/api/v1/namespaces/default", "/api/v1/namespaces/none"]) {
     const [head, get] = [await ask(path, { ":method": "HEAD" }), await ask(path)];
-    for (const name of ["content-type", "content-length"]) expect(head.headers[name]).toBe(get.headers[name]);
+    for (const name of ["content-type", "content-length"])
+      expect(head.headers[name]).toBe(get.headers[name]);
     expect([head.status, head.text]).toEqual([get.status, ""]);
   }
-  for (let i = 0; i < 20; i++) expect(await ask("/api/v1/secrets?watch=1", { ":method": "HEAD" })).toMatchObject({ status: 200, text: "" });
-  await untilTrue(async () => (await metric("apiserver_longrunning_requests", 'resource="secrets"')).every((line) => line.endsWith(" 0")));
+  for (let i = 0; i < 20; i++)
+    expect(await ask("/api/v1/secrets?watch=1", { ":method": "HEAD" })).toMatchObject({
+      status: 200,
+      text: "",
+    });
+  await untilTrue(async () =>
+    (await metric("apiserver_longrunning_requests", 'resource="secrets"')).every((line) =>
+      line.endsWith(" 0"),
+    ),
+  );
 });
 
 test("a watch is counted while it runs, and as a request when it has ended", async () => {
   const stream = session.request({ ":path": "/api/v1/nodes?watch=1" });
   await new Promise((resolve) => stream.once("response", resolve));
   const labels = 'resource="nodes"';
-  expect(await metric("apiserver_longrunning_requests", labels)).toEqual([expect.stringMatching(/verb="WATCH".* 1$/)]);
+  expect(await metric("apiserver_longrunning_requests", labels)).toEqual([
+    expect.stringMatching(/verb="WATCH".* 1$/),
+  ]);
   expect(await metric("apiserver_request_total", labels)).toEqual([]);
   stream.close(8);
   await untilTrue(async () => (await metric("apiserver_request_total", labels)).length === 1);
-  await eventually(async () => expect(await metric("apiserver_longrunning_requests", labels)).toEqual([expect.stringMatching(/ 0$/)]));
+  await eventually(async () =>
+    expect(await metric("apiserver_longrunning_requests", labels)).toEqual([
+      expect.stringMatching(/ 0$/),
+    ]),
+  );
 });
 
 test("reads are counted with the bytes of their answers", async () => {
   const { text } = await ask("/api/v1/persistentvolumes");
-  await untilTrue(async () => (await metric("apiserver_response_sizes_count", 'resource="persistentvolumes"')).length === 1);
+  await untilTrue(
+    async () =>
+      (await metric("apiserver_response_sizes_count", 'resource="persistentvolumes"')).length === 1,
+  );
   expect(await metric("apiserver_response_sizes_sum", 'resource="persistentvolumes"')).toEqual([
     expect.stringMatching(new RegExp(` ${text.length}$`)),
   ]);
@@ -125,12 +157,16 @@ test("a request without a path is answered", async () => {
 
 test("the command of exec may be long: a head of 500 KB is read", async () => {
   const { cert, key } = s.admin;
-  const one = await fetch(`${s.server}/version?${"x".repeat(500_000)}`, { tls: { ca: s.ca, cert, key } });
+  const one = await fetch(`${s.server}/version?${"x".repeat(500_000)}`, {
+    tls: { ca: s.ca, cert, key },
+  });
   expect(one.status).toBe(200);
 });
 
 test.skipIf(lacks("kubectl"))("kubectl sends a long exec command over HTTP/2", async () => {
-  expect(await s.kubectl(["get", "--raw", `/version?${"x".repeat(120_000)}`])).toContain('"gitVersion"');
+  expect(await s.kubectl(["get", "--raw", `/version?${"x".repeat(120_000)}`])).toContain(
+    '"gitVersion"',
+  );
 });
 
 /** A store whose responses are delayed until a promise resolves. */
@@ -156,7 +192,11 @@ class HeldStore extends MemoryStore {
 
 /** A namespace being created. */
 function creating(client: ClientHttp2Session, name: string) {
-  const stream = client.request({ ":path": "/api/v1/namespaces", ":method": "POST", "content-type": "application/json" });
+  const stream = client.request({
+    ":path": "/api/v1/namespaces",
+    ":method": "POST",
+    "content-type": "application/json",
+  });
   stream.on("error", () => {}).end(JSON.stringify({ metadata: { name } }));
   return stream;
 }
@@ -179,9 +219,13 @@ test("shutdown fails readiness, waits, ends watches cleanly and drains requests"
   await untilTrue(() => store.held > 0);
   const delay = Promise.withResolvers<void>();
   const { sleep } = timers;
-  using sleeps = spyOn(timers, "sleep").mockImplementation((ms, options) => (ms === shutdownDelay ? delay.promise : sleep(ms, options)));
+  using sleeps = spyOn(timers, "sleep").mockImplementation((ms, options) =>
+    ms === shutdownDelay ? delay.promise : sleep(ms, options),
+  );
   const ended = own.api.stop();
-  const requests = ["/readyz", "/livez", "/api/v1/namespaces/default"].map((path) => ask(path, {}, client));
+  const requests = ["/readyz", "/livez", "/api/v1/namespaces/default"].map((path) =>
+    ask(path, {}, client),
+  );
   expect((await Promise.all(requests)).map(({ status }) => status)).toEqual([500, 200, 200]);
   await eventually(() => expect(sleeps).toHaveBeenCalledWith(shutdownDelay));
   expect(goaway).toBe(false);

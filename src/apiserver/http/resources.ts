@@ -3,7 +3,14 @@
 import { mediaTypes, metaTransforms, negotiate, streamTypes } from "../../api/codec/media.ts";
 import { decodeParameters } from "../../api/codec/query.ts";
 import { allFormats, type Kind, patchTypesOf } from "../../api/kinds/model/kind.ts";
-import { badRequest, methodNotAllowed, notAcceptable, notFound, type Status, StatusError } from "../../api/status.ts";
+import {
+  badRequest,
+  methodNotAllowed,
+  notAcceptable,
+  notFound,
+  type Status,
+  StatusError,
+} from "../../api/status.ts";
 import type { ListOptions, WatchOptions } from "../../client/transport.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import type { RequestContext, UserInfo } from "../model/request.ts";
@@ -51,11 +58,19 @@ export interface ResourceRequest {
 
 const withoutTable = metaTransforms.filter((t) => t.kind !== "Table");
 
-/** Only listable kinds and the status and scale subresources have tables. Any other request that accepts only a Table gets 406. */
+/**
+ * Only listable kinds and the status and scale subresources have tables. Any other request that
+ * accepts only a Table gets 406.
+ */
 const hasTable = (kind: Kind | undefined, subresource: string | undefined) =>
-  subresource ? subresource === "status" || subresource === "scale" : !kind || kind.verbs.includes("list");
+  subresource
+    ? subresource === "status" || subresource === "scale"
+    : !kind || kind.verbs.includes("list");
 
-/** Negotiates the response format. A transformed response, such as a Table, is not limited to the kind's formats. */
+/**
+ * Negotiates the response format. A transformed response, such as a Table, is not limited to the
+ * kind's formats.
+ */
 function negotiateFormat(
   { incoming, query, target }: ResourceRequest,
   kind: Kind | undefined,
@@ -63,7 +78,12 @@ function negotiateFormat(
 ): Pick<ResponseFormat, "negotiated" | "include"> {
   const { formats = allFormats } = kind ?? {};
   const transforms = hasTable(kind, target.subresource) ? metaTransforms : withoutTable;
-  const negotiated = negotiate(incoming.header("accept"), { formats, transformFormats: allFormats, transforms, stream });
+  const negotiated = negotiate(incoming.header("accept"), {
+    formats,
+    transformFormats: allFormats,
+    transforms,
+    stream,
+  });
   if (!negotiated) throw notAcceptable(formats.map((f) => mediaTypes[f]));
   negotiated.pretty = !stream && (negotiated.pretty || wantsPretty(incoming, query));
   const { includeObject: include = "" } = decodeParameters(query, ["includeObject"]);
@@ -75,19 +95,38 @@ function negotiateFormat(
 /** Encodes a response body in a given format. */
 type Encode = (form: ResponseFormat) => Uint8Array | Uint8Array[];
 
-const joined = (payload: Uint8Array | Uint8Array[]) => (payload instanceof Uint8Array ? Buffer.from(payload) : Buffer.concat(payload));
+const joined = (payload: Uint8Array | Uint8Array[]) =>
+  payload instanceof Uint8Array ? Buffer.from(payload) : Buffer.concat(payload);
 
-function respond(request: ResourceRequest, code: number, form: ResponseFormat, encode: Encode): Reply | Promise<Reply> {
+function respond(
+  request: ResourceRequest,
+  code: number,
+  form: ResponseFormat,
+  encode: Encode,
+): Reply | Promise<Reply> {
   request.incoming.markActive?.();
   const { format } = form.negotiated;
   const { audit } = request.incoming;
-  const fields = { "content-type": mediaTypes[format], "cache-control": "no-cache, private", ...request.warnings.headerFields };
+  const fields = {
+    "content-type": mediaTypes[format],
+    "cache-control": "no-cache, private",
+    ...request.warnings.headerFields,
+  };
   const isAudited = audit?.hasLevel("RequestResponse");
-  if (format !== "yaml" && !isAudited) return new Reply(code, fields, withTrailingNewline(form.negotiated, encode(form)));
-  // Encode as JSON first: the audit log always records bodies as JSON, and YAML responses are converted from JSON.
-  const json = joined(encode({ ...form, negotiated: { ...form.negotiated, format: "json", pretty: false }, encoder: jsonEncoder }));
+  if (format !== "yaml" && !isAudited)
+    return new Reply(code, fields, withTrailingNewline(form.negotiated, encode(form)));
+  // Encode as JSON first: the audit log always records bodies as JSON, and YAML responses are
+  // converted from JSON.
+  const json = joined(
+    encode({
+      ...form,
+      negotiated: { ...form.negotiated, format: "json", pretty: false },
+      encoder: jsonEncoder,
+    }),
+  );
   if (isAudited) audit!.logResponseObject(json.toString());
-  if (format !== "yaml") return new Reply(code, fields, withTrailingNewline(form.negotiated, encode(form)));
+  if (format !== "yaml")
+    return new Reply(code, fields, withTrailingNewline(form.negotiated, encode(form)));
   return jsonToYaml(json, request.user.name).then((yaml) => new Reply(code, fields, yaml));
 }
 
@@ -104,7 +143,11 @@ interface Parsed {
 export type VerbHandler = (api: Api, request: ResourceRequest, parsed: Parsed) => Promise<Reply>;
 
 /** Parses a resource request, and passes it to the handler of its verb. */
-export async function handleResource(api: Api, request: ResourceRequest, handler: VerbHandler): Promise<Reply> {
+export async function handleResource(
+  api: Api,
+  request: ResourceRequest,
+  handler: VerbHandler,
+): Promise<Reply> {
   const { incoming, target, query, verb, warnings } = request;
   const { audit } = incoming;
   let kind = api.kind(target);
@@ -129,7 +172,12 @@ export async function handleResource(api: Api, request: ResourceRequest, handler
     parsed = await parse(api, request, kind, context);
   } catch (error) {
     // An unauthorized user must get 403 rather than the parse error.
-    await api.authorize(context, verb, target, listAuthorizationTarget(target, decodeParameters(query, ["fieldSelector"])));
+    await api.authorize(
+      context,
+      verb,
+      target,
+      listAuthorizationTarget(target, decodeParameters(query, ["fieldSelector"])),
+    );
     throw error;
   }
   return await handler(api, request, parsed);
@@ -137,7 +185,8 @@ export async function handleResource(api: Api, request: ResourceRequest, handler
 
 export const getResource: VerbHandler = async (api, request, { context, form }) => {
   const { target, query } = request;
-  if (decodeParameters(query, ["export"]).export) throw badRequest("the export parameter, deprecated since v1.14, is no longer supported");
+  if (decodeParameters(query, ["export"]).export)
+    throw badRequest("the export parameter, deprecated since v1.14, is no longer supported");
   const entry = await api.get(context, target as Named, query.get("resourceVersion") ?? undefined);
   return respond(request, 200, form, (f) => encodeEntry(api.bodyKind(target), entry, f));
 };
@@ -151,17 +200,25 @@ export const listResource: VerbHandler = async (api, request, { context, form, s
 
 export const createResource: VerbHandler = async (api, request, { kind, context, form }) => {
   const { entry } = await api.create(context, request.target, () => requireBody(request, kind));
-  const code = entry.object.kind === "Status" ? ((entry.object as unknown as Status).code ?? 201) : 201;
+  const code =
+    entry.object.kind === "Status" ? ((entry.object as unknown as Status).code ?? 201) : 201;
   return respondToWrite(api, request, entry, code, form);
 };
 
 export const updateResource: VerbHandler = async (api, request, { kind, context, form }) => {
-  const { entry, created } = await api.update(context, request.target as Named, () => requireBody(request, kind));
+  const { entry, created } = await api.update(context, request.target as Named, () =>
+    requireBody(request, kind),
+  );
   return respondToWrite(api, request, entry, created ? 201 : 200, form);
 };
 
 export const patchResource: VerbHandler = async (api, request, { context, form, patch }) => {
-  const { entry, created } = await api.patch(context, request.target as Named, patch!.type, patch!.read);
+  const { entry, created } = await api.patch(
+    context,
+    request.target as Named,
+    patch!.type,
+    patch!.read,
+  );
   return respondToWrite(api, request, entry, created ? 201 : 200, form);
 };
 
@@ -182,8 +239,15 @@ export const deleteResource: VerbHandler = async (api, request, { context, form 
 
 export const deleteCollection: VerbHandler = async (api, request, { context, form, selection }) => {
   const { target } = request;
-  const { entries, resourceVersion } = await api.deleteCollection(context, target, () => readDeleteOptions(request), selection);
-  return respond(request, 200, form, (f) => encodeList(api.listKind(target), { entries, resourceVersion }, f));
+  const { entries, resourceVersion } = await api.deleteCollection(
+    context,
+    target,
+    () => readDeleteOptions(request),
+    selection,
+  );
+  return respond(request, 200, form, (f) =>
+    encodeList(api.listKind(target), { entries, resourceVersion }, f),
+  );
 };
 
 type Named = ResourcePath & { name: string };
@@ -195,30 +259,53 @@ const optionKinds: Readonly<Record<string, Parameters<typeof writeOptions>[0]>> 
 };
 
 /** Validates the method and path, and parses the headers and query. */
-async function parse(api: Api, request: ResourceRequest, kind: Kind | undefined, context: RequestContext): Promise<Parsed> {
+async function parse(
+  api: Api,
+  request: ResourceRequest,
+  kind: Kind | undefined,
+  context: RequestContext,
+): Promise<Parsed> {
   const { incoming, target, query, verb } = request;
   if (!api.serves(target)) throw kind?.definition ? notFound(target, target.name!) : unknownPath();
-  if (!verb || (target.name === undefined && (verb === "update" || verb === "patch"))) throw methodNotAllowed();
+  if (!verb || (target.name === undefined && (verb === "update" || verb === "patch")))
+    throw methodNotAllowed();
   const isList = verb === "list" || verb === "deletecollection";
-  const selection: ListOptions = verb === "watch" ? watchOptions(query, api.registry.gates) : isList ? listOptions(query) : {};
-  const patch = verb === "patch" ? patchOf(request, patchTypesOf(kind!), api.registry.gates) : undefined;
+  const selection: ListOptions =
+    verb === "watch" ? watchOptions(query, api.registry.gates) : isList ? listOptions(query) : {};
+  const patch =
+    verb === "patch" ? patchOf(request, patchTypesOf(kind!), api.registry.gates) : undefined;
   const { negotiated, include } = negotiateFormat(request, kind, verb === "watch");
   const encoder = await encoderOf(negotiated.format, negotiated.pretty);
-  const form: ResponseFormat = { negotiated, include, encoder, version: api.registry.gates.version };
-  const options = optionKinds[verb] && writeOptions(optionKinds[verb], query, incoming.header("user-agent") ?? "", patch?.type);
+  const form: ResponseFormat = {
+    negotiated,
+    include,
+    encoder,
+    version: api.registry.gates.version,
+  };
+  const options =
+    optionKinds[verb] &&
+    writeOptions(optionKinds[verb], query, incoming.header("user-agent") ?? "", patch?.type);
   return { kind, form, selection, patch, context: options ? { ...context, ...options } : context };
 }
 
 async function requireBody(request: ResourceRequest, kind: Kind | undefined) {
   const body = await readBody(request, kind?.kind ?? "");
   if (!body) throw badRequest("the body of the request is empty");
-  if (kind?.definition && request.target.subresource !== "scale") requireCustomType(kind, body.value);
+  if (kind?.definition && request.target.subresource !== "scale")
+    requireCustomType(kind, body.value);
   return body;
 }
 
-function respondToWrite(api: Api, request: ResourceRequest, entry: Entry, code: number, form: ResponseFormat): Reply | Promise<Reply> {
+function respondToWrite(
+  api: Api,
+  request: ResourceRequest,
+  entry: Entry,
+  code: number,
+  form: ResponseFormat,
+): Reply | Promise<Reply> {
   const { target, incoming } = request;
-  if (entry.object.kind === "Status") incoming.audit?.logResponseStatus(entry.object as unknown as Status);
+  if (entry.object.kind === "Status")
+    incoming.audit?.logResponseStatus(entry.object as unknown as Status);
   const encode: Encode = (f) => encodeEntry(api.bodyKind(target), entry.forResponse, f);
   return respond(request, code, form, encode);
 }
@@ -244,7 +331,12 @@ function respondToDelete(
     details: { name, ...(group ? { group } : {}), kind: plural, uid },
   };
   request.incoming.audit?.logResponseStatus(status as Status);
-  return respond(request, 200, { ...form, negotiated: { ...form.negotiated, as: undefined } }, (f) => f.encoder.object(status));
+  return respond(
+    request,
+    200,
+    { ...form, negotiated: { ...form.negotiated, as: undefined } },
+    (f) => f.encoder.object(status),
+  );
 }
 
 export const watchResource: VerbHandler = async (api, request, { context, form, selection }) => {
@@ -258,7 +350,8 @@ export const watchResource: VerbHandler = async (api, request, { context, form, 
     const opened = await api.watch(context, target, options);
     const abort = (error: StatusError | undefined) => opened.abort(error?.status);
     const faultWatch = request.incoming.registerWatchForFaults?.(() => opened.next(), abort);
-    for (const undo of [faultWatch?.unregister, request.incoming.subscribeToRevocation?.(abort)]) if (undo) opened.onClose(undo);
+    for (const undo of [faultWatch?.unregister, request.incoming.subscribeToRevocation?.(abort)])
+      if (undo) opened.onClose(undo);
     source = faultWatch ?? opened;
     watcher = opened;
   } catch (error) {
@@ -267,10 +360,15 @@ export const watchResource: VerbHandler = async (api, request, { context, form, 
     failure = error.status;
   }
   const events = new EventEncoder(info, form);
-  const seconds = options.timeoutSeconds || api.registry.dependencies.minWatchSeconds * (1 + Math.random());
+  const seconds =
+    options.timeoutSeconds || api.registry.dependencies.minWatchSeconds * (1 + Math.random());
   const reply = new Reply(
     200,
-    { "content-type": streamTypes[form.negotiated.format], "cache-control": "no-cache, private", ...warnings.headerFields },
+    {
+      "content-type": streamTypes[form.negotiated.format],
+      "cache-control": "no-cache, private",
+      ...warnings.headerFields,
+    },
     async (sink) => {
       sink.flush();
       if (!watcher) {
@@ -285,7 +383,13 @@ export const watchResource: VerbHandler = async (api, request, { context, form, 
         if (sink.signal.aborted) return;
         for (let batch = await source.next(); batch; batch = await source.next()) {
           for (let at = 0; at < batch.length && !sink.signal.aborted; at += MAX_FRAMES_PER_WRITE)
-            await sink.write(events.frames(batch.length > MAX_FRAMES_PER_WRITE ? batch.slice(at, at + MAX_FRAMES_PER_WRITE) : batch));
+            await sink.write(
+              events.frames(
+                batch.length > MAX_FRAMES_PER_WRITE
+                  ? batch.slice(at, at + MAX_FRAMES_PER_WRITE)
+                  : batch,
+              ),
+            );
         }
       } finally {
         clearTimeout(timer);
@@ -295,6 +399,7 @@ export const watchResource: VerbHandler = async (api, request, { context, form, 
       }
     },
   );
-  reply.isCompressible = options.sendInitialEvents === true && api.registry.gates.enabled("WatchListCompression");
+  reply.isCompressible =
+    options.sendInitialEvents === true && api.registry.gates.enabled("WatchListCompression");
   return reply;
 };

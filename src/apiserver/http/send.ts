@@ -12,7 +12,10 @@ import { type Payload, pipeBody, Reply, type Sink } from "./reply.ts";
 const GZIP_THRESHOLD = 128 * 1024;
 /** Larger responses wait for the send buffer to drain. */
 const CHUNK_BYTES = 64 * 1024;
-/** A long list is compressed in chunks of this many bytes. Each costs an event loop turn, so a very long list uses larger chunks. */
+/**
+ * A long list is compressed in chunks of this many bytes. Each costs an event loop turn, so a very
+ * long list uses larger chunks.
+ */
 const GZIP_CHUNK_BYTES = 512 * 1024;
 const MAX_GZIP_CHUNKS = 64;
 /** The server counts as busy if an event loop turn takes this many milliseconds. */
@@ -21,41 +24,72 @@ const BUSY_TURN = 1;
 /** Registers a shutdown callback. Returns a function that unregisters it. */
 export type OnShutdown = Sink["onShutdown"];
 
-/** Sends a response. Resolves when it is sent or the client disconnects, and rethrows a stream writer's error. */
-export function send(exchange: Exchange, request: Incoming, response: Response, onShutdown: OnShutdown): Promise<void> | void {
+/**
+ * Sends a response. Resolves when it is sent or the client disconnects, and rethrows a stream
+ * writer's error.
+ */
+export function send(
+  exchange: Exchange,
+  request: Incoming,
+  response: Response,
+  onShutdown: OnShutdown,
+): Promise<void> | void {
   if (!(response instanceof Reply)) return sendResponse(exchange, request, response, onShutdown);
   const { payload } = response;
   const head = [":status", String(response.code), ...request.responseHeaders];
   for (const name in response.headerFields) append(head, name, response.headerFields[name]!);
   if (typeof payload === "function") {
-    if (!response.isCompressible || !acceptsGzip(request)) return stream(exchange, request, head, payload, onShutdown);
+    if (!response.isCompressible || !acceptsGzip(request))
+      return stream(exchange, request, head, payload, onShutdown);
     return streamGzipped(exchange, request, head, payload, onShutdown);
   }
   if (request.bodyReader.disconnected) return;
   if (Array.isArray(payload)) {
     const parts = payload as readonly Uint8Array[];
     const length = parts.reduce((sum, part) => sum + part.length, 0);
-    if (parts.length === 2 && length <= CHUNK_BYTES) return sendPair(exchange, request, head, parts[0]!, parts[1]!);
-    if (length > CHUNK_BYTES && !acceptsGzip(request)) return sendChunked(exchange, request, head, parts, length);
-    if (length > GZIP_CHUNK_BYTES) return streamGzipped(exchange, request, head, (sink) => writeChunks(parts, length, sink), onShutdown);
+    if (parts.length === 2 && length <= CHUNK_BYTES)
+      return sendPair(exchange, request, head, parts[0]!, parts[1]!);
+    if (length > CHUNK_BYTES && !acceptsGzip(request))
+      return sendChunked(exchange, request, head, parts, length);
+    if (length > GZIP_CHUNK_BYTES)
+      return streamGzipped(
+        exchange,
+        request,
+        head,
+        (sink) => writeChunks(parts, length, sink),
+        onShutdown,
+      );
   }
   const whole = bytesOf(payload);
   const isEncoded = response.headerFields["content-encoding"] !== undefined;
-  if (whole.length >= GZIP_THRESHOLD && !isEncoded && acceptsGzip(request)) return sendGzipped(exchange, request, head, whole);
+  if (whole.length >= GZIP_THRESHOLD && !isEncoded && acceptsGzip(request))
+    return sendGzipped(exchange, request, head, whole);
   return finish(exchange, request, head, whole);
 }
 
 /** As upstream, "gzip" with a q-value does not match. */
 const acceptsGzip = (request: Incoming) =>
-  (request.header("accept-encoding") ?? "").split(",").some((coding) => coding.trim().toLowerCase() === "gzip");
+  (request.header("accept-encoding") ?? "")
+    .split(",")
+    .some((coding) => coding.trim().toLowerCase() === "gzip");
 
-async function sendGzipped(exchange: Exchange, request: Incoming, head: string[], whole: Uint8Array): Promise<void> {
+async function sendGzipped(
+  exchange: Exchange,
+  request: Incoming,
+  head: string[],
+  whole: Uint8Array,
+): Promise<void> {
   const bytes = await gzipBody(whole);
   head.push("content-encoding", "gzip", "vary", "accept-encoding");
   await finish(exchange, request, head, bytes);
 }
 
-function finish(exchange: Exchange, request: Incoming, head: string[], body: Uint8Array): Promise<void> | void {
+function finish(
+  exchange: Exchange,
+  request: Incoming,
+  head: string[],
+  body: Uint8Array,
+): Promise<void> | void {
   head.push("content-length", String(body.length), "date", date());
   const empty = body.length === 0 || request.method === "HEAD";
   request.headersSent = true;
@@ -67,8 +101,17 @@ function finish(exchange: Exchange, request: Incoming, head: string[], body: Uin
   else return request.bodyReader.drained().then(() => exchange.end());
 }
 
-/** Sends a small object and its final newline. Joining them would allocate a buffer, which is a measurable part of a get. */
-function sendPair(exchange: Exchange, request: Incoming, head: string[], first: Uint8Array, last: Uint8Array): void {
+/**
+ * Sends a small object and its final newline. Joining them would allocate a buffer, which is a
+ * measurable part of a get.
+ */
+function sendPair(
+  exchange: Exchange,
+  request: Incoming,
+  head: string[],
+  first: Uint8Array,
+  last: Uint8Array,
+): void {
   const length = first.length + last.length;
   const isHead = request.method === "HEAD";
   head.push("content-length", String(length), "date", date());
@@ -96,7 +139,8 @@ async function sendChunked(
   let isBusy = false;
   for (const chunk of chunksOf(parts, CHUNK_BYTES)) {
     const hasRoom = exchange.sendData(chunk);
-    // One chunk per event loop turn keeps small requests fast. On a busy server that would starve the list, so fill the buffer.
+    // One chunk per event loop turn keeps small requests fast. On a busy server that would starve
+    // the list, so fill the buffer.
     if (hasRoom && isBusy && !request.bodyReader.disconnected) continue;
     const paused = performance.now();
     await (hasRoom ? nextTurn() : request.bodyReader.drained());
@@ -107,16 +151,27 @@ async function sendChunked(
 }
 
 /** Writes a long list in chunks for gzip, which runs in other threads. */
-async function writeChunks(parts: readonly Uint8Array[], length: number, sink: Sink): Promise<void> {
-  for (const chunk of chunksOf(parts, Math.max(GZIP_CHUNK_BYTES, Math.ceil(length / MAX_GZIP_CHUNKS)))) {
+async function writeChunks(
+  parts: readonly Uint8Array[],
+  length: number,
+  sink: Sink,
+): Promise<void> {
+  for (const chunk of chunksOf(
+    parts,
+    Math.max(GZIP_CHUNK_BYTES, Math.ceil(length / MAX_GZIP_CHUNKS)),
+  )) {
     if (sink.signal.aborted) return;
     await sink.write(chunk);
   }
 }
 
-/** Joins parts into chunks of at most `maxBytes` bytes, unless a part is larger. A chunk is valid only until the next is taken. */
+/**
+ * Joins parts into chunks of at most `maxBytes` bytes, unless a part is larger. A chunk is valid
+ * only until the next is taken.
+ */
 function* chunksOf(parts: readonly Uint8Array[], maxBytes: number): Generator<Uint8Array> {
-  // The buffer is reused, because allocating one per chunk triggers repeated full garbage collections.
+  // The buffer is reused, because allocating one per chunk triggers repeated full garbage
+  // collections.
   const chunk = new Uint8Array(maxBytes);
   let size = 0;
   for (let i = 0; i < parts.length; i++) {
@@ -175,7 +230,12 @@ const streamGzipped: typeof stream = (exchange, request, head, write, onShutdown
 };
 
 /** Sends a standard Response, from Hono or from a fetch. */
-async function sendResponse(exchange: Exchange, request: Incoming, response: Response, onShutdown: OnShutdown): Promise<void> {
+async function sendResponse(
+  exchange: Exchange,
+  request: Incoming,
+  response: Response,
+  onShutdown: OnShutdown,
+): Promise<void> {
   const head = [":status", String(response.status), ...request.responseHeaders];
   for (const [name, value] of response.headers) if (!hopByHop.has(name)) append(head, name, value);
   const { body } = response;
@@ -196,8 +256,13 @@ const CONTROL = /\p{Cc}/gu;
 
 function append(head: string[], name: string, value: string | readonly string[]): void {
   if (typeof value !== "string") for (const one of value) append(head, name, one);
-  // Header values are byte strings: encode as UTF-8, and replace control characters to prevent header injection.
-  else head.push(name, PLAIN.test(value) ? value : Buffer.from(value.replace(CONTROL, " ")).toString("latin1"));
+  // Header values are byte strings: encode as UTF-8, and replace control characters to prevent
+  // header injection.
+  else
+    head.push(
+      name,
+      PLAIN.test(value) ? value : Buffer.from(value.replace(CONTROL, " ")).toString("latin1"),
+    );
 }
 
 let cachedSecond = 0;

@@ -4,9 +4,16 @@ import { type DescribeRequest, StallMonitor, TICK } from "./stalls.ts";
 
 const request =
   (resource: string): DescribeRequest =>
-  () => ({ labels: { verb: "POST", group: "", resource }, path: `/api/v1/${resource}`, user: "jane" });
+  () => ({
+    labels: { verb: "POST", group: "", resource },
+    path: `/api/v1/${resource}`,
+    user: "jane",
+  });
 
-/** Runs the thread through spans of work, then lets the timer tick. Returns the counts of the metric. */
+/**
+ * Runs the thread through spans of work, then lets the timer tick. Returns the counts of the
+ * metric.
+ */
 function counts(...spans: [cause: DescribeRequest | undefined, milliseconds: number][]): string[] {
   const clock = new SimulatedClock();
   const monitor = new StallMonitor(clock, () => clock.elapsed());
@@ -31,5 +38,7 @@ test("a stall is attributed to the request that ran longest, not to the last one
 });
 
 test("a stall between requests has no labels", () => {
-  expect(counts([request("pods"), 5], [undefined, 900])).toEqual(['_count{verb="",group="",resource=""} 1']);
+  expect(counts([request("pods"), 5], [undefined, 900])).toEqual([
+    '_count{verb="",group="",resource=""} 1',
+  ]);
 });

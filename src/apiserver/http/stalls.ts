@@ -1,6 +1,7 @@
-// Detects when the event loop stalls, and which request it was working on. A stall is detected when a
-// periodic timer fires late. Handlers call `mark` whenever they start or resume a request, and the stall is
-// attributed to the request that ran longest between two marks since the previous tick.
+// Detects when the event loop stalls, and which request it was working on. A stall is detected when
+// a periodic timer fires late. Handlers call `mark` whenever they start or resume a request, and
+// the stall is attributed to the request that ran longest between two marks since the previous
+// tick.
 
 import { logger } from "../../platform/log.ts";
 import { MetricSet } from "../../platform/metrics.ts";
@@ -12,7 +13,10 @@ const log = logger("kube-apiserver");
 
 /** The tick interval, and the shortest delay that counts as a stall, in milliseconds. */
 export const TICK = 100;
-/** Stalls of this many milliseconds are logged even if little CPU was used, as with a blocking syscall or an overloaded machine. */
+/**
+ * Stalls of this many milliseconds are logged even if little CPU was used, as with a blocking
+ * syscall or an overloaded machine.
+ */
 const LONG_DELAY = 2000;
 const LOG_INTERVAL = 10_000;
 
@@ -36,7 +40,10 @@ export class StallMonitor {
   #tick = { at: 0, cpu: 0 };
   #current: DescribeRequest | undefined;
   #since = 0;
-  #longest: { cause: DescribeRequest | undefined; duration: number } = { cause: undefined, duration: 0 };
+  #longest: { cause: DescribeRequest | undefined; duration: number } = {
+    cause: undefined,
+    duration: 0,
+  };
   #lastLoggedAt = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Pick<Clock, "elapsed"> = realClock, cpu: () => number = cpuMilliseconds) {
@@ -58,7 +65,8 @@ export class StallMonitor {
   /** Records the request that the thread works on from now on, or undefined for other work. */
   mark(cause: DescribeRequest | undefined): void {
     const now = this.#clock.elapsed();
-    if (now - this.#since > this.#longest.duration) this.#longest = { cause: this.#current, duration: now - this.#since };
+    if (now - this.#since > this.#longest.duration)
+      this.#longest = { cause: this.#current, duration: now - this.#since };
     this.#current = cause;
     this.#since = now;
   }
@@ -74,10 +82,17 @@ export class StallMonitor {
     const cause = suspect?.();
     const { verb = "", group = "", resource = "" } = cause?.labels ?? {};
     this.#stalls.observe(delay / 1000, { verb, group, resource });
-    if ((cpu < 2 * TICK && delay < LONG_DELAY) || now.at - this.#lastLoggedAt < LOG_INTERVAL) return;
+    if ((cpu < 2 * TICK && delay < LONG_DELAY) || now.at - this.#lastLoggedAt < LOG_INTERVAL)
+      return;
     this.#lastLoggedAt = now.at;
-    const during = cause ? { verb, path: cause.path, user: cause.user } : { cause: "not an API request" };
-    log.warn("Event loop stalled", { milliseconds: Math.round(delay), cpuMilliseconds: Math.round(cpu), ...during });
+    const during = cause
+      ? { verb, path: cause.path, user: cause.user }
+      : { cause: "not an API request" };
+    log.warn("Event loop stalled", {
+      milliseconds: Math.round(delay),
+      cpuMilliseconds: Math.round(cpu),
+      ...during,
+    });
   }
 
   deleteResourceSeries(labels: Pick<RequestLabels, "group" | "resource">): void {

@@ -6,7 +6,8 @@ import type { Incoming } from "./incoming.ts";
 /** Header values are byte strings, and user names are UTF-8. */
 const textOf = (value: string): string => Buffer.from(value, "latin1").toString();
 
-export const utf8HeaderValues = (incoming: Incoming, name: string): string[] => incoming.headerValues(name).map(textOf);
+export const utf8HeaderValues = (incoming: Incoming, name: string): string[] =>
+  incoming.headerValues(name).map(textOf);
 
 /** As upstream, a key with an invalid escape is used verbatim. */
 function unescaped(key: string): string {
@@ -18,7 +19,10 @@ function unescaped(key: string): string {
 }
 
 /** The user's extra values, keyed by the header name without its prefix. */
-export function parseExtraHeaders(incoming: Incoming, prefixes: readonly string[]): Record<string, string[]> | undefined {
+export function parseExtraHeaders(
+  incoming: Incoming,
+  prefixes: readonly string[],
+): Record<string, string[]> | undefined {
   const extra = new Map<string, string[]>();
   const { fields } = incoming;
   for (const prefix of prefixes)

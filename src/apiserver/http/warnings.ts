@@ -1,6 +1,9 @@
-// The Warning headers of a response, within upstream's limits (k8s.io/apiserver/pkg/endpoints/filters).
+// The Warning headers of a response, within upstream's limits
+// (k8s.io/apiserver/pkg/endpoints/filters).
 
-/** The limit on the total length of warnings. Beyond it, each is truncated and no more are added. */
+/**
+ * The limit on the total length of warnings. Beyond it, each is truncated and no more are added.
+ */
 const MAX_TOTAL = 4096;
 const MAX_TRUNCATED = 256;
 
@@ -11,7 +14,12 @@ export class Warnings {
   #truncatedLength = 0;
 
   add(text: string): void {
-    if (!text || this.#texts.has(text) || (this.#length > MAX_TOTAL && this.#truncatedLength >= MAX_TOTAL)) return;
+    if (
+      !text ||
+      this.#texts.has(text) ||
+      (this.#length > MAX_TOTAL && this.#truncatedLength >= MAX_TOTAL)
+    )
+      return;
     this.#texts.add(text);
     this.#length += text.length;
     this.#truncatedLength += Math.min(text.length, MAX_TRUNCATED);
@@ -21,6 +29,8 @@ export class Warnings {
   get headerFields(): { warning: string[] } | undefined {
     if (this.#texts.size === 0) return undefined;
     const limit = this.#length > MAX_TOTAL ? MAX_TRUNCATED : MAX_TOTAL;
-    return { warning: [...this.#texts].map((text) => `299 - ${JSON.stringify(text.slice(0, limit))}`) };
+    return {
+      warning: [...this.#texts].map((text) => `299 - ${JSON.stringify(text.slice(0, limit))}`),
+    };
   }
 }

@@ -2,7 +2,8 @@ import { expect, test } from "bun:test";
 import { withProtocolToken } from "./websocket-token.ts";
 
 const NAME = "sec-websocket-protocol";
-const bearer = (token: string) => `base64url.bearer.authorization.k8s.io.${Buffer.from(token).toString("base64url")}`;
+const bearer = (token: string) =>
+  `base64url.bearer.authorization.k8s.io.${Buffer.from(token).toString("base64url")}`;
 
 test("a token subprotocol is moved to the Authorization header", () => {
   expect(withProtocolToken([":path", "/", NAME, `${bearer("a~b")}, v5.channel.k8s.io`])).toEqual([
@@ -14,7 +15,10 @@ test("a token subprotocol is moved to the Authorization header", () => {
 test("requests without a token are unchanged, and an existing header wins", () => {
   const plain = [":path", "/", NAME, "v5.channel.k8s.io"];
   expect(withProtocolToken(plain)).toBe(plain);
-  expect(withProtocolToken(["authorization", "Bearer x", NAME, bearer("y")])).toEqual(["authorization", "Bearer x"]);
+  expect(withProtocolToken(["authorization", "Bearer x", NAME, bearer("y")])).toEqual([
+    "authorization",
+    "Bearer x",
+  ]);
 });
 
 test("malformed or multiple tokens authenticate no user", () => {

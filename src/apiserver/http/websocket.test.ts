@@ -25,7 +25,10 @@ function watch(
 ): Promise<{ events: Received[]; protocol: string }> {
   const { cert, key } = s.admin;
   const options = { protocols, tls: { ca: s.ca, cert, key } };
-  const socket = new WebSocket(s.server.replace("https", "wss") + path, options as unknown as string[]);
+  const socket = new WebSocket(
+    s.server.replace("https", "wss") + path,
+    options as unknown as string[],
+  );
   const events: Received[] = [];
   return new Promise((resolve, reject) => {
     socket.onmessage = ({ data }) => {
@@ -37,15 +40,23 @@ function watch(
   });
 }
 
-test.each([[], ["binary.k8s.io"], ["base64.binary.k8s.io"]])("a watch sends one message per event (%j)", async (...protocols) => {
-  for (const name of ["a", "b"]) await s.call("POST", MAPS, { metadata: { name } });
-  const received = await watch(`${MAPS}?watch=true`, protocols, (count, socket) => {
-    if (count === 4) socket.close();
-    if (count === 2) void s.call("DELETE", `${MAPS}/a`).then(() => s.call("DELETE", `${MAPS}/b`));
-  });
-  expect(received.protocol).toBe(protocols[0] ?? "");
-  expect(received.events.map((e) => `${e.type} ${e.object.metadata.name}`)).toEqual(["ADDED a", "ADDED b", "DELETED a", "DELETED b"]);
-});
+test.each([[], ["binary.k8s.io"], ["base64.binary.k8s.io"]])(
+  "a watch sends one message per event (%j)",
+  async (...protocols) => {
+    for (const name of ["a", "b"]) await s.call("POST", MAPS, { metadata: { name } });
+    const received = await watch(`${MAPS}?watch=true`, protocols, (count, socket) => {
+      if (count === 4) socket.close();
+      if (count === 2) void s.call("DELETE", `${MAPS}/a`).then(() => s.call("DELETE", `${MAPS}/b`));
+    });
+    expect(received.protocol).toBe(protocols[0] ?? "");
+    expect(received.events.map((e) => `${e.type} ${e.object.metadata.name}`)).toEqual([
+      "ADDED a",
+      "ADDED b",
+      "DELETED a",
+      "DELETED b",
+    ]);
+  },
+);
 
 test("a watch over a WebSocket ends after the time that was asked for", async () => {
   expect((await watch(`${MAPS}?watch=true&timeoutSeconds=1`, [], () => {})).events).toEqual([]);
@@ -62,9 +73,15 @@ test("a watch in protobuf sends each event without its length, under any subprot
     headers: { accept: "application/vnd.kubernetes.protobuf" },
     tls: { ca: s.ca, ...s.admin },
   };
-  const socket = new WebSocket(`${s.server.replace("https", "wss")}/api/v1/namespaces?watch=1&timeoutSeconds=1`, options as never);
+  const socket = new WebSocket(
+    `${s.server.replace("https", "wss")}/api/v1/namespaces?watch=1&timeoutSeconds=1`,
+    options as never,
+  );
   const starts: string[] = [];
   socket.onmessage = ({ data }) => starts.push(Buffer.from(data).toString("latin1", 0, 7));
   await new Promise((resolve) => socket.addEventListener("close", resolve));
-  expect([socket.protocol, ...starts]).toEqual(["v4.channel.k8s.io", ...Array(4).fill("\n\x05ADDED")]);
+  expect([socket.protocol, ...starts]).toEqual([
+    "v4.channel.k8s.io",
+    ...Array(4).fill("\n\x05ADDED"),
+  ]);
 });

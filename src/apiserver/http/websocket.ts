@@ -12,24 +12,36 @@ const BASE64 = "base64.binary.k8s.io";
 /** Upstream reads a log in pieces of this many bytes. */
 const LOG_CHUNK_BYTES = 2048;
 
-/** Splits a chunk into WebSocket messages: one per watch event, without protobuf's length prefix. Events never span chunks. */
+/**
+ * Splits a chunk into WebSocket messages: one per watch event, without protobuf's length prefix.
+ * Events never span chunks.
+ */
 function* messages(chunk: Uint8Array | string, type: string): Generator<Uint8Array> {
   const bytes = Buffer.from(chunk);
   for (let from = 0, to = bytes.length; from < bytes.length; from = to) {
     if (type === streamTypes.json) to = bytes.indexOf(10, from) + 1 || bytes.length;
-    else if (type === streamTypes.protobuf) [from, to] = [from + 4, from + 4 + bytes.readUInt32BE(from)];
+    else if (type === streamTypes.protobuf)
+      [from, to] = [from + 4, from + 4 + bytes.readUInt32BE(from)];
     else if (type === "text/plain") to = from + LOG_CHUNK_BYTES;
     yield bytes.subarray(from, to);
   }
 }
 
-/** Sends a streamed response as WebSocket messages, until the stream ends or the client disconnects. */
-export async function streamOverWebSocket(incoming: Incoming, socket: Duplex, head: Uint8Array, reply: Reply): Promise<void> {
+/**
+ * Sends a streamed response as WebSocket messages, until the stream ends or the client disconnects.
+ */
+export async function streamOverWebSocket(
+  incoming: Incoming,
+  socket: Duplex,
+  head: Uint8Array,
+  reply: Reply,
+): Promise<void> {
   const { payload, headerFields } = reply;
   const upgrade = { request: incoming.nodeRequest, socket, head };
   const type = String(headerFields["content-type"]);
   const isLog = type === "text/plain";
-  // A watch has only one encoding, so it accepts any subprotocol except the one that carries a browser's token.
+  // A watch has only one encoding, so it accepts any subprotocol except the one that carries a
+  // browser's token.
   const offered = isLog
     ? ["binary.k8s.io", BASE64]
     : requestedProtocols(upgrade.request).filter((name) => !name.startsWith("base64url.bearer."));
@@ -59,7 +71,8 @@ export async function streamOverWebSocket(incoming: Incoming, socket: Duplex, he
           isBase64 ? Buffer.from(Buffer.from(message).toString("base64")) : message,
           isBase64 || type === streamTypes.json,
         );
-        if (!sent && !disconnected.signal.aborted) await new Promise<void>((resolve) => (drained = resolve));
+        if (!sent && !disconnected.signal.aborted)
+          await new Promise<void>((resolve) => (drained = resolve));
       }
     },
   });

@@ -14,14 +14,25 @@ let selfSigned: { origin: string; path: string };
 let signed: { origin: string; path: string };
 
 function serve(tls: { cert: string; key: string }) {
-  const server = Bun.serve({ port: 0, hostname: "127.0.0.1", tls, fetch: () => new Response("a log") });
+  const server = Bun.serve({
+    port: 0,
+    hostname: "127.0.0.1",
+    tls,
+    fetch: () => new Response("a log"),
+  });
   servers.push(server);
   return { origin: `https://127.0.0.1:${server.port}`, path: "/containerLogs/default/p/c" };
 }
 
 beforeAll(async () => {
   pki = Pki.open(dir);
-  selfSigned = serve(await servingCertificate({ "tls-cert-file": "", "tls-private-key-file": "" }, "node", "kubelet"));
+  selfSigned = serve(
+    await servingCertificate(
+      { "tls-cert-file": "", "tls-private-key-file": "" },
+      "node",
+      "kubelet",
+    ),
+  );
   signed = serve(pki.leaf({ name: "kubelet", commonName: "system:node:n", hosts: ["127.0.0.1"] }));
 });
 afterAll(async () => {
@@ -37,15 +48,22 @@ test("without a CA, any kubelet certificate is accepted", async () => {
 test("with a CA, only certificates that it signed are accepted", async () => {
   const client = new KubeletClient({ tls: { ca: pki.ca.cert } });
   expect(await (await client.get(signed)).text()).toBe("a log");
-  expect((await client.get(selfSigned).catch((e: unknown) => e)) as Error).toMatchObject({ code: 500 });
+  expect((await client.get(selfSigned).catch((e: unknown) => e)) as Error).toMatchObject({
+    code: 500,
+  });
 });
 
 test("a log request can skip verification without affecting other requests", async () => {
   const client = new KubeletClient({ tls: { ca: pki.ca.cert } });
   const pod = { metadata: { name: "p" }, spec: { containers: [{ name: "c" }] } };
-  const node = { metadata: {}, spec: {}, status: { addresses: [{ type: "InternalIP" as const, address: "127.0.0.1" }] } };
+  const node = {
+    metadata: {},
+    spec: {},
+    status: { addresses: [{ type: "InternalIP" as const, address: "127.0.0.1" }] },
+  };
   const query = new URLSearchParams("insecureSkipTLSVerifyBackend=true");
-  const get = (kind: PodStream) => client.get({ ...podLocation(kind, pod, node, query), ...selfSigned });
+  const get = (kind: PodStream) =>
+    client.get({ ...podLocation(kind, pod, node, query), ...selfSigned });
   expect(await (await get("log")).text()).toBe("a log");
   await expect(get("portforward")).rejects.toMatchObject({ code: 500 });
 });

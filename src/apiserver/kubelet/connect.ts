@@ -5,7 +5,13 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
 import { lacksKubelet } from "../../api/rules/simulated.ts";
-import { badRequest, methodNotAllowed, notFound, StatusError, serviceUnavailable } from "../../api/status.ts";
+import {
+  badRequest,
+  methodNotAllowed,
+  notFound,
+  StatusError,
+  serviceUnavailable,
+} from "../../api/status.ts";
 import type { Target } from "../../client/transport.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { urlPort } from "../../platform/url-port.ts";
@@ -23,25 +29,54 @@ import type { Api } from "../verbs/api.ts";
 import type { KubeletClient } from "./client.ts";
 import { withContentType } from "./content-type.ts";
 import { type LinkRewriteContext, rewriteHtmlLinks, rewriteLink } from "./links.ts";
-import { connectOptions, containerOf, type KubeletLocation, kubeletOrigin, logQuery, podLocation } from "./location.ts";
+import {
+  connectOptions,
+  containerOf,
+  type KubeletLocation,
+  kubeletOrigin,
+  logQuery,
+  podLocation,
+} from "./location.ts";
 import { isGlobalUnicast, originOf, proxyTarget } from "./proxy-target.ts";
 
 const streams = ["exec", "attach", "portforward"] as const;
 type Stream = (typeof streams)[number];
-const isStream = (name: string | undefined): name is Stream => (streams as readonly (string | undefined)[]).includes(name);
+const isStream = (name: string | undefined): name is Stream =>
+  (streams as readonly (string | undefined)[]).includes(name);
 
 const verbs: ReadonlyMap<string, string> = new Map(
-  Object.entries({ GET: "get", HEAD: "get", POST: "create", PUT: "update", PATCH: "patch", DELETE: "delete" }),
+  Object.entries({
+    GET: "get",
+    HEAD: "get",
+    POST: "create",
+    PUT: "update",
+    PATCH: "patch",
+    DELETE: "delete",
+  }),
 );
 
 /** Only the API server sets CORS headers, so those of backends are dropped. */
-const corsHeaders = ["credentials", "headers", "methods", "origin"].map((name) => `access-control-allow-${name}`);
+const corsHeaders = ["credentials", "headers", "methods", "origin"].map(
+  (name) => `access-control-allow-${name}`,
+);
 
 /** The parts of kind names such as PodExecOptions. */
-const optionKindPrefixes: Readonly<Record<string, string>> = { nodes: "Node", pods: "Pod", services: "Service" };
-const optionKindSuffixes: Readonly<Record<string, string>> = { exec: "Exec", attach: "Attach", portforward: "PortForward", proxy: "Proxy" };
+const optionKindPrefixes: Readonly<Record<string, string>> = {
+  nodes: "Node",
+  pods: "Pod",
+  services: "Service",
+};
+const optionKindSuffixes: Readonly<Record<string, string>> = {
+  exec: "Exec",
+  attach: "Attach",
+  portforward: "PortForward",
+  proxy: "Proxy",
+};
 
-/** The largest page whose links are rewritten. A pod controls its page's size, so a larger one is forwarded unchanged. */
+/**
+ * The largest page whose links are rewritten. A pod controls its page's size, so a larger one is
+ * forwarded unchanged.
+ */
 const MAX_REWRITTEN_PAGE = 3 * 1024 * 1024;
 
 function linkRewriter(page: LinkRewriteContext): TransformStream<Uint8Array, Uint8Array> {
@@ -54,38 +89,68 @@ function linkRewriter(page: LinkRewriteContext): TransformStream<Uint8Array, Uin
       if (size > MAX_REWRITTEN_PAGE) for (const part of buffered.splice(0)) out.enqueue(part);
     },
     flush(out) {
-      if (buffered.length > 0) out.enqueue(Buffer.from(rewriteHtmlLinks(Buffer.concat(buffered).toString(), page)));
+      if (buffered.length > 0)
+        out.enqueue(Buffer.from(rewriteHtmlLinks(Buffer.concat(buffered).toString(), page)));
     },
   });
 }
 
 /** Rewrites a response's links to go through the proxy. */
-function rewriteResponse({ status, headers: given, body }: RelayResponse, page: LinkRewriteContext, method: string): RelayResponse {
+function rewriteResponse(
+  { status, headers: given, body }: RelayResponse,
+  page: LinkRewriteContext,
+  method: string,
+): RelayResponse {
   const location = fieldValue(given, "location");
   const encoding = fieldValue(given, "content-encoding");
   const isHtml = /^\s*text\/html\s*(;|$)/i.test(fieldValue(given, "content-type") ?? "");
-  const isPage = isHtml && !location && status !== 206 && (encoding === undefined || encoding === "gzip");
-  const dropped = [...corsHeaders, "location", ...(isPage ? ["content-length", "content-encoding"] : [])];
+  const isPage =
+    isHtml && !location && status !== 206 && (encoding === undefined || encoding === "gzip");
+  const dropped = [
+    ...corsHeaders,
+    "location",
+    ...(isPage ? ["content-length", "content-encoding"] : []),
+  ];
   const headers = withoutFields(given, (name) => dropped.includes(name));
-  // Sandbox the page into an opaque origin. In the API server's origin, its scripts could call the API with the viewer's credentials.
-  headers.push("content-security-policy", "sandbox allow-scripts allow-forms allow-popups allow-modals allow-downloads");
+  // Sandbox the page into an opaque origin. In the API server's origin, its scripts could call the
+  // API with the viewer's credentials.
+  headers.push(
+    "content-security-policy",
+    "sandbox allow-scripts allow-forms allow-popups allow-modals allow-downloads",
+  );
   if (location) headers.push("location", rewriteLink(location, page));
-  if (!isPage || method === "HEAD" || status === 204 || status === 304) return { status, headers, body };
-  const plain = encoding ? body.pipeThrough(new DecompressionStream("gzip") as ReadableWritablePair<Uint8Array, Uint8Array>) : body;
+  if (!isPage || method === "HEAD" || status === 204 || status === 304)
+    return { status, headers, body };
+  const plain = encoding
+    ? body.pipeThrough(
+        new DecompressionStream("gzip") as ReadableWritablePair<Uint8Array, Uint8Array>,
+      )
+    : body;
   return { status, headers, body: plain.pipeThrough(linkRewriter(page)) };
 }
 
-/** Returns the headers to send to the proxy target. Accept-Encoding is limited to gzip, since HTML is decoded here to rewrite links. */
+/**
+ * Returns the headers to send to the proxy target. Accept-Encoding is limited to gzip, since HTML
+ * is decoded here to rewrite links.
+ */
 function proxiedHeaders(incoming: Incoming): HeaderList {
   const acceptsGzip = /(^|,)\s*gzip\s*(,|$)/i.test(incoming.header("accept-encoding") ?? "");
-  const kept = forwardedHeaders(incoming).filter(([name]) => name !== "accept-encoding" && name !== "x-forwarded-uri");
-  return [...kept, ...(acceptsGzip ? [["accept-encoding", "gzip"] as const] : []), ["x-forwarded-uri", splitTarget(incoming).rawPath]];
+  const kept = forwardedHeaders(incoming).filter(
+    ([name]) => name !== "accept-encoding" && name !== "x-forwarded-uri",
+  );
+  return [
+    ...kept,
+    ...(acceptsGzip ? [["accept-encoding", "gzip"] as const] : []),
+    ["x-forwarded-uri", splitTarget(incoming).rawPath],
+  ];
 }
 
 /** A request's path as it was sent, and its query with the "?". */
 function splitTarget({ target }: Incoming): { rawPath: string; query: string } {
   const at = target.indexOf("?");
-  return at < 0 ? { rawPath: target, query: "" } : { rawPath: target.slice(0, at), query: target.slice(at) };
+  return at < 0
+    ? { rawPath: target, query: "" }
+    : { rawPath: target.slice(0, at), query: target.slice(at) };
 }
 
 type Backend = Pick<KubeletLocation, "origin" | "node">;
@@ -103,7 +168,11 @@ export class ConnectHandler {
   readonly #isProxyableIp: (ip: string) => boolean;
 
   /** @param isProxyableIp whether the proxy may connect to a pod IP */
-  constructor(api: Api, kubelets: KubeletClient, isProxyableIp: (ip: string) => boolean = isGlobalUnicast) {
+  constructor(
+    api: Api,
+    kubelets: KubeletClient,
+    isProxyableIp: (ip: string) => boolean = isGlobalUnicast,
+  ) {
     this.#api = api;
     this.#kubelets = kubelets;
     this.#isProxyableIp = isProxyableIp;
@@ -112,8 +181,11 @@ export class ConnectHandler {
   /** Whether the target is a connect subresource. */
   handles(target: Target): boolean {
     if (target.group !== "" || !target.name || !target.subresource) return false;
-    if (target.subresource === "proxy") return ["nodes", "pods", "services"].includes(target.resource);
-    return target.resource === "pods" && (target.subresource === "log" || isStream(target.subresource));
+    if (target.subresource === "proxy")
+      return ["nodes", "pods", "services"].includes(target.resource);
+    return (
+      target.resource === "pods" && (target.subresource === "log" || isStream(target.subresource))
+    );
   }
 
   async handle(request: ConnectRequest): Promise<Response> {
@@ -126,7 +198,8 @@ export class ConnectHandler {
     if (isStream(target.subresource)) throw badRequest("Upgrade request required");
     const [pod, node] = [await this.#pod(target), await this.#nodeOf(target)];
     const headers = { "content-type": "text/plain", "cache-control": "no-cache, private" };
-    if (node && lacksKubelet(node)) return new Reply(200, headers, this.#simulatedLog(target, pod, query));
+    if (node && lacksKubelet(node))
+      return new Reply(200, headers, this.#simulatedLog(target, pod, query));
     const location = podLocation("log", pod, node, query);
     if (!location) return new Reply(204, { "cache-control": headers["cache-control"] });
     const response = await this.#kubelets.get(location, incoming.signal);
@@ -141,7 +214,10 @@ export class ConnectHandler {
     return simulatedLog(pod, container, options, this.#api.registry.now(), () => this.#pod(target));
   }
 
-  /** Proxies an upgraded connection to the kubelet or the proxy target. Throws on errors before the upgrade. */
+  /**
+   * Proxies an upgraded connection to the kubelet or the proxy target. Throws on errors before the
+   * upgrade.
+   */
   async upgrade(request: ConnectRequest): Promise<UpgradeReply> {
     const { context, target, query } = request;
     const kind = target.subresource;
@@ -164,14 +240,21 @@ export class ConnectHandler {
     const to = await this.#destination(request);
     // The backend must see the method that was authorized.
     const { method } = incoming;
-    if (method !== "GET" && method !== "POST") throw badRequest("an upgrade needs the method GET or POST");
+    if (method !== "GET" && method !== "POST")
+      throw badRequest("an upgrade needs the method GET or POST");
     return forwardUpgrade(incoming, { ...to, method });
   }
 
-  /** Rejects methods without a verb, such as lower-case ones, which a backend might treat as another method. */
+  /**
+   * Rejects methods without a verb, such as lower-case ones, which a backend might treat as another
+   * method.
+   */
   async #authorize({ incoming, context, target }: ConnectRequest): Promise<void> {
     // The empty verb matches only wildcard rules.
-    const verb = incoming.method === "OPTIONS" && target.subresource === "proxy" ? "" : verbs.get(incoming.method);
+    const verb =
+      incoming.method === "OPTIONS" && target.subresource === "proxy"
+        ? ""
+        : verbs.get(incoming.method);
     await this.#api.authorize(context, verb ?? "", target);
     if (verb === undefined) throw methodNotAllowed();
   }
@@ -179,9 +262,18 @@ export class ConnectHandler {
   /** Runs admission for a CONNECT operation. */
   async #admit({ context, target }: ConnectRequest, options: object): Promise<void> {
     const { resource: plural, subresource = "", name, namespace } = target;
-    const bodyKind = { group: "", version: "v1", kind: `${optionKindPrefixes[plural]}${optionKindSuffixes[subresource]}Options` };
+    const bodyKind = {
+      group: "",
+      version: "v1",
+      kind: `${optionKindPrefixes[plural]}${optionKindSuffixes[subresource]}Options`,
+    };
     const { registry } = this.#api;
-    const object = { kind: bodyKind.kind, apiVersion: "v1", ...options, metadata: { name, ...(namespace && { namespace }) } };
+    const object = {
+      kind: bodyKind.kind,
+      apiVersion: "v1",
+      ...options,
+      metadata: { name, ...(namespace && { namespace }) },
+    };
     await runAdmission(registry, {
       operation: "connect",
       resource: registry.resources.mustFind("", "v1", plural),
@@ -192,9 +284,20 @@ export class ConnectHandler {
     });
   }
 
-  async #isPodAddress({ ip, targetRef }: core.EndpointAddress, namespace: string): Promise<boolean> {
-    if (targetRef?.kind !== "Pod" || targetRef.namespace !== namespace || !targetRef.name || !this.#isProxyableIp(ip)) return false;
-    const pod = (await this.#find("pods", namespace, targetRef.name).catch(() => undefined)) as core.Pod | undefined;
+  async #isPodAddress(
+    { ip, targetRef }: core.EndpointAddress,
+    namespace: string,
+  ): Promise<boolean> {
+    if (
+      targetRef?.kind !== "Pod" ||
+      targetRef.namespace !== namespace ||
+      !targetRef.name ||
+      !this.#isProxyableIp(ip)
+    )
+      return false;
+    const pod = (await this.#find("pods", namespace, targetRef.name).catch(() => undefined)) as
+      | core.Pod
+      | undefined;
     return pod?.status?.podIPs?.some((p) => p.ip === ip) === true;
   }
 
@@ -224,30 +327,51 @@ export class ConnectHandler {
     const to = await this.#destination(request);
     const hosts = [incoming.header("host") ?? incoming.header(":authority") ?? "", to.authority];
     try {
-      return replyOf(await withContentType(rewriteResponse(await forwardRequest(incoming, to), { prefix, hosts }, incoming.method)));
+      return replyOf(
+        await withContentType(
+          rewriteResponse(await forwardRequest(incoming, to), { prefix, hosts }, incoming.method),
+        ),
+      );
     } catch (error) {
       if (error instanceof StatusError || incoming.signal.aborted) throw error;
       throw serviceUnavailable(`error trying to reach service: ${(error as Error).message}`);
     }
   }
 
-  /** Resolves the destination of a proxy request. `authority` is always the real backend's host, even if `origin` is a tunnel. */
-  async #destination({ incoming, target }: ConnectRequest): Promise<Omit<RelayRequest, "method"> & { authority: string }> {
+  /**
+   * Resolves the destination of a proxy request. `authority` is always the real backend's host,
+   * even if `origin` is a tunnel.
+   */
+  async #destination({
+    incoming,
+    target,
+  }: ConnectRequest): Promise<Omit<RelayRequest, "method"> & { authority: string }> {
     const path = `${target.proxyPath ?? "/"}${splitTarget(incoming).query}`;
     const kubelet = target.resource === "nodes" ? await this.#kubeletOf(target.name!) : undefined;
     const backend = kubelet ?? (await this.#originOf(target));
     const { url, tls } = kubelet
       ? await this.#kubelets.connectionInfo({ ...kubelet, path })
-      : { url: (await this.#routeThroughTunnel(backend)) + path, tls: { insecureSkipVerify: true } };
+      : {
+          url: (await this.#routeThroughTunnel(backend)) + path,
+          tls: { insecureSkipVerify: true },
+        };
     const { origin, pathname, search } = new URL(url);
-    return { origin, tls, authority: new URL(backend.origin).host, path: pathname + search, headers: proxiedHeaders(incoming) };
+    return {
+      origin,
+      tls,
+      authority: new URL(backend.origin).host,
+      path: pathname + search,
+      headers: proxiedHeaders(incoming),
+    };
   }
 
   #routeThroughTunnel({ node, origin }: Backend): Promise<string> {
     return this.#api.registry.resources.tunnels.route(node, origin);
   }
 
-  /** The address of a node's kubelet, or undefined if the request names another port of the node. */
+  /**
+   * The address of a node's kubelet, or undefined if the request names another port of the node.
+   */
   async #kubeletOf(text: string): Promise<Backend | undefined> {
     const { name, port } = proxyTarget(text);
     const origin = kubeletOrigin((await this.#find("nodes", undefined, name)) as core.Node);
@@ -258,14 +382,18 @@ export class ConnectHandler {
   async #originOf(target: Target): Promise<Backend> {
     const { scheme, name, port } = proxyTarget(target.name!);
     if (target.resource === "nodes") {
-      const { hostname } = new URL(kubeletOrigin((await this.#find("nodes", undefined, name)) as core.Node));
+      const { hostname } = new URL(
+        kubeletOrigin((await this.#find("nodes", undefined, name)) as core.Node),
+      );
       const ip = hostname.replace(/^\[|\]$/g, "");
-      if (!/^\d{1,5}$/.test(port) || !this.#isProxyableIp(ip)) throw badRequest("address not allowed");
+      if (!/^\d{1,5}$/.test(port) || !this.#isProxyableIp(ip))
+        throw badRequest("address not allowed");
       return { origin: originOf(scheme, ip, port), node: name };
     }
     if (target.resource === "pods") {
       // A non-numeric port could inject another host.
-      if (!/^\d{0,5}$/.test(port)) throw badRequest(`invalid pod request ${JSON.stringify(target.name)}`);
+      if (!/^\d{0,5}$/.test(port))
+        throw badRequest(`invalid pod request ${JSON.stringify(target.name)}`);
       const pod = (await this.#find("pods", target.namespace, name)) as core.Pod;
       const ip = pod.status?.podIP ?? "";
       if (!this.#isProxyableIp(ip)) throw badRequest("address not allowed");
@@ -279,24 +407,39 @@ export class ConnectHandler {
       : ports.length === 1
         ? ports[0]
         : ports.find((p) => !p.name);
-    if (!servicePort) throw serviceUnavailable(`no service port ${JSON.stringify(port)} found for service ${JSON.stringify(name)}`);
+    if (!servicePort)
+      throw serviceUnavailable(
+        `no service port ${JSON.stringify(port)} found for service ${JSON.stringify(name)}`,
+      );
     for (const subset of await this.#subsetsOf(service)) {
       const to = subset.ports?.find((p) => (p.name ?? "") === (servicePort.name ?? ""));
       if (!to) continue;
-      // Users can put any address in an endpoint, so proxy only to addresses that belong to a pod in this namespace.
-      const pods = await Promise.all((subset.addresses ?? []).map((a) => this.#isPodAddress(a, target.namespace!)));
+      // Users can put any address in an endpoint, so proxy only to addresses that belong to a pod
+      // in this namespace.
+      const pods = await Promise.all(
+        (subset.addresses ?? []).map((a) => this.#isPodAddress(a, target.namespace!)),
+      );
       const usable = (subset.addresses ?? []).filter((_, i) => pods[i]);
       const chosen = usable[Math.floor(Math.random() * usable.length)];
-      if (chosen) return { origin: originOf(scheme, chosen.ip, String(to.port)), node: chosen.nodeName };
+      if (chosen)
+        return { origin: originOf(scheme, chosen.ip, String(to.port)), node: chosen.nodeName };
     }
     throw serviceUnavailable(`no endpoints available for service ${JSON.stringify(name)}`);
   }
 
-  /** The ready addresses of a Service. From 1.37 on they come from its EndpointSlices, those of its primary IP family first. */
-  async #subsetsOf({ metadata: { namespace = "", name = "" }, spec }: core.Service): Promise<readonly core.EndpointSubset[]> {
+  /**
+   * The ready addresses of a Service. From 1.37 on they come from its EndpointSlices, those of its
+   * primary IP family first.
+   */
+  async #subsetsOf({
+    metadata: { namespace = "", name = "" },
+    spec,
+  }: core.Service): Promise<readonly core.EndpointSubset[]> {
     const { gates, resources } = this.#api.registry;
-    if (!gates.has("ServiceProxyEndpointSlices")) return ((await this.#find("endpoints", namespace, name)) as core.Endpoints).subsets ?? [];
-    const rank = ({ addressType }: discovery.EndpointSlice) => (addressType === spec.ipFamilies?.[0] ? 0 : 1);
+    if (!gates.has("ServiceProxyEndpointSlices"))
+      return ((await this.#find("endpoints", namespace, name)) as core.Endpoints).subsets ?? [];
+    const rank = ({ addressType }: discovery.EndpointSlice) =>
+      addressType === spec.ipFamilies?.[0] ? 0 : 1;
     return resources
       .mustFind("discovery.k8s.io", "v1", "endpointslices")
       .watchCache.inNamespace(namespace)
@@ -307,7 +450,11 @@ export class ConnectHandler {
         ports: (ports ?? []).flatMap(({ name, port }) => (port ? [{ name, port }] : [])),
         addresses: (endpoints ?? [])
           .filter(({ conditions }) => conditions?.ready !== false)
-          .map(({ addresses, nodeName, targetRef }) => ({ ip: addresses[0]!, nodeName, targetRef })),
+          .map(({ addresses, nodeName, targetRef }) => ({
+            ip: addresses[0]!,
+            nodeName,
+            targetRef,
+          })),
       }));
   }
 }

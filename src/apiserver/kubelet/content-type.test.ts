@@ -9,9 +9,16 @@ test.each<[body: string, given: string[], type: string | undefined]>([
   ["<html>", ["content-type", "a/b"], "a/b"],
   ["", [], undefined],
 ])("a proxied %j with the headers %j has the type %s", async (text, given, type) => {
-  const sent = { status: 200, headers: ["content-length", String(text.length), ...given], body: new Blob([text]).stream() };
+  const sent = {
+    status: 200,
+    headers: ["content-length", String(text.length), ...given],
+    body: new Blob([text]).stream(),
+  };
   const { headers, body } = await withContentType(sent);
-  expect([fieldValue(headers, "content-type"), await new Response(body).text()]).toEqual([type, text]);
+  expect([fieldValue(headers, "content-type"), await new Response(body).text()]).toEqual([
+    type,
+    text,
+  ]);
 });
 
 test("the headers of a silent stream are not held back", async () => {

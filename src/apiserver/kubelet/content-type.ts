@@ -1,4 +1,5 @@
-// Go's HTTP server adds a Content-Type to a response without one (net/http.DetectContentType), and some clients need it.
+// Go's HTTP server adds a Content-Type to a response without one (net/http.DetectContentType), and
+// some clients need it.
 
 import { Buffer } from "../../platform/buffer.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
@@ -6,7 +7,10 @@ import { fieldValue } from "../../rpc/model/fields.ts";
 import type { RelayResponse } from "../../rpc/proxy/relay.ts";
 
 const SNIFFED_BYTES = 512;
-/** How long to wait for the first body chunk before sending the headers anyway, in milliseconds. Matches upstream's proxy. */
+/**
+ * How long to wait for the first body chunk before sending the headers anyway, in milliseconds.
+ * Matches upstream's proxy.
+ */
 const FLUSH_INTERVAL = 200;
 
 /** The common signatures of https://mimesniff.spec.whatwg.org, matched against Latin-1 text. */
@@ -28,15 +32,20 @@ const isBinary = (byte: number): boolean => byte < 32 && ![9, 10, 12, 13, 27].in
 function detect(chunk: Uint8Array): string {
   const start = Buffer.from(chunk.subarray(0, SNIFFED_BYTES));
   const known = signatures.find(([pattern]) => pattern.test(start.toString("latin1")));
-  return known?.[1] ?? (start.some(isBinary) ? "application/octet-stream" : "text/plain; charset=utf-8");
+  return (
+    known?.[1] ?? (start.some(isBinary) ? "application/octet-stream" : "text/plain; charset=utf-8")
+  );
 }
 
 export async function withContentType(response: RelayResponse): Promise<RelayResponse> {
   const { status, headers } = response;
-  if (fieldValue(headers, "content-type") !== undefined || fieldValue(headers, "content-encoding")) return response;
+  if (fieldValue(headers, "content-type") !== undefined || fieldValue(headers, "content-encoding"))
+    return response;
   const reader = response.body.getReader();
   let peeked: ReturnType<typeof reader.read> | undefined = reader.read();
-  const first = await (fieldValue(headers, "content-length") ? peeked : waitAtMost(peeked, FLUSH_INTERVAL));
+  const first = await (fieldValue(headers, "content-length")
+    ? peeked
+    : waitAtMost(peeked, FLUSH_INTERVAL));
   const body = new ReadableStream<Uint8Array>({
     async pull(out) {
       const { done, value } = await (peeked ?? reader.read());
@@ -46,5 +55,9 @@ export async function withContentType(response: RelayResponse): Promise<RelayRes
     },
     cancel: (reason) => reader.cancel(reason),
   });
-  return { status, headers: first?.value ? [...headers, "content-type", detect(first.value)] : headers, body };
+  return {
+    status,
+    headers: first?.value ? [...headers, "content-type", detect(first.value)] : headers,
+    body,
+  };
 }

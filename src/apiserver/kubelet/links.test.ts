@@ -1,7 +1,10 @@
 import { expect, test } from "bun:test";
 import { rewriteHtmlLinks, rewriteLink } from "./links.ts";
 
-const page = { prefix: "/api/v1/namespaces/default/pods/web/proxy", hosts: ["10.0.0.5:80", "localhost:8001"] };
+const page = {
+  prefix: "/api/v1/namespaces/default/pods/web/proxy",
+  hosts: ["10.0.0.5:80", "localhost:8001"],
+};
 
 test("links to the page's host lead through the proxy, and no others", () => {
   const rows: [link: string, expected: string][] = [

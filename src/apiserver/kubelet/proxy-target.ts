@@ -1,7 +1,14 @@
 import { contains, parseAddress, parseNetwork, unmapIPv4 } from "../../api/rules/ip.ts";
 
-/** Parses the name in a proxy path: "web", "web:8080", "https:web:https" (apimachinery's SplitSchemeNamePort). */
-export function proxyTarget(text: string): { scheme: "http" | "https"; name: string; port: string } {
+/**
+ * Parses the name in a proxy path: "web", "web:8080", "https:web:https" (apimachinery's
+ * SplitSchemeNamePort).
+ */
+export function proxyTarget(text: string): {
+  scheme: "http" | "https";
+  name: string;
+  port: string;
+} {
   const parts = text.split(":");
   if (parts.length === 3 && (parts[0] === "http" || parts[0] === "https" || parts[0] === ""))
     return { scheme: parts[0] || "http", name: parts[1]!, port: parts[2]! };
@@ -9,7 +16,8 @@ export function proxyTarget(text: string): { scheme: "http" | "https"; name: str
 }
 
 /** "http://10.0.0.5:8080" */
-export const originOf = (scheme: string, ip: string, port: string): string => `${scheme}://${ip.includes(":") ? `[${ip}]` : ip}:${port}`;
+export const originOf = (scheme: string, ip: string, port: string): string =>
+  `${scheme}://${ip.includes(":") ? `[${ip}]` : ip}:${port}`;
 
 const nonUnicastNetworks = [
   "0.0.0.0/32",
@@ -26,5 +34,8 @@ const nonUnicastNetworks = [
 /** Like Go's IP.IsGlobalUnicast, which excludes loopback, link-local and multicast addresses. */
 export function isGlobalUnicast(ip: string): boolean {
   const address = parseAddress(ip);
-  return address !== undefined && !nonUnicastNetworks.some((network) => contains(network, unmapIPv4(address)));
+  return (
+    address !== undefined &&
+    !nonUnicastNetworks.some((network) => contains(network, unmapIPv4(address)))
+  );
 }

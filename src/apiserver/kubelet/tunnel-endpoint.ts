@@ -12,7 +12,10 @@ import type { Resources } from "../registry/registry.ts";
 import { kubeletOrigin } from "./location.ts";
 import { isGlobalUnicast } from "./proxy-target.ts";
 
-/** Returns the agent's node name. It comes from the client certificate, so a node cannot intercept another node's traffic. */
+/**
+ * Returns the agent's node name. It comes from the client certificate, so a node cannot intercept
+ * another node's traffic.
+ */
 function nodeOf(user: UserInfo): string {
   const node = nodeNameOfAgent(user);
   if (!node) throw badRequest("only the agent of a node can use its tunnel");
@@ -22,7 +25,9 @@ function nodeOf(user: UserInfo): string {
 export function acceptTunnel({ tunnels }: Resources, user: UserInfo): UpgradeReply {
   const node = nodeOf(user);
   return new UpgradeReply(async ({ socket, head }) => {
-    socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${TUNNEL_PROTOCOL}\r\n\r\n`);
+    socket.write(
+      `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${TUNNEL_PROTOCOL}\r\n\r\n`,
+    );
     tunnels.accept(node, new NodeChannel(socket, head));
   });
 }
@@ -30,7 +35,9 @@ export function acceptTunnel({ tunnels }: Resources, user: UserInfo): UpgradeRep
 /** Answers whether this server reaches the node's kubelet without the tunnel. */
 export async function checkKubelet(resources: Resources, user: UserInfo): Promise<Reply> {
   const name = nodeOf(user);
-  const node = resources.mustFind("", "v1", "nodes").watchCache.get(name)?.object as core.Node | undefined;
+  const node = resources.mustFind("", "v1", "nodes").watchCache.get(name)?.object as
+    | core.Node
+    | undefined;
   if (!node) throw notFound({ resource: "nodes" }, name);
   const url = new URL(kubeletOrigin(node));
   const { hostname } = url;

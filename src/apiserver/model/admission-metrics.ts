@@ -52,7 +52,10 @@ export class AdmissionMetrics {
     "Latency in seconds of each admission webhook.",
     [...bounds, 10, 25],
   );
-  readonly #calls = this.#set.counter("apiserver_admission_webhook_request_total", "Calls of each admission webhook, by status code.");
+  readonly #calls = this.#set.counter(
+    "apiserver_admission_webhook_request_total",
+    "Calls of each admission webhook, by status code.",
+  );
   readonly #rejections = this.#set.counter(
     "apiserver_admission_webhook_rejection_count",
     "Requests that an admission webhook denied, or that failed with it.",
@@ -80,7 +83,8 @@ export class AdmissionMetrics {
         rejected: String(isRejected),
         type,
       });
-    // This runs for every plugin on every write, so cache the series to avoid formatting the labels each time.
+    // This runs for every plugin on every write, so cache the series to avoid formatting the labels
+    // each time.
     const admitted: Record<string, Series> = {};
     return (seconds, operation, isRejected) => {
       if (isRejected) return seriesOf(operation, true).observe(seconds);

@@ -18,12 +18,15 @@ export interface ReloadOptions {
   readonly clock?: Clock;
 }
 
-export const readConfigText = async (path: string): Promise<string> => decodeText(await readFile(path));
+export const readConfigText = async (path: string): Promise<string> =>
+  decodeText(await readFile(path));
 
 /**
- * Polls a configuration file, and calls `apply` when its contents change. Returns a function that stops polling.
+ * Polls a configuration file, and calls `apply` when its contents change. Returns a function that
+ * stops polling.
  * @param loaded the file contents that are currently applied
- * @param apply applies new contents. On failure it must reject and leave the current configuration unchanged.
+ * @param apply applies new contents. On failure it must reject and leave the current configuration
+ *   unchanged.
  */
 export function reloadOnChange(
   kind: "encryption" | "authentication" | "authorization",
@@ -33,7 +36,10 @@ export function reloadOnChange(
   apply: (text: string) => Promise<void>,
 ): () => void {
   const name = `apiserver_${kind}_config_controller_automatic_reload`;
-  const reloads = metrics.counter(`${name}s_total`, `Number of automatic reloads of the ${kind} configuration, by status.`);
+  const reloads = metrics.counter(
+    `${name}s_total`,
+    `Number of automatic reloads of the ${kind} configuration, by status.`,
+  );
   const times = metrics.gauge(
     `${name}_last_timestamp_seconds`,
     `Time of the last automatic reload of the ${kind} configuration, by status.`,
@@ -46,7 +52,8 @@ export function reloadOnChange(
   const poll = async (): Promise<void> => {
     const read = await readConfigText(path).catch((error: Error) => error);
     const text = String(read);
-    // A partially written file can still be valid, so wait until two consecutive reads return the same contents.
+    // A partially written file can still be valid, so wait until two consecutive reads return the
+    // same contents.
     if (text !== previous) {
       [previous, retryAt] = [text, 0];
       return;
@@ -61,7 +68,9 @@ export function reloadOnChange(
     } catch (error) {
       retryAt = clock.elapsed() + RETRY_INTERVAL;
       record("failure");
-      log.error(`Failed to reload ${kind} config; keeping the previous configuration`, error, { path });
+      log.error(`Failed to reload ${kind} config; keeping the previous configuration`, error, {
+        path,
+      });
     }
   };
   return startPolling(() => interval, poll);

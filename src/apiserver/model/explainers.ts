@@ -1,4 +1,5 @@
-// Explanations of scheduling and network policy decisions. The implementations are injected by src/cluster/model/explainers.ts.
+// Explanations of scheduling and network policy decisions. The implementations are injected by
+// src/cluster/model/explainers.ts.
 import type { Pod } from "../../api/gen/core/v1.ts";
 import type { Connection } from "../../api/rules/connection.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -21,8 +22,13 @@ export interface SchedulingExplanation {
   }[];
 }
 
-/** Explainers read through the transport, with the caller's permissions, and throw its StatusErrors. */
+/**
+ * Explainers read through the transport, with the caller's permissions, and throw its StatusErrors.
+ */
 export interface Explainers {
   scheduling(api: ApiTransport, pod: Pod): Promise<SchedulingExplanation>;
-  reachability(api: ApiTransport, connection: Connection): Promise<{ allowed: boolean; egress: string; ingress: string }>;
+  reachability(
+    api: ApiTransport,
+    connection: Connection,
+  ): Promise<{ allowed: boolean; egress: string; ingress: string }>;
 }

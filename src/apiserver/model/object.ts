@@ -13,7 +13,10 @@ export type MutableObject = ApiObject;
 /** A stored object: frozen. */
 export type Stored = Readonly<ApiObject>;
 
-/** The argument of a strategy's `authorizeWrite` check, which describes a write that is about to be stored. */
+/**
+ * The argument of a strategy's `authorizeWrite` check, which describes a write that is about to be
+ * stored.
+ */
 export interface GuardedWrite<T = ApiObject> {
   readonly object: T;
   /** The stored object. It is absent on create. */

@@ -1,6 +1,6 @@
 /**
- * Calls `poll` repeatedly, with a pause before each call, and without keeping the process alive. Returns a function
- * that stops polling, even during a call.
+ * Calls `poll` repeatedly, with a pause before each call, and without keeping the process alive.
+ * Returns a function that stops polling, even during a call.
  * @param getInterval milliseconds
  */
 export function startPolling(getInterval: () => number, poll: () => Promise<void>): () => void {

@@ -16,16 +16,25 @@ export const CREDENTIAL_ID_KEY = "authentication.kubernetes.io/credential-id";
 
 export const anonymous: UserInfo = { name: "system:anonymous", groups: ["system:unauthenticated"] };
 
-/** Maps an impersonated user to the authenticated user's name. This is not a field of UserInfo, because that is sent to webhooks. */
+/**
+ * Maps an impersonated user to the authenticated user's name. This is not a field of UserInfo,
+ * because that is sent to webhooks.
+ */
 export const impersonators: WeakMap<UserInfo, string> = new WeakMap();
 
 /** The server's own identity. */
-export const loopbackUser: UserInfo = { name: "system:apiserver", groups: ["system:masters", "system:authenticated"] };
+export const loopbackUser: UserInfo = {
+  name: "system:apiserver",
+  groups: ["system:masters", "system:authenticated"],
+};
 
 export interface RequestContext {
   readonly user: UserInfo;
   readonly dryRun?: boolean;
-  /** Skips admission, because it already ran for the enclosing request, such as the eviction that deletes a pod. */
+  /**
+   * Skips admission, because it already ran for the enclosing request, such as the eviction that
+   * deletes a pod.
+   */
   readonly skipAdmission?: boolean;
   /** Owner of the fields that a write sets; by default the first part of the user agent. */
   readonly fieldManager?: string;
@@ -34,7 +43,10 @@ export interface RequestContext {
   readonly force?: boolean;
   /** Set if the request is audited. */
   readonly audit?: AuditContext | undefined;
-  /** Called when the request resumes after an await, so that the stall monitor can attribute an event loop stall to it. */
+  /**
+   * Called when the request resumes after an await, so that the stall monitor can attribute an
+   * event loop stall to it.
+   */
   readonly markActive?: (() => void) | undefined;
   readonly waitTracker?: WaitTracker;
   /** Adds a `Warning` header to the response. */
@@ -64,12 +76,18 @@ export interface Decision {
   allowed: boolean;
   /** An explicit denial, which skips later authorizers. */
   denied?: boolean;
-  /** Why an authorizer could not decide. Unless another one allows the request, it gets 500 rather than 403. */
+  /**
+   * Why an authorizer could not decide. Unless another one allows the request, it gets 500 rather
+   * than 403.
+   */
   error?: string;
   reason: string;
 }
 
-/** Checks a request against the authorizer chain. Returns a promise only if an authorization webhook has to be called. */
+/**
+ * Checks a request against the authorizer chain. Returns a promise only if an authorization webhook
+ * has to be called.
+ */
 export type AuthorizationCheck = (attributes: Attributes) => boolean | Promise<boolean>;
 
 /** A request that the authorizer has allowed. */

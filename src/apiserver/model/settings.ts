@@ -1,6 +1,14 @@
 // kube-apiserver's settings, with upstream's defaults.
 import { controlPlaneGatesOption, kubernetesVersion } from "../../api/features/option.ts";
-import { bool, choice, duration, integer, lenient, list, type Option } from "../../api/options/option.ts";
+import {
+  bool,
+  choice,
+  duration,
+  integer,
+  lenient,
+  list,
+  type Option,
+} from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { tlsOptions } from "../../api/options/tls.ts";
 import { runtimeConfig } from "./runtime-config.ts";
@@ -17,7 +25,8 @@ const portRange: Option<{ from: number; to: number }> = {
     const m = /^(\d+)([-+])(\d+)$/.exec(s);
     const from = Number(m?.[1]);
     const to = m?.[2] === "+" ? from + Number(m[3]) : Number(m?.[3]);
-    if (!m || from < 1 || to > 65_535 || to < from) throw new Error('must be a range of ports such as "30000-32767"');
+    if (!m || from < 1 || to > 65_535 || to < from)
+      throw new Error('must be a range of ports such as "30000-32767"');
     return { from, to };
   },
 };
@@ -28,7 +37,8 @@ const goawayChance: Option<number> = {
   help: "fraction of HTTP/2 requests, up to 0.02, that get a GOAWAY so that clients reconnect through a load balancer; 0 disables it",
   parse: (s) => {
     const n = Number(s);
-    if (s.trim() === "" || !(n >= 0 && n <= 0.02)) throw new Error("must be a number from 0 to 0.02");
+    if (s.trim() === "" || !(n >= 0 && n <= 0.02))
+      throw new Error("must be a number from 0 to 0.02");
     return n;
   },
 };
@@ -47,7 +57,8 @@ const authorizationModes: Option<readonly AuthorizationMode[]> = {
     return given.map((name, i) => {
       const mode = modes.find((m) => m === name);
       if (!mode) throw new Error(`${JSON.stringify(name)} must be one of ${modes.join(", ")}`);
-      if (given.indexOf(name) < i) throw new Error(`${JSON.stringify(name)} is specified more than once`);
+      if (given.indexOf(name) < i)
+        throw new Error(`${JSON.stringify(name)} is specified more than once`);
       return mode;
     });
   },
@@ -56,7 +67,11 @@ const authorizationModes: Option<readonly AuthorizationMode[]> = {
 const requestTimeout = duration(60_000, "timeout of requests other than watches, logs and streams");
 
 const hstsDirectives: Option<readonly string[]> = {
-  ...list("DIRECTIVES", [], "directives of a Strict-Transport-Security header, such as max-age=31536000,includeSubDomains"),
+  ...list(
+    "DIRECTIVES",
+    [],
+    "directives of a Strict-Transport-Security header, such as max-age=31536000,includeSubDomains",
+  ),
   parse(s) {
     const directives = s.split(",");
     if (!directives.every((d) => /^(max-age=\d+|includeSubDomains|preload)$/.test(d)))
@@ -66,10 +81,14 @@ const hstsDirectives: Option<readonly string[]> = {
 };
 
 const tokenLifetime: Option<number> = {
-  ...duration(0, "maximum lifetime of a requested service account token, at least 10m; 0 for no limit"),
+  ...duration(
+    0,
+    "maximum lifetime of a requested service account token, at least 10m; 0 for no limit",
+  ),
   parse(s) {
     const ms = duration(0, "").parse(s);
-    if (ms > 0 && ms < 600_000) throw new Error("must be at least 10m, the shortest lifetime of a token");
+    if (ms > 0 && ms < 600_000)
+      throw new Error("must be at least 10m, the shortest lifetime of a token");
     return ms;
   },
 };
@@ -83,8 +102,14 @@ export const apiServerOptions = {
     "etcd-compaction-interval",
     duration(300_000, "interval between etcd compactions; 0 disables compaction by this server"),
   ),
-  healthcheckTimeout: withFlag("etcd-healthcheck-timeout", duration(2_000, "timeout of the etcd check in /livez and /healthz")),
-  readycheckTimeout: withFlag("etcd-readycheck-timeout", duration(2_000, "timeout of the etcd check in /readyz")),
+  healthcheckTimeout: withFlag(
+    "etcd-healthcheck-timeout",
+    duration(2_000, "timeout of the etcd check in /livez and /healthz"),
+  ),
+  readycheckTimeout: withFlag(
+    "etcd-readycheck-timeout",
+    duration(2_000, "timeout of the etcd check in /readyz"),
+  ),
   countPeriod: withFlag(
     "etcd-count-metric-poll-period",
     duration(60_000, "maximum age of the object counts in /metrics; 0 disables the counts"),
@@ -95,7 +120,12 @@ export const apiServerOptions = {
   ),
   leaseReuse: withFlag(
     "lease-reuse-duration-seconds",
-    integer("N", 60, "seconds for which an etcd lease is reused for objects with a TTL", [0, 86_400]),
+    integer(
+      "N",
+      60,
+      "seconds for which an etcd lease is reused for objects with a TTL",
+      [0, 86_400],
+    ),
   ),
   endpointReconciler: withFlag(
     "endpoint-reconciler-type",
@@ -108,15 +138,28 @@ export const apiServerOptions = {
   nodePorts: withFlag("service-node-port-range", portRange),
   notReadyToleration: withFlag(
     "default-not-ready-toleration-seconds",
-    integer("N", 300, "tolerationSeconds for the not-ready:NoExecute taint, added to pods that have no such toleration", [0, 2 ** 31]),
+    integer(
+      "N",
+      300,
+      "tolerationSeconds for the not-ready:NoExecute taint, added to pods that have no such toleration",
+      [0, 2 ** 31],
+    ),
   ),
   unreachableToleration: withFlag(
     "default-unreachable-toleration-seconds",
-    integer("N", 300, "tolerationSeconds for the unreachable:NoExecute taint, added to pods that have no such toleration", [0, 2 ** 31]),
+    integer(
+      "N",
+      300,
+      "tolerationSeconds for the unreachable:NoExecute taint, added to pods that have no such toleration",
+      [0, 2 ** 31],
+    ),
   ),
   fairness: withFlag(
     "enable-priority-and-fairness",
-    bool(true, "enable API Priority and Fairness, configured by FlowSchemas and PriorityLevelConfigurations"),
+    bool(
+      true,
+      "enable API Priority and Fairness, configured by FlowSchemas and PriorityLevelConfigurations",
+    ),
   ),
   maxRequestsInFlight: withFlag(
     "max-requests-inflight",
@@ -128,20 +171,40 @@ export const apiServerOptions = {
   ),
   maxStreams: withFlag(
     "http2-max-streams-per-connection",
-    integer("N", 0, "maximum number of concurrent streams per HTTP/2 connection; 0 means 100", [0, 1_000_000]),
+    integer(
+      "N",
+      0,
+      "maximum number of concurrent streams per HTTP/2 connection; 0 means 100",
+      [0, 1_000_000],
+    ),
   ),
   goawayChance,
-  corsAllowedOrigins: list("REGEXPS", [], "origins whose pages may call the REST and gRPC-Web APIs, such as ^http://localhost:5173$"),
+  corsAllowedOrigins: list(
+    "REGEXPS",
+    [],
+    "origins whose pages may call the REST and gRPC-Web APIs, such as ^http://localhost:5173$",
+  ),
   ...tlsOptions,
   strictTransportSecurityDirectives: lenient(hstsDirectives),
   serviceAccountMaxTokenExpiration: lenient(tokenLifetime),
   eventTtl: lenient(duration(3_600_000, "how long to keep Events; 0 keeps them forever")),
   minRequestTimeout: lenient(
-    integer("SECONDS", 1800, "a watch without a timeout ends after one to two times this many seconds", [1, 1_000_000]),
+    integer(
+      "SECONDS",
+      1800,
+      "a watch without a timeout ends after one to two times this many seconds",
+      [1, 1_000_000],
+    ),
   ),
-  grpcExecThroughProxy: bool(false, "allow the gRPC methods Pods/Run and Pods/Exec through an HTTP proxy, such as kubectl proxy"),
+  grpcExecThroughProxy: bool(
+    false,
+    "allow the gRPC methods Pods/Run and Pods/Exec through an HTTP proxy, such as kubectl proxy",
+  ),
   /** As upstream, 0 selects the default. */
-  requestTimeout: { ...requestTimeout, parse: (s: string) => requestTimeout.parse(s) || requestTimeout.fallback },
+  requestTimeout: {
+    ...requestTimeout,
+    parse: (s: string) => requestTimeout.parse(s) || requestTimeout.fallback,
+  },
   shutdownDelay: withFlag(
     "shutdown-delay-duration",
     duration(0, "how long to keep serving after a termination signal, while /readyz fails"),

@@ -1,5 +1,6 @@
-// Manages the reverse tunnels that nodes keep open to this server (rpc/tunnel.ts). Each tunneled address is exposed on
-// a local loopback port, because `fetch` cannot be given an existing socket. TLS stays end to end.
+// Manages the reverse tunnels that nodes keep open to this server (rpc/tunnel.ts). Each tunneled
+// address is exposed on a local loopback port, because `fetch` cannot be given an existing socket.
+// TLS stays end to end.
 import type { AddressInfo, Server, Socket } from "node:net";
 import { logger } from "../../platform/log.ts";
 import { createTcpServer } from "../../platform/node-streams.ts";
@@ -14,7 +15,9 @@ const log = logger("kube-apiserver");
 const MAX_IDLE = 16;
 /** How long to wait for a node to connect to the target, in milliseconds. */
 const CONNECT_TIMEOUT = 5000;
-/** How long to wait for a node to open a new tunnel connection when none is idle, in milliseconds. */
+/**
+ * How long to wait for a node to open a new tunnel connection when none is idle, in milliseconds.
+ */
 const REFILL_TIMEOUT = 10_000;
 /** Milliseconds after which an unused port on loopback is closed. */
 const FORWARDER_LIFETIME = 600_000;
@@ -24,7 +27,10 @@ class NodePool {
   readonly #waiting: ((end: TunnelEnd | undefined) => void)[] = [];
   #lastResponseAt = Number.NEGATIVE_INFINITY;
 
-  /** Whether the node has a tunnel. Stays true briefly after a burst has used all idle connections, while the node opens new ones. */
+  /**
+   * Whether the node has a tunnel. Stays true briefly after a burst has used all idle connections,
+   * while the node opens new ones.
+   */
   get isOpen(): boolean {
     return this.#idle.length > 0 || performance.now() - this.#lastResponseAt < REFILL_TIMEOUT;
   }
@@ -40,14 +46,18 @@ class NodePool {
     end.start();
   }
 
-  /** Splices the client to the target, which is "HOST PORT". Resolves with an error message if that fails. */
+  /**
+   * Splices the client to the target, which is "HOST PORT". Resolves with an error message if that
+   * fails.
+   */
   async connect(client: Socket, target: string): Promise<string | undefined> {
     for (let end = await this.#acquire(); end && !client.destroyed; end = await this.#acquire()) {
       const answer = await this.#request(end, client, target);
       if (answer !== undefined) this.#lastResponseAt = performance.now();
       if (answer === CONNECTED) return undefined;
       end.close();
-      // An error from the node is final. No response means that this idle connection was dead, so try the next one.
+      // An error from the node is final. No response means that this idle connection was dead, so
+      // try the next one.
       if (answer !== undefined) return answer;
     }
     return "the node has no connection to this API server";
@@ -103,7 +113,10 @@ export class NodeTunnels {
     this.#pools.get(node)!.add(channel);
   }
 
-  /** Returns the origin to dial in order to reach `origin`: a loopback forwarder if the node has a tunnel, otherwise `origin` itself. */
+  /**
+   * Returns the origin to dial in order to reach `origin`: a loopback forwarder if the node has a
+   * tunnel, otherwise `origin` itself.
+   */
   async route(node: string | undefined, origin: string): Promise<string> {
     const pool = node === undefined ? undefined : this.#pools.get(node);
     if (!pool?.isOpen) return origin;
@@ -129,10 +142,16 @@ export class NodeTunnels {
       client.destroy();
     });
     const port = new Promise<number>((resolve, reject) => {
-      server.on("error", reject).listen(0, "127.0.0.1", () => resolve((server.address() as AddressInfo).port));
+      server
+        .on("error", reject)
+        .listen(0, "127.0.0.1", () => resolve((server.address() as AddressInfo).port));
     });
     port.catch(() => this.#closeForwarder(key));
-    const forwarder = { server, port, expiry: setTimeout(() => this.#closeForwarder(key), FORWARDER_LIFETIME).unref?.() };
+    const forwarder = {
+      server,
+      port,
+      expiry: setTimeout(() => this.#closeForwarder(key), FORWARDER_LIFETIME).unref?.(),
+    };
     this.#forwarders.set(key, forwarder);
     return forwarder;
   }

@@ -1,4 +1,7 @@
-/** The time that a request spends in admission webhooks and queues, which the API server's latency SLI leaves out. */
+/**
+ * The time that a request spends in admission webhooks and queues, which the API server's latency
+ * SLI leaves out.
+ */
 export class WaitTracker {
   seconds = 0;
 

@@ -10,7 +10,10 @@ import { Buffer, isUtf8 } from "../../platform/buffer.ts";
 import { taskThread } from "./thread.ts";
 import { isLargeBody } from "./weight.ts";
 
-/** YAML up to this size takes a few milliseconds, so it stays on the main thread. YAML is 100 times slower than other codecs. */
+/**
+ * YAML up to this size takes a few milliseconds, so it stays on the main thread. YAML is 100 times
+ * slower than other codecs.
+ */
 const INLINE_YAML_BYTES = 4 * 1024;
 
 const strict = { strict: true } as const;
@@ -33,11 +36,17 @@ async function toYaml(json: Uint8Array): Promise<Uint8Array> {
 export const codecTasks = { parse, toYaml };
 
 /** A call of one of {@link codecTasks}. */
-export type CodecMessage = { readonly codec: "parse"; args: Parameters<typeof parse> } | { readonly codec: "toYaml"; args: [Uint8Array] };
+export type CodecMessage =
+  | { readonly codec: "parse"; args: Parameters<typeof parse> }
+  | { readonly codec: "toYaml"; args: [Uint8Array] };
 
-const inWorker = <T>(user: string, message: CodecMessage): Promise<T> => taskThread.run(user, () => message) as Promise<T>;
+const inWorker = <T>(user: string, message: CodecMessage): Promise<T> =>
+  taskThread.run(user, () => message) as Promise<T>;
 
-/** Tries to parse a YAML body as JSON, which is much faster. client-go sends server-side apply patches as JSON. */
+/**
+ * Tries to parse a YAML body as JSON, which is much faster. client-go sends server-side apply
+ * patches as JSON.
+ */
 function asPlainJson(bytes: Uint8Array): DecodedObject | undefined {
   try {
     const parsed = isUtf8(bytes) ? jsonSerializer.decodeObject(bytes, strict) : undefined;
@@ -52,14 +61,24 @@ function asPlainJson(bytes: Uint8Array): DecodedObject | undefined {
  * The value of a request body. Throws 400 with the parser's message.
  * @param user the requesting user's name; the worker thread has one task queue per user
  */
-export async function parseBody(bytes: Uint8Array, format: Format, user: string): Promise<DecodedObject> {
-  if (format === "yaml" ? bytes.length <= INLINE_YAML_BYTES : !isLargeBody(bytes)) return parse(bytes, format);
+export async function parseBody(
+  bytes: Uint8Array,
+  format: Format,
+  user: string,
+): Promise<DecodedObject> {
+  if (format === "yaml" ? bytes.length <= INLINE_YAML_BYTES : !isLargeBody(bytes))
+    return parse(bytes, format);
   const json = format === "yaml" && !isLargeBody(bytes) ? asPlainJson(bytes) : undefined;
   return json ?? inWorker(user, { codec: "parse", args: [bytes, format] });
 }
 
-/** Converts JSON to YAML. Text that is too large or too deep for block style is returned as is, being valid flow-style YAML. */
+/**
+ * Converts JSON to YAML. Text that is too large or too deep for block style is returned as is,
+ * being valid flow-style YAML.
+ */
 export async function jsonToYaml(json: Uint8Array, user: string): Promise<Uint8Array> {
   if (json.length > MAX_OBJECT_BYTES) return json;
-  return json.length <= INLINE_YAML_BYTES ? toYaml(json) : inWorker(user, { codec: "toYaml", args: [json] });
+  return json.length <= INLINE_YAML_BYTES
+    ? toYaml(json)
+    : inWorker(user, { codec: "toYaml", args: [json] });
 }

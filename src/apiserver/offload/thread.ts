@@ -12,13 +12,21 @@ export const TASK_TIMEOUT = 30_000;
 const IDLE_TIMEOUT = 10_000;
 
 /** What the worker posts for each task. */
-export type TaskOutcome = { readonly value: unknown } | { readonly status: Status } | { readonly error: string };
+export type TaskOutcome =
+  | { readonly value: unknown }
+  | { readonly status: Status }
+  | { readonly error: string };
 
 /** The part of the Worker interface that is used. */
-export type TaskWorker = Pick<Worker, "postMessage" | "terminate" | "onmessage" | "onerror"> & { unref?(): void };
+export type TaskWorker = Pick<Worker, "postMessage" | "terminate" | "onmessage" | "onerror"> & {
+  unref?(): void;
+};
 
 interface Job {
-  /** Builds the message for the worker. Called only when the job starts, so that waiting jobs hold no second copy of their input. */
+  /**
+   * Builds the message for the worker. Called only when the job starts, so that waiting jobs hold
+   * no second copy of their input.
+   */
   readonly message: () => unknown;
   readonly result: PromiseWithResolvers<unknown>;
 }
@@ -58,7 +66,11 @@ export class TaskThread {
     this.#running = { user, job };
     this.#timer = this.#clock.after(TASK_TIMEOUT, () => {
       this.#terminate();
-      this.#finish({ status: timeout(`the request is too complex: a step of it took more than ${TASK_TIMEOUT / 1000} s`).status });
+      this.#finish({
+        status: timeout(
+          `the request is too complex: a step of it took more than ${TASK_TIMEOUT / 1000} s`,
+        ).status,
+      });
     });
     try {
       this.#worker ??= this.#start();
@@ -89,7 +101,10 @@ export class TaskThread {
     this.#queues.delete(user);
     if (queue.length > 1) this.#queues.set(user, queue.slice(1));
     if ("value" in outcome) job.result.resolve(outcome.value);
-    else job.result.reject("status" in outcome ? new StatusError(outcome.status) : new Error(outcome.error));
+    else
+      job.result.reject(
+        "status" in outcome ? new StatusError(outcome.status) : new Error(outcome.error),
+      );
     this.#next();
   }
 
@@ -110,7 +125,8 @@ export class TaskThread {
 /** The process-wide worker thread, which the first large request starts. */
 export const taskThread = new TaskThread(() => {
   const file = threadFile("apiserver/worker.ts");
-  // `smol` makes Bun collect garbage more often. Otherwise garbage from one task could double the heap during the next task.
+  // `smol` makes Bun collect garbage more often. Otherwise garbage from one task could double the
+  // heap during the next task.
   const options = { name: "apiserver", type: "module", smol: true } as const;
   return new Worker(isDeno ? pathToFileURL(file) : file, options);
 });

@@ -1,22 +1,32 @@
 // Estimates whether an object is too large to process on the main thread.
 import { isInterned } from "../../api/codec/raw-json.ts";
 
-/** The weight of a typical pod is about 200. Even quadratic work on this much takes only milliseconds. */
+/**
+ * The weight of a typical pod is about 200. Even quadratic work on this much takes only
+ * milliseconds.
+ */
 const LARGE_WEIGHT = 5000;
 /** A JSON, protobuf or CBOR body up to this size takes a few milliseconds to parse. */
 const LARGE_BODY_BYTES = 128 * 1024;
 
 let thresholdFactor = 1;
 
-/** Multiplies the sizes above which work moves to the worker thread. Like that thread, the factor is shared by the whole process. */
+/**
+ * Multiplies the sizes above which work moves to the worker thread. Like that thread, the factor is
+ * shared by the whole process.
+ */
 export function scaleOffloadThresholds(factor: number): void {
   thresholdFactor = factor;
 }
 
 /** Whether a request body in a format other than YAML is too large to parse on the main thread. */
-export const isLargeBody = (bytes: Uint8Array): boolean => bytes.length > LARGE_BODY_BYTES * thresholdFactor;
+export const isLargeBody = (bytes: Uint8Array): boolean =>
+  bytes.length > LARGE_BODY_BYTES * thresholdFactor;
 
-/** Subtracts a value's weight from `budget`, stopping early once the result is negative. Deep nesting and long strings weigh more. */
+/**
+ * Subtracts a value's weight from `budget`, stopping early once the result is negative. Deep
+ * nesting and long strings weigh more.
+ */
 function weigh(value: unknown, budget: number, depth: number): number {
   let left = budget - 1 - (depth >> 4);
   if (typeof value === "string") return left - (value.length >> 8);
@@ -28,11 +38,17 @@ function weigh(value: unknown, budget: number, depth: number): number {
   for (const key in value) {
     if (left < 0) break;
     const member = (value as Record<string, unknown>)[key];
-    // Skip shared fieldsV1 sets. Their size is bounded, and walking them would be half of the work for most objects.
-    if (key !== "fieldsV1" || !isInterned(member)) left = weigh(member, left - (key.length >> 8), depth + 1);
+    // Skip shared fieldsV1 sets. Their size is bounded, and walking them would be half of the work
+    // for most objects.
+    if (key !== "fieldsV1" || !isInterned(member))
+      left = weigh(member, left - (key.length >> 8), depth + 1);
   }
   return left;
 }
 
-/** Whether a JSON value is too large to process on the main thread. The check itself takes only microseconds. */
-export const isLarge = (value: unknown): boolean => weigh(value, LARGE_WEIGHT * thresholdFactor, 0) < 0;
+/**
+ * Whether a JSON value is too large to process on the main thread. The check itself takes only
+ * microseconds.
+ */
+export const isLarge = (value: unknown): boolean =>
+  weigh(value, LARGE_WEIGHT * thresholdFactor, 0) < 0;

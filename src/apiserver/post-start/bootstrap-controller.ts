@@ -1,5 +1,5 @@
-// Periodically reconciles the API server's own objects, and recreates them if they are deleted. Upstream does this in
-// post-start hooks and its bootstrap controller.
+// Periodically reconciles the API server's own objects, and recreates them if they are deleted.
+// Upstream does this in post-start hooks and its bootstrap controller.
 import { logger } from "../../platform/log.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
 
@@ -32,14 +32,19 @@ export class BootstrapController {
     this.#tasks = tasks;
   }
 
-  /** Resolves after the first run of every task. It never rejects: admission may refuse a write, which is then retried. */
+  /**
+   * Resolves after the first run of every task. It never rejects: admission may refuse a write,
+   * which is then retried.
+   */
   async start(): Promise<void> {
     await Promise.all(
       this.#tasks.map(async (task) => {
         await this.#begin(task);
         if (this.#stopped) return;
         for (const { watchCache, key } of task.watchedObjects ?? [])
-          this.#undo.push(watchCache.listen(({ entry }) => entry.key === key && this.runSoon(task)));
+          this.#undo.push(
+            watchCache.listen(({ entry }) => entry.key === key && this.runSoon(task)),
+          );
       }),
     );
   }
@@ -71,14 +76,16 @@ export class BootstrapController {
   }
 
   async #run(task: BootstrapTask): Promise<void> {
-    // Schedule the periodic run first, so that it does not overwrite a `runSoon` call made during this run.
+    // Schedule the periodic run first, so that it does not overwrite a `runSoon` call made during
+    // this run.
     this.#schedule(task, task.interval);
     try {
       await task.run();
       this.#errors.delete(task);
     } catch (error) {
       const err = error as Error;
-      if (this.#errors.get(task) !== err.message) log.warn("Failed to reconcile a system object; retrying", { object: task.name, err });
+      if (this.#errors.get(task) !== err.message)
+        log.warn("Failed to reconcile a system object; retrying", { object: task.name, err });
       this.#errors.set(task, err.message);
       this.#schedule(task, RETRY_DELAY);
     }

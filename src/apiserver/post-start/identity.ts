@@ -1,4 +1,5 @@
-// Each running API server holds an identity Lease in kube-system (k8s.io/component-helpers/apimachinery/lease).
+// Each running API server holds an identity Lease in kube-system
+// (k8s.io/component-helpers/apimachinery/lease).
 import type * as coordination from "../../api/gen/coordination/v1.ts";
 import { microTimestamp } from "../../api/rules/time.ts";
 import { isNotFound } from "../../api/status.ts";
@@ -26,7 +27,10 @@ export function identityOf(hostname: string, address: string): string {
   return `apiserver-${base32(hash.subarray(0, 16))}`;
 }
 
-/** Converts a host name, which can be any 64 bytes, to a valid label value: at most 63 letters, digits, "-", "_" and ".". */
+/**
+ * Converts a host name, which can be any 64 bytes, to a valid label value: at most 63 letters,
+ * digits, "-", "_" and ".".
+ */
 export const hostnameLabel = (hostname: string): string =>
   hostname
     .replace(/[^\w.-]/g, "-")
@@ -35,7 +39,9 @@ export const hostnameLabel = (hostname: string): string =>
 
 function base32(bytes: Uint8Array): string {
   const bits = [...bytes].map((b) => b.toString(2).padStart(8, "0")).join("");
-  return (bits.match(/.{1,5}/g) ?? []).map((five) => "abcdefghijklmnopqrstuvwxyz234567"[Number.parseInt(five.padEnd(5, "0"), 2)]).join("");
+  return (bits.match(/.{1,5}/g) ?? [])
+    .map((five) => "abcdefghijklmnopqrstuvwxyz234567"[Number.parseInt(five.padEnd(5, "0"), 2)])
+    .join("");
 }
 
 export class IdentityLease {
@@ -48,7 +54,9 @@ export class IdentityLease {
 
   /** @param peerAddress HOST:PORT at which other API servers reach this one */
   constructor(registry: Registry, hostname: string, address: string, peerAddress?: string) {
-    this.#annotations = peerAddress ? { "kubernetes.io/peer-advertise-address": peerAddress } : undefined;
+    this.#annotations = peerAddress
+      ? { "kubernetes.io/peer-advertise-address": peerAddress }
+      : undefined;
     this.#registry = registry;
     this.#leases = registry.resources.mustFind("coordination.k8s.io", "v1", "leases");
     this.#hostname = hostnameLabel(hostname);
@@ -65,12 +73,17 @@ export class IdentityLease {
 
   async #renew(): Promise<void> {
     const { spec, labels } = this.#desiredFields();
-    const withPeerAnnotation = (stored?: object) => this.#annotations && { annotations: { ...stored, ...this.#annotations } };
+    const withPeerAnnotation = (stored?: object) =>
+      this.#annotations && { annotations: { ...stored, ...this.#annotations } };
     const renewed = (current: unknown) => {
       const lease = structuredClone(current) as MutableObject & coordination.Lease;
       return {
         ...lease,
-        metadata: { ...lease.metadata, labels: { ...lease.metadata.labels, ...labels }, ...withPeerAnnotation(lease.metadata.annotations) },
+        metadata: {
+          ...lease.metadata,
+          labels: { ...lease.metadata.labels, ...labels },
+          ...withPeerAnnotation(lease.metadata.annotations),
+        },
         spec: { ...lease.spec, ...spec },
       };
     };
@@ -100,7 +113,8 @@ export class IdentityLease {
     const now = this.#registry.now();
     for (const { object } of this.#leases.watchCache.all()) {
       const { metadata, spec = {} } = object as coordination.Lease;
-      if (metadata.namespace !== NAMESPACE || metadata.labels?.[LABEL] !== "kube-apiserver") continue;
+      if (metadata.namespace !== NAMESPACE || metadata.labels?.[LABEL] !== "kube-apiserver")
+        continue;
       const { renewTime, leaseDurationSeconds } = spec;
       const isValid = renewTime !== undefined && leaseDurationSeconds !== undefined;
       if (isValid && Date.parse(renewTime) + leaseDurationSeconds * 1000 >= now) continue;

@@ -4,10 +4,15 @@ import type { MutableObject } from "../model/object.ts";
 import type { AdmissionRequest, Registry } from "./registry.ts";
 import { WriteAttempt } from "./write-attempt.ts";
 
-type Request<T> = Omit<AdmissionRequest, "kind" | "gates" | "attempt" | "object"> & { readonly object: T };
+type Request<T> = Omit<AdmissionRequest, "kind" | "gates" | "attempt" | "object"> & {
+  readonly object: T;
+};
 
 /** Returns the mutated object. Throws a StatusError if admission denies it. */
-export async function runAdmission<T extends object>(registry: Registry, given: Request<T>): Promise<T> {
+export async function runAdmission<T extends object>(
+  registry: Registry,
+  given: Request<T>,
+): Promise<T> {
   const request: AdmissionRequest = {
     ...given,
     object: given.object as unknown as MutableObject,

@@ -35,43 +35,72 @@ export interface Body {
 
 /** The messages for duplicate fields. */
 export const duplicateMessages = ({ duplicates = [], duplicatesMessage }: Body): string[] =>
-  duplicatesMessage === undefined ? duplicates.map((path) => `duplicate field "${path}"`) : [duplicatesMessage];
+  duplicatesMessage === undefined
+    ? duplicates.map((path) => `duplicate field "${path}"`)
+    : [duplicatesMessage];
 
 /** The body cannot be decoded as its kind. */
 export class BodyDecodeError extends StatusError {
   readonly detail: string;
   constructor(info: Kind, detail: string, sent: Pick<Kind, "kind" | "version"> = info) {
-    super(badRequest(`${sent.kind} in version ${JSON.stringify(sent.version)} cannot be handled as a ${info.kind}: ${detail}`).status);
+    super(
+      badRequest(
+        `${sent.kind} in version ${JSON.stringify(sent.version)} cannot be handled as a ${info.kind}: ${detail}`,
+      ).status,
+    );
     this.detail = detail;
   }
 }
 
 const undecodable = (info: Kind, detail: string) => new BodyDecodeError(info, detail);
 
-/** Returns a body's apiVersion and kind. If either is missing, it defaults to the value implied by the request path. */
-function typeOf(info: Kind, body: { kind?: unknown; apiVersion?: unknown }): [apiVersion: string, kind: string] {
-  const stringOr = (given: unknown, expected: string): string => (typeof given === "string" && given) || expected;
+/**
+ * Returns a body's apiVersion and kind. If either is missing, it defaults to the value implied by
+ * the request path.
+ */
+function typeOf(
+  info: Kind,
+  body: { kind?: unknown; apiVersion?: unknown },
+): [apiVersion: string, kind: string] {
+  const stringOr = (given: unknown, expected: string): string =>
+    (typeof given === "string" && given) || expected;
   return [stringOr(body.apiVersion, apiVersion(info)), stringOr(body.kind, info.kind)];
 }
 
-/** Throws 422 if a custom resource has the wrong kind or apiVersion. Upstream detects this in validation rather than in decoding. */
+/**
+ * Throws 422 if a custom resource has the wrong kind or apiVersion. Upstream detects this in
+ * validation rather than in decoding.
+ */
 export function validateCustomType(info: Kind, body: Partial<MutableObject>): void {
   const [given, kind] = typeOf(info, body);
   const errors = new Errors();
   if (kind !== info.kind) errors.invalid("kind", kind, `must be ${info.kind}`);
-  if (given !== apiVersion(info)) errors.invalid("apiVersion", given, `must be ${apiVersion(info)}`);
-  if (errors.list.length > 0) throw invalid({ group: parseApiVersion(given).group, kind }, String(body.metadata?.name ?? ""), errors.list);
+  if (given !== apiVersion(info))
+    errors.invalid("apiVersion", given, `must be ${apiVersion(info)}`);
+  if (errors.list.length > 0)
+    throw invalid(
+      { group: parseApiVersion(given).group, kind },
+      String(body.metadata?.name ?? ""),
+      errors.list,
+    );
 }
 
 const wrongVersion = (info: Kind, given: string): StatusError =>
-  badRequest(`the API version in the data (${given}) does not match the expected API version (${apiVersion(info)})`);
+  badRequest(
+    `the API version in the data (${given}) does not match the expected API version (${apiVersion(info)})`,
+  );
 
-/** Throws 400 if a custom resource lacks kind or apiVersion. Upstream infers them from the request path only for built-in kinds. */
+/**
+ * Throws 400 if a custom resource lacks kind or apiVersion. Upstream infers them from the request
+ * path only for built-in kinds.
+ */
 export function requireCustomType(info: Kind, body: unknown): void {
   if (!isObject(body)) return;
   if (!body.kind) {
     const text = truncated(stringifyJson(body), MAX_CAUSE_LENGTH);
-    throw badRequest(`the object provided is unrecognized (must be of type ${info.kind}): Object 'Kind' is missing in '${text}'`);
+    throw badRequest(
+      `the object provided is unrecognized (must be of type ${info.kind}): Object 'Kind' is missing in '${text}'`,
+    );
   }
   if (!body.apiVersion) throw wrongVersion(info, "");
 }
@@ -82,7 +111,8 @@ function checkType(info: Kind, body: object, equivalentVersions: readonly string
   if (isExpected && kind === info.kind) return;
   if (info.schema.customShape && isExpected) validateCustomType(info, body);
   const sent = { ...parseApiVersion(given), kind };
-  if (info.schema.customShape || (kind === info.kind && kindOf(sent))) throw wrongVersion(info, given);
+  if (info.schema.customShape || (kind === info.kind && kindOf(sent)))
+    throw wrongVersion(info, given);
   const detail = kindOf(sent)
     ? `converting (${sent.version}.${kind}) to (${info.group.split(".")[0] || "core"}.${info.kind}): unknown conversion`
     : `no kind ${JSON.stringify(kind)} is registered for version ${JSON.stringify(given)} in scheme "pkg/api/legacyscheme/scheme.go:30"`;
@@ -93,7 +123,11 @@ function checkType(info: Kind, body: object, equivalentVersions: readonly string
  * Returns a mutable, defaulted object. Throws 400 if decoding or strict field validation fails.
  * @param equivalentVersions other API versions with the same schema
  */
-export function decodeBody({ info, gates, context }: RequestScope, body: Body, equivalentVersions: readonly string[] = []): MutableObject {
+export function decodeBody(
+  { info, gates, context }: RequestScope,
+  body: Body,
+  equivalentVersions: readonly string[] = [],
+): MutableObject {
   const { value } = body;
   if (typeof value !== "object" || value === null || Array.isArray(value))
     throw undecodable(
@@ -103,13 +137,16 @@ export function decodeBody({ info, gates, context }: RequestScope, body: Body, e
   checkType(info, value, equivalentVersions);
   let decoded: ReturnType<typeof decodeJson>;
   try {
-    decoded = decodeJson(schemaForVersion(gates.version, info.schema), value, { skipPruning: body.isApplyResult });
+    decoded = decodeJson(schemaForVersion(gates.version, info.schema), value, {
+      skipPruning: body.isApplyResult,
+    });
   } catch (error) {
     if (error instanceof DecodeError) throw undecodable(info, error.message);
     throw error;
   }
   // Protobuf has no strict decoding: unknown fields from a newer client are silently ignored.
-  if (!body.isProtobuf && !body.isApplyResult) reportStrictErrors(info, [...decoded.unknownFields, ...duplicateMessages(body)], context);
+  if (!body.isProtobuf && !body.isApplyResult)
+    reportStrictErrors(info, [...decoded.unknownFields, ...duplicateMessages(body)], context);
   const object = decoded.object as Partial<MutableObject> as MutableObject;
   object.metadata ??= {};
   info.defaults?.(object, gates);
@@ -117,10 +154,17 @@ export function decodeBody({ info, gates, context }: RequestScope, body: Body, e
 }
 
 /** Rejects, warns about or ignores unknown and duplicate fields, according to fieldValidation. */
-export function reportStrictErrors(info: Kind, found: readonly string[], context: RequestContext): void {
+export function reportStrictErrors(
+  info: Kind,
+  found: readonly string[],
+  context: RequestContext,
+): void {
   if (found.length === 0) return;
-  const problems = found.slice(0, MAX_STRICT_ERRORS).map((text) => truncated(text, MAX_CAUSE_LENGTH));
+  const problems = found
+    .slice(0, MAX_STRICT_ERRORS)
+    .map((text) => truncated(text, MAX_CAUSE_LENGTH));
   const { fieldValidation = "Warn" } = context;
-  if (fieldValidation === "Strict") throw undecodable(info, `strict decoding error: ${problems.join(", ")}`);
+  if (fieldValidation === "Strict")
+    throw undecodable(info, `strict decoding error: ${problems.join(", ")}`);
   if (fieldValidation === "Warn") for (const p of problems) context.warn?.(p);
 }

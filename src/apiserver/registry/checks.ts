@@ -1,4 +1,5 @@
-// Validates a write and computes its warnings. This code uses no server state, so it can also run in the worker thread.
+// Validates a write and computes its warnings. This code uses no server state, so it can also run
+// in the worker thread.
 
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
@@ -33,7 +34,10 @@ export interface ValidationInput {
 }
 
 /** Throws 422 if the object is invalid; otherwise adds its warnings to the request. */
-export function validateWrite(scope: ValidationScope, input: ValidationInput): Promise<void> | void {
+export function validateWrite(
+  scope: ValidationScope,
+  input: ValidationInput,
+): Promise<void> | void {
   const { info, context, gates } = scope;
   const { object, old, subresource, priorErrors } = input;
   const reportResult = (newErrors: readonly FieldError[]) => {
@@ -42,20 +46,31 @@ export function validateWrite(scope: ValidationScope, input: ValidationInput): P
       throw invalid(
         { group: info.group, kind: info.kind },
         object.metadata.name ?? "",
-        withEarlierWording(info.kind, info.definition ? errors : toDeclarativeErrors(info.kind, errors, gates), gates),
+        withEarlierWording(
+          info.kind,
+          info.definition ? errors : toDeclarativeErrors(info.kind, errors, gates),
+          gates,
+        ),
       );
     if (subresource === "status" && context.warn)
-      for (const text of info.statusWarnings?.(object) ?? []) context.warn(rewordForVersion(text, gates));
+      for (const text of info.statusWarnings?.(object) ?? [])
+        context.warn(rewordForVersion(text, gates));
     if ((!subresource || subresource === "scale") && context.warn)
-      for (const text of warningsOf(info.storedAs ?? info, object, old, gates)) context.warn(rewordForVersion(text, gates));
+      for (const text of warningsOf(info.storedAs ?? info, object, old, gates))
+        context.warn(rewordForVersion(text, gates));
   };
   let found: ReturnType<typeof validationErrors> | readonly FieldError[];
   try {
-    found = validationErrors(scope, { ...input, object: withEmptyFields(info.schema, object, input.requestBody) });
+    found = validationErrors(scope, {
+      ...input,
+      object: withEmptyFields(info.schema, object, input.requestBody),
+    });
   } catch (error) {
     found = errorsSoFar(error);
   }
-  return found instanceof Promise ? found.catch(errorsSoFar).then(reportResult) : reportResult(found);
+  return found instanceof Promise
+    ? found.catch(errorsSoFar).then(reportResult)
+    : reportResult(found);
 }
 
 function errorsSoFar(error: unknown): readonly FieldError[] {
@@ -70,10 +85,12 @@ function validationErrors(
 ): FieldError[] | Promise<FieldError[]> {
   const kindErrors = validate(info.storedAs ?? info, object, old, subresource, gates);
   const strategyErrors = strategy.validate?.(object, old, subresource, context, gates);
-  if (strategyErrors instanceof Promise) return strategyErrors.then((errors) => [...kindErrors, ...errors]);
+  if (strategyErrors instanceof Promise)
+    return strategyErrors.then((errors) => [...kindErrors, ...errors]);
   const found = strategyErrors ? [...kindErrors, ...strategyErrors] : kindErrors;
   if (!info.storedAs || !info.validate) return found;
-  const toRequestVersion = (stored: MutableObject | Stored) => strategy.conversion?.fromStored(stored) ?? stored;
+  const toRequestVersion = (stored: MutableObject | Stored) =>
+    strategy.conversion?.fromStored(stored) ?? stored;
   const errors = new Errors(gates);
   info.validate(toRequestVersion(object), errors, old && toRequestVersion(old), subresource);
   const fieldAsSent = (error: FieldError): FieldError => ({

@@ -7,26 +7,50 @@ test("a Namespace gets a grace period only from a deletion after it has been fin
   await using s = await startApiServer();
   const path = "/api/v1/namespaces/n";
   const remove = async (query = "") => (await s.call("DELETE", path + query)).body as KubeObject;
-  await s.call("POST", "/api/v1/namespaces", { metadata: { name: "n", finalizers: ["example.com/a"] } });
+  await s.call("POST", "/api/v1/namespaces", {
+    metadata: { name: "n", finalizers: ["example.com/a"] },
+  });
   const marked = await remove();
   expect(marked.metadata.deletionGracePeriodSeconds).toBeUndefined();
   expect(await remove("?propagationPolicy=Orphan")).toEqual(marked);
   await s.call("PUT", `${path}/finalize`, { ...marked, spec: {} });
-  expect((await remove()).metadata).toMatchObject({ deletionTimestamp: marked.metadata.deletionTimestamp, deletionGracePeriodSeconds: 0 });
+  expect((await remove()).metadata).toMatchObject({
+    deletionTimestamp: marked.metadata.deletionTimestamp,
+    deletionGracePeriodSeconds: 0,
+  });
 });
 
 test("in 1.38, a deletion, a binding and an eviction answer with the resourceVersion of their write", async () => {
-  await using s = await startApiServer({ kubernetesVersion: "1.38", disabledAdmission: ["ServiceAccount"] });
+  await using s = await startApiServer({
+    kubernetesVersion: "1.38",
+    disabledAdmission: ["ServiceAccount"],
+  });
   const [core, metadata] = ["/api/v1/namespaces/default", { name: "a" }];
   const versionOf = async (method: string, path: string, body?: object) =>
-    Number(((await s.call(method, `${core}/${path}`, body)).body as KubeObject).metadata.resourceVersion);
+    Number(
+      ((await s.call(method, `${core}/${path}`, body)).body as KubeObject).metadata.resourceVersion,
+    );
   const secret = await versionOf("POST", "secrets", { metadata });
   expect(await versionOf("DELETE", "secrets/a?dryRun=All")).toBe(secret);
   expect(await versionOf("DELETE", "secrets/a")).toBeGreaterThan(secret);
-  const pod = await versionOf("POST", "pods", { metadata, spec: { containers: [{ name: "c", image: "i" }] } });
-  const bound = await versionOf("POST", "pods/a/binding", { apiVersion: "v1", kind: "Binding", metadata, target: { name: "n" } });
+  const pod = await versionOf("POST", "pods", {
+    metadata,
+    spec: { containers: [{ name: "c", image: "i" }] },
+  });
+  const bound = await versionOf("POST", "pods/a/binding", {
+    apiVersion: "v1",
+    kind: "Binding",
+    metadata,
+    target: { name: "n" },
+  });
   expect([bound > pod, await versionOf("GET", "pods/a")]).toEqual([true, bound]);
-  expect(await versionOf("POST", "pods/a/eviction", { apiVersion: "policy/v1", kind: "Eviction", metadata })).toBeGreaterThan(bound);
+  expect(
+    await versionOf("POST", "pods/a/eviction", {
+      apiVersion: "policy/v1",
+      kind: "Eviction",
+      metadata,
+    }),
+  ).toBeGreaterThan(bound);
 });
 
 test("the first deletion of a Namespace without finalizers only marks it", async () => {
@@ -34,28 +58,49 @@ test("the first deletion of a Namespace without finalizers only marks it", async
   const path = "/api/v1/namespaces/n";
   await s.call("POST", "/api/v1/namespaces", { metadata: { name: "n" } });
   await s.call("PUT", `${path}/finalize`, { metadata: { name: "n" }, spec: {} });
-  expect((await s.call("DELETE", path)).body).toMatchObject({ kind: "Namespace", status: { phase: "Terminating" } });
+  expect((await s.call("DELETE", path)).body).toMatchObject({
+    kind: "Namespace",
+    status: { phase: "Terminating" },
+  });
   await s.call("DELETE", path);
   expect((await s.call("GET", path)).code).toBe(404);
 });
 
 test.each<[what: string, nodeName: string | undefined, queries: string[], events: string[]]>([
   ["without a node", undefined, ["?dryRun=All", ""], ["MODIFIED 0", "DELETED 0"]],
-  ["with a grace period of 0", "n", ["?uid=other", "?gracePeriodSeconds=0"], ["MODIFIED 0", "DELETED 0"]],
-  ["by its kubelet", "n", ["", "?gracePeriodSeconds=40", "?gracePeriodSeconds=0"], ["MODIFIED 30", "MODIFIED 0", "DELETED 0"]],
-])("a pod that is deleted %s is marked before it is removed", async (_, nodeName, queries, expected) => {
-  await using s = await startApiServer({ disabledAdmission: ["ServiceAccount"] });
-  const pods = "/api/v1/namespaces/default/pods";
-  const { body } = await s.call("POST", pods, { metadata: { name: "a" }, spec: { nodeName, containers: [{ name: "c", image: "i" }] } });
-  for (const query of queries) await s.call("DELETE", `${pods}/a${query}`);
-  const { text } = await send(s, {
-    method: "GET",
-    path: `${pods}?watch=1&timeoutSeconds=1&resourceVersion=${body.metadata.resourceVersion}`,
-  });
-  const events = text
-    .trim()
-    .split("\n")
-    .map((line) => JSON.parse(line) as { type: string; object: KubeObject });
-  expect(events.map(({ type, object }) => `${type} ${object.metadata.deletionGracePeriodSeconds}`)).toEqual(expected);
-  expect(events.every(({ object }) => object.metadata.deletionTimestamp)).toBe(true);
-});
+  [
+    "with a grace period of 0",
+    "n",
+    ["?uid=other", "?gracePeriodSeconds=0"],
+    ["MODIFIED 0", "DELETED 0"],
+  ],
+  [
+    "by its kubelet",
+    "n",
+    ["", "?gracePeriodSeconds=40", "?gracePeriodSeconds=0"],
+    ["MODIFIED 30", "MODIFIED 0", "DELETED 0"],
+  ],
+])(
+  "a pod that is deleted %s is marked before it is removed",
+  async (_, nodeName, queries, expected) => {
+    await using s = await startApiServer({ disabledAdmission: ["ServiceAccount"] });
+    const pods = "/api/v1/namespaces/default/pods";
+    const { body } = await s.call("POST", pods, {
+      metadata: { name: "a" },
+      spec: { nodeName, containers: [{ name: "c", image: "i" }] },
+    });
+    for (const query of queries) await s.call("DELETE", `${pods}/a${query}`);
+    const { text } = await send(s, {
+      method: "GET",
+      path: `${pods}?watch=1&timeoutSeconds=1&resourceVersion=${body.metadata.resourceVersion}`,
+    });
+    const events = text
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line) as { type: string; object: KubeObject });
+    expect(
+      events.map(({ type, object }) => `${type} ${object.metadata.deletionGracePeriodSeconds}`),
+    ).toEqual(expected);
+    expect(events.every(({ object }) => object.metadata.deletionTimestamp)).toBe(true);
+  },
+);

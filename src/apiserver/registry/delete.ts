@@ -1,5 +1,5 @@
-// The generic DELETE: grace periods, finalizers and propagation (k8s.io/apiserver/pkg/registry/rest/delete.go and
-// .../generic/registry/store.go).
+// The generic DELETE: grace periods, finalizers and propagation
+// (k8s.io/apiserver/pkg/registry/rest/delete.go and .../generic/registry/store.go).
 
 import { MAX_INT64_DOUBLE } from "../../api/codec/exact.ts";
 import { addSeconds, timestamp } from "../../api/rules/time.ts";
@@ -13,7 +13,12 @@ import { checkPreconditions, mayHaveBeenApplied, type Preconditions } from "../s
 import { objectKey } from "../storage/keys.ts";
 import type { UpdateAction } from "../storage/storage.ts";
 import { groupResourceOf, list } from "./read.ts";
-import { type AdmissionRequest, allocationHookOf, type Registry, type Resource } from "./registry.ts";
+import {
+  type AdmissionRequest,
+  allocationHookOf,
+  type Registry,
+  type Resource,
+} from "./registry.ts";
 import type { Shard } from "./shards.ts";
 import { loadServedView } from "./view.ts";
 import { convertForStorage, inStrategyVersion } from "./write.ts";
@@ -38,14 +43,23 @@ export function checkDryRun(values: readonly string[] | undefined, errors: Error
   if (values?.some((v) => v !== "All")) errors.notSupported("dryRun", values, ["All"]);
 }
 
-export function checkDeleteOptions({ orphanDependents, propagationPolicy, dryRun }: DeleteOptions): void {
+export function checkDeleteOptions({
+  orphanDependents,
+  propagationPolicy,
+  dryRun,
+}: DeleteOptions): void {
   const errors = new Errors();
   if (orphanDependents !== undefined && propagationPolicy !== undefined)
-    errors.invalid("propagationPolicy", propagationPolicy, "orphanDependents and deletionPropagation cannot be both set");
+    errors.invalid(
+      "propagationPolicy",
+      propagationPolicy,
+      "orphanDependents and deletionPropagation cannot be both set",
+    );
   if (propagationPolicy !== undefined && !policies.includes(propagationPolicy))
     errors.notSupported("propagationPolicy", propagationPolicy, [...policies, "nil"], true);
   checkDryRun(dryRun, errors);
-  if (errors.list.length) throw invalid({ group: "meta.k8s.io", kind: "DeleteOptions" }, "", errors.list);
+  if (errors.list.length)
+    throw invalid({ group: "meta.k8s.io", kind: "DeleteOptions" }, "", errors.list);
 }
 
 /** Applies the dryRun of DeleteOptions to the request context. */
@@ -53,15 +67,28 @@ const withDryRun = (context: RequestContext, { dryRun }: DeleteOptions): Request
   dryRun?.length && !context.dryRun ? { ...context, dryRun: true } : context;
 
 /** The request's propagation policy, if it sets one. */
-const requestedPolicy = ({ propagationPolicy, orphanDependents }: DeleteOptions): string | undefined =>
-  propagationPolicy ?? (orphanDependents === undefined ? undefined : orphanDependents ? "Orphan" : "Background");
+const requestedPolicy = ({
+  propagationPolicy,
+  orphanDependents,
+}: DeleteOptions): string | undefined =>
+  propagationPolicy ??
+  (orphanDependents === undefined ? undefined : orphanDependents ? "Orphan" : "Background");
 
-/** Returns the object's finalizers after this delete request, with `orphan` or `foregroundDeletion` set by the propagation policy. */
-function finalizersFor({ info, strategy }: Resource, object: Stored, options: DeleteOptions): readonly string[] {
+/**
+ * Returns the object's finalizers after this delete request, with `orphan` or `foregroundDeletion`
+ * set by the propagation policy.
+ */
+function finalizersFor(
+  { info, strategy }: Resource,
+  object: Stored,
+  options: DeleteOptions,
+): readonly string[] {
   const { finalizers: existing = [], deletionTimestamp } = object.metadata;
   const { cleanupFinalizer } = strategy;
   const before =
-    cleanupFinalizer && !deletionTimestamp && !existing.includes(cleanupFinalizer) ? [...existing, cleanupFinalizer] : existing;
+    cleanupFinalizer && !deletionTimestamp && !existing.includes(cleanupFinalizer)
+      ? [...existing, cleanupFinalizer]
+      : existing;
   const hasGcFinalizer = before.some((f) => f === ORPHAN || f === FOREGROUND);
   const policy =
     info.defaultPropagationPolicy === "None"
@@ -69,15 +96,23 @@ function finalizersFor({ info, strategy }: Resource, object: Stored, options: De
       : (requestedPolicy(options) ?? (hasGcFinalizer ? undefined : info.defaultPropagationPolicy));
   if (policy === undefined) return before;
   const rest = before.filter((f) => f !== ORPHAN && f !== FOREGROUND);
-  const gcFinalizer = policy === "Orphan" ? ORPHAN : policy === "Foreground" ? FOREGROUND : undefined;
+  const gcFinalizer =
+    policy === "Orphan" ? ORPHAN : policy === "Foreground" ? FOREGROUND : undefined;
   if (!gcFinalizer) return rest.length === before.length ? before : rest;
-  return before.includes(gcFinalizer) && rest.length === before.length - 1 ? before : [...rest, gcFinalizer];
+  return before.includes(gcFinalizer) && rest.length === before.length - 1
+    ? before
+    : [...rest, gcFinalizer];
 }
 
 type Step = "gone" | "unchanged" | MutableObject;
 
 /** Computes the effect of a delete request on an object. */
-function deletionStep(resource: Resource, object: Stored, options: DeleteOptions, now: number): Step {
+function deletionStep(
+  resource: Resource,
+  object: Stored,
+  options: DeleteOptions,
+  now: number,
+): Step {
   const { strategy } = resource;
   const meta = object.metadata;
   const finalizers = finalizersFor(resource, object, options);
@@ -90,10 +125,14 @@ function deletionStep(resource: Resource, object: Stored, options: DeleteOptions
   if (!meta.deletionTimestamp) {
     if (!mustWait && !strategy.gracePeriod) return "gone";
     // No decoder has checked the options of gRPC and in-process calls.
-    period = Math.min(Math.trunc(strategy.gracePeriod?.(object, options.gracePeriodSeconds) ?? 0), MAX_INT64_DOUBLE);
+    period = Math.min(
+      Math.trunc(strategy.gracePeriod?.(object, options.gracePeriodSeconds) ?? 0),
+      MAX_INT64_DOUBLE,
+    );
     deletionTime = addSeconds(now, period);
   } else if (before > 0) {
-    // The grace period of a terminating object can only be shortened, and its deletionTimestamp never moves into the past.
+    // The grace period of a terminating object can only be shortened, and its deletionTimestamp
+    // never moves into the past.
     const { gracePeriodSeconds: requested = before } = options;
     period = requested < 0 ? 1 : Math.trunc(requested);
     if (period >= before) return "unchanged";
@@ -103,7 +142,11 @@ function deletionStep(resource: Resource, object: Stored, options: DeleteOptions
     if (!mustWait) return "gone";
     [deletionTime, period] = [Date.parse(meta.deletionTimestamp), 0];
   }
-  if (meta.deletionTimestamp && period === meta.deletionGracePeriodSeconds && finalizers === (meta.finalizers ?? finalizers))
+  if (
+    meta.deletionTimestamp &&
+    period === meta.deletionGracePeriodSeconds &&
+    finalizers === (meta.finalizers ?? finalizers)
+  )
     return "unchanged";
   const next: MutableObject = { ...object, metadata: { ...meta } } as MutableObject;
   next.metadata.deletionTimestamp = timestamp(deletionTime);
@@ -115,14 +158,27 @@ function deletionStep(resource: Resource, object: Stored, options: DeleteOptions
   return next;
 }
 
-/** Whether a pod that was just marked as deleted can be removed now, because it has no grace period and no finalizers. */
+/**
+ * Whether a pod that was just marked as deleted can be removed now, because it has no grace period
+ * and no finalizers.
+ */
 const canDeleteImmediately = ({ strategy }: Resource, { object: { metadata } }: Entry): boolean =>
-  strategy.gracePeriod !== undefined && metadata.deletionGracePeriodSeconds === 0 && !metadata.finalizers?.length;
+  strategy.gracePeriod !== undefined &&
+  metadata.deletionGracePeriodSeconds === 0 &&
+  !metadata.finalizers?.length;
 
-/** Deletes an object after a first write set its deletionTimestamp. Operators rely on that MODIFIED event, which upstream sends too. */
-async function removeMarked({ storage, watchCache }: Resource, context: RequestContext, marked: Entry): Promise<Entry> {
+/**
+ * Deletes an object after a first write set its deletionTimestamp. Operators rely on that MODIFIED
+ * event, which upstream sends too.
+ */
+async function removeMarked(
+  { storage, watchCache }: Resource,
+  context: RequestContext,
+  marked: Entry,
+): Promise<Entry> {
   if (context.dryRun) return marked;
-  // Compare the UID, because the object may have been deleted and recreated with the same name in the meantime.
+  // Compare the UID, because the object may have been deleted and recreated with the same name in
+  // the meantime.
   const { entry, deleted } = await storage.updateAs(context, watchCache, marked.key, (current) =>
     current?.object.metadata.uid === marked.object.metadata.uid ? { delete: true } : { keep: true },
   );
@@ -149,7 +205,8 @@ export async function remove(
   context = withDryRun(context, options);
   const { admission } = registry;
   const { info, storage, watchCache } = resource;
-  if (resource.info.orphansWarning && requestedPolicy(options) === undefined) context.warn?.(resource.info.orphansWarning);
+  if (resource.info.orphansWarning && requestedPolicy(options) === undefined)
+    context.warn?.(resource.info.orphansWarning);
   let dryRunResult: DeleteResult | undefined;
   const hook = allocationHookOf(registry, resource);
   let attempt = new WriteAttempt();
@@ -175,7 +232,14 @@ export async function remove(
     dryRunResult =
       step === "gone" || step === "unchanged"
         ? { entry: current, deletedImmediately: step === "gone" }
-        : { entry: new Entry(current.key, current.revision, await convertForStorage(resource, step)), deletedImmediately: false };
+        : {
+            entry: new Entry(
+              current.key,
+              current.revision,
+              await convertForStorage(resource, step),
+            ),
+            deletedImmediately: false,
+          };
     if (context.dryRun || step === "unchanged") return { keep: true };
     if (step === "gone") {
       const reservation = await hook?.delete?.(old);
@@ -186,16 +250,23 @@ export async function remove(
     delete next.metadata.resourceVersion;
     return { put: await convertForStorage(resource, next) };
   };
-  const result = await storage.updateAs(context, watchCache, objectKey(namespace, name), change).catch(async (error: unknown) => {
-    await attempt.finish(mayHaveBeenApplied(error) ? undefined : false);
-    throw error;
-  });
+  const result = await storage
+    .updateAs(context, watchCache, objectKey(namespace, name), change)
+    .catch(async (error: unknown) => {
+      await attempt.finish(mayHaveBeenApplied(error) ? undefined : false);
+      throw error;
+    });
   await attempt.finish(result.changed);
   const { entry, deletedImmediately } =
-    context.dryRun && dryRunResult ? dryRunResult : { entry: result.entry, deletedImmediately: result.deleted };
+    context.dryRun && dryRunResult
+      ? dryRunResult
+      : { entry: result.entry, deletedImmediately: result.deleted };
   if (!entry) throw notFound(groupResourceOf(resource), name);
   if (!deletedImmediately && canDeleteImmediately(resource, entry))
-    return { entry: await loadServedView(resource, await removeMarked(resource, context, entry)), deletedImmediately: true };
+    return {
+      entry: await loadServedView(resource, await removeMarked(resource, context, entry)),
+      deletedImmediately: true,
+    };
   return { entry: await loadServedView(resource, entry), deletedImmediately };
 }
 

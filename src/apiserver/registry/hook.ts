@@ -11,13 +11,19 @@ import type { TxnPart } from "../storage/txn-part.ts";
 export interface Reservation {
   /** Extra etcd operations that are committed in the same transaction as the object. */
   readonly txnPart?: TxnPart;
-  /** Called once with whether the write was stored (undefined if unknown). Resolves when unused resources are released. */
+  /**
+   * Called once with whether the write was stored (undefined if unknown). Resolves when unused
+   * resources are released.
+   */
   settle(stored: boolean | undefined): Promise<void>;
 }
 
 /** Allocates resources before an object is written, such as a Service's cluster IP. */
 export interface AllocationHook<T = ApiObject> {
-  /** Sets the fields that decide what is allocated. Called before a create or update is validated. Throws a StatusError to reject it. */
+  /**
+   * Sets the fields that decide what is allocated. Called before a create or update is validated.
+   * Throws a StatusError to reject it.
+   */
   prepare?(object: T, old: T | undefined, gates: FeatureGates): void;
   /** May mutate the object. Called again with the original object after a conflict. */
   create?(object: T, context: RequestContext): Promise<Reservation>;
@@ -34,7 +40,10 @@ export interface StrategyDependencies {
   readonly escalation: EscalationOptions;
   /** How long objects of a kind that `expires` are kept; 0 is forever. */
   readonly eventTtlSeconds: number;
-  /** A watch without timeoutSeconds is closed after a random time between one and two times this value. */
+  /**
+   * A watch without timeoutSeconds is closed after a random time between one and two times this
+   * value.
+   */
   readonly minWatchSeconds: number;
   getCrd(name: string): Kinds["apiextensions.k8s.io/v1/CustomResourceDefinition"] | undefined;
   /** A namespace's labels, or undefined if it does not exist. */

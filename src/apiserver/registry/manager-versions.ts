@@ -1,8 +1,13 @@
 // Converts objects to the API versions of their field managers.
 //
-// Field management is synchronous and may run in the worker, while a conversion may need a webhook. So a task
-// aborts when it needs a conversion. The main thread performs that conversion, and reruns the task with all results so far.
-import { ConversionError, type VersionConverter, type VersionSchema } from "../../api/apply/versions.ts";
+// Field management is synchronous and may run in the worker, while a conversion may need a webhook.
+// So a task aborts when it needs a conversion. The main thread performs that conversion, and reruns
+// the task with all results so far.
+import {
+  ConversionError,
+  type VersionConverter,
+  type VersionSchema,
+} from "../../api/apply/versions.ts";
 import { DecodeError, decodeJson } from "../../api/codec/json.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
@@ -19,7 +24,9 @@ interface ConversionRequest {
 /** The results of conversions, in the order in which the task requested them. */
 export type Conversions = readonly ({ readonly object: KubeObject } | { readonly error: string })[];
 
-export type ResultOrConversionRequest<T> = { readonly result: T } | { readonly needed: ConversionRequest };
+export type ResultOrConversionRequest<T> =
+  | { readonly result: T }
+  | { readonly needed: ConversionRequest };
 
 class ConversionRequiredError extends Error {
   readonly needed: ConversionRequest;
@@ -41,7 +48,8 @@ export function catchConversionRequest<T>(run: () => T): ResultOrConversionReque
 
 function kindInVersion(info: Kind, wanted: string): Kind | undefined {
   const { group, version } = parseApiVersion(wanted);
-  // Never convert across API groups. Upstream does not do so for Events, and Calico's kinds are the same in both Calico groups.
+  // Never convert across API groups. Upstream does not do so for Events, and Calico's kinds are the
+  // same in both Calico groups.
   if (group !== info.group) return undefined;
   if (!info.inVersion) {
     const builtIn = kindOf({ group, version, kind: info.kind });
@@ -49,11 +57,15 @@ function kindInVersion(info: Kind, wanted: string): Kind | undefined {
     return builtIn?.storedAs || info.storedAs ? builtIn : undefined;
   }
   const sibling = info.inVersion(version);
-  if (!sibling) throw new ConversionError(`request to convert CR to an invalid group/version: ${wanted}`);
+  if (!sibling)
+    throw new ConversionError(`request to convert CR to an invalid group/version: ${wanted}`);
   return sibling;
 }
 
-/** Built-in conversions expect the fields that Go's types always have, which pruning may have removed. */
+/**
+ * Built-in conversions expect the fields that Go's types always have, which pruning may have
+ * removed.
+ */
 function withZeroValues({ schema }: VersionSchema, object: object): Record<string, unknown> {
   try {
     return schema.customShape ? { ...object } : decodeJson(schema, object).object;
@@ -62,7 +74,11 @@ function withZeroValues({ schema }: VersionSchema, object: object): Record<strin
   }
 }
 
-export function otherVersions(info: Kind, conversions: Conversions, versionOf: (kind: Kind) => VersionSchema): VersionConverter {
+export function otherVersions(
+  info: Kind,
+  conversions: Conversions,
+  versionOf: (kind: Kind) => VersionSchema,
+): VersionConverter {
   let used = 0;
   return {
     find(wanted) {
@@ -70,17 +86,26 @@ export function otherVersions(info: Kind, conversions: Conversions, versionOf: (
       return sibling && versionOf(sibling);
     },
     convert(object, from, to) {
-      if (info.definition && info.definition.spec.conversion?.strategy !== "Webhook") return { ...object, apiVersion: to.apiVersion };
+      if (info.definition && info.definition.spec.conversion?.strategy !== "Webhook")
+        return { ...object, apiVersion: to.apiVersion };
       const done = conversions[used++];
       if (done && "error" in done) throw new ConversionError(done.error);
       if (done) return withZeroValues(to, done.object);
-      const source = { ...withZeroValues(from, object), apiVersion: from.apiVersion, metadata: object.metadata ?? {} };
+      const source = {
+        ...withZeroValues(from, object),
+        apiVersion: from.apiVersion,
+        metadata: object.metadata ?? {},
+      };
       throw new ConversionRequiredError({ object: source, to: to.apiVersion });
     },
   };
 }
 
-async function convert(resources: Resources, info: Kind, { object, to }: ConversionRequest): Promise<Conversions[number]> {
+async function convert(
+  resources: Resources,
+  info: Kind,
+  { object, to }: ConversionRequest,
+): Promise<Conversions[number]> {
   const conversionOf = (text: string) => {
     const { group, version } = parseApiVersion(text);
     return resources.mustFind(group, version, info.plural).strategy.conversion;
@@ -91,23 +116,32 @@ async function convert(resources: Resources, info: Kind, { object, to }: Convers
   }
   try {
     const { versions } = resources.find(info.group, info.version, info.plural)?.strategy ?? {};
-    return versions?.convert ? { object: await versions.convert(object, to) } : { error: "the CRD has changed during the request" };
+    return versions?.convert
+      ? { object: await versions.convert(object, to) }
+      : { error: "the CRD has changed during the request" };
   } catch (error) {
     if (error instanceof StatusError) return { error: error.message };
     throw error;
   }
 }
 
-/** Calls `run` repeatedly, performing each conversion that it requests, until it has a result. Returns synchronously if possible. */
+/**
+ * Calls `run` repeatedly, performing each conversion that it requests, until it has a result.
+ * Returns synchronously if possible.
+ */
 export function withConversions<T>(
   resources: Resources,
   info: Kind,
-  run: (conversions: Conversions) => ResultOrConversionRequest<T> | Promise<ResultOrConversionRequest<T>>,
+  run: (
+    conversions: Conversions,
+  ) => ResultOrConversionRequest<T> | Promise<ResultOrConversionRequest<T>>,
   conversions: Conversions = [],
 ): T | Promise<T> {
   const proceed = (outcome: ResultOrConversionRequest<T>): T | Promise<T> =>
     "needed" in outcome
-      ? convert(resources, info, outcome.needed).then((done) => withConversions(resources, info, run, [...conversions, done]))
+      ? convert(resources, info, outcome.needed).then((done) =>
+          withConversions(resources, info, run, [...conversions, done]),
+        )
       : outcome.result;
   const outcome = run(conversions);
   return outcome instanceof Promise ? outcome.then(proceed) : proceed(outcome);

@@ -8,14 +8,23 @@ import { applyJsonPatch } from "../../api/patch/json.ts";
 import { applyMergePatch } from "../../api/patch/merge.ts";
 import { applyStrategicMergePatch } from "../../api/patch/strategic.ts";
 import type { MessageSchema } from "../../api/schema.ts";
-import { badRequest, entityTooLarge, invalid, StatusError, unknownError } from "../../api/status.ts";
+import {
+  badRequest,
+  entityTooLarge,
+  invalid,
+  StatusError,
+  unknownError,
+} from "../../api/status.ts";
 import type { PatchType } from "../../client/transport.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { ApiObject, MutableObject } from "../model/object.ts";
 import type { RequestScope } from "./body.ts";
 import { type Body, BodyDecodeError, decodeBody, validateCustomType } from "./body.ts";
 
-const patchFunctions: Record<Exclude<PatchType, "apply">, (original: unknown, patch: unknown, schema: MessageSchema) => unknown> = {
+const patchFunctions: Record<
+  Exclude<PatchType, "apply">,
+  (original: unknown, patch: unknown, schema: MessageSchema) => unknown
+> = {
   json: applyJsonPatch,
   merge: applyMergePatch,
   strategic: applyStrategicMergePatch,
@@ -26,12 +35,18 @@ function patchValue(type: Exclude<PatchType, "apply">, value: unknown): unknown 
   if (value === null && type === "merge") throw badRequest("Invalid JSON Patch");
   if (value === null) return type === "json" ? [] : {};
   const sent = Array.isArray(value) ? "array" : typeof value === "boolean" ? "bool" : typeof value;
-  const [expected, goType] = type === "json" ? ["array", "[]handlers.jsonPatchOp"] : ["object", "map[string]interface {}"];
+  const [expected, goType] =
+    type === "json" ? ["array", "[]handlers.jsonPatchOp"] : ["object", "map[string]interface {}"];
   if (sent === expected) return value;
-  throw badRequest(`${type === "strategic" ? "" : "error decoding patch: "}json: cannot unmarshal ${sent} into Go value of type ${goType}`);
+  throw badRequest(
+    `${type === "strategic" ? "" : "error decoding patch: "}json: cannot unmarshal ${sent} into Go value of type ${goType}`,
+  );
 }
 
-/** Applies a JSON, merge or strategic merge patch to the current object. The patch's fields are decoded strictly. */
+/**
+ * Applies a JSON, merge or strategic merge patch to the current object. The patch's fields are
+ * decoded strictly.
+ */
 export function patchObject(
   scope: RequestScope,
   type: Exclude<PatchType, "apply">,
@@ -50,17 +65,29 @@ export function patchObject(
     if (error.reason === "too-large") throw entityTooLarge(error.message);
     throw unprocessable(error.message);
   }
-  // Upstream converts the result of a strategic merge patch without checking its kind and apiVersion.
-  if (type === "strategic") next = { ...(next as object), kind: current.kind, apiVersion: current.apiVersion };
+  // Upstream converts the result of a strategic merge patch without checking its kind and
+  // apiVersion.
+  if (type === "strategic")
+    next = { ...(next as object), kind: current.kind, apiVersion: current.apiVersion };
   else if (info.schema.customShape && next) validateCustomType(info, next);
   const spec = subresource === "status" ? unchangedSpec(info, current, next) : undefined;
-  const object = decodePatched(scope, type, { ...patch, value: spec ? { ...(next as object), spec: undefined } : next }, patch);
+  const object = decodePatched(
+    scope,
+    type,
+    { ...patch, value: spec ? { ...(next as object), spec: undefined } : next },
+    patch,
+  );
   if (spec) object.spec = spec;
   return object;
 }
 
 /** The object was valid before, so a decoding error is reported as an invalid patch. */
-function decodePatched(scope: RequestScope, type: PatchType, next: Body, patch: Body): MutableObject {
+function decodePatched(
+  scope: RequestScope,
+  type: PatchType,
+  next: Body,
+  patch: Body,
+): MutableObject {
   try {
     return decodeBody(scope, next);
   } catch (error) {
@@ -71,9 +98,18 @@ function decodePatched(scope: RequestScope, type: PatchType, next: Body, patch: 
   }
 }
 
-/** The spec, if a status patch left it untouched. It needs no decoding, because the stored spec is kept. */
-function unchangedSpec({ schema, statusDefaultsReadSpec }: Kind, { spec }: ApiObject, next: unknown): unknown {
-  return !schema.customShape && !statusDefaultsReadSpec && (next as ApiObject | null)?.spec === spec ? spec : undefined;
+/**
+ * The spec, if a status patch left it untouched. It needs no decoding, because the stored spec is
+ * kept.
+ */
+function unchangedSpec(
+  { schema, statusDefaultsReadSpec }: Kind,
+  { spec }: ApiObject,
+  next: unknown,
+): unknown {
+  return !schema.customShape && !statusDefaultsReadSpec && (next as ApiObject | null)?.spec === spec
+    ? spec
+    : undefined;
 }
 
 function unprocessable(message: string): StatusError {

@@ -13,19 +13,30 @@ import { create, update } from "./write.ts";
 
 const ended: string[] = [];
 /** Records each write's outcome, as a plugin that counts writes would. */
-const recordOutcome = ({ operation, attempt }: AdmissionRequest) => attempt.onFinish((stored) => void ended.push(`${operation} ${stored}`));
+const recordOutcome = ({ operation, attempt }: AdmissionRequest) =>
+  attempt.onFinish((stored) => void ended.push(`${operation} ${stored}`));
 const protobuf = { decode: () => ({}) as never, encode: () => undefined };
-const storages = new Storages(new MemoryStore(), new Map(), (client) => new Storage(client, "/registry", protobuf));
+const storages = new Storages(
+  new MemoryStore(),
+  new Map(),
+  (client) => new Storage(client, "/registry", protobuf),
+);
 const resources = new ResourceTable(storages, {});
 const registry: Registry = {
   metrics: new ControllerMetrics(),
   ...{ storage: storages.main, resources, gates: new FeatureGates({}), now: Date.now },
-  admission: { admit: async (request: AdmissionRequest) => recordOutcome(request), validate: async () => {} },
+  admission: {
+    admit: async (request: AdmissionRequest) => recordOutcome(request),
+    validate: async () => {},
+  },
   dependencies: {} as Registry["dependencies"],
 };
 const maps = resources.mustFind("", "v1", "configmaps");
 const make = (name: string, context = {}, more = {}) =>
-  create(registry, maps, { user: loopbackUser, ...context }, "n", { metadata: { name }, ...more } as never);
+  create(registry, maps, { user: loopbackUser, ...context }, "n", {
+    metadata: { name },
+    ...more,
+  } as never);
 
 beforeAll(() => storages.start());
 afterAll(() => storages.stop());
@@ -46,9 +57,18 @@ test("admission is notified once of each write's outcome", async () => {
   expect(await outcomesOf(make("b", { dryRun: true }))).toBe("create false");
   expect(await outcomesOf(make("b", {}, { data: { "no/key": "" } }))).toBe("create false");
   const change = (data: object) =>
-    update(registry, maps, { user: loopbackUser }, "n", "a", (current) => ({ ...structuredClone(current), data }) as never);
+    update(
+      registry,
+      maps,
+      { user: loopbackUser },
+      "n",
+      "a",
+      (current) => ({ ...structuredClone(current), data }) as never,
+    );
   expect(await outcomesOf(change({ x: "1" }))).toBe("update true");
   expect(await outcomesOf(change({ x: "1" }))).toBe("update false");
   expect(await outcomesOf(change({ "no/key": "" }))).toBe("update false");
-  expect(await outcomesOf(remove(registry, maps, { user: loopbackUser }, "n", "a"))).toBe("delete true");
+  expect(await outcomesOf(remove(registry, maps, { user: loopbackUser }, "n", "a"))).toBe(
+    "delete true",
+  );
 });

@@ -18,11 +18,20 @@ export interface Step {
 export const pipeline: readonly Step[] = [
   {
     name: "identity",
-    description: "Sets system metadata, such as the UID and timestamps, and checks the client's preconditions.",
+    description:
+      "Sets system metadata, such as the UID and timestamps, and checks the client's preconditions.",
     run: steps.setSystemFields,
   },
-  { name: "owners", description: "Removes duplicate owner references from the request.", run: dedupeOwnersBeforeAdmission },
-  { name: "storage version", description: "Converts the object to its storage version.", run: steps.convertToStorageVersion },
+  {
+    name: "owners",
+    description: "Removes duplicate owner references from the request.",
+    run: dedupeOwnersBeforeAdmission,
+  },
+  {
+    name: "storage version",
+    description: "Converts the object to its storage version.",
+    run: steps.convertToStorageVersion,
+  },
   {
     name: "field managers",
     description: "Updates managedFields. Fields that later steps set have no manager.",
@@ -40,19 +49,30 @@ export const pipeline: readonly Step[] = [
   },
   {
     name: "guard",
-    description: "Runs authorization checks that depend on the object's contents (a strategy's `authorizeWrite`).",
+    description:
+      "Runs authorization checks that depend on the object's contents (a strategy's `authorizeWrite`).",
     run: steps.authorizeWrite,
   },
   {
     name: "strategy",
-    description: "Resets fields that this request may not change, and sets derived ones (a strategy's `prepare…`).",
+    description:
+      "Resets fields that this request may not change, and sets derived ones (a strategy's `prepare…`).",
     run: steps.prepareWithStrategy,
   },
-  { name: "feature gates", description: "Drops the fields of disabled features.", run: steps.dropDisabledFields },
-  { name: "generation", description: "Increments metadata.generation if the desired state changed.", run: steps.updateGeneration },
+  {
+    name: "feature gates",
+    description: "Drops the fields of disabled features.",
+    run: steps.dropDisabledFields,
+  },
+  {
+    name: "generation",
+    description: "Increments metadata.generation if the desired state changed.",
+    run: steps.updateGeneration,
+  },
   {
     name: "validation",
-    description: "Validates the object and the update (a kind's `validate`), and collects warnings (its `warnings`).",
+    description:
+      "Validates the object and the update (a kind's `validate`), and collects warnings (its `warnings`).",
     run: steps.validation,
   },
   {

@@ -1,4 +1,5 @@
-// The cost of lists and watches, counted in scanned objects, depends on the request and not on the collection's size.
+// The cost of lists and watches, counted in scanned objects, depends on the request and not on the
+// collection's size.
 import { afterEach, describe, expect, test } from "bun:test";
 import { definedKind } from "../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -22,17 +23,36 @@ const json = { decode: () => ({ metadata: {} }), encode: () => undefined };
 
 async function cluster() {
   const store = new MemoryStore();
-  const resources = new ResourceTable(new Storages(store, new Map(), (client) => new Storage(client, "/registry", json)), {});
+  const resources = new ResourceTable(
+    new Storages(store, new Map(), (client) => new Storage(client, "/registry", json)),
+    {},
+  );
   const pods = resources.mustFind("", "v1", "pods");
   await pods.storage.start();
   undo.push(() => pods.storage.stop());
-  const names = { group: "example.com", version: "v1", kind: "Widget", listKind: "WidgetList", singular: "widget", plural: "widgets" };
+  const names = {
+    group: "example.com",
+    version: "v1",
+    kind: "Widget",
+    listKind: "WidgetList",
+    singular: "widget",
+    plural: "widgets",
+  };
   const widgets = definedKind(
-    { ...names, namespaced: true, shortNames: [], categories: [], subresources: [], schema: pods.info.schema },
+    {
+      ...names,
+      namespaced: true,
+      shortNames: [],
+      categories: [],
+      subresources: [],
+      schema: pods.info.schema,
+    },
     { fields: { "spec.nodeName": (o: KubeObject) => (o as Placed).spec.nodeName } },
   );
   // As for custom resources, each object is converted to the requested version.
-  await resources.add(widgets, { versions: { convertLocally: (stored) => stored, toStorage: (object) => object } });
+  await resources.add(widgets, {
+    versions: { convertLocally: (stored) => stored, toStorage: (object) => object },
+  });
   return { store, pods, widgets: resources.mustFind("example.com", "v1", "widgets") };
 }
 
@@ -50,7 +70,13 @@ const object = (i: number): Placed => ({
 
 async function fill({ storage, watchCache }: Resource, from: number, to: number): Promise<void> {
   const all = Array.from({ length: to - from }, (_, i) => object(from + i));
-  await storage.createAll(all.map((o) => ({ watchCache, key: objectKey(o.metadata.namespace, o.metadata.name!), object: o })));
+  await storage.createAll(
+    all.map((o) => ({
+      watchCache,
+      key: objectKey(o.metadata.namespace, o.metadata.name!),
+      object: o,
+    })),
+  );
 }
 
 /** Names that a list gave, page by page, and how many objects were looked at for each page. */
@@ -63,7 +89,14 @@ async function pages(resource: Resource, namespace: string | undefined, options:
     const page = await list(
       resource,
       namespace,
-      next ? { ...options, resourceVersion: undefined, resourceVersionMatch: undefined, continue: next } : options,
+      next
+        ? {
+            ...options,
+            resourceVersion: undefined,
+            resourceVersionMatch: undefined,
+            continue: next,
+          }
+        : options,
     );
     found.push(page.entries.map((e) => e.key));
     scanned.push(resource.watchCache.scannedCount - before);
@@ -85,7 +118,11 @@ describe.each(["pods", "widgets"] as const)("%s", (plural) => {
     expect(large.found).toHaveLength(15);
     // One extra object shows whether there is another page.
     for (const { scanned } of [small, large]) expect(Math.max(...scanned)).toBe(101);
-    const old = await pages(resource, undefined, { limit: 100, resourceVersion: small.revision, resourceVersionMatch: "Exact" });
+    const old = await pages(resource, undefined, {
+      limit: 100,
+      resourceVersion: small.revision,
+      resourceVersionMatch: "Exact",
+    });
     expect(old.found).toEqual(small.found);
   });
 
@@ -116,7 +153,9 @@ describe.each(["pods", "widgets"] as const)("%s", (plural) => {
       { labelSelector: `app=a${i}` },
     ]).flat();
     const { resourceVersion } = await list(resource, undefined, {});
-    const watchers = await Promise.all(selectors.map((s) => watch(resource, undefined, { ...s, resourceVersion })));
+    const watchers = await Promise.all(
+      selectors.map((s) => watch(resource, undefined, { ...s, resourceVersion })),
+    );
     const offered: string[] = [];
     watchers.forEach((w, i) => {
       const offer = w.handleChange.bind(w);
@@ -126,7 +165,9 @@ describe.each(["pods", "widgets"] as const)("%s", (plural) => {
       };
     });
     const key = objectKey("ns07", "p00007");
-    await storage.update(watchCache, key, () => ({ put: { ...object(7), spec: { nodeName: "n3" } } as KubeObject }));
+    await storage.update(watchCache, key, () => ({
+      put: { ...object(7), spec: { nodeName: "n3" } } as KubeObject,
+    }));
     expect(offered.sort()).toEqual(["app=a7", "spec.nodeName=n0", "spec.nodeName=n3"]);
     for (const w of watchers) w.close();
   });
@@ -145,13 +186,18 @@ describe("a list whose revision was compacted away", () => {
     const first = await list(pods, undefined, { limit: 40 });
     await fill(pods, 100, 101);
     await store.compact(Number((await list(pods, undefined, {})).resourceVersion));
-    const { status } = await refusal(list(pods, undefined, { limit: 40, continue: first.continue }));
+    const { status } = await refusal(
+      list(pods, undefined, { limit: 40, continue: first.continue }),
+    );
     expect(status).toMatchObject({
       code: 410,
       reason: "Expired",
       message: expect.stringContaining("or use the continue token in this response"),
     });
-    const { found, revision } = await pages(pods, undefined, { limit: 40, continue: (status.metadata as { continue: string }).continue });
+    const { found, revision } = await pages(pods, undefined, {
+      limit: 40,
+      continue: (status.metadata as { continue: string }).continue,
+    });
     // Objects added to the first namespace meanwhile sort before the continuation point.
     expect(found.flat()).toEqual(
       pods.watchCache
@@ -168,7 +214,12 @@ describe("a list whose revision was compacted away", () => {
     const { resourceVersion } = await list(pods, undefined, {});
     await fill(pods, 3, 4);
     await store.compact(Number(resourceVersion) + 1);
-    const { status } = await refusal(list(pods, undefined, { resourceVersion, resourceVersionMatch: "Exact" }));
-    expect(status).toMatchObject({ code: 410, message: "The resourceVersion for the provided list is too old." });
+    const { status } = await refusal(
+      list(pods, undefined, { resourceVersion, resourceVersionMatch: "Exact" }),
+    );
+    expect(status).toMatchObject({
+      code: 410,
+      message: "The resourceVersion for the provided list is too old.",
+    });
   });
 });

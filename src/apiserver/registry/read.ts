@@ -1,5 +1,6 @@
 // GET and LIST, with upstream's meaning of resourceVersion, resourceVersionMatch,
-// limit and continue (https://kubernetes.io/docs/reference/using-api/api-concepts/#resource-versions).
+// limit and continue
+// (https://kubernetes.io/docs/reference/using-api/api-concepts/#resource-versions).
 
 import { badRequest, gone, notFound, StatusError } from "../../api/status.ts";
 import { StoreError } from "../../client/etcd.ts";
@@ -9,7 +10,15 @@ import type { Entry } from "../storage/entry.ts";
 import { objectKey } from "../storage/keys.ts";
 import { type CacheRange, namespaceKeySpan } from "../storage/watch-cache.ts";
 import type { Resource } from "./registry.ts";
-import { candidateEntries, matchesSelection, parseSelection, rangeOf, restrictToShard, type Selection, scopeOf } from "./select.ts";
+import {
+  candidateEntries,
+  matchesSelection,
+  parseSelection,
+  rangeOf,
+  restrictToShard,
+  type Selection,
+  scopeOf,
+} from "./select.ts";
 import type { Shard } from "./shards.ts";
 import { loadServedView, servedView, withServedViews } from "./view.ts";
 
@@ -21,7 +30,10 @@ export interface ListResult {
   shardInfo?: { selector: string };
 }
 
-export const groupResourceOf = (resource: Resource) => ({ group: resource.info.group, resource: resource.info.plural });
+export const groupResourceOf = (resource: Resource) => ({
+  group: resource.info.group,
+  resource: resource.info.plural,
+});
 
 /** Parses a resourceVersion parameter, with "" as 0. Throws 400 if it is malformed. */
 export function parseResourceVersion(text: string | undefined): number {
@@ -33,8 +45,16 @@ export function parseResourceVersion(text: string | undefined): number {
   return Number(text);
 }
 
-/** Gets an object. Without a resourceVersion the read is consistent. With one, the result is at least that new. */
-export async function get(resource: Resource, namespace: string | undefined, name: string, resourceVersion?: string): Promise<Entry> {
+/**
+ * Gets an object. Without a resourceVersion the read is consistent. With one, the result is at
+ * least that new.
+ */
+export async function get(
+  resource: Resource,
+  namespace: string | undefined,
+  name: string,
+  resourceVersion?: string,
+): Promise<Entry> {
   const { storage } = resource;
   const key = objectKey(namespace, name);
   let entry: Entry | undefined;
@@ -56,11 +76,13 @@ interface ContinueToken {
 
 const VERSION = "meta.k8s.io/v1";
 
-const encodeToken = ({ rv, start }: ContinueToken): string => Buffer.from(JSON.stringify({ v: VERSION, rv, start })).toString("base64url");
+const encodeToken = ({ rv, start }: ContinueToken): string =>
+  Buffer.from(JSON.stringify({ v: VERSION, rv, start })).toString("base64url");
 
 /** Decodes and validates a continue token, like k8s.io/apiserver/pkg/storage/continue.go. */
 function decodeToken(text: string): ContinueToken {
-  const invalidTokenError = (why: string) => badRequest(`invalid continue token: continue key is not valid: ${why}`);
+  const invalidTokenError = (why: string) =>
+    badRequest(`invalid continue token: continue key is not valid: ${why}`);
   let token: Partial<ContinueToken> & { v?: unknown };
   try {
     token = JSON.parse(Buffer.from(text, "base64url").toString()) as typeof token;
@@ -69,8 +91,10 @@ function decodeToken(text: string): ContinueToken {
   }
   const { v, rv, start } = token ?? {};
   if (v !== VERSION) throw invalidTokenError(`server does not recognize this encoded version ${v}`);
-  if (!Number.isSafeInteger(rv) || rv === 0) throw invalidTokenError(`incorrect encoded start resourceVersion (version ${VERSION})`);
-  if (typeof start !== "string" || start === "") throw invalidTokenError(`encoded start key empty (version ${VERSION})`);
+  if (!Number.isSafeInteger(rv) || rv === 0)
+    throw invalidTokenError(`incorrect encoded start resourceVersion (version ${VERSION})`);
+  if (typeof start !== "string" || start === "")
+    throw invalidTokenError(`encoded start key empty (version ${VERSION})`);
   if (
     start
       .replace(/^\//, "")
@@ -81,10 +105,18 @@ function decodeToken(text: string): ContinueToken {
   return { rv: rv!, start: start.replace(/^\//, "") };
 }
 
-/** Warns about objects that cannot be decoded. Upstream fails the whole list, while this server returns the others. */
-export function unreadableWarning({ watchCache }: Resource, namespace: string | undefined): string | undefined {
+/**
+ * Warns about objects that cannot be decoded. Upstream fails the whole list, while this server
+ * returns the others.
+ */
+export function unreadableWarning(
+  { watchCache }: Resource,
+  namespace: string | undefined,
+): string | undefined {
   if (watchCache.undecodableKeys.size === 0) return undefined;
-  const count = [...watchCache.undecodableKeys].filter((key) => !namespace || key.startsWith(objectKey(namespace, ""))).length;
+  const count = [...watchCache.undecodableKeys].filter(
+    (key) => !namespace || key.startsWith(objectKey(namespace, "")),
+  ).length;
   if (count === 0) return undefined;
   return `the list lacks ${count} stored object(s) that cannot be decoded: the API server's log has their keys`;
 }
@@ -97,7 +129,10 @@ export async function list(
   name?: string,
   shard?: Shard,
 ): Promise<ListResult> {
-  const selection = restrictToShard(parseSelection(resource, namespace, options.labelSelector, options.fieldSelector, name), shard);
+  const selection = restrictToShard(
+    parseSelection(resource, namespace, options.labelSelector, options.fieldSelector, name),
+    shard,
+  );
   if (!resource.strategy.versions?.convertByWebhook) return listPage(resource, selection, options);
   const { limit } = options;
   // With a conversion webhook, a page is converted in one call.
@@ -126,26 +161,44 @@ async function listPage(
   };
   if (options.continue) {
     const token = decodeToken(options.continue);
-    if (resourceVersion && resourceVersion !== "0") throw badRequest("specifying resource version is not allowed when using continue");
+    if (resourceVersion && resourceVersion !== "0")
+      throw badRequest("specifying resource version is not allowed when using continue");
     const from = keyPrefixOf(selection) + token.start;
     if (token.rv < 0) return listLatest(resource, selection, { from }, limit, readFromCache);
     try {
-      return await listAtRevision(resource, selection, { from, revision: token.rv }, limit, readFromCache);
+      return await listAtRevision(
+        resource,
+        selection,
+        { from, revision: token.rv },
+        limit,
+        readFromCache,
+      );
     } catch (error) {
       throw isCompacted(error) ? tooOldToContinue(token.start) : error;
     }
   }
   const requestedRevision = parseResourceVersion(resourceVersion);
-  if (match && !resourceVersion) throw badRequest("resourceVersionMatch is forbidden unless resourceVersion is provided");
-  if (match === "Exact" && requestedRevision === 0) throw badRequest('resourceVersionMatch "exact" is forbidden for resourceVersion "0"');
+  if (match && !resourceVersion)
+    throw badRequest("resourceVersionMatch is forbidden unless resourceVersion is provided");
+  if (match === "Exact" && requestedRevision === 0)
+    throw badRequest('resourceVersionMatch "exact" is forbidden for resourceVersion "0"');
   if (!resourceVersion) return listLatest(resource, selection, {}, limit, readFromCache);
   await storage.waitForRevision(requestedRevision);
   // A limit with a resourceVersion implies an exact match.
-  if (match !== "Exact" && (match || !limit || requestedRevision === 0)) return readFromCache({}, requestedRevision === 0 ? 0 : limit);
+  if (match !== "Exact" && (match || !limit || requestedRevision === 0))
+    return readFromCache({}, requestedRevision === 0 ? 0 : limit);
   try {
-    return await listAtRevision(resource, selection, { revision: requestedRevision }, limit, readFromCache);
+    return await listAtRevision(
+      resource,
+      selection,
+      { revision: requestedRevision },
+      limit,
+      readFromCache,
+    );
   } catch (error) {
-    throw isCompacted(error) ? gone("The resourceVersion for the provided list is too old.") : error;
+    throw isCompacted(error)
+      ? gone("The resourceVersion for the provided list is too old.")
+      : error;
   }
 }
 
@@ -161,12 +214,23 @@ function listLatest(
 ): Promise<ListResult> {
   const { storage, watchCache } = resource;
   // An unfiltered page is cheap to read from etcd.
-  const isSmall = limit > 0 && !selection.matches && limit < watchCache.count(namespaceKeySpan(selection.namespace));
+  const isSmall =
+    limit > 0 &&
+    !selection.matches &&
+    limit < watchCache.count(namespaceKeySpan(selection.namespace));
   const direct = isSmall ? () => storedPage(resource, selection, where, limit) : undefined;
-  return storage.consistentRead(watchCache, scopeOf(resource, selection), () => readFromCache(where), direct);
+  return storage.consistentRead(
+    watchCache,
+    scopeOf(resource, selection),
+    () => readFromCache(where),
+    direct,
+  );
 }
 
-/** Lists at a past revision: from the cache, which keeps at least the last minute, or else from etcd. */
+/**
+ * Lists at a past revision: from the cache, which keeps at least the last minute, or else from
+ * etcd.
+ */
 async function listAtRevision(
   resource: Resource,
   selection: Selection,
@@ -182,10 +246,16 @@ async function listAtRevision(
     : storedPage(resource, selection, where, limit);
 }
 
-const keyPrefixOf = ({ namespace }: Selection): string => (namespace === undefined ? "" : `${namespace}/`);
+const keyPrefixOf = ({ namespace }: Selection): string =>
+  namespace === undefined ? "" : `${namespace}/`;
 
 /** Reads a page from the cache. */
-function cachedPage(resource: Resource, selection: Selection, where: ListPosition, limit: number): ListResult {
+function cachedPage(
+  resource: Resource,
+  selection: Selection,
+  where: ListPosition,
+  limit: number,
+): ListResult {
   const { watchCache, storage } = resource;
   const part = { ...rangeOf(resource, selection), ...where };
   watchCache.checkDecrypted(part);
@@ -210,7 +280,12 @@ function cachedPage(resource: Resource, selection: Selection, where: ListPositio
 }
 
 /** Reads a page from etcd. */
-async function storedPage(resource: Resource, selection: Selection, where: ListPosition, limit: number): Promise<ListResult> {
+async function storedPage(
+  resource: Resource,
+  selection: Selection,
+  where: ListPosition,
+  limit: number,
+): Promise<ListResult> {
   const keyPrefix = keyPrefixOf(selection);
   const entries: Entry[] = [];
   let { from = keyPrefix, revision = 0 } = where;
@@ -218,7 +293,13 @@ async function storedPage(resource: Resource, selection: Selection, where: ListP
   let left = 0;
   while (more && (!limit || entries.length < limit)) {
     const batchSize = selection.matches && limit ? Math.max(limit, 500) : limit;
-    const part = await resource.storage.rangeAt(resource.watchCache, keyPrefix, from, revision, batchSize);
+    const part = await resource.storage.rangeAt(
+      resource.watchCache,
+      keyPrefix,
+      from,
+      revision,
+      batchSize,
+    );
     revision ||= part.revision;
     more = part.more;
     left = part.count - part.entries.length;
@@ -231,7 +312,12 @@ async function storedPage(resource: Resource, selection: Selection, where: ListP
       break;
     }
   }
-  return toListResult(resource, selection, { entries, revision, next: more ? from : undefined, countRemaining: () => left });
+  return toListResult(resource, selection, {
+    entries,
+    revision,
+    next: more ? from : undefined,
+    countRemaining: () => left,
+  });
 }
 
 interface PageData {
@@ -242,8 +328,15 @@ interface PageData {
   countRemaining(): number;
 }
 
-function toListResult(resource: Resource, selection: Selection, { entries, revision, next, countRemaining }: PageData): ListResult {
-  const page = { entries: entries.map((e) => servedView(resource, e)), resourceVersion: String(revision) };
+function toListResult(
+  resource: Resource,
+  selection: Selection,
+  { entries, revision, next, countRemaining }: PageData,
+): ListResult {
+  const page = {
+    entries: entries.map((e) => servedView(resource, e)),
+    resourceVersion: String(revision),
+  };
   if (next === undefined) return page;
   return {
     ...page,
@@ -253,7 +346,9 @@ function toListResult(resource: Resource, selection: Selection, { entries, revis
 }
 
 const isCompacted = (error: unknown) =>
-  error instanceof StatusError && error.cause instanceof StoreError && error.cause.reason === "compacted";
+  error instanceof StatusError &&
+  error.cause instanceof StoreError &&
+  error.cause.reason === "compacted";
 
 /** 410 for a compacted list, with a token that continues at the latest revision. */
 function tooOldToContinue(start: string): StatusError {
@@ -264,6 +359,9 @@ function tooOldToContinue(start: string): StatusError {
   return error;
 }
 
-/** Builds the 410 error for a watch or list whose resourceVersion is older than the retained history. */
+/**
+ * Builds the 410 error for a watch or list whose resourceVersion is older than the retained
+ * history.
+ */
 export const resourceVersionTooOld = (requestedRevision: number, oldest: number) =>
   gone(`too old resource version: ${requestedRevision} (${oldest})`);

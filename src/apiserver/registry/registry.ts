@@ -1,4 +1,5 @@
-// The registry's core types: resources, strategies, subresources and admission requests. These types are mutually recursive.
+// The registry's core types: resources, strategies, subresources and admission requests. These
+// types are mutually recursive.
 
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
@@ -64,11 +65,14 @@ export interface Resource {
 }
 
 /**
- * A kind's server-side behavior (upstream's REST strategy, with PrepareForCreate and PrepareForUpdate). There is one
- * file per kind in ../kinds. Shared definitions are in src/api/kinds.
+ * A kind's server-side behavior (upstream's REST strategy, with PrepareForCreate and
+ * PrepareForUpdate). There is one file per kind in ../kinds. Shared definitions are in
+ * src/api/kinds.
  */
 export interface Strategy<T = ApiObject> {
-  /** Converts to and from the storage version. Set only if this served version has different fields. */
+  /**
+   * Converts to and from the storage version. Set only if this served version has different fields.
+   */
   readonly conversion?: Conversion<T, KubeObject>;
   readonly versions?: VersionConverter;
   prepareCreate?(object: T, context: RequestContext, gates: FeatureGates): void;
@@ -92,7 +96,11 @@ export interface Strategy<T = ApiObject> {
     gates: FeatureGates,
   ): readonly FieldError[] | Promise<readonly FieldError[]>;
   /** Errors that depend on other objects. Unlike `validate`, it always runs on the main thread. */
-  validateInCluster?(object: T, old: T | undefined, dependencies: StrategyDependencies): readonly FieldError[];
+  validateInCluster?(
+    object: T,
+    old: T | undefined,
+    dependencies: StrategyDependencies,
+  ): readonly FieldError[];
   /** Authorization that depends on the object's content. Throws a StatusError to deny. */
   authorizeWrite?(write: GuardedWrite<T>, dependencies: StrategyDependencies): Promise<void> | void;
   /** Like `authorizeWrite`, for the status subresource. */
@@ -107,15 +115,24 @@ export interface Strategy<T = ApiObject> {
 
 /** A subresource. `Body` is the type of its requests and responses. */
 export interface Subresource<Body = ApiObject> {
-  /** The kind of the request and response bodies, such as Scale. Defaults to the parent resource's kind. */
+  /**
+   * The kind of the request and response bodies, such as Scale. Defaults to the parent resource's
+   * kind.
+   */
   readonly kind?: Kind;
   /** Other API versions of that kind, which older clients send. */
   readonly equivalentVersions?: readonly string[];
   /** GET: derives the response from the object. */
   read?(entry: Entry, resource: Resource): Entry;
-  /** PUT and PATCH of the resource's own kind: resets the fields that this subresource cannot change. */
+  /**
+   * PUT and PATCH of the resource's own kind: resets the fields that this subresource cannot
+   * change.
+   */
   prepare?(next: Body, old: Body, gates: FeatureGates): void;
-  /** Handles PUT and PATCH when the body's kind differs from the parent's. `next` computes the new body from the current body. */
+  /**
+   * Handles PUT and PATCH when the body's kind differs from the parent's. `next` computes the new
+   * body from the current body.
+   */
   write?(
     registry: Registry,
     resource: Resource,
@@ -124,7 +141,13 @@ export interface Subresource<Body = ApiObject> {
     next: (current: KubeObject) => Body | Promise<Body>,
     patchType?: PatchType,
   ): Promise<{ entry: Entry; created: boolean }>;
-  create?(registry: Registry, resource: Resource, context: RequestContext, target: Target & { name: string }, object: Body): Promise<Entry>;
+  create?(
+    registry: Registry,
+    resource: Resource,
+    context: RequestContext,
+    target: Target & { name: string },
+    object: Body,
+  ): Promise<Entry>;
 }
 
 export interface AdmissionRequest {
@@ -147,5 +170,7 @@ export interface AdmissionRequest {
   readonly attempt: WriteAttempt;
 }
 
-export const allocationHookOf = (registry: Registry, { strategy }: Resource): AllocationHook | undefined =>
-  strategy.allocationHook?.(registry.dependencies);
+export const allocationHookOf = (
+  registry: Registry,
+  { strategy }: Resource,
+): AllocationHook | undefined => strategy.allocationHook?.(registry.dependencies);

@@ -5,7 +5,12 @@ import { resourceKinds } from "../../api/kinds/mod.ts";
 import { type Kind, kindForVersion, storageVersionOf } from "../../api/kinds/model/kind.ts";
 import { nameOfKind } from "../../api/object.ts";
 import { logger } from "../../platform/log.ts";
-import { isAvailable, isServed, type RuntimeConfig, runtimeConfigWarnings } from "../model/runtime-config.ts";
+import {
+  isAvailable,
+  isServed,
+  type RuntimeConfig,
+  runtimeConfigWarnings,
+} from "../model/runtime-config.ts";
 import { NodeTunnels } from "../model/tunnels.ts";
 import type { IndexFunc } from "../storage/indexes.ts";
 import type { Storages } from "../storage/storages.ts";
@@ -16,7 +21,14 @@ export const virtualKinds: readonly Kind[] = resourceKinds.filter((k) => k.virtu
 
 /** Whether another version of the kind has the same fields, and so needs no conversion. */
 const hasIdenticalVersion = (kind: Kind): boolean =>
-  resourceKinds.some((k) => k.version !== kind.version && k.group === kind.group && k.kind === kind.kind && !k.storedAs && !kind.storedAs);
+  resourceKinds.some(
+    (k) =>
+      k.version !== kind.version &&
+      k.group === kind.group &&
+      k.kind === kind.kind &&
+      !k.storedAs &&
+      !kind.storedAs,
+  );
 
 const indexesOf = ({ fields, indexes }: Kind): Record<string, IndexFunc> =>
   Object.fromEntries(indexes.map((name) => [name, (e) => fields[name]!(e.object) ?? ""]));
@@ -27,7 +39,10 @@ export class ResourceTable implements Resources {
   readonly tunnels = new NodeTunnels();
   readonly #storages: Storages;
   readonly #byPath = new Map<string, Resource>();
-  /** A lazily built index by plural name. It avoids building a `#byPath` key for each of a request's dozen or so lookups. */
+  /**
+   * A lazily built index by plural name. It avoids building a `#byPath` key for each of a request's
+   * dozen or so lookups.
+   */
   #byPlural: Map<string, Resource[]> | undefined;
   readonly #listeners = new Set<(removed?: Kind) => void>();
   readonly disabled: ReadonlySet<Kind>;
@@ -41,14 +56,19 @@ export class ResourceTable implements Resources {
   ) {
     this.#storages = storages;
     const kinds = resourceKinds.map((kind) => kindForVersion(gates.version, kind));
-    this.disabled = new Set([...resourceKinds, ...kinds].filter((info) => !isServed(info, gates, config)));
-    for (const warning of runtimeConfigWarnings(config, resourceKinds, gates)) logger("kube-apiserver").warn(warning);
+    this.disabled = new Set(
+      [...resourceKinds, ...kinds].filter((info) => !isServed(info, gates, config)),
+    );
+    for (const warning of runtimeConfigWarnings(config, resourceKinds, gates))
+      logger("kube-apiserver").warn(warning);
     for (const info of kinds) {
       // A removed version is kept for its conversion, because managedFields can still name it.
       if (info.virtual || !isAvailable(info.storedAs ?? info, gates)) continue;
       const strategy = strategies[nameOfKind(info)] ?? {};
       const storageVersion = info.storedAsV1 ? "v1" : storageVersionOf(info, gates.version);
-      const versions = hasIdenticalVersion(info) ? { versions: identicalVersions(info, storageVersion) } : {};
+      const versions = hasIdenticalVersion(info)
+        ? { versions: identicalVersions(info, storageVersion) }
+        : {};
       this.#byPath.set(pathOf(info), this.#open(info, { ...versions, ...strategy }));
     }
   }
@@ -97,7 +117,8 @@ export class ResourceTable implements Resources {
 
   /** Drops a resource's watch cache, unless another served version of the kind still uses it. */
   #release({ storage, watchCache }: Resource): void {
-    if (![...this.#byPath.values()].some((r) => r.watchCache === watchCache)) storage.dropWatchCache(watchCache);
+    if (![...this.#byPath.values()].some((r) => r.watchCache === watchCache))
+      storage.dropWatchCache(watchCache);
   }
 
   onChange(listener: (removed?: Kind) => void): () => void {

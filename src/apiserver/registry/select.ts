@@ -23,7 +23,10 @@ export interface Selection {
   readonly namespace?: string;
   /** Set if the selection can only match objects with this name. */
   readonly name?: string;
-  /** Index lookups that every matching object satisfies, such as spec.nodeName=node1. The most selective comes first. */
+  /**
+   * Index lookups that every matching object satisfies, such as spec.nodeName=node1. The most
+   * selective comes first.
+   */
   readonly indexTerms: readonly IndexTerm[];
   /** The selector's predicate. If absent, every object in the namespace matches. */
   readonly matches?: (entry: Entry) => boolean;
@@ -39,7 +42,9 @@ const metadataFields: Readonly<Record<string, Getter>> = {
 
 /** The error for a kind without selectable fields of its own. */
 export const unknownFieldSelectorError = (name: string) =>
-  badRequest(`${JSON.stringify(name)} is not a known field selector: only "metadata.name", "metadata.namespace"`);
+  badRequest(
+    `${JSON.stringify(name)} is not a known field selector: only "metadata.name", "metadata.namespace"`,
+  );
 
 /** Parses a selector. Throws 400 if it is malformed. */
 export function parseSelector<T>(read: (text: string) => T, text: string): T {
@@ -52,9 +57,16 @@ export function parseSelector<T>(read: (text: string) => T, text: string): T {
 }
 
 /** Parses a request's selectors. Throws 400 if one is malformed or names an unsupported field. */
-export function parseSelection(resource: Resource, namespace: string | undefined, labels = "", fields = "", onlyName?: string): Selection {
+export function parseSelection(
+  resource: Resource,
+  namespace: string | undefined,
+  labels = "",
+  fields = "",
+  onlyName?: string,
+): Selection {
   const label = labels === "" ? undefined : parseSelector(parseLabelSelector, labels);
-  let field: FieldSelector | undefined = fields === "" ? undefined : parseSelector(parseFieldSelector, fields);
+  let field: FieldSelector | undefined =
+    fields === "" ? undefined : parseSelector(parseFieldSelector, fields);
   if (field?.isEverything) field = undefined;
   const { fields: kindFields } = resource.storageKind;
   const getter = (name: string): Getter | undefined =>
@@ -73,7 +85,8 @@ export function parseSelection(resource: Resource, namespace: string | undefined
   const served = versions ? (e: Entry) => servedView(resource, e).object : stored;
   // Only webhook conversion can change labels.
   const labelSource = versions?.convertByWebhook ? served : stored;
-  if (label && !label.isEverything) matchers.push((e) => label.matches(labelSource(e).metadata.labels));
+  if (label && !label.isEverything)
+    matchers.push((e) => label.matches(labelSource(e).metadata.labels));
   if (onlyName !== undefined) matchers.push((e) => e.object.metadata.name === onlyName);
   if (field) {
     const selector = field;
@@ -90,14 +103,22 @@ export function parseSelection(resource: Resource, namespace: string | undefined
   return {
     ...(inNamespace && resource.info.namespaced ? { namespace: inNamespace } : {}),
     ...(name === undefined ? {} : { name }),
-    indexTerms: indexTermsOf(resource, name, field, label, (name, entry) => getter(name)!(served(entry)) ?? ""),
+    indexTerms: indexTermsOf(
+      resource,
+      name,
+      field,
+      label,
+      (name, entry) => getter(name)!(served(entry)) ?? "",
+    ),
     ...(matches ? { matches } : {}),
   };
 }
 
 const nameTerm = { name: "metadata.name", indexFunc: (e: Entry) => e.object.metadata.name };
 
-/** Assigns a number to each resource that converts stored objects, to keep its index names distinct. */
+/**
+ * Assigns a number to each resource that converts stored objects, to keep its index names distinct.
+ */
 const resourceIds = new WeakMap<Resource, number>();
 let lastResourceId = 0;
 
@@ -127,7 +148,13 @@ function indexTermsOf(
     const value = label!.requiresExact(key);
     return value === undefined
       ? []
-      : [{ name: `metadata.labels ${key}`, indexFunc: ({ object }) => labelOf(object.metadata.labels, key), value }];
+      : [
+          {
+            name: `metadata.labels ${key}`,
+            indexFunc: ({ object }) => labelOf(object.metadata.labels, key),
+            value,
+          },
+        ];
   });
   const declared = (t: IndexTerm) => resource.storageKind.indexes.includes(t.name);
   return [...terms, ...fields.filter(declared), ...labels, ...fields.filter((t) => !declared(t))];
@@ -136,7 +163,9 @@ function indexTermsOf(
 /** Narrows a selection to a shard, if there is one. */
 export function restrictToShard(selection: Selection, shard: Shard | undefined): Selection {
   const { matches } = selection;
-  return shard ? { ...selection, matches: (entry) => (matches?.(entry) ?? true) && shard.has(entry.object) } : selection;
+  return shard
+    ? { ...selection, matches: (entry) => (matches?.(entry) ?? true) && shard.has(entry.object) }
+    : selection;
 }
 
 /** Whether an entry is in the namespace and matches. */
@@ -147,7 +176,8 @@ export function matchesSelection(s: Selection, entry: Entry): boolean {
 
 /** The namespace or key that contains a selection. */
 export function scopeOf(resource: Resource, { namespace, name }: Selection): ReadScope {
-  if (name !== undefined && (namespace !== undefined || !resource.info.namespaced)) return { key: objectKey(namespace, name) };
+  if (name !== undefined && (namespace !== undefined || !resource.info.namespaced))
+    return { key: objectKey(namespace, name) };
   return namespace === undefined ? {} : { namespace };
 }
 

@@ -10,7 +10,13 @@ import type { Kind } from "../../api/kinds/model/kind.ts";
 import { apiVersion, fieldAt, type KubeObject } from "../../api/object.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { type MessageSchema, schemaForVersion } from "../../api/schema.ts";
-import { badRequest, conflict, type FieldError, invalid, type StatusError } from "../../api/status.ts";
+import {
+  badRequest,
+  conflict,
+  type FieldError,
+  invalid,
+  type StatusError,
+} from "../../api/status.ts";
 import { restoreNulledCollections, withEmptyFields } from "../../api/validation/empty-fields.ts";
 import { IMMUTABLE } from "../../api/validation/errors.ts";
 import { existsIn } from "../../api/version.ts";
@@ -21,7 +27,12 @@ import type { MutableObject, Stored } from "../model/object.ts";
 import { objectKey } from "../storage/keys.ts";
 import { withConversions } from "./manager-versions.ts";
 import { groupResourceOf } from "./read.ts";
-import { type AdmissionRequest, allocationHookOf, type Registry, type Resource } from "./registry.ts";
+import {
+  type AdmissionRequest,
+  allocationHookOf,
+  type Registry,
+  type Resource,
+} from "./registry.ts";
 import { runTask } from "./tasks.ts";
 
 export interface WriteOptions {
@@ -29,11 +40,16 @@ export interface WriteOptions {
   readonly requestBody?: unknown;
   /** Replaces the strategy's prepareUpdate for a subresource. */
   readonly prepare?: (next: MutableObject, old: Stored, gates: FeatureGates) => void;
-  /** Skips field management: an apply does its own, and a binding leaves managedFields unchanged. */
+  /**
+   * Skips field management: an apply does its own, and a binding leaves managedFields unchanged.
+   */
   readonly skipManagedFields?: boolean;
   /** In a patch the UID is an ordinary field. In an update it is a precondition. */
   readonly isPatch?: boolean;
-  /** Skips the resourceVersion conflict check, for example for a patch that does not specify a resourceVersion. */
+  /**
+   * Skips the resourceVersion conflict check, for example for a patch that does not specify a
+   * resourceVersion.
+   */
   readonly unconditional?: boolean;
 }
 
@@ -51,12 +67,18 @@ export interface Write extends AdmissionRequest {
   large?: boolean;
 }
 
-export const OPTIMISTIC_LOCK_MESSAGE = "the object has been modified; please apply your changes to the latest version and try again";
+export const OPTIMISTIC_LOCK_MESSAGE =
+  "the object has been modified; please apply your changes to the latest version and try again";
 
-export const toStored = ({ strategy }: Resource, object: MutableObject): MutableObject => strategy.conversion?.toStored(object) ?? object;
-export const fromStored = ({ strategy }: Resource, object: KubeObject): KubeObject => strategy.conversion?.fromStored(object) ?? object;
+export const toStored = ({ strategy }: Resource, object: MutableObject): MutableObject =>
+  strategy.conversion?.toStored(object) ?? object;
+export const fromStored = ({ strategy }: Resource, object: KubeObject): KubeObject =>
+  strategy.conversion?.fromStored(object) ?? object;
 
-/** Returns a copy with kind and apiVersion set. As in upstream's output, the first keys are kind, apiVersion and metadata. */
+/**
+ * Returns a copy with kind and apiVersion set. As in upstream's output, the first keys are kind,
+ * apiVersion and metadata.
+ */
 function withTypeMeta(resource: Resource, object: MutableObject): MutableObject {
   const named: Record<string, unknown> = {
     kind: resource.info.kind,
@@ -64,12 +86,20 @@ function withTypeMeta(resource: Resource, object: MutableObject): MutableObject 
     metadata: object.metadata ?? {},
   };
   for (const key in object)
-    if (key !== "kind" && key !== "apiVersion" && key !== "metadata") setKey(named, key, object[key as keyof MutableObject]);
+    if (key !== "kind" && key !== "apiVersion" && key !== "metadata")
+      setKey(named, key, object[key as keyof MutableObject]);
   return named as unknown as MutableObject;
 }
 
-/** Sets the namespace from the path, or clears it for a cluster-scoped kind. Throws 400 if the body has a different namespace. */
-export function checkNamespace(resource: Resource, object: MutableObject, namespace: string | undefined): void {
+/**
+ * Sets the namespace from the path, or clears it for a cluster-scoped kind. Throws 400 if the body
+ * has a different namespace.
+ */
+export function checkNamespace(
+  resource: Resource,
+  object: MutableObject,
+  namespace: string | undefined,
+): void {
   object.metadata ??= {};
   const bodyNamespace = object.metadata.namespace;
   if (!resource.info.namespaced) {
@@ -77,7 +107,9 @@ export function checkNamespace(resource: Resource, object: MutableObject, namesp
     return;
   }
   if (bodyNamespace && bodyNamespace !== namespace)
-    throw badRequest("the namespace of the provided object does not match the namespace sent on the request");
+    throw badRequest(
+      "the namespace of the provided object does not match the namespace sent on the request",
+    );
   object.metadata.namespace = namespace;
 }
 
@@ -100,10 +132,14 @@ export function setSystemFields(write: Write): void {
 function fillSystemFields({ object: { metadata }, registry }: Write): void {
   metadata.uid = randomUUID();
   metadata.creationTimestamp = timestamp(registry.now());
-  for (const field of ["deletionTimestamp", "deletionGracePeriodSeconds", "selfLink"] as const) delete metadata[field];
+  for (const field of ["deletionTimestamp", "deletionGracePeriodSeconds", "selfLink"] as const)
+    delete metadata[field];
 }
 
-/** Builds the 409 error for a failed UID or resourceVersion precondition. Operators match on the text "StorageError: invalid object". */
+/**
+ * Builds the 409 error for a failed UID or resourceVersion precondition. Operators match on the
+ * text "StorageError: invalid object".
+ */
 export function failedPrecondition(
   { resource, context }: Pick<Write, "resource" | "context">,
   key: string,
@@ -113,7 +149,9 @@ export function failedPrecondition(
 ): StatusError {
   const { storage, watchCache } = resource;
   // In upstream's message for a dry run, the key lacks the etcd prefix.
-  const path = context.dryRun ? `/${watchCache.prefix}/${key}` : Buffer.from(storage.key(watchCache, key)).toString();
+  const path = context.dryRun
+    ? `/${watchCache.prefix}/${key}`
+    : Buffer.from(storage.key(watchCache, key)).toString();
   const why = `Precondition failed: ${field} in precondition: ${wanted}, ${field} in object meta: ${found}`;
   const message = `StorageError: invalid object, Code: 4, Key: ${path}, ResourceVersion: 0, AdditionalErrorMsg: ${why}`;
   return conflict(groupResourceOf(resource), key.slice(key.indexOf("/") + 1), message);
@@ -127,16 +165,30 @@ function checkSystemFieldsUpdate(write: Write, old: Stored): void {
   meta.name ??= name;
   if (meta.name !== name) throw nameMismatch(meta.name, name);
   const hasOtherUid = meta.uid && meta.uid !== old.metadata.uid;
-  if (hasOtherUid && !isPatch) throw failedPrecondition(write, objectKey(meta.namespace, name), "UID", meta.uid!, old.metadata.uid);
+  if (hasOtherUid && !isPatch)
+    throw failedPrecondition(
+      write,
+      objectKey(meta.namespace, name),
+      "UID",
+      meta.uid!,
+      old.metadata.uid,
+    );
   if (meta.resourceVersion && meta.resourceVersion !== "0" && !unconditional) {
-    if (meta.resourceVersion !== old.metadata.resourceVersion) throw conflict(groupResourceOf(resource), name, OPTIMISTIC_LOCK_MESSAGE);
+    if (meta.resourceVersion !== old.metadata.resourceVersion)
+      throw conflict(groupResourceOf(resource), name, OPTIMISTIC_LOCK_MESSAGE);
   } else if (!resource.info.unconditionalUpdate && !unconditional) {
     throw invalid({ group: resource.info.group, kind: resource.info.plural }, name, [
-      { reason: "FieldValueInvalid", field: "metadata.resourceVersion", message: "Invalid value: 0: must be specified for an update" },
+      {
+        reason: "FieldValueInvalid",
+        field: "metadata.resourceVersion",
+        message: "Invalid value: 0: must be specified for an update",
+      },
     ]);
   }
   if (hasOtherUid) throw invalid(resource.info, name, [immutable("metadata.uid", meta.uid)]);
-  const changedDeletionFields = (["deletionTimestamp", "deletionGracePeriodSeconds"] as const).filter(
+  const changedDeletionFields = (
+    ["deletionTimestamp", "deletionGracePeriodSeconds"] as const
+  ).filter(
     (field) => (meta[field] ?? undefined) !== undefined && meta[field] !== old.metadata[field],
   );
   // Only DELETE may set the deletion fields.
@@ -153,8 +205,15 @@ export function convertToStorageVersion(write: Write): void {
   write.object = toStored(write.resource, write.object);
 }
 
-/** Upstream's field manager distinguishes an empty list or map from null, and inside an atomic list also from an absent one. */
-function withEmptyChanges(schema: MessageSchema, object: MutableObject, requestBody: unknown): MutableObject {
+/**
+ * Upstream's field manager distinguishes an empty list or map from null, and inside an atomic list
+ * also from an absent one.
+ */
+function withEmptyChanges(
+  schema: MessageSchema,
+  object: MutableObject,
+  requestBody: unknown,
+): MutableObject {
   if (schema.customShape) return object;
   return withEmptyFields(
     schema,
@@ -164,26 +223,62 @@ function withEmptyChanges(schema: MessageSchema, object: MutableObject, requestB
   );
 }
 
-/** Updates managedFields. Field paths are recorded in the request's API version, so the objects are converted back to that version. */
+/**
+ * Updates managedFields. Field paths are recorded in the request's API version, so the objects are
+ * converted back to that version.
+ */
 export function updateManagedFields(write: Write): Promise<void> | void {
-  const { registry, resource, kind: info, old, object, context, subresource, options, large = false } = write;
+  const {
+    registry,
+    resource,
+    kind: info,
+    old,
+    object,
+    context,
+    subresource,
+    options,
+    large = false,
+  } = write;
   if (options.skipManagedFields) return;
   const written = fromStored(resource, object) as MutableObject;
   const next = old
-    ? withEmptyChanges(schemaForVersion(registry.gates.version, info.schema), written, options.requestBody)
+    ? withEmptyChanges(
+        schemaForVersion(registry.gates.version, info.schema),
+        written,
+        options.requestBody,
+      )
     : restoreNulledCollections(emptyObject(info.schema), written, options.requestBody);
-  const input = { live: old && fromStored(resource, old), next, subresource, time: timestamp(registry.now()) };
+  const input = {
+    live: old && fromStored(resource, old),
+    next,
+    subresource,
+    time: timestamp(registry.now()),
+  };
   const record = (entries: ManagedFieldsEntry[] | undefined) => {
     if (entries) object.metadata.managedFields = entries;
     else delete object.metadata.managedFields;
   };
   const entries = withConversions(registry.resources, info, (conversions) =>
-    runTask("managedFields", { info, gates: registry.gates, context }, { ...input, conversions }, large),
+    runTask(
+      "managedFields",
+      { info, gates: registry.gates, context },
+      { ...input, conversions },
+      large,
+    ),
   );
   return entries instanceof Promise ? entries.then(record) : record(entries);
 }
 
-export function authorizeWrite({ registry, resource, subresource, object, old, name, context, options }: Write): Promise<void> | void {
+export function authorizeWrite({
+  registry,
+  resource,
+  subresource,
+  object,
+  old,
+  name,
+  context,
+  options,
+}: Write): Promise<void> | void {
   const { strategy } = resource;
   const guarded = { object, context, ...(old && { old }), ...(name && { name }) };
   if (subresource === "status")
@@ -211,13 +306,26 @@ export function prepareWithStrategy(write: Write): void {
 
 export function dropDisabledFields({ registry, resource, object, old, context }: Write): void {
   dropDisabled(resource.storageKind.schema, registry.gates, object, old);
-  for (const text of unimplementedWarnings(resource.storageKind.schema, registry.gates, object, old)) context.warn?.(text);
+  for (const text of unimplementedWarnings(
+    resource.storageKind.schema,
+    registry.gates,
+    object,
+    old,
+  ))
+    context.warn?.(text);
 }
 
 /** Subresources that can increase the generation. "" is the main resource. */
 const specSubresources = new Set(["", "scale", "ephemeralcontainers", "resize"]);
 
-export function updateGeneration({ registry, kind, subresource, object, old, options }: Write): void {
+export function updateGeneration({
+  registry,
+  kind,
+  subresource,
+  object,
+  old,
+  options,
+}: Write): void {
   const { metadata } = object;
   const tracksGeneration =
     kind.generation &&
@@ -229,16 +337,39 @@ export function updateGeneration({ registry, kind, subresource, object, old, opt
   }
   const before = old.metadata.generation;
   const compared = kind.bumpGenerationOnEmptyValue
-    ? withEmptyFields(schemaForVersion(registry.gates.version, kind.schema), object, options.requestBody, () => true)
+    ? withEmptyFields(
+        schemaForVersion(registry.gates.version, kind.schema),
+        object,
+        options.requestBody,
+        () => true,
+      )
     : object;
   const next =
-    tracksGeneration && specSubresources.has(subresource) && incrementsGeneration(kind, compared, old) ? (before ?? 0) + 1 : before;
+    tracksGeneration &&
+    specSubresources.has(subresource) &&
+    incrementsGeneration(kind, compared, old)
+      ? (before ?? 0) + 1
+      : before;
   if (next === undefined) delete metadata.generation;
   else metadata.generation = next;
 }
 
-export function validation({ registry, resource, object, old, subresource, context, options, large = false }: Write): Promise<void> | void {
-  const scope = { info: resource.info, strategy: resource.strategy, gates: registry.gates, context };
+export function validation({
+  registry,
+  resource,
+  object,
+  old,
+  subresource,
+  context,
+  options,
+  large = false,
+}: Write): Promise<void> | void {
+  const scope = {
+    info: resource.info,
+    strategy: resource.strategy,
+    gates: registry.gates,
+    context,
+  };
   const priorErrors = resource.strategy.validateInCluster?.(object, old, registry.dependencies);
   return runTask(
     "check",
@@ -248,7 +379,9 @@ export function validation({ registry, resource, object, old, subresource, conte
       old,
       subresource,
       priorErrors,
-      requestBody: resource.info.schema.customShape ? undefined : writtenPart(options.requestBody, subresource),
+      requestBody: resource.info.schema.customShape
+        ? undefined
+        : writtenPart(options.requestBody, subresource),
     },
     large,
   );
@@ -256,12 +389,22 @@ export function validation({ registry, resource, object, old, subresource, conte
 
 function writtenPart(requestBody: unknown, subresource: string): unknown {
   if (subresource !== "ephemeralcontainers") return subresource ? undefined : requestBody;
-  return { spec: { ephemeralContainers: (requestBody as { spec?: { ephemeralContainers?: unknown } } | null)?.spec?.ephemeralContainers } };
+  return {
+    spec: {
+      ephemeralContainers: (requestBody as { spec?: { ephemeralContainers?: unknown } } | null)
+        ?.spec?.ephemeralContainers,
+    },
+  };
 }
 
 /** Preserves the metadata that only the server sets. */
 function keepSystemFields(meta: MutableObject["metadata"], old: KubeObject["metadata"]): void {
-  for (const field of ["uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"] as const) {
+  for (const field of [
+    "uid",
+    "creationTimestamp",
+    "deletionTimestamp",
+    "deletionGracePeriodSeconds",
+  ] as const) {
     if (old[field] === undefined) delete meta[field];
     else (meta as Record<string, unknown>)[field] = old[field];
   }
@@ -269,7 +412,13 @@ function keepSystemFields(meta: MutableObject["metadata"], old: KubeObject["meta
   if (old.generateName && !meta.generateName) meta.generateName = old.generateName;
 }
 
-function prepareSpec(resource: Resource, next: MutableObject, old: Stored, context: Write["context"], gates: FeatureGates): void {
+function prepareSpec(
+  resource: Resource,
+  next: MutableObject,
+  old: Stored,
+  context: Write["context"],
+  gates: FeatureGates,
+): void {
   const { strategy, info } = resource;
   if (info.subresources.includes("status") && !info.allowStatusOnMainResource) {
     if (old.status === undefined) delete next.status;
@@ -278,7 +427,10 @@ function prepareSpec(resource: Resource, next: MutableObject, old: Stored, conte
   strategy.prepareUpdate?.(next, old, context, gates);
 }
 
-const metadataKeptByStatus = { labels: ["labels"], metadata: ["labels", "annotations", "ownerReferences", "finalizers"] } as const;
+const metadataKeptByStatus = {
+  labels: ["labels"],
+  metadata: ["labels", "annotations", "ownerReferences", "finalizers"],
+} as const;
 
 /** A status update changes only the status and the metadata that the kind allows. */
 function prepareStatus(resource: Resource, next: MutableObject, old: Stored): void {
@@ -296,7 +448,14 @@ function prepareStatus(resource: Resource, next: MutableObject, old: Stored): vo
 }
 
 /** Whether the change increases the generation. */
-function incrementsGeneration({ generation = [] }: Kind, next: MutableObject, old: Stored): boolean {
-  const fields = generation === "content" ? Object.keys({ ...next, ...old }).filter((name) => name !== "metadata") : generation;
+function incrementsGeneration(
+  { generation = [] }: Kind,
+  next: MutableObject,
+  old: Stored,
+): boolean {
+  const fields =
+    generation === "content"
+      ? Object.keys({ ...next, ...old }).filter((name) => name !== "metadata")
+      : generation;
   return fields.some((field) => !deepEqual(fieldAt(next, field), fieldAt(old, field)));
 }

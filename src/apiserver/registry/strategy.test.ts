@@ -16,11 +16,17 @@ test("a misspelt field in a strategy does not compile", () => {
 });
 
 test("a kind with another storage version has a conversion", () => {
-  const names = Object.entries(strategies).flatMap(([name, s]) => ("conversion" in s ? [name] : []));
+  const names = Object.entries(strategies).flatMap(([name, s]) =>
+    "conversion" in s ? [name] : [],
+  );
   expect(names).toEqual([
     "autoscaling/v1/HorizontalPodAutoscaler",
     "events.k8s.io/v1/Event",
-    ...["ResourceSlice", "ResourceClaim", "ResourceClaimTemplate", "DeviceClass"].map((kind) => `resource.k8s.io/v1beta1/${kind}`),
+    ...["ResourceSlice", "ResourceClaim", "ResourceClaimTemplate", "DeviceClass"].map(
+      (kind) => `resource.k8s.io/v1beta1/${kind}`,
+    ),
   ]);
-  expect(names.map((name) => kindNamed(name as keyof typeof strategies).storedAs !== undefined)).toEqual(names.map(() => true));
+  expect(
+    names.map((name) => kindNamed(name as keyof typeof strategies).storedAs !== undefined),
+  ).toEqual(names.map(() => true));
 });

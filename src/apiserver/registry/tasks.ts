@@ -17,7 +17,12 @@ import type { RequestScope } from "./body.ts";
 import { type Body, decodeBody } from "./body.ts";
 import { validateWrite } from "./checks.ts";
 import { managedFieldsOf, serverSideApply } from "./managed.ts";
-import { type Conversions, catchConversionRequest, type ResultOrConversionRequest, withConversions } from "./manager-versions.ts";
+import {
+  type Conversions,
+  catchConversionRequest,
+  type ResultOrConversionRequest,
+  withConversions,
+} from "./manager-versions.ts";
 import { patchObject } from "./patch.ts";
 import type { Resources } from "./registry.ts";
 
@@ -37,8 +42,10 @@ interface Update {
 }
 
 export const tasks = {
-  decode: (scope: RequestScope, { body, equivalentVersions }: { body: Body; equivalentVersions?: readonly string[] }): MutableObject =>
-    decodeBody(scope, body, equivalentVersions),
+  decode: (
+    scope: RequestScope,
+    { body, equivalentVersions }: { body: Body; equivalentVersions?: readonly string[] },
+  ): MutableObject => decodeBody(scope, body, equivalentVersions),
   patch: (
     scope: RequestScope,
     { type, current, body, subresource, conversions }: Patch & { conversions: Conversions },
@@ -49,7 +56,9 @@ export const tasks = {
         : patchObject(scope, type, current!, body, subresource),
     ),
   managedFields: (scope: RequestScope, { live, next, subresource, time, conversions }: Update) =>
-    catchConversionRequest(() => managedFieldsOf(scope, live, next, subresource, time, conversions)),
+    catchConversionRequest(() =>
+      managedFieldsOf(scope, live, next, subresource, time, conversions),
+    ),
   check: validateWrite,
 };
 
@@ -67,7 +76,10 @@ export interface TaskMessage {
 }
 
 /** A task's outcome. Warnings are returned with errors too. */
-export type TaskResult = { readonly warnings: readonly string[] } & ({ readonly value: unknown } | { readonly status: Status });
+export type TaskResult = { readonly warnings: readonly string[] } & (
+  | { readonly value: unknown }
+  | { readonly status: Status }
+);
 
 /** Runs a task: at once if its input is not `large`, otherwise in the worker. */
 export function runTask<Name extends keyof Tasks>(
@@ -76,18 +88,30 @@ export function runTask<Name extends keyof Tasks>(
   input: Parameters<Tasks[Name]>[1],
   large: boolean,
 ): ReturnType<Tasks[Name]> | Promise<Awaited<ReturnType<Tasks[Name]>>> {
-  // The worker knows only built-in kinds and kinds defined by a CRD. Kinds registered programmatically stay on the main thread.
-  if (large && (scope.info.definition || kindOf(scope.info) === scope.info)) return inWorker(name, scope, input) as Promise<never>;
-  return (tasks[name] as (scope: RequestScope, input: unknown) => ReturnType<Tasks[Name]>)(scope, input);
+  // The worker knows only built-in kinds and kinds defined by a CRD. Kinds registered
+  // programmatically stay on the main thread.
+  if (large && (scope.info.definition || kindOf(scope.info) === scope.info))
+    return inWorker(name, scope, input) as Promise<never>;
+  return (tasks[name] as (scope: RequestScope, input: unknown) => ReturnType<Tasks[Name]>)(
+    scope,
+    input,
+  );
 }
 
-/** JSON is many times faster to write than a structured clone, but does not tell a BigInt from a large number. */
+/**
+ * JSON is many times faster to write than a structured clone, but does not tell a BigInt from a
+ * large number.
+ */
 function inputOf(value: unknown): TaskMessage["input"] {
   const json = stringifyJson(value);
   return hasLongInteger(json) ? { value } : { json };
 }
 
-async function inWorker(task: keyof Tasks, { info, context, gates }: RequestScope, input: unknown): Promise<unknown> {
+async function inWorker(
+  task: keyof Tasks,
+  { info, context, gates }: RequestScope,
+  input: unknown,
+): Promise<unknown> {
   const { user, fieldManager, fieldValidation, force } = context;
   const message = (): TaskMessage => ({
     task,
@@ -97,7 +121,8 @@ async function inWorker(task: keyof Tasks, { info, context, gates }: RequestScop
     context: { user, fieldManager, fieldValidation, force },
     input: inputOf(input),
   });
-  // Serializing the input and deserializing the result are expensive, so yield to the event loop before and after.
+  // Serializing the input and deserializing the result are expensive, so yield to the event loop
+  // before and after.
   await nextTurn();
   const result = (await taskThread.run(user.name, message)) as TaskResult;
   await nextTurn();
@@ -108,14 +133,30 @@ async function inWorker(task: keyof Tasks, { info, context, gates }: RequestScop
 }
 
 /** Runs {@link decodeBody}, in the worker thread if the body is large. */
-export const decode = (scope: RequestScope, body: Body, equivalentVersions?: readonly string[]): MutableObject | Promise<MutableObject> =>
+export const decode = (
+  scope: RequestScope,
+  body: Body,
+  equivalentVersions?: readonly string[],
+): MutableObject | Promise<MutableObject> =>
   runTask("decode", scope, { body, equivalentVersions }, isLarge(body.value));
 
-/** Applies a patch of any type and returns the new object. Runs in the worker thread if the patch or the object is large. */
-export function patch(resources: Resources, scope: RequestScope, input: Patch): MutableObject | Promise<MutableObject> {
+/**
+ * Applies a patch of any type and returns the new object. Runs in the worker thread if the patch or
+ * the object is large.
+ */
+export function patch(
+  resources: Resources,
+  scope: RequestScope,
+  input: Patch,
+): MutableObject | Promise<MutableObject> {
   const { value } = input.body;
   // JSON patch copy operations can make a small object large.
-  const copies = input.type === "json" && Array.isArray(value) && value.some((operation) => operation?.op === "copy");
+  const copies =
+    input.type === "json" &&
+    Array.isArray(value) &&
+    value.some((operation) => operation?.op === "copy");
   const large = copies || isLarge(value) || isLarge(input.current);
-  return withConversions(resources, scope.info, (conversions) => runTask("patch", scope, { ...input, conversions }, large));
+  return withConversions(resources, scope.info, (conversions) =>
+    runTask("patch", scope, { ...input, conversions }, large),
+  );
 }

@@ -1,4 +1,5 @@
-// Deletes an object that can't be read from the store, without admission, finalizers or preconditions (KEP-3926).
+// Deletes an object that can't be read from the store, without admission, finalizers or
+// preconditions (KEP-3926).
 import type { FeatureGates } from "../../api/features/gates.ts";
 import { conflict, invalid, notFound, type StatusError } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
@@ -10,9 +11,17 @@ import { groupResourceOf } from "./read.ts";
 import type { Resource } from "./registry.ts";
 
 const OPTION = "ignoreStoreReadErrorWithClusterBreakingPotential";
-const conflictingOptions = ["propagationPolicy", "orphanDependents", "gracePeriodSeconds", "preconditions"] as const;
+const conflictingOptions = [
+  "propagationPolicy",
+  "orphanDependents",
+  "gracePeriodSeconds",
+  "preconditions",
+] as const;
 
-/** Whether the request asks for an unsafe deletion. The option is ignored unless its feature gate is on. */
+/**
+ * Whether the request asks for an unsafe deletion. The option is ignored unless its feature gate is
+ * on.
+ */
 export const isUnsafeDelete = (options: DeleteOptions, gates: FeatureGates): boolean =>
   options[OPTION] === true && gates.enabled("AllowUnsafeMalformedObjectDeletion");
 
@@ -32,13 +41,26 @@ export async function removeUnreadable(
 ): Promise<DeleteResult> {
   checkDeleteOptions(options);
   const others = conflictingOptions.filter((field) => options[field] !== undefined);
-  if (others.length > 0) throw invalidUnsafeDeleteError(others.map((field) => `cannot be set together with .${field}`));
+  if (others.length > 0)
+    throw invalidUnsafeDeleteError(others.map((field) => `cannot be set together with .${field}`));
   context.audit?.annotate("apiserver.k8s.io/unsafe-delete-ignore-read-error", "");
   const { storage, watchCache } = resource;
   const key = objectKey(namespace, name);
-  const found = await storage.deleteUnreadable(watchCache, key, Boolean(context.dryRun || options.dryRun?.length));
+  const found = await storage.deleteUnreadable(
+    watchCache,
+    key,
+    Boolean(context.dryRun || options.dryRun?.length),
+  );
   if (found === "absent") throw notFound(groupResourceOf(resource), name);
   if (found === "unreadable")
-    return { entry: new Entry(key, 0, { metadata: { name, namespace } }), deletedImmediately: true, unreadable: true };
-  throw conflict(groupResourceOf(resource), name, "unsafe deletion is not allowed because the object is decodable from storage");
+    return {
+      entry: new Entry(key, 0, { metadata: { name, namespace } }),
+      deletedImmediately: true,
+      unreadable: true,
+    };
+  throw conflict(
+    groupResourceOf(resource),
+    name,
+    "unsafe deletion is not allowed because the object is decodable from storage",
+  );
 }

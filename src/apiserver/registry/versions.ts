@@ -10,7 +10,9 @@ export interface Conversion<T, S> {
   fromStored(object: S): T;
 }
 
-/** Conversion for kinds whose stored objects may be in several versions, such as custom resources. */
+/**
+ * Conversion for kinds whose stored objects may be in several versions, such as custom resources.
+ */
 export interface VersionConverter {
   /** Converts a stored object to the served version. Returns undefined if that needs a webhook. */
   convertLocally(stored: KubeObject): KubeObject | undefined;
@@ -22,11 +24,21 @@ export interface VersionConverter {
   toStorage(object: MutableObject): MutableObject | Promise<MutableObject>;
 }
 
-/** Returns a conversion that only changes apiVersion, for kinds whose versions have the same fields, such as v1beta1 and v1. */
-export function identicalVersions({ group, version }: GroupVersionKind, storageVersion: string): VersionConverter {
-  const [served, stored] = [apiVersion({ group, version }), apiVersion({ group, version: storageVersion })];
+/**
+ * Returns a conversion that only changes apiVersion, for kinds whose versions have the same fields,
+ * such as v1beta1 and v1.
+ */
+export function identicalVersions(
+  { group, version }: GroupVersionKind,
+  storageVersion: string,
+): VersionConverter {
+  const [served, stored] = [
+    apiVersion({ group, version }),
+    apiVersion({ group, version: storageVersion }),
+  ];
   return {
-    convertLocally: (object) => (object.apiVersion === served ? object : Object.freeze({ ...object, apiVersion: served })),
+    convertLocally: (object) =>
+      object.apiVersion === served ? object : Object.freeze({ ...object, apiVersion: served }),
     toStorage: (object) => ({ ...object, apiVersion: stored }),
   };
 }

@@ -28,7 +28,9 @@ class ConversionPending extends Error {
   }
 }
 
-/** The cached view of an entry. With a conversion webhook, call this only within `withServedViews`. */
+/**
+ * The cached view of an entry. With a conversion webhook, call this only within `withServedViews`.
+ */
 export function servedView(resource: Resource, entry: Entry): Entry {
   const { conversion, versions } = resource.strategy;
   if (conversion) return entry.converted(conversion);
@@ -57,7 +59,11 @@ export function loadServedView(resource: Resource, entry: Entry): Entry | Promis
  * Runs `read`, and retries it after converting any missing views.
  * @param candidates the entries that it may read, which are converted together
  */
-export async function withServedViews<T>(resource: Resource, candidates: () => Iterable<Entry>, read: () => Promise<T>): Promise<T> {
+export async function withServedViews<T>(
+  resource: Resource,
+  candidates: () => Iterable<Entry>,
+  read: () => Promise<T>,
+): Promise<T> {
   for (;;) {
     try {
       return await read();
@@ -72,12 +78,17 @@ export async function withServedViews<T>(resource: Resource, candidates: () => I
 async function convert(resource: Resource, entries: Iterable<Entry>): Promise<void> {
   const { converted, pending } = viewsOf(resource);
   const { versions } = resource.strategy;
-  const missing = [...entries].filter((e) => !converted.has(e) && versions!.convertLocally(e.object) === undefined);
+  const missing = [...entries].filter(
+    (e) => !converted.has(e) && versions!.convertLocally(e.object) === undefined,
+  );
   const notStarted = missing.filter((e) => !pending.has(e));
   if (notStarted.length > 0) {
-    const converting = versions!.convertByWebhook!(notStarted.map((e) => e.object)).then((objects) => {
-      for (const [i, e] of notStarted.entries()) converted.set(e, new Entry(e.key, e.revision, objects[i]!));
-    });
+    const converting = versions!.convertByWebhook!(notStarted.map((e) => e.object)).then(
+      (objects) => {
+        for (const [i, e] of notStarted.entries())
+          converted.set(e, new Entry(e.key, e.revision, objects[i]!));
+      },
+    );
     for (const e of notStarted) pending.set(e, converting);
     const clearPending = () => {
       for (const e of notStarted) pending.delete(e);

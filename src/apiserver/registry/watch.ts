@@ -1,6 +1,12 @@
 // WATCH: streams the changes of selected objects from a resourceVersion.
 
-import { badRequest, internalError, invalid, type Status, type StatusError } from "../../api/status.ts";
+import {
+  badRequest,
+  internalError,
+  invalid,
+  type Status,
+  type StatusError,
+} from "../../api/status.ts";
 import type { WatchOptions } from "../../client/transport.ts";
 import type { Entry, WatchCacheEvent } from "../storage/entry.ts";
 import type { Storage } from "../storage/storage.ts";
@@ -24,15 +30,23 @@ export type WatchItem =
   | { type: "BOOKMARK"; resourceVersion: string; initialEventsEnd?: boolean }
   | { type: "ERROR"; status: Status };
 
-/** The maximum number of queued events. The watch of a client that falls further behind is closed. */
+/**
+ * The maximum number of queued events. The watch of a client that falls further behind is closed.
+ */
 const MAX_QUEUED = 10_000;
 const BOOKMARK_INTERVAL = 60_000;
 
-/** Translates a change for a selector. An object that starts or stops matching is ADDED or DELETED. */
-function forSelection(change: WatchCacheEvent, s: Selection): { type: "ADDED" | "MODIFIED" | "DELETED"; entry: Entry } | undefined {
+/**
+ * Translates a change for a selector. An object that starts or stops matching is ADDED or DELETED.
+ */
+function forSelection(
+  change: WatchCacheEvent,
+  s: Selection,
+): { type: "ADDED" | "MODIFIED" | "DELETED"; entry: Entry } | undefined {
   const { type, entry, before } = change;
   if (!s.matches && s.namespace === undefined) return { type, entry };
-  if (type === "DELETED") return before && matchesSelection(s, before) ? { type, entry } : undefined;
+  if (type === "DELETED")
+    return before && matchesSelection(s, before) ? { type, entry } : undefined;
   const matchesNow = matchesSelection(s, entry);
   const matchedBefore = before !== undefined && matchesSelection(s, before);
   if (matchesNow) return { type: matchedBefore ? "MODIFIED" : "ADDED", entry };
@@ -53,7 +67,10 @@ export class Watcher {
     this.#resource = resource;
   }
 
-  /** Returns the events since the last call, waiting for at least one. Returns undefined once the watch has ended. */
+  /**
+   * Returns the events since the last call, waiting for at least one. Returns undefined once the
+   * watch has ended.
+   */
   async next(): Promise<WatchItem[] | undefined> {
     for (;;) {
       if (this.#queue.length) {
@@ -82,7 +99,8 @@ export class Watcher {
 
   /** Queues a change if it affects the selection. */
   handleChange(change: WatchCacheEvent, selection: Selection): void {
-    if (!this.#resource.strategy.versions?.convertByWebhook) return this.#enqueueIfSelected(change, selection);
+    if (!this.#resource.strategy.versions?.convertByWebhook)
+      return this.#enqueueIfSelected(change, selection);
     this.#unconverted.push(change);
     if (this.#unconverted.length === 1) void this.#convertPending(selection);
   }
@@ -94,11 +112,14 @@ export class Watcher {
 
   /** Converts pending changes through the webhook, and queues them in order. */
   async #convertPending(selection: Selection): Promise<void> {
-    const entries = () => this.#unconverted.flatMap(({ entry, before }) => (before ? [entry, before] : [entry]));
+    const entries = () =>
+      this.#unconverted.flatMap(({ entry, before }) => (before ? [entry, before] : [entry]));
     try {
       for (let change = this.#unconverted[0]; change; change = this.#unconverted[0]) {
         const next = change;
-        await withServedViews(this.#resource, entries, async () => this.#enqueueIfSelected(next, selection));
+        await withServedViews(this.#resource, entries, async () =>
+          this.#enqueueIfSelected(next, selection),
+        );
         this.#unconverted.shift();
       }
     } catch (error) {
@@ -113,7 +134,10 @@ export class Watcher {
     else this.#cleanups.push(cleanup);
   }
 
-  /** Ends the watch and discards its queued events. If `status` is given, it is sent as a final ERROR event. */
+  /**
+   * Ends the watch and discards its queued events. If `status` is given, it is sent as a final
+   * ERROR event.
+   */
   abort(status: Status | undefined): void {
     this.#queue = status ? [{ type: "ERROR", status }] : [];
     this.close();
@@ -172,13 +196,17 @@ export async function watch(
   name?: string,
   shard?: Shard,
 ): Promise<Watcher> {
-  const selection = restrictToShard(parseSelection(resource, namespace, options.labelSelector, options.fieldSelector, name), shard);
+  const selection = restrictToShard(
+    parseSelection(resource, namespace, options.labelSelector, options.fieldSelector, name),
+    shard,
+  );
   const { storage } = resource;
   const requestedRevision = parseResourceVersion(options.resourceVersion);
   checkOptions(options);
   const begin = async () => {
     const start = () => startFromCache(resource, selection, options, requestedRevision);
-    if (!options.resourceVersion) return storage.consistentRead(resource.watchCache, scopeOf(resource, selection), start);
+    if (!options.resourceVersion)
+      return storage.consistentRead(resource.watchCache, scopeOf(resource, selection), start);
     await storage.waitForRevision(requestedRevision);
     return start();
   };
@@ -187,17 +215,31 @@ export async function watch(
     : begin();
 }
 
-/** Starts a watch from the cache. This is synchronous, so that no change is missed or duplicated. */
-function startFromCache(resource: Resource, selection: Selection, options: WatchOptions, requestedRevision: number): Watcher {
+/**
+ * Starts a watch from the cache. This is synchronous, so that no change is missed or duplicated.
+ */
+function startFromCache(
+  resource: Resource,
+  selection: Selection,
+  options: WatchOptions,
+  requestedRevision: number,
+): Watcher {
   const { storage, watchCache } = resource;
   const range = rangeOf(resource, selection);
   watchCache.checkDecrypted(range);
   const watcher = new Watcher(resource);
   const initial = options.sendInitialEvents ?? requestedRevision === 0;
   if (initial) {
-    const items: WatchItem[] = findMatching(resource, selection).map((entry) => ({ type: "ADDED", entry: servedView(resource, entry) }));
+    const items: WatchItem[] = findMatching(resource, selection).map((entry) => ({
+      type: "ADDED",
+      entry: servedView(resource, entry),
+    }));
     if (options.sendInitialEvents && options.allowWatchBookmarks)
-      items.push({ type: "BOOKMARK", resourceVersion: String(storage.revision), initialEventsEnd: true });
+      items.push({
+        type: "BOOKMARK",
+        resourceVersion: String(storage.revision),
+        initialEventsEnd: true,
+      });
     watcher.pushAll(items);
   } else if (requestedRevision > 0) {
     const missed = watchCache.changesAfter(requestedRevision);
@@ -207,7 +249,12 @@ function startFromCache(resource: Resource, selection: Selection, options: Watch
   resource.watchers.add(watcher);
   watcher.onClose(() => resource.watchers.delete(watcher));
   const { namespace, indexTerms } = selection;
-  watcher.onClose(watchCache.listen((change) => watcher.handleChange(change, selection), { namespace, indexTerm: indexTerms[0] }));
+  watcher.onClose(
+    watchCache.listen((change) => watcher.handleChange(change, selection), {
+      namespace,
+      indexTerm: indexTerms[0],
+    }),
+  );
   watcher.onClose(storage.onReset(() => watcher.close()));
   watcher.onClose(
     storage.onDecryptionFailure((affected) => {
@@ -236,8 +283,15 @@ function checkOptions(options: WatchOptions): void {
       { reason: "FieldValueForbidden", field, message: `Forbidden: ${message}` },
     ]);
   if (options.sendInitialEvents !== undefined && options.resourceVersionMatch !== "NotOlderThan")
-    throw forbiddenOptionError("resourceVersionMatch", "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan");
+    throw forbiddenOptionError(
+      "resourceVersionMatch",
+      "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan",
+    );
   if (options.sendInitialEvents === undefined && options.resourceVersionMatch)
-    throw forbiddenOptionError("resourceVersionMatch", "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided");
-  if (options.timeoutSeconds !== undefined && options.timeoutSeconds < 0) throw badRequest("timeoutSeconds must not be negative");
+    throw forbiddenOptionError(
+      "resourceVersionMatch",
+      "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided",
+    );
+  if (options.timeoutSeconds !== undefined && options.timeoutSeconds < 0)
+    throw badRequest("timeoutSeconds must not be negative");
 }

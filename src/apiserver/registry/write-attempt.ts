@@ -1,7 +1,9 @@
 // Lets admission plugins and allocators add to a write's transaction and learn its outcome.
 import { mergeTxnParts, type TxnPart } from "../storage/txn-part.ts";
 
-/** Receives whether the write was stored, or undefined if that is unknown. The result is awaited. */
+/**
+ * Receives whether the write was stored, or undefined if that is unknown. The result is awaited.
+ */
 export type FinishFunc = (stored: boolean | undefined) => Promise<void> | void;
 
 /** Builds operations to commit with the object. Throws a StatusError to reject the write. */

@@ -1,12 +1,18 @@
-// The generic CREATE and UPDATE, which run the pipeline and store the result (k8s.io/apiserver/pkg/registry/rest and
-// genericregistry.Store).
+// The generic CREATE and UPDATE, which run the pipeline and store the result
+// (k8s.io/apiserver/pkg/registry/rest and genericregistry.Store).
 
 import { differsOnlyInManagerTimes } from "../../api/apply/mod.ts";
 import { copy, deepEqual } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { isUnchangedDefault, withoutDefaultsManager } from "../../api/rules/default-objects.ts";
 import { generateName } from "../../api/rules/generated-names.ts";
-import { alreadyExists, conflict, isAlreadyExists, notFound, unknownError } from "../../api/status.ts";
+import {
+  alreadyExists,
+  conflict,
+  isAlreadyExists,
+  notFound,
+  unknownError,
+} from "../../api/status.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import { Entry } from "../storage/entry.ts";
@@ -31,20 +37,30 @@ import { WriteAttempt } from "./write-attempt.ts";
 const NAME_ATTEMPTS = 8;
 
 /** A stored object in the version that its strategy works on. */
-export function inStrategyVersion(resource: Resource, entry: Entry): KubeObject | Promise<KubeObject> {
+export function inStrategyVersion(
+  resource: Resource,
+  entry: Entry,
+): KubeObject | Promise<KubeObject> {
   if (!resource.strategy.versions) return entry.object;
   const served = loadServedView(resource, entry);
   return served instanceof Promise ? served.then((e) => e.object) : served.object;
 }
 
 /** Converts an object from its strategy's version for storage. */
-export const convertForStorage = ({ strategy }: Resource, object: MutableObject): MutableObject | Promise<MutableObject> =>
-  strategy.versions?.toStorage(object) ?? object;
+export const convertForStorage = (
+  { strategy }: Resource,
+  object: MutableObject,
+): MutableObject | Promise<MutableObject> => strategy.versions?.toStorage(object) ?? object;
 
 interface CreateOptions extends Pick<WriteOptions, "skipManagedFields" | "requestBody"> {
-  /** The object name from the request URL. Set only when a PUT or a server-side apply creates the object. */
+  /**
+   * The object name from the request URL. Set only when a PUT or a server-side apply creates the
+   * object.
+   */
   readonly name?: string;
-  /** Lets a dry run succeed although the name is taken, because the caller will delete that object. */
+  /**
+   * Lets a dry run succeed although the name is taken, because the caller will delete that object.
+   */
   readonly ignoresExisting?: boolean;
 }
 
@@ -108,7 +124,10 @@ async function createNamed(
 }
 
 /** Stores an object that has passed the pipeline, with its hook's allocations. */
-async function insert({ registry, resource, context, object, attempt: firstAttempt }: Write, ignoresExisting: boolean): Promise<Entry> {
+async function insert(
+  { registry, resource, context, object, attempt: firstAttempt }: Write,
+  ignoresExisting: boolean,
+): Promise<Entry> {
   const { info, storage, watchCache } = resource;
   const key = objectKey(object.metadata.namespace, object.metadata.name!);
   const hook = allocationHookOf(registry, resource);
@@ -121,11 +140,16 @@ async function insert({ registry, resource, context, object, attempt: firstAttem
       if (reservation) attempt.onFinish((wasStored) => reservation.settle(wasStored));
       const txnPart = await attempt.buildTxnPart(reservation?.txnPart);
       if (context.dryRun) {
-        if (!ignoresExisting && (await storage.get(watchCache, key))) throw alreadyExists(groupResourceOf(resource), object.metadata.name!);
-        return loadServedView(resource, new Entry(key, 0, await convertForStorage(resource, candidate)));
+        if (!ignoresExisting && (await storage.get(watchCache, key)))
+          throw alreadyExists(groupResourceOf(resource), object.metadata.name!);
+        return loadServedView(
+          resource,
+          new Entry(key, 0, await convertForStorage(resource, candidate)),
+        );
       }
       // Upstream checks this in storage, so validation errors come first and a dry run skips it.
-      if (Number(candidate.metadata.resourceVersion) > 0) throw unknownError("resourceVersion should not be set on objects to be created");
+      if (Number(candidate.metadata.resourceVersion) > 0)
+        throw unknownError("resourceVersion should not be set on objects to be created");
       delete candidate.metadata.resourceVersion;
       const value = await convertForStorage(resource, candidate);
       const entry = await storage.create(
@@ -150,8 +174,8 @@ async function insert({ registry, resource, context, object, attempt: firstAttem
 }
 
 /**
- * Returns a mutable next state. `current` is frozen and in the resource's version, or undefined if the object does not
- * exist. Called again after a conflict.
+ * Returns a mutable next state. `current` is frozen and in the resource's version, or undefined if
+ * the object does not exist. Called again after a conflict.
  */
 export type Transform = (current: KubeObject | undefined) => Promise<MutableObject> | MutableObject;
 
@@ -185,13 +209,14 @@ export async function update(
       attempt = new WriteAttempt();
       objectToCreate = responseEntry = undefined;
       if (!current) {
-        // Upstream treats a status write to a missing Service as create-on-update, so a malformed apply or a stale UID
-        // is reported instead of 404.
+        // Upstream treats a status write to a missing Service as create-on-update, so a malformed
+        // apply or a stale UID is reported instead of 404.
         if (options.authorizeCreate && options.subresource && info.createOnUpdate) {
           const { uid } = (await transform(undefined)).metadata;
           if (uid) throw failedPrecondition({ resource, context }, key, "UID", uid);
         }
-        if (!options.authorizeCreate || options.subresource) throw notFound(groupResourceOf(resource), name);
+        if (!options.authorizeCreate || options.subresource)
+          throw notFound(groupResourceOf(resource), name);
         await options.authorizeCreate();
         objectToCreate = await transform(undefined);
         return { keep: true };
@@ -214,10 +239,17 @@ export async function update(
       const next = await nextState(write);
       const hook = allocationHookOf(registry, resource);
       if (next === "gone") {
-        // The response shows the updated object with its new allocations. That state is never stored, so they are released at once.
-        const unused = options.subresource ? undefined : await hook?.update?.(write.object, old, context);
+        // The response shows the updated object with its new allocations. That state is never
+        // stored, so they are released at once.
+        const unused = options.subresource
+          ? undefined
+          : await hook?.update?.(write.object, old, context);
         await unused?.settle(false);
-        responseEntry = new Entry(key, current.revision, await convertForStorage(resource, write.object));
+        responseEntry = new Entry(
+          key,
+          current.revision,
+          await convertForStorage(resource, write.object),
+        );
         if (context.dryRun) return { keep: true };
         const reservation = await hook?.delete?.(old);
         if (reservation) attempt.onFinish((stored) => reservation.settle(stored));
@@ -225,11 +257,15 @@ export async function update(
       }
       if (next === undefined) {
         const outdated = context.dryRun ? undefined : await objectToMigrate(resource, current, old);
-        if (outdated) return { put: outdated, ttl: info.usesEventTtl && registry.dependencies.eventTtlSeconds };
+        if (outdated)
+          return { put: outdated, ttl: info.usesEventTtl && registry.dependencies.eventTtlSeconds };
         return { keep: true };
       }
-      if (isUnchangedDefault(old)) next.metadata.managedFields &&= withoutDefaultsManager(next.metadata.managedFields);
-      const reservation = options.subresource ? undefined : await hook?.update?.(next, old, context);
+      if (isUnchangedDefault(old))
+        next.metadata.managedFields &&= withoutDefaultsManager(next.metadata.managedFields);
+      const reservation = options.subresource
+        ? undefined
+        : await hook?.update?.(next, old, context);
       if (reservation) attempt.onFinish((stored) => reservation.settle(stored));
       if (context.dryRun) {
         await attempt.buildTxnPart();
@@ -241,7 +277,11 @@ export async function update(
       // Conversion prunes a custom resource, which can undo the only change.
       if (converted !== next && equalsStored(converted, current.object)) return { keep: true };
       const txnPart = await attempt.buildTxnPart(reservation?.txnPart);
-      return { put: converted, txnPart, ttl: info.usesEventTtl && registry.dependencies.eventTtlSeconds };
+      return {
+        put: converted,
+        txnPart,
+        ttl: info.usesEventTtl && registry.dependencies.eventTtlSeconds,
+      };
     })
     .catch(async (error: unknown) => {
       await attempt.finish(mayHaveBeenApplied(error) ? undefined : false);
@@ -251,12 +291,14 @@ export async function update(
   if (objectToCreate) {
     created = true;
     objectToCreate.metadata ??= {};
-    if (objectToCreate.metadata.uid) throw failedPrecondition({ resource, context }, key, "UID", objectToCreate.metadata.uid);
+    if (objectToCreate.metadata.uid)
+      throw failedPrecondition({ resource, context }, key, "UID", objectToCreate.metadata.uid);
     if (objectToCreate.metadata.resourceVersion && objectToCreate.metadata.resourceVersion !== "0")
       throw conflict(groupResourceOf(resource), name, OPTIMISTIC_LOCK_MESSAGE);
     delete objectToCreate.metadata.resourceVersion;
     objectToCreate.metadata.name ??= name;
-    if (objectToCreate.metadata.name !== name) throw nameMismatch(objectToCreate.metadata.name, name);
+    if (objectToCreate.metadata.name !== name)
+      throw nameMismatch(objectToCreate.metadata.name, name);
     try {
       return {
         entry: await create(registry, resource, context, namespace, objectToCreate, {
@@ -268,15 +310,23 @@ export async function update(
       };
     } catch (error) {
       // A concurrent request created the object, so update it.
-      if (isAlreadyExists(error)) return update(registry, resource, context, namespace, name, transform, options);
+      if (isAlreadyExists(error))
+        return update(registry, resource, context, namespace, name, transform, options);
       throw error;
     }
   }
   return { entry: await loadServedView(resource, responseEntry ?? result.entry!), created };
 }
 
-/** The object to rewrite in a no-op update, if it is stored in an old version or under an old encryption key. */
-async function objectToMigrate(resource: Resource, { key, object }: Entry, served: Stored): Promise<MutableObject | undefined> {
+/**
+ * The object to rewrite in a no-op update, if it is stored in an old version or under an old
+ * encryption key.
+ */
+async function objectToMigrate(
+  resource: Resource,
+  { key, object }: Entry,
+  served: Stored,
+): Promise<MutableObject | undefined> {
   const { strategy, storage, watchCache } = resource;
   const isOutdated = await storage.isOutdated(watchCache, key);
   if (!strategy.versions && !isOutdated) return undefined;
@@ -288,23 +338,40 @@ async function objectToMigrate(resource: Resource, { key, object }: Entry, serve
 
 /** Compares two objects, ignoring resourceVersion. */
 const equalsStored = (object: MutableObject, stored: KubeObject): boolean =>
-  deepEqual({ ...object, metadata: { ...object.metadata, resourceVersion: stored.metadata.resourceVersion } }, stored);
+  deepEqual(
+    {
+      ...object,
+      metadata: { ...object.metadata, resourceVersion: stored.metadata.resourceVersion },
+    },
+    stored,
+  );
 
 const managedFieldsWithoutTimes = ({ metadata }: KubeObject): object[] | undefined =>
   metadata.managedFields?.map((entry) => ({ ...entry, time: undefined }));
 
-/** Returns the state to store: undefined if nothing changes, or "gone" if the last finalizer was removed. */
-async function nextState(write: Write & { readonly old: Stored }): Promise<MutableObject | "gone" | undefined> {
+/**
+ * Returns the state to store: undefined if nothing changes, or "gone" if the last finalizer was
+ * removed.
+ */
+async function nextState(
+  write: Write & { readonly old: Stored },
+): Promise<MutableObject | "gone" | undefined> {
   await runWritePipeline(write);
   const { resource, object, old } = write;
   const { metadata } = object;
   const isDeletionBlocked =
-    metadata.finalizers?.length || metadata.deletionGracePeriodSeconds || resource.strategy.blocksDeletion?.(object);
+    metadata.finalizers?.length ||
+    metadata.deletionGracePeriodSeconds ||
+    resource.strategy.blocksDeletion?.(object);
   metadata.resourceVersion = old.metadata.resourceVersion;
   if (metadata.deletionTimestamp && !isDeletionBlocked) return "gone";
-  // A write to /scale drops the timestamp of the managedFields entry that owns replicas, which can reorder the entries.
-  // Upstream stores such a reordering, even if nothing else changed.
-  if (write.subresource === "scale" && !deepEqual(managedFieldsWithoutTimes(object), managedFieldsWithoutTimes(old))) return object;
+  // A write to /scale drops the timestamp of the managedFields entry that owns replicas, which can
+  // reorder the entries. Upstream stores such a reordering, even if nothing else changed.
+  if (
+    write.subresource === "scale" &&
+    !deepEqual(managedFieldsWithoutTimes(object), managedFieldsWithoutTimes(old))
+  )
+    return object;
   // An applied value can be equivalent to the stored one, such as "1000m" and "1".
   return differsOnlyInManagerTimes(object, old) ? undefined : object;
 }

@@ -1,4 +1,5 @@
-// Serves the web console (src/console) at /console on the API server's port. The cluster startup code passes in the handler.
+// Serves the web console (src/console) at /console on the API server's port. The cluster startup
+// code passes in the handler.
 import { Hono } from "hono";
 import type { ApiEnv } from "../filters/context.ts";
 import type { Incoming } from "../http/incoming.ts";
@@ -12,6 +13,10 @@ export type ConsoleHandler = (
 export const consoleRoutes = (serve: ConsoleHandler): Hono<ApiEnv> =>
   new Hono<ApiEnv>().all("/console/*", async (c) => {
     const { incoming } = c.env;
-    const { status, headers, body } = await serve({ method: incoming.method, target: c.req.path, header: (name) => incoming.header(name) });
+    const { status, headers, body } = await serve({
+      method: incoming.method,
+      target: c.req.path,
+      header: (name) => incoming.header(name),
+    });
     return new Reply(status, headers, body);
   });

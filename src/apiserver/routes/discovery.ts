@@ -22,17 +22,27 @@ const fixedPaths = [
 ];
 
 function rootPaths({ discovery }: DiscoveryDocuments, gates: FeatureGates): string[] {
-  const versions = discovery.groupVersions().map(({ group, version }) => (group ? `/apis/${group}/${version}` : `/api/${version}`));
-  const groups = versions.filter((path) => path.startsWith("/apis/")).map((path) => path.slice(0, path.lastIndexOf("/")));
+  const versions = discovery
+    .groupVersions()
+    .map(({ group, version }) => (group ? `/apis/${group}/${version}` : `/api/${version}`));
+  const groups = versions
+    .filter((path) => path.startsWith("/apis/"))
+    .map((path) => path.slice(0, path.lastIndexOf("/")));
   return [...new Set([...fixedPaths, ...enabledZPagePaths(gates), ...groups, ...versions])].sort();
 }
 
-const requestOf = (c: ApiContext): DocumentRequest => ({ incoming: c.env.incoming, query: c.get("requestInfo").query });
+const requestOf = (c: ApiContext): DocumentRequest => ({
+  incoming: c.env.incoming,
+  query: c.get("requestInfo").query,
+});
 
 export function discoveryRoutes(documents: DiscoveryDocuments, gates: FeatureGates): Hono<ApiEnv> {
   async function openapiV3(c: ApiContext): Promise<Response> {
     const { path, query } = c.get("requestInfo");
-    return (await documents.openapiV3(path.slice("/openapi/v3/".length), query, c.env.incoming)) ?? c.notFound();
+    return (
+      (await documents.openapiV3(path.slice("/openapi/v3/".length), query, c.env.incoming)) ??
+      c.notFound()
+    );
   }
 
   async function resources(c: ApiContext, group: string, version: string): Promise<Response> {
@@ -49,6 +59,11 @@ export function discoveryRoutes(documents: DiscoveryDocuments, gates: FeatureGat
     .get("/api", (c) => documents.root("api", requestOf(c)))
     .get("/api/:version", (c) => resources(c, "", c.req.param("version")))
     .get("/apis", (c) => documents.root("apis", requestOf(c)))
-    .get("/apis/:group", async (c) => (await documents.group(c.req.param("group"), requestOf(c))) ?? c.notFound())
-    .get("/apis/:group/:version", (c) => resources(c, c.req.param("group"), c.req.param("version")));
+    .get(
+      "/apis/:group",
+      async (c) => (await documents.group(c.req.param("group"), requestOf(c))) ?? c.notFound(),
+    )
+    .get("/apis/:group/:version", (c) =>
+      resources(c, c.req.param("group"), c.req.param("version")),
+    );
 }

@@ -1,4 +1,5 @@
-// gRPC calls without a REST equivalent ask whether their caller may make a similar request, which is audited but not served.
+// gRPC calls without a REST equivalent ask whether their caller may make a similar request, which
+// is audited but not served.
 import { Hono } from "hono";
 import { StatusError } from "../../api/status.ts";
 import { type Impersonation, passesAuthorization } from "../auth/impersonation.ts";
@@ -27,10 +28,17 @@ export const grantRoutes = (api: Api, impersonation: Impersonation): Hono<ApiEnv
     await api.authorizeAttributes(attributes, incoming.audit);
     const requestedUser = parseImpersonationHeaders(incoming);
     const check = async (other: Attributes): Promise<void> => {
-      if (requestedUser) await impersonation.authorize({ ...other, user: c.get("authenticatedUser") }, requestedUser);
+      if (requestedUser)
+        await impersonation.authorize(
+          { ...other, user: c.get("authenticatedUser") },
+          requestedUser,
+        );
       await api.authorizeAttributes(other);
     };
-    return new GrantReply({ user: attributes.user, covers: (resource) => passesAuthorization(check, { ...attributes, resource }) });
+    return new GrantReply({
+      user: attributes.user,
+      covers: (resource) => passesAuthorization(check, { ...attributes, resource }),
+    });
   });
 
 /** The grant in the handler chain's response. Throws a StatusError if there is none. */

@@ -29,6 +29,8 @@ export function apiRoutes(options: RouteOptions, metrics: ApiMetrics): Hono<ApiE
       .route("/", discoveryRoutes(options.documents, api.registry.gates))
       .route("/", monitoringRoutes(options, metrics))
       // The calls of proto/kubun/test are authorized and audited as requests for these paths.
-      .on(["GET", "POST"], ["/testing/clock", "/testing/faults"], () => jsonReply(200, { enabled: options.faults !== undefined }))
+      .on(["GET", "POST"], ["/testing/clock", "/testing/faults"], () =>
+        jsonReply(200, { enabled: options.faults !== undefined }),
+      )
   );
 }

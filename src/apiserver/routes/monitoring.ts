@@ -39,7 +39,8 @@ function metricsText(options: MonitoringOptions, metrics: ApiMetrics): string {
   const objects = new Map<string, number>();
   if (countObjects)
     for (const { info, storageKind, watchCache } of registry.resources.all())
-      if (info === storageKind) objects.set(info.group ? `${info.plural}.${info.group}` : info.plural, watchCache.size);
+      if (info === storageKind)
+        objects.set(info.group ? `${info.plural}.${info.group}` : info.plural, watchCache.size);
   return (
     metrics.text(options.inflight, objects, sizes.all()) +
     (options.audit?.metrics() ?? "") +
@@ -55,7 +56,12 @@ function metricsText(options: MonitoringOptions, metrics: ApiMetrics): string {
 export function monitoringRoutes(options: MonitoringOptions, metrics: ApiMetrics): Hono<ApiEnv> {
   const { componentInfo } = options;
   const { registry } = options.api;
-  const native = enableNativeHistograms(registry.gates, metrics, options.fairness?.metrics, registry.metrics.queues);
+  const native = enableNativeHistograms(
+    registry.gates,
+    metrics,
+    options.fairness?.metrics,
+    registry.metrics.queues,
+  );
   registry.resources.onChange((removed) => {
     if (!removed) return;
     const { group, version, plural: resource } = removed;
@@ -70,16 +76,27 @@ export function monitoringRoutes(options: MonitoringOptions, metrics: ApiMetrics
   }
 
   const routes = new Hono<ApiEnv>();
-  for (const path of ["/healthz", "/livez", "/readyz"]) routes.on("GET", [path, `${path}/:check`], checkHealth);
+  for (const path of ["/healthz", "/livez", "/readyz"])
+    routes.on("GET", [path, `${path}/:check`], checkHealth);
   for (const path of enabledZPagePaths(componentInfo.gates))
     routes.get(path, async (c) => {
-      const { status, headers, body } = await renderZPage(componentInfo, path, c.env.incoming.header("accept"));
+      const { status, headers, body } = await renderZPage(
+        componentInfo,
+        path,
+        c.env.incoming.header("accept"),
+      );
       return new Reply(status, headers, body);
     });
   routes.get("/metrics", async (c) => {
-    const { type, body } = await scrape({ text: () => metricsText(options, metrics), native }, c.env.incoming.header("accept"));
+    const { type, body } = await scrape(
+      { text: () => metricsText(options, metrics), native },
+      c.env.incoming.header("accept"),
+    );
     return new Reply(200, { "content-type": type }, body);
   });
-  routes.get("/metrics/slis", () => new Reply(200, { "content-type": METRICS_CONTENT_TYPE }, results.text()));
+  routes.get(
+    "/metrics/slis",
+    () => new Reply(200, { "content-type": METRICS_CONTENT_TYPE }, results.text()),
+  );
   return routes;
 }

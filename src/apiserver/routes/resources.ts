@@ -13,7 +13,8 @@ const overWebSocket: Filter = async (c, next) => {
   const { incoming, purpose } = c.env;
   await next();
   const reply = c.res;
-  if (purpose !== "upgrade" || !(reply instanceof Reply) || typeof reply.payload !== "function") return;
+  if (purpose !== "upgrade" || !(reply instanceof Reply) || typeof reply.payload !== "function")
+    return;
   const upgraded = new UpgradeReply(async ({ socket, head }) => {
     const { streamOverWebSocket } = await import("../http/websocket.ts");
     await streamOverWebSocket(incoming, socket, head, reply);
@@ -26,14 +27,26 @@ export function resourceRoutes(api: Api, connect: ConnectHandler): Hono<ApiEnv> 
     (handler: handlers.VerbHandler): Handler<ApiEnv> =>
     (c) => {
       const { target, query, verb = "" } = c.get("requestInfo");
-      const request = { incoming: c.env.incoming, user: c.get("user"), target: target!, query, verb, warnings: c.get("warnings") };
+      const request = {
+        incoming: c.env.incoming,
+        user: c.get("user"),
+        target: target!,
+        query,
+        verb,
+        warnings: c.get("warnings"),
+      };
       return handlers.handleResource(api, request, handler);
     };
 
   const connectResource: Handler<ApiEnv> = (c) => {
     const { incoming } = c.env;
     const { target, query } = c.get("requestInfo");
-    return connect.handle({ incoming, context: { user: c.get("user"), audit: incoming.audit }, target: target!, query });
+    return connect.handle({
+      incoming,
+      context: { user: c.get("user"), audit: incoming.audit },
+      target: target!,
+      query,
+    });
   };
 
   const rejectMethod: handlers.VerbHandler = () => Promise.reject(methodNotAllowed());

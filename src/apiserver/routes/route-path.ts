@@ -1,5 +1,6 @@
-// Chooses the path that Hono's router matches. Hono never sees a request's URL, which it would decode and split differently from Go.
-// It routes by the RequestInfo that the request is also authorized with.
+// Chooses the path that Hono's router matches. Hono never sees a request's URL, which it would
+// decode and split differently from Go. It routes by the RequestInfo that the request is also
+// authorized with.
 import { StatusError } from "../../api/status.ts";
 import type { ApiEnv } from "../filters/context.ts";
 import { documentPath } from "../http/path.ts";
@@ -12,14 +13,21 @@ export const UPGRADE_ROUTE = "/<upgrade>";
 export const AUTHORIZATION_ROUTE = "/<authorization>";
 const UNKNOWN_ROUTE = "/<unknown>";
 
-/** A resource request is routed by its verb, as in "/<resource>/list", and any other request by its path. */
-export function routePath({ incoming, parsed, purpose }: ApiEnv["Bindings"], connect: Pick<ConnectHandler, "handles">): string {
+/**
+ * A resource request is routed by its verb, as in "/<resource>/list", and any other request by its
+ * path.
+ */
+export function routePath(
+  { incoming, parsed, purpose }: ApiEnv["Bindings"],
+  connect: Pick<ConnectHandler, "handles">,
+): string {
   if (parsed instanceof StatusError) return UNKNOWN_ROUTE;
   if (purpose === "authorization") return AUTHORIZATION_ROUTE;
   if (purpose === "upgrade" && !wantsWebSocket(incoming, parsed)) return UPGRADE_ROUTE;
   const { target, verb = "unsupported", path } = parsed;
   if (target) return `${RESOURCE_ROUTES}/${connect.handles(target) ? "connect" : verb}`;
   if (!path.startsWith("/")) return UNKNOWN_ROUTE;
-  // Escaping also keeps `c.req.param` from decoding a segment twice, and a line break from ending the wildcard of the filters.
+  // Escaping also keeps `c.req.param` from decoding a segment twice, and a line break from ending
+  // the wildcard of the filters.
   return encodeURI(documentPath(path).toWellFormed());
 }

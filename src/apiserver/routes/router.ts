@@ -17,15 +17,31 @@ import { answerUpgrade } from "./upgrades.ts";
 
 /** An empty app that routes by {@link routePath}, and answers errors with a Status. */
 export function createRouter(connect: Pick<ConnectHandler, "handles">): Hono<ApiEnv> {
-  return new Hono<ApiEnv>({ router: new RegExpRouter(), getPath: (_, options) => routePath(options!.env!, connect) })
+  return new Hono<ApiEnv>({
+    router: new RegExpRouter(),
+    getPath: (_, options) => routePath(options!.env!, connect),
+  })
     .onError(handleError)
     .notFound((c) => errorResponse(unknownPath(), c.env.incoming));
 }
 
-export function dispatch(router: Hono<ApiEnv>, incoming: Incoming, purpose: Purpose, inProcessUser?: UserInfo): Promise<Response> {
-  // For HEAD, Hono would replace the Reply with a plain Response. `send` leaves out the body instead.
+export function dispatch(
+  router: Hono<ApiEnv>,
+  incoming: Incoming,
+  purpose: Purpose,
+  inProcessUser?: UserInfo,
+): Promise<Response> {
+  // For HEAD, Hono would replace the Reply with a plain Response. `send` leaves out the body
+  // instead.
   const request = { method: incoming.method === "HEAD" ? "GET" : incoming.method };
-  return Promise.resolve(router.fetch(request as Request, { incoming, purpose, parsed: parseRequestInfo(incoming), inProcessUser }));
+  return Promise.resolve(
+    router.fetch(request as Request, {
+      incoming,
+      purpose,
+      parsed: parseRequestInfo(incoming),
+      inProcessUser,
+    }),
+  );
 }
 
 /** The ways into the handler chain. */
@@ -40,7 +56,10 @@ export class App {
     this.metrics = metrics;
   }
 
-  /** Answers a request; never rejects. The caller sends the response, and then calls `incoming.done`. */
+  /**
+   * Answers a request; never rejects. The caller sends the response, and then calls
+   * `incoming.done`.
+   */
   fetch(incoming: Incoming): Promise<Response> {
     return dispatch(this.#chain, incoming, "response");
   }
@@ -51,14 +70,20 @@ export class App {
     await answerUpgrade(incoming, reply as Reply, socket, head);
   }
 
-  /** Authenticates, authorizes and audits a request without serving it. Rejects with a StatusError unless the authorizer allows it. */
+  /**
+   * Authenticates, authorizes and audits a request without serving it. Rejects with a StatusError
+   * unless the authorizer allows it.
+   */
   async authorize(incoming: Incoming): Promise<Grant> {
     const response = await dispatch(this.#chain, incoming, "authorization");
     incoming.done();
     return grantOf(response);
   }
 
-  /** Answers a request of a client in this process, which is authorized but neither audited nor limited. */
+  /**
+   * Answers a request of a client in this process, which is authorized but neither audited nor
+   * limited.
+   */
   fetchAs(user: UserInfo, incoming: Incoming): Promise<Response> {
     return dispatch(this.#inProcess, incoming, "response", user);
   }

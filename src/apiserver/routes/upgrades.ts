@@ -1,4 +1,5 @@
-// Connections that change their protocol: exec, attach, port forwarding, proxied WebSockets and the tunnels of nodes.
+// Connections that change their protocol: exec, attach, port forwarding, proxied WebSockets and the
+// tunnels of nodes.
 import type { Duplex } from "node:stream";
 import { Hono } from "hono";
 import { TUNNEL_PATH } from "../../rpc/tunnel.ts";
@@ -24,11 +25,19 @@ export const upgradeRoutes = (api: Api, connect: ConnectHandler): Hono<ApiEnv> =
     });
 
 /** Runs the session of an accepted upgrade on its socket, or writes the refusal. Never rejects. */
-export async function answerUpgrade(incoming: Incoming, reply: Reply, socket: Duplex, head: Uint8Array): Promise<void> {
+export async function answerUpgrade(
+  incoming: Incoming,
+  reply: Reply,
+  socket: Duplex,
+  head: Uint8Array,
+): Promise<void> {
   const { rejectUpgrade } = await import("../../rpc/remotecommand/mod.ts");
   const upgrade = { request: incoming.nodeRequest, socket, head };
   const refuseWith = ({ code, headerFields, payload }: Reply): void => {
-    if (socket.writable) rejectUpgrade(upgrade, code, String(payload), { "Content-Type": String(headerFields["content-type"]) });
+    if (socket.writable)
+      rejectUpgrade(upgrade, code, String(payload), {
+        "Content-Type": String(headerFields["content-type"]),
+      });
   };
   if (incoming.subscribeToRevocation && !socket.destroyed) {
     const unsubscribe = incoming.subscribeToRevocation(() => socket.destroy());

@@ -1,6 +1,13 @@
 import { expect, test } from "bun:test";
 import { contains, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
-import { AllocationError, checkAddress, checkPort, pickFreeAddress, pickFreePort, staticBandSize } from "./allocator.ts";
+import {
+  AllocationError,
+  checkAddress,
+  checkPort,
+  pickFreeAddress,
+  pickFreePort,
+  staticBandSize,
+} from "./allocator.ts";
 
 test("every address except the first and the broadcast is allocated once, the upper ones first", () => {
   const network = parseNetwork("10.1.0.0/27");
@@ -30,7 +37,9 @@ test("ports come from the range, and those below it are rejected with upstream's
   for (let i = 0; i < 4; i++) taken.add(pickFreePort(range, (p) => taken.has(p)));
   expect([...taken].sort()).toEqual([30_000, 30_001, 30_002, 30_003]);
   expect(() => pickFreePort(range, () => true)).toThrow("range is full");
-  expect(() => checkPort(range, 80)).toThrow("provided port is not in the valid range. The range of valid ports is 30000-30003");
+  expect(() => checkPort(range, 80)).toThrow(
+    "provided port is not in the valid range. The range of valid ports is 30000-30003",
+  );
 });
 
 test("the static band is as wide as upstream's", () => {

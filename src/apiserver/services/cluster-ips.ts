@@ -1,10 +1,16 @@
-// Allocates cluster IPs. Each is an IPAddress object that is written and deleted in the Service's transaction, so
-// concurrent API servers neither duplicate nor leak addresses.
+// Allocates cluster IPs. Each is an IPAddress object that is written and deleted in the Service's
+// transaction, so concurrent API servers neither duplicate nor leak addresses.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { contains, type Network, overlaps, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import {
+  contains,
+  type Network,
+  overlaps,
+  parseAddress,
+  parseNetwork,
+} from "../../api/rules/ip.ts";
 import { clusterIPsOf } from "../../api/rules/services.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { type FieldError, internalError, invalid } from "../../api/status.ts";
@@ -21,19 +27,34 @@ import { AllocationError, checkAddress, pickFreeAddress } from "./allocator.ts";
 
 const log = logger("kube-apiserver");
 const MANAGED_BY = "ipallocator.k8s.io";
-/** Milliseconds before an IPAddress without a Service counts as leaked. Other servers may write the Service later. */
+/**
+ * Milliseconds before an IPAddress without a Service counts as leaked. Other servers may write the
+ * Service later.
+ */
 const LEAK_GRACE_PERIOD = 60_000;
 
 type Spec = core.ServiceSpec;
 
-const needsAddress = (spec: Spec): boolean => spec.type !== "ExternalName" && spec.clusterIP !== "None";
+const needsAddress = (spec: Spec): boolean =>
+  spec.type !== "ExternalName" && spec.clusterIP !== "None";
 
-export function throwInvalidField(service: KubeObject, field: string, value: unknown, why: string): never {
-  const error: FieldError = { reason: "FieldValueInvalid", field, message: `Invalid value: ${JSON.stringify(value)}: ${why}` };
+export function throwInvalidField(
+  service: KubeObject,
+  field: string,
+  value: unknown,
+  why: string,
+): never {
+  const error: FieldError = {
+    reason: "FieldValueInvalid",
+    field,
+    message: `Invalid value: ${JSON.stringify(value)}: ${why}`,
+  };
   throw invalid({ kind: "Service" }, service.metadata.name ?? "", [error]);
 }
 
-/** A ServiceCIDR without a Ready condition counts as ready, since controllers may not be running. */
+/**
+ * A ServiceCIDR without a Ready condition counts as ready, since controllers may not be running.
+ */
 const isServing = ({ metadata, spec, status }: networking.ServiceCIDR): boolean =>
   !metadata.deletionTimestamp &&
   !!spec?.cidrs?.length &&
@@ -67,14 +88,18 @@ interface ParentRef {
   name?: string;
 }
 
-const parentOf = (address: Entry): ParentRef => (address.object as { spec?: { parentRef?: ParentRef } }).spec?.parentRef ?? {};
+const parentOf = (address: Entry): ParentRef =>
+  (address.object as { spec?: { parentRef?: ParentRef } }).spec?.parentRef ?? {};
 const isManagedByAllocator = (address: Entry): boolean =>
   address.object.metadata.labels?.["ipaddress.kubernetes.io/managed-by"] === MANAGED_BY;
 /** Whether an address is held for a Service. */
 const isAllocatedTo = (address: Entry, service: KubeObject): boolean => {
   const { resource, namespace, name } = parentOf(address);
   return (
-    isManagedByAllocator(address) && resource === "services" && namespace === service.metadata.namespace && name === service.metadata.name
+    isManagedByAllocator(address) &&
+    resource === "services" &&
+    namespace === service.metadata.namespace &&
+    name === service.metadata.name
   );
 };
 
@@ -102,8 +127,14 @@ export class ClusterIps {
     return this.#options.resources.mustFind("", "v1", "services").watchCache;
   }
 
-  /** Assigns a Service's addresses. `txnPart` allocates them, and releases those that it no longer uses. */
-  async assign(service: core.Service, before: Spec | undefined): Promise<{ txnPart: TxnPart; clearInFlight: () => void }> {
+  /**
+   * Assigns a Service's addresses. `txnPart` allocates them, and releases those that it no longer
+   * uses.
+   */
+  async assign(
+    service: core.Service,
+    before: Spec | undefined,
+  ): Promise<{ txnPart: TxnPart; clearInFlight: () => void }> {
     const reserved: string[] = [];
     const clearInFlight = () => {
       for (const ip of reserved.splice(0)) this.#inFlight.delete(ip);
@@ -112,7 +143,10 @@ export class ClusterIps {
       const writes = await this.#assign(service, before, reserved);
       const kept = new Set(clusterIPsOf(service.spec));
       const dropped = clusterIPsOf(before).filter((ip) => !kept.has(ip));
-      return { txnPart: mergeTxnParts([...writes, ...(await this.#buildDeletions(service, dropped))]), clearInFlight };
+      return {
+        txnPart: mergeTxnParts([...writes, ...(await this.#buildDeletions(service, dropped))]),
+        clearInFlight,
+      };
     } catch (error) {
       clearInFlight();
       throw error;
@@ -124,10 +158,21 @@ export class ClusterIps {
     return mergeTxnParts(await this.#buildDeletions(service, clusterIPsOf(service.spec)));
   }
 
-  async #assign(service: core.Service, before: Spec | undefined, reserved: string[]): Promise<TxnPart[]> {
+  async #assign(
+    service: core.Service,
+    before: Spec | undefined,
+    reserved: string[],
+  ): Promise<TxnPart[]> {
     const spec = service.spec;
     if (spec.type === "ExternalName") {
-      for (const field of ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy"] as const) delete spec[field];
+      for (const field of [
+        "clusterIP",
+        "clusterIPs",
+        "ipFamilies",
+        "ipFamilyPolicy",
+        "internalTrafficPolicy",
+      ] as const)
+        delete spec[field];
       return [];
     }
     if (!needsAddress(spec)) {
@@ -159,12 +204,25 @@ export class ClusterIps {
   /** The usable CIDRs of a family: the default, and any added ServiceCIDRs. */
   #networks(family: string): Network[] {
     const defaults = this.#options.serviceCidrs.filter((n) => n.family === family);
-    const { watchCache } = this.#options.resources.mustFind("networking.k8s.io", "v1", "servicecidrs");
+    const { watchCache } = this.#options.resources.mustFind(
+      "networking.k8s.io",
+      "v1",
+      "servicecidrs",
+    );
     const added = watchCache
       .all()
-      .flatMap(({ object }) => (isServing(object as networking.ServiceCIDR) ? (object as networking.ServiceCIDR).spec!.cidrs! : []))
+      .flatMap(({ object }) =>
+        isServing(object as networking.ServiceCIDR)
+          ? (object as networking.ServiceCIDR).spec!.cidrs!
+          : [],
+      )
       .map(parseNetwork);
-    return [...defaults, ...added.filter((n) => n.family === family && !defaults.some((o) => overlaps(o, n) && o.prefix <= n.prefix))];
+    return [
+      ...defaults,
+      ...added.filter(
+        (n) => n.family === family && !defaults.some((o) => overlaps(o, n) && o.prefix <= n.prefix),
+      ),
+    ];
   }
 
   /** Builds the allocation of the requested address, or of a free one. */
@@ -181,13 +239,30 @@ export class ClusterIps {
         : firstFree(networks, (x) => this.#inFlight.has(x) || watchCache.get(x) !== undefined);
       const existing = requestedIp ? await storage.get(watchCache, ip) : undefined;
       // A server allocated the address for this Service, but crashed before writing the Service.
-      const orphan = existing !== undefined && isAllocatedTo(existing, service) && !this.#services.get(serviceKey(service));
-      if (requestedIp && ((existing && !orphan) || this.#inFlight.has(ip))) throw new AllocationError("provided IP is already allocated");
-      return { ip, txnPart: storage.txnPart(watchCache, ip, existing?.revision ?? 0, this.#addressObject(ip, service)) };
+      const orphan =
+        existing !== undefined &&
+        isAllocatedTo(existing, service) &&
+        !this.#services.get(serviceKey(service));
+      if (requestedIp && ((existing && !orphan) || this.#inFlight.has(ip)))
+        throw new AllocationError("provided IP is already allocated");
+      return {
+        ip,
+        txnPart: storage.txnPart(
+          watchCache,
+          ip,
+          existing?.revision ?? 0,
+          this.#addressObject(ip, service),
+        ),
+      };
     } catch (error) {
       if (!(error instanceof AllocationError)) throw error;
       if (!requestedIp) throw internalError(`failed to allocate a serviceIP: ${error.message}`);
-      return throwInvalidField(service, "spec.clusterIPs", [requestedIp], `failed to allocate IP ${requestedIp}: ${error.message}`);
+      return throwInvalidField(
+        service,
+        "spec.clusterIPs",
+        [requestedIp],
+        `failed to allocate IP ${requestedIp}: ${error.message}`,
+      );
     }
   }
 
@@ -195,9 +270,13 @@ export class ClusterIps {
   async #buildDeletions(service: KubeObject, ips: readonly string[]): Promise<TxnPart[]> {
     const { storage } = this.#options;
     const watchCache = this.#addresses;
-    const found = await Promise.all(ips.map((ip) => watchCache.get(ip) ?? storage.get(watchCache, ip)));
+    const found = await Promise.all(
+      ips.map((ip) => watchCache.get(ip) ?? storage.get(watchCache, ip)),
+    );
     return found.flatMap((address) =>
-      address && isAllocatedTo(address, service) ? [storage.txnPart(watchCache, address.key, address.revision, undefined)] : [],
+      address && isAllocatedTo(address, service)
+        ? [storage.txnPart(watchCache, address.key, address.revision, undefined)]
+        : [],
     );
   }
 
@@ -211,7 +290,10 @@ export class ClusterIps {
         name: ip,
         uid: randomUUID(),
         creationTimestamp: timestamp(this.#options.now()),
-        labels: { "ipaddress.kubernetes.io/ip-family": family, "ipaddress.kubernetes.io/managed-by": MANAGED_BY },
+        labels: {
+          "ipaddress.kubernetes.io/ip-family": family,
+          "ipaddress.kubernetes.io/managed-by": MANAGED_BY,
+        },
       },
       spec: { parentRef: { group: "", resource: "services", namespace, name } },
     } as KubeObject;
@@ -232,9 +314,11 @@ export class ClusterIps {
           });
         else holders.set(ip, service);
       }
-    for (const [ip, service] of holders) if (!addresses.get(ip)) await this.#createIPAddress(service, ip);
+    for (const [ip, service] of holders)
+      if (!addresses.get(ip)) await this.#createIPAddress(service, ip);
     for (const address of addresses.all()) {
-      const isPastGrace = Date.parse(address.object.metadata.creationTimestamp ?? "") < now() - LEAK_GRACE_PERIOD;
+      const isPastGrace =
+        Date.parse(address.object.metadata.creationTimestamp ?? "") < now() - LEAK_GRACE_PERIOD;
       if (holders.has(address.key) || !isPastGrace || !isManagedByAllocator(address)) continue;
       await storage.update(addresses, address.key, (current) =>
         current?.revision === address.revision ? { delete: true } : { keep: true },
@@ -247,7 +331,13 @@ export class ClusterIps {
     const { storage } = this.#options;
     const { compare } = storage.txnPart(this.#services, service.key, service.revision, undefined);
     try {
-      await storage.create(this.#addresses, ip, this.#addressObject(ip, service.object), undefined, { compare, ops: [] });
+      await storage.create(
+        this.#addresses,
+        ip,
+        this.#addressObject(ip, service.object),
+        undefined,
+        { compare, ops: [] },
+      );
     } catch (error) {
       // The next repair retries.
       if (!(error instanceof TxnPartConflict)) throw error;
@@ -255,4 +345,5 @@ export class ClusterIps {
   }
 }
 
-const serviceKey = (service: KubeObject): string => objectKey(service.metadata.namespace, service.metadata.name!);
+const serviceKey = (service: KubeObject): string =>
+  objectKey(service.metadata.namespace, service.metadata.name!);

@@ -44,7 +44,9 @@ const patch = ({ metadata }: core.Service, spec: object) =>
 const got = ({ spec }: core.Service) => [
   spec.ipFamilyPolicy,
   spec.ipFamilies?.join(),
-  spec.clusterIPs?.map((ip) => (ip.startsWith("10.96.") ? 4 : ip.startsWith("fd96::") ? 6 : ip)).join(),
+  spec.clusterIPs
+    ?.map((ip) => (ip.startsWith("10.96.") ? 4 : ip.startsWith("fd96::") ? 6 : ip))
+    .join(),
 ];
 const refused = (request: Promise<unknown>) =>
   request.then(
@@ -57,13 +59,37 @@ test("a Service gets addresses of the families that it asks for, in its order", 
   expect(await of({})).toEqual(["SingleStack", "IPv4", "4"]);
   expect(await of({ ipFamilies: ["IPv6"] })).toEqual(["SingleStack", "IPv6", "6"]);
   expect(await of({ clusterIP: "fd96::77" })).toEqual(["SingleStack", "IPv6", "6"]);
-  expect(await of({ ipFamilyPolicy: "PreferDualStack" })).toEqual(["PreferDualStack", "IPv4,IPv6", "4,6"]);
-  expect(await of({ ipFamilyPolicy: "RequireDualStack", ipFamilies: ["IPv6"] })).toEqual(["RequireDualStack", "IPv6,IPv4", "6,4"]);
-  expect(await of({ ipFamilyPolicy: "PreferDualStack", clusterIP: "fd96::78" })).toEqual(["PreferDualStack", "IPv6,IPv4", "6,4"]);
-  expect(await of({ clusterIP: "None", ipFamilyPolicy: "PreferDualStack" })).toEqual(["PreferDualStack", "IPv4,IPv6", "None"]);
-  expect(got(await make(single, { ipFamilyPolicy: "PreferDualStack" }))).toEqual(["PreferDualStack", "IPv4", "4"]);
+  expect(await of({ ipFamilyPolicy: "PreferDualStack" })).toEqual([
+    "PreferDualStack",
+    "IPv4,IPv6",
+    "4,6",
+  ]);
+  expect(await of({ ipFamilyPolicy: "RequireDualStack", ipFamilies: ["IPv6"] })).toEqual([
+    "RequireDualStack",
+    "IPv6,IPv4",
+    "6,4",
+  ]);
+  expect(await of({ ipFamilyPolicy: "PreferDualStack", clusterIP: "fd96::78" })).toEqual([
+    "PreferDualStack",
+    "IPv6,IPv4",
+    "6,4",
+  ]);
+  expect(await of({ clusterIP: "None", ipFamilyPolicy: "PreferDualStack" })).toEqual([
+    "PreferDualStack",
+    "IPv4,IPv6",
+    "None",
+  ]);
+  expect(got(await make(single, { ipFamilyPolicy: "PreferDualStack" }))).toEqual([
+    "PreferDualStack",
+    "IPv4",
+    "4",
+  ]);
   // A headless Service without a selector may use any family.
-  expect(got(await make(single, { clusterIP: "None", selector: null }))).toEqual(["RequireDualStack", "IPv4,IPv6", "None"]);
+  expect(got(await make(single, { clusterIP: "None", selector: null }))).toEqual([
+    "RequireDualStack",
+    "IPv4,IPv6",
+    "None",
+  ]);
 });
 
 test("unavailable or inconsistent IP families get upstream's errors", async () => {
@@ -73,12 +99,18 @@ test("unavailable or inconsistent IP families get upstream's errors", async () =
   expect(await refused(make(single, { ipFamilies: ["IPv6"] }))).toContain(
     'spec.ipFamilies[0]: Invalid value: "IPv6": not configured on this cluster',
   );
-  expect(await refused(make(single, { clusterIP: "fd96::9" }))).toContain("IPv6 is not configured on this cluster");
+  expect(await refused(make(single, { clusterIP: "fd96::9" }))).toContain(
+    "IPv6 is not configured on this cluster",
+  );
   expect(await refused(make(dual, { ipFamilies: ["IPv4", "IPv6"] }))).toContain(
     "must be 'RequireDualStack' or 'PreferDualStack' when multiple IP families are specified",
   );
-  expect(await refused(make(dual, { ipFamilies: ["IPv4", "IPv4"] }))).toContain('spec.ipFamilies[1]: Duplicate value: "IPv4"');
-  expect(await refused(make(dual, { ipFamilies: ["IPv5"] }))).toContain('spec.ipFamilies[0]: Unsupported value: "IPv5"');
+  expect(await refused(make(dual, { ipFamilies: ["IPv4", "IPv4"] }))).toContain(
+    'spec.ipFamilies[1]: Duplicate value: "IPv4"',
+  );
+  expect(await refused(make(dual, { ipFamilies: ["IPv5"] }))).toContain(
+    'spec.ipFamilies[0]: Unsupported value: "IPv5"',
+  );
   expect(await refused(make(dual, { ipFamilies: ["IPv4"], clusterIP: "fd96::9" }))).toContain(
     "expected an IPv4 value as indicated by `ipFamilies[0]`",
   );
@@ -90,10 +122,15 @@ test("a second address is added and removed with the policy, and the first stays
   const both = await patch(created, { ipFamilyPolicy: "RequireDualStack" });
   expect(got(both)).toEqual(["RequireDualStack", "IPv4,IPv6", "4,6"]);
   const second = both.spec.clusterIPs![1]!;
-  const taken = async () => (await dual.list<networking.IPAddress>(ipAddresses)).items.map((a) => a.metadata.name!);
+  const taken = async () =>
+    (await dual.list<networking.IPAddress>(ipAddresses)).items.map((a) => a.metadata.name!);
   expect(await taken()).toContain(second);
-  expect(await refused(patch(created, { clusterIPs: [first] }))).toContain("must be 'SingleStack' to release the secondary cluster IP");
-  expect(await refused(patch(created, { ipFamilies: ["IPv6", "IPv4"] }))).toContain("expected an IPv6 value");
+  expect(await refused(patch(created, { clusterIPs: [first] }))).toContain(
+    "must be 'SingleStack' to release the secondary cluster IP",
+  );
+  expect(await refused(patch(created, { ipFamilies: ["IPv6", "IPv4"] }))).toContain(
+    "expected an IPv6 value",
+  );
   const swapped = { clusterIP: second, clusterIPs: [second, first], ipFamilies: ["IPv6", "IPv4"] };
   expect(await refused(patch(created, swapped))).toContain("may not change once set");
   const again = await patch(created, { ipFamilyPolicy: "SingleStack" });

@@ -12,7 +12,11 @@ afterEach(async () => {
   for (const f of undo.splice(0).reverse()) await f();
 });
 
-async function apiServer(store: StoreClient, address: string, options: Partial<ApiServerOptions> = {}): Promise<ApiServer> {
+async function apiServer(
+  store: StoreClient,
+  address: string,
+  options: Partial<ApiServerOptions> = {},
+): Promise<ApiServer> {
   const api = new ApiServer({
     store,
     listen: [],
@@ -32,7 +36,12 @@ async function endpoints(api: ApiServer): Promise<string[]> {
   const admin = api.transport({ name: "admin", groups: ["system:masters"] });
   const [old, slice] = await Promise.all([
     admin.get<core.Endpoints>({ group: "", version: "v1", resource: "endpoints", ...at }),
-    admin.get<discovery.EndpointSlice>({ group: "discovery.k8s.io", version: "v1", resource: "endpointslices", ...at }),
+    admin.get<discovery.EndpointSlice>({
+      group: "discovery.k8s.io",
+      version: "v1",
+      resource: "endpointslices",
+      ...at,
+    }),
   ]);
   const addresses = old.subsets?.flatMap((s) => s.addresses?.map((a) => a.ip) ?? []) ?? [];
   expect(slice.endpoints!.flatMap((e) => e.addresses)).toEqual(addresses);
@@ -44,13 +53,17 @@ async function untilEndpoints(what: string, api: ApiServer, wanted: string[]): P
 }
 
 const leases = async (store: StoreClient) => {
-  const { kvs } = await store.range(Buffer.from("/registry/masterleases/"), { end: Buffer.from("/registry/masterleases0") });
+  const { kvs } = await store.range(Buffer.from("/registry/masterleases/"), {
+    end: Buffer.from("/registry/masterleases0"),
+  });
   return kvs;
 };
 
 test("the endpoints follow API servers as they start and stop", async () => {
   const store = new MemoryStore();
-  const [a] = await Promise.all(["10.0.0.3", "10.0.0.1", "10.0.0.2"].map((ip) => apiServer(store, ip)));
+  const [a] = await Promise.all(
+    ["10.0.0.3", "10.0.0.1", "10.0.0.2"].map((ip) => apiServer(store, ip)),
+  );
   await untilEndpoints("three", a!, ["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
   const b = await apiServer(store, "10.0.0.9");
   expect(await endpoints(b)).toContain("10.0.0.9");
@@ -77,11 +90,23 @@ test("leases use upstream's keys and format, and expire with an etcd lease", asy
 
 test("a server that was killed leaves the endpoints when its lease runs out, and upstream's stay while theirs lasts", async () => {
   const store = new MemoryStore();
-  const theirs = { kind: "Endpoints", apiVersion: "v1", metadata: { generation: 7 }, subsets: [{ addresses: [{ ip: "10.0.0.7" }] }] };
+  const theirs = {
+    kind: "Endpoints",
+    apiVersion: "v1",
+    metadata: { generation: 7 },
+    subsets: [{ addresses: [{ ip: "10.0.0.7" }] }],
+  };
   const { id } = await store.leaseGrant(15);
   await store.txn(
     [],
-    [{ type: "put", key: Buffer.from("/registry/masterleases/10.0.0.7"), value: Buffer.from(JSON.stringify(theirs)), lease: id }],
+    [
+      {
+        type: "put",
+        key: Buffer.from("/registry/masterleases/10.0.0.7"),
+        value: Buffer.from(JSON.stringify(theirs)),
+        lease: id,
+      },
+    ],
   );
   const a = await apiServer(store, "10.0.0.1");
   expect(await endpoints(a)).toEqual(["10.0.0.1", "10.0.0.7"]);

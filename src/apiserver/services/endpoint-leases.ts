@@ -13,7 +13,10 @@ const TTL = 15;
 const INTERVAL = 10_000;
 /** Milliseconds until a renewal that failed is tried again. */
 const RETRY_INTERVAL = 2000;
-/** The timeout for deleting the lease at shutdown, in milliseconds. If etcd has no quorum, the lease is left to expire. */
+/**
+ * The timeout for deleting the lease at shutdown, in milliseconds. If etcd has no quorum, the lease
+ * is left to expire.
+ */
 const RELEASE_TIMEOUT = 1000;
 
 export interface EndpointLeasesOptions {
@@ -24,7 +27,12 @@ export interface EndpointLeasesOptions {
 
 type LeaseObject = KubeObject & Pick<core.Endpoints, "subsets">;
 const leaseOf = (address: string, generation: number): KubeObject =>
-  ({ kind: "Endpoints", apiVersion: "v1", metadata: { generation }, subsets: [{ addresses: [{ ip: address }] }] }) as KubeObject;
+  ({
+    kind: "Endpoints",
+    apiVersion: "v1",
+    metadata: { generation },
+    subsets: [{ addresses: [{ ip: address }] }],
+  }) as KubeObject;
 
 export class EndpointLeases {
   readonly #options: EndpointLeasesOptions;
@@ -45,12 +53,16 @@ export class EndpointLeases {
     this.#watchCache = options.registry.storage.addWatchCache("masterleases");
   }
 
-  /** Takes a lease; resolves after the first attempt to add this server to the endpoints. All servers have the same port. */
+  /**
+   * Takes a lease; resolves after the first attempt to add this server to the endpoints. All
+   * servers have the same port.
+   */
   async start(port: number): Promise<void> {
     this.#port = port;
     this.#unlisten = this.#watchCache.listen((change) => {
       // An administrator, or a server with the same address, deleted this server's lease.
-      if (change.type === "DELETED" && change.entry.key === this.#options.address) this.#schedule(0);
+      if (change.type === "DELETED" && change.entry.key === this.#options.address)
+        this.#schedule(0);
       if (change.type !== "MODIFIED") this.#requestSync();
     });
     // Start both writes together, so that they share a disk sync.
@@ -71,11 +83,16 @@ export class EndpointLeases {
     const { registry, address } = this.#options;
     const release = async () => {
       await this.#running;
-      await registry.storage.update(this.#watchCache, address, (current) => (current ? { delete: true } : { keep: true }));
+      await registry.storage.update(this.#watchCache, address, (current) =>
+        current ? { delete: true } : { keep: true },
+      );
       await this.#publish();
     };
     const released = release().catch((error: unknown) =>
-      log.warn("Failed to remove this API server from the kubernetes service endpoints; its lease will expire", { err: error as Error }),
+      log.warn(
+        "Failed to remove this API server from the kubernetes service endpoints; its lease will expire",
+        { err: error as Error },
+      ),
     );
     await waitAtMost(released, RELEASE_TIMEOUT);
   }
@@ -95,7 +112,10 @@ export class EndpointLeases {
       this.#requestSync();
     } catch (error) {
       // Log once per etcd outage.
-      if (!this.#failing) log.warn("Failed to renew this API server's lease for the kubernetes service endpoints", { err: error as Error });
+      if (!this.#failing)
+        log.warn("Failed to renew this API server's lease for the kubernetes service endpoints", {
+          err: error as Error,
+        });
       this.#failing = true;
       this.#schedule(RETRY_INTERVAL);
     }
@@ -125,16 +145,22 @@ export class EndpointLeases {
         this.#lastError = undefined;
       } catch (error) {
         const err = error as Error;
-        if (this.#lastError !== err.message) log.warn("Failed to update the endpoints of the kubernetes Service; retrying", { err });
+        if (this.#lastError !== err.message)
+          log.warn("Failed to update the endpoints of the kubernetes Service; retrying", { err });
         this.#lastError = err.message;
         this.#schedule(RETRY_INTERVAL);
       }
     }
   }
 
-  /** Returns the sorted addresses of all API servers that hold a lease. Always includes this server, unless it is stopping. */
+  /**
+   * Returns the sorted addresses of all API servers that hold a lease. Always includes this server,
+   * unless it is stopping.
+   */
   #addresses(): string[] {
-    const leased = this.#watchCache.all().flatMap(({ object }) => (object as LeaseObject).subsets?.[0]?.addresses?.[0]?.ip ?? []);
+    const leased = this.#watchCache
+      .all()
+      .flatMap(({ object }) => (object as LeaseObject).subsets?.[0]?.addresses?.[0]?.ip ?? []);
     const own = this.#stopped ? [] : [this.#options.address];
     return [...new Set([...leased, ...own])].sort();
   }
@@ -153,7 +179,10 @@ export class EndpointLeases {
         {
           kind: "Endpoints",
           apiVersion: "v1",
-          metadata: { ...kubernetesService, labels: { "endpointslice.kubernetes.io/skip-mirror": "true" } },
+          metadata: {
+            ...kubernetesService,
+            labels: { "endpointslice.kubernetes.io/skip-mirror": "true" },
+          },
           subsets: [{ addresses: addresses.map((ip) => ({ ip })), ports }],
         },
         ["subsets"],
@@ -165,7 +194,10 @@ export class EndpointLeases {
         {
           kind: "EndpointSlice",
           apiVersion: "discovery.k8s.io/v1",
-          metadata: { ...kubernetesService, labels: { [SERVICE_NAME_LABEL]: kubernetesService.name } },
+          metadata: {
+            ...kubernetesService,
+            labels: { [SERVICE_NAME_LABEL]: kubernetesService.name },
+          },
           addressType: this.#options.address.includes(":") ? "IPv6" : "IPv4",
           endpoints: addresses.map((ip) => ({ addresses: [ip], conditions: { ready: true } })),
           ports,

@@ -12,5 +12,8 @@ test("a cluster IP with leading zeros is rejected, unless the stored Service has
     return [errors.list.map(({ field }) => field), spec.ipFamilies];
   };
   expect(resultOf()).toEqual([["spec.clusterIPs[0]"], undefined]);
-  expect(resultOf({ ...addresses, ipFamilies: ["IPv4"], ipFamilyPolicy: "SingleStack" })).toEqual([[], ["IPv4"]]);
+  expect(resultOf({ ...addresses, ipFamilies: ["IPv4"], ipFamilyPolicy: "SingleStack" })).toEqual([
+    [],
+    ["IPv4"],
+  ]);
 });

@@ -29,7 +29,8 @@ export async function ensureObject(
   fields: string[],
 ): Promise<void> {
   const resource = registry.resources.mustFind(group, "v1", plural);
-  const desiredFrom = (stored?: KubeObject) => (typeof wanted === "function" ? wanted(stored as DesiredObject) : structuredClone(wanted));
+  const desiredFrom = (stored?: KubeObject) =>
+    typeof wanted === "function" ? wanted(stored as DesiredObject) : structuredClone(wanted);
   const { namespace, name } = desiredFrom().metadata;
   const attempt = async () => {
     try {
@@ -38,7 +39,10 @@ export async function ensureObject(
       if (fields.every((f) => deepEqual(found[f], next[f]))) return;
       await update(registry, resource, context, namespace, name!, (current) => {
         const next = desiredFrom(current);
-        return { ...(structuredClone(current) as MutableObject), ...Object.fromEntries(fields.map((f) => [f, next[f]])) };
+        return {
+          ...(structuredClone(current) as MutableObject),
+          ...Object.fromEntries(fields.map((f) => [f, next[f]])),
+        };
       });
     } catch (error) {
       if (!isNotFound(error)) throw error;
@@ -50,19 +54,30 @@ export async function ensureObject(
     timeout: RETRY_TIMEOUT,
     // Another API server that is starting writes the same objects.
     isRetriable: (error) =>
-      isAlreadyExists(error) || isConflict(error) || (isReason(error, "Invalid") && /already allocated/.test(String(error))),
+      isAlreadyExists(error) ||
+      isConflict(error) ||
+      (isReason(error, "Invalid") && /already allocated/.test(String(error))),
   });
 }
 
 /** Ensures that the default ServiceCIDR and the Service "kubernetes" exist. */
-export async function ensureKubernetesService(registry: Registry, networks: readonly Network[], port: number): Promise<void> {
+export async function ensureKubernetesService(
+  registry: Registry,
+  networks: readonly Network[],
+  port: number,
+): Promise<void> {
   const [first] = networks;
   const serviceIp = formatAddress(nthAddress(first!, 1));
   await ensureObject(
     registry,
     "networking.k8s.io",
     "servicecidrs",
-    { kind: "ServiceCIDR", apiVersion: "networking.k8s.io/v1", metadata: { name }, spec: { cidrs: networks.map(formatNetwork) } },
+    {
+      kind: "ServiceCIDR",
+      apiVersion: "networking.k8s.io/v1",
+      metadata: { name },
+      spec: { cidrs: networks.map(formatNetwork) },
+    },
     [],
   );
   await ensureObject(

@@ -1,4 +1,5 @@
-// Allocates node ports. API servers share one bitmap under upstream's etcd key, and update it with compare-and-swap.
+// Allocates node ports. API servers share one bitmap under upstream's etcd key, and update it with
+// compare-and-swap.
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { logger } from "../../platform/log.ts";
@@ -10,7 +11,10 @@ import { formatPortRange, PortBitmap } from "./port-bitmap.ts";
 
 const log = logger("kube-apiserver");
 const KEY = "servicenodeports";
-/** How many consecutive repair runs must find an allocated port unused before it is released. Its Service write may be in flight. */
+/**
+ * How many consecutive repair runs must find an allocated port unused before it is released. Its
+ * Service write may be in flight.
+ */
 const LEAK_REPAIRS = 3;
 
 interface Job {
@@ -69,7 +73,8 @@ export class NodePorts {
       const jobs = this.#waiting.splice(0);
       try {
         await this.#update((current) => this.#run(jobs, current));
-        for (const job of jobs) job.error === undefined ? job.done.resolve() : job.done.reject(job.error);
+        for (const job of jobs)
+          job.error === undefined ? job.done.resolve() : job.done.reject(job.error);
       } catch (error) {
         for (const job of jobs) job.done.reject(error);
       }
@@ -91,20 +96,32 @@ export class NodePorts {
     return allocated;
   }
 
-  async #update(change: (allocated: PortBitmap) => PortBitmap, allowsRangeChange = false): Promise<void> {
+  async #update(
+    change: (allocated: PortBitmap) => PortBitmap,
+    allowsRangeChange = false,
+  ): Promise<void> {
     const { storage, range } = this.#options;
     await storage.update(this.#watchCache, KEY, async (current) => {
       const before = await this.#read(current, allowsRangeChange);
       const after = change(before.copy());
-      if (current && rangeOf(current) === formatPortRange(range) && after.equals(before)) return { keep: true };
-      return { put: { kind: "RangeAllocation", apiVersion: "v1", metadata: {}, ...after.encode() } as KubeObject };
+      if (current && rangeOf(current) === formatPortRange(range) && after.equals(before))
+        return { keep: true };
+      return {
+        put: {
+          kind: "RangeAllocation",
+          apiVersion: "v1",
+          metadata: {},
+          ...after.encode(),
+        } as KubeObject,
+      };
     });
   }
 
   async #read(current: Entry | undefined, allowsRangeChange: boolean): Promise<PortBitmap> {
     const { storage, range, portsInUse } = this.#options;
     if (current) {
-      // As upstream, only repair changes the range, so that differently configured servers do not overwrite each other.
+      // As upstream, only repair changes the range, so that differently configured servers do not
+      // overwrite each other.
       if (rangeOf(current) !== formatPortRange(range) && !allowsRangeChange)
         throw new AllocationError("the provided range does not match the current range");
       return PortBitmap.decode(range, current.object as unknown as core.RangeAllocation);
@@ -142,7 +159,10 @@ export class NodePorts {
       return allocated;
     }, true);
     this.#leaks = leaks;
-    if (unallocated.size > 0) log.warn("Node ports in use by services were not allocated; repaired", { ports: [...unallocated] });
+    if (unallocated.size > 0)
+      log.warn("Node ports in use by services were not allocated; repaired", {
+        ports: [...unallocated],
+      });
   }
 }
 

@@ -23,8 +23,14 @@ test("any set of ports is read as it was written, and is the number that Go's bi
       const stored = bitmap.encode();
       const number = ports.reduce((n, port) => n | (1n << BigInt(port - range.from)), 0n);
       const hex = Buffer.from(stored.data, "base64").toString("hex");
-      expect(hex).toBe(number === 0n ? "" : number.toString(16).padStart(2 * Math.ceil(number.toString(16).length / 2), "0"));
-      expect([...PortBitmap.decode(range, stored).ports()]).toEqual([...ports].sort((a, b) => a - b));
+      expect(hex).toBe(
+        number === 0n
+          ? ""
+          : number.toString(16).padStart(2 * Math.ceil(number.toString(16).length / 2), "0"),
+      );
+      expect([...PortBitmap.decode(range, stored).ports()]).toEqual(
+        [...ports].sort((a, b) => a - b),
+      );
     }),
   );
 });
@@ -36,5 +42,7 @@ test("decoding another range keeps only the overlapping ports", () => {
   wide.set(28_999);
   wide.set(31_001);
   expect(wide.has(28_999) || wide.has(31_001)).toBe(false);
-  expect(() => PortBitmap.decode(range, { range: "10.0.0.0/8", data: "" })).toThrow("is not a range of ports");
+  expect(() => PortBitmap.decode(range, { range: "10.0.0.0/8", data: "" })).toThrow(
+    "is not a range of ports",
+  );
 });

@@ -15,10 +15,16 @@ export class PortBitmap {
     this.#bits = bits;
   }
 
-  /** Decodes a stored bitmap, keeping the ports within `range`. Throws an AllocationError if the stored range is malformed. */
+  /**
+   * Decodes a stored bitmap, keeping the ports within `range`. Throws an AllocationError if the
+   * stored range is malformed.
+   */
   static decode(range: PortRange, stored: { range: string; data?: string }): PortBitmap {
     const m = /^(\d+)-(\d+)$/.exec(stored.range);
-    if (!m) throw new AllocationError(`the stored range ${JSON.stringify(stored.range)} is not a range of ports`);
+    if (!m)
+      throw new AllocationError(
+        `the stored range ${JSON.stringify(stored.range)} is not a range of ports`,
+      );
     const bytes = Buffer.from(stored.data ?? "", "base64").reverse();
     const bitmap = new PortBitmap(range);
     for (let port = Number(m[1]); port <= Number(m[2]); port++) {
@@ -30,7 +36,10 @@ export class PortBitmap {
 
   encode(): { range: string; data: string } {
     const length = this.#bits.findLastIndex((byte) => byte !== 0) + 1;
-    return { range: formatPortRange(this.range), data: Buffer.from(this.#bits.subarray(0, length)).reverse().toString("base64") };
+    return {
+      range: formatPortRange(this.range),
+      data: Buffer.from(this.#bits.subarray(0, length)).reverse().toString("base64"),
+    };
   }
 
   has(port: number): boolean {

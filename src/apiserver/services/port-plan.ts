@@ -1,4 +1,5 @@
-// Assigns a Service's node ports in a bitmap (k8s.io/kubernetes/pkg/registry/core/service/storage/alloc.go). No I/O.
+// Assigns a Service's node ports in a bitmap
+// (k8s.io/kubernetes/pkg/registry/core/service/storage/alloc.go). No I/O.
 import type * as core from "../../api/gen/core/v1.ts";
 import { AllocationError, checkPort, pickFreePort } from "./allocator.ts";
 import type { PortBitmap } from "./port-bitmap.ts";
@@ -6,8 +7,10 @@ import type { PortBitmap } from "./port-bitmap.ts";
 type Spec = core.ServiceSpec;
 
 export const needsNodePorts = (spec: Spec): boolean =>
-  spec.type === "NodePort" || (spec.type === "LoadBalancer" && spec.allocateLoadBalancerNodePorts !== false);
-export const needsHealthCheckNodePort = (spec: Spec): boolean => spec.type === "LoadBalancer" && spec.externalTrafficPolicy === "Local";
+  spec.type === "NodePort" ||
+  (spec.type === "LoadBalancer" && spec.allocateLoadBalancerNodePorts !== false);
+export const needsHealthCheckNodePort = (spec: Spec): boolean =>
+  spec.type === "LoadBalancer" && spec.externalTrafficPolicy === "Local";
 
 /** A Service's node ports. Several protocols may share one. */
 export function nodePortsOf(spec: Spec | undefined): Set<number> {
@@ -35,12 +38,24 @@ export interface AllocatedNodePorts {
 /** Whether any port has to be allocated. */
 export function hasUnallocatedPorts(spec: Spec, before: Spec | undefined): boolean {
   const ownedPorts = nodePortsOf(before);
-  const hasUnallocated = (spec.ports ?? []).some((p) => (p.nodePort ? !ownedPorts.has(p.nodePort) : needsNodePorts(spec)));
-  return hasUnallocated || (needsHealthCheckNodePort(spec) && !ownedPorts.has(spec.healthCheckNodePort ?? 0));
+  const hasUnallocated = (spec.ports ?? []).some((p) =>
+    p.nodePort ? !ownedPorts.has(p.nodePort) : needsNodePorts(spec),
+  );
+  return (
+    hasUnallocated ||
+    (needsHealthCheckNodePort(spec) && !ownedPorts.has(spec.healthCheckNodePort ?? 0))
+  );
 }
 
-/** Allocates the ports that a Service lacks. After an AllocationError, the bitmap must be discarded. */
-export function allocateNodePorts(spec: Spec, before: Spec | undefined, allocated: PortBitmap, random?: () => number): AllocatedNodePorts {
+/**
+ * Allocates the ports that a Service lacks. After an AllocationError, the bitmap must be discarded.
+ */
+export function allocateNodePorts(
+  spec: Spec,
+  before: Spec | undefined,
+  allocated: PortBitmap,
+  random?: () => number,
+): AllocatedNodePorts {
   const ownedPorts = nodePortsOf(before);
   const servicePorts = spec.ports ?? [];
   const ports = servicePorts.map((p) => p.nodePort || undefined);
@@ -51,27 +66,42 @@ export function allocateNodePorts(spec: Spec, before: Spec | undefined, allocate
       checkPort(allocated.range, port);
       if (allocated.has(port)) throw new AllocationError("provided port is already allocated");
     } catch (error) {
-      throw error instanceof AllocationError ? new PortUnavailableError(field, port, error.message) : error;
+      throw error instanceof AllocationError
+        ? new PortUnavailableError(field, port, error.message)
+        : error;
     }
     allocated.set(port);
     ownedPorts.add(port);
   };
   const allocateFree = () => {
-    const port = pickFreePort(allocated.range, (n) => allocated.has(n) || ownedPorts.has(n), random);
+    const port = pickFreePort(
+      allocated.range,
+      (n) => allocated.has(n) || ownedPorts.has(n),
+      random,
+    );
     allocated.set(port);
     ownedPorts.add(port);
     return port;
   };
   // Allocate requested ports first, so that random allocation cannot take them.
-  for (const [i, port] of ports.entries()) if (port) allocateRequested(`spec.ports[${i}].nodePort`, port);
-  if (needsHealthCheckNodePort(spec) && spec.healthCheckNodePort) allocateRequested("spec.healthCheckNodePort", spec.healthCheckNodePort);
+  for (const [i, port] of ports.entries())
+    if (port) allocateRequested(`spec.ports[${i}].nodePort`, port);
+  if (needsHealthCheckNodePort(spec) && spec.healthCheckNodePort)
+    allocateRequested("spec.healthCheckNodePort", spec.healthCheckNodePort);
   if (needsNodePorts(spec))
     for (const [i, p] of servicePorts.entries()) {
       // TCP and UDP on the same port, as for DNS, share a node port.
-      const sharedPort = ports.find((port, k) => k !== i && port !== undefined && sharesNumber(servicePorts[k]!, p));
+      const sharedPort = ports.find(
+        (port, k) => k !== i && port !== undefined && sharesNumber(servicePorts[k]!, p),
+      );
       ports[i] ??= sharedPort ?? allocateFree();
     }
-  return { ports, healthCheckNodePort: needsHealthCheckNodePort(spec) ? spec.healthCheckNodePort || allocateFree() : undefined };
+  return {
+    ports,
+    healthCheckNodePort: needsHealthCheckNodePort(spec)
+      ? spec.healthCheckNodePort || allocateFree()
+      : undefined,
+  };
 }
 
 const sharesNumber = (a: core.ServicePort, b: core.ServicePort): boolean =>

@@ -1,4 +1,5 @@
-// The write hook that allocates a Service's cluster IPs and node ports before the Service is stored.
+// The write hook that allocates a Service's cluster IPs and node ports before the Service is
+// stored.
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { internalError, invalid } from "../../api/status.ts";
@@ -9,7 +10,13 @@ import { AllocationError, type PortRange } from "./allocator.ts";
 import { type ClusterIpOptions, ClusterIps, throwInvalidField } from "./cluster-ips.ts";
 import { initIPFamilies } from "./ip-families.ts";
 import { NodePorts } from "./node-ports.ts";
-import { allocateNodePorts, hasUnallocatedPorts, needsHealthCheckNodePort, nodePortsOf, PortUnavailableError } from "./port-plan.ts";
+import {
+  allocateNodePorts,
+  hasUnallocatedPorts,
+  needsHealthCheckNodePort,
+  nodePortsOf,
+  PortUnavailableError,
+} from "./port-plan.ts";
 
 const log = logger("kube-apiserver");
 /** The interval of the allocation repair loop, in milliseconds. Matches upstream. */
@@ -30,14 +37,20 @@ export class ServiceAllocation implements AllocationHook<core.Service> {
   constructor(options: ServiceAllocationOptions) {
     this.#options = options;
     this.#addresses = new ClusterIps(options);
-    this.#ports = new NodePorts({ storage: options.storage, range: options.nodePorts, portsInUse: () => this.#portsInUse() });
+    this.#ports = new NodePorts({
+      storage: options.storage,
+      range: options.nodePorts,
+      portsInUse: () => this.#portsInUse(),
+    });
   }
 
   /** Repairs the allocations now and periodically. */
   async start(): Promise<void> {
     await this.repair();
     this.#timer = setInterval(() => {
-      this.repair().catch((error: unknown) => log.error("Failed to repair ClusterIP and node port allocations", error));
+      this.repair().catch((error: unknown) =>
+        log.error("Failed to repair ClusterIP and node port allocations", error),
+      );
     }, REPAIR_INTERVAL);
     this.#timer.unref?.();
   }
@@ -48,16 +61,22 @@ export class ServiceAllocation implements AllocationHook<core.Service> {
 
   async repair(): Promise<void> {
     // The address and ports of a Service that cannot be decrypted would look leaked.
-    if (this.#options.resources.mustFind("", "v1", "services").watchCache.undecrypted.size > 0) return;
+    if (this.#options.resources.mustFind("", "v1", "services").watchCache.undecrypted.size > 0)
+      return;
     await Promise.all([this.#addresses.repair(), this.#ports.repair()]);
   }
 
-  prepare({ metadata, spec }: core.Service, old: core.Service | undefined, gates: FeatureGates): void {
+  prepare(
+    { metadata, spec }: core.Service,
+    old: core.Service | undefined,
+    gates: FeatureGates,
+  ): void {
     if (spec.type === "ExternalName") return;
     const errors = new Errors(gates);
     const clusterFamilies = this.#options.serviceCidrs.map(({ family }) => family);
     initIPFamilies(spec, old?.spec, clusterFamilies, errors);
-    if (errors.list.length > 0) throw invalid({ kind: "Service" }, metadata.name ?? "", errors.list);
+    if (errors.list.length > 0)
+      throw invalid({ kind: "Service" }, metadata.name ?? "", errors.list);
   }
 
   create(service: core.Service): Promise<Reservation> {
@@ -70,7 +89,10 @@ export class ServiceAllocation implements AllocationHook<core.Service> {
 
   async delete(service: core.Service): Promise<Reservation> {
     const txnPart = await this.#addresses.release(service);
-    return { txnPart, settle: async (stored) => (stored ? this.#release(nodePortsOf(service.spec)) : undefined) };
+    return {
+      txnPart,
+      settle: async (stored) => (stored ? this.#release(nodePortsOf(service.spec)) : undefined),
+    };
   }
 
   async #reserve(service: core.Service, before: Spec | undefined): Promise<Reservation> {
@@ -88,7 +110,8 @@ export class ServiceAllocation implements AllocationHook<core.Service> {
       txnPart,
       settle: async (stored) => {
         clearInFlight();
-        // If the outcome is unknown, keep both the old and the new ports allocated. The repair loop releases the unused ones.
+        // If the outcome is unknown, keep both the old and the new ports allocated. The repair loop
+        // releases the unused ones.
         if (stored === true) await this.#release(oldPorts.difference(ports));
         if (stored === false) await this.#release(ports.difference(oldPorts));
       },
@@ -96,28 +119,43 @@ export class ServiceAllocation implements AllocationHook<core.Service> {
   }
 
   async #assignPorts(service: core.Service, spec: Spec, before: Spec | undefined): Promise<void> {
-    if (!needsHealthCheckNodePort(spec) && spec.type !== "LoadBalancer") delete spec.healthCheckNodePort;
+    if (!needsHealthCheckNodePort(spec) && spec.type !== "LoadBalancer")
+      delete spec.healthCheckNodePort;
     if (!hasUnallocatedPorts(spec, before)) return;
     try {
-      const allocated = await this.#ports.updateBitmap((bitmap) => allocateNodePorts(spec, before, bitmap));
-      for (const [i, p] of (spec.ports ?? []).entries()) if (allocated.ports[i]) p.nodePort = allocated.ports[i];
+      const allocated = await this.#ports.updateBitmap((bitmap) =>
+        allocateNodePorts(spec, before, bitmap),
+      );
+      for (const [i, p] of (spec.ports ?? []).entries())
+        if (allocated.ports[i]) p.nodePort = allocated.ports[i];
       if (allocated.healthCheckNodePort) spec.healthCheckNodePort = allocated.healthCheckNodePort;
     } catch (error) {
-      if (error instanceof PortUnavailableError) throwInvalidField(service, error.field, error.port, error.message);
-      if (error instanceof AllocationError) throw internalError(`failed to allocate a nodePort: ${error.message}`);
+      if (error instanceof PortUnavailableError)
+        throwInvalidField(service, error.field, error.port, error.message);
+      if (error instanceof AllocationError)
+        throw internalError(`failed to allocate a nodePort: ${error.message}`);
       throw error;
     }
   }
 
-  /** Releases node ports after the Service write has finished. A failure is only logged, since the repair loop frees leaked ports. */
+  /**
+   * Releases node ports after the Service write has finished. A failure is only logged, since the
+   * repair loop frees leaked ports.
+   */
   async #release(ports: Set<number>): Promise<void> {
     if (ports.size === 0) return;
-    await this.#ports.release(ports).catch((error: unknown) => log.error("Failed to release node ports", error, { ports: [...ports] }));
+    await this.#ports
+      .release(ports)
+      .catch((error: unknown) =>
+        log.error("Failed to release node ports", error, { ports: [...ports] }),
+      );
   }
 
   #portsInUse(): Set<number> {
     const used = new Set<number>();
-    for (const { object } of this.#options.resources.mustFind("", "v1", "services").watchCache.all())
+    for (const { object } of this.#options.resources
+      .mustFind("", "v1", "services")
+      .watchCache.all())
       for (const port of nodePortsOf((object as unknown as core.Service).spec)) used.add(port);
     return used;
   }

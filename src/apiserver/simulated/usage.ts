@@ -1,4 +1,5 @@
-// The CPU and memory usage of containers on simulated nodes, from KWOK's annotations, ResourceUsages and ClusterResourceUsages.
+// The CPU and memory usage of containers on simulated nodes, from KWOK's annotations,
+// ResourceUsages and ClusterResourceUsages.
 import {
   CelError,
   type CompiledExpression,
@@ -25,7 +26,10 @@ const log = logger("kube-apiserver");
 
 type Resource = "cpu" | "memory";
 
-/** The reported window, in milliseconds. Simulated usage has none, but the autoscaler waits one window after a pod becomes ready. */
+/**
+ * The reported window, in milliseconds. Simulated usage has none, but the autoscaler waits one
+ * window after a pod becomes ready.
+ */
 const WINDOW = 15_000;
 
 /** A usage with the end and the length of its window, in milliseconds. */
@@ -35,7 +39,10 @@ type Usage = Amounts & { readonly time: number; readonly window: number };
 interface UsageObject extends KubeObject {
   spec?: {
     selector?: { matchNamespaces?: string[]; matchNames?: string[] };
-    usages?: { containers?: string[]; usage?: Partial<Record<Resource, { value?: string | number; expression?: string }>> }[];
+    usages?: {
+      containers?: string[];
+      usage?: Partial<Record<Resource, { value?: string | number; expression?: string }>>;
+    }[];
   };
 }
 
@@ -52,13 +59,19 @@ function functionsAt(now: number, created: (object: Value) => number): Functions
     memberOverload(`${id}_member`, [argument], doubleType, call),
   ];
   const doubleIntOverload = (id: string, operate: (a: number, b: number) => number) => [
-    globalOverload(`${id}_double_int`, [doubleType, intType], doubleType, (a: number, b: bigint) => operate(a, Number(b))),
+    globalOverload(`${id}_double_int`, [doubleType, intType], doubleType, (a: number, b: bigint) =>
+      operate(a, Number(b)),
+    ),
   ];
   return {
     Now: [globalOverload("now", [], timestampType, () => new Timestamp(BigInt(now) * 1_000_000n))],
     Rand: [globalOverload("rand", [], doubleType, Math.random)],
     Quantity: globalAndMethod("quantity_double", stringType, (text: string) => toNumber(text)),
-    SinceSecond: globalAndMethod("since_second", dynType, (object: Value) => (now - created(object)) / 1000),
+    SinceSecond: globalAndMethod(
+      "since_second",
+      dynType,
+      (object: Value) => (now - created(object)) / 1000,
+    ),
     UnixSecond: globalAndMethod("unix_second", dynType, (time: Value) =>
       time instanceof Timestamp ? Number(time.nanos) / 1e9 : Date.parse(String(time)) / 1000,
     ),
@@ -67,7 +80,8 @@ function functionsAt(now: number, created: (object: Value) => number): Functions
   };
 }
 
-const includes = (names: readonly string[] | undefined, name = ""): boolean => !names?.length || names.includes(name);
+const includes = (names: readonly string[] | undefined, name = ""): boolean =>
+  !names?.length || names.includes(name);
 
 /** Computes simulated usage for one request, at one point in time. */
 export class SimulatedUsage {
@@ -78,14 +92,18 @@ export class SimulatedUsage {
   readonly #clusterUsages: readonly UsageObject[];
   readonly #functions: Functions;
   readonly #compiled = new Map<string, CompiledExpression | { error: string }>();
-  /** Maps the CEL values of the `pod` and `node` variables to their creation times, for the SinceSecond function. */
+  /**
+   * Maps the CEL values of the `pod` and `node` variables to their creation times, for the
+   * SinceSecond function.
+   */
   readonly #created = new Map<Value, number>();
 
   /** @param now milliseconds since the epoch */
   constructor(resources: Resources, now: number) {
     this.#resources = resources;
     this.#span = { time: now, window: WINDOW };
-    const all = (plural: string) => resources.find("kwok.x-k8s.io", "v1alpha1", plural)?.watchCache.all() ?? [];
+    const all = (plural: string) =>
+      resources.find("kwok.x-k8s.io", "v1alpha1", plural)?.watchCache.all() ?? [];
     this.#podUsages = new Map(all("resourceusages").map(({ key, object }) => [key, object]));
     this.#clusterUsages = all("clusterresourceusages").map(({ object }) => object);
     this.#functions = functionsAt(now, (object) => {
@@ -94,7 +112,10 @@ export class SimulatedUsage {
     });
   }
 
-  /** A node's usage, which is the sum of its containers'. Undefined unless the node is simulated and up. */
+  /**
+   * A node's usage, which is the sum of its containers'. Undefined unless the node is simulated and
+   * up.
+   */
   nodeUsage(name: string): Usage | undefined {
     if (!this.#node(name)) return undefined;
     const all = () => this.#resources.mustFind("", "v1", "pods").watchCache.all();
@@ -102,14 +123,24 @@ export class SimulatedUsage {
       all().map(({ object }) => object as core.Pod),
       ({ spec }) => spec.nodeName,
     );
-    return { ...totalOf((this.#podsByNode.get(name) ?? []).flatMap((pod) => [...this.podUsage(pod).values()])), ...this.#span };
+    return {
+      ...totalOf(
+        (this.#podsByNode.get(name) ?? []).flatMap((pod) => [...this.podUsage(pod).values()]),
+      ),
+      ...this.#span,
+    };
   }
 
-  /** The usage of each running container. A pod with an invalid value has no usage, as if its kubelet did not report it. */
+  /**
+   * The usage of each running container. A pod with an invalid value has no usage, as if its
+   * kubelet did not report it.
+   */
   podUsage(pod: core.Pod): Map<string, Usage> {
     const node = this.#node(pod.spec.nodeName);
     if (!node) return new Map();
-    const running = longRunningContainers(pod.spec).filter(({ name }) => containerStatusOf(pod, name)?.state?.running);
+    const running = longRunningContainers(pod.spec).filter(
+      ({ name }) => containerStatusOf(pod, name)?.state?.running,
+    );
     const usageOf = (c: core.Container) => ({
       cpu: this.#amount("cpu", pod, node, c),
       memory: this.#amount("memory", pod, node, c),
@@ -119,45 +150,74 @@ export class SimulatedUsage {
       return new Map(running.map((container) => [container.name, usageOf(container)]));
     } catch (error) {
       const { namespace, name } = pod.metadata;
-      log.warn("Failed to compute the usage of a simulated pod", { pod: `${namespace}/${name}`, err: (error as Error).message });
+      log.warn("Failed to compute the usage of a simulated pod", {
+        pod: `${namespace}/${name}`,
+        err: (error as Error).message,
+      });
       return new Map();
     }
   }
 
   #node(name = ""): core.Node | undefined {
-    const node = this.#resources.mustFind("", "v1", "nodes").watchCache.get(name)?.object as core.Node | undefined;
+    const node = this.#resources.mustFind("", "v1", "nodes").watchCache.get(name)?.object as
+      | core.Node
+      | undefined;
     return node && lacksKubelet(node) && isReady(node) ? node : undefined;
   }
 
   #amount(resource: Resource, pod: core.Pod, node: core.Node, container: core.Container): number {
     const { namespace, name, annotations } = pod.metadata;
     const selects = ({ spec }: UsageObject) =>
-      includes(spec?.selector?.matchNamespaces, namespace) && includes(spec?.selector?.matchNames, name);
-    const groups = [this.#podUsages.get(`${namespace}/${name}`), ...this.#clusterUsages.filter(selects)].flatMap((each) => {
-      const usages = (each?.spec?.usages ?? []).filter(({ containers }) => includes(containers, container.name));
+      includes(spec?.selector?.matchNamespaces, namespace) &&
+      includes(spec?.selector?.matchNames, name);
+    const groups = [
+      this.#podUsages.get(`${namespace}/${name}`),
+      ...this.#clusterUsages.filter(selects),
+    ].flatMap((each) => {
+      const usages = (each?.spec?.usages ?? []).filter(({ containers }) =>
+        includes(containers, container.name),
+      );
       return usages.find(({ containers }) => containers?.length) ?? usages[0] ?? [];
     });
     const { value, expression } = groups[0]?.usage?.[resource] ?? {};
     const amount =
       value === undefined && expression
         ? this.#evaluate(expression, { pod, node, container })
-        : toNumber(value ?? annotations?.[`kwok.x-k8s.io/usage-${resource}`] ?? defaultUsage[resource]);
-    if (!Number.isFinite(amount) || amount < 0) throw new Error(`${resource} must be a quantity of at least 0: got ${amount}`);
+        : toNumber(
+            value ?? annotations?.[`kwok.x-k8s.io/usage-${resource}`] ?? defaultUsage[resource],
+          );
+    if (!Number.isFinite(amount) || amount < 0)
+      throw new Error(`${resource} must be a quantity of at least 0: got ${amount}`);
     return amount;
   }
 
-  #evaluate(source: string, { pod, node, container }: { pod: core.Pod; node: core.Node; container: core.Container }): number {
-    if (!this.#compiled.has(source)) this.#compiled.set(source, compileExpression(source, { variables, functions: this.#functions }));
+  #evaluate(
+    source: string,
+    { pod, node, container }: { pod: core.Pod; node: core.Node; container: core.Container },
+  ): number {
+    if (!this.#compiled.has(source))
+      this.#compiled.set(
+        source,
+        compileExpression(source, { variables, functions: this.#functions }),
+      );
     const compiled = this.#compiled.get(source)!;
     if ("error" in compiled) throw new Error(compiled.error);
     this.#created.clear();
-    const values: Record<string, Value> = { pod: this.#variable(pod), node: this.#variable(node), container: fromUntypedJson(container) };
+    const values: Record<string, Value> = {
+      pod: this.#variable(pod),
+      node: this.#variable(node),
+      container: fromUntypedJson(container),
+    };
     return Number(compiled.program((name) => values[name], new CostTracker(PER_CALL_COST_LIMIT)));
   }
 
   #variable({ metadata, ...rest }: KubeObject): Value {
-    // Default labels and annotations to empty maps, because KWOK's expressions test for keys in them.
-    const value = fromUntypedJson({ ...rest, metadata: { labels: {}, annotations: {}, ...metadata } });
+    // Default labels and annotations to empty maps, because KWOK's expressions test for keys in
+    // them.
+    const value = fromUntypedJson({
+      ...rest,
+      metadata: { labels: {}, annotations: {}, ...metadata },
+    });
     this.#created.set(value, Date.parse(metadata.creationTimestamp ?? ""));
     return value;
   }

@@ -1,5 +1,6 @@
-// Records who made a change, and when. Each write also puts its author into one etcd key, in the same transaction. So the record
-// is as durable as the change, also for a delete, and every API server finds it in its watch.
+// Records who made a change, and when. Each write also puts its author into one etcd key, in the
+// same transaction. So the record is as durable as the change, also for a delete, and every API
+// server finds it in its watch.
 import type { Op } from "../../client/etcd.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { impersonators, loopbackUser, type RequestContext } from "../model/request.ts";
@@ -23,10 +24,19 @@ export type AuthorContext = Pick<RequestContext, "user" | "fieldManager">;
  * Heartbeats and Events have no history: they would crowd out everything else.
  * @param path a collection, or a key below the storage prefix
  */
-export const hasHistory = (path: string): boolean => !/^(leases|leasecandidates|masterleases|peerserverleases|events)(\/|$)/.test(path);
+export const hasHistory = (path: string): boolean =>
+  !/^(leases|leasecandidates|masterleases|peerserverleases|events)(\/|$)/.test(path);
 
-export function authorOp(key: Uint8Array, { user, fieldManager }: AuthorContext = { user: loopbackUser }): Op {
-  const author: Author = { time: Date.now(), user: user.name, impersonator: impersonators.get(user), manager: fieldManager };
+export function authorOp(
+  key: Uint8Array,
+  { user, fieldManager }: AuthorContext = { user: loopbackUser },
+): Op {
+  const author: Author = {
+    time: Date.now(),
+    user: user.name,
+    impersonator: impersonators.get(user),
+    manager: fieldManager,
+  };
   return { type: "put", key, value: Buffer.from(JSON.stringify(author)) };
 }
 
@@ -34,7 +44,9 @@ export function authorOp(key: Uint8Array, { user, fieldManager }: AuthorContext 
 export function parseAuthor(value: Uint8Array): Author | undefined {
   try {
     const author = JSON.parse(Buffer.from(value).toString()) as Author;
-    return Number.isSafeInteger(author.time) && typeof author.user === "string" ? author : undefined;
+    return Number.isSafeInteger(author.time) && typeof author.user === "string"
+      ? author
+      : undefined;
   } catch {
     return undefined;
   }

@@ -16,8 +16,9 @@ export interface PipelinedUpdate {
 }
 
 /**
- * Pipelines transactions that all update one secondary object, such as a ResourceQuota. Each compares against the value
- * that its predecessor writes, so it fails and is retried if the predecessor failed.
+ * Pipelines transactions that all update one secondary object, such as a ResourceQuota. Each
+ * compares against the value that its predecessor writes, so it fails and is retried if the
+ * predecessor failed.
  */
 export class PipelinedUpdates {
   readonly #pending = new Map<string, PendingState>();
@@ -28,11 +29,21 @@ export class PipelinedUpdates {
   }
 
   /** Appends an update of the object that `latest` just returned. */
-  add(storage: Storage, watchCache: WatchCache, key: string, { metadata, ...rest }: KubeObject): PipelinedUpdate {
+  add(
+    storage: Storage,
+    watchCache: WatchCache,
+    key: string,
+    { metadata, ...rest }: KubeObject,
+  ): PipelinedUpdate {
     const id = `${watchCache.prefix}/${key}`;
     const known = this.#pending.get(id);
     const next = { ...rest, metadata: { ...metadata, resourceVersion: undefined } } as KubeObject;
-    const txnPart = storage.txnPart(watchCache, key, known?.last ?? watchCache.get(key)?.revision ?? 0, next);
+    const txnPart = storage.txnPart(
+      watchCache,
+      key,
+      known?.last ?? watchCache.get(key)?.revision ?? 0,
+      next,
+    );
     const state = known ?? { last: next, inFlight: 0 };
     state.last = next;
     state.inFlight++;
@@ -41,8 +52,10 @@ export class PipelinedUpdates {
       txnPart,
       settle: (stored) => {
         state.inFlight--;
-        // Once all writes are stored, the cache is current. After a failure, all later updates in the pipeline fail too.
-        if ((!stored || state.inFlight === 0) && this.#pending.get(id) === state) this.#pending.delete(id);
+        // Once all writes are stored, the cache is current. After a failure, all later updates in
+        // the pipeline fail too.
+        if ((!stored || state.inFlight === 0) && this.#pending.get(id) === state)
+          this.#pending.delete(id);
       },
     };
   }

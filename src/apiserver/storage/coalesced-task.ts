@@ -8,7 +8,10 @@ export class CoalescedTask<T> {
     this.#work = work;
   }
 
-  /** Returns the result of a run that starts after this call, never of a run that is already in progress. */
+  /**
+   * Returns the result of a run that starts after this call, never of a run that is already in
+   * progress.
+   */
   call(): Promise<T> {
     if (!this.#running) return this.#start();
     this.#next ??= this.#running.then(

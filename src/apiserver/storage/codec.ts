@@ -1,5 +1,6 @@
 // Encodes and decodes stored objects: in upstream's protobuf form, or as compact
-// JSON, without resourceVersion. As upstream, both formats can be read, regardless of --storage-media-type.
+// JSON, without resourceVersion. As upstream, both formats can be read, regardless of
+// --storage-media-type.
 
 import { hasLongInteger, parseJson } from "../../api/codec/exact.ts";
 import { objectJson } from "../../api/codec/object-json.ts";
@@ -19,7 +20,10 @@ const encryptedMagic = Buffer.from("k8s:enc:");
 
 export interface ProtobufSerializer {
   decode(bytes: Uint8Array): KubeObject;
-  /** Returns undefined for kinds without a protobuf message, such as custom resources, which are stored as JSON. */
+  /**
+   * Returns undefined for kinds without a protobuf message, such as custom resources, which are
+   * stored as JSON.
+   */
   encode(object: KubeObject): Uint8Array | undefined;
 }
 
@@ -28,16 +32,28 @@ export type StorageMediaType = "application/json" | "application/vnd.kubernetes.
 
 const text = new TextDecoder();
 
-/** Returns the reason why a value could not be decrypted, or undefined if the value is usable plaintext. */
-export function decryptionErrorOf({ value, decryptionError }: Pick<KeyValue, "value" | "decryptionError">): string | undefined {
-  if (decryptionError || value[0] !== encryptedMagic[0] || !encryptedMagic.every((b, i) => value[i] === b)) return decryptionError;
+/**
+ * Returns the reason why a value could not be decrypted, or undefined if the value is usable
+ * plaintext.
+ */
+export function decryptionErrorOf({
+  value,
+  decryptionError,
+}: Pick<KeyValue, "value" | "decryptionError">): string | undefined {
+  if (
+    decryptionError ||
+    value[0] !== encryptedMagic[0] ||
+    !encryptedMagic.every((b, i) => value[i] === b)
+  )
+    return decryptionError;
   return "it is encrypted, and no key in --encryption-provider-config can decrypt it";
 }
 
 export class Codec {
   /**
-   * Maps the bytes of each in-flight write to its object, so that the write's watch event needs no parsing. Entries are deleted
-   * on first use, because an in-process store keeps the bytes alive, and each garbage collection scans the whole WeakMap.
+   * Maps the bytes of each in-flight write to its object, so that the write's watch event needs no
+   * parsing. Entries are deleted on first use, because an in-process store keeps the bytes alive,
+   * and each garbage collection scans the whole WeakMap.
    */
   readonly #written = new WeakMap<Uint8Array, KubeObject>();
   readonly #protobuf: ProtobufSerializer;
@@ -50,7 +66,8 @@ export class Codec {
 
   /** Encodes an object for storage. The object must not be mutated afterwards. */
   encode(object: KubeObject): Uint8Array {
-    const compact = this.#mediaType === "application/json" ? undefined : this.#protobuf.encode(object);
+    const compact =
+      this.#mediaType === "application/json" ? undefined : this.#protobuf.encode(object);
     const bytes = compact ?? Buffer.from(objectJson(object));
     this.#written.set(bytes, object);
     return bytes;
@@ -58,10 +75,15 @@ export class Codec {
 
   /**
    * Decodes a stored key-value pair to a frozen object with its resourceVersion set.
-   * @param similar a frozen object, such as the previous version. The result reuses its equal subtrees to save memory.
+   * @param similar a frozen object, such as the previous version. The result reuses its equal
+   *   subtrees to save memory.
    * @param fallback a frozen object whose subtrees are reused where `similar` has none
    */
-  decode(kv: Pick<KeyValue, "value" | "modRevision" | "decryptionError">, similar?: KubeObject, fallback?: KubeObject): KubeObject {
+  decode(
+    kv: Pick<KeyValue, "value" | "modRevision" | "decryptionError">,
+    similar?: KubeObject,
+    fallback?: KubeObject,
+  ): KubeObject {
     // An in-process store may copy the value on each access.
     const { value, decryptionError } = kv;
     const problem = decryptionErrorOf({ value, decryptionError });
@@ -80,7 +102,8 @@ export class Codec {
     const parsed = parseJson(stored) as KubeObject;
     const object = repairTimes(hasLongInteger(stored) ? withStoredNumbers(parsed) : parsed, stored);
     // Field sets take most of an object's memory, and are identical in many objects.
-    for (const entry of object.metadata?.managedFields ?? []) if (entry.fieldsV1) entry.fieldsV1 = internFieldSet(entry.fieldsV1);
+    for (const entry of object.metadata?.managedFields ?? [])
+      if (entry.fieldsV1) entry.fieldsV1 = internFieldSet(entry.fieldsV1);
     return object;
   }
 }

@@ -1,6 +1,11 @@
 // Loads the cached collections from etcd, and routes watch events to them by key.
 import type { KubeObject } from "../../api/object.ts";
-import { type KeyValue, type TransformingStore, type WatchEvent, withValue } from "../../client/etcd.ts";
+import {
+  type KeyValue,
+  type TransformingStore,
+  type WatchEvent,
+  withValue,
+} from "../../client/etcd.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { logger } from "../../platform/log.ts";
 import { type Codec, decryptionErrorOf } from "./codec.ts";
@@ -35,8 +40,14 @@ export class Collections {
   readonly #prefix: string;
   readonly #codec: Codec;
   readonly #watchCaches = new Map<string, WatchCache>();
-  /** Collections added after the initial load, such as for a new CRD. Each stays here until the watch reaches its snapshot revision. */
-  readonly #pendingLoads = new Map<WatchCache, { events: SnapshotEventBuffer; done: Promise<void> }>();
+  /**
+   * Collections added after the initial load, such as for a new CRD. Each stays here until the
+   * watch reaches its snapshot revision.
+   */
+  readonly #pendingLoads = new Map<
+    WatchCache,
+    { events: SnapshotEventBuffer; done: Promise<void> }
+  >();
   /** This process's in-flight writes, by key below #prefix. Their events need no decoding. */
   readonly #inFlightWrites = new Map<string, Uint8Array>();
   #loaded: Promise<number> | undefined;
@@ -59,14 +70,20 @@ export class Collections {
   }
 
   drop(watchCache: WatchCache): void {
-    if (this.#watchCaches.get(watchCache.prefix) === watchCache) this.#watchCaches.delete(watchCache.prefix);
+    if (this.#watchCaches.get(watchCache.prefix) === watchCache)
+      this.#watchCaches.delete(watchCache.prefix);
     this.#pendingLoads.delete(watchCache);
   }
 
   /** Resolves when a collection is loaded. Rejects if the read fails. */
   async whenLoaded(watchCache: WatchCache): Promise<void> {
     // The load may have been restarted.
-    for (let pending = this.#pendingLoads.get(watchCache); pending; pending = this.#pendingLoads.get(watchCache)) await pending.done;
+    for (
+      let pending = this.#pendingLoads.get(watchCache);
+      pending;
+      pending = this.#pendingLoads.get(watchCache)
+    )
+      await pending.done;
   }
 
   #loadAddedCollection(watchCache: WatchCache): void {
@@ -89,7 +106,8 @@ export class Collections {
       this.apply(events.onSnapshot(revision));
       // Lists report the cache's revision, so the collection's history must not start after it.
       await this.#backend.waitForRevision(revision);
-      if (this.#pendingLoads.get(watchCache)?.events === events) this.#pendingLoads.delete(watchCache);
+      if (this.#pendingLoads.get(watchCache)?.events === events)
+        this.#pendingLoads.delete(watchCache);
     };
     const done = read();
     done.catch(() => undefined);
@@ -104,14 +122,17 @@ export class Collections {
   }
 
   async #load(): Promise<number> {
-    const found = new Map([...this.#watchCaches.values()].map((watchCache): [WatchCache, Entry[]] => [watchCache, []]));
+    const found = new Map(
+      [...this.#watchCaches.values()].map((watchCache): [WatchCache, Entry[]] => [watchCache, []]),
+    );
     for (const watchCache of found.keys()) watchCache.undecodableKeys.clear();
     const undecrypted: UndecryptedValue[] = [];
     const revision = await this.#backend.visit(this.#prefix, (kv) => {
       const location = this.#locate(this.#pathOf(kv.key));
       if (location && decryptionErrorOf(kv)) return void undecrypted.push({ ...location, kv });
       const object = location && this.#decode(location.watchCache, location.key, kv);
-      if (object) found.get(location.watchCache)?.push(new Entry(location.key, kv.modRevision, object));
+      if (object)
+        found.get(location.watchCache)?.push(new Entry(location.key, kv.modRevision, object));
     });
     for (const [watchCache, entries] of found) {
       watchCache.reset(entries, revision);
@@ -124,7 +145,9 @@ export class Collections {
   }
 
   #markUndecrypted({ watchCache, key, kv }: UndecryptedValue): void {
-    log.error("Failed to decrypt a value in etcd", new Error(decryptionErrorOf(kv)), { key: Buffer.from(kv.key).toString() });
+    log.error("Failed to decrypt a value in etcd", new Error(decryptionErrorOf(kv)), {
+      key: Buffer.from(kv.key).toString(),
+    });
     watchCache.undecrypted.set(key, kv);
     this.#backend.onDecryptionFailure(watchCache);
   }
@@ -137,7 +160,10 @@ export class Collections {
    * Retries the values that could not be decrypted, and adds those that succeed to the cache.
    * @param revision returns the cache's current revision
    */
-  async retryDecryption(store: Pick<TransformingStore, "decrypt">, revision: () => number): Promise<void> {
+  async retryDecryption(
+    store: Pick<TransformingStore, "decrypt">,
+    revision: () => number,
+  ): Promise<void> {
     const waiting = [...this.#watchCaches.values()].flatMap((watchCache) =>
       [...watchCache.undecrypted].map(([key, kv]) => ({ watchCache, key, kv })),
     );
@@ -150,7 +176,12 @@ export class Collections {
         continue;
       }
       watchCache.undecrypted.delete(key);
-      watchCache.apply(key, kv.modRevision, this.#decode(watchCache, key, result), performance.now());
+      watchCache.apply(
+        key,
+        kv.modRevision,
+        this.#decode(watchCache, key, result),
+        performance.now(),
+      );
       watchCache.dropHistory(revision());
     }
   }
@@ -158,9 +189,14 @@ export class Collections {
   /** Reports and skips a corrupt value, so that other objects are still served. */
   #decode(watchCache: WatchCache, key: string, kv: KeyValue): KubeObject | undefined {
     try {
-      // Share memory with the previous version, or with the previous object, which often has the same template.
+      // Share memory with the previous version, or with the previous object, which often has the
+      // same template.
       const before = watchCache.get(key)?.object;
-      const object = this.#codec.decode(kv, before ?? watchCache.lastAddedObject, watchCache.lastModifiedObject);
+      const object = this.#codec.decode(
+        kv,
+        before ?? watchCache.lastAddedObject,
+        watchCache.lastModifiedObject,
+      );
       if (before) watchCache.lastModifiedObject = object;
       else watchCache.lastAddedObject = object;
       return object;
@@ -183,7 +219,10 @@ export class Collections {
   }
 
   #pathOf(storeKey: Uint8Array): string {
-    return Buffer.from(storeKey.buffer, storeKey.byteOffset, storeKey.byteLength).toString("utf8", this.#prefix.length);
+    return Buffer.from(storeKey.buffer, storeKey.byteOffset, storeKey.byteLength).toString(
+      "utf8",
+      this.#prefix.length,
+    );
   }
 
   #locate(path: string): { watchCache: WatchCache; key: string } | undefined {
@@ -201,7 +240,11 @@ export class Collections {
     for (const event of events) {
       const path = this.#pathOf(event.kv.key);
       const location = this.#locate(path);
-      if (!location || this.#pendingLoads.get(location.watchCache)?.events.shouldApply(event) === false) continue;
+      if (
+        !location ||
+        this.#pendingLoads.get(location.watchCache)?.events.shouldApply(event) === false
+      )
+        continue;
       const { watchCache, key } = location;
       watchCache.undecodableKeys.delete(key);
       if (event.type === "put" && decryptionErrorOf(event.kv)) {
@@ -212,17 +255,23 @@ export class Collections {
       watchCache.apply(
         key,
         event.kv.modRevision,
-        event.type === "put" ? this.#decode(watchCache, key, this.#withOriginalBuffer(path, event.kv)) : undefined,
+        event.type === "put"
+          ? this.#decode(watchCache, key, this.#withOriginalBuffer(path, event.kv))
+          : undefined,
         now,
         event.kv.value.length,
       );
     }
   }
 
-  /** For this process's own write, substitutes the original buffer, which the codec need not parse. */
+  /**
+   * For this process's own write, substitutes the original buffer, which the codec need not parse.
+   */
   #withOriginalBuffer(path: string, kv: KeyValue): KeyValue {
     const sent = this.#inFlightWrites.get(path);
-    return sent && sent !== kv.value && Buffer.compare(sent, kv.value) === 0 ? withValue(kv, sent) : kv;
+    return sent && sent !== kv.value && Buffer.compare(sent, kv.value) === 0
+      ? withValue(kv, sent)
+      : kv;
   }
 
   /** Evicts old history, including that of idle collections. */

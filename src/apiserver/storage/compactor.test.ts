@@ -37,7 +37,10 @@ test("only one of two servers compacts in each round", async () => {
 const INTERVAL = 300_000;
 afterEach(() => setSystemTime());
 
-/** A server that runs at this minute, and stops before its first interval is over. Resolves to the revision of its one write. */
+/**
+ * A server that runs at this minute, and stops before its first interval is over. Resolves to the
+ * revision of its one write.
+ */
 async function shortRun(store: MemoryStore, minute: number): Promise<number> {
   setSystemTime(Date.UTC(2027, 0, 1, 0, minute));
   const { revision } = await put(store);
@@ -55,13 +58,24 @@ test("servers that each run for less than an interval drop old history, and keep
   const store = new MemoryStore();
   const revisions: number[] = [];
   for (const minute of [0, 2, 4, 6, 8, 10, 12]) revisions.push(await shortRun(store, minute));
-  expect(await Promise.all(revisions.map((revision) => has(store, revision)))).toEqual([false, false, false, false, true, true, true]);
+  expect(await Promise.all(revisions.map((revision) => has(store, revision)))).toEqual([
+    false,
+    false,
+    false,
+    false,
+    true,
+    true,
+    true,
+  ]);
 });
 
 test("a round of unknown time, such as upstream's, counts from the next start", async () => {
   const store = new MemoryStore();
   const first = await shortRun(store, 0);
-  await store.txn([], [{ type: "put", key: Buffer.from("compact_rev_key"), value: Buffer.from("0") }]);
+  await store.txn(
+    [],
+    [{ type: "put", key: Buffer.from("compact_rev_key"), value: Buffer.from("0") }],
+  );
   await shortRun(store, 10);
   expect(await has(store, first)).toBe(true);
   await shortRun(store, 20);

@@ -1,12 +1,15 @@
-// Periodically compacts etcd up to the revision of the previous round. API servers coordinate through a key
-// (k8s.io/apiserver/pkg/storage/etcd3/compact.go).
+// Periodically compacts etcd up to the revision of the previous round. API servers coordinate
+// through a key (k8s.io/apiserver/pkg/storage/etcd3/compact.go).
 import { type StoreClient, StoreError } from "../../client/etcd.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { logger } from "../../platform/log.ts";
 
 const log = logger("kube-apiserver");
 const key = Buffer.from("compact_rev_key");
-/** The key that stores the time of the last compaction round, in milliseconds since the epoch. Upstream has no such key. */
+/**
+ * The key that stores the time of the last compaction round, in milliseconds since the epoch.
+ * Upstream has no such key.
+ */
 const timeKey = Buffer.from("kubun_compact_time");
 const DEFAULT_INTERVAL = 300_000;
 /** Milliseconds for watchers to catch up after a start, before any history is compacted. */
@@ -40,15 +43,17 @@ export class Compactor {
   }
 
   /**
-   * Runs a compaction round at startup if one is overdue. Upstream first compacts after two intervals,
-   * so a cluster that only ever runs briefly would never be compacted.
+   * Runs a compaction round at startup if one is overdue. Upstream first compacts after two
+   * intervals, so a cluster that only ever runs briefly would never be compacted.
    */
   async runIfOverdue(interval: number): Promise<void> {
     const [last] = (await this.#client.range(key)).kvs;
     const [time] = (await this.#client.range(timeKey)).kvs;
     // The time of a round is unknown if upstream or an earlier release ran it.
     const hasRoundTime = time !== undefined && time.modRevision === last?.modRevision;
-    const age = hasRoundTime ? Date.now() - Number(Buffer.from(time.value).toString()) : Number.POSITIVE_INFINITY;
+    const age = hasRoundTime
+      ? Date.now() - Number(Buffer.from(time.value).toString())
+      : Number.POSITIVE_INFINITY;
     // A time far in the future means that the clock has since been set back.
     if (Math.abs(age) < interval) return;
     this.#round = last?.version ?? 0;
@@ -56,7 +61,10 @@ export class Compactor {
     await this.run();
   }
 
-  /** Runs one round. The server that wins the transaction compacts up to the revision of its previous round. */
+  /**
+   * Runs one round. The server that wins the transaction compacts up to the revision of its
+   * previous round.
+   */
   async run(): Promise<void> {
     const { succeeded, revision, results } = await this.#client.txn(
       [{ key, target: "version", op: "=", value: this.#round }],

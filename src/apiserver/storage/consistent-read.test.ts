@@ -13,7 +13,10 @@ interface Event {
   deleted: boolean;
 }
 
-/** A store without progress notifications, and a cache of its keys below "a/". The test delivers the events. */
+/**
+ * A store without progress notifications, and a cache of its keys below "a/". The test delivers the
+ * events.
+ */
 class Pair {
   readonly log: Event[] = [];
   readonly cache = new Map<string, number>();
@@ -77,7 +80,14 @@ class Pair {
     const state = [...this.at(revision)];
     const kvs = state
       .filter(([, mod]) => mod >= minModRevision)
-      .map(([k, modRevision]) => ({ key: Buffer.from(k), value: Buffer.alloc(0), createRevision: 0, modRevision, version: 1, lease: 0n }));
+      .map(([k, modRevision]) => ({
+        key: Buffer.from(k),
+        value: Buffer.alloc(0),
+        createRevision: 0,
+        modRevision,
+        version: 1,
+        lease: 0n,
+      }));
     return { revision, kvs, count: state.length, more: false };
   }
 
@@ -90,7 +100,11 @@ const show = (state: Map<string, number>) => JSON.stringify([...state].sort());
 
 test("reads are linearizable without progress notifications", async () => {
   const step = fc.oneof(
-    fc.record({ do: fc.constant("write" as const), key: fc.constantFrom(...keys, "b/other"), deleted: fc.boolean() }),
+    fc.record({
+      do: fc.constant("write" as const),
+      key: fc.constantFrom(...keys, "b/other"),
+      deleted: fc.boolean(),
+    }),
     fc.record({ do: fc.constant("deliver" as const), count: fc.integer({ min: 1, max: 4 }) }),
     fc.record({ do: fc.constant("answer" as const) }),
     fc.record({ do: fc.constant("read" as const) }),
@@ -181,7 +195,10 @@ test("reads that begin in one turn of the event loop ask a remote store once, af
     calls++;
     return { revision: 0, kvs: [], count: 0, more: false };
   };
-  const reader = new ConsistentReader({ range, requestProgress() {}, hasImmediateProgress: true, isRemote: true }, { key: first });
+  const reader = new ConsistentReader(
+    { range, requestProgress() {}, hasImmediateProgress: true, isRemote: true },
+    { key: first },
+  );
   const early = reader.isFresh();
   for (let tick = 0; tick < 10; tick++) await Promise.resolve();
   expect(calls).toBe(0);

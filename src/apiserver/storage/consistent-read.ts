@@ -1,4 +1,5 @@
-// Consistent reads from the cache: a read waits until the cache has every write that was acknowledged before it began.
+// Consistent reads from the cache: a read waits until the cache has every write that was
+// acknowledged before it began.
 import type { RangeOptions, RangeResult } from "../../client/etcd.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
@@ -7,7 +8,10 @@ import { tooLargeResourceVersion } from "./errors.ts";
 
 /** Milliseconds that a read waits for the cache. */
 const BLOCK_TIMEOUT = 3000;
-/** Milliseconds to wait for events before a progress request, on stores where that request is expensive. */
+/**
+ * Milliseconds to wait for events before a progress request, on stores where that request is
+ * expensive.
+ */
 const PROGRESS_REQUEST_DELAY = 50;
 
 /** The storage operations that consistent reads need. */
@@ -44,7 +48,10 @@ export class ConsistentReader {
   #pendingRevisionRead: Promise<number> | undefined;
   readonly #changeQueries = new Map<string, CoalescedTask<RangeResult>>();
 
-  /** @param cachedRange the key range of the whole cache; its first key is read to get etcd's current revision */
+  /**
+   * @param cachedRange the key range of the whole cache; its first key is read to get etcd's
+   *   current revision
+   */
   constructor(backend: ConsistentReadBackend, cachedRange: Pick<CachedRange, "key">) {
     this.#backend = backend;
     this.#cachedRange = cachedRange;
@@ -83,7 +90,10 @@ export class ConsistentReader {
     return this.#wait(revision, () => this.#revision >= revision);
   }
 
-  /** Like `waitForRevision`, but sends no progress request. Use it for a revision that is known to produce a watch event. */
+  /**
+   * Like `waitForRevision`, but sends no progress request. Use it for a revision that is known to
+   * produce a watch event.
+   */
   waitForEvent(revision: number): Promise<void> {
     return this.#wait(revision, () => this.#revision >= revision);
   }
@@ -94,10 +104,15 @@ export class ConsistentReader {
   }
 
   /**
-   * Calls `read` once, when the cached range equals the store's at some time since this call. `read` must be
-   * synchronous. `direct` reads from the store instead, if that is cheaper than waiting for the cache.
+   * Calls `read` once, when the cached range equals the store's at some time since this call.
+   * `read` must be synchronous. `direct` reads from the store instead, if that is cheaper than
+   * waiting for the cache.
    */
-  async consistentRead<T>(range: CachedRange, read: () => T, direct?: () => Promise<T>): Promise<T> {
+  async consistentRead<T>(
+    range: CachedRange,
+    read: () => T,
+    direct?: () => Promise<T>,
+  ): Promise<T> {
     const storeRevision = await this.#storeRevision();
     if (this.#revision >= storeRevision) return read();
     if (this.#backend.hasImmediateProgress) {
@@ -113,32 +128,39 @@ export class ConsistentReader {
   }
 
   /**
-   * Reads etcd's current revision. Calls in the same tick share one read, which is safe because the read starts after all of them.
-   * A remote store is asked once for all connections that are readable, since its socket is written only after them anyway.
+   * Reads etcd's current revision. Calls in the same tick share one read, which is safe because the
+   * read starts after all of them. A remote store is asked once for all connections that are
+   * readable, since its socket is written only after them anyway.
    */
   #storeRevision(): Promise<number> {
-    this.#pendingRevisionRead ??= (this.#backend.isRemote ? nextTurn() : Promise.resolve()).then(async () => {
-      this.#pendingRevisionRead = undefined;
-      return (await this.#backend.range(this.#cachedRange.key, { limit: 1, keysOnly: true })).revision;
-    });
+    this.#pendingRevisionRead ??= (this.#backend.isRemote ? nextTurn() : Promise.resolve()).then(
+      async () => {
+        this.#pendingRevisionRead = undefined;
+        return (await this.#backend.range(this.#cachedRange.key, { limit: 1, keysOnly: true }))
+          .revision;
+      },
+    );
     return this.#pendingRevisionRead;
   }
 
   /**
-   * A consistent read without progress notifications. At revision S, the store returns the range's key count and the
-   * keys that changed since the cache's revision, the newest at revision M. A cache between M and S has all keys as
-   * they were at S, plus possibly some that were deleted since. So it equals the store once the counts match, which
-   * ordinary watch events bring about.
+   * A consistent read without progress notifications. At revision S, the store returns the range's
+   * key count and the keys that changed since the cache's revision, the newest at revision M. A
+   * cache between M and S has all keys as they were at S, plus possibly some that were deleted
+   * since. So it equals the store once the counts match, which ordinary watch events bring about.
    */
   async #readByComparison<T>(range: CachedRange, read: () => T): Promise<T> {
     const { revision, kvs, count } = await this.#changes(range);
     const newest = kvs.reduce((max, kv) => Math.max(max, kv.modRevision), 0);
-    const matchesStore = () => this.#revision >= revision || (this.#revision >= newest && this.#revision > 0 && range.size() === count);
+    const matchesStore = () =>
+      this.#revision >= revision ||
+      (this.#revision >= newest && this.#revision > 0 && range.size() === count);
     if (matchesStore()) return read();
     const timer = setTimeout(() => this.#backend.requestProgress(), PROGRESS_REQUEST_DELAY);
     let result: { value: T } | undefined;
     try {
-      // Read synchronously as soon as the cache matches. The next event could add a key that etcd had already deleted before this call.
+      // Read synchronously as soon as the cache matches. The next event could add a key that etcd
+      // had already deleted before this call.
       await this.#wait(revision, matchesStore, () => {
         result = { value: read() };
       });
@@ -154,7 +176,11 @@ export class ConsistentReader {
     let query = this.#changeQueries.get(name);
     if (!query) {
       query = new CoalescedTask(() =>
-        this.#backend.range(range.key, { end: range.end, keysOnly: true, minModRevision: this.#revision + 1 }),
+        this.#backend.range(range.key, {
+          end: range.end,
+          keysOnly: true,
+          minModRevision: this.#revision + 1,
+        }),
       );
       this.#changeQueries.set(name, query);
     }

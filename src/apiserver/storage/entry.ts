@@ -3,7 +3,10 @@ import type { KubeObject } from "../../api/object.ts";
 import type { MessageSchema } from "../../api/schema.ts";
 import { Buffer } from "../../platform/buffer.ts";
 
-/** One revision of an object: parsed once, frozen and shared by all readers. It caches an encoding per media type. */
+/**
+ * One revision of an object: parsed once, frozen and shared by all readers. It caches an encoding
+ * per media type.
+ */
 export class Entry<T extends KubeObject = KubeObject> {
   /** "ns/name", or "name" where the resource is cluster-scoped. */
   readonly key: string;
@@ -30,7 +33,10 @@ export class Entry<T extends KubeObject = KubeObject> {
     return this.#json;
   }
 
-  /** Returns the object encoded in `format`. `encode` is called on first use, and its result is cached. */
+  /**
+   * Returns the object encoded in `format`. `encode` is called on first use, and its result is
+   * cached.
+   */
   encoded(format: string, encode: (object: T) => Uint8Array): Uint8Array {
     this.#wasRead = true;
     this.#encoded ??= new Map();
@@ -42,12 +48,19 @@ export class Entry<T extends KubeObject = KubeObject> {
     return bytes;
   }
 
-  /** An entry for a write's response, which avoids caching an encoding that only the writer reads. */
+  /**
+   * An entry for a write's response, which avoids caching an encoding that only the writer reads.
+   */
   get forResponse(): Entry<T> {
-    return this.#json || this.#encoded ? this : new Entry(this.key, this.revision, this.object, this.storedEntry);
+    return this.#json || this.#encoded
+      ? this
+      : new Entry(this.key, this.revision, this.object, this.storedEntry);
   }
 
-  /** Returns this entry converted from the storage version to a served version. The result is cached. */
+  /**
+   * Returns this entry converted from the storage version to a served version. The result is
+   * cached.
+   */
   converted(by: { fromStored(object: T): object }): Entry {
     if (this.#converted?.by !== by) {
       const object = Object.freeze(by.fromStored(this.object)) as KubeObject;
@@ -75,7 +88,10 @@ export class Entry<T extends KubeObject = KubeObject> {
 export interface WatchCacheEvent {
   readonly revision: number;
   readonly type: "ADDED" | "MODIFIED" | "DELETED";
-  /** The object after the change. For DELETED, this is its last state, with the revision of the deletion. */
+  /**
+   * The object after the change. For DELETED, this is its last state, with the revision of the
+   * deletion.
+   */
   readonly entry: Entry;
   readonly before?: Entry;
   /** Milliseconds on a monotonic clock. */

@@ -1,9 +1,19 @@
 // Maps etcd errors to API errors.
 import type { KubeObject } from "../../api/object.ts";
-import { conflict, gone, StatusError, timeout, tooManyRequests, unknownError } from "../../api/status.ts";
+import {
+  conflict,
+  gone,
+  StatusError,
+  timeout,
+  tooManyRequests,
+  unknownError,
+} from "../../api/status.ts";
 import { StoreError } from "../../client/etcd.ts";
 
-/** As upstream, only compaction has its own reason. Other etcd messages reach the client verbatim, with code 500. */
+/**
+ * As upstream, only compaction has its own reason. Other etcd messages reach the client verbatim,
+ * with code 500.
+ */
 export function interpretStoreError(error: unknown): unknown {
   if (!(error instanceof StoreError)) return error;
   const apiError = statusOf(error);
@@ -14,7 +24,9 @@ export function interpretStoreError(error: unknown): unknown {
 function statusOf(error: StoreError): StatusError {
   switch (error.reason) {
     case "compacted":
-      return gone("The provided continue parameter is too old to display a consistent list result.");
+      return gone(
+        "The provided continue parameter is too old to display a consistent list result.",
+      );
     // The store rejected the request without applying it.
     case "busy":
       return tooManyRequests(error.message, 1);
@@ -23,7 +35,9 @@ function statusOf(error: StoreError): StatusError {
       return timeout("request did not complete within the allotted timeout");
     default:
       if (error.message !== "etcdserver: request is too large") return unknownError(error.message);
-      return unknownError(`${error.message}: an object may not exceed the store's --max-request-bytes, 1.5 MiB by default`);
+      return unknownError(
+        `${error.message}: an object may not exceed the store's --max-request-bytes, 1.5 MiB by default`,
+      );
   }
 }
 
@@ -51,7 +65,10 @@ export class TxnPartConflict extends Error {
 /** 504 for a resourceVersion that the cache has not reached. */
 export function tooLargeResourceVersion(wanted: number, current: number): StatusError {
   const error = timeout(`Too large resource version: ${wanted}, current: ${current}`, 1);
-  error.status.details = { causes: [{ reason: "ResourceVersionTooLarge", message: "Too large resource version" }], retryAfterSeconds: 1 };
+  error.status.details = {
+    causes: [{ reason: "ResourceVersionTooLarge", message: "Too large resource version" }],
+    retryAfterSeconds: 1,
+  };
   return error;
 }
 

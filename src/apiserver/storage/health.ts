@@ -7,8 +7,16 @@ import { withTimeout } from "../../platform/time/wait.ts";
  * @param timeout milliseconds
  * @returns an error message, or undefined if etcd is healthy
  */
-export async function checkStore(client: StoreClient, prefix: string, timeout: number): Promise<string | undefined> {
-  return await withTimeout(client.range(Buffer.from(`${prefix}health`)), timeout, () => new Error("context deadline exceeded")).then(
+export async function checkStore(
+  client: StoreClient,
+  prefix: string,
+  timeout: number,
+): Promise<string | undefined> {
+  return await withTimeout(
+    client.range(Buffer.from(`${prefix}health`)),
+    timeout,
+    () => new Error("context deadline exceeded"),
+  ).then(
     () => undefined,
     (error: Error) => `error getting data from etcd: ${error.message}`,
   );

@@ -31,7 +31,8 @@ export class Indexer {
 
   /** @param declared the permanent indexes */
   constructor(declared: Readonly<Record<string, IndexFunc>>) {
-    for (const [name, indexFunc] of Object.entries(declared)) this.#all.set(name, { indexFunc, rows: new Map(), lastUsed: undefined });
+    for (const [name, indexFunc] of Object.entries(declared))
+      this.#all.set(name, { indexFunc, rows: new Map(), lastUsed: undefined });
   }
 
   /** The candidate rows for a term. The first use of an index builds it from all rows. */
@@ -47,7 +48,10 @@ export class Indexer {
     return index.rows.get(value) ?? emptyRows;
   }
 
-  /** Looks up a value in a permanent index. The rows include those that only had the value in the past, so callers must filter by `indexFunc`. */
+  /**
+   * Looks up a value in a permanent index. The rows include those that only had the value in the
+   * past, so callers must filter by `indexFunc`.
+   */
   byIndex(name: string, value: string): { rows: SortedRows; indexFunc: IndexFunc } {
     const index = this.#all.get(name);
     if (!index) throw new RangeError(`no index ${name}`);
@@ -66,7 +70,8 @@ export class Indexer {
   onChange(row: Row, now: Entry, before: Entry | undefined): void {
     for (const index of this.#all.values()) {
       const value = index.indexFunc(now);
-      if (value !== undefined && (!before || index.indexFunc(before) !== value)) put(index, value, row);
+      if (value !== undefined && (!before || index.indexFunc(before) !== value))
+        put(index, value, row);
     }
   }
 
@@ -83,7 +88,8 @@ export class Indexer {
 
   /** Drops idle on-demand indexes. */
   expire(now: number): void {
-    for (const [name, { lastUsed }] of this.#all) if (lastUsed !== undefined && now - lastUsed > IDLE_TTL) this.#all.delete(name);
+    for (const [name, { lastUsed }] of this.#all)
+      if (lastUsed !== undefined && now - lastUsed > IDLE_TTL) this.#all.delete(name);
   }
 
   #evictLeastRecentlyUsed(): void {
@@ -115,6 +121,7 @@ function indexRow(index: IndexState, row: Row): void {
 /** Whether a row has a value now, or had it in its retained history. */
 function has(row: Row, indexFunc: IndexFunc, value: string): boolean {
   if (row.entry && indexFunc(row.entry) === value) return true;
-  for (let change = row.lastChange; change; change = change.older) if (change.before && indexFunc(change.before) === value) return true;
+  for (let change = row.lastChange; change; change = change.older)
+    if (change.before && indexFunc(change.before) === value) return true;
   return false;
 }

@@ -44,7 +44,11 @@ function slow(store: MemoryStore, gates: { range?: Gate; watch?: Gate }): StoreC
       };
     const { progress = () => {} } = handler;
     const closed = () => {};
-    return store.watch(key, options, { closed, events: inOrder((...e) => handler.events(...e)), progress: inOrder(progress) });
+    return store.watch(key, options, {
+      closed,
+      events: inOrder((...e) => handler.events(...e)),
+      progress: inOrder(progress),
+    });
   };
   return way;
 }
@@ -72,7 +76,9 @@ for (const late of ["range", "watch"] as const)
     held.open();
     await reader.whenLoaded(ours);
     await reader.waitUntilFresh();
-    expect(ours.all().map((e) => [e.key, e.revision])).toEqual(theirs.all().map((e) => [e.key, e.revision]));
+    expect(ours.all().map((e) => [e.key, e.revision])).toEqual(
+      theirs.all().map((e) => [e.key, e.revision]),
+    );
     // Listeners get only the changes after the snapshot.
     expect(delivered).toEqual(["ADDED d", "DELETED a"]);
     // A watch can begin where a list has ended.
@@ -94,7 +100,10 @@ test("rejects if the store cannot be read, and can be added again", async () => 
 test("one unreadable value does not keep the others from being served", async () => {
   const store = new MemoryStore();
   const put = (name: string, value: string) =>
-    store.txn([], [{ type: "put", key: Buffer.from(`/registry/widgets/${name}`), value: Buffer.from(value) }]);
+    store.txn(
+      [],
+      [{ type: "put", key: Buffer.from(`/registry/widgets/${name}`), value: Buffer.from(value) }],
+    );
   await put("good", JSON.stringify(object("good")));
   await put("spoilt", "{");
   const storage = new Storage(store, "/registry", json);

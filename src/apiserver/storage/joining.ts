@@ -1,4 +1,5 @@
-// Merges the snapshot of a newly added collection with the running watch, which may be behind or ahead of it. No I/O.
+// Merges the snapshot of a newly added collection with the running watch, which may be behind or
+// ahead of it. No I/O.
 import type { WatchEvent } from "../../client/etcd.ts";
 
 export class SnapshotEventBuffer {

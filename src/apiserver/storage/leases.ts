@@ -1,4 +1,5 @@
-// Manages etcd leases for objects with a TTL. As upstream, objects that expire at about the same time share a lease.
+// Manages etcd leases for objects with a TTL. As upstream, objects that expire at about the same
+// time share a lease.
 
 /** Seconds for which a lease is reused, up to 5% of the TTL. */
 const DEFAULT_REUSE = 60;
@@ -33,7 +34,11 @@ export class LeaseManager {
     let lease = this.#leases.get(ttl);
     if (!lease || lease.reusableUntil < now || lease.objectCount >= MAX_OBJECTS) {
       const reuse = Math.min(this.#reuse, Math.floor(ttl / 20));
-      const granted: Lease = { id: this.#grant(ttl + reuse).then((l) => l.id), reusableUntil: now + reuse * 1000, objectCount: 0 };
+      const granted: Lease = {
+        id: this.#grant(ttl + reuse).then((l) => l.id),
+        reusableUntil: now + reuse * 1000,
+        objectCount: 0,
+      };
       lease = granted;
       this.#leases.set(ttl, granted);
       granted.id.catch(() => {

@@ -1,4 +1,5 @@
-// Indexes change listeners by namespace and by field or label value, so that dispatch visits only matching listeners.
+// Indexes change listeners by namespace and by field or label value, so that dispatch visits only
+// matching listeners.
 import type { WatchCacheEvent } from "./entry.ts";
 import type { IndexFunc, IndexTerm } from "./indexes.ts";
 
@@ -53,8 +54,11 @@ export class Listeners {
     for (const { indexFunc, byValue } of groups.values()) {
       const newValue = indexFunc(entry);
       const oldValue = before ? indexFunc(before) : newValue;
-      for (const listener of (newValue !== undefined && byValue.get(newValue)) || []) listener(change);
-      if (oldValue !== newValue) for (const listener of (oldValue !== undefined && byValue.get(oldValue)) || []) listener(change);
+      for (const listener of (newValue !== undefined && byValue.get(newValue)) || [])
+        listener(change);
+      if (oldValue !== newValue)
+        for (const listener of (oldValue !== undefined && byValue.get(oldValue)) || [])
+          listener(change);
     }
   }
 }

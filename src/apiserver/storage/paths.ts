@@ -1,4 +1,5 @@
-// Maps an etcd key to its object, by its path below the storage prefix, such as "secrets/default/a".
+// Maps an etcd key to its object, by its path below the storage prefix, such as
+// "secrets/default/a".
 import { resourceKinds } from "../../api/kinds/mod.ts";
 
 interface GroupResource {
@@ -23,7 +24,9 @@ export function resourceOfStoragePath(path: string): GroupResource | undefined {
 }
 
 /** The resource, namespace ("" if none) and name of a key. */
-export function parseStoragePath(path: string): (GroupResource & { namespace: string; name: string }) | undefined {
+export function parseStoragePath(
+  path: string,
+): (GroupResource & { namespace: string; name: string }) | undefined {
   const resource = resourceOfStoragePath(path);
   const parts = path.split("/");
   const [name, namespace = ""] = parts.slice(builtin.has(parts[0]!) ? 1 : 2).reverse();

@@ -12,8 +12,15 @@ export function prefixEnd(prefix: string): Uint8Array {
   return bytes;
 }
 
-/** Visits every key-value pair under a prefix in key order, all at one revision, and returns that revision. */
-export async function visitAll(client: StoreClient, prefix: string, visit: (kv: KeyValue) => void): Promise<number> {
+/**
+ * Visits every key-value pair under a prefix in key order, all at one revision, and returns that
+ * revision.
+ */
+export async function visitAll(
+  client: StoreClient,
+  prefix: string,
+  visit: (kv: KeyValue) => void,
+): Promise<number> {
   const end = prefixEnd(prefix);
   let key: Uint8Array = Buffer.from(prefix);
   let revision = 0;

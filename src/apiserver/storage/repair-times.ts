@@ -1,5 +1,6 @@
-// kubun 0.2.0 could store a time outside the years 0 to 9999, such as "+033715-09-26T01:46:39Z". Neither its own protobuf codec nor a
-// client can read one, so such times are repaired when the object is decoded.
+// kubun 0.2.0 could store a time outside the years 0 to 9999, such as "+033715-09-26T01:46:39Z".
+// Neither its own protobuf codec nor a client can read one, so such times are repaired when the
+// object is decoded.
 import { kindRowKey, kindRows } from "../../api/kind-rows.ts";
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
 import { addSeconds, timestamp } from "../../api/rules/time.ts";
@@ -24,7 +25,9 @@ function repaired(value: unknown, schema: MessageSchema): unknown {
 }
 
 function mapValues(object: object, change: (value: unknown, key: string) => unknown): object {
-  return Object.fromEntries(Object.entries(object).map(([key, value]) => [key, change(value, key)]));
+  return Object.fromEntries(
+    Object.entries(object).map(([key, value]) => [key, change(value, key)]),
+  );
 }
 
 /** Returns the object with valid times. `json` is the text from which it was parsed. */
@@ -39,6 +42,8 @@ export function repairTimes(object: KubeObject, json: string): KubeObject {
     metadata.deletionTimestamp = timestamp(addSeconds(requestedAt, period));
   }
   const builtin = kindRows.get(kindRowKey({ ...parseApiVersion(apiVersion), kind }));
-  const schema = messageSchema(builtin?.message ?? "k8s.io.apimachinery.pkg.apis.meta.v1.PartialObjectMetadata");
+  const schema = messageSchema(
+    builtin?.message ?? "k8s.io.apimachinery.pkg.apis.meta.v1.PartialObjectMetadata",
+  );
   return repaired({ ...object, metadata }, schema) as KubeObject;
 }

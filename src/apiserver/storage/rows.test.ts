@@ -22,10 +22,16 @@ test("rows stay sorted and counted after any inserts and deletes", () => {
         if (gone) keys.delete(keyOf(key));
         else keys.add(keyOf(key));
       }
-      for (const span of [{ from: "" }, { from: keyOf(from) }, { from: keyOf(from), end: keyOf(end) }]) {
+      for (const span of [
+        { from: "" },
+        { from: keyOf(from) },
+        { from: keyOf(from), end: keyOf(end) },
+      ]) {
         const found: string[] = [];
         rows.visit(span, ({ key }) => void found.push(key));
-        expect(found).toEqual([...keys].sort().filter((k) => k >= span.from && (!span.end || k < span.end)));
+        expect(found).toEqual(
+          [...keys].sort().filter((k) => k >= span.from && (!span.end || k < span.end)),
+        );
         expect(rows.count(span)).toBe(found.length);
       }
       expect(rows.isEmpty).toBe(keys.size === 0);

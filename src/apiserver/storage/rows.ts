@@ -10,7 +10,10 @@ export interface HistoryEvent extends WatchCacheEvent {
   readonly bytes: number;
 }
 
-/** A key's state and history. A deleted object's row is kept while the cache can still serve lists at revisions before the deletion. */
+/**
+ * A key's state and history. A deleted object's row is kept while the cache can still serve lists
+ * at revisions before the deletion.
+ */
 export class Row {
   readonly key: string;
   /** The current state; undefined where the object is deleted. */
@@ -26,7 +29,8 @@ export class Row {
   /** The state at a revision, which must be within the retained history. */
   at(revision: number): Entry | undefined {
     let found = this.entry;
-    for (let change = this.lastChange; change && change.revision > revision; change = change.older) found = change.before;
+    for (let change = this.lastChange; change && change.revision > revision; change = change.older)
+      found = change.before;
     return found;
   }
 }
@@ -77,7 +81,8 @@ export class SortedRows {
     if (at === chunk.length) chunk.push(row);
     else chunk.splice(at, 0, row);
     if (chunk.length <= MAX_CHUNK_SIZE) return;
-    // After an append, split off only the new row. Splitting in the middle would leave half-empty chunks when keys arrive in order.
+    // After an append, split off only the new row. Splitting in the middle would leave half-empty
+    // chunks when keys arrive in order.
     const half = at === chunk.length - 1 ? MAX_CHUNK_SIZE : MAX_CHUNK_SIZE >> 1;
     this.#chunks.splice(c + 1, 0, chunk.splice(half));
   }
@@ -113,7 +118,8 @@ export class SortedRows {
     if (first >= this.#chunks.length) return 0;
     const last = end === undefined ? this.#chunks.length - 1 : this.#chunkFor(end);
     const below = position(this.#chunks[first]!, from);
-    let total = (end === undefined ? this.#chunks[last]!.length : position(this.#chunks[last]!, end)) - below;
+    let total =
+      (end === undefined ? this.#chunks[last]!.length : position(this.#chunks[last]!, end)) - below;
     for (let c = first; c < last; c++) total += this.#chunks[c]!.length;
     return total;
   }

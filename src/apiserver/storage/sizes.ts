@@ -13,7 +13,8 @@ export class StorageSizes {
 
   /** Polls every `interval` milliseconds. */
   start(interval: number): void {
-    const poll = () => void Promise.all(this.#stores.map((store, i) => this.#poll(store, `etcd-${i}`)));
+    const poll = () =>
+      void Promise.all(this.#stores.map((store, i) => this.#poll(store, `etcd-${i}`)));
     poll();
     this.#timer = setInterval(poll, interval);
     this.#timer.unref?.();
@@ -32,7 +33,11 @@ export class StorageSizes {
     try {
       this.#sizes.set(id, (await store.status()).dbSize);
     } catch (error) {
-      logger("kube-apiserver").info("Failed to get the etcd database size", { store: id, err: error as Error }, 1);
+      logger("kube-apiserver").info(
+        "Failed to get the etcd database size",
+        { store: id, err: error as Error },
+        1,
+      );
     }
   }
 }

@@ -46,7 +46,9 @@ async function remote() {
       return JSON.parse(Buffer.from(bytes.subarray(magic.length)).toString()) as KubeObject;
     },
   };
-  const storage = new Storage(client, "/registry", form, { mediaType: "application/vnd.kubernetes.protobuf" });
+  const storage = new Storage(client, "/registry", form, {
+    mediaType: "application/vnd.kubernetes.protobuf",
+  });
   const watchCache = storage.addWatchCache("things");
   await storage.start();
   undo.push(() => storage.stop());
@@ -56,18 +58,30 @@ async function remote() {
 test("a server's own write is not decoded again, and returns the cached entry", async () => {
   const { storage, watchCache, counts } = await remote();
   const created = await storage.create(watchCache, "a", { metadata: { name: "a" } });
-  const { entry } = await storage.update(watchCache, "a", () => ({ put: { metadata: { name: "a", labels: { x: "y" } } } }));
-  expect(created!.object.metadata).toEqual({ name: "a", resourceVersion: String(created!.revision) });
-  expect(entry!.object.metadata).toEqual({ name: "a", labels: { x: "y" }, resourceVersion: String(entry!.revision) });
+  const { entry } = await storage.update(watchCache, "a", () => ({
+    put: { metadata: { name: "a", labels: { x: "y" } } },
+  }));
+  expect(created!.object.metadata).toEqual({
+    name: "a",
+    resourceVersion: String(created!.revision),
+  });
+  expect(entry!.object.metadata).toEqual({
+    name: "a",
+    labels: { x: "y" },
+    resourceVersion: String(entry!.revision),
+  });
   expect(watchCache.get("a")).toBe(entry);
-  await storage.createAll(["b", "c"].map((key) => ({ watchCache, key, object: { metadata: { name: key } } })));
+  await storage.createAll(
+    ["b", "c"].map((key) => ({ watchCache, key, object: { metadata: { name: key } } })),
+  );
   expect(watchCache.all().map((e) => e.object.metadata.name)).toEqual(["a", "b", "c"]);
   expect(counts.decoded).toBe(0);
 });
 
 test("concurrent gets share one range request, and see earlier writes", async () => {
   const { storage, watchCache, counts } = await remote();
-  for (const key of ["a", "b", "c"]) await storage.create(watchCache, key, { metadata: { name: key } });
+  for (const key of ["a", "b", "c"])
+    await storage.create(watchCache, key, { metadata: { name: key } });
   counts.ranges = 0;
   const found = await Promise.all(["a", "b", "c"].map((key) => storage.get(watchCache, key)));
   expect(found.map((e) => e!.key)).toEqual(["a", "b", "c"]);
@@ -77,12 +91,20 @@ test("concurrent gets share one range request, and see earlier writes", async ()
 
 test("an object shares equal parts with its last revision, and a new object with the previous one", async () => {
   const { storage, watchCache } = await remote();
-  const thing = (name: string, image: string, phase: string) => ({ metadata: { name }, spec: { image }, status: { phase } });
+  const thing = (name: string, image: string, phase: string) => ({
+    metadata: { name },
+    spec: { image },
+    status: { phase },
+  });
   const a = await storage.create(watchCache, "a", thing("a", "web", "Pending"));
   const b = await storage.create(watchCache, "b", thing("b", "web", "Pending"));
   await storage.create(watchCache, "c", thing("c", "database", "Pending"));
-  const { entry } = await storage.update(watchCache, "a", () => ({ put: thing("a", "web", "Running") }));
-  const [first, second, changed] = [a, b, entry].map((one) => one!.object as ReturnType<typeof thing>);
+  const { entry } = await storage.update(watchCache, "a", () => ({
+    put: thing("a", "web", "Running"),
+  }));
+  const [first, second, changed] = [a, b, entry].map(
+    (one) => one!.object as ReturnType<typeof thing>,
+  );
   expect(second!.spec).toBe(first!.spec);
   expect(changed!.spec).toBe(first!.spec);
   expect([first!.status.phase, changed!.status.phase]).toEqual(["Pending", "Running"]);

@@ -1,5 +1,5 @@
-// Reads and writes etcd, and keeps the watch caches (upstream's Cacher). One range and one watch on the whole prefix
-// feed every collection's cache.
+// Reads and writes etcd, and keeps the watch caches (upstream's Cacher). One range and one watch on
+// the whole prefix feed every collection's cache.
 
 import type { KubeObject } from "../../api/object.ts";
 import {
@@ -50,7 +50,10 @@ export interface ReadScope {
 }
 
 /** The action that an update takes on a key. */
-export type UpdateAction = { put: KubeObject; ttl?: number; txnPart?: TxnPart } | { delete: true; txnPart?: TxnPart } | { keep: true };
+export type UpdateAction =
+  | { put: KubeObject; ttl?: number; txnPart?: TxnPart }
+  | { delete: true; txnPart?: TxnPart }
+  | { keep: true };
 
 export class Storage {
   readonly client: StoreClient;
@@ -69,12 +72,20 @@ export class Storage {
   #isDecrypting = false;
   readonly #backoff = new Backoff({ initial: 100, max: 10_000 });
 
-  constructor(client: StoreClient, prefix: string, protobuf: ProtobufSerializer, options: StorageOptions = {}) {
+  constructor(
+    client: StoreClient,
+    prefix: string,
+    protobuf: ProtobufSerializer,
+    options: StorageOptions = {},
+  ) {
     this.client = client;
     this.#prefix = `/${prefix.replace(/^\/+|\/+$/g, "")}/`;
     if (options.recordsAuthors) this.#authorKey = Buffer.from(this.#prefix + AUTHOR_KEY);
     this.#codec = new Codec(protobuf, options.mediaType ?? "application/json");
-    this.#leases = new LeaseManager((ttl) => this.#call(this.client.leaseGrant(ttl)), options.leaseReuse);
+    this.#leases = new LeaseManager(
+      (ttl) => this.#call(this.client.leaseGrant(ttl)),
+      options.leaseReuse,
+    );
     this.#collections = new Collections(
       {
         visit: (from, each) => visitAll(this.client, from, each),
@@ -148,7 +159,10 @@ export class Storage {
     return () => this.#resetListeners.delete(listener);
   }
 
-  /** Called when a collection gets a value that cannot be decrypted, and its listeners therefore miss a change. */
+  /**
+   * Called when a collection gets a value that cannot be decrypted, and its listeners therefore
+   * miss a change.
+   */
   onDecryptionFailure(listener: (watchCache: WatchCache) => void): () => void {
     this.#undecryptedListeners.add(listener);
     return () => this.#undecryptedListeners.delete(listener);
@@ -156,10 +170,13 @@ export class Storage {
 
   #handleDecryptionFailure(watchCache: WatchCache): void {
     for (const listener of this.#undecryptedListeners) listener(watchCache);
-    if (!this.#isDecrypting && "decrypt" in this.client) void this.#retryDecryption(this.client as TransformingStore);
+    if (!this.#isDecrypting && "decrypt" in this.client)
+      void this.#retryDecryption(this.client as TransformingStore);
   }
 
-  /** Retries decryption with backoff, because a KMS plugin may recover or a reload may add the key. */
+  /**
+   * Retries decryption with backoff, because a KMS plugin may recover or a reload may add the key.
+   */
   async #retryDecryption(store: TransformingStore): Promise<void> {
     this.#isDecrypting = true;
     for (let retries = 0; this.#collections.hasUndecrypted; retries++) {
@@ -204,9 +221,15 @@ export class Storage {
 
   #onWatchClosed(reason: { error?: Error; compacted?: number }): void {
     if (this.#stopped) return;
-    log.warn("Watch on etcd closed; restarting it", { compacted: reason.compacted, err: reason.error });
+    log.warn("Watch on etcd closed; restarting it", {
+      compacted: reason.compacted,
+      err: reason.error,
+    });
     const delay = this.#backoff.next();
-    setTimeout(() => void this.#resume(reason.compacted !== undefined), delay * (0.5 + Math.random()));
+    setTimeout(
+      () => void this.#resume(reason.compacted !== undefined),
+      delay * (0.5 + Math.random()),
+    );
   }
 
   async #resume(reload: boolean): Promise<void> {
@@ -234,19 +257,35 @@ export class Storage {
     return this.#consistentReader.waitUntilFresh();
   }
 
-  /** A consistent read of a collection, namespace or key from the cache. For `read` and `direct`, see consistent-read.ts. */
-  consistentRead<T>(watchCache: WatchCache, scope: ReadScope, read: () => T, direct?: () => Promise<T>): Promise<T> {
+  /**
+   * A consistent read of a collection, namespace or key from the cache. For `read` and `direct`,
+   * see consistent-read.ts.
+   */
+  consistentRead<T>(
+    watchCache: WatchCache,
+    scope: ReadScope,
+    read: () => T,
+    direct?: () => Promise<T>,
+  ): Promise<T> {
     const { namespace, key } = scope;
     if (key !== undefined) {
       const storeKey = this.key(watchCache, key);
       return this.#consistentReader.consistentRead(
-        { key: storeKey, end: Buffer.concat([storeKey, Buffer.of(0)]), size: () => (watchCache.get(key) ? 1 : 0) },
+        {
+          key: storeKey,
+          end: Buffer.concat([storeKey, Buffer.of(0)]),
+          size: () => (watchCache.get(key) ? 1 : 0),
+        },
         read,
       );
     }
     const start = `${this.#prefix}${watchCache.prefix}/${namespace === undefined ? "" : `${namespace}/`}`;
     const size = () => watchCache.count(namespaceKeySpan(namespace));
-    return this.#consistentReader.consistentRead({ key: Buffer.from(start), end: prefixEnd(start), size }, read, direct);
+    return this.#consistentReader.consistentRead(
+      { key: Buffer.from(start), end: prefixEnd(start), size },
+      read,
+      direct,
+    );
   }
 
   /**
@@ -257,12 +296,21 @@ export class Storage {
     return checkStore(this.client, this.#prefix, timeout);
   }
 
-  /** Whether an unchanged object must be rewritten, because its encryption provider or key is outdated. */
+  /**
+   * Whether an unchanged object must be rewritten, because its encryption provider or key is
+   * outdated.
+   */
   async isOutdated(watchCache: WatchCache, key: string): Promise<boolean> {
-    return "isOutdated" in this.client && (this.client as TransformingStore).isOutdated(this.key(watchCache, key));
+    return (
+      "isOutdated" in this.client &&
+      (this.client as TransformingStore).isOutdated(this.key(watchCache, key))
+    );
   }
 
-  /** A consistent read of one key. It uses the cache if that is current, so concurrent requests share one revision check. */
+  /**
+   * A consistent read of one key. It uses the cache if that is current, so concurrent requests
+   * share one revision check.
+   */
   async get(watchCache: WatchCache, key: string): Promise<Entry | undefined> {
     if (watchCache.get(key) && (await this.#consistentReader.isFresh())) {
       const entry = watchCache.get(key);
@@ -274,19 +322,35 @@ export class Storage {
 
   #entry(watchCache: WatchCache, key: string, kv: KeyValue): Entry {
     const cached = watchCache.get(key);
-    return cached?.revision === kv.modRevision ? cached : new Entry(key, kv.modRevision, this.#codec.decode(kv));
+    return cached?.revision === kv.modRevision
+      ? cached
+      : new Entry(key, kv.modRevision, this.#codec.decode(kv));
   }
 
-  /** Deletes a key only if its value can't be decrypted or decoded. Returns the state that the key was in. */
-  async deleteUnreadable(watchCache: WatchCache, key: string, isDryRun: boolean): Promise<"absent" | "readable" | "unreadable"> {
+  /**
+   * Deletes a key only if its value can't be decrypted or decoded. Returns the state that the key
+   * was in.
+   */
+  async deleteUnreadable(
+    watchCache: WatchCache,
+    key: string,
+    isDryRun: boolean,
+  ): Promise<"absent" | "readable" | "unreadable"> {
     const storeKey = this.key(watchCache, key);
     for (;;) {
       const [kv] = (await this.#call(this.client.range(storeKey))).kvs;
       if (!kv) return "absent";
       if (this.#isReadable(kv)) return "readable";
       if (isDryRun) return "unreadable";
-      const unchanged: Compare = { key: storeKey, target: "modRevision", op: "=", value: kv.modRevision };
-      const { succeeded, revision } = await this.#call(this.client.txn([unchanged], [{ type: "delete", key: storeKey }]));
+      const unchanged: Compare = {
+        key: storeKey,
+        target: "modRevision",
+        op: "=",
+        value: kv.modRevision,
+      };
+      const { succeeded, revision } = await this.#call(
+        this.client.txn([unchanged], [{ type: "delete", key: storeKey }]),
+      );
       if (!succeeded) continue;
       await this.#waitForEvent(revision);
       return "unreadable";
@@ -304,24 +368,51 @@ export class Storage {
 
   /** Throws if the revision is compacted or in the future. */
   async checkRevision(revision: number): Promise<void> {
-    await this.#call(this.client.range(Buffer.from(this.#prefix), { revision, keysOnly: true, serializable: true }));
+    await this.#call(
+      this.client.range(Buffer.from(this.#prefix), {
+        revision,
+        keysOnly: true,
+        serializable: true,
+      }),
+    );
   }
 
-  /** Reads a page of a collection from etcd at a given revision, ordered by key. `from` is the first key, inclusive. */
-  async rangeAt(watchCache: WatchCache, keyPrefix: string, from: string, revision: number, limit: number) {
+  /**
+   * Reads a page of a collection from etcd at a given revision, ordered by key. `from` is the first
+   * key, inclusive.
+   */
+  async rangeAt(
+    watchCache: WatchCache,
+    keyPrefix: string,
+    from: string,
+    revision: number,
+    limit: number,
+  ) {
     const start = `${this.#prefix}${watchCache.prefix}/`;
     const result = await this.#call(
-      this.client.range(Buffer.from(start + from), { end: prefixEnd(start + keyPrefix), revision, ...(limit ? { limit } : {}) }),
+      this.client.range(Buffer.from(start + from), {
+        end: prefixEnd(start + keyPrefix),
+        revision,
+        ...(limit ? { limit } : {}),
+      }),
     );
-    const entries = result.kvs.map((kv) => this.#entry(watchCache, Buffer.from(kv.key).toString("utf8", start.length), kv));
+    const entries = result.kvs.map((kv) =>
+      this.#entry(watchCache, Buffer.from(kv.key).toString("utf8", start.length), kv),
+    );
     return { entries, count: result.count, more: result.more, revision: result.revision };
   }
 
   /**
-   * Builds a conditional put to include in another object's transaction. If `object` is undefined, builds a conditional delete.
+   * Builds a conditional put to include in another object's transaction. If `object` is undefined,
+   * builds a conditional delete.
    * @param before the key's expected revision (0 for absent) or value
    */
-  txnPart(watchCache: WatchCache, key: string, before: number | KubeObject, object: KubeObject | undefined): TxnPart {
+  txnPart(
+    watchCache: WatchCache,
+    key: string,
+    before: number | KubeObject,
+    object: KubeObject | undefined,
+  ): TxnPart {
     const storeKey = this.key(watchCache, key);
     return {
       compare: [
@@ -329,15 +420,24 @@ export class Storage {
           ? { key: storeKey, target: "modRevision", op: "=", value: before }
           : { key: storeKey, target: "value", op: "=", value: this.#codec.encode(before) },
       ],
-      ops: [object ? { type: "put", key: storeKey, value: this.#codec.encode(object) } : { type: "delete", key: storeKey }],
+      ops: [
+        object
+          ? { type: "put", key: storeKey, value: this.#codec.encode(object) }
+          : { type: "delete", key: storeKey },
+      ],
     };
   }
 
   #authorOps(watchCache: WatchCache, writer?: AuthorContext): Op[] {
-    return this.#authorKey && hasHistory(watchCache.prefix) ? [authorOp(this.#authorKey, writer)] : [];
+    return this.#authorKey && hasHistory(watchCache.prefix)
+      ? [authorOp(this.#authorKey, writer)]
+      : [];
   }
 
-  /** Stores a new object. Returns undefined if the key exists. Throws `TxnPartConflict` if a comparison in `txnPart` fails. */
+  /**
+   * Stores a new object. Returns undefined if the key exists. Throws `TxnPartConflict` if a
+   * comparison in `txnPart` fails.
+   */
   async create(
     watchCache: WatchCache,
     key: string,
@@ -354,12 +454,17 @@ export class Storage {
       const result = await this.#call(
         this.client.txn(
           [{ key: storeKey, target: "modRevision", op: "=", value: 0 }, ...txnPart.compare],
-          [{ type: "put", key: storeKey, value, ...(lease ? { lease } : {}) }, ...txnPart.ops, ...this.#authorOps(watchCache, writer)],
+          [
+            { type: "put", key: storeKey, value, ...(lease ? { lease } : {}) },
+            ...txnPart.ops,
+            ...this.#authorOps(watchCache, writer),
+          ],
           txnPart === emptyTxnPart ? [] : [{ type: "range", key: storeKey, countOnly: true }],
         ),
       );
       const [existing] = result.results;
-      if (!result.succeeded && existing?.type === "range" && existing.count === 0) throw new TxnPartConflict();
+      if (!result.succeeded && existing?.type === "range" && existing.count === 0)
+        throw new TxnPartConflict();
       if (!result.succeeded) return undefined;
       await this.#waitForEvent(result.revision);
       return this.#entryAfterWrite(watchCache, key, value, result.revision);
@@ -368,19 +473,30 @@ export class Storage {
     }
   }
 
-  /** Creates many objects in batched transactions. Objects that already exist are left unchanged. */
-  async createAll(objects: { watchCache: WatchCache; key: string; object: KubeObject }[]): Promise<void> {
+  /**
+   * Creates many objects in batched transactions. Objects that already exist are left unchanged.
+   */
+  async createAll(
+    objects: { watchCache: WatchCache; key: string; object: KubeObject }[],
+  ): Promise<void> {
     // etcd allows at most 128 operations per transaction by default (--max-txn-ops).
     for (let i = 0; i < objects.length; i += 100) {
-      const batch = objects
-        .slice(i, i + 100)
-        .map((o) => ({ ...o, storeKey: this.key(o.watchCache, o.key), value: this.#codec.encode(o.object) }));
+      const batch = objects.slice(i, i + 100).map((o) => ({
+        ...o,
+        storeKey: this.key(o.watchCache, o.key),
+        value: this.#codec.encode(o.object),
+      }));
       const untrack = batch.map((o) => this.#collections.trackWrite(o.watchCache, o.key, o.value));
       try {
         const result = await this.#call(
           this.client.txn(
-            batch.map(({ storeKey: key }): Compare => ({ key, target: "modRevision", op: "=", value: 0 })),
-            [...batch.map(({ storeKey: key, value }): Op => ({ type: "put", key, value })), ...this.#authorOps(batch[0]!.watchCache)],
+            batch.map(
+              ({ storeKey: key }): Compare => ({ key, target: "modRevision", op: "=", value: 0 }),
+            ),
+            [
+              ...batch.map(({ storeKey: key, value }): Op => ({ type: "put", key, value })),
+              ...this.#authorOps(batch[0]!.watchCache),
+            ],
           ),
         );
         if (result.succeeded) {
@@ -395,14 +511,19 @@ export class Storage {
   }
 
   /** Like `updateAs`, with the server as the writer. */
-  update(watchCache: WatchCache, key: string, change: Parameters<Storage["updateAs"]>[3]): ReturnType<Storage["updateAs"]> {
+  update(
+    watchCache: WatchCache,
+    key: string,
+    change: Parameters<Storage["updateAs"]>[3],
+  ): ReturnType<Storage["updateAs"]> {
     return this.updateAs(undefined, watchCache, key, change);
   }
 
   /**
-   * A read-modify-write loop that retries on conflict (upstream's GuaranteedUpdate). `change` gets undefined for an
-   * absent key, and throws to abort. The first attempt uses the cached object. If `change` throws and the cached object
-   * turns out to be stale, `change` is called again with the latest object.
+   * A read-modify-write loop that retries on conflict (upstream's GuaranteedUpdate). `change` gets
+   * undefined for an absent key, and throws to abort. The first attempt uses the cached object. If
+   * `change` throws and the cached object turns out to be stale, `change` is called again with the
+   * latest object.
    */
   async updateAs(
     writer: AuthorContext | undefined,
@@ -433,7 +554,8 @@ export class Storage {
         if (isFromStore) return { entry: current, changed: false, deleted: false };
         const latest = await this.get(watchCache, key);
         isFromStore = true;
-        if (latest?.revision === current?.revision) return { entry: current, changed: false, deleted: false };
+        if (latest?.revision === current?.revision)
+          return { entry: current, changed: false, deleted: false };
         current = latest;
         continue;
       }
@@ -442,12 +564,17 @@ export class Storage {
       const lease = "put" in next && next.ttl ? await this.#leases.getLease(next.ttl) : undefined;
       const { txnPart = emptyTxnPart } = next;
       const untrack = value && this.#collections.trackWrite(watchCache, key, value);
-      const op: Op = value ? { type: "put", key: storeKey, value, ...(lease ? { lease } : {}) } : { type: "delete", key: storeKey };
+      const op: Op = value
+        ? { type: "put", key: storeKey, value, ...(lease ? { lease } : {}) }
+        : { type: "delete", key: storeKey };
       let result: TxnResult;
       try {
         result = await this.#call(
           this.client.txn(
-            [{ key: storeKey, target: "modRevision", op: "=", value: current?.revision ?? 0 }, ...txnPart.compare],
+            [
+              { key: storeKey, target: "modRevision", op: "=", value: current?.revision ?? 0 },
+              ...txnPart.compare,
+            ],
             [op, ...txnPart.ops, ...this.#authorOps(watchCache, writer)],
             [{ type: "range", key: storeKey }],
           ),
@@ -457,31 +584,53 @@ export class Storage {
         untrack?.();
       }
       if (result.succeeded) {
-        if (value) return { entry: this.#entryAfterWrite(watchCache, key, value, result.revision), changed: true, deleted: false };
-        const last = { ...current!.object, metadata: { ...current!.object.metadata, resourceVersion: String(result.revision) } };
-        return { entry: new Entry(key, result.revision, Object.freeze(last)), changed: true, deleted: true };
+        if (value)
+          return {
+            entry: this.#entryAfterWrite(watchCache, key, value, result.revision),
+            changed: true,
+            deleted: false,
+          };
+        const last = {
+          ...current!.object,
+          metadata: { ...current!.object.metadata, resourceVersion: String(result.revision) },
+        };
+        return {
+          entry: new Entry(key, result.revision, Object.freeze(last)),
+          changed: true,
+          deleted: true,
+        };
       }
       const read = result.results[0];
       const kv = read?.type === "range" ? read.kvs[0] : undefined;
-      // The key is unchanged, so a comparison in `txnPart` failed. Let the cache catch up before retrying.
-      if (txnPart !== emptyTxnPart && kv?.modRevision === current?.revision) await this.waitUntilFresh();
+      // The key is unchanged, so a comparison in `txnPart` failed. Let the cache catch up before
+      // retrying.
+      if (txnPart !== emptyTxnPart && kv?.modRevision === current?.revision)
+        await this.waitUntilFresh();
       current = kv && this.#entry(watchCache, key, kv);
       isFromStore = true;
     }
   }
 
   /** Prefers the cache's entry, so that the writer and the watchers share one encoding. */
-  #entryAfterWrite(watchCache: WatchCache, key: string, value: Uint8Array, revision: number): Entry {
+  #entryAfterWrite(
+    watchCache: WatchCache,
+    key: string,
+    value: Uint8Array,
+    revision: number,
+  ): Entry {
     const cached = watchCache.get(key);
-    return cached?.revision === revision ? cached : new Entry(key, revision, this.#codec.decode({ value, modRevision: revision }));
+    return cached?.revision === revision
+      ? cached
+      : new Entry(key, revision, this.#codec.decode({ value, modRevision: revision }));
   }
 
   /**
-   * Delays a write's response until the cache has it, so that the next request's admission and authorization see it. A
-   * broken watch does not fail the write.
+   * Delays a write's response until the cache has it, so that the next request's admission and
+   * authorization see it. A broken watch does not fail the write.
    */
   async #waitForEvent(revision: number): Promise<void> {
-    if (this.revision < revision && this.#ready && !this.#stopped) await this.#consistentReader.waitForEvent(revision).catch(() => {});
+    if (this.revision < revision && this.#ready && !this.#stopped)
+      await this.#consistentReader.waitForEvent(revision).catch(() => {});
   }
 
   /** Awaits an etcd call, converting etcd errors to StatusErrors. */

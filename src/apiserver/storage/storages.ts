@@ -12,10 +12,15 @@ export class Storages {
   readonly #byCollection = new Map<string, Storage>();
 
   /**
-   * @param overrides etcd clients keyed by "group/resource". Resources with the same client share one Storage.
+   * @param overrides etcd clients keyed by "group/resource". Resources with the same client share
+   *   one Storage.
    * @param open creates the Storage for an etcd client
    */
-  constructor(main: StoreClient, overrides: ReadonlyMap<string, StoreClient>, open: (client: StoreClient) => Storage) {
+  constructor(
+    main: StoreClient,
+    overrides: ReadonlyMap<string, StoreClient>,
+    open: (client: StoreClient) => Storage,
+  ) {
     const storages = new Map<StoreClient, Storage>();
     const storageOf = (client: StoreClient): Storage => {
       const storage = storages.get(client) ?? open(client);

@@ -8,7 +8,10 @@ import type { ChangeFilter } from "./listeners.ts";
 import { type CacheRange, namespaceKeySpan, WatchCache } from "./watch-cache.ts";
 
 const pod = (namespace: string, name: string, node: string, rv: number) =>
-  ({ metadata: { namespace, name, resourceVersion: String(rv) }, spec: { nodeName: node } }) as unknown as KubeObject;
+  ({
+    metadata: { namespace, name, resourceVersion: String(rv) },
+    spec: { nodeName: node },
+  }) as unknown as KubeObject;
 const nodeOf = (e: Entry) => (e.object as unknown as { spec: { nodeName: string } }).spec.nodeName;
 const on = (node: string): IndexTerm => ({ name: "spec.nodeName", indexFunc: nodeOf, value: node });
 const watchCache = () => new WatchCache("pods", { "spec.nodeName": nodeOf });
@@ -19,10 +22,12 @@ test("a change reaches only the listeners for its namespace and its old and new 
   const b = watchCache();
   b.reset([new Entry("a/x", 1, pod("a", "x", "n1", 1))], 1);
   const received: string[] = [];
-  const listen = (what: string, concern: ChangeFilter) => b.listen((c) => received.push(`${what} ${c.type}`), concern);
+  const listen = (what: string, concern: ChangeFilter) =>
+    b.listen((c) => received.push(`${what} ${c.type}`), concern);
   for (const namespace of ["a", "b"]) {
     listen(`in ${namespace}`, { namespace });
-    for (const node of ["n1", "n2", "n3"]) listen(`on ${node} in ${namespace}`, { namespace, indexTerm: on(node) });
+    for (const node of ["n1", "n2", "n3"])
+      listen(`on ${node} in ${namespace}`, { namespace, indexTerm: on(node) });
   }
   for (const node of ["n1", "n2", "n3"]) listen(`on ${node}`, { indexTerm: on(node) });
   listen("all", {});
@@ -78,23 +83,41 @@ test("replaying the changes gives the same result as a list, by every index", ()
     gone: fc.boolean(),
   });
   fc.assert(
-    fc.property(fc.array(step, { maxLength: 60 }), fc.integer({ min: 0, max: 59 }), (steps, from) => {
-      const b = watchCache();
-      b.reset([], 0);
-      const mirror = new Map<string, Entry>();
-      const apply = (c: WatchCacheEvent) => void (c.type === "DELETED" ? mirror.delete(c.entry.key) : mirror.set(c.entry.key, c.entry));
-      steps.forEach((s, i) => {
-        if (i === Math.min(from, steps.length - 1)) {
-          for (const e of b.all()) mirror.set(e.key, e);
-          b.listen(apply);
-        }
-        b.apply(`${s.ns}/${s.name}`, i + 1, s.gone ? undefined : pod(s.ns, s.name, s.node, i + 1), i);
-      });
-      const sorted = [...mirror.values()].sort((x, y) => (x.key < y.key ? -1 : 1));
-      if (steps.length) expect(b.all()).toEqual(sorted);
-      for (const ns of ["a", "b"]) expect(b.inNamespace(ns)).toEqual(sorted.filter((e) => e.object.metadata.namespace === ns));
-      for (const node of ["n1", "n2", ""]) expect(b.byIndex("spec.nodeName", node)).toEqual(sorted.filter((e) => nodeOf(e) === node));
-    }),
+    fc.property(
+      fc.array(step, { maxLength: 60 }),
+      fc.integer({ min: 0, max: 59 }),
+      (steps, from) => {
+        const b = watchCache();
+        b.reset([], 0);
+        const mirror = new Map<string, Entry>();
+        const apply = (c: WatchCacheEvent) =>
+          void (c.type === "DELETED"
+            ? mirror.delete(c.entry.key)
+            : mirror.set(c.entry.key, c.entry));
+        steps.forEach((s, i) => {
+          if (i === Math.min(from, steps.length - 1)) {
+            for (const e of b.all()) mirror.set(e.key, e);
+            b.listen(apply);
+          }
+          b.apply(
+            `${s.ns}/${s.name}`,
+            i + 1,
+            s.gone ? undefined : pod(s.ns, s.name, s.node, i + 1),
+            i,
+          );
+        });
+        const sorted = [...mirror.values()].sort((x, y) => (x.key < y.key ? -1 : 1));
+        if (steps.length) expect(b.all()).toEqual(sorted);
+        for (const ns of ["a", "b"])
+          expect(b.inNamespace(ns)).toEqual(
+            sorted.filter((e) => e.object.metadata.namespace === ns),
+          );
+        for (const node of ["n1", "n2", ""])
+          expect(b.byIndex("spec.nodeName", node)).toEqual(
+            sorted.filter((e) => nodeOf(e) === node),
+          );
+      },
+    ),
   );
 });
 
@@ -127,8 +150,13 @@ test("old revisions drop their cached encodings, and the current one keeps them"
 test("a current state keeps its encoded forms only while they are read", () => {
   const b = watchCache();
   b.reset([], 0);
-  const [read, unread] = ["x", "y"].map((name, i) => b.apply(`a/${name}`, i + 1, pod("a", name, "n", 1), 0)!.entry) as [Entry, Entry];
-  const formsOf = (entry: Entry) => [entry.json(schema), entry.encoded("other", () => new Uint8Array(1))];
+  const [read, unread] = ["x", "y"].map(
+    (name, i) => b.apply(`a/${name}`, i + 1, pod("a", name, "n", 1), 0)!.entry,
+  ) as [Entry, Entry];
+  const formsOf = (entry: Entry) => [
+    entry.json(schema),
+    entry.encoded("other", () => new Uint8Array(1)),
+  ];
   const [kept, dropped] = [formsOf(read), formsOf(unread)];
   for (const now of [120_000, 240_000]) {
     b.dropCaches(now);
@@ -167,14 +195,23 @@ test("every retained revision can be listed, from any key and by index", () => {
         if (i === first % steps.length) visited(b, { from: "", indexTerms: [made("n1")] });
       });
       for (let revision = b.oldestRevision; revision < then.length; revision++)
-        for (const part of [{ from: "" }, namespaceKeySpan("a"), { from: "a/q" }, { from: "a-b/r\0", end: "b/q" }]) {
-          const inPart = then[revision]!.filter((e) => e.key >= part.from && (!("end" in part) || e.key < part.end!));
+        for (const part of [
+          { from: "" },
+          namespaceKeySpan("a"),
+          { from: "a/q" },
+          { from: "a-b/r\0", end: "b/q" },
+        ]) {
+          const inPart = then[revision]!.filter(
+            (e) => e.key >= part.from && (!("end" in part) || e.key < part.end!),
+          );
           expect(visited(b, { ...part, revision })).toEqual(inPart);
           expect(b.count({ ...part, revision })).toBe(inPart.length);
           for (const term of [on("n1"), made("n2")])
-            expect(visited(b, { ...part, revision, indexTerms: [term] }).filter((e) => nodeOf(e) === term.value)).toEqual(
-              inPart.filter((e) => nodeOf(e) === term.value),
-            );
+            expect(
+              visited(b, { ...part, revision, indexTerms: [term] }).filter(
+                (e) => nodeOf(e) === term.value,
+              ),
+            ).toEqual(inPart.filter((e) => nodeOf(e) === term.value));
         }
     }),
     { numRuns: 30 },

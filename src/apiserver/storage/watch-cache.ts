@@ -1,5 +1,6 @@
-// The watch cache of one collection: its indexed objects, and the recent changes that serve watches and
-// lists from earlier revisions. It has no I/O or clock. The caller applies changes in revision order.
+// The watch cache of one collection: its indexed objects, and the recent changes that serve watches
+// and lists from earlier revisions. It has no I/O or clock. The caller applies changes in revision
+// order.
 
 import { internalError } from "../../api/status.ts";
 import type { KeyValue } from "../../client/etcd.ts";
@@ -15,11 +16,20 @@ import { type HistoryEvent, type KeySpan, Row, SortedRows } from "./rows.ts";
 const HISTORY_RETENTION_MS = 75_000;
 const MIN_HISTORY = 100;
 const MAX_HISTORY = 50_000;
-/** The interval between sweeps that drop cached encodings not read since the last sweep. They are several times an object's size. */
+/**
+ * The interval between sweeps that drop cached encodings not read since the last sweep. They are
+ * several times an object's size.
+ */
 const ENCODING_SWEEP_INTERVAL_MS = 120_000;
 
 /** A placeholder for evicted slots of the ring. */
-const evictedSlot: HistoryEvent = { revision: 0, type: "DELETED", entry: new Entry("", 0, { metadata: {} }), recordTime: 0, bytes: 0 };
+const evictedSlot: HistoryEvent = {
+  revision: 0,
+  type: "DELETED",
+  entry: new Entry("", 0, { metadata: {} }),
+  recordTime: 0,
+  bytes: 0,
+};
 
 /** A key range at a revision, by default the latest. */
 export interface CacheRange extends KeySpan {
@@ -35,11 +45,16 @@ export class WatchCache {
   readonly prefix: string;
   /** Keys whose values could not be decoded, and that lists therefore lack. */
   readonly undecodableKeys = new Set<string>();
-  /** Values that cannot be decrypted at the moment, by key. Their entries are missing or outdated. */
+  /**
+   * Values that cannot be decrypted at the moment, by key. Their entries are missing or outdated.
+   */
   readonly undecrypted = new Map<string, KeyValue>();
   /** The most recently added object. The next one shares equal subtrees with it. */
   lastAddedObject: Entry["object"] | undefined;
-  /** The most recently modified object. The next update often adds the same fields, such as a pod's conditions, and shares them. */
+  /**
+   * The most recently modified object. The next update often adds the same fields, such as a pod's
+   * conditions, and shares them.
+   */
   lastModifiedObject: Entry["object"] | undefined;
   readonly #rows = new Map<string, Row>();
   readonly #sorted = new SortedRows();
@@ -87,7 +102,9 @@ export class WatchCache {
     if (this.undecrypted.size === 0) return;
     for (const [key, kv] of this.undecrypted)
       if (key >= from && (end === undefined || key < end))
-        throw internalError(`unable to transform key ${JSON.stringify(Buffer.from(kv.key).toString())}: ${decryptionErrorOf(kv)}`);
+        throw internalError(
+          `unable to transform key ${JSON.stringify(Buffer.from(kv.key).toString())}: ${decryptionErrorOf(kv)}`,
+        );
   }
 
   /** All entries, ordered by key. */
@@ -100,7 +117,10 @@ export class WatchCache {
     return this.#entries(this.#sorted, namespaceKeySpan(namespace));
   }
 
-  /** Returns the entries that have `value` in a permanent index, such as the pods with a given spec.nodeName, ordered by key. */
+  /**
+   * Returns the entries that have `value` in a permanent index, such as the pods with a given
+   * spec.nodeName, ordered by key.
+   */
   byIndex(index: string, value: string): Entry[] {
     const { rows, indexFunc } = this.#indexer.byIndex(index, value);
     return this.#entries(rows, { from: "" }).filter((e) => indexFunc(e) === value);
@@ -114,8 +134,14 @@ export class WatchCache {
     return found;
   }
 
-  /** Visits entries in key order until `visit` returns false. The revision must be within the history. */
-  visit({ indexTerms = [], revision, ...span }: CacheRange, visit: (entry: Entry) => boolean | void): void {
+  /**
+   * Visits entries in key order until `visit` returns false. The revision must be within the
+   * history.
+   */
+  visit(
+    { indexTerms = [], revision, ...span }: CacheRange,
+    visit: (entry: Entry) => boolean | void,
+  ): void {
     let rows = this.#sorted;
     let fewest = indexTerms.length > 0 ? rows.count(span) : 0;
     for (const term of indexTerms) {
@@ -136,9 +162,14 @@ export class WatchCache {
   count({ revision = Number.POSITIVE_INFINITY, ...span }: CacheRange): number {
     const { from, end } = span;
     let count = this.#sorted.count(span) - this.#deleted.count(span);
-    for (let i = this.#ring.length - 1; i >= this.#head && this.#ring[i]!.revision > revision; i--) {
+    for (
+      let i = this.#ring.length - 1;
+      i >= this.#head && this.#ring[i]!.revision > revision;
+      i--
+    ) {
       const { type, entry } = this.#ring[i]!;
-      if (type !== "MODIFIED" && entry.key >= from && (end === undefined || entry.key < end)) count += type === "ADDED" ? -1 : 1;
+      if (type !== "MODIFIED" && entry.key >= from && (end === undefined || entry.key < end))
+        count += type === "ADDED" ? -1 : 1;
     }
     return count;
   }
@@ -159,21 +190,48 @@ export class WatchCache {
   }
 
   /** Puts a key, or deletes it if there is no object, and notifies the matching listeners. */
-  apply(key: string, revision: number, object: Entry["object"] | undefined, recordTime: number, bytes = 0): WatchCacheEvent | undefined {
+  apply(
+    key: string,
+    revision: number,
+    object: Entry["object"] | undefined,
+    recordTime: number,
+    bytes = 0,
+  ): WatchCacheEvent | undefined {
     const row = this.#rows.get(key);
     const before = row?.entry;
     let change: HistoryEvent;
     if (object) {
       // All revisions of an object share one key string.
       const entry = new Entry(row?.key ?? key, revision, object);
-      change = { revision, type: before ? "MODIFIED" : "ADDED", entry, before, recordTime, bytes, older: undefined, newer: undefined };
+      change = {
+        revision,
+        type: before ? "MODIFIED" : "ADDED",
+        entry,
+        before,
+        recordTime,
+        bytes,
+        older: undefined,
+        newer: undefined,
+      };
       this.#record(this.#put(entry), change);
     } else {
       if (!row || !before) return undefined;
       this.#generation++;
-      const last = { ...before.object, metadata: Object.freeze({ ...before.object.metadata, resourceVersion: String(revision) }) };
+      const last = {
+        ...before.object,
+        metadata: Object.freeze({ ...before.object.metadata, resourceVersion: String(revision) }),
+      };
       const entry = new Entry(key, revision, Object.freeze(last));
-      change = { revision, type: "DELETED", entry, before, recordTime, bytes, older: undefined, newer: undefined };
+      change = {
+        revision,
+        type: "DELETED",
+        entry,
+        before,
+        recordTime,
+        bytes,
+        older: undefined,
+        newer: undefined,
+      };
       row.entry = undefined;
       this.#size--;
       this.#deleted.add(row);
@@ -189,7 +247,10 @@ export class WatchCache {
     return this.#oldestRevision;
   }
 
-  /** Returns the changes after a revision, or undefined if some of them have been evicted from the history. */
+  /**
+   * Returns the changes after a revision, or undefined if some of them have been evicted from the
+   * history.
+   */
   changesAfter(revision: number): WatchCacheEvent[] | undefined {
     if (revision < this.#oldestRevision) return undefined;
     let low = this.#head;
@@ -240,7 +301,8 @@ export class WatchCache {
     while (this.#isOverLimit(ring.length - head, now - (ring[head]?.recordTime ?? now))) {
       this.#oldestRevision = ring[head]!.revision;
       this.#evictChange(ring[head]!);
-      // The array is only compacted occasionally, so overwrite the slot now to let its objects be garbage collected.
+      // The array is only compacted occasionally, so overwrite the slot now to let its objects be
+      // garbage collected.
       ring[head++] = evictedSlot;
     }
     if (head > 1024 && head * 2 > ring.length) {
@@ -256,7 +318,10 @@ export class WatchCache {
     return changes > MIN_HISTORY && (age > HISTORY_RETENTION_MS || changes > MAX_HISTORY);
   }
 
-  /** Discards the whole history after a change was missed. Clients that watch from before `revision` have to relist. */
+  /**
+   * Discards the whole history after a change was missed. Clients that watch from before `revision`
+   * have to relist.
+   */
   dropHistory(revision: number): void {
     for (const change of this.#ring.slice(this.#head)) this.#evictChange(change);
     this.#ring = [];

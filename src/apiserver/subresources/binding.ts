@@ -10,7 +10,11 @@ import { badRequest, conflict, invalid } from "../../api/status.ts";
 import { withEarlierWording } from "../../api/validation/earlier-wording.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { validateAnnotations, validateLabels } from "../../api/validation/meta.ts";
-import { DELETION_COST, validatePodAnnotations, validatePodAnnotationsUpdate } from "../../api/validation/pod-annotations.ts";
+import {
+  DELETION_COST,
+  validatePodAnnotations,
+  validatePodAnnotationsUpdate,
+} from "../../api/validation/pod-annotations.ts";
 import { topologyLabels } from "../admission/topology.ts";
 import type { Subresource } from "../registry/registry.ts";
 import { failedPrecondition } from "../registry/steps.ts";
@@ -21,11 +25,20 @@ import { successMeta, successStatus } from "./success.ts";
 const info = kindOf({ group: "", version: "v1", kind: "Binding" })!;
 
 /** A Binding's annotations are copied to the pod, so they must pass pod annotation validation. */
-function checkPodAnnotations({ metadata, spec }: core.Pod, old: core.Pod, gates: FeatureGates): void {
+function checkPodAnnotations(
+  { metadata, spec }: core.Pod,
+  old: core.Pod,
+  gates: FeatureGates,
+): void {
   const errors = new Errors();
   validatePodAnnotationsUpdate(metadata.annotations, old.metadata.annotations, errors);
   const { [DELETION_COST]: _, ...others } = metadata.annotations ?? {};
-  validatePodAnnotations(gates.has("BindingDeletionCostValidated") ? metadata.annotations : others, spec, "metadata.annotations", errors);
+  validatePodAnnotations(
+    gates.has("BindingDeletionCostValidated") ? metadata.annotations : others,
+    spec,
+    "metadata.annotations",
+    errors,
+  );
   if (errors.list.length) throw invalid({ kind: "Binding" }, "", errors.list);
 }
 
@@ -42,19 +55,29 @@ export const binding: Subresource<core.Binding> = {
         },
       ]);
     if (!node)
-      throw invalid({ kind: "Binding" }, target.name, [{ reason: "FieldValueRequired", field: "target.name", message: "Required value" }]);
+      throw invalid({ kind: "Binding" }, target.name, [
+        { reason: "FieldValueRequired", field: "target.name", message: "Required value" },
+      ]);
     const errors = new Errors();
-    if (registry.gates.has("BindingNodeNameValidated")) errors.invalidEach("target.name", node, dns1123Subdomain(node));
+    if (registry.gates.has("BindingNodeNameValidated"))
+      errors.invalidEach("target.name", node, dns1123Subdomain(node));
     const { uid, resourceVersion, name, annotations = {} } = object.metadata;
     const copiesLabels = registry.gates.enabled("PodTopologyLabelsAdmission");
     const labels = (copiesLabels && object.metadata.labels) || {};
     validateLabels(labels, "metadata.labels", errors);
     validateAnnotations(annotations, "metadata.annotations", errors);
-    if (errors.list.length) throw invalid({ kind: "Binding" }, target.name, withEarlierWording("Binding", errors.list, registry.gates));
-    if (name && name !== target.name) throw badRequest("name in URL does not match name in Binding object");
+    if (errors.list.length)
+      throw invalid(
+        { kind: "Binding" },
+        target.name,
+        withEarlierWording("Binding", errors.list, registry.gates),
+      );
+    if (name && name !== target.name)
+      throw badRequest("name in URL does not match name in Binding object");
     const nodes = registry.resources.mustFind("", "v1", "nodes").watchCache;
     const topology = copiesLabels ? topologyLabels(nodes.get(node)?.object) : {};
-    const bindingConflict = (why: string) => conflict({ resource: "pods/binding" }, target.name, why);
+    const bindingConflict = (why: string) =>
+      conflict({ resource: "pods/binding" }, target.name, why);
     const { entry } = await update(
       registry,
       resource,
@@ -64,15 +87,32 @@ export const binding: Subresource<core.Binding> = {
       (current) => {
         const pod = current as core.Pod;
         const key = objectKey(target.namespace, target.name);
-        if (uid && uid !== pod.metadata.uid) throw failedPrecondition({ resource, context }, key, "UID", uid, pod.metadata.uid);
+        if (uid && uid !== pod.metadata.uid)
+          throw failedPrecondition({ resource, context }, key, "UID", uid, pod.metadata.uid);
         if (resourceVersion && resourceVersion !== pod.metadata.resourceVersion)
-          throw failedPrecondition({ resource, context }, key, "ResourceVersion", resourceVersion, pod.metadata.resourceVersion);
-        if (pod.metadata.deletionTimestamp) throw bindingConflict(`pod ${target.name} is being deleted, cannot be assigned to a host`);
+          throw failedPrecondition(
+            { resource, context },
+            key,
+            "ResourceVersion",
+            resourceVersion,
+            pod.metadata.resourceVersion,
+          );
+        if (pod.metadata.deletionTimestamp)
+          throw bindingConflict(
+            `pod ${target.name} is being deleted, cannot be assigned to a host`,
+          );
         if (pod.spec?.nodeName)
-          throw bindingConflict(`pod ${target.name} is already assigned to node ${JSON.stringify(pod.spec.nodeName)}`);
-        if (pod.spec?.schedulingGates?.length) throw bindingConflict(`pod ${target.name} has non-empty .spec.schedulingGates`);
+          throw bindingConflict(
+            `pod ${target.name} is already assigned to node ${JSON.stringify(pod.spec.nodeName)}`,
+          );
+        if (pod.spec?.schedulingGates?.length)
+          throw bindingConflict(`pod ${target.name} has non-empty .spec.schedulingGates`);
         // Share the other fields with the stored pod, so that comparisons can skip them.
-        const next = { ...pod, metadata: { ...pod.metadata }, spec: { ...pod.spec, nodeName: node } as core.PodSpec };
+        const next = {
+          ...pod,
+          metadata: { ...pod.metadata },
+          spec: { ...pod.spec, nodeName: node } as core.PodSpec,
+        };
         next.metadata.annotations = { ...next.metadata.annotations, ...annotations };
         if (object.metadata.annotations) checkPodAnnotations(next, pod, registry.gates);
         next.metadata.labels = { ...next.metadata.labels, ...labels, ...topology };
@@ -90,7 +130,8 @@ export const binding: Subresource<core.Binding> = {
           conditions: withPodCondition(next.status?.conditions, scheduled as core.PodCondition),
         };
         // A bound pod needs no nominated node.
-        if (registry.gates.enabled("ClearingNominatedNodeNameAfterBinding")) delete next.status.nominatedNodeName;
+        if (registry.gates.enabled("ClearingNominatedNodeNameAfterBinding"))
+          delete next.status.nominatedNodeName;
         return next;
       },
       // As upstream, a binding leaves the pod's managedFields unchanged.

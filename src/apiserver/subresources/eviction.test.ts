@@ -8,27 +8,51 @@ test("a denied eviction has a reason, and Retry-After only if retrying helps", a
   const budgets = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
   const merge = "application/merge-patch+json";
   await s.call("POST", `${core}/serviceaccounts`, { metadata: { name: "default" } });
-  const pod = { metadata: { name: "p", labels: { a: "b" } }, spec: { nodeName: "n", containers: [{ name: "c", image: "c" }] } };
+  const pod = {
+    metadata: { name: "p", labels: { a: "b" } },
+    spec: { nodeName: "n", containers: [{ name: "c", image: "c" }] },
+  };
   await s.call("POST", `${core}/pods`, pod);
   const running = { status: { phase: "Running", conditions: [{ type: "Ready", status: "True" }] } };
   await s.call("PATCH", `${core}/pods/p/status`, running, merge);
-  await s.call("POST", budgets, { metadata: { name: "one" }, spec: { minAvailable: 1, selector: { matchLabels: { a: "b" } } } });
+  await s.call("POST", budgets, {
+    metadata: { name: "one" },
+    spec: { minAvailable: 1, selector: { matchLabels: { a: "b" } } },
+  });
   const evict = async (deleteOptions?: object) => {
-    const { code, headers, body } = await s.call("POST", `${core}/pods/p/eviction`, { metadata: { name: "p" }, deleteOptions });
+    const { code, headers, body } = await s.call("POST", `${core}/pods/p/eviction`, {
+      metadata: { name: "p" },
+      deleteOptions,
+    });
     return { code, after: headers.get("retry-after"), why: body.details?.causes?.[0].message };
   };
   const report = (status: object) =>
-    s.call("PATCH", `${budgets}/one/status`, { status: { observedGeneration: 1, desiredHealthy: 1, currentHealthy: 1, ...status } }, merge);
+    s.call(
+      "PATCH",
+      `${budgets}/one/status`,
+      { status: { observedGeneration: 1, desiredHealthy: 1, currentHealthy: 1, ...status } },
+      merge,
+    );
   expect(await evict()).toEqual({
     code: 429,
     after: "10",
     why: "The disruption budget one is still being processed by the server.",
   });
   await report({ disruptionsAllowed: 0 });
-  expect(await evict()).toEqual({ code: 429, after: null, why: "The disruption budget one needs 1 healthy pods and has 1 currently" });
+  expect(await evict()).toEqual({
+    code: 429,
+    after: null,
+    why: "The disruption budget one needs 1 healthy pods and has 1 currently",
+  });
   const none = "The disruption budget one does not allow evicting pods currently";
   const because = (reason: string) => [
-    { type: "DisruptionAllowed", status: "False", reason, message: "no scale", lastTransitionTime: "2026-01-01T00:00:00Z" },
+    {
+      type: "DisruptionAllowed",
+      status: "False",
+      reason,
+      message: "no scale",
+      lastTransitionTime: "2026-01-01T00:00:00Z",
+    },
   ];
   await report({ currentHealthy: 2 });
   expect((await evict()).why).toBe(none);
@@ -38,19 +62,30 @@ test("a denied eviction has a reason, and Retry-After only if retrying helps", a
   expect((await evict()).why).toBe(`${none} (Other): no scale`);
   await report({ disruptionsAllowed: 1, conditions: null });
   expect(await evict({ propagationPolicy: "Foo" })).toMatchObject({ code: 422 });
-  expect((await s.call("GET", `${budgets}/one`)).body.status).toMatchObject({ disruptionsAllowed: 1 });
+  expect((await s.call("GET", `${budgets}/one`)).body.status).toMatchObject({
+    disruptionsAllowed: 1,
+  });
   expect(await evict()).toMatchObject({ code: 201 });
   expect((await s.call("GET", `${budgets}/one`)).body.status).toMatchObject({
     disruptionsAllowed: 0,
     disruptedPods: { p: expect.any(String) },
-    conditions: [{ type: "DisruptionAllowed", status: "False", reason: "InsufficientPods", observedGeneration: 1 }],
+    conditions: [
+      {
+        type: "DisruptionAllowed",
+        status: "False",
+        reason: "InsufficientPods",
+        observedGeneration: 1,
+      },
+    ],
   });
 });
 
 test("an evicted pod gets the DisruptionTarget condition", async () => {
   await using s = await startApiServer();
   const pods = "/api/v1/namespaces/default/pods";
-  await s.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
+  await s.call("POST", "/api/v1/namespaces/default/serviceaccounts", {
+    metadata: { name: "default" },
+  });
   const { body } = await s.call("POST", pods, {
     metadata: { name: "p" },
     spec: { nodeName: "n", containers: [{ name: "c", image: "c" }] },
@@ -58,11 +93,24 @@ test("an evicted pod gets the DisruptionTarget condition", async () => {
   const running = { status: { phase: "Running", conditions: [{ type: "Ready", status: "True" }] } };
   await s.call("PATCH", `${pods}/p/status`, running, "application/merge-patch+json");
   const evict = async (deleteOptions: object, apiVersion = "policy/v1") =>
-    (await s.call("POST", `${pods}/p/eviction`, { apiVersion, kind: "Eviction", metadata: { name: "p" }, deleteOptions })).code;
-  const conditions = async () => (await s.call("GET", `${pods}/p`)).body.status.conditions.map((c: { type: string }) => c.type);
+    (
+      await s.call("POST", `${pods}/p/eviction`, {
+        apiVersion,
+        kind: "Eviction",
+        metadata: { name: "p" },
+        deleteOptions,
+      })
+    ).code;
+  const conditions = async () =>
+    (await s.call("GET", `${pods}/p`)).body.status.conditions.map((c: { type: string }) => c.type);
   expect(await evict({ preconditions: { uid: "another" } })).toBe(409);
   expect(await evict({ dryRun: ["All"] })).toBe(201);
-  const otherDryRun = { apiVersion: "policy/v1", kind: "Eviction", metadata: { name: "p" }, deleteOptions: { dryRun: ["a"] } };
+  const otherDryRun = {
+    apiVersion: "policy/v1",
+    kind: "Eviction",
+    metadata: { name: "p" },
+    deleteOptions: { dryRun: ["a"] },
+  };
   expect((await s.call("POST", `${pods}/p/eviction?dryRun=All`, otherDryRun)).body).toMatchObject({
     code: 500,
     message: "Non-matching dry-run options in request and content: [All] and [a]",
@@ -75,6 +123,11 @@ test("an evicted pod gets the DisruptionTarget condition", async () => {
   expect(await evict({ preconditions: { uid: body.metadata.uid, resourceVersion } })).toBe(201);
   expect((await s.call("GET", `${pods}/p`)).body).toMatchObject({
     metadata: { deletionTimestamp: expect.any(String) },
-    status: { conditions: [{ type: "Ready" }, { type: "DisruptionTarget", status: "True", reason: "EvictionByEvictionAPI" }] },
+    status: {
+      conditions: [
+        { type: "Ready" },
+        { type: "DisruptionTarget", status: "True", reason: "EvictionByEvictionAPI" },
+      ],
+    },
   });
 });

@@ -5,10 +5,23 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type * as policy from "../../api/gen/policy/v1.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
 import { condition, isReady, withPodCondition } from "../../api/rules/conditions.ts";
-import { DISRUPTION_ALLOWED, disruptionAllowedState, SYNC_FAILED, withDisruptionAllowed } from "../../api/rules/disruption-budgets.ts";
+import {
+  DISRUPTION_ALLOWED,
+  disruptionAllowedState,
+  SYNC_FAILED,
+  withDisruptionAllowed,
+} from "../../api/rules/disruption-budgets.ts";
 import { labelSelectorAsSelector } from "../../api/rules/selectors.ts";
 import { timestamp } from "../../api/rules/time.ts";
-import { badRequest, forbidden, internalError, invalid, type StatusError, tooManyRequests, unknownError } from "../../api/status.ts";
+import {
+  badRequest,
+  forbidden,
+  internalError,
+  invalid,
+  type StatusError,
+  tooManyRequests,
+  unknownError,
+} from "../../api/status.ts";
 import type { RequestContext } from "../model/request.ts";
 import { checkDeleteOptions, type DeleteOptions, remove } from "../registry/delete.ts";
 import { mutableCopy } from "../registry/patch.ts";
@@ -32,11 +45,15 @@ function budgetsOf(registry: Registry, pod: core.Pod): policy.PodDisruptionBudge
 
 /** Terminal, pending and terminating pods can be evicted without checking a PodDisruptionBudget. */
 const canIgnoreBudget = (pod: core.Pod): boolean =>
-  ["Succeeded", "Failed", "Pending"].includes(pod.status?.phase ?? "") || pod.metadata.deletionTimestamp !== undefined;
+  ["Succeeded", "Failed", "Pending"].includes(pod.status?.phase ?? "") ||
+  pod.metadata.deletionTimestamp !== undefined;
 
 /** @param seconds the Retry-After value; without one, clients show the error to the user */
 function budgetViolationError(why: string, seconds: number): StatusError {
-  const error = tooManyRequests("Cannot evict pod as it would violate the pod's disruption budget.", seconds);
+  const error = tooManyRequests(
+    "Cannot evict pod as it would violate the pod's disruption budget.",
+    seconds,
+  );
   error.status.details = {
     causes: [{ reason: "DisruptionBudget", message: why }],
     ...(seconds ? { retryAfterSeconds: seconds } : {}),
@@ -44,14 +61,18 @@ function budgetViolationError(why: string, seconds: number): StatusError {
   return error;
 }
 
-/** Why a budget allows no disruption. Its counts are meaningless if its controller failed to sync. */
+/**
+ * Why a budget allows no disruption. Its counts are meaningless if its controller failed to sync.
+ */
 function denialReason(budget: policy.PodDisruptionBudget): string {
   const { currentHealthy = 0, desiredHealthy = 0 } = budget.status ?? {};
   const allowed = condition(budget, DISRUPTION_ALLOWED);
   const disallowed = allowed?.status === "False" && allowed.message ? allowed : undefined;
   const notAllowed = "does not allow evicting pods currently";
-  if (disallowed?.reason === SYNC_FAILED) return `${notAllowed} because it failed sync: ${disallowed.message}`;
-  if (currentHealthy <= desiredHealthy) return `needs ${desiredHealthy} healthy pods and has ${currentHealthy} currently`;
+  if (disallowed?.reason === SYNC_FAILED)
+    return `${notAllowed} because it failed sync: ${disallowed.message}`;
+  if (currentHealthy <= desiredHealthy)
+    return `needs ${desiredHealthy} healthy pods and has ${currentHealthy} currently`;
   return disallowed ? `${notAllowed} (${disallowed.reason}): ${disallowed.message}` : notAllowed;
 }
 
@@ -67,7 +88,10 @@ async function checkAndDecrement(
     const error = forbidden({ group: "policy", resource: resource.info.plural }, name, why);
     const message = `The disruption budget ${name} does not allow evicting pods currently: ${cause}`;
     if (registry.gates.has("EvictionBudgetCause"))
-      error.status.details = { ...error.status.details, causes: [{ reason: "DisruptionBudget", message }] };
+      error.status.details = {
+        ...error.status.details,
+        causes: [{ reason: "DisruptionBudget", message }],
+      };
     return error;
   };
   await update(
@@ -78,28 +102,41 @@ async function checkAndDecrement(
     name,
     (current) => {
       const pdb = current as policy.PodDisruptionBudget;
-      const { disruptionsAllowed = 0, ...status }: Partial<policy.PodDisruptionBudgetStatus> = pdb.status ?? {};
+      const { disruptionsAllowed = 0, ...status }: Partial<policy.PodDisruptionBudgetStatus> =
+        pdb.status ?? {};
       if ((status.observedGeneration ?? 0) < (pdb.metadata.generation ?? 0))
-        throw budgetViolationError(`The disruption budget ${name} is still being processed by the server.`, 10);
+        throw budgetViolationError(
+          `The disruption budget ${name} is still being processed by the server.`,
+          10,
+        );
       if (disruptionsAllowed < 0) throw invalidBudget("pdb disruptions allowed is negative");
       if (Object.keys(status.disruptedPods ?? {}).length > MAX_DISRUPTED)
         throw invalidBudget(
           "DisruptedPods map too big - too many evictions not confirmed by PDB controller",
           "too many pending evictions not confirmed by PDB controller",
         );
-      if (disruptionsAllowed === 0) throw budgetViolationError(`The disruption budget ${name} ${denialReason(pdb)}`, 0);
+      if (disruptionsAllowed === 0)
+        throw budgetViolationError(`The disruption budget ${name} ${denialReason(pdb)}`, 0);
       const next = mutableCopy(pdb);
       const disruptedPods = { ...status.disruptedPods, [podName]: timestamp(registry.now()) };
       next.status = { ...next.status!, disruptionsAllowed: disruptionsAllowed - 1, disruptedPods };
       if (disruptionsAllowed === 1)
-        next.status.conditions = withDisruptionAllowed(pdb, registry.now(), status.observedGeneration, disruptionAllowedState(0));
+        next.status.conditions = withDisruptionAllowed(
+          pdb,
+          registry.now(),
+          status.observedGeneration,
+          disruptionAllowedState(0),
+        );
       return next;
     },
     { subresource: "status" },
   );
 }
 
-/** Adds the DisruptionTarget condition for Job failure policies. Returns the delete options with the new resourceVersion. */
+/**
+ * Adds the DisruptionTarget condition for Job failure policies. Returns the delete options with the
+ * new resourceVersion.
+ */
 async function addDisruptionCondition(
   registry: Registry,
   resource: Resource,
@@ -120,16 +157,30 @@ async function addDisruptionCondition(
   const append = (current: core.Pod) => {
     checkPreconditions(resource.info, current, preconditions);
     const next = mutableCopy(current);
-    next.status = { ...next.status, conditions: withPodCondition(next.status?.conditions, disrupted) };
+    next.status = {
+      ...next.status,
+      conditions: withPodCondition(next.status?.conditions, disrupted),
+    };
     return next;
   };
-  const { entry } = await update(registry, resource, context, target.namespace, target.name, (c) => append(c as core.Pod), {
-    subresource: "status",
-    // As upstream, the condition has no field manager.
-    skipManagedFields: true,
-  });
+  const { entry } = await update(
+    registry,
+    resource,
+    context,
+    target.namespace,
+    target.name,
+    (c) => append(c as core.Pod),
+    {
+      subresource: "status",
+      // As upstream, the condition has no field manager.
+      skipManagedFields: true,
+    },
+  );
   if (preconditions?.resourceVersion === undefined) return options;
-  return { ...options, preconditions: { ...preconditions, resourceVersion: entry.object.metadata.resourceVersion } };
+  return {
+    ...options,
+    preconditions: { ...preconditions, resourceVersion: entry.object.metadata.resourceVersion },
+  };
 }
 
 export const eviction: Subresource<policy.Eviction> = {
@@ -137,35 +188,53 @@ export const eviction: Subresource<policy.Eviction> = {
   equivalentVersions: ["policy/v1beta1"],
   async create(registry, resource, context, target, object) {
     const { name } = object.metadata;
-    if (name && name !== target.name) throw badRequest("name in URL does not match name in Eviction object");
+    if (name && name !== target.name)
+      throw badRequest("name in URL does not match name in Eviction object");
     if (object.deleteOptions?.ignoreStoreReadErrorWithClusterBreakingPotential)
       throw invalid(info, target.name, [
         {
           reason: "FieldValueInvalid",
           field: "deleteOptions.ignoreStoreReadErrorWithClusterBreakingPotential",
-          message: "Invalid value: true: can not be set for pod eviction, try after removing the option",
+          message:
+            "Invalid value: true: can not be set for pod eviction, try after removing the option",
         },
       ]);
     const options: DeleteOptions = { ...object.deleteOptions };
     if (context.dryRun && options.dryRun?.length && options.dryRun.join(" ") !== "All")
-      throw unknownError(`Non-matching dry-run options in request and content: [All] and [${options.dryRun.join(" ")}]`);
+      throw unknownError(
+        `Non-matching dry-run options in request and content: [All] and [${options.dryRun.join(" ")}]`,
+      );
     const pod = (await get(resource, target.namespace, target.name)).object as core.Pod;
     checkDeleteOptions(options);
-    const evictionContext = { ...context, dryRun: context.dryRun || (options.dryRun?.length ?? 0) > 0 };
+    const evictionContext = {
+      ...context,
+      dryRun: context.dryRun || (options.dryRun?.length ?? 0) > 0,
+    };
     if (!canIgnoreBudget(pod)) {
       const budgets = budgetsOf(registry, pod);
       if (budgets.length > 1)
-        throw internalError("This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.");
+        throw internalError(
+          "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.",
+        );
       const [budget] = budgets;
       const { currentHealthy = 0, desiredHealthy = 0 } = budget?.status ?? {};
       const healthy = desiredHealthy > 0 && currentHealthy >= desiredHealthy;
-      const skipsBudget = !isReady(pod) && (budget?.spec?.unhealthyPodEvictionPolicy === "AlwaysAllow" || healthy);
-      if (budget && !skipsBudget) await checkAndDecrement(registry, evictionContext, budget, target.name);
+      const skipsBudget =
+        !isReady(pod) && (budget?.spec?.unhealthyPodEvictionPolicy === "AlwaysAllow" || healthy);
+      if (budget && !skipsBudget)
+        await checkAndDecrement(registry, evictionContext, budget, target.name);
     }
     const deleteOptions = evictionContext.dryRun
       ? options
       : await addDisruptionCondition(registry, resource, evictionContext, target, options);
-    const { entry } = await remove(registry, resource, evictionContext, target.namespace, target.name, deleteOptions);
+    const { entry } = await remove(
+      registry,
+      resource,
+      evictionContext,
+      target.namespace,
+      target.name,
+      deleteOptions,
+    );
     return successStatus(201, undefined, successMeta(entry, registry.gates));
   },
 };

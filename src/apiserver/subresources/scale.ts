@@ -45,10 +45,16 @@ function validateScale({ metadata, spec }: autoscaling.Scale, gates: FeatureGate
   validateObjectMeta({ namespaced: true, nameErrors: () => [] }, metadata, errors);
   errors.nonNegative("spec.replicas", spec?.replicas);
   if (errors.list.length > 0)
-    throw invalid({ group: "autoscaling", kind: "Scale" }, metadata.name ?? "", withEarlierWording("Scale", errors.list, gates));
+    throw invalid(
+      { group: "autoscaling", kind: "Scale" },
+      metadata.name ?? "",
+      withEarlierWording("Scale", errors.list, gates),
+    );
 }
 
-export function scaleSubresource(replicas: ReplicasAccessor): Required<Pick<Subresource<autoscaling.Scale>, "kind" | "read" | "write">> {
+export function scaleSubresource(
+  replicas: ReplicasAccessor,
+): Required<Pick<Subresource<autoscaling.Scale>, "kind" | "read" | "write">> {
   const scaleOf = (object: KubeObject): autoscaling.Scale => {
     const { name, namespace, uid, resourceVersion, creationTimestamp } = object.metadata;
     const { specReplicas: desired, statusReplicas: observed = 0, selector } = replicas.read(object);
@@ -67,18 +73,41 @@ export function scaleSubresource(replicas: ReplicasAccessor): Required<Pick<Subr
     async write(registry, resource, context, target, next, patchType) {
       const applyScale = async (current: KubeObject | undefined) => {
         const [object, old] = [mutableCopy(current!), scaleOf(current!)];
-        // Field management runs on the Scale. A Scale omits `replicas: 0`, so scaling to zero leaves the field without a manager.
-        const managed = { ...old, metadata: { ...old.metadata, managedFields: managersOfScale(object, replicas.path) } };
+        // Field management runs on the Scale. A Scale omits `replicas: 0`, so scaling to zero
+        // leaves the field without a manager.
+        const managed = {
+          ...old,
+          metadata: { ...old.metadata, managedFields: managersOfScale(object, replicas.path) },
+        };
         const sent = await next(patchType === "apply" ? managed : old);
         const entries =
           patchType === "apply"
             ? sent.metadata.managedFields
-            : managedFieldsOf({ info, gates: registry.gates, context }, managed, sent, "scale", timestamp(registry.now()));
+            : managedFieldsOf(
+                { info, gates: registry.gates, context },
+                managed,
+                sent,
+                "scale",
+                timestamp(registry.now()),
+              );
         object.metadata.managedFields = managersAfterScale(object, replicas.path, entries);
-        const attributes = { operation: "update", resource, subresource: "scale", bodyKind: info, old, context } as const;
+        const attributes = {
+          operation: "update",
+          resource,
+          subresource: "scale",
+          bodyKind: info,
+          old,
+          context,
+        } as const;
         const desired = await runAdmission(registry, { ...attributes, object: sent });
         if (!registry.gates.has("ScaleMetadataIgnored") && !resource.info.definition)
-          validateScale({ ...desired, metadata: { ...desired.metadata, name: target.name, namespace: target.namespace } }, registry.gates);
+          validateScale(
+            {
+              ...desired,
+              metadata: { ...desired.metadata, name: target.name, namespace: target.namespace },
+            },
+            registry.gates,
+          );
         const { resourceVersion } = desired.metadata;
         if (resourceVersion && resourceVersion !== object.metadata.resourceVersion)
           throw conflict(groupResourceOf(resource), target.name, OPTIMISTIC_LOCK_MESSAGE);
@@ -103,7 +132,8 @@ export function scaleSubresource(replicas: ReplicasAccessor): Required<Pick<Subr
 export const scale = scaleSubresource({
   path: ["spec", "replicas"],
   read({ kind, spec = {}, status }: Scalable) {
-    const selector = kind === "ReplicationController" ? { matchLabels: spec.selector } : spec.selector;
+    const selector =
+      kind === "ReplicationController" ? { matchLabels: spec.selector } : spec.selector;
     return {
       specReplicas: spec.replicas,
       statusReplicas: status?.replicas,

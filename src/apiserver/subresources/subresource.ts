@@ -5,7 +5,10 @@ import type { Entry } from "../storage/entry.ts";
 
 export const readWholeObject = (entry: Entry): Entry => entry;
 
-/** Builds a subresource's `prepare` function, which resets the new object to the old one except for the fields that `pickFields` returns. */
+/**
+ * Builds a subresource's `prepare` function, which resets the new object to the old one except for
+ * the fields that `pickFields` returns.
+ */
 export function updateOnly<T extends KubeObject>(
   pickFields: (next: T, old: T, gates: FeatureGates) => Partial<T>,
 ): (next: T, old: T, gates: FeatureGates) => void {

@@ -16,5 +16,8 @@ export function successStatus(code: number, details?: object, metadata: object =
 }
 
 /** The metadata of the Status that answers a deletion, an eviction or a binding. */
-export const successMeta = ({ object }: Entry, gates: FeatureGates): { resourceVersion?: string } =>
+export const successMeta = (
+  { object }: Entry,
+  gates: FeatureGates,
+): { resourceVersion?: string } =>
   gates.has("StatusResourceVersion") ? { resourceVersion: object.metadata.resourceVersion } : {};

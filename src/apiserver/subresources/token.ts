@@ -22,7 +22,8 @@ async function resolveBoundObject(
   const { kind = "", name = "", apiVersion = "" } = ref;
   const plural = Object.hasOwn(plurals, kind) ? plurals[kind] : undefined;
   const [version, group = ""] = apiVersion.split("/").reverse();
-  if (!plural || group) throw badRequest(`cannot bind token to object of type ${group}/${version}, Kind=${kind}`);
+  if (!plural || group)
+    throw badRequest(`cannot bind token to object of type ${group}/${version}, Kind=${kind}`);
   const resource = registry.resources.mustFind("", "v1", plural);
   const { object } = await get(resource, kind === "Node" ? undefined : namespace, name);
   const uid = object.metadata.uid ?? "";
@@ -34,13 +35,18 @@ async function resolveBoundObject(
     );
   const bound: BoundObject = { kind: kind as BoundObject["kind"], name, uid };
   if (kind !== "Pod") return bound;
-  const { spec } = object as unknown as { spec: { nodeName?: string; serviceAccountName?: string } };
+  const { spec } = object as unknown as {
+    spec: { nodeName?: string; serviceAccountName?: string };
+  };
   if (spec.serviceAccountName !== account.metadata.name)
     throw badRequest(
       `cannot bind token for serviceaccount ${JSON.stringify(account.metadata.name)} to pod running with different serviceaccount name.`,
     );
-  const node = spec.nodeName && registry.resources.mustFind("", "v1", "nodes").watchCache.get(spec.nodeName);
-  return node ? { ...bound, node: { name: spec.nodeName!, uid: node.object.metadata.uid ?? "" } } : bound;
+  const node =
+    spec.nodeName && registry.resources.mustFind("", "v1", "nodes").watchCache.get(spec.nodeName);
+  return node
+    ? { ...bound, node: { name: spec.nodeName!, uid: node.object.metadata.uid ?? "" } }
+    : bound;
 }
 
 export const token: Subresource<authn.TokenRequest> = {
@@ -52,12 +58,22 @@ export const token: Subresource<authn.TokenRequest> = {
     const { expirationSeconds, ...rest } = object.spec ?? {};
     const spec = { ...rest, expirationSeconds: expirationSeconds ?? 3600 };
     const { name = target.name, namespace = target.namespace } = object.metadata;
-    if (name !== target.name) throw badRequest(`the name of the object (${name}) does not match the name on the URL (${target.name})`);
+    if (name !== target.name)
+      throw badRequest(
+        `the name of the object (${name}) does not match the name on the URL (${target.name})`,
+      );
     if (namespace !== target.namespace)
-      throw badRequest("the namespace of the provided object does not match the namespace sent on the request");
-    if (account.metadata.uid === undefined) throw notFound({ resource: "serviceaccounts" }, target.name);
+      throw badRequest(
+        "the namespace of the provided object does not match the namespace sent on the request",
+      );
+    if (account.metadata.uid === undefined)
+      throw notFound({ resource: "serviceaccounts" }, target.name);
     const { uid } = object.metadata;
-    if (uid && uid !== account.metadata.uid && registry.gates.enabled("TokenRequestServiceAccountUIDValidation")) {
+    if (
+      uid &&
+      uid !== account.metadata.uid &&
+      registry.gates.enabled("TokenRequestServiceAccountUIDValidation")
+    ) {
       const why = `the UID in the token request (${uid}) does not match the UID of the service account (${account.metadata.uid})`;
       throw conflict({ group: info.group, resource: info.kind }, name, why);
     }
@@ -71,10 +87,14 @@ export const token: Subresource<authn.TokenRequest> = {
       ]);
     const { maxSeconds } = tokens;
     if (spec.expirationSeconds > maxSeconds) {
-      context.warn?.(`requested expiration of ${spec.expirationSeconds} seconds shortened to ${maxSeconds} seconds`);
+      context.warn?.(
+        `requested expiration of ${spec.expirationSeconds} seconds shortened to ${maxSeconds} seconds`,
+      );
       spec.expirationSeconds = maxSeconds;
     }
-    const bound = spec.boundObjectRef && (await resolveBoundObject(registry, target.namespace, account, spec.boundObjectRef));
+    const bound =
+      spec.boundObjectRef &&
+      (await resolveBoundObject(registry, target.namespace, account, spec.boundObjectRef));
     const owner = { namespace: target.namespace!, name: target.name, uid: account.metadata.uid };
     const { id, ...status } = await tokens.create(owner, spec, bound);
     context.audit?.annotate("authentication.kubernetes.io/issued-credential-id", id);

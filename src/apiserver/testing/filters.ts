@@ -10,13 +10,23 @@ type Handler = (c: ApiContext) => Response | Promise<Response>;
 
 const connect = { handles: ({ subresource }: { subresource?: string }) => subresource === "log" };
 
-/** A chain in which the filters follow request parsing, and the user is "alice" unless they decide otherwise. */
-export function chainOf(filters: readonly Filter[], handler: Handler = () => textReply(200, "ok")): (request: Incoming) => Promise<Reply> {
+/**
+ * A chain in which the filters follow request parsing, and the user is "alice" unless they decide
+ * otherwise.
+ */
+export function chainOf(
+  filters: readonly Filter[],
+  handler: Handler = () => textReply(200, "ok"),
+): (request: Incoming) => Promise<Reply> {
   const app = createRouter(connect);
-  app.use(withPanicRecovery, withRequestInfo(connect, { isLongRunning: () => false }), (c, next) => {
-    c.set("user", { name: "alice", groups: ["system:authenticated"] });
-    return next();
-  });
+  app.use(
+    withPanicRecovery,
+    withRequestInfo(connect, { isLongRunning: () => false }),
+    (c, next) => {
+      c.set("user", { name: "alice", groups: ["system:authenticated"] });
+      return next();
+    },
+  );
   for (const filter of filters) app.use(filter);
   app.all("*", handler);
   return (request) => dispatch(app, request, "response") as Promise<Reply>;

@@ -40,41 +40,72 @@ export async function send(
   const response = await fetch(s.server + path, {
     method,
     headers: { "content-type": type, ...headers },
-    body: (typeof body === "object" && !(body instanceof Uint8Array) ? stringifyJson(body) : body) as BodyInit,
+    body: (typeof body === "object" && !(body instanceof Uint8Array)
+      ? stringifyJson(body)
+      : body) as BodyInit,
     tls: { ca: s.ca, ...(!anonymous && { cert: s.admin.cert, key: s.admin.key }) },
   });
-  return { code: response.status, text: await response.text(), warnings: response.headers.get("warning") ?? "" };
+  return {
+    code: response.status,
+    text: await response.text(),
+    warnings: response.headers.get("warning") ?? "",
+  };
 }
 
 export const WIDGETS = "/apis/example.com/v1/namespaces/default/widgets";
 
-export const widget = (name: string, spec: object): object => ({ apiVersion: "example.com/v1", kind: "Widget", metadata: { name }, spec });
+export const widget = (name: string, spec: object): object => ({
+  apiVersion: "example.com/v1",
+  kind: "Widget",
+  metadata: { name },
+  spec,
+});
 
 const string = { type: "string" };
 const listOf = (items: object, more?: object) => ({ type: "array", items, ...more });
 const named = { type: "object", required: ["name"], properties: { name: string, value: string } };
 
-/** Creates the Widget CRD, whose spec covers the main schema features: list types, maps, defaults, CEL rules and formats. */
+/**
+ * Creates the Widget CRD, whose spec covers the main schema features: list types, maps, defaults,
+ * CEL rules and formats.
+ */
 export async function defineWidgets(s: Pick<TestApiServer, "call">): Promise<void> {
   const properties = {
     any: { "x-kubernetes-preserve-unknown-fields": true },
     numbers: listOf({ type: "integer" }),
     set: listOf(string, { "x-kubernetes-list-type": "set" }),
-    keyed: listOf(named, { "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"] }),
+    keyed: listOf(named, {
+      "x-kubernetes-list-type": "map",
+      "x-kubernetes-list-map-keys": ["name"],
+    }),
     map: { type: "object", additionalProperties: string },
-    defaulted: listOf({ type: "object", properties: { text: { ...string, default: "x".repeat(10_000) } } }),
-    ruled: { ...string, "x-kubernetes-validations": [{ rule: "self != 'no'", message: "not that" }] },
+    defaulted: listOf({
+      type: "object",
+      properties: { text: { ...string, default: "x".repeat(10_000) } },
+    }),
+    ruled: {
+      ...string,
+      "x-kubernetes-validations": [{ rule: "self != 'no'", message: "not that" }],
+    },
     ...Object.fromEntries(
-      ["duration", "email", "uri", "hostname", "byte", "datetime", "cidr"].map((format) => [format, { ...string, format }]),
+      ["duration", "email", "uri", "hostname", "byte", "datetime", "cidr"].map((format) => [
+        format,
+        { ...string, format },
+      ]),
     ),
   };
-  const schema = { openAPIV3Schema: { type: "object", properties: { spec: { type: "object", properties } } } };
+  const schema = {
+    openAPIV3Schema: { type: "object", properties: { spec: { type: "object", properties } } },
+  };
   const spec = {
     group: "example.com",
     scope: "Namespaced",
     names: { kind: "Widget", plural: "widgets" },
     versions: [{ name: "v1", served: true, storage: true, schema }],
   };
-  await s.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", { metadata: { name: "widgets.example.com" }, spec });
+  await s.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
+    metadata: { name: "widgets.example.com" },
+    spec,
+  });
   await until("widgets to be served", async () => (await s.call("GET", WIDGETS)).code === 200);
 }

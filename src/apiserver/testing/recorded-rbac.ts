@@ -1,9 +1,15 @@
 // The requests for which auth/testdata/upstream-rbac.txt records upstream's decisions.
 import type { UserInfo } from "../model/request.ts";
 
-export const recordedVerbs = "get list watch create update patch delete deletecollection impersonate bind escalate approve".split(" ");
+export const recordedVerbs =
+  "get list watch create update patch delete deletecollection impersonate bind escalate approve".split(
+    " ",
+  );
 
-/** Each of these users is bound to the role of the same name in the namespace "default". Each role includes the one before it. */
+/**
+ * Each of these users is bound to the role of the same name in the namespace "default". Each role
+ * includes the one before it.
+ */
 export const boundUsers = ["view", "edit", "admin", "cluster-admin"];
 
 export function recordedUser(name: string): UserInfo {
@@ -19,7 +25,13 @@ export function recordedUser(name: string): UserInfo {
 }
 
 /** @param what such as "deployments.apps/scale" */
-export function parseResourceName(what: string): { resource: string; group: string; subresource?: string } {
-  const [, resource = "", group = "", subresource] = /^([^./]+)(?:\.([^/]+))?(?:\/(.+))?$/.exec(what)!;
+export function parseResourceName(what: string): {
+  resource: string;
+  group: string;
+  subresource?: string;
+} {
+  const [, resource = "", group = "", subresource] = /^([^./]+)(?:\.([^/]+))?(?:\/(.+))?$/.exec(
+    what,
+  )!;
   return { resource, group, ...(subresource && { subresource }) };
 }

@@ -19,15 +19,21 @@ export function parseResourceMetrics(text: string, now: number): MetricsBatch {
     const [, family = "", labelText = "", value = "", time] = LINE.exec(row) ?? [];
     const field = fields[family];
     if (!field) continue;
-    const labels = Object.fromEntries([...labelText.matchAll(LABELS)].map(([, name, text]) => [name, text]));
-    const key = family.startsWith("node_") ? "" : `${labels.namespace}/${labels.pod}/${labels.container}`;
+    const labels = Object.fromEntries(
+      [...labelText.matchAll(LABELS)].map(([, name, text]) => [name, text]),
+    );
+    const key = family.startsWith("node_")
+      ? ""
+      : `${labels.namespace}/${labels.pod}/${labels.container}`;
     const point = found.get(key) ?? {};
     found.set(key, point);
     point[field] = field === "start" ? Number(value) * 1000 : Number(value);
     // The CPU sample's timestamp determines the rate. Memory may have been sampled later.
     if (field === "cpu") point.time = time === undefined ? now : Number(time);
   }
-  return new Map([...found].filter((entry): entry is [string, MetricsPoint] => isComplete(entry[1])));
+  return new Map(
+    [...found].filter((entry): entry is [string, MetricsPoint] => isComplete(entry[1])),
+  );
 }
 
 const isComplete = ({ time, cpu, memory }: Partial<MetricsPoint>): boolean =>

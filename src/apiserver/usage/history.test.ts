@@ -12,13 +12,22 @@ const point = (age: number, cpu: number, more: Partial<MetricsPoint> = {}): Metr
   ...more,
 });
 const after = (...looks: Record<string, MetricsPoint>[]): ScrapeHistory =>
-  looks.reduce<ScrapeHistory>((known, points) => addScrape(known, new Map(Object.entries(points))), new Map());
-const cpuOf = (history: ScrapeHistory, pod = "ns/p", container = "c") => podUsages(history).get(pod)?.get(container)?.cpu;
+  looks.reduce<ScrapeHistory>(
+    (known, points) => addScrape(known, new Map(Object.entries(points))),
+    new Map(),
+  );
+const cpuOf = (history: ScrapeHistory, pod = "ns/p", container = "c") =>
+  podUsages(history).get(pod)?.get(container)?.cpu;
 
 describe("usage", () => {
   test("is the CPU rate between the last two samples", () => {
     const history = after({ "ns/p/c": point(1000, 5) }, { "ns/p/c": point(1015, 8) });
-    expect(podUsages(history).get("ns/p")!.get("c")).toEqual({ time: AT + 1015 * SECOND, window: 15 * SECOND, cpu: 0.2, memory: 7 });
+    expect(podUsages(history).get("ns/p")!.get("c")).toEqual({
+      time: AT + 1015 * SECOND,
+      window: 15 * SECOND,
+      cpu: 0.2,
+      memory: 7,
+    });
   });
 
   test("of a new container is reported once it is ten seconds old, measured from its start", () => {
@@ -29,7 +38,9 @@ describe("usage", () => {
 
   test("does not count back over a restart", () => {
     const restarted = point(1015, 1, { start: AT + 1000 * SECOND });
-    expect(cpuOf(after({ "ns/p/c": point(1000, 500) }, { "ns/p/c": restarted }))).toBeCloseTo(1 / 15);
+    expect(cpuOf(after({ "ns/p/c": point(1000, 500) }, { "ns/p/c": restarted }))).toBeCloseTo(
+      1 / 15,
+    );
   });
 
   test("is unchanged while the runtime repeats a sample", () => {
@@ -39,7 +50,11 @@ describe("usage", () => {
 
   test("of a pod is reported when all of its containers have one", () => {
     const old = { "ns/p/c": point(1000, 5), "ns/q/c": point(1000, 5) };
-    const later = { "ns/p/c": point(1010, 6), "ns/q/c": point(1010, 6), "ns/p/late": point(1010, 1, { start: AT + 1005 * SECOND }) };
+    const later = {
+      "ns/p/c": point(1010, 6),
+      "ns/q/c": point(1010, 6),
+      "ns/p/late": point(1010, 1, { start: AT + 1005 * SECOND }),
+    };
     expect([...podUsages(after(old, later)).keys()]).toEqual(["ns/q"]);
   });
 

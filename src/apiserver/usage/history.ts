@@ -21,7 +21,10 @@ export interface Usage {
   readonly memory: number;
 }
 
-/** The samples from one scrape of a node. The key is "" for the node itself, and "NAMESPACE/POD/CONTAINER" for a container. */
+/**
+ * The samples from one scrape of a node. The key is "" for the node itself, and
+ * "NAMESPACE/POD/CONTAINER" for a container.
+ */
 export type MetricsBatch = ReadonlyMap<string, MetricsPoint>;
 
 interface SamplePair {
@@ -34,29 +37,44 @@ export type ScrapeHistory = ReadonlyMap<string, SamplePair>;
 const MIN_CONTAINER_AGE = 10_000;
 /** Up to this age, a container's start serves as the previous sample. */
 const FRESH_CONTAINER_AGE = 60_000;
-/** The minimum milliseconds between the two samples of a CPU rate. A shorter window would be mostly noise. */
+/**
+ * The minimum milliseconds between the two samples of a CPU rate. A shorter window would be mostly
+ * noise.
+ */
 const MIN_WINDOW = 500;
 
 /** Adds a scrape to a node's history. */
-export function addScrape(previous: ScrapeHistory | undefined, points: MetricsBatch): ScrapeHistory {
+export function addScrape(
+  previous: ScrapeHistory | undefined,
+  points: MetricsBatch,
+): ScrapeHistory {
   const next = new Map<string, SamplePair>();
-  for (const [key, last] of points) next.set(key, { last, before: windowStart(previous?.get(key), last) });
+  for (const [key, last] of points)
+    next.set(key, { last, before: windowStart(previous?.get(key), last) });
   return next;
 }
 
-function windowStart(previous: SamplePair | undefined, last: MetricsPoint): MetricsPoint | undefined {
+function windowStart(
+  previous: SamplePair | undefined,
+  last: MetricsPoint,
+): MetricsPoint | undefined {
   const { start } = last;
   if (start !== undefined && last.time - start < MIN_CONTAINER_AGE) return undefined;
-  // Use the previous sample only if the container has not restarted, because a restart resets its CPU counter.
+  // Use the previous sample only if the container has not restarted, because a restart resets its
+  // CPU counter.
   if (previous && previous.last.start === start && previous.last.cpu <= last.cpu) {
     // Some runtimes update their counters less often than they are scraped.
     const before = last.time - previous.last.time >= MIN_WINDOW ? previous.last : previous.before;
     if (before) return before;
   }
-  return start !== undefined && last.time - start <= FRESH_CONTAINER_AGE ? { ...last, time: start, cpu: 0 } : undefined;
+  return start !== undefined && last.time - start <= FRESH_CONTAINER_AGE
+    ? { ...last, time: start, cpu: 0 }
+    : undefined;
 }
 
-/** Milliseconds after a scrape until the next new container is old enough to report, or Infinity. */
+/**
+ * Milliseconds after a scrape until the next new container is old enough to report, or Infinity.
+ */
 export function timeUntilUsable(history: ScrapeHistory): number {
   let soonest = Number.POSITIVE_INFINITY;
   for (const { last } of history.values()) {
@@ -69,10 +87,18 @@ export function timeUntilUsable(history: ScrapeHistory): number {
 export function usageOf({ last, before }: SamplePair): Usage | undefined {
   if (!before) return undefined;
   const window = last.time - before.time;
-  return { time: last.time, window, cpu: (last.cpu - before.cpu) / (window / 1000), memory: last.memory };
+  return {
+    time: last.time,
+    window,
+    cpu: (last.cpu - before.cpu) / (window / 1000),
+    memory: last.memory,
+  };
 }
 
-/** The usage of each pod's containers, by "NAMESPACE/POD". A pod is omitted until all its containers have a usage. */
+/**
+ * The usage of each pod's containers, by "NAMESPACE/POD". A pod is omitted until all its containers
+ * have a usage.
+ */
 export function podUsages(history: ScrapeHistory): Map<string, Map<string, Usage>> {
   const pods = new Map<string, Map<string, Usage>>();
   const incomplete = new Set<string>();

@@ -1,4 +1,5 @@
-// The built-in metrics.k8s.io API, which scrapes kubelets. An APIService for this group, such as metrics-server's, replaces it.
+// The built-in metrics.k8s.io API, which scrapes kubelets. An APIService for this group, such as
+// metrics-server's, replaces it.
 import { formatDuration, formatTime } from "../../api/codec/time.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as metrics from "../../api/gen/metrics/v1.ts";
@@ -27,17 +28,26 @@ const log = logger("kube-apiserver");
 const apiVersions = ["metrics.k8s.io/v1", "metrics.k8s.io/v1beta1"] as const;
 type ApiVersion = (typeof apiVersions)[number];
 type InAnyVersion<T> = Omit<T, "apiVersion"> & { apiVersion: ApiVersion };
-/** The timeout for scraping one kubelet, in milliseconds. A list of all nodes waits for the slowest kubelet. */
+/**
+ * The timeout for scraping one kubelet, in milliseconds. A list of all nodes waits for the slowest
+ * kubelet.
+ */
 const SCRAPE_TIMEOUT = 5000;
 /** The resourceVersion that reads from the cache, which is recent enough for averages. */
 const CACHED = "0";
 
 /** Reads the counters of a node's kubelet. */
-function kubeletMetricsReader(resources: Resources, tls: TlsClientOptions): (node: string) => Promise<MetricsBatch | undefined> {
-  const client = import("../kubelet/client.ts").then(({ KubeletClient }) => new KubeletClient({ tls, tunnels: resources.tunnels }));
+function kubeletMetricsReader(
+  resources: Resources,
+  tls: TlsClientOptions,
+): (node: string) => Promise<MetricsBatch | undefined> {
+  const client = import("../kubelet/client.ts").then(
+    ({ KubeletClient }) => new KubeletClient({ tls, tunnels: resources.tunnels }),
+  );
   return async (name) => {
     try {
-      const node = (await get(resources.mustFind("", "v1", "nodes"), undefined, name, CACHED)).object as core.Node;
+      const node = (await get(resources.mustFind("", "v1", "nodes"), undefined, name, CACHED))
+        .object as core.Node;
       const location = { origin: kubeletOrigin(node), node: name, path: "/metrics/resource" };
       const response = await (await client).get(location, AbortSignal.timeout(SCRAPE_TIMEOUT));
       return parseResourceMetrics(await response.text(), Date.now());
@@ -68,11 +78,18 @@ const timeWindowOf = ({ time, window }: Usage) => ({
 
 /** Only the metadata fields are selectable. */
 function checkFields({ fieldSelector = "" }: ListOptions): void {
-  for (const { field } of fieldSelector === "" ? [] : parseSelector(parseFieldSelector, fieldSelector).requirements)
-    if (field !== "metadata.name" && field !== "metadata.namespace") throw unknownFieldSelectorError(field);
+  for (const { field } of fieldSelector === ""
+    ? []
+    : parseSelector(parseFieldSelector, fieldSelector).requirements)
+    if (field !== "metadata.name" && field !== "metadata.namespace")
+      throw unknownFieldSelectorError(field);
 }
 
-export function metricsApiResources(resources: Resources, tls: TlsClientOptions, now: () => number): VirtualResource[] {
+export function metricsApiResources(
+  resources: Resources,
+  tls: TlsClientOptions,
+  now: () => number,
+): VirtualResource[] {
   let instance: Scraper | undefined;
   const scraper = () => {
     instance ??= new Scraper(kubeletMetricsReader(resources, tls));
@@ -81,17 +98,30 @@ export function metricsApiResources(resources: Resources, tls: TlsClientOptions,
   const listEntries = async (plural: string, options: ListOptions, namespace?: string) => {
     checkFields(options);
     const { labelSelector, fieldSelector } = options;
-    return (await list(resources.mustFind("", "v1", plural), namespace, { labelSelector, fieldSelector, resourceVersion: CACHED })).entries;
+    return (
+      await list(resources.mustFind("", "v1", plural), namespace, {
+        labelSelector,
+        fieldSelector,
+        resourceVersion: CACHED,
+      })
+    ).entries;
   };
 
   const isSimulated = (name: string): boolean => {
-    const node = resources.mustFind("", "v1", "nodes").watchCache.get(name)?.object as core.Node | undefined;
+    const node = resources.mustFind("", "v1", "nodes").watchCache.get(name)?.object as
+      | core.Node
+      | undefined;
     return node !== undefined && lacksKubelet(node);
   };
   const simulatedUsage = async (nodes: readonly string[]) =>
-    nodes.some(isSimulated) ? new (await import("../simulated/usage.ts")).SimulatedUsage(resources, now()) : undefined;
+    nodes.some(isSimulated)
+      ? new (await import("../simulated/usage.ts")).SimulatedUsage(resources, now())
+      : undefined;
 
-  const nodeMetricsOf = async (entries: readonly Entry[], apiVersion: ApiVersion): Promise<Entry[]> => {
+  const nodeMetricsOf = async (
+    entries: readonly Entry[],
+    apiVersion: ApiVersion,
+  ): Promise<Entry[]> => {
     const simulated = await simulatedUsage(entries.map(({ key }) => key));
     const found = await Promise.all(
       entries.map(async ({ key, object }) => {
@@ -111,16 +141,27 @@ export function metricsApiResources(resources: Resources, tls: TlsClientOptions,
     return found.flat();
   };
 
-  const podMetricsOf = async (entries: readonly Entry[], apiVersion: ApiVersion): Promise<Entry[]> => {
+  const podMetricsOf = async (
+    entries: readonly Entry[],
+    apiVersion: ApiVersion,
+  ): Promise<Entry[]> => {
     const nodeOf = (e: Entry) => (e.object as core.Pod).spec.nodeName;
-    const nodes = [...new Set(entries.map(nodeOf))].filter((name) => name !== undefined && name !== "") as string[];
+    const nodes = [...new Set(entries.map(nodeOf))].filter(
+      (name) => name !== undefined && name !== "",
+    ) as string[];
     const simulated = await simulatedUsage(nodes);
     const real = nodes.filter((name) => !isSimulated(name));
     const usageByNode = new Map(
-      await Promise.all(real.map(async (n) => [n, podUsages((await scraper().historyOf(n)) ?? new Map())] as const)),
+      await Promise.all(
+        real.map(async (n) => [n, podUsages((await scraper().historyOf(n)) ?? new Map())] as const),
+      ),
     );
     return entries.flatMap((entry) => {
-      const containers = [...(usageByNode.get(nodeOf(entry) ?? "")?.get(entry.key) ?? simulated?.podUsage(entry.object as core.Pod) ?? [])];
+      const containers = [
+        ...(usageByNode.get(nodeOf(entry) ?? "")?.get(entry.key) ??
+          simulated?.podUsage(entry.object as core.Pod) ??
+          []),
+      ];
       if (containers.length === 0) return [];
       const earliest = containers.map(([, u]) => u).reduce((a, b) => (b.time < a.time ? b : a));
       const pod: InAnyVersion<metrics.PodMetrics> = {
@@ -146,10 +187,20 @@ export function metricsApiResources(resources: Resources, tls: TlsClientOptions,
       resourceVersion: "",
     }),
     async get({ namespace, name: objectName }: Target & { name: string }) {
-      const [found] = await metricsOf([await get(resources.mustFind("", "v1", plural), namespace, objectName, CACHED)], apiVersion);
-      if (!found) throw notFound({ group: "metrics.k8s.io", resource: name.toLowerCase() }, objectKey(namespace, objectName));
+      const [found] = await metricsOf(
+        [await get(resources.mustFind("", "v1", plural), namespace, objectName, CACHED)],
+        apiVersion,
+      );
+      if (!found)
+        throw notFound(
+          { group: "metrics.k8s.io", resource: name.toLowerCase() },
+          objectKey(namespace, objectName),
+        );
       return found;
     },
   });
-  return apiVersions.flatMap((v) => [resource(v, "NodeMetrics", "nodes", nodeMetricsOf), resource(v, "PodMetrics", "pods", podMetricsOf)]);
+  return apiVersions.flatMap((v) => [
+    resource(v, "NodeMetrics", "nodes", nodeMetricsOf),
+    resource(v, "PodMetrics", "pods", podMetricsOf),
+  ]);
 }

@@ -20,13 +20,25 @@ test("usage and latency are sampled, even if nodes report no metrics", async () 
       return { items: [node("a", "1", "500m"), node("b", "2", "1"), node("c", "2", "1")] };
     },
   } as unknown as ApiTransport;
-  const recorder = new StatsRecorder({ store, api, nodes: () => 3, pods: () => 3, requests: () => requests });
+  const recorder = new StatsRecorder({
+    store,
+    api,
+    nodes: () => 3,
+    pods: () => 3,
+    requests: () => requests,
+  });
   requests = { count: 10, seconds: 0.1 };
   await recorder.sample();
   isSilent = true;
   await recorder.sample();
   const [first, second] = recorder.samples;
-  expect(first).toMatchObject({ cpu: 1.5, memory: 2048, pods: 3, requestLatency: 10, storeLatency: expect.any(Number) });
+  expect(first).toMatchObject({
+    cpu: 1.5,
+    memory: 2048,
+    pods: 3,
+    requestLatency: 10,
+    storeLatency: expect.any(Number),
+  });
   expect(first!.requests).toBeGreaterThan(0);
   expect(second).toMatchObject({ pods: 3, requests: 0, requestLatency: 0 });
   expect(second).not.toHaveProperty("cpu");

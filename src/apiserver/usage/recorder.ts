@@ -11,7 +11,10 @@ import { logger } from "../../platform/log.ts";
 export interface Sample {
   /** Milliseconds since the epoch. */
   time: number;
-  /** The total CPU usage in cores, and memory usage in bytes, of all machines. Absent if node metrics are unavailable. */
+  /**
+   * The total CPU usage in cores, and memory usage in bytes, of all machines. Absent if node
+   * metrics are unavailable.
+   */
   cpu?: number;
   memory?: number;
   pods: number;
@@ -99,11 +102,17 @@ export class StatsRecorder {
         api.list<NodeMetrics>({ group: "metrics.k8s.io", version: "v1beta1", resource: "nodes" }),
         api.list<Node>({ group: "", version: "v1", resource: "nodes" }, { resourceVersion: "0" }),
       ]);
-      const used = new Map(metrics.items.map(({ metadata, usage }) => [metadata.name, usageOf(usage)]));
+      const used = new Map(
+        metrics.items.map(({ metadata, usage }) => [metadata.name, usageOf(usage)]),
+      );
       const machines = machinesOf(all.items, ({ metadata }) => used.get(metadata.name));
       return machines.length === 0 ? {} : totalOf(machines.map((machine) => machine.used));
     } catch (error) {
-      logger("kube-apiserver").info("Failed to list node metrics", { err: (error as Error).message }, 1);
+      logger("kube-apiserver").info(
+        "Failed to list node metrics",
+        { err: (error as Error).message },
+        1,
+      );
       return {};
     }
   }

@@ -9,7 +9,9 @@ function nodeWith({ started = -3_600_000, answers = true } = {}) {
   const scrapes: number[] = [];
   const read = async () => {
     scrapes.push(now);
-    return answers ? new Map([["ns/p/c", { start, time: now, cpu: (now - start) / 2000, memory: 1 }]]) : undefined;
+    return answers
+      ? new Map([["ns/p/c", { start, time: now, cpu: (now - start) / 2000, memory: 1 }]])
+      : undefined;
   };
   const pass = async (milliseconds: number) => {
     now += milliseconds;

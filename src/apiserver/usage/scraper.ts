@@ -26,8 +26,14 @@ export class Scraper {
   readonly #nodes = new Map<string, CachedScrape>();
   readonly #running = new Map<string, Promise<ScrapeHistory | undefined>>();
 
-  /** @param read scrapes a node's current counters; resolves with undefined if the kubelet does not respond */
-  constructor(read: (node: string) => Promise<MetricsBatch | undefined>, clock: Clock = { now: Date.now, delay: sleep }) {
+  /**
+   * @param read scrapes a node's current counters; resolves with undefined if the kubelet does not
+   *   respond
+   */
+  constructor(
+    read: (node: string) => Promise<MetricsBatch | undefined>,
+    clock: Clock = { now: Date.now, delay: sleep },
+  ) {
     this.#read = read;
     this.#clock = clock;
   }
@@ -68,7 +74,10 @@ export class Scraper {
     }
   }
 
-  async #scrape(name: string, known: ScrapeHistory | undefined): Promise<ScrapeHistory | undefined> {
+  async #scrape(
+    name: string,
+    known: ScrapeHistory | undefined,
+  ): Promise<ScrapeHistory | undefined> {
     const points = await this.#read(name);
     return points && addScrape(known, points);
   }

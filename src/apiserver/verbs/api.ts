@@ -24,13 +24,22 @@ import type { AuditContext } from "../model/audit.ts";
 import type { Attributes, Decision, RequestContext } from "../model/request.ts";
 import { runAdmission } from "../registry/admit.ts";
 import type { Body, RequestScope } from "../registry/body.ts";
-import { type DeleteOptions, type DeleteResult, remove, removeCollection } from "../registry/delete.ts";
+import {
+  type DeleteOptions,
+  type DeleteResult,
+  remove,
+  removeCollection,
+} from "../registry/delete.ts";
 import { get, type ListResult, list, unreadableWarning } from "../registry/read.ts";
 import type { Registry, Resource, Subresource } from "../registry/registry.ts";
 import { parseShard, type Shard } from "../registry/shards.ts";
 import { checkNamespace, failedPrecondition, nameMismatch } from "../registry/steps.ts";
 import { decode, patch } from "../registry/tasks.ts";
-import { invalidUnsafeDeleteError, isUnsafeDelete, removeUnreadable } from "../registry/unsafe-delete.ts";
+import {
+  invalidUnsafeDeleteError,
+  isUnsafeDelete,
+  removeUnreadable,
+} from "../registry/unsafe-delete.ts";
 import { type Watcher, watch } from "../registry/watch.ts";
 import { create, update } from "../registry/write.ts";
 import type { Entry } from "../storage/entry.ts";
@@ -55,13 +64,19 @@ export interface ApiOptions {
 
 type NamedTarget = Target & { name: string };
 
-/** A body, or a function that reads it: the body of a request that is not authorized is never parsed. */
+/**
+ * A body, or a function that reads it: the body of a request that is not authorized is never
+ * parsed.
+ */
 type LazyBody<T> = T | (() => Promise<T>);
 
 type AuthorizationTarget = Target & { fieldSelector?: readonly FieldRequirement[] };
 
 /** Subresources that any kind can have. */
-const commonSubresources: Readonly<Record<string, Subresource>> = { status: { read: readWholeObject }, scale };
+const commonSubresources: Readonly<Record<string, Subresource>> = {
+  status: { read: readWholeObject },
+  scale,
+};
 
 /** The result of a write. */
 export interface WriteResult {
@@ -79,7 +94,9 @@ export class Api {
     this.registry = options.registry;
     this.#authorizer = options.authorizer;
     this.whenServed = options.whenServed;
-    const virtual = options.virtual.filter(({ info }) => !this.registry.resources.disabled.has(info));
+    const virtual = options.virtual.filter(
+      ({ info }) => !this.registry.resources.disabled.has(info),
+    );
     this.#virtual = Map.groupBy(virtual, ({ info }) => info.plural);
   }
 
@@ -88,18 +105,36 @@ export class Api {
    * Returns a promise, which the caller must await, if a webhook has to be asked.
    * @param authorizedTarget the narrower target to authorize, such as one name out of a list
    */
-  authorize(context: RequestContext, verb: string, target: Target, authorizedTarget: AuthorizationTarget = target): Promise<void> | void {
-    const resource = isNamespaceRequest(authorizedTarget) ? { ...authorizedTarget, namespace: authorizedTarget.name! } : authorizedTarget;
+  authorize(
+    context: RequestContext,
+    verb: string,
+    target: Target,
+    authorizedTarget: AuthorizationTarget = target,
+  ): Promise<void> | void {
+    const resource = isNamespaceRequest(authorizedTarget)
+      ? { ...authorizedTarget, namespace: authorizedTarget.name! }
+      : authorizedTarget;
     const inScope = () => {
       const info = this.kind(target);
       if (info) checkScope(info, verb, target);
     };
-    const wait = this.authorizeAttributes({ user: context.user, verb, resource, path: "" }, context.audit);
+    const wait = this.authorizeAttributes(
+      { user: context.user, verb, resource, path: "" },
+      context.audit,
+    );
     return wait ? wait.then(inScope) : inScope();
   }
 
-  /** Like `authorize`, but retries a node's denial after the cache has caught up: another API server may have just bound a pod to it. */
-  #authorizeWithRetry(context: RequestContext, verb: string, target: Target, authorizedTarget?: AuthorizationTarget): Promise<void> | void {
+  /**
+   * Like `authorize`, but retries a node's denial after the cache has caught up: another API server
+   * may have just bound a pod to it.
+   */
+  #authorizeWithRetry(
+    context: RequestContext,
+    verb: string,
+    target: Target,
+    authorizedTarget?: AuthorizationTarget,
+  ): Promise<void> | void {
     const retryWhenFresh = async (error: unknown) => {
       if (nodeNameOfUser(context.user) === undefined || !isForbidden(error)) throw error;
       await this.registry.resources.mustFind("", "v1", "pods").storage.waitUntilFresh();
@@ -113,7 +148,10 @@ export class Api {
     }
   }
 
-  /** Throws 403 unless the attributes are allowed. Returns a promise, which the caller must await, if a webhook has to be asked. */
+  /**
+   * Throws 403 unless the attributes are allowed. Returns a promise, which the caller must await,
+   * if a webhook has to be asked.
+   */
   authorizeAttributes(attributes: Attributes, audit?: AuditContext): Promise<void> | void {
     const enforce = ({ allowed, reason, error }: Decision) => {
       audit?.logDecision(allowed, error ? "internal error" : reason);
@@ -140,7 +178,10 @@ export class Api {
   /** Whether the target, and its subresource if it names one, is served. */
   serves(target: Target): boolean {
     const info = this.kind(target);
-    return info !== undefined && (target.subresource === undefined || info.subresources.includes(target.subresource));
+    return (
+      info !== undefined &&
+      (target.subresource === undefined || info.subresources.includes(target.subresource))
+    );
   }
 
   /** The kind that a target names, stored or virtual; undefined if there is none. */
@@ -149,23 +190,32 @@ export class Api {
   }
 
   virtual(target: Target): VirtualResource | undefined {
-    return this.#virtual.get(target.resource)?.find(({ info }) => info.group === target.group && info.version === target.version);
+    return this.#virtual
+      .get(target.resource)
+      ?.find(({ info }) => info.group === target.group && info.version === target.version);
   }
 
   /** The subresource of a target. Throws 404 where the resource has none of that name. */
   subresource(resource: Resource, name: string): Subresource {
     const { info, strategy } = resource;
-    const found = info.subresources.includes(name) ? (strategy.subresources?.[name] ?? commonSubresources[name]) : undefined;
+    const found = info.subresources.includes(name)
+      ? (strategy.subresources?.[name] ?? commonSubresources[name])
+      : undefined;
     if (!found) throw unknownPath();
     return found;
   }
 
-  /** Returns the kind of the request and response bodies for a target, such as Scale for deployments/scale. */
+  /**
+   * Returns the kind of the request and response bodies for a target, such as Scale for
+   * deployments/scale.
+   */
   bodyKind(target: Target): Kind {
     const virtual = this.virtual(target);
     if (virtual) return virtual.info;
     const resource = this.resource(target);
-    return (target.subresource && this.subresource(resource, target.subresource).kind) || resource.info;
+    return (
+      (target.subresource && this.subresource(resource, target.subresource).kind) || resource.info
+    );
   }
 
   /** Returns the kind of the items in a list of this collection. */
@@ -173,7 +223,11 @@ export class Api {
     return this.virtual(target)?.info ?? this.resource(target).info;
   }
 
-  async get(context: RequestContext, target: NamedTarget, resourceVersion?: string): Promise<Entry> {
+  async get(
+    context: RequestContext,
+    target: NamedTarget,
+    resourceVersion?: string,
+  ): Promise<Entry> {
     const wait = this.#authorizeWithRetry(context, "get", target);
     if (wait) await wait;
     const virtual = this.virtual(target);
@@ -192,7 +246,12 @@ export class Api {
   }
 
   async list(context: RequestContext, target: Target, options: ListOptions): Promise<ListResult> {
-    const wait = this.#authorizeWithRetry(context, "list", target, listAuthorizationTarget(target, options));
+    const wait = this.#authorizeWithRetry(
+      context,
+      "list",
+      target,
+      listAuthorizationTarget(target, options),
+    );
     if (wait) await wait;
     const virtual = this.virtual(target);
     if (virtual?.list) return virtual.list(options, target);
@@ -205,16 +264,33 @@ export class Api {
   }
 
   #shardOf({ shardSelector }: ListOptions | WatchOptions): Shard | undefined {
-    return shardSelector && this.registry.gates.enabled("ShardedListAndWatch") ? parseShard(shardSelector) : undefined;
+    return shardSelector && this.registry.gates.enabled("ShardedListAndWatch")
+      ? parseShard(shardSelector)
+      : undefined;
   }
 
   async watch(context: RequestContext, target: Target, options: WatchOptions): Promise<Watcher> {
-    const wait = this.#authorizeWithRetry(context, "watch", target, listAuthorizationTarget(target, options));
+    const wait = this.#authorizeWithRetry(
+      context,
+      "watch",
+      target,
+      listAuthorizationTarget(target, options),
+    );
     if (wait) await wait;
-    return watch(this.resource(target), target.namespace, options, target.name, this.#shardOf(options));
+    return watch(
+      this.resource(target),
+      target.namespace,
+      options,
+      target.name,
+      this.#shardOf(options),
+    );
   }
 
-  async create(context: RequestContext, target: Target, lazyBody: LazyBody<Body>): Promise<WriteResult> {
+  async create(
+    context: RequestContext,
+    target: Target,
+    lazyBody: LazyBody<Body>,
+  ): Promise<WriteResult> {
     const wait = this.#authorizeWithRetry(context, "create", target);
     if (wait) await wait;
     const body = typeof lazyBody === "function" ? await lazyBody() : lazyBody;
@@ -234,25 +310,46 @@ export class Api {
       // The name and namespace default to those in the path.
       given.metadata.name ||= target.name;
       if (target.namespace) given.metadata.namespace ||= target.namespace;
-      const attributes = { operation: "create", resource, subresource: target.subresource, bodyKind: kind, context } as const;
+      const attributes = {
+        operation: "create",
+        resource,
+        subresource: target.subresource,
+        bodyKind: kind,
+        context,
+      } as const;
       const object = await runAdmission(this.registry, { ...attributes, object: given });
       const inner = { ...context, skipAdmission: true };
-      return { entry: await sub.create(this.registry, resource, inner, target as NamedTarget, object), created: true };
+      return {
+        entry: await sub.create(this.registry, resource, inner, target as NamedTarget, object),
+        created: true,
+      };
     }
     if (target.name) throw methodNotAllowed();
     const object = await decode(this.#scope(resource.info, context), body);
     context.audit?.logRequestObject(resource.info, object);
     try {
       return {
-        entry: await create(this.registry, resource, context, target.namespace, object, { requestBody: body.value }),
+        entry: await create(this.registry, resource, context, target.namespace, object, {
+          requestBody: body.value,
+        }),
         created: true,
       };
     } catch (error) {
-      return this.#replaceDefault(error, context, resource, { ...target, name: object.metadata.name ?? "" }, body);
+      return this.#replaceDefault(
+        error,
+        context,
+        resource,
+        { ...target, name: object.metadata.name ?? "" },
+        body,
+      );
     }
   }
 
-  async update(context: RequestContext, target: NamedTarget, lazyBody: LazyBody<Body>): Promise<WriteResult> {
+  async update(
+    context: RequestContext,
+    target: NamedTarget,
+    lazyBody: LazyBody<Body>,
+  ): Promise<WriteResult> {
     const wait = this.#authorizeWithRetry(context, "update", target);
     if (wait) await wait;
     const body = typeof lazyBody === "function" ? await lazyBody() : lazyBody;
@@ -261,7 +358,8 @@ export class Api {
     const info = sub?.kind ?? resource.info;
     const object = await decode(this.#scope(info, context), body);
     context.audit?.logRequestObject(info, object);
-    // Do not default the name from the URL, because a body without a name may have been meant for a different object.
+    // Do not default the name from the URL, because a body without a name may have been meant for a
+    // different object.
     if (!object.metadata.name) throw missingNameError(target.name);
     // A name mismatch is reported before NotFound.
     if (object.metadata.name !== target.name) throw nameMismatch(object.metadata.name, target.name);
@@ -269,12 +367,22 @@ export class Api {
     const { uid } = object.metadata;
     // 1.33 checks the UID before it notices that the object is missing.
     const uidFirst = (error: unknown): never => {
-      const isMissing = isNotFound(error) && (error as StatusError).status.details?.name === target.name;
+      const isMissing =
+        isNotFound(error) && (error as StatusError).status.details?.name === target.name;
       if (!uid || !isMissing || this.registry.gates.has("NotFoundBeforePrecondition")) throw error;
-      throw failedPrecondition({ resource, context }, objectKey(target.namespace, target.name), "UID", uid);
+      throw failedPrecondition(
+        { resource, context },
+        objectKey(target.namespace, target.name),
+        "UID",
+        uid,
+      );
     };
-    if (sub?.write) return sub.write(this.registry, resource, context, target, () => copy(object) as typeof object).catch(uidFirst);
-    if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("update")) throw methodNotAllowed();
+    if (sub?.write)
+      return sub
+        .write(this.registry, resource, context, target, () => copy(object) as typeof object)
+        .catch(uidFirst);
+    if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("update"))
+      throw methodNotAllowed();
     let first = true;
     return update(
       this.registry,
@@ -284,7 +392,11 @@ export class Api {
       target.name,
       () => {
         // The pipeline mutates the object, so a retry decodes it again.
-        if (!first) return decode(this.#scope(resource.info, { ...context, fieldValidation: "Ignore" }), body);
+        if (!first)
+          return decode(
+            this.#scope(resource.info, { ...context, fieldValidation: "Ignore" }),
+            body,
+          );
         first = false;
         return object;
       },
@@ -292,29 +404,53 @@ export class Api {
         subresource: target.subresource,
         prepare: sub?.prepare,
         requestBody: body.value,
-        authorizeCreate: resource.info.createOnUpdate ? () => this.authorize(context, "create", target) : undefined,
+        authorizeCreate: resource.info.createOnUpdate
+          ? () => this.authorize(context, "create", target)
+          : undefined,
       },
-    ).catch((error: unknown) => this.#replaceDefault(error, context, resource, target, body).catch(uidFirst));
+    ).catch((error: unknown) =>
+      this.#replaceDefault(error, context, resource, target, body).catch(uidFirst),
+    );
   }
 
-  async patch(context: RequestContext, target: NamedTarget, type: PatchType, lazyBody: LazyBody<Body>): Promise<WriteResult> {
+  async patch(
+    context: RequestContext,
+    target: NamedTarget,
+    type: PatchType,
+    lazyBody: LazyBody<Body>,
+  ): Promise<WriteResult> {
     const wait = this.#authorizeWithRetry(context, "patch", target);
     if (wait) await wait;
     const body = typeof lazyBody === "function" ? await lazyBody() : lazyBody;
     context.audit?.logRequestBody(body.value);
     const resource = this.resource(target);
-    if (type === "strategic" && resource.info.schema.customShape) throw unsupportedMediaType([...patchTypesOf(resource.info)]);
+    if (type === "strategic" && resource.info.schema.customShape)
+      throw unsupportedMediaType([...patchTypesOf(resource.info)]);
     const sub = target.subresource ? this.subresource(resource, target.subresource) : undefined;
     const info = sub?.kind ?? resource.info;
     if (sub?.write) {
       const next = (current: KubeObject) =>
-        patch(this.registry.resources, this.#scope(info, context), { type, current, body, subresource: target.subresource });
+        patch(this.registry.resources, this.#scope(info, context), {
+          type,
+          current,
+          body,
+          subresource: target.subresource,
+        });
       return sub.write(this.registry, resource, context, target, next, type);
     }
-    if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("patch")) throw methodNotAllowed();
+    if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("patch"))
+      throw methodNotAllowed();
     const values = type === "json" ? valuesAddedByPatch(body.value) : body.value;
-    const options = { subresource: target.subresource, prepare: sub?.prepare, isPatch: true, requestBody: values };
-    const applyOptions = type === "apply" && { authorizeCreate: () => this.authorize(context, "create", target), skipManagedFields: true };
+    const options = {
+      subresource: target.subresource,
+      prepare: sub?.prepare,
+      isPatch: true,
+      requestBody: values,
+    };
+    const applyOptions = type === "apply" && {
+      authorizeCreate: () => this.authorize(context, "create", target),
+      skipManagedFields: true,
+    };
     const transform = async (current: KubeObject | undefined) => {
       const next = await patch(this.registry.resources, this.#scope(info, context), {
         type,
@@ -325,12 +461,17 @@ export class Api {
       if (!next.metadata.name) throw missingNameError(target.name);
       return next;
     };
-    return update(this.registry, resource, context, target.namespace, target.name, transform, { ...options, ...applyOptions }).catch(
-      (error: unknown) => this.#replaceDefault(error, context, resource, target, body, type),
+    return update(this.registry, resource, context, target.namespace, target.name, transform, {
+      ...options,
+      ...applyOptions,
+    }).catch((error: unknown) =>
+      this.#replaceDefault(error, context, resource, target, body, type),
     );
   }
 
-  /** Handles the error of a write, which succeeds after all if only a default object was in its way. */
+  /**
+   * Handles the error of a write, which succeeds after all if only a default object was in its way.
+   */
   async #replaceDefault(
     error: unknown,
     context: RequestContext,
@@ -349,7 +490,13 @@ export class Api {
       isApply: type === "apply",
       authorize: (verb) => this.authorize({ user: context.user }, verb, target),
       manifest: () => {
-        if (type === "apply") return patch(this.registry.resources, scope, { type, current: undefined, body, subresource: undefined });
+        if (type === "apply")
+          return patch(this.registry.resources, scope, {
+            type,
+            current: undefined,
+            body,
+            subresource: undefined,
+          });
         const whole = type ? lastAppliedManifest(body) : body;
         return whole && decode(scope, whole);
       },
@@ -357,7 +504,11 @@ export class Api {
     return { entry: await replaceDefaultObject(this.registry, write, error), created: true };
   }
 
-  async delete(context: RequestContext, target: NamedTarget, lazyBody: LazyBody<DeleteOptions>): Promise<DeleteResult> {
+  async delete(
+    context: RequestContext,
+    target: NamedTarget,
+    lazyBody: LazyBody<DeleteOptions>,
+  ): Promise<DeleteResult> {
     await this.authorize(context, "delete", target);
     const options = typeof lazyBody === "function" ? await lazyBody() : lazyBody;
     if (target.subresource) throw methodNotAllowed();
@@ -368,14 +519,32 @@ export class Api {
     return removeUnreadable(resource, context, target.namespace, target.name, options);
   }
 
-  async deleteCollection(context: RequestContext, target: Target, lazyBody: LazyBody<DeleteOptions>, selection: ListOptions) {
-    await this.authorize(context, "deletecollection", target, { ...target, fieldSelector: fieldRequirements(selection.fieldSelector) });
+  async deleteCollection(
+    context: RequestContext,
+    target: Target,
+    lazyBody: LazyBody<DeleteOptions>,
+    selection: ListOptions,
+  ) {
+    await this.authorize(context, "deletecollection", target, {
+      ...target,
+      fieldSelector: fieldRequirements(selection.fieldSelector),
+    });
     const options = typeof lazyBody === "function" ? await lazyBody() : lazyBody;
     const resource = this.resource(target);
     if (!resource.info.deleteCollection) throw methodNotAllowed();
     if (isUnsafeDelete(options, this.registry.gates))
-      throw invalidUnsafeDeleteError(["is not allowed with DELETECOLLECTION, try again after removing the option"]);
-    return removeCollection(this.registry, resource, context, target.namespace, options, selection, this.#shardOf(selection));
+      throw invalidUnsafeDeleteError([
+        "is not allowed with DELETECOLLECTION, try again after removing the option",
+      ]);
+    return removeCollection(
+      this.registry,
+      resource,
+      context,
+      target.namespace,
+      options,
+      selection,
+      this.#shardOf(selection),
+    );
   }
 
   #scope(info: Kind, context: RequestContext): RequestScope {
@@ -384,29 +553,41 @@ export class Api {
 }
 
 const missingNameError = (name: string) =>
-  badRequest(`the name of the object (${name} based on URL) was undeterminable: name must be provided`);
+  badRequest(
+    `the name of the object (${name} based on URL) was undeterminable: name must be provided`,
+  );
 
 /** Whether a request is for a Namespace itself, which a Role in that namespace can allow. */
-const isNamespaceRequest = ({ group, resource, name }: Target) => group === "" && resource === "namespaces" && name !== undefined;
+const isNamespaceRequest = ({ group, resource, name }: Target) =>
+  group === "" && resource === "namespaces" && name !== undefined;
 
 /**
- * Rejects paths and verbs that do not match the kind's scope. A cluster-scoped kind is not served under a namespace path,
- * because a Role in that namespace could then grant access to it. A namespaced kind can be listed and
- * watched across all namespaces, but not written.
+ * Rejects paths and verbs that do not match the kind's scope. A cluster-scoped kind is not served
+ * under a namespace path, because a Role in that namespace could then grant access to it. A
+ * namespaced kind can be listed and watched across all namespaces, but not written.
  */
-function checkScope({ namespaced, virtual, verbs }: Kind, verb: string, { namespace, name }: Target): void {
+function checkScope(
+  { namespaced, virtual, verbs }: Kind,
+  verb: string,
+  { namespace, name }: Target,
+): void {
   // Only readable resources have paths with a name.
-  if (virtual && !verbs.includes(verb) && (name === undefined || verbs.includes("get"))) throw methodNotAllowed();
+  if (virtual && !verbs.includes(verb) && (name === undefined || verbs.includes("get")))
+    throw methodNotAllowed();
   if (namespaced === (namespace !== undefined)) return;
   if (!namespaced || name !== undefined) throw unknownPath();
   if (verb !== "list" && verb !== "watch") throw methodNotAllowed();
 }
 
-/** The target of a list or watch. Selecting a single name requires permission only for that name. */
+/**
+ * The target of a list or watch. Selecting a single name requires permission only for that name.
+ */
 export function listAuthorizationTarget(target: Target, options: ListOptions): AuthorizationTarget {
   if (!options.fieldSelector) return target;
   const fieldSelector = fieldRequirements(options.fieldSelector);
-  const name = target.name ?? fieldSelector.find((r) => r.field === "metadata.name" && r.operator === "=")?.value;
+  const name =
+    target.name ??
+    fieldSelector.find((r) => r.field === "metadata.name" && r.operator === "=")?.value;
   return name ? { ...target, name, fieldSelector } : { ...target, fieldSelector };
 }
 

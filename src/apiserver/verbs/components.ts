@@ -11,16 +11,31 @@ import { Entry } from "../storage/entry.ts";
 import { binding } from "../subresources/binding.ts";
 import type { VirtualResource } from "./virtual.ts";
 
-const health = (problem: string | undefined) => ({ status: problem ? "False" : "True", message: problem ?? "ok" });
+const health = (problem: string | undefined) => ({
+  status: problem ? "False" : "True",
+  message: problem ?? "ok",
+});
 const notColocated = { status: "Unknown", message: "does not run in the API server's process" };
 
 function entryOf(name: string, condition: { status: string; message: string }): Entry {
-  const object = { kind: "ComponentStatus", apiVersion: "v1", metadata: { name }, conditions: [{ type: "Healthy", ...condition }] };
+  const object = {
+    kind: "ComponentStatus",
+    apiVersion: "v1",
+    metadata: { name },
+    conditions: [{ type: "Healthy", ...condition }],
+  };
   return new Entry(name, 0, object as KubeObject);
 }
 
-/** @param colocated the components in this process. Upstream probes their default ports, which here may be another cluster's. */
-export function coreVirtualResources(registry: Registry, store: StoreClient, colocated: readonly Component[]): VirtualResource[] {
+/**
+ * @param colocated the components in this process. Upstream probes their default ports, which here
+ *   may be another cluster's.
+ */
+export function coreVirtualResources(
+  registry: Registry,
+  store: StoreClient,
+  colocated: readonly Component[],
+): VirtualResource[] {
   const list = async () => {
     const entries = ["controller-manager", "scheduler"].map((name) => {
       const component = colocated.find((c) => c.name === `kube-${name}`);

@@ -1,5 +1,6 @@
-// Lets a default object give way to a user's object of the same name, so that a manifest which works in a cluster without it works here.
-// This happens only for a write that has failed, and only while the default object is unchanged and unused.
+// Lets a default object give way to a user's object of the same name, so that a manifest which
+// works in a cluster without it works here. This happens only for a write that has failed, and only
+// while the default object is unchanged and unused.
 import { LAST_APPLIED } from "../../api/apply/last-applied.ts";
 import { copy } from "../../api/equal.ts";
 import { fieldAt, type KubeObject } from "../../api/object.ts";
@@ -16,7 +17,10 @@ import { objectKey } from "../storage/keys.ts";
 
 /** The kinds of the default objects, each with the fields in which core resources refer to one. */
 const references: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  "storage.k8s.io/StorageClass": { persistentvolumeclaims: "spec.storageClassName", persistentvolumes: "spec.storageClassName" },
+  "storage.k8s.io/StorageClass": {
+    persistentvolumeclaims: "spec.storageClassName",
+    persistentvolumes: "spec.storageClassName",
+  },
   "node.k8s.io/RuntimeClass": { pods: "spec.runtimeClassName" },
   "/Service": {},
 };
@@ -26,7 +30,9 @@ export interface FailedWrite {
   context: RequestContext;
   namespace: string | undefined;
   name: string;
-  /** The user's object, as if the name were free. Undefined if the request has only a part of one. */
+  /**
+   * The user's object, as if the name were free. Undefined if the request has only a part of one.
+   */
   manifest(): Promise<MutableObject | undefined> | MutableObject | undefined;
   /** Whether the manifest has its managedFields already. */
   isApply: boolean;
@@ -34,11 +40,15 @@ export interface FailedWrite {
   authorize(verb: "create" | "delete"): Promise<void> | void;
 }
 
-/** Whether an existing object can have caused the error: by its name, an immutable field or its field manager. */
+/**
+ * Whether an existing object can have caused the error: by its name, an immutable field or its
+ * field manager.
+ */
 const isCollision = (error: unknown): boolean =>
   isAlreadyExists(error) ||
   isReason(error, "Invalid") ||
-  (error instanceof StatusError && error.status.details?.causes?.[0]?.reason === "FieldManagerConflict");
+  (error instanceof StatusError &&
+    error.status.details?.causes?.[0]?.reason === "FieldManagerConflict");
 
 /** The manifest that kubectl's client-side apply sends along with its patch. */
 export function lastAppliedManifest({ value }: Body): Body | undefined {
@@ -54,7 +64,11 @@ export function lastAppliedManifest({ value }: Body): Body | undefined {
 }
 
 /** Returns the first resource that has an object which refers to this name. */
-async function findUse({ resources }: Registry, fields: Readonly<Record<string, string>>, name: string): Promise<string | undefined> {
+async function findUse(
+  { resources }: Registry,
+  fields: Readonly<Record<string, string>>,
+  name: string,
+): Promise<string | undefined> {
   for (const [plural, field] of Object.entries(fields)) {
     const { storage, watchCache } = resources.mustFind("", "v1", plural);
     await storage.waitUntilFresh();
@@ -63,8 +77,15 @@ async function findUse({ resources }: Registry, fields: Readonly<Record<string, 
   return undefined;
 }
 
-/** Deletes `old` and creates the user's object, with the authorization and admission of both. Returns undefined without a manifest. */
-async function replace(registry: Registry, write: FailedWrite, old: KubeObject): Promise<Entry | undefined> {
+/**
+ * Deletes `old` and creates the user's object, with the authorization and admission of both.
+ * Returns undefined without a manifest.
+ */
+async function replace(
+  registry: Registry,
+  write: FailedWrite,
+  old: KubeObject,
+): Promise<Entry | undefined> {
   const { resource, context, namespace, name, isApply } = write;
   await write.authorize("delete");
   await write.authorize("create");
@@ -74,22 +95,41 @@ async function replace(registry: Registry, write: FailedWrite, old: KubeObject):
   if (!isApply) delete object.metadata.managedFields;
   const options = { skipManagedFields: isApply, ignoresExisting: true };
   // The default object stays unless the user's would be accepted.
-  const preview = await create(registry, resource, { ...context, dryRun: true }, namespace, copy(object) as MutableObject, options);
-  await remove(registry, resource, context, namespace, name, { preconditions: { resourceVersion: old.metadata.resourceVersion } });
+  const preview = await create(
+    registry,
+    resource,
+    { ...context, dryRun: true },
+    namespace,
+    copy(object) as MutableObject,
+    options,
+  );
+  await remove(registry, resource, context, namespace, name, {
+    preconditions: { resourceVersion: old.metadata.resourceVersion },
+  });
   return context.dryRun ? preview : create(registry, resource, context, namespace, object, options);
 }
 
-/** Repeats a write in place of the default object that caused its `error`. Throws that error again in any other case. */
-export async function replaceDefaultObject(registry: Registry, write: FailedWrite, error: unknown): Promise<Entry> {
+/**
+ * Repeats a write in place of the default object that caused its `error`. Throws that error again
+ * in any other case.
+ */
+export async function replaceDefaultObject(
+  registry: Registry,
+  write: FailedWrite,
+  error: unknown,
+): Promise<Entry> {
   const { resource, context, namespace, name } = write;
   const { info, storage, watchCache } = resource;
   const fields = references[`${info.group}/${info.kind}`];
-  if (!fields || !name || !isCollision(error) || context.fieldManager === DEFAULTS_MANAGER) throw error;
+  if (!fields || !name || !isCollision(error) || context.fieldManager === DEFAULTS_MANAGER)
+    throw error;
   const old = (await storage.get(watchCache, objectKey(namespace, name)))?.object;
   if (!old || !isUnchangedDefault(old)) throw error;
   const use = await findUse(registry, fields, name);
   if (use) {
-    context.warn?.(`kubun's default ${info.kind} "${name}" is used by ${use}: to replace it anyway, delete it first`);
+    context.warn?.(
+      `kubun's default ${info.kind} "${name}" is used by ${use}: to replace it anyway, delete it first`,
+    );
     throw error;
   }
   const entry = await replace(registry, write, old).catch((failure: unknown) => {

@@ -12,8 +12,10 @@ import { lacks } from "../../testing/needs.ts";
 import { ApiServer } from "../mod.ts";
 
 const keys = generateKeyPairSync("ec", { namedCurve: "P-256" });
-const pem = (k: { export(o: { type: "pkcs8" | "spki"; format: "pem" }): string | Buffer }, type: "pkcs8" | "spki") =>
-  String(k.export({ type, format: "pem" }));
+const pem = (
+  k: { export(o: { type: "pkcs8" | "spki"; format: "pem" }): string | Buffer },
+  type: "pkcs8" | "spki",
+) => String(k.export({ type, format: "pem" }));
 
 const undo: (() => Promise<void>)[] = [];
 afterEach(async () => {
@@ -47,7 +49,12 @@ async function server(before?: Cluster): Promise<Cluster> {
   });
   await api.start();
   undo.push(() => api.stop());
-  return { store, prefix, api, admin: api.transport({ name: "admin", groups: ["system:masters"] }) };
+  return {
+    store,
+    prefix,
+    api,
+    admin: api.transport({ name: "admin", groups: ["system:masters"] }),
+  };
 }
 
 const pods = { group: "", version: "v1", resource: "pods", namespace: "default" };
@@ -78,16 +85,29 @@ const template = {
 function suite(): void {
   test("a created object is read, listed, updated and deleted again", async () => {
     const { admin } = await server();
-    const created = await admin.create<core.ConfigMap>(configMaps, { metadata: { name: "a" }, data: { k: "1" } });
-    expect(created).toMatchObject({ kind: "ConfigMap", apiVersion: "v1", metadata: { name: "a", namespace: "default" }, data: { k: "1" } });
+    const created = await admin.create<core.ConfigMap>(configMaps, {
+      metadata: { name: "a" },
+      data: { k: "1" },
+    });
+    expect(created).toMatchObject({
+      kind: "ConfigMap",
+      apiVersion: "v1",
+      metadata: { name: "a", namespace: "default" },
+      data: { k: "1" },
+    });
     expect(created.metadata.uid).toMatch(/^[0-9a-f-]{36}$/);
     expect(Object.isFrozen(created.data)).toBe(true);
     expect(await admin.get<core.ConfigMap>({ ...configMaps, name: "a" })).toEqual(created);
     const list = await admin.list<core.ConfigMap>(configMaps);
     expect(list.items).toEqual([created]);
-    const next = await admin.update<core.ConfigMap>({ ...configMaps, name: "a" }, { ...created, data: { k: "2" } });
+    const next = await admin.update<core.ConfigMap>(
+      { ...configMaps, name: "a" },
+      { ...created, data: { k: "2" } },
+    );
     expect(next.data).toEqual({ k: "2" });
-    expect(Number(next.metadata.resourceVersion)).toBeGreaterThan(Number(created.metadata.resourceVersion));
+    expect(Number(next.metadata.resourceVersion)).toBeGreaterThan(
+      Number(created.metadata.resourceVersion),
+    );
     await admin.delete({ ...configMaps, name: "a" });
     expect((await failure(admin.get({ ...configMaps, name: "a" }))).status).toMatchObject({
       code: 404,
@@ -99,9 +119,17 @@ function suite(): void {
 
   test("an update of an old version is refused, and an unchanged one is not written", async () => {
     const { admin } = await server();
-    const first = await admin.create<core.ConfigMap>(configMaps, { metadata: { name: "a" }, data: { k: "1" } });
-    const second = await admin.update<core.ConfigMap>({ ...configMaps, name: "a" }, { ...first, data: { k: "2" } });
-    const refused = await failure(admin.update({ ...configMaps, name: "a" }, { ...first, data: { k: "3" } }));
+    const first = await admin.create<core.ConfigMap>(configMaps, {
+      metadata: { name: "a" },
+      data: { k: "1" },
+    });
+    const second = await admin.update<core.ConfigMap>(
+      { ...configMaps, name: "a" },
+      { ...first, data: { k: "2" } },
+    );
+    const refused = await failure(
+      admin.update({ ...configMaps, name: "a" }, { ...first, data: { k: "3" } }),
+    );
     expect(refused.message).toBe(
       'Operation cannot be fulfilled on configmaps "a": the object has been modified; please apply your changes to the latest version and try again',
     );
@@ -113,11 +141,20 @@ function suite(): void {
   test("a watch sends the existing objects, then the changes", async () => {
     const { admin } = await server();
     const stop = new AbortController();
-    const first = await admin.create<core.ConfigMap>(configMaps, { metadata: { name: "a", labels: { app: "x" } } });
-    const events = take(admin.watch<core.ConfigMap>(configMaps, { labelSelector: "app=x" }, stop.signal), 4);
+    const first = await admin.create<core.ConfigMap>(configMaps, {
+      metadata: { name: "a", labels: { app: "x" } },
+    });
+    const events = take(
+      admin.watch<core.ConfigMap>(configMaps, { labelSelector: "app=x" }, stop.signal),
+      4,
+    );
     await admin.create(configMaps, { metadata: { name: "b", labels: { app: "y" } } });
-    await admin.patch({ ...configMaps, name: "b" }, "merge", { metadata: { labels: { app: "x" } } });
-    await admin.patch({ ...configMaps, name: "b" }, "merge", { metadata: { labels: { app: "z" } } });
+    await admin.patch({ ...configMaps, name: "b" }, "merge", {
+      metadata: { labels: { app: "x" } },
+    });
+    await admin.patch({ ...configMaps, name: "b" }, "merge", {
+      metadata: { labels: { app: "z" } },
+    });
     await admin.delete({ ...configMaps, name: "a" });
     expect((await events).map((e) => [e.type, e.object.metadata.name])).toEqual([
       ["ADDED", "a"],
@@ -125,7 +162,14 @@ function suite(): void {
       ["DELETED", "b"],
       ["DELETED", "a"],
     ]);
-    const later = take(admin.watch<core.ConfigMap>(configMaps, { resourceVersion: first.metadata.resourceVersion }, stop.signal), 4);
+    const later = take(
+      admin.watch<core.ConfigMap>(
+        configMaps,
+        { resourceVersion: first.metadata.resourceVersion },
+        stop.signal,
+      ),
+      4,
+    );
     expect((await later).map((e) => e.type)).toEqual(["ADDED", "MODIFIED", "MODIFIED", "DELETED"]);
     stop.abort();
   });
@@ -134,7 +178,9 @@ function suite(): void {
     const first = await server();
     await first.api.stop();
     const { admin } = await server(first);
-    const error = await failure(take(admin.watch(configMaps, { resourceVersion: "1" }, new AbortController().signal), 1));
+    const error = await failure(
+      take(admin.watch(configMaps, { resourceVersion: "1" }, new AbortController().signal), 1),
+    );
     expect(error.status).toMatchObject({ code: 410, reason: "Expired" });
     expect(error.message).toStartWith("too old resource version: 1 (");
   });
@@ -156,26 +202,45 @@ function suite(): void {
   test("generation counts spec changes, and status has its own subresource", async () => {
     const { admin } = await server();
     const spec = { selector: { matchLabels: { app: "web" } }, template };
-    const created = await admin.create<apps.Deployment>(deployments, { metadata: { name: "web" }, spec, status: { replicas: 9 } });
+    const created = await admin.create<apps.Deployment>(deployments, {
+      metadata: { name: "web" },
+      spec,
+      status: { replicas: 9 },
+    });
     expect(created.metadata.generation).toBe(1);
     expect(created.spec.replicas).toBe(1);
     expect(created.status).toEqual({});
     const target = { ...deployments, name: "web" };
     const reported = await admin.update<apps.Deployment>(
       { ...target, subresource: "status" },
-      { ...created, spec: { ...created.spec, replicas: 5 }, status: { replicas: 1, observedGeneration: 1 } },
+      {
+        ...created,
+        spec: { ...created.spec, replicas: 5 },
+        status: { replicas: 1, observedGeneration: 1 },
+      },
     );
     expect(reported.spec.replicas).toBe(1);
     expect(reported.status?.replicas).toBe(1);
     expect(reported.metadata.generation).toBe(1);
-    const scaled = await admin.patch<apps.Deployment>({ ...target, subresource: "scale" }, "merge", { spec: { replicas: 3 } });
-    expect(scaled).toMatchObject({ kind: "Scale", spec: { replicas: 3 }, status: { replicas: 1, selector: "app=web" } });
+    const scaled = await admin.patch<apps.Deployment>(
+      { ...target, subresource: "scale" },
+      "merge",
+      { spec: { replicas: 3 } },
+    );
+    expect(scaled).toMatchObject({
+      kind: "Scale",
+      spec: { replicas: 3 },
+      status: { replicas: 1, selector: "app=web" },
+    });
     expect((await admin.get<apps.Deployment>(target)).metadata.generation).toBe(2);
   });
 
   test("a pod is deleted at once before it runs, and with a grace period afterwards", async () => {
     const { admin } = await server();
-    await admin.create({ group: "", version: "v1", resource: "serviceaccounts", namespace: "default" }, { metadata: { name: "default" } });
+    await admin.create(
+      { group: "", version: "v1", resource: "serviceaccounts", namespace: "default" },
+      { metadata: { name: "default" } },
+    );
     const pod = { metadata: { name: "p" }, spec: template.spec };
     const created = await admin.create<core.Pod>(pods, pod);
     expect(created.status).toMatchObject({ phase: "Pending", qosClass: "BestEffort" });
@@ -183,7 +248,10 @@ function suite(): void {
     await admin.delete({ ...pods, name: "p" });
     expect((await admin.list(pods)).items).toEqual([]);
     await admin.create(pods, pod);
-    await admin.create({ ...pods, name: "p", subresource: "binding" }, { metadata: { name: "p" }, target: { kind: "Node", name: "n1" } });
+    await admin.create(
+      { ...pods, name: "p", subresource: "binding" },
+      { metadata: { name: "p" }, target: { kind: "Node", name: "n1" } },
+    );
     const bound = await admin.list<core.Pod>(pods, { fieldSelector: "spec.nodeName=n1" });
     expect(bound.items.map((p) => p.spec.nodeName)).toEqual(["n1"]);
     const terminating = await admin.delete<core.Pod>({ ...pods, name: "p" });
@@ -195,13 +263,21 @@ function suite(): void {
 
   test("binding a pod clears its nominated node", async () => {
     const { admin } = await server();
-    await admin.create({ group: "", version: "v1", resource: "serviceaccounts", namespace: "default" }, { metadata: { name: "default" } });
+    await admin.create(
+      { group: "", version: "v1", resource: "serviceaccounts", namespace: "default" },
+      { metadata: { name: "default" } },
+    );
     await admin.create<core.Pod>(pods, { metadata: { name: "p" }, spec: template.spec });
     const status = { nominatedNodeName: "n1" };
     await admin.patch({ ...pods, name: "p", subresource: "status" }, "merge", { status });
     expect((await admin.get<core.Pod>({ ...pods, name: "p" })).status).toMatchObject(status);
-    await admin.create({ ...pods, name: "p", subresource: "binding" }, { metadata: { name: "p" }, target: { kind: "Node", name: "n1" } });
-    expect((await admin.get<core.Pod>({ ...pods, name: "p" })).status?.nominatedNodeName).toBeUndefined();
+    await admin.create(
+      { ...pods, name: "p", subresource: "binding" },
+      { metadata: { name: "p" }, target: { kind: "Node", name: "n1" } },
+    );
+    expect(
+      (await admin.get<core.Pod>({ ...pods, name: "p" })).status?.nominatedNodeName,
+    ).toBeUndefined();
   });
 
   test("finalizers hold a deletion back until they are gone", async () => {
@@ -216,24 +292,32 @@ function suite(): void {
 
   test("creates fail in a missing or terminating namespace", async () => {
     const { admin } = await server();
-    expect((await failure(admin.create({ ...configMaps, namespace: "no" }, { metadata: { name: "a" } }))).message).toBe(
-      'namespaces "no" not found',
-    );
+    expect(
+      (await failure(admin.create({ ...configMaps, namespace: "no" }, { metadata: { name: "a" } })))
+        .message,
+    ).toBe('namespaces "no" not found');
     const namespaces = { group: "", version: "v1", resource: "namespaces" };
     await admin.create(namespaces, { metadata: { name: "leaving" } });
     await admin.delete({ ...namespaces, name: "leaving" });
-    const error = await failure(admin.create({ ...configMaps, namespace: "leaving" }, { metadata: { name: "a" } }));
+    const error = await failure(
+      admin.create({ ...configMaps, namespace: "leaving" }, { metadata: { name: "a" } }),
+    );
     expect(error.message).toContain("because it is being terminated");
     const ns = await admin.get<core.Namespace>({ ...namespaces, name: "leaving" });
     expect(ns.status?.phase).toBe("Terminating");
-    await admin.update({ ...namespaces, name: "leaving", subresource: "finalize" }, { ...ns, spec: { finalizers: [] } });
+    await admin.update(
+      { ...namespaces, name: "leaving", subresource: "finalize" },
+      { ...ns, spec: { finalizers: [] } },
+    );
     expect((await failure(admin.get({ ...namespaces, name: "leaving" }))).code).toBe(404);
   });
 
   test("two writers of one object both succeed in the end", async () => {
     const { admin } = await server();
     await admin.create(configMaps, { metadata: { name: "a" } });
-    const work = Array.from({ length: 20 }, (_, i) => admin.patch({ ...configMaps, name: "a" }, "merge", { data: { [`k${i}`]: "v" } }));
+    const work = Array.from({ length: 20 }, (_, i) =>
+      admin.patch({ ...configMaps, name: "a" }, "merge", { data: { [`k${i}`]: "v" } }),
+    );
     await Promise.all(work);
     const found = await admin.get<core.ConfigMap>({ ...configMaps, name: "a" });
     expect(Object.keys(found.data ?? {})).toHaveLength(20);
@@ -244,18 +328,33 @@ function suite(): void {
     const jane = api.transport({ name: "jane", groups: ["system:authenticated"] });
     const error = await failure(jane.list(pods));
     expect(error.code).toBe(403);
-    expect(error.message).toBe('pods is forbidden: User "jane" cannot list resource "pods" in API group "" in the namespace "default"');
+    expect(error.message).toBe(
+      'pods is forbidden: User "jane" cannot list resource "pods" in API group "" in the namespace "default"',
+    );
   });
 
   test("server-side apply creates, merges and names conflicting managers", async () => {
     const { admin } = await server();
     const target = { ...configMaps, name: "a" };
-    const config = (data: object) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "a" }, data });
-    const created = await admin.patch<core.ConfigMap>(target, "apply", config({ a: "1" }), { fieldManager: "one" });
-    expect(created.metadata.managedFields?.map((m) => [m.manager, m.operation])).toEqual([["one", "Apply"]]);
-    const both = await admin.patch<core.ConfigMap>(target, "apply", config({ b: "2" }), { fieldManager: "two" });
+    const config = (data: object) => ({
+      apiVersion: "v1",
+      kind: "ConfigMap",
+      metadata: { name: "a" },
+      data,
+    });
+    const created = await admin.patch<core.ConfigMap>(target, "apply", config({ a: "1" }), {
+      fieldManager: "one",
+    });
+    expect(created.metadata.managedFields?.map((m) => [m.manager, m.operation])).toEqual([
+      ["one", "Apply"],
+    ]);
+    const both = await admin.patch<core.ConfigMap>(target, "apply", config({ b: "2" }), {
+      fieldManager: "two",
+    });
     expect(both.data).toEqual({ a: "1", b: "2" });
-    const error = await failure(admin.patch(target, "apply", config({ a: "3" }), { fieldManager: "two" }));
+    const error = await failure(
+      admin.patch(target, "apply", config({ a: "3" }), { fieldManager: "two" }),
+    );
     expect(error.code).toBe(409);
     expect(error.message).toContain('conflict with "one"');
   });

@@ -1,4 +1,5 @@
-// The in-process ApiTransport. It passes frozen objects without serialization, through the same authorization and admission.
+// The in-process ApiTransport. It passes frozen objects without serialization, through the same
+// authorization and admission.
 import { deepFreeze } from "../../api/equal.ts";
 import { apiVersion, type KubeList, type KubeObject } from "../../api/object.ts";
 import { gone, StatusError } from "../../api/status.ts";
@@ -43,10 +44,19 @@ export class DirectTransport implements ApiTransport {
 
   #context(options: WriteOptions = {}): RequestContext {
     const { fieldManager = this.#manager, fieldValidation = "Ignore", dryRun, force } = options;
-    return { user: this.#user, fieldManager, fieldValidation, ...(dryRun ? { dryRun } : {}), ...(force ? { force } : {}) };
+    return {
+      user: this.#user,
+      fieldManager,
+      fieldValidation,
+      ...(dryRun ? { dryRun } : {}),
+      ...(force ? { force } : {}),
+    };
   }
 
-  async get<T = KubeObject>(target: NamedTarget, options: { resourceVersion?: string } = {}): Promise<T> {
+  async get<T = KubeObject>(
+    target: NamedTarget,
+    options: { resourceVersion?: string } = {},
+  ): Promise<T> {
     const aggregated = this.#aggregatedTransport(target);
     if (aggregated) return aggregated.get<T>(target, options);
     return (await this.#api.get(this.#context(), target, options.resourceVersion)).object as T;
@@ -63,7 +73,9 @@ export class DirectTransport implements ApiTransport {
       metadata: {
         resourceVersion: found.resourceVersion,
         ...(found.continue ? { continue: found.continue } : {}),
-        ...(found.remainingItemCount === undefined ? {} : { remainingItemCount: found.remainingItemCount }),
+        ...(found.remainingItemCount === undefined
+          ? {}
+          : { remainingItemCount: found.remainingItemCount }),
       },
       items: found.entries.map((e) => e.object as T),
     });
@@ -72,19 +84,34 @@ export class DirectTransport implements ApiTransport {
   async create<T = KubeObject>(target: Target, object: object, options?: WriteOptions): Promise<T> {
     const aggregated = this.#aggregatedTransport(target);
     if (aggregated) return aggregated.create<T>(target, object, options);
-    return deepFreeze((await this.#api.create(this.#context(options), target, { value: object })).entry.object) as T;
+    return deepFreeze(
+      (await this.#api.create(this.#context(options), target, { value: object })).entry.object,
+    ) as T;
   }
 
-  async update<T = KubeObject>(target: NamedTarget, object: object, options?: WriteOptions): Promise<T> {
+  async update<T = KubeObject>(
+    target: NamedTarget,
+    object: object,
+    options?: WriteOptions,
+  ): Promise<T> {
     const aggregated = this.#aggregatedTransport(target);
     if (aggregated) return aggregated.update<T>(target, object, options);
-    return deepFreeze((await this.#api.update(this.#context(options), target, { value: object })).entry.object) as T;
+    return deepFreeze(
+      (await this.#api.update(this.#context(options), target, { value: object })).entry.object,
+    ) as T;
   }
 
-  async patch<T = KubeObject>(target: NamedTarget, type: PatchType, patch: unknown, options?: WriteOptions): Promise<T> {
+  async patch<T = KubeObject>(
+    target: NamedTarget,
+    type: PatchType,
+    patch: unknown,
+    options?: WriteOptions,
+  ): Promise<T> {
     const aggregated = this.#aggregatedTransport(target);
     if (aggregated) return aggregated.patch<T>(target, type, patch, options);
-    return deepFreeze((await this.#api.patch(this.#context(options), target, type, { value: patch })).entry.object) as T;
+    return deepFreeze(
+      (await this.#api.patch(this.#context(options), target, type, { value: patch })).entry.object,
+    ) as T;
   }
 
   async delete<T = KubeObject>(target: NamedTarget, options: DeleteOptions = {}): Promise<T> {
@@ -99,14 +126,20 @@ export class DirectTransport implements ApiTransport {
     await this.#api.deleteCollection(this.#context(), target, options, options);
   }
 
-  async *watch<T = KubeObject>(target: Target, options: WatchOptions, signal: AbortSignal): AsyncIterable<WatchEvent<T>> {
+  async *watch<T = KubeObject>(
+    target: Target,
+    options: WatchOptions,
+    signal: AbortSignal,
+  ): AsyncIterable<WatchEvent<T>> {
     if (signal.aborted) return;
     const aggregated = this.#aggregatedTransport(target);
     if (aggregated) return yield* aggregated.watch<T>(target, options, signal);
     const watcher = await this.#api.watch(this.#context(), target, options);
     const stop = () => watcher.close();
     signal.addEventListener("abort", stop, { once: true });
-    const timer = options.timeoutSeconds ? setTimeout(stop, Math.min(options.timeoutSeconds * 1000, MAX_TIMER_DELAY)) : undefined;
+    const timer = options.timeoutSeconds
+      ? setTimeout(stop, Math.min(options.timeoutSeconds * 1000, MAX_TIMER_DELAY))
+      : undefined;
     const { info } = this.#api.resource(target);
     try {
       if (signal.aborted) return;
@@ -130,16 +163,28 @@ export class DirectTransport implements ApiTransport {
 }
 
 function event<T>(item: WatchItem, kind: string, version: string): WatchEvent<T> {
-  if (item.type === "ERROR") throw item.status.code === 410 ? gone(item.status.message ?? "") : new StatusError(item.status);
+  if (item.type === "ERROR")
+    throw item.status.code === 410 ? gone(item.status.message ?? "") : new StatusError(item.status);
   if (item.type !== "BOOKMARK") return { type: item.type, object: item.entry.object as T };
-  return { type: "BOOKMARK", object: bookmark(kind, version, item.resourceVersion, item.initialEventsEnd) };
+  return {
+    type: "BOOKMARK",
+    object: bookmark(kind, version, item.resourceVersion, item.initialEventsEnd),
+  };
 }
 
 /** The object of a BOOKMARK event. */
-export function bookmark(kind: string, version: string, resourceVersion: string, initialEventsEnd = false): KubeObject {
+export function bookmark(
+  kind: string,
+  version: string,
+  resourceVersion: string,
+  initialEventsEnd = false,
+): KubeObject {
   return {
     kind,
     apiVersion: version,
-    metadata: { resourceVersion, ...(initialEventsEnd ? { annotations: { "k8s.io/initial-events-end": "true" } } : {}) },
+    metadata: {
+      resourceVersion,
+      ...(initialEventsEnd ? { annotations: { "k8s.io/initial-events-end": "true" } } : {}),
+    },
   };
 }

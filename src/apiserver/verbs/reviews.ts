@@ -1,4 +1,5 @@
-// The token, access and rules review APIs, whose objects are never stored (pkg/registry/authentication, pkg/registry/authorization).
+// The token, access and rules review APIs, whose objects are never stored
+// (pkg/registry/authentication, pkg/registry/authorization).
 import { dropDisabled } from "../../api/features/fields.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as authn from "../../api/gen/authentication/v1.ts";
@@ -8,7 +9,12 @@ import { kindNamed } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { labelValue, qualifiedName } from "../../api/names.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
-import { type FieldRequirement, fieldRequirements, parseFieldSelector, parseLabelSelector } from "../../api/rules/selectors.ts";
+import {
+  type FieldRequirement,
+  fieldRequirements,
+  parseFieldSelector,
+  parseLabelSelector,
+} from "../../api/rules/selectors.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { badRequest, invalid } from "../../api/status.ts";
 import { withEarlierWording } from "../../api/validation/earlier-wording.ts";
@@ -30,7 +36,11 @@ export interface ReviewOptions {
 }
 
 /** Computes a review's status. */
-type ReviewHandler<T = ApiObject> = (review: T, context: RequestContext, namespace: string | undefined) => Promise<object> | object;
+type ReviewHandler<T = ApiObject> = (
+  review: T,
+  context: RequestContext,
+  namespace: string | undefined,
+) => Promise<object> | object;
 
 interface ReviewKind {
   readonly info: Kind;
@@ -38,7 +48,10 @@ interface ReviewKind {
 }
 
 /** Pairs a review kind with its typed handler. */
-const row = <N extends keyof Kinds>(name: N, createHandler: (options: ReviewOptions) => ReviewHandler<Kinds[N]>): ReviewKind => ({
+const row = <N extends keyof Kinds>(
+  name: N,
+  createHandler: (options: ReviewOptions) => ReviewHandler<Kinds[N]>,
+): ReviewKind => ({
   info: kindNamed(name),
   createHandler: createHandler as ReviewKind["createHandler"],
 });
@@ -46,17 +59,32 @@ const row = <N extends keyof Kinds>(name: N, createHandler: (options: ReviewOpti
 const AUTHZ = "authorization.k8s.io";
 
 /** A selector has either rawSelector or requirements. */
-function checkSelector(s: authz.LabelSelectorAttributes | authz.FieldSelectorAttributes | undefined, field: string, errors: Errors): void {
+function checkSelector(
+  s: authz.LabelSelectorAttributes | authz.FieldSelectorAttributes | undefined,
+  field: string,
+  errors: Errors,
+): void {
   if (!s) return;
   const both = s.rawSelector && s.requirements?.length;
-  if (both) errors.invalid(`${field}.rawSelector`, s.rawSelector, "may not specified at the same time as requirements");
+  if (both)
+    errors.invalid(
+      `${field}.rawSelector`,
+      s.rawSelector,
+      "may not specified at the same time as requirements",
+    );
   if (!s.rawSelector && !s.requirements?.length)
-    errors.required(`${field}.requirements`, `when ${field} is specified, requirements or rawSelector is required`);
+    errors.required(
+      `${field}.requirements`,
+      `when ${field} is specified, requirements or rawSelector is required`,
+    );
 }
 
 const operators = ["In", "NotIn", "Exists", "DoesNotExist"];
 
-/** Validates a selector's requirements. Unknown operators are allowed, because the client may be newer than the server. */
+/**
+ * Validates a selector's requirements. Unknown operators are allowed, because the client may be
+ * newer than the server.
+ */
 function requirements(
   s: authz.LabelSelectorAttributes | authz.FieldSelectorAttributes | undefined,
   field: string,
@@ -66,22 +94,38 @@ function requirements(
   s?.requirements?.forEach(({ key, operator, values = [] }, i) => {
     const at = `${field}.requirements[${i}]`;
     const takesValues = operator === "In" || operator === "NotIn";
-    if (takesValues && values.length === 0) errors.required(`${at}.values`, "must be specified when `operator` is 'In' or 'NotIn'");
+    if (takesValues && values.length === 0)
+      errors.required(`${at}.values`, "must be specified when `operator` is 'In' or 'NotIn'");
     if (!takesValues && operators.includes(operator) && values.length > 0)
-      errors.forbidden(`${at}.values`, "may not be specified when `operator` is 'Exists' or 'DoesNotExist'");
+      errors.forbidden(
+        `${at}.values`,
+        "may not be specified when `operator` is 'Exists' or 'DoesNotExist'",
+      );
     if (isLabelSelector) {
       errors.invalidEach(`${at}.key`, key, qualifiedName(key));
-      values.forEach((value, j) => errors.invalidEach(`${at}.values[${j}]`, value, labelValue(value)));
+      values.forEach((value, j) =>
+        errors.invalidEach(`${at}.values[${j}]`, value, labelValue(value)),
+      );
     } else if (!key) errors.required(`${at}.key`, "must be specified");
   });
 }
 
 /** Validates the spec of an access review (pkg/apis/authorization/validation). */
-function validateAccessReviewSpec(spec: authz.SubjectAccessReviewSpec, errors: Errors, requiresSubject: boolean): void {
+function validateAccessReviewSpec(
+  spec: authz.SubjectAccessReviewSpec,
+  errors: Errors,
+  requiresSubject: boolean,
+): void {
   const { resourceAttributes: r, nonResourceAttributes: n } = spec;
   const exactlyOne = "exactly one of nonResourceAttributes or resourceAttributes must be specified";
-  if (!r === !n && errors.gates.has("AccessReviewUnionError")) errors.invalid("spec", n ?? null, exactlyOne);
-  else if (r && n) errors.invalid("spec.nonResourceAttributes", n, "cannot be specified in combination with resourceAttributes");
+  if (!r === !n && errors.gates.has("AccessReviewUnionError"))
+    errors.invalid("spec", n ?? null, exactlyOne);
+  else if (r && n)
+    errors.invalid(
+      "spec.nonResourceAttributes",
+      n,
+      "cannot be specified in combination with resourceAttributes",
+    );
   else if (!r && !n) errors.invalid("spec.resourceAttributes", null, exactlyOne);
   if (requiresSubject && !spec.user && !spec.groups?.length)
     errors.invalid("spec.user", "", "at least one of user or group must be specified");
@@ -92,23 +136,50 @@ function validateAccessReviewSpec(spec: authz.SubjectAccessReviewSpec, errors: E
 }
 
 /** A review's metadata must be empty. */
-function validateEmptyMetadata({ metadata }: KubeObject, errors: Errors, ...except: string[]): void {
-  const rest = Object.entries(metadata).filter(([key, value]) => !except.includes(key) && !ignored.has(key) && value !== undefined);
+function validateEmptyMetadata(
+  { metadata }: KubeObject,
+  errors: Errors,
+  ...except: string[]
+): void {
+  const rest = Object.entries(metadata).filter(
+    ([key, value]) => !except.includes(key) && !ignored.has(key) && value !== undefined,
+  );
   if (rest.length)
-    errors.invalid("metadata", Object.fromEntries(rest), except.length ? `must be empty except for ${except}` : "must be empty");
+    errors.invalid(
+      "metadata",
+      Object.fromEntries(rest),
+      except.length ? `must be empty except for ${except}` : "must be empty",
+    );
 }
 
 /** Server-set metadata, which is ignored in a review. */
-const ignored = new Set(["managedFields", "creationTimestamp", "uid", "resourceVersion", "generation", "selfLink"]);
+const ignored = new Set([
+  "managedFields",
+  "creationTimestamp",
+  "uid",
+  "resourceVersion",
+  "generation",
+  "selfLink",
+]);
 
 function throwIfInvalid(kind: string, errors: Errors): void {
-  if (errors.list.length) throw invalid({ group: AUTHZ, kind }, "", withEarlierWording(kind, errors.list, errors.gates));
+  if (errors.list.length)
+    throw invalid({ group: AUTHZ, kind }, "", withEarlierWording(kind, errors.list, errors.gates));
 }
 
 function attributes(spec: authz.SubjectAccessReviewSpec, user: UserInfo): Attributes {
   const { resourceAttributes: r, nonResourceAttributes: n } = spec;
   if (n) return { user, verb: n.verb ?? "", path: n.path ?? "" };
-  const { verb = "", group = "", version = "", resource = "", subresource, namespace, name, fieldSelector } = r!;
+  const {
+    verb = "",
+    group = "",
+    version = "",
+    resource = "",
+    subresource,
+    namespace,
+    name,
+    fieldSelector,
+  } = r!;
   return {
     user,
     verb,
@@ -125,10 +196,19 @@ function attributes(spec: authz.SubjectAccessReviewSpec, user: UserInfo): Attrib
   };
 }
 
-const fieldOperators: Readonly<Record<string, FieldRequirement["operator"]>> = { In: "=", NotIn: "!=" };
+const fieldOperators: Readonly<Record<string, FieldRequirement["operator"]>> = {
+  In: "=",
+  NotIn: "!=",
+};
 
-/** The single-valued field requirements. Dropping the others is safe, because it only broadens the request. */
-const exactRequirements = ({ rawSelector, requirements = [] }: authz.FieldSelectorAttributes): readonly FieldRequirement[] =>
+/**
+ * The single-valued field requirements. Dropping the others is safe, because it only broadens the
+ * request.
+ */
+const exactRequirements = ({
+  rawSelector,
+  requirements = [],
+}: authz.FieldSelectorAttributes): readonly FieldRequirement[] =>
   requirements.length === 0
     ? fieldRequirements(rawSelector)
     : requirements.flatMap(({ key, operator: given, values = [] }) => {
@@ -147,7 +227,9 @@ const userInfo = (user: UserInfo): authn.UserInfo => ({
   username: user.name,
   ...(user.uid ? { uid: user.uid } : {}),
   groups: [...user.groups],
-  ...(user.extra ? { extra: Object.fromEntries(Object.entries(user.extra).map(([k, v]) => [k, [...v]])) } : {}),
+  ...(user.extra
+    ? { extra: Object.fromEntries(Object.entries(user.extra).map(([k, v]) => [k, [...v]])) }
+    : {}),
 });
 
 function isUnparsable(raw: string | undefined, parse: (text: string) => unknown): boolean {
@@ -159,14 +241,21 @@ function isUnparsable(raw: string | undefined, parse: (text: string) => unknown)
   }
 }
 
-/** Returns the evaluationError text for selectors that authorization ignored, or "" if there are none. */
-function ignoredSelectors({ fieldSelector: fields, labelSelector: labels }: authz.ResourceAttributes = {}): string {
+/**
+ * Returns the evaluationError text for selectors that authorization ignored, or "" if there are
+ * none.
+ */
+function ignoredSelectors({
+  fieldSelector: fields,
+  labelSelector: labels,
+}: authz.ResourceAttributes = {}): string {
   const ignored = {
     fieldSelector:
       isUnparsable(fields?.rawSelector, parseFieldSelector) ||
       (fields?.requirements && exactRequirements(fields).length < fields.requirements.length),
     labelSelector:
-      isUnparsable(labels?.rawSelector, parseLabelSelector) || labels?.requirements?.some(({ operator }) => !operators.includes(operator)),
+      isUnparsable(labels?.rawSelector, parseLabelSelector) ||
+      labels?.requirements?.some(({ operator }) => !operators.includes(operator)),
   };
   const isPartlyUsed: Record<string, boolean | undefined> = {
     fieldSelector: fields?.requirements && exactRequirements(fields).length > 0,
@@ -174,7 +263,11 @@ function ignoredSelectors({ fieldSelector: fields, labelSelector: labels }: auth
   };
   return Object.entries(ignored)
     .flatMap(([name, isIgnored]) =>
-      isIgnored ? [`spec.resourceAttributes.${name} ${isPartlyUsed[name] ? "partially " : ""}ignored due to parse error`] : [],
+      isIgnored
+        ? [
+            `spec.resourceAttributes.${name} ${isPartlyUsed[name] ? "partially " : ""}ignored due to parse error`,
+          ]
+        : [],
     )
     .join("; ");
 }
@@ -185,8 +278,15 @@ async function decide(
   user: UserInfo,
 ): Promise<authz.SubjectAccessReviewStatus> {
   const { allowed, denied, reason, error } = await authorizer.authorize(attributes(spec, user));
-  const evaluationError = [error, ignoredSelectors(spec.resourceAttributes)].filter(Boolean).join("; ");
-  return { allowed, ...(denied ? { denied } : {}), ...(reason ? { reason } : {}), ...(evaluationError && { evaluationError }) };
+  const evaluationError = [error, ignoredSelectors(spec.resourceAttributes)]
+    .filter(Boolean)
+    .join("; ");
+  return {
+    allowed,
+    ...(denied ? { denied } : {}),
+    ...(reason ? { reason } : {}),
+    ...(evaluationError && { evaluationError }),
+  };
 }
 
 const reviewKinds: readonly ReviewKind[] = [
@@ -210,10 +310,18 @@ const reviewKinds: readonly ReviewKind[] = [
     validateAccessReviewSpec(spec, errors, true);
     validateEmptyMetadata(r, errors, "namespace");
     if (spec.nonResourceAttributes)
-      errors.invalid("spec.nonResourceAttributes", spec.nonResourceAttributes, "disallowed on this kind of request");
+      errors.invalid(
+        "spec.nonResourceAttributes",
+        spec.nonResourceAttributes,
+        "disallowed on this kind of request",
+      );
     const { namespace: specNamespace = "" } = spec.resourceAttributes ?? {};
     if (spec.resourceAttributes && specNamespace !== namespace)
-      errors.invalid("spec.resourceAttributes.namespace", specNamespace, "must match metadata.namespace");
+      errors.invalid(
+        "spec.resourceAttributes.namespace",
+        specNamespace,
+        "must match metadata.namespace",
+      );
     throwIfInvalid("LocalSubjectAccessReview", errors);
     return decide(o, spec, subject(spec));
   }),
@@ -222,7 +330,9 @@ const reviewKinds: readonly ReviewKind[] = [
     if (!namespace) throw badRequest("no namespace on request");
     return authorizer.rulesFor(context.user, namespace);
   }),
-  row("authentication.k8s.io/v1/SelfSubjectReview", () => (_r, context) => ({ userInfo: userInfo(context.user) })),
+  row("authentication.k8s.io/v1/SelfSubjectReview", () => (_r, context) => ({
+    userInfo: userInfo(context.user),
+  })),
   row("authentication.k8s.io/v1/TokenReview", ({ authenticator }) => async (r) => {
     const { token, audiences = [] } = r.spec;
     if (!token) throw badRequest("token is required for TokenReview in authentication");
@@ -244,14 +354,28 @@ export const reviewResources = (options: ReviewOptions): VirtualResource[] =>
       info,
       async create(context, target, object) {
         dedupeOwners({ object, context });
-        const managedFields = managedFieldsOf({ info, gates: options.gates, context }, undefined, object, "", timestamp(Date.now()));
+        const managedFields = managedFieldsOf(
+          { info, gates: options.gates, context },
+          undefined,
+          object,
+          "",
+          timestamp(Date.now()),
+        );
         dropDisabled(info.schema, options.gates, object);
         const { metadata, spec = {}, ...rest } = object;
         if (info.namespaced) metadata.namespace ||= target.namespace;
         const status = await handler({ ...object, spec }, context, target.namespace);
         if (managedFields) metadata.managedFields = managedFields;
-        const response = { ...rest, spec: object.spec, kind: info.kind, apiVersion: apiVersion(info), metadata, status };
-        if (info.kind === "SelfSubjectReview") response.metadata = { creationTimestamp: timestamp(Date.now()) };
+        const response = {
+          ...rest,
+          spec: object.spec,
+          kind: info.kind,
+          apiVersion: apiVersion(info),
+          metadata,
+          status,
+        };
+        if (info.kind === "SelfSubjectReview")
+          response.metadata = { creationTimestamp: timestamp(Date.now()) };
         return new Entry("", 0, Object.freeze(response));
       },
     };

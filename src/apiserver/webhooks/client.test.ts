@@ -11,9 +11,15 @@ let pinned: string;
 const received: string[] = [];
 
 beforeAll(async () => {
-  const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
+  const times = {
+    notBefore: new Date(Date.now() - 60_000),
+    notAfter: new Date(Date.now() + 3_600_000),
+  };
   const ca = issueCertificate({ commonName: "ca", isCa: true, ...times });
-  const { cert, key } = issueCertificate({ commonName: "hook", hosts: ["hook.tools.svc"], usages: ["serverAuth"], ...times }, ca);
+  const { cert, key } = issueCertificate(
+    { commonName: "hook", hosts: ["hook.tools.svc"], usages: ["serverAuth"], ...times },
+    ca,
+  );
   caBundle = Buffer.from(ca.cert).toString("base64");
   pinned = Buffer.from(cert).toString("base64");
   server = Bun.serve({
@@ -23,7 +29,9 @@ beforeAll(async () => {
     fetch(request) {
       const { pathname, search } = new URL(request.url);
       received.push(pathname + search);
-      return pathname === "/no" ? new Response("not today\n", { status: 500 }) : Response.json({ fine: true });
+      return pathname === "/no"
+        ? new Response("not today\n", { status: 500 })
+        : Response.json({ fine: true });
     },
   });
 });
@@ -34,18 +42,29 @@ function collections(ready = true) {
   const of = (name: string, object: object) => {
     const watchCache = new WatchCache(name);
     watchCache.reset([], 1);
-    watchCache.apply("tools/hook", 2, { metadata: { name: "hook", namespace: "tools" }, ...object } as KubeObject, 0);
+    watchCache.apply(
+      "tools/hook",
+      2,
+      { metadata: { name: "hook", namespace: "tools" }, ...object } as KubeObject,
+      0,
+    );
     return watchCache;
   };
   const watchCaches: Record<string, WatchCache> = {
     services: of("services", { spec: { ports: [{ name: "https", port: 443 }] } }),
     endpointslices: of("endpointslices", {
-      metadata: { name: "hook", namespace: "tools", labels: { "kubernetes.io/service-name": "hook" } },
+      metadata: {
+        name: "hook",
+        namespace: "tools",
+        labels: { "kubernetes.io/service-name": "hook" },
+      },
       endpoints: [{ addresses: ["127.0.0.1"], conditions: { ready } }],
       ports: [{ name: "https", port: server.port }],
     }),
   };
-  return { mustFind: (_: string, __: string, plural: string) => ({ watchCache: watchCaches[plural]! }) };
+  return {
+    mustFind: (_: string, __: string, plural: string) => ({ watchCache: watchCaches[plural]! }),
+  };
 }
 const service = { namespace: "tools", name: "hook", path: "/convert" };
 
@@ -57,15 +76,29 @@ test("a Service's webhook is called at a ready endpoint, and verified against th
   await expect(callWebhook(collections(), { url, caBundle }, {}, 30)).rejects.toThrow(
     `Post "${url}?timeout=30s": ERR_TLS_CERT_ALTNAME_INVALID`,
   );
-  await expect(callWebhook(collections(), { service }, {}, 30)).rejects.toThrow('Post "https://hook.tools.svc:443/convert?timeout=30s"');
+  await expect(callWebhook(collections(), { service }, {}, 30)).rejects.toThrow(
+    'Post "https://hook.tools.svc:443/convert?timeout=30s"',
+  );
 });
 
 test("a pinned certificate is trusted, and no other", async () => {
-  expect(await callWebhook(collections(), { service, caBundle: pinned }, {}, 30)).toEqual({ fine: true });
-  const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-  const other = issueCertificate({ commonName: "hook", hosts: ["hook.tools.svc"], usages: ["serverAuth"], ...times });
+  expect(await callWebhook(collections(), { service, caBundle: pinned }, {}, 30)).toEqual({
+    fine: true,
+  });
+  const times = {
+    notBefore: new Date(Date.now() - 60_000),
+    notAfter: new Date(Date.now() + 3_600_000),
+  };
+  const other = issueCertificate({
+    commonName: "hook",
+    hosts: ["hook.tools.svc"],
+    usages: ["serverAuth"],
+    ...times,
+  });
   const foreign = Buffer.from(other.cert).toString("base64");
-  await expect(callWebhook(collections(), { service, caBundle: foreign }, {}, 30)).rejects.toThrow("certificate");
+  await expect(callWebhook(collections(), { service, caBundle: foreign }, {}, 30)).rejects.toThrow(
+    "certificate",
+  );
 });
 
 test("call failures have a reason", async () => {
@@ -73,6 +106,8 @@ test("call failures have a reason", async () => {
     callWebhook(collections(ready), { service: { ...service, ...where }, caBundle }, {}, 30);
   await expect(refused({ path: "/no" })).rejects.toThrow("not today");
   await expect(refused({ name: "other" })).rejects.toThrow('service "other" not found');
-  await expect(refused({ port: 8443 })).rejects.toThrow('no service port 8443 found for service "hook"');
+  await expect(refused({ port: 8443 })).rejects.toThrow(
+    'no service port 8443 found for service "hook"',
+  );
   await expect(refused({}, false)).rejects.toThrow('no endpoints available for service "hook"');
 });

@@ -15,7 +15,12 @@ import { objectKey } from "../storage/keys.ts";
 /** A webhook's clientConfig. */
 export interface WebhookAddress {
   readonly url?: string;
-  readonly service?: { readonly namespace: string; readonly name: string; readonly path?: string; readonly port?: number };
+  readonly service?: {
+    readonly namespace: string;
+    readonly name: string;
+    readonly path?: string;
+    readonly port?: number;
+  };
   /** Base64-encoded PEM. Defaults to the system's CAs. */
   readonly caBundle?: string;
 }
@@ -43,7 +48,9 @@ export async function callWebhook(
   seconds: number,
 ): Promise<unknown> {
   const { url, service, caBundle = "" } = address;
-  const webhookUrl = url ?? `https://${service!.name}.${service!.namespace}.svc:${service!.port ?? 443}${withSlash(service!.path)}`;
+  const webhookUrl =
+    url ??
+    `https://${service!.name}.${service!.namespace}.svc:${service!.port ?? 443}${withSlash(service!.path)}`;
   const ca = Buffer.from(caBundle, "base64").toString().trim();
   const errorPrefix = `Post "${webhookUrl}${webhookUrl.includes("?") ? "&" : "?"}timeout=${seconds}s"`;
   const requestUrl = new URL(webhookUrl);
@@ -55,7 +62,11 @@ export async function callWebhook(
   try {
     response = await directFetch(target, {
       method: "POST",
-      headers: { "content-type": "application/json", accept: "application/json", ...(endpoint ? { host: endpoint.serverName } : {}) },
+      headers: {
+        "content-type": "application/json",
+        accept: "application/json",
+        ...(endpoint ? { host: endpoint.serverName } : {}),
+      },
       body: stringifyJson(body),
       redirect: "manual",
       signal: AbortSignal.timeout(seconds * 1000),
@@ -63,7 +74,9 @@ export async function callWebhook(
     });
   } catch (error) {
     const { name, message } = error as Error;
-    throw new Error(`${errorPrefix}: ${name === "TimeoutError" ? "context deadline exceeded" : message}`);
+    throw new Error(
+      `${errorPrefix}: ${name === "TimeoutError" ? "context deadline exceeded" : message}`,
+    );
   }
   const text = await response.text();
   if (!response.ok) throw new Error(httpErrorMessage(response.status, text.trim() || "unknown"));
@@ -86,7 +99,8 @@ const statusMessages: Readonly<Record<number, string>> = {
 function httpErrorMessage(code: number, responseText: string): string {
   if ([403, 406, 415].includes(code)) return responseText;
   if (statusMessages[code]) return statusMessages[code];
-  if (code >= 500) return `an error on the server (${JSON.stringify(responseText)}) has prevented the request from succeeding`;
+  if (code >= 500)
+    return `an error on the server (${JSON.stringify(responseText)}) has prevented the request from succeeding`;
   return `the server responded with the status code ${code} but did not return more information`;
 }
 
@@ -101,22 +115,31 @@ export async function resolveServiceEndpoint(
   { namespace, name, port = 443 }: NonNullable<WebhookAddress["service"]>,
 ): Promise<Endpoint> {
   const serverName = `${name}.${namespace}.svc`;
-  const found = resources.mustFind("", "v1", "services").watchCache.get(objectKey(namespace, name))?.object as core.Service | undefined;
+  const found = resources.mustFind("", "v1", "services").watchCache.get(objectKey(namespace, name))
+    ?.object as core.Service | undefined;
   if (!found) throw new Error(`service ${JSON.stringify(name)} not found`);
   const servicePort = found.spec.ports?.find((p) => p.port === port);
-  if (found.spec.type === "ExternalName") return { origin: `https://${found.spec.externalName}:${port}`, serverName };
-  if (!servicePort) throw new Error(`no service port ${port} found for service ${JSON.stringify(name)}`);
-  const slices = resources.mustFind("discovery.k8s.io", "v1", "endpointslices").watchCache.inNamespace(namespace);
+  if (found.spec.type === "ExternalName")
+    return { origin: `https://${found.spec.externalName}:${port}`, serverName };
+  if (!servicePort)
+    throw new Error(`no service port ${port} found for service ${JSON.stringify(name)}`);
+  const slices = resources
+    .mustFind("discovery.k8s.io", "v1", "endpointslices")
+    .watchCache.inNamespace(namespace);
   const origins = slices.flatMap(({ object }) => {
     const slice = object as discovery.EndpointSlice;
     const targetPort = slice.ports?.find((p) => (p.name ?? "") === (servicePort.name ?? ""))?.port;
     if (serviceKeyOf(slice) !== `${namespace}/${name}` || targetPort === undefined) return [];
     const ready = (slice.endpoints ?? []).filter((e) => e.conditions?.ready !== false);
     return ready.flatMap(({ addresses, nodeName }) =>
-      addresses.map((ip) => ({ nodeName, origin: `https://${ip.includes(":") ? `[${ip}]` : ip}:${targetPort}` })),
+      addresses.map((ip) => ({
+        nodeName,
+        origin: `https://${ip.includes(":") ? `[${ip}]` : ip}:${targetPort}`,
+      })),
     );
   });
-  if (origins.length === 0) throw new Error(`no endpoints available for service ${JSON.stringify(name)}`);
+  if (origins.length === 0)
+    throw new Error(`no endpoints available for service ${JSON.stringify(name)}`);
   const { nodeName, origin } = origins[Math.floor(Math.random() * origins.length)]!;
   return { origin: (await resources.tunnels?.route(nodeName, origin)) ?? origin, serverName };
 }

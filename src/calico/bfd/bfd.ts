@@ -1,4 +1,5 @@
-// Single-hop BFD (RFC 5880 and 5881), which detects dead neighbours within a second. This is the main thread's side of worker.ts.
+// Single-hop BFD (RFC 5880 and 5881), which detects dead neighbours within a second. This is the
+// main thread's side of worker.ts.
 import { logger } from "../../platform/log.ts";
 import { threadFile } from "../../platform/threads.ts";
 import { Diagnostic, State, stateNames } from "./packet.ts";
@@ -10,8 +11,8 @@ export interface BfdEvents {
   onSessionUp(address: string): void;
   /**
    * Called when a session goes down, other than by AdminDown.
-   * @param independent the peer's Control Plane Independent bit: if set, the forwarding path has failed, and the peer's
-   * routing daemon is not merely restarting
+   * @param independent the peer's Control Plane Independent bit: if set, the forwarding path has
+   *   failed, and the peer's routing daemon is not merely restarting
    */
   onSessionDown(address: string, independent: boolean): void;
 }
@@ -21,7 +22,10 @@ export interface BfdStatus {
   state: string;
   /** The time of the last state change, from performance.now(). */
   since: number;
-  /** The transmit interval and the detection time in milliseconds. Both are 0 before the first packet. */
+  /**
+   * The transmit interval and the detection time in milliseconds. Both are 0 before the first
+   * packet.
+   */
   interval: number;
   timeout: number;
 }
@@ -48,7 +52,8 @@ export class Bfd {
     if (config === this.#lastConfig) return;
     this.#lastConfig = config;
     const desired = new Set(neighbors.map(({ address }) => address));
-    for (const address of this.#sessions.keys()) if (!desired.has(address)) this.#sessions.delete(address);
+    for (const address of this.#sessions.keys())
+      if (!desired.has(address)) this.#sessions.delete(address);
     for (const neighbor of neighbors) {
       const known = this.#sessions.get(neighbor.address);
       if (known) known.neighbor = neighbor;
@@ -108,6 +113,7 @@ export class Bfd {
     session.since = performance.now();
     this.#log.info("BFD session state changed", { peer: address, state: session.state }, 2);
     if (state === State.up) this.#events.onSessionUp(address);
-    else if (diagnostic !== Diagnostic.administrativelyDown) this.#events.onSessionDown(address, independent);
+    else if (diagnostic !== Diagnostic.administrativelyDown)
+      this.#events.onSessionDown(address, independent);
   }
 }

@@ -15,7 +15,8 @@ export const defaultTimers: BfdTimers = {
   multiplier: 5,
 };
 
-const matches = (pattern: string, link: string) => (pattern.endsWith("*") ? link.startsWith(pattern.slice(0, -1)) : link === pattern);
+const matches = (pattern: string, link: string) =>
+  pattern.endsWith("*") ? link.startsWith(pattern.slice(0, -1)) : link === pattern;
 
 export const timersFor = (interfaces: readonly BfdInterface[], link: string): BfdTimers =>
   interfaces.find(({ pattern }) => matches(pattern, link))?.timers ?? defaultTimers;

@@ -4,7 +4,15 @@ import { rounds, seeded } from "../../testing/seed.ts";
 import { type ControlPacket, decodePacket, encodePacket, State } from "./packet.ts";
 
 const packet: ControlPacket = {
-  ...{ diagnostic: 1, state: State.up, multiplier: 3, myDiscriminator: 7, yourDiscriminator: 9, desiredTx: 300_000, requiredRx: 200_000 },
+  ...{
+    diagnostic: 1,
+    state: State.up,
+    multiplier: 3,
+    myDiscriminator: 7,
+    yourDiscriminator: 9,
+    desiredTx: 300_000,
+    requiredRx: 200_000,
+  },
   ...{ poll: true, final: false, controlPlaneIndependent: true, demand: false },
 };
 

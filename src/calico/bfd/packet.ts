@@ -6,7 +6,12 @@ export type State = (typeof State)[keyof typeof State];
 export const stateNames = ["AdminDown", "Down", "Init", "Up"] as const;
 
 /** Why a session went down. */
-export const Diagnostic = { none: 0, timeExpired: 1, neighborDown: 3, administrativelyDown: 7 } as const;
+export const Diagnostic = {
+  none: 0,
+  timeExpired: 1,
+  neighborDown: 3,
+  administrativelyDown: 7,
+} as const;
 
 export interface ControlPacket {
   diagnostic: number;
@@ -23,14 +28,24 @@ export interface ControlPacket {
   /** `yourDiscriminator` is 0 until the peer's is known. */
   myDiscriminator: number;
   yourDiscriminator: number;
-  /** Desired Min TX and Required Min RX Interval, in microseconds. A `requiredRx` of 0 asks for no packets. */
+  /**
+   * Desired Min TX and Required Min RX Interval, in microseconds. A `requiredRx` of 0 asks for no
+   * packets.
+   */
   desiredTx: number;
   requiredRx: number;
 }
 
 const VERSION = 1;
 const LENGTH = 24;
-const Flag = { poll: 0x20, final: 0x10, independent: 0x08, authentication: 0x04, demand: 0x02, multipoint: 0x01 } as const;
+const Flag = {
+  poll: 0x20,
+  final: 0x10,
+  independent: 0x08,
+  authentication: 0x04,
+  demand: 0x02,
+  multipoint: 0x01,
+} as const;
 
 export function encodePacket(p: ControlPacket): Uint8Array {
   const bytes = new Uint8Array(LENGTH);
@@ -56,8 +71,19 @@ export function decodePacket(bytes: Uint8Array): ControlPacket | undefined {
   const has = (flag: number) => (second & flag) !== 0;
   const [myDiscriminator, yourDiscriminator] = [view.getUint32(4), view.getUint32(8)];
   const state = (second >> 6) as State;
-  const isValid = first >> 5 === VERSION && length >= LENGTH && length <= bytes.length && multiplier > 0 && myDiscriminator !== 0;
-  if (!isValid || has(Flag.multipoint) || has(Flag.authentication) || (yourDiscriminator === 0 && state > State.down)) return undefined;
+  const isValid =
+    first >> 5 === VERSION &&
+    length >= LENGTH &&
+    length <= bytes.length &&
+    multiplier > 0 &&
+    myDiscriminator !== 0;
+  if (
+    !isValid ||
+    has(Flag.multipoint) ||
+    has(Flag.authentication) ||
+    (yourDiscriminator === 0 && state > State.down)
+  )
+    return undefined;
   return {
     ...{
       diagnostic: first & 0x1f,
@@ -68,6 +94,11 @@ export function decodePacket(bytes: Uint8Array): ControlPacket | undefined {
       desiredTx: view.getUint32(12),
       requiredRx: view.getUint32(16),
     },
-    ...{ poll: has(Flag.poll), final: has(Flag.final), controlPlaneIndependent: has(Flag.independent), demand: has(Flag.demand) },
+    ...{
+      poll: has(Flag.poll),
+      final: has(Flag.final),
+      controlPlaneIndependent: has(Flag.independent),
+      demand: has(Flag.demand),
+    },
   };
 }

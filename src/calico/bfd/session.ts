@@ -13,13 +13,18 @@ export interface BfdTimers {
 
 export interface SessionEffects {
   send(packet: ControlPacket): void;
-  /** Called when the session enters or leaves Up. `diagnostic` is administrativelyDown if the peer sent AdminDown. */
+  /**
+   * Called when the session enters or leaves Up. `diagnostic` is administrativelyDown if the peer
+   * sent AdminDown.
+   */
   onStateChange(state: State, diagnostic: number): void;
 }
 
 /** The transmit interval must be at least a second while the session is not up (section 6.8.3). */
 const MIN_IDLE_INTERVAL = 1000;
-/** Intervals are shortened by up to 25%, and by at least 10% if the multiplier is 1 (section 6.8.7). */
+/**
+ * Intervals are shortened by up to 25%, and by at least 10% if the multiplier is 1 (section 6.8.7).
+ */
 const jitter = { max: 0.25, min: 0.1 } as const;
 
 const micro = (ms: number) => Math.round(ms * 1000);
@@ -35,7 +40,10 @@ export class BfdSession {
   #remote: ControlPacket | undefined;
   /** Whether a Poll Sequence is in progress. */
   #isPolling = false;
-  /** The transmit and receive intervals in effect. A longer `tx` or shorter `rx` applies only after the Poll Sequence (section 6.8.3). */
+  /**
+   * The transmit and receive intervals in effect. A longer `tx` or shorter `rx` applies only after
+   * the Poll Sequence (section 6.8.3).
+   */
   #tx: number;
   #rx: number;
   #sentAt: number;
@@ -44,7 +52,13 @@ export class BfdSession {
   #interval = 0;
   #expiresAt = Number.POSITIVE_INFINITY;
 
-  constructor(discriminator: number, timers: BfdTimers, effects: SessionEffects, random: () => number, now: number) {
+  constructor(
+    discriminator: number,
+    timers: BfdTimers,
+    effects: SessionEffects,
+    random: () => number,
+    now: number,
+  ) {
     this.discriminator = discriminator;
     this.#timers = timers;
     this.#effects = effects;
@@ -73,7 +87,9 @@ export class BfdSession {
 
   /** In milliseconds, or 0 if nothing has been received. */
   get detectionTime(): number {
-    return this.#remote ? this.#remote.multiplier * Math.max(this.#rx, this.#remote.desiredTx / 1000) : 0;
+    return this.#remote
+      ? this.#remote.multiplier * Math.max(this.#rx, this.#remote.desiredTx / 1000)
+      : 0;
   }
 
   get #desiredTx(): number {
@@ -134,7 +150,8 @@ export class BfdSession {
   #transition(state: State, diagnostic: number, now: number): void {
     const before = this.#state;
     this.#state = state;
-    this.#diagnostic = diagnostic === Diagnostic.administrativelyDown ? Diagnostic.neighborDown : diagnostic;
+    this.#diagnostic =
+      diagnostic === Diagnostic.administrativelyDown ? Diagnostic.neighborDown : diagnostic;
     this.#renegotiate();
     // Send the new state immediately.
     this.#send(now);
@@ -165,7 +182,10 @@ export class BfdSession {
     const minJitter = this.#timers.multiplier === 1 ? jitter.min : 0;
     const jitterFactor = 1 - minJitter - (jitter.max - minJitter) * this.#random();
     this.#interval = this.sendInterval;
-    this.#sendAt = this.#interval === 0 ? Number.POSITIVE_INFINITY : this.#sentAt + this.#interval * jitterFactor;
+    this.#sendAt =
+      this.#interval === 0
+        ? Number.POSITIVE_INFINITY
+        : this.#sentAt + this.#interval * jitterFactor;
   }
 
   #packet(final: boolean): ControlPacket {

@@ -4,7 +4,12 @@ import { decodePacket, encodePacket, State, stateNames } from "./packet.ts";
 import type { BfdTimers } from "./session.ts";
 import { type BfdNeighbor, BfdSessions } from "./sessions.ts";
 
-const timers: BfdTimers = { minimumRecvInterval: 100, minimumSendInterval: 100, idleSendInterval: 1000, multiplier: 3 };
+const timers: BfdTimers = {
+  minimumRecvInterval: 100,
+  minimumSendInterval: 100,
+  idleSendInterval: 1000,
+  multiplier: 3,
+};
 
 /** Hosts "a" and "b" on a link that takes a millisecond. */
 class Link {
@@ -25,7 +30,9 @@ class Link {
         if (!this.isCut) this.#inFlight.push({ at: this.now + 1, to: address, from: name, bytes });
       },
       onStateChange: (address, state, reason) =>
-        this.log.push(`${this.now} ${name}: ${address} ${stateNames[state]}${reason ? ` ${reason}` : ""}`),
+        this.log.push(
+          `${this.now} ${name}: ${address} ${stateNames[state]}${reason ? ` ${reason}` : ""}`,
+        ),
       timersNegotiated: () => undefined,
     });
     this.hosts.set(name, sessions);
@@ -33,7 +40,11 @@ class Link {
   }
 
   watch(name: string, overrides: Partial<BfdTimers> = {}): void {
-    const neighbor: BfdNeighbor = { address: name === "a" ? "b" : "a", link: "eth0", timers: { ...timers, ...overrides } };
+    const neighbor: BfdNeighbor = {
+      address: name === "a" ? "b" : "a",
+      link: "eth0",
+      timers: { ...timers, ...overrides },
+    };
     (this.hosts.get(name) ?? this.start(name)).configure([neighbor], this.now);
   }
 
@@ -41,7 +52,8 @@ class Link {
     for (const end = this.now + ms; this.now < end; this.now++) {
       const due = this.#inFlight.filter(({ at }) => at <= this.now);
       this.#inFlight = this.#inFlight.filter(({ at }) => at > this.now);
-      for (const { to, from, bytes } of due) this.hosts.get(to)?.handleDatagram(from, bytes, this.now);
+      for (const { to, from, bytes } of due)
+        this.hosts.get(to)?.handleDatagram(from, bytes, this.now);
       for (const host of this.hosts.values()) host.tick(this.now);
     }
   }
@@ -111,14 +123,30 @@ test("AdminDown is announced, and a restarted peer is detected by its first pack
 
 test("packets that the RFC declares invalid are discarded", () => {
   const packet = {
-    ...{ diagnostic: 0, state: State.down, poll: true, final: false, controlPlaneIndependent: true, demand: false, multiplier: 3 },
+    ...{
+      diagnostic: 0,
+      state: State.down,
+      poll: true,
+      final: false,
+      controlPlaneIndependent: true,
+      demand: false,
+      multiplier: 3,
+    },
     ...{ myDiscriminator: 7, yourDiscriminator: 0, desiredTx: 100_000, requiredRx: 2 ** 32 - 1 },
   };
   const bytes = encodePacket(packet);
   expect(decodePacket(bytes)).toEqual(packet);
-  const wrong = (at: number, value: number) => decodePacket(Uint8Array.from(bytes, (byte, i) => (i === at ? value : byte)));
+  const wrong = (at: number, value: number) =>
+    decodePacket(Uint8Array.from(bytes, (byte, i) => (i === at ? value : byte)));
   const short = [decodePacket(bytes.subarray(0, 23)), wrong(3, 23), wrong(3, 25)];
-  const rest = [wrong(0, 0x40), wrong(1, 0x65), wrong(1, 0x64), wrong(1, 0xc0), wrong(2, 0), wrong(7, 0)];
+  const rest = [
+    wrong(0, 0x40),
+    wrong(1, 0x65),
+    wrong(1, 0x64),
+    wrong(1, 0xc0),
+    wrong(2, 0),
+    wrong(7, 0),
+  ];
   expect([...short, ...rest]).toEqual(Array(9).fill(undefined));
 });
 
@@ -128,7 +156,9 @@ test("arbitrary packets can at most reset a session", () => {
   link.watch("a");
   link.watch("b");
   for (let i = 0; i < 20_000; i++) {
-    const bytes = Uint8Array.from({ length: Math.floor(random() * 30) }, () => Math.floor(random() * 256));
+    const bytes = Uint8Array.from({ length: Math.floor(random() * 30) }, () =>
+      Math.floor(random() * 256),
+    );
     bytes.set([0x20, bytes[1]! & 0xfa, 3, 24].slice(0, bytes.length));
     link.hosts.get("a")!.handleDatagram(random() < 0.5 ? "b" : "c", bytes, link.now);
     if (i % 100 === 0) link.run(1);

@@ -1,4 +1,5 @@
-// Holds a host's BFD sessions, and demultiplexes packets to them (RFC 5880 section 6.3, RFC 5881 section 3).
+// Holds a host's BFD sessions, and demultiplexes packets to them (RFC 5880 section 6.3, RFC 5881
+// section 3).
 import { decodePacket, encodePacket, type State } from "./packet.ts";
 import { BfdSession, type BfdTimers } from "./session.ts";
 
@@ -16,7 +17,10 @@ export interface SessionsOptions {
   send(neighbor: BfdNeighbor, bytes: Uint8Array): void;
   /** @param independent whether the neighbour's BFD is independent of its control plane */
   onStateChange(address: string, state: State, diagnostic: number, independent: boolean): void;
-  /** Called when the negotiated transmit interval or detection time changes. Both are in milliseconds. */
+  /**
+   * Called when the negotiated transmit interval or detection time changes. Both are in
+   * milliseconds.
+   */
   timersNegotiated(address: string, interval: number, timeout: number): void;
   /** Returns a uniform random number in [0, 1). */
   random(): number;
@@ -61,13 +65,19 @@ export class BfdSessions {
   #add(neighbor: BfdNeighbor, now: number): void {
     const { random, send, onStateChange } = this.#o;
     let discriminator = 0;
-    while (discriminator === 0 || this.#byDiscriminator.has(discriminator)) discriminator = Math.floor(random() * 2 ** 32);
+    while (discriminator === 0 || this.#byDiscriminator.has(discriminator))
+      discriminator = Math.floor(random() * 2 ** 32);
     const effects = {
-      send: (packet: Parameters<typeof encodePacket>[0]) => send(entry.neighbor, encodePacket(packet)),
+      send: (packet: Parameters<typeof encodePacket>[0]) =>
+        send(entry.neighbor, encodePacket(packet)),
       onStateChange: (state: State, diagnostic: number) =>
         onStateChange(neighbor.address, state, diagnostic, entry.session.isControlPlaneIndependent),
     };
-    const entry: Entry = { neighbor, session: new BfdSession(discriminator, neighbor.timers, effects, random, now), reportedTimers: "" };
+    const entry: Entry = {
+      neighbor,
+      session: new BfdSession(discriminator, neighbor.timers, effects, random, now),
+      reportedTimers: "",
+    };
     this.#byAddress.set(neighbor.address, entry);
     this.#byDiscriminator.set(discriminator, entry);
   }
@@ -76,7 +86,10 @@ export class BfdSessions {
   handleDatagram(address: string, bytes: Uint8Array, now: number): void {
     const packet = decodePacket(bytes);
     if (!packet) return;
-    const entry = packet.yourDiscriminator === 0 ? this.#byAddress.get(address) : this.#byDiscriminator.get(packet.yourDiscriminator);
+    const entry =
+      packet.yourDiscriminator === 0
+        ? this.#byAddress.get(address)
+        : this.#byDiscriminator.get(packet.yourDiscriminator);
     // The source address must match the session.
     if (entry?.neighbor.address !== address) return;
     entry.session.handlePacket(packet, now);
@@ -89,12 +102,14 @@ export class BfdSessions {
 
   nextDeadline(): number {
     let next = Number.POSITIVE_INFINITY;
-    for (const { session } of this.#byAddress.values()) next = Math.min(next, session.nextDeadline());
+    for (const { session } of this.#byAddress.values())
+      next = Math.min(next, session.nextDeadline());
     return next;
   }
 
   tick(now: number): void {
-    for (const { session } of this.#byAddress.values()) if (session.nextDeadline() <= now) session.tick(now);
+    for (const { session } of this.#byAddress.values())
+      if (session.nextDeadline() <= now) session.tick(now);
   }
 
   /** Sends AdminDown to all neighbours. */

@@ -1,4 +1,5 @@
-// Runs BFD on its own thread, so that packets are sent on time while the main thread processes routes.
+// Runs BFD on its own thread, so that packets are sent on time while the main thread processes
+// routes.
 import { bindGtsmUdp } from "../../platform/linux/gtsm.ts";
 import type { UdpSocket } from "../../platform/sockets.ts";
 import { type BfdNeighbor, BfdSessions } from "./sessions.ts";
@@ -23,10 +24,12 @@ const post = (report: Report) => postMessage(report);
 
 const wildcardAddressFor = (address: string) => (address.includes(":") ? IPV6_ANY : IPV4_ANY);
 /** Strips the IPv4-mapped prefix and the zone from an address. */
-const normalizeAddress = (address: string) => address.replace(/^::ffff:(?=\d+\.)/, "").split("%")[0]!;
+const normalizeAddress = (address: string) =>
+  address.replace(/^::ffff:(?=\d+\.)/, "").split("%")[0]!;
 
 const handler = (received: (address: string, data: Uint8Array) => void) => ({
-  data: (_: UdpSocket, data: Buffer, __: number, address: string) => received(normalizeAddress(address), data),
+  data: (_: UdpSocket, data: Buffer, __: number, address: string) =>
+    received(normalizeAddress(address), data),
   // Ignore ICMP errors. The session times out instead.
   error: () => undefined,
 });
@@ -40,8 +43,10 @@ class BfdServer {
   readonly #sessions = new BfdSessions({
     random: Math.random,
     send: (neighbor, bytes) => this.#send(neighbor, bytes),
-    onStateChange: (address, state, diagnostic, independent) => post({ type: "changed", address, state, diagnostic, independent }),
-    timersNegotiated: (address, interval, timeout) => post({ type: "timersNegotiated", address, interval, timeout }),
+    onStateChange: (address, state, diagnostic, independent) =>
+      post({ type: "changed", address, state, diagnostic, independent }),
+    timersNegotiated: (address, interval, timeout) =>
+      post({ type: "timersNegotiated", address, interval, timeout }),
   });
 
   async configure(neighbors: readonly BfdNeighbor[]): Promise<void> {
@@ -111,7 +116,10 @@ class BfdServer {
 const keyOf = ({ address, source = "" }: BfdNeighbor) => `${source} ${address}`;
 
 /** Binds a socket to a free port in the source range. */
-async function openSender({ address, source = wildcardAddressFor(address) }: BfdNeighbor): Promise<UdpSocket> {
+async function openSender({
+  address,
+  source = wildcardAddressFor(address),
+}: BfdNeighbor): Promise<UdpSocket> {
   const count = sourcePorts.last - sourcePorts.first + 1;
   const start = Math.floor(Math.random() * count);
   for (let i = 0; ; i++) {

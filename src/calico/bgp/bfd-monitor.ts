@@ -44,7 +44,12 @@ export class BfdMonitor {
       const link = this.#linkTo(address, text);
       if (link === undefined) continue;
       links.set(text, link);
-      neighbors.push({ address: text, ...(source ? { source: addressText(source) } : {}), link, timers: timersFor(bfd, link) });
+      neighbors.push({
+        address: text,
+        ...(source ? { source: addressText(source) } : {}),
+        link,
+        timers: timersFor(bfd, link),
+      });
     }
     this.#links = links;
     this.#bfd.setNeighbors(neighbors);
@@ -54,10 +59,13 @@ export class BfdMonitor {
     return this.#links.has(addressText(address));
   }
 
-  /** Returns the interface of a directly connected neighbour, or undefined for one behind a router. */
+  /**
+   * Returns the interface of a directly connected neighbour, or undefined for one behind a router.
+   */
   #linkTo(address: Uint8Array, text: string): string | undefined {
     const gateways = this.#resolve(address);
-    // If there is no route to the neighbour, its link is down. Keep the session, so that BFD reports the failure.
+    // If there is no route to the neighbour, its link is down. Keep the session, so that BFD
+    // reports the failure.
     if (!gateways) return this.#links.get(text);
     const [first] = gateways;
     return first && Buffer.compare(first.gateway, address) === 0 ? first.name : undefined;

@@ -1,4 +1,5 @@
-// The BGP daemon. It connects the speaker to sockets and timers, and programs its routes into the kernel.
+// The BGP daemon. It connects the speaker to sockets and timers, and programs its routes into the
+// kernel.
 import { deepEqual } from "../../api/equal.ts";
 import { contains, type Network } from "../../api/rules/ip.ts";
 import type { Component } from "../../platform/component.ts";
@@ -18,7 +19,10 @@ export interface BgpConfig {
   speaker: SpeakerConfig;
   /** The TCP connection settings of each neighbour, keyed by neighbour name. */
   transports: ReadonlyMap<string, Transport>;
-  /** The IP pools. A local pod gets its own route if its address is in a pool but outside this node's IPAM blocks. */
+  /**
+   * The IP pools. A local pod gets its own route if its address is in a pool but outside this
+   * node's IPAM blocks.
+   */
   pools: readonly Network[];
 }
 
@@ -35,13 +39,22 @@ export interface BgpOptions {
 const POLL_INTERVAL = 250;
 /** Milliseconds between unconditional resyncs with the kernel. */
 const RESYNC_INTERVAL = 60_000;
-/** The minimum delay between resyncs, as a multiple of the last resync's duration. This limits resyncing to 5% of the time. */
+/**
+ * The minimum delay between resyncs, as a multiple of the last resync's duration. This limits
+ * resyncing to 5% of the time.
+ */
 const RESYNC_BACKOFF_FACTOR = 19;
-/** After a restart, keep the old routes for at most this many milliseconds while waiting for End-of-RIB. */
+/**
+ * After a restart, keep the old routes for at most this many milliseconds while waiting for
+ * End-of-RIB.
+ */
 const SELECTION_DEFERRAL = 15_000;
 /** The number of rejected routes that are logged per resync. */
 const MAX_LOGGED_FAILURES = 5;
-/** If a timer fires more than LATE_THRESHOLD ms late, the tick is delayed by READ_GRACE ms so that pending messages are read first. */
+/**
+ * If a timer fires more than LATE_THRESHOLD ms late, the tick is delayed by READ_GRACE ms so that
+ * pending messages are read first.
+ */
 const LATE_THRESHOLD = 200;
 const READ_GRACE = 10;
 const MAX_TIMER_DELAY = 2 ** 31 - 1;
@@ -80,7 +93,9 @@ export class Bgp implements Component {
       ...(isRestart
         ? {
             selectionDeferralTime: SELECTION_DEFERRAL,
-            awaitingBfd: [...options.config.transports.values()].filter((t) => t.bfd).map((t) => t.address),
+            awaitingBfd: [...options.config.transports.values()]
+              .filter((t) => t.bfd)
+              .map((t) => t.address),
           }
         : {}),
     });
@@ -106,12 +121,15 @@ export class Bgp implements Component {
       this.#maybeResync();
       this.#pollTimer = setInterval(() => this.#maybeResync(), POLL_INTERVAL);
     } else this.#bfd.setNeighbors(this.#config.transports.values());
-    for (const { address } of this.#config.transports.values()) if (!this.#bfd.isMonitoring(address)) this.speaker.bfdUp(address);
+    for (const { address } of this.#config.transports.values())
+      if (!this.#bfd.isMonitoring(address)) this.speaker.bfdUp(address);
     this.#schedule();
   }
 
   notReady(): string | undefined {
-    return this.speaker.isRestarting ? "waiting for the routes of peers after a restart" : undefined;
+    return this.speaker.isRestarting
+      ? "waiting for the routes of peers after a restart"
+      : undefined;
   }
 
   /** Returns the context for control socket commands. */
@@ -136,7 +154,10 @@ export class Bgp implements Component {
   #advertise(pods: readonly Network[]): void {
     this.#pods = pods;
     const { speaker } = this.#config;
-    const podRoutes = pods.map((network) => ({ network, attributes: { origin: Origin.igp, asPath: [], nextHop: new Uint8Array(0) } }));
+    const podRoutes = pods.map((network) => ({
+      network,
+      attributes: { origin: Origin.igp, asPath: [], nextHop: new Uint8Array(0) },
+    }));
     this.speaker.configure({ ...speaker, routes: [...speaker.routes, ...podRoutes] });
     this.#schedule();
   }
@@ -146,7 +167,9 @@ export class Bgp implements Component {
     const { pools, speaker } = this.#config;
     const isWithin = (outer: Network, { family, base, prefix }: Network) =>
       outer.prefix <= prefix && contains(outer, { family, value: base });
-    const pods = kernel.podRoutes(pools).filter((pod) => !speaker.routes.some(({ network }) => isWithin(network, pod)));
+    const pods = kernel
+      .podRoutes(pools)
+      .filter((pod) => !speaker.routes.some(({ network }) => isWithin(network, pod)));
     if (!deepEqual(pods, this.#pods)) this.#advertise(pods);
   }
 
@@ -177,7 +200,8 @@ export class Bgp implements Component {
     for (const effect of speaker.takeEffects()) {
       if (effect.type === "send") this.#connections.send(effect.connection, effect.bytes);
       else if (effect.type === "close") this.#connections.close(effect.connection);
-      else if (effect.type === "connect") this.#connections.connect(effect.connection, effect.neighbor.name);
+      else if (effect.type === "connect")
+        this.#connections.connect(effect.connection, effect.neighbor.name);
       else this.#log.info(effect.message, { peer: effect.neighbor });
     }
     this.#program();
@@ -193,7 +217,10 @@ export class Bgp implements Component {
       if (performance.now() - due < LATE_THRESHOLD) this.#tick();
       else this.#readGraceTimer = setTimeout(() => this.#tick(), READ_GRACE);
     };
-    this.#timer = setTimeout(expired, Math.min(MAX_TIMER_DELAY, Math.max(0, Math.ceil(due - performance.now()))));
+    this.#timer = setTimeout(
+      expired,
+      Math.min(MAX_TIMER_DELAY, Math.max(0, Math.ceil(due - performance.now()))),
+    );
   }
 
   #tick(): void {
@@ -204,13 +231,17 @@ export class Bgp implements Component {
 
   #routeTo(address: Uint8Array): ReturnType<Kernel["routeTo"]> {
     // If kernel route programming is disabled, every address counts as directly connected.
-    return this.#kernel ? this.#kernel.routeTo(address) : { gateways: [{ gateway: address, link: 0, name: "" }], cost: 0 };
+    return this.#kernel
+      ? this.#kernel.routeTo(address)
+      : { gateways: [{ gateway: address, link: 0, name: "" }], cost: 0 };
   }
 
   #resolve(hop: NextHop): void {
     const route = this.#routeTo(hop.address);
-    const before = hop.gateways && JSON.stringify([hop.gateways.map((w) => [[...w.gateway], w.link]), hop.cost]);
-    const after = route && JSON.stringify([route.gateways.map((w) => [[...w.gateway], w.link]), route.cost]);
+    const before =
+      hop.gateways && JSON.stringify([hop.gateways.map((w) => [[...w.gateway], w.link]), hop.cost]);
+    const after =
+      route && JSON.stringify([route.gateways.map((w) => [[...w.gateway], w.link]), route.cost]);
     if (before !== after) this.speaker.setGateways(hop, route?.gateways, route?.cost ?? 0);
   }
 
@@ -224,7 +255,10 @@ export class Bgp implements Component {
         fib.markRejected(change);
         // Only the first failures are logged. The metric counts all of them.
         if (++this.rejectedRouteCount <= MAX_LOGGED_FAILURES)
-          this.#log.warn("Failed to program route into the kernel", { route: prefixes.textOf(change.prefix), errno });
+          this.#log.warn("Failed to program route into the kernel", {
+            route: prefixes.textOf(change.prefix),
+            errno,
+          });
       }
       if (!fib.isInSync) this.#schedule();
     }
@@ -247,7 +281,8 @@ export class Bgp implements Component {
     for (const hop of this.speaker.attributes.hops.all()) this.#resolve(hop);
     this.rejectedRouteCount = 0;
     this.#advertisePods(kernel);
-    for (const family of families) kernel.resync(this.speaker.fibs[family], this.speaker.ribs[family].prefixes);
+    for (const family of families)
+      kernel.resync(this.speaker.fibs[family], this.speaker.ribs[family].prefixes);
     const duration = performance.now() - now;
     this.#resyncAt = now + duration + RESYNC_INTERVAL;
     this.#resyncNotBefore = now + duration * (1 + RESYNC_BACKOFF_FACTOR);

@@ -38,10 +38,18 @@ const IPV6_ANY = "::";
 /** Parses a socket address, without its zone. */
 const bytesOfText = (text: string) => bytesOf(parseAddress(text.split("%")[0]!)!);
 
-/** Returns the source address that the kernel chose, or undefined for a link-local address, which cannot be a route's only next hop. */
-function chosenSource(socket: TcpSocket<Connection>, transport: Transport | undefined): Uint8Array | undefined {
+/**
+ * Returns the source address that the kernel chose, or undefined for a link-local address, which
+ * cannot be a route's only next hop.
+ */
+function chosenSource(
+  socket: TcpSocket<Connection>,
+  transport: Transport | undefined,
+): Uint8Array | undefined {
   const { localAddress } = socket as unknown as { localAddress?: string };
-  return transport?.source || !localAddress || /^fe[89ab]/i.test(localAddress) ? undefined : bytesOfText(localAddress);
+  return transport?.source || !localAddress || /^fe[89ab]/i.test(localAddress)
+    ? undefined
+    : bytesOfText(localAddress);
 }
 
 export class Connections {
@@ -71,10 +79,16 @@ export class Connections {
         this.#listeners.push({ width, listener });
       } catch (error) {
         const { code, message } = error as NodeJS.ErrnoException;
-        if (code === "EADDRINUSE") throw new Error(`TCP port ${port} is in use by another program, such as BIRD`, { cause: error });
+        if (code === "EADDRINUSE")
+          throw new Error(`TCP port ${port} is in use by another program, such as BIRD`, {
+            cause: error,
+          });
         // Ignore the error on a kernel without IPv6, which can have no IPv6 peers.
-        if (address !== IPV6_ANY) throw new Error(`failed to listen on ${address}: ${message}`, { cause: error });
-        this.#log.info("Failed to listen on IPv6; accepting only IPv4 BGP peers", { reason: message });
+        if (address !== IPV6_ANY)
+          throw new Error(`failed to listen on ${address}: ${message}`, { cause: error });
+        this.#log.info("Failed to listen on IPv6; accepting only IPv4 BGP peers", {
+          reason: message,
+        });
       }
     }
   }
@@ -85,26 +99,48 @@ export class Connections {
     this.#transports = new Map(transports);
     for (const { width, listener } of this.#listeners) {
       const passwords = (of: ReadonlyMap<string, Transport>) =>
-        new Map([...of.values()].flatMap((t) => (t.password && t.address.length === width ? [[t.address.join("."), t] as const] : [])));
+        new Map(
+          [...of.values()].flatMap((t) =>
+            t.password && t.address.length === width ? [[t.address.join("."), t] as const] : [],
+          ),
+        );
       const [old, next] = [passwords(before), passwords(transports)];
       for (const [key, { address }] of old) if (!next.has(key)) setTcpMd5Key(listener, address);
-      for (const [key, { address, password }] of next) if (old.get(key)?.password !== password) setTcpMd5Key(listener, address, password);
+      for (const [key, { address, password }] of next)
+        if (old.get(key)?.password !== password) setTcpMd5Key(listener, address, password);
     }
   }
 
   connect(id: number, name: string): void {
     const transport = this.#transports.get(name)!;
-    const connection: Connection = { id, backlog: [], inbox: empty, attempt: new AbortController() };
+    const connection: Connection = {
+      id,
+      backlog: [],
+      inbox: empty,
+      attempt: new AbortController(),
+    };
     this.#connections.set(id, connection);
     const { address: to, port, source: from, password, hops } = transport;
-    const options = { ...(from ? { from } : {}), ...(password ? { password } : {}), ...(hops ? { hops } : {}) };
-    const handler = { ...this.#handler, open: (socket: TcpSocket<Connection>) => this.#opened(socket, connection, transport) };
-    connectPeer({ to, port, ...options, signal: connection.attempt.signal }, handler).catch((error: Error) => {
-      if (connection.id !== 0) this.#onClosed(connection, error.message);
-    });
+    const options = {
+      ...(from ? { from } : {}),
+      ...(password ? { password } : {}),
+      ...(hops ? { hops } : {}),
+    };
+    const handler = {
+      ...this.#handler,
+      open: (socket: TcpSocket<Connection>) => this.#opened(socket, connection, transport),
+    };
+    connectPeer({ to, port, ...options, signal: connection.attempt.signal }, handler).catch(
+      (error: Error) => {
+        if (connection.id !== 0) this.#onClosed(connection, error.message);
+      },
+    );
   }
 
-  /** Returns a connection's local address. As in BIRD, it is used as the next hop, because the peer may have no route to the node IP. */
+  /**
+   * Returns a connection's local address. As in BIRD, it is used as the next hop, because the peer
+   * may have no route to the node IP.
+   */
   localAddress(id: number): Uint8Array | undefined {
     return this.#connections.get(id)?.local;
   }
@@ -164,11 +200,15 @@ export class Connections {
   #accepted(socket: TcpSocket<Connection>): void {
     const { remoteAddress, fd } = socket as unknown as { remoteAddress: string; fd: number };
     const address = bytesOfText(remoteAddress);
-    const transport = [...this.#transports.values()].find((t) => Buffer.compare(t.address, address) === 0);
+    const transport = [...this.#transports.values()].find(
+      (t) => Buffer.compare(t.address, address) === 0,
+    );
     try {
       if (transport?.hops) setTtlSecurity({ fd }, address, transport.hops);
     } catch (error) {
-      this.#log.error("Failed to set TTL security on the BGP connection; closing it", error, { peer: remoteAddress });
+      this.#log.error("Failed to set TTL security on the BGP connection; closing it", error, {
+        peer: remoteAddress,
+      });
       return socket.terminate();
     }
     const id = this.#speaker.accept(address);
@@ -176,7 +216,13 @@ export class Connections {
       this.#log.info("Rejected incoming BGP connection", { peer: remoteAddress }, 2);
       return socket.terminate();
     }
-    const connection: Connection = { id, socket, backlog: [], inbox: empty, attempt: new AbortController() };
+    const connection: Connection = {
+      id,
+      socket,
+      backlog: [],
+      inbox: empty,
+      attempt: new AbortController(),
+    };
     connection.local = chosenSource(socket, transport);
     socket.data = connection;
     this.#connections.set(id, connection);
@@ -186,7 +232,8 @@ export class Connections {
   /** Large input is processed in steps, so that one peer cannot starve the other sessions. */
   #onData(connection: Connection, data: Buffer): void {
     if (connection.id === 0) return;
-    if (connection.inbox.length === 0 && data.length <= READ_BUDGET) this.#speaker.onData(connection.id, data);
+    if (connection.inbox.length === 0 && data.length <= READ_BUDGET)
+      this.#speaker.onData(connection.id, data);
     else {
       connection.inbox = Buffer.concat([connection.inbox, data]);
       connection.socket?.pause();

@@ -14,7 +14,10 @@ export function bgpMetrics({ speaker, rejectedRouteCount }: Bgp): string {
   const messages = set.counter("bgp_messages_total", "Number of BGP messages by direction.");
   const selected = set.gauge("bgp_routes_selected", "Number of prefixes with a selected route.");
   const kernel = set.gauge("bgp_kernel_routes", "Number of routes installed in the kernel.");
-  const failed = set.gauge("bgp_kernel_routes_refused", "Number of routes that the kernel has rejected since the last resync.");
+  const failed = set.gauge(
+    "bgp_kernel_routes_refused",
+    "Number of routes that the kernel has rejected since the last resync.",
+  );
   for (const { peer, received, sent } of [...speaker.neighbors].map((n) => ({
     peer: n.peer,
     received: n.receivedCounts,

@@ -16,7 +16,10 @@ export interface BgpNodeOptions extends Partial<Settings<typeof bgpOptions>>, Co
   /** This node's name. */
   node: string;
   source: ResourceSource;
-  /** The rtm_protocol that identifies this speaker's kernel routes. Speakers that share a host need different values. */
+  /**
+   * The rtm_protocol that identifies this speaker's kernel routes. Speakers that share a host need
+   * different values.
+   */
   protocol?: number;
 }
 
@@ -51,7 +54,11 @@ export class BgpNode implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#error ?? this.#o.source.syncError() ?? (this.#bgp ? this.#bgp.notReady() : "waiting for resources");
+    return (
+      this.#error ??
+      this.#o.source.syncError() ??
+      (this.#bgp ? this.#bgp.notReady() : "waiting for resources")
+    );
   }
 
   /** Returns the status for a CalicoNodeStatus, or undefined while no speaker runs. */
@@ -75,16 +82,25 @@ export class BgpNode implements Component {
     const compiled = compile(resources, this.#o.node, this.#o);
     for (const problem of compiled.problems) this.#log.warn(problem);
     if (maxPrefixes > 0)
-      compiled.speaker = { ...compiled.speaker, neighbors: compiled.speaker.neighbors.map((n) => ({ ...n, maxPrefixes })) };
+      compiled.speaker = {
+        ...compiled.speaker,
+        neighbors: compiled.speaker.neighbors.map((n) => ({ ...n, maxPrefixes })),
+      };
     return compiled;
   }
 
   async #startDaemon(compiled: CompiledConfig): Promise<void> {
     this.#immutableSettings = "";
     const { port, listen } = compiled;
-    this.#bgp = new Bgp({ config: compiled, port, ...(listen ? { listen } : {}), protocol: this.#o.protocol ?? PROTOCOL });
+    this.#bgp = new Bgp({
+      config: compiled,
+      port,
+      ...(listen ? { listen } : {}),
+      protocol: this.#o.protocol ?? PROTOCOL,
+    });
     await this.#bgp.start();
-    if (this.#o.controlSocket !== "") this.#control = await serveControl(this.#o.controlSocket, this.#bgp.controlContext());
+    if (this.#o.controlSocket !== "")
+      this.#control = await serveControl(this.#o.controlSocket, this.#bgp.controlContext());
     this.#immutableSettings = immutableSettingsOf(compiled);
   }
 
@@ -111,10 +127,15 @@ export class BgpNode implements Component {
       this.#error = undefined;
     } catch (error) {
       const { message } = error as Error;
-      if (message !== this.#error) this.#log.error("Failed to apply BGP configuration; keeping the previous configuration", error);
+      if (message !== this.#error)
+        this.#log.error(
+          "Failed to apply BGP configuration; keeping the previous configuration",
+          error,
+        );
       this.#error = message;
       // Retry if the speaker did not start, for example because its address was briefly missing.
-      if (this.#immutableSettings === "") this.#retry = setTimeout(() => this.#enqueue(resources), RETRY_DELAY);
+      if (this.#immutableSettings === "")
+        this.#retry = setTimeout(() => this.#enqueue(resources), RETRY_DELAY);
     }
   }
 }
@@ -122,5 +143,13 @@ export class BgpNode implements Component {
 /** The settings that cannot change while a speaker runs. */
 function immutableSettingsOf({ speaker, port, listen }: CompiledConfig): string {
   const { as, identifier, priority, maxPaths, addresses } = speaker;
-  return JSON.stringify([as, identifier, priority, maxPaths, addresses.map((a) => a && [...a]), port, listen]);
+  return JSON.stringify([
+    as,
+    identifier,
+    priority,
+    maxPaths,
+    addresses.map((a) => a && [...a]),
+    port,
+    listen,
+  ]);
 }

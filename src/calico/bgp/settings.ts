@@ -3,7 +3,11 @@ import { integer, text } from "../../api/options/option.ts";
 
 export const bgpOptions = {
   /** The default is the path that BIRD's clients use in calico/node. */
-  controlSocket: text("FILE", "/var/run/calico/bird.ctl", "control socket for birdcl and 'kubun calicoctl node status'; \"\" disables it"),
+  controlSocket: text(
+    "FILE",
+    "/var/run/calico/bird.ctl",
+    "control socket for birdcl and 'kubun calicoctl node status'; \"\" disables it",
+  ),
   maxPrefixes: integer(
     "N",
     0,

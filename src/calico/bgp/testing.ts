@@ -32,17 +32,30 @@ export const neighbor = (ip: string, overrides: Partial<NeighborConfig> = {}): N
   ...overrides,
 });
 
-export const ownRoute = (network: string, overrides: Partial<Attributes> = {}): OriginatedRoute => ({
+export const ownRoute = (
+  network: string,
+  overrides: Partial<Attributes> = {},
+): OriginatedRoute => ({
   network: parseNetwork(network),
   attributes: { origin: 0, asPath: [], nextHop: new Uint8Array(0), ...overrides },
 });
 
 /** A speaker at 10.0.x.y. */
-export const speakerConfig = (ip: string, overrides: Partial<SpeakerConfig> = {}): SpeakerConfig => {
+export const speakerConfig = (
+  ip: string,
+  overrides: Partial<SpeakerConfig> = {},
+): SpeakerConfig => {
   const bytes = address(ip);
   const identifier = Buffer.from(bytes).readUInt32BE(0);
   return {
-    ...{ as: 64_512, identifier, clusterId: identifier, addresses: [bytes, undefined], priority: [1024, 1024] as const, maxPaths: 8 },
+    ...{
+      as: 64_512,
+      identifier,
+      clusterId: identifier,
+      addresses: [bytes, undefined],
+      priority: [1024, 1024] as const,
+      maxPaths: 8,
+    },
     ...{ neighbors: [], routes: [], fibExcludedCidrs: [] },
     ...overrides,
   };
@@ -72,7 +85,11 @@ export class Node {
   /** When its next timer is due. */
   nextDeadline = 0;
 
-  constructor(ip: string, config: SpeakerConfig, options: ConstructorParameters<typeof Speaker>[1]) {
+  constructor(
+    ip: string,
+    config: SpeakerConfig,
+    options: ConstructorParameters<typeof Speaker>[1],
+  ) {
     this.ip = ip;
     this.config = config;
     this.speaker = new Speaker(config, options);
@@ -92,7 +109,10 @@ export class Node {
   }
 }
 
-/** A simulated network in which all speakers can reach each other, unless the link between two speakers is cut. */
+/**
+ * A simulated network in which all speakers can reach each other, unless the link between two
+ * speakers is cut.
+ */
 export class Simulation {
   now = 0;
   readonly random: () => number;
@@ -107,7 +127,12 @@ export class Simulation {
     this.random = seeded(seed);
   }
 
-  add(ip: string, config: Partial<SpeakerConfig>, selectionDeferralTime?: number, awaitingBfd: readonly Uint8Array[] = []): Node {
+  add(
+    ip: string,
+    config: Partial<SpeakerConfig>,
+    selectionDeferralTime?: number,
+    awaitingBfd: readonly Uint8Array[] = [],
+  ): Node {
     const options = {
       now: () => this.now,
       random: this.random,
@@ -144,7 +169,8 @@ export class Simulation {
   cut(a: string, b: string): void {
     this.#cut.add(this.#key(a, b));
     const node = this.nodes.get(a);
-    for (const [id, connection] of [...(node?.connections ?? [])]) if (connection.to?.ip === b) this.#break(node!, id, connection);
+    for (const [id, connection] of [...(node?.connections ?? [])])
+      if (connection.to?.ip === b) this.#break(node!, id, connection);
     for (const ip of [a, b]) this.#resolve(this.nodes.get(ip), true);
   }
 
@@ -184,7 +210,8 @@ export class Simulation {
     for (;;) {
       let next = this.#queue[this.#first];
       for (const node of this.nodes.values()) {
-        if (!next || node.nextDeadline < next.at) next = { at: node.nextDeadline, node, act: () => node.speaker.tick() };
+        if (!next || node.nextDeadline < next.at)
+          next = { at: node.nextDeadline, node, act: () => node.speaker.tick() };
       }
       if (!next || next.at > end) break;
       this.now = Math.max(this.now, next.at);
@@ -208,7 +235,8 @@ export class Simulation {
     node.speaker.processChanges();
     for (const effect of node.speaker.takeEffects()) {
       if (effect.type === "log") node.log.push(`${effect.neighbor}: ${effect.message}`);
-      else if (effect.type === "connect") this.#connect(node, effect.connection, effect.neighbor.address.join("."));
+      else if (effect.type === "connect")
+        this.#connect(node, effect.connection, effect.neighbor.address.join("."));
       else if (effect.type === "send") {
         const { connection: id, bytes } = effect;
         const connection = node.connections.get(id);
@@ -221,7 +249,8 @@ export class Simulation {
         node.connections.delete(effect.connection);
         const { to, peer } = connection ?? {};
         const isDelivered = to && !this.#silent.has(this.#key(node.ip, to.ip));
-        if (isDelivered) this.#schedule(to, () => to.connections.delete(peer!) && to.speaker.onClosed(peer!));
+        if (isDelivered)
+          this.#schedule(to, () => to.connections.delete(peer!) && to.speaker.onClosed(peer!));
       }
     }
     node.nextDeadline = node.speaker.nextDeadline();
@@ -233,7 +262,8 @@ export class Simulation {
       return this.#schedule(node, () => node.speaker.onClosed(id, "No route to host"));
     this.#schedule(to, () => {
       const peer = this.isUp(node.ip, ip) ? to.speaker.accept(address(node.ip)) : undefined;
-      if (peer === undefined) return this.#schedule(node, () => node.speaker.onClosed(id, "Connection reset by peer"));
+      if (peer === undefined)
+        return this.#schedule(node, () => node.speaker.onClosed(id, "Connection reset by peer"));
       to.connections.set(peer, { from: to, to: node, peer: id });
       node.connections.set(id, { from: node, to, peer });
       this.#schedule(node, () => node.speaker.onConnected(id));
@@ -246,14 +276,21 @@ export class Simulation {
     if (to?.connections.delete(peer)) this.#schedule(to, () => to.speaker.onClosed(peer));
   }
 
-  /** Resolves a node's next hops. A next hop is directly connected, even if its speaker is down, unless the link to it is cut. */
+  /**
+   * Resolves a node's next hops. A next hop is directly connected, even if its speaker is down,
+   * unless the link to it is cut.
+   */
   #resolve(node: Node | undefined, again: boolean): void {
     if (!node) return;
     const { hops } = node.speaker.attributes;
     const fresh = hops.takeUnresolved();
     for (const hop of again ? hops.all() : fresh) {
       const isCut = this.#cut.has(this.#key(node.ip, hop.address.join(".")));
-      node.speaker.setGateways(hop, !isCut ? [{ gateway: hop.address, link: 1, name: "eth0" }] : undefined, 1);
+      node.speaker.setGateways(
+        hop,
+        !isCut ? [{ gateway: hop.address, link: 1, name: "eth0" }] : undefined,
+        1,
+      );
     }
     if (again) this.#processEffects(node);
   }

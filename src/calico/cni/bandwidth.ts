@@ -13,14 +13,23 @@ export interface Limit {
 export type Limits = Partial<Record<(typeof directions)[number], Limit>>;
 
 const [MIN_BITS, MAX_RATE] = [1e3, 1e15];
-/** The burst limits in bits. A bucket smaller than a packet would drop every packet of that size. */
+/**
+ * The burst limits in bits. A bucket smaller than a packet would drop every packet of that size.
+ */
 const [MIN_BURST, MAX_BURST] = [8 * 9216, 8 * (2 ** 32 - 1)];
 
-const supported = new Set(directions.flatMap((direction) => [`${PREFIX}${direction}Bandwidth`, `${PREFIX}${direction}Burst`]));
+const supported = new Set(
+  directions.flatMap((direction) => [
+    `${PREFIX}${direction}Bandwidth`,
+    `${PREFIX}${direction}Burst`,
+  ]),
+);
 
 /** Throws an Error that names an annotation that is invalid or not supported. */
 export function parseBandwidthLimits(annotations: Readonly<Record<string, string>>): Limits {
-  const other = Object.keys(annotations).find((name) => name.startsWith(PREFIX) && !supported.has(name));
+  const other = Object.keys(annotations).find(
+    (name) => name.startsWith(PREFIX) && !supported.has(name),
+  );
   if (other) throw new Error(`annotation ${other} is not supported`);
   const bits = (name: string, max: number): number | undefined => {
     const text = annotations[name];
@@ -31,7 +40,8 @@ export function parseBandwidthLimits(annotations: Readonly<Record<string, string
     } catch (cause) {
       throw new Error(`annotation ${name}: ${JSON.stringify(text)} is not a quantity`, { cause });
     }
-    if (value < MIN_BITS || value > max) throw new Error(`annotation ${name}: ${text} is not between ${MIN_BITS} and ${max}`);
+    if (value < MIN_BITS || value > max)
+      throw new Error(`annotation ${name}: ${text} is not between ${MIN_BITS} and ${max}`);
     return value;
   };
   const limits: Limits = {};

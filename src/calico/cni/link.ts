@@ -1,4 +1,5 @@
-// Connects a pod with a routed veth pair. There is no bridge, so every packet passes the host's policies.
+// Connects a pod with a routed veth pair. There is no bridge, so every packet passes the host's
+// policies.
 import { createHash } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import { type Address, addressBits, formatAddress } from "../../api/rules/ip.ts";
@@ -8,7 +9,10 @@ import { type Limits, tbfCommand } from "./bandwidth.ts";
 
 /** The host side of every veth has this MAC address. */
 const HOST_MAC = "ee:ee:ee:ee:ee:ee";
-/** The pods' default gateways. The host answers for the IPv4 gateway by proxy ARP. The IPv6 gateway is HOST_MAC's link-local address. */
+/**
+ * The pods' default gateways. The host answers for the IPv4 gateway by proxy ARP. The IPv6 gateway
+ * is HOST_MAC's link-local address.
+ */
 const GATEWAY = "169.254.1.1";
 const GATEWAY_V6 = "fe80::ecee:eeff:feee:eeee";
 const MAX_NAME_LENGTH = 15;
@@ -36,8 +40,12 @@ export interface PodLink {
 
 const hostCidr = (address: Address) => `${formatAddress(address)}/${addressBits(address.family)}`;
 
-/** A static neighbour entry is needed, because proxy ARP only answers if the host has a route to the gateway, such as a default route. */
-const staticNeighbor = (gateway: string, ifName: string) => `neigh replace ${gateway} lladdr ${HOST_MAC} dev ${ifName} nud permanent`;
+/**
+ * A static neighbour entry is needed, because proxy ARP only answers if the host has a route to the
+ * gateway, such as a default route.
+ */
+const staticNeighbor = (gateway: string, ifName: string) =>
+  `neigh replace ${gateway} lladdr ${HOST_MAC} dev ${ifName} nud permanent`;
 
 /** Returns the `ip` commands that configure the pod's end of the veth pair. */
 export function podSideCommands({ ifName, addresses, mac }: PodLink): string[] {
@@ -45,11 +53,19 @@ export function podSideCommands({ ifName, addresses, mac }: PodLink): string[] {
   return [
     ...(mac ? [`link set ${ifName} address ${mac}`] : []),
     `link set ${ifName} up`,
-    ...addresses.map((a) => `addr add ${hostCidr(a)} dev ${ifName}${a.family === "IPv6" ? " nodad" : ""}`),
+    ...addresses.map(
+      (a) => `addr add ${hostCidr(a)} dev ${ifName}${a.family === "IPv6" ? " nodad" : ""}`,
+    ),
     ...(hasFamily("IPv4")
-      ? [`route add ${GATEWAY} dev ${ifName} scope link`, `route add default via ${GATEWAY} dev ${ifName}`, staticNeighbor(GATEWAY, ifName)]
+      ? [
+          `route add ${GATEWAY} dev ${ifName} scope link`,
+          `route add default via ${GATEWAY} dev ${ifName}`,
+          staticNeighbor(GATEWAY, ifName),
+        ]
       : []),
-    ...(hasFamily("IPv6") ? [`route add ::/0 via ${GATEWAY_V6} dev ${ifName}`, staticNeighbor(GATEWAY_V6, ifName)] : []),
+    ...(hasFamily("IPv6")
+      ? [`route add ::/0 via ${GATEWAY_V6} dev ${ifName}`, staticNeighbor(GATEWAY_V6, ifName)]
+      : []),
   ];
 }
 
@@ -88,32 +104,52 @@ export async function connect(link: PodLink): Promise<{ mac: string }> {
   for (const [path, value] of hostSysctls(link)) writeFileSync(`/proc/sys/net/${path}`, value);
   if (addresses.some(({ family }) => family === "IPv6"))
     inNamespace("net", netns, () => {
-      for (const which of ["all", "default"]) writeFileSync(`/proc/sys/net/ipv6/conf/${which}/disable_ipv6`, "0");
+      for (const which of ["all", "default"])
+        writeFileSync(`/proc/sys/net/ipv6/conf/${which}/disable_ipv6`, "0");
     });
   const podIpRoute = new IpRoute(enterNamespace(netns));
   await podIpRoute.applyOrThrow("ip", podSideCommands(link));
   if (limits.ingress) await ip.applyOrThrow("tc", [tbfCommand(host, limits.ingress)]);
   if (limits.egress) await podIpRoute.applyOrThrow("tc", [tbfCommand(ifName, limits.egress)]);
-  await ip.applyOrThrow("ip", [`link set ${host} up`, ...addresses.map((a) => `route replace ${hostCidr(a)} dev ${host} scope link`)]);
+  await ip.applyOrThrow("ip", [
+    `link set ${host} up`,
+    ...addresses.map((a) => `route replace ${hostCidr(a)} dev ${host} scope link`),
+  ]);
   const [listing] = await podIpRoute.list<{ address: string }>("ip", [`link show dev ${ifName}`]);
   return { mac: listing!.rows[0]!.address };
 }
 
-/** Deletes the veth from inside the pod, because the host-side name may already belong to its next sandbox. Idempotent. */
-export async function disconnect({ ifName, netns }: Pick<PodLink, "ifName" | "netns">): Promise<void> {
-  if (netns !== "" && existsSync(netns)) await new IpRoute(enterNamespace(netns)).apply("ip", [`link del ${ifName}`]);
+/**
+ * Deletes the veth from inside the pod, because the host-side name may already belong to its next
+ * sandbox. Idempotent.
+ */
+export async function disconnect({
+  ifName,
+  netns,
+}: Pick<PodLink, "ifName" | "netns">): Promise<void> {
+  if (netns !== "" && existsSync(netns))
+    await new IpRoute(enterNamespace(netns)).apply("ip", [`link del ${ifName}`]);
 }
 
 /** Throws if the interface, an address or a route is missing. */
-export async function check({ host, ifName, netns, addresses }: Omit<PodLink, "mtu">): Promise<void> {
+export async function check({
+  host,
+  ifName,
+  netns,
+  addresses,
+}: Omit<PodLink, "mtu">): Promise<void> {
   if (!linkExists(host)) throw new Error(`link ${host} not found`);
-  const [listed] = await new IpRoute(enterNamespace(netns)).list<{ addr_info: { local: string }[] }>("ip", [`addr show dev ${ifName}`]);
+  const [listed] = await new IpRoute(enterNamespace(netns)).list<{
+    addr_info: { local: string }[];
+  }>("ip", [`addr show dev ${ifName}`]);
   const present = listed!.rows.flatMap(({ addr_info }) => addr_info.map(({ local }) => local));
   const missing = addresses.map(formatAddress).filter((address) => !present.includes(address));
-  if (missing.length > 0) throw new Error(`${ifName} of the pod has no address ${missing.join(", ")}`);
+  if (missing.length > 0)
+    throw new Error(`${ifName} of the pod has no address ${missing.join(", ")}`);
   const routes = await new IpRoute().list<{ dev?: string }>(
     "ip",
     addresses.map((a) => `route get ${formatAddress(a)}`),
   );
-  if (routes.some(({ rows }) => rows[0]?.dev !== host)) throw new Error(`the host has no route to the pod by ${host}`);
+  if (routes.some(({ rows }) => rows[0]?.dev !== host))
+    throw new Error(`the host has no route to the pod by ${host}`);
 }

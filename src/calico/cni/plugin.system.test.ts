@@ -14,7 +14,13 @@ test.skipIf(lacks("root", "ip", "unshare", "busybox"))(
   async () => {
     const dir = mkdtempSync(join(tmpdir(), "kubun-calico-cni-"));
     try {
-      const argv = ["unshare", "--net", process.execPath, join(import.meta.dir, "testing/host.ts"), dir];
+      const argv = [
+        "unshare",
+        "--net",
+        process.execPath,
+        join(import.meta.dir, "testing/host.ts"),
+        dir,
+      ];
       const { stdout, stderr } = await run(argv, { timeout: DEADLINE });
       expect(stdout, stderr).toStartWith("{");
       const found = JSON.parse(stdout);
@@ -22,19 +28,31 @@ test.skipIf(lacks("root", "ip", "unshare", "busybox"))(
         code: 0,
         result: {
           cniVersion: "1.0.0",
-          interfaces: [{ name: hostVethName("cali", "default", "one") }, { name: "eth0", sandbox: join(dir, "one") }],
+          interfaces: [
+            { name: hostVethName("cali", "default", "one") },
+            { name: "eth0", sandbox: join(dir, "one") },
+          ],
           ips: [
             { address: expect.stringMatching(/^10\.7\..*\/32$/), interface: 1 },
             { address: expect.stringMatching(/^fd07::.*\/128$/), interface: 1 },
           ],
         },
       });
-      expect(found.two.result).toMatchObject({ interfaces: [{}, { mac: "02:00:00:00:00:07" }], ips: [{ address: "10.7.9.9/32" }] });
-      expect(found.bad).toMatchObject({ code: 1, result: { code: 999, msg: "10.7.9.9 is already assigned" } });
+      expect(found.two.result).toMatchObject({
+        interfaces: [{}, { mac: "02:00:00:00:00:07" }],
+        ips: [{ address: "10.7.9.9/32" }],
+      });
+      expect(found.bad).toMatchObject({
+        code: 1,
+        result: { code: 999, msg: "10.7.9.9 is already assigned" },
+      });
       expect(found.rates).toEqual(["10Mbit", "2Mbit"]);
       expect(found.reached).toEqual([true, true, true]);
       expect([found.checked, found.ended]).toEqual([{ code: 0 }, { code: 0 }]);
-      expect(found.lacks).toMatchObject({ code: 1, result: { msg: `link ${hostVethName("cali", "default", "one")} not found` } });
+      expect(found.lacks).toMatchObject({
+        code: 1,
+        result: { msg: `link ${hostVethName("cali", "default", "one")} not found` },
+      });
       expect(found.left).toBe(1);
       expect(found.ipam.result.ips).toHaveLength(2);
       expect(found.version.result.supportedVersions).toContain("1.0.0");
@@ -53,10 +71,18 @@ const key = (name: string) => `cni.projectcalico.org/${name}`;
 
 test("a pod's annotations win over its namespace's, and both over the configuration", () => {
   const ipam = { type: "calico-ipam", ipv4_pools: ["a"], ipv6_pools: ["b"], assign_ipv6: "true" };
-  expect(podRequest({}, {}, ipam)).toEqual({ addresses: [], families: ["IPv4", "IPv6"], pools: { IPv4: ["a"], IPv6: ["b"] } });
+  expect(podRequest({}, {}, ipam)).toEqual({
+    addresses: [],
+    families: ["IPv4", "IPv6"],
+    pools: { IPv4: ["a"], IPv6: ["b"] },
+  });
   const namespace = { [key("ipv4pools")]: '["c"]', [key("ipv6pools")]: '["d"]' };
   const pod = { [key("ipv4pools")]: '["e"]', [key("ipFamilies")]: '["IPv4"]' };
-  expect(podRequest(pod, namespace, ipam)).toEqual({ addresses: [], families: ["IPv4"], pools: { IPv4: ["e"], IPv6: ["d"] } });
+  expect(podRequest(pod, namespace, ipam)).toEqual({
+    addresses: [],
+    families: ["IPv4"],
+    pools: { IPv4: ["e"], IPv6: ["d"] },
+  });
 });
 
 test.each([

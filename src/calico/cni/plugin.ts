@@ -1,9 +1,15 @@
-// Calico's CNI plugins: `calico` connects a pod, and `calico-ipam` assigns its addresses. Both run in the caller's process.
+// Calico's CNI plugins: `calico` connects a pod, and `calico-ipam` assigns its addresses. Both run
+// in the caller's process.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type Address, addressBits, formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import { namespaces, pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import type { CniCall, CniResult, InProcessCniPlugin, InProcessCniPlugins } from "../../network/cni.ts";
+import type {
+  CniCall,
+  CniResult,
+  InProcessCniPlugin,
+  InProcessCniPlugins,
+} from "../../network/cni.ts";
 import { Ipam } from "../ipam/mod.ts";
 import { containerHandle } from "../ipam/model/names.ts";
 import { check, connect, disconnect, hostVethName } from "./link.ts";
@@ -20,7 +26,8 @@ export interface CalicoCniOptions {
 
 const MTU = 1500;
 
-const handleOf = ({ config, containerId }: CniCall) => containerHandle(config.name ?? "", containerId);
+const handleOf = ({ config, containerId }: CniCall) =>
+  containerHandle(config.name ?? "", containerId);
 const hostCidr = (address: Address) => `${formatAddress(address)}/${addressBits(address.family)}`;
 
 class Plugins {
@@ -38,13 +45,18 @@ class Plugins {
     const handle = handleOf(call);
     const owner = {
       ...{ handle, node: this.#o.nodeName },
-      attributes: { ...(pod && namespace ? { namespace, pod } : {}), timestamp: new Date().toISOString() },
+      attributes: {
+        ...(pod && namespace ? { namespace, pod } : {}),
+        timestamp: new Date().toISOString(),
+      },
       ...(namespace ? { namespace } : {}),
     };
     const { addresses, families, pools } = request;
     try {
       if (addresses.length === 0)
-        return await Promise.all(families.map((family) => this.#ipam.assign({ ...owner, family, pools: pools[family] })));
+        return await Promise.all(
+          families.map((family) => this.#ipam.assign({ ...owner, family, pools: pools[family] })),
+        );
       for (const address of addresses) await this.#ipam.assignAddress(address, owner);
       return addresses;
     } catch (error) {
@@ -62,18 +74,26 @@ class Plugins {
       resource<coreV1.Pod>(transport, pods, namespace).get(name),
       resource<coreV1.Namespace>(transport, namespaces).get(namespace),
     ]);
-    return podRequest(pod.metadata.annotations ?? {}, podNamespace.metadata.annotations ?? {}, config.ipam);
+    return podRequest(
+      pod.metadata.annotations ?? {},
+      podNamespace.metadata.annotations ?? {},
+      config.ipam,
+    );
   }
 
   #linkOf({ args, containerId }: CniCall): string {
     const { K8S_POD_NAMESPACE: namespace, K8S_POD_NAME: pod } = args;
-    return namespace && pod ? hostVethName(this.#o.linkPrefix, namespace, pod) : hostVethName(this.#o.linkPrefix, "", containerId);
+    return namespace && pod
+      ? hostVethName(this.#o.linkPrefix, namespace, pod)
+      : hostVethName(this.#o.linkPrefix, "", containerId);
   }
 
   readonly calico: InProcessCniPlugin = async (call) => {
     const { command, ifName, netns, config } = call;
     if (config.ipam?.type !== undefined && config.ipam.type !== "calico-ipam")
-      throw new Error(`ipam type ${JSON.stringify(config.ipam.type)} is not supported: calico requires calico-ipam`);
+      throw new Error(
+        `ipam type ${JSON.stringify(config.ipam.type)} is not supported: calico requires calico-ipam`,
+      );
     const host = this.#linkOf(call);
     if (command === "DEL") {
       await disconnect({ ifName, netns });
@@ -81,16 +101,22 @@ class Plugins {
       return undefined;
     }
     if (command === "CHECK") {
-      const given = (config.prevResult?.ips ?? []).flatMap(({ address }) => parseAddress(address.split("/")[0]!) ?? []);
+      const given = (config.prevResult?.ips ?? []).flatMap(
+        ({ address }) => parseAddress(address.split("/")[0]!) ?? [],
+      );
       await check({ host, ifName, netns, addresses: given });
       return undefined;
     }
     const request = await this.#request(call);
     const addresses = await this.#assign(call, request);
     try {
-      const mtu = typeof config.mtu === "number" && config.mtu > 0 ? config.mtu : (this.#o.mtu?.() ?? MTU);
+      const mtu =
+        typeof config.mtu === "number" && config.mtu > 0 ? config.mtu : (this.#o.mtu?.() ?? MTU);
       const limits = request.limits ?? {};
-      const { mac } = await connect({ ...{ host, ifName, netns, addresses, mtu, limits }, ...(request.mac ? { mac: request.mac } : {}) });
+      const { mac } = await connect({
+        ...{ host, ifName, netns, addresses, mtu, limits },
+        ...(request.mac ? { mac: request.mac } : {}),
+      });
       const { ips = [], ...result } = resultOf(addresses, config.cniVersion);
       const interfaces = [{ name: host }, { name: ifName, mac, sandbox: netns }];
       return { ...result, interfaces, ips: ips.map((ip) => ({ ...ip, interface: 1 })) };
@@ -105,9 +131,13 @@ class Plugins {
     if (command === "DEL") await this.#ipam.releaseHandle(handleOf(call));
     if (command !== "ADD") return undefined;
     const wanted = args.IP ? parseAddress(args.IP) : undefined;
-    if (args.IP && !wanted) throw new Error(`CNI_ARGS: ${JSON.stringify(args.IP)} is not an IP address`);
+    if (args.IP && !wanted)
+      throw new Error(`CNI_ARGS: ${JSON.stringify(args.IP)} is not an IP address`);
     const request = podRequest({}, {}, config.ipam);
-    return resultOf(await this.#assign(call, { ...request, addresses: wanted ? [wanted] : [] }), config.cniVersion);
+    return resultOf(
+      await this.#assign(call, { ...request, addresses: wanted ? [wanted] : [] }),
+      config.cniVersion,
+    );
   };
 }
 

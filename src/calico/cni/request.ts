@@ -1,4 +1,5 @@
-// Reads a pod's network settings from its annotations, its namespace's, and the plugin configuration, in that order.
+// Reads a pod's network settings from its annotations, its namespace's, and the plugin
+// configuration, in that order.
 import { type Address, type Family, parseAddress } from "../../api/rules/ip.ts";
 import type { CniPlugin } from "../../network/cni.ts";
 import { type Limits, parseBandwidthLimits } from "./bandwidth.ts";
@@ -18,10 +19,16 @@ export interface IpamConfig {
 }
 
 export interface PodRequest {
-  /** The addresses that the ipAddrs annotation requests. If the list is empty, IPAM chooses the addresses. */
+  /**
+   * The addresses that the ipAddrs annotation requests. If the list is empty, IPAM chooses the
+   * addresses.
+   */
   addresses: Address[];
   families: Family[];
-  /** The names or CIDRs of the IPPools to allocate from. If a list is empty, IPAM uses the pools whose selectors match. */
+  /**
+   * The names or CIDRs of the IPPools to allocate from. If a list is empty, IPAM uses the pools
+   * whose selectors match.
+   */
   pools: Readonly<Record<Family, readonly string[]>>;
   mac?: string;
   limits?: Limits;
@@ -35,11 +42,17 @@ function parseListAnnotation(name: string, text: string): string[] {
   } catch {
     // The error is thrown below.
   }
-  throw new Error(`annotation ${PREFIX}${name} must be a JSON list of strings, not ${JSON.stringify(text)}`);
+  throw new Error(
+    `annotation ${PREFIX}${name} must be a JSON list of strings, not ${JSON.stringify(text)}`,
+  );
 }
 
 /** Throws for an invalid or unsupported annotation. */
-export function podRequest(pod: Annotations, namespace: Annotations, config: CniPlugin["ipam"]): PodRequest {
+export function podRequest(
+  pod: Annotations,
+  namespace: Annotations,
+  config: CniPlugin["ipam"],
+): PodRequest {
   const ipam = (config ?? {}) as IpamConfig;
   const unsupported = unsupportedAnnotations.find((name) => pod[PREFIX + name]);
   if (unsupported) throw new Error(`annotation ${PREFIX}${unsupported} is not supported`);
@@ -52,11 +65,17 @@ export function podRequest(pod: Annotations, namespace: Annotations, config: Cni
     ...(ipam.assign_ipv6 === "true" ? ["IPv6"] : []),
   ];
   const unknown = families.find((family) => family !== "IPv4" && family !== "IPv6");
-  if (unknown) throw new Error(`annotation ${PREFIX}ipFamilies: ${JSON.stringify(unknown)} is neither IPv4 nor IPv6`);
-  const texts = pod[`${PREFIX}ipAddrs`] ? parseListAnnotation("ipAddrs", pod[`${PREFIX}ipAddrs`]!) : [];
+  if (unknown)
+    throw new Error(
+      `annotation ${PREFIX}ipFamilies: ${JSON.stringify(unknown)} is neither IPv4 nor IPv6`,
+    );
+  const texts = pod[`${PREFIX}ipAddrs`]
+    ? parseListAnnotation("ipAddrs", pod[`${PREFIX}ipAddrs`]!)
+    : [];
   const addresses = texts.map((text) => {
     const address = parseAddress(text);
-    if (!address) throw new Error(`annotation ${PREFIX}ipAddrs: ${JSON.stringify(text)} is not an IP address`);
+    if (!address)
+      throw new Error(`annotation ${PREFIX}ipAddrs: ${JSON.stringify(text)} is not an IP address`);
     return address;
   });
   if (new Set(addresses.map(({ family }) => family)).size < addresses.length)
@@ -68,7 +87,10 @@ export function podRequest(pod: Annotations, namespace: Annotations, config: Cni
   return {
     ...(limits.ingress || limits.egress ? { limits } : {}),
     ...{ addresses, families: families as Family[] },
-    pools: { IPv4: listAnnotation("ipv4pools") ?? ipam.ipv4_pools ?? [], IPv6: listAnnotation("ipv6pools") ?? ipam.ipv6_pools ?? [] },
+    pools: {
+      IPv4: listAnnotation("ipv4pools") ?? ipam.ipv4_pools ?? [],
+      IPv6: listAnnotation("ipv6pools") ?? ipam.ipv6_pools ?? [],
+    },
     ...(mac ? { mac } : {}),
   };
 }

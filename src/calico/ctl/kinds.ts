@@ -27,7 +27,10 @@ const name: Column = ["NAME", ({ metadata }) => metadata.name ?? ""];
 const namespace: Column = ["NAMESPACE", ({ metadata }) => metadata.namespace ?? ""];
 
 const specOf = (object: KubeObject) => (object as KubeObject & { spec?: Json }).spec ?? {};
-const peerNode: Column = ["NODE", (object) => text(specOf(object).node) || text(specOf(object).nodeSelector) || "(global)"];
+const peerNode: Column = [
+  "NODE",
+  (object) => text(specOf(object).node) || text(specOf(object).nodeSelector) || "(global)",
+];
 const rules = (heading: string, field: string): Column => [
   heading,
   (object) => String((specOf(object)[field] as unknown[] | undefined)?.length ?? 0),
@@ -49,10 +52,15 @@ const kind = (
 
 const tier = field("TIER", "tier", "default");
 const policy = [tier, field("ORDER", "order"), field("SELECTOR", "selector")];
-const mesh = [field("MESHENABLED", "nodeToNodeMeshEnabled", "-"), field("ASNUMBER", "asNumber", "-")];
+const mesh = [
+  field("MESHENABLED", "nodeToNodeMeshEnabled", "-"),
+  field("ASNUMBER", "asNumber", "-"),
+];
 
 export const calicoKinds: readonly CalicoKind[] = [
-  kind("BFDConfiguration", "bfdconfigurations", "bfdconfig bfdconfigs", [field("SELECTOR", "nodeSelector")]),
+  kind("BFDConfiguration", "bfdconfigurations", "bfdconfig bfdconfigs", [
+    field("SELECTOR", "nodeSelector"),
+  ]),
   kind("BGPConfiguration", "bgpconfigurations", "bgpconfig bgpconfigs", mesh),
   kind("BGPFilter", "bgpfilters", "bgpf bgpfs bf bfs", [
     rules("NUMEXPORTV4", "exportV4"),
@@ -60,7 +68,11 @@ export const calicoKinds: readonly CalicoKind[] = [
     rules("NUMEXPORTV6", "exportV6"),
     rules("NUMIMPORTV6", "importV6"),
   ]),
-  kind("BGPPeer", "bgppeers", "bgpp bgpps bp bps", [field("PEERIP", "peerIP"), peerNode, field("ASN", "asNumber", "0")]),
+  kind("BGPPeer", "bgppeers", "bgpp bgpps bp bps", [
+    field("PEERIP", "peerIP"),
+    peerNode,
+    field("ASN", "asNumber", "0"),
+  ]),
   kind(
     "CalicoNodeStatus",
     "caliconodestatuses",
@@ -81,7 +93,12 @@ export const calicoKinds: readonly CalicoKind[] = [
     "hostendpoints",
     "hep heps",
     [field("NODE", "node")],
-    [field("NODE", "node"), field("INTERFACE", "interfaceName"), field("IPS", "expectedIPs"), field("PROFILES", "profiles")],
+    [
+      field("NODE", "node"),
+      field("INTERFACE", "interfaceName"),
+      field("IPS", "expectedIPs"),
+      field("PROFILES", "profiles"),
+    ],
   ),
   kind("IPAMConfiguration", "ipamconfigurations", "ipamconfig ipamconfigs", [
     field("STRICTAFFINITY", "strictAffinity"),
@@ -103,24 +120,60 @@ export const calicoKinds: readonly CalicoKind[] = [
       field("ASSIGNMENTMODE", "assignmentMode"),
     ],
   ),
-  kind("IPReservation", "ipreservations", "reservation reservations", [], [field("CIDRS", "reservedCIDRs")]),
-  kind("KubeControllersConfiguration", "kubecontrollersconfigurations", "kubecontrollersconfig kubecontrollersconfigs kcc"),
-  kind("NetworkPolicy", "networkpolicies", "policy np policies pol pols", [tier], policy, "Namespaced"),
+  kind(
+    "IPReservation",
+    "ipreservations",
+    "reservation reservations",
+    [],
+    [field("CIDRS", "reservedCIDRs")],
+  ),
+  kind(
+    "KubeControllersConfiguration",
+    "kubecontrollersconfigurations",
+    "kubecontrollersconfig kubecontrollersconfigs kcc",
+  ),
+  kind(
+    "NetworkPolicy",
+    "networkpolicies",
+    "policy np policies pol pols",
+    [tier],
+    policy,
+    "Namespaced",
+  ),
   kind("NetworkSet", "networksets", "netsets", [], [field("NETS", "nets")], "Namespaced"),
   kind("StagedGlobalNetworkPolicy", "stagedglobalnetworkpolicies", "sgnp sgnps", [tier], policy),
-  kind("StagedKubernetesNetworkPolicy", "stagedkubernetesnetworkpolicies", "sknp sknps", [], [], "Namespaced"),
+  kind(
+    "StagedKubernetesNetworkPolicy",
+    "stagedkubernetesnetworkpolicies",
+    "sknp sknps",
+    [],
+    [],
+    "Namespaced",
+  ),
   kind("StagedNetworkPolicy", "stagednetworkpolicies", "snp snps", [tier], policy, "Namespaced"),
   kind("Tier", "tiers", "", [field("ORDER", "order")]),
 ];
 
-/** Looks up a kind by name or alias. For an unknown name, throws an error that lists the supported types. */
+/**
+ * Looks up a kind by name or alias. For an unknown name, throws an error that lists the supported
+ * types.
+ */
 export function kindNamed(word: string): CalicoKind {
   const found = calicoKinds.find(({ names }) => names.includes(word.toLowerCase()));
   if (found) return found;
-  throw new Error(`resource type '${word}' is not supported; supported types are ${calicoKinds.map(({ names }) => names[0]).join(", ")}`);
+  throw new Error(
+    `resource type '${word}' is not supported; supported types are ${calicoKinds.map(({ names }) => names[0]).join(", ")}`,
+  );
 }
 
-export function rowsOf({ columns, wideColumns }: CalicoKind, objects: readonly KubeObject[], isWide: boolean): string[][] {
+export function rowsOf(
+  { columns, wideColumns }: CalicoKind,
+  objects: readonly KubeObject[],
+  isWide: boolean,
+): string[][] {
   const shown = isWide ? wideColumns : columns;
-  return [shown.map(([heading]) => heading), ...objects.map((object) => shown.map(([, cellOf]) => cellOf(object)))];
+  return [
+    shown.map(([heading]) => heading),
+    ...objects.map((object) => shown.map(([, cellOf]) => cellOf(object))),
+  ];
 }

@@ -11,16 +11,27 @@ const NAMESPACE = "kube-system";
 const NAME = "kube-dns";
 
 /** Calls `changed` with the Service's host backends whenever they change. */
-export async function watchClusterDns(informers: InformerFactory, changed: (backends: readonly HostBackend[]) => void): Promise<void> {
-  const service = informers.for(services, { namespace: NAMESPACE, fieldSelector: `metadata.name=${NAME}` });
-  const slices = informers.for(endpointSlices, { namespace: NAMESPACE, labelSelector: `${SERVICE_NAME_LABEL}=${NAME}` });
+export async function watchClusterDns(
+  informers: InformerFactory,
+  changed: (backends: readonly HostBackend[]) => void,
+): Promise<void> {
+  const service = informers.for(services, {
+    namespace: NAMESPACE,
+    fieldSelector: `metadata.name=${NAME}`,
+  });
+  const slices = informers.for(endpointSlices, {
+    namespace: NAMESPACE,
+    labelSelector: `${SERVICE_NAME_LABEL}=${NAME}`,
+  });
   const namespace = informers.for(namespaces);
   await Promise.all([service.synced, slices.synced, namespace.synced]);
   let before = "";
   const update = () => {
     const found = service.lister.get(`${NAMESPACE}/${NAME}`);
     const labels = namespace.lister.get(NAMESPACE)?.metadata.labels;
-    const backends = found ? hostBackendsOf(found, slices.lister.list(), [namespaceLabels(NAMESPACE, labels)]) : [];
+    const backends = found
+      ? hostBackendsOf(found, slices.lister.list(), [namespaceLabels(NAMESPACE, labels)])
+      : [];
     const text = stringifyJson(backends);
     if (text === before) return;
     before = text;

@@ -26,7 +26,10 @@ function firstDifference(baseline: string, listing: string): string {
 }
 
 export class Dataplane {
-  /** Whether the tables hold a copy of the routes to pods, so that a change of routes needs an apply(). */
+  /**
+   * Whether the tables hold a copy of the routes to pods, so that a change of routes needs an
+   * apply().
+   */
   readonly copiesRoutes: Promise<boolean>;
   readonly #nft: Nft;
   readonly #ipRoute: IpRoute;
@@ -34,21 +37,37 @@ export class Dataplane {
   readonly #log: Logger;
   /** Drops the pods' IPv6 traffic until the IPv6 policy table is needed. */
   #dropIPv6Table: NftTable | undefined;
-  /** Maps each applied table to its baseline for drift detection: the `nft list` output at the first check after the last change. */
+  /**
+   * Maps each applied table to its baseline for drift detection: the `nft list` output at the first
+   * check after the last change.
+   */
   readonly #listings = new Map<NftTable, string | undefined>();
   /** Incremented by every change. */
   #generation = 0;
 
-  constructor({ tableName: name, podNetworks, bridge, ipv4Only, failsafe, commandPrefix, log }: DataplaneOptions) {
+  constructor({
+    tableName: name,
+    podNetworks,
+    bridge,
+    ipv4Only,
+    failsafe,
+    commandPrefix,
+    log,
+  }: DataplaneOptions) {
     this.#log = log;
     this.#nft = new Nft(commandPrefix);
     this.#ipRoute = new IpRoute(commandPrefix);
-    this.copiesRoutes = findMissingExpressions(this.#nft).then((missing) => missing.includes("fib"));
+    this.copiesRoutes = findMissingExpressions(this.#nft).then((missing) =>
+      missing.includes("fib"),
+    );
     const options = { name, podNetworks, bridge, ipv4Only, failsafe };
     // A kernel without IPv6 would reject the whole transaction.
-    const supportedFamilies = existsSync("/proc/net/if_inet6") ? (["IPv4", "IPv6"] as const) : (["IPv4"] as const);
+    const supportedFamilies = existsSync("/proc/net/if_inet6")
+      ? (["IPv4", "IPv6"] as const)
+      : (["IPv4"] as const);
     this.#policies = supportedFamilies.map((family) => new PolicyTable(family, options));
-    if (bridge && supportedFamilies.length > 1) this.#dropIPv6Table = new NftTable({ family: "ip6", name }, dropIPv6Base(bridge));
+    if (bridge && supportedFamilies.length > 1)
+      this.#dropIPv6Table = new NftTable({ family: "ip6", name }, dropIPv6Base(bridge));
   }
 
   /** Records the graph's changes for the next apply(). */
@@ -86,7 +105,10 @@ export class Dataplane {
     return scripts.reduce((sum, { script }) => sum + script.changes, 0);
   }
 
-  /** Uses a separate transaction, so that a kernel without nftables for IPv6 still enforces the IPv4 policies. */
+  /**
+   * Uses a separate transaction, so that a kernel without nftables for IPv6 still enforces the IPv4
+   * policies.
+   */
   async #blockUnusedIPv6(): Promise<void> {
     const table = this.#dropIPv6Table;
     if (!table) return;
@@ -116,7 +138,9 @@ export class Dataplane {
   /** Describes how the tables have drifted, if they have. The next apply() then recreates them. */
   async detectDrift(): Promise<string | undefined> {
     const tables = [...this.#listings.keys()];
-    const drift = tables.some((table) => this.#nft.isFlushed(table)) ? "rules are missing" : await this.#compareListings(tables);
+    const drift = tables.some((table) => this.#nft.isFlushed(table))
+      ? "rules are missing"
+      : await this.#compareListings(tables);
     if (drift !== undefined) for (const table of tables) table.invalidate();
     return drift;
   }
@@ -125,8 +149,10 @@ export class Dataplane {
     const version = (): string => `${this.#generation} ${this.#nft.generation()}`;
     const before = version();
     const found = await Promise.all(tables.map((t) => this.#nft.list(t.id)));
-    // nft reads a table with several requests, so a listing that overlaps any transaction may be inconsistent and is ignored.
-    if (version() !== before || tables.some((table) => table.appliedHooks.length === 0)) return undefined;
+    // nft reads a table with several requests, so a listing that overlaps any transaction may be
+    // inconsistent and is ignored.
+    if (version() !== before || tables.some((table) => table.appliedHooks.length === 0))
+      return undefined;
     for (const [i, table] of tables.entries()) {
       const listing = found[i];
       if (listing === undefined) return "a table is missing";
@@ -149,7 +175,10 @@ export class Dataplane {
 }
 
 /** Deletes the policy tables with this name, if they exist. */
-export async function cleanup(tableName: string, commandPrefix: readonly string[] = []): Promise<void> {
+export async function cleanup(
+  tableName: string,
+  commandPrefix: readonly string[] = [],
+): Promise<void> {
   const nft = new Nft(commandPrefix);
   for (const { ip } of Object.values(families)) {
     const id = { family: ip, name: tableName };

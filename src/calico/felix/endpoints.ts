@@ -1,10 +1,16 @@
-// Feeds pods (upstream's WorkloadEndpoints) and network sets into the graph, with their inherited labels.
+// Feeds pods (upstream's WorkloadEndpoints) and network sets into the graph, with their inherited
+// labels.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { keyOf, namespaces, pods, serviceAccounts } from "../../client/resources.ts";
 import { type CalicoNetworkSet, networkSetMember } from "./convert/calico.ts";
-import { memberOfPod, namespaceLabels, podAddresses, serviceAccountLabelsOf } from "./convert/kubernetes.ts";
+import {
+  memberOfPod,
+  namespaceLabels,
+  podAddresses,
+  serviceAccountLabelsOf,
+} from "./convert/kubernetes.ts";
 import type { Graph } from "./graph/graph.ts";
 
 const memberKey = (pod: coreV1.Pod) => `pod ${keyOf(pod)}`;
@@ -23,7 +29,12 @@ export class Endpoints {
   readonly #runtimeAddresses = new Map<string, readonly string[]>();
 
   /** @param nodeName the node whose pods are the graph's endpoints; undefined for all nodes */
-  constructor(informers: InformerFactory, graph: Graph, nodeName: string | undefined, changed: () => void) {
+  constructor(
+    informers: InformerFactory,
+    graph: Graph,
+    nodeName: string | undefined,
+    changed: () => void,
+  ) {
     this.#informers = informers;
     this.#graph = graph;
     this.#nodeName = nodeName;
@@ -42,13 +53,15 @@ export class Endpoints {
       const name = namespace.metadata.name!;
       this.#namespaces.set(name, namespaceLabels(name, namespace.metadata.labels));
       for (const pod of podInformer.lister.list(name)) this.#put(pod);
-      for (const [key, set] of this.#networkSets) if (set.metadata.namespace === name) this.#putNetworkSet(key, set);
+      for (const [key, set] of this.#networkSets)
+        if (set.metadata.namespace === name) this.#putNetworkSet(key, set);
       this.#onChange();
     };
     const relabelAccount = (account: coreV1.ServiceAccount) => {
       const { name, namespace, labels } = account.metadata;
       this.#accounts.set(keyOf(account), serviceAccountLabelsOf(name!, labels));
-      for (const pod of podInformer.lister.list(namespace)) if ((pod.spec.serviceAccountName || "default") === name) this.#put(pod);
+      for (const pod of podInformer.lister.list(namespace))
+        if ((pod.spec.serviceAccountName || "default") === name) this.#put(pod);
       this.#onChange();
     };
     this.#unsubscribers.push(
@@ -61,11 +74,16 @@ export class Endpoints {
         add: (account) => account.metadata.labels && relabelAccount(account),
         update: (before, updated) => isRelabelled(before, updated) && relabelAccount(updated),
         delete: (account) => {
-          if (account.metadata.labels) relabelAccount({ metadata: { ...account.metadata, labels: {} } });
+          if (account.metadata.labels)
+            relabelAccount({ metadata: { ...account.metadata, labels: {} } });
           this.#accounts.delete(keyOf(account));
         },
       }),
-      podInformer.on({ add: (pod) => this.#update(pod), update: (_, pod) => this.#update(pod), delete: (pod) => this.#remove(pod) }),
+      podInformer.on({
+        add: (pod) => this.#update(pod),
+        update: (_, pod) => this.#update(pod),
+        delete: (pod) => this.#remove(pod),
+      }),
     );
     await podInformer.synced;
   }
@@ -79,7 +97,9 @@ export class Endpoints {
 
   #putNetworkSet(key: string, set: CalicoNetworkSet | undefined): void {
     const namespace = set?.metadata.namespace;
-    const inherited = namespace ? [this.#namespaces.get(namespace) ?? namespaceLabels(namespace)] : [];
+    const inherited = namespace
+      ? [this.#namespaces.get(namespace) ?? namespaceLabels(namespace)]
+      : [];
     this.#graph.setMember(key, set && networkSetMember(set, inherited));
   }
 
@@ -89,7 +109,10 @@ export class Endpoints {
 
   /** Adds a local pod as soon as it has addresses, so that its policies apply before it starts. */
   admit(pod: coreV1.Pod, addresses: readonly string[]): void {
-    this.#runtimeAddresses.set(keyOf(pod), podAddresses({ ...pod, status: { podIPs: addresses.map((ip) => ({ ip })) } }));
+    this.#runtimeAddresses.set(
+      keyOf(pod),
+      podAddresses({ ...pod, status: { podIPs: addresses.map((ip) => ({ ip })) } }),
+    );
     this.#update(pod);
   }
 
@@ -104,12 +127,18 @@ export class Endpoints {
     const fromRuntime = this.#runtimeAddresses.get(key);
     if (
       fromRuntime &&
-      (fromRuntime.every((a) => statusAddresses.includes(a)) || pod.status?.phase === "Succeeded" || pod.status?.phase === "Failed")
+      (fromRuntime.every((a) => statusAddresses.includes(a)) ||
+        pod.status?.phase === "Succeeded" ||
+        pod.status?.phase === "Failed")
     )
       this.#runtimeAddresses.delete(key);
     const addresses = this.#runtimeAddresses.get(key) ?? statusAddresses;
     const isLocal = this.#nodeName === undefined || pod.spec.nodeName === this.#nodeName;
-    this.#graph.setMember(memberKey(pod), memberOfPod(pod, this.#inheritedLabels(pod), addresses), isLocal);
+    this.#graph.setMember(
+      memberKey(pod),
+      memberOfPod(pod, this.#inheritedLabels(pod), addresses),
+      isLocal,
+    );
   }
 
   #remove(pod: coreV1.Pod): void {
@@ -118,7 +147,10 @@ export class Endpoints {
     this.#onChange();
   }
 
-  /** Returns the labels that a pod inherits from its namespace and ServiceAccount. The objects are cached and shared between pods. */
+  /**
+   * Returns the labels that a pod inherits from its namespace and ServiceAccount. The objects are
+   * cached and shared between pods.
+   */
   #inheritedLabels({ metadata, spec }: coreV1.Pod) {
     const namespace = metadata.namespace!;
     const account = spec.serviceAccountName || "default";

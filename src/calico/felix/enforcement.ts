@@ -13,7 +13,12 @@ import type { Logger } from "../../platform/log.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
 import { type Clock, type Timer, wait } from "../../platform/time/clock.ts";
 import { watchClusterDns } from "./cluster-dns.ts";
-import { type CalicoHostEndpoint, type CalicoNetworkSet, hostEndpointMember, type Interfaces } from "./convert/calico.ts";
+import {
+  type CalicoHostEndpoint,
+  type CalicoNetworkSet,
+  hostEndpointMember,
+  type Interfaces,
+} from "./convert/calico.ts";
 import { type HostBackend, withHostBackends } from "./convert/host-backends.ts";
 import { memberOfSlice, referencesServices } from "./convert/services.ts";
 import { Dataplane, type DataplaneOptions } from "./dataplane.ts";
@@ -59,7 +64,9 @@ export class Enforcement {
   readonly #hostEndpointsWithoutInterface = new Map<string, CalicoHostEndpoint>();
   #interfacePoll: Timer | undefined;
   #hostBackends: readonly HostBackend[] = [];
-  /** False until all pods are known. Applying rules earlier would block the traffic of unknown pods. */
+  /**
+   * False until all pods are known. Applying rules earlier would block the traffic of unknown pods.
+   */
   #isInSync = false;
   #currentSync: Promise<void> = Promise.resolve();
   #nextSync: Promise<void> | undefined;
@@ -73,8 +80,14 @@ export class Enforcement {
   constructor(options: EnforcementOptions) {
     this.#o = options;
     this.#dataplane = new Dataplane(options);
-    this.#endpoints = new Endpoints(options.informers, this.#graph, options.nodeName, () => this.#requestSync());
-    this.#conntrack = new Conntrack(options.commandPrefix ?? [], options.log, "existing connections that a new policy denies stay open");
+    this.#endpoints = new Endpoints(options.informers, this.#graph, options.nodeName, () =>
+      this.#requestSync(),
+    );
+    this.#conntrack = new Conntrack(
+      options.commandPrefix ?? [],
+      options.log,
+      "existing connections that a new policy denies stay open",
+    );
   }
 
   get syncError(): string | undefined {
@@ -98,13 +111,18 @@ export class Enforcement {
       this.#isInSync = true;
       await this.#sync();
       this.#watchKernel();
-      if (await this.#dataplane.copiesRoutes) this.#unwatchNetwork = watchNetwork(() => this.#requestSync());
+      if (await this.#dataplane.copiesRoutes)
+        this.#unwatchNetwork = watchNetwork(() => this.#requestSync());
     })();
   }
 
   #whenAborted(): Promise<void> {
     const { signal } = this.#abort;
-    return new Promise((resolve) => (signal.aborted ? resolve() : signal.addEventListener("abort", () => resolve(), { once: true })));
+    return new Promise((resolve) =>
+      signal.aborted
+        ? resolve()
+        : signal.addEventListener("abort", () => resolve(), { once: true }),
+    );
   }
 
   /** Stops, and leaves the tables in place. */
@@ -113,7 +131,13 @@ export class Enforcement {
     this.#interfacePoll?.cancel();
     this.#endpoints.stop();
     await this.#o.informers.stop();
-    await Promise.all([this.ready, this.#nextSync, this.#currentSync, this.#conntrackScan, this.#resync?.stopped]);
+    await Promise.all([
+      this.ready,
+      this.#nextSync,
+      this.#currentSync,
+      this.#conntrackScan,
+      this.#resync?.stopped,
+    ]);
     await this.#unwatchNetwork?.();
   }
 
@@ -123,7 +147,9 @@ export class Enforcement {
     try {
       await this.#dataplane.clear();
     } catch (error) {
-      this.#o.log.error("Failed to remove the nftables tables of deleted network policies", error, { table: this.#o.tableName });
+      this.#o.log.error("Failed to remove the nftables tables of deleted network policies", error, {
+        table: this.#o.tableName,
+      });
     }
   }
 
@@ -143,7 +169,11 @@ export class Enforcement {
       this.#requestSync();
     };
     const informer = this.#o.informers.for(endpointSlices);
-    informer.on({ add: (s) => set(s, memberOfSlice(s)), update: (_, s) => set(s, memberOfSlice(s)), delete: (s) => set(s, undefined) });
+    informer.on({
+      add: (s) => set(s, memberOfSlice(s)),
+      update: (_, s) => set(s, memberOfSlice(s)),
+      delete: (s) => set(s, undefined),
+    });
     this.#slices = informer;
   }
 
@@ -174,7 +204,10 @@ export class Enforcement {
     this.#requestSync();
   }
 
-  /** Polls for the interfaces that have each host endpoint's expectedIPs, because an address can appear later or move. */
+  /**
+   * Polls for the interfaces that have each host endpoint's expectedIPs, because an address can
+   * appear later or move.
+   */
   #pollInterfaces(): void {
     this.#interfacePoll?.cancel();
     if (this.#hostEndpointsWithoutInterface.size === 0) return;
@@ -202,14 +235,19 @@ export class Enforcement {
     if (this.#isInSync) void this.#sync();
   }
 
-  /** Resolves once the graph's current state was applied, or the attempt failed. Syncs do not overlap. */
+  /**
+   * Resolves once the graph's current state was applied, or the attempt failed. Syncs do not
+   * overlap.
+   */
   #sync(): Promise<void> {
     this.#nextSync ??= (async () => {
       await this.#currentSync;
       const backoff = this.#failures === 0 ? DEBOUNCE : backoffDelay(retryBackoff, this.#failures);
       await wait(this.#o.clock, backoff, this.#abort.signal);
-      // Until its Service's endpoints are known, a Deny rule would let traffic through, and an Allow rule would end connections.
-      if (this.#slices?.hasSynced === false) await Promise.race([this.#slices.synced, this.#whenAborted()]);
+      // Until its Service's endpoints are known, a Deny rule would let traffic through, and an
+      // Allow rule would end connections.
+      if (this.#slices?.hasSynced === false)
+        await Promise.race([this.#slices.synced, this.#whenAborted()]);
       this.#nextSync = undefined;
       if (this.#abort.signal.aborted) return;
       this.#currentSync = this.#syncOnce();
@@ -238,7 +276,9 @@ export class Enforcement {
       this.#failures++;
       metrics.recordApplyFailure();
       this.#syncError = `failed to apply network policies: ${error instanceof Error ? error.message : String(error)}`;
-      log.error("Failed to apply network policies; will retry", error, { table: this.#o.tableName });
+      log.error("Failed to apply network policies; will retry", error, {
+        table: this.#o.tableName,
+      });
     }
   }
 
@@ -255,9 +295,14 @@ export class Enforcement {
       if (this.#abort.signal.aborted || this.#graph.counts.activePolicies === 0) return;
       try {
         for (const family of ["IPv4", "IPv6"] as const)
-          metrics.recordTerminatedFlows(await deleteDeniedFlows(this.#conntrack, this.#graph, family, ownAddresses()));
+          metrics.recordTerminatedFlows(
+            await deleteDeniedFlows(this.#conntrack, this.#graph, family, ownAddresses()),
+          );
       } catch (error) {
-        log.error("Failed to delete conntrack entries for connections that policies now deny", error);
+        log.error(
+          "Failed to delete conntrack entries for connections that policies now deny",
+          error,
+        );
       }
     })();
   }
@@ -277,14 +322,23 @@ export class Enforcement {
         await this.#currentSync;
         const drift = await this.#dataplane.detectDrift();
         if (drift === undefined) return;
-        log.warn("Another program changed the network policy nftables tables; recreating them", { table: tableName, drift });
+        log.warn("Another program changed the network policy nftables tables; recreating them", {
+          table: tableName,
+          drift,
+        });
       } catch (error) {
-        log.error("Failed to check the network policy nftables tables", error, { table: tableName });
+        log.error("Failed to check the network policy nftables tables", error, {
+          table: tableName,
+        });
         return;
       }
       metrics.recordDriftRepair();
       await this.#sync();
     };
-    this.#resync = new Resync({ clock, changed, period: nftablesRefreshInterval }, check, this.#abort.signal);
+    this.#resync = new Resync(
+      { clock, changed, period: nftablesRefreshInterval },
+      check,
+      this.#abort.signal,
+    );
   }
 }

@@ -1,7 +1,15 @@
 import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as networkingV1 from "../../api/gen/networking/v1.ts";
-import { builtin, collection, endpointSlices, namespaces, networkPolicies, pods, serviceAccounts } from "../../client/resources.ts";
+import {
+  builtin,
+  collection,
+  endpointSlices,
+  namespaces,
+  networkPolicies,
+  pods,
+  serviceAccounts,
+} from "../../client/resources.ts";
 import { logger } from "../../platform/log.ts";
 import { sh, TestNode } from "../../proxy/testing.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
@@ -13,24 +21,40 @@ import { Felix } from "./mod.ts";
 describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the kernel", () => {
   const tableName = "felix-test";
   const inDefault = { namespace: "default" };
-  const calicoPolicies = collection("crd.projectcalico.org", "v1", "globalnetworkpolicies", "GlobalNetworkPolicy", "Cluster");
+  const calicoPolicies = collection(
+    "crd.projectcalico.org",
+    "v1",
+    "globalnetworkpolicies",
+    "GlobalNetworkPolicy",
+    "Cluster",
+  );
   let node: TestNode;
   let api: MemoryApi;
   let felix: Felix;
 
-  const pod = (i: number, labels: Record<string, string>, status: coreV1.PodStatus): coreV1.Pod => ({
+  const pod = (
+    i: number,
+    labels: Record<string, string>,
+    status: coreV1.PodStatus,
+  ): coreV1.Pod => ({
     metadata: { name: `pod${i}`, namespace: "default", labels },
     spec: { nodeName: "n1", containers: [{ name: "c" }] } as coreV1.PodSpec,
     status,
   });
-  const address = (i: number): coreV1.PodStatus => ({ phase: "Running", podIPs: [{ ip: node.podIP(i) }, { ip: node.podIPv6(i) }] });
+  const address = (i: number): coreV1.PodStatus => ({
+    phase: "Running",
+    podIPs: [{ ip: node.podIP(i) }, { ip: node.podIPv6(i) }],
+  });
   const policy = (name: string, spec: networkingV1.NetworkPolicySpec) =>
     api.create({ ...networkPolicies, ...inDefault }, { metadata: { name }, spec });
   const drop = (name: string) => api.delete({ ...networkPolicies, ...inDefault, name });
   const tables = () => sh(...node.prefix("node"), "nft", "list", "tables");
 
   const reaches = async (from: number | "node" | "outside", to: string) => {
-    const child = Bun.spawn([...node.prefix(from), "curl", "-s", "--connect-timeout", "0.3", `http://${to}:8080/`], { stdout: "ignore" });
+    const child = Bun.spawn(
+      [...node.prefix(from), "curl", "-s", "--connect-timeout", "0.3", `http://${to}:8080/`],
+      { stdout: "ignore" },
+    );
     return (await child.exited) === 0;
   };
 
@@ -39,7 +63,9 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     await Promise.all([0, 1, 2, 3].map((i) => node.serve(i, 8080, `pod${i}`)));
     await node.serve("node", 8080, "node");
     api = new MemoryApi();
-    await api.create(namespaces, { metadata: { name: "default", labels: { "kubernetes.io/metadata.name": "default" } } });
+    await api.create(namespaces, {
+      metadata: { name: "default", labels: { "kubernetes.io/metadata.name": "default" } },
+    });
     await api.create({ ...pods, ...inDefault }, pod(0, { app: "web" }, address(0)));
     await api.create({ ...pods, ...inDefault }, pod(1, { app: "client" }, address(1)));
     await api.create({ ...pods, ...inDefault }, pod(2, { app: "other" }, address(2)));
@@ -79,7 +105,9 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     expect(await reaches(0, node.podIP(2))).toBe(true);
     expect(await reaches(0, node.podIP(0))).toBe(true);
     // Link-local addresses do not bypass the policy.
-    const link = /fe80::[0-9a-f:]+/.exec(await node.in(0, "ip", "-6", "addr", "show", "dev", "eth0", "scope", "link"))![0];
+    const link = /fe80::[0-9a-f:]+/.exec(
+      await node.in(0, "ip", "-6", "addr", "show", "dev", "eth0", "scope", "link"),
+    )![0];
     expect(await reaches(2, `[${link}%25eth0]`)).toBe(false);
   });
 
@@ -115,7 +143,10 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     const reader = child.stdout.getReader();
     const readChunk = async () => new TextDecoder().decode((await reader.read()).value);
     expect(await readChunk()).toContain("open");
-    await policy("none", { podSelector: { matchLabels: { app: "client" } }, policyTypes: ["Egress"] });
+    await policy("none", {
+      podSelector: { matchLabels: { app: "client" } },
+      policyTypes: ["Egress"],
+    });
     expect(await readChunk()).toMatch(/closed|error/);
     await child.exited;
     expect(await reaches(1, node.podIP(0))).toBe(false);
@@ -141,7 +172,10 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     };
     const fromService = {
       metadata: { name: "from-service" },
-      spec: { selector: "app == 'web'", ingress: [{ action: "Allow", source: { services: { name: "client", ...inDefault } } }] },
+      spec: {
+        selector: "app == 'web'",
+        ingress: [{ action: "Allow", source: { services: { name: "client", ...inDefault } } }],
+      },
     };
     const crd = {
       metadata: { name: "globalnetworkpolicies.crd.projectcalico.org" },
@@ -149,10 +183,17 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     };
     // Another policy is enforced before the first rule names a Service.
     await policy("isolate-web", { podSelector: { matchLabels: { app: "web" } } });
-    await until("pod 0 is isolated", async () => (await tables()).includes(tableName) && !(await reaches(1, node.podIP(0))));
+    await until(
+      "pod 0 is isolated",
+      async () => (await tables()).includes(tableName) && !(await reaches(1, node.podIP(0))),
+    );
     await api.create({ ...endpointSlices, ...inDefault }, slice);
     await api.create(calicoPolicies, fromService);
-    const [asked, listed, list] = [Promise.withResolvers<void>(), Promise.withResolvers<void>(), api.list.bind(api)];
+    const [asked, listed, list] = [
+      Promise.withResolvers<void>(),
+      Promise.withResolvers<void>(),
+      api.list.bind(api),
+    ];
     using _ = spyOn(api, "list").mockImplementation(async (target, options) => {
       if (target.resource !== "endpointslices") return list(target, options);
       asked.resolve();
@@ -174,8 +215,13 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
 
   test("pods lose the labels of a deleted ServiceAccount", async () => {
     const account = { ...serviceAccounts, ...inDefault, name: "default" };
-    const ingress = [{ action: "Allow", source: { serviceAccounts: { selector: "has(trusted)" } } }];
-    await api.create(calicoPolicies, { metadata: { name: "from-account" }, spec: { selector: "app == 'web'", ingress } });
+    const ingress = [
+      { action: "Allow", source: { serviceAccounts: { selector: "has(trusted)" } } },
+    ];
+    await api.create(calicoPolicies, {
+      metadata: { name: "from-account" },
+      spec: { selector: "app == 'web'", ingress },
+    });
     await api.create(account, { metadata: { name: "default", labels: { trusted: "yes" } } });
     await until("pod 1 is allowed", () => reaches(1, node.podIP(0)));
     await api.delete(account);
@@ -190,7 +236,10 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
       const transport = new MemoryApi();
       await transport.create(namespaces, { metadata: { name: "default" } });
       for (const [i, app] of ["web", "client", "other"].entries())
-        await transport.create({ ...pods, ...inDefault }, pod(i, { app }, { phase: "Running", podIPs: [{ ip: node.podIP(i) }] }));
+        await transport.create(
+          { ...pods, ...inDefault },
+          pod(i, { app }, { phase: "Running", podIPs: [{ ip: node.podIP(i) }] }),
+        );
       await transport.create(
         { ...networkPolicies, ...inDefault },
         { metadata: { name: "web" }, spec: { podSelector: { matchLabels: { app: "web" } } } },
@@ -198,7 +247,16 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
       const log = logger("felix");
       const warn = spyOn(log, "warn");
       const podNetworks = [node.podCidr];
-      felix = new Felix({ transport, nodeName: "n1", tableName, podNetworks, bridge: "cni0", ipv4Only: true, commandPrefix, log });
+      felix = new Felix({
+        transport,
+        nodeName: "n1",
+        tableName,
+        podNetworks,
+        bridge: "cni0",
+        ipv4Only: true,
+        commandPrefix,
+        log,
+      });
       await felix.start();
       expect(felix.notReady()).toBeUndefined();
       expect(await reaches(1, node.podIP(0))).toBe(false);
@@ -208,16 +266,25 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
 
     test("IPv6 is no way around a policy, and needs no fib rule", async () => {
       expect(await restart(node.prefix("node"))).toEqual([]);
-      const link = /fe80::[0-9a-f:]+/.exec(await node.in(0, "ip", "-6", "addr", "show", "dev", "eth0", "scope", "link"))![0];
-      expect([await reaches(1, `[${link}%25eth0]`), await reaches(1, `[${node.podIPv6(0)}]`)]).toEqual([false, false]);
-      expect(await node.in("node", "nft", "list", "table", "ip6", tableName)).not.toMatch(/fib|reject/);
+      const link = /fe80::[0-9a-f:]+/.exec(
+        await node.in(0, "ip", "-6", "addr", "show", "dev", "eth0", "scope", "link"),
+      )![0];
+      expect([
+        await reaches(1, `[${link}%25eth0]`),
+        await reaches(1, `[${node.podIPv6(0)}]`),
+      ]).toEqual([false, false]);
+      expect(await node.in("node", "nft", "list", "table", "ip6", tableName)).not.toMatch(
+        /fib|reject/,
+      );
     });
 
     test("a kernel without nftables for IPv6 still enforces policies for IPv4, with a warning", async () => {
       const withoutIp6 = `input=$(cat)
         case $input in *"table ip6"*) echo "Error: Could not process rule: Operation not supported" >&2; exit 1 ;; esac
         printf '%s\\n' "$input" | "$@"`;
-      expect(await restart([...node.prefix("node"), "sh", "-c", withoutIp6, "sh"])).toEqual([expect.stringContaining("link-local IPv6")]);
+      expect(await restart([...node.prefix("node"), "sh", "-c", withoutIp6, "sh"])).toEqual([
+        expect.stringContaining("link-local IPv6"),
+      ]);
     });
   });
 });

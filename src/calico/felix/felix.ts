@@ -1,4 +1,5 @@
-// Enforces network policies on one node. Without policies, it only watches for them and creates no tables.
+// Enforces network policies on one node. Without policies, it only watches for them and creates no
+// tables.
 import { networkInterfaces } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type Settings, withDefaults } from "../../api/options/settings.ts";
@@ -8,7 +9,12 @@ import type { Component } from "../../platform/component.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { type FelixConfiguration, type FelixSpec, felixSpecFor } from "../resources/felix.ts";
-import { type CalicoHostEndpoint, type CalicoNetworkSet, type Interfaces, network } from "./convert/calico.ts";
+import {
+  type CalicoHostEndpoint,
+  type CalicoNetworkSet,
+  type Interfaces,
+  network,
+} from "./convert/calico.ts";
 import { cleanup } from "./dataplane.ts";
 import { Enforcement } from "./enforcement.ts";
 import { Metrics } from "./metrics.ts";
@@ -31,10 +37,14 @@ export interface FelixOptions extends Partial<FelixSettings> {
   /** The pods' bridge, or the pattern of their interfaces ("cali*"). */
   bridge?: string;
   /**
-   * True if the cluster gives pods no IPv6 addresses. Their IPv6 packets are then dropped, which requires fewer nftables kernel modules.
+   * True if the cluster gives pods no IPv6 addresses. Their IPv6 packets are then dropped, which
+   * requires fewer nftables kernel modules.
    */
   ipv4Only?: boolean;
-  /** Sets a sysctl, such as "net/bridge/bridge-nf-call-ip6tables". The caller provides this function so that it can restore the value. */
+  /**
+   * Sets a sysctl, such as "net/bridge/bridge-nf-call-ip6tables". The caller provides this function
+   * so that it can restore the value.
+   */
   setSysctl?: (key: string, value: string) => void;
   /** A command prefix for nft and conntrack, such as ["ip", "netns", "exec", NAME]. */
   commandPrefix?: readonly string[];
@@ -81,7 +91,10 @@ export class Felix implements Component {
   /** Resolves when all policies are known. */
   readonly #policiesSynced = Promise.withResolvers<void>();
   #enforcement: Enforcement | undefined;
-  /** Watches for the tunnels that failsafe rules must allow. It starts when this node gets its first HostEndpoint. */
+  /**
+   * Watches for the tunnels that failsafe rules must allow. It starts when this node gets its first
+   * HostEndpoint.
+   */
   #tunnels: TunnelWatch | undefined;
   /** The previous Enforcement's teardown, which must finish before a new Enforcement syncs. */
   #teardown: Promise<void> = Promise.resolve();
@@ -93,7 +106,10 @@ export class Felix implements Component {
     this.#options = { ...options, ...withDefaults(felixOptions, options) };
     this.#log = options.log ?? logger("felix");
     this.#clock = options.clock ?? realClock;
-    this.#informers = new InformerFactory(options.transport, { clock: this.#clock, log: this.#log });
+    this.#informers = new InformerFactory(options.transport, {
+      clock: this.#clock,
+      log: this.#log,
+    });
   }
 
   async start(): Promise<void> {
@@ -135,7 +151,9 @@ export class Felix implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#stopped ? "stopped" : (this.#notReadyReason ?? this.#informers.trouble ?? this.#enforcement?.syncError);
+    return this.#stopped
+      ? "stopped"
+      : (this.#notReadyReason ?? this.#informers.trouble ?? this.#enforcement?.syncError);
   }
 
   /** Whether policies apply to the traffic of hosts, too. */
@@ -161,7 +179,11 @@ export class Felix implements Component {
 
   #watchTunnels(): void {
     const changed = () => this.#enforcement?.setFailsafe(this.#failsafe());
-    this.#tunnels ??= new TunnelWatch(this.#options.transport, { clock: this.#clock, log: this.#log }, changed);
+    this.#tunnels ??= new TunnelWatch(
+      this.#options.transport,
+      { clock: this.#clock, log: this.#log },
+      changed,
+    );
   }
 
   /** Returns the reason why metrics must not be served over plain HTTP, if there is one. */
@@ -173,7 +195,10 @@ export class Felix implements Component {
   }
 
   #spec(): FelixSpec {
-    return { ...felixSpecFor(this.#configurations.values(), this.#options.nodeName), ...this.#options.overrides };
+    return {
+      ...felixSpecFor(this.#configurations.values(), this.#options.nodeName),
+      ...this.#options.overrides,
+    };
   }
 
   /** FelixConfiguration takes precedence over the options. */
@@ -197,7 +222,9 @@ export class Felix implements Component {
     return {
       dropToHost: spec.defaultEndpointToHostAction?.toLowerCase() === "drop",
       dropIpip: spec.allowIPIPPacketsFromWorkloads === false,
-      ...(spec.allowVXLANPacketsFromWorkloads === false ? { vxlanPort: spec.vxlanPort ?? VXLAN_PORT } : {}),
+      ...(spec.allowVXLANPacketsFromWorkloads === false
+        ? { vxlanPort: spec.vxlanPort ?? VXLAN_PORT }
+        : {}),
     };
   }
 
@@ -213,10 +240,14 @@ export class Felix implements Component {
     this.#reconcile();
   }
 
-  /** Starts or ends enforcement as needed. A host endpoint needs it even without policies, because it denies by default. */
+  /**
+   * Starts or ends enforcement as needed. A host endpoint needs it even without policies, because
+   * it denies by default.
+   */
   #reconcile(): void {
     if (!this.#started || this.#stopped) return;
-    const isNeeded = this.#policies.size + this.#hostEndpoints.size > 0 || hasGuards(this.#guards());
+    const isNeeded =
+      this.#policies.size + this.#hostEndpoints.size > 0 || hasGuards(this.#guards());
     const running = this.#enforcement;
     if (isNeeded && !running) this.#enforce();
     if (isNeeded || !running) return;
@@ -224,13 +255,19 @@ export class Felix implements Component {
     this.#teardown = running.stopAndDeleteTables();
   }
 
-  /** Makes bridged traffic pass netfilter. This includes IPv6, because pods always have link-local addresses. */
+  /**
+   * Makes bridged traffic pass netfilter. This includes IPv6, because pods always have link-local
+   * addresses.
+   */
   #enableBridgeNetfilter(setSysctl: NonNullable<FelixOptions["setSysctl"]>): void {
     for (const program of ["iptables", "ip6tables"])
       try {
         setSysctl(`net/bridge/bridge-nf-call-${program}`, "1");
       } catch (error) {
-        this.#log.error("Failed to enable bridge netfilter; network policies are not enforced between pods on this node", error);
+        this.#log.error(
+          "Failed to enable bridge netfilter; network policies are not enforced between pods on this node",
+          error,
+        );
       }
   }
 

@@ -1,4 +1,5 @@
-// Deletes the conntrack entries of connections that policies now deny, because established connections bypass the rules.
+// Deletes the conntrack entries of connections that policies now deny, because established
+// connections bypass the rules.
 import type { Family } from "../../api/rules/ip.ts";
 import type { Conntrack, TrackedFlow } from "../../network/conntrack.ts";
 import type { Graph } from "./graph/graph.ts";

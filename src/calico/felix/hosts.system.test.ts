@@ -9,7 +9,13 @@ import { GROUP, policyDefinitions, VERSION } from "../resources/policies.ts";
 import { Felix } from "./mod.ts";
 
 describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints", () => {
-  const policies = collection(GROUP, VERSION, "globalnetworkpolicies", "GlobalNetworkPolicy", "Cluster");
+  const policies = collection(
+    GROUP,
+    VERSION,
+    "globalnetworkpolicies",
+    "GlobalNetworkPolicy",
+    "Cluster",
+  );
   const endpoints = collection(GROUP, VERSION, "hostendpoints", "HostEndpoint", "Cluster");
   let node: TestNode;
   let api: MemoryApi;
@@ -19,34 +25,59 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
   let interfaces: Record<string, string[]> = {};
 
   const reaches = async (from: number | "node" | "outside", to: string, port = 8080) => {
-    const child = Bun.spawn([...node.prefix(from), "curl", "-s", "--connect-timeout", "0.3", `http://${to}:${port}/`], {
-      stdout: "ignore",
-    });
+    const child = Bun.spawn(
+      [...node.prefix(from), "curl", "-s", "--connect-timeout", "0.3", `http://${to}:${port}/`],
+      {
+        stdout: "ignore",
+      },
+    );
     return (await child.exited) === 0;
   };
   /** Waits until reachability is as expected. */
-  const becomes = async (expected: boolean, from: "node" | "outside", to: string, port?: number) => {
-    await until(`${from} ${expected ? "reaches" : "can't reach"} ${to}`, async () => (await reaches(from, to, port)) === expected);
+  const becomes = async (
+    expected: boolean,
+    from: "node" | "outside",
+    to: string,
+    port?: number,
+  ) => {
+    await until(
+      `${from} ${expected ? "reaches" : "can't reach"} ${to}`,
+      async () => (await reaches(from, to, port)) === expected,
+    );
   };
   let policyCount = 0;
   /** Creates a policy that is deleted on disposal. */
   const policy = async (spec: object): Promise<AsyncDisposable> => {
     const name = `p${policyCount++}`;
-    await api.create(policies, { metadata: { name }, spec: { selector: "role == 'edge'", ...spec } });
+    await api.create(policies, {
+      metadata: { name },
+      spec: { selector: "role == 'edge'", ...spec },
+    });
     return { [Symbol.asyncDispose]: async () => void (await api.delete({ ...policies, name })) };
   };
   const web = { protocol: "TCP", destination: { ports: [8080] } };
 
   beforeAll(async () => {
     node = await TestNode.make(1);
-    await Promise.all([node.serve(0, 8080, "pod"), node.serve("node", 8080, "node"), node.serve("node", 2379, "store")]);
+    await Promise.all([
+      node.serve(0, 8080, "pod"),
+      node.serve("node", 8080, "node"),
+      node.serve("node", 2379, "store"),
+    ]);
     api = new MemoryApi();
     const definitions = builtin("apiextensions.k8s.io/v1/CustomResourceDefinition");
     for (const d of policyDefinitions)
-      await api.create(definitions, { ...d, status: { conditions: [{ type: "Established", status: "True" }] } });
+      await api.create(definitions, {
+        ...d,
+        status: { conditions: [{ type: "Established", status: "True" }] },
+      });
     await api.create(
       { ...pods, namespace: "default" },
-      { metadata: { name: "pod" }, spec: { nodeName: "n1", containers: [] }, status: { podIP: node.podIP(0) } },
+      {
+        metadata: { name: "pod" },
+        spec: { nodeName: "n1", containers: [] },
+        status: { podIP: node.podIP(0) },
+      },
     );
     felix = new Felix({
       transport: api,
@@ -66,7 +97,10 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
 
   test("an interface accepts the traffic that its policies allow, and always the failsafe ports", async () => {
     expect(await reaches("outside", node.ip)).toBe(true);
-    await api.create(endpoints, { metadata: { name: "up", labels: { role: "edge" } }, spec: { node: "n1", interfaceName: "up0" } });
+    await api.create(endpoints, {
+      metadata: { name: "up", labels: { role: "edge" } },
+      spec: { node: "n1", interfaceName: "up0" },
+    });
     await becomes(false, "outside", node.ip);
     expect(await reaches("outside", node.ip, 2379)).toBe(true);
     // Forwarded traffic and other interfaces are not affected.
@@ -77,7 +111,10 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
   });
 
   test("applyOnForward policies apply to traffic for pods", async () => {
-    await using _ = await policy({ applyOnForward: true, ingress: [{ action: "Deny", ...web }, { action: "Allow" }] });
+    await using _ = await policy({
+      applyOnForward: true,
+      ingress: [{ action: "Deny", ...web }, { action: "Allow" }],
+    });
     await becomes(false, "outside", node.podIP(0));
     expect(await reaches("node", node.podIP(0))).toBe(true);
   });
@@ -85,7 +122,11 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
   test("preDNAT policies decide first, and pass unmatched traffic on", async () => {
     await using _ = await policy({ ingress: [{ action: "Allow" }] });
     await becomes(true, "outside", node.ip);
-    await using __ = await policy({ preDNAT: true, applyOnForward: true, ingress: [{ action: "Deny", ...web }] });
+    await using __ = await policy({
+      preDNAT: true,
+      applyOnForward: true,
+      ingress: [{ action: "Deny", ...web }],
+    });
     await becomes(false, "outside", node.ip);
     expect(await reaches("outside", node.ip, 2379)).toBe(true);
   });
@@ -100,7 +141,9 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
     await becomes(true, "outside", node.ip);
     await node.in("node", "sh", "-c", "conntrack -F 2>/dev/null");
     expect(await reaches("outside", node.ip)).toBe(true);
-    expect(await node.in("node", "sh", "-c", "conntrack -L -p tcp 2>/dev/null")).not.toContain("dport=8080");
+    expect(await node.in("node", "sh", "-c", "conntrack -L -p tcp 2>/dev/null")).not.toContain(
+      "dport=8080",
+    );
   });
 
   test("an endpoint for all interfaces leaves pods and other endpoints alone", async () => {
@@ -110,7 +153,10 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
     });
     await api.delete({ ...endpoints, name: "up" });
     await becomes(true, "outside", node.ip);
-    await using _ = await policy({ selector: "role == 'any'", ingress: [{ action: "Deny", ...web }] });
+    await using _ = await policy({
+      selector: "role == 'any'",
+      ingress: [{ action: "Deny", ...web }],
+    });
     await becomes(false, "outside", node.ip);
     expect(await reaches(0, "10.99.0.1")).toBe(true);
     await api.delete({ ...endpoints, name: "all" });
@@ -119,7 +165,10 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
 
   test("an endpoint without an interface name follows its address", async () => {
     interfaces = { up0: [node.ip] };
-    await api.create(endpoints, { metadata: { name: "by-address" }, spec: { node: "n1", expectedIPs: [node.ip] } });
+    await api.create(endpoints, {
+      metadata: { name: "by-address" },
+      spec: { node: "n1", expectedIPs: [node.ip] },
+    });
     await becomes(false, "outside", node.ip);
     interfaces = { up0: [], up1: [node.ip] };
     await becomes(true, "outside", node.ip);

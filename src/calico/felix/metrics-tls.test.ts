@@ -13,11 +13,15 @@ test("metrics that are meant for TLS are not served over plain HTTP", () => {
       podNetworks: [],
       overrides: felixEnvironment(env).spec,
     });
-    return healthEndpoints({ notReady: () => undefined, metrics: () => "", metricsForbidden: () => felix.metricsDisabledReason() })(
-      "/metrics",
-    ).status;
+    return healthEndpoints({
+      notReady: () => undefined,
+      metrics: () => "",
+      metricsForbidden: () => felix.metricsDisabledReason(),
+    })("/metrics").status;
   };
-  expect([code({}), code({ FELIX_PROMETHEUSMETRICSCERTFILE: "/a" }), code({ FELIX_PROMETHEUSMETRICSCAFILE: "/a" })]).toEqual([
-    200, 403, 403,
-  ]);
+  expect([
+    code({}),
+    code({ FELIX_PROMETHEUSMETRICSCERTFILE: "/a" }),
+    code({ FELIX_PROMETHEUSMETRICSCAFILE: "/a" }),
+  ]).toEqual([200, 403, 403]);
 });

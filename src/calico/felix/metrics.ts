@@ -4,12 +4,30 @@ import type { Graph } from "./graph/graph.ts";
 
 export class Metrics {
   readonly #set = new MetricSet();
-  readonly #endpoints = this.#set.gauge("felix_active_local_endpoints", "Number of active endpoints on this host.");
-  readonly #policies = this.#set.gauge("felix_active_local_policies", "Number of active policies on this host.");
-  readonly #selectors = this.#set.gauge("felix_active_local_selectors", "Number of active selectors on this host.");
-  readonly #allPolicies = this.#set.gauge("felix_cluster_num_policies", "Total number of policies in the cluster.");
-  readonly #allEndpoints = this.#set.gauge("felix_cluster_num_workload_endpoints", "Total number of workload endpoints cluster-wide.");
-  readonly #tiers = this.#set.gauge("felix_cluster_num_tiers", "Total number of policy tiers in the cluster.");
+  readonly #endpoints = this.#set.gauge(
+    "felix_active_local_endpoints",
+    "Number of active endpoints on this host.",
+  );
+  readonly #policies = this.#set.gauge(
+    "felix_active_local_policies",
+    "Number of active policies on this host.",
+  );
+  readonly #selectors = this.#set.gauge(
+    "felix_active_local_selectors",
+    "Number of active selectors on this host.",
+  );
+  readonly #allPolicies = this.#set.gauge(
+    "felix_cluster_num_policies",
+    "Total number of policies in the cluster.",
+  );
+  readonly #allEndpoints = this.#set.gauge(
+    "felix_cluster_num_workload_endpoints",
+    "Total number of workload endpoints cluster-wide.",
+  );
+  readonly #tiers = this.#set.gauge(
+    "felix_cluster_num_tiers",
+    "Total number of policy tiers in the cluster.",
+  );
   readonly #graphUpdateTime = this.#set.histogram(
     "felix_calc_graph_update_time_seconds",
     "Seconds to update calculation graph for each datastore OnUpdate call.",
@@ -20,7 +38,10 @@ export class Metrics {
     "Time in seconds that it took to apply a dataplane update.",
     exponentialBuckets(0.001, 2, 14),
   );
-  readonly #failures = this.#set.counter("felix_int_dataplane_failures", "Number of times dataplane updates failed and will be retried.");
+  readonly #failures = this.#set.counter(
+    "felix_int_dataplane_failures",
+    "Number of times dataplane updates failed and will be retried.",
+  );
   readonly #resyncs = this.#set.counter(
     "kubun_felix_drift_repairs_total",
     "Number of times the nftables tables were recreated because they differed from what had been applied",

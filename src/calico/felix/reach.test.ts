@@ -12,7 +12,10 @@ const pod = (name: string, ip: string, overrides: Partial<coreV1.PodSpec> = {}):
 
 const web = pod("web", "10.0.0.2");
 const client = pod("client", "10.0.0.3");
-const policy = (name: string, spec: networkingV1.NetworkPolicySpec): networkingV1.NetworkPolicy => ({
+const policy = (
+  name: string,
+  spec: networkingV1.NetworkPolicySpec,
+): networkingV1.NetworkPolicy => ({
   metadata: { name, namespace: "x" },
   spec,
 });
@@ -30,7 +33,10 @@ test("the answer names the rule that decided, or the policies that have none for
     policy("web", {
       podSelector: { matchLabels: { app: "web" } },
       policyTypes: ["Ingress"],
-      ingress: [{ ports: [{ port: 443 }] }, { from: [{ podSelector: { matchLabels: { app: "client" } } }], ports: [{ port: 80 }] }],
+      ingress: [
+        { ports: [{ port: 443 }] },
+        { from: [{ podSelector: { matchLabels: { app: "client" } } }], ports: [{ port: 80 }] },
+      ],
     }),
   );
   expect(explain(client, web, 80, some)).toEqual({
@@ -58,16 +64,27 @@ test("host-network pods have no policies, and a node reaches its pods", () => {
     egress: "policies do not apply to it",
     ingress: "a node always reaches its own pods",
   });
-  expect(explain({ ...agent, spec: { ...agent.spec, nodeName: "n2" } }, web, 80, closed).allowed).toBe(false);
+  expect(
+    explain({ ...agent, spec: { ...agent.spec, nodeName: "n2" } }, web, 80, closed).allowed,
+  ).toBe(false);
   expect(explain(web, web, 80, closed).allowed).toBe(true);
-  expect(() => explain(pod("new", ""), web, 80, closed)).toThrow("pod x/new has no address: it is Running");
+  expect(() => explain(pod("new", ""), web, 80, closed)).toThrow(
+    "pod x/new has no address: it is Running",
+  );
 });
 
 test("Calico's policies and Pass rules are named in the answer", () => {
   const answer = explain(client, web, 80, {
     ...objects(),
     tiers: [{ metadata: { name: "security" }, spec: { order: 1 } }],
-    policies: [{ metadata: { name: "gate" }, spec: { tier: "security", selector: "app == 'web'", ingress: [{ action: "Pass" }] } }],
+    policies: [
+      {
+        metadata: { name: "gate" },
+        spec: { tier: "security", selector: "app == 'web'", ingress: [{ action: "Pass" }] },
+      },
+    ],
   });
-  expect(answer.ingress).toBe("GlobalNetworkPolicy gate, spec.ingress[0] passes it, and no later rule denies it");
+  expect(answer.ingress).toBe(
+    "GlobalNetworkPolicy gate, spec.ingress[0] passes it, and no later rule denies it",
+  );
 });

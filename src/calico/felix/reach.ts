@@ -6,15 +6,31 @@ import { parseAddress } from "../../api/rules/ip.ts";
 import { badRequest } from "../../api/status.ts";
 import { keyOf } from "../../client/resources.ts";
 import type { ClusterNetworkPolicy } from "../resources/cluster-policy.ts";
-import { type CalicoNetworkSet, type CalicoPolicy, type CalicoTier, calicoPolicy, networkSetMember, tierOf } from "./convert/calico.ts";
+import {
+  type CalicoNetworkSet,
+  type CalicoPolicy,
+  type CalicoTier,
+  calicoPolicy,
+  networkSetMember,
+  tierOf,
+} from "./convert/calico.ts";
 import { clusterNetworkPolicy } from "./convert/cluster-policy.ts";
-import { memberOfPod, namespaceLabels, networkPolicy, podAddresses, serviceAccountLabelsOf } from "./convert/kubernetes.ts";
+import {
+  memberOfPod,
+  namespaceLabels,
+  networkPolicy,
+  podAddresses,
+  serviceAccountLabelsOf,
+} from "./convert/kubernetes.ts";
 import { memberOfSlice } from "./convert/services.ts";
 import { Graph } from "./graph/graph.ts";
 import { type Verdict, verdicts } from "./graph/verdict.ts";
 import type { Direction, Member } from "./model/types.ts";
 
-/** The objects that affect the result. The optional lists hold custom resources, whose CRDs may not be installed. */
+/**
+ * The objects that affect the result. The optional lists hold custom resources, whose CRDs may not
+ * be installed.
+ */
 export interface PolicyObjects {
   namespaces: readonly coreV1.Namespace[];
   serviceAccounts: readonly coreV1.ServiceAccount[];
@@ -46,25 +62,42 @@ function explainVerdict(verdict: Verdict | undefined): string {
   const { allowed, matchedRule, endOfTier } = verdict;
   if (matchedRule?.rule.action === "pass")
     return `${matchedRule.policy.name}, ${matchedRule.rule.path} passes it, and no later rule denies it`;
-  if (matchedRule) return `${matchedRule.policy.name}, ${matchedRule.rule.path} ${allowed ? "allows" : "denies"} it`;
+  if (matchedRule)
+    return `${matchedRule.policy.name}, ${matchedRule.rule.path} ${allowed ? "allows" : "denies"} it`;
   if (!endOfTier) return "no policy selects it";
   const names = endOfTier.policies.map((p) => p.name).join(", ");
-  return allowed ? `no rule of ${names} matches, and tier ${endOfTier.tier.name} passes it` : `no rule of ${names} allows it`;
+  return allowed
+    ? `no rule of ${names} matches, and tier ${endOfTier.tier.name} passes it`
+    : `no rule of ${names} allows it`;
 }
 
 /** @throws {StatusError} if a pod has no IP address yet */
-export function evaluateReachability({ from, to, protocol, port }: ReachQuery, objects: PolicyObjects): ReachResult {
+export function evaluateReachability(
+  { from, to, protocol, port }: ReachQuery,
+  objects: PolicyObjects,
+): ReachResult {
   const graph = new Graph();
   const inherited = (namespace: string, account?: string) => {
     const labels = objects.namespaces.find((n) => n.metadata.name === namespace)?.metadata.labels;
-    const found = objects.serviceAccounts.find((a) => a.metadata.namespace === namespace && a.metadata.name === account);
-    return [namespaceLabels(namespace, labels), ...(account ? [serviceAccountLabelsOf(account, found?.metadata.labels)] : [])];
+    const found = objects.serviceAccounts.find(
+      (a) => a.metadata.namespace === namespace && a.metadata.name === account,
+    );
+    return [
+      namespaceLabels(namespace, labels),
+      ...(account ? [serviceAccountLabelsOf(account, found?.metadata.labels)] : []),
+    ];
   };
   const addPod = (pod: coreV1.Pod): string => {
     const { namespace } = pod.metadata;
     const address = podAddresses(pod)[0] ?? (pod.spec.hostNetwork ? pod.status?.hostIP : undefined);
-    if (!address) throw badRequest(`pod ${keyOf(pod)} has no address: it is ${pod.status?.phase ?? "not started"}`);
-    const member: Member | undefined = memberOfPod(pod, inherited(namespace!, pod.spec.serviceAccountName || "default"));
+    if (!address)
+      throw badRequest(
+        `pod ${keyOf(pod)} has no address: it is ${pod.status?.phase ?? "not started"}`,
+      );
+    const member: Member | undefined = memberOfPod(
+      pod,
+      inherited(namespace!, pod.spec.serviceAccountName || "default"),
+    );
     graph.setMember(`pod ${keyOf(pod)}`, member, true);
     return address;
   };
@@ -73,9 +106,13 @@ export function evaluateReachability({ from, to, protocol, port }: ReachQuery, o
   for (const tier of objects.tiers ?? []) graph.setTier(tier.metadata.name!, tierOf(tier));
   for (const set of objects.networkSets ?? []) {
     const { namespace } = set.metadata;
-    graph.setMember(`${namespace ? "" : "Global"}NetworkSet ${keyOf(set)}`, networkSetMember(set, namespace ? inherited(namespace) : []));
+    graph.setMember(
+      `${namespace ? "" : "Global"}NetworkSet ${keyOf(set)}`,
+      networkSetMember(set, namespace ? inherited(namespace) : []),
+    );
   }
-  for (const slice of objects.endpointSlices) graph.setMember(`slice ${keyOf(slice)}`, memberOfSlice(slice));
+  for (const slice of objects.endpointSlices)
+    graph.setMember(`slice ${keyOf(slice)}`, memberOfSlice(slice));
   for (const policy of [
     ...objects.networkPolicies.map(networkPolicy),
     ...(objects.policies ?? []).map(calicoPolicy),
@@ -85,7 +122,8 @@ export function evaluateReachability({ from, to, protocol, port }: ReachQuery, o
 
   const { family } = parseAddress(destination)!;
   // A pod is always reachable from its node and from itself.
-  const isFromOwnNode = typeof to !== "string" && from.spec.hostNetwork && from.spec.nodeName === to.spec.nodeName;
+  const isFromOwnNode =
+    typeof to !== "string" && from.spec.hostNetwork && from.spec.nodeName === to.spec.nodeName;
   const isSelf = source === destination;
   const results = verdicts(graph, { family, protocol, source, destination, destinationPort: port });
   const verdictFor = (direction: Direction): Verdict | undefined =>

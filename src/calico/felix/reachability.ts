@@ -4,7 +4,15 @@ import type { KubeObject } from "../../api/object.ts";
 import type { Connection, PodName } from "../../api/rules/connection.ts";
 import { parseAddress } from "../../api/rules/ip.ts";
 import { badRequest, isNotFound, StatusError } from "../../api/status.ts";
-import { type Collection, collection, endpointSlices, namespaces, networkPolicies, pods, serviceAccounts } from "../../client/resources.ts";
+import {
+  type Collection,
+  collection,
+  endpointSlices,
+  namespaces,
+  networkPolicies,
+  pods,
+  serviceAccounts,
+} from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { collectionsOf, withUnpackedMetadata } from "../model/either-group.ts";
 import type { ClusterNetworkPolicy } from "../resources/cluster-policy.ts";
@@ -15,16 +23,24 @@ import { evaluateReachability, type PolicyObjects, type ReachResult } from "./re
 
 function portOf({ port, protocol }: Connection, pod: coreV1.Pod | undefined): number {
   if (/^\d+$/.test(port) && Number(port) >= 1 && Number(port) <= 65_535) return Number(port);
-  const named = pod?.spec.containers.flatMap((c) => c.ports ?? []).find((p) => p.name === port && (p.protocol ?? "TCP") === protocol);
+  const named = pod?.spec.containers
+    .flatMap((c) => c.ports ?? [])
+    .find((p) => p.name === port && (p.protocol ?? "TCP") === protocol);
   if (named) return named.containerPort;
-  const hint = pod ? `, and no container of ${pod.metadata.name} has a ${protocol} port with that name` : "";
+  const hint = pod
+    ? `, and no container of ${pod.metadata.name} has a ${protocol} port with that name`
+    : "";
   throw badRequest(`${JSON.stringify(port)} is not a port number${hint}`);
 }
 
 async function policiesOf(api: ApiTransport): Promise<PolicyObjects> {
   const list = async <T extends KubeObject>(of: Collection<T>) => (await api.list<T>(of)).items;
   /** Returns nothing if the CRD does not exist. */
-  const listCustom = async <T extends KubeObject>(plural: string, group = GROUP, version = VERSION): Promise<T[]> => {
+  const listCustom = async <T extends KubeObject>(
+    plural: string,
+    group = GROUP,
+    version = VERSION,
+  ): Promise<T[]> => {
     for (const of of collectionsOf(collection<T>(group, version, plural, "", "Cluster"))) {
       try {
         return (await list(of)).map(withUnpackedMetadata);
@@ -34,7 +50,18 @@ async function policiesOf(api: ApiTransport): Promise<PolicyObjects> {
     }
     return [];
   };
-  const [all, accounts, slices, kubernetesPolicies, local, global, tiers, sets, globalSets, clusterPolicies] = await Promise.all([
+  const [
+    all,
+    accounts,
+    slices,
+    kubernetesPolicies,
+    local,
+    global,
+    tiers,
+    sets,
+    globalSets,
+    clusterPolicies,
+  ] = await Promise.all([
     list(namespaces),
     list(serviceAccounts),
     list(endpointSlices),
@@ -44,7 +71,11 @@ async function policiesOf(api: ApiTransport): Promise<PolicyObjects> {
     listCustom<CalicoTier>("tiers"),
     listCustom<CalicoNetworkSet>("networksets"),
     listCustom<CalicoNetworkSet>("globalnetworksets"),
-    listCustom<ClusterNetworkPolicy>("clusternetworkpolicies", "policy.networking.k8s.io", "v1alpha2"),
+    listCustom<ClusterNetworkPolicy>(
+      "clusternetworkpolicies",
+      "policy.networking.k8s.io",
+      "v1alpha2",
+    ),
   ]);
   return {
     namespaces: all,
@@ -59,15 +90,25 @@ async function policiesOf(api: ApiTransport): Promise<PolicyObjects> {
 }
 
 /** @throws {StatusError} for a missing pod or port, or if the user may not read the policies */
-export async function reachability(api: ApiTransport, connection: Connection): Promise<ReachResult> {
+export async function reachability(
+  api: ApiTransport,
+  connection: Connection,
+): Promise<ReachResult> {
   const find = ({ namespace, name }: PodName): Promise<coreV1.Pod> =>
     api.get<coreV1.Pod>({ ...pods, namespace, name }).catch((error: unknown) => {
       if (!isNotFound(error)) throw error;
-      throw new StatusError({ ...(error as StatusError).status, message: `pod ${name} not found in namespace ${namespace}` });
+      throw new StatusError({
+        ...(error as StatusError).status,
+        message: `pod ${name} not found in namespace ${namespace}`,
+      });
     });
   const { from, to, protocol } = connection;
-  if (typeof to === "string" && !parseAddress(to)) throw badRequest(`${JSON.stringify(to)} is not an IP address`);
+  if (typeof to === "string" && !parseAddress(to))
+    throw badRequest(`${JSON.stringify(to)} is not an IP address`);
   const [source, target] = await Promise.all([find(from), typeof to === "string" ? to : find(to)]);
   const port = portOf(connection, typeof target === "string" ? undefined : target);
-  return evaluateReachability({ from: source, to: target, protocol: protocols[protocol.toLowerCase()]!, port }, await policiesOf(api));
+  return evaluateReachability(
+    { from: source, to: target, protocol: protocols[protocol.toLowerCase()]!, port },
+    await policiesOf(api),
+  );
 }

@@ -17,7 +17,8 @@ function parsePorts(text: string): FailsafePort[] {
   if (text === "" || text === "none") return [];
   return text.split(",").map((word) => {
     const [, protocol, port] = /^(tcp|udp):(\d{1,5})$/i.exec(word) ?? [];
-    if (!protocol || Number(port) < 1 || Number(port) > 65_535) throw new Error('must be ports such as "tcp:22,udp:68", or "none"');
+    if (!protocol || Number(port) < 1 || Number(port) > 65_535)
+      throw new Error('must be ports such as "tcp:22,udp:68", or "none"');
     return { protocol: protocol.toLowerCase() as FailsafePort["protocol"], port: Number(port) };
   });
 }
@@ -26,8 +27,14 @@ function parsePorts(text: string): FailsafePort[] {
 const CLUSTER_PORTS = "tcp:179,tcp:2379,tcp:2380,tcp:5473,tcp:6443,tcp:6666,tcp:6667";
 
 export const felixOptions = {
-  failsafeInboundHostPorts: ports(`tcp:22,udp:68,${CLUSTER_PORTS}`, "inbound host ports that stay open regardless of policy"),
-  failsafeOutboundHostPorts: ports(`udp:53,udp:67,${CLUSTER_PORTS}`, "outbound ports that the host can reach regardless of policy"),
+  failsafeInboundHostPorts: ports(
+    `tcp:22,udp:68,${CLUSTER_PORTS}`,
+    "inbound host ports that stay open regardless of policy",
+  ),
+  failsafeOutboundHostPorts: ports(
+    `udp:53,udp:67,${CLUSTER_PORTS}`,
+    "outbound ports that the host can reach regardless of policy",
+  ),
   nftablesRefreshInterval: duration(
     180_000,
     "interval between full checks of the nftables tables, in addition to checks after a detected change",
@@ -35,18 +42,26 @@ export const felixOptions = {
 };
 
 /**
- * Returns the default failsafe ports plus the API server's port, which need not be 6443. A node that cannot reach the API server
- * would never receive a corrected policy.
+ * Returns the default failsafe ports plus the API server's port, which need not be 6443. A node
+ * that cannot reach the API server would never receive a corrected policy.
  * @param server "HOST:PORT"
- * @param localAddresses the node's addresses; the port is open inbound only where the API server runs
+ * @param localAddresses the node's addresses; the port is open inbound only where the API server
+ *   runs
  */
-export function failsafePortsFor(server: string, localAddresses: ReadonlySet<string>): Partial<Settings<typeof felixOptions>> {
+export function failsafePortsFor(
+  server: string,
+  localAddresses: ReadonlySet<string>,
+): Partial<Settings<typeof felixOptions>> {
   const url = new URL(`https://${server}`);
   const { hostname } = url;
   const api: FailsafePort = { protocol: "tcp", port: urlPort(url) };
-  const isLocalServer = hostname === "localhost" || localAddresses.has(hostname.replace(/[[\]]/g, ""));
+  const isLocalServer =
+    hostname === "localhost" || localAddresses.has(hostname.replace(/[[\]]/g, ""));
   return {
-    failsafeInboundHostPorts: [...felixOptions.failsafeInboundHostPorts.fallback, ...(isLocalServer ? [api] : [])],
+    failsafeInboundHostPorts: [
+      ...felixOptions.failsafeInboundHostPorts.fallback,
+      ...(isLocalServer ? [api] : []),
+    ],
     failsafeOutboundHostPorts: [...felixOptions.failsafeOutboundHostPorts.fallback, api],
   };
 }

@@ -29,8 +29,15 @@ export interface PolicySink {
   setConfiguration(name: string, configuration: FelixConfiguration | undefined): void;
 }
 
-const policyKinds = [...policyDefinitions, clusterPolicyDefinition].map(({ spec: { group, versions, names, scope } }) =>
-  collection(group, versions[0]!.name, names.plural, names.kind, scope as "Namespaced" | "Cluster"),
+const policyKinds = [...policyDefinitions, clusterPolicyDefinition].map(
+  ({ spec: { group, versions, names, scope } }) =>
+    collection(
+      group,
+      versions[0]!.name,
+      names.plural,
+      names.kind,
+      scope as "Namespaced" | "Cluster",
+    ),
 );
 const kinds: readonly Collection[] = [...policyKinds, felixConfigurations];
 
@@ -50,9 +57,16 @@ export class PolicySources {
   /** Resolves once the sink has received all existing objects. */
   async start(): Promise<void> {
     const kubernetesPolicies = this.#informers.for(networkPolicies);
-    const put = (p: Parameters<typeof networkPolicy>[0]) => this.#put(networkPolicyName(p), () => networkPolicy(p));
-    kubernetesPolicies.on({ add: put, update: (_, p) => put(p), delete: (p) => this.#sink.setPolicy(networkPolicyName(p), undefined) });
-    const calico = watchCalicoObjects(this.#informers, kinds, (resource) => this.#handlerWithWarnings(resource));
+    const put = (p: Parameters<typeof networkPolicy>[0]) =>
+      this.#put(networkPolicyName(p), () => networkPolicy(p));
+    kubernetesPolicies.on({
+      add: put,
+      update: (_, p) => put(p),
+      delete: (p) => this.#sink.setPolicy(networkPolicyName(p), undefined),
+    });
+    const calico = watchCalicoObjects(this.#informers, kinds, (resource) =>
+      this.#handlerWithWarnings(resource),
+    );
     this.#informers.start();
     await Promise.all([kubernetesPolicies.synced, calico]);
   }
@@ -73,7 +87,8 @@ export class PolicySources {
     const { unsupportedFields } = await import("../resources/unsupported-fields.ts");
     const fields = unsupportedFields(object).join(", ");
     const key = `${object.kind} ${keyOf(object)}`;
-    if (fields !== "" && this.#warnedFields.get(key) !== fields) this.#log.warn("Ignoring unsupported fields", { object: key, fields });
+    if (fields !== "" && this.#warnedFields.get(key) !== fields)
+      this.#log.warn("Ignoring unsupported fields", { object: key, fields });
     if (fields === "") this.#warnedFields.delete(key);
     else this.#warnedFields.set(key, fields);
   }
@@ -86,7 +101,10 @@ export class PolicySources {
         remove: (o) => sink.setTier(o.metadata.name!, undefined),
       };
     if (resource.kind === "FelixConfiguration")
-      return { put: (o) => sink.setConfiguration(o.metadata.name!, o), remove: (o) => sink.setConfiguration(o.metadata.name!, undefined) };
+      return {
+        put: (o) => sink.setConfiguration(o.metadata.name!, o),
+        remove: (o) => sink.setConfiguration(o.metadata.name!, undefined),
+      };
     if (resource.kind === "HostEndpoint") {
       const key = (o: KubeObject) => `HostEndpoint ${o.metadata.name}`;
       const put = (o: KubeObject) => {
@@ -102,11 +120,15 @@ export class PolicySources {
     }
     if (resource.kind.endsWith("NetworkSet")) {
       const key = (o: KubeObject) => `${resource.kind} ${keyOf(o)}`;
-      return { put: (o) => sink.setNetworkSet(key(o), o as CalicoNetworkSet), remove: (o) => sink.setNetworkSet(key(o), undefined) };
+      return {
+        put: (o) => sink.setNetworkSet(key(o), o as CalicoNetworkSet),
+        remove: (o) => sink.setNetworkSet(key(o), undefined),
+      };
     }
     if (resource.kind === "ClusterNetworkPolicy")
       return {
-        put: (o) => this.#put(clusterPolicyName(o), () => clusterNetworkPolicy(o as ClusterNetworkPolicy)),
+        put: (o) =>
+          this.#put(clusterPolicyName(o), () => clusterNetworkPolicy(o as ClusterNetworkPolicy)),
         remove: (o) => sink.setPolicy(clusterPolicyName(o), undefined),
       };
     return {
@@ -118,7 +140,11 @@ export class PolicySources {
   #handlerWithWarnings(resource: Collection): ObjectHandler {
     const { put, remove } = this.#handlerOf(resource);
     const warnAndPut = (o: KubeObject) => {
-      void this.#warnUnsupported({ ...o, apiVersion: `${resource.group}/${resource.version}`, kind: resource.kind });
+      void this.#warnUnsupported({
+        ...o,
+        apiVersion: `${resource.group}/${resource.version}`,
+        kind: resource.kind,
+      });
       put(o);
     };
     return { put: warnAndPut, remove };

@@ -1,5 +1,5 @@
-// Finds the tunnels between nodes. As in upstream, host endpoints allow them regardless of policy. The pod traffic inside is subject to the
-// pods' own policies.
+// Finds the tunnels between nodes. As in upstream, host endpoints allow them regardless of policy.
+// The pod traffic inside is subject to the pods' own policies.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import { keyOf, nodes } from "../../client/resources.ts";
@@ -14,13 +14,20 @@ import type { Tunnels } from "./rules/hosts.ts";
 
 export const VXLAN_PORT = 4789;
 
-export function tunnelsOf(allNodes: readonly coreV1.Node[], pools: readonly IpPool[], felix: FelixSpec): Tunnels {
-  const uses = (mode: "vxlanMode" | "ipipMode") => pools.some(({ spec }) => spec[mode] === "Always" || spec[mode] === "CrossSubnet");
+export function tunnelsOf(
+  allNodes: readonly coreV1.Node[],
+  pools: readonly IpPool[],
+  felix: FelixSpec,
+): Tunnels {
+  const uses = (mode: "vxlanMode" | "ipipMode") =>
+    pools.some(({ spec }) => spec[mode] === "Always" || spec[mode] === "CrossSubnet");
   const [vxlan, ipip] = [uses("vxlanMode"), uses("ipipMode")];
   return {
     peers:
       vxlan || ipip
-        ? allNodes.flatMap((node) => ["IPv4Address", "IPv6Address"].flatMap((name) => addressAnnotation(node, name) ?? []))
+        ? allNodes.flatMap((node) =>
+            ["IPv4Address", "IPv6Address"].flatMap((name) => addressAnnotation(node, name) ?? []),
+          )
         : [],
     vxlanPort: vxlan ? (felix.vxlanPort ?? VXLAN_PORT) : undefined,
     ipip,
@@ -36,10 +43,16 @@ export class TunnelWatch {
   readonly #pools = new Map<string, IpPool>();
 
   /** Starts to watch nodes and pools. */
-  constructor(transport: ApiTransport, options: { clock: Clock; log: Logger }, changed: () => void) {
+  constructor(
+    transport: ApiTransport,
+    options: { clock: Clock; log: Logger },
+    changed: () => void,
+  ) {
     this.#informers = new InformerFactory(transport, options);
     const handler = { add: changed, update: changed, delete: changed };
-    this.#informers.for(nodes, { keep: ({ metadata }) => ({ metadata }) as coreV1.Node }).on(handler);
+    this.#informers
+      .for(nodes, { keep: ({ metadata }) => ({ metadata }) as coreV1.Node })
+      .on(handler);
     void watchCalicoObjects(this.#informers, [ipPools], () => ({
       put: (pool) => {
         this.#pools.set(keyOf(pool), pool as IpPool);

@@ -1,5 +1,9 @@
 import { expect, test } from "bun:test";
-import { ListFlowsRequest_Filter as Filter, FlowSchema, ListFlowsRequestSchema } from "../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
+import {
+  ListFlowsRequest_Filter as Filter,
+  FlowSchema,
+  ListFlowsRequestSchema,
+} from "../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
 import { create } from "../../rpc/model/protobuf.ts";
 import { FlowLog } from "./log.ts";
 
@@ -11,7 +15,8 @@ const flow = (port: number, allowed = true, staged?: boolean) =>
     verdict: { allowed },
     staged: staged === undefined ? undefined : { allowed: staged },
   });
-const list = (log: FlowLog, request: object = {}, after = 0n) => log.list(create(ListFlowsRequestSchema, request), after);
+const list = (log: FlowLog, request: object = {}, after = 0n) =>
+  log.list(create(ListFlowsRequestSchema, request), after);
 
 test("connections of a flow are counted, and another verdict is another flow", () => {
   const log = new FlowLog(0);
@@ -51,6 +56,7 @@ test.each<[object, number[]]>([
   [{ limit: 1 }, [3]],
 ])("request %# selects its flows", (request, ports) => {
   const log = new FlowLog(0);
-  for (const one of [flow(1, true, true), flow(2, false), flow(3, true, false)]) log.add(one, one.port);
+  for (const one of [flow(1, true, true), flow(2, false), flow(3, true, false)])
+    log.add(one, one.port);
   expect(list(log, request).map((f) => f.port)).toEqual(ports);
 });

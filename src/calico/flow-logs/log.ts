@@ -1,4 +1,5 @@
-// A node's flow log: connections counted by their endpoints and verdicts, in bounded memory. It does no I/O.
+// A node's flow log: connections counted by their endpoints and verdicts, in bounded memory. It
+// does no I/O.
 import {
   ListFlowsRequest_Filter as Filter,
   type Flow,
@@ -9,20 +10,37 @@ import {
 export const MAX_FLOWS = 10_000;
 
 const keyOf = ({ source, destination, protocol, port, verdict, staged }: Flow): string =>
-  JSON.stringify([source!.ip, source!.name, destination!.ip, destination!.name, protocol, port, verdict, staged]);
+  JSON.stringify([
+    source!.ip,
+    source!.name,
+    destination!.ip,
+    destination!.name,
+    protocol,
+    port,
+    verdict,
+    staged,
+  ]);
 
 function matches(flow: Flow, { namespace, name, port, verdict, since }: ListFlowsRequest): boolean {
   const matchesFilter = (end: FlowEnd) =>
-    (!namespace || end.namespace === namespace) && (!name || [end.name, end.workload, end.ip].includes(name));
+    (!namespace || end.namespace === namespace) &&
+    (!name || [end.name, end.workload, end.ip].includes(name));
   const { allowed } = flow.verdict!;
   if (verdict === Filter.STAGED && (flow.staged?.allowed ?? allowed) === allowed) return false;
   if (verdict === (allowed ? Filter.DENIED : Filter.ALLOWED)) return false;
-  return (matchesFilter(flow.source!) || matchesFilter(flow.destination!)) && (!port || flow.port === port) && flow.lastSeen >= since;
+  return (
+    (matchesFilter(flow.source!) || matchesFilter(flow.destination!)) &&
+    (!port || flow.port === port) &&
+    flow.lastSeen >= since
+  );
 }
 
 export class FlowLog {
   evicted = 0;
-  /** Incremented for each connection. It starts at the current time, so that new flows sort after a cursor from before a restart. */
+  /**
+   * Incremented for each connection. It starts at the current time, so that new flows sort after a
+   * cursor from before a restart.
+   */
   cursor: bigint;
   /** The flows in LRU order, the least recently seen first. */
   readonly #entries = new Map<string, { flow: Flow; cursor: bigint }>();
@@ -51,7 +69,9 @@ export class FlowLog {
 
   /** Returns the matching flows after a cursor, the most recently seen first. */
   list(request: ListFlowsRequest, after: bigint): Flow[] {
-    const found = [...this.#entries.values()].filter(({ flow, cursor }) => cursor > after && matches(flow, request));
+    const found = [...this.#entries.values()].filter(
+      ({ flow, cursor }) => cursor > after && matches(flow, request),
+    );
     return found
       .slice(-request.limit)
       .reverse()

@@ -1,4 +1,5 @@
-// Runs a node's flow recorder only while clients request flows. Until then its code is not even loaded.
+// Runs a node's flow recorder only while clients request flows. Until then its code is not even
+// loaded.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
@@ -39,7 +40,9 @@ export class FlowsOnDemand implements Component {
     } catch (error) {
       this.#stopRecorder();
       const needs = "the kernel needs the modules nfnetlink_log and nft_log";
-      throw new Error(`failed to record flows (${needs}): ${(error as Error).message}`, { cause: error });
+      throw new Error(`failed to record flows (${needs}): ${(error as Error).message}`, {
+        cause: error,
+      });
     }
     return recorder.list(request);
   }

@@ -1,5 +1,5 @@
-// The flow log collector, which records the connections of a node's pods. It never drops or changes a packet, and works
-// with or without policies.
+// The flow log collector, which records the connections of a node's pods. It never drops or changes
+// a packet, and works with or without policies.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -10,7 +10,10 @@ import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { PacketLog } from "../../platform/linux/packet-log.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Clock, Timer } from "../../platform/time/clock.ts";
-import { ListFlowsRequestSchema, ListFlowsResponseSchema } from "../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
+import {
+  ListFlowsRequestSchema,
+  ListFlowsResponseSchema,
+} from "../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
 import { create, fromBinary, toBinary } from "../../rpc/model/protobuf.ts";
 import { ownAddresses } from "../felix/felix.ts";
 import type { Flow as Connection } from "../felix/graph/verdict.ts";
@@ -32,10 +35,16 @@ export interface RecorderOptions {
   log: Logger;
 }
 
-/** Every READ_PERIOD milliseconds, up to MAX_PER_READ logged packets are read. That allows 5,000 connections per second. */
+/**
+ * Every READ_PERIOD milliseconds, up to MAX_PER_READ logged packets are read. That allows 5,000
+ * connections per second.
+ */
 const READ_PERIOD = 100;
 const MAX_PER_READ = 500;
-/** A connection with an unknown address is buffered for this many milliseconds, in case its pod is not in the cache yet. */
+/**
+ * A connection with an unknown address is buffered for this many milliseconds, in case its pod is
+ * not in the cache yet.
+ */
 const UNKNOWN_DELAY = 2_000;
 const MAX_UNRESOLVED = 1_000;
 /** Milliseconds between checks that the tables are still there. */
@@ -73,7 +82,9 @@ export class FlowRecorder {
     this.#view = new ClusterView(this.#informers, nodeName, log);
     this.#families = ipv4Only ? ["IPv4"] : ["IPv4", "IPv6"];
     const base = loggingBase(links, this.#packets.group, name);
-    this.#tables = this.#families.map((family) => new NftTable({ family: families[family].ip, name }, base));
+    this.#tables = this.#families.map(
+      (family) => new NftTable({ family: families[family].ip, name }, base),
+    );
     this.#startedAt = clock.now();
     this.#flows = new FlowLog(this.#startedAt);
     this.ready = this.#start();
@@ -95,7 +106,8 @@ export class FlowRecorder {
     const generation = nftablesGeneration();
     if (generation !== undefined && generation === this.#generation) return;
     for (const table of this.#tables) {
-      if (this.#nft.isFlushed(table) || (await this.#nft.list(table.id, true)) === undefined) table.invalidate();
+      if (this.#nft.isFlushed(table) || (await this.#nft.list(table.id, true)) === undefined)
+        table.invalidate();
       const script = table.script();
       if (!script) continue;
       await this.#nft.apply(script.text);
@@ -108,21 +120,45 @@ export class FlowRecorder {
     if (this.#isStopped) return;
     this.#checkTimer = this.#o.clock.after(CHECK_PERIOD, () => {
       this.#applying = this.#apply()
-        .catch((error: unknown) => this.#o.log.error("Failed to restore the nftables tables of flow logs", error))
+        .catch((error: unknown) =>
+          this.#o.log.error("Failed to restore the nftables tables of flow logs", error),
+        )
         .then(() => this.#scheduleCheck());
     });
   }
 
-  /** Include existing connections, so that a policy generated from the log does not break connection pools. */
+  /**
+   * Include existing connections, so that a policy generated from the log does not break connection
+   * pools.
+   */
   async #addExistingConnections(): Promise<void> {
-    const conntrack = new Conntrack([], this.#o.log, "flow logs lack the connections that were already open");
+    const conntrack = new Conntrack(
+      [],
+      this.#o.log,
+      "flow logs lack the connections that were already open",
+    );
     const localAddresses = ownAddresses();
     for (const family of this.#families)
-      for (const { protocol: name, source, sourcePort, backend, backendPort, established } of await conntrack.list(family)) {
+      for (const {
+        protocol: name,
+        source,
+        sourcePort,
+        backend,
+        backendPort,
+        established,
+      } of await conntrack.list(family)) {
         const protocol = protocols[name];
-        // Skip closed connections. Conntrack keeps them for minutes, so their addresses may have been reassigned to other pods.
+        // Skip closed connections. Conntrack keeps them for minutes, so their addresses may have
+        // been reassigned to other pods.
         if (!established || protocol === undefined || localAddresses.has(source)) continue;
-        const connection = { family, protocol, source, sourcePort, destination: backend, destinationPort: backendPort };
+        const connection = {
+          family,
+          protocol,
+          source,
+          sourcePort,
+          destination: backend,
+          destinationPort: backendPort,
+        };
         this.#add({ connection, time: this.#startedAt });
       }
   }
@@ -138,8 +174,14 @@ export class FlowRecorder {
       });
       for (const observation of observations) {
         const isKnown =
-          this.#view.isKnownAddress(observation.connection.source) && this.#view.isKnownAddress(observation.connection.destination);
-        if (isKnown || time - observation.time >= UNKNOWN_DELAY || this.#unresolved.length >= MAX_UNRESOLVED) this.#add(observation);
+          this.#view.isKnownAddress(observation.connection.source) &&
+          this.#view.isKnownAddress(observation.connection.destination);
+        if (
+          isKnown ||
+          time - observation.time >= UNKNOWN_DELAY ||
+          this.#unresolved.length >= MAX_UNRESOLVED
+        )
+          this.#add(observation);
         else this.#unresolved.push(observation);
       }
     } catch (error) {
@@ -170,7 +212,10 @@ export class FlowRecorder {
       evicted: BigInt(evicted),
     };
     const flows = this.#flows.list(request, request.cursors[node] ?? 0n);
-    return toBinary(ListFlowsResponseSchema, create(ListFlowsResponseSchema, { flows, nodes: [state] }));
+    return toBinary(
+      ListFlowsResponseSchema,
+      create(ListFlowsResponseSchema, { flows, nodes: [state] }),
+    );
   }
 
   /** Stops recording, and deletes the logging tables. */
@@ -183,6 +228,10 @@ export class FlowRecorder {
     await Promise.allSettled([this.ready, this.#applying]);
     this.#packets[Symbol.dispose]();
     for (const { id } of this.#tables)
-      await this.#nft.delete(id).catch((error: unknown) => this.#o.log.error("Failed to remove an nftables table of flow logs", error));
+      await this.#nft
+        .delete(id)
+        .catch((error: unknown) =>
+          this.#o.log.error("Failed to remove an nftables table of flow logs", error),
+        );
   }
 }

@@ -17,13 +17,20 @@ export const stagedKinds: readonly Collection[] = [
 
 /** The name of the enforced policy that a staged policy would replace. */
 export const enforcedPolicyName = (kind: string, object: KubeObject): string =>
-  kind === KUBERNETES_KIND ? networkPolicyName(object as networkingV1.NetworkPolicy) : calicoPolicyName(object);
+  kind === KUBERNETES_KIND
+    ? networkPolicyName(object as networkingV1.NetworkPolicy)
+    : calicoPolicyName(object);
 
-/** Returns the staged policy, null for a staged deletion, or undefined for no change. Throws for an invalid policy. */
+/**
+ * Returns the staged policy, null for a staged deletion, or undefined for no change. Throws for an
+ * invalid policy.
+ */
 export function stagedPolicy(kind: string, object: KubeObject): Policy | null | undefined {
   const { spec = {} } = object as { spec?: { stagedAction?: string } };
   if (spec.stagedAction === "Delete") return null;
   if (spec.stagedAction === "Ignore") return undefined;
   const withSpec = { ...object, spec };
-  return kind === KUBERNETES_KIND ? networkPolicy(withSpec as networkingV1.NetworkPolicy) : calicoPolicy(withSpec as CalicoPolicy);
+  return kind === KUBERNETES_KIND
+    ? networkPolicy(withSpec as networkingV1.NetworkPolicy)
+    : calicoPolicy(withSpec as CalicoPolicy);
 }

@@ -25,9 +25,13 @@ export interface BlockOptions {
   windows?: boolean;
 }
 
-export function newBlock(block: Network, { affinity, now, windows = false }: BlockOptions): BlockSpec {
+export function newBlock(
+  block: Network,
+  { affinity, now, windows = false }: BlockOptions,
+): BlockSpec {
   const size = Number(addressCount(block));
-  const isReservedForWindows = (ordinal: number) => windows && (ordinal < 3 || ordinal === size - 1);
+  const isReservedForWindows = (ordinal: number) =>
+    windows && (ordinal < 3 || ordinal === size - 1);
   const ordinals = Array.from({ length: size }, (_, i) => i);
   return {
     cidr: formatNetwork(block),
@@ -36,20 +40,26 @@ export function newBlock(block: Network, { affinity, now, windows = false }: Blo
     strictAffinity: false,
     allocations: ordinals.map((i) => (isReservedForWindows(i) ? 0 : null)),
     unallocated: ordinals.filter((i) => !isReservedForWindows(i)),
-    attributes: windows ? [{ handle_id: WINDOWS_HANDLE, secondary: { note: "windows host rsvd" } }] : [],
+    attributes: windows
+      ? [{ handle_id: WINDOWS_HANDLE, secondary: { note: "windows host rsvd" } }]
+      : [],
     // A recreated block starts with a different sequence number.
     sequenceNumber: now * 1000,
     sequenceNumberForAllocation: {},
   };
 }
 
-const ordinalOf = ({ cidr }: BlockSpec, { value }: Address) => Number(value - parseNetwork(cidr).base);
+const ordinalOf = ({ cidr }: BlockSpec, { value }: Address) =>
+  Number(value - parseNetwork(cidr).base);
 const addressOf = ({ cidr }: BlockSpec, ordinal: number) => nthAddress(parseNetwork(cidr), ordinal);
-const isReserved = (address: Address, reserved: readonly Network[]) => reserved.some((network) => contains(network, address));
+const isReserved = (address: Address, reserved: readonly Network[]) =>
+  reserved.some((network) => contains(network, address));
 
 /** Returns the unreserved free addresses in allocation order. */
 export const freeAddresses = (block: BlockSpec, reserved: readonly Network[]): Address[] =>
-  block.unallocated.map((ordinal) => addressOf(block, ordinal)).filter((address) => !isReserved(address, reserved));
+  block.unallocated
+    .map((ordinal) => addressOf(block, ordinal))
+    .filter((address) => !isReserved(address, reserved));
 
 const nextSequenceNumber = (sequence: number | undefined) => {
   // An in-process API server returns a bigint for the large values that upstream writes.
@@ -58,10 +68,16 @@ const nextSequenceNumber = (sequence: number | undefined) => {
 };
 
 const sameAttribute = (a: AllocationAttribute, b: AllocationAttribute) =>
-  a.handle_id === b.handle_id && a.releasedAt === b.releasedAt && JSON.stringify(a.secondary) === JSON.stringify(b.secondary);
+  a.handle_id === b.handle_id &&
+  a.releasedAt === b.releasedAt &&
+  JSON.stringify(a.secondary) === JSON.stringify(b.secondary);
 
 /** Throws if an address is not free. */
-export function allocate(block: BlockSpec, addresses: readonly Address[], owner: AllocationAttribute): BlockSpec {
+export function allocate(
+  block: BlockSpec,
+  addresses: readonly Address[],
+  owner: AllocationAttribute,
+): BlockSpec {
   const known = block.attributes.findIndex((attribute) => sameAttribute(attribute, owner));
   const index = known < 0 ? block.attributes.length : known;
   const allocations = [...block.allocations];
@@ -69,14 +85,19 @@ export function allocate(block: BlockSpec, addresses: readonly Address[], owner:
   const taken = new Set<number>();
   for (const address of addresses) {
     const ordinal = ordinalOf(block, address);
-    if (!block.unallocated.includes(ordinal)) throw new Error(`${formatAddress(address)} is already assigned`);
+    if (!block.unallocated.includes(ordinal))
+      throw new Error(`${formatAddress(address)} is already assigned`);
     allocations[ordinal] = index;
     sequences[ordinal] = block.sequenceNumber ?? 0;
     taken.add(ordinal);
   }
   return {
     ...block,
-    ...{ allocations, sequenceNumberForAllocation: sequences, sequenceNumber: nextSequenceNumber(block.sequenceNumber) },
+    ...{
+      allocations,
+      sequenceNumberForAllocation: sequences,
+      sequenceNumber: nextSequenceNumber(block.sequenceNumber),
+    },
     attributes: known < 0 ? [...block.attributes, owner] : block.attributes,
     unallocated: block.unallocated.filter((ordinal) => !taken.has(ordinal)),
   };
@@ -90,15 +111,25 @@ export interface Allocation {
 export const allocationsOf = (block: BlockSpec): Allocation[] =>
   block.allocations.flatMap((index, ordinal) => {
     const attribute = index === null ? undefined : block.attributes[index];
-    return attribute && attribute.releasedAt === undefined ? [{ address: addressOf(block, ordinal), attribute }] : [];
+    return attribute && attribute.releasedAt === undefined
+      ? [{ address: addressOf(block, ordinal), attribute }]
+      : [];
   });
 
 /** Whether a block has no allocations other than the addresses reserved for Windows. */
 export const isEmpty = (block: BlockSpec): boolean =>
-  block.allocations.every((index) => index === null || block.attributes[index]?.handle_id?.toLowerCase() === WINDOWS_HANDLE);
+  block.allocations.every(
+    (index) =>
+      index === null || block.attributes[index]?.handle_id?.toLowerCase() === WINDOWS_HANDLE,
+  );
 
 /** Releases the matching addresses. They can be reused after `cooldown` seconds. */
-export function release(block: BlockSpec, matches: (allocation: Allocation) => boolean, cooldown: number, now: number): BlockSpec {
+export function release(
+  block: BlockSpec,
+  matches: (allocation: Allocation) => boolean,
+  cooldown: number,
+  now: number,
+): BlockSpec {
   const releasedOrdinals = new Set(
     allocationsOf(block)
       .filter(matches)
@@ -109,7 +140,9 @@ export function release(block: BlockSpec, matches: (allocation: Allocation) => b
   return expireCooldowns(
     {
       ...block,
-      allocations: block.allocations.map((index, ordinal) => (releasedOrdinals.has(ordinal) ? cooldownIndex : index)),
+      allocations: block.allocations.map((index, ordinal) =>
+        releasedOrdinals.has(ordinal) ? cooldownIndex : index,
+      ),
       attributes: [...block.attributes, { releasedAt: timestamp(now) }],
       sequenceNumber: nextSequenceNumber(block.sequenceNumber),
     },
@@ -125,13 +158,19 @@ export function expireCooldowns(block: BlockSpec, cooldown: number, now: number)
   const free = block.allocations.flatMap((index, ordinal) =>
     index !== null && hasCooledDown(block.attributes[index] ?? {}) ? [ordinal] : [],
   );
-  const used = new Set(block.allocations.filter((index, ordinal) => index !== null && !free.includes(ordinal)));
+  const used = new Set(
+    block.allocations.filter((index, ordinal) => index !== null && !free.includes(ordinal)),
+  );
   if (free.length === 0 && used.size === block.attributes.length) return block;
   const kept = block.attributes.flatMap((_, index) => (used.has(index) ? [index] : []));
-  const sequences = Object.entries(block.sequenceNumberForAllocation ?? {}).filter(([ordinal]) => !free.includes(Number(ordinal)));
+  const sequences = Object.entries(block.sequenceNumberForAllocation ?? {}).filter(
+    ([ordinal]) => !free.includes(Number(ordinal)),
+  );
   return {
     ...block,
-    allocations: block.allocations.map((index, ordinal) => (index === null || free.includes(ordinal) ? null : kept.indexOf(index))),
+    allocations: block.allocations.map((index, ordinal) =>
+      index === null || free.includes(ordinal) ? null : kept.indexOf(index),
+    ),
     attributes: kept.map((index) => block.attributes[index]!),
     unallocated: [...block.unallocated, ...free],
     sequenceNumberForAllocation: Object.fromEntries(sequences),

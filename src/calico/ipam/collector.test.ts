@@ -12,7 +12,14 @@ test("addresses of deleted or readdressed pods and of deleted nodes are released
   for (const name of ["n1", "n2"]) await api.create(nodes, { metadata: { name } });
   const ipam = new Ipam(api);
   const assign = async (node: string, pod: string) =>
-    formatAddress(await ipam.assign({ family: "IPv4", node, handle: pod, attributes: { namespace: "default", pod } }));
+    formatAddress(
+      await ipam.assign({
+        family: "IPv4",
+        node,
+        handle: pod,
+        attributes: { namespace: "default", pod },
+      }),
+    );
   const inDefault = { ...pods, namespace: "default" };
   const start = (name: string, ip?: string) =>
     api.create(inDefault, {
@@ -40,7 +47,9 @@ test("addresses of deleted or readdressed pods and of deleted nodes are released
   expect(await collector.collect(999, 1000)).toBe(0);
   expect(await collector.collect(1000, 1000)).toBe(3);
   expect((await left()).sort()).toEqual(["runs", "starts", "tunnel"]);
-  const owners = (await api.list<{ spec: { node: string } }>(blockAffinities)).items.map(({ spec }) => spec.node);
+  const owners = (await api.list<{ spec: { node: string } }>(blockAffinities)).items.map(
+    ({ spec }) => spec.node,
+  );
   expect(owners).toEqual(["n1"]);
   expect((await api.list(ipamBlocks)).items).toHaveLength(1);
 });

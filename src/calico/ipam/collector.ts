@@ -1,4 +1,5 @@
-// IPAM garbage collection. It releases the addresses that crashed machines and deleted nodes have leaked.
+// IPAM garbage collection. It releases the addresses that crashed machines and deleted nodes have
+// leaked.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { formatAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { nodes, pods, resource } from "../../client/resources.ts";
@@ -13,8 +14,14 @@ export interface Leak {
 }
 
 /** Returns the allocations whose pod is gone, on another node, or has other addresses. */
-export function leaksOf(blocks: readonly BlockSpec[], node: string, nodePods: readonly coreV1.Pod[]): Leak[] {
-  const podsByKey = new Map(nodePods.map((pod) => [`${pod.metadata.namespace}/${pod.metadata.name}`, pod]));
+export function leaksOf(
+  blocks: readonly BlockSpec[],
+  node: string,
+  nodePods: readonly coreV1.Pod[],
+): Leak[] {
+  const podsByKey = new Map(
+    nodePods.map((pod) => [`${pod.metadata.namespace}/${pod.metadata.name}`, pod]),
+  );
   const isLeaked = ({ address, attribute: { secondary = {} } }: Allocation) => {
     if (secondary.node !== node || secondary.pod === undefined) return false;
     const pod = podsByKey.get(`${secondary.namespace}/${secondary.pod}`);
@@ -29,18 +36,28 @@ export function leaksOf(blocks: readonly BlockSpec[], node: string, nodePods: re
 }
 
 /** Returns the deleted nodes that still have allocations or affinities. */
-export function findDeletedNodes(blocks: readonly BlockSpec[], affinityNodes: readonly string[], existing: ReadonlySet<string>): string[] {
-  const allocationNodes = blocks.flatMap((block) => allocationsOf(block).flatMap(({ attribute }) => attribute.secondary?.node ?? []));
+export function findDeletedNodes(
+  blocks: readonly BlockSpec[],
+  affinityNodes: readonly string[],
+  existing: ReadonlySet<string>,
+): string[] {
+  const allocationNodes = blocks.flatMap((block) =>
+    allocationsOf(block).flatMap(({ attribute }) => attribute.secondary?.node ?? []),
+  );
   return [...new Set([...allocationNodes, ...affinityNodes])].filter((node) => !existing.has(node));
 }
 
-const keyOf = ({ block, allocation }: Leak) => `${block} ${allocation.address.value} ${JSON.stringify(allocation.attribute)}`;
+const keyOf = ({ block, allocation }: Leak) =>
+  `${block} ${allocation.address.value} ${JSON.stringify(allocation.attribute)}`;
 
 export class IpamGarbageCollector {
   readonly #transport: ApiTransport;
   readonly #ipam: Ipam;
   readonly #node: string;
-  /** Leak candidates, with when they were first seen. A starting pod has its address before its status shows it. */
+  /**
+   * Leak candidates, with when they were first seen. A starting pod has its address before its
+   * status shows it.
+   */
   #candidates: ReadonlyMap<string, number> = new Map();
 
   constructor(transport: ApiTransport, ipam: Ipam, node: string) {
@@ -50,7 +67,8 @@ export class IpamGarbageCollector {
   }
 
   /**
-   * Releases the addresses that the previous call also found leaked, once they have been leaked for `grace`. Returns how many it released.
+   * Releases the addresses that the previous call also found leaked, once they have been leaked for
+   * `grace`. Returns how many it released.
    * @param now monotonic milliseconds
    * @param grace milliseconds
    */
@@ -67,9 +85,16 @@ export class IpamGarbageCollector {
       affinities.items.filter(({ spec }) => spec.type !== "virtual").map(({ spec }) => spec.node),
       new Set(allNodes.items.map(({ metadata }) => metadata.name ?? "")),
     );
-    const found = [...leaksOf(specs, this.#node, nodePods.items), ...deletedNodes.flatMap((node) => leaksOf(specs, node, []))];
-    const confirmed = found.filter((leak) => now - (this.#candidates.get(keyOf(leak)) ?? Number.POSITIVE_INFINITY) >= grace);
-    this.#candidates = new Map(found.map((leak) => [keyOf(leak), this.#candidates.get(keyOf(leak)) ?? now]));
+    const found = [
+      ...leaksOf(specs, this.#node, nodePods.items),
+      ...deletedNodes.flatMap((node) => leaksOf(specs, node, [])),
+    ];
+    const confirmed = found.filter(
+      (leak) => now - (this.#candidates.get(keyOf(leak)) ?? Number.POSITIVE_INFINITY) >= grace,
+    );
+    this.#candidates = new Map(
+      found.map((leak) => [keyOf(leak), this.#candidates.get(keyOf(leak)) ?? now]),
+    );
     for (const [block, leaks] of Map.groupBy(confirmed, (leak) => leak.block))
       await this.#ipam.releaseAllocations(
         parseNetwork(block),

@@ -27,11 +27,16 @@ export class Datastore {
     }
   }
 
-  async list<T>(collection: Collection<T>, labels: Readonly<Record<string, string>> = {}): Promise<readonly T[]> {
+  async list<T>(
+    collection: Collection<T>,
+    labels: Readonly<Record<string, string>> = {},
+  ): Promise<readonly T[]> {
     const labelSelector = Object.entries(labels)
       .map(([key, value]) => `${key}=${value}`)
       .join();
-    return (await resource(this.#transport, collection).list(labelSelector ? { labelSelector } : {})).items;
+    return (
+      await resource(this.#transport, collection).list(labelSelector ? { labelSelector } : {})
+    ).items;
   }
 
   /** Creates an object, and returns false if it already exists. */
@@ -42,7 +47,12 @@ export class Datastore {
     labels?: Record<string, string>,
   ): Promise<boolean> {
     const { group, version, kind } = collection;
-    const object = { apiVersion: `${group}/${version}`, kind, metadata: { name, ...(labels ? { labels } : {}) }, spec };
+    const object = {
+      apiVersion: `${group}/${version}`,
+      kind,
+      metadata: { name, ...(labels ? { labels } : {}) },
+      spec,
+    };
     try {
       await resource(this.#transport, collection).create(object as unknown as T & object);
       return true;
@@ -53,7 +63,8 @@ export class Datastore {
   }
 
   /**
-   * Updates a spec, and retries on conflicts. It sends a patch, so that unchanged 64-bit numbers are not rounded.
+   * Updates a spec, and retries on conflicts. It sends a patch, so that unchanged 64-bit numbers
+   * are not rounded.
    * @param updateSpec returns undefined to leave the object alone
    * @returns undefined if the object does not exist
    */
@@ -97,9 +108,14 @@ export class Datastore {
 function mergePatch(before: object, after: object): Record<string, unknown> {
   const [old, updated] = [before as Record<string, unknown>, after as Record<string, unknown>];
   const removedKeys = Object.keys(old).filter((key) => updated[key] === undefined);
-  const changed = Object.entries(updated).filter(([key, value]) => value !== undefined && value !== old[key]);
+  const changed = Object.entries(updated).filter(
+    ([key, value]) => value !== undefined && value !== old[key],
+  );
   return Object.fromEntries([
     ...removedKeys.map((key) => [key, null]),
-    ...changed.map(([key, value]) => [key, isObject(value) && isObject(old[key]) ? mergePatch(old[key], value) : value]),
+    ...changed.map(([key, value]) => [
+      key,
+      isObject(value) && isObject(old[key]) ? mergePatch(old[key], value) : value,
+    ]),
   ]);
 }

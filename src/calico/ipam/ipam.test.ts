@@ -1,5 +1,12 @@
 import { describe, expect, test } from "bun:test";
-import { type Address, contains, formatAddress, nthAddressInCidr, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import {
+  type Address,
+  contains,
+  formatAddress,
+  nthAddressInCidr,
+  parseAddress,
+  parseNetwork,
+} from "../../api/rules/ip.ts";
 import { namespaces, nodes } from "../../client/resources.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
@@ -21,10 +28,13 @@ import { reorderingTransport } from "./testing.ts";
 async function cluster(pools: Record<string, IpPool["spec"]>, count = 3) {
   const clock = new SimulatedClock();
   const api = new MemoryApi(clock);
-  for (const [name, spec] of Object.entries(pools)) await api.create(ipPools, { metadata: { name }, spec });
-  for (let i = 1; i <= count; i++) await api.create(nodes, { metadata: { name: `n${i}`, labels: { zone: i === 1 ? "a" : "b" } } });
+  for (const [name, spec] of Object.entries(pools))
+    await api.create(ipPools, { metadata: { name }, spec });
+  for (let i = 1; i <= count; i++)
+    await api.create(nodes, { metadata: { name: `n${i}`, labels: { zone: i === 1 ? "a" : "b" } } });
   await api.create(namespaces, { metadata: { name: "red", labels: { color: "red" } } });
-  const configure = (spec: Partial<IpamConfiguration["spec"]>) => api.create(ipamConfigurations, { metadata: { name: "default" }, spec });
+  const configure = (spec: Partial<IpamConfiguration["spec"]>) =>
+    api.create(ipamConfigurations, { metadata: { name: "default" }, spec });
   const assign = (node: string, handle: string, more: Partial<AssignRequest> = {}) =>
     new Ipam(api, clock).assign({ family: "IPv4", node, handle, ...more }).then(formatAddress);
   return { api, clock, configure, assign, ipam: new Ipam(api, clock) };
@@ -32,31 +42,43 @@ async function cluster(pools: Record<string, IpPool["spec"]>, count = 3) {
 
 /** Returns the allocations of all blocks. */
 const allocations = async (api: MemoryApi) =>
-  (await api.list<{ spec: Parameters<typeof allocationsOf>[0] }>(ipamBlocks)).items.flatMap(({ spec }) => allocationsOf(spec));
+  (await api.list<{ spec: Parameters<typeof allocationsOf>[0] }>(ipamBlocks)).items.flatMap(
+    ({ spec }) => allocationsOf(spec),
+  );
 
 test("a node allocates sequentially from its own block, and reuses a released address last", async () => {
-  const { api, ipam, assign } = await cluster({ v4: { cidr: "10.1.0.0/16" }, v6: { cidr: "fd00:1::/64" } });
+  const { api, ipam, assign } = await cluster({
+    v4: { cidr: "10.1.0.0/16" },
+    v6: { cidr: "fd00:1::/64" },
+  });
   const first = await assign("n1", "a");
-  expect([await assign("n1", "b"), await assign("n1", "c")]).toEqual([1, 2].map((n) => nthAddressInCidr(`${first}/26`, n)));
+  expect([await assign("n1", "b"), await assign("n1", "c")]).toEqual(
+    [1, 2].map((n) => nthAddressInCidr(`${first}/26`, n)),
+  );
   expect(contains(parseNetwork(`${first}/26`), parseAddress(await assign("n2", "d"))!)).toBe(false);
   expect(await assign("n1", "a", { family: "IPv6" })).toMatch(/^fd00:1::/);
   await ipam.releaseHandle("a");
   expect(await allocations(api)).toHaveLength(3);
   expect(await assign("n1", "e")).toBe(nthAddressInCidr(`${first}/26`, 3));
-  const block = (await api.list<{ metadata: { name: string }; spec: object }>(ipamBlocks)).items.find(({ metadata }) =>
-    metadata.name.startsWith(first.replaceAll(".", "-")),
-  );
+  const block = (
+    await api.list<{ metadata: { name: string }; spec: object }>(ipamBlocks)
+  ).items.find(({ metadata }) => metadata.name.startsWith(first.replaceAll(".", "-")));
   // This is the form that upstream's calico-node reads.
   expect(block).toMatchObject({
     metadata: { name: `${first.replaceAll(".", "-")}-26` },
-    spec: { cidr: `${first}/26`, affinity: "host:n1", strictAffinity: false, allocations: { length: 64 }, unallocated: { length: 61 } },
+    spec: {
+      cidr: `${first}/26`,
+      affinity: "host:n1",
+      strictAffinity: false,
+      allocations: { length: 64 },
+      unallocated: { length: 61 },
+    },
   });
-  expect((await api.list<{ metadata: { name: string } }>(ipamHandles)).items.map(({ metadata }) => metadata.name).sort()).toEqual([
-    "b",
-    "c",
-    "d",
-    "e",
-  ]);
+  expect(
+    (await api.list<{ metadata: { name: string } }>(ipamHandles)).items
+      .map(({ metadata }) => metadata.name)
+      .sort(),
+  ).toEqual(["b", "c", "d", "e"]);
 });
 
 describe("pools", () => {
@@ -79,9 +101,13 @@ describe("pools", () => {
   });
 
   test("a pool of a namespace is for its pods alone", async () => {
-    const { assign } = await cluster({ red: { cidr: "10.1.0.0/24", namespaceSelector: "color == 'red'" } });
+    const { assign } = await cluster({
+      red: { cidr: "10.1.0.0/24", namespaceSelector: "color == 'red'" },
+    });
     expect(await assign("n1", "h", { namespace: "red" })).toStartWith("10.1.0.");
-    await expect(assign("n1", "i", { namespace: "blue" })).rejects.toThrow("no configured Calico pools of IPv4 select");
+    await expect(assign("n1", "i", { namespace: "blue" })).rejects.toThrow(
+      "no configured Calico pools of IPv4 select",
+    );
   });
 
   test.each([
@@ -100,13 +126,15 @@ test("reserved addresses are not assigned", async () => {
   const found = [await assign("n1", "a"), await assign("n1", "b"), await assign("n1", "c")];
   expect(found).toEqual(["10.1.0.8", "10.1.0.10", "10.1.0.11"]);
   await expect(assign("n1", "d")).rejects.toThrow("no free address in p");
-  await expect(ipam.assignAddress(parseAddress("10.1.0.8")!, { handle: "x", node: "n1" })).rejects.toThrow("10.1.0.8 is already assigned");
+  await expect(
+    ipam.assignAddress(parseAddress("10.1.0.8")!, { handle: "x", node: "n1" }),
+  ).rejects.toThrow("10.1.0.8 is already assigned");
   // A rejected request leaves no handle.
-  expect((await api.list<{ metadata: { name: string } }>(ipamHandles)).items.map(({ metadata }) => metadata.name).sort()).toEqual([
-    "a",
-    "b",
-    "c",
-  ]);
+  expect(
+    (await api.list<{ metadata: { name: string } }>(ipamHandles)).items
+      .map(({ metadata }) => metadata.name)
+      .sort(),
+  ).toEqual(["a", "b", "c"]);
 });
 
 describe("when all blocks are taken", () => {
@@ -123,7 +151,9 @@ describe("when all blocks are taken", () => {
     const { assign, configure } = await cluster(pool);
     await configure({ strictAffinity: true });
     await Promise.all([assign("n1", "a"), assign("n2", "b")]);
-    await expect(assign("n3", "c")).rejects.toThrow("strictAffinity forbids borrowing from other nodes' blocks");
+    await expect(assign("n3", "c")).rejects.toThrow(
+      "strictAffinity forbids borrowing from other nodes' blocks",
+    );
   });
 
   test("a node reclaims an empty block that is a minute old", async () => {
@@ -133,13 +163,17 @@ describe("when all blocks are taken", () => {
     await ipam.releaseHandle("a");
     clock.advance(61_000);
     expect(await assign("n3", "c")).toBe(one);
-    const owners = (await api.list<{ spec: { node: string } }>(blockAffinities)).items.map(({ spec }) => spec.node);
+    const owners = (await api.list<{ spec: { node: string } }>(blockAffinities)).items.map(
+      ({ spec }) => spec.node,
+    );
     expect(owners.sort()).toEqual(["n2", "n3"]);
   });
 });
 
 test("a released address is not reused for ipCooldownSeconds", async () => {
-  const { assign, clock, configure, ipam } = await cluster({ p: { cidr: "10.1.0.0/31", blockSize: 31 } });
+  const { assign, clock, configure, ipam } = await cluster({
+    p: { cidr: "10.1.0.0/31", blockSize: 31 },
+  });
   await configure({ ipCooldownSeconds: 30 });
   const first = await assign("n1", "a");
   await ipam.releaseHandle("a");
@@ -170,7 +204,9 @@ test(`40 concurrent nodes with lost responses never get the same address (KUBUN_
       // Advance the clock, so that empty blocks are reclaimed too.
       clock.advance(random() * 4000);
       if (own.length > 0 && random() < 0.4) {
-        const [{ handle, address }] = own.splice(Math.floor(random() * own.length), 1) as [(typeof own)[0]];
+        const [{ handle, address }] = own.splice(Math.floor(random() * own.length), 1) as [
+          (typeof own)[0],
+        ];
         owners.delete(formatAddress(address));
         // Retry failures, as a runtime does.
         while (
@@ -195,6 +231,12 @@ test(`40 concurrent nodes with lost responses never get the same address (KUBUN_
   expect(doubled).toEqual([]);
   expect(assigned).toBeGreaterThan(150);
   // The blocks match what the nodes hold, except for allocations whose response was lost.
-  const recorded = new Map((await allocations(api)).map(({ address, attribute }) => [formatAddress(address), attribute.handle_id]));
-  for (const [address, handle] of owners) expect([address, recorded.get(address)]).toEqual([address, handle]);
+  const recorded = new Map(
+    (await allocations(api)).map(({ address, attribute }) => [
+      formatAddress(address),
+      attribute.handle_id,
+    ]),
+  );
+  for (const [address, handle] of owners)
+    expect([address, recorded.get(address)]).toEqual([address, handle]);
 });

@@ -1,5 +1,5 @@
-// Assigns and releases addresses from IPPools. Each assignment is one compare-and-swap of its block, so concurrent
-// nodes never get the same address.
+// Assigns and releases addresses from IPPools. Each assignment is one compare-and-swap of its
+// block, so concurrent nodes never get the same address.
 import {
   type Address,
   contains,
@@ -13,7 +13,14 @@ import {
 import { namespaces, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
-import { allocate, allocationsOf, expireCooldowns, freeAddresses, isEmpty, release } from "./block.ts";
+import {
+  allocate,
+  allocationsOf,
+  expireCooldowns,
+  freeAddresses,
+  isEmpty,
+  release,
+} from "./block.ts";
 import { Blocks } from "./blocks.ts";
 import { Datastore } from "./datastore.ts";
 import { blockName, handleName } from "./model/names.ts";
@@ -29,11 +36,24 @@ import {
   ipPools,
   ipReservations,
 } from "./model/resources.ts";
-import { blockOf, choosePools, findFreeBlock, isForLoadBalancers, type Pool, poolOf, selectsNode } from "./pools.ts";
+import {
+  blockOf,
+  choosePools,
+  findFreeBlock,
+  isForLoadBalancers,
+  type Pool,
+  poolOf,
+  selectsNode,
+} from "./pools.ts";
 
 type Configuration = Required<IpamConfiguration["spec"]>;
 
-const defaults: Configuration = { autoAllocateBlocks: true, strictAffinity: false, maxBlocksPerHost: 0, ipCooldownSeconds: 0 };
+const defaults: Configuration = {
+  autoAllocateBlocks: true,
+  strictAffinity: false,
+  maxBlocksPerHost: 0,
+  ipCooldownSeconds: 0,
+};
 /** The default of maxBlocksPerHost. */
 const MAX_BLOCKS = 20;
 /** Claims can fail when other nodes want the same blocks. */
@@ -88,7 +108,10 @@ export class Ipam {
     return this.#serialized(() => this.#assign(request));
   }
 
-  /** Assigns a specific address, even a reserved one, as upstream does. Throws if it is in no pool or in use. */
+  /**
+   * Assigns a specific address, even a reserved one, as upstream does. Throws if it is in no pool
+   * or in use.
+   */
   assignAddress(address: Address, owner: AllocationOwner): Promise<void> {
     return this.#serialized(() => this.#assignAddress(address, owner));
   }
@@ -96,10 +119,16 @@ export class Ipam {
   async addressesOf(handle: string): Promise<Address[]> {
     const found = await this.#store.find(ipamHandles, handleName(handle));
     const blocks = await Promise.all(
-      Object.keys(found?.spec.block ?? {}).map((cidr) => this.#store.find(ipamBlocks, blockName(parseNetwork(cidr)))),
+      Object.keys(found?.spec.block ?? {}).map((cidr) =>
+        this.#store.find(ipamBlocks, blockName(parseNetwork(cidr))),
+      ),
     );
     return blocks.flatMap((block) =>
-      block ? allocationsOf(block.spec).flatMap(({ address, attribute }) => (attribute.handle_id === handle ? [address] : [])) : [],
+      block
+        ? allocationsOf(block.spec).flatMap(({ address, attribute }) =>
+            attribute.handle_id === handle ? [address] : [],
+          )
+        : [],
     );
   }
 
@@ -109,7 +138,8 @@ export class Ipam {
     for (const block of Object.keys(found?.spec.block ?? {}).map(parseNetwork)) {
       await this.#release(
         block,
-        ({ handle_id }, address) => handle_id === handle && (only?.some((a) => a.value === address.value) ?? true),
+        ({ handle_id }, address) =>
+          handle_id === handle && (only?.some((a) => a.value === address.value) ?? true),
       );
       // After a failed request, the handle may count addresses that it never got.
       if (!only) await this.#updateHandle(handle, block, Number.NEGATIVE_INFINITY);
@@ -117,29 +147,49 @@ export class Ipam {
   }
 
   /** Releases allocations, unless their attributes have changed. */
-  async releaseAllocations(block: Network, allocations: readonly { address: Address; attribute: AllocationAttribute }[]): Promise<void> {
-    const keys = new Set(allocations.map(({ address, attribute }) => `${address.value} ${JSON.stringify(attribute)}`));
-    await this.#release(block, (attribute, { value }) => keys.has(`${value} ${JSON.stringify(attribute)}`));
+  async releaseAllocations(
+    block: Network,
+    allocations: readonly { address: Address; attribute: AllocationAttribute }[],
+  ): Promise<void> {
+    const keys = new Set(
+      allocations.map(({ address, attribute }) => `${address.value} ${JSON.stringify(attribute)}`),
+    );
+    await this.#release(block, (attribute, { value }) =>
+      keys.has(`${value} ${JSON.stringify(attribute)}`),
+    );
   }
 
-  /** Claims an address's block for the node, unless it is outside all pools or belongs to another node. */
+  /**
+   * Claims an address's block for the node, unless it is outside all pools or belongs to another
+   * node.
+   */
   async claimBlockOf(address: Address, node: string): Promise<void> {
-    const pool = (await this.#store.list(ipPools)).map(poolOf).find(({ network }) => contains(network, address));
+    const pool = (await this.#store.list(ipPools))
+      .map(poolOf)
+      .find(({ network }) => contains(network, address));
     if (pool) await this.#blocks.claimAffinity(blockOf(pool, address.value), node, false);
   }
 
   /** Releases a node's block affinities. Borrowed addresses in them stay allocated. */
   async releaseNode(node: string): Promise<void> {
-    for (const affinity of await this.#blocks.affinitiesOf(node)) await this.#blocks.releaseAffinity(affinity);
+    for (const affinity of await this.#blocks.affinitiesOf(node))
+      await this.#blocks.releaseAffinity(affinity);
   }
 
-  /** Deletes the empty blocks of deleted LoadBalancer pools. Otherwise they would conflict with a new pool over the same addresses. */
+  /**
+   * Deletes the empty blocks of deleted LoadBalancer pools. Otherwise they would conflict with a
+   * new pool over the same addresses.
+   */
   async releaseLoadBalancerBlocks(): Promise<void> {
     const affinities = await this.#virtualBlocks.affinitiesOf(LOAD_BALANCER);
     const pools = (await this.#store.list(ipPools)).filter(isForLoadBalancers).map(poolOf);
     for (const affinity of affinities) {
       const block = parseNetwork(affinity.spec.cidr);
-      if (!pools.some(({ network, blockSize }) => blockSize === block.prefix && overlaps(network, block)))
+      if (
+        !pools.some(
+          ({ network, blockSize }) => blockSize === block.prefix && overlaps(network, block),
+        )
+      )
         await this.#virtualBlocks.releaseAffinity(affinity, { onlyEmpty: true });
     }
   }
@@ -162,19 +212,39 @@ export class Ipam {
       isVirtual(owner) ? undefined : this.#store.find(nodes, owner.node),
     ]);
     if (!node && !isVirtual(owner)) throw new Error(`node ${JSON.stringify(owner.node)} not found`);
-    const reserved = reservations.flatMap(({ spec }) => spec?.reservedCIDRs ?? []).map(parseNetwork);
-    return { configuration: { ...defaults, ...configuration?.spec }, pools, reserved, nodeLabels: node?.metadata.labels ?? {} };
+    const reserved = reservations
+      .flatMap(({ spec }) => spec?.reservedCIDRs ?? [])
+      .map(parseNetwork);
+    return {
+      configuration: { ...defaults, ...configuration?.spec },
+      pools,
+      reserved,
+      nodeLabels: node?.metadata.labels ?? {},
+    };
   }
 
-  async #labelsOf(namespace: string | undefined): Promise<Readonly<Record<string, string>> | undefined> {
-    return namespace === undefined ? undefined : ((await this.#store.find(namespaces, namespace))?.metadata.labels ?? {});
+  async #labelsOf(
+    namespace: string | undefined,
+  ): Promise<Readonly<Record<string, string>> | undefined> {
+    return namespace === undefined
+      ? undefined
+      : ((await this.#store.find(namespaces, namespace))?.metadata.labels ?? {});
   }
 
   async #assign(request: AssignRequest): Promise<Address> {
     const { family, use = "Workload" } = request;
-    const [cluster, namespaceLabels] = await Promise.all([this.#loadClusterState(request), this.#labelsOf(request.namespace)]);
+    const [cluster, namespaceLabels] = await Promise.all([
+      this.#loadClusterState(request),
+      this.#labelsOf(request.namespace),
+    ]);
     const { nodeLabels } = cluster;
-    const pools = choosePools(cluster.pools, { family, requested: request.pools ?? [], nodeLabels, namespaceLabels, use });
+    const pools = choosePools(cluster.pools, {
+      family,
+      requested: request.pools ?? [],
+      nodeLabels,
+      namespaceLabels,
+      use,
+    });
     const affineBlocks = await this.#affineBlocks(request, cluster, pools);
     for (const block of affineBlocks) {
       const address = await this.#allocateAny(block, request, cluster, true);
@@ -183,10 +253,16 @@ export class Ipam {
     const { configuration } = cluster;
     const limit = configuration.maxBlocksPerHost || MAX_BLOCKS;
     if (affineBlocks.length >= limit && !isVirtual(request))
-      throw new Error(`no free address, and the node has reached its limit of ${limit} blocks (maxBlocksPerHost of the IPAMConfiguration)`);
-    const claimed = configuration.autoAllocateBlocks ? await this.#claimAndAllocate(request, cluster, pools) : undefined;
+      throw new Error(
+        `no free address, and the node has reached its limit of ${limit} blocks (maxBlocksPerHost of the IPAMConfiguration)`,
+      );
+    const claimed = configuration.autoAllocateBlocks
+      ? await this.#claimAndAllocate(request, cluster, pools)
+      : undefined;
     if (claimed) return claimed;
-    const borrowed = configuration.strictAffinity ? undefined : await this.#borrow(request, cluster, pools);
+    const borrowed = configuration.strictAffinity
+      ? undefined
+      : await this.#borrow(request, cluster, pools);
     if (borrowed) return borrowed;
     const names = pools.map(({ name }) => name).join(", ");
     throw new Error(
@@ -196,8 +272,15 @@ export class Ipam {
     );
   }
 
-  /** Returns the node's blocks in these pools, and releases its empty blocks in pools whose nodeSelector no longer matches the node. */
-  async #affineBlocks(request: AssignRequest, { pools: all, nodeLabels }: ClusterState, pools: readonly Pool[]): Promise<Network[]> {
+  /**
+   * Returns the node's blocks in these pools, and releases its empty blocks in pools whose
+   * nodeSelector no longer matches the node.
+   */
+  async #affineBlocks(
+    request: AssignRequest,
+    { pools: all, nodeLabels }: ClusterState,
+    pools: readonly Pool[],
+  ): Promise<Network[]> {
     const blocks = this.#blocksOf(request);
     const found: Network[] = [];
     for (const affinity of await blocks.affinitiesOf(request.node, request.family)) {
@@ -207,12 +290,17 @@ export class Ipam {
         continue;
       }
       const pool = all.find(({ spec }) => overlaps(parseNetwork(spec.cidr), block));
-      if (pool && !selectsNode(pool, nodeLabels)) await blocks.releaseAffinity(affinity, { onlyEmpty: true });
+      if (pool && !selectsNode(pool, nodeLabels))
+        await blocks.releaseAffinity(affinity, { onlyEmpty: true });
     }
     return found;
   }
 
-  async #claimAndAllocate(request: AssignRequest, cluster: ClusterState, pools: readonly Pool[]): Promise<Address | undefined> {
+  async #claimAndAllocate(
+    request: AssignRequest,
+    cluster: ClusterState,
+    pools: readonly Pool[],
+  ): Promise<Address | undefined> {
     const blocks = this.#blocksOf(request);
     const failedClaims: Network[] = [];
     for (let i = 0; i < MAX_CLAIM_ATTEMPTS; i++) {
@@ -220,34 +308,52 @@ export class Ipam {
       const taken = [...existing.map(({ spec }) => parseNetwork(spec.cidr)), ...failedClaims];
       const block =
         pools
-          .map((pool) => findFreeBlock(pool, request.node, [...taken, ...blockReservations(cluster.reserved, pool)]))
-          .find((found) => found) ?? (await blocks.reclaimEmptyBlock(existing, pools, request.node));
+          .map((pool) =>
+            findFreeBlock(pool, request.node, [
+              ...taken,
+              ...blockReservations(cluster.reserved, pool),
+            ]),
+          )
+          .find((found) => found) ??
+        (await blocks.reclaimEmptyBlock(existing, pools, request.node));
       if (!block) return undefined;
       const windows = cluster.nodeLabels["kubernetes.io/os"] === "windows";
       const address =
-        (await blocks.claimAffinity(block, request.node, windows)) && (await this.#allocateAny(block, request, cluster, true));
+        (await blocks.claimAffinity(block, request.node, windows)) &&
+        (await this.#allocateAny(block, request, cluster, true));
       if (address) return address;
       failedClaims.push(block);
     }
     return undefined;
   }
 
-  async #borrow(request: AssignRequest, cluster: ClusterState, pools: readonly Pool[]): Promise<Address | undefined> {
+  async #borrow(
+    request: AssignRequest,
+    cluster: ClusterState,
+    pools: readonly Pool[],
+  ): Promise<Address | undefined> {
     for (const { spec } of await this.#store.list(ipamBlocks)) {
       const block = parseNetwork(spec.cidr);
       if (!pools.some(({ network }) => overlaps(network, block))) continue;
-      if (freeAddresses(this.#afterCooldown(spec, cluster), cluster.reserved).length === 0) continue;
+      if (freeAddresses(this.#afterCooldown(spec, cluster), cluster.reserved).length === 0)
+        continue;
       const address = await this.#allocateAny(block, request, cluster, false);
       if (address) return address;
     }
     return undefined;
   }
 
-  #afterCooldown(block: BlockSpec, { configuration }: Pick<ClusterState, "configuration">): BlockSpec {
+  #afterCooldown(
+    block: BlockSpec,
+    { configuration }: Pick<ClusterState, "configuration">,
+  ): BlockSpec {
     return expireCooldowns(block, configuration.ipCooldownSeconds, this.#clock.now());
   }
 
-  /** Allocates a block's next free address. With `requireAffinity`, the block must still be affine to the node. */
+  /**
+   * Allocates a block's next free address. With `requireAffinity`, the block must still be affine
+   * to the node.
+   */
   async #allocateAny(
     block: Network,
     owner: AllocationOwner,
@@ -256,7 +362,8 @@ export class Ipam {
   ): Promise<Address | undefined> {
     return this.#allocate(block, owner, (spec) => {
       const current = this.#afterCooldown(spec, cluster);
-      if (requireAffinity && current.affinity !== this.#blocksOf(owner).affinityOf(owner.node)) return undefined;
+      if (requireAffinity && current.affinity !== this.#blocksOf(owner).affinityOf(owner.node))
+        return undefined;
       const [address] = freeAddresses(current, cluster.reserved);
       return address && { address, from: current };
     });
@@ -278,7 +385,8 @@ export class Ipam {
       const changed = await this.#store.updateSpec(ipamBlocks, blockName(block), (spec) => {
         address = undefined;
         const chosen = choose(spec);
-        const next = chosen && allocate(chosen.from, [chosen.address], { handle_id: handle, secondary });
+        const next =
+          chosen && allocate(chosen.from, [chosen.address], { handle_id: handle, secondary });
         address = chosen?.address;
         return next;
       });
@@ -292,23 +400,34 @@ export class Ipam {
   async #assignAddress(address: Address, owner: AllocationOwner): Promise<void> {
     const text = formatAddress(address);
     const cluster = await this.#loadClusterState(owner);
-    const found = cluster.pools.find(({ spec }) => !spec.disabled && overlaps(parseNetwork(spec.cidr), asNetwork(address)));
+    const found = cluster.pools.find(
+      ({ spec }) => !spec.disabled && overlaps(parseNetwork(spec.cidr), asNetwork(address)),
+    );
     if (!found) throw new Error(`the provided IP address ${text} is not in a configured pool`);
     if (!(found.spec.allowedUses ?? ["Workload", "Tunnel"]).includes(owner.use ?? "Workload"))
-      throw new Error(`the pool ${found.metadata.name} of ${text} does not allow the use ${owner.use ?? "Workload"}`);
+      throw new Error(
+        `the pool ${found.metadata.name} of ${text} does not allow the use ${owner.use ?? "Workload"}`,
+      );
     const block = blockOf(poolOf(found), address.value);
     const requireAffinity = cluster.configuration.strictAffinity;
-    if (!(await this.#store.find(ipamBlocks, blockName(block)))) await this.#blocksOf(owner).claimAffinity(block, owner.node, false);
+    if (!(await this.#store.find(ipamBlocks, blockName(block))))
+      await this.#blocksOf(owner).claimAffinity(block, owner.node, false);
     const allocated = await this.#allocate(block, owner, (spec) => {
       const current = this.#afterCooldown(spec, cluster);
       if (requireAffinity && current.affinity !== this.#blocksOf(owner).affinityOf(owner.node))
-        throw new Error(`${text} is in another node's block, and strictAffinity forbids borrowing from it`);
+        throw new Error(
+          `${text} is in another node's block, and strictAffinity forbids borrowing from it`,
+        );
       return { address, from: current };
     });
-    if (!allocated) throw new Error(`${text} cannot be assigned: its block has just been removed, try again`);
+    if (!allocated)
+      throw new Error(`${text} cannot be assigned: its block has just been removed, try again`);
   }
 
-  async #release(block: Network, shouldRelease: (attribute: AllocationAttribute, address: Address) => boolean): Promise<void> {
+  async #release(
+    block: Network,
+    shouldRelease: (attribute: AllocationAttribute, address: Address) => boolean,
+  ): Promise<void> {
     const configuration = await this.#store.find(ipamConfigurations, "default");
     const cooldown = configuration?.spec.ipCooldownSeconds ?? defaults.ipCooldownSeconds;
     let releasedByHandle = new Map<string, number>();
@@ -326,9 +445,11 @@ export class Ipam {
         this.#clock.now(),
       );
     });
-    for (const [handle, count] of releasedByHandle) if (handle) await this.#updateHandle(handle, block, -count);
+    for (const [handle, count] of releasedByHandle)
+      if (handle) await this.#updateHandle(handle, block, -count);
     // A block without an affinity is deleted once it is empty.
-    if (updated && updated.spec.affinity === undefined && isEmpty(updated.spec)) await this.#store.delete(ipamBlocks, updated);
+    if (updated && updated.spec.affinity === undefined && isEmpty(updated.spec))
+      await this.#store.delete(ipamBlocks, updated);
   }
 
   /** Adjusts a handle's address count for a block. */
@@ -340,14 +461,26 @@ export class Ipam {
         const { [cidr]: _, ...others } = spec.block;
         return { ...spec, block: count > 0 ? { ...others, [cidr]: count } : others };
       });
-      if (found && Object.keys(found.spec.block).length === 0) await this.#store.delete(ipamHandles, found);
+      if (found && Object.keys(found.spec.block).length === 0)
+        await this.#store.delete(ipamHandles, found);
       if (found || delta < 0) return;
-      if (await this.#store.create(ipamHandles, name, { handleID: handle, block: { [cidr]: delta }, deleted: false })) return;
+      if (
+        await this.#store.create(ipamHandles, name, {
+          handleID: handle,
+          block: { [cidr]: delta },
+          deleted: false,
+        })
+      )
+        return;
     }
   }
 }
 
-const asNetwork = ({ family, value }: Address): Network => ({ family, base: value, prefix: family === "IPv4" ? 32 : 128 });
+const asNetwork = ({ family, value }: Address): Network => ({
+  family,
+  base: value,
+  prefix: family === "IPv4" ? 32 : 128,
+});
 
 /** Returns the reservations that cover whole blocks. */
 const blockReservations = (reserved: readonly Network[], { blockSize, network }: Pool): Network[] =>

@@ -36,44 +36,61 @@ export interface PoolRequest {
 
 export function poolOf({ metadata, spec }: IpPool): Pool {
   const network = parseNetwork(spec.cidr);
-  return { name: metadata.name ?? "", network, blockSize: spec.blockSize || defaultSize[network.family] };
+  return {
+    name: metadata.name ?? "",
+    network,
+    blockSize: spec.blockSize || defaultSize[network.family],
+  };
 }
 
 const selects = (selector: string | undefined, labels: Readonly<Record<string, string>>) =>
   !selector || matches(parseSelector(selector), [labels]);
 
-export const selectsNode = ({ spec }: IpPool, labels: Readonly<Record<string, string>>): boolean => selects(spec.nodeSelector, labels);
+export const selectsNode = ({ spec }: IpPool, labels: Readonly<Record<string, string>>): boolean =>
+  selects(spec.nodeSelector, labels);
 
-const allows = ({ spec }: IpPool, use: AllowedUse) => (spec.allowedUses ?? ["Workload", "Tunnel"]).includes(use);
+const allows = ({ spec }: IpPool, use: AllowedUse) =>
+  (spec.allowedUses ?? ["Workload", "Tunnel"]).includes(use);
 const enabledOf = (pools: readonly IpPool[], family: Family) =>
   pools.filter(({ spec }) => !spec.disabled && parseNetwork(spec.cidr).family === family);
 
 export const isForLoadBalancers = (pool: IpPool): boolean => allows(pool, "LoadBalancer");
 
 /** Returns the eligible pools for a request that does not specify any pools. */
-export const automaticPools = (pools: readonly IpPool[], { family, nodeLabels, namespaceLabels, use }: PoolRequest): Pool[] =>
+export const automaticPools = (
+  pools: readonly IpPool[],
+  { family, nodeLabels, namespaceLabels, use }: PoolRequest,
+): Pool[] =>
   enabledOf(pools, family)
     .filter(
       (pool) =>
         pool.spec.assignmentMode !== "Manual" &&
         allows(pool, use) &&
         selectsNode(pool, nodeLabels) &&
-        (!pool.spec.namespaceSelector || (namespaceLabels !== undefined && selects(pool.spec.namespaceSelector, namespaceLabels))),
+        (!pool.spec.namespaceSelector ||
+          (namespaceLabels !== undefined && selects(pool.spec.namespaceSelector, namespaceLabels))),
     )
     .map(poolOf);
 
-/** Returns the pools for a request in order of preference. Throws a descriptive error if no pool is usable. */
+/**
+ * Returns the pools for a request in order of preference. Throws a descriptive error if no pool is
+ * usable.
+ */
 export function choosePools(pools: readonly IpPool[], request: PoolRequest): Pool[] {
   const { family, requested = [], use } = request;
   if (requested.length > 0)
     return requested.map((wanted) => {
-      const found = enabledOf(pools, family).find(({ metadata, spec }) => metadata.name === wanted || spec.cidr === wanted);
+      const found = enabledOf(pools, family).find(
+        ({ metadata, spec }) => metadata.name === wanted || spec.cidr === wanted,
+      );
       if (!found) throw new Error(`the given pool (${wanted}) does not exist, or is not enabled`);
-      if (!allows(found, use)) throw new Error(`the given pool (${wanted}) does not allow the use ${use}`);
+      if (!allows(found, use))
+        throw new Error(`the given pool (${wanted}) does not allow the use ${use}`);
       return poolOf(found);
     });
   const found = automaticPools(pools, request);
-  if (found.length === 0) throw new Error(`no configured Calico pools of ${family} select the node and the namespace`);
+  if (found.length === 0)
+    throw new Error(`no configured Calico pools of ${family} select the node and the namespace`);
   return found;
 }
 
@@ -84,8 +101,15 @@ function startOf(node: string, blocks: bigint): bigint {
   return BigInt(hash) % blocks;
 }
 
-/** Returns the first block from the node's start index that overlaps none of `taken`, or undefined if the pool is full. */
-export function findFreeBlock({ network, blockSize }: Pool, node: string, taken: readonly Network[]): Network | undefined {
+/**
+ * Returns the first block from the node's start index that overlaps none of `taken`, or undefined
+ * if the pool is full.
+ */
+export function findFreeBlock(
+  { network, blockSize }: Pool,
+  node: string,
+  taken: readonly Network[],
+): Network | undefined {
   const blocks = addressCount(network) / (1n << BigInt(addressBits(network.family) - blockSize));
   const names = new Set(taken.filter((t) => t.prefix === blockSize).map(formatNetwork));
   const others = taken.filter((t) => t.prefix !== blockSize);
@@ -95,14 +119,19 @@ export function findFreeBlock({ network, blockSize }: Pool, node: string, taken:
     const index = (first + offset) % blocks;
     const block = nthSubnet(network, blockSize, index);
     const larger = others.find((t) => isLarger(t) && overlaps(t, block));
-    if (!larger && !names.has(formatNetwork(block)) && !others.some((t) => overlaps(t, block))) return block;
+    if (!larger && !names.has(formatNetwork(block)) && !others.some((t) => overlaps(t, block)))
+      return block;
     // Skip a large network in one step, because an IPv6 pool can have too many blocks to iterate.
     const end = larger ? larger.base + addressCount(larger) : undefined;
-    const step = end === undefined ? 1n : (end - block.base) >> BigInt(addressBits(network.family) - blockSize);
+    const step =
+      end === undefined
+        ? 1n
+        : (end - block.base) >> BigInt(addressBits(network.family) - blockSize);
     offset += step < blocks - index ? step : blocks - index;
   }
   return undefined;
 }
 
 /** The block of a pool that an address lies in. */
-export const blockOf = ({ network, blockSize }: Pool, value: bigint): Network => networkOf({ family: network.family, value }, blockSize);
+export const blockOf = ({ network, blockSize }: Pool, value: bigint): Network =>
+  networkOf({ family: network.family, value }, blockSize);

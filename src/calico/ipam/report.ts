@@ -22,26 +22,45 @@ export interface Utilization {
   reserved: bigint;
 }
 
-/** Counts the addresses of `network` that are in any of the CIDRs in `others`. Nested CIDRs are not counted twice. */
+/**
+ * Counts the addresses of `network` that are in any of the CIDRs in `others`. Nested CIDRs are not
+ * counted twice.
+ */
 function coveredBy(network: Network, others: readonly Network[]): bigint {
   const inside = others.filter((o) => overlaps(o, network));
   if (inside.some((o) => o.prefix <= network.prefix)) return addressCount(network);
   const outermost = inside.filter(
-    (o, i) => !inside.some((p, j) => overlaps(o, p) && (p.prefix < o.prefix || (p.prefix === o.prefix && j < i))),
+    (o, i) =>
+      !inside.some(
+        (p, j) => overlaps(o, p) && (p.prefix < o.prefix || (p.prefix === o.prefix && j < i)),
+      ),
   );
   return outermost.reduce((sum, o) => sum + addressCount(o), 0n);
 }
 
 /** Returns the utilization of each pool, followed by that of its blocks. */
-export function utilization(pools: readonly IpPool[], blocks: readonly IpamBlock[], reserved: readonly Network[]): Utilization[] {
-  const useOf = (grouping: Utilization["grouping"], network: Network, used: number): Utilization => ({
+export function utilization(
+  pools: readonly IpPool[],
+  blocks: readonly IpamBlock[],
+  reserved: readonly Network[],
+): Utilization[] {
+  const useOf = (
+    grouping: Utilization["grouping"],
+    network: Network,
+    used: number,
+  ): Utilization => ({
     ...{ grouping, cidr: formatNetwork(network), total: addressCount(network), used: BigInt(used) },
     reserved: coveredBy(network, reserved),
   });
   return pools.flatMap(({ spec }) => {
     const pool = parseNetwork(spec.cidr);
-    const poolBlocks = blocks.map((b) => b.spec).filter((b) => overlaps(pool, parseNetwork(b.cidr)));
-    const uses = poolBlocks.map((b) => ({ network: parseNetwork(b.cidr), used: allocationsOf(b).length }));
+    const poolBlocks = blocks
+      .map((b) => b.spec)
+      .filter((b) => overlaps(pool, parseNetwork(b.cidr)));
+    const uses = poolBlocks.map((b) => ({
+      network: parseNetwork(b.cidr),
+      used: allocationsOf(b).length,
+    }));
     return [
       useOf(
         "IP Pool",
@@ -75,11 +94,20 @@ export interface Findings {
 
 export function checkAddresses({ pools, blocks, handles, pods }: CheckInput): Findings {
   const networks = pools.map(({ spec }) => parseNetwork(spec.cidr));
-  const live = pods.filter(({ spec, status }) => !spec.hostNetwork && status?.phase !== "Succeeded" && status?.phase !== "Failed");
-  const used = new Set(live.flatMap(({ status }) => (status?.podIPs ?? []).map(({ ip }) => ip ?? "")));
+  const live = pods.filter(
+    ({ spec, status }) =>
+      !spec.hostNetwork && status?.phase !== "Succeeded" && status?.phase !== "Failed",
+  );
+  const used = new Set(
+    live.flatMap(({ status }) => (status?.podIPs ?? []).map(({ ip }) => ip ?? "")),
+  );
   const allocations = blocks.flatMap(({ spec }) => allocationsOf(spec));
   const allocatedIps = new Set(allocations.map(({ address }) => formatAddress(address)));
-  const referencedHandles = new Set(allocations.flatMap(({ attribute }) => (attribute.handle_id ? [handleName(attribute.handle_id)] : [])));
+  const referencedHandles = new Set(
+    allocations.flatMap(({ attribute }) =>
+      attribute.handle_id ? [handleName(attribute.handle_id)] : [],
+    ),
+  );
   const existing = new Set(handles.map(({ metadata }) => metadata.name!));
   const isPooled = (ip: string) => {
     const address = parseAddress(ip);

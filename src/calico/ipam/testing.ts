@@ -1,8 +1,15 @@
 // Interleaves API requests in a seeded random order, for concurrency tests.
 import type { ApiTransport } from "../../client/transport.ts";
 
-/** Runs one random pending request at a time. With probability `lostResponseRate`, a write succeeds but reports an error. */
-export function reorderingTransport(api: ApiTransport, random: () => number, lostResponseRate = 0): ApiTransport {
+/**
+ * Runs one random pending request at a time. With probability `lostResponseRate`, a write succeeds
+ * but reports an error.
+ */
+export function reorderingTransport(
+  api: ApiTransport,
+  random: () => number,
+  lostResponseRate = 0,
+): ApiTransport {
   const waiting: (() => void)[] = [];
   const next = () => {
     const [chosen] = waiting.splice(Math.floor(random() * waiting.length), 1);
@@ -18,7 +25,8 @@ export function reorderingTransport(api: ApiTransport, random: () => number, los
           setImmediate(next);
         });
         const answer: unknown = await method.apply(target, args);
-        if (key !== "get" && key !== "list" && random() < lostResponseRate) throw new Error("connection lost");
+        if (key !== "get" && key !== "list" && random() < lostResponseRate)
+          throw new Error("connection lost");
         return answer;
       };
     },

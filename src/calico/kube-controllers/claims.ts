@@ -1,5 +1,6 @@
-// Determines which Services Calico handles, so that kubun's own LoadBalancer controller does not assign them a second address.
-// It has its own watches, because the two controllers are leader-elected separately and may run in different processes.
+// Determines which Services Calico handles, so that kubun's own LoadBalancer controller does not
+// assign them a second address. It has its own watches, because the two controllers are
+// leader-elected separately and may run in different processes.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import { namespaces } from "../../client/resources.ts";
@@ -10,12 +11,16 @@ import { watchServedKinds } from "../model/served-kinds.ts";
 import { kubeControllersConfigurations } from "../resources/kube-controllers.ts";
 import { type AssignmentContext, isManagedByCalico } from "./load-balancers.ts";
 
-export function assignmentContext(informers: InformerFactory, { metadata }: coreV1.Service): AssignmentContext {
+export function assignmentContext(
+  informers: InformerFactory,
+  { metadata }: coreV1.Service,
+): AssignmentContext {
   const configuration = informers.for(kubeControllersConfigurations).lister.get("default");
   return {
     assignIPs: configuration?.spec?.controllers?.loadBalancer?.assignIPs ?? "AllServices",
     pools: informers.for(ipPools).lister.list(),
-    namespaceLabels: informers.for(namespaces).lister.get(metadata.namespace!)?.metadata.labels ?? {},
+    namespaceLabels:
+      informers.for(namespaces).lister.get(metadata.namespace!)?.metadata.labels ?? {},
   };
 }
 
@@ -43,7 +48,10 @@ export class LoadBalancerClaims {
   }
 
   has(service: coreV1.Service): boolean {
-    return kinds.every((kind) => this.#informers.has(kind)) && isManagedByCalico(service, assignmentContext(this.#informers, service));
+    return (
+      kinds.every((kind) => this.#informers.has(kind)) &&
+      isManagedByCalico(service, assignmentContext(this.#informers, service))
+    );
   }
 
   stop(): Promise<void> {

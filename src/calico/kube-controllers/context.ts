@@ -12,7 +12,10 @@ export interface Context {
   events: EventSink;
   clock: Clock;
   log: Logger;
-  /** Overrides the KubeControllersConfiguration's `controllers.node.hostEndpoint`, as upstream's AUTO_HOST_ENDPOINTS does. */
+  /**
+   * Overrides the KubeControllersConfiguration's `controllers.node.hostEndpoint`, as upstream's
+   * AUTO_HOST_ENDPOINTS does.
+   */
   autoHostEndpoints?: "Enabled" | "Disabled" | undefined;
 }
 

@@ -10,30 +10,63 @@ import { isAutomatic, planHostEndpoints } from "./host-endpoints.ts";
 
 const BY_NODE = "node";
 
-/** Returns the controller's queue of node names, which the caller starts once the informers have synced. */
-export function hostEndpointController({ informers, events, clock, log, autoHostEndpoints }: Context): WorkQueue {
+/**
+ * Returns the controller's queue of node names, which the caller starts once the informers have
+ * synced.
+ */
+export function hostEndpointController({
+  informers,
+  events,
+  clock,
+  log,
+  autoHostEndpoints,
+}: Context): WorkQueue {
   const api = resource(informers.transport, hostEndpoints);
   const configurations = informers.for(kubeControllersConfigurations);
   const allNodes = informers.for(nodes);
-  const endpoints = informers.for(hostEndpoints).addIndex(BY_NODE, (endpoint) => (isAutomatic(endpoint) ? [endpoint.spec.node] : []));
+  const endpoints = informers
+    .for(hostEndpoints)
+    .addIndex(BY_NODE, (endpoint) => (isAutomatic(endpoint) ? [endpoint.spec.node] : []));
 
   const create = async (endpoint: CalicoHostEndpoint): Promise<void> => {
     const name = endpoint.metadata.name!;
-    if (endpoints.lister.get(name)) throw new Error(`HostEndpoint ${name} exists, and is not an automatic host endpoint of this node`);
-    // Ignore AlreadyExists: the cache may lack an endpoint that the previous reconcile created. Its add event requeues the node.
-    await api.create(endpoint).catch((error: unknown) => (isAlreadyExists(error) ? undefined : Promise.reject(error)));
+    if (endpoints.lister.get(name))
+      throw new Error(
+        `HostEndpoint ${name} exists, and is not an automatic host endpoint of this node`,
+      );
+    // Ignore AlreadyExists: the cache may lack an endpoint that the previous reconcile created. Its
+    // add event requeues the node.
+    await api
+      .create(endpoint)
+      .catch((error: unknown) => (isAlreadyExists(error) ? undefined : Promise.reject(error)));
   };
 
   const reconcile = async (node: string): Promise<void> => {
     const configuration = configurations.lister.get("default");
-    const settings = autoHostEndpoints ? { autoCreate: autoHostEndpoints } : configuration?.spec?.controllers?.node?.hostEndpoint;
-    const plan = planHostEndpoints(allNodes.lister.get(node), settings ?? {}, endpoints.lister.byIndex(BY_NODE, node));
+    const settings = autoHostEndpoints
+      ? { autoCreate: autoHostEndpoints }
+      : configuration?.spec?.controllers?.node?.hostEndpoint;
+    const plan = planHostEndpoints(
+      allNodes.lister.get(node),
+      settings ?? {},
+      endpoints.lister.byIndex(BY_NODE, node),
+    );
     for (const problem of plan.problems)
-      events.event(referenceTo(configuration!, kubeControllersConfigurations), "Warning", "InvalidTemplate", problem);
-    const writes = await Promise.allSettled([...plan.create.map(create), ...plan.update.map((endpoint) => api.update(endpoint))]);
-    // Stop if a write failed, so that old endpoints are deleted only after their replacements exist.
+      events.event(
+        referenceTo(configuration!, kubeControllersConfigurations),
+        "Warning",
+        "InvalidTemplate",
+        problem,
+      );
+    const writes = await Promise.allSettled([
+      ...plan.create.map(create),
+      ...plan.update.map((endpoint) => api.update(endpoint)),
+    ]);
+    // Stop if a write failed, so that old endpoints are deleted only after their replacements
+    // exist.
     for (const write of writes) if (write.status === "rejected") throw write.reason;
-    for (const { metadata } of plan.remove) await api.delete(metadata.name!, { preconditions: { uid: metadata.uid } });
+    for (const { metadata } of plan.remove)
+      await api.delete(metadata.name!, { preconditions: { uid: metadata.uid } });
   };
 
   const queue = new WorkQueue("host-endpoints", reconcile, { clock, log });
@@ -49,6 +82,10 @@ export function hostEndpointController({ informers, events, clock, log, autoHost
     update: ({ metadata }) => queue.add(metadata.name!),
     delete: ({ metadata }) => queue.add(metadata.name!),
   });
-  endpoints.on({ add: (endpoint) => queueNodes(endpoint), update: queueNodes, delete: (endpoint) => queueNodes(endpoint) });
+  endpoints.on({
+    add: (endpoint) => queueNodes(endpoint),
+    update: queueNodes,
+    delete: (endpoint) => queueNodes(endpoint),
+  });
   return queue;
 }

@@ -51,29 +51,54 @@ test("a node's default endpoint is open, for all interfaces, and has the node's 
       },
     },
   ]);
-  expect(planHostEndpoints(nodeWith(), on, existing)).toEqual({ create: [], update: [], remove: [], problems: [] });
+  expect(planHostEndpoints(nodeWith(), on, existing)).toEqual({
+    create: [],
+    update: [],
+    remove: [],
+    problems: [],
+  });
 });
 
 test("an endpoint follows its node's labels, and is deleted with the node or the setting", () => {
-  expect(planHostEndpoints(nodeWith({ labels: { rack: "1" } }), on, existing).update[0]?.metadata.labels).toEqual({
+  expect(
+    planHostEndpoints(nodeWith({ labels: { rack: "1" } }), on, existing).update[0]?.metadata.labels,
+  ).toEqual({
     rack: "1",
     ...creator,
   });
   expect(planHostEndpoints(undefined, on, existing).remove).toEqual(existing);
-  for (const settings of [{}, { autoCreate: "Disabled" }, { ...on, createDefaultHostEndpoint: "Disabled" }] as const)
+  for (const settings of [
+    {},
+    { autoCreate: "Disabled" },
+    { ...on, createDefaultHostEndpoint: "Disabled" },
+  ] as const)
     expect(planHostEndpoints(nodeWith(), settings, existing).remove).toEqual(existing);
 });
 
 test.each<[HostEndpointTemplate, string[]]>([
   [{ interfaceCIDRs: ["192.0.2.0/24"] }, ["n1-t-auto-hep - 192.0.2.1,192.0.2.9"]],
   [{ interfaceCIDRs: ["172.16.0.0/12"] }, []],
-  [{ interfacePattern: "th" }, ["n1-t-eth0-auto-hep eth0 192.0.2.1", "n1-t-eth1-auto-hep eth1 198.51.100.1,2001:db8::1"]],
-  [{ interfacePattern: "^eth0$", interfaceCIDRs: ["10.0.0.0/8"] }, ["n1-t-eth0-auto-hep eth0 10.244.1.0,192.0.2.1"]],
+  [
+    { interfacePattern: "th" },
+    ["n1-t-eth0-auto-hep eth0 192.0.2.1", "n1-t-eth1-auto-hep eth1 198.51.100.1,2001:db8::1"],
+  ],
+  [
+    { interfacePattern: "^eth0$", interfaceCIDRs: ["10.0.0.0/8"] },
+    ["n1-t-eth0-auto-hep eth0 10.244.1.0,192.0.2.1"],
+  ],
   [{ interfacePattern: "eth", nodeSelector: "zone == 'b'" }, []],
   [{}, []],
 ])("the template %j gives %j", (template, expected) => {
-  const { create } = planHostEndpoints(nodeWith(), only({ generateName: "t", labels: { zone: "dmz" }, ...template }), []);
-  expect(create.map(({ metadata, spec }) => `${metadata.name} ${spec.interfaceName ?? "-"} ${spec.expectedIPs}`)).toEqual(expected);
+  const { create } = planHostEndpoints(
+    nodeWith(),
+    only({ generateName: "t", labels: { zone: "dmz" }, ...template }),
+    [],
+  );
+  expect(
+    create.map(
+      ({ metadata, spec }) => `${metadata.name} ${spec.interfaceName ?? "-"} ${spec.expectedIPs}`,
+    ),
+  ).toEqual(expected);
   for (const { metadata } of create) expect(metadata.labels).toEqual({ zone: "dmz", ...creator });
 });
 
@@ -89,8 +114,14 @@ test.each<HostEndpointTemplate>([
 });
 
 test("a name that would be too long is hashed, and an unreadable list of interfaces is ignored", () => {
-  const node = nodeWith({ name: "n".repeat(250), annotations: { "projectcalico.org/Interfaces": "{" } });
+  const node = nodeWith({
+    name: "n".repeat(250),
+    annotations: { "projectcalico.org/Interfaces": "{" },
+  });
   expect(planHostEndpoints(node, on, []).create).toMatchObject([
-    { metadata: { name: expect.stringMatching(/^[a-z0-9]{35,43}-auto-hep$/) }, spec: { expectedIPs: ["192.0.2.9"] } },
+    {
+      metadata: { name: expect.stringMatching(/^[a-z0-9]{35,43}-auto-hep$/) },
+      spec: { expectedIPs: ["192.0.2.9"] },
+    },
   ]);
 });

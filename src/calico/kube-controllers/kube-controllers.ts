@@ -1,4 +1,5 @@
-// calico-kube-controllers: the parts of Calico that run once in a cluster, with permissions that no node has.
+// calico-kube-controllers: the parts of Calico that run once in a cluster, with permissions that no
+// node has.
 
 import { EventRecorder } from "../../client/events.ts";
 import { InformerFactory } from "../../client/informer.ts";
@@ -23,8 +24,14 @@ interface Controller {
 
 /** The controllers, by their names in upstream's ENABLED_CONTROLLERS. */
 export const controllers = {
-  node: { requiredKinds: [kubeControllersConfigurations, hostEndpoints], create: hostEndpointController },
-  loadbalancer: { requiredKinds: [kubeControllersConfigurations, ipPools, ipamBlocks], create: loadBalancerController },
+  node: {
+    requiredKinds: [kubeControllersConfigurations, hostEndpoints],
+    create: hostEndpointController,
+  },
+  loadbalancer: {
+    requiredKinds: [kubeControllersConfigurations, ipPools, ipamBlocks],
+    create: loadBalancerController,
+  },
 } as const satisfies Record<string, Controller>;
 
 export type ControllerName = keyof typeof controllers;
@@ -48,23 +55,31 @@ export class KubeControllers implements Component {
     const { transport, clock = realClock, autoHostEndpoints } = options;
     const log = logger(this.name);
     this.#options = options;
-    this.#shared = { clock, log, autoHostEndpoints, events: new EventRecorder(transport, { component: this.name, clock, log }) };
+    this.#shared = {
+      clock,
+      log,
+      autoHostEndpoints,
+      events: new EventRecorder(transport, { component: this.name, clock, log }),
+    };
     this.#crdInformers = new InformerFactory(transport, { clock, log });
   }
 
   /** Does not wait for Calico's CRDs: `up` installs them after the control plane has started. */
   async start(): Promise<void> {
-    const enabled: Controller[] = this.#options.enabled?.map((name) => controllers[name]) ?? Object.values(controllers);
+    const enabled: Controller[] =
+      this.#options.enabled?.map((name) => controllers[name]) ?? Object.values(controllers);
     const missing = new Set(enabled.flatMap(({ requiredKinds }) => requiredKinds));
     const synced = watchServedKinds(this.#crdInformers, [...missing], {
       onServed: (kind) => {
         missing.delete(kind);
         for (const controller of enabled)
-          if (!controller.requiredKinds.some((need) => missing.has(need))) this.#startController(controller);
+          if (!controller.requiredKinds.some((need) => missing.has(need)))
+            this.#startController(controller);
       },
       onRemoved: (kind) => {
         missing.add(kind);
-        for (const controller of enabled) if (controller.requiredKinds.includes(kind)) void this.#stopController(controller);
+        for (const controller of enabled)
+          if (controller.requiredKinds.includes(kind)) void this.#stopController(controller);
       },
     });
     this.#crdInformers.start();
@@ -73,14 +88,19 @@ export class KubeControllers implements Component {
   }
 
   notReady(): string | undefined {
-    const factories = [this.#crdInformers, ...[...this.#running.values()].map(({ informers }) => informers)];
+    const factories = [
+      this.#crdInformers,
+      ...[...this.#running.values()].map(({ informers }) => informers),
+    ];
     return factories.map(({ trouble }) => trouble).find(Boolean) ?? this.#notReadyReason;
   }
 
   async stop(): Promise<void> {
     this.#notReadyReason = "stopped";
     await this.#crdInformers.stop();
-    await Promise.all([...this.#running.keys()].map((controller) => this.#stopController(controller)));
+    await Promise.all(
+      [...this.#running.keys()].map((controller) => this.#stopController(controller)),
+    );
     await this.#shared.events.stop();
   }
 

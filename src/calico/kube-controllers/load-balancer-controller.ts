@@ -1,6 +1,6 @@
-// Assigns addresses to LoadBalancer Services by executing the plan from load-balancers.ts. An address is allocated in IPAM before it
-// is added to the Service's status, and released only after it is removed from the status. A crash therefore never leaves
-// two Services with the same address.
+// Assigns addresses to LoadBalancer Services by executing the plan from load-balancers.ts. An
+// address is allocated in IPAM before it is added to the Service's status, and released only after
+// it is removed from the status. A crash therefore never leaves two Services with the same address.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type Address, formatAddress } from "../../api/rules/ip.ts";
 import { isNotFound } from "../../api/status.ts";
@@ -22,7 +22,10 @@ import {
 } from "./load-balancers.ts";
 
 const BY_SERVICE = "service";
-/** The queue key for releasing the blocks of deleted pools. It cannot collide with a Service's key, which has a slash. */
+/**
+ * The queue key for releasing the blocks of deleted pools. It cannot collide with a Service's key,
+ * which has a slash.
+ */
 const BLOCKS = "blocks";
 
 /** Drops the allocations of the nodes' blocks, which change with every pod. */
@@ -38,7 +41,9 @@ export function loadBalancerController({ informers, events, clock, log }: Contex
   const allServices = informers.for(services);
   const blocks = informers
     .for(ipamBlocks, { keep: withoutPods })
-    .addIndex(BY_SERVICE, ({ spec }) => [...new Set(serviceAllocationsIn(spec).map(({ service }) => service))]);
+    .addIndex(BY_SERVICE, ({ spec }) => [
+      ...new Set(serviceAllocationsIn(spec).map(({ service }) => service)),
+    ]);
   /** Services that could not get an address. */
   const waiting = new Set<string>();
 
@@ -47,8 +52,18 @@ export function loadBalancerController({ informers, events, clock, log }: Contex
 
   const allocate = async (service: coreV1.Service, request: AddressRequest): Promise<Address> => {
     const { name = "", namespace = "" } = service.metadata;
-    const attributes = { service: name, namespace, type: "LoadBalancer", timestamp: new Date(clock.now()).toISOString() };
-    const owner: AllocationOwner = { handle: handleOf(service), node: LOAD_BALANCER, use: "LoadBalancer", attributes };
+    const attributes = {
+      service: name,
+      namespace,
+      type: "LoadBalancer",
+      timestamp: new Date(clock.now()).toISOString(),
+    };
+    const owner: AllocationOwner = {
+      handle: handleOf(service),
+      node: LOAD_BALANCER,
+      use: "LoadBalancer",
+      attributes,
+    };
     if (!("address" in request)) return ipam.assign({ ...owner, ...request });
     await ipam.assignAddress(request.address, owner);
     return request.address;
@@ -63,13 +78,23 @@ export function loadBalancerController({ informers, events, clock, log }: Contex
       return warn(service, (error as Error).message);
     }
     if (plan.problem) warn(service, plan.problem);
-    const results = await Promise.allSettled(plan.assign.map((request) => allocate(service, request)));
-    const addresses = [...plan.keep, ...results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []))];
-    const released = allocated.filter((address) => !plan.keep.map(formatAddress).includes(formatAddress(address)));
+    const results = await Promise.allSettled(
+      plan.assign.map((request) => allocate(service, request)),
+    );
+    const addresses = [
+      ...plan.keep,
+      ...results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : [])),
+    ];
+    const released = allocated.filter(
+      (address) => !plan.keep.map(formatAddress).includes(formatAddress(address)),
+    );
     const ingress = nextIngress(service, plan.isManaged, addresses, released);
     if (ingress) {
       const target = { ...services, ...splitKey(keyOf(service)), subresource: "status" };
-      await transport.update(target, { ...service, status: { ...service.status, loadBalancer: { ingress } } });
+      await transport.update(target, {
+        ...service,
+        status: { ...service.status, loadBalancer: { ingress } },
+      });
     }
     if (released.length > 0) await ipam.releaseHandle(handleOf(service), released);
     const failure = results.find((result) => result.status === "rejected");
@@ -85,25 +110,37 @@ export function loadBalancerController({ informers, events, clock, log }: Contex
     const allocations = blocks.lister
       .byIndex(BY_SERVICE, key)
       .flatMap(({ spec }) => serviceAllocationsIn(spec).filter(({ service }) => service === key));
-    if (allocations.length === 0 && allServices.lister.get(key)?.spec?.type !== "LoadBalancer") return;
+    if (allocations.length === 0 && allServices.lister.get(key)?.spec?.type !== "LoadBalancer")
+      return;
     // Bypass the cache, so that a stale version cannot cause a release.
     const service = await transport
       .get<coreV1.Service>({ ...services, ...splitKey(key) })
       .catch((error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error)));
     // Release the addresses of a deleted Service, which may have been recreated with the same name.
-    for (const { handle } of allocations) if (!service || handle !== handleOf(service)) await ipam.releaseHandle(handle);
+    for (const { handle } of allocations)
+      if (!service || handle !== handleOf(service)) await ipam.releaseHandle(handle);
     if (service) await sync(service);
   };
 
-  // The backoff is long, because most failures last until a pool or a block changes, which queues the Service anyway.
-  const queue = new WorkQueue("load-balancers", reconcile, { clock, log, limiter: new ExponentialLimiter(1000, 300_000) });
+  // The backoff is long, because most failures last until a pool or a block changes, which queues
+  // the Service anyway.
+  const queue = new WorkQueue("load-balancers", reconcile, {
+    clock,
+    log,
+    limiter: new ExponentialLimiter(1000, 300_000),
+  });
   const queueService = (service: coreV1.Service): void => queue.add(keyOf(service));
   const queueAll = (namespace?: string): void => {
-    for (const service of allServices.lister.list(namespace)) if (service.spec?.type === "LoadBalancer") queueService(service);
+    for (const service of allServices.lister.list(namespace))
+      if (service.spec?.type === "LoadBalancer") queueService(service);
   };
-  const queueChangedServices = (before: IpamBlock | undefined, after: IpamBlock | undefined): void => {
+  const queueChangedServices = (
+    before: IpamBlock | undefined,
+    after: IpamBlock | undefined,
+  ): void => {
     const [old, current] = [before, after].map(
-      (block) => new Set(block && serviceAllocationsIn(block.spec).map((h) => `${h.service} ${h.address}`)),
+      (block) =>
+        new Set(block && serviceAllocationsIn(block.spec).map((h) => `${h.service} ${h.address}`)),
     );
     for (const entry of old!.symmetricDifference(current!)) queue.add(entry.split(" ")[0]!);
     if (old!.isSubsetOf(current!)) return;
@@ -120,7 +157,12 @@ export function loadBalancerController({ informers, events, clock, log }: Contex
     delete: (block) => queueChangedServices(block, undefined),
   });
   informers.for(ipPools).on({ add: changed, update: changed, delete: changed });
-  informers.for(kubeControllersConfigurations).on({ add: changed, update: changed, delete: changed });
-  informers.for(namespaces).on({ add: ({ metadata }) => queueAll(metadata.name), update: ({ metadata }) => queueAll(metadata.name) });
+  informers
+    .for(kubeControllersConfigurations)
+    .on({ add: changed, update: changed, delete: changed });
+  informers.for(namespaces).on({
+    add: ({ metadata }) => queueAll(metadata.name),
+    update: ({ metadata }) => queueAll(metadata.name),
+  });
   return queue;
 }

@@ -22,21 +22,40 @@ interface Case extends Partial<AssignmentContext> {
   ingress?: string[];
 }
 
-function outcome({ annotations = {}, spec, held = [], ingress = held, ...overrides }: Case): string {
+function outcome({
+  annotations = {},
+  spec,
+  held = [],
+  ingress = held,
+  ...overrides
+}: Case): string {
   const service: coreV1.Service = {
-    metadata: { annotations: Object.fromEntries(Object.entries(annotations).map(([key, value]) => [`projectcalico.org/${key}`, value])) },
+    metadata: {
+      annotations: Object.fromEntries(
+        Object.entries(annotations).map(([key, value]) => [`projectcalico.org/${key}`, value]),
+      ),
+    },
     spec: { type: "LoadBalancer", ipFamilies: ["IPv4"], ...spec },
     status: { loadBalancer: { ingress: ingress.map((ip) => ({ ip })) } },
   };
-  const context: AssignmentContext = { assignIPs: "AllServices", pools, namespaceLabels: {}, ...overrides };
+  const context: AssignmentContext = {
+    assignIPs: "AllServices",
+    pools,
+    namespaceLabels: {},
+    ...overrides,
+  };
   const addresses = held.map((ip) => parseAddress(ip)!);
   const { isManaged, keep, assign, problem } = planLoadBalancer(service, addresses, context);
   // Otherwise both controllers, or neither, would serve a new Service.
-  if (ingress.length === 0 && !problem) expect(isManagedByCalico(service, context)).toBe(assign.length > 0);
+  if (ingress.length === 0 && !problem)
+    expect(isManagedByCalico(service, context)).toBe(assign.length > 0);
   return [
     ...(isManaged ? [] : ["unmanaged"]),
     ...keep.map((address) => `keep ${formatAddress(address)}`),
-    ...assign.map((request) => `assign ${"address" in request ? formatAddress(request.address) : request.pools}`),
+    ...assign.map(
+      (request) =>
+        `assign ${"address" in request ? formatAddress(request.address) : request.pools}`,
+    ),
     ...(problem ? ["problem"] : []),
   ].join("; ");
 }
@@ -53,14 +72,32 @@ test.each<[Case, string]>([
   [{ spec: { loadBalancerClass: "other" }, annotations: { ipv4pools: '["auto"]' } }, "unmanaged"],
   [{ assignIPs: "RequestedServicesOnly" }, "unmanaged"],
   [{ assignIPs: "RequestedServicesOnly", spec: calico }, "assign auto"],
-  [{ assignIPs: "RequestedServicesOnly", annotations: { ipv4pools: '["198.51.100.0/24", "red"]' } }, "assign manual,red"],
+  [
+    {
+      assignIPs: "RequestedServicesOnly",
+      annotations: { ipv4pools: '["198.51.100.0/24", "red"]' },
+    },
+    "assign manual,red",
+  ],
   [{ ingress: ["10.96.255.254"] }, "unmanaged"],
   [{ ingress: ["10.96.255.254"], annotations: { ipv4pools: '["auto"]' } }, "assign auto"],
-  [{ annotations: { ipv4pools: '["manual"]' }, spec: dual, held: ["192.0.2.1", "2001:db8::1"] }, "keep 2001:db8::1; assign manual"],
+  [
+    { annotations: { ipv4pools: '["manual"]' }, spec: dual, held: ["192.0.2.1", "2001:db8::1"] },
+    "keep 2001:db8::1; assign manual",
+  ],
   [{ held: ["198.51.100.1"] }, "assign auto"],
-  [{ annotations: { loadBalancerIPs: '["198.51.100.7"]' }, held: ["192.0.2.1"] }, "assign 198.51.100.7"],
-  [{ annotations: { loadBalancerIPs: '["198.51.100.7"]' }, held: ["198.51.100.7"] }, "keep 198.51.100.7"],
-  [{ pools: [pool("off", "192.0.2.0/24", { disabled: true })], held: ["192.0.2.1"] }, "keep 192.0.2.1"],
+  [
+    { annotations: { loadBalancerIPs: '["198.51.100.7"]' }, held: ["192.0.2.1"] },
+    "assign 198.51.100.7",
+  ],
+  [
+    { annotations: { loadBalancerIPs: '["198.51.100.7"]' }, held: ["198.51.100.7"] },
+    "keep 198.51.100.7",
+  ],
+  [
+    { pools: [pool("off", "192.0.2.0/24", { disabled: true })], held: ["192.0.2.1"] },
+    "keep 192.0.2.1",
+  ],
   [{ pools: [manual] }, ""],
   [{ pools: [manual], spec: calico }, "problem"],
   [{ pools: [pods], held: ["192.0.2.1"] }, "unmanaged"],

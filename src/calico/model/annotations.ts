@@ -16,9 +16,11 @@ export async function addressesOf(link: string, preferred?: string): Promise<Hos
   const [listed] = await new IpRoute().list<ListedAddresses>("ip", [`address show dev ${link}`]);
   const all = (listed!.rows[0]?.addr_info ?? []).filter(({ scope }) => scope === "global");
   all.sort((a, b) => Number(b.local === preferred) - Number(a.local === preferred));
-  const firstAddress = (family: "inet" | "inet6") => all.filter((a) => a.family === family).map((a) => `${a.local}/${a.prefixlen}`)[0];
+  const firstAddress = (family: "inet" | "inet6") =>
+    all.filter((a) => a.family === family).map((a) => `${a.local}/${a.prefixlen}`)[0];
   const [v4, v6] = [firstAddress("inet"), firstAddress("inet6")];
-  if (!v4 && !v6) throw new Error(`the interface ${link}, which leads to the other hosts, has no address`);
+  if (!v4 && !v6)
+    throw new Error(`the interface ${link}, which leads to the other hosts, has no address`);
   return { ...(v4 ? { IPv4: v4 } : {}), ...(v6 ? { IPv6: v6 } : {}) };
 }
 
@@ -26,30 +28,56 @@ export async function addressesOf(link: string, preferred?: string): Promise<Hos
 const EXCLUDED_INTERFACES =
   /^(docker|cbr|dummy|podman|virbr|lxcbr|veth|lo|br-|cali|tunl|flannel|kube-ipvs|cni|vxlan(-v6)?\.calico|wireguard\.cali|wg-v6\.cali|nodelocaldns|c[viw]6?-[0-9a-f]{8}$)/;
 
-/** Lists this host's interfaces that have an address, as JSON for the `Interfaces` annotation. HostEndpoint templates read it. */
+/**
+ * Lists this host's interfaces that have an address, as JSON for the `Interfaces` annotation.
+ * HostEndpoint templates read it.
+ */
 export async function listInterfaces(): Promise<string> {
-  const [listed] = await new IpRoute().list<ListedAddresses & { ifname: string }>("ip", ["address show"]);
+  const [listed] = await new IpRoute().list<ListedAddresses & { ifname: string }>("ip", [
+    "address show",
+  ]);
   const interfaces = listed!.rows
-    .map(({ ifname, addr_info }) => ({ name: ifname, addresses: addr_info.filter(({ scope }) => scope === "global").map((a) => a.local) }))
+    .map(({ ifname, addr_info }) => ({
+      name: ifname,
+      addresses: addr_info.filter(({ scope }) => scope === "global").map((a) => a.local),
+    }))
     .filter(({ name, addresses }) => addresses.length > 0 && !EXCLUDED_INTERFACES.test(name));
   return JSON.stringify(interfaces.sort((a, b) => (a.name < b.name ? -1 : 1)));
 }
 
-/** Annotation values by name, without the "projectcalico.org/" prefix. A null value removes the annotation. */
+/**
+ * Annotation values by name, without the "projectcalico.org/" prefix. A null value removes the
+ * annotation.
+ */
 export type Annotations = Readonly<Record<string, string | null>>;
 
 /** Sets or removes annotations. It sends no request if they are up-to-date. */
-export async function annotate(transport: ApiTransport, node: coreV1.Node, desired: Annotations): Promise<void> {
+export async function annotate(
+  transport: ApiTransport,
+  node: coreV1.Node,
+  desired: Annotations,
+): Promise<void> {
   const current = node.metadata.annotations ?? {};
-  const missing = Object.entries(desired).filter(([name, value]) => (current[PREFIX + name] ?? null) !== value);
+  const missing = Object.entries(desired).filter(
+    ([name, value]) => (current[PREFIX + name] ?? null) !== value,
+  );
   if (missing.length === 0) return;
   const annotations = Object.fromEntries(missing.map(([name, value]) => [PREFIX + name, value]));
-  // calico-node's RBAC permissions only allow patching nodes/status, but a status patch can also change annotations.
-  await resource(transport, nodes).patch(node.metadata.name!, "merge", { metadata: { annotations } }, { subresource: "status" });
+  // calico-node's RBAC permissions only allow patching nodes/status, but a status patch can also
+  // change annotations.
+  await resource(transport, nodes).patch(
+    node.metadata.name!,
+    "merge",
+    { metadata: { annotations } },
+    { subresource: "status" },
+  );
 }
 
 /** Returns the address in an annotation, without its prefix length. */
-export function addressAnnotation(node: coreV1.Node, name: string): ReturnType<typeof parseAddress> {
+export function addressAnnotation(
+  node: coreV1.Node,
+  name: string,
+): ReturnType<typeof parseAddress> {
   const text = node.metadata.annotations?.[PREFIX + name];
   return text === undefined ? undefined : parseAddress(text.split("/")[0]!);
 }

@@ -6,15 +6,21 @@ import { untilTrue } from "../../testing/until.ts";
 import { collectionsOf, watchCalicoObjects } from "./either-group.ts";
 
 const definitions = builtin("apiextensions.k8s.io/v1/CustomResourceDefinition");
-const [v3, v1] = collectionsOf(collection("projectcalico.org", "v3", "tiers", "Tier", "Cluster")) as [Collection, Collection];
+const [v3, v1] = collectionsOf(
+  collection("projectcalico.org", "v3", "tiers", "Tier", "Cluster"),
+) as [Collection, Collection];
 const nameOf = ({ resource, group }: Collection) => `${resource}.${group}`;
 
 test("objects come from v1 while only it has a CRD, and one that both groups have never lapses", async () => {
   const api = new MemoryApi();
   const define = (of: Collection) =>
-    api.create(definitions, { metadata: { name: nameOf(of) }, status: { conditions: [{ type: "Established", status: "True" }] } });
+    api.create(definitions, {
+      metadata: { name: nameOf(of) },
+      status: { conditions: [{ type: "Established", status: "True" }] },
+    });
   const packed = { "projectcalico.org/metadata": '{"labels":{"from":"v1"}}' };
-  for (const name of ["both", "old"]) await api.create(v1, { metadata: { name, annotations: packed } });
+  for (const name of ["both", "old"])
+    await api.create(v1, { metadata: { name, annotations: packed } });
   await api.create(v3, { metadata: { name: "both", labels: { from: "v3" } } });
   await define(v1);
 

@@ -1,6 +1,12 @@
-// Follows Calico's objects in whichever API group has their CRD: v3, or else v1. CRDs may come and go at any time.
+// Follows Calico's objects in whichever API group has their CRD: v3, or else v1. CRDs may come and
+// go at any time.
 import type { KubeObject } from "../../api/object.ts";
-import { CALICO_V1_GROUP, CALICO_V3_GROUP, nameInCalicoGroup, unpackMetadata } from "../../api/rules/calico-groups.ts";
+import {
+  CALICO_V1_GROUP,
+  CALICO_V3_GROUP,
+  nameInCalicoGroup,
+  unpackMetadata,
+} from "../../api/rules/calico-groups.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { type Collection, keyOf } from "../../client/resources.ts";
 import { watchServedKinds } from "./served-kinds.ts";
@@ -13,7 +19,15 @@ export interface ObjectHandler {
 /** The collections that may hold a kind, in order of preference. */
 export const collectionsOf = <T>(kind: Collection<T>): Collection<T>[] =>
   kind.group === CALICO_V3_GROUP
-    ? [kind, { ...kind, group: CALICO_V1_GROUP, version: "v1", resource: nameInCalicoGroup(CALICO_V1_GROUP, kind.resource) }]
+    ? [
+        kind,
+        {
+          ...kind,
+          group: CALICO_V1_GROUP,
+          version: "v1",
+          resource: nameInCalicoGroup(CALICO_V1_GROUP, kind.resource),
+        },
+      ]
     : [kind];
 
 /** Restores the labels that upstream's clients pack into an annotation of v1 objects. */
@@ -36,9 +50,15 @@ class KindWatcher {
     this.#handler = handler;
   }
 
-  /** Switches to the preferred served API group. Old objects are kept until the new informer has synced, so policies stay enforced. */
+  /**
+   * Switches to the preferred served API group. Old objects are kept until the new informer has
+   * synced, so policies stay enforced.
+   */
   async selectApiGroup(served: ReadonlySet<Collection>): Promise<void> {
-    const [before, source] = [this.#source, this.candidates.find((candidate) => served.has(candidate))];
+    const [before, source] = [
+      this.#source,
+      this.candidates.find((candidate) => served.has(candidate)),
+    ];
     if (source === before) return;
     this.#source = source;
     if (before) void this.#informers.drop(before);
@@ -47,7 +67,11 @@ class KindWatcher {
       this.#known.set(keyOf(object), object);
       this.#handler.put(withUnpackedMetadata(object));
     };
-    informer?.on({ add: put, update: (_, object) => put(object), delete: (object) => this.#remove(object) });
+    informer?.on({
+      add: put,
+      update: (_, object) => put(object),
+      delete: (object) => this.#remove(object),
+    });
     await informer?.synced;
     if (this.#source !== source) return;
     for (const [key, object] of this.#known) if (!informer?.lister.get(key)) this.#remove(object);
@@ -59,7 +83,9 @@ class KindWatcher {
   }
 }
 
-/** Resolves when the handlers have received all existing objects. The caller must start `informers`. */
+/**
+ * Resolves when the handlers have received all existing objects. The caller must start `informers`.
+ */
 export async function watchCalicoObjects(
   informers: InformerFactory,
   kinds: readonly Collection[],

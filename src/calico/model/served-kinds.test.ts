@@ -41,7 +41,10 @@ test("kinds are reported while their CRDs are established, from one watch that k
     await untilTrue(() => events.length >= count);
     return events.splice(0);
   };
-  await api.update({ ...definitions, name: "pools.example.org", subresource: "status" }, define("pools.example.org", "True"));
+  await api.update(
+    { ...definitions, name: "pools.example.org", subresource: "status" },
+    define("pools.example.org", "True"),
+  );
   expect(await takeEvents(1)).toEqual(["Pool"]);
   await api.delete({ ...definitions, name: "tiers.example.org" });
   await api.create(definitions, define("tiers.example.org", "True"));

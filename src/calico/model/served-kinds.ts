@@ -9,12 +9,18 @@ const isServed = ({ status }: apiextensionsV1.CustomResourceDefinition): boolean
   status?.conditions?.some((c) => c.type === "Established" && c.status === "True") ?? false;
 
 /** Drops the schemas, which can take megabytes. */
-const withoutSchemas = ({ metadata, status }: apiextensionsV1.CustomResourceDefinition): apiextensionsV1.CustomResourceDefinition =>
-  ({ metadata, status: { conditions: status?.conditions ?? [] } }) as unknown as apiextensionsV1.CustomResourceDefinition;
+const withoutSchemas = ({
+  metadata,
+  status,
+}: apiextensionsV1.CustomResourceDefinition): apiextensionsV1.CustomResourceDefinition =>
+  ({
+    metadata,
+    status: { conditions: status?.conditions ?? [] },
+  }) as unknown as apiextensionsV1.CustomResourceDefinition;
 
 /**
- * Calls `onServed` when a kind's CRD is established, and `onRemoved` when it is deleted. Resolves after the initial sync, for
- * which the caller must start `informers`.
+ * Calls `onServed` when a kind's CRD is established, and `onRemoved` when it is deleted. Resolves
+ * after the initial sync, for which the caller must start `informers`.
  */
 export function watchServedKinds<K extends Collection>(
   informers: InformerFactory,

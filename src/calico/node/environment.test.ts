@@ -3,8 +3,17 @@ import { autodetectAddress, checkEnvironment, felixEnvironment } from "./environ
 
 test("the variables of calico.yaml are accepted, and those of missing features are rejected by name", () => {
   const env = {
-    ...{ DATASTORE_TYPE: "kubernetes", CALICO_NETWORKING_BACKEND: "bird", FELIX_IPINIPMTU: "0", FELIX_VXLANMTU: "1400" },
-    ...{ FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT", FELIX_HEALTHENABLED: "true", FELIX_FAILSAFEINBOUNDHOSTPORTS: "22,udp:10.0.0.0/8:68" },
+    ...{
+      DATASTORE_TYPE: "kubernetes",
+      CALICO_NETWORKING_BACKEND: "bird",
+      FELIX_IPINIPMTU: "0",
+      FELIX_VXLANMTU: "1400",
+    },
+    ...{
+      FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT",
+      FELIX_HEALTHENABLED: "true",
+      FELIX_FAILSAFEINBOUNDHOSTPORTS: "22,udp:10.0.0.0/8:68",
+    },
   };
   checkEnvironment(env);
   const failsafeInboundHostPorts = [
@@ -15,9 +24,15 @@ test("the variables of calico.yaml are accepted, and those of missing features a
     spec: { vxlanMTU: 1400, defaultEndpointToHostAction: "ACCEPT", failsafeInboundHostPorts },
     ignored: ["FELIX_HEALTHENABLED"],
   });
-  expect(() => checkEnvironment({ DATASTORE_TYPE: "etcdv3" })).toThrow("DATASTORE_TYPE=etcdv3 is not supported");
-  expect(() => felixEnvironment({ FELIX_BPFENABLED: "true" })).toThrow("FELIX_BPFENABLED=true: kubun does not support the eBPF");
-  expect(() => felixEnvironment({ FELIX_NATPORTRANGE: "many" })).toThrow("FELIX_NATPORTRANGE=many is not valid");
+  expect(() => checkEnvironment({ DATASTORE_TYPE: "etcdv3" })).toThrow(
+    "DATASTORE_TYPE=etcdv3 is not supported",
+  );
+  expect(() => felixEnvironment({ FELIX_BPFENABLED: "true" })).toThrow(
+    "FELIX_BPFENABLED=true: kubun does not support the eBPF",
+  );
+  expect(() => felixEnvironment({ FELIX_NATPORTRANGE: "many" })).toThrow(
+    "FELIX_NATPORTRANGE=many is not valid",
+  );
 });
 
 test.each([

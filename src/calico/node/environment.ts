@@ -22,9 +22,12 @@ export function checkEnvironment(env: Environment): void {
   for (const [name, values] of Object.entries(supportedValues)) {
     const value = env[name];
     if (value && !values.includes(value.toLowerCase()))
-      throw new Error(`${name}=${value} is not supported: unset it${values.length > 0 ? ` or use ${values.join(" or ")}` : ""}`);
+      throw new Error(
+        `${name}=${value} is not supported: unset it${values.length > 0 ? ` or use ${values.join(" or ")}` : ""}`,
+      );
   }
-  if (env.AS && !(/^[1-9]\d*$/.test(env.AS) && Number(env.AS) < 2 ** 32)) throw new Error(`AS=${env.AS} is not an AS number`);
+  if (env.AS && !(/^[1-9]\d*$/.test(env.AS) && Number(env.AS) < 2 ** 32))
+    throw new Error(`AS=${env.AS} is not an AS number`);
 }
 
 const fieldNames = new Map([
@@ -34,20 +37,27 @@ const fieldNames = new Map([
 ]);
 
 function failsafePort(text: string): object {
-  const [, protocol = "tcp", net, port] = /^(?:(tcp|udp):)?(?:\[?([^[\]]+)\]?:)?(\d+)$/i.exec(text.trim()) ?? [];
+  const [, protocol = "tcp", net, port] =
+    /^(?:(tcp|udp):)?(?:\[?([^[\]]+)\]?:)?(\d+)$/i.exec(text.trim()) ?? [];
   return { protocol, port: Number(port), ...(net ? { net } : {}) };
 }
 
 function parseValue(type: unknown, text: string): unknown {
-  if (type === "boolean") return /^(true|1|yes|y|t)$/i.test(text) ? true : /^(false|0|no|n|f)$/i.test(text) ? false : undefined;
+  if (type === "boolean")
+    return /^(true|1|yes|y|t)$/i.test(text)
+      ? true
+      : /^(false|0|no|n|f)$/i.test(text)
+        ? false
+        : undefined;
   if (type === "integer") return /^\d+$/.test(text) ? Number(text) : undefined;
-  if (type === "array") return text.toLowerCase() === "none" ? [] : text.split(",").map(failsafePort);
+  if (type === "array")
+    return text.toLowerCase() === "none" ? [] : text.split(",").map(failsafePort);
   return text;
 }
 
 /**
- * Converts FELIX_* environment variables to FelixConfiguration fields. `ignored` lists the variables that have no effect.
- * Throws if a variable has an unsupported or invalid value.
+ * Converts FELIX_* environment variables to FelixConfiguration fields. `ignored` lists the
+ * variables that have no effect. Throws if a variable has an unsupported or invalid value.
  */
 export function felixEnvironment(env: Environment): { spec: FelixSpec; ignored: string[] } {
   const spec: Record<string, unknown> = {};
@@ -62,7 +72,8 @@ export function felixEnvironment(env: Environment): { spec: FelixSpec; ignored: 
     }
     const value = parseValue(schema.type, text);
     if (value === 0 && field.includes("MTU")) continue;
-    if (value === undefined || !(field in withoutInvalidFields({ [field]: value }))) throw new Error(`${name}=${text} is not valid`);
+    if (value === undefined || !(field in withoutInvalidFields({ [field]: value })))
+      throw new Error(`${name}=${text} is not valid`);
     if (isUnsupported(schema, value)) throw new Error(`${name}=${text}: ${schema.description}`);
     spec[field] = value;
   }
@@ -80,18 +91,30 @@ const VIRTUAL_INTERFACES =
   /^(docker|br-|cbr|dummy|virbr|lxcbr|veth|lo$|cali|tunl|flannel|kube-ipvs|cni|podman|vxlan(-v6)?\.calico|wireguard\.cali|wg-v6\.cali|nodelocaldns)/;
 
 /**
- * The address that IP_AUTODETECTION_METHOD chooses, for the methods that need only the host's addresses.
+ * The address that IP_AUTODETECTION_METHOD chooses, for the methods that need only the host's
+ * addresses.
  * @param internal the Node's InternalIPs
  */
-export function autodetectAddress(method: string, all: readonly HostAddress[], internal: readonly string[]): HostAddress | undefined {
+export function autodetectAddress(
+  method: string,
+  all: readonly HostAddress[],
+  internal: readonly string[],
+): HostAddress | undefined {
   const at = method.indexOf("=");
-  const [name, list] = at < 0 ? [method, []] : [method.slice(0, at), method.slice(at + 1).split(",")];
-  const isNamed = ({ link }: HostAddress) => list.some((pattern) => new RegExp(pattern.trim()).test(link));
-  if (name === "kubernetes-internal-ip") return all.find(({ address }) => internal.includes(address));
+  const [name, list] =
+    at < 0 ? [method, []] : [method.slice(0, at), method.slice(at + 1).split(",")];
+  const isNamed = ({ link }: HostAddress) =>
+    list.some((pattern) => new RegExp(pattern.trim()).test(link));
+  if (name === "kubernetes-internal-ip")
+    return all.find(({ address }) => internal.includes(address));
   if (name === "first-found") return all.find(({ link }) => !VIRTUAL_INTERFACES.test(link));
   if (name === "interface") return all.find(isNamed);
-  if (name === "skip-interface") return all.find((one) => !isNamed(one) && !VIRTUAL_INTERFACES.test(one.link));
-  if (name === "cidr") return all.find(({ address }) => list.some((cidr) => contains(parseNetwork(cidr.trim()), parseAddress(address)!)));
+  if (name === "skip-interface")
+    return all.find((one) => !isNamed(one) && !VIRTUAL_INTERFACES.test(one.link));
+  if (name === "cidr")
+    return all.find(({ address }) =>
+      list.some((cidr) => contains(parseNetwork(cidr.trim()), parseAddress(address)!)),
+    );
   throw new Error(
     `IP_AUTODETECTION_METHOD=${method} is not supported: use first-found, kubernetes-internal-ip, can-reach=, interface=, skip-interface= or cidr=`,
   );

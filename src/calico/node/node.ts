@@ -1,4 +1,5 @@
-// calico-node without policy enforcement: it publishes the node's address, and runs BGP, the overlay and IPAM garbage collection.
+// calico-node without policy enforcement: it publishes the node's address, and runs BGP, the
+// overlay and IPAM garbage collection.
 
 import { parseAddress } from "../../api/rules/ip.ts";
 import { isNotFound } from "../../api/status.ts";
@@ -22,13 +23,19 @@ export interface CalicoNodeOptions {
   uplink: string;
   /** One of the uplink's IPv4 addresses. The first by default. */
   address?: string | undefined;
-  /** A host address that is inside an IPPool. The node claims the address's IPAM block, so that other hosts get a route to it. */
+  /**
+   * A host address that is inside an IPPool. The node claims the address's IPAM block, so that
+   * other hosts get a route to it.
+   */
   advertisedHostAddress?: string | undefined;
   /** The control socket's path, or "" for none. */
   controlSocket: string;
   /** The rtm_protocol that identifies the BGP speaker's kernel routes. */
   protocol: number;
-  overlay: Pick<OverlayOptions, "links" | "tableName" | "vni" | "uplinkMtu" | "overrides" | "wireguard">;
+  overlay: Pick<
+    OverlayOptions,
+    "links" | "tableName" | "vni" | "uplinkMtu" | "overrides" | "wireguard"
+  >;
   clock?: Clock;
 }
 
@@ -58,21 +65,41 @@ export class CalicoNode implements Component {
     const { transport, nodeName, controlSocket, protocol } = options;
     this.#ipam = new Ipam(transport, this.#clock);
     this.#overlay = new Overlay({
-      ...{ transport, nodeName, uplink: options.uplink, ipam: this.#ipam, clock: this.#clock, log: this.#log },
+      ...{
+        transport,
+        nodeName,
+        uplink: options.uplink,
+        ipam: this.#ipam,
+        clock: this.#clock,
+        log: this.#log,
+      },
       ...options.overlay,
     });
     this.#bgp = new BgpNode({
       ...{ node: nodeName, controlSocket, protocol, podCidrs: false },
-      // Listen only on the node's IPs, because several clusters with different node IPs may run BGP on one machine.
+      // Listen only on the node's IPs, because several clusters with different node IPs may run BGP
+      // on one machine.
       defaults: { bindMode: "NodeIP" },
       source: new ClusterSource({ transport, namespace: NAMESPACE }),
     });
     const report = (classes: readonly ReportClass[]) => this.#bgp.report(classes);
-    this.#reporter = new NodeStatusReporter({ transport, nodeName, report, clock: this.#clock, log: this.#log });
+    this.#reporter = new NodeStatusReporter({
+      transport,
+      nodeName,
+      report,
+      clock: this.#clock,
+      log: this.#log,
+    });
     // Claim the block for each new Node object, because deleting a Node releases its blocks.
     const onNodeRegistered = async () =>
-      options.advertisedHostAddress && this.#ipam.claimBlockOf(parseAddress(options.advertisedHostAddress)!, nodeName);
-    this.#publisher = new NodeAddressPublisher({ ...options, onNodeRegistered, clock: this.#clock, log: this.#log });
+      options.advertisedHostAddress &&
+      this.#ipam.claimBlockOf(parseAddress(options.advertisedHostAddress)!, nodeName);
+    this.#publisher = new NodeAddressPublisher({
+      ...options,
+      onNodeRegistered,
+      clock: this.#clock,
+      log: this.#log,
+    });
   }
 
   async start(): Promise<void> {
@@ -85,7 +112,12 @@ export class CalicoNode implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#publisher.problem ?? this.#notReadyReason ?? this.#overlay.notReady() ?? this.#bgp.notReady();
+    return (
+      this.#publisher.problem ??
+      this.#notReadyReason ??
+      this.#overlay.notReady() ??
+      this.#bgp.notReady()
+    );
   }
 
   /** The pods' MTU. */
@@ -101,13 +133,20 @@ export class CalicoNode implements Component {
   async stop(): Promise<void> {
     this.#abort.abort();
     this.#notReadyReason = "stopped";
-    await Promise.all([this.#bgp.stop(), this.#overlay.stop(), this.#reporter.stop(), this.#publisher.stop()]);
+    await Promise.all([
+      this.#bgp.stop(),
+      this.#overlay.stop(),
+      this.#reporter.stop(),
+      this.#publisher.stop(),
+    ]);
     await this.#gcLoop;
   }
 
   async #leakGracePeriod(): Promise<number | undefined> {
     try {
-      return leakGracePeriod(await resource(this.#o.transport, kubeControllersConfigurations).get("default"));
+      return leakGracePeriod(
+        await resource(this.#o.transport, kubeControllersConfigurations).get("default"),
+      );
     } catch (error) {
       // The object or its CRD may be missing.
       if (isNotFound(error)) return undefined;
@@ -121,7 +160,11 @@ export class CalicoNode implements Component {
     const { signal } = this.#abort;
     let grace: number | undefined;
     while (!signal.aborted) {
-      await wait(this.#clock, Math.min(GC_INTERVAL, Math.max(grace || GC_INTERVAL, MIN_GC_INTERVAL)), signal);
+      await wait(
+        this.#clock,
+        Math.min(GC_INTERVAL, Math.max(grace || GC_INTERVAL, MIN_GC_INTERVAL)),
+        signal,
+      );
       if (signal.aborted) return;
       try {
         grace = await this.#leakGracePeriod();
@@ -129,7 +172,9 @@ export class CalicoNode implements Component {
         const addresses = await collector.collect(this.#clock.elapsed(), grace);
         if (addresses > 0) this.#log.info("Released leaked IP addresses", { addresses });
       } catch (error) {
-        this.#log.warn("Failed to check for leaked IP addresses", { err: (error as Error).message });
+        this.#log.warn("Failed to check for leaked IP addresses", {
+          err: (error as Error).message,
+        });
       }
     }
   }

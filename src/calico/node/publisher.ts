@@ -1,4 +1,5 @@
-// Publishes the host's addresses in Node annotations, and restores the annotations if they are removed or the Node is recreated.
+// Publishes the host's addresses in Node annotations, and restores the annotations if they are
+// removed or the Node is recreated.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { Informer } from "../../client/informer.ts";
 import { nodes } from "../../client/resources.ts";
@@ -32,19 +33,30 @@ export class NodeAddressPublisher {
 
   constructor(options: NodeAddressPublisherOptions) {
     this.#o = options;
-    this.#informer = new Informer(options.transport, nodes, { clock: options.clock, fieldSelector: `metadata.name=${options.nodeName}` });
+    this.#informer = new Informer(options.transport, nodes, {
+      clock: options.clock,
+      fieldSelector: `metadata.name=${options.nodeName}`,
+    });
   }
 
   get problem(): string | undefined {
     return this.#problem;
   }
 
-  /** Resolves when the addresses are published on the Node, or when stop() is called. Rejects if the uplink has no address. */
+  /**
+   * Resolves when the addresses are published on the Node, or when stop() is called. Rejects if the
+   * uplink has no address.
+   */
   async start(): Promise<void> {
     const { clock, uplink } = this.#o;
     await addressesOf(uplink);
     if (this.#abort.signal.aborted) return;
-    const options = { clock, changed: () => false, failed: () => this.#problem !== undefined, period: Number.POSITIVE_INFINITY };
+    const options = {
+      clock,
+      changed: () => false,
+      failed: () => this.#problem !== undefined,
+      period: Number.POSITIVE_INFINITY,
+    };
     const resync = new Resync(options, () => this.#sync(), this.#abort.signal);
     this.#resync = resync;
     this.#unwatch = watchAddresses(() => resync.requestSync());
@@ -64,17 +76,22 @@ export class NodeAddressPublisher {
     const node = this.#informer.lister.get(nodeName);
     if (!node) return;
     try {
-      const [{ IPv4 = null, IPv6 = null }, interfaces] = await Promise.all([addressesOf(uplink, address), listInterfaces()]);
+      const [{ IPv4 = null, IPv6 = null }, interfaces] = await Promise.all([
+        addressesOf(uplink, address),
+        listInterfaces(),
+      ]);
       if (node.metadata.uid !== this.#uid) await onNodeRegistered();
       this.#uid = node.metadata.uid;
       await annotate(transport, node, { IPv4Address: IPv4, IPv6Address: IPv6 });
-      // Resolve first: BGP does not need the interfaces, and must be able to start while the API server is down.
+      // Resolve first: BGP does not need the interfaces, and must be able to start while the API
+      // server is down.
       this.#published.resolve();
       await annotate(transport, node, { Interfaces: interfaces });
       this.#problem = undefined;
     } catch (error) {
       const { message } = error as Error;
-      if (message !== this.#problem) log.warn("Failed to publish this node's addresses; will retry", { err: message });
+      if (message !== this.#problem)
+        log.warn("Failed to publish this node's addresses; will retry", { err: message });
       this.#problem = message;
     }
   }

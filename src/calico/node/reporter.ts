@@ -5,7 +5,12 @@ import { resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Clock, Timer } from "../../platform/time/clock.ts";
-import { type CalicoNodeStatus, calicoNodeStatuses, type NodeReport, type ReportClass } from "../resources/node-status.ts";
+import {
+  type CalicoNodeStatus,
+  calicoNodeStatuses,
+  type NodeReport,
+  type ReportClass,
+} from "../resources/node-status.ts";
 
 export interface NodeStatusReporterOptions {
   transport: ApiTransport;
@@ -23,12 +28,16 @@ export class NodeStatusReporter {
 
   constructor(options: NodeStatusReporterOptions) {
     this.#o = options;
-    this.#informer = new Informer(options.transport, calicoNodeStatuses, { clock: options.clock, log: options.log });
+    this.#informer = new Informer(options.transport, calicoNodeStatuses, {
+      clock: options.clock,
+      log: options.log,
+    });
     const put = (object: CalicoNodeStatus) => void this.#updateStatus(object);
     this.#informer.on({
       add: put,
       // Ignore this reporter's own status updates.
-      update: (before, current) => before.metadata.generation !== current.metadata.generation && put(current),
+      update: (before, current) =>
+        before.metadata.generation !== current.metadata.generation && put(current),
       delete: ({ metadata }) => this.#cancel(metadata.name!),
     });
   }
@@ -56,12 +65,24 @@ export class NodeStatusReporter {
       const current = this.#informer.lister.get(name);
       if (current) void this.#updateStatus(current);
     };
-    if (spec.updatePeriodSeconds > 0) this.#timers.set(name, clock.after(spec.updatePeriodSeconds * 1000, reportAgain));
+    if (spec.updatePeriodSeconds > 0)
+      this.#timers.set(name, clock.after(spec.updatePeriodSeconds * 1000, reportAgain));
     const found = report(spec.classes);
     if (!found) return;
     try {
-      const status = { agent: null, bgp: null, routes: null, ...found, lastUpdated: timestamp(clock.now()) };
-      await resource(transport, calicoNodeStatuses).patch(name, "merge", { status }, { subresource: "status" });
+      const status = {
+        agent: null,
+        bgp: null,
+        routes: null,
+        ...found,
+        lastUpdated: timestamp(clock.now()),
+      };
+      await resource(transport, calicoNodeStatuses).patch(
+        name,
+        "merge",
+        { status },
+        { subresource: "status" },
+      );
     } catch (error) {
       log.warn("Failed to update CalicoNodeStatus", { name, err: (error as Error).message });
     }

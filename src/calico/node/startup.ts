@@ -1,4 +1,5 @@
-// calico-node's startup step: detects the node's address and creates the first pool, as the environment specifies.
+// calico-node's startup step: detects the node's address and creates the first pool, as the
+// environment specifies.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { parseAddress } from "../../api/rules/ip.ts";
 import { isAlreadyExists } from "../../api/status.ts";
@@ -14,44 +15,75 @@ const CAN_REACH = "can-reach=";
 async function sourceFor(destination: string): Promise<string | undefined> {
   if (parseAddress(destination)?.family !== "IPv4")
     throw new Error(`IP_AUTODETECTION_METHOD: can-reach needs an IPv4 address, not ${destination}`);
-  const [route] = await new IpRoute().list<{ prefsrc?: string }>("ip", [`route get ${destination}`]);
+  const [route] = await new IpRoute().list<{ prefsrc?: string }>("ip", [
+    `route get ${destination}`,
+  ]);
   return route!.rows[0]?.prefsrc;
 }
 
-/** Returns the host address that $IP or $IP_AUTODETECTION_METHOD selects, or undefined if both are unset. Throws if none matches. */
-export async function selectNodeAddress({ IP, IP_AUTODETECTION_METHOD }: Environment, node: coreV1.Node): Promise<HostAddress | undefined> {
+/**
+ * Returns the host address that $IP or $IP_AUTODETECTION_METHOD selects, or undefined if both are
+ * unset. Throws if none matches.
+ */
+export async function selectNodeAddress(
+  { IP, IP_AUTODETECTION_METHOD }: Environment,
+  node: coreV1.Node,
+): Promise<HostAddress | undefined> {
   if (!IP && !IP_AUTODETECTION_METHOD) return undefined;
   const method = IP_AUTODETECTION_METHOD || "first-found";
-  const [listed] = await new IpRoute().list<ListedAddresses & { ifname: string }>("ip", ["address show"]);
+  const [listed] = await new IpRoute().list<ListedAddresses & { ifname: string }>("ip", [
+    "address show",
+  ]);
   const all = listed!.rows.flatMap(({ ifname: link, addr_info }) =>
-    addr_info.filter(({ family, scope }) => family === "inet" && scope === "global").map(({ local: address }) => ({ link, address })),
+    addr_info
+      .filter(({ family, scope }) => family === "inet" && scope === "global")
+      .map(({ local: address }) => ({ link, address })),
   );
-  const withAddress = (wanted: string | undefined) => all.find(({ address }) => address === wanted?.split("/")[0]);
+  const withAddress = (wanted: string | undefined) =>
+    all.find(({ address }) => address === wanted?.split("/")[0]);
   const isGiven = IP && IP !== "autodetect";
-  const internal = (node.status?.addresses ?? []).filter(({ type }) => type === "InternalIP").map(({ address }) => address);
-  // Prefer the address that is already published on the Node, so that BGP peers need not be reconfigured.
+  const internal = (node.status?.addresses ?? [])
+    .filter(({ type }) => type === "InternalIP")
+    .map(({ address }) => address);
+  // Prefer the address that is already published on the Node, so that BGP peers need not be
+  // reconfigured.
   const publishedAddress =
-    !IP || method === "first-found" ? withAddress(node.metadata.annotations?.["projectcalico.org/IPv4Address"]) : undefined;
+    !IP || method === "first-found"
+      ? withAddress(node.metadata.annotations?.["projectcalico.org/IPv4Address"])
+      : undefined;
   const found = isGiven
     ? withAddress(IP)
     : (publishedAddress ??
       (method.startsWith(CAN_REACH)
         ? withAddress(await sourceFor(method.slice(CAN_REACH.length)))
         : autodetectAddress(method, all, internal)));
-  if (!found) throw new Error(`no IPv4 address of this host matches ${isGiven ? `IP=${IP}` : `IP_AUTODETECTION_METHOD=${method}`}`);
+  if (!found)
+    throw new Error(
+      `no IPv4 address of this host matches ${isGiven ? `IP=${IP}` : `IP_AUTODETECTION_METHOD=${method}`}`,
+    );
   return found;
 }
 
 const modes: Readonly<Record<string, string>> = {
-  ...{ always: "Always", crosssubnet: "CrossSubnet", "cross-subnet": "CrossSubnet", never: "Never", off: "Never" },
+  ...{
+    always: "Always",
+    crosssubnet: "CrossSubnet",
+    "cross-subnet": "CrossSubnet",
+    never: "Never",
+    off: "Never",
+  },
 };
 
-/** Creates the pools of CALICO_IPV4POOL_CIDR and CALICO_IPV6POOL_CIDR, for each IP family that has no IPPool yet. */
+/**
+ * Creates the pools of CALICO_IPV4POOL_CIDR and CALICO_IPV6POOL_CIDR, for each IP family that has
+ * no IPPool yet.
+ */
 export async function createDefaultPools(api: ApiTransport, env: Environment): Promise<void> {
   if (env.NO_DEFAULT_POOLS?.toLowerCase() === "true") return;
   for (const version of [4, 6]) {
     const get = (name: string) => env[`CALICO_IPV${version}POOL_${name}`] || undefined;
-    const flag = (name: string, otherwise: boolean) => (get(name) ? !/^(false|0|no|n|f)$/i.test(get(name)!) : otherwise);
+    const flag = (name: string, otherwise: boolean) =>
+      get(name) ? !/^(false|0|no|n|f)$/i.test(get(name)!) : otherwise;
     // An unknown mode is passed through unchanged, so that the API server rejects it.
     const mode = (name: string) => modes[get(name)?.toLowerCase() ?? "never"] ?? get(name);
     const cidr = get("CIDR");
@@ -59,11 +91,24 @@ export async function createDefaultPools(api: ApiTransport, env: Environment): P
     const { items } = await resource(api, ipPools).list();
     if (items.some(({ spec }) => spec.cidr.includes(":") === (version === 6))) continue;
     const spec = {
-      ...{ cidr, ipipMode: mode("IPIP"), vxlanMode: mode("VXLAN"), nodeSelector: get("NODE_SELECTOR") ?? "all()" },
-      ...{ natOutgoing: flag("NAT_OUTGOING", version === 4), disableBGPExport: flag("DISABLE_BGP_EXPORT", false) },
+      ...{
+        cidr,
+        ipipMode: mode("IPIP"),
+        vxlanMode: mode("VXLAN"),
+        nodeSelector: get("NODE_SELECTOR") ?? "all()",
+      },
+      ...{
+        natOutgoing: flag("NAT_OUTGOING", version === 4),
+        disableBGPExport: flag("DISABLE_BGP_EXPORT", false),
+      },
       blockSize: Number(get("BLOCK_SIZE") ?? (version === 4 ? 26 : 122)),
     };
-    const pool = { apiVersion: "projectcalico.org/v3", kind: "IPPool", metadata: { name: `default-ipv${version}-ippool` }, spec };
+    const pool = {
+      apiVersion: "projectcalico.org/v3",
+      kind: "IPPool",
+      metadata: { name: `default-ipv${version}-ippool` },
+      spec,
+    };
     await api.create(ipPools, pool).catch((error: unknown) => {
       if (!isAlreadyExists(error)) throw error;
     });

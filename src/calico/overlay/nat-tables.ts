@@ -33,7 +33,8 @@ export class NatTables {
     const rules = JSON.stringify(tables);
     if (rules !== this.#rules) {
       const needed = new Set<string>(tables.map(({ id }) => id.family));
-      for (const family of Object.values(families)) if (!needed.has(family)) await this.#nft.delete({ family, name: this.#name });
+      for (const family of Object.values(families))
+        if (!needed.has(family)) await this.#nft.delete({ family, name: this.#name });
       this.#tables = new StaticTables(this.#nft, nftablesGeneration, tables);
       this.#rules = rules;
     }

@@ -16,16 +16,29 @@ export interface NatOptions {
 const setOf = (networks: readonly Network[]) => `{ ${networks.map(formatNetwork).join(", ")} }`;
 
 /** Returns undefined if no pool of this IP family has natOutgoing enabled. */
-export function natBase({ family, pools, excluded = [], portRange, address }: NatOptions): NftBase | undefined {
+export function natBase({
+  family,
+  pools,
+  excluded = [],
+  portRange,
+  address,
+}: NatOptions): NftBase | undefined {
   const familyPools = pools.filter(({ network }) => network.family === family);
-  const translated = familyPools.filter(({ natOutgoing }) => natOutgoing).map(({ network }) => network);
+  const translated = familyPools
+    .filter(({ natOutgoing }) => natOutgoing)
+    .map(({ network }) => network);
   if (translated.length === 0) return undefined;
   const ip = family === "IPv4" ? "ip" : "ip6";
-  const exemptDestinations = [...familyPools.map(({ network }) => network), ...excluded.filter((n) => n.family === family)];
+  const exemptDestinations = [
+    ...familyPools.map(({ network }) => network),
+    ...excluded.filter((n) => n.family === family),
+  ];
   const outgoing = `${ip} saddr ${setOf(translated)} ${ip} daddr != @inside`;
   const ports = portRange?.replace(":", "-");
   const natAction = (range = "") =>
-    address ? `snat to ${family === "IPv6" ? `[${address}]` : address}${range}` : `masquerade${range ? ` to ${range}` : ""}`;
+    address
+      ? `snat to ${family === "IPv6" ? `[${address}]` : address}${range}`
+      : `masquerade${range ? ` to ${range}` : ""}`;
   return {
     sets: {
       inside: `{ type ${family === "IPv4" ? "ipv4_addr" : "ipv6_addr"}; flags interval; auto-merge; elements = ${setOf(exemptDestinations)}; }`,
@@ -34,7 +47,10 @@ export function natBase({ family, pools, excluded = [], portRange, address }: Na
       {
         name: "outgoing",
         hook: "nat hook postrouting priority srcnat + 1",
-        rules: [...(ports ? [`${outgoing} meta l4proto { tcp, udp } ${natAction(`:${ports}`)}`] : []), `${outgoing} ${natAction()}`],
+        rules: [
+          ...(ports ? [`${outgoing} meta l4proto { tcp, udp } ${natAction(`:${ports}`)}`] : []),
+          `${outgoing} ${natAction()}`,
+        ],
       },
     ],
   };

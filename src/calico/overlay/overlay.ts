@@ -1,14 +1,27 @@
-// Manages a node's VXLAN, IPIP and WireGuard devices, their routes, and outgoing NAT. It creates nothing for pools that
-// use none of them.
+// Manages a node's VXLAN, IPIP and WireGuard devices, their routes, and outgoing NAT. It creates
+// nothing for pools that use none of them.
 
-import { type Address, addressBits, type Family, formatAddress, formatNetwork, type Network, parseNetwork } from "../../api/rules/ip.ts";
+import {
+  type Address,
+  addressBits,
+  type Family,
+  formatAddress,
+  formatNetwork,
+  type Network,
+  parseNetwork,
+} from "../../api/rules/ip.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { runCommands } from "../../network/host.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import { parseMac, vtepMac } from "../../network/kernel/mac.ts";
-import { forwardingChanges, type ListedForwarding, type ListedNeighbor, neighborChanges } from "../../network/kernel/neighbors.ts";
+import {
+  forwardingChanges,
+  type ListedForwarding,
+  type ListedNeighbor,
+  neighborChanges,
+} from "../../network/kernel/neighbors.ts";
 import { type ListedRoute, routeChanges } from "../../network/kernel/routes.ts";
 import { deviceChanges, type ListedDevice } from "../../network/kernel/vxlan.ts";
 import { Resync } from "../../network/resync.ts";
@@ -30,7 +43,12 @@ import {
   type OverlayPool,
   overlayRoutes,
 } from "./routes.ts";
-import { WireGuard, type WireGuardNames, type WireGuardSettings, wireguardSettings } from "./wireguard.ts";
+import {
+  WireGuard,
+  type WireGuardNames,
+  type WireGuardSettings,
+  wireguardSettings,
+} from "./wireguard.ts";
 
 export interface OverlayOptions {
   transport: ApiTransport;
@@ -62,12 +80,27 @@ const overhead = { IPv4: 50, IPv6: 70, ipip: 20 } as const;
 
 /** Upstream's annotation and handle names for a node's VTEP. */
 const annotationsOf = {
-  IPv4: { address: "IPv4VXLANTunnelAddr", mac: "VXLANTunnelMACAddr", host: "IPv4Address", handle: "vxlan-tunnel-addr" },
-  IPv6: { address: "IPv6VXLANTunnelAddr", mac: "VXLANTunnelMACAddrV6", host: "IPv6Address", handle: "vxlan-v6-tunnel-addr" },
+  IPv4: {
+    address: "IPv4VXLANTunnelAddr",
+    mac: "VXLANTunnelMACAddr",
+    host: "IPv4Address",
+    handle: "vxlan-tunnel-addr",
+  },
+  IPv6: {
+    address: "IPv6VXLANTunnelAddr",
+    mac: "VXLANTunnelMACAddrV6",
+    host: "IPv6Address",
+    handle: "vxlan-v6-tunnel-addr",
+  },
 } as const;
 
-const isUnder = (network: Network, pool: Network) => pool.family === network.family && pool.prefix <= network.prefix;
-const hostNetwork = ({ family, value }: Address): Network => ({ family, base: value, prefix: addressBits(family) });
+const isUnder = (network: Network, pool: Network) =>
+  pool.family === network.family && pool.prefix <= network.prefix;
+const hostNetwork = ({ family, value }: Address): Network => ({
+  family,
+  base: value,
+  prefix: addressBits(family),
+});
 
 /** Returns each node's blocks and borrowed addresses. */
 export function nodeNetworksOf(blocks: readonly IpamBlock[]): NodeNetwork[] {
@@ -101,9 +134,13 @@ export class Overlay {
     this.#o = options;
     this.#nat = new NatTables(options.tableName);
     const { transport, ipam, nodeName } = options;
-    const wireguard = (family: Family) => new WireGuard(family, { ...options.wireguard, transport, ipam, nodeName });
+    const wireguard = (family: Family) =>
+      new WireGuard(family, { ...options.wireguard, transport, ipam, nodeName });
     this.#wireguard = { IPv4: wireguard("IPv4"), IPv6: wireguard("IPv6") };
-    this.#informers = new InformerFactory(options.transport, { clock: options.clock, log: options.log });
+    this.#informers = new InformerFactory(options.transport, {
+      clock: options.clock,
+      log: options.log,
+    });
   }
 
   /** Resolves after the first sync. */
@@ -117,7 +154,9 @@ export class Overlay {
     const { clock } = this.#o;
     const events = new RouteEvents();
     this.#events = events;
-    const changed = () => (events.changed() && (this.#unusedFamilies.size < families.length || this.#encrypts)) || this.#nat.changed();
+    const changed = () =>
+      (events.changed() && (this.#unusedFamilies.size < families.length || this.#encrypts)) ||
+      this.#nat.changed();
     const first = Promise.withResolvers<void>();
     const sync = async () => {
       await this.#sync();
@@ -140,7 +179,11 @@ export class Overlay {
     const tunnelMtus = encapsulatedPools(this.#pools).map(({ network, vxlan }) =>
       this.#mtuOf(isEncapsulationEnabled(vxlan) ? network.family : "ipip"),
     );
-    return Math.min(this.#o.uplinkMtu, ...tunnelMtus, ...families.flatMap((family) => this.#encryptionOf(family)?.mtu ?? []));
+    return Math.min(
+      this.#o.uplinkMtu,
+      ...tunnelMtus,
+      ...families.flatMap((family) => this.#encryptionOf(family)?.mtu ?? []),
+    );
   }
 
   async stop(): Promise<void> {
@@ -152,22 +195,32 @@ export class Overlay {
   }
 
   get #felix(): FelixSpec {
-    return { ...felixSpecFor(this.#informers.for(felixConfigurations).lister.list(), this.#o.nodeName), ...this.#o.overrides };
+    return {
+      ...felixSpecFor(this.#informers.for(felixConfigurations).lister.list(), this.#o.nodeName),
+      ...this.#o.overrides,
+    };
   }
 
   #encryptionOf(family: Family): WireGuardSettings | undefined {
-    return this.#podPools.some((pool) => pool.family === family) ? wireguardSettings(this.#felix, family, this.#o.uplinkMtu) : undefined;
+    return this.#podPools.some((pool) => pool.family === family)
+      ? wireguardSettings(this.#felix, family, this.#o.uplinkMtu)
+      : undefined;
   }
 
   get #encrypts(): boolean {
     return families.some((family) => this.#encryptionOf(family));
   }
 
-  async #syncWireGuard(family: Family, nodeNetworks: readonly NodeNetwork[], problems: string[]): Promise<string[]> {
+  async #syncWireGuard(
+    family: Family,
+    nodeNetworks: readonly NodeNetwork[],
+    problems: string[],
+  ): Promise<string[]> {
     const settings = this.#encryptionOf(family);
     const { lister } = this.#informers.for(nodes);
     const pools = this.#podPools.filter((pool) => pool.family === family);
-    if (settings) return this.#wireguard[family].enable(settings, lister.list(), pools, nodeNetworks, problems);
+    if (settings)
+      return this.#wireguard[family].enable(settings, lister.list(), pools, nodeNetworks, problems);
     await this.#wireguard[family].disable(lister.get(this.#o.nodeName));
     return [];
   }
@@ -175,7 +228,10 @@ export class Overlay {
   /** Returns the MTU of a family's VXLAN device, or of the IPIP device. */
   #mtuOf(encapsulation: keyof typeof overhead): number {
     const { vxlanMTU, vxlanMTUV6, ipipMTU } = this.#felix;
-    return { IPv4: vxlanMTU, IPv6: vxlanMTUV6, ipip: ipipMTU }[encapsulation] ?? this.#o.uplinkMtu - overhead[encapsulation];
+    return (
+      { IPv4: vxlanMTU, IPv6: vxlanMTUV6, ipip: ipipMTU }[encapsulation] ??
+      this.#o.uplinkMtu - overhead[encapsulation]
+    );
   }
 
   async #sync(): Promise<void> {
@@ -194,18 +250,23 @@ export class Overlay {
       // Sync NAT first, because the tunnels may have to wait for the API server.
       changes.push(...(await this.#syncNat(podPools)));
       const nodeNetworks = await this.#nodeNetworks();
-      for (const family of families) changes.push(...(await this.#syncWireGuard(family, nodeNetworks, problems)));
-      for (const family of families) changes.push(...(await this.#syncTunnels(family, nodeNetworks, problems)));
+      for (const family of families)
+        changes.push(...(await this.#syncWireGuard(family, nodeNetworks, problems)));
+      for (const family of families)
+        changes.push(...(await this.#syncTunnels(family, nodeNetworks, problems)));
     } catch (error) {
       problems.push((error as Error).message);
     }
     for (const what of changes) log.info(what, {}, 1);
     const problem = problems.length > 0 ? problems.join("; ") : undefined;
-    if (problem && problem !== this.#problem) log.warn("Failed to sync the overlay network", { problems: problem });
+    if (problem && problem !== this.#problem)
+      log.warn("Failed to sync the overlay network", { problems: problem });
     this.#problem = problem;
   }
 
-  /** Blocks change with every pod, so they are only watched if a pool is encapsulated or encrypted. */
+  /**
+   * Blocks change with every pod, so they are only watched if a pool is encapsulated or encrypted.
+   */
   async #nodeNetworks(): Promise<NodeNetwork[]> {
     const isNeeded = encapsulatedPools(this.#pools).length > 0 || this.#encrypts;
     if (!isNeeded) {
@@ -232,27 +293,41 @@ export class Overlay {
         const name = node.metadata.name!;
         const address = addressAnnotation(node, names.host);
         if (!address) return [];
-        if (name === this.#o.nodeName) self = parseNetwork(node.metadata.annotations![`projectcalico.org/${names.host}`]!);
+        if (name === this.#o.nodeName)
+          self = parseNetwork(node.metadata.annotations![`projectcalico.org/${names.host}`]!);
         const [tunnelAddress, mac] = [
           addressAnnotation(node, names.address),
           parseMac(node.metadata.annotations?.[`projectcalico.org/${names.mac}`]),
         ];
-        return [{ name, address, ...(tunnelAddress && mac ? { vtep: { address: tunnelAddress, mac } } : {}) }];
+        return [
+          {
+            name,
+            address,
+            ...(tunnelAddress && mac ? { vtep: { address: tunnelAddress, mac } } : {}),
+          },
+        ];
       });
     return { self, hosts };
   }
 
   /** Syncs a family's tunnel devices and routes. */
-  async #syncTunnels(family: Family, all: readonly NodeNetwork[], problems: string[]): Promise<string[]> {
+  async #syncTunnels(
+    family: Family,
+    all: readonly NodeNetwork[],
+    problems: string[],
+  ): Promise<string[]> {
     const { links, uplink, nodeName } = this.#o;
-    const familyPools = encapsulatedPools(this.#pools).filter(({ network }) => network.family === family);
+    const familyPools = encapsulatedPools(this.#pools).filter(
+      ({ network }) => network.family === family,
+    );
     if (familyPools.length > 0) this.#unusedFamilies.delete(family);
     else if (this.#unusedFamilies.has(family)) return [];
     const { self, hosts } = this.#hosts(family);
     const changes: string[] = [];
     const usesVxlan = familyPools.some(({ vxlan }) => isEncapsulationEnabled(vxlan));
     const localHost = hosts.find(({ name }) => name === nodeName);
-    if (usesVxlan && localHost) changes.push(...(await this.#syncVxlanDevice(family, localHost, familyPools)));
+    if (usesVxlan && localHost)
+      changes.push(...(await this.#syncVxlanDevice(family, localHost, familyPools)));
     const ipip =
       family === "IPv4" && familyPools.some((pool) => isEncapsulationEnabled(pool.ipip))
         ? await this.#syncIpipDevice(localHost, problems)
@@ -270,23 +345,51 @@ export class Overlay {
       : { routes: [], vteps: [], problems: [] };
     problems.push(...encapsulation.problems);
     const devices = [links[family], links.ipip];
-    const [routes, neighbors] = await this.#ip.list("ip", ["route show table all", `neighbour show dev ${links[family]}`]);
-    const [forwarding] = await this.#ip.list<ListedForwarding>("bridge", [`fdb show dev ${links[family]}`]);
+    const [routes, neighbors] = await this.#ip.list("ip", [
+      "route show table all",
+      `neighbour show dev ${links[family]}`,
+    ]);
+    const [forwarding] = await this.#ip.list<ListedForwarding>("bridge", [
+      `fdb show dev ${links[family]}`,
+    ]);
     // Another cluster on this host uses the same route protocol, but other devices.
-    const listed = (routes!.rows as ListedRoute[]).filter(({ dev }) => dev !== undefined && [...devices, uplink].includes(dev));
+    const listed = (routes!.rows as ListedRoute[]).filter(
+      ({ dev }) => dev !== undefined && [...devices, uplink].includes(dev),
+    );
     const scope = { protocol: PROTOCOL, networks: [{ family, base: 0n, prefix: 0 }], devices };
     // Add routes last, or the kernel would send ARP requests for the gateway that nothing answers.
     if (usesVxlan) {
       changes.push(
-        ...(await runCommands(this.#ip, "bridge", forwardingChanges(links[family], encapsulation.vteps, forwarding!.rows), problems)),
+        ...(await runCommands(
+          this.#ip,
+          "bridge",
+          forwardingChanges(links[family], encapsulation.vteps, forwarding!.rows),
+          problems,
+        )),
       );
       const found = neighbors!.rows as ListedNeighbor[];
-      changes.push(...(await runCommands(this.#ip, "ip", neighborChanges(links[family], encapsulation.vteps, found), problems)));
+      changes.push(
+        ...(await runCommands(
+          this.#ip,
+          "ip",
+          neighborChanges(links[family], encapsulation.vteps, found),
+          problems,
+        )),
+      );
     }
-    changes.push(...(await runCommands(this.#ip, "ip", routeChanges(encapsulation.routes, listed, scope), problems)));
+    changes.push(
+      ...(await runCommands(
+        this.#ip,
+        "ip",
+        routeChanges(encapsulation.routes, listed, scope),
+        problems,
+      )),
+    );
     // Delete the device after its routes.
     if (!usesVxlan && neighbors!.failed === undefined) {
-      changes.push(...(await runCommands(this.#ip, "ip", [`link delete ${links[family]}`], problems)));
+      changes.push(
+        ...(await runCommands(this.#ip, "ip", [`link delete ${links[family]}`], problems)),
+      );
       await this.#releaseVxlanAddress(family);
     }
     if (familyPools.length === 0 && problems.length === 0) this.#unusedFamilies.add(family);
@@ -294,16 +397,27 @@ export class Overlay {
   }
 
   /** Creates the VXLAN device with an address from the pool, and publishes it on the Node. */
-  async #syncVxlanDevice(family: Family, localHost: OverlayHost, pools: readonly OverlayPool[]): Promise<string[]> {
+  async #syncVxlanDevice(
+    family: Family,
+    localHost: OverlayHost,
+    pools: readonly OverlayPool[],
+  ): Promise<string[]> {
     const { ipam, nodeName, transport, links, uplink, vni } = this.#o;
     const names = annotationsOf[family];
     const handle = `${names.handle}-${nodeName}`;
-    const inVxlan = pools.filter(({ vxlan }) => isEncapsulationEnabled(vxlan)).map(({ network }) => network);
-    // If the API server is down, fall back to the tunnel address in the cached Node, so that the device can still be repaired.
+    const inVxlan = pools
+      .filter(({ vxlan }) => isEncapsulationEnabled(vxlan))
+      .map(({ network }) => network);
+    // If the API server is down, fall back to the tunnel address in the cached Node, so that the
+    // device can still be repaired.
     const assigned = await ipam
       .addressesOf(handle)
-      .catch((error: unknown) => (localHost.vtep ? [localHost.vtep.address] : Promise.reject(error)));
-    const currentAddress = assigned.find((address) => inVxlan.some((network) => isUnder(hostNetwork(address), network)));
+      .catch((error: unknown) =>
+        localHost.vtep ? [localHost.vtep.address] : Promise.reject(error),
+      );
+    const currentAddress = assigned.find((address) =>
+      inVxlan.some((network) => isUnder(hostNetwork(address), network)),
+    );
     const address =
       currentAddress ??
       (await ipam.assign({
@@ -341,12 +455,16 @@ export class Overlay {
   }
 
   /** Creates the IPIP device. Returns undefined if the kernel does not support it. */
-  async #syncIpipDevice(localHost: OverlayHost | undefined, problems: string[]): Promise<string | undefined> {
+  async #syncIpipDevice(
+    localHost: OverlayHost | undefined,
+    problems: string[],
+  ): Promise<string | undefined> {
     const name = this.#o.links.ipip;
     if (!localHost) return undefined;
     const [found] = await this.#ip.list<{ mtu: number }>("ip", [`link show dev ${name}`]);
     if (found!.failed === undefined) {
-      if (found!.rows[0]?.mtu !== this.#mtuOf("ipip")) await this.#ip.applyOrThrow("ip", [`link set ${name} mtu ${this.#mtuOf("ipip")}`]);
+      if (found!.rows[0]?.mtu !== this.#mtuOf("ipip"))
+        await this.#ip.applyOrThrow("ip", [`link set ${name} mtu ${this.#mtuOf("ipip")}`]);
       return name;
     }
     const [created] = await this.#ip.apply("ip", [
@@ -361,12 +479,21 @@ export class Overlay {
   }
 
   #syncNat(all: readonly IpPool[]): Promise<string[]> {
-    const pools = all.map(({ spec }) => ({ network: parseNetwork(spec.cidr), natOutgoing: spec.natOutgoing ?? false }));
-    const { natPortRange: portRange, natOutgoingAddress: address, natOutgoingExclusions } = this.#felix;
+    const pools = all.map(({ spec }) => ({
+      network: parseNetwork(spec.cidr),
+      natOutgoing: spec.natOutgoing ?? false,
+    }));
+    const {
+      natPortRange: portRange,
+      natOutgoingAddress: address,
+      natOutgoingExclusions,
+    } = this.#felix;
     const excludesHosts = natOutgoingExclusions === "IPPoolsAndHostIPs";
     return this.#nat.ensure((family) => ({
       pools,
-      ...(excludesHosts ? { excluded: this.#hosts(family).hosts.map((host) => hostNetwork(host.address)) } : {}),
+      ...(excludesHosts
+        ? { excluded: this.#hosts(family).hosts.map((host) => hostNetwork(host.address)) }
+        : {}),
       ...(portRange ? { portRange } : {}),
       ...(address && family === "IPv4" ? { address } : {}),
     }));

@@ -1,5 +1,14 @@
-// Computes the routes to remote pods in VXLAN and IPIP pools. With CrossSubnet, hosts in the same subnet are reached directly.
-import { type Address, contains, type Family, formatAddress, formatNetwork, type Network, overlaps } from "../../api/rules/ip.ts";
+// Computes the routes to remote pods in VXLAN and IPIP pools. With CrossSubnet, hosts in the same
+// subnet are reached directly.
+import {
+  type Address,
+  contains,
+  type Family,
+  formatAddress,
+  formatNetwork,
+  type Network,
+  overlaps,
+} from "../../api/rules/ip.ts";
 import type { Vtep } from "../../network/kernel/neighbors.ts";
 import type { Route } from "../../network/kernel/routes.ts";
 import type { Encapsulation } from "../ipam/model/resources.ts";
@@ -36,7 +45,8 @@ export interface OverlayTopology {
   links: { uplink: string; vxlan: string; ipip?: string };
 }
 
-export const isEncapsulationEnabled = (mode: Encapsulation) => mode === "Always" || mode === "CrossSubnet";
+export const isEncapsulationEnabled = (mode: Encapsulation) =>
+  mode === "Always" || mode === "CrossSubnet";
 
 /** Returns the pools that use VXLAN or IPIP. Routes to unencapsulated pools come from BGP. */
 export const encapsulatedPools = (pools: readonly OverlayPool[]): OverlayPool[] =>
@@ -49,26 +59,38 @@ export interface OverlayRoutes {
   problems: string[];
 }
 
-export function overlayRoutes({ self, hosts, pools, nodeNetworks, links }: OverlayTopology): OverlayRoutes {
+export function overlayRoutes({
+  self,
+  hosts,
+  pools,
+  nodeNetworks,
+  links,
+}: OverlayTopology): OverlayRoutes {
   const known = new Map(hosts.map((host) => [host.name, host]));
   const found: OverlayRoutes = { routes: [], vteps: [], problems: [] };
   const vteps = new Map<string, Vtep>();
   for (const { network: subnet, host: name } of nodeNetworks) {
-    const pool = encapsulatedPools(pools).find(({ network }) => network.prefix <= subnet.prefix && overlaps(network, subnet));
+    const pool = encapsulatedPools(pools).find(
+      ({ network }) => network.prefix <= subnet.prefix && overlaps(network, subnet),
+    );
     const host = known.get(name);
     if (!pool || !host || name === self.name) continue;
     const via = formatAddress(host.address);
     const isSameSubnet = contains(self.subnet, host.address);
-    const encapsulates = (mode: Encapsulation) => mode === "Always" || (mode === "CrossSubnet" && !isSameSubnet);
+    const encapsulates = (mode: Encapsulation) =>
+      mode === "Always" || (mode === "CrossSubnet" && !isSameSubnet);
     if (encapsulates(pool.vxlan)) {
       if (!host.vtep) {
-        found.problems.push(`no route to ${formatNetwork(subnet)}: node ${name} has not published its VXLAN tunnel address`);
+        found.problems.push(
+          `no route to ${formatNetwork(subnet)}: node ${name} has not published its VXLAN tunnel address`,
+        );
         continue;
       }
       const gateway = formatAddress(host.vtep.address);
       vteps.set(gateway, { gateway, mac: host.vtep.mac, host: via });
       found.routes.push({ subnet, via: gateway, dev: links.vxlan, onlink: true });
-    } else if (encapsulates(pool.ipip) && links.ipip) found.routes.push({ subnet, via, dev: links.ipip, onlink: true });
+    } else if (encapsulates(pool.ipip) && links.ipip)
+      found.routes.push({ subnet, via, dev: links.ipip, onlink: true });
     else found.routes.push({ subnet, via, dev: links.uplink, onlink: !isSameSubnet });
   }
   return { ...found, vteps: [...vteps.values()] };

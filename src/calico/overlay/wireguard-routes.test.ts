@@ -8,23 +8,38 @@ const key = (byte: number) => Buffer.alloc(32, byte).toString("base64");
 const planWith = (keys: (string | undefined)[]) =>
   wireguardPlan({
     self: "n0",
-    hosts: keys.map((publicKey, i) => ({ name: `n${i}`, address: parseAddress(`192.0.2.${i + 1}`)!, publicKey })),
+    hosts: keys.map((publicKey, i) => ({
+      name: `n${i}`,
+      address: parseAddress(`192.0.2.${i + 1}`)!,
+      publicKey,
+    })),
     pools: [parseNetwork("10.244.0.0/16")],
-    nodeNetworks: keys.map((_, i) => ({ network: parseNetwork(`10.244.${i}.0/26`), host: `n${i}` })),
+    nodeNetworks: keys.map((_, i) => ({
+      network: parseNetwork(`10.244.${i}.0/26`),
+      host: `n${i}`,
+    })),
     port: 51820,
     keepalive: 0,
   });
 
 test("packets for the pods of a node are encrypted if it has a key, and rejected if it has none", () => {
   const { peers, table, problems } = planWith([key(1), key(2), undefined]);
-  expect(peers).toMatchObject([{ publicKey: key(2), endpoint: { host: "192.0.2.2", port: 51820 }, allowedIPs: ["10.244.1.0/26"] }]);
+  expect(peers).toMatchObject([
+    {
+      publicKey: key(2),
+      endpoint: { host: "192.0.2.2", port: 51820 },
+      allowedIPs: ["10.244.1.0/26"],
+    },
+  ]);
   expect(Object.fromEntries(table)).toEqual({
     "10.244.0.0/16": "unreachable",
     "10.244.0.0/26": "throw",
     "10.244.1.0/26": "unicast",
     "10.244.2.0/26": "unreachable",
   });
-  expect(problems).toEqual(["no route to the pods of node n2: it has not published a WireGuard key of its own"]);
+  expect(problems).toEqual([
+    "no route to the pods of node n2: it has not published a WireGuard key of its own",
+  ]);
 });
 
 test("nodes that publish the same key, or an invalid one, are no peers", () => {

@@ -1,5 +1,13 @@
-// Computes the routing table that sends traffic between nodes through WireGuard. It is consulted before the main table.
-import { type Address, addressBits, formatAddress, formatNetwork, type Network, overlaps } from "../../api/rules/ip.ts";
+// Computes the routing table that sends traffic between nodes through WireGuard. It is consulted
+// before the main table.
+import {
+  type Address,
+  addressBits,
+  formatAddress,
+  formatNetwork,
+  type Network,
+  overlaps,
+} from "../../api/rules/ip.ts";
 import type { ListedRoute } from "../../network/kernel/routes.ts";
 import { WIREGUARD_KEY_PATTERN } from "../../network/wireguard/keys.ts";
 import type { WireGuardPeer } from "../../network/wireguard/messages.ts";
@@ -25,7 +33,10 @@ export interface WireGuardNetwork {
   keepalive: number;
 }
 
-/** The route type for each CIDR. "unicast" routes through the WireGuard device, and "throw" continues the lookup in the main table. */
+/**
+ * The route type for each CIDR. "unicast" routes through the WireGuard device, and "throw"
+ * continues the lookup in the main table.
+ */
 export type RouteTable = Map<string, "unicast" | "throw" | "unreachable">;
 
 export interface WireGuardPlan {
@@ -34,16 +45,30 @@ export interface WireGuardPlan {
   problems: string[];
 }
 
-/** Computes the peers and routes. Pods on a node with no public key are unreachable, whereas upstream Felix sends to them unencrypted. */
-export function wireguardPlan({ self, hosts, pools, nodeNetworks, port, keepalive }: WireGuardNetwork): WireGuardPlan {
+/**
+ * Computes the peers and routes. Pods on a node with no public key are unreachable, whereas
+ * upstream Felix sends to them unencrypted.
+ */
+export function wireguardPlan({
+  self,
+  hosts,
+  pools,
+  nodeNetworks,
+  port,
+  keepalive,
+}: WireGuardNetwork): WireGuardPlan {
   const table: RouteTable = new Map(pools.map((pool) => [formatNetwork(pool), "unreachable"]));
   const plan: WireGuardPlan = { peers: [], table, problems: [] };
   const byHost = Map.groupBy(nodeNetworks, ({ host }) => host);
   const byKey = Map.groupBy(hosts, ({ publicKey }) => publicKey);
   for (const { name, address, publicKey = "" } of hosts) {
-    const cidrs = [...new Set((byHost.get(name) ?? []).map(({ network }) => formatNetwork(network)))];
-    const isPeer = name !== self && WIREGUARD_KEY_PATTERN.test(publicKey) && byKey.get(publicKey)!.length === 1;
-    for (const cidr of cidrs) table.set(cidr, name === self ? "throw" : isPeer ? "unicast" : "unreachable");
+    const cidrs = [
+      ...new Set((byHost.get(name) ?? []).map(({ network }) => formatNetwork(network))),
+    ];
+    const isPeer =
+      name !== self && WIREGUARD_KEY_PATTERN.test(publicKey) && byKey.get(publicKey)!.length === 1;
+    for (const cidr of cidrs)
+      table.set(cidr, name === self ? "throw" : isPeer ? "unicast" : "unreachable");
     if (isPeer)
       plan.peers.push({
         publicKey,
@@ -53,27 +78,45 @@ export function wireguardPlan({ self, hosts, pools, nodeNetworks, port, keepaliv
         allowedIPs: cidrs,
       });
     else if (name !== self && cidrs.length > 0)
-      plan.problems.push(`no route to the pods of node ${name}: it has not published a WireGuard key of its own`);
+      plan.problems.push(
+        `no route to the pods of node ${name}: it has not published a WireGuard key of its own`,
+      );
   }
   // The encrypted packets are addressed to the hosts, so those addresses must bypass the device.
   for (const { address } of hosts) {
-    const network = { family: address.family, base: address.value, prefix: addressBits(address.family) };
+    const network = {
+      family: address.family,
+      base: address.value,
+      prefix: addressBits(address.family),
+    };
     if (pools.some((pool) => overlaps(pool, network))) table.set(formatNetwork(network), "throw");
   }
   return plan;
 }
 
 /** `ip` prints no prefix length for a single address. */
-const cidrOf = ({ dst }: ListedRoute): string => (dst.includes("/") ? dst : `${dst}/${dst.includes(":") ? 128 : 32}`);
+const cidrOf = ({ dst }: ListedRoute): string =>
+  dst.includes("/") ? dst : `${dst}/${dst.includes(":") ? 128 : 32}`;
 
 /** Returns the `ip` commands that sync a routing table. */
-export function tableChanges(id: number, device: string, desired: RouteTable, found: readonly ListedRoute[]): string[] {
+export function tableChanges(
+  id: number,
+  device: string,
+  desired: RouteTable,
+  found: readonly ListedRoute[],
+): string[] {
   const current = new Map(found.map((route) => [cidrOf(route), route]));
-  const isUpToDate = (route: ListedRoute | undefined, type: string) => route?.type === type && (type !== "unicast" || route.dev === device);
+  const isUpToDate = (route: ListedRoute | undefined, type: string) =>
+    route?.type === type && (type !== "unicast" || route.dev === device);
   return [
     ...[...desired]
       .filter(([cidr, type]) => !isUpToDate(current.get(cidr), type))
-      .map(([cidr, type]) => `route replace ${type} ${cidr}${type === "unicast" ? ` dev ${device}` : ""} table ${id}`),
-    ...[...current].filter(([cidr]) => !desired.has(cidr)).map(([cidr, { type }]) => `route delete ${type} ${cidr} table ${id}`),
+      .map(
+        ([cidr, type]) =>
+          `route replace ${type} ${cidr}${type === "unicast" ? ` dev ${device}` : ""} table ${id}`,
+      ),
+    ...[...current]
+      .filter(([cidr]) => !desired.has(cidr))
+      .map(([cidr, { type }]) => `route delete ${type} ${cidr} table ${id}`),
   ];
 }

@@ -2,7 +2,15 @@
 
 import { parseDuration } from "../../api/codec/time.ts";
 import type * as core from "../../api/gen/core/v1.ts";
-import { type Address, addressBits, type Family, formatAddress, type Network, overlaps, parseAddress } from "../../api/rules/ip.ts";
+import {
+  type Address,
+  addressBits,
+  type Family,
+  formatAddress,
+  type Network,
+  overlaps,
+  parseAddress,
+} from "../../api/rules/ip.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { runCommands } from "../../network/host.ts";
 import { IpRoute } from "../../network/iproute.ts";
@@ -15,7 +23,12 @@ import type { Ipam } from "../ipam/mod.ts";
 import { addressAnnotation, annotate } from "../model/annotations.ts";
 import type { FelixSpec } from "../resources/felix.ts";
 import type { NodeNetwork } from "./routes.ts";
-import { type RouteTable, tableChanges, type WireGuardHost, wireguardPlan } from "./wireguard-routes.ts";
+import {
+  type RouteTable,
+  tableChanges,
+  type WireGuardHost,
+  wireguardPlan,
+} from "./wireguard-routes.ts";
 
 export interface WireGuardNames {
   links: Readonly<Record<Family, string>>;
@@ -56,20 +69,38 @@ const upstreamNames = {
   },
 } as const;
 
-const hostNetwork = ({ family, value }: Address): Network => ({ family, base: value, prefix: addressBits(family) });
+const hostNetwork = ({ family, value }: Address): Network => ({
+  family,
+  base: value,
+  prefix: addressBits(family),
+});
 
 /** Bytes of the IP, UDP and WireGuard headers. */
 const overhead = { IPv4: 60, IPv6: 80 } as const;
 
-/** Returns the settings with Felix's defaults, or undefined if WireGuard is off for the IP family. */
-export function wireguardSettings(spec: FelixSpec, family: Family, uplinkMtu: number): WireGuardSettings | undefined {
+/**
+ * Returns the settings with Felix's defaults, or undefined if WireGuard is off for the IP family.
+ */
+export function wireguardSettings(
+  spec: FelixSpec,
+  family: Family,
+  uplinkMtu: number,
+): WireGuardSettings | undefined {
   const [isEnabled, port, mtu] =
     family === "IPv4"
       ? [spec.wireguardEnabled, spec.wireguardListeningPort ?? 51820, spec.wireguardMTU]
       : [spec.wireguardEnabledV6, spec.wireguardListeningPortV6 ?? 51821, spec.wireguardMTUV6];
   if (!isEnabled) return undefined;
-  const keepalive = Math.min(Math.ceil(parseDuration(spec.wireguardKeepAlive ?? "0s") / 1e9), 65_535);
-  return { port, mtu: mtu ?? uplinkMtu - overhead[family], keepalive, rulePriority: spec.wireguardRoutingRulePriority ?? 99 };
+  const keepalive = Math.min(
+    Math.ceil(parseDuration(spec.wireguardKeepAlive ?? "0s") / 1e9),
+    65_535,
+  );
+  return {
+    port,
+    mtu: mtu ?? uplinkMtu - overhead[family],
+    keepalive,
+    rulePriority: spec.wireguardRoutingRulePriority ?? 99,
+  };
 }
 
 /** Rules need their own `ip` process, because a batch cannot select the IP family. */
@@ -79,13 +110,23 @@ const ipOf = (family: Family): string[] => ["ip", family === "IPv4" ? "-4" : "-6
 async function rulesFor(family: Family, table: number): Promise<number[]> {
   // The command fails on a kernel without this IP family.
   const { stdout } = await run([...ipOf(family), "-json", "rule", "show", "table", String(table)]);
-  return (JSON.parse(stdout || "[]") as { priority?: number }[]).flatMap((rule) => rule.priority ?? []);
+  return (JSON.parse(stdout || "[]") as { priority?: number }[]).flatMap(
+    (rule) => rule.priority ?? [],
+  );
 }
 
-/** Ensures that one `ip rule`, at `priority`, looks up the table. If `priority` is undefined, deletes all rules for the table. */
-async function syncRule(family: Family, table: number, priority: number | undefined): Promise<void> {
+/**
+ * Ensures that one `ip rule`, at `priority`, looks up the table. If `priority` is undefined,
+ * deletes all rules for the table.
+ */
+async function syncRule(
+  family: Family,
+  table: number,
+  priority: number | undefined,
+): Promise<void> {
   const found = await rulesFor(family, table);
-  const change = (verb: string, at: number) => mustRun([...ipOf(family), "rule", verb, "priority", String(at), "lookup", String(table)]);
+  const change = (verb: string, at: number) =>
+    mustRun([...ipOf(family), "rule", verb, "priority", String(at), "lookup", String(table)]);
   if (priority !== undefined && !found.includes(priority)) await change("add", priority);
   for (const other of found) if (other !== priority) await change("delete", other);
 }
@@ -98,15 +139,21 @@ async function syncTable(
 ): Promise<string[]> {
   const ip = new IpRoute();
   const [all] = await ip.list<ListedRoute>("ip", ["route show table all"]);
-  const found = all!.rows.filter((route) => route.table === String(table) && route.dst.includes(":") === (family === "IPv6"));
+  const found = all!.rows.filter(
+    (route) => route.table === String(table) && route.dst.includes(":") === (family === "IPv6"),
+  );
   return runCommands(ip, "ip", tableChanges(table, links[family], desired, found), problems);
 }
 
 /** Removes the rule, the routes and the device, where they exist. */
-export async function removeWireGuard(family: Family, names: Omit<WireGuardNames, "keyFile">): Promise<void> {
+export async function removeWireGuard(
+  family: Family,
+  names: Omit<WireGuardNames, "keyFile">,
+): Promise<void> {
   await syncTable(family, names, new Map(), []);
   await new IpRoute().apply("ip", [`link delete ${names.links[family]}`]);
-  // Delete the rule last. After a crash, disable() finds the remaining rule and repeats the cleanup.
+  // Delete the rule last. After a crash, disable() finds the remaining rule and repeats the
+  // cleanup.
   await syncRule(family, names.table, undefined);
 }
 
@@ -127,7 +174,10 @@ export class WireGuard {
     return `${upstreamNames[this.#family].handle}-${this.#options.nodeName}`;
   }
 
-  /** Returns the changes. The routing table is synced even if the device fails, so that nothing is sent in clear text. */
+  /**
+   * Returns the changes. The routing table is synced even if the device fails, so that nothing is
+   * sent in clear text.
+   */
   async enable(
     settings: WireGuardSettings,
     nodes: readonly core.Node[],
@@ -143,13 +193,16 @@ export class WireGuard {
       const publicKey = node.metadata.annotations?.[`projectcalico.org/${names.key}`];
       return address ? [{ name: node.metadata.name!, address, publicKey }] : [];
     });
-    // With `kubun up`, the first node's IP is inside the pool, but no IPAM block covers it while all nodes share one machine.
+    // With `kubun up`, the first node's IP is inside the pool, but no IPAM block covers it while
+    // all nodes share one machine.
     const nodeAddresses = nodes.flatMap(({ metadata, status }) =>
       (status?.addresses ?? [])
         .flatMap(({ address = "" }) => parseAddress(address) ?? [])
         .map((address) => ({ network: hostNetwork(address), host: metadata.name! })),
     );
-    const nodeNetworks = [...blocks, ...nodeAddresses].filter(({ network }) => pools.some((pool) => overlaps(pool, network)));
+    const nodeNetworks = [...blocks, ...nodeAddresses].filter(({ network }) =>
+      pools.some((pool) => overlaps(pool, network)),
+    );
     const plan = wireguardPlan({ self: nodeName, hosts, pools, nodeNetworks, ...settings });
     problems.push(...plan.problems);
     const changes: string[] = [];
@@ -164,10 +217,14 @@ export class WireGuard {
       );
     } catch (error) {
       problems.push((error as Error).message);
-      // If the device is already up, keep routing through it. Otherwise, make the remote pod CIDRs unreachable.
-      const [link] = await new IpRoute().list<{ flags: string[] }>("ip", [`link show dev ${this.#device.name}`]);
+      // If the device is already up, keep routing through it. Otherwise, make the remote pod CIDRs
+      // unreachable.
+      const [link] = await new IpRoute().list<{ flags: string[] }>("ip", [
+        `link show dev ${this.#device.name}`,
+      ]);
       if (!link!.rows[0]?.flags.includes("UP"))
-        for (const [cidr, type] of plan.table) if (type === "unicast") plan.table.set(cidr, "unreachable");
+        for (const [cidr, type] of plan.table)
+          if (type === "unicast") plan.table.set(cidr, "unreachable");
     }
     changes.push(...(await syncTable(this.#family, this.#options, plan.table, problems)));
     await syncRule(this.#family, table, settings.rulePriority);
@@ -178,7 +235,10 @@ export class WireGuard {
     const { key, address } = upstreamNames[this.#family];
     if (this.#isOff) return;
     const { ipam, transport, table } = this.#options;
-    if ((localNode && addressAnnotation(localNode, address)) || (await rulesFor(this.#family, table)).length > 0) {
+    if (
+      (localNode && addressAnnotation(localNode, address)) ||
+      (await rulesFor(this.#family, table)).length > 0
+    ) {
       await ipam.releaseHandle(this.#handle);
       await removeWireGuard(this.#family, this.#options);
       if (localNode) await annotate(transport, localNode, { [key]: null, [address]: null });
@@ -186,7 +246,10 @@ export class WireGuard {
     this.#isOff = true;
   }
 
-  /** Syncs the device. Its address is the source of host-to-pod packets, and comes from IPAM so that peers have it in allowedIPs. */
+  /**
+   * Syncs the device. Its address is the source of host-to-pod packets, and comes from IPAM so that
+   * peers have it in allowedIPs.
+   */
   async #syncDevice(
     { port, mtu }: WireGuardSettings,
     peers: WireGuardPeer[],
@@ -195,7 +258,9 @@ export class WireGuard {
   ): Promise<string[]> {
     const { ipam, nodeName, transport, keyFile } = this.#options;
     const [family, handle, names] = [this.#family, this.#handle, upstreamNames[this.#family]];
-    const assigned = (await ipam.addressesOf(handle)).find((address) => pools.some((pool) => overlaps(pool, hostNetwork(address))));
+    const assigned = (await ipam.addressesOf(handle)).find((address) =>
+      pools.some((pool) => overlaps(pool, hostNetwork(address))),
+    );
     const address =
       assigned ??
       (await ipam.assign({
@@ -206,8 +271,18 @@ export class WireGuard {
         attributes: { type: names.type },
       }));
     const privateKey = loadPrivateKey(keyFile);
-    const changes = await this.#device.sync({ privateKey, port, mtu, peers, subnets: [hostNetwork(address)] });
-    if (localNode) await annotate(transport, localNode, { [names.key]: publicKeyOf(privateKey), [names.address]: formatAddress(address) });
+    const changes = await this.#device.sync({
+      privateKey,
+      port,
+      mtu,
+      peers,
+      subnets: [hostNetwork(address)],
+    });
+    if (localNode)
+      await annotate(transport, localNode, {
+        [names.key]: publicKeyOf(privateKey),
+        [names.address]: formatAddress(address),
+      });
     return changes;
   }
 }

@@ -37,16 +37,35 @@ const needsMesh = (field: string): [string, string] => [
 
 const configuration = object(
   {
-    ...{ asNumber: as, bindMode: text({ enum: ["None", "NodeIP"] }), listenPort: number(1, 65_535) },
-    ...{ nodeToNodeMeshEnabled: flag, nodeMeshPassword: password, nodeMeshMaxRestartTime: duration },
-    communities: list(object({ name: text({ maxLength: 253 }), value: community }, { required: ["name", "value"] })),
-    prefixAdvertisements: list(
-      object({ cidr: network, communities: list(text({ maxLength: 253 }), 50) }, { required: ["cidr", "communities"] }),
+    ...{
+      asNumber: as,
+      bindMode: text({ enum: ["None", "NodeIP"] }),
+      listenPort: number(1, 65_535),
+    },
+    ...{
+      nodeToNodeMeshEnabled: flag,
+      nodeMeshPassword: password,
+      nodeMeshMaxRestartTime: duration,
+    },
+    communities: list(
+      object({ name: text({ maxLength: 253 }), value: community }, { required: ["name", "value"] }),
     ),
-    ...{ serviceClusterIPs: networks, serviceExternalIPs: networks, serviceLoadBalancerIPs: networks },
+    prefixAdvertisements: list(
+      object(
+        { cidr: network, communities: list(text({ maxLength: 253 }), 50) },
+        { required: ["cidr", "communities"] },
+      ),
+    ),
+    ...{
+      serviceClusterIPs: networks,
+      serviceExternalIPs: networks,
+      serviceLoadBalancerIPs: networks,
+    },
     serviceLoadBalancerAggregation: text({ enum: ["Enabled", "Disabled"], default: "Enabled" }),
     ...{ ipv4NormalRoutePriority: priority, ipv6NormalRoutePriority: priority },
-    programClusterRoutes: text({ enum: ["Enabled", "Disabled", "EnabledIPIPOnly", "EnabledNoEncapOnly"] }),
+    programClusterRoutes: text({
+      enum: ["Enabled", "Disabled", "EnabledIPIPOnly", "EnabledNoEncapOnly"],
+    }),
     localWorkloadPeeringIPV4: unsupported("BGP peering with pods", text(), ""),
     localWorkloadPeeringIPV6: unsupported("BGP peering with pods", text(), ""),
     ...ignored(text(), "logSeverityScreen"),
@@ -57,11 +76,22 @@ const configuration = object(
 
 const peer = object(
   {
-    ...{ node: text({ maxLength: 253 }), nodeSelector: selector, peerIP: text({ maxLength: 64 }), peerSelector: selector, asNumber: as },
+    ...{
+      node: text({ maxLength: 253 }),
+      nodeSelector: selector,
+      peerIP: text({ maxLength: 64 }),
+      peerSelector: selector,
+      asNumber: as,
+    },
     localWorkloadSelector: unsupported("BGP peering with pods", text(), ""),
     reachableBy: unsupported("static routes to BGP peers", text(), ""),
     failureDetectionMode: text({ enum: ["None", "BFDIfDirectlyConnected"] }),
-    ...{ localASNumber: as, numAllowedLocalASNumbers: number(0, 255), password, filters: list(text({ maxLength: 253 })) },
+    ...{
+      localASNumber: as,
+      numAllowedLocalASNumbers: number(0, 255),
+      password,
+      filters: list(text({ maxLength: 253 })),
+    },
     ...{
       keepOriginalNextHop: flag,
       nextHopMode: text({ enum: ["Auto", "Self", "Keep"] }),
@@ -77,7 +107,10 @@ const peer = object(
   celValidations(
     mutuallyExclusive("node", "nodeSelector"),
     mutuallyExclusive("peerIP", "peerSelector"),
-    ["!has(self.peerSelector) || size(self.peerSelector) == 0 || !has(self.asNumber)", "asNumber must be empty when peerSelector is set"],
+    [
+      "!has(self.peerSelector) || size(self.peerSelector) == 0 || !has(self.asNumber)",
+      "asNumber must be empty when peerSelector is set",
+    ],
     [
       "!has(self.keepOriginalNextHop) || !self.keepOriginalNextHop || !has(self.nextHopMode)",
       "keepOriginalNextHop and nextHopMode cannot both be set; keepOriginalNextHop is deprecated, use nextHopMode instead",
@@ -102,13 +135,19 @@ const rules = (bits: 32 | 128) =>
           peerType: text({ enum: ["eBGP", "iBGP"] }),
           priority,
         },
-        communities: object({ values: { ...list(community, 1), minItems: 1 } }, { required: ["values"] }),
+        communities: object(
+          { values: { ...list(community, 1), minItems: 1 } },
+          { required: ["values"] },
+        ),
         asPathPrefix: list(as, 50),
         operations: list(
           object(
             {
               addCommunity: object({ value: community }, { required: ["value"] }),
-              prependASPath: object({ prefix: { ...list(as, 10), minItems: 1 } }, { required: ["prefix"] }),
+              prependASPath: object(
+                { prefix: { ...list(as, 10), minItems: 1 } },
+                { required: ["prefix"] },
+              ),
               setPriority: object({ value: priority }, { required: ["value"] }),
             },
             { minProperties: 1, maxProperties: 1 },
@@ -119,8 +158,14 @@ const rules = (bits: 32 | 128) =>
       {
         required: ["action"],
         ...celValidations(
-          ["has(self.cidr) == has(self.matchOperator)", "cidr and matchOperator must both be set or both be empty"],
-          ["!has(self.prefixLength) || has(self.cidr)", "cidr is required when prefixLength is set"],
+          [
+            "has(self.cidr) == has(self.matchOperator)",
+            "cidr and matchOperator must both be set or both be empty",
+          ],
+          [
+            "!has(self.prefixLength) || has(self.cidr)",
+            "cidr is required when prefixLength is set",
+          ],
           [
             "!has(self.operations) || size(self.operations) == 0 || self.action == 'Accept'",
             "operations may only be used with action Accept",
@@ -131,7 +176,12 @@ const rules = (bits: 32 | 128) =>
     100,
   );
 
-const filter = object({ importV4: rules(32), exportV4: rules(32), importV6: rules(128), exportV6: rules(128) });
+const filter = object({
+  importV4: rules(32),
+  exportV4: rules(32),
+  importV6: rules(128),
+  exportV6: rules(128),
+});
 
 /** A whole number of milliseconds. */
 const interval = text({ pattern: "^([0-9]+(ms|s|m|h))+$" });
@@ -141,15 +191,31 @@ const bfd = object({
     object(
       {
         matchPattern: text({ maxLength: 16, pattern: "^[^*]*\\*?$" }),
-        ...{ minimumRecvInterval: interval, minimumSendInterval: interval, idleSendInterval: interval, multiplier: number(1, 255) },
+        ...{
+          minimumRecvInterval: interval,
+          minimumSendInterval: interval,
+          idleSendInterval: interval,
+          multiplier: number(1, 255),
+        },
       },
       { required: ["matchPattern"] },
     ),
   ),
 });
 
-const kinds = { BGPConfiguration: configuration, BGPPeer: peer, BGPFilter: filter, BFDConfiguration: bfd };
+const kinds = {
+  BGPConfiguration: configuration,
+  BGPPeer: peer,
+  BGPFilter: filter,
+  BFDConfiguration: bfd,
+};
 
 export const bgpDefinitions = Object.entries(kinds).map(([kind, spec]) =>
-  clusterScopedCrd(kind, spec, kind === "BGPConfiguration" ? { optionalSpec: true, shortNames: ["bgpconfig", "bgpconfigs"] } : {}),
+  clusterScopedCrd(
+    kind,
+    spec,
+    kind === "BGPConfiguration"
+      ? { optionalSpec: true, shortNames: ["bgpconfig", "bgpconfigs"] }
+      : {},
+  ),
 );

@@ -1,18 +1,39 @@
-// Every field of Calico 3.32's FelixConfiguration, grouped by whether kubun supports, rejects or ignores it.
-import { clusterScopedCrd, flag, ignored, integer, intOrString, list, mapOf, object, type Schema, text, unsupported } from "./schema.ts";
+// Every field of Calico 3.32's FelixConfiguration, grouped by whether kubun supports, rejects or
+// ignores it.
+import {
+  clusterScopedCrd,
+  flag,
+  ignored,
+  integer,
+  intOrString,
+  list,
+  mapOf,
+  object,
+  type Schema,
+  text,
+  unsupported,
+} from "./schema.ts";
 
 const words = (all: string): string[] => all.split(/\s+/);
 
 const port = integer(1, 65_535);
-/** A CIDR or a single IP address. Objects exported from older Calico versions use "" to match any address. */
+/**
+ * A CIDR or a single IP address. Objects exported from older Calico versions use "" to match any
+ * address.
+ */
 const network = text({ pattern: "^([0-9a-fA-F.:]+(/[0-9]{1,3})?)?$", maxLength: 49 });
 const ports = list(
-  object({ protocol: text({ enum: ["TCP", "UDP", "tcp", "udp"], default: "TCP" }), port, net: network }, { required: ["port"] }),
+  object(
+    { protocol: text({ enum: ["TCP", "UDP", "tcp", "udp"], default: "TCP" }), port, net: network },
+    { required: ["port"] },
+  ),
 );
 /** An MTU. 0 means that it is derived from the node's interface. */
 const mtu: Schema = { ...integer(0, 65_535), anyOf: [{ maximum: 0 }, { minimum: 576 }] };
 
-const metricsTls = text({ description: "kubun cannot serve Felix's metrics over TLS, so it serves none while this is set." });
+const metricsTls = text({
+  description: "kubun cannot serve Felix's metrics over TLS, so it serves none while this is set.",
+});
 
 const supported = {
   ...{ prometheusMetricsCAFile: metricsTls, prometheusMetricsCertFile: metricsTls },
@@ -22,11 +43,22 @@ const supported = {
   natOutgoingAddress: text({ pattern: "^[0-9]+(\\.[0-9]+){3}$" }),
   natOutgoingExclusions: text({ enum: ["IPPoolsOnly", "IPPoolsAndHostIPs"] }),
   natPortRange: intOrString("^[0-9]{1,5}(:[0-9]{1,5})?$"),
-  ...{ vxlanPort: port, vxlanVNI: integer(1, 0xffffff), vxlanMTU: mtu, vxlanMTUV6: mtu, ipipMTU: mtu },
+  ...{
+    vxlanPort: port,
+    vxlanVNI: integer(1, 0xffffff),
+    vxlanMTU: mtu,
+    vxlanMTUV6: mtu,
+    ipipMTU: mtu,
+  },
 };
 
 const wireguard = {
-  ...{ wireguardEnabled: flag, wireguardEnabledV6: flag, wireguardListeningPort: port, wireguardListeningPortV6: port },
+  ...{
+    wireguardEnabled: flag,
+    wireguardEnabledV6: flag,
+    wireguardListeningPort: port,
+    wireguardListeningPortV6: port,
+  },
   ...{ wireguardMTU: mtu, wireguardMTUV6: mtu, wireguardRoutingRulePriority: integer(1, 32_765) },
   wireguardKeepAlive: text({ pattern: "^([0-9]+(\\.[0-9]+)?(ms|s|m|h))*$" }),
   wireguardHostEncryptionEnabled: unsupported("WireGuard between hosts", flag, false),
@@ -43,25 +75,51 @@ const flowLogs = {
 
 /** These fields decide which traffic passes or where it goes, so ignoring them would be unsafe. */
 const rejected = {
-  awsSrcDstCheck: unsupported("changing the source/destination check of AWS instances", text(), "DoNothing"),
+  awsSrcDstCheck: unsupported(
+    "changing the source/destination check of AWS instances",
+    text(),
+    "DoNothing",
+  ),
   bpfEnabled: unsupported("the eBPF data plane", flag, false),
   deviceRouteSourceAddress: unsupported("a source address for routes to pods", text(), ""),
   deviceRouteSourceAddressIPv6: unsupported("a source address for routes to pods", text(), ""),
-  disableConntrackInvalidCheck: unsupported("passing packets that conntrack finds invalid", flag, false),
+  disableConntrackInvalidCheck: unsupported(
+    "passing packets that conntrack finds invalid",
+    flag,
+    false,
+  ),
   floatingIPs: unsupported("floating IPs", text(), "Disabled"),
   interfacePrefix: unsupported("other names for pod interfaces", text(), "cali", ""),
   ipForwarding: unsupported("nodes without IP forwarding", text(), "Enabled"),
   iptablesFilterDenyAction: unsupported("rejecting denied packets", text(), "Drop", ""),
-  iptablesNATOutgoingInterfaceFilter: unsupported("limiting outgoing NAT to some interfaces", text(), ""),
+  iptablesNATOutgoingInterfaceFilter: unsupported(
+    "limiting outgoing NAT to some interfaces",
+    text(),
+    "",
+  ),
   istioAmbientMode: unsupported("Istio's ambient mode", text(), "Disabled"),
   nftablesFilterDenyAction: unsupported("rejecting denied packets", text(), "Drop", ""),
-  nodeSelector: unsupported("selecting nodes by label (name the FelixConfiguration node.NAME instead)", text(), ""),
+  nodeSelector: unsupported(
+    "selecting nodes by label (name the FelixConfiguration node.NAME instead)",
+    text(),
+    "",
+  ),
   programClusterRoutes: unsupported("routes to other nodes without BGP", text(), "Disabled"),
   routeSource: unsupported("routes without Calico IPAM", text(), "CalicoIPAM", ""),
   routeSyncDisabled: unsupported("leaving routes to another program", flag, false),
-  serviceLoopPrevention: unsupported("a choice of what happens to packets for unused Service IPs", text(), "Drop", ""),
+  serviceLoopPrevention: unsupported(
+    "a choice of what happens to packets for unused Service IPs",
+    text(),
+    "Drop",
+    "",
+  ),
   useInternalDataplaneDriver: unsupported("external data plane drivers", flag, true),
-  workloadSourceSpoofing: unsupported("pods that send from other addresses", text(), "Disabled", ""),
+  workloadSourceSpoofing: unsupported(
+    "pods that send from other addresses",
+    text(),
+    "Disabled",
+    "",
+  ),
 };
 
 const range = object({ min: integer(), max: integer() });
@@ -105,7 +163,13 @@ const tuning = {
     prometheusMetricsKeyFile reportingInterval reportingTTL routeRefreshInterval
     usageReportingInitialDelay usageReportingInterval windowsManageFirewallRules xdpRefreshInterval`),
   ),
-  ...ignored(list(text()), "bpfDSROptoutCIDRs", "bpfExcludeCIDRsFromNAT", "bpfForceTrackPacketsFromIfaces", "externalNodesList"),
+  ...ignored(
+    list(text()),
+    "bpfDSROptoutCIDRs",
+    "bpfExcludeCIDRsFromNAT",
+    "bpfForceTrackPacketsFromIfaces",
+    "externalNodesList",
+  ),
   ...ignored(mapOf(text()), "bpfConntrackTimeouts", "bpfLogFilters"),
   ...ignored(intOrString("^.*"), "bpfPSNATPorts", "istioDSCPMark"),
   ...ignored(list(intOrString("^.*")), "kubeNodePortRanges"),
@@ -114,6 +178,14 @@ const tuning = {
   ...ignored(list(range), "routeTableRanges"),
 };
 
-export const felixFields: Readonly<Record<string, Schema>> = { ...supported, ...wireguard, ...flowLogs, ...rejected, ...tuning };
+export const felixFields: Readonly<Record<string, Schema>> = {
+  ...supported,
+  ...wireguard,
+  ...flowLogs,
+  ...rejected,
+  ...tuning,
+};
 
-export const felixDefinition = clusterScopedCrd("FelixConfiguration", object(felixFields), { optionalSpec: true });
+export const felixDefinition = clusterScopedCrd("FelixConfiguration", object(felixFields), {
+  optionalSpec: true,
+});

@@ -46,7 +46,8 @@ export const felixConfigurations: Collection<FelixConfiguration> = collection<Fe
   ...(["projectcalico.org", "v3", "felixconfigurations", "FelixConfiguration", "Cluster"] as const),
 );
 
-const isWithin = (min: number, max: number) => (value: unknown) => Number.isInteger(value) && min <= Number(value) && Number(value) <= max;
+const isWithin = (min: number, max: number) => (value: unknown) =>
+  Number.isInteger(value) && min <= Number(value) && Number(value) <= max;
 const isPort = isWithin(1, 65_535);
 const isMtu = isWithin(576, 65_535);
 
@@ -60,29 +61,59 @@ function isNetwork(text: string): boolean {
 }
 
 const arePorts = (ports: readonly ProtoPort[]): boolean =>
-  ports.every(({ protocol = "TCP", port, net }) => /^(tcp|udp)$/i.test(protocol) && isPort(port) && (!net || isNetwork(net)));
+  ports.every(
+    ({ protocol = "TCP", port, net }) =>
+      /^(tcp|udp)$/i.test(protocol) && isPort(port) && (!net || isNetwork(net)),
+  );
 
-/** Checks values that reach nft or ip. Upstream's CRDs accept any text, and an MTU of 0 stands for the default. */
-const validators: { readonly [K in keyof FelixSpec]?: (value: NonNullable<FelixSpec[K]>) => boolean } = {
+/**
+ * Checks values that reach nft or ip. Upstream's CRDs accept any text, and an MTU of 0 stands for
+ * the default.
+ */
+const validators: {
+  readonly [K in keyof FelixSpec]?: (value: NonNullable<FelixSpec[K]>) => boolean;
+} = {
   defaultEndpointToHostAction: (action) => /^(drop|accept|return)$/i.test(action),
   ...{ failsafeInboundHostPorts: arePorts, failsafeOutboundHostPorts: arePorts },
   natOutgoingAddress: (text) => parseAddress(text)?.family === "IPv4",
   natPortRange: (range) => /^\d+(:\d+)?$/.test(range) && range.split(":").map(Number).every(isPort),
-  ...{ vxlanPort: isPort, vxlanVNI: isWithin(1, 0xffffff), vxlanMTU: isMtu, vxlanMTUV6: isMtu, ipipMTU: isMtu },
-  ...{ wireguardListeningPort: isPort, wireguardListeningPortV6: isPort, wireguardMTU: isMtu, wireguardMTUV6: isMtu },
-  // The rule must come before the kernel's rule for the main routing table, which has priority 32766.
+  ...{
+    vxlanPort: isPort,
+    vxlanVNI: isWithin(1, 0xffffff),
+    vxlanMTU: isMtu,
+    vxlanMTUV6: isMtu,
+    ipipMTU: isMtu,
+  },
+  ...{
+    wireguardListeningPort: isPort,
+    wireguardListeningPortV6: isPort,
+    wireguardMTU: isMtu,
+    wireguardMTUV6: isMtu,
+  },
+  // The rule must come before the kernel's rule for the main routing table, which has
+  // priority 32766.
   wireguardRoutingRulePriority: isWithin(1, 32_765),
   wireguardKeepAlive: (text) => /^(\d+(\.\d+)?(ms|s|m|h))+$/.test(text),
 };
 
 /** Returns the spec without its invalid fields, so that their defaults apply. */
 export function withoutInvalidFields(spec: FelixSpec = {}): FelixSpec {
-  const all = { ...spec, ...(spec.natPortRange ? { natPortRange: String(spec.natPortRange) } : {}) };
-  return Object.fromEntries(Object.entries(all).filter(([name, value]) => validators[name as keyof FelixSpec]?.(value as never) ?? true));
+  const all = {
+    ...spec,
+    ...(spec.natPortRange ? { natPortRange: String(spec.natPortRange) } : {}),
+  };
+  return Object.fromEntries(
+    Object.entries(all).filter(
+      ([name, value]) => validators[name as keyof FelixSpec]?.(value as never) ?? true,
+    ),
+  );
 }
 
 /** Merges the default configuration with the node's own. */
 export function felixSpecFor(all: Iterable<FelixConfiguration>, node: string): FelixSpec {
   const specs = new Map([...all].map(({ metadata, spec }) => [metadata.name, spec]));
-  return { ...withoutInvalidFields(specs.get("default")), ...withoutInvalidFields(specs.get(`node.${node}`)) };
+  return {
+    ...withoutInvalidFields(specs.get("default")),
+    ...withoutInvalidFields(specs.get(`node.${node}`)),
+  };
 }

@@ -1,11 +1,25 @@
 // The CRDs of the IPAM resources.
-import { celValidations, clusterScopedCrd, conditions, flag, ignored, integer, list, mapOf, object, text } from "./schema.ts";
+import {
+  celValidations,
+  clusterScopedCrd,
+  conditions,
+  flag,
+  ignored,
+  integer,
+  list,
+  mapOf,
+  object,
+  text,
+} from "./schema.ts";
 
 const cidr = text({ format: "cidr", maxLength: 48 });
 const selector = text({ maxLength: 1024 });
 const mode = text({ enum: ["Never", "Always", "CrossSubnet"] });
 const immutable = (what: string) =>
-  celValidations(["self == oldSelf", `${what} cannot be changed: create another pool and disable this one`]);
+  celValidations([
+    "self == oldSelf",
+    `${what} cannot be changed: create another pool and disable this one`,
+  ]);
 const isOff = (field: string) => `!has(self.${field}) || self.${field} == 'Never'`;
 const loadBalancerRule = (rule: string, message: string): [string, string] => [
   `!has(self.allowedUses) || !('LoadBalancer' in self.allowedUses) || (${rule})`,
@@ -16,17 +30,35 @@ const pool = object(
   {
     cidr: { ...cidr, ...immutable("cidr") },
     blockSize: { ...integer(20, 128), ...immutable("blockSize") },
-    ...{ ipipMode: mode, vxlanMode: mode, natOutgoing: flag, disabled: flag, disableBGPExport: flag },
+    ...{
+      ipipMode: mode,
+      vxlanMode: mode,
+      natOutgoing: flag,
+      disabled: flag,
+      disableBGPExport: flag,
+    },
     ...{ nodeSelector: { ...selector, default: "all()" }, namespaceSelector: selector },
-    allowedUses: list(text({ enum: ["Workload", "Tunnel", "LoadBalancer"] }), { maxItems: 10, "x-kubernetes-list-type": "set" }),
+    allowedUses: list(text({ enum: ["Workload", "Tunnel", "LoadBalancer"] }), {
+      maxItems: 10,
+      "x-kubernetes-list-type": "set",
+    }),
     assignmentMode: text({ enum: ["Automatic", "Manual"], default: "Automatic" }),
   },
   {
     required: ["cidr"],
     ...celValidations(
-      [`${isOff("ipipMode")} || ${isOff("vxlanMode")}`, "ipipMode and vxlanMode cannot both be enabled"],
-      [`cidr(self.cidr).ip().family() != 6 || ${isOff("ipipMode")}`, "IPIP is not supported on IPv6 pools"],
-      ["cidr(self.cidr) == cidr(self.cidr).masked()", "cidr must be the first address of its network"],
+      [
+        `${isOff("ipipMode")} || ${isOff("vxlanMode")}`,
+        "ipipMode and vxlanMode cannot both be enabled",
+      ],
+      [
+        `cidr(self.cidr).ip().family() != 6 || ${isOff("ipipMode")}`,
+        "IPIP is not supported on IPv6 pools",
+      ],
+      [
+        "cidr(self.cidr) == cidr(self.cidr).masked()",
+        "cidr must be the first address of its network",
+      ],
       [
         "!has(self.blockSize) || (cidr(self.cidr).ip().family() == 4 ? self.blockSize <= 32 : self.blockSize >= 116)",
         "blockSize must be between 20 and 32 for IPv4 pools, and between 116 and 128 for IPv6 pools",
@@ -40,8 +72,14 @@ const pool = object(
         "global() has no meaning for pools",
       ],
       loadBalancerRule("size(self.allowedUses) == 1", "cannot have other allowedUses"),
-      loadBalancerRule(`(${isOff("ipipMode")}) && (${isOff("vxlanMode")})`, "cannot have IPIP or VXLAN enabled"),
-      loadBalancerRule("!has(self.disableBGPExport) || !self.disableBGPExport", "cannot have disableBGPExport"),
+      loadBalancerRule(
+        `(${isOff("ipipMode")}) && (${isOff("vxlanMode")})`,
+        "cannot have IPIP or VXLAN enabled",
+      ),
+      loadBalancerRule(
+        "!has(self.disableBGPExport) || !self.disableBGPExport",
+        "cannot have disableBGPExport",
+      ),
       loadBalancerRule("self.nodeSelector in ['', 'all()']", "must have the nodeSelector all()"),
     ),
   },
@@ -49,8 +87,17 @@ const pool = object(
 
 const block = object(
   {
-    ...{ cidr, affinity: text({ pattern: "^(host|virtual):[a-zA-Z0-9.\\-_]+$" }), affinityClaimTime: text({ format: "date-time" }) },
-    ...{ strictAffinity: flag, deleted: flag, unallocated: list(integer()), allocations: list({ ...integer(), nullable: true }) },
+    ...{
+      cidr,
+      affinity: text({ pattern: "^(host|virtual):[a-zA-Z0-9.\\-_]+$" }),
+      affinityClaimTime: text({ format: "date-time" }),
+    },
+    ...{
+      strictAffinity: flag,
+      deleted: flag,
+      unallocated: list(integer()),
+      allocations: list({ ...integer(), nullable: true }),
+    },
     attributes: list(
       object({
         ...{ handle_id: text(), releasedAt: text({ format: "date-time" }) },
@@ -71,7 +118,10 @@ const affinity = object(
   { required: ["cidr", "deleted", "node", "state"] },
 );
 
-const handle = object({ handleID: text(), block: mapOf(integer()), deleted: flag }, { required: ["block", "handleID"] });
+const handle = object(
+  { handleID: text(), block: mapOf(integer()), deleted: flag },
+  { required: ["block", "handleID"] },
+);
 
 const configuration = object(
   {
@@ -86,7 +136,11 @@ const configuration = object(
 
 const reservation = object({ reservedCIDRs: list(cidr, { "x-kubernetes-list-type": "set" }) });
 
-const column = (name: string, field: string) => ({ name, type: "string", jsonPath: `.spec.${field}` });
+const column = (name: string, field: string) => ({
+  name,
+  type: "string",
+  jsonPath: `.spec.${field}`,
+});
 
 export const ipamDefinitions = [
   clusterScopedCrd("IPPool", pool, {

@@ -23,13 +23,23 @@ export type AssignIps = "AllServices" | "RequestedServicesOnly";
 
 export interface KubeControllersConfiguration extends KubeObject {
   spec?: {
-    controllers?: { node?: { leakGracePeriod?: string; hostEndpoint?: AutoHostEndpoints }; loadBalancer?: { assignIPs?: AssignIps } };
+    controllers?: {
+      node?: { leakGracePeriod?: string; hostEndpoint?: AutoHostEndpoints };
+      loadBalancer?: { assignIPs?: AssignIps };
+    };
   };
 }
 
-export const kubeControllersConfigurations: Collection<KubeControllersConfiguration> = collection<KubeControllersConfiguration>(
-  ...(["projectcalico.org", "v3", "kubecontrollersconfigurations", "KubeControllersConfiguration", "Cluster"] as const),
-);
+export const kubeControllersConfigurations: Collection<KubeControllersConfiguration> =
+  collection<KubeControllersConfiguration>(
+    ...([
+      "projectcalico.org",
+      "v3",
+      "kubecontrollersconfigurations",
+      "KubeControllersConfiguration",
+      "Cluster",
+    ] as const),
+  );
 
 const duration = text({ pattern: "^(0|([0-9]+(\\.[0-9]+)?(ms|s|m|h))+)$" });
 
@@ -47,12 +57,24 @@ const spec = object({
   controllers: object({
     node: object({
       leakGracePeriod: duration,
-      hostEndpoint: object({ autoCreate: onOrOff, createDefaultHostEndpoint: onOrOff, templates: list(template) }),
+      hostEndpoint: object({
+        autoCreate: onOrOff,
+        createDefaultHostEndpoint: onOrOff,
+        templates: list(template),
+      }),
       ...ignored(text(), "reconcilerPeriod", "syncLabels"),
     }),
-    loadBalancer: object({ assignIPs: text({ enum: ["AllServices", "RequestedServicesOnly"], default: "AllServices" }) }),
+    loadBalancer: object({
+      assignIPs: text({ enum: ["AllServices", "RequestedServicesOnly"], default: "AllServices" }),
+    }),
     // These controllers copy Kubernetes objects to an etcd datastore.
-    ...ignored(object({ reconcilerPeriod: text() }), "namespace", "policy", "serviceAccount", "workloadEndpoint"),
+    ...ignored(
+      object({ reconcilerPeriod: text() }),
+      "namespace",
+      "policy",
+      "serviceAccount",
+      "workloadEndpoint",
+    ),
     ...ignored(object({ enabled: onOrOff }), "policyMigration"),
   }),
   ...ignored(text(), "etcdV3CompactionPeriod", "healthChecks", "logSeverityScreen"),

@@ -64,7 +64,12 @@ const agent = object({
 const peers = list(object({ peerIP: text(), type: text(), state: text(), since: text() }));
 const routes = list(
   object({
-    ...{ type: text({ enum: ["FIB", "RIB"] }), destination: text(), gateway: text(), interface: text() },
+    ...{
+      type: text({ enum: ["FIB", "RIB"] }),
+      destination: text(),
+      gateway: text(),
+      interface: text(),
+    },
     learnedFrom: object({ sourceType: text(), peerIP: text() }),
   }),
 );
@@ -75,7 +80,9 @@ export const nodeStatusDefinition = clusterScopedCrd(
   object(
     {
       node: text({ minLength: 1 }),
-      classes: list(text({ enum: ["Agent", "BGP", "Routes"] }), { "x-kubernetes-list-type": "set" }),
+      classes: list(text({ enum: ["Agent", "BGP", "Routes"] }), {
+        "x-kubernetes-list-type": "set",
+      }),
       // With 0, the status is written once.
       updatePeriodSeconds: { ...integer(0, 86_400), default: 10 },
     },
@@ -88,7 +95,12 @@ export const nodeStatusDefinition = clusterScopedCrd(
       lastUpdated: text({ format: "date-time" }),
       agent: object({ birdV4: agent, birdV6: agent }),
       bgp: object({
-        ...{ numberEstablishedV4: count, numberNotEstablishedV4: count, numberEstablishedV6: count, numberNotEstablishedV6: count },
+        ...{
+          numberEstablishedV4: count,
+          numberNotEstablishedV4: count,
+          numberEstablishedV6: count,
+          numberNotEstablishedV6: count,
+        },
         ...{ peersV4: peers, peersV6: peers },
       }),
       routes: object({ routesV4: routes, routesV6: routes }),

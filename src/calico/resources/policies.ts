@@ -1,6 +1,13 @@
 // The CRDs of the policy resources.
 import { selector as labelSelector } from "./cluster-policy.ts";
-import { alsoServedAsV1Annotations, conditions, ignored, intOrString, type Schema, unsupported } from "./schema.ts";
+import {
+  alsoServedAsV1Annotations,
+  conditions,
+  ignored,
+  intOrString,
+  type Schema,
+  unsupported,
+} from "./schema.ts";
 
 const text = (overrides: Schema = {}): Schema => ({ type: "string", ...overrides });
 const list = (items: Schema, maxItems?: number, type = "atomic"): Schema => ({
@@ -9,13 +16,20 @@ const list = (items: Schema, maxItems?: number, type = "atomic"): Schema => ({
   ...(maxItems ? { maxItems } : {}),
   "x-kubernetes-list-type": type,
 });
-const object = (properties: Record<string, Schema>, overrides: Schema = {}): Schema => ({ type: "object", properties, ...overrides });
+const object = (properties: Record<string, Schema>, overrides: Schema = {}): Schema => ({
+  type: "object",
+  properties,
+  ...overrides,
+});
 
 // The selector pattern does not check that parentheses are balanced.
 const LABEL = "[-A-Za-z0-9_./]+";
 const VALUE = `("[^"]*"|'[^']*')`;
 const TERM = `(all\\(\\s*\\)|global\\(\\s*\\)|has\\(\\s*${LABEL}\\s*\\)|${LABEL}\\s*(==|!=|contains|starts\\s+with|ends\\s+with)\\s*${VALUE}|${LABEL}\\s+(not\\s+)?in\\s*\\{\\s*(${VALUE}\\s*,?\\s*)*\\})`;
-const selector = text({ maxLength: 1024, pattern: `^\\s*([!(\\s]*${TERM}[)\\s]*((&&|\\|\\|)[!(\\s]*${TERM}[)\\s]*)*)?$` });
+const selector = text({
+  maxLength: 1024,
+  pattern: `^\\s*([!(\\s]*${TERM}[)\\s]*((&&|\\|\\|)[!(\\s]*${TERM}[)\\s]*)*)?$`,
+});
 
 const BYTE = "(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])";
 const IPV4 = `${BYTE}(\\.${BYTE}){3}(/(3[0-2]|[12]?[0-9]))?`;
@@ -25,16 +39,23 @@ const ports = list(intOrString("^([0-9]{1,5}(:[0-9]{1,5})?|[-a-zA-Z0-9_.]{1,128}
 const protocol = intOrString("^(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)$");
 const byte = (maximum: number): Schema => ({ type: "integer", minimum: 0, maximum });
 
-const celRule = (rule: string, message: string, reason = "FieldValueInvalid"): Schema => ({ rule, message, reason });
+const celRule = (rule: string, message: string, reason = "FieldValueInvalid"): Schema => ({
+  rule,
+  message,
+  reason,
+});
 const celValidations = (...rules: Schema[]): Schema => ({ "x-kubernetes-validations": rules });
 
 const icmp = object(
   { type: byte(254), code: byte(255) },
-  celValidations(celRule("!has(self.code) || has(self.type)", "ICMP code specified without an ICMP type")),
+  celValidations(
+    celRule("!has(self.code) || has(self.type)", "ICMP code specified without an ICMP type"),
+  ),
 );
 
 const NOT_GLOBAL = "global() can only be used in an EntityRule namespaceSelector";
-const notGlobal = (field: string) => celRule(`!has(self.${field}) || !self.${field}.contains('global(')`, NOT_GLOBAL);
+const notGlobal = (field: string) =>
+  celRule(`!has(self.${field}) || !self.${field}.contains('global(')`, NOT_GLOBAL);
 const withoutServices = (fields: readonly string[], what: string) =>
   celRule(
     `!has(self.services) || !(${fields.map((f) => `has(self.${f})`).join(" || ")})`,
@@ -50,7 +71,10 @@ const entity = object(
     notSelector: selector,
     namespaceSelector: selector,
     serviceAccounts: object({ names: list(text(), undefined, "set"), selector }),
-    services: object({ name: text({ minLength: 1, maxLength: 253 }), namespace: text({ maxLength: 253 }) }, { required: ["name"] }),
+    services: object(
+      { name: text({ minLength: 1, maxLength: 253 }), namespace: text({ maxLength: 253 }) },
+      { required: ["name"] },
+    ),
     ports,
     notPorts: ports,
   },
@@ -64,8 +88,12 @@ const entity = object(
   ),
 );
 
-/** Compares the protocol, which is a name or a number. A mixed list or a conversion would exceed the CEL cost limit. */
-const isOneOf = (...values: (string | number)[]) => `(${values.map((v) => `self.protocol == ${JSON.stringify(v)}`).join(" || ")})`;
+/**
+ * Compares the protocol, which is a name or a number. A mixed list or a conversion would exceed the
+ * CEL cost limit.
+ */
+const isOneOf = (...values: (string | number)[]) =>
+  `(${values.map((v) => `self.protocol == ${JSON.stringify(v)}`).join(" || ")})`;
 const havePorts = ["source", "destination"]
   .map((side) => `(has(self.${side}) && (has(self.${side}.ports) || has(self.${side}.notPorts)))`)
   .join(" || ");
@@ -81,7 +109,10 @@ const rules = list(
       notICMP: icmp,
       source: entity,
       destination: entity,
-      http: unsupported("HTTP rules", object({ methods: list(text()), paths: list(object({ exact: text(), prefix: text() })) })),
+      http: unsupported(
+        "HTTP rules",
+        object({ methods: list(text()), paths: list(object({ exact: text(), prefix: text() })) }),
+      ),
       metadata: object({ annotations: { type: "object", additionalProperties: text() } }),
     },
     {
@@ -122,7 +153,11 @@ const policy = {
 
 const isSet = (field: string) => `(has(self.${field}) && self.${field})`;
 const hostChecks = [
-  celRule(`!(${isSet("doNotTrack")} && ${isSet("preDNAT")})`, "preDNAT and doNotTrack cannot both be true", "FieldValueForbidden"),
+  celRule(
+    `!(${isSet("doNotTrack")} && ${isSet("preDNAT")})`,
+    "preDNAT and doNotTrack cannot both be true",
+    "FieldValueForbidden",
+  ),
   celRule(
     `!${isSet("preDNAT")} || !has(self.egress) || size(self.egress) == 0`,
     "preDNAT policy cannot have any egress rules",
@@ -159,7 +194,10 @@ const policyColumns = [
 ];
 
 const namespacedPolicy = (overrides: Record<string, Schema> = {}): Schema =>
-  object({ ...policy, ...overrides }, celValidations(notGlobal("selector"), notGlobal("serviceAccountSelector")));
+  object(
+    { ...policy, ...overrides },
+    celValidations(notGlobal("selector"), notGlobal("serviceAccountSelector")),
+  );
 
 const globalPolicy = (overrides: Record<string, Schema> = {}): Schema =>
   object(
@@ -171,7 +209,12 @@ const globalPolicy = (overrides: Record<string, Schema> = {}): Schema =>
       applyOnForward: { type: "boolean" },
       ...overrides,
     },
-    celValidations(...hostChecks, notGlobal("selector"), notGlobal("serviceAccountSelector"), notGlobal("namespaceSelector")),
+    celValidations(
+      ...hostChecks,
+      notGlobal("selector"),
+      notGlobal("serviceAccountSelector"),
+      notGlobal("namespaceSelector"),
+    ),
   );
 
 const rows: readonly CrdSpec[] = [
@@ -191,7 +234,13 @@ const rows: readonly CrdSpec[] = [
     columns: policyColumns,
   },
   { kind: "NetworkSet", plural: "networksets", scope: "Namespaced", spec: networks },
-  { kind: "GlobalNetworkSet", plural: "globalnetworksets", scope: "Cluster", spec: networks, shortNames: ["gns"] },
+  {
+    kind: "GlobalNetworkSet",
+    plural: "globalnetworksets",
+    scope: "Cluster",
+    spec: networks,
+    shortNames: ["gns"],
+  },
   {
     kind: "HostEndpoint",
     plural: "hostendpoints",
@@ -229,7 +278,10 @@ const rows: readonly CrdSpec[] = [
     kind: "Tier",
     plural: "tiers",
     scope: "Cluster",
-    spec: object({ order: { type: "number" }, defaultAction: text({ enum: ["Pass", "Deny"], default: "Deny" }) }),
+    spec: object({
+      order: { type: "number" },
+      defaultAction: text({ enum: ["Pass", "Deny"], default: "Deny" }),
+    }),
     rules: celValidations(
       celRule(
         "self.metadata.name != 'default' || (self.spec.defaultAction == 'Deny' && has(self.spec.order) && self.spec.order == 1000000.0)",
@@ -241,7 +293,9 @@ const rows: readonly CrdSpec[] = [
   },
 ];
 
-const staged = { stagedAction: text({ enum: ["Set", "Delete", "Learn", "Ignore"], default: "Set" }) };
+const staged = {
+  stagedAction: text({ enum: ["Set", "Delete", "Learn", "Ignore"], default: "Set" }),
+};
 
 const kubernetesRules = (side: "from" | "to"): Schema =>
   list(
@@ -298,14 +352,29 @@ const stagedRows: readonly CrdSpec[] = [
 export const GROUP = "projectcalico.org";
 export const VERSION = "v3";
 
-const definitionOf = ({ kind, plural, scope, spec, rules, status, shortNames, columns = [] }: CrdSpec) => ({
+const definitionOf = ({
+  kind,
+  plural,
+  scope,
+  spec,
+  rules,
+  status,
+  shortNames,
+  columns = [],
+}: CrdSpec) => ({
   apiVersion: "apiextensions.k8s.io/v1",
   kind: "CustomResourceDefinition",
   metadata: { name: `${plural}.${GROUP}`, annotations: alsoServedAsV1Annotations },
   spec: {
     group: GROUP,
     scope,
-    names: { kind, plural, singular: kind.toLowerCase(), listKind: `${kind}List`, ...(shortNames ? { shortNames } : {}) },
+    names: {
+      kind,
+      plural,
+      singular: kind.toLowerCase(),
+      listKind: `${kind}List`,
+      ...(shortNames ? { shortNames } : {}),
+    },
     versions: [
       {
         name: VERSION,
@@ -313,7 +382,13 @@ const definitionOf = ({ kind, plural, scope, spec, rules, status, shortNames, co
         storage: true,
         schema: {
           openAPIV3Schema: object(
-            { apiVersion: text(), kind: text(), metadata: { type: "object" }, spec, ...(status ? { status } : {}) },
+            {
+              apiVersion: text(),
+              kind: text(),
+              metadata: { type: "object" },
+              spec,
+              ...(status ? { status } : {}),
+            },
             { required: ["spec"], ...rules },
           ),
         },

@@ -1,4 +1,5 @@
-// Finds the fields of an object that kubun does not implement. kubun's CRDs reject or warn of them, but upstream's accept them.
+// Finds the fields of an object that kubun does not implement. kubun's CRDs reject or warn of them,
+// but upstream's accept them.
 import type { KubeObject } from "../../api/object.ts";
 import { calicoCrds } from "./all.ts";
 import { isIgnored, isUnsupported } from "./schema.ts";
@@ -16,7 +17,10 @@ const schemas = new Map(
   ]),
 );
 
-/** Returns the unique paths of unsupported spec fields, such as "ingress.http". The list is empty for kinds that are not Calico's. */
+/**
+ * Returns the unique paths of unsupported spec fields, such as "ingress.http". The list is empty
+ * for kinds that are not Calico's.
+ */
 export function unsupportedFields({ apiVersion = "", kind = "", ...object }: KubeObject): string[] {
   const found = new Set<string>();
   const visit = (value: unknown, schema: Schema, path: string) => {
@@ -28,10 +32,15 @@ export function unsupportedFields({ apiVersion = "", kind = "", ...object }: Kub
     for (const [field, inner] of Object.entries(value)) {
       const fieldSchema = schema.properties[field];
       const name = path ? `${path}.${field}` : field;
-      if (fieldSchema && !isIgnored(fieldSchema) && !isUnsupported(fieldSchema, inner)) visit(inner, fieldSchema, name);
+      if (fieldSchema && !isIgnored(fieldSchema) && !isUnsupported(fieldSchema, inner))
+        visit(inner, fieldSchema, name);
       else if (inner !== undefined && inner !== null) found.add(name);
     }
   };
-  visit((object as { spec?: unknown }).spec, schemas.get(`${apiVersion.split("/")[0]}/${kind}`) ?? {}, "");
+  visit(
+    (object as { spec?: unknown }).spec,
+    schemas.get(`${apiVersion.split("/")[0]}/${kind}`) ?? {},
+    "",
+  );
   return [...found];
 }

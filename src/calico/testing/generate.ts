@@ -1,4 +1,5 @@
-// Seeded sets of tiers, network sets and policies in crd.projectcalico.org/v1, with Kubernetes NetworkPolicies among them.
+// Seeded sets of tiers, network sets and policies in crd.projectcalico.org/v1, with Kubernetes
+// NetworkPolicies among them.
 import fc from "fast-check";
 import { CRD_V1 } from "../../api/rules/calico-groups.ts";
 import { seeded } from "../../testing/seed.ts";
@@ -21,8 +22,20 @@ export const EXTERNAL_IP = "198.51.100.7";
 export const teams = ["red", "blue"] as const;
 
 const nets = ["10.7.0.0/24", "10.7.1.1/32", "10.0.0.0/8", "198.51.100.0/24"];
-const selectors = ["all()", "app == 'web'", "app != 'web'", "has(app)", "app in {'db', 'set'}", "!has(app) || app starts with 'w'"];
-const namespaceSelectors = ["all()", "team == 'red'", "team != 'red'", "projectcalico.org/name == 'blue'"];
+const selectors = [
+  "all()",
+  "app == 'web'",
+  "app != 'web'",
+  "has(app)",
+  "app in {'db', 'set'}",
+  "!has(app) || app starts with 'w'",
+];
+const namespaceSelectors = [
+  "all()",
+  "team == 'red'",
+  "team != 'red'",
+  "projectcalico.org/name == 'blue'",
+];
 
 const kubernetesPolicy = arbitraryPolicy({
   ...{ namespaces: teams, teams: teams, apps: ["web", "db"] },
@@ -33,10 +46,15 @@ const kubernetesPolicy = arbitraryPolicy({
 export function generatePolicyObjects(seed: number): GeneratedObject[] {
   const random = seeded(seed);
   const pick = <T>(all: readonly T[]): T => all[Math.floor(random() * all.length)]!;
-  const maybe = (chance: number, fields: () => object): object => (random() < chance ? fields() : {});
+  const maybe = (chance: number, fields: () => object): object =>
+    random() < chance ? fields() : {};
   const randomList = <T>(min: number, max: number, make: (i: number) => T): T[] =>
     Array.from({ length: min + Math.floor(random() * (max - min + 1)) }, (_, i) => make(i));
-  const object = (kind: string, metadata: GeneratedObject["metadata"], spec: object): GeneratedObject => ({
+  const object = (
+    kind: string,
+    metadata: GeneratedObject["metadata"],
+    spec: object,
+  ): GeneratedObject => ({
     apiVersion: CRD_V1,
     kind,
     metadata,
@@ -53,7 +71,11 @@ export function generatePolicyObjects(seed: number): GeneratedObject[] {
   });
   const rule = (other: "source" | "destination") => {
     const protocol = pick(["TCP", "UDP", undefined]);
-    const ports = protocol ? maybe(0.7, () => ({ [pick(["ports", "ports", "notPorts"])]: [pick([80, 81, "80:81", "http"])] })) : {};
+    const ports = protocol
+      ? maybe(0.7, () => ({
+          [pick(["ports", "ports", "notPorts"])]: [pick([80, 81, "80:81", "http"])],
+        }))
+      : {};
     const ends = { source: {}, destination: {}, [other]: peer() };
     return {
       action: pick(["Allow", "Allow", "Allow", "Deny", "Pass"]),
@@ -62,10 +84,17 @@ export function generatePolicyObjects(seed: number): GeneratedObject[] {
     };
   };
   const tiers = randomList(0, 2, (i) =>
-    object("Tier", { name: `t${i}` }, { order: pick([10, 20, 2_000_000]), defaultAction: pick(["Deny", "Pass"]) }),
+    object(
+      "Tier",
+      { name: `t${i}` },
+      { order: pick([10, 20, 2_000_000]), defaultAction: pick(["Deny", "Pass"]) },
+    ),
   );
   const sets = randomList(1, 2, (i) => {
-    const [metadata, spec] = [{ name: `s${i}`, labels: { app: pick(["set", "web"]) } }, { nets: [pick(nets)] }];
+    const [metadata, spec] = [
+      { name: `s${i}`, labels: { app: pick(["set", "web"]) } },
+      { nets: [pick(nets)] },
+    ];
     return random() < 0.5
       ? object("GlobalNetworkSet", metadata, spec)
       : object("NetworkSet", { ...metadata, namespace: pick(teams) }, spec);
@@ -74,18 +103,28 @@ export function generatePolicyObjects(seed: number): GeneratedObject[] {
     const types = pick([["Ingress"], ["Egress"], ["Ingress", "Egress"]]);
     const name = `${pick(["a", "z"])}${i}`;
     const spec = {
-      ...{ tier: pick(["default", ...tiers.map(({ metadata }) => metadata.name)]), selector: pick(selectors), types },
+      ...{
+        tier: pick(["default", ...tiers.map(({ metadata }) => metadata.name)]),
+        selector: pick(selectors),
+        types,
+      },
       ...maybe(0.8, () => ({ order: pick([1, 1, 1000, 2000]) })),
       ...(types.includes("Ingress") ? { ingress: randomList(1, 4, () => rule("source")) } : {}),
       ...(types.includes("Egress") ? { egress: randomList(1, 4, () => rule("destination")) } : {}),
     };
     return random() < 0.5
       ? object("NetworkPolicy", { name, namespace: pick(teams) }, spec)
-      : object("GlobalNetworkPolicy", { name }, { ...spec, ...maybe(0.3, () => ({ namespaceSelector: pick(namespaceSelectors) })) });
+      : object(
+          "GlobalNetworkPolicy",
+          { name },
+          { ...spec, ...maybe(0.3, () => ({ namespaceSelector: pick(namespaceSelectors) })) },
+        );
   });
-  const kubernetes = fc.sample(kubernetesPolicy, { seed, numRuns: pick([1, 2]) }).map(({ metadata, spec }, i) => ({
-    ...{ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" },
-    ...{ metadata: { name: `k${i}`, namespace: metadata.namespace! }, spec: spec! },
-  }));
+  const kubernetes = fc
+    .sample(kubernetesPolicy, { seed, numRuns: pick([1, 2]) })
+    .map(({ metadata, spec }, i) => ({
+      ...{ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" },
+      ...{ metadata: { name: `k${i}`, namespace: metadata.namespace! }, spec: spec! },
+    }));
   return [...tiers, ...sets, ...policies, ...kubernetes];
 }

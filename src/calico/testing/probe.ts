@@ -1,5 +1,5 @@
-// A stand-in for a pod in tests. It listens on the TCP and UDP ports given as arguments. For each JSON request line on stdin,
-// it probes the targets and prints which of them are reachable.
+// A stand-in for a pod in tests. It listens on the TCP and UDP ports given as arguments. For each
+// JSON request line on stdin, it probes the targets and prints which of them are reachable.
 export type Target = readonly [protocol: "tcp" | "udp", address: string, port: number];
 
 /** The timeout is in milliseconds. */
@@ -35,6 +35,8 @@ process.stdout.write("[]\n");
 for await (const line of console) {
   if (!line) continue;
   const [timeout, targets] = JSON.parse(line) as Request;
-  process.stdout.write(`${JSON.stringify(await Promise.all(targets.map((target) => reaches(target, timeout))))}\n`);
+  process.stdout.write(
+    `${JSON.stringify(await Promise.all(targets.map((target) => reaches(target, timeout))))}\n`,
+  );
 }
 process.exit(0);

@@ -1,5 +1,6 @@
-// Started by a test with `unshare --net`. Runs one API server and two copies of the same node and its pods:
-// upstream's Felix runs in this network namespace and kubun's in another. Prints where their verdicts differ.
+// Started by a test with `unshare --net`. Runs one API server and two copies of the same node and
+// its pods: upstream's Felix runs in this network namespace and kubun's in another. Prints where
+// their verdicts differ.
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { CRD_V1 } from "../../api/rules/calico-groups.ts";
@@ -10,14 +11,26 @@ import { startApiServer } from "../../testing/api-server.ts";
 import { until } from "../../testing/until.ts";
 import { Felix } from "../felix/mod.ts";
 import { install } from "../install.ts";
-import { EXTERNAL_IP, type GeneratedObject, generatePolicyObjects, teams, workloads } from "./generate.ts";
+import {
+  EXTERNAL_IP,
+  type GeneratedObject,
+  generatePolicyObjects,
+  teams,
+  workloads,
+} from "./generate.ts";
 import type { Target } from "./probe.ts";
 
 const [programs, dir, seed, cases] = process.argv.slice(2) as [string, string, string, string];
-/** In milliseconds. A slow reply looks like a denial, so if the two truth tables differ, they are probed again with the next timeout. */
+/**
+ * In milliseconds. A slow reply looks like a denial, so if the two truth tables differ, they are
+ * probed again with the next timeout.
+ */
 const probeTimeouts = [700, 2000, 5000, 15_000] as const;
 const MAC = "ee:ee:ee:ee:ee:ee";
-/** Marker ports. Successive policy sets alternate which port they allow, so probing both shows when Felix has applied the new set. */
+/**
+ * Marker ports. Successive policy sets alternate which port they allow, so probing both shows when
+ * Felix has applied the new set.
+ */
 const markers = [9000, 9001];
 
 async function sh(prefix: readonly string[], script: string): Promise<void> {
@@ -26,10 +39,19 @@ async function sh(prefix: readonly string[], script: string): Promise<void> {
 }
 
 async function startProbe() {
-  const command = ["unshare", "--net", process.execPath, join(import.meta.dir, "probe.ts"), "80", "81", ...markers.map(String)];
+  const command = [
+    "unshare",
+    "--net",
+    process.execPath,
+    join(import.meta.dir, "probe.ts"),
+    "80",
+    "81",
+    ...markers.map(String),
+  ];
   const child = Bun.spawn(command, { stdin: "pipe", stdout: "pipe" });
   const reader = child.stdout.getReader();
-  const answer = async (): Promise<boolean[]> => JSON.parse(Buffer.from((await reader.read()).value!).toString());
+  const answer = async (): Promise<boolean[]> =>
+    JSON.parse(Buffer.from((await reader.read()).value!).toString());
   await answer();
   const reaches = (targets: readonly Target[], timeout: number = probeTimeouts[0]) => {
     child.stdin.write(`${JSON.stringify([timeout, targets])}\n`);
@@ -48,11 +70,18 @@ const endpoints = [
 ];
 const targetsOf = (from: string): Target[] =>
   endpoints.flatMap(({ address }) =>
-    address === from ? [] : (["tcp", "udp"] as const).flatMap((protocol) => [80, 81].map((port) => [protocol, address, port] as const)),
+    address === from
+      ? []
+      : (["tcp", "udp"] as const).flatMap((protocol) =>
+          [80, 81].map((port) => [protocol, address, port] as const),
+        ),
   );
 
 async function buildHost(enter: readonly string[]) {
-  await sh(enter, "ip link set lo up; ip address add 192.0.2.1/32 dev lo; echo 1 > /proc/sys/net/ipv4/ip_forward");
+  await sh(
+    enter,
+    "ip link set lo up; ip address add 192.0.2.1/32 dev lo; echo 1 > /proc/sys/net/ipv4/ip_forward",
+  );
   const probes = await Promise.all(
     endpoints.map(async ({ address, link }) => {
       const probe = await startProbe();
@@ -65,9 +94,15 @@ async function buildHost(enter: readonly string[]) {
   );
   return {
     table: async (timeout: number) =>
-      (await Promise.all(probes.map((probe, i) => probe.reaches(targetsOf(endpoints[i]!.address), timeout)))).flat(),
+      (
+        await Promise.all(
+          probes.map((probe, i) => probe.reaches(targetsOf(endpoints[i]!.address), timeout)),
+        )
+      ).flat(),
     async hasOnly(marker: number) {
-      const open = await probes[0]!.reaches(markers.map((port) => ["tcp", workloads[1].address, port]));
+      const open = await probes[0]!.reaches(
+        markers.map((port) => ["tcp", workloads[1].address, port]),
+      );
       return markers.every((port, i) => open[i] === (port === marker));
     },
   };
@@ -77,25 +112,43 @@ const kubunNetns = await startProbe();
 const [upstreamHost, kubunHost] = await Promise.all([buildHost([]), buildHost(kubunNetns.enter)]);
 
 await using api = await startApiServer();
-const transport = new HttpTransport({ server: api.server, ca: api.ca, cert: api.admin.cert, key: api.admin.key });
+const transport = new HttpTransport({
+  server: api.server,
+  ca: api.ca,
+  cert: api.admin.cert,
+  key: api.admin.key,
+});
 await install(transport, { podNetworks: ["10.7.0.0/16"], reserved: [] });
-await transport.create(nodes, { metadata: { name: "n1", annotations: { "projectcalico.org/IPv4Address": "192.0.2.1/24" } } });
-for (const name of teams) await transport.create(namespaces, { metadata: { name, labels: { team: name } } });
+await transport.create(nodes, {
+  metadata: { name: "n1", annotations: { "projectcalico.org/IPv4Address": "192.0.2.1/24" } },
+});
+for (const name of teams)
+  await transport.create(namespaces, { metadata: { name, labels: { team: name } } });
 for (const { namespace, name, address: ip, http } of workloads) {
   await transport.create({ ...serviceAccounts, namespace }, { metadata: { name } });
   const containers = [{ name: "c", image: "i", ports: [{ name: "http", containerPort: http }] }];
   const spec = { nodeName: "n1", serviceAccountName: name, containers };
-  await transport.create({ ...pods, namespace }, { metadata: { name, labels: { app: name } }, spec });
+  await transport.create(
+    { ...pods, namespace },
+    { metadata: { name, labels: { app: name } }, spec },
+  );
   const status = { phase: "Running", podIP: ip, podIPs: [{ ip }] };
   await transport.patch({ ...pods, namespace, name, subresource: "status" }, "merge", { status });
 }
 
 function targetOf({ apiVersion, kind, metadata: { namespace } }: GeneratedObject) {
   const [group, version] = apiVersion.split("/") as [string, string];
-  return { group, version, resource: `${kind.toLowerCase().replace(/y$/, "ie")}s`, ...(namespace ? { namespace } : {}) };
+  return {
+    group,
+    version,
+    resource: `${kind.toLowerCase().replace(/y$/, "ie")}s`,
+    ...(namespace ? { namespace } : {}),
+  };
 }
-const create = (object: GeneratedObject) => transport.create(targetOf(object), object, { fieldValidation: "Strict" });
-const tier = (name: string, spec: object) => create({ apiVersion: CRD_V1, kind: "Tier", metadata: { name }, spec });
+const create = (object: GeneratedObject) =>
+  transport.create(targetOf(object), object, { fieldValidation: "Strict" });
+const tier = (name: string, spec: object) =>
+  create({ apiVersion: CRD_V1, kind: "Tier", metadata: { name }, spec });
 await tier("default", { order: 1_000_000, defaultAction: "Deny" });
 await tier("marker", { order: 1, defaultAction: "Pass" });
 
@@ -104,7 +157,13 @@ function markerPolicy(port: number): GeneratedObject {
     { action: "Allow", protocol: "TCP", destination: { ports: [port] } },
     { action: "Deny", protocol: "TCP", destination: { ports: markers } },
   ];
-  const spec = { tier: "marker", selector: "all()", types: ["Ingress", "Egress"], ingress: rules, egress: rules };
+  const spec = {
+    tier: "marker",
+    selector: "all()",
+    types: ["Ingress", "Egress"],
+    ingress: rules,
+    egress: rules,
+  };
   return { apiVersion: CRD_V1, kind: "GlobalNetworkPolicy", metadata: { name: "marker" }, spec };
 }
 
@@ -112,10 +171,28 @@ const upstream = Bun.spawn([join(programs, "calico-felix")], {
   stdout: Bun.file(join(dir, "felix.log")),
   stderr: "ignore",
   env: {
-    ...{ PATH: `${process.env.PATH}:/usr/sbin:/sbin`, KUBECONFIG: api.kubeconfig, DATASTORE_TYPE: "kubernetes", CALICO_API_GROUP: CRD_V1 },
-    ...{ FELIX_DATASTORETYPE: "kubernetes", FELIX_FELIXHOSTNAME: "n1", FELIX_ENDPOINTSTATUSPATHPREFIX: dir },
-    ...{ FELIX_NFTABLESMODE: "Enabled", FELIX_IPV6SUPPORT: "false", FELIX_USAGEREPORTINGENABLED: "false" },
-    ...{ FELIX_LOGFILEPATH: "none", FELIX_LOGSEVERITYFILE: "none", FELIX_LOGSEVERITYSYS: "none", FELIX_LOGSEVERITYSCREEN: "Warning" },
+    ...{
+      PATH: `${process.env.PATH}:/usr/sbin:/sbin`,
+      KUBECONFIG: api.kubeconfig,
+      DATASTORE_TYPE: "kubernetes",
+      CALICO_API_GROUP: CRD_V1,
+    },
+    ...{
+      FELIX_DATASTORETYPE: "kubernetes",
+      FELIX_FELIXHOSTNAME: "n1",
+      FELIX_ENDPOINTSTATUSPATHPREFIX: dir,
+    },
+    ...{
+      FELIX_NFTABLESMODE: "Enabled",
+      FELIX_IPV6SUPPORT: "false",
+      FELIX_USAGEREPORTINGENABLED: "false",
+    },
+    ...{
+      FELIX_LOGFILEPATH: "none",
+      FELIX_LOGSEVERITYFILE: "none",
+      FELIX_LOGSEVERITYSYS: "none",
+      FELIX_LOGSEVERITYSCREEN: "Warning",
+    },
     ...{ FELIX_DebugSkipCTLBCleanup: "true", FELIX_XDPENABLED: "false" },
   },
 });
@@ -129,7 +206,9 @@ const felix = new Felix({
   commandPrefix: kubunNetns.enter,
 });
 
-const cells = endpoints.flatMap(({ name, address }) => targetsOf(address).map((target) => `${name} -> ${target.join(" ")}`));
+const cells = endpoints.flatMap(({ name, address }) =>
+  targetsOf(address).map((target) => `${name} -> ${target.join(" ")}`),
+);
 const result = { differences: [] as object[], tables: [] as string[] };
 try {
   await felix.start();
@@ -139,7 +218,8 @@ try {
     for (const object of objects) await create(object);
     await Promise.all([
       until("upstream's Felix to enforce the policies", () => {
-        if (upstream.exitCode !== null) throw new Error(`upstream's Felix ended with exit code ${upstream.exitCode}`);
+        if (upstream.exitCode !== null)
+          throw new Error(`upstream's Felix ended with exit code ${upstream.exitCode}`);
         return upstreamHost.hasOnly(marker);
       }),
       until("kubun's Felix to enforce the policies", () => kubunHost.hasOnly(marker)),
@@ -149,11 +229,18 @@ try {
       [a, b] = await Promise.all([upstreamHost.table(timeout), kubunHost.table(timeout)]);
       if (Bun.deepEquals(a, b)) break;
     }
-    const differing = cells.flatMap((cell, k) => (a[k] === b[k] ? [] : [`${cell}: upstream ${a[k] ? "allows" : "denies"}`]));
+    const differing = cells.flatMap((cell, k) =>
+      a[k] === b[k] ? [] : [`${cell}: upstream ${a[k] ? "allows" : "denies"}`],
+    );
     if (differing.length > 0)
-      result.differences.push({ seed: Number(seed) + i, differing, objects: objects.slice(0, -1).map((o) => JSON.stringify(o)) });
+      result.differences.push({
+        seed: Number(seed) + i,
+        differing,
+        objects: objects.slice(0, -1).map((o) => JSON.stringify(o)),
+      });
     result.tables.push(a.map(Number).join(""));
-    for (const object of objects.toReversed()) await transport.delete({ ...targetOf(object), name: object.metadata.name });
+    for (const object of objects.toReversed())
+      await transport.delete({ ...targetOf(object), name: object.metadata.name });
   }
 } finally {
   upstream.kill();

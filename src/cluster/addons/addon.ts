@@ -10,11 +10,16 @@ export interface ControlPlaneContext extends ControlPlaneStartOptions {
   plane: ControlPlane;
   /** The API, with administrator credentials. */
   api: ApiTransport;
-  /** The address of the node on this machine. Undefined if the control plane runs without a node. */
+  /**
+   * The address of the node on this machine. Undefined if the control plane runs without a node.
+   */
   nodeIp: string | undefined;
   /** Returns the command that enters that node, which is empty if the node is the machine. */
   enterNode(): string[];
-  /** Opens ports on the machine for a rootless cluster. Undefined if the cluster runs in the host's network namespace. */
+  /**
+   * Opens ports on the machine for a rootless cluster. Undefined if the cluster runs in the host's
+   * network namespace.
+   */
   hostPorts?: HostPorts | undefined;
   /** The CRI socket of this machine's first node, unless its runtime is external. */
   runtimeSocket: string | undefined;
@@ -24,7 +29,10 @@ export interface ControlPlaneContext extends ControlPlaneStartOptions {
   addComponent(component: Component): void;
   /** Like `addComponent`, but `status` does not list the component. */
   addHiddenComponent(component: Component): void;
-  /** Runs idempotent writes to the API. If the API refuses one, resolves to false and retries in the background. */
+  /**
+   * Runs idempotent writes to the API. If the API refuses one, resolves to false and retries in the
+   * background.
+   */
   runSetupTask(name: string, work: () => Promise<unknown>): Promise<boolean>;
 }
 
@@ -46,7 +54,12 @@ export interface Addon {
   /** Runs once cluster.json has the results of the start, which kubun's commands read. */
   onStarted?(context: ControlPlaneContext): Promise<unknown> | undefined;
   /** A component that every node runs. */
-  createNodeComponent?(context: NodeContext, spec: Pick<ClusterSpec, "kindAddons">): Promise<Component>;
-  /** Deletes the add-on's objects when the cluster starts with it disabled. The user's objects stay. */
+  createNodeComponent?(
+    context: NodeContext,
+    spec: Pick<ClusterSpec, "kindAddons">,
+  ): Promise<Component>;
+  /**
+   * Deletes the add-on's objects when the cluster starts with it disabled. The user's objects stay.
+   */
   uninstall?(api: ApiTransport): Promise<unknown>;
 }

@@ -5,7 +5,13 @@ import { createClassOnce, removeClass } from "./classes.ts";
 import { publishDns, removeDns } from "./dns.ts";
 
 const classes = { group: "storage.k8s.io", version: "v1", resource: "storageclasses" };
-const slice = { group: "discovery.k8s.io", version: "v1", resource: "endpointslices", namespace: "kube-system", name: "kube-dns" };
+const slice = {
+  group: "discovery.k8s.io",
+  version: "v1",
+  resource: "endpointslices",
+  namespace: "kube-system",
+  name: "kube-dns",
+};
 const isDefault = { "storageclass.kubernetes.io/is-default-class": "true" };
 const own = {
   apiVersion: "storage.k8s.io/v1",
@@ -14,7 +20,13 @@ const own = {
   provisioner: "a.b/c",
 };
 
-const service = { group: "", version: "v1", resource: "services", namespace: "kube-system", name: "kube-dns" };
+const service = {
+  group: "",
+  version: "v1",
+  resource: "services",
+  namespace: "kube-system",
+  name: "kube-dns",
+};
 
 async function newApi(): Promise<MemoryApi> {
   const api = new MemoryApi();
@@ -25,10 +37,15 @@ async function newApi(): Promise<MemoryApi> {
   return api;
 }
 
-const publish = (api: MemoryApi, port: number) => publishDns(api, "10.96.0.10", { host: "10.244.0.1", port });
-const start = (api: MemoryApi, port: number) => Promise.all([publish(api, port), createClassOnce(api, "StorageClass")]);
+const publish = (api: MemoryApi, port: number) =>
+  publishDns(api, "10.96.0.10", { host: "10.244.0.1", port });
+const start = (api: MemoryApi, port: number) =>
+  Promise.all([publish(api, port), createClassOnce(api, "StorageClass")]);
 const classesOf = async (api: MemoryApi) =>
-  (await api.list<KubeObject>(classes)).items.map(({ metadata }) => [metadata.name, metadata.annotations]);
+  (await api.list<KubeObject>(classes)).items.map(({ metadata }) => [
+    metadata.name,
+    metadata.annotations,
+  ]);
 
 test("a StorageClass that the user deleted does not come back, while the DNS server's port is updated", async () => {
   const api = await newApi();
@@ -38,7 +55,9 @@ test("a StorageClass that the user deleted does not come back, while the DNS ser
   for (const port of [5301, 5302]) {
     await start(api, port);
     expect(await classesOf(api)).toEqual([]);
-    expect(await api.get(slice)).toMatchObject({ ports: [{ port }, { port }, { name: "metrics", port: 9153 }] });
+    expect(await api.get(slice)).toMatchObject({
+      ports: [{ port }, { port }, { name: "metrics", port: 9153 }],
+    });
   }
 });
 
@@ -55,7 +74,9 @@ test("the user's default StorageClass stays the only default in a cluster of an 
 test("a StorageClass that was deleted under an earlier version does not come back", async () => {
   const api = await newApi();
   await publish(api, 5300);
-  await api.patch(slice, "merge", { metadata: { annotations: { "kubun.dev/classes-created": "true" } } });
+  await api.patch(slice, "merge", {
+    metadata: { annotations: { "kubun.dev/classes-created": "true" } },
+  });
   await start(api, 5301);
   expect(await classesOf(api)).toEqual([]);
 });

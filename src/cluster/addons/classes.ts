@@ -2,21 +2,38 @@
 // created once: it is not restored if a user edits or deletes it.
 import type { ApiTransport } from "../../client/transport.ts";
 import { PROVISIONER } from "../../provisioner/settings.ts";
-import { type AddonObject, createDefault, dnsSliceTarget, getIfExists, kubeSystem } from "./objects.ts";
+import {
+  type AddonObject,
+  createDefault,
+  dnsSliceTarget,
+  getIfExists,
+  kubeSystem,
+} from "./objects.ts";
 
 type Kind = "StorageClass" | "RuntimeClass";
 
 const storageClasses = { group: "storage.k8s.io", version: "v1", resource: "storageclasses" };
 const DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
 
-/** An annotation of kube-system: "true" once the class was created, "false" once its add-on removed it. */
+/**
+ * An annotation of kube-system: "true" once the class was created, "false" once its add-on removed
+ * it.
+ */
 const createdKey = (kind: Kind): string => `kubun.dev/${kind.toLowerCase()}-created`;
-/** Earlier versions recorded the creation of both classes in this annotation on the DNS server's EndpointSlice. */
+/**
+ * Earlier versions recorded the creation of both classes in this annotation on the DNS server's
+ * EndpointSlice.
+ */
 const LEGACY_CREATED_ANNOTATION = "kubun.dev/classes-created";
 
 const runtimeClass: AddonObject = {
   target: { group: "node.k8s.io", version: "v1", resource: "runtimeclasses", name: "bun" },
-  object: { apiVersion: "node.k8s.io/v1", kind: "RuntimeClass", metadata: { name: "bun" }, handler: "bun" },
+  object: {
+    apiVersion: "node.k8s.io/v1",
+    kind: "RuntimeClass",
+    metadata: { name: "bun" },
+    handler: "bun",
+  },
 };
 
 const storageClass = (isDefault: boolean): AddonObject => ({
@@ -24,7 +41,10 @@ const storageClass = (isDefault: boolean): AddonObject => ({
   object: {
     apiVersion: "storage.k8s.io/v1",
     kind: "StorageClass",
-    metadata: { name: "standard", ...(isDefault ? { annotations: { [DEFAULT_CLASS]: "true" } } : {}) },
+    metadata: {
+      name: "standard",
+      ...(isDefault ? { annotations: { [DEFAULT_CLASS]: "true" } } : {}),
+    },
     provisioner: PROVISIONER,
     volumeBindingMode: "WaitForFirstConsumer",
     reclaimPolicy: "Delete",
@@ -33,12 +53,15 @@ const storageClass = (isDefault: boolean): AddonObject => ({
 });
 
 const record = (api: ApiTransport, kind: Kind, created: boolean): Promise<unknown> =>
-  api.patch(kubeSystem, "merge", { metadata: { annotations: { [createdKey(kind)]: String(created) } } });
+  api.patch(kubeSystem, "merge", {
+    metadata: { annotations: { [createdKey(kind)]: String(created) } },
+  });
 
 async function wasCreated(api: ApiTransport, kind: Kind): Promise<boolean> {
   const recorded = (await api.get(kubeSystem)).metadata.annotations?.[createdKey(kind)];
   if (recorded !== undefined) return recorded === "true";
-  if (!(await getIfExists(api, dnsSliceTarget))?.metadata.annotations?.[LEGACY_CREATED_ANNOTATION]) return false;
+  if (!(await getIfExists(api, dnsSliceTarget))?.metadata.annotations?.[LEGACY_CREATED_ANNOTATION])
+    return false;
   await record(api, kind, true);
   return true;
 }
@@ -50,15 +73,22 @@ async function hasDefaultClass(api: ApiTransport): Promise<boolean> {
 
 export async function createClassOnce(api: ApiTransport, kind: Kind): Promise<void> {
   if (await wasCreated(api, kind)) return;
-  await createDefault(api, kind === "RuntimeClass" ? runtimeClass : storageClass(!(await hasDefaultClass(api))));
+  await createDefault(
+    api,
+    kind === "RuntimeClass" ? runtimeClass : storageClass(!(await hasDefaultClass(api))),
+  );
   await record(api, kind, true);
 }
 
-/** Deletes the class, unless a different provisioner or handler shows that the user created it. Volumes are not affected. */
+/**
+ * Deletes the class, unless a different provisioner or handler shows that the user created it.
+ * Volumes are not affected.
+ */
 export async function removeClass(api: ApiTransport, kind: Kind): Promise<void> {
   if (!(await wasCreated(api, kind))) return;
   const { target, object } = kind === "RuntimeClass" ? runtimeClass : storageClass(false);
   const live = await getIfExists(api, target);
-  if (live && live.provisioner === object.provisioner && live.handler === object.handler) await api.delete(target);
+  if (live && live.provisioner === object.provisioner && live.handler === object.handler)
+    await api.delete(target);
   await record(api, kind, false);
 }

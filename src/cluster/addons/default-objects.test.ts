@@ -1,6 +1,13 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { LAST_APPLIED } from "../../api/apply/last-applied.ts";
-import { builtin, persistentVolumeClaims, pods, resource, runtimeClasses, services } from "../../client/resources.ts";
+import {
+  builtin,
+  persistentVolumeClaims,
+  pods,
+  resource,
+  runtimeClasses,
+  services,
+} from "../../client/resources.ts";
 import type { ApiTransport, WriteOptions } from "../../client/transport.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { eventually } from "../../testing/until.ts";
@@ -9,9 +16,17 @@ import { createMetricsServices } from "./standard-objects.ts";
 
 const storageClasses = builtin("storage.k8s.io/v1/StorageClass");
 const standard = { ...storageClasses, name: "standard" };
-const own = { apiVersion: "storage.k8s.io/v1", kind: "StorageClass", metadata: { name: "standard" }, provisioner: "example.com/own" };
+const own = {
+  apiVersion: "storage.k8s.io/v1",
+  kind: "StorageClass",
+  metadata: { name: "standard" },
+  provisioner: "example.com/own",
+};
 const ownRuntime = { metadata: { name: "bun" }, handler: "own" };
-const kubectlPatch = { metadata: { annotations: { [LAST_APPLIED]: JSON.stringify(own) } }, provisioner: own.provisioner };
+const kubectlPatch = {
+  metadata: { annotations: { [LAST_APPLIED]: JSON.stringify(own) } },
+  provisioner: own.provisioner,
+};
 
 let server: TestApiServer;
 let api: ApiTransport;
@@ -19,16 +34,23 @@ let api: ApiTransport;
 beforeEach(async () => {
   server = await startApiServer({ disabledAdmission: ["ServiceAccount"] });
   api = server.api.transport({ name: "admin", groups: ["system:masters"] });
-  await Promise.all([createClassOnce(api, "StorageClass"), createClassOnce(api, "RuntimeClass"), createMetricsServices(api)]);
+  await Promise.all([
+    createClassOnce(api, "StorageClass"),
+    createClassOnce(api, "RuntimeClass"),
+    createMetricsServices(api),
+  ]);
 });
 afterEach(() => server[Symbol.asyncDispose]());
 
 const writes = Object.entries({
   create: (options?: WriteOptions) => api.create(storageClasses, own, options),
   update: (options?: WriteOptions) => api.update(standard, own, options),
-  "client-side apply": (options?: WriteOptions) => api.patch(standard, "strategic", kubectlPatch, options),
-  "server-side apply": (options?: WriteOptions) => api.patch(standard, "apply", own, { fieldManager: "test", ...options }),
-  "forced apply": (options?: WriteOptions) => api.patch(standard, "apply", own, { fieldManager: "test", force: true, ...options }),
+  "client-side apply": (options?: WriteOptions) =>
+    api.patch(standard, "strategic", kubectlPatch, options),
+  "server-side apply": (options?: WriteOptions) =>
+    api.patch(standard, "apply", own, { fieldManager: "test", ...options }),
+  "forced apply": (options?: WriteOptions) =>
+    api.patch(standard, "apply", own, { fieldManager: "test", force: true, ...options }),
 });
 
 async function expectRefused(write: () => Promise<unknown>): Promise<void> {
@@ -37,26 +59,36 @@ async function expectRefused(write: () => Promise<unknown>): Promise<void> {
   expect(await api.get(standard)).toEqual(before);
 }
 
-test.each(writes)("%s replaces the StorageClass standard once, and a dry run does not", async (_, write) => {
-  const before = await api.get(standard);
-  expect(await write({ dryRun: true })).toMatchObject(own);
-  expect(await api.get(standard)).toEqual(before);
-  await write();
-  const after = await api.get(standard);
-  expect(after).toMatchObject({ ...own, volumeBindingMode: "Immediate" });
-  expect(JSON.stringify(after)).not.toMatch(/is-default-class|allowVolumeExpansion|kubun/);
-  await expectRefused(() => api.create(storageClasses, own));
-});
+test.each(writes)(
+  "%s replaces the StorageClass standard once, and a dry run does not",
+  async (_, write) => {
+    const before = await api.get(standard);
+    expect(await write({ dryRun: true })).toMatchObject(own);
+    expect(await api.get(standard)).toEqual(before);
+    await write();
+    const after = await api.get(standard);
+    expect(after).toMatchObject({ ...own, volumeBindingMode: "Immediate" });
+    expect(JSON.stringify(after)).not.toMatch(/is-default-class|allowVolumeExpansion|kubun/);
+    await expectRefused(() => api.create(storageClasses, own));
+  },
+);
 
-test.each([{ labels: { edited: "yes" } }, { annotations: null }])("the StorageClass stays after the change %j", async (metadata) => {
-  await api.patch(standard, "merge", { metadata });
-  for (const [, write] of writes) await expectRefused(write);
-});
+test.each([{ labels: { edited: "yes" } }, { annotations: null }])(
+  "the StorageClass stays after the change %j",
+  async (metadata) => {
+    await api.patch(standard, "merge", { metadata });
+    for (const [, write] of writes) await expectRefused(write);
+  },
+);
 
 test("a StorageClass that a PVC names stays, and so does a RuntimeClass that a pod names", async () => {
   await resource(api, persistentVolumeClaims, "default").create({
     metadata: { name: "data" },
-    spec: { storageClassName: "standard", accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } },
+    spec: {
+      storageClassName: "standard",
+      accessModes: ["ReadWriteOnce"],
+      resources: { requests: { storage: "1Gi" } },
+    },
   });
   for (const [, write] of writes) await expectRefused(write);
   await resource(api, pods, "default").create({
@@ -74,7 +106,10 @@ test("an invalid manifest, or a patch of an immutable field, leaves the StorageC
 test("replacing a default object needs the RBAC permission to delete it", async () => {
   const apiGroup = "rbac.authorization.k8s.io";
   const metadata = { name: "creator" };
-  await api.create(builtin(`${apiGroup}/v1/ClusterRole`), { metadata, rules: [{ apiGroups: ["*"], resources: ["*"], verbs: ["create"] }] });
+  await api.create(builtin(`${apiGroup}/v1/ClusterRole`), {
+    metadata,
+    rules: [{ apiGroups: ["*"], resources: ["*"], verbs: ["create"] }],
+  });
   await api.create(builtin(`${apiGroup}/v1/ClusterRoleBinding`), {
     metadata,
     roleRef: { apiGroup, kind: "ClusterRole", name: "creator" },

@@ -6,13 +6,30 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { urlPort } from "../../platform/url-port.ts";
 import { DnsProcess } from "../dns/process.ts";
 import { roleOf } from "../model/cluster-file.ts";
-import { DNS_SERVICE_NAME, DNS_SLICE_MANAGER, type DnsEndpoint, dnsPorts, dnsSlice, MANAGED_BY_LABEL } from "../model/dns-slice.ts";
+import {
+  DNS_SERVICE_NAME,
+  DNS_SLICE_MANAGER,
+  type DnsEndpoint,
+  dnsPorts,
+  dnsSlice,
+  MANAGED_BY_LABEL,
+} from "../model/dns-slice.ts";
 import { apiAccess } from "../processes/api-access.ts";
 import type { ControlPlaneContext } from "./addon.ts";
 import { bridgeAddress } from "./bridge-address.ts";
-import { type AddonObject, createIfMissing, dnsSliceTarget, getIfExists, type UnstructuredObject } from "./objects.ts";
+import {
+  type AddonObject,
+  createIfMissing,
+  dnsSliceTarget,
+  getIfExists,
+  type UnstructuredObject,
+} from "./objects.ts";
 
-const dnsLabels = { "k8s-app": DNS_SERVICE_NAME, "kubernetes.io/cluster-service": "true", "kubernetes.io/name": "CoreDNS" };
+const dnsLabels = {
+  "k8s-app": DNS_SERVICE_NAME,
+  "kubernetes.io/cluster-service": "true",
+  "kubernetes.io/name": "CoreDNS",
+};
 
 const serviceRef = { namespace: "kube-system", name: DNS_SERVICE_NAME };
 const serviceTarget = { group: "", version: "v1", resource: "services", ...serviceRef };
@@ -29,7 +46,11 @@ const dnsService = (clusterIP: string): AddonObject => ({
 });
 
 /** Creates or updates the EndpointSlice, because the DNS server's port changes with every start. */
-async function writeSlice(api: ApiTransport, { target, object }: AddonObject, live: UnstructuredObject | undefined): Promise<void> {
+async function writeSlice(
+  api: ApiTransport,
+  { target, object }: AddonObject,
+  live: UnstructuredObject | undefined,
+): Promise<void> {
   if (live === undefined) return createIfMissing(api, { target, object });
   const { endpoints, ports } = object;
   if (JSON.stringify([live.endpoints, live.ports]) !== JSON.stringify([endpoints, ports]))
@@ -37,14 +58,28 @@ async function writeSlice(api: ApiTransport, { target, object }: AddonObject, li
 }
 
 /** Points the Service at the DNS server. */
-export async function publishDns(api: ApiTransport, clusterIP: string, endpoint: DnsEndpoint): Promise<void> {
-  const slice = { target: dnsSliceTarget, object: { ...dnsSlice(DNS_SERVICE_NAME, endpoint, true) } };
-  await Promise.all([writeSlice(api, slice, await getIfExists(api, slice.target)), createIfMissing(api, dnsService(clusterIP))]);
+export async function publishDns(
+  api: ApiTransport,
+  clusterIP: string,
+  endpoint: DnsEndpoint,
+): Promise<void> {
+  const slice = {
+    target: dnsSliceTarget,
+    object: { ...dnsSlice(DNS_SERVICE_NAME, endpoint, true) },
+  };
+  await Promise.all([
+    writeSlice(api, slice, await getIfExists(api, slice.target)),
+    createIfMissing(api, dnsService(clusterIP)),
+  ]);
 }
 
 export async function startDns(context: ControlPlaneContext, host: string): Promise<void> {
-  const { verbosity, dir, cluster, plane, api, renewal, progress, addComponent, runSetupTask } = context;
-  const certificate = renewal.issue(plane.pki, { name: "coredns-client", commonName: "system:coredns" });
+  const { verbosity, dir, cluster, plane, api, renewal, progress, addComponent, runSetupTask } =
+    context;
+  const certificate = renewal.issue(plane.pki, {
+    name: "coredns-client",
+    commonName: "system:coredns",
+  });
   const dns = new DnsProcess({
     dir,
     runDir: cluster.runDir,
@@ -59,17 +94,28 @@ export async function startDns(context: ControlPlaneContext, host: string): Prom
     await dns.start();
     const port = urlPort(dns.address);
     if (roleOf(cluster) === "first")
-      await runSetupTask("dns-service", () => publishDns(api, nthAddressInCidr(cluster.serviceCidr, 10), { host, port }));
+      await runSetupTask("dns-service", () =>
+        publishDns(api, nthAddressInCidr(cluster.serviceCidr, 10), { host, port }),
+      );
     await plane.machine?.publishDnsEndpoint({ host, port });
   });
 }
 
-/** Starts DNS on a joined control plane machine. It listens on the pod bridge, if there is one, so that only the cluster can reach it. */
-export async function startJoinedDns(context: ControlPlaneContext, machineAddress: string): Promise<void> {
+/**
+ * Starts DNS on a joined control plane machine. It listens on the pod bridge, if there is one, so
+ * that only the cluster can reach it.
+ */
+export async function startJoinedDns(
+  context: ControlPlaneContext,
+  machineAddress: string,
+): Promise<void> {
   await startDns(context, (await bridgeAddress(context)) ?? machineAddress);
 }
 
-/** Frees the Service's name and cluster IP for another DNS server. A Service with a selector belongs to the user, and stays. */
+/**
+ * Frees the Service's name and cluster IP for another DNS server. A Service with a selector belongs
+ * to the user, and stays.
+ */
 export async function removeDns(api: ApiTransport): Promise<void> {
   const { name: _, ...slices } = dnsSliceTarget;
   const { items } = await api.list(slices, {

@@ -5,7 +5,12 @@ import { type Collection, resource, services } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { gatewayClasses } from "../../gateway/model/api.ts";
 import { tryBind } from "../../gateway/model/host-ports.ts";
-import { CLASS_NAME, CONTROLLER, ingressClasses, SERVICE_LABEL } from "../../gateway/model/ownership.ts";
+import {
+  CLASS_NAME,
+  CONTROLLER,
+  ingressClasses,
+  SERVICE_LABEL,
+} from "../../gateway/model/ownership.ts";
 import { type GatewaySettings, gatewayOptions } from "../../gateway/settings.ts";
 import { OnDemandGateway } from "../gateway/on-demand.ts";
 import { firstNodeAddress, nodeName } from "../model/node-layout.ts";
@@ -13,9 +18,18 @@ import { apiAccess } from "../processes/api-access.ts";
 import type { ControlPlaneContext } from "./addon.ts";
 import { bridgeAddress } from "./bridge-address.ts";
 
-export async function startGateway(context: ControlPlaneContext, nodeIp: string, overrides: Partial<GatewaySettings> = {}): Promise<void> {
-  const { verbosity, dir, cluster, plane, api, renewal, progress, addComponent, runSetupTask } = context;
-  const settings = { ...withDefaults(gatewayOptions, cluster), ...overrides, ...(cluster.isolateNodes && { ingressAddress: [nodeIp] }) };
+export async function startGateway(
+  context: ControlPlaneContext,
+  nodeIp: string,
+  overrides: Partial<GatewaySettings> = {},
+): Promise<void> {
+  const { verbosity, dir, cluster, plane, api, renewal, progress, addComponent, runSetupTask } =
+    context;
+  const settings = {
+    ...withDefaults(gatewayOptions, cluster),
+    ...overrides,
+    ...(cluster.isolateNodes && { ingressAddress: [nodeIp] }),
+  };
   const gateway = new OnDemandGateway({
     dir,
     cluster,
@@ -36,15 +50,17 @@ export async function startGateway(context: ControlPlaneContext, nodeIp: string,
   addComponent(gateway);
   const start = async () => {
     if (settings.gatewayApi)
-      await runSetupTask("gateway-api-crds", async () => (await import("../../gateway/crds/mod.ts")).installCrds(api));
+      await runSetupTask("gateway-api-crds", async () =>
+        (await import("../../gateway/crds/mod.ts")).installCrds(api),
+      );
     await gateway.start();
   };
   await progress.run(gateway.name, start, () => gateway.address);
 }
 
 /**
- * Starts the gateway on a joined control plane machine. It listens on the pod bridge, if there is one, so that only the
- * cluster can reach it.
+ * Starts the gateway on a joined control plane machine. It listens on the pod bridge, if there is
+ * one, so that only the cluster can reach it.
  */
 export async function startJoinedGateway(context: ControlPlaneContext): Promise<void> {
   const { cluster } = context;
@@ -52,7 +68,10 @@ export async function startJoinedGateway(context: ControlPlaneContext): Promise<
   const ingressAddress: string[] = [];
   for (const address of withDefaults(gatewayOptions, cluster).ingressAddress)
     if (!(await tryBind(address, 0))) ingressAddress.push(address);
-  await startGateway(context, (await bridgeAddress(context)) ?? firstNodeAddress(cluster), { ingressAddress, gatewayApi: false });
+  await startGateway(context, (await bridgeAddress(context)) ?? firstNodeAddress(cluster), {
+    ingressAddress,
+    gatewayApi: false,
+  });
 }
 
 async function removeClass(
@@ -68,9 +87,13 @@ async function removeClass(
   }
 }
 
-/** Deletes the gateway's classes and Services. The CRDs stay, because deleting them would delete the user's Gateways and routes. */
+/**
+ * Deletes the gateway's classes and Services. The CRDs stay, because deleting them would delete the
+ * user's Gateways and routes.
+ */
 export async function removeGateway(api: ApiTransport): Promise<void> {
   await Promise.all([removeClass(api, ingressClasses), removeClass(api, gatewayClasses)]);
   const { items } = await resource(api, services).list({ labelSelector: SERVICE_LABEL });
-  for (const { metadata } of items) await resource(api, services, metadata.namespace).delete(metadata.name!);
+  for (const { metadata } of items)
+    await resource(api, services, metadata.namespace).delete(metadata.name!);
 }

@@ -1,4 +1,5 @@
-// The registry, and the copying of imported images to new nodes. Both run on the machine on which the cluster was created.
+// The registry, and the copying of imported images to new nodes. Both run on the machine on which
+// the cluster was created.
 import { mkdirSync } from "node:fs";
 import { readText, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
@@ -14,7 +15,10 @@ import { publishRegistryHosting } from "./registry-hosting.ts";
 
 const FIRST_PORT = 5000;
 
-/** Whether this machine created the cluster. Defaults to true if the published settings can't be read, because joining needs them. */
+/**
+ * Whether this machine created the cluster. Defaults to true if the published settings can't be
+ * read, because joining needs them.
+ */
 const isFirstMachine = ({ api, cluster }: ControlPlaneContext): Promise<boolean> =>
   fetchSettings(api).then(
     ({ firstNode }) => firstNode === nodeName(cluster, 0),
@@ -30,30 +34,56 @@ export async function startImageSync(context: ControlPlaneContext): Promise<void
   await sync.start();
 }
 
-/** Chooses the registry's port. A saved port is reused after a restart, because image references such as localhost:5000/app contain it. */
+/**
+ * Chooses the registry's port. A saved port is reused after a restart, because image references
+ * such as localhost:5000/app contain it.
+ */
 async function portOf({ dir, cluster, hostPorts }: ControlPlaneContext): Promise<number> {
   const fixedPort = cluster.registryPort || Number(readText(dir.file("registry/port")) ?? 0);
   const portsInUse = new Set(listeners().map(({ port }) => port));
   let port = fixedPort || FIRST_PORT;
-  const tryPublish = async () => (await hostPorts?.publishPort("registry", port, "127.0.0.1", ["127.0.0.1"])) ?? true;
+  const tryPublish = async () =>
+    (await hostPorts?.publishPort("registry", port, "127.0.0.1", ["127.0.0.1"])) ?? true;
   while (!fixedPort && (portsInUse.has(port) || !(await tryPublish()))) port++;
-  if (!(await tryPublish())) throw new SpecError(`the registry's port ${port} is in use: choose another port with {registry.port}`);
+  if (!(await tryPublish()))
+    throw new SpecError(
+      `the registry's port ${port} is in use: choose another port with {registry.port}`,
+    );
   mkdirSync(dir.file("registry"), { recursive: true, mode: 0o700 });
   return port;
 }
 
 export async function startRegistry(context: ControlPlaneContext, nodeIp: string): Promise<void> {
-  const { verbosity, dir, cluster, plane, api, runtimeSocket, renewal, progress, addComponent, runSetupTask } = context;
+  const {
+    verbosity,
+    dir,
+    cluster,
+    plane,
+    api,
+    runtimeSocket,
+    renewal,
+    progress,
+    addComponent,
+    runSetupTask,
+  } = context;
   if (!(await isFirstMachine(context))) return;
   const settings: RegistryProgramSettings = {
     dir: dir.file("registry"),
     port: await portOf(context),
-    // The image's entrypoint sets this. It is no setting of the cluster, because the address changes with the container.
+    // The image's entrypoint sets this. It is no setting of the cluster, because the address
+    // changes with the container.
     publishedHost: context.hostPorts ? undefined : process.env.KUBUN_CONTAINER_IP,
-    node: runtimeSocket === undefined ? undefined : { dir: nodeHome(dir, cluster, 0).dir, runtimeSocket },
+    node:
+      runtimeSocket === undefined
+        ? undefined
+        : { dir: nodeHome(dir, cluster, 0).dir, runtimeSocket },
     nodeIp,
     caFile: dir.file("pki/ca.crt"),
-    certFile: renewal.issue(plane.pki, { name: "registry", commonName: "kubun-registry", hosts: [nodeIp] }).path,
+    certFile: renewal.issue(plane.pki, {
+      name: "registry",
+      commonName: "kubun-registry",
+      hosts: [nodeIp],
+    }).path,
   };
   const registry = new AddonProcess({
     name: "registry",
@@ -66,7 +96,9 @@ export async function startRegistry(context: ControlPlaneContext, nodeIp: string
   addComponent(registry);
   const start = () =>
     registry.start().catch((error: Error) => {
-      throw /failed to listen/.test(error.message) ? new SpecError(`${error.message}: choose another port with {registry.port}`) : error;
+      throw /failed to listen/.test(error.message)
+        ? new SpecError(`${error.message}: choose another port with {registry.port}`)
+        : error;
     });
   await progress.run(registry.name, start, () => `localhost:${settings.port}`);
   writeDurable(dir.file("registry/port"), String(settings.port));

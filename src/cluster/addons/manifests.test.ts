@@ -11,7 +11,12 @@ const root = mkdtempSync(join(tmpdir(), "kubun-manifests-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 const configMap = (name: string, value: string, namespace = "default") =>
-  JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata: { name, namespace }, data: { value } });
+  JSON.stringify({
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata: { name, namespace },
+    data: { value },
+  });
 
 async function start(cluster: Cluster, files: Record<string, string>) {
   const dir = mkdtempSync(join(root, "d"));
@@ -24,7 +29,8 @@ async function start(cluster: Cluster, files: Record<string, string>) {
   return { dir, write, clock, manifests, [Symbol.asyncDispose]: () => manifests.stop() };
 }
 
-const valueIn = async (cluster: Cluster, name: string) => (await cluster.in("v1/ConfigMap", "default").get(name)).data?.value;
+const valueIn = async (cluster: Cluster, name: string) =>
+  (await cluster.in("v1/ConfigMap", "default").get(name)).data?.value;
 
 test("namespaces and CRDs are applied before their users, whatever the order of the files", async () => {
   await using cluster = await Cluster.start();
@@ -46,7 +52,13 @@ spec:
   });
   expect(started.manifests.notReady()).toBeUndefined();
   expect(
-    await cluster.client.transport.get({ group: "a.test", version: "v1", resource: "marks", namespace: "team", name: "m" }),
+    await cluster.client.transport.get({
+      group: "a.test",
+      version: "v1",
+      resource: "marks",
+      namespace: "team",
+      name: "m",
+    }),
   ).toBeDefined();
 });
 
@@ -74,7 +86,9 @@ test("errors name the file, do not block other objects, and clear when the cause
     "z.yaml": "a: b: c",
   });
   const { manifests, dir } = started;
-  expect(manifests.notReady()).toBe(`${dir}/a.yaml: ConfigMap a: namespaces "late" not found (and 1 more in 'kubun logs')`);
+  expect(manifests.notReady()).toBe(
+    `${dir}/a.yaml: ConfigMap a: namespaces "late" not found (and 1 more in 'kubun logs')`,
+  );
   expect(await valueIn(cluster, "b")).toBe("1");
   await cluster.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: "late" } });
   await manifests.sync(true);

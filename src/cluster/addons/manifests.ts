@@ -16,14 +16,23 @@ import type { ControlPlaneContext } from "./addon.ts";
 const log = logger("manifests");
 
 const FIELD_MANAGER = "kubun-manifests";
-/** Milliseconds between scans. Unlike inotify, a scan also follows links and a directory that is replaced. */
+/**
+ * Milliseconds between scans. Unlike inotify, a scan also follows links and a directory that is
+ * replaced.
+ */
 const SCAN_INTERVAL = 1000;
 /** An object that the API server rejected is retried once in this many scans. */
 const RETRY_SCANS = 3;
-/** The maximum milliseconds that cluster startup waits for the first sync, which an admission webhook can block. */
+/**
+ * The maximum milliseconds that cluster startup waits for the first sync, which an admission
+ * webhook can block.
+ */
 const START_TIMEOUT = 10_000;
 
-/** The apply order: dependencies first. Webhooks come last, because their pods may be among the objects. */
+/**
+ * The apply order: dependencies first. Webhooks come last, because their pods may be among the
+ * objects.
+ */
 const applyOrder: Readonly<Record<string, number>> = {
   CustomResourceDefinition: -2,
   Namespace: -2,
@@ -43,7 +52,8 @@ interface ManifestFile {
   problem?: string;
 }
 
-const isManifest = (name: string): boolean => /\.(ya?ml|json)$/.test(name) && !/(^|\/)\./.test(name);
+const isManifest = (name: string): boolean =>
+  /\.(ya?ml|json)$/.test(name) && !/(^|\/)\./.test(name);
 
 export class Manifests implements Component {
   readonly name = "manifests";
@@ -77,13 +87,20 @@ export class Manifests implements Component {
     this.#stopped.abort();
   }
 
-  /** Applies the files that have changed and, with `retries`, the objects that were refused. Never rejects. */
+  /**
+   * Applies the files that have changed and, with `retries`, the objects that were refused. Never
+   * rejects.
+   */
   async sync(retries: boolean): Promise<void> {
     await this.#scan();
     const due = [...this.#files.values()].flatMap(({ pending }) =>
-      [...pending].filter(([, applyError]) => retries || applyError === undefined).map(([object]) => ({ object, pending })),
+      [...pending]
+        .filter(([, applyError]) => retries || applyError === undefined)
+        .map(([object]) => ({ object, pending })),
     );
-    for (const { object, pending } of due.sort((a, b) => (applyOrder[a.object.kind!] ?? 0) - (applyOrder[b.object.kind!] ?? 0))) {
+    for (const { object, pending } of due.sort(
+      (a, b) => (applyOrder[a.object.kind!] ?? 0) - (applyOrder[b.object.kind!] ?? 0),
+    )) {
       if (this.#stopped.signal.aborted) return;
       try {
         await applyManifests(this.#api, object, { fieldManager: FIELD_MANAGER });
@@ -93,7 +110,9 @@ export class Manifests implements Component {
       }
     }
     const problems = this.#problems();
-    for (const problem of problems) if (!this.#logged.has(problem)) log.warn("Failed to apply a manifest; retrying", { err: problem });
+    for (const problem of problems)
+      if (!this.#logged.has(problem))
+        log.warn("Failed to apply a manifest; retrying", { err: problem });
     this.#logged = new Set(problems);
   }
 
@@ -139,12 +158,17 @@ export class Manifests implements Component {
   #problems(): string[] {
     if (this.#dirProblem) return [this.#dirProblem];
     return [...this.#files].flatMap(([path, { problem, pending }]) =>
-      [problem, ...pending.values()].filter((text) => text !== undefined).map((text) => `${path}: ${text}`),
+      [problem, ...pending.values()]
+        .filter((text) => text !== undefined)
+        .map((text) => `${path}: ${text}`),
     );
   }
 }
 
-export async function startManifests({ dir, api, progress, addComponent }: ControlPlaneContext, path: string): Promise<void> {
+export async function startManifests(
+  { dir, api, progress, addComponent }: ControlPlaneContext,
+  path: string,
+): Promise<void> {
   const manifests = new Manifests(resolve(dir.path, path), api);
   const { name } = manifests;
   const started = performance.now();
@@ -152,5 +176,10 @@ export async function startManifests({ dir, api, progress, addComponent }: Contr
   progress.step({ name, state: "starting", note: "", took: 0 });
   await manifests.start();
   const problem = manifests.notReady();
-  progress.step({ name, state: problem ? "failed" : "ready", note: problem ?? "", took: performance.now() - started });
+  progress.step({
+    name,
+    state: problem ? "failed" : "ready",
+    note: problem ?? "",
+    took: performance.now() - started,
+  });
 }

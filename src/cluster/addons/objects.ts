@@ -20,14 +20,21 @@ export const dnsSliceTarget: NamedTarget = {
   name: "kube-dns",
 };
 
-export const getIfExists = (api: ApiTransport, target: NamedTarget): Promise<UnstructuredObject | undefined> =>
+export const getIfExists = (
+  api: ApiTransport,
+  target: NamedTarget,
+): Promise<UnstructuredObject | undefined> =>
   api.get<UnstructuredObject>(target).catch((e: unknown) => {
     if (!isNotFound(e)) throw e;
     return undefined;
   });
 
 /** Reads first, because admission may refuse a create even if the object exists. */
-export async function createIfMissing(api: ApiTransport, { target, object }: AddonObject, options?: WriteOptions): Promise<void> {
+export async function createIfMissing(
+  api: ApiTransport,
+  { target, object }: AddonObject,
+  options?: WriteOptions,
+): Promise<void> {
   if (await getIfExists(api, target)) return;
   const { name: _, ...collection } = target;
   await api.create(collection, object, options).catch((e: unknown) => {
@@ -35,15 +42,23 @@ export async function createIfMissing(api: ApiTransport, { target, object }: Add
   });
 }
 
-/** Creates an object that gives way to a user's object of the same name, as long as it is unchanged and unused. */
+/**
+ * Creates an object that gives way to a user's object of the same name, as long as it is unchanged
+ * and unused.
+ */
 export const createDefault = (api: ApiTransport, object: AddonObject): Promise<void> =>
   createIfMissing(api, object, { fieldManager: DEFAULTS_MANAGER });
 
-export const kubeSystem: NamedTarget = { group: "", version: "v1", resource: "namespaces", name: "kube-system" };
+export const kubeSystem: NamedTarget = {
+  group: "",
+  version: "v1",
+  resource: "namespaces",
+  name: "kube-system",
+};
 
 /**
- * Runs `work` unless `markerObject` has the annotation, and then sets it. Objects that a user edits or
- * deletes later are therefore not restored. `work` must be idempotent.
+ * Runs `work` unless `markerObject` has the annotation, and then sets it. Objects that a user edits
+ * or deletes later are therefore not restored. `work` must be idempotent.
  */
 export async function runOnce(
   api: ApiTransport,
@@ -56,7 +71,10 @@ export async function runOnce(
   await api.patch(markerObject, "merge", { metadata: { annotations: { [annotation]: "true" } } });
 }
 
-/** Reverses `runOnce`: if `markerObject` has the annotation, runs `undo` and then removes the annotation. */
+/**
+ * Reverses `runOnce`: if `markerObject` has the annotation, runs `undo` and then removes the
+ * annotation.
+ */
 export async function undoOnce(
   api: ApiTransport,
   markerObject: NamedTarget,

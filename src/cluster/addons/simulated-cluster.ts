@@ -1,4 +1,5 @@
-// The simulation setup that `up`, envtest and the library share, so that each accepts the same pods as a real cluster.
+// The simulation setup that `up`, envtest and the library share, so that each accepts the same pods
+// as a real cluster.
 import { featuresOf } from "../../api/features/gates.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -7,7 +8,10 @@ import { Simulation, type SimulationOptions } from "../../simulation/mod.ts";
 import { type ClusterSpec, isAddonEnabled } from "../model/spec.ts";
 import { createClassOnce } from "./classes.ts";
 
-const ownClass: networking.IngressClass = { metadata: { name: CLASS_NAME }, spec: { controller: CONTROLLER } };
+const ownClass: networking.IngressClass = {
+  metadata: { name: CLASS_NAME },
+  spec: { controller: CONTROLLER },
+};
 
 /** Creates the default StorageClass and RuntimeClass, unless the spec disables them. */
 export const createClasses = (spec: ClusterSpec, api: ApiTransport): Promise<unknown> =>
@@ -20,6 +24,8 @@ export const createSimulation = (spec: ClusterSpec, options: SimulationOptions):
   new Simulation({
     ...featuresOf(spec),
     clusterDomain: spec.clusterDomain,
-    ingressFilter: isAddonEnabled(spec, "gateway") ? (classes) => ingressFilter([ownClass, ...classes]) : undefined,
+    ingressFilter: isAddonEnabled(spec, "gateway")
+      ? (classes) => ingressFilter([ownClass, ...classes])
+      : undefined,
     ...options,
   });

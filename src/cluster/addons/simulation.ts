@@ -1,4 +1,5 @@
-// The add-on for simulated nodes. In a cluster that also has real nodes, only pods that opt in are scheduled to them.
+// The add-on for simulated nodes. In a cluster that also has real nodes, only pods that opt in are
+// scheduled to them.
 import { recordUnstartablePods } from "../model/unstartable-pods.ts";
 import type { ControlPlaneContext } from "./addon.ts";
 import { createClasses, createSimulation } from "./simulated-cluster.ts";
@@ -16,7 +17,8 @@ export async function startSimulation(context: ControlPlaneContext): Promise<voi
       clock: plane.clock,
       simulatedNodes: cluster.simulatedNodes,
       // Without the setting, now or before, the annotations of the nodes are the user's.
-      strict: cluster.strictNodes || previous.strictNodes ? cluster.strictNodes === true : undefined,
+      strict:
+        cluster.strictNodes || previous.strictNodes ? cluster.strictNodes === true : undefined,
       onStartCheck: cluster.testing ? recordUnstartablePods(dir.path) : undefined,
       installCrds: true,
       nodeTaints: cluster.runtime === "none" ? [] : ["kwok.x-k8s.io/node=fake:NoSchedule"],
@@ -27,5 +29,6 @@ export async function startSimulation(context: ControlPlaneContext): Promise<voi
     });
     addComponent(simulation);
   });
-  if (succeeded) progress.step({ name: STEP, state: "ready", note: "", took: performance.now() - started });
+  if (succeeded)
+    progress.step({ name: STEP, state: "ready", note: "", took: performance.now() - started });
 }

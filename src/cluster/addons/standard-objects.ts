@@ -9,7 +9,15 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { defaultCorefile } from "../../dns/corefile/default.ts";
 import { backgroundComponent, type Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
-import { type AddonObject, createDefault, createIfMissing, getIfExists, kubeSystem, runOnce, undoOnce } from "./objects.ts";
+import {
+  type AddonObject,
+  createDefault,
+  createIfMissing,
+  getIfExists,
+  kubeSystem,
+  runOnce,
+  undoOnce,
+} from "./objects.ts";
 
 const NAMESPACE = "kube-system";
 const ROLE = "node-role.kubernetes.io/control-plane";
@@ -17,7 +25,10 @@ const ROLE_LABELED = "kubun.dev/role-labeled";
 const DNS_CREATED = "kubun.dev/dns-objects-created";
 const SERVICES_CREATED = "kubun.dev/metrics-services-created";
 
-/** Adds the control plane role label to a Node, because NodeRestriction does not let the kubelet set it. */
+/**
+ * Adds the control plane role label to a Node, because NodeRestriction does not let the kubelet set
+ * it.
+ */
 export function labelControlPlane(api: ApiTransport, name: string): Promise<void> {
   const node = { ...nodes, name };
   return runOnce(api, node, ROLE_LABELED, async () => {
@@ -26,9 +37,14 @@ export function labelControlPlane(api: ApiTransport, name: string): Promise<void
   });
 }
 
-/** Reapplies the role label if the Node is deleted and registers again. A label that the user has removed stays removed. */
+/**
+ * Reapplies the role label if the Node is deleted and registers again. A label that the user has
+ * removed stays removed.
+ */
 export function roleLabelReconciler(api: ApiTransport, name: string): Component {
-  const informer = new Informer<coreV1.Node>(api, nodes, { fieldSelector: `metadata.name=${name}` });
+  const informer = new Informer<coreV1.Node>(api, nodes, {
+    fieldSelector: `metadata.name=${name}`,
+  });
   const label = ({ metadata }: coreV1.Node): void => {
     if (metadata.annotations?.[ROLE_LABELED]) return;
     labelControlPlane(api, name).catch((err: unknown) =>
@@ -42,40 +58,66 @@ export function roleLabelReconciler(api: ApiTransport, name: string): Component 
 
 export function unlabelControlPlane(api: ApiTransport): Promise<unknown> {
   const unlabel = (node: AddonObject["target"]) =>
-    undoOnce(api, node, ROLE_LABELED, () => api.patch(node, "merge", { metadata: { labels: { [ROLE]: null } } }));
+    undoOnce(api, node, ROLE_LABELED, () =>
+      api.patch(node, "merge", { metadata: { labels: { [ROLE]: null } } }),
+    );
   return api
     .list(nodes, { labelSelector: ROLE })
-    .then(({ items }) => Promise.all(items.map(({ metadata }) => unlabel({ ...nodes, name: metadata.name! }))));
+    .then(({ items }) =>
+      Promise.all(items.map(({ metadata }) => unlabel({ ...nodes, name: metadata.name! }))),
+    );
 }
 
 const corefileTarget = { ...configMaps, namespace: NAMESPACE, name: "coredns" };
 /** Distinguishes these objects from ones that a user created. */
 const ownLabels = { "app.kubernetes.io/managed-by": "kubun" };
 
-/** Adds the metrics port, which earlier versions left out of the Service. A Service with a selector belongs to the user. */
+/**
+ * Adds the metrics port, which earlier versions left out of the Service. A Service with a selector
+ * belongs to the user.
+ */
 async function addDnsMetricsPort(api: ApiTransport): Promise<void> {
   const target = { ...services, namespace: NAMESPACE, name: "kube-dns" };
   const service = (await getIfExists(api, target)) as coreV1.Service | undefined;
   const { selector, ports } = service?.spec ?? {};
   const port = { name: "metrics", protocol: "TCP", port: metricsPorts["kube-dns"] };
-  if (selector || !ports || ports.some(({ name, port: number }) => name === port.name || number === port.port)) return;
+  if (
+    selector ||
+    !ports ||
+    ports.some(({ name, port: number }) => name === port.name || number === port.port)
+  )
+    return;
   await api.update(target, { ...service, spec: { ...service?.spec, ports: [...ports, port] } });
 }
 
 export function createDnsObjects(api: ApiTransport, domain: string): Promise<void> {
   const metadata = { namespace: NAMESPACE, name: "coredns", labels: ownLabels };
-  const object = { apiVersion: "v1", kind: "ConfigMap", metadata, data: { Corefile: defaultCorefile(domain) } };
+  const object = {
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata,
+    data: { Corefile: defaultCorefile(domain) },
+  };
   return runOnce(api, kubeSystem, DNS_CREATED, () =>
     Promise.all([createIfMissing(api, { target: corefileTarget, object }), addDnsMetricsPort(api)]),
   );
 }
 
-/** Deletes the coredns ConfigMap so that another DNS server can use the name. A ConfigMap that the user has edited is kept. */
+/**
+ * Deletes the coredns ConfigMap so that another DNS server can use the name. A ConfigMap that the
+ * user has edited is kept.
+ */
 export function removeCorefile(api: ApiTransport): Promise<void> {
   return undoOnce(api, kubeSystem, DNS_CREATED, async () => {
-    const { data = {}, metadata } = ((await getIfExists(api, corefileTarget)) ?? { metadata: {} }) as coreV1.ConfigMap;
+    const { data = {}, metadata } = ((await getIfExists(api, corefileTarget)) ?? {
+      metadata: {},
+    }) as coreV1.ConfigMap;
     const domain = /kubernetes (\S+)/.exec(data.Corefile ?? "")?.[1] ?? "";
-    if (deepEqual(metadata.labels, ownLabels) && deepEqual(data, { Corefile: defaultCorefile(domain) })) await api.delete(corefileTarget);
+    if (
+      deepEqual(metadata.labels, ownLabels) &&
+      deepEqual(data, { Corefile: defaultCorefile(domain) })
+    )
+      await api.delete(corefileTarget);
   });
 }
 
@@ -86,18 +128,29 @@ const metricsServices = (["kube-controller-manager", "kube-scheduler"] as const)
     object: {
       apiVersion: "v1",
       kind: "Service",
-      metadata: { namespace: NAMESPACE, name, labels: { "app.kubernetes.io/name": name, ...ownLabels } },
-      spec: { clusterIP: "None", selector: { component: name }, ports: [{ name: "https-metrics", port: metricsPorts[name] }] },
+      metadata: {
+        namespace: NAMESPACE,
+        name,
+        labels: { "app.kubernetes.io/name": name, ...ownLabels },
+      },
+      spec: {
+        clusterIP: "None",
+        selector: { component: name },
+        ports: [{ name: "https-metrics", port: metricsPorts[name] }],
+      },
     },
   }),
 );
 
 export const createMetricsServices = (api: ApiTransport): Promise<void> =>
-  runOnce(api, kubeSystem, SERVICES_CREATED, () => Promise.all(metricsServices.map((service) => createDefault(api, service))));
+  runOnce(api, kubeSystem, SERVICES_CREATED, () =>
+    Promise.all(metricsServices.map((service) => createDefault(api, service))),
+  );
 
 export function removeMetricsServices(api: ApiTransport): Promise<void> {
   return undoOnce(api, kubeSystem, SERVICES_CREATED, async () => {
     for (const { target, object } of metricsServices)
-      if (deepEqual((await getIfExists(api, target))?.metadata.labels, object.metadata.labels)) await api.delete(target);
+      if (deepEqual((await getIfExists(api, target))?.metadata.labels, object.metadata.labels))
+        await api.delete(target);
   });
 }

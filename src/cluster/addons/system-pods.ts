@@ -1,4 +1,5 @@
-// Mirror pods in kube-system for the components, which test frameworks wait for and people read logs from.
+// Mirror pods in kube-system for the components, which test frameworks wait for and people read
+// logs from.
 import { join } from "node:path";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { ComponentLogs } from "../../kubelet/mod.ts";
@@ -12,7 +13,10 @@ import { SystemPodPublisher } from "../system-pods/publisher.ts";
 import { controlPlanePods, nodePods, withCidrFlags } from "../system-pods/table.ts";
 import type { ControlPlaneContext } from "./addon.ts";
 
-/** Publishes the control plane and DNS as pods of this machine's first node. An external etcd gets none, as with kubeadm. */
+/**
+ * Publishes the control plane and DNS as pods of this machine's first node. An external etcd gets
+ * none, as with kubeadm.
+ */
 export async function publishControlPlane(
   { api, cluster, statusComponents, addHiddenComponent }: ControlPlaneContext,
   ip: string,
@@ -21,14 +25,19 @@ export async function publishControlPlane(
     transport: api,
     nodeName: nodeName(cluster, 0),
     ip,
-    templates: controlPlanePods.filter(({ prefix }) => !(cluster.etcd && prefix === "etcd")).map((pod) => withCidrFlags(pod, cluster)),
+    templates: controlPlanePods
+      .filter(({ prefix }) => !(cluster.etcd && prefix === "etcd"))
+      .map((pod) => withCidrFlags(pod, cluster)),
     health: () => collectStatuses(statusComponents, ""),
   });
   addHiddenComponent(publisher);
   await publisher.start();
 }
 
-/** Returns the publisher of a node's own pods, not yet started, and the logs of all system pods on the node. */
+/**
+ * Returns the publisher of a node's own pods, not yet started, and the logs of all system pods on
+ * the node.
+ */
 export function nodeSystemPods(
   { kubelet, nodeName }: { kubelet: ApiTransport; nodeName: string },
   { dataDir, index, address }: { dataDir: string; index: number; address: string },

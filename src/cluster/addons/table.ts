@@ -18,35 +18,58 @@ const removeSystemPods: NonNullable<Addon["uninstall"]> = async (api) =>
 export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   dns: {
     onApiServerReady: async (context) =>
-      context.nodeIp && roleOf(context.cluster) === "first" && (await import("./dns.ts")).startDns(context, context.nodeIp),
+      context.nodeIp &&
+      roleOf(context.cluster) === "first" &&
+      (await import("./dns.ts")).startDns(context, context.nodeIp),
     async onNodesReady(context) {
       const { api, cluster, nodeIp, runSetupTask } = context;
-      if (roleOf(cluster) === "control-plane") await (await import("./dns.ts")).startJoinedDns(context, firstNodeAddress(cluster));
+      if (roleOf(cluster) === "control-plane")
+        await (await import("./dns.ts")).startJoinedDns(context, firstNodeAddress(cluster));
       else if (nodeIp)
-        await runSetupTask("dns-objects", async () => (await loadStandardObjects()).createDnsObjects(api, cluster.clusterDomain));
+        await runSetupTask("dns-objects", async () =>
+          (await loadStandardObjects()).createDnsObjects(api, cluster.clusterDomain),
+        );
     },
-    uninstall: async (api) => Promise.all([(await import("./dns.ts")).removeDns(api), (await loadStandardObjects()).removeCorefile(api)]),
+    uninstall: async (api) =>
+      Promise.all([
+        (await import("./dns.ts")).removeDns(api),
+        (await loadStandardObjects()).removeCorefile(api),
+      ]),
   },
   provisioner: {
     onApiServerReady: async ({ api, cluster, nodeIp, runSetupTask }) =>
       nodeIp &&
       !cluster.kindAddons &&
-      runSetupTask("storage-class", async () => (await loadClasses()).createClassOnce(api, "StorageClass")),
+      runSetupTask("storage-class", async () =>
+        (await loadClasses()).createClassOnce(api, "StorageClass"),
+      ),
     async createNodeComponent({ transport, nodeName, dir }, { kindAddons }) {
       const { Provisioner, LOCAL_PATH_ROOT } = await import("../../provisioner/mod.ts");
-      return new Provisioner({ transport, nodeName, root: volumesDirOf({ dir }), localPathRoot: kindAddons ? LOCAL_PATH_ROOT : undefined });
+      return new Provisioner({
+        transport,
+        nodeName,
+        root: volumesDirOf({ dir }),
+        localPathRoot: kindAddons ? LOCAL_PATH_ROOT : undefined,
+      });
     },
     uninstall: async (api) => (await loadClasses()).removeClass(api, "StorageClass"),
   },
   "runtime-class": {
     onApiServerReady: async ({ api, nodeIp, runSetupTask }) =>
-      nodeIp && runSetupTask("runtime-class", async () => (await loadClasses()).createClassOnce(api, "RuntimeClass")),
+      nodeIp &&
+      runSetupTask("runtime-class", async () =>
+        (await loadClasses()).createClassOnce(api, "RuntimeClass"),
+      ),
     uninstall: async (api) => (await loadClasses()).removeClass(api, "RuntimeClass"),
   },
-  // This add-on only creates the Services. The control plane and each node's kube-proxy open the metrics ports themselves.
+  // This add-on only creates the Services. The control plane and each node's kube-proxy open the
+  // metrics ports themselves.
   "metrics-endpoints": {
     onApiServerReady: async ({ api, nodeIp, runSetupTask }) =>
-      nodeIp && runSetupTask("metrics-services", async () => (await loadStandardObjects()).createMetricsServices(api)),
+      nodeIp &&
+      runSetupTask("metrics-services", async () =>
+        (await loadStandardObjects()).createMetricsServices(api),
+      ),
     uninstall: async (api) => (await loadStandardObjects()).removeMetricsServices(api),
   },
   "role-label": {
@@ -60,9 +83,12 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   },
   gateway: {
     onApiServerReady: async (context) =>
-      context.nodeIp && roleOf(context.cluster) === "first" && (await import("./gateway.ts")).startGateway(context, context.nodeIp),
+      context.nodeIp &&
+      roleOf(context.cluster) === "first" &&
+      (await import("./gateway.ts")).startGateway(context, context.nodeIp),
     onNodesReady: async (context) =>
-      roleOf(context.cluster) === "control-plane" && (await import("./gateway.ts")).startJoinedGateway(context),
+      roleOf(context.cluster) === "control-plane" &&
+      (await import("./gateway.ts")).startJoinedGateway(context),
     uninstall: async (api) => (await import("./gateway.ts")).removeGateway(api),
   },
   "image-sync": {
@@ -72,7 +98,8 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
     async onNodesReady(context) {
       const { cluster, nodeIp, dir, api, runSetupTask } = context;
       if (nodeIp && cluster.registry) await (await loadImages()).startRegistry(context, nodeIp);
-      else if (existsSync(dir.file("registry"))) await runSetupTask("registry-removal", () => uninstallRegistry(api));
+      else if (existsSync(dir.file("registry")))
+        await runSetupTask("registry-removal", () => uninstallRegistry(api));
     },
     uninstall: uninstallRegistry,
   },
@@ -80,19 +107,23 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   "system-pods": {
     async onNodesReady(context) {
       const { cluster, previous, nodeIp, api, runSetupTask } = context;
-      if (nodeIp && cluster.systemPods) await (await import("./system-pods.ts")).publishControlPlane(context, nodeIp);
-      else if (previous.systemPods) await runSetupTask("system-pods-removal", () => removeSystemPods(api));
+      if (nodeIp && cluster.systemPods)
+        await (await import("./system-pods.ts")).publishControlPlane(context, nodeIp);
+      else if (previous.systemPods)
+        await runSetupTask("system-pods-removal", () => removeSystemPods(api));
     },
     uninstall: removeSystemPods,
   },
   simulation: {
     // If this started earlier, simulated nodes would be allocated the pod CIDRs of the real ones.
     onNodesReady: async (context) =>
-      (context.cluster.simulatedNodes || context.previous.simulatedNodes) && (await import("./simulation.ts")).startSimulation(context),
+      (context.cluster.simulatedNodes || context.previous.simulatedNodes) &&
+      (await import("./simulation.ts")).startSimulation(context),
   },
   manifests: {
     onNodesReady: async (context) =>
-      context.cluster.manifests && (await import("./manifests.ts")).startManifests(context, context.cluster.manifests),
+      context.cluster.manifests &&
+      (await import("./manifests.ts")).startManifests(context, context.cluster.manifests),
   },
   backups: {
     async onNodesReady({ dir, cluster, addComponent }) {
@@ -102,7 +133,8 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
       await schedule.start();
     },
   },
-  // These two run inside the controller manager and the API server. `controlPlane` checks whether they are enabled.
+  // These two run inside the controller manager and the API server. `controlPlane` checks whether
+  // they are enabled.
   "load-balancers": {},
   console: {},
   // No hooks are needed: each node checks at startup whether kube-proxy is enabled.
@@ -110,7 +142,10 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
 };
 
 /** The components of a node's add-ons, not yet started. */
-export function nodeAddons(spec: Pick<ClusterSpec, "disable" | "kindAddons">, context: NodeContext): Promise<Component[]> {
+export function nodeAddons(
+  spec: Pick<ClusterSpec, "disable" | "kindAddons">,
+  context: NodeContext,
+): Promise<Component[]> {
   return Promise.all(
     Object.entries(addons).flatMap(([name, { createNodeComponent }]) =>
       createNodeComponent && isAddonEnabled(spec, name) ? [createNodeComponent(context, spec)] : [],

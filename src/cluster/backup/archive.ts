@@ -4,8 +4,9 @@
 //   frame   body bytes u32 | checksum | body
 //   body    parts (state.ts) as a CBOR sequence, compressed with zstd
 //
-// The checksums form a hash chain: checksum = SHA-256(previous checksum + body). The first frame uses the 12-byte file header as its
-// previous checksum. Each frame is verified before use, and the chain also detects missing or reordered frames.
+// The checksums form a hash chain: checksum = SHA-256(previous checksum + body). The first frame
+// uses the 12-byte file header as its previous checksum. Each frame is verified before use, and the
+// chain also detects missing or reordered frames.
 
 import { createHash } from "node:crypto";
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
@@ -29,7 +30,8 @@ export class NotABackup extends Error {
   override name = "NotABackup";
 }
 
-const chain = (before: Uint8Array, body: Uint8Array): Buffer => createHash("sha256").update(before).update(body).digest();
+const chain = (before: Uint8Array, body: Uint8Array): Buffer =>
+  createHash("sha256").update(before).update(body).digest();
 
 function u32(n: number): Buffer {
   const bytes = Buffer.alloc(4);
@@ -37,7 +39,10 @@ function u32(n: number): Buffer {
   return bytes;
 }
 
-/** The lowest format version that can hold this cluster's settings, so that older releases can restore the backup when that is safe. */
+/**
+ * The lowest format version that can hold this cluster's settings, so that older releases can
+ * restore the backup when that is safe.
+ */
 const formatFor = (cluster: ClusterFile): number =>
   hasPerNodeSettings(cluster) || cluster.rotating ? 3 : needsVersionedFormat(cluster) ? 2 : 1;
 
@@ -49,7 +54,9 @@ export async function* encodeArchive(parts: AsyncIterable<BackupPart>): AsyncGen
     return Buffer.concat([u32(body.length), checksum, body]);
   };
   const flush = (): Buffer => {
-    const body = zstdCompressSync(Buffer.concat(pending), { params: { [constants.ZSTD_c_compressionLevel]: 1 } });
+    const body = zstdCompressSync(Buffer.concat(pending), {
+      params: { [constants.ZSTD_c_compressionLevel]: 1 },
+    });
     [pending, size] = [[], 0];
     return frame(body);
   };
@@ -103,30 +110,45 @@ class ByteReader implements AsyncDisposable {
 }
 
 /**
- * Decodes a backup file into its parts. The file is known to be complete only after the caller has read the last part.
+ * Decodes a backup file into its parts. The file is known to be complete only after the caller has
+ * read the last part.
  *
  * @param name the file's name, for error messages
  * @throws NotABackup, or an Error for a file that is damaged, truncated or of a newer format
  */
-export async function* decodeArchive(source: AsyncIterable<Uint8Array>, name: string): AsyncGenerator<BackupPart> {
+export async function* decodeArchive(
+  source: AsyncIterable<Uint8Array>,
+  name: string,
+): AsyncGenerator<BackupPart> {
   await using reader = new ByteReader(source);
   let checksum = await reader.read(FILE_HEADER);
-  if (checksum.length < FILE_HEADER || !backupMagic.equals(checksum.subarray(0, backupMagic.length)))
+  if (
+    checksum.length < FILE_HEADER ||
+    !backupMagic.equals(checksum.subarray(0, backupMagic.length))
+  )
     throw new NotABackup(`${name} is not a file of 'kubun backup', or its beginning is damaged`);
   const format = checksum.readUInt32LE(backupMagic.length);
   if (format > FORMAT)
-    throw new Error(`${name} is damaged, or was written by a newer version of kubun (format ${format}, this one reads up to ${FORMAT})`);
+    throw new Error(
+      `${name} is damaged, or was written by a newer version of kubun (format ${format}, this one reads up to ${FORMAT})`,
+    );
   for (;;) {
     const { offset } = reader;
     const header = await reader.read(FRAME_HEADER);
     const length = header.length === FRAME_HEADER ? header.readUInt32LE(0) : undefined;
-    if (length !== undefined && length > MAX_FRAME) throw new Error(`${name} is damaged at offset ${offset}`);
+    if (length !== undefined && length > MAX_FRAME)
+      throw new Error(`${name} is damaged at offset ${offset}`);
     const body = await reader.read(length ?? 0);
-    if (body.length !== length) throw new Error(`${name} is truncated or damaged: it ends after ${reader.offset} bytes`);
+    if (body.length !== length)
+      throw new Error(`${name} is truncated or damaged: it ends after ${reader.offset} bytes`);
     checksum = chain(checksum, body);
-    if (!checksum.equals(header.subarray(4))) throw new Error(`${name} is damaged: the checksum at offset ${offset} does not match`);
+    if (!checksum.equals(header.subarray(4)))
+      throw new Error(`${name} is damaged: the checksum at offset ${offset} does not match`);
     if (length === 0) break;
-    yield* cbor.decodeMultiple(zstdDecompressSync(body, { maxOutputLength: MAX_FRAME })) as BackupPart[];
+    yield* cbor.decodeMultiple(
+      zstdDecompressSync(body, { maxOutputLength: MAX_FRAME }),
+    ) as BackupPart[];
   }
-  if ((await reader.read(1)).length > 0) throw new Error(`${name} is damaged: it has data after its end`);
+  if ((await reader.read(1)).length > 0)
+    throw new Error(`${name} is damaged: it has data after its end`);
 }

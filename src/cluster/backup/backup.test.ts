@@ -34,7 +34,8 @@ function temporary(): string {
 }
 
 const bytes = (text: string) => Buffer.from(text);
-const put = (client: StoreClient, key: string, value: string) => client.txn([], [{ type: "put", key: bytes(key), value: bytes(value) }]);
+const put = (client: StoreClient, key: string, value: string) =>
+  client.txn([], [{ type: "put", key: bytes(key), value: bytes(value) }]);
 const note = () => {};
 
 async function* stream<T>(...items: T[]): AsyncGenerator<T> {
@@ -42,7 +43,14 @@ async function* stream<T>(...items: T[]): AsyncGenerator<T> {
 }
 
 const settings: ClusterFile = {
-  ...{ format: 1, id: "0000000a", runDir: "/dev/null/run", createdAt: "", runtime: "none", nodeName: "first" },
+  ...{
+    format: 1,
+    id: "0000000a",
+    runDir: "/dev/null/run",
+    createdAt: "",
+    runtime: "none",
+    nodeName: "first",
+  },
   ...{ podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12", clusterDomain: "cluster.local" },
 };
 
@@ -54,13 +62,21 @@ async function withStore<T>(dataDir: string, use: (client: StoreClient) => Promi
 
 const keysOf = (dir: DataDir): Promise<string[]> =>
   withStore(dir.file("etcd"), async (client) =>
-    (await client.range(bytes("/"), { end: bytes("0") })).kvs.map(({ key }) => Buffer.from(key).toString()),
+    (await client.range(bytes("/"), { end: bytes("0") })).kvs.map(({ key }) =>
+      Buffer.from(key).toString(),
+    ),
   );
 
 async function stoppedCluster(): Promise<DataDir> {
   const dir = new DataDir(join(temporary(), "original"));
-  for (const path of ["pki/etcd", "node/volumes/pvc-1/deep", "node/kubelet"]) fs.mkdirSync(dir.file(path), { recursive: true });
-  for (const path of ["pki/ca.key", "pki/etcd/ca.key", "node/kubelet/state", "node/volumes/pvc-1/deep/table"])
+  for (const path of ["pki/etcd", "node/volumes/pvc-1/deep", "node/kubelet"])
+    fs.mkdirSync(dir.file(path), { recursive: true });
+  for (const path of [
+    "pki/ca.key",
+    "pki/etcd/ca.key",
+    "node/kubelet/state",
+    "node/volumes/pvc-1/deep/table",
+  ])
     fs.writeFileSync(dir.file(path), path);
   await withStore(dir.file("etcd"), async (client) => {
     await put(client, "/registry/secrets/default/a", "k8s:enc:aesgcm:v1:key:sealed");
@@ -72,17 +88,25 @@ async function stoppedCluster(): Promise<DataDir> {
 const backUp = async (dir: DataDir, volumes = true): Promise<Buffer> =>
   Buffer.concat(await Array.fromAsync(encodeArchive(readState(dir, settings, { volumes, note }))));
 
-async function restore(file: Uint8Array, path: string = join(temporary(), "copy")): Promise<DataDir> {
+async function restore(
+  file: Uint8Array,
+  path: string = join(temporary(), "copy"),
+): Promise<DataDir> {
   const dir = new DataDir(path);
   await writeState(decodeArchive(stream(file), "the file"), dir, { note });
   return dir;
 }
 
-const tree = (dir: string): string[] => (fs.readdirSync(dir, { recursive: true }) as string[]).sort();
+const tree = (dir: string): string[] =>
+  (fs.readdirSync(dir, { recursive: true }) as string[]).sort();
 
 test("a restored cluster has the objects, keys and volumes, a new ID, and a higher revision than clients have seen", async () => {
   const copy = await restore(await backUp(await stoppedCluster()));
-  expect(copy.read()).toMatchObject({ nodeName: "first", serviceCidr: "10.96.0.0/12", restoredFrom: "0000000a" });
+  expect(copy.read()).toMatchObject({
+    nodeName: "first",
+    serviceCidr: "10.96.0.0/12",
+    restoredFrom: "0000000a",
+  });
   expect(copy.read()!.id).not.toBe("0000000a");
   expect([tree(copy.file("pki")), tree(copy.file("node"))]).toEqual([
     ["ca.key"],
@@ -91,7 +115,10 @@ test("a restored cluster has the objects, keys and volumes, a new ID, and a high
   expect(await keysOf(copy)).toEqual(["/registry/secrets/default/a"]);
   await withStore(copy.file("etcd"), async (client) => {
     const { kvs, revision } = await client.range(bytes("/registry/secrets/default/a"));
-    expect([Buffer.from(kvs[0]!.value).toString(), kvs[0]!.modRevision]).toEqual(["k8s:enc:aesgcm:v1:key:sealed", 2]);
+    expect([Buffer.from(kvs[0]!.value).toString(), kvs[0]!.modRevision]).toEqual([
+      "k8s:enc:aesgcm:v1:key:sealed",
+      2,
+    ]);
     expect(revision).toBeGreaterThanOrEqual(REVISION_BUMP + 3);
     await expect(client.range(bytes("/"), { revision: 3 })).rejects.toThrow("compacted");
   });
@@ -99,19 +126,29 @@ test("a restored cluster has the objects, keys and volumes, a new ID, and a high
 
 test("a backup keeps the Kubernetes version, in a format that earlier releases refuse", async () => {
   const dir = await stoppedCluster();
-  const parts = readState(dir, { ...settings, kubernetesVersion: "1.37" }, { volumes: false, note });
+  const parts = readState(
+    dir,
+    { ...settings, kubernetesVersion: "1.37" },
+    { volumes: false, note },
+  );
   const file = Buffer.concat(await Array.fromAsync(encodeArchive(parts)));
-  expect([await backUp(dir), file].map((archive) => archive.readUInt32LE("kubunbak".length))).toEqual([1, 2]);
+  expect(
+    [await backUp(dir), file].map((archive) => archive.readUInt32LE("kubunbak".length)),
+  ).toEqual([1, 2]);
   expect((await restore(file)).read()).toMatchObject({ kubernetesVersion: "1.37", format: 5 });
 });
 
 test("without their contents, volumes are restored as empty directories", async () => {
-  expect(tree((await restore(await backUp(await stoppedCluster(), false))).file("node"))).toEqual(["volumes", "volumes/pvc-1"]);
+  expect(tree((await restore(await backUp(await stoppedCluster(), false))).file("node"))).toEqual([
+    "volumes",
+    "volumes/pvc-1",
+  ]);
 });
 
 test("a volume keeps modes, times, links, holes, pipes and names that are not UTF-8", async () => {
   const original = await stoppedCluster();
-  const at = (dir: DataDir, name: string) => Buffer.concat([bytes(dir.file("node/volumes/pvc-1/")), Buffer.from(name, "latin1")]);
+  const at = (dir: DataDir, name: string) =>
+    Buffer.concat([bytes(dir.file("node/volumes/pvc-1/")), Buffer.from(name, "latin1")]);
   const large = crypto.getRandomValues(Buffer.alloc(3 * 2 ** 20 + 7));
   fs.writeFileSync(at(original, "large\xff"), large);
   fs.chmodSync(at(original, "large\xff"), 0o4750);
@@ -142,7 +179,8 @@ test("a volume keeps modes, times, links, holes, pipes and names that are not UT
 
 test("no damaged byte and no truncation goes unnoticed", async () => {
   const file = await backUp(await stoppedCluster());
-  const decode = (damaged: Uint8Array) => Array.fromAsync(decodeArchive(stream(damaged), "the file"));
+  const decode = (damaged: Uint8Array) =>
+    Array.fromAsync(decodeArchive(stream(damaged), "the file"));
   for (let at = 0; at < file.length; at++) {
     await expect(decode(file.with(at, file[at]! ^ 1))).rejects.toThrow(/damaged/);
     await expect(decode(file.subarray(0, at))).rejects.toThrow(/damaged/);
@@ -156,7 +194,9 @@ test("a truncated file leaves no trace, and existing data is never overwritten",
   await expect(restore(file.subarray(0, -1), join(parent, "copy"))).rejects.toThrow("truncated");
   expect(tree(parent)).toEqual([]);
   await expect(restore(file, original.path)).rejects.toThrow("is not empty");
-  await expect(restore(file, (await restore(file)).path)).rejects.toThrow("already holds a cluster");
+  await expect(restore(file, (await restore(file)).path)).rejects.toThrow(
+    "already holds a cluster",
+  );
 });
 
 describe("a backup can't write outside the data directory", () => {
@@ -179,12 +219,23 @@ describe("a backup can't write outside the data directory", () => {
     ["as another file of the cluster", [entry("cluster.json", file)]],
     [
       "through a symbolic link",
-      [...volume, entry("node/volumes/v/l", { kind: "symlink", target: bytes("..") }), entry("node/volumes/v/l/x", file)],
+      [
+        ...volume,
+        entry("node/volumes/v/l", { kind: "symlink", target: bytes("..") }),
+        entry("node/volumes/v/l/x", file),
+      ],
     ],
-    ["through a hard link", [...volume, entry("node/volumes/v/l", { kind: "hardlink", target: bytes("../../other") })]],
+    [
+      "through a hard link",
+      [...volume, entry("node/volumes/v/l", { kind: "hardlink", target: bytes("../../other") })],
+    ],
   ])("%s", async (_, parts) => {
     await expect(
-      writeState(stream<BackupPart>(headerOf(settings, true), ...parts), new DataDir(join(temporary(), "copy")), { note }),
+      writeState(
+        stream<BackupPart>(headerOf(settings, true), ...parts),
+        new DataDir(join(temporary(), "copy")),
+        { note },
+      ),
     ).rejects.toThrow("unexpected");
   });
 });
@@ -203,7 +254,12 @@ test("pages are of one revision, whatever is written meanwhile", async () => {
 test("a page at a past revision does not read the rest of the store", async () => {
   const store = new MemoryStore();
   for (let i = 100; i < 200; i++) await put(store, `/registry/${i}`, "");
-  const page = await store.range(bytes("/"), { end: bytes("0"), limit: 10, revision: 90, skipCount: true });
+  const page = await store.range(bytes("/"), {
+    end: bytes("0"),
+    limit: 10,
+    revision: 90,
+    skipCount: true,
+  });
   expect([page.kvs.length, page.more, page.count]).toEqual([10, true, 11]);
 });
 
@@ -211,26 +267,56 @@ test("an etcd snapshot with only the keys beside it becomes a cluster with the s
   const original = await stoppedCluster();
   await withStore(original.file("etcd"), async (client) => {
     const status = { nodeInfo: { kubeletVersion: "v1.36.2" } };
-    await put(client, "/registry/minions/old", JSON.stringify({ metadata: { name: "old" }, spec: { podCIDR: "10.201.0.0/24" }, status }));
-    await put(client, "/registry/servicecidrs/kubernetes", JSON.stringify({ metadata: {}, spec: { cidrs: ["10.202.0.0/16"] } }));
+    await put(
+      client,
+      "/registry/minions/old",
+      JSON.stringify({ metadata: { name: "old" }, spec: { podCIDR: "10.201.0.0/24" }, status }),
+    );
+    await put(
+      client,
+      "/registry/servicecidrs/kubernetes",
+      JSON.stringify({ metadata: {}, spec: { cidrs: ["10.202.0.0/16"] } }),
+    );
   });
   const snapshot = join(temporary(), "cluster.db");
   await fs.promises.writeFile(snapshot, offlineSnapshot(original.path));
   const copy = new DataDir(join(temporary(), "copy"));
-  await writeState(stateOfSnapshot(snapshot, original.path, note), copy, { note, podCidr: "10.201.0.0/16", serviceCidr: "10.202.0.0/16" });
-  expect(copy.read()).toMatchObject({ nodeName: "old", nodes: 1, podCidr: "10.201.0.0/16", serviceCidr: "10.202.0.0/16" });
+  await writeState(stateOfSnapshot(snapshot, original.path, note), copy, {
+    note,
+    podCidr: "10.201.0.0/16",
+    serviceCidr: "10.202.0.0/16",
+  });
+  expect(copy.read()).toMatchObject({
+    nodeName: "old",
+    nodes: 1,
+    podCidr: "10.201.0.0/16",
+    serviceCidr: "10.202.0.0/16",
+  });
   expect(copy.read()?.kubernetesVersion).toBe("1.36");
   expect([tree(copy.file("pki")), (await keysOf(copy)).length]).toEqual([["ca.key"], 3]);
 });
 
 describe("renumbering", () => {
   const object = (name: string, value: object | Uint8Array) =>
-    ({ key: bytes(`/r/${name}`), value: value instanceof Uint8Array ? value : bytes(JSON.stringify(value)) }) as unknown as StoredObject;
+    ({
+      key: bytes(`/r/${name}`),
+      value: value instanceof Uint8Array ? value : bytes(JSON.stringify(value)),
+    }) as unknown as StoredObject;
   const moved = (objects: StoredObject[], ...moves: [string, string][]) =>
-    Object.fromEntries(renumber(objects, "/r/", moves).map(({ key, value }) => [key.toString(), JSON.parse(value.toString())]));
+    Object.fromEntries(
+      renumber(objects, "/r/", moves).map(({ key, value }) => [
+        key.toString(),
+        JSON.parse(value.toString()),
+      ]),
+    );
 
   test("renumbering keeps offsets, moves addresses that do not fit, and leaves other addresses and user data alone", () => {
-    const service = { apiVersion: "v1", kind: "Service", metadata: { name: "far" }, spec: { clusterIP: "10.100.0.7" } };
+    const service = {
+      apiVersion: "v1",
+      kind: "Service",
+      metadata: { name: "far" },
+      spec: { clusterIP: "10.100.0.7" },
+    };
     const objects = [
       object("servicecidrs/kubernetes", { cidrs: ["10.96.0.0/12", "fd00:96::/112"] }),
       object("services/specs/default/dns", { ips: ["10.96.0.10", "fd00:96::a", "192.0.2.1"] }),
@@ -244,11 +330,20 @@ describe("renumbering", () => {
       object("projectcalico.org/ippools/default", { cidr: "10.244.0.0/16" }),
       object("configmaps/default/mine", { data: "10.96.0.10" }),
     ];
-    expect(moved(objects, ["10.96.0.0/12", "10.112.0.0/16"], ["10.244.0.0/16", "10.245.0.0/16"], ["fd00:96::/112", "fd01::/112"])).toEqual({
+    expect(
+      moved(
+        objects,
+        ["10.96.0.0/12", "10.112.0.0/16"],
+        ["10.244.0.0/16", "10.245.0.0/16"],
+        ["fd00:96::/112", "fd01::/112"],
+      ),
+    ).toEqual({
       "/r/servicecidrs/kubernetes": { cidrs: ["10.112.0.0/16", "fd01::/112"] },
       "/r/services/specs/default/dns": { ips: ["10.112.0.10", "fd01::a", "192.0.2.1"] },
       "/r/services/specs/default/last": { ip: "10.112.255.254" },
-      "/r/services/specs/default/far": expect.objectContaining({ spec: expect.objectContaining({ clusterIP: "10.112.255.253" }) }),
+      "/r/services/specs/default/far": expect.objectContaining({
+        spec: expect.objectContaining({ clusterIP: "10.112.255.253" }),
+      }),
       "/r/ipaddresses/10.112.255.253": { name: "10.112.255.253" },
       "/r/minions/a": { podCIDR: "10.245.1.0/24" },
       "/r/networkpolicies/default/p": { cidrs: ["10.0.0.0/8", "10.245.1.5/32"] },
@@ -260,14 +355,15 @@ describe("renumbering", () => {
   test("a joined machine swaps pod CIDRs with the first machine", () => {
     const node = (name: string, podCIDR: string) =>
       object(`minions/${name}`, { metadata: { name }, spec: { podCIDR, podCIDRs: [podCIDR] } });
-    const nodes = (...thirds: number[]) => ["a", "b", "c"].map((name, i) => node(name, `10.244.${thirds[i]}.0/24`));
+    const nodes = (...thirds: number[]) =>
+      ["a", "b", "c"].map((name, i) => node(name, `10.244.${thirds[i]}.0/24`));
     expect(swapPodCidrs(nodes(0, 1, 2), "/r/", "c", ["10.244.0.0/24"])).toEqual(nodes(2, 1, 0));
   });
 
   test("is refused for objects that are encrypted", () => {
-    expect(() => moved([object("pods/default/a", bytes("k8s:enc:x"))], ["10.1.0.0/16", "10.2.0.0/16"])).toThrow(
-      "pods/default/a is encrypted",
-    );
+    expect(() =>
+      moved([object("pods/default/a", bytes("k8s:enc:x"))], ["10.1.0.0/16", "10.2.0.0/16"]),
+    ).toThrow("pods/default/a is encrypted");
   });
 });
 
@@ -275,11 +371,17 @@ test("retention deletes only this cluster's oldest backups, and its leftovers", 
   const name = (id: string, day: number) => `dev-${id}-2030010${day}T000000Z.backup`;
   const names = [3, 1, 4, 2].map((day) => name("0000000a", day));
   const others = [name("0000000b", 1), "notes.backup", `${names[1]}.0123abcd.partial`];
-  expect(backupsToPrune([...names, ...others], settings, name("0000000a", 4), 2)).toEqual([names[3], names[1], others[2]] as string[]);
+  expect(backupsToPrune([...names, ...others], settings, name("0000000a", 4), 2)).toEqual([
+    names[3],
+    names[1],
+    others[2],
+  ] as string[]);
 });
 
 describe("with several members", () => {
-  /** Three stopped members as the control planes of a cluster, of which the first has a damaged log. */
+  /**
+   * Three stopped members as the control planes of a cluster, of which the first has a damaged log.
+   */
   async function damagedReplicas(): Promise<DataDir> {
     const dir = new DataDir(temporary());
     await using members = await Members.start(["a", "b", "c"], { unsafeNoFsync: true });
@@ -299,12 +401,17 @@ describe("with several members", () => {
   test("a single member is not repaired alone; a backup or a cluster-wide repair uses the other members' data", async () => {
     const dir = await damagedReplicas();
     const before = tree(dir.path);
-    await expect(repairStore(dir.file("control-plane1/etcd"), options)).rejects.toThrow("belongs to one of 3 members, and was not changed");
+    await expect(repairStore(dir.file("control-plane1/etcd"), options)).rejects.toThrow(
+      "belongs to one of 3 members, and was not changed",
+    );
     expect(tree(dir.path)).toEqual(before);
     expect(await keysOf(await restore(await backUp(dir)))).toEqual(["/registry/a", "/registry/b"]);
     dir.write({ ...settings, controlPlanes: 3 });
     expect(await repairStore(dir.path, options)).toMatchObject({ keys: 2, losses: [] });
-    expect(await keysOf(new DataDir(dir.file("control-plane1")))).toEqual(["/registry/a", "/registry/b"]);
+    expect(await keysOf(new DataDir(dir.file("control-plane1")))).toEqual([
+      "/registry/a",
+      "/registry/b",
+    ]);
     expect(await repairStore(dir.path, options)).toBeUndefined();
   });
 });

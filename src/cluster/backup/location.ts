@@ -29,7 +29,8 @@ function directory(dir: string): BackupLocation {
     displayPath: (name) => join(dir, name),
     async write(name, content) {
       const path = realPath(join(dir, name));
-      if (existsSync(path) && !statSync(path).isFile()) throw new UsageError(`${path} is not a regular file; use - for standard output`);
+      if (existsSync(path) && !statSync(path).isFile())
+        throw new UsageError(`${path} is not a regular file; use - for standard output`);
       await writeDurableStream(path, 0o600, async (file) => {
         // Scheduled backups in root's state directory stay owned by root.
         if (!path.startsWith(`${SYSTEM_STATE_DIR}/`)) chownToSudoUser(file.fd);
@@ -44,7 +45,10 @@ function directory(dir: string): BackupLocation {
   };
 }
 
-/** Reads the S3 settings from the AWS CLI's environment variables. NAME=VALUE lines in `configFile` override the environment. */
+/**
+ * Reads the S3 settings from the AWS CLI's environment variables. NAME=VALUE lines in `configFile`
+ * override the environment.
+ */
 function s3Settings(configFile: string | undefined): S3Settings {
   const env = { ...process.env, ...(configFile ? parseEnv(readTextFile(configFile)) : {}) };
   if (!env.AWS_ACCESS_KEY_ID || !env.AWS_SECRET_ACCESS_KEY)
@@ -64,7 +68,9 @@ function s3(bucketName: string, prefix: string, configFile: string | undefined):
   const bucket = new Bucket(bucketName, s3Settings(configFile));
   const displayPath = (name: string) => `s3://${bucketName}/${prefix}${name}`;
   const explain = (name: string) => (error: Error & { code?: string }) => {
-    throw error.name === "S3Error" ? new Error(`${displayPath(name)}: ${error.message} (${error.code})`) : error;
+    throw error.name === "S3Error"
+      ? new Error(`${displayPath(name)}: ${error.message} (${error.code})`)
+      : error;
   };
   return {
     displayPath,
@@ -76,27 +82,39 @@ function s3(bucketName: string, prefix: string, configFile: string | undefined):
         explain(name)(error as Error);
       }
     },
-    list: async () => (await bucket.list(prefix).catch(explain(""))).map((key) => key.slice(prefix.length)),
+    list: async () =>
+      (await bucket.list(prefix).catch(explain(""))).map((key) => key.slice(prefix.length)),
     delete: (name) => bucket.delete(prefix + name).catch(explain(name)),
   };
 }
 
 /**
- * Splits a path or an s3:// URL into a location and a file name. `name` is absent for a directory, a bucket or a trailing slash.
+ * Splits a path or an s3:// URL into a location and a file name. `name` is absent for a directory,
+ * a bucket or a trailing slash.
  *
- * @param forWriting whether the caller will write a file. If so, a missing directory is created when `text` ends with a slash.
+ * @param forWriting whether the caller will write a file. If so, a missing directory is created
+ *   when `text` ends with a slash.
  */
-export function openLocation(text: string, s3Config: string | undefined, forWriting = false): { location: BackupLocation; name?: string } {
+export function openLocation(
+  text: string,
+  s3Config: string | undefined,
+  forWriting = false,
+): { location: BackupLocation; name?: string } {
   parseBackupLocation(text);
   if (isS3(text)) {
     const [bucket = "", ...path] = text.slice("s3://".length).split("/");
     const name = path.pop();
-    return { location: s3(bucket, path.map((part) => `${part}/`).join(""), s3Config), ...(name ? { name } : {}) };
+    return {
+      location: s3(bucket, path.map((part) => `${part}/`).join(""), s3Config),
+      ...(name ? { name } : {}),
+    };
   }
   const path = resolve(text);
   if (forWriting && text.endsWith("/")) makeDirectories(path, sudoUser());
-  if (statSync(path, { throwIfNoEntry: false })?.isDirectory()) return { location: directory(path) };
-  if (!existsSync(forWriting ? dirname(path) : path)) throw new UsageError(`${forWriting ? dirname(path) : path} does not exist`);
+  if (statSync(path, { throwIfNoEntry: false })?.isDirectory())
+    return { location: directory(path) };
+  if (!existsSync(forWriting ? dirname(path) : path))
+    throw new UsageError(`${forWriting ? dirname(path) : path} does not exist`);
   return { location: directory(dirname(path)), name: basename(path) };
 }
 
@@ -104,10 +122,21 @@ export function openLocation(text: string, s3Config: string | undefined, forWrit
 export const backupName = ({ name = "kubun", id }: ClusterFile, now: Date): string =>
   `${name}-${id}-${now.toISOString().replace(/[-:]|\.\d+/g, "")}.backup`;
 
-/** Returns the backups to delete so that `keep` of this cluster remain. It never returns `newest`, or another cluster's. */
-export function backupsToPrune(names: readonly string[], { id }: Pick<ClusterFile, "id">, newest: string, keep: number): string[] {
-  const timeOf = (name: string) => new RegExp(`^[^/]+-${id}-(\\d{8}T\\d{6}Z)\\.backup$`).exec(name)?.[1] ?? "";
-  const others = names.filter((name) => name !== newest && timeOf(name) !== "").sort((a, b) => timeOf(b).localeCompare(timeOf(a)));
+/**
+ * Returns the backups to delete so that `keep` of this cluster remain. It never returns `newest`,
+ * or another cluster's.
+ */
+export function backupsToPrune(
+  names: readonly string[],
+  { id }: Pick<ClusterFile, "id">,
+  newest: string,
+  keep: number,
+): string[] {
+  const timeOf = (name: string) =>
+    new RegExp(`^[^/]+-${id}-(\\d{8}T\\d{6}Z)\\.backup$`).exec(name)?.[1] ?? "";
+  const others = names
+    .filter((name) => name !== newest && timeOf(name) !== "")
+    .sort((a, b) => timeOf(b).localeCompare(timeOf(a)));
   // Partial files are left by backups that were killed.
   const partial = names.filter(
     (name) =>

@@ -6,12 +6,22 @@ import { buildStateMachine, currentVersions } from "../../store/state/build.ts";
 import type { StateMachine } from "../../store/state/machine.ts";
 import type { ObjectBatch, StoredObject } from "./state.ts";
 
-/** Pages are small, because an API server that shares a thread with the store is blocked while a page is read. */
+/**
+ * Pages are small, because an API server that shares a thread with the store is blocked while a
+ * page is read.
+ */
 const PAGE_BYTES = 2 ** 20;
 const MAX_PAGE = 500;
 const FIRST_PAGE = 16;
 
-const toStoredObject = ({ key, value, createRevision, modRevision, version, lease }: KeyValue): StoredObject => ({
+const toStoredObject = ({
+  key,
+  value,
+  createRevision,
+  modRevision,
+  version,
+  lease,
+}: KeyValue): StoredObject => ({
   key,
   value,
   createRevision,
@@ -20,12 +30,22 @@ const toStoredObject = ({ key, value, createRevision, modRevision, version, leas
   isLeased: BigInt(lease) !== 0n,
 });
 
-/** Reads all keys under the prefix in pages. The first read is linearizable, so every acknowledged write is included. */
-export async function* readPages(store: Pick<StoreClient, "range">, prefix: string): AsyncGenerator<ObjectBatch> {
+/**
+ * Reads all keys under the prefix in pages. The first read is linearizable, so every acknowledged
+ * write is included.
+ */
+export async function* readPages(
+  store: Pick<StoreClient, "range">,
+  prefix: string,
+): AsyncGenerator<ObjectBatch> {
   const end = prefixEnd(prefix);
   let [key, limit, revision]: [Uint8Array, number, number] = [Buffer.from(prefix), FIRST_PAGE, 0];
   for (;;) {
-    const { kvs, more, revision: currentRevision } = await store.range(key, { end, limit, revision, skipCount: true });
+    const {
+      kvs,
+      more,
+      revision: currentRevision,
+    } = await store.range(key, { end, limit, revision, skipCount: true });
     revision ||= currentRevision;
     yield { type: "objects", revision, objects: kvs.map(toStoredObject) };
     const last = kvs.at(-1);
@@ -39,7 +59,9 @@ export async function* readPages(store: Pick<StoreClient, "range">, prefix: stri
 export function* objectsOf(state: StateMachine, prefix: string): Generator<ObjectBatch> {
   const { revision } = state.mvcc;
   let [objects, bytes]: [StoredObject[], number] = [[], 0];
-  for (const version of currentVersions(state).filter(({ keyString }) => keyString.startsWith(prefix))) {
+  for (const version of currentVersions(state).filter(({ keyString }) =>
+    keyString.startsWith(prefix),
+  )) {
     objects.push(toStoredObject(version));
     bytes += version.valueLength;
     if (bytes < PAGE_BYTES) continue;
@@ -52,7 +74,16 @@ export function* objectsOf(state: StateMachine, prefix: string): Generator<Objec
 /** Converts objects back to a store's state. All objects that expire share one lease. */
 export function stateOfObjects(objects: readonly StoredObject[], revision: number): StateMachine {
   const versions = objects.map(
-    (o) => new Version(o.key, o.value, o.createRevision, o.modRevision, o.version, o.isLeased ? 1n : NO_LEASE, 0),
+    (o) =>
+      new Version(
+        o.key,
+        o.value,
+        o.createRevision,
+        o.modRevision,
+        o.version,
+        o.isLeased ? 1n : NO_LEASE,
+        0,
+      ),
   );
   return buildStateMachine(versions, revision);
 }

@@ -1,4 +1,5 @@
-// Reads all objects of a cluster at one revision: from a running control plane, an external etcd, or a stopped cluster's etcd files.
+// Reads all objects of a cluster at one revision: from a running control plane, an external etcd,
+// or a stopped cluster's etcd files.
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -14,23 +15,39 @@ import { type StoreReader, storeReaders } from "../processes/store-socket.ts";
 import { objectsOf, readPages } from "./pages.ts";
 import { type ObjectBatch, storePrefixOf } from "./state.ts";
 
-async function readFiles(dir: { path: string }, note: (line: string) => void): Promise<StateMachine> {
+async function readFiles(
+  dir: { path: string },
+  note: (line: string) => void,
+): Promise<StateMachine> {
   const dirs = memberDirs(dir).filter((member) => existsSync(join(member, "wal")));
-  if (dirs.length === 0) throw new Error(`${dir.path} has no etcd data; use a machine that runs a control plane, after its first start`);
+  if (dirs.length === 0)
+    throw new Error(
+      `${dir.path} has no etcd data; use a machine that runs a control plane, after its first start`,
+    );
   using _locks = lockMembers(dirs, lockForReading);
   const members: SalvageResult[] = [];
   for (const member of dirs) members.push(await salvage(member));
   const intact = members.filter(isIntact);
   const best = mostRecent(intact);
-  if (!best || intact.length <= dirs.length / 2) throw new Error(`etcd's files are damaged: run ${remedy("etcd repair", dir)} first`);
+  if (!best || intact.length <= dirs.length / 2)
+    throw new Error(`etcd's files are damaged: run ${remedy("etcd repair", dir)} first`);
   if (intact.length <= best.state.membership.size / 2)
-    note("This control plane is stopped, so the copy lacks whatever the others have written since; use one that runs.");
+    note(
+      "This control plane is stopped, so the copy lacks whatever the others have written since; use one that runs.",
+    );
   return best.state;
 }
 
 /** Connects to the first control plane that has a quorum. */
-async function connectWithQuorum(readers: readonly StoreReader[], prefix: string): Promise<StoreReader> {
-  return Promise.any(readers.map((reader) => reader.range(Buffer.from(prefix), { countOnly: true }).then(() => reader)));
+async function connectWithQuorum(
+  readers: readonly StoreReader[],
+  prefix: string,
+): Promise<StoreReader> {
+  return Promise.any(
+    readers.map((reader) =>
+      reader.range(Buffer.from(prefix), { countOnly: true }).then(() => reader),
+    ),
+  );
 }
 
 export const hasStoreQuorum = (cluster: ClusterFile): Promise<boolean> =>
@@ -40,9 +57,15 @@ export const hasStoreQuorum = (cluster: ClusterFile): Promise<boolean> =>
   );
 
 /** @param note receives progress messages for the user */
-export async function* readObjects(dir: { path: string }, cluster: ClusterFile, note: (line: string) => void): AsyncGenerator<ObjectBatch> {
+export async function* readObjects(
+  dir: { path: string },
+  cluster: ClusterFile,
+  note: (line: string) => void,
+): AsyncGenerator<ObjectBatch> {
   const prefix = storePrefixOf(cluster);
-  const readerOrError = await connectWithQuorum(storeReaders(cluster.runDir), prefix).catch((error: AggregateError) => error);
+  const readerOrError = await connectWithQuorum(storeReaders(cluster.runDir), prefix).catch(
+    (error: AggregateError) => error,
+  );
   if (!(readerOrError instanceof AggregateError)) return yield* readPages(readerOrError, prefix);
   if (cluster.etcd) {
     const { EtcdClient } = await import("../../client/etcd-grpc.ts");

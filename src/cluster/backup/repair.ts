@@ -30,13 +30,23 @@ export interface RepairOptions {
 /** Returns the cluster whose data directory or etcd member directory this is. */
 function clusterAt(path: string): DataDir | undefined {
   const [, root = path] = new RegExp(`^(.*?)(?:/${CONTROL_PLANE_DIR})?/etcd$`).exec(path) ?? [];
-  return [path, root].map((candidate) => new DataDir(candidate)).find((dir) => existsSync(dir.file("cluster.json")));
+  return [path, root]
+    .map((candidate) => new DataDir(candidate))
+    .find((dir) => existsSync(dir.file("cluster.json")));
 }
 
-/** Refuses to repair one of several members. A member that loses its acknowledged entries or its vote could make the others lose writes. */
-function checkSingleMember({ state, metadataLost }: SalvageResult, dir: DataDir | undefined, path: string): void {
+/**
+ * Refuses to repair one of several members. A member that loses its acknowledged entries or its
+ * vote could make the others lose writes.
+ */
+function checkSingleMember(
+  { state, metadataLost }: SalvageResult,
+  dir: DataDir | undefined,
+  path: string,
+): void {
   const { size } = state.membership;
-  const mayHavePeers = metadataLost && (dir === undefined || existsSync(dir.file("membership.json")));
+  const mayHavePeers =
+    metadataLost && (dir === undefined || existsSync(dir.file("membership.json")));
   if (size <= 1 && !mayHavePeers) return;
   const replace = dir
     ? "remove this machine with 'kubun machines remove' on another, and join it again"
@@ -55,29 +65,38 @@ async function repairMember(
   using _lock = lockMembers([path]);
   const salvaged = await salvage(path, walDir);
   if (isIntact(salvaged)) return undefined;
-  if (salvaged.state.index === 0) throw new Error(`${path} has no readable etcd data, and was not changed: restore a backup`);
+  if (salvaged.state.index === 0)
+    throw new Error(`${path} has no readable etcd data, and was not changed: restore a backup`);
   if (!forceNewCluster) checkSingleMember(salvaged, dir, path);
   const [losses, copy] = [describeLosses(salvaged), backUpOriginalFiles(path, walDir)];
   return { ...(await rebuild(path, salvaged, walDir)), losses, backupDirs: [copy] };
 }
 
 /**
- * Repairs an etcd cluster whose members are all on this machine. The first member is rebuilt from the most recent data.
- * The other members are wiped, and rejoin at the next start.
+ * Repairs an etcd cluster whose members are all on this machine. The first member is rebuilt from
+ * the most recent data. The other members are wiped, and rejoin at the next start.
  */
-async function repairReplicas(dir: DataDir, paths: readonly string[]): Promise<RepairResult | undefined> {
+async function repairReplicas(
+  dir: DataDir,
+  paths: readonly string[],
+): Promise<RepairResult | undefined> {
   using _locks = lockMembers(paths);
   const members: SalvageResult[] = [];
   for (const path of paths) members.push(await salvage(path));
   const intact = members.filter(isIntact);
   // After an interrupted repair, intact members can have different etcd cluster IDs.
   const clusterIds = new Set(intact.map(({ identity }) => identity!.clusterId));
-  const toJoin = isEtcdScalingUp(dir) ? members.filter(({ state, damage }) => state.index === 0 && damage.length === 0) : [];
+  const toJoin = isEtcdScalingUp(dir)
+    ? members.filter(({ state, damage }) => state.index === 0 && damage.length === 0)
+    : [];
   if (intact.length + toJoin.length === members.length && clusterIds.size === 1) return undefined;
   const hasMajority = intact.length > members.length / 2;
   const best = mostRecent(hasMajority ? intact : members)!;
-  if (best.state.index === 0) throw new Error(`${dir.path} has no readable etcd data, and was not changed: restore a backup`);
-  const losses = hasMajority ? [] : ["most members are damaged, so the latest writes may be lost", ...describeLosses(best)];
+  if (best.state.index === 0)
+    throw new Error(`${dir.path} has no readable etcd data, and was not changed: restore a backup`);
+  const losses = hasMajority
+    ? []
+    : ["most members are damaged, so the latest writes may be lost", ...describeLosses(best)];
   const backupDirs = paths.map((path) => backUpOriginalFiles(path));
   const { keys } = await rebuild(paths[0]!, best);
   markEtcdScalingUp(dir, replicaDir(0));
@@ -91,15 +110,27 @@ async function repairReplicas(dir: DataDir, paths: readonly string[]): Promise<R
  * @param path a cluster's data directory, or an etcd member's
  * @throws DirectoryLocked while a member runs
  */
-export async function repairStore(path: string, options: RepairOptions): Promise<RepairResult | undefined> {
+export async function repairStore(
+  path: string,
+  options: RepairOptions,
+): Promise<RepairResult | undefined> {
   const dir = clusterAt(path);
   const etcd = dir?.read()?.etcd;
-  if (etcd) throw new UsageError(`${clusterTitle(dir)} keeps its objects in the etcd at ${etcd.servers.join(",")}: repair that one`);
-  const paths = dir ? memberDirs(dir) : [path].filter(() => ["wal", "snap"].some((name) => existsSync(join(path, name))));
-  if (paths.length === 0) throw new UsageError(`${path} has no etcd data of kubun's: restore a backup`);
-  // After a restore, or before the first start with more control planes, there is still only one etcd member directory.
+  if (etcd)
+    throw new UsageError(
+      `${clusterTitle(dir)} keeps its objects in the etcd at ${etcd.servers.join(",")}: repair that one`,
+    );
+  const paths = dir
+    ? memberDirs(dir)
+    : [path].filter(() => ["wal", "snap"].some((name) => existsSync(join(path, name))));
+  if (paths.length === 0)
+    throw new UsageError(`${path} has no etcd data of kubun's: restore a backup`);
+  // After a restore, or before the first start with more control planes, there is still only one
+  // etcd member directory.
   if (!dir || paths[0] === dir.file("etcd")) return repairMember(paths[0]!, dir, options);
-  const replicas = Array.from({ length: dir.read()?.controlPlanes ?? 1 }, (_, i) => dir.file(replicaDir(i), "etcd"));
+  const replicas = Array.from({ length: dir.read()?.controlPlanes ?? 1 }, (_, i) =>
+    dir.file(replicaDir(i), "etcd"),
+  );
   for (const replica of replicas) mkdirSync(replica, { recursive: true, mode: 0o700 });
   return repairReplicas(dir, replicas);
 }

@@ -36,7 +36,9 @@ async function hourly(minutesSinceLast: number) {
     }
   };
   const problems = () =>
-    backupProblems({ backupSchedule: "@every 1h" } as ClusterFile, state.record).map(({ code, message }) => `${code}: ${message}`);
+    backupProblems({ backupSchedule: "@every 1h" } as ClusterFile, state.record).map(
+      ({ code, message }) => `${code}: ${message}`,
+    );
   return { state, schedule, pass, problems };
 }
 
@@ -58,7 +60,9 @@ test("a failed backup is reported as a problem until a retry succeeds", async ()
   const { state, pass, problems } = await hourly(59);
   state.fails = true;
   await pass(7);
-  expect(problems()).toEqual(["BackupFailing: the scheduled backup to /backups/ failed: no space left; none has succeeded yet"]);
+  expect(problems()).toEqual([
+    "BackupFailing: the scheduled backup to /backups/ failed: no space left; none has succeeded yet",
+  ]);
   state.fails = false;
   await pass(10);
   expect([state.taken, problems()]).toEqual([[1, 6, 11], []]);

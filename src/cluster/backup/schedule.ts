@@ -1,4 +1,5 @@
-// Takes backups on a schedule. Each runs as a `kubun backup` process, so that the cluster process's memory use does not grow.
+// Takes backups on a schedule. Each runs as a `kubun backup` process, so that the cluster process's
+// memory use does not grow.
 import { join } from "node:path";
 import { withDefaults } from "../../api/options/settings.ts";
 import { parseSchedule, type Schedule } from "../../api/validation/cron.ts";
@@ -62,14 +63,20 @@ export class BackupSchedule implements Component {
     await this.#runningBackup;
   }
 
-  /** Checks the wall clock every minute, because timers do not advance while the machine is suspended. */
+  /**
+   * Checks the wall clock every minute, because timers do not advance while the machine is
+   * suspended.
+   */
   #tick(): void {
     if (this.#stopped.signal.aborted) return;
     const now = this.#clock.now();
     // The clock was set back.
     if (this.#record.since > now) this.#save({ ...this.#record, since: now });
     const { since, error } = this.#record;
-    const due = Math.min(this.#plan.schedule.next(since) ?? Number.POSITIVE_INFINITY, error ? since + RETRY : Number.POSITIVE_INFINITY);
+    const due = Math.min(
+      this.#plan.schedule.next(since) ?? Number.POSITIVE_INFINITY,
+      error ? since + RETRY : Number.POSITIVE_INFINITY,
+    );
     if (due > now) this.#timer = this.#clock.after(Math.min(due - now, MINUTE), () => this.#tick());
     else this.#runningBackup = this.#takeBackup().then(() => this.#tick());
   }
@@ -97,16 +104,27 @@ export class BackupSchedule implements Component {
 }
 
 async function runBackup(args: readonly string[], signal: AbortSignal): Promise<void> {
-  const { code, stdout, stderr } = await run(selfCommand("backup", ...args), { signal, timeout: TIMEOUT, cwd: "/" });
-  if (code !== 0) throw new Error(/^kubun: (.*)/m.exec(stderr)?.[1] ?? `the process exited with code ${code}`);
+  const { code, stdout, stderr } = await run(selfCommand("backup", ...args), {
+    signal,
+    timeout: TIMEOUT,
+    cwd: "/",
+  });
+  if (code !== 0)
+    throw new Error(/^kubun: (.*)/m.exec(stderr)?.[1] ?? `the process exited with code ${code}`);
   log.info("Took a scheduled backup", { result: stdout.trim() });
 }
 
-/** The default backup directory. It is outside the data directory, so that backups survive `down --purge`. */
+/**
+ * The default backup directory. It is outside the data directory, so that backups survive
+ * `down --purge`.
+ */
 export const defaultBackupDir = (): string => join(stateDir(), StateSubdir.backups);
 
 export function backupScheduleOf(dir: DataDir, cluster: ClusterFile): BackupSchedule {
-  const { backupSchedule, backupTo, backupKeep, backupVolumes, backupS3Config } = withDefaults(backupSettings, cluster);
+  const { backupSchedule, backupTo, backupKeep, backupVolumes, backupS3Config } = withDefaults(
+    backupSettings,
+    cluster,
+  );
   const to = (backupTo ?? defaultBackupDir()).replace(/\/*$/, "/");
   const args = [
     `--data-dir=${dir.path}`,
@@ -116,11 +134,17 @@ export function backupScheduleOf(dir: DataDir, cluster: ClusterFile): BackupSche
     to,
   ];
   const savedRecord = readBackupRecord(dir);
-  // A location that the user chose is tried at once, so that a mistake is reported now rather than hours later.
+  // A location that the user chose is tried at once, so that a mistake is reported now rather than
+  // hours later.
   const newRecord = { to, since: backupTo ? 0 : Date.now() };
   return new BackupSchedule({
     schedule: parseSchedule(backupSchedule),
-    record: savedRecord?.to !== to ? newRecord : savedRecord.error ? { ...savedRecord, since: 0 } : savedRecord,
+    record:
+      savedRecord?.to !== to
+        ? newRecord
+        : savedRecord.error
+          ? { ...savedRecord, since: 0 }
+          : savedRecord,
     takeBackup: (signal) => runBackup(args, signal),
     saveRecord: (record) => writeAtomic(dir.file(BACKUP_RECORD), JSON.stringify(record)),
   });

@@ -1,4 +1,5 @@
-// Edits the objects of a restored or cloned cluster so that it cannot harm its original, which may still run.
+// Edits the objects of a restored or cloned cluster so that it cannot harm its original, which may
+// still run.
 
 import { parseJson } from "../../api/codec/exact.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -18,8 +19,14 @@ interface SnapshotContent {
   spec: { deletionPolicy: string };
 }
 
-/** Applies `change` to the decoded object. If `change` returns undefined, the object is left as it is. */
-export function editStoredObject<T>(object: StoredObject, change: (stored: T) => T | undefined): StoredObject {
+/**
+ * Applies `change` to the decoded object. If `change` returns undefined, the object is left as it
+ * is.
+ */
+export function editStoredObject<T>(
+  object: StoredObject,
+  change: (stored: T) => T | undefined,
+): StoredObject {
   try {
     const changed = change(parseJson(jsonOf("", object.value)) as T);
     return changed ? { ...object, value: Buffer.from(stringifyJson(changed)) } : object;
@@ -31,27 +38,46 @@ export function editStoredObject<T>(object: StoredObject, change: (stored: T) =>
 
 /** The provisioners whose volumes each cluster has in its own data directory. */
 export const ownProvisioners = ({ isolateNodes, kindAddons }: ClusterFile): string[] =>
-  isolateNodes && kindAddons ? [LOCAL_PROVISIONER, localPathVolumes.provisioner] : [LOCAL_PROVISIONER];
+  isolateNodes && kindAddons
+    ? [LOCAL_PROVISIONER, localPathVolumes.provisioner]
+    : [LOCAL_PROVISIONER];
 
 /** Sets the Retain policy, except on the volumes of `provisioners`. */
-function retainedVolume(volume: core.PersistentVolume, provisioners: readonly string[]): core.PersistentVolume | undefined {
-  const isOwn = provisioners.includes(volume.metadata.annotations?.[volumeAnnotations.provisionedBy] ?? "");
+function retainedVolume(
+  volume: core.PersistentVolume,
+  provisioners: readonly string[],
+): core.PersistentVolume | undefined {
+  const isOwn = provisioners.includes(
+    volume.metadata.annotations?.[volumeAnnotations.provisionedBy] ?? "",
+  );
   if (isOwn || volume.spec.persistentVolumeReclaimPolicy === "Retain") return undefined;
   return { ...volume, spec: { ...volume.spec, persistentVolumeReclaimPolicy: "Retain" } };
 }
 
 const retainedSnapshot = (content: SnapshotContent): SnapshotContent | undefined =>
-  content.spec.deletionPolicy === "Retain" ? undefined : { ...content, spec: { ...content.spec, deletionPolicy: "Retain" } };
+  content.spec.deletionPolicy === "Retain"
+    ? undefined
+    : { ...content, spec: { ...content.spec, deletionPolicy: "Retain" } };
 
-export const refersToStorage = (path: string): boolean => path.startsWith("persistentvolumes/") || SNAPSHOT_CONTENT.test(path);
+export const refersToStorage = (path: string): boolean =>
+  path.startsWith("persistentvolumes/") || SNAPSHOT_CONTENT.test(path);
 
-/** Retains volumes and snapshots outside the data directory. The original still uses them, so they must outlive the copy's PVCs. */
-export function retainSharedData(objects: readonly StoredObject[], prefix: string, provisioners: readonly string[]): StoredObject[] {
+/**
+ * Retains volumes and snapshots outside the data directory. The original still uses them, so they
+ * must outlive the copy's PVCs.
+ */
+export function retainSharedData(
+  objects: readonly StoredObject[],
+  prefix: string,
+  provisioners: readonly string[],
+): StoredObject[] {
   return objects.map((object) => {
     const path = relativeKeyOf(object, prefix);
     if (!refersToStorage(path)) return object;
     if (SNAPSHOT_CONTENT.test(path)) return editStoredObject(object, retainedSnapshot);
-    return editStoredObject<core.PersistentVolume>(object, (volume) => retainedVolume(volume, provisioners));
+    return editStoredObject<core.PersistentVolume>(object, (volume) =>
+      retainedVolume(volume, provisioners),
+    );
   });
 }
 
@@ -64,15 +90,31 @@ function withoutAddresses(node: core.Node): core.Node | undefined {
     reason: "NodeStatusUnknown",
     message: "Its machine has not connected to this copy of the cluster.",
   } as const;
-  const conditions = node.status?.conditions?.map((condition) => (condition.type === "Ready" ? { ...condition, ...unknown } : condition));
-  return { ...node, metadata: { ...node.metadata, labels, annotations }, status: { ...node.status, conditions, addresses: undefined } };
+  const conditions = node.status?.conditions?.map((condition) =>
+    condition.type === "Ready" ? { ...condition, ...unknown } : condition,
+  );
+  return {
+    ...node,
+    metadata: { ...node.metadata, labels, annotations },
+    status: { ...node.status, conditions, addresses: undefined },
+  };
 }
 
 /**
- * Removes the addresses from the Nodes of other machines. Otherwise, the copy's `kubectl exec` and pod traffic would reach
- * the original cluster's containers. A kubelet that later connects to the copy reports its addresses again.
+ * Removes the addresses from the Nodes of other machines. Otherwise, the copy's `kubectl exec` and
+ * pod traffic would reach the original cluster's containers. A kubelet that later connects to the
+ * copy reports its addresses again.
  */
-export function disconnectMachines(objects: readonly StoredObject[], prefix: string, ownNode: string): StoredObject[] {
-  const isOtherNode = (path: string): boolean => path.startsWith("minions/") && path !== `minions/${ownNode}`;
-  return objects.map((object) => (isOtherNode(relativeKeyOf(object, prefix)) ? editStoredObject(object, withoutAddresses) : object));
+export function disconnectMachines(
+  objects: readonly StoredObject[],
+  prefix: string,
+  ownNode: string,
+): StoredObject[] {
+  const isOtherNode = (path: string): boolean =>
+    path.startsWith("minions/") && path !== `minions/${ownNode}`;
+  return objects.map((object) =>
+    isOtherNode(relativeKeyOf(object, prefix))
+      ? editStoredObject(object, withoutAddresses)
+      : object,
+  );
 }

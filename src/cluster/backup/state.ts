@@ -1,5 +1,5 @@
-// A cluster's state as a stream of parts: `readState` produces it, `writeState` makes a cluster of it,
-// and archive.ts turns it into a file and back.
+// A cluster's state as a stream of parts: `readState` produces it, `writeState` makes a cluster of
+// it, and archive.ts turns it into a file and back.
 import { AUTHOR_KEY, TOMBSTONE_PREFIX } from "../../apiserver/storage/author.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -13,7 +13,10 @@ export interface BackupHeader {
   /** RFC 3339. */
   takenAt: string;
   cluster: ClusterFile;
-  /** Whether the stream includes the contents of volumes. Each volume's top-level directory is always included. */
+  /**
+   * Whether the stream includes the contents of volumes. Each volume's top-level directory is
+   * always included.
+   */
   hasVolumes: boolean;
 }
 
@@ -72,12 +75,16 @@ const inLayer = new RegExp(`^${NODE_DIR}/runtime/images/layers/[^/]+/`);
 /** Whether the path is inside a volume, where a pod may have written it. */
 export const isInVolume = (path: string): boolean => inVolume.test(path);
 
-/** Whether the path is inside a volume or an image layer. Such files keep their owner, and their links are not followed. */
+/**
+ * Whether the path is inside a volume or an image layer. Such files keep their owner, and their
+ * links are not followed.
+ */
 export const isInVolumeOrLayer = (path: string): boolean => isInVolume(path) || inLayer.test(path);
 
 /**
- * Whether a key, without its prefix, belongs to the object history or identifies the running control planes. Copies omit these
- * keys, because the control plane addresses would direct the copy's clients to the original cluster.
+ * Whether a key, without its prefix, belongs to the object history or identifies the running
+ * control planes. Copies omit these keys, because the control plane addresses would direct the
+ * copy's clients to the original cluster.
  */
 export const isControlPlaneKey = (path: string): boolean =>
   path === AUTHOR_KEY ||
@@ -90,5 +97,8 @@ export const isControlPlaneKey = (path: string): boolean =>
 export const relativeKeyOf = ({ key }: Pick<StoredObject, "key">, prefix: string): string =>
   Buffer.from(key).toString().slice(prefix.length);
 
-export const storePrefixOf = ({ etcd, storePrefix = "/registry" }: Pick<ClusterFile, "etcd" | "storePrefix">): string =>
+export const storePrefixOf = ({
+  etcd,
+  storePrefix = "/registry",
+}: Pick<ClusterFile, "etcd" | "storePrefix">): string =>
   `${(etcd?.prefix ?? storePrefix).replace(/\/$/, "")}/`;

@@ -8,7 +8,8 @@ const volumeDir = new RegExp(`^${NODE_DIR}/volumes/([^/]+)$`);
 
 export const plural = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? "" : "s"}`;
 
-const abbreviateList = (names: readonly string[]): string => `${names.slice(0, 3).join(", ")}${names.length > 3 ? ", …" : ""}`;
+const abbreviateList = (names: readonly string[]): string =>
+  `${names.slice(0, 3).join(", ")}${names.length > 3 ? ", …" : ""}`;
 
 export class Summary {
   #objects = 0;
@@ -21,7 +22,11 @@ export class Summary {
   async *count(parts: AsyncIterable<BackupPart>): AsyncGenerator<BackupPart> {
     let volumePrefix = "";
     for await (const part of parts) {
-      if (part.type === "header") [this.#hasVolumes, volumePrefix] = [part.hasVolumes, `${storePrefixOf(part.cluster)}persistentvolumes/`];
+      if (part.type === "header")
+        [this.#hasVolumes, volumePrefix] = [
+          part.hasVolumes,
+          `${storePrefixOf(part.cluster)}persistentvolumes/`,
+        ];
       if (part.type === "entry" && part.kind === "directory") {
         const [, name] = volumeDir.exec(Buffer.from(part.path).toString()) ?? [];
         if (name) this.#local.add(volumeNameOf(name));
@@ -41,23 +46,36 @@ export class Summary {
 
   #externalVolumes(): string[] {
     const names = this.#volumes.filter((name) => !this.#local.has(name));
-    const where = "it is outside this data directory, such as on a joined machine or with a CSI driver";
+    const where =
+      "it is outside this data directory, such as on a joined machine or with a CSI driver";
     return names.length > 0
-      ? [`The data of ${plural(names.length, "volume")} is not in the backup, because ${where}: ${abbreviateList(names)}.`]
+      ? [
+          `The data of ${plural(names.length, "volume")} is not in the backup, because ${where}: ${abbreviateList(names)}.`,
+        ]
       : [];
   }
 
   backupNotes(isRunning: boolean): string[] {
     const omittedNote = `The data of ${plural(this.#local.size, "volume")} is not in the backup; --volumes includes it.`;
-    const consistencyNote = "Volumes were copied file by file while pods ran; for a consistent copy of a database, stop its pods first.";
+    const consistencyNote =
+      "Volumes were copied file by file while pods ran; for a consistent copy of a database, stop its pods first.";
     return [
-      ...(this.#local.size === 0 ? [] : !this.#hasVolumes ? [omittedNote] : isRunning ? [consistencyNote] : []),
+      ...(this.#local.size === 0
+        ? []
+        : !this.#hasVolumes
+          ? [omittedNote]
+          : isRunning
+            ? [consistencyNote]
+            : []),
       ...this.#externalVolumes(),
     ];
   }
 
   restoreNotes(): string[] {
     const empty = `The backup was taken without --volumes, so these volumes are empty: ${abbreviateList([...this.#local])}.`;
-    return [...(this.#local.size > 0 && !this.#hasVolumes ? [empty] : []), ...this.#externalVolumes()];
+    return [
+      ...(this.#local.size > 0 && !this.#hasVolumes ? [empty] : []),
+      ...this.#externalVolumes(),
+    ];
   }
 }

@@ -31,18 +31,23 @@ import { TreeWriter } from "./write-tree.ts";
 
 export interface WriteOptions {
   name?: string | undefined;
-  /** In the syntax of `up`'s flags. Defaults to the original's CIDRs, unless this machine uses them. */
+  /**
+   * In the syntax of `up`'s flags. Defaults to the original's CIDRs, unless this machine uses them.
+   */
   podCidr?: string | undefined;
   serviceCidr?: string | undefined;
-  /** Called with the header before the rest of the backup is read. It can throw to abort the restore. */
+  /**
+   * Called with the header before the rest of the backup is read. It can throw to abort the
+   * restore.
+   */
   checkHeader?(header: BackupHeader): void;
   /** Receives progress messages for the user. */
   note(line: string): void;
 }
 
 /**
- * Exists while a cluster is being created in the directory. If cluster.json is missing, the other files are left from a
- * failed attempt.
+ * Exists while a cluster is being created in the directory. If cluster.json is missing, the other
+ * files are left from a failed attempt.
  */
 const RESTORE_MARKER = ".kubun-restoring";
 
@@ -51,8 +56,13 @@ function checkEmpty(dir: DataDir): void {
     throw new UsageError(
       `${dir.path} already holds a cluster: choose another name or directory, or delete that one first with ${remedy("down --purge", dir)}`,
     );
-  const others = existsSync(dir.file(RESTORE_MARKER)) ? dir.contents().filter((name) => !isClusterFile(name)) : dir.contents();
-  if (others.length > 0) throw new UsageError(`${dir.path} is not empty (${others.slice(0, 3).join(", ")}): choose another directory`);
+  const others = existsSync(dir.file(RESTORE_MARKER))
+    ? dir.contents().filter((name) => !isClusterFile(name))
+    : dir.contents();
+  if (others.length > 0)
+    throw new UsageError(
+      `${dir.path} is not empty (${others.slice(0, 3).join(", ")}): choose another directory`,
+    );
 }
 
 /** The data that a cluster is created from, besides the files already in its directory. */
@@ -69,19 +79,29 @@ export interface PreparedCluster extends Pick<WriteOptions, "podCidr" | "service
 }
 
 /** Moves the cluster and its objects to the CIDRs that it gets on this machine. */
-function moveNetworks({ cluster, objects, ...options }: PreparedCluster): [ClusterFile, StoredObject[]] {
+function moveNetworks({
+  cluster,
+  objects,
+  ...options
+}: PreparedCluster): [ClusterFile, StoredObject[]] {
   const moved = { ...cluster, ...cidrsForCopy(cluster, options, options.reservedClusters?.()) };
   const moves = (["podCidr", "serviceCidr"] as const)
-    .flatMap((kind) => cidrsOf(cluster, kind).map((from, i): CidrChange => [from, cidrsOf(moved, kind)[i]!]))
+    .flatMap((kind) =>
+      cidrsOf(cluster, kind).map((from, i): CidrChange => [from, cidrsOf(moved, kind)[i]!]),
+    )
     .filter(([from, to]) => from !== to);
   try {
     const renumbered = renumber(objects, storePrefixOf(cluster), moves);
-    const why = options.podCidr || options.serviceCidr ? "" : ", because this machine already uses that network";
+    const why =
+      options.podCidr || options.serviceCidr
+        ? ""
+        : ", because this machine already uses that network";
     for (const [from, to] of moves) options.note(`Addresses in ${from} were moved to ${to}${why}.`);
     return [moved, renumbered];
   } catch (error) {
     if (!(error instanceof RenumberError)) throw error;
-    if (options.podCidr || options.serviceCidr) throw new UsageError(`the cluster's networks can't be changed: ${error.message}`);
+    if (options.podCidr || options.serviceCidr)
+      throw new UsageError(`the cluster's networks can't be changed: ${error.message}`);
     options.note(
       `The cluster starts only while nothing else uses ${moves.map(([from]) => from).join(" and ")}: its networks can't be changed, because ${error.message}.`,
     );
@@ -89,10 +109,16 @@ function moveNetworks({ cluster, objects, ...options }: PreparedCluster): [Clust
   }
 }
 
-/** If the source was a joined machine, gives its node the first pod CIDR, because it becomes the copy's first machine. */
+/**
+ * If the source was a joined machine, gives its node the first pod CIDR, because it becomes the
+ * copy's first machine.
+ */
 export function asFirstMachine(cluster: ClusterFile, objects: StoredObject[]): StoredObject[] {
   if (roleOf(cluster) === "first") return objects;
-  const first = [podCidrOf(cluster.podCidr, 0), ...(cluster.ipv6?.podCidr ? [nodeSubnetV6(cluster.ipv6.podCidr, 0).podCidr] : [])];
+  const first = [
+    podCidrOf(cluster.podCidr, 0),
+    ...(cluster.ipv6?.podCidr ? [nodeSubnetV6(cluster.ipv6.podCidr, 0).podCidr] : []),
+  ];
   return swapPodCidrs(objects, storePrefixOf(cluster), nodeName(cluster, 0), first);
 }
 
@@ -102,7 +128,11 @@ async function commitCluster(dir: DataDir, draft: PreparedCluster): Promise<Clus
   using _lock = draft.cluster.runtime === "none" ? undefined : lockNetworkAllocation();
   const [cluster, moved] = moveNetworks(draft);
   const objects = (await draft.encrypt?.(moved)) ?? moved;
-  await createStore(dir.file("etcd"), stateOfObjects(objects, draft.revision), singleMemberCluster("kubun"));
+  await createStore(
+    dir.file("etcd"),
+    stateOfObjects(objects, draft.revision),
+    singleMemberCluster("kubun"),
+  );
   // The first control plane takes the store over, and adds the others as new members.
   if ((cluster.controlPlanes ?? 1) > 1) markEtcdScalingUp(dir, replicaDir(0));
   dir.write(cluster);
@@ -117,17 +147,22 @@ async function removeUnfinished(dir: DataDir): Promise<void> {
 }
 
 /**
- * Creates a cluster in `dir`. A failure leaves the directory as it was. If the process is killed, the next attempt removes the leftovers.
+ * Creates a cluster in `dir`. A failure leaves the directory as it was. If the process is killed,
+ * the next attempt removes the leftovers.
  *
  * @param prepare writes the cluster's files into the directory
  * @throws UsageError if the directory holds anything
  */
-export async function createCluster(dir: DataDir, prepare: () => Promise<PreparedCluster>): Promise<ClusterFile> {
+export async function createCluster(
+  dir: DataDir,
+  prepare: () => Promise<PreparedCluster>,
+): Promise<ClusterFile> {
   checkEmpty(dir);
   makeDirectories(dirname(dir.path));
   const isNew = mkdirSync(dir.path, { recursive: true, mode: 0o700 }) !== undefined;
   using lock = tryLockDirectory(dir.path);
-  if (!lock) throw new UsageError(`another 'kubun restore' or 'kubun clone' is writing to ${dir.path}`);
+  if (!lock)
+    throw new UsageError(`another 'kubun restore' or 'kubun clone' is writing to ${dir.path}`);
   checkEmpty(dir);
   await removeUnfinished(dir);
   if (isLinux) removeDefaultAcl(dir.path);
@@ -145,7 +180,11 @@ export async function createCluster(dir: DataDir, prepare: () => Promise<Prepare
   }
 }
 
-async function unpack(parts: AsyncIterable<BackupPart>, dir: DataDir, options: WriteOptions): Promise<PreparedCluster> {
+async function unpack(
+  parts: AsyncIterable<BackupPart>,
+  dir: DataDir,
+  options: WriteOptions,
+): Promise<PreparedCluster> {
   using tree = new TreeWriter(dir.path);
   const all: StoredObject[] = [];
   let header: BackupHeader | undefined;
@@ -163,7 +202,10 @@ async function unpack(parts: AsyncIterable<BackupPart>, dir: DataDir, options: W
   }
   tree.finish();
   if (!header || all.length === 0) throw new Error("the backup has no Kubernetes objects");
-  if (tree.lostXattrs.size > 0) options.note(`These extended attributes could not be set here: ${[...tree.lostXattrs].join(", ")}.`);
+  if (tree.lostXattrs.size > 0)
+    options.note(
+      `These extended attributes could not be set here: ${[...tree.lostXattrs].join(", ")}.`,
+    );
   const cluster = restoredCluster(header.cluster, dir, options.name, options.note);
   return {
     ...options,
@@ -174,6 +216,12 @@ async function unpack(parts: AsyncIterable<BackupPart>, dir: DataDir, options: W
   };
 }
 
-/** Restores a stream of parts into `dir`. cluster.json is written only after the last part has been read. */
-export const writeState = (parts: AsyncIterable<BackupPart>, dir: DataDir, options: WriteOptions): Promise<ClusterFile> =>
-  createCluster(dir, () => unpack(parts, dir, options));
+/**
+ * Restores a stream of parts into `dir`. cluster.json is written only after the last part has been
+ * read.
+ */
+export const writeState = (
+  parts: AsyncIterable<BackupPart>,
+  dir: DataDir,
+  options: WriteOptions,
+): Promise<ClusterFile> => createCluster(dir, () => unpack(parts, dir, options));

@@ -1,5 +1,16 @@
-// Extracts a backup's file entries into a directory, and rejects entries that would escape the directory.
-import { chmodSync, closeSync, ftruncateSync, lchownSync, linkSync, mkdirSync, openSync, symlinkSync, writeSync } from "node:fs";
+// Extracts a backup's file entries into a directory, and rejects entries that would escape the
+// directory.
+import {
+  chmodSync,
+  closeSync,
+  ftruncateSync,
+  lchownSync,
+  linkSync,
+  mkdirSync,
+  openSync,
+  symlinkSync,
+  writeSync,
+} from "node:fs";
 import { cstring, libc, mkfifo, mknod, ptr, setFileTimes, setXattr } from "../../platform/ffi.ts";
 import { isNodeDir } from "../model/layout.ts";
 import { type FileChunk, type FileEntry, isIncludedInBackup, isInVolumeOrLayer } from "./state.ts";
@@ -12,7 +23,10 @@ export class TreeWriter implements Disposable {
   /** Names of extended attributes that this file system or user could not set. */
   readonly lostXattrs = new Set<string>();
   readonly #root: Buffer;
-  /** The directories from the root to the last entry. Each gets its mode and time after its contents are written. */
+  /**
+   * The directories from the root to the last entry. Each gets its mode and time after its contents
+   * are written.
+   */
   readonly #directories: FileEntry[] = [];
   /** Paths that a hard link may have as its target. */
   readonly #files = new Set<string>();
@@ -37,7 +51,8 @@ export class TreeWriter implements Disposable {
     const hostPath = this.#absolutePath(entry.path);
     switch (entry.kind) {
       case "directory":
-        // A node's directory may already exist, because a clone copies volumes and images in two separate passes.
+        // A node's directory may already exist, because a clone copies volumes and images in two
+        // separate passes.
         mkdirSync(hostPath, { mode: 0o700, recursive: isNodeDir(path) });
         return void this.#directories.push(entry);
       case "file":
@@ -45,11 +60,14 @@ export class TreeWriter implements Disposable {
         this.#files.add(path);
         return ftruncateSync(this.#file.fd, entry.size);
       case "hardlink":
-        if (!this.#files.has(latin1(entry.target))) throw new Error(`the backup has an unexpected link: ${JSON.stringify(path)}`);
+        if (!this.#files.has(latin1(entry.target)))
+          throw new Error(`the backup has an unexpected link: ${JSON.stringify(path)}`);
         return linkSync(this.#absolutePath(entry.target), hostPath);
       case "symlink":
-        // Symlinks are allowed only in volumes and image layers, because root reads and writes the other files.
-        if (!isInVolumeOrLayer(path)) throw new Error(`the backup has an unexpected link: ${JSON.stringify(path)}`);
+        // Symlinks are allowed only in volumes and image layers, because root reads and writes the
+        // other files.
+        if (!isInVolumeOrLayer(path))
+          throw new Error(`the backup has an unexpected link: ${JSON.stringify(path)}`);
         symlinkSync(Buffer.from(entry.target), hostPath);
         break;
       case "fifo":
@@ -63,16 +81,23 @@ export class TreeWriter implements Disposable {
 
   write({ offset, bytes }: FileChunk): void {
     if (!this.#file) throw new Error("the backup has data outside a file");
-    for (let at = 0; at < bytes.length; ) at += writeSync(this.#file.fd, bytes, at, bytes.length - at, offset + at);
+    for (let at = 0; at < bytes.length; )
+      at += writeSync(this.#file.fd, bytes, at, bytes.length - at, offset + at);
   }
 
-  /** Makes the current file a copy-on-write clone of the file descriptor `source`. Returns false if reflinks are not supported. */
+  /**
+   * Makes the current file a copy-on-write clone of the file descriptor `source`. Returns false if
+   * reflinks are not supported.
+   */
   reflink(source: number): boolean {
     this.#hasReflinks &&= libc().ioctl(this.#file!.fd, FICLONE, source as never) === 0;
     return this.#hasReflinks;
   }
 
-  /** Hard-links a file of another tree. Returns false for a directory, across file systems, and at the link limit. */
+  /**
+   * Hard-links a file of another tree. Returns false for a directory, across file systems, and at
+   * the link limit.
+   */
   link(source: Buffer, path: Uint8Array): boolean {
     const [from, to] = [cstring(source), cstring(this.#absolutePath(path))];
     return libc().link(ptr(from), ptr(to)) === 0;
@@ -96,20 +121,26 @@ export class TreeWriter implements Disposable {
     const file = this.#file?.entry;
     this[Symbol.dispose]();
     if (file) this.#setMetadata(file);
-    while (this.#directories.length > 0 && latin1(this.#directories.at(-1)!.path) !== parent) this.#setMetadata(this.#directories.pop()!);
+    while (this.#directories.length > 0 && latin1(this.#directories.at(-1)!.path) !== parent)
+      this.#setMetadata(this.#directories.pop()!);
   }
 
-  /** Sets the owner before the mode and extended attributes, because chown clears setuid bits and file capabilities. */
+  /**
+   * Sets the owner before the mode and extended attributes, because chown clears setuid bits and
+   * file capabilities.
+   */
   #setMetadata({ path, kind, uid, gid, mode, modified, xattrs }: FileEntry): void {
     const hostPath = this.#absolutePath(path);
-    // Restore the owner only in volumes and image layers. Keys and settings are owned by the user who runs the restore.
+    // Restore the owner only in volumes and image layers. Keys and settings are owned by the user
+    // who runs the restore.
     if (/\/(volumes|layers)\//.test(latin1(path))) lchownSync(hostPath, uid, gid);
     if (kind !== "symlink") chmodSync(hostPath, mode);
     for (const [name, value] of xattrs) {
       try {
         setXattr(hostPath, name, value);
       } catch (error) {
-        if (!["ENOTSUP", "EPERM"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+        if (!["ENOTSUP", "EPERM"].includes((error as NodeJS.ErrnoException).code ?? ""))
+          throw error;
         this.lostXattrs.add(name);
       }
     }

@@ -10,7 +10,13 @@ test("damaged entries of the index are ignored", () => {
   try {
     process.env.KUBUN_HOME = home;
     mkdirSync(join(home, "index"));
-    for (const [i, text] of ["", "null", "[]", '{"id":"a","path":"/a"}', '{"id":1,"path":2,"runDir":3}'].entries())
+    for (const [i, text] of [
+      "",
+      "null",
+      "[]",
+      '{"id":"a","path":"/a"}',
+      '{"id":1,"path":2,"runDir":3}',
+    ].entries())
       writeFileSync(join(home, "index", `${i}.json`), text);
     expect(knownClusters()).toEqual([]);
   } finally {

@@ -1,4 +1,5 @@
-// Lists this machine's clusters: named clusters, clusters in the index, and running clusters that an older kubun version started.
+// Lists this machine's clusters: named clusters, clusters in the index, and running clusters that
+// an older kubun version started.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { realPath } from "../../platform/real-path.ts";
@@ -26,28 +27,42 @@ export interface KnownCluster {
   name?: string;
   id?: string;
   /**
-   * "orphaned": its data directory was deleted or moved while it ran, and it has not been stopped since.
-   * "unknown": this user may not read it, or its cluster.json is damaged.
+   * "orphaned": its data directory was deleted or moved while it ran, and it has not been stopped
+   * since. "unknown": this user may not read it, or its cluster.json is damaged.
    */
   state: "running" | "stopped" | "orphaned" | "unknown";
   /** The content of cluster.json. Absent if the state is "unknown". */
   cluster?: ClusterFile;
 }
 
-const clusterIn = (path: string): ClusterFile | undefined => tryReadJson<ClusterFile>(join(path, "cluster.json"));
+const clusterIn = (path: string): ClusterFile | undefined =>
+  tryReadJson<ClusterFile>(join(path, "cluster.json"));
 
 /** Whether the directory exists but this user cannot read it. */
 const isUnreadableDir = (path: string): boolean => existsSync(path) && !existsSync(`${path}/.`);
 
 function atPath(path: string, name?: string): KnownCluster[] {
   const cluster = clusterIn(path);
-  if (cluster) return [{ path, name: name ?? cluster.name, id: cluster.id, state: isRunning(cluster) ? "running" : "stopped", cluster }];
-  return existsSync(join(path, "cluster.json")) || isUnreadableDir(path) ? [{ path, name, state: "unknown" }] : [];
+  if (cluster)
+    return [
+      {
+        path,
+        name: name ?? cluster.name,
+        id: cluster.id,
+        state: isRunning(cluster) ? "running" : "stopped",
+        cluster,
+      },
+    ];
+  return existsSync(join(path, "cluster.json")) || isUnreadableDir(path)
+    ? [{ path, name, state: "unknown" }]
+    : [];
 }
 
 const namedClusters = (): KnownCluster[] =>
   stateDirs().flatMap((state) =>
-    tryReadDir(join(state, StateSubdir.named)).flatMap((name) => atPath(realPath(namedClusterDir(name, state)), name)),
+    tryReadDir(join(state, StateSubdir.named)).flatMap((name) =>
+      atPath(realPath(namedClusterDir(name, state)), name),
+    ),
   );
 
 const orphan = (path: string, cluster: ClusterFile): KnownCluster => ({
@@ -68,34 +83,54 @@ function fromIndexEntry({ id, path, runDir }: IndexEntry): KnownCluster[] {
   return [];
 }
 
-/** Finds root's running and crashed clusters by the file that every version leaves in the run directory. */
+/**
+ * Finds root's running and crashed clusters by the file that every version leaves in the run
+ * directory.
+ */
 function fromRunDirectories(): KnownCluster[] {
-  return localClusterAllocations().flatMap(({ id, dataDir, podCidr = "", serviceCidr = "", ipv6 }) => {
-    if (dataDir === undefined) return [];
-    const [found] = atPath(dataDir);
-    if (found && (found.id ?? id) === id) return [found];
-    const runDir = `/run/kubun/${id}`;
-    const guessed: ClusterFile = { format: 1, id, runDir, podCidr, serviceCidr, ipv6, clusterDomain: "", createdAt: "" };
-    return [orphan(dataDir, tryReadJson<ClusterFile>(runDirClusterFile(runDir)) ?? guessed)];
-  });
+  return localClusterAllocations().flatMap(
+    ({ id, dataDir, podCidr = "", serviceCidr = "", ipv6 }) => {
+      if (dataDir === undefined) return [];
+      const [found] = atPath(dataDir);
+      if (found && (found.id ?? id) === id) return [found];
+      const runDir = `/run/kubun/${id}`;
+      const guessed: ClusterFile = {
+        format: 1,
+        id,
+        runDir,
+        podCidr,
+        serviceCidr,
+        ipv6,
+        clusterDomain: "",
+        createdAt: "",
+      };
+      return [orphan(dataDir, tryReadJson<ClusterFile>(runDirClusterFile(runDir)) ?? guessed)];
+    },
+  );
 }
 
 /** Lists the clusters of this machine. If KUBUN_HOME is set, lists only those of that directory. */
 export function knownClusters(): KnownCluster[] {
-  const unindexed = process.env.KUBUN_HOME ? [] : [...atPath(realPath(INSTALLED_CLUSTER)), ...fromRunDirectories()];
+  const unindexed = process.env.KUBUN_HOME
+    ? []
+    : [...atPath(realPath(INSTALLED_CLUSTER)), ...fromRunDirectories()];
   const all = [...namedClusters(), ...readIndex().flatMap(fromIndexEntry), ...unindexed];
-  const isSame = (a: KnownCluster, b: KnownCluster) => (a.id && b.id ? a.id === b.id : a.path === b.path);
+  const isSame = (a: KnownCluster, b: KnownCluster) =>
+    a.id && b.id ? a.id === b.id : a.path === b.path;
   return all.filter((c, i) => all.findIndex((other) => isSame(c, other)) === i);
 }
 
 /**
- * Returns the clusters whose CIDRs and port a new one must avoid even if they are stopped, so that all can run later.
- * If the new cluster is unnamed, other unnamed clusters are omitted, so that unnamed clusters keep getting the default CIDRs and port.
+ * Returns the clusters whose CIDRs and port a new one must avoid even if they are stopped, so that
+ * all can run later. If the new cluster is unnamed, other unnamed clusters are omitted, so that
+ * unnamed clusters keep getting the default CIDRs and port.
  */
 export function clustersToAvoid(newName: string | undefined): ClusterAllocation[] {
   return knownClusters().flatMap(({ path, name, cluster }) => {
     if (!cluster || (name ?? newName) === undefined) return [];
     const { id, port, podCidr, serviceCidr } = cluster;
-    return [{ id, dataDir: path, port, ...(isRoutedOnMachine(cluster) ? { podCidr, serviceCidr } : {}) }];
+    return [
+      { id, dataDir: path, port, ...(isRoutedOnMachine(cluster) ? { podCidr, serviceCidr } : {}) },
+    ];
   });
 }

@@ -5,7 +5,11 @@ import { parseClusterName } from "../model/cluster-name.ts";
 import type { KnownCluster } from "./catalog.ts";
 import { findByName, inferCluster, inferClusterToStop } from "./select.ts";
 
-const known = (name: string | undefined, state: KnownCluster["state"], port: number): KnownCluster => ({
+const known = (
+  name: string | undefined,
+  state: KnownCluster["state"],
+  port: number,
+): KnownCluster => ({
   name,
   state,
   id: `0000${port}`,
@@ -14,11 +18,17 @@ const known = (name: string | undefined, state: KnownCluster["state"], port: num
 });
 const context = (cluster: string, server: string) => ({ name: "any", cluster, server });
 
-const [dev, ci, plain] = [known("dev", "running", 6443), known("ci", "stopped", 6444), known(undefined, "running", 6445)];
+const [dev, ci, plain] = [
+  known("dev", "running", 6443),
+  known("ci", "stopped", 6444),
+  known(undefined, "running", 6445),
+];
 
 test("kubectl's current context selects a cluster, even a stopped one", () => {
   expect(inferCluster([dev, ci, plain], context("kubun-ci", "https://127.0.0.1:6444"))).toBe(ci);
-  expect(inferCluster([dev, ci, plain], context(contextName(plain.path), "https://127.0.0.1:6445"))).toBe(plain);
+  expect(
+    inferCluster([dev, ci, plain], context(contextName(plain.path), "https://127.0.0.1:6445")),
+  ).toBe(plain);
   expect(inferCluster([dev, ci, plain], context("renamed", "https://127.0.0.1:6443"))).toBe(dev);
 });
 
@@ -44,14 +54,25 @@ test("a name selects the cluster before an orphan of that name, and an ID select
   expect(findByName([orphan, dev], "00006446")).toBe(orphan);
 });
 
-test.each(["", ".", "..", "../etc", "a/b", "-a", "a-", "Dev", "a b", "a\n", "a".repeat(64)])("%j is not a cluster name", (name) => {
-  expect(() => parseClusterName(name)).toThrow("must be at most 63");
-});
+test.each(["", ".", "..", "../etc", "a/b", "-a", "a-", "Dev", "a b", "a\n", "a".repeat(64)])(
+  "%j is not a cluster name",
+  (name) => {
+    expect(() => parseClusterName(name)).toThrow("must be at most 63");
+  },
+);
 
 test("an unnamed cluster of another directory is not stopped because it is the only one running", () => {
   expect(inferClusterToStop([plain], undefined, "/installed")).toBeUndefined();
   expect(inferClusterToStop([plain], undefined, plain.path)).toBe(plain);
-  expect(inferClusterToStop([plain], context(contextName(plain.path), "https://127.0.0.1:6445"), "/installed")).toBe(plain);
+  expect(
+    inferClusterToStop(
+      [plain],
+      context(contextName(plain.path), "https://127.0.0.1:6445"),
+      "/installed",
+    ),
+  ).toBe(plain);
   expect(inferClusterToStop([dev], undefined, "/installed")).toBe(dev);
-  expect(() => inferClusterToStop([dev, plain], undefined, "/installed")).toThrow("2 clusters are running");
+  expect(() => inferClusterToStop([dev, plain], undefined, "/installed")).toThrow(
+    "2 clusters are running",
+  );
 });

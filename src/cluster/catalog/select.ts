@@ -1,4 +1,5 @@
-// Selects the cluster that a command acts on. The caller passes in the machine's clusters, so there is no I/O here.
+// Selects the cluster that a command acts on. The caller passes in the machine's clusters, so there
+// is no I/O here.
 import { UsageError } from "../../api/options/usage-error.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { contextName } from "../kubeconfig/kubeconfig.ts";
@@ -9,35 +10,58 @@ import type { KnownCluster } from "./catalog.ts";
 
 /** Returns the command-line flag that selects this cluster regardless of the working directory. */
 export const flagFor = ({ name, path, state, id }: KnownCluster): string =>
-  name ? `--name ${name}` : state === "orphaned" ? `--name ${id}` : `--data-dir ${shellQuote(path)}`;
+  name
+    ? `--name ${name}`
+    : state === "orphaned"
+      ? `--name ${id}`
+      : `--data-dir ${shellQuote(path)}`;
 
-const contextOf = ({ path, name, cluster }: KnownCluster): string => contextName(path, { ...cluster, name });
+const contextOf = ({ path, name, cluster }: KnownCluster): string =>
+  contextName(path, { ...cluster, name });
 
 const isUp = ({ state }: KnownCluster): boolean => state === "running" || state === "orphaned";
 
-/** Finds a cluster by name or ID. A newer cluster takes precedence over an orphan with the same name. */
+/**
+ * Finds a cluster by name or ID. A newer cluster takes precedence over an orphan with the same
+ * name.
+ */
 export function findByName(known: readonly KnownCluster[], name: string): KnownCluster | undefined {
   const named = known.filter((c) => c.name === name);
   return named.find((c) => c.state !== "orphaned") ?? named[0] ?? known.find((c) => c.id === name);
 }
 
 /** Finds a cluster by the name of its kubeconfig context, such as "kubun-dev". */
-export const findByContextName = (known: readonly KnownCluster[], context: string): KnownCluster | undefined =>
+export const findByContextName = (
+  known: readonly KnownCluster[],
+  context: string,
+): KnownCluster | undefined =>
   known.find((c) => c.state !== "orphaned" && contextOf(c) === context);
 
-/** Finds the cluster of a kubeconfig context, by the name that `up` wrote or else by the URL of a running cluster. */
-export function findByContext(known: readonly KnownCluster[], context: CurrentContext | undefined): KnownCluster | undefined {
+/**
+ * Finds the cluster of a kubeconfig context, by the name that `up` wrote or else by the URL of a
+ * running cluster.
+ */
+export function findByContext(
+  known: readonly KnownCluster[],
+  context: CurrentContext | undefined,
+): KnownCluster | undefined {
   if (!context) return undefined;
   const named = known.filter((c) => contextOf(c) === context.cluster);
   // A kubeconfig copied from another machine may have the same name.
-  const sameServer = named.find((c) => c.cluster?.server === undefined || c.cluster.server === context.server);
-  return sameServer ?? known.find((c) => c.state === "running" && c.cluster?.server === context.server);
+  const sameServer = named.find(
+    (c) => c.cluster?.server === undefined || c.cluster.server === context.server,
+  );
+  return (
+    sameServer ?? known.find((c) => c.state === "running" && c.cluster?.server === context.server)
+  );
 }
 
 /**
  * Infers the cluster when no flag selects a cluster and the working directory does not contain one.
- * @param preferred a data directory whose cluster is chosen if the kubeconfig context matches no cluster
- * @throws UsageError if neither the context nor `preferred` matches and several clusters are running
+ * @param preferred a data directory whose cluster is chosen if the kubeconfig context matches no
+ *   cluster
+ * @throws UsageError if neither the context nor `preferred` matches and several clusters are
+ *   running
  */
 export function inferCluster(
   known: readonly KnownCluster[],
@@ -48,17 +72,25 @@ export function inferCluster(
   if (found) return found;
   const running = known.filter(isUp);
   if (running.length < 2) return running[0];
-  throw new UsageError(`${running.length} clusters are running; choose one with ${running.map(flagFor).join(" or ")}`);
+  throw new UsageError(
+    `${running.length} clusters are running; choose one with ${running.map(flagFor).join(" or ")}`,
+  );
 }
 
-/** Like `inferCluster`, for commands that stop a cluster. An unnamed project cluster is chosen only if the kubeconfig context points to it. */
+/**
+ * Like `inferCluster`, for commands that stop a cluster. An unnamed project cluster is chosen only
+ * if the kubeconfig context points to it.
+ */
 export function inferClusterToStop(
   known: readonly KnownCluster[],
   context: CurrentContext | undefined,
   installed: string,
 ): KnownCluster | undefined {
-  const belongsToMachine = ({ name, path, cluster }: KnownCluster) => name || path === installed || roleOf(cluster) !== "first";
-  return known.filter(isUp).some(belongsToMachine) ? inferCluster(known, context) : findByContext(known, context);
+  const belongsToMachine = ({ name, path, cluster }: KnownCluster) =>
+    name || path === installed || roleOf(cluster) !== "first";
+  return known.filter(isUp).some(belongsToMachine)
+    ? inferCluster(known, context)
+    : findByContext(known, context);
 }
 
 /** @param missing the start of the message, such as "no cluster in /tmp/x" */

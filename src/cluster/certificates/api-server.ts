@@ -9,15 +9,34 @@ import { type PlanePki, PROXY_NAME } from "./plane-pki.ts";
 import type { Renewal } from "./renewal.ts";
 
 export const ADMIN_GROUP = "system:masters";
-/** The admin certificate. It has an RSA key, as in kubeadm, because fabric8 6 cannot load an EC key without BouncyCastle. */
-export const adminSpec: LeafSpec = { name: "admin", commonName: "kubernetes-admin", organizations: [ADMIN_GROUP], rsa: true };
+/**
+ * The admin certificate. It has an RSA key, as in kubeadm, because fabric8 6 cannot load an EC key
+ * without BouncyCastle.
+ */
+export const adminSpec: LeafSpec = {
+  name: "admin",
+  commonName: "kubernetes-admin",
+  organizations: [ADMIN_GROUP],
+  rsa: true,
+};
 
-/** The front proxy has its own CA, because no other client certificate may assert a user's identity. */
-const frontProxyPki = (dir: DataDir): Pki => Pki.openReplaceable(dir.file("pki/front-proxy"), "front-proxy-ca");
+/**
+ * The front proxy has its own CA, because no other client certificate may assert a user's identity.
+ */
+const frontProxyPki = (dir: DataDir): Pki =>
+  Pki.openReplaceable(dir.file("pki/front-proxy"), "front-proxy-ca");
 
-/** @param addresses the IP addresses of this machine and of the control plane replicas, which become SANs */
+/**
+ * @param addresses the IP addresses of this machine and of the control plane replicas, which become
+ *   SANs
+ */
 export function servingSpec(cluster: ClusterFile, addresses: readonly string[]): LeafSpec {
-  const names = ["kubernetes", "kubernetes.default", "kubernetes.default.svc", `kubernetes.default.svc.${cluster.clusterDomain}`];
+  const names = [
+    "kubernetes",
+    "kubernetes.default",
+    "kubernetes.default.svc",
+    `kubernetes.default.svc.${cluster.clusterDomain}`,
+  ];
   const hosts = [
     ...new Set([
       ...names,
@@ -50,11 +69,17 @@ export function issueApiServerCertificates(
       commonName: "kube-apiserver-kubelet-client",
       organizations: [ADMIN_GROUP],
     }),
-    frontProxy: { ca: proxy.caBundle, client: renewal.issue(proxy, { name: "client", commonName: PROXY_NAME }) },
+    frontProxy: {
+      ca: proxy.caBundle,
+      client: renewal.issue(proxy, { name: "client", commonName: PROXY_NAME }),
+    },
   };
 }
 
-/** Loads the API server's certificates in a replica's process, and reloads them after the main process renews them. */
+/**
+ * Loads the API server's certificates in a replica's process, and reloads them after the main
+ * process renews them.
+ */
 export function watchApiServerCertificates(renewal: Renewal, pki: Pki, dir: DataDir): PlanePki {
   const proxy = frontProxyPki(dir);
   return {

@@ -1,7 +1,10 @@
 import { HttpTransport, type HttpTransportOptions } from "../../client/http.ts";
 import type { Certificate } from "./renewal.ts";
 
-/** An API client that authenticates with this certificate, and switches to the new certificate after each renewal. */
+/**
+ * An API client that authenticates with this certificate, and switches to the new certificate after
+ * each renewal.
+ */
 export function transportWithCertificate(
   certificate: Certificate,
   server: string,

@@ -1,6 +1,14 @@
 import { expect, test } from "bun:test";
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Pki } from "./pki.ts";
@@ -9,7 +17,11 @@ const spec = { name: "apiserver", commonName: "kube-apiserver", hosts: ["localho
 
 async function tempDir(): Promise<{ dir: string; pki: Pki } & Disposable> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-pki-"));
-  return { dir, pki: Pki.open(dir), [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
+  return {
+    dir,
+    pki: Pki.open(dir),
+    [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }),
+  };
 }
 
 test("a certificate is kept while it covers the requested names, and only the owner can read keys", async () => {
@@ -20,12 +32,16 @@ test("a certificate is kept while it covers the requested names, and only the ow
   expect(wider.cert).not.toBe(first.cert);
   at.pki.serviceAccountKeys();
   for (const name of readdirSync(at.dir))
-    expect([name, statSync(join(at.dir, name)).mode & 0o777]).toEqual([name, name.endsWith(".key") ? 0o600 : 0o644]);
+    expect([name, statSync(join(at.dir, name)).mode & 0o777]).toEqual([
+      name,
+      name.endsWith(".key") ? 0o600 : 0o644,
+    ]);
 });
 
 test("a certificate left incomplete by a killed start or a power cut is reissued", async () => {
   using at = await tempDir();
-  const good = (pair: { cert: string }) => new X509Certificate(pair.cert).verify(new X509Certificate(at.pki.ca.cert).publicKey);
+  const good = (pair: { cert: string }) =>
+    new X509Certificate(pair.cert).verify(new X509Certificate(at.pki.ca.cert).publicKey);
   at.pki.leaf(spec);
   at.pki.leaf({ name: "other", commonName: "other" });
   for (const damage of [
@@ -58,7 +74,8 @@ test("a key that an earlier version wrote as PKCS#8 becomes readable for Java, a
 
 test("a replaceable CA that a power cut left incomplete is recreated", async () => {
   using at = await tempDir();
-  const open = async () => Pki.openReplaceable(join(at.dir, "front-proxy"), "front-proxy-ca").ca.cert;
+  const open = async () =>
+    Pki.openReplaceable(join(at.dir, "front-proxy"), "front-proxy-ca").ca.cert;
   const first = await open();
   expect(await open()).toBe(first);
   writeFileSync(join(at.dir, "front-proxy/ca.key"), "");
@@ -77,7 +94,8 @@ test("certificates issued while the clock was ahead are valid after it is correc
 test("a stored certificate with a name that Go rejects is replaced", () => {
   const path = mkdtempSync(join(tmpdir(), "kubun-pki-"));
   using _ = { [Symbol.dispose]: () => rmSync(path, { recursive: true }) };
-  const leaf = (...hosts: string[]) => Pki.open(path).leaf({ name: "apiserver", commonName: "a", hosts }).cert;
+  const leaf = (...hosts: string[]) =>
+    Pki.open(path).leaf({ name: "apiserver", commonName: "a", hosts }).cert;
   const [broken, replaced] = [leaf("localhost", "Jörgs-Laptop"), leaf("localhost")];
   expect(replaced).not.toBe(broken);
   expect(leaf("localhost")).toBe(replaced);

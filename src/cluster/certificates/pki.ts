@@ -1,6 +1,12 @@
-// The cluster's certificates and keys, in kubeadm's layout (pki/ca.crt, pki/apiserver.crt, …). They are created on the
-// first start and renewed before they expire.
-import { createPrivateKey, generateKeyPair, generateKeyPairSync, hash, X509Certificate } from "node:crypto";
+// The cluster's certificates and keys, in kubeadm's layout (pki/ca.crt, pki/apiserver.crt, …). They
+// are created on the first start and renewed before they expire.
+import {
+  createPrivateKey,
+  generateKeyPair,
+  generateKeyPairSync,
+  hash,
+  X509Certificate,
+} from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -26,11 +32,17 @@ export interface LeafSpec {
   name: string;
   commonName: string;
   organizations?: string[];
-  /** The SANs (DNS names and IP addresses) of a serving certificate. Absent for a client certificate. */
+  /**
+   * The SANs (DNS names and IP addresses) of a serving certificate. Absent for a client
+   * certificate.
+   */
   hosts?: string[];
   /** Valid for both server and client authentication, as etcd peers need. */
   peer?: boolean;
-  /** An RSA key instead of an EC key. It takes about 70 ms to generate: see {@link Pki.pregenerateRsaLeaf}. */
+  /**
+   * An RSA key instead of an EC key. It takes about 70 ms to generate: see
+   * {@link Pki.pregenerateRsaLeaf}.
+   */
   rsa?: boolean;
 }
 
@@ -41,24 +53,43 @@ type Keys = ReturnType<typeof generateEcKeys>;
 const PRIVATE = 0o600;
 
 /**
- * The file with the chain of cross-signed CAs, each signed by the CA that it replaced. Servers send this chain for clients in
- * running pods, which load their CA only once. It does not make clients of the new CA trust the old ones.
+ * The file with the chain of cross-signed CAs, each signed by the CA that it replaced. Servers send
+ * this chain for clients in running pods, which load their CA only once. It does not make clients
+ * of the new CA trust the old ones.
  */
 export const CROSS_SIGNED_FILE = "cross-signed.pem";
 
 /** Milliseconds before its expiry at which a certificate is renewed. */
 export const RENEW_BEFORE = 30 * DAY;
 
-/** Returns a certificate's expiry in milliseconds since the epoch. Throws if the certificate is damaged. */
+/**
+ * Returns a certificate's expiry in milliseconds since the epoch. Throws if the certificate is
+ * damaged.
+ */
 export const expiryOf = (cert: string): number => Date.parse(new X509Certificate(cert).validTo);
 
-/** The validity period of a new certificate. It is backdated by a day, because NTP may set a clock that ran in local time back by hours. */
-const lifetime = (days: number) => ({ notBefore: new Date(Date.now() - DAY), notAfter: new Date(Date.now() + days * DAY) });
+/**
+ * The validity period of a new certificate. It is backdated by a day, because NTP may set a clock
+ * that ran in local time back by hours.
+ */
+const lifetime = (days: number) => ({
+  notBefore: new Date(Date.now() - DAY),
+  notAfter: new Date(Date.now() + days * DAY),
+});
 
-/** Linux allows any bytes in a hostname, and Go clients reject a whole certificate for one name that is not valid. */
-export const isCertificateHost = (host: string): boolean => isIP(host) !== 0 || /^(\*\.)?[\w-]{1,63}(\.[\w-]{1,63})*$/.test(host);
+/**
+ * Linux allows any bytes in a hostname, and Go clients reject a whole certificate for one name that
+ * is not valid.
+ */
+export const isCertificateHost = (host: string): boolean =>
+  isIP(host) !== 0 || /^(\*\.)?[\w-]{1,63}(\.[\w-]{1,63})*$/.test(host);
 
-export const caSpec = (commonName: string): CertificateSpec => ({ commonName, isCa: true, hosts: [commonName], ...lifetime(3650) });
+export const caSpec = (commonName: string): CertificateSpec => ({
+  commonName,
+  isCa: true,
+  hosts: [commonName],
+  ...lifetime(3650),
+});
 
 /** Whether the certificate and the key are intact and match. */
 export function isValidKeyPair({ cert, key }: KeyPair): boolean {
@@ -79,7 +110,8 @@ export function findKeyPair(bundle: string, key: string): KeyPair | undefined {
 }
 
 /** A hash of the CA's files, which changes with each stage of a rotation. */
-export const caFingerprint = (dir: string): string => hash("sha256", ["ca.crt", "ca.key"].map((name) => readText(join(dir, name))).join());
+export const caFingerprint = (dir: string): string =>
+  hash("sha256", ["ca.crt", "ca.key"].map((name) => readText(join(dir, name))).join());
 
 /** A CA and the certificates that it signed, in one directory. */
 export class Pki {
@@ -100,17 +132,25 @@ export class Pki {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     const [certFile, keyFile] = [join(dir, "ca.crt"), join(dir, "ca.key")];
     if (existsSync(certFile) && existsSync(keyFile)) {
-      return new Pki(dir, { cert: readFileSync(certFile, "utf8"), key: readFileSync(keyFile, "utf8") });
+      return new Pki(dir, {
+        cert: readFileSync(certFile, "utf8"),
+        key: readFileSync(keyFile, "utf8"),
+      });
     }
     if (existsSync(certFile))
-      throw new Error(`${keyFile} is missing, but ${certFile} exists: restore the key, or delete the pki directory to create a new CA`);
+      throw new Error(
+        `${keyFile} is missing, but ${certFile} exists: restore the key, or delete the pki directory to create a new CA`,
+      );
     const pair = issueCertificate(caSpec("kubernetes"));
     writeDurable(keyFile, pair.key, PRIVATE);
     writeDurable(certFile, pair.cert);
     return new Pki(dir, pair);
   }
 
-  /** Like `open`, for a CA that is safe to replace: skips fsync, and recreates files that a power cut damaged. */
+  /**
+   * Like `open`, for a CA that is safe to replace: skips fsync, and recreates files that a power
+   * cut damaged.
+   */
   static openReplaceable(dir: string, commonName: string): Pki {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     const [certFile, keyFile] = [join(dir, "ca.crt"), join(dir, "ca.key")];
@@ -135,30 +175,44 @@ export class Pki {
 
   /** Reads a certificate that was issued earlier. */
   readLeaf(name: string): KeyPair {
-    const read = (extension: string) => readFileSync(join(this.#dir, `${name}.${extension}`), "utf8");
+    const read = (extension: string) =>
+      readFileSync(join(this.#dir, `${name}.${extension}`), "utf8");
     return { cert: read("crt"), key: read("key") };
   }
 
-  /** Returns the stored certificate if it is intact, has 30 days left and covers all hosts. Otherwise issues one for a year. */
+  /**
+   * Returns the stored certificate if it is intact, has 30 days left and covers all hosts.
+   * Otherwise issues one for a year.
+   */
   leaf(spec: LeafSpec, keys?: Keys): KeyPair {
     const [certFile, keyFile] = [this.certFile(spec.name), join(this.#dir, `${spec.name}.key`)];
     if (existsSync(certFile) && existsSync(keyFile)) {
       const stored = { cert: readFileSync(certFile, "utf8"), key: readFileSync(keyFile, "utf8") };
       if (this.#isReusable(stored, spec)) return this.#migrateKey(stored, keyFile);
     }
-    const pair = this.#sign(spec, keys ?? (spec.rsa ? generateKeyPairSync("rsa", rsaOptions) : generateEcKeys()));
+    const pair = this.#sign(
+      spec,
+      keys ?? (spec.rsa ? generateKeyPairSync("rsa", rsaOptions) : generateEcKeys()),
+    );
     mkdirSync(join(certFile, ".."), { recursive: true, mode: 0o700 });
     writeAtomic(keyFile, pair.key, PRIVATE);
     writeAtomic(certFile, pair.cert);
     return pair;
   }
 
-  /** Issues a missing RSA certificate in advance. The key is generated off the main thread, so that `leaf` does not block later. */
+  /**
+   * Issues a missing RSA certificate in advance. The key is generated off the main thread, so that
+   * `leaf` does not block later.
+   */
   async pregenerateRsaLeaf(spec: LeafSpec): Promise<void> {
-    if (spec.rsa && !existsSync(this.certFile(spec.name))) this.leaf(spec, await promisify(generateKeyPair)("rsa", rsaOptions));
+    if (spec.rsa && !existsSync(this.certFile(spec.name)))
+      this.leaf(spec, await promisify(generateKeyPair)("rsa", rsaOptions));
   }
 
-  /** Re-encodes a private key that an older kubun version wrote as PKCS#8. The certificate stays valid. */
+  /**
+   * Re-encodes a private key that an older kubun version wrote as PKCS#8. The certificate stays
+   * valid.
+   */
   #migrateKey({ cert, key }: KeyPair, keyFile: string): KeyPair {
     if (!key.includes("-----BEGIN PRIVATE KEY-----")) return { cert, key };
     const written = privatePem(createPrivateKey(key));
@@ -171,22 +225,33 @@ export class Pki {
     const cert = new X509Certificate(pair.cert);
     if (Date.parse(cert.validTo) - Date.now() < RENEW_BEFORE) return false;
     if (!findIssuer(this.ca.cert, pair.cert)) return false;
-    const names = new Set((cert.subjectAltName ?? "").split(", ").map((n) => n.replace(/^(DNS|IP Address):/, "")));
+    const names = new Set(
+      (cert.subjectAltName ?? "").split(", ").map((n) => n.replace(/^(DNS|IP Address):/, "")),
+    );
     // Earlier releases included host names that are not valid in a certificate.
     if (cert.subjectAltName && !names.values().every(isCertificateHost)) return false;
     return (spec.hosts ?? []).every((h) => names.has(h));
   }
 
   #sign({ commonName, organizations, hosts, peer }: LeafSpec, keys: Keys): KeyPair {
-    const usages = peer ? (["serverAuth", "clientAuth"] as const) : ([hosts ? "serverAuth" : "clientAuth"] as const);
-    // Start at the CA's notBefore, as kubeadm does. A certificate that was renewed while the clock was ahead stays valid once
-    // the clock is corrected.
+    const usages = peer
+      ? (["serverAuth", "clientAuth"] as const)
+      : ([hosts ? "serverAuth" : "clientAuth"] as const);
+    // Start at the CA's notBefore, as kubeadm does. A certificate that was renewed while the clock
+    // was ahead stays valid once the clock is corrected.
     const notBefore = new Date(new X509Certificate(this.ca.cert).validFrom);
-    const { cert, key } = issueCertificate({ commonName, organizations, hosts, usages, ...lifetime(365), notBefore }, this.ca, keys);
+    const { cert, key } = issueCertificate(
+      { commonName, organizations, hosts, usages, ...lifetime(365), notBefore },
+      this.ca,
+      keys,
+    );
     return { cert: hosts ? cert + this.crossSignedChain() : cert, key };
   }
 
-  /** The key pair that signs service account tokens. During a rotation, `publicKey` has several keys. */
+  /**
+   * The key pair that signs service account tokens. During a rotation, `publicKey` has several
+   * keys.
+   */
   serviceAccountKeys(): { privateKey: string; publicKey: string } {
     const [keyFile, pubFile] = [join(this.#dir, "sa.key"), join(this.#dir, "sa.pub")];
     if (!existsSync(keyFile) || !existsSync(pubFile)) {

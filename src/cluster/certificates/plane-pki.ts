@@ -1,7 +1,10 @@
 // The keys and certificates that a control plane needs, wherever they are stored.
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 
-/** The common name of the front proxy client certificate, which the API server presents to extension API servers. */
+/**
+ * The common name of the front proxy client certificate, which the API server presents to extension
+ * API servers.
+ */
 export const PROXY_NAME = "front-proxy-client";
 
 export interface RotatingKeyPair {

@@ -1,10 +1,20 @@
 // Renews the certificates that a process uses, and hands them to its servers and clients.
 import { logger } from "../../platform/log.ts";
-import { expiryOf, isValidKeyPair, type KeyPair, type LeafSpec, type Pki, RENEW_BEFORE } from "./pki.ts";
+import {
+  expiryOf,
+  isValidKeyPair,
+  type KeyPair,
+  type LeafSpec,
+  type Pki,
+  RENEW_BEFORE,
+} from "./pki.ts";
 
 const log = logger("kubun");
 
-/** Milliseconds between expiry checks. A single long timer would fire too late after a clock change or a system suspend. */
+/**
+ * Milliseconds between expiry checks. A single long timer would fire too late after a clock change
+ * or a system suspend.
+ */
 const INTERVAL = 2000;
 
 type Consumer = (pair: KeyPair) => unknown;
@@ -57,12 +67,14 @@ export class Certificate {
         await use(this.#current);
         this.#outdated.delete(use);
       });
-      for (const result of await Promise.allSettled(updates)) if (result.status === "rejected") throw result.reason;
+      for (const result of await Promise.allSettled(updates))
+        if (result.status === "rejected") throw result.reason;
       this.#failure = undefined;
     } catch (error) {
       // Errors are not compared by message, which names a different temporary file each time.
       const failure = (error as NodeJS.ErrnoException).code ?? (error as Error).name;
-      if (failure !== this.#failure) log.error("Failed to renew a certificate; will retry", error, { file: this.path });
+      if (failure !== this.#failure)
+        log.error("Failed to renew a certificate; will retry", error, { file: this.path });
       this.#failure = failure;
     }
   }
@@ -74,11 +86,17 @@ export class Certificate {
     this.#current = next;
     this.#expiry = expiryOf(next.cert);
     this.#outdated = new Set(this.#consumers);
-    log.info("Renewed a certificate", { file: this.path, expires: new Date(this.#expiry).toISOString() });
+    log.info("Renewed a certificate", {
+      file: this.path,
+      expires: new Date(this.#expiry).toISOString(),
+    });
   }
 }
 
-/** The certificates of one process. Exactly one process issues each certificate; the others reload it from disk. */
+/**
+ * The certificates of one process. Exactly one process issues each certificate; the others reload
+ * it from disk.
+ */
 export class Renewal {
   readonly certificates: Certificate[] = [];
   /** The specs of the certificates that this process issues, by file. */
@@ -93,21 +111,30 @@ export class Renewal {
     return this.#add(new Certificate(path, () => pki.leaf(this.#specs.get(path)!)));
   }
 
-  /** Reissues a certificate with other names. A failure is logged and retried, like a failed renewal. */
+  /**
+   * Reissues a certificate with other names. A failure is logged and retried, like a failed
+   * renewal.
+   */
   async reissue(pki: Pki, spec: LeafSpec): Promise<void> {
     const path = pki.certFile(spec.name);
     this.#specs.set(path, spec);
     await this.#checking;
-    for (const certificate of this.certificates) if (certificate.path === path) certificate.invalidate();
+    for (const certificate of this.certificates)
+      if (certificate.path === path) certificate.invalidate();
     await this.check();
   }
 
-  /** Registers a certificate that the cluster's main process renews. This process only reloads it from disk. */
+  /**
+   * Registers a certificate that the cluster's main process renews. This process only reloads it
+   * from disk.
+   */
   watch(pki: Pki, name: string): Certificate {
     return this.#add(new Certificate(pki.certFile(name), () => pki.readLeaf(name)));
   }
 
-  /** Like `watch`, for a process that has no access to the CA. `read` loads the certificate and key. */
+  /**
+   * Like `watch`, for a process that has no access to the CA. `read` loads the certificate and key.
+   */
   watchFiles(path: string, read: () => KeyPair): Certificate {
     return this.#add(new Certificate(path, read));
   }

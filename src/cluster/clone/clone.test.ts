@@ -34,7 +34,15 @@ function newDir(): DataDir {
 
 const note = (): void => {};
 const settings: ClusterFile = {
-  ...{ format: 1, id: "0000000a", runDir: "/dev/null/run", createdAt: "", runtime: "none", port: 6443, kubernetesVersion: "1.36" },
+  ...{
+    format: 1,
+    id: "0000000a",
+    runDir: "/dev/null/run",
+    createdAt: "",
+    runtime: "none",
+    port: 6443,
+    kubernetesVersion: "1.36",
+  },
   ...{ podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12", clusterDomain: "cluster.local" },
 };
 
@@ -42,7 +50,12 @@ const settings: ClusterFile = {
 type Write = (path: string, object?: object) => Promise<unknown>;
 
 /** Runs the store and the history of a cluster for a while. */
-async function run(dir: DataDir, cluster: ClusterFile, work: (write: Write) => Promise<unknown>, records = true): Promise<void> {
+async function run(
+  dir: DataDir,
+  cluster: ClusterFile,
+  work: (write: Write) => Promise<unknown>,
+  records = true,
+): Promise<void> {
   const store = new Store({ dataDir: dir.file("etcd"), unsafeNoFsync: true });
   await store.start();
   const [client, encryption, codec] = [
@@ -50,14 +63,26 @@ async function run(dir: DataDir, cluster: ClusterFile, work: (write: Write) => P
     await openClusterEncryption(cluster, dir.path),
     new Codec(protobufSerializer, "application/json"),
   ];
-  const recorder = new HistoryRecorder({ store: client, dir: dir.file("history"), maxBytes: 2 ** 20, codec, encryption });
+  const recorder = new HistoryRecorder({
+    store: client,
+    dir: dir.file("history"),
+    maxBytes: 2 ** 20,
+    codec,
+    encryption,
+  });
   if (records) await recorder.start((await client.status()).revision);
   await work((path, object) => {
-    const [key, plain] = [Buffer.from(`/registry/${path}`), Buffer.from(JSON.stringify(object ?? {}))];
+    const [key, plain] = [
+      Buffer.from(`/registry/${path}`),
+      Buffer.from(JSON.stringify(object ?? {})),
+    ];
     const value = encryption?.seal("/registry/", path, plain) ?? plain;
     return client.txn(
       [],
-      [object ? { type: "put", key, value } : { type: "delete", key }, authorOp(Buffer.from(`/registry/${AUTHOR_KEY}`))],
+      [
+        object ? { type: "put", key, value } : { type: "delete", key },
+        authorOp(Buffer.from(`/registry/${AUTHOR_KEY}`)),
+      ],
     );
   });
   await recorder.stop();
@@ -66,10 +91,17 @@ async function run(dir: DataDir, cluster: ClusterFile, work: (write: Write) => P
 
 async function objectsIn(dir: DataDir): Promise<Record<string, unknown>> {
   const { objects, prefix } = await readSource(dir.path, dir.read()!, { note });
-  return Object.fromEntries(objects.map((o) => [relativeKeyOf(o, prefix), JSON.parse(Buffer.from(o.value).toString())]));
+  return Object.fromEntries(
+    objects.map((o) => [relativeKeyOf(o, prefix), JSON.parse(Buffer.from(o.value).toString())]),
+  );
 }
 
-async function cloneOf(source: DataDir, cluster = settings, options: Partial<CloneOptions> = {}, dir = newDir()): Promise<DataDir> {
+async function cloneOf(
+  source: DataDir,
+  cluster = settings,
+  options: Partial<CloneOptions> = {},
+  dir = newDir(),
+): Promise<DataDir> {
   await cloneCluster(source, cluster, dir, { note, ...options });
   return dir;
 }
@@ -81,7 +113,8 @@ function write(dir: DataDir, files: Readonly<Record<string, string>>): void {
   }
 }
 
-const listing = (dir: DataDir): string[] => (fs.readdirSync(dir.path, { recursive: true }) as string[]).sort();
+const listing = (dir: DataDir): string[] =>
+  (fs.readdirSync(dir.path, { recursive: true }) as string[]).sort();
 
 /** A time after all earlier writes and before all later ones. */
 async function instant(): Promise<number> {
@@ -97,8 +130,15 @@ test("a clone has the objects and the version, and none of the source's keys and
   write(source, { "pki/ca.key": "key", "pki/sa.key": "key" });
   await run(source, cluster, async (put) => {
     await put("secrets/default/login", { data: { password: "aHVudGVy" } });
-    await put("secrets/default/robot", { type: "kubernetes.io/service-account-token", data: { token: "dA==", namespace: "ZA==" } });
-    for (const path of ["secrets/kube-system/bootstrap-token-abcdef", "configmaps/default/kube-root-ca.crt"]) await put(path, {});
+    await put("secrets/default/robot", {
+      type: "kubernetes.io/service-account-token",
+      data: { token: "dA==", namespace: "ZA==" },
+    });
+    for (const path of [
+      "secrets/kube-system/bootstrap-token-abcdef",
+      "configmaps/default/kube-root-ca.crt",
+    ])
+      await put(path, {});
   });
   const times = () => listing(source).map((path) => [path, fs.statSync(source.file(path)).mtimeMs]);
   const before = times();
@@ -106,14 +146,25 @@ test("a clone has the objects and the version, and none of the source's keys and
   expect(times()).toEqual(before);
   expect(await objectsIn(clone)).toEqual({
     "secrets/default/login": { data: { password: "aHVudGVy" } },
-    "secrets/default/robot": { type: "kubernetes.io/service-account-token", data: { namespace: "ZA==" } },
+    "secrets/default/robot": {
+      type: "kubernetes.io/service-account-token",
+      data: { namespace: "ZA==" },
+    },
   });
-  expect(clone.read()).toMatchObject({ kubernetesVersion: "1.36", port: 0, secretsEncryption: true });
+  expect(clone.read()).toMatchObject({
+    kubernetesVersion: "1.36",
+    port: 0,
+    secretsEncryption: true,
+  });
   expect(fs.readdirSync(clone.file("pki"))).toEqual(["encryption.json"]);
   await expect(
     readSource(
       clone.path,
-      { ...clone.read()!, encryptionKey: undefined, apiServerArgs: [`encryption-provider-config=${source.file("pki/encryption.json")}`] },
+      {
+        ...clone.read()!,
+        encryptionKey: undefined,
+        apiServerArgs: [`encryption-provider-config=${source.file("pki/encryption.json")}`],
+      },
       { note },
     ),
   ).rejects.toThrow("can't be decrypted");
@@ -124,7 +175,8 @@ test("--at undoes later creates, updates and deletes, also across a restart, and
   const early = await instant();
   let at = 0;
   await run(source, settings, async (put) => {
-    for (const name of ["kept", "changed", "deleted"]) await put(`configmaps/default/${name}`, { v: 1 });
+    for (const name of ["kept", "changed", "deleted"])
+      await put(`configmaps/default/${name}`, { v: 1 });
     at = await instant();
     await put("configmaps/default/changed", { v: 2 });
     await put("events/default/later", {});
@@ -140,17 +192,21 @@ test("--at undoes later creates, updates and deletes, also across a restart, and
     "configmaps/default/kept": { v: 1 },
   });
   const target = newDir();
-  await expect(cloneOf(source, settings, { at: early }, target)).rejects.toThrow("complete only since");
-  await expect(cloneOf(source, settings, { at: Date.now() + 60_000 }, target)).rejects.toThrow("in the future");
+  await expect(cloneOf(source, settings, { at: early }, target)).rejects.toThrow(
+    "complete only since",
+  );
+  await expect(cloneOf(source, settings, { at: Date.now() + 60_000 }, target)).rejects.toThrow(
+    "in the future",
+  );
   await run(source, settings, (put) => put("configmaps/default/kept"), false);
-  await expect(cloneOf(source, settings, { at }, target)).rejects.toThrow("lacks the cluster's last changes");
+  await expect(cloneOf(source, settings, { at }, target)).rejects.toThrow(
+    "lacks the cluster's last changes",
+  );
   const unrecorded = await instant();
   await run(source, settings, (put) => put("configmaps/default/created"));
-  expect(Object.keys(await objectsIn(await cloneOf(source, settings, { at: unrecorded })))).toEqual([
-    "configmaps/default/changed",
-    "configmaps/default/created",
-    "events/default/later",
-  ]);
+  expect(Object.keys(await objectsIn(await cloneOf(source, settings, { at: unrecorded })))).toEqual(
+    ["configmaps/default/changed", "configmaps/default/created", "events/default/later"],
+  );
   fs.rmSync(source.file("history/000000000002.history"));
   await expect(cloneOf(source, settings, { at }, target)).rejects.toThrow("complete only since");
   expect(fs.existsSync(target.path)).toBe(false);
@@ -159,21 +215,41 @@ test("--at undoes later creates, updates and deletes, also across a restart, and
 test("the remains of a killed clone are replaced, unless the user has added files", async () => {
   const [source, target] = [newDir(), newDir()];
   await run(source, settings, (put) => put("configmaps/default/a", {}));
-  write(target, { ".kubun-restoring/.keep": "", "etcd.restoring-a1B2c3/wal/x": "", "node/volumes/pvc-1/half": "", "notes.txt": "mine" });
+  write(target, {
+    ".kubun-restoring/.keep": "",
+    "etcd.restoring-a1B2c3/wal/x": "",
+    "node/volumes/pvc-1/half": "",
+    "notes.txt": "mine",
+  });
   expect(target.read()).toBeUndefined();
   await expect(cloneOf(source, settings, {}, target)).rejects.toThrow("is not empty (notes.txt)");
   fs.rmSync(target.file("notes.txt"));
-  expect(fs.readdirSync((await cloneOf(source, settings, {}, target)).path).sort()).toEqual([".gitignore", "cluster.json", "etcd"]);
+  expect(fs.readdirSync((await cloneOf(source, settings, {}, target)).path).sort()).toEqual([
+    ".gitignore",
+    "cluster.json",
+    "etcd",
+  ]);
   await expect(cloneOf(source, settings, {}, target)).rejects.toThrow("already holds a cluster");
 });
 
 test("layers are shared by hard links, and volumes are copies", async () => {
   const [source, clone] = [newDir(), newDir()];
   const store = "node/runtime/images";
-  const [aa, bb, c1, c2] = ["a", "b", "c", "d"].map((digit) => digit.repeat(64)) as [string, string, string, string];
-  const image = (id: string, layer: string) => ({ id: `sha256:${id}`, layers: [`sha256:${layer}`] });
+  const [aa, bb, c1, c2] = ["a", "b", "c", "d"].map((digit) => digit.repeat(64)) as [
+    string,
+    string,
+    string,
+    string,
+  ];
+  const image = (id: string, layer: string) => ({
+    id: `sha256:${id}`,
+    layers: [`sha256:${layer}`],
+  });
   write(source, {
-    [`${store}/images.json`]: JSON.stringify({ version: 1, images: [image(c1, aa), image(c2, bb)] }),
+    [`${store}/images.json`]: JSON.stringify({
+      version: 1,
+      images: [image(c1, aa), image(c2, bb)],
+    }),
     ...Object.fromEntries(
       [
         `blobs/sha256/${c1}`,
@@ -184,22 +260,37 @@ test("layers are shared by hard links, and volumes are copies", async () => {
         "tmp/w-1/x",
       ].map((p) => [`${store}/${p}`, "1"]),
     ),
-    ...{ "node/volumes/pvc-1/table": "rows", "node/kubelet/image_manager/pulled/x": "", "node/kubelet/pods/a": "", "node/pki/key": "" },
+    ...{
+      "node/volumes/pvc-1/table": "rows",
+      "node/kubelet/image_manager/pulled/x": "",
+      "node/kubelet/pods/a": "",
+      "node/pki/key": "",
+    },
   });
   fs.symlinkSync("/etc", source.file(store, `layers/${aa}/diff/link`));
   fs.chmodSync(source.file(store, `layers/${aa}/diff/bin`), 0o1750);
   fs.mkdirSync(clone.path);
   expect([copyVolumes(source, clone, note), await shareImages(source, clone)]).toEqual([1, 1]);
-  const isShared = (path: string) => fs.statSync(source.file(path)).ino === fs.statSync(clone.file(path)).ino;
-  expect([`${store}/layers/${aa}/diff/bin/sh`, `${store}/images.json`, "node/volumes/pvc-1/table"].map(isShared)).toEqual([
+  const isShared = (path: string) =>
+    fs.statSync(source.file(path)).ino === fs.statSync(clone.file(path)).ino;
+  expect(
+    [`${store}/layers/${aa}/diff/bin/sh`, `${store}/images.json`, "node/volumes/pvc-1/table"].map(
+      isShared,
+    ),
+  ).toEqual([true, false, false]);
+  fs.rmSync(source.path, { recursive: true });
+  const files = [`layers/${aa}/diff/bin/sh`, `layers/${bb}`, "tmp"].map(
+    (path) => `${store}/${path}`,
+  );
+  const others = ["node/kubelet/image_manager/pulled/x", "node/kubelet/pods", "node/pki"];
+  expect([...files, ...others].map((path) => fs.existsSync(clone.file(path)))).toEqual([
+    true,
+    false,
+    false,
     true,
     false,
     false,
   ]);
-  fs.rmSync(source.path, { recursive: true });
-  const files = [`layers/${aa}/diff/bin/sh`, `layers/${bb}`, "tmp"].map((path) => `${store}/${path}`);
-  const others = ["node/kubelet/image_manager/pulled/x", "node/kubelet/pods", "node/pki"];
-  expect([...files, ...others].map((path) => fs.existsSync(clone.file(path)))).toEqual([true, false, false, true, false, false]);
   expect(fs.readlinkSync(clone.file(store, `layers/${aa}/diff/link`))).toBe("/etc");
   expect(fs.statSync(clone.file(store, `layers/${aa}/diff/bin`)).mode & 0o7777).toBe(0o1750);
   expect(fs.readFileSync(clone.file("node/volumes/pvc-1/table"), "utf8")).toBe("rows");
@@ -209,20 +300,47 @@ test("a clone shares no runtime, etcd, port, log or directory of manifests with 
   const clone = cloneSettings(
     {
       ...settings,
-      ...{ runtime: "external", runtimeEndpoint: "/run/x.sock", etcd: { servers: ["http://127.0.0.1:1"], prefix: "/a" }, manifests: "/" },
-      ...{ registryPort: 5000, ingressHttpPort: 8080, ingressHttpsPort: 0, backupSchedule: "* * * * *" },
-      ...{ apiServerArgs: ["audit-log-path=/var/log/audit.log"], kubeletArgs: ["healthz-port=1", "max-pods=9"] },
+      ...{
+        runtime: "external",
+        runtimeEndpoint: "/run/x.sock",
+        etcd: { servers: ["http://127.0.0.1:1"], prefix: "/a" },
+        manifests: "/",
+      },
+      ...{
+        registryPort: 5000,
+        ingressHttpPort: 8080,
+        ingressHttpsPort: 0,
+        backupSchedule: "* * * * *",
+      },
+      ...{
+        apiServerArgs: ["audit-log-path=/var/log/audit.log"],
+        kubeletArgs: ["healthz-port=1", "max-pods=9"],
+      },
     },
     "copy",
     note,
   );
   expect(clone).toMatchObject({ runtime: "embedded", storePrefix: "/a", ingressHttpsPort: 0 });
-  expect([clone.apiServerArgs, clone.kubeletArgs]).toEqual([["audit-log-path=log/audit.log"], ["max-pods=9"]]);
-  for (const key of ["etcd", "runtimeEndpoint", "manifests", "registryPort", "ingressHttpPort", "backupSchedule"])
+  expect([clone.apiServerArgs, clone.kubeletArgs]).toEqual([
+    ["audit-log-path=log/audit.log"],
+    ["max-pods=9"],
+  ]);
+  for (const key of [
+    "etcd",
+    "runtimeEndpoint",
+    "manifests",
+    "registryPort",
+    "ingressHttpPort",
+    "backupSchedule",
+  ])
     expect(clone).not.toHaveProperty(key);
 });
 
-async function restoreOf(source: DataDir, cluster = settings, options: Partial<CloneOptions> = {}): Promise<DataDir> {
+async function restoreOf(
+  source: DataDir,
+  cluster = settings,
+  options: Partial<CloneOptions> = {},
+): Promise<DataDir> {
   const dir = newDir();
   await writeState(readState(source, cluster, { volumes: false, note }), dir, { note, ...options });
   return dir;
@@ -232,43 +350,74 @@ describe.each([
   ["clone", cloneOf],
   ["restore", restoreOf],
 ])("a %s", (_, copy) => {
-  test.each(["plain", "encrypted"])("cannot delete shared storage or reach other machines, with %s objects", async (form) => {
-    const source = newDir();
-    const providers = [{ aesgcm: { keys: [{ name: "key", secret: btoa("k".repeat(32)) }] } }];
-    const resources = [{ resources: [form === "plain" ? "secrets" : "*.*"], providers }];
-    write(source, { "own.json": JSON.stringify({ apiVersion: "apiserver.config.k8s.io/v1", kind: "EncryptionConfiguration", resources }) });
-    const cluster = { ...settings, nodeName: "one", apiServerArgs: [`encryption-provider-config=${source.file("own.json")}`] };
-    const volume = (policy: string, annotations = {}) => ({ metadata: { annotations }, spec: { persistentVolumeReclaimPolicy: policy } });
-    const node = {
-      metadata: { annotations: { [MACHINE_ADDRESS_ANNOTATION]: "192.0.2.2" } },
-      status: { addresses: [{ address: "192.0.2.2" }] },
-    };
-    const unchanged = {
-      "persistentvolumes/own": volume("Delete", { "pv.kubernetes.io/provisioned-by": "kubun.dev/local" }),
-      "minions/one": node,
-    };
-    const snapshot = "snapshot.storage.k8s.io/volumesnapshotcontents/a";
-    const objects = {
-      ...unchanged,
-      "persistentvolumes/shared": volume("Delete"),
-      "minions/two": node,
-      [snapshot]: { spec: { deletionPolicy: "Delete" } },
-    };
-    await run(source, cluster, (put) => Promise.all(Object.entries(objects).map(([path, object]) => put(path, object))), false);
-    const notes: string[] = [];
-    expect(await objectsIn(await copy(source, cluster, { note: (line) => void notes.push(line) }))).toEqual({
-      ...unchanged,
-      "persistentvolumes/shared": volume("Retain"),
-      "minions/two": { metadata: { annotations: {}, labels: {} }, status: {} },
-      [snapshot]: { spec: { deletionPolicy: "Retain" } },
-    });
-    expect(notes.join()).toContain("shared");
-  });
+  test.each(["plain", "encrypted"])(
+    "cannot delete shared storage or reach other machines, with %s objects",
+    async (form) => {
+      const source = newDir();
+      const providers = [{ aesgcm: { keys: [{ name: "key", secret: btoa("k".repeat(32)) }] } }];
+      const resources = [{ resources: [form === "plain" ? "secrets" : "*.*"], providers }];
+      write(source, {
+        "own.json": JSON.stringify({
+          apiVersion: "apiserver.config.k8s.io/v1",
+          kind: "EncryptionConfiguration",
+          resources,
+        }),
+      });
+      const cluster = {
+        ...settings,
+        nodeName: "one",
+        apiServerArgs: [`encryption-provider-config=${source.file("own.json")}`],
+      };
+      const volume = (policy: string, annotations = {}) => ({
+        metadata: { annotations },
+        spec: { persistentVolumeReclaimPolicy: policy },
+      });
+      const node = {
+        metadata: { annotations: { [MACHINE_ADDRESS_ANNOTATION]: "192.0.2.2" } },
+        status: { addresses: [{ address: "192.0.2.2" }] },
+      };
+      const unchanged = {
+        "persistentvolumes/own": volume("Delete", {
+          "pv.kubernetes.io/provisioned-by": "kubun.dev/local",
+        }),
+        "minions/one": node,
+      };
+      const snapshot = "snapshot.storage.k8s.io/volumesnapshotcontents/a";
+      const objects = {
+        ...unchanged,
+        "persistentvolumes/shared": volume("Delete"),
+        "minions/two": node,
+        [snapshot]: { spec: { deletionPolicy: "Delete" } },
+      };
+      await run(
+        source,
+        cluster,
+        (put) => Promise.all(Object.entries(objects).map(([path, object]) => put(path, object))),
+        false,
+      );
+      const notes: string[] = [];
+      expect(
+        await objectsIn(await copy(source, cluster, { note: (line) => void notes.push(line) })),
+      ).toEqual({
+        ...unchanged,
+        "persistentvolumes/shared": volume("Retain"),
+        "minions/two": { metadata: { annotations: {}, labels: {} }, status: {} },
+        [snapshot]: { spec: { deletionPolicy: "Retain" } },
+      });
+      expect(notes.join()).toContain("shared");
+    },
+  );
 
   test("a restored cluster does not take the port, runtime or audit log of its stopped original", async () => {
     const source = newDir();
     const apiServerArgs = ["audit-log-path=/var/log/audit.log"];
-    const cluster = source.create({ ...settings, ...newIdentity(), runtime: "external", runtimeEndpoint: "/run/cri.sock", apiServerArgs });
+    const cluster = source.create({
+      ...settings,
+      ...newIdentity(),
+      runtime: "external",
+      runtimeEndpoint: "/run/cri.sock",
+      apiServerArgs,
+    });
     await run(source, cluster, (put) => put("configmaps/default/a", {}), false);
     expect((await copy(source, cluster)).read()).toMatchObject({
       port: 0,
@@ -284,6 +433,8 @@ test("each restore is a newer generation than the one before, and a clone is ano
   const [first, second] = [await restoreOf(source), await instant().then(() => restoreOf(source))];
   expect(second.read()!.generation).toBeGreaterThan(first.read()!.generation!);
   const ahead = Date.now() * 2;
-  expect((await restoreOf(source, { ...settings, generation: ahead })).read()!.generation).toBe(ahead + 1);
+  expect((await restoreOf(source, { ...settings, generation: ahead })).read()!.generation).toBe(
+    ahead + 1,
+  );
   expect((await cloneOf(first, first.read())).read()!.generation).toBeUndefined();
 });

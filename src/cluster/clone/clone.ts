@@ -1,4 +1,5 @@
-// Creates a stopped cluster with a copy of another's objects, images and volumes. The two share no mutable state.
+// Creates a stopped cluster with a copy of another's objects, images and volumes. The two share no
+// mutable state.
 
 import { cpSync, existsSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -26,13 +27,23 @@ export interface CloneOptions extends SourceOptions {
 
 /** Copies the files that the spec names, which may exist only in the source's data directory. */
 function copySpecFiles(source: DataDir, clone: DataDir): void {
-  if (existsSync(source.file(SPEC_FILES_DIR))) cpSync(source.file(SPEC_FILES_DIR), clone.file(SPEC_FILES_DIR), { recursive: true });
+  if (existsSync(source.file(SPEC_FILES_DIR)))
+    cpSync(source.file(SPEC_FILES_DIR), clone.file(SPEC_FILES_DIR), { recursive: true });
 }
 
 /** Warns the user about PersistentVolumes whose data was not copied into the clone's directory. */
-function noteOutsideVolumes({ objects, prefix }: Snapshot, clone: DataDir, cluster: ClusterFile, note: CloneOptions["note"]): void {
-  const names = objects.flatMap((object) => /^persistentvolumes\/(.+)$/.exec(relativeKeyOf(object, prefix))?.[1] ?? []);
-  const copied = new Set(nodeHomes(clone, cluster).flatMap((home) => tryReadDir(volumesDirOf(home)).map(volumeNameOf)));
+function noteOutsideVolumes(
+  { objects, prefix }: Snapshot,
+  clone: DataDir,
+  cluster: ClusterFile,
+  note: CloneOptions["note"],
+): void {
+  const names = objects.flatMap(
+    (object) => /^persistentvolumes\/(.+)$/.exec(relativeKeyOf(object, prefix))?.[1] ?? [],
+  );
+  const copied = new Set(
+    nodeHomes(clone, cluster).flatMap((home) => tryReadDir(volumesDirOf(home)).map(volumeNameOf)),
+  );
   const outside = names.filter((name) => !copied.has(name));
   if (outside.length > 0)
     note(
@@ -50,30 +61,56 @@ async function copyNodeFiles(
   if (nodeHomes(source, cluster).length === 0) return { copied: [], volumes: 0 };
   const volumes = copyVolumes(source, clone, note);
   if (volumes > 0 && cluster.pid !== undefined)
-    note("Volumes were copied while pods ran; for a consistent copy of a database, stop its pods first.");
+    note(
+      "Volumes were copied while pods ran; for a consistent copy of a database, stop its pods first.",
+    );
   if (cluster.runtime === "containerd" || cluster.runtime === "external")
-    note("Only the embedded runtime's images are cloned: the clone pulls its own, and local ones have to be imported again.");
+    note(
+      "Only the embedded runtime's images are cloned: the clone pulls its own, and local ones have to be imported again.",
+    );
   const images = await shareImages(source, clone);
-  return { copied: [images === undefined ? "all images" : plural(images, "image"), plural(volumes, "volume")], volumes };
+  return {
+    copied: [
+      images === undefined ? "all images" : plural(images, "image"),
+      plural(volumes, "volume"),
+    ],
+    volumes,
+  };
 }
 
-async function encrypt(objects: StoredObject[], prefix: string, cluster: ClusterFile, dir: DataDir): Promise<StoredObject[]> {
+async function encrypt(
+  objects: StoredObject[],
+  prefix: string,
+  cluster: ClusterFile,
+  dir: DataDir,
+): Promise<StoredObject[]> {
   const encryption = await openClusterEncryption(cluster, dir.path);
   try {
-    return encryption ? objects.map((o) => ({ ...o, value: encryption.seal(prefix, relativeKeyOf(o, prefix), o.value) })) : objects;
+    return encryption
+      ? objects.map((o) => ({
+          ...o,
+          value: encryption.seal(prefix, relativeKeyOf(o, prefix), o.value),
+        }))
+      : objects;
   } finally {
     encryption?.close();
   }
 }
 
 /**
- * Clones a cluster into `dir`, and describes what was copied. The clone's first start creates a new CA and service
- * account key.
+ * Clones a cluster into `dir`, and describes what was copied. The clone's first start creates a new
+ * CA and service account key.
  * @throws UsageError if `dir` is not empty
  */
-export async function cloneCluster(source: DataDir, original: ClusterFile, dir: DataDir, options: CloneOptions): Promise<string> {
+export async function cloneCluster(
+  source: DataDir,
+  original: ClusterFile,
+  dir: DataDir,
+  options: CloneOptions,
+): Promise<string> {
   const { name, note } = options;
-  if (dir.path.startsWith(`${source.path}/`)) throw new UsageError(`${dir.path} is inside the source's data directory: choose another`);
+  if (dir.path.startsWith(`${source.path}/`))
+    throw new UsageError(`${dir.path} is inside the source's data directory: choose another`);
   let copied: string[] = [];
   await createCluster(dir, async () => {
     // Objects come first, so that every volume they refer to exists by the time volumes are read.
@@ -84,9 +121,19 @@ export async function cloneCluster(source: DataDir, original: ClusterFile, dir: 
     copySpecFiles(source, dir);
     const files = await copyNodeFiles(source, original, dir, note);
     noteOutsideVolumes(snapshot, dir, cluster, note);
-    const ownNodes = new Set(nodeHomes(source, original).map(({ index }) => nodeName(original, index)));
-    const disconnected = disconnectMachines(asFirstMachine(original, snapshot.objects), prefix, nodeName(original, 0));
-    const objects = withoutIdentity(retainSharedData(disconnected, prefix, ownProvisioners(cluster)), prefix, ownNodes);
+    const ownNodes = new Set(
+      nodeHomes(source, original).map(({ index }) => nodeName(original, index)),
+    );
+    const disconnected = disconnectMachines(
+      asFirstMachine(original, snapshot.objects),
+      prefix,
+      nodeName(original, 0),
+    );
+    const objects = withoutIdentity(
+      retainSharedData(disconnected, prefix, ownProvisioners(cluster)),
+      prefix,
+      ownNodes,
+    );
     copied = [plural(objects.length, "object"), ...files.copied];
     return {
       cluster,
@@ -94,7 +141,10 @@ export async function cloneCluster(source: DataDir, original: ClusterFile, dir: 
       revision,
       hasUnsyncedFiles: files.volumes > 0 || existsSync(dir.file("registry")),
       // Stopped clusters' CIDRs are avoided too, so that all clusters can run at once later.
-      reservedClusters: () => [{ ...original, dataDir: source.path }, ...clustersToAvoid(name ?? "clone")],
+      reservedClusters: () => [
+        { ...original, dataDir: source.path },
+        ...clustersToAvoid(name ?? "clone"),
+      ],
       encrypt: (moved) => encrypt(moved, prefix, cluster, dir),
       note,
     };

@@ -26,7 +26,11 @@ const iso = (time: number): string => new Date(time).toISOString();
  * @param blocks history blocks, newest first; they must include the snapshot's last change
  * @throws UsageError if they do not reach back to that time without a gap
  */
-export async function undoSince(time: number, snapshot: Snapshot, blocks: AsyncIterable<Block>): Promise<StoredObject[]> {
+export async function undoSince(
+  time: number,
+  snapshot: Snapshot,
+  blocks: AsyncIterable<Block>,
+): Promise<StoredObject[]> {
   const { prefix, revision } = snapshot;
   const previousValues = new Map<string, Uint8Array>();
   let firstUndone = Number.POSITIVE_INFINITY;
@@ -34,7 +38,8 @@ export async function undoSince(time: number, snapshot: Snapshot, blocks: AsyncI
   for await (const block of blocks) {
     if (oldest && (oldest.since <= time || block.through !== oldest.after)) break;
     oldest = block;
-    // The clocks of control planes differ, so find the first change after `time`, and undo every revision from there on.
+    // The clocks of control planes differ, so find the first change after `time`, and undo every
+    // revision from there on.
     const first = block.since > time ? 0 : block.changes.findIndex((change) => change.time > time);
     for (let i = block.changes.length - 1; first >= 0 && i >= first; i--) {
       const change = block.changes[i]!;
@@ -45,10 +50,20 @@ export async function undoSince(time: number, snapshot: Snapshot, blocks: AsyncI
     }
   }
   if (!oldest || oldest.since > time)
-    throw new UsageError(`the history does not cover ${iso(time)}${oldest ? `: it is complete only since ${iso(oldest.since)}` : ""}`);
-  // Events and Leases have no history, so they are dropped if they were created after the rewind point.
-  const kept = snapshot.objects.filter((o) => !previousValues.has(relativeKeyOf(o, prefix)) && o.createRevision < firstUndone);
-  const restoredMetadata = { createRevision: revision, modRevision: revision, version: 1, isLeased: false };
+    throw new UsageError(
+      `the history does not cover ${iso(time)}${oldest ? `: it is complete only since ${iso(oldest.since)}` : ""}`,
+    );
+  // Events and Leases have no history, so they are dropped if they were created after the rewind
+  // point.
+  const kept = snapshot.objects.filter(
+    (o) => !previousValues.has(relativeKeyOf(o, prefix)) && o.createRevision < firstUndone,
+  );
+  const restoredMetadata = {
+    createRevision: revision,
+    modRevision: revision,
+    version: 1,
+    isLeased: false,
+  };
   const restored = [...previousValues].flatMap(([path, value]) =>
     value.length > 0 ? { key: Buffer.from(prefix + path), value, ...restoredMetadata } : [],
   );
@@ -59,13 +74,22 @@ export async function undoSince(time: number, snapshot: Snapshot, blocks: AsyncI
  * @param dirs the history directories of this machine's control planes
  * @throws UsageError if none covers the time
  */
-export async function rewind(snapshot: Snapshot, time: number, dirs: readonly string[], isRunning: boolean): Promise<StoredObject[]> {
+export async function rewind(
+  snapshot: Snapshot,
+  time: number,
+  dirs: readonly string[],
+  isRunning: boolean,
+): Promise<StoredObject[]> {
   if (time > Date.now()) throw new UsageError(`${iso(time)} is in the future`);
   if (dirs.length === 0)
-    throw new SpecError("the cluster has no history: it is recorded from the next start on, unless {apiServer.historySize} is 0");
-  // Find the last revision that the history must contain. Deletes are covered too, because each delete also writes the author key.
+    throw new SpecError(
+      "the cluster has no history: it is recorded from the next start on, unless {apiServer.historySize} is 0",
+    );
+  // Find the last revision that the history must contain. Deletes are covered too, because each
+  // delete also writes the author key.
   const lastRevision = snapshot.objects.reduce(
-    (max, o) => (hasHistory(relativeKeyOf(o, snapshot.prefix)) ? Math.max(max, o.modRevision) : max),
+    (max, o) =>
+      hasHistory(relativeKeyOf(o, snapshot.prefix)) ? Math.max(max, o.modRevision) : max,
     0,
   );
   let lastError: unknown;
@@ -83,8 +107,13 @@ export async function rewind(snapshot: Snapshot, time: number, dirs: readonly st
     // null ends the polling: `undoSince` has failed for every history.
     return waiting.size === 0 ? null : undefined;
   };
-  const rewound = await pollUntil(tryCaughtUp, { interval: POLL_INTERVAL, timeout: isRunning ? CATCH_UP_TIMEOUT : 0 });
+  const rewound = await pollUntil(tryCaughtUp, {
+    interval: POLL_INTERVAL,
+    timeout: isRunning ? CATCH_UP_TIMEOUT : 0,
+  });
   if (rewound) return rewound;
-  const advice = isRunning ? `${remedy("logs")} shows why` : "start the cluster, which records them, and try again";
+  const advice = isRunning
+    ? `${remedy("logs")} shows why`
+    : "start the cluster, which records them, and try again";
   throw lastError ?? new UsageError(`the history lacks the cluster's last changes: ${advice}`);
 }

@@ -1,4 +1,5 @@
-// Derives a clone's settings from the source's, dropping settings that would make the two clusters share a port, file or runtime.
+// Derives a clone's settings from the source's, dropping settings that would make the two clusters
+// share a port, file or runtime.
 
 import { clusterFileForCopy } from "../backup/adapt.ts";
 import { sameMachineSettings } from "../backup/same-machine.ts";
@@ -7,12 +8,18 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 /** Arguments of the API server that accept credentials which kubun did not issue. */
 const OTHER_CREDENTIALS = /^(token-auth-file|service-account-key-file)=./;
 
-export function cloneSettings(source: ClusterFile, name: string | undefined, note: (line: string) => void): ClusterFile {
+export function cloneSettings(
+  source: ClusterFile,
+  name: string | undefined,
+  note: (line: string) => void,
+): ClusterFile {
   const { manifests, backupSchedule } = source;
-  if (manifests) note(`The clone has the objects from ${manifests}, and does not follow that directory.`);
+  if (manifests)
+    note(`The clone has the objects from ${manifests}, and does not follow that directory.`);
   if (backupSchedule) note("The clone has no scheduled backups.");
   for (const argument of source.apiServerArgs ?? [])
-    if (OTHER_CREDENTIALS.test(argument)) note(`The credentials that ${argument} accepts are valid for both clusters.`);
+    if (OTHER_CREDENTIALS.test(argument))
+      note(`The credentials that ${argument} accepts are valid for both clusters.`);
   const settings = { ...sameMachineSettings(source, note), encryptionKey: undefined };
   return { ...clusterFileForCopy(settings, name, note), createdAt: new Date().toISOString() };
 }

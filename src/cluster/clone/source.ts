@@ -21,7 +21,10 @@ export interface SourceOptions {
   note(line: string): void;
 }
 
-async function decrypt({ objects, prefix }: Snapshot, encryption: Encryption): Promise<StoredObject[]> {
+async function decrypt(
+  { objects, prefix }: Snapshot,
+  encryption: Encryption,
+): Promise<StoredObject[]> {
   const plain: StoredObject[] = [];
   for (const object of objects) {
     const path = relativeKeyOf(object, prefix);
@@ -34,15 +37,23 @@ async function decrypt({ objects, prefix }: Snapshot, encryption: Encryption): P
 }
 
 /** All objects at one revision, decrypted. Nothing is written to the source. */
-export async function readSource(dataDir: string, cluster: ClusterFile, { at, note }: SourceOptions): Promise<Snapshot> {
-  if (cluster.worker) throw new UsageError(`${dataDir} holds a worker node: clone the cluster on a control plane's machine`);
+export async function readSource(
+  dataDir: string,
+  cluster: ClusterFile,
+  { at, note }: SourceOptions,
+): Promise<Snapshot> {
+  if (cluster.worker)
+    throw new UsageError(
+      `${dataDir} holds a worker node: clone the cluster on a control plane's machine`,
+    );
   const pages = await Array.fromAsync(readObjects({ path: dataDir }, cluster, note));
   const snapshot: Snapshot = {
     prefix: storePrefixOf(cluster),
     revision: pages[0]!.revision,
     objects: pages.flatMap(({ objects }) => objects),
   };
-  if (snapshot.objects.length === 0) throw new UsageError(`${clusterTitle({ path: dataDir })} has no objects: start it once`);
+  if (snapshot.objects.length === 0)
+    throw new UsageError(`${clusterTitle({ path: dataDir })} has no objects: start it once`);
   if (at !== undefined) {
     const histories = controlPlaneDirs(dataDir).map((dir) => join(dir, HISTORY_DIR));
     const isRunning = await hasStoreQuorum(cluster);

@@ -24,11 +24,20 @@ const specOf = (settings: Partial<ClusterSpec>): ClusterSpec => ({
   clusterDomain: "cluster.local",
   ...settings,
 });
-const base = { serviceAccount: { issuer: "https://a.test", publicKeysPem: [] }, enabledAdmission: ["NodeRestriction"] };
+const base = {
+  serviceAccount: { issuer: "https://a.test", publicKeysPem: [] },
+  enabledAdmission: ["NodeRestriction"],
+};
 const ignore = () => {};
 
 test("every flag of a component's command either works in a cluster or is refused by name", async () => {
-  for (const component of [apiServerFlags, controllerManagerFlags, schedulerFlags, kubeletFlags, proxyFlags]) {
+  for (const component of [
+    apiServerFlags,
+    controllerManagerFlags,
+    schedulerFlags,
+    kubeletFlags,
+    proxyFlags,
+  ]) {
     const { flags } = await commands.find(({ name }) => name === component.name)!.load();
     expect(Object.keys(flagTableOf(component)).sort(), component.name).toEqual(
       Object.keys(flags)
@@ -39,8 +48,14 @@ test("every flag of a component's command either works in a cluster or is refuse
 });
 
 test.each<[Partial<ClusterSpec>, string]>([
-  [{ apiServerArgs: ["audit-polcy-file=a"] }, 'apiServer.args: unknown flag "audit-polcy-file" (did you mean audit-policy-file?)'],
-  [{ apiServerArgs: ["secure-port=1"] }, "--secure-port=1 is not supported: the cluster sets it; use --port"],
+  [
+    { apiServerArgs: ["audit-polcy-file=a"] },
+    'apiServer.args: unknown flag "audit-polcy-file" (did you mean audit-policy-file?)',
+  ],
+  [
+    { apiServerArgs: ["secure-port=1"] },
+    "--secure-port=1 is not supported: the cluster sets it; use --port",
+  ],
   [{ apiServerArgs: ["cors-allowed-origins=a"] }, "does not pin to start/end of host"],
   [{ apiServerArgs: ["audit-policy-file"] }, "audit-policy-file needs a value"],
   [{ apiServerArgs: ["audit-policy-file=none.yaml"] }, "none.yaml: ENOENT"],
@@ -48,8 +63,14 @@ test.each<[Partial<ClusterSpec>, string]>([
   [{ apiServerArgs: ["authorization-mode=RBAC"] }, "need both Node and RBAC"],
   [{ apiServerArgs: ["oidc-client-id=a"] }, "must be specified together"],
   [{ apiServerArgs: ["feature-gates=Nothing=true"] }, "Nothing"],
-  [{ controllerManagerArgs: ["controllers=nothing"] }, 'controllerManager.args: invalid value for flag --controllers: "nothing"'],
-  [{ schedulerConfig: { profiles: [{ plugins: { score: { enabled: [{ name: "Nothing" }] } } }] } }, "scheduler.config: "],
+  [
+    { controllerManagerArgs: ["controllers=nothing"] },
+    'controllerManager.args: invalid value for flag --controllers: "nothing"',
+  ],
+  [
+    { schedulerConfig: { profiles: [{ plugins: { score: { enabled: [{ name: "Nothing" }] } } }] } },
+    "scheduler.config: ",
+  ],
   [{ kubeletArgs: ["max-pods=many"] }, 'kubelet.args: invalid value "many" for flag --max-pods'],
   [{ kubeletArgs: ["node-labels=node-role.kubernetes.io/worker="] }, "kubectl label node"],
   [{ kubeletConfig: { cgroupRoot: "/a" } }, "--cgroup-root=/a is not supported"],
@@ -66,7 +87,11 @@ test("a flag that has no effect is a warning", async () => {
 });
 
 test("arguments add to the cluster's admission plugins and feature gates, and leave other settings alone", async () => {
-  const apiServerArgs = ["enable-admission-plugins=AlwaysPullImages", "feature-gates=MutatingAdmissionPolicy=true", "request-timeout=5s"];
+  const apiServerArgs = [
+    "enable-admission-plugins=AlwaysPullImages",
+    "feature-gates=MutatingAdmissionPolicy=true",
+    "request-timeout=5s",
+  ];
   const options = await apiServerOptionsOf(
     specOf({ apiServerArgs }),
     { ...base, featureGates: { StorageVersionMigrator: true } },
@@ -90,32 +115,67 @@ test("a node's configuration file is overridden by the cluster's arguments, and 
     containerLogMaxFiles: 3,
   };
   writeFileSync(join(root, "kubelet.json"), JSON.stringify(config));
-  const published = await expandNodeArguments({ kubeletArgs: ["config=kubelet.json", "max-pods=10", "pod-max-pids=20"] }, root, ignore);
+  const published = await expandNodeArguments(
+    { kubeletArgs: ["config=kubelet.json", "max-pods=10", "pod-max-pids=20"] },
+    root,
+    ignore,
+  );
   rmSync(join(root, "kubelet.json"));
-  const { kubelet } = await configureNode([published, { kubeletArgs: ["max-pods=100"] }], {}, ignore);
-  expect(kubelet.options).toMatchObject({ maxPods: 100, podPidsLimit: 20, containerLogMaxFiles: 3 });
+  const { kubelet } = await configureNode(
+    [published, { kubeletArgs: ["max-pods=100"] }],
+    {},
+    ignore,
+  );
+  expect(kubelet.options).toMatchObject({
+    maxPods: 100,
+    podPidsLimit: 20,
+    containerLogMaxFiles: 3,
+  });
   expect(kubelet.options).not.toHaveProperty("evictionHard");
 });
 
 test("a moved data directory uses its copy of a missing file, and each replica has its own audit log", async () => {
   const [tokens, policy] = [join(root, "tokens.csv"), join(root, "policy.json")];
   const [before, after] = [mkdtempSync(join(root, "d")), join(root, "moved")];
-  const spec = specOf({ apiServerArgs: [`token-auth-file=${tokens}`, `audit-policy-file=${policy}`, "audit-log-path=log/audit.log"] });
-  writeFileSync(policy, JSON.stringify({ apiVersion: "audit.k8s.io/v1", kind: "Policy", rules: [{ level: "Metadata" }] }));
+  const spec = specOf({
+    apiServerArgs: [
+      `token-auth-file=${tokens}`,
+      `audit-policy-file=${policy}`,
+      "audit-log-path=log/audit.log",
+    ],
+  });
+  writeFileSync(
+    policy,
+    JSON.stringify({
+      apiVersion: "audit.k8s.io/v1",
+      kind: "Policy",
+      rules: [{ level: "Metadata" }],
+    }),
+  );
   for (const user of ["first", "second"]) {
     writeFileSync(tokens, `secret,${user},1\n`);
     await copyInputs(spec, before);
   }
   rmSync(tokens);
   renameSync(before, after);
-  expect(await checkArguments(spec, after)).toEqual([expect.stringContaining(`${tokens} is missing; using the copy`)]);
+  expect(await checkArguments(spec, after)).toEqual([
+    expect.stringContaining(`${tokens} is missing; using the copy`),
+  ]);
   const options = await apiServerOptionsOf(spec, base, { dataDir: after, logSuffix: "-2" }, ignore);
   expect(JSON.stringify(options.tokens)).toContain("second");
   expect(options.audit?.path).toBe(join(after, "log/audit-2.log"));
 });
 
 test("the credential providers of an isolated node are not looked for on the machine", async () => {
-  const kubeletArgs = ["image-credential-provider-config=/on-node/config.yaml", "image-credential-provider-bin-dir=/on-node"];
+  const kubeletArgs = [
+    "image-credential-provider-config=/on-node/config.yaml",
+    "image-credential-provider-bin-dir=/on-node",
+  ];
   await expect(checkArguments(specOf({ kubeletArgs }), root)).rejects.toThrow("/on-node");
-  expect(await checkArguments(specOf({ kubeletArgs, perNode: [{ kubeletArgs }], isolateNodes: true }), root)).toEqual([]);
+  expect(
+    await checkArguments(
+      specOf({ kubeletArgs, perNode: [{ kubeletArgs }], isolateNodes: true }),
+      root,
+    ),
+  ).toEqual([]);
 });

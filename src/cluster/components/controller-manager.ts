@@ -9,14 +9,24 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { managerOptions } from "../../controllers/framework/settings.ts";
 import { enabledControllers, unimplementedWarnings } from "../../controllers/table.ts";
 import { portOptions } from "../model/port-settings.ts";
-import { type ComponentFlags, clusterManagedFlag, resolveArguments, type Warn, withFieldInErrors } from "./model/arguments.ts";
+import {
+  type ComponentFlags,
+  clusterManagedFlag,
+  resolveArguments,
+  type Warn,
+  withFieldInErrors,
+} from "./model/arguments.ts";
 import { standaloneOnlyFlags } from "./model/shared-process.ts";
 import { forFlags } from "./model/unused-flags.ts";
 import { unusedManagerFlags } from "./upstream/controller-manager.ts";
 
-const signingFiles = ["", "kubelet-serving-", "kubelet-client-", "kube-apiserver-client-", "legacy-unknown-"].map(
-  (signer) => `cluster-signing-${signer}cert-file cluster-signing-${signer}key-file`,
-);
+const signingFiles = [
+  "",
+  "kubelet-serving-",
+  "kubelet-client-",
+  "kube-apiserver-client-",
+  "legacy-unknown-",
+].map((signer) => `cluster-signing-${signer}cert-file cluster-signing-${signer}key-file`);
 
 export const controllerManagerFlags = {
   name: "controller-manager",
@@ -28,13 +38,19 @@ export const controllerManagerFlags = {
       ["*"],
       "controllers to run: '*' for all that are on by default, 'name' to enable one, '-name' to disable one",
     ),
-    "use-service-account-credentials": bool(false, "run each controller with its own service account in kube-system"),
+    "use-service-account-credentials": bool(
+      false,
+      "run each controller with its own service account in kube-system",
+    ),
   },
   settings: managerOptions,
   unused: unusedManagerFlags,
   managed: {
     ...standaloneOnlyFlags,
-    "allocate-node-cidrs": clusterManagedFlag("nodes always get their pod CIDRs from --pod-cidr", "true"),
+    "allocate-node-cidrs": clusterManagedFlag(
+      "nodes always get their pod CIDRs from --pod-cidr",
+      "true",
+    ),
     "cluster-cidr": clusterManagedFlag("use --pod-cidr of 'kubun up'"),
     "service-cluster-ip-range": clusterManagedFlag("use --service-cidr of 'kubun up'"),
     "node-cidr-mask-size": clusterManagedFlag("each node gets a /24", "0", "24"),
@@ -46,7 +62,11 @@ export const controllerManagerFlags = {
 } satisfies ComponentFlags;
 
 /** Throws a UsageError if --controllers contains an unknown controller name. */
-export function checkControllers(controllers: readonly string[], gates: FeatureGates, warn: Warn): void {
+export function checkControllers(
+  controllers: readonly string[],
+  gates: FeatureGates,
+  warn: Warn,
+): void {
   unimplementedWarnings(controllers, gates).forEach(warn);
   try {
     enabledControllers(controllers);
@@ -58,8 +78,17 @@ export function checkControllers(controllers: readonly string[], gates: FeatureG
 /** Converts --controller-manager-arg to options. Throws a UsageError that names the argument. */
 export function configureControllers(args: readonly string[], cluster: Features, warn: Warn) {
   return withFieldInErrors(controllerManagerFlags, async () => {
-    const { values, overrides, settings } = await resolveArguments(controllerManagerFlags, args, cluster, warn);
+    const { values, overrides, settings } = await resolveArguments(
+      controllerManagerFlags,
+      args,
+      cluster,
+      warn,
+    );
     checkControllers(values.controllers, gatesOf(settings), warn);
-    return { ...settings, controllers: values.controllers, useServiceAccountCredentials: overrides["use-service-account-credentials"] };
+    return {
+      ...settings,
+      controllers: values.controllers,
+      useServiceAccountCredentials: overrides["use-service-account-credentials"],
+    };
   });
 }

@@ -25,7 +25,11 @@ const flags = {
     "",
     "CredentialProviderConfig file, or a directory of them, for plugins that supply registry credentials",
   ),
-  "image-credential-provider-bin-dir": text("DIR", "", "directory of the image credential provider plugins"),
+  "image-credential-provider-bin-dir": text(
+    "DIR",
+    "",
+    "directory of the image credential provider plugins",
+  ),
   "pod-logs-dir": text("DIR", "/var/log/pods", "directory for container logs"),
   port: integer("N", 10250, "HTTPS port of the kubelet API", [1, 65535]),
 };
@@ -42,35 +46,54 @@ export const kubeletFlags = {
       "kubeconfig bootstrap-kubeconfig tls-cert-file tls-private-key-file cert-dir client-ca-file",
       clusterManagedFlag("each node gets its certificates from the cluster's CA"),
     ),
-    ...forFlags("rotate-certificates rotate-server-certificates", clusterManagedFlag("a node's certificates are always renewed", "true")),
+    ...forFlags(
+      "rotate-certificates rotate-server-certificates",
+      clusterManagedFlag("a node's certificates are always renewed", "true"),
+    ),
     "hostname-override": clusterManagedFlag("use --node-name"),
     ...forFlags("node-ip address", clusterManagedFlag("use --node-ip")),
-    ...forFlags("healthz-bind-address healthz-port", clusterManagedFlag("'kubun status' shows the kubelet's health")),
+    ...forFlags(
+      "healthz-bind-address healthz-port",
+      clusterManagedFlag("'kubun status' shows the kubelet's health"),
+    ),
     ...forFlags("cleanup purge", clusterManagedFlag("use 'kubun down'", "false")),
     "register-with-taints": clusterManagedFlag("use --node-taint"),
     "register-node": clusterManagedFlag("every node registers itself", "true"),
-    "container-runtime-endpoint": clusterManagedFlag("use --container-runtime-endpoint of 'kubun up'"),
+    "container-runtime-endpoint": clusterManagedFlag(
+      "use --container-runtime-endpoint of 'kubun up'",
+    ),
     "root-dir": clusterManagedFlag("use --data-dir"),
     "cluster-domain": clusterManagedFlag("use --cluster-domain of 'kubun up'"),
     "pod-cidr": clusterManagedFlag("use --pod-cidr of 'kubun up'"),
-    "cgroup-root": clusterManagedFlag("each node has a cgroup of its own, by which 'kubun down' finds its pods"),
+    "cgroup-root": clusterManagedFlag(
+      "each node has a cgroup of its own, by which 'kubun down' finds its pods",
+    ),
   },
 } satisfies ComponentFlags;
 
 export function credentialProvidersOf(o: Settings<typeof flags>): CredentialProviders {
   const config = o["image-credential-provider-config"];
-  return new CredentialProviders(config ? readProviders(config, o["image-credential-provider-bin-dir"]) : []);
+  return new CredentialProviders(
+    config ? readProviders(config, o["image-credential-provider-bin-dir"]) : [],
+  );
 }
 
 /**
  * Converts --kubelet-arg to options. Throws a UsageError that names the argument.
- * @param args the result of `expandConfig`, in which a `config` argument has been replaced by individual flags
+ * @param args the result of `expandConfig`, in which a `config` argument has been replaced by
+ *   individual flags
  */
 export function configureKubelet(args: readonly string[], cluster: Features, warn: Warn) {
   return withFieldInErrors(kubeletFlags, async () => {
-    const { values, overrides, settings } = await resolveArguments(kubeletFlags, args, cluster, warn);
+    const { values, overrides, settings } = await resolveArguments(
+      kubeletFlags,
+      args,
+      cluster,
+      warn,
+    );
     try {
-      for (const label of Object.entries(settings.nodeLabels ?? {})) checkNodeLabel(label.join("="));
+      for (const label of Object.entries(settings.nodeLabels ?? {}))
+        checkNodeLabel(label.join("="));
     } catch (error) {
       throw new UsageError(`--node-labels: ${(error as Error).message}`);
     }
@@ -80,6 +103,9 @@ export function configureKubelet(args: readonly string[], cluster: Features, war
       throw new UsageError(`--allowed-unsafe-sysctls: ${(error as Error).message}`);
     }
     const podLogs = overrides["pod-logs-dir"] ? { podLogsDir: overrides["pod-logs-dir"] } : {};
-    return { options: { ...settings, ...podLogs, credentialProviders: credentialProvidersOf(values) }, port: values.port };
+    return {
+      options: { ...settings, ...podLogs, credentialProviders: credentialProvidersOf(values) },
+      port: values.port,
+    };
   });
 }

@@ -2,19 +2,31 @@
 import type { Features } from "../../api/features/gates.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 import { configureKubelet, kubeletFlags } from "./kubelet.ts";
-import { type ComponentFlags, expandConfig, type Warn, withFieldInErrors } from "./model/arguments.ts";
+import {
+  type ComponentFlags,
+  expandConfig,
+  type Warn,
+  withFieldInErrors,
+} from "./model/arguments.ts";
 import { locatePaths } from "./model/paths.ts";
 import { configureProxy, proxyFlags } from "./proxy.ts";
 
 export type NodeArguments = Pick<ClusterSpec, "kubeletArgs" | "proxyArgs">;
 
-/** Expands kubelet and kube-proxy configuration files into individual arguments, because nodes on other machines cannot read the files. */
+/**
+ * Expands kubelet and kube-proxy configuration files into individual arguments, because nodes on
+ * other machines cannot read the files.
+ */
 export async function expandNodeArguments(
   spec: NodeArguments & Pick<ClusterSpec, "kubeletConfig" | "proxyConfig">,
   dataDir: string,
   warn: Warn,
 ): Promise<NodeArguments> {
-  const expand = (c: ComponentFlags, args: readonly string[] | undefined, inline: object | undefined) =>
+  const expand = (
+    c: ComponentFlags,
+    args: readonly string[] | undefined,
+    inline: object | undefined,
+  ) =>
     withFieldInErrors(c, () => expandConfig(c, locatePaths(c, args ?? [], dataDir), inline, warn));
   return {
     kubeletArgs: await expand(kubeletFlags, spec.kubeletArgs, spec.kubeletConfig),
@@ -22,8 +34,14 @@ export async function expandNodeArguments(
   };
 }
 
-/** @param layers sets of arguments from `expandNodeArguments`. A later set overrides an earlier set. */
-export async function configureNode(layers: readonly NodeArguments[], cluster: Features, warn: Warn) {
+/**
+ * @param layers sets of arguments from `expandNodeArguments`. A later set overrides an earlier set.
+ */
+export async function configureNode(
+  layers: readonly NodeArguments[],
+  cluster: Features,
+  warn: Warn,
+) {
   const all = (key: keyof NodeArguments) => layers.flatMap((layer) => layer[key] ?? []);
   return {
     kubelet: await configureKubelet(all("kubeletArgs"), cluster, warn),

@@ -1,4 +1,5 @@
-// Converts a ClusterSpec's component arguments to options for the API server, the controller manager and the scheduler.
+// Converts a ClusterSpec's component arguments to options for the API server, the controller
+// manager and the scheduler.
 import { extname } from "node:path";
 import { settingsOf } from "../../api/options/settings.ts";
 import type { ApiServerOptions } from "../../apiserver/mod.ts";
@@ -18,10 +19,19 @@ export interface Files {
   logSuffix?: string | undefined;
 }
 
-export function apiServerOptionsOf(spec: ClusterSpec, base: ApiServerBase, files: Files, warn: Warn): Promise<Partial<ApiServerOptions>> {
+export function apiServerOptionsOf(
+  spec: ClusterSpec,
+  base: ApiServerBase,
+  files: Files,
+  warn: Warn,
+): Promise<Partial<ApiServerOptions>> {
   const { dataDir = ".", logSuffix = "" } = files;
-  const args = [...(spec.apiServerArgs ?? []), ...(spec.encryptionKey ? [`encryption-provider-config=${ENCRYPTION_FILE}`] : [])];
-  const withSuffix = (path: string) => path.slice(0, path.length - extname(path).length) + logSuffix + extname(path);
+  const args = [
+    ...(spec.apiServerArgs ?? []),
+    ...(spec.encryptionKey ? [`encryption-provider-config=${ENCRYPTION_FILE}`] : []),
+  ];
+  const withSuffix = (path: string) =>
+    path.slice(0, path.length - extname(path).length) + logSuffix + extname(path);
   const located = locatePaths(apiServerFlags, args, dataDir);
   return configureApiServer(
     base,
@@ -30,10 +40,20 @@ export function apiServerOptionsOf(spec: ClusterSpec, base: ApiServerBase, files
   );
 }
 
-export const controllerOptionsOf = (spec: ClusterSpec, warn: Warn) => configureControllers(spec.controllerManagerArgs ?? [], spec, warn);
+export const controllerOptionsOf = (spec: ClusterSpec, warn: Warn) =>
+  configureControllers(spec.controllerManagerArgs ?? [], spec, warn);
 
-export function schedulerFactoryOf(spec: ClusterSpec, { dataDir = "." }: Files, warn: Warn): Promise<SchedulerFactory> {
-  return configureScheduler(locatePaths(schedulerFlags, spec.schedulerArgs ?? [], dataDir), spec.schedulerConfig, spec, warn);
+export function schedulerFactoryOf(
+  spec: ClusterSpec,
+  { dataDir = "." }: Files,
+  warn: Warn,
+): Promise<SchedulerFactory> {
+  return configureScheduler(
+    locatePaths(schedulerFlags, spec.schedulerArgs ?? [], dataDir),
+    spec.schedulerConfig,
+    spec,
+    warn,
+  );
 }
 
 export async function portSettingsOf(
@@ -41,10 +61,19 @@ export async function portSettingsOf(
   { dataDir = "." }: Files,
 ): Promise<Record<"kube-controller-manager" | "kube-scheduler", PortSettings>> {
   // Discard warnings here, because they are already logged when each component is configured.
-  const resolvePortSettings = async (flags: ComponentFlags, args: readonly string[] = []): Promise<PortSettings> =>
-    settingsOf(portOptions, (await resolveArguments(flags, locatePaths(flags, args, dataDir), spec, () => {})).values);
+  const resolvePortSettings = async (
+    flags: ComponentFlags,
+    args: readonly string[] = [],
+  ): Promise<PortSettings> =>
+    settingsOf(
+      portOptions,
+      (await resolveArguments(flags, locatePaths(flags, args, dataDir), spec, () => {})).values,
+    );
   return {
-    "kube-controller-manager": await resolvePortSettings(controllerManagerFlags, spec.controllerManagerArgs),
+    "kube-controller-manager": await resolvePortSettings(
+      controllerManagerFlags,
+      spec.controllerManagerArgs,
+    ),
     "kube-scheduler": await resolvePortSettings(schedulerFlags, spec.schedulerArgs),
   };
 }

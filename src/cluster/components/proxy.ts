@@ -19,7 +19,8 @@ import { proxyConfig, unusedProxyFlags } from "./upstream/proxy.ts";
 const address = (fallback: string, help: string): Option<string> => ({
   ...text("IP:PORT", fallback, help),
   parse: (s) => {
-    if (s !== "" && !(Number(/^.*:(\d+)$/.exec(s)?.[1]) <= 65535)) throw new Error('must be an address such as "127.0.0.1:10249"');
+    if (s !== "" && !(Number(/^.*:(\d+)$/.exec(s)?.[1]) <= 65535))
+      throw new Error('must be an address such as "127.0.0.1:10249"');
     return s;
   },
 });
@@ -32,7 +33,10 @@ export const proxyFlags = {
   name: "proxy",
   flags: {
     "proxy-mode": choice(["nftables"], "nftables", "proxy mode; only nftables is supported"),
-    "localhost-nodeports": bool(true, "serve NodePorts on 127.0.0.1 too; sets net.ipv4.conf.all.route_localnet"),
+    "localhost-nodeports": bool(
+      true,
+      "serve NodePorts on 127.0.0.1 too; sets net.ipv4.conf.all.route_localnet",
+    ),
     "iptables-localhost-nodeports": lenient(bool(true, "upstream's name of --localhost-nodeports")),
     "metrics-bind-address": address("127.0.0.1:10249", "IP address and port of /metrics"),
     "healthz-bind-address": address("0.0.0.0:10256", "IP address and port of /healthz and /livez"),
@@ -55,9 +59,14 @@ export type ProxyOverrides = (base: ProxyOptions) => ProxyOptions;
 
 /**
  * Converts --proxy-arg to options. Throws a UsageError that names the argument.
- * @param args the result of `expandConfig`, in which a `config` argument has been replaced by individual flags
+ * @param args the result of `expandConfig`, in which a `config` argument has been replaced by
+ *   individual flags
  */
-export function configureProxy(args: readonly string[], cluster: Features, warn: Warn): Promise<ProxyOverrides> {
+export function configureProxy(
+  args: readonly string[],
+  cluster: Features,
+  warn: Warn,
+): Promise<ProxyOverrides> {
   return withFieldInErrors(proxyFlags, async () => {
     const { values, overrides, settings } = await resolveArguments(proxyFlags, args, cluster, warn);
     checkNodePortAddresses(settings.nodeportAddresses, gatesOf(settings));
@@ -66,7 +75,10 @@ export function configureProxy(args: readonly string[], cluster: Features, warn:
     return (base) => ({
       ...base,
       ...settings,
-      setSysctl: values["localhost-nodeports"] && values["iptables-localhost-nodeports"] ? base.setSysctl : undefined,
+      setSysctl:
+        values["localhost-nodeports"] && values["iptables-localhost-nodeports"]
+          ? base.setSysctl
+          : undefined,
       status: {
         health: addresses("healthz-bind-address") ?? base.status?.health ?? [],
         status: addresses("metrics-bind-address") ?? base.status?.status ?? [],

@@ -30,7 +30,9 @@ export async function loadPlugins(files: readonly string[]): Promise<PluginFacto
     }
     const plugins = Array.isArray(found) ? found : [found];
     if (plugins.length === 0 || !plugins.every(isPlugin))
-      throw new UsageError(`--plugin ${file}: its default export must be a plugin, { name, create(args, handle) }, or a list of them`);
+      throw new UsageError(
+        `--plugin ${file}: its default export must be a plugin, { name, create(args, handle) }, or a list of them`,
+      );
     all.push(...plugins);
   }
   return all;

@@ -7,7 +7,14 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import type { Scheduler, SchedulerOptions } from "../../scheduler/mod.ts";
 import { schedulerOptions } from "../../scheduler/settings.ts";
 import { portOptions } from "../model/port-settings.ts";
-import { type ComponentFlags, expandConfig, resolveArguments, splitArgument, type Warn, withFieldInErrors } from "./model/arguments.ts";
+import {
+  type ComponentFlags,
+  expandConfig,
+  resolveArguments,
+  splitArgument,
+  type Warn,
+  withFieldInErrors,
+} from "./model/arguments.ts";
 import { parseConfig } from "./model/component-config.ts";
 import { standaloneOnlyFlags } from "./model/shared-process.ts";
 import { loadPlugins, pluginFlag } from "./scheduler-plugins.ts";
@@ -25,13 +32,27 @@ export const schedulerFlags = {
 /** Throws a UsageError for an invalid configuration. */
 export type SchedulerFactory = (options: SchedulerOptions) => Scheduler;
 
-/** @param config the path of a KubeSchedulerConfiguration file, or the configuration as an object */
-export async function schedulerFactory(config: string | object | undefined, modules: readonly string[]): Promise<SchedulerFactory> {
-  const fields = config && typeof config === "string" ? await parseConfig(config, schedulerConfig) : config || {};
-  const configuration = Object.fromEntries(Object.entries(fields).filter(([name]) => schedulerConfig.fieldsWithoutFlag!.includes(name)));
+/**
+ * @param config the path of a KubeSchedulerConfiguration file, or the configuration as an object
+ */
+export async function schedulerFactory(
+  config: string | object | undefined,
+  modules: readonly string[],
+): Promise<SchedulerFactory> {
+  const fields =
+    config && typeof config === "string"
+      ? await parseConfig(config, schedulerConfig)
+      : config || {};
+  const configuration = Object.fromEntries(
+    Object.entries(fields).filter(([name]) => schedulerConfig.fieldsWithoutFlag!.includes(name)),
+  );
   const plugins = await loadPlugins(modules);
   const { Scheduler } = await import("../../scheduler/mod.ts");
-  const source = !config ? "--plugin" : typeof config === "string" ? `--config ${config}` : "scheduler.config";
+  const source = !config
+    ? "--plugin"
+    : typeof config === "string"
+      ? `--config ${config}`
+      : "scheduler.config";
   return (options) => {
     try {
       return new Scheduler({ ...options, configuration, plugins });
@@ -41,7 +62,10 @@ export async function schedulerFactory(config: string | object | undefined, modu
   };
 }
 
-/** Creates schedulers from --scheduler-arg and the spec's `scheduler.config`. Throws a UsageError that names the argument. */
+/**
+ * Creates schedulers from --scheduler-arg and the spec's `scheduler.config`. Throws a UsageError
+ * that names the argument.
+ */
 export function configureScheduler(
   args: readonly string[],
   inline: object | undefined,

@@ -9,9 +9,19 @@ import { locatePaths } from "./model/paths.ts";
 import { proxyFlags } from "./proxy.ts";
 import { schedulerFlags } from "./scheduler.ts";
 
-/** Returns the warnings about a running cluster's flags and feature gates. It only reads component configuration files. */
-export async function flagWarnings(spec: SpecSettings & Features, dataDir: string): Promise<string[]> {
-  const components: [ComponentFlags, args: readonly string[] | undefined, config?: object | undefined][] = [
+/**
+ * Returns the warnings about a running cluster's flags and feature gates. It only reads component
+ * configuration files.
+ */
+export async function flagWarnings(
+  spec: SpecSettings & Features,
+  dataDir: string,
+): Promise<string[]> {
+  const components: [
+    ComponentFlags,
+    args: readonly string[] | undefined,
+    config?: object | undefined,
+  ][] = [
     [apiServerFlags, spec.apiServerArgs],
     [controllerManagerFlags, spec.controllerManagerArgs],
     [schedulerFlags, spec.schedulerArgs, spec.schedulerConfig],
@@ -25,7 +35,12 @@ export async function flagWarnings(spec: SpecSettings & Features, dataDir: strin
   for (const [flags, args = [], config] of components) {
     const warn = (warning: string): void => void warnings.push(`${flags.name}: ${warning}`);
     try {
-      await resolveArguments(flags, await expandConfig(flags, locatePaths(flags, args, dataDir), config, warn), spec, warn);
+      await resolveArguments(
+        flags,
+        await expandConfig(flags, locatePaths(flags, args, dataDir), config, warn),
+        spec,
+        warn,
+      );
     } catch (error) {
       // A file may have been edited since the start.
       warn((error as Error).message);

@@ -15,7 +15,8 @@ export interface BalancerFile {
   backends: Backend[];
 }
 
-export const balancerFile = (cluster: Pick<ClusterFile, "runDir">) => join(cluster.runDir, "balancer.json");
+export const balancerFile = (cluster: Pick<ClusterFile, "runDir">) =>
+  join(cluster.runDir, "balancer.json");
 export const balancerRunDir = (cluster: Pick<ClusterFile, "runDir">) => join(cluster.runDir, "b");
 
 export class BalancerProcess implements Component {
@@ -37,7 +38,8 @@ export class BalancerProcess implements Component {
     this.#takesAnyPort = !cluster.port;
     this.#hosts = hosts;
     // Without a fixed port, reuse the one that clients already know.
-    this.#port = cluster.port || (readSettings<BalancerFile>(balancerFile(cluster))?.listen.port ?? 0);
+    this.#port =
+      cluster.port || (readSettings<BalancerFile>(balancerFile(cluster))?.listen.port ?? 0);
     this.group = new ProcessGroup({
       dir,
       command: "balancer",
@@ -70,12 +72,16 @@ export class BalancerProcess implements Component {
     };
   }
 
-  /** Adopts a running process, or picks the port for a new one. Throws UsageError if a fixed port is in use. */
+  /**
+   * Adopts a running process, or picks the port for a new one. Throws UsageError if a fixed port is
+   * in use.
+   */
   async adoptOrChoosePort(): Promise<void> {
     if (this.#port !== 0 && (await this.group.adopt(0))) return;
     const { host } = this.#file().listen;
     this.#port = await freePort(host, this.#port).catch((error: unknown) => {
-      if (!this.#takesAnyPort || (error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw explainPortInUse(error, this.#port);
+      if (!this.#takesAnyPort || (error as NodeJS.ErrnoException).code !== "EADDRINUSE")
+        throw explainPortInUse(error, this.#port);
       return freePort(host, 0);
     });
   }

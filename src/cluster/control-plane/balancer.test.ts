@@ -10,7 +10,9 @@ afterEach(async () => {
 });
 
 /** A fake API server that sends its name to each client and keeps the connection open. */
-async function apiserver(name: string): Promise<Backend & { server: Server; sockets: Set<Socket> }> {
+async function apiserver(
+  name: string,
+): Promise<Backend & { server: Server; sockets: Set<Socket> }> {
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {
     sockets.add(socket);
@@ -21,20 +23,32 @@ async function apiserver(name: string): Promise<Backend & { server: Server; sock
     for (const s of sockets) s.destroy();
     server.close();
   });
-  return { name, host: "127.0.0.1", port: (server.address() as { port: number }).port, server, sockets };
+  return {
+    name,
+    host: "127.0.0.1",
+    port: (server.address() as { port: number }).port,
+    server,
+    sockets,
+  };
 }
 
 /** How each server responds to probes. A frozen one does not respond. */
 type State = "ready" | "frozen" | "refuses";
 
-async function balancer(backends: readonly Backend[], states: Record<string, State>): Promise<Balancer> {
+async function balancer(
+  backends: readonly Backend[],
+  states: Record<string, State>,
+): Promise<Balancer> {
   const b = new Balancer({
     listen: { host: "127.0.0.1", port: 0 },
     backends,
     probe({ name }, signal) {
       if (states[name] === "ready") return Promise.resolve();
-      if (states[name] === "refuses") return Promise.reject(Object.assign(new Error("refused"), { code: "ECONNREFUSED" }));
-      return new Promise((_, failed) => signal.addEventListener("abort", () => failed(signal.reason as Error)));
+      if (states[name] === "refuses")
+        return Promise.reject(Object.assign(new Error("refused"), { code: "ECONNREFUSED" }));
+      return new Promise((_, failed) =>
+        signal.addEventListener("abort", () => failed(signal.reason as Error)),
+      );
     },
   });
   await b.start();
@@ -67,7 +81,8 @@ async function client(b: Balancer): Promise<Client> {
   return connection;
 }
 
-const names = async (b: Balancer, n: number) => new Set((await Promise.all(Array.from({ length: n }, () => client(b)))).map((c) => c.name));
+const names = async (b: Balancer, n: number) =>
+  new Set((await Promise.all(Array.from({ length: n }, () => client(b)))).map((c) => c.name));
 
 test("connections go round-robin to the ready servers", async () => {
   const servers = await Promise.all(["a", "b", "c"].map(apiserver));

@@ -1,4 +1,5 @@
-// A TCP load balancer that forwards connections to the ready API servers. It does not terminate TLS.
+// A TCP load balancer that forwards connections to the ready API servers. It does not terminate
+// TLS.
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Component } from "../../platform/component.ts";
@@ -9,22 +10,30 @@ const log = logger("balancer");
 /** The interval and timeout of readiness probes, in milliseconds. */
 const PROBE_INTERVAL = 500;
 const PROBE_TIMEOUT = 1000;
-/** A probe that overran its timeout by this factor was delayed by local load, and does not count as a failure. */
+/**
+ * A probe that overran its timeout by this factor was delayed by local load, and does not count as
+ * a failure.
+ */
 const OVERRUN_FACTOR = 1.5;
-/** Milliseconds between probes before a server's first success, and after an unconfirmed failure. */
+/**
+ * Milliseconds between probes before a server's first success, and after an unconfirmed failure.
+ */
 const FAST_PROBE_INTERVAL = 100;
 const MAX_FAST_PROBES = 100;
 /**
- * Failed probes after which a server's connections are closed. New connections avoid it after the first failure. A
- * refused connection reaches the threshold at once.
+ * Failed probes after which a server's connections are closed. New connections avoid it after the
+ * first failure. A refused connection reaches the threshold at once.
  */
 const FAILURE_THRESHOLD = 2;
 /**
- * Weight of a probe timeout while the server still answers clients. It is low because disconnected clients cannot know whether
- * their pending writes were applied.
+ * Weight of a probe timeout while the server still answers clients. It is low because disconnected
+ * clients cannot know whether their pending writes were applied.
  */
 const BUSY_WEIGHT = 0.25;
-/** Weight of a failed probe while the server waits for CPU or disk, so its connections are closed only after about 30 s. */
+/**
+ * Weight of a failed probe while the server waits for CPU or disk, so its connections are closed
+ * only after about 30 s.
+ */
 const STARVED_WEIGHT = 1 / 16;
 /** The timeout for connecting to a backend, in milliseconds. */
 const CONNECT_TIMEOUT = 2000;
@@ -40,9 +49,15 @@ export interface BalancerOptions {
   /** More addresses to listen on, with the same port. */
   otherHosts?: readonly string[] | undefined;
   backends: readonly Backend[];
-  /** The readiness probe. Rejects if the server is not ready, with the code ECONNREFUSED if it is not listening. */
+  /**
+   * The readiness probe. Rejects if the server is not ready, with the code ECONNREFUSED if it is
+   * not listening.
+   */
   probe(backend: Backend, signal: AbortSignal): Promise<void>;
-  /** Whether a server's process is running or waiting for CPU or disk. This distinguishes overload from a freeze or a partition. */
+  /**
+   * Whether a server's process is running or waiting for CPU or disk. This distinguishes overload
+   * from a freeze or a partition.
+   */
   isBusy?(backend: Backend): boolean;
   /** The probe timeout in milliseconds. Default 1000. */
   probeTimeout?: number;
@@ -70,7 +85,13 @@ export class Balancer implements Component {
 
   constructor(options: BalancerOptions) {
     this.#options = options;
-    this.#backends = options.backends.map((b) => ({ ...b, ready: false, failures: 0, hasSentData: false, connections: new Set() }));
+    this.#backends = options.backends.map((b) => ({
+      ...b,
+      ready: false,
+      failures: 0,
+      hasSentData: false,
+      connections: new Set(),
+    }));
   }
 
   get port(): number {
@@ -103,12 +124,17 @@ export class Balancer implements Component {
 
   async stop(): Promise<void> {
     this.#stop.abort();
-    const closed = Promise.all(this.#servers.map((server) => new Promise((done) => server.close(done))));
+    const closed = Promise.all(
+      this.#servers.map((server) => new Promise((done) => server.close(done))),
+    );
     for (const b of this.#backends) this.#closeConnections(b);
     await closed;
   }
 
-  /** Returns the ready backends in round-robin order, followed by the unready backends, which may have started since their last probe. */
+  /**
+   * Returns the ready backends in round-robin order, followed by the unready backends, which may
+   * have started since their last probe.
+   */
   #order(): BackendState[] {
     const at = this.#next++ % this.#backends.length;
     const rotated = [...this.#backends.slice(at), ...this.#backends.slice(0, at)];
@@ -164,16 +190,25 @@ export class Balancer implements Component {
       const began = performance.now();
       backend.hasSentData = false;
       try {
-        await this.#options.probe(backend, AbortSignal.any([signal, AbortSignal.timeout(probeTimeout)]));
+        await this.#options.probe(
+          backend,
+          AbortSignal.any([signal, AbortSignal.timeout(probeTimeout)]),
+        );
         if (!backend.ready) log.info("An API server is ready", { name: backend.name });
         backend.ready = true;
         backend.failures = 0;
         wasEverReady = true;
       } catch (error) {
         if (signal.aborted) return;
-        this.#onProbeFailure(backend, error as NodeJS.ErrnoException, performance.now() - began > probeTimeout * OVERRUN_FACTOR);
+        this.#onProbeFailure(
+          backend,
+          error as NodeJS.ErrnoException,
+          performance.now() - began > probeTimeout * OVERRUN_FACTOR,
+        );
       }
-      const probeSoon = wasEverReady ? backend.failures > 0 && backend.failures < FAILURE_THRESHOLD : backend.failures <= MAX_FAST_PROBES;
+      const probeSoon = wasEverReady
+        ? backend.failures > 0 && backend.failures < FAILURE_THRESHOLD
+        : backend.failures <= MAX_FAST_PROBES;
       await delay(probeSoon ? FAST_PROBE_INTERVAL : PROBE_INTERVAL);
     }
   }
@@ -183,20 +218,32 @@ export class Balancer implements Component {
     return backend.hasSentData && error.name === "TimeoutError" ? BUSY_WEIGHT : 1;
   }
 
-  #onProbeFailure(backend: BackendState, error: NodeJS.ErrnoException, overranTimeout: boolean): void {
+  #onProbeFailure(
+    backend: BackendState,
+    error: NodeJS.ErrnoException,
+    overranTimeout: boolean,
+  ): void {
     const refused = error.code === "ECONNREFUSED" || error.code === "ConnectionRefused";
     if (refused) backend.failures += FAILURE_THRESHOLD;
     else if (!overranTimeout) backend.failures += this.#failureWeight(backend, error);
     if (backend.ready)
-      log.warn("An API server is not ready; sending new connections to the others", { name: backend.name, err: error.message });
+      log.warn("An API server is not ready; sending new connections to the others", {
+        name: backend.name,
+        err: error.message,
+      });
     backend.ready = false;
-    // During a partition, the backend's clients would hang forever. Disconnecting them helps only if another server is ready.
+    // During a partition, the backend's clients would hang forever. Disconnecting them helps only
+    // if another server is ready.
     const hasReadyBackend = this.#backends.some((b) => b.ready);
-    // If all backends are failing, the cause is shared. Reset the failure count. Otherwise, as soon as one backend recovered,
-    // the connections to all other backends would be closed.
+    // If all backends are failing, the cause is shared. Reset the failure count. Otherwise, as soon
+    // as one backend recovered, the connections to all other backends would be closed.
     if (!hasReadyBackend && !refused && backend.connections.size > 0) backend.failures = 0;
-    if (backend.failures < FAILURE_THRESHOLD || backend.connections.size === 0 || !hasReadyBackend) return;
-    log.warn("Closing the connections to an unresponsive API server", { name: backend.name, connections: backend.connections.size });
+    if (backend.failures < FAILURE_THRESHOLD || backend.connections.size === 0 || !hasReadyBackend)
+      return;
+    log.warn("Closing the connections to an unresponsive API server", {
+      name: backend.name,
+      connections: backend.connections.size,
+    });
     this.#closeConnections(backend);
   }
 }

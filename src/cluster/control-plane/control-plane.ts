@@ -1,5 +1,6 @@
-// Starts the API server, controllers and scheduler of a ClusterSpec in one process, connected by in-process calls instead of HTTP.
-// `up`, each high-availability replica, envtest and the library all start their control plane through this file.
+// Starts the API server, controllers and scheduler of a ClusterSpec in one process, connected by
+// in-process calls instead of HTTP. `up`, each high-availability replica, envtest and the library
+// all start their control plane through this file.
 
 import { featuresOf } from "../../api/features/gates.ts";
 import { familyOf } from "../../api/rules/ip.ts";
@@ -28,12 +29,18 @@ import { type MetricsProvider, Monitoring, monitoredComponents } from "./monitor
 
 /** Where and how one instance of the control plane runs. */
 export interface ControlPlaneOptions extends Files {
-  /** The group to which started components are added. The caller stops the group, even after a failed start. */
+  /**
+   * The group to which started components are added. The caller stops the group, even after a
+   * failed start.
+   */
   group: ComponentGroup;
   /** The addresses to listen on. Empty for an in-process API server. */
   listen: ApiServerOptions["listen"];
   advertiseAddress?: string | undefined;
-  /** This replica's unique identity in leader elections. Without it, the controllers and the scheduler run unconditionally. */
+  /**
+   * This replica's unique identity in leader elections. Without it, the controllers and the
+   * scheduler run unconditionally.
+   */
   electionIdentity?: string;
   clock?: Clock | undefined;
   /** Only for a cluster that was started for testing. */
@@ -42,13 +49,22 @@ export interface ControlPlaneOptions extends Files {
   historyDir?: string;
   /** Whether the controller manager and the scheduler serve their metrics on upstream's ports. */
   servesComponentMetrics?: boolean;
-  /** The issuer of service account tokens. Defaults to https://kubernetes.default.svc.CLUSTER-DOMAIN. */
+  /**
+   * The issuer of service account tokens. Defaults to
+   * https://kubernetes.default.svc.CLUSTER-DOMAIN.
+   */
   serviceAccountIssuer?: string;
   /** Whether each controller writes as its own service account, unless the spec says otherwise. */
   useServiceAccountCredentials?: boolean;
-  /** An unstarted API server to use instead of creating one from the spec. envtest passes a server that it configured from flags. */
+  /**
+   * An unstarted API server to use instead of creating one from the spec. envtest passes a server
+   * that it configured from flags.
+   */
   apiServer?: ApiServer;
-  /** Overrides the controller manager's options. If `controllers` is set, only those controllers run and the scheduler is not started. */
+  /**
+   * Overrides the controller manager's options. If `controllers` is set, only those controllers run
+   * and the scheduler is not started.
+   */
   controllerOptions?: Partial<ConstructorParameters<typeof ControllerManager>[0]>;
 }
 
@@ -56,16 +72,25 @@ export interface RunningControlPlane {
   api: ApiServer;
   /** Returns an in-process transport that acts as this user. */
   transport(user: string, ...groups: string[]): ApiTransport;
-  /** Enables leader election on a control plane that started without it. The controllers and the scheduler then run only as leaders. */
+  /**
+   * Enables leader election on a control plane that started without it. The controllers and the
+   * scheduler then run only as leaders.
+   */
   enableLeaderElection(identity: string): Promise<void>;
 }
 
-/** Lazily imports the flag parsing code, which is needed only if the spec has component arguments or configuration. */
+/**
+ * Lazily imports the flag parsing code, which is needed only if the spec has component arguments or
+ * configuration.
+ */
 const loadFlagParsers = () => import("../components/plane.ts");
 
 const warnAs = (component: string) => (warning: string) => logger(component).warn(warning);
 
-/** Resolves when the API server serves, and the controllers and the scheduler run or stand for election. */
+/**
+ * Resolves when the API server serves, and the controllers and the scheduler run or stand for
+ * election.
+ */
 export async function controlPlane(
   spec: ClusterSpec,
   pki: PlanePki,
@@ -78,9 +103,11 @@ export async function controlPlane(
     options.apiServer ?? (await createApiServer(spec, pki, store, options)),
     ({ address }) => `${address}  ${hosts}`,
   );
-  // An API server with its own flags may use authorization modes that grant the controllers nothing.
+  // An API server with its own flags may use authorization modes that grant the controllers
+  // nothing.
   const commonGroups = [...(options.apiServer ? ["system:masters"] : []), "system:authenticated"];
-  const transport = (name: string, ...groups: string[]) => api.transport({ name, groups: [...groups, ...commonGroups] });
+  const transport = (name: string, ...groups: string[]) =>
+    api.transport({ name, groups: [...groups, ...commonGroups] });
   const [controllers, scheduler] = await Promise.all([
     controllersOf(spec, pki, transport, options),
     options.controllerOptions?.controllers ? undefined : schedulerOf(spec, transport, options),
@@ -89,9 +116,18 @@ export async function controlPlane(
   const elected = Object.entries({
     "kube-controller-manager": monitoring.track(controllers),
     ...(scheduler && { "kube-scheduler": monitoring.track(scheduler) }),
-    ...(spec.network?.name === "calico" ? { "calico-kube-controllers": await calicoControllersOf(transport, options) } : {}),
+    ...(spec.network?.name === "calico"
+      ? { "calico-kube-controllers": await calicoControllersOf(transport, options) }
+      : {}),
   }).map(
-    ([name, make]) => new LeaderElected({ name, lease: name, identity: electionIdentity, transport: transport(`system:${name}`), make }),
+    ([name, make]) =>
+      new LeaderElected({
+        name,
+        lease: name,
+        identity: electionIdentity,
+        transport: transport(`system:${name}`),
+        make,
+      }),
   );
   await group.startTogether(elected);
   api.colocatedComponents.push(...elected);
@@ -99,26 +135,41 @@ export async function controlPlane(
     group.adopt(port);
     await port.start();
   }
-  const enableLeaderElection = async (identity: string) => void (await Promise.all(elected.map((c) => c.enableLeaderElection(identity))));
+  const enableLeaderElection = async (identity: string) =>
+    void (await Promise.all(elected.map((c) => c.enableLeaderElection(identity))));
   return { api, transport, enableLeaderElection };
 }
 
 /** Describes the cluster for the web console. A library cluster has no ID and no data directory. */
-const consoleClusterInfo = ({ name, id, path }: ClusterSpec & { id?: string; path?: string }): ClusterInfo => ({
+const consoleClusterInfo = ({
+  name,
+  id,
+  path,
+}: ClusterSpec & { id?: string; path?: string }): ClusterInfo => ({
   name: name ?? id,
   ...(path && { ingressPorts: readIngressPorts(path) }),
 });
 
-/** Creates an API server without starting it. The server picks up renewed certificates without a restart. */
+/**
+ * Creates an API server without starting it. The server picks up renewed certificates without a
+ * restart.
+ */
 export async function createApiServer(
   spec: ClusterSpec,
   pki: PlanePki,
   store: StoreClient,
   options: ControlPlaneOptions,
 ): Promise<ApiServer> {
-  // Imported lazily, so that a cluster's start can generate keys before the whole API server has loaded.
+  // Imported lazily, so that a cluster's start can generate keys before the whole API server has
+  // loaded.
   const { ApiServer, proxiedHeaders } = await import("../../apiserver/mod.ts");
-  const { serving, kubeletClient, frontProxy, serviceAccountKeys: keys, caBundle = pki.ca.cert } = pki;
+  const {
+    serving,
+    kubeletClient,
+    frontProxy,
+    serviceAccountKeys: keys,
+    caBundle = pki.ca.cert,
+  } = pki;
   const { listen, advertiseAddress, clock } = options;
   const base: ApiServerOptions = {
     store,
@@ -130,9 +181,14 @@ export async function createApiServer(
     kubeletClient: kubeletClient && { ...kubeletClient.current, ca: caBundle },
     proxyClient: frontProxy?.client.current,
     peers: frontProxy && { ca: caBundle },
-    requestHeaders: frontProxy && { ...proxiedHeaders, clientCa: frontProxy.ca, allowedNames: [PROXY_NAME] },
+    requestHeaders: frontProxy && {
+      ...proxiedHeaders,
+      clientCa: frontProxy.ca,
+      allowedNames: [PROXY_NAME],
+    },
     serviceAccount: {
-      issuer: options.serviceAccountIssuer ?? `https://kubernetes.default.svc.${spec.clusterDomain}`,
+      issuer:
+        options.serviceAccountIssuer ?? `https://kubernetes.default.svc.${spec.clusterDomain}`,
       signingKeyPem: keys.privateKey,
       publicKeysPem: keys.publicKey.split(/(?=-----BEGIN)/),
     },
@@ -142,13 +198,20 @@ export async function createApiServer(
     enabledAdmission: ["NodeRestriction"],
     explainers,
     history: historyOptions(spec, options.historyDir),
-    console: isAddonEnabled(spec, "console") ? (request) => serveConsole(request, () => consoleClusterInfo(spec)) : undefined,
+    console: isAddonEnabled(spec, "console")
+      ? (request) => serveConsole(request, () => consoleClusterInfo(spec))
+      : undefined,
     testing: options.testControls,
     now: clock && (() => clock.now()),
   };
   const hasArguments = spec.apiServerArgs?.length || spec.encryptionKey;
   const fromArguments = hasArguments
-    ? await (await loadFlagParsers()).apiServerOptionsOf(spec, base, options, warnAs("kube-apiserver"))
+    ? await (await loadFlagParsers()).apiServerOptionsOf(
+        spec,
+        base,
+        options,
+        warnAs("kube-apiserver"),
+      )
     : {};
   const api = new ApiServer({ ...base, ...fromArguments });
   serving?.onRenewed((pair) => api.useCertificate(pair));
@@ -168,7 +231,8 @@ async function controllersOf(
   const fromArguments = spec.controllerManagerArgs?.length
     ? await (await loadFlagParsers()).controllerOptionsOf(spec, warnAs("kube-controller-manager"))
     : undefined;
-  const asAccount = (account: string) => transport(`system:serviceaccount:kube-system:${account}`, "system:serviceaccounts");
+  const asAccount = (account: string) =>
+    transport(`system:serviceaccount:kube-system:${account}`, "system:serviceaccounts");
   const deletions = options.testControls?.kubectlDeletions;
   return () =>
     new ControllerManager({
@@ -179,28 +243,52 @@ async function controllersOf(
       approvesNodeJoins: true,
       mayEmptyNamespaceEarly: deletions && ((name) => !deletions.isInProgress(name)),
       clusterCidr: cidrsOf(spec, "podCidr").join(),
-      loadBalancerCidr: isAddonEnabled(spec, "load-balancers") ? cidrsOf(spec, "serviceCidr").join() : "",
-      loadBalancerNodeIp: (spec.loadBalancerAddress === "node" ? nodeAddress(familyOf(spec.serviceCidr)) : spec.loadBalancerAddress) ?? "",
+      loadBalancerCidr: isAddonEnabled(spec, "load-balancers")
+        ? cidrsOf(spec, "serviceCidr").join()
+        : "",
+      loadBalancerNodeIp:
+        (spec.loadBalancerAddress === "node"
+          ? nodeAddress(familyOf(spec.serviceCidr))
+          : spec.loadBalancerAddress) ?? "",
       externalLoadBalancers:
-        spec.network?.name === "calico" ? new LoadBalancerClaims(transport("system:kube-controller-manager"), options.clock) : undefined,
+        spec.network?.name === "calico"
+          ? new LoadBalancerClaims(transport("system:kube-controller-manager"), options.clock)
+          : undefined,
       components: monitoredComponents(spec, options),
       ...featuresOf(spec),
       clock: options.clock,
-      transportAs: (fromArguments?.useServiceAccountCredentials ?? options.useServiceAccountCredentials) ? asAccount : undefined,
+      transportAs:
+        (fromArguments?.useServiceAccountCredentials ?? options.useServiceAccountCredentials)
+          ? asAccount
+          : undefined,
       ...fromArguments,
       ...options.controllerOptions,
     });
 }
 
-async function calicoControllersOf(transport: Transports, { clock }: ControlPlaneOptions): Promise<() => Component> {
+async function calicoControllersOf(
+  transport: Transports,
+  { clock }: ControlPlaneOptions,
+): Promise<() => Component> {
   const { KubeControllers } = await import("../../calico/kube-controllers/kube-controllers.ts");
-  return () => new KubeControllers({ transport: transport("system:calico-kube-controllers"), clock });
+  return () =>
+    new KubeControllers({ transport: transport("system:calico-kube-controllers"), clock });
 }
 
-async function schedulerOf(spec: ClusterSpec, transport: Transports, options: ControlPlaneOptions): Promise<() => MetricsProvider> {
+async function schedulerOf(
+  spec: ClusterSpec,
+  transport: Transports,
+  options: ControlPlaneOptions,
+): Promise<() => MetricsProvider> {
   const { Scheduler } = await import("../../scheduler/mod.ts");
   const hasArguments = spec.schedulerArgs?.length || spec.schedulerConfig;
-  const create = hasArguments ? await (await loadFlagParsers()).schedulerFactoryOf(spec, options, warnAs("kube-scheduler")) : undefined;
-  const schedulerOptions = { transport: transport("system:kube-scheduler"), ...featuresOf(spec), clock: options.clock };
+  const create = hasArguments
+    ? await (await loadFlagParsers()).schedulerFactoryOf(spec, options, warnAs("kube-scheduler"))
+    : undefined;
+  const schedulerOptions = {
+    transport: transport("system:kube-scheduler"),
+    ...featuresOf(spec),
+    clock: options.clock,
+  };
   return () => create?.(schedulerOptions) ?? new Scheduler(schedulerOptions);
 }

@@ -39,9 +39,14 @@ export class ExternalEtcd implements Component {
     try {
       await this.#probe(STARTUP_TIMEOUT);
     } catch (error) {
-      throw new Error(`etcd at ${this.address} can't be used: ${(error as Error).message} (--etcd-servers)`);
+      throw new Error(
+        `etcd at ${this.address} can't be used: ${(error as Error).message} (--etcd-servers)`,
+      );
     }
-    this.#client = new EtcdClient({ endpoints: this.#settings.servers, tls: etcdTls(this.#settings) });
+    this.#client = new EtcdClient({
+      endpoints: this.#settings.servers,
+      tls: etcdTls(this.#settings),
+    });
   }
 
   client(): StoreClient {
@@ -64,7 +69,10 @@ export class ExternalEtcd implements Component {
     await this.#client?.close();
   }
 
-  /** Checks etcd's health on a new connection, since the certificates may have changed. Throws StoreError, or UsageError for a bad file. */
+  /**
+   * Checks etcd's health on a new connection, since the certificates may have changed. Throws
+   * StoreError, or UsageError for a bad file.
+   */
   async #probe(requestTimeout: number): Promise<void> {
     const client = new EtcdClient({
       endpoints: this.#settings.servers,

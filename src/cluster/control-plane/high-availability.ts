@@ -1,4 +1,5 @@
-// Runs control plane replicas behind one address, each as a process in a separate network namespace.
+// Runs control plane replicas behind one address, each as a process in a separate network
+// namespace.
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +12,12 @@ import { transportWithCertificate } from "../certificates/client.ts";
 import { Pki } from "../certificates/pki.ts";
 import type { Renewal } from "../certificates/renewal.ts";
 import type { HostNetwork } from "../hosts/addresses.ts";
-import { ensureHostNamespaces, enterHostCommand, FIRST_CONTROL_PLANE_INDEX, hostNamespaceFile } from "../hosts/namespaces.ts";
+import {
+  ensureHostNamespaces,
+  enterHostCommand,
+  FIRST_CONTROL_PLANE_INDEX,
+  hostNamespaceFile,
+} from "../hosts/namespaces.ts";
 import { maintainKubeconfigs } from "../kubeconfig/kubeconfig.ts";
 import { replicaLogFile } from "../logs/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -21,13 +27,19 @@ import { pickSpec } from "../model/spec-values.ts";
 import { ProcessGroup } from "../processes/process-group.ts";
 import type { ComponentStatus } from "../processes/status-socket.ts";
 import { BalancerProcess } from "./balancer-process.ts";
-import type { ControlPlane, ControlPlaneAddresses, ControlPlaneNode, ControlPlaneStartOptions } from "./single.ts";
+import type {
+  ControlPlane,
+  ControlPlaneAddresses,
+  ControlPlaneNode,
+  ControlPlaneStartOptions,
+} from "./single.ts";
 import { markEtcdScalingUp, moveEtcdDataToFirstReplica } from "./store-growth.ts";
 
 export const replicaName = (index: number) => `control-plane-${index + 1}`;
 /** A replica's directory, relative to the data directory. */
 export const replicaDir = (index: number) => `control-plane${index + 1}`;
-export const replicaRunDir = (cluster: Pick<ClusterFile, "runDir">, index: number) => join(cluster.runDir, `c${index + 1}`);
+export const replicaRunDir = (cluster: Pick<ClusterFile, "runDir">, index: number) =>
+  join(cluster.runDir, `c${index + 1}`);
 export const replicaSettingsFile = (cluster: Pick<ClusterFile, "runDir">, index: number) =>
   join(cluster.runDir, `${replicaDir(index)}.json`);
 
@@ -52,7 +64,12 @@ class ControlPlanes implements Component {
   #unwatch: (() => Promise<void>) | undefined;
   readonly #indexes: readonly number[];
 
-  constructor(balancer: BalancerProcess, group: ProcessGroup, indexes: readonly number[], hosts: () => Promise<LinkConfig>) {
+  constructor(
+    balancer: BalancerProcess,
+    group: ProcessGroup,
+    indexes: readonly number[],
+    hosts: () => Promise<LinkConfig>,
+  ) {
     this.#balancer = balancer;
     this.#group = group;
     this.#indexes = indexes;
@@ -62,7 +79,10 @@ class ControlPlanes implements Component {
   /** Creates the namespaces, and adopts processes that outlived a killed main process. */
   async start(): Promise<void> {
     await this.#balancer.adoptOrChoosePort();
-    const [wiring] = await Promise.all([this.#createHosts(), ...this.#indexes.map((index) => this.#group.adopt(index))]);
+    const [wiring] = await Promise.all([
+      this.#createHosts(),
+      ...this.#indexes.map((index) => this.#group.adopt(index)),
+    ]);
     this.#unwatch = enforceLinkConfig(() => wiring);
   }
 
@@ -76,7 +96,9 @@ class ControlPlanes implements Component {
 
   /** The component statuses that the processes report. */
   async childStatuses(): Promise<ComponentStatus[]> {
-    return (await Promise.all([this.#balancer.group.components(), this.#group.components()])).flat();
+    return (
+      await Promise.all([this.#balancer.group.components(), this.#group.components()])
+    ).flat();
   }
 }
 
@@ -94,7 +116,12 @@ async function issueCertificates(
   // The client certificate for etcdctl.
   renewal.issue(etcd, { name: "client", commonName: "root" });
   for (const [i, host] of hosts.entries())
-    renewal.issue(etcd, { name: replicaName(i), commonName: replicaName(i), hosts: [host, "localhost", "127.0.0.1"], peer: true });
+    renewal.issue(etcd, {
+      name: replicaName(i),
+      commonName: replicaName(i),
+      hosts: [host, "localhost", "127.0.0.1"],
+      peer: true,
+    });
   pki.serviceAccountKeys();
   return { pki, admin };
 }
@@ -116,7 +143,8 @@ export async function startControlPlanes(
   try {
     if (cluster.controlPlanes > (previous.controlPlanes ?? 1)) {
       if (!cluster.etcd) markEtcdScalingUp(dir, replicaDir(0));
-      // Save the new replica count now, because the added etcd members remain even if this start fails.
+      // Save the new replica count now, because the added etcd members remain even if this start
+      // fails.
       dir.write({ ...dir.read()!, controlPlanes: cluster.controlPlanes, testing: cluster.testing });
     }
     if (!cluster.etcd) moveEtcdDataToFirstReplica(dir, replicaDir(0));
@@ -134,7 +162,9 @@ export async function startControlPlanes(
       name: replicaName,
       commandPrefix(index) {
         const host = FIRST_CONTROL_PLANE_INDEX + index;
-        return node ? node.enterCommand(hostNamespaceFile(cluster.id, host)) : enterHostCommand(cluster.id, host);
+        return node
+          ? node.enterCommand(hostNamespaceFile(cluster.id, host))
+          : enterHostCommand(cluster.id, host);
       },
       runDir: (index) => replicaRunDir(cluster, index),
       logFile: replicaLogFile,
@@ -149,7 +179,8 @@ export async function startControlPlanes(
           spec: pickSpec({ ...cluster, port: balancer.port }, ({ scope }) => scope === "cluster"),
         } satisfies ReplicaSettings,
       }),
-      prepare: (index) => void mkdirSync(dir.file(replicaDir(index)), { recursive: true, mode: 0o700 }),
+      prepare: (index) =>
+        void mkdirSync(dir.file(replicaDir(index)), { recursive: true, mode: 0o700 }),
     });
     const planes = new ControlPlanes(balancer, group, indexes, () =>
       ensureHostNamespaces(
@@ -184,8 +215,14 @@ export async function startControlPlanes(
     ]);
     const server = balancer.address;
     const clientServer = node?.clientServer ?? server;
-    await maintainKubeconfigs(dir, kubeconfig, { server: clientServer, caPem: pki.caBundle }, admin);
-    // Nodes and add-ons have their own certificates, so this process always acts as the administrator.
+    await maintainKubeconfigs(
+      dir,
+      kubeconfig,
+      { server: clientServer, caPem: pki.caBundle },
+      admin,
+    );
+    // Nodes and add-ons have their own certificates, so this process always acts as the
+    // administrator.
     const api = transportWithCertificate(admin, server, pki.caBundle);
     return { pki, server, clientServer, components, transport: () => api };
   } catch (e) {

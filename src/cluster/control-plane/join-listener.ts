@@ -1,6 +1,7 @@
-// Opens the API server to joining machines. A local API server listens only on loopback and the cluster's own interfaces. When
-// `kubun token create` publishes the cluster-info ConfigMap, this adds a listener on the machine's address. If the ConfigMap is
-// deleted, the listener stays open until the cluster restarts.
+// Opens the API server to joining machines. A local API server listens only on loopback and the
+// cluster's own interfaces. When `kubun token create` publishes the cluster-info ConfigMap, this
+// adds a listener on the machine's address. If the ConfigMap is deleted, the listener stays open
+// until the cluster restarts.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
@@ -31,10 +32,21 @@ export class JoinListener {
   #timer: ReturnType<typeof setInterval> | undefined;
 
   /** @param hosts the addresses that the API server already listens on */
-  constructor(api: ApiTransport, nodeName: string, hosts: readonly string[], address: () => string | undefined, listen: Listen) {
+  constructor(
+    api: ApiTransport,
+    nodeName: string,
+    hosts: readonly string[],
+    address: () => string | undefined,
+    listen: Listen,
+  ) {
     const { namespace, name } = clusterInfo;
-    this.#informer = new Informer<core.ConfigMap>(api, configMaps, { namespace, fieldSelector: `metadata.name=${name}` });
-    this.#nodeInformer = new Informer<core.Node>(api, nodes, { fieldSelector: `metadata.name=${nodeName}` });
+    this.#informer = new Informer<core.ConfigMap>(api, configMaps, {
+      namespace,
+      fieldSelector: `metadata.name=${name}`,
+    });
+    this.#nodeInformer = new Informer<core.Node>(api, nodes, {
+      fieldSelector: `metadata.name=${nodeName}`,
+    });
     this.#listening = new Set(hosts);
     this.#address = address;
     this.#listen = listen;
@@ -58,7 +70,10 @@ export class JoinListener {
     clearInterval(this.#timer);
   }
 
-  /** Syncs the listeners with the machine's addresses. A listener on a removed address is closed, as its certificate can't be reloaded. */
+  /**
+   * Syncs the listeners with the machine's addresses. A listener on a removed address is closed, as
+   * its certificate can't be reloaded.
+   */
   async sync(): Promise<void> {
     if (!this.#timer) return;
     for (const [host, close] of this.#closeByHost) {
@@ -68,9 +83,16 @@ export class JoinListener {
       await close();
     }
     const published = readClusterInfo(this.#informer.lister.list()[0])?.server;
-    // Also listen on the address that the Node publishes to other machines, which may differ from the default route's address.
-    const peerFacingAddress = this.#nodeInformer.lister.list()[0]?.metadata.annotations?.[MACHINE_ADDRESS_ANNOTATION]?.split(",")[0];
-    for (const host of [this.#address(), published && URL.canParse(published) && hostOf(published), peerFacingAddress])
+    // Also listen on the address that the Node publishes to other machines, which may differ from
+    // the default route's address.
+    const peerFacingAddress = this.#nodeInformer.lister
+      .list()[0]
+      ?.metadata.annotations?.[MACHINE_ADDRESS_ANNOTATION]?.split(",")[0];
+    for (const host of [
+      this.#address(),
+      published && URL.canParse(published) && hostOf(published),
+      peerFacingAddress,
+    ])
       if (host && !this.#listening.has(host) && isOwnAddress(host)) await this.#listenOn(host);
   }
 

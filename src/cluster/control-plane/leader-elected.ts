@@ -11,10 +11,15 @@ export interface LeaderElectedOptions {
   name: string;
   /** The name of the Lease in kube-system. */
   lease: string;
-  /** Unique among the candidates. Without it, the component runs unconditionally until `enableLeaderElection`. */
+  /**
+   * Unique among the candidates. Without it, the component runs unconditionally until
+   * `enableLeaderElection`.
+   */
   identity?: string | undefined;
   transport: ApiTransport;
-  /** Creates a new instance for each term as leader, because the previous one's caches are stale. */
+  /**
+   * Creates a new instance for each term as leader, because the previous one's caches are stale.
+   */
   make(): Component;
 }
 
@@ -67,7 +72,10 @@ export class LeaderElected implements Component {
     await waitAtMost(this.#running, RELEASE_TIMEOUT);
   }
 
-  async #run(Elector: typeof import("../../client/leaderelection.ts").LeaderElector, identity: string): Promise<void> {
+  async #run(
+    Elector: typeof import("../../client/leaderelection.ts").LeaderElector,
+    identity: string,
+  ): Promise<void> {
     const { signal } = this.#stop;
     const { lease, transport, make } = this.#options;
     while (!signal.aborted) {
@@ -81,7 +89,10 @@ export class LeaderElected implements Component {
         onStartedLeading: () => {
           this.#leading = true;
           component.start().catch((error: unknown) => {
-            logger(this.name).error("Failed to start after winning the leader election; releasing the lease", error);
+            logger(this.name).error(
+              "Failed to start after winning the leader election; releasing the lease",
+              error,
+            );
             failed.abort();
           });
         },

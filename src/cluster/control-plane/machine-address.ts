@@ -13,8 +13,15 @@ import { readMembership } from "./machines/membership.ts";
 import { SERVERS_FILE, storedServers } from "./machines/server-list.ts";
 import type { ControlPlane, ControlPlaneStartOptions } from "./single.ts";
 
-/** Returns this machine's address towards the other control plane machines, or `before` if there is none. */
-export async function memberAddress(dir: DataDir, cluster: ClusterFile, before: string): Promise<string> {
+/**
+ * Returns this machine's address towards the other control plane machines, or `before` if there is
+ * none.
+ */
+export async function memberAddress(
+  dir: DataDir,
+  cluster: ClusterFile,
+  before: string,
+): Promise<string> {
   const peer = storedServers(dir.file(SERVERS_FILE)).find((server) => hostOf(server) !== before);
   return cluster.nodeIp ?? (await chooseAddress(peer, familyOf(cluster.podCidr), before)) ?? before;
 }
@@ -24,14 +31,18 @@ export interface WatchMachineAddressOptions {
   address: string;
   /** The addresses that the API server's certificate needs now. */
   ips(): readonly string[];
-  /** Resolves when the control plane has started. An etcd member waits for a quorum, which may require its new address. */
+  /**
+   * Resolves when the control plane has started. An etcd member waits for a quorum, which may
+   * require its new address.
+   */
   plane: Promise<ControlPlane>;
   syncListeners(): unknown;
 }
 
 /**
- * Watches the machine's address, and returns a function that stops watching. A change restarts the process if etcd or load balancers use
- * the address. Otherwise, as on a laptop that changes networks, the API server only gets a new certificate.
+ * Watches the machine's address, and returns a function that stops watching. A change restarts the
+ * process if etcd or load balancers use the address. Otherwise, as on a laptop that changes
+ * networks, the API server only gets a new certificate.
  */
 export function watchMachineAddress(
   { dir, cluster, renewal }: ControlPlaneStartOptions,
@@ -41,11 +52,17 @@ export function watchMachineAddress(
   const isFixed = (boundAddress(cluster) ?? cluster.nodeIp) !== undefined;
   let certificateIps = ips().join();
   const restartIfMoved = async (): Promise<void> => {
-    // The machine that created the cluster takes its address from `nodeAddress` at startup, not from the route to its peers. Restart it
-    // only if the address is not fixed by a flag, no interface has the address any more, and a new address is available.
-    if (!joinedAddress(cluster) && (isFixed || !nodeAddress(family) || (await uplinkWithAddress(address)))) return;
+    // The machine that created the cluster takes its address from `nodeAddress` at startup, not
+    // from the route to its peers. Restart it only if the address is not fixed by a flag, no
+    // interface has the address any more, and a new address is available.
+    if (
+      !joinedAddress(cluster) &&
+      (isFixed || !nodeAddress(family) || (await uplinkWithAddress(address)))
+    )
+      return;
     const current = await memberAddress(dir, cluster, address);
-    if (current !== address) requestRestart(`the machine's address has changed from ${address} to ${current}`);
+    if (current !== address)
+      requestRestart(`the machine's address has changed from ${address} to ${current}`);
   };
   return watchAddresses(async () => {
     if (readMembership(dir) || cluster.loadBalancerAddress === "node") return restartIfMoved();

@@ -26,13 +26,20 @@ test("the scheduler and the controller manager show their settings in /flagz fro
     });
     await served.start();
     await using _ = { [Symbol.asyncDispose]: () => served.stop() };
-    const get = (client?: object) => fetch(`https://127.0.0.1:${port}/flagz`, { tls: { ca: s.ca, ...client }, keepalive: false });
+    const get = (client?: object) =>
+      fetch(`https://127.0.0.1:${port}/flagz`, { tls: { ca: s.ca, ...client }, keepalive: false });
     expect((await get()).status).toBe(403);
     return await (await get(s.admin)).text();
   };
   expect(await flagz(new Scheduler({ transport }))).toContain("404");
-  expect(await flagz(new Scheduler({ transport, kubernetesVersion: "1.36" }))).toContain("kube-scheduler flagz");
-  const manager = new ControllerManager({ transport, kubernetesVersion: "1.36", clusterCidr: "10.244.0.0/16" });
+  expect(await flagz(new Scheduler({ transport, kubernetesVersion: "1.36" }))).toContain(
+    "kube-scheduler flagz",
+  );
+  const manager = new ControllerManager({
+    transport,
+    kubernetesVersion: "1.36",
+    clusterCidr: "10.244.0.0/16",
+  });
   expect(await flagz(manager)).toContain("\ncluster-cidr=10.244.0.0/16\n");
 });
 
@@ -43,12 +50,32 @@ test("the scheduler's port serves native histograms from 1.37", async () => {
   const serving = { current, onRenewed() {} } as unknown as MetricsPortOptions["serving"];
   const { metrics } = new Scheduler({ transport, kubernetesVersion: "1.37" });
   metrics.observePreemption(2);
-  const component = { notReady: () => undefined, metrics: () => metrics.text(), nativeHistograms: () => metrics.native };
+  const component = {
+    notReady: () => undefined,
+    metrics: () => metrics.text(),
+    nativeHistograms: () => metrics.native,
+  };
   const port = freePort();
-  const served = new MetricsPort({ name: "a", component, hosts: ["127.0.0.1"], port, serving, clientCa: s.ca, transport });
+  const served = new MetricsPort({
+    name: "a",
+    component,
+    hosts: ["127.0.0.1"],
+    port,
+    serving,
+    clientCa: s.ca,
+    transport,
+  });
   await served.start();
   await using _ = { [Symbol.asyncDispose]: () => served.stop() };
-  const init = { headers: { accept: PROTOBUF_ACCEPT }, tls: { ca: s.ca, ...s.admin }, keepalive: false };
-  const families = await decodeFamilies(await (await fetch(`https://127.0.0.1:${port}/metrics`, init)).bytes());
-  expect(families.get("scheduler_preemption_victims")!.metric[0]!.histogram!.positiveSpan).toMatchObject([{ offset: 8, length: 1 }]);
+  const init = {
+    headers: { accept: PROTOBUF_ACCEPT },
+    tls: { ca: s.ca, ...s.admin },
+    keepalive: false,
+  };
+  const families = await decodeFamilies(
+    await (await fetch(`https://127.0.0.1:${port}/metrics`, init)).bytes(),
+  );
+  expect(
+    families.get("scheduler_preemption_victims")!.metric[0]!.histogram!.positiveSpan,
+  ).toMatchObject([{ offset: 8, length: 1 }]);
 });

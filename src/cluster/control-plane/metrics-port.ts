@@ -1,7 +1,12 @@
 // The HTTPS port of the scheduler or the controller manager. By default, the health
-// endpoints need no authentication. For all other paths, authentication and authorization are delegated to the API server.
+// endpoints need no authentication. For all other paths, authentication and authorization are
+// delegated to the API server.
 
-import { type ComponentInfo, enabledZPagePaths, zPageResponse } from "../../api/features/z-pages.ts";
+import {
+  type ComponentInfo,
+  enabledZPagePaths,
+  zPageResponse,
+} from "../../api/features/z-pages.ts";
 import { withDefaults } from "../../api/options/settings.ts";
 import { tlsLimitsOf } from "../../api/options/tls.ts";
 import { DelegatedAuth } from "../../client/delegated-auth.ts";
@@ -63,22 +68,49 @@ export class MetricsPort implements Component {
   /** A cluster works without its metrics, so an address that is in use is only logged. */
   async start(): Promise<void> {
     const { name, hosts, port, serving, onListenError } = this.#options;
-    const { disableHttp2Serving: http1Only, http2MaxStreamsPerConnection: maxStreams, clientCaFile } = this.#settings;
+    const {
+      disableHttp2Serving: http1Only,
+      http2MaxStreamsPerConnection: maxStreams,
+      clientCaFile,
+    } = this.#settings;
     const clientCa = clientCaFile ? readClientCa(clientCaFile) : this.#options.clientCa;
-    const request = (exchange: Exchange, fields: readonly string[], _end: boolean, peer: Peer) => this.#request(exchange, fields, peer);
-    const tls = { ...serving.current, ...tlsLimitsOf(this.#settings), http1Only, clientCa, admitUnverified: true };
+    const request = (exchange: Exchange, fields: readonly string[], _end: boolean, peer: Peer) =>
+      this.#request(exchange, fields, peer);
+    const tls = {
+      ...serving.current,
+      ...tlsLimitsOf(this.#settings),
+      http1Only,
+      clientCa,
+      admitUnverified: true,
+    };
     for (const host of hosts) {
       try {
         this.listeners.push(
-          await listen({ host, port }, { tls, request, request1: request, ...(maxStreams > 0 && { maxConcurrentStreams: maxStreams }) }),
+          await listen(
+            { host, port },
+            {
+              tls,
+              request,
+              request1: request,
+              ...(maxStreams > 0 && { maxConcurrentStreams: maxStreams }),
+            },
+          ),
         );
       } catch (error) {
         if (onListenError) return onListenError(error);
-        // A conflict on loopback is expected when several clusters share a machine, so it is logged only at -v=2.
-        logger(name).info("Failed to listen for metrics", { address: `${host}:${port}`, err: error }, host === "127.0.0.1" ? 2 : 0);
+        // A conflict on loopback is expected when several clusters share a machine, so it is logged
+        // only at -v=2.
+        logger(name).info(
+          "Failed to listen for metrics",
+          { address: `${host}:${port}`, err: error },
+          host === "127.0.0.1" ? 2 : 0,
+        );
       }
     }
-    serving.onRenewed(async (pair) => void (await Promise.all(this.listeners.map((listener) => listener.useCertificate(pair)))));
+    serving.onRenewed(
+      async (pair) =>
+        void (await Promise.all(this.listeners.map((listener) => listener.useCertificate(pair)))),
+    );
   }
 
   notReady(): undefined {
@@ -100,10 +132,20 @@ export class MetricsPort implements Component {
       const body = new Uint8Array(await response.arrayBuffer());
       if (isClosed) return;
       const type = response.headers.get("content-type") ?? "text/plain; charset=utf-8";
-      const warning = response.headers.has("warning") ? ["warning", response.headers.get("warning")!] : [];
+      const warning = response.headers.has("warning")
+        ? ["warning", response.headers.get("warning")!]
+        : [];
       const isHead = headerValue(fields, ":method") === "HEAD";
       exchange.sendHeaders(
-        [":status", String(response.status), "content-type", type, "content-length", String(body.length), ...warning],
+        [
+          ":status",
+          String(response.status),
+          "content-type",
+          type,
+          "content-length",
+          String(body.length),
+          ...warning,
+        ],
         isHead,
       );
       if (!isHead) exchange.sendData(body, true);
@@ -119,12 +161,19 @@ export class MetricsPort implements Component {
 
   async #handle(fields: readonly string[], peer: Peer): Promise<Response> {
     const path = headerValue(fields, ":path")?.split("?")[0] ?? "/";
-    const isAlwaysAllowed = this.#settings.authorizationAlwaysAllowPaths.some((pattern) => matchesPath(pattern, path));
-    const denial = !isAlwaysAllowed && (await this.#auth.denialResponse(path, headerValue(fields, "authorization"), peer));
+    const isAlwaysAllowed = this.#settings.authorizationAlwaysAllowPaths.some((pattern) =>
+      matchesPath(pattern, path),
+    );
+    const denial =
+      !isAlwaysAllowed &&
+      (await this.#auth.denialResponse(path, headerValue(fields, "authorization"), peer));
     if (denial) return denial;
     const { metrics, nativeHistograms } = this.#options.component;
     if (path === "/metrics" && metrics)
-      return scrapeResponse({ text: metrics, native: nativeHistograms?.() }, headerValue(fields, "accept"));
+      return scrapeResponse(
+        { text: metrics, native: nativeHistograms?.() },
+        headerValue(fields, "accept"),
+      );
     const info = this.#options.componentInfo?.();
     return info && enabledZPagePaths(info.gates).includes(path)
       ? zPageResponse(info, path, headerValue(fields, "accept"))

@@ -1,4 +1,5 @@
-// Sets up the metrics ports of the scheduler and the controller manager in a cluster from `kubun up`.
+// Sets up the metrics ports of the scheduler and the controller manager in a cluster from
+// `kubun up`.
 
 import type { ComponentInfo } from "../../api/features/z-pages.ts";
 import { type MonitoredComponent, metricsPorts } from "../../api/rules/metrics-ports.ts";
@@ -24,17 +25,29 @@ interface MonitoringOptions {
 }
 
 /** The address at which pods reach this control plane, if it listens there. */
-const podFacingAddress = ({ servesComponentMetrics, listen, advertiseAddress }: MonitoringOptions): string | undefined =>
-  servesComponentMetrics && listen.some(({ host }) => isWildcard(host) || host === advertiseAddress) ? advertiseAddress : undefined;
+const podFacingAddress = ({
+  servesComponentMetrics,
+  listen,
+  advertiseAddress,
+}: MonitoringOptions): string | undefined =>
+  servesComponentMetrics && listen.some(({ host }) => isWildcard(host) || host === advertiseAddress)
+    ? advertiseAddress
+    : undefined;
 
 /** The components that pods can scrape. */
-export function monitoredComponents(spec: ClusterSpec, options: MonitoringOptions): MonitoredComponent[] {
+export function monitoredComponents(
+  spec: ClusterSpec,
+  options: MonitoringOptions,
+): MonitoredComponent[] {
   if (podFacingAddress(options) === undefined) return [];
   const others = ["kube-controller-manager", "kube-scheduler", "kube-proxy"] as const;
   return ["kube-dns", ...(isAddonEnabled(spec, "metrics-endpoints") ? others : [])];
 }
 
-/** Tracks the current scheduler and controller manager instances. With leader election, each term as leader creates a new instance. */
+/**
+ * Tracks the current scheduler and controller manager instances. With leader election, each term as
+ * leader creates a new instance.
+ */
 export class Monitoring {
   readonly #current = new Map<MetricsProvider["name"], MetricsProvider>();
 
@@ -48,7 +61,8 @@ export class Monitoring {
 
   /**
    * Creates a MetricsPort for each tracked component. The caller starts them.
-   * @param members the LeaderElected wrappers, which report health because a standby has no running instance
+   * @param members the LeaderElected wrappers, which report health because a standby has no running
+   *   instance
    */
   async ports(
     spec: ClusterSpec,
@@ -57,15 +71,22 @@ export class Monitoring {
     members: readonly Component[],
     transport: (user: string) => ApiTransport,
   ): Promise<Component[]> {
-    if (!options.servesComponentMetrics || !serving || !isAddonEnabled(spec, "metrics-endpoints")) return [];
+    if (!options.servesComponentMetrics || !serving || !isAddonEnabled(spec, "metrics-endpoints"))
+      return [];
     const { MetricsPort } = await import("./metrics-port.ts");
     const hosts = [...new Set(["127.0.0.1", podFacingAddress(options) ?? "127.0.0.1"])];
     const hasArguments = spec.schedulerArgs?.length || spec.controllerManagerArgs?.length;
-    const settings = hasArguments ? await (await import("../components/plane.ts")).portSettingsOf(spec, options) : undefined;
+    const settings = hasArguments
+      ? await (await import("../components/plane.ts")).portSettingsOf(spec, options)
+      : undefined;
     return Array.from(this.#current.keys(), (name) => {
       const member = members.find((m) => m.name === name)!;
       const source = () => this.#current.get(name)!.metrics;
-      const component = { notReady: () => member.notReady(), metrics: () => source().text(), nativeHistograms: () => source().native };
+      const component = {
+        notReady: () => member.notReady(),
+        metrics: () => source().text(),
+        nativeHistograms: () => source().native,
+      };
       return new MetricsPort({
         name,
         component,

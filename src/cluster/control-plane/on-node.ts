@@ -1,5 +1,5 @@
-// Runs the only control plane of a cluster as a process in its first isolated node. The main process stays outside, where it can write
-// the user's files and start the other nodes.
+// Runs the only control plane of a cluster as a process in its first isolated node. The main
+// process stays outside, where it can write the user's files and start the other nodes.
 import { featuresOf } from "../../api/features/gates.ts";
 import type { Component } from "../../platform/component.ts";
 import { adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";
@@ -10,7 +10,12 @@ import { pickSpec } from "../model/spec-values.ts";
 import { MAIN_LOG } from "../processes/launch.ts";
 import { ProcessGroup, type StepReceiver } from "../processes/process-group.ts";
 import { type ReplicaSettings, replicaRunDir, replicaSettingsFile } from "./high-availability.ts";
-import type { ControlPlane, ControlPlaneAddresses, ControlPlaneNode, ControlPlaneStartOptions } from "./single.ts";
+import type {
+  ControlPlane,
+  ControlPlaneAddresses,
+  ControlPlaneNode,
+  ControlPlaneStartOptions,
+} from "./single.ts";
 
 /** Like `startControlPlane`. `cluster.port` must not be 0. */
 export async function startControlPlaneOnNode(
@@ -49,7 +54,8 @@ export async function startControlPlaneOnNode(
     name: "control planes",
     start: () => group.adopt(0).then(() => group.start(0, steps)),
     notReady: () => group.notReady(),
-    childStatuses: async () => (await group.components()).map((row) => ({ ...row, address: forClients(row.address) })),
+    childStatuses: async () =>
+      (await group.components()).map((row) => ({ ...row, address: forClients(row.address) })),
     stop: () => group.stop(),
   };
   const pki = await progress.run("certificates", async () => {
@@ -58,9 +64,16 @@ export async function startControlPlaneOnNode(
     return pki;
   });
   try {
-    await progress.interruptible(Promise.all([component.start(), pki.pregenerateRsaLeaf(adminSpec)]));
+    await progress.interruptible(
+      Promise.all([component.start(), pki.pregenerateRsaLeaf(adminSpec)]),
+    );
     const admin = renewal.issue(pki, adminSpec);
-    await maintainKubeconfigs(dir, kubeconfig, { server: clientServer, caPem: pki.caBundle }, admin);
+    await maintainKubeconfigs(
+      dir,
+      kubeconfig,
+      { server: clientServer, caPem: pki.caBundle },
+      admin,
+    );
     const api = transportWithCertificate(admin, server, pki.caBundle);
     return { pki, server, clientServer, components: [component], transport: () => api };
   } catch (error) {

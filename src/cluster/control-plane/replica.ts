@@ -1,5 +1,6 @@
-// A control plane replica: an etcd member, an API server, and leader-elected controllers and scheduler.
-// The only control plane of a cluster with isolated nodes runs as one too, without peers and elections.
+// A control plane replica: an etcd member, an API server, and leader-elected controllers and
+// scheduler. The only control plane of a cluster with isolated nodes runs as one too, without peers
+// and elections.
 
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -35,9 +36,15 @@ export const memberUrl = (host: string) => `https://${host}:${PEER_PORT}`;
 
 const isAlone = ({ hosts }: ReplicaSettings): boolean => hosts.length === 1;
 
-/** This replica's running etcd member. `membersAdded` settles when the missing members have been added. */
+/**
+ * This replica's running etcd member. `membersAdded` settles when the missing members have been
+ * added.
+ */
 interface OpenMember {
-  store: Component & { client(): StoreClient; readonly member?: { onFatalError(error: Error): void } };
+  store: Component & {
+    client(): StoreClient;
+    readonly member?: { onFatalError(error: Error): void };
+  };
   membersAdded?: Promise<void>;
 }
 
@@ -58,7 +65,10 @@ async function openMember(
     await store.start();
     return { store };
   }
-  const [{ Store }, pki] = await Promise.all([import("../../store/mod.ts"), Pki.open(dir.file("pki/etcd"))]);
+  const [{ Store }, pki] = await Promise.all([
+    import("../../store/mod.ts"),
+    Pki.open(dir.file("pki/etcd")),
+  ]);
   const name = replicaName(plane.index);
   const host = plane.hosts[plane.index]!;
   const certificate = renewal.watch(pki, name);
@@ -84,7 +94,11 @@ async function openMember(
       initialCluster: hosts.map((h, i) => `${replicaName(i)}=${memberUrl(h)}`).join(","),
       initialClusterToken: cluster.id,
       ...(isJoining ? { initialClusterState: "existing" as const } : {}),
-      peer: { listen: [{ host, port: PEER_PORT }], tls: tls(), clientTls: { ...certificate.current, ca: pki.caBundle } },
+      peer: {
+        listen: [{ host, port: PEER_PORT }],
+        tls: tls(),
+        clientTls: { ...certificate.current, ca: pki.caBundle },
+      },
     });
   const abort = new AbortController();
   void stopRequested.then(() => abort.abort());
@@ -107,7 +121,11 @@ export interface RunningReplica {
   componentStatuses(): Promise<ComponentStatus[]>;
 }
 
-async function statusesOf(name: string, components: readonly Component[], store: StoreClient): Promise<ComponentStatus[]> {
+async function statusesOf(
+  name: string,
+  components: readonly Component[],
+  store: StoreClient,
+): Promise<ComponentStatus[]> {
   const problem = await Promise.race([
     pingStore(store).then(
       () => undefined,
@@ -121,17 +139,31 @@ async function statusesOf(name: string, components: readonly Component[], store:
   );
   if (problem === undefined) return rows;
   const needQuorum = ["etcd", "kube-apiserver"];
-  return rows.map((row) => (row.healthy && needQuorum.includes(row.name) ? { ...row, healthy: false, message: problem } : row));
+  return rows.map((row) =>
+    row.healthy && needQuorum.includes(row.name)
+      ? { ...row, healthy: false, message: problem }
+      : row,
+  );
 }
 
 /** What tells this replica and its files from the others. */
-function identityOf(dir: DataDir, plane: ReplicaSettings): Pick<ControlPlaneOptions, "historyDir" | "logSuffix" | "electionIdentity"> {
+function identityOf(
+  dir: DataDir,
+  plane: ReplicaSettings,
+): Pick<ControlPlaneOptions, "historyDir" | "logSuffix" | "electionIdentity"> {
   if (isAlone(plane)) return { historyDir: dir.file(HISTORY_DIR) };
   const name = replicaName(plane.index);
-  return { historyDir: dir.file(replicaDir(plane.index), HISTORY_DIR), logSuffix: `-${name}`, electionIdentity: `${name}_${randomUUID()}` };
+  return {
+    historyDir: dir.file(replicaDir(plane.index), HISTORY_DIR),
+    logSuffix: `-${name}`,
+    electionIdentity: `${name}_${randomUUID()}`,
+  };
 }
 
-/** Starts a replica and resolves when its API server is ready. `stopRequested` cancels the wait for the other replicas. */
+/**
+ * Starts a replica and resolves when its API server is ready. `stopRequested` cancels the wait for
+ * the other replicas.
+ */
 export async function startReplica(
   dir: DataDir,
   cluster: ClusterFile,
@@ -144,7 +176,9 @@ export async function startReplica(
   const renewal = new Renewal();
   const stop = () => renewal.stop().then(() => group.stop());
   try {
-    const { store, membersAdded } = await progress.run("etcd", () => openMember(dir, cluster, plane, renewal, stopRequested));
+    const { store, membersAdded } = await progress.run("etcd", () =>
+      openMember(dir, cluster, plane, renewal, stopRequested),
+    );
     group.adopt(store);
     membersAdded?.catch(() => {});
     const client = store.client();

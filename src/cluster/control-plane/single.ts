@@ -1,4 +1,5 @@
-// The components of `up` that need no node: etcd, the API server, controllers and scheduler, in one process with direct calls.
+// The components of `up` that need no node: etcd, the API server, controllers and scheduler, in one
+// process with direct calls.
 
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -32,14 +33,20 @@ export interface ControlPlane {
   pki: Pki;
   /** The URL for the components on this machine's first node. */
   server: string;
-  /** The URL in kubeconfigs. It differs from `server` if a port of the machine is forwarded into the node. */
+  /**
+   * The URL in kubeconfigs. It differs from `server` if a port of the machine is forwarded into the
+   * node.
+   */
   clientServer: string;
   components: Component[];
   /** The adjustable clock of a test cluster. Absent if the cluster uses real time. */
   clock?: Clock | undefined;
   /** Returns an in-process transport that acts as this user. */
   transport(name: string, ...groups: string[]): ApiTransport;
-  /** Lets other control plane machines join. The caller starts it. Absent if the control plane runs as replicas in network namespaces. */
+  /**
+   * Lets other control plane machines join. The caller starts it. Absent if the control plane runs
+   * as replicas in network namespaces.
+   */
   machine?: ControlPlaneMachine;
   /** Makes the API server listen on one more address. Absent for replicas in namespaces. */
   addListenAddress?(host: string): Promise<() => Promise<void>>;
@@ -47,7 +54,9 @@ export interface ControlPlane {
 
 export function explainPortInUse(e: unknown, port: number): unknown {
   if ((e as NodeJS.ErrnoException).code !== "EADDRINUSE") return e;
-  return new SpecError(`{apiServer.port} ${port} is in use by another process: choose another port, or 0 for a free one`);
+  return new SpecError(
+    `{apiServer.port} ${port} is in use by another process: choose another port, or 0 for a free one`,
+  );
 }
 
 type OpenStore = MachineOptions["store"] & { component: Component & { client(): StoreClient } };
@@ -58,8 +67,13 @@ export async function standaloneStore(dir: DataDir): Promise<Store> {
   return new Store({ dataDir: dir.file("etcd"), name: "kubun", autoMaintenance: true });
 }
 
-async function openStore(cluster: ClusterFile, memberOptions: StoreMemberOptions, isMember: boolean): Promise<OpenStore> {
-  if (cluster.etcd) return { component: new (await import("./external-etcd.ts")).ExternalEtcd(cluster.etcd) };
+async function openStore(
+  cluster: ClusterFile,
+  memberOptions: StoreMemberOptions,
+  isMember: boolean,
+): Promise<OpenStore> {
+  if (cluster.etcd)
+    return { component: new (await import("./external-etcd.ts")).ExternalEtcd(cluster.etcd) };
   if (isMember) {
     const member = new (await import("./machines/store-member.ts")).StoreMember(memberOptions);
     return { component: member, member };
@@ -115,7 +129,8 @@ export async function startControlPlane(
       ),
       progress.run("certificates", async () => {
         const pki = Pki.open(dir.file("pki"));
-        // The admin key is generated while the control plane starts. A failure is reported where the key is needed.
+        // The admin key is generated while the control plane starts. A failure is reported where
+        // the key is needed.
         const admin = pki.pregenerateRsaLeaf(adminSpec).then(() => renewal.issue(pki, adminSpec));
         admin.catch(() => undefined);
         return {
@@ -127,22 +142,34 @@ export async function startControlPlane(
     ]);
     const client = store.component.client();
     group.adopt(serveStore(cluster.runDir, client));
-    const test = cluster.testing ? testParts(client, { hasRealNodes: cluster.runtime !== "none" }) : undefined;
-    const { api, transport, enableLeaderElection } = await controlPlane(cluster, certificates, test?.store ?? client, {
-      group,
-      clock: test?.clock,
-      testControls: test?.testing,
-      dataDir: dir.path,
-      historyDir: dir.file(HISTORY_DIR),
-      listen: listen.map((host) => ({ host, port: cluster.port })),
-      advertiseAddress: ips[0],
-      servesComponentMetrics: true,
-      controllerOptions: { deleteHostPath: (path) => deleteHostPath(cluster, path) },
-      electionIdentity: membership && electionIdentity(memberOptions.name, membership),
-    }).catch((e: unknown) => {
+    const test = cluster.testing
+      ? testParts(client, { hasRealNodes: cluster.runtime !== "none" })
+      : undefined;
+    const { api, transport, enableLeaderElection } = await controlPlane(
+      cluster,
+      certificates,
+      test?.store ?? client,
+      {
+        group,
+        clock: test?.clock,
+        testControls: test?.testing,
+        dataDir: dir.path,
+        historyDir: dir.file(HISTORY_DIR),
+        listen: listen.map((host) => ({ host, port: cluster.port })),
+        advertiseAddress: ips[0],
+        servesComponentMetrics: true,
+        controllerOptions: { deleteHostPath: (path) => deleteHostPath(cluster, path) },
+        electionIdentity: membership && electionIdentity(memberOptions.name, membership),
+      },
+    ).catch((e: unknown) => {
       throw explainPortInUse(e, cluster.port);
     });
-    await maintainKubeconfigs(dir, kubeconfig, { server: api.address!, caPem: pki.caBundle }, await admin);
+    await maintainKubeconfigs(
+      dir,
+      kubeconfig,
+      { server: api.address!, caPem: pki.caBundle },
+      await admin,
+    );
     const machine = new ControlPlaneMachine({
       ...memberOptions,
       hasJoined: roleOf(cluster) === "control-plane",

@@ -6,7 +6,13 @@ import { Store } from "../../store/mod.ts";
 import { freePorts } from "../../testing/ports.ts";
 import { eventually } from "../../testing/until.ts";
 import { DataDir } from "../model/data-dir.ts";
-import { addEtcdMembers, isEtcdScalingUp, joinStore, markEtcdScalingUp, moveEtcdDataToFirstReplica } from "./store-growth.ts";
+import {
+  addEtcdMembers,
+  isEtcdScalingUp,
+  joinStore,
+  markEtcdScalingUp,
+  moveEtcdDataToFirstReplica,
+} from "./store-growth.ts";
 
 const bytes = (s: string) => Buffer.from(s);
 
@@ -18,7 +24,8 @@ test("a single-member store grows to three, even if the first member is stopped 
     // The store is opened as `up` does, without a peer address or listener.
     const alone = new Store({ dataDir: dir.file("etcd"), name: "kubun" });
     await alone.start();
-    for (let i = 0; i < 50; i++) await alone.client().txn([], [{ type: "put", key: bytes(`k${i}`), value: bytes("v") }]);
+    for (let i = 0; i < 50; i++)
+      await alone.client().txn([], [{ type: "put", key: bytes(`k${i}`), value: bytes("v") }]);
     await alone.stop();
 
     markEtcdScalingUp(dir, "plane0");
@@ -43,7 +50,9 @@ test("a single-member store grows to three, even if the first member is stopped 
     let first = member(0);
     await first.start();
     const end = new AbortController();
-    const half = addEtcdMembers(first, urls, dir, end.signal).catch((error: Error) => error.message);
+    const half = addEtcdMembers(first, urls, dir, end.signal).catch(
+      (error: Error) => error.message,
+    );
     // The second member is added, and the first is stopped before the second has started.
     await eventually(() => expect(first.member.state.membership.size).toBe(2));
     end.abort();
@@ -61,7 +70,9 @@ test("a single-member store grows to three, even if the first member is stopped 
     expect([...membership.configuration.voters]).toHaveLength(3);
     expect(membership.members.flatMap((m) => m.peerUrls).sort()).toEqual([...urls].sort());
     for (const store of stores) {
-      const { count } = await store.client().range(bytes("k"), { end: bytes("l"), countOnly: true });
+      const { count } = await store
+        .client()
+        .range(bytes("k"), { end: bytes("l"), countOnly: true });
       expect(count).toBe(50);
     }
     // With three members, any two keep serving.

@@ -1,5 +1,5 @@
-// Scales etcd up. The first replica takes over the existing data and adds the other members one by one, each as a
-// learner until it has caught up.
+// Scales etcd up. The first replica takes over the existing data and adds the other members one by
+// one, each as a learner until it has caught up.
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { syncDirectory, writeDurable } from "../../platform/files.ts";
@@ -17,9 +17,16 @@ const MEMBER_TIMEOUT = 120_000;
 /** This file exists while members remain to be added. */
 const markerFile = (dir: DataDir) => dir.file("growing");
 
-/** Call this before saving the new member count, so that scaling resumes after a crash. Does nothing for a cluster that never ran. */
+/**
+ * Call this before saving the new member count, so that scaling resumes after a crash. Does nothing
+ * for a cluster that never ran.
+ */
 export function markEtcdScalingUp(dir: DataDir, firstReplicaDir: string): void {
-  if ([dir.file("etcd"), dir.file(firstReplicaDir, "etcd")].some((store) => existsSync(join(store, "wal"))))
+  if (
+    [dir.file("etcd"), dir.file(firstReplicaDir, "etcd")].some((store) =>
+      existsSync(join(store, "wal")),
+    )
+  )
     writeDurable(markerFile(dir), "");
 }
 export const isEtcdScalingUp = (dir: DataDir): boolean => existsSync(markerFile(dir));
@@ -29,28 +36,37 @@ export function moveEtcdDataToFirstReplica(dir: DataDir, firstReplicaDir: string
   const [from, to] = [dir.file("etcd"), dir.file(firstReplicaDir, "etcd")];
   if (!existsSync(from) || existsSync(to)) return;
   mkdirSync(dirname(to), { recursive: true, mode: 0o700 });
-  if (existsSync(dir.file(HISTORY_DIR))) renameSync(dir.file(HISTORY_DIR), dir.file(firstReplicaDir, HISTORY_DIR));
+  if (existsSync(dir.file(HISTORY_DIR)))
+    renameSync(dir.file(HISTORY_DIR), dir.file(firstReplicaDir, HISTORY_DIR));
   renameSync(from, to);
   syncDirectory(dirname(to));
   syncDirectory(dir.path);
 }
 
 /** Adds the members at `urls`, the first of which is this member's. Resumes an interrupted call. */
-export async function addEtcdMembers(store: Store, urls: readonly string[], dir: DataDir, signal: AbortSignal): Promise<void> {
+export async function addEtcdMembers(
+  store: Store,
+  urls: readonly string[],
+  dir: DataDir,
+  signal: AbortSignal,
+): Promise<void> {
   const { member } = store;
   const { membership } = member.state;
   const localId = member.identity.memberId;
   const memberWithUrl = (url: string) => membership.members.find((m) => m.peerUrls.includes(url));
   await retryWithLogging("to update its peer URL", signal, async () => {
-    if (memberWithUrl(urls[0]!)?.id !== localId) await member.propose({ type: "memberUpdate", id: localId, peerUrls: [urls[0]!] });
+    if (memberWithUrl(urls[0]!)?.id !== localId)
+      await member.propose({ type: "memberUpdate", id: localId, peerUrls: [urls[0]!] });
   });
   for (const url of urls.slice(1)) {
     await retryWithLogging(`to add ${url}`, signal, async () => {
-      if (!memberWithUrl(url)) await member.changeMembership({ kind: "addLearner", id: 0n, peerUrls: [url] });
+      if (!memberWithUrl(url))
+        await member.changeMembership({ kind: "addLearner", id: 0n, peerUrls: [url] });
     });
     await retryWithLogging(`to promote ${url}`, signal, async () => {
       const { id } = memberWithUrl(url)!;
-      if (membership.isLearner(id)) await member.changeMembership({ kind: "promote", id, peerUrls: [] });
+      if (membership.isLearner(id))
+        await member.changeMembership({ kind: "promote", id, peerUrls: [] });
     });
     log.info("Added an etcd member", { url });
   }
@@ -68,11 +84,16 @@ export async function joinStore(make: () => Store, signal: AbortSignal): Promise
 }
 
 /** Retries `work` until the timeout, logging each new error. */
-async function retryWithLogging(what: string, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+async function retryWithLogging(
+  what: string,
+  signal: AbortSignal,
+  work: () => Promise<void>,
+): Promise<void> {
   let logged = "";
   const attempt = () =>
     work().catch((cause: Error) => {
-      if (cause.message !== logged) log.info(`etcd failed ${what}; retrying`, { error: cause.message });
+      if (cause.message !== logged)
+        log.info(`etcd failed ${what}; retrying`, { error: cause.message });
       logged = cause.message;
       throw new Error(`etcd failed ${what}: ${cause.message}`, { cause });
     });

@@ -12,10 +12,14 @@ export interface TestParts {
 }
 
 /**
- * Creates the test controls for a store on disk or behind a socket. The clock waits for pending store calls between timers, because
- * otherwise a node's lease would expire while its renewal is still being written.
+ * Creates the test controls for a store on disk or behind a socket. The clock waits for pending
+ * store calls between timers, because otherwise a node's lease would expire while its renewal is
+ * still being written.
  */
-export function testParts(store: StoreClient, { hasRealNodes }: { hasRealNodes: boolean }): TestParts {
+export function testParts(
+  store: StoreClient,
+  { hasRealNodes }: { hasRealNodes: boolean },
+): TestParts {
   const faults = new FaultInjector();
   if (hasRealNodes) return { store, clock: undefined, testing: { faults } };
   const pending = new Set<Promise<unknown>>();
@@ -30,7 +34,9 @@ export function testParts(store: StoreClient, { hasRealNodes }: { hasRealNodes: 
       const member: unknown = Reflect.get(target, name);
       if (typeof member !== "function") return member;
       const isTracked = name === "txn" || name === "range";
-      return isTracked ? (...args: unknown[]) => track(member.apply(target, args)) : member.bind(target);
+      return isTracked
+        ? (...args: unknown[]) => track(member.apply(target, args))
+        : member.bind(target);
     },
   });
   const clock = new OffsetClock(() => (pending.size > 0 ? Promise.all(pending) : undefined));

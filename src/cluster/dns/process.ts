@@ -5,7 +5,10 @@ import { addonRunDir } from "../processes/addon-files.ts";
 import { AddonProcess, type AddonProcessOptions } from "../processes/addon-process.ts";
 import type { DnsProgramSettings } from "./program.ts";
 
-export type DnsProcessOptions = Pick<AddonProcessOptions, "dir" | "runDir" | "verbosity" | "commandPrefix"> &
+export type DnsProcessOptions = Pick<
+  AddonProcessOptions,
+  "dir" | "runDir" | "verbosity" | "commandPrefix"
+> &
   Omit<DnsProgramSettings, "portFile">;
 
 export class DnsProcess extends AddonProcess {
@@ -13,7 +16,14 @@ export class DnsProcess extends AddonProcess {
 
   constructor({ dir, runDir, verbosity, commandPrefix, ...settings }: DnsProcessOptions) {
     const portFile = join(addonRunDir(runDir, "dns"), "port");
-    super({ name: "dns", dir, runDir, verbosity, commandPrefix, settings: { ...settings, portFile } satisfies DnsProgramSettings });
+    super({
+      name: "dns",
+      dir,
+      runDir,
+      verbosity,
+      commandPrefix,
+      settings: { ...settings, portFile } satisfies DnsProgramSettings,
+    });
     this.#portFile = portFile;
   }
 

@@ -14,7 +14,10 @@ export interface DnsProgramSettings {
   /** The address to listen on. */
   ip: string;
   domain: string;
-  /** The file that stores the DNS port. The first start picks a free port. Restarts reuse it, because the kube-dns Service targets it. */
+  /**
+   * The file that stores the DNS port. The first start picks a free port. Restarts reuse it,
+   * because the kube-dns Service targets it.
+   */
   portFile: string;
 }
 
@@ -48,12 +51,19 @@ class StablePortDnsServer extends DnsServer {
   #serveMetrics(): void {
     const metricsForbidden = (): string | undefined =>
       this.hasLocalMetrics ? "the Corefile limits prometheus to a loopback address" : undefined;
-    const answer = healthEndpoints({ notReady: () => this.notReady(), metrics: () => this.metrics.text(), metricsForbidden });
+    const answer = healthEndpoints({
+      notReady: () => this.notReady(),
+      metrics: () => this.metrics.text(),
+      metricsForbidden,
+    });
     const [host, port] = [this.#ip, metricsPorts["kube-dns"]];
     try {
       this.#metrics = serveHttp({ host, port }, ({ url }) => answer(new URL(url).pathname));
     } catch (error) {
-      logger(this.name).warn("Failed to listen for metrics", { address: `${host}:${port}`, err: error });
+      logger(this.name).warn("Failed to listen for metrics", {
+        address: `${host}:${port}`,
+        err: error,
+      });
     }
   }
 }

@@ -26,80 +26,215 @@ const good: Facts = {
   limits: { openFiles: 1_048_576, inotifyInstances: 1024, inotifyWatches: 524_288 },
 };
 
-const rows: [check: string, state: string, facts: Partial<Facts>, message: string, fix?: string][] = [
-  ["root", "missing", { root: false }, "a node needs root", "sudo /opt/kubun/bin/kubun doctor"],
+const rows: [check: string, state: string, facts: Partial<Facts>, message: string, fix?: string][] =
   [
-    "programs",
-    "missing",
-    {
-      missingPackages: [
-        { name: "runc", why: "starts containers" },
-        { name: "conmon", why: "keeps their output" },
-      ],
-      installCommand: "apk add runc conmon",
-    },
-    "runc is missing, which starts containers; conmon is missing, which keeps their output",
-    "sudo apk add runc conmon",
-  ],
-  ["namespaces", "missing", { namespacesError: "unshare failed: Operation not permitted" }, "a container needs --privileged"],
-  ["overlayfs", "missing", { overlay: { error: "wrong fs type", worksOnTmpfs: false } }, "(wrong fs type): choose another --data-dir"],
-  ["overlayfs", "ok", { overlay: { error: "wrong fs type", worksOnTmpfs: true } }, "in a disk image"],
-  ["overlayfs", "warning", { overlay: { error: "wrong fs type", worksOnTmpfs: true }, supportsDiskImage: false }, "in memory"],
-  ["OCI runtime", "missing", { ociRuntime: { error: "conmon is too old" } }, "conmon is too old"],
-  ["OCI runtime", "warning", { ociRuntime: { name: "runc", version: "1.0.0~rc93" } }, "older than 1.1"],
-  ["OCI runtime", "ok", { ociRuntime: { name: "crun", version: "1.21" } }, "crun 1.21"],
-  ["SELinux", "warning", { selinuxEnforcing: true }, "ignores seLinuxOptions", "sudo setenforce 0"],
-  ["cgroups", "missing", { cgroups: { ...good.cgroups, error: "EROFS: read-only file system" } }, "cannot create a cgroup (EROFS"],
-  ["cgroups", "missing", { cgroups: { version: 2, controllers: ["memory", "pids"] } }, "no cpu controller"],
-  ["cgroups", "ok", { cgroups: { ...good.cgroups, rootHasProcesses: true } }, "moves this container's processes"],
-  ["cgroups", "missing", { cgroups: { version: 1, controllers: [] } }, "no cgroups", "sudo mount -t cgroup2 none /sys/fs/cgroup"],
-  ["cgroups", "warning", { cgroups: { version: 2, controllers: ["cpu", "pids"] } }, "cgroup_enable=memory"],
-  ["cgroups", "ok", { cgroups: { version: 1, controllers: ["cpu", "memory", "pids"] } }, "v1, with cpu, memory, pids"],
-  ["nftables", "missing", { nftablesError: "Operation not supported" }, "Operation not supported"],
-  ["nftables", "warning", { policyRulesError: "No such file or directory" }, "policies cannot be enforced"],
-  ["kubectl", "warning", { kubectl: 32 }, "1.32 is on PATH, and 1.34 to 1.36 are supported"],
-  ["kubectl", "warning", { kubectl: undefined }, "not found on PATH"],
-  ["kubectl", "ok", { kubectl: 36 }, "1.36 is supported"],
-  ["nftables", "warning", { missingExpressions: ["jhash", "fib"] }, "nft_hash"],
-  ["bridges", "warning", { bridgeNetfilter: "absent", hasOwnCni: true }, "a CNI plugin that uses a bridge"],
-  ["bridges", "missing", { bridgeNetfilter: "absent" }, "br_netfilter", "sudo modprobe br_netfilter"],
-  ["bridges", "ok", { bridgeNetfilter: "loadable" }, "'kubun up' loads"],
-  ["containerd", "ok", { containerd: "running" }, "only with --container-runtime-endpoint"],
-  ["networks", "missing", { networks: { error: "no private network is free" } }, "no private network is free"],
-  [
-    "networks",
-    "ok",
-    { networks: { podCidr: "10.244.0.0/16", serviceCidr: "172.16.0.0/20", notes: ["services get 172.16.0.0/20, because …"] } },
-    "pods 10.244.0.0/16, services 172.16.0.0/20; services get 172.16.0.0/20, because …",
-  ],
-  ["port", "ok", { port: { wanted: 6443, usedBy: "haproxy, process 7" } }, "haproxy, process 7 uses port 6443"],
-  [
-    "port",
-    "ok",
-    { runningServerUrl: "https://127.0.0.1:6443", port: { wanted: 6443, usedBy: "bun, process 7" } },
-    "the cluster runs at https://127.0.0.1:6443",
-  ],
-  ["firewall", "ok", { firewall: ["ip filter FORWARD"] }, "ip filter FORWARD would stop pods"],
-  ["firewall", "warning", { firewall: ["inet fw input"], lockedChains: ["inet fw input"] }, "only its own program can change it"],
-  ["firewall", "warning", { firewall: { error: "install the package iptables" } }, "install the package iptables"],
-  ["name servers", "warning", { nameServers: [] }, "lists no IPv4 DNS server"],
-  ["proxy", "ok", { proxies: { HTTPS_PROXY: "http://192.0.2.8:3128", NO_PROXY: "localhost" } }, "through the proxy in HTTPS_PROXY"],
-  ["clock", "missing", { clockError: "this machine's clock says 1970" }, "1970", "sudo timedatectl set-ntp true"],
-  ["disk", "warning", { disk: { free: 2 ** 30, files: 1_000_000 } }, "1.0 GiB free"],
-  ["disk", "missing", { disk: { free: 2 ** 20, files: 1_000_000 } }, "1 MiB free for the data directory: free some space"],
-  ["disk", "missing", { disk: { free: 20 * 2 ** 30, files: 10 } }, "only 10 inodes"],
-  ["disk", "missing", { disk: { free: 20 * 2 ** 30, files: 0 } }, "only 0 inodes"],
-  ["disk", "ok", { disk: { free: 20 * 2 ** 30 } }, "20.0 GiB"],
-  ["disk", "warning", { clusterExists: true, disk: { free: 2 ** 20 } }, "1 MiB free"],
-  [
-    "limits",
-    "warning",
-    { limits: { openFiles: 1_048_576, inotifyInstances: 128, inotifyWatches: 8192 } },
-    "max_user_instances is 128",
-    "sudo sysctl -w fs.inotify.max_user_instances=512 fs.inotify.max_user_watches=65536",
-  ],
-  ["limits", "warning", { limits: { ...good.limits, openFiles: 1024 } }, "1024 files", "ulimit -n 4096"],
-];
+    ["root", "missing", { root: false }, "a node needs root", "sudo /opt/kubun/bin/kubun doctor"],
+    [
+      "programs",
+      "missing",
+      {
+        missingPackages: [
+          { name: "runc", why: "starts containers" },
+          { name: "conmon", why: "keeps their output" },
+        ],
+        installCommand: "apk add runc conmon",
+      },
+      "runc is missing, which starts containers; conmon is missing, which keeps their output",
+      "sudo apk add runc conmon",
+    ],
+    [
+      "namespaces",
+      "missing",
+      { namespacesError: "unshare failed: Operation not permitted" },
+      "a container needs --privileged",
+    ],
+    [
+      "overlayfs",
+      "missing",
+      { overlay: { error: "wrong fs type", worksOnTmpfs: false } },
+      "(wrong fs type): choose another --data-dir",
+    ],
+    [
+      "overlayfs",
+      "ok",
+      { overlay: { error: "wrong fs type", worksOnTmpfs: true } },
+      "in a disk image",
+    ],
+    [
+      "overlayfs",
+      "warning",
+      { overlay: { error: "wrong fs type", worksOnTmpfs: true }, supportsDiskImage: false },
+      "in memory",
+    ],
+    ["OCI runtime", "missing", { ociRuntime: { error: "conmon is too old" } }, "conmon is too old"],
+    [
+      "OCI runtime",
+      "warning",
+      { ociRuntime: { name: "runc", version: "1.0.0~rc93" } },
+      "older than 1.1",
+    ],
+    ["OCI runtime", "ok", { ociRuntime: { name: "crun", version: "1.21" } }, "crun 1.21"],
+    [
+      "SELinux",
+      "warning",
+      { selinuxEnforcing: true },
+      "ignores seLinuxOptions",
+      "sudo setenforce 0",
+    ],
+    [
+      "cgroups",
+      "missing",
+      { cgroups: { ...good.cgroups, error: "EROFS: read-only file system" } },
+      "cannot create a cgroup (EROFS",
+    ],
+    [
+      "cgroups",
+      "missing",
+      { cgroups: { version: 2, controllers: ["memory", "pids"] } },
+      "no cpu controller",
+    ],
+    [
+      "cgroups",
+      "ok",
+      { cgroups: { ...good.cgroups, rootHasProcesses: true } },
+      "moves this container's processes",
+    ],
+    [
+      "cgroups",
+      "missing",
+      { cgroups: { version: 1, controllers: [] } },
+      "no cgroups",
+      "sudo mount -t cgroup2 none /sys/fs/cgroup",
+    ],
+    [
+      "cgroups",
+      "warning",
+      { cgroups: { version: 2, controllers: ["cpu", "pids"] } },
+      "cgroup_enable=memory",
+    ],
+    [
+      "cgroups",
+      "ok",
+      { cgroups: { version: 1, controllers: ["cpu", "memory", "pids"] } },
+      "v1, with cpu, memory, pids",
+    ],
+    [
+      "nftables",
+      "missing",
+      { nftablesError: "Operation not supported" },
+      "Operation not supported",
+    ],
+    [
+      "nftables",
+      "warning",
+      { policyRulesError: "No such file or directory" },
+      "policies cannot be enforced",
+    ],
+    ["kubectl", "warning", { kubectl: 32 }, "1.32 is on PATH, and 1.34 to 1.36 are supported"],
+    ["kubectl", "warning", { kubectl: undefined }, "not found on PATH"],
+    ["kubectl", "ok", { kubectl: 36 }, "1.36 is supported"],
+    ["nftables", "warning", { missingExpressions: ["jhash", "fib"] }, "nft_hash"],
+    [
+      "bridges",
+      "warning",
+      { bridgeNetfilter: "absent", hasOwnCni: true },
+      "a CNI plugin that uses a bridge",
+    ],
+    [
+      "bridges",
+      "missing",
+      { bridgeNetfilter: "absent" },
+      "br_netfilter",
+      "sudo modprobe br_netfilter",
+    ],
+    ["bridges", "ok", { bridgeNetfilter: "loadable" }, "'kubun up' loads"],
+    ["containerd", "ok", { containerd: "running" }, "only with --container-runtime-endpoint"],
+    [
+      "networks",
+      "missing",
+      { networks: { error: "no private network is free" } },
+      "no private network is free",
+    ],
+    [
+      "networks",
+      "ok",
+      {
+        networks: {
+          podCidr: "10.244.0.0/16",
+          serviceCidr: "172.16.0.0/20",
+          notes: ["services get 172.16.0.0/20, because …"],
+        },
+      },
+      "pods 10.244.0.0/16, services 172.16.0.0/20; services get 172.16.0.0/20, because …",
+    ],
+    [
+      "port",
+      "ok",
+      { port: { wanted: 6443, usedBy: "haproxy, process 7" } },
+      "haproxy, process 7 uses port 6443",
+    ],
+    [
+      "port",
+      "ok",
+      {
+        runningServerUrl: "https://127.0.0.1:6443",
+        port: { wanted: 6443, usedBy: "bun, process 7" },
+      },
+      "the cluster runs at https://127.0.0.1:6443",
+    ],
+    ["firewall", "ok", { firewall: ["ip filter FORWARD"] }, "ip filter FORWARD would stop pods"],
+    [
+      "firewall",
+      "warning",
+      { firewall: ["inet fw input"], lockedChains: ["inet fw input"] },
+      "only its own program can change it",
+    ],
+    [
+      "firewall",
+      "warning",
+      { firewall: { error: "install the package iptables" } },
+      "install the package iptables",
+    ],
+    ["name servers", "warning", { nameServers: [] }, "lists no IPv4 DNS server"],
+    [
+      "proxy",
+      "ok",
+      { proxies: { HTTPS_PROXY: "http://192.0.2.8:3128", NO_PROXY: "localhost" } },
+      "through the proxy in HTTPS_PROXY",
+    ],
+    [
+      "clock",
+      "missing",
+      { clockError: "this machine's clock says 1970" },
+      "1970",
+      "sudo timedatectl set-ntp true",
+    ],
+    ["disk", "warning", { disk: { free: 2 ** 30, files: 1_000_000 } }, "1.0 GiB free"],
+    [
+      "disk",
+      "missing",
+      { disk: { free: 2 ** 20, files: 1_000_000 } },
+      "1 MiB free for the data directory: free some space",
+    ],
+    ["disk", "missing", { disk: { free: 20 * 2 ** 30, files: 10 } }, "only 10 inodes"],
+    ["disk", "missing", { disk: { free: 20 * 2 ** 30, files: 0 } }, "only 0 inodes"],
+    ["disk", "ok", { disk: { free: 20 * 2 ** 30 } }, "20.0 GiB"],
+    ["disk", "warning", { clusterExists: true, disk: { free: 2 ** 20 } }, "1 MiB free"],
+    [
+      "limits",
+      "warning",
+      { limits: { openFiles: 1_048_576, inotifyInstances: 128, inotifyWatches: 8192 } },
+      "max_user_instances is 128",
+      "sudo sysctl -w fs.inotify.max_user_instances=512 fs.inotify.max_user_watches=65536",
+    ],
+    [
+      "limits",
+      "warning",
+      { limits: { ...good.limits, openFiles: 1024 } },
+      "1024 files",
+      "ulimit -n 4096",
+    ],
+  ];
 
 test("a machine that meets all requirements can start a cluster", () => {
   const checks = evaluate(good);
@@ -115,7 +250,10 @@ for (const [name, state, facts, message, fix] of rows) {
     expect(check.message).toContain(message);
     expect(check.fix).toBe(fix);
     // The remaining checks need root.
-    if (name !== "root") expect(checks.filter((c) => c.state !== "ok").map((c) => c.name)).toEqual(state === "ok" ? [] : [name]);
+    if (name !== "root")
+      expect(checks.filter((c) => c.state !== "ok").map((c) => c.name)).toEqual(
+        state === "ok" ? [] : [name],
+      );
     expect(canStart(checks)).toBe(state !== "missing");
   });
 }

@@ -1,4 +1,5 @@
-// The checks of `kubun doctor`: the node checks from node-checks.ts, plus checks of ports, firewall, DNS, kubectl and system limits.
+// The checks of `kubun doctor`: the node checks from node-checks.ts, plus checks of ports,
+// firewall, DNS, kubectl and system limits.
 import { kubernetesVersions, minorOf } from "../../api/version.ts";
 import type { Facts } from "./facts.ts";
 import { applyRules, type Check, missing, ok, type Rule, warning } from "./finding.ts";
@@ -34,26 +35,37 @@ const rules: readonly Rule<Facts>[] = [
     name: "networks",
     evaluate: ({ networks }) => {
       if ("error" in networks) return missing(networks.error);
-      return ok([`pods ${networks.podCidr}, services ${networks.serviceCidr}`, ...networks.notes].join("; "));
+      return ok(
+        [`pods ${networks.podCidr}, services ${networks.serviceCidr}`, ...networks.notes].join(
+          "; ",
+        ),
+      );
     },
   },
   {
     name: "port",
     evaluate: ({ runningServerUrl, port: { wanted, usedBy } }) => {
       if (runningServerUrl) return ok(`the cluster runs at ${runningServerUrl}`);
-      return usedBy ? ok(`${usedBy} uses port ${wanted}; the apiserver gets the next free port`) : ok(`${wanted} is free`);
+      return usedBy
+        ? ok(`${usedBy} uses port ${wanted}; the apiserver gets the next free port`)
+        : ok(`${wanted} is free`);
     },
   },
   {
     name: "firewall",
     evaluate: ({ root, firewall, lockedChains }) => {
       if (!root) return warning("not tested, which needs root");
-      if (!Array.isArray(firewall)) return warning(`cannot be read (${firewall.error}): pods may not reach each other`);
+      if (!Array.isArray(firewall))
+        return warning(`cannot be read (${firewall.error}): pods may not reach each other`);
       if (lockedChains.length > 0)
-        return warning(`${lockedChains.join(", ")} can stop pods, and only its own program can change it: 'up' prints what to allow there`);
+        return warning(
+          `${lockedChains.join(", ")} can stop pods, and only its own program can change it: 'up' prints what to allow there`,
+        );
       return firewall.length === 0
         ? ok("allows pod traffic")
-        : ok(`${firewall.join(", ")} would stop pods; a running cluster adds rules that allow their traffic`);
+        : ok(
+            `${firewall.join(", ")} would stop pods; a running cluster adds rules that allow their traffic`,
+          );
     },
   },
   {
@@ -67,13 +79,19 @@ const rules: readonly Rule<Facts>[] = [
     name: "proxy",
     evaluate: ({ proxies }) => {
       const names = Object.keys(proxies).filter((n) => !/^no_proxy$/i.test(n));
-      return ok(names.length > 0 ? `images are pulled through the proxy in ${names.join(", ")}` : "none is set");
+      return ok(
+        names.length > 0
+          ? `images are pulled through the proxy in ${names.join(", ")}`
+          : "none is set",
+      );
     },
   },
   {
     name: "clock",
     evaluate: ({ clockError }) =>
-      clockError ? missing(clockError, "sudo timedatectl set-ntp true") : ok("within the validity of the certificates"),
+      clockError
+        ? missing(clockError, "sudo timedatectl set-ntp true")
+        : ok("within the validity of the certificates"),
   },
   {
     name: "kubectl",
@@ -84,7 +102,9 @@ const rules: readonly Rule<Facts>[] = [
       const supportedRange = `1.${oldest} to 1.${newest} are supported`;
       if (kubectl === undefined) return warning(`not found on PATH; ${supportedRange}`);
       return kubectl < oldest || kubectl > newest
-        ? warning(`1.${kubectl} is on PATH, and ${supportedRange}: most commands work, but newer fields may be lost`)
+        ? warning(
+            `1.${kubectl} is on PATH, and ${supportedRange}: most commands work, but newer fields may be lost`,
+          )
         : ok(`1.${kubectl} is supported`);
     },
   },
@@ -93,9 +113,15 @@ const rules: readonly Rule<Facts>[] = [
     evaluate: ({ limits }) => {
       const low: [text: string, fix: string][] = [];
       if (limits.inotifyInstances < inotify.instances)
-        low.push([`fs.inotify.max_user_instances is ${limits.inotifyInstances}`, `fs.inotify.max_user_instances=${inotify.instances}`]);
+        low.push([
+          `fs.inotify.max_user_instances is ${limits.inotifyInstances}`,
+          `fs.inotify.max_user_instances=${inotify.instances}`,
+        ]);
       if (limits.inotifyWatches < inotify.watches)
-        low.push([`fs.inotify.max_user_watches is ${limits.inotifyWatches}`, `fs.inotify.max_user_watches=${inotify.watches}`]);
+        low.push([
+          `fs.inotify.max_user_watches is ${limits.inotifyWatches}`,
+          `fs.inotify.max_user_watches=${inotify.watches}`,
+        ]);
       if (low.length > 0)
         return warning(
           `${low.map(([text]) => text).join(", ")}: with many pods, some fail with "too many open files"`,

@@ -7,7 +7,12 @@ import { run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { chooseNetworks, type Networks } from "../machine/choose-networks.ts";
 import { cidrsUsedOnMachine, nameServers } from "../machine/claims.ts";
-import { clockBehindWarning, clockProblem, installTime, validitiesOf } from "../machine/clock-check.ts";
+import {
+  clockBehindWarning,
+  clockProblem,
+  installTime,
+  validitiesOf,
+} from "../machine/clock-check.ts";
 import { conflictingListener, listeners, processOf } from "../machine/listeners.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { hasIPv6 } from "../model/dual-stack.ts";
@@ -67,7 +72,9 @@ function networksOf(dir: DataDir): Facts["networks"] {
 const DEFAULT_PORT = 6443;
 
 async function kubectlVersion(): Promise<number | undefined> {
-  const result = await run(["kubectl", "version", "--client", "--output=json"], { timeout: 10_000 }).catch(() => undefined);
+  const result = await run(["kubectl", "version", "--client", "--output=json"], {
+    timeout: 10_000,
+  }).catch(() => undefined);
   const minor = /"minor":\s*"(\d+)/.exec(result?.stdout ?? "")?.[1];
   return minor === undefined ? undefined : Number(minor);
 }
@@ -77,25 +84,46 @@ export async function gatherFacts(dir: DataDir): Promise<Facts> {
   const wanted = apiServerPortOf(stored) || DEFAULT_PORT;
   const holder = conflictingListener(wanted, listeners(), true);
   const runningServerUrl = isRunning(stored) ? stored.server : undefined;
-  const runtime = stored?.runtime === undefined || stored.runtime === "none" ? "embedded" : stored.runtime;
+  const runtime =
+    stored?.runtime === undefined || stored.runtime === "none" ? "embedded" : stored.runtime;
   const [node, firewall] = await Promise.all([
-    gatherNodeFacts(dir, { runtime, dualStack: stored !== undefined && hasIPv6(stored), hasOwnCni: stored?.network?.name === "none" }),
-    isRoot() && which("nft") ? listBlockingChains().catch((e: unknown) => ({ error: messageOf(e) })) : [],
+    gatherNodeFacts(dir, {
+      runtime,
+      dualStack: stored !== undefined && hasIPv6(stored),
+      hasOwnCni: stored?.network?.name === "none",
+    }),
+    isRoot() && which("nft")
+      ? listBlockingChains().catch((e: unknown) => ({ error: messageOf(e) }))
+      : [],
   ]);
-  const openFiles = /^Max open files\s+\d+\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
-  const clock = clockProblem(Date.now(), validitiesOf(dir.file("pki"))) ?? clockBehindWarning(Date.now(), installTime());
+  const openFiles = /^Max open files\s+\d+\s+(\d+)/m.exec(
+    readFileSync("/proc/self/limits", "utf8"),
+  )?.[1];
+  const clock =
+    clockProblem(Date.now(), validitiesOf(dir.file("pki"))) ??
+    clockBehindWarning(Date.now(), installTime());
   return {
     ...node,
     sudoCommand: sudoCommand(),
     rootless: isRoot() ? undefined : rootlessProblems(gatherRootlessFacts([])),
     ...(runningServerUrl ? { runningServerUrl } : {}),
-    containerd: existsSync(CONTAINERD_SOCKET) ? "running" : findMissingPackages([containerd]).length === 0 ? "installed" : "absent",
+    containerd: existsSync(CONTAINERD_SOCKET)
+      ? "running"
+      : findMissingPackages([containerd]).length === 0
+        ? "installed"
+        : "absent",
     networks: networksOf(dir),
     port: { wanted, ...(holder ? { usedBy: processOf(holder) ?? "another user's program" } : {}) },
     firewall,
     lockedChains: Array.isArray(firewall) ? await lockedChains(firewall) : [],
-    nameServers: existsSync("/etc/resolv.conf") ? nameServers(readFileSync("/etc/resolv.conf", "utf8")) : [],
-    proxies: Object.fromEntries(Object.entries(process.env).flatMap(([k, v]) => (/^(https?|no|all)_proxy$/i.test(k) && v ? [[k, v]] : []))),
+    nameServers: existsSync("/etc/resolv.conf")
+      ? nameServers(readFileSync("/etc/resolv.conf", "utf8"))
+      : [],
+    proxies: Object.fromEntries(
+      Object.entries(process.env).flatMap(([k, v]) =>
+        /^(https?|no|all)_proxy$/i.test(k) && v ? [[k, v]] : [],
+      ),
+    ),
     ...(clock ? { clockError: clock } : {}),
     kubectl: await kubectlVersion(),
     kubernetesVersion: stored && versionOf(stored),

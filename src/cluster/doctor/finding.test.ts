@@ -7,6 +7,8 @@ test("the warnings of the preflight checks are found among the other output of u
     { name: "selinux", ...warning("SELinux is enforcing") },
   ];
   const others = renderChecks([{ name: "runtime", ...ok("runc 1.1.5") }]);
-  expect(warningsIn(`Starting ...\n${renderChecks(warnings)}${others}Ready! Enjoy\n`)).toBe(renderChecks(warnings));
+  expect(warningsIn(`Starting ...\n${renderChecks(warnings)}${others}Ready! Enjoy\n`)).toBe(
+    renderChecks(warnings),
+  );
   expect(warningsIn(others)).toBe("");
 });

@@ -2,7 +2,10 @@
 import { rowTitle } from "../model/component-names.ts";
 
 export interface Finding {
-  /** "missing" prevents a cluster from starting; "warning" is informational or means that a feature will not work. */
+  /**
+   * "missing" prevents a cluster from starting; "warning" is informational or means that a feature
+   * will not work.
+   */
   state: "ok" | "warning" | "missing";
   message: string;
   /** The command that fixes it. */
@@ -21,19 +24,29 @@ export interface Rule<Facts> {
 }
 
 export const ok = (message: string): Finding => ({ state: "ok", message });
-export const warning = (message: string, fix?: string): Finding => ({ state: "warning", message, ...(fix ? { fix } : {}) });
-export const missing = (message: string, fix?: string): Finding => ({ state: "missing", message, ...(fix ? { fix } : {}) });
+export const warning = (message: string, fix?: string): Finding => ({
+  state: "warning",
+  message,
+  ...(fix ? { fix } : {}),
+});
+export const missing = (message: string, fix?: string): Finding => ({
+  state: "missing",
+  message,
+  ...(fix ? { fix } : {}),
+});
 
 export const applyRules = <Facts>(rules: readonly Rule<Facts>[], facts: Facts): Check[] =>
   rules.map(({ name, evaluate }) => ({ name, ...evaluate(facts) }));
 
 /** Whether `kubun up` can start a cluster. */
-export const canStart = (checks: readonly Check[]): boolean => checks.every((c) => c.state !== "missing");
+export const canStart = (checks: readonly Check[]): boolean =>
+  checks.every((c) => c.state !== "missing");
 
 const marks: Record<Finding["state"], string> = { ok: "✓", warning: "!", missing: "✗" };
 
 /** Picks the warnings of `renderChecks`, with their fix commands, out of a command's output. */
-export const warningsIn = (output: string): string => output.match(/^! .*\n( +→ .*\n)?/gm)?.join("") ?? "";
+export const warningsIn = (output: string): string =>
+  output.match(/^! .*\n( +→ .*\n)?/gm)?.join("") ?? "";
 
 /** Formats each check as one line, followed by a line with its fix command if it has one. */
 export function renderChecks(checks: readonly Check[]): string {

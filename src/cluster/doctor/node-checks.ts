@@ -1,4 +1,5 @@
-// Preflight checks of whether pods can run on this machine. `up` fails if a check's state is "missing", and prints any warnings.
+// Preflight checks of whether pods can run on this machine. `up` fails if a check's state is
+// "missing", and prints any warnings.
 
 import { formatFreeSpace, GIB, MIB } from "../../platform/byte-size.ts";
 import { missing, ok, type Rule, warning } from "./finding.ts";
@@ -15,25 +16,36 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
   {
     name: "programs",
     evaluate: ({ missingPackages, installCommand, cniPluginsError }) => {
-      if (cniPluginsError) return missing(`containerd cannot use the CNI plugins (${cniPluginsError}): install version 0.8 or later`);
+      if (cniPluginsError)
+        return missing(
+          `containerd cannot use the CNI plugins (${cniPluginsError}): install version 0.8 or later`,
+        );
       if (missingPackages.length === 0) return ok("every program that a node runs is installed");
       const list = missingPackages.map((p) => `${p.name} is missing, which ${p.why}`).join("; ");
-      return installCommand ? missing(`${list}; 'kubun up' installs what is missing`, `sudo ${installCommand}`) : missing(list);
+      return installCommand
+        ? missing(`${list}; 'kubun up' installs what is missing`, `sudo ${installCommand}`)
+        : missing(list);
     },
   },
   {
     name: "namespaces",
     evaluate: ({ root, namespacesError }) => {
-      if (namespacesError) return missing(`cannot create a pod's namespaces, bridge and veth pair (${namespacesError}); ${IN_CONTAINER}`);
+      if (namespacesError)
+        return missing(
+          `cannot create a pod's namespaces, bridge and veth pair (${namespacesError}); ${IN_CONTAINER}`,
+        );
       return root ? ok("a pod's namespaces, bridge and veth pair can be created") : notTested;
     },
   },
   {
     name: "overlayfs",
     evaluate: ({ root, overlay, supportsDiskImage }) => {
-      if (overlay === undefined) return root ? ok("the data directory can hold container images") : notTested;
+      if (overlay === undefined)
+        return root ? ok("the data directory can hold container images") : notTested;
       if (!overlay.worksOnTmpfs)
-        return missing(`cannot mount an overlay in the data directory (${overlay.error}): choose another --data-dir; ${IN_CONTAINER}`);
+        return missing(
+          `cannot mount an overlay in the data directory (${overlay.error}): choose another --data-dir; ${IN_CONTAINER}`,
+        );
       const problem = "the file system of the data directory cannot hold an overlay";
       return supportsDiskImage
         ? ok(`${problem}, so images are stored in a disk image there`)
@@ -45,7 +57,8 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
   {
     name: "cgroups",
     evaluate: ({ root, cgroups: { version, controllers, error, rootHasProcesses } }) => {
-      if (controllers.length === 0 && version === 1) return missing("no cgroups are mounted", "sudo mount -t cgroup2 none /sys/fs/cgroup");
+      if (controllers.length === 0 && version === 1)
+        return missing("no cgroups are mounted", "sudo mount -t cgroup2 none /sys/fs/cgroup");
       if (error) return missing(`cannot create a cgroup (${error}); ${IN_CONTAINER}`);
       if (!controllers.includes("cpu"))
         return missing(
@@ -55,8 +68,13 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
         return warning(
           `cgroup v${version} has no memory controller, so memory limits have no effect: add cgroup_enable=memory to the kernel command line (/boot/firmware/cmdline.txt on a Raspberry Pi) and reboot`,
         );
-      if (!controllers.includes("pids")) return warning(`cgroup v${version} has no pids controller, so process limits have no effect`);
-      const move = rootHasProcesses ? "; 'kubun up' moves this container's processes to the cgroup /init" : "";
+      if (!controllers.includes("pids"))
+        return warning(
+          `cgroup v${version} has no pids controller, so process limits have no effect`,
+        );
+      const move = rootHasProcesses
+        ? "; 'kubun up' moves this container's processes to the cgroup /init"
+        : "";
       return root ? ok(`v${version}, with ${controllers.join(", ")}${move}`) : notTested;
     },
   },
@@ -69,7 +87,9 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
       const [major = 1, minor = 0] = version.split(".").map((part) => Number.parseInt(part, 10));
       const oldest = minMinorVersions[name] ?? 0;
       return major < 1 || (major === 1 && minor < oldest)
-        ? warning(`${name} ${version} is older than 1.${oldest}, so containers may fail to start: upgrade it`)
+        ? warning(
+            `${name} ${version} is older than 1.${oldest}, so containers may fail to start: upgrade it`,
+          )
         : ok(`${name} ${version}`);
     },
   },
@@ -78,9 +98,12 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
     evaluate: ({ root, nftablesError, policyRulesError, missingExpressions }) => {
       const advice =
         "a node needs nft 1.0.2 or later, and a kernel with nftables, its ct, nat, masq and reject modules, and either numgen or hash";
-      if (nftablesError) return missing(`the rules for Services are rejected (${nftablesError}): ${advice}`);
+      if (nftablesError)
+        return missing(`the rules for Services are rejected (${nftablesError}): ${advice}`);
       if (policyRulesError)
-        return warning(`the rules for NetworkPolicies are rejected (${policyRulesError}), so policies cannot be enforced`);
+        return warning(
+          `the rules for NetworkPolicies are rejected (${policyRulesError}), so policies cannot be enforced`,
+        );
       if (missingExpressions?.includes("jhash"))
         return warning(
           "the kernel lacks the module nft_hash, so all Services pick endpoints at random, whatever their load balancing mode",
@@ -94,9 +117,13 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
       ({
         loaded: ok("the kernel module br_netfilter is loaded"),
         loadable: ok("'kubun up' loads the kernel module br_netfilter"),
-        unknown: ok("'kubun up' asks the kernel for the module br_netfilter; if that fails, load it on the host"),
+        unknown: ok(
+          "'kubun up' asks the kernel for the module br_netfilter; if that fails, load it on the host",
+        ),
         absent: hasOwnCni
-          ? warning("the kernel module br_netfilter is not installed, so Services will not work with a CNI plugin that uses a bridge")
+          ? warning(
+              "the kernel module br_netfilter is not installed, so Services will not work with a CNI plugin that uses a bridge",
+            )
           : missing(
               "the kernel module br_netfilter is not installed: install the modules of the running kernel",
               "sudo modprobe br_netfilter",
@@ -121,7 +148,8 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
       // An existing cluster has to start, so that its user can delete what fills the disk.
       const reportFull = clusterExists ? warning : missing;
       if (free < 100 * MIB) return reportFull(`${text}: ${advice}`);
-      if (files !== undefined && files < MIN_INODES) return reportFull(`${text}, but only ${files} inodes: ${advice}`);
+      if (files !== undefined && files < MIN_INODES)
+        return reportFull(`${text}, but only ${files} inodes: ${advice}`);
       return free < 2 * GIB ? warning(`${text}: images may not fit`) : ok(text);
     },
   },

@@ -39,7 +39,9 @@ export interface NodeFacts {
   /** Whether the data directory holds a cluster already. */
   clusterExists: boolean;
   missingPackages: { name: string; why: string }[];
-  /** The command that installs the missing packages; undefined without a supported package manager. */
+  /**
+   * The command that installs the missing packages; undefined without a supported package manager.
+   */
   installCommand?: string;
   cniPluginsError?: string;
   namespacesError?: string;
@@ -54,7 +56,10 @@ export interface NodeFacts {
   hasOwnCni?: boolean;
   bridgeNetfilter: Awaited<ReturnType<typeof probeBridgeNetfilter>>;
   selinuxEnforcing: boolean;
-  /** Free bytes and inodes; `files` is undefined on file systems that have no fixed number of inodes. */
+  /**
+   * Free bytes and inodes; `files` is undefined on file systems that have no fixed number of
+   * inodes.
+   */
   disk: { free: number; files?: number };
 }
 
@@ -64,9 +69,13 @@ const nearestDirectory = (path: string): string =>
 
 type NftablesFacts = Pick<NodeFacts, "nftablesError" | "policyRulesError" | "missingExpressions">;
 
-/** Tries all the usual rules at once first, so that most machines start after one transaction. Each takes the kernel about 30 ms. */
+/**
+ * Tries all the usual rules at once first, so that most machines start after one transaction. Each
+ * takes the kernel about 30 ms.
+ */
 async function probeNftables(families: readonly Family[]): Promise<NftablesFacts> {
-  if (!(await probeRules(["services", "policies"], families, []))) return { missingExpressions: [] };
+  if (!(await probeRules(["services", "policies"], families, [])))
+    return { missingExpressions: [] };
   const missingExpressions = await findMissingExpressions(new Nft());
   const [nftablesError, policyRulesError] = await Promise.all([
     probeRules(["services"], families, missingExpressions),
@@ -76,14 +85,25 @@ async function probeNftables(families: readonly Family[]): Promise<NftablesFacts
 }
 
 /** Runs all probes concurrently. */
-export async function gatherNodeFacts(dir: DataDir, { runtime, dualStack, hasOwnCni }: NodeRequirements): Promise<NodeFacts> {
+export async function gatherNodeFacts(
+  dir: DataDir,
+  { runtime, dualStack, hasOwnCni }: NodeRequirements,
+): Promise<NodeFacts> {
   const root = isRoot();
   const directory = nearestDirectory(dir.path);
   const missing = findMissingPackages(packagesByRuntime[runtime]);
   const manager = missing.length > 0 ? findPackageManager() : undefined;
   const families: Family[] = dualStack ? ["IPv4", "IPv6"] : ["IPv4"];
   const canRunNft = root && which("nft") !== undefined;
-  const [nftables, namespacesError, overlay, ociRuntime, bridgeNetfilter, cgroupError, cniPluginsError] = await Promise.all([
+  const [
+    nftables,
+    namespacesError,
+    overlay,
+    ociRuntime,
+    bridgeNetfilter,
+    cgroupError,
+    cniPluginsError,
+  ] = await Promise.all([
     canRunNft ? probeNftables(families) : undefined,
     root ? probeNamespaces() : undefined,
     root && runtime !== "external" ? probeOverlay(directory) : undefined,
@@ -105,7 +125,8 @@ export async function gatherNodeFacts(dir: DataDir, { runtime, dualStack, hasOwn
     supportsDiskImage: supportsDiskImage(),
     cgroups: {
       version,
-      controllers: hierarchies.length > 0 ? ["cpu", "memory", "pids", "cpuset"].filter(hasController) : [],
+      controllers:
+        hierarchies.length > 0 ? ["cpu", "memory", "pids", "cpuset"].filter(hasController) : [],
       error: cgroupError,
       rootHasProcesses: isCgroupRootOccupied(),
     },

@@ -4,21 +4,42 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
 import { findPackageManager } from "./package-managers.ts";
-import { findMissingPackages, installCommand, nodePackages, packagesByCommand, packagesByRuntime } from "./packages.ts";
+import {
+  findMissingPackages,
+  installCommand,
+  nodePackages,
+  packagesByCommand,
+  packagesByRuntime,
+} from "./packages.ts";
 import { probeCniPlugins } from "./probes.ts";
 
 const names = (packages: readonly { name: string }[] = []) => packages.map(({ name }) => name);
 
 test("a command requires only the programs that it runs", () => {
-  expect(names(packagesByRuntime.embedded)).toEqual(["runc", "conmon", "nftables", "conntrack", "iproute2"]);
+  expect(names(packagesByRuntime.embedded)).toEqual([
+    "runc",
+    "conmon",
+    "nftables",
+    "conntrack",
+    "iproute2",
+  ]);
   expect(names(packagesByRuntime.external)).toEqual(["nftables", "conntrack", "iproute2"]);
   expect(names(packagesByRuntime.containerd)).toContain("containernetworking-plugins");
   expect(names(packagesByCommand.proxy)).toEqual(["nftables", "conntrack"]);
-  for (const command of ["kubelet", "store", "down"]) expect(packagesByCommand[command]).toBeUndefined();
+  for (const command of ["kubelet", "store", "down"])
+    expect(packagesByCommand[command]).toBeUndefined();
 });
 
 test("a package counts as installed if one of its files exists, whoever installed it", () => {
-  const files = new Set(["crun", "conmon", "containerd", "ctr", "/usr/libexec/cni/bridge", "nft", "ip"]);
+  const files = new Set([
+    "crun",
+    "conmon",
+    "containerd",
+    "ctr",
+    "/usr/libexec/cni/bridge",
+    "nft",
+    "ip",
+  ]);
   for (const packages of [nodePackages, packagesByRuntime.containerd])
     expect(names(findMissingPackages(packages, (file) => files.has(file)))).toEqual(["conntrack"]);
 });
@@ -32,8 +53,14 @@ test.each([
     'ID="rocky"\nID_LIKE="rhel centos fedora"',
     "dnf install -y --setopt=install_weak_deps=False runc containerd containernetworking-plugins nftables conntrack-tools iproute",
   ],
-  ["ID=manjaro\nID_LIKE=arch", "pacman -S --needed --noconfirm runc containerd cni-plugins nftables conntrack-tools iproute2"],
-  ["ID=alpine", "apk add runc containerd containerd-ctr cni-plugins nftables conntrack-tools iproute2"],
+  [
+    "ID=manjaro\nID_LIKE=arch",
+    "pacman -S --needed --noconfirm runc containerd cni-plugins nftables conntrack-tools iproute2",
+  ],
+  [
+    "ID=alpine",
+    "apk add runc containerd containerd-ctr cni-plugins nftables conntrack-tools iproute2",
+  ],
   [
     'ID="opensuse-tumbleweed"\nID_LIKE="opensuse suse"',
     "zypper --non-interactive install --no-recommends runc containerd containerd-ctr cni-plugins nftables conntrack-tools iproute2",
@@ -49,22 +76,31 @@ test("an unknown distribution gets the package manager that it has, if any", () 
 });
 
 test("RHEL 10 gets crun, and openSUSE's name for ctr counts", () => {
-  expect(installCommand(findPackageManager("ID=rhel", () => true)!, nodePackages, 2)).toContain("False crun conmon");
+  expect(installCommand(findPackageManager("ID=rhel", () => true)!, nodePackages, 2)).toContain(
+    "False crun conmon",
+  );
   expect(findMissingPackages(packagesByRuntime.containerd, (file) => file !== "ctr")).toEqual([]);
 });
 
-test.skipIf(lacks("busybox", "ip", "nsenter", "unshare"))("a program that lacks a required option counts as missing", async () => {
-  const [dir, path] = [mkdtempSync(join(tmpdir(), "kubun-programs-")), process.env.PATH];
-  const packages = ["ip", "nsenter", "unshare"].map((name) => ({ name, why: "", files: [name] }));
-  try {
-    expect(findMissingPackages(packages)).toEqual([]);
-    for (const { name } of packages) copyFileSync(Bun.which("busybox")!, join(dir, name));
-    process.env.PATH = `${dir}:${path}`;
-    expect(findMissingPackages(packages)).toEqual(packages);
-    writeFileSync(join(dir, "bridge"), `#!/bin/sh\nread _; echo '{"supportedVersions":["0.3.1"]}'`, { mode: 0o755 });
-    expect(await probeCniPlugins([dir])).toBe("bridge does not support CNI 0.4.0");
-  } finally {
-    process.env.PATH = path;
-    rmSync(dir, { recursive: true });
-  }
-});
+test.skipIf(lacks("busybox", "ip", "nsenter", "unshare"))(
+  "a program that lacks a required option counts as missing",
+  async () => {
+    const [dir, path] = [mkdtempSync(join(tmpdir(), "kubun-programs-")), process.env.PATH];
+    const packages = ["ip", "nsenter", "unshare"].map((name) => ({ name, why: "", files: [name] }));
+    try {
+      expect(findMissingPackages(packages)).toEqual([]);
+      for (const { name } of packages) copyFileSync(Bun.which("busybox")!, join(dir, name));
+      process.env.PATH = `${dir}:${path}`;
+      expect(findMissingPackages(packages)).toEqual(packages);
+      writeFileSync(
+        join(dir, "bridge"),
+        `#!/bin/sh\nread _; echo '{"supportedVersions":["0.3.1"]}'`,
+        { mode: 0o755 },
+      );
+      expect(await probeCniPlugins([dir])).toBe("bridge does not support CNI 0.4.0");
+    } finally {
+      process.env.PATH = path;
+      rmSync(dir, { recursive: true });
+    }
+  },
+);

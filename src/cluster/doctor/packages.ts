@@ -23,13 +23,36 @@ export interface SystemPackage {
 }
 
 // RHEL 10 has no runc.
-const runc: SystemPackage = { name: "runc", namesOnCgroupV2: { dnf: "crun" }, why: "starts containers", files: ["runc", "crun"] };
-const conmon: SystemPackage = { name: "conmon", why: "records the logs and exit codes of containers", files: ["conmon"] };
-const nftables: SystemPackage = { name: "nftables", why: "implements Services and NetworkPolicies", files: ["nft"] };
-const iproute: SystemPackage = { name: "iproute2", names: { dnf: "iproute" }, why: "configures interfaces and routes", files: ["ip"] };
+const runc: SystemPackage = {
+  name: "runc",
+  namesOnCgroupV2: { dnf: "crun" },
+  why: "starts containers",
+  files: ["runc", "crun"],
+};
+const conmon: SystemPackage = {
+  name: "conmon",
+  why: "records the logs and exit codes of containers",
+  files: ["conmon"],
+};
+const nftables: SystemPackage = {
+  name: "nftables",
+  why: "implements Services and NetworkPolicies",
+  files: ["nft"],
+};
+const iproute: SystemPackage = {
+  name: "iproute2",
+  names: { dnf: "iproute" },
+  why: "configures interfaces and routes",
+  files: ["ip"],
+};
 const conntrack: SystemPackage = {
   name: "conntrack",
-  names: { dnf: "conntrack-tools", pacman: "conntrack-tools", apk: "conntrack-tools", zypper: "conntrack-tools" },
+  names: {
+    dnf: "conntrack-tools",
+    pacman: "conntrack-tools",
+    apk: "conntrack-tools",
+    zypper: "conntrack-tools",
+  },
   why: "finds stale UDP flows to removed endpoints",
   files: ["conntrack"],
 };
@@ -48,7 +71,11 @@ export const containerd: SystemPackage = {
   services: ["containerd"],
 };
 
-export const buildah: SystemPackage = { name: "buildah", why: "builds Dockerfiles with RUN or several stages", files: ["buildah"] };
+export const buildah: SystemPackage = {
+  name: "buildah",
+  why: "builds Dockerfiles with RUN or several stages",
+  files: ["buildah"],
+};
 
 export const cniPlugins: SystemPackage = {
   name: "containernetworking-plugins",
@@ -57,7 +84,10 @@ export const cniPlugins: SystemPackage = {
   files: runtimeOptions.cniBinDirs.fallback.map((dir) => join(dir, "bridge")),
 };
 
-/** The packages that a node with the embedded runtime needs. The bridge and host-local plugins are built in. */
+/**
+ * The packages that a node with the embedded runtime needs. The bridge and host-local plugins are
+ * built in.
+ */
 export const nodePackages: readonly SystemPackage[] = [runc, conmon, nftables, conntrack, iproute];
 
 /** The packages that a node needs, by container runtime. */
@@ -69,7 +99,8 @@ export const packagesByRuntime = {
 
 /** The additional packages that root needs for isolated nodes. */
 export const isolationPackages: readonly SystemPackage[] = [
-  // Not pasta: when root runs it, it drops the privileges that it needs to join a process's network namespace.
+  // Not pasta: when root runs it, it drops the privileges that it needs to join a process's network
+  // namespace.
   { name: "slirp4netns", why: "connects isolated nodes to the network", files: ["slirp4netns"] },
   { name: "util-linux", why: "creates namespaces", files: ["unshare"] },
 ];
@@ -84,7 +115,10 @@ export const packagesByCommand: Readonly<Record<string, readonly SystemPackage[]
   "calico node": [nftables, iproute],
 };
 
-/** Test arguments that check whether a program supports the options that kubun uses. The BusyBox versions do not. */
+/**
+ * Test arguments that check whether a program supports the options that kubun uses. The BusyBox
+ * versions do not.
+ */
 const capabilityProbes: Readonly<Record<string, readonly string[]>> = {
   ip: ["-json", "-batch", "/dev/null"],
   nsenter: ["--cgroup", "--preserve-credentials", "--version"],
@@ -106,14 +140,25 @@ export const findMissingPackages = (
   exists: (file: string) => boolean = isUsable,
 ): readonly SystemPackage[] => packages.filter(({ files }) => !files.some(exists));
 
-const namesFor = (manager: PackageManager, packages: readonly SystemPackage[], cgroupVersion = cgroups().version): string[] => [
+const namesFor = (
+  manager: PackageManager,
+  packages: readonly SystemPackage[],
+  cgroupVersion = cgroups().version,
+): string[] => [
   ...new Set(
-    packages.map(({ name, names, namesOnCgroupV2 = names }) => (cgroupVersion === 2 ? namesOnCgroupV2 : names)?.[manager.name] ?? name),
+    packages.map(
+      ({ name, names, namesOnCgroupV2 = names }) =>
+        (cgroupVersion === 2 ? namesOnCgroupV2 : names)?.[manager.name] ?? name,
+    ),
   ),
 ];
 
 /** The command that installs these packages, for a user to run as root. */
-export const installCommand = (manager: PackageManager, packages: readonly SystemPackage[], cgroupVersion?: 1 | 2): string =>
+export const installCommand = (
+  manager: PackageManager,
+  packages: readonly SystemPackage[],
+  cgroupVersion?: 1 | 2,
+): string =>
   [manager.name, ...manager.installArgs, ...namesFor(manager, packages, cgroupVersion)].join(" ");
 
 /** Returns the program's output if it fails. */
@@ -128,7 +173,10 @@ function failureOf(program: string, args: readonly string[]): string | undefined
   }
 }
 
-/** Installs the missing packages, and disables the services that they add. Throws UsageError without root or a package manager. */
+/**
+ * Installs the missing packages, and disables the services that they add. Throws UsageError without
+ * root or a package manager.
+ */
 export function installPackages(packages: readonly SystemPackage[]): void {
   const missing = findMissingPackages(packages);
   if (missing.length === 0) return;
@@ -139,7 +187,9 @@ export function installPackages(packages: readonly SystemPackage[]): void {
       `these packages are missing, and none of apt-get, dnf, pacman, apk and zypper was found:\n${list}\nInstall them, then run this again.`,
     );
   if (process.getuid?.() !== 0)
-    throw new UsageError(`these packages are missing:\n${list}\nInstall them with: sudo ${installCommand(manager, missing)}`);
+    throw new UsageError(
+      `these packages are missing:\n${list}\nInstall them with: sudo ${installCommand(manager, missing)}`,
+    );
 
   const names = namesFor(manager, missing);
   process.stderr.write(`kubun: installing ${names.join(", ")} with ${manager.name} ...\n`);
@@ -147,14 +197,19 @@ export function installPackages(packages: readonly SystemPackage[]): void {
   const newServices = [...new Set(missing.flatMap(({ services = [] }) => services))].filter(
     (unit) => failureOf("systemctl", ["cat", unit]) !== undefined,
   );
-  const install = () => failureOf(manager.name, [...(manager.unattendedArgs ?? []), ...manager.installArgs, ...names]);
+  const install = () =>
+    failureOf(manager.name, [...(manager.unattendedArgs ?? []), ...manager.installArgs, ...names]);
   let failure = install();
-  // A new machine or container has no package index, or one that lists versions that the mirrors have dropped.
+  // A new machine or container has no package index, or one that lists versions that the mirrors
+  // have dropped.
   if (failure !== undefined && manager.refreshArgs) {
     failureOf(manager.name, manager.refreshArgs);
     failure = install();
   }
-  // Not `disable --now`: `disable` works, but `stop` fails, where systemd is installed and not running.
-  for (const unit of newServices) for (const verb of ["disable", "stop"]) failureOf("systemctl", [verb, unit]);
-  if (failure !== undefined) throw new Error(`'${installCommand(manager, missing)}' failed:\n${failure}`);
+  // Not `disable --now`: `disable` works, but `stop` fails, where systemd is installed and not
+  // running.
+  for (const unit of newServices)
+    for (const verb of ["disable", "stop"]) failureOf("systemctl", [verb, unit]);
+  if (failure !== undefined)
+    throw new Error(`'${installCommand(manager, missing)}' failed:\n${failure}`);
 }

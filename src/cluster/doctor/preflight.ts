@@ -7,13 +7,17 @@ import { nodeRules } from "./node-checks.ts";
 import { gatherNodeFacts, type NodeFacts, type NodeRequirements } from "./node-facts.ts";
 import { installPackages, packagesByRuntime } from "./packages.ts";
 
-/** Installs missing programs, runs the checks of `doctor` and prints their warnings. Throws UsageError if no pod could start. */
+/**
+ * Installs missing programs, runs the checks of `doctor` and prints their warnings. Throws
+ * UsageError if no pod could start.
+ */
 export async function preflight(dir: DataDir, needs: NodeRequirements): Promise<NodeFacts> {
   installPackages(packagesByRuntime[needs.runtime]);
   const facts = await gatherNodeFacts(dir, needs);
   const checks = applyRules(nodeRules, facts);
   const report = (state: string) => renderChecks(checks.filter((check) => check.state === state));
-  if (!canStart(checks)) throw new UsageError(`pods cannot run on this machine:\n${report("missing").trimEnd()}`);
+  if (!canStart(checks))
+    throw new UsageError(`pods cannot run on this machine:\n${report("missing").trimEnd()}`);
   process.stdout.write(report("warning"));
   return facts;
 }

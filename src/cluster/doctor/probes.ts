@@ -1,4 +1,5 @@
-// Probes the kernel features and programs that a node needs, without changing the machine. A failed probe returns the reason.
+// Probes the kernel features and programs that a node needs, without changing the machine. A failed
+// probe returns the reason.
 
 import { accessSync, constants, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -26,8 +27,13 @@ const reasonOf = (error: unknown): string => (error as Error).message.replace(/,
 
 async function failureOf(argv: readonly string[], input?: string): Promise<string | undefined> {
   try {
-    const { code, stdout, stderr } = await run(argv, { timeout: TIMEOUT, ...(input === undefined ? {} : { input }) });
-    return code === 0 ? undefined : (stderr || stdout).trim().split("\n")[0] || `${argv[0]} exited with code ${code}`;
+    const { code, stdout, stderr } = await run(argv, {
+      timeout: TIMEOUT,
+      ...(input === undefined ? {} : { input }),
+    });
+    return code === 0
+      ? undefined
+      : (stderr || stdout).trim().split("\n")[0] || `${argv[0]} exited with code ${code}`;
   } catch (error) {
     return reasonOf(error);
   }
@@ -37,14 +43,21 @@ async function failureOf(argv: readonly string[], input?: string): Promise<strin
 export function probeNamespaces(): Promise<string | undefined> {
   const links = "link add probe0 type bridge\nlink add probe1 type veth peer name probe2\n";
   const inside = which("ip") ? ["ip", "-batch", "-"] : ["true"];
-  return failureOf(["unshare", "--mount", "--net", "--ipc", "--uts", "--pid", "--fork", ...inside], links);
+  return failureOf(
+    ["unshare", "--mount", "--net", "--ipc", "--uts", "--pid", "--fork", ...inside],
+    links,
+  );
 }
 
-const MOUNT_OVERLAY = "mkdir a b w m && mount -t overlay overlay -o lowerdir=a,upperdir=b,workdir=w m && touch m/x";
+const MOUNT_OVERLAY =
+  "mkdir a b w m && mount -t overlay overlay -o lowerdir=a,upperdir=b,workdir=w m && touch m/x";
 
 export interface OverlayFailure {
   error: string;
-  /** Whether the overlay mount succeeds on a separate file system (a tmpfs) mounted at the same directory. */
+  /**
+   * Whether the overlay mount succeeds on a separate file system (a tmpfs) mounted at the same
+   * directory.
+   */
   worksOnTmpfs: boolean;
 }
 
@@ -56,17 +69,24 @@ export async function probeOverlay(parent: string): Promise<OverlayFailure | und
   } catch (error) {
     return { error: reasonOf(error), worksOnTmpfs: false };
   }
-  const attempt = (script: string) => failureOf(["unshare", "--mount", "sh", "-c", `${script} && ${MOUNT_OVERLAY}`, "sh", dir]);
+  const attempt = (script: string) =>
+    failureOf(["unshare", "--mount", "sh", "-c", `${script} && ${MOUNT_OVERLAY}`, "sh", dir]);
   try {
     const error = await attempt('cd "$1"');
     if (error === undefined) return undefined;
-    return { error, worksOnTmpfs: (await attempt('mount -t tmpfs tmpfs "$1" && cd "$1"')) === undefined };
+    return {
+      error,
+      worksOnTmpfs: (await attempt('mount -t tmpfs tmpfs "$1" && cd "$1"')) === undefined,
+    };
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }
 }
 
-/** Checks that every cgroup hierarchy is writable. It creates no cgroup, because one would stay behind if this process were killed. */
+/**
+ * Checks that every cgroup hierarchy is writable. It creates no cgroup, because one would stay
+ * behind if this process were killed.
+ */
 export function probeCgroup(): string | undefined {
   try {
     for (const root of cgroupDirs("/")) accessSync(root, constants.W_OK);
@@ -80,7 +100,10 @@ const sampleCidr: Record<Family, string> = { IPv4: "10.244.0.0/24", IPv6: "fd00:
 
 type RuleSet = "services" | "policies";
 
-/** Checks rule sets in one transaction, which nft and the kernel validate, and the kernel then aborts. */
+/**
+ * Checks rule sets in one transaction, which nft and the kernel validate, and the kernel then
+ * aborts.
+ */
 export async function probeRules(
   ruleSets: readonly RuleSet[],
   families: readonly Family[],
@@ -91,51 +114,95 @@ export async function probeRules(
   const baseOf = (ruleSet: RuleSet, family: Family): NftBase => {
     const podCidrs = [sampleCidr[family]];
     return ruleSet === "services"
-      ? proxyBase({ family, podCidrs, localhostNodePorts: true, chainPerService, missingExpressions })
-      : policyBase(family, { podNetworks: podCidrs, bridge: "kb-probe", lacksFib: missingExpressions.includes("fib") }, false);
+      ? proxyBase({
+          family,
+          podCidrs,
+          localhostNodePorts: true,
+          chainPerService,
+          missingExpressions,
+        })
+      : policyBase(
+          family,
+          {
+            podNetworks: podCidrs,
+            bridge: "kb-probe",
+            lacksFib: missingExpressions.includes("fib"),
+          },
+          false,
+        );
   };
   const tables = ruleSets.flatMap((ruleSet) =>
     families.map(
-      (family) => new NftTable({ family: family === "IPv4" ? "ip" : "ip6", name: `kubun-probe-${ruleSet}` }, baseOf(ruleSet, family)),
+      (family) =>
+        new NftTable(
+          { family: family === "IPv4" ? "ip" : "ip6", name: `kubun-probe-${ruleSet}` },
+          baseOf(ruleSet, family),
+        ),
     ),
   );
-  return failureOf(["nft", "--check", "-f", "-"], tables.map((table) => table.script()!.text).join(""));
+  return failureOf(
+    ["nft", "--check", "-f", "-"],
+    tables.map((table) => table.script()!.text).join(""),
+  );
 }
 
 export type OciRuntimeFacts = { name: string; version: string } | { error: string };
 
-/** Runs the OCI runtime that the node would use, and conmon with its newest flags that the embedded runtime passes. */
-export async function probeOciRuntime(runtime: "embedded" | "containerd"): Promise<OciRuntimeFacts> {
+/**
+ * Runs the OCI runtime that the node would use, and conmon with its newest flags that the embedded
+ * runtime passes.
+ */
+export async function probeOciRuntime(
+  runtime: "embedded" | "containerd",
+): Promise<OciRuntimeFacts> {
   try {
     const path = runtime === "embedded" ? findOciRuntime() : ociRuntimeName();
     const [{ code, stdout, stderr }, conmon] = await Promise.all([
       run([path, "--version"], { timeout: TIMEOUT }),
-      runtime === "embedded" ? failureOf(["conmon", "--full-attach", "--no-sync-log", "--version"]) : undefined,
+      runtime === "embedded"
+        ? failureOf(["conmon", "--full-attach", "--no-sync-log", "--version"])
+        : undefined,
     ]);
-    if (code !== 0) return { error: `${path} does not run: ${stderr.trim().split("\n")[0] || `exit code ${code}`}` };
+    if (code !== 0)
+      return {
+        error: `${path} does not run: ${stderr.trim().split("\n")[0] || `exit code ${code}`}`,
+      };
     if (conmon !== undefined) return { error: `conmon is too old, or does not run: ${conmon}` };
-    return { name: path.split("/").at(-1)!, version: /version (\S+)/.exec(stdout)?.[1] ?? "unknown" };
+    return {
+      name: path.split("/").at(-1)!,
+      version: /version (\S+)/.exec(stdout)?.[1] ?? "unknown",
+    };
   } catch (error) {
     return { error: reasonOf(error) };
   }
 }
 
 /** Asks the plugins that containerd runs for the versions that they support. */
-export async function probeCniPlugins(binDirs: readonly string[] = runtimeOptions.cniBinDirs.fallback): Promise<string | undefined> {
+export async function probeCniPlugins(
+  binDirs: readonly string[] = runtimeOptions.cniBinDirs.fallback,
+): Promise<string | undefined> {
   const problems = ["bridge", "host-local", "loopback"].map((type) =>
     pluginVersions(type, binDirs).then(
-      (versions) => (versions.includes(CNI_VERSION) ? undefined : `${type} does not support CNI ${CNI_VERSION}`),
+      (versions) =>
+        versions.includes(CNI_VERSION) ? undefined : `${type} does not support CNI ${CNI_VERSION}`,
       reasonOf,
     ),
   );
   return (await Promise.all(problems)).find((problem) => problem !== undefined);
 }
 
-/** Checks whether br_netfilter is available. It does not load the module, which makes the firewall filter all bridges of the machine. */
-export async function probeBridgeNetfilter(): Promise<"loaded" | "loadable" | "unknown" | "absent"> {
+/**
+ * Checks whether br_netfilter is available. It does not load the module, which makes the firewall
+ * filter all bridges of the machine.
+ */
+export async function probeBridgeNetfilter(): Promise<
+  "loaded" | "loadable" | "unknown" | "absent"
+> {
   if (existsSync("/proc/sys/net/bridge/bridge-nf-call-iptables")) return "loaded";
   const release = readFileSync("/proc/sys/kernel/osrelease", "utf8").trim();
   // A container has no view of the host's modules.
   if (!which("modprobe") || !existsSync(`/lib/modules/${release}`)) return "unknown";
-  return (await failureOf(["modprobe", "--dry-run", "br_netfilter"])) === undefined ? "loadable" : "absent";
+  return (await failureOf(["modprobe", "--dry-run", "br_netfilter"])) === undefined
+    ? "loadable"
+    : "absent";
 }

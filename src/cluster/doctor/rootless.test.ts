@@ -1,7 +1,11 @@
 import { expect, test } from "bun:test";
 import { type RootlessFacts, rootlessProblems } from "./rootless.ts";
 
-const session = { version: 2, hasUserManager: true, controllers: ["cpu", "memory", "pids"] } as const;
+const session = {
+  version: 2,
+  hasUserManager: true,
+  controllers: ["cpu", "memory", "pids"],
+} as const;
 const good: RootlessFacts = {
   user: "jo",
   kernel: "6.12.48+deb13-amd64",
@@ -16,9 +20,15 @@ const good: RootlessFacts = {
 test("a prepared machine has no problems", () => expect(rootlessProblems(good)).toEqual([]));
 
 test.each<[string, Partial<RootlessFacts>]>([
-  ["sudo apt-get install uidmap", { missingPackages: ["uidmap"], installCommand: "apt-get install uidmap" }],
+  [
+    "sudo apt-get install uidmap",
+    { missingPackages: ["uidmap"], installCommand: "apt-get install uidmap" },
+  ],
   ["older than 5.11", { kernel: "5.4.0-200-generic" }],
-  ["sudo sysctl -w user.max_user_namespaces=15000", { userNamespaceError: "No space left", sysctls: ["user.max_user_namespaces=15000"] }],
+  [
+    "sudo sysctl -w user.max_user_namespaces=15000",
+    { userNamespaceError: "No space left", sysctls: ["user.max_user_namespaces=15000"] },
+  ],
   ["--add-subuids", { subordinateIdCount: 0 }],
   ["systemd.unified_cgroup_hierarchy=1", { cgroup: { ...session, version: 1 } }],
   ["enable-linger jo", { cgroup: { ...session, hasUserManager: false } }],
@@ -26,5 +36,7 @@ test.each<[string, Partial<RootlessFacts>]>([
   ["modprobe br_netfilter", { hasBridgeNetfilter: false }],
   ["/dev/net/tun", { hasTun: false }],
 ])("the advice names %s", (advice, facts) => {
-  expect(rootlessProblems({ ...good, ...facts }).map(({ message, fix }) => `${message} ${fix}`)).toEqual([expect.stringContaining(advice)]);
+  expect(
+    rootlessProblems({ ...good, ...facts }).map(({ message, fix }) => `${message} ${fix}`),
+  ).toEqual([expect.stringContaining(advice)]);
 });

@@ -1,16 +1,24 @@
-// Whether an ordinary user can run a node on this machine, and what an administrator has to do if not.
+// Whether an ordinary user can run a node on this machine, and what an administrator has to do if
+// not.
 import { accessSync, constants, existsSync } from "node:fs";
 import { readText } from "../../platform/files.ts";
 import { cgroupDirs, cgroups } from "../../platform/linux/cgroup.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
-import { configuredCgroupParent, controllersOf, hasUserManager, userManagerCgroup } from "../rootless/delegation.ts";
+import {
+  configuredCgroupParent,
+  controllersOf,
+  hasUserManager,
+  userManagerCgroup,
+} from "../rootless/delegation.ts";
 import { subordinateIds, userName } from "../rootless/id-map.ts";
 import { applyRules, type Check, missing, ok, type Rule } from "./finding.ts";
 import { findPackageManager } from "./package-managers.ts";
 import { findMissingPackages, installCommand, type SystemPackage } from "./packages.ts";
 
-/** The minimum number of subordinate IDs. Files in images are owned by UIDs up to 65534 (nobody). */
+/**
+ * The minimum number of subordinate IDs. Files in images are owned by UIDs up to 65534 (nobody).
+ */
 const MIN_IDS = 65_535;
 /** Overlays in user namespaces came with Linux 5.11. */
 const MIN_KERNEL = "5.11";
@@ -27,7 +35,10 @@ const rootlessPackages: readonly SystemPackage[] = [
   { name: "util-linux", why: "enters namespaces", files: ["nsenter"] },
 ];
 
-/** Sysctls with which distributions restrict user namespaces: the restrictive value, and a permissive one. */
+/**
+ * Sysctls with which distributions restrict user namespaces: the restrictive value, and a
+ * permissive one.
+ */
 const restrictions: Readonly<Record<string, readonly [off: string, on: string]>> = {
   "user.max_user_namespaces": ["0", "15000"],
   "kernel.unprivileged_userns_clone": ["0", "1"],
@@ -44,8 +55,13 @@ export interface RootlessFacts {
   userNamespaceError?: string | undefined;
   /** The smaller of the numbers of subordinate UIDs and GIDs. */
   subordinateIdCount: number;
-  /** `chosen` is the parent cgroup that KUBUN_CGROUP names. Without that variable, the facts describe systemd's delegation. */
-  cgroup: { chosen: string; isWritable: boolean } | { version: 1 | 2; hasUserManager: boolean; controllers: readonly string[] };
+  /**
+   * `chosen` is the parent cgroup that KUBUN_CGROUP names. Without that variable, the facts
+   * describe systemd's delegation.
+   */
+  cgroup:
+    | { chosen: string; isWritable: boolean }
+    | { version: 1 | 2; hasUserManager: boolean; controllers: readonly string[] };
   hasBridgeNetfilter: boolean;
   hasTun: boolean;
 }
@@ -57,13 +73,17 @@ const rules: readonly Rule<RootlessFacts>[] = [
     name: "programs",
     evaluate: ({ missingPackages, installCommand }) =>
       missingPackages.length > 0
-        ? missing(`not installed: ${missingPackages.join(", ")}`, installCommand && `sudo ${installCommand}`)
+        ? missing(
+            `not installed: ${missingPackages.join(", ")}`,
+            installCommand && `sudo ${installCommand}`,
+          )
         : ok("installed"),
   },
   {
     name: "user namespaces",
     evaluate: ({ kernel, sysctls, userNamespaceError }) => {
-      if (kernel.localeCompare(MIN_KERNEL, "en", { numeric: true }) < 0) return missing(`Linux ${kernel} is older than ${MIN_KERNEL}`);
+      if (kernel.localeCompare(MIN_KERNEL, "en", { numeric: true }) < 0)
+        return missing(`Linux ${kernel} is older than ${MIN_KERNEL}`);
       if (userNamespaceError === undefined) return ok("allowed");
       return missing(
         `this user cannot create one (${userNamespaceError})`,
@@ -78,19 +98,28 @@ const rules: readonly Rule<RootlessFacts>[] = [
         ? ok(String(subordinateIdCount))
         : missing(
             `/etc/subuid and /etc/subgid give this user ${subordinateIdCount} IDs, and a node needs 65536 that no other user has`,
-            user ? `sudo usermod --add-subuids 10000000-10065535 --add-subgids 10000000-10065535 ${user}` : undefined,
+            user
+              ? `sudo usermod --add-subuids 10000000-10065535 --add-subgids 10000000-10065535 ${user}`
+              : undefined,
           ),
   },
   {
     name: "cgroups",
     evaluate: ({ user, cgroup }) => {
       if ("chosen" in cgroup)
-        return cgroup.isWritable ? ok(cgroup.chosen) : missing(`KUBUN_CGROUP=${cgroup.chosen} is not a cgroup of this user`);
-      if (cgroup.version === 1) return missing("systemd delegates only cgroup v2: boot with systemd.unified_cgroup_hierarchy=1");
+        return cgroup.isWritable
+          ? ok(cgroup.chosen)
+          : missing(`KUBUN_CGROUP=${cgroup.chosen} is not a cgroup of this user`);
+      if (cgroup.version === 1)
+        return missing(
+          "systemd delegates only cgroup v2: boot with systemd.unified_cgroup_hierarchy=1",
+        );
       if (!cgroup.hasUserManager)
         return missing(
           "no systemd user session was found in $XDG_RUNTIME_DIR: log in directly instead of with su, or name a delegated cgroup in KUBUN_CGROUP",
-          user ? `sudo loginctl enable-linger ${user}; export XDG_RUNTIME_DIR=/run/user/$(id -u)` : undefined,
+          user
+            ? `sudo loginctl enable-linger ${user}; export XDG_RUNTIME_DIR=/run/user/$(id -u)`
+            : undefined,
         );
       if (cgroup.controllers.includes("cpu")) return ok("delegated by systemd");
       return missing(
@@ -111,7 +140,10 @@ const rules: readonly Rule<RootlessFacts>[] = [
   },
   {
     name: "TUN device",
-    evaluate: ({ hasTun }) => (hasTun ? ok("usable") : missing("this user cannot open /dev/net/tun", "sudo chmod 666 /dev/net/tun")),
+    evaluate: ({ hasTun }) =>
+      hasTun
+        ? ok("usable")
+        : missing("this user cannot open /dev/net/tun", "sudo chmod 666 /dev/net/tun"),
   },
 ];
 
@@ -126,7 +158,14 @@ function isWritable(path: string): boolean {
 
 function probeUserNamespace(): string | undefined {
   if (!which("unshare")) return "unshare is not installed";
-  const { code, stderr } = runSync(["unshare", "--user", "--map-root-user", "--mount", "--net", "true"]);
+  const { code, stderr } = runSync([
+    "unshare",
+    "--user",
+    "--map-root-user",
+    "--mount",
+    "--net",
+    "true",
+  ]);
   return code === 0 ? undefined : stderr.trim();
 }
 
@@ -136,22 +175,30 @@ export function gatherRootlessFacts(packages: readonly SystemPackage[]): Rootles
   const absent = findMissingPackages([...packages, ...rootlessPackages]);
   const manager = absent.length > 0 ? findPackageManager() : undefined;
   const sysctl = (name: string) => readText(`/proc/sys/${name.replace(".", "/")}`)?.trim();
-  const count = (kind: "uid" | "gid") => subordinateIds(kind, user).reduce((sum, [, size]) => sum + size, 0);
+  const count = (kind: "uid" | "gid") =>
+    subordinateIds(kind, user).reduce((sum, [, size]) => sum + size, 0);
   return {
     user,
     kernel: sysctl("kernel.osrelease") ?? "",
     missingPackages: [...new Set(absent.map(({ name }) => name))],
     installCommand: manager && installCommand(manager, absent),
-    sysctls: Object.entries(restrictions).flatMap(([name, [off, on]]) => (sysctl(name) === off ? [`${name}=${on}`] : [])),
+    sysctls: Object.entries(restrictions).flatMap(([name, [off, on]]) =>
+      sysctl(name) === off ? [`${name}=${on}`] : [],
+    ),
     userNamespaceError: probeUserNamespace(),
     subordinateIdCount: Math.min(count("uid"), count("gid")),
     cgroup: chosen
       ? { chosen, isWritable: cgroupDirs(chosen).every(isWritable) }
-      : { version: cgroups().version, hasUserManager: hasUserManager(), controllers: controllersOf(userManagerCgroup()) },
+      : {
+          version: cgroups().version,
+          hasUserManager: hasUserManager(),
+          controllers: controllersOf(userManagerCgroup()),
+        },
     hasBridgeNetfilter: existsSync("/proc/sys/net/bridge/bridge-nf-call-iptables"),
     hasTun: isWritable("/dev/net/tun"),
   };
 }
 
 /** Returns the reasons why this user cannot run a node, if any. */
-export const rootlessProblems = (facts: RootlessFacts): Check[] => applyRules(rules, facts).filter(({ state }) => state === "missing");
+export const rootlessProblems = (facts: RootlessFacts): Check[] =>
+  applyRules(rules, facts).filter(({ state }) => state === "missing");

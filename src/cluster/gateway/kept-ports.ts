@@ -7,7 +7,10 @@ import type { DataDir } from "../model/data-dir.ts";
 import { type IngressPorts, ingressPortsFile, readIngressPorts } from "../model/ingress-ports.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 
-/** Sorts candidate ports: first the requested port, then the cluster's previous one, and last those that other clusters had. */
+/**
+ * Sorts candidate ports: first the requested port, then the cluster's previous one, and last those
+ * that other clusters had.
+ */
 export function sortByPortPreference(
   { dir, cluster }: { dir: DataDir; cluster: ClusterSpec },
   scheme: Scheme,
@@ -18,11 +21,19 @@ export function sortByPortPreference(
   const otherClustersPorts = clustersToAvoid(cluster.name).flatMap(({ dataDir }) =>
     dataDir ? (readIngressPorts(dataDir)[scheme] ?? []) : [],
   );
-  const rank = (port: number) => (port === requestedPort ? 0 : port === previousPort ? 1 : otherClustersPorts.includes(port) ? 3 : 2);
+  const rank = (port: number) =>
+    port === requestedPort
+      ? 0
+      : port === previousPort
+        ? 1
+        : otherClustersPorts.includes(port)
+          ? 3
+          : 2;
   return candidates.toSorted((a, b) => rank(a) - rank(b));
 }
 
 export function saveIngressPorts(dir: DataDir, ports: IngressPorts): void {
   const { http, https } = readIngressPorts(dir.path);
-  if (http !== ports.http || https !== ports.https) writeAtomic(ingressPortsFile(dir.path), JSON.stringify(ports), 0o644);
+  if (http !== ports.http || https !== ports.https)
+    writeAtomic(ingressPortsFile(dir.path), JSON.stringify(ports), 0o644);
 }

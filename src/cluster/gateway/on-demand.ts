@@ -1,4 +1,5 @@
-// Supervises the gateway from the main process. The gateway's process starts when the first Ingress or Gateway is created.
+// Supervises the gateway from the main process. The gateway's process starts when the first Ingress
+// or Gateway is created.
 
 import { pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -19,7 +20,8 @@ import type { GatewayProgramSettings } from "./program.ts";
 
 const log = logger("gateway");
 
-export interface OnDemandGatewayOptions extends Pick<AddonProcessOptions, "dir" | "runDir" | "verbosity" | "commandPrefix"> {
+export interface OnDemandGatewayOptions
+  extends Pick<AddonProcessOptions, "dir" | "runDir" | "verbosity" | "commandPrefix"> {
   cluster: ClusterSpec;
   transport: ApiTransport;
   hostPorts?: HostPorts | undefined;
@@ -39,14 +41,20 @@ export class OnDemandGateway implements Component {
 
   constructor(options: OnDemandGatewayOptions) {
     this.#options = options;
-    this.#classes = new ClassController(options.transport, options.settings.ingressClass, () => void this.#activate());
+    this.#classes = new ClassController(
+      options.transport,
+      options.settings.ingressClass,
+      () => void this.#activate(),
+    );
   }
 
   /** The URLs on which the gateway listens, or will listen once it starts. */
   get address(): string {
     const { ingressAddress } = this.#options.settings;
     const urls = (["http", "https"] as const).flatMap((scheme) =>
-      this.#reservations[scheme].port ? urlOf(scheme, ingressAddress, this.#reservations[scheme].port) : [],
+      this.#reservations[scheme].port
+        ? urlOf(scheme, ingressAddress, this.#reservations[scheme].port)
+        : [],
     );
     return this.#process?.address || urls.join(" ");
   }
@@ -61,8 +69,11 @@ export class OnDemandGateway implements Component {
   }
 
   async childStatuses(): Promise<ComponentStatus[]> {
-    if (this.#process) return (await this.#process.childStatuses()).map((row) => ({ ...row, name: this.name }));
-    await this.#choosePorts().catch((error) => log.info("Failed to check the ports for Ingresses", { err: error }, 2));
+    if (this.#process)
+      return (await this.#process.childStatuses()).map((row) => ({ ...row, name: this.name }));
+    await this.#choosePorts().catch((error) =>
+      log.info("Failed to check the ports for Ingresses", { err: error }, 2),
+    );
     return componentStatuses([this], "");
   }
 
@@ -89,25 +100,48 @@ export class OnDemandGateway implements Component {
   async #choosePorts(): Promise<void> {
     const { transport, settings, dir, runDir, hostPorts } = this.#options;
     const { http, https } = this.#reservations;
-    const previousSettings = readSettings<GatewayProgramSettings>(addonSettingsFile(runDir, this.name));
+    const previousSettings = readSettings<GatewayProgramSettings>(
+      addonSettingsFile(runDir, this.name),
+    );
     // The ports of a running gateway would appear to be in use, so keep them without probing.
     if (previousSettings && this.#isRunning)
-      return void [http.tryReserve(previousSettings.ingressHttpPort), https.tryReserve(previousSettings.ingressHttpsPort)];
-    const { items } = await resource(transport, pods).list({ fieldSelector: `spec.nodeName=${settings.nodeName}`, resourceVersion: "0" });
+      return void [
+        http.tryReserve(previousSettings.ingressHttpPort),
+        https.tryReserve(previousSettings.ingressHttpsPort),
+      ];
+    const { items } = await resource(transport, pods).list({
+      fieldSelector: `spec.nodeName=${settings.nodeName}`,
+      resourceVersion: "0",
+    });
     const addresses = await usableAddresses(settings.ingressAddress);
     if (addresses.length === 0) return;
     // ::1 is not published: a rootless network namespace has it even if the host has no IPv6.
     const [first = "", ...others] = addresses;
     const hosts = [first, ...others.filter((address) => address !== "::1")];
     const publish = (scheme: string) =>
-      hostPorts && ((port: number) => hostPorts.publishPort(`ingress ${scheme}`, port, isWildcard(first) ? "127.0.0.1" : first, hosts));
+      hostPorts &&
+      ((port: number) =>
+        hostPorts.publishPort(
+          `ingress ${scheme}`,
+          port,
+          isWildcard(first) ? "127.0.0.1" : first,
+          hosts,
+        ));
     await http.reserveFirstFree(
-      sortByPortPreference(this.#options, "http", candidatePorts("http", settings.ingressHttpPort, items)),
+      sortByPortPreference(
+        this.#options,
+        "http",
+        candidatePorts("http", settings.ingressHttpPort, items),
+      ),
       addresses,
       publish("http"),
     );
     await https.reserveFirstFree(
-      sortByPortPreference(this.#options, "https", candidatePorts("https", settings.ingressHttpsPort, items)),
+      sortByPortPreference(
+        this.#options,
+        "https",
+        candidatePorts("https", settings.ingressHttpsPort, items),
+      ),
       addresses,
       publish("https"),
     );

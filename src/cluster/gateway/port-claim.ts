@@ -1,12 +1,15 @@
-// Reserves a host port against the machine's other clusters without listening on it, so that the URL
-// which `up` prints is still right when the first Ingress is created.
+// Reserves a host port against the machine's other clusters without listening on it, so that the
+// URL which `up` prints is still right when the first Ingress is created.
 import { isPortUnavailable, tryBind } from "../../gateway/model/host-ports.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 
 export class PortReservation {
   /** The reserved port, or 0 if there is none. */
   port = 0;
-  /** An abstract Unix socket: like a port it belongs to the network namespace, and it ends with the process. */
+  /**
+   * An abstract Unix socket: like a port it belongs to the network namespace, and it ends with the
+   * process.
+   */
   #lock: { stop(now: boolean): void } | undefined;
 
   /**
@@ -20,7 +23,11 @@ export class PortReservation {
   ): Promise<void> {
     for (const port of candidates.includes(this.port) ? [this.port, ...candidates] : candidates) {
       const errors = await Promise.all(addresses.map((address) => tryBind(address, port)));
-      if (!errors.some((error) => error && isPortUnavailable(error)) && this.tryReserve(port) && (!publish || (await publish(port))))
+      if (
+        !errors.some((error) => error && isPortUnavailable(error)) &&
+        this.tryReserve(port) &&
+        (!publish || (await publish(port)))
+      )
         return;
     }
     this.release();
@@ -30,7 +37,10 @@ export class PortReservation {
   tryReserve(port: number): boolean {
     if (port === this.port) return true;
     try {
-      const lock = runtime.listen({ unix: `\0kubun-ingress-port-${port}`, socket: { open: (socket) => socket.terminate(), data() {} } });
+      const lock = runtime.listen({
+        unix: `\0kubun-ingress-port-${port}`,
+        socket: { open: (socket) => socket.terminate(), data() {} },
+      });
       this.release();
       this.#lock = lock;
       this.port = port;

@@ -20,7 +20,11 @@ class GatewayWithMetrics extends Gateway {
   #server: HttpServer | undefined;
 
   constructor({ api, ...options }: GatewayProgramSettings) {
-    super({ ...options, leaderElect: true, transport: transportOf(api, { stripManagedFields: false }) });
+    super({
+      ...options,
+      leaderElect: true,
+      transport: transportOf(api, { stripManagedFields: false }),
+    });
     this.#host = options.advertiseAddress;
   }
 
@@ -29,7 +33,9 @@ class GatewayWithMetrics extends Gateway {
     try {
       this.#server = serveHttp({ host: this.#host, port: METRICS_PORT }, ({ url }) =>
         new URL(url).pathname === "/metrics"
-          ? new Response(this.metrics(), { headers: { "content-type": "text/plain; version=0.0.4; charset=utf-8" } })
+          ? new Response(this.metrics(), {
+              headers: { "content-type": "text/plain; version=0.0.4; charset=utf-8" },
+            })
           : new Response("404 page not found\n", { status: 404 }),
       );
     } catch (error) {

@@ -10,16 +10,23 @@ export const BACKUP_RECORD = "backup-status.json";
 export interface BackupRecord {
   /** Where the backups go. The other fields describe only this location. */
   to: string;
-  /** The next backup is scheduled relative to this time: the last attempt, or else the time when the schedule was configured. */
+  /**
+   * The next backup is scheduled relative to this time: the last attempt, or else the time when the
+   * schedule was configured.
+   */
   since: number;
   lastSuccess?: number | undefined;
   /** Why the last attempt failed. */
   error?: string | undefined;
 }
 
-export const readBackupRecord = (dir: DataDir): BackupRecord | undefined => tryReadJson(dir.file(BACKUP_RECORD));
+export const readBackupRecord = (dir: DataDir): BackupRecord | undefined =>
+  tryReadJson(dir.file(BACKUP_RECORD));
 
-export function backupProblems({ backupSchedule }: ClusterFile, record: BackupRecord | undefined): Problem[] {
+export function backupProblems(
+  { backupSchedule }: ClusterFile,
+  record: BackupRecord | undefined,
+): Problem[] {
   if (!backupSchedule || !record?.error) return [];
   const last = record.lastSuccess
     ? `the last that succeeded is from ${new Date(record.lastSuccess).toISOString()}`

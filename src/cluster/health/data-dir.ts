@@ -11,10 +11,16 @@ import { isControlPlaneDir } from "../model/layout.ts";
 import { type Problem, problem } from "../model/problems.ts";
 
 const DAY = 86_400_000;
-/** How many milliseconds before its expiry a certificate is reported. By then its renewal has failed for a day. */
+/**
+ * How many milliseconds before its expiry a certificate is reported. By then its renewal has failed
+ * for a day.
+ */
 const warnBefore = { certificate: RENEW_BEFORE - DAY, ca: 90 * DAY };
 /** A pod needs a few dozen inodes. */
-const minFree = { bytes: { warning: 1024 * MIB, error: 10 * MIB }, inodes: { warning: 1000, error: 100 } };
+const minFree = {
+  bytes: { warning: 1024 * MIB, error: 10 * MIB },
+  inodes: { warning: 1000, error: 100 },
+};
 
 const date = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
 
@@ -24,7 +30,10 @@ export function certificateProblems(path: string, expiry: number, now: number): 
   return [problem(expiry < now ? "CertificateExpired" : "CertificateExpiring", path, date(expiry))];
 }
 
-/** Checks a certificate that another process holds. A damaged file is not reported, because the next start replaces it. */
+/**
+ * Checks a certificate that another process holds. A damaged file is not reported, because the next
+ * start replaces it.
+ */
 export function certificateFileProblems(path: string, now: number): Problem[] {
   try {
     return certificateProblems(path, expiryOf(readText(path) ?? ""), now);
@@ -35,12 +44,15 @@ export function certificateFileProblems(path: string, now: number): Problem[] {
 
 function caProblems(dir: string, isRunning: boolean, now: number): Problem[] {
   const [cert, key] = [readText(join(dir, "ca.crt")), readText(join(dir, "ca.key"))];
-  // A missing CA is created at startup. The key is written first, so a key without a certificate is not damage.
+  // A missing CA is created at startup. The key is written first, so a key without a certificate is
+  // not damage.
   if (cert === undefined && !isRunning) return [];
   const ca = findKeyPair(cert ?? "", key ?? "");
   if (!ca) return [problem("CADamaged", dir)];
   const expiry = expiryOf(ca.cert);
-  return expiry - now > warnBefore.ca ? [] : [problem(expiry < now ? "CAExpired" : "CAExpiring", join(dir, "ca.crt"), date(expiry))];
+  return expiry - now > warnBefore.ca
+    ? []
+    : [problem(expiry < now ? "CAExpired" : "CAExpiring", join(dir, "ca.crt"), date(expiry))];
 }
 
 function isKeyPair(privateKey: string, publicKeys: string): boolean {
@@ -62,11 +74,19 @@ function serviceAccountKeyProblems(dir: string, isRunning: boolean): Problem[] {
   return isKeyPair(key ?? "", pub ?? "") ? [] : [problem("ServiceAccountKeyDamaged", dir)];
 }
 
-/** Whether a member has a write-ahead log. Upstream etcd's layout counts too, because the store rejects it with a clearer message. */
+/**
+ * Whether a member has a write-ahead log. Upstream etcd's layout counts too, because the store
+ * rejects it with a clearer message.
+ */
 const hasWal = (store: string): boolean =>
-  existsSync(join(store, "member")) || (existsSync(join(store, "wal")) && readdirSync(join(store, "wal")).some((f) => f.endsWith(".wal")));
+  existsSync(join(store, "member")) ||
+  (existsSync(join(store, "wal")) &&
+    readdirSync(join(store, "wal")).some((f) => f.endsWith(".wal")));
 
-/** Reports a problem only if no member has a log. A single member that lost its log shows as an unhealthy component. */
+/**
+ * Reports a problem only if no member has a log. A single member that lost its log shows as an
+ * unhealthy component.
+ */
 function storeProblems(dir: DataDir, { etcd, server }: ClusterFile): Problem[] {
   // `server` is recorded when the first start has succeeded.
   if (etcd || !server) return [];
@@ -76,27 +96,45 @@ function storeProblems(dir: DataDir, { etcd, server }: ClusterFile): Problem[] {
 }
 
 /** Checks the CAs, the keys and the store. Throws if this user may not read them. */
-export function stateProblems(dir: DataDir, cluster: ClusterFile, isRunning: boolean, now: number): Problem[] {
+export function stateProblems(
+  dir: DataDir,
+  cluster: ClusterFile,
+  isRunning: boolean,
+  now: number,
+): Problem[] {
   if (cluster.worker) return [];
   const pki = dir.file("pki");
   return [
     ...caProblems(pki, isRunning, now),
-    ...((cluster.controlPlanes ?? 1) > 1 && !cluster.etcd ? caProblems(join(pki, "etcd"), isRunning, now) : []),
+    ...((cluster.controlPlanes ?? 1) > 1 && !cluster.etcd
+      ? caProblems(join(pki, "etcd"), isRunning, now)
+      : []),
     ...serviceAccountKeyProblems(pki, isRunning),
     ...storeProblems(dir, cluster),
   ];
 }
 
 /** @param usage as statfs(2) reports it */
-export function usageProblems(path: string, usage: Record<"bsize" | "blocks" | "bavail" | "files" | "ffree", number>): Problem[] {
+export function usageProblems(
+  path: string,
+  usage: Record<"bsize" | "blocks" | "bavail" | "files" | "ffree", number>,
+): Problem[] {
   const { bytes, inodes } = minFree;
   const free = usage.bavail * usage.bsize;
   const problems: Problem[] = [];
   // A file system without a limit reports a total of 0, as btrfs does for inodes.
   if (usage.blocks > 0 && free < bytes.warning)
-    problems.push(problem(free < bytes.error ? "DiskFull" : "DiskNearlyFull", path, formatFreeSpace(free)));
+    problems.push(
+      problem(free < bytes.error ? "DiskFull" : "DiskNearlyFull", path, formatFreeSpace(free)),
+    );
   if (usage.files > 0 && usage.ffree < inodes.warning)
-    problems.push(problem(usage.ffree < inodes.error ? "InodesExhausted" : "InodesLow", path, String(usage.ffree)));
+    problems.push(
+      problem(
+        usage.ffree < inodes.error ? "InodesExhausted" : "InodesLow",
+        path,
+        String(usage.ffree),
+      ),
+    );
   return problems;
 }
 
@@ -104,5 +142,7 @@ export function usageProblems(path: string, usage: Record<"bsize" | "blocks" | "
 export function diskProblems(dir: DataDir): Problem[] {
   const images = dir.file("runtime-fs");
   const isSeparate = existsSync(images) && statSync(images).dev !== statSync(dir.path).dev;
-  return [dir.path, ...(isSeparate ? [images] : [])].flatMap((path) => usageProblems(path, statfsSync(path)));
+  return [dir.path, ...(isSeparate ? [images] : [])].flatMap((path) =>
+    usageProblems(path, statfsSync(path)),
+  );
 }

@@ -19,26 +19,42 @@ import { type ClusterStatus, fetchStatus } from "../processes/status-socket.ts";
 import { certificateProblems, diskProblems, stateProblems } from "./data-dir.ts";
 import { namespaceProblems } from "./namespaces.ts";
 
-/** The timeout in milliseconds for the API server, and for the main process, which waits for unreachable machines. */
+/**
+ * The timeout in milliseconds for the API server, and for the main process, which waits for
+ * unreachable machines.
+ */
 const TIMEOUT = 10_000;
 
 export type HealthReport = ClusterStatus & { problems: Problem[] };
 
 /** Makes a request that needs authentication, with the entry that `up` wrote to a kubeconfig. */
-async function clientProblems(dir: DataDir, { kubeconfig: file, ...cluster }: ClusterFile & RunState): Promise<Problem[]> {
+async function clientProblems(
+  dir: DataDir,
+  { kubeconfig: file, ...cluster }: ClusterFile & RunState,
+): Promise<Problem[]> {
   try {
     accessSync(file, constants.R_OK);
   } catch (error) {
     const isMissing = (error as NodeJS.ErrnoException).code === "ENOENT";
-    return [problem("KubeconfigMissing", file, isMissing ? "does not exist" : "is not readable by this user")];
+    return [
+      problem(
+        "KubeconfigMissing",
+        file,
+        isMissing ? "does not exist" : "is not readable by this user",
+      ),
+    ];
   }
   try {
     const text = readTextFile(file);
     if (!text.trim()) throw new Error("the file is empty");
-    const context = (await KubeconfigDocument.read(file, text)).contextOf(contextName(dir.path, cluster));
+    const context = (await KubeconfigDocument.read(file, text)).contextOf(
+      contextName(dir.path, cluster),
+    );
     if (!context) return [problem("KubeconfigMissing", file, "has no context for this cluster")];
     const config = await parseKubeconfig(text, file, { context });
-    const expiring = config.cert ? certificateProblems(`in ${file}`, expiryOf(config.cert), Date.now()) : [];
+    const expiring = config.cert
+      ? certificateProblems(`in ${file}`, expiryOf(config.cert), Date.now())
+      : [];
     if (expiring.some(isError)) return expiring;
     const target = { group: "", version: "v1", resource: "namespaces", name: "default" };
     await withTimeout(
@@ -52,8 +68,14 @@ async function clientProblems(dir: DataDir, { kubeconfig: file, ...cluster }: Cl
   }
 }
 
-/** Fetches the cluster's status and checks that its kubeconfig works. Returns undefined if the main process does not respond. */
-export async function checkRunningCluster(dir: DataDir, cluster: ClusterFile & RunState): Promise<HealthReport | undefined> {
+/**
+ * Fetches the cluster's status and checks that its kubeconfig works. Returns undefined if the main
+ * process does not respond.
+ */
+export async function checkRunningCluster(
+  dir: DataDir,
+  cluster: ClusterFile & RunState,
+): Promise<HealthReport | undefined> {
   const status = await fetchStatus(cluster.runDir, TIMEOUT).catch(() => undefined);
   if (!status) return undefined;
   const problems = [
@@ -69,7 +91,9 @@ function damageProblems(dir: DataDir, cluster: ClusterFile): Problem[] {
   if (isRunning(cluster)) return [];
   return memberDirs(dir).flatMap((member) => {
     const [first] = findDamage(member);
-    return first ? [problem("StoreDamaged", member, `${basename(first.file)} at offset ${first.offset}`)] : [];
+    return first
+      ? [problem("StoreDamaged", member, `${basename(first.file)} at offset ${first.offset}`)]
+      : [];
   });
 }
 
@@ -78,7 +102,11 @@ export function checkDataDirFiles(dir: DataDir, cluster: ClusterFile): Problem[]
   try {
     const { supersededBy } = readMembership(dir) ?? {};
     if (supersededBy) return [problem("Superseded", supersededBy)];
-    return [...stateProblems(dir, cluster, false, Date.now()), ...damageProblems(dir, cluster), ...diskProblems(dir)];
+    return [
+      ...stateProblems(dir, cluster, false, Date.now()),
+      ...damageProblems(dir, cluster),
+      ...diskProblems(dir),
+    ];
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "EACCES") throw error;
     return diskProblems(dir);

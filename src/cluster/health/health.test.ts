@@ -29,9 +29,21 @@ test.each<[string, Damage, string[]]>([
   ["an expired CA", { day: 3700 }, ["CAExpired"]],
   ["a deleted log", { remove: ["etcd/wal/0.wal"] }, ["StoreLogMissing"]],
   ["a deleted store", { remove: ["etcd"] }, ["StoreLogMissing"]],
-  ["a log that a replica took over", { remove: ["etcd"], write: { "control-plane1/etcd/wal/0.wal": "" } }, []],
-  ["a first start that was killed", { remove: ["etcd", "pki/ca.crt", "pki/sa.pub"], cluster: { server: undefined } }, []],
-  ["an external etcd", { remove: ["etcd"], cluster: { etcd: { servers: [], prefix: "/registry" } } }, []],
+  [
+    "a log that a replica took over",
+    { remove: ["etcd"], write: { "control-plane1/etcd/wal/0.wal": "" } },
+    [],
+  ],
+  [
+    "a first start that was killed",
+    { remove: ["etcd", "pki/ca.crt", "pki/sa.pub"], cluster: { server: undefined } },
+    [],
+  ],
+  [
+    "an external etcd",
+    { remove: ["etcd"], cluster: { etcd: { servers: [], prefix: "/registry" } } },
+    [],
+  ],
 ])("a stopped cluster with %s", (_, { write, remove = [], cluster, day = 0 }, expected) => {
   const dir = new DataDir(mkdtempSync(join(tmpdir(), "kubun-health-")));
   using _cleanup = { [Symbol.dispose]: () => rmSync(dir.path, { recursive: true }) };
@@ -49,7 +61,11 @@ test.each<[string, Damage, string[]]>([
 
 test("a certificate is reported once its renewal is overdue", () => {
   const withDaysLeft = (days: number) => codes(certificateProblems("admin.crt", days * DAY, 0));
-  expect([30, 28, -1].map(withDaysLeft)).toEqual([[], ["CertificateExpiring"], ["CertificateExpired"]]);
+  expect([30, 28, -1].map(withDaysLeft)).toEqual([
+    [],
+    ["CertificateExpiring"],
+    ["CertificateExpired"],
+  ]);
 });
 
 test.each([
@@ -66,22 +82,36 @@ test.each([
 
 test("a node is blamed for sandboxes only if unrelated pods fail and none has succeeded since", () => {
   const node = (...types: string[]) =>
-    ({ metadata: { name: "n" }, status: { conditions: types.map((type) => ({ type, status: "True" })) } }) as core.Node;
+    ({
+      metadata: { name: "n" },
+      status: { conditions: types.map((type) => ({ type, status: "True" })) },
+    }) as core.Node;
   const pod = (uid: string, status: string, minute: number) =>
     ({
       metadata: { uid, name: uid, namespace: "default" },
       spec: { nodeName: "n" },
       status: {
         phase: "Pending",
-        conditions: [{ type: "PodReadyToStartContainers", status, lastTransitionTime: `2026-01-01T00:0${minute}:00Z` }],
+        conditions: [
+          {
+            type: "PodReadyToStartContainers",
+            status,
+            lastTransitionTime: `2026-01-01T00:0${minute}:00Z`,
+          },
+        ],
       },
     }) as core.Pod;
-  const events = ["a", "b"].map((uid) => ({ involvedObject: { uid }, message: "no runc" }) as core.Event);
+  const events = ["a", "b"].map(
+    (uid) => ({ involvedObject: { uid }, message: "no runc" }) as core.Event,
+  );
   const withPods = (...pods: core.Pod[]) => codes(nodeProblems([node("Ready")], pods, events));
   const [a, b] = [pod("a", "False", 2), pod("b", "False", 3)];
   expect(withPods(pod("starting", "False", 1))).toEqual([]);
   expect(withPods(a)).toEqual(["PodSandboxFailing"]);
   expect(withPods(a, b, pod("earlier", "True", 1))).toEqual(["NodeCannotStartPods"]);
   expect(withPods(a, b, pod("later", "True", 4))).toEqual(["PodSandboxFailing"]);
-  expect(codes(nodeProblems([node(), node("Ready", "PIDPressure")], [], []))).toEqual(["NodeNotReady", "NodeCannotStartPods"]);
+  expect(codes(nodeProblems([node(), node("Ready", "PIDPressure")], [], []))).toEqual([
+    "NodeNotReady",
+    "NodeCannotStartPods",
+  ]);
 });

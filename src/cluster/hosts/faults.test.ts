@@ -13,9 +13,14 @@ import {
 } from "./faults.ts";
 
 const names = (host: number) => ["one", "two", "three", "four"][host]!;
-const descriptions = (faults: Faults) => [0, 1, 2, 3].map((host) => describeFaults(faults, host, names).join("; "));
+const descriptions = (faults: Faults) =>
+  [0, 1, 2, 3].map((host) => describeFaults(faults, host, names).join("; "));
 const rules = (faults: Faults) =>
-  Object.fromEntries(faultChains(faults, (host) => `kn${host}`).chains.flatMap((c) => (c.rules.length > 0 ? [[c.name, c.rules]] : [])));
+  Object.fromEntries(
+    faultChains(faults, (host) => `kn${host}`).chains.flatMap((c) =>
+      c.rules.length > 0 ? [[c.name, c.rules]] : [],
+    ),
+  );
 
 test("a partition drops packets between its groups, but not within them", () => {
   const faults = partition(noFaults, [0, 1], [2, 3], false);
@@ -41,11 +46,20 @@ test("a partition drops packets between its groups, but not within them", () => 
 test("a one-way partition is reported on both sides, and the reverse one completes it", () => {
   const faults = partition(noFaults, [1], [2], true);
   expect(descriptions(faults)).toEqual(["", "can't send to three", "hears nothing of two", ""]);
-  expect(descriptions(partition(faults, [2], [1], true))).toEqual(["", "cut off from three", "cut off from two", ""]);
+  expect(descriptions(partition(faults, [2], [1], true))).toEqual([
+    "",
+    "cut off from three",
+    "cut off from two",
+    "",
+  ]);
 });
 
 test("new shaping replaces a host's previous shaping, and is removed with the host", () => {
-  const before = withShaping(partition(noFaults, [1], [2], false), [0, 1], { loss: 12.5, delay: 100, jitter: 10 });
+  const before = withShaping(partition(noFaults, [1], [2], false), [0, 1], {
+    loss: 12.5,
+    delay: 100,
+    jitter: 10,
+  });
   const faults = withShaping(before, [1], { loss: 0.1, rate: 1_500_000 });
   expect(descriptions(faults)).toEqual([
     "delay 100ms 10ms; loss 12.5%",
@@ -57,7 +71,12 @@ test("new shaping replaces a host's previous shaping, and is removed with the ho
     "from-hosts": ['iifname "kn1" meta random < 4294967 drop'],
     "from-machine": ["meta random < 536870912 drop"],
   });
-  expect(descriptions(withoutHost(faults, 1))).toEqual(["delay 100ms 10ms; loss 12.5%", "", "", ""]);
+  expect(descriptions(withoutHost(faults, 1))).toEqual([
+    "delay 100ms 10ms; loss 12.5%",
+    "",
+    "",
+    "",
+  ]);
   expect(hasNoFaults(withoutHost(withoutHost(faults, 1), 0))).toBe(true);
 });
 
@@ -75,7 +94,10 @@ test.each([
   [{ loss: 5 }, []],
   [{ rate: 10_000_000 }, ["qdisc add dev eth0 root tbf rate 10000000bit burst 32000 latency 50ms"]],
   [{ delay: 50, jitter: 5 }, ["qdisc add dev eth0 root netem limit 1000000 delay 50ms 5ms"]],
-  [{ delay: 50, rate: 1000 }, ["qdisc add dev eth0 root netem limit 1000000 delay 50ms rate 1000bit"]],
+  [
+    { delay: 50, rate: 1000 },
+    ["qdisc add dev eth0 root netem limit 1000000 delay 50ms rate 1000bit"],
+  ],
 ])("%p is implemented by the qdiscs %p", (shaping, commands) => {
   expect(qdiscCommands("eth0", shaping)).toEqual(commands);
 });

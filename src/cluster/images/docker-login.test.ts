@@ -25,17 +25,26 @@ function login(image: string, config: object) {
 test("a login in config.json is found by its host", async () => {
   const auths = { "https://r.test/v1/": { auth: btoa("me:pw") }, "empty.test": {} };
   expect(await login("r.test/app", { auths })).toMatchObject({ username: "me", password: "pw" });
-  for (const image of ["r.test:5000/app", "empty.test/app", "app"]) expect(await login(image, { auths })).toBeUndefined();
+  for (const image of ["r.test:5000/app", "empty.test/app", "app"])
+    expect(await login(image, { auths })).toBeUndefined();
 });
 
 test("a credential helper gives a password, an identity token or nothing", async () => {
-  expect(await login("app", { credsStore: "test" })).toMatchObject({ username: "hub", password: "pw" });
+  expect(await login("app", { credsStore: "test" })).toMatchObject({
+    username: "hub",
+    password: "pw",
+  });
   const config = { credsStore: "absent", credHelpers: { "token.test": "test" } };
-  expect(await login("token.test/app", config)).toMatchObject({ username: "", identityToken: "refresh" });
+  expect(await login("token.test/app", config)).toMatchObject({
+    username: "",
+    identityToken: "refresh",
+  });
   expect(await login("other.test/app", { credsStore: "test" })).toBeUndefined();
 });
 
 test("a helper that fails or is missing is named", async () => {
-  await expect(login("locked.test/app", { credsStore: "test" })).rejects.toThrow("docker-credential-test failed: the keyring is locked");
+  await expect(login("locked.test/app", { credsStore: "test" })).rejects.toThrow(
+    "docker-credential-test failed: the keyring is locked",
+  );
   await expect(login("app", { credsStore: "absent" })).rejects.toThrow("docker-credential-absent");
 });

@@ -18,13 +18,15 @@ const MAX_UPLOAD_AGE = 3_600_000;
 async function removeAbandoned(dir: string): Promise<void> {
   for (const name of await readdirOrEmpty(dir)) {
     const found = await stat(join(dir, name)).catch(() => undefined);
-    if (found && found.mtimeMs < Date.now() - MAX_UPLOAD_AGE) await rm(join(dir, name), { force: true });
+    if (found && found.mtimeMs < Date.now() - MAX_UPLOAD_AGE)
+      await rm(join(dir, name), { force: true });
   }
 }
 
 function imageCalls(runtimeSocket: string, uploadsDir: string): ImageCalls {
   const fileOf = (upload: string): string => {
-    if (!/^[0-9a-f-]{36}$/.test(upload)) throw new Error(`invalid upload ID ${JSON.stringify(upload)}`);
+    if (!/^[0-9a-f-]{36}$/.test(upload))
+      throw new Error(`invalid upload ID ${JSON.stringify(upload)}`);
     return join(uploadsDir, upload);
   };
   const onNode = async <T>(call: (images: NodeImages) => Promise<T>): Promise<T> => {
@@ -56,9 +58,15 @@ function imageCalls(runtimeSocket: string, uploadsDir: string): ImageCalls {
 }
 
 /** Returns `{ result }` or `{ error }`. */
-export async function handleImageCall(runtimeSocket: string, nodeDir: string, method: string, args: unknown): Promise<object> {
+export async function handleImageCall(
+  runtimeSocket: string,
+  nodeDir: string,
+  method: string,
+  args: unknown,
+): Promise<object> {
   const calls = imageCalls(runtimeSocket, join(nodeDir, "image-uploads"));
-  if (!Object.hasOwn(calls, method) || !Array.isArray(args)) return { error: `invalid call ${JSON.stringify(method)}` };
+  if (!Object.hasOwn(calls, method) || !Array.isArray(args))
+    return { error: `invalid call ${JSON.stringify(method)}` };
   const call = calls[method as keyof ImageCalls] as (...args: unknown[]) => Promise<unknown>;
   return call(...args).then(
     (result) => ({ result }),

@@ -1,4 +1,5 @@
-// The images that `kubun image` imported on the first node, which every pod may use. Images that its kubelet pulled may be private.
+// The images that `kubun image` imported on the first node, which every pod may use. Images that
+// its kubelet pulled may be private.
 import { join } from "node:path";
 import { parseReference, repository } from "../../api/rules/image-reference.ts";
 import { IMAGE_MANAGER_DIR, PullRecords } from "../../kubelet/images/pull-records.ts";
@@ -11,8 +12,15 @@ export interface ImportedImage {
 }
 
 /** @param nodeDir the node's directory, which only root can read */
-export async function importedImages(images: NodeImages, nodeDir: string): Promise<ImportedImage[]> {
+export async function importedImages(
+  images: NodeImages,
+  nodeDir: string,
+): Promise<ImportedImage[]> {
   const records = new PullRecords(join(nodeDir, "kubelet", IMAGE_MANAGER_DIR));
-  const tagged = (await images.list()).flatMap(({ id, names }) => names.map((name) => ({ name, id })));
-  return tagged.filter(({ name, id }) => !records.wasPulled(name, repository(parseReference(name)), id));
+  const tagged = (await images.list()).flatMap(({ id, names }) =>
+    names.map((name) => ({ name, id })),
+  );
+  return tagged.filter(
+    ({ name, id }) => !records.wasPulled(name, repository(parseReference(name)), id),
+  );
 }

@@ -11,23 +11,37 @@ import { isMachineRoot } from "../model/user.ts";
 
 const DEFAULT_CACHE_SIZE = 10 * GIB;
 
-/** The layer cache of this process's user. Under sudo that is root, who ignores the home directory of the calling user. */
+/**
+ * The layer cache of this process's user. Under sudo that is root, who ignores the home directory
+ * of the calling user.
+ */
 export function layerCacheDir(): string {
   const { KUBUN_HOME, XDG_CACHE_HOME = "" } = process.env;
   if (KUBUN_HOME) return resolve(KUBUN_HOME, "cache/images");
   if (isMachineRoot()) return "/var/cache/kubun/images";
-  return join(isAbsolute(XDG_CACHE_HOME) ? XDG_CACHE_HOME : join(homedir(), ".cache"), "kubun/images");
+  return join(
+    isAbsolute(XDG_CACHE_HOME) ? XDG_CACHE_HOME : join(homedir(), ".cache"),
+    "kubun/images",
+  );
 }
 
-/** The cache's size limit in bytes; 0 if it is off. @throws Error for an invalid KUBUN_IMAGE_CACHE_SIZE */
+/**
+ * The cache's size limit in bytes; 0 if it is off. @throws Error for an invalid
+ * KUBUN_IMAGE_CACHE_SIZE
+ */
 function layerCacheLimit(): number {
   const text = process.env.KUBUN_IMAGE_CACHE_SIZE;
   if (!text) return DEFAULT_CACHE_SIZE;
   if (/^\d+(\.\d+)?([KMGT]i|[kMGT])?$/.test(text)) return toBytes(text);
-  throw new Error(`invalid value ${JSON.stringify(text)} for KUBUN_IMAGE_CACHE_SIZE: must be a size such as 20Gi, or 0 for no cache`);
+  throw new Error(
+    `invalid value ${JSON.stringify(text)} for KUBUN_IMAGE_CACHE_SIZE: must be a size such as 20Gi, or 0 for no cache`,
+  );
 }
 
-export function layerSharing({ dir, runtimeDir }: Pick<NodeHome, "dir" | "runtimeDir">): SharingOptions {
+export function layerSharing({
+  dir,
+  runtimeDir,
+}: Pick<NodeHome, "dir" | "runtimeDir">): SharingOptions {
   const parent = dirname(runtimeDir);
   const maxSize = layerCacheLimit();
   return {

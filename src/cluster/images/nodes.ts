@@ -5,9 +5,15 @@ import type { ImageTarget, ListedImage, Login, NodeImages } from "../../runtime/
 import { copyImage } from "./copy.ts";
 
 export interface ClusterImages extends ImageTarget {
-  /** Pulls an image on the first node, and where possible on the others. Resolves to whether all nodes now have the same image. */
+  /**
+   * Pulls an image on the first node, and where possible on the others. Resolves to whether all
+   * nodes now have the same image.
+   */
   pullBase(name: string): Promise<boolean>;
-  /** Whether every node has this image under this name. `id` is the digest of its config, or of its manifest or index. */
+  /**
+   * Whether every node has this image under this name. `id` is the digest of its config, or of its
+   * manifest or index.
+   */
   hasImage(name: string, id: string): Promise<boolean>;
   /** Removes the tagged images that no container on any node uses, and returns their IDs. */
   removeUnused(): Promise<string[]>;
@@ -15,10 +21,17 @@ export interface ClusterImages extends ImageTarget {
 
 /** Combines nodes into one target. Writes go to every node, and reads to the first. */
 export function combineNodes(first: ImageTarget, others: readonly NodeImages[]): ClusterImages {
-  const onAllNodes = <T>(call: (node: NodeImages) => Promise<T>) => Promise.all([first, ...others].map(call));
-  /** Throws if the first node cannot pull the image. Returns the other nodes on which the pull failed. */
+  const onAllNodes = <T>(call: (node: NodeImages) => Promise<T>) =>
+    Promise.all([first, ...others].map(call));
+  /**
+   * Throws if the first node cannot pull the image. Returns the other nodes on which the pull
+   * failed.
+   */
   async function pullWherePossible(name: string, login?: Login): Promise<NodeImages[]> {
-    const [, results] = await Promise.all([first.pull(name, login), Promise.allSettled(others.map((node) => node.pull(name, login)))]);
+    const [, results] = await Promise.all([
+      first.pull(name, login),
+      Promise.allSettled(others.map((node) => node.pull(name, login))),
+    ]);
     return others.filter((_, i) => results[i]!.status === "rejected");
   }
   return {
@@ -26,7 +39,8 @@ export function combineNodes(first: ImageTarget, others: readonly NodeImages[]):
     remove: async (name) => (await onAllNodes((node) => node.remove(name))).includes(true),
     prune: async () => [...new Set((await onAllNodes((node) => node.prune())).flat())],
     async pull(name, login) {
-      // Copy the image to nodes that cannot pull it, such as those whose localhost is not the machine's.
+      // Copy the image to nodes that cannot pull it, such as those whose localhost is not the
+      // machine's.
       await copyImage(name, first, await pullWherePossible(name, login));
     },
     transfers: async () => (await onAllNodes((node) => node.transfers())).flat(),
@@ -44,21 +58,38 @@ export function combineNodes(first: ImageTarget, others: readonly NodeImages[]):
       const byDigest = `${repository(parseReference(name))}@${id}`;
       const results = await onAllNodes(async (node) => {
         const found = await node.find(name);
-        return found !== undefined && (found.id === id || found.id === (await node.find(byDigest))?.id);
+        return (
+          found !== undefined && (found.id === id || found.id === (await node.find(byDigest))?.id)
+        );
       });
       return results.every(Boolean);
     },
     async removeUnused() {
-      const nodes = await onAllNodes(async (node) => ({ node, images: await node.list(), unused: await node.unused() }));
-      // Keep images that any node uses: a pod may move to another node, and an imported image cannot be pulled again.
-      const needed = new Set(nodes.flatMap(({ images, unused }) => images.flatMap(({ id, names }) => (unused.includes(id) ? [] : names))));
+      const nodes = await onAllNodes(async (node) => ({
+        node,
+        images: await node.list(),
+        unused: await node.unused(),
+      }));
+      // Keep images that any node uses: a pod may move to another node, and an imported image
+      // cannot be pulled again.
+      const needed = new Set(
+        nodes.flatMap(({ images, unused }) =>
+          images.flatMap(({ id, names }) => (unused.includes(id) ? [] : names)),
+        ),
+      );
       const removed: string[] = [];
       for (const { node, images, unused } of nodes)
         for (const { id, names } of images)
-          if (unused.includes(id) && !names.some((name) => needed.has(name)) && (await node.remove(id))) removed.push(id);
+          if (
+            unused.includes(id) &&
+            !names.some((name) => needed.has(name)) &&
+            (await node.remove(id))
+          )
+            removed.push(id);
       return removed;
     },
-    [Symbol.asyncDispose]: async () => void (await onAllNodes(async (node) => node[Symbol.asyncDispose]())),
+    [Symbol.asyncDispose]: async () =>
+      void (await onAllNodes(async (node) => node[Symbol.asyncDispose]())),
   };
 }
 
@@ -68,7 +99,9 @@ export interface ImageOnNodes extends ListedImage {
 }
 
 /** Lists the images of all nodes. Images with the same ID and names are merged. */
-export async function listNodeImages(targets: ReadonlyMap<string, NodeImages>): Promise<ImageOnNodes[]> {
+export async function listNodeImages(
+  targets: ReadonlyMap<string, NodeImages>,
+): Promise<ImageOnNodes[]> {
   const found = new Map<string, ImageOnNodes>();
   for (const [node, target] of targets) {
     for (const image of await target.list()) {

@@ -15,18 +15,29 @@ export interface RegistryProgramSettings {
   dir: string;
   port: number;
   publishedHost?: string | undefined;
-  /** The first node, whose imported images are served too. Absent with an external runtime, whose images may be unrelated. */
+  /**
+   * The first node, whose imported images are served too. Absent with an external runtime, whose
+   * images may be unrelated.
+   */
   node?: { dir: string; runtimeSocket: string } | undefined;
-  /** The address at which nodes on other machines reach the registry. `caFile` and `certFile` are the PEM files for its TLS. */
+  /**
+   * The address at which nodes on other machines reach the registry. `caFile` and `certFile` are
+   * the PEM files for its TLS.
+   */
   nodeIp: string;
   caFile: string;
   certFile: string;
 }
 
-/** Returns the name of a cluster image in the registry: Docker's short form, without the registry's host. */
+/**
+ * Returns the name of a cluster image in the registry: Docker's short form, without the registry's
+ * host.
+ */
 export function toRegistryImages({ name, id }: ImportedImage, port: number): SourceImage[] {
   const { tag } = parseReference(name);
-  const repository = name.replace(/:[^/]*$/, "").replace(new RegExp(`^(docker\\.io/(library/)?|localhost:${port}/)`), "");
+  const repository = name
+    .replace(/:[^/]*$/, "")
+    .replace(new RegExp(`^(docker\\.io/(library/)?|localhost:${port}/)`), "");
   return tag !== undefined && isRepository(repository) ? [{ repository, tag, name, id }] : [];
 }
 
@@ -36,9 +47,14 @@ function clusterImages({ node, port }: RegistryProgramSettings): ImageSource {
     async list() {
       if (!node) return [];
       await using images = await remoteTarget(node.runtimeSocket);
-      const found = (await importedImages(images, node.dir)).flatMap((image) => toRegistryImages(image, port));
-      // The images localhost:PORT/app and app map to the same repository. Sort localhost:PORT/app first, so that it takes precedence.
-      return found.sort((a, b) => Number(b.name.startsWith("localhost:")) - Number(a.name.startsWith("localhost:")));
+      const found = (await importedImages(images, node.dir)).flatMap((image) =>
+        toRegistryImages(image, port),
+      );
+      // The images localhost:PORT/app and app map to the same repository. Sort localhost:PORT/app
+      // first, so that it takes precedence.
+      return found.sort(
+        (a, b) => Number(b.name.startsWith("localhost:")) - Number(a.name.startsWith("localhost:")),
+      );
     },
     async export(name, dir) {
       await using images = await remoteTarget(node!.runtimeSocket);
@@ -59,9 +75,18 @@ function clusterImages({ node, port }: RegistryProgramSettings): ImageSource {
 export default function registryProgram(settings: RegistryProgramSettings): Component {
   const { dir, port, publishedHost, nodeIp, caFile, certFile } = settings;
   const read = (file: string) => readFileSync(file, "utf8");
-  const serving = new Renewal().watchFiles(certFile, () => ({ cert: read(certFile), key: read(certFile.replace(/\.crt$/, ".key")) }));
+  const serving = new Renewal().watchFiles(certFile, () => ({
+    cert: read(certFile),
+    key: read(certFile.replace(/\.crt$/, ".key")),
+  }));
   const nodes = { host: nodeIp, ca: read(caFile), ...serving.current, group: AGENT_GROUP };
-  const registry = new Registry({ dir, port, publishedHost, source: clusterImages(settings), nodes });
+  const registry = new Registry({
+    dir,
+    port,
+    publishedHost,
+    source: clusterImages(settings),
+    nodes,
+  });
   serving.onRenewed((pair) => registry.useCertificate(pair));
   return registry;
 }

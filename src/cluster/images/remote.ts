@@ -1,5 +1,5 @@
-// The images of a node on another machine. Calls go through the API server's proxy to the node's kubelet, so they need no further port,
-// and are authorized as nodes/proxy.
+// The images of a node on another machine. Calls go through the API server's proxy to the node's
+// kubelet, so they need no further port, and are authorized as nodes/proxy.
 import { randomUUID } from "node:crypto";
 import { createReadStream, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,7 +10,10 @@ import { readArchive } from "../../runtime/images/archive.ts";
 import type { NodeImages } from "../../runtime/targets/target.ts";
 import type { ImageCalls } from "./endpoint.ts";
 
-/** Archives are uploaded in chunks of this many bytes, so that no request occupies the API server for long. */
+/**
+ * Archives are uploaded in chunks of this many bytes, so that no request occupies the API server
+ * for long.
+ */
 const CHUNK = 1 << 19;
 
 export function remoteImages(api: HttpTransport, nodeName: string): NodeImages {
@@ -19,13 +22,17 @@ export function remoteImages(api: HttpTransport, nodeName: string): NodeImages {
     ...args: Parameters<ImageCalls[K]>
   ): Promise<Awaited<ReturnType<ImageCalls[K]>>> {
     const response = await api.post(`/api/v1/nodes/${nodeName}/proxy/images/${method}`, args);
-    const { result, error } = response as { result: Awaited<ReturnType<ImageCalls[K]>>; error?: string };
+    const { result, error } = response as {
+      result: Awaited<ReturnType<ImageCalls[K]>>;
+      error?: string;
+    };
     if (error !== undefined) throw new Error(`node ${nodeName}: ${error}`);
     return result;
   }
   async function upload(file: string, names: readonly string[]): Promise<string[]> {
     const id = randomUUID();
-    for await (const chunk of createReadStream(file, { highWaterMark: CHUNK })) await call("append", id, chunk.toString("base64"));
+    for await (const chunk of createReadStream(file, { highWaterMark: CHUNK }))
+      await call("append", id, chunk.toString("base64"));
     return call("import", id, names);
   }
   return {
@@ -33,7 +40,10 @@ export function remoteImages(api: HttpTransport, nodeName: string): NodeImages {
       if (!statSync(file).isDirectory()) return upload(file, names);
       const dir = mkdtempSync(join(tmpdir(), "kubun-upload-"));
       try {
-        return await upload(rewriteArchive(join(dir, "image.tar"), await readArchive(file, dir, names)), []);
+        return await upload(
+          rewriteArchive(join(dir, "image.tar"), await readArchive(file, dir, names)),
+          [],
+        );
       } finally {
         rmSync(dir, { recursive: true, force: true });
       }

@@ -1,4 +1,5 @@
-// Copies the imported images to each node that becomes Ready, because the node may be new or may have been down during an import.
+// Copies the imported images to each node that becomes Ready, because the node may be new or may
+// have been down during an import.
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { Informer } from "../../client/informer.ts";
@@ -33,16 +34,23 @@ export class ImageSync implements Component {
     this.#firstNode = firstNode;
   }
 
-  /** Starts watching nodes. If nodes were added to an existing cluster since this process started, also waits for the first sync. */
+  /**
+   * Starts watching nodes. If nodes were added to an existing cluster since this process started,
+   * also waits for the first sync.
+   */
   async start(): Promise<void> {
     const onNodeChange = (node: core.Node, wasReady: boolean) => {
       if (node.metadata.name !== this.#firstNode && isReady(node) && !wasReady) this.#requestSync();
     };
-    this.#nodes.on({ add: (node) => onNodeChange(node, false), update: (before, node) => onNodeChange(node, isReady(before)) });
+    this.#nodes.on({
+      add: (node) => onNodeChange(node, false),
+      update: (before, node) => onNodeChange(node, isReady(before)),
+    });
     this.#nodes.start();
     await this.#nodes.synced;
     // creationTimestamp is truncated to whole seconds.
-    const isNew = ({ metadata }: core.Node) => Date.parse(metadata.creationTimestamp!) + 1000 > performance.timeOrigin;
+    const isNew = ({ metadata }: core.Node) =>
+      Date.parse(metadata.creationTimestamp!) + 1000 > performance.timeOrigin;
     const all = this.#nodes.lister.list();
     if (all.some(isNew) && !all.every(isNew)) await this.#running;
   }
@@ -67,8 +75,11 @@ export class ImageSync implements Component {
       clearTimeout(this.#retry);
       try {
         // This runs in a separate process, because it packs and reads whole images.
-        const stdout = await mustRun(selfCommand("image", "sync", `--data-dir=${this.#dataDir}`), { signal });
-        for (const line of stdout.split("\n").filter(Boolean)) log.info("Copied an image", { copy: line });
+        const stdout = await mustRun(selfCommand("image", "sync", `--data-dir=${this.#dataDir}`), {
+          signal,
+        });
+        for (const line of stdout.split("\n").filter(Boolean))
+          log.info("Copied an image", { copy: line });
         this.#backoff.reset();
       } catch (error) {
         if (signal.aborted) return;

@@ -1,5 +1,6 @@
-// Polls the API server from a worker node to detect outages and recovery. A connection that carries only watches sends nothing, so
-// a server that lost power would otherwise go unnoticed for minutes, and informers would reconnect only after their backoff expired.
+// Polls the API server from a worker node to detect outages and recovery. A connection that carries
+// only watches sends nothing, so a server that lost power would otherwise go unnoticed for minutes,
+// and informers would reconnect only after their backoff expired.
 
 import { lookup } from "node:dns/promises";
 import { StatusError } from "../../api/status.ts";
@@ -17,14 +18,20 @@ const log = logger("kubun");
 
 /** Milliseconds between checks. */
 const intervals = { up: 5000, down: 1000 } as const;
-/** The timeout in milliseconds for the /version request, and for the TCP connection test that follows if the request times out. */
+/**
+ * The timeout in milliseconds for the /version request, and for the TCP connection test that
+ * follows if the request times out.
+ */
 const TIMEOUT = 4000;
 /**
- * Extra milliseconds for a server that accepts a new connection. It may be slow, or the old connection may be stuck, as
- * after an MTU change.
+ * Extra milliseconds for a server that accepts a new connection. It may be slow, or the old
+ * connection may be stuck, as after an MTU change.
  */
 const STALL_TIMEOUT = 15_000;
-/** After an outage, this many successful checks each trigger all pending retries. A watch may fail once more before it relists. */
+/**
+ * After an outage, this many successful checks each trigger all pending retries. A watch may fail
+ * once more before it relists.
+ */
 const RECOVERY_CHECKS = 3;
 
 export class ApiMonitor {
@@ -36,7 +43,11 @@ export class ApiMonitor {
   #successes = Number.POSITIVE_INFINITY;
 
   /** Runs until the signal aborts. Each of `apis` has a connection of its own. */
-  constructor(apis: readonly Pick<ApiTransport, "raw">[], pool: Pick<ServerPool, "current">, signal: AbortSignal) {
+  constructor(
+    apis: readonly Pick<ApiTransport, "raw">[],
+    pool: Pick<ServerPool, "current">,
+    signal: AbortSignal,
+  ) {
     this.#apis = apis;
     this.#pool = pool;
     void pollUntil(() => this.#check(signal), {
@@ -57,11 +68,15 @@ export class ApiMonitor {
     const hasAnswered = await waitAtMost(request, TIMEOUT);
     const server = this.#pool.current;
     const [host, port] = [hostOf(server), urlPort(server)];
-    if (hasAnswered ?? ((await canConnect({ host, port }, TIMEOUT)) && (await waitAtMost(request, STALL_TIMEOUT)))) {
+    if (
+      hasAnswered ??
+      ((await canConnect({ host, port }, TIMEOUT)) && (await waitAtMost(request, STALL_TIMEOUT)))
+    ) {
       if (this.isDown) log.info("The API server is reachable again", { server });
       if (this.#successes++ < RECOVERY_CHECKS) retryNow();
     } else if (!signal.aborted && server === this.#pool.current) {
-      if (!this.isDown) log.warn("The API server is unreachable; keeping the last known network state", { server });
+      if (!this.isDown)
+        log.warn("The API server is unreachable; keeping the last known network state", { server });
       const ips = (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address);
       closeConnectionsTo(ips, port);
       this.#successes = 0;

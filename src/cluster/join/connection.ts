@@ -3,8 +3,8 @@ import type { ServerPool } from "../../client/failover.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
 
 /**
- * Every API server's certificate has this name, and no node's can. It is used as the TLS server name, so that
- * verification succeeds at any address, such as that of a NAT gateway.
+ * Every API server's certificate has this name, and no node's can. It is used as the TLS server
+ * name, so that verification succeeds at any address, such as that of a NAT gateway.
  */
 export const API_SERVER_NAME = "kubernetes.default.svc";
 

@@ -1,4 +1,5 @@
-// The extra steps of `kubun token create --control-plane`: prepares the cluster for peers, and collects the bundle of keys.
+// The extra steps of `kubun token create --control-plane`: prepares the cluster for peers, and
+// collects the bundle of keys.
 
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +8,11 @@ import { pollUntil } from "../../platform/time/wait.ts";
 import { CROSS_SIGNED_FILE } from "../certificates/pki.ts";
 import { SPEC_FILES_DIR } from "../components/model/paths.ts";
 import type { Bundle } from "../control-plane/machines/bundle.ts";
-import { newMembership, readMembership, writeMembership } from "../control-plane/machines/membership.ts";
+import {
+  newMembership,
+  readMembership,
+  writeMembership,
+} from "../control-plane/machines/membership.ts";
 import { readMachineRecords } from "../control-plane/machines/records.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -17,7 +22,10 @@ import { ENCRYPTION_FILE, type EtcdSettings } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { pickSpec } from "../model/spec-values.ts";
 
-/** The timeout and polling interval, in milliseconds, for the control plane to become ready for peers. */
+/**
+ * The timeout and polling interval, in milliseconds, for the control plane to become ready for
+ * peers.
+ */
 const READY_TIMEOUT = 60_000;
 const POLL_INTERVAL = 100;
 
@@ -34,7 +42,8 @@ const sharedKeys = [
   "etcd/ca.key",
 ];
 
-const isLocalUrl = (url: string): boolean => /^unixs?:|^https?:\/\/(localhost|127\.[\d.]+|\[::1\])(:|\/|$)/.test(url);
+const isLocalUrl = (url: string): boolean =>
+  /^unixs?:|^https?:\/\/(localhost|127\.[\d.]+|\[::1\])(:|\/|$)/.test(url);
 
 /** Throws UsageError if no other machine can be a control plane of this cluster. */
 export function checkCanAddControlPlane({ controlPlanes = 1, etcd }: ClusterFile): void {
@@ -43,11 +52,18 @@ export function checkCanAddControlPlane({ controlPlanes = 1, etcd }: ClusterFile
       "the control planes of {controlPlane.replicas} are network namespaces of this machine, which no other machine can join",
     );
   const local = etcd?.servers.find(isLocalUrl);
-  if (local) throw new SpecError(`other machines cannot reach etcd at ${local}: restart the cluster with other {etcd.servers}`);
+  if (local)
+    throw new SpecError(
+      `other machines cannot reach etcd at ${local}: restart the cluster with other {etcd.servers}`,
+    );
 }
 
 /** Makes the running control plane open etcd to peers and use leader election. Idempotent. */
-export async function prepareForPeers(dir: DataDir, cluster: ClusterFile, api: ApiTransport): Promise<void> {
+export async function prepareForPeers(
+  dir: DataDir,
+  cluster: ClusterFile,
+  api: ApiTransport,
+): Promise<void> {
   if (!readMembership(dir)) writeMembership(dir, newMembership());
   if (
     await pollUntil(async () => (await readMachineRecords(api)).has(nodeName(cluster, 0)), {
@@ -63,14 +79,25 @@ export async function prepareForPeers(dir: DataDir, cluster: ClusterFile, api: A
 
 function filesBelow(dir: DataDir, name: string): string[] {
   if (!existsSync(dir.file(name))) return [];
-  const paths = readdirSync(dir.file(name), { recursive: true, encoding: "utf8" }).map((path) => join(name, path));
+  const paths = readdirSync(dir.file(name), { recursive: true, encoding: "utf8" }).map((path) =>
+    join(name, path),
+  );
   return paths.filter((path) => statSync(dir.file(path)).isFile());
 }
 
-/** Collects the keys and the spec for a joining machine. Call this after `prepareForPeers`, which creates etcd's CA. */
+/**
+ * Collects the keys and the spec for a joining machine. Call this after `prepareForPeers`, which
+ * creates etcd's CA.
+ */
 export function bundleOf(dir: DataDir, cluster: ClusterFile, port: number): Bundle {
-  const paths = [...sharedKeys.map((name) => `pki/${name}`), ENCRYPTION_FILE, ...filesBelow(dir, SPEC_FILES_DIR)];
-  const sources = new Map(paths.map((path) => [path, dir.file(path)] as const).filter(([, source]) => existsSync(source)));
+  const paths = [
+    ...sharedKeys.map((name) => `pki/${name}`),
+    ENCRYPTION_FILE,
+    ...filesBelow(dir, SPEC_FILES_DIR),
+  ];
+  const sources = new Map(
+    paths.map((path) => [path, dir.file(path)] as const).filter(([, source]) => existsSync(source)),
+  );
   const etcd: EtcdSettings | undefined = cluster.etcd && { ...cluster.etcd };
   for (const key of ["caFile", "certFile", "keyFile"] as const) {
     if (!etcd?.[key]) continue;
@@ -78,6 +105,8 @@ export function bundleOf(dir: DataDir, cluster: ClusterFile, port: number): Bund
     sources.set(path, etcd[key]);
     etcd[key] = path;
   }
-  const files = Object.fromEntries(Array.from(sources, ([path, source]) => [path, readFileSync(source).toString("base64")]));
+  const files = Object.fromEntries(
+    Array.from(sources, ([path, source]) => [path, readFileSync(source).toString("base64")]),
+  );
   return { spec: { ...pickSpec(cluster, ({ scope }) => scope === "cluster"), etcd }, port, files };
 }

@@ -1,5 +1,5 @@
-// How a machine comes to trust a cluster, as in kubeadm's discovery: it fetches the CA certificate without credentials,
-// and sends its token only once that matches the hash in the token.
+// How a machine comes to trust a cluster, as in kubeadm's discovery: it fetches the CA certificate
+// without credentials, and sends its token only once that matches the hash in the token.
 
 import type * as authentication from "../../api/gen/authentication/v1.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -35,18 +35,27 @@ export interface DiscoveryResult {
   settings: ClusterSettings;
 }
 
-/** Normalizes a user's URL to "https://HOST:PORT". The scheme and the port 6443 are optional. Throws a UsageError. */
+/**
+ * Normalizes a user's URL to "https://HOST:PORT". The scheme and the port 6443 are optional. Throws
+ * a UsageError.
+ */
 export function parseServer(text: string): string {
   const url = URL.parse(text.includes("://") ? text : `https://${text}`);
   if (url?.protocol !== "https:" || url.pathname !== "/" || url.username)
-    throw new UsageError(`${text} is not the URL of an API server, such as https://192.0.2.10:6443`);
+    throw new UsageError(
+      `${text} is not the URL of an API server, such as https://192.0.2.10:6443`,
+    );
   return `https://${url.hostname}:${url.port || (/:443\/?$/.test(text) ? 443 : 6443)}`;
 }
 
 /** Returns the CA certificate that a server claims to have, and the server's time. */
 export async function fetchUnverifiedCa(server: string): Promise<{ ca: string; now: number }> {
   const url = `${server}/api/v1/namespaces/${clusterInfo.namespace}/configmaps/${clusterInfo.name}`;
-  const init = { tls: { rejectUnauthorized: false }, redirect: "manual", signal: AbortSignal.timeout(TIMEOUT) } as const;
+  const init = {
+    tls: { rejectUnauthorized: false },
+    redirect: "manual",
+    signal: AbortSignal.timeout(TIMEOUT),
+  } as const;
   const response = await directFetch(url, init).catch((error: Error) => {
     throw new Error(connectionProblem(server, error), { cause: error });
   });
@@ -79,24 +88,30 @@ async function groupsOf(
   serverTime: number,
 ): Promise<readonly string[]> {
   const reviews = builtin("authentication.k8s.io/v1/SelfSubjectReview");
-  const review = await transport.create<authentication.SelfSubjectReview>(reviews, {}).catch((error: Error) => {
-    if (!(error instanceof StatusError))
-      throw new UsageError(`${server} has no valid certificate of the CA that the token pins (${error.message}); the token was not sent`);
-    if (error.code !== 401) throw error;
-    // The server's time is in whole seconds.
-    const isExpired = expires !== undefined && expires <= serverTime + 1000;
-    throw new UsageError(
-      `the token ${id} ${isExpired ? `expired at ${new Date(expires).toISOString()}` : "was revoked, or is mistyped"}: ${NEW_TOKEN}`,
-    );
-  });
+  const review = await transport
+    .create<authentication.SelfSubjectReview>(reviews, {})
+    .catch((error: Error) => {
+      if (!(error instanceof StatusError))
+        throw new UsageError(
+          `${server} has no valid certificate of the CA that the token pins (${error.message}); the token was not sent`,
+        );
+      if (error.code !== 401) throw error;
+      // The server's time is in whole seconds.
+      const isExpired = expires !== undefined && expires <= serverTime + 1000;
+      throw new UsageError(
+        `the token ${id} ${isExpired ? `expired at ${new Date(expires).toISOString()}` : "was revoked, or is mistyped"}: ${NEW_TOKEN}`,
+      );
+    });
   const groups = review.status?.userInfo?.groups ?? [];
-  if (!groups.includes(JOIN_GROUP)) throw new UsageError(`the token ${id} is not one for joining: ${NEW_TOKEN}`);
+  if (!groups.includes(JOIN_GROUP))
+    throw new UsageError(`the token ${id} is not one for joining: ${NEW_TOKEN}`);
   return groups;
 }
 
 /**
- * The cluster's settings, with the version that a node of this kubun runs as: never newer than the API server.
- * Throws a UsageError if no version of this kubun's kubelet is supported by that API server.
+ * The cluster's settings, with the version that a node of this kubun runs as: never newer than the
+ * API server. Throws a UsageError if no version of this kubun's kubelet is supported by that API
+ * server.
  */
 export async function fetchNodeSettings(api: ApiTransport): Promise<ClusterSettings> {
   const { gitVersion } = (await api.raw("/version")) as { gitVersion: string };
@@ -104,26 +119,49 @@ export async function fetchNodeSettings(api: ApiTransport): Promise<ClusterSetti
   if (problem) throw new UsageError(problem);
   const settings = await fetchSettings(api);
   const published = versionOf(settings);
-  return { ...settings, kubernetesVersion: nearestVersion(minorOf(gitVersion) < minorOf(published) ? gitVersion : published) };
+  return {
+    ...settings,
+    kubernetesVersion: nearestVersion(
+      minorOf(gitVersion) < minorOf(published) ? gitVersion : published,
+    ),
+  };
 }
 
 /**
- * Verifies the server's CA and the token, and fetches the cluster's settings. Throws an error that names the cause if this machine can't
- * join.
+ * Verifies the server's CA and the token, and fetches the cluster's settings. Throws an error that
+ * names the cause if this machine can't join.
  */
 export async function discover(server: string, token: JoinToken): Promise<DiscoveryResult> {
   const { ca, now: serverTime } = await fetchCa(server, token);
   const skew = clockProblem(Date.now(), serverTime);
   if (skew) throw new UsageError(skew);
-  const transport = new HttpTransport({ server, ca, tlsServerName: API_SERVER_NAME, token: bearerOf(token) }, { timeout: TIMEOUT });
+  const transport = new HttpTransport(
+    { server, ca, tlsServerName: API_SERVER_NAME, token: bearerOf(token) },
+    { timeout: TIMEOUT },
+  );
   const groups = await groupsOf(transport, server, token, serverTime);
-  return { ca, transport, groups, nodeName: boundNodeName(groups), settings: await fetchNodeSettings(transport) };
+  return {
+    ca,
+    transport,
+    groups,
+    nodeName: boundNodeName(groups),
+    settings: await fetchNodeSettings(transport),
+  };
 }
 
-/** Returns the server's generation. Throws a UsageError if the server has a different CA, or a generation below `ownGeneration`. */
-export async function checkServer(server: string, ca: string, ownGeneration: number): Promise<number> {
+/**
+ * Returns the server's generation. Throws a UsageError if the server has a different CA, or a
+ * generation below `ownGeneration`.
+ */
+export async function checkServer(
+  server: string,
+  ca: string,
+  ownGeneration: number,
+): Promise<number> {
   const generation = await fetchGeneration(server, ca, TIMEOUT).catch((error: Error) => {
-    throw new UsageError(`no API server of this node's cluster answers at ${server} (${error.message}); the node was not changed`);
+    throw new UsageError(
+      `no API server of this node's cluster answers at ${server} (${error.message}); the node was not changed`,
+    );
   });
   if (generation < ownGeneration)
     throw new UsageError(

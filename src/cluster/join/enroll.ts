@@ -1,4 +1,5 @@
-// The part of `kubun join` that needs the token: it creates the data directory from which the node starts.
+// The part of `kubun join` that needs the token: it creates the data directory from which the node
+// starts.
 
 import { mkdirSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -25,17 +26,33 @@ import { nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./wo
 
 /** What the user chose for this machine. */
 export type JoinNodeOptions = NodeFlags &
-  Pick<ClusterFile, "owner" | "mtu"> & { runtime?: "embedded" | "containerd"; containerRuntimeEndpoint?: string };
+  Pick<ClusterFile, "owner" | "mtu"> & {
+    runtime?: "embedded" | "containerd";
+    containerRuntimeEndpoint?: string;
+  };
 
 /** The options as cluster.json stores them. */
-export const storedOptions = ({ containerRuntimeEndpoint, ...options }: JoinNodeOptions): Partial<ClusterFile> =>
-  containerRuntimeEndpoint ? { ...options, runtime: "external", runtimeEndpoint: containerRuntimeEndpoint } : options;
+export const storedOptions = ({
+  containerRuntimeEndpoint,
+  ...options
+}: JoinNodeOptions): Partial<ClusterFile> =>
+  containerRuntimeEndpoint
+    ? { ...options, runtime: "external", runtimeEndpoint: containerRuntimeEndpoint }
+    : options;
 
-/** Explains why the cluster's CIDRs conflict with this machine's. A wider route, such as a VPN's to 10.0.0.0/8, is no conflict. */
-export function networkProblem({ podCidr, serviceCidr }: ClusterSettings, usedCidrs: readonly UsedCidr[]): string | undefined {
+/**
+ * Explains why the cluster's CIDRs conflict with this machine's. A wider route, such as a VPN's to
+ * 10.0.0.0/8, is no conflict.
+ */
+export function networkProblem(
+  { podCidr, serviceCidr }: ClusterSettings,
+  usedCidrs: readonly UsedCidr[],
+): string | undefined {
   const [pods, services] = [parseNetwork(podCidr), parseNetwork(serviceCidr)];
   const conflict = usedCidrs.find(({ cidr, cluster }) =>
-    cluster === undefined ? overlaps(cidr, pods) && cidr.prefix >= pods.prefix : overlaps(cidr, pods) || overlaps(cidr, services),
+    cluster === undefined
+      ? overlaps(cidr, pods) && cidr.prefix >= pods.prefix
+      : overlaps(cidr, pods) || overlaps(cidr, services),
   );
   if (!conflict) return undefined;
   const advice = conflict.cluster
@@ -44,17 +61,31 @@ export function networkProblem({ podCidr, serviceCidr }: ClusterSettings, usedCi
   return `the cluster's ${overlaps(conflict.cidr, pods) ? `pod CIDR ${podCidr}` : `Service CIDR ${serviceCidr}`} overlaps ${conflict.description}: ${advice}`;
 }
 
-export async function resolveNodeAddress(server: string, nodeIp: string | undefined, family: Family): Promise<string> {
+export async function resolveNodeAddress(
+  server: string,
+  nodeIp: string | undefined,
+  family: Family,
+): Promise<string> {
   if (nodeIp !== undefined && familyOf(nodeIp) !== family)
-    throw new SpecError(`{nodes.ip} ${nodeIp}: the nodes of this cluster need an ${family} address`);
+    throw new SpecError(
+      `{nodes.ip} ${nodeIp}: the nodes of this cluster need an ${family} address`,
+    );
   if (nodeIp !== undefined && !(await uplinkWithAddress(nodeIp)))
-    throw new SpecError(`{nodes.ip} ${nodeIp}: no interface of this machine has this ${family} address`);
+    throw new SpecError(
+      `{nodes.ip} ${nodeIp}: no interface of this machine has this ${family} address`,
+    );
   const address = nodeIp ?? (await chooseAddress(server, family));
-  if (address === undefined) throw new UsageError(`this machine has no ${family} address besides loopback, and a node needs one`);
+  if (address === undefined)
+    throw new UsageError(
+      `this machine has no ${family} address besides loopback, and a node needs one`,
+    );
   return address;
 }
 
-/** Gets the certificates and creates the Node. If that fails, nothing is left on the machine, and no Node in the cluster. */
+/**
+ * Gets the certificates and creates the Node. If that fails, nothing is left on the machine, and no
+ * Node in the cluster.
+ */
 export async function enroll(
   dir: DataDir,
   server: string,
@@ -63,22 +94,41 @@ export async function enroll(
   options: JoinNodeOptions,
 ): Promise<{ isNewNode: boolean }> {
   const { ca, settings } = discovery;
-  const problem = multiMachineConflict(settings) ?? networkProblem(settings, cidrsUsedOnMachine(undefined));
+  const problem =
+    multiMachineConflict(settings) ?? networkProblem(settings, cidrsUsedOnMachine(undefined));
   if (problem) throw new UsageError(problem);
-  const worker = { ca, settings, address: await resolveNodeAddress(server, options.nodeIp, familyOf(settings.podCidr)) };
+  const worker = {
+    ca,
+    settings,
+    address: await resolveNodeAddress(server, options.nodeIp, familyOf(settings.podCidr)),
+  };
   const name = options.nodeName ?? discovery.nodeName ?? nodeNameOf();
   const { podCidr, serviceCidr, clusterDomain } = settings;
-  const created = dir.create({ podCidr, serviceCidr, clusterDomain, ...storedOptions(options), nodeName: name, nodes: 1, server, worker });
+  const created = dir.create({
+    podCidr,
+    serviceCidr,
+    clusterDomain,
+    ...storedOptions(options),
+    nodeName: name,
+    nodes: 1,
+    server,
+    worker,
+  });
   const cluster = withSettings({ ...created, server, worker }, settings);
   try {
     dir.write(cluster);
     mkdirSync(nodeHome(dir, cluster, 0).dir, { recursive: true, mode: 0o700 });
     await using session = openSession(dir, cluster, bearerOf(token));
     await session.identity.start();
-    const node = await createNode(session.identity.kubelet, { name, ...nodeSettingsOf(cluster) }).catch((error: unknown) => {
+    const node = await createNode(session.identity.kubelet, {
+      name,
+      ...nodeSettingsOf(cluster),
+    }).catch((error: unknown) => {
       if (!isAlreadyExists(error)) throw error;
       if (discovery.nodeName !== name)
-        throw new SpecError(`another machine has just joined as ${name}: choose another name with {nodes.name}`);
+        throw new SpecError(
+          `another machine has just joined as ${name}: choose another name with {nodes.name}`,
+        );
     });
     return { isNewNode: node !== undefined };
   } catch (error) {
@@ -88,14 +138,20 @@ export async function enroll(
 }
 
 /** Throws a UsageError for the token of another cluster. */
-export function checkSameCluster({ worker, server, formerCas }: WorkerFile, token: JoinToken): void {
+export function checkSameCluster(
+  { worker, server, formerCas }: WorkerFile,
+  token: JoinToken,
+): void {
   if (!isOwnCa(token.caHash, worker.ca, formerCas))
-    throw new UsageError(`this machine is a node of a cluster with another CA, at ${server}: run ${remedy("leave")} first`);
+    throw new UsageError(
+      `this machine is a node of a cluster with another CA, at ${server}: run ${remedy("leave")} first`,
+    );
 }
 
 /**
- * Repeats the join of a machine that has joined before. The token is used only if the node's certificate is missing or has expired, or
- * the node was removed, so the command that `token create` printed keeps working.
+ * Repeats the join of a machine that has joined before. The token is used only if the node's
+ * certificate is missing or has expired, or the node was removed, so the command that
+ * `token create` printed keeps working.
  */
 export async function reenroll(dir: DataDir, cluster: WorkerFile, token: JoinToken): Promise<void> {
   await using session = openSession(dir, cluster, bearerOf(token));
@@ -116,5 +172,6 @@ export async function reenroll(dir: DataDir, cluster: WorkerFile, token: JoinTok
     throw error;
   });
   // A Node that was only deleted registers again without a token.
-  if (isRemoved && (await discover(cluster.server, token).catch(() => undefined))) await identity.bootstrap();
+  if (isRemoved && (await discover(cluster.server, token).catch(() => undefined)))
+    await identity.bootstrap();
 }

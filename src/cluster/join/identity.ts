@@ -1,5 +1,6 @@
-// Manages the certificates of a node that does not have the CA key. The node gets its kubelet client certificate by TLS bootstrap
-// with a token, and authenticates with that certificate to request the agent and serving certificates and all renewals.
+// Manages the certificates of a node that does not have the CA key. The node gets its kubelet
+// client certificate by TLS bootstrap with a token, and authenticates with that certificate to
+// request the agent and serving certificates and all renewals.
 
 import { X509Certificate } from "node:crypto";
 import { rmSync } from "node:fs";
@@ -9,8 +10,17 @@ import { AGENT_GROUP, AGENT_PREFIX, NODE_REQUEST_LABEL } from "../../api/rules/n
 import type { HttpTransport } from "../../client/http.ts";
 import { waitToRetry } from "../../client/retry-now.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { type CertificateRequest, CsrFailedError, kubeletRequest, requestCertificate } from "../../kubelet/certificates/request.ts";
-import { CertificateStore, runRotation, timeAtLifetimeFraction } from "../../kubelet/certificates/rotation.ts";
+import {
+  type CertificateRequest,
+  CsrFailedError,
+  kubeletRequest,
+  requestCertificate,
+} from "../../kubelet/certificates/request.ts";
+import {
+  CertificateStore,
+  runRotation,
+  timeAtLifetimeFraction,
+} from "../../kubelet/certificates/rotation.ts";
 import type { Component } from "../../platform/component.ts";
 import { certificatesIn, findIssuer, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { logger } from "../../platform/log.ts";
@@ -23,19 +33,28 @@ import type { ClusterConnection } from "./connection.ts";
 
 const log = logger("kubun");
 
-/** Milliseconds between checks. A single long timer would not account for clock changes or system suspend. */
+/**
+ * Milliseconds between checks. A single long timer would not account for clock changes or system
+ * suspend.
+ */
 const INTERVAL = 2000;
-/** Milliseconds that the control plane has to issue a certificate, which includes a leader election. */
+/**
+ * Milliseconds that the control plane has to issue a certificate, which includes a leader election.
+ */
 const ISSUE_TIMEOUT = 60_000;
-/** Failed renewals back off, because each rejected CertificateSigningRequest stays in the cluster for an hour. */
+/**
+ * Failed renewals back off, because each rejected CertificateSigningRequest stays in the cluster
+ * for an hour.
+ */
 const retries = { initial: 250, max: 20_000, factor: 1.5, jitter: 0.25 } as const;
 
 class RequestedCertificate extends CertificateStore implements RenewedCertificate {
   readonly #request: CertificateRequest;
   readonly #consumers: ((pair: KeyPair) => unknown)[] = [];
   /**
-   * Whether the certificate was issued for an earlier address of the node. It stays in use until it is replaced, because the cluster may
-   * reject a new one until other nodes have published their new addresses.
+   * Whether the certificate was issued for an earlier address of the node. It stays in use until it
+   * is replaced, because the cluster may reject a new one until other nodes have published their
+   * new addresses.
    */
   #isForOtherAddress: boolean;
   #state: { pair: KeyPair; from: number; due: number; expiry: number } | undefined;
@@ -48,7 +67,8 @@ class RequestedCertificate extends CertificateStore implements RenewedCertificat
     const [cert] = certificatesIn(key);
     const address = request.hosts?.[1];
     if (cert && findIssuer(ca, cert)) this.#use({ cert, key });
-    this.#isForOtherAddress = cert !== undefined && address !== undefined && !new X509Certificate(cert).checkIP(address);
+    this.#isForOtherAddress =
+      cert !== undefined && address !== undefined && !new X509Certificate(cert).checkIP(address);
   }
 
   get exists(): boolean {
@@ -64,7 +84,12 @@ class RequestedCertificate extends CertificateStore implements RenewedCertificat
   }
 
   isValid(now: number): boolean {
-    return this.#state !== undefined && !this.#isForOtherAddress && now >= this.#state.from && now < this.#state.expiry;
+    return (
+      this.#state !== undefined &&
+      !this.#isForOtherAddress &&
+      now >= this.#state.from &&
+      now < this.#state.expiry
+    );
   }
 
   isDue(now: number): boolean {
@@ -77,15 +102,25 @@ class RequestedCertificate extends CertificateStore implements RenewedCertificat
 
   async renew(transport: ApiTransport, signal: AbortSignal): Promise<void> {
     const timeout = AbortSignal.timeout(ISSUE_TIMEOUT);
-    const pair = await requestCertificate(transport, this.#request, AbortSignal.any([signal, timeout])).catch((error: unknown) => {
+    const pair = await requestCertificate(
+      transport,
+      this.#request,
+      AbortSignal.any([signal, timeout]),
+    ).catch((error: unknown) => {
       if (error instanceof CsrFailedError) throw new UsageError(error.reason);
-      if (timeout.aborted) throw new Error("the control plane issued no certificate within a minute: check 'kubun status' there");
+      if (timeout.aborted)
+        throw new Error(
+          "the control plane issued no certificate within a minute: check 'kubun status' there",
+        );
       throw error;
     });
     this.save(pair);
     this.#use(pair);
     this.#isForOtherAddress = false;
-    log.info("Obtained a certificate", { file: this.path, expires: new Date(this.expiry).toISOString() });
+    log.info("Obtained a certificate", {
+      file: this.path,
+      expires: new Date(this.expiry).toISOString(),
+    });
     await Promise.all(this.#consumers.map((use) => use(pair)));
   }
 
@@ -133,7 +168,10 @@ export class NodeIdentity implements NodeCredentials, Component {
       new RequestedCertificate(join(dir, "pki", `${name}.pem`), request, this.ca);
     const subject = { commonName: AGENT_PREFIX + nodeName, organizations: [AGENT_GROUP] };
     this.kubeletCertificate = stored("kubelet-client", kubeletRequest(nodeName));
-    this.agentCertificate = stored("agent-client", { subject, signerName: "kubernetes.io/kube-apiserver-client" });
+    this.agentCertificate = stored("agent-client", {
+      subject,
+      signerName: "kubernetes.io/kube-apiserver-client",
+    });
     this.serving = stored("kubelet-server", kubeletRequest(nodeName, [nodeName, address]));
     const transportWith = (certificate: RequestedCertificate) => {
       const transport = connection.transport(certificate.current);
@@ -150,18 +188,26 @@ export class NodeIdentity implements NodeCredentials, Component {
   }
 
   /**
-   * Obtains missing certificates and starts renewing. Needs the API server only if one is missing. Throws a UsageError if the cluster
-   * rejects a request.
+   * Obtains missing certificates and starts renewing. Needs the API server only if one is missing.
+   * Throws a UsageError if the cluster rejects a request.
    */
   async start(): Promise<void> {
-    const renewed = this.#renew((certificate) => !certificate.exists || certificate.expiry <= this.#clock.now());
-    await (this.certificates.every(({ exists }) => exists) && !this.#bootstrap ? withOfflineFallback<unknown>(renewed, null) : renewed);
+    const renewed = this.#renew(
+      (certificate) => !certificate.exists || certificate.expiry <= this.#clock.now(),
+    );
+    await (this.certificates.every(({ exists }) => exists) && !this.#bootstrap
+      ? withOfflineFallback<unknown>(renewed, null)
+      : renewed);
     this.#renewing = this.#keepRenewing();
   }
 
-  /** Uses the bootstrap token to request new client certificates. A node that was removed from the cluster needs this to rejoin. */
+  /**
+   * Uses the bootstrap token to request new client certificates. A node that was removed from the
+   * cluster needs this to rejoin.
+   */
   async bootstrap(): Promise<void> {
-    // The agent's certificate is about to be revoked. If this process is killed, the next start requests another.
+    // The agent's certificate is about to be revoked. If this process is killed, the next start
+    // requests another.
     rmSync(this.agentCertificate.path, { force: true });
     await this.kubeletCertificate.renew(this.#bootstrapTransport(), this.#abort.signal);
     await this.agentCertificate.renew(this.kubelet, this.#abort.signal);
@@ -172,7 +218,9 @@ export class NodeIdentity implements NodeCredentials, Component {
   }
 
   notReady(): string | undefined {
-    return this.certificates.every((certificate) => certificate.isValid(this.#clock.now())) ? undefined : this.#failure;
+    return this.certificates.every((certificate) => certificate.isValid(this.#clock.now()))
+      ? undefined
+      : this.#failure;
   }
 
   async stop(): Promise<void> {
@@ -185,9 +233,14 @@ export class NodeIdentity implements NodeCredentials, Component {
     const { signal } = this.#abort;
     const kubeletCert = this.kubeletCertificate;
     if (needsRenewal(kubeletCert))
-      await kubeletCert.renew(kubeletCert.isValid(this.#clock.now()) ? this.kubelet : this.#bootstrapTransport(), signal);
+      await kubeletCert.renew(
+        kubeletCert.isValid(this.#clock.now()) ? this.kubelet : this.#bootstrapTransport(),
+        signal,
+      );
     await Promise.all(
-      [this.agentCertificate, this.serving].filter(needsRenewal).map((certificate) => certificate.renew(this.kubelet, signal)),
+      [this.agentCertificate, this.serving]
+        .filter(needsRenewal)
+        .map((certificate) => certificate.renew(this.kubelet, signal)),
     );
   }
 
@@ -207,7 +260,8 @@ export class NodeIdentity implements NodeCredentials, Component {
       backoff.reset();
     };
     const failed = async (error: Error) => {
-      if (error.message !== this.#failure) log.error("Failed to renew a node certificate; will retry", error);
+      if (error.message !== this.#failure)
+        log.error("Failed to renew a node certificate; will retry", error);
       this.#failure = error.message;
       await waitToRetry(this.#clock, backoff.next(), signal);
     };

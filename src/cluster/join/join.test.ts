@@ -1,4 +1,5 @@
-// Discovery, TLS bootstrap and the permissions of a joined node, against a real API server and controllers.
+// Discovery, TLS bootstrap and the permissions of a joined node, against a real API server and
+// controllers.
 
 import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -8,7 +9,15 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { LEAVING_ANNOTATION, NODE_REQUEST_LABEL } from "../../api/rules/node-join.ts";
 import { ServerPool } from "../../client/failover.ts";
 import { HttpTransport } from "../../client/http.ts";
-import { nodes, persistentVolumeClaims, persistentVolumes, pods, resource, secrets, services } from "../../client/resources.ts";
+import {
+  nodes,
+  persistentVolumeClaims,
+  persistentVolumes,
+  pods,
+  resource,
+  secrets,
+  services,
+} from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { ControllerManager } from "../../controllers/mod.ts";
 import { removeNode } from "../../controllers/nodejoin/removal.ts";
@@ -44,16 +53,34 @@ let one: NodeIdentity;
 let count = 0;
 
 const newToken = async (options: Partial<TokenOptions> = {}): Promise<JoinToken> =>
-  parseToken(formatToken({ ...(await createToken(admin, { ttl: 3_600_000, ...options })), caHash: caHashOf(s.ca) }));
+  parseToken(
+    formatToken({
+      ...(await createToken(admin, { ttl: 3_600_000, ...options })),
+      caHash: caHashOf(s.ca),
+    }),
+  );
 
-async function bootstrap(nodeName: string, address: string, using = token, clock = realClock): Promise<NodeIdentity> {
-  const identity = new NodeIdentity({ connection, nodeName, address, dir: join(dir, String(count++)), token: bearerOf(using), clock });
+async function bootstrap(
+  nodeName: string,
+  address: string,
+  using = token,
+  clock = realClock,
+): Promise<NodeIdentity> {
+  const identity = new NodeIdentity({
+    connection,
+    nodeName,
+    address,
+    dir: join(dir, String(count++)),
+    token: bearerOf(using),
+    clock,
+  });
   undo.defer(() => identity.stop());
   await identity.start();
   return identity;
 }
 
-const register = ({ kubelet, agent, nodeName }: NodeIdentity) => registerNode(kubelet, agent, { name: nodeName });
+const register = ({ kubelet, agent, nodeName }: NodeIdentity) =>
+  registerNode(kubelet, agent, { name: nodeName });
 
 const outcome = (answer: Promise<unknown>): Promise<string> =>
   answer.then(
@@ -63,17 +90,30 @@ const outcome = (answer: Promise<unknown>): Promise<string> =>
 
 beforeAll(async () => {
   undo.defer(() => rmSync(dir, { recursive: true }));
-  s = undo.use(await startApiServer({ bootstrapTokens: true, enabledAdmission: ["NodeRestriction"] }));
-  const serving = s.pki.leaf({ name: "named", commonName: "api", hosts: [API_SERVER_NAME, "*.api.example", "127.0.0.1", "192.0.2.1"] });
+  s = undo.use(
+    await startApiServer({ bootstrapTokens: true, enabledAdmission: ["NodeRestriction"] }),
+  );
+  const serving = s.pki.leaf({
+    name: "named",
+    commonName: "api",
+    hosts: [API_SERVER_NAME, "*.api.example", "127.0.0.1", "192.0.2.1"],
+  });
   await s.api.useCertificate(serving);
   admin = s.api.transport({ name: "admin", groups: ["system:masters"] });
   const manager = new ControllerManager({
-    transport: s.api.transport({ name: "system:kube-controller-manager", groups: ["system:authenticated"] }),
+    transport: s.api.transport({
+      name: "system:kube-controller-manager",
+      groups: ["system:authenticated"],
+    }),
     controllers: ["csrsigning", "nodeipam", "kubun-node-join-controller"],
     ...{ signingCaOf: () => s.pki.ca, approvesNodeJoins: true, clusterCidr: settings.podCidr },
   });
   undo.defer(() => manager.stop());
-  await Promise.all([manager.start(), publishSettings(admin, settings, serving.cert), publishClusterInfo(admin, s.server, s.ca)]);
+  await Promise.all([
+    manager.start(),
+    publishSettings(admin, settings, serving.cert),
+    publishClusterInfo(admin, s.server, s.ca),
+  ]);
   connection = new ClusterConnection(undo.use(new ServerPool({ servers: [s.server] })), s.ca);
   token = await newToken();
   one = await bootstrap("one", "192.0.2.11");
@@ -88,12 +128,18 @@ afterAll(() => undo.disposeAsync());
 
 describe("discovery", () => {
   test("returns the CA and the cluster's settings", async () => {
-    expect(await discover(s.server, token)).toMatchObject({ ca: s.ca, settings, nodeName: undefined });
+    expect(await discover(s.server, token)).toMatchObject({
+      ca: s.ca,
+      settings,
+      nodeName: undefined,
+    });
   });
 
   test("refuses a version that is too far apart", async () => {
     using _ = spyOn(HttpTransport.prototype, "raw").mockResolvedValue({ gitVersion: "v1.99.0" });
-    expect(await outcome(discover(s.server, token))).toContain("the API server is v1.99.0: a node may be at most 3 minor versions older");
+    expect(await outcome(discover(s.server, token))).toContain(
+      "the API server is v1.99.0: a node may be at most 3 minor versions older",
+    );
   });
 
   test.each([
@@ -136,27 +182,38 @@ describe("certificates", () => {
   });
 
   test("of a kubelet have no second name", async () => {
-    const request = { ...kubeletRequest("one", ["one", "other", "192.0.2.11"]), labels: { [NODE_REQUEST_LABEL]: "true" } };
-    expect(await outcome(requestCertificate(one.kubelet, request, new AbortController().signal))).toContain(
-      "the node's name and one IP address",
-    );
+    const request = {
+      ...kubeletRequest("one", ["one", "other", "192.0.2.11"]),
+      labels: { [NODE_REQUEST_LABEL]: "true" },
+    };
+    expect(
+      await outcome(requestCertificate(one.kubelet, request, new AbortController().signal)),
+    ).toContain("the node's name and one IP address");
   });
 
   test("of an existing node go only to a token that is bound to its name", async () => {
     const bound = await newToken({ nodeName: "other" });
     expect(await outcome(bootstrap("other", "192.0.2.13", bound))).toBe("done");
-    expect(await outcome(bootstrap("another", "192.0.2.14", bound))).toContain("only valid for the node name other");
+    expect(await outcome(bootstrap("another", "192.0.2.14", bound))).toContain(
+      "only valid for the node name other",
+    );
   });
 
   test("are renewed without the token before they expire", async () => {
     let ahead = 0;
-    const clock = { ...realClock, now: () => Date.now() + ahead, after: (_: number, run: () => void) => realClock.after(10, run) };
+    const clock = {
+      ...realClock,
+      now: () => Date.now() + ahead,
+      after: (_: number, run: () => void) => realClock.after(10, run),
+    };
     const own = await newToken();
     const identity = await bootstrap("aging", "192.0.2.15", own, clock);
     await resource(admin, secrets, "kube-system").delete(`bootstrap-token-${own.id}`);
     const before = identity.certificates.map(({ current }) => current.cert);
     ahead = 340 * 86_400_000;
-    await until("new certificates", () => identity.certificates.every(({ current }) => !before.includes(current.cert)));
+    await until("new certificates", () =>
+      identity.certificates.every(({ current }) => !before.includes(current.cert)),
+    );
     ahead = 0;
     expect(await register(identity)).toHaveLength(1);
   });
@@ -171,8 +228,12 @@ test("nodes get distinct pod CIDRs, even beside a Node that was created by hand"
 test("a node that has left can't register again without a token", async () => {
   const identity = await bootstrap("guest", "192.0.2.17");
   await register(identity);
-  await resource(identity.kubelet, nodes).patch("guest", "merge", { metadata: { annotations: { [LEAVING_ANNOTATION]: "true" } } });
-  await until("the Node to be deleted", async () => (await outcome(resource(admin, nodes).get("guest"))).includes("not found"));
+  await resource(identity.kubelet, nodes).patch("guest", "merge", {
+    metadata: { annotations: { [LEAVING_ANNOTATION]: "true" } },
+  });
+  await until("the Node to be deleted", async () =>
+    (await outcome(resource(admin, nodes).get("guest"))).includes("not found"),
+  );
   expect(await outcome(register(identity))).toContain("has left the cluster");
   await identity.bootstrap();
   expect(await register(identity)).toHaveLength(1);
@@ -181,31 +242,46 @@ test("a node that has left can't register again without a token", async () => {
 test("the certificates of a removed node are refused at once, and also after its name has joined again", async () => {
   const removed = await bootstrap("reused", "192.0.2.18");
   await register(removed);
-  const watch = removed.agent.watch(nodes, {}, new AbortController().signal)[Symbol.asyncIterator]();
+  const watch = removed.agent
+    .watch(nodes, {}, new AbortController().signal)
+    [Symbol.asyncIterator]();
   await watch.next();
   await removeNode(admin, "reused");
-  expect(await outcome(Array.fromAsync({ [Symbol.asyncIterator]: () => watch }))).toContain("has left the cluster");
+  expect(await outcome(Array.fromAsync({ [Symbol.asyncIterator]: () => watch }))).toContain(
+    "has left the cluster",
+  );
   for (const api of [removed.kubelet, removed.agent]) {
     expect(await outcome(api.list(services))).toContain("has left the cluster");
     for (const of of [nodes, pods]) expect(await outcome(api.list(of))).toContain("forbidden");
   }
-  const ownPods = (api: ApiTransport) => outcome(api.list(pods, { fieldSelector: "spec.nodeName=reused" }));
+  const ownPods = (api: ApiTransport) =>
+    outcome(api.list(pods, { fieldSelector: "spec.nodeName=reused" }));
   expect(await ownPods(removed.kubelet)).toBe("done");
 
   const second = Math.ceil(Date.now() / 1000) * 1000;
   await until("the next second, since certificates have no finer time", () => Date.now() > second);
   const successor = await bootstrap("reused", "192.0.2.18");
-  for (const api of [removed.kubelet, removed.agent]) expect(await ownPods(api)).toContain("Unauthorized");
+  for (const api of [removed.kubelet, removed.agent])
+    expect(await ownPods(api)).toContain("Unauthorized");
   const ofControlPlane = connection.transport(s.pki.leaf(certificateSpecs("reused", "").kubelet));
-  for (const api of [successor.kubelet, successor.agent, ofControlPlane]) expect(await ownPods(api)).toBe("done");
+  for (const api of [successor.kubelet, successor.agent, ofControlPlane])
+    expect(await ownPods(api)).toBe("done");
 });
 
 describe("permissions", () => {
   const annotate = (api: ApiTransport, name: string) =>
-    resource(api, nodes).patch(name, "merge", { metadata: { annotations: { a: "b" } } }, { subresource: "status" });
+    resource(api, nodes).patch(
+      name,
+      "merge",
+      { metadata: { annotations: { a: "b" } } },
+      { subresource: "status" },
+    );
 
   test("no credential of a worker reads Secrets, creates pods, or changes another Node", async () => {
-    const pod = { metadata: { name: "a" }, spec: { containers: [{ name: "a", image: "a" }] } } as core.Pod;
+    const pod = {
+      metadata: { name: "a" },
+      spec: { containers: [{ name: "a", image: "a" }] },
+    } as core.Pod;
     for (const api of [one.kubelet, one.agent, connection.transport({ token: bearerOf(token) })])
       for (const request of [
         () => resource(api, secrets, "kube-system").list(),
@@ -225,14 +301,23 @@ describe("permissions", () => {
       } as core.PersistentVolumeClaim);
     const [own, foreign] = await Promise.all([claimFor("one"), claimFor("other")]);
     const volume = (claim: core.PersistentVolumeClaim, name: string) =>
-      volumeFor(claim, { metadata: {}, provisioner: "" }, { metadata: { name } } as core.Node, "/v");
+      volumeFor(
+        claim,
+        { metadata: {}, provisioner: "" },
+        { metadata: { name } } as core.Node,
+        "/v",
+      );
     const volumes = resource(one.agent, persistentVolumes);
     expect(await outcome(volumes.create(volume(own, "other")))).toContain("its own local volumes");
-    expect(await outcome(volumes.create(volume(foreign, "one")))).toContain("a claim that was scheduled to node");
-    const { metadata } = await volumes.create(volume(own, "one"));
-    expect(await outcome(volumes.patch(metadata.name!, "merge", { spec: { claimRef: { name: "other" } } }))).toContain(
-      "only change a volume's capacity",
+    expect(await outcome(volumes.create(volume(foreign, "one")))).toContain(
+      "a claim that was scheduled to node",
     );
+    const { metadata } = await volumes.create(volume(own, "one"));
+    expect(
+      await outcome(
+        volumes.patch(metadata.name!, "merge", { spec: { claimRef: { name: "other" } } }),
+      ),
+    ).toContain("only change a volume's capacity");
     const theirs = await resource(admin, persistentVolumes).create(volume(foreign, "other"));
     expect(await outcome(volumes.delete(theirs.metadata.name!))).toContain("its own local volumes");
     expect(await outcome(volumes.delete(metadata.name!))).toBe("done");

@@ -13,23 +13,31 @@ const POLL_INTERVAL = 100;
 /** Whether the API server answers this node. */
 export async function isConnected(dir: DataDir, cluster: WorkerFile): Promise<boolean> {
   await using session = openSession(dir, cluster);
-  const answered = resource(session.identity.kubelet, nodes).get(session.identity.nodeName).catch(ignoreNotFound);
+  const answered = resource(session.identity.kubelet, nodes)
+    .get(session.identity.nodeName)
+    .catch(ignoreNotFound);
   return await withOfflineFallback(
     answered.then(() => true).catch(() => false),
     false,
   );
 }
 
-/** Asks the control plane to delete the Node, which a kubelet may not do itself. The node must be stopped. */
+/**
+ * Asks the control plane to delete the Node, which a kubelet may not do itself. The node must be
+ * stopped.
+ */
 export async function deregister(dir: DataDir, cluster: WorkerFile): Promise<void> {
   await using session = openSession(dir, cluster);
   const { kubelet, nodeName } = session.identity;
   const nodesApi = resource(kubelet, nodes);
   const isDeleted = async () => !(await nodesApi.get(nodeName).catch(ignoreNotFound));
   try {
-    await nodesApi.patch(nodeName, "merge", { metadata: { annotations: { [LEAVING_ANNOTATION]: "true" } } });
+    await nodesApi.patch(nodeName, "merge", {
+      metadata: { annotations: { [LEAVING_ANNOTATION]: "true" } },
+    });
   } catch (error) {
-    // A node that was already removed, by `machines remove` or by an interrupted `leave`, gets Forbidden instead of NotFound.
+    // A node that was already removed, by `machines remove` or by an interrupted `leave`, gets
+    // Forbidden instead of NotFound.
     if (!(await isDeleted())) throw error;
   }
   if (await pollUntil(isDeleted, { interval: POLL_INTERVAL, timeout: REMOVAL_TIMEOUT })) return;
@@ -44,6 +52,8 @@ export async function tryDeregister(dir: DataDir): Promise<string[]> {
     await deregister(dir, cluster);
     return [];
   } catch (error) {
-    return [`the Node is still in its cluster (${(error as Error).message}): run 'kubectl delete node ${cluster.nodeName}' there`];
+    return [
+      `the Node is still in its cluster (${(error as Error).message}): run 'kubectl delete node ${cluster.nodeName}' there`,
+    ];
   }
 }

@@ -2,26 +2,40 @@
 import { minorOf, nearestVersion, releaseOf } from "../../api/version.ts";
 import { urlPort } from "../../platform/url-port.ts";
 
-/** Milliseconds. Signers date certificates back by this much, so a clock that is further behind finds them not yet valid. */
+/**
+ * Milliseconds. Signers date certificates back by this much, so a clock that is further behind
+ * finds them not yet valid.
+ */
 const MAX_CLOCK_SKEW = 300_000;
-/** Minor versions that a kubelet may be older than its API server (Kubernetes' version skew policy). */
+/**
+ * Minor versions that a kubelet may be older than its API server (Kubernetes' version skew policy).
+ */
 const MAX_VERSION_SKEW = 3;
 
 function formatDuration(milliseconds: number): string {
   const minutes = Math.round(milliseconds / 60_000);
-  return minutes < 120 ? `${minutes} minutes` : minutes < 2880 ? `${Math.round(minutes / 60)} hours` : `${Math.round(minutes / 1440)} days`;
+  return minutes < 120
+    ? `${minutes} minutes`
+    : minutes < 2880
+      ? `${Math.round(minutes / 60)} hours`
+      : `${Math.round(minutes / 1440)} days`;
 }
 
 /** Both times are milliseconds since the epoch. */
 export function clockProblem(local: number, server: number): string | undefined {
   const skew = Math.abs(local - server);
   if (skew <= MAX_CLOCK_SKEW) return undefined;
-  const [here, there] = [local, server].map((time) => new Date(time).toISOString().replace(/\.\d+/, ""));
+  const [here, there] = [local, server].map((time) =>
+    new Date(time).toISOString().replace(/\.\d+/, ""),
+  );
   return `this machine's clock is ${formatDuration(skew)} ${local < server ? "behind" : "ahead of"} the API server's (${here} here, ${there} there): synchronize both clocks, for example with 'timedatectl set-ntp true'`;
 }
 
 /** Both versions are as in /version: "v1.35.12+kubun". */
-export function versionProblem(server: string, local: string = releaseOf(nearestVersion(server))): string | undefined {
+export function versionProblem(
+  server: string,
+  local: string = releaseOf(nearestVersion(server)),
+): string | undefined {
   const behind = minorOf(server) - minorOf(local);
   if (behind >= 0 && behind <= MAX_VERSION_SKEW) return undefined;
   const versions = `this kubun is Kubernetes version ${local} and the API server is ${server}`;

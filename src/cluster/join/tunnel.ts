@@ -1,4 +1,5 @@
-// Keeps connections open to every API server, through which it reaches this node's kubelet and pods (rpc/tunnel.ts).
+// Keeps connections open to every API server, through which it reaches this node's kubelet and pods
+// (rpc/tunnel.ts).
 import { connect } from "node:net";
 import type { ServerPool } from "../../client/failover.ts";
 import type { Component } from "../../platform/component.ts";
@@ -16,7 +17,10 @@ const log = logger("api-tunnel");
 
 /** The number of idle connections to each server. */
 const IDLE_CONNECTIONS = 3;
-/** Connect timeouts in milliseconds, to the API server and to a target. The latter is shorter than the server's wait for the result. */
+/**
+ * Connect timeouts in milliseconds, to the API server and to a target. The latter is shorter than
+ * the server's wait for the result.
+ */
 const DIAL_TIMEOUT = 10_000;
 const TARGET_TIMEOUT = 4000;
 const retries = { initial: 100, max: 3000, factor: 2, jitter: 0.5 } as const;
@@ -28,13 +32,19 @@ export interface TunnelOptions {
   certificate(): KeyPair;
 }
 
-/** Serves a server's request for "HOST PORT". The server can already run any pod here, so no target is refused. */
+/**
+ * Serves a server's request for "HOST PORT". The server can already run any pod here, so no target
+ * is refused.
+ */
 function serve(end: TunnelEnd, request: string): void {
   const [host, port] = request.split(" ");
   end.stopHeartbeats();
   if (!host || !(Number(port) > 0 && Number(port) < 65_536)) return end.close();
   const socket = connect({ host, port: Number(port), lookup, noDelay: true });
-  const timer = setTimeout(() => socket.destroy(new Error(`connecting to ${host}:${port} timed out`)), TARGET_TIMEOUT);
+  const timer = setTimeout(
+    () => socket.destroy(new Error(`connecting to ${host}:${port} timed out`)),
+    TARGET_TIMEOUT,
+  );
   const sendError = (error: Error): void => end.send(error.message);
   end.events = { line: () => end.close(), closed: () => socket.destroy() };
   socket.on("error", sendError).once("close", () => clearTimeout(timer));
@@ -56,7 +66,9 @@ export class ApiTunnel implements Component {
   }
 
   async start(): Promise<void> {
-    this.#unsubscribe = this.#options.pool.onChange(() => this.#syncServers(this.#options.pool.servers));
+    this.#unsubscribe = this.#options.pool.onChange(() =>
+      this.#syncServers(this.#options.pool.servers),
+    );
     this.#syncServers(this.#options.pool.servers);
   }
 
@@ -84,14 +96,23 @@ export class ApiTunnel implements Component {
     }
   }
 
-  async #maintainIdleConnection(server: string, state: { end: AbortController; failure: string | undefined }): Promise<void> {
+  async #maintainIdleConnection(
+    server: string,
+    state: { end: AbortController; failure: string | undefined },
+  ): Promise<void> {
     const { signal } = state.end;
     const backoff = new Backoff(retries);
     while (!signal.aborted) {
       try {
         const { ca, certificate } = this.#options;
         const tls = { ca, serverName: API_SERVER_NAME, ...certificate() };
-        const target = { url: server + TUNNEL_PATH, method: "GET", tls, signal, timeout: DIAL_TIMEOUT } as const;
+        const target = {
+          url: server + TUNNEL_PATH,
+          method: "GET",
+          tls,
+          signal,
+          timeout: DIAL_TIMEOUT,
+        } as const;
         const { channel } = await dialUpgrade(target, [["Upgrade", TUNNEL_PROTOCOL]]);
         state.failure = undefined;
         backoff.reset();
@@ -107,7 +128,10 @@ export class ApiTunnel implements Component {
   }
 }
 
-/** Resolves with true when the API server sends a dial request on the connection, or with false if the connection closes unused. */
+/**
+ * Resolves with true when the API server sends a dial request on the connection, or with false if
+ * the connection closes unused.
+ */
 function waitForDialRequest(channel: NodeChannel, signal: AbortSignal): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
   const end: TunnelEnd = new TunnelEnd(channel, {

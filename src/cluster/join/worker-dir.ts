@@ -12,15 +12,30 @@ import { NodeIdentity } from "./identity.ts";
 
 export type WorkerFile = ClusterFile & { server: string; worker: Worker };
 
-export const isWorker = (cluster: ClusterFile | undefined): cluster is WorkerFile => cluster?.worker !== undefined;
+export const isWorker = (cluster: ClusterFile | undefined): cluster is WorkerFile =>
+  cluster?.worker !== undefined;
 
 /** Adds the cluster settings that `down` needs to the record. */
 export function withSettings(cluster: WorkerFile, settings: ClusterSettings): WorkerFile {
   const { podCidr, serviceCidr, ipv6, clusterDomain, network, wireguard } = settings;
-  return { ...cluster, podCidr, serviceCidr, ipv6, clusterDomain, network, wireguard, worker: { ...cluster.worker, settings } };
+  return {
+    ...cluster,
+    podCidr,
+    serviceCidr,
+    ipv6,
+    clusterDomain,
+    network,
+    wireguard,
+    worker: { ...cluster.worker, settings },
+  };
 }
 
-export const nodeSettingsOf = ({ worker, runtime = "embedded", runtimeEndpoint = "", ...own }: WorkerFile): NodeSettings => ({
+export const nodeSettingsOf = ({
+  worker,
+  runtime = "embedded",
+  runtimeEndpoint = "",
+  ...own
+}: WorkerFile): NodeSettings => ({
   cluster: worker.settings,
   runtime,
   runtimeEndpoint,
@@ -40,7 +55,13 @@ export function openSession(dir: DataDir, cluster: WorkerFile, token?: string): 
   const { ca, address } = cluster.worker;
   const servers = new ServerList(dir.file(SERVERS_FILE), { seed: cluster.server });
   const connection = new ClusterConnection(servers.pool, ca);
-  const identity = new NodeIdentity({ connection, nodeName: nodeName(cluster, 0), address, dir: nodeHome(dir, cluster, 0).dir, token });
+  const identity = new NodeIdentity({
+    connection,
+    nodeName: nodeName(cluster, 0),
+    address,
+    dir: nodeHome(dir, cluster, 0).dir,
+    token,
+  });
   return {
     servers,
     identity,

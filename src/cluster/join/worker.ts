@@ -65,28 +65,50 @@ class DetachableProgress extends Progress {
 }
 
 /** Returns undefined while the machine has no address that a node can use. */
-const currentAddress = async ({ nodeIp, server, podCidr, worker }: WorkerFile): Promise<string | undefined> =>
-  nodeIp ? (await uplinkWithAddress(nodeIp))?.address : chooseAddress(server, familyOf(podCidr), worker.address);
+const currentAddress = async ({
+  nodeIp,
+  server,
+  podCidr,
+  worker,
+}: WorkerFile): Promise<string | undefined> =>
+  nodeIp
+    ? (await uplinkWithAddress(nodeIp))?.address
+    : chooseAddress(server, familyOf(podCidr), worker.address);
 
-/** Records the start with the machine's current address. Waits for an address, because the DHCP server may still be booting too. */
-async function recordStart(dir: DataDir, stored: WorkerFile, progress: Progress): Promise<WorkerFile> {
+/**
+ * Records the start with the machine's current address. Waits for an address, because the DHCP
+ * server may still be booting too.
+ */
+async function recordStart(
+  dir: DataDir,
+  stored: WorkerFile,
+  progress: Progress,
+): Promise<WorkerFile> {
   const waitForAddress = async (): Promise<string> =>
     (await pollUntil(() => currentAddress(stored), { interval: 500, timeout: ADDRESS_TIMEOUT })) ??
     (await nodeUplink(stored.nodeIp ?? stored.worker.address)).address;
-  const address = (await currentAddress(stored)) ?? (await progress.run("node address", waitForAddress));
+  const address =
+    (await currentAddress(stored)) ?? (await progress.run("node address", waitForAddress));
   const cluster = recordPendingStart(dir, stored, { worker: { ...stored.worker, address } });
   recordClusterAllocation(dir.path, { ...cluster, port: undefined });
   return cluster;
 }
 
-/** Restarts on an address change, because the kubelet, its certificate and the pod network read the address only at startup. */
+/**
+ * Restarts on an address change, because the kubelet, its certificate and the pod network read the
+ * address only at startup.
+ */
 const restartOnAddressChange = (cluster: WorkerFile): (() => Promise<void>) =>
   watchAddresses(async () => {
     const [before, address] = [cluster.worker.address, await currentAddress(cluster)];
-    if (address && address !== before) requestRestart(`the machine's address has changed from ${before} to ${address}`);
+    if (address && address !== before)
+      requestRestart(`the machine's address has changed from ${before} to ${address}`);
   });
 
-async function fetchNodeStatus({ nodeName, kubelet }: NodeIdentity): Promise<Pick<ClusterStatus, "nodes" | "problems">> {
+async function fetchNodeStatus({
+  nodeName,
+  kubelet,
+}: NodeIdentity): Promise<Pick<ClusterStatus, "nodes" | "problems">> {
   const [node, { items }] = await Promise.all([
     kubelet.get<core.Node>({ ...nodes, name: nodeName }),
     kubelet.list<core.Pod>(pods, { fieldSelector: `spec.nodeName=${nodeName}` }),
@@ -101,7 +123,8 @@ async function statusOf(
   members: readonly Component[],
   isDown: boolean,
 ): Promise<ClusterStatus> {
-  // Fail fast while the API server is down, or `join NEW-URL`, which waits for this status, would consider the node hung.
+  // Fail fast while the API server is down, or `join NEW-URL`, which waits for this status, would
+  // consider the node hung.
   const nodeStatus = isDown
     ? Promise.reject(new Error("connections to it fail"))
     : withTimeout(fetchNodeStatus(identity), STATUS_TIMEOUT, () => new Error("timed out"));
@@ -122,31 +145,61 @@ async function statusOf(
     nodes,
     problems: [
       ...diskProblems(dir),
-      ...(await restrictionProblems({ ...cluster, ...featuresOf(cluster.worker.settings) }, dir.path)),
+      ...(await restrictionProblems(
+        { ...cluster, ...featuresOf(cluster.worker.settings) },
+        dir.path,
+      )),
       ...restartProblems(cluster),
-      ...identity.certificates.flatMap(({ path, expiry }) => certificateProblems(path, expiry, Date.now())),
+      ...identity.certificates.flatMap(({ path, expiry }) =>
+        certificateProblems(path, expiry, Date.now()),
+      ),
       ...problems,
       ...components.filter(({ healthy }) => !healthy).map(componentProblem),
     ],
   };
 }
 
-/** Waits until the node is Ready, and reports whether the pod network or the kubelet port is blocked. Neither is fatal. */
-async function checkNode(node: RunningNode, { agent, kubelet: api }: NodeIdentity, progress: Progress): Promise<void> {
+/**
+ * Waits until the node is Ready, and reports whether the pod network or the kubelet port is
+ * blocked. Neither is fatal.
+ */
+async function checkNode(
+  node: RunningNode,
+  { agent, kubelet: api }: NodeIdentity,
+  progress: Progress,
+): Promise<void> {
   const untilReady = () => waitFor(api, nodes, node.name, isReady, { timeout: READY_TIMEOUT });
-  const isRetriable = (error: unknown): boolean => !(error instanceof StatusError && error.code < 500);
-  await progress.run(`node ${node.name}`, () => retry(untilReady, { interval: 1000, timeout: READY_TIMEOUT, isRetriable }));
+  const isRetriable = (error: unknown): boolean =>
+    !(error instanceof StatusError && error.code < 500);
+  await progress.run(`node ${node.name}`, () =>
+    retry(untilReady, { interval: 1000, timeout: READY_TIMEOUT, isRetriable }),
+  );
   const [name, started] = ["pod network", performance.now()];
   progress.step({ name, state: "starting", note: "", took: 0 });
   const problem = await node.checkNetwork();
-  progress.step({ name, state: problem ? "failed" : "ready", note: problem ?? "", took: performance.now() - started });
-  const { kubelet, reachable } = (await agent.raw(TUNNEL_PATH).catch(() => ({}))) as { kubelet?: string; reachable?: boolean };
+  progress.step({
+    name,
+    state: problem ? "failed" : "ready",
+    note: problem ?? "",
+    took: performance.now() - started,
+  });
+  const { kubelet, reachable } = (await agent.raw(TUNNEL_PATH).catch(() => ({}))) as {
+    kubelet?: string;
+    reachable?: boolean;
+  };
   const note = `a firewall or NAT blocks TCP ${kubelet}; logs, exec and port-forward work through the node's own connection, but nothing else can scrape the kubelet`;
   if (reachable === false) progress.step({ name: "kubelet port", state: "failed", note, took: 0 });
 }
 
-/** Resolves when the node is Ready, or once it is clear that the API server is down: the node then connects later. */
-export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Progress): Promise<RunningWorker> {
+/**
+ * Resolves when the node is Ready, or once it is clear that the API server is down: the node then
+ * connects later.
+ */
+export async function startWorker(
+  dir: DataDir,
+  stored: WorkerFile,
+  progress: Progress,
+): Promise<RunningWorker> {
   await startFetchThread();
   let cluster = await recordStart(dir, stored, progress);
   const session = openSession(dir, cluster);
@@ -168,19 +221,42 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
   const run = async (reporter: Progress): Promise<void> => {
     await prepareForPods(dir, cluster, await podNetwork(cluster), reporter);
     const host = await machineHost(dir, cluster, cluster.worker.address);
-    const agent = withOfflineCache(identity.agent, { dir: join(host.dir, "last-known"), isApiServerDown: () => monitor.isDown });
-    node = await startNode({ ...identity, agent }, host, nodeSettingsOf(cluster), reporter, abort.signal);
+    const agent = withOfflineCache(identity.agent, {
+      dir: join(host.dir, "last-known"),
+      isApiServerDown: () => monitor.isDown,
+    });
+    node = await startNode(
+      { ...identity, agent },
+      host,
+      nodeSettingsOf(cluster),
+      reporter,
+      abort.signal,
+    );
     cluster = { ...cluster, runtimeEndpoint: node.runtimeEndpoint };
     // The port in a worker's URL belongs to another machine.
-    await saveSpec(dir, cluster, { worker: cluster.worker, runtimeEndpoint: node.runtimeEndpoint, port: undefined });
+    await saveSpec(dir, cluster, {
+      worker: cluster.worker,
+      runtimeEndpoint: node.runtimeEndpoint,
+      port: undefined,
+    });
     rotation = new RotationParticipant(dir, workerRole(dir, identity));
     await rotation.start();
   };
   try {
     await group.start(identity);
     session.servers.watchRecords(identity.agent);
-    await group.start(new ApiTunnel({ pool: session.servers.pool, ca: identity.ca, certificate: () => identity.agentCertificate.current }));
-    monitor = new ApiMonitor([identity.agent, identity.kubelet], session.servers.pool, abort.signal);
+    await group.start(
+      new ApiTunnel({
+        pool: session.servers.pool,
+        ca: identity.ca,
+        certificate: () => identity.agentCertificate.current,
+      }),
+    );
+    monitor = new ApiMonitor(
+      [identity.agent, identity.kubelet],
+      session.servers.pool,
+      abort.signal,
+    );
     const reporter = new DetachableProgress();
     reporter.observer = progress;
     const current = await withOfflineFallback(fetchNodeSettings(identity.agent), null);

@@ -1,4 +1,5 @@
-// Finds the clusters that `kubun kind` created. Other kubun clusters are excluded, so `kind delete clusters --all` does not delete them.
+// Finds the clusters that `kubun kind` created. Other kubun clusters are excluded, so
+// `kind delete clusters --all` does not delete them.
 import { knownClusters } from "../catalog/catalog.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir, isRunning } from "../model/data-dir.ts";
@@ -18,10 +19,17 @@ export const kindClusters = (): KindCluster[] =>
     name && cluster?.contextPrefix === "kind" ? { name, dir: new DataDir(path), cluster } : [],
   );
 
-export const findKindCluster = (name: string): KindCluster | undefined => kindClusters().find((each) => each.name === name);
+export const findKindCluster = (name: string): KindCluster | undefined =>
+  kindClusters().find((each) => each.name === name);
 
-/** Says how to start a cluster that is stopped. Users of kind do not expect that state, because Docker starts its nodes after a reboot. */
+/**
+ * Says how to start a cluster that is stopped. Users of kind do not expect that state, because
+ * Docker starts its nodes after a reboot.
+ */
 export const stoppedNotice = ({ name, dir, cluster }: KindCluster): string | undefined =>
-  isRunning(cluster) ? undefined : `cluster "${name}" is stopped: start it with ${startRemedy(dir)}`;
+  isRunning(cluster)
+    ? undefined
+    : `cluster "${name}" is stopped: start it with ${startRemedy(dir)}`;
 
-export const nodeNames = ({ cluster }: KindCluster): string[] => Array.from({ length: cluster.nodes ?? 1 }, (_, i) => nodeName(cluster, i));
+export const nodeNames = ({ cluster }: KindCluster): string[] =>
+  Array.from({ length: cluster.nodes ?? 1 }, (_, i) => nodeName(cluster, i));

@@ -1,7 +1,10 @@
 import { makeDirectories, sudoUser } from "../model/owner.ts";
 import type { SpecValues } from "../model/spec.ts";
 
-/** Creates the missing sources of `extraMounts` as directories, as Docker does. Returns those that only root can create. */
+/**
+ * Creates the missing sources of `extraMounts` as directories, as Docker does. Returns those that
+ * only root can create.
+ */
 export function createHostPaths({ nodeMounts = [] }: SpecValues): string[] {
   return nodeMounts.flatMap(({ hostPath }) => {
     try {

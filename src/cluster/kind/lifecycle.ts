@@ -1,4 +1,5 @@
-// Creates and deletes the clusters of `kubun kind`. `up` and `down` do the work, in a process that may run under sudo.
+// Creates and deletes the clusters of `kubun kind`. `up` and `down` do the work, in a process that
+// may run under sudo.
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
@@ -33,52 +34,86 @@ export interface StartOptions {
   verbosity: number;
 }
 
-async function runStep(command: readonly string[], usesSudo: boolean, env: NodeJS.ProcessEnv = process.env): Promise<RunResult> {
+async function runStep(
+  command: readonly string[],
+  usesSudo: boolean,
+  env: NodeJS.ProcessEnv = process.env,
+): Promise<RunResult> {
   const result = await run(usesSudo ? withSudo(command, env) : command, { env });
-  if (result.code !== 0) throw new Error(result.stderr.replace(/^kubun: /gm, "").trim() || `exit code ${result.code}`);
+  if (result.code !== 0)
+    throw new Error(result.stderr.replace(/^kubun: /gm, "").trim() || `exit code ${result.code}`);
   return result;
 }
 
 /**
- * Throws if the name is taken. Otherwise it stays reserved, so that a creation that fails deletes only its own cluster.
- * The lock is an abstract socket, because there is no directory yet that both the user and root can write.
+ * Throws if the name is taken. Otherwise it stays reserved, so that a creation that fails deletes
+ * only its own cluster. The lock is an abstract socket, because there is no directory yet that both
+ * the user and root can write.
  */
 export async function reserveName(name: string): Promise<Disposable> {
   const existsError = new UsageError(`node(s) already exist for a cluster with the name "${name}"`);
   const scope = createHash("sha256").update(`${process.env.KUBUN_HOME}/${name}`).digest("hex");
   const lock = createServer().listen(`\0kubun-kind-${scope}`);
-  await once(lock, "listening").catch((error: NodeJS.ErrnoException) => Promise.reject(error.code === "EADDRINUSE" ? existsError : error));
+  await once(lock, "listening").catch((error: NodeJS.ErrnoException) =>
+    Promise.reject(error.code === "EADDRINUSE" ? existsError : error),
+  );
   if (!findByName(knownClusters(), name)) return { [Symbol.dispose]: () => void lock.close() };
   lock.close();
   const existing = findKindCluster(name);
-  if (!existing) throw new UsageError(`'kubun list' shows another cluster named ${name}: choose another --name`);
+  if (!existing)
+    throw new UsageError(`'kubun list' shows another cluster named ${name}: choose another --name`);
   const notice = stoppedNotice(existing);
   throw notice ? new UsageError(`${existsError.message}\n${notice}`) : existsError;
 }
 
 /** Translates the configuration, and chooses between this user and sudo. Changes nothing. */
-export async function planCreation(config: KindConfig, name: string, image: string | undefined): Promise<CreationPlan> {
+export async function planCreation(
+  config: KindConfig,
+  name: string,
+  image: string | undefined,
+): Promise<CreationPlan> {
   const planIn = async (dataDir: string, usesSudo: boolean): Promise<CreationPlan> => {
-    const options = { name, image, fallbackVersion: environmentVersion(), cwd: process.cwd(), logDir: join(dataDir, "log") };
+    const options = {
+      name,
+      image,
+      fallbackVersion: environmentVersion(),
+      cwd: process.cwd(),
+      logDir: join(dataDir, "log"),
+    };
     return { ...(await translate(config, options)), name, dataDir, usesSudo };
   };
   const userPlan = await planIn(namedClusterDir(name), false);
   const reason = whyNotRootless(userPlan.values);
   if (!reason) return userPlan;
   await checkSudo(reason);
-  return planIn(process.env.KUBUN_HOME ? userPlan.dataDir : namedClusterDir(name, SYSTEM_STATE_DIR), true);
+  return planIn(
+    process.env.KUBUN_HOME ? userPlan.dataDir : namedClusterDir(name, SYSTEM_STATE_DIR),
+    true,
+  );
 }
 
 /** Resolves with the output of `up` once the cluster is ready. */
-export async function startCluster(plan: CreationPlan, { kubeconfig = "/dev/null", verbosity }: StartOptions): Promise<RunResult> {
+export async function startCluster(
+  plan: CreationPlan,
+  { kubeconfig = "/dev/null", verbosity }: StartOptions,
+): Promise<RunResult> {
   const request: SpecValues = { ...plan.values, name: plan.name, contextPrefix: "kind" };
   const denied = createHostPaths(request);
   if (denied.length > 0 && plan.usesSudo) await runStep(["mkdir", "-p", "--", ...denied], true);
-  return runStep(upCommand(plan.dataDir, request, { detach: true, verbosity }), plan.usesSudo, { ...process.env, KUBECONFIG: kubeconfig });
+  return runStep(upCommand(plan.dataDir, request, { detach: true, verbosity }), plan.usesSudo, {
+    ...process.env,
+    KUBECONFIG: kubeconfig,
+  });
 }
 
-/** Runs `kind export logs` as root, if only root can read the nodes' disks and sudo works. Returns whether it did. */
-export async function exportLogsWithSudo({ name, cluster }: KindCluster, output: string): Promise<boolean> {
+/**
+ * Runs `kind export logs` as root, if only root can read the nodes' disks and sudo works. Returns
+ * whether it did.
+ */
+export async function exportLogsWithSudo(
+  { name, cluster }: KindCluster,
+  output: string,
+): Promise<boolean> {
   if (!runsAsRoot(cluster) || isRoot() || !(await canSudo())) return false;
   await runStep(selfCommand("kind", "export", "logs", `--name=${name}`, output), true);
   return true;

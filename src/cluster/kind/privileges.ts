@@ -20,14 +20,22 @@ export function whyNotRootless(values: SpecValues): string {
   if ((values.controlPlanes ?? 1) > 1) return "Several control plane nodes need root.\n";
   if (isIPv6Only(specFromValues(values))) return "An IPv6-only cluster needs root.\n";
   const problems = rootlessProblems(gatherRootlessFacts(packagesByRuntime.embedded));
-  return problems.length > 0 ? `To run nodes without root, this machine needs:\n${renderChecks(problems)}` : "";
+  return problems.length > 0
+    ? `To run nodes without root, this machine needs:\n${renderChecks(problems)}`
+    : "";
 }
 
-export const canSudo = async (): Promise<boolean> => which("sudo") !== undefined && (await run(["sudo", "-n", "true"])).code === 0;
+export const canSudo = async (): Promise<boolean> =>
+  which("sudo") !== undefined && (await run(["sudo", "-n", "true"])).code === 0;
 
 /** Throws a UsageError with the reason unless sudo works without a password. */
 export async function checkSudo(reason: string): Promise<void> {
-  if (!which("sudo")) throw new UsageError(`this needs root, and sudo is not installed: run the command as root.\n${reason}`.trim());
+  if (!which("sudo"))
+    throw new UsageError(
+      `this needs root, and sudo is not installed: run the command as root.\n${reason}`.trim(),
+    );
   if (!(await canSudo()))
-    throw new UsageError(`this needs root, and sudo does not work without a password: run 'sudo -v' first.\n${reason}`.trim());
+    throw new UsageError(
+      `this needs root, and sudo does not work without a password: run 'sudo -v' first.\n${reason}`.trim(),
+    );
 }

@@ -1,4 +1,5 @@
-// What a node's part of kind's pod network consists of: a veth for each pod, a route to each other node, and masquerading.
+// What a node's part of kind's pod network consists of: a veth for each pod, a route to each other
+// node, and masquerading.
 import type * as core from "../../api/gen/core/v1.ts";
 import { familyOf } from "../../api/rules/ip.ts";
 import type { CniPlugin } from "../../network/cni.ts";
@@ -34,7 +35,9 @@ export const kindnetPlugins = (podCidrs: readonly string[], mtu: number): CniPlu
 
 /** A route for each pod CIDR whose node has an InternalIP of that family. */
 export function routesTo({ spec, status }: core.Node): Route[] {
-  const addresses = (status?.addresses ?? []).filter(({ type }) => type === "InternalIP").map(({ address }) => address);
+  const addresses = (status?.addresses ?? [])
+    .filter(({ type }) => type === "InternalIP")
+    .map(({ address }) => address);
   return (spec?.podCIDRs ?? []).flatMap((dst) => {
     const gateway = addresses.find((address) => familyOf(address) === familyOf(dst));
     return gateway ? [{ dst, gateway }] : [];
@@ -49,7 +52,9 @@ export function routeChanges(desired: readonly Route[], found: readonly Route[])
   const missing = desired.filter(({ dst, gateway }) => gateways.get(dst) !== gateway);
   return [
     ...stale.map(({ dst }) => `route del ${dst} proto ${ROUTE_PROTOCOL}`),
-    ...missing.map(({ dst, gateway }) => `route replace ${dst} via ${gateway} proto ${ROUTE_PROTOCOL}`),
+    ...missing.map(
+      ({ dst, gateway }) => `route replace ${dst} via ${gateway} proto ${ROUTE_PROTOCOL}`,
+    ),
   ];
 }
 

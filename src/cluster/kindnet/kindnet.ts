@@ -1,5 +1,6 @@
-// The counterpart of kind's kindnetd. kind does not tell a node about disableDefaultCNI: it only leaves out a manifest, after the
-// first node has started. So this network starts when that manifest's object appears.
+// The counterpart of kind's kindnetd. kind does not tell a node about disableDefaultCNI: it only
+// leaves out a manifest, after the first node has started. So this network starts when that
+// manifest's object appears.
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { Informer } from "../../client/informer.ts";
@@ -14,7 +15,15 @@ import { writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { realClock } from "../../platform/time/clock.ts";
 import { requestRestart } from "../processes/restart.ts";
-import { kindnetConfigMap, kindnetPlugins, masqueradeScript, ROUTE_PROTOCOL, type Route, routeChanges, routesTo } from "./core.ts";
+import {
+  kindnetConfigMap,
+  kindnetPlugins,
+  masqueradeScript,
+  ROUTE_PROTOCOL,
+  type Route,
+  routeChanges,
+  routesTo,
+} from "./core.ts";
 
 const log = logger("kindnet");
 
@@ -47,12 +56,28 @@ export class Kindnet implements Component {
   async start(): Promise<void> {
     const { podCidrs, clusterPodCidrs, mtu } = this.#options;
     await new Nft().apply(clusterPodCidrs.map(masqueradeScript).join(""));
-    writeAtomic(CONFIG_FILE, JSON.stringify({ cniVersion: CNI_VERSION, name: this.name, plugins: kindnetPlugins(podCidrs, mtu) }, null, 2));
+    writeAtomic(
+      CONFIG_FILE,
+      JSON.stringify(
+        { cniVersion: CNI_VERSION, name: this.name, plugins: kindnetPlugins(podCidrs, mtu) },
+        null,
+        2,
+      ),
+    );
     const sync = (): void => this.#resync?.requestSync();
-    this.#nodes.on({ add: sync, update: (old, node) => deepEqual(routesTo(old), routesTo(node)) || sync(), delete: sync });
+    this.#nodes.on({
+      add: sync,
+      update: (old, node) => deepEqual(routesTo(old), routesTo(node)) || sync(),
+      delete: sync,
+    });
     this.#nodes.start();
     void this.#nodes.synced.then(() => {
-      const options = { clock: realClock, changed: () => false, failed: () => this.#problem !== undefined, period: PERIOD };
+      const options = {
+        clock: realClock,
+        changed: () => false,
+        failed: () => this.#problem !== undefined,
+        period: PERIOD,
+      };
       this.#resync = new Resync(options, () => this.#syncRoutes(), this.#stop.signal);
     });
   }
@@ -67,7 +92,9 @@ export class Kindnet implements Component {
   }
 
   async #syncRoutes(): Promise<void> {
-    const others = this.#nodes.lister.list().filter(({ metadata }) => metadata.name !== this.#options.nodeName);
+    const others = this.#nodes.lister
+      .list()
+      .filter(({ metadata }) => metadata.name !== this.#options.nodeName);
     try {
       const ip = new IpRoute();
       const [found] = await ip.list<Route>("ip", [`route show table all proto ${ROUTE_PROTOCOL}`]);
@@ -75,20 +102,29 @@ export class Kindnet implements Component {
       this.#problem = undefined;
     } catch (error) {
       const { message } = error as Error;
-      if (message !== this.#problem) log.warn("Failed to add the routes to other nodes; will retry", { err: message });
+      if (message !== this.#problem)
+        log.warn("Failed to add the routes to other nodes; will retry", { err: message });
       this.#problem = message;
     }
   }
 }
 
 /** Calls `start` once, when kind has installed its pod network. */
-export function whenKindnetIsInstalled(transport: ApiTransport, start: () => Promise<void>): Component {
+export function whenKindnetIsInstalled(
+  transport: ApiTransport,
+  start: () => Promise<void>,
+): Component {
   const { namespace, name } = kindnetConfigMap;
-  const informer = new Informer<core.ConfigMap>(transport, configMaps, { namespace, fieldSelector: `metadata.name=${name}` });
+  const informer = new Informer<core.ConfigMap>(transport, configMaps, {
+    namespace,
+    fieldSelector: `metadata.name=${name}`,
+  });
   let started: Promise<void> | undefined;
   informer.on({
     add() {
-      started ??= start().catch((error: Error) => requestRestart(`the pod network failed to start: ${error.message}`));
+      started ??= start().catch((error: Error) =>
+        requestRestart(`the pod network failed to start: ${error.message}`),
+      );
     },
   });
   informer.start();

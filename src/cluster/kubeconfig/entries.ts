@@ -13,7 +13,10 @@ export interface ClusterAccess {
   caPem: string;
   /** See `ClusterConfig.formerCas`. */
   formerCas?: readonly string[] | undefined;
-  /** The ID of a restored cluster, which distinguishes its entries from those of the original with the same CA. */
+  /**
+   * The ID of a restored cluster, which distinguishes its entries from those of the original with
+   * the same CA.
+   */
   restoredClusterId?: string | undefined;
   certPem: string;
   keyPem: string;
@@ -24,7 +27,10 @@ export type Credentials = Identity & Pick<ClusterAccess, "certPem" | "keyPem">;
 
 const RESTORED_EXTENSION = "kubun.dev/restored";
 
-export const restoredClusterExtension = (id: string): object => ({ name: RESTORED_EXTENSION, extension: { id } });
+export const restoredClusterExtension = (id: string): object => ({
+  name: RESTORED_EXTENSION,
+  extension: { id },
+});
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 
@@ -46,24 +52,34 @@ export class KubeconfigDocument {
   static async read(file: string, text: string): Promise<KubeconfigDocument> {
     const yaml = await import("../../api/config/syntax-tree.ts");
     const { document, error } = yaml.parseTree(text, "preserving");
-    const invalidFileError = (why: string) => new UsageError(`${file} is not a kubeconfig, and was not changed: ${why}`);
+    const invalidFileError = (why: string) =>
+      new UsageError(`${file} is not a kubeconfig, and was not changed: ${why}`);
     if (error) throw invalidFileError(`line ${error.line}: ${error.message}`);
-    if (document.contents && !yaml.isMap(document.contents)) throw invalidFileError("its top level is not a mapping");
+    if (document.contents && !yaml.isMap(document.contents))
+      throw invalidFileError("its top level is not a mapping");
     return new KubeconfigDocument(document, text.trimStart().startsWith("{"), yaml);
   }
 
-  /** Updates this cluster's entries under any name, since users and earlier versions named them differently. */
+  /**
+   * Updates this cluster's entries under any name, since users and earlier versions named them
+   * differently.
+   */
   refresh(access: ClusterAccess): void {
-    for (const cluster of this.#clustersOf(access)) cluster.setIn(["cluster", "server"], access.server);
+    for (const cluster of this.#clustersOf(access))
+      cluster.setIn(["cluster", "server"], access.server);
     this.updateCertificates(access);
   }
 
-  /** Replaces earlier certificates of this user and of the CA, and nothing else. Returns whether the file has any. */
+  /**
+   * Replaces earlier certificates of this user and of the CA, and nothing else. Returns whether the
+   * file has any.
+   */
   updateCertificates(access: Credentials): boolean {
     const users = this.#usersOf(access);
     for (const user of users) this.#setCredentials(user, access);
     const clusters = access.formerCas ? this.#clustersOf(access) : [];
-    for (const cluster of clusters) cluster.setIn(["cluster", "certificate-authority-data"], base64(access.caPem));
+    for (const cluster of clusters)
+      cluster.setIn(["cluster", "certificate-authority-data"], base64(access.caPem));
     return users.length + clusters.length > 0;
   }
 
@@ -83,18 +99,27 @@ export class KubeconfigDocument {
       ?.getIn(["cluster", "server"]);
   }
 
-  /** Adds or updates the cluster, user and context, and sets current-context. A context that the user has renamed is reused. */
+  /**
+   * Adds or updates the cluster, user and context, and sets current-context. A context that the
+   * user has renamed is reused.
+   */
   add(access: ClusterAccess): void {
     const { name } = access;
     const cluster = this.#ensureEntry("cluster", name);
     cluster.setIn(["cluster", "server"], access.server);
     cluster.setIn(["cluster", "certificate-authority-data"], base64(access.caPem));
     if (access.restoredClusterId)
-      cluster.setIn(["cluster", "extensions"], this.#document.createNode([restoredClusterExtension(access.restoredClusterId)]));
+      cluster.setIn(
+        ["cluster", "extensions"],
+        this.#document.createNode([restoredClusterExtension(access.restoredClusterId)]),
+      );
     else if (this.#restoredClusterIdOf(cluster)) cluster.deleteIn(["cluster", "extensions"]);
     this.#setCredentials(this.#ensureEntry("user", name), access);
     const matching = this.#contextsOf(name);
-    const context = matching.find((c) => c.get("name") === name) ?? matching[0] ?? this.#ensureEntry("context", name);
+    const context =
+      matching.find((c) => c.get("name") === name) ??
+      matching[0] ??
+      this.#ensureEntry("context", name);
     context.setIn(["context", "cluster"], name);
     context.setIn(["context", "user"], name);
     this.#document.set("current-context", context.get("name"));
@@ -103,11 +128,15 @@ export class KubeconfigDocument {
   /** Removes the cluster with this CA, its contexts, and users that no other context refers to. */
   remove(identity: Identity): void {
     const clusters = new Set(this.#clustersOf(identity).map((c) => c.get("name")));
-    const contexts = this.#list("context").filter((c) => clusters.has(c.getIn(["context", "cluster"])));
+    const contexts = this.#list("context").filter((c) =>
+      clusters.has(c.getIn(["context", "cluster"])),
+    );
     const names = new Set(contexts.map((c) => c.get("name")));
     const others = this.#list("context").filter((c) => !names.has(c.get("name")));
     const used = new Set(others.map((c) => c.getIn(["context", "user"])));
-    const users = new Set(contexts.map((c) => c.getIn(["context", "user"])).filter((user) => !used.has(user)));
+    const users = new Set(
+      contexts.map((c) => c.getIn(["context", "user"])).filter((user) => !used.has(user)),
+    );
     this.#drop("cluster", clusters);
     this.#drop("context", names);
     this.#drop("user", users);
@@ -117,12 +146,18 @@ export class KubeconfigDocument {
   text(): string {
     if (this.#json) return `${JSON.stringify(this.#document, null, 2)}\n`;
     // As kubectl writes them: lists are not indented, and long lines stay whole.
-    return this.#document.toString({ lineWidth: 0, indentSeq: false, flowCollectionPadding: false });
+    return this.#document.toString({
+      lineWidth: 0,
+      indentSeq: false,
+      flowCollectionPadding: false,
+    });
   }
 
   #list(kind: Kind): YAMLMap[] {
     const list = this.#document.get(`${kind}s`);
-    return this.#yaml.isSeq(list) ? list.items.filter((item): item is YAMLMap => this.#yaml.isMap(item)) : [];
+    return this.#yaml.isSeq(list)
+      ? list.items.filter((item): item is YAMLMap => this.#yaml.isMap(item))
+      : [];
   }
 
   #ensureEntry(kind: Kind, name: string): YAMLMap {
@@ -130,7 +165,8 @@ export class KubeconfigDocument {
     if (found) return found;
     const created = this.#document.createNode({ name, [kind]: {} }) as YAMLMap;
     // kubectl writes `null` for a list without entries.
-    if (!this.#yaml.isSeq(this.#document.get(`${kind}s`))) this.#document.set(`${kind}s`, this.#document.createNode([]));
+    if (!this.#yaml.isSeq(this.#document.get(`${kind}s`)))
+      this.#document.set(`${kind}s`, this.#document.createNode([]));
     const list = this.#document.get(`${kind}s`) as YAMLSeq;
     list.flow = false;
     list.add(created);
@@ -139,28 +175,40 @@ export class KubeconfigDocument {
 
   #drop(kind: Kind, names: ReadonlySet<unknown>): void {
     const list = this.#document.get(`${kind}s`);
-    if (this.#yaml.isSeq(list)) list.items = list.items.filter((entry) => !(this.#yaml.isMap(entry) && names.has(entry.get("name"))));
+    if (this.#yaml.isSeq(list))
+      list.items = list.items.filter(
+        (entry) => !(this.#yaml.isMap(entry) && names.has(entry.get("name"))),
+      );
   }
 
   #contextsOf(name: string): YAMLMap[] {
-    return this.#list("context").filter((c) => c.getIn(["context", "cluster"]) === name && c.getIn(["context", "user"]) === name);
+    return this.#list("context").filter(
+      (c) => c.getIn(["context", "cluster"]) === name && c.getIn(["context", "user"]) === name,
+    );
   }
 
   #clustersOf(identity: Identity): YAMLMap[] {
-    const hasCa = (c: YAMLMap) => isCaOf(identity, String(c.getIn(["cluster", "certificate-authority-data"])));
-    return this.#list("cluster").filter((c) => hasCa(c) && this.#restoredClusterIdOf(c) === identity.restoredClusterId);
+    const hasCa = (c: YAMLMap) =>
+      isCaOf(identity, String(c.getIn(["cluster", "certificate-authority-data"])));
+    return this.#list("cluster").filter(
+      (c) => hasCa(c) && this.#restoredClusterIdOf(c) === identity.restoredClusterId,
+    );
   }
 
   #restoredClusterIdOf(cluster: YAMLMap): unknown {
     const extensions = cluster.getIn(["cluster", "extensions"]);
-    const all = this.#yaml.isSeq(extensions) ? extensions.items.filter((item): item is YAMLMap => this.#yaml.isMap(item)) : [];
+    const all = this.#yaml.isSeq(extensions)
+      ? extensions.items.filter((item): item is YAMLMap => this.#yaml.isMap(item))
+      : [];
     return all.find((e) => e.get("name") === RESTORED_EXTENSION)?.getIn(["extension", "id"]);
   }
 
   /** Users of this cluster's contexts whose certificate has the same subject. */
   #usersOf({ certPem, ...identity }: Credentials): YAMLMap[] {
     const clusters = new Set(this.#clustersOf(identity).map((c) => c.get("name")));
-    const contexts = this.#list("context").filter((c) => clusters.has(c.getIn(["context", "cluster"])));
+    const contexts = this.#list("context").filter((c) =>
+      clusters.has(c.getIn(["context", "cluster"])),
+    );
     const names = new Set(contexts.map((c) => c.getIn(["context", "user"])));
     const { subject } = new X509Certificate(certPem);
     return this.#list("user").filter((user) => {

@@ -9,11 +9,17 @@ test("the printed line sets KUBECONFIG correctly for any directory name", () => 
   const run = join(dir, "run");
   mkdirSync(run);
   try {
-    expect(kubeconfigHint("/tmp/a/admin.kubeconfig", run)).toBe("\nexport KUBECONFIG=/tmp/a/admin.kubeconfig\n");
+    expect(kubeconfigHint("/tmp/a/admin.kubeconfig", run)).toBe(
+      "\nexport KUBECONFIG=/tmp/a/admin.kubeconfig\n",
+    );
     for (const name of ["plain", "my data", 'it\'s "$HOME" `id` \\', "a:b", "é\n#", "-x;*", "~"]) {
       const file = join(dir, name);
       writeFileSync(file, name);
-      const { stdout } = Bun.spawnSync(["sh", "-c", `${kubeconfigHint(file, run)}printf %s "$KUBECONFIG"`]);
+      const { stdout } = Bun.spawnSync([
+        "sh",
+        "-c",
+        `${kubeconfigHint(file, run)}printf %s "$KUBECONFIG"`,
+      ]);
       // Split the variable as kubectl does.
       expect(
         stdout

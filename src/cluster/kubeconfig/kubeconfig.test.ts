@@ -105,18 +105,26 @@ test("a user's file keeps its entries, and the new cluster becomes the current c
   await writeKubeconfig(file, one);
   await writeKubeconfig(file, two);
   const text = readFileSync(file, "utf8");
-  for (const line of THEIRS.split("\n").filter((l) => !l.startsWith("current-context"))) expect(text).toContain(`${line}\n`);
+  for (const line of THEIRS.split("\n").filter((l) => !l.startsWith("current-context")))
+    expect(text).toContain(`${line}\n`);
   const config = read(file);
-  for (const list of ["clusters", "contexts"]) expect(names(config[list])).toEqual(["prod", one.name, two.name]);
+  for (const list of ["clusters", "contexts"])
+    expect(names(config[list])).toEqual(["prod", one.name, two.name]);
   expect(names(config.users)).toEqual(["me", one.name, two.name]);
   expect(config["current-context"]).toBe(two.name);
   expect(statSync(file).mode & 0o777).toBe(0o644);
   expect(readdirSync(join(file, ".."))).toEqual(["config"]);
-  expect(await loadKubeconfig(file, { context: one.name })).toMatchObject({ ca: one.caPem, cert: one.certPem, key: one.keyPem });
+  expect(await loadKubeconfig(file, { context: one.name })).toMatchObject({
+    ca: one.caPem,
+    cert: one.certPem,
+    key: one.keyPem,
+  });
 
   await removeFromKubeconfig(file, one);
   await removeFromKubeconfig(file, two);
-  expect(readFileSync(file, "utf8")).toBe(THEIRS.replace("current-context: prod", 'current-context: ""'));
+  expect(readFileSync(file, "utf8")).toBe(
+    THEIRS.replace("current-context: prod", 'current-context: ""'),
+  );
 });
 
 test("a file that only kubun wrote is deleted with its cluster, and a missing one is ignored", async () => {
@@ -144,10 +152,19 @@ test("an earlier version's file gets the new name, and the old name keeps workin
     .replace("current-context: kubun", "current-context: kubernetes-admin@kubun");
   const file = fresh(old);
   const renewed = issueCertificate(admin, ca);
-  const now = { ...one, server: "https://127.0.0.1:7443", certPem: renewed.cert, keyPem: renewed.key };
+  const now = {
+    ...one,
+    server: "https://127.0.0.1:7443",
+    certPem: renewed.cert,
+    keyPem: renewed.key,
+  };
   await writeKubeconfig(file, now);
   for (const context of [undefined, one.name, "kubernetes-admin@kubun"])
-    expect(await loadKubeconfig(file, { context })).toMatchObject({ server: now.server, cert: now.certPem, key: now.keyPem });
+    expect(await loadKubeconfig(file, { context })).toMatchObject({
+      server: now.server,
+      cert: now.certPem,
+      key: now.keyPem,
+    });
   expect(read(file)["current-context"]).toBe(one.name);
 });
 
@@ -158,12 +175,16 @@ test("a user's changes to the cluster's entries are kept: a namespace and a rena
   const file = fresh(renamed);
   await writeKubeconfig(file, { ...one, server: "https://127.0.0.1:7443" });
   const config = read(file);
-  expect(config.contexts).toEqual([{ name: "dev", context: { namespace: "shop", cluster: one.name, user: one.name } }]);
+  expect(config.contexts).toEqual([
+    { name: "dev", context: { namespace: "shop", cluster: one.name, user: one.name } },
+  ]);
   expect(config["current-context"]).toBe("dev");
 });
 
 test("empty, JSON and symlinked files keep their form", async () => {
-  const nulls = fresh('apiVersion: v1\nclusters: null\ncontexts: null\ncurrent-context: ""\nkind: Config\nusers: null\n');
+  const nulls = fresh(
+    'apiVersion: v1\nclusters: null\ncontexts: null\ncurrent-context: ""\nkind: Config\nusers: null\n',
+  );
   const json = fresh('{"kind": "Config", "clusters": [], "users": [], "contexts": []}');
   const comments = fresh("# nothing yet\n");
   const target = fresh(THEIRS);
@@ -173,14 +194,19 @@ test("empty, JSON and symlinked files keep their form", async () => {
     await writeKubeconfig(file, one);
     expect(await loadKubeconfig(file)).toMatchObject({ server: one.server, cert: one.certPem });
   }
-  expect(JSON.parse(readFileSync(json, "utf8"))).toMatchObject({ kind: "Config", "current-context": one.name });
+  expect(JSON.parse(readFileSync(json, "utf8"))).toMatchObject({
+    kind: "Config",
+    "current-context": one.name,
+  });
   expect(lstatSync(link).isSymbolicLink()).toBe(true);
 });
 
 test("an invalid kubeconfig or path is rejected with a message and left unchanged", async () => {
   for (const text of ["a: [1\n", "just words\n", "- a\n- list\n"]) {
     const file = fresh(text);
-    await expect(writeKubeconfig(file, one)).rejects.toThrow(`${file} is not a kubeconfig, and was not changed`);
+    await expect(writeKubeconfig(file, one)).rejects.toThrow(
+      `${file} is not a kubeconfig, and was not changed`,
+    );
     expect(readFileSync(file, "utf8")).toBe(text);
     expect(readdirSync(join(file, ".."))).toEqual(["config"]);
   }
@@ -199,16 +225,28 @@ test("several starts that write the same file at once lose nothing", async () =>
 test("a deleted cluster is removed from all its kubeconfigs, and failures are reported", async () => {
   const data = new DataDir(join(dir, "data"));
   mkdirSync(data.file("pki"), { recursive: true });
-  for (const [name, pem] of Object.entries({ "ca.crt": one.caPem, "admin.crt": one.certPem, "admin.key": one.keyPem }))
+  for (const [name, pem] of Object.entries({
+    "ca.crt": one.caPem,
+    "admin.crt": one.certPem,
+    "admin.key": one.keyPem,
+  }))
     writeFileSync(data.file("pki", name), pem);
   const [first, later, broken] = [fresh(THEIRS), fresh(), fresh("a: [1\n")];
   const kubeconfigs = recordKubeconfig({ kubeconfig: first, kubeconfigs: [broken] }, first);
-  const running = { format: 1, id: "00000000", podCidr: "10.244.0.0/16", ...kubeconfigs, server: one.server } as ClusterFile & RunState;
+  const running = {
+    format: 1,
+    id: "00000000",
+    podCidr: "10.244.0.0/16",
+    ...kubeconfigs,
+    server: one.server,
+  } as ClusterFile & RunState;
   await writeKubeconfig(first, one);
   await addKubeconfig(data, running, later);
   expect(await loadKubeconfig(later)).toMatchObject({ server: one.server, key: one.keyPem });
   writeFileSync(broken, `a: [${Buffer.from(one.caPem).toString("base64")}`);
-  expect(await removeFromKubeconfigs(data)).toEqual([expect.stringContaining(`${broken} is not a kubeconfig`)]);
+  expect(await removeFromKubeconfigs(data)).toEqual([
+    expect.stringContaining(`${broken} is not a kubeconfig`),
+  ]);
   expect([names(read(first).clusters), existsSync(later)]).toEqual([["prod"], false]);
 });
 
@@ -222,7 +260,9 @@ test("renewal replaces the certificate and its key, and keeps all else and the m
   const { cert, key } = issueCertificate(admin, ca);
   const renewed = { caPem: one.caPem, certPem: cert, keyPem: key };
   await renewKubeconfig(file, renewed);
-  expect(readFileSync(file, "utf8")).toBe(text.replace(btoa(one.certPem), btoa(cert)).replace(btoa(one.keyPem), btoa(key)));
+  expect(readFileSync(file, "utf8")).toBe(
+    text.replace(btoa(one.certPem), btoa(cert)).replace(btoa(one.keyPem), btoa(key)),
+  );
   expect(statSync(file).mode & 0o777).toBe(0o644);
 
   await renewKubeconfig(join(dir, "deleted/config"), renewed);
@@ -240,7 +280,10 @@ test.each([
   expect(readFileSync(file, "utf8")).toBe(kubeconfigText(one));
   await removeFromKubeconfig(`${file}.link`, one);
   expect(readFileSync(file, "utf8")).toEndWith("users: []\n");
-  expect([statSync(`${file}.link`).ino, statSync(file).mode & 0o777]).toEqual([statSync(file).ino, 0o640]);
+  expect([statSync(`${file}.link`).ino, statSync(file).mode & 0o777]).toEqual([
+    statSync(file).ino,
+    0o640,
+  ]);
 });
 
 test("a link to a file that does not exist yet stays a link", async () => {

@@ -1,4 +1,5 @@
-// Writes kubeconfigs. In a shared file such as ~/.kube/config, other entries are preserved, as with kind and minikube.
+// Writes kubeconfigs. In a shared file such as ~/.kube/config, other entries are preserved, as with
+// kind and minikube.
 import { createHash } from "node:crypto";
 import { accessSync, constants, existsSync, readFileSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
@@ -9,16 +10,25 @@ import type { Certificate } from "../certificates/renewal.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { Owner } from "../model/owner.ts";
-import { type ClusterAccess, type Credentials, type Identity, KubeconfigDocument, restoredClusterExtension } from "./entries.ts";
+import {
+  type ClusterAccess,
+  type Credentials,
+  type Identity,
+  KubeconfigDocument,
+  restoredClusterExtension,
+} from "./entries.ts";
 import { updateSharedFile, updateSharedFileIfExists } from "./shared-file.ts";
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 
 /**
- * The name of a cluster in kubeconfigs. An unnamed cluster uses its data directory's name (the parent's, if it is
- * hidden) and four hex digits of the path's hash.
+ * The name of a cluster in kubeconfigs. An unnamed cluster uses its data directory's name (the
+ * parent's, if it is hidden) and four hex digits of the path's hash.
  */
-export function contextName(dataDir: string, { name, contextPrefix = "kubun" }: Pick<ClusterFile, "name" | "contextPrefix"> = {}): string {
+export function contextName(
+  dataDir: string,
+  { name, contextPrefix = "kubun" }: Pick<ClusterFile, "name" | "contextPrefix"> = {},
+): string {
   if (name) return `${contextPrefix}-${name}`;
   const path = resolve(dataDir);
   const labelDir = basename(path).startsWith(".") ? dirname(path) : path;
@@ -29,10 +39,18 @@ export function contextName(dataDir: string, { name, contextPrefix = "kubun" }: 
 
 type Check = (entries: KubeconfigDocument, access: ClusterAccess) => void;
 
-const restoredClusterIdOf = (cluster: ClusterFile | undefined): string | undefined => (cluster?.restoredFrom ? cluster.id : undefined);
+const restoredClusterIdOf = (cluster: ClusterFile | undefined): string | undefined =>
+  cluster?.restoredFrom ? cluster.id : undefined;
 
 /** A kubeconfig with one cluster, one user and one context, all certificates inside. */
-export const kubeconfigText = ({ name, server, caPem, restoredClusterId, certPem, keyPem }: ClusterAccess): string => `apiVersion: v1
+export const kubeconfigText = ({
+  name,
+  server,
+  caPem,
+  restoredClusterId,
+  certPem,
+  keyPem,
+}: ClusterAccess): string => `apiVersion: v1
 kind: Config
 clusters:
 - name: ${name}
@@ -53,11 +71,18 @@ users:
 `;
 
 /**
- * Writes the file, or updates an existing one. Throws UsageError if it is not a kubeconfig, or can't be written.
- * @param owner becomes the owner of a root-owned file that holds only this cluster, unless it is root's own kubeconfig
+ * Writes the file, or updates an existing one. Throws UsageError if it is not a kubeconfig, or
+ * can't be written.
+ * @param owner becomes the owner of a root-owned file that holds only this cluster, unless it is
+ *   root's own kubeconfig
  * @param check throws to leave an existing file as it is
  */
-export function writeKubeconfig(file: string, access: ClusterAccess, owner?: Owner, check?: Check): Promise<void> {
+export function writeKubeconfig(
+  file: string,
+  access: ClusterAccess,
+  owner?: Owner,
+  check?: Check,
+): Promise<void> {
   const fresh = kubeconfigText(access);
   const change = async (before: string | undefined) => {
     if (!before?.trim() || before === fresh) return fresh;
@@ -67,12 +92,16 @@ export function writeKubeconfig(file: string, access: ClusterAccess, owner?: Own
     entries.add(access);
     return entries.text();
   };
-  const isForOwner = (current: Owner, text: string) => current.uid === 0 && text === fresh && !file.startsWith("/root/.kube/");
-  return updateSharedFile(file, change, { ownerOf: (current, text) => (owner && isForOwner(current, text) ? owner : current) });
+  const isForOwner = (current: Owner, text: string) =>
+    current.uid === 0 && text === fresh && !file.startsWith("/root/.kube/");
+  return updateSharedFile(file, change, {
+    ownerOf: (current, text) => (owner && isForOwner(current, text) ? owner : current),
+  });
 }
 
 /**
- * Replaces the previous certificate in a kubeconfig with the renewed one. Other content is preserved, and a deleted file is not recreated.
+ * Replaces the previous certificate in a kubeconfig with the renewed one. Other content is
+ * preserved, and a deleted file is not recreated.
  */
 export function renewKubeconfig(file: string, credentials: Credentials): Promise<void> {
   return updateSharedFileIfExists(file, async (before) => {
@@ -85,7 +114,10 @@ export function renewKubeconfig(file: string, credentials: Credentials): Promise
   });
 }
 
-/** Writes the admin kubeconfig, and from now on keeps the certificate current in every kubeconfig that the cluster has written. */
+/**
+ * Writes the admin kubeconfig, and from now on keeps the certificate current in every kubeconfig
+ * that the cluster has written.
+ */
 export async function maintainKubeconfigs(
   dir: DataDir,
   file: string,
@@ -107,20 +139,39 @@ export async function maintainKubeconfigs(
       await renewKubeconfig(path, credentials(pair)).catch((e: unknown) => failures.push(e));
     if (failures.length > 0) throw failures[0];
   };
-  await writeKubeconfig(file, { name: contextName(dir.path, cluster), server, ...credentials(admin.current) }, cluster?.owner);
+  await writeKubeconfig(
+    file,
+    { name: contextName(dir.path, cluster), server, ...credentials(admin.current) },
+    cluster?.owner,
+  );
   admin.onRenewed(renew);
   // This start may have renewed the certificate.
-  await renew(admin.current).catch((error: unknown) => logger("kubun").error("Failed to update the certificate in a kubeconfig", error));
+  await renew(admin.current).catch((error: unknown) =>
+    logger("kubun").error("Failed to update the certificate in a kubeconfig", error),
+  );
 }
 
 /** Records that `file` holds the cluster's credentials. */
-export function recordKubeconfig<C extends Pick<ClusterFile, "kubeconfig" | "kubeconfigs">>(cluster: C, file: string): C {
-  const files = new Set([...(cluster.kubeconfigs ?? []), ...(cluster.kubeconfig ? [cluster.kubeconfig] : []), file]);
+export function recordKubeconfig<C extends Pick<ClusterFile, "kubeconfig" | "kubeconfigs">>(
+  cluster: C,
+  file: string,
+): C {
+  const files = new Set([
+    ...(cluster.kubeconfigs ?? []),
+    ...(cluster.kubeconfig ? [cluster.kubeconfig] : []),
+    file,
+  ]);
   return { ...cluster, kubeconfigs: [...files] };
 }
 
-/** Reads the admin credentials of a cluster that has been started at least once. Throws if this user may not read the keys. */
-export function adminAccess(dir: DataDir, cluster: ClusterFile & Pick<RunState, "server">): ClusterAccess {
+/**
+ * Reads the admin credentials of a cluster that has been started at least once. Throws if this user
+ * may not read the keys.
+ */
+export function adminAccess(
+  dir: DataDir,
+  cluster: ClusterFile & Pick<RunState, "server">,
+): ClusterAccess {
   const read = (name: string) => readFileSync(dir.file("pki", name), "utf8");
   const credentials = {
     caPem: read("ca.crt"),
@@ -133,7 +184,12 @@ export function adminAccess(dir: DataDir, cluster: ClusterFile & Pick<RunState, 
 }
 
 /** Writes the administrator's credentials of a running cluster to one more file. */
-export async function addKubeconfig(dir: DataDir, cluster: ClusterFile & RunState, file: string, check?: Check): Promise<void> {
+export async function addKubeconfig(
+  dir: DataDir,
+  cluster: ClusterFile & RunState,
+  file: string,
+  check?: Check,
+): Promise<void> {
   await writeKubeconfig(file, adminAccess(dir, cluster), cluster.owner, check);
   dir.write(recordKubeconfig(dir.read() ?? cluster, file));
 }
@@ -142,15 +198,25 @@ export async function addKubeconfig(dir: DataDir, cluster: ClusterFile & RunStat
 export async function removeFromKubeconfigs(dir: DataDir): Promise<string[]> {
   const [cluster, caPem] = [dir.read(), readText(dir.file("pki/ca.crt"))];
   if (!cluster || !caPem) return [];
-  const identity = { caPem, formerCas: cluster.formerCas, restoredClusterId: restoredClusterIdOf(cluster) };
+  const identity = {
+    caPem,
+    formerCas: cluster.formerCas,
+    restoredClusterId: restoredClusterIdOf(cluster),
+  };
   const problems: string[] = [];
   for (const file of cluster.kubeconfigs ?? [cluster.kubeconfig ?? ""]) {
-    if (file) await removeFromKubeconfig(file, identity).catch((error: Error) => problems.push(error.message));
+    if (file)
+      await removeFromKubeconfig(file, identity).catch((error: Error) =>
+        problems.push(error.message),
+      );
   }
   return problems;
 }
 
-/** The content of a kubeconfig that kubun created, after its cluster, user and context have been removed. */
+/**
+ * The content of a kubeconfig that kubun created, after its cluster, user and context have been
+ * removed.
+ */
 const EMPTY = `apiVersion: v1
 kind: Config
 clusters: []
@@ -169,12 +235,18 @@ export async function checkKubeconfig(file: string): Promise<void> {
   });
 }
 
-/** Removes the cluster with this CA from a file. Deletes a file that kubun created if it becomes empty. */
+/**
+ * Removes the cluster with this CA from a file. Deletes a file that kubun created if it becomes
+ * empty.
+ */
 export async function removeFromKubeconfig(file: string, identity: Identity): Promise<void> {
   if (!existsSync(file)) return;
   const remove = async (before: string | undefined) => {
     // Only the hashes of former CAs are known, so the text cannot be searched for them.
-    if (!before?.includes(identity.formerCas ? "certificate-authority-data" : base64(identity.caPem))) return before;
+    if (
+      !before?.includes(identity.formerCas ? "certificate-authority-data" : base64(identity.caPem))
+    )
+      return before;
     const entries = await KubeconfigDocument.read(file, before);
     if (!entries.has(identity)) return before;
     entries.remove(identity);

@@ -1,4 +1,5 @@
-// Edits a file that other programs also edit, and that belongs to a user although kubun may run as root.
+// Edits a file that other programs also edit, and that belongs to a user although kubun may run as
+// root.
 import { closeSync, existsSync, fchownSync, lstatSync, openSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -16,7 +17,10 @@ const LOCK_TIMEOUT = 3000;
 
 const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code;
 
-/** Whether the file looks as if kubun created it. A link, a mount or another mode means that a user has set it up. */
+/**
+ * Whether the file looks as if kubun created it. A link, a mount or another mode means that a user
+ * has set it up.
+ */
 function isPlain(path: string): boolean {
   const stats = lstatSync(path);
   const isMounted = isLinux && mountOf(realPath(path))?.mountPoint === realPath(path);
@@ -26,7 +30,10 @@ function isPlain(path: string): boolean {
 export interface ChangeOptions {
   /** Chooses the owner of a new file, or a new owner for a plain one (see `isPlain`). */
   ownerOf?: (current: Owner, text: string) => Owner;
-  /** If the new content equals this text, the file is deleted instead, provided that kubun created it (see `isPlain`). */
+  /**
+   * If the new content equals this text, the file is deleted instead, provided that kubun created
+   * it (see `isPlain`).
+   */
   deleteIfEquals?: string;
 }
 
@@ -47,8 +54,8 @@ function store(
 }
 
 /**
- * Replaces the file's text with the result of `change`, where undefined means no file. An existing file changes only
- * its content. A new one is private, and belongs to the owner of its directory.
+ * Replaces the file's text with the result of `change`, where undefined means no file. An existing
+ * file changes only its content. A new one is private, and belongs to the owner of its directory.
  * @throws UsageError with the system's error if the file cannot be read or written
  */
 export async function updateSharedFile(
@@ -58,7 +65,8 @@ export async function updateSharedFile(
 ): Promise<void> {
   try {
     makeDirectories(dirname(path), sudoUser());
-    if (statSync(path, { throwIfNoEntry: false })?.isCharacterDevice()) throw new UsageError(`${path} can't be changed: it is a device`);
+    if (statSync(path, { throwIfNoEntry: false })?.isCharacterDevice())
+      throw new UsageError(`${path} can't be changed: it is a device`);
     const unlock = await lock(`${path}.lock`);
     try {
       const before = existsSync(path) ? readTextFile(path) : undefined;
@@ -73,11 +81,17 @@ export async function updateSharedFile(
   }
 }
 
-/** As `updateSharedFile`, for a file that exists. Most calls change nothing, and those take no lock. */
-export async function updateSharedFileIfExists(path: string, change: (before: string) => Promise<string>): Promise<void> {
+/**
+ * As `updateSharedFile`, for a file that exists. Most calls change nothing, and those take no lock.
+ */
+export async function updateSharedFileIfExists(
+  path: string,
+  change: (before: string) => Promise<string>,
+): Promise<void> {
   if (!existsSync(path)) return;
   const currentText = readTextFile(path);
-  if ((await change(currentText)) !== currentText) await updateSharedFile(path, async (before) => before && change(before));
+  if ((await change(currentText)) !== currentText)
+    await updateSharedFile(path, async (before) => before && change(before));
 }
 
 /** Locks by exclusive file creation, as kubectl and kind do. */

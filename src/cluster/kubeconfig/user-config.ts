@@ -2,7 +2,12 @@
 import { existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { RestConfig } from "../../client/http.ts";
-import { defaultConfig, type Kubeconfig, parseKubeconfig, readKubeconfig } from "../../client/kubeconfig.ts";
+import {
+  defaultConfig,
+  type Kubeconfig,
+  parseKubeconfig,
+  readKubeconfig,
+} from "../../client/kubeconfig.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { invokingHome } from "../model/owner.ts";
 
@@ -15,10 +20,16 @@ export interface CurrentContext {
   ca?: string | undefined;
 }
 
-/** Returns the user's kubeconfig paths, in kubectl's order of precedence. Devices such as /dev/null are left out. */
+/**
+ * Returns the user's kubeconfig paths, in kubectl's order of precedence. Devices such as /dev/null
+ * are left out.
+ */
 export function userKubeconfigs(paths = process.env.KUBECONFIG ?? ""): string[] {
   const listed = paths.split(":").filter((file) => file !== "");
-  const files = listed.length > 0 ? listed.map((file) => resolve(file)) : [join(invokingHome(), ".kube/config")];
+  const files =
+    listed.length > 0
+      ? listed.map((file) => resolve(file))
+      : [join(invokingHome(), ".kube/config")];
   return files.filter((file) => !existsSync(file) || statSync(file).isFile());
 }
 
@@ -48,16 +59,24 @@ async function merged(files: readonly string[]): Promise<Kubeconfig> {
   };
 }
 
-export async function currentContext(files: readonly string[] = userKubeconfigs()): Promise<CurrentContext | undefined> {
+export async function currentContext(
+  files: readonly string[] = userKubeconfigs(),
+): Promise<CurrentContext | undefined> {
   const { "current-context": name, contexts, clusters } = await merged(files);
   const cluster = contexts?.find((c) => c.name === name)?.context?.cluster;
-  const { server, "certificate-authority-data": ca } = clusters?.find((c) => c.name === cluster)?.cluster ?? {};
+  const { server, "certificate-authority-data": ca } =
+    clusters?.find((c) => c.name === cluster)?.cluster ?? {};
   return name && cluster && server ? { name, cluster, server, ca } : undefined;
 }
 
-/** What kubectl would use: the cluster, user and namespace of its current context, or a pod's service account. */
+/**
+ * What kubectl would use: the cluster, user and namespace of its current context, or a pod's
+ * service account.
+ */
 export async function kubectlConfig(): Promise<RestConfig> {
   const files = userKubeconfigs().filter((file) => existsSync(file));
   const config = await merged(files);
-  return config["current-context"] ? parseKubeconfig(JSON.stringify(config), files[0]!) : defaultConfig();
+  return config["current-context"]
+    ? parseKubeconfig(JSON.stringify(config), files[0]!)
+    : defaultConfig();
 }

@@ -1,4 +1,5 @@
-// Chooses the networks and the port that a cluster gets on this machine, and creates the record of a new one.
+// Chooses the networks and the port that a cluster gets on this machine, and creates the record of
+// a new one.
 
 import { existsSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
@@ -12,7 +13,12 @@ import { checkNetworks, chooseNetworks } from "../machine/choose-networks.ts";
 import { choosePort } from "../machine/choose-port.ts";
 import { cidrsUsedByClusters, cidrsUsedOnMachine, type UsedCidr } from "../machine/claims.ts";
 import { canListen, conflictingListener, listeners, processOf } from "../machine/listeners.ts";
-import { type ClusterAllocation, localClusterAllocations, lockNetworkAllocation, recordClusterAllocation } from "../machine/neighbours.ts";
+import {
+  type ClusterAllocation,
+  localClusterAllocations,
+  lockNetworkAllocation,
+  recordClusterAllocation,
+} from "../machine/neighbours.ts";
 import { type ClusterFile, isRoutedOnMachine } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { alreadyStartingError, isRunning } from "../model/data-dir.ts";
@@ -25,8 +31,9 @@ import type { Owner } from "../model/user.ts";
 import { isSupervised } from "../processes/supervisor.ts";
 
 /**
- * Describes what holds a port, or returns undefined if it is free. `clusterId` is the caller's cluster. A port that a starting
- * or crashed cluster has only recorded counts as taken, unless the user asked for it.
+ * Describes what holds a port, or returns undefined if it is free. `clusterId` is the caller's
+ * cluster. A port that a starting or crashed cluster has only recorded counts as taken, unless the
+ * user asked for it.
  */
 function portHolder(
   clusterId: string | undefined,
@@ -42,7 +49,9 @@ function portHolder(
     const isTaken = isLinux ? holder !== undefined : !canListen(port);
     if (!isTaken && (isRequested || !cluster)) return undefined;
     if (cluster?.dataDir) return otherClusterTitle(cluster.dataDir);
-    return (holder && processOf(holder)) ?? (isLinux ? "another user's program" : "another program");
+    return (
+      (holder && processOf(holder)) ?? (isLinux ? "another user's program" : "another program")
+    );
   };
 }
 
@@ -53,21 +62,38 @@ function allocateNetworks(
   reserved: readonly ClusterAllocation[],
 ): ChosenCidrs {
   const { podCidr, serviceCidr, runtime } = spec;
-  // The machine has no route to isolated nodes. Default CIDRs still avoid its networks, so that pods can reach those.
+  // The machine has no route to isolated nodes. Default CIDRs still avoid its networks, so that
+  // pods can reach those.
   if (spec.isolateNodes && stored) return { podCidr, serviceCidr, notes: [] };
   const isRequested = ({ cidr }: UsedCidr) =>
-    (["podCidr", "serviceCidr"] as const).some((kind) => request[kind] && overlaps(cidr, parseNetwork(spec[kind])));
-  const usedCidrs = cidrsUsedOnMachine(stored?.id).filter((used) => !(spec.isolateNodes && (used.cluster || isRequested(used))));
+    (["podCidr", "serviceCidr"] as const).some(
+      (kind) => request[kind] && overlaps(cidr, parseNetwork(spec[kind])),
+    );
+  const usedCidrs = cidrsUsedOnMachine(stored?.id).filter(
+    (used) => !(spec.isolateNodes && (used.cluster || isRequested(used))),
+  );
   if (!stored) {
-    const fixed = { podCidr: request.podCidr && podCidr, serviceCidr: request.serviceCidr && serviceCidr };
-    const avoided = fixed.podCidr || fixed.serviceCidr || !isRoutedOnMachine(spec) ? [] : cidrsUsedByClusters(reserved);
+    const fixed = {
+      podCidr: request.podCidr && podCidr,
+      serviceCidr: request.serviceCidr && serviceCidr,
+    };
+    const avoided =
+      fixed.podCidr || fixed.serviceCidr || !isRoutedOnMachine(spec)
+        ? []
+        : cidrsUsedByClusters(reserved);
     return chooseNetworks(fixed, [...usedCidrs, ...avoided], familyOf(podCidr));
   }
   const nodePodCidrs = Array.from({ length: spec.nodes }, (_, i) => podCidrOf(podCidr, i));
-  // While the bridge exists, so do the routes to other machines' pods, which would be mistaken for conflicting routes.
+  // While the bridge exists, so do the routes to other machines' pods, which would be mistaken for
+  // conflicting routes.
   const bridgeExists = existsSync(`/proc/sys/net/ipv4/conf/${bridgeName(stored.id)}`);
   // A cluster without a node does not route its CIDRs, so they cannot conflict.
-  return { podCidr, serviceCidr, notes: runtime === "none" ? [] : checkNetworks(spec, bridgeExists ? [] : nodePodCidrs, usedCidrs) };
+  return {
+    podCidr,
+    serviceCidr,
+    notes:
+      runtime === "none" ? [] : checkNetworks(spec, bridgeExists ? [] : nodePodCidrs, usedCidrs),
+  };
 }
 
 function allocatePort(
@@ -78,25 +104,39 @@ function allocatePort(
   reserved: readonly ClusterAllocation[],
 ): { port: number; notes: string[] } {
   if (stored && spec.port === apiServerPortOf(stored)) {
-    // A load balancer, or the control plane in an isolated node, outlives the main process, and keeps its port.
+    // A load balancer, or the control plane in an isolated node, outlives the main process, and
+    // keeps its port.
     if ((stored.controlPlanes ?? 1) > 1 || (stored.isolateNodes && stored.pid !== undefined))
       return { port: request.port ?? spec.port, notes: [] };
-    if (stored.pid !== undefined && (isSupervised(stored) || isRunning(stored))) return { port: spec.port, notes: [] };
+    if (stored.pid !== undefined && (isSupervised(stored) || isRunning(stored)))
+      return { port: spec.port, notes: [] };
   }
   // All API servers of a cluster have the same port.
-  const isFixed = Boolean(request.port) || (stored !== undefined && readMembership(dir) !== undefined);
-  return choosePort(spec.port, isFixed, portHolder(stored?.id, spec.runtime !== "none", isFixed, reserved));
+  const isFixed =
+    Boolean(request.port) || (stored !== undefined && readMembership(dir) !== undefined);
+  return choosePort(
+    spec.port,
+    isFixed,
+    portHolder(stored?.id, spec.runtime !== "none", isFixed, reserved),
+  );
 }
 
 /** Throws if the request moves the API server to a port that is in use. */
-export function checkPortChange(dir: DataDir, stored: ClusterFile, spec: ResolvedSpec, request: SpecValues): void {
+export function checkPortChange(
+  dir: DataDir,
+  stored: ClusterFile,
+  spec: ResolvedSpec,
+  request: SpecValues,
+): void {
   if (spec.port !== apiServerPortOf(stored)) allocatePort(dir, stored, spec, request, []);
 }
 
 /**
- * Returns the spec with any default CIDR or port that is in use replaced by a free value, plus notes for the user. Has no side effects.
+ * Returns the spec with any default CIDR or port that is in use replaced by a free value, plus
+ * notes for the user. Has no side effects.
  *
- * @throws UsageError if a CIDR or port that was requested explicitly, or that cannot change, is in use
+ * @throws UsageError if a CIDR or port that was requested explicitly, or that cannot change, is in
+ *   use
  */
 export function allocateCidrsAndPort(
   dir: DataDir,
@@ -109,15 +149,20 @@ export function allocateCidrsAndPort(
   podCidrOf(networks.podCidr, spec.nodes - 1);
   checkIPv6(
     spec.ipv6 ?? {},
-    localClusterAllocations().flatMap((other) => (other.id === stored?.id || spec.isolateNodes ? [] : (other.ipv6 ?? other))),
+    localClusterAllocations().flatMap((other) =>
+      other.id === stored?.id || spec.isolateNodes ? [] : (other.ipv6 ?? other),
+    ),
   );
   const { port, notes: portNotes } = allocatePort(dir, stored, spec, request, reserved);
-  return { spec: { ...spec, ...networks, port }, notes: [...(notes.length > 0 ? [notes.join("; ")] : []), ...portNotes] };
+  return {
+    spec: { ...spec, ...networks, port },
+    notes: [...(notes.length > 0 ? [notes.join("; ")] : []), ...portNotes],
+  };
 }
 
 /**
- * Allocates the CIDRs and port, and records them so that other clusters avoid them. A new cluster's record gets only
- * its fixed settings.
+ * Allocates the CIDRs and port, and records them so that other clusters avoid them. A new cluster's
+ * record gets only its fixed settings.
  * @param newOwner undefined keeps the cluster's owner, and root removes it
  */
 export function reserveCidrsAndPort(
@@ -131,7 +176,8 @@ export function reserveCidrsAndPort(
   if (!stored && dir.read()) throw alreadyStartingError(dir);
   const { spec, notes } = allocateCidrsAndPort(dir, stored, desired, request);
   const owner = newOwner?.uid === 0 ? undefined : (newOwner ?? stored?.owner);
-  const cluster = stored ?? dir.create({ ...pickSpec(spec, ({ change }) => change !== "restart"), owner });
+  const cluster =
+    stored ?? dir.create({ ...pickSpec(spec, ({ change }) => change !== "restart"), owner });
   if (!isDeepStrictEqual(owner, cluster.owner)) dir.write({ ...dir.read()!, owner });
   if (spec.runtime !== "none") recordClusterAllocation(dir.path, { ...cluster, ...spec });
   for (const note of notes) process.stdout.write(`${note}\n`);

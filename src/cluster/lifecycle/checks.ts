@@ -15,7 +15,12 @@ import { checkScaleDown } from "../deletion.ts";
 import { preflight } from "../doctor/preflight.ts";
 import { diskProblems, stateProblems } from "../health/data-dir.ts";
 import { faultsFile } from "../hosts/faults.ts";
-import { clockBehindWarning, clockProblem, installTime, validitiesOf } from "../machine/clock-check.ts";
+import {
+  clockBehindWarning,
+  clockProblem,
+  installTime,
+  validitiesOf,
+} from "../machine/clock-check.ts";
 import { conflictingListener, listeners } from "../machine/listeners.ts";
 import { chooseMtu } from "../machine/mtu.ts";
 import { boundAddress } from "../model/bind-address.ts";
@@ -41,22 +46,39 @@ import { checkArguments } from "../spec/check.ts";
 import { checkEncryption } from "../spec/encryption.ts";
 import { droppedItemWarnings } from "../spec/resolve.ts";
 
-/** Throws a UsageError for a spec that this user, operating system or JavaScript runtime cannot start. */
+/**
+ * Throws a UsageError for a spec that this user, operating system or JavaScript runtime cannot
+ * start.
+ */
 export function checkPlatform(spec: ResolvedSpec, owner: Owner | undefined): void {
   const hasNode = spec.runtime !== "none";
   if (hasNode) checkLinux("a node");
   if (spec.controlPlanes > 1) checkLinux("--control-planes");
-  if (!isLinux && isRoot()) throw new UsageError("on macOS, run the control plane as your own user, without sudo");
-  if (isDeno && hasNode) throw new SpecError("a node needs Bun, and this is Deno: run with {controlPlane.only}, or 'npm run up'");
+  if (!isLinux && isRoot())
+    throw new UsageError("on macOS, run the control plane as your own user, without sudo");
+  if (isDeno && hasNode)
+    throw new SpecError(
+      "a node needs Bun, and this is Deno: run with {controlPlane.only}, or 'npm run up'",
+    );
   if (isRoot()) return;
-  if (spec.controlPlanes > 1) throw needsRoot("{controlPlane.replicas} needs root, for the network namespace of each");
+  if (spec.controlPlanes > 1)
+    throw needsRoot("{controlPlane.replicas} needs root, for the network namespace of each");
   if (owner) throw needsRoot("--owner needs root");
-  if (hasNode && isIPv6Only(spec)) throw new UsageError("an IPv6-only cluster does not support rootless nodes: use IPv4 or dual stack");
+  if (hasNode && isIPv6Only(spec))
+    throw new UsageError(
+      "an IPv6-only cluster does not support rootless nodes: use IPv4 or dual stack",
+    );
 }
 
-/** Rejects isolated nodes for a system service: their processes leave the service's cgroup, so the init system cannot supervise them. */
+/**
+ * Rejects isolated nodes for a system service: their processes leave the service's cgroup, so the
+ * init system cannot supervise them.
+ */
 export function checkServiceSpec({ isolateNodes }: Pick<ClusterSpec, "isolateNodes">): void {
-  if (isolateNodes) throw new SpecError("{nodes.isolated}: such a cluster cannot be a system service: start it with 'kubun up --detach'");
+  if (isolateNodes)
+    throw new SpecError(
+      "{nodes.isolated}: such a cluster cannot be a system service: start it with 'kubun up --detach'",
+    );
 }
 
 async function checkGates(spec: ResolvedSpec, request: SpecValues): Promise<string[]> {
@@ -73,7 +95,9 @@ async function checkGates(spec: ResolvedSpec, request: SpecValues): Promise<stri
 
 function checkAddress(key: SettingKey, ip: string | undefined, alternative: string): void {
   if (ip === undefined || ip.startsWith("127.") || isInClusterNamespaces()) return;
-  const localAddresses = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address));
+  const localAddresses = Object.values(networkInterfaces()).flatMap((addresses = []) =>
+    addresses.map(({ address }) => address),
+  );
   if (!localAddresses.includes(ip))
     throw new SpecError(
       `${fieldPlaceholder(key)} ${ip}: this machine has no such address: choose one of ${localAddresses.join(", ")}, or ${alternative}`,
@@ -81,20 +105,42 @@ function checkAddress(key: SettingKey, ip: string | undefined, alternative: stri
 }
 
 function checkPaths(dir: DataDir, stored: ClusterFile | undefined, spec: ResolvedSpec): void {
-  const manifests = spec.manifests && spec.manifests !== stored?.manifests ? resolve(dir.path, spec.manifests) : undefined;
+  const manifests =
+    spec.manifests && spec.manifests !== stored?.manifests
+      ? resolve(dir.path, spec.manifests)
+      : undefined;
   if (manifests && !statSync(manifests, { throwIfNoEntry: false })?.isDirectory())
-    throw new SpecError(`{addons.manifests} ${manifests}: no such directory: create it, or choose another`);
-  const missing = !isInClusterNamespaces() && spec.nodeMounts?.find(({ hostPath }) => !existsSync(hostPath));
-  if (missing) throw new SpecError(`{nodes.mounts}: ${missing.hostPath} does not exist: create it, or remove the mount`);
+    throw new SpecError(
+      `{addons.manifests} ${manifests}: no such directory: create it, or choose another`,
+    );
+  const missing =
+    !isInClusterNamespaces() && spec.nodeMounts?.find(({ hostPath }) => !existsSync(hostPath));
+  if (missing)
+    throw new SpecError(
+      `{nodes.mounts}: ${missing.hostPath} does not exist: create it, or remove the mount`,
+    );
   const values = specToValues(spec);
   for (const key of ["etcdCafile", "etcdCertfile", "etcdKeyfile"] as const)
-    if (values[key] && !existsSync(values[key])) throw new SpecError(`${fieldPlaceholder(key)} ${values[key]}: no such file`);
+    if (values[key] && !existsSync(values[key]))
+      throw new SpecError(`${fieldPlaceholder(key)} ${values[key]}: no such file`);
 }
 
-/** Checks the files, addresses and arguments that a spec names. Returns warnings, as templates of a SpecError; throws a UsageError. */
-export async function checkSpec(dir: DataDir, stored: ClusterFile | undefined, spec: ResolvedSpec, request: SpecValues): Promise<string[]> {
+/**
+ * Checks the files, addresses and arguments that a spec names. Returns warnings, as templates of a
+ * SpecError; throws a UsageError.
+ */
+export async function checkSpec(
+  dir: DataDir,
+  stored: ClusterFile | undefined,
+  spec: ResolvedSpec,
+  request: SpecValues,
+): Promise<string[]> {
   if (stored && (stored.joinedControlPlane || readMembership(dir)))
-    (await import("../control-plane/machines/shared-settings.ts")).checkMemberSpec(dir, stored, spec);
+    (await import("../control-plane/machines/shared-settings.ts")).checkMemberSpec(
+      dir,
+      stored,
+      spec,
+    );
   if (stored) checkScaleDown(dir, stored, spec.nodes);
   checkAddress("bindAddress", boundAddress(spec), "local");
   checkAddress("nodeIp", spec.nodeIp, '"" for the default');
@@ -119,11 +165,18 @@ export async function checkSpecForAnyMachine(
   ];
 }
 
-/** Throws a UsageError if the node could not run pods here. Returns whether images need a file system of their own. */
+/**
+ * Throws a UsageError if the node could not run pods here. Returns whether images need a file
+ * system of their own.
+ */
 export async function checkNode(dir: DataDir, spec: ClusterSpec): Promise<boolean> {
   const { runtime = "embedded" } = spec;
   if (runtime === "none") return false;
-  const { overlay } = await preflight(dir, { runtime, dualStack: hasIPv6(spec), hasOwnCni: spec.network?.name === "none" });
+  const { overlay } = await preflight(dir, {
+    runtime,
+    dualStack: hasIPv6(spec),
+    hasOwnCni: spec.network?.name === "none",
+  });
   await checkNetwork(spec);
   return Boolean(overlay);
 }
@@ -132,11 +185,19 @@ function throwIfProblem(found: Problem | undefined, state = ""): void {
   if (found) throw new UsageError(`${found.message} (${found.code}): ${found.remedy}${state}`);
 }
 
-/** Throws if the disk is full. A joining etcd member would otherwise wait forever for space to store the leader's data. */
-export const checkDiskSpace = (dir: DataDir): void => throwIfProblem(diskProblems(dir).find(isError));
+/**
+ * Throws if the disk is full. A joining etcd member would otherwise wait forever for space to store
+ * the leader's data.
+ */
+export const checkDiskSpace = (dir: DataDir): void =>
+  throwIfProblem(diskProblems(dir).find(isError));
 
 /** Checks the clock, the keys and etcd. Returns notes; throws a UsageError. */
-export async function checkData(dir: DataDir, stored: ClusterFile | undefined, { etcd }: ResolvedSpec): Promise<string[]> {
+export async function checkData(
+  dir: DataDir,
+  stored: ClusterFile | undefined,
+  { etcd }: ResolvedSpec,
+): Promise<string[]> {
   const wrongClock = clockProblem(Date.now(), validitiesOf(dir.file("pki")));
   if (wrongClock) throw new UsageError(wrongClock);
   throwIfProblem(stored && stateProblems(dir, stored, false, Date.now()).find(preventsStart));
@@ -146,11 +207,17 @@ export async function checkData(dir: DataDir, stored: ClusterFile | undefined, {
     stored &&
     existsSync(faultsFile(stored)) &&
     `network faults are injected between hosts: ${remedy("hosts list")} shows them, ${remedy("hosts heal")} removes them`;
-  return [faults, clockBehindWarning(Date.now(), installTime())].filter((note) => typeof note === "string");
+  return [faults, clockBehindWarning(Date.now(), installTime())].filter(
+    (note) => typeof note === "string",
+  );
 }
 
 /** Throws a UsageError if a running cluster would not come back after it was stopped. */
-export async function checkRestartable(dir: DataDir, stored: ClusterFile, spec: ResolvedSpec): Promise<void> {
+export async function checkRestartable(
+  dir: DataDir,
+  stored: ClusterFile,
+  spec: ResolvedSpec,
+): Promise<void> {
   const state = `\nThe cluster ${nameOrDirectory(dir)} is still running, and was not changed.`;
   throwIfProblem(diskProblems(dir).find(isError), state);
   const status = await fetchStatus(stored.runDir).catch(() => undefined);
@@ -159,6 +226,12 @@ export async function checkRestartable(dir: DataDir, stored: ClusterFile, spec: 
     state,
   );
   const port = spec.registry && spec.registryPort;
-  if (port && port !== Number(readText(dir.file("registry/port"))) && conflictingListener(port, listeners(), false))
-    throw new SpecError(`the registry's port ${port} is in use: choose another port with {registry.port}${state}`);
+  if (
+    port &&
+    port !== Number(readText(dir.file("registry/port"))) &&
+    conflictingListener(port, listeners(), false)
+  )
+    throw new SpecError(
+      `the registry's port ${port} is in use: choose another port with {registry.port}${state}`,
+    );
 }

@@ -1,4 +1,5 @@
-// `kubun join --control-plane`. Once its data directory exists, the machine starts as it would with `up`.
+// `kubun join --control-plane`. Once its data directory exists, the machine starts as it would with
+// `up`.
 
 import { readFileSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -27,9 +28,13 @@ import type { Reporter } from "./up.ts";
 import { up } from "./up.ts";
 
 const dataDirInUseError = (dir: DataDir): UsageError =>
-  new UsageError(`${dir.path} holds a cluster of its own, which ${startRemedy()} starts: choose another --data-dir`);
+  new UsageError(
+    `${dir.path} holds a cluster of its own, which ${startRemedy()} starts: choose another --data-dir`,
+  );
 
-/** Throws a UsageError if the server's cluster no longer lists this machine, as after its removal. */
+/**
+ * Throws a UsageError if the server's cluster no longer lists this machine, as after its removal.
+ */
 async function checkListed(dir: DataDir, stored: ClusterFile, server: string): Promise<void> {
   if (!readMembership(dir)?.peers) return;
   using api = adminApi(dir, stored, [server], PROBE_TIMEOUT);
@@ -41,16 +46,23 @@ async function checkListed(dir: DataDir, stored: ClusterFile, server: string): P
 }
 
 /**
- * Handles `join` on a machine that has already joined. The URL and token may repeat the original join, as after a reboot, or point to
- * a newer generation of the cluster (after a restore or recovery), which the machine then joins. Otherwise throws a UsageError.
+ * Handles `join` on a machine that has already joined. The URL and token may repeat the original
+ * join, as after a reboot, or point to a newer generation of the cluster (after a restore or
+ * recovery), which the machine then joins. Otherwise throws a UsageError.
  */
-async function handleRejoin({ dir, server, token, nodeOptions }: JoinRequest, stored: ClusterFile): Promise<void> {
+async function handleRejoin(
+  { dir, server, token, nodeOptions }: JoinRequest,
+  stored: ClusterFile,
+): Promise<void> {
   const ca = readFileSync(dir.file("pki/ca.crt"), "utf8");
   if (token && !isOwnCa(token.caHash, ca, stored.formerCas))
-    throw new UsageError(`this machine is a control plane of a cluster with another CA: run ${remedy("leave")} first`);
+    throw new UsageError(
+      `this machine is a control plane of a cluster with another CA: run ${remedy("leave")} first`,
+    );
   if (!server) return;
   const ownGeneration = stored.generation ?? 0;
-  // Earlier releases did not record the URL. A system service passes the original URL at every boot, even if that server is down.
+  // Earlier releases did not record the URL. A system service passes the original URL at every
+  // boot, even if that server is down.
   const { joinedBy = server, supersededBy } = readMembership(dir) ?? {};
   const generation = await (server === joinedBy
     ? fetchGeneration(server, ca).catch(() => undefined)
@@ -68,23 +80,34 @@ async function handleRejoin({ dir, server, token, nodeOptions }: JoinRequest, st
   await checkNodeArguments(nodeOptions, discovery.settings);
   resolveLocalSpec(dir, stored, nodeOptions);
   checkDiskSpace(dir);
-  await rejoinControlPlane(dir, stored, { server, token, discovery }, () => takeDown(dir, interactiveStopOptions()));
-  process.stdout.write(`moving to the cluster at ${server}; this machine's earlier etcd data is in ${dir.file(PRE_RECOVERY_DIR)}\n`);
+  await rejoinControlPlane(dir, stored, { server, token, discovery }, () =>
+    takeDown(dir, interactiveStopOptions()),
+  );
+  process.stdout.write(
+    `moving to the cluster at ${server}; this machine's earlier etcd data is in ${dir.file(PRE_RECOVERY_DIR)}\n`,
+  );
 }
 
-/** Removes everything that a failed first start created, above all the CA keys, unless etcd may depend on this machine. */
+/**
+ * Removes everything that a failed first start created, above all the CA keys, unless etcd may
+ * depend on this machine.
+ */
 async function rollBackJoin(dir: DataDir): Promise<void> {
   const cluster = dir.read();
   if (!cluster || !readMembership(dir)?.joining) return;
   await takeDown(dir, { gracePeriod: 0 });
   if (await abandonJoin(dir, cluster).catch(() => false)) await dir.purge({ keepsVolumes: true });
-  else process.stderr.write(`The join could not be undone: run the same line again to complete it, or ${remedy("leave")}.\n`);
+  else
+    process.stderr.write(
+      `The join could not be undone: run the same line again to complete it, or ${remedy("leave")}.\n`,
+    );
 }
 
 export async function joinControlPlane(join: JoinRequest, report: Reporter): Promise<number> {
   const { dir, server, token, nodeOptions } = join;
   const stored = dir.read();
-  if (stored?.worker) throw new UsageError(`this machine is a worker node: run ${remedy("leave")} first`);
+  if (stored?.worker)
+    throw new UsageError(`this machine is a worker node: run ${remedy("leave")} first`);
   if (stored && roleOf(stored) === "first" && !readMembership(dir)) throw dataDirInUseError(dir);
   if (stored && (readMembership(dir) || isRunning(stored))) {
     await handleRejoin(join, stored);
@@ -98,13 +121,19 @@ export async function joinControlPlane(join: JoinRequest, report: Reporter): Pro
   const discovery = await discover(server, token);
   await checkNodeArguments(nodeOptions, discovery.settings);
   if (stored?.server)
-    throw new UsageError(`${dir.file(MEMBERSHIP_FILE)} is missing: run ${remedy("leave --keep-volumes")}, and join again`);
+    throw new UsageError(
+      `${dir.file(MEMBERSHIP_FILE)} is missing: run ${remedy("leave --keep-volumes")}, and join again`,
+    );
   // An earlier join was killed while it wrote the keys.
   if (stored) await dir.purge({ keepsVolumes: true });
   const checklist = new Checklist();
   await checklist
     .run("cluster keys", () =>
-      enrollControlPlane(dir, { server, token, discovery }, { runtime: "embedded", owner: sudoUser(), ...nodeOptions }),
+      enrollControlPlane(
+        dir,
+        { server, token, discovery },
+        { runtime: "embedded", owner: sudoUser(), ...nodeOptions },
+      ),
     )
     .finally(() => checklist.close());
   try {

@@ -3,10 +3,20 @@
 import { UsageError } from "../../api/options/usage-error.ts";
 import { familyOf } from "../../api/rules/ip.ts";
 import { fetchGeneration } from "../control-plane/machines/fence.ts";
-import { resetServers, SERVERS_FILE, storedGeneration } from "../control-plane/machines/server-list.ts";
+import {
+  resetServers,
+  SERVERS_FILE,
+  storedGeneration,
+} from "../control-plane/machines/server-list.ts";
 import { checkServer, discover } from "../join/discovery.ts";
 import type { JoinNodeOptions } from "../join/enroll.ts";
-import { checkSameCluster, enroll, reenroll, resolveNodeAddress, storedOptions } from "../join/enroll.ts";
+import {
+  checkSameCluster,
+  enroll,
+  reenroll,
+  resolveNodeAddress,
+  storedOptions,
+} from "../join/enroll.ts";
 import { tryDeregister } from "../join/leave.ts";
 import type { WorkerFile } from "../join/worker-dir.ts";
 import { isWorker } from "../join/worker-dir.ts";
@@ -42,7 +52,11 @@ async function undoJoin(dir: DataDir, isNewNode: boolean): Promise<void> {
   await dir.purge({ keepsVolumes: true });
 }
 
-const mainProcess = ({ dir, verbosity }: JoinRequest, spec: ResolvedSpec, onReady: () => Promise<void>): MainProcess => ({
+const mainProcess = (
+  { dir, verbosity }: JoinRequest,
+  spec: ResolvedSpec,
+  onReady: () => Promise<void>,
+): MainProcess => ({
   dir,
   command: "join",
   plan: { spec, kubeconfig: "", verbosity },
@@ -52,13 +66,24 @@ const mainProcess = ({ dir, verbosity }: JoinRequest, spec: ResolvedSpec, onRead
 async function joinFirstTime(join: JoinRequest, onReady: () => Promise<void>): Promise<number> {
   const { dir, server, token, nodeOptions } = join;
   if (!server || !token)
-    throw new UsageError("a first join needs a URL and --token: 'kubun token create' on the control plane prints the line");
+    throw new UsageError(
+      "a first join needs a URL and --token: 'kubun token create' on the control plane prints the line",
+    );
   const discovery = await discover(server, token);
   await checkNodeArguments(nodeOptions, discovery.settings);
-  const needsRuntimeFs = await checkNode(dir, { ...discovery.settings, ...storedOptions(nodeOptions) });
+  const needsRuntimeFs = await checkNode(dir, {
+    ...discovery.settings,
+    ...storedOptions(nodeOptions),
+  });
   const checklist = new Checklist();
   const { isNewNode } = await checklist
-    .run("TLS bootstrap", () => enroll(dir, server, token, discovery, { runtime: "embedded", owner: sudoUser(), ...nodeOptions }))
+    .run("TLS bootstrap", () =>
+      enroll(dir, server, token, discovery, {
+        runtime: "embedded",
+        owner: sudoUser(),
+        ...nodeOptions,
+      }),
+    )
     .finally(() => checklist.close());
   let wasReady = false;
   try {
@@ -73,20 +98,35 @@ async function joinFirstTime(join: JoinRequest, onReady: () => Promise<void>): P
   }
 }
 
-/** Stops the main process, which still uses the previous URLs. Throws a UsageError first unless the new URL serves the cluster's CA. */
+/**
+ * Stops the main process, which still uses the previous URLs. Throws a UsageError first unless the
+ * new URL serves the cluster's CA.
+ */
 async function switchServer(server: string, dir: DataDir, stored: WorkerFile): Promise<void> {
-  const generation = await checkServer(server, stored.worker.ca, storedGeneration(dir.file(SERVERS_FILE)));
+  const generation = await checkServer(
+    server,
+    stored.worker.ca,
+    storedGeneration(dir.file(SERVERS_FILE)),
+  );
   await cancelRestart(dir, stored);
   resetServers(dir.file(SERVERS_FILE), server, generation);
   // Read again: the node may have restarted, with a new PID and address.
   dir.write({ ...dir.read()!, server });
 }
 
-/** Whether the server at the original join URL has a newer cluster generation. False if it is down, so that the node still starts. */
+/**
+ * Whether the server at the original join URL has a newer cluster generation. False if it is down,
+ * so that the node still starts.
+ */
 const hasNewerGeneration = async (dir: DataDir, { server, worker }: WorkerFile): Promise<boolean> =>
-  (await fetchGeneration(server, worker.ca).catch(() => 0)) > storedGeneration(dir.file(SERVERS_FILE));
+  (await fetchGeneration(server, worker.ca).catch(() => 0)) >
+  storedGeneration(dir.file(SERVERS_FILE));
 
-async function restart(join: JoinRequest, stored: WorkerFile, onReady: () => Promise<void>): Promise<number> {
+async function restart(
+  join: JoinRequest,
+  stored: WorkerFile,
+  onReady: () => Promise<void>,
+): Promise<number> {
   const { dir, server = stored.server, token, nodeOptions } = join;
   if (token) checkSameCluster(stored, token);
   await checkNodeArguments(nodeOptions, stored.worker.settings);
@@ -94,11 +134,15 @@ async function restart(join: JoinRequest, stored: WorkerFile, onReady: () => Pro
   // A --node-ip that equals the node's current address does not count as a changed setting.
   const spec = resolveLocalSpec(
     dir,
-    nodeOptions.nodeIp === stored.worker.address ? { ...stored, nodeIp: nodeOptions.nodeIp } : stored,
+    nodeOptions.nodeIp === stored.worker.address
+      ? { ...stored, nodeIp: nodeOptions.nodeIp }
+      : stored,
     nodeOptions,
     isUp,
   );
-  const changesServer = server !== stored.server || (join.server !== undefined && (await hasNewerGeneration(dir, stored)));
+  const changesServer =
+    server !== stored.server ||
+    (join.server !== undefined && (await hasNewerGeneration(dir, stored)));
   if (isUp && !changesServer) {
     if (token) await reenroll(dir, stored, token);
     process.stdout.write(`already running (process ${stored.pid})\n`);
@@ -110,7 +154,8 @@ async function restart(join: JoinRequest, stored: WorkerFile, onReady: () => Pro
       `the node runs in the foreground or as a service, with the server ${stored.server}: for a service, pass the URL to 'kubun install join'; otherwise run 'kill ${stored.pid}' first, which leaves pods running`,
     );
   await checkNode(dir, spec);
-  if (nodeOptions.nodeIp) await resolveNodeAddress(server, nodeOptions.nodeIp, familyOf(spec.podCidr));
+  if (nodeOptions.nodeIp)
+    await resolveNodeAddress(server, nodeOptions.nodeIp, familyOf(spec.podCidr));
   if (changesServer) await switchServer(server, dir, stored);
   if (token) await reenroll(dir, { ...stored, server }, token);
   return launch(mainProcess(join, spec, onReady), stored, join.detach || isUp);
@@ -121,6 +166,8 @@ export async function joinWorker(join: JoinRequest, onReady: () => Promise<void>
   const stored = await readAfterStart(join.dir);
   if (!stored) return joinFirstTime(join, onReady);
   if (!isWorker(stored))
-    throw new UsageError(`${join.dir.path} holds a cluster of its own, which ${startRemedy()} starts: choose another --data-dir`);
+    throw new UsageError(
+      `${join.dir.path} holds a cluster of its own, which ${startRemedy()} starts: choose another --data-dir`,
+    );
   return restart(join, stored, onReady);
 }

@@ -8,11 +8,17 @@ export interface LaunchOptions {
   verbosity: number;
   /** An absolute path for the admin kubeconfig; by default that of the last start. */
   kubeconfig?: string | undefined;
-  /** The cluster's owner. Defaults to the user who ran sudo, or else the current owner. Passing root removes the owner. */
+  /**
+   * The cluster's owner. Defaults to the user who ran sudo, or else the current owner. Passing root
+   * removes the owner.
+   */
   owner?: Owner | undefined;
 }
 
-/** Linux limits one argument to 128 KiB, and shell quoting may add to it. Thousands of port mappings are larger. */
+/**
+ * Linux limits one argument to 128 KiB, and shell quoting may add to it. Thousands of port mappings
+ * are larger.
+ */
 const MAX_PLAIN_REQUEST = 16_384;
 
 /** Loaded only when needed, because every `up` imports this file. */
@@ -25,10 +31,16 @@ function encodeRequest(request: SpecValues): string {
 
 /** Reads the value of --request. */
 export const decodeRequest = (text: string): SpecValues =>
-  decodeValues(text.startsWith("[") ? text : zlib().inflateSync(Buffer.from(text, "base64")).toString());
+  decodeValues(
+    text.startsWith("[") ? text : zlib().inflateSync(Buffer.from(text, "base64")).toString(),
+  );
 
 /** Builds the `kubun up` command line for this request, to be run in another process. */
-export function upCommand(dataDir: string, request: SpecValues, { detach, verbosity, kubeconfig, owner }: LaunchOptions): string[] {
+export function upCommand(
+  dataDir: string,
+  request: SpecValues,
+  { detach, verbosity, kubeconfig, owner }: LaunchOptions,
+): string[] {
   const flags = {
     "data-dir": dataDir,
     request: encodeRequest(request),
@@ -37,7 +49,12 @@ export function upCommand(dataDir: string, request: SpecValues, { detach, verbos
     kubeconfig,
     owner: owner && `${owner.uid}:${owner.gid}`,
   };
-  return selfCommand("up", ...Object.entries(flags).flatMap(([name, value]) => (value === undefined ? [] : `--${name}=${value}`)));
+  return selfCommand(
+    "up",
+    ...Object.entries(flags).flatMap(([name, value]) =>
+      value === undefined ? [] : `--${name}=${value}`,
+    ),
+  );
 }
 
 /** The command that stops a cluster without waiting for its pods. */

@@ -6,7 +6,13 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { deferJitUntilReady } from "../../platform/runtime/jit.ts";
 import type { MainProcess, PreloadedProcess } from "../main-process.ts";
-import { detach, receivePlan, redirectErrorsToLog, runAsDetachedChild, runInForeground } from "../main-process.ts";
+import {
+  detach,
+  receivePlan,
+  redirectErrorsToLog,
+  runAsDetachedChild,
+  runInForeground,
+} from "../main-process.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import { ConcurrentStartError, DataDir, isRunning } from "../model/data-dir.ts";
@@ -20,33 +26,50 @@ import { checkEncryption } from "../spec/encryption.ts";
 import { resolveSpec } from "../spec/resolve.ts";
 import type { StartPlan } from "../steps/start.ts";
 
-export function resolveLocalSpec(dir: DataDir, stored: ClusterFile | undefined, request: SpecValues, staysRunning = false): ResolvedSpec {
+export function resolveLocalSpec(
+  dir: DataDir,
+  stored: ClusterFile | undefined,
+  request: SpecValues,
+  staysRunning = false,
+): ResolvedSpec {
   return resolveSpec(stored, request, {
     path: dir.path,
     state: staysRunning ? "running" : stored?.pid === undefined ? "stopped" : "containers",
     nodeName: nodeNameOf(),
-    isRuntimeSocketMissing: !staysRunning && stored?.runtime === "external" && !existsSync(stored.runtimeEndpoint ?? ""),
+    isRuntimeSocketMissing:
+      !staysRunning && stored?.runtime === "external" && !existsSync(stored.runtimeEndpoint ?? ""),
   });
 }
 
 /** Returns the kubeconfig path of the last start, unless its directory is gone. */
 export const lastKubeconfig = (dir: DataDir, stored: ClusterFile | undefined): string =>
-  stored?.kubeconfig && existsSync(dirname(stored.kubeconfig)) ? stored.kubeconfig : dir.file("admin.kubeconfig");
+  stored?.kubeconfig && existsSync(dirname(stored.kubeconfig))
+    ? stored.kubeconfig
+    : dir.file("admin.kubeconfig");
 
 function savedPlan(dir: DataDir, verbosity: number): StartPlan {
   const stored = dir.read();
   if (!stored) throw new UsageError(`no cluster in ${dir.path}`);
   checkEncryption(stored, stored, dir);
-  return { spec: resolveLocalSpec(dir, stored, {}), kubeconfig: lastKubeconfig(dir, stored), verbosity };
+  return {
+    spec: resolveLocalSpec(dir, stored, {}),
+    kubeconfig: lastKubeconfig(dir, stored),
+    verbosity,
+  };
 }
 
 const noop = async (): Promise<void> => {};
 
 /** Starts a detached main process with the saved spec. */
-export const startWithSavedSpec = (command: MainProcess["command"], dir: DataDir, verbosity = 0): Promise<number> =>
-  detach({ dir, command, plan: savedPlan(dir, verbosity), onReady: noop });
+export const startWithSavedSpec = (
+  command: MainProcess["command"],
+  dir: DataDir,
+  verbosity = 0,
+): Promise<number> => detach({ dir, command, plan: savedPlan(dir, verbosity), onReady: noop });
 
-/** The detached process. Without a plan from its parent, as after a crash, it starts the saved spec. */
+/**
+ * The detached process. Without a plan from its parent, as after a crash, it starts the saved spec.
+ */
 export async function runDetached(
   command: MainProcess["command"],
   dataDir: string,
@@ -69,7 +92,12 @@ export async function runDetached(
   const dir = new DataDir(dataDir);
   setTargetCluster(dir);
   if (isPreloaded) redirectErrorsToLog(dir);
-  return runAsDetachedChild({ dir, command, plan: plan ?? savedPlan(dir, verbosity), onReady: noop });
+  return runAsDetachedChild({
+    dir,
+    command,
+    plan: plan ?? savedPlan(dir, verbosity),
+    onReady: noop,
+  });
 }
 
 /** Appends a line to the error's message. */
@@ -86,14 +114,16 @@ function describeState(dir: DataDir, before: ClusterFile, after: ClusterFile): s
   );
   const settings = `its earlier settings${changed.length > 0 ? `, except ${changed.join(", ")}, which cannot be undone` : ""}`;
   const subject = `The ${roleOf(after) === "worker" ? "node" : "cluster"} in ${dir.path}`;
-  if (after.pid !== process.pid && isRunning(after)) return `${subject} is running with ${settings}.`;
+  if (after.pid !== process.pid && isRunning(after))
+    return `${subject} is running with ${settings}.`;
   return `${subject} is stopped, and keeps ${settings}. ${startRemedy()} starts it.`;
 }
 
 /**
  * Replaces the detached main process, if there is one. Resolves with the exit code.
  *
- * @throws an error that also describes the cluster's state. A cluster that was running is first restarted with its saved spec
+ * @throws an error that also describes the cluster's state. A cluster that was running is first
+ *   restarted with its saved spec
  */
 export async function launch(
   main: MainProcess,
@@ -114,7 +144,9 @@ export async function launch(
         await startWithSavedSpec(main.command, dir, plan.verbosity);
       }
     } catch (rollbackError) {
-      process.stderr.write(`kubun: failed to start with the earlier settings: ${(rollbackError as Error).message}\n`);
+      process.stderr.write(
+        `kubun: failed to start with the earlier settings: ${(rollbackError as Error).message}\n`,
+      );
     }
     const after = dir.read();
     throw after ? appendToError(error, describeState(dir, stored, after)) : error;

@@ -17,7 +17,11 @@ export async function expandArguments(flags: NodeFlags): Promise<NodeFlags> {
   };
 }
 
-/** Throws a UsageError for expanded arguments that are invalid with the cluster's version and feature gates. */
+/**
+ * Throws a UsageError for expanded arguments that are invalid with the cluster's version and
+ * feature gates.
+ */
 export async function checkNodeArguments(flags: NodeFlags, cluster: Features): Promise<void> {
-  if (hasNodeArguments(flags)) await (await import("../components/node.ts")).configureNode([flags], cluster, warn);
+  if (hasNodeArguments(flags))
+    await (await import("../components/node.ts")).configureNode([flags], cluster, warn);
 }

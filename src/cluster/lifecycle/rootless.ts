@@ -1,4 +1,5 @@
-// `kubun up` for an ordinary user, or with isolated nodes: creates the cluster's namespaces, and continues in them.
+// `kubun up` for an ordinary user, or with isolated nodes: creates the cluster's namespaces, and
+// continues in them.
 import { existsSync } from "node:fs";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { renderChecks } from "../doctor/finding.ts";
@@ -36,9 +37,11 @@ const USAGE_EXIT_CODE = 2;
 /** Throws UsageError, before anything is created, for what this user cannot start here. */
 function checkRootless(spec: ResolvedSpec, stored: ClusterFile | undefined): void {
   const needsRootError = (what: string) => needsRoot(`${what} needs root`);
-  if (spec.runtime === "containerd" || spec.runtime === "external") throw needsRootError("a container runtime other than the embedded one");
+  if (spec.runtime === "containerd" || spec.runtime === "external")
+    throw needsRootError("a container runtime other than the embedded one");
   if (spec.etcd) throw needsRootError("a node with an external etcd");
-  if (spec.nodeIp || (boundAddress(spec) && !spec.isolateNodes)) throw needsRootError("a node on one address of this machine");
+  if (spec.nodeIp || (boundAddress(spec) && !spec.isolateNodes))
+    throw needsRootError("a node on one address of this machine");
   if (stored && hasNamespaces(stored)) return;
   const problems = rootlessProblems(gatherRootlessFacts(packagesByRuntime.embedded));
   if (problems.length === 0) return;
@@ -48,7 +51,10 @@ function checkRootless(spec: ResolvedSpec, stored: ClusterFile | undefined): voi
   );
 }
 
-/** Chooses the CIDRs and the port outside the namespaces, where the host's routes and listening ports are visible. Returns the port. */
+/**
+ * Chooses the CIDRs and the port outside the namespaces, where the host's routes and listening
+ * ports are visible. Returns the port.
+ */
 async function prepare(
   dir: DataDir,
   stored: ClusterFile | undefined,
@@ -57,7 +63,9 @@ async function prepare(
   owner?: Owner,
 ): Promise<number> {
   if (stored && hasOutdatedNamespaces(stored) && hasNamespaces(stored)) {
-    process.stdout.write("restarting the cluster and its pods, because an earlier release started it\n");
+    process.stdout.write(
+      "restarting the cluster and its pods, because an earlier release started it\n",
+    );
     await stopNamespacedCluster(dir, stored, undefined);
   } else if (stored?.rootless || stored?.namespaces) await removeNamespaces(dir, stored);
   else if (stored) await cancelRestart(dir, stored);
@@ -70,29 +78,46 @@ async function prepare(
   ).port;
 }
 
-/** Records the isolated nodes' subnet, which the machine does not route. A cluster that has run before keeps its addresses. */
+/**
+ * Records the isolated nodes' subnet, which the machine does not route. A cluster that has run
+ * before keeps its addresses.
+ */
 function allocateNodeAddresses(dir: DataDir): void {
   const cluster = dir.read()!;
   const hostCidr = cluster.hostCidr ?? hostCidrOf(cluster, []);
   const firstNodeIp = cluster.server ? cluster.firstNodeIp : hostNetwork(hostCidr).address(0);
-  if (hostCidr !== cluster.hostCidr || firstNodeIp !== cluster.firstNodeIp) dir.write({ ...cluster, hostCidr, firstNodeIp });
+  if (hostCidr !== cluster.hostCidr || firstNodeIp !== cluster.firstNodeIp)
+    dir.write({ ...cluster, hostCidr, firstNodeIp });
 }
 
-/** Does the machine-wide setup that is not possible inside the cluster's namespaces: bridge netfilter and the shutdown hook. */
+/**
+ * Does the machine-wide setup that is not possible inside the cluster's namespaces: bridge
+ * netfilter and the shutdown hook.
+ */
 async function prepareAsRoot(dir: DataDir): Promise<void> {
   ensureSysctl("net/bridge/bridge-nf-call-iptables");
   await stopAtShutdown(dir.read()!, dir.path);
 }
 
 /** The machine's files and directories that the control plane reads or writes. */
-async function userPaths(stored: ClusterFile | undefined, spec: ResolvedSpec, options: LaunchOptions): Promise<string[]> {
+async function userPaths(
+  stored: ClusterFile | undefined,
+  spec: ResolvedSpec,
+  options: LaunchOptions,
+): Promise<string[]> {
   const kubeconfigs = [options.kubeconfig, ...userKubeconfigs(), ...(stored?.kubeconfigs ?? [])];
-  return [...kubeconfigs, spec.backupTo, spec.backupS3Config, ...(await pathsOf(spec, "input", "output"))].filter(
-    (path) => path !== undefined,
-  );
+  return [
+    ...kubeconfigs,
+    spec.backupTo,
+    spec.backupS3Config,
+    ...(await pathsOf(spec, "input", "output")),
+  ].filter((path) => path !== undefined);
 }
 
-/** Locks the creation of the namespaces. Throws UsageError if another `up` is creating them, or has just done so. */
+/**
+ * Locks the creation of the namespaces. Throws UsageError if another `up` is creating them, or has
+ * just done so.
+ */
 function lockCreation(dir: DataDir): Disposable {
   const lock = tryLockDirectory(dir.path);
   if (lock && !canUseNamespaces(dir.read()!)) return lock;
@@ -100,7 +125,10 @@ function lockCreation(dir: DataDir): Disposable {
   throw alreadyStartingError(dir);
 }
 
-/** Cleans up after a start that failed before it had a node, so that `sudo kubun up` can still use the directory. */
+/**
+ * Cleans up after a start that failed before it had a node, so that `sudo kubun up` can still use
+ * the directory.
+ */
 async function cleanUpFailedStart(dir: DataDir, isNew: boolean): Promise<void> {
   const cluster = dir.read();
   if (!cluster || nodeHomes(dir, cluster).length > 0) return;
@@ -108,13 +136,26 @@ async function cleanUpFailedStart(dir: DataDir, isNew: boolean): Promise<void> {
   if (isNew && !existsSync(dir.file("log/kubun.log"))) await dir.purge();
 }
 
-/** Resolves with the exit code. The namespaces stay for as long as the cluster or its containers run. */
-export async function upInNamespaces(dir: DataDir, spec: ResolvedSpec, request: SpecValues, options: LaunchOptions): Promise<number> {
+/**
+ * Resolves with the exit code. The namespaces stay for as long as the cluster or its containers
+ * run.
+ */
+export async function upInNamespaces(
+  dir: DataDir,
+  spec: ResolvedSpec,
+  request: SpecValues,
+  options: LaunchOptions,
+): Promise<number> {
   const stored = dir.read();
-  if (isRoot()) installPackages([...packagesByRuntime[spec.runtime === "containerd" ? "containerd" : "embedded"], ...isolationPackages]);
+  if (isRoot())
+    installPackages([
+      ...packagesByRuntime[spec.runtime === "containerd" ? "containerd" : "embedded"],
+      ...isolationPackages,
+    ]);
   else checkRootless(spec, stored);
   const needsNewNamespaces = !stored || !canUseNamespaces(stored);
-  // Inside the namespaces, a busy port of the machine would show only after the control plane has started, and perhaps upgraded.
+  // Inside the namespaces, a busy port of the machine would show only after the control plane has
+  // started, and perhaps upgraded.
   if (!needsNewNamespaces) checkPortChange(dir, stored, spec, request);
   using locks = new DisposableStack();
   if (needsNewNamespaces && stored) locks.use(lockCreation(dir));
@@ -125,7 +166,10 @@ export async function upInNamespaces(dir: DataDir, spec: ResolvedSpec, request: 
   let code: number | undefined;
   try {
     if (needsNewNamespaces && spec.isolateNodes) allocateNodeAddresses(dir);
-    if (needsNewNamespaces) await createNamespaces(dir, await userPaths(stored, spec, options)).finally(() => locks.dispose());
+    if (needsNewNamespaces)
+      await createNamespaces(dir, await userPaths(stored, spec, options)).finally(() =>
+        locks.dispose(),
+      );
     if (isRoot()) await prepareAsRoot(dir);
     code = await runInNamespaces(dir.read()!, upCommand(dir.path, innerRequest, options));
     return code;

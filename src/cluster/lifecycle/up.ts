@@ -22,12 +22,27 @@ import { checkWritable } from "../spec/check.ts";
 import { mapSpecPaths } from "../spec/files.ts";
 import { resolveSpec } from "../spec/resolve.ts";
 import { allocateCidrsAndPort, reserveCidrsAndPort } from "./allocate.ts";
-import { checkData, checkNode, checkPlatform, checkRestartable, checkServiceSpec, checkSpec, checkSpecForAnyMachine } from "./checks.ts";
+import {
+  checkData,
+  checkNode,
+  checkPlatform,
+  checkRestartable,
+  checkServiceSpec,
+  checkSpec,
+  checkSpecForAnyMachine,
+} from "./checks.ts";
 import { lastKubeconfig, launch, resolveLocalSpec } from "./launch.ts";
 import type { LaunchOptions } from "./launch-options.ts";
-import { fetchPeerVersions, isRunningAndResponsive, readAfterStart, upgradeTargetVersion } from "./version.ts";
+import {
+  fetchPeerVersions,
+  isRunningAndResponsive,
+  readAfterStart,
+  upgradeTargetVersion,
+} from "./version.ts";
 
-/** Milliseconds that a process which holds the start lock gets to record its PID in cluster.json. */
+/**
+ * Milliseconds that a process which holds the start lock gets to record its PID in cluster.json.
+ */
 const PID_RECORD_TIMEOUT = 5000;
 
 /** What a command prints. */
@@ -48,7 +63,9 @@ async function useRunning(
   report: Reporter,
 ): Promise<number> {
   if (owner && owner.uid !== (cluster.owner?.uid ?? 0))
-    throw new UsageError(`--owner: ${clusterTitle(dir)} runs for another user: run ${remedy("down")} first`);
+    throw new UsageError(
+      `--owner: ${clusterTitle(dir)} runs for another user: run ${remedy("down")} first`,
+    );
   if (kubeconfig) await addKubeconfig(dir, cluster, kubeconfig);
   process.stdout.write(`already running at ${cluster.server} (process ${cluster.pid})\n`);
   await report.ready(dir, kubeconfig ?? cluster.kubeconfig);
@@ -56,7 +73,8 @@ async function useRunning(
 }
 
 /**
- * Creates, starts or upgrades the cluster in `dir`. Resolves with the exit code once it is ready, or in the foreground once it has stopped.
+ * Creates, starts or upgrades the cluster in `dir`. Resolves with the exit code once it is ready,
+ * or in the foreground once it has stopped.
  *
  * @param request the requested settings, whose file paths must be absolute
  * @param spawned a process that the caller has preloaded for this directory
@@ -72,7 +90,8 @@ export async function up(
     return await tryUp(dir, request, options, report, spawned);
   } catch (error) {
     if (!(error instanceof ConcurrentStartError) || !options.detach || spawned) throw error;
-    // A killed command or supervisor can leave a main process that has not recorded its PID yet. Compare the request with that start.
+    // A killed command or supervisor can leave a main process that has not recorded its PID yet.
+    // Compare the request with that start.
     await pollUntil(() => isRunning(dir.read()), { interval: 20, timeout: PID_RECORD_TIMEOUT });
     return tryUp(dir, request, options, report);
   }
@@ -87,27 +106,43 @@ async function tryUp(
 ): Promise<number> {
   checkMayChange(dir.read());
   const stored = await readAfterStart(dir);
-  if (stored && readMembership(dir)) await (await import("../control-plane/machines/fence.ts")).checkNotSuperseded(dir, stored);
-  // The main process of a rootless or isolated cluster can be checked only from inside its namespaces, where `up` runs again.
+  if (stored && readMembership(dir))
+    await (await import("../control-plane/machines/fence.ts")).checkNotSuperseded(dir, stored);
+  // The main process of a rootless or isolated cluster can be checked only from inside its
+  // namespaces, where `up` runs again.
   const isOutsideNamespaces = !isInClusterNamespaces() && namespacesOf(stored).cgroup !== undefined;
   const upgrade = stored && (await upgradeTargetVersion(dir, stored, request.kubernetesVersion));
-  const staysRunning = stored !== undefined && !upgrade && !isOutsideNamespaces && (await isRunningAndResponsive(stored));
-  const changes = { ...(await withStoredPaths(request, dir)), ...(upgrade && { kubernetesVersion: upgrade }) };
+  const staysRunning =
+    stored !== undefined &&
+    !upgrade &&
+    !isOutsideNamespaces &&
+    (await isRunningAndResponsive(stored));
+  const changes = {
+    ...(await withStoredPaths(request, dir)),
+    ...(upgrade && { kubernetesVersion: upgrade }),
+  };
   const desired = resolveLocalSpec(dir, stored, changes, staysRunning);
 
   checkPlatform(desired, options.owner);
   if (options.kubeconfig) await checkKubeconfig(options.kubeconfig);
   if (staysRunning) return useRunning(dir, dir.read() as ClusterFile & RunState, options, report);
   const warnings = await checkSpec(dir, stored, desired, changes);
-  if (isOutsideNamespaces || (!isRoot() && desired.runtime !== "none") || (desired.isolateNodes && !isInClusterNamespaces()))
+  if (
+    isOutsideNamespaces ||
+    (!isRoot() && desired.runtime !== "none") ||
+    (desired.isolateNodes && !isInClusterNamespaces())
+  )
     return (await import("./rootless.ts")).upInNamespaces(dir, desired, request, options);
   warnings.forEach(report.warn);
   const restartsForUpgrade = upgrade !== undefined && isRunning(stored);
   const detaches = options.detach || restartsForUpgrade;
-  // Preloading overlaps module loading with the node's preflight checks. It gains nothing without a node, or with replicas or
-  // isolated nodes, which load the control plane in their own processes.
+  // Preloading overlaps module loading with the node's preflight checks. It gains nothing without a
+  // node, or with replicas or isolated nodes, which load the control plane in their own processes.
   const preloads = detaches && desired.runtime !== "none" && !desired.etcd && !desired.isolateNodes;
-  using preloaded = desired.controlPlanes > 1 ? undefined : (spawned ?? (preloads ? preloadDetached(dir, options.verbosity) : undefined));
+  using preloaded =
+    desired.controlPlanes > 1
+      ? undefined
+      : (spawned ?? (preloads ? preloadDetached(dir, options.verbosity) : undefined));
   if (restartsForUpgrade && options.kubeconfig) checkWritable(options.kubeconfig);
   if (restartsForUpgrade) await checkRestartable(dir, stored, desired);
   const needsRuntimeFs = await checkNode(dir, desired);
@@ -115,17 +150,37 @@ async function tryUp(
 
   const spec = reserveCidrsAndPort(dir, stored, desired, changes, options.owner ?? sudoUser());
   if (needsRuntimeFs) enableRuntimeFs(dir);
-  if (upgrade) process.stdout.write(`upgrading from Kubernetes ${versionOf(stored)} to ${upgrade}\n`);
-  const takenPort = stored?.server && spec.port !== 0 && spec.port !== desired.port ? desired.port : undefined;
-  const plan = { spec, kubeconfig: options.kubeconfig ?? lastKubeconfig(dir, stored), verbosity: options.verbosity, takenPort };
-  return await launch({ dir, command: "up", plan, onReady: () => report.ready(dir, plan.kubeconfig) }, stored, detaches, preloaded);
+  if (upgrade)
+    process.stdout.write(`upgrading from Kubernetes ${versionOf(stored)} to ${upgrade}\n`);
+  const takenPort =
+    stored?.server && spec.port !== 0 && spec.port !== desired.port ? desired.port : undefined;
+  const plan = {
+    spec,
+    kubeconfig: options.kubeconfig ?? lastKubeconfig(dir, stored),
+    verbosity: options.verbosity,
+    takenPort,
+  };
+  return await launch(
+    { dir, command: "up", plan, onReady: () => report.ready(dir, plan.kubeconfig) },
+    stored,
+    detaches,
+    preloaded,
+  );
 }
 
-/** Resolves and checks as `up` does, for a service that will replace the main process. Returns warnings, and changes no cluster. */
+/**
+ * Resolves and checks as `up` does, for a service that will replace the main process. Returns
+ * warnings, and changes no cluster.
+ */
 export async function checkServiceStart(dir: DataDir, request: SpecValues): Promise<string[]> {
   const stored = dir.read();
   checkMayChange(stored);
-  if (stored && request.kubernetesVersion) checkUpgrade(versionOf(stored), request.kubernetesVersion, await fetchPeerVersions(dir, stored));
+  if (stored && request.kubernetesVersion)
+    checkUpgrade(
+      versionOf(stored),
+      request.kubernetesVersion,
+      await fetchPeerVersions(dir, stored),
+    );
   const changes = await withStoredPaths(request, dir);
   const spec = resolveLocalSpec(dir, stored, changes);
   checkServiceSpec(spec);
@@ -137,11 +192,19 @@ export async function checkServiceStart(dir: DataDir, request: SpecValues): Prom
   return warnings;
 }
 
-/** Like `checkServiceStart`, for a service that starts later or on another machine. It rejects only what `up` would reject anywhere. */
+/**
+ * Like `checkServiceStart`, for a service that starts later or on another machine. It rejects only
+ * what `up` would reject anywhere.
+ */
 export async function checkLaterServiceStart(dir: DataDir, request: SpecValues): Promise<string[]> {
   const stored = dir.read();
-  if (stored && request.kubernetesVersion) checkUpgrade(versionOf(stored), request.kubernetesVersion, new Map());
-  const spec = resolveSpec(stored, request, { path: dir.path, state: "stopped", nodeName: nodeNameOf() });
+  if (stored && request.kubernetesVersion)
+    checkUpgrade(versionOf(stored), request.kubernetesVersion, new Map());
+  const spec = resolveSpec(stored, request, {
+    path: dir.path,
+    state: "stopped",
+    nodeName: nodeNameOf(),
+  });
   checkServiceSpec(spec);
   // Throws if the pod CIDR has no room for the last node.
   podCidrOf(spec.podCidr, spec.nodes - 1);

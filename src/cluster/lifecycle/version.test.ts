@@ -11,15 +11,25 @@ import { DataDir, processStartTime } from "../model/data-dir.ts";
 import { type ClusterStatus, serveStatusSocket } from "../processes/status-socket.ts";
 import { readAfterStart, upgradeTargetVersion } from "./version.ts";
 
-/** A control plane machine of 1.36 whose peer has 1.37. Its main process lasts until `exit`, and has no status socket. */
+/**
+ * A control plane machine of 1.36 whose peer has 1.37. Its main process lasts until `exit`, and has
+ * no status socket.
+ */
 function machine() {
   const dir = new DataDir(mkdtempSync(join(tmpdir(), "kubun-version-")));
   const pki = Pki.open(dir.file("pki"));
   pki.leaf({ name: "admin", commonName: "admin" });
   const serving = pki.leaf({ name: "peer", commonName: "peer", hosts: ["kubernetes.default.svc"] });
-  const peer = serveHttp({ host: "127.0.0.1", port: 0 }, () => Response.json({ gitVersion: "v1.37.3" }), serving);
+  const peer = serveHttp(
+    { host: "127.0.0.1", port: 0 },
+    () => Response.json({ gitVersion: "v1.37.3" }),
+    serving,
+  );
   writeMembership(dir, newMembership());
-  writeFileSync(dir.file(SERVERS_FILE), JSON.stringify({ members: [`https://127.0.0.1:${peer.port}`] }));
+  writeFileSync(
+    dir.file(SERVERS_FILE),
+    JSON.stringify({ members: [`https://127.0.0.1:${peer.port}`] }),
+  );
   const main = Bun.spawn(["cat"], { stdin: "pipe" });
   const stored = {
     id: "a",
@@ -37,19 +47,27 @@ function machine() {
   return { dir, stored, exit, [Symbol.asyncDispose]: dispose };
 }
 
-test.each([[undefined], ["1.37"]] as const)("a start upgrades while the previous process is still stopping (flag: %p)", async (asked) => {
-  await using m = machine();
-  const upgrade = upgradeTargetVersion(m.dir, m.stored, asked);
-  m.exit();
-  expect(await upgrade).toBe("1.37");
-});
+test.each([[undefined], ["1.37"]] as const)(
+  "a start upgrades while the previous process is still stopping (flag: %p)",
+  async (asked) => {
+    await using m = machine();
+    const upgrade = upgradeTargetVersion(m.dir, m.stored, asked);
+    m.exit();
+    expect(await upgrade).toBe("1.37");
+  },
+);
 
 test("a machine that keeps running does not follow its peer, and is not upgraded in the foreground", async () => {
   await using m = machine();
-  const control = serveStatusSocket(m.stored.runDir, async () => ({ ready: true }) as ClusterStatus);
+  const control = serveStatusSocket(
+    m.stored.runDir,
+    async () => ({ ready: true }) as ClusterStatus,
+  );
   using _ = { [Symbol.dispose]: control.stop };
   expect(await upgradeTargetVersion(m.dir, m.stored, undefined)).toBeUndefined();
-  await expect(upgradeTargetVersion(m.dir, m.stored, "1.37")).rejects.toThrow("runs in the foreground");
+  await expect(upgradeTargetVersion(m.dir, m.stored, "1.37")).rejects.toThrow(
+    "runs in the foreground",
+  );
 });
 
 test("the saved spec is read even if a start ends just after the first read", async () => {

@@ -10,7 +10,9 @@ import { isRestarting, isSupervised } from "../processes/supervisor.ts";
 
 export async function fetchPeerVersions(dir: DataDir, cluster: ClusterFile): Promise<PeerVersions> {
   if (!readMembership(dir)) return new Map();
-  const { versions, unresponsive } = await (await import("../control-plane/machines/peer-versions.ts")).peerVersions(dir, cluster);
+  const { versions, unresponsive } = await (
+    await import("../control-plane/machines/peer-versions.ts")
+  ).peerVersions(dir, cluster);
   for (const server of unresponsive)
     process.stderr.write(
       `the API server at ${server} did not report its Kubernetes version; once it responds, restart kubun on the machine that has the older one, if they differ\n`,
@@ -18,11 +20,17 @@ export async function fetchPeerVersions(dir: DataDir, cluster: ClusterFile): Pro
   return versions;
 }
 
-/** Whether the main process is running and responds. If it is stopping, as after `kill PID`, waits for its exit and returns false. */
+/**
+ * Whether the main process is running and responds. If it is stopping, as after `kill PID`, waits
+ * for its exit and returns false.
+ */
 export const isRunningAndResponsive = async (cluster: ClusterFile): Promise<boolean> =>
   isRunning(cluster) && !isRestarting(cluster) && (await isResponding(cluster));
 
-/** Reads cluster.json after waiting for a start in progress, such as that of a killed command. The spec is saved only when a start ends. */
+/**
+ * Reads cluster.json after waiting for a start in progress, such as that of a killed command. The
+ * spec is saved only when a start ends.
+ */
 export async function readAfterStart(dir: DataDir): Promise<ClusterFile | undefined> {
   const cluster = dir.read();
   if (!isRunning(cluster)) return cluster;
@@ -32,8 +40,9 @@ export async function readAfterStart(dir: DataDir): Promise<ClusterFile | undefi
 }
 
 /**
- * The version that an existing cluster is upgraded to by this start, if any: the one asked for, or that of the
- * cluster's other control plane machines. Throws a UsageError for an upgrade that is not possible.
+ * The version that an existing cluster is upgraded to by this start, if any: the one asked for, or
+ * that of the cluster's other control plane machines. Throws a UsageError for an upgrade that is
+ * not possible.
  */
 export async function upgradeTargetVersion(
   dir: DataDir,

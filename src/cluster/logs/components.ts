@@ -1,5 +1,5 @@
-// Maps components to their lines in a cluster's log. Names are those of `kubun status` and of the commands. A
-// component's parts, and earlier releases, also log under other names.
+// Maps components to their lines in a cluster's log. Names are those of `kubun status` and of the
+// commands. A component's parts, and earlier releases, also log under other names.
 import { componentNames, rowTitle } from "../model/component-names.ts";
 
 export const loggersByComponent: Readonly<Record<string, readonly string[]>> = {
@@ -28,13 +28,33 @@ export const loggersByComponent: Readonly<Record<string, readonly string[]>> = {
 
 /** Rows of `status` for the parts of kubun's own processes, which have no logger of their own. */
 const internalComponents = [
-  ...["API server list", "backups", "certificates", "control plane machine", "control planes", "fence", "join listener"],
-  ...["kernel settings", "node object", "port forwarding", "rotation", "store socket", "system-pods", "worker nodes"],
+  ...[
+    "API server list",
+    "backups",
+    "certificates",
+    "control plane machine",
+    "control planes",
+    "fence",
+    "join listener",
+  ],
+  ...[
+    "kernel settings",
+    "node object",
+    "port forwarding",
+    "rotation",
+    "store socket",
+    "system-pods",
+    "worker nodes",
+  ],
 ];
 
 /** Other names that are accepted: upstream's, the rows of `status`, and the loggers' own. */
 export const componentAliases: Readonly<Record<string, string>> = {
-  ...Object.fromEntries(Object.entries(loggersByComponent).flatMap(([name, loggers]) => loggers.map((logger) => [logger, name]))),
+  ...Object.fromEntries(
+    Object.entries(loggersByComponent).flatMap(([name, loggers]) =>
+      loggers.map((logger) => [logger, name]),
+    ),
+  ),
   ...Object.fromEntries(internalComponents.map((part) => [part, "kubun"])),
   ...componentNames,
   coredns: "kube-dns",
@@ -45,4 +65,5 @@ export const componentAliases: Readonly<Record<string, string>> = {
 };
 
 /** The logger names of a component, by any of its names. */
-export const loggersOf = (name: string): readonly string[] | undefined => loggersByComponent[componentAliases[rowTitle(name)] ?? name];
+export const loggersOf = (name: string): readonly string[] | undefined =>
+  loggersByComponent[componentAliases[rowTitle(name)] ?? name];

@@ -20,15 +20,25 @@ export interface LogQuery {
 /** Yields the formatted records in the order of their times. A missing file counts as empty. */
 export async function* readLogs(files: readonly string[], query: LogQuery): AsyncGenerator<string> {
   const { loggers, since = 0, tail = -1, followUntil, format } = query;
-  async function* select(file: string, lines: Iterable<string> | AsyncIterable<string>): AsyncGenerator<LogRecord> {
+  async function* select(
+    file: string,
+    lines: Iterable<string> | AsyncIterable<string>,
+  ): AsyncGenerator<LogRecord> {
     for await (const record of parseRecords(lines, new Date()))
-      if (record.time >= since && (loggers?.includes(record.component) ?? true)) yield { ...record, text: format(record, file) };
+      if (record.time >= since && (loggers?.includes(record.component) ?? true))
+        yield { ...record, text: format(record, file) };
   }
-  const sizes = files.map((file): [string, number] => [file, statSync(file, { throwIfNoEntry: false })?.size ?? 0]);
+  const sizes = files.map((file): [string, number] => [
+    file,
+    statSync(file, { throwIfNoEntry: false })?.size ?? 0,
+  ]);
   using streams = new DisposableStack();
   const logs = sizes.map(async function* ([file, size]) {
     if (size === 0) return;
-    const input = streams.adopt(createReadStream(file, { end: size - 1 }), (stream) => void stream.destroy());
+    const input = streams.adopt(
+      createReadStream(file, { end: size - 1 }),
+      (stream) => void stream.destroy(),
+    );
     yield* select(file, createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY }));
   });
   for await (const { text } of tailRecords(tail, mergeByTime(logs))) yield text;

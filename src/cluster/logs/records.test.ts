@@ -5,7 +5,8 @@ const now = new Date(2026, 0, 2, 12);
 async function* lines(text: string) {
   yield* text.split("\n");
 }
-const all = async (of: AsyncIterable<LogRecord>) => (await Array.fromAsync(of)).map(({ text }) => text);
+const all = async (of: AsyncIterable<LogRecord>) =>
+  (await Array.fromAsync(of)).map(({ text }) => text);
 
 const MAIN = `I0102 10:00:00.000000       1 kubelet] one
 E0102 10:00:03.000000       1 kube-apiserver] three err="x"
@@ -17,7 +18,11 @@ I0102 10:00:04.000000       2 runtime] four`;
 
 test("a record has its component, its time in the last year that fits, and the lines that follow", async () => {
   const [first, second] = await Array.fromAsync(parseRecords(lines(MAIN), now));
-  expect(first).toEqual({ component: "kubelet", time: new Date(2026, 0, 2, 10).getTime(), text: MAIN.split("\n")[0]! });
+  expect(first).toEqual({
+    component: "kubelet",
+    time: new Date(2026, 0, 2, 10).getTime(),
+    text: MAIN.split("\n")[0]!,
+  });
   expect(second!.text).toBe(MAIN.split("\n").slice(1, 3).join("\n"));
   const [old] = await Array.fromAsync(parseRecords(lines(NODE), now));
   expect(new Date(old!.time).getFullYear()).toBe(2025);

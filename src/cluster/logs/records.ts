@@ -1,6 +1,8 @@
 // Parses klog-format logs into records, and merges records by timestamp.
 
-/** A timestamped log line, plus any continuation lines without a timestamp, such as a stack trace. */
+/**
+ * A timestamped log line, plus any continuation lines without a timestamp, such as a stack trace.
+ */
 export interface LogRecord {
   /** Milliseconds since 1970. */
   readonly time: number;
@@ -16,14 +18,25 @@ const DAY = 86_400_000;
 
 /** klog omits the year, so this picks the latest one that is not in the future. */
 function timeOf(match: RegExpExecArray, now: Date): number {
-  const [month, day, hour, minute, second, ms] = match.slice(1, 7).map(Number) as [number, number, number, number, number, number];
-  const inYear = (year: number) => new Date(year, month - 1, day, hour, minute, second, ms).getTime();
+  const [month, day, hour, minute, second, ms] = match.slice(1, 7).map(Number) as [
+    number,
+    number,
+    number,
+    number,
+    number,
+    number,
+  ];
+  const inYear = (year: number) =>
+    new Date(year, month - 1, day, hour, minute, second, ms).getTime();
   const time = inYear(now.getFullYear());
   return time > now.getTime() + DAY ? inYear(now.getFullYear() - 1) : time;
 }
 
 /** Groups lines into records. */
-export async function* parseRecords(lines: Iterable<string> | AsyncIterable<string>, now: Date): AsyncGenerator<LogRecord> {
+export async function* parseRecords(
+  lines: Iterable<string> | AsyncIterable<string>,
+  now: Date,
+): AsyncGenerator<LogRecord> {
   let last: LogRecord | undefined;
   for await (const line of lines) {
     const match = HEADER.exec(line);
@@ -32,13 +45,17 @@ export async function* parseRecords(lines: Iterable<string> | AsyncIterable<stri
       continue;
     }
     if (last) yield last;
-    last = match ? { time: timeOf(match, now), component: match[7]!, text: line } : { time: 0, component: "", text: line };
+    last = match
+      ? { time: timeOf(match, now), component: match[7]!, text: line }
+      : { time: 0, component: "", text: line };
   }
   if (last) yield last;
 }
 
 /** Merges the records of several logs by time. Each log's records keep their order. */
-export async function* mergeByTime(logs: readonly AsyncGenerator<LogRecord>[]): AsyncGenerator<LogRecord> {
+export async function* mergeByTime(
+  logs: readonly AsyncGenerator<LogRecord>[],
+): AsyncGenerator<LogRecord> {
   const heads = await Promise.all(logs.map(async (log) => ({ log, next: await log.next() })));
   for (;;) {
     const open = heads.filter(({ next }) => !next.done);
@@ -50,7 +67,10 @@ export async function* mergeByTime(logs: readonly AsyncGenerator<LogRecord>[]): 
 }
 
 /** The last `count` records, or all if it is negative. */
-export async function* tailRecords(count: number, all: AsyncIterable<LogRecord>): AsyncGenerator<LogRecord> {
+export async function* tailRecords(
+  count: number,
+  all: AsyncIterable<LogRecord>,
+): AsyncGenerator<LogRecord> {
   if (count < 0) return yield* all;
   let kept: LogRecord[] = [];
   for await (const record of all) {

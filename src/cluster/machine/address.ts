@@ -16,7 +16,10 @@ export const defaultRouteLink = (family: Family): string | undefined =>
     ? rowsOf("/proc/net/route").find((c) => c[1] === "00000000" && c[7] === "00000000")?.[0]
     : rowsOf("/proc/net/ipv6_route").find((c) => c[1] === "00" && c[9] !== "lo")?.[9];
 
-/** The address at which other machines reach this one: that of the default route's interface, or else the first non-loopback address. */
+/**
+ * The address at which other machines reach this one: that of the default route's interface, or
+ * else the first non-loopback address.
+ */
 export function nodeAddress(family: Family = "IPv4"): string | undefined {
   const all = networkInterfaces();
   const route = defaultRouteLink(family);
@@ -24,7 +27,9 @@ export function nodeAddress(family: Family = "IPv4"): string | undefined {
     ...(route ? (all[route] ?? []) : []),
     ...Object.entries(all).flatMap(([link, a = []]) => (CLUSTER_LINK.test(link) ? [] : a)),
   ];
-  return candidates.find((a) => a.family === family && !a.internal && !a.address.startsWith("fe80:"))?.address;
+  return candidates.find(
+    (a) => a.family === family && !a.internal && !a.address.startsWith("fe80:"),
+  )?.address;
 }
 
 export const isOwnAddress = (ip: string): boolean =>

@@ -10,15 +10,22 @@ const ROOT = "/sys/fs/cgroup";
 /** Processes may fork while they are moved. */
 const MAX_ATTEMPTS = 100;
 
-const words = (file: string): string[] => readFileSync(join(ROOT, file), "utf8").split(/\s+/).filter(Boolean);
+const words = (file: string): string[] =>
+  readFileSync(join(ROOT, file), "utf8").split(/\s+/).filter(Boolean);
 const codeOf = (error: unknown) => (error as NodeJS.ErrnoException).code;
 
-/** Whether the root group is a container's, and holds processes. The machine's root group has no cgroup.type. */
+/**
+ * Whether the root group is a container's, and holds processes. The machine's root group has no
+ * cgroup.type.
+ */
 export const isCgroupRootOccupied = (): boolean =>
-  cgroups().version === 2 && existsSync(join(ROOT, "cgroup.type")) && words("cgroup.procs").length > 0;
+  cgroups().version === 2 &&
+  existsSync(join(ROOT, "cgroup.type")) &&
+  words("cgroup.procs").length > 0;
 
 function setControllers(sign: "+" | "-", names: readonly string[]): void {
-  if (names.length > 0) writeFileSync(join(ROOT, "cgroup.subtree_control"), names.map((name) => sign + name).join(" "));
+  if (names.length > 0)
+    writeFileSync(join(ROOT, "cgroup.subtree_control"), names.map((name) => sign + name).join(" "));
 }
 
 function moveProcesses(group: string): void {
@@ -32,18 +39,25 @@ function moveProcesses(group: string): void {
   }
 }
 
-/** Moves a container's processes to /init and enables the controllers for pods. Does nothing elsewhere. Throws UsageError. */
+/**
+ * Moves a container's processes to /init and enables the controllers for pods. Does nothing
+ * elsewhere. Throws UsageError.
+ */
 export function delegateCgroupRoot(): void {
   if (!isCgroupRootOccupied()) return;
   const init = join(ROOT, "init");
   for (let attempt = 1; ; attempt++) {
     try {
-      // An earlier OCI runtime may have left the group in "domain threaded" mode, in which processes cannot be moved to a new child.
-      if (words("cgroup.type").includes("threaded")) setControllers("-", words("cgroup.subtree_control"));
+      // An earlier OCI runtime may have left the group in "domain threaded" mode, in which
+      // processes cannot be moved to a new child.
+      if (words("cgroup.type").includes("threaded"))
+        setControllers("-", words("cgroup.subtree_control"));
       mkdirSync(init, { recursive: true });
       moveProcesses(init);
       // From now on no process can join the root group, and `docker exec` joins the group of PID 1.
-      const controllers = words("cgroup.controllers").filter((name) => ["cpu", "memory", "pids"].includes(name));
+      const controllers = words("cgroup.controllers").filter((name) =>
+        ["cpu", "memory", "pids"].includes(name),
+      );
       setControllers("+", controllers);
       return;
     } catch (error) {

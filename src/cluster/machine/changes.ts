@@ -1,6 +1,14 @@
-// Records the original values of machine settings that clusters change. All clusters share the records, and the last
-// one to stop restores the values.
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
+// Records the original values of machine settings that clusters change. All clusters share the
+// records, and the last one to stop restores the values.
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { writeAtomic } from "../../platform/files.ts";
 
@@ -17,7 +25,8 @@ export interface OriginalValues {
 
 export function originalValues(name: string): OriginalValues {
   const file = join(SHARED_DIR, name);
-  const read = () => (existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as Record<string, string>) : {});
+  const read = () =>
+    existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as Record<string, string>) : {};
   return {
     read,
     add(before) {
@@ -38,7 +47,10 @@ export function originalValues(name: string): OriginalValues {
 /** Suffix of the marker file of a standalone component that has changed settings. */
 const MARKER_SUFFIX = ".needs";
 
-/** Marks whether a standalone component needs the changed settings. While it is marked, even after it exits, they are not restored. */
+/**
+ * Marks whether a standalone component needs the changed settings. While it is marked, even after
+ * it exits, they are not restored.
+ */
 export function markHostSettingsInUse(component: string, needed: boolean): void {
   const file = join(SHARED_DIR, `${component}${MARKER_SUFFIX}`);
   if (!needed) return rmSync(file, { force: true });
@@ -49,7 +61,9 @@ export function markHostSettingsInUse(component: string, needed: boolean): void 
 /** Whether clusters or components are left on this machine that need its settings. */
 export const areHostSettingsInUse = (): boolean =>
   existsSync(SHARED_DIR) &&
-  readdirSync(SHARED_DIR, { withFileTypes: true }).some((entry) => entry.isDirectory() || entry.name.endsWith(MARKER_SUFFIX));
+  readdirSync(SHARED_DIR, { withFileTypes: true }).some(
+    (entry) => entry.isDirectory() || entry.name.endsWith(MARKER_SUFFIX),
+  );
 
 /** Removes the shared directory, unless another cluster has just started using it. */
 export function removeSharedDir(): void {

@@ -1,7 +1,13 @@
 import { describe, expect, test } from "bun:test";
 import { parseCidr } from "../model/cidr.ts";
 import { checkNetworks, chooseNetworks } from "./choose-networks.ts";
-import { cidrsUsedByClusters, cidrsUsedByRoutes, nameServers, type UsedCidr, withoutNestedCidrs } from "./claims.ts";
+import {
+  cidrsUsedByClusters,
+  cidrsUsedByRoutes,
+  nameServers,
+  type UsedCidr,
+  withoutNestedCidrs,
+} from "./claims.ts";
 import { networksOfTable } from "./neighbours.ts";
 
 const routes = (...list: string[]) => cidrsUsedByRoutes(list.map((dst) => ({ dst, dev: "tun0" })));
@@ -16,8 +22,18 @@ describe("a new cluster's networks", () => {
       "10.244.0.0/16",
       "10.96.0.0/12",
     ],
-    ["move out of the range of which a company has a part", routes("10.100.1.0/24"), "10.244.0.0/16", "172.16.0.0/20"],
-    ["move out of all of 10.0.0.0/8 where a VPN has that", routes("10.0.0.0/8"), "172.21.0.0/16", "172.16.0.0/20"],
+    [
+      "move out of the range of which a company has a part",
+      routes("10.100.1.0/24"),
+      "10.244.0.0/16",
+      "172.16.0.0/20",
+    ],
+    [
+      "move out of all of 10.0.0.0/8 where a VPN has that",
+      routes("10.0.0.0/8"),
+      "172.21.0.0/16",
+      "172.16.0.0/20",
+    ],
     [
       "are found where a VPN has all private networks",
       routes("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"),
@@ -30,10 +46,18 @@ describe("a new cluster's networks", () => {
       "10.244.0.0/16",
       "10.96.0.0/12",
     ],
-    ["lie beside those of another cluster", cluster("a", "10.244.0.0/16", "10.96.0.0/12"), "10.245.0.0/16", "10.112.0.0/16"],
+    [
+      "lie beside those of another cluster",
+      cluster("a", "10.244.0.0/16", "10.96.0.0/12"),
+      "10.245.0.0/16",
+      "10.112.0.0/16",
+    ],
     [
       "lie beside those of two other clusters",
-      [...cluster("a", "10.244.0.0/16", "10.96.0.0/12"), ...cluster("b", "10.245.0.0/16", "10.112.0.0/16")],
+      [
+        ...cluster("a", "10.244.0.0/16", "10.96.0.0/12"),
+        ...cluster("b", "10.245.0.0/16", "10.112.0.0/16"),
+      ],
       "10.246.0.0/16",
       "10.113.0.0/16",
     ],
@@ -52,7 +76,10 @@ describe("a new cluster's networks", () => {
   });
 
   test("are the user's if those are free, and the defaults avoid them", () => {
-    expect(chooseNetworks({ podCidr: "10.96.0.0/16" }, [])).toMatchObject({ podCidr: "10.96.0.0/16", serviceCidr: "10.112.0.0/16" });
+    expect(chooseNetworks({ podCidr: "10.96.0.0/16" }, [])).toMatchObject({
+      podCidr: "10.96.0.0/16",
+      serviceCidr: "10.112.0.0/16",
+    });
   });
 
   test("are refused with the conflict and a free alternative if the user's are taken", () => {
@@ -67,7 +94,8 @@ describe("a new cluster's networks", () => {
 
 describe("an existing cluster's networks", () => {
   const own = { podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12" };
-  const check = (claims: UsedCidr[]) => checkNetworks(own, ["10.244.0.0/24", "10.244.1.0/24"], claims);
+  const check = (claims: UsedCidr[]) =>
+    checkNetworks(own, ["10.244.0.0/24", "10.244.1.0/24"], claims);
 
   test("are kept if a VPN has appeared since, with a warning about the overlap", () => {
     expect(check(routes("10.100.1.0/24", "10.244.9.0/24"))).toEqual([]);
@@ -98,7 +126,11 @@ describe("the ranges in use on a machine", () => {
       { dst: "10.9.0.0/24", dev: "kb-0badcafe" },
     ];
     expect(cidrsUsedByRoutes(printed)).toEqual([
-      { cidr: parseCidr("100.64.0.0/10"), link: "tailscale0", description: "a network that tailscale0 of this machine leads to" },
+      {
+        cidr: parseCidr("100.64.0.0/10"),
+        link: "tailscale0",
+        description: "a network that tailscale0 of this machine leads to",
+      },
       { cidr: parseCidr("192.0.2.2/32"), link: "eth0", description: "an address of eth0" },
       {
         cidr: parseCidr("10.9.0.0/24"),
@@ -110,10 +142,11 @@ describe("the ranges in use on a machine", () => {
   });
 
   test("include the addresses of its DNS servers", () => {
-    expect(nameServers("# nameserver 10.0.0.1\nnameserver 10.96.0.53 # VPN\nnameserver ::1\nsearch x\n nameserver\t10.1.1.1 \n")).toEqual([
-      "10.96.0.53",
-      "10.1.1.1",
-    ]);
+    expect(
+      nameServers(
+        "# nameserver 10.0.0.1\nnameserver 10.96.0.53 # VPN\nnameserver ::1\nsearch x\n nameserver\t10.1.1.1 \n",
+      ),
+    ).toEqual(["10.96.0.53", "10.1.1.1"]);
   });
 
   test("are listed without nested ranges, as nftables requires", () => {
@@ -126,7 +159,10 @@ describe("the ranges in use on a machine", () => {
 		ip saddr 10.40.0.0/16 ip daddr != 10.40.0.0/16 ip daddr != 224.0.0.0/4 masquerade fully-random
 		ip daddr @cluster-ips reject
 		ip daddr 172.16.0.0/20 reject with icmp host-unreachable`;
-    expect(networksOfTable(table)).toEqual({ podCidr: "10.40.0.0/16", serviceCidr: "172.16.0.0/20" });
+    expect(networksOfTable(table)).toEqual({
+      podCidr: "10.40.0.0/16",
+      serviceCidr: "172.16.0.0/20",
+    });
     expect(networksOfTable("")).toEqual({});
   });
 });

@@ -1,7 +1,13 @@
 // Chooses pod and Service CIDRs that avoid the ranges in use on the machine.
 
 import { UsageError } from "../../api/options/usage-error.ts";
-import { type Family, formatNetwork, type Network, nthSubnet, overlaps } from "../../api/rules/ip.ts";
+import {
+  type Family,
+  formatNetwork,
+  type Network,
+  nthSubnet,
+  overlaps,
+} from "../../api/rules/ip.ts";
 import { parseCidr } from "../model/cidr.ts";
 import { defaultCidrs, defaultCidrsV6 } from "../model/network-settings.ts";
 import { stopRemedy } from "../model/remedy.ts";
@@ -33,8 +39,8 @@ interface CidrPool {
 const range = (within: string, bits: number): Range => ({ within: parseCidr(within), bits });
 
 /**
- * Default CIDRs and fallback ranges (RFC 1918, RFC 2544, RFC 6598). Docker avoids routed networks such as the pod CIDR
- * but not the Service CIDR, so Services try Docker's ranges last.
+ * Default CIDRs and fallback ranges (RFC 1918, RFC 2544, RFC 6598). Docker avoids routed networks
+ * such as the pod CIDR but not the Service CIDR, so Services try Docker's ranges last.
  */
 const networkKinds: Record<Kind, CidrPool> = {
   podCidr: {
@@ -80,7 +86,8 @@ const networkKindsV6: Record<Kind, CidrPool> = {
   },
 };
 
-const findConflict = (cidr: Network, usedCidrs: readonly UsedCidr[]) => usedCidrs.find((c) => overlaps(c.cidr, cidr));
+const findConflict = (cidr: Network, usedCidrs: readonly UsedCidr[]) =>
+  usedCidrs.find((c) => overlaps(c.cidr, cidr));
 
 /** Describes an overlap: "holds 10.100.1.0/24, a network that vpn0 of this machine leads to". */
 function describeOverlap(cidr: Network, { cidr: other, description }: UsedCidr): string {
@@ -89,13 +96,21 @@ function describeOverlap(cidr: Network, { cidr: other, description }: UsedCidr):
 }
 
 /** The default CIDR or a free alternative, if any. */
-function freeNetwork({ defaultCidr, startIndex, ranges }: CidrPool, usedCidrs: readonly UsedCidr[]): string | undefined {
+function freeNetwork(
+  { defaultCidr, startIndex, ranges }: CidrPool,
+  usedCidrs: readonly UsedCidr[],
+): string | undefined {
   const defaultNetwork = parseCidr(defaultCidr);
   if (!findConflict(defaultNetwork, usedCidrs)) return defaultCidr;
-  // Try a range last if it contains the conflicting network: a corporate network may use more of the range than this machine's routes
-  // show. This does not apply to other kubun clusters, whose CIDRs are known exactly.
-  const foreign = usedCidrs.filter((c) => c.cluster === undefined && overlaps(c.cidr, defaultNetwork));
-  const unusedRanges = ranges.filter(({ within }) => !foreign.some((c) => overlaps(c.cidr, within)));
+  // Try a range last if it contains the conflicting network: a corporate network may use more of
+  // the range than this machine's routes show. This does not apply to other kubun clusters, whose
+  // CIDRs are known exactly.
+  const foreign = usedCidrs.filter(
+    (c) => c.cluster === undefined && overlaps(c.cidr, defaultNetwork),
+  );
+  const unusedRanges = ranges.filter(
+    ({ within }) => !foreign.some((c) => overlaps(c.cidr, within)),
+  );
   for (const { within, bits } of [...unusedRanges, ...ranges]) {
     const count = 2 ** (bits - within.prefix);
     for (let i = 0; i < count; i++) {
@@ -111,15 +126,27 @@ export interface ChosenCidrs extends Networks {
   notes: string[];
 }
 
-/** Chooses a new cluster's CIDRs. If one of the user's (`given`) conflicts, throws a UsageError that suggests a free one. */
-export function chooseNetworks(given: Partial<Networks>, usedCidrs: readonly UsedCidr[], family: Family = "IPv4"): ChosenCidrs {
+/**
+ * Chooses a new cluster's CIDRs. If one of the user's (`given`) conflicts, throws a UsageError that
+ * suggests a free one.
+ */
+export function chooseNetworks(
+  given: Partial<Networks>,
+  usedCidrs: readonly UsedCidr[],
+  family: Family = "IPv4",
+): ChosenCidrs {
   const sources = family === "IPv4" ? networkKinds : networkKindsV6;
   const taken = [...usedCidrs];
   const notes: string[] = [];
   const chosen: Partial<Networks> = {};
   const assign = (kind: Kind, text: string) => {
     chosen[kind] = text;
-    taken.push({ cidr: parseCidr(text), link: "", description: `the ${networkKinds[kind].usedFor}' network`, cluster: "own" });
+    taken.push({
+      cidr: parseCidr(text),
+      link: "",
+      description: `the ${networkKinds[kind].usedFor}' network`,
+      cluster: "own",
+    });
   };
   const kinds = Object.keys(networkKinds) as Kind[];
   for (const kind of kinds) {
@@ -144,7 +171,9 @@ export function chooseNetworks(given: Partial<Networks>, usedCidrs: readonly Use
       );
     if (text !== defaultCidr) {
       const cidr = parseCidr(defaultCidr);
-      notes.push(`${usedFor} get ${text}, because ${defaultCidr} ${describeOverlap(cidr, findConflict(cidr, taken)!)}`);
+      notes.push(
+        `${usedFor} get ${text}, because ${defaultCidr} ${describeOverlap(cidr, findConflict(cidr, taken)!)}`,
+      );
     }
     assign(kind, text);
   }
@@ -152,10 +181,15 @@ export function chooseNetworks(given: Partial<Networks>, usedCidrs: readonly Use
 }
 
 /**
- * Checks an existing cluster for new conflicts. Throws UsageError if another cluster overlaps it, or a route lies
- * within a node's pod CIDR. Returns warnings for wider routes, which the cluster partly shadows.
+ * Checks an existing cluster for new conflicts. Throws UsageError if another cluster overlaps it,
+ * or a route lies within a node's pod CIDR. Returns warnings for wider routes, which the cluster
+ * partly shadows.
  */
-export function checkNetworks(clusterCidrs: Networks, nodePodCidrs: readonly string[], usedCidrs: readonly UsedCidr[]): string[] {
+export function checkNetworks(
+  clusterCidrs: Networks,
+  nodePodCidrs: readonly string[],
+  usedCidrs: readonly UsedCidr[],
+): string[] {
   for (const kind of Object.keys(networkKinds) as Kind[]) {
     const conflict = findConflict(
       parseCidr(clusterCidrs[kind]),
@@ -175,6 +209,8 @@ export function checkNetworks(clusterCidrs: Networks, nodePodCidrs: readonly str
       throw new UsageError(
         `${text}, where this cluster's pods are, ${overlap}: disconnect that first, or make another cluster with another --data-dir`,
       );
-    return [`${text}, where this cluster's pods are, ${overlap}: what else is there can't be reached while the cluster is up`];
+    return [
+      `${text}, where this cluster's pods are, ${overlap}: what else is there can't be reached while the cluster is up`,
+    ];
   });
 }

@@ -26,15 +26,22 @@ describe("the port", () => {
   });
 
   test("is reported with the process that listens on it", () => {
-    const head = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n";
+    const head =
+      "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n";
     const line = (address: string, state: string) =>
       `   0: ${address} 00000000:0000 ${state} 00000000:00000000 00:00000000 00000000     0        0 4711 1\n`;
-    const [any, local, other] = [line("00000000:192B", "0A"), line("0100007F:192B", "0A"), line("026433C6:192B", "0A")].map((l) =>
-      parseListeners(head + l),
-    );
+    const [any, local, other] = [
+      line("00000000:192B", "0A"),
+      line("0100007F:192B", "0A"),
+      line("026433C6:192B", "0A"),
+    ].map((l) => parseListeners(head + l));
     expect(any).toEqual([{ scope: "all", port: 6443, inode: "4711" }]);
-    expect([any, local, other].map((l) => conflictingListener(6443, l!, true) !== undefined)).toEqual([true, true, true]);
-    expect([any, local, other].map((l) => conflictingListener(6443, l!, false) !== undefined)).toEqual([true, true, false]);
+    expect(
+      [any, local, other].map((l) => conflictingListener(6443, l!, true) !== undefined),
+    ).toEqual([true, true, true]);
+    expect(
+      [any, local, other].map((l) => conflictingListener(6443, l!, false) !== undefined),
+    ).toEqual([true, true, false]);
     expect(parseListeners(head + line("0100007F:192B", "01"))).toEqual([]);
   });
 });

@@ -3,7 +3,10 @@ import { SpecError } from "../model/spec-error.ts";
 /** How many ports after the wanted one are tried. */
 const SEARCH_RANGE = 100;
 
-/** Returns the wanted port if it is free, and otherwise a later one. With `isRequested`, only the wanted port is accepted. */
+/**
+ * Returns the wanted port if it is free, and otherwise a later one. With `isRequested`, only the
+ * wanted port is accepted.
+ */
 export function choosePort(
   wanted: number,
   isRequested: boolean,
@@ -20,5 +23,10 @@ export function choosePort(
     throw new SpecError(
       `{apiServer.port} ${wanted} is in use by another process (${usedBy}): choose another port${port ? `, such as ${port}` : ""}, or 0 for a free one`,
     );
-  return { port, notes: [`the apiserver gets ${port ? `port ${port}` : "any free port"}, because ${usedBy} has ${wanted}`] };
+  return {
+    port,
+    notes: [
+      `the apiserver gets ${port ? `port ${port}` : "any free port"}, because ${usedBy} has ${wanted}`,
+    ],
+  };
 }

@@ -1,7 +1,17 @@
-// Finds the IP ranges already in use on this machine: addresses, routes of every table, DNS servers, proxies and other clusters.
+// Finds the IP ranges already in use on this machine: addresses, routes of every table, DNS
+// servers, proxies and other clusters.
 
 import { existsSync, readFileSync } from "node:fs";
-import { addressBits, familyOf, formatNetwork, type Network, networkOf, overlaps, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import {
+  addressBits,
+  familyOf,
+  formatNetwork,
+  type Network,
+  networkOf,
+  overlaps,
+  parseAddress,
+  parseNetwork,
+} from "../../api/rules/ip.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { isLinux } from "../../platform/system.ts";
@@ -29,7 +39,10 @@ export interface Route {
   type?: string;
 }
 
-/** Routes wider than /8 are ignored, because VPNs use them in place of a default route (0.0.0.0/1 and 128.0.0.0/1). */
+/**
+ * Routes wider than /8 are ignored, because VPNs use them in place of a default route (0.0.0.0/1
+ * and 128.0.0.0/1).
+ */
 const MIN_PREFIX_LENGTH = 8;
 
 const CLUSTER_LINK = /^k[bnfx]\d*-([0-9a-f]{8})$/;
@@ -41,9 +54,20 @@ export function cidrsUsedByRoutes(routes: readonly Route[]): UsedCidr[] {
     const cidr = parseNetwork(dst.includes("/") ? dst : `${dst}/${addressBits(familyOf(dst))}`);
     if (cidr.prefix < MIN_PREFIX_LENGTH) return [];
     const cluster = CLUSTER_LINK.exec(dev)?.[1];
-    if (cluster) return [{ cidr, link: dev, description: `a network of the kubun cluster ${cluster}`, cluster }];
+    if (cluster)
+      return [
+        { cidr, link: dev, description: `a network of the kubun cluster ${cluster}`, cluster },
+      ];
     const isAddress = type === "local" && cidr.prefix === addressBits(cidr.family);
-    return [{ cidr, link: dev, description: isAddress ? `an address of ${dev}` : `a network that ${dev} of this machine leads to` }];
+    return [
+      {
+        cidr,
+        link: dev,
+        description: isAddress
+          ? `an address of ${dev}`
+          : `a network that ${dev} of this machine leads to`,
+      },
+    ];
   });
 }
 
@@ -63,7 +87,9 @@ export function cidrsUsedByClusters(clusters: readonly ClusterAllocation[]): Use
       { cidr: serviceCidr, description: `the services' network of ${where}` },
       { cidr: ipv6?.podCidr, description: `the pods' network of ${where}` },
       { cidr: ipv6?.serviceCidr, description: `the services' network of ${where}` },
-    ].flatMap(({ cidr, description }) => (cidr ? [{ cidr: parseNetwork(cidr), link: "", description, cluster: id, dataDir }] : []));
+    ].flatMap(({ cidr, description }) =>
+      cidr ? [{ cidr: parseNetwork(cidr), link: "", description, cluster: id, dataDir }] : [],
+    );
   });
 }
 
@@ -79,13 +105,29 @@ export function readRoutes(): Route[] {
   const prefix = (mask: string) => Number.parseInt(mask, 16).toString(2).replaceAll("0", "").length;
   const lines = readFileSync("/proc/net/route", "utf8").trim().split("\n").slice(1);
   return lines.map((line) => {
-    const [dev, destination, , , , , , mask] = line.split("\t") as [string, string, string, string, string, string, string, string];
+    const [dev, destination, , , , , , mask] = line.split("\t") as [
+      string,
+      string,
+      string,
+      string,
+      string,
+      string,
+      string,
+      string,
+    ];
     return { dev, dst: `${address(destination)}/${prefix(mask)}` };
   });
 }
 
 const resolvConfs = ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"];
-const proxyVariables = ["http_proxy", "https_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "all_proxy"];
+const proxyVariables = [
+  "http_proxy",
+  "https_proxy",
+  "HTTP_PROXY",
+  "HTTPS_PROXY",
+  "ALL_PROXY",
+  "all_proxy",
+];
 
 /** All ranges in use, except by the cluster `ownId`. */
 export function cidrsUsedOnMachine(ownId: string | undefined): UsedCidr[] {
@@ -93,7 +135,9 @@ export function cidrsUsedOnMachine(ownId: string | undefined): UsedCidr[] {
     const found = parseAddress(text);
     return found ? [{ cidr: networkOf(found, 32), link: "", description }] : [];
   };
-  const servers = resolvConfs.filter((f) => existsSync(f)).flatMap((f) => nameServers(readFileSync(f, "utf8")));
+  const servers = resolvConfs
+    .filter((f) => existsSync(f))
+    .flatMap((f) => nameServers(readFileSync(f, "utf8")));
   const proxies = proxyVariables.flatMap((name) => proxyAddress(process.env[name]) ?? []);
   return [
     ...cidrsUsedByClusters(localClusterAllocations()),
@@ -105,19 +149,31 @@ export function cidrsUsedOnMachine(ownId: string | undefined): UsedCidr[] {
 
 /** Drops the CIDRs that another one contains. */
 export const withoutNestedCidrs = (cidrs: readonly Network[]): Network[] =>
-  cidrs.filter((c, i) => !cidrs.some((o, j) => overlaps(o, c) && (o.prefix < c.prefix || (o.prefix === c.prefix && j < i))));
+  cidrs.filter(
+    (c, i) =>
+      !cidrs.some(
+        (o, j) => overlaps(o, c) && (o.prefix < c.prefix || (o.prefix === c.prefix && j < i)),
+      ),
+  );
 
-/** Returns a function that lists the machine's networks that overlap `cidr`. Its result is cached until routes or DNS servers change. */
+/**
+ * Returns a function that lists the machine's networks that overlap `cidr`. Its result is cached
+ * until routes or DNS servers change.
+ */
 export function usedCidrsWithin(cidr: string, cluster: string): () => readonly string[] {
   const all = parseNetwork(cidr);
   const files = ["/proc/net/fib_trie", ...resolvConfs];
   let cacheKey: string | undefined;
   let found: string[] = [];
   return () => {
-    const currentKey = files.map((f) => (existsSync(f) ? readFileSync(f, "latin1") : "")).join("\0");
+    const currentKey = files
+      .map((f) => (existsSync(f) ? readFileSync(f, "latin1") : ""))
+      .join("\0");
     if (currentKey === cacheKey) return found;
     // Other clusters' CIDRs are skipped, because their own kube-proxy handles them.
-    const used = cidrsUsedOnMachine(cluster).filter((c) => c.cluster === undefined && overlaps(c.cidr, all));
+    const used = cidrsUsedOnMachine(cluster).filter(
+      (c) => c.cluster === undefined && overlaps(c.cidr, all),
+    );
     found = withoutNestedCidrs(used.map((c) => c.cidr))
       .map(formatNetwork)
       .sort();

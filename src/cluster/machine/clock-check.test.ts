@@ -17,7 +17,9 @@ test("a clock outside the certificates' validity is reported", () => {
   expect(clockProblem(at("2026-02-01T00:00"), [authority, leaf])).toStartWith(
     "this machine's clock says 2026-02-01 00:00 UTC, and the cluster's certificates are valid from 2026-06-01 10:00 on: set the clock",
   );
-  expect(clockProblem(at("2036-02-01T00:00"), [authority, leaf])).toContain("CA expired at 2036-01-01 10:00");
+  expect(clockProblem(at("2036-02-01T00:00"), [authority, leaf])).toContain(
+    "CA expired at 2036-01-01 10:00",
+  );
   expect(clockProblem(0, [])).toBeUndefined();
 });
 

@@ -1,4 +1,5 @@
-// Checks the clock against a cluster's certificates, because a wrong clock otherwise causes misleading TLS errors.
+// Checks the clock against a cluster's certificates, because a wrong clock otherwise causes
+// misleading TLS errors.
 import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +13,10 @@ export interface Validity {
 
 const formatTime = (ms: number) => new Date(ms).toISOString().slice(0, 16).replace("T", " ");
 
-/** Describes the problem if a certificate is not valid yet or the CA has expired. The CA comes first in `validities`. */
+/**
+ * Describes the problem if a certificate is not valid yet or the CA has expired. The CA comes first
+ * in `validities`.
+ */
 export function clockProblem(now: number, validities: readonly Validity[]): string | undefined {
   const from = Math.max(...validities.map((v) => v.notBefore));
   if (now < from)
@@ -23,7 +27,10 @@ export function clockProblem(now: number, validities: readonly Validity[]): stri
   return undefined;
 }
 
-/** The validity periods of a directory's certificates, the CA's first. Skips unreadable ones, which the next start reissues. */
+/**
+ * The validity periods of a directory's certificates, the CA's first. Skips unreadable ones, which
+ * the next start reissues.
+ */
 export function validitiesOf(dir: string): Validity[] {
   if (!existsSync(join(dir, "ca.crt"))) return [];
   const files = readdirSync(dir).filter((f) => f.endsWith(".crt") && f !== "ca.crt");
@@ -43,7 +50,9 @@ export const installTime = (): number => statSync(launcher()).mtimeMs;
 
 const DAY = 86_400_000;
 
-/** Returns a warning if the clock is over a day behind, since new certificates would expire early. */
+/**
+ * Returns a warning if the clock is over a day behind, since new certificates would expire early.
+ */
 export function clockBehindWarning(now: number, installedAt: number): string | undefined {
   if (now > installedAt - DAY) return undefined;
   return `this machine's clock says ${formatTime(now)} UTC, before this copy of kubun was written: set it, and then start again, or certificates expire too early`;

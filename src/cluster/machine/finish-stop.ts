@@ -10,12 +10,16 @@ import { restoreHostSettings } from "./machine.ts";
 import { removeShutdownUnit } from "./systemd.ts";
 
 /**
- * Removes what is left on the machine once the cluster's processes have exited, and records that it is stopped.
- * It works on a full disk, because deleting a cluster is how a user frees space.
+ * Removes what is left on the machine once the cluster's processes have exited, and records that it
+ * is stopped. It works on a full disk, because deleting a cluster is how a user frees space.
  *
  * @param state further fields to record
  */
-export async function finishStop(dir: DataDir, cluster: ClusterFile, state: Partial<ClusterFile> = {}): Promise<void> {
+export async function finishStop(
+  dir: DataDir,
+  cluster: ClusterFile,
+  state: Partial<ClusterFile> = {},
+): Promise<void> {
   await removeShutdownUnit(cluster);
   if (isLinux) detachAllUnder(cluster.runDir);
   await removeTree(cluster.runDir);
@@ -24,7 +28,8 @@ export async function finishStop(dir: DataDir, cluster: ClusterFile, state: Part
   try {
     dir.write({ ...stopped, ...state });
   } catch (error) {
-    // The stale PIDs stay recorded, as after a power cut. `isRunning` and `hasNamespaces` detect that.
+    // The stale PIDs stay recorded, as after a power cut. `isRunning` and `hasNamespaces` detect
+    // that.
     if (!(error instanceof UsageError)) throw error;
   }
 }

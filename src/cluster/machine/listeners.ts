@@ -21,35 +21,54 @@ export function parseListeners(table: string): Listener[] {
       const fields = line.trim().split(/\s+/);
       const [address = "", port = ""] = (fields[1] ?? "").split(":");
       if (fields[3] !== LISTEN) return [];
-      const scope = /^0+$/.test(address) ? "all" : /^(0100007F|0{24}01000000|0{16}FFFF00000100007F)$/.test(address) ? "local" : "other";
+      const scope = /^0+$/.test(address)
+        ? "all"
+        : /^(0100007F|0{24}01000000|0{16}FFFF00000100007F)$/.test(address)
+          ? "local"
+          : "other";
       return [{ scope, port: Number.parseInt(port, 16), inode: fields[9] ?? "" }];
     });
 }
 
 export const listeners = (): Listener[] =>
-  ["/proc/net/tcp", "/proc/net/tcp6"].filter((f) => existsSync(f)).flatMap((f) => parseListeners(readFileSync(f, "utf8")));
+  ["/proc/net/tcp", "/proc/net/tcp6"]
+    .filter((f) => existsSync(f))
+    .flatMap((f) => parseListeners(readFileSync(f, "utf8")));
 
 /** The socket that prevents binding this port on all addresses, or on loopback. */
-export const conflictingListener = (port: number, all: readonly Listener[], onAllAddresses: boolean): Listener | undefined =>
+export const conflictingListener = (
+  port: number,
+  all: readonly Listener[],
+  onAllAddresses: boolean,
+): Listener | undefined =>
   all.find((l) => l.port === port && (onAllAddresses || l.scope !== "other"));
 
-/** Tests a port by binding it, for systems without /proc. BSD lets 127.0.0.1 and 0.0.0.0 bind the same port, so both are tried. */
+/**
+ * Tests a port by binding it, for systems without /proc. BSD lets 127.0.0.1 and 0.0.0.0 bind the
+ * same port, so both are tried.
+ */
 export function canListen(port: number): boolean {
   try {
     // Deno reports the failure only when the API server starts.
-    if (isBun) for (const hostname of ["127.0.0.1", "0.0.0.0"]) runtime.listen({ hostname, port, socket: { data() {} } }).stop(true);
+    if (isBun)
+      for (const hostname of ["127.0.0.1", "0.0.0.0"])
+        runtime.listen({ hostname, port, socket: { data() {} } }).stop(true);
     return true;
   } catch (error) {
     return (error as NodeJS.ErrnoException).code !== "EADDRINUSE";
   }
 }
 
-/** Describes the process that owns a socket, as in "nginx, process 123". Undefined if this user may not inspect the process. */
+/**
+ * Describes the process that owns a socket, as in "nginx, process 123". Undefined if this user may
+ * not inspect the process.
+ */
 export function processOf({ inode }: Listener): string | undefined {
   for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
     try {
       const files = readdirSync(`/proc/${pid}/fd`);
-      if (!files.some((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`) === `socket:[${inode}]`)) continue;
+      if (!files.some((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`) === `socket:[${inode}]`))
+        continue;
       return `${readFileSync(`/proc/${pid}/comm`, "utf8").trim()}, process ${pid}`;
     } catch (error) {
       // The process belongs to another user, or has just exited.

@@ -15,27 +15,52 @@ const SETUP = `mount -t tmpfs tmpfs /run
   show() { echo forward=$(cat /proc/sys/net/ipv4/ip_forward) localnet=$(cat /proc/sys/net/ipv4/conf/all/route_localnet); }`;
 
 const BRIDGE = "ip link add docker0 type bridge; ip address add 192.0.2.1/24 dev docker0";
-const HOTSPOT = "nft 'table ip hotspot { chain out { type nat hook postrouting priority 100; masquerade; }; }'";
+const HOTSPOT =
+  "nft 'table ip hotspot { chain out { type nat hook postrouting priority 100; masquerade; }; }'";
 
 /** Runs a script on a machine of its own, which does not forward. */
 const onMachine = (script: string): Promise<string> =>
-  mustRun(["unshare", "--mount", "--net", "--pid", "--fork", "--mount-proc", "sh", "-ec", `${SETUP}\n${script}`, process.execPath], {
-    cwd: import.meta.dir,
-  });
+  mustRun(
+    [
+      "unshare",
+      "--mount",
+      "--net",
+      "--pid",
+      "--fork",
+      "--mount-proc",
+      "sh",
+      "-ec",
+      `${SETUP}\n${script}`,
+      process.execPath,
+    ],
+    {
+      cwd: import.meta.dir,
+    },
+  );
 
 describe.skipIf(lacks("root", "unshare", "ip", "nft"))("restoring the machine's settings", () => {
   test.each([
     ["the bridge docker0", `up; ${BRIDGE}`, "ip link del docker0"],
-    ["web on the bridge docker0", `${BRIDGE}; up; ip link add web master docker0 type veth`, "ip link del web"],
+    [
+      "web on the bridge docker0",
+      `${BRIDGE}; up; ip link add web master docker0 type veth`,
+      "ip link del web",
+    ],
     ["source NAT in the table ip hotspot", `up; ${HOTSPOT}`, "nft delete table ip hotspot"],
   ])("keeps ip_forward for as long as %s is there", async (network, start, stop) => {
-    const [note, ...states] = (await onMachine(`${start}; down; show; ${stop}; down; show; test ! -e /run/kubun`)).trim().split("\n");
+    const [note, ...states] = (
+      await onMachine(`${start}; down; show; ${stop}; down; show; test ! -e /run/kubun`)
+    )
+      .trim()
+      .split("\n");
     expect(note).toMatch(new RegExp(`keeping .*net.ipv4.ip_forward.*: ${network} appeared`));
     expect(states).toEqual(["forward=1 localnet=0", "forward=0 localnet=0"]);
   });
 
   test("turns ip_forward off beside networks that did without it", async () => {
-    expect(await onMachine(`${BRIDGE}; ${HOTSPOT}; up; ip link add vpn type veth; down; show`)).toBe("forward=0 localnet=0\n");
+    expect(
+      await onMachine(`${BRIDGE}; ${HOTSPOT}; up; ip link add vpn type veth; down; show`),
+    ).toBe("forward=0 localnet=0\n");
   });
 
   test("leaves a sysctl that another program has turned off", async () => {

@@ -5,7 +5,13 @@ import { areHostSettingsInUse, markHostSettingsInUse, removeSharedDir } from "./
 import { removeMountPoints } from "./mount-points.ts";
 import { findNewNetwork, forgetOtherNetworks } from "./other-networks.ts";
 import { restoreMounts } from "./shared-mounts.ts";
-import { changedSysctls, ensureSysctl, isSharedSysctl, restoreSysctls, setSysctl } from "./sysctls.ts";
+import {
+  changedSysctls,
+  ensureSysctl,
+  isSharedSysctl,
+  restoreSysctls,
+  setSysctl,
+} from "./sysctls.ts";
 import { describeTransitTables, removeTransitTables } from "./transit.ts";
 
 /** What another program may need stays recorded, so that a later `down` restores it. */
@@ -14,7 +20,8 @@ function restoreNetworkSettings(): void {
   const shared = changedSysctls();
   const network = shared.length > 0 ? findNewNetwork() : undefined;
   if (network) {
-    // The transit tables stay too: Docker restricts forwarding only if it turned forwarding on itself.
+    // The transit tables stay too: Docker restricts forwarding only if it turned forwarding on
+    // itself.
     const kept = [...shared.map(dottedSysctl), ...describeTransitTables()].join(", ");
     process.stderr.write(
       `kubun: keeping ${kept}: ${network} appeared after kubun changed the machine's settings, and may depend on them\n`,
@@ -26,7 +33,10 @@ function restoreNetworkSettings(): void {
   forgetOtherNetworks();
 }
 
-/** Restores the settings that nodes changed, unless another cluster or program on this machine needs them. */
+/**
+ * Restores the settings that nodes changed, unless another cluster or program on this machine needs
+ * them.
+ */
 export function restoreHostSettings(): void {
   if (areHostSettingsInUse()) return;
   restoreNetworkSettings();

@@ -1,5 +1,5 @@
-// Empty directories on the machine, over which containers mount a node's own directories. Removing one would unmount it
-// in every container, so they stay until the last cluster stops.
+// Empty directories on the machine, over which containers mount a node's own directories. Removing
+// one would unmount it in every container, so they stay until the last cluster stops.
 
 import { appendFileSync, chmodSync, existsSync, mkdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -26,17 +26,22 @@ export function ensureMountPoint(path: string): boolean {
     create(path);
     return true;
   } catch (error) {
-    logger("kubun").warn("Failed to create a mount point; pods see the node's directory only through a hostPath of its own", {
-      path,
-      err: error,
-    });
+    logger("kubun").warn(
+      "Failed to create a mount point; pods see the node's directory only through a hostPath of its own",
+      {
+        path,
+        err: error,
+      },
+    );
     return false;
   }
 }
 
 /** Removes the mount points that were created, except those that are no longer empty. */
 export function removeMountPoints(): void {
-  const deepestFirst = (readText(createdFile) ?? "").split("\n").sort((a, b) => b.length - a.length);
+  const deepestFirst = (readText(createdFile) ?? "")
+    .split("\n")
+    .sort((a, b) => b.length - a.length);
   for (const path of deepestFirst) if (existsSync(path)) removeDirIfEmpty(path);
   rmSync(createdFile, { force: true });
 }

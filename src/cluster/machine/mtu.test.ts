@@ -12,5 +12,7 @@ test("the flag wins over the uplink, and the uplink over Ethernet's 1500", () =>
 test("dual-stack pods keep the 1280 bytes that IPv6 needs, also in a tunnel", () => {
   expect(chooseMtu({ ipv6 }, 1200)).toBe(1280);
   expect(chooseMtu({ ipv6, network: { name: "calico" } }, 1280)).toBe(1350);
-  expect(() => chooseMtu({ ipv6, mtu: 1200 }, 1500)).toThrow("networking.mtu 1200: this cluster's network needs at least 1280");
+  expect(() => chooseMtu({ ipv6, mtu: 1200 }, 1500)).toThrow(
+    "networking.mtu 1200: this cluster's network needs at least 1280",
+  );
 });

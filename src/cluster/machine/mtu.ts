@@ -1,5 +1,5 @@
-// The MTU of a cluster's links. If it exceeds the uplink's MTU, large downloads in pods hang wherever ICMP "fragmentation needed" is
-// dropped.
+// The MTU of a cluster's links. If it exceeds the uplink's MTU, large downloads in pods hang
+// wherever ICMP "fragmentation needed" is dropped.
 
 import { removeCniConfig } from "../../network/cni.ts";
 import { IpRoute } from "../../network/iproute.ts";
@@ -19,7 +19,10 @@ interface Route {
   metrics?: { mtu?: number }[];
 }
 
-/** The MTU of the route to the internet, including a VPN's policy routing; undefined without such a route. Sends no packet. */
+/**
+ * The MTU of the route to the internet, including a VPN's policy routing; undefined without such a
+ * route. Sends no packet.
+ */
 export async function uplinkMtu(ip = new IpRoute()): Promise<number | undefined> {
   const [ipv4, ipv6, links] = await ip.list<Route & { ifname: string; mtu: number }>("ip", [
     // Addresses reserved for documentation follow the default route.
@@ -38,18 +41,30 @@ export async function uplinkMtu(ip = new IpRoute()): Promise<number | undefined>
  *
  * @throws UsageError if the user's MTU is too small
  */
-export function chooseMtu({ mtu, ipv6, network, wireguard, podCidr = "" }: Partial<ClusterFile>, uplink: number | undefined): number {
-  const min = (hasIPv6({ podCidr, ipv6 }) ? 1280 : 576) + (wireguard ? WIREGUARD_OVERHEAD : network ? MAX_OVERHEAD : 0);
+export function chooseMtu(
+  { mtu, ipv6, network, wireguard, podCidr = "" }: Partial<ClusterFile>,
+  uplink: number | undefined,
+): number {
+  const min =
+    (hasIPv6({ podCidr, ipv6 }) ? 1280 : 576) +
+    (wireguard ? WIREGUARD_OVERHEAD : network ? MAX_OVERHEAD : 0);
   if (mtu && mtu < min)
-    throw new SpecError(`{networking.mtu} ${mtu}: this cluster's network needs at least ${min}; 0 uses the uplink's MTU`);
+    throw new SpecError(
+      `{networking.mtu} ${mtu}: this cluster's network needs at least ${min}; 0 uses the uplink's MTU`,
+    );
   return mtu || Math.max(min, uplink ?? DEFAULT_MTU);
 }
 
 /** Returns the MTU for this start. */
-export async function prepareLinkMtu(dir: DataDir, cluster: ClusterFile): Promise<number | undefined> {
+export async function prepareLinkMtu(
+  dir: DataDir,
+  cluster: ClusterFile,
+): Promise<number | undefined> {
   if (cluster.runtime === "none") return cluster.linkMtu;
   const linkMtu = chooseMtu(cluster, await uplinkMtu());
-  // Flannel and Calico write their CNI configuration after the kubelet has started. Remove the old one, so that no pod gets the old MTU.
-  if (linkMtu !== (cluster.linkMtu ?? DEFAULT_MTU)) for (const home of nodeHomes(dir, cluster)) removeCniConfig(cniConfDirOf(home));
+  // Flannel and Calico write their CNI configuration after the kubelet has started. Remove the old
+  // one, so that no pod gets the old MTU.
+  if (linkMtu !== (cluster.linkMtu ?? DEFAULT_MTU))
+    for (const home of nodeHomes(dir, cluster)) removeCniConfig(cniConfDirOf(home));
   return linkMtu;
 }

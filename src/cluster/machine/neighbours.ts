@@ -1,6 +1,17 @@
-// Discovers the CIDRs and ports of other kubun clusters on this machine from their run directories, even if they are
-// only partly started.
-import { chmodSync, closeSync, existsSync, fstatSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+// Discovers the CIDRs and ports of other kubun clusters on this machine from their run directories,
+// even if they are only partly started.
+import {
+  chmodSync,
+  closeSync,
+  existsSync,
+  fstatSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+} from "node:fs";
 import { join } from "node:path";
 import { checkSyscall, libc } from "../../platform/ffi.ts";
 import { writeAtomic } from "../../platform/files.ts";
@@ -35,7 +46,13 @@ export function writeClusterAllocation(runDir: string, self: ClusterAllocation):
 export const recordClusterAllocation = (
   dataDir: string,
   { id, runDir, podCidr, serviceCidr, ipv6, port, isolateNodes }: ClusterFile,
-): void => writeClusterAllocation(runDir, { id, dataDir, ...(isolateNodes ? {} : { podCidr, serviceCidr, ipv6 }), port });
+): void =>
+  writeClusterAllocation(runDir, {
+    id,
+    dataDir,
+    ...(isolateNodes ? {} : { podCidr, serviceCidr, ipv6 }),
+    port,
+  });
 
 /** Reads the CIDRs from the proxy's nftables table, for versions that wrote no networks.json. */
 export function networksOfTable(table: string): Pick<ClusterAllocation, "podCidr" | "serviceCidr"> {
@@ -52,7 +69,9 @@ function readTable(id: string): string {
 
 /** False for a stale record, whose data directory and bridge are both gone. */
 const stillExists = ({ id, dataDir }: ClusterAllocation) =>
-  dataDir === undefined || existsSync(join(dataDir, "cluster.json")) || existsSync(`/proc/sys/net/ipv4/conf/kb-${id}`);
+  dataDir === undefined ||
+  existsSync(join(dataDir, "cluster.json")) ||
+  existsSync(`/proc/sys/net/ipv4/conf/kb-${id}`);
 
 /** Clusters that run here, or crashed and were not taken down. */
 export function localClusterAllocations(): ClusterAllocation[] {
@@ -61,7 +80,8 @@ export function localClusterAllocations(): ClusterAllocation[] {
     .filter((e) => e.isDirectory())
     .map(({ name: id }) => {
       const recordFile = networksFile(join(SHARED_DIR, id));
-      if (existsSync(recordFile)) return JSON.parse(readFileSync(recordFile, "utf8")) as ClusterAllocation;
+      if (existsSync(recordFile))
+        return JSON.parse(readFileSync(recordFile, "utf8")) as ClusterAllocation;
       return { id, ...networksOfTable(readTable(id)) };
     })
     .filter(stillExists);
@@ -79,12 +99,16 @@ function lockedDir(): string | undefined {
   return SHARED_DIR;
 }
 
-/** Opens and locks the file. Retries if the previous lock holder deleted the file while this process was waiting for the lock. */
+/**
+ * Opens and locks the file. Retries if the previous lock holder deleted the file while this process
+ * was waiting for the lock.
+ */
 function lock(dir: string): number {
   const file = join(dir, LOCK_FILE);
   for (;;) {
     mkdirSync(dir, { recursive: true });
-    // Lock a private file rather than the directory: any user who can open something can lock it, and block every `up`.
+    // Lock a private file rather than the directory: any user who can open something can lock it,
+    // and block every `up`.
     const fd = openSync(file, "a", 0o600);
     checkSyscall(libc().flock(fd, LOCK_EX), "flock");
     if (statSync(file, { throwIfNoEntry: false })?.ino === fstatSync(fd).ino) return fd;
@@ -92,7 +116,9 @@ function lock(dir: string): number {
   }
 }
 
-/** Takes the machine-wide lock on choosing CIDRs and ports, so that two clusters never get the same. */
+/**
+ * Takes the machine-wide lock on choosing CIDRs and ports, so that two clusters never get the same.
+ */
 export function lockNetworkAllocation(): Disposable | undefined {
   const dir = lockedDir();
   if (dir === undefined) return undefined;

@@ -1,5 +1,6 @@
-// The networks of other programs, such as Docker, libvirt or a hotspot. One that starts while a cluster runs finds IP forwarding
-// already on. It then depends on kubun's change, and leaves no trace of that in the setting itself.
+// The networks of other programs, such as Docker, libvirt or a hotspot. One that starts while a
+// cluster runs finds IP forwarding already on. It then depends on kubun's change, and leaves no
+// trace of that in the setting itself.
 import { readText } from "../../platform/files.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -26,7 +27,9 @@ function outputOf(program: string, ...args: string[]): string {
   return result?.code === 0 ? result.stdout : "";
 }
 
-/** The bridges that can be a gateway, and their ports: a bridge may be older than its containers. */
+/**
+ * The bridges that can be a gateway, and their ports: a bridge may be older than its containers.
+ */
 function bridges(): string[] {
   const links = JSON.parse(outputOf("ip", "-json", "-details", "address") || "[]") as Link[];
   return links
@@ -34,7 +37,9 @@ function bridges(): string[] {
     .filter(({ addr_info }) => addr_info?.some(({ scope }) => scope === "global"))
     .flatMap(({ ifname: bridge }) => [
       `the bridge ${bridge}`,
-      ...links.filter(({ master }) => master === bridge).map(({ ifname }) => `${ifname} on the bridge ${bridge}`),
+      ...links
+        .filter(({ master }) => master === bridge)
+        .map(({ ifname }) => `${ifname} on the bridge ${bridge}`),
     ]);
 }
 
@@ -47,12 +52,16 @@ function sourceNatTables(): string[] {
     .map((table) => table.slice(0, table.indexOf(" {")))
     .filter((name) => !name.includes(" kubun"));
   // Listing a legacy table would create it.
-  if (readText("/proc/net/ip_tables_names")?.includes("nat") && hasSourceNat(outputOf("iptables-legacy-save", "-t", "nat")))
+  if (
+    readText("/proc/net/ip_tables_names")?.includes("nat") &&
+    hasSourceNat(outputOf("iptables-legacy-save", "-t", "nat"))
+  )
     tables.push("nat of iptables-legacy");
   return tables.map((name) => `source NAT in the table ${name}`);
 }
 
-const otherNetworks = (): string[] => (isInClusterNamespaces() ? [] : [...bridges(), ...sourceNatTables()]);
+const otherNetworks = (): string[] =>
+  isInClusterNamespaces() ? [] : [...bridges(), ...sourceNatTables()];
 
 /** Records the networks that work without kubun's changes. Call it before the first change. */
 export function recordOtherNetworks(): void {

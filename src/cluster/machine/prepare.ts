@@ -16,17 +16,31 @@ import { applicableSysctls, forwardingSysctlsV4, repairSysctls, setSysctl } from
 import { transitTables } from "./transit.ts";
 
 /** Prepares the kernel and the file system, before anything else is changed. */
-export async function prepareForPods(dir: DataDir, cluster: ClusterFile, network: PodNetwork, progress: Progress): Promise<void> {
+export async function prepareForPods(
+  dir: DataDir,
+  cluster: ClusterFile,
+  network: PodNetwork,
+  progress: Progress,
+): Promise<void> {
   for (const [key, value] of Object.entries(applicableSysctls(cluster, network.sysctls)))
     if (key.startsWith("net/bridge/")) setSysctl(key, value);
   delegateCgroupRoot();
   const inMemory = await mountRuntimeFs(dir);
-  if (inMemory) progress.step({ name: "image storage", state: "ready", note: `in memory until ${remedy("down")}: ${inMemory}`, took: 0 });
+  if (inMemory)
+    progress.step({
+      name: "image storage",
+      state: "ready",
+      note: `in memory until ${remedy("down")}: ${inMemory}`,
+      took: 0,
+    });
   // `down` finds a node and its resources by this directory.
   mkdirSync(nodeHome(dir, cluster, 0).dir, { recursive: true, mode: 0o700 });
 }
 
-/** Allows the cluster's interfaces in the host firewall, and restores rules, routes and sysctls that other programs change. */
+/**
+ * Allows the cluster's interfaces in the host firewall, and restores rules, routes and sysctls that
+ * other programs change.
+ */
 export async function firewallReconciler(
   cluster: ClusterFile,
   links: readonly string[],

@@ -1,6 +1,6 @@
-// A separate file system for images and containers, used if the data directory's file system does not support overlays: overlayfs itself
-// (any container), NFS, eCryptfs, directories shared with a virtual machine. Volumes and the API's objects stay in the
-// data directory.
+// A separate file system for images and containers, used if the data directory's file system does
+// not support overlays: overlayfs itself (any container), NFS, eCryptfs, directories shared with a
+// virtual machine. Volumes and the API's objects stay in the data directory.
 import {
   chmodSync,
   closeSync,
@@ -23,13 +23,17 @@ import { RUNTIME_FS } from "../model/node-layout.ts";
 
 const LOOP_CONTROL = "/dev/loop-control";
 const LOOP_CTL_GET_FREE = 0x4c82n;
-/** The maximum size of the disk image in bytes. The file is sparse, and the file system's metadata grows with its size. */
+/**
+ * The maximum size of the disk image in bytes. The file is sparse, and the file system's metadata
+ * grows with its size.
+ */
 const MAX_SIZE = 64 * 2 ** 30;
 
 const imageOf = (dir: DataDir): string => dir.file(`${RUNTIME_FS}.img`);
 
 /** Whether a disk image can be tried. Otherwise images are kept in memory. */
-export const supportsDiskImage = (): boolean => existsSync(LOOP_CONTROL) && which("mkfs.ext4") !== undefined;
+export const supportsDiskImage = (): boolean =>
+  existsSync(LOOP_CONTROL) && which("mkfs.ext4") !== undefined;
 
 /** A container's /dev has only the devices that existed when it started. */
 function ensureFreeLoopDevice(): void {
@@ -41,7 +45,10 @@ function ensureFreeLoopDevice(): void {
   mknod(`/dev/${name}`, "block", 0o600, major!, minor!);
 }
 
-/** The loop device is released with the mount. "discard" returns the space of deleted images to the disk. */
+/**
+ * The loop device is released with the mount. "discard" returns the space of deleted images to the
+ * disk.
+ */
 async function mountImage(file: string, mountPoint: string): Promise<void> {
   ensureFreeLoopDevice();
   await mustRun(["mount", "-t", "ext4", "-o", "loop,discard,noinit_itable", file, mountPoint]);
@@ -56,7 +63,15 @@ async function createImage(dir: DataDir): Promise<void> {
     const fd = openSync(temporary, "wx", 0o600);
     ftruncateSync(fd, Math.min(MAX_SIZE, bavail * bsize));
     closeSync(fd);
-    await mustRun(["mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=1,lazy_journal_init=1", temporary]);
+    await mustRun([
+      "mkfs.ext4",
+      "-q",
+      "-m",
+      "0",
+      "-E",
+      "lazy_itable_init=1,lazy_journal_init=1",
+      temporary,
+    ]);
     renameSync(temporary, imageOf(dir));
   } finally {
     rmSync(temporary, { force: true });
@@ -64,12 +79,17 @@ async function createImage(dir: DataDir): Promise<void> {
 }
 
 /** Makes the cluster use a separate image file system from now on. */
-export const enableRuntimeFs = (dir: DataDir): void => void mkdirSync(dir.file(RUNTIME_FS), { recursive: true, mode: 0o700 });
+export const enableRuntimeFs = (dir: DataDir): void =>
+  void mkdirSync(dir.file(RUNTIME_FS), { recursive: true, mode: 0o700 });
 
-/** Mounts the cluster's image file system, if it has one. If it falls back to a tmpfs, returns the reason. */
+/**
+ * Mounts the cluster's image file system, if it has one. If it falls back to a tmpfs, returns the
+ * reason.
+ */
 export async function mountRuntimeFs(dir: DataDir): Promise<string | undefined> {
   const mountPoint = dir.file(RUNTIME_FS);
-  if (!existsSync(mountPoint) || mountTable().some((m) => m.mountPoint === mountPoint)) return undefined;
+  if (!existsSync(mountPoint) || mountTable().some((m) => m.mountPoint === mountPoint))
+    return undefined;
   // A disk image that already holds images is never replaced by a tmpfs.
   if (existsSync(imageOf(dir))) return void (await mountImage(imageOf(dir), mountPoint));
   try {

@@ -1,5 +1,6 @@
-// Mounts that a CSI driver creates in its pod propagate to the kubelet only if the host's mounts are shared. systemd
-// shares them. In a container or under another init system, kubun shares them while it runs.
+// Mounts that a CSI driver creates in its pod propagate to the kubelet only if the host's mounts
+// are shared. systemd shares them. In a container or under another init system, kubun shares them
+// while it runs.
 
 import { readlinkSync } from "node:fs";
 import { Errno, SystemError } from "../../platform/ffi.ts";
@@ -10,14 +11,21 @@ import { ignoreSystemError } from "../model/state-dir.ts";
 import { originalValues } from "./changes.ts";
 
 const originals = originalValues("mounts.json");
-const flags: Readonly<Record<string, number>> = { private: MountFlag.PRIVATE, slave: MountFlag.SLAVE };
+const flags: Readonly<Record<string, number>> = {
+  private: MountFlag.PRIVATE,
+  slave: MountFlag.SLAVE,
+};
 
 /** Ignores a mount that is gone or hidden by another. */
 function setPropagation(mountPoint: string, flag: number): void {
   try {
     mount(null, mountPoint, null, flag);
   } catch (error) {
-    if (!(error instanceof SystemError) || ![Errno.EINVAL, Errno.ENOENT].some((e) => e === error.errno)) throw error;
+    if (
+      !(error instanceof SystemError) ||
+      ![Errno.EINVAL, Errno.ENOENT].some((e) => e === error.errno)
+    )
+      throw error;
   }
 }
 
@@ -31,16 +39,21 @@ export function shareMounts(): void {
 }
 
 /** The IDs of the peer groups that mounts belong to, or receive mounts from. */
-const peerGroupsIn = (mountinfo: string): string[] => mountinfo.match(/(?<= (shared|master):)\d+/g) ?? [];
+const peerGroupsIn = (mountinfo: string): string[] =>
+  mountinfo.match(/(?<= (shared|master):)\d+/g) ?? [];
 
-/** The mount points that propagate to another mount namespace, such as a Docker container's with an `rslave` volume. */
+/**
+ * The mount points that propagate to another mount namespace, such as a Docker container's with an
+ * `rslave` volume.
+ */
 function propagatingMountPoints(): string[] {
   const seen = new Set([readlinkSync("/proc/self/ns/mnt")]);
   const groups = new Set<string>();
   for (const pid of allPids()) {
     try {
       const namespace = readlinkSync(`/proc/${pid}/ns/mnt`);
-      if (!seen.has(namespace)) for (const group of peerGroupsIn(procFile(pid, "mountinfo") ?? "")) groups.add(group);
+      if (!seen.has(namespace))
+        for (const group of peerGroupsIn(procFile(pid, "mountinfo") ?? "")) groups.add(group);
       seen.add(namespace);
     } catch (error) {
       // The process has exited, or may not be inspected.
@@ -52,10 +65,13 @@ function propagatingMountPoints(): string[] {
   return mountTable(propagating.join("\n")).map(({ mountPoint }) => mountPoint);
 }
 
-/** A mount whose propagation another program now uses stays shared, as it always is under systemd. */
+/**
+ * A mount whose propagation another program now uses stays shared, as it always is under systemd.
+ */
 export function restoreMounts(): void {
   const changed = Object.entries(originals.read());
   const inUse = changed.length > 0 ? propagatingMountPoints() : [];
-  for (const [mountPoint, before] of changed) if (!inUse.includes(mountPoint)) setPropagation(mountPoint, flags[before]!);
+  for (const [mountPoint, before] of changed)
+    if (!inUse.includes(mountPoint)) setPropagation(mountPoint, flags[before]!);
   originals.clear();
 }

@@ -13,17 +13,29 @@ export type Sysctls = Readonly<Record<string, string>>;
 const originals = originalValues("sysctls.json");
 export const procFile = (key: string) => join("/proc/sys", key);
 
-/** Whether other programs' networks can come to depend on a setting. With IPv6 forwarding, the default route depends on accept_ra. */
-export const isSharedSysctl = (key: string): boolean => /\/(ip_forward|forwarding|accept_ra|bridge-nf-call-\w+)$/.test(key);
+/**
+ * Whether other programs' networks can come to depend on a setting. With IPv6 forwarding, the
+ * default route depends on accept_ra.
+ */
+export const isSharedSysctl = (key: string): boolean =>
+  /\/(ip_forward|forwarding|accept_ra|bridge-nf-call-\w+)$/.test(key);
 
 /** The forwarding sysctls that every host needs, even one without pods. */
 export const forwardingSysctlsV4: Sysctls = { "net/ipv4/ip_forward": "1" };
 
-/** Enables IPv6 forwarding. A forwarding host ignores router advertisements unless accept_ra is 2, and would lose its default route. */
+/**
+ * Enables IPv6 forwarding. A forwarding host ignores router advertisements unless accept_ra is 2,
+ * and would lose its default route.
+ */
 export function forwardingSysctlsV6(): Sysctls {
   const dir = procFile("net/ipv6/conf");
-  if (!existsSync(dir)) throw new Error("this cluster needs IPv6, which the kernel does not have: boot without ipv6.disable=1");
-  const linksAcceptingRa = readdirSync(dir).filter((link) => readFileSync(join(dir, link, "accept_ra"), "utf8").trim() === "1");
+  if (!existsSync(dir))
+    throw new Error(
+      "this cluster needs IPv6, which the kernel does not have: boot without ipv6.disable=1",
+    );
+  const linksAcceptingRa = readdirSync(dir).filter(
+    (link) => readFileSync(join(dir, link, "accept_ra"), "utf8").trim() === "1",
+  );
   return {
     ...Object.fromEntries(linksAcceptingRa.map((link) => [`net/ipv6/conf/${link}/accept_ra`, "2"])),
     "net/ipv6/conf/all/forwarding": "1",
@@ -37,20 +49,38 @@ export function ensureSysctl(key: string): boolean {
   loadModule("br_netfilter");
   if (!existsSync(procFile(key))) return false;
   recordOtherNetworks();
-  // The module turns these on. It stays loaded, so `down` turns them off to leave other bridges unfiltered as before.
-  originals.add(Object.fromEntries(["arptables", "iptables", "ip6tables"].map((name) => [`net/bridge/bridge-nf-call-${name}`, "0"])));
+  // The module turns these on. It stays loaded, so `down` turns them off to leave other bridges
+  // unfiltered as before.
+  originals.add(
+    Object.fromEntries(
+      ["arptables", "iptables", "ip6tables"].map((name) => [
+        `net/bridge/bridge-nf-call-${name}`,
+        "0",
+      ]),
+    ),
+  );
   return true;
 }
 
-/** With `--network none`, leaves out what the kernel lacks: the user's CNI plugin may need no bridge, and so no br_netfilter. */
-export const applicableSysctls = ({ network }: Pick<ClusterSpec, "network">, sysctls: Sysctls): Sysctls =>
-  network?.name === "none" ? Object.fromEntries(Object.entries(sysctls).filter(([key]) => ensureSysctl(key))) : sysctls;
+/**
+ * With `--network none`, leaves out what the kernel lacks: the user's CNI plugin may need no
+ * bridge, and so no br_netfilter.
+ */
+export const applicableSysctls = (
+  { network }: Pick<ClusterSpec, "network">,
+  sysctls: Sysctls,
+): Sysctls =>
+  network?.name === "none"
+    ? Object.fromEntries(Object.entries(sysctls).filter(([key]) => ensureSysctl(key)))
+    : sysctls;
 
 /** Sets a sysctl after recording its original value. Returns whether it changed. */
 export function setSysctl(key: string, value: string): boolean {
   const file = procFile(key);
   if (!ensureSysctl(key)) {
-    const advice = key.startsWith("net/bridge/") ? ": run 'sudo modprobe br_netfilter' on the host, then start again" : "";
+    const advice = key.startsWith("net/bridge/")
+      ? ": run 'sudo modprobe br_netfilter' on the host, then start again"
+      : "";
     throw new Error(`the kernel has no ${file}${advice}`);
   }
   const before = readFileSync(file, "utf8").trim();
@@ -61,24 +91,35 @@ export function setSysctl(key: string, value: string): boolean {
   return true;
 }
 
-/** Resets the sysctls that another program changed, and returns their keys. Skips those of deleted links. */
-export function repairSysctls(desired: Sysctls, set: (key: string, value: string) => unknown): string[] {
-  const changed = Object.entries(desired).filter(([key, value]) => (readText(procFile(key))?.trim() ?? value) !== value);
+/**
+ * Resets the sysctls that another program changed, and returns their keys. Skips those of deleted
+ * links.
+ */
+export function repairSysctls(
+  desired: Sysctls,
+  set: (key: string, value: string) => unknown,
+): string[] {
+  const changed = Object.entries(desired).filter(
+    ([key, value]) => (readText(procFile(key))?.trim() ?? value) !== value,
+  );
   for (const [key, value] of changed) set(key, value);
   return changed.map(([key]) => key);
 }
 
 /** A setting's value without any cluster's change; undefined if the kernel lacks the setting. */
 export const valueBeforeKubun = (key: string): string | undefined =>
-  originals.read()[key] ?? (existsSync(procFile(key)) ? readFileSync(procFile(key), "utf8").trim() : undefined);
+  originals.read()[key] ??
+  (existsSync(procFile(key)) ? readFileSync(procFile(key), "utf8").trim() : undefined);
 
 export const changedSysctls = (): string[] => Object.keys(originals.read());
 
 export function restoreSysctls(keys: readonly string[]): void {
   for (const [key, value] of Object.entries(originals.read())) {
-    // kubun sets nothing to 0, so that is another program's choice, as NetworkManager's for accept_ra.
+    // kubun sets nothing to 0, so that is another program's choice, as NetworkManager's for
+    // accept_ra.
     const current = readText(procFile(key))?.trim();
-    if (keys.includes(key) && current !== undefined && current !== "0") writeFileSync(procFile(key), value);
+    if (keys.includes(key) && current !== undefined && current !== "0")
+      writeFileSync(procFile(key), value);
   }
   originals.remove(keys);
 }

@@ -1,5 +1,6 @@
-// Creates two transient systemd units. A scope keeps systemd from killing the cluster when the login session ends. A service stops
-// the pods at shutdown, when systemd would otherwise wait 90 seconds for containers, which belong to no unit.
+// Creates two transient systemd units. A scope keeps systemd from killing the cluster when the
+// login session ends. A service stops the pods at shutdown, when systemd would otherwise wait 90
+// seconds for containers, which belong to no unit.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { readText, writeAtomic } from "../../platform/files.ts";
@@ -26,10 +27,16 @@ type Cluster = Pick<ClusterFile, "id" | "runDir">;
 const shutdownUnit = ({ id }: Cluster): string => `kubun-${id}-shutdown.service`;
 const shutdownScript = ({ runDir }: Cluster): string => join(runDir, "shutdown.sh");
 
-/** Whether this process can create systemd units. PID 1 must be systemd: from another PID namespace, it would misread our PID. */
-const canManageUnits = (): boolean => isRoot() && existsSync("/run/systemd/system") && readText("/proc/1/comm")?.trim() === "systemd";
+/**
+ * Whether this process can create systemd units. PID 1 must be systemd: from another PID namespace,
+ * it would misread our PID.
+ */
+const canManageUnits = (): boolean =>
+  isRoot() && existsSync("/run/systemd/system") && readText("/proc/1/comm")?.trim() === "systemd";
 
-/** Moves this process, and so all that it starts later, out of the login session. Logs a failure. */
+/**
+ * Moves this process, and so all that it starts later, out of the login session. Logs a failure.
+ */
 export async function moveToSystemdScope(cluster: Cluster): Promise<void> {
   if (!canManageUnits()) return;
   // The scope of an earlier start may still hold conmon processes.
@@ -44,14 +51,32 @@ export async function moveToSystemdScope(cluster: Cluster): Promise<void> {
     // Units stop in reverse order, so conmon outlives the containers.
     ["Before", "as", "1", shutdownUnit(cluster)],
   ];
-  const method = ["org.freedesktop.systemd1", "/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager", "StartTransientUnit"];
-  const args = ["ssa(sv)a(sa(sv))", scope, "fail", String(properties.length), ...properties.flat(), "0"];
+  const method = [
+    "org.freedesktop.systemd1",
+    "/org/freedesktop/systemd1",
+    "org.freedesktop.systemd1.Manager",
+    "StartTransientUnit",
+  ];
+  const args = [
+    "ssa(sv)a(sa(sv))",
+    scope,
+    "fail",
+    String(properties.length),
+    ...properties.flat(),
+    "0",
+  ];
   try {
     await mustRun(["busctl", "call", ...method, ...args], { timeout: TIMEOUT });
-    const isMoved = await pollUntil(() => readText("/proc/self/cgroup")?.includes(scope), { interval: 5, timeout: TIMEOUT });
+    const isMoved = await pollUntil(() => readText("/proc/self/cgroup")?.includes(scope), {
+      interval: 5,
+      timeout: TIMEOUT,
+    });
     if (!isMoved) throw new Error("systemd did not move the process");
   } catch (error) {
-    log.warn("Failed to create a systemd scope; the cluster may stop with this login session", { scope, err: error });
+    log.warn("Failed to create a systemd scope; the cluster may stop with this login session", {
+      scope,
+      err: error,
+    });
   }
 }
 
@@ -70,7 +95,11 @@ export async function stopAtShutdown(cluster: Cluster, dataDir: string): Promise
     "After=network.target remote-fs.target containerd.service kubun.service",
   ];
   try {
-    writeAtomic(shutdownScript(cluster), `${IN_SHUTDOWN_UNIT}=1 exec ${down.map(shellQuote).join(" ")}\n`, 0o600);
+    writeAtomic(
+      shutdownScript(cluster),
+      `${IN_SHUTDOWN_UNIT}=1 exec ${down.map(shellQuote).join(" ")}\n`,
+      0o600,
+    );
     const create = [
       "systemd-run",
       "--quiet",
@@ -84,14 +113,18 @@ export async function stopAtShutdown(cluster: Cluster, dataDir: string): Promise
     // The unit is left from an earlier start, after a crash or an upgrade.
     if (code !== 0 && !existsSync(`/run/systemd/transient/${unit}`)) throw new Error(stderr.trim());
   } catch (error) {
-    log.warn("Failed to create a systemd unit; running pods may delay a shutdown", { unit, err: error });
+    log.warn("Failed to create a systemd unit; running pods may delay a shutdown", {
+      unit,
+      err: error,
+    });
   }
 }
 
 /** Removes the unit of `stopAtShutdown` without running it. */
 export async function removeShutdownUnit(cluster: Cluster): Promise<void> {
   // Skip this in the `down` that the unit itself runs, where `systemctl stop` would deadlock.
-  if (!canManageUnits() || process.env[IN_SHUTDOWN_UNIT] || !existsSync(shutdownScript(cluster))) return;
+  if (!canManageUnits() || process.env[IN_SHUTDOWN_UNIT] || !existsSync(shutdownScript(cluster)))
+    return;
   writeAtomic(shutdownScript(cluster), "", 0o600);
   await run(["systemctl", "stop", shutdownUnit(cluster)], { timeout: TIMEOUT });
 }

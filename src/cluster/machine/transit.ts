@@ -17,9 +17,15 @@ const TABLE = "kubun-transit";
 /** The guarded interfaces by table family, separated by spaces. The first cluster chooses them. */
 const guardedLinks = originalValues("transit.json");
 
-const forwardingSysctls = { ip: "net/ipv4/ip_forward", ip6: "net/ipv6/conf/all/forwarding" } as const;
+const forwardingSysctls = {
+  ip: "net/ipv4/ip_forward",
+  ip6: "net/ipv6/conf/all/forwarding",
+} as const;
 
-/** Name prefixes of the interfaces that kubun clusters create. Calico names a pod's link "c" and the cluster's ID in hex. */
+/**
+ * Name prefixes of the interfaces that kubun clusters create. Calico names a pod's link "c" and the
+ * cluster's ID in hex.
+ */
 const clusterLinks: readonly string[] = [
   "kb-",
   "kn-",
@@ -34,14 +40,19 @@ const clusterLinks: readonly string[] = [
 ];
 
 /**
- * The non-bridge interfaces that have an address now. A program that needs forwarding later, such as Docker,
- * libvirt or a hotspot, receives its packets on a bridge or on an interface that is not connected yet.
+ * The non-bridge interfaces that have an address now. A program that needs forwarding later, such
+ * as Docker, libvirt or a hotspot, receives its packets on a bridge or on an interface that is not
+ * connected yet.
  */
 function connectedLinks(): string[] {
   const names = Object.entries(networkInterfaces())
-    .filter(([, addresses = []]) => addresses.some(({ internal, address }) => !internal && !address.startsWith("fe80:")))
+    .filter(([, addresses = []]) =>
+      addresses.some(({ internal, address }) => !internal && !address.startsWith("fe80:")),
+    )
     .map(([label]) => label.split(":")[0]!);
-  return [...new Set(names)].filter((name) => /^[\w.@-]+$/.test(name) && !existsSync(`/sys/class/net/${name}/bridge`));
+  return [...new Set(names)].filter(
+    (name) => /^[\w.@-]+$/.test(name) && !existsSync(`/sys/class/net/${name}/bridge`),
+  );
 }
 
 const transitBase = (links: readonly string[]): NftBase => ({
@@ -60,14 +71,24 @@ const transitBase = (links: readonly string[]): NftBase => ({
   ],
 });
 
-/** Returns the tables that drop transit traffic. Skips an IP family for which forwarding was already enabled before kubun started. */
+/**
+ * Returns the tables that drop transit traffic. Skips an IP family for which forwarding was already
+ * enabled before kubun started.
+ */
 export function transitTables(hasIPv6: boolean): StaticTables {
   const used = hasIPv6 ? (["ip", "ip6"] as const) : (["ip"] as const);
   // Control planes without a node can run without nft.
-  const families = which("nft") ? used.filter((family) => valueBeforeKubun(forwardingSysctls[family]) === "0") : [];
-  guardedLinks.add(Object.fromEntries(families.map((family) => [family, connectedLinks().join(" ")])));
+  const families = which("nft")
+    ? used.filter((family) => valueBeforeKubun(forwardingSysctls[family]) === "0")
+    : [];
+  guardedLinks.add(
+    Object.fromEntries(families.map((family) => [family, connectedLinks().join(" ")])),
+  );
   const links = guardedLinks.read();
-  const tables = families.map((family) => ({ id: { family, name: TABLE }, base: transitBase(links[family]!.split(" ").filter(Boolean)) }));
+  const tables = families.map((family) => ({
+    id: { family, name: TABLE },
+    base: transitBase(links[family]!.split(" ").filter(Boolean)),
+  }));
   return new StaticTables(new Nft(), nftablesGeneration, tables);
 }
 
@@ -76,6 +97,7 @@ export const describeTransitTables = (): string[] =>
 
 export function removeTransitTables(): void {
   // Ignore the exit code: nft fails if the table is already gone.
-  for (const family of Object.keys(guardedLinks.read())) runSync(["nft", "delete", "table", family, TABLE]);
+  for (const family of Object.keys(guardedLinks.read()))
+    runSync(["nft", "delete", "table", family, TABLE]);
   guardedLinks.clear();
 }

@@ -7,18 +7,28 @@ import { clusterSetting } from "./setting.ts";
 
 export const isS3 = (location: string): boolean => location.startsWith("s3://");
 
-/** Throws a UsageError for an invalid location. The message omits the location, which may contain a password. */
+/**
+ * Throws a UsageError for an invalid location. The message omits the location, which may contain a
+ * password.
+ */
 export function parseBackupLocation(location: string): string {
   if (/^\w+:\/\//.test(location) && !/^s3:\/\/[a-zA-Z0-9][\w.-]*(\/|$)/.test(location))
-    throw new UsageError("a backup's location must be a path or s3://BUCKET/PREFIX, without credentials");
+    throw new UsageError(
+      "a backup's location must be a path or s3://BUCKET/PREFIX, without credentials",
+    );
   return location;
 }
 
 const schedule: Option<string> = {
-  ...text("CRON", "", 'when to back up the cluster, such as "0 */12 * * *" or "@every 6h"; "off" for never'),
+  ...text(
+    "CRON",
+    "",
+    'when to back up the cluster, such as "0 */12 * * *" or "@every 6h"; "off" for never',
+  ),
   parse(value) {
     if (value === "off" || value === "") return "";
-    if (parseSchedule(value).next(Date.now()) === undefined) throw new Error("must name a time within the next five years");
+    if (parseSchedule(value).next(Date.now()) === undefined)
+      throw new Error("must name a time within the next five years");
     return value;
   },
 };
@@ -35,14 +45,28 @@ export const s3Config = optionalText(
 
 const absolute = (option: Option<string | undefined>): Option<string | undefined> => ({
   ...option,
-  parse: (value) => (value === "" ? undefined : isS3(parseBackupLocation(value)) ? value : resolve(option.parse(value)!)),
+  parse: (value) =>
+    value === ""
+      ? undefined
+      : isS3(parseBackupLocation(value))
+        ? value
+        : resolve(option.parse(value)!),
 });
 
 export const backupSettings = {
   backupSchedule: clusterSetting("backup.schedule", "restart", { ...schedule, isExclusive: true }),
   backupTo: clusterSetting("backup.to", "restart", absolute(destination)),
-  backupKeep: clusterSetting("backup.keep", "restart", integer("N", 14, "number of scheduled backups to keep", [1, 100_000])),
-  backupVolumes: clusterSetting("backup.volumes", "restart", bool(false, "include the contents of volumes in scheduled backups")),
-  // This credentials file is not marked as a path setting, because such files are copied into every backup and to other control planes.
+  backupKeep: clusterSetting(
+    "backup.keep",
+    "restart",
+    integer("N", 14, "number of scheduled backups to keep", [1, 100_000]),
+  ),
+  backupVolumes: clusterSetting(
+    "backup.volumes",
+    "restart",
+    bool(false, "include the contents of volumes in scheduled backups"),
+  ),
+  // This credentials file is not marked as a path setting, because such files are copied into every
+  // backup and to other control planes.
   backupS3Config: clusterSetting("backup.s3Config", "restart", absolute(s3Config)),
 };

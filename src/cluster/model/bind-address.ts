@@ -17,16 +17,22 @@ export const bindAddress: Option<string | undefined> = {
     `address that the API server listens on besides loopback and the cluster's own links: 0.0.0.0 for all, "${BIND_LOCAL}" for no other (default: 0.0.0.0, but ${BIND_LOCAL} for a named cluster or a control plane alone)`,
   ),
   parse(text) {
-    if (text !== BIND_LOCAL && isIP(text) === 0) throw new Error(`must be an IP address of this machine, 0.0.0.0, or "${BIND_LOCAL}"`);
+    if (text !== BIND_LOCAL && isIP(text) === 0)
+      throw new Error(`must be an IP address of this machine, 0.0.0.0, or "${BIND_LOCAL}"`);
     return text;
   },
 };
 
 export const isWildcard = (host: string): boolean => host === "0.0.0.0" || host === "::";
 
-/** Returns the bind address if it is a specific IP. Undefined for "local", 127.0.0.1 and wildcard addresses. */
+/**
+ * Returns the bind address if it is a specific IP. Undefined for "local", 127.0.0.1 and wildcard
+ * addresses.
+ */
 export const boundAddress = ({ bindAddress = BIND_LOCAL }: BindSpec): string | undefined =>
-  bindAddress === BIND_LOCAL || bindAddress === LOOPBACK || isWildcard(bindAddress) ? undefined : bindAddress;
+  bindAddress === BIND_LOCAL || bindAddress === LOOPBACK || isWildcard(bindAddress)
+    ? undefined
+    : bindAddress;
 
 /**
  * The addresses to listen on; the first one serves 127.0.0.1.

@@ -14,24 +14,38 @@ export interface ClusterConfig extends ClusterSpec {
   path?: string;
   /** Eight hex digits that label every resource created on the machine. */
   id: string;
-  /** For a restored or cloned cluster, the ID of the original. The original may still exist, and after a restore it has the same CA. */
+  /**
+   * For a restored or cloned cluster, the ID of the original. The original may still exist, and
+   * after a restore it has the same CA.
+   */
   restoredFrom?: string;
-  /** Hashes of the CAs that this machine had before rotations. Kubeconfigs, and the token of its `join` line, may still have them. */
+  /**
+   * Hashes of the CAs that this machine had before rotations. Kubeconfigs, and the token of its
+   * `join` line, may still have them.
+   */
   formerCas?: string[];
   /** Set from the first stage of a rotation to its last, while this machine trusts several CAs. */
   rotating?: boolean | undefined;
   /** The user who can access a cluster that root runs. */
   owner?: Owner;
-  /** Set if the cluster's node runs without root. The fields identify the cluster's Linux namespaces, until `down` removes them. */
+  /**
+   * Set if the cluster's node runs without root. The fields identify the cluster's Linux
+   * namespaces, until `down` removes them.
+   */
   rootless?: ClusterNamespaces | undefined;
   /** The Linux namespaces of a cluster that root runs with isolated nodes. */
   namespaces?: ClusterNamespaces | undefined;
-  /** Set on a machine that joined the cluster as a control plane. The rest is then a copy of the first machine's spec. */
+  /**
+   * Set on a machine that joined the cluster as a control plane. The rest is then a copy of the
+   * first machine's spec.
+   */
   joinedControlPlane?: {
     /** The node's address at its last start. */
     address: string;
   };
-  /** Set on a machine that joined the cluster as a worker. The spec then has only what `down` needs. */
+  /**
+   * Set on a machine that joined the cluster as a worker. The spec then has only what `down` needs.
+   */
   worker?: Worker;
   createdAt: string;
 }
@@ -48,16 +62,24 @@ export interface ClusterNamespaces {
 /** Changes when a release needs other namespaces or helper processes than the one before. */
 export const NAMESPACE_LAYOUT = 2;
 
-export const namespacesOf = (cluster: ClusterConfig | undefined): ClusterNamespaces => cluster?.rootless ?? cluster?.namespaces ?? {};
+export const namespacesOf = (cluster: ClusterConfig | undefined): ClusterNamespaces =>
+  cluster?.rootless ?? cluster?.namespaces ?? {};
 
-/** Whether an earlier release created the cluster's namespaces. This one can only stop such a cluster. */
+/**
+ * Whether an earlier release created the cluster's namespaces. This one can only stop such a
+ * cluster.
+ */
 export function hasOutdatedNamespaces(cluster: ClusterFile): boolean {
   const { holder, layout } = namespacesOf(cluster);
   return holder !== undefined && layout !== NAMESPACE_LAYOUT;
 }
 
-/** The path through which a process outside the cluster's mount namespace reaches that namespace's root directory. */
-export const rootOfNamespaces = (cluster: ClusterFile): string => `/proc/${namespacesOf(cluster).holder!.pid}/root`;
+/**
+ * The path through which a process outside the cluster's mount namespace reaches that namespace's
+ * root directory.
+ */
+export const rootOfNamespaces = (cluster: ClusterFile): string =>
+  `/proc/${namespacesOf(cluster).holder!.pid}/root`;
 
 export interface Worker {
   /** PEM of the cluster's CA certificate. */
@@ -68,7 +90,9 @@ export interface Worker {
   settings: ClusterSettings;
 }
 
-/** Runtime state that the last start recorded. It is kept after a crash, for `down` and `status`. */
+/**
+ * Runtime state that the last start recorded. It is kept after a crash, for `down` and `status`.
+ */
 export interface RunState {
   pid: number;
   /** Clock ticks after boot (proc_pid_stat(5), field 22), used to detect PID reuse. */
@@ -82,8 +106,8 @@ export interface RunState {
   /** The CIDR of the additional nodes' namespaces, once allocated. */
   hostCidr?: string;
   /**
-   * The first isolated node's address in `hostCidr`. Clusters of releases before format 7 have none, and keep their first node on the
-   * pod bridge and their API server on the machine's port.
+   * The first isolated node's address in `hostCidr`. Clusters of releases before format 7 have
+   * none, and keep their first node on the pod bridge and their API server on the machine's port.
    */
   firstNodeIp?: string | undefined;
 }
@@ -93,7 +117,10 @@ export type ClusterFile = ClusterConfig & { runDir: string } & Partial<RunState>
 /** The record with the spec of the start that is in progress. */
 export type ResolvedCluster = ClusterFile & ResolvedSpec;
 
-/** This machine's part in its cluster: it created the cluster, or joined it as a control plane or as a worker. */
+/**
+ * This machine's part in its cluster: it created the cluster, or joined it as a control plane or as
+ * a worker.
+ */
 export type Role = "first" | "control-plane" | "worker";
 
 type Member = Pick<ClusterFile, "worker" | "joinedControlPlane">;
@@ -102,11 +129,20 @@ export const roleOf = (cluster: Member | undefined): Role =>
   cluster?.worker ? "worker" : cluster?.joinedControlPlane ? "control-plane" : "first";
 
 /** The node's address on a machine that joined as a control plane. */
-export const joinedAddress = (cluster: Member): string | undefined => cluster.joinedControlPlane?.address;
+export const joinedAddress = (cluster: Member): string | undefined =>
+  cluster.joinedControlPlane?.address;
 
-/** Whether the cluster needs root, because it has a node or control plane replicas in network namespaces. */
-export const needsRootToRun = ({ runtime, controlPlanes = 1 }: ClusterFile): boolean => runtime !== "none" || controlPlanes > 1;
+/**
+ * Whether the cluster needs root, because it has a node or control plane replicas in network
+ * namespaces.
+ */
+export const needsRootToRun = ({ runtime, controlPlanes = 1 }: ClusterFile): boolean =>
+  runtime !== "none" || controlPlanes > 1;
 
-/** Whether the machine routes the cluster's CIDRs, so that they can conflict with other networks. */
-export const isRoutedOnMachine = ({ runtime, isolateNodes }: Pick<ClusterSpec, "runtime" | "isolateNodes">): boolean =>
-  runtime !== "none" && !isolateNodes;
+/**
+ * Whether the machine routes the cluster's CIDRs, so that they can conflict with other networks.
+ */
+export const isRoutedOnMachine = ({
+  runtime,
+  isolateNodes,
+}: Pick<ClusterSpec, "runtime" | "isolateNodes">): boolean => runtime !== "none" && !isolateNodes;

@@ -1,7 +1,9 @@
 // The part of a ClusterSpec that nodes need.
 import type { ClusterSpec } from "./spec.ts";
 
-/** The settings that are the same on every node. The control plane publishes them in the cluster. */
+/**
+ * The settings that are the same on every node. The control plane publishes them in the cluster.
+ */
 export interface ClusterSettings
   extends Pick<
     ClusterSpec,
@@ -22,15 +24,24 @@ export interface ClusterSettings
   > {
   /** The ID of the data directory in which the cluster was created. */
   clusterId: string;
-  /** The node on the machine that created the cluster. It forwards traffic to the network namespaces in `hostCidr`. */
+  /**
+   * The node on the machine that created the cluster. It forwards traffic to the network namespaces
+   * in `hostCidr`.
+   */
   firstNode: string;
   hostCidr?: string | undefined;
   /** Whether nodes or control planes run in those network namespaces. */
   hasNamespaces?: boolean;
 }
 
-/** Why no other machine can be part of this cluster. Non-default pod networks need every node's address to be routable. */
-export const multiMachineConflict = ({ network, hasNamespaces }: ClusterSettings): string | undefined =>
+/**
+ * Why no other machine can be part of this cluster. Non-default pod networks need every node's
+ * address to be routable.
+ */
+export const multiMachineConflict = ({
+  network,
+  hasNamespaces,
+}: ClusterSettings): string | undefined =>
   network && hasNamespaces
     ? `with --network ${network.name}, a cluster has either other machines or the network namespaces of --nodes and --control-planes; the default network can have both`
     : undefined;

@@ -14,13 +14,20 @@ export const componentNames: Readonly<Record<string, string>> = {
 };
 
 /** A command as help shows it: "etcd snapshot save" for "store snapshot save". */
-export const displayName = (command: string): string => command.replace(/^\S+/, (word) => componentNames[word] ?? word);
+export const displayName = (command: string): string =>
+  command.replace(/^\S+/, (word) => componentNames[word] ?? word);
 
 /** The reverse of `displayName`; a short name stays as it is. */
 export const shortName = (command: string): string =>
-  command.replace(/^\S+/, (word) => Object.keys(componentNames).find((short) => componentNames[short] === word) ?? word);
+  command.replace(
+    /^\S+/,
+    (word) => Object.keys(componentNames).find((short) => componentNames[short] === word) ?? word,
+  );
 
-/** Maps row names in the JSON output of `status` and `doctor`, which scripts depend on, to their titles in the text output. */
+/**
+ * Maps row names in the JSON output of `status` and `doctor`, which scripts depend on, to their
+ * titles in the text output.
+ */
 const rowTitles: Readonly<Record<string, string>> = {
   "further nodes": "worker nodes", // wording-ignore: a value of the JSON output
   "name servers": "DNS servers", // wording-ignore: a value of the JSON output

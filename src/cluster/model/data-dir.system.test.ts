@@ -19,7 +19,11 @@ import { chooseSocketDir, DataDir } from "./data-dir.ts";
 
 const dir = realpathSync(mkdtempSync(join(tmpdir(), "state-")));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
-const wanted = { podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12", clusterDomain: "cluster.local" };
+const wanted = {
+  podCidr: "10.244.0.0/16",
+  serviceCidr: "10.96.0.0/12",
+  clusterDomain: "cluster.local",
+};
 
 test("a symbolic link selects the cluster at its target", () => {
   symlinkSync(join(dir, "disk/later"), join(dir, "link"));
@@ -32,7 +36,9 @@ test("a copied data directory is rejected, and a moved one is accepted", () => {
   const [first, second] = [join(dir, "original"), join(dir, "copy")];
   const { id } = new DataDir(first).create(wanted);
   cpSync(first, second, { recursive: true });
-  expect(() => new DataDir(second).read()).toThrow(`${second} is a copy of the cluster in ${first}`);
+  expect(() => new DataDir(second).read()).toThrow(
+    `${second} is a copy of the cluster in ${first}`,
+  );
   expect(new DataDir(first).read()?.id).toBe(id);
   rmSync(second, { recursive: true });
   renameSync(first, second);
@@ -42,9 +48,18 @@ test("a copied data directory is rejected, and a moved one is accepted", () => {
 test("purging deletes the cluster's files, and lists the others", async () => {
   const data = new DataDir(join(dir, "purged"));
   data.create(wanted);
-  for (const name of ["pki/etcd", "etcd/wal", "log", "node/kubelet", "node2", "control-plane1", "notes"])
+  for (const name of [
+    "pki/etcd",
+    "etcd/wal",
+    "log",
+    "node/kubelet",
+    "node2",
+    "control-plane1",
+    "notes",
+  ])
     mkdirSync(data.file(name), { recursive: true });
-  for (const name of ["admin.kubeconfig", "growing", "cluster.json.1.0.tmp", "backup.db"]) writeFileSync(data.file(name), "");
+  for (const name of ["admin.kubeconfig", "growing", "cluster.json.1.0.tmp", "backup.db"])
+    writeFileSync(data.file(name), "");
   expect(await data.purge()).toEqual(["backup.db", "notes"]);
   expect(readdirSync(data.path).sort()).toEqual(["backup.db", "notes"]);
 
@@ -54,27 +69,34 @@ test("purging deletes the cluster's files, and lists the others", async () => {
   expect(existsSync(plain.path)).toBe(false);
 });
 
-test.skipIf(lacks("root"))("the data directory can be a mount point, and stays mounted", async () => {
-  const disk = join(dir, "own-disk");
-  mkdirSync(disk);
-  mount("tmpfs", disk, "tmpfs", 0);
-  try {
-    mkdirSync(join(disk, "lost+found"));
-    const data = new DataDir(disk);
-    data.create(wanted);
-    expect(await data.purge()).toEqual([]);
-    expect(readdirSync(disk)).toEqual(["lost+found"]);
-  } finally {
-    detachAllUnder(disk);
-  }
-});
+test.skipIf(lacks("root"))(
+  "the data directory can be a mount point, and stays mounted",
+  async () => {
+    const disk = join(dir, "own-disk");
+    mkdirSync(disk);
+    mount("tmpfs", disk, "tmpfs", 0);
+    try {
+      mkdirSync(join(disk, "lost+found"));
+      const data = new DataDir(disk);
+      data.create(wanted);
+      expect(await data.purge()).toEqual([]);
+      expect(readdirSync(disk)).toEqual(["lost+found"]);
+    } finally {
+      detachAllUnder(disk);
+    }
+  },
+);
 
 test("an unusable directory is rejected at once, and nothing is created", () => {
   const deep = join(dir, ...Array.from({ length: 16 }, () => "x".repeat(200)));
   expect(() => new DataDir(deep).create(wanted)).toThrow("is too long: it has");
-  expect(() => new DataDir(join(dir, "caf\uFFFD"))).toThrow("is not UTF-8: rename it, or choose another directory");
+  expect(() => new DataDir(join(dir, "caf\uFFFD"))).toThrow(
+    "is not UTF-8: rename it, or choose another directory",
+  );
   symlinkSync("loop", join(dir, "loop"));
-  expect(() => new DataDir(join(dir, "loop"))).toThrow(`--data-dir ${join(dir, "loop")} can't be used: ELOOP`);
+  expect(() => new DataDir(join(dir, "loop"))).toThrow(
+    `--data-dir ${join(dir, "loop")} can't be used: ELOOP`,
+  );
   expect(readdirSync(dir).filter((name) => /^(x|caf)/.test(name))).toEqual([]);
 });
 

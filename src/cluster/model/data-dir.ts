@@ -1,4 +1,5 @@
-// Creates, reads and purges a cluster's data directory, and chooses the run directory for the cluster's sockets.
+// Creates, reads and purges a cluster's data directory, and chooses the run directory for the
+// cluster's sockets.
 
 import { randomBytes } from "node:crypto";
 import {
@@ -29,37 +30,63 @@ import { isLinux } from "../../platform/system.ts";
 import { type ClusterFile, type RunState, roleOf } from "./cluster-file.ts";
 import { FORMAT, formatOf } from "./format.ts";
 import { isClusterFile, isNodeDir } from "./layout.ts";
-import { Access, grantAccess, grantAccessToFd, isMachineRoot, isRoot, makeDirectories } from "./owner.ts";
+import {
+  Access,
+  grantAccess,
+  grantAccessToFd,
+  isMachineRoot,
+  isRoot,
+  makeDirectories,
+} from "./owner.ts";
 import { remedy } from "./remedy.ts";
 import { StateSubdir, SYSTEM_STATE_DIR, tryReadDir, tryReadJson } from "./state-dir.ts";
 import { addToIndex, removeFromIndex } from "./state-index.ts";
 import { clusterTitle } from "./title.ts";
 import { checkSupported } from "./upgrade.ts";
 
-/** The maximum length of a data directory's path in bytes. The kernel's limit for a full path is 4095. */
+/**
+ * The maximum length of a data directory's path in bytes. The kernel's limit for a full path
+ * is 4095.
+ */
 const MAX_PATH = 3072;
 
-/** The name prefix of the temporary directories in which `up` and `doctor` probe the file system. */
+/**
+ * The name prefix of the temporary directories in which `up` and `doctor` probe the file system.
+ */
 export const PROBE_PREFIX = ".kubun-probe-";
 
 /** Keeps private keys out of a repository that the data directory is in. */
 const GITIGNORE = "# Created by kubun: this directory holds private keys.\n*\n";
 
-/** A copy of cluster.json, by which a running cluster is stopped after its data directory was deleted. */
+/**
+ * A copy of cluster.json, by which a running cluster is stopped after its data directory was
+ * deleted.
+ */
 export const runDirClusterFile = (runDir: string): string => join(runDir, "cluster.json");
 
-/** The file that holds the spec of a start that has not succeeded yet. `down` deletes it with the run directory. */
+/**
+ * The file that holds the spec of a start that has not succeeded yet. `down` deletes it with the
+ * run directory.
+ */
 export const pendingSpecFile = (runDir: string): string => join(runDir, "starting.json");
 
 /** Rewrites the paths that point into the data directory's previous location. */
 function rebasePaths(cluster: ClusterFile, newPath: string): ClusterFile {
   const { path: before, kubeconfig, kubeconfigs } = cluster;
   if (before === undefined || before === newPath) return cluster;
-  const moved = (file: string) => (file.startsWith(`${before}/`) ? newPath + file.slice(before.length) : file);
-  return { ...cluster, kubeconfig: kubeconfig && moved(kubeconfig), kubeconfigs: kubeconfigs?.map(moved) };
+  const moved = (file: string) =>
+    file.startsWith(`${before}/`) ? newPath + file.slice(before.length) : file;
+  return {
+    ...cluster,
+    kubeconfig: kubeconfig && moved(kubeconfig),
+    kubeconfigs: kubeconfigs?.map(moved),
+  };
 }
 
-/** A process's start time in clock ticks after boot. Undefined once the process has exited and closed its files. */
+/**
+ * A process's start time in clock ticks after boot. Undefined once the process has exited and
+ * closed its files.
+ */
 export const processStartTime = (pid: number): string | undefined => identifyProcess(pid)?.start;
 
 export class DataDir {
@@ -77,7 +104,10 @@ export class DataDir {
     return join(this.path, ...parts);
   }
 
-  /** Reads cluster.json, if it exists. Throws UsageError for a newer format or another program's file. */
+  /**
+   * Reads cluster.json, if it exists. Throws UsageError for a newer format or another program's
+   * file.
+   */
   read(): ClusterFile | undefined {
     const file = this.file("cluster.json");
     let parsed: ClusterFile;
@@ -86,8 +116,13 @@ export class DataDir {
     } catch (e) {
       const { code } = e as NodeJS.ErrnoException;
       if (code === "ENOENT" || code === "ENOTDIR") return undefined;
-      if (code === "EACCES") throw new UsageError(`${this.path} belongs to another user: use sudo, or choose another --data-dir`);
-      throw new UsageError(`${file} is damaged (${(e as Error).message}): restore it, or create a cluster in another --data-dir`);
+      if (code === "EACCES")
+        throw new UsageError(
+          `${this.path} belongs to another user: use sudo, or choose another --data-dir`,
+        );
+      throw new UsageError(
+        `${file} is damaged (${(e as Error).message}): restore it, or create a cluster in another --data-dir`,
+      );
     }
     if (typeof parsed.format !== "number" || typeof parsed.id !== "string") {
       throw new UsageError(`${file} is not kubun's: choose another --data-dir`);
@@ -102,7 +137,10 @@ export class DataDir {
     return rebasePaths(parsed, this.path);
   }
 
-  /** Like `read`, but during startup returns the spec being started, which is saved to cluster.json only once startup succeeds. */
+  /**
+   * Like `read`, but during startup returns the spec being started, which is saved to cluster.json
+   * only once startup succeeds.
+   */
   readActive(): ClusterFile | undefined {
     const saved = this.read();
     if (saved?.pid === undefined) return saved;
@@ -111,19 +149,29 @@ export class DataDir {
     return starting?.pid === saved.pid ? starting : this.read();
   }
 
-  /** Rejects a copied directory: it has the same cluster ID, and would take over the original's containers. */
+  /**
+   * Rejects a copied directory: it has the same cluster ID, and would take over the original's
+   * containers.
+   */
   #checkCopy({ path, id }: ClusterFile): void {
     if (path === undefined || path === this.path) return;
     const originalFile = join(path, "cluster.json");
     // The directory was moved, or is visible at two paths through a bind mount.
-    if (!existsSync(originalFile) || statSync(originalFile).ino === statSync(this.file("cluster.json")).ino) return;
+    if (
+      !existsSync(originalFile) ||
+      statSync(originalFile).ino === statSync(this.file("cluster.json")).ino
+    )
+      return;
     if ((JSON.parse(readFileSync(originalFile, "utf8")) as Partial<ClusterFile>).id !== id) return;
     throw new UsageError(
       `${this.path} is a copy of the cluster in ${path}: use that one, or delete it before you use the copy; for a second cluster, use 'kubun clone'`,
     );
   }
 
-  /** Creates the directory and its record. Throws UsageError unless it is empty. For a join, leftover volumes are allowed. */
+  /**
+   * Creates the directory and its record. Throws UsageError unless it is empty. For a join,
+   * leftover volumes are allowed.
+   */
   create(config: Omit<ClusterFile, keyof ReturnType<typeof newIdentity>>): ClusterFile {
     if (Buffer.byteLength(this.path) > MAX_PATH)
       throw new UsageError(
@@ -161,27 +209,35 @@ export class DataDir {
     try {
       writeDurable(file, text, 0o600, prepare);
       if (!existsSync(this.file(".gitignore"))) writeAtomic(this.file(".gitignore"), GITIGNORE);
-      if (existsSync(cluster.runDir)) writeAtomic(runDirClusterFile(cluster.runDir), text, 0o600, prepare);
+      if (existsSync(cluster.runDir))
+        writeAtomic(runDirClusterFile(cluster.runDir), text, 0o600, prepare);
     } catch (e) {
       throw new UsageError(`--data-dir ${this.path} can't be written: ${(e as Error).message}`);
     }
     addToIndex({ ...cluster, path: this.path });
   }
 
-  /** Opens a file in log/ for appending, which the cluster's owner can read. The caller closes it. */
+  /**
+   * Opens a file in log/ for appending, which the cluster's owner can read. The caller closes it.
+   */
   openLog(name: string): number {
     const owner = this.read()?.owner;
     mkdirSync(this.file("log"), { recursive: true, mode: 0o700 });
     grantAccess(this.file("log"), owner, Access.list);
     const { O_WRONLY, O_APPEND, O_CREAT, O_NOFOLLOW } = constants;
-    const fd = openSync(this.file("log", name), O_WRONLY | O_APPEND | O_CREAT | (owner ? O_NOFOLLOW : 0), 0o600);
+    const fd = openSync(
+      this.file("log", name),
+      O_WRONLY | O_APPEND | O_CREAT | (owner ? O_NOFOLLOW : 0),
+      0o600,
+    );
     grantAccess(this.file("log", name), owner, Access.read);
     return fd;
   }
 
   /**
-   * Grants the cluster's owner access to the data and run directories. The owner needs write access to the data directory, because
-   * kubectl creates a lock file next to the kubeconfig. The sticky bit prevents the owner from replacing root's files.
+   * Grants the cluster's owner access to the data and run directories. The owner needs write access
+   * to the data directory, because kubectl creates a lock file next to the kubeconfig. The sticky
+   * bit prevents the owner from replacing root's files.
    */
   shareWith({ owner, runDir }: ClusterFile): void {
     if (owner === undefined || !isRoot()) return;
@@ -197,23 +253,38 @@ export class DataDir {
 
   /** The directory's entries, except lost+found and the state subdirectories. */
   #names(): string[] {
-    const ignored: string[] = ["lost+found", ...(this.path === SYSTEM_STATE_DIR ? Object.values(StateSubdir) : [])];
+    const ignored: string[] = [
+      "lost+found",
+      ...(this.path === SYSTEM_STATE_DIR ? Object.values(StateSubdir) : []),
+    ];
     return readdirSync(this.path).filter((name) => !ignored.includes(name));
   }
 
-  /** The entries that prevent creating a cluster here. Leftovers of an interrupted attempt do not count. */
+  /**
+   * The entries that prevent creating a cluster here. Leftovers of an interrupted attempt do not
+   * count.
+   */
   contents(): string[] {
     if (!existsSync(this.path)) return [];
-    return this.#names().filter((name) => !/^cluster\.json\..*tmp$/.test(name) && !this.#isDisposable(name));
+    return this.#names().filter(
+      (name) => !/^cluster\.json\..*tmp$/.test(name) && !this.#isDisposable(name),
+    );
   }
 
   #isDisposable(name: string): boolean {
-    return name.startsWith(PROBE_PREFIX) || (name === ".gitignore" && readText(this.file(name)) === GITIGNORE);
+    return (
+      name.startsWith(PROBE_PREFIX) ||
+      (name === ".gitignore" && readText(this.file(name)) === GITIGNORE)
+    );
   }
 
   /** The node image moves the kubelet's directory to /var/lib/kubelet by such a link. */
   #onlyLinksKubeletDir(name: string): boolean {
-    return isNodeDir(name) && tryReadDir(this.file(name)).join() === "kubelet" && lstatSync(this.file(name, "kubelet")).isSymbolicLink();
+    return (
+      isNodeDir(name) &&
+      tryReadDir(this.file(name)).join() === "kubelet" &&
+      lstatSync(this.file(name, "kubelet")).isSymbolicLink()
+    );
   }
 
   #hasOnlyVolumes(name: string): boolean {
@@ -223,7 +294,9 @@ export class DataDir {
   /** Returns the paths to delete below an entry so that only volumes remain. */
   #withoutVolumes(name: string): string[] {
     if (!isNodeDir(name) || tryReadDir(this.file(name, "volumes")).length === 0) return [name];
-    return readdirSync(this.file(name)).flatMap((child) => (child === "volumes" ? [] : join(name, child)));
+    return readdirSync(this.file(name)).flatMap((child) =>
+      child === "volumes" ? [] : join(name, child),
+    );
   }
 
   /** Deletes the cluster. Keeps unrelated files and returns their names. */
@@ -231,8 +304,11 @@ export class DataDir {
     const [names, cluster] = [this.#names(), this.read()];
     const clusterFiles = names.filter((name) => isClusterFile(name) || this.#isDisposable(name));
     // Delete cluster.json last, so that a failed purge can be retried.
-    for (const name of clusterFiles.toSorted((a, b) => Number(a === "cluster.json") - Number(b === "cluster.json")))
-      for (const path of keepsVolumes ? this.#withoutVolumes(name) : [name]) await removeTree(this.file(path));
+    for (const name of clusterFiles.toSorted(
+      (a, b) => Number(a === "cluster.json") - Number(b === "cluster.json"),
+    ))
+      for (const path of keepsVolumes ? this.#withoutVolumes(name) : [name])
+        await removeTree(this.file(path));
     try {
       rmdirSync(this.path);
     } catch (e) {
@@ -252,7 +328,10 @@ export function newIdentity(): Pick<ClusterFile, "format" | "id" | "runDir" | "c
 /** A short directory for sockets, whose paths the kernel limits to 107 bytes. */
 export function runDirOf(id: string): string {
   if (isMachineRoot()) return `/run/kubun/${id}`;
-  return join(chooseSocketDir([process.env.XDG_RUNTIME_DIR ?? "", tmpdir(), "/tmp"]), `kubun-${id}`);
+  return join(
+    chooseSocketDir([process.env.XDG_RUNTIME_DIR ?? "", tmpdir(), "/tmp"]),
+    `kubun-${id}`,
+  );
 }
 
 /** The limit on a Unix socket's path, minus the length of "/kubun-ID/kubun.sock". */
@@ -279,11 +358,17 @@ export function chooseSocketDir(choices: readonly string[]): string {
 
 /** Whether the process that wrote this state is still there. */
 export function isRunning(cluster: ClusterFile | undefined): cluster is ClusterFile & RunState {
-  return cluster?.pid !== undefined && cluster.startTime !== undefined && processStartTime(cluster.pid) === cluster.startTime;
+  return (
+    cluster?.pid !== undefined &&
+    cluster.startTime !== undefined &&
+    processStartTime(cluster.pid) === cluster.startTime
+  );
 }
 
 /** Another process won the race to start the cluster. */
 export class ConcurrentStartError extends UsageError {}
 
 export const alreadyStartingError = (dir: DataDir): ConcurrentStartError =>
-  new ConcurrentStartError(`another 'kubun up' is starting ${clusterTitle(dir)}; ${remedy("status")} shows when it is ready`);
+  new ConcurrentStartError(
+    `another 'kubun up' is starting ${clusterTitle(dir)}; ${remedy("status")} shows when it is ready`,
+  );

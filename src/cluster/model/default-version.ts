@@ -5,7 +5,10 @@ import { environmentVariable } from "../../platform/process-info.ts";
 
 export const VERSION_VARIABLE = "KUBUN_KUBERNETES_VERSION";
 
-/** Undefined if the variable is unset or empty. Throws UsageError for a version that is not supported. */
+/**
+ * Undefined if the variable is unset or empty. Throws UsageError for a version that is not
+ * supported.
+ */
 export function environmentVersion(): KubernetesVersion | undefined {
   const text = environmentVariable(VERSION_VARIABLE);
   try {

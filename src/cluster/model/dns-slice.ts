@@ -23,10 +23,18 @@ export const dnsPorts = (port: number) => [
 ];
 
 /** The EndpointSlice for the DNS server of one machine. */
-export const dnsSlice = (name: string, { host, port }: DnsEndpoint, ready: boolean): discovery.EndpointSlice => ({
+export const dnsSlice = (
+  name: string,
+  { host, port }: DnsEndpoint,
+  ready: boolean,
+): discovery.EndpointSlice => ({
   apiVersion: "discovery.k8s.io/v1",
   kind: "EndpointSlice",
-  metadata: { namespace: "kube-system", name, labels: { [SERVICE_NAME_LABEL]: DNS_SERVICE_NAME, [MANAGED_BY_LABEL]: DNS_SLICE_MANAGER } },
+  metadata: {
+    namespace: "kube-system",
+    name,
+    labels: { [SERVICE_NAME_LABEL]: DNS_SERVICE_NAME, [MANAGED_BY_LABEL]: DNS_SLICE_MANAGER },
+  },
   addressType: familyOf(host),
   endpoints: [{ addresses: [host], conditions: { ready, serving: ready, terminating: false } }],
   ports: dnsPorts(port),

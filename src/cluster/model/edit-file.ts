@@ -1,5 +1,16 @@
-// Changes the content of a user's file, and nothing else: its links, mode, owner, ACL and mounts stay.
-import { closeSync, constants, fchmodSync, fchownSync, fstatSync, ftruncateSync, openSync, type Stats, writeSync } from "node:fs";
+// Changes the content of a user's file, and nothing else: its links, mode, owner, ACL and mounts
+// stay.
+import {
+  closeSync,
+  constants,
+  fchmodSync,
+  fchownSync,
+  fstatSync,
+  ftruncateSync,
+  openSync,
+  type Stats,
+  writeSync,
+} from "node:fs";
 import { fdatasyncSync } from "../../platform/durable.ts";
 import { writeDurable } from "../../platform/files.ts";
 import { copyXattrs } from "../../platform/linux/acl.ts";
@@ -7,8 +18,8 @@ import { realPath } from "../../platform/real-path.ts";
 import { isLinux } from "../../platform/system.ts";
 
 /**
- * Error codes that rule out an atomic replace: the file is a mount point, its directory is read-only, or this user cannot copy the
- * file's owner or attributes to a new file.
+ * Error codes that rule out an atomic replace: the file is a mount point, its directory is
+ * read-only, or this user cannot copy the file's owner or attributes to a new file.
  */
 const cannotReplace = new Set(["EBUSY", "EACCES", "EROFS", "EPERM", "EINVAL", "ENOTSUP"]);
 
@@ -28,12 +39,13 @@ function tryReplace(file: string, { uid, gid, mode }: Stats, text: string): bool
 }
 
 function writeAt(fd: number, bytes: Uint8Array, position: number): void {
-  for (let done = 0; done < bytes.length; ) done += writeSync(fd, bytes, done, bytes.length - done, position + done);
+  for (let done = 0; done < bytes.length; )
+    done += writeSync(fd, bytes, done, bytes.length - done, position + done);
 }
 
 /**
- * Overwrites in place, padding with newlines so that the file is valid after each step. The file grows first,
- * so that a full disk fails the edit before the old text is touched.
+ * Overwrites in place, padding with newlines so that the file is valid after each step. The file
+ * grows first, so that a full disk fails the edit before the old text is touched.
  */
 function overwrite(fd: number, size: number, text: string): void {
   const length = Buffer.byteLength(text);
@@ -46,8 +58,9 @@ function overwrite(fd: number, size: number, text: string): void {
 }
 
 /**
- * Rewrites a YAML or JSON file: atomically if its links and metadata can be preserved, and otherwise in place, as kubectl does.
- * Throws the system's error, such as EACCES for a file that is read-only.
+ * Rewrites a YAML or JSON file: atomically if its links and metadata can be preserved, and
+ * otherwise in place, as kubectl does. Throws the system's error, such as EACCES for a file that is
+ * read-only.
  */
 export function editFile(path: string, text: string): void {
   const file = realPath(path);

@@ -18,6 +18,9 @@ test.each([
   expect(await retryDuringElection(failingOnce(message))).toBe("done");
 });
 
-test.each(["etcdserver: mvcc: database space exceeded", "failed calling webhook"])("a request fails with '%s'", async (message) => {
-  await expect(retryDuringElection(failingOnce(message))).rejects.toThrow(message);
-});
+test.each(["etcdserver: mvcc: database space exceeded", "failed calling webhook"])(
+  "a request fails with '%s'",
+  async (message) => {
+    await expect(retryDuringElection(failingOnce(message))).rejects.toThrow(message);
+  },
+);

@@ -1,4 +1,5 @@
-// The format number of cluster.json, by which an older release refuses a directory that it would misread.
+// The format number of cluster.json, by which an older release refuses a directory that it would
+// misread.
 
 import type { ClusterFile } from "./cluster-file.ts";
 import { roleOf } from "./cluster-file.ts";
@@ -13,10 +14,17 @@ export const FORMAT = 7;
 const inFormat1 =
   /^(name|(pod|service)Cidr|clusterDomain|network|flannelBackend|loadBalancers|featureGates|controlPlane.*|nodes|nodeName|simulatedNodes|runtime|containerRuntimeEndpoint|port|etcd.*|storageMediaType|backup.*|historySize)$/;
 
-/** An older release would ignore `perNode` and `isolateNodes`, and so rename the nodes or let pods write to the host's file system. */
-export const hasPerNodeSettings = ({ isolateNodes, perNode = [] }: ClusterFile): boolean => isolateNodes || perNode.length > 0;
+/**
+ * An older release would ignore `perNode` and `isolateNodes`, and so rename the nodes or let pods
+ * write to the host's file system.
+ */
+export const hasPerNodeSettings = ({ isolateNodes, perNode = [] }: ClusterFile): boolean =>
+  isolateNodes || perNode.length > 0;
 
-/** The oldest format that suffices, so that going back to an earlier kubun stays possible where it is safe. */
+/**
+ * The oldest format that suffices, so that going back to an earlier kubun stays possible where it
+ * is safe.
+ */
 export function formatOf(cluster: ClusterFile): number {
   // An older release would move the first node into the pod CIDR.
   if (cluster.firstNodeIp) return 7;
@@ -25,8 +33,16 @@ export function formatOf(cluster: ClusterFile): number {
   if (cluster.generation || cluster.rotating) return 5;
   if (cluster.wireguard) return 4;
   if (needsVersionedFormat(cluster)) return 3;
-  if (roleOf(cluster) !== "first" || cluster.rootless || cluster.encryptionKey || cluster.storePrefix || cluster.network?.name === "none")
+  if (
+    roleOf(cluster) !== "first" ||
+    cluster.rootless ||
+    cluster.encryptionKey ||
+    cluster.storePrefix ||
+    cluster.network?.name === "none"
+  )
     return 2;
   const values = Object.entries(specToValues(cluster)) as [SettingKey, unknown][];
-  return values.every(([key, value]) => inFormat1.test(key) || isSameValue(key, value, undefined)) ? 1 : 2;
+  return values.every(([key, value]) => inFormat1.test(key) || isSameValue(key, value, undefined))
+    ? 1
+    : 2;
 }

@@ -1,4 +1,5 @@
-// Records the host ports that a cluster last used for Ingress traffic. Backups and clones do not include this file.
+// Records the host ports that a cluster last used for Ingress traffic. Backups and clones do not
+// include this file.
 import { join } from "node:path";
 import { tryReadJson } from "./state-dir.ts";
 
@@ -7,6 +8,8 @@ export interface IngressPorts {
   https?: number;
 }
 
-export const ingressPortsFile = (dataDir: string): string => join(dataDir, "node/ingress-ports.json");
+export const ingressPortsFile = (dataDir: string): string =>
+  join(dataDir, "node/ingress-ports.json");
 
-export const readIngressPorts = (dataDir: string): IngressPorts => tryReadJson<IngressPorts>(ingressPortsFile(dataDir)) ?? {};
+export const readIngressPorts = (dataDir: string): IngressPorts =>
+  tryReadJson<IngressPorts>(ingressPortsFile(dataDir)) ?? {};

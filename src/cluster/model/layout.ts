@@ -11,7 +11,10 @@ interface Entry {
 export const NODE_DIR = "node\\d*";
 export const CONTROL_PLANE_DIR = "control-plane\\d+";
 
-/** Each row has a regular expression for each path component, and covers everything below it unless a later row overrides it. */
+/**
+ * Each row has a regular expression for each path component, and covers everything below it unless
+ * a later row overrides it.
+ */
 const layout: Readonly<Record<string, Entry>> = {
   "cluster\\.json": {},
   "membership\\.json": {},
@@ -41,18 +44,29 @@ const layout: Readonly<Record<string, Entry>> = {
 
 const exactly = (pattern: string): RegExp => new RegExp(`^${pattern}$`);
 
-const rows = Object.entries(layout).map(([path, entry]) => ({ ...entry, parts: path.split("/").map(exactly) }));
+const rows = Object.entries(layout).map(([path, entry]) => ({
+  ...entry,
+  parts: path.split("/").map(exactly),
+}));
 
-/** Whether kubun creates a top-level entry of this name. The temporary files of atomic writes count. */
-export const isClusterFile = (name: string): boolean => rows.some(({ parts }) => parts[0]!.test(name.replace(/\.\d+[.~]\d+\.tmp$/, "")));
+/**
+ * Whether kubun creates a top-level entry of this name. The temporary files of atomic writes count.
+ */
+export const isClusterFile = (name: string): boolean =>
+  rows.some(({ parts }) => parts[0]!.test(name.replace(/\.\d+[.~]\d+\.tmp$/, "")));
 
 export const isNodeDir = (name: string): boolean => exactly(NODE_DIR).test(name);
 export const isControlPlaneDir = (name: string): boolean => exactly(CONTROL_PLANE_DIR).test(name);
 
-/** Whether a backup or a clone includes this path, or anything under it. The path is relative to the data directory. */
+/**
+ * Whether a backup or a clone includes this path, or anything under it. The path is relative to the
+ * data directory.
+ */
 export function isIncludedIn(operation: keyof Entry, path: string): boolean {
   const names = path.split("/");
-  const matchingRows = rows.filter(({ parts }) => parts.every((part, i) => i >= names.length || part.test(names[i]!)));
+  const matchingRows = rows.filter(({ parts }) =>
+    parts.every((part, i) => i >= names.length || part.test(names[i]!)),
+  );
   return (
     Boolean(matchingRows.findLast(({ parts }) => parts.length <= names.length)?.[operation]) ||
     matchingRows.some((row) => row.parts.length > names.length && row[operation])

@@ -7,7 +7,10 @@ import { tryReadDir } from "./state-dir.ts";
 
 /** The data directory itself, and those of its control plane replicas. */
 export function controlPlaneDirs(dataDir: string): string[] {
-  return [dataDir, ...tryReadDir(dataDir).flatMap((name) => (isControlPlaneDir(name) ? join(dataDir, name) : []))];
+  return [
+    dataDir,
+    ...tryReadDir(dataDir).flatMap((name) => (isControlPlaneDir(name) ? join(dataDir, name) : [])),
+  ];
 }
 
 export const memberDirs = ({ path }: { path: string }): string[] =>
@@ -15,8 +18,14 @@ export const memberDirs = ({ path }: { path: string }): string[] =>
     .map((dir) => join(dir, "etcd"))
     .filter((member) => existsSync(member));
 
-/** Locks the etcd members' directories, so that no member can start. Throws DirectoryLocked if a member is running. */
-export function lockMembers(dirs: readonly string[], lock: typeof lockDirectory = lockDirectory): Disposable {
+/**
+ * Locks the etcd members' directories, so that no member can start. Throws DirectoryLocked if a
+ * member is running.
+ */
+export function lockMembers(
+  dirs: readonly string[],
+  lock: typeof lockDirectory = lockDirectory,
+): Disposable {
   using locks = new DisposableStack();
   for (const member of dirs) locks.adopt(lock(member), (held) => held.release());
   return locks.move();

@@ -1,4 +1,5 @@
-// Selects a cluster's pod network. It is fixed at creation, because pod addresses and routes depend on it.
+// Selects a cluster's pod network. It is fixed at creation, because pod addresses and routes depend
+// on it.
 
 import { bridge as bridgeNetwork } from "../../network/bridge.ts";
 import { probeLinkType } from "../../network/host.ts";
@@ -11,15 +12,24 @@ import { SpecError } from "./spec-error.ts";
 const bridge: NetworkChoice = { name: "bridge" };
 
 /** Loads flannel or Calico only if the cluster uses it. */
-export async function podNetwork({ network = bridge, wireguard }: Pick<ClusterSpec, "network" | "wireguard">): Promise<PodNetwork> {
+export async function podNetwork({
+  network = bridge,
+  wireguard,
+}: Pick<ClusterSpec, "network" | "wireguard">): Promise<PodNetwork> {
   if (network.name === "bridge") return bridgeNetwork;
   if (network.name === "none") return none;
-  if (network.name !== "flannel") return (await import("../../calico/pod-network.ts")).calicoNetwork;
-  return (await import("../../flannel/pod-network.ts")).flannelNetwork(wireguard ? "wireguard" : network.backend);
+  if (network.name !== "flannel")
+    return (await import("../../calico/pod-network.ts")).calicoNetwork;
+  return (await import("../../flannel/pod-network.ts")).flannelNetwork(
+    wireguard ? "wireguard" : network.backend,
+  );
 }
 
 /** Throws a UsageError where this machine's kernel can't do what the network needs. */
-export async function checkNetwork({ network = bridge, wireguard }: Pick<ClusterSpec, "network" | "wireguard">): Promise<void> {
+export async function checkNetwork({
+  network = bridge,
+  wireguard,
+}: Pick<ClusterSpec, "network" | "wireguard">): Promise<void> {
   const wireguardError = wireguard ? await probeLinkType("wireguard") : undefined;
   if (wireguardError !== undefined)
     throw new SpecError(
@@ -32,6 +42,12 @@ export async function checkNetwork({ network = bridge, wireguard }: Pick<Cluster
     );
 }
 
-/** Whether the nodes wait for kind to install its pod network, which it leaves out with disableDefaultCNI. */
-export const offersKindnet = ({ network, kindAddons }: Pick<ClusterSpec, "network" | "kindAddons">): boolean =>
+/**
+ * Whether the nodes wait for kind to install its pod network, which it leaves out with
+ * disableDefaultCNI.
+ */
+export const offersKindnet = ({
+  network,
+  kindAddons,
+}: Pick<ClusterSpec, "network" | "kindAddons">): boolean =>
   kindAddons === true && network?.name === "none";

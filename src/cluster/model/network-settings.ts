@@ -1,5 +1,12 @@
 // The settings of a cluster's networks.
-import { bool, choice, integer, type Option, optionalText, text } from "../../api/options/option.ts";
+import {
+  bool,
+  choice,
+  integer,
+  type Option,
+  optionalText,
+  text,
+} from "../../api/options/option.ts";
 import { parseCidrPair } from "./dual-stack.ts";
 import { clusterSetting, machineSetting } from "./setting.ts";
 import { parseNodeOrIp } from "./setting-values.ts";
@@ -28,13 +35,24 @@ export const networkSettings = {
     "never",
     cidrs(defaultCidrs.podCidr, "CIDR of pod IPs, of which each node gets a /24 (IPv6: a /64)"),
   ),
-  serviceCidr: clusterSetting("networking.serviceCIDR", "never", cidrs(defaultCidrs.serviceCidr, "CIDR of Service cluster IPs")),
+  serviceCidr: clusterSetting(
+    "networking.serviceCIDR",
+    "never",
+    cidrs(defaultCidrs.serviceCidr, "CIDR of Service cluster IPs"),
+  ),
   ipv6Only: clusterSetting(
     "networking.ipv6Only",
     "never",
-    bool(false, "give nodes, pods and Services only IPv6 addresses; an IPv6 --pod-cidr or --service-cidr implies it"),
+    bool(
+      false,
+      "give nodes, pods and Services only IPv6 addresses; an IPv6 --pod-cidr or --service-cidr implies it",
+    ),
   ),
-  clusterDomain: clusterSetting("networking.clusterDomain", "never", clusterDomain("DNS domain of services and pods")),
+  clusterDomain: clusterSetting(
+    "networking.clusterDomain",
+    "never",
+    clusterDomain("DNS domain of services and pods"),
+  ),
   network: clusterSetting(
     "networking.network",
     "never",
@@ -47,7 +65,11 @@ export const networkSettings = {
   flannelBackend: clusterSetting(
     "networking.flannelBackend",
     "never",
-    choice(["vxlan", "host-gw", "udp"], "vxlan", "backend that Flannel uses for traffic between nodes, with --network flannel"),
+    choice(
+      ["vxlan", "host-gw", "udp"],
+      "vxlan",
+      "backend that Flannel uses for traffic between nodes, with --network flannel",
+    ),
   ),
   mtu: machineSetting(
     "networking.mtu",
@@ -78,6 +100,9 @@ export const networkSettings = {
   wireguard: clusterSetting(
     "networking.wireguard",
     "explicit",
-    bool(false, "encrypt traffic between the pods of different nodes with WireGuard; needs --network flannel or calico"),
+    bool(
+      false,
+      "encrypt traffic between the pods of different nodes with WireGuard; needs --network flannel or calico",
+    ),
   ),
 };

@@ -8,7 +8,10 @@ import { labelsAndTaints } from "./node-spec.ts";
 import type { NodeOverrides } from "./per-node.ts";
 import type { RuntimeKind } from "./spec.ts";
 
-/** The node's arguments take precedence over the cluster's. Neither names a configuration file: see `expandNodeArguments`. */
+/**
+ * The node's arguments take precedence over the cluster's. Neither names a configuration file: see
+ * `expandNodeArguments`.
+ */
 export interface NodeSettings extends Pick<ClusterFile, "kubeletArgs" | "proxyArgs"> {
   cluster: ClusterSettings;
   runtime: RuntimeKind;
@@ -19,10 +22,28 @@ export interface NodeSettings extends Pick<ClusterFile, "kubeletArgs" | "proxyAr
   taints?: readonly core.Taint[];
 }
 
-/** @param hostCidr the CIDR of the nodes and control plane replicas that run in network namespaces, if there are any */
-export function clusterSettings(cluster: ClusterFile, hostCidr: string | undefined, nodes: number): ClusterSettings {
-  const { id, podCidr, serviceCidr, ipv6, clusterDomain, network, kubernetesVersion, featureGates, disable, kubeletArgs, proxyArgs } =
-    cluster;
+/**
+ * @param hostCidr the CIDR of the nodes and control plane replicas that run in network namespaces,
+ *   if there are any
+ */
+export function clusterSettings(
+  cluster: ClusterFile,
+  hostCidr: string | undefined,
+  nodes: number,
+): ClusterSettings {
+  const {
+    id,
+    podCidr,
+    serviceCidr,
+    ipv6,
+    clusterDomain,
+    network,
+    kubernetesVersion,
+    featureGates,
+    disable,
+    kubeletArgs,
+    proxyArgs,
+  } = cluster;
   return {
     clusterId: id,
     firstNode: nodeName(cluster, 0),
@@ -45,9 +66,15 @@ export function clusterSettings(cluster: ClusterFile, hostCidr: string | undefin
   };
 }
 
-export function withOverrides(settings: NodeSettings, node: NodeOverrides | undefined): NodeSettings {
+export function withOverrides(
+  settings: NodeSettings,
+  node: NodeOverrides | undefined,
+): NodeSettings {
   if (!node) return settings;
-  const taints = [...(settings.taints ?? []), ...(labelsAndTaints({ nodeTaints: node.taints }).taints ?? [])];
+  const taints = [
+    ...(settings.taints ?? []),
+    ...(labelsAndTaints({ nodeTaints: node.taints }).taints ?? []),
+  ];
   // Only the control plane may set the reserved labels, which it does when it creates the Node.
   const labels = Object.entries(node.labels ?? {}).filter(([key]) => !isReservedNodeLabel(key));
   return {

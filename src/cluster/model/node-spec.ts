@@ -17,18 +17,28 @@ export function checkLabelPair(key: string, value: string): void {
   if (problem) throw new Error(problem);
 }
 
-/** Throws for a KEY=VALUE that is not a valid label, or that NodeRestriction keeps a kubelet from setting. */
+/**
+ * Throws for a KEY=VALUE that is not a valid label, or that NodeRestriction keeps a kubelet from
+ * setting.
+ */
 export function checkNodeLabel(label: string): string {
   const [key, value] = splitPair(label);
   if (value === undefined) throw new Error("must be KEY=VALUE");
   checkLabelPair(key, value);
-  if (isReservedNodeLabel(key)) throw new Error(`a node may not give itself the label ${key}: set it with 'kubectl label node'`);
+  if (isReservedNodeLabel(key))
+    throw new Error(
+      `a node may not give itself the label ${key}: set it with 'kubectl label node'`,
+    );
   return label;
 }
 
 function parseTaint(text: string): core.Taint {
-  const [, key, value = "", effect] = /^([^=:]+)(?:=([^:]*))?:(NoSchedule|PreferNoSchedule|NoExecute)$/.exec(text) ?? [];
-  if (!key) throw new Error("must be KEY=VALUE:EFFECT or KEY:EFFECT, where EFFECT is NoSchedule, PreferNoSchedule or NoExecute");
+  const [, key, value = "", effect] =
+    /^([^=:]+)(?:=([^:]*))?:(NoSchedule|PreferNoSchedule|NoExecute)$/.exec(text) ?? [];
+  if (!key)
+    throw new Error(
+      "must be KEY=VALUE:EFFECT or KEY:EFFECT, where EFFECT is NoSchedule, PreferNoSchedule or NoExecute",
+    );
   checkLabelPair(key, value);
   return { key, ...(value ? { value } : {}), effect: effect as core.TaintEffect };
 }
@@ -44,7 +54,10 @@ export const nodeFlags = {
     },
   }),
   nodeIp: machineSetting("nodes.ip", "restart", {
-    ...optionalText("IP", "address of this machine at which other machines reach its node (default: chosen by its routes)"),
+    ...optionalText(
+      "IP",
+      "address of this machine at which other machines reach its node (default: chosen by its routes)",
+    ),
     isExclusive: true,
     parse(ip): string | undefined {
       if (ip !== "" && (!isIP(ip) || ip.startsWith("127.") || ip === "::1"))
@@ -53,7 +66,10 @@ export const nodeFlags = {
     },
   }),
   nodeLabels: machineSetting("nodes.labels", "restart", {
-    ...checkedList(list("KEY=VALUE", [], "label of this machine's nodes; may be repeated"), checkNodeLabel),
+    ...checkedList(
+      list("KEY=VALUE", [], "label of this machine's nodes; may be repeated"),
+      checkNodeLabel,
+    ),
     flag: "node-label",
     schema: { type: "object", additionalProperties: { type: "string" } },
     write: (labels) => Object.fromEntries(labels.map(splitPair)),
@@ -61,25 +77,46 @@ export const nodeFlags = {
   // A kubelet sets taints only when it creates its Node.
   nodeTaints: machineSetting("nodes.taints", "never", {
     ...checkedList(
-      list("KEY=VALUE:EFFECT", [], "taint that this machine's nodes register with; may be repeated"),
+      list(
+        "KEY=VALUE:EFFECT",
+        [],
+        "taint that this machine's nodes register with; may be repeated",
+      ),
       (taint) => parseTaint(taint) && taint,
     ),
     flag: "node-taint",
   }),
   dockerConfig: machineSetting("nodes.dockerConfig", "restart", {
-    ...optionalText("FILE", "Docker config.json whose registry logins every pod on this machine's nodes may use"),
+    ...optionalText(
+      "FILE",
+      "Docker config.json whose registry logins every pod on this machine's nodes may use",
+    ),
     isPath: true,
   }),
-  kubeletArgs: clusterSetting("kubelet.args", "restart", componentArgsOption("kubelet", "the kubelet", "max-pods=250")),
-  proxyArgs: clusterSetting("proxy.args", "restart", componentArgsOption("proxy", "kube-proxy", "metrics-bind-address=0.0.0.0:10249")),
+  kubeletArgs: clusterSetting(
+    "kubelet.args",
+    "restart",
+    componentArgsOption("kubelet", "the kubelet", "max-pods=250"),
+  ),
+  proxyArgs: clusterSetting(
+    "proxy.args",
+    "restart",
+    componentArgsOption("proxy", "kube-proxy", "metrics-bind-address=0.0.0.0:10249"),
+  ),
 };
 
-/** Settings for the number and type of nodes and control plane replicas that `up` runs on this machine. */
+/**
+ * Settings for the number and type of nodes and control plane replicas that `up` runs on this
+ * machine.
+ */
 export const topologySettings = {
   controlPlaneOnly: machineSetting(
     "controlPlane.only",
     "explicit",
-    bool(false, "run only etcd, the API server, the controllers and the scheduler, without a node; does not need root"),
+    bool(
+      false,
+      "run only etcd, the API server, the controllers and the scheduler, without a node; does not need root",
+    ),
   ),
   controlPlanes: machineSetting("controlPlane.replicas", "increase", {
     ...integer(
@@ -89,7 +126,9 @@ export const topologySettings = {
     ),
     parse: (s) => {
       if (!/^[1357]$/.test(s))
-        throw new Error("must be 1, 3, 5 or 7: an even number tolerates no more failures than the next lower odd number");
+        throw new Error(
+          "must be 1, 3, 5 or 7: an even number tolerates no more failures than the next lower odd number",
+        );
       return Number(s);
     },
   }),
@@ -110,7 +149,10 @@ export const topologySettings = {
   strictNodes: machineSetting(
     "nodes.strict",
     "restart",
-    bool(false, "simulated nodes do not start a pod that a kubelet would reject, such as for a missing Secret or an invalid image name"),
+    bool(
+      false,
+      "simulated nodes do not start a pod that a kubelet would reject, such as for a missing Secret or an invalid image name",
+    ),
   ),
   runtime: machineSetting(
     "nodes.runtime",
@@ -122,12 +164,18 @@ export const topologySettings = {
     ),
   ),
   containerRuntimeEndpoint: machineSetting("nodes.containerRuntimeEndpoint", "explicit", {
-    ...text("SOCKET", "", "Unix socket of a running CRI runtime, such as /run/containerd/containerd.sock, to use instead of starting one"),
+    ...text(
+      "SOCKET",
+      "",
+      "Unix socket of a running CRI runtime, such as /run/containerd/containerd.sock, to use instead of starting one",
+    ),
     isExclusive: true,
     parse(value) {
       const path = value.replace(/^unix:\/\//, "");
       if (path !== "" && !path.startsWith("/"))
-        throw new Error("must be an absolute path of a unix socket, with or without unix:// in front");
+        throw new Error(
+          "must be an absolute path of a unix socket, with or without unix:// in front",
+        );
       return path;
     },
   }),
@@ -135,9 +183,14 @@ export const topologySettings = {
 
 export type NodeFlags = Partial<Settings<typeof nodeFlags>>;
 
-export function labelsAndTaints({ nodeLabels, nodeTaints }: NodeFlags): { labels?: Record<string, string>; taints?: core.Taint[] } {
+export function labelsAndTaints({ nodeLabels, nodeTaints }: NodeFlags): {
+  labels?: Record<string, string>;
+  taints?: core.Taint[];
+} {
   return {
-    labels: nodeLabels && Object.fromEntries(nodeLabels.map(splitPair).map(([key, value = ""]) => [key, value])),
+    labels:
+      nodeLabels &&
+      Object.fromEntries(nodeLabels.map(splitPair).map(([key, value = ""]) => [key, value])),
     taints: nodeTaints?.map(parseTaint),
   };
 }

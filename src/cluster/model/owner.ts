@@ -16,7 +16,8 @@ export function parseOwner(text: string): Owner {
   if (uid !== undefined) return { uid: Number(uid), gid: Number(gid) };
   const idOf = (flag: string) => {
     const { code, stdout } = runSync(["id", flag, "--", text]);
-    if (code !== 0) throw new Error("must be the name of a user of this machine, a UID, or UID:GID");
+    if (code !== 0)
+      throw new Error("must be the name of a user of this machine, a UID, or UID:GID");
     return Number(stdout);
   };
   return { uid: idOf("-u"), gid: idOf("-g") };
@@ -25,14 +26,15 @@ export function parseOwner(text: string): Owner {
 export const Access = { search: 1, read: 4, list: 5, connect: 6, all: 7 } as const;
 
 /**
- * Gives the owner access to a root-owned file. Throws for a symbolic link in the path or a hard-linked file, since a
- * user could have planted either.
+ * Gives the owner access to a root-owned file. Throws for a symbolic link in the path or a
+ * hard-linked file, since a user could have planted either.
  */
 export function grantAccess(path: string, owner: Owner | undefined, access: number): void {
   if (owner === undefined || !isRoot()) return;
   using handle = openWithoutLinks(path);
   const stats = statSync(handle.path);
-  if (!stats.isDirectory() && stats.nlink > 1) throw new Error(`${path} has another hard link, so its permissions are not changed`);
+  if (!stats.isDirectory() && stats.nlink > 1)
+    throw new Error(`${path} has another hard link, so its permissions are not changed`);
   allowUser(handle.path, owner.uid, access);
 }
 
@@ -42,7 +44,8 @@ export function grantAccessToFd(fd: number, owner: Owner | undefined, access: nu
 }
 
 /**
- * Creates a directory and its missing parents, which belong to whoever owns the directory above them.
+ * Creates a directory and its missing parents, which belong to whoever owns the directory above
+ * them.
  * @param user owns them instead if they are below a shared directory, such as /tmp
  */
 export function makeDirectories(path: string, user?: Owner): void {
@@ -64,7 +67,8 @@ export function chownToSudoUser(fd: number): void {
     if (user) fchownSync(fd, user.uid, user.gid);
   } catch (error) {
     // Keep the file even if chown is not possible, as on FAT, or on NFS with root_squash.
-    if (!["EPERM", "EINVAL", "ENOTSUP"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+    if (!["EPERM", "EINVAL", "ENOTSUP"].includes((error as NodeJS.ErrnoException).code ?? ""))
+      throw error;
   }
 }
 
@@ -73,7 +77,10 @@ export async function chownTree(dir: string, user: Owner | undefined): Promise<v
   if (user) await mustRun(["chown", "-hR", `${user.uid}:${user.gid}`, "--", dir]);
 }
 
-/** Calls `chownToSudoUser` only in directories that the user can write to. Programs and caches in root's directories must stay root's. */
+/**
+ * Calls `chownToSudoUser` only in directories that the user can write to. Programs and caches in
+ * root's directories must stay root's.
+ */
 export const chownInUsersDirectory =
   (dir: string) =>
   (fd: number): void => {

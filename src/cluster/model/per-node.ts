@@ -53,7 +53,9 @@ interface Field<T> {
 function schemaOf(shape: Shape): Record<string, unknown> {
   if (typeof shape === "string") return { type: shape };
   const inner = schemaOf(Object.values(shape)[0]!);
-  return Array.isArray(shape) ? { type: "array", items: inner } : { type: "object", additionalProperties: inner };
+  return Array.isArray(shape)
+    ? { type: "array", items: inner }
+    : { type: "object", additionalProperties: inner };
 }
 
 /** A list of objects, which only a ClusterSpec file can set. */
@@ -62,7 +64,8 @@ function objectList<T>(
   fields: { [K in keyof T]-?: Field<NonNullable<T[K]>> },
 ): Omit<Setting<readonly T[]>, "field" | "scope" | "change"> {
   const rows = Object.entries(fields) as [string, Field<unknown>][];
-  const mapShapes = <V>(convert: (shape: Shape) => V) => Object.fromEntries(rows.map(([name, { shape }]) => [name, convert(shape)]));
+  const mapShapes = <V>(convert: (shape: Shape) => V) =>
+    Object.fromEntries(rows.map(([name, { shape }]) => [name, convert(shape)]));
   const required = rows.flatMap(([name, { isRequired }]) => (isRequired ? name : []));
   const checkItem = (item: Record<string, unknown>, index: number): T => {
     for (const [name, { isRequired, check }] of rows) {
@@ -80,8 +83,21 @@ function objectList<T>(
     help,
     hidden: true,
     fallback: [],
-    schema: { type: "array", items: { type: "object", additionalProperties: false, required, properties: mapShapes(schemaOf) } },
-    parse: (text) => validateShape<Record<string, unknown>[]>(JSON.parse(text), [mapShapes((shape) => shape)], "reject").map(checkItem),
+    schema: {
+      type: "array",
+      items: {
+        type: "object",
+        additionalProperties: false,
+        required,
+        properties: mapShapes(schemaOf),
+      },
+    },
+    parse: (text) =>
+      validateShape<Record<string, unknown>[]>(
+        JSON.parse(text),
+        [mapShapes((shape) => shape)],
+        "reject",
+      ).map(checkItem),
   };
 }
 
@@ -92,36 +108,57 @@ const mustBe =
     return value;
   };
 
-const checkPort = mustBe<number>("a port number up to 65535", (port) => port >= 0 && port <= 65_535);
-const checkNoFile = mustBe<string>("flags other than config and config-dir", (argument) => !/^config(-dir)?=/.test(argument));
+const checkPort = mustBe<number>(
+  "a port number up to 65535",
+  (port) => port >= 0 && port <= 65_535,
+);
+const checkNoFile = mustBe<string>(
+  "flags other than config and config-dir",
+  (argument) => !/^config(-dir)?=/.test(argument),
+);
 
 const nodePath: Field<string> = {
   shape: "string",
   isRequired: true,
-  check: mustBe("an absolute path other than /", (path) => isAbsolute(path) && resolve(path) !== "/"),
+  check: mustBe(
+    "an absolute path other than /",
+    (path) => isAbsolute(path) && resolve(path) !== "/",
+  ),
 };
 
 export const perNodeSettings = {
   isolateNodes: machineSetting(
     "nodes.isolated",
     "never",
-    bool(false, "give every node its own network and file system, so that hostPath, host ports and hostNetwork do not reach this machine"),
+    bool(
+      false,
+      "give every node its own network and file system, so that hostPath, host ports and hostNetwork do not reach this machine",
+    ),
   ),
   perNode: machineSetting(
     "nodes.perNode",
     "never",
-    objectList<NodeOverrides>("the name and additional labels, taints and kubelet flags of each node, from the first one on", {
-      name: { shape: "string", check: (name) => nodeFlags.nodeName.parse(name)! },
-      labels: {
-        shape: { "*": "string" },
-        check(labels) {
-          for (const [key, value] of Object.entries(labels)) checkLabelPair(key, value);
-          return labels;
+    objectList<NodeOverrides>(
+      "the name and additional labels, taints and kubelet flags of each node, from the first one on",
+      {
+        name: { shape: "string", check: (name) => nodeFlags.nodeName.parse(name)! },
+        labels: {
+          shape: { "*": "string" },
+          check(labels) {
+            for (const [key, value] of Object.entries(labels)) checkLabelPair(key, value);
+            return labels;
+          },
+        },
+        taints: {
+          shape: ["string"],
+          check: (taints) => taints.flatMap((taint) => nodeFlags.nodeTaints.parse(taint)),
+        },
+        kubeletArgs: {
+          shape: ["string"],
+          check: (args) => args.flatMap((arg) => nodeFlags.kubeletArgs.parse(arg)).map(checkNoFile),
         },
       },
-      taints: { shape: ["string"], check: (taints) => taints.flatMap((taint) => nodeFlags.nodeTaints.parse(taint)) },
-      kubeletArgs: { shape: ["string"], check: (args) => args.flatMap((arg) => nodeFlags.kubeletArgs.parse(arg)).map(checkNoFile) },
-    }),
+    ),
   ),
   nodeMounts: machineSetting("nodes.mounts", "restart", {
     ...objectList<NodeMount>("files and directories of this machine that isolated nodes see", {
@@ -135,7 +172,10 @@ export const perNodeSettings = {
   nodeFiles: machineSetting(
     "nodes.files",
     "never",
-    objectList<NodeFile>("files that are written on every isolated node when it starts", { nodePath, content: { shape: "string" } }),
+    objectList<NodeFile>("files that are written on every isolated node when it starts", {
+      nodePath,
+      content: { shape: "string" },
+    }),
   ),
   dnsSearch: machineSetting<readonly string[] | undefined>("nodes.dnsSearch", "never", {
     placeholder: "JSON",
@@ -144,15 +184,23 @@ export const perNodeSettings = {
     fallback: undefined,
     schema: schemaOf(["string"]),
     parse: (text) =>
-      validateShape<string[]>(JSON.parse(text), ["string"], "reject").map(mustBe("DNS names", (name) => /^[\w.-]+$/.test(name))),
+      validateShape<string[]>(JSON.parse(text), ["string"], "reject").map(
+        mustBe("DNS names", (name) => /^[\w.-]+$/.test(name)),
+      ),
   }),
   portMappings: machineSetting("nodes.portMappings", "restart", {
     ...objectList<PortMapping>("ports of this machine that lead to ports of isolated nodes", {
       node: { shape: "string" },
       nodePort: { shape: "integer", isRequired: true, check: checkPort },
       hostPort: { shape: "integer", check: checkPort },
-      listenAddress: { shape: "string", check: mustBe("an IP address", (address) => isIP(address) !== 0) },
-      protocol: { shape: "string", check: mustBe("TCP or UDP", (protocol) => ["TCP", "UDP"].includes(protocol)) },
+      listenAddress: {
+        shape: "string",
+        check: mustBe("an IP address", (address) => isIP(address) !== 0),
+      },
+      protocol: {
+        shape: "string",
+        check: mustBe("TCP or UDP", (protocol) => ["TCP", "UDP"].includes(protocol)),
+      },
     }),
     isExclusive: true,
   }),

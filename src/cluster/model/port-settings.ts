@@ -20,18 +20,30 @@ export const portOptions = {
   ),
   disableHttp2Serving: lenient(bool(false, "serve only HTTP/1.1 on the HTTPS port")),
   http2MaxStreamsPerConnection: lenient(
-    integer("N", 0, "maximum number of concurrent streams per HTTP/2 connection; 0 for the default", [0, 1_000_000]),
+    integer(
+      "N",
+      0,
+      "maximum number of concurrent streams per HTTP/2 connection; 0 for the default",
+      [0, 1_000_000],
+    ),
   ),
 };
 
 export type PortSettings = Settings<typeof portOptions>;
 
-/** The certificates of --client-ca-file as PEM. Without any, the component still starts, and accepts only tokens. */
+/**
+ * The certificates of --client-ca-file as PEM. Without any, the component still starts, and accepts
+ * only tokens.
+ */
 export function readClientCa(path: string): string {
   try {
     return certificatesIn([readFileSync(path, "utf8")]).join("\n");
   } catch (error) {
-    logger("kubun").error("Failed to read --client-ca-file; the port accepts no client certificates", error, { path });
+    logger("kubun").error(
+      "Failed to read --client-ca-file; the port accepts no client certificates",
+      error,
+      { path },
+    );
     return "";
   }
 }

@@ -13,17 +13,21 @@ interface ProblemKind {
   remedy(subject: string): string;
 }
 
-const freeSpace = (): string => `delete files on that file system, or pods and images that you do not need (${remedy("image list")})`;
+const freeSpace = (): string =>
+  `delete files on that file system, or pods and images that you do not need (${remedy("image list")})`;
 const renewalFailed = (): string =>
   `${remedy("logs")} shows why it was not renewed; fix that, or run ${remedy("down")} and ${startRemedy()}`;
 const repairNetwork = (): string => "fix that cause; the node notices it within seconds";
-const rewrite = (file: string): string => `run ${remedy(["up", "--detach", "--kubeconfig", file])} to write it again`;
+const rewrite = (file: string): string =>
+  `run ${remedy(["up", "--detach", "--kubeconfig", file])} to write it again`;
 
 export const problemKinds = {
   NotResponding: {
     severity: "error",
-    message: (pid) => `process ${pid} of the cluster does not respond; it may be starting or stopping`,
-    remedy: () => `see ${remedy("logs")}; if it stays so, run ${remedy("down")} and ${startRemedy()}`,
+    message: (pid) =>
+      `process ${pid} of the cluster does not respond; it may be starting or stopping`,
+    remedy: () =>
+      `see ${remedy("logs")}; if it stays so, run ${remedy("down")} and ${startRemedy()}`,
   },
   ComponentUnhealthy: {
     severity: "error",
@@ -47,25 +51,29 @@ export const problemKinds = {
   },
   QuorumLost: {
     severity: "error",
-    message: (reachable, why) => `etcd has no quorum, so nothing can be written: this machine reaches ${reachable} members, and ${why}`,
+    message: (reachable, why) =>
+      `etcd has no quorum, so nothing can be written: this machine reaches ${reachable} members, and ${why}`,
     remedy: () =>
       "start the other control plane machines, or repair the network; if all have new addresses, give one its old address back; if they are lost for good, see 'kubun machines recover --help'",
   },
   ControlPlaneDown: {
     severity: "warning",
     message: (name, why) => `the control plane machine ${name} does not respond: ${why}`,
-    remedy: (name) => `start it; if it is lost for good, run ${remedy(`machines remove ${name}`)} and join another`,
+    remedy: (name) =>
+      `start it; if it is lost for good, run ${remedy(`machines remove ${name}`)} and join another`,
   },
   Superseded: {
     severity: "error",
     preventsStart: true,
-    message: (server) => `the cluster was restored or recovered at ${server}, so this control plane no longer serves`,
+    message: (server) =>
+      `the cluster was restored or recovered at ${server}, so this control plane no longer serves`,
     remedy: () =>
       `to move this machine there with its volumes, create a control plane token there and run ${remedy("join URL --control-plane --token TOKEN --detach")}; otherwise run ${remedy("leave")}`,
   },
   UpgradeIncomplete: {
     severity: "warning",
-    message: (names, version) => `the API server on ${names} is not yet upgraded to Kubernetes ${version}`,
+    message: (names, version) =>
+      `the API server on ${names} is not yet upgraded to Kubernetes ${version}`,
     remedy: (names) => `upgrade ${names} with --kubernetes-version, one machine at a time`,
   },
   TwoEtcdMembers: {
@@ -75,13 +83,16 @@ export const problemKinds = {
   },
   JoinIncomplete: {
     severity: "warning",
-    message: (name) => `${name} has not finished joining the control plane, and its etcd member has no vote`,
-    remedy: (name) => `run 'kubun join' there again, or give it up with ${remedy(`machines remove ${name}`)}`,
+    message: (name) =>
+      `${name} has not finished joining the control plane, and its etcd member has no vote`,
+    remedy: (name) =>
+      `run 'kubun join' there again, or give it up with ${remedy(`machines remove ${name}`)}`,
   },
   KubeconfigUnusable: {
     severity: "error",
     message: (file, why) => `a request with the kubeconfig ${file} failed: ${why}`,
-    remedy: (file) => `fix any other problem first; then ${rewrite(file)}, after deleting it if it is damaged`,
+    remedy: (file) =>
+      `fix any other problem first; then ${rewrite(file)}, after deleting it if it is damaged`,
   },
   KubeconfigMissing: {
     severity: "warning",
@@ -111,7 +122,8 @@ export const problemKinds = {
   },
   RotationUnfinished: {
     severity: "warning",
-    message: (time) => `the key rotation that began at ${time} has not finished, and old keys may still be valid`,
+    message: (time) =>
+      `the key rotation that began at ${time} has not finished, and old keys may still be valid`,
     remedy: () => `unless it is still running, run ${remedy("rotate")}`,
   },
   CADamaged: {
@@ -131,7 +143,8 @@ export const problemKinds = {
   StoreLogMissing: {
     severity: "error",
     preventsStart: true,
-    message: (dir) => `etcd's write-ahead log in ${dir} is missing, and the cluster's objects can't be loaded without it`,
+    message: (dir) =>
+      `etcd's write-ahead log in ${dir} is missing, and the cluster's objects can't be loaded without it`,
     remedy: () =>
       `if the cluster still runs, export its objects with kubectl first; then put the files back, or keep the last snapshot's objects with ${remedy("etcd repair")}, or create a cluster from a backup with 'kubun restore FILE --name NEW', or delete the cluster and its volumes with ${remedy("down --purge")}`,
   },
@@ -150,7 +163,8 @@ export const problemKinds = {
   BackupFailing: {
     severity: "warning",
     message: (to, why) => `the scheduled backup to ${to} failed: ${why}`,
-    remedy: () => "fix the cause, or change --backup-to; the backup is tried again every five minutes",
+    remedy: () =>
+      "fix the cause, or change --backup-to; the backup is tried again every five minutes",
   },
   DiskNearlyFull: {
     severity: "warning",
@@ -159,7 +173,8 @@ export const problemKinds = {
   },
   DiskFull: {
     severity: "error",
-    message: (dir, free) => `the file system of ${dir} is full (${free} free): writes fail and pods can't start`,
+    message: (dir, free) =>
+      `the file system of ${dir} is full (${free} free): writes fail and pods can't start`,
     remedy: freeSpace,
   },
   InodesLow: {
@@ -169,13 +184,15 @@ export const problemKinds = {
   },
   InodesExhausted: {
     severity: "error",
-    message: (dir, free) => `the file system of ${dir} is out of inodes (${free} free): pods can't start`,
+    message: (dir, free) =>
+      `the file system of ${dir} is out of inodes (${free} free): pods can't start`,
     remedy: freeSpace,
   },
   NodeNotReady: {
     severity: "error",
     message: (node, why) => `node ${node} is not ready: ${why}`,
-    remedy: (node) => `see ${remedy(`kubectl describe node ${node}`)} and ${remedy("logs kubelet")}`,
+    remedy: (node) =>
+      `see ${remedy(`kubectl describe node ${node}`)} and ${remedy("logs kubelet")}`,
   },
   PodNetworkDown: {
     severity: "error",
@@ -196,7 +213,8 @@ export const problemKinds = {
   NodeCannotStartPods: {
     severity: "error",
     message: (node, why) => `node ${node} can start no pod: ${why}`,
-    remedy: (node) => `see ${remedy(`kubectl describe node ${node}`)}, and run ${remedy("doctor")} to check the machine`,
+    remedy: (node) =>
+      `see ${remedy(`kubectl describe node ${node}`)}, and run ${remedy("doctor")} to check the machine`,
   },
   PodSandboxFailing: {
     severity: "warning",
@@ -226,10 +244,16 @@ export interface Problem {
 
 export function problem(code: ProblemCode, subject: string, detail = ""): Problem {
   const kind: ProblemKind = problemKinds[code];
-  return { code, severity: kind.severity, message: kind.message(subject, detail), remedy: kind.remedy(subject) };
+  return {
+    code,
+    severity: kind.severity,
+    message: kind.message(subject, detail),
+    remedy: kind.remedy(subject),
+  };
 }
 
 export const isError = ({ severity }: Problem): boolean => severity === "error";
 
 /** A cluster of a later version may report a code that is not in this table. */
-export const preventsStart = ({ code }: Problem): boolean => "preventsStart" in (problemKinds[code] ?? {});
+export const preventsStart = ({ code }: Problem): boolean =>
+  "preventsStart" in (problemKinds[code] ?? {});

@@ -1,5 +1,6 @@
-// The kubun commands that messages tell a user to run. Each works as printed, from any directory and
-// with any kubectl context: it names its cluster, and has sudo and the program's path where they are needed.
+// The kubun commands that messages tell a user to run. Each works as printed, from any directory
+// and with any kubectl context: it names its cluster, and has sudo and the program's path where
+// they are needed.
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -18,27 +19,38 @@ import { isMachineRoot, sudoUser } from "./user.ts";
 export interface TargetCluster {
   /** The cluster's data directory. */
   readonly path: string;
-  /** The cluster's name or ID, for when the data directory does not hold the cluster yet, or no longer does. */
+  /**
+   * The cluster's name or ID, for when the data directory does not hold the cluster yet, or no
+   * longer does.
+   */
   readonly name?: string | undefined;
-  /** Set if the cluster was inferred. The same command line under sudo could then infer another cluster. */
+  /**
+   * Set if the cluster was inferred. The same command line under sudo could then infer another
+   * cluster.
+   */
   readonly isImplicit?: boolean;
 }
 
 /** The commands that the owner of a root-run cluster can use without sudo. */
-const OWNER_COMMANDS = /^(status|logs|image|console|config|kubeconfig|kubectl|history|flows|fault|clock|(token|machines) list)\b/;
+const OWNER_COMMANDS =
+  /^(status|logs|image|console|config|kubeconfig|kubectl|history|flows|fault|clock|(token|machines) list)\b/;
 /** The commands that have no --name flag. */
 const DATA_DIR_COMMANDS = /^(join|leave)\b/;
 
 let current: TargetCluster | undefined;
 
-/** Sets the one cluster that this process works on. Code that selects a cluster calls this, so that every message names it. */
+/**
+ * Sets the one cluster that this process works on. Code that selects a cluster calls this, so that
+ * every message names it.
+ */
 export function setTargetCluster(subject: TargetCluster): void {
   current = subject;
 }
 
 export const currentTargetCluster = (): TargetCluster | undefined => current;
 
-export const storedCluster = ({ path }: TargetCluster): ClusterFile | undefined => tryReadJson<ClusterFile>(join(path, "cluster.json"));
+export const storedCluster = ({ path }: TargetCluster): ClusterFile | undefined =>
+  tryReadJson<ClusterFile>(join(path, "cluster.json"));
 
 export const runsAsRoot = ({ runDir }: ClusterFile): boolean => runDir.startsWith("/run/kubun/");
 
@@ -55,9 +67,14 @@ export function clusterSelectorFlag(subject: TargetCluster): [flag: string, valu
 
 function program(withSudo: boolean): string[] {
   if (isDeno) return selfCommand();
-  // Print the full path unless "kubun" is sure to resolve: sudo has its own PATH, and node_modules/.bin is on PATH only in npm scripts.
+  // Print the full path unless "kubun" is sure to resolve: sudo has its own PATH, and
+  // node_modules/.bin is on PATH only in npm scripts.
   const found = withSudo && !sudoUser() ? undefined : which("kubun");
-  return [found && !found.includes("/node_modules/") && realPath(found) === realPath(launcher()) ? "kubun" : launcher()];
+  return [
+    found && !found.includes("/node_modules/") && realPath(found) === realPath(launcher())
+      ? "kubun"
+      : launcher(),
+  ];
 }
 
 /** A shell line that runs this copy of kubun. */
@@ -73,7 +90,8 @@ export function commandLine(args: readonly string[], withSudo: boolean): string 
 }
 
 function needsSudo(command: string, cluster: ClusterFile | undefined): boolean {
-  // A system service runs as root without SUDO_UID, but its messages are read by the cluster's owner, who needs sudo.
+  // A system service runs as root without SUDO_UID, but its messages are read by the cluster's
+  // owner, who needs sudo.
   const readerIsRoot = isMachineRoot() && !sudoUser() && !(cluster?.owner && which("sudo"));
   if (readerIsRoot) return false;
   if (!cluster) return isMachineRoot();
@@ -81,17 +99,24 @@ function needsSudo(command: string, cluster: ClusterFile | undefined): boolean {
 }
 
 /**
- * A command for a message, in single quotes: `remedy("down --purge")` is `'sudo kubun down --purge --name dev'`.
+ * A command for a message, in single quotes: `remedy("down --purge")` is
+ * `'sudo kubun down --purge --name dev'`.
  *
  * @param command the subcommand and its arguments. Pass an array if an argument can contain a space
  * @param subject by default the cluster of this process. A component that runs alone has none
  */
-export function remedy(command: string | readonly string[], subject: TargetCluster | undefined = current): string {
+export function remedy(
+  command: string | readonly string[],
+  subject: TargetCluster | undefined = current,
+): string {
   const words = typeof command === "string" ? command.split(" ") : command;
   const text = words.map(shellQuote).join(" ");
   if (!subject) return `'kubun ${text}'`;
-  const selector = DATA_DIR_COMMANDS.test(text) ? ["--data-dir", subject.path] : clusterSelectorFlag(subject);
-  // For `kubun kubectl`, the selector goes first, because everything from kubectl's first argument on is passed to kubectl.
+  const selector = DATA_DIR_COMMANDS.test(text)
+    ? ["--data-dir", subject.path]
+    : clusterSelectorFlag(subject);
+  // For `kubun kubectl`, the selector goes first, because everything from kubectl's first argument
+  // on is passed to kubectl.
   const args = words.toSpliced(words[0] === "kubectl" ? 1 : words.length, 0, ...selector);
   return `'${commandLine(args, needsSudo(text, storedCluster(subject)))}'`;
 }
@@ -104,7 +129,10 @@ export function startRemedy(subject: TargetCluster | undefined = current): strin
 
 /** The command that stops another cluster that conflicts with this one. */
 export const stopRemedy = (id: string, dataDir: string | undefined): string =>
-  remedy("down", dataDir === undefined ? { path: `/run/kubun/${id}`, name: id } : { path: dataDir });
+  remedy(
+    "down",
+    dataDir === undefined ? { path: `/run/kubun/${id}`, name: id } : { path: dataDir },
+  );
 
 /** The remedies for changing a setting that is fixed when a cluster is created. */
 export const recreateRemedy = (subject: TargetCluster | undefined = current): string =>

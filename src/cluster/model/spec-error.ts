@@ -2,7 +2,10 @@ import { UsageError } from "../../api/options/usage-error.ts";
 
 const FIELD = /\{([a-z][\w.]*)\}/g;
 
-/** An invalid setting. Its message names fields by their paths, which a command shows as flags or as lines of a file. */
+/**
+ * An invalid setting. Its message names fields by their paths, which a command shows as flags or as
+ * lines of a file.
+ */
 export class SpecError extends UsageError {
   readonly template: string;
 

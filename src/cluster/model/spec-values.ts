@@ -1,5 +1,6 @@
-// Converts between a ClusterSpec and SpecValues, which has one value per row of `specSettings`. They differ only for the CIDRs, the
-// pod network, the runtime and etcd, where ClusterSpec groups several settings into one field.
+// Converts between a ClusterSpec and SpecValues, which has one value per row of `specSettings`.
+// They differ only for the CIDRs, the pod network, the runtime and etcd, where ClusterSpec groups
+// several settings into one field.
 
 import { deepEqual } from "../../api/equal.ts";
 import { withDefaults } from "../../api/options/settings.ts";
@@ -10,7 +11,9 @@ import type { ClusterSpec, SettingKey, SpecValues } from "./spec.ts";
 import { settingRows, specSettings } from "./spec.ts";
 
 /** The API server port that clients connect to. */
-export function apiServerPortOf(cluster: { port?: number; server?: string } | undefined): number | undefined {
+export function apiServerPortOf(
+  cluster: { port?: number; server?: string } | undefined,
+): number | undefined {
   const served = cluster?.server ? urlPort(cluster.server) : undefined;
   // The first release recorded the port only in the server's URL, and later ones recorded 443 as 0.
   return cluster?.port === 0 && served === 443 ? served : (cluster?.port ?? served);
@@ -19,7 +22,10 @@ export function apiServerPortOf(cluster: { port?: number; server?: string } | un
 const withoutUndefined = <T extends object>(object: T): T =>
   Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as T;
 
-/** Converts a spec to values by setting. Settings that the spec leaves at their defaults are omitted. */
+/**
+ * Converts a spec to values by setting. Settings that the spec leaves at their defaults are
+ * omitted.
+ */
 export function specToValues(spec: ClusterSpec): SpecValues {
   const { network, runtime, etcd } = spec;
   const values: SpecValues = {
@@ -55,18 +61,31 @@ export function specFromValues(values: SpecValues): ClusterSpec {
     etcdPrefix,
     ...plain
   } = values;
-  const { network: name, flannelBackend: backend, etcdPrefix: prefix, ...all } = withDefaults(specSettings, values);
+  const {
+    network: name,
+    flannelBackend: backend,
+    etcdPrefix: prefix,
+    ...all
+  } = withDefaults(specSettings, values);
   const [pods, services] = [parseCidrPair(all.podCidr), parseCidrPair(all.serviceCidr)];
   const etcd = etcdServers?.length
-    ? { servers: [...etcdServers], caFile: etcdCafile, certFile: etcdCertfile, keyFile: etcdKeyfile, prefix }
+    ? {
+        servers: [...etcdServers],
+        caFile: etcdCafile,
+        certFile: etcdCertfile,
+        keyFile: etcdKeyfile,
+        prefix,
+      }
     : undefined;
-  // "auto" never means the machine's containerd: that has no "bun" handler, and gives pods addresses outside the pod CIDR.
+  // "auto" never means the machine's containerd: that has no "bun" handler, and gives pods
+  // addresses outside the pod CIDR.
   const ownRuntime = all.runtime === "auto" ? "embedded" : all.runtime;
   return withoutUndefined<ClusterSpec>({
     ...plain,
     podCidr: pods.primary,
     serviceCidr: services.primary,
-    ipv6: pods.ipv6 || services.ipv6 ? { podCidr: pods.ipv6, serviceCidr: services.ipv6 } : undefined,
+    ipv6:
+      pods.ipv6 || services.ipv6 ? { podCidr: pods.ipv6, serviceCidr: services.ipv6 } : undefined,
     clusterDomain: all.clusterDomain,
     network: name === "bridge" ? undefined : name === "flannel" ? { name, backend } : { name },
     runtime: controlPlaneOnly ? "none" : containerRuntimeEndpoint ? "external" : ownRuntime,
@@ -76,10 +95,21 @@ export function specFromValues(values: SpecValues): ClusterSpec {
   });
 }
 
-/** Extracts the spec from a cluster's record. Settings for which `keeps` returns false are reset to their defaults. */
-export function pickSpec(spec: ClusterSpec, keeps: (row: Setting<unknown>) => boolean = () => true): ClusterSpec {
-  const values = Object.entries(specToValues(spec)).filter(([key]) => keeps(specSettings[key as SettingKey]));
-  return withoutUndefined({ ...specFromValues(Object.fromEntries(values)), encryptionKey: spec.encryptionKey });
+/**
+ * Extracts the spec from a cluster's record. Settings for which `keeps` returns false are reset to
+ * their defaults.
+ */
+export function pickSpec(
+  spec: ClusterSpec,
+  keeps: (row: Setting<unknown>) => boolean = () => true,
+): ClusterSpec {
+  const values = Object.entries(specToValues(spec)).filter(([key]) =>
+    keeps(specSettings[key as SettingKey]),
+  );
+  return withoutUndefined({
+    ...specFromValues(Object.fromEntries(values)),
+    encryptionKey: spec.encryptionKey,
+  });
 }
 
 /** Returns a copy of the cluster's record with its spec replaced. */
@@ -91,16 +121,28 @@ export function withSpec<C extends ClusterSpec, S extends ClusterSpec>(cluster: 
 /** The name in a list item: "max-pods" for "max-pods=250". */
 export const itemName = (item: unknown): string => String(item).split("=")[0]!;
 
-/** Whether two values of a row mean the same. In a list, only the order of items with the same name matters. */
+/**
+ * Whether two values of a row mean the same. In a list, only the order of items with the same name
+ * matters.
+ */
 export function isSameValue(key: SettingKey, ...values: [unknown, unknown]): boolean {
   const [a, b] = values
     .map((value) => value ?? specSettings[key].fallback)
-    .map((value) => (Array.isArray(value) ? value.toSorted((x, y) => itemName(x).localeCompare(itemName(y))) : value));
+    .map((value) =>
+      Array.isArray(value)
+        ? value.toSorted((x, y) => itemName(x).localeCompare(itemName(y)))
+        : value,
+    );
   return deepEqual(a, b);
 }
 
-/** Encodes the values for another process. A JSON object would drop `undefined` values, which mean "reset to the default". */
+/**
+ * Encodes the values for another process. A JSON object would drop `undefined` values, which mean
+ * "reset to the default".
+ */
 export const encodeValues = (values: SpecValues): string => JSON.stringify(Object.entries(values));
 
 export const decodeValues = (text: string): SpecValues =>
-  Object.fromEntries((JSON.parse(text) as [string, unknown][]).map(([key, value]) => [key, value ?? undefined]));
+  Object.fromEntries(
+    (JSON.parse(text) as [string, unknown][]).map(([key, value]) => [key, value ?? undefined]),
+  );

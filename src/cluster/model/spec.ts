@@ -1,5 +1,6 @@
-// The cluster's spec: its persistent settings, as opposed to the options of one process. Flags, --config and the
-// library produce it; cluster.json stores it; control planes, nodes and add-ons read it.
+// The cluster's spec: its persistent settings, as opposed to the options of one process. Flags,
+// --config and the library produce it; cluster.json stores it; control planes, nodes and add-ons
+// read it.
 
 import { controlPlaneGatesOption, kubernetesVersion } from "../../api/features/option.ts";
 import { bool, choice, integer, list, optionalText } from "../../api/options/option.ts";
@@ -20,7 +21,12 @@ import { nodeFlags, topologySettings } from "./node-spec.ts";
 import { perNodeSettings } from "./per-node.ts";
 import type { Setting } from "./setting.ts";
 import { clusterSetting, machineSetting } from "./setting.ts";
-import { checkedList, componentArgsOption, componentConfigOption, parseHostName } from "./setting-values.ts";
+import {
+  checkedList,
+  componentArgsOption,
+  componentConfigOption,
+  parseHostName,
+} from "./setting-values.ts";
 
 export const addonNames = [
   "dns",
@@ -41,7 +47,8 @@ export const addonNames = [
 ] as const;
 
 function addonName(name: string): string {
-  if (!addonNames.some((known) => known === name)) throw new Error(`must be among ${addonNames.join(", ")}`);
+  if (!addonNames.some((known) => known === name))
+    throw new Error(`must be among ${addonNames.join(", ")}`);
   return name;
 }
 
@@ -56,7 +63,11 @@ export const specSettings = {
     isExclusive: true,
   }),
   contextPrefix: machineSetting("metadata.contextPrefix", "never", {
-    ...choice(["kubun", "kind"], "kubun", "prefix of a named cluster's context; 'kubun kind' lists and deletes only clusters with kind"),
+    ...choice(
+      ["kubun", "kind"],
+      "kubun",
+      "prefix of a named cluster's context; 'kubun kind' lists and deletes only clusters with kind",
+    ),
     hidden: true,
     isExclusive: true,
   }),
@@ -74,21 +85,38 @@ export const specSettings = {
   ...networkSettings,
   ...topologySettings,
   ...etcdSettings,
-  port: clusterSetting("apiServer.port", "explicit", integer("N", 6443, "TCP port of the API server; 0 picks a free port", [0, 65535])),
+  port: clusterSetting(
+    "apiServer.port",
+    "explicit",
+    integer("N", 6443, "TCP port of the API server; 0 picks a free port", [0, 65535]),
+  ),
   bindAddress: machineSetting("apiServer.bindAddress", "explicit", bindAddress),
   tlsSans: clusterSetting("apiServer.tlsSANs", "restart", {
-    ...checkedList(list("NAME", [], "additional DNS name or IP address in the API server's certificate; may be repeated"), parseHostName),
+    ...checkedList(
+      list(
+        "NAME",
+        [],
+        "additional DNS name or IP address in the API server's certificate; may be repeated",
+      ),
+      parseHostName,
+    ),
     flag: "tls-san",
   }),
   secretsEncryption: clusterSetting(
     "apiServer.secretsEncryption",
     "explicit",
-    bool(false, "encrypt Secrets in etcd with a key in DATA-DIR/pki; existing Secrets are rewritten"),
+    bool(
+      false,
+      "encrypt Secrets in etcd with a key in DATA-DIR/pki; existing Secrets are rewritten",
+    ),
   ),
   testing: clusterSetting(
     "apiServer.testing",
     "restart",
-    bool(false, "let administrators inject faults into API requests and advance the clock; for test clusters only"),
+    bool(
+      false,
+      "let administrators inject faults into API requests and advance the clock; for test clusters only",
+    ),
   ),
   apiServerArgs: clusterSetting(
     "apiServer.args",
@@ -98,22 +126,52 @@ export const specSettings = {
   controllerManagerArgs: clusterSetting(
     "controllerManager.args",
     "restart",
-    componentArgsOption("controller-manager", "the controller manager", "node-monitor-grace-period=20s"),
+    componentArgsOption(
+      "controller-manager",
+      "the controller manager",
+      "node-monitor-grace-period=20s",
+    ),
   ),
-  schedulerArgs: clusterSetting("scheduler.args", "restart", componentArgsOption("scheduler", "the scheduler", "config=scheduler.yaml")),
-  schedulerConfig: clusterSetting("scheduler.config", "restart", componentConfigOption("KubeSchedulerConfiguration")),
+  schedulerArgs: clusterSetting(
+    "scheduler.args",
+    "restart",
+    componentArgsOption("scheduler", "the scheduler", "config=scheduler.yaml"),
+  ),
+  schedulerConfig: clusterSetting(
+    "scheduler.config",
+    "restart",
+    componentConfigOption("KubeSchedulerConfiguration"),
+  ),
   ...nodeFlags,
   ...perNodeSettings,
-  kubeletConfig: clusterSetting("kubelet.config", "restart", componentConfigOption("KubeletConfiguration")),
-  proxyConfig: clusterSetting("proxy.config", "restart", componentConfigOption("KubeProxyConfiguration")),
-  serviceLoadBalancing: clusterSetting("proxy.serviceLoadBalancing", "restart", serviceLoadBalancing),
+  kubeletConfig: clusterSetting(
+    "kubelet.config",
+    "restart",
+    componentConfigOption("KubeletConfiguration"),
+  ),
+  proxyConfig: clusterSetting(
+    "proxy.config",
+    "restart",
+    componentConfigOption("KubeProxyConfiguration"),
+  ),
+  serviceLoadBalancing: clusterSetting(
+    "proxy.serviceLoadBalancing",
+    "restart",
+    serviceLoadBalancing,
+  ),
   manifests: machineSetting("addons.manifests", "restart", {
-    ...optionalText("DIR", "directory of YAML and JSON manifests that are applied at the start and whenever they change"),
+    ...optionalText(
+      "DIR",
+      "directory of YAML and JSON manifests that are applied at the start and whenever they change",
+    ),
     isPath: true,
     isExclusive: true,
   }),
   disable: clusterSetting("addons.disable", "restart", {
-    ...checkedList(list("ADDON", [], `add-on that does not run (${addonNames.join(", ")}); may be repeated`), addonName),
+    ...checkedList(
+      list("ADDON", [], `add-on that does not run (${addonNames.join(", ")}); may be repeated`),
+      addonName,
+    ),
     schema: { type: "array", items: { enum: addonNames } },
   }),
   systemPods: clusterSetting(
@@ -122,39 +180,68 @@ export const specSettings = {
     bool(false, "show the components as mirror pods in kube-system, with their health and logs"),
   ),
   kindAddons: clusterSetting("addons.kind", "never", {
-    ...bool(false, "run kind's local-path provisioner, and its pod network if there is no other; kind's clusters have this"),
+    ...bool(
+      false,
+      "run kind's local-path provisioner, and its pod network if there is no other; kind's clusters have this",
+    ),
     hidden: true,
   }),
   registry: clusterSetting("registry.enabled", "restart", registryOptions.registry),
-  registryPort: clusterSetting("registry.port", "restart", { ...registryOptions.registryPort, isExclusive: true }),
+  registryPort: clusterSetting("registry.port", "restart", {
+    ...registryOptions.registryPort,
+    isExclusive: true,
+  }),
   gatewayApi: clusterSetting("gateway.installCRDs", "restart", gatewayOptions.gatewayApi),
   ingressClass: clusterSetting("gateway.ingressClasses", "restart", gatewayOptions.ingressClass),
   ingressAddress: clusterSetting("gateway.addresses", "restart", gatewayOptions.ingressAddress),
   ingressHttpPort: clusterSetting("gateway.httpPort", "restart", gatewayOptions.ingressHttpPort),
   ingressHttpsPort: clusterSetting("gateway.httpsPort", "restart", gatewayOptions.ingressHttpsPort),
   ingressAccessLog: clusterSetting("gateway.accessLog", "restart", gatewayOptions.ingressAccessLog),
-  ingressIgnoreRestrictions: clusterSetting("gateway.ignoreRestrictions", "restart", gatewayOptions.ingressIgnoreRestrictions),
-  ingressTrustedProxies: clusterSetting("gateway.trustedProxies", "restart", gatewayOptions.ingressTrustedProxies),
-  ingressMaxHeaderBytes: clusterSetting("gateway.maxHeaderBytes", "restart", gatewayOptions.ingressMaxHeaderBytes),
-  ingressClientTimeout: clusterSetting("gateway.clientTimeoutSeconds", "restart", gatewayOptions.ingressClientTimeout),
+  ingressIgnoreRestrictions: clusterSetting(
+    "gateway.ignoreRestrictions",
+    "restart",
+    gatewayOptions.ingressIgnoreRestrictions,
+  ),
+  ingressTrustedProxies: clusterSetting(
+    "gateway.trustedProxies",
+    "restart",
+    gatewayOptions.ingressTrustedProxies,
+  ),
+  ingressMaxHeaderBytes: clusterSetting(
+    "gateway.maxHeaderBytes",
+    "restart",
+    gatewayOptions.ingressMaxHeaderBytes,
+  ),
+  ingressClientTimeout: clusterSetting(
+    "gateway.clientTimeoutSeconds",
+    "restart",
+    gatewayOptions.ingressClientTimeout,
+  ),
   ...backupSettings,
   historySize,
 };
 
 export type SettingKey = keyof typeof specSettings;
 
-export const settingRows = Object.entries(specSettings) as readonly [SettingKey, Setting<unknown>][];
+export const settingRows = Object.entries(specSettings) as readonly [
+  SettingKey,
+  Setting<unknown>,
+][];
 
 /** A setting's field path, for the template of a SpecError. */
 export const fieldPlaceholder = (key: SettingKey): string => `{${specSettings[key].field}}`;
 
 /**
- * The settings requested by flags, a ClusterSpec file or the library. If a key is absent, the cluster keeps its saved value.
- * If a key is present with the value `undefined`, the setting is reset to its default.
+ * The settings requested by flags, a ClusterSpec file or the library. If a key is absent, the
+ * cluster keeps its saved value. If a key is present with the value `undefined`, the setting is
+ * reset to its default.
  */
 export type SpecValues = Partial<Settings<typeof specSettings>>;
 
-/** Settings that ClusterSpec stores in combined fields, such as `etcd` and `network`: see spec-values.ts. */
+/**
+ * Settings that ClusterSpec stores in combined fields, such as `etcd` and `network`: see
+ * spec-values.ts.
+ */
 type Grouped =
   | "podCidr"
   | "serviceCidr"
@@ -172,7 +259,9 @@ export type SpecSettings = Omit<SpecValues, Grouped>;
 /** "none" without a node. */
 export type RuntimeKind = "embedded" | "containerd" | "external" | "none";
 
-export type NetworkChoice = { name: "bridge" | "calico" | "none" } | { name: "flannel"; backend: "vxlan" | "host-gw" | "udp" };
+export type NetworkChoice =
+  | { name: "bridge" | "calico" | "none" }
+  | { name: "flannel"; backend: "vxlan" | "host-gw" | "udp" };
 
 /** An external etcd. Files are absolute paths. */
 export interface EtcdSettings {
@@ -209,11 +298,18 @@ export interface ClusterSpec extends SpecSettings {
 
 /** A spec in which all settings that startup requires have been filled in. */
 export type ResolvedSpec = ClusterSpec &
-  Required<Pick<ClusterSpec, "runtime" | "port" | "nodes" | "simulatedNodes" | "controlPlanes" | "nodeName">>;
+  Required<
+    Pick<
+      ClusterSpec,
+      "runtime" | "port" | "nodes" | "simulatedNodes" | "controlPlanes" | "nodeName"
+    >
+  >;
 
 /** Whether the add-on runs in this cluster. */
-export const isAddonEnabled = ({ disable = [], loadBalancers }: Pick<ClusterSpec, "disable" | "loadBalancers">, addon: string): boolean =>
-  !disable.includes(addon) && !(addon === "load-balancers" && loadBalancers === false);
+export const isAddonEnabled = (
+  { disable = [], loadBalancers }: Pick<ClusterSpec, "disable" | "loadBalancers">,
+  addon: string,
+): boolean => !disable.includes(addon) && !(addon === "load-balancers" && loadBalancers === false);
 
 /** The EncryptionConfiguration of `secretsEncryption`, in the data directory. */
 export const ENCRYPTION_FILE = "pki/encryption.json";
@@ -222,7 +318,9 @@ export const ENCRYPTION_ARGUMENT = "encryption-provider-config";
 
 /** The path of the user's own EncryptionConfiguration, or "" if it is explicitly disabled. */
 export const userEncryptionConfig = (spec: Partial<ClusterSpec> | undefined): string | undefined =>
-  spec?.apiServerArgs?.findLast((argument) => argument.startsWith(`${ENCRYPTION_ARGUMENT}=`))?.slice(ENCRYPTION_ARGUMENT.length + 1);
+  spec?.apiServerArgs
+    ?.findLast((argument) => argument.startsWith(`${ENCRYPTION_ARGUMENT}=`))
+    ?.slice(ENCRYPTION_ARGUMENT.length + 1);
 
 /** How an apiserver of the cluster uses its store. */
 export function storageOptions({
@@ -233,15 +331,23 @@ export function storageOptions({
   storePrefix?: string;
   storageMediaType: StorageMediaType;
 } {
-  const mediaType = storageMediaType ?? (etcd ? "application/vnd.kubernetes.protobuf" : "application/json");
+  const mediaType =
+    storageMediaType ?? (etcd ? "application/vnd.kubernetes.protobuf" : "application/json");
   return { storageMediaType: mediaType, ...(storePrefix ? { storePrefix } : {}) };
 }
 
 /** The components' flag tables are loaded only if these functions return true. */
 export const hasNodeArguments = (spec: SpecSettings): boolean =>
-  Boolean(spec.kubeletArgs?.length || spec.proxyArgs?.length || spec.kubeletConfig || spec.proxyConfig);
+  Boolean(
+    spec.kubeletArgs?.length || spec.proxyArgs?.length || spec.kubeletConfig || spec.proxyConfig,
+  );
 
 export const hasComponentArguments = (spec: SpecSettings): boolean =>
   hasNodeArguments(spec) ||
   (spec.perNode ?? []).some(hasNodeArguments) ||
-  Boolean(spec.apiServerArgs?.length || spec.controllerManagerArgs?.length || spec.schedulerArgs?.length || spec.schedulerConfig);
+  Boolean(
+    spec.apiServerArgs?.length ||
+      spec.controllerManagerArgs?.length ||
+      spec.schedulerArgs?.length ||
+      spec.schedulerConfig,
+  );

@@ -1,4 +1,5 @@
-// kubun's own directory on a machine: the data of named clusters, an index of all clusters, and scheduled backups.
+// kubun's own directory on a machine: the data of named clusters, an index of all clusters, and
+// scheduled backups.
 import { readdirSync } from "node:fs";
 import { isAbsolute, join, resolve } from "node:path";
 import { readText } from "../../platform/files.ts";
@@ -10,7 +11,10 @@ export const StateSubdir = { named: "clusters", index: "index", backups: "backup
 
 function userStateDir(): string {
   const { XDG_DATA_HOME = "" } = process.env;
-  return join(isAbsolute(XDG_DATA_HOME) ? XDG_DATA_HOME : join(invokingHome(), ".local/share"), "kubun");
+  return join(
+    isAbsolute(XDG_DATA_HOME) ? XDG_DATA_HOME : join(invokingHome(), ".local/share"),
+    "kubun",
+  );
 }
 
 /** Where this user's new clusters go. */
@@ -19,22 +23,33 @@ export function stateDir(): string {
   return KUBUN_HOME ? resolve(KUBUN_HOME) : isMachineRoot() ? SYSTEM_STATE_DIR : userStateDir();
 }
 
-/** Where clusters are looked for, this user's own first. A user may own a cluster that root runs, and sudo sees the user's. */
+/**
+ * Where clusters are looked for, this user's own first. A user may own a cluster that root runs,
+ * and sudo sees the user's.
+ */
 export function stateDirs(): string[] {
   if (process.env.KUBUN_HOME) return [stateDir()];
-  return isMachineRoot() ? [SYSTEM_STATE_DIR, ...(sudoUser() ? [userStateDir()] : [])] : [userStateDir(), SYSTEM_STATE_DIR];
+  return isMachineRoot()
+    ? [SYSTEM_STATE_DIR, ...(sudoUser() ? [userStateDir()] : [])]
+    : [userStateDir(), SYSTEM_STATE_DIR];
 }
 
-export const namedClusterDir = (name: string, state = stateDir()): string => join(state, StateSubdir.named, name);
+export const namedClusterDir = (name: string, state = stateDir()): string =>
+  join(state, StateSubdir.named, name);
 
-/** The location of a cluster. It contains no secrets, so root's index entries can be world-readable. */
+/**
+ * The location of a cluster. It contains no secrets, so root's index entries can be world-readable.
+ */
 export interface IndexEntry {
   id: string;
   path: string;
   runDir: string;
 }
 
-/** Ignores file system errors, and rethrows any other error. The index is best-effort, so it must never make a command fail. */
+/**
+ * Ignores file system errors, and rethrows any other error. The index is best-effort, so it must
+ * never make a command fail.
+ */
 export function ignoreSystemError(error: unknown): void {
   if ((error as NodeJS.ErrnoException).code === undefined) throw error;
 }
@@ -49,7 +64,10 @@ export function tryReadDir(dir: string): string[] {
   }
 }
 
-/** Parses a JSON file. Returns undefined if it is missing, unreadable for this user, or empty after a power failure. */
+/**
+ * Parses a JSON file. Returns undefined if it is missing, unreadable for this user, or empty after
+ * a power failure.
+ */
 export function tryReadJson<T>(file: string): T | undefined {
   try {
     return JSON.parse(readText(file) ?? "") as T;

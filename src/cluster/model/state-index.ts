@@ -1,11 +1,19 @@
-// Writes kubun's own directory and the index of clusters in it. state-dir.ts reads them, also on other systems than Linux.
+// Writes kubun's own directory and the index of clusters in it. state-dir.ts reads them, also on
+// other systems than Linux.
 import { accessSync, chmodSync, constants, mkdirSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { readText, writeAtomic } from "../../platform/files.ts";
 import { makeDirectories } from "./owner.ts";
-import { type IndexEntry, ignoreSystemError, StateSubdir, stateDir, stateDirs } from "./state-dir.ts";
+import {
+  type IndexEntry,
+  ignoreSystemError,
+  StateSubdir,
+  stateDir,
+  stateDirs,
+} from "./state-dir.ts";
 
-const entryFile = (id: string, state: string): string => join(state, StateSubdir.index, `${id}.json`);
+const entryFile = (id: string, state: string): string =>
+  join(state, StateSubdir.index, `${id}.json`);
 
 /** Returns undefined if this user cannot create a state directory. */
 export function tryMakeStateDir(): string | undefined {

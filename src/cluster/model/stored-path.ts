@@ -1,9 +1,13 @@
-// Paths in a stored spec are relative to the data directory if they are inside it, so that it can be moved.
+// Paths in a stored spec are relative to the data directory if they are inside it, so that it can
+// be moved.
 import { homedir } from "node:os";
 import { isAbsolute, relative, resolve } from "node:path";
 import { realPath } from "../../platform/real-path.ts";
 
-/** @param path an absolute path. A symbolic link is normally stored unresolved, because its target may be replaced */
+/**
+ * @param path an absolute path. A symbolic link is normally stored unresolved, because its target
+ *   may be replaced
+ */
 export function storedPath(path: string, dataDir: string): string {
   const inside = [path, realPath(path)]
     .map((each) => relative(dataDir, each))
@@ -12,4 +16,5 @@ export function storedPath(path: string, dataDir: string): string {
 }
 
 /** Shells do not expand the ~ of `audit-policy-file=~/policy.yaml`. */
-export const absolutePath = (base: string, path: string): string => resolve(base, path.replace(/^~(?=\/|$)/, homedir));
+export const absolutePath = (base: string, path: string): string =>
+  resolve(base, path.replace(/^~(?=\/|$)/, homedir));

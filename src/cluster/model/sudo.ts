@@ -3,7 +3,13 @@
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { isMachineRoot, isRoot } from "./owner.ts";
-import { clusterSelectorFlag, commandLine, currentTargetCluster, runsAsRoot, storedCluster } from "./remedy.ts";
+import {
+  clusterSelectorFlag,
+  commandLine,
+  currentTargetCluster,
+  runsAsRoot,
+  storedCluster,
+} from "./remedy.ts";
 import { SpecError } from "./spec-error.ts";
 import { commandNameWordCount, originalArgs } from "./typed-words.ts";
 
@@ -16,7 +22,10 @@ function argsWithSelector(): readonly string[] {
 
 export const sudoCommand = (): string => commandLine(argsWithSelector(), true);
 
-/** Whether an unprivileged user created this named or rootless cluster. Root refuses to start such a cluster. */
+/**
+ * Whether an unprivileged user created this named or rootless cluster. Root refuses to start such a
+ * cluster.
+ */
 export const isUsersCluster = (cluster: ClusterFile | undefined): boolean =>
   cluster !== undefined && !runsAsRoot(cluster) && Boolean(cluster.name ?? cluster.rootless);
 
@@ -24,11 +33,16 @@ export const isUsersCluster = (cluster: ClusterFile | undefined): boolean =>
 export function needsRoot(reason: string): UsageError {
   const subject = currentTargetCluster();
   if (originalArgs()[0] === "up" && subject && isUsersCluster(storedCluster(subject)))
-    return new SpecError(`${reason}. This cluster was created without root, and stays so: use sudo with another --name`);
+    return new SpecError(
+      `${reason}. This cluster was created without root, and stays so: use sudo with another --name`,
+    );
   return new SpecError(`${reason}. Run:\n  ${sudoCommand()}`);
 }
 
-/** Throws UsageError if root runs the cluster and this user is not root. Its owner can read it, but not start or stop it. */
+/**
+ * Throws UsageError if root runs the cluster and this user is not root. Its owner can read it, but
+ * not start or stop it.
+ */
 export function checkMayChange(cluster: ClusterFile | undefined): void {
   if (cluster?.owner && !isRoot()) throw needsRoot("this cluster runs as root");
   // A rootless cluster's images and volumes belong to its user's subordinate IDs.

@@ -1,5 +1,6 @@
-// The command that the user typed, for messages that ask to repeat it. It differs from `process.argv`
-// behind a link such as `kubelet`, and in a process that another command runs as one of its steps.
+// The command that the user typed, for messages that ask to repeat it. It differs from
+// `process.argv` behind a link such as `kubelet`, and in a process that another command runs as one
+// of its steps.
 
 const VARIABLE = "KUBUN_TYPED_WORDS";
 
@@ -8,7 +9,10 @@ let commandName = "";
 
 export const originalArgs = (): readonly string[] => typed;
 
-/** How many of the words are the command's name. A flag that is inserted after them is never passed on to another program. */
+/**
+ * How many of the words are the command's name. A flag that is inserted after them is never passed
+ * on to another program.
+ */
 export const commandNameWordCount = (): number => commandName.split(" ").length;
 
 /** @param own this process's command-line arguments, which begin with the command `name` */
@@ -19,5 +23,11 @@ export function recordOriginalArgs(own: readonly string[], name: string): void {
   typed = inherited ? (JSON.parse(inherited) as string[]) : own;
 }
 
-/** Returns the environment for a kubun subprocess, so that its messages show the user's original command line, `words`. */
-export const envWithOriginalArgs = (words: readonly string[]): NodeJS.ProcessEnv => ({ ...process.env, [VARIABLE]: JSON.stringify(words) });
+/**
+ * Returns the environment for a kubun subprocess, so that its messages show the user's original
+ * command line, `words`.
+ */
+export const envWithOriginalArgs = (words: readonly string[]): NodeJS.ProcessEnv => ({
+  ...process.env,
+  [VARIABLE]: JSON.stringify(words),
+});

@@ -1,5 +1,6 @@
-// The simulated pods of a test cluster that a kubelet would not have started. They are kept in a log, because `kubun run` names them
-// when its command ends, and by then the pods and their Events are often deleted.
+// The simulated pods of a test cluster that a kubelet would not have started. They are kept in a
+// log, because `kubun run` names them when its command ends, and by then the pods and their Events
+// are often deleted.
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -17,7 +18,9 @@ interface Entry {
 const fileIn = (dataDir: string): string => join(dataDir, "log/unstartable-pods.jsonl");
 
 /** Returns a function that records the result of checking a pod, if it has changed. */
-export function recordUnstartablePods(dataDir: string): (pod: core.Pod, error: string | undefined) => void {
+export function recordUnstartablePods(
+  dataDir: string,
+): (pod: core.Pod, error: string | undefined) => void {
   const file = fileIn(dataDir);
   const errors = new Map<string, string>();
   return ({ metadata: { uid = "", namespace, name } }, error) => {
@@ -40,6 +43,14 @@ export function readUnstartablePods(dataDir: string): string[] {
   if (!existsSync(file)) return [];
   // The text after the last line break is still being written.
   const lines = readFileSync(file, "utf8").split("\n").slice(0, -1);
-  const latest = new Map(lines.map((line) => JSON.parse(line) as Entry).map((entry) => [entry.uid, entry]));
-  return [...new Set([...latest.values()].flatMap(({ pod, error }) => (error === undefined ? [] : [`${pod}: ${error}`])))];
+  const latest = new Map(
+    lines.map((line) => JSON.parse(line) as Entry).map((entry) => [entry.uid, entry]),
+  );
+  return [
+    ...new Set(
+      [...latest.values()].flatMap(({ pod, error }) =>
+        error === undefined ? [] : [`${pod}: ${error}`],
+      ),
+    ),
+  ];
 }

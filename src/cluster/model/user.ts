@@ -14,21 +14,32 @@ export const isRoot = (): boolean => process.getuid?.() === 0;
 /** Set for the processes in the namespaces of a rootless cluster. */
 export const ROOTLESS_VARIABLE = "KUBUN_ROOTLESS";
 
-/** Whether this process is root only of a rootless cluster's namespaces, and an ordinary user to the machine. */
+/**
+ * Whether this process is root only of a rootless cluster's namespaces, and an ordinary user to the
+ * machine.
+ */
 export const isRootless = (): boolean => isRoot() && process.env[ROOTLESS_VARIABLE] === "1";
 
 /** Set for the processes in the namespaces of a cluster that root runs with isolated nodes. */
 export const ISOLATED_VARIABLE = "KUBUN_ISOLATED";
 
 /** Whether this process has a cluster's network and mounts instead of the machine's. */
-export const isInClusterNamespaces = (): boolean => isRootless() || (isRoot() && process.env[ISOLATED_VARIABLE] === "1");
+export const isInClusterNamespaces = (): boolean =>
+  isRootless() || (isRoot() && process.env[ISOLATED_VARIABLE] === "1");
 
 /** Whether this process is root of the machine, whose clusters are in /var/lib and /run. */
 export const isMachineRoot = (): boolean => isRoot() && !isRootless();
 
 /** The user who became root with sudo, if any. */
-export function sudoUser({ SUDO_UID = "", SUDO_GID = SUDO_UID }: NodeJS.ProcessEnv = process.env): Owner | undefined {
-  if (!isMachineRoot() || ![SUDO_UID, SUDO_GID].every((id) => /^\d+$/.test(id)) || Number(SUDO_UID) === 0) return undefined;
+export function sudoUser(
+  { SUDO_UID = "", SUDO_GID = SUDO_UID }: NodeJS.ProcessEnv = process.env,
+): Owner | undefined {
+  if (
+    !isMachineRoot() ||
+    ![SUDO_UID, SUDO_GID].every((id) => /^\d+$/.test(id)) ||
+    Number(SUDO_UID) === 0
+  )
+    return undefined;
   return { uid: Number(SUDO_UID), gid: Number(SUDO_GID) };
 }
 
@@ -37,7 +48,9 @@ export function invokingHome(): string {
   const user = sudoUser();
   if (!user) return homedir();
   // Accounts may come from LDAP, and musl's systems may lack getent.
-  const entries = which("getent") ? runSync(["getent", "passwd", String(user.uid)]).stdout : (readText("/etc/passwd") ?? "");
+  const entries = which("getent")
+    ? runSync(["getent", "passwd", String(user.uid)]).stdout
+    : (readText("/etc/passwd") ?? "");
   const fields = entries.split("\n").map((line) => line.split(":"));
   return fields.find((entry) => entry[2] === String(user.uid))?.[5] || homedir();
 }

@@ -31,14 +31,19 @@ export function certificateSpecs(nodeName: string, address: string): NodeCertifi
   const node = { commonName: NODE_PREFIX + nodeName, organizations: [NODE_GROUP] };
   return {
     kubelet: { name: `${nodeName}-kubelet-client`, ...node },
-    agent: { name: `${nodeName}-agent-client`, commonName: AGENT_PREFIX + nodeName, organizations: [AGENT_GROUP] },
+    agent: {
+      name: `${nodeName}-agent-client`,
+      commonName: AGENT_PREFIX + nodeName,
+      organizations: [AGENT_GROUP],
+    },
     serving: { name: `kubelet-${nodeName}`, ...node, hosts: [nodeName, address] },
   };
 }
 
 /**
  * The credentials of a node on a control plane machine, which has the CA and needs no bootstrap.
- * @param obtain issues a certificate, or watches the certificate files that another process issues and renews
+ * @param obtain issues a certificate, or watches the certificate files that another process issues
+ *   and renews
  */
 export function issuedCredentials(
   { nodeName, address, ca }: Record<"nodeName" | "address" | "ca", string>,
@@ -46,7 +51,8 @@ export function issuedCredentials(
   pool: ServerPool,
 ): NodeCredentials {
   const { kubelet, agent, serving } = certificateSpecs(nodeName, address);
-  const transport = (certificate: Certificate) => transportWithCertificate(certificate, pool.current, ca, pool.fetch);
+  const transport = (certificate: Certificate) =>
+    transportWithCertificate(certificate, pool.current, ca, pool.fetch);
   const agentCertificate = obtain(agent);
   return {
     nodeName,

@@ -1,8 +1,10 @@
-// Lets pods with dnsPolicy Default use a DNS server that listens only on the machine's loopback, as Docker's 127.0.0.11 does.
+// Lets pods with dnsPolicy Default use a DNS server that listens only on the machine's loopback, as
+// Docker's 127.0.0.11 does.
 //
-// Pods get a virtual address, which a DNAT rule leads to a forwarder on a free port. So port 53 stays free for host-network pods,
-// and nodes in network namespaces reach the forwarder by their default route. Cluster DNS cannot do this job: a user's CoreDNS that
-// replaces it would forward to itself.
+// Pods get a virtual address, which a DNAT rule leads to a forwarder on a free port. So port 53
+// stays free for host-network pods, and nodes in network namespaces reach the forwarder by their
+// default route. Cluster DNS cannot do this job: a user's CoreDNS that replaces it would forward to
+// itself.
 import { familyOf } from "../../api/rules/ip.ts";
 import type { Listener } from "../../dns/listener.ts";
 import { hasOnlyLoopbackServers, inheritedDns } from "../../kubelet/pod/dns.ts";
@@ -22,10 +24,15 @@ type RelayHost = Pick<Host, "id" | "address">;
 
 const log = logger("host-dns");
 
-/** Milliseconds between reads of resolv.conf, which a VPN client may point to loopback at any time. */
+/**
+ * Milliseconds between reads of resolv.conf, which a VPN client may point to loopback at any time.
+ */
 const PERIOD = 5000;
 
-/** The virtual address, which differs between the clusters of a machine. 169.254.64.0/18 avoids the addresses that clouds use. */
+/**
+ * The virtual address, which differs between the clusters of a machine. 169.254.64.0/18 avoids the
+ * addresses that clouds use.
+ */
 export function hostDnsAddress({ id, address }: RelayHost): string {
   if (familyOf(address) === "IPv6") return `fd6b:${id.slice(0, 4)}:${id.slice(4)}::53`;
   const number = Number.parseInt(id, 16);
@@ -34,7 +41,8 @@ export function hostDnsAddress({ id, address }: RelayHost): string {
 
 function relayChains(host: RelayHost, port: number): NftBase {
   const { ip } = familySyntax[familyOf(host.address)];
-  const to = (address: string, dport: number): string => `${ip} daddr ${address} meta l4proto { tcp, udp } th dport ${dport}`;
+  const to = (address: string, dport: number): string =>
+    `${ip} daddr ${address} meta l4proto { tcp, udp } th dport ${dport}`;
   return {
     chains: [
       {
@@ -43,7 +51,11 @@ function relayChains(host: RelayHost, port: number): NftBase {
         rules: [`${to(hostDnsAddress(host), 53)} dnat to ${hostPort(host.address, port)}`],
       },
       // The node's address may be public, and must not become an open resolver.
-      { name: "guard", hook: "filter hook prerouting priority mangle", rules: [`${to(host.address, port)} ct state new drop`] },
+      {
+        name: "guard",
+        hook: "filter hook prerouting priority mangle",
+        rules: [`${to(host.address, port)} ct state new drop`],
+      },
     ],
   };
 }
@@ -63,7 +75,11 @@ export class HostDnsRelay implements Component {
 
   async start(): Promise<void> {
     const changed = (): boolean => this.#tables?.changed() ?? false;
-    this.#resync = new Resync({ clock: realClock, changed, period: PERIOD }, () => this.#sync(), this.#abort.signal);
+    this.#resync = new Resync(
+      { clock: realClock, changed, period: PERIOD },
+      () => this.#sync(),
+      this.#abort.signal,
+    );
   }
 
   notReady(): string | undefined {
@@ -78,11 +94,16 @@ export class HostDnsRelay implements Component {
 
   async #sync(): Promise<void> {
     try {
-      if (!this.#tables && hasOnlyLoopbackServers(inheritedDns(readText))) this.#tables = await this.#open();
+      if (!this.#tables && hasOnlyLoopbackServers(inheritedDns(readText)))
+        this.#tables = await this.#open();
       if (this.#tables?.changed()) await this.#tables.ensure();
       this.#failure = undefined;
     } catch (error) {
-      if (!this.#failure) log.error("Failed to relay the machine's DNS server to pods with dnsPolicy Default; will retry", error);
+      if (!this.#failure)
+        log.error(
+          "Failed to relay the machine's DNS server to pods with dnsPolicy Default; will retry",
+          error,
+        );
       this.#failure = (error as Error).message;
     }
   }
@@ -93,6 +114,8 @@ export class HostDnsRelay implements Component {
     this.#listener = await openForwardingServer(host.address, "/etc/resolv.conf", log);
     const nft = new Nft();
     const id = { family: familySyntax[familyOf(host.address)].ip, name: hostDnsTable(host.id) };
-    return new StaticTables(nft, () => nft.generation(), [{ id, base: relayChains(host, this.#listener.port) }]);
+    return new StaticTables(nft, () => nft.generation(), [
+      { id, base: relayChains(host, this.#listener.port) },
+    ]);
   }
 }

@@ -1,4 +1,5 @@
-// The host of a node: the first machine, a machine that joined, a network namespace, or an isolated node.
+// The host of a node: the first machine, a machine that joined, a network namespace, or an isolated
+// node.
 
 import { openSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
@@ -15,7 +16,11 @@ import { type ClusterFile, DEFAULT_MTU } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { firstNodeAddress, firstPodCidrs, type NodeHome, nodeHome } from "../model/node-layout.ts";
 import { forwarderSocket } from "../rootless/port-protocol.ts";
-import { type RegistryRoute, routeThroughForwarder, routeToMachine } from "./localhost-registries.ts";
+import {
+  type RegistryRoute,
+  routeThroughForwarder,
+  routeToMachine,
+} from "./localhost-registries.ts";
 
 /** The node that a host is prepared for. */
 export interface HostedNode {
@@ -36,24 +41,39 @@ export interface Host extends NodeHome {
   readonly addressV6?: string | undefined;
   /** The interface that leads to the other nodes. */
   readonly uplink: Uplink;
-  /** The interface that leads to another machine's address. Absent in a network namespace, whose machine forwards for it. */
+  /**
+   * The interface that leads to another machine's address. Absent in a network namespace, whose
+   * machine forwards for it.
+   */
   uplinkTo?(address: string): Promise<MachineUplink | undefined>;
   readonly mtu: number;
-  /** Fixed pod CIDRs for the first node. Its `address` may be in the pod CIDR, so the CIDR must be known before the API server starts. */
+  /**
+   * Fixed pod CIDRs for the first node. Its `address` may be in the pod CIDR, so the CIDR must be
+   * known before the API server starts.
+   */
   readonly podCidrs?: readonly string[];
   /** Networks of other hosts whose traffic leaves through this one. */
   readonly hostNetworks: readonly string[];
-  /** For a host that is a network namespace of a machine: a file of the machine's own network namespace. */
+  /**
+   * For a host that is a network namespace of a machine: a file of the machine's own network
+   * namespace.
+   */
   readonly machineNetns?: string;
   /** For a host whose loopback is not the machine's: how it reaches a registry there. */
   readonly routeToMachine?: RegistryRoute;
-  /** Root's home directory, if the host has one of its own. On any other it is the user's, whose logins pods get only on request. */
+  /**
+   * Root's home directory, if the host has one of its own. On any other it is the user's, whose
+   * logins pods get only on request.
+   */
   readonly homeDir?: string;
   /** The Docker configuration file of --docker-config. */
   readonly dockerConfig?: string | undefined;
   /** Sets a kernel setting, by its path below /proc/sys, so that `down` can restore it. */
   setSysctl(key: string, value: string): void;
-  /** Prepares the host for the node's pods. Idempotent. Returns components, not yet started, that keep the host prepared. */
+  /**
+   * Prepares the host for the node's pods. Idempotent. Returns components, not yet started, that
+   * keep the host prepared.
+   */
   prepare(node: HostedNode): Promise<Component[]>;
 }
 
@@ -63,12 +83,20 @@ export const hostBase = (dir: DataDir, cluster: ClusterFile, index: number) => (
   id: cluster.id,
   dataDir: dir.path,
   owner: cluster.owner,
-  dockerConfig: cluster.dockerConfig && resolveInside(machineRoot(), resolve(dir.path, cluster.dockerConfig)),
+  dockerConfig:
+    cluster.dockerConfig && resolveInside(machineRoot(), resolve(dir.path, cluster.dockerConfig)),
   mtu: cluster.linkMtu ?? DEFAULT_MTU,
 });
 
-/** The machine on which the cluster was created. `up` has made its bridge, whose address stays when the machine changes networks. */
-export function firstHost(dir: DataDir, cluster: ClusterFile, hostNetworks: readonly string[]): Host {
+/**
+ * The machine on which the cluster was created. `up` has made its bridge, whose address stays when
+ * the machine changes networks.
+ */
+export function firstHost(
+  dir: DataDir,
+  cluster: ClusterFile,
+  hostNetworks: readonly string[],
+): Host {
   return {
     ...hostBase(dir, cluster, 0),
     address: firstNodeAddress(cluster),
@@ -88,8 +116,14 @@ export function firstHost(dir: DataDir, cluster: ClusterFile, hostNetworks: read
 const setOwnSysctl = (key: string, value: string): void => writeFileSync(procFile(key), value);
 
 /** A network namespace of `up --nodes`, which this process runs in. */
-export function namespaceHost(dir: DataDir, cluster: ClusterFile, index: number, address: string): Host {
-  // The parent is the main process, which is in the machine's network namespace. Open that now, because the parent may exit first.
+export function namespaceHost(
+  dir: DataDir,
+  cluster: ClusterFile,
+  index: number,
+  address: string,
+): Host {
+  // The parent is the main process, which is in the machine's network namespace. Open that now,
+  // because the parent may exit first.
   const machineNetns = `/proc/self/fd/${openSync(`/proc/${process.ppid}/ns/net`, "r")}`;
   return {
     ...hostBase(dir, cluster, index),
@@ -108,7 +142,12 @@ export function namespaceHost(dir: DataDir, cluster: ClusterFile, index: number,
 }
 
 /** An isolated node, which this process runs in. It is ready as it has booted. */
-export function isolatedHost(dir: DataDir, cluster: ClusterFile, index: number, addresses: Pick<Host, "address" | "addressV6">): Host {
+export function isolatedHost(
+  dir: DataDir,
+  cluster: ClusterFile,
+  index: number,
+  addresses: Pick<Host, "address" | "addressV6">,
+): Host {
   return {
     ...hostBase(dir, cluster, index),
     ...addresses,

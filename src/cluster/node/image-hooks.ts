@@ -42,13 +42,25 @@ export function imageHooks(
       const { domain } = parseReference(image);
       // Only the embedded runtime knows that these images are in no registry.
       if (domain === BUILTIN_DOMAIN && kind !== "embedded")
-        return { ref: await (await import("../../runtime/containerd/builtin-images.ts")).provideBuiltinImage(runtimeSocket, image) };
+        return {
+          ref: await (
+            await import("../../runtime/containerd/builtin-images.ts")
+          ).provideBuiltinImage(runtimeSocket, image),
+        };
       const [, port] = LOCALHOST.exec(serverOf(domain)) ?? [];
-      if (port === undefined || (credentials.nodeName === firstNode && !host.routeToMachine)) return pull();
-      registries ??= new LocalhostRegistries(host.routeToMachine ?? routeToClusterRegistry(credentials, firstNode));
+      if (port === undefined || (credentials.nodeName === firstNode && !host.routeToMachine))
+        return pull();
+      registries ??= new LocalhostRegistries(
+        host.routeToMachine ?? routeToClusterRegistry(credentials, firstNode),
+      );
       return registries.withForwardedPort(Number(port), pull);
     },
     handleImageRequest: async (method, args) =>
-      (await import("../images/endpoint.ts")).handleImageCall(runtimeSocket, host.dir, method, args),
+      (await import("../images/endpoint.ts")).handleImageCall(
+        runtimeSocket,
+        host.dir,
+        method,
+        args,
+      ),
   };
 }

@@ -30,14 +30,22 @@ export class IsolatedHosts implements NodeHosts {
 
   boot(index: number): Promise<void> {
     return this.#booting.getOrInsertComputed(index, () =>
-      bootNode(this.#dir, this.#cluster, index, this.#addressOf(index)).finally(() => this.#booting.delete(index)),
+      bootNode(this.#dir, this.#cluster, index, this.#addressOf(index)).finally(() =>
+        this.#booting.delete(index),
+      ),
     );
   }
 
-  /** A node's processes end with its PID 1, as when a pod reboots it. So the attempt to restart one of them boots the node again. */
+  /**
+   * A node's processes end with its PID 1, as when a pod reboots it. So the attempt to restart one
+   * of them boots the node again.
+   */
   enterCommand(index: number, options?: EnterOptions): string[] {
     if (initOf(this.#cluster, index)) remountKubunFiles(index);
-    else this.boot(index).catch((error: unknown) => log.error("Failed to boot a node", error, { node: nodeName(this.#cluster, index) }));
+    else
+      this.boot(index).catch((error: unknown) =>
+        log.error("Failed to boot a node", error, { node: nodeName(this.#cluster, index) }),
+      );
     return enterNodeCommand(this.#cluster, index, options);
   }
 
@@ -48,29 +56,50 @@ export class IsolatedHosts implements NodeHosts {
 }
 
 /** The runtime knows its containers by their PIDs in the node, so it has to run there. */
-async function stopPodsInNode(dir: DataDir, cluster: ClusterFile, home: NodeHome, options: PodStopOptions): Promise<void> {
+async function stopPodsInNode(
+  dir: DataDir,
+  cluster: ClusterFile,
+  home: NodeHome,
+  options: PodStopOptions,
+): Promise<void> {
   const { gracePeriod = -1, skipWait, onWaiting } = options;
   if (gracePeriod === 0 || !hasPods(home) || !initOf(cluster, home.index)) return;
   const node = nodeName(cluster, home.index);
-  const command = selfCommand("stop-pods", `--data-dir=${dir.path}`, `--index=${home.index}`, `--grace-period=${gracePeriod}`);
-  const notice = setTimeout(() => onWaiting?.(`waiting for the pods of ${node} to stop`), WAIT_NOTICE_DELAY);
+  const command = selfCommand(
+    "stop-pods",
+    `--data-dir=${dir.path}`,
+    `--index=${home.index}`,
+    `--grace-period=${gracePeriod}`,
+  );
+  const notice = setTimeout(
+    () => onWaiting?.(`waiting for the pods of ${node} to stop`),
+    WAIT_NOTICE_DELAY,
+  );
   try {
-    await mustRun([...enterNodeCommand(cluster, home.index), ...command], skipWait && { signal: skipWait });
+    await mustRun(
+      [...enterNodeCommand(cluster, home.index), ...command],
+      skipWait && { signal: skipWait },
+    );
   } catch (err) {
-    if (!skipWait?.aborted) log.warn("Failed to stop a node's pods gracefully; killing them", { node, err });
+    if (!skipWait?.aborted)
+      log.warn("Failed to stop a node's pods gracefully; killing them", { node, err });
   } finally {
     clearTimeout(notice);
   }
 }
 
-/** Stops the pods, and then halts the nodes. Their kubelets clean up at the next start, as after any reboot. */
+/**
+ * Stops the pods, and then halts the nodes. Their kubelets clean up at the next start, as after any
+ * reboot.
+ */
 export async function shutDownNodes(
   dir: DataDir,
   cluster: ClusterFile,
   homes: readonly NodeHome[],
   options: PodStopOptions,
 ): Promise<void> {
-  // The nodes of an earlier release have no PID namespace, and share their pods' mounts with this process.
+  // The nodes of an earlier release have no PID namespace, and share their pods' mounts with this
+  // process.
   if (hasOutdatedNamespaces(cluster)) return stopPods(homes, cluster, options);
   await Promise.all(homes.map((home) => stopPodsInNode(dir, cluster, home, options)));
   await Promise.all(homes.map((home) => haltNode(cluster, home)));

@@ -1,4 +1,5 @@
-// Restores the sysctls and static routes of a node's components, which VPN scripts and network managers undo.
+// Restores the sysctls and static routes of a node's components, which VPN scripts and network
+// managers undo.
 import type { LinkConfig } from "../../network/kernel/links.ts";
 import { enforceLinkConfig, watchNetwork } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
@@ -29,7 +30,8 @@ export class KernelReconciler implements Component {
   /** Sets a sysctl, and restores it whenever another program changes it. */
   readonly setSysctl: Host["setSysctl"] = (key, value) => {
     this.#set(key, value);
-    // accept_ra is not restored, because a network manager that handles router advertisements turns it off.
+    // accept_ra is not restored, because a network manager that handles router advertisements turns
+    // it off.
     if (!key.endsWith("/accept_ra")) this.#sysctls[key] = value;
   };
 
@@ -37,7 +39,8 @@ export class KernelReconciler implements Component {
     this.#timer = setInterval(() => this.#repair(), PERIOD);
     this.#unwatch = [enforceLinkConfig(() => this.linkConfig)];
     // A new interface needs its own settings.
-    if (this.#hasIPv6) this.#unwatch.push(watchNetwork(() => repairSysctls(forwardingSysctlsV6(), this.#set)));
+    if (this.#hasIPv6)
+      this.#unwatch.push(watchNetwork(() => repairSysctls(forwardingSysctlsV6(), this.#set)));
   }
 
   notReady(): string | undefined {
@@ -52,7 +55,10 @@ export class KernelReconciler implements Component {
   #repair(): void {
     try {
       const undone = repairSysctls(this.#sysctls, this.#set);
-      if (undone.length > 0) log.info("Restored network settings that another program changed", { undone: undone.join(", ") });
+      if (undone.length > 0)
+        log.info("Restored network settings that another program changed", {
+          undone: undone.join(", "),
+        });
       this.#failure = undefined;
     } catch (error) {
       if (!this.#failure) log.error("Failed to restore a sysctl; will retry", error);

@@ -1,6 +1,7 @@
-// Lets a node pull from a registry that is called localhost:PORT but listens elsewhere: on the machine whose network namespace the node
-// does not share, or on the cluster's first machine. A TCP proxy listens on the node's localhost:PORT only during a pull,
-// which works with any container runtime.
+// Lets a node pull from a registry that is called localhost:PORT but listens elsewhere: on the
+// machine whose network namespace the node does not share, or on the cluster's first machine. A TCP
+// proxy listens on the node's localhost:PORT only during a pull, which works with any container
+// runtime.
 import { once } from "node:events";
 import net from "node:net";
 import { nodes, resource } from "../../client/resources.ts";
@@ -12,7 +13,10 @@ import type { NodeCredentials } from "./credentials.ts";
 
 type Dial = () => Promise<net.Socket>;
 
-/** Connects to the registry behind a localhost port. Undefined if the port belongs to the node itself. */
+/**
+ * Connects to the registry behind a localhost port. Undefined if the port belongs to the node
+ * itself.
+ */
 export type RegistryRoute = (port: number) => Promise<Dial | undefined>;
 
 const log = logger("kubelet");
@@ -46,7 +50,8 @@ export const routeToClusterRegistry =
     if ((await publishedRegistryPort(agent)) !== port) return undefined;
     const { status } = await resource(agent, nodes).get(firstNode);
     const host = status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
-    if (host === undefined) throw new Error(`node ${firstNode}, on which the registry runs, has no InternalIP`);
+    if (host === undefined)
+      throw new Error(`node ${firstNode}, on which the registry runs, has no InternalIP`);
     return async () => {
       const socket = process
         .getBuiltinModule("node:tls")
@@ -67,10 +72,17 @@ async function splice(client: net.Socket, port: number, dial: Dial): Promise<voi
   } catch (error) {
     const message = `no registry answers for localhost:${port}: ${(error as Error).message}`;
     log.warn("Failed to connect to a local registry", { port, err: error });
-    // Respond with a registry error instead of a TCP reset, so that the pod's Event shows the reason.
+    // Respond with a registry error instead of a TCP reset, so that the pod's Event shows the
+    // reason.
     const body = JSON.stringify({ errors: [{ code: "UNAVAILABLE", message }] });
-    const head = ["HTTP/1.1 421 Misdirected Request", "Connection: close", "Content-Type: application/json"];
-    client.resume().end(`${head.join("\r\n")}\r\nContent-Length: ${Buffer.byteLength(body)}\r\n\r\n${body}`);
+    const head = [
+      "HTTP/1.1 421 Misdirected Request",
+      "Connection: close",
+      "Content-Type: application/json",
+    ];
+    client
+      .resume()
+      .end(`${head.join("\r\n")}\r\nContent-Length: ${Buffer.byteLength(body)}\r\n\r\n${body}`);
   }
 }
 

@@ -13,7 +13,11 @@ import { type Host, hostBase } from "./host.ts";
  * A machine that joined the cluster, after `prepareForPods`.
  * @param address its address at which the other machines reach it
  */
-export async function machineHost(dir: DataDir, cluster: ClusterFile, address: string): Promise<Host> {
+export async function machineHost(
+  dir: DataDir,
+  cluster: ClusterFile,
+  address: string,
+): Promise<Host> {
   const uplink = await nodeUplink(address);
   return {
     ...hostBase(dir, cluster, 0),
@@ -25,10 +29,21 @@ export async function machineHost(dir: DataDir, cluster: ClusterFile, address: s
     setSysctl,
     async prepare({ podCidrs, network }) {
       shareMounts();
-      // A pod network with its own IPAM may give any address of the node's pod CIDR to a pod on another node.
-      const node = { address, podCidrs: network.hasOwnIpam || offersKindnet(cluster.worker?.settings ?? cluster) ? [] : podCidrs };
+      // A pod network with its own IPAM may give any address of the node's pod CIDR to a pod on
+      // another node.
+      const node = {
+        address,
+        podCidrs:
+          network.hasOwnIpam || offersKindnet(cluster.worker?.settings ?? cluster) ? [] : podCidrs,
+      };
       await ensurePodBridge(cluster, node);
-      return [await firewallReconciler(cluster, [bridgeName(cluster.id), ...network.links(cluster.id)], node)];
+      return [
+        await firewallReconciler(
+          cluster,
+          [bridgeName(cluster.id), ...network.links(cluster.id)],
+          node,
+        ),
+      ];
     },
   };
 }

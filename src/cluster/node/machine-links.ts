@@ -1,5 +1,6 @@
-// Connects this machine's node to the nodes on other machines: tracks the uplink interface, and reconciles
-// routes and firewall rules for those nodes. It does nothing in a single-machine cluster.
+// Connects this machine's node to the nodes on other machines: tracks the uplink interface, and
+// reconciles routes and firewall rules for those nodes. It does nothing in a single-machine
+// cluster.
 
 import { join } from "node:path";
 import { deepEqual } from "../../api/equal.ts";
@@ -30,12 +31,16 @@ import { podCidrsOf } from "./registration.ts";
 
 const log = logger("machine-network");
 
-/** The resync period in milliseconds. Changes to legacy iptables rules produce no event, so only a resync detects them. */
+/**
+ * The resync period in milliseconds. Changes to legacy iptables rules produce no event, so only a
+ * resync detects them.
+ */
 const PERIOD = 15_000;
 /**
- * How long a pod network outage must last, in milliseconds, before NetworkUnavailable becomes Unknown (`reported`) and then True
- * (`confirmed`), which keeps new pods off the node. `confirmed` is long enough for a peer that is down to become NotReady first, so that
- * its failure is not blamed on this node's network.
+ * How long a pod network outage must last, in milliseconds, before NetworkUnavailable becomes
+ * Unknown (`reported`) and then True (`confirmed`), which keeps new pods off the node. `confirmed`
+ * is long enough for a peer that is down to become NotReady first, so that its failure is not
+ * blamed on this node's network.
  */
 const outageDelays = { reported: 5000, confirmed: 45_000 } as const;
 /** Milliseconds that the first machine has to publish its address, and between checks for it. */
@@ -51,7 +56,10 @@ export interface MachineLinksOptions {
   networkRequirements: UnderlayRequirements;
   network: NodeNetwork;
   kubeletPort(): number;
-  /** Whether host endpoint policies may drop the probe, which the host sends, even though pod traffic works. */
+  /**
+   * Whether host endpoint policies may drop the probe, which the host sends, even though pod
+   * traffic works.
+   */
   mayBlockProbes(): boolean;
   /** Called when `networkStatus` may have changed. */
   onSynced(): void;
@@ -61,7 +69,10 @@ export class MachineLinks implements Component {
   readonly name = "machine-network";
   readonly #options: MachineLinksOptions;
   readonly #informer: Informer<core.Node>;
-  /** The cluster's settings, on a joined machine. If the first machine restarts with more local nodes, the peers must be recomputed. */
+  /**
+   * The cluster's settings, on a joined machine. If the first machine restarts with more local
+   * nodes, the peers must be recomputed.
+   */
   readonly #settings: Informer<core.ConfigMap> | undefined;
   readonly #firewall: Firewall;
   readonly #probe: NetworkProbe;
@@ -85,10 +96,15 @@ export class MachineLinks implements Component {
   constructor(options: MachineLinksOptions) {
     this.#options = options;
     this.#uplink = options.host.uplink;
-    this.#informer = new Informer<core.Node>(options.transport, nodes, { labelSelector: MACHINE_LABEL });
+    this.#informer = new Informer<core.Node>(options.transport, nodes, {
+      labelSelector: MACHINE_LABEL,
+    });
     const { namespace, name } = settingsConfigMap;
     if (options.nodeName !== options.cluster.firstNode)
-      this.#settings = new Informer<core.ConfigMap>(options.transport, configMaps, { namespace, fieldSelector: `metadata.name=${name}` });
+      this.#settings = new Informer<core.ConfigMap>(options.transport, configMaps, {
+        namespace,
+        fieldSelector: `metadata.name=${name}`,
+      });
     this.#cluster = options.cluster;
     this.#firewall = new Firewall(machineFirewallTag(options.host.id));
     this.#probe = new NetworkProbe(
@@ -104,21 +120,33 @@ export class MachineLinks implements Component {
     return this.#uplink.address !== undefined || this.#problem !== undefined;
   }
 
-  /** What the Node should report about the machine. Undefined until the other machines are known. Callers poll it every second. */
+  /**
+   * What the Node should report about the machine. Undefined until the other machines are known.
+   * Callers poll it every second.
+   */
   get networkStatus(): MachineNetworkStatus | undefined {
     if (!this.#hasChosenUplink) return undefined;
     const { address, addressV6 } = this.#uplink;
-    return { addresses: address && (addressV6 ? `${address},${addressV6}` : address), outage: this.#outage() };
+    return {
+      addresses: address && (addressV6 ? `${address},${addressV6}` : address),
+      outage: this.#outage(),
+    };
   }
 
-  /** Resolves with the interface that leads to the other nodes. On the first machine, it changes when a second machine joins. */
+  /**
+   * Resolves with the interface that leads to the other nodes. On the first machine, it changes
+   * when a second machine joins.
+   */
   async watchUplink(onChange: (uplink: Uplink) => void): Promise<Uplink> {
     await this.#initialSync.promise;
     this.#onUplink = onChange;
     return this.#uplink;
   }
 
-  /** Probes the pod network. Resolves with a description of the problem, or with undefined if none is found. */
+  /**
+   * Probes the pod network. Resolves with a description of the problem, or with undefined if none
+   * is found.
+   */
   async check(): Promise<string | undefined> {
     const { transport, nodeName, cluster } = this.#options;
     const { signal } = this.#abort;
@@ -130,7 +158,8 @@ export class MachineLinks implements Component {
     // The first machine publishes its address only once it has seen another machine's Node.
     const deadline = realClock.elapsed() + PUBLISH_TIMEOUT;
     while (!this.#peers.some(({ name }) => name === cluster.firstNode) && !signal.aborted) {
-      if (realClock.elapsed() > deadline) return `node ${cluster.firstNode} has not connected to this machine: see 'kubun status' there`;
+      if (realClock.elapsed() > deadline)
+        return `node ${cluster.firstNode} has not connected to this machine: see 'kubun status' there`;
       await wait(realClock, POLL_INTERVAL, signal);
     }
     this.#probe.start();
@@ -144,8 +173,10 @@ export class MachineLinks implements Component {
       if (this.#resync && deepEqual(peers, this.#peers)) return;
       this.#peers = peers;
       if (this.#resync) this.#resync.requestSync();
-      // A single-machine cluster needs no sync loop, unless its Node still has the machine label from when it had peers.
-      else if (peers.length === 0 && !this.#ownNode && this.#uplink.address === undefined) this.#initialSync.resolve();
+      // A single-machine cluster needs no sync loop, unless its Node still has the machine label
+      // from when it had peers.
+      else if (peers.length === 0 && !this.#ownNode && this.#uplink.address === undefined)
+        this.#initialSync.resolve();
       else this.#startSyncing();
     };
     this.#informer.on({ add: onChange, update: onChange, delete: onChange });
@@ -153,7 +184,8 @@ export class MachineLinks implements Component {
     const onSettings = (configMap: core.ConfigMap): void => {
       this.#cluster = readSettings(configMap);
       // The pod network's VNI follows from this ID.
-      if (this.#cluster.clusterId !== this.#options.cluster.clusterId) requestRestart("the cluster was restored");
+      if (this.#cluster.clusterId !== this.#options.cluster.clusterId)
+        requestRestart("the cluster was restored");
       onChange();
     };
     this.#settings?.on({ add: onSettings, update: (_, configMap) => onSettings(configMap) });
@@ -170,7 +202,12 @@ export class MachineLinks implements Component {
     this.#abort.abort();
     this.#initialSync.resolve();
     this.#probe.stop();
-    await Promise.all([this.#informer.stop(), this.#settings?.stop(), this.#resync?.stopped, this.#unwatch?.()]);
+    await Promise.all([
+      this.#informer.stop(),
+      this.#settings?.stop(),
+      this.#resync?.stopped,
+      this.#unwatch?.(),
+    ]);
   }
 
   get #ownNode(): core.Node | undefined {
@@ -179,10 +216,14 @@ export class MachineLinks implements Component {
 
   #outage(): MachineNetworkStatus["outage"] {
     const message = this.#connectError ?? this.#probe.problem;
-    this.#outageSince = message === undefined ? undefined : (this.#outageSince ?? realClock.elapsed());
+    this.#outageSince =
+      message === undefined ? undefined : (this.#outageSince ?? realClock.elapsed());
     const age = realClock.elapsed() - (this.#outageSince ?? 0);
     if (message === undefined || age < outageDelays.reported) return undefined;
-    const hasRegressed = this.#probe.problem !== undefined && this.#probe.hasEverWorked && !this.#options.mayBlockProbes();
+    const hasRegressed =
+      this.#probe.problem !== undefined &&
+      this.#probe.hasEverWorked &&
+      !this.#options.mayBlockProbes();
     return { message, isConfirmed: hasRegressed && age >= outageDelays.confirmed };
   }
 
@@ -191,8 +232,15 @@ export class MachineLinks implements Component {
       this.#isKernelChanged = true;
       this.#resync?.requestSync();
     });
-    const changed = (): boolean => this.#firewall.generation() !== this.#appliedFirewall?.generation && this.#problem === undefined;
-    const options = { clock: realClock, changed, failed: () => this.#problem !== undefined, period: PERIOD };
+    const changed = (): boolean =>
+      this.#firewall.generation() !== this.#appliedFirewall?.generation &&
+      this.#problem === undefined;
+    const options = {
+      clock: realClock,
+      changed,
+      failed: () => this.#problem !== undefined,
+      period: PERIOD,
+    };
     this.#resync = new Resync(options, () => this.#sync(), this.#abort.signal);
   }
 
@@ -213,12 +261,15 @@ export class MachineLinks implements Component {
       this.#lastSyncedPeers = peers;
       this.#connectError = await failureOf(this.#connect(peers));
     }
-    const failures = [this.#connectError, await failureOf(this.#openFirewall(peers))].filter((failure) => failure !== undefined);
+    const failures = [this.#connectError, await failureOf(this.#openFirewall(peers))].filter(
+      (failure) => failure !== undefined,
+    );
     this.#initialSync.resolve();
     this.#options.onSynced();
     if (peers.some(({ probeTarget }) => probeTarget)) this.#probe.start();
     const problem = failures.join("; ") || undefined;
-    if (problem && problem !== this.#problem) log.warn("Failed to connect this node with the other machines; will retry", { err: problem });
+    if (problem && problem !== this.#problem)
+      log.warn("Failed to connect this node with the other machines; will retry", { err: problem });
     this.#problem = problem;
   }
 
@@ -233,9 +284,15 @@ export class MachineLinks implements Component {
     const { host } = this.#options;
     const destination = peer?.address ?? host.uplink.address;
     const uplink = destination === undefined ? host.uplink : await host.uplinkTo!(destination);
-    if (!uplink) throw new Error(`this machine has no route to ${destination}, the address of node ${peer?.name}`);
+    if (!uplink)
+      throw new Error(
+        `this machine has no route to ${destination}, the address of node ${peer?.name}`,
+      );
     if (deepEqual(uplink, this.#uplink)) return;
-    log.info("Changed the interface that leads to the other nodes", { link: uplink.link, address: uplink.address });
+    log.info("Changed the interface that leads to the other nodes", {
+      link: uplink.link,
+      address: uplink.address,
+    });
     this.#uplink = uplink;
     this.#onUplink(uplink);
   }
@@ -256,13 +313,23 @@ export class MachineLinks implements Component {
     this.#appliedFirewall = { rules, generation };
   }
 
-  /** Detects a pod CIDR that two nodes share, as when the first node starts after others have joined a control plane without it. */
+  /**
+   * Detects a pod CIDR that two nodes share, as when the first node starts after others have joined
+   * a control plane without it.
+   */
   #checkPodCidr(): void {
     const { nodeName, podCidrs } = this.#options;
-    const other = this.#informer.lister.list().find((node) => node.metadata.name !== nodeName && podCidrsOf(node).includes(podCidrs[0]!));
+    const other = this.#informer.lister
+      .list()
+      .find((node) => node.metadata.name !== nodeName && podCidrsOf(node).includes(podCidrs[0]!));
     if (!other) return;
-    // Both nodes pick the same loser, which registers again with another pod CIDR. It is never the first node.
-    const nodeToDelete = [nodeName, other.metadata.name].filter((name) => name !== this.#cluster.firstNode).sort()[0];
-    throw new Error(`node ${other.metadata.name} has this node's pod CIDR ${podCidrs[0]} too: run 'kubectl delete node ${nodeToDelete}'`);
+    // Both nodes pick the same loser, which registers again with another pod CIDR. It is never the
+    // first node.
+    const nodeToDelete = [nodeName, other.metadata.name]
+      .filter((name) => name !== this.#cluster.firstNode)
+      .sort()[0];
+    throw new Error(
+      `node ${other.metadata.name} has this node's pod CIDR ${podCidrs[0]} too: run 'kubectl delete node ${nodeToDelete}'`,
+    );
   }
 }

@@ -1,4 +1,5 @@
-// Assembles a root directory from mounts. Pods can leave symbolic links in it, so every path is resolved as in a chroot.
+// Assembles a root directory from mounts. Pods can leave symbolic links in it, so every path is
+// resolved as in a chroot.
 import { chmodSync, existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { bindMount, MountFlag, makeReadOnly, mount } from "../../platform/linux/mount.ts";
@@ -51,7 +52,13 @@ export class MountTree {
   }
 
   mountTmpfs(path: string, mode: number): void {
-    mount("tmpfs", this.ensureDirectory(path), "tmpfs", MountFlag.NOSUID, `mode=${mode.toString(8)}`);
+    mount(
+      "tmpfs",
+      this.ensureDirectory(path),
+      "tmpfs",
+      MountFlag.NOSUID,
+      `mode=${mode.toString(8)}`,
+    );
   }
 
   bind({ source, path, readOnly, submounts = "receive" }: Bind): void {
@@ -59,7 +66,12 @@ export class MountTree {
     makeDirectory(statSync(source).isDirectory() ? target : dirname(target));
     if (!existsSync(target)) writeFileSync(target, "");
     bindMount(source, target, { recursive: submounts !== "omit" });
-    mount(null, target, null, MountFlag.REC | (submounts === "omit" ? MountFlag.PRIVATE : MountFlag.SLAVE));
+    mount(
+      null,
+      target,
+      null,
+      MountFlag.REC | (submounts === "omit" ? MountFlag.PRIVATE : MountFlag.SLAVE),
+    );
     if (readOnly) makeReadOnly(target);
   }
 }

@@ -1,5 +1,5 @@
-// Runs the daemon of a pod network, and restarts it when the inter-node interface (the uplink) changes.
-// Pods are not affected: their links and addresses do not depend on the daemon.
+// Runs the daemon of a pod network, and restarts it when the inter-node interface (the uplink)
+// changes. Pods are not affected: their links and addresses do not depend on the daemon.
 
 import type { Uplink } from "../../network/pod-network.ts";
 import type { Component } from "../../platform/component.ts";
@@ -15,7 +15,10 @@ export interface NetworkDaemonOptions {
   createDaemon(uplink: Uplink): Component;
   /** The host's own uplink. */
   uplink: Uplink;
-  /** Subscribes to uplink changes, and resolves with the current uplink. Undefined if the uplink never changes. */
+  /**
+   * Subscribes to uplink changes, and resolves with the current uplink. Undefined if the uplink
+   * never changes.
+   */
   watchUplink: ((onChange: (uplink: Uplink) => void) => Promise<Uplink>) | undefined;
   /** Called after each start of a daemon, which may have chosen another MTU. */
   onStarted(): void;
@@ -79,7 +82,9 @@ export class NetworkDaemon implements Component {
         if (signal.aborted) return;
         const { message } = error as Error;
         if (message !== this.#problem)
-          log.error("Failed to restart the pod network on another interface; will retry", error, { link: uplink.link });
+          log.error("Failed to restart the pod network on another interface; will retry", error, {
+            link: uplink.link,
+          });
         this.#problem = message;
         await wait(realClock, RETRY_INTERVAL, signal);
       }

@@ -1,5 +1,6 @@
-// Boots, enters and halts an isolated node. The node has its own PID, mount, cgroup, network, IPC and UTS namespaces. Its PID 1 is a
-// shell that only reaps orphans, so pods outlive every process of kubun. When it ends, so do the node's processes and mounts.
+// Boots, enters and halts an isolated node. The node has its own PID, mount, cgroup, network, IPC
+// and UTS namespaces. Its PID 1 is a shell that only reaps orphans, so pods outlive every process
+// of kubun. When it ends, so do the node's processes and mounts.
 import { join } from "node:path";
 import { readJson, writeAtomic } from "../../platform/files.ts";
 import { MACHINE_ROOT_VARIABLE } from "../../platform/machine-root.ts";
@@ -24,9 +25,11 @@ import type { EnterOptions } from "./node-hosts.ts";
 import { mountNodeRoot, type NodeRoot, unmountNodeRoot } from "./node-root.ts";
 import { containerdPaths, embeddedPaths } from "./runtime.ts";
 
-const cgroupOf = (cluster: ClusterFile, index: number): string => `/${hostNamespace(cluster.id, index)}`;
+const cgroupOf = (cluster: ClusterFile, index: number): string =>
+  `/${hostNamespace(cluster.id, index)}`;
 
-const initFile = ({ runDir }: ClusterFile, index: number): string => join(runDir, `init${index + 1}.json`);
+const initFile = ({ runDir }: ClusterFile, index: number): string =>
+  join(runDir, `init${index + 1}.json`);
 
 /** The node's PID 1, as the machine sees it. Undefined if the node does not run. */
 export function initOf(cluster: ClusterFile, index: number): ProcessId | undefined {
@@ -49,7 +52,10 @@ function initScript({ tree, aliases }: NodeRoot): string {
     ...mountCgroupsCommands(),
     // The aliases come after this, so that a mount at either of their paths appears at the other.
     "mount -n --make-rshared /",
-    ...aliases.map(({ perNodePath, wellKnownPath }) => `mount -n --rbind ${shellQuote(perNodePath)} ${shellQuote(wellKnownPath)}`),
+    ...aliases.map(
+      ({ perNodePath, wellKnownPath }) =>
+        `mount -n --rbind ${shellQuote(perNodePath)} ${shellQuote(wellKnownPath)}`,
+    ),
     `echo ${BOOTED}`,
     `exec env -i PATH="$PATH" sh -c 'while :; do sleep 2147483647 & wait; done' init >/dev/null 2>&1`,
   ].join("\n");
@@ -57,13 +63,26 @@ function initScript({ tree, aliases }: NodeRoot): string {
 
 const shell = (...lines: string[]): string[] => ["sh", "-ec", lines.join("\n")];
 
-/** Starts PID 1, and prints its PID. It gets a session of its own, because the supervisor kills the main process's whole group. */
+/**
+ * Starts PID 1, and prints its PID. It gets a session of its own, because the supervisor kills the
+ * main process's whole group.
+ */
 function bootCommand(cgroup: string, root: NodeRoot): string[] {
   const init = ["setsid", "unshare", "--mount", "--propagation=slave", ...shell(initScript(root))];
   // The first child of the process that has unshared the PID namespace is its PID 1.
-  const parent = shell(...joinCgroupCommands(join(cgroup, "init")), `${init.map(shellQuote).join(" ")} &`, "echo $!");
-  const enter = ["nsenter", ...Object.entries(root.namespaces).map(([kind, file]) => `--${kind}=${file}`)];
-  return shell(...joinCgroupCommands(cgroup), execLine([...enter, "unshare", "--cgroup", "--pid", ...parent]));
+  const parent = shell(
+    ...joinCgroupCommands(join(cgroup, "init")),
+    `${init.map(shellQuote).join(" ")} &`,
+    "echo $!",
+  );
+  const enter = [
+    "nsenter",
+    ...Object.entries(root.namespaces).map(([kind, file]) => `--${kind}=${file}`),
+  ];
+  return shell(
+    ...joinCgroupCommands(cgroup),
+    execLine([...enter, "unshare", "--cgroup", "--pid", ...parent]),
+  );
 }
 
 /** Kills the node's processes, as a power cut does. Idempotent. */
@@ -71,11 +90,17 @@ export async function haltNode(cluster: ClusterFile, home: NodeHome): Promise<vo
   await removeClusterCgroup(cgroupOf(cluster, home.index));
   unmountNodeRoot(home.index);
   // On a machine, a reboot empties /run. The runtimes learn from that that their pods are gone.
-  for (const path of [embeddedPaths(home).runDir, containerdPaths(home).state]) await removeTree(path);
+  for (const path of [embeddedPaths(home).runDir, containerdPaths(home).state])
+    await removeTree(path);
 }
 
 /** Boots the node unless it runs. Its network namespace must exist. */
-export async function bootNode(dir: DataDir, cluster: ClusterFile, index: number, address: string): Promise<void> {
+export async function bootNode(
+  dir: DataDir,
+  cluster: ClusterFile,
+  index: number,
+  address: string,
+): Promise<void> {
   if (initOf(cluster, index)) return;
   const [home, cgroup] = [nodeHome(dir, cluster, index), cgroupOf(cluster, index)];
   await haltNode(cluster, home);
@@ -84,22 +109,56 @@ export async function bootNode(dir: DataDir, cluster: ClusterFile, index: number
   const { stdout, stderr } = await run(bootCommand(cgroup, root));
   const pid = /^\d+$/m.exec(stdout)?.[0];
   const init = pid && stdout.includes(BOOTED) ? identifyProcess(Number(pid)) : undefined;
-  if (!init) throw new Error(`node ${nodeName(cluster, index)} did not boot: ${stderr.trim() || "its first process exited"}`);
+  if (!init)
+    throw new Error(
+      `node ${nodeName(cluster, index)} did not boot: ${stderr.trim() || "its first process exited"}`,
+    );
   passOnControllers(cgroup);
   writeAtomic(initFile(cluster, index), JSON.stringify(init));
 }
 
-/** It leaves Ctrl-C to the command. Its own error output is closed, because it would report the signal that ended the command. */
+/**
+ * It leaves Ctrl-C to the command. Its own error output is closed, because it would report the
+ * signal that ended the command.
+ */
 const WAIT_SCRIPT = 'trap : INT QUIT; exec 8>&2 2>/dev/null; (exec "$@" 2>&8 8>&-); exit';
 
 /** Wraps a command so that it runs in an isolated node. Throws if the node does not run. */
-export function enterNodeCommand(cluster: ClusterFile, index: number, { cgroup = "init", netns, isUsers }: EnterOptions = {}): string[] {
+export function enterNodeCommand(
+  cluster: ClusterFile,
+  index: number,
+  { cgroup = "init", netns, isUsers }: EnterOptions = {},
+): string[] {
   const init = initOf(cluster, index);
   if (!init) throw new Error(`node ${nodeName(cluster, index)} is not running`);
   const group = join(cgroupOf(cluster, index), cgroup);
   createOpenCgroup(group);
-  const namespaces = ["--pid", "--mount", "--cgroup", "--ipc", "--uts", netns ? `--net=${netns}` : "--net"];
-  const enter = ["nsenter", "--no-fork", `--target=${init.pid}`, ...namespaces, "sh", "-c", WAIT_SCRIPT, WAITING_SHELL];
+  const namespaces = [
+    "--pid",
+    "--mount",
+    "--cgroup",
+    "--ipc",
+    "--uts",
+    netns ? `--net=${netns}` : "--net",
+  ];
+  const enter = [
+    "nsenter",
+    "--no-fork",
+    `--target=${init.pid}`,
+    ...namespaces,
+    "sh",
+    "-c",
+    WAIT_SCRIPT,
+    WAITING_SHELL,
+  ];
   const machineRoot = isUsers ? [] : ["exec 9</", `export ${MACHINE_ROOT_VARIABLE}=9`];
-  return [...shell(...joinCgroupCommands(group), ...machineRoot, "unset TMPDIR", `${execLine(enter)} "$@"`), WAITING_SHELL];
+  return [
+    ...shell(
+      ...joinCgroupCommands(group),
+      ...machineRoot,
+      "unset TMPDIR",
+      `${execLine(enter)} "$@"`,
+    ),
+    WAITING_SHELL,
+  ];
 }

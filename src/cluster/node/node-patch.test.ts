@@ -13,7 +13,10 @@ const node = (uid: string, labels = {}, annotations = {}, conditions: object[] =
 
 test("a new Node gets the user's labels and network settings back, and an existing one does not", () => {
   const labels = { rack: "1", tier: "old", flagged: "a", "node-role.kubernetes.io/edge": "" };
-  const saved = userMetadataOf(node("a", labels, { [REFLECTOR]: "224.0.0.1", "kubun.dev/leaving": "" }), { flagged: "a" });
+  const saved = userMetadataOf(
+    node("a", labels, { [REFLECTOR]: "224.0.0.1", "kubun.dev/leaving": "" }),
+    { flagged: "a" },
+  );
   expect(nodePatch(node("a"), saved, undefined, 0)).toBeUndefined();
   expect(nodePatch(node("b", { tier: "new" }), saved, undefined, 0)).toEqual({
     metadata: { labels: { rack: "1" }, annotations: { [REFLECTOR]: "224.0.0.1" } },
@@ -24,11 +27,24 @@ test.each<[object | undefined, MachineNetworkStatus["outage"], string | undefine
   [undefined, undefined, undefined],
   [{ status: "True", reason: "NoRouteCreated" }, undefined, undefined],
   [{ status: "False", reason: "FlannelIsUp" }, { message: "m", isConfirmed: false }, "Unknown"],
-  [{ status: "Unknown", reason: "PodNetworkBroken", message: "m" }, { message: "m", isConfirmed: true }, "True"],
-  [{ status: "True", reason: "PodNetworkBroken", message: "m" }, { message: "m", isConfirmed: true }, undefined],
+  [
+    { status: "Unknown", reason: "PodNetworkBroken", message: "m" },
+    { message: "m", isConfirmed: true },
+    "True",
+  ],
+  [
+    { status: "True", reason: "PodNetworkBroken", message: "m" },
+    { message: "m", isConfirmed: true },
+    undefined,
+  ],
   [{ status: "True", reason: "PodNetworkBroken" }, undefined, "False"],
 ])("NetworkUnavailable %j with the outage %j is set to %p", (before, outage, status) => {
   const conditions = before ? [{ type: "NetworkUnavailable", ...before }] : [];
-  const patch = nodePatch(node("a", {}, {}, conditions), undefined, { addresses: undefined, outage }, 0) as core.Node | undefined;
+  const patch = nodePatch(
+    node("a", {}, {}, conditions),
+    undefined,
+    { addresses: undefined, outage },
+    0,
+  ) as core.Node | undefined;
   expect<unknown>(patch?.status?.conditions?.[0]?.status).toBe(status);
 });

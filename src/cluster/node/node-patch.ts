@@ -1,13 +1,20 @@
 // Computes what a node adds to its Node object, besides what the kubelet writes.
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
-import { MACHINE_ADDRESS_ANNOTATION, MACHINE_LABEL, POD_NETWORK_BROKEN } from "../../api/rules/node-join.ts";
+import {
+  MACHINE_ADDRESS_ANNOTATION,
+  MACHINE_LABEL,
+  POD_NETWORK_BROKEN,
+} from "../../api/rules/node-join.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { ATTACH_DETACH_ANNOTATION } from "./registration.ts";
 
 type Entries = Readonly<Record<string, string | undefined>>;
 
-/** What users have set on a Node and the pod network may depend on, such as the label of a route reflector. */
+/**
+ * What users have set on a Node and the pod network may depend on, such as the label of a route
+ * reflector.
+ */
 export interface UserMetadata {
   uid: string | undefined;
   labels: Entries;
@@ -21,10 +28,19 @@ const NETWORK_SETTINGS =
 const pick = (entries: Entries | undefined, keep: (key: string) => boolean): Entries =>
   Object.fromEntries(Object.entries(entries ?? {}).filter(([key]) => keep(key)));
 
-/** @param flagLabels the labels from --node-label. They are not saved, so that one removed from the flag is not restored */
-export const userMetadataOf = ({ metadata }: core.Node, flagLabels: Entries = {}): UserMetadata => ({
+/**
+ * @param flagLabels the labels from --node-label. They are not saved, so that one removed from the
+ *   flag is not restored
+ */
+export const userMetadataOf = (
+  { metadata }: core.Node,
+  flagLabels: Entries = {},
+): UserMetadata => ({
   uid: metadata.uid,
-  labels: pick(metadata.labels, (key) => !RESERVED_LABEL_PREFIX.test(key) && !Object.hasOwn(flagLabels, key)),
+  labels: pick(
+    metadata.labels,
+    (key) => !RESERVED_LABEL_PREFIX.test(key) && !Object.hasOwn(flagLabels, key),
+  ),
   annotations: pick(metadata.annotations, (key) => NETWORK_SETTINGS.test(key)),
 });
 
@@ -38,15 +54,29 @@ export interface MachineNetworkStatus {
 /** Returns the changes as a merge patch, or undefined if there are none. */
 function changes(current: Entries | undefined, desired: Entries): object | undefined {
   const changed = Object.entries(desired).filter(([key, value]) => current?.[key] !== value);
-  return changed.length > 0 ? Object.fromEntries(changed.map(([key, value]) => [key, value ?? null])) : undefined;
+  return changed.length > 0
+    ? Object.fromEntries(changed.map(([key, value]) => [key, value ?? null]))
+    : undefined;
 }
 
-function networkCondition(node: core.Node, { outage }: MachineNetworkStatus, now: number): object | undefined {
+function networkCondition(
+  node: core.Node,
+  { outage }: MachineNetworkStatus,
+  now: number,
+): object | undefined {
   const before = condition(node, "NetworkUnavailable");
   if (!outage && before?.reason !== POD_NETWORK_BROKEN) return undefined;
   const desired = outage
-    ? { status: outage.isConfirmed ? "True" : "Unknown", reason: POD_NETWORK_BROKEN, message: outage.message }
-    : { status: "False", reason: "PodNetworkIsUp", message: "The pod network leads to the other machines" };
+    ? {
+        status: outage.isConfirmed ? "True" : "Unknown",
+        reason: POD_NETWORK_BROKEN,
+        message: outage.message,
+      }
+    : {
+        status: "False",
+        reason: "PodNetworkIsUp",
+        message: "The pod network leads to the other machines",
+      };
   const isSameStatus = before?.status === desired.status;
   if (isSameStatus && before.message === desired.message) return undefined;
   return {
@@ -78,5 +108,10 @@ export function nodePatch(
     ...(machine && { [MACHINE_ADDRESS_ANNOTATION]: machine.addresses }),
   });
   const network = machine && networkCondition(node, machine, now);
-  return (labels ?? annotations ?? network) && { metadata: { labels, annotations }, status: network && { conditions: [network] } };
+  return (
+    (labels ?? annotations ?? network) && {
+      metadata: { labels, annotations },
+      status: network && { conditions: [network] },
+    }
+  );
 }

@@ -1,4 +1,5 @@
-// Watches the node's own Node object, and restores it if it is deleted or loses the labels and annotations that kubun set.
+// Watches the node's own Node object, and restores it if it is deleted or loses the labels and
+// annotations that kubun set.
 import { join } from "node:path";
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -11,7 +12,12 @@ import type { Component } from "../../platform/component.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { realClock } from "../../platform/time/clock.ts";
-import { type MachineNetworkStatus, nodePatch, type UserMetadata, userMetadataOf } from "./node-patch.ts";
+import {
+  type MachineNetworkStatus,
+  nodePatch,
+  type UserMetadata,
+  userMetadataOf,
+} from "./node-patch.ts";
 import { podCidrsOf } from "./registration.ts";
 
 const log = logger("kubun");
@@ -22,7 +28,10 @@ export interface NodeReconcilerOptions {
   /** The node's directory. */
   dir: string;
   labels: Readonly<Record<string, string>> | undefined;
-  /** The machine's addresses and pod network outage. Undefined until they are known, and for a node in a network namespace. */
+  /**
+   * The machine's addresses and pod network outage. Undefined until they are known, and for a node
+   * in a network namespace.
+   */
   machineNetworkStatus(): MachineNetworkStatus | undefined;
   /** Makes the kubelet register the Node, or correct its status. */
   syncNode(): void;
@@ -43,7 +52,9 @@ export class NodeReconciler implements Component {
 
   constructor(options: NodeReconcilerOptions) {
     this.#options = options;
-    this.#informer = new Informer(options.transport, nodes, { fieldSelector: `metadata.name=${options.nodeName}` });
+    this.#informer = new Informer(options.transport, nodes, {
+      fieldSelector: `metadata.name=${options.nodeName}`,
+    });
     this.#file = join(options.dir, "node-metadata.json");
     this.#saved = readJson(this.#file);
   }
@@ -51,7 +62,12 @@ export class NodeReconciler implements Component {
   async start(): Promise<void> {
     const { machineNetworkStatus, syncNode, onPodCidrsAssigned } = this.#options;
     const changed = (): boolean => !deepEqual(machineNetworkStatus(), this.#machine);
-    const options = { clock: realClock, changed, failed: () => this.#failure !== undefined, period: Number.POSITIVE_INFINITY };
+    const options = {
+      clock: realClock,
+      changed,
+      failed: () => this.#failure !== undefined,
+      period: Number.POSITIVE_INFINITY,
+    };
     this.#resync = new Resync(options, () => this.#sync(), this.#abort.signal);
     const onNode = (node: core.Node): void => {
       if (podCidrsOf(node).length > 0) onPodCidrsAssigned(podCidrsOf(node));
@@ -82,19 +98,25 @@ export class NodeReconciler implements Component {
     if (!node) return;
     try {
       const patch = nodePatch(node, this.#saved, this.#machine, realClock.now());
-      // The agent may update only its Node's status, but that subresource also carries the metadata.
-      if (patch) await resource(transport, nodes).patch(nodeName, "strategic", patch, { subresource: "status" });
+      // The agent may update only its Node's status, but that subresource also carries the
+      // metadata.
+      if (patch)
+        await resource(transport, nodes).patch(nodeName, "strategic", patch, {
+          subresource: "status",
+        });
       else this.#save(userMetadataOf(node, this.#options.labels));
       this.#failure = undefined;
     } catch (error) {
       const { message } = error as Error;
-      if (message !== this.#failure) log.warn("Failed to update this node's Node object; will retry", { err: message });
+      if (message !== this.#failure)
+        log.warn("Failed to update this node's Node object; will retry", { err: message });
       this.#failure = message;
     }
   }
 
   #save(metadata: UserMetadata): void {
-    if (deepEqual(metadata, this.#saved ?? { uid: metadata.uid, labels: {}, annotations: {} })) return;
+    if (deepEqual(metadata, this.#saved ?? { uid: metadata.uid, labels: {}, annotations: {} }))
+      return;
     writeDurable(this.#file, JSON.stringify(metadata));
     this.#saved = metadata;
   }

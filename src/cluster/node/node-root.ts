@@ -1,12 +1,18 @@
-// The root directory of an isolated node. It is mounted only in the cluster's namespaces, so that deleting the data
-// directory never descends into a bind mount of the user's files. The node's mount namespace is a slave of these mounts:
-// it receives later ones, and its own stay in the node.
+// The root directory of an isolated node. It is mounted only in the cluster's namespaces, so that
+// deleting the data directory never descends into a bind mount of the user's files. The node's
+// mount namespace is a slave of these mounts: it receives later ones, and its own stay in the node.
 import { createHash } from "node:crypto";
 import { existsSync, lstatSync, mkdirSync, statSync, symlinkSync } from "node:fs";
 import { join, relative } from "node:path";
 import { isWithin, type NodePaths, type PathMapping } from "../../kubelet/model/node-paths.ts";
 import { readText } from "../../platform/files.ts";
-import { detachAllUnder, detachMount, MountFlag, makeReadOnly, mount } from "../../platform/linux/mount.ts";
+import {
+  detachAllUnder,
+  detachMount,
+  MountFlag,
+  makeReadOnly,
+  mount,
+} from "../../platform/linux/mount.ts";
 import { createNamespaces, inNamespace, setHostname } from "../../platform/linux/netns.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
 import { realPath } from "../../platform/real-path.ts";
@@ -35,18 +41,38 @@ export interface NodeRoot {
   tree: MountTree;
   /** The files of the node's namespaces. */
   namespaces: Record<"net" | "ipc" | "uts", string>;
-  /** The kubelet's and the runtime's directories in the data directory, which have to appear at their usual paths too. */
+  /**
+   * The kubelet's and the runtime's directories in the data directory, which have to appear at
+   * their usual paths too.
+   */
   aliases: readonly PathMapping[];
 }
 
 function mountBasics(tree: MountTree, netns: string): void {
-  for (const path of ["/home", "/media", "/mnt", "/opt", "/proc", "/root", "/srv", "/var/lib", "/var/log"]) tree.ensureDirectory(path);
+  for (const path of [
+    "/home",
+    "/media",
+    "/mnt",
+    "/opt",
+    "/proc",
+    "/root",
+    "/srv",
+    "/var/lib",
+    "/var/log",
+  ])
+    tree.ensureDirectory(path);
   for (const path of ["/tmp", "/var/tmp"]) tree.ensureDirectory(path, 0o1777);
-  if (!lstatSync(tree.prepareEntry("/var/run"), { throwIfNoEntry: false })) symlinkSync("../run", tree.prepareEntry("/var/run"));
+  if (!lstatSync(tree.prepareEntry("/var/run"), { throwIfNoEntry: false }))
+    symlinkSync("../run", tree.prepareEntry("/var/run"));
   tree.mountTmpfs("/run", 0o755);
   // sysfs shows the links of the network namespace that mounts it.
   inNamespace("net", netns, () =>
-    mount("sysfs", tree.ensureDirectory("/sys"), "sysfs", MountFlag.NOSUID | MountFlag.NODEV | MountFlag.NOEXEC),
+    mount(
+      "sysfs",
+      tree.ensureDirectory("/sys"),
+      "sysfs",
+      MountFlag.NOSUID | MountFlag.NODEV | MountFlag.NOEXEC,
+    ),
   );
   makeReadOnly(tree.resolve("/sys"));
   tree.bind({ source: "/dev", path: "/dev" });
@@ -55,55 +81,100 @@ function mountBasics(tree: MountTree, netns: string): void {
 
 function withSearch(resolvConf: string, domains: readonly string[] | undefined): string {
   if (domains === undefined) return resolvConf;
-  return resolvConf.replace(/^(search|domain)\s.*\n/gm, "") + (domains.length > 0 ? `search ${domains.join(" ")}\n` : "");
+  return (
+    resolvConf.replace(/^(search|domain)\s.*\n/gm, "") +
+    (domains.length > 0 ? `search ${domains.join(" ")}\n` : "")
+  );
 }
 
 /** The kubelet keeps directories such as /var/lib/kubelet in the data directory. */
 function pathsOf({ runtime }: ClusterFile, home: NodeHome): NodePaths {
-  return kubeletPaths(home, runtime === "containerd" ? containerdNetnsDir(containerdPaths(home)) : embeddedNetnsDir(embeddedPaths(home)))
-    .paths;
+  return kubeletPaths(
+    home,
+    runtime === "containerd"
+      ? containerdNetnsDir(containerdPaths(home))
+      : embeddedNetnsDir(embeddedPaths(home)),
+  ).paths;
 }
 
 function writeNodeFiles(tree: MountTree, { nodeFiles = [] }: ClusterFile, paths: NodePaths): void {
   for (const { nodePath, content = "" } of nodeFiles) {
     const mapping = paths.mappingOf(nodePath);
-    if (mapping) new MountTree(mapping.perNodePath).replaceFile(relative(mapping.wellKnownPath, nodePath), content);
+    if (mapping)
+      new MountTree(mapping.perNodePath).replaceFile(
+        relative(mapping.wellKnownPath, nodePath),
+        content,
+      );
     else tree.replaceFile(nodePath, content);
   }
 }
 
-function identityOf(cluster: ClusterFile, name: string, address: string): Record<(typeof identityFiles)[number], string> {
-  const hosts = new Set([`${firstNodeAddress(cluster)}\t${nodeName(cluster, 0)}`, `${address}\t${name}`]);
+function identityOf(
+  cluster: ClusterFile,
+  name: string,
+  address: string,
+): Record<(typeof identityFiles)[number], string> {
+  const hosts = new Set([
+    `${firstNodeAddress(cluster)}\t${nodeName(cluster, 0)}`,
+    `${address}\t${name}`,
+  ]);
   return {
     "/etc/hostname": `${name}\n`,
     "/etc/hosts": [...hosts, readText("/etc/hosts") ?? "127.0.0.1\tlocalhost\n"].join("\n"),
     "/etc/machine-id": `${createHash("sha256").update(`${cluster.id} ${name}`).digest("hex").slice(0, 32)}\n`,
-    "/etc/resolv.conf": withSearch(resolvConfOf(readText("/etc/resolv.conf") ?? ""), cluster.dnsSearch),
+    "/etc/resolv.conf": withSearch(
+      resolvConfOf(readText("/etc/resolv.conf") ?? ""),
+      cluster.dnsSearch,
+    ),
   };
 }
 
-/** Mounts the cluster's own files at the paths that they have on the machine, and the user's mounts. */
-function mountMachineFiles(tree: MountTree, dir: DataDir, cluster: ClusterFile, home: NodeHome, paths: NodePaths): void {
+/**
+ * Mounts the cluster's own files at the paths that they have on the machine, and the user's mounts.
+ */
+function mountMachineFiles(
+  tree: MountTree,
+  dir: DataDir,
+  cluster: ClusterFile,
+  home: NodeHome,
+  paths: NodePaths,
+): void {
   const userMounts = mountsOfNode(cluster, home.index);
-  for (const { hostPath, isImplied } of userMounts) if (isImplied) makeDirectory(machinePath(hostPath));
+  for (const { hostPath, isImplied } of userMounts)
+    if (isImplied) makeDirectory(machinePath(hostPath));
   const userBinds = userMounts.map(
-    ({ hostPath, nodePath, readOnly }): Bind => ({ source: machinePath(hostPath), path: paths.toPerNodePath(nodePath), readOnly }),
+    ({ hostPath, nodePath, readOnly }): Bind => ({
+      source: machinePath(hostPath),
+      path: paths.toPerNodePath(nodePath),
+      readOnly,
+    }),
   );
   const ownDirs = new Set([dir.path, cluster.runDir, home.dir, home.runtimeDir, home.runDir]);
   // In the data directory, backups and clones find the volumes of kind's provisioner too.
-  const hasOwnVolumes = cluster.kindAddons && !userMounts.some(({ nodePath }) => isWithin(LOCAL_PATH_ROOT, nodePath));
+  const hasOwnVolumes =
+    cluster.kindAddons && !userMounts.some(({ nodePath }) => isWithin(LOCAL_PATH_ROOT, nodePath));
   const binds: Bind[] = [
-    ...[...programPaths(), ...environmentPaths()].map((path) => ({ source: path, path, readOnly: true })),
-    ...(hasOwnVolumes ? [{ source: makeDirectory(volumesDirOf(home), 0o700), path: LOCAL_PATH_ROOT }] : []),
+    ...[...programPaths(), ...environmentPaths()].map((path) => ({
+      source: path,
+      path,
+      readOnly: true,
+    })),
+    ...(hasOwnVolumes
+      ? [{ source: makeDirectory(volumesDirOf(home), 0o700), path: LOCAL_PATH_ROOT }]
+      : []),
     ...userBinds,
     ...Array.from(ownDirs, (path): Bind => ({ source: path, path, submounts: "omit" })),
   ];
-  for (const bind of binds.sort((a, b) => tree.resolve(a.path).length - tree.resolve(b.path).length)) {
+  for (const bind of binds.sort(
+    (a, b) => tree.resolve(a.path).length - tree.resolve(b.path).length,
+  )) {
     try {
       tree.bind(bind);
     } catch (error) {
       if (!userBinds.includes(bind)) throw error;
-      throw new SpecError(`{nodes.mounts}: failed to mount ${bind.source} at ${bind.path}: ${(error as Error).message}`);
+      throw new SpecError(
+        `{nodes.mounts}: failed to mount ${bind.source} at ${bind.path}: ${(error as Error).message}`,
+      );
     }
   }
 }
@@ -120,42 +191,80 @@ function ensureMountPoint(tree: MountTree, path: string): boolean {
 }
 
 /** Mounts the root directory of a node that does not run. Its network namespace must exist. */
-export async function mountNodeRoot(dir: DataDir, cluster: ClusterFile, home: NodeHome, address: string): Promise<NodeRoot> {
-  const [base, tree, name] = [baseOf(home.index), treeOf(home.index), nodeName(cluster, home.index)];
-  const namespaces = { net: hostNamespaceFile(cluster.id, home.index), ipc: join(base, "ipc"), uts: join(base, "uts") };
+export async function mountNodeRoot(
+  dir: DataDir,
+  cluster: ClusterFile,
+  home: NodeHome,
+  address: string,
+): Promise<NodeRoot> {
+  const [base, tree, name] = [
+    baseOf(home.index),
+    treeOf(home.index),
+    nodeName(cluster, home.index),
+  ];
+  const namespaces = {
+    net: hostNamespaceFile(cluster.id, home.index),
+    ipc: join(base, "ipc"),
+    uts: join(base, "uts"),
+  };
   for (const path of [home.dir, home.runtimeDir]) makePrivateDirectory(path);
   mkdirSync(home.runDir, { recursive: true, mode: 0o711 });
   const paths = pathsOf(cluster, home);
   mount("tmpfs", makeDirectory(base), "tmpfs", 0, "mode=700");
-  // Unbindable, so that a recursive bind mount of the machine's / does not include the nodes' root directories.
+  // Unbindable, so that a recursive bind mount of the machine's / does not include the nodes' root
+  // directories.
   mount(null, base, null, MountFlag.UNBINDABLE);
 
-  tree.bind({ source: makeDirectory(realPath(join(home.runtimeDir, "root"))), path: "/", submounts: "omit" });
+  tree.bind({
+    source: makeDirectory(realPath(join(home.runtimeDir, "root"))),
+    path: "/",
+    submounts: "omit",
+  });
   mountBasics(tree, namespaces.net);
   await mountSystem(tree, join(home.runtimeDir, "overlays"), dir.path);
-  for (const [path, text] of Object.entries(identityOf(cluster, name, address))) tree.replaceFile(path, text);
-  // Write the node files before the user's directories are mounted, so that no file on the host is overwritten.
+  for (const [path, text] of Object.entries(identityOf(cluster, name, address)))
+    tree.replaceFile(path, text);
+  // Write the node files before the user's directories are mounted, so that no file on the host is
+  // overwritten.
   writeNodeFiles(tree, cluster, paths);
   mountMachineFiles(tree, dir, cluster, home, paths);
   mount(null, tree.root, null, MountFlag.REC | MountFlag.SHARED);
   createNamespaces({ ipc: namespaces.ipc, uts: namespaces.uts }, () => setHostname(name));
   // /var/run is a link to /run.
-  const aliases = paths.mappingsBelow("/").filter(({ wellKnownPath: path }) => !isWithin(path, "/var/run") && ensureMountPoint(tree, path));
+  const aliases = paths
+    .mappingsBelow("/")
+    .filter(
+      ({ wellKnownPath: path }) => !isWithin(path, "/var/run") && ensureMountPoint(tree, path),
+    );
   return { tree, namespaces, aliases };
 }
 
 /** Writes a file on a node that runs. It leaves the paths that the user has mounted alone. */
-export function writeNodeFile(cluster: ClusterFile, index: number, path: string, text: string, mode: number): void {
+export function writeNodeFile(
+  cluster: ClusterFile,
+  index: number,
+  path: string,
+  text: string,
+  mode: number,
+): void {
   const tree = treeOf(index);
-  const isMounted = mountsOfNode(cluster, index).some(({ nodePath }) => isWithin(tree.resolve(path), tree.resolve(nodePath)));
+  const isMounted = mountsOfNode(cluster, index).some(({ nodePath }) =>
+    isWithin(tree.resolve(path), tree.resolve(nodePath)),
+  );
   if (!isMounted) tree.replaceFile(path, text, mode);
 }
 
-/** Bind-mounts kubun's files into the node again if they were replaced or moved since its root was mounted. */
+/**
+ * Bind-mounts kubun's files into the node again if they were replaced or moved since its root was
+ * mounted.
+ */
 export function remountKubunFiles(index: number): void {
   const tree = treeOf(index);
   for (const path of programPaths().filter((path) => existsSync(path))) {
-    const [current, mounted] = [statSync(path), statSync(tree.resolve(path), { throwIfNoEntry: false })];
+    const [current, mounted] = [
+      statSync(path),
+      statSync(tree.resolve(path), { throwIfNoEntry: false }),
+    ];
     if (mounted?.dev === current.dev && mounted.ino === current.ino) continue;
     detachMount(tree.resolve(path));
     tree.bind({ source: path, path, readOnly: true });

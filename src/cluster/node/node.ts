@@ -50,14 +50,18 @@ export interface RunningNode {
   name: string;
   runtimeEndpoint: string;
   readonly components: Component[];
-  /** Probes pod network connectivity to the other machines. Resolves with the problem, or with undefined if none is found. */
+  /**
+   * Probes pod network connectivity to the other machines. Resolves with the problem, or with
+   * undefined if none is found.
+   */
   checkNetwork(): Promise<string | undefined>;
   /** Stops the node's components. Containers keep running. */
   stop(): Promise<void>;
 }
 
 /**
- * Starts a node's components concurrently, and resolves when all are ready. If one fails, stops the others.
+ * Starts a node's components concurrently, and resolves when all are ready. If one fails, stops the
+ * others.
  * @param interrupt stops a node that still waits for the API server
  */
 export async function startNode(
@@ -70,19 +74,26 @@ export async function startNode(
   setDefaultUmask();
   for (const dir of new Set([host.dir, host.runtimeDir])) makePrivateDirectory(dir);
   const group = new ComponentGroup(progress);
-  // This group's members are not shown as steps of the start, and `status` lists them only if they fail.
+  // This group's members are not shown as steps of the start, and `status` lists them only if they
+  // fail.
   const background = new ComponentGroup();
   const stop = (): Promise<void> => background.stop().then(() => group.stop());
   interrupt?.addEventListener("abort", () => void stop());
   const { runtimeEndpoint, links } = await group.rollBackOnError(() =>
-    background.rollBackOnError(() => startComponents(group, background, credentials, host, settings, progress)),
+    background.rollBackOnError(() =>
+      startComponents(group, background, credentials, host, settings, progress),
+    ),
   );
   return {
     name: credentials.nodeName,
     runtimeEndpoint,
     get components() {
-      const isShown = (member: Component): boolean => (member === links ? links.isActive : member.notReady() !== undefined);
-      return [...group.members.filter((member) => !(member instanceof FlowsOnDemand)), ...background.members.filter(isShown)];
+      const isShown = (member: Component): boolean =>
+        member === links ? links.isActive : member.notReady() !== undefined;
+      return [
+        ...group.members.filter((member) => !(member instanceof FlowsOnDemand)),
+        ...background.members.filter(isShown),
+      ];
     },
     checkNetwork: async () => links?.check(),
     stop,
@@ -103,11 +114,17 @@ async function startComponents(
   const [podCidr = "", podCidrV6] = podCidrs;
   const mayChangePodCidr = canChangePodCidr(host, settings);
   const podNet = await podNetwork(cluster);
-  // Without a built-in pod network, the user's plugin writes the CNI configuration and enforces policies.
+  // Without a built-in pod network, the user's plugin writes the CNI configuration and enforces
+  // policies.
   const isBuiltInNetwork = cluster.network?.name !== "none";
   const kernel = await background.start(new KernelReconciler(host.setSysctl, hasIPv6(cluster)));
-  const sysctls = { ...forwardingSysctlsV4, ...podNet.sysctls, ...(hasIPv6(cluster) ? forwardingSysctlsV6() : {}) };
-  for (const [key, value] of Object.entries(applicableSysctls(cluster, sysctls))) kernel.setSysctl(key, value);
+  const sysctls = {
+    ...forwardingSysctlsV4,
+    ...podNet.sysctls,
+    ...(hasIPv6(cluster) ? forwardingSysctlsV6() : {}),
+  };
+  for (const [key, value] of Object.entries(applicableSysctls(cluster, sysctls)))
+    kernel.setSysctl(key, value);
   const reconcilers = await host.prepare({ name: nodeName, podCidrs, network: podNet });
   const network = await podNet.join({
     name: nodeName,
@@ -129,26 +146,41 @@ async function startComponents(
   // The embedded runtime opens host ports itself.
   const ports = settings.runtime === "containerd" ? [hostPortPlugin] : [];
   const cniConfDir = cniConfDirOf(host);
-  const updateCniConfig = (uplink?: Uplink) => writeCniConfig(cniConfDir, [...network.plugins(uplink), ...ports]);
+  const updateCniConfig = (uplink?: Uplink) =>
+    writeCniConfig(cniConfDir, [...network.plugins(uplink), ...ports]);
   if (isBuiltInNetwork && !network.daemon) updateCniConfig();
   const sharing = layerSharing(host);
   const overrides = await componentOverrides(settings);
-  const [{ Kubelet }, { Felix, failsafePortsFor, ownAddresses }, addons, runtime] = await Promise.all([
-    import("../../kubelet/mod.ts"),
-    import("../../calico/felix/mod.ts"),
-    nodeAddons(cluster, { nodeName, address: host.address, dir: host.dir, transport: agent }),
-    makeRuntime(
-      { ...host, clusterId: host.id, cniConfDir, runtime: settings.runtime, externalEndpoint: settings.runtimeEndpoint, sharing },
-      network.inProcessPlugins,
-      // The kubelet is created before the runtime starts, and so before any pod.
-      (containerId) => kubelet.expectExit(containerId),
-    ),
-  ]);
+  const [{ Kubelet }, { Felix, failsafePortsFor, ownAddresses }, addons, runtime] =
+    await Promise.all([
+      import("../../kubelet/mod.ts"),
+      import("../../calico/felix/mod.ts"),
+      nodeAddons(cluster, { nodeName, address: host.address, dir: host.dir, transport: agent }),
+      makeRuntime(
+        {
+          ...host,
+          clusterId: host.id,
+          cniConfDir,
+          runtime: settings.runtime,
+          externalEndpoint: settings.runtimeEndpoint,
+          sharing,
+        },
+        network.inProcessPlugins,
+        // The kubelet is created before the runtime starts, and so before any pod.
+        (containerId) => kubelet.expectExit(containerId),
+      ),
+    ]);
   const kindUplink = offersKindnet(cluster) ? await nodeUplink(host.address) : undefined;
   const routedLinks = kindUplink ? KINDNET_LINKS : network.podLinks;
   const podLinks = routedLinks ?? bridgeName(host.id);
   const ipv4Only = !hasIPv6(cluster);
-  const flows = new FlowsOnDemand({ transport: agent, nodeName, tableName: flowTable(host.id), links: podLinks, ipv4Only });
+  const flows = new FlowsOnDemand({
+    transport: agent,
+    nodeName,
+    tableName: flowTable(host.id),
+    links: podLinks,
+    ipv4Only,
+  });
   group.adopt(flows);
   let enforcesPolicies = isBuiltInNetwork;
   const admit: InstanceType<typeof Felix>["admit"] = async (pod, addresses) => {
@@ -169,12 +201,22 @@ async function startComponents(
   const members = (): Component[] => [...group.members, ...background.members];
   const systemPods =
     cluster.systemPods && isAddonEnabled(cluster, "system-pods")
-      ? (await import("../addons/system-pods.ts")).nodeSystemPods(credentials, host, cluster, members)
+      ? (await import("../addons/system-pods.ts")).nodeSystemPods(
+          credentials,
+          host,
+          cluster,
+          members,
+        )
       : undefined;
   const nodeLabels = { ...overrides?.kubelet.options.nodeLabels, ...settings.labels };
-  // The pod bridge has an IPv6 address from the start. Other pod networks create their interfaces later, or assign no such address.
+  // The pod bridge has an IPv6 address from the start. Other pod networks create their interfaces
+  // later, or assign no such address.
   const addressV6 =
-    podCidrV6 && (host.addressV6 ?? (isBuiltInNetwork && !network.daemon ? nthAddressInCidr(podCidrV6, 1) : kindUplink?.addressV6));
+    podCidrV6 &&
+    (host.addressV6 ??
+      (isBuiltInNetwork && !network.daemon
+        ? nthAddressInCidr(podCidrV6, 1)
+        : kindUplink?.addressV6));
   const kubelet: InstanceType<typeof Kubelet> = new Kubelet({
     transport: credentials.kubelet,
     nodeName,
@@ -193,11 +235,15 @@ async function startComponents(
       onListening: (_, listener) => serving.onRenewed((pair) => listener.useCertificate(pair)),
     },
     clusterDNS: [nthAddressInCidr(cluster.serviceCidr, 10)],
-    hostDnsRelay: { address: hostDnsAddress(host), hasOwnLoopback: host.machineNetns !== undefined },
+    hostDnsRelay: {
+      address: hostDnsAddress(host),
+      hasOwnLoopback: host.machineNetns !== undefined,
+    },
     clusterDomain: cluster.clusterDomain,
     ...featuresOf(cluster),
     cgroupRoot: host.cgroupRoot,
-    // The user may keep the disk as full as they like, so disk pressure neither evicts pods nor deletes images.
+    // The user may keep the disk as full as they like, so disk pressure neither evicts pods nor
+    // deletes images.
     evictionHard: { "memory.available": "100Mi" },
     imageGCHighThresholdPercent: 100,
     onSandboxNetworkReady: isBuiltInNetwork || kindUplink ? admit : undefined,
@@ -206,7 +252,10 @@ async function startComponents(
     ...overrides?.kubelet.options,
     nodeLabels,
   });
-  const metricsHosts = ["127.0.0.1", ...(isAddonEnabled(cluster, "metrics-endpoints") ? [host.address] : [])];
+  const metricsHosts = [
+    "127.0.0.1",
+    ...(isAddonEnabled(cluster, "metrics-endpoints") ? [host.address] : []),
+  ];
   const proxyOptions: ProxyOptions = {
     transport: agent,
     nodeName,
@@ -232,7 +281,16 @@ async function startComponents(
   const links: MachineLinks | undefined =
     networkRequirements &&
     new MachineLinks({
-      ...{ transport: agent, nodeName, podCidrs, host, cluster, networkRequirements, network, kubeletPort },
+      ...{
+        transport: agent,
+        nodeName,
+        podCidrs,
+        host,
+        cluster,
+        networkRequirements,
+        network,
+        kubeletPort,
+      },
       mayBlockProbes: () => felix.hasHostEndpoints,
       onSynced: () => nodeReconciler.syncNow(),
     });
@@ -244,7 +302,9 @@ async function startComponents(
     machineNetworkStatus: () => links?.networkStatus,
     syncNode: () => kubelet.syncNode(),
     onPodCidrsAssigned: (cidrs) =>
-      mayChangePodCidr && cidrs.join() !== podCidrs.join() && requestRestart(`the node now has the pod CIDR ${cidrs}`),
+      mayChangePodCidr &&
+      cidrs.join() !== podCidrs.join() &&
+      requestRestart(`the node now has the pod CIDR ${cidrs}`),
   });
   await background.startTogether([nodeReconciler, ...(links ? [links] : [])]);
   if (host.machineNetns === undefined) await background.start(new HostDnsRelay(host));
@@ -252,11 +312,26 @@ async function startComponents(
   // New pods get the uplink's current MTU.
   if (!network.daemon) void watchUplink?.(updateCniConfig);
   const daemon =
-    network.daemon && new NetworkDaemon({ createDaemon: network.daemon, uplink: host.uplink, watchUplink, onStarted: updateCniConfig });
+    network.daemon &&
+    new NetworkDaemon({
+      createDaemon: network.daemon,
+      uplink: host.uplink,
+      watchUplink,
+      onStarted: updateCniConfig,
+    });
   const startRuntime = async (): Promise<void> => {
-    if (!runtime.component) return progress.step({ name: "container runtime", state: "ready", note: runtime.endpoint, took: 0 });
+    if (!runtime.component)
+      return progress.step({
+        name: "container runtime",
+        state: "ready",
+        note: runtime.endpoint,
+        took: 0,
+      });
     await group.start(runtime.component, () => `--runtime ${runtime.kind}`);
-    if (runtime.attachments) background.adopt(backgroundComponent("pod attachments", reconcileAttachments(host.id, runtime.attachments)));
+    if (runtime.attachments)
+      background.adopt(
+        backgroundComponent("pod attachments", reconcileAttachments(host.id, runtime.attachments)),
+      );
     // Give the cluster's owner access to the CRI socket, for `kubun image`.
     grantAccess(realPath(host.runDir), host.owner, Access.search);
     grantAccess(realPath(runtime.endpoint), host.owner, Access.connect);
@@ -278,9 +353,12 @@ async function startComponents(
   }
   await Promise.all([
     startRuntime().then(() => group.start(kubelet)),
-    ...[...reconcilers, ...(isAddonEnabled(cluster, "kube-proxy") ? [proxy] : []), ...(isBuiltInNetwork ? [felix] : []), ...addons].map(
-      (component) => group.start(component),
-    ),
+    ...[
+      ...reconcilers,
+      ...(isAddonEnabled(cluster, "kube-proxy") ? [proxy] : []),
+      ...(isBuiltInNetwork ? [felix] : []),
+      ...addons,
+    ].map((component) => group.start(component)),
     // This waits for the Node that the kubelet registers.
     daemon && group.start(daemon),
   ]);

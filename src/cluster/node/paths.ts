@@ -11,9 +11,15 @@ import { cniConfDirOf, type NodeHome, volumesDirOf } from "../model/node-layout.
 export const kubeletDir = (home: NodeHome): string => join(home.dir, "kubelet");
 const cniBinDir = (home: NodeHome): string => join(home.dir, "cni/bin");
 
-const mapping = (wellKnownPath: string, actual: string): PathMapping => ({ wellKnownPath, perNodePath: realPath(actual) });
+const mapping = (wellKnownPath: string, actual: string): PathMapping => ({
+  wellKnownPath,
+  perNodePath: realPath(actual),
+});
 
-/** Creates the mapped directories, because pods that mount the standard path as a hostPath expect it to exist. */
+/**
+ * Creates the mapped directories, because pods that mount the standard path as a hostPath expect it
+ * to exist.
+ */
 function withDirectories(mappings: readonly PathMapping[]): readonly PathMapping[] {
   for (const { perNodePath } of mappings) mkdirSync(perNodePath, { recursive: true, mode: 0o755 });
   return mappings;
@@ -37,11 +43,19 @@ export function kubeletPaths(
       mapping("/run/netns", netnsDir),
       mapping("/var/run/netns", netnsDir),
     );
-  return { rootDir, paths: new NodePaths(withDirectories(mappings), ensureMountPoint), localVolumesDir: volumesDirOf(home) };
+  return {
+    rootDir,
+    paths: new NodePaths(withDirectories(mappings), ensureMountPoint),
+    localVolumesDir: volumesDirOf(home),
+  };
 }
 
 /** How the runtime finds and runs the plugins that pods install. */
-export function installedPlugins(home: NodeHome, searchDir: string, netnsDir: string): InstalledPluginsOptions {
+export function installedPlugins(
+  home: NodeHome,
+  searchDir: string,
+  netnsDir: string,
+): InstalledPluginsOptions {
   const mounts = [
     mapping("/etc/cni/net.d", cniConfDirOf(home)),
     mapping("/run/netns", netnsDir),
@@ -51,6 +65,7 @@ export function installedPlugins(home: NodeHome, searchDir: string, netnsDir: st
     installDir: realPath(cniBinDir(home)),
     searchDir,
     netnsDir: realPath(netnsDir),
-    mounts: () => withDirectories(mounts).filter(({ wellKnownPath }) => ensureMountPoint(wellKnownPath)),
+    mounts: () =>
+      withDirectories(mounts).filter(({ wellKnownPath }) => ensureMountPoint(wellKnownPath)),
   };
 }

@@ -17,7 +17,11 @@ const self = { name: "self", podCidrs: ["10.244.9.0/24"] };
 
 const node = (name: string, second: number, address: string, podCIDR: string): core.Node =>
   ({
-    metadata: { name, creationTimestamp: `2026-01-01T00:00:0${second}Z`, annotations: { [MACHINE_ADDRESS_ANNOTATION]: address } },
+    metadata: {
+      name,
+      creationTimestamp: `2026-01-01T00:00:0${second}Z`,
+      annotations: { [MACHINE_ADDRESS_ANNOTATION]: address },
+    },
     spec: { podCIDR },
   }) as unknown as core.Node;
 
@@ -39,7 +43,11 @@ test("a node gets no route for addresses that are not its own", () => {
 });
 
 test("iptables lets in the ports of the current machines, and loses the rules of those that left", () => {
-  const peers = peersOf([node("first", 1, "192.0.2.1,2001:db8::1", "10.244.0.0/24")], self, cluster);
+  const peers = peersOf(
+    [node("first", 1, "192.0.2.1,2001:db8::1", "10.244.0.0/24")],
+    self,
+    cluster,
+  );
   const openings = firewallOpenings(peers, {
     network: udpOverlayRequirements(8472),
     hostId: "a",
@@ -49,16 +57,24 @@ test("iptables lets in the ports of the current machines, and loses the rules of
   });
   const calls = (rules: string) =>
     parseChains(`-P INPUT DROP\n-P FORWARD DROP\n${rules}`, "tag").flatMap((chain) =>
-      iptablesCommands(chain.name, planChangeWithPruning(chain, openings) ?? { remove: [], add: [] }, "tag"),
+      iptablesCommands(
+        chain.name,
+        planChangeWithPruning(chain, openings) ?? { remove: [], add: [] },
+        "tag",
+      ),
     );
   const added = calls("");
   expect(added.map((call) => call.slice(0, 8).join(" "))).toEqual([
     "-A INPUT -s 192.0.2.1 -p tcp --dport 10250",
     "-A INPUT -s 192.0.2.1 -p udp --dport 8472",
   ]);
-  const listed = added.map((call) => call.map((word) => (word.includes(" ") ? `"${word}"` : word)).join(" ")).join("\n");
+  const listed = added
+    .map((call) => call.map((word) => (word.includes(" ") ? `"${word}"` : word)).join(" "))
+    .join("\n");
   expect(calls(listed)).toEqual([]);
-  expect(calls(`${listed}\n-A INPUT -s 192.0.2.7/32 -m comment --comment "tag from 192.0.2.7 udp 8472" -j ACCEPT`)).toEqual([
-    ["-D", "INPUT", "3"],
-  ]);
+  expect(
+    calls(
+      `${listed}\n-A INPUT -s 192.0.2.7/32 -m comment --comment "tag from 192.0.2.7 udp 8472" -j ACCEPT`,
+    ),
+  ).toEqual([["-D", "INPUT", "3"]]);
 });

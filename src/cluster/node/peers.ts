@@ -1,7 +1,15 @@
 // Derives the cluster's other machines from their Nodes, and the firewall openings that they need.
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
-import { formatAddress, formatNetwork, type Network, nthAddressInCidr, overlaps, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import {
+  formatAddress,
+  formatNetwork,
+  type Network,
+  nthAddressInCidr,
+  overlaps,
+  parseAddress,
+  parseNetwork,
+} from "../../api/rules/ip.ts";
 import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
 import { formatInputMatch } from "../../network/firewall/chains.ts";
 import type { PeerMachine, UnderlayRequirements } from "../../network/pod-network.ts";
@@ -18,13 +26,20 @@ export interface Peer extends PeerMachine {
 const byAge = ({ metadata: a }: core.Node, { metadata: b }: core.Node): number =>
   `${a.creationTimestamp} ${a.name}` < `${b.creationTimestamp} ${b.name}` ? -1 : 1;
 
-/** Parses a node's address annotation. The node writes it itself, so invalid entries are ignored. */
+/**
+ * Parses a node's address annotation. The node writes it itself, so invalid entries are ignored.
+ */
 function addressesOf({ metadata }: core.Node): Partial<Record<"IPv4" | "IPv6", string>> {
-  const addresses = (metadata.annotations?.[MACHINE_ADDRESS_ANNOTATION] ?? "").split(",").flatMap((text) => parseAddress(text) ?? []);
+  const addresses = (metadata.annotations?.[MACHINE_ADDRESS_ANNOTATION] ?? "")
+    .split(",")
+    .flatMap((text) => parseAddress(text) ?? []);
   return Object.fromEntries(addresses.map((address) => [address.family, formatAddress(address)]));
 }
 
-/** Returns the peers, oldest first. A pod CIDR is ignored if it is outside the cluster's, or overlaps that of this or an older node. */
+/**
+ * Returns the peers, oldest first. A pod CIDR is ignored if it is outside the cluster's, or
+ * overlaps that of this or an older node.
+ */
 export function peersOf(
   nodes: readonly core.Node[],
   self: { name: string; podCidrs: readonly string[] },
@@ -33,7 +48,9 @@ export function peersOf(
   const ranges = cidrsOf(cluster, "podCidr");
   const taken = self.podCidrs.map(parseNetwork);
   const isFree = (cidr: Network) =>
-    ranges.map(parseNetwork).some((range) => overlaps(range, cidr) && range.prefix <= cidr.prefix) &&
+    ranges
+      .map(parseNetwork)
+      .some((range) => overlaps(range, cidr) && range.prefix <= cidr.prefix) &&
     !taken.some((other) => overlaps(other, cidr));
   return nodes.toSorted(byAge).flatMap((node): Peer[] => {
     const { IPv4, IPv6 } = addressesOf(node);
@@ -44,11 +61,28 @@ export function peersOf(
     taken.push(...validCidrs);
     const podCidrs = validCidrs.map(formatNetwork);
     const { addresses = [], daemonEndpoints } = node.status ?? {};
-    const [host, port] = [podCidrs[0] && nthAddressInCidr(podCidrs[0], 1), daemonEndpoints?.kubeletEndpoint?.Port];
-    const listensInPodNetwork = host && port && isReady(node) && addresses.some((a) => a.address === host);
-    // Nodes in network namespaces are reached by routing the whole pod CIDR to the first machine. Other machines have more specific routes.
-    const routedCidrs = name === cluster.firstNode && cluster.hasNamespaces && cluster.hostCidr ? [cluster.hostCidr, ...ranges] : [];
-    return [{ name, address, addressV6, podCidrs, routedCidrs, probeTarget: listensInPodNetwork ? { host, port } : undefined }];
+    const [host, port] = [
+      podCidrs[0] && nthAddressInCidr(podCidrs[0], 1),
+      daemonEndpoints?.kubeletEndpoint?.Port,
+    ];
+    const listensInPodNetwork =
+      host && port && isReady(node) && addresses.some((a) => a.address === host);
+    // Nodes in network namespaces are reached by routing the whole pod CIDR to the first machine.
+    // Other machines have more specific routes.
+    const routedCidrs =
+      name === cluster.firstNode && cluster.hasNamespaces && cluster.hostCidr
+        ? [cluster.hostCidr, ...ranges]
+        : [];
+    return [
+      {
+        name,
+        address,
+        addressV6,
+        podCidrs,
+        routedCidrs,
+        probeTarget: listensInPodNetwork ? { host, port } : undefined,
+      },
+    ];
   });
 }
 
@@ -76,9 +110,13 @@ export function firewallOpenings(
       network.ports.map((port) => formatInputMatch({ source, ...port })),
     ),
     // hostNetwork pods of other machines reach the API server and DNS at this address.
-    ...(network.isRouted && podAddress ? [formatInputMatch({ source: address, destination: podAddress })] : []),
+    ...(network.isRouted && podAddress
+      ? [formatInputMatch({ source: address, destination: podAddress })]
+      : []),
   ]);
   // Remote pods get the same access as local ones, whose bridge is trusted.
-  const fromPods = network.isRouted ? podCidrs.flatMap((source) => [source, formatInputMatch({ source })]) : [];
+  const fromPods = network.isRouted
+    ? podCidrs.flatMap((source) => [source, formatInputMatch({ source })])
+    : [];
   return [...(network.links?.(hostId) ?? []), ...fromPods, ...fromPeers];
 }

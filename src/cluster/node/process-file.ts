@@ -18,8 +18,12 @@ export interface NodeProcessFile {
   token?: string | undefined;
 }
 
-export const nodeFile = (cluster: Pick<ClusterFile, "runDir">, index: number): string => join(cluster.runDir, `node${index + 1}.json`);
+export const nodeFile = (cluster: Pick<ClusterFile, "runDir">, index: number): string =>
+  join(cluster.runDir, `node${index + 1}.json`);
 
-/** The directory of the process's status socket. The first node uses a subdirectory, to avoid the main process's socket. */
+/**
+ * The directory of the process's status socket. The first node uses a subdirectory, to avoid the
+ * main process's socket.
+ */
 export const processDir = (dir: DataDir, cluster: ClusterFile, index: number): string =>
   index === 0 ? join(cluster.runDir, "n1") : nodeHome(dir, cluster, index).runDir;

@@ -1,4 +1,5 @@
-// The processes of the nodes of `up`: each runs `kubun node`, all but the first in a network namespace.
+// The processes of the nodes of `up`: each runs `kubun node`, all but the first in a network
+// namespace.
 
 import { mkdirSync } from "node:fs";
 import { joinHostPort } from "../../api/rules/ip.ts";
@@ -24,7 +25,9 @@ import { type NodeProcessFile, nodeFile, processDir } from "./process-file.ts";
 import { registerNode, storedPodCidrs } from "./registration.ts";
 
 export interface NodeProcessOptions {
-  /** 0 is the first node, whose certificates the main process has to issue: see `certificateSpecs`. */
+  /**
+   * 0 is the first node, whose certificates the main process has to issue: see `certificateSpecs`.
+   */
   indexes: readonly number[];
   hosts: NodeHosts;
   /** `cluster.hostCidr` must be set if there is more than one node. */
@@ -58,18 +61,21 @@ export class NodeProcesses implements Component {
       logFile: nodeLogFile,
       verbosity: options.verbosity,
       settings: (index) => ({ file: nodeFile(cluster, index), content: this.#processFile(index) }),
-      prepare: (index) => void mkdirSync(nodeHome(dir, cluster, index).dir, { recursive: true, mode: 0o700 }),
+      prepare: (index) =>
+        void mkdirSync(nodeHome(dir, cluster, index).dir, { recursive: true, mode: 0o700 }),
     });
   }
 
   /**
-   * Resolves once every node is serving, and rejects if one fails. Adopts processes that survived a crash.
+   * Resolves once every node is serving, and rejects if one fails. Adopts processes that survived a
+   * crash.
    * @param progress receives their startup steps
    */
   async start(progress?: Progress): Promise<void> {
     const { indexes } = this.#options;
     const workers = indexes.filter((index) => index > 0);
-    if (workers.length > 0) await Promise.all([this.#makeHosts(workers), this.#findTokens(workers)]);
+    if (workers.length > 0)
+      await Promise.all([this.#makeHosts(workers), this.#findTokens(workers)]);
     else if (this.#cluster.perNode?.[0]?.labels) await this.#register(0);
     const startOne = async (index: number): Promise<void> => {
       await this.#options.hosts.boot(index);
@@ -97,11 +103,20 @@ export class NodeProcesses implements Component {
     const cluster = this.#cluster;
     const overrides = cluster.perNode?.[index];
     const { labels, taints } = withOverrides(settings, overrides);
-    const podCidrs = index === 0 ? firstPodCidrs(cluster) : storedPodCidrs(nodeHome(this.#dir, cluster, index));
-    return registerNode(api, api, { name: nodeName(cluster, index), labels: { ...labels, ...overrides?.labels }, taints, podCidrs });
+    const podCidrs =
+      index === 0 ? firstPodCidrs(cluster) : storedPodCidrs(nodeHome(this.#dir, cluster, index));
+    return registerNode(api, api, {
+      name: nodeName(cluster, index),
+      labels: { ...labels, ...overrides?.labels },
+      taints,
+      podCidrs,
+    });
   }
 
-  /** The routes between the hosts need the pod CIDRs. Nodes are registered in order, so that CIDRs are assigned in node order. */
+  /**
+   * The routes between the hosts need the pod CIDRs. Nodes are registered in order, so that CIDRs
+   * are assigned in node order.
+   */
   async #makeHosts(workers: readonly number[]): Promise<void> {
     const { settings } = this.#options;
     const cluster = this.#cluster;
@@ -120,16 +135,26 @@ export class NodeProcesses implements Component {
   }
 
   /**
-   * Finds the nodes' tokens. These never expire, because a node needs its token again if the machine was off until its
-   * certificates expired.
+   * Finds the nodes' tokens. These never expire, because a node needs its token again if the
+   * machine was off until its certificates expired.
    */
   async #findTokens(workers: readonly number[]): Promise<void> {
     const { api } = this.#options;
     const stored = await listTokens(api, true);
     for (const index of workers) {
       const name = nodeName(this.#cluster, index);
-      const options = { ttl: 0, nodeName: name, isLocal: true, description: "for a node of 'kubun up --nodes'" };
-      this.#tokens.set(index, bearerOf(stored.find((token) => token.nodeName === name) ?? (await createToken(api, options))));
+      const options = {
+        ttl: 0,
+        nodeName: name,
+        isLocal: true,
+        description: "for a node of 'kubun up --nodes'",
+      };
+      this.#tokens.set(
+        index,
+        bearerOf(
+          stored.find((token) => token.nodeName === name) ?? (await createToken(api, options)),
+        ),
+      );
     }
   }
 
@@ -137,8 +162,16 @@ export class NodeProcesses implements Component {
     const { server } = this.#options;
     const settings = withOverrides(this.#options.settings, this.#cluster.perNode?.[index]);
     const { hostCidr } = settings.cluster;
-    const ipV6 = this.#cluster.firstNodeIp && hostNetworkOf(this.#cluster, hostCidr!).v6?.address(index);
-    if (index === 0) return { ip: firstNodeAddress(this.#cluster), ipV6, server, settings, hostNetworks: hostCidr ? [hostCidr] : [] };
+    const ipV6 =
+      this.#cluster.firstNodeIp && hostNetworkOf(this.#cluster, hostCidr!).v6?.address(index);
+    if (index === 0)
+      return {
+        ip: firstNodeAddress(this.#cluster),
+        ipV6,
+        server,
+        settings,
+        hostNetworks: hostCidr ? [hostCidr] : [],
+      };
     const { address, gateway } = hostNetwork(hostCidr!);
     return {
       ip: address(index),
@@ -150,5 +183,9 @@ export class NodeProcesses implements Component {
   }
 }
 
-/** Ends the node processes of a cluster whose main process is gone: all, or those from node `from` on. */
-export const terminateNodeProcesses = (dir: DataDir, from = 1): Promise<void> => terminateGroup(dir, "node", from);
+/**
+ * Ends the node processes of a cluster whose main process is gone: all, or those from node `from`
+ * on.
+ */
+export const terminateNodeProcesses = (dir: DataDir, from = 1): Promise<void> =>
+  terminateGroup(dir, "node", from);

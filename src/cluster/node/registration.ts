@@ -23,7 +23,8 @@ const ASSIGN_TIMEOUT = 60_000;
 
 export const ATTACH_DETACH_ANNOTATION = "volumes.kubernetes.io/controller-managed-attach-detach";
 
-export const podCidrsOf = ({ spec }: core.Node): readonly string[] => spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : []);
+export const podCidrsOf = ({ spec }: core.Node): readonly string[] =>
+  spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : []);
 
 export interface Registration extends Pick<NodeSettings, "labels" | "taints"> {
   name: string;
@@ -32,7 +33,10 @@ export interface Registration extends Pick<NodeSettings, "labels" | "taints"> {
 }
 
 /** Throws a StatusError if the Node exists. */
-export function createNode(api: ApiTransport, { name, labels, taints, podCidrs }: Registration): Promise<core.Node> {
+export function createNode(
+  api: ApiTransport,
+  { name, labels, taints, podCidrs }: Registration,
+): Promise<core.Node> {
   const node = {
     metadata: { name, labels, annotations: { [ATTACH_DETACH_ANNOTATION]: "true" } },
     spec: { taints, podCIDR: podCidrs?.[0], podCIDRs: podCidrs },
@@ -41,22 +45,32 @@ export function createNode(api: ApiTransport, { name, labels, taints, podCidrs }
 }
 
 /** @param reader a client with permission to list all Nodes */
-export const isPodCidrFree = async (reader: ApiTransport, podCidrs: readonly string[]): Promise<boolean> =>
-  !(await resource(reader, nodes).list()).items.flatMap(podCidrsOf).some((cidr) => podCidrs.includes(cidr));
+export const isPodCidrFree = async (
+  reader: ApiTransport,
+  podCidrs: readonly string[],
+): Promise<boolean> =>
+  !(await resource(reader, nodes).list()).items
+    .flatMap(podCidrsOf)
+    .some((cidr) => podCidrs.includes(cidr));
 
 /**
- * Whether the node can switch to a new pod CIDR automatically. Only a joined machine with a built-in pod network can: `up` sets up
- * static routes for the nodes that it starts, and a third-party CNI plugin would keep using the old CIDR.
+ * Whether the node can switch to a new pod CIDR automatically. Only a joined machine with a
+ * built-in pod network can: `up` sets up static routes for the nodes that it starts, and a
+ * third-party CNI plugin would keep using the old CIDR.
  */
 export const canChangePodCidr = (host: Host, { cluster }: NodeSettings): boolean =>
   host.index === 0 && !host.podCidrs && cluster.network?.name !== "none";
 
 /**
- * Creates the Node unless it exists, and returns its pod CIDRs. A Node that was deleted gets its previous ones again,
- * unless another Node has taken them.
+ * Creates the Node unless it exists, and returns its pod CIDRs. A Node that was deleted gets its
+ * previous ones again, unless another Node has taken them.
  * @param reader a client with permission to list all Nodes
  */
-export async function registerNode(api: ApiTransport, reader: ApiTransport, registration: Registration): Promise<readonly string[]> {
+export async function registerNode(
+  api: ApiTransport,
+  reader: ApiTransport,
+  registration: Registration,
+): Promise<readonly string[]> {
   const { name, podCidrs: previousCidrs } = registration;
   const node = await resource(api, nodes)
     .get(name)
@@ -64,7 +78,8 @@ export async function registerNode(api: ApiTransport, reader: ApiTransport, regi
       if (!isNotFound(error)) throw error;
       return createNode(api, {
         ...registration,
-        podCidrs: previousCidrs && (await isPodCidrFree(reader, previousCidrs)) ? previousCidrs : undefined,
+        podCidrs:
+          previousCidrs && (await isPodCidrFree(reader, previousCidrs)) ? previousCidrs : undefined,
       });
     })
     .catch((error: unknown) => {
@@ -73,21 +88,24 @@ export async function registerNode(api: ApiTransport, reader: ApiTransport, regi
     });
   const isAssigned = (node: core.Node) => podCidrsOf(node).length > 0;
   if (isAssigned(node)) return podCidrsOf(node);
-  const assigned = await waitFor(api, nodes, name, isAssigned, { timeout: ASSIGN_TIMEOUT }).catch((cause: unknown) => {
-    throw new Error(
-      `node ${name} got no pod CIDR: the controller manager is overloaded or down, or the cluster's --pod-cidr has none left (${remedy(`kubectl describe node ${name}`)})`,
-      {
-        cause,
-      },
-    );
-  });
+  const assigned = await waitFor(api, nodes, name, isAssigned, { timeout: ASSIGN_TIMEOUT }).catch(
+    (cause: unknown) => {
+      throw new Error(
+        `node ${name} got no pod CIDR: the controller manager is overloaded or down, or the cluster's --pod-cidr has none left (${remedy(`kubectl describe node ${name}`)})`,
+        {
+          cause,
+        },
+      );
+    },
+  );
   return podCidrsOf(assigned);
 }
 
 const fileOf = ({ dir }: Pick<Host, "dir">): string => join(dir, "pod-cidrs.json");
 
 /** The pod CIDRs of the node's last start. */
-export const storedPodCidrs = (home: Pick<Host, "dir">): readonly string[] | undefined => readJson<string[]>(fileOf(home));
+export const storedPodCidrs = (home: Pick<Host, "dir">): readonly string[] | undefined =>
+  readJson<string[]>(fileOf(home));
 
 /** Registers the node. While the API server is down, it keeps the pod CIDRs of its last start. */
 export async function obtainPodCidrs(
@@ -98,7 +116,9 @@ export async function obtainPodCidrs(
   const { labels, taints } = settings;
   const previousCidrs = storedPodCidrs(host);
   const podCidrs = await withOfflineFallback(
-    retryDuringElection(() => registerNode(kubelet, agent, { name, labels, taints, podCidrs: previousCidrs })),
+    retryDuringElection(() =>
+      registerNode(kubelet, agent, { name, labels, taints, podCidrs: previousCidrs }),
+    ),
     previousCidrs,
   );
   if (podCidrs.join() === previousCidrs?.join()) return podCidrs;

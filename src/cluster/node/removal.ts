@@ -16,12 +16,20 @@ import { terminateNodeProcesses } from "./processes.ts";
 import { stopNodes } from "./stop-nodes.ts";
 
 /** Removes nodes from the machine: their processes, containers, network namespaces and data. */
-export async function removeNodes(dir: DataDir, cluster: ClusterFile, homes: readonly NodeHome[]): Promise<void> {
+export async function removeNodes(
+  dir: DataDir,
+  cluster: ClusterFile,
+  homes: readonly NodeHome[],
+): Promise<void> {
   await terminateNodeProcesses(dir, Math.min(...homes.map((h) => h.index)));
   await stopNodes(dir, cluster, homes);
   for (const home of homes) {
     await clearHostFaults(cluster, home.index);
-    await removeHost(cluster, home.index, cluster.hostCidr ? hostNetworkOf(cluster, cluster.hostCidr) : undefined);
+    await removeHost(
+      cluster,
+      home.index,
+      cluster.hostCidr ? hostNetworkOf(cluster, cluster.hostCidr) : undefined,
+    );
     await removeCgroup(home.cgroupRoot);
     detachAllUnder(home.runDir);
     for (const path of [home.runDir, home.runtimeDir, home.dir]) await removeTree(path);
@@ -29,8 +37,13 @@ export async function removeNodes(dir: DataDir, cluster: ClusterFile, homes: rea
 }
 
 /** Deletes the Node objects, tokens and orphaned pods of removed nodes. */
-export async function deleteNodeObjects(api: ApiTransport, cluster: ClusterFile, homes: readonly NodeHome[]): Promise<void> {
+export async function deleteNodeObjects(
+  api: ApiTransport,
+  cluster: ClusterFile,
+  homes: readonly NodeHome[],
+): Promise<void> {
   const names = homes.map(({ index }) => nodeName(cluster, index));
-  for (const token of await listTokens(api, true)) if (names.includes(token.nodeName!)) await revokeToken(api, token.id);
+  for (const token of await listTokens(api, true))
+    if (names.includes(token.nodeName!)) await revokeToken(api, token.id);
   for (const name of names) await removeNode(api, name);
 }

@@ -31,7 +31,10 @@ export async function removeContainers(home: NodeHome, cluster: ClusterFile): Pr
       cgroupParent: home.index > 0 ? home.cgroupRoot : undefined,
     });
   }
-  const external = cluster.runtime === "external" ? { runtimeEndpoint: cluster.runtimeEndpoint, cgroupRoot: home.cgroupRoot } : {};
+  const external =
+    cluster.runtime === "external"
+      ? { runtimeEndpoint: cluster.runtimeEndpoint, cgroupRoot: home.cgroupRoot }
+      : {};
   await removeAllPods({ rootDir, ...external });
   // No pod remains that could hold one of these addresses.
   await removeTree(join(home.dir, "cni/ipam"));

@@ -30,7 +30,10 @@ export interface NodeRuntime {
   attachments?: AttachmentSource;
 }
 
-/** The CNI plugin search path. The directory for built-in and pod-installed plugins comes before the system's directories. */
+/**
+ * The CNI plugin search path. The directory for built-in and pod-installed plugins comes before the
+ * system's directories.
+ */
 export const containerdPlugins = ({ runDir }: Pick<NodeHome, "runDir">) => {
   const dir = join(runDir, "cni");
   return { dir, cniBinDirs: [cniShimDir(dir), ...runtimeOptions.cniBinDirs.fallback] };
@@ -50,7 +53,10 @@ export const embeddedPaths = (spec: Pick<NodeHome, "runtimeDir" | "runDir">) => 
 });
 
 /** The CRI socket of a runtime that kubun starts. */
-export const runtimeSocket = (cluster: Pick<ClusterFile, "runtime">, home: Pick<NodeHome, "runtimeDir" | "runDir">): string =>
+export const runtimeSocket = (
+  cluster: Pick<ClusterFile, "runtime">,
+  home: Pick<NodeHome, "runtimeDir" | "runDir">,
+): string =>
   cluster.runtime === "containerd" ? containerdPaths(home).socket : embeddedPaths(home).socketPath;
 
 /** The node settings that its runtime needs. */
@@ -64,11 +70,14 @@ export type RuntimeSpec = NodeHome & {
 
 async function stopSandbox(endpoint: string, podSandboxId: string): Promise<void> {
   const cri = await (await import("../../kubelet/cri/client.ts")).dial(endpoint);
-  await cri.runtime.stopPodSandbox({ podSandboxId }, { timeout: 30_000 }).finally(() => cri.close());
+  await cri.runtime
+    .stopPodSandbox({ podSandboxId }, { timeout: 30_000 })
+    .finally(() => cri.close());
 }
 
 /**
- * @param cniPrograms built-in CNI plugins, which run in this process. Not used with an external runtime
+ * @param cniPrograms built-in CNI plugins, which run in this process. Not used with an external
+ *   runtime
  * @param onContainerExit is called for container exits that a runtime reports outside the CRI
  */
 export async function makeRuntime(
@@ -82,22 +91,39 @@ export async function makeRuntime(
     cniBinDirs,
     installedPlugins: { ...installedPlugins(spec, cniShimDir(dir), netnsDir), builtInNames },
   });
-  if (spec.runtime === "external") return { kind: "external", endpoint: spec.externalEndpoint || CONTAINERD_SOCKET };
+  if (spec.runtime === "external")
+    return { kind: "external", endpoint: spec.externalEndpoint || CONTAINERD_SOCKET };
   if (spec.runtime === "containerd") {
     const { Containerd } = await import("../../runtime/containerd/mod.ts");
     const paths = containerdPaths(spec);
     const netnsDir = containerdNetnsDir(paths);
     const command = (socket: string) => selfCommand("calico", "cni", `--socket=${socket}`);
-    const { AttachmentFile, hostPortPlugin, hostPortProgram } = await import("../../runtime/cni/hostport-plugin.ts");
+    const { AttachmentFile, hostPortPlugin, hostPortProgram } = await import(
+      "../../runtime/cni/hostport-plugin.ts"
+    );
     const attachments = new AttachmentFile(join(spec.runDir, "attachments.json"));
-    const programs = new Map([...(cniPrograms ?? []), [hostPortPlugin.type, hostPortProgram(spec.clusterId, attachments)]]);
-    const inProcessPlugins = { dir, executable: join(spec.runtimeDir, "cni-shim"), programs, command };
+    const programs = new Map([
+      ...(cniPrograms ?? []),
+      [hostPortPlugin.type, hostPortProgram(spec.clusterId, attachments)],
+    ]);
+    const inProcessPlugins = {
+      dir,
+      executable: join(spec.runtimeDir, "cni-shim"),
+      programs,
+      command,
+    };
     return {
       kind: "containerd",
       endpoint: paths.socket,
       netnsDir,
-      component: new Containerd({ ...paths, ...cni(netnsDir, [...programs.keys()]), inProcessPlugins }, onContainerExit),
-      attachments: { attachments: () => attachments.all, markDisconnected: (id) => stopSandbox(paths.socket, id) },
+      component: new Containerd(
+        { ...paths, ...cni(netnsDir, [...programs.keys()]), inProcessPlugins },
+        onContainerExit,
+      ),
+      attachments: {
+        attachments: () => attachments.all,
+        markDisconnected: (id) => stopSandbox(paths.socket, id),
+      },
     };
   }
   const { EmbeddedRuntime } = await import("../../runtime/mod.ts");

@@ -1,4 +1,5 @@
-// Stops a cluster's pods gracefully before their containers are removed: each gets its stop signal and grace period.
+// Stops a cluster's pods gracefully before their containers are removed: each gets its stop signal
+// and grace period.
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
@@ -23,8 +24,15 @@ export function hasPods(home: NodeHome): boolean {
   return existsSync(pods) && readdirSync(pods).length > 0;
 }
 
-/** Stops one node's pods. The node's runtime exited with the cluster's process, so this starts it temporarily. */
-export async function stopNodePods(home: NodeHome, cluster: ClusterFile, options: PodStopOptions): Promise<void> {
+/**
+ * Stops one node's pods. The node's runtime exited with the cluster's process, so this starts it
+ * temporarily.
+ */
+export async function stopNodePods(
+  home: NodeHome,
+  cluster: ClusterFile,
+  options: PodStopOptions,
+): Promise<void> {
   if (!hasPods(home)) return;
   const rootDir = join(home.dir, "kubelet");
   const { terminatePods } = await import("../../kubelet/mod.ts");
@@ -34,7 +42,8 @@ export async function stopNodePods(home: NodeHome, cluster: ClusterFile, options
       clusterId: cluster.id,
       cniConfDir: join(home.dir, "cni/net.d"),
       // A cluster that was killed during its start has not recorded its runtime.
-      runtime: cluster.runtime === undefined || cluster.runtime === "none" ? "embedded" : cluster.runtime,
+      runtime:
+        cluster.runtime === undefined || cluster.runtime === "none" ? "embedded" : cluster.runtime,
       externalEndpoint: cluster.runtimeEndpoint ?? "",
     },
     (await podNetwork(cluster)).teardownPlugins,
@@ -56,18 +65,33 @@ export async function stopNodePods(home: NodeHome, cluster: ClusterFile, options
   }
 }
 
-/** Stops the pods of these nodes concurrently. After a failure they are killed when their containers are removed. */
-export async function stopPods(homes: readonly NodeHome[], cluster: ClusterFile, options: PodStopOptions = {}): Promise<void> {
+/**
+ * Stops the pods of these nodes concurrently. After a failure they are killed when their containers
+ * are removed.
+ */
+export async function stopPods(
+  homes: readonly NodeHome[],
+  cluster: ClusterFile,
+  options: PodStopOptions = {},
+): Promise<void> {
   if (options.gracePeriod === 0) return;
-  const results = await Promise.allSettled(homes.map((home) => stopNodePods(home, cluster, options)));
+  const results = await Promise.allSettled(
+    homes.map((home) => stopNodePods(home, cluster, options)),
+  );
   for (const [i, result] of results.entries())
     if (result.status === "rejected")
-      log.warn("Failed to stop a node's pods gracefully; killing them", { node: homes[i]!.dir, err: result.reason });
+      log.warn("Failed to stop a node's pods gracefully; killing them", {
+        node: homes[i]!.dir,
+        err: result.reason,
+      });
 }
 
 /** Options for interactive commands: prints progress, and lets Ctrl-C end the wait. */
 export function interactiveStopOptions(): Required<Pick<PodStopOptions, "skipWait" | "onWaiting">> {
   const skipWait = new AbortController();
   process.once("SIGINT", () => skipWait.abort());
-  return { skipWait: skipWait.signal, onWaiting: (text) => void process.stdout.write(`${text}\nCtrl-C kills them now.\n`) };
+  return {
+    skipWait: skipWait.signal,
+    onWaiting: (text) => void process.stdout.write(`${text}\nCtrl-C kills them now.\n`),
+  };
 }

@@ -3,4 +3,5 @@ import { join } from "node:path";
 
 /** The directory of an add-on's socket and settings. */
 export const addonRunDir = (runDir: string, name: string): string => join(runDir, `addon-${name}`);
-export const addonSettingsFile = (runDir: string, name: string): string => join(addonRunDir(runDir, name), "settings.json");
+export const addonSettingsFile = (runDir: string, name: string): string =>
+  join(addonRunDir(runDir, name), "settings.json");

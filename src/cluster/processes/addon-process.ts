@@ -1,4 +1,5 @@
-// An add-on in a process of its own, so that it neither blocks nor depends on the API server's thread.
+// An add-on in a process of its own, so that it neither blocks nor depends on the API server's
+// thread.
 import type { Component } from "../../platform/component.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { addonRunDir, addonSettingsFile } from "./addon-files.ts";

@@ -12,7 +12,11 @@ export interface ApiAccess {
 }
 
 /** @param certificate a client certificate whose files this process keeps renewed */
-export const apiAccess = (server: string, caFile: string, { path }: { path: string }): ApiAccess => ({
+export const apiAccess = (
+  server: string,
+  caFile: string,
+  { path }: { path: string },
+): ApiAccess => ({
   server,
   caFile,
   certFile: path,
@@ -20,10 +24,19 @@ export const apiAccess = (server: string, caFile: string, { path }: { path: stri
 });
 
 /** Creates an API client that reloads its certificate files when they are renewed. */
-export function transportOf({ server, caFile, certFile, keyFile }: ApiAccess, options = { stripManagedFields: true }): HttpTransport {
+export function transportOf(
+  { server, caFile, certFile, keyFile }: ApiAccess,
+  options = { stripManagedFields: true },
+): HttpTransport {
   const read = (file: string) => readFileSync(file, "utf8");
-  const certificate = new Renewal().watchFiles(certFile, () => ({ cert: read(certFile), key: read(keyFile) }));
-  const transport = new HttpTransport({ server, ca: read(caFile), ...certificate.current }, options);
+  const certificate = new Renewal().watchFiles(certFile, () => ({
+    cert: read(certFile),
+    key: read(keyFile),
+  }));
+  const transport = new HttpTransport(
+    { server, ca: read(caFile), ...certificate.current },
+    options,
+  );
   certificate.onRenewed((pair) => transport.useCertificate(pair));
   return transport;
 }

@@ -7,4 +7,5 @@ export const BACKOFF_RESET_UPTIME = 30_000;
 export const CRASH_LOOP_THRESHOLD = 3;
 
 /** Milliseconds before the next restart, given the number of consecutive restarts. */
-export const restartDelay = (restarts: number): number => backoffDelay({ initial: 100, max: 30_000 }, restarts);
+export const restartDelay = (restarts: number): number =>
+  backoffDelay({ initial: 100, max: 30_000 }, restarts);

@@ -1,15 +1,25 @@
 import { logger } from "../../platform/log.ts";
-import { identifyProcess, isProcessAlive, type ProcessId, signalProcess } from "../../platform/process.ts";
+import {
+  identifyProcess,
+  isProcessAlive,
+  type ProcessId,
+  signalProcess,
+} from "../../platform/process.ts";
 import { allPids, commandLineOf } from "../../platform/process-table.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 
 const log = logger("kubun");
 
-/** Milliseconds that a process has to exit after SIGKILL. A process that is blocked on a hung file system never exits. */
+/**
+ * Milliseconds that a process has to exit after SIGKILL. A process that is blocked on a hung file
+ * system never exits.
+ */
 const KILL_TIMEOUT = 30_000;
 
 /** Finds every process for whose arguments `match` returns a value. */
-export function findProcesses<T extends object>(match: (args: readonly string[]) => T | undefined): (T & { process: ProcessId })[] {
+export function findProcesses<T extends object>(
+  match: (args: readonly string[]) => T | undefined,
+): (T & { process: ProcessId })[] {
   return allPids().flatMap((pid) => {
     const args = commandLineOf(pid);
     const found = args && match(args);

@@ -26,16 +26,28 @@ function isExecutable(path: string): boolean {
   }
 }
 
-/** Returns the path of a command. If the command cannot be run, prints the reason and returns the shell's exit code (126 or 127). */
-export function findProgram(name: string, { PATH = "" }: NodeJS.ProcessEnv = process.env): string | number {
-  const paths = name.includes("/") ? [resolve(name)] : PATH.split(":").map((dir) => resolve(dir, name));
+/**
+ * Returns the path of a command. If the command cannot be run, prints the reason and returns the
+ * shell's exit code (126 or 127).
+ */
+export function findProgram(
+  name: string,
+  { PATH = "" }: NodeJS.ProcessEnv = process.env,
+): string | number {
+  const paths = name.includes("/")
+    ? [resolve(name)]
+    : PATH.split(":").map((dir) => resolve(dir, name));
   const found = paths.find(isExecutable);
   if (found) return found;
   const exists = name.includes("/") && statSync(name, { throwIfNoEntry: false });
-  return exists ? reportFailure(name, "not an executable file", NOT_EXECUTABLE) : reportFailure(name, "command not found", NOT_FOUND);
+  return exists
+    ? reportFailure(name, "not an executable file", NOT_EXECUTABLE)
+    : reportFailure(name, "command not found", NOT_FOUND);
 }
 
-/** Resolves with the exit code, or with 128 plus the number of the signal that ended the command. */
+/**
+ * Resolves with the exit code, or with 128 plus the number of the signal that ended the command.
+ */
 export function runForwardingSignals(
   program: string,
   name: string,
@@ -47,11 +59,15 @@ export function runForwardingSignals(
   const onError = (error: Error) => done(reportFailure(name, error.message, NOT_EXECUTABLE));
   try {
     const child = spawn(program, args, { argv0: name, env, stdio: "inherit" });
-    child.once("error", onError).once("exit", (code, signal) => done(code ?? 128 + constants.signals[signal!]));
+    child
+      .once("error", onError)
+      .once("exit", (code, signal) => done(code ?? 128 + constants.signals[signal!]));
     if (child.pid !== undefined) onSpawn?.(child.pid);
-    // A terminal sends Ctrl-C and Ctrl-\ to the command too, and many programs take a second one as "stop at once".
+    // A terminal sends Ctrl-C and Ctrl-\ to the command too, and many programs take a second one as
+    // "stop at once".
     const hasTerminal = [0, 1, 2].some((fd) => isatty(fd));
-    for (const signal of hasTerminal ? (["SIGTERM"] as const) : forwardedSignals) process.on(signal, () => child.kill(signal));
+    for (const signal of hasTerminal ? (["SIGTERM"] as const) : forwardedSignals)
+      process.on(signal, () => child.kill(signal));
   } catch (error) {
     onError(error as Error);
   }

@@ -12,8 +12,8 @@ export const DATA_DIR_FLAG_PREFIX = "--data-dir=";
 export const MAIN_LOG = "log/kubun.log";
 
 /**
- * $0 of a shell that waits for a command. A process can enter a PID namespace only by forking, so a command prefix that does so stays
- * as the parent. Its command line includes that of its child.
+ * $0 of a shell that waits for a command. A process can enter a PID namespace only by forking, so a
+ * command prefix that does so stays as the parent. Its command line includes that of its child.
  */
 export const WAITING_SHELL = "kubun-wait";
 
@@ -31,11 +31,25 @@ export interface LaunchOptions {
   logFile: string;
 }
 
-/** Spawns a child process. Its standard output is a pipe, and its standard error goes to the log. */
-export function launch({ dir, command, index, verbosity, commandPrefix, logFile }: LaunchOptions): ChildProcess {
+/**
+ * Spawns a child process. Its standard output is a pipe, and its standard error goes to the log.
+ */
+export function launch({
+  dir,
+  command,
+  index,
+  verbosity,
+  commandPrefix,
+  logFile,
+}: LaunchOptions): ChildProcess {
   const [program, ...args] = [
     ...commandPrefix,
-    ...selfCommand(...command.split(" "), `${DATA_DIR_FLAG_PREFIX}${dir.path}`, `--index=${index}`, `--v=${verbosity}`),
+    ...selfCommand(
+      ...command.split(" "),
+      `${DATA_DIR_FLAG_PREFIX}${dir.path}`,
+      `--index=${index}`,
+      `--v=${verbosity}`,
+    ),
   ];
   const output = dir.openLog(basename(logFile));
   try {

@@ -26,7 +26,10 @@ test("a cluster's processes are found by any path to its directory, and no other
   for (const name of ["data", "other"]) mkdirSync(join(dir, name));
   symlinkSync("data", join(dir, "link"));
   const start = (data: string, index: number, command = "node") =>
-    Bun.spawn(["sh", "-c", "read line", command, `--data-dir=${join(dir, data)}`, `--index=${index}`], { stdin: "pipe" });
+    Bun.spawn(
+      ["sh", "-c", "read line", command, `--data-dir=${join(dir, data)}`, `--index=${index}`],
+      { stdin: "pipe" },
+    );
   const [linked, direct, first, other, plane] = [
     start("link", 2),
     start("data", 1),
@@ -36,8 +39,14 @@ test("a cluster's processes are found by any path to its directory, and no other
   ];
   try {
     await terminateGroup(new DataDir(join(dir, "data")), "node", 1);
-    expect((await Promise.all([linked.exited, direct.exited])).every((code) => code !== 0)).toBe(true);
-    expect([first, other, plane].map((p) => p.exitCode ?? p.signalCode)).toEqual([null, null, null]);
+    expect((await Promise.all([linked.exited, direct.exited])).every((code) => code !== 0)).toBe(
+      true,
+    );
+    expect([first, other, plane].map((p) => p.exitCode ?? p.signalCode)).toEqual([
+      null,
+      null,
+      null,
+    ]);
   } finally {
     for (const p of [linked, direct, first, other, plane]) p.kill("SIGKILL");
   }
@@ -53,7 +62,11 @@ test("a process is restarted even after a failed restart, whatever it prints", a
     indexes: [0],
     name: () => "n0",
     // The first process exits, and the last one keeps running.
-    commandPrefix: () => ["sh", "-c", `echo 'no message'; echo '{"type":"ready"}'; ${starts < 3 ? "exit 1" : "exec sleep 60"}`],
+    commandPrefix: () => [
+      "sh",
+      "-c",
+      `echo 'no message'; echo '{"type":"ready"}'; ${starts < 3 ? "exit 1" : "exec sleep 60"}`,
+    ],
     runDir: () => join(data, "run"),
     logFile: () => "log",
     verbosity: 0,
@@ -76,14 +89,19 @@ test("a process is restarted even after a failed restart, whatever it prints", a
 test("a caller waits for the retry of a start that failed transiently", async () => {
   const data = mkdtempSync(join(dir, "group-"));
   let starts = 0;
-  const failed = (again: boolean) => `echo '${JSON.stringify({ type: "failed", message: "no leader", usage: false, again })}'; exit 1`;
+  const failed = (again: boolean) =>
+    `echo '${JSON.stringify({ type: "failed", message: "no leader", usage: false, again })}'; exit 1`;
   const serves = `echo '{"type":"ready"}'; exec sleep 60`;
   const group = new ProcessGroup({
     dir: new DataDir(data),
     command: "node",
     indexes: [0, 1],
     name: (index) => `n${index}`,
-    commandPrefix: (index) => ["sh", "-c", index === 1 ? failed(false) : starts < 3 ? failed(true) : serves],
+    commandPrefix: (index) => [
+      "sh",
+      "-c",
+      index === 1 ? failed(false) : starts < 3 ? failed(true) : serves,
+    ],
     runDir: () => join(data, "run"),
     logFile: () => "log",
     verbosity: 0,
@@ -131,7 +149,11 @@ test("a leftover process is adopted only if it runs the current code", async () 
       command: "node",
       indexes: [0],
       name: () => "n0",
-      commandPrefix: () => ["sh", "-c", `echo $$ > ${data}/pid; echo '{"type":"ready"}'; read line < ${data}/never`],
+      commandPrefix: () => [
+        "sh",
+        "-c",
+        `echo $$ > ${data}/pid; echo '{"type":"ready"}'; read line < ${data}/never`,
+      ],
       runDir: () => join(data, "run"),
       logFile: () => "log",
       verbosity: 0,

@@ -1,4 +1,5 @@
-// Supervises a cluster's child processes: restarts them when they exit, and finds them by command line after a crash.
+// Supervises a cluster's child processes: restarts them when they exit, and finds them by command
+// line after a crash.
 
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import type { Readable } from "node:stream";
@@ -26,14 +27,18 @@ const GRACE_PERIOD = 10_000;
 const MAX_START_RETRIES = 5;
 /** Milliseconds to wait for remaining output after a process exits. */
 const DRAIN_TIMEOUT = 200;
-/** Milliseconds to wait for an orphaned process to respond before replacing it. Generous, because a restart interrupts its clients. */
+/**
+ * Milliseconds to wait for an orphaned process to respond before replacing it. Generous, because a
+ * restart interrupts its clients.
+ */
 const ADOPT_TIMEOUT = 10_000;
 /** Milliseconds between liveness checks of an adopted process. */
 const POLL_INTERVAL = 100;
 
 /** Keys of the processes that this process supervises. */
 const supervised = new Set<string>();
-const keyOf = (dir: DataDir, command: string, index: number): string => `${dir.path} ${command} ${index}`;
+const keyOf = (dir: DataDir, command: string, index: number): string =>
+  `${dir.path} ${command} ${index}`;
 
 /** A process's settings and the file that it reads them from. */
 export interface ProcessSettings {
@@ -52,7 +57,10 @@ export interface ProcessGroupOptions {
   indexes: readonly number[];
   /** The display name. */
   name(index: number): string;
-  /** A command prefix, for example to enter a network namespace. If it throws, a restart is tried again later. */
+  /**
+   * A command prefix, for example to enter a network namespace. If it throws, a restart is tried
+   * again later.
+   */
   commandPrefix(index: number): string[];
   /** The directory of the status socket. */
   runDir(index: number): string;
@@ -105,7 +113,9 @@ export class ProcessGroup {
     for (const index of options.indexes) supervised.add(keyOf(options.dir, options.command, index));
   }
 
-  /** Starts a process that was not adopted. Resolves once it is serving, and rejects if it fails. */
+  /**
+   * Starts a process that was not adopted. Resolves once it is serving, and rejects if it fails.
+   */
   async start(index: number, progress?: StepReceiver): Promise<void> {
     const child = this.#children.get(index) ?? this.#spawn(index);
     child.progress = progress;
@@ -134,10 +144,16 @@ export class ProcessGroup {
   #settings(index: number): { file: string; text: string } {
     const { dir, settings, code = programFingerprint } = this.#options;
     const { file, content } = settings(index);
-    return { file, text: JSON.stringify({ ...content, code: code(), keys: caFingerprint(dir.file("pki")) }) };
+    return {
+      file,
+      text: JSON.stringify({ ...content, code: code(), keys: caFingerprint(dir.file("pki")) }),
+    };
   }
 
-  /** Adopts a process left by an earlier main process if it responds and its code and settings are current. Otherwise terminates it. */
+  /**
+   * Adopts a process left by an earlier main process if it responds and its code and settings are
+   * current. Otherwise terminates it.
+   */
   async adopt(index: number): Promise<boolean> {
     if (this.#children.has(index)) return false;
     const found = this.#findProcesses(index);
@@ -146,12 +162,19 @@ export class ProcessGroup {
     const { file, text } = this.#settings(index);
     const hasSameSettings = existsSync(file) && readFileSync(file, "utf8") === text;
     const statuses =
-      hasSameSettings && found.length === 1 ? await reconnectComponents(this.#options.runDir(index), ADOPT_TIMEOUT).catch(() => []) : [];
+      hasSameSettings && found.length === 1
+        ? await reconnectComponents(this.#options.runDir(index), ADOPT_TIMEOUT).catch(() => [])
+        : [];
     if (!statuses.some((row) => row.pid === ownPidOf(first.pid))) {
       await terminateProcesses(found, GRACE_PERIOD);
       return false;
     }
-    const child: Child = { process: first, since: performance.now(), serving: Promise.withResolvers(), isReady: true };
+    const child: Child = {
+      process: first,
+      since: performance.now(),
+      serving: Promise.withResolvers(),
+      isReady: true,
+    };
     child.serving.resolve();
     this.#children.set(index, child);
     this.#lastStatuses.set(index, statuses);
@@ -159,7 +182,10 @@ export class ProcessGroup {
     return true;
   }
 
-  /** Waits for an adopted process to exit. It polls, because the kernel reports only the exit of a child. */
+  /**
+   * Waits for an adopted process to exit. It polls, because the kernel reports only the exit of a
+   * child.
+   */
   async #watchAdopted(index: number, child: Child, process: ProcessId): Promise<void> {
     while (isRunning(process)) await delay(POLL_INTERVAL);
     this.#onExit(index, child, "ended");
@@ -176,7 +202,10 @@ export class ProcessGroup {
     const statuses = await Promise.all(
       indexes.map(async (index) => {
         const node = this.#options.name(index);
-        const [first, ...rest] = (await this.#fetchStatuses(index)).map((row) => ({ ...row, node }));
+        const [first, ...rest] = (await this.#fetchStatuses(index)).map((row) => ({
+          ...row,
+          node,
+        }));
         const crashLoop = this.#crashLoop(index);
         return first ? [{ ...first, ...(crashLoop ? { crashLoop } : {}) }, ...rest] : [];
       }),
@@ -197,8 +226,17 @@ export class ProcessGroup {
     } catch (e) {
       const child = this.#children.get(index);
       const message = child?.isReady ? `does not answer: ${(e as Error).message}` : "restarting";
-      const known = this.#lastStatuses.get(index) ?? [{ name: command, node: "", version: "", address: "" }];
-      return known.map((row) => ({ ...row, healthy: false, message, pid: child?.process?.pid ?? 0, memory: 0, proportionalMemory: 0 }));
+      const known = this.#lastStatuses.get(index) ?? [
+        { name: command, node: "", version: "", address: "" },
+      ];
+      return known.map((row) => ({
+        ...row,
+        healthy: false,
+        message,
+        pid: child?.process?.pid ?? 0,
+        memory: 0,
+        proportionalMemory: 0,
+      }));
     }
   }
 
@@ -209,15 +247,22 @@ export class ProcessGroup {
   #crashLoop(index: number): string | undefined {
     const { count = 0, why } = this.#exits.get(index) ?? {};
     const child = this.#children.get(index);
-    if (count < CRASH_LOOP_THRESHOLD || (child && performance.now() - child.since > BACKOFF_RESET_UPTIME)) return undefined;
+    if (
+      count < CRASH_LOOP_THRESHOLD ||
+      (child && performance.now() - child.since > BACKOFF_RESET_UPTIME)
+    )
+      return undefined;
     return `${this.#title(index)} exited ${count} times in a row; the last time: ${why}`;
   }
 
   async stop(): Promise<void> {
     this.#stopping = true;
     for (const timer of this.#restarts.values()) clearTimeout(timer);
-    for (const { reject } of this.#pendingReadiness.values()) reject(new Error("stopped before it was ready"));
-    const processes = [...this.#children].flatMap(([index, child]) => this.#processOf(index, child) ?? []);
+    for (const { reject } of this.#pendingReadiness.values())
+      reject(new Error("stopped before it was ready"));
+    const processes = [...this.#children].flatMap(
+      ([index, child]) => this.#processOf(index, child) ?? [],
+    );
     await terminateProcesses(processes, GRACE_PERIOD);
   }
 
@@ -229,7 +274,14 @@ export class ProcessGroup {
     prepare(index);
     const prefix = commandPrefix(index);
     const file = dir.file(logFile(index));
-    const process = launch({ dir, command, index, verbosity, commandPrefix: prefix, logFile: logFile(index) });
+    const process = launch({
+      dir,
+      command,
+      index,
+      verbosity,
+      commandPrefix: prefix,
+      logFile: logFile(index),
+    });
     const child: Child = {
       process: process.pid === undefined ? undefined : identifyProcess(process.pid),
       isBehindShell: prefix.includes(WAITING_SHELL),
@@ -237,19 +289,27 @@ export class ProcessGroup {
       serving: this.#pendingReadiness.get(index) ?? Promise.withResolvers(),
     };
     this.#pendingReadiness.delete(index);
-    // `start` reports the failure to its caller. A failed restart has no caller and is logged below.
+    // `start` reports the failure to its caller. A failed restart has no caller and is logged
+    // below.
     child.serving.promise.catch(() => {});
     this.#children.set(index, child);
     const handleExit = (why: string) => {
       const { again, usage } = child.failure ?? {};
       if (again && !this.#stopping && (this.#exits.get(index)?.count ?? 0) < MAX_START_RETRIES)
         this.#pendingReadiness.set(index, child.serving);
-      else child.serving.reject(new (usage ? UsageError : Error)(`${this.#title(index)} could not start: ${why} (log: ${file})`));
+      else
+        child.serving.reject(
+          new (usage ? UsageError : Error)(
+            `${this.#title(index)} could not start: ${why} (log: ${file})`,
+          ),
+        );
       this.#onExit(index, child, why);
     };
     // A process that failed to spawn has no stdout.
     process.on("error", (error) => handleExit(error.message));
-    const drained = process.stdout ? readMessages(process.stdout, (message) => this.#onMessage(index, child, message)) : undefined;
+    const drained = process.stdout
+      ? readMessages(process.stdout, (message) => this.#onMessage(index, child, message))
+      : undefined;
     process.on("exit", async (code, signal) => {
       // Output may arrive after the exit, but another process may hold the pipe open.
       await waitAtMost(drained, DRAIN_TIMEOUT);
@@ -279,11 +339,17 @@ export class ProcessGroup {
 
   #scheduleRestart(index: number, since: number, why: string): void {
     if (this.#stopping) return;
-    const failures = performance.now() - since > BACKOFF_RESET_UPTIME ? 0 : (this.#exits.get(index)?.count ?? 0);
+    const failures =
+      performance.now() - since > BACKOFF_RESET_UPTIME ? 0 : (this.#exits.get(index)?.count ?? 0);
     this.#exits.set(index, { count: failures + 1, why });
     const delay = restartDelay(failures);
     const { command, name } = this.#options;
-    log.warn("A cluster process exited; restarting it", { command, name: name(index), why, milliseconds: delay });
+    log.warn("A cluster process exited; restarting it", {
+      command,
+      name: name(index),
+      why,
+      milliseconds: delay,
+    });
     this.#restarts.set(
       index,
       setTimeout(() => {
@@ -319,7 +385,10 @@ function parseMessage(line: string): DetachedMessage | undefined {
 }
 
 /** Reads a process's startup messages until its output closes. */
-function readMessages(output: Readable, onMessage: (message: DetachedMessage) => void): Promise<void> {
+function readMessages(
+  output: Readable,
+  onMessage: (message: DetachedMessage) => void,
+): Promise<void> {
   let buffered = "";
   output.on("data", (chunk: Buffer) => {
     const lines = (buffered + chunk).split("\n");
@@ -342,9 +411,17 @@ function allProcessesOf(dir: DataDir): ClusterProcess[] {
   return findProcesses((args) => {
     const at = args.findIndex((arg) => arg.startsWith(DATA_DIR_FLAG_PREFIX));
     const index = /^--index=(\d+)$/.exec(args[at + 1] ?? "")?.[1];
-    if (at < 1 || !index || args.includes(WAITING_SHELL) || !isSamePath(args[at]!.slice(DATA_DIR_FLAG_PREFIX.length), dir.path))
+    if (
+      at < 1 ||
+      !index ||
+      args.includes(WAITING_SHELL) ||
+      !isSamePath(args[at]!.slice(DATA_DIR_FLAG_PREFIX.length), dir.path)
+    )
       return undefined;
-    return { command: args[at - 2] === "addon" ? `addon ${args[at - 1]}` : args[at - 1]!, index: Number(index) };
+    return {
+      command: args[at - 2] === "addon" ? `addon ${args[at - 1]}` : args[at - 1]!,
+      index: Number(index),
+    };
   });
 }
 
@@ -358,13 +435,21 @@ export const processesOf = (dir: DataDir, command: GroupCommand): ClusterProcess
 /** Ends the nodes and add-ons that an earlier main process left, and that this one does not run. */
 export function terminateLeftovers(dir: DataDir): Promise<void> {
   const isLeftover = (found: ClusterProcess) =>
-    (matchesCommand(found, "node") || matchesCommand(found, "addon")) && !supervised.has(keyOf(dir, found.command, found.index));
-  const processes = allProcessesOf(dir).flatMap((found) => (isLeftover(found) ? [found.process] : []));
+    (matchesCommand(found, "node") || matchesCommand(found, "addon")) &&
+    !supervised.has(keyOf(dir, found.command, found.index));
+  const processes = allProcessesOf(dir).flatMap((found) =>
+    isLeftover(found) ? [found.process] : [],
+  );
   return terminateProcesses(processes, GRACE_PERIOD);
 }
 
-/** Terminates this command's processes when the main process is gone: all, or those from index `from` on. */
+/**
+ * Terminates this command's processes when the main process is gone: all, or those from index
+ * `from` on.
+ */
 export function terminateGroup(dir: DataDir, command: GroupCommand, from = 0): Promise<void> {
-  const processes = processesOf(dir, command).flatMap(({ process, index }) => (index >= from ? [process] : []));
+  const processes = processesOf(dir, command).flatMap(({ process, index }) =>
+    index >= from ? [process] : [],
+  );
   return terminateProcesses(processes, GRACE_PERIOD);
 }

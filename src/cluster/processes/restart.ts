@@ -1,5 +1,6 @@
-// When the machine's address or keys change, the process restarts as after a crash, while containers keep running.
-// This avoids a second code path that reconfigures each component's listeners and certificates.
+// When the machine's address or keys change, the process restarts as after a crash, while
+// containers keep running. This avoids a second code path that reconfigures each component's
+// listeners and certificates.
 import { logger } from "../../platform/log.ts";
 
 const requested = Promise.withResolvers<string>();

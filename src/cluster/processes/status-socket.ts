@@ -1,5 +1,5 @@
-// The status socket, on which `status` and `down` reach a running `up`, and `up` its child processes. It serves HTTP in
-// the run directory.
+// The status socket, on which `status` and `down` reach a running `up`, and `up` its child
+// processes. It serves HTTP in the run directory.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -53,7 +53,10 @@ export interface ClusterStatus {
 export const statusSocketPath = (runDir: string) => join(runDir, "kubun.sock");
 
 /** The statuses of the components that this process runs for `node`. */
-export function componentStatuses(components: readonly Component[], node: string): ComponentStatus[] {
+export function componentStatuses(
+  components: readonly Component[],
+  node: string,
+): ComponentStatus[] {
   const [memory, proportionalMemory] = [process.memoryUsage.rss(), proportionalSetSize()];
   return components.map((c) => {
     const why = c.notReady();
@@ -72,14 +75,25 @@ export function componentStatuses(components: readonly Component[], node: string
   });
 }
 
-/** Returns the components' statuses in order. A component that supervises other processes contributes their statuses instead. */
-export async function collectStatuses(components: readonly Component[], node: string): Promise<ComponentStatus[]> {
+/**
+ * Returns the components' statuses in order. A component that supervises other processes
+ * contributes their statuses instead.
+ */
+export async function collectStatuses(
+  components: readonly Component[],
+  node: string,
+): Promise<ComponentStatus[]> {
   await Promise.all(components.map((c) => c.refresh?.()));
   const localStatuses = componentStatuses(components, node);
-  return (await Promise.all(components.map((c, i) => c.childStatuses?.() ?? localStatuses[i]!))).flat();
+  return (
+    await Promise.all(components.map((c, i) => c.childStatuses?.() ?? localStatuses[i]!))
+  ).flat();
 }
 
-/** `reconnect` triggers all pending retries `count` times, `interval` ms apart, because a watch may fail again before it relists. */
+/**
+ * `reconnect` triggers all pending retries `count` times, `interval` ms apart, because a watch may
+ * fail again before it relists.
+ */
 const reconnects = { count: 20, interval: 100 };
 
 /** Resolves once the components are healthy, or after two seconds. */
@@ -128,10 +142,12 @@ async function getFromSocket(runDir: string, timeout: number, path = "status"): 
 }
 
 /** Fetches the cluster's status from the main process. Throws if no process is listening. */
-export const fetchStatus = async (runDir: string, timeout = 5000) => (await getFromSocket(runDir, timeout)) as ClusterStatus;
+export const fetchStatus = async (runDir: string, timeout = 5000) =>
+  (await getFromSocket(runDir, timeout)) as ClusterStatus;
 
 /** Fetches the component statuses of a child process. Throws if no process is listening. */
-export const fetchComponents = async (runDir: string, timeout = 2000) => (await getFromSocket(runDir, timeout)) as ComponentStatus[];
+export const fetchComponents = async (runDir: string, timeout = 2000) =>
+  (await getFromSocket(runDir, timeout)) as ComponentStatus[];
 
 /** Like `fetchComponents`, but first notifies the process that the API server is back. */
 export const reconnectComponents = async (runDir: string, timeout: number) =>

@@ -1,4 +1,5 @@
-// Lets `kubun backup` read the store of a running control plane, which may have no address of its own.
+// Lets `kubun backup` read the store of a running control plane, which may have no address of its
+// own.
 import { chmodSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type RangeResult, type StoreClient, StoreError } from "../../client/etcd.ts";
@@ -14,8 +15,14 @@ const TIMEOUT = 60_000;
 
 const socketIn = (runDir: string): string => join(runDir, "store.sock");
 
-async function codec(): Promise<{ encode(value: unknown): Uint8Array; decode(bytes: Uint8Array): unknown }> {
-  return new (await import("../../platform/cbor.ts")).Encoder({ useRecords: false, tagUint8Array: false });
+async function codec(): Promise<{
+  encode(value: unknown): Uint8Array;
+  decode(bytes: Uint8Array): unknown;
+}> {
+  return new (await import("../../platform/cbor.ts")).Encoder({
+    useRecords: false,
+    tagUint8Array: false,
+  });
 }
 
 async function handleRange(store: StoreReader, request: Request): Promise<Response> {
@@ -34,7 +41,10 @@ async function handleRange(store: StoreReader, request: Request): Promise<Respon
     return new Response(cbor.encode({ ...page, kvs: plain }) as Uint8Array<ArrayBuffer>);
   } catch (error) {
     return Response.json(
-      { reason: error instanceof StoreError ? error.reason : "invalid", message: (error as Error).message },
+      {
+        reason: error instanceof StoreError ? error.reason : "invalid",
+        message: (error as Error).message,
+      },
       { status: 500 },
     );
   }
@@ -63,7 +73,12 @@ function readerAt(unix: string): StoreReader {
     async range(key, options) {
       const cbor = await codec();
       const body = cbor.encode([key, options]) as Uint8Array<ArrayBuffer>;
-      const response = await directFetch("http://kubun/range", { unix, method: "POST", body, signal: AbortSignal.timeout(TIMEOUT) });
+      const response = await directFetch("http://kubun/range", {
+        unix,
+        method: "POST",
+        body,
+        signal: AbortSignal.timeout(TIMEOUT),
+      });
       if (response.ok) return cbor.decode(await response.bytes()) as RangeResult;
       const { reason, message } = (await response.json()) as StoreError;
       throw new StoreError(reason, message);
@@ -71,9 +86,15 @@ function readerAt(unix: string): StoreReader {
   };
 }
 
-/** Returns a reader for each of the cluster's control planes on this machine that runs or was killed. */
+/**
+ * Returns a reader for each of the cluster's control planes on this machine that runs or was
+ * killed.
+ */
 export function storeReaders(runDir: string): StoreReader[] {
-  const dirs = [runDir, ...tryReadDir(runDir).flatMap((name) => (/^c\d+$/.test(name) ? join(runDir, name) : []))];
+  const dirs = [
+    runDir,
+    ...tryReadDir(runDir).flatMap((name) => (/^c\d+$/.test(name) ? join(runDir, name) : [])),
+  ];
   return dirs
     .map(socketIn)
     .filter((socket) => existsSync(socket))

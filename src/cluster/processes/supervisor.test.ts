@@ -12,7 +12,10 @@ import { CRASH_LOOP_THRESHOLD } from "./back-off.ts";
 import { findProcesses } from "./find.ts";
 import { isRestarting, restartProblems, restartsOf, terminateMainProcess } from "./supervisor.ts";
 
-/** A main process that fails to start for as long as the file `broken` exists. With the file `slow`, its start never ends. */
+/**
+ * A main process that fails to start for as long as the file `broken` exists. With the file `slow`,
+ * its start never ends.
+ */
 const program = `
 import { existsSync, openSync, renameSync, writeFileSync } from "node:fs";
 import { tryLockDirectory } from ${JSON.stringify(join(import.meta.dirname, "../../platform/file-lock.ts"))};
@@ -49,15 +52,19 @@ async function detached() {
   writeFileSync(file("main.ts"), program);
   writeFileSync(file("cluster.json"), JSON.stringify({ runDir }));
   let last = { runDir } as ClusterFile;
-  const read = () => (last = JSON.parse(readText(file("cluster.json")) ?? JSON.stringify(last)) as ClusterFile);
+  const read = () =>
+    (last = JSON.parse(readText(file("cluster.json")) ?? JSON.stringify(last)) as ClusterFile);
   const end = () => terminateMainProcess({ read } as DataDir, { runDir });
   cleanups.push(() => end().finally(() => rmSync(root, { recursive: true })));
   Bun.spawn([process.execPath, file("main.ts")], { stdio: ["ignore", "ignore", "inherit"] });
-  const next = async (before?: number) => (await until("a new main process", () => read().pid !== before && read().pid)) as number;
+  const next = async (before?: number) =>
+    (await until("a new main process", () => read().pid !== before && read().pid)) as number;
   const processes = (word = runDir) =>
-    findProcesses((args) => (args.some((a) => a.startsWith(runDir)) && args.some((a) => a.startsWith(word)) ? {} : undefined)).map(
-      (p) => p.process,
-    );
+    findProcesses((args) =>
+      args.some((a) => a.startsWith(runDir)) && args.some((a) => a.startsWith(word))
+        ? {}
+        : undefined,
+    ).map((p) => p.process);
   return { runDir, file, read, end, next, processes, pid: await next() };
 }
 
@@ -68,7 +75,9 @@ test("the main process and its supervisor restart each other, and are never dupl
   await until("one process of each kind", () => processes().length === 2);
   const supervisor = processes("kubun-supervisor")[0]!;
   process.kill(supervisor.pid, "SIGKILL");
-  await until("another supervisor", () => processes("kubun-supervisor").some((p) => p.pid !== supervisor.pid));
+  await until("another supervisor", () =>
+    processes("kubun-supervisor").some((p) => p.pid !== supervisor.pid),
+  );
   process.kill(second, "SIGKILL");
   await next(second);
   await until("one process of each kind", () => processes().length === 2);
@@ -92,14 +101,17 @@ test("SIGTERM stops the main process without a restart", async () => {
   await until("no process", () => processes().length === 0);
 });
 
-test.each(["SIGKILL", "SIGSTOP"] as const)("nothing is left of a cluster that is stopped right after %s", async (signal) => {
-  const { pid, end, processes } = await detached();
-  const main = identifyProcess(pid)!;
-  process.kill(pid, signal);
-  await end();
-  expect(isProcessAlive(main)).toBe(false);
-  await until("no process", () => processes().length === 0);
-});
+test.each(["SIGKILL", "SIGSTOP"] as const)(
+  "nothing is left of a cluster that is stopped right after %s",
+  async (signal) => {
+    const { pid, end, processes } = await detached();
+    const main = identifyProcess(pid)!;
+    process.kill(pid, signal);
+    await end();
+    expect(isProcessAlive(main)).toBe(false);
+    await until("no process", () => processes().length === 0);
+  },
+);
 
 test("the start lock is free after a restart was canceled before it recorded its PID", async () => {
   const { pid, runDir, file, end } = await detached();

@@ -1,5 +1,6 @@
-// Restarts the main process of a detached cluster. The supervisor is a shell that blocks on a pipe from that
-// process, so it uses no CPU and almost no memory. The main process in turn restarts the supervisor.
+// Restarts the main process of a detached cluster. The supervisor is a shell that blocks on a pipe
+// from that process, so it uses no CPU and almost no memory. The main process in turn restarts the
+// supervisor.
 
 // biome-ignore lint/style/noRestrictedImports: the processes are long-lived
 import { type ChildProcess, spawn } from "node:child_process";
@@ -23,7 +24,10 @@ const GRACE = 15_000;
 /** The shell's $0. */
 const NAME = "kubun-supervisor";
 
-/** The supervisor's script. Its delays match `restartDelay`. It does not restart a cluster whose directories were deleted. */
+/**
+ * The supervisor's script. Its delays match `restartDelay`. It does not restart a cluster whose
+ * directories were deleted.
+ */
 const script = [
   "run=$1 record=$2 n=0; shift 2",
   'wanted() { [ -d "$run" ] && [ -e "$record" ]; }',
@@ -42,21 +46,29 @@ type Cluster = Pick<ClusterFile, "runDir">;
 const restartsFile = ({ runDir }: Cluster): string => join(runDir, "restarts");
 
 /** How often in a row the supervisor has restarted the main process. */
-export const restartsOf = (cluster: Cluster): number => Number(readText(restartsFile(cluster)) ?? 0);
+export const restartsOf = (cluster: Cluster): number =>
+  Number(readText(restartsFile(cluster)) ?? 0);
 
 /** Reports a crash loop of the main process. */
 export function restartProblems(cluster: Cluster): Problem[] {
   const restarts = restartsOf(cluster);
-  return restarts < CRASH_LOOP_THRESHOLD ? [] : [problem("CrashLoop", `the main process exited ${restarts} times in a row`)];
+  return restarts < CRASH_LOOP_THRESHOLD
+    ? []
+    : [problem("CrashLoop", `the main process exited ${restarts} times in a row`)];
 }
 
 const supervisorsOf = ({ runDir }: Cluster): ProcessId[] =>
-  findProcesses((args) => (args[3] === NAME && args[4] === runDir ? {} : undefined)).map(({ process }) => process);
+  findProcesses((args) => (args[3] === NAME && args[4] === runDir ? {} : undefined)).map(
+    ({ process }) => process,
+  );
 
 /** Whether the cluster was started with --detach. */
 export const isSupervised = (cluster: Cluster): boolean => supervisorsOf(cluster).length > 0;
 
-/** Whether the main process has exited, and the supervisor is starting another that is not ready yet. */
+/**
+ * Whether the main process has exited, and the supervisor is starting another that is not ready
+ * yet.
+ */
 export function isRestarting(cluster: ClusterFile): boolean {
   if (cluster.pid === undefined) return false;
   const supervisors = supervisorsOf(cluster);
@@ -67,7 +79,10 @@ export function isRestarting(cluster: ClusterFile): boolean {
 
 export interface SuperviseOptions extends Cluster {
   dir: DataDir;
-  /** The command that restarts the main process. It must stay in the foreground. Its working directory is /. */
+  /**
+   * The command that restarts the main process. It must stay in the foreground. Its working
+   * directory is /.
+   */
   command: readonly string[];
 }
 
@@ -76,7 +91,10 @@ export interface SupervisorHandle extends Disposable {
   restart(): never;
 }
 
-/** Arranges for this process to be restarted if it exits or hangs, until the result is disposed. Call it once the process is ready. */
+/**
+ * Arranges for this process to be restarted if it exits or hangs, until the result is disposed.
+ * Call it once the process is ready.
+ */
 export function supervise(options: SuperviseOptions): SupervisorHandle {
   const { dir, runDir, command } = options;
   let shell: ChildProcess | undefined;
@@ -93,7 +111,11 @@ export function supervise(options: SuperviseOptions): SupervisorHandle {
       const output = dir.openLog("kubun.log");
       using _ = { [Symbol.dispose]: () => closeSync(output) };
       const args = ["-c", script, NAME, runDir, dir.file("cluster.json"), ...command];
-      shell = spawn("/bin/sh", args, { cwd: "/", detached: true, stdio: ["pipe", "ignore", output] });
+      shell = spawn("/bin/sh", args, {
+        cwd: "/",
+        detached: true,
+        stdio: ["pipe", "ignore", output],
+      });
       shell.once("error", scheduleRetry).once("exit", () => scheduleRetry());
     } catch (error) {
       scheduleRetry(error);
@@ -128,7 +150,8 @@ const childrenOf = (parent: ProcessId): ProcessId[] =>
 /** Kills the supervisors together with what they are starting. Returns whether there were any. */
 async function killSupervisors(cluster: Cluster): Promise<boolean> {
   const supervisors = supervisorsOf(cluster);
-  // A main process holds the start lock before it records its PID, and until the kernel has finished killing it.
+  // A main process holds the start lock before it records its PID, and until the kernel has
+  // finished killing it.
   const starting = supervisors.flatMap(childrenOf);
   for (const { pid } of supervisors) {
     try {
@@ -142,19 +165,27 @@ async function killSupervisors(cluster: Cluster): Promise<boolean> {
   return supervisors.length > 0;
 }
 
-/** Keeps the load balancer of an earlier release, which supervised the main process, from restarting it. */
+/**
+ * Keeps the load balancer of an earlier release, which supervised the main process, from restarting
+ * it.
+ */
 function markStopping({ runDir }: Cluster): void {
   if (existsSync(runDir)) writeFileSync(join(runDir, "ending"), "");
 }
 
-/** Kills the supervisors to prevent a restart, then stops the main process unless it is the calling process. */
+/**
+ * Kills the supervisors to prevent a restart, then stops the main process unless it is the calling
+ * process.
+ */
 export async function terminateMainProcess(dir: DataDir, cluster: Cluster): Promise<void> {
   markStopping(cluster);
-  // Repeat, because the supervisor and the main process can each restart the other just before exiting.
+  // Repeat, because the supervisor and the main process can each restart the other just before
+  // exiting.
   for (let again = true; again; ) {
     again = await killSupervisors(cluster);
     const current = dir.read();
-    const main = isRunning(current) && current.pid !== process.pid ? identifyProcess(current.pid) : undefined;
+    const main =
+      isRunning(current) && current.pid !== process.pid ? identifyProcess(current.pid) : undefined;
     if (main) await terminateProcesses([main], GRACE);
     again ||= supervisorsOf(cluster).length > 0;
   }

@@ -4,7 +4,12 @@
 import { singleLine, unescapedOutput } from "../../platform/output.ts";
 import { Progress, type StepEvent } from "./progress.ts";
 
-const marks: Record<StepEvent["state"], string> = { starting: "…", waiting: "…", ready: "✓", failed: "✗" };
+const marks: Record<StepEvent["state"], string> = {
+  starting: "…",
+  waiting: "…",
+  ready: "✓",
+  failed: "✗",
+};
 
 interface Row extends StepEvent {
   since: number;
@@ -49,7 +54,9 @@ export class Checklist extends Progress {
   #draw(): void {
     const cursorUp = this.#drawnLines > 0 ? `\x1b[${this.#drawnLines}A` : "";
     const width = this.#out.columns || 80;
-    const lines = [...this.#rows.values()].map((r) => `\x1b[2K${singleLine(line(r).split("\n")[0]!).slice(0, width - 1)}\n`);
+    const lines = [...this.#rows.values()].map(
+      (r) => `\x1b[2K${singleLine(line(r).split("\n")[0]!).slice(0, width - 1)}\n`,
+    );
     this.#drawnLines = lines.length;
     this.#out.write(unescapedOutput(cursorUp + lines.join("")));
   }

@@ -28,10 +28,20 @@ export abstract class Progress {
     this.step({ name, state: "starting", note: "", took: 0 });
     try {
       const result = await this.interruptible(work());
-      this.step({ name, state: "ready", note: note?.(result) ?? "", took: performance.now() - started });
+      this.step({
+        name,
+        state: "ready",
+        note: note?.(result) ?? "",
+        took: performance.now() - started,
+      });
       return result;
     } catch (e) {
-      this.step({ name, state: "failed", note: e instanceof Error ? e.message : String(e), took: performance.now() - started });
+      this.step({
+        name,
+        state: "failed",
+        note: e instanceof Error ? e.message : String(e),
+        took: performance.now() - started,
+      });
       throw e;
     }
   }
@@ -43,7 +53,13 @@ export type DetachedMessage =
   | { type: "problem"; text: string }
   | { type: "ready"; server: string; kubeconfig: string; rows?: ComponentStatus[] | undefined }
   /** `again` marks a transient failure that is worth a retry. */
-  | { type: "failed"; message: string; usage: boolean; template?: string | undefined; again?: boolean };
+  | {
+      type: "failed";
+      message: string;
+      usage: boolean;
+      template?: string | undefined;
+      again?: boolean;
+    };
 
 export class DetachedProgress extends Progress {
   step(step: StepEvent): void {

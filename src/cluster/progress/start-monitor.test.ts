@@ -25,7 +25,9 @@ test("a slow step is reported once for each problem that was logged since it beg
   expect(after(SLOW_STEP_THRESHOLD - 1)).toEqual([]);
   expect(after(1)).toEqual(["node a: still waiting; see 'kubun logs'"]);
   monitor.recordProblem("failed calling webhook");
-  expect(after(1000)).toEqual(["node a: still waiting; last logged problem: failed calling webhook"]);
+  expect(after(1000)).toEqual([
+    "node a: still waiting; last logged problem: failed calling webhook",
+  ]);
   monitor.recordProblem("failed calling webhook");
   expect(after(1000)).toEqual([]);
   monitor.step({ name: "node a", state: "ready", note: "", took: now });
@@ -35,8 +37,15 @@ test("a slow step is reported once for each problem that was logged since it beg
 
 test("an interrupt fails a step only once it is slow", async () => {
   let now = 0;
-  const monitor = new StartMonitor(new Recorder(), { elapsed: () => now }, AbortSignal.abort(new Error("interrupted")));
-  const [quick, stuck] = [monitor.run("etcd", async () => "done"), monitor.run("kubelet", () => new Promise(() => {}))];
+  const monitor = new StartMonitor(
+    new Recorder(),
+    { elapsed: () => now },
+    AbortSignal.abort(new Error("interrupted")),
+  );
+  const [quick, stuck] = [
+    monitor.run("etcd", async () => "done"),
+    monitor.run("kubelet", () => new Promise(() => {})),
+  ];
   monitor.check();
   expect(await quick).toBe("done");
   now = SLOW_STEP_THRESHOLD;

@@ -1,4 +1,5 @@
-// Monitors startup, and reports each slow step together with the last warning or error that was logged.
+// Monitors startup, and reports each slow step together with the last warning or error that was
+// logged.
 import type { Clock } from "../../platform/time/clock.ts";
 import { remedy } from "../model/remedy.ts";
 import { Progress, type StepEvent } from "./progress.ts";
@@ -37,7 +38,10 @@ export class StartMonitor extends Progress {
   }
 
   step(event: StepEvent): void {
-    this.#steps.set(event.name, { event, since: this.#steps.get(event.name)?.since ?? this.#clock.elapsed() });
+    this.#steps.set(event.name, {
+      event,
+      since: this.#steps.get(event.name)?.since ?? this.#clock.elapsed(),
+    });
     this.#next.step(event);
   }
 
@@ -45,15 +49,23 @@ export class StartMonitor extends Progress {
     this.#problem = { text, at: this.#clock.elapsed() };
   }
 
-  /** Reports each slow step, and reports it again whenever the last logged problem changes. Call it about once a second. */
+  /**
+   * Reports each slow step, and reports it again whenever the last logged problem changes. Call it
+   * about once a second.
+   */
   check(): void {
     const now = this.#clock.elapsed();
     for (const { event, since } of this.#steps.values()) {
-      if ((event.state !== "starting" && event.state !== "waiting") || now - since < SLOW_STEP_THRESHOLD) continue;
+      if (
+        (event.state !== "starting" && event.state !== "waiting") ||
+        now - since < SLOW_STEP_THRESHOLD
+      )
+        continue;
       if (this.#interrupt.aborted) return this.#interrupted.reject(this.#interrupt.reason);
       const problem = this.#problem && this.#problem.at >= since ? this.#problem.text : undefined;
       const note = `still waiting; ${problem ? `last logged problem: ${problem}` : `see ${remedy("logs")}`}`;
-      if (note !== event.note) this.step({ name: event.name, state: "waiting", note, took: now - since });
+      if (note !== event.note)
+        this.step({ name: event.name, state: "waiting", note, took: now - since });
     }
   }
 }

@@ -1,4 +1,5 @@
-// Carries the datagrams of one UDP client over a stream. Each datagram has a two-byte length prefix.
+// Carries the datagrams of one UDP client over a stream. Each datagram has a two-byte length
+// prefix.
 import { createSocket, type RemoteInfo, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import { isIPv6, type Socket } from "node:net";
@@ -8,13 +9,17 @@ import type { Address } from "./port-protocol.ts";
 
 /** Milliseconds after which a silent client is forgotten, as in Docker's proxy. */
 const IDLE_TIMEOUT = 90_000;
-/** The maximum number of clients per UDP port. Each client uses file descriptors in the forwarder and in the main process. */
+/**
+ * The maximum number of clients per UDP port. Each client uses file descriptors in the forwarder
+ * and in the main process.
+ */
 const MAX_CLIENTS = 512;
 /** Datagrams are dropped while a stream has this many bytes queued. */
 const MAX_QUEUED = 1 << 20;
 
 function writeDatagram(stream: Socket, datagram: Buffer): void {
-  if (stream.writableLength < MAX_QUEUED) stream.write(Buffer.concat([Buffer.of(datagram.length >> 8, datagram.length), datagram]));
+  if (stream.writableLength < MAX_QUEUED)
+    stream.write(Buffer.concat([Buffer.of(datagram.length >> 8, datagram.length), datagram]));
 }
 
 function readDatagrams(stream: Socket, receive: (datagram: Buffer) => void): void {
@@ -32,7 +37,9 @@ function readDatagrams(stream: Socket, receive: (datagram: Buffer) => void): voi
 }
 
 const socketFor = ({ host }: Address): UdpSocket =>
-  createSocket(isIPv6(host) ? "udp6" : "udp4").on("error", (err) => logger("kubun").info("Failed to forward a datagram", { err }, 4));
+  createSocket(isIPv6(host) ? "udp6" : "udp4").on("error", (err) =>
+    logger("kubun").info("Failed to forward a datagram", { err }, 4),
+  );
 
 /** Opens a UDP port. `dial` opens the stream of a new client. */
 export async function listenForDatagrams(address: Address, dial: () => Socket): Promise<UdpSocket> {

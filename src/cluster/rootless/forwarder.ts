@@ -1,4 +1,5 @@
-// The host side of port forwarding: listens on host ports, and relays connections into a rootless cluster. See port-protocol.ts.
+// The host side of port forwarding: listens on host ports, and relays connections into a rootless
+// cluster. See port-protocol.ts.
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
@@ -24,7 +25,8 @@ import { openRelayPort, type RelayPort } from "./relay-port.ts";
 
 const LOOPBACK = "127.0.0.1";
 
-const keyOf = ({ from, to }: Forward): string => `${from.host} ${from.port} ${to.host} ${to.port} ${to.protocol}`;
+const keyOf = ({ from, to }: Forward): string =>
+  `${from.host} ${from.port} ${to.host} ${to.port} ${to.protocol}`;
 
 interface OpenPort {
   forward: Forward;
@@ -35,7 +37,10 @@ export class Forwarder {
   readonly #runDir: string;
   /** The open listeners, by holder and then by `keyOf`. */
   readonly #open = new Map<string, Map<string, OpenPort>>();
-  readonly #control = createServer({ allowHalfOpen: true }, (socket) => void this.#handleRequest(socket));
+  readonly #control = createServer(
+    { allowHalfOpen: true },
+    (socket) => void this.#handleRequest(socket),
+  );
   #applyQueue: Promise<unknown> = Promise.resolve();
   /** The cluster's view of the machine's DNS servers. It starts with the first query. */
   #dns: Promise<Listener> | undefined;
@@ -46,7 +51,8 @@ export class Forwarder {
 
   /** Reopens the ports that the previous forwarder process had open, then listens for requests. */
   async start(): Promise<void> {
-    for (const request of readJson<ForwardRequest[]>(forwardsFile(this.#runDir)) ?? []) await this.#apply(request);
+    for (const request of readJson<ForwardRequest[]>(forwardsFile(this.#runDir)) ?? [])
+      await this.#apply(request);
     rmSync(forwarderSocket(this.#runDir), { force: true });
     await once(this.#control.listen(forwarderSocket(this.#runDir)), "listening");
   }
@@ -87,7 +93,10 @@ export class Forwarder {
         listenErrors[forward.from.port] = (error as NodeJS.ErrnoException).code ?? String(error);
       }
     }
-    const state = [...this.#open].map(([name, ports]) => ({ holder: name, forwards: [...ports.values()].map(({ forward }) => forward) }));
+    const state = [...this.#open].map(([name, ports]) => ({
+      holder: name,
+      forwards: [...ports.values()].map(({ forward }) => forward),
+    }));
     writeAtomic(forwardsFile(this.#runDir), JSON.stringify(state), 0o600);
     return listenErrors;
   }
@@ -100,7 +109,12 @@ export class Forwarder {
 
   async #connectToDns(client: Socket, { dns: protocol }: DnsRequest): Promise<void> {
     this.#dns ??= import("../../dns/forwarding-server.ts").then(({ openForwardingServer }) =>
-      openForwardingServer(LOOPBACK, "/etc/resolv.conf", logger("kubun"), nodeHostsFile(this.#runDir)),
+      openForwardingServer(
+        LOOPBACK,
+        "/etc/resolv.conf",
+        logger("kubun"),
+        nodeHostsFile(this.#runDir),
+      ),
     );
     const server = { host: LOOPBACK, port: (await this.#dns).port };
     if (protocol === "UDP") relayDatagrams(client, server);

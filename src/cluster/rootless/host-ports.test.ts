@@ -11,7 +11,12 @@ import { routeThroughForwarder } from "../node/localhost-registries.ts";
 import { Dialer } from "./dialer.ts";
 import { Forwarder } from "./forwarder.ts";
 import { HostPorts } from "./host-ports.ts";
-import { type ForwardRequest, forwarderSocket, forwardsFile, nodeHostsFile } from "./port-protocol.ts";
+import {
+  type ForwardRequest,
+  forwarderSocket,
+  forwardsFile,
+  nodeHostsFile,
+} from "./port-protocol.ts";
 
 const HOST = "127.0.0.1";
 
@@ -39,7 +44,9 @@ afterEach(async () => {
 });
 
 const echoPort = (): number => (echo.address() as AddressInfo).port;
-const forward = (port: number, to = echoPort()) => [{ from: { host: HOST, port }, to: { host: HOST, port: to } }];
+const forward = (port: number, to = echoPort()) => [
+  { from: { host: HOST, port }, to: { host: HOST, port: to } },
+];
 
 /** Sends the data, half-closes the connection, and resolves with the response. */
 async function exchange(port: number, bytes: Buffer): Promise<Buffer> {
@@ -95,7 +102,9 @@ test("the cluster's DNS server knows the nodes' names", async () => {
 });
 
 test("each UDP client gets the replies to its own datagrams, whole", async () => {
-  await using server = createSocket("udp4", (datagram, { port, address }) => server.send(datagram, port, address));
+  await using server = createSocket("udp4", (datagram, { port, address }) =>
+    server.send(datagram, port, address),
+  );
   await once(server.bind(0, HOST), "listening");
   const address = (port: number) => ({ host: HOST, port, protocol: "UDP" as const });
   await ports.publish("a", [{ from: address(0), to: address(server.address().port) }]);

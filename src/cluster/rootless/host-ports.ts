@@ -6,14 +6,22 @@ import { pods, services } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { hostPortsOf } from "../../gateway/model/host-ports.ts";
 import type { Component } from "../../platform/component.ts";
-import { type Forward, forwarderSocket, jsonLine, type ListenErrors, readJsonLine } from "./port-protocol.ts";
+import {
+  type Forward,
+  forwarderSocket,
+  jsonLine,
+  type ListenErrors,
+  readJsonLine,
+} from "./port-protocol.ts";
 
 /** Milliseconds between attempts to open a port that is taken. */
 const RETRY_INTERVAL = 5000;
 const MAX_LISTED_PORTS = 5;
 
 const nodePortsOf = ({ spec }: core.Service): number[] =>
-  (spec.ports ?? []).flatMap(({ nodePort, protocol = "TCP" }) => (nodePort && protocol === "TCP" ? [nodePort] : []));
+  (spec.ports ?? []).flatMap(({ nodePort, protocol = "TCP" }) =>
+    nodePort && protocol === "TCP" ? [nodePort] : [],
+  );
 
 export class HostPorts implements Component {
   readonly name = "port forwarding";
@@ -43,15 +51,26 @@ export class HostPorts implements Component {
     clearTimeout(this.#retry);
   }
 
-  /** Replaces the host ports that are forwarded for `holder`, the name of their owner, such as "workloads". */
+  /**
+   * Replaces the host ports that are forwarded for `holder`, the name of their owner, such as
+   * "workloads".
+   */
   async publish(holder: string, forwards: readonly Forward[]): Promise<ListenErrors> {
     const socket = connect(forwarderSocket(this.#runDir));
     socket.write(jsonLine({ holder, forwards }));
     return readJsonLine<ListenErrors>(socket).finally(() => socket.destroy());
   }
 
-  /** Forwards `port` on each address in `hosts` to the same port at `to`. Returns false if the port is in use or needs root. */
-  async publishPort(holder: string, port: number, to: string, hosts: readonly string[] = [this.address]): Promise<boolean> {
+  /**
+   * Forwards `port` on each address in `hosts` to the same port at `to`. Returns false if the port
+   * is in use or needs root.
+   */
+  async publishPort(
+    holder: string,
+    port: number,
+    to: string,
+    hosts: readonly string[] = [this.address],
+  ): Promise<boolean> {
     const listenErrors = await this.publish(
       holder,
       hosts.map((host) => ({ from: { host, port }, to: { host: to, port } })),
@@ -59,24 +78,39 @@ export class HostPorts implements Component {
     return listenErrors[port] === undefined;
   }
 
-  /** From now on keeps the node ports of Services, and the host ports of the node's pods, open on the machine. */
+  /**
+   * From now on keeps the node ports of Services, and the host ports of the node's pods, open on
+   * the machine.
+   */
   watchWorkloadPorts(api: ApiTransport, nodeName: string, nodeIp: string): void {
     const serviceInformer = new Informer<core.Service>(api, services);
-    const podInformer = new Informer<core.Pod>(api, pods, { fieldSelector: `spec.nodeName=${nodeName}` });
+    const podInformer = new Informer<core.Pod>(api, pods, {
+      fieldSelector: `spec.nodeName=${nodeName}`,
+    });
     const sync = async () => {
       const ports = [
-        ...new Set([...serviceInformer.lister.list().flatMap(nodePortsOf), ...podInformer.lister.list().flatMap(hostPortsOf)]),
+        ...new Set([
+          ...serviceInformer.lister.list().flatMap(nodePortsOf),
+          ...podInformer.lister.list().flatMap(hostPortsOf),
+        ]),
       ].sort();
       if (ports.join() === this.#syncedPorts && this.#problem === undefined) return;
       this.#syncedPorts = ports.join();
-      const forwards = ports.map((port) => ({ from: { host: this.address, port }, to: { host: nodeIp, port } }));
-      this.#problem = await this.publish("workloads", forwards).then(describeListenErrors, (error: Error) => error.message);
+      const forwards = ports.map((port) => ({
+        from: { host: this.address, port },
+        to: { host: nodeIp, port },
+      }));
+      this.#problem = await this.publish("workloads", forwards).then(
+        describeListenErrors,
+        (error: Error) => error.message,
+      );
       clearTimeout(this.#retry);
       if (this.#problem) this.#retry = setTimeout(onChange, RETRY_INTERVAL);
     };
     const onChange = () => {
       // Until both informers have synced, the forwarder keeps its ports from before a restart.
-      if (serviceInformer.hasSynced && podInformer.hasSynced) this.#syncing = this.#syncing.then(sync);
+      if (serviceInformer.hasSynced && podInformer.hasSynced)
+        this.#syncing = this.#syncing.then(sync);
     };
     for (const informer of [serviceInformer, podInformer]) {
       informer.on({ add: onChange, update: onChange, delete: onChange });
@@ -94,7 +128,14 @@ const reasons: Readonly<Record<string, string>> = {
 };
 
 export function describeListenErrors(listenErrors: ListenErrors): string | undefined {
-  const texts = Object.entries(listenErrors).map(([port, code]) => `port ${port} is not open on the machine: ${reasons[code] ?? code}`);
+  const texts = Object.entries(listenErrors).map(
+    ([port, code]) => `port ${port} is not open on the machine: ${reasons[code] ?? code}`,
+  );
   const others = texts.length - MAX_LISTED_PORTS;
-  return [...texts.slice(0, MAX_LISTED_PORTS), ...(others > 0 ? [`${others} more ports are not open`] : [])].join("; ") || undefined;
+  return (
+    [
+      ...texts.slice(0, MAX_LISTED_PORTS),
+      ...(others > 0 ? [`${others} more ports are not open`] : []),
+    ].join("; ") || undefined
+  );
 }

@@ -1,4 +1,5 @@
-// Starts programs as root of a new user namespace, which has the user's subordinate IDs (subuid(5)).
+// Starts programs as root of a new user namespace, which has the user's subordinate IDs
+// (subuid(5)).
 
 // biome-ignore lint/style/noRestrictedImports: the process is long-lived
 import { type ChildProcessByStdio, spawn } from "node:child_process";
@@ -12,7 +13,9 @@ import type { SpawnCommand } from "./delegation.ts";
 export type IdKind = "uid" | "gid";
 export type IdRange = readonly [start: number, count: number];
 
-/** The ranges of a user in the text of /etc/subuid or /etc/subgid, where users go by name or by UID. */
+/**
+ * The ranges of a user in the text of /etc/subuid or /etc/subgid, where users go by name or by UID.
+ */
 export function parseRanges(text: string, owners: readonly string[]): IdRange[] {
   return text.split("\n").flatMap((line) => {
     const [, owner = "", start, count] = /^([^:]+):(\d+):([1-9]\d*)\s*$/.exec(line) ?? [];
@@ -20,7 +23,10 @@ export function parseRanges(text: string, owners: readonly string[]): IdRange[] 
   });
 }
 
-/** Looks up the user's name, because su and containers leave $USER wrong or unset. Empty for a UID without an account. */
+/**
+ * Looks up the user's name, because su and containers leave $USER wrong or unset. Empty for a UID
+ * without an account.
+ */
 export function userName(): string {
   const { code, stdout } = runSync(["id", "-un"]);
   return code === 0 ? stdout.trim() : "";
@@ -29,7 +35,9 @@ export function userName(): string {
 export const subordinateIds = (kind: IdKind, name = userName()): IdRange[] =>
   parseRanges(readText(`/etc/sub${kind}`) ?? "", [name, String(process.getuid!())].filter(Boolean));
 
-/** Returns the arguments for newuidmap(1): the user becomes 0, and the ranges follow without gaps. */
+/**
+ * Returns the arguments for newuidmap(1): the user becomes 0, and the ranges follow without gaps.
+ */
 export function mapArguments(own: number, ranges: readonly IdRange[]): number[] {
   const map = [0, own, 1];
   let next = 1;
@@ -40,15 +48,24 @@ export function mapArguments(own: number, ranges: readonly IdRange[]): number[] 
   return map;
 }
 
-/** A process in a new user namespace that waits for `release` before it execs its command. Root needs no such namespace. */
+/**
+ * A process in a new user namespace that waits for `release` before it execs its command. Root
+ * needs no such namespace.
+ */
 export class UserNamespaceProcess {
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>;
   readonly #lines: AsyncIterator<string>;
   readonly #closed: Promise<number | null>;
   #errors = "";
 
-  /** @param launch wraps the command line. The wrapper must exec the command, so that the PID stays the same */
-  constructor(command: readonly string[], launch = (argv: string[]): SpawnCommand => ({ argv, env: {} })) {
+  /**
+   * @param launch wraps the command line. The wrapper must exec the command, so that the PID stays
+   *   the same
+   */
+  constructor(
+    command: readonly string[],
+    launch = (argv: string[]): SpawnCommand => ({ argv, env: {} }),
+  ) {
     const { argv, env } = launch([
       ...(isMachineRoot() ? [] : ["unshare", "--user"]),
       "sh",
@@ -75,7 +92,10 @@ export class UserNamespaceProcess {
     return this.#child.pid!;
   }
 
-  /** Waits until the process prints a line. The first line means that the namespace exists. Throws with its stderr if it exits. */
+  /**
+   * Waits until the process prints a line. The first line means that the namespace exists. Throws
+   * with its stderr if it exits.
+   */
   async nextLine(): Promise<void> {
     if (!(await this.#lines.next()).done) return;
     await this.#closed;
@@ -87,12 +107,18 @@ export class UserNamespaceProcess {
     const name = userName();
     const own = { uid: process.getuid!(), gid: process.getgid!() };
     const map = (kind: IdKind) =>
-      mustRun([`new${kind}map`, ...[this.pid, ...mapArguments(own[kind], subordinateIds(kind, name))].map(String)]);
+      mustRun([
+        `new${kind}map`,
+        ...[this.pid, ...mapArguments(own[kind], subordinateIds(kind, name))].map(String),
+      ]);
     if (!isMachineRoot()) await Promise.all([map("uid"), map("gid")]);
     this.#child.stdin.write("\n");
   }
 
-  /** Lets this process exit before the child. A child that was not released, or that reads its input, then exits too. */
+  /**
+   * Lets this process exit before the child. A child that was not released, or that reads its
+   * input, then exits too.
+   */
   detach(): void {
     for (const stream of this.#child.stdio) stream?.destroy();
     this.#child.unref();
@@ -107,12 +133,20 @@ export async function openUserNamespace(): Promise<{ enter: string[] } & Disposa
     await holder.release();
   } catch (error) {
     holder.detach();
-    throw new Error(`failed to create a user namespace: ${(error as Error).message}`, { cause: error });
+    throw new Error(`failed to create a user namespace: ${(error as Error).message}`, {
+      cause: error,
+    });
   }
-  return { enter: ["nsenter", `--target=${holder.pid}`, "--preserve-credentials", "--user"], [Symbol.dispose]: () => holder.detach() };
+  return {
+    enter: ["nsenter", `--target=${holder.pid}`, "--preserve-credentials", "--user"],
+    [Symbol.dispose]: () => holder.detach(),
+  };
 }
 
-/** Deletes directories as root of a user namespace. The user cannot otherwise delete files that are owned by subordinate IDs. */
+/**
+ * Deletes directories as root of a user namespace. The user cannot otherwise delete files that are
+ * owned by subordinate IDs.
+ */
 export async function removeAsMappedRoot(paths: readonly string[]): Promise<void> {
   if (paths.length === 0) return;
   using namespace = await openUserNamespace();

@@ -1,7 +1,8 @@
-// Creates the Linux namespaces of a rootless cluster, in which an ordinary user is root. The whole cluster runs in them, unchanged.
-// A cluster that root runs with isolated nodes gets the same namespaces, except for the user namespace.
-// There is no PID namespace, and paths are the same, so commands outside find its processes and sockets.
-// Each isolated node has further namespaces inside these: see node/node-init.ts.
+// Creates the Linux namespaces of a rootless cluster, in which an ordinary user is root. The whole
+// cluster runs in them, unchanged. A cluster that root runs with isolated nodes gets the same
+// namespaces, except for the user namespace. There is no PID namespace, and paths are the same, so
+// commands outside find its processes and sockets. Each isolated node has further namespaces inside
+// these: see node/node-init.ts.
 
 // biome-ignore lint/style/noRestrictedImports: the process outlives this one
 import { spawn } from "node:child_process";
@@ -45,22 +46,45 @@ import {
 import { removeAsMappedRoot, UserNamespaceProcess } from "./id-map.ts";
 import { MACHINE_RUN, machinePath, OWN_RESOLV_CONF } from "./machine-paths.ts";
 import { dialerSocket, forwarderSocket } from "./port-protocol.ts";
-import { DNS_RELAY, findUplinkHelper, hasDefaultRoute, resolvConfOf, uplinkCommand, uplinkRules } from "./uplink.ts";
+import {
+  DNS_RELAY,
+  findUplinkHelper,
+  hasDefaultRoute,
+  resolvConfOf,
+  uplinkCommand,
+  uplinkRules,
+} from "./uplink.ts";
 
 const LOG = "rootless.log";
 /** Milliseconds for the network helper and the port forwarder to start. */
 const START_TIMEOUT = 60_000;
 
-/** What stays visible of /run: the user's sockets, removable disks, the programs of NixOS, and the cluster's directories. */
+/**
+ * What stays visible of /run: the user's sockets, removable disks, the programs of NixOS, and the
+ * cluster's directories.
+ */
 const preservedRunPaths = (clusterDirs: readonly string[]): string[] =>
-  ["/run/user", "/run/media", "/run/current-system", "/run/wrappers", process.env.XDG_RUNTIME_DIR ?? "", ...clusterDirs].filter(
+  [
+    "/run/user",
+    "/run/media",
+    "/run/current-system",
+    "/run/wrappers",
+    process.env.XDG_RUNTIME_DIR ?? "",
+    ...clusterDirs,
+  ].filter(
     (path, i, all) =>
-      path.startsWith("/run/") && existsSync(path) && !all.slice(0, i).some((other) => other !== "" && `${path}/`.startsWith(`${other}/`)),
+      path.startsWith("/run/") &&
+      existsSync(path) &&
+      !all.slice(0, i).some((other) => other !== "" && `${path}/`.startsWith(`${other}/`)),
   );
 
-/** Links the machine's paths below /run into the cluster's /run, each at its first component that is missing there. */
+/**
+ * Links the machine's paths below /run into the cluster's /run, each at its first component that is
+ * missing there.
+ */
 function linkCommands(paths: readonly string[]): string[] {
-  const withParents = (path: string): string[] => (path.startsWith("/run/") ? [...withParents(dirname(path)), path] : []);
+  const withParents = (path: string): string[] =>
+    path.startsWith("/run/") ? [...withParents(dirname(path)), path] : [];
   return paths
     .filter((path) => /^(\/var)?\/run\//.test(path))
     .flatMap((path) => withParents(realPath(path)))
@@ -74,10 +98,16 @@ function linkCommands(paths: readonly string[]): string[] {
     });
 }
 
-/** The file of the first node's network namespace, in which the cluster's main process and its commands run too. */
+/**
+ * The file of the first node's network namespace, in which the cluster's main process and its
+ * commands run too.
+ */
 const firstNodeNetns = (cluster: ClusterFile): string => hostNamespaceFile(cluster.id, 0);
 
-/** Makes the holder's network namespace the router of isolated nodes, and creates that of the first node. */
+/**
+ * Makes the holder's network namespace the router of isolated nodes, and creates that of the first
+ * node.
+ */
 function routerCommands(cluster: ClusterFile): string[] {
   const router = hostNamespaceFile(cluster.id, ROUTER_INDEX);
   return [
@@ -93,7 +123,9 @@ function routerCommands(cluster: ClusterFile): string[] {
 function holderScript(dir: DataDir, cluster: ClusterFile, userPaths: readonly string[]): string {
   // The new /run is staged at the cgroup mount point, which is mounted over afterwards anyway.
   const stage = "/sys/fs/cgroup";
-  const resolvConf = existsSync("/etc/resolv.conf") ? realpathSync("/etc/resolv.conf") : OWN_RESOLV_CONF;
+  const resolvConf = existsSync("/etc/resolv.conf")
+    ? realpathSync("/etc/resolv.conf")
+    : OWN_RESOLV_CONF;
   const ownResolvConf = shellQuote(resolvConf.startsWith("/run/") ? resolvConf : OWN_RESOLV_CONF);
   const bindCommand = (path: string, at = path): string => {
     const staged = shellQuote(stage + at.slice("/run".length));
@@ -132,13 +164,18 @@ export function hasNamespaces(cluster: ClusterFile): boolean {
   );
 }
 
-/** Whether the namespaces exist and are fully set up. False if a command was killed while creating or removing them. */
+/**
+ * Whether the namespaces exist and are fully set up. False if a command was killed while creating
+ * or removing them.
+ */
 export const canUseNamespaces = (cluster: ClusterFile): boolean =>
   hasNamespaces(cluster) &&
   !hasOutdatedNamespaces(cluster) &&
-  (isRunning(cluster) || existsSync(rootOfNamespaces(cluster) + realPath(forwarderSocket(cluster.runDir))));
+  (isRunning(cluster) ||
+    existsSync(rootOfNamespaces(cluster) + realPath(forwarderSocket(cluster.runDir))));
 
-const namespaceFields = (namespaces: ClusterNamespaces): Partial<ClusterFile> => (isRoot() ? { namespaces } : { rootless: namespaces });
+const namespaceFields = (namespaces: ClusterNamespaces): Partial<ClusterFile> =>
+  isRoot() ? { namespaces } : { rootless: namespaces };
 
 /** The arguments with which nsenter enters the holder's user and mount namespaces. */
 const enterHolderCommand = (cluster: ClusterFile): string[] => [
@@ -148,34 +185,57 @@ const enterHolderCommand = (cluster: ClusterFile): string[] => [
   "--mount",
 ];
 
-/** Starts the network helper and both sides of the port forwarder, which connect the namespaces to the machine. Each is restarted. */
-async function connect(dir: DataDir, cluster: ClusterFile, cgroup: string, pid: number): Promise<void> {
+/**
+ * Starts the network helper and both sides of the port forwarder, which connect the namespaces to
+ * the machine. Each is restarted.
+ */
+async function connect(
+  dir: DataDir,
+  cluster: ClusterFile,
+  cgroup: string,
+  pid: number,
+): Promise<void> {
   const { runDir } = cluster;
   const helper = findUplinkHelper()!;
   const forwarder = selfCommand("forward-ports", `--run-dir=${runDir}`);
   const loopback = cluster.isolateNodes ? firstNodeNetns(cluster) : "/proc/self/ns/net";
-  const dialer = [...enterHolderCommand(cluster), "--net", ...forwarder, `--node-netns=${loopback}`];
-  const restartLoop = (argv: readonly string[]) => `while kill -0 ${pid}; do ${argv.map(shellQuote).join(" ")} || true; sleep 1; done &`;
+  const dialer = [
+    ...enterHolderCommand(cluster),
+    "--net",
+    ...forwarder,
+    `--node-netns=${loopback}`,
+  ];
+  const restartLoop = (argv: readonly string[]) =>
+    `while kill -0 ${pid}; do ${argv.map(shellQuote).join(" ")} || true; sleep 1; done &`;
   const script = [uplinkCommand(helper, pid), forwarder, dialer].map(restartLoop).join("\n");
   const { argv, env } = commandInCgroup(cgroup, HOST_CGROUP, script);
   const log = dir.openLog(LOG);
-  spawn(argv[0]!, argv.slice(1), { cwd: "/", env: { ...process.env, ...env }, detached: true, stdio: ["ignore", log, log] }).unref();
+  spawn(argv[0]!, argv.slice(1), {
+    cwd: "/",
+    env: { ...process.env, ...env },
+    detached: true,
+    stdio: ["ignore", log, log],
+  }).unref();
   closeSync(log);
   const isRouted = () => hasDefaultRoute(readText(`/proc/${pid}/net/route`) ?? "");
-  const forwards = () => [forwarderSocket(runDir), dialerSocket(runDir)].every((socket) => existsSync(socket));
-  if (await pollUntil(() => isRouted() && forwards(), { interval: 10, timeout: START_TIMEOUT })) return;
+  const forwards = () =>
+    [forwarderSocket(runDir), dialerSocket(runDir)].every((socket) => existsSync(socket));
+  if (await pollUntil(() => isRouted() && forwards(), { interval: 10, timeout: START_TIMEOUT }))
+    return;
   const lastLine = (readText(dir.file("log", LOG)) ?? "").trim().split("\n").at(-1);
   throw new Error(`${isRouted() ? "the port forwarder" : helper} did not start: ${lastLine}`);
 }
 
 /**
  * Creates the namespaces. They are recorded first, so that `down` finds them after a crash.
- * @param userPaths the machine's files and directories that the cluster reads or writes, such as a kubeconfig
+ * @param userPaths the machine's files and directories that the cluster reads or writes, such as a
+ *   kubeconfig
  */
 export async function createNamespaces(dir: DataDir, userPaths: readonly string[]): Promise<void> {
   const cluster = dir.read()!;
   mkdirSync(cluster.runDir, { recursive: true, mode: 0o700 });
-  // This runs after the IDs are mapped, so that the files of /proc/net and /sys belong to the namespace's root.
+  // This runs after the IDs are mapped, so that the files of /proc/net and /sys belong to the
+  // namespace's root.
   const unshareCommand = [
     "unshare",
     "--mount",
@@ -188,11 +248,16 @@ export async function createNamespaces(dir: DataDir, userPaths: readonly string[
     "-ec",
     holderScript(dir, cluster, userPaths),
   ];
-  const holder = new UserNamespaceProcess(unshareCommand, (argv) => firstProcessCommand(cluster.id, argv));
+  const holder = new UserNamespaceProcess(unshareCommand, (argv) =>
+    firstProcessCommand(cluster.id, argv),
+  );
   try {
     await holder.nextLine();
     const cgroup = clusterCgroupOf(cluster.id, holder.pid);
-    const recorded = { ...cluster, ...namespaceFields({ cgroup, holder: identifyProcess(holder.pid), layout: NAMESPACE_LAYOUT }) };
+    const recorded = {
+      ...cluster,
+      ...namespaceFields({ cgroup, holder: identifyProcess(holder.pid), layout: NAMESPACE_LAYOUT }),
+    };
     dir.write(recorded);
     if (isRoot()) createClusterCgroup(cgroup);
     moveToChildCgroup(cgroup, NODE_CGROUP, holder.pid);
@@ -211,37 +276,70 @@ export async function createNamespaces(dir: DataDir, userPaths: readonly string[
   }
 }
 
-/** Wraps a command so that it runs as root in the cluster's namespaces, in `cwd`. The namespaces must exist. */
+/**
+ * Wraps a command so that it runs as root in the cluster's namespaces, in `cwd`. The namespaces
+ * must exist.
+ */
 function inNamespaces(cluster: ClusterFile, command: readonly string[], cwd = "/"): SpawnCommand {
   const { cgroup } = namespacesOf(cluster);
   const firstNode = rootOfNamespaces(cluster) + firstNodeNetns(cluster);
-  const enter = [...enterHolderCommand(cluster), existsSync(firstNode) ? `--net=${firstNode}` : "--net", "--ipc", "--uts", "--cgroup"];
-  const { argv, env } = commandInCgroup(cgroup!, INIT_CGROUP, execLine([...enter, "sh", "-c", 'cd "$0" && exec "$@"', cwd, ...command]));
+  const enter = [
+    ...enterHolderCommand(cluster),
+    existsSync(firstNode) ? `--net=${firstNode}` : "--net",
+    "--ipc",
+    "--uts",
+    "--cgroup",
+  ];
+  const { argv, env } = commandInCgroup(
+    cgroup!,
+    INIT_CGROUP,
+    execLine([...enter, "sh", "-c", 'cd "$0" && exec "$@"', cwd, ...command]),
+  );
   return { argv, env: { ...env, [cluster.rootless ? ROOTLESS_VARIABLE : ISOLATED_VARIABLE]: "1" } };
 }
 
 /** Runs a command in the namespaces on this terminal, and resolves with its exit code. */
 export function runInNamespaces(cluster: ClusterFile, command: readonly string[]): Promise<number> {
   const cwd = process.cwd();
-  const { argv, env } = inNamespaces(cluster, command, existsSync(rootOfNamespaces(cluster) + cwd) ? cwd : machinePath(cwd));
+  const { argv, env } = inNamespaces(
+    cluster,
+    command,
+    existsSync(rootOfNamespaces(cluster) + cwd) ? cwd : machinePath(cwd),
+  );
   return runForwardingSignals(argv[0]!, argv[0]!, argv.slice(1), { ...process.env, ...env });
 }
 
-/** Kills every process in the namespaces. Their mounts, links and firewall rules disappear with them. */
+/**
+ * Kills every process in the namespaces. Their mounts, links and firewall rules disappear with
+ * them.
+ */
 export async function removeNamespaces(dir: DataDir, cluster: ClusterFile): Promise<void> {
   const { cgroup } = namespacesOf(cluster);
-  if (cgroup !== undefined && isClusterCgroup(cluster.id, cgroup)) await removeClusterCgroup(cgroup);
-  if (!isRoot() && cgroup !== undefined && existsSync(cluster.runDir)) await removeAsMappedRoot([cluster.runDir]);
+  if (cgroup !== undefined && isClusterCgroup(cluster.id, cgroup))
+    await removeClusterCgroup(cgroup);
+  if (!isRoot() && cgroup !== undefined && existsSync(cluster.runDir))
+    await removeAsMappedRoot([cluster.runDir]);
   await finishStop(dir, cluster, namespaceFields({}));
 }
 
 /** Stops the pods as `down` does, and then the namespaces. */
-export async function stopNamespacedCluster(dir: DataDir, cluster: ClusterFile, gracePeriod: number | undefined): Promise<void> {
+export async function stopNamespacedCluster(
+  dir: DataDir,
+  cluster: ClusterFile,
+  gracePeriod: number | undefined,
+): Promise<void> {
   if (hasNamespaces(cluster)) {
-    const down = selfCommand("down", `--data-dir=${dir.path}`, `--grace-period=${gracePeriod ?? -1}`);
+    const down = selfCommand(
+      "down",
+      `--data-dir=${dir.path}`,
+      `--grace-period=${gracePeriod ?? -1}`,
+    );
     const { argv, env } = inNamespaces(cluster, down);
     const { code, stderr } = await run(argv, { env: { ...process.env, ...env } });
-    if (code !== 0) process.stderr.write(`kubun: failed to stop the pods in order; killing them: ${stderr.replace(/^kubun: /, "")}`);
+    if (code !== 0)
+      process.stderr.write(
+        `kubun: failed to stop the pods in order; killing them: ${stderr.replace(/^kubun: /, "")}`,
+      );
   }
   await removeNamespaces(dir, cluster);
 }

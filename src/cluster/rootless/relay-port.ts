@@ -1,4 +1,5 @@
-// Opens a port whose clients are relayed through the Unix socket of the other side. See port-protocol.ts.
+// Opens a port whose clients are relayed through the Unix socket of the other side. See
+// port-protocol.ts.
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { logger } from "../../platform/log.ts";
@@ -24,7 +25,10 @@ function open(path: string, request: object): Socket {
   return socket;
 }
 
-/** Unlike TCP, a Unix socket refuses a connection while its backlog is full. Clients therefore queue here, and only the first retries. */
+/**
+ * Unlike TCP, a Unix socket refuses a connection while its backlog is full. Clients therefore queue
+ * here, and only the first retries.
+ */
 function queuedConnector(path: string, request: object): () => Promise<Socket> {
   let queue: Promise<unknown> = Promise.resolve();
   const attempt = async (): Promise<Socket> => {
@@ -34,13 +38,21 @@ function queuedConnector(path: string, request: object): () => Promise<Socket> {
   };
   return () => {
     const deadline = performance.now() + CONNECT_TIMEOUT;
-    const connected = queue.then(() => retry(attempt, { interval: RETRY_INTERVAL, timeout: Math.max(1, deadline - performance.now()) }));
+    const connected = queue.then(() =>
+      retry(attempt, {
+        interval: RETRY_INTERVAL,
+        timeout: Math.max(1, deadline - performance.now()),
+      }),
+    );
     queue = connected.catch(() => undefined);
     return connected;
   };
 }
 
-async function listenForConnections({ host, port }: Address, dial: () => Promise<Socket>): Promise<RelayPort> {
+async function listenForConnections(
+  { host, port }: Address,
+  dial: () => Promise<Socket>,
+): Promise<RelayPort> {
   const relay = async (client: Socket): Promise<void> => {
     client.on("error", () => client.destroy());
     try {
@@ -52,7 +64,10 @@ async function listenForConnections({ host, port }: Address, dial: () => Promise
       client.destroy();
     }
   };
-  const server = createServer({ allowHalfOpen: true, noDelay: true, pauseOnConnect: true }, (client) => void relay(client));
+  const server = createServer(
+    { allowHalfOpen: true, noDelay: true, pauseOnConnect: true },
+    (client) => void relay(client),
+  );
   await once(server.listen({ host, port }), "listening");
   return { port: (server.address() as AddressInfo).port, close: () => void server.close() };
 }
@@ -61,8 +76,13 @@ async function listenForConnections({ host, port }: Address, dial: () => Promise
  * @param path the other side's socket
  * @param request the first line of each connection to it
  */
-export async function openRelayPort(address: Address, path: string, request: object): Promise<RelayPort> {
-  if (address.protocol !== "UDP") return listenForConnections(address, queuedConnector(path, request));
+export async function openRelayPort(
+  address: Address,
+  path: string,
+  request: object,
+): Promise<RelayPort> {
+  if (address.protocol !== "UDP")
+    return listenForConnections(address, queuedConnector(path, request));
   const socket = await listenForDatagrams(address, () => open(path, request));
   return { port: socket.address().port, close: () => void socket.close() };
 }

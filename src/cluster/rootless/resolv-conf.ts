@@ -1,5 +1,5 @@
-// Keeps the cluster's resolv.conf mounted. When a program replaces the machine's file by a rename, as DHCP and VPN clients do, the
-// kernel detaches the mounts over it in all other mount namespaces.
+// Keeps the cluster's resolv.conf mounted. When a program replaces the machine's file by a rename,
+// as DHCP and VPN clients do, the kernel detaches the mounts over it in all other mount namespaces.
 import { writeFileSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { readText } from "../../platform/files.ts";
@@ -30,7 +30,10 @@ export function keepResolvConf(): Disposable | undefined {
   mountAgain();
   try {
     const file = realPath(RESOLV_CONF);
-    const watcher = watchDirectory(dirname(file), (name) => name === basename(file) && mountAgain());
+    const watcher = watchDirectory(
+      dirname(file),
+      (name) => name === basename(file) && mountAgain(),
+    );
     return { [Symbol.dispose]: () => watcher.close() };
   } catch (err) {
     log.warn("Failed to watch resolv.conf; DNS may fail if a program replaces it", { err });

@@ -1,4 +1,5 @@
-// Coordinates a rotation on all machines. It stores nothing: after a kill, another run resumes from the machines' state.
+// Coordinates a rotation on all machines. It stores nothing: after a kill, another run resumes from
+// the machines' state.
 
 import { randomUUID, X509Certificate } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -24,11 +25,28 @@ import { caHashOf } from "../tokens/text.ts";
 import { dryRunRotation } from "./dry-run.ts";
 import { type ClusterKeys, generateKeys } from "./keys.ts";
 import type { MachineReport, RotationRequest } from "./messages.ts";
-import { KeyExchange, parseMessage, REPORT_ANNOTATION, reportKey, signMessage, verifyMessage } from "./messages.ts";
-import { clearNodeReports, externalCredentials, publishCas, remainingCredentials, resetLegacyTokens, revokeJoinTokens } from "./objects.ts";
+import {
+  KeyExchange,
+  parseMessage,
+  REPORT_ANNOTATION,
+  reportKey,
+  signMessage,
+  verifyMessage,
+} from "./messages.ts";
+import {
+  clearNodeReports,
+  externalCredentials,
+  publishCas,
+  remainingCredentials,
+  resetLegacyTokens,
+  revokeJoinTokens,
+} from "./objects.ts";
 import { nextStep, type Stage } from "./plan.ts";
 
-/** In milliseconds: the polling interval, the timeout for a machine's first report, and the timeout for a machine's restart. */
+/**
+ * In milliseconds: the polling interval, the timeout for a machine's first report, and the timeout
+ * for a machine's restart.
+ */
 const INTERVAL = 300;
 const FIRST_REPORT_TIMEOUT = 30_000;
 const RESTART_TIMEOUT = 300_000;
@@ -44,7 +62,10 @@ const actions: Record<Stage, string> = {
 type Machine = MachineReport & { isControlPlane: boolean };
 
 export interface RotationOptions {
-  /** The names of etcd's members. They are needed because a member that is still joining has no machine record in the API yet. */
+  /**
+   * The names of etcd's members. They are needed because a member that is still joining has no
+   * machine record in the API yet.
+   */
   members: readonly string[];
   /** Milliseconds that running pods get to read their new tokens. */
   gracePeriod: number;
@@ -52,9 +73,15 @@ export interface RotationOptions {
   print(line: string): void;
 }
 
-/** Whether to retry a request. Restarts cause transient errors, and so does a certificate that is being replaced. */
+/**
+ * Whether to retry a request. Restarts cause transient errors, and so does a certificate that is
+ * being replaced.
+ */
 const isRetriable = (error: unknown): boolean =>
-  !(error instanceof UsageError || (error instanceof StatusError && [400, 403, 422].includes(error.code)));
+  !(
+    error instanceof UsageError ||
+    (error instanceof StatusError && [400, 403, 422].includes(error.code))
+  );
 
 export class Rotation {
   readonly #dir: DataDir;
@@ -69,7 +96,9 @@ export class Rotation {
     const pki = Pki.open(dir.file("pki"));
     const { subject, issuer } = new X509Certificate(pki.ca.cert);
     if (subject !== issuer || !/^CN=kubernetes(-\w{8})?$/.test(subject))
-      throw new UsageError(`kubun did not create the CA in ${dir.file("pki")}, and does not replace it`);
+      throw new UsageError(
+        `kubun did not create the CA in ${dir.file("pki")}, and does not replace it`,
+      );
     this.#dir = dir;
     this.#cluster = cluster;
     this.#options = options;
@@ -77,22 +106,34 @@ export class Rotation {
     this.#signers = pki.caBundle + this.#keys.ca.cert;
   }
 
-  /** Resolves with the credentials that the user must still replace. An error says which state the cluster is in. */
+  /**
+   * Resolves with the credentials that the user must still replace. An error says which state the
+   * cluster is in.
+   */
   async run(): Promise<string[]> {
     const external = await this.#call((api) => externalCredentials(api, this.#cluster));
     if (external.length > 0 && !this.#options.keepsExternal)
-      throw new UsageError(`kubun cannot replace ${external.join("; ")}: ${remedy("rotate --keep-external")} replaces all other keys`);
+      throw new UsageError(
+        `kubun cannot replace ${external.join("; ")}: ${remedy("rotate --keep-external")} replaces all other keys`,
+      );
     await this.#dryRun();
     const earlierTokens = await this.#call(allBootstrapTokens);
     await this.#call((api) => api.patch(target, "merge", { data: this.#request({}) }));
-    const machines = await this.#awaitReports([], FIRST_REPORT_TIMEOUT).catch(async (error: Error) => {
-      await this.#deleteRequest();
-      throw new UsageError(`${error.message}\nNo key was changed.`);
-    });
+    const machines = await this.#awaitReports([], FIRST_REPORT_TIMEOUT).catch(
+      async (error: Error) => {
+        await this.#deleteRequest();
+        throw new UsageError(`${error.message}\nNo key was changed.`);
+      },
+    );
     await this.#replaceKeys(machines).catch((error: Error) => {
-      throw new Error(`${error.message}\nThe rotation is unfinished, and old keys may still be valid: run ${remedy("rotate")} again.`);
+      throw new Error(
+        `${error.message}\nThe rotation is unfinished, and old keys may still be valid: run ${remedy("rotate")} again.`,
+      );
     });
-    return [...external, ...(await this.#call((api) => remainingCredentials(api, this.#cluster, earlierTokens)))];
+    return [
+      ...external,
+      ...(await this.#call((api) => remainingCredentials(api, this.#cluster, earlierTokens))),
+    ];
   }
 
   async #dryRun(): Promise<void> {
@@ -119,9 +160,15 @@ export class Rotation {
       const { stage } = step;
       if (stage === "retire" && previousStage !== stage) await this.#migrateObjects();
       previousStage = stage;
-      this.#options.print(`${actions[stage]} on ${step.machines.map(({ name }) => name).join(", ")}`);
+      this.#options.print(
+        `${actions[stage]} on ${step.machines.map(({ name }) => name).join(", ")}`,
+      );
       await this.#write(
-        this.#request(Object.fromEntries(step.machines.map((machine) => [machine.name, this.#signCommand(stage, machine)]))),
+        this.#request(
+          Object.fromEntries(
+            step.machines.map((machine) => [machine.name, this.#signCommand(stage, machine)]),
+          ),
+        ),
       );
       machines = await this.#awaitReports(step.machines, RESTART_TIMEOUT);
     }
@@ -129,7 +176,10 @@ export class Rotation {
     await this.#deleteRequest({ [ROTATION_BEGUN_KEY]: null });
   }
 
-  /** Runs when every API server signs and encrypts with the new keys, and still accepts the old ones. */
+  /**
+   * Runs when every API server signs and encrypts with the new keys, and still accepts the old
+   * ones.
+   */
   async #migrateObjects(): Promise<void> {
     const { gracePeriod, print } = this.#options;
     await this.#call(resetLegacyTokens);
@@ -137,7 +187,9 @@ export class Rotation {
       print("rewriting all Secrets");
       await this.#call(updateSecrets);
     }
-    const running = await this.#call((api) => api.list(pods, { fieldSelector: "status.phase=Running" }));
+    const running = await this.#call((api) =>
+      api.list(pods, { fieldSelector: "status.phase=Running" }),
+    );
     if (gracePeriod === 0 || running.items.length === 0) return;
     print(`waiting ${gracePeriod / 1000} s for pods to read their new tokens`);
     await wait(realClock, gracePeriod);
@@ -145,21 +197,29 @@ export class Rotation {
 
   #signCommand(stage: Stage, { publicKey: recipient, isControlPlane }: Machine): string {
     const keys = isControlPlane ? new KeyExchange().seal(this.#keys, recipient) : undefined;
-    return signMessage({ recipient, stage, ca: this.#keys.ca.cert, keys }, Pki.open(this.#dir.file("pki")).ca.key);
+    return signMessage(
+      { recipient, stage, ca: this.#keys.ca.cert, keys },
+      Pki.open(this.#dir.file("pki")).ca.key,
+    );
   }
 
   #request(orders: RotationRequest["orders"]): Record<string, string> {
     return { [ROTATION_KEY]: JSON.stringify({ id: this.#id, orders } satisfies RotationRequest) };
   }
 
-  /** Waits for a report from every machine. For a machine in `restarting`, the report must come from the restarted process. */
+  /**
+   * Waits for a report from every machine. For a machine in `restarting`, the report must come from
+   * the restarted process.
+   */
   async #awaitReports(restarting: readonly Machine[], timeout: number): Promise<Machine[]> {
     let unresponsive: string[] = [];
     const collect = async (): Promise<Machine[] | false> => {
       const reports = await this.#call((api) => this.#readReports(api));
       const failed = reports.values().find((report) => report?.failure);
-      if (failed) throw new Error(`machine ${failed.name} cannot replace its keys: ${failed.failure}`);
-      const isCurrent = (report?: Machine) => report && !restarting.some(({ publicKey }) => publicKey === report.publicKey);
+      if (failed)
+        throw new Error(`machine ${failed.name} cannot replace its keys: ${failed.failure}`);
+      const isCurrent = (report?: Machine) =>
+        report && !restarting.some(({ publicKey }) => publicKey === report.publicKey);
       unresponsive = [...reports.keys()].filter((name) => !isCurrent(reports.get(name)));
       return unresponsive.length === 0 && ([...reports.values()] as Machine[]);
     };
@@ -167,29 +227,45 @@ export class Rotation {
     if (machines) return machines;
     const other = unresponsive.find((name) => name !== nodeName(this.#cluster, 0));
     const removal = other ? `, or run ${remedy(`machines remove ${other}`)} if it is gone` : "";
-    throw new Error(`no response from ${unresponsive.join(", ")}: start this version of kubun there${removal}`);
+    throw new Error(
+      `no response from ${unresponsive.join(", ")}: start this version of kubun there${removal}`,
+    );
   }
 
   /** Returns the reports by machine, with undefined for one that has not answered this run. */
   async #readReports(api: ApiTransport): Promise<Map<string, Machine | undefined>> {
-    const [{ data = {} }, controlPlanes, all] = await Promise.all([this.#read(api), this.#controlPlaneNames(api), realNodes(api)]);
+    const [{ data = {} }, controlPlanes, all] = await Promise.all([
+      this.#read(api),
+      this.#controlPlaneNames(api),
+      realNodes(api),
+    ]);
     const reports = new Map<string, Machine | undefined>();
     const add = (name: string, report: MachineReport | undefined, isControlPlane: boolean) =>
-      reports.set(name, report?.id === this.#id && report.name === name ? { ...report, isControlPlane } : undefined);
-    for (const name of controlPlanes) add(name, verifyMessage(data[reportKey(name)], this.#signers), true);
-    const knownNodes = new Set([...reports].flatMap(([name, report]) => [name, ...(report?.nodes ?? [])]));
+      reports.set(
+        name,
+        report?.id === this.#id && report.name === name ? { ...report, isControlPlane } : undefined,
+      );
+    for (const name of controlPlanes)
+      add(name, verifyMessage(data[reportKey(name)], this.#signers), true);
+    const knownNodes = new Set(
+      [...reports].flatMap(([name, report]) => [name, ...(report?.nodes ?? [])]),
+    );
     for (const { metadata } of all)
-      if (!knownNodes.has(metadata.name!)) add(metadata.name!, parseMessage(metadata.annotations?.[REPORT_ANNOTATION]), false);
+      if (!knownNodes.has(metadata.name!))
+        add(metadata.name!, parseMessage(metadata.annotations?.[REPORT_ANNOTATION]), false);
     return reports;
   }
 
   async #read(api: ApiTransport): Promise<core.ConfigMap> {
     const configMap = await api.get<core.ConfigMap>(target);
-    if (parseMessage<RotationRequest>(configMap.data?.[ROTATION_KEY])?.id === this.#id) return configMap;
+    if (parseMessage<RotationRequest>(configMap.data?.[ROTATION_KEY])?.id === this.#id)
+      return configMap;
     throw new UsageError("another 'kubun rotate' has taken over");
   }
 
-  /** Writes only while the request is this run's, so that the stage commands of two runs never mix. */
+  /**
+   * Writes only while the request is this run's, so that the stage commands of two runs never mix.
+   */
   async #write(data: Record<string, string | null>): Promise<void> {
     await this.#call(async (api) => {
       const { resourceVersion } = (await this.#read(api)).metadata;
@@ -201,17 +277,31 @@ export class Rotation {
   async #deleteRequest(more: Record<string, null> = {}): Promise<void> {
     const { data = {} } = await this.#call((api) => this.#read(api));
     await this.#call(async (api) => {
-      const reporters = (await realNodes(api)).flatMap(({ metadata }) => (metadata.annotations?.[REPORT_ANNOTATION] ? metadata.name! : []));
+      const reporters = (await realNodes(api)).flatMap(({ metadata }) =>
+        metadata.annotations?.[REPORT_ANNOTATION] ? metadata.name! : [],
+      );
       await clearNodeReports(api, reporters);
     });
     const reports = Object.keys(data).filter((key) => key.startsWith(reportKey("")));
-    await this.#write({ ...Object.fromEntries([ROTATION_KEY, ...reports].map((key) => [key, null])), ...more });
+    await this.#write({
+      ...Object.fromEntries([ROTATION_KEY, ...reports].map((key) => [key, null])),
+      ...more,
+    });
   }
 
   /** Each attempt reads the administrator's certificate again, which the rotation replaces too. */
-  #call<T>(work: (api: ApiTransport) => Promise<T>, impersonate?: RestConfig["impersonate"]): Promise<T> {
+  #call<T>(
+    work: (api: ApiTransport) => Promise<T>,
+    impersonate?: RestConfig["impersonate"],
+  ): Promise<T> {
     const attempt = async (): Promise<T> => {
-      using api = adminApi(this.#dir, this.#cluster, [this.#dir.read()!.server!], undefined, impersonate);
+      using api = adminApi(
+        this.#dir,
+        this.#cluster,
+        [this.#dir.read()!.server!],
+        undefined,
+        impersonate,
+      );
       return await work(api);
     };
     return retry(attempt, { interval: INTERVAL, timeout: RESTART_TIMEOUT, isRetriable });
@@ -221,5 +311,7 @@ export class Rotation {
 /** The nodes that have a kubelet. */
 const realNodes = async (api: ApiTransport): Promise<readonly core.Node[]> =>
   (await api.list<core.Node>(nodes)).items.filter(
-    ({ metadata, status }) => status?.nodeInfo?.kubeletVersion && metadata.annotations?.[FAKE_NODE_ANNOTATION] === undefined,
+    ({ metadata, status }) =>
+      status?.nodeInfo?.kubeletVersion &&
+      metadata.annotations?.[FAKE_NODE_ANNOTATION] === undefined,
   );

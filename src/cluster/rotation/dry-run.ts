@@ -1,18 +1,38 @@
 // Finds the writes of a rotation that admission would refuse, before any key changes.
 import { UsageError } from "../../api/options/usage-error.ts";
-import { NODE_GROUP, NODE_PREFIX, NODE_REQUEST_LABEL, ROTATION_BEGUN_KEY, settingsConfigMap } from "../../api/rules/node-join.ts";
+import {
+  NODE_GROUP,
+  NODE_PREFIX,
+  NODE_REQUEST_LABEL,
+  ROTATION_BEGUN_KEY,
+  settingsConfigMap,
+} from "../../api/rules/node-join.ts";
 import { StatusError } from "../../api/status.ts";
 import type { RestConfig } from "../../client/http.ts";
-import { certificateSigningRequests, configMaps, resource, secrets } from "../../client/resources.ts";
+import {
+  certificateSigningRequests,
+  configMaps,
+  resource,
+  secrets,
+} from "../../client/resources.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
 import { generateCsr } from "../../platform/crypto/certificate-request.ts";
 import { remedy } from "../model/remedy.ts";
 import { updateSecrets } from "../spec/encryption.ts";
 import { createToken, listTokens } from "../tokens/secrets.ts";
 import type { ClusterKeys } from "./keys.ts";
-import { clearNodeReports, legacyTokens, publishCas, resetLegacyTokens, revokeJoinTokens } from "./objects.ts";
+import {
+  clearNodeReports,
+  legacyTokens,
+  publishCas,
+  resetLegacyTokens,
+  revokeJoinTokens,
+} from "./objects.ts";
 
-/** These HTTP statuses come from a concurrent write or a busy server. A webhook that is down causes 500, which is a refusal. */
+/**
+ * These HTTP statuses come from a concurrent write or a busy server. A webhook that is down causes
+ * 500, which is a refusal.
+ */
 const transientCodes = [404, 409, 429, 503, 504];
 
 export interface RotationWrites {
@@ -23,9 +43,15 @@ export interface RotationWrites {
 }
 
 /** Runs requests as the administrator, or as another user. */
-export type ApiCaller = (work: (api: ApiTransport) => Promise<unknown>, impersonate?: RestConfig["impersonate"]) => Promise<unknown>;
+export type ApiCaller = (
+  work: (api: ApiTransport) => Promise<unknown>,
+  impersonate?: RestConfig["impersonate"],
+) => Promise<unknown>;
 
-function explainRefusal(verb: string, { resource, namespace, name }: Target): (error: unknown) => never {
+function explainRefusal(
+  verb: string,
+  { resource, namespace, name }: Target,
+): (error: unknown) => never {
   return (error) => {
     if (!(error instanceof StatusError) || transientCodes.includes(error.code)) throw error;
     const object = `${resource}${name ? `/${name}` : ""}${namespace ? ` in the namespace ${namespace}` : ""}`;
@@ -42,15 +68,24 @@ const dryRunTransport = (api: ApiTransport): ApiTransport => ({
   list: api.list.bind(api),
   watch: api.watch.bind(api),
   raw: api.raw.bind(api),
-  create: (target, object) => api.create<never>(target, object, { dryRun: true }).catch(explainRefusal("create", target)),
-  update: (target, object) => api.update<never>(target, object, { dryRun: true }).catch(explainRefusal("update", target)),
-  patch: (target, type, patch) => api.patch<never>(target, type, patch, { dryRun: true }).catch(explainRefusal("update", target)),
-  delete: (target) => api.delete<never>(target, { dryRun: ["All"] }).catch(explainRefusal("delete", target)),
+  create: (target, object) =>
+    api.create<never>(target, object, { dryRun: true }).catch(explainRefusal("create", target)),
+  update: (target, object) =>
+    api.update<never>(target, object, { dryRun: true }).catch(explainRefusal("update", target)),
+  patch: (target, type, patch) =>
+    api.patch<never>(target, type, patch, { dryRun: true }).catch(explainRefusal("update", target)),
+  delete: (target) =>
+    api.delete<never>(target, { dryRun: ["All"] }).catch(explainRefusal("delete", target)),
   deleteCollection: () => Promise.reject(new Error("a rotation deletes no collection")),
 });
 
-async function adminWrites(api: ApiTransport, { keys, rewritesSecrets, workers }: RotationWrites): Promise<void> {
-  await api.patch({ ...configMaps, ...settingsConfigMap }, "merge", { data: { [ROTATION_BEGUN_KEY]: new Date().toISOString() } });
+async function adminWrites(
+  api: ApiTransport,
+  { keys, rewritesSecrets, workers }: RotationWrites,
+): Promise<void> {
+  await api.patch({ ...configMaps, ...settingsConfigMap }, "merge", {
+    data: { [ROTATION_BEGUN_KEY]: new Date().toISOString() },
+  });
   await revokeJoinTokens(api);
   // The next start replaces the tokens of `--nodes`, and fails if it cannot.
   for (const { nodeName, description } of await listTokens(api, true))
@@ -63,14 +98,19 @@ async function adminWrites(api: ApiTransport, { keys, rewritesSecrets, workers }
 
 /** What the root CA publisher and the token controller write once the CA has changed. */
 async function controllerWrites(api: ApiTransport, ca: string): Promise<void> {
-  const { items } = await resource(api, configMaps).list({ fieldSelector: "metadata.name=kube-root-ca.crt" });
+  const { items } = await resource(api, configMaps).list({
+    fieldSelector: "metadata.name=kube-root-ca.crt",
+  });
   for (const configMap of items) {
     const { namespace, name = "" } = configMap.metadata;
     await api.update({ ...configMaps, namespace, name }, { ...configMap, data: { "ca.crt": ca } });
   }
   for (const secret of (await legacyTokens(api)).filter(({ immutable }) => !immutable)) {
     const { namespace, name = "" } = secret.metadata;
-    await api.update({ ...secrets, namespace, name }, { ...secret, data: { ...secret.data, "ca.crt": btoa(ca) } });
+    await api.update(
+      { ...secrets, namespace, name },
+      { ...secret, data: { ...secret.data, "ca.crt": btoa(ca) } },
+    );
   }
 }
 
@@ -87,12 +127,18 @@ async function requestCertificate(api: ApiTransport, user: string): Promise<void
 }
 
 /**
- * Sends each write of a rotation as a dry run. It acts as the user who will make the write, because policies often exempt components.
+ * Sends each write of a rotation as a dry run. It acts as the user who will make the write, because
+ * policies often exempt components.
  * @throws UsageError that names the first object whose write is refused
  */
 export async function dryRunRotation(call: ApiCaller, writes: RotationWrites): Promise<void> {
   await call((api) => adminWrites(dryRunTransport(api), writes));
-  await call((api) => controllerWrites(dryRunTransport(api), writes.keys.ca.cert), { user: "system:kube-controller-manager" });
+  await call((api) => controllerWrites(dryRunTransport(api), writes.keys.ca.cert), {
+    user: "system:kube-controller-manager",
+  });
   for (const user of writes.workers.map((name) => NODE_PREFIX + name))
-    await call((api) => requestCertificate(dryRunTransport(api), user), { user, groups: [NODE_GROUP] });
+    await call((api) => requestCertificate(dryRunTransport(api), user), {
+      user,
+      groups: [NODE_GROUP],
+    });
 }

@@ -15,10 +15,16 @@ import { addEncryptionKey, type EncryptionKey, newEncryptionKey } from "../spec/
 import { caHashesOf } from "../tokens/text.ts";
 import { type Stage, trustedAfter } from "./plan.ts";
 
-/** A client's old CA keeps working for this many rotations. Each adds a cross-signed certificate to every TLS handshake. */
+/**
+ * A client's old CA keeps working for this many rotations. Each adds a cross-signed certificate to
+ * every TLS handshake.
+ */
 const MAX_CROSS_SIGNED = 4;
 
-/** The files of the trusted keys and of the signing keys. The cluster's CA comes last, because a machine's state is read from it. */
+/**
+ * The files of the trusted keys and of the signing keys. The cluster's CA comes last, because a
+ * machine's state is read from it.
+ */
 const files = [
   ["etcd", "etcd/ca.crt", "etcd/ca.key"],
   ["frontProxy", "front-proxy/ca.crt", "front-proxy/ca.key"],
@@ -34,10 +40,17 @@ export interface ClusterKeys extends Record<(typeof files)[number][0], KeyPair> 
 }
 
 export function generateKeys(current: Pki): ClusterKeys {
-  // Each new CA gets a unique name, because some TLS libraries try only the first trusted CA whose subject matches the issuer.
+  // Each new CA gets a unique name, because some TLS libraries try only the first trusted CA whose
+  // subject matches the issuer.
   const suffix = randomBytes(4).toString("hex");
-  const [spec, caKeys, account] = [caSpec(`kubernetes-${suffix}`), generateEcKeys(), generateEcKeys()];
-  const chain = certificatesIn(issueCertificate(spec, current.ca, caKeys).cert + current.crossSignedChain());
+  const [spec, caKeys, account] = [
+    caSpec(`kubernetes-${suffix}`),
+    generateEcKeys(),
+    generateEcKeys(),
+  ];
+  const chain = certificatesIn(
+    issueCertificate(spec, current.ca, caKeys).cert + current.crossSignedChain(),
+  );
   return {
     ca: issueCertificate(spec, undefined, caKeys),
     crossSigned: `${chain.slice(0, MAX_CROSS_SIGNED).join("\n")}\n`,
@@ -50,10 +63,17 @@ export function generateKeys(current: Pki): ClusterKeys {
 
 function rememberCas(dir: DataDir, trusted: string): void {
   const cluster = dir.read()!;
-  dir.write({ ...cluster, rotating: true, formerCas: [...new Set([...(cluster.formerCas ?? []), ...caHashesOf(trusted)])] });
+  dir.write({
+    ...cluster,
+    rotating: true,
+    formerCas: [...new Set([...(cluster.formerCas ?? []), ...caHashesOf(trusted)])],
+  });
 }
 
-/** Each stage changes either the trust bundle or the signing key, never both, so a crash after any write is safe. Idempotent. */
+/**
+ * Each stage changes either the trust bundle or the signing key, never both, so a crash after any
+ * write is safe. Idempotent.
+ */
 export function writeControlPlaneKeys(dir: DataDir, stage: Stage, keys: ClusterKeys): void {
   if (stage === "trust") rememberCas(dir, readText(dir.file("pki/ca.crt"))!);
   if (stage === "switch") writeDurable(dir.file("pki", CROSS_SIGNED_FILE), keys.crossSigned);
@@ -72,5 +92,9 @@ export function writeWorkerCa(dir: DataDir, stage: Stage, ca: string): void {
   const worker = dir.read()!.worker!;
   if (stage === "trust") rememberCas(dir, worker.ca);
   const rotating = stage === "retire" ? undefined : true;
-  dir.write({ ...dir.read()!, rotating, worker: { ...worker, ca: trustedAfter(stage, worker.ca, ca) } });
+  dir.write({
+    ...dir.read()!,
+    rotating,
+    worker: { ...worker, ca: trustedAfter(stage, worker.ca, ca) },
+  });
 }

@@ -1,8 +1,8 @@
 // What `kubun rotate` and the machines send each other through the API.
 //
-// Private keys are encrypted for a key that exists only in the memory of the receiving process, so no file, backup
-// or history decrypts them. Messages of control planes are signed with the CA key: the permission to write a
-// ConfigMap must be enough neither to install a CA nor to receive one.
+// Private keys are encrypted for a key that exists only in the memory of the receiving process, so
+// no file, backup or history decrypts them. Messages of control planes are signed with the CA key:
+// the permission to write a ConfigMap must be enough neither to install a CA nor to receive one.
 import { createECDH, type ECDH, hkdfSync, sign, verify, X509Certificate } from "node:crypto";
 import { certificatesIn } from "../../platform/crypto/certificate.ts";
 import { seal, unseal } from "../../platform/crypto/seal.ts";
@@ -33,7 +33,10 @@ export interface MachineReport extends KeyState {
 }
 
 export interface StageCommand {
-  /** The `publicKey` from the target machine's report. The key changes when the process restarts after a stage, which prevents replay. */
+  /**
+   * The `publicKey` from the target machine's report. The key changes when the process restarts
+   * after a stage, which prevents replay.
+   */
   recipient: string;
   stage: Stage;
   /** PEM of the new CA certificate. */
@@ -57,9 +60,18 @@ export function signMessage(message: StageCommand | MachineReport, caKey: string
 }
 
 /** Parses a signed message. Returns undefined unless one of the CAs in `trusted` has signed it. */
-export function verifyMessage<T extends StageCommand | MachineReport>(signed: string | undefined, trusted: string): T | undefined {
+export function verifyMessage<T extends StageCommand | MachineReport>(
+  signed: string | undefined,
+  trusted: string,
+): T | undefined {
   const [, signature = "", text = ""] = /^(\S+) (.*)$/s.exec(signed ?? "") ?? [];
-  const isSigner = (ca: string) => verify("sha256", Buffer.from(text), new X509Certificate(ca).publicKey, Buffer.from(signature, "base64"));
+  const isSigner = (ca: string) =>
+    verify(
+      "sha256",
+      Buffer.from(text),
+      new X509Certificate(ca).publicKey,
+      Buffer.from(signature, "base64"),
+    );
   return text && certificatesIn(trusted).some(isSigner) ? parseMessage(text) : undefined;
 }
 
@@ -77,6 +89,8 @@ export class KeyExchange {
   }
 
   #sharedWith(peer: string): Buffer {
-    return Buffer.from(hkdfSync("sha256", this.#ecdh.computeSecret(peer, "base64"), "", "kubun rotate", 32));
+    return Buffer.from(
+      hkdfSync("sha256", this.#ecdh.computeSecret(peer, "base64"), "", "kubun rotate", 32),
+    );
   }
 }

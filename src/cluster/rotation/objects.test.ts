@@ -17,7 +17,11 @@ const rules = [{ operations: ["*"], apiGroups: ["*"], apiVersions: ["*"], resour
 const kubeadmToken = {
   metadata: { name: `${BOOTSTRAP_PREFIX}abcdef` },
   type: BOOTSTRAP_TOKEN,
-  stringData: { "token-id": "abcdef", "token-secret": "0123456789abcdef", "usage-bootstrap-authentication": "true" },
+  stringData: {
+    "token-id": "abcdef",
+    "token-secret": "0123456789abcdef",
+    "usage-bootstrap-authentication": "true",
+  },
 };
 
 let server: TestApiServer;
@@ -42,19 +46,35 @@ beforeEach(async () => {
 afterEach(() => server[Symbol.asyncDispose]());
 
 function dryRun(): Promise<void> {
-  const pair = server.pki.leaf({ name: "rotator", commonName: "admin", organizations: ["system:masters"] });
-  const call: ApiCaller = (work, impersonate) => work(new HttpTransport({ server: server.server, ca: server.ca, ...pair, impersonate }));
-  return dryRunRotation(call, { keys: generateKeys(server.pki), rewritesSecrets: true, workers: ["worker"] });
+  const pair = server.pki.leaf({
+    name: "rotator",
+    commonName: "admin",
+    organizations: ["system:masters"],
+  });
+  const call: ApiCaller = (work, impersonate) =>
+    work(new HttpTransport({ server: server.server, ca: server.ca, ...pair, impersonate }));
+  return dryRunRotation(call, {
+    keys: generateKeys(server.pki),
+    rewritesSecrets: true,
+    workers: ["worker"],
+  });
 }
 
-const expectRefusal = (text: string): Promise<void> => eventually(async () => expect(await dryRun().catch(String)).toContain(text));
+const expectRefusal = (text: string): Promise<void> =>
+  eventually(async () => expect(await dryRun().catch(String)).toContain(text));
 
 test("a bootstrap token that kubun did not create is revoked too", async () => {
-  const holder = new HttpTransport({ server: server.server, ca: server.ca, token: "abcdef.0123456789abcdef" });
+  const holder = new HttpTransport({
+    server: server.server,
+    ca: server.ca,
+    token: "abcdef.0123456789abcdef",
+  });
   await holder.raw("/api");
   await revokeJoinTokens(admin);
   expect(await allBootstrapTokens(admin)).toEqual([]);
-  await eventually(async () => expect(await holder.raw("/api").catch((error: unknown) => error)).toMatchObject({ code: 401 }));
+  await eventually(async () =>
+    expect(await holder.raw("/api").catch((error: unknown) => error)).toMatchObject({ code: 401 }),
+  );
 });
 
 test("a token that was created again, and those of other authenticators, are named", async () => {
@@ -63,7 +83,13 @@ test("a token that was created again, and those of other authenticators, are nam
   await createToken(admin, { ttl: 0, isLocal: true });
   expect(await remainingCredentials(admin, spec, earlier)).toEqual([]);
   await resource(admin, secrets, "kube-system").create(kubeadmToken);
-  expect(await remainingCredentials(admin, { ...spec, apiServerArgs: ["authentication-config=a.yaml"] }, earlier)).toEqual([
+  expect(
+    await remainingCredentials(
+      admin,
+      { ...spec, apiServerArgs: ["authentication-config=a.yaml"] },
+      earlier,
+    ),
+  ).toEqual([
     expect.stringContaining("bootstrap token abcdef"),
     expect.stringContaining("authentication-config=a.yaml"),
   ]);
@@ -82,13 +108,20 @@ test.each([
   ["delete secrets/bootstrap-token-", "request.operation == 'DELETE'"],
   ["create secrets in the namespace kube-system", "request.operation == 'CREATE'"],
   ["update configmaps/cluster-info", "object.metadata.name == 'cluster-info'"],
-  ["update configmaps/kube-root-ca.crt", "request.userInfo.username == 'system:kube-controller-manager'"],
+  [
+    "update configmaps/kube-root-ca.crt",
+    "request.userInfo.username == 'system:kube-controller-manager'",
+  ],
   ["update nodes/worker", "request.kind.kind == 'Node'"],
   ["create certificatesigningrequests", "request.userInfo.username == 'system:node:worker'"],
 ])("the dry run finds a ValidatingAdmissionPolicy that forbids to %s", async (write, isDenied) => {
   await admin.create(builtin("admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy"), {
     metadata: { name: "deny" },
-    spec: { failurePolicy: "Ignore", matchConstraints: { resourceRules: rules }, validations: [{ expression: `!(${isDenied})` }] },
+    spec: {
+      failurePolicy: "Ignore",
+      matchConstraints: { resourceRules: rules },
+      validations: [{ expression: `!(${isDenied})` }],
+    },
   });
   await admin.create(builtin("admissionregistration.k8s.io/v1/ValidatingAdmissionPolicyBinding"), {
     metadata: { name: "deny" },
@@ -101,7 +134,15 @@ test("the dry run finds a webhook that is down", async () => {
   const clientConfig = { service: { namespace: "default", name: "absent" } };
   await admin.create(builtin("admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration"), {
     metadata: { name: "down" },
-    webhooks: [{ name: "down.example.com", clientConfig, rules, admissionReviewVersions: ["v1"], sideEffects: "None" }],
+    webhooks: [
+      {
+        name: "down.example.com",
+        clientConfig,
+        rules,
+        admissionReviewVersions: ["v1"],
+        sideEffects: "None",
+      },
+    ],
   });
   await expectRefusal("No key was changed");
 });
@@ -110,6 +151,8 @@ test("the dry run finds a ResourceQuota without room for a node's new token", as
   const quotas = { ...builtin("v1/ResourceQuota"), namespace: "kube-system" };
   const hard = { secrets: "0" };
   await admin.create(quotas, { metadata: { name: "none" }, spec: { hard } });
-  await admin.patch({ ...quotas, name: "none", subresource: "status" }, "merge", { status: { hard, used: { secrets: "2" } } });
+  await admin.patch({ ...quotas, name: "none", subresource: "status" }, "merge", {
+    status: { hard, used: { secrets: "2" } },
+  });
   await expectRefusal("exceeded quota");
 });

@@ -1,4 +1,5 @@
-// A machine's part in a rotation: it reports the keys that it runs with, writes the new keys that the coordinator sends, and restarts.
+// A machine's part in a rotation: it reports the keys that it runs with, writes the new keys that
+// the coordinator sends, and restarts.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { ROTATION_KEY, settingsConfigMap } from "../../api/rules/node-join.ts";
@@ -16,33 +17,53 @@ import { requestRestart } from "../processes/restart.ts";
 import { caHashesOf, caHashOf } from "../tokens/text.ts";
 import { writeControlPlaneKeys, writeWorkerCa } from "./keys.ts";
 import type { MachineReport, RotationRequest, StageCommand } from "./messages.ts";
-import { KeyExchange, parseMessage, REPORT_ANNOTATION, reportKey, signMessage, verifyMessage } from "./messages.ts";
+import {
+  KeyExchange,
+  parseMessage,
+  REPORT_ANNOTATION,
+  reportKey,
+  signMessage,
+  verifyMessage,
+} from "./messages.ts";
 
 const log = logger("kubun");
 
 /** The polling interval while a rotation request exists, in milliseconds. */
 const INTERVAL = 200;
-/** Certificate renewal is retried, because the control planes have just restarted, and may be electing a leader. */
+/**
+ * Certificate renewal is retried, because the control planes have just restarted, and may be
+ * electing a leader.
+ */
 const renewalRetries = { interval: 5000, timeout: 120_000 };
 
 interface Role {
   name: string;
   api: ApiTransport;
-  /** PEM of the CAs that this process started with, and of the one that has issued its certificates. */
+  /**
+   * PEM of the CAs that this process started with, and of the one that has issued its certificates.
+   */
   trusted: string;
   issuer: string;
   publish(report: MachineReport): Promise<unknown>;
   apply(command: StageCommand, exchange: KeyExchange): Promise<void>;
 }
 
-export const controlPlaneRole = (dir: DataDir, name: string, api: ApiTransport, { ca, caBundle }: Pki): Role => ({
+export const controlPlaneRole = (
+  dir: DataDir,
+  name: string,
+  api: ApiTransport,
+  { ca, caBundle }: Pki,
+): Role => ({
   name,
   api,
   trusted: caBundle,
   issuer: ca.cert,
   publish: (report) =>
-    api.patch({ ...configMaps, ...settingsConfigMap }, "merge", { data: { [reportKey(name)]: signMessage(report, ca.key) } }),
-  apply: async ({ stage, keys }, exchange) => writeControlPlaneKeys(dir, stage, exchange.unseal(keys!)),
+    api.patch({ ...configMaps, ...settingsConfigMap }, "merge", {
+      data: { [reportKey(name)]: signMessage(report, ca.key) },
+    }),
+  apply: async ({ stage, keys }, exchange) =>
+    writeControlPlaneKeys(dir, stage, exchange.unseal(keys!)),
 });
 
 interface WorkerIdentity {
@@ -60,10 +81,13 @@ export function workerRole(dir: DataDir, identity: WorkerIdentity): Role {
     name,
     api: identity.agent,
     trusted,
-    // After an interrupted renewal, the certificates have different issuers. Report the oldest issuer.
+    // After an interrupted renewal, the certificates have different issuers. Report the oldest
+    // issuer.
     issuer: findIssuer(trusted, ...certificates.map(({ current }) => current.cert)) ?? trusted,
     publish: (report) =>
-      identity.kubelet.patch({ ...nodes, name }, "merge", { metadata: { annotations: { [REPORT_ANNOTATION]: JSON.stringify(report) } } }),
+      identity.kubelet.patch({ ...nodes, name }, "merge", {
+        metadata: { annotations: { [REPORT_ANNOTATION]: JSON.stringify(report) } },
+      }),
     async apply({ stage, ca }) {
       if (stage !== "switch") return writeWorkerCa(dir, stage, ca);
       await retry(() => identity.renewAll(), renewalRetries);
@@ -90,12 +114,18 @@ export class RotationParticipant {
     const { namespace, name } = settingsConfigMap;
     this.#dir = dir;
     this.#role = role;
-    this.#informer = new Informer(role.api, configMaps, { namespace, fieldSelector: `metadata.name=${name}` });
+    this.#informer = new Informer(role.api, configMaps, {
+      namespace,
+      fieldSelector: `metadata.name=${name}`,
+    });
   }
 
   async start(): Promise<void> {
     const startPolling = (): void => {
-      this.#polling ??= pollUntil(() => this.#sync(), { interval: INTERVAL, signal: this.#abort.signal }).finally(() => {
+      this.#polling ??= pollUntil(() => this.#sync(), {
+        interval: INTERVAL,
+        signal: this.#abort.signal,
+      }).finally(() => {
         this.#polling = undefined;
       });
     };
@@ -112,10 +142,13 @@ export class RotationParticipant {
 
   /** Returns true when there is no request. */
   async #sync(): Promise<boolean> {
-    const request = parseMessage<RotationRequest>(this.#informer.lister.list()[0]?.data?.[ROTATION_KEY]);
+    const request = parseMessage<RotationRequest>(
+      this.#informer.lister.list()[0]?.data?.[ROTATION_KEY],
+    );
     if (!request || this.#abort.signal.aborted) return true;
     await this.#handleRequest(request).catch(({ message }: Error) => {
-      if (message !== this.#lastError) log.warn("Failed to answer a rotation request; will retry", { err: message });
+      if (message !== this.#lastError)
+        log.warn("Failed to answer a rotation request; will retry", { err: message });
       this.#lastError = message;
     });
     return false;
@@ -143,8 +176,19 @@ export class RotationParticipant {
     const cluster = this.#dir.read()!;
     const nodes = nodeHomes(this.#dir, cluster).map(({ index }) => nodeName(cluster, index));
     // With any of these problems, the process could not restart.
-    const problems = [...diskProblems(this.#dir), ...stateProblems(this.#dir, cluster, true, Date.now())];
+    const problems = [
+      ...diskProblems(this.#dir),
+      ...stateProblems(this.#dir, cluster, true, Date.now()),
+    ];
     const failure = problems.find(({ severity }) => severity === "error")?.message;
-    return { id, name, nodes, publicKey, trusted: caHashesOf(trusted), issuer: caHashOf(issuer), failure };
+    return {
+      id,
+      name,
+      nodes,
+      publicKey,
+      trusted: caHashesOf(trusted),
+      issuer: caHashOf(issuer),
+      failure,
+    };
   }
 }

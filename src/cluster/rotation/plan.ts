@@ -1,7 +1,8 @@
 // The state machine of a rotation.
 //
-// Every machine passes three stages, and none enters a stage before all have finished the one before. So each machine
-// accepts at all times what any other signs with, and a new rotation can begin wherever one has stopped.
+// Every machine passes three stages, and none enters a stage before all have finished the one
+// before. So each machine accepts at all times what any other signs with, and a new rotation can
+// begin wherever one has stopped.
 
 /** The stages: trust the new keys as well, sign with them, and trust no others. */
 export const stages = ["trust", "switch", "retire"] as const;
@@ -10,7 +11,10 @@ export type Stage = (typeof stages)[number];
 /** How many workers restart at the same time. */
 const WORKER_BATCH = 10;
 
-/** The cluster CAs that a machine's running processes use, as hashes. All other keys are rotated in step with the cluster CA. */
+/**
+ * The cluster CAs that a machine's running processes use, as hashes. All other keys are rotated in
+ * step with the cluster CA.
+ */
 export interface KeyState {
   trusted: readonly string[];
   /** The CA that issued the machine's own certificates. */
@@ -29,10 +33,13 @@ function stagesDone({ trusted, issuer }: KeyState, newCa: string): number {
 }
 
 /**
- * Returns the next step, or undefined when the rotation is complete. Control planes restart one at a time, for etcd's quorum, and before
- * the workers, whose certificates and tokens they sign.
+ * Returns the next step, or undefined when the rotation is complete. Control planes restart one at
+ * a time, for etcd's quorum, and before the workers, whose certificates and tokens they sign.
  */
-export function nextStep<M extends MachineState>(machines: readonly M[], newCa: string): { stage: Stage; machines: M[] } | undefined {
+export function nextStep<M extends MachineState>(
+  machines: readonly M[],
+  newCa: string,
+): { stage: Stage; machines: M[] } | undefined {
   const minStagesDone = Math.min(...machines.map((machine) => stagesDone(machine, newCa)));
   const stage = stages[minStagesDone];
   if (!stage) return undefined;

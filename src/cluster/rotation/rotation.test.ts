@@ -22,18 +22,32 @@ import { nextStep } from "./plan.ts";
 const root = mkdtempSync(join(tmpdir(), "kubun-rotation-"));
 afterAll(() => rmSync(root, { recursive: true }));
 
-const spec = { podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/16", clusterDomain: "local", secretsEncryption: true };
+const spec = {
+  podCidr: "10.244.0.0/16",
+  serviceCidr: "10.96.0.0/16",
+  clusterDomain: "local",
+  secretsEncryption: true,
+};
 const caDirs = ["pki", "pki/etcd", "pki/front-proxy"];
 const pkiOf = (dir: DataDir): Pki => Pki.open(dir.file("pki"));
 
 function newMachine(peer?: DataDir): DataDir {
   const dir = new DataDir(mkdtempSync(join(root, "machine-")));
   if (peer) cpSync(peer.file("pki"), dir.file("pki"), { recursive: true });
-  dir.write({ ...spec, format: 1, id: "0badcafe", createdAt: "", runDir: dir.file("run") } as ClusterFile);
+  dir.write({
+    ...spec,
+    format: 1,
+    id: "0badcafe",
+    createdAt: "",
+    runDir: dir.file("run"),
+  } as ClusterFile);
   return dir;
 }
 
-/** Checks and loads the keys as a start does. For each kind of key, returns the one that signs and the text of the accepted ones. */
+/**
+ * Checks and loads the keys as a start does. For each kind of key, returns the one that signs and
+ * the text of the accepted ones.
+ */
 function start(dir: DataDir): { uses: string; accepts: string }[] {
   const cluster = dir.read()!;
   expect(stateProblems(dir, cluster, false, Date.now())).toEqual([]);
@@ -55,20 +69,30 @@ function rotate(machines: readonly DataDir[], writes: number): void {
   const keys = generateKeys(pkiOf(machines[0]!));
   const stateOf = (dir: DataDir) => {
     const { caBundle, ca } = pkiOf(dir);
-    return { dir, name: dir.path, isControlPlane: true, trusted: caHashesOf(caBundle), issuer: caHashOf(ca.cert) };
+    return {
+      dir,
+      name: dir.path,
+      isControlPlane: true,
+      trusted: caHashesOf(caBundle),
+      issuer: caHashOf(ca.cert),
+    };
   };
   while (writes >= 0) {
     const step = nextStep(machines.map(stateOf), caHashOf(keys.ca.cert));
     if (!step) return;
     {
-      using _ = spyOn(files, "writeDurable").mockImplementation((path, data) => void (writes-- > 0 && files.writeAtomic(path, data)));
+      using _ = spyOn(files, "writeDurable").mockImplementation(
+        (path, data) => void (writes-- > 0 && files.writeAtomic(path, data)),
+      );
       for (const { dir } of step.machines) writeControlPlaneKeys(dir, step.stage, keys);
     }
     const loaded = machines.map(start);
     // Releases that read up to format 4 cannot use a bundle of CAs.
-    for (const dir of machines) if (stateOf(dir).trusted.length > 1) expect(dir.read()!.format).toBe(5);
+    for (const dir of machines)
+      if (stateOf(dir).trusted.length > 1) expect(dir.read()!.format).toBe(5);
     for (const signer of loaded)
-      for (const peer of loaded) for (const [i, { uses }] of signer.entries()) expect(peer[i]!.accepts).toContain(uses);
+      for (const peer of loaded)
+        for (const [i, { uses }] of signer.entries()) expect(peer[i]!.accepts).toContain(uses);
   }
 }
 
@@ -88,10 +112,21 @@ test("machines start and accept each other after a kill at any write, and the ne
 }, 300_000);
 
 test("control planes rotate one at a time, and then the workers in batches", () => {
-  const machine = (name: string, issuer = "old") => ({ name, isControlPlane: name.startsWith("plane"), trusted: ["old", "new"], issuer });
+  const machine = (name: string, issuer = "old") => ({
+    name,
+    isControlPlane: name.startsWith("plane"),
+    trusted: ["old", "new"],
+    issuer,
+  });
   const workers = Array.from({ length: 12 }, (_, i) => machine(`worker${i}`));
-  expect(nextStep([...workers, machine("plane1"), machine("plane2")], "new")).toEqual({ stage: "switch", machines: [machine("plane1")] });
-  expect(nextStep([...workers, machine("plane1", "new")], "new")).toEqual({ stage: "switch", machines: workers.slice(0, 10) });
+  expect(nextStep([...workers, machine("plane1"), machine("plane2")], "new")).toEqual({
+    stage: "switch",
+    machines: [machine("plane1")],
+  });
+  expect(nextStep([...workers, machine("plane1", "new")], "new")).toEqual({
+    stage: "switch",
+    machines: workers.slice(0, 10),
+  });
 });
 
 test("a server's chain leads to the CA from before two rotations", () => {
@@ -99,8 +134,14 @@ test("a server's chain leads to the CA from before two rotations", () => {
   const { caBundle } = pkiOf(dir);
   start(dir);
   for (let i = 0; i < 2; i++) rotate([dir], Number.POSITIVE_INFINITY);
-  const chain = certificatesIn(pkiOf(dir).leaf({ name: "server", commonName: "server", hosts: ["localhost"] }).cert);
-  expect(chain.map((cert, i) => findIssuer(chain[i + 1] ?? caBundle, cert) !== undefined)).toEqual([true, true, true]);
+  const chain = certificatesIn(
+    pkiOf(dir).leaf({ name: "server", commonName: "server", hosts: ["localhost"] }).cert,
+  );
+  expect(chain.map((cert, i) => findIssuer(chain[i + 1] ?? caBundle, cert) !== undefined)).toEqual([
+    true,
+    true,
+    true,
+  ]);
 });
 
 test("only the recipient reads the new keys, and only orders signed by the CA are accepted", () => {
@@ -112,12 +153,20 @@ test("only the recipient reads the new keys, and only orders signed by the CA ar
   const order: StageCommand = { recipient: recipient.publicKey, stage: "trust", ca: keys.ca.cert };
   const signed = signMessage(order, pki.ca.key);
   expect(verifyMessage<StageCommand>(signed, pki.caBundle)).toEqual(order);
-  for (const wrong of [signMessage(order, keys.ca.key), signed.replace("trust", "retire"), JSON.stringify(order), "x {}", undefined])
+  for (const wrong of [
+    signMessage(order, keys.ca.key),
+    signed.replace("trust", "retire"),
+    JSON.stringify(order),
+    "x {}",
+    undefined,
+  ])
     expect(verifyMessage(wrong, pki.caBundle)).toBeUndefined();
 });
 
 test("a joining machine trusts only the CA that it compares with its token", () => {
   const [first, second] = [pkiOf(newMachine()).caBundle, pkiOf(newMachine()).caBundle];
-  const kubeconfig = JSON.stringify({ clusters: [{ cluster: { "certificate-authority-data": btoa(first + second) } }] });
+  const kubeconfig = JSON.stringify({
+    clusters: [{ cluster: { "certificate-authority-data": btoa(first + second) } }],
+  });
   expect(readClusterInfo({ data: { kubeconfig } })?.ca).toBe(first);
 });

@@ -31,11 +31,15 @@ export interface InitSystem {
 
 function runOrThrow(program: string, ...args: string[]): string {
   const { code, stdout, stderr } = runSync([program, ...args]);
-  if (code !== 0) throw new Error(`'${[program, ...args].join(" ")}' failed: ${(stderr || stdout).trim()}`);
+  if (code !== 0)
+    throw new Error(`'${[program, ...args].join(" ")}' failed: ${(stderr || stdout).trim()}`);
   return stdout;
 }
 
-/** Extracts kubun's last error from a log. Omits the line about the cluster's state, which would be stale after a rollback. */
+/**
+ * Extracts kubun's last error from a log. Omits the line about the cluster's state, which would be
+ * stale after a rollback.
+ */
 function exitMessage(unit: string, log: string, logCommand: string): string {
   const lines = log.trimEnd().split("\n").slice(-LOG_LINES);
   const error = lines
@@ -45,7 +49,10 @@ function exitMessage(unit: string, log: string, logCommand: string): string {
 }
 
 const LOG_LINES = 12;
-/** How long to wait after a start, in milliseconds, to detect a component that exits because of invalid settings. */
+/**
+ * How long to wait after a start, in milliseconds, to detect a component that exits because of
+ * invalid settings.
+ */
 const EARLY_EXIT_WAIT = 1000;
 /** Milliseconds. A unit that is still starting after the timeout is left to continue. */
 const POLL_INTERVAL = 200;
@@ -63,9 +70,15 @@ const systemd: InitSystem = {
     runSync(["systemctl", "reset-failed", unit]);
     runOrThrow("systemctl", "restart", "--no-block", unit);
     const isActive = (): boolean => {
-      const state = runOrThrow("systemctl", "show", "--property=ActiveState,SubState,NRestarts,Job", unit);
+      const state = runOrThrow(
+        "systemctl",
+        "show",
+        "--property=ActiveState,SubState,NRestarts,Job",
+        unit,
+      );
       if (/^ActiveState=active$/m.test(state) && !/^Job=[1-9]/m.test(state)) return true;
-      if (/^ActiveState=failed$/m.test(state) || /^NRestarts=[1-9]/m.test(state)) throw new Error(systemd.describeFailure(unit));
+      if (/^ActiveState=failed$/m.test(state) || /^NRestarts=[1-9]/m.test(state))
+        throw new Error(systemd.describeFailure(unit));
       return false;
     };
     await delay(POLL_INTERVAL);
@@ -73,9 +86,16 @@ const systemd: InitSystem = {
   },
   stop: (unit) => void runOrThrow("systemctl", "stop", unit),
   // A unit that waits for the network or a control plane counts as running.
-  isRunning: (unit) => /^(SubState=(running|start)|Job=[1-9]\d*)$/m.test(runOrThrow("systemctl", "show", "--property=SubState,Job", unit)),
+  isRunning: (unit) =>
+    /^(SubState=(running|start)|Job=[1-9]\d*)$/m.test(
+      runOrThrow("systemctl", "show", "--property=SubState,Job", unit),
+    ),
   describeFailure: (unit) =>
-    exitMessage(unit, runOrThrow("journalctl", "-u", unit, "-t", "kubun", "-n", String(LOG_LINES), "-o", "cat"), `journalctl -u ${unit}`),
+    exitMessage(
+      unit,
+      runOrThrow("journalctl", "-u", unit, "-t", "kubun", "-n", String(LOG_LINES), "-o", "cat"),
+      `journalctl -u ${unit}`,
+    ),
   leftoverFiles: () => [],
 };
 
@@ -95,10 +115,17 @@ const openrc: InitSystem = {
   stop: (unit) => void runOrThrow("rc-service", unit, "stop"),
   isRunning(unit) {
     // The service stays "started" while supervise-daemon restarts a program that keeps exiting.
-    const [pid, restarts] = ["child_pid", "start_count"].map((name) => Number(readText(`/run/openrc/options/${unit}/${name}`) ?? 0));
-    return existsSync(`/run/openrc/started/${unit}`) && restarts === 0 && (!pid || identifyProcess(pid) !== undefined);
+    const [pid, restarts] = ["child_pid", "start_count"].map((name) =>
+      Number(readText(`/run/openrc/options/${unit}/${name}`) ?? 0),
+    );
+    return (
+      existsSync(`/run/openrc/started/${unit}`) &&
+      restarts === 0 &&
+      (!pid || identifyProcess(pid) !== undefined)
+    );
   },
-  describeFailure: (unit) => exitMessage(unit, readText(`/var/log/${unit}.log`) ?? "", `tail /var/log/${unit}.log`),
+  describeFailure: (unit) =>
+    exitMessage(unit, readText(`/var/log/${unit}.log`) ?? "", `tail /var/log/${unit}.log`),
   leftoverFiles: (unit) => [`/var/log/${unit}.log`],
 };
 

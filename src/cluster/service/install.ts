@@ -1,6 +1,15 @@
-// Writes the program and the units, and restarts the services. If one fails to start, everything goes back to how it was.
+// Writes the program and the units, and restarts the services. If one fails to start, everything
+// goes back to how it was.
 
-import { existsSync, lstatSync, mkdirSync, readlinkSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from "node:fs";
 import { dirname } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { writeDurable } from "../../platform/files.ts";
@@ -75,7 +84,10 @@ async function replaceProgram({ root, copyProgram }: Installation, undo: Undo): 
   }
 }
 
-/** Links `kubun` on PATH to the installed program, and returns whether that succeeded. Another file of that name is kept. */
+/**
+ * Links `kubun` on PATH to the installed program, and returns whether that succeeded. Another file
+ * of that name is kept.
+ */
 export function linkProgram(root: string): boolean {
   const link = underRoot(root, PATH_SYMLINK);
   const existing = lstatSync(link, { throwIfNoEntry: false });
@@ -88,7 +100,10 @@ export function linkProgram(root: string): boolean {
 /** Throws a UsageError if the user has a service with this name. */
 export function checkUnit(root: string, init: InitSystem, service: Service): void {
   const file = init.unitFile(unitNameOf(service.name));
-  if (existsSync(underRoot(root, file)) && !findInstalledServices([service], root, init.unitFile).includes(service))
+  if (
+    existsSync(underRoot(root, file)) &&
+    !findInstalledServices([service], root, init.unitFile).includes(service)
+  )
     throw new UsageError(`${file} was not created by 'kubun install': move it away first`);
 }
 
@@ -96,7 +111,9 @@ function writeUnit(root: string, init: InitSystem, service: Service, undo: Undo)
   const unit = unitNameOf(service.name);
   const [file, link] = [init.unitFile(unit), init.enableLink(unit)];
   for (const path of [file, link]) mkdirSync(dirname(underRoot(root, path)), { recursive: true });
-  if (!existsSync(underRoot(root, file))) for (const path of [file, link]) undo.push(() => rmSync(underRoot(root, path), { force: true }));
+  if (!existsSync(underRoot(root, file)))
+    for (const path of [file, link])
+      undo.push(() => rmSync(underRoot(root, path), { force: true }));
   writeDurable(underRoot(root, file), init.renderUnit(service), init.unitFileMode);
   rmSync(underRoot(root, link), { force: true });
   symlinkSync(file, underRoot(root, link));
@@ -106,7 +123,10 @@ function writeUnit(root: string, init: InitSystem, service: Service, undo: Undo)
   mkdirSync(directory, { recursive: true, mode: 0o700 });
 }
 
-/** Restarts a unit, and polls until its cluster has started or is waiting for etcd quorum. OpenRC has no readiness notification. */
+/**
+ * Restarts a unit, and polls until its cluster has started or is waiting for etcd quorum. OpenRC
+ * has no readiness notification.
+ */
 async function restart(init: InitSystem, { name, dir }: Unit): Promise<void> {
   const unit = unitNameOf(name);
   await init.restart(unit);
@@ -114,36 +134,55 @@ async function restart(init: InitSystem, { name, dir }: Unit): Promise<void> {
   const hasStarted = async (): Promise<boolean> => {
     if (!init.isRunning(unit)) throw new Error(init.describeFailure(unit));
     const cluster = dir.read();
-    const status = isRunning(cluster) ? await fetchStatus(cluster.runDir).catch(() => undefined) : undefined;
-    // Do not wait for `ready`: a node may be waiting for its control plane or a pod network, which the service cannot change.
+    const status = isRunning(cluster)
+      ? await fetchStatus(cluster.runDir).catch(() => undefined)
+      : undefined;
+    // Do not wait for `ready`: a node may be waiting for its control plane or a pod network, which
+    // the service cannot change.
     return (
       status !== undefined &&
-      (!status.starting || status.components.some((step) => step.name === QUORUM_STEP && !step.healthy && step.message !== "starting"))
+      (!status.starting ||
+        status.components.some(
+          (step) => step.name === QUORUM_STEP && !step.healthy && step.message !== "starting",
+        ))
     );
   };
   await pollUntil(hasStarted, { interval: 100 });
 }
 
-/** How a unit's program runs before the installation. Throws a UsageError if a service cannot take it over. */
-function stateOf({ root, init }: Installation, { name, dir }: Unit): "service" | "detached" | "stopped" {
+/**
+ * How a unit's program runs before the installation. Throws a UsageError if a service cannot take
+ * it over.
+ */
+function stateOf(
+  { root, init }: Installation,
+  { name, dir }: Unit,
+): "service" | "detached" | "stopped" {
   const isInstalled = existsSync(underRoot(root, init.unitFile(unitNameOf(name))));
   if (!dir) return isInstalled ? "service" : "stopped";
   const cluster = dir.read();
   if (cluster && isSupervised(cluster)) return "detached";
   if (!isRunning(cluster)) return "stopped";
   if (isInstalled) return "service";
-  throw new UsageError(`${clusterTitle(dir)} runs in the foreground: run 'kill ${cluster.pid}' first, which leaves pods running`);
+  throw new UsageError(
+    `${clusterTitle(dir)} runs in the foreground: run 'kill ${cluster.pid}' first, which leaves pods running`,
+  );
 }
 
 type Started = Unit & { before: ReturnType<typeof stateOf> };
 
 /** Undoes the installation, and returns a sentence that describes the resulting state. */
-async function rollBack({ root, init }: Installation, started: readonly Started[], undo: Undo): Promise<string> {
+async function rollBack(
+  { root, init }: Installation,
+  started: readonly Started[],
+  undo: Undo,
+): Promise<string> {
   for (const { name } of started) {
     try {
       init.stop(unitNameOf(name));
     } catch (error) {
-      // An init system that could not start the unit may fail to stop it too. The files must be restored anyway.
+      // An init system that could not start the unit may fail to stop it too. The files must be
+      // restored anyway.
       process.stderr.write(`kubun: ${(error as Error).message}\n`);
     }
   }
@@ -154,22 +193,33 @@ async function rollBack({ root, init }: Installation, started: readonly Started[
     if (unit.before === "service") await restart(init, unit);
     else await startWithSavedSpec(roleOf(unit.dir!.read()) === "worker" ? "join" : "up", unit.dir!);
   }
-  if (running.some(({ before }) => before === "service")) return "The previous installation was restored and is running.";
+  if (running.some(({ before }) => before === "service"))
+    return "The previous installation was restored and is running.";
   const states = started.map(({ name, dir, before }) =>
-    before === "detached" ? `; ${clusterTitle(dir!)} is running as before` : `; ${unitNameOf(name)} is not running`,
+    before === "detached"
+      ? `; ${clusterTitle(dir!)} is running as before`
+      : `; ${unitNameOf(name)} is not running`,
   );
   return `The installation was undone${states.join("")}.`;
 }
 
-/** Installs and starts the units. A service takes over a detached cluster with its pods. An error also says what is running afterwards. */
+/**
+ * Installs and starts the units. A service takes over a detached cluster with its pods. An error
+ * also says what is running afterwards.
+ */
 export async function install(installation: Installation, progress: Progress): Promise<void> {
   const { root, init, units } = installation;
-  const toStart = units.filter(({ shouldStart }) => shouldStart).map((unit) => ({ ...unit, before: stateOf(installation, unit) }));
+  const toStart = units
+    .filter(({ shouldStart }) => shouldStart)
+    .map((unit) => ({ ...unit, before: stateOf(installation, unit) }));
   const [undo, started]: [Undo, Started[]] = [[], []];
   try {
-    await progress.run(isExecutable ? "program" : "program, compiled into one file", () => replaceProgram(installation, undo));
+    await progress.run(isExecutable ? "program" : "program, compiled into one file", () =>
+      replaceProgram(installation, undo),
+    );
     for (const unit of units) {
-      if (unit.settings !== undefined) writeSettings(underRoot(root, settingsFileOf(unit.name)), unit.settings, undo);
+      if (unit.settings !== undefined)
+        writeSettings(underRoot(root, settingsFileOf(unit.name)), unit.settings, undo);
       writeUnit(root, init, unit, undo);
     }
     if (root === "") init.reload();
@@ -179,7 +229,8 @@ export async function install(installation: Installation, progress: Progress): P
       await progress.run(unitNameOf(unit.name), () => restart(init, unit));
     }
   } catch (error) {
-    const failed = (rollbackError: Error) => `The previous installation did not start either: ${rollbackError.message}`;
+    const failed = (rollbackError: Error) =>
+      `The previous installation did not start either: ${rollbackError.message}`;
     throw appendToError(error, await rollBack(installation, started, undo).catch(failed));
   }
   rmSync(underRoot(root, `${INSTALLED_EXECUTABLE}.previous`), { force: true });

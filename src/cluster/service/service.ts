@@ -11,7 +11,8 @@ export interface Service {
 }
 
 /** Marks the files that `install` generates. Files without it belong to the user. */
-export const GENERATED_MARKER = "# Made by 'kubun install', which writes it anew; 'kubun uninstall' removes it."; // wording-ignore: installed files have it
+export const GENERATED_MARKER =
+  "# Made by 'kubun install', which writes it anew; 'kubun uninstall' removes it."; // wording-ignore: installed files have it
 
 export const INSTALLED_EXECUTABLE = "/usr/local/lib/kubun/kubun";
 /** The symlink on PATH, created unless the name is taken. */
@@ -19,19 +20,24 @@ export const PATH_SYMLINK = "/usr/local/bin/kubun";
 export const SETTINGS_DIR = "/etc/kubun";
 
 /** Whether containers and namespaces outlive the command, for its next start to adopt. */
-export const leavesContainersRunning = (command: string): boolean => ["up", "join", "kubelet", "cri"].includes(command);
+export const leavesContainersRunning = (command: string): boolean =>
+  ["up", "join", "kubelet", "cri"].includes(command);
 
 /** Commands that run a cluster, or a node of one, from a data directory. */
 export const commandsWithDataDir: readonly string[] = ["up", "join"];
 
 const dashed = (command: string): string => command.replaceAll(" ", "-");
 
-export const unitNameOf = (command: string): string => (command === "up" ? "kubun" : `kubun-${dashed(command)}`);
-export const settingsFileOf = (command: string): string => `${SETTINGS_DIR}/${dashed(command)}.yaml`;
+export const unitNameOf = (command: string): string =>
+  command === "up" ? "kubun" : `kubun-${dashed(command)}`;
+export const settingsFileOf = (command: string): string =>
+  `${SETTINGS_DIR}/${dashed(command)}.yaml`;
 /** The service's working directory, against which relative default paths resolve. */
-export const workingDirOf = (command: string): string => `${SYSTEM_STATE_DIR}/${command === "up" ? "cluster" : dashed(command)}`;
+export const workingDirOf = (command: string): string =>
+  `${SYSTEM_STATE_DIR}/${command === "up" ? "cluster" : dashed(command)}`;
 
-export const underRoot = (root: string, path: string): string => (root === "" ? path : join(root, path));
+export const underRoot = (root: string, path: string): string =>
+  root === "" ? path : join(root, path);
 
 /** The services that have a generated unit file. */
 export const findInstalledServices = <S extends Pick<Service, "name">>(

@@ -1,6 +1,13 @@
 // The texts of systemd's units and OpenRC's scripts.
 import type { Service } from "./service.ts";
-import { GENERATED_MARKER, INSTALLED_EXECUTABLE, leavesContainersRunning, settingsFileOf, unitNameOf, workingDirOf } from "./service.ts";
+import {
+  GENERATED_MARKER,
+  INSTALLED_EXECUTABLE,
+  leavesContainersRunning,
+  settingsFileOf,
+  unitNameOf,
+  workingDirOf,
+} from "./service.ts";
 
 /** Seconds that a component may take to stop. `up` stops its components one after another. */
 const STOP_TIMEOUT = 90;

@@ -1,4 +1,5 @@
-// Checks the arguments of all components before anything starts, by building each component's configuration from them.
+// Checks the arguments of all components before anything starts, by building each component's
+// configuration from them.
 
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
@@ -13,31 +14,53 @@ import { missingInputWarnings } from "./files.ts";
 /** Returns warnings. Throws a UsageError that names the argument. */
 export async function checkArguments(spec: ClusterSpec, dataDir: string): Promise<string[]> {
   const warnings = await missingInputWarnings(spec, dataDir);
-  const warnOf = (component: string) => (warning: string) => void warnings.push(`${component}: ${warning}`);
-  const { apiServerOptionsOf, controllerOptionsOf, schedulerFactoryOf } = await import("../components/plane.ts");
+  const warnOf = (component: string) => (warning: string) =>
+    void warnings.push(`${component}: ${warning}`);
+  const { apiServerOptionsOf, controllerOptionsOf, schedulerFactoryOf } = await import(
+    "../components/plane.ts"
+  );
   if (spec.apiServerArgs?.length) {
     const base = { ...featuresOf(spec), serviceAccount: { issuer: "", publicKeysPem: [] } };
-    const opened = await apiServerOptionsOf(spec, base, { dataDir }, warnOf("kube-apiserver")).catch((error: Error) => {
-      // The file may be one that only an isolated node has. The API server checks it when it starts there.
+    const opened = await apiServerOptionsOf(
+      spec,
+      base,
+      { dataDir },
+      warnOf("kube-apiserver"),
+    ).catch((error: Error) => {
+      // The file may be one that only an isolated node has. The API server checks it when it starts
+      // there.
       if (!spec.isolateNodes || !/no such file/i.test(error.message)) throw error;
     });
-    for (const part of [opened?.encryption, opened?.authentication, opened?.authorization]) part?.close();
+    for (const part of [opened?.encryption, opened?.authentication, opened?.authorization])
+      part?.close();
     checkAuditLog(opened?.audit?.path);
   }
-  if (spec.controllerManagerArgs?.length) await controllerOptionsOf(spec, warnOf("kube-controller-manager"));
+  if (spec.controllerManagerArgs?.length)
+    await controllerOptionsOf(spec, warnOf("kube-controller-manager"));
   if (spec.schedulerArgs?.length || spec.schedulerConfig) {
     const create = await schedulerFactoryOf(spec, { dataDir }, warnOf("kube-scheduler"));
-    // The scheduler validates its profiles when it is constructed, and calls the API only once it is started.
+    // The scheduler validates its profiles when it is constructed, and calls the API only once it
+    // is started.
     await withFieldInErrors({ name: "scheduler" }, () => create({ transport: {} as ApiTransport }));
   }
   // An isolated node's files do not exist yet, so its kubelet checks them when it starts.
-  const withoutNodeFiles = { kubeletArgs: spec.isolateNodes ? ["image-credential-provider-config="] : [] };
+  const withoutNodeFiles = {
+    kubeletArgs: spec.isolateNodes ? ["image-credential-provider-config="] : [],
+  };
   if (hasNodeArguments(spec)) {
     const { configureNode, expandNodeArguments } = await import("../components/node.ts");
-    await configureNode([await expandNodeArguments(spec, dataDir, warnOf("node")), withoutNodeFiles], spec, warnOf("node"));
+    await configureNode(
+      [await expandNodeArguments(spec, dataDir, warnOf("node")), withoutNodeFiles],
+      spec,
+      warnOf("node"),
+    );
   }
   for (const node of spec.perNode?.filter(hasNodeArguments) ?? [])
-    await (await import("../components/node.ts")).configureNode([node, withoutNodeFiles], spec, warnOf("node"));
+    await (await import("../components/node.ts")).configureNode(
+      [node, withoutNodeFiles],
+      spec,
+      warnOf("node"),
+    );
   return warnings;
 }
 
@@ -55,5 +78,7 @@ export function checkWritable(file: string): void {
 function checkAuditLog(path: string | undefined): void {
   if (path && path !== "-") checkWritable(path);
   if (path && statSync(path, { throwIfNoEntry: false })?.isDirectory())
-    throw new SpecError(`{apiServer.args}: --audit-log-path=${path} is a directory: name a file in it`);
+    throw new SpecError(
+      `{apiServer.args}: --audit-log-path=${path} is a directory: name a file in it`,
+    );
 }

@@ -32,9 +32,15 @@ const released: ClusterFile = {
 };
 
 /** What `up FLAGS` starts. `before` is a record, or the flags that created the cluster. */
-async function up(flags: string, before?: ClusterSpec | string, state: ResolveContext["state"] = "stopped"): Promise<ResolvedSpec> {
+async function up(
+  flags: string,
+  before?: ClusterSpec | string,
+  state: ResolveContext["state"] = "stopped",
+): Promise<ResolvedSpec> {
   const stored = typeof before === "string" ? await up(before) : before;
-  const request = await specValuesFromFlags(parseFlags({ name: "up", flags: allFlags }, flags.split(" ").filter(Boolean)));
+  const request = await specValuesFromFlags(
+    parseFlags({ name: "up", flags: allFlags }, flags.split(" ").filter(Boolean)),
+  );
   return resolveSpec(stored, request, { path: "/data", state, nodeName: "host" });
 }
 
@@ -43,9 +49,24 @@ const PROTOBUF = "application/vnd.kubernetes.protobuf";
 const ETCD = "--etcd-servers http://127.0.0.1:2379";
 
 test("a start without flags uses the defaults, or the existing cluster's settings", async () => {
-  const shape = { runtime: "embedded", simulatedNodes: 0, controlPlanes: 1, nodeName: "host" } as const;
-  expect(await up("")).toEqual({ ...shape, ...defaultCidrs, clusterDomain: "cluster.local", port: 6443, nodes: 1 });
-  const networks = { podCidr: "10.9.0.0/16", serviceCidr: "10.8.0.0/16", clusterDomain: "example.org" };
+  const shape = {
+    runtime: "embedded",
+    simulatedNodes: 0,
+    controlPlanes: 1,
+    nodeName: "host",
+  } as const;
+  expect(await up("")).toEqual({
+    ...shape,
+    ...defaultCidrs,
+    clusterDomain: "cluster.local",
+    port: 6443,
+    nodes: 1,
+  });
+  const networks = {
+    podCidr: "10.9.0.0/16",
+    serviceCidr: "10.8.0.0/16",
+    clusterDomain: "example.org",
+  };
   expect(await up("", released)).toEqual({ ...shape, ...networks, port: 16_443, nodes: 3 });
 });
 
@@ -55,10 +76,26 @@ test.each<[string, ClusterSpec | string | undefined, Partial<ClusterSpec>]>([
   ["", "--control-plane-only", { runtime: "none" }],
   ["--nodes 1", "--control-plane-only", { runtime: "embedded" }],
   ["--control-plane-only=false", "--control-plane-only", { runtime: "embedded" }],
-  ["--port 7443 --runtime containerd --nodes 2", released, { port: 7443, runtime: "containerd", nodes: 2 }],
-  ["--port 0 --runtime auto", "--port 7443 --runtime containerd", { port: 7443, runtime: "containerd" }],
-  ["", "--container-runtime-endpoint unix:///a.sock", { runtime: "external", runtimeEndpoint: "/a.sock" }],
-  ["--runtime embedded", "--container-runtime-endpoint /a.sock", { runtime: "embedded", runtimeEndpoint: undefined }],
+  [
+    "--port 7443 --runtime containerd --nodes 2",
+    released,
+    { port: 7443, runtime: "containerd", nodes: 2 },
+  ],
+  [
+    "--port 0 --runtime auto",
+    "--port 7443 --runtime containerd",
+    { port: 7443, runtime: "containerd" },
+  ],
+  [
+    "",
+    "--container-runtime-endpoint unix:///a.sock",
+    { runtime: "external", runtimeEndpoint: "/a.sock" },
+  ],
+  [
+    "--runtime embedded",
+    "--container-runtime-endpoint /a.sock",
+    { runtime: "embedded", runtimeEndpoint: undefined },
+  ],
   ["", "--node-name before", { nodeName: "before" }],
   ["--network flannel", undefined, { network: { name: "flannel", backend: "vxlan" } }],
   ["", "--network calico", { network: { name: "calico" } }],
@@ -71,29 +108,54 @@ test.each<[string, ClusterSpec | string | undefined, Partial<ClusterSpec>]>([
   ["", "--feature-gates ImageVolume=false", { featureGates: { ImageVolume: false } }],
   ["--feature-gates=", "--feature-gates ImageVolume=false", { featureGates: {} }],
   ["", `--storage-media-type ${PROTOBUF}`, { storageMediaType: PROTOBUF }],
-  ["--storage-media-type application/json", `--storage-media-type ${PROTOBUF}`, { storageMediaType: "application/json" }],
-  ["--etcd-servers http://b", `${ETCD} --etcd-prefix a/ --etcd-cafile /ca`, { etcd: { servers: ["http://b"], prefix: "/a" } }],
+  [
+    "--storage-media-type application/json",
+    `--storage-media-type ${PROTOBUF}`,
+    { storageMediaType: "application/json" },
+  ],
+  [
+    "--etcd-servers http://b",
+    `${ETCD} --etcd-prefix a/ --etcd-cafile /ca`,
+    { etcd: { servers: ["http://b"], prefix: "/a" } },
+  ],
   ["--tls-san a.test", "", { tlsSans: ["a.test"] }],
 ])("case %#: up %s", async (flags, before, expected) => {
   const spec = await up(flags, before);
   expect(spec).toEqual({ ...spec, ...expected });
 });
 
-const FIXED = "which can't change: leave the flag out, choose another --name or --data-dir, or delete the cluster first";
+const FIXED =
+  "which can't change: leave the flag out, choose another --name or --data-dir, or delete the cluster first";
 
 test.each<[string, ClusterSpec | string | undefined, string]>([
   ["--flannel-backend udp", undefined, "--flannel-backend has no effect without --network flannel"],
-  ["--flannel-backend vxlan", released, "--flannel-backend has no effect without --network flannel"],
-  ["--network flannel", released, `--network flannel: /data holds a cluster made with bridge, ${FIXED}`],
+  [
+    "--flannel-backend vxlan",
+    released,
+    "--flannel-backend has no effect without --network flannel",
+  ],
+  [
+    "--network flannel",
+    released,
+    `--network flannel: /data holds a cluster made with bridge, ${FIXED}`,
+  ],
   ["--network bridge", UDP, `--network bridge: /data holds a cluster made with flannel, ${FIXED}`],
-  ["--flannel-backend vxlan", UDP, `--flannel-backend vxlan: /data holds a cluster made with udp, ${FIXED}`],
+  [
+    "--flannel-backend vxlan",
+    UDP,
+    `--flannel-backend vxlan: /data holds a cluster made with udp, ${FIXED}`,
+  ],
   ["--node-name other", "", `--node-name other: /data holds a cluster made with host, ${FIXED}`],
   [
     "--network flannel --container-runtime-endpoint /crio.sock",
     undefined,
     "--network flannel: /crio.sock connects pods as its own CNI configuration says",
   ],
-  ["--control-planes 1", "--control-planes 3", "holds a cluster of 3, which can grow and not shrink"],
+  [
+    "--control-planes 1",
+    "--control-planes 3",
+    "holds a cluster of 3, which can grow and not shrink",
+  ],
   ["--ipv6-only --control-planes 3", undefined, "does not support --control-planes"],
   ["--ipv6-only --simulated-nodes 1", undefined, "does not support --simulated-nodes"],
   ["--ipv6-only --node-ip 192.0.2.1", undefined, "need an IPv6 address"],
@@ -116,8 +178,16 @@ test.each<[string, ClusterSpec | string, string]>([
   ["--nodes 1", released, "--nodes 1: the cluster in /data runs with 3"],
   ["--control-plane-only", released, "--control-plane-only: the cluster in /data runs with a node"],
   ["--nodes 1", "--control-plane-only", "the cluster in /data runs without a node"],
-  ["--feature-gates ImageVolume=false", released, "--feature-gates: the cluster in /data runs with {}"],
-  ["--tls-san a.test", released, "--tls-san: the cluster in /data runs with []: run 'kubun down' first"],
+  [
+    "--feature-gates ImageVolume=false",
+    released,
+    "--feature-gates: the cluster in /data runs with {}",
+  ],
+  [
+    "--tls-san a.test",
+    released,
+    "--tls-san: the cluster in /data runs with []: run 'kubun down' first",
+  ],
 ])("up %s is refused while the cluster runs", async (flags, before, message) => {
   expect(await up(flags, before, "running").catch(renderWithFlagNames)).toContain(message);
 });
@@ -131,30 +201,46 @@ test("the runtime stays while containers may run", async () => {
 
 test("the built-in etcd holds JSON, and an external one what kube-apiserver writes", async () => {
   expect(storageOptions(await up(""))).toEqual({ storageMediaType: "application/json" });
-  expect(storageOptions(await up(ETCD))).toEqual({ storageMediaType: PROTOBUF, storePrefix: "/registry" });
+  expect(storageOptions(await up(ETCD))).toEqual({
+    storageMediaType: PROTOBUF,
+    storePrefix: "/registry",
+  });
 });
 
 test("the kubeconfig stays where it was, unless that directory is gone", () => {
   expect(lastKubeconfig(new DataDir("/data"), released)).toBe("/tmp/mine");
-  expect(lastKubeconfig(new DataDir("/data"), { ...released, kubeconfig: "/nowhere/at/all" })).toBe("/data/admin.kubeconfig");
+  expect(lastKubeconfig(new DataDir("/data"), { ...released, kubeconfig: "/nowhere/at/all" })).toBe(
+    "/data/admin.kubeconfig",
+  );
 });
 
 test("a list that loses items causes a warning", async () => {
   const stored = await up("--kubelet-arg max-pods=250 --kubelet-arg fail-swap-on");
-  expect(droppedItemWarnings(stored, { kubeletArgs: ["max-pods=1"] })).toEqual(["{kubelet.args} no longer includes fail-swap-on"]);
+  expect(droppedItemWarnings(stored, { kubeletArgs: ["max-pods=1"] })).toEqual([
+    "{kubelet.args} no longer includes fail-swap-on",
+  ]);
 });
 
 test("every field that an error names exists", async () => {
-  const files = new Bun.Glob("**/*.ts").scanSync({ cwd: `${import.meta.dirname}/..`, absolute: true });
-  const sources = Array.from(files, (file) => readFileSync(file, "utf8")).filter((source) => source.includes("SpecError"));
-  const named = sources.flatMap((source) => Array.from(source.matchAll(/(?<!\$)\{([a-z][\w.]*)\}/g), ([, field]) => field));
+  const files = new Bun.Glob("**/*.ts").scanSync({
+    cwd: `${import.meta.dirname}/..`,
+    absolute: true,
+  });
+  const sources = Array.from(files, (file) => readFileSync(file, "utf8")).filter((source) =>
+    source.includes("SpecError"),
+  );
+  const named = sources.flatMap((source) =>
+    Array.from(source.matchAll(/(?<!\$)\{([a-z][\w.]*)\}/g), ([, field]) => field),
+  );
   expect(named.length).toBeGreaterThan(50);
   expect(named.filter((name) => !settingRows.some(([, { field }]) => field === name))).toEqual([]);
 });
 
 test("a setting that a format 1 release would ignore raises the format", async () => {
   const formatWith = async (flags: string) => formatOf(withSpec(released, await up(flags)));
-  expect(await formatWith(`--nodes 2 --control-planes 3 --kubernetes-version 1.35 ${UDP} ${ETCD}`)).toBe(1);
+  expect(
+    await formatWith(`--nodes 2 --control-planes 3 --kubernetes-version 1.35 ${UDP} ${ETCD}`),
+  ).toBe(1);
   for (const flags of [
     "--bind-address local",
     "--ipv6-only",

@@ -17,7 +17,10 @@ import { validateSpec } from "./validate.ts";
 export interface ResolveContext {
   /** The data directory. */
   path: string;
-  /** "containers": the main process has exited or is about to be replaced, and containers may still run. */
+  /**
+   * "containers": the main process has exited or is about to be replaced, and containers may still
+   * run.
+   */
   state: "stopped" | "containers" | "running";
   /** The hostname as a node name. */
   nodeName: string;
@@ -27,72 +30,130 @@ export interface ResolveContext {
 
 type Draft = { -readonly [K in SettingKey]?: SpecValues[K] };
 
-/** Adds the settings that the request implies, and drops values such as `auto` or port 0 that mean "keep the stored value". */
-function normalize(request: SpecValues, stored: ClusterSpec | undefined, { isRuntimeSocketMissing }: ResolveContext): SpecValues {
+/**
+ * Adds the settings that the request implies, and drops values such as `auto` or port 0 that mean
+ * "keep the stored value".
+ */
+function normalize(
+  request: SpecValues,
+  stored: ClusterSpec | undefined,
+  { isRuntimeSocketMissing }: ResolveContext,
+): SpecValues {
   const draft: Draft = { ...request };
-  if (request.nodes || request.runtime || request.containerRuntimeEndpoint) draft.controlPlaneOnly ??= false;
-  if (request.runtime === "auto" || request.containerRuntimeEndpoint || request.controlPlaneOnly) delete draft.runtime;
-  if (draft.runtime || isRuntimeSocketMissing || (request.nodes ?? 1) > 1) draft.containerRuntimeEndpoint ??= "";
+  if (request.nodes || request.runtime || request.containerRuntimeEndpoint)
+    draft.controlPlaneOnly ??= false;
+  if (request.runtime === "auto" || request.containerRuntimeEndpoint || request.controlPlaneOnly)
+    delete draft.runtime;
+  if (draft.runtime || isRuntimeSocketMissing || (request.nodes ?? 1) > 1)
+    draft.containerRuntimeEndpoint ??= "";
   if (request.perNode?.[0]?.name) draft.nodeName ??= request.perNode[0].name;
   if (stored && request.port === 0) delete draft.port;
-  if (stored && request.storageMediaType === storageOptions(stored).storageMediaType) delete draft.storageMediaType;
+  if (stored && request.storageMediaType === storageOptions(stored).storageMediaType)
+    delete draft.storageMediaType;
   // Reset the TLS files when the etcd servers change, because the new ones may not use TLS.
-  return request.etcdServers ? { etcdCafile: undefined, etcdCertfile: undefined, etcdKeyfile: undefined, ...draft } : draft;
+  return request.etcdServers
+    ? { etcdCafile: undefined, etcdCertfile: undefined, etcdKeyfile: undefined, ...draft }
+    : draft;
 }
 
 /** The defaults of a new cluster that depend on its other settings. */
 function initialValues(request: SpecValues): SpecValues {
   const kinds = ["podCidr", "serviceCidr"] as const;
-  const withFamily = (family: Family) => kinds.find((kind) => request[kind] && familyOf(parseCidrPair(request[kind]).primary) === family);
+  const withFamily = (family: Family) =>
+    kinds.find(
+      (kind) => request[kind] && familyOf(parseCidrPair(request[kind]).primary) === family,
+    );
   const [ipv4, ipv6] = [withFamily("IPv4"), request.ipv6Only || withFamily("IPv6")];
   if (ipv4 && ipv6)
     throw new SpecError(
       `${fieldPlaceholder(ipv4)} ${request[ipv4]}: an IPv6-only cluster needs one IPv6 CIDR, such as ${defaultCidrsV6[ipv4]}; for dual stack, give both an IPv4 CIDR, a comma and an IPv6 CIDR`,
     );
-  return { ...(ipv6 && defaultCidrsV6), ...(request.name && { bindAddress: BIND_LOCAL, kubernetesVersion: LATEST_VERSION }) };
+  return {
+    ...(ipv6 && defaultCidrsV6),
+    ...(request.name && { bindAddress: BIND_LOCAL, kubernetesVersion: LATEST_VERSION }),
+  };
 }
 
 const formatValue = (value: unknown): string =>
-  value === undefined || value === "" ? "the default" : typeof value === "object" ? JSON.stringify(value) : String(value);
+  value === undefined || value === ""
+    ? "the default"
+    : typeof value === "object"
+      ? JSON.stringify(value)
+      : String(value);
 
 /** Throws a SpecError for a value that its row's change rule forbids. */
-function checkChanges(current: SpecValues, request: SpecValues, { path, state }: Pick<ResolveContext, "path" | "state">): void {
+function checkChanges(
+  current: SpecValues,
+  request: SpecValues,
+  { path, state }: Pick<ResolveContext, "path" | "state">,
+): void {
   for (const key of Object.keys(request) as SettingKey[]) {
     if (isSameValue(key, current[key], request[key])) continue;
     const { change, fallback } = specSettings[key];
-    const [currentText, requestedText] = [formatValue(current[key] ?? fallback), formatValue(request[key])];
+    const [currentText, requestedText] = [
+      formatValue(current[key] ?? fallback),
+      formatValue(request[key]),
+    ];
     const subject =
       request[key] && typeof request[key] !== "object" && request[key] !== true
         ? `${fieldPlaceholder(key)} ${requestedText}`
         : fieldPlaceholder(key);
     const location = current.name ? `the data directory of ${current.name}` : path;
     if (change === "never")
-      throw new SpecError(`${subject}: ${location} holds a cluster made with ${currentText}, which can't change: ${recreateRemedy()}`);
-    if (change === "increase" && requestedText.localeCompare(currentText, "en", { numeric: true }) < 0)
-      throw new SpecError(`${subject}: ${location} holds a cluster of ${currentText}, which can grow and not shrink: ${recreateRemedy()}`);
+      throw new SpecError(
+        `${subject}: ${location} holds a cluster made with ${currentText}, which can't change: ${recreateRemedy()}`,
+      );
+    if (
+      change === "increase" &&
+      requestedText.localeCompare(currentText, "en", { numeric: true }) < 0
+    )
+      throw new SpecError(
+        `${subject}: ${location} holds a cluster of ${currentText}, which can grow and not shrink: ${recreateRemedy()}`,
+      );
     if (state !== "running") continue;
-    const nodeless = current.controlPlaneOnly && ["controlPlaneOnly", "nodes", "runtime"].includes(key);
-    const how = nodeless ? "without a node" : key === "controlPlaneOnly" ? "with a node" : `with ${currentText}`;
-    throw new SpecError(`${subject}: the cluster ${current.name ?? `in ${path}`} runs ${how}: run ${remedy("down")} first`);
+    const nodeless =
+      current.controlPlaneOnly && ["controlPlaneOnly", "nodes", "runtime"].includes(key);
+    const how = nodeless
+      ? "without a node"
+      : key === "controlPlaneOnly"
+        ? "with a node"
+        : `with ${currentText}`;
+    throw new SpecError(
+      `${subject}: the cluster ${current.name ?? `in ${path}`} runs ${how}: run ${remedy("down")} first`,
+    );
   }
 }
 
 /** Throws for a change that would require moving objects or containers. */
-function checkTransition(stored: ClusterSpec, spec: ClusterSpec, { path, state, isRuntimeSocketMissing }: ResolveContext): void {
+function checkTransition(
+  stored: ClusterSpec,
+  spec: ClusterSpec,
+  { path, state, isRuntimeSocketMissing }: ResolveContext,
+): void {
   if (!stored.etcd !== !spec.etcd) {
     const where = stored.etcd
       ? `the etcd at ${stored.etcd.servers.join()}, not in the built-in etcd`
       : "the built-in etcd, and they would be missing there";
-    throw new SpecError(`{etcd.servers}: ${path} keeps its objects in ${where}: ${recreateRemedy()}`);
+    throw new SpecError(
+      `{etcd.servers}: ${path} keeps its objects in ${where}: ${recreateRemedy()}`,
+    );
   }
   if (state === "containers" && !isSameValue("nodeMounts", stored.nodeMounts, spec.nodeMounts))
-    throw new SpecError(`{nodes.mounts}: containers of this cluster may use the earlier mounts: run ${remedy("down")} first`);
+    throw new SpecError(
+      `{nodes.mounts}: containers of this cluster may use the earlier mounts: run ${remedy("down")} first`,
+    );
   const [before, after] = [stored, spec].map(({ runtime = "none", runtimeEndpoint }) =>
     runtime === "external" ? runtimeEndpoint : runtime !== "none" && `the ${runtime} runtime`,
   );
-  if (state === "stopped" || isRuntimeSocketMissing || !before || !after || before === after) return;
-  const subject = spec.runtime === "external" ? `{nodes.containerRuntimeEndpoint} ${after}` : `{nodes.runtime} ${spec.runtime}`;
-  throw new SpecError(`${subject}: containers of this cluster run in ${before}: run ${remedy("down")} first`);
+  if (state === "stopped" || isRuntimeSocketMissing || !before || !after || before === after)
+    return;
+  const subject =
+    spec.runtime === "external"
+      ? `{nodes.containerRuntimeEndpoint} ${after}`
+      : `{nodes.runtime} ${spec.runtime}`;
+  throw new SpecError(
+    `${subject}: containers of this cluster run in ${before}: run ${remedy("down")} first`,
+  );
 }
 
 /**
@@ -100,8 +161,15 @@ function checkTransition(stored: ClusterSpec, spec: ClusterSpec, { path, state, 
  * @param stored undefined for a new cluster
  * @throws SpecError for a change that is not allowed, and for settings that contradict each other
  */
-export function resolveSpec(stored: ClusterSpec | undefined, request: SpecValues, context: ResolveContext): ResolvedSpec {
-  const current = { nodeName: context.nodeName, ...(stored ? specToValues(stored) : initialValues(request)) };
+export function resolveSpec(
+  stored: ClusterSpec | undefined,
+  request: SpecValues,
+  context: ResolveContext,
+): ResolvedSpec {
+  const current = {
+    nodeName: context.nodeName,
+    ...(stored ? specToValues(stored) : initialValues(request)),
+  };
   const changes = normalize(request, stored, context);
   const values = { ...current, ...changes };
   const { port, nodes, simulatedNodes, controlPlanes } = withDefaults(specSettings, values);
@@ -121,13 +189,22 @@ export function resolveSpec(stored: ClusterSpec | undefined, request: SpecValues
   return Object.freeze(spec);
 }
 
-/** A requested list replaces the saved list. Returns a warning for each list that loses items, as a SpecError's template. */
+/**
+ * A requested list replaces the saved list. Returns a warning for each list that loses items, as a
+ * SpecError's template.
+ */
 export function droppedItemWarnings(stored: ClusterSpec, request: SpecValues): string[] {
   const namesOf = (list: unknown) =>
-    Array.isArray(list) ? list.map((item) => (typeof item === "object" ? Object.values(item).join(":") : itemName(item))) : [];
+    Array.isArray(list)
+      ? list.map((item) =>
+          typeof item === "object" ? Object.values(item).join(":") : itemName(item),
+        )
+      : [];
   const current = specToValues(stored);
   return (Object.keys(request) as SettingKey[]).flatMap((key) => {
     const dropped = namesOf(current[key]).filter((name) => !namesOf(request[key]).includes(name));
-    return dropped.length > 0 ? [`${fieldPlaceholder(key)} no longer includes ${[...new Set(dropped)].join(", ")}`] : [];
+    return dropped.length > 0
+      ? [`${fieldPlaceholder(key)} no longer includes ${[...new Set(dropped)].join(", ")}`]
+      : [];
   });
 }

@@ -18,7 +18,14 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
 import type { ClusterSpec, SettingKey, SpecValues } from "../model/spec.ts";
 import { settingRows, specSettings } from "../model/spec.ts";
-import { decodeValues, encodeValues, isSameValue, specFromValues, specToValues, withSpec } from "../model/spec-values.ts";
+import {
+  decodeValues,
+  encodeValues,
+  isSameValue,
+  specFromValues,
+  specToValues,
+  withSpec,
+} from "../model/spec-values.ts";
 import { saveSpec } from "./save.ts";
 
 const root = realpathSync(mkdtempSync(join(tmpdir(), "kubun-rows-")));
@@ -71,7 +78,8 @@ const samples: Record<SettingKey, string> = {
   nodeTaints: "c:NoSchedule",
   dockerConfig: join(root, "config.json"),
   isolateNodes: "true",
-  perNode: '[{"name":"one","labels":{"a":"b"},"taints":["c:NoSchedule"],"kubeletArgs":["max-pods=9"]}]',
+  perNode:
+    '[{"name":"one","labels":{"a":"b"},"taints":["c:NoSchedule"],"kubeletArgs":["max-pods=9"]}]',
   nodeMounts: JSON.stringify([{ node: "one", hostPath: root, nodePath: "/data", readOnly: true }]),
   nodeFiles: '[{"nodePath":"/etc/a","content":"b"}]',
   dnsSearch: '["a.test"]',
@@ -106,10 +114,25 @@ const samples: Record<SettingKey, string> = {
 };
 
 const externalEtcd: SettingKey[] = ["etcdServers", "etcdCafile", "etcdCertfile", "etcdKeyfile"];
-const isolation: SettingKey[] = ["isolateNodes", "perNode", "nodeMounts", "nodeFiles", "dnsSearch", "portMappings"];
+const isolation: SettingKey[] = [
+  "isolateNodes",
+  "perNode",
+  "nodeMounts",
+  "nodeFiles",
+  "dnsSearch",
+  "portMappings",
+];
 /** Rows that exclude some of the others. */
-const apart: SettingKey[][] = [["ipv6Only", "controlPlaneOnly", "testing"], ["containerRuntimeEndpoint"], externalEtcd, isolation];
-const groups = [settingRows.map(([key]) => key).filter((key) => !apart.flat().includes(key)), ...apart];
+const apart: SettingKey[][] = [
+  ["ipv6Only", "controlPlaneOnly", "testing"],
+  ["containerRuntimeEndpoint"],
+  externalEtcd,
+  isolation,
+];
+const groups = [
+  settingRows.map(([key]) => key).filter((key) => !apart.flat().includes(key)),
+  ...apart,
+];
 
 /** A copy uses the built-in etcd, and this machine lacks the node's address. */
 const notRestored: SettingKey[] = ["name", "nodeIp", ...externalEtcd];
@@ -153,62 +176,79 @@ const notShared: SettingKey[] = [
 const newDir = (): DataDir => new DataDir(mkdtempSync(join(root, "cluster-")));
 const note = (): void => {};
 
-describe.each(groups.map((keys) => [keys.slice(0, 3).join(), keys] as const))("the rows from %s on", (_, keys) => {
-  const request: SpecValues = Object.fromEntries(keys.map((key) => [key, specSettings[key].parse(samples[key])]));
-  const lostIn = (spec: ClusterSpec) => keys.filter((key) => !isSameValue(key, specToValues(spec)[key], request[key]));
-  const among = (expected: SettingKey[]) => keys.filter((key) => expected.includes(key));
+describe.each(groups.map((keys) => [keys.slice(0, 3).join(), keys] as const))(
+  "the rows from %s on",
+  (_, keys) => {
+    const request: SpecValues = Object.fromEntries(
+      keys.map((key) => [key, specSettings[key].parse(samples[key])]),
+    );
+    const lostIn = (spec: ClusterSpec) =>
+      keys.filter((key) => !isSameValue(key, specToValues(spec)[key], request[key]));
+    const among = (expected: SettingKey[]) => keys.filter((key) => expected.includes(key));
 
-  /** A stopped cluster after one successful start. */
-  async function started(): Promise<[DataDir, ClusterFile]> {
-    const dir = newDir();
-    const spec = resolveLocalSpec(dir, undefined, decodeValues(encodeValues(request)));
-    await saveSpec(dir, withSpec(dir.create(specFromValues({})), spec), {});
-    const store = new Store({ dataDir: dir.file("etcd"), unsafeNoFsync: true });
-    await store.start();
-    await store
-      .client()
-      .txn([], [{ type: "put", key: Buffer.from(`${storePrefixOf(spec)}configmaps/default/a`), value: Buffer.from("{}") }]);
-    await store.stop();
-    return [dir, dir.read()!];
-  }
+    /** A stopped cluster after one successful start. */
+    async function started(): Promise<[DataDir, ClusterFile]> {
+      const dir = newDir();
+      const spec = resolveLocalSpec(dir, undefined, decodeValues(encodeValues(request)));
+      await saveSpec(dir, withSpec(dir.create(specFromValues({})), spec), {});
+      const store = new Store({ dataDir: dir.file("etcd"), unsafeNoFsync: true });
+      await store.start();
+      await store.client().txn(
+        [],
+        [
+          {
+            type: "put",
+            key: Buffer.from(`${storePrefixOf(spec)}configmaps/default/a`),
+            value: Buffer.from("{}"),
+          },
+        ],
+      );
+      await store.stop();
+      return [dir, dir.read()!];
+    }
 
-  test("differ from their defaults", () => expect(lostIn(specFromValues({}))).toEqual(keys));
+    test("differ from their defaults", () => expect(lostIn(specFromValues({}))).toEqual(keys));
 
-  test("survive a restart, also with the file that `kubun config` prints", async () => {
-    const [dir, cluster] = await started();
-    expect(lostIn(resolveLocalSpec(dir, cluster, {}))).toEqual([]);
-    writeFileSync(join(root, "spec.json"), JSON.stringify(await specFileOf(cluster, dir.path)));
-    const { values } = await readSpecFile(join(root, "spec.json"));
-    expect(lostIn(resolveLocalSpec(dir, cluster, values, true))).toEqual([]);
-    expect(lostIn(resolveLocalSpec(dir, undefined, values))).toEqual([]);
-  });
+    test("survive a restart, also with the file that `kubun config` prints", async () => {
+      const [dir, cluster] = await started();
+      expect(lostIn(resolveLocalSpec(dir, cluster, {}))).toEqual([]);
+      writeFileSync(join(root, "spec.json"), JSON.stringify(await specFileOf(cluster, dir.path)));
+      const { values } = await readSpecFile(join(root, "spec.json"));
+      expect(lostIn(resolveLocalSpec(dir, cluster, values, true))).toEqual([]);
+      expect(lostIn(resolveLocalSpec(dir, undefined, values))).toEqual([]);
+    });
 
-  test("reach a control plane that joins, unless they are one machine's", async () => {
-    const { spec, files } = bundleOf(...(await started()), 7443);
-    const joined = newDir();
-    joined.create(spec);
-    const asFiles = among(externalEtcd.slice(1));
-    expect(lostIn(resolveLocalSpec(joined, joined.read(), {}))).toEqual(among([...notShared, ...asFiles]));
-    for (const key of asFiles) expect(files).toContainKey(specToValues(spec)[key] as string);
-  });
+    test("reach a control plane that joins, unless they are one machine's", async () => {
+      const { spec, files } = bundleOf(...(await started()), 7443);
+      const joined = newDir();
+      joined.create(spec);
+      const asFiles = among(externalEtcd.slice(1));
+      expect(lostIn(resolveLocalSpec(joined, joined.read(), {}))).toEqual(
+        among([...notShared, ...asFiles]),
+      );
+      for (const key of asFiles) expect(files).toContainKey(specToValues(spec)[key] as string);
+    });
 
-  test("are restored from a backup", async () => {
-    const [dir, cluster] = await started();
-    // The objects of an external etcd come from the built-in one here.
-    const [, ...parts] = await Array.fromAsync(readState(dir, { ...cluster, etcd: undefined }, { volumes: false, note }));
-    const state = (async function* () {
-      yield* [headerOf(cluster, false), ...parts];
-    })();
-    await dir.purge();
-    const restored = newDir();
-    await writeState(decodeArchive(encodeArchive(state), "backup"), restored, { note });
-    expect(lostIn(resolveLocalSpec(restored, restored.read(), {}))).toEqual(among(notRestored));
-  });
+    test("are restored from a backup", async () => {
+      const [dir, cluster] = await started();
+      // The objects of an external etcd come from the built-in one here.
+      const [, ...parts] = await Array.fromAsync(
+        readState(dir, { ...cluster, etcd: undefined }, { volumes: false, note }),
+      );
+      const state = (async function* () {
+        yield* [headerOf(cluster, false), ...parts];
+      })();
+      await dir.purge();
+      const restored = newDir();
+      await writeState(decodeArchive(encodeArchive(state), "backup"), restored, { note });
+      expect(lostIn(resolveLocalSpec(restored, restored.read(), {}))).toEqual(among(notRestored));
+    });
 
-  test("are cloned, unless two clusters cannot share them", async () => {
-    const [[dir, cluster], clone] = [await started(), newDir()];
-    if (cluster.etcd) clone.create(cloneSettings(cluster, undefined, note));
-    else await cloneCluster(dir, cluster, clone, { note });
-    expect(lostIn(resolveLocalSpec(clone, clone.read(), {}))).toEqual(among(notCloned));
-  });
-});
+    test("are cloned, unless two clusters cannot share them", async () => {
+      const [[dir, cluster], clone] = [await started(), newDir()];
+      if (cluster.etcd) clone.create(cloneSettings(cluster, undefined, note));
+      else await cloneCluster(dir, cluster, clone, { note });
+      expect(lostIn(resolveLocalSpec(clone, clone.read(), {}))).toEqual(among(notCloned));
+    });
+  },
+);

@@ -1,5 +1,5 @@
-// Persists a start's state in order. What `down` needs is recorded first. The spec is saved last, so that a failed
-// start leaves the previous one.
+// Persists a start's state in order. What `down` needs is recorded first. The spec is saved last,
+// so that a failed start leaves the previous one.
 
 import { existsSync, rmSync } from "node:fs";
 import { writeAtomic } from "../../platform/files.ts";
@@ -14,10 +14,15 @@ import { versionOf } from "../model/upgrade.ts";
 import { copyInputs } from "./files.ts";
 
 /**
- * Before any component starts, records this process's PID in cluster.json, and writes the pending spec for child processes and `down`.
+ * Before any component starts, records this process's PID in cluster.json, and writes the pending
+ * spec for child processes and `down`.
  * @param state is kept whether the start succeeds or not
  */
-export function recordPendingStart<C extends ClusterFile>(dir: DataDir, cluster: C, state: Partial<ClusterFile>): C {
+export function recordPendingStart<C extends ClusterFile>(
+  dir: DataDir,
+  cluster: C,
+  state: Partial<ClusterFile>,
+): C {
   const run = { ...state, pid: process.pid, startTime: processStartTime(process.pid)! };
   writeAtomic(pendingSpecFile(cluster.runDir), JSON.stringify({ ...cluster, ...run }), 0o600);
   dir.write({ ...dir.read()!, ...run });
@@ -25,20 +30,38 @@ export function recordPendingStart<C extends ClusterFile>(dir: DataDir, cluster:
 }
 
 async function save(dir: DataDir, cluster: ClusterFile): Promise<void> {
-  if (roleOf(cluster) !== "worker" && (hasComponentArguments(cluster) || existsSync(dir.file(SPEC_FILES_DIR))))
+  if (
+    roleOf(cluster) !== "worker" &&
+    (hasComponentArguments(cluster) || existsSync(dir.file(SPEC_FILES_DIR)))
+  )
     await copyInputs(cluster, dir.path);
   dir.write(cluster);
 }
 
-/** Saves a changed Kubernetes version or encryption config early, because the old settings may not read objects written from now on. */
-export async function saveStorageSettings(dir: DataDir, saved: ClusterSpec, spec: ClusterSpec): Promise<void> {
-  if (versionOf(saved) === versionOf(spec) && userEncryptionConfig(saved) === userEncryptionConfig(spec)) return;
+/**
+ * Saves a changed Kubernetes version or encryption config early, because the old settings may not
+ * read objects written from now on.
+ */
+export async function saveStorageSettings(
+  dir: DataDir,
+  saved: ClusterSpec,
+  spec: ClusterSpec,
+): Promise<void> {
+  if (
+    versionOf(saved) === versionOf(spec) &&
+    userEncryptionConfig(saved) === userEncryptionConfig(spec)
+  )
+    return;
   const { kubernetesVersion, featureGates, apiServerArgs } = spec;
   await save(dir, { ...dir.read()!, kubernetesVersion, featureGates, apiServerArgs });
 }
 
 /** Saves the spec to cluster.json after a successful start, and deletes the pending spec. */
-export async function saveSpec(dir: DataDir, cluster: ClusterFile, state: Partial<ClusterFile>): Promise<void> {
+export async function saveSpec(
+  dir: DataDir,
+  cluster: ClusterFile,
+  state: Partial<ClusterFile>,
+): Promise<void> {
   await save(dir, { ...withSpec(dir.read()!, pickSpec(cluster)), ...state });
   rmSync(pendingSpecFile(cluster.runDir), { force: true });
 }

@@ -12,9 +12,12 @@ import { isSameValue } from "../model/spec-values.ts";
 /** Returns the template of a SpecError if the rule is broken. */
 type Rule = (spec: ResolvedSpec, request: SpecValues) => unknown;
 
-const ipv6OnlyConflict = (what: string): string => `an IPv6-only cluster does not support ${what}: use IPv4 or dual stack`;
-const needsNode = (what: string): string => `${what} needs a node, and the cluster has {controlPlane.only}: leave one of them out`;
-const isolationConflict = (what: string): string => `${what} and {nodes.isolated} exclude each other: the cluster has a network of its own`;
+const ipv6OnlyConflict = (what: string): string =>
+  `an IPv6-only cluster does not support ${what}: use IPv4 or dual stack`;
+const needsNode = (what: string): string =>
+  `${what} needs a node, and the cluster has {controlPlane.only}: leave one of them out`;
+const isolationConflict = (what: string): string =>
+  `${what} and {nodes.isolated} exclude each other: the cluster has a network of its own`;
 
 const conflicts: readonly Rule[] = [
   (s) =>
@@ -43,7 +46,9 @@ const conflicts: readonly Rule[] = [
     s.testing &&
     s.controlPlanes > 1 &&
     "{apiServer.testing} needs a single control plane: faults and the clock are not shared between replicas",
-  (s) => !s.etcd?.certFile !== !s.etcd?.keyFile && "{etcd.certFile} and {etcd.keyFile} must be set together",
+  (s) =>
+    !s.etcd?.certFile !== !s.etcd?.keyFile &&
+    "{etcd.certFile} and {etcd.keyFile} must be set together",
 ];
 
 const perNodeRules: readonly Rule[] = [
@@ -51,7 +56,10 @@ const perNodeRules: readonly Rule[] = [
     (r.perNode?.length ?? 0) > s.nodes &&
     r.nodes === undefined &&
     `{nodes.perNode} describes ${r.perNode?.length} nodes, and the cluster has ${s.nodes}: set {nodes.count}`,
-  (s) => s.nodeName !== nodeName(s, 0) && s.perNode?.[0]?.name && "{nodes.name} and {nodes.perNode} give the first node different names",
+  (s) =>
+    s.nodeName !== nodeName(s, 0) &&
+    s.perNode?.[0]?.name &&
+    "{nodes.name} and {nodes.perNode} give the first node different names",
   (s) => {
     const repeated = s.perNode && nodeNames(s).find((name, i, all) => all.indexOf(name) < i);
     return repeated && `{nodes.perNode}: two nodes have the name ${repeated}`;
@@ -66,12 +74,20 @@ const perNodeRules: readonly Rule[] = [
   ...(["nodeMounts", "portMappings"] as const).map(
     (key): Rule =>
       (s) => {
-        const unknown = s[key]?.find(({ node }) => node !== undefined && !nodeNames(s).includes(node));
-        return unknown && `${fieldPlaceholder(key)}: no node ${JSON.stringify(unknown.node)}: there are ${nodeNames(s).join(", ")}`;
+        const unknown = s[key]?.find(
+          ({ node }) => node !== undefined && !nodeNames(s).includes(node),
+        );
+        return (
+          unknown &&
+          `${fieldPlaceholder(key)}: no node ${JSON.stringify(unknown.node)}: there are ${nodeNames(s).join(", ")}`
+        );
       },
   ),
   (s) => s.isolateNodes && s.runtime === "none" && needsNode("{nodes.isolated}"),
-  (s) => s.isolateNodes && s.runtime === "external" && isolationConflict("{nodes.containerRuntimeEndpoint}"),
+  (s) =>
+    s.isolateNodes &&
+    s.runtime === "external" &&
+    isolationConflict("{nodes.containerRuntimeEndpoint}"),
   (s) => s.isolateNodes && s.etcd && isolationConflict("{etcd.servers}"),
   (s) =>
     s.isolateNodes &&
@@ -87,11 +103,22 @@ const unusedValues: readonly Rule[] = [
     r.runtime === "embedded" &&
     "{nodes.containerRuntimeEndpoint} and {nodes.runtime} embedded exclude each other",
   (s, r) =>
-    r.flannelBackend && s.network?.name !== "flannel" && "{networking.flannelBackend} has no effect without {networking.network} flannel",
-  (s, r) => r.ipv6Only === false && isIPv6Only(s) && `{networking.ipv6Only}=false: the cluster's pod CIDR is ${s.podCidr}`,
+    r.flannelBackend &&
+    s.network?.name !== "flannel" &&
+    "{networking.flannelBackend} has no effect without {networking.network} flannel",
+  (s, r) =>
+    r.ipv6Only === false &&
+    isIPv6Only(s) &&
+    `{networking.ipv6Only}=false: the cluster's pod CIDR is ${s.podCidr}`,
   (s, r) => s.runtime === "none" && (r.nodes ?? 1) > 1 && needsNode(`{nodes.count} ${r.nodes}`),
-  (s, r) => s.runtime === "none" && r.containerRuntimeEndpoint && needsNode("{nodes.containerRuntimeEndpoint}"),
-  (s, r) => s.runtime === "none" && r.systemPods && "{addons.systemPods} needs a node that runs containers, such as with {nodes.count} 1",
+  (s, r) =>
+    s.runtime === "none" &&
+    r.containerRuntimeEndpoint &&
+    needsNode("{nodes.containerRuntimeEndpoint}"),
+  (s, r) =>
+    s.runtime === "none" &&
+    r.systemPods &&
+    "{addons.systemPods} needs a node that runs containers, such as with {nodes.count} 1",
   ...(["etcdCafile", "etcdCertfile", "etcdKeyfile"] as const).map(
     (key): Rule =>
       (s, r) =>
@@ -99,11 +126,14 @@ const unusedValues: readonly Rule[] = [
   ),
 ];
 
-const hasDaemon = ({ network }: ResolvedSpec): boolean => network?.name === "flannel" || network?.name === "calico";
+const hasDaemon = ({ network }: ResolvedSpec): boolean =>
+  network?.name === "flannel" || network?.name === "calico";
 
 /** Throws a SpecError for the first rule that is broken. */
 export function validateSpec(spec: ResolvedSpec, request: SpecValues): void {
-  const violation = [...unusedValues, ...conflicts, ...perNodeRules].map((rule) => rule(spec, request)).find(Boolean);
+  const violation = [...unusedValues, ...conflicts, ...perNodeRules]
+    .map((rule) => rule(spec, request))
+    .find(Boolean);
   if (violation) throw new SpecError(String(violation));
   checkClusterCidrs(spec.podCidr, spec.serviceCidr);
   checkIPv6(spec.ipv6 ?? {}, []);

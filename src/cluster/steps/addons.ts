@@ -25,7 +25,10 @@ export function addonContext(
     start.statusComponents.push(component);
   };
   const addHiddenComponent = (component: Component): void => start.group.adopt(component);
-  const socket = runtime === "embedded" || runtime === "containerd" ? runtimeSocket(cluster, nodeHome(dir, cluster, 0)) : undefined;
+  const socket =
+    runtime === "embedded" || runtime === "containerd"
+      ? runtimeSocket(cluster, nodeHome(dir, cluster, 0))
+      : undefined;
   const api = plane.transport("system:kubun", "system:masters");
   return {
     ...start,
@@ -41,11 +44,19 @@ export function addonContext(
   };
 }
 
-/** Starts the enabled add-ons of a phase concurrently. The "onNodesReady" phase also deletes the API objects of disabled add-ons. */
-export async function startAddons(phase: "onApiServerReady" | "onNodesReady" | "onStarted", context: ControlPlaneContext): Promise<void> {
+/**
+ * Starts the enabled add-ons of a phase concurrently. The "onNodesReady" phase also deletes the API
+ * objects of disabled add-ons.
+ */
+export async function startAddons(
+  phase: "onApiServerReady" | "onNodesReady" | "onStarted",
+  context: ControlPlaneContext,
+): Promise<void> {
   const starts = Object.entries(addons).map(([name, { [phase]: start, uninstall }]) => {
     if (isAddonEnabled(context.cluster, name)) return start?.(context);
-    return phase === "onNodesReady" && uninstall ? context.runSetupTask(`${name}-removal`, () => uninstall(context.api)) : undefined;
+    return phase === "onNodesReady" && uninstall
+      ? context.runSetupTask(`${name}-removal`, () => uninstall(context.api))
+      : undefined;
   });
   await Promise.all(starts);
 }

@@ -15,7 +15,10 @@ import { controlPlaneRole, RotationParticipant } from "../rotation/participant.t
 import type { PreparedMachine } from "./prepared-machine.ts";
 import type { StartupContext } from "./start.ts";
 
-export async function startControlPlaneStep(context: StartupContext, machine: PreparedMachine): Promise<ControlPlane> {
+export async function startControlPlaneStep(
+  context: StartupContext,
+  machine: PreparedMachine,
+): Promise<ControlPlane> {
   if (!machine.startControlPlane) return startOnMachine(context, machine);
   return adopt(context, await machine.startControlPlane());
 }
@@ -26,31 +29,59 @@ function adopt({ group, statusComponents }: StartupContext, plane: ControlPlane)
   return plane;
 }
 
-async function startOnMachine(context: StartupContext, { nodeIp, hosts, firewallOpened }: PreparedMachine): Promise<ControlPlane> {
+async function startOnMachine(
+  context: StartupContext,
+  { nodeIp, hosts, firewallOpened }: PreparedMachine,
+): Promise<ControlPlane> {
   const { cluster } = context;
   const hasReplicas = cluster.controlPlanes > 1;
-  // Replicas run in separate network namespaces, so the firewall must be open before they can reach each other.
+  // Replicas run in separate network namespaces, so the firewall must be open before they can reach
+  // each other.
   if (hasReplicas) await firewallOpened;
-  // The first entry of `ips` is the API server address that is advertised to pods. It never changes.
+  // The first entry of `ips` is the API server address that is advertised to pods. It never
+  // changes.
   const family = familyOf(cluster.podCidr);
-  const ips = () => [nodeIp, cluster.nodeIp, boundAddress(cluster), nodeAddress(family), hosts?.gateway].filter((ip) => ip !== undefined);
+  const ips = () =>
+    [nodeIp, cluster.nodeIp, boundAddress(cluster), nodeAddress(family), hosts?.gateway].filter(
+      (ip) => ip !== undefined,
+    );
   const linkAddresses = [nodeIp, hosts?.gateway].filter((ip) => ip !== undefined);
   const listen = listenHosts(cluster, cluster.runtime !== "none", linkAddresses);
-  const address = joinedAddress(cluster) ?? boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress(family) ?? "127.0.0.1";
+  const address =
+    joinedAddress(cluster) ??
+    boundAddress(cluster) ??
+    cluster.nodeIp ??
+    nodeAddress(family) ??
+    "127.0.0.1";
   const addresses = { ips: ips(), listen, address };
   const starting =
     hasReplicas && hosts
-      ? import("../control-plane/high-availability.ts").then(({ startControlPlanes }) => startControlPlanes(context, hosts, addresses))
+      ? import("../control-plane/high-availability.ts").then(({ startControlPlanes }) =>
+          startControlPlanes(context, hosts, addresses),
+        )
       : startControlPlane(context, addresses);
   let listener: JoinListener | undefined;
   const watchOptions = { address, ips, plane: starting, syncListeners: () => listener?.sync() };
   // Watching addresses needs Linux and iproute2, which only a cluster with a node is sure to have.
-  if (nodeIp && !hasReplicas) context.group.adopt(backgroundComponent("address watcher", watchMachineAddress(context, watchOptions)));
+  if (nodeIp && !hasReplicas)
+    context.group.adopt(
+      backgroundComponent("address watcher", watchMachineAddress(context, watchOptions)),
+    );
   const plane = adopt(context, await starting);
   if (plane.machine) context.group.adopt(plane.machine);
-  if (plane.addListenAddress && (cluster.bindAddress ?? BIND_LOCAL) === BIND_LOCAL && !listen.some(isWildcard)) {
+  if (
+    plane.addListenAddress &&
+    (cluster.bindAddress ?? BIND_LOCAL) === BIND_LOCAL &&
+    !listen.some(isWildcard)
+  ) {
     const api = plane.transport("system:kubun", "system:masters");
-    listener = new JoinListener(api, nodeName(cluster, 0), listen, () => cluster.nodeIp ?? nodeAddress(family), plane.addListenAddress);
+    listener = new JoinListener(
+      api,
+      nodeName(cluster, 0),
+      listen,
+      () => cluster.nodeIp ?? nodeAddress(family),
+      plane.addListenAddress,
+    );
     context.group.adopt(listener);
     await listener.start();
   }
@@ -58,24 +89,45 @@ async function startOnMachine(context: StartupContext, { nodeIp, hosts, firewall
 }
 
 /** Revokes the control plane tokens that hold settings which this start has changed. */
-export async function revokeControlPlaneTokens({ dir, previous, cluster }: StartupContext, addons: ControlPlaneContext): Promise<void> {
+export async function revokeControlPlaneTokens(
+  { dir, previous, cluster }: StartupContext,
+  addons: ControlPlaneContext,
+): Promise<void> {
   if (!readMembership(dir)) return;
-  const { outdatesTokens, revokeOutdatedTokens } = await import("../control-plane/machines/shared-settings.ts");
+  const { outdatesTokens, revokeOutdatedTokens } = await import(
+    "../control-plane/machines/shared-settings.ts"
+  );
   if (outdatesTokens(dir, previous, cluster))
-    await addons.runSetupTask("control-plane-tokens", () => revokeOutdatedTokens(addons.api, dir, cluster));
+    await addons.runSetupTask("control-plane-tokens", () =>
+      revokeOutdatedTokens(addons.api, dir, cluster),
+    );
 }
 
-/** This step comes last: a joining machine's etcd learner is promoted only when everything else on it works. */
-export async function startMembership({ cluster, group, progress }: StartupContext, { machine }: ControlPlane): Promise<void> {
+/**
+ * This step comes last: a joining machine's etcd learner is promoted only when everything else on
+ * it works.
+ */
+export async function startMembership(
+  { cluster, group, progress }: StartupContext,
+  { machine }: ControlPlane,
+): Promise<void> {
   if (!machine) return;
   // Added to the group again, so that its DNS server is withdrawn before anything else stops.
   group.adopt(machine);
-  await (roleOf(cluster) === "control-plane" ? progress.run("control plane membership", () => machine.start()) : machine.start());
+  await (roleOf(cluster) === "control-plane"
+    ? progress.run("control plane membership", () => machine.start())
+    : machine.start());
 }
 
-export async function startRotationParticipant({ dir, cluster, group }: StartupContext, plane: ControlPlane): Promise<void> {
+export async function startRotationParticipant(
+  { dir, cluster, group }: StartupContext,
+  plane: ControlPlane,
+): Promise<void> {
   const api = plane.transport("system:kubun", "system:masters");
-  const participant = new RotationParticipant(dir, controlPlaneRole(dir, nodeName(cluster, 0), api, plane.pki));
+  const participant = new RotationParticipant(
+    dir,
+    controlPlaneRole(dir, nodeName(cluster, 0), api, plane.pki),
+  );
   group.adopt(participant);
   await participant.start();
 }

@@ -11,20 +11,33 @@ import type { StartupContext } from "./start.ts";
 
 const loadHostPorts = () => import("../rootless/host-ports.ts");
 
-async function publishMappings({ cluster }: StartupContext, ports: HostPorts, addressOf: (index: number) => string): Promise<void> {
+async function publishMappings(
+  { cluster }: StartupContext,
+  ports: HostPorts,
+  addressOf: (index: number) => string,
+): Promise<void> {
   const forwards = (cluster.portMappings ?? []).map(
     ({ node, nodePort, hostPort = 0, listenAddress = "127.0.0.1", ...mapping }): Forward => {
       const protocol = mapping.protocol === "UDP" ? "UDP" : undefined;
       const host = addressOf(node === undefined ? 0 : nodeNames(cluster).indexOf(node));
-      return { from: { host: listenAddress, port: hostPort, protocol }, to: { host, port: nodePort, protocol } };
+      return {
+        from: { host: listenAddress, port: hostPort, protocol },
+        to: { host, port: nodePort, protocol },
+      };
     },
   );
   const { describeListenErrors } = await loadHostPorts();
   const problem = describeListenErrors(await ports.publish(PORT_MAPPINGS_HOLDER, forwards));
-  if (problem) throw new SpecError(`{nodes.portMappings}: ${problem}: choose another hostPort or listenAddress`);
+  if (problem)
+    throw new SpecError(
+      `{nodes.portMappings}: ${problem}: choose another hostPort or listenAddress`,
+    );
 }
 
-/** Forwards ports from the machine to a cluster that has its own network. Returns undefined for any other cluster. */
+/**
+ * Forwards ports from the machine to a cluster that has its own network. Returns undefined for any
+ * other cluster.
+ */
 export async function publishPorts(
   context: StartupContext,
   { nodeIp, hosts }: PreparedMachine,
@@ -39,10 +52,23 @@ export async function publishPorts(
   await ports.start();
   const port = urlPort(plane.clientServer);
   const to = { host: "127.0.0.1", port: urlPort(plane.server) };
-  const forwards = [ports.address, boundAddress(context.cluster) ?? ports.address].map((host) => ({ from: { host, port }, to }));
+  const forwards = [ports.address, boundAddress(context.cluster) ?? ports.address].map((host) => ({
+    from: { host, port },
+    to,
+  }));
   if ((await ports.publish("apiserver", forwards))[port])
-    throw new SpecError(`{apiServer.port} ${port} is in use by another process, or needs root: choose another port`);
-  if (context.cluster.isolateNodes) await publishMappings(context, ports, (index) => (index === 0 ? nodeIp! : hosts!.address(index)));
-  else if (nodeIp) ports.watchWorkloadPorts(plane.transport("system:kubun", "system:masters"), nodeName(context.cluster, 0), nodeIp);
+    throw new SpecError(
+      `{apiServer.port} ${port} is in use by another process, or needs root: choose another port`,
+    );
+  if (context.cluster.isolateNodes)
+    await publishMappings(context, ports, (index) =>
+      index === 0 ? nodeIp! : hosts!.address(index),
+    );
+  else if (nodeIp)
+    ports.watchWorkloadPorts(
+      plane.transport("system:kubun", "system:masters"),
+      nodeName(context.cluster, 0),
+      nodeIp,
+    );
   return ports;
 }

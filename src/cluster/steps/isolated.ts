@@ -1,4 +1,5 @@
-// The steps that differ for isolated nodes. This process shares the network namespace of the first node, and nothing else.
+// The steps that differ for isolated nodes. This process shares the network namespace of the first
+// node, and nothing else.
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { joinHostPort } from "../../api/rules/ip.ts";
@@ -29,10 +30,15 @@ const API_SERVER_PORT = 6443;
 const addressOf = (cluster: ClusterFile, net: HostNetwork, index: number): string =>
   index === 0 ? firstNodeAddress(cluster) : net.address(index);
 
-/** Gives the nodes' names to the DNS server that the nodes use, as Docker's has those of its containers. */
+/**
+ * Gives the nodes' names to the DNS server that the nodes use, as Docker's has those of its
+ * containers.
+ */
 function publishNodeNames(cluster: ClusterFile, net: HostNetwork): void {
   const lines = nodeNames(cluster).flatMap((name, index) =>
-    [addressOf(cluster, net, index), cluster.firstNodeIp && net.v6?.address(index)].flatMap((ip) => (ip ? `${ip} ${name}\n` : [])),
+    [addressOf(cluster, net, index), cluster.firstNodeIp && net.v6?.address(index)].flatMap((ip) =>
+      ip ? `${ip} ${name}\n` : [],
+    ),
   );
   writeAtomic(nodeHostsFile(cluster.runDir), lines.join(""));
 }
@@ -43,23 +49,35 @@ async function connectFirstNode(cluster: ClusterFile, net: HostNetwork): Promise
   // A cluster of an earlier release has this node's address on its pod bridge.
   const address = firstNodeAddress(cluster);
   await ensurePodBridge(cluster, { address, podCidrs: firstPodCidrs(cluster) });
-  await new IpRoute(enterBridgeHostCommand(cluster)).applyOrThrow("ip", [`route replace ${address} via ${net.address(0)}`]);
+  await new IpRoute(enterBridgeHostCommand(cluster)).applyOrThrow("ip", [
+    `route replace ${address} via ${net.address(0)}`,
+  ]);
 }
 
-/** Makes the kubeconfig of the machine work in the first node too, as this process's commands and `kubun hosts exec` need. */
+/**
+ * Makes the kubeconfig of the machine work in the first node too, as this process's commands and
+ * `kubun hosts exec` need.
+ */
 async function forwardLoopbackPort(port: number, to: number): Promise<Component> {
   const host = "127.0.0.1";
-  const server = createServer({ allowHalfOpen: true }, (client) => splice(client, connect({ host, port: to, allowHalfOpen: true })));
+  const server = createServer({ allowHalfOpen: true }, (client) =>
+    splice(client, connect({ host, port: to, allowHalfOpen: true })),
+  );
   await once(server.listen({ host, port }), "listening");
   return backgroundComponent("API server port", async () => void server.close());
 }
 
-async function startControlPlane(context: StartupContext, net: HostNetwork, hosts: NodeHosts): Promise<ControlPlane> {
+async function startControlPlane(
+  context: StartupContext,
+  net: HostNetwork,
+  hosts: NodeHosts,
+): Promise<ControlPlane> {
   const { cluster } = context;
   const clientPort = cluster.port || (await freePort("127.0.0.1", 0));
   const port = cluster.firstNodeIp ? API_SERVER_PORT : clientPort;
   if (port !== clientPort) context.group.adopt(await forwardLoopbackPort(clientPort, port));
-  // kind writes its apiServerAddress into the kubeconfig, so that the pods of another cluster can use that.
+  // kind writes its apiServerAddress into the kubeconfig, so that the pods of another cluster can
+  // use that.
   const clientHost = (cluster.kindAddons && boundAddress(cluster)) || "127.0.0.1";
   const node: ControlPlaneNode = {
     enterCommand: (netns) => hosts.enterCommand(0, { cgroup: "control-plane", netns }),
@@ -71,10 +89,18 @@ async function startControlPlane(context: StartupContext, net: HostNetwork, host
   const addresses = { ips, listen: listenHosts({ bindAddress: BIND_LOCAL }, true, links), address };
   const options = { ...context, cluster: { ...cluster, port } };
   if (cluster.controlPlanes === 1) return startControlPlaneOnNode(options, addresses, node);
-  return (await import("../control-plane/high-availability.ts")).startControlPlanes(options, net, addresses, node);
+  return (await import("../control-plane/high-availability.ts")).startControlPlanes(
+    options,
+    net,
+    addresses,
+    node,
+  );
 }
 
-/** Boots the first node. The machine's firewall and routes need no change, because no link of the cluster is on it. */
+/**
+ * Boots the first node. The machine's firewall and routes need no change, because no link of the
+ * cluster is on it.
+ */
 export async function prepareIsolatedNodes(context: StartupContext): Promise<PreparedMachine> {
   const { dir, cluster, group, progress } = context;
   const network = await podNetwork(cluster);
@@ -91,6 +117,8 @@ export async function prepareIsolatedNodes(context: StartupContext): Promise<Pre
     nodeHosts,
     firewallOpened: undefined,
     startControlPlane: () => startControlPlane(context, net, nodeHosts),
-    furnishNodes: async (addons) => cluster.kindAddons && (await import("../kind/contents/furnish.ts")).furnishKindCluster(addons),
+    furnishNodes: async (addons) =>
+      cluster.kindAddons &&
+      (await import("../kind/contents/furnish.ts")).furnishKindCluster(addons),
   };
 }

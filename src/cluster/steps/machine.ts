@@ -19,7 +19,10 @@ import { sharedHosts } from "../node/node-hosts.ts";
 import type { PreparedMachine } from "./prepared-machine.ts";
 import type { StartupContext } from "./start.ts";
 
-/** In kind, the pod CIDR belongs to the CNI plugin alone, and pods reach the control plane at the node's own address. */
+/**
+ * In kind, the pod CIDR belongs to the CNI plugin alone, and pods reach the control plane at the
+ * node's own address.
+ */
 const firstNode = (cluster: ClusterFile): BridgedNode =>
   offersKindnet(cluster) && cluster.nodeIp
     ? { address: cluster.nodeIp, podCidrs: [] }
@@ -27,18 +30,30 @@ const firstNode = (cluster: ClusterFile): BridgedNode =>
 
 export async function prepareMachine(context: StartupContext): Promise<PreparedMachine> {
   const { cluster } = context;
-  if (cluster.isolateNodes && !isInClusterNamespaces()) throw new Error(`only ${remedy("up")} can start a cluster with isolated nodes`);
-  if (hasOutdatedNamespaces(cluster)) throw new Error(`an earlier release started this cluster: ${remedy("up")} restarts it and its pods`);
+  if (cluster.isolateNodes && !isInClusterNamespaces())
+    throw new Error(`only ${remedy("up")} can start a cluster with isolated nodes`);
+  if (hasOutdatedNamespaces(cluster))
+    throw new Error(
+      `an earlier release started this cluster: ${remedy("up")} restarts it and its pods`,
+    );
   if (cluster.isolateNodes) return (await import("./isolated.ts")).prepareIsolatedNodes(context);
   const nodeHosts = sharedHosts(cluster);
   const network = cluster.runtime === "none" ? undefined : await podNetwork(cluster);
   if (network) await prepareForPods(context.dir, cluster, network, context.progress);
   // On a joined machine, the node creates the bridge once the cluster has assigned its pod CIDR.
   if (roleOf(cluster) === "control-plane")
-    return { network, nodeIp: joinedAddress(cluster), hosts: undefined, nodeHosts, firewallOpened: undefined };
+    return {
+      network,
+      nodeIp: joinedAddress(cluster),
+      hosts: undefined,
+      nodeHosts,
+      firewallOpened: undefined,
+    };
   const nodeIp = network && firstNode(cluster).address;
-  // Flannel, Calico and user-installed CNI plugins need the inter-node interface at startup, even with one node.
-  const needsNodeNetwork = network !== undefined && cluster.network !== undefined && !offersKindnet(cluster);
+  // Flannel, Calico and user-installed CNI plugins need the inter-node interface at startup, even
+  // with one node.
+  const needsNodeNetwork =
+    network !== undefined && cluster.network !== undefined && !offersKindnet(cluster);
   const hosts =
     needsNodeNetwork || (network && cluster.nodes > 1) || cluster.controlPlanes > 1
       ? hostNetworkOf(cluster, hostCidrOf(cluster))
@@ -53,11 +68,23 @@ export async function prepareMachine(context: StartupContext): Promise<PreparedM
         enforceLinkConfig(() => wiring),
       ),
     );
-  const links = [...(network ? [bridgeName(cluster.id), ...network.links(cluster.id)] : []), ...(hosts ? [hostBridge(cluster.id)] : [])];
-  return { network, nodeIp, hosts, nodeHosts, firewallOpened: links.length > 0 ? openFirewall(context, network, links) : undefined };
+  const links = [
+    ...(network ? [bridgeName(cluster.id), ...network.links(cluster.id)] : []),
+    ...(hosts ? [hostBridge(cluster.id)] : []),
+  ];
+  return {
+    network,
+    nodeIp,
+    hosts,
+    nodeHosts,
+    firewallOpened: links.length > 0 ? openFirewall(context, network, links) : undefined,
+  };
 }
 
-/** Lets the cluster's links through the machine's own firewall, and keeps watching it. Reports failures. */
+/**
+ * Lets the cluster's links through the machine's own firewall, and keeps watching it. Reports
+ * failures.
+ */
 async function openFirewall(
   { cluster, group, progress }: StartupContext,
   network: PodNetwork | undefined,

@@ -30,10 +30,12 @@ import type { StartupContext } from "./start.ts";
 const READY_TIMEOUT = 3_600_000;
 
 /** Repeats a read while a replica of the API server restarts, or etcd elects a leader. */
-const readThroughFailover = <T>(read: () => Promise<T>): Promise<T> => retryOnConnectionLoss(() => retryDuringElection(read));
+const readThroughFailover = <T>(read: () => Promise<T>): Promise<T> =>
+  retryOnConnectionLoss(() => retryDuringElection(read));
 
 const hasOtherMachines = async (api: ApiTransport): Promise<boolean> =>
-  (await readThroughFailover(() => api.list(nodes, { labelSelector: MACHINE_LABEL }))).items.length > 0;
+  (await readThroughFailover(() => api.list(nodes, { labelSelector: MACHINE_LABEL }))).items
+    .length > 0;
 
 /** Creates the API objects that nodes need and deletes obsolete ones, before the nodes start. */
 export async function prepareNodes(
@@ -54,12 +56,22 @@ export async function prepareNodes(
   if (roleOf(cluster) === "control-plane") {
     machine.publishedSettings = await readThroughFailover(() => fetchSettings(api));
     // The first machine publishes the settings for as long as it belongs to the cluster.
-    if ((await readThroughFailover(() => readMachineRecords(api))).has(machine.publishedSettings.firstNode)) return;
+    if (
+      (await readThroughFailover(() => readMachineRecords(api))).has(
+        machine.publishedSettings.firstNode,
+      )
+    )
+      return;
   }
   const settings = nodeSettingsOf(context, machine).cluster;
   const conflict = multiMachineConflict(settings);
   if (conflict && (await hasOtherMachines(api))) throw new UsageError(conflict);
-  await Promise.all([firewallOpened, setup("node-settings", () => publishSettings(api, settings, plane.pki.readLeaf("apiserver").cert))]);
+  await Promise.all([
+    firewallOpened,
+    setup("node-settings", () =>
+      publishSettings(api, settings, plane.pki.readLeaf("apiserver").cert),
+    ),
+  ]);
   await setup("network-objects", async () =>
     network?.install?.(api, {
       clusterId: settings.clusterId,
@@ -70,23 +82,41 @@ export async function prepareNodes(
   );
 }
 
-/** Removes the nodes beyond the spec's count, with their data. Call this only after the API server has started with the new spec. */
-async function removeSurplusNodes({ dir, cluster, progress }: StartupContext, api: ApiTransport, setup: RunSetupStep): Promise<void> {
+/**
+ * Removes the nodes beyond the spec's count, with their data. Call this only after the API server
+ * has started with the new spec.
+ */
+async function removeSurplusNodes(
+  { dir, cluster, progress }: StartupContext,
+  api: ApiTransport,
+  setup: RunSetupStep,
+): Promise<void> {
   const surplus = nodeHomes(dir, cluster).filter(({ index }) => index >= cluster.nodes);
   if (surplus.length === 0) return;
   await progress.run("removing nodes", () => removeNodes(dir, cluster, surplus));
   await setup("node-removal", () => deleteNodeObjects(api, cluster, surplus));
 }
 
-/** The settings that describe the machine on which the cluster was created. They must be the same on all nodes. */
-const firstMachineSettings = ({ clusterId, firstNode, hostCidr, hasNamespaces }: ClusterSettings) => ({
+/**
+ * The settings that describe the machine on which the cluster was created. They must be the same on
+ * all nodes.
+ */
+const firstMachineSettings = ({
+  clusterId,
+  firstNode,
+  hostCidr,
+  hasNamespaces,
+}: ClusterSettings) => ({
   clusterId,
   firstNode,
   hostCidr,
   hasNamespaces,
 });
 
-const nodeSettingsOf = ({ cluster, nodeArguments }: StartupContext, { hosts, publishedSettings }: PreparedMachine): NodeSettings => ({
+const nodeSettingsOf = (
+  { cluster, nodeArguments }: StartupContext,
+  { hosts, publishedSettings }: PreparedMachine,
+): NodeSettings => ({
   cluster: {
     ...clusterSettings({ ...cluster, ...nodeArguments }, hosts?.cidr, cluster.nodes),
     ...(publishedSettings && firstMachineSettings(publishedSettings)),
@@ -97,7 +127,12 @@ const nodeSettingsOf = ({ cluster, nodeArguments }: StartupContext, { hosts, pub
 });
 
 /** Creates the node processes without starting them. They are stopped with the cluster. */
-function nodeProcesses(context: StartupContext, machine: PreparedMachine, plane: ControlPlane, indexes: readonly number[]): NodeProcesses {
+function nodeProcesses(
+  context: StartupContext,
+  machine: PreparedMachine,
+  plane: ControlPlane,
+  indexes: readonly number[],
+): NodeProcesses {
   const processes = new NodeProcesses(context.dir, context.cluster, {
     indexes,
     hosts: machine.nodeHosts,
@@ -119,7 +154,8 @@ export async function startFirstNode(
   const { cluster, renewal, progress } = context;
   if (machine.nodeIp === undefined) return undefined;
   const name = nodeName(cluster, 0);
-  for (const spec of Object.values(certificateSpecs(name, firstNodeAddress(cluster)))) renewal.issue(plane.pki, spec);
+  for (const spec of Object.values(certificateSpecs(name, firstNodeAddress(cluster))))
+    renewal.issue(plane.pki, spec);
   const node = nodeProcesses(context, machine, plane, [0]);
   await progress.interruptible(node.start(progress));
   await progress.run(`node ${name}`, () => waitForNodeReady(context, plane, name));
@@ -147,12 +183,21 @@ export async function startWorkerNodes(
   context.statusComponents.push(workers);
   await progress.run("worker nodes", () => workers.start());
   const names = indexes.map((index) => nodeName(cluster, index));
-  await Promise.all(names.map((name) => progress.run(`node ${name}`, () => waitForNodeReady(context, plane, name))));
+  await Promise.all(
+    names.map((name) => progress.run(`node ${name}`, () => waitForNodeReady(context, plane, name))),
+  );
   return workers;
 }
 
-/** Resolves when the apiserver says that the node is Ready, or only that it exists if it has no pod network yet. */
-async function waitForNodeReady({ cluster }: StartupContext, plane: ControlPlane, name: string): Promise<void> {
+/**
+ * Resolves when the apiserver says that the node is Ready, or only that it exists if it has no pod
+ * network yet.
+ */
+async function waitForNodeReady(
+  { cluster }: StartupContext,
+  plane: ControlPlane,
+  name: string,
+): Promise<void> {
   const api = plane.transport("system:kubun", "system:masters");
   const isUsable = (node: core.Node) => cluster.network?.name === "none" || isReady(node);
   await readThroughFailover(() => waitFor(api, nodes, name, isUsable, { timeout: READY_TIMEOUT }));

@@ -9,11 +9,17 @@ import type { NodeHosts } from "../node/node-hosts.ts";
 export interface PreparedMachine {
   /** Undefined without a node. */
   network: PodNetwork | undefined;
-  /** The first node's address, on the pods' bridge unless the machine has joined or the node is isolated. Undefined without a node. */
+  /**
+   * The first node's address, on the pods' bridge unless the machine has joined or the node is
+   * isolated. Undefined without a node.
+   */
   nodeIp: string | undefined;
   /** The network of the namespaces of worker nodes and control plane replicas, if there is one. */
   hosts: HostNetwork | undefined;
-  /** On a machine that joined: the settings that the first machine published, once `prepareNodes` has read them. */
+  /**
+   * On a machine that joined: the settings that the first machine published, once `prepareNodes`
+   * has read them.
+   */
   publishedSettings?: ClusterSettings | undefined;
   /** Resolves when the machine's firewall lets the cluster's links through. */
   firewallOpened: Promise<FirewallReconciler> | undefined;

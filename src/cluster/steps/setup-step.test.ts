@@ -45,12 +45,19 @@ test("a write whose connection is dropped is repeated before the start goes on",
     socket: {
       data(socket) {
         if (++requests < 3) socket.terminate();
-        else socket.end("HTTP/1.1 201 Created\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}");
+        else
+          socket.end(
+            "HTTP/1.1 201 Created\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}",
+          );
       },
     },
   });
   const api = new HttpTransport({ server: `http://127.0.0.1:${server.port}` });
-  const step = new SetupStep("write", () => api.create({ group: "", version: "v1", resource: "nodes" }, {}), new DetachedProgress());
+  const step = new SetupStep(
+    "write",
+    () => api.create({ group: "", version: "v1", resource: "nodes" }, {}),
+    new DetachedProgress(),
+  );
   await step.start();
   expect([requests, step.notReady()]).toEqual([3, undefined]);
 });

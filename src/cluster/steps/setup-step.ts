@@ -17,7 +17,10 @@ const RETRY_INTERVAL = 2000;
 const isConnectionError = (error: unknown): boolean =>
   /^(ECONN|EPIPE|Connection|HTTP2)/.test(String((error as NodeJS.ErrnoException).code));
 
-/** Repeats idempotent requests whose connection was lost, as when a replica behind the load balancer restarts. */
+/**
+ * Repeats idempotent requests whose connection was lost, as when a replica behind the load balancer
+ * restarts.
+ */
 export const retryOnConnectionLoss = <T>(work: () => Promise<T>): Promise<T> =>
   retry(work, { interval: 200, timeout: 60_000, isRetriable: isConnectionError });
 
@@ -29,15 +32,25 @@ export class SetupStep implements Component {
   readonly #stopped = new AbortController();
   #problem: string | undefined;
 
-  /** @param work must be idempotent, and must not use `progress`: retries can continue after the command that shows progress exits */
-  constructor(name: string, work: () => Promise<unknown>, progress: Progress, clock: Clock = realClock) {
+  /**
+   * @param work must be idempotent, and must not use `progress`: retries can continue after the
+   *   command that shows progress exits
+   */
+  constructor(
+    name: string,
+    work: () => Promise<unknown>,
+    progress: Progress,
+    clock: Clock = realClock,
+  ) {
     this.name = name;
     this.#work = work;
     this.#progress = progress;
     this.#clock = clock;
   }
 
-  /** Resolves after the first attempt. Rejects only with errors that are not responses of the API. */
+  /**
+   * Resolves after the first attempt. Rejects only with errors that are not responses of the API.
+   */
   async start(): Promise<void> {
     const started = this.#clock.elapsed();
     try {
@@ -45,7 +58,12 @@ export class SetupStep implements Component {
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
       this.#recordFailure(error);
-      this.#progress.step({ name: this.name, state: "failed", note: this.#problem!, took: this.#clock.elapsed() - started });
+      this.#progress.step({
+        name: this.name,
+        state: "failed",
+        note: this.#problem!,
+        took: this.#clock.elapsed() - started,
+      });
       void this.#retry();
     }
   }
@@ -80,7 +98,8 @@ export class SetupStep implements Component {
 
   #recordFailure(error: Error): void {
     const problem = `retrying until the API accepts the write: ${error.message}`;
-    if (problem !== this.#problem) log.warn("Setup step failed; retrying", { step: this.name, err: error });
+    if (problem !== this.#problem)
+      log.warn("Setup step failed; retrying", { step: this.name, err: error });
     this.#problem = problem;
   }
 }

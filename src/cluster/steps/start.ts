@@ -1,4 +1,5 @@
-// The context that all startup steps share, and the functions that persist state before the first step and after the last step.
+// The context that all startup steps share, and the functions that persist state before the first
+// step and after the last step.
 
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
@@ -26,7 +27,10 @@ export interface StartPlan {
   /** The file that gets the admin kubeconfig. */
   kubeconfig: string;
   verbosity: number;
-  /** The cluster's previous API server port. Set only if a new port was chosen because the previous port is in use. */
+  /**
+   * The cluster's previous API server port. Set only if a new port was chosen because the previous
+   * port is in use.
+   */
   takenPort?: number | undefined;
 }
 
@@ -70,13 +74,20 @@ export async function beginStart(
 }
 
 /** A machine that joined may have another address than at its last start. */
-async function currentAddress(dir: DataDir, cluster: ClusterFile): Promise<{ address: string } | undefined> {
+async function currentAddress(
+  dir: DataDir,
+  cluster: ClusterFile,
+): Promise<{ address: string } | undefined> {
   const before = joinedAddress(cluster);
   return before === undefined ? undefined : { address: await memberAddress(dir, cluster, before) };
 }
 
 /** Saves the spec with the results of the start, such as a dynamically chosen port. */
-export function finishStart({ dir, cluster, kubeconfig }: StartupContext, server: string, state: Partial<ClusterFile>): Promise<void> {
+export function finishStart(
+  { dir, cluster, kubeconfig }: StartupContext,
+  server: string,
+  state: Partial<ClusterFile>,
+): Promise<void> {
   const port = urlPort(server);
   if (cluster.runtime !== "none") recordClusterAllocation(dir.path, { ...cluster, port });
   return saveSpec(dir, cluster, { ...state, server, port, kubeconfig });

@@ -5,9 +5,14 @@ import { readLogs } from "../logs/read.ts";
 import { NAMESPACE, type SystemPod } from "./table.ts";
 
 /** @param fileOf returns the log file of a node or control plane replica, if this node serves it */
-export function systemPodLogs(templates: readonly SystemPod[], fileOf: (host: string) => string | undefined): ComponentLogs {
+export function systemPodLogs(
+  templates: readonly SystemPod[],
+  fileOf: (host: string) => string | undefined,
+): ComponentLogs {
   return (namespace, name, { follow, since, tail, timestamps }, signal) => {
-    const template = templates.find(({ prefix }) => namespace === NAMESPACE && name.startsWith(`${prefix}-`));
+    const template = templates.find(
+      ({ prefix }) => namespace === NAMESPACE && name.startsWith(`${prefix}-`),
+    );
     const file = template && fileOf(name.slice(template.prefix.length + 1));
     if (!file) return undefined;
     return readLogs([`${file}.1`, file], {
@@ -15,7 +20,8 @@ export function systemPodLogs(templates: readonly SystemPod[], fileOf: (host: st
       since,
       tail,
       followUntil: follow ? signal : undefined,
-      format: ({ time, text }) => `${timestamps ? text.replace(/^/gm, `${new Date(time).toISOString().slice(0, -1)}000000Z `) : text}\n`,
+      format: ({ time, text }) =>
+        `${timestamps ? text.replace(/^/gm, `${new Date(time).toISOString().slice(0, -1)}000000Z `) : text}\n`,
     });
   };
 }

@@ -16,15 +16,26 @@ export interface SystemPodInstance {
 }
 
 /** The pods that should exist. A status that names no node or replica belongs to `nodeName`. */
-export function instancesOf(templates: readonly SystemPod[], statuses: readonly ComponentStatus[], nodeName: string): SystemPodInstance[] {
+export function instancesOf(
+  templates: readonly SystemPod[],
+  statuses: readonly ComponentStatus[],
+  nodeName: string,
+): SystemPodInstance[] {
   return templates.flatMap((template) => {
     const matching = statuses.filter(({ name }) => template.components.includes(name));
     const byHost = Map.groupBy(matching, ({ node }) => node || nodeName);
-    return Array.from(byHost, ([host, statuses]) => ({ name: `${template.prefix}-${host}`, template, statuses }));
+    return Array.from(byHost, ([host, statuses]) => ({
+      name: `${template.prefix}-${host}`,
+      template,
+      statuses,
+    }));
   });
 }
 
-export function mirrorPod({ name, template }: SystemPodInstance, { metadata: node }: core.Node): core.Pod {
+export function mirrorPod(
+  { name, template }: SystemPodInstance,
+  { metadata: node }: core.Node,
+): core.Pod {
   return {
     apiVersion: "v1",
     kind: "Pod",
@@ -33,7 +44,9 @@ export function mirrorPod({ name, template }: SystemPodInstance, { metadata: nod
       name,
       labels: template.labels,
       annotations: { [MIRROR_ANNOTATION]: COMPONENT_MIRROR },
-      ownerReferences: [{ apiVersion: "v1", kind: "Node", name: node.name!, uid: node.uid!, controller: true }],
+      ownerReferences: [
+        { apiVersion: "v1", kind: "Node", name: node.name!, uid: node.uid!, controller: true },
+      ],
     },
     spec: {
       nodeName: node.name!,
@@ -41,17 +54,28 @@ export function mirrorPod({ name, template }: SystemPodInstance, { metadata: nod
       priorityClassName: "system-node-critical",
       tolerations: [{ operator: "Exists" }],
       containers: [
-        { name: template.container, image: IMAGE, ...(template.command && { command: [...template.command] }), imagePullPolicy: "Never" },
+        {
+          name: template.container,
+          image: IMAGE,
+          ...(template.command && { command: [...template.command] }),
+          imagePullPolicy: "Never",
+        },
       ],
     },
   };
 }
 
 /**
- * The pod's next status. A process takes the place of the container, so another PID counts as a restart.
+ * The pod's next status. A process takes the place of the container, so another PID counts as a
+ * restart.
  * @param now a timestamp
  */
-export function podStatus({ template, statuses }: SystemPodInstance, pod: core.Pod, ip: string, now: string): core.PodStatus {
+export function podStatus(
+  { template, statuses }: SystemPodInstance,
+  pod: core.Pod,
+  ip: string,
+  now: string,
+): core.PodStatus {
   const { pid } = statuses[0]!;
   const failure = statuses.find(({ healthy }) => !healthy);
   const before = pod.status?.containerStatuses?.[0];
@@ -60,8 +84,13 @@ export function podStatus({ template, statuses }: SystemPodInstance, pod: core.P
   const conditionOf = (type: string, failed?: ComponentStatus): core.PodCondition => {
     const status = failed ? "False" : "True";
     const last = condition(pod, type);
-    const cause = failed && { reason: "ContainersNotReady", message: `${failed.name}: ${failed.message}` };
-    return last?.status === status ? { ...last, ...cause } : { type, status, lastTransitionTime: now, ...cause };
+    const cause = failed && {
+      reason: "ContainersNotReady",
+      message: `${failed.name}: ${failed.message}`,
+    };
+    return last?.status === status
+      ? { ...last, ...cause }
+      : { type, status, lastTransitionTime: now, ...cause };
   };
   return {
     ...pod.status,

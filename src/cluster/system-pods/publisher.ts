@@ -1,4 +1,5 @@
-// Keeps the mirror pods of one process's components in the API. The main process and each node process run their own publisher.
+// Keeps the mirror pods of one process's components in the API. The main process and each node
+// process run their own publisher.
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { isComponentPod } from "../../api/rules/pods.ts";
@@ -35,7 +36,10 @@ export interface PublisherOptions {
 const deletePod = (api: ApiTransport, { metadata: { name, uid } }: core.Pod): Promise<unknown> =>
   api.delete({ ...systemPods, name: name! }, { gracePeriodSeconds: 0, preconditions: { uid } });
 
-/** Logs the health check result, so that `kubectl logs` is not empty for a healthy component, which otherwise logs almost nothing. */
+/**
+ * Logs the health check result, so that `kubectl logs` is not empty for a healthy component, which
+ * otherwise logs almost nothing.
+ */
 function logHealth({ name: pod, statuses }: SystemPodInstance): void {
   const { name, healthy, message, version } = statuses.find((row) => !row.healthy) ?? statuses[0]!;
   if (healthy) logger(name).info("Health check passed", { pod, version });
@@ -51,14 +55,21 @@ export class SystemPodPublisher implements Component {
 
   constructor(options: PublisherOptions) {
     this.#options = options;
-    this.#informer = new Informer(options.transport, pods, { namespace: NAMESPACE, fieldSelector: `spec.nodeName=${options.nodeName}` });
+    this.#informer = new Informer(options.transport, pods, {
+      namespace: NAMESPACE,
+      fieldSelector: `spec.nodeName=${options.nodeName}`,
+    });
   }
 
   async start(): Promise<void> {
     const published = Promise.withResolvers<void>();
     const sync = (): Promise<void> => this.#sync().then(published.resolve);
     this.#informer.start();
-    new Resync({ clock: realClock, changed: () => false, period: PERIOD }, sync, this.#stopped.signal);
+    new Resync(
+      { clock: realClock, changed: () => false, period: PERIOD },
+      sync,
+      this.#stopped.signal,
+    );
     await waitAtMost(published.promise, START_TIMEOUT);
   }
 
@@ -76,20 +87,25 @@ export class SystemPodPublisher implements Component {
       await this.#informer.synced;
       const desired = instancesOf(templates, await health(), nodeName);
       const isOwn = (pod: core.Pod): boolean =>
-        isComponentPod(pod) && templates.some(({ prefix }) => pod.metadata.name!.startsWith(`${prefix}-`));
+        isComponentPod(pod) &&
+        templates.some(({ prefix }) => pod.metadata.name!.startsWith(`${prefix}-`));
       const current = new Map<string | undefined, core.Pod>();
       for (const pod of this.#informer.lister.list().filter(isOwn)) {
         const { name, deletionTimestamp } = pod.metadata;
-        if (deletionTimestamp || !desired.some((instance) => instance.name === name)) await deletePod(transport, pod);
+        if (deletionTimestamp || !desired.some((instance) => instance.name === name))
+          await deletePod(transport, pod);
         else current.set(name, pod);
       }
-      await Promise.all(desired.map((instance) => this.#publish(instance, current.get(instance.name))));
+      await Promise.all(
+        desired.map((instance) => this.#publish(instance, current.get(instance.name))),
+      );
       this.#failure = undefined;
     } catch (error) {
       // The cache was stale, or the Node is not registered yet.
       if (isConflict(error) || isAlreadyExists(error) || isNotFound(error)) return;
       const { message } = error as Error;
-      if (message !== this.#failure) logger("kubun").warn("Failed to publish the system pods; will retry", { err: message });
+      if (message !== this.#failure)
+        logger("kubun").warn("Failed to publish the system pods; will retry", { err: message });
       this.#failure = message;
     }
   }
@@ -98,10 +114,16 @@ export class SystemPodPublisher implements Component {
     const { transport, nodeName, ip } = this.#options;
     const pod =
       current ??
-      (await transport.create<core.Pod>(systemPods, mirrorPod(instance, await transport.get<core.Node>({ ...nodes, name: nodeName }))));
+      (await transport.create<core.Pod>(
+        systemPods,
+        mirrorPod(instance, await transport.get<core.Node>({ ...nodes, name: nodeName })),
+      ));
     const status = podStatus(instance, pod, ip, timestamp(realClock.now()));
     if (deepEqual(status, pod.status)) return;
-    await transport.update({ ...systemPods, name: instance.name, subresource: "status" }, { ...pod, status });
+    await transport.update(
+      { ...systemPods, name: instance.name, subresource: "status" },
+      { ...pod, status },
+    );
     logHealth(instance);
   }
 }

@@ -1,4 +1,5 @@
-// The pods in kube-system that stand for kubun's components, with the names and labels of kubeadm and kind.
+// The pods in kube-system that stand for kubun's components, with the names and labels of kubeadm
+// and kind.
 import { cidrsOf } from "../model/dual-stack.ts";
 import { offersKindnet } from "../model/network-choice.ts";
 import { type ClusterSpec, isAddonEnabled, type NetworkChoice } from "../model/spec.ts";
@@ -11,7 +12,10 @@ export interface SystemPod {
   readonly container: string;
   readonly command?: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
-  /** The rows of `kubun status` that the pod represents. The pod exists if any of these rows exists, and is Ready if all are healthy. */
+  /**
+   * The rows of `kubun status` that the pod represents. The pod exists if any of these rows exists,
+   * and is Ready if all are healthy.
+   */
   readonly components: readonly string[];
 }
 
@@ -22,15 +26,26 @@ export const controlPlanePods: readonly SystemPod[] = [
     labels: { component: name, tier: "control-plane" },
     components: [name],
   })),
-  { prefix: "coredns", container: "coredns", labels: { "k8s-app": "kube-dns" }, components: ["kube-dns"] },
+  {
+    prefix: "coredns",
+    container: "coredns",
+    labels: { "k8s-app": "kube-dns" },
+    components: ["kube-dns"],
+  },
 ];
 
 /** Adds the flags by which scripts find a cluster's CIDRs in `kubectl cluster-info dump`. */
-export function withCidrFlags(pod: SystemPod, cluster: Pick<ClusterSpec, "podCidr" | "serviceCidr" | "ipv6">): SystemPod {
+export function withCidrFlags(
+  pod: SystemPod,
+  cluster: Pick<ClusterSpec, "podCidr" | "serviceCidr" | "ipv6">,
+): SystemPod {
   const serviceRange = `--service-cluster-ip-range=${cidrsOf(cluster, "serviceCidr").join()}`;
   const flags = {
     "kube-apiserver": [serviceRange],
-    "kube-controller-manager": [`--cluster-cidr=${cidrsOf(cluster, "podCidr").join()}`, serviceRange],
+    "kube-controller-manager": [
+      `--cluster-cidr=${cidrsOf(cluster, "podCidr").join()}`,
+      serviceRange,
+    ],
   }[pod.container];
   return flags ? { ...pod, command: [pod.container, ...flags] } : pod;
 }
@@ -56,10 +71,17 @@ const networkPods: Readonly<Partial<Record<NetworkChoice["name"], SystemPod>>> =
     labels: { app: "flannel", "k8s-app": "flannel", tier: "node" },
     components: ["flannel"],
   },
-  calico: { prefix: "calico-node", container: "calico-node", labels: { "k8s-app": "calico-node" }, components: ["calico-node", "felix"] },
+  calico: {
+    prefix: "calico-node",
+    container: "calico-node",
+    labels: { "k8s-app": "calico-node" },
+    components: ["calico-node", "felix"],
+  },
 };
 
-export const nodePods = (cluster: Pick<ClusterSpec, "network" | "disable" | "kindAddons">): SystemPod[] =>
+export const nodePods = (
+  cluster: Pick<ClusterSpec, "network" | "disable" | "kindAddons">,
+): SystemPod[] =>
   (isAddonEnabled(cluster, "kube-proxy") ? [proxyPod] : []).concat(
     networkPods[offersKindnet(cluster) ? "bridge" : (cluster.network?.name ?? "bridge")] ?? [],
   );

@@ -1,4 +1,5 @@
-// The client through which `kubun run` controls the process that starts and deletes its cluster (keeper.ts).
+// The client through which `kubun run` controls the process that starts and deletes its cluster
+// (keeper.ts).
 
 // biome-ignore lint/style/noRestrictedImports: the process is long-lived
 import { type ChildProcessByStdio, spawn } from "node:child_process";
@@ -16,13 +17,21 @@ export class Keeper {
 
   constructor(request: ClusterRequest) {
     const [program, ...args] = selfCommand("run", "--keeper");
-    // The keeper gets its own session, so that it outlives Ctrl-C and the end of this process group.
+    // The keeper gets its own session, so that it outlives Ctrl-C and the end of this process
+    // group.
     this.#child = spawn(program!, args, { detached: true, stdio: ["pipe", "pipe", "inherit"] });
-    this.#exited = new Promise((resolve, reject) => this.#child.once("error", reject).once("exit", (code) => resolve(code ?? 1)));
+    this.#exited = new Promise((resolve, reject) =>
+      this.#child.once("error", reject).once("exit", (code) => resolve(code ?? 1)),
+    );
     // The keeper's exit code reports the failure.
     this.#child.stdin.on("error", () => {});
-    const line = new Promise<string>((resolve) => createInterface(this.#child.stdout).once("line", resolve));
-    this.started = Promise.race([line.then((text) => JSON.parse(text) as StartedCluster), this.#exited.then((code) => code || 1)]);
+    const line = new Promise<string>((resolve) =>
+      createInterface(this.#child.stdout).once("line", resolve),
+    );
+    this.started = Promise.race([
+      line.then((text) => JSON.parse(text) as StartedCluster),
+      this.#exited.then((code) => code || 1),
+    ]);
     this.#send(request);
   }
 

@@ -1,5 +1,5 @@
-// The process that starts and deletes the cluster of `kubun run`. It deletes the cluster when its standard input ends,
-// which happens however `kubun run` exits.
+// The process that starts and deletes the cluster of `kubun run`. It deletes the cluster when its
+// standard input ends, which happens however `kubun run` exits.
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { type ProcessId, run, signalProcess } from "../../platform/process.ts";
@@ -14,11 +14,18 @@ import { ScratchDir } from "./scratch.ts";
 /** Milliseconds between two attempts to stop a cluster that is still starting. */
 const STOP_INTERVAL = 200;
 
-const warn = (error: unknown): void => void process.stderr.write(`kubun: ${error instanceof Error ? error.message : String(error)}\n`);
+const warn = (error: unknown): void =>
+  void process.stderr.write(`kubun: ${error instanceof Error ? error.message : String(error)}\n`);
 
-/** Reads the messages of `kubun run` from stdin. `request` resolves with undefined if stdin closes first. */
+/**
+ * Reads the messages of `kubun run` from stdin. `request` resolves with undefined if stdin closes
+ * first.
+ */
 function readInput(): { request: Promise<ClusterRequest | undefined>; outcome: Promise<Outcome> } {
-  const [request, outcome] = [Promise.withResolvers<ClusterRequest | undefined>(), Promise.withResolvers<Outcome>()];
+  const [request, outcome] = [
+    Promise.withResolvers<ClusterRequest | undefined>(),
+    Promise.withResolvers<Outcome>(),
+  ];
   let command: ProcessId | undefined;
   const abandon = () => {
     if (command) signalProcess(command, "SIGTERM");
@@ -33,13 +40,17 @@ function readInput(): { request: Promise<ClusterRequest | undefined>; outcome: P
       else outcome.resolve(message.outcome);
     })
     .once("close", abandon);
-  // A CI system signals every process of a job that it cancels. Ignore that, so that the cluster stays up until the command exits.
+  // A CI system signals every process of a job that it cancels. Ignore that, so that the cluster
+  // stays up until the command exits.
   for (const name of ["SIGINT", "SIGTERM"] as const) process.on(name, () => {});
   return { request: request.promise, outcome: outcome.promise };
 }
 
 /** Resolves with the exit code of the step that failed, or 0. */
-async function start({ request, options, from, underSudo }: ClusterRequest, { dataDir }: ScratchDir): Promise<number> {
+async function start(
+  { request, options, from, underSudo }: ClusterRequest,
+  { dataDir }: ScratchDir,
+): Promise<number> {
   const steps = [
     ...(from === undefined ? [] : [selfCommand("clone", "--start=false", "--", from, dataDir)]),
     upCommand(dataDir, decodeValues(request), options),
@@ -57,7 +68,9 @@ export async function runKeeper(): Promise<number> {
   const input = readInput();
   const request = await input.request;
   if (!request) return 0;
-  const abandonedRemoved = Promise.all(ScratchDir.lockAbandoned().map((each) => each.remove())).catch(warn);
+  const abandonedRemoved = Promise.all(
+    ScratchDir.lockAbandoned().map((each) => each.remove()),
+  ).catch(warn);
   const scratch = ScratchDir.create();
   try {
     const starting = start(request, scratch);
@@ -67,11 +80,16 @@ export async function runKeeper(): Promise<number> {
       while ((await waitAtMost(starting, STOP_INTERVAL)) === undefined);
       return 0;
     }
-    const started: StartedCluster = { dataDir: scratch.dataDir, kubeconfig: join(scratch.dataDir, "admin.kubeconfig") };
+    const started: StartedCluster = {
+      dataDir: scratch.dataDir,
+      kubeconfig: join(scratch.dataDir, "admin.kubeconfig"),
+    };
     if (code === 0) process.stdout.write(`${JSON.stringify(started)}\n`);
     const hasFailed = code !== 0 || (await input.outcome) === "failed";
     if (hasFailed && request.artifacts)
-      await (await import("./artifacts.ts")).saveArtifacts(started, request.artifacts, code === 0).catch(warn);
+      await (await import("./artifacts.ts"))
+        .saveArtifacts(started, request.artifacts, code === 0)
+        .catch(warn);
     return code;
   } finally {
     await Promise.all([scratch.remove(), abandonedRemoved]);

@@ -1,5 +1,14 @@
 import { afterAll, expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -10,7 +19,8 @@ import { copyPodLogs } from "./pod-logs.ts";
 const dir = new DataDir(mkdtempSync(`${tmpdir()}/kubun-pod-logs-`));
 afterAll(() => rmSync(dir.path, { recursive: true }));
 
-const entry = (text: string, tag = "F"): string => `2026-01-01T00:00:00.000000000Z stdout ${tag} ${text}\n`;
+const entry = (text: string, tag = "F"): string =>
+  `2026-01-01T00:00:00.000000000Z stdout ${tag} ${text}\n`;
 
 function write(path: string, content: string | Buffer, time = 2): void {
   mkdirSync(dirname(dir.file(path)), { recursive: true });
@@ -34,7 +44,10 @@ test("each run of a container is copied whole, from every node, and no link is f
 
   const errors: unknown[] = [];
   await copyPodLogs(dir, cluster, dir.file("out"), (...error) => errors.push(error));
-  const copies = readdirSync(dir.file("out")).map((name) => [name, readFileSync(dir.file("out", name), "utf8")]);
+  const copies = readdirSync(dir.file("out")).map((name) => [
+    name,
+    readFileSync(dir.file("out", name), "utf8"),
+  ]);
   expect([Object.fromEntries(copies), errors]).toEqual([
     {
       "default_web_app.log": `first\n${long} end\nthe error\n`,

@@ -1,4 +1,5 @@
-// Copies the containers' logs from the disks of a machine's nodes: whole, with their rotated parts, and without an API server.
+// Copies the containers' logs from the disks of a machine's nodes: whole, with their rotated parts,
+// and without an API server.
 import { createWriteStream, mkdirSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
@@ -27,7 +28,9 @@ interface Run {
 /** Pods can write to these directories, so links are not followed. */
 function namesIn(dir: string, kind: "isDirectory" | "isFile"): string[] {
   try {
-    return readdirSync(dir, { withFileTypes: true }).flatMap((entry) => (entry[kind]() ? entry.name : []));
+    return readdirSync(dir, { withFileTypes: true }).flatMap((entry) =>
+      entry[kind]() ? entry.name : [],
+    );
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
     throw error;
@@ -38,8 +41,14 @@ function runsIn(dir: string, container: string): Run[] {
   const names = namesIn(dir, "isFile").filter((name) => LOG_FILE.test(name));
   return Array.from(Map.groupBy(names, (name) => Number.parseInt(name, 10)).values(), (parts) => {
     const rotated = parts.filter((name) => !name.endsWith(".log")).sort();
-    const files = [...rotated, ...parts.filter((name) => name.endsWith(".log"))].map((name) => join(dir, name));
-    return { container, files, time: statSync(files.at(-1)!, { throwIfNoEntry: false })?.mtimeMs ?? 0 };
+    const files = [...rotated, ...parts.filter((name) => name.endsWith(".log"))].map((name) =>
+      join(dir, name),
+    );
+    return {
+      container,
+      files,
+      time: statSync(files.at(-1)!, { throwIfNoEntry: false })?.mtimeMs ?? 0,
+    };
   });
 }
 
@@ -48,7 +57,9 @@ function runsOnNode(cluster: ClusterFile, home: NodeHome): Run[] {
   const root = mount?.hostPath ?? join(home.dir, "kubelet/logs");
   // A pod's directory is NAMESPACE_POD_UID.
   return namesIn(root, "isDirectory").flatMap((pod) =>
-    namesIn(join(root, pod), "isDirectory").flatMap((name) => runsIn(join(root, pod, name), `${pod.replace(/_[^_]*$/, "")}_${name}`)),
+    namesIn(join(root, pod), "isDirectory").flatMap((name) =>
+      runsIn(join(root, pod, name), `${pod.replace(/_[^_]*$/, "")}_${name}`),
+    ),
   );
 }
 
@@ -60,7 +71,11 @@ async function* outputOf(files: readonly string[]): AsyncGenerator<Buffer> {
     for await (const chunk of file.endsWith(".gz") ? raw.compose(createGunzip()) : raw) {
       const data = Buffer.concat([rest, chunk as Buffer]);
       rest = data.subarray(data.lastIndexOf(NEWLINE) + 1);
-      yield Buffer.concat([...parseLogLines(data)].flatMap(({ content, partial }) => (partial ? [content] : [content, NEWLINE])));
+      yield Buffer.concat(
+        [...parseLogLines(data)].flatMap(({ content, partial }) =>
+          partial ? [content] : [content, NEWLINE],
+        ),
+      );
     }
   }
 }
@@ -68,7 +83,8 @@ async function* outputOf(files: readonly string[]): AsyncGenerator<Buffer> {
 const suffixOf = (age: number): string => (age === 0 ? "" : `.previous${age > 1 ? age : ""}`);
 
 /**
- * Writes NAMESPACE_POD_CONTAINER.log, and .previous.log for the run before. Returns those names without the suffix.
+ * Writes NAMESPACE_POD_CONTAINER.log, and .previous.log for the run before. Returns those names
+ * without the suffix.
  * @param onError is called for a file that cannot be copied
  */
 export async function copyPodLogs(
@@ -86,7 +102,9 @@ export async function copyPodLogs(
   for (const [container, newestFirst] of byContainer)
     for (const [age, { files }] of newestFirst.entries()) {
       const name = `${container}${suffixOf(age)}.log`;
-      await pipeline(outputOf(files), createWriteStream(join(output, name))).catch((error: unknown) => onError(name, error));
+      await pipeline(outputOf(files), createWriteStream(join(output, name))).catch(
+        (error: unknown) => onError(name, error),
+      );
     }
   return new Set(byContainer.keys());
 }

@@ -1,4 +1,5 @@
-// The messages between `kubun run` and its keeper: one line of JSON each, on the keeper's standard input and output.
+// The messages between `kubun run` and its keeper: one line of JSON each, on the keeper's standard
+// input and output.
 import type { ProcessId } from "../../platform/process.ts";
 import type { LaunchOptions } from "../lifecycle/launch-options.ts";
 

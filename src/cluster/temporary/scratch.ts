@@ -1,4 +1,5 @@
-// The temporary directories of `kubun run`. Each keeper process locks its directory, so an unlocked directory has been abandoned.
+// The temporary directories of `kubun run`. Each keeper process locks its directory, so an unlocked
+// directory has been abandoned.
 import { existsSync, lstatSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -34,8 +35,14 @@ export class ScratchDir {
       .map((name) => join(tmpdir(), name));
     return paths.flatMap((path) => {
       const stats = lstatSync(path, { throwIfNoEntry: false });
-      // Skip directories without cluster.json: another keeper may have just created the directory and not locked it yet.
-      if (!stats?.isDirectory() || stats.uid !== process.getuid?.() || !existsSync(join(path, "cluster/cluster.json"))) return [];
+      // Skip directories without cluster.json: another keeper may have just created the directory
+      // and not locked it yet.
+      if (
+        !stats?.isDirectory() ||
+        stats.uid !== process.getuid?.() ||
+        !existsSync(join(path, "cluster/cluster.json"))
+      )
+        return [];
       const lock = tryLockDirectory(path);
       return lock ? [new ScratchDir(path, lock)] : [];
     });
@@ -44,10 +51,15 @@ export class ScratchDir {
   /** Stops the cluster. Throws the error message of `down`. */
   async down(...flags: string[]): Promise<void> {
     const { code, stderr } = await run(downCommand(this.dataDir, ...flags));
-    if (code !== 0) throw new Error(`failed to delete the cluster in ${this.dataDir}: ${stderr.replace(/^kubun: /, "").trim()}`);
+    if (code !== 0)
+      throw new Error(
+        `failed to delete the cluster in ${this.dataDir}: ${stderr.replace(/^kubun: /, "").trim()}`,
+      );
   }
 
-  /** If the cluster cannot be stopped, the directory stays: something may still be mounted in it. */
+  /**
+   * If the cluster cannot be stopped, the directory stays: something may still be mounted in it.
+   */
   async remove(): Promise<void> {
     try {
       await this.down("--purge");

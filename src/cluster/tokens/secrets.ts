@@ -1,7 +1,12 @@
 // Join tokens in the cluster: Secrets in the format of Kubernetes' bootstrap tokens.
 import { randomInt } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
-import { BOOTSTRAP_PREFIX, BOOTSTRAP_TOKEN, bootstrapField, bootstrapTokenExpiration } from "../../api/rules/bootstrap-tokens.ts";
+import {
+  BOOTSTRAP_PREFIX,
+  BOOTSTRAP_TOKEN,
+  bootstrapField,
+  bootstrapTokenExpiration,
+} from "../../api/rules/bootstrap-tokens.ts";
 import { boundNodeName, JOIN_GROUP, nodeBoundTokenGroup } from "../../api/rules/node-join.ts";
 import { resource, secrets } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -35,7 +40,8 @@ export interface TokenOptions {
 }
 
 const systemSecrets = (api: ApiTransport) => resource(api, secrets, "kube-system");
-const randomText = (length: number): string => Array.from({ length }, () => randomInt(36).toString(36)).join("");
+const randomText = (length: number): string =>
+  Array.from({ length }, () => randomInt(36).toString(36)).join("");
 
 function tokenFromSecret(secret: core.Secret): StoredToken {
   const groups = bootstrapField(secret, "auth-extra-groups").split(",");
@@ -52,24 +58,44 @@ function tokenFromSecret(secret: core.Secret): StoredToken {
 
 export async function createToken(
   api: ApiTransport,
-  { ttl, description, nodeName, groups = [], isLocal, id = randomText(6), secret = randomText(16) }: TokenOptions,
+  {
+    ttl,
+    description,
+    nodeName,
+    groups = [],
+    isLocal,
+    id = randomText(6),
+    secret = randomText(16),
+  }: TokenOptions,
 ): Promise<StoredToken> {
   const created = await systemSecrets(api).create({
-    metadata: { name: BOOTSTRAP_PREFIX + id, ...(isLocal ? { labels: { [LOCAL_LABEL]: "true" } } : {}) },
+    metadata: {
+      name: BOOTSTRAP_PREFIX + id,
+      ...(isLocal ? { labels: { [LOCAL_LABEL]: "true" } } : {}),
+    },
     type: BOOTSTRAP_TOKEN,
     stringData: {
       "token-id": id,
       "token-secret": secret,
       "usage-bootstrap-authentication": "true",
-      "auth-extra-groups": [JOIN_GROUP, ...(nodeName ? [nodeBoundTokenGroup(nodeName)] : []), ...groups].join(),
-      ...(ttl > 0 ? { expiration: new Date(Date.now() + ttl).toISOString().replace(/\.\d+/, "") } : {}),
+      "auth-extra-groups": [
+        JOIN_GROUP,
+        ...(nodeName ? [nodeBoundTokenGroup(nodeName)] : []),
+        ...groups,
+      ].join(),
+      ...(ttl > 0
+        ? { expiration: new Date(Date.now() + ttl).toISOString().replace(/\.\d+/, "") }
+        : {}),
       ...(description ? { description } : {}),
     },
   });
   return tokenFromSecret(created);
 }
 
-/** Lists the join tokens that users created or, with `isLocal`, the tokens that `up --nodes` created for its own nodes. */
+/**
+ * Lists the join tokens that users created or, with `isLocal`, the tokens that `up --nodes` created
+ * for its own nodes.
+ */
 export async function listTokens(api: ApiTransport, isLocal = false): Promise<StoredToken[]> {
   const { items } = await systemSecrets(api).list({
     fieldSelector: `type=${BOOTSTRAP_TOKEN}`,
@@ -78,17 +104,25 @@ export async function listTokens(api: ApiTransport, isLocal = false): Promise<St
   return items.map(tokenFromSecret).filter(({ groups }) => groups.includes(JOIN_GROUP));
 }
 
-/** Lists every token that the API server may accept, including those of kubeadm and of users' own Secrets. */
+/**
+ * Lists every token that the API server may accept, including those of kubeadm and of users' own
+ * Secrets.
+ */
 export async function allBootstrapTokens(api: ApiTransport): Promise<StoredToken[]> {
   const { items } = await systemSecrets(api).list({ fieldSelector: `type=${BOOTSTRAP_TOKEN}` });
   return items
     .filter(
-      (secret) => secret.metadata.name === BOOTSTRAP_PREFIX + bootstrapField(secret, "token-id") && !secret.metadata.deletionTimestamp,
+      (secret) =>
+        secret.metadata.name === BOOTSTRAP_PREFIX + bootstrapField(secret, "token-id") &&
+        !secret.metadata.deletionTimestamp,
     )
     .map(tokenFromSecret);
 }
 
-/** Deletes a token. Returns false if there is no such token. Nodes that joined with it are not affected. */
+/**
+ * Deletes a token. Returns false if there is no such token. Nodes that joined with it are not
+ * affected.
+ */
 export const revokeToken = async (api: ApiTransport, id: string): Promise<boolean> =>
   (await systemSecrets(api)
     .delete(BOOTSTRAP_PREFIX + id)

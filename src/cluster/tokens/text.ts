@@ -1,4 +1,5 @@
-// The text of a join token: a bootstrap token of Kubernetes, the hash of the cluster's CA, and the expiry.
+// The text of a join token: a bootstrap token of Kubernetes, the hash of the cluster's CA, and the
+// expiry.
 
 import { createHash, X509Certificate } from "node:crypto";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -7,15 +8,24 @@ import { certificatesIn } from "../../platform/crypto/certificate.ts";
 export interface JoinToken {
   id: string;
   secret: string;
-  /** SHA-256 of the CA's SubjectPublicKeyInfo in hex, as kubeadm's --discovery-token-ca-cert-hash. */
+  /**
+   * SHA-256 of the CA's SubjectPublicKeyInfo in hex, as kubeadm's --discovery-token-ca-cert-hash.
+   */
   caHash: string;
-  /** Milliseconds since the epoch; only for messages, since the API server does not say why it refuses a token. */
+  /**
+   * Milliseconds since the epoch; only for messages, since the API server does not say why it
+   * refuses a token.
+   */
   expires?: number | undefined;
-  /** In a control plane token, the hex key that decrypts the bundle of cluster keys. It is never sent to the cluster. */
+  /**
+   * In a control plane token, the hex key that decrypts the bundle of cluster keys. It is never
+   * sent to the cluster.
+   */
   key?: string | undefined;
 }
 
-const TOKEN_PATTERN = /^([a-z0-9]{6})\.([a-z0-9]{16})\.([0-9a-f]{64})\.([a-z0-9]{1,8})(?:\.([0-9a-f]+))?$/;
+const TOKEN_PATTERN =
+  /^([a-z0-9]{6})\.([a-z0-9]{16})\.([0-9a-f]{64})\.([a-z0-9]{1,8})(?:\.([0-9a-f]+))?$/;
 
 /** ID.SECRET.HASH.EXPIRY[.KEY]. The expiry is in seconds and base 36, 0 for none. */
 export const formatToken = ({ id, secret, caHash, expires = 0, key }: JoinToken): string =>
@@ -24,12 +34,16 @@ export const formatToken = ({ id, secret, caHash, expires = 0, key }: JoinToken)
 /** Throws a UsageError for a malformed token. The message omits the token, which is secret. */
 export function parseToken(text: string): JoinToken {
   const [, id = "", secret = "", caHash, expiry = "", key] = TOKEN_PATTERN.exec(text.trim()) ?? [];
-  if (!caHash) throw new UsageError("--token is not a complete join token: copy the whole line that 'kubun token create' prints");
+  if (!caHash)
+    throw new UsageError(
+      "--token is not a complete join token: copy the whole line that 'kubun token create' prints",
+    );
   return { id, secret, caHash, expires: Number.parseInt(expiry, 36) * 1000 || undefined, key };
 }
 
 /** What the API server takes as a bearer token. */
-export const bearerOf = ({ id, secret }: Pick<JoinToken, "id" | "secret">): string => `${id}.${secret}`;
+export const bearerOf = ({ id, secret }: Pick<JoinToken, "id" | "secret">): string =>
+  `${id}.${secret}`;
 
 export const caHashOf = (pem: string): string =>
   createHash("sha256")

@@ -8,6 +8,9 @@ export interface ApiServerLifecycle {
   readonly store?: StoreClient;
   /** Resolves when the server is asked to stop. */
   waitForShutdown(): Promise<void>;
-  /** Runs `component`, which includes `server`, until it is asked to stop. Resolves with the exit code. */
+  /**
+   * Runs `component`, which includes `server`, until it is asked to stop. Resolves with the exit
+   * code.
+   */
   run(component: Component, server: ApiServer): Promise<number>;
 }

@@ -12,9 +12,21 @@ export const requestHeaderFlags = {
     [],
     "common names allowed in the client certificates of authenticating proxies; empty allows any",
   ),
-  "requestheader-username-headers": list("HEADERS", [], "request headers in which an authenticating proxy sends the user name"),
-  "requestheader-uid-headers": list("HEADERS", [], "request headers in which an authenticating proxy sends the user's UID"),
-  "requestheader-group-headers": list("HEADERS", [], "request headers in which an authenticating proxy sends the user's groups"),
+  "requestheader-username-headers": list(
+    "HEADERS",
+    [],
+    "request headers in which an authenticating proxy sends the user name",
+  ),
+  "requestheader-uid-headers": list(
+    "HEADERS",
+    [],
+    "request headers in which an authenticating proxy sends the user's UID",
+  ),
+  "requestheader-group-headers": list(
+    "HEADERS",
+    [],
+    "request headers in which an authenticating proxy sends the user's groups",
+  ),
   "requestheader-extra-headers-prefix": list(
     "PREFIXES",
     [],
@@ -22,13 +34,25 @@ export const requestHeaderFlags = {
   ),
 };
 
-type HeaderFlagValues = { readonly [F in Exclude<keyof typeof requestHeaderFlags, "requestheader-client-ca-file">]: readonly string[] };
+type HeaderFlagValues = {
+  readonly [F in Exclude<
+    keyof typeof requestHeaderFlags,
+    "requestheader-client-ca-file"
+  >]: readonly string[];
+};
 
-export function requestHeadersOf(flags: HeaderFlagValues, clientCa: string | undefined): ApiServerOptions["requestHeaders"] {
+export function requestHeadersOf(
+  flags: HeaderFlagValues,
+  clientCa: string | undefined,
+): ApiServerOptions["requestHeaders"] {
   if (!clientCa) return undefined;
-  const lists = Object.keys(requestHeaderFlags).filter((flag) => !flag.endsWith("-file")) as (keyof HeaderFlagValues)[];
+  const lists = Object.keys(requestHeaderFlags).filter(
+    (flag) => !flag.endsWith("-file"),
+  ) as (keyof HeaderFlagValues)[];
   // An empty prefix would match every header.
-  for (const flag of lists) if (flags[flag].some((value) => value.trim() === "")) throw new UsageError(`empty value in "${flag}"`);
+  for (const flag of lists)
+    if (flags[flag].some((value) => value.trim() === ""))
+      throw new UsageError(`empty value in "${flag}"`);
   return {
     clientCa,
     allowedNames: flags["requestheader-allowed-names"],

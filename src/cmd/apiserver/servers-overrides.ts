@@ -6,7 +6,10 @@ import type { Flag } from "../model/flags.ts";
 /** Servers by "group/resource". */
 export type ServersOverrides = ReadonlyMap<string, readonly string[]>;
 
-/** These resources are written in one transaction with their IP and port allocations, so they cannot move. */
+/**
+ * These resources are written in one transaction with their IP and port allocations, so they cannot
+ * move.
+ */
 const notOverridable = ["/services", "networking.k8s.io/ipaddresses"];
 
 export const serversOverrides: Flag<ServersOverrides> = {
@@ -19,10 +22,14 @@ export const serversOverrides: Flag<ServersOverrides> = {
     for (const part of text.split(",")) {
       const [, group, resource, servers] = /^([^/#]*)\/([^/#]+)#([^#]+)$/.exec(part) ?? [];
       if (group === undefined || !resource || !servers)
-        throw new Error("must be of format: group/resource#servers, where servers are URLs, semicolon separated");
+        throw new Error(
+          "must be of format: group/resource#servers, where servers are URLs, semicolon separated",
+        );
       const name = `${group}/${resource}`;
       if (notOverridable.includes(name))
-        throw new Error(`${name} must be stored in the same etcd as the ClusterIP and node port allocations`);
+        throw new Error(
+          `${name} must be stored in the same etcd as the ClusterIP and node port allocations`,
+        );
       found.set(name, servers.split(";"));
     }
     return found;
@@ -30,7 +37,10 @@ export const serversOverrides: Flag<ServersOverrides> = {
 };
 
 /** Opens each set of servers once. Throws UsageError for an invalid address. */
-export function openOverrides<C extends StoreClient>(overrides: ServersOverrides, open: (servers: readonly string[]) => C): Map<string, C> {
+export function openOverrides<C extends StoreClient>(
+  overrides: ServersOverrides,
+  open: (servers: readonly string[]) => C,
+): Map<string, C> {
   const clients = new Map<string, C>();
   const byResource = new Map<string, C>();
   for (const [name, servers] of overrides) {

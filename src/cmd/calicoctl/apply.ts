@@ -1,7 +1,15 @@
 // `kubun calicoctl apply -f FILE`: creates or replaces each resource in the file.
 import { isAlreadyExists } from "../../api/status.ts";
 import { command } from "../model/flags.ts";
-import { clusterFlags, createResource, filename, openCluster, readResources, replaceResource, successMessage } from "./common.ts";
+import {
+  clusterFlags,
+  createResource,
+  filename,
+  openCluster,
+  readResources,
+  replaceResource,
+  successMessage,
+} from "./common.ts";
 
 export default command({
   name: "calicoctl apply",

@@ -17,26 +17,47 @@ test("calicoctl applies, lists and deletes resources, and shows IP allocations",
   await install(api, { podNetworks: ["10.244.0.0/16"], reserved: ["10.244.0.0/26"] });
   await api.create(nodes, { metadata: { name: "n1" } });
   const ipam = new Ipam(api);
-  await ipam.assign({ family: "IPv4", node: "n1", handle: "k8s.one", attributes: { namespace: "default", pod: "one" } });
+  await ipam.assign({
+    family: "IPv4",
+    node: "n1",
+    handle: "k8s.one",
+    attributes: { namespace: "default", pod: "one" },
+  });
   const [address] = await ipam.addressesOf("k8s.one");
   const text = [24n, 16n, 8n, 0n].map((shift) => (address!.value >> shift) & 255n).join(".");
 
   const dir = mkdtempSync(join(tmpdir(), "kubun-calicoctl-"));
   const file = join(dir, "pool.yaml");
   const calicoctl = async (...args: string[]) => {
-    const { code, stdout, stderr } = await run([process.execPath, main, "calicoctl", ...args, "--kubeconfig", cluster.kubeconfig]);
+    const { code, stdout, stderr } = await run([
+      process.execPath,
+      main,
+      "calicoctl",
+      ...args,
+      "--kubeconfig",
+      cluster.kubeconfig,
+    ]);
     return code === 0 ? stdout : `${stderr}exit code ${code}\n`;
   };
   const pool = (spec: string) =>
-    writeFileSync(file, `apiVersion: projectcalico.org/v3\nkind: IPPool\nmetadata: {name: more}\nspec: {cidr: 10.9.0.0/24, ${spec}}\n`);
+    writeFileSync(
+      file,
+      `apiVersion: projectcalico.org/v3\nkind: IPPool\nmetadata: {name: more}\nspec: {cidr: 10.9.0.0/24, ${spec}}\n`,
+    );
   try {
     pool("natOutgoing: true");
-    expect(await calicoctl("apply", "-f", file)).toBe("Successfully applied 1 'IPPool' resource(s)\n");
+    expect(await calicoctl("apply", "-f", file)).toBe(
+      "Successfully applied 1 'IPPool' resource(s)\n",
+    );
     pool("vxlanMode: Always");
-    expect(await calicoctl("apply", "-f", file)).toBe("Successfully applied 1 'IPPool' resource(s)\n");
+    expect(await calicoctl("apply", "-f", file)).toBe(
+      "Successfully applied 1 'IPPool' resource(s)\n",
+    );
     pool("awsSubnetID: subnet-1");
     expect(await calicoctl("apply", "-f", file)).toContain('unknown field "spec.awsSubnetID"');
-    const listed = (await calicoctl("get", "pools", "-o", "wide")).split("\n").map((line) => line.split(/\s{3,}/));
+    const listed = (await calicoctl("get", "pools", "-o", "wide"))
+      .split("\n")
+      .map((line) => line.split(/\s{3,}/));
     expect(listed.slice(0, 3).map((line) => line.slice(0, 5))).toEqual([
       ["NAME", "CIDR", "NAT", "IPIPMODE", "VXLANMODE"],
       ["default-ipv4-ippool", "10.244.0.0/16", "true", "Never", "Never"],
@@ -45,13 +66,19 @@ test("calicoctl applies, lists and deletes resources, and shows IP allocations",
     expect(await calicoctl("ipam", "show")).toContain(
       "| IP Pool  | 10.244.0.0/16 | 65536     | 1 (0%)     | 64 (0%)      | 65471 (100%) |",
     );
-    expect(await calicoctl("ipam", "show", "--ip", text)).toStartWith(`IP ${text} is in use\nHandle ID: k8s.one\n`);
+    expect(await calicoctl("ipam", "show", "--ip", text)).toStartWith(
+      `IP ${text} is in use\nHandle ID: k8s.one\n`,
+    );
     expect(await calicoctl("ipam", "check")).toContain(
       `  ${text} leaked.\nFound 1 IPs that are allocated in IPAM but not actually in use.\n`,
     );
-    expect(await calicoctl("delete", "ippool", "more")).toBe("Successfully deleted 1 'IPPool' resource(s)\n");
+    expect(await calicoctl("delete", "ippool", "more")).toBe(
+      "Successfully deleted 1 'IPPool' resource(s)\n",
+    );
     pool("disabled: false");
-    expect(await calicoctl("create", "-f", file)).toBe("Successfully created 1 'IPPool' resource(s)\n");
+    expect(await calicoctl("create", "-f", file)).toBe(
+      "Successfully created 1 'IPPool' resource(s)\n",
+    );
     pool("natOutgoing: true");
     await calicoctl("replace", "-f", file);
     await calicoctl("patch", "ippool", "more", "-p", '{"spec":{"disabled":true}}');
@@ -60,9 +87,13 @@ test("calicoctl applies, lists and deletes resources, and shows IP allocations",
       metadata: { labels: { zone: "a" } },
       spec: { natOutgoing: true, disabled: true },
     });
-    expect(await calicoctl("ipam", "release", "--ip", text)).toBe(`Successfully released IP address ${text}\n`);
+    expect(await calicoctl("ipam", "release", "--ip", text)).toBe(
+      `Successfully released IP address ${text}\n`,
+    );
     expect(await ipam.addressesOf("k8s.one")).toEqual([]);
-    expect(await calicoctl("get", "wep")).toContain("resource type 'wep' is not supported; supported types are");
+    expect(await calicoctl("get", "wep")).toContain(
+      "resource type 'wep' is not supported; supported types are",
+    );
   } finally {
     rmSync(dir, { recursive: true });
   }

@@ -1,4 +1,5 @@
-// Code that calicoctl's commands share: connecting to the cluster, and reading resources from files.
+// Code that calicoctl's commands share: connecting to the cluster, and reading resources from
+// files.
 import type { KubeObject } from "../../api/object.ts";
 import { CALICO_V3_GROUP, CRD_V1, convertToCalicoGroup } from "../../api/rules/calico-groups.ts";
 import { type CalicoKind, calicoKinds } from "../../calico/ctl/kinds.ts";
@@ -11,10 +12,16 @@ import { text, UsageError } from "../model/flags.ts";
 
 export const clusterFlags = {
   ...apiFlags,
-  namespace: { ...text("NAME", "default", "namespace of namespaced policies and network sets"), short: "n" },
+  namespace: {
+    ...text("NAME", "default", "namespace of namespaced policies and network sets"),
+    short: "n",
+  },
 };
 
-export const filename = { ...text("FILE", "", "YAML or JSON file with Calico resources; - for standard input"), short: "f" };
+export const filename = {
+  ...text("FILE", "", "YAML or JSON file with Calico resources; - for standard input"),
+  short: "f",
+};
 
 export const openCluster = async (choice: ApiSelector): Promise<ApiTransport> =>
   datastoreTransport(new HttpTransport(await selectedConfig(choice), { userAgent: "calicoctl" }));
@@ -24,7 +31,10 @@ export interface CalicoResource {
   object: KubeObject;
 }
 
-/** Reads all resources in a file, including those in lists. Throws an Error that names any non-Calico resource. */
+/**
+ * Reads all resources in a file, including those in lists. Throws an Error that names any
+ * non-Calico resource.
+ */
 export async function readResources(file: string): Promise<CalicoResource[]> {
   if (file === "") throw new UsageError("--filename FILE is required");
   const { parseDocuments } = await import("../../api/config/documents.ts");
@@ -59,7 +69,11 @@ export async function readResources(file: string): Promise<CalicoResource[]> {
 }
 
 /** The resource, namespace and name of an object. */
-export const targetOf = ({ collection }: CalicoKind, name: string, namespace: string): Target & { name: string } => ({
+export const targetOf = (
+  { collection }: CalicoKind,
+  name: string,
+  namespace: string,
+): Target & { name: string } => ({
   ...{ group: collection.group, version: collection.version, resource: collection.resource, name },
   ...(collection.namespaced ? { namespace } : {}),
 });
@@ -67,12 +81,24 @@ export const targetOf = ({ collection }: CalicoKind, name: string, namespace: st
 /** Without strict validation, the cluster would silently drop unknown fields. */
 export const strictValidation = { fieldValidation: "Strict" } as const;
 
-export async function createResource(api: ApiTransport, { kind, object }: CalicoResource, namespace: string): Promise<void> {
-  const { name: _, ...collection } = targetOf(kind, object.metadata.name!, object.metadata.namespace ?? namespace);
+export async function createResource(
+  api: ApiTransport,
+  { kind, object }: CalicoResource,
+  namespace: string,
+): Promise<void> {
+  const { name: _, ...collection } = targetOf(
+    kind,
+    object.metadata.name!,
+    object.metadata.namespace ?? namespace,
+  );
   await api.create(collection, object, strictValidation);
 }
 
-export async function replaceResource(api: ApiTransport, { kind, object }: CalicoResource, namespace: string): Promise<void> {
+export async function replaceResource(
+  api: ApiTransport,
+  { kind, object }: CalicoResource,
+  namespace: string,
+): Promise<void> {
   const target = targetOf(kind, object.metadata.name!, object.metadata.namespace ?? namespace);
   const { metadata } = await api.get<KubeObject>(target);
   const { labels, annotations } = { ...metadata, ...object.metadata };

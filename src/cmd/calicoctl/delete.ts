@@ -1,7 +1,14 @@
 // `kubun calicoctl delete KIND NAME…` or `-f FILE`
 import { kindNamed } from "../../calico/ctl/kinds.ts";
 import { command, UsageError } from "../model/flags.ts";
-import { clusterFlags, filename, openCluster, readResources, successMessage, targetOf } from "./common.ts";
+import {
+  clusterFlags,
+  filename,
+  openCluster,
+  readResources,
+  successMessage,
+  targetOf,
+} from "./common.ts";
 
 export default command({
   name: "calicoctl delete",
@@ -16,7 +23,8 @@ export default command({
   async run(o, [kindName, ...names]) {
     if ((kindName === undefined) === (o.filename === ""))
       throw new UsageError("calicoctl delete needs a kind and names, or --filename FILE");
-    if (kindName !== undefined && names.length === 0) throw new UsageError(`calicoctl delete ${kindName} needs a name`);
+    if (kindName !== undefined && names.length === 0)
+      throw new UsageError(`calicoctl delete ${kindName} needs a name`);
     const found =
       kindName === undefined
         ? (await readResources(o.filename)).map(({ kind, object: { metadata } }) => ({
@@ -26,7 +34,8 @@ export default command({
           }))
         : names.map((name) => ({ kind: kindNamed(kindName), name, namespace: undefined }));
     const api = await openCluster(o);
-    for (const { kind, name, namespace } of found) await api.delete(targetOf(kind, name, namespace ?? o.namespace));
+    for (const { kind, name, namespace } of found)
+      await api.delete(targetOf(kind, name, namespace ?? o.namespace));
     process.stdout.write(
       successMessage(
         "deleted",

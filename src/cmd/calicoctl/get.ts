@@ -11,7 +11,10 @@ export default command({
   summary: "Lists Calico resources of a kind",
   examples: [
     ["kubun calicoctl get ippools -o wide", "List the IP pools"],
-    ["kubun calicoctl get networkpolicies --all-namespaces", "List Calico network policies in all namespaces"],
+    [
+      "kubun calicoctl get networkpolicies --all-namespaces",
+      "List Calico network policies in all namespaces",
+    ],
   ],
   usage: "KIND [NAME]...",
   maxArguments: 100,
@@ -21,22 +24,30 @@ export default command({
     output: { ...choice(["ps", "wide", "yaml", "json"], "ps", "output format"), short: "o" },
   },
   async run(o, [kindName, ...names]) {
-    if (kindName === undefined) throw new UsageError("calicoctl get needs a kind: calicoctl get ippools");
+    if (kindName === undefined)
+      throw new UsageError("calicoctl get needs a kind: calicoctl get ippools");
     const kind = kindNamed(kindName);
     const api = await openCluster(o);
     const isClusterWide = !kind.collection.namespaced || o["all-namespaces"];
     const found: readonly KubeObject[] =
       names.length > 0
-        ? await Promise.all(names.map((name) => api.get<KubeObject>(targetOf(kind, name, o.namespace))))
-        : (await resource(api, kind.collection, isClusterWide ? undefined : o.namespace).list()).items;
+        ? await Promise.all(
+            names.map((name) => api.get<KubeObject>(targetOf(kind, name, o.namespace))),
+          )
+        : (await resource(api, kind.collection, isClusterWide ? undefined : o.namespace).list())
+            .items;
     const items = found.map((object) => ({
       ...object,
       apiVersion: `${kind.collection.group}/${kind.collection.version}`,
       kind: kind.collection.kind,
     }));
-    const document = names.length === 1 ? items[0] : { apiVersion: "projectcalico.org/v3", kind: `${kind.collection.kind}List`, items };
+    const document =
+      names.length === 1
+        ? items[0]
+        : { apiVersion: "projectcalico.org/v3", kind: `${kind.collection.kind}List`, items };
     if (o.output === "json") process.stdout.write(`${JSON.stringify(document, null, 2)}\n`);
-    else if (o.output === "yaml") process.stdout.write((await import("../../api/codec/yaml.ts")).encodeYaml(document));
+    else if (o.output === "yaml")
+      process.stdout.write((await import("../../api/codec/yaml.ts")).encodeYaml(document));
     else process.stdout.write(`${formatColumns(rowsOf(kind, found, o.output === "wide"))}\n`);
     return 0;
   },

@@ -19,7 +19,12 @@ export default command({
       resource(api, ipPools).list(),
       resource(api, pods).list(),
     ]);
-    const report = checkAddresses({ pools: pools.items, blocks: blocks.items, handles: handles.items, pods: all.items });
+    const report = checkAddresses({
+      pools: pools.items,
+      blocks: blocks.items,
+      handles: handles.items,
+      pods: all.items,
+    });
     const lists: [names: readonly string[], each: string, all: string][] = [
       [report.leaked, "leaked", "IPs that are allocated in IPAM but not actually in use."],
       [
@@ -28,13 +33,20 @@ export default command({
         "in-use IPs that are in IP pools but have no corresponding IPAM allocation.",
       ],
       [report.emptyHandles, "doesn't have any active IPs", "handles with no matching IPs."],
-      [report.missingHandles, "is in use in a block but doesn't exist", "handles mentioned in blocks with no matching handle resource."],
+      [
+        report.missingHandles,
+        "is in use in a block but doesn't exist",
+        "handles mentioned in blocks with no matching handle resource.",
+      ],
     ];
     const problems = lists.reduce((sum, [names]) => sum + names.length, 0);
     const lines = [
       `IPAM blocks record ${report.allocations} allocations.`,
       `Found ${pools.items.length} IP pools and ${report.podAddresses} workload IPs.`,
-      ...lists.flatMap(([names, each, what]) => [...names.map((name) => `  ${name} ${each}.`), `Found ${names.length} ${what}`]),
+      ...lists.flatMap(([names, each, what]) => [
+        ...names.map((name) => `  ${name} ${each}.`),
+        `Found ${names.length} ${what}`,
+      ]),
       `Check complete; found ${problems} problems.`,
     ];
     process.stdout.write(`${lines.join("\n")}\n`);

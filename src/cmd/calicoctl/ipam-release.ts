@@ -19,7 +19,9 @@ export default command({
     const canonicalIp = formatAddress(address);
     const api = await openCluster(o);
     for (const { spec } of (await resource(api, ipamBlocks).list()).items) {
-      const found = allocationsOf(spec).filter((allocation) => formatAddress(allocation.address) === canonicalIp);
+      const found = allocationsOf(spec).filter(
+        (allocation) => formatAddress(allocation.address) === canonicalIp,
+      );
       if (found.length === 0) continue;
       await new Ipam(api).releaseAllocations(parseNetwork(spec.cidr), found);
       process.stdout.write(`Successfully released IP address ${canonicalIp}\n`);

@@ -1,7 +1,12 @@
 // `kubun calicoctl ipam show`: shows the usage of IP pools, or the owner of an address.
 import { formatAddress, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { allocationsOf } from "../../calico/ipam/block.ts";
-import { type IpamBlock, ipamBlocks, ipPools, ipReservations } from "../../calico/ipam/model/resources.ts";
+import {
+  type IpamBlock,
+  ipamBlocks,
+  ipPools,
+  ipReservations,
+} from "../../calico/ipam/model/resources.ts";
 import { type Utilization, utilization } from "../../calico/ipam/report.ts";
 import { resource } from "../../client/resources.ts";
 import { formatBorderedTable } from "../../platform/text-table.ts";
@@ -10,7 +15,8 @@ import { bool, command, text, UsageError } from "../model/flags.ts";
 import { tableColumns } from "../model/table-columns.ts";
 import { openCluster } from "./common.ts";
 
-const withPercentage = (part: bigint, { total }: Utilization) => `${part} (${Math.round((100 * Number(part)) / Number(total))}%)`;
+const withPercentage = (part: bigint, { total }: Utilization) =>
+  `${part} (${Math.round((100 * Number(part)) / Number(total))}%)`;
 
 const rowOf = (use: Utilization) => {
   const free = use.total - use.used - use.reserved;
@@ -28,7 +34,9 @@ function ownerOf(ip: string, blocks: readonly IpamBlock[]): string {
   const address = parseAddress(ip);
   if (!address) throw new UsageError(`--ip ${ip} is not an IP address`);
   const canonicalIp = formatAddress(address);
-  const found = blocks.flatMap(({ spec }) => allocationsOf(spec)).find((a) => formatAddress(a.address) === canonicalIp);
+  const found = blocks
+    .flatMap(({ spec }) => allocationsOf(spec))
+    .find((a) => formatAddress(a.address) === canonicalIp);
   if (!found) return `${canonicalIp} is not assigned\n`;
   const { handle_id = "<none>", secondary = {} } = found.attribute;
   const attributes = Object.entries(secondary)
@@ -56,9 +64,16 @@ export default command({
       process.stdout.write(ownerOf(o.ip, blocks));
       return 0;
     }
-    const [pools, reservations] = await Promise.all([resource(api, ipPools).list(), resource(api, ipReservations).list()]);
-    const reserved = reservations.items.flatMap(({ spec }) => spec?.reservedCIDRs ?? []).map(parseNetwork);
-    const uses = utilization(pools.items, blocks, reserved).filter(({ grouping }) => o["show-blocks"] || grouping === "IP Pool");
+    const [pools, reservations] = await Promise.all([
+      resource(api, ipPools).list(),
+      resource(api, ipReservations).list(),
+    ]);
+    const reserved = reservations.items
+      .flatMap(({ spec }) => spec?.reservedCIDRs ?? [])
+      .map(parseNetwork);
+    const uses = utilization(pools.items, blocks, reserved).filter(
+      ({ grouping }) => o["show-blocks"] || grouping === "IP Pool",
+    );
     const header = tableColumns.calicoctlIpamShow;
     process.stdout.write(`${formatBorderedTable(header, uses.map(rowOf), "left")}\n`);
     return 0;

@@ -7,7 +7,10 @@ import { bgpOptions } from "../../calico/bgp/settings.ts";
 import { type ClusterSelector, clusterFlags, locateCluster } from "../model/find-cluster.ts";
 import { command, text } from "../model/flags.ts";
 
-/** The BGP control socket of the cluster's first node if it runs Calico, and otherwise upstream's path. */
+/**
+ * The BGP control socket of the cluster's first node if it runs Calico, and otherwise upstream's
+ * path.
+ */
 async function socketOf(choice: ClusterSelector, flagValue: string): Promise<string> {
   if (flagValue !== bgpOptions.controlSocket.fallback) return flagValue;
   const { runDir } = (await locateCluster(choice)).dir.read() ?? {};
@@ -21,11 +24,17 @@ export default command({
   examples: [["kubun calicoctl node status", "List this node's BGP peers and their state"]],
   flags: {
     ...clusterFlags,
-    "control-socket": text("FILE", bgpOptions.controlSocket.fallback, "control socket of the BGP speaker"),
+    "control-socket": text(
+      "FILE",
+      bgpOptions.controlSocket.fallback,
+      "control socket of the BGP speaker",
+    ),
   },
   async run(o) {
     try {
-      process.stdout.write(nodeStatus(await sendCommand(await socketOf(o, o["control-socket"]), "show protocols")));
+      process.stdout.write(
+        nodeStatus(await sendCommand(await socketOf(o, o["control-socket"]), "show protocols")),
+      );
       return 0;
     } catch (error) {
       process.stdout.write("Calico process is not running.\n");

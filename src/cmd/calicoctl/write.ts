@@ -19,7 +19,11 @@ export const create = command({
   name: "calicoctl create",
   summary: "Creates Calico resources from a file",
   examples: [["kubun calicoctl create -f ippool.yaml", "Create the resources in a file"]],
-  flags: { ...clusterFlags, filename, "skip-exists": bool(false, "skip resources that already exist") },
+  flags: {
+    ...clusterFlags,
+    filename,
+    "skip-exists": bool(false, "skip resources that already exist"),
+  },
   async run(o) {
     const resources = await readResources(o.filename);
     const api = await openCluster(o);
@@ -54,14 +58,20 @@ export const replace = command({
 export const patch = command({
   name: "calicoctl patch",
   summary: "Changes fields of a Calico resource",
-  examples: [[`kubun calicoctl patch ippool extra -p '{"spec":{"disabled":true}}'`, "Disable an IP pool"]],
+  examples: [
+    [`kubun calicoctl patch ippool extra -p '{"spec":{"disabled":true}}'`, "Disable an IP pool"],
+  ],
   usage: "KIND NAME",
   maxArguments: 2,
   flags: {
     ...clusterFlags,
     patch: { ...text("JSON", "", "the patch"), short: "p" },
     type: {
-      ...choice(["strategic", "merge", "json"], "strategic", "patch format; strategic is the same as merge for Calico's kinds"),
+      ...choice(
+        ["strategic", "merge", "json"],
+        "strategic",
+        "patch format; strategic is the same as merge for Calico's kinds",
+      ),
       short: "t",
     },
   },
@@ -75,7 +85,12 @@ export const patch = command({
       throw new UsageError(`--patch is not JSON: ${(error as Error).message}`);
     }
     const kind = kindNamed(kindName);
-    await (await openCluster(o)).patch(targetOf(kind, name, o.namespace), o.type === "json" ? "json" : "merge", body, strictValidation);
+    await (await openCluster(o)).patch(
+      targetOf(kind, name, o.namespace),
+      o.type === "json" ? "json" : "merge",
+      body,
+      strictValidation,
+    );
     process.stdout.write(`Successfully patched 1 '${kind.collection.kind}' resource\n`);
     return 0;
   },
@@ -101,11 +116,19 @@ export const label = command({
     const target = targetOf(kind, name, o.namespace);
     const object = await api.get<KubeObject>(target);
     const { [key]: before, ...labels } = object.metadata.labels ?? {};
-    if (o.remove && before === undefined) throw new Error(`${kind.collection.kind} ${name} has no label ${key}`);
+    if (o.remove && before === undefined)
+      throw new Error(`${kind.collection.kind} ${name} has no label ${key}`);
     if (!o.remove && before !== undefined && !o.overwrite)
-      throw new Error(`${kind.collection.kind} ${name} already has the label ${key}: use --overwrite`);
-    await api.update(target, { ...object, metadata: { ...object.metadata, labels: o.remove ? labels : { ...labels, [key]: value } } });
-    process.stdout.write(`Successfully ${o.remove ? `removed label ${key} from` : `set label ${key} on`} ${kindName} ${name}\n`);
+      throw new Error(
+        `${kind.collection.kind} ${name} already has the label ${key}: use --overwrite`,
+      );
+    await api.update(target, {
+      ...object,
+      metadata: { ...object.metadata, labels: o.remove ? labels : { ...labels, [key]: value } },
+    });
+    process.stdout.write(
+      `Successfully ${o.remove ? `removed label ${key} from` : `set label ${key} on`} ${kindName} ${name}\n`,
+    );
     return 0;
   },
 });

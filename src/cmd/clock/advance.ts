@@ -17,7 +17,12 @@ export default command({
   summary: "Moves the clock of a test cluster forward, and runs the timers that fall due",
   usage: "DURATION",
   maxArguments: 1,
-  examples: [["kubun clock advance 1h", "Let an hour pass for CronJobs, TTLs and leases, and print the new time"]],
+  examples: [
+    [
+      "kubun clock advance 1h",
+      "Let an hour pass for CronJobs, TTLs and leases, and print the new time",
+    ],
+  ],
   flags: apiFlags,
   async run(values, [step]) {
     const request = { milliseconds: millisecondsOf(step) };

@@ -4,23 +4,40 @@ import { parseClusterName } from "../../cluster/model/cluster-name.ts";
 import { displayName } from "../../cluster/model/component-names.ts";
 import { clusterFlags, clusterNames } from "../model/find-cluster.ts";
 import { withConfigFlag } from "../model/flag-file.ts";
-import { type AnyCommand, type Candidate, type Candidates, type Flag, type ParsedFlags, parseFlags } from "../model/flags.ts";
+import {
+  type AnyCommand,
+  type Candidate,
+  type Candidates,
+  type Flag,
+  type ParsedFlags,
+  parseFlags,
+} from "../model/flags.ts";
 import { type CommandEntry, namesOf } from "../model/row.ts";
 
 const none: Candidates = { list: [] };
-const withoutHelp = (texts: readonly string[]): Candidate[] => texts.map((text) => ({ text, help: "" }));
+const withoutHelp = (texts: readonly string[]): Candidate[] =>
+  texts.map((text) => ({ text, help: "" }));
 
 /** @param validArgs the arguments after "kubun". The last is being typed, and may be empty */
-export async function candidates(commands: readonly CommandEntry[], words: readonly string[]): Promise<Candidates> {
+export async function candidates(
+  commands: readonly CommandEntry[],
+  words: readonly string[],
+): Promise<Candidates> {
   const currentWord = words.at(-1) ?? "";
   const previousWords = words.slice(0, -1);
   // Short names such as "store" are accepted, but only the names that help shows are proposed.
   const displayed = commands.map((row) => ({ ...row, name: displayName(row.name) }));
-  if (previousWords.length === 0 || previousWords[0] === "help") return { list: nextWords(displayed, previousWords.slice(1)) };
+  if (previousWords.length === 0 || previousWords[0] === "help")
+    return { list: nextWords(displayed, previousWords.slice(1)) };
   const accepted = [...commands, ...displayed];
   const found = accepted
-    .filter((row) => namesOf(row).some((name) => name.split(" ").every((word, i) => word === previousWords[i])))
-    .reduce<CommandEntry | undefined>((longest, row) => (longest && longest.name.length > row.name.length ? longest : row), undefined);
+    .filter((row) =>
+      namesOf(row).some((name) => name.split(" ").every((word, i) => word === previousWords[i])),
+    )
+    .reduce<CommandEntry | undefined>(
+      (longest, row) => (longest && longest.name.length > row.name.length ? longest : row),
+      undefined,
+    );
   const length = found?.name.split(" ").length ?? 0;
   // A command can also have subcommands, as with "store" and "store snapshot save".
   const next = nextWords(accepted, previousWords);
@@ -31,11 +48,17 @@ export async function candidates(commands: readonly CommandEntry[], words: reado
     previousWords.slice(length),
     currentWord,
   );
-  return { ...argumentCandidates, list: [...(currentWord.startsWith("-") ? [] : next), ...argumentCandidates.list] };
+  return {
+    ...argumentCandidates,
+    list: [...(currentWord.startsWith("-") ? [] : next), ...argumentCandidates.list],
+  };
 }
 
 /** The distinct command words that can follow `previousWords`. */
-function nextWords(commands: readonly CommandEntry[], previousWords: readonly string[]): Candidate[] {
+function nextWords(
+  commands: readonly CommandEntry[],
+  previousWords: readonly string[],
+): Candidate[] {
   const found = new Map<string, string>();
   for (const { name, summary } of commands) {
     const parts = name.split(" ");
@@ -58,7 +81,8 @@ async function commandCandidates(
   if (c.forwardsArguments && parsed?.args.length) {
     const args = [...parsed.args, currentWord];
     if (c.complete) return ignoringErrors(() => c.complete!(parsed.values, args));
-    // The arguments of `install` are a kubun command, so complete them recursively. `run` takes another program, so offer files.
+    // The arguments of `install` are a kubun command, so complete them recursively. `run` takes
+    // another program, so offer files.
     return c.validArgs ? candidates(commands, args) : { list: [], paths: "files" };
   }
   const flagPrefix = /^(--[\w-]+=)/.exec(currentWord)?.[1];
@@ -73,11 +97,19 @@ async function commandCandidates(
   if (currentWord.startsWith("-")) return { list: flags };
   if (!parsed) return none;
   if (c.complete) return ignoringErrors(() => c.complete!(parsed.values, [currentWord]));
-  if (c.validArgs) return ignoringErrors(async () => ({ list: withoutHelp(await c.validArgs!(parsed.values, parsed.args)) }));
-  return (c.maxArguments ?? 0) > 0 ? { list: [], paths: "files" } : { list: currentWord === "" ? flags : [] };
+  if (c.validArgs)
+    return ignoringErrors(async () => ({
+      list: withoutHelp(await c.validArgs!(parsed.values, parsed.args)),
+    }));
+  return (c.maxArguments ?? 0) > 0
+    ? { list: [], paths: "files" }
+    : { list: currentWord === "" ? flags : [] };
 }
 
-/** Parses the words typed so far. Returns undefined if they are not valid yet, as when the last flag lacks a value. */
+/**
+ * Parses the words typed so far. Returns undefined if they are not valid yet, as when the last flag
+ * lacks a value.
+ */
 function parseSoFar(c: AnyCommand, words: readonly string[]): ParsedFlags | undefined {
   try {
     return parseFlags({ ...c, maxArguments: Number.POSITIVE_INFINITY }, words);
@@ -86,8 +118,12 @@ function parseSoFar(c: AnyCommand, words: readonly string[]): ParsedFlags | unde
   }
 }
 
-/** Turns an error into no candidates, because a shell cannot show it. The cluster may be missing, stopped or another user's. */
-const ignoringErrors = (find: () => Promise<Candidates>): Promise<Candidates> => find().catch(() => none);
+/**
+ * Turns an error into no candidates, because a shell cannot show it. The cluster may be missing,
+ * stopped or another user's.
+ */
+const ignoringErrors = (find: () => Promise<Candidates>): Promise<Candidates> =>
+  find().catch(() => none);
 
 const takesClusterName = ({ parse, placeholder }: Flag<unknown>): boolean =>
   parse === parseClusterName || parse === clusterFlags.name.parse || placeholder === "SOURCE";
@@ -95,7 +131,9 @@ const takesClusterName = ({ parse, placeholder }: Flag<unknown>): boolean =>
 /** The flag that a word names, as "--name" or "-n". */
 function nameOf(c: AnyCommand, word: string): string | undefined {
   if (word.startsWith("--")) return word.slice(2) in c.flags ? word.slice(2) : undefined;
-  return /^-\w$/.test(word) ? Object.keys(c.flags).find((name) => name === word[1] || c.flags[name]!.short === word[1]) : undefined;
+  return /^-\w$/.test(word)
+    ? Object.keys(c.flags).find((name) => name === word[1] || c.flags[name]!.short === word[1])
+    : undefined;
 }
 
 function takesValue(c: AnyCommand, word: string | undefined): boolean {
@@ -110,5 +148,7 @@ function values(c: AnyCommand, name: string): Candidates {
   if (flag.choices) return { list: withoutHelp(flag.choices) };
   if (flag.boolean) return { list: withoutHelp(["true", "false"]) };
   if (flag.placeholder === "DIR") return { list: [], paths: "folders" };
-  return flag.placeholder?.startsWith("FILE") || flag.placeholder === "SOCKET" ? { list: [], paths: "files" } : none;
+  return flag.placeholder?.startsWith("FILE") || flag.placeholder === "SOCKET"
+    ? { list: [], paths: "files" }
+    : none;
 }

@@ -31,15 +31,26 @@ for (const [shell, ask] of Object.entries(shells)) {
   test.skipIf(lacks(shell))(`${shell} completes commands, flags, values and names`, () => {
     for (const [line, includes, excludes = []] of rows) {
       const [program, script] = ask(line);
-      const { stdout, stderr } = spawnSync(program, ["-c", script], { encoding: "utf8", env: { ...process.env, PATH: path } });
+      const { stdout, stderr } = spawnSync(program, ["-c", script], {
+        encoding: "utf8",
+        env: { ...process.env, PATH: path },
+      });
       const proposed = stdout.split("\n");
-      expect({ line, stderr, proposed }).toEqual({ line, stderr: "", proposed: expect.arrayContaining(includes) });
-      for (const other of excludes) expect({ line, proposed }).toEqual({ line, proposed: expect.not.arrayContaining([other]) });
+      expect({ line, stderr, proposed }).toEqual({
+        line,
+        stderr: "",
+        proposed: expect.arrayContaining(includes),
+      });
+      for (const other of excludes)
+        expect({ line, proposed }).toEqual({ line, proposed: expect.not.arrayContaining([other]) });
     }
   });
 }
 
 test("bash completes the value after a flag's =", () => {
   const [program, script] = shells.bash!("kubun up --runtime=em");
-  expect(spawnSync(program, ["-c", script], { encoding: "utf8", env: { ...process.env, PATH: path } }).stdout).toBe("embedded\n");
+  expect(
+    spawnSync(program, ["-c", script], { encoding: "utf8", env: { ...process.env, PATH: path } })
+      .stdout,
+  ).toBe("embedded\n");
 });

@@ -1,7 +1,10 @@
-// The scripts get their completions from kubun, so they never go stale. `kubun __complete WORD...` prints a candidate,
-// a tab and its help on each line, then ":", ":files" or ":folders".
+// The scripts get their completions from kubun, so they never go stale. `kubun __complete WORD...`
+// prints a candidate, a tab and its help on each line, then ":", ":files" or ":folders".
 
-/** Bash splits words at "=" and ":", so the "--flag=" or "image:" prefix is stripped from the candidates. */
+/**
+ * Bash splits words at "=" and ":", so the "--flag=" or "image:" prefix is stripped from the
+ * candidates.
+ */
 const BASH = `_kubun() {
   local typed line last words
   read -ra words <<<"\${COMP_LINE:0:COMP_POINT}"

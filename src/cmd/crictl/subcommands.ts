@@ -2,7 +2,12 @@
 import { toJson } from "@bufbuild/protobuf";
 import type { Cri } from "../../kubelet/cri/client.ts";
 import { formatColumns } from "../../platform/text-table.ts";
-import { ContainerState, type Image, ImageSchema, PodSandboxState } from "../../rpc/gen/cri/runtime_pb.ts";
+import {
+  ContainerState,
+  type Image,
+  ImageSchema,
+  PodSandboxState,
+} from "../../rpc/gen/cri/runtime_pb.ts";
 
 export const options = {
   all: { type: "boolean", short: "a" },
@@ -29,7 +34,8 @@ interface Subcommand {
 }
 
 const shortId = (id: string): string => id.replace("sha256:", "").slice(0, 13);
-const imageJson = (image: Image): unknown => toJson(ImageSchema, image, { alwaysEmitImplicit: true });
+const imageJson = (image: Image): unknown =>
+  toJson(ImageSchema, image, { alwaysEmitImplicit: true });
 const formatJson = (value: object): string => JSON.stringify(value, null, 2);
 
 async function findImage(cri: Cri, name: string): Promise<Image> {
@@ -39,7 +45,8 @@ async function findImage(cri: Cri, name: string): Promise<Image> {
 }
 
 function imageRows({ id, repoTags, repoDigests, size }: Image): string[][] {
-  const names = repoTags.length > 0 ? repoTags : [`${repoDigests[0]?.split("@")[0] ?? "<none>"}:<none>`];
+  const names =
+    repoTags.length > 0 ? repoTags : [`${repoDigests[0]?.split("@")[0] ?? "<none>"}:<none>`];
   const megabytes = Number((Number(size) / 1e6).toPrecision(3));
   return names.map((name) => [...name.split(/:(?=[^:]*$)/), shortId(id), `${megabytes}MB`]);
 }
@@ -53,7 +60,11 @@ export const subcommands: readonly Subcommand[] = [
       const { images } = await cri.image.listImages({});
       if (output) yield formatJson({ images: images.map(imageJson) });
       else if (quiet) yield* images.map(({ id }) => id);
-      else yield formatColumns([["IMAGE", "TAG", "IMAGE ID", "SIZE"], ...images.flatMap(imageRows).sort()]);
+      else
+        yield formatColumns([
+          ["IMAGE", "TAG", "IMAGE ID", "SIZE"],
+          ...images.flatMap(imageRows).sort(),
+        ]);
     },
   },
   {
@@ -61,7 +72,8 @@ export const subcommands: readonly Subcommand[] = [
     usage: "IMAGE",
     flags: ["output"],
     async *run(cri, { images }) {
-      for (const name of images) yield formatJson({ status: imageJson(await findImage(cri, name)) });
+      for (const name of images)
+        yield formatJson({ status: imageJson(await findImage(cri, name)) });
     },
   },
   {
@@ -69,7 +81,8 @@ export const subcommands: readonly Subcommand[] = [
     usage: "IMAGE",
     flags: [],
     async *run(cri, { images }) {
-      for (const image of images) yield `Image is up to date for ${(await cri.image.pullImage({ image: { image } })).imageRef}`;
+      for (const image of images)
+        yield `Image is up to date for ${(await cri.image.pullImage({ image: { image } })).imageRef}`;
     },
   },
   {
@@ -94,18 +107,23 @@ export const subcommands: readonly Subcommand[] = [
       );
       const matching = containers.filter(({ metadata }) => new RegExp(name).test(metadata!.name));
       if (quiet) return yield* matching.map(({ id }) => id);
-      const rows = matching.map(({ id, imageRef, createdAt, state, metadata, podSandboxId, labels }) => [
-        shortId(id),
-        shortId(imageRef),
-        age(createdAt),
-        ["Created", "Running", "Exited"][state] ?? "Unknown",
-        metadata!.name,
-        String(metadata!.attempt),
-        shortId(podSandboxId),
-        labels["io.kubernetes.pod.name"] ?? "unknown",
-        labels["io.kubernetes.pod.namespace"] ?? "unknown",
+      const rows = matching.map(
+        ({ id, imageRef, createdAt, state, metadata, podSandboxId, labels }) => [
+          shortId(id),
+          shortId(imageRef),
+          age(createdAt),
+          ["Created", "Running", "Exited"][state] ?? "Unknown",
+          metadata!.name,
+          String(metadata!.attempt),
+          shortId(podSandboxId),
+          labels["io.kubernetes.pod.name"] ?? "unknown",
+          labels["io.kubernetes.pod.namespace"] ?? "unknown",
+        ],
+      );
+      yield formatColumns([
+        ["CONTAINER", "IMAGE", "CREATED", "STATE", "NAME", "ATTEMPT", "POD ID", "POD", "NAMESPACE"],
+        ...rows,
       ]);
-      yield formatColumns([["CONTAINER", "IMAGE", "CREATED", "STATE", "NAME", "ATTEMPT", "POD ID", "POD", "NAMESPACE"], ...rows]);
     },
   },
   {
@@ -125,7 +143,10 @@ export const subcommands: readonly Subcommand[] = [
         String(metadata!.attempt),
         runtimeHandler || "(default)",
       ]);
-      yield formatColumns([["POD ID", "CREATED", "STATE", "NAME", "NAMESPACE", "ATTEMPT", "RUNTIME"], ...rows]);
+      yield formatColumns([
+        ["POD ID", "CREATED", "STATE", "NAME", "NAMESPACE", "ATTEMPT", "RUNTIME"],
+        ...rows,
+      ]);
     },
   },
 ];
@@ -134,5 +155,7 @@ export const subcommands: readonly Subcommand[] = [
 function age(createdAt: bigint): string {
   const seconds = Math.round((Date.now() - Number(createdAt / 1_000_000n)) / 1000);
   if (seconds < 120) return `${seconds} seconds ago`;
-  return seconds < 7200 ? `${Math.floor(seconds / 60)} minutes ago` : `${Math.floor(seconds / 3600)} hours ago`;
+  return seconds < 7200
+    ? `${Math.floor(seconds / 60)} minutes ago`
+    : `${Math.floor(seconds / 3600)} hours ago`;
 }

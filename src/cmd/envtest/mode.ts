@@ -1,4 +1,5 @@
-// Settings of envtest's kube-apiserver. They are environment variables, because the test suite controls the command-line flags.
+// Settings of envtest's kube-apiserver. They are environment variables, because the test suite
+// controls the command-line flags.
 import { choice, type Flag, integer, UsageError } from "../model/flags.ts";
 
 export const envtestMode = choice(
@@ -21,9 +22,13 @@ function variable<T>(name: string, flag: Flag<T>): T {
   }
 }
 
-/** Whether this etcd belongs to envtest and may run the API server in its process. Throws UsageError for a value that is not valid. */
+/**
+ * Whether this etcd belongs to envtest and may run the API server in its process. Throws UsageError
+ * for a value that is not valid.
+ */
 export const envtestSharesProcess = (): boolean =>
-  Boolean(process.env.KUBUN_ENVTEST) && variable("KUBUN_ENVTEST_PROCESSES", choice(["shared", "separate"], "shared", "")) === "shared";
+  Boolean(process.env.KUBUN_ENVTEST) &&
+  variable("KUBUN_ENVTEST_PROCESSES", choice(["shared", "separate"], "shared", "")) === "shared";
 
 /** Throws UsageError for a value that is not valid. */
 export const envtestSettings = (): EnvtestSettings => ({

@@ -1,16 +1,26 @@
 // The kube-apiserver side of relay-protocol.ts. It loads none of the API server's code.
 import { dirname } from "node:path";
-import { type HostMessage, hostSocketPath, isPrivateDirectory, processContext, receiveMessages, sendMessage } from "./relay-protocol.ts";
+import {
+  type HostMessage,
+  hostSocketPath,
+  isPrivateDirectory,
+  processContext,
+  receiveMessages,
+  sendMessage,
+} from "./relay-protocol.ts";
 
 const ETCD_SERVERS_FLAG = "--etcd-servers=";
 const stopSignals = ["SIGINT", "SIGTERM"] as const;
 
 /**
  * Asks etcd's process to run the API server, and waits until the server exits.
- * @returns the exit code, or undefined if this process must run the server: there is no host, or it declined, or it exited
+ * @returns the exit code, or undefined if this process must run the server: there is no host, or it
+ *   declined, or it exited
  */
 export async function relayApiServer(args: readonly string[]): Promise<number | undefined> {
-  const etcdUrl = args.find((arg) => arg.startsWith(ETCD_SERVERS_FLAG))?.slice(ETCD_SERVERS_FLAG.length);
+  const etcdUrl = args
+    .find((arg) => arg.startsWith(ETCD_SERVERS_FLAG))
+    ?.slice(ETCD_SERVERS_FLAG.length);
   const path = etcdUrl && hostSocketPath(etcdUrl);
   if (!path || !isPrivateDirectory(dirname(path))) return undefined;
   const socket = (await import("node:net")).connect(path);

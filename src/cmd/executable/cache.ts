@@ -1,6 +1,7 @@
 // Keeps dist/kubun in step with the sources beside it. dist/kubun.stamp holds the hash of what was
-// compiled, and its mtime is when that hash was last confirmed, which bin/kubun checks without starting Bun.
-// checksum.ts ties the stamp to the executable, which another release or a failed copy may have replaced.
+// compiled, and its mtime is when that hash was last confirmed, which bin/kubun checks without
+// starting Bun. checksum.ts ties the stamp to the executable, which another release or a failed
+// copy may have replaced.
 import { createHash } from "node:crypto";
 import {
   accessSync,
@@ -34,11 +35,17 @@ import { compile } from "./compile.ts";
 
 const manifests: readonly string[] = ["package.json", "package-lock.json"];
 
-/** How long to wait before recompiling sources that failed to compile, in milliseconds. Retrying every time would delay every command. */
+/**
+ * How long to wait before recompiling sources that failed to compile, in milliseconds. Retrying
+ * every time would delay every command.
+ */
 const RETRY_AFTER = 10 * 60_000;
 /** Milliseconds by which a file's mtime can lag behind the system clock. */
 const CLOCK_TICK = 10;
-/** In milliseconds: the lock's polling interval, the delay before a notice, and the timeout, in case the holder is suspended (Ctrl-Z). */
+/**
+ * In milliseconds: the lock's polling interval, the delay before a notice, and the timeout, in case
+ * the holder is suspended (Ctrl-Z).
+ */
 const LOCK_POLL = 20;
 const LOCK_NOTICE = 2000;
 const LOCK_TIMEOUT = 180_000;
@@ -72,7 +79,10 @@ export class ExecutableCache {
    * user cannot write it. Returns whether it is current. Throws if the compiler fails.
    */
   async refresh(): Promise<boolean> {
-    if (this.#canWrite()) return this.#update((hash) => !this.#hasJustFailed(hash) && !hasUncommittedChanges(this.#root));
+    if (this.#canWrite())
+      return this.#update(
+        (hash) => !this.#hasJustFailed(hash) && !hasUncommittedChanges(this.#root),
+      );
     if (!this.#isTrusted() || readText(this.#stamp) !== this.#hashInputs()) return false;
     // This user cannot record the result, and would read the executable at every command.
     return this.#checksum.matchesMetadata() || this.#checksum.matchesContent();
@@ -80,14 +90,19 @@ export class ExecutableCache {
 
   /** Compiles the executable if it is out of date, with any uncommitted changes. */
   async build(): Promise<void> {
-    if (!(await this.#update(() => true))) throw new Error("the sources changed while they were compiled: try again");
+    if (!(await this.#update(() => true)))
+      throw new Error("the sources changed while they were compiled: try again");
   }
 
   async #update(shouldCompile: (hash: string) => boolean): Promise<boolean> {
     using _ = await this.#lock();
     const checkedAt = new Date(Date.now() - CLOCK_TICK);
     const hash = this.#hashInputs();
-    if (!this.#isTrusted() || readText(this.#stamp) !== hash || !(await this.#checksum.matchesContent())) {
+    if (
+      !this.#isTrusted() ||
+      readText(this.#stamp) !== hash ||
+      !(await this.#checksum.matchesContent())
+    ) {
       if (!shouldCompile(hash)) return false;
       await this.#compile(hash);
       if (this.#hashInputs() !== hash) return false;
@@ -103,8 +118,10 @@ export class ExecutableCache {
     process.stderr.write("kubun: compiling the executable, once for this version ...\n");
     const next = `${this.file}.next`;
     // If root has just created dist/, give it to the package's owner.
-    if (mkdirSync(this.#dist, { recursive: true }) && process.getuid!() === 0) chownSync(this.#dist, this.#owner.uid, this.#owner.gid);
-    for (const file of [this.#stamp, this.#checksum.file, this.#failure]) rmSync(file, { force: true });
+    if (mkdirSync(this.#dist, { recursive: true }) && process.getuid!() === 0)
+      chownSync(this.#dist, this.#owner.uid, this.#owner.gid);
+    for (const file of [this.#stamp, this.#checksum.file, this.#failure])
+      rmSync(file, { force: true });
     chmodSync(this.#dist, 0o755);
     this.#removeLeftovers();
     try {
@@ -123,10 +140,16 @@ export class ExecutableCache {
     }
   }
 
-  /** Deletes the compiler's temporary files. A compilation that fails or is killed leaves over 100 MB in its working directory. */
+  /**
+   * Deletes the compiler's temporary files. A compilation that fails or is killed leaves over 100
+   * MB in its working directory.
+   */
   #removeLeftovers(): void {
-    const temporary = readdirSync(this.#root).filter((name) => /^\.[0-9a-f-]+\.bun-build$/.test(name));
-    for (const file of [`${this.file}.next`, ...temporary.map((name) => join(this.#root, name))]) rmSync(file, { force: true });
+    const temporary = readdirSync(this.#root).filter((name) =>
+      /^\.[0-9a-f-]+\.bun-build$/.test(name),
+    );
+    for (const file of [`${this.file}.next`, ...temporary.map((name) => join(this.#root, name))])
+      rmSync(file, { force: true });
   }
 
   #linkBun(): void {
@@ -141,20 +164,30 @@ export class ExecutableCache {
     for (let waited = 0; ; waited += LOCK_POLL) {
       const lock = tryLockDirectory(join(this.#root, "src"));
       if (lock) return lock;
-      if (waited === LOCK_NOTICE) process.stderr.write("kubun: waiting for another process to compile the executable ...\n");
-      if (waited >= LOCK_TIMEOUT) throw new Error("another process is still compiling the executable");
+      if (waited === LOCK_NOTICE)
+        process.stderr.write("kubun: waiting for another process to compile the executable ...\n");
+      if (waited >= LOCK_TIMEOUT)
+        throw new Error("another process is still compiling the executable");
       await delay(LOCK_POLL);
     }
   }
 
-  /** Hashes the content, because a copy, a restored CI cache and a branch switch change only the timestamps. */
+  /**
+   * Hashes the content, because a copy, a restored CI cache and a branch switch change only the
+   * timestamps.
+   */
   #hashInputs(): string {
-    const sources = sourceDirectories.flatMap((dir) => sourcesIn(join(this.#root, dir)).map((name) => join(dir, name)));
+    const sources = sourceDirectories.flatMap((dir) =>
+      sourcesIn(join(this.#root, dir)).map((name) => join(dir, name)),
+    );
     // The size distinguishes Bun's builds for glibc and musl.
-    const hash = createHash("sha256").update([bunRevision, process.platform, process.arch, statSync(process.execPath).size].join());
+    const hash = createHash("sha256").update(
+      [bunRevision, process.platform, process.arch, statSync(process.execPath).size].join(),
+    );
     for (const name of [...manifests, ...sources.sort()]) {
       const path = join(this.#root, name);
-      if (statSync(path, { throwIfNoEntry: false })?.isFile()) hash.update(`\0${name}\0`).update(readFileSync(path));
+      if (statSync(path, { throwIfNoEntry: false })?.isFile())
+        hash.update(`\0${name}\0`).update(readFileSync(path));
     }
     return hash.digest("hex");
   }
@@ -162,18 +195,30 @@ export class ExecutableCache {
   /** Mirrors `is_trusted` in bin/kubun, which makes the final decision. */
   #isTrusted(): boolean {
     const isProtected = (stats?: Stats): boolean =>
-      stats !== undefined && !stats.isSymbolicLink() && (stats.mode & 0o022) === 0 && [0, this.#owner.uid].includes(stats.uid);
+      stats !== undefined &&
+      !stats.isSymbolicLink() &&
+      (stats.mode & 0o022) === 0 &&
+      [0, this.#owner.uid].includes(stats.uid);
     return (
-      [this.#dist, this.file, this.#stamp, this.#checksum.file].map(statsOf).every(isProtected) && (statSync(this.file).mode & 0o100) !== 0
+      [this.#dist, this.file, this.#stamp, this.#checksum.file].map(statsOf).every(isProtected) &&
+      (statSync(this.file).mode & 0o100) !== 0
     );
   }
 
-  /** Only the package's owner compiles, because bin/kubun does not trust an executable that another user wrote. */
+  /**
+   * Only the package's owner compiles, because bin/kubun does not trust an executable that another
+   * user wrote.
+   */
   #canWrite(): boolean {
     const dist = statsOf(this.#dist);
-    if (process.getuid!() !== this.#owner.uid || (dist && !(dist.isDirectory() && dist.uid === this.#owner.uid))) return false;
+    if (
+      process.getuid!() !== this.#owner.uid ||
+      (dist && !(dist.isDirectory() && dist.uid === this.#owner.uid))
+    )
+      return false;
     try {
-      for (const dir of dist ? [this.#root, this.#dist] : [this.#root]) accessSync(dir, constants.W_OK);
+      for (const dir of dist ? [this.#root, this.#dist] : [this.#root])
+        accessSync(dir, constants.W_OK);
       return true;
     } catch {
       return false;
@@ -181,6 +226,8 @@ export class ExecutableCache {
   }
 
   #hasJustFailed(hash: string): boolean {
-    return readText(this.#failure) === hash && Date.now() - statSync(this.#failure).mtimeMs < RETRY_AFTER;
+    return (
+      readText(this.#failure) === hash && Date.now() - statSync(this.#failure).mtimeMs < RETRY_AFTER
+    );
   }
 }

@@ -1,5 +1,6 @@
-// dist/kubun.sum says which file was compiled: "DIGEST SIZE INODE", and it has that file's mtime. INODE is that of the package's
-// directory, because another checkout's dist/ is not current here, whatever its times. bin/kubun checks all but the digest.
+// dist/kubun.sum says which file was compiled: "DIGEST SIZE INODE", and it has that file's mtime.
+// INODE is that of the package's directory, because another checkout's dist/ is not current here,
+// whatever its times. bin/kubun checks all but the digest.
 import { createHash } from "node:crypto";
 import { createReadStream, futimesSync, statSync, utimesSync } from "node:fs";
 import { readText, writeAtomic } from "../../platform/files.ts";
@@ -16,9 +17,15 @@ export class ExecutableChecksum {
     this.#root = root;
   }
 
-  /** Whether the executable has the recorded size and mtime, and is in the same package. Mirrors `is_intact` in bin/kubun. */
+  /**
+   * Whether the executable has the recorded size and mtime, and is in the same package. Mirrors
+   * `is_intact` in bin/kubun.
+   */
   matchesMetadata(): boolean {
-    return readText(this.file)?.endsWith(this.#metadata()) === true && statSync(this.file).mtimeMs === statSync(this.#executable).mtimeMs;
+    return (
+      readText(this.file)?.endsWith(this.#metadata()) === true &&
+      statSync(this.file).mtimeMs === statSync(this.#executable).mtimeMs
+    );
   }
 
   /** Reads the whole executable. This also recognizes a copy. */
@@ -31,7 +38,9 @@ export class ExecutableChecksum {
     // Only whole seconds can be set exactly, and survive in an archive.
     const seconds = Math.floor(mtimeMs / 1000);
     if (mtimeMs !== seconds * 1000) utimesSync(this.#executable, seconds, seconds);
-    writeAtomic(this.file, (await this.#digest()) + this.#metadata(), 0o644, (fd) => futimesSync(fd, seconds, seconds));
+    writeAtomic(this.file, (await this.#digest()) + this.#metadata(), 0o644, (fd) =>
+      futimesSync(fd, seconds, seconds),
+    );
   }
 
   #metadata(): string {
@@ -40,7 +49,8 @@ export class ExecutableChecksum {
 
   async #digest(): Promise<string> {
     const hash = createHash("sha256");
-    for await (const chunk of createReadStream(this.#executable, { highWaterMark: 1 << 20 })) hash.update(chunk);
+    for await (const chunk of createReadStream(this.#executable, { highWaterMark: 1 << 20 }))
+      hash.update(chunk);
     return hash.digest("hex");
   }
 }

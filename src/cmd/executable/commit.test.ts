@@ -7,20 +7,33 @@ import { sourceFile } from "../../platform/program.ts";
 import { lacks } from "../../testing/needs.ts";
 import { commitOf } from "./commit.ts";
 
-const files = [".gitattributes", "Dockerfile", "bin/kubun", "package-lock.json", "release/commit", "scripts/run", "src/main.ts"];
+const files = [
+  ".gitattributes",
+  "Dockerfile",
+  "bin/kubun",
+  "package-lock.json",
+  "release/commit",
+  "scripts/run",
+  "src/main.ts",
+];
 
 describe.skipIf(lacks("git", "tar"))("a copy of the repository", () => {
   let dir: string;
   let head: string;
   const sh = (script: string): Promise<string> =>
-    mustRun(["sh", "-ec", script], { cwd: dir, env: { PATH: process.env.PATH, HOME: dir, GIT_CONFIG_NOSYSTEM: "1" } });
+    mustRun(["sh", "-ec", script], {
+      cwd: dir,
+      env: { PATH: process.env.PATH, HOME: dir, GIT_CONFIG_NOSYSTEM: "1" },
+    });
 
   beforeAll(async () => {
     dir = mkdtempSync(join(tmpdir(), "kubun-commit-"));
     for (const file of files) cpSync(sourceFile(`../${file}`), join(dir, "origin", file));
     // These tests may themselves run in an archive.
     await sh("echo '$Format:%H$' >origin/release/commit");
-    await sh("cd origin; git init -q; git add .; git -c user.name=test -c user.email=test@example.com commit -qm first");
+    await sh(
+      "cd origin; git init -q; git add .; git -c user.name=test -c user.email=test@example.com commit -qm first",
+    );
     head = (await sh("git -C origin rev-parse HEAD")).trim();
   });
   afterAll(() => rmSync(dir, { recursive: true }));
@@ -47,6 +60,8 @@ describe.skipIf(lacks("git", "tar"))("a copy of the repository", () => {
 
   test("has no carriage returns when it is cloned with core.autocrlf", async () => {
     await sh("git clone -q -c core.autocrlf=true origin windows");
-    expect(files.filter((file) => readFileSync(join(dir, "windows", file)).includes("\r"))).toEqual([]);
+    expect(files.filter((file) => readFileSync(join(dir, "windows", file)).includes("\r"))).toEqual(
+      [],
+    );
   });
 });

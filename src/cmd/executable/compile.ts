@@ -9,11 +9,14 @@ import { removeSignature } from "./mach-o.ts";
 import { noticesOf } from "./notices.ts";
 
 /** The entry points: the main program and the worker threads. */
-export const entries: readonly string[] = ["main.ts", ...threadFiles].map((file) => join("src", file));
+export const entries: readonly string[] = ["main.ts", ...threadFiles].map((file) =>
+  join("src", file),
+);
 
 /**
- * Hashes of the code that a cluster uses, written by scripts/bytecode-order.ts. Bun places that code together, so fewer pages of the
- * executable are read. An outdated file only makes the saving smaller.
+ * Hashes of the code that a cluster uses, written by scripts/bytecode-order.ts. Bun places that
+ * code together, so fewer pages of the executable are read. An outdated file only makes the saving
+ * smaller.
  */
 export const bytecodeOrderFile: string = sourceFile("cmd/executable/bytecode.order");
 
@@ -27,12 +30,21 @@ const bytecodeFlags: readonly string[] = [
   `--bytecode-order=${bytecodeOrderFile}`,
 ];
 /** See `noAutoloadFlags` of src/platform/program.ts. */
-const noAutoloadFlags: readonly string[] = ["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"];
-/** Lets the executable resolve the imports of a user's scheduler plugin through package.json and tsconfig.json. */
-const resolverFlags: readonly string[] = ["--compile-autoload-package-json", "--compile-autoload-tsconfig"];
+const noAutoloadFlags: readonly string[] = [
+  "--no-compile-autoload-dotenv",
+  "--no-compile-autoload-bunfig",
+];
 /**
- * Leaves out cbor-x's native add-on. src/platform/cbor-environment.ts disables it, and its loader would put the path of
- * this checkout into the executable.
+ * Lets the executable resolve the imports of a user's scheduler plugin through package.json and
+ * tsconfig.json.
+ */
+const resolverFlags: readonly string[] = [
+  "--compile-autoload-package-json",
+  "--compile-autoload-tsconfig",
+];
+/**
+ * Leaves out cbor-x's native add-on. src/platform/cbor-environment.ts disables it, and its loader
+ * would put the path of this checkout into the executable.
  */
 const WITHOUT_ADDON = "--external=cbor-extract";
 
@@ -49,10 +61,18 @@ export interface CompileOptions {
 }
 
 /** Throws with the end of the compiler's output if it fails. */
-export async function compile(file: string, { root = sourceFile(".."), target }: CompileOptions = {}): Promise<void> {
-  const cross = target ? [`--target=bun-${target.platform}`, `--compile-executable-path=${target.bun}`] : [];
+export async function compile(
+  file: string,
+  { root = sourceFile(".."), target }: CompileOptions = {},
+): Promise<void> {
+  const cross = target
+    ? [`--target=bun-${target.platform}`, `--compile-executable-path=${target.bun}`]
+    : [];
   const embedded = Object.entries({ kubunCommit: commitOf(root), kubunNotices: noticesOf(root) });
-  const defines = embedded.flatMap(([name, text]) => ["--define", `globalThis.${name}=${JSON.stringify(text)}`]);
+  const defines = embedded.flatMap(([name, text]) => [
+    "--define",
+    `globalThis.${name}=${JSON.stringify(text)}`,
+  ]);
   const flags = [
     "--compile",
     ...bytecodeFlags,
@@ -66,10 +86,17 @@ export async function compile(file: string, { root = sourceFile(".."), target }:
   ];
   // The result must not depend on which program happened to run kubun first.
   const env = { ...process.env, NODE_ENV: undefined, BUN_OPTIONS: undefined };
-  const { code, stdout, stderr } = await run([process.execPath, "build", ...entries, ...flags], { cwd: root, env });
-  if (code !== 0) throw new Error(`failed to compile the executable: ${(stdout + stderr).trim().slice(-1000) || `exit code ${code}`}`);
+  const { code, stdout, stderr } = await run([process.execPath, "build", ...entries, ...flags], {
+    cwd: root,
+    env,
+  });
+  if (code !== 0)
+    throw new Error(
+      `failed to compile the executable: ${(stdout + stderr).trim().slice(-1000) || `exit code ${code}`}`,
+    );
   if ((target?.platform ?? `${process.platform}-${process.arch}`) !== "darwin-x64") return;
-  // Bun signs the result only for arm64. On x86-64, Bun's original signature remains and is now invalid. None is required, so remove it.
+  // Bun signs the result only for arm64. On x86-64, Bun's original signature remains and is now
+  // invalid. None is required, so remove it.
   const bytes = readFileSync(file);
   removeSignature(bytes);
   writeFileSync(file, bytes);

@@ -1,6 +1,14 @@
 // bin/kubun and its cache, in a package whose program only says which form and version it is.
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { mustRun, run } from "../../platform/process.ts";
@@ -17,21 +25,30 @@ if (process.argv[2] === "stay") {
   await Bun.stdin.text();
   console.log((await import("./late.ts")).default, Bun.spawnSync(selfCommand()).stdout.toString().trim());
 }`;
-const COMMIT = "git add src && git -c user.name=test -c user.email=test@example.com commit -qm change";
+const COMMIT =
+  "git add src && git -c user.name=test -c user.email=test@example.com commit -qm change";
 const EDIT = "sed -i s/v1/v2/ src/main.ts src/late.ts";
 const OVERWRITE = "printf '#!/bin/sh\\nexec echo other\\n' 1<>dist/kubun";
 
 let root: string;
 
-const as = (uid: number): string[] => ["setpriv", `--reuid=${uid}`, `--regid=${uid}`, "--clear-groups"];
+const as = (uid: number): string[] => [
+  "setpriv",
+  `--reuid=${uid}`,
+  `--regid=${uid}`,
+  "--clear-groups",
+];
 /** Not even root can create this home, so Bun leaves no cache on the machine. */
 const env = { PATH: "/usr/bin:/bin", HOME: "/proc/nonexistent" };
-const sh = (script: string, uid: number = OWNER): Promise<string> => mustRun([...as(uid), "sh", "-ec", script], { cwd: root, env });
+const sh = (script: string, uid: number = OWNER): Promise<string> =>
+  mustRun([...as(uid), "sh", "-ec", script], { cwd: root, env });
 
 /** What the program printed, with "compiled" in front if the launcher said so. */
 async function kubun(uid: number = OWNER, script = "bin/kubun"): Promise<string> {
   const { stdout, stderr } = await run([...as(uid), "sh", "-ec", script], { cwd: root, env });
-  return (stderr.replace(/kubun: compiling .*\n/, "compiled ").replace(/kubun: waiting .*\n/, "") + stdout).trim();
+  return (
+    stderr.replace(/kubun: compiling .*\n/, "compiled ").replace(/kubun: waiting .*\n/, "") + stdout
+  ).trim();
 }
 
 describe.skipIf(lacks("root", "setpriv", "git", "busybox"))("bin/kubun", () => {
@@ -39,15 +56,28 @@ describe.skipIf(lacks("root", "setpriv", "git", "busybox"))("bin/kubun", () => {
     root = mkdtempSync(join(tmpdir(), "kubun launcher-"));
     for (const path of ["bin", "src/platform", "src/cmd/executable"])
       cpSync(sourceFile(`../${path}`), join(root, path), { recursive: true });
-    const empty = Object.fromEntries(["wasm/layout.ts", ...threadFiles.map((file) => `src/${file}`)].map((file) => [file, ""]));
-    const files = { ...empty, "package.json": "{}", "src/main.ts": PROGRAM, "src/late.ts": 'export default "v1"' };
+    const empty = Object.fromEntries(
+      ["wasm/layout.ts", ...threadFiles.map((file) => `src/${file}`)].map((file) => [file, ""]),
+    );
+    const files = {
+      ...empty,
+      "package.json": "{}",
+      "src/main.ts": PROGRAM,
+      "src/late.ts": 'export default "v1"',
+    };
     for (const [path, text] of Object.entries(files)) {
       mkdirSync(dirname(join(root, path)), { recursive: true });
       writeFileSync(join(root, path), text);
     }
     await sh(`mkdir -p node_modules/bun/bin; chmod 755 .; chown -R ${OWNER}:${OWNER} .`, 0);
     // Not a symbolic link, because other users may be unable to enter this checkout.
-    await mustRun(["sh", "-c", 'ln "$0" "$1" || cp "$0" "$1"', process.execPath, join(root, "node_modules/bun/bin/bun.exe")]);
+    await mustRun([
+      "sh",
+      "-c",
+      'ln "$0" "$1" || cp "$0" "$1"',
+      process.execPath,
+      join(root, "node_modules/bun/bin/bun.exe"),
+    ]);
   });
   afterEach(() => rmSync(root, { recursive: true }));
 
@@ -73,7 +103,8 @@ describe.skipIf(lacks("root", "setpriv", "git", "busybox"))("bin/kubun", () => {
 
   test("works with BusyBox's programs, and with a umask that lets the group write", async () => {
     mkdirSync(join(root, "programs"));
-    for (const name of ["sh", "find", "ls", "readlink", "uname"]) symlinkSync(Bun.which("busybox")!, join(root, "programs", name));
+    for (const name of ["sh", "find", "ls", "readlink", "uname"])
+      symlinkSync(Bun.which("busybox")!, join(root, "programs", name));
     const script = 'umask 002; mkdir -p dist; PATH="$PWD/programs" sh bin/kubun';
     expect(await kubun(OWNER, script)).toBe("compiled executable v1");
     await sh(EDIT);
@@ -83,13 +114,19 @@ describe.skipIf(lacks("root", "setpriv", "git", "busybox"))("bin/kubun", () => {
   });
 
   test("first runs at once compile once, and root leaves no file of its own", async () => {
-    expect((await Promise.all([kubun(0), kubun(0), kubun()])).sort()).toEqual(["compiled executable v1", "executable v1", "executable v1"]);
+    expect((await Promise.all([kubun(0), kubun(0), kubun()])).sort()).toEqual([
+      "compiled executable v1",
+      "executable v1",
+      "executable v1",
+    ]);
     expect(await sh(`find dist ! -user ${OWNER}`)).toBe("");
   });
 
   test("runs the sources where it cannot write, and the executable once the owner has compiled it", async () => {
     expect(await kubun(OTHER_USER)).toBe("sources v1");
-    expect(await kubun(0, `unshare --mount sh -c 'mount -o bind,ro "$PWD" "$PWD" && "$PWD/bin/kubun"'`)).toBe("sources v1");
+    expect(
+      await kubun(0, `unshare --mount sh -c 'mount -o bind,ro "$PWD" "$PWD" && "$PWD/bin/kubun"'`),
+    ).toBe("sources v1");
     expect(existsSync(join(root, "dist"))).toBe(false);
     await kubun();
     await sh("touch src/main.ts");
@@ -149,7 +186,12 @@ describe.skipIf(lacks("root", "setpriv", "git", "busybox"))("bin/kubun", () => {
   test.each([`${EDIT}; bin/kubun`, `${EDIT}; rm -r dist`])(
     "a running process keeps its code and can start others after: %s",
     async (update) => {
-      await using running = Bun.spawn([...as(OWNER), "bin/kubun", "stay"], { cwd: root, env, stdin: "pipe", stderr: "ignore" });
+      await using running = Bun.spawn([...as(OWNER), "bin/kubun", "stay"], {
+        cwd: root,
+        env,
+        stdin: "pipe",
+        stderr: "ignore",
+      });
       const output = running.stdout.pipeThrough(new TextDecoderStream()).getReader();
       expect((await output.read()).value).toBe("executable v1\n");
       await sh(update);

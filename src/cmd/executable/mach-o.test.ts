@@ -2,7 +2,20 @@ import { expect, test } from "bun:test";
 import { removeSignature } from "./mach-o.ts";
 
 const machO = (commands: number[][], rest: number[]): Buffer =>
-  Buffer.from(Uint32Array.of(0xfeedfacf, 0, 0, 0, commands.length, 4 * commands.flat().length, 0, 0, ...commands.flat(), ...rest).buffer);
+  Buffer.from(
+    Uint32Array.of(
+      0xfeedfacf,
+      0,
+      0,
+      0,
+      commands.length,
+      4 * commands.flat().length,
+      0,
+      0,
+      ...commands.flat(),
+      ...rest,
+    ).buffer,
+  );
 
 test("removing the signature keeps the other load commands, and every offset in the file", () => {
   const [first, signature, last] = [

@@ -3,7 +3,10 @@ const NCMDS = 16;
 const SIZEOFCMDS = 20;
 const LC_CODE_SIGNATURE = 0x1d;
 
-/** Makes a 64-bit Mach-O file an unsigned one, in place, by removing the load command of its signature (mach-o/loader.h). */
+/**
+ * Makes a 64-bit Mach-O file an unsigned one, in place, by removing the load command of its
+ * signature (mach-o/loader.h).
+ */
 export function removeSignature(file: Buffer): void {
   const end = HEADER_SIZE + file.readUInt32LE(SIZEOFCMDS);
   for (let at = HEADER_SIZE; at < end; at += file.readUInt32LE(at + 4)) {

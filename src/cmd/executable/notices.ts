@@ -1,4 +1,5 @@
-// Generates the licenses and notices of all that kubun's executable and bundles contain, from the installed packages.
+// Generates the licenses and notices of all that kubun's executable and bundles contain, from the
+// installed packages.
 import { existsSync, readdirSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { readJson, readText } from "../../platform/files.ts";
@@ -26,10 +27,17 @@ const headerFiles: Readonly<Record<string, readonly string[]>> = {
 
 /** Who defined the APIs in each directory of proto/. All of them use the Apache License 2.0. */
 export const apiOrigins: Readonly<Record<string, readonly string[]>> = {
-  "The Kubernetes Authors, https://github.com/kubernetes": ["k8s", "cri", "externaljwt", "kms", "kubelet"],
+  "The Kubernetes Authors, https://github.com/kubernetes": [
+    "k8s",
+    "cri",
+    "externaljwt",
+    "kms",
+    "kubelet",
+  ],
   "The etcd Authors, https://github.com/etcd-io/etcd": ["etcd"],
   "The containerd Authors, https://github.com/containerd/containerd": ["containerd"],
-  "The Container Storage Interface's authors, https://github.com/container-storage-interface/spec": ["csi"],
+  "The Container Storage Interface's authors, https://github.com/container-storage-interface/spec":
+    ["csi"],
   "The gRPC Authors, https://github.com/grpc/grpc-proto": ["grpc"],
   "Google LLC, https://github.com/google/gnostic": ["openapi"],
   "The Prometheus Authors, https://github.com/prometheus/client_model": ["prometheus"],
@@ -39,14 +47,19 @@ const apiNotice =
   (): string => `kubun restates the names, fields and numbers of these projects' APIs, which are under the Apache License 2.0 above.
 
 ${Object.entries(apiOrigins)
-  .map(([owner, directories]) => `Copyright ${owner}\n  ${directories.map((name) => `proto/${name}`).join(", ")}`)
+  .map(
+    ([owner, directories]) =>
+      `Copyright ${owner}\n  ${directories.map((name) => `proto/${name}`).join(", ")}`,
+  )
   .join("\n")}
 Copyright The Kubernetes Authors, https://github.com/kubernetes-sigs/gateway-api
   src/gateway/crds
 Copyright Tigera, Inc., https://github.com/projectcalico/calico
   src/calico/resources`;
 
-const bunNotice = (version: string): string => `The executable, and so each image, contains Bun, which is under the MIT license.
+const bunNotice = (
+  version: string,
+): string => `The executable, and so each image, contains Bun, which is under the MIT license.
 
 Bun statically links JavaScriptCore and other parts of WebKit (GNU LGPL 2) and TinyCC (GNU LGPL 2.1). It also contains
 BoringSSL, ICU, zstd, Brotli and other libraries under permissive licenses.
@@ -65,7 +78,10 @@ Its authors are listed at https://github.com/AssemblyScript/assemblyscript/blob/
 
 const manifestOf = (dir: string): Manifest => readJson<Manifest>(join(dir, "package.json")) ?? {};
 
-/** Finds a package as Node.js does. `require.resolve` cannot, because `exports` may hide package.json. */
+/**
+ * Finds a package as Node.js does. `require.resolve` cannot, because `exports` may hide
+ * package.json.
+ */
 function findPackage(name: string, from: string): string | undefined {
   const dir = join(from, "node_modules", name);
   if (existsSync(dir)) return realpathSync(dir);
@@ -75,13 +91,18 @@ function findPackage(name: string, from: string): string | undefined {
 const headerOf = (source = ""): string => /^(\/\/.*\n)*/.exec(source)![0].replace(/^\/\/ ?/gm, "");
 
 function licenseTextOf(name: string, dir: string): string {
-  const files = readdirSync(dir).filter((file) => /^(licen[cs]e|copying|notice)(\.md|\.txt)?$/i.test(file));
+  const files = readdirSync(dir).filter((file) =>
+    /^(licen[cs]e|copying|notice)(\.md|\.txt)?$/i.test(file),
+  );
   const texts = files.toSorted().map((file) => readText(join(dir, file)));
   const headers = (headerFiles[name] ?? []).map((file) => headerOf(readText(join(dir, file))));
   return [...texts, ...headers].join("\n").replaceAll("\r", "").trim();
 }
 
-/** The notices of a package's dependencies and of theirs, by name, without Bun. Optional dependencies are not bundled. */
+/**
+ * The notices of a package's dependencies and of theirs, by name, without Bun. Optional
+ * dependencies are not bundled.
+ */
 export function packageNotices(root: string): PackageNotice[] {
   const notices = new Map<string, PackageNotice>();
   const addDependenciesOf = (parent: string): void => {
@@ -89,7 +110,11 @@ export function packageNotices(root: string): PackageNotice[] {
       const dir = findPackage(name, parent);
       if (name === "bun" || dir === undefined || notices.has(dir)) continue;
       const { version, license } = manifestOf(dir);
-      notices.set(dir, { name, title: `${name} ${version}: ${license}`, text: licenseTextOf(name, dir) });
+      notices.set(dir, {
+        name,
+        title: `${name} ${version}: ${license}`,
+        text: licenseTextOf(name, dir),
+      });
       addDependenciesOf(dir);
     }
   };

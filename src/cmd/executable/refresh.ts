@@ -8,7 +8,8 @@ const root = sourceFile("..");
 
 try {
   const { uid, gid } = statSync(root);
-  // Root's files in a user's directory would break that user's later builds, and git refuses another user's clone.
+  // Root's files in a user's directory would break that user's later builds, and git refuses
+  // another user's clone.
   if (process.getuid!() === 0 && uid !== 0) {
     process.setgroups!([]);
     process.setgid!(gid);
@@ -16,6 +17,8 @@ try {
   }
   process.exitCode = (await new ExecutableCache(root).refresh()) ? 0 : 1;
 } catch (error) {
-  process.stderr.write(`kubun: running from the sources, which is slower: ${(error as Error).message}\n`);
+  process.stderr.write(
+    `kubun: running from the sources, which is slower: ${(error as Error).message}\n`,
+  );
   process.exitCode = 1;
 }

@@ -23,32 +23,72 @@ export default command({
   lag        Deliver the events of watches --delay late
   hold       Keep the events of watches back until the fault is removed, or for --delay`,
   examples: [
-    ["kubun fault add conflict --resource deployments/status --times 3", "Fail the next three status updates of Deployments"],
-    ["kubun fault add error --code 503 --user system:serviceaccount:shop:operator --every 2", "Fail every second request of one client"],
+    [
+      "kubun fault add conflict --resource deployments/status --times 3",
+      "Fail the next three status updates of Deployments",
+    ],
+    [
+      "kubun fault add error --code 503 --user system:serviceaccount:shop:operator --every 2",
+      "Fail every second request of one client",
+    ],
     ["kubun fault add latency --delay 2s --verb list", "Delay all lists"],
-    ["kubun fault add lost --verb create --resource pods --nth 3", "Create the third pod, but tell its client that the request timed out"],
+    [
+      "kubun fault add lost --verb create --resource pods --nth 3",
+      "Create the third pod, but tell its client that the request timed out",
+    ],
     ["kubun fault add expire --resource pods --times 1", "Make the informers of pods list again"],
   ],
   flags: {
     ...apiFlags,
-    user: list("NAME", [], "user whose requests match (default: all but the cluster's own components); may be repeated"),
+    user: list(
+      "NAME",
+      [],
+      "user whose requests match (default: all but the cluster's own components); may be repeated",
+    ),
     verb: list("VERB", [], `verb that matches (${faultVerbs.join(", ")}); may be repeated`),
-    resource: list("RESOURCE", [], "resource that matches, such as pods, deployments.apps or pods/status; may be repeated"),
+    resource: list(
+      "RESOURCE",
+      [],
+      "resource that matches, such as pods, deployments.apps or pods/status; may be repeated",
+    ),
     namespace: { ...list("NAME", [], "namespace that matches; may be repeated"), short: "n" },
     object: list("NAME", [], "name of the object that matches; may be repeated"),
-    code: { ...integer("N", 0, "HTTP status of the types error (default 500) and lost (default 504)", [400, 599]), show: () => "" },
+    code: {
+      ...integer(
+        "N",
+        0,
+        "HTTP status of the types error (default 500) and lost (default 504)",
+        [400, 599],
+      ),
+      show: () => "",
+    },
     message: text("TEXT", "", "message of the error"),
-    "retry-after": duration(0, "Retry-After of the type throttle, rounded up to seconds (default 1s)"),
-    delay: duration(0, "real time before the request fails or goes on, before the watch ends, or by which its events are late"),
-    times: integer("N", 0, "number of requests to affect; 0 for all until the fault is removed", [0, MAX_COUNT]),
+    "retry-after": duration(
+      0,
+      "Retry-After of the type throttle, rounded up to seconds (default 1s)",
+    ),
+    delay: duration(
+      0,
+      "real time before the request fails or goes on, before the watch ends, or by which its events are late",
+    ),
+    times: integer("N", 0, "number of requests to affect; 0 for all until the fault is removed", [
+      0,
+      MAX_COUNT,
+    ]),
     every: integer("N", 1, "affect only every Nth matching request", [1, MAX_COUNT]),
     nth: {
-      ...integer("N", 0, "affect the Nth matching request from now, and with --times also those after it", [1, MAX_COUNT]),
+      ...integer(
+        "N",
+        0,
+        "affect the Nth matching request from now, and with --times also those after it",
+        [1, MAX_COUNT],
+      ),
       show: () => "",
     },
   },
   async run(o, [type]) {
-    if (type === undefined) throw new UsageError(`name the type of the fault: ${faultTypes.join(", ")}`);
+    if (type === undefined)
+      throw new UsageError(`name the type of the fault: ${faultTypes.join(", ")}`);
     const rule = {
       type,
       users: [...o.user],

@@ -15,9 +15,15 @@ export default command({
   flags: { ...apiFlags, output },
   async run(o) {
     const listed = await withTestServices(o, ({ faults }) => faults.list({}));
-    const faults = listed.faults.map(({ id, rule, hits }) => ({ id, rule: ruleOfMessage(rule!), hits }));
-    if (o.output === "json") return void process.stdout.write(`${JSON.stringify(faults, null, 2)}\n`);
-    if (faults.length === 0) return void process.stderr.write(`no faults: ${remedy("fault add TYPE")} adds one\n`);
+    const faults = listed.faults.map(({ id, rule, hits }) => ({
+      id,
+      rule: ruleOfMessage(rule!),
+      hits,
+    }));
+    if (o.output === "json")
+      return void process.stdout.write(`${JSON.stringify(faults, null, 2)}\n`);
+    if (faults.length === 0)
+      return void process.stderr.write(`no faults: ${remedy("fault add TYPE")} adds one\n`);
     const rows = faults.map(({ id, rule: { type, times, ...rest }, hits }) => [
       String(id),
       type,

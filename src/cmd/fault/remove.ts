@@ -16,10 +16,13 @@ export default command({
   ],
   flags: { ...apiFlags, all: bool(false, "remove all faults") },
   async run({ all, ...choice }, ids) {
-    if (all === ids.length > 0) throw new UsageError(`give either IDs or --all: ${remedy("fault list")} shows the IDs`);
+    if (all === ids.length > 0)
+      throw new UsageError(`give either IDs or --all: ${remedy("fault list")} shows the IDs`);
     const invalid = ids.find((id) => !/^\d{1,9}$/.test(id));
     if (invalid !== undefined)
-      throw new UsageError(`${JSON.stringify(invalid)} is not the ID of a fault: ${remedy("fault list")} shows them`);
+      throw new UsageError(
+        `${JSON.stringify(invalid)} is not the ID of a fault: ${remedy("fault list")} shows them`,
+      );
     await withTestServices(choice, async ({ faults }) => {
       if (all) await faults.clear({});
       for (const id of ids) await faults.remove({ id: Number(id) });

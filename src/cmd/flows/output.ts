@@ -23,7 +23,10 @@ export function flowAsRow(flow: Flow): string[] {
 
 /** Formats a flow as one line of JSON. */
 export function flowAsJson(flow: Flow): string {
-  const formatEndpoint = (endpoint: FlowEnd) => ({ ...endpoint, kind: FlowEnd_Kind[endpoint.kind] });
+  const formatEndpoint = (endpoint: FlowEnd) => ({
+    ...endpoint,
+    kind: FlowEnd_Kind[endpoint.kind],
+  });
   const time = (ms: bigint) => new Date(Number(ms)).toISOString();
   const plain = {
     ...flow,
@@ -33,5 +36,7 @@ export function flowAsJson(flow: Flow): string {
     firstSeen: time(flow.firstSeen),
     lastSeen: time(flow.lastSeen),
   };
-  return JSON.stringify(plain, (key, value) => (key === "$typeName" || key === "$unknown" ? undefined : value));
+  return JSON.stringify(plain, (key, value) =>
+    key === "$typeName" || key === "$unknown" ? undefined : value,
+  );
 }

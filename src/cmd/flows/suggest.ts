@@ -13,7 +13,8 @@ const VOLATILE =
 const JOB_NAME = "batch.kubernetes.io/job-name";
 const MAX_NAME = 240;
 
-const sorted = <T>(map: ReadonlyMap<string, T>): [string, T][] => [...map].sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true }));
+const sorted = <T>(map: ReadonlyMap<string, T>): [string, T][] =>
+  [...map].sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true }));
 
 function stableLabels({ labels }: FlowEnd): Labels {
   const stable = sorted(new Map(Object.entries(labels))).filter(([key]) => !VOLATILE.test(key));
@@ -21,20 +22,28 @@ function stableLabels({ labels }: FlowEnd): Labels {
   return stable.length === 0 && job ? { [JOB_NAME]: job } : Object.fromEntries(stable);
 }
 
-const selectorOf = (labels: Labels) => (Object.keys(labels).length > 0 ? { matchLabels: labels } : {});
+const selectorOf = (labels: Labels) =>
+  Object.keys(labels).length > 0 ? { matchLabels: labels } : {};
 
 function peerOf(end: FlowEnd, namespace: string): Peer {
   if (!end.namespace) return { ipBlock: { cidr: `${end.ip}/${end.ip.includes(":") ? 128 : 32}` } };
   const podSelector = selectorOf(stableLabels(end));
   if (end.namespace === namespace) return { podSelector };
-  return { namespaceSelector: { matchLabels: { "kubernetes.io/metadata.name": end.namespace } }, podSelector };
+  return {
+    namespaceSelector: { matchLabels: { "kubernetes.io/metadata.name": end.namespace } },
+    podSelector,
+  };
 }
 
-/** The ports that a rule needs for a flow. Undefined for a protocol that a NetworkPolicy cannot name. */
+/**
+ * The ports that a rule needs for a flow. Undefined for a protocol that a NetworkPolicy cannot
+ * name.
+ */
 function portsOf({ protocol, port, destination }: Flow): Port[] | undefined {
   if (protocol !== "TCP" && protocol !== "UDP" && protocol !== "SCTP") return undefined;
   // A resolver retries over TCP when an answer is too large, which a recording rarely shows.
-  if (port === 53 && destination!.labels["k8s-app"] === "kube-dns") return (["TCP", "UDP"] as const).map((p) => ({ protocol: p, port }));
+  if (port === 53 && destination!.labels["k8s-app"] === "kube-dns")
+    return (["TCP", "UDP"] as const).map((p) => ({ protocol: p, port }));
   return port > 0 ? [{ protocol, port }] : undefined;
 }
 
@@ -43,9 +52,15 @@ type PortsByPeer = Map<string, Map<string, Port>>;
 
 /** One rule for all peers that have the same ports. */
 function rulesOf(allowed: PortsByPeer): { peers: Peer[]; ports: Port[] }[] {
-  const rows = sorted(allowed).map(([peer, ports]) => ({ peer: JSON.parse(peer) as Peer, ports: sorted(ports).map(([, port]) => port) }));
+  const rows = sorted(allowed).map(([peer, ports]) => ({
+    peer: JSON.parse(peer) as Peer,
+    ports: sorted(ports).map(([, port]) => port),
+  }));
   const groups = Map.groupBy(rows, ({ ports }) => JSON.stringify(ports));
-  return sorted(groups).map(([, group]) => ({ peers: group.map(({ peer }) => peer), ports: group[0]!.ports }));
+  return sorted(groups).map(([, group]) => ({
+    peers: group.map(({ peer }) => peer),
+    ports: group[0]!.ports,
+  }));
 }
 
 export interface Suggestion {
@@ -64,7 +79,9 @@ export function suggestPolicies(flows: readonly Flow[], namespace: string): Sugg
     if (!flow.verdict?.allowed || source.ip === destination.ip) continue;
     const ports = portsOf(flow);
     if (!ports) {
-      warnings.add(`A NetworkPolicy cannot allow ${flow.protocol} from ${endpointText(source)} to ${endpointText(destination)}.`);
+      warnings.add(
+        `A NetworkPolicy cannot allow ${flow.protocol} from ${endpointText(source)} to ${endpointText(destination)}.`,
+      );
       continue;
     }
     for (const [direction, local, remote] of [
@@ -72,10 +89,16 @@ export function suggestPolicies(flows: readonly Flow[], namespace: string): Sugg
       ["ingress", destination, source],
     ] as const) {
       if (local.kind === FlowEnd_Kind.POD && Object.keys(stableLabels(local)).length === 0)
-        warnings.add(`${local.namespace}/${local.workload} has no stable labels, so its rules cover all pods of its namespace.`);
+        warnings.add(
+          `${local.namespace}/${local.workload} has no stable labels, so its rules cover all pods of its namespace.`,
+        );
       if (local.kind !== FlowEnd_Kind.POD || local.namespace !== namespace) continue;
       const key = JSON.stringify(stableLabels(local));
-      const workload = workloads.get(key) ?? { name: local.workload, ingress: new Map(), egress: new Map() };
+      const workload = workloads.get(key) ?? {
+        name: local.workload,
+        ingress: new Map(),
+        egress: new Map(),
+      };
       workloads.set(key, workload);
       if (local.workload < workload.name) workload.name = local.workload;
       const peer = JSON.stringify(peerOf(remote, namespace));
@@ -85,19 +108,34 @@ export function suggestPolicies(flows: readonly Flow[], namespace: string): Sugg
     }
   }
   const names = new Set<string>();
-  const policy = (baseName: string, spec: Omit<networkingV1.NetworkPolicySpec, "policyTypes">): networkingV1.NetworkPolicy => {
+  const policy = (
+    baseName: string,
+    spec: Omit<networkingV1.NetworkPolicySpec, "policyTypes">,
+  ): networkingV1.NetworkPolicy => {
     let name = baseName;
     for (let n = 2; names.has(name); n++) name = `${baseName}-${n}`;
     names.add(name);
     const metadata = { name, namespace };
-    return { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec: { ...spec, policyTypes: ["Ingress", "Egress"] } };
+    return {
+      apiVersion: "networking.k8s.io/v1",
+      kind: "NetworkPolicy",
+      metadata,
+      spec: { ...spec, policyTypes: ["Ingress", "Egress"] },
+    };
   };
   const allowPolicies = sorted(workloads).map(([labels, { name, ingress, egress }]) =>
     policy(`allow-${name.slice(0, MAX_NAME).replace(/[.-]+$/, "")}`, {
       podSelector: selectorOf(JSON.parse(labels) as Labels),
-      ...(ingress.size > 0 && { ingress: rulesOf(ingress).map(({ peers, ports }) => ({ from: peers, ports })) }),
-      ...(egress.size > 0 && { egress: rulesOf(egress).map(({ peers, ports }) => ({ to: peers, ports })) }),
+      ...(ingress.size > 0 && {
+        ingress: rulesOf(ingress).map(({ peers, ports }) => ({ from: peers, ports })),
+      }),
+      ...(egress.size > 0 && {
+        egress: rulesOf(egress).map(({ peers, ports }) => ({ to: peers, ports })),
+      }),
     }),
   );
-  return { policies: [policy("default-deny", { podSelector: {} }), ...allowPolicies], warnings: [...warnings] };
+  return {
+    policies: [policy("default-deny", { podSelector: {} }), ...allowPolicies],
+    warnings: [...warnings],
+  };
 }

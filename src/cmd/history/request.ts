@@ -9,12 +9,17 @@ export const TIMEOUT = 60_000;
 export function parseObjectArgs(args: readonly string[]): { resource: string; name: string } {
   const [resource = "", name = "", ...more] = args.flatMap((word) => word.split("/"));
   if (more.length > 0 || args.some((word) => /^\/|\/$|^$/.test(word)))
-    throw new UsageError(`${JSON.stringify(args.join(" "))} is not an object: use KIND/NAME, and --namespace for its namespace`);
+    throw new UsageError(
+      `${JSON.stringify(args.join(" "))} is not an object: use KIND/NAME, and --namespace for its namespace`,
+    );
   return { resource, name };
 }
 
 export function toHistoryError(error: unknown, action: "read" | "erase", server: string): unknown {
   if (!(error instanceof RpcError)) return error;
-  if (error.code === Code.InvalidArgument || error.code === Code.NotFound) return new UsageError(error.message);
-  return error.code === Code.Unavailable ? new Error(`cannot ${action} the history at ${server}: ${error.message}`) : error;
+  if (error.code === Code.InvalidArgument || error.code === Code.NotFound)
+    return new UsageError(error.message);
+  return error.code === Code.Unavailable
+    ? new Error(`cannot ${action} the history at ${server}: ${error.message}`)
+    : error;
 }

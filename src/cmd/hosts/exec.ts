@@ -16,27 +16,36 @@ import { findHosts, hostNames } from "./arguments.ts";
 export default command({
   name: "hosts exec",
   summary: "Runs a command in the network namespace of a cluster host, or in an isolated node",
-  examples: [["kubun hosts exec HOST -- ip route", "Show the routes of a host from 'kubun hosts list'"]],
+  examples: [
+    ["kubun hosts exec HOST -- ip route", "Show the routes of a host from 'kubun hosts list'"],
+  ],
   usage: "HOST -- COMMAND [ARGUMENT...]",
   flags: clusterFlags,
   maxArguments: Number.POSITIVE_INFINITY,
   validArgs: hostNames,
   async run(values, [name, ...program]) {
-    if (name === undefined || program.length === 0) throw new UsageError("a command is required: kubun hosts exec HOST -- COMMAND");
+    if (name === undefined || program.length === 0)
+      throw new UsageError("a command is required: kubun hosts exec HOST -- COMMAND");
     const { cluster, hosts } = await findHosts(values);
     const { index } = findHost(name, hosts);
     // Unlike nsenter, `ip netns exec` shows the host's links in /sys.
-    const netnsPrefix = index === 0 ? [] : ["ip", "netns", "exec", hostNamespace(cluster.id, index)];
+    const netnsPrefix =
+      index === 0 ? [] : ["ip", "netns", "exec", hostNamespace(cluster.id, index)];
     const entersNode = cluster.isolateNodes && index < FIRST_CONTROL_PLANE_INDEX;
-    const commandPrefix = entersNode ? enterNodeCommand(cluster, index, { isUsers: true }) : netnsPrefix;
-    if (commandPrefix.length === 0 && which(program[0]!) === undefined) throw new UsageError(`${program[0]}: no such program`);
+    const commandPrefix = entersNode
+      ? enterNodeCommand(cluster, index, { isUsers: true })
+      : netnsPrefix;
+    if (commandPrefix.length === 0 && which(program[0]!) === undefined)
+      throw new UsageError(`${program[0]}: no such program`);
     const [file, ...args] = [...commandPrefix, ...program] as [string, ...string[]];
     const child = spawn(file, args, { stdio: "inherit" });
     // Ctrl-C is left to the program to handle.
     process.on("SIGINT", () => {});
     process.on("SIGTERM", () => {
       // In a node, the program is the child of a shell.
-      const inNode = entersNode ? allPids().find((pid) => parentPidOf(pid) === child.pid) : undefined;
+      const inNode = entersNode
+        ? allPids().find((pid) => parentPidOf(pid) === child.pid)
+        : undefined;
       process.kill(inNode ?? child.pid!, "SIGTERM");
     });
     const [code, signal] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];

@@ -6,7 +6,11 @@ import { readFaults } from "../../cluster/hosts/hosts.ts";
 import { hostNamespace } from "../../cluster/hosts/namespaces.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { firstNodeAddress } from "../../cluster/model/node-layout.ts";
-import { type ForwardRequest, forwardsFile, PORT_MAPPINGS_HOLDER } from "../../cluster/rootless/port-protocol.ts";
+import {
+  type ForwardRequest,
+  forwardsFile,
+  PORT_MAPPINGS_HOLDER,
+} from "../../cluster/rootless/port-protocol.ts";
 import { readJson } from "../../platform/files.ts";
 import { formatColumns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
@@ -18,10 +22,15 @@ import { findHosts } from "./arguments.ts";
 /** A node's port mappings, as `docker ps` shows them. */
 function portsOf(cluster: ClusterFile, address: string | undefined): string[] {
   const { forwards = [] } =
-    readJson<ForwardRequest[]>(forwardsFile(cluster.runDir))?.find(({ holder }) => holder === PORT_MAPPINGS_HOLDER) ?? {};
+    readJson<ForwardRequest[]>(forwardsFile(cluster.runDir))?.find(
+      ({ holder }) => holder === PORT_MAPPINGS_HOLDER,
+    ) ?? {};
   return forwards
     .filter(({ to }) => to.host === address)
-    .map(({ from, to, openPort }) => `${joinHostPort(from.host, openPort!)}->${to.port}/${to.protocol ?? "TCP"}`);
+    .map(
+      ({ from, to, openPort }) =>
+        `${joinHostPort(from.host, openPort!)}->${to.port}/${to.protocol ?? "TCP"}`,
+    );
 }
 
 export default command({
@@ -39,7 +48,9 @@ export default command({
       /** The name in `ip netns`. Empty for the machine itself. */
       namespace: index === 0 ? "" : hostNamespace(cluster.id, index),
       faults: describeFaults(faults, index, nameOf),
-      ports: cluster.isolateNodes ? portsOf(cluster, index === 0 ? firstNodeAddress(cluster) : address) : undefined,
+      ports: cluster.isolateNodes
+        ? portsOf(cluster, index === 0 ? firstNodeAddress(cluster) : address)
+        : undefined,
     }));
     const table = [
       tableColumns.hostsList.filter((heading) => heading !== "PORTS" || cluster.isolateNodes),
@@ -51,6 +62,8 @@ export default command({
         ...(r.ports ? [r.ports.join(", ") || "-"] : []),
       ]),
     ];
-    process.stdout.write(values.output === "json" ? `${JSON.stringify(rows, null, 2)}\n` : `${formatColumns(table)}\n`);
+    process.stdout.write(
+      values.output === "json" ? `${JSON.stringify(rows, null, 2)}\n` : `${formatColumns(table)}\n`,
+    );
   },
 });

@@ -11,14 +11,18 @@ const percent: Flag<number> = {
   help: "percentage of outgoing packets to drop, such as 5%",
   parse: (s) => {
     const value = Number(s.replace(/%$/, ""));
-    if (!/^\d+(\.\d+)?%?$/.test(s) || value > 100) throw new Error('must be a percentage, such as "5%" or "0.1%"');
+    if (!/^\d+(\.\d+)?%?$/.test(s) || value > 100)
+      throw new Error('must be a percentage, such as "5%" or "0.1%"');
     return value;
   },
 };
 
 const prefixes: Record<string, number> = { "": 1, k: 1e3, m: 1e6, g: 1e9 };
 
-/** Bits per second in tc's syntax. Its byte units are rejected because they are easily mistaken for bits. */
+/**
+ * Bits per second in tc's syntax. Its byte units are rejected because they are easily mistaken for
+ * bits.
+ */
 const rate: Flag<number> = {
   placeholder: "RATE",
   fallback: 0,
@@ -41,8 +45,14 @@ const flags = {
 
 export default command({
   name: "hosts netem",
-  summary: "Adds latency, packet loss or a rate limit to hosts, until the next 'hosts netem' or 'hosts heal'",
-  examples: [["kubun hosts netem HOST --delay 100ms --loss 5%", "Add latency and packet loss to a host from 'kubun hosts list'"]],
+  summary:
+    "Adds latency, packet loss or a rate limit to hosts, until the next 'hosts netem' or 'hosts heal'",
+  examples: [
+    [
+      "kubun hosts netem HOST --delay 100ms --loss 5%",
+      "Add latency and packet loss to a host from 'kubun hosts list'",
+    ],
+  ],
   usage: "HOST[,HOST...]",
   flags,
   maxArguments: 1,
@@ -53,7 +63,8 @@ export default command({
     const { cluster, hosts } = await findHosts(values);
     const affected = parseHostList(list, hosts);
     if (jitter > 0 && delay === 0) throw new UsageError("--jitter has no effect without --delay");
-    if (delay + loss + rate === 0) throw new UsageError("at least one of --delay, --loss and --rate is required");
+    if (delay + loss + rate === 0)
+      throw new UsageError("at least one of --delay, --loss and --rate is required");
     const indexes = affected.map((h) => h.index);
     await changeFaults(cluster, (faults) => withShaping(faults, indexes, shaping));
   },

@@ -13,17 +13,26 @@ export default command({
     ["kubun hosts partition HOST1 HOST2 --one-way", "Drop packets from HOST1 to HOST2 only"],
   ],
   usage: "HOST[,HOST...] [HOST[,HOST...]]",
-  flags: { ...clusterFlags, "one-way": bool(false, "drop only packets from the first group of hosts to the second") },
+  flags: {
+    ...clusterFlags,
+    "one-way": bool(false, "drop only packets from the first group of hosts to the second"),
+  },
   maxArguments: 2,
   validArgs: hostNames,
   async run(values, [first = "", second]) {
     const { cluster, hosts } = await findHosts(values);
     const from = parseHostList(first, hosts);
-    const to = second === undefined ? hosts.filter((h) => !from.includes(h)) : parseHostList(second, hosts);
+    const to =
+      second === undefined ? hosts.filter((h) => !from.includes(h)) : parseHostList(second, hosts);
     const both = to.find((h) => from.includes(h));
     if (both) throw new UsageError(`${both.name} can't be on both sides`);
-    if (to.length === 0) throw new UsageError("there is no other host: restart the cluster with --nodes 3 to add some");
+    if (to.length === 0)
+      throw new UsageError(
+        "there is no other host: restart the cluster with --nodes 3 to add some",
+      );
     const indexes = (list: typeof hosts) => list.map((h) => h.index);
-    await changeFaults(cluster, (faults) => partition(faults, indexes(from), indexes(to), values["one-way"]));
+    await changeFaults(cluster, (faults) =>
+      partition(faults, indexes(from), indexes(to), values["one-way"]),
+    );
   },
 });

@@ -1,4 +1,5 @@
-// The flags of `docker build` that only Docker, Podman and Buildah implement, and that are passed on to them.
+// The flags of `docker build` that only Docker, Podman and Buildah implement, and that are passed
+// on to them.
 import type { BuildFlag } from "../../cluster/images/builders/builder.ts";
 import { bool, type Flag, type FlagValues, list, text } from "../model/flags.ts";
 
@@ -19,7 +20,8 @@ const platform: Flag<string> = {
 const addHost: Flag<readonly string[]> = {
   ...repeatableFlag("HOST:IP", "entry in /etc/hosts during the build"),
   // Docker also takes lists, HOST=IP and brackets, but only this form suits every builder.
-  parse: (value) => value.split(",").map((entry) => entry.replace(/^([^:=]*)[:=]\[?(.*?)\]?$/, "$1:$2")),
+  parse: (value) =>
+    value.split(",").map((entry) => entry.replace(/^([^:=]*)[:=]\[?(.*?)\]?$/, "$1:$2")),
 };
 
 export const builderFlags = {
@@ -41,6 +43,8 @@ export const builderFlags = {
 /** Returns the builder flags that the user set. */
 export function givenBuilderFlags(values: FlagValues<typeof builderFlags>): BuildFlag[] {
   return (Object.keys(builderFlags) as (keyof typeof builderFlags)[]).flatMap((name) =>
-    [values[name]].flat().flatMap((value): BuildFlag[] => (value === true ? [[name]] : value ? [[name, value]] : [])),
+    [values[name]]
+      .flat()
+      .flatMap((value): BuildFlag[] => (value === true ? [[name]] : value ? [[name, value]] : [])),
   );
 }

@@ -12,13 +12,26 @@ import { chownToSudoUser } from "../../cluster/model/owner.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { standardInput } from "../../platform/runtime/stdin.ts";
 import type { BuildArgs } from "../../runtime/build/arguments.ts";
-import { buildImage, findDockerfile, isUnsupported, saveArchive } from "../../runtime/build/build.ts";
+import {
+  buildImage,
+  findDockerfile,
+  isUnsupported,
+  saveArchive,
+} from "../../runtime/build/build.ts";
 import { BuildContext } from "../../runtime/build/context.ts";
 import { nameAndValue } from "../../runtime/build/dockerfile.ts";
 import { readBuildFile } from "../../runtime/build/patterns.ts";
 import { renamedArchive } from "../../runtime/build/rewrite-archive.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
-import { bool, choice, command, type Flag, type FlagValues, text, UsageError } from "../model/flags.ts";
+import {
+  bool,
+  choice,
+  command,
+  type Flag,
+  type FlagValues,
+  text,
+  UsageError,
+} from "../model/flags.ts";
 import { builderFlags, givenBuilderFlags, repeatableFlag } from "./build-flags.ts";
 import { checkedTag } from "./names.ts";
 import { importAndPrint, spool, withProgress, withTransferProgress } from "./progress.ts";
@@ -28,7 +41,8 @@ import { openAllNodes } from "./targets.ts";
 const buildArg: Flag<readonly string[]> = {
   ...repeatableFlag("NAME[=VALUE]", "value of an ARG instruction, by default from the environment"),
   parse: (s) => {
-    if (!/^[^\s=]+(=|$)/.test(s)) throw new Error("must be NAME=VALUE, or the NAME of an environment variable");
+    if (!/^[^\s=]+(=|$)/.test(s))
+      throw new Error("must be NAME=VALUE, or the NAME of an environment variable");
     return s.includes("=") || process.env[s] !== undefined ? [s] : [];
   },
 };
@@ -38,8 +52,15 @@ const output: Flag<string> = {
   short: "o",
   parse: (s) => {
     // In Docker, these values select other output types.
-    if (s === "-" || /(^|,)(type|dest)=/.test(s) || s.endsWith("/") || statSync(s, { throwIfNoEntry: false })?.isDirectory())
-      throw new Error("must be the name of a file, such as app.tar: the only output is an image archive");
+    if (
+      s === "-" ||
+      /(^|,)(type|dest)=/.test(s) ||
+      s.endsWith("/") ||
+      statSync(s, { throwIfNoEntry: false })?.isDirectory()
+    )
+      throw new Error(
+        "must be the name of a file, such as app.tar: the only output is an image archive",
+      );
     return s;
   },
 };
@@ -48,7 +69,11 @@ const flags = {
   ...clusterFlags,
   tag: { ...repeatableFlag("NAME", "name and tag of the image (required)"), short: "t" },
   file: {
-    ...text("FILE", "", "path of the Dockerfile, or - for standard input (default: DIR/Dockerfile or DIR/Containerfile)"),
+    ...text(
+      "FILE",
+      "",
+      "path of the Dockerfile, or - for standard input (default: DIR/Dockerfile or DIR/Containerfile)",
+    ),
     short: "f",
   },
   "build-arg": buildArg,
@@ -60,7 +85,11 @@ const flags = {
   ),
   "no-cache": bool(false, "do not use cached layers"),
   quiet: { ...bool(false, "do not show the steps of the build"), short: "q" },
-  progress: choice(["auto", "plain", "tty", "quiet"], "auto", "how Docker shows the steps of the build"),
+  progress: choice(
+    ["auto", "plain", "tty", "quiet"],
+    "auto",
+    "how Docker shows the steps of the build",
+  ),
   ...builderFlags,
 };
 
@@ -77,13 +106,24 @@ interface Build {
 }
 
 /** Resolves to the reason if the built-in builder does not support the build. */
-async function buildBuiltIn({ values, context, dockerfile, buildArgs, sources, importOrSave }: Build): Promise<Error | undefined> {
+async function buildBuiltIn({
+  values,
+  context,
+  dockerfile,
+  buildArgs,
+  sources,
+  importOrSave,
+}: Build): Promise<Error | undefined> {
   const [flag] = givenBuilderFlags(values);
-  if (flag !== undefined) return new UsageError(`--${flag[0]} needs a Dockerfile, and Docker, Podman or Buildah to build it`);
+  if (flag !== undefined)
+    return new UsageError(
+      `--${flag[0]} needs a Dockerfile, and Docker, Podman or Buildah to build it`,
+    );
   try {
     const base = (name: string) => openBase(name, sources, values.output !== "");
-    await buildImage({ dir: context.dir, name: values.tag[0]!, file: dockerfile, context, buildArgs, base }, ({ archive }) =>
-      importOrSave(archive),
+    await buildImage(
+      { dir: context.dir, name: values.tag[0]!, file: dockerfile, context, buildArgs, base },
+      ({ archive }) => importOrSave(archive),
     );
     return undefined;
   } catch (error) {
@@ -94,10 +134,16 @@ async function buildBuiltIn({ values, context, dockerfile, buildArgs, sources, i
 
 /** The flags for Docker, Podman or Buildah. */
 function externalBuilderFlags(values: Values): BuildFlag[] {
-  // A --build-arg without a value is passed by name only, so that its value does not appear in the process list.
-  const passed = [...values["build-arg"].map((given): BuildFlag => ["build-arg", given]), ...givenBuilderFlags(values)];
+  // A --build-arg without a value is passed by name only, so that its value does not appear in the
+  // process list.
+  const passed = [
+    ...values["build-arg"].map((given): BuildFlag => ["build-arg", given]),
+    ...givenBuilderFlags(values),
+  ];
   if (values["no-cache"]) passed.push(["no-cache"]);
-  passed.push(values.quiet || values.progress === "quiet" ? ["quiet"] : ["progress", values.progress]);
+  passed.push(
+    values.quiet || values.progress === "quiet" ? ["quiet"] : ["progress", values.progress],
+  );
   return passed;
 }
 
@@ -110,7 +156,12 @@ async function givenDockerfile(file: string, scratch: string): Promise<string | 
 }
 
 /** Writes the image under all of its names. */
-async function save(archive: string, names: readonly string[], file: string, scratch: string): Promise<void> {
+async function save(
+  archive: string,
+  names: readonly string[],
+  file: string,
+  scratch: string,
+): Promise<void> {
   const renamed = await renamedArchive(archive, names, join(scratch, "renamed"));
   if (!existsSync(file)) {
     await using created = await open(realPath(file), "wx");
@@ -130,23 +181,38 @@ Without a Dockerfile, DIR becomes the image's root file system.`,
   usage: "DIR -t NAME",
   examples: [
     ["kubun image build . -t app:1", "Build the Dockerfile in the current directory"],
-    ["kubun image build . -t app:test --target test --build-arg VERSION=2", "Build one stage, with a build argument"],
-    ["kubun image build . -t app:1 -o app.tar.gz", "Write an archive instead of importing the image"],
+    [
+      "kubun image build . -t app:test --target test --build-arg VERSION=2",
+      "Build one stage, with a build argument",
+    ],
+    [
+      "kubun image build . -t app:1 -o app.tar.gz",
+      "Write an archive instead of importing the image",
+    ],
   ],
   maxArguments: 1,
   flags,
   async run(values, [directory]) {
     if (directory === undefined) throw new UsageError("expected the directory to build");
-    if (values.tag.length === 0) throw new UsageError("image build needs a name for the image: -t NAME");
+    if (values.tag.length === 0)
+      throw new UsageError("image build needs a name for the image: -t NAME");
     if (!existsSync(directory) && /^-$|^[a-z]+:\/\/|^git@/.test(directory))
-      throw new UsageError(`the context must be a directory: unpack or clone ${directory === "-" ? "it" : directory} first`);
-    const names = [...new Set(values.tag.map((name) => normalizeReference(checkedTag(name, "flag --tag"))))];
+      throw new UsageError(
+        `the context must be a directory: unpack or clone ${directory === "-" ? "it" : directory} first`,
+      );
+    const names = [
+      ...new Set(values.tag.map((name) => normalizeReference(checkedTag(name, "flag --tag")))),
+    ];
     await using resources = new AsyncDisposableStack();
     const scratch = resources.use(scratchDirectory()).path;
-    const dockerfile = findDockerfile(resolve(directory), await givenDockerfile(values.file, scratch));
+    const dockerfile = findDockerfile(
+      resolve(directory),
+      await givenDockerfile(values.file, scratch),
+    );
     const context = new BuildContext(resolve(directory), dockerfile);
     if (!values.quiet)
-      for (const path of context.sensitivePaths) process.stderr.write(`Leaving out ${JSON.stringify(path)}, which has a cluster's keys.\n`);
+      for (const path of context.sensitivePaths)
+        process.stderr.write(`Leaving out ${JSON.stringify(path)}, which has a cluster's keys.\n`);
     if (values.output === "" && names.every((name) => name.endsWith(":latest")))
       process.stderr.write(
         "Warning: a pod pulls the tag latest from a registry, unless it sets imagePullPolicy. Use another, as in -t NAME:1.\n",
@@ -158,15 +224,22 @@ Without a Dockerfile, DIR becomes the image's root file system.`,
       values,
       context,
       dockerfile,
-      buildArgs: new Map(values["build-arg"].map(nameAndValue).map(([name, value]) => [name, value ?? process.env[name]!])),
+      buildArgs: new Map(
+        values["build-arg"]
+          .map(nameAndValue)
+          .map(([name, value]) => [name, value ?? process.env[name]!]),
+      ),
       sources: {
         // An archive can be built without a cluster.
         cluster: () => nodes().catch(() => undefined),
-        showPullProgress: (name, target, pull) => withTransferProgress(`pulling ${name}`, target, pull),
+        showPullProgress: (name, target, pull) =>
+          withTransferProgress(`pulling ${name}`, target, pull),
         scratch,
       },
       importOrSave: async (archive) =>
-        values.output === "" ? importAndPrint(await nodes(), archive, names) : save(archive, names, values.output, scratch),
+        values.output === ""
+          ? importAndPrint(await nodes(), archive, names)
+          : save(archive, names, values.output, scratch),
     };
     const { builder } = values;
     if (builder === "auto" || builder === "builtin") {
@@ -174,9 +247,15 @@ Without a Dockerfile, DIR becomes the image's root file system.`,
       if (unsupportedError === undefined) return;
       if (builder === "builtin" || dockerfile === undefined) throw unsupportedError;
     }
-    if (dockerfile === undefined) throw new UsageError(`--builder ${builder} needs a Dockerfile, and ${context.dir} has none`);
+    if (dockerfile === undefined)
+      throw new UsageError(`--builder ${builder} needs a Dockerfile, and ${context.dir} has none`);
     await build.importOrSave(
-      await buildWith(builder, { ...build, dockerfile: readBuildFile(dockerfile), flags: externalBuilderFlags(values), scratch }),
+      await buildWith(builder, {
+        ...build,
+        dockerfile: readBuildFile(dockerfile),
+        flags: externalBuilderFlags(values),
+        scratch,
+      }),
     );
   },
 });

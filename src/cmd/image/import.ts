@@ -12,17 +12,24 @@ import { openAllNodes } from "./targets.ts";
 const stdinNames = ["-", "/dev/stdin"];
 
 /** @param names if not empty, these replace the image names in the archive */
-export async function importArchive(archive: string, names: readonly string[], { open, onImported }: ImportDestination): Promise<void> {
+export async function importArchive(
+  archive: string,
+  names: readonly string[],
+  { open, onImported }: ImportDestination,
+): Promise<void> {
   const isStdin = stdinNames.includes(archive);
-  if (isStdin && isatty(0)) throw new UsageError("standard input is a terminal: pipe an archive into it, or name a file");
+  if (isStdin && isatty(0))
+    throw new UsageError("standard input is a terminal: pipe an archive into it, or name a file");
   const file = resolve(archive);
   const found = isStdin ? undefined : statSync(file, { throwIfNoEntry: false });
   if (!isStdin && !found) throw new UsageError(`${file}: no such file`);
   await using target = await open();
-  if (found?.isFile() || found?.isDirectory()) return await importAndPrint(target, file, names, onImported);
+  if (found?.isFile() || found?.isDirectory())
+    return await importAndPrint(target, file, names, onImported);
   using scratch = scratchDirectory();
   const [copy, source] = [join(scratch.path, "archive"), isStdin ? "standard input" : file];
-  if ((await spool("reading", isStdin ? standardInput() : createReadStream(file), copy)) === 0) throw new Error(`${source} is empty`);
+  if ((await spool("reading", isStdin ? standardInput() : createReadStream(file), copy)) === 0)
+    throw new Error(`${source} is empty`);
   await importAndPrint(target, copy, names, onImported).catch((error: Error) => {
     throw new Error(error.message.replace(copy, source), { cause: error });
   });
@@ -41,10 +48,16 @@ It may be compressed with gzip or zstd.`,
   maxArguments: 1,
   flags: {
     ...clusterFlags,
-    tag: { ...text("NAME", "", "name and tag of the image (default: those in the archive)"), short: "t" },
+    tag: {
+      ...text("NAME", "", "name and tag of the image (default: those in the archive)"),
+      short: "t",
+    },
   },
   async run(values, [archive]) {
-    if (archive === undefined) throw new UsageError("expected the archive to import, or - for standard input");
-    await importArchive(archive, values.tag === "" ? [] : [values.tag], { open: () => openAllNodes(values) });
+    if (archive === undefined)
+      throw new UsageError("expected the archive to import, or - for standard input");
+    await importArchive(archive, values.tag === "" ? [] : [values.tag], {
+      open: () => openAllNodes(values),
+    });
   },
 });

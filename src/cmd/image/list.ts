@@ -32,14 +32,20 @@ export default command({
       return;
     }
     const rows = images.flatMap((i) =>
-      (i.names.length > 0 ? i.names : ["<none>"]).map((name) => [name, i.id.slice(7, 19), formatMebibytes(i.size, 1), i.nodes.join(",")]),
+      (i.names.length > 0 ? i.names : ["<none>"]).map((name) => [
+        name,
+        i.id.slice(7, 19),
+        formatMebibytes(i.size, 1),
+        i.nodes.join(","),
+      ]),
     );
     const sorted = [tableColumns.imageList, ...rows.sort((a, b) => (a[0]! < b[0]! ? -1 : 1))];
     // With a single node, the column that lists each image's nodes is omitted.
     const table = targets.size > 1 ? sorted : sorted.map((row) => row.slice(0, 3));
     process.stdout.write(`${formatColumns(table)}\n`);
     const cached = layerCacheSize();
-    if (cached > 0) process.stderr.write(`layer cache: ${formatMebibytes(cached, 1)} in ${layerCacheDir()}\n`);
+    if (cached > 0)
+      process.stderr.write(`layer cache: ${formatMebibytes(cached, 1)} in ${layerCacheDir()}\n`);
     // A runtime started by an older kubun release does not implement `transfers`.
     const transfers = await nodes.transfers().catch(() => []);
     for (const [name, imageTransfers] of Map.groupBy(transfers, (transfer) => transfer.name))

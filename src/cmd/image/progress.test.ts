@@ -17,6 +17,10 @@ test("a terminal shows the state on one line, which is erased at the end", async
 
 test("a pipe gets no progress", async () => {
   const written: string[] = [];
-  expect(await withProgress("pulling", () => "half", Promise.resolve(1), { write: (text) => written.push(String(text)) })).toBe(1);
+  expect(
+    await withProgress("pulling", () => "half", Promise.resolve(1), {
+      write: (text) => written.push(String(text)),
+    }),
+  ).toBe(1);
   expect(written).toEqual([]);
 });

@@ -17,12 +17,18 @@ interface Screen {
 }
 
 export function describeTransfers(transfers: readonly Transfer[]): string {
-  const sum = (key: "done" | "total") => transfers.reduce((bytes, transfer) => bytes + transfer[key], 0);
+  const sum = (key: "done" | "total") =>
+    transfers.reduce((bytes, transfer) => bytes + transfer[key], 0);
   const [done, total] = [sum("done"), sum("total")];
-  return total === 0 ? "" : `${formatMebibytes(done, 1)} of ${formatMebibytes(total, 1)} (${Math.floor((100 * done) / total)}%)`;
+  return total === 0
+    ? ""
+    : `${formatMebibytes(done, 1)} of ${formatMebibytes(total, 1)} (${Math.floor((100 * done) / total)}%)`;
 }
 
-/** Shows "WHAT: STATE" until the work has ended, and then erases it. Shows nothing in a pipe or a log. */
+/**
+ * Shows "WHAT: STATE" until the work has ended, and then erases it. Shows nothing in a pipe or a
+ * log.
+ */
 export async function withProgress<T>(
   what: string,
   state: () => string | Promise<string>,
@@ -49,11 +55,22 @@ export async function withProgress<T>(
 }
 
 /** Like `withProgress`, for the images that the nodes pull or unpack. */
-export const withTransferProgress = <T>(what: string, nodes: ImageTarget, work: Promise<T>): Promise<T> =>
+export const withTransferProgress = <T>(
+  what: string,
+  nodes: ImageTarget,
+  work: Promise<T>,
+): Promise<T> =>
   withProgress(what, () => nodes.transfers().then(describeTransfers, () => ""), work);
 
-/** Writes a stream to a file, from which every node can then read it. Returns the number of bytes written. */
-export async function spool(what: string, source: AsyncIterable<Uint8Array>, file: string): Promise<number> {
+/**
+ * Writes a stream to a file, from which every node can then read it. Returns the number of bytes
+ * written.
+ */
+export async function spool(
+  what: string,
+  source: AsyncIterable<Uint8Array>,
+  file: string,
+): Promise<number> {
   const output = createWriteStream(file, { mode: 0o600 });
   await withProgress(what, () => formatMebibytes(output.bytesWritten, 1), pipeline(source, output));
   return output.bytesWritten;
@@ -69,7 +86,12 @@ export interface ImportDestination {
 export const printName = (name: string): void => void process.stdout.write(`${name}\n`);
 
 /** Imports an archive and prints the names of its images. */
-export async function importAndPrint(nodes: ImageTarget, file: string, names: readonly string[], print = printName): Promise<void> {
+export async function importAndPrint(
+  nodes: ImageTarget,
+  file: string,
+  names: readonly string[],
+  print = printName,
+): Promise<void> {
   const imported = await withTransferProgress("importing", nodes, nodes.import(file, names));
   for (const name of new Set(imported)) print(name);
 }

@@ -20,14 +20,24 @@ Images that were pulled by digest have no tag either. 'kubun image list' shows b
   ],
   flags: {
     ...clusterFlags,
-    all: { ...bool(false, "also remove tagged images that no container on any node uses"), short: "a" },
-    "build-cache": bool(false, "also delete the base images and layers that 'image build' keeps for this user"),
-    "layer-cache": bool(false, "empty this user's cache of pulled layers; without another flag, it needs no cluster and changes none"),
+    all: {
+      ...bool(false, "also remove tagged images that no container on any node uses"),
+      short: "a",
+    },
+    "build-cache": bool(
+      false,
+      "also delete the base images and layers that 'image build' keeps for this user",
+    ),
+    "layer-cache": bool(
+      false,
+      "empty this user's cache of pulled layers; without another flag, it needs no cluster and changes none",
+    ),
   },
   async run(values) {
     if (values["layer-cache"]) {
       await clearLayerCache();
-      const hasOtherFlags = values.all || values["build-cache"] || values.name || values["data-dir"];
+      const hasOtherFlags =
+        values.all || values["build-cache"] || values.name || values["data-dir"];
       if (!hasOtherFlags) return;
     }
     if (values["build-cache"]) {

@@ -10,17 +10,24 @@ import { openAllNodes } from "./targets.ts";
 
 /** A login that cannot be read or has expired does not keep a public image from being pulled. */
 async function pullWithLogin(nodes: NodeImages, name: string): Promise<void> {
-  const login = await dockerLogin(name).catch((error: Error) => void process.stderr.write(`kubun: warning: ${error.message}\n`));
+  const login = await dockerLogin(name).catch(
+    (error: Error) => void process.stderr.write(`kubun: warning: ${error.message}\n`),
+  );
   if (login === undefined) return await nodes.pull(name);
-  await nodes.pull(name, login).catch((error: unknown) => nodes.pull(name).catch(() => Promise.reject(error)));
+  await nodes
+    .pull(name, login)
+    .catch((error: unknown) => nodes.pull(name).catch(() => Promise.reject(error)));
 }
 
 export default command({
   name: "image pull",
   summary: "Pulls images on every node that does not have them",
-  description: "It uses your 'docker login', also from a credential helper. Every pod can then use the image.",
+  description:
+    "It uses your 'docker login', also from a credential helper. Every pod can then use the image.",
   usage: "NAME...",
-  examples: [["kubun image pull postgres:17", "Pull an image before a pod needs it, and show the progress"]],
+  examples: [
+    ["kubun image pull postgres:17", "Pull an image before a pod needs it, and show the progress"],
+  ],
   maxArguments: Number.POSITIVE_INFINITY,
   flags: clusterFlags,
   async run(values, names) {

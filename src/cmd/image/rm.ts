@@ -17,10 +17,13 @@ export default command({
     await using node = await openFirstNode(dir, cluster);
     const names = (await node.list()).flatMap((image) => image.names);
     // People type "app:1" for "docker.io/library/app:1".
-    return [...new Set(names.flatMap((name) => [name.replace(/^docker\.io\/(library\/)?/, ""), name]))];
+    return [
+      ...new Set(names.flatMap((name) => [name.replace(/^docker\.io\/(library\/)?/, ""), name])),
+    ];
   },
   async run(values, args) {
-    if (args.length === 0) throw new UsageError("expected the names or IDs of the images to remove");
+    if (args.length === 0)
+      throw new UsageError("expected the names or IDs of the images to remove");
     await using target = await openAllNodes(values);
     let code = 0;
     for (const name of args) {

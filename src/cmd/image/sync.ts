@@ -20,7 +20,9 @@ export default command({
     checkMayChange(cluster);
     const names = await openFirstNode(dir, cluster).then(async (opened) => {
       await using first = opened;
-      return (await importedImages(first, nodeHome(dir, cluster, 0).dir)).flatMap(({ name }) => (isBuiltIn(name) ? [] : [name]));
+      return (await importedImages(first, nodeHome(dir, cluster, 0).dir)).flatMap(({ name }) =>
+        isBuiltIn(name) ? [] : [name],
+      );
     });
     if (names.length === 0) return;
     await using nodes = await openAllNodes(values);
@@ -33,7 +35,8 @@ export default command({
           nodes,
           others.map(([, images]) => images),
         );
-        for (const [node, images] of others) if (copied.includes(images)) process.stdout.write(`${name} to ${node}\n`);
+        for (const [node, images] of others)
+          if (copied.includes(images)) process.stdout.write(`${name} to ${node}\n`);
       } catch (error) {
         process.stderr.write(`kubun: ${name}: ${(error as Error).message}\n`);
         code = 1;

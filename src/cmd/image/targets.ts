@@ -31,9 +31,12 @@ async function openNode(dir: DataDir, cluster: ClusterFile, home: NodeHome): Pro
       if (cluster.runtime !== "embedded" || cluster.pid === undefined) throw error;
     }
   }
-  // Only root can open the image store directly, and a separate image file system is mounted only while the cluster runs.
+  // Only root can open the image store directly, and a separate image file system is mounted only
+  // while the cluster runs.
   const isStoreClosed =
-    home.runtimeDir !== home.dir || cluster.rootless !== undefined || (cluster.owner !== undefined && process.getuid?.() !== 0);
+    home.runtimeDir !== home.dir ||
+    cluster.rootless !== undefined ||
+    (cluster.owner !== undefined && process.getuid?.() !== 0);
   if (isStoreClosed || (cluster.runtime !== undefined && cluster.runtime !== "embedded")) {
     throw new UsageError(`${clusterTitle(dir)} is not running; start it with ${startRemedy(dir)}`);
   }
@@ -42,15 +45,29 @@ async function openNode(dir: DataDir, cluster: ClusterFile, home: NodeHome): Pro
 }
 
 export function openFirstNode(dir: DataDir, cluster: ClusterFile): Promise<ImageTarget> {
-  if (cluster.runtime === "none") throw new UsageError(`${clusterTitle(dir)} has no node, so it has no images`);
+  if (cluster.runtime === "none")
+    throw new UsageError(`${clusterTitle(dir)} has no node, so it has no images`);
   return openNode(dir, cluster, nodeHome(dir, cluster, 0));
 }
 
-/** Opens the nodes of other machines, and warns about those that it skips. They get imported images when they become Ready. */
-async function openOtherMachines(dir: DataDir, cluster: ClusterFile, local: readonly string[]): Promise<RemoteNodes> {
+/**
+ * Opens the nodes of other machines, and warns about those that it skips. They get imported images
+ * when they become Ready.
+ */
+async function openOtherMachines(
+  dir: DataDir,
+  cluster: ClusterFile,
+  local: readonly string[],
+): Promise<RemoteNodes> {
   const { connectRemoteNodes } = await import("../../cluster/images/other-machines.ts");
-  const found = await connectRemoteNodes(async () => parseKubeconfig(await adminKubeconfig(dir, cluster), dir.path), new Set(local));
-  for (const problem of [...found.notReady.map((name) => `node ${name} is left out: it is not Ready`), ...found.problems])
+  const found = await connectRemoteNodes(
+    async () => parseKubeconfig(await adminKubeconfig(dir, cluster), dir.path),
+    new Set(local),
+  );
+  for (const problem of [
+    ...found.notReady.map((name) => `node ${name} is left out: it is not Ready`),
+    ...found.problems,
+  ])
     process.stderr.write(`kubun: warning: ${problem}\n`);
   return found;
 }
@@ -71,7 +88,10 @@ export async function openAllNodes(choice: ClusterSelector): Promise<OpenNodes> 
   for (const home of nodeHomes(dir, cluster).filter(({ index }) => index > 0))
     byName.set(nodeName(cluster, home.index), stack.use(await openNode(dir, cluster, home)));
   // A joined worker has no administrator's credentials, so only its own images are changed there.
-  const remote = isRunning(cluster) && !cluster.worker ? stack.use(await openOtherMachines(dir, cluster, [...byName.keys()])) : undefined;
+  const remote =
+    isRunning(cluster) && !cluster.worker
+      ? stack.use(await openOtherMachines(dir, cluster, [...byName.keys()]))
+      : undefined;
   for (const [name, images] of remote?.byName ?? []) byName.set(name, images);
   const opened = stack.move();
   return {
@@ -83,7 +103,11 @@ export async function openAllNodes(choice: ClusterSelector): Promise<OpenNodes> 
 }
 
 /** Opens the named nodes of this machine, combined into a single image target. */
-export async function openNamedNodes(dir: DataDir, cluster: ClusterFile, names: readonly string[]): Promise<ClusterImages> {
+export async function openNamedNodes(
+  dir: DataDir,
+  cluster: ClusterFile,
+  names: readonly string[],
+): Promise<ClusterImages> {
   await using stack = new AsyncDisposableStack();
   const nodes: ImageTarget[] = [];
   for (const name of new Set(names)) {
@@ -92,5 +116,8 @@ export async function openNamedNodes(dir: DataDir, cluster: ClusterFile, names: 
     nodes.push(stack.use(await openNode(dir, cluster, home)));
   }
   const opened = stack.move();
-  return { ...combineNodes(nodes[0]!, nodes.slice(1)), [Symbol.asyncDispose]: () => opened.disposeAsync() };
+  return {
+    ...combineNodes(nodes[0]!, nodes.slice(1)),
+    [Symbol.asyncDispose]: () => opened.disposeAsync(),
+  };
 }

@@ -1,6 +1,16 @@
 import { afterAll, expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { INSTALLED_EXECUTABLE } from "../../cluster/service/service.ts";
@@ -31,7 +41,9 @@ test("KUBUN_KUBERNETES_VERSION is saved for a service, which does not have the s
   try {
     const settings = (...argv: string[]) => newSettings(other, { service: services[0]!, argv });
     expect(await settings()).toContain("\nkubernetes-version: 1.36\n");
-    expect((await settings("--kubernetes-version=1.37")).match(/kubernetes-version.*/g)).toEqual(["kubernetes-version: 1.37"]);
+    expect((await settings("--kubernetes-version=1.37")).match(/kubernetes-version.*/g)).toEqual([
+      "kubernetes-version: 1.37",
+    ]);
     mkdirSync(join(other, "var/lib/kubun/cluster"), { recursive: true });
     writeFileSync(join(other, "var/lib/kubun/cluster/cluster.json"), "{}");
     expect(await settings()).not.toContain("kubernetes-version");
@@ -52,15 +64,35 @@ test("uninstalling removes the installed files, and keeps the user's files", () 
     "up",
     "--nodes=3",
   );
-  expect(installed).toMatchObject({ status: 0, output: expect.stringContaining("installed: kubun;") });
+  expect(installed).toMatchObject({
+    status: 0,
+    output: expect.stringContaining("installed: kubun;"),
+  });
   const program = join(root, INSTALLED_EXECUTABLE);
   const token = `abcdef.0123456789abcdef.${"0".repeat(64)}.0`;
   // From the installed program there is nothing to compile.
-  expect(kubun(program, "install", `--root=${root}`, "--init=systemd", "join", "https://192.0.2.1:6443", "--token", token).status).toBe(0);
-  expect(readFileSync(join(root, "etc/kubun/join.yaml"), "utf8")).toContain(`\nserver: https://192.0.2.1:6443\ntoken: ${token}\n`);
-  expect(readFileSync(join(root, "etc/systemd/system/kubun-join.service"), "utf8")).toContain("KillMode=process");
+  expect(
+    kubun(
+      program,
+      "install",
+      `--root=${root}`,
+      "--init=systemd",
+      "join",
+      "https://192.0.2.1:6443",
+      "--token",
+      token,
+    ).status,
+  ).toBe(0);
+  expect(readFileSync(join(root, "etc/kubun/join.yaml"), "utf8")).toContain(
+    `\nserver: https://192.0.2.1:6443\ntoken: ${token}\n`,
+  );
+  expect(readFileSync(join(root, "etc/systemd/system/kubun-join.service"), "utf8")).toContain(
+    "KillMode=process",
+  );
   expect(kubun(program, "uninstall", `--root=${root}`, "--init=systemd", "join").status).toBe(0);
-  expect(kubun(program, "install", `--root=${root}`, "--init=systemd", "store", "--name=one").status).toBe(0);
+  expect(
+    kubun(program, "install", `--root=${root}`, "--init=systemd", "store", "--name=one").status,
+  ).toBe(0);
   expect(files()).toEqual([
     "etc/kubun/notes",
     "etc/kubun/store.yaml",
@@ -78,15 +110,27 @@ test("uninstalling removes the installed files, and keeps the user's files", () 
 
   if (which("systemd-analyze")) {
     // systemd-analyze checks the units' dependencies and the programs that they run.
-    cpSync("/lib/systemd/system", join(root, "lib/systemd/system"), { recursive: true, verbatimSymlinks: true });
-    const units = ["kubun", "kubun-store"].map((unit) => join(root, `etc/systemd/system/${unit}.service`));
-    const { stderr } = spawnSync("systemd-analyze", ["verify", "--man=no", `--root=${root}`, ...units], { encoding: "utf8" });
+    cpSync("/lib/systemd/system", join(root, "lib/systemd/system"), {
+      recursive: true,
+      verbatimSymlinks: true,
+    });
+    const units = ["kubun", "kubun-store"].map((unit) =>
+      join(root, `etc/systemd/system/${unit}.service`),
+    );
+    const { stderr } = spawnSync(
+      "systemd-analyze",
+      ["verify", "--man=no", `--root=${root}`, ...units],
+      { encoding: "utf8" },
+    );
     expect(stderr.split("\n").filter((line) => line.includes("kubun"))).toEqual([]);
     rmSync(join(root, "lib"), { recursive: true });
   } else console.log("skipped: systemd-analyze, which is not here");
 
   const wrong = kubun(program, "install", `--root=${root}`, "--init=systemd", "store", "--nme=one");
-  expect(wrong).toEqual({ status: 2, output: "kubun: unknown flag: --nme (did you mean --name?)\n" });
+  expect(wrong).toEqual({
+    status: 2,
+    output: "kubun: unknown flag: --nme (did you mean --name?)\n",
+  });
   expect(kubun(program, "uninstall", `--root=${root}`, "--init=systemd", "proxy").output).toContain(
     "proxy is not installed; installed: up, etcd",
   );
@@ -101,15 +145,28 @@ test("a user's own unit of the same name is kept", () => {
   mkdirSync(join(root, "etc/init.d"), { recursive: true });
   writeFileSync(own, "#!/sbin/openrc-run\n");
   // The program is made last, so nothing is compiled here.
-  const { status, output } = kubun(join(import.meta.dirname, "../../../bin/kubun"), "install", `--root=${root}`, "--init=openrc");
-  expect([status, output]).toEqual([2, expect.stringContaining("/etc/init.d/kubun was not created by 'kubun install'")]);
+  const { status, output } = kubun(
+    join(import.meta.dirname, "../../../bin/kubun"),
+    "install",
+    `--root=${root}`,
+    "--init=openrc",
+  );
+  expect([status, output]).toEqual([
+    2,
+    expect.stringContaining("/etc/init.d/kubun was not created by 'kubun install'"),
+  ]);
   expect(readFileSync(own, "utf8")).toBe("#!/sbin/openrc-run\n");
 });
 
 test("each service has a systemd unit and a valid OpenRC script", () => {
   for (const service of services) {
-    expect(systemdUnit(service)).toContain(`ExecStart=${INSTALLED_EXECUTABLE} ${service.name} --config=/etc/kubun/`);
-    const { status, stderr } = spawnSync("sh", ["-n"], { input: openrcScript(service), encoding: "utf8" });
+    expect(systemdUnit(service)).toContain(
+      `ExecStart=${INSTALLED_EXECUTABLE} ${service.name} --config=/etc/kubun/`,
+    );
+    const { status, stderr } = spawnSync("sh", ["-n"], {
+      input: openrcScript(service),
+      encoding: "utf8",
+    });
     expect([status, stderr]).toEqual([0, ""]);
   }
 });
@@ -127,9 +184,20 @@ test("install merges its flags with the user's edits of the settings file", asyn
     ["kubeconfig", [join(process.cwd(), "a/b")]],
     ["feature-gates", ["ImageVolume=false", "DRAAdminAccess=true"]],
   ]);
-  expect(await settingsText("up", "# three, for the rehearsal\nnodes: 2 # or more\nport: 0\n", { "data-dir": "/x" }, flags)).toBe(
+  expect(
+    await settingsText(
+      "up",
+      "# three, for the rehearsal\nnodes: 2 # or more\nport: 0\n",
+      { "data-dir": "/x" },
+      flags,
+    ),
+  ).toBe(
     `# three, for the rehearsal\nnodes: 3 # or more\nport: 0\nkubeconfig: ${process.cwd()}/a/b\nfeature-gates:\n  - ImageVolume=false\n  - DRAAdminAccess=true\n`,
   );
-  expect(await settingsText("up", undefined, { "data-dir": "/x" }, new Map())).toEndWith("\n\ndata-dir: /x\n");
-  expect(await settingsText("store", undefined, {}, new Map())).toMatch(/^# Flags of 'kubun store'.*\n$/);
+  expect(await settingsText("up", undefined, { "data-dir": "/x" }, new Map())).toEndWith(
+    "\n\ndata-dir: /x\n",
+  );
+  expect(await settingsText("store", undefined, {}, new Map())).toMatch(
+    /^# Flags of 'kubun store'.*\n$/,
+  );
 });

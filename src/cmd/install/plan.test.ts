@@ -8,7 +8,9 @@ import { services } from "../services.ts";
 const root = mkdtempSync(join(tmpdir(), "kubun-root-"));
 afterAll(() => rmSync(root, { recursive: true }));
 
-/** Checks a command line as `install --root` does, and returns the kubeconfig that it would print. */
+/**
+ * Checks a command line as `install --root` does, and returns the kubeconfig that it would print.
+ */
 async function plan(line: string): Promise<string> {
   const [command, ...argv] = line.split(" ");
   const service = services.find(({ name }) => name === command)!;
@@ -24,7 +26,10 @@ test.each([
   ["up --wireguard", "needs a cluster made with"],
   ["up --network calico --mtu 600", "needs at least"],
   ["up --feature-gates NoSuchGate=true", "NoSuchGate"],
-  ["up --secrets-encryption --apiserver-arg encryption-provider-config=/keys.yaml", "can't be used"],
+  [
+    "up --secrets-encryption --apiserver-arg encryption-provider-config=/keys.yaml",
+    "can't be used",
+  ],
   ["join --token a.b", "not a complete join token"],
   [`join --control-plane --token abcdef.0123456789abcdef.${"0".repeat(64)}.0`, "for workers only"],
 ])("install --root rejects '%s', which would start on no machine", async (line, message) => {
@@ -32,7 +37,9 @@ test.each([
 });
 
 test("install --root accepts the addresses and directories of another machine", async () => {
-  expect(await plan("up --node-ip 192.0.2.77 --manifests /srv/absent")).toBe("/etc/kubun/admin.kubeconfig");
+  expect(await plan("up --node-ip 192.0.2.77 --manifests /srv/absent")).toBe(
+    "/etc/kubun/admin.kubeconfig",
+  );
 });
 
 test("install --root prints the kubeconfig that --kubeconfig names", async () => {

@@ -2,10 +2,17 @@ import { existsSync } from "node:fs";
 import { DataDir } from "../../cluster/model/data-dir.ts";
 import { isMachineRoot } from "../../cluster/model/user.ts";
 import { initSystems } from "../../cluster/service/init.ts";
-import { commandsWithDataDir, findInstalledServices, unitNameOf } from "../../cluster/service/service.ts";
+import {
+  commandsWithDataDir,
+  findInstalledServices,
+  unitNameOf,
+} from "../../cluster/service/service.ts";
 import { installedDataDir } from "./settings-file.ts";
 
-/** Stops the OpenRC service that runs this directory, if any. Unlike systemd, OpenRC restarts a program that exited normally. */
+/**
+ * Stops the OpenRC service that runs this directory, if any. Unlike systemd, OpenRC restarts a
+ * program that exited normally.
+ */
 export async function stopService(dir: DataDir): Promise<void> {
   if (!isMachineRoot() || !existsSync("/run/openrc")) return;
   for (const { name } of findInstalledServices(
@@ -13,5 +20,6 @@ export async function stopService(dir: DataDir): Promise<void> {
     "",
     initSystems.openrc.unitFile,
   ))
-    if (new DataDir(await installedDataDir("", name)).path === dir.path) initSystems.openrc.stop(unitNameOf(name));
+    if (new DataDir(await installedDataDir("", name)).path === dir.path)
+      initSystems.openrc.stop(unitNameOf(name));
 }

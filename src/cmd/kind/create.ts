@@ -14,7 +14,15 @@ import { decodeText, readTextFile } from "../../platform/text-file.ts";
 import { bool, duration, type FlagValues, optionalText } from "../model/flags.ts";
 import { flagOf } from "../up/flags.ts";
 import { deleteIfExists } from "./delete.ts";
-import { clusterName, existingCluster, type globalFlags, kubeconfigFile, kubeconfigFlag, nameFlag, subcommand } from "./flags.ts";
+import {
+  clusterName,
+  existingCluster,
+  type globalFlags,
+  kubeconfigFile,
+  kubeconfigFlag,
+  nameFlag,
+  subcommand,
+} from "./flags.ts";
 import { exportKubeconfig } from "./kubeconfig.ts";
 import { log } from "./log.ts";
 
@@ -30,21 +38,33 @@ const flags = {
 };
 
 async function readConfig(file: string): Promise<KindConfig> {
-  const text = file === "-" ? decodeText(Buffer.concat(await Array.fromAsync(standardInput()))) : readTextFile(file);
+  const text =
+    file === "-"
+      ? decodeText(Buffer.concat(await Array.fromAsync(standardInput())))
+      : readTextFile(file);
   return (await import("../../cluster/kind/config/parse.ts")).parseKindConfig(text);
 }
 
-/** Rewrites a message from `up` to use kind's field names, such as networking.podSubnet instead of --pod-cidr. */
+/**
+ * Rewrites a message from `up` to use kind's field names, such as networking.podSubnet instead of
+ * --pod-cidr.
+ */
 export function withKindFieldNames(message: string, places: Translation["fieldPaths"]): string {
   const byName = new Map(
-    places.entries().flatMap(([key, kindField]) => [`--${flagOf(key)}`, specSettings[key].field].map((name) => [name, kindField])),
+    places
+      .entries()
+      .flatMap(([key, kindField]) =>
+        [`--${flagOf(key)}`, specSettings[key].field].map((name) => [name, kindField]),
+      ),
   );
   return message.replace(/--[\w-]+|\b[a-z]\w+\.\w+/g, (name) => byName.get(name) ?? name);
 }
 
 async function create(values: FlagValues<typeof flags & typeof globalFlags>): Promise<void> {
   checkLinux("a node");
-  const config = values.config ? await withFieldPath(`--config ${values.config}`, () => readConfig(values.config!)) : {};
+  const config = values.config
+    ? await withFieldPath(`--config ${values.config}`, () => readConfig(values.config!))
+    : {};
   const name = withFieldPath("name", () => parseClusterName(clusterName(values.name, config.name)));
   const kubeconfig = kubeconfigFile(values.kubeconfig);
   if (kubeconfig) await checkKubeconfig(kubeconfig);
@@ -55,12 +75,20 @@ async function create(values: FlagValues<typeof flags & typeof globalFlags>): Pr
   for (const warning of plan.warnings) log(`WARNING: ${warning}`);
   if (plan.usesSudo) log(" • Using sudo, because this cluster cannot run rootless here");
   try {
-    const { stdout, stderr } = await startCluster(plan, { kubeconfig, verbosity: Math.min(values.verbosity, MAX_VERBOSITY) });
-    log((values.verbosity > 0 ? stdout : warningsIn(stdout)) + withKindFieldNames(stderr, plan.fieldPaths));
+    const { stdout, stderr } = await startCluster(plan, {
+      kubeconfig,
+      verbosity: Math.min(values.verbosity, MAX_VERBOSITY),
+    });
+    log(
+      (values.verbosity > 0 ? stdout : warningsIn(stdout)) +
+        withKindFieldNames(stderr, plan.fieldPaths),
+    );
   } catch (cause) {
-    if (!values.retain) await deleteIfExists(name, kubeconfig).catch((error: Error) => log(error.message));
+    if (!values.retain)
+      await deleteIfExists(name, kubeconfig).catch((error: Error) => log(error.message));
     const { message } = cause as Error;
-    const hint = !values.retain && message.includes(plan.dataDir) ? "\n--retain keeps the log." : "";
+    const hint =
+      !values.retain && message.includes(plan.dataDir) ? "\n--retain keeps the log." : "";
     throw new Error(withKindFieldNames(message, plan.fieldPaths) + hint, { cause });
   }
   log(` ✓ Started Kubernetes ${plan.values.kubernetesVersion} with kubun`);
@@ -70,8 +98,11 @@ async function create(values: FlagValues<typeof flags & typeof globalFlags>): Pr
 }
 
 export const cluster = subcommand({
-  description: "KUBUN_KUBERNETES_VERSION chooses the version where no image does, and in place of one that kubun lacks.",
+  description:
+    "KUBUN_KUBERNETES_VERSION chooses the version where no image does, and in place of one that kubun lacks.",
   flags,
   run: (values) =>
-    create(values).catch((cause: Error) => Promise.reject(new Error(`failed to create cluster: ${cause.message}`, { cause }))),
+    create(values).catch((cause: Error) =>
+      Promise.reject(new Error(`failed to create cluster: ${cause.message}`, { cause })),
+    ),
 });

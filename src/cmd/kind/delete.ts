@@ -9,7 +9,8 @@ import { clusterName, kubeconfigFlag, nameFlag, subcommand } from "./flags.ts";
 import { log } from "./log.ts";
 
 /** Formats a list as Go's %q does: ["a" "b"]. */
-const quoted = (names: readonly string[]): string => `[${names.map((name) => `"${name}"`).join(" ")}]`;
+const quoted = (names: readonly string[]): string =>
+  `[${names.map((name) => `"${name}"`).join(" ")}]`;
 
 export async function deleteIfExists(name: string, kubeconfig: string | undefined): Promise<void> {
   const found = findKindCluster(name);
@@ -23,7 +24,9 @@ export async function deleteIfExists(name: string, kubeconfig: string | undefine
   }
   log(`Deleted nodes: ${quoted(nodeNames(found))}`);
   // The cluster has no record of the files that `export kubeconfig` wrote.
-  if (access) for (const file of userKubeconfigs(kubeconfig || undefined)) await removeFromKubeconfig(file, access);
+  if (access)
+    for (const file of userKubeconfigs(kubeconfig || undefined))
+      await removeFromKubeconfig(file, access);
 }
 
 export const cluster = subcommand({
@@ -37,7 +40,10 @@ export const cluster = subcommand({
 export const clusters = subcommand({
   usage: "NAME...",
   maxArguments: Number.POSITIVE_INFINITY,
-  flags: { all: { ...bool(false, "delete all clusters that 'kind get clusters' lists"), short: "A" }, kubeconfig: kubeconfigFlag },
+  flags: {
+    all: { ...bool(false, "delete all clusters that 'kind get clusters' lists"), short: "A" },
+    kubeconfig: kubeconfigFlag,
+  },
   async run({ all, kubeconfig }, names) {
     if (!all && names.length === 0) throw new UsageError("no cluster names provided");
     const deleted: string[] = [];

@@ -15,5 +15,8 @@ test.each([
 test("every flag may come before its command", async () => {
   for (const { name, load } of subcommands)
     for (const [flag, { boolean }] of Object.entries((await load()).flags))
-      expect(splitLine([`--${flag}`, ...(boolean ? [] : ["value"]), ...name.split(" ")]).words.join(" "), flag).toBe(name);
+      expect(
+        splitLine([`--${flag}`, ...(boolean ? [] : ["value"]), ...name.split(" ")]).words.join(" "),
+        flag,
+      ).toBe(name);
 });

@@ -15,13 +15,17 @@ export const clusters = subcommand({
 });
 
 export const nodes = subcommand({
-  flags: { name: nameFlag, "all-clusters": { ...bool(false, "list the nodes of all clusters"), short: "A" } },
+  flags: {
+    name: nameFlag,
+    "all-clusters": { ...bool(false, "list the nodes of all clusters"), short: "A" },
+  },
   async run({ name: flag, "all-clusters": isAll }) {
     const name = clusterName(flag);
     const found = kindClusters().filter((each) => isAll || each.name === name);
     found.forEach(warnIfStopped);
     const names = found.flatMap(nodeNames);
-    if (names.length === 0) log(isAll ? "No kind nodes for any cluster." : `No kind nodes found for cluster "${name}".`);
+    if (names.length === 0)
+      log(isAll ? "No kind nodes for any cluster." : `No kind nodes found for cluster "${name}".`);
     printLines(names);
   },
 });

@@ -11,10 +11,16 @@ import { log } from "./log.ts";
 const internalFlag = { ...bool(false, ""), hidden: true };
 
 function checkExternal(isInternal: boolean): void {
-  if (isInternal) throw new UsageError(`--internal needs a Docker network: use the kubeconfig with --network=host, or ${USE_NODE_IMAGE}`);
+  if (isInternal)
+    throw new UsageError(
+      `--internal needs a Docker network: use the kubeconfig with --network=host, or ${USE_NODE_IMAGE}`,
+    );
 }
 
-export async function exportKubeconfig({ name, dir, cluster }: KindCluster, file: string | undefined): Promise<void> {
+export async function exportKubeconfig(
+  { name, dir, cluster }: KindCluster,
+  file: string | undefined,
+): Promise<void> {
   if (!file) return;
   await writeKubeconfig(file, await readAdminAccess(dir, cluster), cluster.owner);
   log(`Set kubectl context to "kind-${name}"`);

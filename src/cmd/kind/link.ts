@@ -26,7 +26,9 @@ export const link = subcommand({
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
       if (realPath(path) !== realPath(launcher()))
-        throw new UsageError(`${path} exists and is no link to this kubun: remove it, or choose another directory`);
+        throw new UsageError(
+          `${path} exists and is no link to this kubun: remove it, or choose another directory`,
+        );
     }
     printLines([dir]);
   },

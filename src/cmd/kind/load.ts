@@ -8,12 +8,18 @@ import { type FlagValues, list, UsageError } from "../model/flags.ts";
 import { existingCluster, nameFlag, subcommand } from "./flags.ts";
 import { log } from "./log.ts";
 
-const flags = { name: nameFlag, nodes: list("NAMES", [], "nodes that get the images (default: all)") };
+const flags = {
+  name: nameFlag,
+  nodes: list("NAMES", [], "nodes that get the images (default: all)"),
+};
 
 function destination({ name, nodes }: FlagValues<typeof flags>): ImportDestination {
   const { dir, cluster } = existingCluster(name);
   return {
-    open: () => (nodes.length > 0 ? openNamedNodes(dir, cluster, nodes) : openAllNodes({ "data-dir": dir.path })),
+    open: () =>
+      nodes.length > 0
+        ? openNamedNodes(dir, cluster, nodes)
+        : openAllNodes({ "data-dir": dir.path }),
     onImported: (image) => log(`Image: "${image}" loaded`),
   };
 }
@@ -24,7 +30,11 @@ export const images = subcommand({
   flags,
   async run(values, names) {
     const provider = engines.filter((engine) => engine === process.env.KIND_EXPERIMENTAL_PROVIDER);
-    await loadImages([...new Set(names)], provider.length > 0 ? provider : engines, destination(values));
+    await loadImages(
+      [...new Set(names)],
+      provider.length > 0 ? provider : engines,
+      destination(values),
+    );
   },
 });
 

@@ -1,4 +1,5 @@
-// As in kind, standard output has only what scripts read. Messages go to standard error, unless --quiet is set.
+// As in kind, standard output has only what scripts read. Messages go to standard error, unless
+// --quiet is set.
 import { type KindCluster, stoppedNotice } from "../../cluster/kind/clusters.ts";
 
 let isQuiet = false;

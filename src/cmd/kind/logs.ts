@@ -22,7 +22,12 @@ export const logs = subcommand({
     log(`Exporting logs for cluster "${name}" to:`);
     printLines([output]);
     if (await exportLogsWithSudo(found, resolve(output))) return;
-    await writeArtifacts({ dataDir: dir.path, kubeconfig: dir.file("admin.kubeconfig") }, output, isRunning(cluster));
-    for (const path of artifactNames.map((entry) => join(output, entry))) if (existsSync(path)) await chownTree(path, sudoUser());
+    await writeArtifacts(
+      { dataDir: dir.path, kubeconfig: dir.file("admin.kubeconfig") },
+      output,
+      isRunning(cluster),
+    );
+    for (const path of artifactNames.map((entry) => join(output, entry)))
+      if (existsSync(path)) await chownTree(path, sudoUser());
   },
 });

@@ -18,7 +18,10 @@ interface MachineRow {
 }
 
 /** Control plane machines come first. `localNodeName` is this machine's node. */
-export function machineRows({ nodes, members = [] }: Pick<ClusterStatus, "nodes" | "members">, localNodeName: string): MachineRow[] {
+export function machineRows(
+  { nodes, members = [] }: Pick<ClusterStatus, "nodes" | "members">,
+  localNodeName: string,
+): MachineRow[] {
   const rows = new Map<string, MachineRow>();
   for (const { name, ready, address } of nodes)
     rows.set(name, {
@@ -29,10 +32,22 @@ export function machineRows({ nodes, members = [] }: Pick<ClusterStatus, "nodes"
       etcd: "",
     });
   for (const { name, healthy, etcd, server, etcdUrl } of members) {
-    const status = !healthy ? "Unreachable" : etcd === "learner" ? "Joining" : (rows.get(name)?.status ?? "NotReady");
-    rows.set(name, { name, role: "control-plane", status, address: URL.parse(server || etcdUrl)?.hostname ?? "", etcd });
+    const status = !healthy
+      ? "Unreachable"
+      : etcd === "learner"
+        ? "Joining"
+        : (rows.get(name)?.status ?? "NotReady");
+    rows.set(name, {
+      name,
+      role: "control-plane",
+      status,
+      address: URL.parse(server || etcdUrl)?.hostname ?? "",
+      etcd,
+    });
   }
-  return [...rows.values()].sort((a, b) => a.role.localeCompare(b.role) || a.name.localeCompare(b.name));
+  return [...rows.values()].sort(
+    (a, b) => a.role.localeCompare(b.role) || a.name.localeCompare(b.name),
+  );
 }
 
 export default command({
@@ -43,7 +58,12 @@ export default command({
   async run(values) {
     const { cluster, status } = await runningControlPlane(values);
     const rows = machineRows(status, nodeName(cluster, 0));
-    const table = [tableColumns.machinesList, ...rows.map((r) => [r.name, r.role, r.status, r.address || "-", r.etcd || "-"])];
-    process.stdout.write(values.output === "json" ? `${JSON.stringify(rows, null, 2)}\n` : `${formatColumns(table)}\n`);
+    const table = [
+      tableColumns.machinesList,
+      ...rows.map((r) => [r.name, r.role, r.status, r.address || "-", r.etcd || "-"]),
+    ];
+    process.stdout.write(
+      values.output === "json" ? `${JSON.stringify(rows, null, 2)}\n` : `${formatColumns(table)}\n`,
+    );
   },
 });

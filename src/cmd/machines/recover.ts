@@ -14,17 +14,27 @@ import { bool, command, UsageError } from "../model/flags.ts";
 export default command({
   name: "machines recover",
   progressMessage: "recovering etcd",
-  summary: "Makes this machine the only control plane machine, after etcd has lost its quorum for good",
-  examples: [["kubun machines recover --force", "Rebuild etcd from this machine's data; pods keep running"]],
+  summary:
+    "Makes this machine the only control plane machine, after etcd has lost its quorum for good",
+  examples: [
+    ["kubun machines recover --force", "Rebuild etcd from this machine's data; pods keep running"],
+  ],
   flags: {
     ...clusterFlags,
-    force: bool(false, "confirm that the other control plane machines will not come back, and that writes which this one missed are lost"),
+    force: bool(
+      false,
+      "confirm that the other control plane machines will not come back, and that writes which this one missed are lost",
+    ),
   },
   async run(values) {
     const { dir, cluster } = await findCluster(values);
     checkMayChange(cluster);
-    if (cluster.etcd) throw new UsageError("this cluster uses an external etcd: restore its quorum with etcd's own tools");
-    if (!readMembership(dir)?.ports) throw new UsageError(`${clusterTitle(dir)} does not have several control plane machines`);
+    if (cluster.etcd)
+      throw new UsageError(
+        "this cluster uses an external etcd: restore its quorum with etcd's own tools",
+      );
+    if (!readMembership(dir)?.ports)
+      throw new UsageError(`${clusterTitle(dir)} does not have several control plane machines`);
     if (await hasQuorum(dir, cluster))
       throw new UsageError(
         `etcd has a quorum, so there is nothing to recover: remove dead machines with ${remedy("machines remove MACHINE")}`,
@@ -36,7 +46,8 @@ export default command({
     }
     const lost = Object.keys(storedPeers(dir));
     await terminateMainProcess(dir, cluster);
-    // Recovery starts a new cluster generation, and a node process must restart to switch generations.
+    // Recovery starts a new cluster generation, and a node process must restart to switch
+    // generations.
     await terminateGroup(dir, "node");
     await recoverStore(dir);
     process.stdout.write(`This machine is now the only etcd member; its former data is in ${dir.file(PRE_RECOVERY_DIR)}.

@@ -6,7 +6,10 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { adminApi, PROBE_TIMEOUT } from "../../cluster/control-plane/machines/admin.ts";
 import { etcdMembersOf } from "../../cluster/control-plane/machines/etcd-admin.ts";
 import { deleteRecord, readMachineRecords } from "../../cluster/control-plane/machines/records.ts";
-import { removeMember, waitForEndpointRemoval } from "../../cluster/control-plane/machines/removal.ts";
+import {
+  removeMember,
+  waitForEndpointRemoval,
+} from "../../cluster/control-plane/machines/removal.ts";
 import { checkDeletion, describeTarget } from "../../cluster/deletion.ts";
 import { nodeHomes, nodeName } from "../../cluster/model/node-layout.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
@@ -20,11 +23,14 @@ import { runningControlPlane } from "./common.ts";
 
 async function volumesOn(api: ApiTransport, node: core.Node): Promise<string[]> {
   const { items } = await resource(api, persistentVolumes).list();
-  return items.filter((volume) => volume.spec.local && isOnNode(volume, node)).map(({ metadata }) => metadata.name!);
+  return items
+    .filter((volume) => volume.spec.local && isOnNode(volume, node))
+    .map(({ metadata }) => metadata.name!);
 }
 
 /**
- * Whether the node's kubelet responds. The Node's condition is not enough: it stays Ready for almost a minute after its machine has failed.
+ * Whether the node's kubelet responds. The Node's condition is not enough: it stays Ready for
+ * almost a minute after its machine has failed.
  */
 async function responds(api: ApiTransport, name: string): Promise<boolean> {
   const health = api.raw(`/api/v1/nodes/${name}/proxy/healthz`).catch(() => undefined);
@@ -36,7 +42,9 @@ export default command({
   progressMessage: "removing the machine",
   summary: "Removes a machine that can no longer run 'kubun leave' from the cluster",
   usage: "MACHINE",
-  examples: [["kubun machines remove node-2", "Remove a dead machine; run it on a control plane machine"]],
+  examples: [
+    ["kubun machines remove node-2", "Remove a dead machine; run it on a control plane machine"],
+  ],
   maxArguments: 1,
   async validArgs(values) {
     const { nodes, members = [] } = (await runningControlPlane(values)).status;
@@ -44,17 +52,25 @@ export default command({
   },
   flags: clusterFlags,
   async run(values, [name]) {
-    if (name === undefined) throw new UsageError(`expected the name of the machine, as ${remedy("machines list")} shows it`);
+    if (name === undefined)
+      throw new UsageError(
+        `expected the name of the machine, as ${remedy("machines list")} shows it`,
+      );
     const { dir, cluster, status } = await runningControlPlane(values);
     checkMayChange(cluster);
-    if (name === nodeName(cluster, 0)) throw new UsageError(`${name} is this machine: run ${remedy("leave")}`);
+    if (name === nodeName(cluster, 0))
+      throw new UsageError(`${name} is this machine: run ${remedy("leave")}`);
     if (nodeHomes(dir, cluster).some(({ index }) => nodeName(cluster, index) === name))
-      throw new UsageError(`${name} is a node on this machine: restart the cluster with fewer --nodes`);
+      throw new UsageError(
+        `${name} is a node on this machine: restart the cluster with fewer --nodes`,
+      );
     const noQuorum = status.problems?.find(({ code }) => code === "QuorumLost");
     if (noQuorum) throw new UsageError(`${noQuorum.message}: ${noQuorum.remedy}`);
     const member = status.members?.find((m) => m.name === name);
     if (!member && !status.nodes.some((node) => node.name === name))
-      throw new UsageError(`the cluster has no machine named ${name}: see ${remedy("machines list")}`);
+      throw new UsageError(
+        `the cluster has no machine named ${name}: see ${remedy("machines list")}`,
+      );
     using api = adminApi(dir, cluster, [cluster.server]);
     const records = await readMachineRecords(api);
     const node = await resource(api, nodes).get(name).catch(ignoreNotFound);
@@ -73,7 +89,9 @@ export default command({
     const address = records.get(name)?.endpoint;
     if (address)
       await waitForEndpointRemoval(api, address).catch(() =>
-        process.stderr.write(`warning: ${address} is still an endpoint of the kubernetes Service: make sure that ${name} is stopped\n`),
+        process.stderr.write(
+          `warning: ${address} is still an endpoint of the kubernetes Service: make sure that ${name} is stopped\n`,
+        ),
       );
     process.stdout.write(`removed ${name} from ${describeTarget(dir, cluster)}\n`);
     if (volumes.length > 0)

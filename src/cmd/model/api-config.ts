@@ -7,17 +7,29 @@ import { currentContext, kubectlConfig } from "../../cluster/kubeconfig/user-con
 import { isRunning } from "../../cluster/model/data-dir.ts";
 import { startRemedy } from "../../cluster/model/remedy.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
-import { type ClusterSelector, clusterFlags, locateCluster, missingClusterMessage, selectedCluster } from "./find-cluster.ts";
+import {
+  type ClusterSelector,
+  clusterFlags,
+  locateCluster,
+  missingClusterMessage,
+  selectedCluster,
+} from "./find-cluster.ts";
 import { text, UsageError } from "./flags.ts";
 import { clusterKubeconfigFlag } from "./shared-flags.ts";
 
 /**
- * Returns the client configuration for the cluster that a flag selects. Without a flag, uses the cluster that `kubun status` shows if it is
- * running, or else kubectl's.
+ * Returns the client configuration for the cluster that a flag selects. Without a flag, uses the
+ * cluster that `kubun status` shows if it is running, or else kubectl's.
  */
-export async function apiConfig(kubeconfig: string, selector: ClusterSelector): Promise<RestConfig> {
+export async function apiConfig(
+  kubeconfig: string,
+  selector: ClusterSelector,
+): Promise<RestConfig> {
   const isDirGiven = selector.name !== undefined || selector["data-dir"] !== undefined;
-  if (kubeconfig && isDirGiven) throw new UsageError(`--kubeconfig and --${selector.name ? "name" : "data-dir"} cannot be used together`);
+  if (kubeconfig && isDirGiven)
+    throw new UsageError(
+      `--kubeconfig and --${selector.name ? "name" : "data-dir"} cannot be used together`,
+    );
   if (kubeconfig) return loadKubeconfig(kubeconfig);
   // If several clusters run, kubectl's context may still point to a different one.
   const located = await locateCluster(selector).catch(() => selectedCluster(selector));
@@ -29,7 +41,9 @@ export async function apiConfig(kubeconfig: string, selector: ClusterSelector): 
     return loadKubeconfig(file, { context });
   }
   if (isDirGiven && !cluster) throw new Error(missingClusterMessage(located));
-  const notRunning = cluster ? `${clusterTitle(dir)} is not running` : `no cluster is running in ${dir.path}`;
+  const notRunning = cluster
+    ? `${clusterTitle(dir)} is not running`
+    : `no cluster is running in ${dir.path}`;
   if (isDirGiven) throw new Error(`${notRunning}; start it with ${startRemedy()}`);
   return kubectlConfig().catch((error: Error) => {
     throw new Error(
@@ -41,7 +55,10 @@ export async function apiConfig(kubeconfig: string, selector: ClusterSelector): 
 /** Flags of commands that use kubectl's current context unless a flag names a cluster. */
 export const apiFlags = {
   ...clusterFlags,
-  name: { ...clusterFlags.name, help: "name, ID or context of a cluster on this machine, instead of --kubeconfig" },
+  name: {
+    ...clusterFlags.name,
+    help: "name, ID or context of a cluster on this machine, instead of --kubeconfig",
+  },
   kubeconfig: clusterKubeconfigFlag,
 };
 
@@ -59,14 +76,23 @@ export const userKubeconfig = text(
   "kubeconfig file, whose user's permissions apply (default: $KUBECONFIG, kubectl's current context, or the cluster's admin)",
 );
 
-/** Like `apiConfig`, but $KUBECONFIG takes precedence over an inferred cluster, because it determines the user's identity. */
+/**
+ * Like `apiConfig`, but $KUBECONFIG takes precedence over an inferred cluster, because it
+ * determines the user's identity.
+ */
 export function userConfig(kubeconfig: string, selector: ClusterSelector): Promise<RestConfig> {
   const isChosen = kubeconfig || selector.name || selector["data-dir"] || process.env.KUBUN_CLUSTER;
   return !isChosen && process.env.KUBECONFIG ? kubectlConfig() : apiConfig(kubeconfig, selector);
 }
 
-/** For a command that works with any Kubernetes cluster: without a flag, kubectl's current context comes first. */
-export async function anyClusterConfig(kubeconfig: string, selector: ClusterSelector): Promise<RestConfig> {
+/**
+ * For a command that works with any Kubernetes cluster: without a flag, kubectl's current context
+ * comes first.
+ */
+export async function anyClusterConfig(
+  kubeconfig: string,
+  selector: ClusterSelector,
+): Promise<RestConfig> {
   const isChosen = kubeconfig || selector.name || selector["data-dir"];
   return !isChosen && (await currentContext()) ? kubectlConfig() : userConfig(kubeconfig, selector);
 }

@@ -7,7 +7,10 @@ import { flagsByField } from "../../api/options/settings.ts";
 import { type ConfigKind, readConfig } from "../../cluster/components/model/component-config.ts";
 import { checkUnused } from "../../cluster/components/model/unused-flags.ts";
 import { kubeletConfig } from "../../cluster/components/upstream/kubelet.ts";
-import { proxyConfig as PROXY, unusedProxyFlags as PROXY_UNUSED } from "../../cluster/components/upstream/proxy.ts";
+import {
+  proxyConfig as PROXY,
+  unusedProxyFlags as PROXY_UNUSED,
+} from "../../cluster/components/upstream/proxy.ts";
 import { schedulerConfig as SCHEDULER } from "../../cluster/components/upstream/scheduler.ts";
 import { kubeletOptions } from "../../kubelet/settings.ts";
 import { componentCommand } from "../component-command.ts";
@@ -18,8 +21,13 @@ import { parseFlags } from "./flags.ts";
 const dir = mkdtempSync(join(tmpdir(), "kubun-config-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-/** The kubelet's configuration format as the command uses it, including the fields of its settings. */
-const completeKubeletConfig = { ...kubeletConfig, flags: { ...kubeletConfig.flags, ...flagsByField(kubeletOptions) } };
+/**
+ * The kubelet's configuration format as the command uses it, including the fields of its settings.
+ */
+const completeKubeletConfig = {
+  ...kubeletConfig,
+  flags: { ...kubeletConfig.flags, ...flagsByField(kubeletOptions) },
+};
 
 const read = (text: string, of: ConfigKind = completeKubeletConfig, flags = kubelet.flags) => {
   const file = join(dir, "config.yaml");
@@ -73,7 +81,10 @@ test("--config-dir files are merged in name order: maps by key, and lists as a w
   const head = "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n";
   const [file, more] = [join(dir, "main.yaml"), join(dir, "conf.d")];
   mkdirSync(join(more, "30-more"), { recursive: true });
-  writeFileSync(file, `${head}maxPods: 10\nclusterDNS: [10.0.0.1]\nkubeReserved: { cpu: "1", memory: 1Gi }\nsingleProcessOOMKill: true`);
+  writeFileSync(
+    file,
+    `${head}maxPods: 10\nclusterDNS: [10.0.0.1]\nkubeReserved: { cpu: "1", memory: 1Gi }\nsingleProcessOOMKill: true`,
+  );
   writeFileSync(join(more, "20-b.conf"), `${head}maxPods: 30\nkubeReserved: { cpu: "2" }`);
   writeFileSync(join(more, "10-a.conf"), `${head}maxPods: 20`);
   writeFileSync(join(more, "30-more/dns.conf"), `${head}clusterDNS: [10.0.0.2]`);
@@ -86,7 +97,9 @@ test("--config-dir files are merged in name order: maps by key, and lists as a w
     "single-process-oom-kill": "true",
   });
   writeFileSync(join(more, "50-d.conf"), "maxPods: 50");
-  await expect(merged()).rejects.toThrow(/--config-dir .*50-d.conf: must be a KubeletConfiguration/);
+  await expect(merged()).rejects.toThrow(
+    /--config-dir .*50-d.conf: must be a KubeletConfiguration/,
+  );
 });
 
 test("memory is reserved by NUMA nodes", async () => {
@@ -96,17 +109,21 @@ reservedMemory: [{ numaNode: 0, limits: { memory: 1Gi, hugepages-2Mi: 4Mi } }, {
 `);
   const wanted = { memory: { 0: 2 ** 30, 1: 2 ** 31 }, "hugepages-2Mi": { 0: 2 ** 22 } };
   expect(kubeletOptions.reservedMemory.parse(values.get("reserved-memory")!)).toEqual(wanted);
-  expect(kubeletOptions.reservedMemory.parse("0:memory=1Gi,hugepages-2Mi=4Mi;1:memory=2Gi")).toEqual(wanted);
+  expect(
+    kubeletOptions.reservedMemory.parse("0:memory=1Gi,hugepages-2Mi=4Mi;1:memory=2Gi"),
+  ).toEqual(wanted);
 });
 
 test("shutdown grace periods are set by priority, or for all pods", async () => {
-  const file = (fields: string) => read(`apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n${fields}\n`);
-  const byPriority = "[{ priority: 0, shutdownGracePeriodSeconds: 20 }, { priority: 1000, shutdownGracePeriodSeconds: 5 }]";
+  const file = (fields: string) =>
+    read(`apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n${fields}\n`);
+  const byPriority =
+    "[{ priority: 0, shutdownGracePeriodSeconds: 20 }, { priority: 1000, shutdownGracePeriodSeconds: 5 }]";
   const { values, warnings } = await file(`shutdownGracePeriodByPodPriority: ${byPriority}`);
   expect([...values]).toEqual([["shutdown-grace-period-by-pod-priority", "0=20,1000=5"]]);
-  expect([...(await file("shutdownGracePeriod: 30s\nshutdownGracePeriodCriticalPods: 0s")).values]).toEqual([
-    ["shutdown-grace-period", "30s"],
-  ]);
+  expect([
+    ...(await file("shutdownGracePeriod: 30s\nshutdownGracePeriodCriticalPods: 0s")).values,
+  ]).toEqual([["shutdown-grace-period", "30s"]]);
   expect(warnings).toEqual([]);
 });
 
@@ -144,14 +161,20 @@ winkernel: { enableDSR: false, forwardHealthCheckVip: false, networkName: "" }
 });
 
 test("a file of another kind, or with an unsupported value, is rejected", async () => {
-  await expect(read("kind: KubeletConfiguration\napiVersion: v1")).rejects.toThrow("must be a KubeletConfiguration of kubelet");
+  await expect(read("kind: KubeletConfiguration\napiVersion: v1")).rejects.toThrow(
+    "must be a KubeletConfiguration of kubelet",
+  );
   await expect(read("")).rejects.toThrow("must be a KubeletConfiguration");
   await expect(read("a: [")).rejects.toThrow("--config");
 });
 
 test("a scheduler configuration's profiles do not become flags", async () => {
-  const scheduler = "kind: KubeSchedulerConfiguration\napiVersion: kubescheduler.config.k8s.io/v1\n";
-  const { values, warnings } = await read(`${scheduler}profiles: [{ schedulerName: mine }]\nparallelism: 4`, SCHEDULER);
+  const scheduler =
+    "kind: KubeSchedulerConfiguration\napiVersion: kubescheduler.config.k8s.io/v1\n";
+  const { values, warnings } = await read(
+    `${scheduler}profiles: [{ schedulerName: mine }]\nparallelism: 4`,
+    SCHEDULER,
+  );
   expect([values.size, warnings]).toEqual([0, [expect.stringContaining("parallelism of")]]);
 });
 
@@ -173,7 +196,11 @@ test("--feature-gates is merged with the file's gates, and takes precedence", as
       gates = (o as Record<string, unknown>)["feature-gates"];
     },
   });
-  const { values, given } = parseFlags(made, ["--config", file, "--feature-gates=HostnameOverride=true"]);
+  const { values, given } = parseFlags(made, [
+    "--config",
+    file,
+    "--feature-gates=HostnameOverride=true",
+  ]);
   await made.run(values, [], given);
   expect(gates).toEqual({ ImageVolume: false, HostnameOverride: true });
 });

@@ -8,7 +8,10 @@ import type { ClusterFile, RunState } from "../../cluster/model/cluster-file.ts"
 import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 
-/** Warns if the kubeconfig is world-readable. An existing file keeps its mode when the admin key is added. */
+/**
+ * Warns if the kubeconfig is world-readable. An existing file keeps its mode when the admin key is
+ * added.
+ */
 function warnIfPublic(file: string): void {
   if ((statSync(file, { throwIfNoEntry: false })?.mode ?? 0) & 0o004)
     process.stderr.write(
@@ -17,9 +20,11 @@ function warnIfPublic(file: string): void {
 }
 
 /**
- * Adds a named cluster to the user's kubeconfig, and returns the lines that say how kubectl finds the cluster.
+ * Adds a named cluster to the user's kubeconfig, and returns the lines that say how kubectl finds
+ * the cluster.
  *
- * @param kubeconfig the file that `up` wrote. If the user chose this path with --kubeconfig, the default kubeconfig is not changed.
+ * @param kubeconfig the file that `up` wrote. If the user chose this path with --kubeconfig, the
+ *   default kubeconfig is not changed.
  */
 export async function connectKubectl(dir: DataDir, kubeconfig: string): Promise<string> {
   const cluster = dir.read() as ClusterFile & RunState;

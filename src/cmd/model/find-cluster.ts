@@ -1,6 +1,10 @@
 // How every command finds its cluster.
 import { existsSync } from "node:fs";
-import { INSTALLED_CLUSTER, type KnownCluster, knownClusters } from "../../cluster/catalog/catalog.ts";
+import {
+  INSTALLED_CLUSTER,
+  type KnownCluster,
+  knownClusters,
+} from "../../cluster/catalog/catalog.ts";
 import {
   findByContextName,
   findByName,
@@ -14,20 +18,32 @@ import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { parseClusterName } from "../../cluster/model/cluster-name.ts";
 import { DataDir, isRunning } from "../../cluster/model/data-dir.ts";
 import { isMachineRoot } from "../../cluster/model/owner.ts";
-import { remedy, setTargetCluster, startRemedy, storedCluster } from "../../cluster/model/remedy.ts";
+import {
+  remedy,
+  setTargetCluster,
+  startRemedy,
+  storedCluster,
+} from "../../cluster/model/remedy.ts";
 import { namedClusterDir } from "../../cluster/model/state-dir.ts";
 import { isUsersCluster } from "../../cluster/model/sudo.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { type Flag, optionalText, UsageError } from "./flags.ts";
 import { dataDir } from "./shared-flags.ts";
 
-export const clusterNameFlag = (help: string): Flag<string | undefined> => ({ ...optionalText("NAME", help), parse: parseClusterName });
+export const clusterNameFlag = (help: string): Flag<string | undefined> => ({
+  ...optionalText("NAME", help),
+  parse: parseClusterName,
+});
 
-/** An unnamed cluster's context name is derived from its directory, so it may have characters that a cluster name may not. */
+/**
+ * An unnamed cluster's context name is derived from its directory, so it may have characters that a
+ * cluster name may not.
+ */
 const CONTEXT_NAME = /^kubun-[\p{L}\p{N}._-]+$/u;
 
 /** Lists cluster names for shell completion. A cluster without a name is listed by its ID. */
-export const clusterNames = (): string[] => knownClusters().flatMap(({ name, id }) => name ?? id ?? []);
+export const clusterNames = (): string[] =>
+  knownClusters().flatMap(({ name, id }) => name ?? id ?? []);
 
 /** The flags of commands that work on an existing cluster. */
 export const clusterFlags = {
@@ -35,7 +51,8 @@ export const clusterFlags = {
     ...clusterNameFlag(
       "name, ID or context of the cluster (default: $KUBUN_CLUSTER, ./.kubun, kubectl's current context, or the only one running)",
     ),
-    parse: (text: string): string | undefined => (CONTEXT_NAME.test(text) ? text : parseClusterName(text)),
+    parse: (text: string): string | undefined =>
+      CONTEXT_NAME.test(text) ? text : parseClusterName(text),
   },
   "data-dir": optionalText("DIR", "data directory of the cluster, instead of --name"),
 };
@@ -59,12 +76,15 @@ export interface LocatedCluster {
 /** The flags, or else KUBUN_CLUSTER, which is a name or, with a slash in it, a directory. */
 function withEnvironment(selector: ClusterSelector): ClusterSelector {
   const { KUBUN_CLUSTER: text = "" } = process.env;
-  if (selector.name !== undefined || selector["data-dir"] !== undefined || text === "") return selector;
+  if (selector.name !== undefined || selector["data-dir"] !== undefined || text === "")
+    return selector;
   if (text.includes("/")) return { "data-dir": text };
   try {
     return { name: parseClusterName(text) };
   } catch (error) {
-    throw new UsageError(`KUBUN_CLUSTER=${text}: a name ${(error as Error).message}; for a directory, write ./${text}`);
+    throw new UsageError(
+      `KUBUN_CLUSTER=${text}: a name ${(error as Error).message}; for a directory, write ./${text}`,
+    );
   }
 }
 
@@ -76,24 +96,38 @@ const locatedAt = ({ path, state, cluster }: KnownCluster): LocatedCluster => ({
 function atPath(path: string): LocatedCluster {
   const dir = new DataDir(path);
   if (existsSync(dir.file("cluster.json"))) return { dir };
-  return { dir, orphan: knownClusters().find((c) => c.state === "orphaned" && c.path === dir.path)?.cluster };
+  return {
+    dir,
+    orphan: knownClusters().find((c) => c.state === "orphaned" && c.path === dir.path)?.cluster,
+  };
 }
 
 /** If both flags are given, the directory must not belong to a cluster with another name. */
 function resolveChoice({ name, "data-dir": path }: ClusterSelector): LocatedCluster {
   if (name === undefined) return atPath(path ?? dataDir.fallback);
   const known = findByName(knownClusters(), name);
-  if (path === undefined) return { ...(known ? locatedAt(known) : atPath(namedClusterDir(name))), name: known ? known.name : name };
+  if (path === undefined)
+    return {
+      ...(known ? locatedAt(known) : atPath(namedClusterDir(name))),
+      name: known ? known.name : name,
+    };
   const located = atPath(path);
   if (known && known.path !== located.dir.path)
-    throw new UsageError(`--name ${name} is the cluster in ${known.path}, not the one in --data-dir ${located.dir.path}`);
+    throw new UsageError(
+      `--name ${name} is the cluster in ${known.path}, not the one in --data-dir ${located.dir.path}`,
+    );
   const other = located.dir.read()?.name;
   if (!known && other !== undefined && other !== name)
-    throw new UsageError(`--data-dir ${located.dir.path} holds the cluster ${other}, not --name ${name}`);
+    throw new UsageError(
+      `--data-dir ${located.dir.path} holds the cluster ${other}, not --name ${name}`,
+    );
   return { ...located, name: known ? known.name : name };
 }
 
-/** Records the selected cluster, so that commands suggested in messages include its --name or --data-dir. */
+/**
+ * Records the selected cluster, so that commands suggested in messages include its --name or
+ * --data-dir.
+ */
 function recordAsTarget(located: LocatedCluster, isImplicit: boolean): LocatedCluster {
   setTargetCluster({
     path: located.dir.path,
@@ -103,42 +137,65 @@ function recordAsTarget(located: LocatedCluster, isImplicit: boolean): LocatedCl
   return located;
 }
 
-/** Returns the cluster selected by a flag or KUBUN_CLUSTER, or else ./.kubun. Unlike `locateCluster`, it never infers a cluster. */
+/**
+ * Returns the cluster selected by a flag or KUBUN_CLUSTER, or else ./.kubun. Unlike
+ * `locateCluster`, it never infers a cluster.
+ */
 export function selectedCluster(selector: ClusterSelector): LocatedCluster {
   const effective = withEnvironment(selector);
   return recordAsTarget(resolveChoice(effective), effective !== selector);
 }
 
 /**
- * Finds the cluster by the flags, KUBUN_CLUSTER, ./.kubun, kubectl's current context, the installed cluster, or the only one running.
+ * Finds the cluster by the flags, KUBUN_CLUSTER, ./.kubun, kubectl's current context, the installed
+ * cluster, or the only one running.
  *
- * @param stops the command stops the cluster, so fewer clusters are inferred (see `inferClusterToStop`)
- * @param deletes the command deletes the cluster, so context names are not resolved: a script that passes "kubun-dev" must not delete "dev"
+ * @param stops the command stops the cluster, so fewer clusters are inferred (see
+ *   `inferClusterToStop`)
+ * @param deletes the command deletes the cluster, so context names are not resolved: a script that
+ *   passes "kubun-dev" must not delete "dev"
  * @throws UsageError if several clusters match
  */
-export async function locateCluster(selector: ClusterSelector, { stops = false, deletes = false } = {}): Promise<LocatedCluster> {
+export async function locateCluster(
+  selector: ClusterSelector,
+  { stops = false, deletes = false } = {},
+): Promise<LocatedCluster> {
   const { name, "data-dir": path } = withEnvironment(selector);
   const chosen = selectedCluster(selector);
   if (path !== undefined || chosen.orphan || chosen.dir.read()) return chosen;
   const known = knownClusters();
   if (name !== undefined) {
     const contextCluster = deletes ? undefined : findByContextName(known, name);
-    return contextCluster ? recordAsTarget(locatedAt(contextCluster), name !== selector.name) : chosen;
+    return contextCluster
+      ? recordAsTarget(locatedAt(contextCluster), name !== selector.name)
+      : chosen;
   }
   if (known.length === 0) return chosen;
-  const found = (stops ? inferClusterToStop : inferCluster)(known, await currentContext(), realPath(INSTALLED_CLUSTER));
-  return found ? recordAsTarget({ ...locatedAt(found), inferredSelector: flagFor(found) }, true) : chosen;
+  const found = (stops ? inferClusterToStop : inferCluster)(
+    known,
+    await currentContext(),
+    realPath(INSTALLED_CLUSTER),
+  );
+  return found
+    ? recordAsTarget({ ...locatedAt(found), inferredSelector: flagFor(found) }, true)
+    : chosen;
 }
 
 /** Explains why the located directory has no usable cluster, and what to do. */
 export function missingClusterMessage({ dir, name, orphan }: LocatedCluster): string {
-  if (!orphan) return noClusterMessage(name ? `no cluster named ${name}` : `no cluster in ${dir.path}`, knownClusters());
+  if (!orphan)
+    return noClusterMessage(
+      name ? `no cluster named ${name}` : `no cluster in ${dir.path}`,
+      knownClusters(),
+    );
   const down = remedy("down");
   return `the data directory ${dir.path} was deleted or moved while its cluster was running: stop the cluster with ${down}`;
 }
 
 /** The cluster that a command works on, running or not. Throws UsageError if there is none. */
-export async function findCluster(selector: ClusterSelector): Promise<{ dir: DataDir; cluster: ClusterFile }> {
+export async function findCluster(
+  selector: ClusterSelector,
+): Promise<{ dir: DataDir; cluster: ClusterFile }> {
   const located = await locateCluster(selector);
   const cluster = located.orphan ? undefined : located.dir.read();
   if (!cluster) throw new UsageError(missingClusterMessage(located));
@@ -150,7 +207,10 @@ export function clusterToStart(selector: ClusterSelector): LocatedCluster {
   const located = selectedCluster(selector);
   if (isRunning(located.orphan)) throw new UsageError(missingClusterMessage(located));
   const { dir, name } = located;
-  if (dir.read()?.worker) throw new UsageError(`${dir.path} holds a worker node of another cluster: ${startRemedy()} starts it`);
+  if (dir.read()?.worker)
+    throw new UsageError(
+      `${dir.path} holds a worker node of another cluster: ${startRemedy()} starts it`,
+    );
   if (isMachineRoot() && name && isUsersCluster(dir.read()))
     throw new UsageError(
       `the cluster ${name} was created without root: start it without sudo (${startRemedy()}), or choose another --name`,

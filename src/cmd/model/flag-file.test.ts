@@ -39,7 +39,13 @@ data_dir: /srv/cluster
 names: [a, b]
 feature-gates: { ImageVolume: false, HostnameOverride: true }
 `);
-  expect(values).toMatchObject({ nodes: 3, "data-dir": "/srv/cluster", detach: true, names: ["a", "b"], config: undefined });
+  expect(values).toMatchObject({
+    nodes: 3,
+    "data-dir": "/srv/cluster",
+    detach: true,
+    names: ["a", "b"],
+    config: undefined,
+  });
   expect(values["feature-gates"]).toEqual({ ImageVolume: false, HostnameOverride: true });
   expect([...given].sort()).toEqual(["data-dir", "detach", "feature-gates", "names", "nodes"]);
 });
@@ -50,7 +56,11 @@ test("command-line flags take precedence, and feature gates are merged", async (
     "--names=c",
     "--feature-gates=HostnameOverride=true",
   ]);
-  expect(values).toMatchObject({ nodes: 2, names: ["c"], "feature-gates": { ImageVolume: false, HostnameOverride: true } });
+  expect(values).toMatchObject({
+    nodes: 2,
+    names: ["c"],
+    "feature-gates": { ImageVolume: false, HostnameOverride: true },
+  });
 });
 
 test("an empty file sets nothing", async () => {
@@ -62,7 +72,10 @@ const wrong: [content: string, message: string][] = [
   ["nodes: 3\nnods: 3", 'flags.yaml:2: unknown flag "nods"; did you mean "nodes"?'],
   ["dataDir: x", 'flags.yaml:1: unknown flag "dataDir"; did you mean "data-dir"?'],
   ["config: other.yaml", 'flags.yaml:1: unknown flag "config"'],
-  ["\nnodes: many", 'flags.yaml:2: invalid value "many" for nodes: must be a whole number from 1 to 100'],
+  [
+    "\nnodes: many",
+    'flags.yaml:2: invalid value "many" for nodes: must be a whole number from 1 to 100',
+  ],
   ["nodes: [1, 2]", 'flags.yaml:1: invalid value "1,2" for nodes'],
   ["nodes: 1\nnodes: 2", "flags.yaml:2: Map keys must be unique"],
   ["--nodes 3", 'flags.yaml:1: each line must be a flag and its value, such as "v: 2"'],
@@ -74,14 +87,24 @@ for (const [content, message] of wrong)
   });
 
 test("a missing file is named in the error", async () => {
-  await expect(mergeConfigFile(up, parseFlags(up, ["--config=/nowhere.yaml"]))).rejects.toThrow("/nowhere.yaml");
+  await expect(mergeConfigFile(up, parseFlags(up, ["--config=/nowhere.yaml"]))).rejects.toThrow(
+    "/nowhere.yaml",
+  );
 });
 
 test("a component reads its own kind of configuration file, which a flag file may name", async () => {
   const of = withConfigFlag(kubelet);
   const own = "kind: KubeletConfiguration\napiVersion: kubelet.config.k8s.io/v1beta1\nmaxPods: 20";
   expect((await read(own, [], of)).values.config).toBe(file);
-  expect((await read('{"kind":"KubeletConfiguration","apiVersion":"kubelet.config.k8s.io/v1beta1"}', [], of)).values.config).toBe(file);
+  expect(
+    (
+      await read(
+        '{"kind":"KubeletConfiguration","apiVersion":"kubelet.config.k8s.io/v1beta1"}',
+        [],
+        of,
+      )
+    ).values.config,
+  ).toBe(file);
   const { values } = await read("config: /var/lib/kubelet/config.yaml\nmax-pods: 30", [], of);
   expect(values).toMatchObject({ config: "/var/lib/kubelet/config.yaml", "max-pods": 30 });
 });

@@ -4,16 +4,30 @@ import { closestMatch } from "../../api/options/nearest.ts";
 import { takesBooleans } from "../../api/options/option.ts";
 import { kebabCase } from "../../api/options/settings.ts";
 import { readTextFile } from "../../platform/text-file.ts";
-import { type AnyCommand, type Flag, type FlagTable, optionalText, type ParsedFlags, UsageError } from "./flags.ts";
+import {
+  type AnyCommand,
+  type Flag,
+  type FlagTable,
+  optionalText,
+  type ParsedFlags,
+  UsageError,
+} from "./flags.ts";
 
-const configFlag = optionalText("FILE", 'YAML file with one flag per line, such as "v: 2"; command-line flags take precedence');
+const configFlag = optionalText(
+  "FILE",
+  'YAML file with one flag per line, such as "v: 2"; command-line flags take precedence',
+);
 
 /** Adds --config unless the command defines it. */
 export const withConfigFlag = (c: AnyCommand): AnyCommand =>
   c.flags.config || c.forwardsConfig ? c : { ...c, flags: { ...c.flags, config: configFlag } };
 
-/** Converts YAML 1.1 booleans (y, yes, on, n, no, off) to "true" or "false", which the flag parsers accept. */
-const normalizeBoolean = (text: string): string => text.replace(/(?<=^|=)(y|yes|on)$/i, "true").replace(/(?<=^|=)(n|no|off)$/i, "false");
+/**
+ * Converts YAML 1.1 booleans (y, yes, on, n, no, off) to "true" or "false", which the flag parsers
+ * accept.
+ */
+const normalizeBoolean = (text: string): string =>
+  text.replace(/(?<=^|=)(y|yes|on)$/i, "true").replace(/(?<=^|=)(n|no|off)$/i, "false");
 
 export interface FlagSource {
   readonly values: Record<string, unknown>;
@@ -30,14 +44,16 @@ export function mergeFlagSources(
   for (const name of file.given) {
     const { merge, mergesWithConfig } = flags[name]!;
     if (!commandLine.given.has(name)) values[name] = file.values[name];
-    else if (merge && mergesWithConfig) values[name] = merge(file.values[name], commandLine.values[name]);
+    else if (merge && mergesWithConfig)
+      values[name] = merge(file.values[name], commandLine.values[name]);
   }
   return { values, given: new Set([...file.given, ...commandLine.given]) };
 }
 
 /**
  * Merges the flags from the --config file into the parsed command line.
- * A file that has a kind, such as a KubeletConfiguration, is not a flag file, and is left for the command to parse.
+ * A file that has a kind, such as a KubeletConfiguration, is not a flag file, and is left for the
+ * command to parse.
  *
  * @throws UsageError that names the line of the file
  */
@@ -62,10 +78,16 @@ export async function mergeConfigFile(c: AnyCommand, parsed: ParsedFlags): Promi
   return { ...parsed, ...mergeFlagSources(c.flags, commandLine, file) };
 }
 
-/** Whether YAML or JSON has a `kind` or an `apiVersion`. An invalid file that mentions one counts, so that the component's parser reports the error. */
+/**
+ * Whether YAML or JSON has a `kind` or an `apiVersion`. An invalid file that mentions one counts,
+ * so that the component's parser reports the error.
+ */
 async function hasKind(text: string): Promise<boolean> {
   if (!/\b(kind|apiVersion)["']?\s*:/.test(text)) return false;
-  const { document, error } = (await import("../../api/config/syntax-tree.ts")).parseTree(text, "strings");
+  const { document, error } = (await import("../../api/config/syntax-tree.ts")).parseTree(
+    text,
+    "strings",
+  );
   return error !== undefined || document.has("kind") || document.has("apiVersion");
 }
 
@@ -79,17 +101,23 @@ export async function readFlags(c: AnyCommand, path: string, text: string): Prom
   const { contents } = document;
   const result = { values: {} as Record<string, unknown>, given: new Set<string>() };
   if (contents === null) return result;
-  if (!isMap(contents)) throw errorAt(contents, 'each line must be a flag and its value, such as "v: 2"');
+  if (!isMap(contents))
+    throw errorAt(contents, 'each line must be a flag and its value, such as "v: 2"');
   let entries: [string, unknown][];
   try {
     entries = Object.entries(document.toJS());
   } catch (cause) {
     throw errorAt(contents, (cause as Error).message);
   }
-  // For another tool's file, such as k3s' config.yaml, report all keys that have a kubun equivalent in one error.
-  const foreign = contents.items.filter(({ key }) => !c.flags[String(key)] && c.suggestions?.[`--${key}`]);
+  // For another tool's file, such as k3s' config.yaml, report all keys that have a kubun equivalent
+  // in one error.
+  const foreign = contents.items.filter(
+    ({ key }) => !c.flags[String(key)] && c.suggestions?.[`--${key}`],
+  );
   if (foreign.length > 0)
-    throw new UsageError(foreign.map(({ key }) => errorAt(key, unknownFlagMessage(c, String(key))).message).join("\n"));
+    throw new UsageError(
+      foreign.map(({ key }) => errorAt(key, unknownFlagMessage(c, String(key))).message).join("\n"),
+    );
   for (const [key, value] of entries) {
     const at = contents.items.find((item) => String(item.key) === key)?.key ?? contents;
     const name = key.replace(/^--/, "").replaceAll("_", "-");
@@ -98,7 +126,10 @@ export async function readFlags(c: AnyCommand, path: string, text: string): Prom
     try {
       result.values[name] = parseValue(name, flag, value);
     } catch (cause) {
-      throw errorAt(at, `invalid value ${JSON.stringify(toFlagTexts(value).join(","))} for ${name}: ${(cause as Error).message}`);
+      throw errorAt(
+        at,
+        `invalid value ${JSON.stringify(toFlagTexts(value).join(","))} for ${name}: ${(cause as Error).message}`,
+      );
     }
     result.given.add(name);
   }
@@ -107,20 +138,26 @@ export async function readFlags(c: AnyCommand, path: string, text: string): Prom
 
 /** Parses a flag's value from a YAML file. Every scalar in `value` must still be a string. */
 export function parseValue(name: string, flag: Flag<unknown>, value: unknown): unknown {
-  const all = takesBooleans(name, flag) ? toFlagTexts(value).map(normalizeBoolean) : toFlagTexts(value);
+  const all = takesBooleans(name, flag)
+    ? toFlagTexts(value).map(normalizeBoolean)
+    : toFlagTexts(value);
   const [first, ...more] = (flag.merge ? all : [all.join(",")]).map((text) => flag.parse(text));
   return more.reduce((before, next) => flag.merge!(before, next), first ?? flag.fallback);
 }
 
 function unknownFlagMessage(c: AnyCommand, name: string): string {
-  const known = Object.keys(c.flags).filter((other) => c.flags[other] !== configFlag && !c.flags[other]!.hidden);
-  const suggestion = c.suggestions?.[`--${name}`]?.replace(/^--/, "") ?? closestMatch(kebabCase(name), known);
+  const known = Object.keys(c.flags).filter(
+    (other) => c.flags[other] !== configFlag && !c.flags[other]!.hidden,
+  );
+  const suggestion =
+    c.suggestions?.[`--${name}`]?.replace(/^--/, "") ?? closestMatch(kebabCase(name), known);
   return `unknown flag ${JSON.stringify(name)}; ${suggestion ? `did you mean ${JSON.stringify(suggestion)}?` : `'kubun ${c.name} --help' lists them`}`;
 }
 
 /** Converts a YAML value to command-line flag values. */
 function toFlagTexts(value: unknown): string[] {
   if (Array.isArray(value)) return value.flatMap(toFlagTexts);
-  if (typeof value === "object" && value !== null) return Object.entries(value).map(([key, inner]) => `${key}=${String(inner)}`);
+  if (typeof value === "object" && value !== null)
+    return Object.entries(value).map(([key, inner]) => `${key}=${String(inner)}`);
   return [String(value ?? "")];
 }

@@ -1,7 +1,19 @@
 import { describe, expect, test } from "bun:test";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { bool, choice, command, duration, type FlagTable, integer, list, parseFlags, text, UsageError, verbosity } from "./flags.ts";
+import {
+  bool,
+  choice,
+  command,
+  duration,
+  type FlagTable,
+  integer,
+  list,
+  parseFlags,
+  text,
+  UsageError,
+  verbosity,
+} from "./flags.ts";
 import { helpText } from "./help.ts";
 
 const c = {
@@ -64,8 +76,14 @@ describe("parseFlags", () => {
   });
 
   test("expands the home directory in --file=~/x, which shells leave unexpanded", () => {
-    const files = { name: "demo", flags: { file: text("FILE", "", ""), name: text("NAME", "", "") } };
-    expect(parseFlags(files, ["--file=~/x", "--name=~/x"]).values).toEqual({ file: join(homedir(), "x"), name: "~/x" });
+    const files = {
+      name: "demo",
+      flags: { file: text("FILE", "", ""), name: text("NAME", "", "") },
+    };
+    expect(parseFlags(files, ["--file=~/x", "--name=~/x"]).values).toEqual({
+      file: join(homedir(), "x"),
+      name: "~/x",
+    });
   });
 
   test("accepts underscores in place of dashes, as Kubernetes' components do", () => {
@@ -120,7 +138,10 @@ test("help shows defaults as upstream does, and omits zero values", () => {
 
 test("a component's settings are flags of its command, which cannot redeclare them", () => {
   const settings = { maxPods: integer("N", 110, "pods") };
-  const make = (flags: FlagTable) => command({ name: "demo", summary: "", flags, settings, run: async () => {} });
+  const make = (flags: FlagTable) =>
+    command({ name: "demo", summary: "", flags, settings, run: async () => {} });
   expect(parseFlags(make({}), ["--max-pods=5"]).values).toEqual({ "max-pods": 5 });
-  expect(() => make({ "max-pods": integer("N", 100, "pods") })).toThrow("declares --max-pods, which its system declares already");
+  expect(() => make({ "max-pods": integer("N", 100, "pods") })).toThrow(
+    "declares --max-pods, which its system declares already",
+  );
 });

@@ -1,6 +1,9 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-/** Throws at the next item after SIGINT or SIGTERM, so that the consumer can clean up. A second signal ends the process. */
+/**
+ * Throws at the next item after SIGINT or SIGTERM, so that the consumer can clean up. A second
+ * signal ends the process.
+ */
 export async function* interruptible<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
   let isInterrupted = false;
   const interrupt = () => {

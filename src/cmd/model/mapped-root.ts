@@ -3,9 +3,15 @@ import { runForwardingSignals } from "../../cluster/processes/foreground.ts";
 import { openUserNamespace } from "../../cluster/rootless/id-map.ts";
 import { selfCommand } from "../../platform/program.ts";
 
-/** Runs a kubun command as root of a user namespace with the same ID mapping as a rootless cluster. Resolves with the exit code. */
+/**
+ * Runs a kubun command as root of a user namespace with the same ID mapping as a rootless cluster.
+ * Resolves with the exit code.
+ */
 export async function runAsMappedRoot(argv: readonly string[]): Promise<number> {
   using namespace = await openUserNamespace();
   const [program = "", ...args] = [...namespace.enter, ...selfCommand(...argv)];
-  return await runForwardingSignals(program, program, args, { ...process.env, [ROOTLESS_VARIABLE]: "1" });
+  return await runForwardingSignals(program, program, args, {
+    ...process.env,
+    [ROOTLESS_VARIABLE]: "1",
+  });
 }

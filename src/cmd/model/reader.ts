@@ -5,8 +5,8 @@ import { isLinux } from "../../platform/system.ts";
 const INTERVAL = 250;
 
 /**
- * Makes a read-only command that follows a stream exit when the reader of its output closes the pipe, as `tail -f` does,
- * rather than at its next write, which may never come.
+ * Makes a read-only command that follows a stream exit when the reader of its output closes the
+ * pipe, as `tail -f` does, rather than at its next write, which may never come.
  */
 export function exitWhenStdoutCloses(): void {
   if (!isLinux || process.stdout.isTTY) return;

@@ -1,6 +1,9 @@
 import type { AnyCommand } from "./flags.ts";
 
-/** An entry of the command table: the metadata that is available without importing the command's module. */
+/**
+ * An entry of the command table: the metadata that is available without importing the command's
+ * module.
+ */
 export interface CommandEntry {
   readonly name: string;
   readonly summary: string;
@@ -14,7 +17,10 @@ export interface CommandEntry {
 }
 
 /** Every way to write the command. */
-export const namesOf = ({ name, aliases = [] }: CommandEntry): string[] => [name, ...aliases.map((alias) => name.replace(/\S+$/, alias))];
+export const namesOf = ({ name, aliases = [] }: CommandEntry): string[] => [
+  name,
+  ...aliases.map((alias) => name.replace(/\S+$/, alias)),
+];
 
 /** A command that runs until it is stopped. */
 export interface Service extends CommandEntry {

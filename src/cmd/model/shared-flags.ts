@@ -4,16 +4,27 @@ import { bool, choice, type Flag, text } from "./flags.ts";
 /** For commands on a local cluster. */
 export const dataDir = text("DIR", ".kubun", "directory that holds all of the cluster's data");
 
-export const output: Flag<"text" | "json"> = { ...choice(["text", "json"], "text", "output format"), short: "o" };
+export const output: Flag<"text" | "json"> = {
+  ...choice(["text", "json"], "text", "output format"),
+  short: "o",
+};
 
 /** For components that are API clients. */
 export const clientFlags = {
-  kubeconfig: text("FILE", "", "kubeconfig file (default: $KUBECONFIG, the pod's service account, or ~/.kube/config)"),
+  kubeconfig: text(
+    "FILE",
+    "",
+    "kubeconfig file (default: $KUBECONFIG, the pod's service account, or ~/.kube/config)",
+  ),
   master: text("URL", "", "URL of the API server, overriding the kubeconfig"),
 };
 
 /** For commands that query a cluster. */
-export const clusterKubeconfigFlag = text("FILE", "", "kubeconfig file of the cluster (default: $KUBECONFIG or ~/.kube/config)");
+export const clusterKubeconfigFlag = text(
+  "FILE",
+  "",
+  "kubeconfig file of the cluster (default: $KUBECONFIG or ~/.kube/config)",
+);
 
 /** For Calico's per-node components. */
 export const calicoNodeFlags = {
@@ -25,8 +36,16 @@ export const calicoNodeFlags = {
 export const hostnameOverride = text("NAME", "", "name of this node (default: the hostname)");
 
 /** For `install` and `uninstall`. */
-export const rootFlag = text("DIR", "", "root directory of a file system that is booted later, to use instead of this machine's");
-export const initFlag = choice(["auto", "systemd", "openrc"], "auto", "init system; auto detects the one that runs this machine");
+export const rootFlag = text(
+  "DIR",
+  "",
+  "root directory of a file system that is booted later, to use instead of this machine's",
+);
+export const initFlag = choice(
+  ["auto", "systemd", "openrc"],
+  "auto",
+  "init system; auto detects the one that runs this machine",
+);
 
 /** For components whose kernel state outlives them. */
 export const cleanupFlag = bool(false, "undo this component's changes to the host and exit");

@@ -14,6 +14,9 @@ test.each([
   [localTime(now + 1), now + 1],
 ])("%s is a time", (text, time) => expect(parseTime(text, now)).toBe(time));
 
-test.each(["", "10", "yesterday", "25:00", "2026-02-30", "2026-13-01", "-5m"])("%j is refused", (text) => {
-  expect(() => parseTime(text, now)).toThrow("must be a duration");
-});
+test.each(["", "10", "yesterday", "25:00", "2026-02-30", "2026-13-01", "-5m"])(
+  "%j is refused",
+  (text) => {
+    expect(() => parseTime(text, now)).toThrow("must be a duration");
+  },
+);

@@ -55,7 +55,10 @@ describe("flags of Kubernetes 1.35", () => {
         "--controllers=*,bootstrapsigner,tokencleaner --kubeconfig=f --leader-elect=true --requestheader-client-ca-file=f --root-ca-file=f " +
         "--service-account-private-key-file=f --service-cluster-ip-range=10.96.0.0/12 --use-service-account-credentials=true",
     ],
-    ["scheduler", "--authentication-kubeconfig=f --authorization-kubeconfig=f --bind-address=127.0.0.1 --kubeconfig=f --leader-elect=true"],
+    [
+      "scheduler",
+      "--authentication-kubeconfig=f --authorization-kubeconfig=f --bind-address=127.0.0.1 --kubeconfig=f --leader-elect=true",
+    ],
   ];
   for (const [name, line] of kubeadm) {
     test(`that kubeadm writes for ${name} are accepted`, async () => {
@@ -73,18 +76,29 @@ test("an unimplemented flag causes a warning, is ignored if it has its default, 
     strict: rejectedIfTrue("it is never strict"),
   };
   const warningsFor = (given: Record<string, string>) => checkUnused(unused, (name) => given[name]);
-  expect(warningsFor({ "a-period": "1m", b: "false", "audit-file": "", strict: "false" })).toEqual([]);
+  expect(warningsFor({ "a-period": "1m", b: "false", "audit-file": "", strict: "false" })).toEqual(
+    [],
+  );
   expect(warningsFor({ "a-period": "2m", c: "true" })).toEqual([
     "--a-period is ignored: it is always a minute",
     "--c is ignored: there is none",
   ]);
-  expect(() => warningsFor({ "audit-file": "/x" })).toThrow("--audit-file=/x is not supported: there is no audit log");
+  expect(() => warningsFor({ "audit-file": "/x" })).toThrow(
+    "--audit-file=/x is not supported: there is no audit log",
+  );
   expect(() => warningsFor({ strict: "true" })).toThrow("--strict=true is not supported");
 });
 
 describe("every flag has an effect or a warning", () => {
-  const components = [apiServerFlags, controllerManagerFlags, schedulerFlags, kubeletFlags, proxyFlags];
-  const flagsOfCommand = async (name: string) => (await commands.find((c) => c.name === name)!.load()).flags;
+  const components = [
+    apiServerFlags,
+    controllerManagerFlags,
+    schedulerFlags,
+    kubeletFlags,
+    proxyFlags,
+  ];
+  const flagsOfCommand = async (name: string) =>
+    (await commands.find((c) => c.name === name)!.load()).flags;
 
   test.each([...components, { name: "store", unused: unusedByEtcd }])(
     "$name gives the reason for each that it lacks",
@@ -96,8 +110,13 @@ describe("every flag has an effect or a warning", () => {
         const logged: string[] = [];
         try {
           if ("managed" in component)
-            await resolveArguments<Options, Options>(component, [`${name}=${value}`], {}, (text) => logged.push(text));
-          else logged.push(...checkUnused(component.unused, (flag) => (flag === name ? value : undefined)));
+            await resolveArguments<Options, Options>(component, [`${name}=${value}`], {}, (text) =>
+              logged.push(text),
+            );
+          else
+            logged.push(
+              ...checkUnused(component.unused, (flag) => (flag === name ? value : undefined)),
+            );
         } catch (error) {
           logged.push((error as Error).message);
         }
@@ -112,10 +131,13 @@ describe("every flag has an effect or a warning", () => {
       (file) => !/\.test\.ts$|\b(gen|testing|upstream)\/|kubelet\/configuration/.test(file),
     );
     const keyOf = (name: string): string => name.replaceAll("-", "").toLowerCase();
-    // Count identifiers and whole strings, so that comments, help and messages do not match. One match is the flag's declaration.
+    // Count identifiers and whole strings, so that comments, help and messages do not match. One
+    // match is the flag's declaration.
     const mentions = new Map<string, number>();
     for (const file of files)
-      for (const [token] of readFileSync(join(root, file), "utf8").matchAll(/\/\/.*|\/\*\*[\s\S]*?\*\/|"[^"\n]*"|\w+/g)) {
+      for (const [token] of readFileSync(join(root, file), "utf8").matchAll(
+        /\/\/.*|\/\*\*[\s\S]*?\*\/|"[^"\n]*"|\w+/g,
+      )) {
         const key = keyOf(token.replaceAll('"', ""));
         mentions.set(key, (mentions.get(key) ?? 0) + 1);
       }
@@ -126,13 +148,27 @@ describe("every flag has an effect or a warning", () => {
       nodeLeaseOptions,
       ...components.map(({ settings }) => settings),
     ];
-    const fields = new Map(tables.flatMap((table) => Object.entries(flagsByField(table)).map(([field, flag]) => [flag, field] as const)));
+    const fields = new Map(
+      tables.flatMap((table) =>
+        Object.entries(flagsByField(table)).map(([field, flag]) => [flag, field] as const),
+      ),
+    );
     const unread: string[] = [];
-    for (const name of [...components.map((c) => c.name), "store", "dns", "flannel", "calico node", "calico felix", "calico bgp"])
+    for (const name of [
+      ...components.map((c) => c.name),
+      "store",
+      "dns",
+      "flannel",
+      "calico node",
+      "calico felix",
+      "calico bgp",
+    ])
       for (const [flag, { hidden }] of Object.entries(await flagsOfCommand(name)))
-        if (!hidden && (mentions.get(keyOf(fields.get(flag) ?? flag)) ?? 0) < 2) unread.push(`${name} --${flag}`);
+        if (!hidden && (mentions.get(keyOf(fields.get(flag) ?? flag)) ?? 0) < 2)
+          unread.push(`${name} --${flag}`);
     // The code composes the names of the first two groups, and the last has a single value.
-    const exempt = /--cluster-signing-.*file$|^store --(peer-)?((cert|key|trusted-ca)-file|client-cert-auth|auto-tls)$|--proxy-mode$/;
+    const exempt =
+      /--cluster-signing-.*file$|^store --(peer-)?((cert|key|trusted-ca)-file|client-cert-auth|auto-tls)$|--proxy-mode$/;
     expect(unread.filter((flag) => !exempt.test(flag))).toEqual([]);
   });
 });

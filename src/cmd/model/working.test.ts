@@ -8,7 +8,14 @@ test("slow work prints progress on a terminal, but quick work and pipes get none
     lines.push(text);
     if (lines.length === 2) printed.resolve();
   };
-  expect(await withProgressMessages("stopping", () => printed.promise.then(() => 7), { isTTY: true, write }, 1)).toBe(7);
+  expect(
+    await withProgressMessages(
+      "stopping",
+      () => printed.promise.then(() => 7),
+      { isTTY: true, write },
+      1,
+    ),
+  ).toBe(7);
   expect(lines).toEqual(["… stopping, 2 s\n", "… stopping, 12 s\n"]);
   await withProgressMessages("stopping", async () => {}, { isTTY: true, write }, 1);
   await withProgressMessages("stopping", () => Bun.sleep(5), { write }, 1);

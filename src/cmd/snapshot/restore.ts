@@ -9,19 +9,45 @@ const DEFAULT_PEER_URL = "http://localhost:2380";
 const flags = {
   "data-dir": optionalText("DIR", "data directory to create (default: NAME.etcd)"),
   name: storeOptions.name,
-  "initial-cluster": optionalText("NAME=URL,...", "all members of the restored cluster (default: NAME=http://localhost:2380)"),
-  "initial-cluster-token": text("TOKEN", "etcd-cluster", "token that distinguishes clusters restored from the same snapshot"),
-  "initial-advertise-peer-urls": list("URLS", [], "peer URLs of this member (default: http://localhost:2380)"),
-  "bump-revision": integer("N", 0, "increase the revision by N, so that it exceeds any that clients have seen since the snapshot"),
-  "mark-compacted": bool(false, "mark all revisions before the increased one as compacted; required with --bump-revision"),
-  "skip-hash-check": bool(false, "accept a file without an integrity hash, such as a copy of etcd's member/snap/db"),
+  "initial-cluster": optionalText(
+    "NAME=URL,...",
+    "all members of the restored cluster (default: NAME=http://localhost:2380)",
+  ),
+  "initial-cluster-token": text(
+    "TOKEN",
+    "etcd-cluster",
+    "token that distinguishes clusters restored from the same snapshot",
+  ),
+  "initial-advertise-peer-urls": list(
+    "URLS",
+    [],
+    "peer URLs of this member (default: http://localhost:2380)",
+  ),
+  "bump-revision": integer(
+    "N",
+    0,
+    "increase the revision by N, so that it exceeds any that clients have seen since the snapshot",
+  ),
+  "mark-compacted": bool(
+    false,
+    "mark all revisions before the increased one as compacted; required with --bump-revision",
+  ),
+  "skip-hash-check": bool(
+    false,
+    "accept a file without an integrity hash, such as a copy of etcd's member/snap/db",
+  ),
 };
 
 export default command({
   name: "store snapshot restore",
   progressMessage: "restoring the snapshot",
   summary: "Creates an etcd data directory from a snapshot of kubun or of upstream etcd",
-  examples: [["kubun etcd snapshot restore backup.db --data-dir /var/lib/etcd", "Restore a snapshot into a new data directory"]],
+  examples: [
+    [
+      "kubun etcd snapshot restore backup.db --data-dir /var/lib/etcd",
+      "Restore a snapshot into a new data directory",
+    ],
+  ],
   usage: "FILE",
   flags,
   maxArguments: 1,
@@ -45,7 +71,9 @@ export default command({
         skipHashCheck: values["skip-hash-check"],
       });
       const ids = `cluster ${restored.clusterId.toString(16)}, member ${restored.memberId.toString(16)}`;
-      process.stdout.write(`Restored ${restored.keys} keys at revision ${restored.revision} to ${dataDir} (${ids})\n`);
+      process.stdout.write(
+        `Restored ${restored.keys} keys at revision ${restored.revision} to ${dataDir} (${ids})\n`,
+      );
     } catch (error) {
       if (error instanceof BootstrapError) throw new UsageError(error.message);
       throw toFileUsageError(path, error);

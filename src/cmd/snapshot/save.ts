@@ -1,5 +1,5 @@
-// `kubun store snapshot save`: takes a snapshot of a running etcd (kubun's or upstream's), or of a stopped member's
-// data directory. The file is renamed into place once it is complete and synced.
+// `kubun store snapshot save`: takes a snapshot of a running etcd (kubun's or upstream's), or of a
+// stopped member's data directory. The file is renamed into place once it is complete and synced.
 import { createHash } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { chownToSudoUser } from "../../cluster/model/owner.ts";
@@ -11,8 +11,15 @@ import { requireFileArgument } from "./arguments.ts";
 const HASH_BYTES = 32;
 
 const flags = {
-  "data-dir": optionalText("DIR", "take the snapshot offline, from the data directory of a stopped etcd member or cluster"),
-  endpoints: text("URL", "127.0.0.1:2379", "etcd member to connect to: host:port, or an http://, https:// or unix:// URL"),
+  "data-dir": optionalText(
+    "DIR",
+    "take the snapshot offline, from the data directory of a stopped etcd member or cluster",
+  ),
+  endpoints: text(
+    "URL",
+    "127.0.0.1:2379",
+    "etcd member to connect to: host:port, or an http://, https:// or unix:// URL",
+  ),
   cacert: optionalText("FILE", "CA file to verify the server's certificate"),
   cert: optionalText("FILE", "client certificate file"),
   key: optionalText("FILE", "private key file for --cert"),
@@ -24,10 +31,14 @@ const flags = {
 export default command({
   name: "store snapshot save",
   progressMessage: "taking the snapshot",
-  summary: "Saves a snapshot of etcd to a file, which 'etcd snapshot restore' or etcd's own tools can restore",
+  summary:
+    "Saves a snapshot of etcd to a file, which 'etcd snapshot restore' or etcd's own tools can restore",
   examples: [
     ["kubun etcd snapshot save backup.db --endpoints 127.0.0.1:2379", "Back up a running etcd"],
-    ["kubun etcd snapshot save backup.db --data-dir /var/lib/etcd", "Back up a stopped etcd member from its data directory"],
+    [
+      "kubun etcd snapshot save backup.db --data-dir /var/lib/etcd",
+      "Back up a stopped etcd member from its data directory",
+    ],
   ],
   usage: "FILE",
   flags,
@@ -36,17 +47,23 @@ export default command({
     const path = requireFileArgument("save", args);
     const dir = values["data-dir"];
     if (dir !== undefined && given.size > 1)
-      throw new UsageError("--data-dir takes an offline snapshot and cannot be combined with connection flags");
+      throw new UsageError(
+        "--data-dir takes an offline snapshot and cannot be combined with connection flags",
+      );
     if (dir === undefined) return write(path, fetchSnapshot(values));
     const { offlineSnapshot } = await import("../../store/backup/offline.ts");
     return write(path, offlineSnapshot(dir));
   },
 });
 
-/** Writes a snapshot and verifies its checksum. The last 32 bytes, which may span chunks, are the SHA-256 of the preceding bytes. */
+/**
+ * Writes a snapshot and verifies its checksum. The last 32 bytes, which may span chunks, are the
+ * SHA-256 of the preceding bytes.
+ */
 async function write(path: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
   const target = realPath(path);
-  if (statSync(target, { throwIfNoEntry: false })?.isFile() === false) throw new UsageError(`${path} is not a regular file`);
+  if (statSync(target, { throwIfNoEntry: false })?.isFile() === false)
+    throw new UsageError(`${path} is not a regular file`);
   await writeDurableStream(target, 0o600, async (file) => {
     const hash = createHash("sha256");
     let tail: Uint8Array = new Uint8Array(0);
@@ -60,7 +77,8 @@ async function write(path: string, chunks: AsyncIterable<Uint8Array>): Promise<v
       tail = bytes.subarray(cut);
     }
     if (size % 512 !== HASH_BYTES) throw new Error(`sha256 checksum not found [bytes: ${size}]`);
-    if (!hash.digest().equals(tail)) throw new Error("the snapshot does not match the checksum that the server sent");
+    if (!hash.digest().equals(tail))
+      throw new Error("the snapshot does not match the checksum that the server sent");
     chownToSudoUser(file.fd);
   });
   process.stdout.write(`Snapshot saved at ${path}\n`);
@@ -83,7 +101,8 @@ async function* fetchSnapshot(values: ServerFlags): AsyncGenerator<Uint8Array> {
     import("../../rpc/client.ts"),
     import("../../rpc/gen/etcd/rpc_pb.ts"),
   ]);
-  const pem = (file: string | undefined) => (file === undefined ? undefined : readFileSync(file, "utf8"));
+  const pem = (file: string | undefined) =>
+    file === undefined ? undefined : readFileSync(file, "utf8");
   const tls = {
     ca: pem(values.cacert),
     cert: pem(values.cert),
@@ -92,9 +111,15 @@ async function* fetchSnapshot(values: ServerFlags): AsyncGenerator<Uint8Array> {
   };
   const channel = connect(address, secure ? { tls } : {});
   try {
-    const headers = await credentials(values.user, (name, password) => createClient(Auth, channel).authenticate({ name, password }));
+    const headers = await credentials(values.user, (name, password) =>
+      createClient(Auth, channel).authenticate({ name, password }),
+    );
     const timeout = values["command-timeout"] || undefined;
-    for await (const { blob } of createClient(Maintenance, channel).snapshot({}, { headers, timeout })) yield blob;
+    for await (const { blob } of createClient(Maintenance, channel).snapshot(
+      {},
+      { headers, timeout },
+    ))
+      yield blob;
   } finally {
     channel.close();
   }
@@ -110,10 +135,16 @@ function endpoint(text: string) {
     throw new UsageError(
       `invalid value ${JSON.stringify(text)} for flag --endpoints: must be one host:port, http://, https:// or unix:// URL`,
     );
-  return { address: { host: parsed.hostname.replace(/^\[|\]$/g, ""), port }, secure: parsed.protocol === "https:" };
+  return {
+    address: { host: parsed.hostname.replace(/^\[|\]$/g, ""), port },
+    secure: parsed.protocol === "https:",
+  };
 }
 
-async function credentials(user: string | undefined, authenticate: (name: string, password: string) => Promise<{ token: string }>) {
+async function credentials(
+  user: string | undefined,
+  authenticate: (name: string, password: string) => Promise<{ token: string }>,
+) {
   if (user === undefined) return undefined;
   const at = user.indexOf(":");
   if (at < 1) throw new UsageError("invalid value for flag --user: must be NAME:PASSWORD");

@@ -29,18 +29,32 @@ const formats: Record<"simple" | "json" | "fields" | "table", (s: SnapshotStatus
   simple: (s) => cellsOf(s).join(", "),
   json: (s) => JSON.stringify(s),
   fields: ({ hash, revision, totalKey, totalSize, version }) =>
-    [`"Hash" : ${hash}`, `"Revision" : ${revision}`, `"Keys" : ${totalKey}`, `"Size" : ${totalSize}`, `"Version" : ${version}`].join("\n"),
+    [
+      `"Hash" : ${hash}`,
+      `"Revision" : ${revision}`,
+      `"Keys" : ${totalKey}`,
+      `"Size" : ${totalSize}`,
+      `"Version" : ${version}`,
+    ].join("\n"),
   table: (s) => formatBorderedTable(tableColumns.snapshotStatus, [cellsOf(s)], "right"),
 };
 
 const flags = {
-  "write-out": { ...choice(["simple", "json", "fields", "table"], "simple", "output format"), short: "w" },
+  "write-out": {
+    ...choice(["simple", "json", "fields", "table"], "simple", "output format"),
+    short: "w",
+  },
 };
 
 export default command({
   name: "store snapshot status",
   summary: "Shows the hash, revision, key count and size of a snapshot file",
-  examples: [["kubun etcd snapshot status backup.db --write-out table", "Verify a snapshot and show what it contains"]],
+  examples: [
+    [
+      "kubun etcd snapshot status backup.db --write-out table",
+      "Verify a snapshot and show what it contains",
+    ],
+  ],
   usage: "FILE",
   flags,
   maxArguments: 1,

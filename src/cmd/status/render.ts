@@ -1,14 +1,23 @@
-// The text of `kubun status`. Its length does not grow with the cluster: the JSON output has every row.
+// The text of `kubun status`. Its length does not grow with the cluster: the JSON output has every
+// row.
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { rowTitle } from "../../cluster/model/component-names.ts";
 import { isError, type Problem } from "../../cluster/model/problems.ts";
 import { kubernetesVersionLabel } from "../../cluster/model/title.ts";
-import type { ClusterStatus, ComponentStatus, MemberStatus, NodeStatus } from "../../cluster/processes/status-socket.ts";
+import type {
+  ClusterStatus,
+  ComponentStatus,
+  MemberStatus,
+  NodeStatus,
+} from "../../cluster/processes/status-socket.ts";
 import { formatColumns } from "../../platform/text-table.ts";
 import { consoleLine } from "../model/console-line.ts";
 import { tableColumns } from "../model/table-columns.ts";
 
-/** Above this number, problems with the same code, or instances of the same component, are collapsed into one entry with a count. */
+/**
+ * Above this number, problems with the same code, or instances of the same component, are collapsed
+ * into one entry with a count.
+ */
 const MAX_UNGROUPED = 3;
 const MAX_NODE_ROWS = 5;
 
@@ -17,9 +26,12 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a +
 /** Errors come first. */
 export function renderProblems(problems: readonly Problem[]): string {
   const sorted = problems.toSorted((a, b) => Number(isError(b)) - Number(isError(a)));
-  const render = ({ severity, code, message, remedy }: Problem) => `${severity} ${code}: ${message}\n  → ${remedy}\n`;
-  // Components fail for unrelated reasons, so group ComponentUnhealthy problems by component name, and other problems by code.
-  const kindOf = ({ code, message }: Problem) => (code === "ComponentUnhealthy" ? message.split(/ on | is /)[0] : code);
+  const render = ({ severity, code, message, remedy }: Problem) =>
+    `${severity} ${code}: ${message}\n  → ${remedy}\n`;
+  // Components fail for unrelated reasons, so group ComponentUnhealthy problems by component name,
+  // and other problems by code.
+  const kindOf = ({ code, message }: Problem) =>
+    code === "ComponentUnhealthy" ? message.split(/ on | is /)[0] : code;
   return [...Map.groupBy(sorted, kindOf).values()]
     .map((similar) =>
       similar.length > MAX_UNGROUPED
@@ -29,13 +41,23 @@ export function renderProblems(problems: readonly Problem[]): string {
     .join("");
 }
 
-/** Maps each process's first row to its memory in MiB. Uses PSS instead of RSS if available, since processes share most of Bun's pages. */
+/**
+ * Maps each process's first row to its memory in MiB. Uses PSS instead of RSS if available, since
+ * processes share most of Bun's pages.
+ */
 function memoryByRow(components: readonly ComponentStatus[]): Map<ComponentStatus, number> {
   const processes = Map.groupBy(
     components.filter(({ pid }) => pid > 0),
     ({ pid }) => pid,
   );
-  return new Map(processes.values().map(([first]) => [first!, Math.round((first!.proportionalMemory ?? first!.memory) / 2 ** 20)]));
+  return new Map(
+    processes
+      .values()
+      .map(([first]) => [
+        first!,
+        Math.round((first!.proportionalMemory ?? first!.memory) / 2 ** 20),
+      ]),
+  );
 }
 
 /** @param kubunVersion omitted from the rows, so that only external components show a version */
@@ -51,9 +73,20 @@ function componentTable(
     const isMerged = group.length > MAX_UNGROUPED;
     if (isMerged && c !== group[0]) return [];
     const sizes = (isMerged ? group : [c]).flatMap((each) => memory.get(each) ?? []);
-    const [node, address, pid] = isMerged ? [`${group.length} nodes`] : [c.node, c.address, c.pid ? String(c.pid) : ""];
+    const [node, address, pid] = isMerged
+      ? [`${group.length} nodes`]
+      : [c.node, c.address, c.pid ? String(c.pid) : ""];
     const title = [rowTitle(c.name), c.version === kubunVersion ? "" : c.version].join(" ").trim();
-    return [[title, node || "-", c.healthy ? "ok" : c.message, address || "-", pid || "-", sizes.length > 0 ? `${sum(sizes)} MiB` : ""]];
+    return [
+      [
+        title,
+        node || "-",
+        c.healthy ? "ok" : c.message,
+        address || "-",
+        pid || "-",
+        sizes.length > 0 ? `${sum(sizes)} MiB` : "",
+      ],
+    ];
   });
   return formatColumns([tableColumns.statusComponents, ...rows]);
 }
@@ -61,10 +94,19 @@ function componentTable(
 const memberTable = (members: readonly MemberStatus[]): string =>
   formatColumns([
     tableColumns.statusControlPlanes,
-    ...members.map((m) => [m.name, m.healthy ? "ok" : "unreachable", m.server || "-", m.etcd, m.etcdUrl || "-"]),
+    ...members.map((m) => [
+      m.name,
+      m.healthy ? "ok" : "unreachable",
+      m.server || "-",
+      m.etcd,
+      m.etcdUrl || "-",
+    ]),
   ]);
 
-/** In a long list, shows only the nodes that are not ready or that run containers, and summarizes the others. */
+/**
+ * In a long list, shows only the nodes that are not ready or that run containers, and summarizes
+ * the others.
+ */
 function nodeTable(nodes: readonly NodeStatus[]): string {
   const rank = ({ ready, name }: NodeStatus) => (!ready ? 0 : /^simulated-\d+$/.test(name) ? 2 : 1);
   const sorted = nodes.toSorted((a, b) => rank(a) - rank(b));
@@ -72,7 +114,9 @@ function nodeTable(nodes: readonly NodeStatus[]): string {
   const statusOf = ({ ready }: NodeStatus) => (ready ? "Ready" : "NotReady");
   return formatColumns([
     tableColumns.statusNodes,
-    ...sorted.slice(0, count).map((n) => [n.name, statusOf(n), n.address, n.version, n.runtime, String(n.pods)]),
+    ...sorted
+      .slice(0, count)
+      .map((n) => [n.name, statusOf(n), n.address, n.version, n.runtime, String(n.pods)]),
     ...[...Map.groupBy(sorted.slice(count), statusOf)].map(([status, rest]) => [
       ...[`${rest.length} more`, status, "", "", ""],
       String(sum(rest.map(({ pods }) => pods))),

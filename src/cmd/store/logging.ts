@@ -5,7 +5,15 @@ import { UsageError } from "../model/flags.ts";
 import type { EtcdFlagValues } from "./flags.ts";
 
 /** The klog severity letters that each level shows. */
-const shownLevels = { debug: "IWE", info: "IWE", warn: "WE", error: "E", dpanic: "", panic: "", fatal: "" } as const;
+const shownLevels = {
+  debug: "IWE",
+  info: "IWE",
+  warn: "WE",
+  error: "E",
+  dpanic: "",
+  panic: "",
+  fatal: "",
+} as const;
 const DEBUG = 4;
 
 type Write = (line: string) => void;
@@ -25,7 +33,9 @@ function outputOf(target: string): Write {
   try {
     append("");
   } catch (error) {
-    throw new UsageError(`invalid value ${JSON.stringify(target)} for flag --log-outputs: ${(error as Error).message}`);
+    throw new UsageError(
+      `invalid value ${JSON.stringify(target)} for flag --log-outputs: ${(error as Error).message}`,
+    );
   }
   return (line) => {
     try {

@@ -5,14 +5,24 @@ import type { TokenOptions } from "../../store/auth/options.ts";
 import { parseTokenOptions } from "../../store/auth/options.ts";
 import { type ClusterOptions, DEFAULT_PEER_URL } from "../../store/member/cluster-options.ts";
 import { storeOptions } from "../../store/member/settings.ts";
-import { checkInitialCluster, checkTimeouts, parseInitialCluster } from "../../store/membership/bootstrap.ts";
+import {
+  checkInitialCluster,
+  checkTimeouts,
+  parseInitialCluster,
+} from "../../store/membership/bootstrap.ts";
 import type { StoreOptions } from "../../store/mod.ts";
 import { duration, UsageError } from "../model/flags.ts";
 import { DEFAULT_CLIENT_URL, type EtcdFlagValues } from "./flags.ts";
 import type { Settings } from "./sources.ts";
 import { readTls, serverTls, type Tls } from "./tls.ts";
 import { unusedGates } from "./unused.ts";
-import { hasWildcardAddress, type ListenUrl, parseListenUrls, parseUrls, resolveAdvertiseUrls } from "./urls.ts";
+import {
+  hasWildcardAddress,
+  type ListenUrl,
+  parseListenUrls,
+  parseUrls,
+  resolveAdvertiseUrls,
+} from "./urls.ts";
 
 export interface EtcdConfig {
   readonly store: StoreOptions;
@@ -24,15 +34,29 @@ export interface EtcdConfig {
 }
 
 /** @throws UsageError */
-export async function buildEtcdConfig({ values, given }: Settings, warnings: string[]): Promise<EtcdConfig> {
+export async function buildEtcdConfig(
+  { values, given }: Settings,
+  warnings: string[],
+): Promise<EtcdConfig> {
   const dataDir = values["data-dir"] ?? `${settingsOf(storeOptions, values).name}.etcd`;
   const clientListenUrls = parseListenUrls("listen-client-urls", values["listen-client-urls"]);
   const clientUrls = clientUrlsOf(values, given, clientListenUrls);
   const cluster = await buildClusterOptions(values, dataDir, parseFeatureGates(values, warnings));
   const httpListenUrls = [...parseListenUrls("listen-metrics-urls", values["listen-metrics-urls"])];
-  httpListenUrls.push(...parseListenUrls("listen-client-http-urls", values["listen-client-http-urls"]));
-  const flag = clientListenUrls.some((u) => u.secure) ? "listen-client-urls" : "listen-metrics-urls";
-  const tls = await serverTls(flag, "", [...clientListenUrls, ...httpListenUrls], readTls(values, ""), values, dataDir);
+  httpListenUrls.push(
+    ...parseListenUrls("listen-client-http-urls", values["listen-client-http-urls"]),
+  );
+  const flag = clientListenUrls.some((u) => u.secure)
+    ? "listen-client-urls"
+    : "listen-metrics-urls";
+  const tls = await serverTls(
+    flag,
+    "",
+    [...clientListenUrls, ...httpListenUrls],
+    readTls(values, ""),
+    values,
+    dataDir,
+  );
   for (const { url, secure } of clientListenUrls) {
     if (!secure && clientListenUrls.some((u) => u.secure))
       throw new UsageError(`--listen-client-urls ${url}: cannot be combined with https URLs`);
@@ -53,7 +77,10 @@ export async function buildEtcdConfig({ values, given }: Settings, warnings: str
       keepaliveInterval: values["grpc-keepalive-interval"] || Number.POSITIVE_INFINITY,
       keepaliveTimeout: values["grpc-keepalive-timeout"],
     },
-    autoCompaction: parseAutoCompaction(values["auto-compaction-mode"], values["auto-compaction-retention"]),
+    autoCompaction: parseAutoCompaction(
+      values["auto-compaction-mode"],
+      values["auto-compaction-retention"],
+    ),
     auth: {
       token,
       tokenTtl: values["auth-token-ttl"] * 1000,
@@ -65,17 +92,28 @@ export async function buildEtcdConfig({ values, given }: Settings, warnings: str
 }
 
 /** The advertised client URLs. Empty means the listen URLs, whose ports may not be known yet. */
-function clientUrlsOf(v: EtcdFlagValues, given: ReadonlySet<string>, listen: readonly ListenUrl[]): readonly string[] {
+function clientUrlsOf(
+  v: EtcdFlagValues,
+  given: ReadonlySet<string>,
+  listen: readonly ListenUrl[],
+): readonly string[] {
   const urls = v["advertise-client-urls"];
   parseUrls("advertise-client-urls", urls);
   if (urls.length > 0) return resolveAdvertiseUrls(urls, DEFAULT_CLIENT_URL, listen);
   if (!given.has("listen-client-urls")) return [DEFAULT_CLIENT_URL];
-  if (hasWildcardAddress(listen)) throw new UsageError("--advertise-client-urls is required when --listen-client-urls is set explicitly");
+  if (hasWildcardAddress(listen))
+    throw new UsageError(
+      "--advertise-client-urls is required when --listen-client-urls is set explicitly",
+    );
   return [];
 }
 
 /** Derives the cluster's membership from the flags. */
-async function buildClusterOptions(v: EtcdFlagValues, dataDir: string, gates: ReadonlyMap<string, boolean>): Promise<ClusterOptions> {
+async function buildClusterOptions(
+  v: EtcdFlagValues,
+  dataDir: string,
+  gates: ReadonlyMap<string, boolean>,
+): Promise<ClusterOptions> {
   const settings = settingsOf(storeOptions, v);
   const { name } = settings;
   const listen = parseListenUrls("listen-peer-urls", v["listen-peer-urls"]);
@@ -94,7 +132,8 @@ async function buildClusterOptions(v: EtcdFlagValues, dataDir: string, gates: Re
     peerUrls,
     initialCluster,
     initialClusterState: v["initial-cluster-state"],
-    initialCorruptCheck: v["experimental-initial-corrupt-check"] || gates.get("InitialCorruptCheck") === true,
+    initialCorruptCheck:
+      v["experimental-initial-corrupt-check"] || gates.get("InitialCorruptCheck") === true,
     peer: {
       listen: listen.map((u) => u.address),
       tls: tls.server,
@@ -102,7 +141,9 @@ async function buildClusterOptions(v: EtcdFlagValues, dataDir: string, gates: Re
       allowedCertificates: {
         commonNames: v["peer-cert-allowed-cn"],
         hosts: v["peer-cert-allowed-hostname"],
-        verifyPeerAddress: (v["peer-skip-client-san-verification"] ?? v["experimental-peer-skip-client-san-verification"]) === false,
+        verifyPeerAddress:
+          (v["peer-skip-client-san-verification"] ??
+            v["experimental-peer-skip-client-san-verification"]) === false,
       },
     },
   };
@@ -112,10 +153,14 @@ function parseFeatureGates(v: EtcdFlagValues, warnings: string[]): ReadonlyMap<s
   const gates = new Map<string, boolean>();
   for (const pair of (v["feature-gates"] ?? "").split(",").filter((p) => p.trim() !== "")) {
     const [name = "", value] = pair.split("=").map((s) => s.trim());
-    const invalid = (why: string) => new UsageError(`invalid value ${JSON.stringify(v["feature-gates"])} for flag --feature-gates: ${why}`);
+    const invalid = (why: string) =>
+      new UsageError(
+        `invalid value ${JSON.stringify(v["feature-gates"])} for flag --feature-gates: ${why}`,
+      );
     if (value === undefined) throw invalid(`missing bool value for ${name}`);
     if (!/^(true|t|1|false|f|0)$/i.test(value)) throw invalid(`invalid value of ${name}=${value}`);
-    if (name !== "InitialCorruptCheck" && !Object.hasOwn(unusedGates, name)) throw invalid(`unrecognized feature gate: ${name}`);
+    if (name !== "InitialCorruptCheck" && !Object.hasOwn(unusedGates, name))
+      throw invalid(`unrecognized feature gate: ${name}`);
     const enabled = /^(true|t|1)$/i.test(value);
     const unused = unusedGates[name];
     if (unused && !unused.acceptedValues.includes(String(enabled)))
@@ -137,14 +182,20 @@ async function parseAuthTokenFlag(text: string): Promise<TokenOptions> {
     await JwtTokens.open(options);
     return options;
   } catch (error) {
-    throw new UsageError(`invalid value ${JSON.stringify(text)} for flag --auth-token: ${(error as Error).message}`);
+    throw new UsageError(
+      `invalid value ${JSON.stringify(text)} for flag --auth-token: ${(error as Error).message}`,
+    );
   }
 }
 
 function parseAutoCompaction(mode: "periodic" | "revision", text: string) {
   const isPlainNumber = /^\d+$/.test(text);
   if (mode === "revision" && !isPlainNumber)
-    throw new UsageError(`invalid value ${JSON.stringify(text)} for flag --auto-compaction-retention: must be a number of revisions`);
-  const amount = isPlainNumber ? Number(text) * (mode === "periodic" ? 3_600_000 : 1) : (duration(0, "").parse(text) as number);
+    throw new UsageError(
+      `invalid value ${JSON.stringify(text)} for flag --auto-compaction-retention: must be a number of revisions`,
+    );
+  const amount = isPlainNumber
+    ? Number(text) * (mode === "periodic" ? 3_600_000 : 1)
+    : (duration(0, "").parse(text) as number);
   return amount > 0 ? { mode, retention: amount } : undefined;
 }

@@ -13,7 +13,10 @@ const dir = mkdtempSync(join(tmpdir(), "kubun-store-flags-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
 async function settings(line: string, env: Record<string, string> = {}) {
-  const { values, given } = parseFlags({ name: "store", flags: etcdFlags }, line.split(" ").filter(Boolean));
+  const { values, given } = parseFlags(
+    { name: "store", flags: etcdFlags },
+    line.split(" ").filter(Boolean),
+  );
   return readSettings(values, given, env);
 }
 
@@ -47,9 +50,14 @@ test("without flags, it listens on and advertises etcd's default URLs", async ()
   });
   expect(warnings).toEqual([]);
   expect((await planned("--enable-grpc-gateway=false")).store.gateway).toBe(false);
-  expect((await planned("--name x")).store).toMatchObject({ dataDir: "x.etcd", initialCluster: "x=http://localhost:2380" });
+  expect((await planned("--name x")).store).toMatchObject({
+    dataDir: "x.etcd",
+    initialCluster: "x=http://localhost:2380",
+  });
   // The listen URL is advertised, whichever port it gets.
-  expect((await planned("--listen-client-urls http://127.0.0.1:0")).store.advertiseClientUrls).toEqual([]);
+  expect(
+    (await planned("--listen-client-urls http://127.0.0.1:0")).store.advertiseClientUrls,
+  ).toEqual([]);
   expect(await refusal("--listen-client-urls http://0.0.0.0:2379")).toBe(
     "--advertise-client-urls is required when --listen-client-urls is set explicitly",
   );
@@ -64,17 +72,24 @@ const kubeadm = `
   .trim();
 
 test("the flags of kubeadm's manifests mean here what they mean to etcd", async () => {
-  for (const name of ["ca", "server", "peer"]) writeFileSync(join(dir, name), "-----BEGIN CERTIFICATE-----\n");
+  for (const name of ["ca", "server", "peer"])
+    writeFileSync(join(dir, name), "-----BEGIN CERTIFICATE-----\n");
   const files = ["", "peer-"].flatMap((prefix) => {
     const own = join(dir, prefix ? "peer" : "server");
-    return [`--${prefix}cert-file=${own}`, `--${prefix}key-file=${own}`, `--${prefix}trusted-ca-file=${join(dir, "ca")}`];
+    return [
+      `--${prefix}cert-file=${own}`,
+      `--${prefix}key-file=${own}`,
+      `--${prefix}trusted-ca-file=${join(dir, "ca")}`,
+    ];
   });
   const versions = [
     "--experimental-initial-corrupt-check=true --experimental-watch-progress-notify-interval=5s",
     "--feature-gates=InitialCorruptCheck=true --watch-progress-notify-interval=5s",
   ];
   for (const flags of versions) {
-    const { store, httpListenUrls, warnings } = await planned(`${kubeadm} ${files.join(" ")} ${flags}`);
+    const { store, httpListenUrls, warnings } = await planned(
+      `${kubeadm} ${files.join(" ")} ${flags}`,
+    );
     expect(warnings).toEqual([]);
     expect(store).toMatchObject({
       name: "m",
@@ -95,9 +110,21 @@ test("the flags of kubeadm's manifests mean here what they mean to etcd", async 
 });
 
 test("an ETCD_ variable applies if its flag is not given, and conflicts with it otherwise", async () => {
-  const env = { ETCD_NAME: "v", ETCD_HEARTBEAT_INTERVAL: "50", ETCD_PRE_VOTE: "false", ETCD_NOTHING: "1", ETCDCTL_API: "3", OTHER: "1" };
+  const env = {
+    ETCD_NAME: "v",
+    ETCD_HEARTBEAT_INTERVAL: "50",
+    ETCD_PRE_VOTE: "false",
+    ETCD_NOTHING: "1",
+    ETCDCTL_API: "3",
+    OTHER: "1",
+  };
   const { store, warnings } = await planned("--election-timeout 500", env);
-  expect(store).toMatchObject({ name: "v", dataDir: "v.etcd", heartbeatInterval: 50, electionTimeout: 500 });
+  expect(store).toMatchObject({
+    name: "v",
+    dataDir: "v.etcd",
+    heartbeatInterval: 50,
+    electionTimeout: 500,
+  });
   expect(warnings.toSorted()).toEqual([
     "--pre-vote is ignored: pre-vote is always enabled",
     "unrecognized environment variable ETCD_NOTHING=1",
@@ -105,7 +132,9 @@ test("an ETCD_ variable applies if its flag is not given, and conflicts with it 
   expect(await refusal("--name x", env)).toBe(
     'conflicting environment variable "ETCD_NAME" is shadowed by corresponding command-line flag (either unset environment variable or disable flag)',
   );
-  expect(await refusal("", { ETCD_HEARTBEAT_INTERVAL: "abc" })).toStartWith('invalid value "abc" for ETCD_HEARTBEAT_INTERVAL: must be');
+  expect(await refusal("", { ETCD_HEARTBEAT_INTERVAL: "abc" })).toStartWith(
+    'invalid value "abc" for ETCD_HEARTBEAT_INTERVAL: must be',
+  );
   // An empty variable counts as unset, as in Go.
   expect((await planned("--name x", { ETCD_NAME: "" })).store.name).toBe("x");
 });
@@ -150,11 +179,15 @@ peer-transport-security:
     expect(warnings).toEqual([`unrecognized key nonsense in ${file}`]);
   }
   writeFileSync(file, "heartbeat-interval: abc\n");
-  expect(await refusal(`--config-file ${file}`)).toStartWith(`invalid value "abc" for heartbeat-interval in ${file}: must be`);
+  expect(await refusal(`--config-file ${file}`)).toStartWith(
+    `invalid value "abc" for heartbeat-interval in ${file}: must be`,
+  );
   writeFileSync(file, "a: [\n");
   expect(await refusal(`--config-file ${file}`)).toStartWith(`--config-file ${file}: `);
   writeFileSync(file, "discovery-srv: example.com\n");
-  expect(await refusal(`--config-file ${file}`)).toStartWith("--discovery-srv=example.com is not supported: ");
+  expect(await refusal(`--config-file ${file}`)).toStartWith(
+    "--discovery-srv=example.com is not supported: ",
+  );
   expect(await refusal("--config-file /none.yaml")).toStartWith("--config-file /none.yaml: ENOENT");
 });
 
@@ -172,14 +205,21 @@ test("an unimplemented flag is rejected if users may rely on it, and causes a wa
   const silent =
     "--proxy off --enable-v2=false --discovery-fallback exit --pre-vote --metrics basic --host-whitelist * --enable-pprof=false";
   expect((await planned(silent)).warnings).toEqual([]);
-  expect((await planned("--max-wals 3 --max-snapshots 2 --experimental-compaction-batch-limit 100")).warnings).toHaveLength(3);
+  expect(
+    (await planned("--max-wals 3 --max-snapshots 2 --experimental-compaction-batch-limit 100"))
+      .warnings,
+  ).toHaveLength(3);
   expect((await planned("--unsafe-no-fsync")).store.unsafeNoFsync).toBe(true);
-  expect(await refusal("--feature-gates=InitialCorruptCheck=true,None=true")).toContain("unrecognized feature gate: None");
+  expect(await refusal("--feature-gates=InitialCorruptCheck=true,None=true")).toContain(
+    "unrecognized feature gate: None",
+  );
   expect(await refusal("--cipher-suites TLS_NONE")).toBe('unexpected TLS cipher suite "TLS_NONE"');
   expect(await refusal("--tls-min-version TLS1.3 --tls-max-version TLS1.2")).toBe(
     "min version (TLS1.3) is greater than max version (TLS1.2)",
   );
-  expect(await refusal("--listen-peer-urls http://some.where:1")).toContain("expected IP in URL for binding (http://some.where:1)");
+  expect(await refusal("--listen-peer-urls http://some.where:1")).toContain(
+    "expected IP in URL for binding (http://some.where:1)",
+  );
 });
 
 /** The flags whose default differs from that of Debian's 3.4.23, with the reason. */
@@ -192,8 +232,12 @@ const otherDefaults: Record<string, string> = {
 };
 
 test.skipIf(lacks("etcd"))("every flag of `etcd --help` is known, with its default", async () => {
-  const help = await new Response(Bun.spawn(["etcd", "--help"], { stdout: "pipe", stderr: "pipe" }).stdout).text();
-  const theirs = [...help.matchAll(/^ {2}--([\w-]+)(?: '?([^'\n]*)'?)?$/gm)].map(([, name, value = ""]) => [name!, value] as const);
+  const help = await new Response(
+    Bun.spawn(["etcd", "--help"], { stdout: "pipe", stderr: "pipe" }).stdout,
+  ).text();
+  const theirs = [...help.matchAll(/^ {2}--([\w-]+)(?: '?([^'\n]*)'?)?$/gm)].map(
+    ([, name, value = ""]) => [name!, value] as const,
+  );
   expect(theirs.length).toBeGreaterThan(75);
   expect(theirs.filter(([name]) => !etcdFlags[name]).map(([name]) => name)).toEqual([]);
   const { values } = await settings("");

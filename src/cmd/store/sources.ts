@@ -32,13 +32,21 @@ export async function readSettings(
   env: NodeJS.ProcessEnv,
 ): Promise<Settings> {
   const warnings: string[] = [];
-  const fromCommandLine: ExplicitFlags = new Map([...given].map((name) => [name, flagValues[name]]));
+  const fromCommandLine: ExplicitFlags = new Map(
+    [...given].map((name) => [name, flagValues[name]]),
+  );
   const file = (flagValues["config-file"] as string | undefined) || env[envVarName("config-file")];
   if (file) {
-    logger("etcd").info("Loading server configuration from file; flags and environment variables are ignored", { path: file });
+    logger("etcd").info(
+      "Loading server configuration from file; flags and environment variables are ignored",
+      { path: file },
+    );
     return toSettings(await readConfigFile(file, warnings), warnings);
   }
-  return toSettings(new Map([...fromCommandLine, ...readEnvironment(env, given, warnings)]), warnings);
+  return toSettings(
+    new Map([...fromCommandLine, ...readEnvironment(env, given, warnings)]),
+    warnings,
+  );
 }
 
 function toSettings(given: Map<string, unknown>, warnings: string[]): Settings {
@@ -46,7 +54,9 @@ function toSettings(given: Map<string, unknown>, warnings: string[]): Settings {
     if (given.has(old)) given.set(current, given.get(old));
   }
   warnings.push(...checkUnused(unusedEtcdFlags, (name) => given.get(name)));
-  const fallbacks = Object.entries(etcdFlags as FlagTable).map(([name, flag]) => [name, flag.fallback] as const);
+  const fallbacks = Object.entries(etcdFlags as FlagTable).map(
+    ([name, flag]) => [name, flag.fallback] as const,
+  );
   const values = Object.fromEntries([...fallbacks, ...given]) as unknown as EtcdFlagValues;
   return { values, given: new Set(given.keys()), warnings };
 }
@@ -55,14 +65,22 @@ function parse(name: string, text: string, where: string): unknown {
   try {
     return etcdFlags[name]!.parse(text);
   } catch (error) {
-    throw new UsageError(`invalid value ${JSON.stringify(text)} for ${where}: ${(error as Error).message}`);
+    throw new UsageError(
+      `invalid value ${JSON.stringify(text)} for ${where}: ${(error as Error).message}`,
+    );
   }
 }
 
-function readEnvironment(env: NodeJS.ProcessEnv, given: ReadonlySet<string>, warnings: string[]): Map<string, unknown> {
+function readEnvironment(
+  env: NodeJS.ProcessEnv,
+  given: ReadonlySet<string>,
+  warnings: string[],
+): Map<string, unknown> {
   const found = new Map<string, unknown>();
   const names = new Map(
-    Object.keys(etcdFlags).flatMap((name) => (flagsWithoutEnvVar.has(name) ? [] : [[envVarName(name), name] as const])),
+    Object.keys(etcdFlags).flatMap((name) =>
+      flagsWithoutEnvVar.has(name) ? [] : [[envVarName(name), name] as const],
+    ),
   );
   for (const [variable, text] of Object.entries(env)) {
     if (!variable.startsWith("ETCD_") || !text) continue;
@@ -70,7 +88,9 @@ function readEnvironment(env: NodeJS.ProcessEnv, given: ReadonlySet<string>, war
     if (!name) warnings.push(`unrecognized environment variable ${variable}=${text}`);
     else if (given.has(name)) {
       const how = "(either unset environment variable or disable flag)";
-      throw new UsageError(`conflicting environment variable "${variable}" is shadowed by corresponding command-line flag ${how}`);
+      throw new UsageError(
+        `conflicting environment variable "${variable}" is shadowed by corresponding command-line flag ${how}`,
+      );
     } else found.set(name, parse(name, text, variable));
   }
   return found;
@@ -78,8 +98,10 @@ function readEnvironment(env: NodeJS.ProcessEnv, given: ReadonlySet<string>, war
 
 /** Maps the keys of each file section to flag names. */
 const sections: Record<string, (key: string) => string> = {
-  "client-transport-security": (key) => (key === "allowed-hostname" ? "client-cert-allowed-hostname" : key),
-  "peer-transport-security": (key) => (key.startsWith("allowed-") ? `peer-cert-${key}` : `peer-${key}`),
+  "client-transport-security": (key) =>
+    key === "allowed-hostname" ? "client-cert-allowed-hostname" : key,
+  "peer-transport-security": (key) =>
+    key.startsWith("allowed-") ? `peer-cert-${key}` : `peer-${key}`,
 };
 
 async function readConfigFile(path: string, warnings: string[]): Promise<Map<string, unknown>> {
@@ -92,10 +114,13 @@ async function readConfigFile(path: string, warnings: string[]): Promise<Map<str
   if (document === undefined) return new Map();
   if (!isObject(document)) throw new UsageError(`--config-file ${path}: not a map`);
   const found = new Map<string, unknown>();
-  for (const [key, value] of Object.entries(document).flatMap(([key, value]) => flattenSection(path, key, value))) {
+  for (const [key, value] of Object.entries(document).flatMap(([key, value]) =>
+    flattenSection(path, key, value),
+  )) {
     const text = textOf(key, value);
     if (text === undefined) continue;
-    if (etcdFlags[key] && !flagsWithoutEnvVar.has(key)) found.set(key, parse(key, text, `${key} in ${path}`));
+    if (etcdFlags[key] && !flagsWithoutEnvVar.has(key))
+      found.set(key, parse(key, text, `${key} in ${path}`));
     else warnings.push(`unrecognized key ${key} in ${path}`);
   }
   return found;
@@ -114,5 +139,7 @@ function textOf(key: string, value: unknown): string | undefined {
   if (Array.isArray(value)) return value.join(",");
   if (typeof value === "object") return JSON.stringify(value);
   // As in etcd, a numeric duration is in nanoseconds. A string such as "5s" is also accepted.
-  return typeof value === "number" && etcdFlags[key]?.placeholder === "DURATION" ? `${value}ns` : String(value);
+  return typeof value === "number" && etcdFlags[key]?.placeholder === "DURATION"
+    ? `${value}ns`
+    : String(value);
 }

@@ -1,4 +1,5 @@
-// Reads etcd's TLS flags. The flag `prefix` is "" for client connections (--cert-file) and "peer-" for peers (--peer-cert-file).
+// Reads etcd's TLS flags. The flag `prefix` is "" for client connections (--cert-file) and "peer-"
+// for peers (--peer-cert-file).
 
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,9 +23,14 @@ function readPem(flag: string, path: string): string {
   try {
     pem = readFileSync(path, "utf8");
   } catch (error) {
-    throw new UsageError(`invalid value ${JSON.stringify(path)} for flag --${flag}: ${(error as Error).message}`);
+    throw new UsageError(
+      `invalid value ${JSON.stringify(path)} for flag --${flag}: ${(error as Error).message}`,
+    );
   }
-  if (!pem.includes("-----BEGIN ")) throw new UsageError(`invalid value ${JSON.stringify(path)} for flag --${flag}: not a PEM file`);
+  if (!pem.includes("-----BEGIN "))
+    throw new UsageError(
+      `invalid value ${JSON.stringify(path)} for flag --${flag}: not a PEM file`,
+    );
   return pem;
 }
 
@@ -42,11 +48,13 @@ function readPair(
 export function readTls(v: EtcdFlagValues, prefix: "" | "peer-"): Tls {
   const limits = tlsLimits(v);
   const serverPair = readPair(v, `${prefix}cert-file`, `${prefix}key-file`);
-  const clientPair = prefix === "peer-" ? readPair(v, "peer-client-cert-file", "peer-client-key-file") : undefined;
+  const clientPair =
+    prefix === "peer-" ? readPair(v, "peer-client-cert-file", "peer-client-key-file") : undefined;
   const caFile = v[`${prefix}trusted-ca-file`];
   // As in etcd, a CA alone makes client certificates mandatory.
   const requireClientCert = Boolean(caFile);
-  if (v[`${prefix}client-cert-auth`] && !caFile) throw new UsageError(`--${prefix}client-cert-auth needs --${prefix}trusted-ca-file`);
+  if (v[`${prefix}client-cert-auth`] && !caFile)
+    throw new UsageError(`--${prefix}client-cert-auth needs --${prefix}trusted-ca-file`);
   const ca = caFile ? readPem(`${prefix}trusted-ca-file`, caFile) : undefined;
   return {
     server: serverPair && { ...serverPair, clientCa: ca, requireClientCert, ...limits },
@@ -56,21 +64,34 @@ export function readTls(v: EtcdFlagValues, prefix: "" | "peer-"): Tls {
 
 const tlsVersions = { "": undefined, "TLS1.2": 0x0303, "TLS1.3": 0x0304 } as const;
 
-function tlsLimits(v: EtcdFlagValues): Pick<TlsServerOptions, "ciphers" | "minVersion" | "maxVersion"> {
-  const [minVersion, maxVersion] = [tlsVersions[v["tls-min-version"]], tlsVersions[v["tls-max-version"]]];
+function tlsLimits(
+  v: EtcdFlagValues,
+): Pick<TlsServerOptions, "ciphers" | "minVersion" | "maxVersion"> {
+  const [minVersion, maxVersion] = [
+    tlsVersions[v["tls-min-version"]],
+    tlsVersions[v["tls-max-version"]],
+  ];
   if (minVersion && maxVersion && minVersion > maxVersion)
-    throw new UsageError(`min version (${v["tls-min-version"]}) is greater than max version (${v["tls-max-version"]})`);
+    throw new UsageError(
+      `min version (${v["tls-min-version"]}) is greater than max version (${v["tls-max-version"]})`,
+    );
   const suites = v["cipher-suites"];
   if (suites.length > 0 && minVersion === tlsVersions["TLS1.3"])
     throw new UsageError("cipher suites cannot be configured when only TLS1.3 is enabled");
   const ciphers = openSslNames(suites);
   if (suites.length > 0 && ciphers.length === 0)
-    throw new UsageError(`invalid value ${JSON.stringify(suites.join(","))} for flag --cipher-suites: none of them is a TLS 1.2 suite`);
+    throw new UsageError(
+      `invalid value ${JSON.stringify(suites.join(","))} for flag --cipher-suites: none of them is a TLS 1.2 suite`,
+    );
   return { ciphers: ciphers.length > 0 ? ciphers.join(":") : undefined, minVersion, maxVersion };
 }
 
 /** The certificate of --auto-tls or --peer-auto-tls, made at the first start. */
-export function loadOrCreateSelfSignedCert(dir: string, urls: readonly ListenUrl[], years: number): KeyPair {
+export function loadOrCreateSelfSignedCert(
+  dir: string,
+  urls: readonly ListenUrl[],
+  years: number,
+): KeyPair {
   const [certFile, keyFile] = [join(dir, "cert.pem"), join(dir, "key.pem")];
   try {
     return { cert: readFileSync(certFile, "utf8"), key: readFileSync(keyFile, "utf8") };
@@ -83,7 +104,13 @@ export function loadOrCreateSelfSignedCert(dir: string, urls: readonly ListenUrl
     notBefore: new Date(now),
     notAfter: new Date(now + years * 365 * DAY),
     usages: ["serverAuth", "clientAuth"],
-    hosts: [...new Set(urls.flatMap(({ address, url }) => ("host" in address ? [address.host, new URL(url).hostname] : [])))],
+    hosts: [
+      ...new Set(
+        urls.flatMap(({ address, url }) =>
+          "host" in address ? [address.host, new URL(url).hostname] : [],
+        ),
+      ),
+    ],
   });
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   writeFileSync(keyFile, generated.key, { mode: 0o600 });
@@ -91,7 +118,10 @@ export function loadOrCreateSelfSignedCert(dir: string, urls: readonly ListenUrl
   return generated;
 }
 
-/** Returns the server's TLS settings for these URLs. Throws UsageError if the URLs and the certificates do not match. */
+/**
+ * Returns the server's TLS settings for these URLs. Throws UsageError if the URLs and the
+ * certificates do not match.
+ */
 export async function serverTls(
   flag: string,
   prefix: "" | "peer-",
@@ -103,7 +133,14 @@ export async function serverTls(
   const secure = urls.find((u) => u.secure);
   if (!secure) return { client: tls.client };
   if (tls.server) return tls;
-  if (!v[`${prefix}auto-tls`]) throw new UsageError(`--${flag} ${secure.url}: https needs --${prefix}cert-file and --${prefix}key-file`);
-  const generated = loadOrCreateSelfSignedCert(join(dir, "fixtures", prefix ? "peer" : "client"), urls, v["self-signed-cert-validity"]);
+  if (!v[`${prefix}auto-tls`])
+    throw new UsageError(
+      `--${flag} ${secure.url}: https needs --${prefix}cert-file and --${prefix}key-file`,
+    );
+  const generated = loadOrCreateSelfSignedCert(
+    join(dir, "fixtures", prefix ? "peer" : "client"),
+    urls,
+    v["self-signed-cert-validity"],
+  );
   return { server: { ...generated, ...tlsLimits(v) }, client: { insecureSkipVerify: true } };
 }

@@ -25,7 +25,10 @@ const tracing = ["", "experimental-"].flatMap((prefix) => [
 ]);
 
 export const unusedEtcdFlags: UnusedFlags = {
-  "initial-election-tick-advance": ignoredBoolean("a single member becomes leader immediately", "true"),
+  "initial-election-tick-advance": ignoredBoolean(
+    "a single member becomes leader immediately",
+    "true",
+  ),
   "max-snapshots": ignoredFlag(NO_FILE_RETENTION),
   "max-wals": ignoredFlag(NO_FILE_RETENTION),
   "backend-batch-interval": ignoredFlag(NO_BBOLT),
@@ -51,13 +54,21 @@ export const unusedEtcdFlags: UnusedFlags = {
   "client-key-file": ignoredFlag("the member makes no connections to itself"),
   "client-crl-file": rejectedFlag("certificate revocation lists are not supported"),
   "peer-crl-file": rejectedFlag("certificate revocation lists are not supported"),
-  "client-cert-allowed-hostname": rejectedFlag("client certificates are verified only against --trusted-ca-file"),
-  "host-whitelist": rejectedFlag("the Host header is not checked; listen on addresses that browsers cannot reach", "*"),
+  "client-cert-allowed-hostname": rejectedFlag(
+    "client certificates are verified only against --trusted-ca-file",
+  ),
+  "host-whitelist": rejectedFlag(
+    "the Host header is not checked; listen on addresses that browsers cannot reach",
+    "*",
+  ),
   "enable-pprof": ignoredBoolean("there is no Go runtime to profile", "false"),
   logger: ignoredFlag(KLOG_FORMAT_ONLY),
   "log-format": ignoredFlag(KLOG_FORMAT_ONLY),
   "log-package-levels": ignoredFlag("--log-level applies to the whole process", ""),
-  "enable-log-rotation": ignoredBoolean("files are appended to; rotate them with copytruncate", "false"),
+  "enable-log-rotation": ignoredBoolean(
+    "files are appended to; rotate them with copytruncate",
+    "false",
+  ),
   "log-rotation-config-json": ignoredFlag("files are appended to; rotate them with copytruncate"),
   "disable-log-sampling": ignoredBoolean("logs are not sampled", "true"),
   proxy: rejectedFlag("proxy mode is not supported", "off"),
@@ -67,16 +78,27 @@ export const unusedEtcdFlags: UnusedFlags = {
   "proxy-write-timeout": ignoredFlag("proxy mode is not supported"),
   "proxy-read-timeout": ignoredFlag("proxy mode is not supported"),
   "compact-hash-check-time": ignoredFlag("--corrupt-check-time compares all of the data"),
-  "experimental-compact-hash-check-enabled": ignoredBoolean("--corrupt-check-time compares all of the data", "false"),
-  "experimental-compact-hash-check-time": ignoredFlag("--corrupt-check-time compares all of the data"),
-  "experimental-enable-lease-checkpoint": securityRelevant(ignoredBoolean(NO_LEASE_CHECKPOINTS, "false")),
-  "experimental-enable-lease-checkpoint-persist": securityRelevant(ignoredBoolean(NO_LEASE_CHECKPOINTS, "false")),
+  "experimental-compact-hash-check-enabled": ignoredBoolean(
+    "--corrupt-check-time compares all of the data",
+    "false",
+  ),
+  "experimental-compact-hash-check-time": ignoredFlag(
+    "--corrupt-check-time compares all of the data",
+  ),
+  "experimental-enable-lease-checkpoint": securityRelevant(
+    ignoredBoolean(NO_LEASE_CHECKPOINTS, "false"),
+  ),
+  "experimental-enable-lease-checkpoint-persist": securityRelevant(
+    ignoredBoolean(NO_LEASE_CHECKPOINTS, "false"),
+  ),
   "compaction-batch-limit": ignoredFlag(BATCHED_COMPACTION),
   "compaction-sleep-interval": ignoredFlag(BATCHED_COMPACTION),
   "experimental-compaction-batch-limit": ignoredFlag(BATCHED_COMPACTION),
   "experimental-compaction-sleep-interval": ignoredFlag(BATCHED_COMPACTION),
   "warning-unary-request-duration": ignoredFlag("slow requests are not logged individually"),
-  "experimental-warning-unary-request-duration": ignoredFlag("slow requests are not logged individually"),
+  "experimental-warning-unary-request-duration": ignoredFlag(
+    "slow requests are not logged individually",
+  ),
   "downgrade-check-time": ignoredFlag("downgrades are not automatic"),
   "experimental-downgrade-check-time": ignoredFlag("downgrades are not automatic"),
   "memory-mlock": ignoredBoolean("memory is not locked", "false"),
@@ -84,7 +106,10 @@ export const unusedEtcdFlags: UnusedFlags = {
   "experimental-txn-mode-write-with-shared-buffer": ignoredBoolean(NO_BBOLT, "true"),
   "bootstrap-defrag-threshold-megabytes": ignoredFlag(NO_BBOLT, "0"),
   "experimental-bootstrap-defrag-threshold-megabytes": ignoredFlag(NO_BBOLT, "0"),
-  "experimental-stop-grpc-service-on-defrag": ignoredBoolean("requests are served during defragmentation", "false"),
+  "experimental-stop-grpc-service-on-defrag": ignoredBoolean(
+    "requests are served during defragmentation",
+    "false",
+  ),
   ...Object.fromEntries(tracing),
 };
 
@@ -95,7 +120,10 @@ export const unusedGates: UnusedFlags = {
   CompactHashCheck: unusedEtcdFlags["experimental-compact-hash-check-enabled"]!,
   LeaseCheckpoint: unusedEtcdFlags["experimental-enable-lease-checkpoint"]!,
   LeaseCheckpointPersist: unusedEtcdFlags["experimental-enable-lease-checkpoint-persist"]!,
-  SetMemberLocalAddr: ignoredBoolean("the kernel chooses the source address of connections to peers", "false"),
+  SetMemberLocalAddr: ignoredBoolean(
+    "the kernel chooses the source address of connections to peers",
+    "false",
+  ),
   StopGRPCServiceOnDefrag: unusedEtcdFlags["experimental-stop-grpc-service-on-defrag"]!,
   TxnModeWriteWithSharedBuffer: unusedEtcdFlags["experimental-txn-mode-write-with-shared-buffer"]!,
 };

@@ -18,8 +18,12 @@ export interface AdminSession {
 /** The API of a cluster whose control plane runs on this machine, as its administrator. */
 export async function openAdminSession(choice: ClusterSelector): Promise<AdminSession> {
   const { dir, cluster } = await findCluster(choice);
-  if (cluster.worker) throw new UsageError("this machine is a worker node: tokens are managed on the control plane's machine");
-  if (!isRunning(cluster)) throw new UsageError(`${clusterTitle(dir)} is not running: start it with ${startRemedy()}`);
+  if (cluster.worker)
+    throw new UsageError(
+      "this machine is a worker node: tokens are managed on the control plane's machine",
+    );
+  if (!isRunning(cluster))
+    throw new UsageError(`${clusterTitle(dir)} is not running: start it with ${startRemedy()}`);
   const config = await parseKubeconfig(await adminKubeconfig(dir, cluster), dir.path);
   return { dir, cluster, config, api: new HttpTransport(config) };
 }

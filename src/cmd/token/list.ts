@@ -12,7 +12,12 @@ import { openAdminSession } from "./api.ts";
 export default command({
   name: "token list",
   summary: "Lists the tokens that machines can join a cluster with",
-  examples: [["kubun token list", "List the IDs of the tokens that have not expired; their secrets are not shown"]],
+  examples: [
+    [
+      "kubun token list",
+      "List the IDs of the tokens that have not expired; their secrets are not shown",
+    ],
+  ],
   flags: { ...clusterFlags, output },
   async run(values) {
     const { api } = await openAdminSession(values);
@@ -25,8 +30,10 @@ export default command({
         nodeName,
         description,
       }));
-    if (values.output === "json") return void process.stdout.write(`${JSON.stringify(tokens, null, 2)}\n`);
-    if (tokens.length === 0) return void process.stderr.write(`no tokens: ${remedy("token create")} creates one\n`);
+    if (values.output === "json")
+      return void process.stdout.write(`${JSON.stringify(tokens, null, 2)}\n`);
+    if (tokens.length === 0)
+      return void process.stderr.write(`no tokens: ${remedy("token create")} creates one\n`);
     const rows = tokens.map(({ id, expires, nodeName, role, description }) => [
       id,
       expires || "never",

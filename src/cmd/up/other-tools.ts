@@ -11,23 +11,37 @@ import { type SettingKey, type SpecValues, specSettings } from "../../cluster/mo
 import { readTextFile } from "../../platform/text-file.ts";
 import { UsageError } from "../model/flags.ts";
 
-/** As in kind, paths are relative to the working directory, and missing sources of mounts are created. */
+/**
+ * As in kind, paths are relative to the working directory, and missing sources of mounts are
+ * created.
+ */
 export async function readKindFile(
   path: string,
   flags: SpecValues,
 ): Promise<{ values: SpecValues; sourceLocations: Map<SettingKey, string> }> {
   try {
     const config = parseKindConfig(readTextFile(path));
-    const name = flags.name ?? (config.name && withFieldPath("name", () => parseClusterName(config.name!)));
+    const name =
+      flags.name ?? (config.name && withFieldPath("name", () => parseClusterName(config.name!)));
     const fallbackVersion = flags.kubernetesVersion ?? environmentVersion();
-    const { values, fieldPaths, warnings } = await translate(config, { name: name || DEFAULT_NAME, fallbackVersion, cwd: process.cwd() });
+    const { values, fieldPaths, warnings } = await translate(config, {
+      name: name || DEFAULT_NAME,
+      fallbackVersion,
+      cwd: process.cwd(),
+    });
     for (const warning of warnings) process.stderr.write(`kubun: warning: ${path}: ${warning}\n`);
     createHostPaths(values);
     // Without an image, an existing cluster keeps its version.
     const { kubernetesVersion, ...others } = values;
     return {
-      values: { ...others, ...(name && { name }), ...(config.nodes?.some(({ image }) => image) && { kubernetesVersion }) },
-      sourceLocations: new Map(fieldPaths.entries().map(([key, location]) => [key, `${path}: ${location}`])),
+      values: {
+        ...others,
+        ...(name && { name }),
+        ...(config.nodes?.some(({ image }) => image) && { kubernetesVersion }),
+      },
+      sourceLocations: new Map(
+        fieldPaths.entries().map(([key, location]) => [key, `${path}: ${location}`]),
+      ),
     };
   } catch (error) {
     throw new UsageError(`${path}: ${(error as Error).message}`);
@@ -54,7 +68,8 @@ const k3dFields: Readonly<Record<string, readonly SettingKey[]>> = {
 export function k3dEquivalents(section: Record<string, unknown>, prefix = ""): string[] {
   return Object.entries(section).flatMap(([name, value]) => {
     const path = prefix + name;
-    if (isObject(value) && Object.keys(k3dFields).some((field) => field.startsWith(`${path}.`))) return k3dEquivalents(value, `${path}.`);
+    if (isObject(value) && Object.keys(k3dFields).some((field) => field.startsWith(`${path}.`)))
+      return k3dEquivalents(value, `${path}.`);
     return `  ${path}: ${k3dFields[path]?.map((key) => specSettings[key].field).join(", ") ?? "no equivalent"}`;
   });
 }

@@ -15,16 +15,21 @@ const missingCniHint = (cluster: ClusterFile): string =>
   `Nodes are NotReady until you install a CNI plugin, for the pod CIDR ${cidrsOf(cluster, "podCidr").join()}, with kubectl or --manifests.\n\n`;
 
 function versionLine(cluster: ClusterFile): string {
-  const isOldByDefault = !cluster.kubernetesVersion && minorOf(versionOf(cluster)) < minorOf(LATEST_VERSION);
+  const isOldByDefault =
+    !cluster.kubernetesVersion && minorOf(versionOf(cluster)) < minorOf(LATEST_VERSION);
   const hint = isOldByDefault ? "; --kubernetes-version selects a newer one" : "";
   return `The cluster ${cluster.name ? `${cluster.name} ` : ""}runs ${kubernetesVersionLabel(cluster)}${hint}.\n`;
 }
 
 export const reporter: Reporter = {
-  warn: (template) => void process.stderr.write(`${renderWithFlagNames(new SpecError(template))}\n`),
+  warn: (template) =>
+    void process.stderr.write(`${renderWithFlagNames(new SpecError(template))}\n`),
   async ready(dir, kubeconfig) {
     const cluster = dir.read()!;
-    const cniHint = cluster.network?.name === "none" && cluster.runtime !== "none" ? missingCniHint(cluster) : "";
-    process.stdout.write(`\n${cniHint}${versionLine(cluster)}${consoleLine(cluster)}${await connectKubectl(dir, kubeconfig)}`);
+    const cniHint =
+      cluster.network?.name === "none" && cluster.runtime !== "none" ? missingCniHint(cluster) : "";
+    process.stdout.write(
+      `\n${cniHint}${versionLine(cluster)}${consoleLine(cluster)}${await connectKubectl(dir, kubeconfig)}`,
+    );
   },
 };

@@ -22,16 +22,24 @@ export async function withAbsoluteArguments(texts: RawFlagValues): Promise<RawFl
   const result = new Map(texts);
   for (const [key, { flag = kebabCase(key), placeholder, parse }] of settingRows) {
     const args = placeholder === "FLAG=VALUE" ? texts.get(flag)?.flatMap(parse) : undefined;
-    if (args?.length) result.set(flag, Object.values(await mapSpecPaths({ [key]: args }, absolute)).flat() as string[]);
+    if (args?.length)
+      result.set(
+        flag,
+        Object.values(await mapSpecPaths({ [key]: args }, absolute)).flat() as string[],
+      );
   }
   return result;
 }
 
 export async function flagsForService(texts: RawFlagValues): Promise<RawFlagValues> {
   const [config] = texts.get("config") ?? [];
-  // Clear the saved or default flag of each field that the ClusterSpec file sets, because flags take precedence over the file.
+  // Clear the saved or default flag of each field that the ClusterSpec file sets, because flags
+  // take precedence over the file.
   const inFile = config ? [...(await readSpecFile(config)).sourceLocations.keys()] : [];
-  return new Map([...inFile.map((key) => [flagOf(key), []] as const), ...(await withAbsoluteArguments(texts))]);
+  return new Map([
+    ...inFile.map((key) => [flagOf(key), []] as const),
+    ...(await withAbsoluteArguments(texts)),
+  ]);
 }
 
 /** The existing cluster that the flags or KUBUN_CLUSTER name, which the service is to run. */
@@ -46,14 +54,20 @@ export async function adoptedCluster(texts: RawFlagValues): Promise<DataDir | un
 /**
  * Throws a UsageError for the flags of a settings file that `up` would refuse.
  *
- * @param startsNow false if the service starts later, perhaps on another machine, so that this machine is not checked
+ * @param startsNow false if the service starts later, perhaps on another machine, so that this
+ *   machine is not checked
  */
-export function checkService(flagSource: FlagSource, dataDir: DataDir, startsNow: boolean): Promise<void> {
+export function checkService(
+  flagSource: FlagSource,
+  dataDir: DataDir,
+  startsNow: boolean,
+): Promise<void> {
   return withSpecValues(
     flagSource,
     async (request) => {
       checkServiceSpec(request);
-      if (!startsNow) return (await checkLaterServiceStart(dataDir, request)).forEach(reporter.warn);
+      if (!startsNow)
+        return (await checkLaterServiceStart(dataDir, request)).forEach(reporter.warn);
       const { dir, name } = clusterToStart({ name: request.name, "data-dir": dataDir.path });
       (await checkServiceStart(dir, withName(request, name))).forEach(reporter.warn);
     },

@@ -17,7 +17,10 @@ import { allFlags, flagOf } from "./flags.ts";
 import { API_VERSION, KIND, schemaOf } from "./schema.ts";
 
 export interface SpecFile {
-  /** The file's values, with absolute paths. An omitted setting that resets to its default is present as `undefined`. */
+  /**
+   * The file's values, with absolute paths. An omitted setting that resets to its default is
+   * present as `undefined`.
+   */
   readonly values: SpecValues;
   /** The position of each setting in the file, such as "cluster.yaml:7: nodes.count". */
   readonly sourceLocations: ReadonlyMap<SettingKey, string>;
@@ -25,11 +28,19 @@ export interface SpecFile {
 
 type Field = Setting<unknown> & { key: SettingKey; flag: string };
 
-const fields: readonly Field[] = settingRows.map(([key, row]) => ({ ...row, key, flag: flagOf(key) }));
+const fields: readonly Field[] = settingRows.map(([key, row]) => ({
+  ...row,
+  key,
+  flag: flagOf(key),
+}));
 
-const isNull = (value: unknown): boolean => value === null || value === "" || value === "null" || value === "~";
+const isNull = (value: unknown): boolean =>
+  value === null || value === "" || value === "null" || value === "~";
 
-/** A file parsed in two ways: `raw` keeps scalars as strings for the flag parsers, and `typed` has YAML types for JSON settings. */
+/**
+ * A file parsed in two ways: `raw` keeps scalars as strings for the flag parsers, and `typed` has
+ * YAML types for JSON settings.
+ */
 class Source {
   readonly #path: string;
   readonly #document: Document;
@@ -48,7 +59,10 @@ class Source {
     this.typed = this.#withFileInErrors(() => parseDocument(text));
   }
 
-  /** Returns "FILE:LINE: FIELD". If the field comes from a YAML alias, LINE is the line of its nearest parent key. */
+  /**
+   * Returns "FILE:LINE: FIELD". If the field comes from a YAML alias, LINE is the line of its
+   * nearest parent key.
+   */
   locationOf(field: string): string {
     let [node, offset]: [unknown, number] = [this.#document.contents, 0];
     for (const name of field.split(".")) {
@@ -71,8 +85,14 @@ class Source {
 function checkKind(source: Source): void {
   const { apiVersion, kind } = source.raw;
   const remedy = "docs/configuration.md has an example";
-  if (kind === undefined) throw new UsageError(`${source.locationOf("kind")}: is missing: add the line "kind: ${KIND}"; ${remedy}`);
-  if (kind !== KIND) throw new UsageError(`${source.locationOf("kind")}: must be ${KIND}, not ${JSON.stringify(kind)}; ${remedy}`);
+  if (kind === undefined)
+    throw new UsageError(
+      `${source.locationOf("kind")}: is missing: add the line "kind: ${KIND}"; ${remedy}`,
+    );
+  if (kind !== KIND)
+    throw new UsageError(
+      `${source.locationOf("kind")}: must be ${KIND}, not ${JSON.stringify(kind)}; ${remedy}`,
+    );
   if (apiVersion !== API_VERSION)
     throw new UsageError(
       `${source.locationOf("apiVersion")}: this version of kubun reads ${API_VERSION}, not ${JSON.stringify(apiVersion)}`,
@@ -82,17 +102,29 @@ function checkKind(source: Source): void {
 function unknownField(path: string, prefix: string): string {
   const name = path.slice(prefix.length);
   const siblings = [
-    ...new Set(fields.flatMap(({ field }) => (field.startsWith(prefix) ? [field.slice(prefix.length).split(".")[0]!] : []))),
+    ...new Set(
+      fields.flatMap(({ field }) =>
+        field.startsWith(prefix) ? [field.slice(prefix.length).split(".")[0]!] : [],
+      ),
+    ),
   ];
-  const misplaced = fields.find(({ flag, field }) => flag === kebabCase(name) || field.toLowerCase().endsWith(`.${name.toLowerCase()}`));
+  const misplaced = fields.find(
+    ({ flag, field }) =>
+      flag === kebabCase(name) || field.toLowerCase().endsWith(`.${name.toLowerCase()}`),
+  );
   const sibling = closestMatch(name, siblings);
   const suggestion = misplaced?.field ?? (sibling && prefix + sibling);
-  if (!suggestion && kebabCase(name) in allFlags) return `is not part of a ${KIND}: give --${kebabCase(name)} on the command line`;
+  if (!suggestion && kebabCase(name) in allFlags)
+    return `is not part of a ${KIND}: give --${kebabCase(name)} on the command line`;
   return `unknown field; ${suggestion ? `did you mean ${suggestion}?` : `there are ${siblings.join(", ")}`}`;
 }
 
 /** The fields that the file sets. */
-function* walk(source: Source, section: Record<string, unknown>, prefix: string): Generator<[Field, unknown]> {
+function* walk(
+  source: Source,
+  section: Record<string, unknown>,
+  prefix: string,
+): Generator<[Field, unknown]> {
   for (const [name, value] of Object.entries(section)) {
     const path = prefix + name;
     const known = fields.find(({ field }) => field === path);
@@ -101,23 +133,40 @@ function* walk(source: Source, section: Record<string, unknown>, prefix: string)
     if (isNull(value)) continue;
     if (known) yield [known, value];
     else if (isObject(value)) yield* walk(source, value, `${path}.`);
-    else throw new UsageError(`${source.locationOf(path)}: must be a mapping of fields; 'kubun config --schema' lists them`);
+    else
+      throw new UsageError(
+        `${source.locationOf(path)}: must be a mapping of fields; 'kubun config --schema' lists them`,
+      );
   }
 }
 
-/** Converts a YAML mapping to FLAG=VALUE arguments. A list repeats the flag, and a nested mapping becomes FLAG=KEY=VALUE,KEY=VALUE. */
+/**
+ * Converts a YAML mapping to FLAG=VALUE arguments. A list repeats the flag, and a nested mapping
+ * becomes FLAG=KEY=VALUE,KEY=VALUE.
+ */
 const mappingToArguments = (mapping: Record<string, unknown>): string[] =>
   Object.entries(mapping).flatMap(([name, value]) =>
-    [value].flat().map((item) => `${name}=${isObject(item) ? Object.entries(item).map((pair) => pair.join("=")) : item}`),
+    [value]
+      .flat()
+      .map(
+        (item) =>
+          `${name}=${isObject(item) ? Object.entries(item).map((pair) => pair.join("=")) : item}`,
+      ),
   );
 
 function parseField(source: Source, field: Field, rawValue: unknown): unknown {
   if (field.placeholder === "JSON") {
-    const typed = field.field.split(".").reduce((section, name) => (section as Record<string, unknown>)[name], source.typed);
+    const typed = field.field
+      .split(".")
+      .reduce((section, name) => (section as Record<string, unknown>)[name], source.typed);
     return field.parse(JSON.stringify(typed));
   }
   if (field.placeholder === "FLAG=VALUE")
-    return parseValue(field.flag, field, isObject(rawValue) ? mappingToArguments(rawValue) : rawValue);
+    return parseValue(
+      field.flag,
+      field,
+      isObject(rawValue) ? mappingToArguments(rawValue) : rawValue,
+    );
   const { type } = schemaOf(field);
   if (typeof rawValue === "object" && type !== "object" && (type !== "array" || isObject(rawValue)))
     throw new Error(type === "array" ? "must be a list" : "must be a single value");
@@ -135,7 +184,8 @@ const isPath = ({ placeholder = "" }: Field, rawValue: unknown): rawValue is str
 export async function readSpecFile(path: string, flags: SpecValues = {}): Promise<SpecFile> {
   const source = new Source(path);
   const { apiVersion, kind: _, ...rest } = source.raw;
-  if (String(apiVersion).startsWith("kind.")) return (await import("./other-tools.ts")).readKindFile(path, flags);
+  if (String(apiVersion).startsWith("kind."))
+    return (await import("./other-tools.ts")).readKindFile(path, flags);
   if (String(apiVersion).startsWith("k3d.io/")) {
     const fields = (await import("./other-tools.ts")).k3dEquivalents(rest).join("\n");
     throw new UsageError(
@@ -150,11 +200,18 @@ export async function readSpecFile(path: string, flags: SpecValues = {}): Promis
     const location = source.locationOf(field.field);
     sourceLocations.set(field.key, location);
     try {
-      values[field.key] = parseField(source, field, isPath(field, rawValue) ? absolute(rawValue) : rawValue);
+      values[field.key] = parseField(
+        source,
+        field,
+        isPath(field, rawValue) ? absolute(rawValue) : rawValue,
+      );
     } catch (error) {
-      throw new UsageError(`${location}: invalid value ${JSON.stringify(rawValue)}: ${(error as Error).message}`);
+      throw new UsageError(
+        `${location}: invalid value ${JSON.stringify(rawValue)}: ${(error as Error).message}`,
+      );
     }
   }
-  for (const { key, change } of fields) if (change === "restart" && !sourceLocations.has(key)) values[key] = undefined;
+  for (const { key, change } of fields)
+    if (change === "restart" && !sourceLocations.has(key)) values[key] = undefined;
   return { values: await mapSpecPaths(values, absolute), sourceLocations };
 }

@@ -8,14 +8,20 @@ import type { PortForward } from "../../rpc/remotecommand/portforward-client.ts"
 import { defaultLocalPort, type Forward, type ForwardRequest } from "../protocol.ts";
 import type { UpstreamRequestBuilder } from "./upstream.ts";
 
-const isPort = (value: unknown): boolean => Number.isInteger(value) && (value as number) > 0 && (value as number) < 65_536;
-const isName = (value: unknown): boolean => typeof value === "string" && /^[a-z0-9][-a-z0-9.]*$/.test(value);
+const isPort = (value: unknown): boolean =>
+  Number.isInteger(value) && (value as number) > 0 && (value as number) < 65_536;
+const isName = (value: unknown): boolean =>
+  typeof value === "string" && /^[a-z0-9][-a-z0-9.]*$/.test(value);
 
-/** Parses a JSON request body. Throws an Error with a user-facing message if the request is invalid. */
+/**
+ * Parses a JSON request body. Throws an Error with a user-facing message if the request is invalid.
+ */
 export function parseForwardRequest(text: string): ForwardRequest {
   const { namespace, pod, port, localPort } = JSON.parse(text) as ForwardRequest;
-  if (!isName(namespace) || !isName(pod)) throw new Error("A port forward needs the names of a namespace and a pod.");
-  if (!isPort(port) || !(localPort === undefined || isPort(localPort))) throw new Error("A port must be a number from 1 to 65535.");
+  if (!isName(namespace) || !isName(pod))
+    throw new Error("A port forward needs the names of a namespace and a pod.");
+  if (!isPort(port) || !(localPort === undefined || isPort(localPort)))
+    throw new Error("A port must be a number from 1 to 65535.");
   return { namespace, pod, port, localPort };
 }
 
@@ -24,15 +30,22 @@ async function listen(server: Server, { port, localPort }: ForwardRequest): Prom
   const listenOn = (candidate: number) => once(server.listen(candidate, "127.0.0.1"), "listening");
   await listenOn(localPort ?? defaultLocalPort(port)).catch(({ code }: NodeJS.ErrnoException) => {
     if (localPort === undefined) return listenOn(0);
-    throw new Error(`Cannot listen on 127.0.0.1:${localPort} (${code}). Choose another local port.`);
+    throw new Error(
+      `Cannot listen on 127.0.0.1:${localPort} (${code}). Choose another local port.`,
+    );
   });
   return (server.address() as AddressInfo).port;
 }
 
-/** Rethrows a rejected connection upgrade with the message from the API server's Status response. */
+/**
+ * Rethrows a rejected connection upgrade with the message from the API server's Status response.
+ */
 function withStatusMessage(error: unknown): never {
   if (!(error instanceof UpgradeRefused && error.contentType.includes("json"))) throw error;
-  throw new Error((JSON.parse(new TextDecoder().decode(error.body)) as { message?: string }).message, { cause: error });
+  throw new Error(
+    (JSON.parse(new TextDecoder().decode(error.body)) as { message?: string }).message,
+    { cause: error },
+  );
 }
 
 export class PortForwardManager implements Disposable {
@@ -80,17 +93,23 @@ export class PortForwardManager implements Disposable {
   #dial({ namespace, pod }: ForwardRequest): Promise<PortForward> {
     const url = `/api/v1/namespaces/${namespace}/pods/${pod}/portforward`;
     const { origin, path, tls, headers } = this.#upstream({ url, headers: {} });
-    return dialPortForward({ url: origin + path, tls, headers: Object.fromEntries(headers) }).catch(withStatusMessage);
+    return dialPortForward({ url: origin + path, tls, headers: Object.fromEntries(headers) }).catch(
+      withStatusMessage,
+    );
   }
 
-  /** Each connection has its own tunnel, so a forward outlives a restart of the API server or the kubelet. */
+  /**
+   * Each connection has its own tunnel, so a forward outlives a restart of the API server or the
+   * kubelet.
+   */
   async #relay(forward: Forward, socket: Socket): Promise<void> {
     const tunnel = await this.#dial(forward);
     if (socket.destroyed) return tunnel.close();
     socket.on("close", () => tunnel.close());
     const connection = await tunnel.connect(forward.port);
     forward.problem = undefined;
-    // A client disconnect is not an error of the forward. Errors from the pod arrive on the error stream.
+    // A client disconnect is not an error of the forward. Errors from the pod arrive on the error
+    // stream.
     const hangUp = () => void socket.destroy();
     copy(socket.iterator({ destroyOnReturn: false }), connection).catch(hangUp);
     const received = pipeline(connection.readable, socket, { end: false }).catch(hangUp);

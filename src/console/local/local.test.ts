@@ -24,19 +24,28 @@ afterAll(async () => {
 
 const send = (path: string, token: string, { headers, ...init }: RequestInit = {}, to = local) =>
   fetch(to.origin + path, { ...init, headers: { authorization: `Bearer ${token}`, ...headers } });
-const redeem = (url: string, to = local) => send(SESSION_PATH, url.split("#code=")[1]!, { method: "POST" }, to);
-const signIn = async (to = local) => ((await (await redeem(to.signInUrl(), to)).json()) as { token: string }).token;
+const redeem = (url: string, to = local) =>
+  send(SESSION_PATH, url.split("#code=")[1]!, { method: "POST" }, to);
+const signIn = async (to = local) =>
+  ((await (await redeem(to.signInUrl(), to)).json()) as { token: string }).token;
 
 function openSocket(path: string, protocol: string, token: string, origin = local.origin) {
   const protocols = [protocol, BEARER_PROTOCOL + Buffer.from(token).toString("base64url")];
-  const socket = new WebSocket(local.origin.replace("http", "ws") + path, { protocols, headers: { origin } } as never);
+  const socket = new WebSocket(local.origin.replace("http", "ws") + path, {
+    protocols,
+    headers: { origin },
+  } as never);
   const received: string[] = [];
   socket.onmessage = ({ data }) => received.push(String(data));
   const opened = new Promise<boolean>((resolve) => {
     socket.onopen = () => resolve(true);
     socket.onclose = () => resolve(false);
   });
-  return { socket, opened, has: (text: string) => until(text, () => received.join("").includes(text)) };
+  return {
+    socket,
+    opened,
+    has: (text: string) => until(text, () => received.join("").includes(text)),
+  };
 }
 
 test("a link works once, for five minutes, and is not itself a token", async () => {
@@ -57,23 +66,36 @@ test("a link for the process list works only for the user whose browser was star
 test("a session ends when it is signed out, or after twelve hours", async () => {
   const [first, second] = [await signIn(), await signIn()];
   await send(SESSION_PATH, first, { method: "DELETE" });
-  expect([(await send("/api", first)).status, (await send("/api", second)).status]).toEqual([401, 200]);
+  expect([(await send("/api", first)).status, (await send("/api", second)).status]).toEqual([
+    401, 200,
+  ]);
   clock.stepWallClock(SESSION_LIFETIME);
   expect((await send("/api", second)).status).toBe(401);
 });
 
 test("requests have the kubeconfig's identity, which the browser cannot change", async () => {
-  const body = JSON.stringify({ apiVersion: "authentication.k8s.io/v1", kind: "SelfSubjectReview" });
+  const body = JSON.stringify({
+    apiVersion: "authentication.k8s.io/v1",
+    kind: "SelfSubjectReview",
+  });
   const headers = { "content-type": "application/json", "impersonate-user": "other" };
-  const response = await send("/apis/authentication.k8s.io/v1/selfsubjectreviews", await signIn(), { method: "POST", body, headers });
-  expect(await response.json()).toMatchObject({ status: { userInfo: { username: "kubernetes-admin" } } });
+  const response = await send("/apis/authentication.k8s.io/v1/selfsubjectreviews", await signIn(), {
+    method: "POST",
+    body,
+    headers,
+  });
+  expect(await response.json()).toMatchObject({
+    status: { userInfo: { username: "kubernetes-admin" } },
+  });
   expect(response.headers.get("content-security-policy")).toBe("sandbox");
 });
 
 test("requests without a session, from another page or for another host name are rejected", async () => {
   const token = await signIn();
   expect((await fetch(`${local.origin}/api/v1/secrets`)).status).toBe(401);
-  expect((await send("/api", token, { headers: { origin: "http://127.0.0.1:1" } })).status).toBe(403);
+  expect((await send("/api", token, { headers: { origin: "http://127.0.0.1:1" } })).status).toBe(
+    403,
+  );
   expect((await send("/api", token, { headers: { host: "example.test" } })).status).toBe(403);
   expect(await openSocket("/api", STREAM_PROTOCOL, "wrong").opened).toBe(false);
   expect(await openSocket("/api", STREAM_PROTOCOL, token, "http://127.0.0.1:1").opened).toBe(false);
@@ -89,7 +111,11 @@ test("a watch is relayed in a WebSocket, and a terminal is tunneled", async () =
   await watch.has('"name":"watched"');
   watch.socket.close();
 
-  const shell = openSocket("/api/v1/namespaces/default/pods/p/exec?command=sh&stdin=true&stdout=true", "v5.channel.k8s.io", token);
+  const shell = openSocket(
+    "/api/v1/namespaces/default/pods/p/exec?command=sh&stdin=true&stdout=true",
+    "v5.channel.k8s.io",
+    token,
+  );
   expect(await shell.opened).toBe(true);
   shell.socket.send(Buffer.from("\0hello"));
   await shell.has("got hello");
@@ -100,11 +126,16 @@ test("a server with another CA is not trusted with the credentials", async () =>
   await using other = await startApiServer();
   await using wrong = await startLocalConsole({ server: s.server, ca: other.ca, token: "secret" });
   const response = await send("/api", await signIn(wrong), {}, wrong);
-  expect([response.status, await response.json()]).toMatchObject([502, { message: expect.stringContaining("certificate") }]);
+  expect([response.status, await response.json()]).toMatchObject([
+    502,
+    { message: expect.stringContaining("certificate") },
+  ]);
 });
 
 test("a page that the API server proxies is sandboxed on its origin too", async () => {
-  const response = await fetch(`${s.server}/api/v1/nodes/n/proxy/`, { tls: { ca: s.ca, ...s.admin } });
+  const response = await fetch(`${s.server}/api/v1/nodes/n/proxy/`, {
+    tls: { ca: s.ca, ...s.admin },
+  });
   expect(await response.text()).toContain("first");
   expect(response.headers.get("content-security-policy")).toStartWith("sandbox ");
   expect(response.headers.get("content-security-policy")).not.toContain("allow-same-origin");
@@ -116,7 +147,9 @@ test("the browser is $BROWSER or the desktop's, and under sudo that of the invok
   expect(browserCommand({ DISPLAY: ":0" }, () => false)).toBeUndefined();
   expect(browserCommand({ BROWSER: "missing:firefox" }, isInstalled)).toEqual(["firefox"]);
   expect(browserCommand({ WAYLAND_DISPLAY: "wayland-0" }, isInstalled)).toEqual(["xdg-open"]);
-  expect(browserCommand({ DISPLAY: ":0" }, isInstalled, 1000)!.join(" ")).toMatch(/^sudo -n -H -u #1000 -- env DISPLAY=:0 .* xdg-open$/);
+  expect(browserCommand({ DISPLAY: ":0" }, isInstalled, 1000)!.join(" ")).toMatch(
+    /^sudo -n -H -u #1000 -- env DISPLAY=:0 .* xdg-open$/,
+  );
 });
 
 test("a port forward needs a session, a valid port and a pod", async () => {
@@ -129,7 +162,9 @@ test("a port forward needs a session, a valid port and a pod", async () => {
     return `${response.status} ${((await response.json()) as { message: string }).message}`;
   };
   expect(await add("none", {})).toStartWith("401 ");
-  expect(await add(token, { localPort: 70_000 })).toBe("400 A port must be a number from 1 to 65535.");
+  expect(await add(token, { localPort: 70_000 })).toBe(
+    "400 A port must be a number from 1 to 65535.",
+  );
   expect(await add(token, { pod: "a/b" })).toStartWith("400 A port forward needs the names");
   expect(await add(token, { pod: "gone" })).toBe('400 pods "gone" not found');
   expect(await (await send(FORWARDS_PATH, token)).json()).toEqual([]);

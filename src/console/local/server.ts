@@ -15,7 +15,13 @@ import type { RestConfig } from "../../client/http.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { relay, relayUpgrade } from "../../rpc/proxy/relay.ts";
 import { requestedProtocols } from "../../rpc/websocket/connection.ts";
-import { BEARER_PROTOCOL, FORWARDS_PATH, NO_SESSION, SESSION_PATH, STREAM_PROTOCOL } from "../protocol.ts";
+import {
+  BEARER_PROTOCOL,
+  FORWARDS_PATH,
+  NO_SESSION,
+  SESSION_PATH,
+  STREAM_PROTOCOL,
+} from "../protocol.ts";
 import { type ClusterInfoProvider, servePage } from "../serve.ts";
 import { PortForwardManager, parseForwardRequest } from "./forwards.ts";
 import { socketOwner } from "./peer.ts";
@@ -40,55 +46,102 @@ export interface LocalOptions {
   clock?: Clock;
 }
 
-/** Prevents API responses, such as HTML proxied from a pod, from running scripts in the console's origin. */
-const sandboxHeaders = { "content-security-policy": "sandbox", "x-content-type-options": "nosniff", "cache-control": "no-store" };
+/**
+ * Prevents API responses, such as HTML proxied from a pod, from running scripts in the console's
+ * origin.
+ */
+const sandboxHeaders = {
+  "content-security-policy": "sandbox",
+  "x-content-type-options": "nosniff",
+  "cache-control": "no-store",
+};
 const forwardedResponseHeaders = ["content-type", "content-encoding", "retry-after", "warning"];
 
-/** Checking the Host header defeats DNS rebinding. Any port is accepted, because `ssh -L` may change it. */
+/**
+ * Checking the Host header defeats DNS rebinding. Any port is accepted, because `ssh -L` may change
+ * it.
+ */
 function isOwnOrigin({ headers: { host = "", origin } }: IncomingMessage): boolean {
-  return /^(127\.0\.0\.1|localhost)(:\d+)?$/.test(host) && (origin === undefined || origin === `http://${host}`);
+  return (
+    /^(127\.0\.0\.1|localhost)(:\d+)?$/.test(host) &&
+    (origin === undefined || origin === `http://${host}`)
+  );
 }
 
-const bearerOf = ({ headers }: IncomingMessage): string => /^Bearer (.+)$/.exec(headers.authorization ?? "")?.[1] ?? "";
+const bearerOf = ({ headers }: IncomingMessage): string =>
+  /^Bearer (.+)$/.exec(headers.authorization ?? "")?.[1] ?? "";
 
 function reply(response: ServerResponse, code: number, body: object): void {
-  response.writeHead(code, { ...sandboxHeaders, "content-type": "application/json" }).end(JSON.stringify(body));
+  response
+    .writeHead(code, { ...sandboxHeaders, "content-type": "application/json" })
+    .end(JSON.stringify(body));
 }
 
 function reject(response: ServerResponse, code: number, reason: string, message: string): void {
   if (response.headersSent) response.destroy();
-  else reply(response, code, { kind: "Status", apiVersion: "v1", status: "Failure", code, reason, message });
+  else
+    reply(response, code, {
+      kind: "Status",
+      apiVersion: "v1",
+      status: "Failure",
+      code,
+      reason,
+      message,
+    });
 }
 
-async function serveSession(sessions: Sessions, request: IncomingMessage, response: ServerResponse): Promise<void> {
+async function serveSession(
+  sessions: Sessions,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
   if (request.method === "DELETE") {
     sessions.revoke(bearerOf(request));
     return reply(response, 200, {});
   }
-  if (request.method !== "POST") return reject(response, 405, "MethodNotAllowed", "Only POST and DELETE are supported.");
-  const token = sessions.redeem(bearerOf(request), await socketOwner(request.socket.remotePort!, request.socket.localPort!));
+  if (request.method !== "POST")
+    return reject(response, 405, "MethodNotAllowed", "Only POST and DELETE are supported.");
+  const token = sessions.redeem(
+    bearerOf(request),
+    await socketOwner(request.socket.remotePort!, request.socket.localPort!),
+  );
   if (token) reply(response, 200, { token });
   else reject(response, 401, NO_SESSION, "This sign-in link has expired or was already used.");
 }
 
-async function serveForwards(forwards: PortForwardManager, request: IncomingMessage, response: ServerResponse): Promise<void> {
+async function serveForwards(
+  forwards: PortForwardManager,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
   try {
-    if (request.method === "POST") return reply(response, 201, await forwards.add(parseForwardRequest(await text(request))));
+    if (request.method === "POST")
+      return reply(response, 201, await forwards.add(parseForwardRequest(await text(request))));
   } catch (error) {
     return reject(response, 400, "BadRequest", (error as Error).message);
   }
-  if (request.method === "DELETE") forwards.remove(Number.parseInt(request.url!.slice(FORWARDS_PATH.length + 1), 10));
+  if (request.method === "DELETE")
+    forwards.remove(Number.parseInt(request.url!.slice(FORWARDS_PATH.length + 1), 10));
   reply(response, 200, forwards.list());
 }
 
-async function forward(upstream: UpstreamRequestBuilder, request: IncomingMessage, response: ServerResponse): Promise<void> {
+async function forward(
+  upstream: UpstreamRequestBuilder,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
   const closed = new AbortController();
   response.on("close", () => closed.abort());
   const hasBody = "content-length" in request.headers || "transfer-encoding" in request.headers;
   try {
-    const { status, headers, body } = await relay(upstream(request), hasBody ? request : undefined, closed.signal);
+    const { status, headers, body } = await relay(
+      upstream(request),
+      hasBody ? request : undefined,
+      closed.signal,
+    );
     for (let i = 0; i < headers.length; i += 2)
-      if (forwardedResponseHeaders.includes(headers[i]!)) response.appendHeader(headers[i]!, headers[i + 1]!);
+      if (forwardedResponseHeaders.includes(headers[i]!))
+        response.appendHeader(headers[i]!, headers[i + 1]!);
     response.writeHead(status, sandboxHeaders).flushHeaders();
     await pipeline(body, response);
   } catch (error) {
@@ -111,42 +164,70 @@ export async function startLocalConsole(
 
   const serve = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const { method = "", url: target = "" } = request;
-    if (!isOwnOrigin(request)) return reject(response, 403, "Forbidden", "The console accepts requests only from its own page.");
+    if (!isOwnOrigin(request))
+      return reject(
+        response,
+        403,
+        "Forbidden",
+        "The console accepts requests only from its own page.",
+      );
     if (target === "/") return void response.writeHead(302, { location: "/console/" }).end();
     if (target === SESSION_PATH) return serveSession(sessions, request, response);
     const isForwards = target.startsWith(FORWARDS_PATH);
     if (!isForwards && /^\/console([/?]|$)/.test(target)) {
-      const { status, headers, body } = await servePage({ method, target, header: (name) => request.headers[name]?.toString() }, facts);
+      const { status, headers, body } = await servePage(
+        { method, target, header: (name) => request.headers[name]?.toString() },
+        facts,
+      );
       return void response.writeHead(status, headers).end(body);
     }
-    if (!sessions.isValid(bearerOf(request))) return reject(response, 401, NO_SESSION, "This browser is not signed in.");
-    await (isForwards ? serveForwards(forwards, request, response) : forward(upstream, request, response));
+    if (!sessions.isValid(bearerOf(request)))
+      return reject(response, 401, NO_SESSION, "This browser is not signed in.");
+    await (isForwards
+      ? serveForwards(forwards, request, response)
+      : forward(upstream, request, response));
   };
 
-  const upgrade = async (request: IncomingMessage, socket: Duplex, head: Uint8Array): Promise<void> => {
+  const upgrade = async (
+    request: IncomingMessage,
+    socket: Duplex,
+    head: Uint8Array,
+  ): Promise<void> => {
     const { bearer = [], other = [] } = Object.groupBy(requestedProtocols(request), (name) =>
       name.startsWith(BEARER_PROTOCOL) ? "bearer" : "other",
     );
-    const token = Buffer.from(bearer[0]?.slice(BEARER_PROTOCOL.length) ?? "", "base64url").toString();
-    if (!isOwnOrigin(request) || !sessions.isValid(token)) socket.end("HTTP/1.1 401 Unauthorized\r\nconnection: close\r\n\r\n");
+    const token = Buffer.from(
+      bearer[0]?.slice(BEARER_PROTOCOL.length) ?? "",
+      "base64url",
+    ).toString();
+    if (!isOwnOrigin(request) || !sessions.isValid(token))
+      socket.end("HTTP/1.1 401 Unauthorized\r\nconnection: close\r\n\r\n");
     else if (other.includes(STREAM_PROTOCOL)) serveStream(upstream, request, socket, head);
-    else await relayUpgrade(upstream(request, { upgrade: "websocket", "sec-websocket-protocol": other.join(", ") }), { socket, head });
+    else
+      await relayUpgrade(
+        upstream(request, { upgrade: "websocket", "sec-websocket-protocol": other.join(", ") }),
+        { socket, head },
+      );
   };
 
   const server = createServer((request, response) => {
-    serve(request, response).catch((error: Error) => reject(response, 500, "InternalError", error.message));
+    serve(request, response).catch((error: Error) =>
+      reject(response, 500, "InternalError", error.message),
+    );
   });
   server.on("upgrade", (request, socket, head) => {
     upgraded.add(socket);
     socket.on("error", () => socket.destroy()).on("close", () => upgraded.delete(socket));
-    // No error response is sent, because browsers do not expose the response of a failed WebSocket handshake to the page.
+    // No error response is sent, because browsers do not expose the response of a failed WebSocket
+    // handshake to the page.
     upgrade(request, socket, head).catch(() => socket.destroy());
   });
   await once(server.listen(port, "127.0.0.1"), "listening");
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   return {
     origin,
-    // The code is in the URL fragment, which browsers never send to a server. The page removes it from the address bar.
+    // The code is in the URL fragment, which browsers never send to a server. The page removes it
+    // from the address bar.
     signInUrl: (uid) => `${origin}/console/#code=${sessions.issueCode(uid)}`,
     async [Symbol.asyncDispose]() {
       const closed = new Promise((resolve) => server.close(resolve));

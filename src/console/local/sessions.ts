@@ -21,7 +21,9 @@ export class Sessions {
     this.#clock = clock;
   }
 
-  /** @param uid the only local user who may redeem the code; set it if other users can see the code */
+  /**
+   * @param uid the only local user who may redeem the code; set it if other users can see the code
+   */
   issueCode(uid?: number): string {
     const code = newSecret();
     this.#codes.set(keyOf(code), { expires: this.#clock.now() + CODE_LIFETIME, uid });
@@ -29,12 +31,18 @@ export class Sessions {
   }
 
   /**
-   * Returns a session token, or undefined for a code that is unknown, used, expired or another user's.
+   * Returns a session token, or undefined for a code that is unknown, used, expired or another
+   * user's.
    * @param uid the user ID of the client's process, if known
    */
   redeem(code: string, uid: number | undefined): string | undefined {
     const found = this.#codes.get(keyOf(code));
-    if (!found || found.expires <= this.#clock.now() || (found.uid !== undefined && found.uid !== uid)) return undefined;
+    if (
+      !found ||
+      found.expires <= this.#clock.now() ||
+      (found.uid !== undefined && found.uid !== uid)
+    )
+      return undefined;
     this.#codes.delete(keyOf(code));
     const token = newSecret();
     this.#tokens.set(keyOf(token), this.#clock.now() + SESSION_LIFETIME);

@@ -9,8 +9,16 @@ import { CloseCode } from "../../rpc/websocket/frames.ts";
 import { STREAM_PROTOCOL } from "../protocol.ts";
 import type { UpstreamRequestBuilder } from "./upstream.ts";
 
-/** Relays a watch or a log over a WebSocket. The page sends the Accept header, and receives the HTTP status and then the body. */
-export function serveStream(upstream: UpstreamRequestBuilder, request: IncomingMessage, socket: Duplex, head: Uint8Array): void {
+/**
+ * Relays a watch or a log over a WebSocket. The page sends the Accept header, and receives the HTTP
+ * status and then the body.
+ */
+export function serveStream(
+  upstream: UpstreamRequestBuilder,
+  request: IncomingMessage,
+  socket: Duplex,
+  head: Uint8Array,
+): void {
   const handshakeResponse = handshake(request, STREAM_PROTOCOL);
   if (!handshakeResponse) throw new Error("not a WebSocket handshake");
   socket.write(handshakeResponse);
@@ -19,14 +27,20 @@ export function serveStream(upstream: UpstreamRequestBuilder, request: IncomingM
   let isStarted = false;
   let resume: (() => void) | undefined;
   const copy = async (accept: string): Promise<void> => {
-    const { status, body } = await relay(upstream({ url: request.url, headers: { accept } }), undefined, closed.signal);
+    const { status, body } = await relay(
+      upstream({ url: request.url, headers: { accept } }),
+      undefined,
+      closed.signal,
+    );
     connection.send(Buffer.from(String(status)), true);
-    for await (const chunk of body) if (!connection.send(chunk)) await new Promise<void>((resolve) => (resume = resolve));
+    for await (const chunk of body)
+      if (!connection.send(chunk)) await new Promise<void>((resolve) => (resume = resolve));
     connection.close();
   };
   connection.start({
     message(accept) {
-      if (!isStarted) copy(Buffer.from(accept).toString()).catch(() => connection.close(CloseCode.INTERNAL));
+      if (!isStarted)
+        copy(Buffer.from(accept).toString()).catch(() => connection.close(CloseCode.INTERNAL));
       isStarted = true;
     },
     drain: () => resume?.(),

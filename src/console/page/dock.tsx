@@ -1,5 +1,6 @@
 /** @jsxImportSource preact */
-// The bar below every view. It shows API server warnings, open terminals, port forwards and unsaved edits.
+// The bar below every view. It shows API server warnings, open terminals, port forwards and unsaved
+// edits.
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import { warnings } from "./client/api.ts";
@@ -13,7 +14,15 @@ import { ExternalLink } from "./ui/parts.tsx";
 const FORWARDS_PERIOD = 3000;
 const TOAST_DURATION = 8000;
 
-function Item({ label, close, children }: { label: string; close: (() => void) | undefined; children: ComponentChildren }) {
+function Item({
+  label,
+  close,
+  children,
+}: {
+  label: string;
+  close: (() => void) | undefined;
+  children: ComponentChildren;
+}) {
   return (
     <li>
       <span>{children}</span>
@@ -54,11 +63,12 @@ export function Dock() {
     ...items("Terminal", useSharedState(terminals)),
     ...useSharedState(forwards).map((forward) => {
       const { localPort, pod, port, problem } = forward;
-      const stop = () => stopForward(forward).catch(({ message }: Error) => toast.set({ text: message }));
+      const stop = () =>
+        stopForward(forward).catch(({ message }: Error) => toast.set({ text: message }));
       return (
         <Item key={localPort} label={`Stop forwarding port ${localPort}`} close={stop}>
-          <ExternalLink href={`http://127.0.0.1:${localPort}/`}>127.0.0.1:{localPort}</ExternalLink> → {pod}:{port}{" "}
-          {problem && <span role="alert">{problem}</span>}
+          <ExternalLink href={`http://127.0.0.1:${localPort}/`}>127.0.0.1:{localPort}</ExternalLink>{" "}
+          → {pod}:{port} {problem && <span role="alert">{problem}</span>}
         </Item>
       );
     }),

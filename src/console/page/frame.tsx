@@ -22,7 +22,9 @@ import { Overview } from "./views/overview.tsx";
 import { Reachability } from "./views/reachability.tsx";
 import { TableView } from "./views/table-view.tsx";
 
-/** A view that is not part of the console, such as the playground's. It comes first in the sidebar. */
+/**
+ * A view that is not part of the console, such as the playground's. It comes first in the sidebar.
+ */
 export interface ExtraView {
   /** The first part of the view's route. */
   id: string;
@@ -36,10 +38,20 @@ const NAMESPACE_KEY = "kubun-namespace";
 export const startLink = (): string => linkTo("", localStorage.getItem(NAMESPACE_KEY) ?? "");
 
 const pageTitle = (kind: Kind | undefined, { name, kind: at }: Route): string =>
-  kind ? (name ? `${name} · ${kind.kind}` : titleOf(kind)) : ({ ...networkViews, history: "History" }[at ?? ""] ?? "Overview");
+  kind
+    ? name
+      ? `${name} · ${kind.kind}`
+      : titleOf(kind)
+    : ({ ...networkViews, history: "History" }[at ?? ""] ?? "Overview");
 
-/** The overview and namespaced lists have the namespace in their URL. Other views keep the one that was chosen last. */
-function useChosenNamespace(route: Route, kind: Kind | undefined): [string, (namespace: string) => void] {
+/**
+ * The overview and namespaced lists have the namespace in their URL. Other views keep the one that
+ * was chosen last.
+ */
+function useChosenNamespace(
+  route: Route,
+  kind: Kind | undefined,
+): [string, (namespace: string) => void] {
   const [saved, setSaved] = useState(() => localStorage.getItem(NAMESPACE_KEY) ?? "");
   const isInUrl = !route.kind || (kind?.namespaced === true && !route.name);
   const namespace = isInUrl ? (route.query.get("namespace") ?? "") : saved;
@@ -63,23 +75,35 @@ function View({ route, kind }: { route: Route; kind: Kind | undefined }) {
     return (
       <p role="alert">
         Failed to show this view: {String(error)}.{" "}
-        {kind && route.name && <a href={linkTo(kind.id, route.namespace, route.name, "yaml")}>Show the YAML</a>}
+        {kind && route.name && (
+          <a href={linkTo(kind.id, route.namespace, route.name, "yaml")}>Show the YAML</a>
+        )}
       </p>
     );
   if (!route.kind) return <Overview />;
-  if (backend.unsupported.has(route.kind)) return <p class="notice">{backend.unsupported.get(route.kind)}</p>;
+  if (backend.unsupported.has(route.kind))
+    return <p class="notice">{backend.unsupported.get(route.kind)}</p>;
   if (route.kind === "history") return <HistoryView />;
   if (route.kind === "flows") return <Flows query={route.query} />;
   if (route.kind === "network") return <Network />;
-  if (route.kind === "reachability") return <Reachability key={route.query.toString()} query={route.query} />;
+  if (route.kind === "reachability")
+    return <Reachability key={route.query.toString()} query={route.query} />;
   if (!kind) return <p role="alert">The cluster has no resource type “{route.kind}”.</p>;
-  if (route.name) return <ObjectView kind={kind} namespace={route.namespace} name={route.name} tab={route.tab} />;
-  if (route.query.has("new")) return <CreateView kind={kind} namespace={route.query.get("namespace") ?? ""} />;
+  if (route.name)
+    return <ObjectView kind={kind} namespace={route.namespace} name={route.name} tab={route.tab} />;
+  if (route.query.has("new"))
+    return <CreateView kind={kind} namespace={route.query.get("namespace") ?? ""} />;
   return <TableView kind={kind} query={route.query} />;
 }
 
 /** @param children the controls at the end of the header */
-export function Frame({ extraView, children }: { extraView?: ExtraView; children: ComponentChildren }) {
+export function Frame({
+  extraView,
+  children,
+}: {
+  extraView?: ExtraView;
+  children: ComponentChildren;
+}) {
   const route = useRoute();
   const kinds = useKinds();
   const kind = kinds.find(({ id }) => id === route.kind);
@@ -98,9 +122,11 @@ export function Frame({ extraView, children }: { extraView?: ExtraView; children
 
   useKeys((key) => {
     if (key === ":") setFinding(true);
-    else if (key === "/") main.current?.querySelector<HTMLInputElement>("input[type=search]")?.focus();
+    else if (key === "/")
+      main.current?.querySelector<HTMLInputElement>("input[type=search]")?.focus();
     else if (key === "Escape" && route.kind)
-      location.hash = kind && route.name ? parentLink(kind, namespace, route.namespace) : linkTo("", namespace);
+      location.hash =
+        kind && route.name ? parentLink(kind, namespace, route.namespace) : linkTo("", namespace);
     else return false;
     return true;
   }, "frame");
@@ -126,7 +152,11 @@ export function Frame({ extraView, children }: { extraView?: ExtraView; children
           >
             <Icon name="menu" />
           </button>
-          <a class="brand" href={linkTo(extraView?.id ?? "", namespace)} title={`Cluster ${cluster.name}`}>
+          <a
+            class="brand"
+            href={linkTo(extraView?.id ?? "", namespace)}
+            title={`Cluster ${cluster.name}`}
+          >
             <Icon name="logo" />
             <span>{cluster.name}</span>
           </a>
@@ -140,7 +170,11 @@ export function Frame({ extraView, children }: { extraView?: ExtraView; children
         </header>
         <Sidebar current={route.kind ?? ""} extraView={extraView} />
         <main id="main" ref={main} tabIndex={-1}>
-          {openExtraView ? <openExtraView.Body /> : <View key={viewKey} route={route} kind={kind} />}
+          {openExtraView ? (
+            <openExtraView.Body />
+          ) : (
+            <View key={viewKey} route={route} kind={kind} />
+          )}
         </main>
         <Dock />
       </div>

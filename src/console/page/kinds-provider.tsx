@@ -10,12 +10,22 @@ import { useRoute } from "./ui/route.ts";
 const DISCOVERY_PERIOD = 15_000;
 
 /** Provides the cluster's kinds to `useKinds`, and keeps them up to date. */
-export function KindsProvider({ initialKinds, children }: { initialKinds: readonly Kind[]; children: ComponentChildren }) {
+export function KindsProvider({
+  initialKinds,
+  children,
+}: {
+  initialKinds: readonly Kind[];
+  children: ComponentChildren;
+}) {
   const kinds = useRef(initialKinds);
   const { kind: routeKind } = useRoute();
-  const missing = routeKind?.includes(".") && !kinds.current.some(({ id }) => id === routeKind) ? routeKind : undefined;
+  const missing =
+    routeKind?.includes(".") && !kinds.current.some(({ id }) => id === routeKind)
+      ? routeKind
+      : undefined;
   const refresh = async () => {
-    // Reuse unchanged Kind objects, because a view restarts its watch when the identity of its Kind object changes.
+    // Reuse unchanged Kind objects, because a view restarts its watch when the identity of its Kind
+    // object changes.
     const known = new Map(kinds.current.map((kind) => [JSON.stringify(kind), kind]));
     kinds.current = (await discover()).map((kind) => known.get(JSON.stringify(kind)) ?? kind);
   };

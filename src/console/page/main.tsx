@@ -3,7 +3,14 @@
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { NO_SESSION } from "../protocol.ts";
-import { type ApiError, redeemSignInCode, sendJson, signOut, token, UNAUTHORIZED } from "./client/api.ts";
+import {
+  type ApiError,
+  redeemSignInCode,
+  sendJson,
+  signOut,
+  token,
+  UNAUTHORIZED,
+} from "./client/api.ts";
 import { cluster, loadClusterFacts } from "./client/cluster.ts";
 import { discover } from "./client/discover.ts";
 import { Frame, startLink } from "./frame.tsx";
@@ -27,14 +34,23 @@ async function loadSession(): Promise<Session> {
   return { user: status.userInfo.username, kinds: await discover() };
 }
 
-/** Removes a sign-in code of `kubun console` from the address bar and the tab's history, and returns it. */
+/**
+ * Removes a sign-in code of `kubun console` from the address bar and the tab's history, and returns
+ * it.
+ */
 function consumeSignInCode(): string | undefined {
   const code = /^#code=([\w-]+)/.exec(location.hash)?.[1];
   if (code || !location.hash) history.replaceState(null, "", startLink());
   return code;
 }
 
-function SignedIn({ session: { user, kinds }, onSignOut }: { session: Session; onSignOut(): void }) {
+function SignedIn({
+  session: { user, kinds },
+  onSignOut,
+}: {
+  session: Session;
+  onSignOut(): void;
+}) {
   return (
     <KindsProvider initialKinds={kinds}>
       <Frame>
@@ -52,8 +68,12 @@ function SignedIn({ session: { user, kinds }, onSignOut }: { session: Session; o
 }
 
 /** Why the user must sign in. */
-function signInReason({ code, reason, message }: ApiError, hadToken: boolean): Omit<SignInProps, "onSignIn"> {
-  if (reason === NO_SESSION) return { isLocal: true, problem: hadToken ? "The session has expired." : undefined };
+function signInReason(
+  { code, reason, message }: ApiError,
+  hadToken: boolean,
+): Omit<SignInProps, "onSignIn"> {
+  if (reason === NO_SESSION)
+    return { isLocal: true, problem: hadToken ? "The session has expired." : undefined };
   if (!hadToken && (code === 401 || code === 403)) return {};
   return { problem: code === 401 ? "The token is not valid, or has expired." : message };
 }
@@ -68,7 +88,8 @@ function App() {
     await loadClusterFacts();
     document.title = `${cluster.name} · kubun`;
     // An already used link is not an error while its session is still valid.
-    const linkProblem = code && (await redeemSignInCode(code).catch((error: ApiError) => error.message));
+    const linkProblem =
+      code && (await redeemSignInCode(code).catch((error: ApiError) => error.message));
     try {
       setState(await loadSession());
     } catch (error) {
@@ -98,7 +119,11 @@ function App() {
   };
 
   if (!state) return null;
-  return "user" in state ? <SignedIn session={state} onSignOut={confirmAndSignOut} /> : <SignIn onSignIn={signIn} {...state} />;
+  return "user" in state ? (
+    <SignedIn session={state} onSignOut={confirmAndSignOut} />
+  ) : (
+    <SignIn onSignIn={signIn} {...state} />
+  );
 }
 
 addEventListener("beforeunload", (event) => drafts.value.size > 0 && event.preventDefault());

@@ -6,12 +6,24 @@ import { METADATA_LIST, usePolled } from "./client/objects.ts";
 const POLL_INTERVAL_MS = 10_000;
 
 async function namespaces(signal: AbortSignal): Promise<string[]> {
-  const { items } = await getJson<{ items: KubeObject[] }>("/api/v1/namespaces", { accept: METADATA_LIST, signal });
+  const { items } = await getJson<{ items: KubeObject[] }>("/api/v1/namespaces", {
+    accept: METADATA_LIST,
+    signal,
+  });
   return items.map(({ metadata }) => metadata.name!);
 }
 
-/** The namespace selector. It falls back to a text input if the user is not allowed to list namespaces. */
-export function NamespaceField({ value, onSelect }: { value: string; onSelect(namespace: string): void }) {
+/**
+ * The namespace selector. It falls back to a text input if the user is not allowed to list
+ * namespaces.
+ */
+export function NamespaceField({
+  value,
+  onSelect,
+}: {
+  value: string;
+  onSelect(namespace: string): void;
+}) {
   const { value: names = [], problem } = usePolled(namespaces, [], POLL_INTERVAL_MS);
   const field = { id: "namespace", "aria-label": "Namespace" };
   if (problem?.code === 403)

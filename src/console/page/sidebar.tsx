@@ -9,8 +9,15 @@ import { type Kind, titleOf } from "./model/kind.ts";
 import { Icon } from "./ui/icons.tsx";
 import { linkTo, listLink, useNamespace } from "./ui/route.ts";
 
-/** The titles of views that are not kinds, by route. They cannot clash with custom kinds, whose routes contain a dot. */
-export const networkViews: Readonly<Record<string, string>> = { network: "Network map", reachability: "Reachability", flows: "Flows" };
+/**
+ * The titles of views that are not kinds, by route. They cannot clash with custom kinds, whose
+ * routes contain a dot.
+ */
+export const networkViews: Readonly<Record<string, string>> = {
+  network: "Network map",
+  reachability: "Reachability",
+  flows: "Flows",
+};
 
 const initiallyOpen: readonly Category["title"][] = ["Cluster", "Workloads", "Networking"];
 
@@ -28,7 +35,10 @@ function Collapsible({
 }) {
   const [openOverride, setOpenOverride] = useState<boolean>();
   const open = openOverride ?? (isOpen || isCurrent);
-  useEffect(() => setOpenOverride((before) => (isCurrent && !before ? undefined : before)), [isCurrent]);
+  useEffect(
+    () => setOpenOverride((before) => (isCurrent && !before ? undefined : before)),
+    [isCurrent],
+  );
   const toggle = (event: Event) => {
     event.preventDefault();
     setOpenOverride(!open);
@@ -42,7 +52,13 @@ function Collapsible({
 }
 
 /** @param current the first part of the route: a kind's id, a view, or "" */
-export function Sidebar({ current, extraView }: { current: string; extraView?: { id: string; title: string } }) {
+export function Sidebar({
+  current,
+  extraView,
+}: {
+  current: string;
+  extraView?: { id: string; title: string };
+}) {
   const kinds = useKinds();
   const namespace = useNamespace();
   const categories = useMemo(() => categoriesOf(kinds), [kinds]);
@@ -54,24 +70,46 @@ export function Sidebar({ current, extraView }: { current: string; extraView?: {
     );
   // Clicking the link of the current kind clears the list's filter.
   const kindLink = (kind: Kind) =>
-    link(kind.id, kind.id === current ? linkTo(kind.id, kind.namespaced ? namespace : "") : listLink(kind, namespace), titleOf(kind));
-  useEffect(() => void document.querySelector("#sidebar [aria-current]")?.scrollIntoView({ block: "nearest" }), [current]);
+    link(
+      kind.id,
+      kind.id === current
+        ? linkTo(kind.id, kind.namespaced ? namespace : "")
+        : listLink(kind, namespace),
+      titleOf(kind),
+    );
+  useEffect(
+    () =>
+      void document.querySelector("#sidebar [aria-current]")?.scrollIntoView({ block: "nearest" }),
+    [current],
+  );
   const includesCurrent = (some: readonly Kind[]) => some.some(({ id }) => id === current);
   return (
     <nav id="sidebar" aria-label="Resources">
-      {extraView && link(extraView.id, linkTo(extraView.id), [<Icon name="logo" />, extraView.title])}
+      {extraView &&
+        link(extraView.id, linkTo(extraView.id), [<Icon name="logo" />, extraView.title])}
       {link("", linkTo("", namespace), [<Icon name="Overview" />, "Overview"])}
       {link("history", "#/history", [<Icon name="History" />, "History"])}
       {categories.map(({ title, kinds: categoryKinds, groups }) => {
         const views = title === "Networking" ? Object.entries(networkViews) : [];
         const isCurrent =
-          includesCurrent(categoryKinds) || groups.some(([, members]) => includesCurrent(members)) || views.some(([id]) => id === current);
+          includesCurrent(categoryKinds) ||
+          groups.some(([, members]) => includesCurrent(members)) ||
+          views.some(([id]) => id === current);
         return (
-          <Collapsible key={title} title={[<Icon name={title} />, title]} isOpen={initiallyOpen.includes(title)} isCurrent={isCurrent}>
+          <Collapsible
+            key={title}
+            title={[<Icon name={title} />, title]}
+            isOpen={initiallyOpen.includes(title)}
+            isCurrent={isCurrent}
+          >
             {categoryKinds.map(kindLink)}
             {views.map(([id, text]) => link(id, `#/${id}`, text))}
             {groups.map(([name, members]) => (
-              <Collapsible key={name} title={<span>{name}</span>} isCurrent={includesCurrent(members)}>
+              <Collapsible
+                key={name}
+                title={<span>{name}</span>}
+                isCurrent={includesCurrent(members)}
+              >
                 {members.map(kindLink)}
               </Collapsible>
             ))}

@@ -36,7 +36,8 @@ export function SignIn({ onSignIn, problem, isLocal }: SignInProps) {
       )}
       {isLocal ? (
         <p>
-          To sign in, press Enter in the terminal where <code>kubun console</code> is running, and open the link that it prints.
+          To sign in, press Enter in the terminal where <code>kubun console</code> is running, and
+          open the link that it prints.
         </p>
       ) : (
         <>
@@ -58,7 +59,9 @@ export function SignIn({ onSignIn, problem, isLocal }: SignInProps) {
               Sign in
             </button>
           </form>
-          <small>The token is kept until this tab closes. You see what its RBAC permissions allow.</small>
+          <small>
+            The token is kept until this tab closes. You see what its RBAC permissions allow.
+          </small>
         </>
       )}
     </main>

@@ -11,7 +11,8 @@ export async function startConsoleCommand(command: readonly string[]): Promise<C
   for await (const chunk of child.stdout.values({ preventCancel: true })) {
     printed += Buffer.from(chunk);
     const signInUrl = /(http:\S+#code=\S+)\n/.exec(printed)?.[1];
-    if (signInUrl) return { signInUrl, [Symbol.asyncDispose]: async () => child[Symbol.asyncDispose]() };
+    if (signInUrl)
+      return { signInUrl, [Symbol.asyncDispose]: async () => child[Symbol.asyncDispose]() };
   }
   throw new Error(`${command.join(" ")}: exit code ${await child.exited}\n${printed}`);
 }

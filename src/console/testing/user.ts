@@ -6,7 +6,10 @@ export interface User {
   /** Waits for the frame or the sign-in page. */
   waitForLoad(): Promise<void>;
   navigate(hash: string): Promise<void>;
-  /** Clicks the button or link with this text or label once it is enabled; within the dialog if one is open. */
+  /**
+   * Clicks the button or link with this text or label once it is enabled; within the dialog if one
+   * is open.
+   */
   click(name: string): Promise<void>;
   /** Clicks an action, confirms it, and waits until it has succeeded. */
   clickAndConfirm(verb: string): Promise<void>;
@@ -16,9 +19,12 @@ export interface User {
   accessibilityProblems(options: object): Promise<string[]>;
 }
 
-const RENDERED = "new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))";
+const RENDERED =
+  "new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))";
 
-/** An expression that clicks the button or link with this name, and is falsy while there is none. */
+/**
+ * An expression that clicks the button or link with this name, and is falsy while there is none.
+ */
 export const clickExpression = (name: string): string =>
   `(() => {
     const all = [...(document.querySelector("dialog[open]") ?? document).querySelectorAll("button:enabled, a")];
@@ -31,10 +37,14 @@ export function userOf(page: BrowserPage): User {
   const click = (name: string) => page.until(clickExpression(name));
   return {
     async waitForLoad() {
-      // Chromium aborts its requests when the machine gets a new address, as it does when a pod starts.
+      // Chromium aborts its requests when the machine gets a new address, as it does when a pod
+      // starts.
       const exists = "document.querySelector('main')";
-      await page.until(`${exists} || document.querySelector(".late")?.checkVisibility({ visibilityProperty: true })`);
-      if (!(await page.evaluate(`Boolean(${exists} || !document.querySelector(".late"))`))) await page.evaluate("location.reload()");
+      await page.until(
+        `${exists} || document.querySelector(".late")?.checkVisibility({ visibilityProperty: true })`,
+      );
+      if (!(await page.evaluate(`Boolean(${exists} || !document.querySelector(".late"))`)))
+        await page.evaluate("location.reload()");
       await page.until(exists);
     },
     async navigate(hash) {
@@ -57,13 +67,16 @@ export function userOf(page: BrowserPage): User {
     },
     async accessibilityProblems(options) {
       if (!(await page.evaluate("Boolean(window.axe)")))
-        await page.evaluate(await Bun.file(fileURLToPath(import.meta.resolve("axe-core/axe.min.js"))).text());
+        await page.evaluate(
+          await Bun.file(fileURLToPath(import.meta.resolve("axe-core/axe.min.js"))).text(),
+        );
       const run = () =>
         page.evaluate<string[]>(`${RENDERED}
           .then(() => axe.run(${JSON.stringify({ ...options, resultTypes: ["violations"] })}))
           .then(({ violations }) => violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => id + ": " + html)))`);
       const found = await run();
-      // Content that loaded during the first run is not laid out until the next frame, so violations are checked again.
+      // Content that loaded during the first run is not laid out until the next frame, so
+      // violations are checked again.
       return found.length > 0 ? run() : found;
     },
   };

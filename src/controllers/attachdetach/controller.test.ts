@@ -1,7 +1,16 @@
-// Runs against the in-memory API. The test acts as the scheduler, the external attacher and the kubelet.
+// Runs against the in-memory API. The test acts as the scheduler, the external attacher and the
+// kubelet.
 import { afterEach, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
-import { csiDrivers, nodes, persistentVolumeClaims, persistentVolumes, pods, resource, volumeAttachments } from "../../client/resources.ts";
+import {
+  csiDrivers,
+  nodes,
+  persistentVolumeClaims,
+  persistentVolumes,
+  pods,
+  resource,
+  volumeAttachments,
+} from "../../client/resources.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { eventually, until } from "../../testing/until.ts";
@@ -19,11 +28,21 @@ const IN_USE = "kubernetes.io/csi/disk.example.com^v1";
 async function cluster(attachRequired = true) {
   const clock = new SimulatedClock();
   const api = new MemoryApi(clock);
-  await resource(api, csiDrivers).create({ metadata: { name: csi.driver }, spec: { attachRequired } });
+  await resource(api, csiDrivers).create({
+    metadata: { name: csi.driver },
+    spec: { attachRequired },
+  });
   const claimRef = { namespace: "n", name: "data" };
-  await resource(api, persistentVolumes).create({ metadata: { name: "pv" }, spec: { csi, accessModes: ["ReadWriteOnce"], claimRef } });
-  await resource(api, persistentVolumeClaims, "n").create({ metadata: { name: "data" }, spec: { volumeName: "pv" } });
-  for (const name of ["one", "two"]) await resource(api, nodes).create({ metadata: { name }, spec: {} });
+  await resource(api, persistentVolumes).create({
+    metadata: { name: "pv" },
+    spec: { csi, accessModes: ["ReadWriteOnce"], claimRef },
+  });
+  await resource(api, persistentVolumeClaims, "n").create({
+    metadata: { name: "data" },
+    spec: { volumeName: "pv" },
+  });
+  for (const name of ["one", "two"])
+    await resource(api, nodes).create({ metadata: { name }, spec: {} });
   const manager = new ControllerManager({ transport: api, clock, controllers: ["attachdetach"] });
   running.push(manager);
   await manager.start();
@@ -36,7 +55,11 @@ async function cluster(attachRequired = true) {
     run: (name: string, nodeName: string) =>
       resource(api, pods, "n").create({
         metadata: { name },
-        spec: { nodeName, containers: [{ name: "c" }], volumes: [{ name: "d", persistentVolumeClaim: { claimName: "data" } }] },
+        spec: {
+          nodeName,
+          containers: [{ name: "c" }],
+          volumes: [{ name: "d", persistentVolumeClaim: { claimName: "data" } }],
+        },
       }),
     end: (name: string) => resource(api, pods, "n").delete(name, { gracePeriodSeconds: 0 }),
     async status(name: string, status: core.NodeStatus) {
@@ -52,9 +75,14 @@ test("a volume is attached to its pod's node, and moves only after the kubelet h
   await until("an attachment", async () => (await c.on()).join() === "one");
   const name = attachmentName(csi, "one");
   const attachment = await c.attachments.get(name);
-  expect(attachment.spec).toEqual({ attacher: csi.driver, nodeName: "one", source: { persistentVolumeName: "pv" } });
+  expect(attachment.spec).toEqual({
+    attacher: csi.driver,
+    nodeName: "one",
+    source: { persistentVolumeName: "pv" },
+  });
   await c.attachments.updateStatus({ ...attachment, status: { attached: true } });
-  const attached = async () => (await resource(c.api, nodes).get("one")).status?.volumesAttached?.map((v) => v.name).join();
+  const attached = async () =>
+    (await resource(c.api, nodes).get("one")).status?.volumesAttached?.map((v) => v.name).join();
   await until("the node's word of it", async () => (await attached()) === IN_USE);
 
   await c.status("one", { volumesInUse: [IN_USE] });
@@ -63,8 +91,14 @@ test("a volume is attached to its pod's node, and moves only after the kubelet h
   const reported = () =>
     c.api.writes
       .filter((w) => w.target.resource === "events")
-      .map((w) => (w.object as { note?: string; message?: string }).message ?? (w.object as { note?: string }).note);
-  await until("the reason why it waits", async () => reported().some((m) => m?.startsWith('Multi-Attach error for volume "pv"')));
+      .map(
+        (w) =>
+          (w.object as { note?: string; message?: string }).message ??
+          (w.object as { note?: string }).note,
+      );
+  await until("the reason why it waits", async () =>
+    reported().some((m) => m?.startsWith('Multi-Attach error for volume "pv"')),
+  );
   expect(await c.on()).toEqual(["one"]);
   await c.status("one", { volumesInUse: [] });
   await until("the move", async () => (await c.on()).join() === "two");
@@ -91,7 +125,10 @@ test("volumes are force-detached from an unready node after six minutes", async 
   const c = await cluster();
   await c.run("a", "one");
   await until("an attachment", async () => (await c.on()).join() === "one");
-  await c.status("one", { volumesInUse: [IN_USE], conditions: [{ type: "Ready", status: "Unknown" }] });
+  await c.status("one", {
+    volumesInUse: [IN_USE],
+    conditions: [{ type: "Ready", status: "Unknown" }],
+  });
   await c.end("a");
   await until("an unused attachment", async () => c.clock.nextTimerDelay !== undefined);
   c.clock.advance(300_000);

@@ -17,7 +17,12 @@ import {
   volumeAttachments,
 } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { podsByNode } from "../framework/pods-by-node.ts";
 import { attachmentName, reconcileNode, type VolumeToAttach } from "./core.ts";
 
@@ -28,8 +33,10 @@ const BY_NODE = "node";
 const BY_VOLUME = "volume";
 const BY_CLAIM = "attached claims";
 
-export const attachDetachController = (ctx: ControllerContext, forceDetachOnTimeout: boolean): Controller =>
-  new AttachDetachController(ctx, forceDetachOnTimeout);
+export const attachDetachController = (
+  ctx: ControllerContext,
+  forceDetachOnTimeout: boolean,
+): Controller => new AttachDetachController(ctx, forceDetachOnTimeout);
 
 class AttachDetachController implements Controller {
   readonly #ctx: ControllerContext;
@@ -51,34 +58,47 @@ class AttachDetachController implements Controller {
     this.#ctx = ctx;
     this.#forceDetachOnTimeout = forceDetachOnTimeout;
     this.#events = ctx.events("attachdetach-controller");
-    this.#queue = new WorkQueue("attach_detach", (name) => this.#reconcile(name), queueOptions(ctx, 8, MAX_RETRY_DELAY));
+    this.#queue = new WorkQueue(
+      "attach_detach",
+      (name) => this.#reconcile(name),
+      queueOptions(ctx, 8, MAX_RETRY_DELAY),
+    );
     this.#drivers = ctx.informers.for(csiDrivers);
     this.#claims = ctx.informers.for(persistentVolumeClaims);
     this.#volumes = ctx.informers.for(persistentVolumes);
     this.#nodes = ctx.informers.for(nodes);
-    this.#pods = ctx.informers.for(pods).addIndex(podsByNode.name, podsByNode.values).addIndex(BY_CLAIM, claimsOf);
+    this.#pods = ctx.informers
+      .for(pods)
+      .addIndex(podsByNode.name, podsByNode.values)
+      .addIndex(BY_CLAIM, claimsOf);
     this.#attachments = ctx.informers
       .for(volumeAttachments)
       .addIndex(BY_NODE, (a) => [a.spec.nodeName])
-      .addIndex(BY_VOLUME, (a) => (a.spec.source.persistentVolumeName ? [a.spec.source.persistentVolumeName] : []));
+      .addIndex(BY_VOLUME, (a) =>
+        a.spec.source.persistentVolumeName ? [a.spec.source.persistentVolumeName] : [],
+      );
     const enqueuePod = (pod: core.Pod) => {
       if (pod.spec.nodeName && claimsOf(pod).length > 0) this.#queue.add(pod.spec.nodeName);
     };
     this.#pods.on({ add: enqueuePod, update: (_, pod) => enqueuePod(pod), delete: enqueuePod });
     // A pod may reach the cache before its PVC or PV.
-    const enqueueClaim = (claim: string) => this.#pods.lister.byIndex(BY_CLAIM, claim).forEach(enqueuePod);
+    const enqueueClaim = (claim: string) =>
+      this.#pods.lister.byIndex(BY_CLAIM, claim).forEach(enqueuePod);
     const enqueueVolume = ({ spec: { claimRef } }: core.PersistentVolume) =>
       claimRef && enqueueClaim(`${claimRef.namespace}/${claimRef.name}`);
     this.#claims.on({
       add: (claim) => enqueueClaim(keyOf(claim)),
-      update: (before, after) => before.spec.volumeName !== after.spec.volumeName && enqueueClaim(keyOf(after)),
+      update: (before, after) =>
+        before.spec.volumeName !== after.spec.volumeName && enqueueClaim(keyOf(after)),
     });
     this.#volumes.on({ add: enqueueVolume });
     this.#nodes.on({
       add: ({ metadata }) => this.#queue.add(metadata.name!),
       update: (before, after) => {
-        const key = ({ status, spec }: core.Node) => JSON.stringify([status?.volumesInUse, status?.volumesAttached, spec?.taints]);
-        if (this.#hasAttachments(after.metadata.name!) && key(before) !== key(after)) this.#queue.add(after.metadata.name!);
+        const key = ({ status, spec }: core.Node) =>
+          JSON.stringify([status?.volumesInUse, status?.volumesAttached, spec?.taints]);
+        if (this.#hasAttachments(after.metadata.name!) && key(before) !== key(after))
+          this.#queue.add(after.metadata.name!);
       },
       delete: ({ metadata }) => this.#queue.add(metadata.name!),
     });
@@ -135,22 +155,30 @@ class AttachDetachController implements Controller {
         attachments: this.#attachments.lister.byIndex(BY_NODE, name),
         volume: (volume) => this.#volumes.lister.get(volume),
         otherAttachments: ({ metadata }) =>
-          [...this.#attachments.lister.byIndex(BY_VOLUME, metadata.name!), ...this.#created.values()].filter(
-            ({ spec }) => spec.source.persistentVolumeName === metadata.name && spec.nodeName !== name,
+          [
+            ...this.#attachments.lister.byIndex(BY_VOLUME, metadata.name!),
+            ...this.#created.values(),
+          ].filter(
+            ({ spec }) =>
+              spec.source.persistentVolumeName === metadata.name && spec.nodeName !== name,
           ),
         unusedSince: (attachment) => {
-          if (!this.#detachRequestedAt.has(attachment)) this.#detachRequestedAt.set(attachment, now);
+          if (!this.#detachRequestedAt.has(attachment))
+            this.#detachRequestedAt.set(attachment, now);
           return this.#detachRequestedAt.get(attachment)!;
         },
         now,
         forceDetachOnTimeout: this.#forceDetachOnTimeout,
       });
     let plan = planWith(this.#nodes.lister.get(name));
-    // The cached node may not show yet that the kubelet has mounted the volume, so read the live node before a detach.
-    if (plan.writes.some(({ op }) => op === "delete")) plan = planWith(await this.#getLiveNode(name));
+    // The cached node may not show yet that the kubelet has mounted the volume, so read the live
+    // node before a detach.
+    if (plan.writes.some(({ op }) => op === "delete"))
+      plan = planWith(await this.#getLiveNode(name));
     for (const write of plan.writes) {
       // Record the attachment first: another node may be synced while the request is in flight.
-      if (write.op === "create") this.#created.set(write.object.metadata.name!, write.object as storage.VolumeAttachment);
+      if (write.op === "create")
+        this.#created.set(write.object.metadata.name!, write.object as storage.VolumeAttachment);
       try {
         await execute(this.#ctx.transport, this.#events, write);
       } catch (error) {
@@ -167,7 +195,9 @@ class AttachDetachController implements Controller {
     for (const pod of this.#pods.lister.byIndex(podsByNode.name, node)) {
       if (isTerminal(pod)) continue;
       for (const key of claimsOf(pod)) {
-        const volume = this.#volumes.lister.get(this.#claims.lister.get(key)?.spec.volumeName ?? "");
+        const volume = this.#volumes.lister.get(
+          this.#claims.lister.get(key)?.spec.volumeName ?? "",
+        );
         const csi = volume?.spec.csi;
         if (!csi || this.#drivers.lister.get(csi.driver)?.spec.attachRequired === false) continue;
         const name = attachmentName(csi, node);
@@ -183,11 +213,23 @@ class AttachDetachController implements Controller {
     const error = after.status?.attachError?.message;
     const becameAttached = !before.status?.attached && after.status?.attached;
     if (!becameAttached && (!error || error === before.status?.attachError?.message)) return;
-    for (const pod of this.#desiredVolumes(after.spec.nodeName).get(after.metadata.name!)?.pods ?? []) {
+    for (const pod of this.#desiredVolumes(after.spec.nodeName).get(after.metadata.name!)?.pods ??
+      []) {
       const podRef = referenceTo(pod, pods);
       if (becameAttached)
-        this.#events.event(podRef, "Normal", "SuccessfulAttachVolume", `AttachVolume.Attach succeeded for volume "${volume}" `);
-      else this.#events.event(podRef, "Warning", "FailedAttachVolume", `AttachVolume.Attach failed for volume "${volume}" : ${error}`);
+        this.#events.event(
+          podRef,
+          "Normal",
+          "SuccessfulAttachVolume",
+          `AttachVolume.Attach succeeded for volume "${volume}" `,
+        );
+      else
+        this.#events.event(
+          podRef,
+          "Warning",
+          "FailedAttachVolume",
+          `AttachVolume.Attach failed for volume "${volume}" : ${error}`,
+        );
     }
   }
 }

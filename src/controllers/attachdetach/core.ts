@@ -1,5 +1,6 @@
 // Decides which CSI volumes to attach to a node and which to detach
-// (k8s.io/kubernetes/pkg/controller/volume/attachdetach). The driver's external attacher acts on the VolumeAttachments.
+// (k8s.io/kubernetes/pkg/controller/volume/attachdetach). The driver's external attacher acts on
+// the VolumeAttachments.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
@@ -15,13 +16,20 @@ const CSI_VOLUME_PREFIX = "kubernetes.io/csi/";
 /** Recognizes this controller's attachments after their PV is deleted. */
 const ATTACHMENT_NAME_PATTERN = /^csi-[0-9a-f]{64}$/;
 
-/** Returns the name of a VolumeAttachment. The hash must match upstream's, because kubelets compute the same name. */
-export const attachmentName = ({ driver, volumeHandle }: core.CSIPersistentVolumeSource, node: string): string =>
-  `csi-${createHash("sha256").update(`${volumeHandle}${driver}${node}`).digest("hex")}`;
+/**
+ * Returns the name of a VolumeAttachment. The hash must match upstream's, because kubelets compute
+ * the same name.
+ */
+export const attachmentName = (
+  { driver, volumeHandle }: core.CSIPersistentVolumeSource,
+  node: string,
+): string => `csi-${createHash("sha256").update(`${volumeHandle}${driver}${node}`).digest("hex")}`;
 
 /** The volume's name in a node's `volumesInUse` and `volumesAttached`. */
-export const uniqueVolumeName = ({ driver, volumeHandle }: core.CSIPersistentVolumeSource): string =>
-  `${CSI_VOLUME_PREFIX}${driver}^${volumeHandle}`;
+export const uniqueVolumeName = ({
+  driver,
+  volumeHandle,
+}: core.CSIPersistentVolumeSource): string => `${CSI_VOLUME_PREFIX}${driver}^${volumeHandle}`;
 
 export interface VolumeToAttach {
   volume: core.PersistentVolume;
@@ -53,7 +61,8 @@ export interface NodePlan {
 }
 
 const isMultiAttachAllowed = ({ spec }: core.PersistentVolume) =>
-  !spec.accessModes?.length || spec.accessModes.some((mode) => mode === "ReadWriteMany" || mode === "ReadOnlyMany");
+  !spec.accessModes?.length ||
+  spec.accessModes.some((mode) => mode === "ReadWriteMany" || mode === "ReadOnlyMany");
 
 export function reconcileNode(input: NodeInput): NodePlan {
   const { node, desired, attachments, now } = input;
@@ -67,14 +76,17 @@ export function reconcileNode(input: NodeInput): NodePlan {
     const { name = "", deletionTimestamp } = attachment.metadata;
     const csi = input.volume(attachment.spec.source.persistentVolumeName ?? "")?.spec.csi;
     // The attachment belongs to another controller.
-    if (csi ? name !== attachmentName(csi, input.name) : !ATTACHMENT_NAME_PATTERN.test(name)) continue;
+    if (csi ? name !== attachmentName(csi, input.name) : !ATTACHMENT_NAME_PATTERN.test(name))
+      continue;
     if (desired.has(name) && !deletionTimestamp) {
       if (csi && attachment.status?.attached) attached.push(uniqueVolumeName(csi));
       continue;
     }
     const untilForceDetach = input.unusedSince(name) + MAX_WAIT_FOR_UNMOUNT - now;
     const isMounted = !node || (csi !== undefined && inUse.has(uniqueVolumeName(csi)));
-    const isForced = isOutOfService || (input.forceDetachOnTimeout && untilForceDetach <= 0 && !(node && isReady(node)));
+    const isForced =
+      isOutOfService ||
+      (input.forceDetachOnTimeout && untilForceDetach <= 0 && !(node && isReady(node)));
     if (isMounted && !isForced) {
       if (csi && attachment.status?.attached) attached.push(uniqueVolumeName(csi));
       nextCheck = Math.min(nextCheck ?? MAX_WAIT_FOR_UNMOUNT, Math.max(1000, untilForceDetach));
@@ -83,9 +95,12 @@ export function reconcileNode(input: NodeInput): NodePlan {
   for (const [name, { volume, pods: users }] of desired) {
     if (!node || attachments.some((a) => a.metadata.name === name)) continue;
     if (!isMultiAttachAllowed(volume) && input.otherAttachments(volume).length > 0) {
-      const reason = "Volume is already exclusively attached to one node and can't be attached to another";
+      const reason =
+        "Volume is already exclusively attached to one node and can't be attached to another";
       const message = `Multi-Attach error for volume ${JSON.stringify(volume.metadata.name)} ${reason}`;
-      attaches.push(...users.map((pod) => event(pods, pod, "Warning", "FailedAttachVolume", message)));
+      attaches.push(
+        ...users.map((pod) => event(pods, pod, "Warning", "FailedAttachVolume", message)),
+      );
     } else attaches.push(create(volumeAttachments, newAttachment(name, volume, input.name)));
   }
   return {
@@ -94,7 +109,11 @@ export function reconcileNode(input: NodeInput): NodePlan {
   };
 }
 
-const newAttachment = (name: string, { metadata, spec }: core.PersistentVolume, nodeName: string): storage.VolumeAttachment => ({
+const newAttachment = (
+  name: string,
+  { metadata, spec }: core.PersistentVolume,
+  nodeName: string,
+): storage.VolumeAttachment => ({
   apiVersion: "storage.k8s.io/v1",
   kind: "VolumeAttachment",
   metadata: { name },
@@ -113,5 +132,13 @@ function updateVolumesAttached(node: core.Node | undefined, names: readonly stri
       .sort()
       .join("\n");
   if (key(next) === key(current)) return [];
-  return [patch(nodes, node, "merge", { metadata: { uid: node.metadata.uid }, status: { volumesAttached: next } }, "status")];
+  return [
+    patch(
+      nodes,
+      node,
+      "merge",
+      { metadata: { uid: node.metadata.uid }, status: { volumesAttached: next } },
+      "status",
+    ),
+  ];
 }

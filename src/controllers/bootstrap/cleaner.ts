@@ -3,12 +3,20 @@ import { BOOTSTRAP_TOKEN, bootstrapTokenExpiration } from "../../api/rules/boots
 import { isConflict } from "../../api/status.ts";
 import { keyOf, secrets } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { remove } from "../framework/write.ts";
 
 export function tokenCleaner(ctx: ControllerContext): Controller {
   const sink = ctx.events("token-cleaner");
-  const tokens = ctx.informers.for(secrets, { namespace: "kube-system", fieldSelector: `type=${BOOTSTRAP_TOKEN}` });
+  const tokens = ctx.informers.for(secrets, {
+    namespace: "kube-system",
+    fieldSelector: `type=${BOOTSTRAP_TOKEN}`,
+  });
   const queue = new WorkQueue(
     "token_cleaner",
     async (key) => {

@@ -1,12 +1,22 @@
 // Signs the cluster-info ConfigMap with each bootstrap token, for the discovery of `kubeadm join`
 // (k8s.io/kubernetes/pkg/controller/bootstrap, bootstrapsigner.go).
 import type * as core from "../../api/gen/core/v1.ts";
-import { BOOTSTRAP_PREFIX, BOOTSTRAP_TOKEN, bootstrapField, bootstrapTokenExpiration } from "../../api/rules/bootstrap-tokens.ts";
+import {
+  BOOTSTRAP_PREFIX,
+  BOOTSTRAP_TOKEN,
+  bootstrapField,
+  bootstrapTokenExpiration,
+} from "../../api/rules/bootstrap-tokens.ts";
 import { configMaps, keyOf, secrets } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { createHmac } from "../../platform/hash.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { update } from "../framework/write.ts";
 
 const CLUSTER_INFO = "kube-public/cluster-info";
@@ -23,24 +33,45 @@ function computeDetachedSignature(content: string, id: string, secret: string): 
 }
 
 /** Returns the ID and the secret of each token that may sign. */
-const signingTokens = (tokens: readonly core.Secret[], now: number): [id: string, secret: string][] =>
+const signingTokens = (
+  tokens: readonly core.Secret[],
+  now: number,
+): [id: string, secret: string][] =>
   tokens
-    .filter((t) => bootstrapField(t, "usage-bootstrap-signing") === "true" && bootstrapTokenExpiration(t) > now)
+    .filter(
+      (t) =>
+        bootstrapField(t, "usage-bootstrap-signing") === "true" &&
+        bootstrapTokenExpiration(t) > now,
+    )
     .filter((t) => t.metadata.name === `${BOOTSTRAP_PREFIX}${bootstrapField(t, "token-id")}`)
-    .map((t): [string, string] => [bootstrapField(t, "token-id"), bootstrapField(t, "token-secret")])
+    .map((t): [string, string] => [
+      bootstrapField(t, "token-id"),
+      bootstrapField(t, "token-secret"),
+    ])
     .filter(([id, secret]) => id !== "" && secret !== "");
 
 /** Returns the ConfigMap with one signature per token, or undefined if it is up to date. */
-export function signConfigMap(info: core.ConfigMap, tokens: readonly core.Secret[], now: number): core.ConfigMap | undefined {
+export function signConfigMap(
+  info: core.ConfigMap,
+  tokens: readonly core.Secret[],
+  now: number,
+): core.ConfigMap | undefined {
   const { kubeconfig } = info.data ?? {};
   if (kubeconfig === undefined) return undefined;
-  const others = Object.entries(info.data ?? {}).filter(([key]) => !key.startsWith(SIGNATURE_KEY_PREFIX));
+  const others = Object.entries(info.data ?? {}).filter(
+    ([key]) => !key.startsWith(SIGNATURE_KEY_PREFIX),
+  );
   const data = Object.fromEntries([
     ...others,
-    ...signingTokens(tokens, now).map(([id, secret]) => [`${SIGNATURE_KEY_PREFIX}${id}`, computeDetachedSignature(kubeconfig, id, secret)]),
+    ...signingTokens(tokens, now).map(([id, secret]) => [
+      `${SIGNATURE_KEY_PREFIX}${id}`,
+      computeDetachedSignature(kubeconfig, id, secret),
+    ]),
   ]);
   const keys = Object.keys(data);
-  const isSame = keys.length === Object.keys(info.data ?? {}).length && keys.every((key) => info.data?.[key] === data[key]);
+  const isSame =
+    keys.length === Object.keys(info.data ?? {}).length &&
+    keys.every((key) => info.data?.[key] === data[key]);
   return isSame ? undefined : { ...info, data };
 }
 
@@ -48,7 +79,10 @@ export function bootstrapSigner(ctx: ControllerContext): Controller {
   const sink = ctx.events("bootstrap-signer");
   const [namespace, name] = CLUSTER_INFO.split("/");
   const info = ctx.informers.for(configMaps, { namespace, fieldSelector: `metadata.name=${name}` });
-  const tokens = ctx.informers.for(secrets, { namespace: "kube-system", fieldSelector: `type=${BOOTSTRAP_TOKEN}` });
+  const tokens = ctx.informers.for(secrets, {
+    namespace: "kube-system",
+    fieldSelector: `type=${BOOTSTRAP_TOKEN}`,
+  });
   const queue = new WorkQueue(
     "bootstrap_signer_queue",
     async (key) => {

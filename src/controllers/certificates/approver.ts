@@ -4,7 +4,12 @@ import type * as certificates from "../../api/gen/certificates/v1.ts";
 import { builtin, certificateSigningRequests, keyOf, resource } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { parseCsr } from "../../platform/crypto/certificate-request.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import type { Write } from "../framework/write.ts";
 import { pemOf, recognizeNodeClient } from "./core.ts";
 
@@ -16,15 +21,32 @@ const messages = {
   nodeclient: "Auto approving kubelet client certificate after SubjectAccessReview.",
 };
 
-export function certificateApprovingController(ctx: ControllerContext, workers: number): Controller {
+export function certificateApprovingController(
+  ctx: ControllerContext,
+  workers: number,
+): Controller {
   const sink = ctx.events("certificate-controller");
   const requests = ctx.informers.for(certificateSigningRequests);
 
-  const authorize = async ({ spec }: certificates.CertificateSigningRequest, subresource: string): Promise<boolean> => {
+  const authorize = async (
+    { spec }: certificates.CertificateSigningRequest,
+    subresource: string,
+  ): Promise<boolean> => {
     const { username: user = "", uid, groups, extra } = spec;
-    const resourceAttributes = { group: GROUP, resource: "certificatesigningrequests", verb: "create", subresource, version: "*" };
-    const review = { metadata: {}, spec: { user, uid, groups, extra, resourceAttributes } } as authorization.SubjectAccessReview;
-    return (await resource(ctx.transport, subjectAccessReviews).create(review)).status?.allowed ?? false;
+    const resourceAttributes = {
+      group: GROUP,
+      resource: "certificatesigningrequests",
+      verb: "create",
+      subresource,
+      version: "*",
+    };
+    const review = {
+      metadata: {},
+      spec: { user, uid, groups, extra, resourceAttributes },
+    } as authorization.SubjectAccessReview;
+    return (
+      (await resource(ctx.transport, subjectAccessReviews).create(review)).status?.allowed ?? false
+    );
   };
 
   const isPending = ({ spec, status }: certificates.CertificateSigningRequest) =>
@@ -42,10 +64,20 @@ export function certificateApprovingController(ctx: ControllerContext, workers: 
       // The nodeclient permission includes selfnodeclient.
       for (const subresource of new Set([permission, "nodeclient" as const])) {
         if (!(await authorize(request, subresource))) continue;
-        const approved = { type: "Approved", status: "True", reason: "AutoApproved", message: messages[subresource] };
+        const approved = {
+          type: "Approved",
+          status: "True",
+          reason: "AutoApproved",
+          message: messages[subresource],
+        };
         const conditions = [...(request.status?.conditions ?? []), approved];
         const object = { ...request, status: { ...request.status, conditions } };
-        const write: Write = { op: "update", collection: certificateSigningRequests, object, subresource: "approval" };
+        const write: Write = {
+          op: "update",
+          collection: certificateSigningRequests,
+          object,
+          subresource: "approval",
+        };
         await execute(ctx.transport, sink, write);
         return;
       }

@@ -12,18 +12,38 @@ const client = ["digital signature", "key encipherment", "client auth"];
 const server = ["digital signature", "key encipherment", "server auth"];
 
 describe("a signer validates a CSR", () => {
-  type Row = [signer: keyof typeof signerValidators, asked: Partial<CsrIdentity>, usages: string[], fault: string | undefined];
+  type Row = [
+    signer: keyof typeof signerValidators,
+    asked: Partial<CsrIdentity>,
+    usages: string[],
+    fault: string | undefined,
+  ];
   const rows: Row[] = [
     ["kubernetes.io/kube-apiserver-client-kubelet", {}, client, undefined],
-    ["kubernetes.io/kube-apiserver-client-kubelet", {}, ["client auth", "digital signature"], undefined],
+    [
+      "kubernetes.io/kube-apiserver-client-kubelet",
+      {},
+      ["client auth", "digital signature"],
+      undefined,
+    ],
     [
       "kubernetes.io/kube-apiserver-client-kubelet",
       {},
       ["client auth"],
       "usages did not match [client auth digital signature key encipherment]",
     ],
-    ["kubernetes.io/kube-apiserver-client-kubelet", { dnsNames: ["one"] }, client, "DNS subjectAltNames are not allowed"],
-    ["kubernetes.io/kube-apiserver-client-kubelet", { commonName: "one" }, client, "subject common name does not begin with system:node:"],
+    [
+      "kubernetes.io/kube-apiserver-client-kubelet",
+      { dnsNames: ["one"] },
+      client,
+      "DNS subjectAltNames are not allowed",
+    ],
+    [
+      "kubernetes.io/kube-apiserver-client-kubelet",
+      { commonName: "one" },
+      client,
+      "subject common name does not begin with system:node:",
+    ],
     [
       "kubernetes.io/kube-apiserver-client-kubelet",
       { organizations: ["system:masters"] },
@@ -32,8 +52,18 @@ describe("a signer validates a CSR", () => {
     ],
     ["kubernetes.io/kubelet-serving", { ipAddresses: ["192.0.2.1"] }, server, undefined],
     ["kubernetes.io/kubelet-serving", {}, server, "DNS or IP subjectAltName is required"],
-    ["kubernetes.io/kubelet-serving", { dnsNames: ["one"], uris: ["spiffe://a"] }, server, "URI subjectAltNames are not allowed"],
-    ["kubernetes.io/kube-apiserver-client", {}, ["digital signature"], "missing required usage for client certificate: client auth"],
+    [
+      "kubernetes.io/kubelet-serving",
+      { dnsNames: ["one"], uris: ["spiffe://a"] },
+      server,
+      "URI subjectAltNames are not allowed",
+    ],
+    [
+      "kubernetes.io/kube-apiserver-client",
+      {},
+      ["digital signature"],
+      "missing required usage for client certificate: client auth",
+    ],
     ["kubernetes.io/legacy-unknown", {}, ["any"], undefined],
   ];
   test.each(rows)("%s %j %j: %s", (signer, overrides, usages, fault) => {
@@ -44,7 +74,11 @@ describe("a signer validates a CSR", () => {
 test("a certificate has the requested duration, between ten minutes and the signer's maximum", () => {
   const [year, now] = [31_536_000_000, Date.parse("2026-01-01T00:00:00Z")];
   const minutes = (expirationSeconds?: number) => {
-    const { notBefore, notAfter } = signingPolicy({ expirationSeconds } as certificates.CertificateSigningRequestSpec, year, now);
+    const { notBefore, notAfter } = signingPolicy(
+      { expirationSeconds } as certificates.CertificateSigningRequestSpec,
+      year,
+      now,
+    );
     return [notBefore, notAfter].map((t) => (t.getTime() - now) / 60_000);
   };
   expect(minutes(60)).toEqual([-5, 10]);
@@ -59,12 +93,20 @@ test("a CSR is deleted an hour after it was decided, or after a day if it is sti
   const at = (hours: number) => new Date(now - hours * 3_600_000).toISOString();
   const over = (age: number, types: string[], certificate?: string, end?: Date) => {
     const conditions = types.map((type) => ({ type, status: "True", lastUpdateTime: at(age) }));
-    const request = { metadata: { name: "r", creationTimestamp: at(age) }, status: { conditions, certificate } };
+    const request = {
+      metadata: { name: "r", creationTimestamp: at(age) },
+      status: { conditions, certificate },
+    };
     return isExpired(request as certificates.CertificateSigningRequest, end, now);
   };
   expect([over(23, []), over(25, [])]).toEqual([false, true]);
   expect([over(0.5, ["Denied"]), over(2, ["Denied"])]).toEqual([false, true]);
-  expect([over(0.5, ["Approved", "Failed"]), over(2, ["Approved", "Failed"])]).toEqual([false, true]);
-  expect([over(0.5, ["Approved"], "x"), over(2, ["Approved"], "x"), over(2, ["Approved"])]).toEqual([false, true, false]);
+  expect([over(0.5, ["Approved", "Failed"]), over(2, ["Approved", "Failed"])]).toEqual([
+    false,
+    true,
+  ]);
+  expect([over(0.5, ["Approved"], "x"), over(2, ["Approved"], "x"), over(2, ["Approved"])]).toEqual(
+    [false, true, false],
+  );
   expect(over(0.5, ["Approved"], "x", new Date(now - 1))).toBe(true);
 });

@@ -5,7 +5,12 @@ import { WorkQueue } from "../../client/workqueue.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { notAfterOf } from "../../platform/crypto/certificate-request.ts";
 import type { Timer } from "../../platform/time/clock.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { remove } from "../framework/write.ts";
 import { isExpired } from "./core.ts";
 
@@ -22,8 +27,11 @@ export function certificateCleanerController(ctx: ControllerContext): Controller
       const request = lister.get(name);
       if (!request) return;
       const { certificate } = request.status ?? {};
-      const notAfter = certificate ? notAfterOf(Buffer.from(certificate, "base64").toString()) : undefined;
-      if (isExpired(request, notAfter, ctx.clock.now())) await execute(ctx.transport, sink, remove(certificateSigningRequests, request));
+      const notAfter = certificate
+        ? notAfterOf(Buffer.from(certificate, "base64").toString())
+        : undefined;
+      if (isExpired(request, notAfter, ctx.clock.now()))
+        await execute(ctx.transport, sink, remove(certificateSigningRequests, request));
     },
     queueOptions(ctx, 1),
   );

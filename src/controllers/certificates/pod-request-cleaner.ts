@@ -1,7 +1,13 @@
-// Deletes PodCertificateRequests older than MAX_AGE. A kubelet that has no certificate by then creates a new request.
+// Deletes PodCertificateRequests older than MAX_AGE. A kubelet that has no certificate by then
+// creates a new request.
 import { keyOf, podCertificateRequests } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { remove } from "../framework/write.ts";
 
 /** The age in milliseconds at which a request is deleted. */

@@ -4,7 +4,12 @@ import { certificateSigningRequests, keyOf } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { parseCsr, signCsr } from "../../platform/crypto/certificate-request.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { updateStatus } from "../framework/write.ts";
 import { hasCondition, isSigner, pemOf, signerValidators, signingPolicy } from "./core.ts";
@@ -19,7 +24,9 @@ export function certificateSigningController(
   const sink = ctx.events("certificate-controller");
   const requests = ctx.informers.for(certificateSigningRequests);
   const needsSigning = (request: certificates.CertificateSigningRequest) =>
-    hasCondition(request, "Approved") && !hasCondition(request, "Failed") && !request.status?.certificate;
+    hasCondition(request, "Approved") &&
+    !hasCondition(request, "Failed") &&
+    !request.status?.certificate;
 
   const queue = new WorkQueue(
     "certificate",
@@ -34,13 +41,26 @@ export function certificateSigningController(
       const invalid = signerValidators[signer](parseCsr(pem), usages);
       const status = { ...request.status };
       if (invalid) {
-        const failed = { type: "Failed", status: "True", reason: "SignerValidationFailure", message: invalid };
+        const failed = {
+          type: "Failed",
+          status: "True",
+          reason: "SignerValidationFailure",
+          message: invalid,
+        };
         status.conditions = [...(status.conditions ?? []), failed];
       } else {
-        const certificate = signCsr(pem, signingPolicy(request.spec, maxDuration, ctx.clock.now()), ca);
+        const certificate = signCsr(
+          pem,
+          signingPolicy(request.spec, maxDuration, ctx.clock.now()),
+          ca,
+        );
         status.certificate = Buffer.from(certificate).toString("base64");
       }
-      await execute(ctx.transport, sink, updateStatus(certificateSigningRequests, { ...request, status }));
+      await execute(
+        ctx.transport,
+        sink,
+        updateStatus(certificateSigningRequests, { ...request, status }),
+      );
     },
     queueOptions(ctx, workers),
   );

@@ -7,7 +7,10 @@ import { ControllerManager } from "../mod.ts";
 
 test("an aggregated role follows the roles that carry its label", async () => {
   const api = new MemoryApi();
-  const manager = new ControllerManager({ transport: api, controllers: ["clusterrole-aggregation-controller"] });
+  const manager = new ControllerManager({
+    transport: api,
+    controllers: ["clusterrole-aggregation-controller"],
+  });
   const roles = resource<rbac.ClusterRole>(api, clusterRoles);
   const rules = [{ verbs: ["get"], apiGroups: ["example.com"], resources: ["widgets"] }];
   const selected = async () => (await roles.get("whole")).rules ?? [];

@@ -1,9 +1,15 @@
-// Sets the rules of each aggregated ClusterRole to the combined rules of the ClusterRoles that its aggregationRule selects.
+// Sets the rules of each aggregated ClusterRole to the combined rules of the ClusterRoles that its
+// aggregationRule selects.
 import { deepEqual } from "../../api/equal.ts";
 import { aggregatedRules } from "../../api/rules/aggregation.ts";
 import { clusterRoles, keyOf } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { update } from "../framework/write.ts";
 
 export function clusterRoleAggregationController(ctx: ControllerContext): Controller {

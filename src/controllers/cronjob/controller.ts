@@ -7,7 +7,13 @@ import type { Informer } from "../../client/informer.ts";
 import { type Collection, cronJobs, jobs, keyOf } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import type { Timer } from "../../platform/time/clock.ts";
-import { type Controller, type ControllerContext, execute, executeAll, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  executeAll,
+  queueOptions,
+} from "../framework/context.ts";
 import { byController, controllerOf, isControlledBy } from "../framework/controller-ref-manager.ts";
 import { Expectations } from "../framework/expectations.ts";
 import { messageOf } from "../framework/pod-control.ts";
@@ -39,14 +45,26 @@ class CronJobController implements Controller {
     this.#events = ctx.events("cronjob-controller");
     this.#crons = ctx.informers.for(cronJobs);
     this.#jobs = ctx.informers.for(jobs).addIndex(byController.name, byController.values);
-    this.#queue = new WorkQueue("cronjob", (key) => this.#reconcile(key), queueOptions(ctx, workers));
+    this.#queue = new WorkQueue(
+      "cronjob",
+      (key) => this.#reconcile(key),
+      queueOptions(ctx, workers),
+    );
     const enqueue = (c: batchV1.CronJob) => this.#queue.add(keyOf(c));
-    this.#crons.on({ add: enqueue, update: (_, c) => enqueue(c), delete: (c) => this.#expectations.forget(keyOf(c)) });
+    this.#crons.on({
+      add: enqueue,
+      update: (_, c) => enqueue(c),
+      delete: (c) => this.#expectations.forget(keyOf(c)),
+    });
     const enqueueOwner = (job: batchV1.Job) => {
       const ref = controllerOf(job);
       if (ref?.kind === cronJobs.kind) this.#queue.add(`${job.metadata.namespace}/${ref.name}`);
     };
-    this.#jobs.on({ add: enqueueOwner, update: (_, job) => enqueueOwner(job), delete: enqueueOwner });
+    this.#jobs.on({
+      add: enqueueOwner,
+      update: (_, job) => enqueueOwner(job),
+      delete: enqueueOwner,
+    });
   }
 
   start(): void {
@@ -63,7 +81,8 @@ class CronJobController implements Controller {
     const { clock } = this.#ctx;
     const due = clock.now() + CLOCK_PERIOD;
     this.#timer = clock.after(CLOCK_PERIOD, () => {
-      if (Math.abs(clock.now() - due) > CLOCK_TOLERANCE) for (const c of this.#crons.lister.list()) this.#queue.add(keyOf(c));
+      if (Math.abs(clock.now() - due) > CLOCK_TOLERANCE)
+        for (const c of this.#crons.lister.list()) this.#queue.add(keyOf(c));
       this.#watchClock();
     });
   }
@@ -71,7 +90,10 @@ class CronJobController implements Controller {
   async #reconcile(key: string): Promise<Outcome> {
     const cached = this.#crons.lister.get(key);
     if (!cached) return;
-    const { cron, owned } = await this.#getCronJobAndJobs(key, this.#expectations.latest(key, cached));
+    const { cron, owned } = await this.#getCronJobAndJobs(
+      key,
+      this.#expectations.latest(key, cached),
+    );
     const plan = reconcileCronJob(cron, owned, this.#ctx.clock.now());
     await executeAll(this.#ctx.transport, this.#events, plan.writes);
     let { status } = plan;
@@ -81,14 +103,24 @@ class CronJobController implements Controller {
       if (created) status = withActiveJob(status, created, plan.nextJob.scheduledTime);
     }
     if (!deepEqual(status, cron.status ?? {})) {
-      const written = await execute(this.#ctx.transport, this.#events, updateStatus(cronJobs, { ...cron, status }));
+      const written = await execute(
+        this.#ctx.transport,
+        this.#events,
+        updateStatus(cronJobs, { ...cron, status }),
+      );
       if (written) this.#expectations.expectWrite(key, written);
     }
     return plan.requeueAfter === undefined ? undefined : { requeueAfter: plan.requeueAfter };
   }
 
-  /** Returns the CronJob and its Jobs. Either cache may be stale, so this reads from the API server if they disagree. */
-  async #getCronJobAndJobs(key: string, cron: batchV1.CronJob): Promise<{ cron: batchV1.CronJob; owned: batchV1.Job[] }> {
+  /**
+   * Returns the CronJob and its Jobs. Either cache may be stale, so this reads from the API server
+   * if they disagree.
+   */
+  async #getCronJobAndJobs(
+    key: string,
+    cron: batchV1.CronJob,
+  ): Promise<{ cron: batchV1.CronJob; owned: batchV1.Job[] }> {
     const owned = [...this.#jobs.lister.byIndex(byController.name, byController.ownerKey(cron))];
     for (const a of cron.status?.active ?? []) {
       if (owned.some((j) => j.metadata.uid === a.uid)) continue;
@@ -102,9 +134,19 @@ class CronJobController implements Controller {
     return { cron: fresh!, owned };
   }
 
-  async #get<T>(of: Collection<T>, namespace: string | undefined, name = ""): Promise<T | undefined> {
+  async #get<T>(
+    of: Collection<T>,
+    namespace: string | undefined,
+    name = "",
+  ): Promise<T | undefined> {
     try {
-      return await this.#ctx.transport.get<T>({ group: of.group, version: of.version, resource: of.resource, namespace, name });
+      return await this.#ctx.transport.get<T>({
+        group: of.group,
+        version: of.version,
+        resource: of.resource,
+        namespace,
+        name,
+      });
     } catch (error) {
       if (!isNotFound(error)) throw error;
       return undefined;
@@ -112,14 +154,22 @@ class CronJobController implements Controller {
   }
 
   /**
-   * Creates the Job and returns it, even if an interrupted sync already created it. Returns undefined if the existing Job
-   * has another owner or is already in `status.active`, and "namespaceTerminating" if the namespace is terminating.
+   * Creates the Job and returns it, even if an interrupted sync already created it. Returns
+   * undefined if the existing Job has another owner or is already in `status.active`, and
+   * "namespaceTerminating" if the namespace is terminating.
    */
-  async #createJob(cron: batchV1.CronJob, job: batchV1.Job): Promise<batchV1.Job | "namespaceTerminating" | undefined> {
+  async #createJob(
+    cron: batchV1.CronJob,
+    job: batchV1.Job,
+  ): Promise<batchV1.Job | "namespaceTerminating" | undefined> {
     const recordEvent = (type: "Normal" | "Warning", reason: string, message: string) =>
       this.#events.event(referenceTo(cron, cronJobs), type, reason, message);
     try {
-      const created = (await execute(this.#ctx.transport, this.#events, create(jobs, job))) as batchV1.Job;
+      const created = (await execute(
+        this.#ctx.transport,
+        this.#events,
+        create(jobs, job),
+      )) as batchV1.Job;
       recordEvent("Normal", "SuccessfulCreate", `Created job ${created.metadata.name}`);
       return created;
     } catch (error) {

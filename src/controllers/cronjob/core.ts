@@ -1,4 +1,5 @@
-// Decides when a CronJob creates its next Job, and which old Jobs to delete (k8s.io/kubernetes/pkg/controller/cronjob).
+// Decides when a CronJob creates its next Job, and which old Jobs to delete
+// (k8s.io/kubernetes/pkg/controller/cronjob).
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { apiVersion } from "../../api/object.ts";
@@ -30,14 +31,21 @@ export const inActiveList = (cron: CronJob, job: Job) =>
   !isManual(job) && (cron.status?.active?.some((a) => a.uid === job.metadata.uid) ?? false);
 
 /** Whether `kubectl create job --from` created the Job. kubun 0.1 listed such Jobs as active. */
-const isManual = ({ metadata }: Job) => metadata.annotations?.["cronjob.kubernetes.io/instantiate"] === "manual";
+const isManual = ({ metadata }: Job) =>
+  metadata.annotations?.["cronjob.kubernetes.io/instantiate"] === "manual";
 
-/** @param owned All Jobs that the CronJob controls. An active Job that is not among them was deleted. */
+/**
+ * @param owned All Jobs that the CronJob controls. An active Job that is not among them was
+ *   deleted.
+ */
 export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: number): CronPlan {
   const writes: Write[] = [];
-  const recordEvent = (type: EventType, reason: string, message: string) => writes.push(event(cronJobs, cron, type, reason, message));
+  const recordEvent = (type: EventType, reason: string, message: string) =>
+    writes.push(event(cronJobs, cron, type, reason, message));
   const status: batchV1.CronJobStatus = { ...cron.status };
-  let active = (status.active ?? []).filter((a) => !owned.some((job) => job.metadata.uid === a.uid && isManual(job)));
+  let active = (status.active ?? []).filter(
+    (a) => !owned.some((job) => job.metadata.uid === a.uid && isManual(job)),
+  );
   const plan = (overrides: Partial<CronPlan> = {}): CronPlan => {
     const { active: _, ...rest } = status;
     return { writes, status: { ...rest, ...(active.length > 0 ? { active } : {}) }, ...overrides };
@@ -48,17 +56,29 @@ export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: numb
     const done = finishedCondition(job);
     if (!done) {
       if (!inActiveList(cron, job))
-        recordEvent("Warning", "UnexpectedJob", `Saw a job that the controller did not create or forgot: ${job.metadata.name}`);
+        recordEvent(
+          "Warning",
+          "UnexpectedJob",
+          `Saw a job that the controller did not create or forgot: ${job.metadata.name}`,
+        );
       continue;
     }
     if (inActiveList(cron, job)) {
       active = active.filter((a) => a.uid !== job.metadata.uid);
       // A Job that is deleted right away gets only the deletion event.
       if (!overHistoryLimit.includes(job))
-        recordEvent("Normal", "SawCompletedJob", `Saw completed job: ${job.metadata.name}, condition: ${done.type}`);
+        recordEvent(
+          "Normal",
+          "SawCompletedJob",
+          `Saw completed job: ${job.metadata.name}, condition: ${done.type}`,
+        );
     }
     const { completionTime } = job.status ?? {};
-    if (done.type === "Complete" && completionTime && completionTime > (status.lastSuccessfulTime ?? ""))
+    if (
+      done.type === "Complete" &&
+      completionTime &&
+      completionTime > (status.lastSuccessfulTime ?? "")
+    )
       status.lastSuccessfulTime = completionTime;
   }
   for (const missing of active.filter((a) => !owned.some((j) => j.metadata.uid === a.uid))) {
@@ -77,7 +97,11 @@ export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: numb
   try {
     due = nextScheduleTime(cron, schedule, now);
   } catch (error) {
-    recordEvent("Warning", "InvalidSchedule", `invalid schedule: ${cron.spec.schedule} : ${(error as Error).message}`);
+    recordEvent(
+      "Warning",
+      "InvalidSchedule",
+      `invalid schedule: ${cron.spec.schedule} : ${(error as Error).message}`,
+    );
     return plan();
   }
   if (due.tooManyMissed)
@@ -98,10 +122,18 @@ export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: numb
   }
   const job = newJob(cron, scheduledTime);
   // The Job was already created. If a user has deleted it since, it must not be created again.
-  if (active.some((a) => a.name === job.metadata.name) || Date.parse(status.lastScheduleTime ?? "") === scheduledTime) return plan(wait);
+  if (
+    active.some((a) => a.name === job.metadata.name) ||
+    Date.parse(status.lastScheduleTime ?? "") === scheduledTime
+  )
+    return plan(wait);
   const policy = cron.spec.concurrencyPolicy ?? "Allow";
   if (policy === "Forbid" && active.length > 0) {
-    recordEvent("Normal", "JobAlreadyActive", "Not starting job because prior execution is running and concurrency policy is Forbid");
+    recordEvent(
+      "Normal",
+      "JobAlreadyActive",
+      "Not starting job because prior execution is running and concurrency policy is Forbid",
+    );
     return plan(wait);
   }
   if (policy === "Replace") {
@@ -112,30 +144,60 @@ export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: numb
     }
     active = [];
   }
-  const following = nextScheduleTimeDuration({ ...cron, status: { ...status, lastScheduleTime: timestamp(scheduledTime) } }, schedule, now);
-  return plan({ nextJob: { job, scheduledTime }, ...(following === undefined ? {} : { requeueAfter: following }) });
+  const following = nextScheduleTimeDuration(
+    { ...cron, status: { ...status, lastScheduleTime: timestamp(scheduledTime) } },
+    schedule,
+    now,
+  );
+  return plan({
+    nextJob: { job, scheduledTime },
+    ...(following === undefined ? {} : { requeueAfter: following }),
+  });
 }
 
 /** The status after the scheduled Job was created. */
-export function withActiveJob(status: batchV1.CronJobStatus, job: Job, scheduledTime: number): batchV1.CronJobStatus {
+export function withActiveJob(
+  status: batchV1.CronJobStatus,
+  job: Job,
+  scheduledTime: number,
+): batchV1.CronJobStatus {
   const { name, namespace, uid, resourceVersion } = job.metadata;
-  const reference: coreV1.ObjectReference = { kind: "Job", namespace, name, uid, apiVersion: "batch/v1", resourceVersion };
-  return { ...status, active: [...(status.active ?? []), reference], lastScheduleTime: timestamp(scheduledTime) };
+  const reference: coreV1.ObjectReference = {
+    kind: "Job",
+    namespace,
+    name,
+    uid,
+    apiVersion: "batch/v1",
+    resourceVersion,
+  };
+  return {
+    ...status,
+    active: [...(status.active ?? []), reference],
+    lastScheduleTime: timestamp(scheduledTime),
+  };
 }
 
 /** Returns undefined if the CronJob is suspended, or its schedule or time zone is invalid. */
-function scheduleOf(cron: CronJob, recordEvent: (type: EventType, reason: string, message: string) => void): Schedule | undefined {
+function scheduleOf(
+  cron: CronJob,
+  recordEvent: (type: EventType, reason: string, message: string) => void,
+): Schedule | undefined {
   const { schedule, suspend, timeZone } = cron.spec;
   let zone: ReturnType<typeof loadZone> | undefined;
   try {
     if (timeZone !== undefined) zone = loadZone(timeZone);
   } catch (error) {
-    recordEvent("Warning", "UnknownTimeZone", `invalid timeZone: ${JSON.stringify(timeZone)}: ${(error as Error).message}`);
+    recordEvent(
+      "Warning",
+      "UnknownTimeZone",
+      `invalid timeZone: ${JSON.stringify(timeZone)}: ${(error as Error).message}`,
+    );
     return undefined;
   }
   if (suspend) return undefined;
   if (schedule.includes("TZ")) {
-    const see = "see https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more details";
+    const see =
+      "see https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more details";
     recordEvent(
       "Warning",
       "UnsupportedSchedule",
@@ -145,7 +207,11 @@ function scheduleOf(cron: CronJob, recordEvent: (type: EventType, reason: string
   try {
     return parseSchedule(schedule, zone);
   } catch (error) {
-    recordEvent("Warning", "UnparseableSchedule", `unparseable schedule: ${JSON.stringify(schedule)} : ${(error as Error).message}`);
+    recordEvent(
+      "Warning",
+      "UnparseableSchedule",
+      `unparseable schedule: ${JSON.stringify(schedule)} : ${(error as Error).message}`,
+    );
     return undefined;
   }
 }
@@ -162,7 +228,10 @@ function newJob(cron: CronJob, scheduledTime: number): Job {
       ...(template.metadata?.labels ? { labels: template.metadata.labels } : {}),
       annotations: {
         ...template.metadata?.annotations,
-        "batch.kubernetes.io/cronjob-scheduled-timestamp": formatInZone(scheduledTime, cron.spec.timeZone),
+        "batch.kubernetes.io/cronjob-scheduled-timestamp": formatInZone(
+          scheduledTime,
+          cron.spec.timeZone,
+        ),
       },
       ownerReferences: [controllerReference(cronJobs, cron)],
     },
@@ -179,13 +248,22 @@ function formatInZone(scheduledTime: number, name = "UTC"): string {
 }
 
 function jobsOverHistoryLimit(cron: CronJob, owned: readonly Job[]): Job[] {
-  const limits = { Complete: cron.spec.successfulJobsHistoryLimit ?? 3, Failed: cron.spec.failedJobsHistoryLimit ?? 1 };
+  const limits = {
+    Complete: cron.spec.successfulJobsHistoryLimit ?? 3,
+    Failed: cron.spec.failedJobsHistoryLimit ?? 1,
+  };
   // A Job that never started counts as the newest.
   const startTime = (j: Job) => Date.parse(j.status?.startTime ?? "") || Number.POSITIVE_INFINITY;
   const byStartTime = (a: Job, b: Job) =>
-    startTime(a) === startTime(b) ? ((a.metadata.name ?? "") < (b.metadata.name ?? "") ? -1 : 1) : startTime(a) - startTime(b);
+    startTime(a) === startTime(b)
+      ? (a.metadata.name ?? "") < (b.metadata.name ?? "")
+        ? -1
+        : 1
+      : startTime(a) - startTime(b);
   return Object.entries(limits).flatMap(([type, limit]) => {
-    const done = owned.filter((j) => finishedCondition(j)?.type === type && !j.metadata.deletionTimestamp).sort(byStartTime);
+    const done = owned
+      .filter((j) => finishedCondition(j)?.type === type && !j.metadata.deletionTimestamp)
+      .sort(byStartTime);
     return done.slice(0, Math.max(0, done.length - limit));
   });
 }

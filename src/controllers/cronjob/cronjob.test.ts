@@ -13,17 +13,36 @@ import { type CronPlan, reconcileCronJob, withActiveJob } from "./core.ts";
 
 const at = (text: string) => Date.parse(text);
 
-const cron = (spec: Partial<batchV1.CronJobSpec> = {}, status: batchV1.CronJobStatus = {}): batchV1.CronJob => ({
-  metadata: { name: "c", namespace: "default", uid: "c", creationTimestamp: "2026-01-01T00:00:00Z" },
-  spec: { schedule: "0 * * * *", timeZone: "UTC", jobTemplate: { spec: { template: {} } }, ...spec },
+const cron = (
+  spec: Partial<batchV1.CronJobSpec> = {},
+  status: batchV1.CronJobStatus = {},
+): batchV1.CronJob => ({
+  metadata: {
+    name: "c",
+    namespace: "default",
+    uid: "c",
+    creationTimestamp: "2026-01-01T00:00:00Z",
+  },
+  spec: {
+    schedule: "0 * * * *",
+    timeZone: "UTC",
+    jobTemplate: { spec: { template: {} } },
+    ...spec,
+  },
   status,
 });
-const job = (name: string, state?: "Complete" | "Failed", startTime: string | undefined = "2026-01-01T00:00:00Z"): batchV1.Job => ({
+const job = (
+  name: string,
+  state?: "Complete" | "Failed",
+  startTime: string | undefined = "2026-01-01T00:00:00Z",
+): batchV1.Job => ({
   metadata: { name, uid: name, namespace: "default" },
   spec: { template: {} },
   status: {
     ...(startTime ? { startTime } : {}),
-    ...(state ? { conditions: [{ type: state, status: "True" }], completionTime: "2026-01-01T00:30:00Z" } : {}),
+    ...(state
+      ? { conditions: [{ type: state, status: "True" }], completionTime: "2026-01-01T00:30:00Z" }
+      : {}),
   },
 });
 /** Marks a Job as `kubectl create job --from` does. */
@@ -32,22 +51,52 @@ const manual = (j: batchV1.Job): batchV1.Job => ({
   metadata: { ...j.metadata, annotations: { "cronjob.kubernetes.io/instantiate": "manual" } },
 });
 const active = (...names: string[]) => ({
-  active: names.map((name) => ({ kind: "Job", namespace: "default", name, uid: name, apiVersion: "batch/v1" })),
+  active: names.map((name) => ({
+    kind: "Job",
+    namespace: "default",
+    name,
+    uid: name,
+    apiVersion: "batch/v1",
+  })),
 });
 const eventsOf = (plan: CronPlan) => [
-  ...plan.writes.map((w) => (w.op === "event" ? w.reason : w.op === "delete" ? `delete ${w.target.metadata.name}` : w.op)),
+  ...plan.writes.map((w) =>
+    w.op === "event" ? w.reason : w.op === "delete" ? `delete ${w.target.metadata.name}` : w.op,
+  ),
   ...(plan.nextJob ? [`start ${timestamp(plan.nextJob.scheduledTime)}`] : []),
 ];
 
 describe("a scheduled Job", () => {
-  const run = (status: batchV1.CronJobStatus, spec: Partial<batchV1.CronJobSpec> = {}, owned: batchV1.Job[] = []) => ({
+  const run = (
+    status: batchV1.CronJobStatus,
+    spec: Partial<batchV1.CronJobSpec> = {},
+    owned: batchV1.Job[] = [],
+  ) => ({
     status,
     spec,
     owned,
   });
-  const cases: [name: string, now: string, ReturnType<typeof run>, said: string[], next?: string][] = [
-    ["is created at its schedule time", "01:00:05", run({}), ["start 2026-01-01T01:00:00Z"], "02:00:00"],
-    ["is created once", "01:00:05", run({ lastScheduleTime: "2026-01-01T01:00:00Z" }), [], "02:00:00"],
+  const cases: [
+    name: string,
+    now: string,
+    ReturnType<typeof run>,
+    said: string[],
+    next?: string,
+  ][] = [
+    [
+      "is created at its schedule time",
+      "01:00:05",
+      run({}),
+      ["start 2026-01-01T01:00:00Z"],
+      "02:00:00",
+    ],
+    [
+      "is created once",
+      "01:00:05",
+      run({ lastScheduleTime: "2026-01-01T01:00:00Z" }),
+      [],
+      "02:00:00",
+    ],
     [
       "is created once, even if a user deleted it",
       "01:00:05",
@@ -55,7 +104,13 @@ describe("a scheduled Job", () => {
       ["MissingJob"],
       "02:00:00",
     ],
-    ["is created late for the most recent missed schedule", "05:30:00", run({}), ["start 2026-01-01T05:00:00Z"], "06:00:00"],
+    [
+      "is created late for the most recent missed schedule",
+      "05:30:00",
+      run({}),
+      ["start 2026-01-01T05:00:00Z"],
+      "06:00:00",
+    ],
     [
       "that was missed for longer than startingDeadlineSeconds is not created",
       "05:30:00",
@@ -70,11 +125,32 @@ describe("a scheduled Job", () => {
       ["start 2026-01-01T05:00:00Z"],
       "06:00:00",
     ],
-    ["waits for a clock that was set back", "01:30:00", run({ lastScheduleTime: "2026-01-01T03:00:00Z" }), [], "04:00:00"],
+    [
+      "waits for a clock that was set back",
+      "01:30:00",
+      run({ lastScheduleTime: "2026-01-01T03:00:00Z" }),
+      [],
+      "04:00:00",
+    ],
     ["is not created while suspended", "05:30:00", run({}, { suspend: true }), []],
-    ["is not created if the schedule is invalid", "05:30:00", run({}, { schedule: "x" }), ["UnparseableSchedule"]],
-    ["is not created for an impossible date", "05:30:00", run({}, { schedule: "0 0 31 2 *" }), ["InvalidSchedule"]],
-    ["is not created in an unknown time zone", "05:30:00", run({}, { timeZone: "Mars/Base" }), ["UnknownTimeZone"]],
+    [
+      "is not created if the schedule is invalid",
+      "05:30:00",
+      run({}, { schedule: "x" }),
+      ["UnparseableSchedule"],
+    ],
+    [
+      "is not created for an impossible date",
+      "05:30:00",
+      run({}, { schedule: "0 0 31 2 *" }),
+      ["InvalidSchedule"],
+    ],
+    [
+      "is not created in an unknown time zone",
+      "05:30:00",
+      run({}, { timeZone: "Mars/Base" }),
+      ["UnknownTimeZone"],
+    ],
     [
       "causes a warning if more than 100 schedules were missed",
       "05:30:30",
@@ -123,14 +199,22 @@ describe("a scheduled Job", () => {
       const time = at(`2026-01-01T${now}Z`);
       const plan = reconcileCronJob(cron(spec, status), owned, time);
       expect(eventsOf(plan)).toEqual(expected);
-      expect(plan.requeueAfter && timestamp(time + plan.requeueAfter)).toBe(next && `2026-01-01T${next}Z`);
+      expect(plan.requeueAfter && timestamp(time + plan.requeueAfter)).toBe(
+        next && `2026-01-01T${next}Z`,
+      );
     });
 
   test("is named after its scheduled time, and annotated with it in the CronJob's time zone", () => {
-    const plan = reconcileCronJob(cron({ timeZone: "Asia/Kolkata", schedule: "30 6 * * *" }), [], at("2026-01-01T01:00:05Z"));
+    const plan = reconcileCronJob(
+      cron({ timeZone: "Asia/Kolkata", schedule: "30 6 * * *" }),
+      [],
+      at("2026-01-01T01:00:05Z"),
+    );
     expect(plan.nextJob?.job.metadata).toMatchObject({
       name: `c-${at("2026-01-01T01:00:00Z") / 60_000}`,
-      annotations: { "batch.kubernetes.io/cronjob-scheduled-timestamp": "2026-01-01T06:30:00+05:30" },
+      annotations: {
+        "batch.kubernetes.io/cronjob-scheduled-timestamp": "2026-01-01T06:30:00+05:30",
+      },
     });
     expect(withActiveJob(plan.status, job("made"), plan.nextJob!.scheduledTime)).toMatchObject({
       lastScheduleTime: "2026-01-01T01:00:00Z",
@@ -148,7 +232,11 @@ test("a schedule without a time zone uses the machine's, from TZ or a file", () 
   try {
     for (const zone of ["Asia/Kolkata", ":/usr/share/zoneinfo/Asia/Kolkata", `:${dir}/localtime`]) {
       process.env.TZ = zone;
-      const plan = reconcileCronJob(cron({ timeZone: undefined, schedule: "30 6 * * *" }), [], at("2026-01-01T01:00:05Z"));
+      const plan = reconcileCronJob(
+        cron({ timeZone: undefined, schedule: "30 6 * * *" }),
+        [],
+        at("2026-01-01T01:00:05Z"),
+      );
       expect([zone, ...eventsOf(plan)]).toEqual([zone, "start 2026-01-01T01:00:00Z"]);
     }
   } finally {
@@ -159,9 +247,16 @@ test("a schedule without a time zone uses the machine's, from TZ or a file", () 
 
 test("finished Jobs leave the active list, and the oldest beyond the history limits are deleted", () => {
   const done = [1, 2, 3, 4].map((n) => job(`ok-${n}`, "Complete", `2026-01-01T00:0${n}:00Z`));
-  const failed = [job("bad-0", "Failed", ""), ...[1, 2].map((n) => job(`bad-${n}`, "Failed", `2026-01-01T00:0${n}:00Z`))];
+  const failed = [
+    job("bad-0", "Failed", ""),
+    ...[1, 2].map((n) => job(`bad-${n}`, "Failed", `2026-01-01T00:0${n}:00Z`)),
+  ];
   const status = { ...active("ok-4", "runs"), lastScheduleTime: "2026-01-01T00:00:00Z" };
-  const plan = reconcileCronJob(cron({}, status), [...done, ...failed, job("runs"), job("manual")], at("2026-01-01T00:40:00Z"));
+  const plan = reconcileCronJob(
+    cron({}, status),
+    [...done, ...failed, job("runs"), job("manual")],
+    at("2026-01-01T00:40:00Z"),
+  );
   expect(eventsOf(plan)).toEqual([
     "SawCompletedJob",
     "UnexpectedJob",
@@ -194,7 +289,8 @@ describe("the controller", () => {
     await crons.create({ metadata: { name: "c" }, spec: cron().spec });
     clock.advance(3_600_000);
     api.beforeWrite = (verb, target) => {
-      if (verb === "update" && target.resource === "cronjobs") throw new Error("the connection is gone");
+      if (verb === "update" && target.resource === "cronjobs")
+        throw new Error("the connection is gone");
     };
     await start(api, clock);
     const listJobs = async () => (await resource(api, jobs, "default").list()).items;
@@ -202,7 +298,10 @@ describe("the controller", () => {
     await running.pop()!.stop();
     api.beforeWrite = undefined;
     await start(api, clock);
-    await until("its place in the status", async () => (await crons.get("c")).status?.active?.length === 1);
+    await until(
+      "its place in the status",
+      async () => (await crons.get("c")).status?.active?.length === 1,
+    );
     const [only, ...others] = await listJobs();
     expect(others).toEqual([]);
     expect((await crons.get("c")).status).toMatchObject({

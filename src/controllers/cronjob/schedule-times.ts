@@ -1,4 +1,5 @@
-// Computes a CronJob's most recent and next schedule times (k8s.io/kubernetes/pkg/controller/cronjob, utils.go).
+// Computes a CronJob's most recent and next schedule times
+// (k8s.io/kubernetes/pkg/controller/cronjob, utils.go).
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import type { Schedule } from "../../api/validation/cron.ts";
 
@@ -23,8 +24,15 @@ export interface UnmetSchedule {
   tooManyMissed: boolean;
 }
 
-/** Returns the most recent schedule time that has no Job yet. Throws a RangeError for a schedule that never fires. */
-export function nextScheduleTime(cron: batchV1.CronJob, schedule: Schedule, now: number): UnmetSchedule {
+/**
+ * Returns the most recent schedule time that has no Job yet. Throws a RangeError for a schedule
+ * that never fires.
+ */
+export function nextScheduleTime(
+  cron: batchV1.CronJob,
+  schedule: Schedule,
+  now: number,
+): UnmetSchedule {
   const deadline = cron.spec.startingDeadlineSeconds;
   const { mostRecent, missed } = mostRecentScheduleTime(
     cron,
@@ -39,24 +47,45 @@ export function nextScheduleTime(cron: batchV1.CronJob, schedule: Schedule, now:
 }
 
 /** Milliseconds until the next start. */
-export function nextScheduleTimeDuration(cron: batchV1.CronJob, schedule: Schedule, now: number): number | undefined {
-  const { earliest, mostRecent, missed } = mostRecentScheduleTime(cron, schedule, now, Number.NEGATIVE_INFINITY);
+export function nextScheduleTimeDuration(
+  cron: batchV1.CronJob,
+  schedule: Schedule,
+  now: number,
+): number | undefined {
+  const { earliest, mostRecent, missed } = mostRecentScheduleTime(
+    cron,
+    schedule,
+    now,
+    Number.NEGATIVE_INFINITY,
+  );
   const next = schedule.next(mostRecent ?? (missed === 0 ? earliest : now));
   return next === undefined ? undefined : next + NEXT_SCHEDULE_DELTA - now;
 }
 
-function mostRecentScheduleTime(cron: batchV1.CronJob, schedule: Schedule, now: number, notBefore: number): PastSchedules {
-  const since = Date.parse(cron.status?.lastScheduleTime ?? cron.metadata.creationTimestamp ?? "") || now;
+function mostRecentScheduleTime(
+  cron: batchV1.CronJob,
+  schedule: Schedule,
+  now: number,
+  notBefore: number,
+): PastSchedules {
+  const since =
+    Date.parse(cron.status?.lastScheduleTime ?? cron.metadata.creationTimestamp ?? "") || now;
   const earliest = Math.max(since, notBefore);
   const first = schedule.next(earliest);
   const second = first === undefined ? undefined : schedule.next(first);
   if (first !== undefined && now < first) return { earliest, missed: 0 };
-  if (first === undefined || second === undefined) throw new RangeError("time difference between two schedules is less than 1 second");
+  if (first === undefined || second === undefined)
+    throw new RangeError("time difference between two schedules is less than 1 second");
   if (now < second) return { earliest, mostRecent: first, missed: 0 };
   // Thousands of schedules may have been missed, so start the search two intervals before now.
   const interval = second - first;
   const missed = Math.floor((now - first) / interval) + 1;
   let mostRecent: number | undefined;
-  for (let at = schedule.next(first + (missed - 2) * interval); at !== undefined && at <= now; at = schedule.next(at)) mostRecent = at;
+  for (
+    let at = schedule.next(first + (missed - 2) * interval);
+    at !== undefined && at <= now;
+    at = schedule.next(at)
+  )
+    mostRecent = at;
   return { earliest, missed, ...(mostRecent === undefined ? {} : { mostRecent }) };
 }

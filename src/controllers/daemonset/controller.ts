@@ -7,7 +7,13 @@ import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { daemonSets, keyOf, nodes } from "../../client/resources.ts";
 import { ExponentialLimiter, type Outcome, WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, executeAll, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  executeAll,
+  queueOptions,
+} from "../framework/context.ts";
 import { RECHECK_INTERVAL } from "../framework/expectations.ts";
 import { hashOf, REVISION_LABEL, syncHistory, truncateHistory } from "../framework/history.ts";
 import { PodControl } from "../framework/pod-control.ts";
@@ -35,14 +41,20 @@ class DaemonSetController implements Controller {
   constructor(ctx: ControllerContext, workers: number) {
     this.#ctx = ctx;
     this.#events = ctx.events("daemonset-controller");
-    this.#queue = new WorkQueue("daemonset", (key) => this.#reconcile(key), queueOptions(ctx, workers));
+    this.#queue = new WorkQueue(
+      "daemonset",
+      (key) => this.#reconcile(key),
+      queueOptions(ctx, workers),
+    );
     this.#control = new PodControl(ctx, {
       ownerCollection: daemonSets,
       events: this.#events,
       matcher: (ds) => labelMatcher(ds.spec.selector),
       enqueue: (key) => this.#queue.add(key),
     });
-    this.#revisions = new Revisions(ctx, this.#events, daemonSets, (ds) => labelMatcher(ds.spec.selector));
+    this.#revisions = new Revisions(ctx, this.#events, daemonSets, (ds) =>
+      labelMatcher(ds.spec.selector),
+    );
     this.#nodes = ctx.informers.for(nodes);
     const enqueue = (ds: appsV1.DaemonSet) => this.#queue.add(keyOf(ds));
     this.#control.owners.on({ add: enqueue, update: (_, ds) => enqueue(ds), delete: enqueue });
@@ -66,7 +78,11 @@ class DaemonSetController implements Controller {
       const current = nodeShouldRunDaemonPod(ds.spec.template, node);
       if (before) {
         const previous = nodeShouldRunDaemonPod(ds.spec.template, before);
-        if (previous.shouldRun === current.shouldRun && previous.shouldContinueRunning === current.shouldContinueRunning) continue;
+        if (
+          previous.shouldRun === current.shouldRun &&
+          previous.shouldContinueRunning === current.shouldContinueRunning
+        )
+          continue;
       } else if (!current.shouldRun && !current.shouldContinueRunning) continue;
       this.#queue.add(keyOf(ds));
     }
@@ -92,7 +108,11 @@ class DaemonSetController implements Controller {
     });
     if ((await this.#revisions.commit(set, history)) === "collision") {
       const status = { ...set.status!, collisionCount: (set.status?.collisionCount ?? 0) + 1 };
-      await execute(this.#ctx.transport, this.#events, updateStatus(daemonSets, { ...set, status }));
+      await execute(
+        this.#ctx.transport,
+        this.#events,
+        updateStatus(daemonSets, { ...set, status }),
+      );
       return;
     }
     const satisfied = await this.#control.satisfiedExpectations(key, set);
@@ -105,16 +125,22 @@ class DaemonSetController implements Controller {
       nodes: this.#nodes.lister.list(),
       hash: hashOf(history.current),
       now,
-      canReplaceFailedPod: (node) => (this.#retryAt.get(backoffKey(node)) ?? 0) <= this.#ctx.clock.elapsed(),
+      canReplaceFailedPod: (node) =>
+        (this.#retryAt.get(backoffKey(node)) ?? 0) <= this.#ctx.clock.elapsed(),
     });
     if (satisfied) {
-      for (const pod of plan.terminated) this.#recordTerminatedPod(set, pod, backoffKey(pod.spec.nodeName ?? ""), key);
+      for (const pod of plan.terminated)
+        this.#recordTerminatedPod(set, pod, backoffKey(pod.spec.nodeName ?? ""), key);
       const failed = await this.#control.createAndRemove(key, set, plan.create, plan.remove);
       if (failed) throw failed.error;
     }
     const { conditions: _, ...currentStatus } = set.status ?? {};
     if (!deepEqual(currentStatus, plan.status))
-      await execute(this.#ctx.transport, this.#events, updateStatus(daemonSets, { ...set, status: plan.status }));
+      await execute(
+        this.#ctx.transport,
+        this.#events,
+        updateStatus(daemonSets, { ...set, status: plan.status }),
+      );
     const liveHashes = new Set(pods.map((p) => p.metadata.labels?.[REVISION_LABEL] ?? ""));
     await executeAll(
       this.#ctx.transport,
@@ -122,18 +148,34 @@ class DaemonSetController implements Controller {
       truncateHistory(history.old, liveHashes, set.spec.revisionHistoryLimit ?? 10, "all"),
     );
     const requeueAfter = timeUntilAvailable(pods, set.spec.minReadySeconds ?? 0, now);
-    if (!satisfied) return { requeueAfter: Math.min(requeueAfter ?? RECHECK_INTERVAL, RECHECK_INTERVAL) };
+    if (!satisfied)
+      return { requeueAfter: Math.min(requeueAfter ?? RECHECK_INTERVAL, RECHECK_INTERVAL) };
     return requeueAfter === undefined ? undefined : { requeueAfter };
   }
 
-  #recordTerminatedPod(set: appsV1.DaemonSet, pod: coreV1.Pod, backoffKey: string, key: string): void {
+  #recordTerminatedPod(
+    set: appsV1.DaemonSet,
+    pod: coreV1.Pod,
+    backoffKey: string,
+    key: string,
+  ): void {
     const description = `daemon pod ${pod.metadata.namespace}/${pod.metadata.name} on node ${pod.spec.nodeName}`;
     const owner = referenceTo(set, daemonSets);
     if (pod.status?.phase === "Succeeded") {
-      this.#events.event(owner, "Normal", "SucceededDaemonPod", `Found succeeded ${description}, will try to delete it`);
+      this.#events.event(
+        owner,
+        "Normal",
+        "SucceededDaemonPod",
+        `Found succeeded ${description}, will try to delete it`,
+      );
       return;
     }
-    this.#events.event(owner, "Warning", "FailedDaemonPod", `Found failed ${description}, will try to kill it`);
+    this.#events.event(
+      owner,
+      "Warning",
+      "FailedDaemonPod",
+      `Found failed ${description}, will try to kill it`,
+    );
     const wait = this.#failedPodsBackoff.when(backoffKey);
     this.#retryAt.set(backoffKey, this.#ctx.clock.elapsed() + wait);
     this.#queue.addAfter(key, wait);

@@ -52,17 +52,38 @@ export function reconcileDaemonSet(input: DaemonInput): DaemonPlan {
   const nodePods = getNodesToDaemonPods(input);
   const desired = nodePods.filter((entry) => entry.shouldRun).length;
   const { type, rollingUpdate } = set.spec.updateStrategy ?? {};
-  const maxSurge = type === "OnDelete" ? 0 : scaledValueFromIntOrPercent(rollingUpdate?.maxSurge ?? 0, desired, true);
+  const maxSurge =
+    type === "OnDelete"
+      ? 0
+      : scaledValueFromIntOrPercent(rollingUpdate?.maxSurge ?? 0, desired, true);
   const rollout: Rollout = {
     maxSurge,
-    maxUnavailable: maxSurge > 0 ? 0 : Math.max(1, scaledValueFromIntOrPercent(rollingUpdate?.maxUnavailable ?? 1, desired, true)),
+    maxUnavailable:
+      maxSurge > 0
+        ? 0
+        : Math.max(
+            1,
+            scaledValueFromIntOrPercent(rollingUpdate?.maxUnavailable ?? 1, desired, true),
+          ),
     desired,
     isNew: (pod) => pod.metadata.labels?.[REVISION_LABEL] === input.hash,
     isAvailable: (pod) => isAvailable(pod, set.spec.minReadySeconds ?? 0, now),
   };
-  const plan: DaemonPlan = { create: [], remove: [], terminated: [], status: statusOf(set, nodePods, rollout) };
+  const plan: DaemonPlan = {
+    create: [],
+    remove: [],
+    terminated: [],
+    status: statusOf(set, nodePods, rollout),
+  };
   const create = (name: string) => plan.create.push(newPod(set, name, input.hash));
-  for (const entry of nodePods) podsShouldBeOnNode(entry, rollout, plan, () => create(entry.name), input.canReplaceFailedPod(entry.name));
+  for (const entry of nodePods)
+    podsShouldBeOnNode(
+      entry,
+      rollout,
+      plan,
+      () => create(entry.name),
+      input.canReplaceFailedPod(entry.name),
+    );
   // A rolling update waits until no node lacks a pod or has too many.
   if (type === "OnDelete" || plan.create.length + plan.remove.length > 0) return plan;
   if (maxSurge > 0) for (const name of nodesToSurge(nodePods, rollout, plan)) create(name);
@@ -76,9 +97,11 @@ function getNodesToDaemonPods({ set, pods, nodes }: DaemonInput): NodePods[] {
     const name = node.metadata.name ?? "";
     nodePods.set(name, { name, ...nodeShouldRunDaemonPod(set.spec.template, node), pods: [] });
   }
-  // PodGC deletes the pods of a missing node. A terminal pod that is being deleted only waits for a finalizer.
+  // PodGC deletes the pods of a missing node. A terminal pod that is being deleted only waits for a
+  // finalizer.
   for (const pod of pods)
-    if (!isTerminal(pod) || !pod.metadata.deletionTimestamp) nodePods.get(getTargetNodeName(pod) ?? "")?.pods.push(pod);
+    if (!isTerminal(pod) || !pod.metadata.deletionTimestamp)
+      nodePods.get(getTargetNodeName(pod) ?? "")?.pods.push(pod);
   for (const entry of nodePods.values()) entry.pods.sort(byAssignedThenCreation);
   return [...nodePods.values()];
 }
@@ -121,11 +144,16 @@ function podsShouldBeOnNode(
 }
 
 /** The node's new pod and old pod, or undefined if it has several of either. */
-function findUpdatedPodsOnNode({ pods }: NodePods, { isNew }: Rollout): { fresh?: coreV1.Pod; old?: coreV1.Pod } | undefined {
+function findUpdatedPodsOnNode(
+  { pods }: NodePods,
+  { isNew }: Rollout,
+): { fresh?: coreV1.Pod; old?: coreV1.Pod } | undefined {
   const notDeleted = pods.filter((pod) => !pod.metadata.deletionTimestamp);
   const [fresh, ...extraNew] = notDeleted.filter(isNew);
   const [old, ...extraOld] = notDeleted.filter((pod) => !isNew(pod));
-  return extraNew.length + extraOld.length > 0 ? undefined : { ...(fresh ? { fresh } : {}), ...(old ? { old } : {}) };
+  return extraNew.length + extraOld.length > 0
+    ? undefined
+    : { ...(fresh ? { fresh } : {}), ...(old ? { old } : {}) };
 }
 
 /** A rolling update without surge: returns the old pods to delete. A later sync replaces them. */
@@ -145,10 +173,16 @@ function oldPodsToDelete(nodePods: readonly NodePods[], rollout: Rollout): coreV
       unavailablePods.push(old!);
     }
   }
-  return [...unavailablePods, ...candidates.slice(0, Math.max(0, rollout.maxUnavailable - unavailable))];
+  return [
+    ...unavailablePods,
+    ...candidates.slice(0, Math.max(0, rollout.maxUnavailable - unavailable)),
+  ];
 }
 
-/** A rolling update with surge: returns the nodes that get a new pod beside the old one, and plans the deletion of unneeded old pods. */
+/**
+ * A rolling update with surge: returns the nodes that get a new pod beside the old one, and plans
+ * the deletion of unneeded old pods.
+ */
 function nodesToSurge(nodePods: readonly NodePods[], rollout: Rollout, plan: DaemonPlan): string[] {
   const allowedNewNodes: string[] = [];
   const candidateNewNodes: string[] = [];
@@ -164,19 +198,27 @@ function nodesToSurge(nodePods: readonly NodePods[], rollout: Rollout, plan: Dae
     if (hasAvailablePod) available++;
     if (!old) continue;
     if (fresh) surging += rollout.isAvailable(fresh) ? 0 : 1;
-    else if (entry.shouldRun) (hasAvailablePod ? candidateNewNodes : allowedNewNodes).push(entry.name);
+    else if (entry.shouldRun)
+      (hasAvailablePod ? candidateNewNodes : allowedNewNodes).push(entry.name);
     else if (hasAvailablePod) shouldNotRunPods.push(old);
     else plan.remove.push(old);
   }
   // A pod on a node that no longer matches stays until enough pods are available on other nodes.
   plan.remove.push(...shouldNotRunPods.slice(0, Math.max(0, available - rollout.desired)));
-  return [...allowedNewNodes, ...candidateNewNodes.slice(0, Math.max(0, rollout.maxSurge - surging))];
+  return [
+    ...allowedNewNodes,
+    ...candidateNewNodes.slice(0, Math.max(0, rollout.maxSurge - surging)),
+  ];
 }
 
 /** Sorts scheduled pods first, then by age. */
-const byAssignedThenCreation = (a: coreV1.Pod, b: coreV1.Pod) => Number(!!b.spec.nodeName) - Number(!!a.spec.nodeName) || byCreation(a, b);
+const byAssignedThenCreation = (a: coreV1.Pod, b: coreV1.Pod) =>
+  Number(!!b.spec.nodeName) - Number(!!a.spec.nodeName) || byCreation(a, b);
 
-/** The annotation that counts changes of the template, unlike metadata.generation, which counts all changes of the spec. */
+/**
+ * The annotation that counts changes of the template, unlike metadata.generation, which counts all
+ * changes of the spec.
+ */
 const TEMPLATE_GENERATION = "deprecated.daemonset.template.generation";
 
 function newPod(set: appsV1.DaemonSet, node: string, hash: string): coreV1.Pod {
@@ -196,8 +238,15 @@ function newPod(set: appsV1.DaemonSet, node: string, hash: string): coreV1.Pod {
   };
 }
 
-/** Computes the DaemonSet's status. If a node has several pods, only the first in `byAssignedThenCreation` order is counted. */
-function statusOf(set: appsV1.DaemonSet, nodePods: readonly NodePods[], rollout: Rollout): appsV1.DaemonSetStatus {
+/**
+ * Computes the DaemonSet's status. If a node has several pods, only the first in
+ * `byAssignedThenCreation` order is counted.
+ */
+function statusOf(
+  set: appsV1.DaemonSet,
+  nodePods: readonly NodePods[],
+  rollout: Rollout,
+): appsV1.DaemonSetStatus {
   const s = { current: 0, misscheduled: 0, ready: 0, updated: 0, available: 0 };
   for (const { shouldRun, pods } of nodePods) {
     const [pod] = pods;
@@ -221,6 +270,8 @@ function statusOf(set: appsV1.DaemonSet, nodePods: readonly NodePods[], rollout:
     ...(s.updated ? { updatedNumberScheduled: s.updated } : {}),
     ...(s.available ? { numberAvailable: s.available } : {}),
     ...(unavailable ? { numberUnavailable: unavailable } : {}),
-    ...(set.status?.collisionCount === undefined ? {} : { collisionCount: set.status.collisionCount }),
+    ...(set.status?.collisionCount === undefined
+      ? {}
+      : { collisionCount: set.status.collisionCount }),
   };
 }

@@ -22,44 +22,83 @@ const hostNetworkToleration: coreV1.Toleration = {
 };
 
 export function tolerationsFor(spec: coreV1.PodSpec): coreV1.Toleration[] {
-  const added = spec.hostNetwork ? [...daemonTolerations, hostNetworkToleration] : daemonTolerations;
+  const added = spec.hostNetwork
+    ? [...daemonTolerations, hostNetworkToleration]
+    : daemonTolerations;
   const present = spec.tolerations ?? [];
-  return [...present, ...added.filter((a) => !present.some((p) => p.key === a.key && p.effect === a.effect && p.operator === a.operator))];
+  return [
+    ...present,
+    ...added.filter(
+      (a) =>
+        !present.some((p) => p.key === a.key && p.effect === a.effect && p.operator === a.operator),
+    ),
+  ];
 }
 
-/** Returns whether a daemon pod should be created on the node, and whether an existing daemon pod may keep running there. */
+/**
+ * Returns whether a daemon pod should be created on the node, and whether an existing daemon pod
+ * may keep running there.
+ */
 export function nodeShouldRunDaemonPod(
   template: coreV1.PodTemplateSpec,
   node: coreV1.Node,
 ): { shouldRun: boolean; shouldContinueRunning: boolean } {
   const spec = template.spec;
-  if (!spec || (spec.nodeName && spec.nodeName !== node.metadata.name) || !matchesNodeSelectorAndAffinity(spec, node))
+  if (
+    !spec ||
+    (spec.nodeName && spec.nodeName !== node.metadata.name) ||
+    !matchesNodeSelectorAndAffinity(spec, node)
+  )
     return { shouldRun: false, shouldContinueRunning: false };
   const tolerations = tolerationsFor(spec);
-  const untolerated = (node.spec?.taints ?? []).filter((t) => t.effect !== "PreferNoSchedule" && !tolerations.some((x) => tolerates(x, t)));
+  const untolerated = (node.spec?.taints ?? []).filter(
+    (t) => t.effect !== "PreferNoSchedule" && !tolerations.some((x) => tolerates(x, t)),
+  );
   if (untolerated.length === 0) return { shouldRun: true, shouldContinueRunning: true };
-  return { shouldRun: false, shouldContinueRunning: !untolerated.some((t) => t.effect === "NoExecute") };
+  return {
+    shouldRun: false,
+    shouldContinueRunning: !untolerated.some((t) => t.effect === "NoExecute"),
+  };
 }
 
 /** Pins the pod to one node by node affinity, so that the scheduler still binds it. */
 export function withNodeNameAffinity(spec: coreV1.PodSpec, node: string): coreV1.PodSpec {
-  const field: coreV1.NodeSelectorRequirement = { key: "metadata.name", operator: "In", values: [node] };
-  const terms = spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];
-  const nodeSelectorTerms = terms.length > 0 ? terms.map((t) => ({ ...t, matchFields: [field] })) : [{ matchFields: [field] }];
+  const field: coreV1.NodeSelectorRequirement = {
+    key: "metadata.name",
+    operator: "In",
+    values: [node],
+  };
+  const terms =
+    spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution
+      ?.nodeSelectorTerms ?? [];
+  const nodeSelectorTerms =
+    terms.length > 0
+      ? terms.map((t) => ({ ...t, matchFields: [field] }))
+      : [{ matchFields: [field] }];
   return {
     ...spec,
     affinity: {
       ...spec.affinity,
-      nodeAffinity: { ...spec.affinity?.nodeAffinity, requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } },
+      nodeAffinity: {
+        ...spec.affinity?.nodeAffinity,
+        requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms },
+      },
     },
     tolerations: tolerationsFor(spec),
   };
 }
 
-/** Returns the node that a daemon pod is bound to or, before scheduling, the node that its node affinity pins it to. */
+/**
+ * Returns the node that a daemon pod is bound to or, before scheduling, the node that its node
+ * affinity pins it to.
+ */
 export function getTargetNodeName(pod: coreV1.Pod): string | undefined {
   if (pod.spec.nodeName) return pod.spec.nodeName;
-  const terms = pod.spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];
-  for (const t of terms) for (const f of t.matchFields ?? []) if (f.key === "metadata.name" && f.operator === "In") return f.values?.[0];
+  const terms =
+    pod.spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution
+      ?.nodeSelectorTerms ?? [];
+  for (const t of terms)
+    for (const f of t.matchFields ?? [])
+      if (f.key === "metadata.name" && f.operator === "In") return f.values?.[0];
   return undefined;
 }

@@ -1,4 +1,5 @@
-// The Deployment controller: watches Deployments, their ReplicaSets and (for Recreate) their pods, and executes the plans of core.ts.
+// The Deployment controller: watches Deployments, their ReplicaSets and (for Recreate) their pods,
+// and executes the plans of core.ts.
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { labelMatcher } from "../../api/rules/label-matcher.ts";
@@ -15,7 +16,12 @@ import {
   queueOptions,
   recheckDeletionTimestamp,
 } from "../framework/context.ts";
-import { byController, claimObjects, controllerOf, isControlledBy } from "../framework/controller-ref-manager.ts";
+import {
+  byController,
+  claimObjects,
+  controllerOf,
+  isControlledBy,
+} from "../framework/controller-ref-manager.ts";
 import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
 import { equalIgnoreHash } from "../framework/hash.ts";
 import { updateStatus, type Write } from "../framework/write.ts";
@@ -39,7 +45,11 @@ class DeploymentController implements Controller {
   constructor(ctx: ControllerContext, workers: number) {
     this.#ctx = ctx;
     this.#events = ctx.events("deployment-controller");
-    this.#queue = new WorkQueue("deployment", (key) => this.#reconcile(key), queueOptions(ctx, workers));
+    this.#queue = new WorkQueue(
+      "deployment",
+      (key) => this.#reconcile(key),
+      queueOptions(ctx, workers),
+    );
     this.#deployments = ctx.informers.for(deployments);
     this.#sets = ctx.informers.for(replicaSets).addIndex(byController.name, byController.values);
     this.#pods = ctx.informers.for(pods).addIndex(byController.name, byController.values);
@@ -49,7 +59,8 @@ class DeploymentController implements Controller {
     this.#sets.on({
       add: (rs) => this.#onReplicaSetChange(rs),
       update: (before, after) => {
-        if (controllerOf(before)?.uid !== controllerOf(after)?.uid) this.#onReplicaSetChange(before);
+        if (controllerOf(before)?.uid !== controllerOf(after)?.uid)
+          this.#onReplicaSetChange(before);
         this.#onReplicaSetChange(after);
       },
       delete: (rs) => this.#onReplicaSetChange(rs),
@@ -82,7 +93,9 @@ class DeploymentController implements Controller {
       if (labelMatcher(d.spec.selector)(rs.metadata.labels)) this.#queue.add(keyOf(d));
   }
 
-  /** Recreate waits until the last old pod is deleted, which the ReplicaSet's status does not show. */
+  /**
+   * Recreate waits until the last old pod is deleted, which the ReplicaSet's status does not show.
+   */
   #podDeleted(pod: coreV1.Pod): void {
     const ref = controllerOf(pod);
     if (ref?.kind !== replicaSets.kind) return;
@@ -99,15 +112,30 @@ class DeploymentController implements Controller {
     }
     const controlled = () => this.#sets.lister.byIndex(byController.name, byController.ownerKey(d));
     const listFromServer = async () => {
-      const { items } = await resource(this.#ctx.transport, replicaSets, d.metadata.namespace).list();
+      const { items } = await resource(
+        this.#ctx.transport,
+        replicaSets,
+        d.metadata.namespace,
+      ).list();
       return items.filter((set) => isControlledBy(set, d));
     };
     await this.#expectations.relistIfUncertain(key, listFromServer, controlled);
     // Deciding on stale replica counts would create too many pods, or too few.
-    if (this.#expectations.pendingWrites(key, this.#sets).length > 0) return { requeueAfter: RECHECK_INTERVAL };
-    const candidates = [...controlled(), ...this.#sets.lister.byIndex(byController.name, byController.orphanKey(d.metadata.namespace))];
-    const claimed = claimObjects(deployments, d, replicaSets, candidates, labelMatcher(d.spec.selector));
-    if (claimed.adopt.length > 0) await recheckDeletionTimestamp(this.#ctx.transport, deployments, d);
+    if (this.#expectations.pendingWrites(key, this.#sets).length > 0)
+      return { requeueAfter: RECHECK_INTERVAL };
+    const candidates = [
+      ...controlled(),
+      ...this.#sets.lister.byIndex(byController.name, byController.orphanKey(d.metadata.namespace)),
+    ];
+    const claimed = claimObjects(
+      deployments,
+      d,
+      replicaSets,
+      candidates,
+      labelMatcher(d.spec.selector),
+    );
+    if (claimed.adopt.length > 0)
+      await recheckDeletionTimestamp(this.#ctx.transport, deployments, d);
     await adoptAndRelease(this.#ctx.transport, this.#events, claimed);
     // Adoption changes the ReplicaSet, and its watch event requeues the Deployment.
     if (claimed.adopt.length > 0) return;
@@ -125,7 +153,8 @@ class DeploymentController implements Controller {
           continue;
         }
         const written = await execute(this.#ctx.transport, this.#events, write);
-        if (written && write.collection.resource === replicaSets.resource) this.#expectations.expectWrite(key, written);
+        if (written && write.collection.resource === replicaSets.resource)
+          this.#expectations.expectWrite(key, written);
       } catch (error) {
         this.#expectations.recordFailure(key, error);
         throw error;
@@ -143,7 +172,8 @@ class DeploymentController implements Controller {
       return true;
     } catch (error) {
       if (isNamespaceTerminating(error)) return false;
-      if (isAlreadyExists(error)) return this.#handleNameCollision(d, write.object as appsV1.ReplicaSet, error);
+      if (isAlreadyExists(error))
+        return this.#handleNameCollision(d, write.object as appsV1.ReplicaSet, error);
       const message = error instanceof Error ? error.message : String(error);
       this.#events.event(
         referenceTo(d, deployments),
@@ -159,18 +189,33 @@ class DeploymentController implements Controller {
           `Failed to create new replica set ${JSON.stringify(write.object.metadata.name)}: ${message}`,
           this.#ctx.clock.now(),
         );
-        const status = { ...d.status, conditions: withCondition(d.status?.conditions ?? [], failed) };
+        const status = {
+          ...d.status,
+          conditions: withCondition(d.status?.conditions ?? [], failed),
+        };
         await execute(transport, this.#events, updateStatus(deployments, { ...d, status }));
       }
       throw error;
     }
   }
 
-  /** Either the cache is stale and the ReplicaSet is ours, or the hash collides and `collisionCount` must increase. */
-  async #handleNameCollision(d: appsV1.Deployment, desired: appsV1.ReplicaSet, error: unknown): Promise<boolean> {
+  /**
+   * Either the cache is stale and the ReplicaSet is ours, or the hash collides and `collisionCount`
+   * must increase.
+   */
+  async #handleNameCollision(
+    d: appsV1.Deployment,
+    desired: appsV1.ReplicaSet,
+    error: unknown,
+  ): Promise<boolean> {
     const { namespace, name = "" } = desired.metadata;
-    const found = await this.#ctx.transport.get<appsV1.ReplicaSet>({ ...replicaSets, namespace, name });
-    if (isControlledBy(found, d) && equalIgnoreHash(found.spec.template, d.spec.template)) return false;
+    const found = await this.#ctx.transport.get<appsV1.ReplicaSet>({
+      ...replicaSets,
+      namespace,
+      name,
+    });
+    if (isControlledBy(found, d) && equalIgnoreHash(found.spec.template, d.spec.template))
+      return false;
     const status = { ...d.status, collisionCount: (d.status?.collisionCount ?? 0) + 1 };
     await execute(this.#ctx.transport, this.#events, updateStatus(deployments, { ...d, status }));
     throw error;

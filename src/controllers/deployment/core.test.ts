@@ -50,8 +50,15 @@ class World {
         const rs = object as ReplicaSet;
         const name = rs.metadata.name!;
         const before = this.sets.get(name);
-        const creationTimestamp = before?.metadata.creationTimestamp ?? new Date(start + this.#version++ * 1000).toISOString();
-        const metadata = { ...rs.metadata, uid: name, creationTimestamp, generation: (before?.metadata.generation ?? 0) + 1 };
+        const creationTimestamp =
+          before?.metadata.creationTimestamp ??
+          new Date(start + this.#version++ * 1000).toISOString();
+        const metadata = {
+          ...rs.metadata,
+          uid: name,
+          creationTimestamp,
+          generation: (before?.metadata.generation ?? 0) + 1,
+        };
         this.sets.set(name, { ...rs, metadata, status: before?.status ?? { replicas: 0 } });
       }
     }
@@ -66,17 +73,30 @@ class World {
   /** Makes `n` more of the ReplicaSet's pods available, or fewer if `n` is negative. */
   ready(rs: ReplicaSet, n: number): void {
     const replicas = rs.status?.replicas ?? 0;
-    this.#status(rs, replicas, Math.max(0, Math.min(replicas, (rs.status?.availableReplicas ?? 0) + n)));
+    this.#status(
+      rs,
+      replicas,
+      Math.max(0, Math.min(replicas, (rs.status?.availableReplicas ?? 0) + n)),
+    );
   }
 
   #status(rs: ReplicaSet, replicas: number, available: number): void {
-    const status = { replicas, readyReplicas: available, availableReplicas: available, observedGeneration: rs.metadata.generation };
+    const status = {
+      replicas,
+      readyReplicas: available,
+      availableReplicas: available,
+      observedGeneration: rs.metadata.generation,
+    };
     this.sets.set(rs.metadata.name!, { ...rs, status });
   }
 
   edit(change: (spec: Deployment["spec"]) => Deployment["spec"]): void {
     const { metadata, spec } = this.deployment;
-    this.deployment = { ...this.deployment, metadata: { ...metadata, generation: (metadata.generation ?? 1) + 1 }, spec: change(spec) };
+    this.deployment = {
+      ...this.deployment,
+      metadata: { ...metadata, generation: (metadata.generation ?? 1) + 1 },
+      spec: change(spec),
+    };
   }
 
   get total(): number {
@@ -87,10 +107,14 @@ class World {
   }
   /** Sizes by image, as "v1:3 v2:1". */
   get sizes(): string {
-    return [...this.sets.values()].map((rs) => `${rs.spec.template?.spec?.containers[0]?.image}:${replicasOf(rs)}`).join(" ");
+    return [...this.sets.values()]
+      .map((rs) => `${rs.spec.template?.spec?.containers[0]?.image}:${replicasOf(rs)}`)
+      .join(" ");
   }
   byImage(image: string): ReplicaSet {
-    return [...this.sets.values()].find((rs) => rs.spec.template?.spec?.containers[0]?.image === image)!;
+    return [...this.sets.values()].find(
+      (rs) => rs.spec.template?.spec?.containers[0]?.image === image,
+    )!;
   }
 
   /** Reconciles until the rollout is complete, making every pod available. */
@@ -104,7 +128,11 @@ class World {
   }
 }
 
-function web(replicas: number, maxSurge: number | string = "25%", maxUnavailable: number | string = "25%"): Deployment {
+function web(
+  replicas: number,
+  maxSurge: number | string = "25%",
+  maxUnavailable: number | string = "25%",
+): Deployment {
   return {
     apiVersion: "apps/v1",
     kind: "Deployment",
@@ -119,15 +147,43 @@ function web(replicas: number, maxSurge: number | string = "25%", maxUnavailable
     },
   };
 }
-const template = (image: string) => ({ metadata: { labels: { app: "web" } }, spec: { containers: [{ name: "c", image }] } });
+const template = (image: string) => ({
+  metadata: { labels: { app: "web" } },
+  spec: { containers: [{ name: "c", image }] },
+});
 
 describe("a rolling update goes through these sizes", () => {
-  // In each step, every ReplicaSet reaches its desired size, one more new pod becomes available, and the controller reconciles once.
-  const cases: [name: string, replicas: number, surge: number | string, unavailable: number | string, sizes: string[]][] = [
-    ["a surge of one", 3, 1, 0, ["v1:3 v2:1", "v1:2 v2:1", "v1:2 v2:2", "v1:1 v2:2", "v1:1 v2:3", "v1:0 v2:3"]],
-    ["one unavailable", 3, 0, 1, ["v1:2 v2:0", "v1:2 v2:1", "v1:1 v2:1", "v1:1 v2:2", "v1:0 v2:2", "v1:0 v2:3"]],
+  // In each step, every ReplicaSet reaches its desired size, one more new pod becomes available,
+  // and the controller reconciles once.
+  const cases: [
+    name: string,
+    replicas: number,
+    surge: number | string,
+    unavailable: number | string,
+    sizes: string[],
+  ][] = [
+    [
+      "a surge of one",
+      3,
+      1,
+      0,
+      ["v1:3 v2:1", "v1:2 v2:1", "v1:2 v2:2", "v1:1 v2:2", "v1:1 v2:3", "v1:0 v2:3"],
+    ],
+    [
+      "one unavailable",
+      3,
+      0,
+      1,
+      ["v1:2 v2:0", "v1:2 v2:1", "v1:1 v2:1", "v1:1 v2:2", "v1:0 v2:2", "v1:0 v2:3"],
+    ],
     ["a full surge", 2, "100%", 0, ["v1:2 v2:2", "v1:1 v2:2", "v1:0 v2:2"]],
-    ["25% surge and 25% unavailable", 4, "25%", "25%", ["v1:3 v2:1", "v1:3 v2:2", "v1:1 v2:2", "v1:1 v2:4", "v1:0 v2:4"]],
+    [
+      "25% surge and 25% unavailable",
+      4,
+      "25%",
+      "25%",
+      ["v1:3 v2:1", "v1:3 v2:2", "v1:1 v2:2", "v1:1 v2:4", "v1:0 v2:4"],
+    ],
   ];
   for (const [name, replicas, surge, unavailable, sizes] of cases) {
     test(`${name}: ${replicas} pods, maxSurge ${surge}, maxUnavailable ${unavailable}`, () => {
@@ -143,7 +199,9 @@ describe("a rolling update goes through these sizes", () => {
         w.ready(w.byImage("v2"), 1);
       }
       expect(seen).toEqual(sizes);
-      expect(w.events).toContain(`Scaled up replica set web-${computeHash(template("v1"), undefined)} from 0 to ${replicas}`);
+      expect(w.events).toContain(
+        `Scaled up replica set web-${computeHash(template("v1"), undefined)} from 0 to ${replicas}`,
+      );
     });
   }
 });
@@ -154,7 +212,10 @@ test("a rollout stays within its bounds and completes, in whatever order pods be
     which: fc.nat(3),
     n: fc.integer({ min: 1, max: 3 }),
   });
-  const bound = fc.oneof(fc.integer({ min: 0, max: 4 }), fc.constantFrom("0%", "10%", "25%", "50%", "100%"));
+  const bound = fc.oneof(
+    fc.integer({ min: 0, max: 4 }),
+    fc.constantFrom("0%", "10%", "25%", "50%", "100%"),
+  );
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 12 }),
@@ -176,9 +237,15 @@ test("a rollout stays within its bounds and completes, in whatever order pods be
             else if (what === "settle") w.settle(rs);
             else if (what === "fail") w.ready(rs, -n);
             else {
-              const before = [...w.sets.values()].reduce((x, r) => x + Math.min(replicasOf(r), r.status?.availableReplicas ?? 0), 0);
+              const before = [...w.sets.values()].reduce(
+                (x, r) => x + Math.min(replicasOf(r), r.status?.availableReplicas ?? 0),
+                0,
+              );
               w.reconcile();
-              const after = [...w.sets.values()].reduce((x, r) => x + Math.min(replicasOf(r), r.status?.availableReplicas ?? 0), 0);
+              const after = [...w.sets.values()].reduce(
+                (x, r) => x + Math.min(replicasOf(r), r.status?.availableReplicas ?? 0),
+                0,
+              );
               // The controller's own scale-down never goes below the minimum availability.
               if (after < before) expect(after).toBeGreaterThanOrEqual(minAvailable);
             }
@@ -190,8 +257,14 @@ test("a rollout stays within its bounds and completes, in whatever order pods be
         const last = w.byImage(`v${edits + 2}`);
         expect(replicasOf(last)).toBe(replicas);
         expect(w.total).toBe(replicas);
-        expect(w.deployment.status).toMatchObject({ replicas, updatedReplicas: replicas, availableReplicas: replicas });
-        expect(w.deployment.status?.conditions?.find((c) => c.type === "Progressing")?.reason).toBe("NewReplicaSetAvailable");
+        expect(w.deployment.status).toMatchObject({
+          replicas,
+          updatedReplicas: replicas,
+          availableReplicas: replicas,
+        });
+        expect(w.deployment.status?.conditions?.find((c) => c.type === "Progressing")?.reason).toBe(
+          "NewReplicaSetAvailable",
+        );
       },
     ),
     { numRuns: 200 },
@@ -225,7 +298,13 @@ test("a rollout reports ProgressDeadlineExceeded, and recovers when it makes pro
     for (const rs of [...w.sets.values()]) w.settle(rs);
   }
   const d = w.deployment;
-  const plan = reconcileDeployment({ deployment: d, sets: [...w.sets.values()], podsOf: () => [], reportsTerminating: true, now: w.now });
+  const plan = reconcileDeployment({
+    deployment: d,
+    sets: [...w.sets.values()],
+    podsOf: () => [],
+    reportsTerminating: true,
+    now: w.now,
+  });
   expect(plan.requeueAfter).toBe(601_000);
   w.now += 601_000;
   w.reconcile();
@@ -234,7 +313,9 @@ test("a rollout reports ProgressDeadlineExceeded, and recovers when it makes pro
   expect(stuck?.message).toMatch(/^ReplicaSet "web-\w+" has timed out progressing\.$/);
   w.edit((s) => ({ ...s, template: template("v1") }));
   w.finish();
-  expect(w.deployment.status?.conditions?.find((c) => c.type === "Progressing")?.reason).toBe("NewReplicaSetAvailable");
+  expect(w.deployment.status?.conditions?.find((c) => c.type === "Progressing")?.reason).toBe(
+    "NewReplicaSetAvailable",
+  );
 });
 
 test("revisions continue from the largest, up to 64 bits", () => {
@@ -275,12 +356,20 @@ test("percentages round up for maxSurge and down for maxUnavailable", () => {
 });
 
 test("a template's hash does not depend on the order of its fields", () => {
-  const a = { metadata: { labels: { x: "1", y: "2" } }, spec: { containers: [{ name: "c", image: "i", env: [] }] } };
-  const b = { spec: { containers: [{ image: "i", name: "c" }] }, metadata: { labels: { y: "2", x: "1", "pod-template-hash": "abc" } } };
+  const a = {
+    metadata: { labels: { x: "1", y: "2" } },
+    spec: { containers: [{ name: "c", image: "i", env: [] }] },
+  };
+  const b = {
+    spec: { containers: [{ image: "i", name: "c" }] },
+    metadata: { labels: { y: "2", x: "1", "pod-template-hash": "abc" } },
+  };
   expect(computeHash(a, undefined)).toBe(computeHash(b, undefined));
   expect(equalIgnoreHash(a, b)).toBe(true);
   expect(computeHash(a, 1)).not.toBe(computeHash(a, undefined));
-  expect(equalIgnoreHash(a, { ...b, spec: { containers: [{ image: "j", name: "c" }] } })).toBe(false);
+  expect(equalIgnoreHash(a, { ...b, spec: { containers: [{ image: "j", name: "c" }] } })).toBe(
+    false,
+  );
   // An empty object differs from an absent field.
   const volume = (v: object) => ({ spec: { containers: [], volumes: [{ name: "v", ...v }] } });
   expect(equalIgnoreHash(volume({ emptyDir: {} }), volume({}))).toBe(false);

@@ -1,5 +1,6 @@
-// Decides how a Deployment creates and scales its ReplicaSets (k8s.io/kubernetes/pkg/controller/deployment). Each step
-// sees the ReplicaSets as the earlier steps' writes will leave them.
+// Decides how a Deployment creates and scales its ReplicaSets
+// (k8s.io/kubernetes/pkg/controller/deployment). Each step sees the ReplicaSets as the earlier
+// steps' writes will leave them.
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -7,8 +8,22 @@ import { selectsAll } from "../../api/rules/label-matcher.ts";
 import { isTerminal } from "../../api/rules/pods.ts";
 import { deployments, replicaSets } from "../../client/resources.ts";
 import { byCreation } from "../framework/by-creation.ts";
-import { create, event, type Plan, remove, update, updateStatus, type Write } from "../framework/write.ts";
-import { buildNewReplicaSet, findNewReplicaSet, maxRevision, withReplicasAnnotations, withRevision } from "./revision.ts";
+import {
+  create,
+  event,
+  type Plan,
+  remove,
+  update,
+  updateStatus,
+  type Write,
+} from "../framework/write.ts";
+import {
+  buildNewReplicaSet,
+  findNewReplicaSet,
+  maxRevision,
+  withReplicasAnnotations,
+  withRevision,
+} from "./revision.ts";
 import {
   type Condition,
   calculateStatus,
@@ -62,10 +77,21 @@ export function reconcileDeployment(input: DeploymentInput): Plan {
   const d = input.deployment;
   if (selectsAll(d.spec.selector)) {
     const writes: Write[] = [
-      event(deployments, d, "Warning", "SelectingAll", "This deployment is selecting all pods. A non-empty selector is required."),
+      event(
+        deployments,
+        d,
+        "Warning",
+        "SelectingAll",
+        "This deployment is selecting all pods. A non-empty selector is required.",
+      ),
     ];
     if ((d.status?.observedGeneration ?? 0) < (d.metadata.generation ?? 0))
-      writes.push(updateStatus(deployments, { ...d, status: { ...d.status, observedGeneration: d.metadata.generation } }));
+      writes.push(
+        updateStatus(deployments, {
+          ...d,
+          status: { ...d.status, observedGeneration: d.metadata.generation },
+        }),
+      );
     return { writes };
   }
   const rollout = new Rollout(input);
@@ -114,12 +140,17 @@ class Rollout {
     const progressing = conditionOf(this.#conditions, "Progressing");
     if (progressing?.reason === reasons.timedOut) return;
     const recorded = progressing?.reason === reasons.paused;
-    if (this.#d.spec.paused && !recorded) this.#setProgressing("Unknown", reasons.paused, "Deployment is paused");
-    else if (!this.#d.spec.paused && recorded) this.#setProgressing("Unknown", reasons.resumed, "Deployment is resumed");
+    if (this.#d.spec.paused && !recorded)
+      this.#setProgressing("Unknown", reasons.paused, "Deployment is paused");
+    else if (!this.#d.spec.paused && recorded)
+      this.#setProgressing("Unknown", reasons.resumed, "Deployment is resumed");
   }
 
   #setProgressing(status: Condition["status"], reason: string, message: string): void {
-    this.#conditions = withCondition(this.#conditions, newCondition("Progressing", status, reason, message, this.#now));
+    this.#conditions = withCondition(
+      this.#conditions,
+      newCondition("Progressing", status, reason, message, this.#now),
+    );
   }
 
   /** Updates the new ReplicaSet's annotations, or creates the ReplicaSet. */
@@ -129,11 +160,17 @@ class Rollout {
       const recorded = withRevision(this.#new, this.#d, revision);
       const minReadySeconds = this.#d.spec.minReadySeconds ?? 0;
       const next =
-        (recorded.spec.minReadySeconds ?? 0) === minReadySeconds ? recorded : { ...recorded, spec: { ...recorded.spec, minReadySeconds } };
+        (recorded.spec.minReadySeconds ?? 0) === minReadySeconds
+          ? recorded
+          : { ...recorded, spec: { ...recorded.spec, minReadySeconds } };
       if (next !== this.#new) this.#replace(this.#new, next);
       this.#revision = String(revisionOf(next) || revision);
       if (hasProgressDeadline(this.#d) && !conditionOf(this.#conditions, "Progressing"))
-        this.#setProgressing("True", reasons.foundNewSet, `Found new replica set ${JSON.stringify(next.metadata.name)}`);
+        this.#setProgressing(
+          "True",
+          reasons.foundNewSet,
+          `Found new replica set ${JSON.stringify(next.metadata.name)}`,
+        );
       return;
     }
     if (!createIfMissing) return;
@@ -141,15 +178,23 @@ class Rollout {
     this.#new = created;
     this.#writes.push(create(replicaSets, created));
     if (replicasOf(created) > 0)
-      this.#recordScalingEvent(`Scaled up replica set ${created.metadata.name} from 0 to ${replicasOf(created)}`);
+      this.#recordScalingEvent(
+        `Scaled up replica set ${created.metadata.name} from 0 to ${replicasOf(created)}`,
+      );
     this.#revision = String(revision);
     if (hasProgressDeadline(this.#d))
-      this.#setProgressing("True", reasons.newSetCreated, `Created new replica set ${JSON.stringify(created.metadata.name)}`);
+      this.#setProgressing(
+        "True",
+        reasons.newSetCreated,
+        `Created new replica set ${JSON.stringify(created.metadata.name)}`,
+      );
   }
 
   /** Merges all changes to one ReplicaSet into a single write. */
   #replace(before: ReplicaSet, after: ReplicaSet): void {
-    const at = this.#writes.findIndex((w) => (w.op === "update" || w.op === "create") && w.object === before);
+    const at = this.#writes.findIndex(
+      (w) => (w.op === "update" || w.op === "create") && w.object === before,
+    );
     const write = this.#writes[at];
     if (write?.op === "create") this.#writes[at] = create(replicaSets, after);
     else if (write) this.#writes[at] = update(replicaSets, after);
@@ -163,7 +208,9 @@ class Rollout {
     const before = replicasOf(rs);
     if (before === replicas) return false;
     this.#replace(rs, withReplicasAnnotations({ ...rs, spec: { ...rs.spec, replicas } }, this.#d));
-    this.#recordScalingEvent(`Scaled ${before < replicas ? "up" : "down"} replica set ${rs.metadata.name} from ${before} to ${replicas}`);
+    this.#recordScalingEvent(
+      `Scaled ${before < replicas ? "up" : "down"} replica set ${rs.metadata.name} from ${before} to ${replicas}`,
+    );
     return true;
   }
 
@@ -194,7 +241,8 @@ class Rollout {
     let maxScaledDown = desiredReplicaCount(this.#all) - minAvailable - newUnavailable;
     if (maxScaledDown <= 0) return false;
     let changed = false;
-    // Scale down unhealthy replicas first: that costs no availability, and they could block the rollout.
+    // Scale down unhealthy replicas first: that costs no availability, and they could block the
+    // rollout.
     for (const rs of [...this.#old].sort(byCreation)) {
       const unhealthy = replicasOf(rs) - (rs.status?.availableReplicas ?? 0);
       if (maxScaledDown <= 0) break;
@@ -217,7 +265,8 @@ class Rollout {
   rolloutRecreate(): Plan {
     this.#syncNewSet(false);
     let scaledDown = false;
-    for (const rs of this.#old.filter(isActiveSet)) scaledDown = this.#scaleReplicaSet(rs, 0) || scaledDown;
+    for (const rs of this.#old.filter(isActiveSet))
+      scaledDown = this.#scaleReplicaSet(rs, 0) || scaledDown;
     if (scaledDown || this.#oldPodsRunning()) return this.finish(true);
     if (!this.#new) this.#syncNewSet(true);
     this.#scaleReplicaSet(this.#new!, replicasOf(this.#d));
@@ -275,7 +324,9 @@ class Rollout {
     });
   }
 
-  /** The only active ReplicaSet, or the newest if none is active. Undefined if several are active. */
+  /**
+   * The only active ReplicaSet, or the newest if none is active. Undefined if several are active.
+   */
   #findActiveOrLatest(): ReplicaSet | "none" | undefined {
     const active = this.#all.filter(isActiveSet);
     if (active.length > 1) return undefined;
@@ -286,7 +337,11 @@ class Rollout {
     const rs = this.#new;
     if (!rs) return false;
     const desired = replicasOf(this.#d);
-    return replicasOf(rs) === desired && desiredReplicasAnnotation(rs) === desired && (rs.status?.availableReplicas ?? 0) === desired;
+    return (
+      replicasOf(rs) === desired &&
+      desiredReplicasAnnotation(rs) === desired &&
+      (rs.status?.availableReplicas ?? 0) === desired
+    );
   }
 
   #cleanUpWhenDone(): void {
@@ -299,7 +354,8 @@ class Rollout {
     const alive = this.#old.filter((rs) => !rs.metadata.deletionTimestamp);
     for (const rs of alive.sort(byRevision).slice(0, Math.max(0, alive.length - limit))) {
       const hasReplicas = (rs.status?.replicas ?? 0) !== 0 || replicasOf(rs) !== 0;
-      if (hasReplicas || (rs.metadata.generation ?? 0) > (rs.status?.observedGeneration ?? 0)) continue;
+      if (hasReplicas || (rs.metadata.generation ?? 0) > (rs.status?.observedGeneration ?? 0))
+        continue;
       this.#writes.push(remove(replicaSets, rs));
     }
   }
@@ -311,8 +367,11 @@ class Rollout {
     const baseStatus: DeploymentStatus = rolling
       ? rolloutStatus(d, this.#all, this.#new, this.#conditions, collisions, this.#now)
       : calculateStatus(d, this.#all, this.#new, this.#conditions, collisions, this.#now);
-    const terminatingReplicas = this.#input.reportsTerminating ? terminatingReplicaCount(this.#all) : undefined;
-    const status = terminatingReplicas === undefined ? baseStatus : { ...baseStatus, terminatingReplicas };
+    const terminatingReplicas = this.#input.reportsTerminating
+      ? terminatingReplicaCount(this.#all)
+      : undefined;
+    const status =
+      terminatingReplicas === undefined ? baseStatus : { ...baseStatus, terminatingReplicas };
     const sameRevision = this.#revision === d.metadata.annotations?.[annotations.revision];
     const writes = [...this.#writes, ...this.#events];
     if (sameRevision && deepEqual(status, d.status)) {
@@ -321,7 +380,10 @@ class Rollout {
     }
     const metadata = sameRevision
       ? d.metadata
-      : { ...d.metadata, annotations: { ...d.metadata.annotations, [annotations.revision]: this.#revision! } };
+      : {
+          ...d.metadata,
+          annotations: { ...d.metadata.annotations, [annotations.revision]: this.#revision! },
+        };
     writes.push(updateStatus(deployments, { ...d, metadata, status }));
     return { writes };
   }

@@ -1,11 +1,20 @@
-// Finds or builds a Deployment's new ReplicaSet, and maintains the revision annotations that `kubectl rollout history`
-// and `undo` read.
+// Finds or builds a Deployment's new ReplicaSet, and maintains the revision annotations that
+// `kubectl rollout history` and `undo` read.
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { deployments } from "../../client/resources.ts";
 import { byCreation } from "../framework/by-creation.ts";
 import { controllerReference } from "../framework/controller-ref-manager.ts";
 import { computeHash, equalIgnoreHash, TEMPLATE_HASH_LABEL } from "../framework/hash.ts";
-import { annotations, byRevision, type Deployment, maxSurge, newSetReplicas, type ReplicaSet, replicasOf, revisionOf } from "./util.ts";
+import {
+  annotations,
+  byRevision,
+  type Deployment,
+  maxSurge,
+  newSetReplicas,
+  type ReplicaSet,
+  replicasOf,
+  revisionOf,
+} from "./util.ts";
 
 /** A Deployment's annotations that are not copied to its ReplicaSets. */
 const annotationsToSkip: ReadonlySet<string> = new Set([
@@ -18,13 +27,22 @@ const annotationsToSkip: ReadonlySet<string> = new Set([
 const HISTORY_LIMIT = 2000;
 
 /** Finds the ReplicaSet with the Deployment's template, or the oldest one if there are several. */
-export function findNewReplicaSet(d: Deployment, sets: readonly ReplicaSet[]): ReplicaSet | undefined {
-  return [...sets].sort(byCreation).find((rs) => equalIgnoreHash(rs.spec.template, d.spec.template));
+export function findNewReplicaSet(
+  d: Deployment,
+  sets: readonly ReplicaSet[],
+): ReplicaSet | undefined {
+  return [...sets]
+    .sort(byCreation)
+    .find((rs) => equalIgnoreHash(rs.spec.template, d.spec.template));
 }
 
-export const maxRevision = (sets: readonly ReplicaSet[]): bigint => [...sets].sort(byRevision).map(revisionOf).at(-1) ?? 0n;
+export const maxRevision = (sets: readonly ReplicaSet[]): bigint =>
+  [...sets].sort(byRevision).map(revisionOf).at(-1) ?? 0n;
 
-/** Sets the desired-replicas and max-replicas annotations. Returns the same object if they are up to date. */
+/**
+ * Sets the desired-replicas and max-replicas annotations. Returns the same object if they are up to
+ * date.
+ */
 export function withReplicasAnnotations(rs: ReplicaSet, d: Deployment): ReplicaSet {
   const next = {
     ...rs.metadata.annotations,
@@ -34,10 +52,14 @@ export function withReplicasAnnotations(rs: ReplicaSet, d: Deployment): ReplicaS
   return withAnnotations(rs, next);
 }
 
-/** Returns the ReplicaSet with the Deployment's annotations and revision, or the same object if nothing changes. */
+/**
+ * Returns the ReplicaSet with the Deployment's annotations and revision, or the same object if
+ * nothing changes.
+ */
 export function withRevision(rs: ReplicaSet, d: Deployment, revision: bigint): ReplicaSet {
   const next: Record<string, string> = { ...rs.metadata.annotations };
-  for (const [k, v] of Object.entries(d.metadata.annotations ?? {})) if (!annotationsToSkip.has(k)) next[k] = v;
+  for (const [k, v] of Object.entries(d.metadata.annotations ?? {}))
+    if (!annotationsToSkip.has(k)) next[k] = v;
   const present = rs.metadata.annotations?.[annotations.revision];
   if (revisionOf(rs) < revision) {
     next[annotations.revision] = String(revision);
@@ -53,19 +75,25 @@ export function withRevision(rs: ReplicaSet, d: Deployment, revision: bigint): R
 function extendHistory(history: string | undefined, revision: string): string | undefined {
   if (!history) return revision;
   const entries = history.split(",");
-  while (entries.length > 0 && [...entries, revision].join(",").length > HISTORY_LIMIT) entries.shift();
+  while (entries.length > 0 && [...entries, revision].join(",").length > HISTORY_LIMIT)
+    entries.shift();
   return [...entries, revision].join(",");
 }
 
 function withAnnotations(rs: ReplicaSet, next: Record<string, string>): ReplicaSet {
   const present = rs.metadata.annotations ?? {};
   const keys = Object.keys(next);
-  if (keys.length === Object.keys(present).length && keys.every((k) => present[k] === next[k])) return rs;
+  if (keys.length === Object.keys(present).length && keys.every((k) => present[k] === next[k]))
+    return rs;
   return { ...rs, metadata: { ...rs.metadata, annotations: next } };
 }
 
 /** Builds the ReplicaSet for a new template, with as many replicas as maxSurge allows. */
-export function buildNewReplicaSet(d: Deployment, old: readonly ReplicaSet[], revision: bigint): ReplicaSet {
+export function buildNewReplicaSet(
+  d: Deployment,
+  old: readonly ReplicaSet[],
+  revision: bigint,
+): ReplicaSet {
   const hash = computeHash(d.spec.template, d.status?.collisionCount);
   const labels = { ...d.spec.template.metadata?.labels, [TEMPLATE_HASH_LABEL]: hash };
   const selector: metaV1.LabelSelector = {
@@ -88,6 +116,9 @@ export function buildNewReplicaSet(d: Deployment, old: readonly ReplicaSet[], re
       ...(d.spec.minReadySeconds ? { minReadySeconds: d.spec.minReadySeconds } : {}),
     },
   };
-  const sized = { ...unscaled, spec: { ...unscaled.spec, replicas: newSetReplicas(d, [...old, unscaled], unscaled) } };
+  const sized = {
+    ...unscaled,
+    spec: { ...unscaled.spec, replicas: newSetReplicas(d, [...old, unscaled], unscaled) },
+  };
   return withReplicasAnnotations(withRevision(sized, d, revision), d);
 }

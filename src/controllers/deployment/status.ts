@@ -1,4 +1,5 @@
-// A Deployment's status and conditions. The reasons and messages are upstream's, because `kubectl rollout status` reads them.
+// A Deployment's status and conditions. The reasons and messages are upstream's, because
+// `kubectl rollout status` reads them.
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import {
@@ -38,14 +39,23 @@ export function newCondition(
   return { type, status, lastUpdateTime: time, lastTransitionTime: time, reason, message };
 }
 
-export const conditionOf = (conditions: readonly Condition[] | undefined, type: string) => conditions?.find((c) => c.type === type);
-export const withoutCondition = (conditions: readonly Condition[], type: string) => conditions.filter((c) => c.type !== type);
+export const conditionOf = (conditions: readonly Condition[] | undefined, type: string) =>
+  conditions?.find((c) => c.type === type);
+export const withoutCondition = (conditions: readonly Condition[], type: string) =>
+  conditions.filter((c) => c.type !== type);
 
-/** Sets a condition, unless its status and reason are unchanged. lastTransitionTime changes only when the status changes. */
+/**
+ * Sets a condition, unless its status and reason are unchanged. lastTransitionTime changes only
+ * when the status changes.
+ */
 export function withCondition(conditions: readonly Condition[], next: Condition): Condition[] {
   const current = conditionOf(conditions, next.type);
-  if (current && current.status === next.status && current.reason === next.reason) return [...conditions];
-  const kept = current && current.status === next.status ? { ...next, lastTransitionTime: current.lastTransitionTime } : next;
+  if (current && current.status === next.status && current.reason === next.reason)
+    return [...conditions];
+  const kept =
+    current && current.status === next.status
+      ? { ...next, lastTransitionTime: current.lastTransitionTime }
+      : next;
   return [...withoutCondition(conditions, next.type), kept];
 }
 
@@ -74,8 +84,20 @@ export function calculateStatus(
     conditions: withCondition(
       conditions,
       hasMinimumAvailability
-        ? newCondition("Available", "True", "MinimumReplicasAvailable", "Deployment has minimum availability.", now)
-        : newCondition("Available", "False", "MinimumReplicasUnavailable", "Deployment does not have minimum availability.", now),
+        ? newCondition(
+            "Available",
+            "True",
+            "MinimumReplicasAvailable",
+            "Deployment has minimum availability.",
+            now,
+          )
+        : newCondition(
+            "Available",
+            "False",
+            "MinimumReplicasUnavailable",
+            "Deployment does not have minimum availability.",
+            now,
+          ),
     ),
     ...(collisionCount === undefined ? {} : { collisionCount }),
   };
@@ -103,7 +125,10 @@ function isProgressing(before: DeploymentStatus, after: DeploymentStatus): boole
 }
 
 function deadline(d: Deployment, progressing: Condition): number {
-  return Date.parse(progressing.lastUpdateTime ?? progressing.lastTransitionTime ?? "") + (d.spec.progressDeadlineSeconds ?? 0) * 1000;
+  return (
+    Date.parse(progressing.lastUpdateTime ?? progressing.lastTransitionTime ?? "") +
+    (d.spec.progressDeadlineSeconds ?? 0) * 1000
+  );
 }
 
 function isTimedOut(d: Deployment, status: DeploymentStatus, now: number): boolean {
@@ -112,7 +137,10 @@ function isTimedOut(d: Deployment, status: DeploymentStatus, now: number): boole
   return progressing.reason === reasons.timedOut || deadline(d, progressing) < now;
 }
 
-/** Computes the status during a rollout: the replica counts, and the conditions Available, Progressing and ReplicaFailure. */
+/**
+ * Computes the status during a rollout: the replica counts, and the conditions Available,
+ * Progressing and ReplicaFailure.
+ */
 export function rolloutStatus(
   d: Deployment,
   all: readonly ReplicaSet[],
@@ -122,43 +150,82 @@ export function rolloutStatus(
   now: number,
 ): DeploymentStatus {
   const status = calculateStatus(d, all, newSet, conditions, collisionCount, now);
-  if (!hasProgressDeadline(d)) status.conditions = withoutCondition(status.conditions!, "Progressing");
+  if (!hasProgressDeadline(d))
+    status.conditions = withoutCondition(status.conditions!, "Progressing");
   const current = conditionOf(conditions, "Progressing");
-  const complete = (status.replicas ?? 0) === (status.updatedReplicas ?? 0) && current?.reason === reasons.newSetAvailable;
+  const complete =
+    (status.replicas ?? 0) === (status.updatedReplicas ?? 0) &&
+    current?.reason === reasons.newSetAvailable;
   if (hasProgressDeadline(d) && !complete) {
-    const subject = newSet ? `ReplicaSet ${JSON.stringify(newSet.metadata.name)}` : `Deployment ${JSON.stringify(d.metadata.name)}`;
+    const subject = newSet
+      ? `ReplicaSet ${JSON.stringify(newSet.metadata.name)}`
+      : `Deployment ${JSON.stringify(d.metadata.name)}`;
     if (isComplete(d, status)) {
-      const next = newCondition("Progressing", "True", reasons.newSetAvailable, `${subject} has successfully progressed.`, now);
+      const next = newCondition(
+        "Progressing",
+        "True",
+        reasons.newSetAvailable,
+        `${subject} has successfully progressed.`,
+        now,
+      );
       status.conditions = withCondition(status.conditions!, next);
     } else if (isProgressing(d.status ?? {}, status)) {
-      const next = newCondition("Progressing", "True", reasons.updated, `${subject} is progressing.`, now);
+      const next = newCondition(
+        "Progressing",
+        "True",
+        reasons.updated,
+        `${subject} is progressing.`,
+        now,
+      );
       // Each step advances `lastUpdateTime`, from which the deadline counts.
       if (current?.status === "True") next.lastTransitionTime = current.lastTransitionTime;
       status.conditions = [...withoutCondition(status.conditions!, "Progressing"), next];
     } else if (isTimedOut(d, status, now)) {
-      const next = newCondition("Progressing", "False", reasons.timedOut, `${subject} has timed out progressing.`, now);
+      const next = newCondition(
+        "Progressing",
+        "False",
+        reasons.timedOut,
+        `${subject} has timed out progressing.`,
+        now,
+      );
       status.conditions = withCondition(status.conditions!, next);
     }
   }
   const failure = replicaFailure(all, newSet);
-  status.conditions = failure ? withCondition(status.conditions!, failure) : withoutCondition(status.conditions!, "ReplicaFailure");
+  status.conditions = failure
+    ? withCondition(status.conditions!, failure)
+    : withoutCondition(status.conditions!, "ReplicaFailure");
   return status;
 }
 
 /** Prefers the new ReplicaSet's failure, which explains why the rollout is stuck. */
-function replicaFailure(all: readonly ReplicaSet[], newSet: ReplicaSet | undefined): Condition | undefined {
+function replicaFailure(
+  all: readonly ReplicaSet[],
+  newSet: ReplicaSet | undefined,
+): Condition | undefined {
   for (const rs of newSet ? [newSet, ...all] : all) {
     const c = rs.status?.conditions?.find((x) => x.type === "ReplicaFailure");
     if (c) {
       const { type, status, lastTransitionTime, reason, message } = c;
-      return { type, status, lastUpdateTime: lastTransitionTime, lastTransitionTime, reason, message };
+      return {
+        type,
+        status,
+        lastUpdateTime: lastTransitionTime,
+        lastTransitionTime,
+        reason,
+        message,
+      };
     }
   }
   return undefined;
 }
 
 /** Milliseconds until the progress deadline, or undefined if none applies. */
-export function untilProgressDeadline(d: Deployment, status: DeploymentStatus, now: number): number | undefined {
+export function untilProgressDeadline(
+  d: Deployment,
+  status: DeploymentStatus,
+  now: number,
+): number | undefined {
   const progressing = conditionOf(d.status?.conditions, "Progressing");
   if (!hasProgressDeadline(d) || !progressing) return undefined;
   if (isComplete(d, status) || progressing.reason === reasons.timedOut) return undefined;

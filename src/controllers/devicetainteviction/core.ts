@@ -1,5 +1,5 @@
-// Decides when the NoExecute taints of a pod's devices evict it, and computes the status of DeviceTaintRules
-// (k8s.io/kubernetes/pkg/controller/devicetainteviction).
+// Decides when the NoExecute taints of a pod's devices evict it, and computes the status of
+// DeviceTaintRules (k8s.io/kubernetes/pkg/controller/devicetainteviction).
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
@@ -23,43 +23,61 @@ export interface Eviction {
   readonly rules: readonly Rule[];
 }
 
-export const allocationResults = ({ status }: resource.ResourceClaim): Result[] => status?.allocation?.devices?.results ?? [];
+export const allocationResults = ({ status }: resource.ResourceClaim): Result[] =>
+  status?.allocation?.devices?.results ?? [];
 
 /** The devices of a pool's newest generation. */
 export function currentDevices(slices: readonly resource.ResourceSlice[]): resource.Device[] {
   const generation = Math.max(...slices.map(({ spec }) => spec.pool.generation));
-  return slices.flatMap(({ spec }) => (spec.pool.generation === generation ? (spec.devices ?? []) : []));
+  return slices.flatMap(({ spec }) =>
+    spec.pool.generation === generation ? (spec.devices ?? []) : [],
+  );
 }
 
 /**
- * Returns when the taint evicts a pod with these tolerations, or undefined if it never does. Unlike for node taints, every matching
- * toleration counts.
+ * Returns when the taint evicts a pod with these tolerations, or undefined if it never does. Unlike
+ * for node taints, every matching toleration counts.
  */
 function evictionTime(
   taint: resource.DeviceTaint,
   tolerations: readonly resource.DeviceToleration[],
   gates: FeatureGates,
 ): number | undefined {
-  // Before 1.38, a toleration without an effect allows the allocation, but does not prevent the eviction.
+  // Before 1.38, a toleration without an effect allows the allocation, but does not prevent the
+  // eviction.
   const limits = tolerations
-    .filter((toleration) => (toleration.effect || gates.has("DeviceTolerationAnyEffect")) && tolerates(toleration, taint))
+    .filter(
+      (toleration) =>
+        (toleration.effect || gates.has("DeviceTolerationAnyEffect")) &&
+        tolerates(toleration, taint),
+    )
     .map((toleration) => toleration.tolerationSeconds);
   if (taint.effect !== "NoExecute" || limits.includes(undefined)) return undefined;
   const seconds = limits.length === 0 ? 0 : Math.max(0, Math.min(...(limits as number[])));
   return (Date.parse(taint.timeAdded ?? "") || 0) + seconds * 1000;
 }
 
-/** Returns when and why a pod is evicted, or undefined if it may stay or is already being deleted. */
-export function evictionOf(pod: core.Pod, devices: DeviceListers, gates: FeatureGates): Eviction | undefined {
+/**
+ * Returns when and why a pod is evicted, or undefined if it may stay or is already being deleted.
+ */
+export function evictionOf(
+  pod: core.Pod,
+  devices: DeviceListers,
+  gates: FeatureGates,
+): Eviction | undefined {
   if (!pod.spec.nodeName || pod.metadata.deletionTimestamp) return undefined;
   const causes = devices
     .claimsOf(pod)
     .flatMap(allocationResults)
     .flatMap((result) => {
-      const device = currentDevices(devices.slicesOf(result.driver, result.pool)).find(({ name }) => name === result.device);
+      const device = currentDevices(devices.slicesOf(result.driver, result.pool)).find(
+        ({ name }) => name === result.device,
+      );
       const taints: { taint: resource.DeviceTaint; rule?: Rule }[] = [
         ...(device?.taints ?? []).map((taint) => ({ taint })),
-        ...devices.rules.filter((rule) => ruleSelects(rule, result)).map((rule) => ({ taint: rule.spec.taint, rule })),
+        ...devices.rules
+          .filter((rule) => ruleSelects(rule, result))
+          .map((rule) => ({ taint: rule.spec.taint, rule })),
       ];
       return taints.flatMap(({ taint, rule }) => {
         const at = evictionTime(taint, result.tolerations ?? [], gates);
@@ -67,10 +85,16 @@ export function evictionOf(pod: core.Pod, devices: DeviceListers, gates: Feature
       });
     });
   if (causes.length === 0) return undefined;
-  return { at: Math.min(...causes.map(({ at }) => at)), rules: [...new Set(causes.flatMap(({ rule }) => rule ?? []))] };
+  return {
+    at: Math.min(...causes.map(({ at }) => at)),
+    rules: [...new Set(causes.flatMap(({ rule }) => rule ?? []))],
+  };
 }
 
-/** The devices that a DeviceTaintRule selects, and the pods that it would evict if its effect were NoExecute. */
+/**
+ * The devices that a DeviceTaintRule selects, and the pods that it would evict if its effect were
+ * NoExecute.
+ */
 export interface RuleImpact {
   readonly publishedDevices: number;
   readonly allocatedDevices: number;
@@ -79,7 +103,8 @@ export interface RuleImpact {
   readonly evicted: number;
 }
 
-const count = (n: number, singular: string, plural: string): string => `${n} ${n === 1 ? singular : plural}`;
+const count = (n: number, singular: string, plural: string): string =>
+  `${n} ${n === 1 ? singular : plural}`;
 
 /** The rule's condition EvictionInProgress. */
 export function evictionInProgressCondition(
@@ -87,9 +112,20 @@ export function evictionInProgressCondition(
   impact: RuleImpact,
 ): { status: "True" | "False"; reason: string; message: string } {
   const { pods, evicted } = impact;
-  const namespaces = count(new Set(pods.map(({ metadata }) => metadata.namespace)).size, "namespace", "different namespaces");
-  const report = (status: "True" | "False", reason: string, ...sentences: string[]): ReturnType<typeof evictionInProgressCondition> => {
-    const past = evicted > 0 ? [`${count(evicted, "pod", "pods")} evicted since starting the controller.`] : [];
+  const namespaces = count(
+    new Set(pods.map(({ metadata }) => metadata.namespace)).size,
+    "namespace",
+    "different namespaces",
+  );
+  const report = (
+    status: "True" | "False",
+    reason: string,
+    ...sentences: string[]
+  ): ReturnType<typeof evictionInProgressCondition> => {
+    const past =
+      evicted > 0
+        ? [`${count(evicted, "pod", "pods")} evicted since starting the controller.`]
+        : [];
     return { status, reason, message: [...sentences, ...past].join(" ") };
   };
   if (effect === "None")
@@ -101,7 +137,12 @@ export function evictionInProgressCondition(
       `${count(pods.length, "pod", "pods")} would be evicted in ${namespaces} if the effect was NoExecute.`,
       "This information will not be updated again. Recreate the DeviceTaintRule to trigger an update.",
     );
-  if (effect !== "NoExecute") return report("False", "OtherEffect", "Eviction only happens for the NoExecute effect.");
+  if (effect !== "NoExecute")
+    return report("False", "OtherEffect", "Eviction only happens for the NoExecute effect.");
   if (pods.length === 0) return report("False", evicted > 0 ? "Completed" : "NotStarted");
-  return report("True", "PodsPendingEviction", `${count(pods.length, "pod needs", "pods need")} to be evicted in ${namespaces}.`);
+  return report(
+    "True",
+    "PodsPendingEviction",
+    `${count(pods.length, "pod needs", "pods need")} to be evicted in ${namespaces}.`,
+  );
 }

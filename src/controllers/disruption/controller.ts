@@ -17,7 +17,13 @@ import {
   statefulSets,
 } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, executeAll, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  executeAll,
+  queueOptions,
+} from "../framework/context.ts";
 import { controllerOf } from "../framework/controller-ref-manager.ts";
 import { selectorText } from "../framework/selector-text.ts";
 import { updateStatus } from "../framework/write.ts";
@@ -35,11 +41,15 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
 
   const replicas = (o: KubeObject) => (o as { spec?: { replicas?: number } }).spec?.replicas ?? 1;
 
-  /** The controller that sets a pod's replica count: its ReplicaSet's Deployment, or else its direct controller. */
+  /**
+   * The controller that sets a pod's replica count: its ReplicaSet's Deployment, or else its direct
+   * controller.
+   */
   const scaleController = (pod: coreV1.Pod): KubeObject | undefined => {
     const find = (o: KubeObject) => {
       const ref = controllerOf(o);
-      const found = ref && owners.get(ref.kind)?.lister.get(`${pod.metadata.namespace}/${ref.name}`);
+      const found =
+        ref && owners.get(ref.kind)?.lister.get(`${pod.metadata.namespace}/${ref.name}`);
       return found && found.metadata.uid === ref.uid ? found : undefined;
     };
     const first = find(pod);
@@ -60,8 +70,11 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
         continue;
       }
       try {
-        const scale = owners.has(ref.kind) ? undefined : await scales.getReplicas(ref, pod.metadata.namespace);
-        if (scale === undefined) return new Error(`found no controllers for pod ${JSON.stringify(pod.metadata.name)}`);
+        const scale = owners.has(ref.kind)
+          ? undefined
+          : await scales.getReplicas(ref, pod.metadata.namespace);
+        if (scale === undefined)
+          return new Error(`found no controllers for pod ${JSON.stringify(pod.metadata.name)}`);
         found.set(ref.uid, scale);
       } catch (error) {
         return error as Error;
@@ -87,8 +100,13 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
 
   /** UIDs of the pods that already have a MultiplePodDisruptionBudgets event. */
   const warned = new Set<string>();
-  const warnOfMultipleBudgets = (budget: policyV1.PodDisruptionBudget, budgetPods: readonly coreV1.Pod[]) => {
-    const others = budgets.lister.list(budget.metadata.namespace).flatMap((b) => (b === budget ? [] : labelMatcher(b.spec.selector)));
+  const warnOfMultipleBudgets = (
+    budget: policyV1.PodDisruptionBudget,
+    budgetPods: readonly coreV1.Pod[],
+  ) => {
+    const others = budgets.lister
+      .list(budget.metadata.namespace)
+      .flatMap((b) => (b === budget ? [] : labelMatcher(b.spec.selector)));
     for (const pod of others.length > 0 ? budgetPods : []) {
       const { uid = "", namespace, name, labels } = pod.metadata;
       if (warned.has(uid) || !others.some((matches) => matches(labels))) continue;
@@ -104,18 +122,34 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
       const budget = budgets.lister.get(key);
       if (!budget) return;
       const matches = labelMatcher(budget.spec.selector);
-      const matching = allPods.lister.list(budget.metadata.namespace).filter((p) => matches(p.metadata.labels));
+      const matching = allPods.lister
+        .list(budget.metadata.namespace)
+        .filter((p) => matches(p.metadata.labels));
       warnOfMultipleBudgets(budget, matching);
       const recordEvent = (type: EventType, reason: string, message: string) =>
         sink.event(referenceTo(budget, podDisruptionBudgets), type, reason, message);
       if (matching.length === 0) recordEvent("Normal", "NoPods", "No matching pods found");
       const scale = needsExpectedScale(budget) ? await getExpectedScale(matching) : matching.length;
       if (scale instanceof Error)
-        recordEvent("Warning", "CalculateExpectedPodCountFailed", `Failed to calculate the number of expected pods: ${scale.message}`);
+        recordEvent(
+          "Warning",
+          "CalculateExpectedPodCountFailed",
+          `Failed to calculate the number of expected pods: ${scale.message}`,
+        );
       else if (needsExpectedScale(budget) && matching.some((p) => !controllerOf(p)))
         recordEvent("Warning", "UnmanagedPods", unmanagedPodsMessage(budget.spec.selector));
-      const { status, requeueAfter } = reconcileBudget({ budget, pods: matching, scale, now: ctx.clock.now() });
-      if (!deepEqual(status, budget.status)) await execute(ctx.transport, sink, updateStatus(podDisruptionBudgets, { ...budget, status }));
+      const { status, requeueAfter } = reconcileBudget({
+        budget,
+        pods: matching,
+        scale,
+        now: ctx.clock.now(),
+      });
+      if (!deepEqual(status, budget.status))
+        await execute(
+          ctx.transport,
+          sink,
+          updateStatus(podDisruptionBudgets, { ...budget, status }),
+        );
       return requeueAfter === undefined ? undefined : { requeueAfter };
     },
     queueOptions(ctx, workers),
@@ -143,7 +177,8 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
   for (const informer of owners.values()) {
     informer.on({
       update: (before, after) => {
-        if (replicas(before) !== replicas(after)) for (const b of budgets.lister.list(after.metadata.namespace)) queue.add(keyOf(b));
+        if (replicas(before) !== replicas(after))
+          for (const b of budgets.lister.list(after.metadata.namespace)) queue.add(keyOf(b));
       },
     });
   }

@@ -1,4 +1,5 @@
-// Reads a controller's desired replicas from its scale subresource, for pods that a custom resource owns.
+// Reads a controller's desired replicas from its scale subresource, for pods that a custom resource
+// owns.
 import type * as autoscaling from "../../api/gen/autoscaling/v1.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion } from "../../api/object.ts";
@@ -14,10 +15,18 @@ export class ScaleClient {
     this.#transport = transport;
   }
 
-  /** Returns undefined if the controller was deleted. Throws if its kind has no scale subresource. */
-  async getReplicas(ref: metaV1.OwnerReference, namespace: string | undefined): Promise<number | undefined> {
+  /**
+   * Returns undefined if the controller was deleted. Throws if its kind has no scale subresource.
+   */
+  async getReplicas(
+    ref: metaV1.OwnerReference,
+    namespace: string | undefined,
+  ): Promise<number | undefined> {
     const apiResource = await this.#find(ref);
-    if (!apiResource) throw new Error(`no matches for kind ${JSON.stringify(ref.kind)} in version ${JSON.stringify(ref.apiVersion)}`);
+    if (!apiResource)
+      throw new Error(
+        `no matches for kind ${JSON.stringify(ref.kind)} in version ${JSON.stringify(ref.apiVersion)}`,
+      );
     const { group, version, resource } = apiResource;
     try {
       const scale = await this.#transport.get<autoscaling.Scale>({
@@ -33,13 +42,16 @@ export class ScaleClient {
       if (!isNotFound(error)) throw error;
       // A missing subresource is also a 404, but its details name no object.
       if (error instanceof StatusError && error.status.details?.name === ref.name) return undefined;
-      throw new Error(`${resource}${group && `.${group}`} does not implement the scale subresource`);
+      throw new Error(
+        `${resource}${group && `.${group}`} does not implement the scale subresource`,
+      );
     }
   }
 
   /** Repeats discovery for an unknown kind, because its CRD may be new. */
   async #find(ref: metaV1.OwnerReference): Promise<ApiResource | undefined> {
-    const known = () => this.#kinds.find((k) => k.kind === ref.kind && apiVersion(k) === ref.apiVersion);
+    const known = () =>
+      this.#kinds.find((k) => k.kind === ref.kind && apiVersion(k) === ref.apiVersion);
     if (!known()) this.#kinds = (await discover(this.#transport)).allVersions;
     return known();
   }

@@ -10,17 +10,32 @@ const disrupted = (
 ): coreV1.Pod => ({
   metadata: { name: "p", uid: "P", ...overrides },
   spec: { containers: [] },
-  status: { phase, conditions: [{ type: "DisruptionTarget", status: "True", lastTransitionTime: "2026-01-01T00:00:00Z", ...condition }] },
+  status: {
+    phase,
+    conditions: [
+      {
+        type: "DisruptionTarget",
+        status: "True",
+        lastTransitionTime: "2026-01-01T00:00:00Z",
+        ...condition,
+      },
+    ],
+  },
 });
 
 test("DisruptionTarget is reset on a pod that is not deleted within two minutes", () => {
-  const [write] = syncStalePodDisruption(disrupted({ reason: "EvictionByEvictionAPI" }), now)!.writes;
+  const [write] = syncStalePodDisruption(
+    disrupted({ reason: "EvictionByEvictionAPI" }),
+    now,
+  )!.writes;
   expect(write).toMatchObject({
     op: "patch",
     subresource: "status",
     patch: { status: { conditions: [{ type: "DisruptionTarget", status: "False" }] } },
   });
-  expect(syncStalePodDisruption(disrupted({ lastTransitionTime: "2026-01-01T00:01:30Z" }), now)).toEqual({
+  expect(
+    syncStalePodDisruption(disrupted({ lastTransitionTime: "2026-01-01T00:01:30Z" }), now),
+  ).toEqual({
     writes: [],
     requeueAfter: 90_000,
   });
@@ -33,5 +48,10 @@ test("DisruptionTarget is kept on a pod that is terminating, terminal, or termin
     disrupted({ reason: "TerminationByKubelet" }),
     disrupted({ status: "False" }),
   ];
-  expect(others.map((pod) => syncStalePodDisruption(pod, now))).toEqual([undefined, undefined, undefined, undefined]);
+  expect(others.map((pod) => syncStalePodDisruption(pod, now))).toEqual([
+    undefined,
+    undefined,
+    undefined,
+    undefined,
+  ]);
 });

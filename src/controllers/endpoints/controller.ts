@@ -6,15 +6,28 @@ import { isNamespaceTerminating, isNotFound } from "../../api/status.ts";
 import type { EventSink } from "../../client/events.ts";
 import { endpoints, keyOf, pods, services, splitKey } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type ComponentEndpoints, DNS_SERVICE, watchComponents } from "../endpointslice/components.ts";
+import {
+  type ComponentEndpoints,
+  DNS_SERVICE,
+  watchComponents,
+} from "../endpointslice/components.ts";
 import { enqueueServicesOnPodChange } from "../endpointslice/pod-events.ts";
 import { TriggerTimeTracker } from "../endpointslice/trigger-time.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { SyncThrottle } from "../framework/sync-throttle.ts";
 import { remove } from "../framework/write.ts";
 import { reconcileDnsEndpoints, reconcileEndpoints } from "./core.ts";
 
-export function endpointsController(ctx: ControllerContext, workers: number, monitored: readonly MonitoredComponent[] = []): Controller {
+export function endpointsController(
+  ctx: ControllerContext,
+  workers: number,
+  monitored: readonly MonitoredComponent[] = [],
+): Controller {
   const sink: EventSink = ctx.events("endpoint-controller");
   const allServices = ctx.informers.for(services);
   const allPods = ctx.informers.for(pods);
@@ -22,7 +35,9 @@ export function endpointsController(ctx: ControllerContext, workers: number, mon
 
   const triggerTimes = new TriggerTimeTracker();
   const throttle = new SyncThrottle(ctx.clock);
-  const components: ComponentEndpoints | undefined = watchComponents(ctx, monitored, (key) => queue.add(key));
+  const components: ComponentEndpoints | undefined = watchComponents(ctx, monitored, (key) =>
+    queue.add(key),
+  );
 
   const queue = new WorkQueue(
     "endpoint",
@@ -33,7 +48,8 @@ export function endpointsController(ctx: ControllerContext, workers: number, mon
         if (!service) {
           triggerTimes.forget(key);
           throttle.forget(key);
-          // This also deletes manually written Endpoints, which a new Service of the same name must not inherit.
+          // This also deletes manually written Endpoints, which a new Service of the same name must
+          // not inherit.
           if (current) await execute(ctx.transport, sink, remove(endpoints, current));
           return;
         }
@@ -43,11 +59,18 @@ export function endpointsController(ctx: ControllerContext, workers: number, mon
           if (write) await execute(ctx.transport, sink, write);
           return;
         }
-        if (service.spec?.type === "ExternalName" || !selector || Object.keys(selector).length === 0) return;
+        if (
+          service.spec?.type === "ExternalName" ||
+          !selector ||
+          Object.keys(selector).length === 0
+        )
+          return;
         const wait = throttle.remainingDelay(key);
         if (wait !== undefined) return { requeueAfter: wait };
         const write = throttle.run(key, () => {
-          const matching = allPods.lister.list(splitKey(key).namespace).filter((p) => matchesLabels(selector, p.metadata.labels));
+          const matching = allPods.lister
+            .list(splitKey(key).namespace)
+            .filter((p) => matchesLabels(selector, p.metadata.labels));
           return reconcileEndpoints(
             service,
             components?.withPlaceholderPods(service, matching) ?? matching,

@@ -39,7 +39,10 @@ export function reconcileEndpoints(
   if (isHeadless(service)) desired[labels.headless] = "";
   desired[MANAGED_BY] = "endpoint-controller";
   const annotated = (others: Record<string, string>) => {
-    const annotations = withTriggerTime(isTruncated ? { ...others, [OVER_CAPACITY]: "truncated" } : others, triggerTime);
+    const annotations = withTriggerTime(
+      isTruncated ? { ...others, [OVER_CAPACITY]: "truncated" } : others,
+      triggerTime,
+    );
     return Object.keys(annotations).length > 0 ? { annotations } : {};
   };
   if (!current) {
@@ -58,14 +61,22 @@ export function reconcileEndpoints(
   const { annotations, ...metadata } = current.metadata;
   const { [OVER_CAPACITY]: overCapacity, ...others } = annotations ?? {};
   const sameTruncation = (overCapacity === "truncated") === isTruncated;
-  if (sameTruncation && deepEqual(sorted(current.subsets ?? []), subsets) && deepEqual(current.metadata.labels ?? {}, desired))
+  if (
+    sameTruncation &&
+    deepEqual(sorted(current.subsets ?? []), subsets) &&
+    deepEqual(current.metadata.labels ?? {}, desired)
+  )
     return undefined;
-  return update(endpoints, { ...current, metadata: { ...metadata, labels: desired, ...annotated(others) }, subsets });
+  return update(endpoints, {
+    ...current,
+    metadata: { ...metadata, labels: desired, ...annotated(others) },
+    subsets,
+  });
 }
 
 /**
- * Returns the write that copies the DNS servers' slices to the Endpoints of kube-dns, a Service without a selector.
- * Endpoints from another manager are left alone.
+ * Returns the write that copies the DNS servers' slices to the Endpoints of kube-dns, a Service
+ * without a selector. Endpoints from another manager are left alone.
  */
 export function reconcileDnsEndpoints(
   { metadata: { name, namespace, labels: serviceLabels } }: coreV1.Service,
@@ -74,18 +85,38 @@ export function reconcileDnsEndpoints(
 ): Write | undefined {
   const subsets = sorted(
     slices.flatMap(({ endpoints: all, ports }): coreV1.EndpointSubset[] => {
-      const addresses = (all ?? []).flatMap(({ addresses: [ip], conditions }) => (ip && conditions?.ready !== false ? [{ ip }] : []));
+      const addresses = (all ?? []).flatMap(({ addresses: [ip], conditions }) =>
+        ip && conditions?.ready !== false ? [{ ip }] : [],
+      );
       return addresses.length > 0
-        ? [{ addresses, ports: (ports ?? []).map(({ name, port, protocol }) => ({ name, port: port!, protocol })) }]
+        ? [
+            {
+              addresses,
+              ports: (ports ?? []).map(({ name, port, protocol }) => ({
+                name,
+                port: port!,
+                protocol,
+              })),
+            },
+          ]
         : [];
     }),
   );
   const desired = { ...serviceLabels, [labels.skipMirror]: "true", [MANAGED_BY]: "kubun.dev" };
   if (!current)
     return subsets.length > 0
-      ? create(endpoints, { apiVersion: "v1", kind: "Endpoints", metadata: { name, namespace, labels: desired }, subsets })
+      ? create(endpoints, {
+          apiVersion: "v1",
+          kind: "Endpoints",
+          metadata: { name, namespace, labels: desired },
+          subsets,
+        })
       : undefined;
-  if (current.metadata.labels?.[MANAGED_BY] !== "kubun.dev" || deepEqual(sorted(current.subsets ?? []), subsets)) return undefined;
+  if (
+    current.metadata.labels?.[MANAGED_BY] !== "kubun.dev" ||
+    deepEqual(sorted(current.subsets ?? []), subsets)
+  )
+    return undefined;
   return update(endpoints, { ...current, subsets });
 }
 
@@ -104,7 +135,8 @@ function subsetsOf(service: coreV1.Service, pods: readonly coreV1.Pod[]): coreV1
         ...(p.appProtocol ? { appProtocol: p.appProtocol } : {}),
       }),
     );
-    if (ports.length === 0 && !((service.spec?.ports ?? []).length === 0 && isHeadless(service))) continue;
+    if (ports.length === 0 && !((service.spec?.ports ?? []).length === 0 && isHeadless(service)))
+      continue;
     const key = JSON.stringify(ports);
     let subset = byPorts.get(key);
     if (!subset) {
@@ -133,25 +165,46 @@ function sorted(subsets: readonly coreV1.EndpointSubset[]): coreV1.EndpointSubse
   return subsets
     .map((s) => ({
       ...(s.addresses?.length ? { addresses: [...s.addresses].sort(byIp) } : {}),
-      ...(s.notReadyAddresses?.length ? { notReadyAddresses: [...s.notReadyAddresses].sort(byIp) } : {}),
-      ...(s.ports?.length ? { ports: [...s.ports].sort((a, b) => compare(a.name ?? "", b.name ?? "") || a.port - b.port) } : {}),
+      ...(s.notReadyAddresses?.length
+        ? { notReadyAddresses: [...s.notReadyAddresses].sort(byIp) }
+        : {}),
+      ...(s.ports?.length
+        ? {
+            ports: [...s.ports].sort(
+              (a, b) => compare(a.name ?? "", b.name ?? "") || a.port - b.port,
+            ),
+          }
+        : {}),
     }))
     .sort((a, b) => compare(JSON.stringify(a.ports ?? []), JSON.stringify(b.ports ?? [])));
 }
 
-/** Keeps 1000 addresses, preferring ready ones. Subsets shrink in proportion, so that no port loses all its addresses. */
-function truncate(subsets: coreV1.EndpointSubset[]): { subsets: coreV1.EndpointSubset[]; isTruncated: boolean } {
-  const count = (key: "addresses" | "notReadyAddresses") => subsets.reduce((n, s) => n + (s[key]?.length ?? 0), 0);
+/**
+ * Keeps 1000 addresses, preferring ready ones. Subsets shrink in proportion, so that no port loses
+ * all its addresses.
+ */
+function truncate(subsets: coreV1.EndpointSubset[]): {
+  subsets: coreV1.EndpointSubset[];
+  isTruncated: boolean;
+} {
+  const count = (key: "addresses" | "notReadyAddresses") =>
+    subsets.reduce((n, s) => n + (s[key]?.length ?? 0), 0);
   const [ready, unready] = [count("addresses"), count("notReadyAddresses")];
   if (ready + unready <= MAX_CAPACITY) return { subsets, isTruncated: false };
   const truncatedField = ready > MAX_CAPACITY ? "addresses" : "notReadyAddresses";
-  const [capacity, total] = truncatedField === "addresses" ? [MAX_CAPACITY, ready] : [MAX_CAPACITY - ready, unready];
+  const [capacity, total] =
+    truncatedField === "addresses" ? [MAX_CAPACITY, ready] : [MAX_CAPACITY - ready, unready];
   let remaining = capacity;
   const kept = subsets.map((subset) => {
     const all = subset[truncatedField] ?? [];
     const part = all.slice(0, Math.min(remaining, Math.ceil((all.length / total) * capacity)));
     remaining -= part.length;
-    return truncatedField === "addresses" ? { ...subset, addresses: part, notReadyAddresses: [] } : { ...subset, notReadyAddresses: part };
+    return truncatedField === "addresses"
+      ? { ...subset, addresses: part, notReadyAddresses: [] }
+      : { ...subset, notReadyAddresses: part };
   });
-  return { subsets: sorted(kept.filter((s) => s.addresses?.length || s.notReadyAddresses?.length)), isTruncated: true };
+  return {
+    subsets: sorted(kept.filter((s) => s.addresses?.length || s.notReadyAddresses?.length)),
+    isTruncated: true,
+  };
 }

@@ -1,4 +1,5 @@
-// The EndpointSlice controller: watches Services, pods, nodes and slices, and writes what core.ts computes.
+// The EndpointSlice controller: watches Services, pods, nodes and slices, and writes what core.ts
+// computes.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
@@ -11,7 +12,12 @@ import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { endpointSlices, keyOf, nodes, pods, resource, services } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
 import { SyncThrottle } from "../framework/sync-throttle.ts";
 import { type ComponentEndpoints, watchComponents } from "./components.ts";
@@ -53,11 +59,17 @@ class EndpointSliceController implements Controller {
     this.#events = ctx.events("endpoint-slice-controller");
     this.#expectations = new Expectations(ctx.clock);
     this.#throttle = new SyncThrottle(ctx.clock);
-    this.#queue = new WorkQueue("endpoint_slice", (key) => this.#reconcile(key), queueOptions(ctx, workers));
+    this.#queue = new WorkQueue(
+      "endpoint_slice",
+      (key) => this.#reconcile(key),
+      queueOptions(ctx, workers),
+    );
     this.#services = ctx.informers.for(services);
     this.#pods = ctx.informers.for(pods);
     this.#nodes = ctx.informers.for(nodes);
-    this.#slices = ctx.informers.for(endpointSlices).addIndex(SERVICE_INDEX, (s) => (serviceKey(s) ? [serviceKey(s)!] : []));
+    this.#slices = ctx.informers
+      .for(endpointSlices)
+      .addIndex(SERVICE_INDEX, (s) => (serviceKey(s) ? [serviceKey(s)!] : []));
     const enqueue = (s: coreV1.Service) => this.#queue.add(keyOf(s));
     this.#services.on({ add: enqueue, update: (_, s) => enqueue(s), delete: enqueue });
     enqueueServicesOnPodChange(this.#pods, this.#services, (key) => this.#queue.add(key));
@@ -92,7 +104,11 @@ class EndpointSliceController implements Controller {
           this.#cachedCpuRatios = undefined;
           enqueueAll();
         }
-        if (isReady(before) !== isReady(after) || before.status?.allocatable?.cpu !== after.status?.allocatable?.cpu) enqueueHinted();
+        if (
+          isReady(before) !== isReady(after) ||
+          before.status?.allocatable?.cpu !== after.status?.allocatable?.cpu
+        )
+          enqueueHinted();
       },
       delete: () => {
         this.#cachedCpuRatios = undefined;
@@ -119,19 +135,31 @@ class EndpointSliceController implements Controller {
       return; // The garbage collector deletes the Service's slices.
     }
     const selector = service.spec?.selector;
-    if (service.spec?.type === "ExternalName" || !selector || Object.keys(selector).length === 0 || service.metadata.deletionTimestamp)
+    if (
+      service.spec?.type === "ExternalName" ||
+      !selector ||
+      Object.keys(selector).length === 0 ||
+      service.metadata.deletionTimestamp
+    )
       return;
     const labelSelector = `${labels.serviceName}=${service.metadata.name},${labels.managedBy}=${SLICE_MANAGER}`;
     const cached = () => this.#slices.lister.byIndex(SERVICE_INDEX, key);
     const listFromServer = async () =>
-      (await resource(this.#ctx.transport, endpointSlices, service.metadata.namespace).list({ labelSelector })).items;
+      (
+        await resource(this.#ctx.transport, endpointSlices, service.metadata.namespace).list({
+          labelSelector,
+        })
+      ).items;
     await this.#expectations.relistIfUncertain(key, listFromServer, cached);
-    if (this.#expectations.pendingWrites(key, this.#slices).length > 0) return { requeueAfter: RECHECK_INTERVAL };
+    if (this.#expectations.pendingWrites(key, this.#slices).length > 0)
+      return { requeueAfter: RECHECK_INTERVAL };
     const slices = cached();
     const wait = this.#throttle.remainingDelay(key);
     if (wait !== undefined) return { requeueAfter: wait };
     const writes = this.#throttle.run(key, () => {
-      const matching = this.#pods.lister.list(service.metadata.namespace).filter((p) => matchesLabels(selector, p.metadata.labels));
+      const matching = this.#pods.lister
+        .list(service.metadata.namespace)
+        .filter((p) => matchesLabels(selector, p.metadata.labels));
       return reconcileSlices({
         service,
         pods: this.#components?.withPlaceholderPods(service, matching) ?? matching,
@@ -162,7 +190,12 @@ class EndpointSliceController implements Controller {
   }
 
   #recordHintsDisabled(service: coreV1.Service, message: string): void {
-    this.#events.event(referenceTo(service, services), "Warning", "TopologyAwareHintsDisabled", message);
+    this.#events.event(
+      referenceTo(service, services),
+      "Warning",
+      "TopologyAwareHintsDisabled",
+      message,
+    );
   }
 
   #zoneCpuRatios(): ReadonlyMap<string, number> | undefined {
@@ -173,5 +206,7 @@ class EndpointSliceController implements Controller {
 
 /** The Service of a slice that this controller manages. */
 function serviceKey(slice: discoveryV1.EndpointSlice): string | undefined {
-  return slice.metadata.labels?.[labels.managedBy] === SLICE_MANAGER ? serviceKeyOf(slice) : undefined;
+  return slice.metadata.labels?.[labels.managedBy] === SLICE_MANAGER
+    ? serviceKeyOf(slice)
+    : undefined;
 }

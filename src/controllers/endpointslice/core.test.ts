@@ -30,20 +30,32 @@ interface PodOptions {
 }
 
 const pod = (name: string, o: PodOptions = {}): coreV1.Pod => ({
-  metadata: { name, namespace: "default", uid: name, ...(o.terminating ? { deletionTimestamp: "2026-01-01T00:00:00Z" } : {}) },
+  metadata: {
+    name,
+    namespace: "default",
+    uid: name,
+    ...(o.terminating ? { deletionTimestamp: "2026-01-01T00:00:00Z" } : {}),
+  },
   spec: {
     nodeName: "node-1",
-    containers: [{ name: "c", ports: [{ name: "web", containerPort: o.port ?? 8080, protocol: "TCP" }] }],
+    containers: [
+      { name: "c", ports: [{ name: "web", containerPort: o.port ?? 8080, protocol: "TCP" }] },
+    ],
     ...(o.hostname ? { hostname: o.hostname, subdomain: "web" } : {}),
   },
   status: {
     phase: o.phase ?? "Running",
-    ...(o.ip === "" ? {} : { podIP: o.ip ?? `10.0.0.${name}`, podIPs: [{ ip: o.ip ?? `10.0.0.${name}` }] }),
+    ...(o.ip === ""
+      ? {}
+      : { podIP: o.ip ?? `10.0.0.${name}`, podIPs: [{ ip: o.ip ?? `10.0.0.${name}` }] }),
     conditions: [{ type: "Ready", status: o.ready === false ? "False" : "True" }],
   },
 });
 
-const node = (): coreV1.Node => ({ metadata: { name: "node-1", labels: { "topology.kubernetes.io/zone": "z1" } }, spec: {} });
+const node = (): coreV1.Node => ({
+  metadata: { name: "node-1", labels: { "topology.kubernetes.io/zone": "z1" } },
+  spec: {},
+});
 
 /** Returns the slices that the API server holds after the writes. */
 function applied(slices: readonly Slice[], writes: readonly Write[], counter = { n: 0 }): Slice[] {
@@ -61,8 +73,12 @@ function applied(slices: readonly Slice[], writes: readonly Write[], counter = {
 const sliceOf = (w: Write | undefined) => (w as unknown as { object: Slice }).object;
 const endpointsOf = (s: Slice) => s.endpoints ?? [];
 
-const reconcile = (s: coreV1.Service, pods: coreV1.Pod[], slices: Slice[] = [], maxEndpointsPerSlice = 100) =>
-  reconcileSlices({ service: s, pods, slices, node, maxEndpointsPerSlice });
+const reconcile = (
+  s: coreV1.Service,
+  pods: coreV1.Pod[],
+  slices: Slice[] = [],
+  maxEndpointsPerSlice = 100,
+) => reconcileSlices({ service: s, pods, slices, node, maxEndpointsPerSlice });
 
 test("a slice reports whether each pod is ready, serving and terminating", () => {
   const pods = [
@@ -85,11 +101,28 @@ test("a slice reports whether each pod is ready, serving and terminating", () =>
       "kubernetes.io/service-name": "web",
       "endpointslice.kubernetes.io/managed-by": "endpointslice-controller.k8s.io",
     },
-    ownerReferences: [{ apiVersion: "v1", kind: "Service", name: "web", uid: "s", controller: true, blockOwnerDeletion: true }],
+    ownerReferences: [
+      {
+        apiVersion: "v1",
+        kind: "Service",
+        name: "web",
+        uid: "s",
+        controller: true,
+        blockOwnerDeletion: true,
+      },
+    ],
   });
   expect(slice.addressType).toBe("IPv4");
   expect(slice.ports).toEqual([{ name: "http", protocol: "TCP", port: 8080 }]);
-  expect(endpointsOf(slice).map((e) => [e.addresses[0], e.conditions, e.nodeName, e.zone, e.targetRef?.name])).toEqual([
+  expect(
+    endpointsOf(slice).map((e) => [
+      e.addresses[0],
+      e.conditions,
+      e.nodeName,
+      e.zone,
+      e.targetRef?.name,
+    ]),
+  ).toEqual([
     ["10.0.0.1", { ready: true, serving: true, terminating: false }, "node-1", "z1", "1"],
     ["10.0.0.2", { ready: false, serving: false, terminating: false }, "node-1", "z1", "2"],
     ["10.0.0.3", { ready: false, serving: true, terminating: true }, "node-1", "z1", "3"],
@@ -99,15 +132,28 @@ test("a slice reports whether each pod is ready, serving and terminating", () =>
 
 test("a pod on a missing node gets no endpoint, unless publishNotReadyAddresses is set", () => {
   const lost = (s: coreV1.Service) => {
-    const writes = reconcileSlices({ service: s, pods: [pod("1")], slices: [], node: () => undefined });
-    return writes.flatMap((w) => (w.op === "create" ? endpointsOf(w.object as discoveryV1.EndpointSlice) : [])).length;
+    const writes = reconcileSlices({
+      service: s,
+      pods: [pod("1")],
+      slices: [],
+      node: () => undefined,
+    });
+    return writes.flatMap((w) =>
+      w.op === "create" ? endpointsOf(w.object as discoveryV1.EndpointSlice) : [],
+    ).length;
   };
   expect([lost(service()), lost(service({ publishNotReadyAddresses: true }))]).toEqual([0, 1]);
 });
 
 test("publishNotReadyAddresses makes every endpoint ready", () => {
-  const [write] = reconcile(service({ publishNotReadyAddresses: true }), [pod("1", { ready: false })]);
-  expect(endpointsOf(sliceOf(write))[0]!.conditions).toEqual({ ready: true, serving: false, terminating: false });
+  const [write] = reconcile(service({ publishNotReadyAddresses: true }), [
+    pod("1", { ready: false }),
+  ]);
+  expect(endpointsOf(sliceOf(write))[0]!.conditions).toEqual({
+    ready: true,
+    serving: false,
+    terminating: false,
+  });
 });
 
 test("a headless Service is labelled so, and its pods have their hostnames", () => {
@@ -157,7 +203,9 @@ test("both families of a dual-stack Service have slices, and a family it loses h
 });
 
 test("250 pods fill three slices, and deleting a pod takes one write", () => {
-  const many = Array.from({ length: 250 }, (_, i) => pod(String(i), { ip: `10.0.${i >> 8}.${i & 255}` }));
+  const many = Array.from({ length: 250 }, (_, i) =>
+    pod(String(i), { ip: `10.0.${i >> 8}.${i & 255}` }),
+  );
   const slices = applied([], reconcile(service(), many));
   expect(slices.map((s) => endpointsOf(s).length)).toEqual([100, 100, 50]);
   expect(reconcile(service(), many, slices)).toEqual([]);
@@ -165,23 +213,34 @@ test("250 pods fill three slices, and deleting a pod takes one write", () => {
 });
 
 test("after any pod changes, slices hold each pod once and stay within their limit, and a second sync writes nothing", () => {
-  const pods = fc.uniqueArray(fc.record({ n: fc.nat(30), ready: fc.boolean(), port: fc.constantFrom(8080, 9090) }), {
-    selector: (p) => p.n,
-  });
+  const pods = fc.uniqueArray(
+    fc.record({ n: fc.nat(30), ready: fc.boolean(), port: fc.constantFrom(8080, 9090) }),
+    {
+      selector: (p) => p.n,
+    },
+  );
   fc.assert(
-    fc.property(fc.array(pods, { minLength: 1, maxLength: 6 }), fc.integer({ min: 1, max: 5 }), (states, limit) => {
-      let slices: Slice[] = [];
-      const counter = { n: 0 };
-      for (const state of states) {
-        const now = state.map((p) => pod(String(p.n), { ready: p.ready, port: p.port }));
-        slices = applied(slices, reconcile(service(), now, slices, limit), counter);
-        const names = slices.flatMap((s) => endpointsOf(s).map((e) => `${e.targetRef!.name} ${e.conditions!.ready} ${s.ports?.[0]?.port}`));
-        expect(names.sort()).toEqual(state.map((p) => `${p.n} ${p.ready} ${p.port}`).sort());
-        for (const s of slices) expect(endpointsOf(s).length).toBeLessThanOrEqual(limit);
-        expect(slices.length).toBeGreaterThanOrEqual(1);
-        expect(reconcile(service(), now, slices, limit)).toEqual([]);
-      }
-    }),
+    fc.property(
+      fc.array(pods, { minLength: 1, maxLength: 6 }),
+      fc.integer({ min: 1, max: 5 }),
+      (states, limit) => {
+        let slices: Slice[] = [];
+        const counter = { n: 0 };
+        for (const state of states) {
+          const now = state.map((p) => pod(String(p.n), { ready: p.ready, port: p.port }));
+          slices = applied(slices, reconcile(service(), now, slices, limit), counter);
+          const names = slices.flatMap((s) =>
+            endpointsOf(s).map(
+              (e) => `${e.targetRef!.name} ${e.conditions!.ready} ${s.ports?.[0]?.port}`,
+            ),
+          );
+          expect(names.sort()).toEqual(state.map((p) => `${p.n} ${p.ready} ${p.port}`).sort());
+          for (const s of slices) expect(endpointsOf(s).length).toBeLessThanOrEqual(limit);
+          expect(slices.length).toBeGreaterThanOrEqual(1);
+          expect(reconcile(service(), now, slices, limit)).toEqual([]);
+        }
+      },
+    ),
   );
 });
 
@@ -195,27 +254,43 @@ test("Endpoints separate ready from unready addresses, and omit terminating pods
   });
   expect(written.subsets).toMatchObject([
     {
-      addresses: [{ ip: "10.0.0.1", nodeName: "node-1", targetRef: { kind: "Pod", name: "1" } }, { ip: "10.0.0.2" }],
+      addresses: [
+        { ip: "10.0.0.1", nodeName: "node-1", targetRef: { kind: "Pod", name: "1" } },
+        { ip: "10.0.0.2" },
+      ],
       notReadyAddresses: [{ ip: "10.0.0.3" }],
       ports: [{ name: "http", port: 8080, protocol: "TCP" }],
     },
   ]);
   expect(reconcileEndpoints(service(), pods.reverse(), written)).toBeUndefined();
-  const empty = reconcileEndpoints(service(), [], written) as { op: string; object: coreV1.Endpoints };
+  const empty = reconcileEndpoints(service(), [], written) as {
+    op: string;
+    object: coreV1.Endpoints;
+  };
   expect([empty.op, empty.object.subsets]).toEqual(["update", []]);
 });
 
 test("more than 1000 addresses are truncated, with an annotation", () => {
-  const many = Array.from({ length: 1100 }, (_, i) => pod(String(i), { ip: `10.0.${i >> 8}.${i & 255}`, ready: i < 500 }));
-  const written = (reconcileEndpoints(service(), many, undefined) as { object: coreV1.Endpoints }).object;
-  expect(written.metadata.annotations).toEqual({ "endpoints.kubernetes.io/over-capacity": "truncated" });
-  expect(written.subsets!.map((s) => [s.addresses?.length, s.notReadyAddresses?.length])).toEqual([[500, 500]]);
+  const many = Array.from({ length: 1100 }, (_, i) =>
+    pod(String(i), { ip: `10.0.${i >> 8}.${i & 255}`, ready: i < 500 }),
+  );
+  const written = (reconcileEndpoints(service(), many, undefined) as { object: coreV1.Endpoints })
+    .object;
+  expect(written.metadata.annotations).toEqual({
+    "endpoints.kubernetes.io/over-capacity": "truncated",
+  });
+  expect(written.subsets!.map((s) => [s.addresses?.length, s.notReadyAddresses?.length])).toEqual([
+    [500, 500],
+  ]);
 });
 
 test("more than a thousand addresses are cut off in proportion, so that no port loses all of them", () => {
   const at = (i: number) => ({ ip: `10.0.${i >> 8}.${i & 255}` });
-  const many = Array.from({ length: 1100 }, (_, i) => pod(String(i), { ...at(i), port: i < 1000 ? 8080 : 9090 }));
-  const written = (reconcileEndpoints(service(), many, undefined) as { object: coreV1.Endpoints }).object;
+  const many = Array.from({ length: 1100 }, (_, i) =>
+    pod(String(i), { ...at(i), port: i < 1000 ? 8080 : 9090 }),
+  );
+  const written = (reconcileEndpoints(service(), many, undefined) as { object: coreV1.Endpoints })
+    .object;
   expect(written.subsets!.map((s) => [s.ports![0]!.port, s.addresses!.length])).toEqual([
     [8080, 910],
     [9090, 90],
@@ -225,20 +300,31 @@ test("more than a thousand addresses are cut off in proportion, so that no port 
 test("each write replaces the last-change-trigger-time annotation", () => {
   const key = "endpoints.kubernetes.io/last-change-trigger-time";
   const times = new TriggerTimeTracker();
-  const created = { ...service(), metadata: { ...service().metadata, creationTimestamp: "2026-01-01T00:00:00Z" } };
+  const created = {
+    ...service(),
+    metadata: { ...service().metadata, creationTimestamp: "2026-01-01T00:00:00Z" },
+  };
   const readyAt = (lastTransitionTime: string): coreV1.Pod => {
     const p = pod("1");
-    return { ...p, status: { ...p.status, conditions: [{ type: "Ready", status: "True", lastTransitionTime }] } };
+    return {
+      ...p,
+      status: { ...p.status, conditions: [{ type: "Ready", status: "True", lastTransitionTime }] },
+    };
   };
   const sync = (pods: coreV1.Pod[], present?: coreV1.Endpoints) => {
     const triggerTime = times.computeTriggerTime(created, pods);
-    const written = (reconcileEndpoints(created, pods, present, triggerTime) as { object: coreV1.Endpoints }).object;
+    const written = (
+      reconcileEndpoints(created, pods, present, triggerTime) as { object: coreV1.Endpoints }
+    ).object;
     const [write] = reconcileSlices({ service: created, pods, slices: [], node, triggerTime });
     expect(sliceOf(write).metadata.annotations?.[key]).toBe(written.metadata.annotations?.[key]);
     return written;
   };
   const first = sync([readyAt("2026-01-01T00:00:05Z")]);
-  const second = sync([{ ...readyAt("2026-01-01T00:00:09Z"), spec: { ...pod("1").spec, nodeName: "node-2" } }], first);
+  const second = sync(
+    [{ ...readyAt("2026-01-01T00:00:09Z"), spec: { ...pod("1").spec, nodeName: "node-2" } }],
+    first,
+  );
   const third = sync([], second);
   expect([first, second, third].map((e) => e.metadata.annotations?.[key])).toEqual([
     "2026-01-01T00:00:00Z",
@@ -253,18 +339,31 @@ describe("topology-mode Auto", () => {
     spec: {},
     status: { allocatable: { cpu }, conditions: [{ type: "Ready", status: ready as "True" }] },
   });
-  const auto = { ...service(), metadata: { ...service().metadata, annotations: { "service.kubernetes.io/topology-mode": "Auto" } } };
+  const auto = {
+    ...service(),
+    metadata: {
+      ...service().metadata,
+      annotations: { "service.kubernetes.io/topology-mode": "Auto" },
+    },
+  };
   const sync = (nodes: coreV1.Node[], onNodes: string[], slices: Slice[] = []) =>
     reconcileSlices({
       service: auto,
-      pods: onNodes.map((nodeName, i) => ({ ...pod(String(i)), spec: { ...pod(String(i)).spec, nodeName } })),
+      pods: onNodes.map((nodeName, i) => ({
+        ...pod(String(i)),
+        spec: { ...pod(String(i)).spec, nodeName },
+      })),
       slices,
       node: (name) => nodes.find((n) => n.metadata.name === name),
       zoneCpuRatios: zoneCpuRatios(nodes),
     });
   const hints = (writes: readonly Write[]) =>
-    Map.groupBy(endpointsOf(applied([], writes)[0]!), (e) => e.hints?.forZones?.[0]?.name ?? "none");
-  const event = (writes: readonly Write[]) => writes.flatMap((w) => (w.op === "event" ? [`${w.reason}: ${w.message}`] : []));
+    Map.groupBy(
+      endpointsOf(applied([], writes)[0]!),
+      (e) => e.hints?.forZones?.[0]?.name ?? "none",
+    );
+  const event = (writes: readonly Write[]) =>
+    writes.flatMap((w) => (w.op === "event" ? [`${w.reason}: ${w.message}`] : []));
 
   test("allocates endpoints to zones by CPU, and keeps the hints while no zone is overloaded", () => {
     const nodes = [inZone(1, "a"), inZone(2, "b")];
@@ -274,7 +373,9 @@ describe("topology-mode Auto", () => {
       ["a", 6],
       ["b", 6],
     ]);
-    expect(event(first)).toEqual(["TopologyAwareHintsEnabled: Topology Aware Hints has been enabled, addressType: IPv4"]);
+    expect(event(first)).toEqual([
+      "TopologyAwareHintsEnabled: Topology Aware Hints has been enabled, addressType: IPv4",
+    ]);
     expect(sync(nodes, pods, applied([], first)).filter((w) => w.op !== "event")).toEqual([]);
   });
 
@@ -282,12 +383,17 @@ describe("topology-mode Auto", () => {
     const reason = (nodes: coreV1.Node[], pods: string[]) => {
       const writes = sync(nodes, pods);
       expect([...hints(writes).keys()]).toEqual(["none"]);
-      return event(writes)[0]!.replace(", addressType: IPv4", "").replace("TopologyAwareHintsDisabled: ", "");
+      return event(writes)[0]!
+        .replace(", addressType: IPv4", "")
+        .replace("TopologyAwareHintsDisabled: ", "");
     };
-    const unknown = "Insufficient Node information: allocatable CPU or zone not specified on one or more nodes";
+    const unknown =
+      "Insufficient Node information: allocatable CPU or zone not specified on one or more nodes";
     expect(reason([inZone(1, "a"), inZone(2, "b", "0")], ["n1", "n2"])).toBe(unknown);
     expect(reason([inZone(1, "a"), inZone(2, "b", "4", "False")], ["n1", "n1"])).toBe(unknown);
-    expect(reason([inZone(1, "a"), inZone(2, "b")], ["n1"])).toBe("Insufficient number of endpoints (1 endpoints, 2 zones)");
+    expect(reason([inZone(1, "a"), inZone(2, "b")], ["n1"])).toBe(
+      "Insufficient number of endpoints (1 endpoints, 2 zones)",
+    );
     expect(reason([inZone(1, "a"), inZone(2, "b"), inZone(3, "c")], ["n1", "n1", "n1", "n1"])).toBe(
       "Unable to allocate minimum required endpoints to each zone without exceeding overload threshold (4 endpoints, 3 zones)",
     );

@@ -1,4 +1,5 @@
-// Brings a Service's EndpointSlices up to date with as few writes as possible (k8s.io/endpointslice, reconciler.go).
+// Brings a Service's EndpointSlices up to date with as few writes as possible
+// (k8s.io/endpointslice, reconciler.go).
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -42,9 +43,14 @@ export interface SliceInput {
 
 export function reconcileSlices(input: SliceInput): Write[] {
   const types = addressTypes(input.service);
-  // Slices of an earlier Service with this name cannot be reused, because the garbage collector will delete them.
+  // Slices of an earlier Service with this name cannot be reused, because the garbage collector
+  // will delete them.
   const [ours, others] = [true, false].map((isOurs) =>
-    input.slices.filter((s) => (isControlledBy(s, input.service) && (types as string[]).includes(s.addressType)) === isOurs),
+    input.slices.filter(
+      (s) =>
+        (isControlledBy(s, input.service) && (types as string[]).includes(s.addressType)) ===
+        isOurs,
+    ),
   );
   const writes = types.flatMap((type) => reconcileType({ ...input, slices: ours! }, type));
   return [...writes, ...others!.map((slice) => remove(endpointSlices, slice))];
@@ -89,19 +95,30 @@ function reconcileType(input: SliceInput, type: AddressType): Write[] {
 /** The prefix of the event message for a Service that gets hints. */
 export const HINTS_ENABLED = "Topology Aware Hints has been enabled";
 
-/** Sets the endpoints' zone hints. Returns an event that reports success or the reason for failure. */
-function addHints({ service, slices, zoneCpuRatios }: SliceInput, type: AddressType, groups: ReadonlyMap<string, Group>): Write {
+/**
+ * Sets the endpoints' zone hints. Returns an event that reports success or the reason for failure.
+ */
+function addHints(
+  { service, slices, zoneCpuRatios }: SliceInput,
+  type: AddressType,
+  groups: ReadonlyMap<string, Group>,
+): Write {
   const before = new Map(
-    slices.flatMap((s) => (s.addressType === type ? (s.endpoints ?? []).map((e) => [endpointKey(e), hintedZone(e)]) : [])),
+    slices.flatMap((s) =>
+      s.addressType === type ? (s.endpoints ?? []).map((e) => [endpointKey(e), hintedZone(e)]) : [],
+    ),
   );
-  const ready = [...groups.values()].flatMap((g) => [...g.endpoints]).filter(([, e]) => e.conditions?.ready);
+  const ready = [...groups.values()]
+    .flatMap((g) => [...g.endpoints])
+    .filter(([, e]) => e.conditions?.ready);
   const zoneHints = allocateZones(
     ready.map(([key, { zone }]) => ({ key, zone, hint: before.get(key) })),
     zoneCpuRatios,
   );
   const hintsEvent = (kind: "Normal" | "Warning", reason: string, message: string) =>
     event(services, service, kind, reason, `${message}, addressType: ${type}`);
-  if (typeof zoneHints === "string") return hintsEvent("Warning", "TopologyAwareHintsDisabled", zoneHints);
+  if (typeof zoneHints === "string")
+    return hintsEvent("Warning", "TopologyAwareHintsDisabled", zoneHints);
   for (const [, e] of ready) e.hints = { forZones: [{ name: zoneHints.get(endpointKey(e))! }] };
   return hintsEvent("Normal", "TopologyAwareHintsEnabled", HINTS_ENABLED);
 }
@@ -125,7 +142,10 @@ class SlicePlan {
     this.#labels = sliceLabels(input.service);
   }
 
-  /** Existing endpoints are not moved. New endpoints first fill slices that need an update anyway, then unchanged slices. */
+  /**
+   * Existing endpoints are not moved. New endpoints first fill slices that need an update anyway,
+   * then unchanged slices.
+   */
   assignEndpoints(group: Group, existing: readonly Slice[]): void {
     const unassigned = new Map(group.endpoints);
     const drafts = existing.map((slice) => {
@@ -150,7 +170,12 @@ class SlicePlan {
     // Prefer the fullest unchanged slice that can hold all remaining endpoints to creating a slice.
     while (rest.length > 0) {
       const sliceToFill = drafts
-        .filter((d) => !d.changed && d.endpoints.length > 0 && d.endpoints.length + Math.min(rest.length, this.#limit) <= this.#limit)
+        .filter(
+          (d) =>
+            !d.changed &&
+            d.endpoints.length > 0 &&
+            d.endpoints.length + Math.min(rest.length, this.#limit) <= this.#limit,
+        )
         .sort((a, b) => b.endpoints.length - a.endpoints.length)[0];
       const empty = drafts.find((d) => d.endpoints.length === 0);
       if (sliceToFill) fillDraft(sliceToFill);
@@ -168,9 +193,17 @@ class SlicePlan {
   }
 
   #keep(slice: Slice, endpoints: Endpoint[], ports: discoveryV1.EndpointPort[]): void {
-    const metadata = sameLabels(slice.metadata.labels, this.#labels) ? slice.metadata : { ...slice.metadata, labels: this.#labels };
-    const same = isSameList(endpoints, slice.endpoints) && isSameList(ports, slice.ports) && metadata === slice.metadata;
-    this.#kept.push({ before: slice, after: same ? slice : { ...slice, metadata, endpoints, ports } });
+    const metadata = sameLabels(slice.metadata.labels, this.#labels)
+      ? slice.metadata
+      : { ...slice.metadata, labels: this.#labels };
+    const same =
+      isSameList(endpoints, slice.endpoints) &&
+      isSameList(ports, slice.ports) &&
+      metadata === slice.metadata;
+    this.#kept.push({
+      before: slice,
+      after: same ? slice : { ...slice, metadata, endpoints, ports },
+    });
   }
 
   #newSlice(ports: discoveryV1.EndpointPort[], endpoints: Endpoint[]): Slice {
@@ -191,7 +224,8 @@ class SlicePlan {
   }
 
   finish(): Write[] {
-    // A Service without endpoints keeps one empty slice, so that consumers can see that it has been synced.
+    // A Service without endpoints keeps one empty slice, so that consumers can see that it has been
+    // synced.
     if (this.#kept.length === 0 && this.#toCreate.length === 0) {
       const spare = this.#toDelete.shift();
       if (!spare) this.#toCreate.push(this.#newSlice([], []));
@@ -216,12 +250,18 @@ class SlicePlan {
   #withTriggerTime(slice: Slice): Slice {
     const { annotations, ...metadata } = slice.metadata;
     const next = withTriggerTime(annotations, this.#input.triggerTime);
-    return { ...slice, metadata: Object.keys(next).length > 0 ? { ...metadata, annotations: next } : metadata };
+    return {
+      ...slice,
+      metadata: Object.keys(next).length > 0 ? { ...metadata, annotations: next } : metadata,
+    };
   }
 }
 
-/** Whether both are the same array, or both are empty. The API server stores an empty list as null. */
-const isSameList = (a: readonly unknown[], b: readonly unknown[] | null | undefined) => a === b || (a.length === 0 && !b?.length);
+/**
+ * Whether both are the same array, or both are empty. The API server stores an empty list as null.
+ */
+const isSameList = (a: readonly unknown[], b: readonly unknown[] | null | undefined) =>
+  a === b || (a.length === 0 && !b?.length);
 
 function sliceLabels(service: coreV1.Service): Record<string, string> {
   const next: Record<string, string> = {};

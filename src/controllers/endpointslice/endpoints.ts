@@ -1,5 +1,5 @@
-// Converts pods to endpoints, for both the EndpointSlice and the Endpoints controller (k8s.io/endpointslice and
-// k8s.io/kubernetes/pkg/controller/endpoint).
+// Converts pods to endpoints, for both the EndpointSlice and the Endpoints controller
+// (k8s.io/endpointslice and k8s.io/kubernetes/pkg/controller/endpoint).
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
@@ -40,19 +40,26 @@ export function podAddresses(pod: coreV1.Pod, type: AddressType): string[] {
   return ips.filter((ip) => ip !== "" && ip.includes(":") === (type === "IPv6"));
 }
 
-/** Resolves a Service port's targetPort to a port number on the pod. Returns undefined if no container has the named port. */
+/**
+ * Resolves a Service port's targetPort to a port number on the pod. Returns undefined if no
+ * container has the named port.
+ */
 export function findPort(pod: coreV1.Pod, port: coreV1.ServicePort): number | undefined {
   const target = port.targetPort;
   if (target === undefined || target === 0 || target === "") return port.port;
   if (typeof target === "number") return target;
   const protocol = port.protocol ?? "TCP";
   for (const container of [...pod.spec.containers, ...sidecarsOf(pod.spec)])
-    for (const p of container.ports ?? []) if (p.name === target && (p.protocol ?? "TCP") === protocol) return p.containerPort;
+    for (const p of container.ports ?? [])
+      if (p.name === target && (p.protocol ?? "TCP") === protocol) return p.containerPort;
   return undefined;
 }
 
 /** Returns one pod's ports for a Service, omitting named ports that the pod lacks. */
-export function endpointPorts(service: coreV1.Service, pod: coreV1.Pod): discoveryV1.EndpointPort[] {
+export function endpointPorts(
+  service: coreV1.Service,
+  pod: coreV1.Pod,
+): discoveryV1.EndpointPort[] {
   const ports: discoveryV1.EndpointPort[] = [];
   for (const port of service.spec?.ports ?? []) {
     const number = findPort(pod, port);
@@ -69,12 +76,20 @@ export function endpointPorts(service: coreV1.Service, pod: coreV1.Pod): discove
 
 /** Returns a key that is equal for the same set of ports in any order. */
 export const portsKey = (ports: readonly discoveryV1.EndpointPort[]): string =>
-  JSON.stringify(ports.map((p) => [p.name ?? "", p.protocol ?? "TCP", p.port ?? null, p.appProtocol ?? ""]).sort());
+  JSON.stringify(
+    ports
+      .map((p) => [p.name ?? "", p.protocol ?? "TCP", p.port ?? null, p.appProtocol ?? ""])
+      .sort(),
+  );
 
 /** An endpoint has a hostname only if the pod's subdomain is the Service's name. */
 export function hostnameOf(pod: coreV1.Pod, service: coreV1.Service): string | undefined {
   const { hostname, subdomain } = pod.spec;
-  return hostname && subdomain === service.metadata.name && pod.metadata.namespace === service.metadata.namespace ? hostname : undefined;
+  return hostname &&
+    subdomain === service.metadata.name &&
+    pod.metadata.namespace === service.metadata.namespace
+    ? hostname
+    : undefined;
 }
 
 /** Whether the pod is a placeholder for a component that runs as a process (see components.ts). */
@@ -105,7 +120,10 @@ export function sliceEndpoint(
     ...(nodeName ? { nodeName } : {}),
     ...(zone ? { zone } : {}),
   };
-  const hints = ready && !hintsEnabled(service) ? hintsFor(service.spec?.trafficDistribution, nodeName, zone) : undefined;
+  const hints =
+    ready && !hintsEnabled(service)
+      ? hintsFor(service.spec?.trafficDistribution, nodeName, zone)
+      : undefined;
   return hints ? { ...endpoint, hints } : endpoint;
 }
 
@@ -124,7 +142,10 @@ function hintsFor(
   return undefined;
 }
 
-/** Whether a pod update changed a field that affects its endpoints. Label changes are checked by the caller. */
+/**
+ * Whether a pod update changed a field that affects its endpoints. Label changes are checked by the
+ * caller.
+ */
 export function endpointChanged(before: coreV1.Pod, after: coreV1.Pod): boolean {
   return (
     before.status?.podIP !== after.status?.podIP ||

@@ -9,7 +9,10 @@ import { ZONE_LABEL } from "../../api/rules/well-known.ts";
 /** An endpoint may receive this fraction more traffic than its even share. */
 const OVERLOAD_THRESHOLD = 0.2;
 
-/** The annotations that enable hints. OLD_MODE was deprecated in 1.27, but takes precedence if both are set. */
+/**
+ * The annotations that enable hints. OLD_MODE was deprecated in 1.27, but takes precedence if both
+ * are set.
+ */
 const MODE = "service.kubernetes.io/topology-mode";
 const OLD_MODE = "service.kubernetes.io/topology-aware-hints";
 
@@ -21,8 +24,13 @@ export function hintsEnabled({ metadata }: coreV1.Service): boolean {
   return mode === "Auto" || mode === "auto";
 }
 
-/** Each zone's fraction of the CPUs. Undefined with fewer than two zones, or if a node lacks a zone or allocatable CPU. */
-export function zoneCpuRatios(nodes: readonly coreV1.Node[]): ReadonlyMap<string, number> | undefined {
+/**
+ * Each zone's fraction of the CPUs. Undefined with fewer than two zones, or if a node lacks a zone
+ * or allocatable CPU.
+ */
+export function zoneCpuRatios(
+  nodes: readonly coreV1.Node[],
+): ReadonlyMap<string, number> | undefined {
   const cpus = new Map<string, number>();
   let total = 0;
   for (const node of nodes) {
@@ -49,24 +57,44 @@ export function allocateZones(
   ready: readonly Candidate[],
   cpuRatios: ReadonlyMap<string, number> | undefined,
 ): ReadonlyMap<string, string> | string {
-  if (!cpuRatios) return "Insufficient Node information: allocatable CPU or zone not specified on one or more nodes";
+  if (!cpuRatios)
+    return "Insufficient Node information: allocatable CPU or zone not specified on one or more nodes";
   const detail = `(${ready.length} endpoints, ${cpuRatios.size} zones)`;
   if (cpuRatios.size > ready.length) return `Insufficient number of endpoints ${detail}`;
-  const minimum = new Map([...cpuRatios].map(([zone, ratio]) => [zone, Math.ceil((ratio * ready.length) / (1 + OVERLOAD_THRESHOLD))]));
+  const minimum = new Map(
+    [...cpuRatios].map(([zone, ratio]) => [
+      zone,
+      Math.ceil((ratio * ready.length) / (1 + OVERLOAD_THRESHOLD)),
+    ]),
+  );
   const spare = ready.length - sum(minimum.values());
-  if (spare < 0) return `Unable to allocate minimum required endpoints to each zone without exceeding overload threshold ${detail}`;
+  if (spare < 0)
+    return `Unable to allocate minimum required endpoints to each zone without exceeding overload threshold ${detail}`;
   if (ready.some((e) => !e.zone)) return "One or more endpoints do not have a zone specified";
 
-  // Keep the current hints unless a zone is overloaded: each change costs a write and moves connections.
-  const before = new Map(ready.map((e) => [e.key, e.hint && cpuRatios.has(e.hint) ? e.hint : e.zone!]));
+  // Keep the current hints unless a zone is overloaded: each change costs a write and moves
+  // connections.
+  const before = new Map(
+    ready.map((e) => [e.key, e.hint && cpuRatios.has(e.hint) ? e.hint : e.zone!]),
+  );
   const previousCounts = count(before.values());
-  if ([...minimum].every(([zone, n]) => (previousCounts.get(zone) ?? 0) >= n && (previousCounts.get(zone) ?? 0) <= n + spare))
+  if (
+    [...minimum].every(
+      ([zone, n]) =>
+        (previousCounts.get(zone) ?? 0) >= n && (previousCounts.get(zone) ?? 0) <= n + spare,
+    )
+  )
     return before;
 
   const hints = new Map(ready.map((e) => [e.key, e.zone!]));
   const { giving, receiving } = getGivingAndReceivingZones(
     count(hints.values()),
-    new Map([...cpuRatios].map(([zone, ratio]) => [zone, Math.max(ratio * ready.length, minimum.get(zone)!)])),
+    new Map(
+      [...cpuRatios].map(([zone, ratio]) => [
+        zone,
+        Math.max(ratio * ready.length, minimum.get(zone)!),
+      ]),
+    ),
   );
   for (const { key, zone } of ready) {
     const [to] = [...receiving].find(([, n]) => n > 0) ?? [];
@@ -78,8 +106,14 @@ export function allocateZones(
   return hints;
 }
 
-/** Computes how many endpoints each zone with a surplus gives away, and how many each zone with a deficit receives. */
-function getGivingAndReceivingZones(actual: ReadonlyMap<string, number>, target: ReadonlyMap<string, number>) {
+/**
+ * Computes how many endpoints each zone with a surplus gives away, and how many each zone with a
+ * deficit receives.
+ */
+function getGivingAndReceivingZones(
+  actual: ReadonlyMap<string, number>,
+  target: ReadonlyMap<string, number>,
+) {
   const over = new Map([...target].map(([zone, n]) => [zone, (actual.get(zone) ?? 0) - n]));
   const under = new Map([...over].map(([zone, n]) => [zone, -n]));
   const giving = new Map<string, number>();
@@ -87,7 +121,8 @@ function getGivingAndReceivingZones(actual: ReadonlyMap<string, number>, target:
   for (;;) {
     const [from, surplus] = largest(over);
     const [to, deficit] = largest(under);
-    if ((surplus < 1 && deficit < 1) || surplus < 0.5 || deficit < 0.5) return { giving, receiving };
+    if ((surplus < 1 && deficit < 1) || surplus < 0.5 || deficit < 0.5)
+      return { giving, receiving };
     giving.set(from, (giving.get(from) ?? 0) + 1);
     receiving.set(to, (receiving.get(to) ?? 0) + 1);
     over.set(from, surplus - 1);
@@ -107,4 +142,5 @@ function count(zones: Iterable<string>): Map<string, number> {
   return counts;
 }
 
-export const hintedZone = (endpoint: discoveryV1.Endpoint): string | undefined => endpoint.hints?.forZones?.[0]?.name;
+export const hintedZone = (endpoint: discoveryV1.Endpoint): string | undefined =>
+  endpoint.hints?.forZones?.[0]?.name;

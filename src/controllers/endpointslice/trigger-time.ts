@@ -1,5 +1,5 @@
-// Tracks the time of the change that triggered an endpoints update, from which kube-proxy measures network programming
-// latency (k8s.io/endpointslice/util, trigger_time_tracker.go).
+// Tracks the time of the change that triggered an endpoints update, from which kube-proxy measures
+// network programming latency (k8s.io/endpointslice/util, trigger_time_tracker.go).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { keyOf } from "../../client/resources.ts";
@@ -34,7 +34,10 @@ export class TriggerTimeTracker {
 }
 
 /** Sets the annotation, or removes it if `time` is undefined. */
-export function withTriggerTime(annotations: Record<string, string> | undefined, time: string | undefined): Record<string, string> {
+export function withTriggerTime(
+  annotations: Record<string, string> | undefined,
+  time: string | undefined,
+): Record<string, string> {
   const { [ANNOTATION]: _, ...others } = annotations ?? {};
   return time ? { ...others, [ANNOTATION]: time } : others;
 }

@@ -1,12 +1,25 @@
-// The EndpointSlice mirroring controller: watches Endpoints, Services and slices, and writes what core.ts computes.
+// The EndpointSlice mirroring controller: watches Endpoints, Services and slices, and writes what
+// core.ts computes.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
 import { isNamespaceTerminating } from "../../api/status.ts";
-import { endpointSlices, endpoints, keyOf, resource, services, splitKey } from "../../client/resources.ts";
+import {
+  endpointSlices,
+  endpoints,
+  keyOf,
+  resource,
+  services,
+  splitKey,
+} from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { labels } from "../endpointslice/endpoints.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
 import { remove } from "../framework/write.ts";
 import { MIRROR_MANAGER, mirrorEndpoints } from "./core.ts";
@@ -19,12 +32,18 @@ const INDEX = "mirrored";
 const LEADER_ANNOTATION = "control-plane.alpha.kubernetes.io/leader";
 
 /** @param maxEndpointsPerSubset The maximum number of addresses to mirror per subset. */
-export function endpointSliceMirroringController(ctx: ControllerContext, workers: number, maxEndpointsPerSubset: number): Controller {
+export function endpointSliceMirroringController(
+  ctx: ControllerContext,
+  workers: number,
+  maxEndpointsPerSubset: number,
+): Controller {
   const sink = ctx.events("endpoint-slice-mirroring-controller");
   const expectations = new Expectations(ctx.clock);
   const allServices = ctx.informers.for(services);
   const allEndpoints = ctx.informers.for(endpoints);
-  const mirrored = ctx.informers.for(endpointSlices).addIndex(INDEX, (s) => (endpointsKeyOf(s) ? [endpointsKeyOf(s)!] : []));
+  const mirrored = ctx.informers
+    .for(endpointSlices)
+    .addIndex(INDEX, (s) => (endpointsKeyOf(s) ? [endpointsKeyOf(s)!] : []));
   const queue = new WorkQueue(
     "endpoint_slice_mirroring",
     async (key) => {
@@ -33,10 +52,12 @@ export function endpointSliceMirroringController(ctx: ControllerContext, workers
       const cached = () => mirrored.lister.byIndex(INDEX, key);
       await expectations.relistIfUncertain(
         key,
-        async () => (await resource(ctx.transport, endpointSlices, namespace).list({ labelSelector })).items,
+        async () =>
+          (await resource(ctx.transport, endpointSlices, namespace).list({ labelSelector })).items,
         cached,
       );
-      if (expectations.pendingWrites(key, mirrored).length > 0) return { requeueAfter: RECHECK_INTERVAL };
+      if (expectations.pendingWrites(key, mirrored).length > 0)
+        return { requeueAfter: RECHECK_INTERVAL };
       const slices = cached();
       const found = allEndpoints.lister.get(key);
       const desired = found && shouldMirror(found, allServices.lister.get(key));
@@ -81,7 +102,10 @@ export function endpointSliceMirroringController(ctx: ControllerContext, workers
 }
 
 /** A Service with a selector gets its slices from the EndpointSlice controller instead. */
-const shouldMirror = ({ metadata }: coreV1.Endpoints, service: coreV1.Service | undefined): boolean =>
+const shouldMirror = (
+  { metadata }: coreV1.Endpoints,
+  service: coreV1.Service | undefined,
+): boolean =>
   service !== undefined &&
   !service.spec?.selector &&
   !metadata.deletionTimestamp &&

@@ -12,14 +12,19 @@ const written = (subsets: coreV1.EndpointSubset[], metadata: object = {}): coreV
 const port = { name: "sql", port: 5432, protocol: "TCP" as const };
 
 /** Returns the slices after the writes, and a summary of the writes. */
-function run(endpoints: coreV1.Endpoints, slices: discoveryV1.EndpointSlice[] = [], maxEndpointsPerSubset = 1000) {
+function run(
+  endpoints: coreV1.Endpoints,
+  slices: discoveryV1.EndpointSlice[] = [],
+  maxEndpointsPerSubset = 1000,
+) {
   const writes = mirrorEndpoints({ endpoints, slices, maxEndpointsPerSubset });
   const after = slices.filter((s) => !writes.some((w) => w.op === "delete" && w.target === s));
   for (const w of writes) {
     if (w.op !== "create" && w.op !== "update") continue;
     const slice = w.object as discoveryV1.EndpointSlice;
     const at = after.findIndex((s) => s.metadata.name === slice.metadata.name);
-    if (w.op === "create") after.push({ ...slice, metadata: { ...slice.metadata, name: `made-${after.length}` } });
+    if (w.op === "create")
+      after.push({ ...slice, metadata: { ...slice.metadata, name: `made-${after.length}` } });
     else after[at] = slice;
   }
   const summary = writes.map((w) => (w.op === "event" ? w.message : w.op));
@@ -34,17 +39,34 @@ test("there is one slice per address family and set of ports, however the subset
   const metrics = { name: "metrics", port: 9187 };
   const { shown, after } = run(
     written([
-      { addresses: [{ ip: "10.0.0.2", hostname: "a" }, { ip: "fd00::1" }], notReadyAddresses: [{ ip: "10.0.0.1" }], ports: [port] },
+      {
+        addresses: [{ ip: "10.0.0.2", hostname: "a" }, { ip: "fd00::1" }],
+        notReadyAddresses: [{ ip: "10.0.0.1" }],
+        ports: [port],
+      },
       { addresses: [{ ip: "10.0.0.3" }], ports: [port, metrics] },
     ]),
   );
-  expect(shown).toEqual(["IPv4 5432: 10.0.0.2 10.0.0.3 10.0.0.1?", "IPv6 5432: fd00::1", "IPv4 9187: 10.0.0.3"]);
-  expect(after[0]!.endpoints![0]).toEqual({ addresses: ["10.0.0.2"], conditions: { ready: true }, hostname: "a" });
+  expect(shown).toEqual([
+    "IPv4 5432: 10.0.0.2 10.0.0.3 10.0.0.1?",
+    "IPv6 5432: fd00::1",
+    "IPv4 9187: 10.0.0.3",
+  ]);
+  expect(after[0]!.endpoints![0]).toEqual({
+    addresses: ["10.0.0.2"],
+    conditions: { ready: true },
+    hostname: "a",
+  });
 });
 
 test("slices have the labels and annotations of the Endpoints, which own them", () => {
   const annotations = { team: "a", "kubectl.kubernetes.io/last-applied-configuration": "{}" };
-  const [slice] = run(written([{ addresses: [{ ip: "10.0.0.1" }], ports: [port] }], { labels: { app: "db" }, annotations })).after;
+  const [slice] = run(
+    written([{ addresses: [{ ip: "10.0.0.1" }], ports: [port] }], {
+      labels: { app: "db" },
+      annotations,
+    }),
+  ).after;
   expect(slice!.metadata).toMatchObject({
     labels: {
       app: "db",
@@ -58,12 +80,16 @@ test("slices have the labels and annotations of the Endpoints, which own them", 
 
 test("a change updates the existing slice, and no change writes nothing", () => {
   const before = run(written([{ addresses: [{ ip: "10.0.0.1" }], ports: [port] }])).after;
-  expect(run(written([{ addresses: [{ ip: "10.0.0.1" }], ports: [port] }]), before).summary).toEqual([]);
+  expect(
+    run(written([{ addresses: [{ ip: "10.0.0.1" }], ports: [port] }]), before).summary,
+  ).toEqual([]);
   expect(run(written([{ addresses: [{ ip: "10.0.0.9" }], ports: [port] }]), before)).toMatchObject({
     summary: ["update"],
     shown: ["IPv4 5432: 10.0.0.9"],
   });
-  expect(run(written([{ addresses: [{ ip: "10.0.0.1" }], ports: [{ port: 80 }] }]), before)).toMatchObject({
+  expect(
+    run(written([{ addresses: [{ ip: "10.0.0.1" }], ports: [{ port: 80 }] }]), before),
+  ).toMatchObject({
     summary: ["update"],
     shown: ["IPv4 80: 10.0.0.1"],
   });
@@ -73,7 +99,10 @@ test("a change updates the existing slice, and no change writes nothing", () => 
 test("invalid and excess addresses are skipped with a warning event", () => {
   const addresses = ["10.0.0.1", "10.0.0.2", "10.0.0.3"].map((ip) => ({ ip }));
   expect(run(written([{ addresses, ports: [port] }]), [], 2)).toMatchObject({
-    summary: ["create", "A max of 2 addresses can be mirrored to EndpointSlices per Endpoints subset. 1 addresses were skipped"],
+    summary: [
+      "create",
+      "A max of 2 addresses can be mirrored to EndpointSlices per Endpoints subset. 1 addresses were skipped",
+    ],
     shown: ["IPv4 5432: 10.0.0.1 10.0.0.2"],
   });
 });

@@ -1,4 +1,5 @@
-// Mirrors manually written Endpoints to EndpointSlices (k8s.io/kubernetes/pkg/controller/endpointslicemirroring).
+// Mirrors manually written Endpoints to EndpointSlices
+// (k8s.io/kubernetes/pkg/controller/endpointslicemirroring).
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
@@ -11,7 +12,9 @@ import { create, event, remove, update, type Write } from "../framework/write.ts
 type Slice = discoveryV1.EndpointSlice;
 
 export const MIRROR_MANAGER = "endpointslicemirroring-controller.k8s.io";
-/** Annotations that describe only the Endpoints object, and are not copied to its EndpointSlices. */
+/**
+ * Annotations that describe only the Endpoints object, and are not copied to its EndpointSlices.
+ */
 const annotationsToSkip: ReadonlySet<string> = new Set([
   "endpoints.kubernetes.io/last-change-trigger-time",
   "kubectl.kubernetes.io/last-applied-configuration",
@@ -25,7 +28,11 @@ export interface MirrorInput {
   maxEndpointsPerSubset: number;
 }
 
-export function mirrorEndpoints({ endpoints, slices, maxEndpointsPerSubset }: MirrorInput): Write[] {
+export function mirrorEndpoints({
+  endpoints,
+  slices,
+  maxEndpointsPerSubset,
+}: MirrorInput): Write[] {
   const { desired, invalid, skipped } = desiredSlices(endpoints, maxEndpointsPerSubset);
   const existing = Map.groupBy(slices, sliceKey);
   const updateIfChanged = (slice: Slice, next: Slice): Write[] => {
@@ -45,11 +52,20 @@ export function mirrorEndpoints({ endpoints, slices, maxEndpointsPerSubset }: Mi
   const toDelete = [...existing.values()].flat();
   for (const slice of toCreate) {
     const at = toDelete.findIndex((d) => d.addressType === slice.addressType);
-    writes.push(...(at < 0 ? [create(endpointSlices, slice)] : updateIfChanged(toDelete.splice(at, 1)[0]!, slice)));
+    writes.push(
+      ...(at < 0
+        ? [create(endpointSlices, slice)]
+        : updateIfChanged(toDelete.splice(at, 1)[0]!, slice)),
+    );
   }
   writes.push(...toDelete.map((s) => remove(endpointSlices, s)));
-  const warn = (reason: string, message: string) => writes.push(event(endpointsCollection, endpoints, "Warning", reason, message));
-  if (invalid > 0) warn("InvalidIPAddress", `Skipped ${invalid} invalid IP addresses when mirroring to EndpointSlices`);
+  const warn = (reason: string, message: string) =>
+    writes.push(event(endpointsCollection, endpoints, "Warning", reason, message));
+  if (invalid > 0)
+    warn(
+      "InvalidIPAddress",
+      `Skipped ${invalid} invalid IP addresses when mirroring to EndpointSlices`,
+    );
   if (skipped > 0)
     warn(
       "TooManyAddressesToMirror",
@@ -61,7 +77,10 @@ export function mirrorEndpoints({ endpoints, slices, maxEndpointsPerSubset }: Mi
 const sliceKey = ({ addressType, ports }: Slice) => `${addressType} ${portsKey(ports ?? [])}`;
 
 /** Builds one EndpointSlice for each combination of IP family and port set. */
-function desiredSlices(endpoints: coreV1.Endpoints, limit: number): { desired: Slice[]; invalid: number; skipped: number } {
+function desiredSlices(
+  endpoints: coreV1.Endpoints,
+  limit: number,
+): { desired: Slice[]; invalid: number; skipped: number } {
   const desired: Slice[] = [];
   let [invalid, skipped] = [0, 0];
   for (const { ports, addresses } of repackSubsets(endpoints.subsets ?? [])) {
@@ -78,7 +97,10 @@ function desiredSlices(endpoints: coreV1.Endpoints, limit: number): { desired: S
         continue;
       }
       mirroredCount++;
-      byType.set(ip.family, [...(byType.get(ip.family) ?? []), endpointOf(entry, formatAddress(ip))]);
+      byType.set(ip.family, [
+        ...(byType.get(ip.family) ?? []),
+        endpointOf(entry, formatAddress(ip)),
+      ]);
     }
     for (const [type, list] of byType) desired.push(newSlice(endpoints, type, list, ports));
   }
@@ -90,22 +112,38 @@ interface AddressState {
   ready: boolean;
 }
 
-/** Regroups addresses by their set of ports, ready addresses first. An address listed as both ready and not ready is not ready. */
-function repackSubsets(subsets: readonly coreV1.EndpointSubset[]): { ports: discoveryV1.EndpointPort[]; addresses: AddressState[] }[] {
-  const byPort = new Map<string, { port: discoveryV1.EndpointPort[]; addresses: Map<string, AddressState> }>();
+/**
+ * Regroups addresses by their set of ports, ready addresses first. An address listed as both ready
+ * and not ready is not ready.
+ */
+function repackSubsets(
+  subsets: readonly coreV1.EndpointSubset[],
+): { ports: discoveryV1.EndpointPort[]; addresses: AddressState[] }[] {
+  const byPort = new Map<
+    string,
+    { port: discoveryV1.EndpointPort[]; addresses: Map<string, AddressState> }
+  >();
   for (const subset of subsets) {
     const ports = subset.ports?.length ? subset.ports.map((p) => [portOf(p)]) : [[]];
     for (const port of ports) {
       const key = portsKey(port);
-      const { addresses } = byPort.get(key) ?? byPort.set(key, { port, addresses: new Map() }).get(key)!;
+      const { addresses } =
+        byPort.get(key) ?? byPort.set(key, { port, addresses: new Map() }).get(key)!;
       for (const address of subset.addresses ?? [])
-        if (!addresses.has(nameOf(address))) addresses.set(nameOf(address), { address, ready: true });
-      for (const address of subset.notReadyAddresses ?? []) addresses.set(nameOf(address), { address, ready: false });
+        if (!addresses.has(nameOf(address)))
+          addresses.set(nameOf(address), { address, ready: true });
+      for (const address of subset.notReadyAddresses ?? [])
+        addresses.set(nameOf(address), { address, ready: false });
     }
   }
-  const groups = new Map<string, { ports: discoveryV1.EndpointPort[]; addresses: AddressState[] }>();
+  const groups = new Map<
+    string,
+    { ports: discoveryV1.EndpointPort[]; addresses: AddressState[] }
+  >();
   for (const { port, addresses } of byPort.values()) {
-    const sorted = [...addresses].sort(([a, p], [b, q]) => Number(q.ready) - Number(p.ready) || (a < b ? -1 : 1));
+    const sorted = [...addresses].sort(
+      ([a, p], [b, q]) => Number(q.ready) - Number(p.ready) || (a < b ? -1 : 1),
+    );
     const key = JSON.stringify(sorted.map(([name, { ready }]) => [name, ready]));
     const group = groups.get(key);
     if (group) group.ports.push(...port);
@@ -116,14 +154,22 @@ function repackSubsets(subsets: readonly coreV1.EndpointSubset[]): { ports: disc
 
 const nameOf = ({ ip, targetRef }: coreV1.EndpointAddress) => `${ip} ${targetRef?.uid ?? ""}`;
 
-const portOf = ({ name, port, protocol, appProtocol }: coreV1.EndpointPort): discoveryV1.EndpointPort => ({
+const portOf = ({
+  name,
+  port,
+  protocol,
+  appProtocol,
+}: coreV1.EndpointPort): discoveryV1.EndpointPort => ({
   name: name ?? "",
   protocol: protocol ?? "TCP",
   port,
   ...(appProtocol ? { appProtocol } : {}),
 });
 
-const endpointOf = ({ address: { hostname, targetRef, nodeName }, ready }: AddressState, ip: string): discoveryV1.Endpoint => ({
+const endpointOf = (
+  { address: { hostname, targetRef, nodeName }, ready }: AddressState,
+  ip: string,
+): discoveryV1.Endpoint => ({
   addresses: [ip],
   conditions: { ready },
   ...(hostname ? { hostname } : {}),
@@ -145,7 +191,11 @@ function newSlice(
     metadata: {
       generateName: `${name}-`,
       namespace,
-      labels: { ...endpoints.metadata.labels, [labels.serviceName]: name, [labels.managedBy]: MIRROR_MANAGER },
+      labels: {
+        ...endpoints.metadata.labels,
+        [labels.serviceName]: name,
+        [labels.managedBy]: MIRROR_MANAGER,
+      },
       annotations: kept.length > 0 ? Object.fromEntries(kept) : undefined,
       ownerReferences: [controllerReference(endpointsCollection, endpoints)],
     },

@@ -1,14 +1,21 @@
-// Creates the PVCs of generic ephemeral volumes (k8s.io/kubernetes/pkg/controller/volume/ephemeral).
+// Creates the PVCs of generic ephemeral volumes
+// (k8s.io/kubernetes/pkg/controller/volume/ephemeral).
 import type * as core from "../../api/gen/core/v1.ts";
 import { pvcNameOf } from "../../api/rules/pod-references.ts";
 import { referenceTo } from "../../client/events.ts";
 import { keyOf, persistentVolumeClaims, pods } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { controllerReference, isControlledBy } from "../framework/controller-ref-manager.ts";
 import { create } from "../framework/write.ts";
 
-const ephemeralOf = (pod: core.Pod) => (pod.spec.volumes ?? []).filter((volume) => volume.ephemeral);
+const ephemeralOf = (pod: core.Pod) =>
+  (pod.spec.volumes ?? []).filter((volume) => volume.ephemeral);
 
 /** The pod owns the PVC, so that they are deleted together. */
 export function claimFor(pod: core.Pod, volume: core.Volume): core.PersistentVolumeClaim {
@@ -36,10 +43,16 @@ export function ephemeralVolumeController(ctx: ControllerContext, workers: numbe
       if (!pod || pod.metadata.deletionTimestamp) return;
       for (const volume of ephemeralOf(pod)) {
         const claim = claims.lister.get(`${pod.metadata.namespace}/${pvcNameOf(pod, volume)}`);
-        if (!claim) await execute(ctx.transport, sink, create(persistentVolumeClaims, claimFor(pod, volume)));
+        if (!claim)
+          await execute(ctx.transport, sink, create(persistentVolumeClaims, claimFor(pod, volume)));
         else if (!isControlledBy(claim, pod)) {
           const message = `PVC ${keyOf(claim)} was not created for pod ${key} (pod is not owner)`;
-          sink.event(referenceTo(pod, pods), "Warning", "ProvisioningFailed", `ephemeral volume ${volume.name}: ${message}`);
+          sink.event(
+            referenceTo(pod, pods),
+            "Warning",
+            "ProvisioningFailed",
+            `ephemeral volume ${volume.name}: ${message}`,
+          );
           throw new Error(message);
         }
       }

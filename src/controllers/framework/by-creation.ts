@@ -1,6 +1,7 @@
 import type { KubeObject } from "../../api/object.ts";
 
-const createdAt = ({ metadata }: KubeObject): number => Date.parse(metadata.creationTimestamp ?? "") || 0;
+const createdAt = ({ metadata }: KubeObject): number =>
+  Date.parse(metadata.creationTimestamp ?? "") || 0;
 
 /** Oldest first, then by name. */
 export const byCreation = (a: KubeObject, b: KubeObject): number =>

@@ -29,8 +29,15 @@ export interface ControllerContext {
   events(component: string): EventSink;
 }
 
-/** @param maxRetryDelay the longest wait after a failure, in milliseconds, if upstream retries sooner than every 1000 s */
-export const queueOptions = ({ clock, log, metrics }: ControllerContext, workers: number, maxRetryDelay?: number): QueueOptions => ({
+/**
+ * @param maxRetryDelay the longest wait after a failure, in milliseconds, if upstream retries
+ *   sooner than every 1000 s
+ */
+export const queueOptions = (
+  { clock, log, metrics }: ControllerContext,
+  workers: number,
+  maxRetryDelay?: number,
+): QueueOptions => ({
   workers,
   limiter: defaultLimiter(clock, maxRetryDelay),
   clock,
@@ -42,15 +49,35 @@ export const queueOptions = ({ clock, log, metrics }: ControllerContext, workers
 export const FIELD_MANAGER = "kube-controller-manager";
 const writeOptions = { fieldManager: FIELD_MANAGER };
 
-/** Executes one write. Deleting a missing object succeeds. Throws StatusError if the API server rejects the write. */
-export async function execute(transport: ApiTransport, events: EventSink, write: Write): Promise<KubeObject | undefined> {
+/**
+ * Executes one write. Deleting a missing object succeeds. Throws StatusError if the API server
+ * rejects the write.
+ */
+export async function execute(
+  transport: ApiTransport,
+  events: EventSink,
+  write: Write,
+): Promise<KubeObject | undefined> {
   switch (write.op) {
     case "create":
-      return transport.create({ ...write.collection, namespace: write.object.metadata.namespace }, write.object, writeOptions);
+      return transport.create(
+        { ...write.collection, namespace: write.object.metadata.namespace },
+        write.object,
+        writeOptions,
+      );
     case "update":
-      return transport.update(targetOf(write.collection, write.object, write.subresource), write.object, writeOptions);
+      return transport.update(
+        targetOf(write.collection, write.object, write.subresource),
+        write.object,
+        writeOptions,
+      );
     case "patch":
-      return transport.patch(targetOf(write.collection, write.target, write.subresource), write.type, write.patch, writeOptions);
+      return transport.patch(
+        targetOf(write.collection, write.target, write.subresource),
+        write.type,
+        write.patch,
+        writeOptions,
+      );
     case "delete":
       try {
         await transport.delete(targetOf(write.collection, write.target), write.options);
@@ -59,17 +86,30 @@ export async function execute(transport: ApiTransport, events: EventSink, write:
       }
       return undefined;
     case "event":
-      events.event(referenceTo(write.target, write.collection), write.type, write.reason, write.message, write.details);
+      events.event(
+        referenceTo(write.target, write.collection),
+        write.type,
+        write.reason,
+        write.message,
+        write.details,
+      );
       return undefined;
   }
 }
 
 /** Executes writes in order, and stops at the first error. */
-export async function executeAll(transport: ApiTransport, events: EventSink, writes: readonly Write[]): Promise<void> {
+export async function executeAll(
+  transport: ApiTransport,
+  events: EventSink,
+  writes: readonly Write[],
+): Promise<void> {
   for (const write of writes) await execute(transport, events, write);
 }
 
-/** Throws if the live owner is gone or being deleted. A stale cache could otherwise let it adopt objects. */
+/**
+ * Throws if the live owner is gone or being deleted. A stale cache could otherwise let it adopt
+ * objects.
+ */
 export async function recheckDeletionTimestamp<T extends KubeObject>(
   transport: ApiTransport,
   collection: Collection<T>,
@@ -79,11 +119,14 @@ export async function recheckDeletionTimestamp<T extends KubeObject>(
   const { namespace, name = "", uid } = owner.metadata;
   const fresh = await transport.get({ group, version, resource, namespace, name });
   if (fresh.metadata.uid !== uid || fresh.metadata.deletionTimestamp)
-    throw new Error(`${kind} ${namespace}/${name} is gone or being deleted, it can't adopt anything`);
+    throw new Error(
+      `${kind} ${namespace}/${name} is gone or being deleted, it can't adopt anything`,
+    );
 }
 
 /**
- * Executes the adoptions and releases of `claimObjects`. A missing or replaced object needs no release.
+ * Executes the adoptions and releases of `claimObjects`. A missing or replaced object needs no
+ * release.
  * @returns The adopted objects as stored, by UID.
  */
 export async function adoptAndRelease<T extends KubeObject>(

@@ -1,4 +1,5 @@
-// Owner references, adoption and release: upstream's ControllerRefManager (k8s.io/kubernetes/pkg/controller).
+// Owner references, adoption and release: upstream's ControllerRefManager
+// (k8s.io/kubernetes/pkg/controller).
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import type { LabelMatcher } from "../../api/rules/label-matcher.ts";
@@ -12,7 +13,10 @@ export function controllerOf(object: KubeObject): metaV1.OwnerReference | undefi
 }
 
 /** The owner reference that makes `owner` the controller. */
-export function controllerReference<T extends KubeObject>(collection: Collection<T>, owner: T): metaV1.OwnerReference {
+export function controllerReference<T extends KubeObject>(
+  collection: Collection<T>,
+  owner: T,
+): metaV1.OwnerReference {
   return {
     apiVersion: apiVersion(collection),
     kind: collection.kind,
@@ -28,12 +32,14 @@ export function isControlledBy(object: KubeObject, owner: KubeObject): boolean {
 }
 
 /**
- * An informer index by controller UID, with a separate key for orphans. Keys include the namespace, because
- * cross-namespace owner references are invalid.
+ * An informer index by controller UID, with a separate key for orphans. Keys include the namespace,
+ * because cross-namespace owner references are invalid.
  */
 export const byController = {
   name: "controller",
-  values: (o: KubeObject): readonly string[] => [`${o.metadata.namespace ?? ""}/${controllerOf(o)?.uid ?? ""}`],
+  values: (o: KubeObject): readonly string[] => [
+    `${o.metadata.namespace ?? ""}/${controllerOf(o)?.uid ?? ""}`,
+  ],
   ownerKey: (owner: KubeObject) => `${owner.metadata.namespace ?? ""}/${owner.metadata.uid}`,
   orphanKey: (namespace: string | undefined) => `${namespace ?? ""}/`,
 };
@@ -45,7 +51,9 @@ export interface ClaimResult<T> {
   release: Write[];
 }
 
-/** Decides which objects the owner keeps, adopts and releases. Adopted objects also get `finalizer`. */
+/**
+ * Decides which objects the owner keeps, adopts and releases. Adopted objects also get `finalizer`.
+ */
 export function claimObjects<O extends KubeObject, T extends KubeObject>(
   ownerCollection: Collection<O>,
   owner: O,
@@ -60,10 +68,16 @@ export function claimObjects<O extends KubeObject, T extends KubeObject>(
     if (controller) {
       if (controller.uid !== owner.metadata.uid) continue;
       if (matches(child.metadata.labels)) claimed.owned.push(child);
-      else if (!owner.metadata.deletionTimestamp) claimed.release.push(releasePatch(collection, child, owner));
+      else if (!owner.metadata.deletionTimestamp)
+        claimed.release.push(releasePatch(collection, child, owner));
       continue;
     }
-    if (owner.metadata.deletionTimestamp || child.metadata.deletionTimestamp || !matches(child.metadata.labels)) continue;
+    if (
+      owner.metadata.deletionTimestamp ||
+      child.metadata.deletionTimestamp ||
+      !matches(child.metadata.labels)
+    )
+      continue;
     claimed.adopt.push(adoptPatch(ownerCollection, owner, collection, child, finalizer));
     claimed.owned.push(child);
   }
@@ -85,7 +99,14 @@ const adoptPatch = <O extends KubeObject, T extends KubeObject>(
     },
   });
 
-const releasePatch = <T extends KubeObject>(collection: Collection<T>, child: T, owner: KubeObject): Write =>
+const releasePatch = <T extends KubeObject>(
+  collection: Collection<T>,
+  child: T,
+  owner: KubeObject,
+): Write =>
   patch(collection, child, "strategic", {
-    metadata: { ownerReferences: [{ $patch: "delete", uid: owner.metadata.uid }], uid: child.metadata.uid },
+    metadata: {
+      ownerReferences: [{ $patch: "delete", uid: owner.metadata.uid }],
+      uid: child.metadata.uid,
+    },
   });

@@ -8,7 +8,9 @@ export interface ApiResource extends Collection {
 }
 
 export interface Discovery {
-  /** Each resource once, in its group's preferred version or else in the first version that has it. */
+  /**
+   * Each resource once, in its group's preferred version or else in the first version that has it.
+   */
   resources: ApiResource[];
   /** Every collection in every version that is served. */
   allVersions: ApiResource[];
@@ -20,7 +22,11 @@ interface ResourceList {
   resources?: { name: string; kind: string; namespaced: boolean; verbs?: string[] }[];
 }
 interface GroupList {
-  groups?: { name: string; preferredVersion?: { groupVersion: string }; versions?: { groupVersion: string }[] }[];
+  groups?: {
+    name: string;
+    preferredVersion?: { groupVersion: string };
+    versions?: { groupVersion: string }[];
+  }[];
 }
 
 /** Queries all groups in parallel. Throws only if the list of groups is unavailable. */
@@ -29,7 +35,8 @@ export async function discover(transport: ApiTransport): Promise<Discovery> {
   // The preferred version of each group comes before its others.
   const versions = new Set(["v1"]);
   for (const g of groups.groups ?? [])
-    for (const v of [g.preferredVersion, ...(g.versions ?? [])]) if (v?.groupVersion) versions.add(v.groupVersion);
+    for (const v of [g.preferredVersion, ...(g.versions ?? [])])
+      if (v?.groupVersion) versions.add(v.groupVersion);
   const found: Discovery = { resources: [], allVersions: [], failures: [] };
   const known = new Set<string>();
   const results = await Promise.all([...versions].map((v) => resourcesOf(transport, v)));
@@ -49,13 +56,25 @@ export async function discover(transport: ApiTransport): Promise<Discovery> {
 
 type GroupVersionResult = { resources: ApiResource[] } | { groupVersion: string; error: unknown };
 
-async function resourcesOf(transport: ApiTransport, groupVersion: string): Promise<GroupVersionResult> {
+async function resourcesOf(
+  transport: ApiTransport,
+  groupVersion: string,
+): Promise<GroupVersionResult> {
   try {
-    const list = (await transport.raw(groupVersion.includes("/") ? `/apis/${groupVersion}` : `/api/${groupVersion}`)) as ResourceList;
+    const list = (await transport.raw(
+      groupVersion.includes("/") ? `/apis/${groupVersion}` : `/api/${groupVersion}`,
+    )) as ResourceList;
     const { group, version } = parseApiVersion(groupVersion);
     const resources = (list.resources ?? [])
       .filter((r) => !r.name.includes("/"))
-      .map((r) => ({ group, version, resource: r.name, kind: r.kind, namespaced: r.namespaced, verbs: r.verbs ?? [] }));
+      .map((r) => ({
+        group,
+        version,
+        resource: r.name,
+        kind: r.kind,
+        namespaced: r.namespaced,
+        verbs: r.verbs ?? [],
+      }));
     return { resources };
   } catch (error) {
     return { groupVersion, error };

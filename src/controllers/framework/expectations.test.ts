@@ -15,14 +15,20 @@ test("a write is pending until the cache has reached its version, even if the ob
   const expectations = new Expectations(new SimulatedClock());
   expect(expectations.pendingWrites("g", cacheAt("1"))).toEqual([]);
   expectations.expectWrite("g", object("a", "9"));
-  expect(expectations.pendingWrites("g", cacheAt("8", object("a", "8")))).toEqual([object("a", "9")]);
+  expect(expectations.pendingWrites("g", cacheAt("8", object("a", "8")))).toEqual([
+    object("a", "9"),
+  ]);
   expect(expectations.pendingWrites("other", cacheAt("8"))).toEqual([]);
   expect(expectations.pendingWrites("g", cacheAt("10"))).toEqual([]);
 });
 
 test("a deletion is pending until the object is gone, replaced or terminating", () => {
   const expectations = new Expectations(new SimulatedClock());
-  for (const after of [[], [object("a", "3", { uid: "new" })], [object("a", "3", { deletionTimestamp: "2026-01-01T00:00:00Z" })]]) {
+  for (const after of [
+    [],
+    [object("a", "3", { uid: "new" })],
+    [object("a", "3", { deletionTimestamp: "2026-01-01T00:00:00Z" })],
+  ]) {
     expectations.expectDeletion("g", object("a", "1"));
     expect(expectations.pendingWrites("g", cacheAt("2", object("a", "1")))).toHaveLength(1);
     expect(expectations.pendingWrites("g", cacheAt("3", ...after))).toEqual([]);
@@ -41,7 +47,11 @@ test("a write that the cache never shows is forgotten after five minutes", () =>
 
 test("after a lost response, every difference between the API server and the cache is pending", async () => {
   const expectations = new Expectations(new SimulatedClock());
-  const [kept, deleted, created] = [object("kept", "1"), object("deleted", "2"), object("created", "4")];
+  const [kept, deleted, created] = [
+    object("kept", "1"),
+    object("deleted", "2"),
+    object("created", "4"),
+  ];
   const confirm = (): Promise<void> =>
     expectations.relistIfUncertain(
       "g",

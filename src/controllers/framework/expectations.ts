@@ -1,13 +1,19 @@
-// Tracks a controller's writes until its cache shows them, so that no write is repeated. This replaces upstream's
-// ControllerExpectations and EndpointSliceTracker.
+// Tracks a controller's writes until its cache shows them, so that no write is repeated. This
+// replaces upstream's ControllerExpectations and EndpointSliceTracker.
 import type { KubeObject } from "../../api/object.ts";
 import { StatusError } from "../../api/status.ts";
 import { keyOf } from "../../client/resources.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 
-/** Milliseconds after which a waiting controller checks again: a relist can skip the event that would wake it. */
+/**
+ * Milliseconds after which a waiting controller checks again: a relist can skip the event that
+ * would wake it.
+ */
 export const RECHECK_INTERVAL = 10_000;
-/** Milliseconds after which a write is forgotten. This matters only if the cache's resourceVersion has moved backward. */
+/**
+ * Milliseconds after which a write is forgotten. This matters only if the cache's resourceVersion
+ * has moved backward.
+ */
 const EXPECTATIONS_TIMEOUT = 300_000;
 
 /** Orders resource versions, which are decimal numbers (KEP-5504). */
@@ -36,11 +42,16 @@ function isObserved(cache: Cache, { object, isDeletion }: Write): boolean {
   return cached?.uid !== object.metadata.uid || cached?.deletionTimestamp !== undefined;
 }
 
-/** Tracks pending writes by group. A group is usually the work queue key whose sync made the writes. */
+/**
+ * Tracks pending writes by group. A group is usually the work queue key whose sync made the writes.
+ */
 export class Expectations {
   readonly #clock: Clock;
   readonly #groups = new Map<string, Map<string, Write>>();
-  /** Groups with a write whose outcome is unknown: the request failed, but the API server may have applied it. */
+  /**
+   * Groups with a write whose outcome is unknown: the request failed, but the API server may have
+   * applied it.
+   */
   readonly #uncertainGroups = new Set<string>();
 
   constructor(clock: Clock) {
@@ -58,17 +69,24 @@ export class Expectations {
 
   #add(group: string, object: KubeObject, isDeletion: boolean): void {
     const writes = this.#groups.get(group) ?? new Map<string, Write>();
-    this.#groups.set(group, writes.set(uidOf(object), { object, isDeletion, since: this.#clock.elapsed() }));
+    this.#groups.set(
+      group,
+      writes.set(uidOf(object), { object, isDeletion, since: this.#clock.elapsed() }),
+    );
   }
 
-  /** Records a failed write. Only a 4xx response proves that nothing changed: after any other error, the write may have succeeded. */
+  /**
+   * Records a failed write. Only a 4xx response proves that nothing changed: after any other error,
+   * the write may have succeeded.
+   */
   recordFailure(group: string, error: unknown): void {
     if (!(error instanceof StatusError && error.code < 500)) this.#uncertainGroups.add(group);
   }
 
   /**
-   * After a write with an unknown outcome, lists the group's objects from the API server. Each difference from the cache is
-   * recorded as a pending write, so that the controller waits until the cache has caught up.
+   * After a write with an unknown outcome, lists the group's objects from the API server. Each
+   * difference from the cache is recorded as a pending write, so that the controller waits until
+   * the cache has caught up.
    */
   async relistIfUncertain(
     group: string,
@@ -81,23 +99,28 @@ export class Expectations {
     this.#uncertainGroups.delete(group);
     for (const object of objects) this.expectWrite(group, object);
     const present = new Set(objects.map(uidOf));
-    for (const object of before) if (!present.has(uidOf(object))) this.expectDeletion(group, object);
+    for (const object of before)
+      if (!present.has(uidOf(object))) this.expectDeletion(group, object);
   }
 
   /**
-   * Returns the written or deleted objects that the cache does not show yet. If there are none, the cache is up to date with this group's
-   * writes.
+   * Returns the written or deleted objects that the cache does not show yet. If there are none, the
+   * cache is up to date with this group's writes.
    */
   pendingWrites(group: string, cache: Cache): KubeObject[] {
     const writes = this.#groups.get(group);
     if (!writes) return [];
     const expired = this.#clock.elapsed() - EXPECTATIONS_TIMEOUT;
-    for (const [uid, write] of writes) if (write.since < expired || isObserved(cache, write)) writes.delete(uid);
+    for (const [uid, write] of writes)
+      if (write.since < expired || isObserved(cache, write)) writes.delete(uid);
     if (writes.size === 0) this.#groups.delete(group);
     return Array.from(writes.values(), (write) => write.object);
   }
 
-  /** Returns the newer of the cached object and the last written one, for controllers that need not wait. */
+  /**
+   * Returns the newer of the cached object and the last written one, for controllers that need not
+   * wait.
+   */
   latest<T extends KubeObject>(group: string, cached: T): T {
     const writes = this.#groups.get(group);
     const written = writes?.get(uidOf(cached))?.object;

@@ -8,11 +8,16 @@ export const TEMPLATE_HASH_LABEL = "pod-template-hash";
 
 const canonicalCache = new WeakMap<object, string>();
 
-/** Canonical JSON: keys are sorted and empty values omitted, so that equivalent templates are equal. */
+/**
+ * Canonical JSON: keys are sorted and empty values omitted, so that equivalent templates are equal.
+ */
 function canonical(value: unknown): string | undefined {
   if (value === null || value === undefined) return undefined;
   if (typeof value !== "object") return stringifyJson(value);
-  if (Array.isArray(value)) return value.length === 0 ? undefined : `[${value.map((v) => canonical(v) ?? "null").join(",")}]`;
+  if (Array.isArray(value))
+    return value.length === 0
+      ? undefined
+      : `[${value.map((v) => canonical(v) ?? "null").join(",")}]`;
   const members: string[] = [];
   for (const key of Object.keys(value).sort()) {
     const text = canonical((value as Record<string, unknown>)[key]);
@@ -33,11 +38,22 @@ function templateText(template: coreV1.PodTemplateSpec): string {
 }
 
 /** Whether two templates are the same, whatever their pod-template-hash. */
-export function equalIgnoreHash(a: coreV1.PodTemplateSpec | undefined, b: coreV1.PodTemplateSpec | undefined): boolean {
+export function equalIgnoreHash(
+  a: coreV1.PodTemplateSpec | undefined,
+  b: coreV1.PodTemplateSpec | undefined,
+): boolean {
   return a === b || (a !== undefined && b !== undefined && templateText(a) === templateText(b));
 }
 
-/** Hashes a pod template. `collisions` is the owner's `status.collisionCount`: incrementing it resolves a hash collision. */
-export function computeHash(template: coreV1.PodTemplateSpec, collisions: number | undefined): string {
-  return safeEncode(String(fnv32a(templateText(template) + (collisions === undefined ? "" : `#${collisions}`))));
+/**
+ * Hashes a pod template. `collisions` is the owner's `status.collisionCount`: incrementing it
+ * resolves a hash collision.
+ */
+export function computeHash(
+  template: coreV1.PodTemplateSpec,
+  collisions: number | undefined,
+): string {
+  return safeEncode(
+    String(fnv32a(templateText(template) + (collisions === undefined ? "" : `#${collisions}`))),
+  );
 }

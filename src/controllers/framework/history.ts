@@ -27,9 +27,16 @@ function sortKeys(value: unknown): unknown {
   );
 }
 
-/** A strategic merge patch that restores the template. Clients compare its bytes to find the current revision. */
+/**
+ * A strategic merge patch that restores the template. Clients compare its bytes to find the current
+ * revision.
+ */
 export function revisionData(template: coreV1.PodTemplateSpec, version: KubernetesVersion): object {
-  const written = withEarlierNulls(version, messageSchema("k8s.io.api.core.v1.PodTemplateSpec"), template);
+  const written = withEarlierNulls(
+    version,
+    messageSchema("k8s.io.api.core.v1.PodTemplateSpec"),
+    template,
+  );
   return { spec: { template: sortKeys({ ...written, $patch: "replace" }) } };
 }
 
@@ -40,18 +47,26 @@ function withoutNulls(value: unknown): unknown {
   return Object.fromEntries(members.map(([key, member]) => [key, withoutNulls(member)]));
 }
 
-/** The template that a revision stores, without the nulls that depend on the version that wrote it. */
+/**
+ * The template that a revision stores, without the nulls that depend on the version that wrote it.
+ */
 export function templateOf(revision: Pick<Revision, "data">): coreV1.PodTemplateSpec {
-  const data = withoutNulls(revision.data) as { spec?: { template?: coreV1.PodTemplateSpec & { $patch?: string } } } | undefined;
+  const data = withoutNulls(revision.data) as
+    | { spec?: { template?: coreV1.PodTemplateSpec & { $patch?: string } } }
+    | undefined;
   const { $patch: _, ...template } = data?.spec?.template ?? {};
   return template as coreV1.PodTemplateSpec;
 }
 
-/** A revision from before an upgrade must still match its workload, or else every pod would be replaced. */
+/**
+ * A revision from before an upgrade must still match its workload, or else every pod would be
+ * replaced.
+ */
 export const haveSameTemplate = (a: Pick<Revision, "data">, b: Pick<Revision, "data">): boolean =>
   deepEqual(a.data, b.data) || deepEqual(templateOf(a), templateOf(b));
 
-export const byRevision = (a: Revision, b: Revision): number => a.revision - b.revision || byCreation(a, b);
+export const byRevision = (a: Revision, b: Revision): number =>
+  a.revision - b.revision || byCreation(a, b);
 
 export interface HistoryInput<T extends KubeObject> {
   ownerCollection: Collection<T>;
@@ -77,7 +92,10 @@ export interface History {
 /** Holds the revision of a pod, and the hash of a DaemonSet's ControllerRevision. */
 export const REVISION_LABEL = "controller-revision-hash";
 
-/** Holds the hash of a StatefulSet's ControllerRevision. Its pods are labeled with the revision's name instead. */
+/**
+ * Holds the hash of a StatefulSet's ControllerRevision. Its pods are labeled with the revision's
+ * name instead.
+ */
 export const HASH_LABEL = "controller.kubernetes.io/hash";
 
 export function hashOf(revision: Revision): string {
@@ -104,7 +122,9 @@ export function syncHistory<T extends KubeObject>(input: HistoryInput<T>): Histo
       name: `${input.owner.metadata.name}-${hash}`,
       namespace: input.owner.metadata.namespace,
       labels: { ...input.labels, [input.hashLabel]: hash },
-      ...(input.owner.metadata.annotations ? { annotations: withoutLastApplied(input.owner.metadata.annotations) } : {}),
+      ...(input.owner.metadata.annotations
+        ? { annotations: withoutLastApplied(input.owner.metadata.annotations) }
+        : {}),
       ownerReferences: [controllerReference(input.ownerCollection, input.owner)],
     },
     data,
@@ -120,9 +140,17 @@ function withoutLastApplied(all: Record<string, string>): Record<string, string>
 
 /**
  * Deletes the oldest revisions that no pod uses, down to the limit.
- * @param counted Which old revisions count toward the limit: all for a DaemonSet, the unused ones for a StatefulSet.
+ * @param counted Which old revisions count toward the limit: all for a DaemonSet, the unused ones
+ *   for a StatefulSet.
  */
-export function truncateHistory(old: readonly Revision[], live: ReadonlySet<string>, limit: number, counted: "all" | "unused"): Write[] {
+export function truncateHistory(
+  old: readonly Revision[],
+  live: ReadonlySet<string>,
+  limit: number,
+  counted: "all" | "unused",
+): Write[] {
   const unused = old.filter((r) => !live.has(r.metadata.name ?? "") && !live.has(hashOf(r)));
-  return unused.slice(0, Math.max(0, (counted === "all" ? old : unused).length - limit)).map((r) => remove(controllerRevisions, r));
+  return unused
+    .slice(0, Math.max(0, (counted === "all" ? old : unused).length - limit))
+    .map((r) => remove(controllerRevisions, r));
 }

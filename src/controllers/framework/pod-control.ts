@@ -1,4 +1,5 @@
-// Shared by the controllers that own pods: watches and claims pods, and creates and deletes them under expectations.
+// Shared by the controllers that own pods: watches and claims pods, and creates and deletes them
+// under expectations.
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -8,20 +9,37 @@ import { isNamespaceTerminating } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { type Collection, keyOf, pods } from "../../client/resources.ts";
-import { adoptAndRelease, type ControllerContext, execute, recheckDeletionTimestamp } from "./context.ts";
-import { byController, claimObjects, controllerOf, isControlledBy } from "./controller-ref-manager.ts";
+import {
+  adoptAndRelease,
+  type ControllerContext,
+  execute,
+  recheckDeletionTimestamp,
+} from "./context.ts";
+import {
+  byController,
+  claimObjects,
+  controllerOf,
+  isControlledBy,
+} from "./controller-ref-manager.ts";
 import { Expectations } from "./expectations.ts";
 import { create, remove } from "./write.ts";
 
 /**
- * Calls `fn` `count` times in concurrent batches that start at size `first` and double. Stops after the first batch with a failure, so a
- * template that the API server rejects costs one request instead of a thousand. Returns the first failure, if any.
+ * Calls `fn` `count` times in concurrent batches that start at size `first` and double. Stops after
+ * the first batch with a failure, so a template that the API server rejects costs one request
+ * instead of a thousand. Returns the first failure, if any.
  */
-export async function slowStartBatch(count: number, fn: (i: number) => Promise<void>, first = 1): Promise<{ error?: unknown }> {
+export async function slowStartBatch(
+  count: number,
+  fn: (i: number) => Promise<void>,
+  first = 1,
+): Promise<{ error?: unknown }> {
   let done = 0;
   for (let size = Math.min(count, first); size > 0; size = Math.min(2 * size, count - done)) {
     const batch = Array.from({ length: size }, (_, i) => fn(done + i));
-    const failure = (await Promise.allSettled(batch)).find((result) => result.status === "rejected");
+    const failure = (await Promise.allSettled(batch)).find(
+      (result) => result.status === "rejected",
+    );
     if (failure) return { error: failure.reason };
     done += size;
   }
@@ -53,14 +71,22 @@ export class PodControl<T extends KubeObject> {
   readonly #ctx: ControllerContext;
   readonly #options: PodControlOptions<T>;
   readonly #expectations: Expectations;
-  /** For each owner, the last fully successful `create` call: the owner's generation, the first pod, and the number of pods. */
-  readonly #lastSuccessfulCreate = new Map<string, { generation: number | undefined; pod: coreV1.Pod; count: number }>();
+  /**
+   * For each owner, the last fully successful `create` call: the owner's generation, the first pod,
+   * and the number of pods.
+   */
+  readonly #lastSuccessfulCreate = new Map<
+    string,
+    { generation: number | undefined; pod: coreV1.Pod; count: number }
+  >();
 
   constructor(ctx: ControllerContext, options: PodControlOptions<T>) {
     this.#ctx = ctx;
     this.#options = options;
     this.#expectations = new Expectations(ctx.clock);
-    this.owners = ctx.informers.for(options.ownerCollection).addIndex(byController.name, byController.values);
+    this.owners = ctx.informers
+      .for(options.ownerCollection)
+      .addIndex(byController.name, byController.values);
     this.pods = ctx.informers.for(pods).addIndex(byController.name, byController.values);
     this.owners.on({ delete: (o) => this.forget(keyOf(o)) });
     this.pods.on({
@@ -73,7 +99,10 @@ export class PodControl<T extends KubeObject> {
   /** Whether the cache shows all creations and deletions for this owner. */
   async satisfiedExpectations(key: string, owner: T): Promise<boolean> {
     const listFromServer = async (): Promise<coreV1.Pod[]> => {
-      const { items } = await this.#ctx.transport.list<coreV1.Pod>({ ...pods, namespace: owner.metadata.namespace });
+      const { items } = await this.#ctx.transport.list<coreV1.Pod>({
+        ...pods,
+        namespace: owner.metadata.namespace,
+      });
       return items.filter((pod) => isControlledBy(pod, owner));
     };
     await this.#expectations.relistIfUncertain(key, listFromServer, () =>
@@ -110,7 +139,8 @@ export class PodControl<T extends KubeObject> {
     const previousKey = this.ownerKey(before);
     if (previousKey && previousKey !== key) this.#options.enqueue(previousKey, after);
     if (key) this.#options.enqueue(key, after);
-    else if (!controllerOf(after) && !after.metadata.deletionTimestamp) this.#enqueueAdopters(after);
+    else if (!controllerOf(after) && !after.metadata.deletionTimestamp)
+      this.#enqueueAdopters(after);
   }
 
   #deleted(pod: coreV1.Pod): void {
@@ -120,25 +150,37 @@ export class PodControl<T extends KubeObject> {
 
   #enqueueAdopters(pod: coreV1.Pod): void {
     for (const owner of this.owners.lister.list(pod.metadata.namespace))
-      if (this.#options.matcher(owner)(pod.metadata.labels)) this.#options.enqueue(keyOf(owner), pod);
+      if (this.#options.matcher(owner)(pod.metadata.labels))
+        this.#options.enqueue(keyOf(owner), pod);
   }
 
   /** Adopts matching orphans, releases pods that no longer match, and returns the owner's pods. */
-  async claimPods(owner: T, filter: (pod: coreV1.Pod) => boolean = () => true): Promise<coreV1.Pod[]> {
+  async claimPods(
+    owner: T,
+    filter: (pod: coreV1.Pod) => boolean = () => true,
+  ): Promise<coreV1.Pod[]> {
     const { ownerCollection, events, matcher, finalizer, adoptsFinished } = this.#options;
-    const orphans = this.pods.lister.byIndex(byController.name, byController.orphanKey(owner.metadata.namespace));
+    const orphans = this.pods.lister.byIndex(
+      byController.name,
+      byController.orphanKey(owner.metadata.namespace),
+    );
     const children = [
       ...this.pods.lister.byIndex(byController.name, byController.ownerKey(owner)),
       ...(adoptsFinished ? orphans : orphans.filter(isActive)),
     ].filter(filter);
     const claimed = claimObjects(ownerCollection, owner, pods, children, matcher(owner), finalizer);
-    if (claimed.adopt.length > 0) await recheckDeletionTimestamp(this.#ctx.transport, ownerCollection, owner);
+    if (claimed.adopt.length > 0)
+      await recheckDeletionTimestamp(this.#ctx.transport, ownerCollection, owner);
     const adopted = await adoptAndRelease(this.#ctx.transport, events, claimed);
     return claimed.owned.map((pod) => adopted.get(pod.metadata.uid ?? "") ?? pod);
   }
 
   /** Creates the pods in slow-start batches. */
-  async create(key: string, owner: T, toCreate: readonly coreV1.Pod[]): Promise<PodControlFailure | undefined> {
+  async create(
+    key: string,
+    owner: T,
+    toCreate: readonly coreV1.Pod[],
+  ): Promise<PodControlFailure | undefined> {
     const { events } = this.#options;
     const { generation } = owner.metadata;
     const before = this.#lastSuccessfulCreate.get(key);
@@ -146,7 +188,12 @@ export class PodControl<T extends KubeObject> {
       try {
         const created = await execute(this.#ctx.transport, events, create(pods, toCreate[i]!));
         if (created) this.#expectations.expectWrite(key, created);
-        this.#recordEvent(owner, "Normal", "SuccessfulCreate", `Created pod: ${created?.metadata.name}`);
+        this.#recordEvent(
+          owner,
+          "Normal",
+          "SuccessfulCreate",
+          `Created pod: ${created?.metadata.name}`,
+        );
       } catch (error) {
         if (isNamespaceTerminating(error)) return;
         this.#expectations.recordFailure(key, error);
@@ -154,12 +201,18 @@ export class PodControl<T extends KubeObject> {
         throw error;
       }
     };
-    // The API server has just accepted pods from this template, so the slow start need not begin at one.
-    // Scaling changes the generation, but not the pods.
+    // The API server has just accepted pods from this template, so the slow start need not begin at
+    // one. Scaling changes the generation, but not the pods.
     const [pod] = toCreate;
-    const isSameTemplate = before && (before.generation === generation || deepEqual(before.pod, pod));
-    const { error } = await slowStartBatch(toCreate.length, createPod, isSameTemplate ? before.count : 1);
-    if (error === undefined && pod) this.#lastSuccessfulCreate.set(key, { generation, pod, count: toCreate.length });
+    const isSameTemplate =
+      before && (before.generation === generation || deepEqual(before.pod, pod));
+    const { error } = await slowStartBatch(
+      toCreate.length,
+      createPod,
+      isSameTemplate ? before.count : 1,
+    );
+    if (error === undefined && pod)
+      this.#lastSuccessfulCreate.set(key, { generation, pod, count: toCreate.length });
     else if (error !== undefined) this.#lastSuccessfulCreate.delete(key);
     if (error === undefined) return undefined;
     return { reason: "FailedCreate", message: messageOf(error), error };
@@ -178,16 +231,28 @@ export class PodControl<T extends KubeObject> {
         try {
           await execute(this.#ctx.transport, this.#options.events, remove(pods, pod));
           this.#expectations.expectDeletion(key, pod);
-          this.#recordEvent(owner, "Normal", "SuccessfulDelete", `Deleted pod: ${pod.metadata.name}`);
+          this.#recordEvent(
+            owner,
+            "Normal",
+            "SuccessfulDelete",
+            `Deleted pod: ${pod.metadata.name}`,
+          );
         } catch (error) {
           this.#expectations.recordFailure(key, error);
-          this.#recordEvent(owner, "Warning", "FailedDelete", `Error deleting: ${messageOf(error)}`);
+          this.#recordEvent(
+            owner,
+            "Warning",
+            "FailedDelete",
+            `Error deleting: ${messageOf(error)}`,
+          );
           throw error;
         }
       }),
     );
     const failed = results.find((r) => r.status === "rejected");
-    return failed ? { reason: "FailedDelete", message: messageOf(failed.reason), error: failed.reason } : undefined;
+    return failed
+      ? { reason: "FailedDelete", message: messageOf(failed.reason), error: failed.reason }
+      : undefined;
   }
 
   /** Creates and deletes pods concurrently. */
@@ -199,13 +264,22 @@ export class PodControl<T extends KubeObject> {
     prepare?: (pod: coreV1.Pod) => Promise<void>,
   ): Promise<PodControlFailure | undefined> {
     if (toCreate.length === 0 && toDelete.length === 0) return undefined;
-    const [created, deleted] = await Promise.all([this.create(key, owner, toCreate), this.remove(key, owner, toDelete, prepare)]);
+    const [created, deleted] = await Promise.all([
+      this.create(key, owner, toCreate),
+      this.remove(key, owner, toDelete, prepare),
+    ]);
     return created ?? deleted;
   }
 
   #recordEvent(owner: T, type: "Normal" | "Warning", reason: string, message: string): void {
-    this.#options.events.event(referenceTo(owner, this.#options.ownerCollection), type, reason, message);
+    this.#options.events.event(
+      referenceTo(owner, this.#options.ownerCollection),
+      type,
+      reason,
+      message,
+    );
   }
 }
 
-export const messageOf = (error: unknown) => (error instanceof Error ? error.message : String(error));
+export const messageOf = (error: unknown) =>
+  error instanceof Error ? error.message : String(error);

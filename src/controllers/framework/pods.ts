@@ -5,10 +5,15 @@ import { condition, isReady } from "../../api/rules/conditions.ts";
 import type { Collection } from "../../client/resources.ts";
 import { controllerReference } from "./controller-ref-manager.ts";
 
-/** When the Ready condition last changed, in milliseconds since the epoch; undefined when not ready or not known. */
+/**
+ * When the Ready condition last changed, in milliseconds since the epoch; undefined when not ready
+ * or not known.
+ */
 export function readySince(pod: coreV1.Pod): number | undefined {
   const ready = condition(pod, "Ready");
-  return ready?.status === "True" && ready.lastTransitionTime ? Date.parse(ready.lastTransitionTime) : undefined;
+  return ready?.status === "True" && ready.lastTransitionTime
+    ? Date.parse(ready.lastTransitionTime)
+    : undefined;
 }
 
 /** Whether the pod has been ready for `minReadySeconds`. */
@@ -19,8 +24,15 @@ export function isAvailable(pod: coreV1.Pod, minReadySeconds: number, now: numbe
   return since !== undefined && since + minReadySeconds * 1000 <= now;
 }
 
-/** Returns the milliseconds until the next ready pod becomes available, or undefined if none is waiting. */
-export function timeUntilAvailable(pods: Iterable<coreV1.Pod>, minReadySeconds: number, now: number): number | undefined {
+/**
+ * Returns the milliseconds until the next ready pod becomes available, or undefined if none is
+ * waiting.
+ */
+export function timeUntilAvailable(
+  pods: Iterable<coreV1.Pod>,
+  minReadySeconds: number,
+  now: number,
+): number | undefined {
   if (minReadySeconds === 0) return undefined;
   let soonest: number | undefined;
   for (const pod of pods) {

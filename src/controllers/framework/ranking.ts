@@ -8,7 +8,10 @@ import { maxContainerRestarts, readySince } from "./pods.ts";
 const phases: Record<string, number> = { Pending: 0, Unknown: 1, Running: 2 };
 const COST_ANNOTATION = "controller.kubernetes.io/pod-deletion-cost";
 
-/** A pod with its sort keys, which are computed once and not in each comparison. Times are in milliseconds. */
+/**
+ * A pod with its sort keys, which are computed once and not in each comparison. Times are in
+ * milliseconds.
+ */
 interface Ranked {
   pod: coreV1.Pod;
   isReady: boolean;
@@ -21,10 +24,15 @@ interface Ranked {
 }
 
 /**
- * Chooses `count` of `pods` to delete. Among otherwise equal pods, it prefers the nodes that run the most `related` pods.
- * `related` includes `pods`. `now` is in milliseconds.
+ * Chooses `count` of `pods` to delete. Among otherwise equal pods, it prefers the nodes that run
+ * the most `related` pods. `related` includes `pods`. `now` is in milliseconds.
  */
-export function podsToDelete(pods: readonly coreV1.Pod[], related: readonly coreV1.Pod[], count: number, now: number): coreV1.Pod[] {
+export function podsToDelete(
+  pods: readonly coreV1.Pod[],
+  related: readonly coreV1.Pod[],
+  count: number,
+  now: number,
+): coreV1.Pod[] {
   if (count >= pods.length) return [...pods];
   const perNode = new Map<string, number>();
   for (const pod of related) {
@@ -68,10 +76,20 @@ function compare(a: Ranked, b: Ranked, now: number): number {
   return youngerFirst(a.created, b.created, now, a.pod, b.pod);
 }
 
-const created = (pod: coreV1.Pod) => (pod.metadata.creationTimestamp ? Date.parse(pod.metadata.creationTimestamp) : undefined);
+const created = (pod: coreV1.Pod) =>
+  pod.metadata.creationTimestamp ? Date.parse(pod.metadata.creationTimestamp) : undefined;
 
-/** Compares ages on a logarithmic scale, then UIDs, so that a scale-down does not always delete the newest pods of a batch. */
-function youngerFirst(a: number | undefined, b: number | undefined, now: number, podA: coreV1.Pod, podB: coreV1.Pod): number {
+/**
+ * Compares ages on a logarithmic scale, then UIDs, so that a scale-down does not always delete the
+ * newest pods of a batch.
+ */
+function youngerFirst(
+  a: number | undefined,
+  b: number | undefined,
+  now: number,
+  podA: coreV1.Pod,
+  podB: coreV1.Pod,
+): number {
   if (a === b) return 0;
   if (a === undefined) return -1;
   if (b === undefined) return 1;

@@ -1,4 +1,5 @@
-// The API calls behind history.ts: claims an owner's ControllerRevisions, creates them, and detects hash collisions.
+// The API calls behind history.ts: claims an owner's ControllerRevisions, creates them, and detects
+// hash collisions.
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { LabelMatcher } from "../../api/rules/label-matcher.ts";
@@ -6,7 +7,12 @@ import { isAlreadyExists } from "../../api/status.ts";
 import type { EventSink } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { type Collection, controllerRevisions } from "../../client/resources.ts";
-import { adoptAndRelease, type ControllerContext, execute, recheckDeletionTimestamp } from "./context.ts";
+import {
+  adoptAndRelease,
+  type ControllerContext,
+  execute,
+  recheckDeletionTimestamp,
+} from "./context.ts";
 import { byController, claimObjects, isControlledBy } from "./controller-ref-manager.ts";
 import { type History, haveSameTemplate } from "./history.ts";
 
@@ -17,17 +23,24 @@ export class Revisions<T extends KubeObject> {
   readonly #matcher: (owner: T) => LabelMatcher;
   readonly #informer: Informer<appsV1.ControllerRevision>;
 
-  constructor(ctx: ControllerContext, events: EventSink, ownerCollection: Collection<T>, matcher: (owner: T) => LabelMatcher) {
+  constructor(
+    ctx: ControllerContext,
+    events: EventSink,
+    ownerCollection: Collection<T>,
+    matcher: (owner: T) => LabelMatcher,
+  ) {
     this.#ctx = ctx;
     this.#events = events;
     this.#ownerCollection = ownerCollection;
     this.#matcher = matcher;
-    this.#informer = ctx.informers.for(controllerRevisions).addIndex(byController.name, byController.values);
+    this.#informer = ctx.informers
+      .for(controllerRevisions)
+      .addIndex(byController.name, byController.values);
   }
 
   /**
-   * Returns the owner's revisions after adopting matching orphans. Orphaned pods still refer to the orphaned revisions,
-   * so creating a new revision instead would replace those pods needlessly.
+   * Returns the owner's revisions after adopting matching orphans. Orphaned pods still refer to the
+   * orphaned revisions, so creating a new revision instead would replace those pods needlessly.
    */
   async claim(owner: T): Promise<appsV1.ControllerRevision[]> {
     const { transport } = this.#ctx;
@@ -36,8 +49,15 @@ export class Revisions<T extends KubeObject> {
       ...lister.byIndex(byController.name, byController.ownerKey(owner)),
       ...lister.byIndex(byController.name, byController.orphanKey(owner.metadata.namespace)),
     ];
-    const claimed = claimObjects(this.#ownerCollection, owner, controllerRevisions, known, this.#matcher(owner));
-    if (claimed.adopt.length > 0) await recheckDeletionTimestamp(transport, this.#ownerCollection, owner);
+    const claimed = claimObjects(
+      this.#ownerCollection,
+      owner,
+      controllerRevisions,
+      known,
+      this.#matcher(owner),
+    );
+    if (claimed.adopt.length > 0)
+      await recheckDeletionTimestamp(transport, this.#ownerCollection, owner);
     const adopted = await adoptAndRelease(transport, this.#events, claimed);
     return claimed.owned.map((r) => adopted.get(r.metadata.uid ?? "") ?? r);
   }
@@ -50,8 +70,14 @@ export class Revisions<T extends KubeObject> {
       } catch (error) {
         if (write.op !== "create" || !isAlreadyExists(error)) throw error;
         const { namespace, name = "" } = write.object.metadata;
-        const found = await this.#ctx.transport.get<appsV1.ControllerRevision>({ ...controllerRevisions, namespace, name });
-        const same = isControlledBy(found, owner) && haveSameTemplate(found, write.object as appsV1.ControllerRevision);
+        const found = await this.#ctx.transport.get<appsV1.ControllerRevision>({
+          ...controllerRevisions,
+          namespace,
+          name,
+        });
+        const same =
+          isControlledBy(found, owner) &&
+          haveSameTemplate(found, write.object as appsV1.ControllerRevision);
         if (!same) return "collision";
       }
     }

@@ -7,11 +7,11 @@ test("only keys with slow syncs are throttled", () => {
   const throttle = new SyncThrottle(clock);
   expect(throttle.run("large", () => clock.advance(50))).toBeUndefined();
   throttle.run("small", () => undefined);
-  expect([throttle.remainingDelay("large"), throttle.remainingDelay("small"), throttle.remainingDelay("new")]).toEqual([
-    250,
-    undefined,
-    undefined,
-  ]);
+  expect([
+    throttle.remainingDelay("large"),
+    throttle.remainingDelay("small"),
+    throttle.remainingDelay("new"),
+  ]).toEqual([250, undefined, undefined]);
   clock.advance(250);
   expect(throttle.remainingDelay("large")).toBeUndefined();
   throttle.run("large", () => clock.advance(2));

@@ -1,5 +1,5 @@
-// Throttles the keys whose syncs are slow. A Service or ReplicaSet with thousands of pods that start one by one would
-// otherwise use all of the process's CPU time.
+// Throttles the keys whose syncs are slow. A Service or ReplicaSet with thousands of pods that
+// start one by one would otherwise use all of the process's CPU time.
 import type { Clock } from "../../platform/time/clock.ts";
 
 /** Waiting 19 times as long as a sync took limits a key to 5% of the time. */
@@ -30,7 +30,8 @@ export class SyncThrottle {
       return work();
     } finally {
       const ended = this.#clock.elapsed();
-      if (ended - startedAt > MIN_SYNC_DURATION) this.#next.set(key, ended + Math.min(MAX_DELAY, DELAY_FACTOR * (ended - startedAt)));
+      if (ended - startedAt > MIN_SYNC_DURATION)
+        this.#next.set(key, ended + Math.min(MAX_DELAY, DELAY_FACTOR * (ended - startedAt)));
     }
   }
 

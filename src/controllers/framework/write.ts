@@ -8,9 +8,24 @@ export type Write =
   | { op: "create"; collection: Collection; object: KubeObject }
   /** Fails with a conflict if the object has changed since it was read. */
   | { op: "update"; collection: Collection; object: KubeObject; subresource?: string }
-  | { op: "patch"; collection: Collection; target: KubeObject; type: PatchType; patch: unknown; subresource?: string }
+  | {
+      op: "patch";
+      collection: Collection;
+      target: KubeObject;
+      type: PatchType;
+      patch: unknown;
+      subresource?: string;
+    }
   | { op: "delete"; collection: Collection; target: KubeObject; options?: DeleteOptions }
-  | { op: "event"; collection: Collection; target: KubeObject; type: EventType; reason: string; message: string; details?: EventDetails };
+  | {
+      op: "event";
+      collection: Collection;
+      target: KubeObject;
+      type: EventType;
+      reason: string;
+      message: string;
+      details?: EventDetails;
+    };
 
 /** The result of a reconcile: ordered writes, and when to requeue. */
 export interface Plan {
@@ -29,7 +44,10 @@ export const update = <T extends KubeObject>(collection: Collection<T>, object: 
   collection: collection as Collection,
   object,
 });
-export const updateStatus = <T extends KubeObject>(collection: Collection<T>, object: T): Write => ({
+export const updateStatus = <T extends KubeObject>(
+  collection: Collection<T>,
+  object: T,
+): Write => ({
   op: "update",
   collection: collection as Collection,
   object,
@@ -50,7 +68,11 @@ export const patch = <T extends KubeObject>(
   ...(subresource ? { subresource } : {}),
 });
 /** Deletes with a UID precondition, so that a new object with the same name is not deleted. */
-export const remove = <T extends KubeObject>(collection: Collection<T>, target: T, options: DeleteOptions = {}): Write => ({
+export const remove = <T extends KubeObject>(
+  collection: Collection<T>,
+  target: T,
+  options: DeleteOptions = {},
+): Write => ({
   op: "delete",
   collection: collection as Collection,
   target,

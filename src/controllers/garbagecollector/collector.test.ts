@@ -4,7 +4,15 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { isNotFound, notFound } from "../../api/status.ts";
-import { type Collection, collection, configMaps, coreEvents, namespaces, nodes, secrets } from "../../client/resources.ts";
+import {
+  type Collection,
+  collection,
+  configMaps,
+  coreEvents,
+  namespaces,
+  nodes,
+  secrets,
+} from "../../client/resources.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
@@ -17,13 +25,29 @@ afterEach(async () => {
   for (const m of running.splice(0)) await m.stop();
 });
 
-const clusterRoles = collection("rbac.authorization.k8s.io", "v1", "clusterroles", "ClusterRole", "Cluster");
+const clusterRoles = collection(
+  "rbac.authorization.k8s.io",
+  "v1",
+  "clusterroles",
+  "ClusterRole",
+  "Cluster",
+);
 const widgets = collection("example.com", "v1", "widgets", "Widget");
-const kinds: Record<string, Collection> = { cm: configMaps, secret: secrets, role: clusterRoles, widget: widgets, node: nodes };
+const kinds: Record<string, Collection> = {
+  cm: configMaps,
+  secret: secrets,
+  role: clusterRoles,
+  widget: widgets,
+  node: nodes,
+};
 
 async function start(api = new MemoryApi()) {
-  for (const of of [configMaps, secrets, clusterRoles, namespaces, nodes, widgets]) api.resources.push(of);
-  const manager = new ControllerManager({ transport: api, controllers: ["garbage-collector-controller"] });
+  for (const of of [configMaps, secrets, clusterRoles, namespaces, nodes, widgets])
+    api.resources.push(of);
+  const manager = new ControllerManager({
+    transport: api,
+    controllers: ["garbage-collector-controller"],
+  });
   running.push(manager);
   await manager.start();
   return api;
@@ -33,11 +57,21 @@ async function start(api = new MemoryApi()) {
 function parse(text: string) {
   const [kind = "", path = ""] = text.split(" ");
   const at = path.indexOf("/");
-  return { of: kinds[kind]!, namespace: at < 0 ? undefined : path.slice(0, at), name: path.slice(at + 1) };
+  return {
+    of: kinds[kind]!,
+    namespace: at < 0 ? undefined : path.slice(0, at),
+    name: path.slice(at + 1),
+  };
 }
 const targetOf = (text: string) => {
   const { of, namespace, name } = parse(text);
-  return { group: of.group, version: of.version, resource: of.resource, ...(namespace ? { namespace } : {}), name };
+  return {
+    group: of.group,
+    version: of.version,
+    resource: of.resource,
+    ...(namespace ? { namespace } : {}),
+    name,
+  };
 };
 
 async function find(api: MemoryApi, text: string): Promise<KubeObject | undefined> {
@@ -57,7 +91,12 @@ const alteredReference =
   async (api) => ({ ...(await referenceTo(api, text)), ...changes });
 const missingOwner = (text: string, version?: string): Owner => {
   const { of, name } = parse(text);
-  return async () => ({ apiVersion: version ?? apiVersion(of), kind: of.kind, name, uid: `never-${name}` });
+  return async () => ({
+    apiVersion: version ?? apiVersion(of),
+    kind: of.kind,
+    name,
+    uid: `never-${name}`,
+  });
 };
 
 async function referenceTo(api: MemoryApi, text: string): Promise<metaV1.OwnerReference> {
@@ -68,11 +107,16 @@ async function referenceTo(api: MemoryApi, text: string): Promise<metaV1.OwnerRe
 
 async function make(api: MemoryApi, text: string, owners: Owner[] = []) {
   const { name, ...target } = targetOf(text);
-  const ownerReferences = await Promise.all(owners.map((o) => (typeof o === "string" ? referenceTo(api, o) : o(api))));
+  const ownerReferences = await Promise.all(
+    owners.map((o) => (typeof o === "string" ? referenceTo(api, o) : o(api))),
+  );
   await api.create(target, { metadata: { name, ownerReferences } });
 }
 
-/** Waits until the collector is idle, by twice creating an object with a missing owner and waiting for its deletion. */
+/**
+ * Waits until the collector is idle, by twice creating an object with a missing owner and waiting
+ * for its deletion.
+ */
 async function settle(api: MemoryApi) {
   for (const round of ["1", "2"]) {
     await make(api, `cm settle/ghost${round}`, [missingOwner(`cm settle/none${round}`)]);
@@ -143,7 +187,10 @@ const cases: Case[] = [
       ["cm g/foreign", [missingOwner("widget g/w", "nobody.example.com/v1")]],
       ["cm g/odd", [missingOwner("widget g/w", "a/b/c")]],
       ["cm g/served", [missingOwner("widget g/w")]],
-      ["cm g/mixed", [missingOwner("widget g/w", "example.com/v1beta1"), missingOwner("cm g/none")]],
+      [
+        "cm g/mixed",
+        [missingOwner("widget g/w", "example.com/v1beta1"), missingOwner("cm g/none")],
+      ],
     ],
     kept: ["cm g/old", "cm g/foreign", "cm g/odd", "cm g/mixed"],
     gone: ["cm g/served"],
@@ -173,7 +220,10 @@ const cases: Case[] = [
   },
   {
     name: "of two names for one UID, only the existing object's is valid",
-    objects: [["cm g/owner"], ["secret g/s", ["cm g/owner", alteredReference("cm g/owner", { name: "other" })]]],
+    objects: [
+      ["cm g/owner"],
+      ["secret g/s", ["cm g/owner", alteredReference("cm g/owner", { name: "other" })]],
+    ],
     kept: ["secret g/s"],
     gone: [],
     owners: { "secret g/s": 1 },
@@ -188,12 +238,17 @@ describe("garbage collection", () => {
         if (order === "watched from the start") await start(api);
         for (const [text, owners] of c.objects) await make(api, text, owners);
         if (order === "found at the start") await start(api);
-        for (const text of c.deleted ?? []) await api.delete(targetOf(text), { propagationPolicy: "Background" });
-        for (const text of c.gone) await until(`the end of ${text}`, async () => !(await find(api, text)));
+        for (const text of c.deleted ?? [])
+          await api.delete(targetOf(text), { propagationPolicy: "Background" });
+        for (const text of c.gone)
+          await until(`the end of ${text}`, async () => !(await find(api, text)));
         await settle(api);
-        const left = await Promise.all(c.kept.map(async (text) => ((await find(api, text)) ? text : `${text} is gone`)));
+        const left = await Promise.all(
+          c.kept.map(async (text) => ((await find(api, text)) ? text : `${text} is gone`)),
+        );
         expect(left).toEqual(c.kept);
-        for (const [text, n] of Object.entries(c.owners ?? {})) expect((await find(api, text))?.metadata.ownerReferences?.length).toBe(n);
+        for (const [text, n] of Object.entries(c.owners ?? {}))
+          expect((await find(api, text))?.metadata.ownerReferences?.length).toBe(n);
       });
 
   test("records an event for a cross-namespace owner reference", async () => {
@@ -237,20 +292,29 @@ describe("garbage collection", () => {
     await settle(api);
     const second = await referenceTo(api, "cm g/second");
     const first = await referenceTo(api, "cm g/owner");
-    // Both changes reach the collector's cache only after it has read the child from the API server.
+    // Both changes reach the collector's cache only after it has read the child from the API
+    // server.
     const deletion = api.delete(targetOf("cm g/owner"), { propagationPolicy: "Orphan" });
-    const adoption = api.patch(targetOf("cm g/child"), "merge", { metadata: { ownerReferences: [first, second] } });
+    const adoption = api.patch(targetOf("cm g/child"), "merge", {
+      metadata: { ownerReferences: [first, second] },
+    });
     await Promise.all([deletion, adoption]);
     await until("the owner's end", async () => !(await find(api, "cm g/owner")));
     await settle(api);
-    expect((await find(api, "cm g/child"))?.metadata.ownerReferences?.map((o) => o.name)).toEqual(["second"]);
+    expect((await find(api, "cm g/child"))?.metadata.ownerReferences?.map((o) => o.name)).toEqual([
+      "second",
+    ]);
   });
 
   test("keeps the graph of kinds that are briefly missing from discovery, and watches them again afterwards", async () => {
     const clock = new SimulatedClock();
     const api = new MemoryApi(clock);
     for (const of of [configMaps, secrets, widgets]) api.resources.push(of);
-    const manager = new ControllerManager({ transport: api, controllers: ["garbage-collector-controller"], clock });
+    const manager = new ControllerManager({
+      transport: api,
+      controllers: ["garbage-collector-controller"],
+      clock,
+    });
     running.push(manager);
     await manager.start();
     await make(api, "widget g/w");
@@ -278,7 +342,11 @@ test("an owner that returns with an etcd restore is no longer absent", () => {
   const owner: KubeObject = { metadata: { name: "owner", namespace: "g", uid: "U" } };
   const reference = { apiVersion: "v1", kind: "ConfigMap", name: "owner", uid: "U" };
   graph.upsert(configMaps, owner, noEffects());
-  graph.upsert(secrets, { metadata: { name: "child", namespace: "g", uid: "C", ownerReferences: [reference] } }, noEffects());
+  graph.upsert(
+    secrets,
+    { metadata: { name: "child", namespace: "g", uid: "C", ownerReferences: [reference] } },
+    noEffects(),
+  );
   const effects = noEffects();
   graph.remove(configMaps, owner, effects);
   expect([...effects.attemptToDelete].map((n) => n.identity.name)).toEqual(["child"]);

@@ -1,5 +1,5 @@
-// The garbage collector: watches every deletable resource, maintains the dependency graph, and checks with the API
-// server before it deletes anything.
+// The garbage collector: watches every deletable resource, maintains the dependency graph, and
+// checks with the API server before it deletes anything.
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type KubeObject, parseApiVersion } from "../../api/object.ts";
 import { isConflict, isNotFound, StatusError } from "../../api/status.ts";
@@ -12,14 +12,23 @@ import type { Timer } from "../../platform/time/clock.ts";
 import type { Controller, ControllerContext } from "../framework/context.ts";
 import { FIELD_MANAGER, queueOptions } from "../framework/context.ts";
 import { type ApiResource, discover } from "../framework/discovery.ts";
-import { type Decision, decideDeletion, FOREGROUND_FINALIZER, ORPHAN_FINALIZER, type OwnerState } from "./decision.ts";
+import {
+  type Decision,
+  decideDeletion,
+  FOREGROUND_FINALIZER,
+  ORPHAN_FINALIZER,
+  type OwnerState,
+} from "./decision.ts";
 import { blockingDependents, type Effects, Graph, type GraphNode, noEffects } from "./graph.ts";
 import { formatIdentity, type Identity, ownerIdentity } from "./identity.ts";
 import { RestMapper, UnknownKind } from "./rest-mapper.ts";
 
 /** Milliseconds between discoveries of added and removed resources. */
 const DISCOVERY_PERIOD = 30_000;
-/** Milliseconds from a change of a CRD to the next discovery. Upstream waits for the periodic discovery, too slow for most tests. */
+/**
+ * Milliseconds from a change of a CRD to the next discovery. Upstream waits for the periodic
+ * discovery, too slow for most tests.
+ */
 const CRD_DELAY = 500;
 const CRDS = "apiextensions.k8s.io/customresourcedefinitions";
 /** Milliseconds after which the workers start even if some informers have not synced. */
@@ -104,7 +113,10 @@ class GarbageCollector implements Controller {
     this.#orphanings.start();
   }
 
-  /** Resyncs the monitors with discovery, retrying until that succeeds, and schedules the next resync. */
+  /**
+   * Resyncs the monitors with discovery, retrying until that succeeds, and schedules the next
+   * resync.
+   */
   async #discover(): Promise<boolean> {
     [this.#isIdle, this.#crdsChanged] = [false, false];
     for (let retries = 0; !this.#stopped; retries++) {
@@ -119,7 +131,10 @@ class GarbageCollector implements Controller {
         });
         if (this.#stopped) break;
         await new Promise<void>((resolve) => {
-          this.#timer = this.#ctx.clock.after(backoffDelay({ initial: 500, max: DISCOVERY_PERIOD }, retries), resolve);
+          this.#timer = this.#ctx.clock.after(
+            backoffDelay({ initial: 500, max: DISCOVERY_PERIOD }, retries),
+            resolve,
+          );
         });
       }
     }
@@ -129,7 +144,10 @@ class GarbageCollector implements Controller {
   #scheduleDiscovery(): void {
     this.#timer?.cancel();
     this.#isIdle = !this.#crdsChanged;
-    this.#timer = this.#ctx.clock.after(this.#isIdle ? DISCOVERY_PERIOD : CRD_DELAY, () => void this.#discover());
+    this.#timer = this.#ctx.clock.after(
+      this.#isIdle ? DISCOVERY_PERIOD : CRD_DELAY,
+      () => void this.#discover(),
+    );
   }
 
   async #resyncMonitors(): Promise<void> {
@@ -139,7 +157,8 @@ class GarbageCollector implements Controller {
     const present = new Map<string, ApiResource>();
     for (const r of found.resources) {
       const collectable = ["list", "watch", "delete"].every((v) => r.verbs.includes(v));
-      // Events are not watched, because they are numerous and normally have no owners or dependents.
+      // Events are not watched, because they are numerous and normally have no owners or
+      // dependents.
       if (collectable && r.resource !== "events") present.set(`${r.group}/${r.resource}`, r);
     }
     for (const [key, monitor] of this.#monitors) {
@@ -174,7 +193,8 @@ class GarbageCollector implements Controller {
     const unsubscribe = informer.on({
       add: upsert,
       update: (_, o) => upsert(o),
-      delete: (o) => this.#processGraphChange((effects) => this.#graph.remove(collection, o, effects)),
+      delete: (o) =>
+        this.#processGraphChange((effects) => this.#graph.remove(collection, o, effects)),
     });
     this.#monitors.set(key, { collection, informer, ownsInformer, unsubscribe });
   }
@@ -188,11 +208,19 @@ class GarbageCollector implements Controller {
       const { namespace, ...involved } = dependent.identity;
       const owner = formatIdentity(ownerIdentity(ref, namespace));
       const message = `ownerRef ${owner} does not exist in namespace ${JSON.stringify(namespace ?? "")}`;
-      this.#events.event({ ...involved, ...(namespace ? { namespace } : {}) }, "Warning", "OwnerRefInvalidNamespace", message);
+      this.#events.event(
+        { ...involved, ...(namespace ? { namespace } : {}) },
+        "Warning",
+        "OwnerRefInvalidNamespace",
+        message,
+      );
     }
   }
 
-  /** An owner that cannot be looked up is not treated as deleted. Unknown kinds are retried after the next discovery. */
+  /**
+   * An owner that cannot be looked up is not treated as deleted. Unknown kinds are retried after
+   * the next discovery.
+   */
   async #handleLookupErrors(uid: string, work: () => Promise<Outcome>): Promise<Outcome> {
     this.#unresolved.delete(uid);
     try {
@@ -200,7 +228,11 @@ class GarbageCollector implements Controller {
     } catch (error) {
       if (error instanceof UnknownNamespace) return;
       if (!(error instanceof UnknownKind)) throw error;
-      this.#ctx.log.info("Skipping garbage collection of an object whose owner has an unknown kind", { err: error.message }, 5);
+      this.#ctx.log.info(
+        "Skipping garbage collection of an object whose owner has an unknown kind",
+        { err: error.message },
+        5,
+      );
       this.#unresolved.add(uid);
       return { requeueAfter: DISCOVERY_PERIOD };
     }
@@ -211,14 +243,16 @@ class GarbageCollector implements Controller {
     if (!node || (node.beingDeleted && !node.deletingDependents)) return;
     const collection = this.#collectionOf(node.identity);
     // A virtual node has its dependent's namespace, which is wrong for a cluster-scoped owner.
-    if (node.virtual && !collection.namespaced) node.identity = { ...node.identity, namespace: undefined };
+    if (node.virtual && !collection.namespaced)
+      node.identity = { ...node.identity, namespace: undefined };
     const { identity } = node;
     const live = await this.#get(identity);
     if (!live) {
       this.#processGraphChange((effects) => this.#graph.markAbsent(identity, effects));
       return;
     }
-    // The informer should observe the object, but may miss it during a relist, so check again later.
+    // The informer should observe the object, but may miss it during a relist, so check again
+    // later.
     if (node.virtual) return { requeueAfter: DISCOVERY_PERIOD };
     if (node.deletingDependents) return this.#processDeletingDependentsItem(node);
     const owners: [metaV1.OwnerReference, OwnerState][] = [];
@@ -226,7 +260,11 @@ class GarbageCollector implements Controller {
       owners.push([ref, await this.#classifyReference(ownerIdentity(ref, identity.namespace))]);
     const finalizers = live.metadata.finalizers ?? [];
     const hasDeletingDependent = [...node.dependents].some((d) => d.deletingDependents);
-    await this.#execute(collection, live, decideDeletion(owners, finalizers, node.dependents.size > 0, hasDeletingDependent));
+    await this.#execute(
+      collection,
+      live,
+      decideDeletion(owners, finalizers, node.dependents.size > 0, hasDeletingDependent),
+    );
   }
 
   async #execute(collection: Collection, live: KubeObject, decision: Decision): Promise<void> {
@@ -245,17 +283,28 @@ class GarbageCollector implements Controller {
       }
       let version = resourceVersion;
       if (decision.unblockOwners) {
-        const owners = (live.metadata.ownerReferences ?? []).map((o) => ({ ...o, blockOwnerDeletion: false }));
+        const owners = (live.metadata.ownerReferences ?? []).map((o) => ({
+          ...o,
+          blockOwnerDeletion: false,
+        }));
         const body = { metadata: { uid, resourceVersion, ownerReferences: owners } };
-        version = (await this.#ctx.transport.patch(target, "merge", body, { fieldManager: FIELD_MANAGER })).metadata.resourceVersion;
+        version = (
+          await this.#ctx.transport.patch(target, "merge", body, { fieldManager: FIELD_MANAGER })
+        ).metadata.resourceVersion;
       }
       this.#ctx.log.info(
         "Deleting item",
-        { item: `${collection.resource}/${live.metadata.namespace ?? ""}/${live.metadata.name}`, propagation: decision.policy },
+        {
+          item: `${collection.resource}/${live.metadata.namespace ?? ""}/${live.metadata.name}`,
+          propagation: decision.policy,
+        },
         2,
       );
       // The resourceVersion precondition protects an object that has just gained another owner.
-      await this.#ctx.transport.delete(target, { propagationPolicy: decision.policy, preconditions: { uid, resourceVersion: version } });
+      await this.#ctx.transport.delete(target, {
+        propagationPolicy: decision.policy,
+        preconditions: { uid, resourceVersion: version },
+      });
     } catch (error) {
       if (!isNotFound(error)) throw error;
     }
@@ -273,7 +322,9 @@ class GarbageCollector implements Controller {
     if (!owner) return;
     // A dependent that is not in the graph yet would later be collected instead of orphaned.
     if (!this.#isSynced) return { requeueAfter: SYNC_PERIOD };
-    await Promise.all([...owner.dependents].map((d) => this.#removeOwnerReference(d.identity, uid)));
+    await Promise.all(
+      [...owner.dependents].map((d) => this.#removeOwnerReference(d.identity, uid)),
+    );
     await this.#removeFinalizer(owner.identity, ORPHAN_FINALIZER);
   }
 
@@ -290,12 +341,17 @@ class GarbageCollector implements Controller {
 
   #removeFinalizer(identity: Identity, finalizer: string): Promise<void> {
     return this.#patchMetadata(identity, ({ finalizers = [] }) =>
-      finalizers.includes(finalizer) ? { finalizers: finalizers.filter((f) => f !== finalizer) } : undefined,
+      finalizers.includes(finalizer)
+        ? { finalizers: finalizers.filter((f) => f !== finalizer) }
+        : undefined,
     );
   }
 
   /** Patches the live object's metadata, and retries on conflicts. */
-  async #patchMetadata(identity: Identity, change: (present: metaV1.ObjectMeta) => Partial<metaV1.ObjectMeta> | undefined): Promise<void> {
+  async #patchMetadata(
+    identity: Identity,
+    change: (present: metaV1.ObjectMeta) => Partial<metaV1.ObjectMeta> | undefined,
+  ): Promise<void> {
     const collection = this.#collectionOf(identity);
     for (let tries = 0; ; tries++) {
       const live = await this.#get(identity);
@@ -326,21 +382,30 @@ class GarbageCollector implements Controller {
       absentOwners.add(this.#collectionOf(owner).namespaced ? owner : clusterScoped);
       return "dangling";
     }
-    return live.metadata.deletionTimestamp && live.metadata.finalizers?.includes(FOREGROUND_FINALIZER) ? "waiting" : "solid";
+    return live.metadata.deletionTimestamp &&
+      live.metadata.finalizers?.includes(FOREGROUND_FINALIZER)
+      ? "waiting"
+      : "solid";
   }
 
-  /** Returns undefined if the object was deleted or has another UID. Throws if that cannot be determined. */
+  /**
+   * Returns undefined if the object was deleted or has another UID. Throws if that cannot be
+   * determined.
+   */
   async #get(identity: Identity): Promise<KubeObject | undefined> {
     const collection = this.#collectionOf(identity);
     const namespace = collection.namespaced ? identity.namespace : undefined;
-    if (collection.namespaced && !namespace) throw new UnknownNamespace("cluster-scoped objects cannot refer to namespaced owners");
+    if (collection.namespaced && !namespace)
+      throw new UnknownNamespace("cluster-scoped objects cannot refer to namespaced owners");
     try {
       const found = await this.#ctx.transport.get(targetOf(collection, namespace, identity.name));
       return found.metadata.uid === identity.uid ? found : undefined;
     } catch (error) {
       if (!isNotFound(error)) throw error;
-      // A resource that is not served is also a 404. Only a 404 that names the object proves its absence.
-      if (error instanceof StatusError && error.status.details?.name === identity.name) return undefined;
+      // A resource that is not served is also a 404. Only a 404 that names the object proves its
+      // absence.
+      if (error instanceof StatusError && error.status.details?.name === identity.name)
+        return undefined;
       throw new UnknownKind(
         `${apiVersion(collection)}/${collection.kind} is not served at the moment: ${error instanceof Error ? error.message : error}`,
       );
@@ -353,5 +418,11 @@ class GarbageCollector implements Controller {
 }
 
 function targetOf(collection: Collection, namespace: string | undefined, name: string) {
-  return { group: collection.group, version: collection.version, resource: collection.resource, ...(namespace ? { namespace } : {}), name };
+  return {
+    group: collection.group,
+    version: collection.version,
+    resource: collection.resource,
+    ...(namespace ? { namespace } : {}),
+    name,
+  };
 }

@@ -4,7 +4,15 @@ import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { Collection } from "../../client/resources.ts";
 import { FOREGROUND_FINALIZER, ORPHAN_FINALIZER } from "./decision.ts";
-import { AbsentOwnerCache, type Identity, identityOf, isSameIdentity, nextIdentity, ownerIdentity, refersTo } from "./identity.ts";
+import {
+  AbsentOwnerCache,
+  type Identity,
+  identityOf,
+  isSameIdentity,
+  nextIdentity,
+  ownerIdentity,
+  refersTo,
+} from "./identity.ts";
 
 export interface GraphNode {
   identity: Identity;
@@ -28,7 +36,11 @@ export interface Effects {
   invalidNamespace: { dependent: GraphNode; ref: metaV1.OwnerReference }[];
 }
 
-export const noEffects = (): Effects => ({ attemptToDelete: new Set(), attemptToOrphan: new Set(), invalidNamespace: [] });
+export const noEffects = (): Effects => ({
+  attemptToDelete: new Set(),
+  attemptToOrphan: new Set(),
+  invalidNamespace: [],
+});
 
 export class Graph {
   readonly absentOwners = new AbsentOwnerCache();
@@ -66,13 +78,17 @@ export class Graph {
     }
   }
 
-  /** Marks a virtual node as observed. Dependents that refer to its UID under another identity may be dangling. */
+  /**
+   * Marks a virtual node as observed. Dependents that refer to its UID under another identity may
+   * be dangling.
+   */
   #markObserved(node: GraphNode, identity: Identity, effects: Effects): void {
     node.virtual = false;
     for (const d of partitionDependents(node.dependents, identity).others) {
       effects.attemptToDelete.add(d);
       if (identity.namespace && d.identity.namespace !== identity.namespace)
-        for (const ref of d.owners) if (ref.uid === identity.uid) effects.invalidNamespace.push({ dependent: d, ref });
+        for (const ref of d.owners)
+          if (ref.uid === identity.uid) effects.invalidNamespace.push({ dependent: d, ref });
     }
   }
 
@@ -80,14 +96,21 @@ export class Graph {
     const before = node.owners;
     if (before === owners || (before.length === 0 && owners.length === 0)) return;
     node.owners = owners;
-    for (const o of owners) if (!before.some((b) => b.uid === o.uid)) this.#addDependentToOwner(node, o, effects);
+    for (const o of owners)
+      if (!before.some((b) => b.uid === o.uid)) this.#addDependentToOwner(node, o, effects);
     for (const b of before) {
       const current = owners.find((o) => o.uid === b.uid);
       if (!current) this.#nodes.get(b.uid)?.dependents.delete(node);
-      // This dependent no longer blocks its owner's deletion, and may have been the last one that did.
-      if (b.blockOwnerDeletion && !current?.blockOwnerDeletion) this.#enqueueWaitingOwner(b.uid, effects);
+      // This dependent no longer blocks its owner's deletion, and may have been the last one that
+      // did.
+      if (b.blockOwnerDeletion && !current?.blockOwnerDeletion)
+        this.#enqueueWaitingOwner(b.uid, effects);
       // The reference has a new kind or name, so it may be dangling now.
-      if (current && !isSameIdentity(ownerIdentity(b, undefined), ownerIdentity(current, undefined))) effects.attemptToDelete.add(node);
+      if (
+        current &&
+        !isSameIdentity(ownerIdentity(b, undefined), ownerIdentity(current, undefined))
+      )
+        effects.attemptToDelete.add(node);
     }
   }
 
@@ -98,11 +121,15 @@ export class Graph {
       owner = this.#insertNode(ownerIdentity(ref, node.identity.namespace));
       owner.virtual = true;
       effects.attemptToDelete.add(owner);
-    } else if (!refersTo(ref, node.identity.namespace, owner.identity) || (owner.virtual && !owner.identity.namespace)) {
+    } else if (
+      !refersTo(ref, node.identity.namespace, owner.identity) ||
+      (owner.virtual && !owner.identity.namespace)
+    ) {
       // The graph has this UID under another identity, so this reference has not been verified.
       effects.attemptToDelete.add(node);
       const { namespace } = owner.identity;
-      if (!owner.virtual && namespace && namespace !== node.identity.namespace) effects.invalidNamespace.push({ dependent: node, ref });
+      if (!owner.virtual && namespace && namespace !== node.identity.namespace)
+        effects.invalidNamespace.push({ dependent: node, ref });
     }
     owner.dependents.add(node);
     if (owner.deletingDependents) effects.attemptToDelete.add(node);
@@ -114,7 +141,10 @@ export class Graph {
     if (node) this.#removeNode(node, identityOf(collection, object), effects);
   }
 
-  /** Records that no object has this identity. References to the same UID under another identity may still be valid. */
+  /**
+   * Records that no object has this identity. References to the same UID under another identity may
+   * still be valid.
+   */
   markAbsent(identity: Identity, effects: Effects): void {
     const node = this.#nodes.get(identity.uid);
     if (!node) return;
@@ -135,14 +165,20 @@ export class Graph {
     effects.attemptToDelete.add(node);
   }
 
-  /** The other identities under which dependents refer to the UID, except those known to be absent. */
+  /**
+   * The other identities under which dependents refer to the UID, except those known to be absent.
+   */
   #alternateOwnerIdentities(dependents: readonly GraphNode[], missing: Identity): Identity[] {
     const names = dependents.flatMap((d) =>
-      d.owners.filter((o) => o.uid === missing.uid).map((o) => ownerIdentity(o, d.identity.namespace)),
+      d.owners
+        .filter((o) => o.uid === missing.uid)
+        .map((o) => ownerIdentity(o, d.identity.namespace)),
     );
     return names
       .map((i) =>
-        !missing.namespace && i.kind === missing.kind && i.apiVersion === missing.apiVersion ? { ...i, namespace: undefined } : i,
+        !missing.namespace && i.kind === missing.kind && i.apiVersion === missing.apiVersion
+          ? { ...i, namespace: undefined }
+          : i,
       )
       .filter((i) => !this.absentOwners.has(i));
   }
@@ -177,11 +213,19 @@ export class Graph {
   }
 }
 
-/** Splits dependents by whether their reference to the owner's UID matches its identity. A dependent can be in both lists. */
-function partitionDependents(dependents: Iterable<GraphNode>, owner: Identity): { matching: GraphNode[]; others: GraphNode[] } {
+/**
+ * Splits dependents by whether their reference to the owner's UID matches its identity. A dependent
+ * can be in both lists.
+ */
+function partitionDependents(
+  dependents: Iterable<GraphNode>,
+  owner: Identity,
+): { matching: GraphNode[]; others: GraphNode[] } {
   const found = { matching: [] as GraphNode[], others: [] as GraphNode[] };
   for (const d of dependents) {
-    const refs = d.owners.filter((o) => o.uid === owner.uid).map((o) => refersTo(o, d.identity.namespace, owner));
+    const refs = d.owners
+      .filter((o) => o.uid === owner.uid)
+      .map((o) => refersTo(o, d.identity.namespace, owner));
     if (refs.includes(true)) found.matching.push(d);
     if (refs.includes(false)) found.others.push(d);
   }
@@ -190,5 +234,7 @@ function partitionDependents(dependents: Iterable<GraphNode>, owner: Identity): 
 
 /** Dependents that the deletion of this owner has to wait for. */
 export function blockingDependents(node: GraphNode): GraphNode[] {
-  return [...node.dependents].filter((d) => d.owners.some((o) => o.uid === node.identity.uid && o.blockOwnerDeletion));
+  return [...node.dependents].filter((d) =>
+    d.owners.some((o) => o.uid === node.identity.uid && o.blockOwnerDeletion),
+  );
 }

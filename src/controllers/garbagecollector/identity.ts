@@ -1,4 +1,5 @@
-// Identifies an object. A UID is not enough, because an owner reference may pair it with the wrong name, kind or namespace.
+// Identifies an object. A UID is not enough, because an owner reference may pair it with the wrong
+// name, kind or namespace.
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type GroupVersionKind, type KubeObject } from "../../api/object.ts";
 import { LruCache } from "../../platform/lru-cache.ts";
@@ -20,8 +21,14 @@ export const identityOf = (gvk: GroupVersionKind, { metadata: m }: KubeObject): 
   uid: m.uid ?? "",
 });
 
-/** Converts an owner reference to an Identity. A reference has no namespace, so the dependent's `namespace` is used. */
-export const ownerIdentity = (ref: metaV1.OwnerReference, namespace: string | undefined): Identity => ({
+/**
+ * Converts an owner reference to an Identity. A reference has no namespace, so the dependent's
+ * `namespace` is used.
+ */
+export const ownerIdentity = (
+  ref: metaV1.OwnerReference,
+  namespace: string | undefined,
+): Identity => ({
   apiVersion: ref.apiVersion,
   kind: ref.kind,
   namespace,
@@ -30,13 +37,18 @@ export const ownerIdentity = (ref: metaV1.OwnerReference, namespace: string | un
 });
 
 /** Starts with kind and version, so that identities of one kind sort together. */
-const identityKey = (i: Identity): string => [i.kind, i.apiVersion, i.namespace ?? "", i.name, i.uid].join("\0");
+const identityKey = (i: Identity): string =>
+  [i.kind, i.apiVersion, i.namespace ?? "", i.name, i.uid].join("\0");
 
-export const isSameIdentity = (a: Identity, b: Identity): boolean => identityKey(a) === identityKey(b);
+export const isSameIdentity = (a: Identity, b: Identity): boolean =>
+  identityKey(a) === identityKey(b);
 
 /** Whether the owner reference `ref`, found on a dependent in `namespace`, points to `owner`. */
-export const refersTo = (ref: metaV1.OwnerReference, namespace: string | undefined, owner: Identity): boolean =>
-  isSameIdentity(ownerIdentity(ref, owner.namespace && namespace), owner);
+export const refersTo = (
+  ref: metaV1.OwnerReference,
+  namespace: string | undefined,
+  owner: Identity,
+): boolean => isSameIdentity(ownerIdentity(ref, owner.namespace && namespace), owner);
 
 /** The next identity after `last` in round-robin order. */
 export function nextIdentity(all: readonly Identity[], last: Identity): Identity | undefined {
@@ -60,7 +72,10 @@ export class AbsentOwnerCache {
     this.#keys.set(identityKey(identity), true);
   }
 
-  /** Removes an entry. A deleted object can reappear with the same UID when etcd is restored from a backup. */
+  /**
+   * Removes an entry. A deleted object can reappear with the same UID when etcd is restored from a
+   * backup.
+   */
   delete(identity: Identity): void {
     this.#keys.delete(identityKey(identity));
   }

@@ -22,27 +22,39 @@ export interface BackoffRecord {
 export const noBackoff: BackoffRecord = { failures: 0, lastFailure: 0 };
 
 /**
- * Returns when the pod finished, in milliseconds since the epoch. Uses the first of these times that is available: the last
- * container's exit, the transition to Ready=False, the deletion request, or the pod's creation.
+ * Returns when the pod finished, in milliseconds since the epoch. Uses the first of these times
+ * that is available: the last container's exit, the transition to Ready=False, the deletion
+ * request, or the pod's creation.
  */
 export function finishedAt(pod: coreV1.Pod): number {
   const { metadata: m, status } = pod;
   const sidecars = new Set(sidecarsOf(pod.spec).map((c) => c.name));
-  const containers = [...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? []).filter((c) => sidecars.has(c.name))];
+  const containers = [
+    ...(status?.containerStatuses ?? []),
+    ...(status?.initContainerStatuses ?? []).filter((c) => sidecars.has(c.name)),
+  ];
   const finishTimes = containers.map((c) => Date.parse(c.state?.terminated?.finishedAt ?? ""));
   if (finishTimes.length > 0 && !finishTimes.some(Number.isNaN)) return Math.max(...finishTimes);
   const ready = condition(pod, "Ready");
-  if (ready?.status === "False" && ready.lastTransitionTime) return Date.parse(ready.lastTransitionTime);
-  if (m.deletionTimestamp) return addSeconds(Date.parse(m.deletionTimestamp), -(m.deletionGracePeriodSeconds ?? 0));
+  if (ready?.status === "False" && ready.lastTransitionTime)
+    return Date.parse(ready.lastTransitionTime);
+  if (m.deletionTimestamp)
+    return addSeconds(Date.parse(m.deletionTimestamp), -(m.deletionGracePeriodSeconds ?? 0));
   return Date.parse(m.creationTimestamp ?? "") || 0;
 }
 
 /** Adds newly finished pods to the record. */
-export function nextBackoff(before: BackoffRecord, succeeded: readonly coreV1.Pod[], failed: readonly coreV1.Pod[]): BackoffRecord {
+export function nextBackoff(
+  before: BackoffRecord,
+  succeeded: readonly coreV1.Pod[],
+  failed: readonly coreV1.Pod[],
+): BackoffRecord {
   const lastSuccess = Math.max(Number.NEGATIVE_INFINITY, ...succeeded.map(finishedAt));
   const finishTimes = failed.map(finishedAt).filter((end) => end > lastSuccess);
   const past = succeeded.length > 0 ? noBackoff : before;
-  return finishTimes.length === 0 ? past : { failures: past.failures + finishTimes.length, lastFailure: Math.max(...finishTimes) };
+  return finishTimes.length === 0
+    ? past
+    : { failures: past.failures + finishTimes.length, lastFailure: Math.max(...finishTimes) };
 }
 
 /** Milliseconds left to wait: 10 s after the first failure, doubling up to 10 minutes. */

@@ -16,10 +16,20 @@ async function start(spec: Partial<batchV1.JobSpec>): Promise<void> {
   cluster = new Cluster(["job"]);
   await cluster.start();
   const labels = { app: "j" };
-  const template = { metadata: { labels }, spec: { containers: [{ name: "c" }], restartPolicy: "Never" as const } };
+  const template = {
+    metadata: { labels },
+    spec: { containers: [{ name: "c" }], restartPolicy: "Never" as const },
+  };
   await resource(cluster.api, jobs, "default").create({
     metadata: { name: "j" },
-    spec: { selector: { matchLabels: labels }, template, parallelism: 3, completions: 4, backoffLimit: 1, ...spec },
+    spec: {
+      selector: { matchLabels: labels },
+      template,
+      parallelism: 3,
+      completions: 4,
+      backoffLimit: 1,
+      ...spec,
+    },
   });
   await cluster.runMacrotasks(TASKS);
 }
@@ -27,8 +37,13 @@ async function start(spec: Partial<batchV1.JobSpec>): Promise<void> {
 /** Ends the oldest active pod, then advances the clock by `milliseconds`. */
 async function end(phase: coreV1.PodPhase, milliseconds: number): Promise<void> {
   // The pod's finish time is long ago, so no backoff delays its replacement.
-  const conditions = [{ type: "Ready", status: "False", lastTransitionTime: "2020-01-01T00:00:00Z" } as const];
-  await resource(cluster.api, pods, "default").updateStatus({ ...cluster.list(pods).find(isActive)!, status: { phase, conditions } });
+  const conditions = [
+    { type: "Ready", status: "False", lastTransitionTime: "2020-01-01T00:00:00Z" } as const,
+  ];
+  await resource(cluster.api, pods, "default").updateStatus({
+    ...cluster.list(pods).find(isActive)!,
+    status: { phase, conditions },
+  });
   await cluster.runMacrotasks(TASKS);
   cluster.clock.advance(milliseconds);
   await cluster.runMacrotasks(TASKS);

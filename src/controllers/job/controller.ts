@@ -1,4 +1,5 @@
-// The Job controller: watches Jobs and pods, executes the plans of core.ts, and removes tracking finalizers.
+// The Job controller: watches Jobs and pods, executes the plans of core.ts, and removes tracking
+// finalizers.
 import { deepEqual } from "../../api/equal.ts";
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -8,7 +9,12 @@ import { isNotFound } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import { jobs, keyOf, pods } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { byController, controllerOf } from "../framework/controller-ref-manager.ts";
 import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
 import { PodControl } from "../framework/pod-control.ts";
@@ -22,14 +28,18 @@ export function jobController(ctx: ControllerContext, workers: number): Controll
   return new JobController(ctx, workers);
 }
 
-const isManagedByController = ({ spec }: batchV1.Job) => !spec.managedBy || spec.managedBy === "kubernetes.io/job-controller";
+const isManagedByController = ({ spec }: batchV1.Job) =>
+  !spec.managedBy || spec.managedBy === "kubernetes.io/job-controller";
 
 /**
- * Milliseconds by which a sync is delayed after a pod finishes while others are active, so that pods that finish
- * together are evaluated together, as upstream.
+ * Milliseconds by which a sync is delayed after a pod finishes while others are active, so that
+ * pods that finish together are evaluated together, as upstream.
  */
 const BATCH_PERIOD = 1000;
-/** Milliseconds within which a Job gets its pods once a quota or webhook stops refusing them (upstream's MaxJobApiBackOff). */
+/**
+ * Milliseconds within which a Job gets its pods once a quota or webhook stops refusing them
+ * (upstream's MaxJobApiBackOff).
+ */
 const MAX_RETRY_DELAY = 60_000;
 
 class JobController implements Controller {
@@ -48,8 +58,16 @@ class JobController implements Controller {
     this.#ctx = ctx;
     this.#expectations = new Expectations(ctx.clock);
     this.#events = ctx.events("job-controller");
-    this.#queue = new WorkQueue("job", (key) => this.#reconcile(key), queueOptions(ctx, workers, MAX_RETRY_DELAY));
-    this.#orphans = new WorkQueue("job_orphan_pod", (key) => this.#syncOrphanPod(key), queueOptions(ctx, 1, MAX_RETRY_DELAY));
+    this.#queue = new WorkQueue(
+      "job",
+      (key) => this.#reconcile(key),
+      queueOptions(ctx, workers, MAX_RETRY_DELAY),
+    );
+    this.#orphans = new WorkQueue(
+      "job_orphan_pod",
+      (key) => this.#syncOrphanPod(key),
+      queueOptions(ctx, 1, MAX_RETRY_DELAY),
+    );
     this.#control = new PodControl(ctx, {
       ownerCollection: jobs,
       events: this.#events,
@@ -62,13 +80,18 @@ class JobController implements Controller {
     this.#control.owners.on({
       add: enqueue,
       update: (before, job) => {
-        if (before.metadata.generation !== job.metadata.generation) this.#batchEnds.delete(keyOf(job));
+        if (before.metadata.generation !== job.metadata.generation)
+          this.#batchEnds.delete(keyOf(job));
         enqueue(job);
       },
       delete: (job) => {
         this.#forget(keyOf(job));
         enqueue(job);
-        for (const pod of this.#control.pods.lister.byIndex(byController.name, byController.ownerKey(job))) enqueueOrphanPod(pod);
+        for (const pod of this.#control.pods.lister.byIndex(
+          byController.name,
+          byController.ownerKey(job),
+        ))
+          enqueueOrphanPod(pod);
       },
     });
     const enqueueOrphanPod = (pod: coreV1.Pod) => {
@@ -99,7 +122,10 @@ class JobController implements Controller {
     this.#batchEnds.delete(key);
   }
 
-  /** Starts a batch period. A running period is never extended, so a steady stream of failures does not stall the Job. */
+  /**
+   * Starts a batch period. A running period is never extended, so a steady stream of failures does
+   * not stall the Job.
+   */
   #startBatch(pod: coreV1.Pod): void {
     const key = this.#control.ownerKey(pod);
     if (key === undefined || this.#batchEnds.has(key) || !hasTrackingFinalizer(pod)) return;
@@ -114,8 +140,11 @@ class JobController implements Controller {
     if (ref.kind !== jobs.kind || ref.apiVersion !== "batch/v1") return false;
     const key = this.#control.ownerKey(pod);
     const job = key === undefined ? undefined : this.#control.owners.lister.get(key);
-    // A missing Job may just be too new for the cache. If it was deleted, its pods will be deleted too.
-    return job ? isManagedByController(job) && !!finishedCondition(job) : !!pod.metadata.deletionTimestamp;
+    // A missing Job may just be too new for the cache. If it was deleted, its pods will be deleted
+    // too.
+    return job
+      ? isManagedByController(job) && !!finishedCondition(job)
+      : !!pod.metadata.deletionTimestamp;
   }
 
   async #syncOrphanPod(key: string): Promise<void> {
@@ -133,29 +162,52 @@ class JobController implements Controller {
     if (!isManagedByController(job)) return;
     if (finishedCondition(job)) {
       this.#backoffs.delete(key);
-      for (const pod of this.#control.pods.lister.byIndex(byController.name, byController.ownerKey(job)))
+      for (const pod of this.#control.pods.lister.byIndex(
+        byController.name,
+        byController.ownerKey(job),
+      ))
         if (hasTrackingFinalizer(pod)) this.#orphans.add(keyOf(pod));
       return;
     }
     const satisfied = await this.#control.satisfiedExpectations(key, job);
-    const owned = (await this.#control.claimPods(job)).map((pod) => this.#expectations.latest(key, pod));
+    const owned = (await this.#control.claimPods(job)).map((pod) =>
+      this.#expectations.latest(key, pod),
+    );
     if (!satisfied) return { requeueAfter: RECHECK_INTERVAL };
     const batchLeft = (this.#batchEnds.get(key) ?? 0) - this.#ctx.clock.elapsed();
     if (batchLeft > 0 && owned.some(isActive)) return { requeueAfter: batchLeft };
     this.#batchEnds.delete(key);
     const backoff = this.#backoffs.get(key);
-    const plan = reconcileJob({ job, pods: owned, now: this.#ctx.clock.now(), gates: this.#ctx.gates, ...(backoff ? { backoff } : {}) });
+    const plan = reconcileJob({
+      job,
+      pods: owned,
+      now: this.#ctx.clock.now(),
+      gates: this.#ctx.gates,
+      ...(backoff ? { backoff } : {}),
+    });
     const uncounted = new Set(plan.removeUncounted);
     const removeFinalizer = async (pod: coreV1.Pod) => {
-      const patched = hasTrackingFinalizer(pod) ? await this.#removeTrackingFinalizer(pod) : undefined;
+      const patched = hasTrackingFinalizer(pod)
+        ? await this.#removeTrackingFinalizer(pod)
+        : undefined;
       if (patched) this.#expectations.expectWrite(key, patched);
     };
     await Promise.all(plan.removeFinalizerFrom.map(removeFinalizer));
-    const failed = await this.#control.createAndRemove(key, job, plan.create, [...plan.remove, ...plan.removeUncounted], async (pod) => {
-      if (uncounted.has(pod)) await removeFinalizer(pod);
-    });
+    const failed = await this.#control.createAndRemove(
+      key,
+      job,
+      plan.create,
+      [...plan.remove, ...plan.removeUncounted],
+      async (pod) => {
+        if (uncounted.has(pod)) await removeFinalizer(pod);
+      },
+    );
     if (!deepEqual(job.status ?? {}, plan.status)) {
-      const written = await execute(this.#ctx.transport, this.#events, updateStatus(jobs, { ...job, status: plan.status }));
+      const written = await execute(
+        this.#ctx.transport,
+        this.#events,
+        updateStatus(jobs, { ...job, status: plan.status }),
+      );
       if (written) this.#expectations.expectWrite(key, written);
     }
     this.#backoffs.set(key, plan.backoff);
@@ -164,7 +216,10 @@ class JobController implements Controller {
     return plan.requeueAfter === undefined ? undefined : { requeueAfter: plan.requeueAfter };
   }
 
-  /** The patch has a resourceVersion precondition, because a pod that has finished since must be counted first. */
+  /**
+   * The patch has a resourceVersion precondition, because a pod that has finished since must be
+   * counted first.
+   */
   async #removeTrackingFinalizer(pod: coreV1.Pod): Promise<coreV1.Pod | undefined> {
     const finalizers = (pod.metadata.finalizers ?? []).filter((f) => f !== TRACKING_FINALIZER);
     const { uid, resourceVersion } = pod.metadata;
@@ -177,12 +232,27 @@ class JobController implements Controller {
     }
   }
 
-  #recordEvents(job: batchV1.Job, { suspended, finishedCondition: finished, status }: JobPlan): void {
+  #recordEvents(
+    job: batchV1.Job,
+    { suspended, finishedCondition: finished, status }: JobPlan,
+  ): void {
     const recordEvent = (type: "Normal" | "Warning", reason: string, message: string) =>
       this.#events.event(referenceTo(job, jobs), type, reason, message);
-    if (suspended !== undefined) recordEvent("Normal", suspended ? "Suspended" : "Resumed", suspended ? "Job suspended" : "Job resumed");
-    if (finished?.type === "Complete" && (status.succeeded ?? 0) > (job.spec.completions ?? Number.POSITIVE_INFINITY))
-      recordEvent("Warning", "TooManySucceededPods", "Too many succeeded pods running after completion count reached");
+    if (suspended !== undefined)
+      recordEvent(
+        "Normal",
+        suspended ? "Suspended" : "Resumed",
+        suspended ? "Job suspended" : "Job resumed",
+      );
+    if (
+      finished?.type === "Complete" &&
+      (status.succeeded ?? 0) > (job.spec.completions ?? Number.POSITIVE_INFINITY)
+    )
+      recordEvent(
+        "Warning",
+        "TooManySucceededPods",
+        "Too many succeeded pods running after completion count reached",
+      );
     if (finished?.type === "Complete") recordEvent("Normal", "Completed", "Job completed");
     else if (finished) recordEvent("Warning", finished.reason ?? "", finished.message ?? "");
   }

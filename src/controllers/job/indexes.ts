@@ -1,4 +1,5 @@
-// Parses and formats completion indexes (k8s.io/kubernetes/pkg/controller/job, indexed_job_utils.go).
+// Parses and formats completion indexes (k8s.io/kubernetes/pkg/controller/job,
+// indexed_job_utils.go).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 
 export const INDEX_KEY = "batch.kubernetes.io/job-completion-index";
@@ -11,9 +12,13 @@ export function getCompletionIndex(pod: coreV1.Pod, completions: number): number
 }
 
 /**
- * Parses "1,3-5,7" into ranges below `completions`, without expanding them, as they may hold billions. Throws a RangeError on invalid text.
+ * Parses "1,3-5,7" into ranges below `completions`, without expanding them, as they may hold
+ * billions. Throws a RangeError on invalid text.
  */
-export function parseRanges(text: string | undefined, completions = Number.POSITIVE_INFINITY): [first: number, last: number][] {
+export function parseRanges(
+  text: string | undefined,
+  completions = Number.POSITIVE_INFINITY,
+): [first: number, last: number][] {
   return (text ?? "")
     .split(",")
     .filter((part) => part !== "")
@@ -28,7 +33,8 @@ export function parseRanges(text: string | undefined, completions = Number.POSIT
 /** Like `parseRanges`, but expands the ranges. */
 export function parseIndexes(text: string | undefined, completions?: number): number[] {
   const out: number[] = [];
-  for (const [first, last] of parseRanges(text, completions)) for (let i = first; i <= last; i++) out.push(i);
+  for (const [first, last] of parseRanges(text, completions))
+    for (let i = first; i <= last; i++) out.push(i);
   return out;
 }
 
@@ -47,8 +53,13 @@ export function formatIndexes(indexes: Iterable<number>): string {
 }
 
 /** The first `count` indexes below `completions` that are not taken. */
-export function firstPendingIndexes(taken: ReadonlySet<number>, count: number, completions: number): number[] {
+export function firstPendingIndexes(
+  taken: ReadonlySet<number>,
+  count: number,
+  completions: number,
+): number[] {
   const free: number[] = [];
-  for (let index = 0; index < completions && free.length < count; index++) if (!taken.has(index)) free.push(index);
+  for (let index = 0; index < completions && free.length < count; index++)
+    if (!taken.has(index)) free.push(index);
   return free;
 }

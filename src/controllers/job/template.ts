@@ -12,7 +12,11 @@ export const TRACKING_FINALIZER = "batch.kubernetes.io/job-tracking";
 const MAX_GENERATED_NAME_LENGTH = 58;
 
 /** @param annotations Extra annotations for the pod. They are applied only if `index` is set. */
-export function newPod(job: batchV1.Job, index?: number, annotations: Record<string, string> = {}): coreV1.Pod {
+export function newPod(
+  job: batchV1.Job,
+  index?: number,
+  annotations: Record<string, string> = {},
+): coreV1.Pod {
   const pod = podFromTemplate(jobs, job, job.spec.template);
   const finalizers = [...new Set([...(pod.metadata.finalizers ?? []), TRACKING_FINALIZER])];
   if (index === undefined) return { ...pod, metadata: { ...pod.metadata, finalizers } };
@@ -36,7 +40,9 @@ export function newPod(job: batchV1.Job, index?: number, annotations: Record<str
       ...pod.spec,
       hostname: `${name}-${index}`,
       containers: pod.spec.containers.map(withIndex),
-      ...(pod.spec.initContainers ? { initContainers: pod.spec.initContainers.map(withIndex) } : {}),
+      ...(pod.spec.initContainers
+        ? { initContainers: pod.spec.initContainers.map(withIndex) }
+        : {}),
     },
   };
 }

@@ -1,5 +1,6 @@
-// Counts a Job's succeeded and failed pods exactly once. A pod keeps its finalizer until the status records its index,
-// or its UID in uncountedTerminatedPods (k8s.io/kubernetes/pkg/controller/job, trackJobStatusAndRemoveFinalizers).
+// Counts a Job's succeeded and failed pods exactly once. A pod keeps its finalizer until the status
+// records its index, or its UID in uncountedTerminatedPods (k8s.io/kubernetes/pkg/controller/job,
+// trackJobStatusAndRemoveFinalizers).
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isActive } from "../../api/rules/pods.ts";
@@ -8,7 +9,8 @@ import { formatIndexes, getCompletionIndex, parseIndexes } from "./indexes.ts";
 import { isPodFailed, matchPodFailurePolicy } from "./policies.ts";
 import { TRACKING_FINALIZER } from "./template.ts";
 
-export const hasTrackingFinalizer = (pod: coreV1.Pod) => pod.metadata.finalizers?.includes(TRACKING_FINALIZER) ?? false;
+export const hasTrackingFinalizer = (pod: coreV1.Pod) =>
+  pod.metadata.finalizers?.includes(TRACKING_FINALIZER) ?? false;
 
 /** Limits the size of the status. */
 const MAX_UNCOUNTED_PODS = 500;
@@ -21,23 +23,36 @@ const parseCount = (pod: coreV1.Pod, annotation: string) => {
 };
 
 export interface PodCounts {
-  /** `succeeded` and `failed` include the pods in uncountedTerminatedPods, and the pods that have finished since the last sync. */
+  /**
+   * `succeeded` and `failed` include the pods in uncountedTerminatedPods, and the pods that have
+   * finished since the last sync.
+   */
   succeeded: number;
   failed: number;
   completed: ReadonlySet<number>;
   /** Indexes that have failed permanently. Empty without backoffLimitPerIndex. */
   failedIndexes: ReadonlySet<number>;
-  /** The last failed pod of each index. It is kept until its replacement has inherited the failure count. */
+  /**
+   * The last failed pod of each index. It is kept until its replacement has inherited the failure
+   * count.
+   */
   delayedDeletion: ReadonlyMap<number, coreV1.Pod>;
   newlySucceeded: coreV1.Pod[];
   newlyFailed: coreV1.Pod[];
   /** Pods whose tracking finalizer can be removed. */
   removeFinalizerFrom: coreV1.Pod[];
-  status: Pick<batchV1.JobStatus, "succeeded" | "failed" | "completedIndexes" | "failedIndexes" | "uncountedTerminatedPods">;
+  status: Pick<
+    batchV1.JobStatus,
+    "succeeded" | "failed" | "completedIndexes" | "failedIndexes" | "uncountedTerminatedPods"
+  >;
 }
 
 /** @param target The Job's interim condition, if its outcome is decided. */
-export function trackJobStatus(job: batchV1.Job, pods: readonly coreV1.Pod[], target?: "SuccessCriteriaMet" | "FailureTarget"): PodCounts {
+export function trackJobStatus(
+  job: batchV1.Job,
+  pods: readonly coreV1.Pod[],
+  target?: "SuccessCriteriaMet" | "FailureTarget",
+): PodCounts {
   const { status = {}, spec } = job;
   const indexed = spec.completionMode === "Indexed";
   const completions = spec.completions ?? 0;
@@ -56,17 +71,22 @@ export function trackJobStatus(job: batchV1.Job, pods: readonly coreV1.Pod[], ta
       }
     }
   }
-  const before = { succeeded: counted.succeeded + uncounted.succeeded.length, failed: counted.failed + uncounted.failed.length };
+  const before = {
+    succeeded: counted.succeeded + uncounted.succeeded.length,
+    failed: counted.failed + uncounted.failed.length,
+  };
 
   const storedIndexes = new Set(indexed ? parseIndexes(status.completedIndexes, completions) : []);
   const completed = new Set(storedIndexes);
   const found = { newlySucceeded: [] as coreV1.Pod[], newlyFailed: [] as coreV1.Pod[] };
-  const isUncountedFull = () => uncounted.succeeded.length + uncounted.failed.length >= MAX_UNCOUNTED_PODS;
+  const isUncountedFull = () =>
+    uncounted.succeeded.length + uncounted.failed.length >= MAX_UNCOUNTED_PODS;
   const failedPods: coreV1.Pod[] = [];
   for (const [uid, pod] of tracked) {
     const index = indexed ? getCompletionIndex(pod, completions) : undefined;
     if (pod.status?.phase === "Succeeded") {
-      if (indexed && (index === undefined || storedIndexes.has(index))) removeFinalizerFrom.push(pod);
+      if (indexed && (index === undefined || storedIndexes.has(index)))
+        removeFinalizerFrom.push(pod);
       else {
         found.newlySucceeded.push(pod);
         if (index !== undefined) completed.add(index);
@@ -75,15 +95,21 @@ export function trackJobStatus(job: batchV1.Job, pods: readonly coreV1.Pod[], ta
     } else if (isPodFailed(job, pod) || target === "FailureTarget") {
       if (indexed && index === undefined) removeFinalizerFrom.push(pod);
       else failedPods.push(pod);
-    } else if (job.metadata.deletionTimestamp || (target && !isActive(pod))) removeFinalizerFrom.push(pod);
+    } else if (job.metadata.deletionTimestamp || (target && !isActive(pod)))
+      removeFinalizerFrom.push(pod);
   }
 
   const perIndex = spec.backoffLimitPerIndex;
-  const failedIndexes = new Set(perIndex === undefined ? [] : parseIndexes(status.failedIndexes, completions));
+  const failedIndexes = new Set(
+    perIndex === undefined ? [] : parseIndexes(status.failedIndexes, completions),
+  );
   const matches = failedPods.map((pod) => ({ pod, ...matchPodFailurePolicy(job, pod) }));
   if (perIndex !== undefined)
     for (const { pod, action, countsAsFailure } of matches)
-      if (isPodFailed(job, pod) && (action === "FailIndex" || (countsAsFailure && parseCount(pod, FAILURE_COUNT) >= perIndex)))
+      if (
+        isPodFailed(job, pod) &&
+        (action === "FailIndex" || (countsAsFailure && parseCount(pod, FAILURE_COUNT) >= perIndex))
+      )
         failedIndexes.add(getCompletionIndex(pod, completions)!);
   const needNoReplacement = new Set([
     ...completed,
@@ -138,7 +164,8 @@ function podsWithDelayedDeletionPerIndex(
     if (
       !other ||
       absoluteFailureCount(other) < absoluteFailureCount(pod) ||
-      (absoluteFailureCount(other) === absoluteFailureCount(pod) && finishedAt(other) <= finishedAt(pod))
+      (absoluteFailureCount(other) === absoluteFailureCount(pod) &&
+        finishedAt(other) <= finishedAt(pod))
     )
       last.set(index, pod);
   }
@@ -146,10 +173,14 @@ function podsWithDelayedDeletionPerIndex(
 }
 
 /** How often the index failed before this pod, including ignored failures. */
-export const absoluteFailureCount = (pod: coreV1.Pod) => parseCount(pod, FAILURE_COUNT) + parseCount(pod, IGNORED_COUNT);
+export const absoluteFailureCount = (pod: coreV1.Pod) =>
+  parseCount(pod, FAILURE_COUNT) + parseCount(pod, IGNORED_COUNT);
 
 /** The annotations that pass an index's failure counts to the replacement of `before`. */
-export function failureAnnotations(job: batchV1.Job, before: coreV1.Pod | undefined): Record<string, string> {
+export function failureAnnotations(
+  job: batchV1.Job,
+  before: coreV1.Pod | undefined,
+): Record<string, string> {
   if (job.spec.backoffLimitPerIndex === undefined) return {};
   if (!before) return { [FAILURE_COUNT]: "0" };
   const { countsAsFailure } = matchPodFailurePolicy(job, before);

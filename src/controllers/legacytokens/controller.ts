@@ -1,10 +1,19 @@
 // Once a day, invalidates or deletes auto-generated service account tokens that are no longer used.
-import { INVALID_SINCE_LABEL, SERVICE_ACCOUNT_TOKEN_TYPE, TOKEN_TRACKING_CONFIG_MAP } from "../../api/rules/account-secrets.ts";
+import {
+  INVALID_SINCE_LABEL,
+  SERVICE_ACCOUNT_TOKEN_TYPE,
+  TOKEN_TRACKING_CONFIG_MAP,
+} from "../../api/rules/account-secrets.ts";
 import { secretsOf } from "../../api/rules/pod-references.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
 import { configMaps, pods, resource, secrets, serviceAccounts } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { patch, remove } from "../framework/write.ts";
 import { dayOf, evaluateToken, isTrackedForFullPeriod } from "./core.ts";
 
@@ -13,11 +22,15 @@ const INTERVAL = 86_400_000;
 export function legacyTokenCleaner(ctx: ControllerContext, cleanUpPeriod: number): Controller {
   const sink = ctx.events("legacy-service-account-token-cleaner");
   const accounts = ctx.informers.for(serviceAccounts);
-  const tokens = ctx.informers.for(secrets, { fieldSelector: `type=${SERVICE_ACCOUNT_TOKEN_TYPE}` });
+  const tokens = ctx.informers.for(secrets, {
+    fieldSelector: `type=${SERVICE_ACCOUNT_TOKEN_TYPE}`,
+  });
   const allPods = ctx.informers.for(pods);
   const trackedSince = async () => {
     try {
-      return (await resource(ctx.transport, configMaps, "kube-system").get(TOKEN_TRACKING_CONFIG_MAP)).data?.since;
+      return (
+        await resource(ctx.transport, configMaps, "kube-system").get(TOKEN_TRACKING_CONFIG_MAP)
+      ).data?.since;
     } catch (error) {
       if (!isNotFound(error)) throw error;
       return undefined;
@@ -27,16 +40,20 @@ export function legacyTokenCleaner(ctx: ControllerContext, cleanUpPeriod: number
     "legacy_service_account_token_cleaner",
     async () => {
       const now = ctx.clock.now();
-      if (!isTrackedForFullPeriod(await trackedSince(), now, cleanUpPeriod)) return { requeueAfter: INTERVAL };
+      if (!isTrackedForFullPeriod(await trackedSince(), now, cleanUpPeriod))
+        return { requeueAfter: INTERVAL };
       for (const secret of tokens.lister.list()) {
         const { namespace = "", name = "", uid, resourceVersion } = secret.metadata;
         const account = (accountName: string) => accounts.lister.get(`${namespace}/${accountName}`);
-        const isMounted = () => allPods.lister.list(namespace).some((pod) => secretsOf(pod).has(name));
+        const isMounted = () =>
+          allPods.lister.list(namespace).some((pod) => secretsOf(pod).has(name));
         const action = evaluateToken({ secret, account, isMounted, now, cleanUpPeriod });
         if (action === "keep") continue;
         const label = { metadata: { uid, labels: { [INVALID_SINCE_LABEL]: dayOf(now) } } };
         const write =
-          action === "mark" ? patch(secrets, secret, "merge", label) : remove(secrets, secret, { preconditions: { resourceVersion } });
+          action === "mark"
+            ? patch(secrets, secret, "merge", label)
+            : remove(secrets, secret, { preconditions: { resourceVersion } });
         await execute(ctx.transport, sink, write).catch((error: unknown) => {
           // A conflict means that the token has been used or changed since it was read.
           if (!isConflict(error) && !isNotFound(error)) throw error;

@@ -6,7 +6,10 @@ const DAY = 86_400_000;
 const now = Date.UTC(2026, 5, 1);
 const PERIOD = 365 * DAY;
 
-function decide(labels: Record<string, string>, overrides: { listed?: boolean; mounted?: boolean; age?: number } = {}) {
+function decide(
+  labels: Record<string, string>,
+  overrides: { listed?: boolean; mounted?: boolean; age?: number } = {},
+) {
   const { listed = true, mounted = false, age = 2 * 365 } = overrides;
   const secret: core.Secret = {
     metadata: {
@@ -17,7 +20,10 @@ function decide(labels: Record<string, string>, overrides: { listed?: boolean; m
       labels,
     },
   };
-  const account: core.ServiceAccount = { metadata: { name: "robot", uid: "R" }, secrets: listed ? [{ name: "robot-token" }] : [] };
+  const account: core.ServiceAccount = {
+    metadata: { name: "robot", uid: "R" },
+    secrets: listed ? [{ name: "robot-token" }] : [],
+  };
   return evaluateToken({
     secret,
     account: (name) => (name === "robot" ? account : undefined),
@@ -30,17 +36,27 @@ function decide(labels: Record<string, string>, overrides: { listed?: boolean; m
 test("a token that is unused for a year is invalidated, and deleted after another year", () => {
   const used = (day: string) => ({ "kubernetes.io/legacy-token-last-used": day });
   const marked = (day: string) => ({ "kubernetes.io/legacy-token-invalid-since": day });
-  expect([decide({}), decide(used("2025-05-01")), decide(marked("2025-05-01")), decide(marked("?"))]).toEqual([
-    "mark",
-    "mark",
-    "delete",
-    "mark",
-  ]);
+  expect([
+    decide({}),
+    decide(used("2025-05-01")),
+    decide(marked("2025-05-01")),
+    decide(marked("?")),
+  ]).toEqual(["mark", "mark", "delete", "mark"]);
   const kept = [decide(used("2026-05-01")), decide(used("?")), decide(marked("2026-05-01"))];
-  expect([...kept, decide({}, { age: 10 }), decide({}, { mounted: true }), decide({}, { listed: false })]).toEqual(Array(6).fill("keep"));
+  expect([
+    ...kept,
+    decide({}, { age: 10 }),
+    decide({}, { mounted: true }),
+    decide({}, { listed: false }),
+  ]).toEqual(Array(6).fill("keep"));
 });
 
 test("no token is cleaned up before usage has been tracked for a whole period", () => {
   const since = [undefined, "x", "2025-06-01", "2025-05-31"];
-  expect(since.map((day) => isTrackedForFullPeriod(day, now, PERIOD))).toEqual([false, false, false, true]);
+  expect(since.map((day) => isTrackedForFullPeriod(day, now, PERIOD))).toEqual([
+    false,
+    false,
+    false,
+    true,
+  ]);
 });

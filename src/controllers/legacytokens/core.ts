@@ -26,11 +26,20 @@ export interface TokenInput {
 }
 
 /** Whether token usage has been tracked for a whole period. */
-export const isTrackedForFullPeriod = (since: string | undefined, now: number, period: number): boolean =>
-  isDay(since) && now >= Date.parse(since) + DAY + period;
+export const isTrackedForFullPeriod = (
+  since: string | undefined,
+  now: number,
+  period: number,
+): boolean => isDay(since) && now >= Date.parse(since) + DAY + period;
 
 /** "mark" invalidates the token with a label, which a user can still remove. */
-export function evaluateToken({ secret, account, isMounted, now, cleanUpPeriod }: TokenInput): "keep" | "mark" | "delete" {
+export function evaluateToken({
+  secret,
+  account,
+  isMounted,
+  now,
+  cleanUpPeriod,
+}: TokenInput): "keep" | "mark" | "delete" {
   const { metadata: m } = secret;
   const cutoff = now - cleanUpPeriod;
   if (!(Date.parse(m.creationTimestamp ?? "") < cutoff) || m.deletionTimestamp) return "keep";
@@ -38,8 +47,15 @@ export function evaluateToken({ secret, account, isMounted, now, cleanUpPeriod }
   if (lastUsed !== undefined && (!isDay(lastUsed) || lastUsed >= dayOf(cutoff))) return "keep";
   const owner = account(m.annotations?.[SERVICE_ACCOUNT_NAME_KEY] ?? "");
   const uid = m.annotations?.[SERVICE_ACCOUNT_UID_KEY];
-  // Only auto-generated tokens are listed in the ServiceAccount. Tokens that users created are kept.
-  if (!owner || (uid && uid !== owner.metadata.uid) || !owner.secrets?.some((s) => s.name === m.name) || isMounted()) return "keep";
+  // Only auto-generated tokens are listed in the ServiceAccount. Tokens that users created are
+  // kept.
+  if (
+    !owner ||
+    (uid && uid !== owner.metadata.uid) ||
+    !owner.secrets?.some((s) => s.name === m.name) ||
+    isMounted()
+  )
+    return "keep";
   const invalidSince = m.labels?.[INVALID_SINCE_LABEL];
   if (!isDay(invalidSince)) return "mark";
   return invalidSince >= dayOf(cutoff) ? "keep" : "delete";

@@ -1,11 +1,17 @@
-// Allocates addresses to LoadBalancer Services, and records them as IPAddress objects. kube-proxy handles their traffic.
+// Allocates addresses to LoadBalancer Services, and records them as IPAddress objects. kube-proxy
+// handles their traffic.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { parseNetwork } from "../../api/rules/ip.ts";
 import { isAlreadyExists, isConflict } from "../../api/status.ts";
 import { ipAddresses, keyOf, services, splitKey } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { Expectations } from "../framework/expectations.ts";
 import type { ExternallyManagedServices } from "../framework/settings.ts";
 import { create, event, patch, remove } from "../framework/write.ts";
@@ -28,7 +34,10 @@ function addressFor(key: string, ip: string): networking.IPAddress {
     kind: "IPAddress",
     metadata: {
       name: ip,
-      labels: { "ipaddress.kubernetes.io/ip-family": ip.includes(":") ? "IPv6" : "IPv4", [MANAGED_BY]: MANAGER },
+      labels: {
+        "ipaddress.kubernetes.io/ip-family": ip.includes(":") ? "IPv6" : "IPv4",
+        [MANAGED_BY]: MANAGER,
+      },
     },
     spec: { parentRef: { group: "", resource: "services", namespace, name } },
   };
@@ -56,18 +65,28 @@ export function loadBalancerController(
 
   const expectations = new Expectations(ctx.clock);
   const allocate = async (key: string, ip: string) =>
-    expectations.expectWrite(INDEX, (await execute(ctx.transport, sink, create(ipAddresses, addressFor(key, ip))))!);
+    expectations.expectWrite(
+      INDEX,
+      (await execute(ctx.transport, sink, create(ipAddresses, addressFor(key, ip))))!,
+    );
 
   const reconcile = async (key: string): Promise<void> => {
     const service = all.lister.get(key);
     const allocated = addresses.lister.byIndex(INDEX, key);
     const pendingOwners = new Map(
-      expectations.pendingWrites(INDEX, addresses).map((a) => [a.metadata.name!, ownerServiceKey(a as networking.IPAddress)]),
+      expectations
+        .pendingWrites(INDEX, addresses)
+        .map((a) => [a.metadata.name!, ownerServiceKey(a as networking.IPAddress)]),
     );
     const pendingIps = [...pendingOwners].flatMap(([ip, owner]) => (owner === key ? [ip] : []));
     const isTaken = (ip: string) => pendingOwners.has(ip) || addresses.lister.get(ip) !== undefined;
     const sharedNodeIp = nodeIp
-      ? { ip: nodeIp, otherServices: loadBalancers().filter((other) => other !== service && hasAddress(other, nodeIp)) }
+      ? {
+          ip: nodeIp,
+          otherServices: loadBalancers().filter(
+            (other) => other !== service && hasAddress(other, nodeIp),
+          ),
+        }
       : undefined;
     const isExternallyManaged = service && externallyManaged?.has(service);
     const next = planAddresses({
@@ -81,20 +100,38 @@ export function loadBalancerController(
     for (const ip of next.toAllocate) await allocate(key, ip);
     if (service && next.ingress) {
       const { ingress } = next;
-      // The precondition keeps this patch from overwriting an address that another load balancer controller has just written.
-      const precondition = externallyManaged && { metadata: { resourceVersion: service.metadata.resourceVersion } };
+      // The precondition keeps this patch from overwriting an address that another load balancer
+      // controller has just written.
+      const precondition = externallyManaged && {
+        metadata: { resourceVersion: service.metadata.resourceVersion },
+      };
       await execute(
         ctx.transport,
         sink,
-        patch(services, service, "merge", { ...precondition, status: { loadBalancer: { ingress } } }, "status"),
+        patch(
+          services,
+          service,
+          "merge",
+          { ...precondition, status: { loadBalancer: { ingress } } },
+          "status",
+        ),
       );
       if (ingress.length > 0)
-        await execute(ctx.transport, sink, event(services, service, "Normal", "EnsuredLoadBalancer", "Ensured load balancer"));
+        await execute(
+          ctx.transport,
+          sink,
+          event(services, service, "Normal", "EnsuredLoadBalancer", "Ensured load balancer"),
+        );
     }
     if (service && next.warning)
-      await execute(ctx.transport, sink, event(services, service, "Warning", "LoadBalancerIPIgnored", next.warning));
+      await execute(
+        ctx.transport,
+        sink,
+        event(services, service, "Warning", "LoadBalancerIPIgnored", next.warning),
+      );
     for (const address of allocated)
-      if (next.toRelease.includes(address.metadata.name!)) await execute(ctx.transport, sink, remove(ipAddresses, address));
+      if (next.toRelease.includes(address.metadata.name!))
+        await execute(ctx.transport, sink, remove(ipAddresses, address));
   };
 
   /** Services that could not get an address. */
@@ -107,12 +144,18 @@ export function loadBalancerController(
         waiting.delete(key);
         return;
       } catch (error) {
-        // The API server has just allocated the address as a cluster IP, or the Service has changed.
+        // The API server has just allocated the address as a cluster IP, or the Service has
+        // changed.
         if (isAlreadyExists(error) || isConflict(error)) return { requeueAfter: 50 };
         waiting.add(key);
         const service = all.lister.get(key);
         const message = `Error syncing load balancer: ${(error as Error).message}`;
-        if (service) await execute(ctx.transport, sink, event(services, service, "Warning", "SyncLoadBalancerFailed", message));
+        if (service)
+          await execute(
+            ctx.transport,
+            sink,
+            event(services, service, "Warning", "SyncLoadBalancerFailed", message),
+          );
         throw error;
       }
     },
@@ -121,8 +164,10 @@ export function loadBalancerController(
   );
   const enqueue = (...versions: coreV1.Service[]) => {
     queue.add(keyOf(versions[0]!));
-    // The Service may have claimed or released a port on the shared node IP, which affects all LoadBalancer Services.
-    if (nodeIp && versions.some((service) => hasAddress(service, nodeIp))) for (const other of loadBalancers()) queue.add(keyOf(other));
+    // The Service may have claimed or released a port on the shared node IP, which affects all
+    // LoadBalancer Services.
+    if (nodeIp && versions.some((service) => hasAddress(service, nodeIp)))
+      for (const other of loadBalancers()) queue.add(keyOf(other));
   };
   all.on({ add: (s) => enqueue(s), update: enqueue, delete: (s) => enqueue(s) });
   addresses.on({
@@ -141,7 +186,10 @@ export function loadBalancerController(
     for (const service of loadBalancers()) queue.add(keyOf(service));
   };
   return {
-    start: () => (externallyManaged ? void externallyManaged.start(enqueueAll).then(() => queue.start()) : queue.start()),
+    start: () =>
+      externallyManaged
+        ? void externallyManaged.start(enqueueAll).then(() => queue.start())
+        : queue.start(),
     stop: () => queue.stop().then(() => externallyManaged?.stop()),
   };
 }

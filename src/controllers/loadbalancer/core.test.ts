@@ -10,16 +10,36 @@ const service = (spec: Partial<coreV1.ServiceSpec> = {}, ...ingress: string[]): 
   spec: { type: "LoadBalancer", clusterIP: "10.96.0.1", ipFamilies: ["IPv4"], ...spec },
   status: { loadBalancer: { ingress: ingress.map((ip) => ({ ip })) } },
 });
-const planOf = (s: coreV1.Service | undefined, allocated: string[] = [], taken: string[] = []): AddressPlan =>
-  planAddresses({ service: s, allocated, isTaken: (ip) => allocated.includes(ip) || taken.includes(ip), networks });
+const planOf = (
+  s: coreV1.Service | undefined,
+  allocated: string[] = [],
+  taken: string[] = [],
+): AddressPlan =>
+  planAddresses({
+    service: s,
+    allocated,
+    isTaken: (ip) => allocated.includes(ip) || taken.includes(ip),
+    networks,
+  });
 const ingressOf = (...ips: string[]) => ips.map((ip) => ({ ip, ipMode: "VIP" }));
 
 test("a Service gets the last free address of each of its families, and keeps it", () => {
-  expect(planOf(service())).toEqual({ toAllocate: ["10.96.0.14"], toRelease: [], ingress: ingressOf("10.96.0.14") });
+  expect(planOf(service())).toEqual({
+    toAllocate: ["10.96.0.14"],
+    toRelease: [],
+    ingress: ingressOf("10.96.0.14"),
+  });
   expect(planOf(service(), [], ["10.96.0.14", "10.96.0.13"]).toAllocate).toEqual(["10.96.0.12"]);
   const dualStack = planOf(service({ ipFamilies: ["IPv6", "IPv4"] }));
-  expect(dualStack).toEqual({ toAllocate: ["fd96::e", "10.96.0.14"], toRelease: [], ingress: ingressOf("fd96::e", "10.96.0.14") });
-  expect(planOf(service({}, "10.96.0.7"), ["10.96.0.7"])).toEqual({ toAllocate: [], toRelease: [] });
+  expect(dualStack).toEqual({
+    toAllocate: ["fd96::e", "10.96.0.14"],
+    toRelease: [],
+    ingress: ingressOf("fd96::e", "10.96.0.14"),
+  });
+  expect(planOf(service({}, "10.96.0.7"), ["10.96.0.7"])).toEqual({
+    toAllocate: [],
+    toRelease: [],
+  });
   // The address's IPAddress object was deleted by hand.
   expect(planOf(service({}, "10.96.0.7"))).toEqual({ toAllocate: ["10.96.0.7"], toRelease: [] });
 });
@@ -35,13 +55,18 @@ test("spec.loadBalancerIP is allocated, or the reason against it is reported", (
     toRelease: ["10.96.0.14"],
     ingress: ingressOf("10.96.0.9"),
   });
-  expect(() => planOf(service({ loadBalancerIP: "10.96.0.9" }), [], ["10.96.0.9"])).toThrow("spec.loadBalancerIP 10.96.0.9 is in use");
+  expect(() => planOf(service({ loadBalancerIP: "10.96.0.9" }), [], ["10.96.0.9"])).toThrow(
+    "spec.loadBalancerIP 10.96.0.9 is in use",
+  );
   const outOfRange = planOf(service({ loadBalancerIP: "34.1.2.3" }));
   expect(outOfRange).toMatchObject({
     ingress: ingressOf("10.96.0.14"),
     warning: expect.stringContaining("34.1.2.3 is not in 10.96.0.0/28 or"),
   });
-  expect(planOf(service({ loadBalancerIP: "34.1.2.3" }, "10.96.0.14"), ["10.96.0.14"])).toEqual({ toAllocate: [], toRelease: [] });
+  expect(planOf(service({ loadBalancerIP: "34.1.2.3" }, "10.96.0.14"), ["10.96.0.14"])).toEqual({
+    toAllocate: [],
+    toRelease: [],
+  });
 });
 
 test("addresses are released when the Service is deleted, changes type or moves to another load balancer", () => {
@@ -52,32 +77,57 @@ test("addresses are released when the Service is deleted, changes type or moves 
     isExternallyManaged: true,
     networks,
   };
-  expect(planAddresses(claimed)).toEqual({ toAllocate: [], toRelease: ["10.96.0.14"], ingress: [] });
+  expect(planAddresses(claimed)).toEqual({
+    toAllocate: [],
+    toRelease: ["10.96.0.14"],
+    ingress: [],
+  });
   const held = ["10.96.0.14"];
   expect(planOf(undefined, held)).toEqual({ toAllocate: [], toRelease: held });
-  expect(planOf(service({ type: "ClusterIP" }, ...held), held)).toEqual({ toAllocate: [], toRelease: held, ingress: [] });
+  expect(planOf(service({ type: "ClusterIP" }, ...held), held)).toEqual({
+    toAllocate: [],
+    toRelease: held,
+    ingress: [],
+  });
   const rows: [Partial<coreV1.ServiceSpec>, ingress: string[]][] = [
     [{ loadBalancerClass: "metallb.io/metallb" }, []],
     [{}, ["198.51.100.1"]],
   ];
-  for (const [spec, ingress] of rows) expect(planOf(service(spec, ...ingress))).toEqual({ toAllocate: [], toRelease: [] });
+  for (const [spec, ingress] of rows)
+    expect(planOf(service(spec, ...ingress))).toEqual({ toAllocate: [], toRelease: [] });
   expect(planOf(service({ loadBalancerClass: LOAD_BALANCER_CLASS })).toAllocate).toEqual(held);
 });
 
 test("allocated addresses are unique and valid, and an exhausted CIDR is reported", () => {
-  const step = fc.record({ name: fc.nat(19), wanted: fc.boolean(), asked: fc.option(fc.integer({ min: 0, max: 15 }), { nil: undefined }) });
+  const step = fc.record({
+    name: fc.nat(19),
+    wanted: fc.boolean(),
+    asked: fc.option(fc.integer({ min: 0, max: 15 }), { nil: undefined }),
+  });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const holders = new Map<string, number>();
       const ingresses = new Map<number, string[]>();
       for (const { name, wanted, asked } of steps) {
         const allocated = [...holders].filter(([, holder]) => holder === name).map(([ip]) => ip);
-        const s = wanted ? service(asked ? { loadBalancerIP: `10.96.0.${asked}` } : {}, ...(ingresses.get(name) ?? [])) : undefined;
+        const s = wanted
+          ? service(
+              asked ? { loadBalancerIP: `10.96.0.${asked}` } : {},
+              ...(ingresses.get(name) ?? []),
+            )
+          : undefined;
         let next: AddressPlan;
         try {
-          next = planAddresses({ service: s, allocated, isTaken: (ip) => holders.has(ip), networks });
+          next = planAddresses({
+            service: s,
+            allocated,
+            isTaken: (ip) => holders.has(ip),
+            networks,
+          });
         } catch (error) {
-          expect((error as Error).message).toMatch(asked ? /is in use|no addresses are left/ : "no addresses are left in 10.96.0.0/28");
+          expect((error as Error).message).toMatch(
+            asked ? /is in use|no addresses are left/ : "no addresses are left in 10.96.0.0/28",
+          );
           if (!asked) expect(holders.size).toBeGreaterThanOrEqual(14);
           continue;
         }
@@ -86,7 +136,10 @@ test("allocated addresses are unique and valid, and an exhausted CIDR is reporte
           holders.set(ip, name);
         }
         for (const ip of next.toRelease) holders.delete(ip);
-        ingresses.set(name, next.ingress?.map((i) => i.ip!) ?? (s ? (ingresses.get(name) ?? []) : []));
+        ingresses.set(
+          name,
+          next.ingress?.map((i) => i.ip!) ?? (s ? (ingresses.get(name) ?? []) : []),
+        );
         const assigned = [...holders].filter(([, holder]) => holder === name).map(([ip]) => ip);
         expect(assigned).toEqual(ingresses.get(name)!);
         expect(assigned).toHaveLength(wanted ? 1 : 0);
@@ -103,7 +156,13 @@ test("Services share the node's address by port, and keep their own", () => {
     metadata: { namespace: "default", name },
   });
   const sharing = (s: coreV1.Service, ...otherServices: coreV1.Service[]) =>
-    planAddresses({ service: s, allocated: [own], isTaken: () => false, networks, sharedNodeIp: { ip: node, otherServices } });
+    planAddresses({
+      service: s,
+      allocated: [own],
+      isTaken: () => false,
+      networks,
+      sharedNodeIp: { ip: node, otherServices },
+    });
   expect(sharing(on(80, "b"), on(443, "a", node)).ingress).toEqual(ingressOf(node, own));
   expect(sharing(on(80, "a"), on(80, "b", node))).toMatchObject({
     ingress: ingressOf(own),
@@ -111,10 +170,10 @@ test("Services share the node's address by port, and keep their own", () => {
   });
   expect(sharing(on(22, "a")).warning).toContain("reserved");
   // Two Services got the address concurrently.
-  expect([sharing(on(80, "a", node, own), on(80, "b", node)).ingress, sharing(on(80, "b", node, own), on(80, "a", node)).ingress]).toEqual([
-    undefined,
-    ingressOf(own),
-  ]);
+  expect([
+    sharing(on(80, "a", node, own), on(80, "b", node)).ingress,
+    sharing(on(80, "b", node, own), on(80, "a", node)).ingress,
+  ]).toEqual([undefined, ingressOf(own)]);
   // The machine has another address now, or none is shared any more.
   expect(sharing(on(80, "a", "192.0.2.4", own)).ingress).toEqual(ingressOf(node, own));
   expect(planOf(on(80, "a", node, own), [own]).ingress).toEqual(ingressOf(own));

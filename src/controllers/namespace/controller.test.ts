@@ -10,14 +10,24 @@ test("each deletion of a namespace has a grace period of five seconds, which a p
   const api = new MemoryApi();
   api.resources.push(configMaps, pods, namespaces);
   const clock = new SimulatedClock();
-  const manager = new ControllerManager({ transport: api, clock, controllers: ["namespace-controller"] });
+  const manager = new ControllerManager({
+    transport: api,
+    clock,
+    controllers: ["namespace-controller"],
+  });
   onTestFinished(() => manager.stop());
   await manager.start();
 
   for (let round = 0; round < 2; round++) {
-    await resource(api, namespaces).create({ metadata: { name: "app" }, spec: { finalizers: ["kubernetes"] } });
+    await resource(api, namespaces).create({
+      metadata: { name: "app" },
+      spec: { finalizers: ["kubernetes"] },
+    });
     await resource(api, configMaps, "app").create({ metadata: { name: "settings" } });
-    await resource(api, pods, "app").create({ metadata: { name: "web" }, spec: { containers: [] } });
+    await resource(api, pods, "app").create({
+      metadata: { name: "web" },
+      spec: { containers: [] },
+    });
     await api.delete({ ...namespaces, name: "app" });
     await eventually(() => expect(clock.nextTimerDelay).toBe(5000));
 

@@ -17,8 +17,9 @@ const DISCOVERY_LIFETIME = 5_000;
 /** The number of resources that are deleted in parallel. */
 const DELETE_CONCURRENCY = 8;
 /**
- * Milliseconds until a deleted namespace is emptied (upstream's namespaceDeletionGracePeriod). Other API servers stop admitting
- * objects meanwhile, and `kubectl delete -f` still finds the objects that follow the Namespace in its file.
+ * Milliseconds until a deleted namespace is emptied (upstream's namespaceDeletionGracePeriod).
+ * Other API servers stop admitting objects meanwhile, and `kubectl delete -f` still finds the
+ * objects that follow the Namespace in its file.
  */
 const GRACE_PERIOD = 5_000;
 /** Milliseconds between the calls of `mayEmptyNamespaceEarly`. */
@@ -29,7 +30,10 @@ const MAX_RETRY_DELAY = 60_000;
 export function namespaceController(ctx: ControllerContext, settings: ManagerSettings): Controller {
   const { concurrentNamespaceSyncs, mayEmptyNamespaceEarly } = settings;
   const all = ctx.informers.for(namespaces);
-  /** When each terminating namespace's grace period ends. deletionTimestamp would be too coarse, and from another machine's clock. */
+  /**
+   * When each terminating namespace's grace period ends. deletionTimestamp would be too coarse, and
+   * from another machine's clock.
+   */
   const gracePeriods = new Map<string, { uid: string | undefined; endsAt: number }>();
 
   const sync = (name: string): Outcome | Promise<Outcome> => {
@@ -37,16 +41,25 @@ export function namespaceController(ctx: ControllerContext, settings: ManagerSet
     if (left <= 0 || mayEmptyNamespaceEarly?.(name)) return reconcile(ctx, all.lister.get(name));
     return { requeueAfter: mayEmptyNamespaceEarly ? EARLY_POLL_INTERVAL : left };
   };
-  const queue = new WorkQueue("namespace", sync, queueOptions(ctx, concurrentNamespaceSyncs, MAX_RETRY_DELAY));
+  const queue = new WorkQueue(
+    "namespace",
+    sync,
+    queueOptions(ctx, concurrentNamespaceSyncs, MAX_RETRY_DELAY),
+  );
 
   const enqueue = (namespace: coreV1.Namespace): void => {
     const { deletionTimestamp, uid } = namespace.metadata;
     if (!deletionTimestamp) return;
     const name = keyOf(namespace);
-    if (gracePeriods.get(name)?.uid !== uid) gracePeriods.set(name, { uid, endsAt: ctx.clock.elapsed() + GRACE_PERIOD });
+    if (gracePeriods.get(name)?.uid !== uid)
+      gracePeriods.set(name, { uid, endsAt: ctx.clock.elapsed() + GRACE_PERIOD });
     queue.add(name);
   };
-  all.on({ add: enqueue, update: (_, n) => enqueue(n), delete: (n) => gracePeriods.delete(keyOf(n)) });
+  all.on({
+    add: enqueue,
+    update: (_, n) => enqueue(n),
+    delete: (n) => gracePeriods.delete(keyOf(n)),
+  });
   // Pods take longest to delete, so each pod's deletion requeues its namespace.
   ctx.informers.for(pods).on({
     delete: (pod) => {
@@ -57,14 +70,22 @@ export function namespaceController(ctx: ControllerContext, settings: ManagerSet
   return { start: () => queue.start(), stop: () => queue.stop() };
 }
 
-async function reconcile(ctx: ControllerContext, namespace: coreV1.Namespace | undefined): Promise<Outcome> {
-  if (!namespace?.metadata.deletionTimestamp || !namespace.spec?.finalizers?.includes(FINALIZER)) return;
+async function reconcile(
+  ctx: ControllerContext,
+  namespace: coreV1.Namespace | undefined,
+): Promise<Outcome> {
+  if (!namespace?.metadata.deletionTimestamp || !namespace.spec?.finalizers?.includes(FINALIZER))
+    return;
   const { transport } = ctx;
   const name = namespace.metadata.name ?? "";
   try {
     // The namespace may have been recreated since it was cached, and must then not be emptied.
     let current = await transport.get<coreV1.Namespace>({ ...namespaces, name });
-    if (current.metadata.uid !== namespace.metadata.uid || !current.spec?.finalizers?.includes(FINALIZER)) return;
+    if (
+      current.metadata.uid !== namespace.metadata.uid ||
+      !current.spec?.finalizers?.includes(FINALIZER)
+    )
+      return;
     if (current.status?.phase !== "Terminating") {
       current = await transport.update<coreV1.Namespace>(
         { ...namespaces, name, subresource: "status" },
@@ -72,21 +93,45 @@ async function reconcile(ctx: ControllerContext, namespace: coreV1.Namespace | u
         { fieldManager: FIELD_MANAGER },
       );
     }
-    const { result, estimateSeconds } = await deleteAllContent(ctx, name, Date.parse(namespace.metadata.deletionTimestamp));
-    const done = result.remaining.size === 0 && result.deletionFailures.length === 0 && result.discoveryFailures.length === 0;
+    const { result, estimateSeconds } = await deleteAllContent(
+      ctx,
+      name,
+      Date.parse(namespace.metadata.deletionTimestamp),
+    );
+    const done =
+      result.remaining.size === 0 &&
+      result.deletionFailures.length === 0 &&
+      result.discoveryFailures.length === 0;
     if (done) {
-      const spec = { ...current.spec, finalizers: current.spec?.finalizers?.filter((f) => f !== FINALIZER) };
-      await transport.update({ ...namespaces, name, subresource: "finalize" }, { ...current, spec });
+      const spec = {
+        ...current.spec,
+        finalizers: current.spec?.finalizers?.filter((f) => f !== FINALIZER),
+      };
+      await transport.update(
+        { ...namespaces, name, subresource: "finalize" },
+        { ...current, spec },
+      );
       return;
     }
     const conditions = nextConditions(current.status?.conditions, result, ctx.clock.now());
     if (conditions !== current.status?.conditions) {
-      const status = { ...current.status, phase: "Terminating" as const, conditions: [...conditions] };
-      await transport.update({ ...namespaces, name, subresource: "status" }, { ...current, status }, { fieldManager: FIELD_MANAGER });
+      const status = {
+        ...current.status,
+        phase: "Terminating" as const,
+        conditions: [...conditions],
+      };
+      await transport.update(
+        { ...namespaces, name, subresource: "status" },
+        { ...current, status },
+        { fieldManager: FIELD_MANAGER },
+      );
     }
     if (result.deletionFailures.length > 0)
-      throw new Error(`deletion of all resources failed in ${name}: ${result.deletionFailures.join(", ")}`);
-    if (result.discoveryFailures.length > 0) throw new Error(`discovery failed: ${result.discoveryFailures.join(", ")}`);
+      throw new Error(
+        `deletion of all resources failed in ${name}: ${result.deletionFailures.join(", ")}`,
+      );
+    if (result.discoveryFailures.length > 0)
+      throw new Error(`discovery failed: ${result.discoveryFailures.join(", ")}`);
     return { requeueAfter: (estimateSeconds / 2 + 1) * 1000 };
   } catch (error) {
     if (isNotFound(error)) return;
@@ -98,10 +143,14 @@ async function reconcile(ctx: ControllerContext, namespace: coreV1.Namespace | u
 
 const cached = new WeakMap<object, { at: number; discovery: Promise<Discovery> }>();
 
-/** Reuses a discovery result only if it is newer than the namespace's deletionTimestamp, which is truncated to seconds. */
+/**
+ * Reuses a discovery result only if it is newer than the namespace's deletionTimestamp, which is
+ * truncated to seconds.
+ */
 function cachedDiscovery(ctx: ControllerContext, deletedAt: number): Promise<Discovery> {
   const known = cached.get(ctx.transport);
-  if (known && known.at >= deletedAt + 1000 && ctx.clock.now() - known.at < DISCOVERY_LIFETIME) return known.discovery;
+  if (known && known.at >= deletedAt + 1000 && ctx.clock.now() - known.at < DISCOVERY_LIFETIME)
+    return known.discovery;
   const discovery = discover(ctx.transport);
   cached.set(ctx.transport, { at: ctx.clock.now(), discovery });
   discovery.catch(() => cached.delete(ctx.transport));
@@ -124,15 +173,24 @@ async function deleteAllContent(
   let estimateSeconds = 0;
   const recordRemaining = (r: GroupVersionResource, remaining: readonly KubeObject[]) => {
     if (remaining.length > 0) result.remaining.set(`${r.resource}.${r.group}`, remaining.length);
-    for (const o of remaining) for (const f of o.metadata.finalizers ?? []) result.finalizers.set(f, (result.finalizers.get(f) ?? 0) + 1);
+    for (const o of remaining)
+      for (const f of o.metadata.finalizers ?? [])
+        result.finalizers.set(f, (result.finalizers.get(f) ?? 0) + 1);
   };
   const fail = (r: GroupVersionResource, error: unknown) =>
-    result.deletionFailures.push(`${r.resource}.${r.group}: ${error instanceof Error ? error.message : String(error)}`);
+    result.deletionFailures.push(
+      `${r.resource}.${r.group}: ${error instanceof Error ? error.message : String(error)}`,
+    );
   // Delete pods first: until they exit, they need their configuration and their NetworkPolicies.
   try {
-    const remaining = await deleteCollection(ctx, { ...pods, verbs: ["deletecollection"] }, namespace);
+    const remaining = await deleteCollection(
+      ctx,
+      { ...pods, verbs: ["deletecollection"] },
+      namespace,
+    );
     recordRemaining(pods, remaining);
-    for (const pod of remaining) estimateSeconds = Math.max(estimateSeconds, graceOf(pod as coreV1.Pod));
+    for (const pod of remaining)
+      estimateSeconds = Math.max(estimateSeconds, graceOf(pod as coreV1.Pod));
     if (remaining.length > 0) return { result, estimateSeconds };
   } catch (error) {
     fail(pods, error);
@@ -141,7 +199,10 @@ async function deleteAllContent(
   // The same events are served in two API groups, so deleting them once is enough.
   const todo = resources.filter(
     (r) =>
-      r.namespaced && r.verbs.includes("list") && r.verbs.includes("delete") && !(r.group === "events.k8s.io" && r.resource === "events"),
+      r.namespaced &&
+      r.verbs.includes("list") &&
+      r.verbs.includes("delete") &&
+      !(r.group === "events.k8s.io" && r.resource === "events"),
   );
   const next = async () => {
     for (let r = todo.shift(); r; r = todo.shift()) {
@@ -157,7 +218,11 @@ async function deleteAllContent(
   return { result, estimateSeconds };
 }
 
-async function deleteCollection(ctx: ControllerContext, r: ApiResource, namespace: string): Promise<KubeObject[]> {
+async function deleteCollection(
+  ctx: ControllerContext,
+  r: ApiResource,
+  namespace: string,
+): Promise<KubeObject[]> {
   const target = { group: r.group, version: r.version, resource: r.resource, namespace };
   const { items } = await ctx.transport.list(target);
   if (items.length === 0) return [];
@@ -176,4 +241,5 @@ async function deleteCollection(ctx: ControllerContext, r: ApiResource, namespac
   return (await ctx.transport.list(target)).items;
 }
 
-const graceOf = (pod: coreV1.Pod) => pod.metadata.deletionGracePeriodSeconds ?? pod.spec.terminationGracePeriodSeconds ?? 0;
+const graceOf = (pod: coreV1.Pod) =>
+  pod.metadata.deletionGracePeriodSeconds ?? pod.spec.terminationGracePeriodSeconds ?? 0;

@@ -44,7 +44,9 @@ const conditionTypes = [
     bad: "SomeResourcesRemain",
     good: ["ContentRemoved", "All content successfully removed"],
     message: (s: DeletionResult) =>
-      s.remaining.size > 0 ? `Some resources are remaining: ${list(s.remaining, (k, n) => `${k} has ${n} resource instances`)}` : undefined,
+      s.remaining.size > 0
+        ? `Some resources are remaining: ${list(s.remaining, (k, n) => `${k} has ${n} resource instances`)}`
+        : undefined,
   },
   {
     type: "NamespaceFinalizersRemaining",
@@ -65,7 +67,11 @@ function list(entries: Map<string, number>, text: (key: string, n: number) => st
 }
 
 /** The namespace's conditions after a deletion attempt; the same array when nothing changes. */
-export function nextConditions(current: readonly Condition[] | undefined, result: DeletionResult, now: number): readonly Condition[] {
+export function nextConditions(
+  current: readonly Condition[] | undefined,
+  result: DeletionResult,
+  now: number,
+): readonly Condition[] {
   let changed = false;
   const conditions = [...(current ?? [])];
   for (const conditionType of conditionTypes) {
@@ -79,8 +85,15 @@ export function nextConditions(current: readonly Condition[] | undefined, result
       message: message ?? conditionType.good[1],
     };
     const before = conditions[index];
-    if (before && before.status === next.status && before.reason === next.reason && before.message === next.message) continue;
-    if (before && before.status === next.status) next.lastTransitionTime = before.lastTransitionTime;
+    if (
+      before &&
+      before.status === next.status &&
+      before.reason === next.reason &&
+      before.message === next.message
+    )
+      continue;
+    if (before && before.status === next.status)
+      next.lastTransitionTime = before.lastTransitionTime;
     if (before) conditions[index] = next;
     else conditions.push(next);
     changed = true;

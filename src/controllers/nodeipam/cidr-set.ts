@@ -1,4 +1,10 @@
-import { addressBits, addressCount, formatNetwork, type Network, nthSubnet } from "../../api/rules/ip.ts";
+import {
+  addressBits,
+  addressCount,
+  formatNetwork,
+  type Network,
+  nthSubnet,
+} from "../../api/rules/ip.ts";
 
 /** Allocates subnets of one mask size from a CIDR, lowest first. */
 export class CidrSet {
@@ -8,11 +14,16 @@ export class CidrSet {
   /** No subnet with a lower index is free. */
   #lowest = 0;
 
-  /** Throws a RangeError if the subnets are larger than the CIDR, or there would be more than 2^16. */
+  /**
+   * Throws a RangeError if the subnets are larger than the CIDR, or there would be more than 2^16.
+   */
   constructor(range: Network, size: number) {
     if (size < range.prefix || size > addressBits(range.family))
       throw new RangeError(`a mask size of ${size} is invalid for ${formatNetwork(range)}`);
-    if (size - range.prefix > 16) throw new RangeError(`the mask size ${size} is more than 16 bits below ${formatNetwork(range)}`);
+    if (size - range.prefix > 16)
+      throw new RangeError(
+        `the mask size ${size} is more than 16 bits below ${formatNetwork(range)}`,
+      );
     this.#range = range;
     this.#maskSize = size;
   }

@@ -4,7 +4,12 @@ import { formatNetwork, parseNetwork } from "../../api/rules/ip.ts";
 import { isNotFound } from "../../api/status.ts";
 import { keyOf, nodes } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { event, patch } from "../framework/write.ts";
 import { CidrSet } from "./cidr-set.ts";
@@ -14,7 +19,8 @@ const defaultSize = { IPv4: 24, IPv6: 64 };
 export function nodeIpamController(ctx: ControllerContext, settings: ManagerSettings): Controller {
   const ranges = settings.clusterCidr.split(",").map((text) => parseNetwork(text.trim()));
   const sets = ranges.map((range) => {
-    // One mask size cannot suit both IP families, so in a dual-stack cluster --node-cidr-mask-size applies only to IPv4.
+    // One mask size cannot suit both IP families, so in a dual-stack cluster --node-cidr-mask-size
+    // applies only to IPv4.
     const size = range.family === "IPv4" || ranges.length === 1 ? settings.nodeCidrMaskSize : 0;
     return new CidrSet(range, size || Math.max(defaultSize[range.family], range.prefix));
   });
@@ -37,7 +43,8 @@ export function nodeIpamController(ctx: ControllerContext, settings: ManagerSett
     cidrsByNode.delete(name);
     for (const text of cidrs) {
       // Two Nodes can register with the same CIDR, so release it only if no other Node has it.
-      if (all.lister.byIndex("podCIDR", text).length === 0) for (const set of sets) set.release(parseNetwork(text));
+      if (all.lister.byIndex("podCIDR", text).length === 0)
+        for (const set of sets) set.release(parseNetwork(text));
     }
   };
 
@@ -56,7 +63,13 @@ export function nodeIpamController(ctx: ControllerContext, settings: ManagerSett
           await execute(
             ctx.transport,
             sink,
-            event(nodes, node, "Normal", "CIDRNotAvailable", `Node ${name} status is now: CIDRNotAvailable`),
+            event(
+              nodes,
+              node,
+              "Normal",
+              "CIDRNotAvailable",
+              `Node ${name} status is now: CIDRNotAvailable`,
+            ),
           );
           throw new Error(`no pod CIDR is left in ${settings.clusterCidr} for node ${name}`);
         }
@@ -64,7 +77,11 @@ export function nodeIpamController(ctx: ControllerContext, settings: ManagerSett
         cidrsByNode.set(name, cidrs);
       }
       try {
-        await execute(ctx.transport, sink, patch(nodes, node, "strategic", { spec: { podCIDR: cidrs[0], podCIDRs: cidrs } }));
+        await execute(
+          ctx.transport,
+          sink,
+          patch(nodes, node, "strategic", { spec: { podCIDR: cidrs[0], podCIDRs: cidrs } }),
+        );
       } catch (error) {
         if (!isNotFound(error)) throw error;
         release(name);

@@ -11,26 +11,42 @@ export function ignoreNotFound(error: unknown): undefined {
   if (!isNotFound(error)) throw error;
 }
 
-/** Deletes the Node and its pods. The API server refuses the node's certificates from then on. Idempotent. */
+/**
+ * Deletes the Node and its pods. The API server refuses the node's certificates from then on.
+ * Idempotent.
+ */
 export async function removeNode(api: ApiTransport, name: string): Promise<void> {
   const data = { [name]: new Date().toISOString() };
   const systemConfigMaps = resource(api, configMaps, removedNodesConfigMap.namespace);
-  const patched = await systemConfigMaps.patch(removedNodesConfigMap.name, "merge", { data }).catch(ignoreNotFound);
+  const patched = await systemConfigMaps
+    .patch(removedNodesConfigMap.name, "merge", { data })
+    .catch(ignoreNotFound);
   if (!patched) await systemConfigMaps.create({ metadata: removedNodesConfigMap, data });
   await resource(api, nodes).delete(name).catch(ignoreNotFound);
   const { items } = await api.list<core.Pod>(pods, { fieldSelector: `spec.nodeName=${name}` });
   await Promise.all(
     items.map(({ metadata }) =>
-      resource(api, pods, metadata.namespace).delete(metadata.name!, { gracePeriodSeconds: 0 }).catch(ignoreNotFound),
+      resource(api, pods, metadata.namespace)
+        .delete(metadata.name!, { gracePeriodSeconds: 0 })
+        .catch(ignoreNotFound),
     ),
   );
 }
 
-/** Lets a node with this name register again, but only with a certificate that is issued from now on. */
-export async function readmitNode(api: ApiTransport, name: string, now: number = Date.now()): Promise<void> {
+/**
+ * Lets a node with this name register again, but only with a certificate that is issued from now
+ * on.
+ */
+export async function readmitNode(
+  api: ApiTransport,
+  name: string,
+  now: number = Date.now(),
+): Promise<void> {
   // Certificate times have a precision of one second.
   const cutoff = new Date(now - BACKDATE).toISOString().replace(/\.\d+/, "");
   await resource(api, configMaps, removedNodesConfigMap.namespace)
-    .patch(removedNodesConfigMap.name, "merge", { data: { [name]: null, [revokedBeforeKey(name)]: cutoff } })
+    .patch(removedNodesConfigMap.name, "merge", {
+      data: { [name]: null, [revokedBeforeKey(name)]: cutoff },
+    })
     .catch(ignoreNotFound);
 }

@@ -7,27 +7,37 @@ import { Cluster } from "../testing.ts";
 test.each([
   ["1.35", "Unknown"],
   ["1.37", "True"],
-] as const)("in %s, a node whose lease renewals the cache misses has Ready=%s", async (kubernetesVersion, wanted) => {
-  const cluster = new Cluster(["node-lifecycle-controller"], { kubernetesVersion });
-  const { api, clock } = cluster;
-  const held = resource(api, leases, "kube-node-lease");
-  await resource(api, nodes).create({ metadata: { name: "n" }, spec: {}, status: { conditions: [{ type: "Ready", status: "True" }] } });
-  await held.create({ metadata: { name: "n", namespace: "kube-node-lease" }, spec: { renewTime: timestamp(clock.now()) } });
-  await cluster.start();
-  const readyAfter = async (seconds: number, renews: boolean) => {
-    for (let left = seconds; left > 0; left -= 5) {
-      await clock.advance(5000);
-      if (renews) await held.patch("n", "merge", { spec: { renewTime: timestamp(clock.now()) } });
-      await cluster.runMacrotasks(5);
+] as const)(
+  "in %s, a node whose lease renewals the cache misses has Ready=%s",
+  async (kubernetesVersion, wanted) => {
+    const cluster = new Cluster(["node-lifecycle-controller"], { kubernetesVersion });
+    const { api, clock } = cluster;
+    const held = resource(api, leases, "kube-node-lease");
+    await resource(api, nodes).create({
+      metadata: { name: "n" },
+      spec: {},
+      status: { conditions: [{ type: "Ready", status: "True" }] },
+    });
+    await held.create({
+      metadata: { name: "n", namespace: "kube-node-lease" },
+      spec: { renewTime: timestamp(clock.now()) },
+    });
+    await cluster.start();
+    const readyAfter = async (seconds: number, renews: boolean) => {
+      for (let left = seconds; left > 0; left -= 5) {
+        await clock.advance(5000);
+        if (renews) await held.patch("n", "merge", { spec: { renewTime: timestamp(clock.now()) } });
+        await cluster.runMacrotasks(5);
+      }
+      return condition(cluster.list(nodes)[0]!, "Ready")!.status;
+    };
+    try {
+      cluster.pauseWatch("leases");
+      expect(await readyAfter(90, true)).toBe(wanted);
+      cluster.resumeWatches();
+      expect(await readyAfter(90, false)).toBe("Unknown");
+    } finally {
+      await cluster.stop();
     }
-    return condition(cluster.list(nodes)[0]!, "Ready")!.status;
-  };
-  try {
-    cluster.pauseWatch("leases");
-    expect(await readyAfter(90, true)).toBe(wanted);
-    cluster.resumeWatches();
-    expect(await readyAfter(90, false)).toBe("Unknown");
-  } finally {
-    await cluster.stop();
-  }
-});
+  },
+);

@@ -1,22 +1,33 @@
-// The node lifecycle controller: checks all nodes' heartbeats every few seconds. It also syncs each node when it
-// changes, so that a node that becomes ready loses its taints without delay.
+// The node lifecycle controller: checks all nodes' heartbeats every few seconds. It also syncs each
+// node when it changes, so that a node that becomes ready loses its taints without delay.
 import type * as coordinationV1 from "../../api/gen/coordination/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
 import { leases, nodes, pods } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, executeAll, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  executeAll,
+  queueOptions,
+} from "../framework/context.ts";
 import { podsByNode } from "../framework/pods-by-node.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { event, type Write } from "../framework/write.ts";
 import { readiness, updateNodeHealth, zoneOf } from "./core.ts";
 import { type EvictionLimiter, monitorNodeHealth, type NodeMonitorState } from "./monitor.ts";
 
-export function nodeLifecycleController(ctx: ControllerContext, settings: ManagerSettings): Controller {
+export function nodeLifecycleController(
+  ctx: ControllerContext,
+  settings: ManagerSettings,
+): Controller {
   const sink = ctx.events("node-controller");
   const all = ctx.informers.for(nodes);
   const allPods = ctx.informers.for(pods).addIndex(podsByNode.name, podsByNode.values);
-  const nodeLeases = ctx.informers.for<coordinationV1.Lease>(leases, { namespace: "kube-node-lease" });
+  const nodeLeases = ctx.informers.for<coordinationV1.Lease>(leases, {
+    namespace: "kube-node-lease",
+  });
   const states = new Map<string, Omit<NodeMonitorState, "limiter">>();
   /** The eviction rate limiters, by zone. */
   const zoneLimiters = new Map<string, EvictionLimiter>();
@@ -24,9 +35,13 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
   // Use monotonic time, so that neither a suspend nor a clock change counts as missed heartbeats.
   const startedAt = ctx.clock.now() - ctx.clock.elapsed();
   const now = () => startedAt + ctx.clock.elapsed();
-  const renewTime = (name: string) => nodeLeases.lister.get(`kube-node-lease/${name}`)?.spec.renewTime;
+  const renewTime = (name: string) =>
+    nodeLeases.lister.get(`kube-node-lease/${name}`)?.spec.renewTime;
 
-  /** Records a heartbeat immediately, so that time spent in the work queue does not affect the heartbeat's timestamp. */
+  /**
+   * Records a heartbeat immediately, so that time spent in the work queue does not affect the
+   * heartbeat's timestamp.
+   */
   const recordHeartbeat = (node: coreV1.Node) => {
     const name = node.metadata.name ?? "";
     const before = states.get(name);
@@ -36,12 +51,19 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
     });
   };
 
-  /** Checks the cached Lease against the API server. A lagging watch would make every node seem unreachable, and evict its pods. */
+  /**
+   * Checks the cached Lease against the API server. A lagging watch would make every node seem
+   * unreachable, and evict its pods.
+   */
   async function isLeaseStale(name: string): Promise<boolean> {
     if (!ctx.gates.enabled("NodeControllerLeaseCircuitBreaker")) return false;
     const known = states.get(name)?.health?.lease;
     try {
-      const { spec } = await ctx.transport.get<coordinationV1.Lease>({ ...leases, namespace: "kube-node-lease", name });
+      const { spec } = await ctx.transport.get<coordinationV1.Lease>({
+        ...leases,
+        namespace: "kube-node-lease",
+        name,
+      });
       return (spec.renewTime ?? "") !== known;
     } catch (error) {
       if (!isNotFound(error)) throw error;
@@ -56,7 +78,12 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
       return;
     }
     const zone = zoneOf(node);
-    const before = { evictionAllowed: false, health: undefined, ...states.get(name), limiter: zoneLimiters.get(zone) };
+    const before = {
+      evictionAllowed: false,
+      health: undefined,
+      ...states.get(name),
+      limiter: zoneLimiters.get(zone),
+    };
     const next = monitorNodeHealth(
       before,
       {
@@ -72,7 +99,8 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
     const { limiter, ...state } = next.state;
     states.set(name, state);
     if (limiter) zoneLimiters.set(zone, limiter);
-    if (next.marksUnreachable && (await isLeaseStale(name))) return { requeueAfter: settings.nodeMonitorPeriod };
+    if (next.marksUnreachable && (await isLeaseStale(name)))
+      return { requeueAfter: settings.nodeMonitorPeriod };
     try {
       await executeAll(ctx.transport, sink, next.writes);
     } catch (error) {
@@ -106,7 +134,11 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
   );
 
   const recordEvent = (node: coreV1.Node, reason: string, message: string) =>
-    void execute(ctx.transport, sink, event(nodes, node, "Normal", reason, `Node ${node.metadata.name} ${message}`));
+    void execute(
+      ctx.transport,
+      sink,
+      event(nodes, node, "Normal", reason, `Node ${node.metadata.name} ${message}`),
+    );
   all.on({
     add: (node) => {
       const name = node.metadata.name ?? "";
@@ -116,7 +148,8 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
     },
     update: (before, after) => {
       recordHeartbeat(after);
-      if (readiness(before) === "True" && readiness(after) === "Unknown") recordEvent(after, "NodeNotReady", "status is now: NodeNotReady");
+      if (readiness(before) === "True" && readiness(after) === "Unknown")
+        recordEvent(after, "NodeNotReady", "status is now: NodeNotReady");
       queue.add(after.metadata.name ?? "");
     },
     delete: (node) => {

@@ -1,4 +1,5 @@
-// Derives a node's health, conditions and taints from its heartbeats (k8s.io/kubernetes/pkg/controller/nodelifecycle).
+// Derives a node's health, conditions and taints from its heartbeats
+// (k8s.io/kubernetes/pkg/controller/nodelifecycle).
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -20,7 +21,8 @@ const conditionTaints: readonly [type: string, status: string, key: string][] = 
 ];
 const managedTaintKeys: ReadonlySet<string> = new Set(Object.values(nodeTaints));
 
-export const conditionOf = (node: Node, type: string): Condition | undefined => node.status?.conditions?.find((c) => c.type === type);
+export const conditionOf = (node: Node, type: string): Condition | undefined =>
+  node.status?.conditions?.find((c) => c.type === type);
 export const readiness = (node: Node): "True" | "False" | "Unknown" =>
   (conditionOf(node, "Ready")?.status as "True" | "False" | undefined) ?? "Unknown";
 
@@ -33,17 +35,26 @@ export interface NodeHealth {
 }
 
 /** Updates the record from the node's Ready condition and its Lease's renewTime. */
-export function updateNodeHealth(before: NodeHealth | undefined, node: Node, renewTime: string | undefined, now: number): NodeHealth {
+export function updateNodeHealth(
+  before: NodeHealth | undefined,
+  node: Node,
+  renewTime: string | undefined,
+  now: number,
+): NodeHealth {
   const ready = conditionOf(node, "Ready");
-  const status = ready ? `${ready.status} ${ready.lastHeartbeatTime} ${ready.lastTransitionTime}` : "";
+  const status = ready
+    ? `${ready.status} ${ready.lastHeartbeatTime} ${ready.lastTransitionTime}`
+    : "";
   const lease = renewTime ?? "";
   if (!before) {
     // For a node that has never reported, the grace period starts at its creation.
-    const lastHeartbeatAt = ready || lease ? now : Date.parse(node.metadata.creationTimestamp ?? "") || now;
+    const lastHeartbeatAt =
+      ready || lease ? now : Date.parse(node.metadata.creationTimestamp ?? "") || now;
     return { lastHeartbeatAt, status, lease };
   }
   // This controller's own change to Unknown is not a heartbeat.
-  const hasHeartbeat = lease !== before.lease || (status !== before.status && ready?.status !== "Unknown");
+  const hasHeartbeat =
+    lease !== before.lease || (status !== before.status && ready?.status !== "Unknown");
   return { lastHeartbeatAt: hasHeartbeat ? now : before.lastHeartbeatAt, status, lease };
 }
 
@@ -51,7 +62,9 @@ export const hasReported = (h: NodeHealth) => h.status !== "" || h.lease !== "";
 
 const kubeletConditions = ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure"];
 
-/** Sets the conditions of an unresponsive node to Unknown. Returns undefined if they already are. */
+/**
+ * Sets the conditions of an unresponsive node to Unknown. Returns undefined if they already are.
+ */
 export function unknownConditions(node: Node, now: number): Condition[] | undefined {
   const time = timestamp(now);
   let changed = false;
@@ -85,27 +98,43 @@ export function unknownConditions(node: Node, now: number): Condition[] | undefi
 
 /**
  * Returns the node's new taints, or undefined if they are up to date.
- * @param evict Whether an unready node's NoExecute taint is added ("now"), only kept ("later"), or removed ("never").
+ * @param evict Whether an unready node's NoExecute taint is added ("now"), only kept ("later"), or
+ *   removed ("never").
  */
-export function nextTaints(node: Node, evict: "now" | "later" | "never", now: number): Taint[] | undefined {
+export function nextTaints(
+  node: Node,
+  evict: "now" | "later" | "never",
+  now: number,
+): Taint[] | undefined {
   const current = node.spec?.taints ?? [];
   const desired: Taint[] = [];
   for (const [type, status, key] of conditionTaints)
     if (conditionOf(node, type)?.status === status) desired.push({ key, effect: "NoSchedule" });
-  if (node.spec?.unschedulable) desired.push({ key: nodeTaints.unschedulable, effect: "NoSchedule" });
+  if (node.spec?.unschedulable)
+    desired.push({ key: nodeTaints.unschedulable, effect: "NoSchedule" });
   const ready = conditionOf(node, "Ready")?.status;
-  const key = ready === "False" ? nodeTaints.notReady : ready === "Unknown" ? nodeTaints.unreachable : undefined;
+  const key =
+    ready === "False"
+      ? nodeTaints.notReady
+      : ready === "Unknown"
+        ? nodeTaints.unreachable
+        : undefined;
   if (key) {
     const other = key === nodeTaints.notReady ? nodeTaints.unreachable : nodeTaints.notReady;
-    const hasNoExecuteTaint = current.some((t) => t.effect === "NoExecute" && (t.key === key || t.key === other));
-    if (evict === "now" || (evict === "later" && hasNoExecuteTaint)) desired.push({ key, effect: "NoExecute" });
+    const hasNoExecuteTaint = current.some(
+      (t) => t.effect === "NoExecute" && (t.key === key || t.key === other),
+    );
+    if (evict === "now" || (evict === "later" && hasNoExecuteTaint))
+      desired.push({ key, effect: "NoExecute" });
   }
   const managed = (t: Taint) =>
-    managedTaintKeys.has(t.key) && (t.effect === "NoSchedule" || (t.effect === "NoExecute" && isReadiness(t.key)));
+    managedTaintKeys.has(t.key) &&
+    (t.effect === "NoSchedule" || (t.effect === "NoExecute" && isReadiness(t.key)));
   const kept = current.filter((t) => {
     if (!managed(t)) return true;
     // The not-ready taint from the node's registration stays until its first status report.
-    if (ready === undefined && t.key === nodeTaints.notReady && t.effect === "NoSchedule") return true;
+    if (ready === undefined && t.key === nodeTaints.notReady && t.effect === "NoSchedule")
+      return true;
     return desired.some((w) => w.key === t.key && w.effect === t.effect);
   });
   const added = desired
@@ -119,14 +148,29 @@ const isReadiness = (key: string) => key === nodeTaints.notReady || key === node
 
 export type ZoneState = "Normal" | "PartialDisruption" | "FullDisruption";
 
-/** Classifies a zone's health. If many of its nodes fail at once, a network partition is the likelier cause. */
-export function computeZoneState(ready: number, notReady: number, unhealthyThreshold = 0.55): ZoneState {
+/**
+ * Classifies a zone's health. If many of its nodes fail at once, a network partition is the
+ * likelier cause.
+ */
+export function computeZoneState(
+  ready: number,
+  notReady: number,
+  unhealthyThreshold = 0.55,
+): ZoneState {
   if (ready === 0 && notReady > 0) return "FullDisruption";
-  return notReady > 2 && notReady / (notReady + ready) >= unhealthyThreshold ? "PartialDisruption" : "Normal";
+  return notReady > 2 && notReady / (notReady + ready) >= unhealthyThreshold
+    ? "PartialDisruption"
+    : "Normal";
 }
 
 /** The number of nodes per second whose pods may be evicted. */
-export function evictionRate(state: ZoneState, size: number, rate: number, secondary = 0.01, large = 50): number {
+export function evictionRate(
+  state: ZoneState,
+  size: number,
+  rate: number,
+  secondary = 0.01,
+  large = 50,
+): number {
   if (state === "PartialDisruption") return size > large ? secondary : 0;
   return rate;
 }
@@ -140,10 +184,19 @@ export function zoneOf(node: Node): string {
 }
 
 /** Maps stable node labels to their names before 1.14. */
-const betaLabels = { "kubernetes.io/os": "beta.kubernetes.io/os", "kubernetes.io/arch": "beta.kubernetes.io/arch" };
+const betaLabels = {
+  "kubernetes.io/os": "beta.kubernetes.io/os",
+  "kubernetes.io/arch": "beta.kubernetes.io/arch",
+};
 
 /** Returns the beta labels that are missing or differ from the stable ones, or undefined. */
-export function reconcileBetaLabels({ metadata: { labels = {} } }: Node): Record<string, string> | undefined {
-  const outdated = Object.entries(betaLabels).filter(([stable, beta]) => labels[stable] !== undefined && labels[stable] !== labels[beta]);
-  return outdated.length === 0 ? undefined : Object.fromEntries(outdated.map(([stable, beta]) => [beta, labels[stable]!]));
+export function reconcileBetaLabels({
+  metadata: { labels = {} },
+}: Node): Record<string, string> | undefined {
+  const outdated = Object.entries(betaLabels).filter(
+    ([stable, beta]) => labels[stable] !== undefined && labels[stable] !== labels[beta],
+  );
+  return outdated.length === 0
+    ? undefined
+    : Object.fromEntries(outdated.map(([stable, beta]) => [beta, labels[stable]!]));
 }

@@ -3,9 +3,17 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { monitorNodeHealth, type NodeMonitorState } from "./monitor.ts";
 
 const now = Date.UTC(2026, 0, 1);
-const settings = { nodeMonitorGracePeriod: 50_000, nodeStartupGracePeriod: 60_000, nodeEvictionRate: 0.1 };
+const settings = {
+  nodeMonitorGracePeriod: 50_000,
+  nodeStartupGracePeriod: 60_000,
+  nodeEvictionRate: 0.1,
+};
 
-const node = (ready: "True" | "False" | "Unknown", name = "n", taints: coreV1.Taint[] = []): coreV1.Node => ({
+const node = (
+  ready: "True" | "False" | "Unknown",
+  name = "n",
+  taints: coreV1.Taint[] = [],
+): coreV1.Node => ({
   metadata: { name, creationTimestamp: new Date(now).toISOString() },
   spec: { taints },
   status: {
@@ -17,19 +25,33 @@ const node = (ready: "True" | "False" | "Unknown", name = "n", taints: coreV1.Ta
     })),
   },
 });
-const pod = (ready: "True" | "False", phase: coreV1.PodStatus["phase"] = "Running"): coreV1.Pod => ({
+const pod = (
+  ready: "True" | "False",
+  phase: coreV1.PodStatus["phase"] = "Running",
+): coreV1.Pod => ({
   metadata: { name: `${phase}-${ready}`, uid: "u" },
   spec: { containers: [] },
   status: { phase, conditions: [{ type: "Ready", status: ready }] },
 });
 
 const none: NodeMonitorState = { health: undefined, evictionAllowed: false, limiter: undefined };
-const sync = (state: NodeMonitorState, n: coreV1.Node, overrides: { at?: number; others?: coreV1.Node[]; pods?: coreV1.Pod[] } = {}) => {
+const sync = (
+  state: NodeMonitorState,
+  n: coreV1.Node,
+  overrides: { at?: number; others?: coreV1.Node[]; pods?: coreV1.Pod[] } = {},
+) => {
   const { at = 0, others = [], pods = [] } = overrides;
   const wallTime = now + at * 1000;
   return monitorNodeHealth(
     state,
-    { node: n, renewTime: "r", monotonicTime: wallTime, wallTime, allNodes: () => [n, ...others], podsOfNode: () => pods },
+    {
+      node: n,
+      renewTime: "r",
+      monotonicTime: wallTime,
+      wallTime,
+      allNodes: () => [n, ...others],
+      podsOfNode: () => pods,
+    },
     settings,
   );
 };
@@ -55,11 +77,15 @@ describe("a node", () => {
   test("also gets the beta labels", () => {
     const labelled = (labels: Record<string, string>) => {
       const n = node("True");
-      return sync(none, { ...n, metadata: { ...n.metadata, labels } }).writes.map((w) => w.op === "patch" && w.patch);
+      return sync(none, { ...n, metadata: { ...n.metadata, labels } }).writes.map(
+        (w) => w.op === "patch" && w.patch,
+      );
     };
     const os = { "kubernetes.io/os": "linux" };
     const both = { ...os, "beta.kubernetes.io/os": "linux" };
-    expect(labelled({ ...os, "beta.kubernetes.io/os": "x" })).toEqual([{ metadata: { labels: { "beta.kubernetes.io/os": "linux" } } }]);
+    expect(labelled({ ...os, "beta.kubernetes.io/os": "x" })).toEqual([
+      { metadata: { labels: { "beta.kubernetes.io/os": "linux" } } },
+    ]);
     expect([labelled(os).length, labelled(both).length, labelled({}).length]).toEqual([1, 0, 0]);
   });
 
@@ -68,13 +94,21 @@ describe("a node", () => {
     const silent = sync(state, node("True"), { at: 51, others: healthy, pods: [pod("True")] });
     expect(silent.writes).toMatchObject([{ op: "update", subresource: "status" }]);
     expect(silent.podWrites).toEqual([]);
-    const after = sync(silent.state, node("Unknown"), { at: 51, others: healthy, pods: [pod("True")] });
+    const after = sync(silent.state, node("Unknown"), {
+      at: 51,
+      others: healthy,
+      pods: [pod("True")],
+    });
     expect(taints(after)).toEqual(["unreachable:NoSchedule", "unreachable:NoExecute"]);
     expect(after.podWrites).toHaveLength(1);
   });
 
   test.each<[what: string, others: coreV1.Node[], taints: string[]]>([
-    ["has its pods evicted if other nodes are ready", healthy, ["not-ready:NoSchedule", "not-ready:NoExecute"]],
+    [
+      "has its pods evicted if other nodes are ready",
+      healthy,
+      ["not-ready:NoSchedule", "not-ready:NoExecute"],
+    ],
     ["keeps its pods if no node is ready", [node("False", "a")], ["not-ready:NoSchedule"]],
     [
       "keeps its pods in a small, partially disrupted zone",
@@ -90,9 +124,16 @@ describe("a node", () => {
     const { limiter } = first.state;
     const second = sync({ ...none, limiter }, node("False", "y"), { at: 5, others: healthy });
     expect([first.state.evictionAllowed, second.state.evictionAllowed]).toEqual([true, false]);
-    expect(sync(second.state, node("False", "y"), { at: 10, others: healthy }).state.evictionAllowed).toBe(true);
-    expect(sync(first.state, node("False", "x"), { at: 5, others: healthy }).state).toMatchObject({ evictionAllowed: true, limiter });
-    expect(sync(first.state, node("True", "x"), { at: 5, others: healthy }).state.evictionAllowed).toBe(false);
+    expect(
+      sync(second.state, node("False", "y"), { at: 10, others: healthy }).state.evictionAllowed,
+    ).toBe(true);
+    expect(sync(first.state, node("False", "x"), { at: 5, others: healthy }).state).toMatchObject({
+      evictionAllowed: true,
+      limiter,
+    });
+    expect(
+      sync(first.state, node("True", "x"), { at: 5, others: healthy }).state.evictionAllowed,
+    ).toBe(false);
   });
 
   test("has its pods marked unready if it is unreachable, but not if it reports NotReady itself", () => {

@@ -1,4 +1,5 @@
-// One health check of a node: computes the next state and the writes (k8s.io/kubernetes/pkg/controller/nodelifecycle).
+// One health check of a node: computes the next state and the writes
+// (k8s.io/kubernetes/pkg/controller/nodelifecycle).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { isTerminal } from "../../api/rules/pods.ts";
@@ -31,7 +32,10 @@ export interface EvictionLimiter {
 
 export interface NodeMonitorState {
   readonly health: NodeHealth | undefined;
-  /** Whether the rate limiter has admitted the node's NoExecute taint. Reset when the node is ready again. */
+  /**
+   * Whether the rate limiter has admitted the node's NoExecute taint. Reset when the node is ready
+   * again.
+   */
   readonly evictionAllowed: boolean;
   /** Shared by the nodes of a zone. */
   readonly limiter: EvictionLimiter | undefined;
@@ -58,10 +62,15 @@ export interface NodePlan {
   readonly podWrites: readonly (readonly Write[])[];
 }
 
-type Settings = Pick<ManagerSettings, "nodeMonitorGracePeriod" | "nodeStartupGracePeriod" | "nodeEvictionRate">;
+type Settings = Pick<
+  ManagerSettings,
+  "nodeMonitorGracePeriod" | "nodeStartupGracePeriod" | "nodeEvictionRate"
+>;
 
 /** Counts each zone's ready and unready nodes. */
-function countZones(all: readonly coreV1.Node[]): ReadonlyMap<string, { ready: number; notReady: number }> {
+function countZones(
+  all: readonly coreV1.Node[],
+): ReadonlyMap<string, { ready: number; notReady: number }> {
   const zones = new Map<string, { ready: number; notReady: number }>();
   for (const node of all) {
     if (node.metadata.labels?.["node.kubernetes.io/exclude-disruption"] !== undefined) continue;
@@ -73,9 +82,19 @@ function countZones(all: readonly coreV1.Node[]): ReadonlyMap<string, { ready: n
   return zones;
 }
 
-/** Takes a token from the bucket if one is available. The bucket is refilled whenever the rate changes. */
-function tryAccept(limiter: EvictionLimiter | undefined, rate: number, now: number): { taken: boolean; limiter: EvictionLimiter } {
-  const tokens = limiter?.rate === rate ? Math.min(1, limiter.tokens + ((now - limiter.updatedAt) / 1000) * rate) : 1;
+/**
+ * Takes a token from the bucket if one is available. The bucket is refilled whenever the rate
+ * changes.
+ */
+function tryAccept(
+  limiter: EvictionLimiter | undefined,
+  rate: number,
+  now: number,
+): { taken: boolean; limiter: EvictionLimiter } {
+  const tokens =
+    limiter?.rate === rate
+      ? Math.min(1, limiter.tokens + ((now - limiter.updatedAt) / 1000) * rate)
+      : 1;
   const taken = tokens >= 1;
   return { taken, limiter: { rate, tokens: taken ? tokens - 1 : tokens, updatedAt: now } };
 }
@@ -89,8 +108,10 @@ function mayEvict(
   const never = { evict: "never", state: { ...state, evictionAllowed: false } } as const;
   if (readiness(input.node) === "True") return never;
   const zones = countZones(input.allNodes());
-  // If no node is ready, the control plane is probably partitioned, and evicted pods could not be rescheduled.
-  if ([...zones.values()].every((z) => computeZoneState(z.ready, z.notReady) === "FullDisruption")) return never;
+  // If no node is ready, the control plane is probably partitioned, and evicted pods could not be
+  // rescheduled.
+  if ([...zones.values()].every((z) => computeZoneState(z.ready, z.notReady) === "FullDisruption"))
+    return never;
   const { ready, notReady } = zones.get(zoneOf(input.node)) ?? { ready: 0, notReady: 1 };
   const size = ready + notReady;
   if (state.evictionAllowed) return { evict: "now", state };
@@ -106,16 +127,31 @@ function mayEvict(
 function markPodNotReady(pod: coreV1.Pod, time: number): Write[] {
   const conditions = [{ type: "Ready", status: "False", lastTransitionTime: timestamp(time) }];
   return [
-    patch(pods, pod, "strategic", { metadata: { uid: pod.metadata.uid }, status: { conditions } }, "status"),
+    patch(
+      pods,
+      pod,
+      "strategic",
+      { metadata: { uid: pod.metadata.uid }, status: { conditions } },
+      "status",
+    ),
     event(pods, pod, "Warning", "NodeNotReady", "Node is not ready"),
   ];
 }
 
-export function monitorNodeHealth(before: NodeMonitorState, input: NodeInput, settings: Settings): NodePlan {
+export function monitorNodeHealth(
+  before: NodeMonitorState,
+  input: NodeInput,
+  settings: Settings,
+): NodePlan {
   const { node, monotonicTime, wallTime } = input;
   const health = updateNodeHealth(before.health, node, input.renewTime, monotonicTime);
-  const gracePeriod = hasReported(health) ? settings.nodeMonitorGracePeriod : settings.nodeStartupGracePeriod;
-  const conditions = monotonicTime - health.lastHeartbeatAt > gracePeriod ? unknownConditions(node, wallTime) : undefined;
+  const gracePeriod = hasReported(health)
+    ? settings.nodeMonitorGracePeriod
+    : settings.nodeStartupGracePeriod;
+  const conditions =
+    monotonicTime - health.lastHeartbeatAt > gracePeriod
+      ? unknownConditions(node, wallTime)
+      : undefined;
   // The status update triggers another sync, which sets the taints.
   if (conditions)
     return {

@@ -1,4 +1,5 @@
-// Computes the next step in binding a PVC (k8s.io/kubernetes/pkg/controller/volume/persistentvolume, syncClaim).
+// Computes the next step in binding a PVC
+// (k8s.io/kubernetes/pkg/controller/volume/persistentvolume, syncClaim).
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
@@ -24,8 +25,13 @@ export interface ClaimInput {
 
 const DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
 
-/** Returns the default StorageClass. As upstream, the newest wins if several are marked as the default. */
-export const defaultStorageClass = (classes: readonly storage.StorageClass[]): storage.StorageClass | undefined =>
+/**
+ * Returns the default StorageClass. As upstream, the newest wins if several are marked as the
+ * default.
+ */
+export const defaultStorageClass = (
+  classes: readonly storage.StorageClass[],
+): storage.StorageClass | undefined =>
   classes
     .filter((c) => c.metadata.annotations?.[DEFAULT_CLASS] === "true")
     .sort((a, b) => {
@@ -33,11 +39,15 @@ export const defaultStorageClass = (classes: readonly storage.StorageClass[]): s
       return x === y ? (a.metadata.name! < b.metadata.name! ? -1 : 1) : x > y ? -1 : 1;
     })[0];
 
-/** Returns the writes for the next binding step. Each write requeues the PVC, which triggers the following step. */
+/**
+ * Returns the writes for the next binding step. Each write requeues the PVC, which triggers the
+ * following step.
+ */
 export function syncClaim(input: ClaimInput): Write[] {
   const { claim, volumes } = input;
   const requested = volumes.find((v) => v.metadata.name === claim.spec.volumeName);
-  if (claim.metadata.annotations?.[volumeAnnotations.bindCompleted] !== undefined) return syncBoundClaim(claim, requested);
+  if (claim.metadata.annotations?.[volumeAnnotations.bindCompleted] !== undefined)
+    return syncBoundClaim(claim, requested);
   if (!claim.spec.volumeName) return syncUnboundClaim(input);
   if (!requested) return markPending(claim);
   if (!requested.spec.claimRef) {
@@ -59,12 +69,28 @@ export function syncClaim(input: ClaimInput): Write[] {
   );
 }
 
-function syncBoundClaim(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume | undefined): Write[] {
+function syncBoundClaim(
+  claim: core.PersistentVolumeClaim,
+  volume: core.PersistentVolume | undefined,
+): Write[] {
   if (!claim.spec.volumeName)
-    return markLost(claim, "ClaimLost", "Bound claim has lost reference to PersistentVolume. Data on the volume is lost!");
-  if (!volume) return markLost(claim, "ClaimLost", "Bound claim has lost its PersistentVolume. Data on the volume is lost!");
+    return markLost(
+      claim,
+      "ClaimLost",
+      "Bound claim has lost reference to PersistentVolume. Data on the volume is lost!",
+    );
+  if (!volume)
+    return markLost(
+      claim,
+      "ClaimLost",
+      "Bound claim has lost its PersistentVolume. Data on the volume is lost!",
+    );
   if (volume.spec.claimRef && volume.spec.claimRef.uid !== claim.metadata.uid)
-    return markLost(claim, "ClaimMisbound", "Two claims are bound to the same volume, this one is bound incorrectly");
+    return markLost(
+      claim,
+      "ClaimMisbound",
+      "Two claims are bound to the same volume, this one is bound incorrectly",
+    );
   return bind(claim, volume);
 }
 
@@ -78,11 +104,21 @@ function syncUnboundClaim({ claim, volumes, classes, unscheduledPods }: ClaimInp
     // The PVC was created before there was a default StorageClass.
     const defaultClass = defaultStorageClass(classes);
     if (defaultClass)
-      return [update(persistentVolumeClaims, { ...claim, spec: { ...claim.spec, storageClassName: defaultClass.metadata.name! } })];
+      return [
+        update(persistentVolumeClaims, {
+          ...claim,
+          spec: { ...claim.spec, storageClassName: defaultClass.metadata.name! },
+        }),
+      ];
   }
   if (delayBinding && !claim.metadata.annotations?.[volumeAnnotations.selectedNode])
     return unscheduledPods.length === 0
-      ? markPending(claim, "Normal", "WaitForFirstConsumer", "waiting for first consumer to be created before binding")
+      ? markPending(
+          claim,
+          "Normal",
+          "WaitForFirstConsumer",
+          "waiting for first consumer to be created before binding",
+        )
       : markPending(
           claim,
           "Normal",
@@ -90,9 +126,19 @@ function syncUnboundClaim({ claim, volumes, classes, unscheduledPods }: ClaimInp
           `waiting for ${unscheduledPods.length > 1 ? "pods" : "pod"} ${unscheduledPods.join(",")} to be scheduled`,
         );
   if (name === "")
-    return markPending(claim, "Normal", "FailedBinding", "no persistent volumes available for this claim and no storage class is set");
+    return markPending(
+      claim,
+      "Normal",
+      "FailedBinding",
+      "no persistent volumes available for this claim and no storage class is set",
+    );
   if (!storageClass)
-    return markPending(claim, "Warning", "ProvisioningFailed", `storageclass.storage.k8s.io ${JSON.stringify(name)} not found`);
+    return markPending(
+      claim,
+      "Warning",
+      "ProvisioningFailed",
+      `storageclass.storage.k8s.io ${JSON.stringify(name)} not found`,
+    );
   return provisionClaim(claim, storageClass.provisioner);
 }
 
@@ -106,14 +152,19 @@ function provisionClaim(claim: core.PersistentVolumeClaim, provisioner: string):
     [volumeAnnotations.betaProvisioner]: provisioner,
   };
   if (!deepEqual(annotations, claim.metadata.annotations))
-    return [update(persistentVolumeClaims, { ...claim, metadata: { ...claim.metadata, annotations } })];
+    return [
+      update(persistentVolumeClaims, { ...claim, metadata: { ...claim.metadata, annotations } }),
+    ];
   const message =
     `Waiting for a volume to be created either by the external provisioner '${provisioner}' or manually by the system administrator. ` +
     "If volume creation is delayed, please verify that the provisioner is running and correctly registered.";
   return markPending(claim, "Normal", "ExternalProvisioning", message);
 }
 
-/** Updates the PV before the PVC, so that a crash between the two updates leaves the PV reserved for this PVC. */
+/**
+ * Updates the PV before the PVC, so that a crash between the two updates leaves the PV reserved for
+ * this PVC.
+ */
 function bind(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume): Write[] {
   const { metadata } = claim;
   if (volume.spec.claimRef?.uid !== metadata.uid) {
@@ -129,20 +180,34 @@ function bind(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume):
       resourceVersion: metadata.resourceVersion,
     };
     const annotations = { ...volume.metadata.annotations, ...boundByController };
-    return [update(persistentVolumes, { ...volume, metadata: { ...volume.metadata, annotations }, spec: { ...volume.spec, claimRef } })];
+    return [
+      update(persistentVolumes, {
+        ...volume,
+        metadata: { ...volume.metadata, annotations },
+        spec: { ...volume.spec, claimRef },
+      }),
+    ];
   }
   const annotations = {
     ...metadata.annotations,
     ...(claim.spec.volumeName ? {} : { [volumeAnnotations.boundByController]: "yes" }),
     [volumeAnnotations.bindCompleted]: "yes",
   };
-  if (claim.spec.volumeName !== volume.metadata.name || !deepEqual(annotations, metadata.annotations)) {
+  if (
+    claim.spec.volumeName !== volume.metadata.name ||
+    !deepEqual(annotations, metadata.annotations)
+  ) {
     const spec = { ...claim.spec, volumeName: volume.metadata.name! };
-    return [update(persistentVolumeClaims, { ...claim, metadata: { ...metadata, annotations }, spec })];
+    return [
+      update(persistentVolumeClaims, { ...claim, metadata: { ...metadata, annotations }, spec }),
+    ];
   }
   const { phase, accessModes, capacity } = claim.status ?? {};
   // Once the PVC is bound, the resizer maintains its capacity.
-  const size = phase === "Bound" && capacity?.storage ? capacity : { ...capacity, storage: volume.spec.capacity?.storage ?? "0" };
+  const size =
+    phase === "Bound" && capacity?.storage
+      ? capacity
+      : { ...capacity, storage: volume.spec.capacity?.storage ?? "0" };
   const attributes = volume.spec.volumeAttributesClassName;
   const status = {
     ...claim.status,
@@ -151,14 +216,23 @@ function bind(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume):
     capacity: size,
     ...(attributes && phase !== "Bound" ? { currentVolumeAttributesClassName: attributes } : {}),
   };
-  if (phase === "Bound" && deepEqual(accessModes, status.accessModes) && deepEqual(capacity, size)) return [];
+  if (phase === "Bound" && deepEqual(accessModes, status.accessModes) && deepEqual(capacity, size))
+    return [];
   return [updateStatus(persistentVolumeClaims, { ...claim, status })];
 }
 
-function markPending(claim: core.PersistentVolumeClaim, type?: EventType, reason = "", message = ""): Write[] {
+function markPending(
+  claim: core.PersistentVolumeClaim,
+  type?: EventType,
+  reason = "",
+  message = "",
+): Write[] {
   const events = type ? [event(persistentVolumeClaims, claim, type, reason, message)] : [];
   if (claim.status?.phase === "Pending") return events;
-  return [...events, updateStatus(persistentVolumeClaims, { ...claim, status: { phase: "Pending" } })];
+  return [
+    ...events,
+    updateStatus(persistentVolumeClaims, { ...claim, status: { phase: "Pending" } }),
+  ];
 }
 
 function markLost(claim: core.PersistentVolumeClaim, reason: string, message: string): Write[] {

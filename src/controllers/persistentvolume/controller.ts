@@ -1,12 +1,24 @@
-// The PersistentVolume binder: watches PVCs and PVs, and executes the steps of claim.ts and volume.ts.
+// The PersistentVolume binder: watches PVCs and PVs, and executes the steps of claim.ts and
+// volume.ts.
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { pvcNamesOf } from "../../api/rules/pod-references.ts";
 import { candidateVolumes, storageClassOf, volumeIndexes } from "../../api/rules/volumes.ts";
 import { isNotFound } from "../../api/status.ts";
-import { keyOf, persistentVolumeClaims, persistentVolumes, pods, storageClasses } from "../../client/resources.ts";
+import {
+  keyOf,
+  persistentVolumeClaims,
+  persistentVolumes,
+  pods,
+  storageClasses,
+} from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { Expectations } from "../framework/expectations.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { remove, type Write } from "../framework/write.ts";
@@ -20,27 +32,34 @@ const CLAIM = "claim ";
 const VOLUME = "volume ";
 
 /** The key of the PV's claimRef, or "" if it has none. */
-const claimKey = ({ spec: { claimRef } }: core.PersistentVolume): string => (claimRef ? `${claimRef.namespace}/${claimRef.name}` : "");
+const claimKey = ({ spec: { claimRef } }: core.PersistentVolume): string =>
+  claimRef ? `${claimRef.namespace}/${claimRef.name}` : "";
 
 function ignoreNotFound(error: unknown): undefined {
   if (!isNotFound(error)) throw error;
 }
 
-export function persistentVolumeBinder(ctx: ControllerContext, { deleteHostPath }: ManagerSettings): Controller {
+export function persistentVolumeBinder(
+  ctx: ControllerContext,
+  { deleteHostPath }: ManagerSettings,
+): Controller {
   const sink = ctx.events("persistentvolume-controller");
   const claims = ctx.informers.for(persistentVolumeClaims);
   const volumes = ctx.informers.for(persistentVolumes);
   const classes = ctx.informers.for(storageClasses);
   const allPods = ctx.informers.for(pods);
   for (const [name, values] of Object.entries(volumeIndexes)) volumes.addIndex(name, values);
-  claims.addIndex("waiting by class", (c) => (c.status?.phase === "Bound" || c.status?.phase === "Lost" ? [] : [storageClassOf(c)]));
+  claims.addIndex("waiting by class", (c) =>
+    c.status?.phase === "Bound" || c.status?.phase === "Lost" ? [] : [storageClassOf(c)],
+  );
   allPods.addIndex("claims without a node", (p) =>
     p.spec.nodeName ? [] : Array.from(pvcNamesOf(p), (name) => `${p.metadata.namespace}/${name}`),
   );
 
   // Without expectations, the next PVC could choose a PV that was just bound.
   const expectations = new Expectations(ctx.clock);
-  const latest = <T extends KubeObject>(cached: T): T => expectations.latest(cached.metadata.uid!, cached);
+  const latest = <T extends KubeObject>(cached: T): T =>
+    expectations.latest(cached.metadata.uid!, cached);
   const executeWrites = async (key: string, writes: readonly Write[]) => {
     for (const write of writes) {
       const stored = await execute(ctx.transport, sink, write);
@@ -51,17 +70,30 @@ export function persistentVolumeBinder(ctx: ControllerContext, { deleteHostPath 
   };
 
   /** Confirms a PVC's absence with the API server, because releasing a PV can delete its data. */
-  const getClaim = async ({ spec: { claimRef } }: core.PersistentVolume): Promise<core.PersistentVolumeClaim | undefined> => {
+  const getClaim = async ({
+    spec: { claimRef },
+  }: core.PersistentVolume): Promise<core.PersistentVolumeClaim | undefined> => {
     if (!claimRef?.uid) return undefined;
     const known = claims.lister.get(`${claimRef.namespace}/${claimRef.name}`);
     if (known?.metadata.uid === claimRef.uid) return latest(known);
-    const target = { ...persistentVolumeClaims, namespace: claimRef.namespace, name: claimRef.name! };
+    const target = {
+      ...persistentVolumeClaims,
+      namespace: claimRef.namespace,
+      name: claimRef.name!,
+    };
     return ctx.transport.get<core.PersistentVolumeClaim>(target).catch(ignoreNotFound);
   };
 
-  const deleteVolume = async (key: string, volume: core.PersistentVolume, directory: string): Promise<void> => {
-    const live = await ctx.transport.get({ ...persistentVolumes, name: volume.metadata.name! }).catch(ignoreNotFound);
-    // The cache may lack a change to Retain or a new claim. The event of that change syncs the PV again.
+  const deleteVolume = async (
+    key: string,
+    volume: core.PersistentVolume,
+    directory: string,
+  ): Promise<void> => {
+    const live = await ctx.transport
+      .get({ ...persistentVolumes, name: volume.metadata.name! })
+      .catch(ignoreNotFound);
+    // The cache may lack a change to Retain or a new claim. The event of that change syncs the PV
+    // again.
     if (live?.metadata.resourceVersion !== volume.metadata.resourceVersion) return;
     try {
       await deleteHostPath?.(directory);
@@ -92,7 +124,9 @@ export function persistentVolumeBinder(ctx: ControllerContext, { deleteHostPath 
       claim,
       volumes: (requested ? [requested, ...fitting] : fitting).map(latest),
       classes: classes.lister.list(),
-      unscheduledPods: allPods.lister.byIndex("claims without a node", name).map((p) => p.metadata.name!),
+      unscheduledPods: allPods.lister
+        .byIndex("claims without a node", name)
+        .map((p) => p.metadata.name!),
     });
     await executeWrites(key, writes);
   };
@@ -106,20 +140,24 @@ export function persistentVolumeBinder(ctx: ControllerContext, { deleteHostPath 
   const enqueueVolume = (v: core.PersistentVolume) => {
     queue.add(VOLUME + v.metadata.name);
     if (v.spec.claimRef) queue.add(CLAIM + claimKey(v));
-    else for (const c of claims.lister.byIndex("waiting by class", storageClassOf(v))) queue.add(CLAIM + keyOf(c));
+    else
+      for (const c of claims.lister.byIndex("waiting by class", storageClassOf(v)))
+        queue.add(CLAIM + keyOf(c));
   };
   claims.on({
     add: enqueueClaim,
     update: (_, c) => enqueueClaim(c),
     delete: (c) => {
       expectations.forget(c.metadata.uid!);
-      for (const v of volumes.lister.byIndex("claim of volume", keyOf(c))) queue.add(VOLUME + v.metadata.name);
+      for (const v of volumes.lister.byIndex("claim of volume", keyOf(c)))
+        queue.add(VOLUME + v.metadata.name);
     },
   });
   volumes.on({
     add: enqueueVolume,
     update: (before, v) => {
-      if (before.spec.claimRef && claimKey(before) !== claimKey(v)) queue.add(CLAIM + claimKey(before));
+      if (before.spec.claimRef && claimKey(before) !== claimKey(v))
+        queue.add(CLAIM + claimKey(before));
       enqueueVolume(v);
     },
     delete: (v) => {

@@ -10,14 +10,20 @@ import { ControllerManager } from "../mod.ts";
 let manager: ControllerManager;
 afterEach(() => manager.stop());
 
-/** Creates a hostPath PV whose PVC is gone. Returns a function that lists the statuses of all PVs. */
+/**
+ * Creates a hostPath PV whose PVC is gone. Returns a function that lists the statuses of all PVs.
+ */
 async function release(
   path: string,
   policy: core.PersistentVolumeReclaimPolicy,
   deleteHostPath?: ManagerSettings["deleteHostPath"],
 ): Promise<() => Promise<unknown[]>> {
   const transport = new MemoryApi();
-  manager = new ControllerManager({ transport, controllers: ["persistentvolume-binder-controller"], deleteHostPath });
+  manager = new ControllerManager({
+    transport,
+    controllers: ["persistentvolume-binder-controller"],
+    deleteHostPath,
+  });
   await manager.start();
   const volumes = resource(transport, persistentVolumes);
   await volumes.create({
@@ -45,19 +51,24 @@ test.each([
   ["/tmp//", "Delete"],
   ["/tmp/./.", "Delete"],
   ["/tmp/data", "Recycle"],
-] as const)("the hostPath %s with the policy %s fails, and keeps its data", async (path, policy) => {
-  const deleteHostPath = mock(async () => {});
-  const statuses = await release(path, policy, deleteHostPath);
-  await eventually(async () => expect(await statuses()).toMatchObject([{ phase: "Failed" }]));
-  expect(deleteHostPath).not.toHaveBeenCalled();
-});
+] as const)(
+  "the hostPath %s with the policy %s fails, and keeps its data",
+  async (path, policy) => {
+    const deleteHostPath = mock(async () => {});
+    const statuses = await release(path, policy, deleteHostPath);
+    await eventually(async () => expect(await statuses()).toMatchObject([{ phase: "Failed" }]));
+    expect(deleteHostPath).not.toHaveBeenCalled();
+  },
+);
 
 test("a PV is Failed until its directory can be deleted", async () => {
   let isBusy = true;
   const statuses = await release("/tmp/data", "Delete", async () => {
     if (isBusy) throw new Error("busy");
   });
-  await eventually(async () => expect(await statuses()).toMatchObject([{ phase: "Failed", message: "busy" }]));
+  await eventually(async () =>
+    expect(await statuses()).toMatchObject([{ phase: "Failed", message: "busy" }]),
+  );
   isBusy = false;
   await eventually(async () => expect(await statuses()).toEqual([]));
 });

@@ -1,4 +1,5 @@
-// Computes a PV's phase, and reclaims it (k8s.io/kubernetes/pkg/controller/volume/persistentvolume, syncVolume).
+// Computes a PV's phase, and reclaims it (k8s.io/kubernetes/pkg/controller/volume/persistentvolume,
+// syncVolume).
 import type * as core from "../../api/gen/core/v1.ts";
 import { volumeAnnotations } from "../../api/rules/volumes.ts";
 import { persistentVolumes } from "../../client/resources.ts";
@@ -17,7 +18,11 @@ export function syncVolume(volume: Volume, claim: core.PersistentVolumeClaim | u
   // The PVC is bound to another PV.
   const { provisionedBy, boundByController } = volumeAnnotations;
   const { annotations = {} } = volume.metadata;
-  if (annotations[provisionedBy] !== undefined && volume.spec.persistentVolumeReclaimPolicy === "Delete") return reclaimVolume(volume);
+  if (
+    annotations[provisionedBy] !== undefined &&
+    volume.spec.persistentVolumeReclaimPolicy === "Delete"
+  )
+    return reclaimVolume(volume);
   if (annotations[boundByController] !== undefined) {
     const { [boundByController]: _, ...rest } = annotations;
     return [
@@ -33,45 +38,79 @@ export function syncVolume(volume: Volume, claim: core.PersistentVolumeClaim | u
   return [update(persistentVolumes, { ...volume, spec: { ...volume.spec, claimRef: reserved } })];
 }
 
-/** As upstream, only hostPath directories below /tmp are deleted. "/tmp//" and "/tmp/." are /tmp itself. */
-const isBelowTmp = (path: string): boolean => path.startsWith("/tmp/") && !/^\/tmp(\/\.?)*$/.test(path);
+/**
+ * As upstream, only hostPath directories below /tmp are deleted. "/tmp//" and "/tmp/." are /tmp
+ * itself.
+ */
+const isBelowTmp = (path: string): boolean =>
+  path.startsWith("/tmp/") && !/^\/tmp(\/\.?)*$/.test(path);
 
-const wasReleased = ({ status }: Volume) => status?.phase === "Released" || status?.phase === "Failed";
+const wasReleased = ({ status }: Volume) =>
+  status?.phase === "Released" || status?.phase === "Failed";
 
 /** Whether an external provisioner deletes the PV once it is released. */
 const hasDeleter = ({ metadata, spec }: Volume) =>
   spec.csi !== undefined || metadata.annotations?.[volumeAnnotations.provisionedBy] !== undefined;
 
-/** The directory to remove before a released hostPath PV is deleted. Undefined for all other PVs. */
-export function hostPathToDelete(volume: Volume, claim: core.PersistentVolumeClaim | undefined): string | undefined {
+/**
+ * The directory to remove before a released hostPath PV is deleted. Undefined for all other PVs.
+ */
+export function hostPathToDelete(
+  volume: Volume,
+  claim: core.PersistentVolumeClaim | undefined,
+): string | undefined {
   const { claimRef, hostPath, persistentVolumeReclaimPolicy: policy } = volume.spec;
-  if (!claimRef?.uid || claim?.metadata.uid === claimRef.uid || policy !== "Delete" || !wasReleased(volume) || hasDeleter(volume))
+  if (
+    !claimRef?.uid ||
+    claim?.metadata.uid === claimRef.uid ||
+    policy !== "Delete" ||
+    !wasReleased(volume) ||
+    hasDeleter(volume)
+  )
     return undefined;
   return hostPath && isBelowTmp(hostPath.path) ? hostPath.path : undefined;
 }
 
 function noDeleterMessage({ metadata, spec }: Volume): string {
-  if (spec.hostPath) return `host_path deleter only supports /tmp/.+ but received provided ${spec.hostPath.path}`;
-  const cause = spec.nfs || spec.local ? "no deletable volume plugin matched" : "no volume plugin matched";
+  if (spec.hostPath)
+    return `host_path deleter only supports /tmp/.+ but received provided ${spec.hostPath.path}`;
+  const cause =
+    spec.nfs || spec.local ? "no deletable volume plugin matched" : "no volume plugin matched";
   return `error getting deleter volume plugin for volume ${JSON.stringify(metadata.name)}: ${cause}`;
 }
 
-/** A provisioner deletes its own released PVs. Other PVs that should be deleted or recycled become Failed, and keep their data. */
+/**
+ * A provisioner deletes its own released PVs. Other PVs that should be deleted or recycled become
+ * Failed, and keep their data.
+ */
 function reclaimVolume(volume: Volume): Write[] {
   const policy = volume.spec.persistentVolumeReclaimPolicy;
   if (!wasReleased(volume)) return updateVolumePhase(volume, "Released");
   if (policy === "Retain" || (policy === "Delete" && hasDeleter(volume))) return [];
-  if (policy === "Recycle") return failVolume(volume, "VolumeFailedRecycle", "No recycler plugin found for the volume!");
+  if (policy === "Recycle")
+    return failVolume(volume, "VolumeFailedRecycle", "No recycler plugin found for the volume!");
   return failVolume(volume, "VolumeFailedDelete", noDeleterMessage(volume));
 }
 
 /** Reports, once, that a PV could not be reclaimed. */
 export function failVolume(volume: Volume, reason: string, message: string): Write[] {
   if (volume.status?.phase === "Failed") return [];
-  return [...updateVolumePhase(volume, "Failed", message), event(persistentVolumes, volume, "Warning", reason, message)];
+  return [
+    ...updateVolumePhase(volume, "Failed", message),
+    event(persistentVolumes, volume, "Warning", reason, message),
+  ];
 }
 
-function updateVolumePhase(volume: Volume, to: core.PersistentVolumePhase, message?: string): Write[] {
+function updateVolumePhase(
+  volume: Volume,
+  to: core.PersistentVolumePhase,
+  message?: string,
+): Write[] {
   if (volume.status?.phase === to) return [];
-  return [updateStatus(persistentVolumes, { ...volume, status: { phase: to, ...(message ? { message } : {}) } })];
+  return [
+    updateStatus(persistentVolumes, {
+      ...volume,
+      status: { phase: to, ...(message ? { message } : {}) },
+    }),
+  ];
 }

@@ -5,7 +5,10 @@ import { ScaleHistory } from "./behavior.ts";
 const FIVE_MINUTES = 300_000;
 const SECOND = 1000;
 
-/** Starts with `current` pods at second 0. Each step proposes a replica count at a given second, and applies the result. */
+/**
+ * Starts with `current` pods at second 0. Each step proposes a replica count at a given second, and
+ * applies the result.
+ */
 function run(
   current: number,
   behavior: autoscaling.HorizontalPodAutoscalerBehavior | undefined,
@@ -16,8 +19,14 @@ function run(
   history.recordInitialRecommendation(0, current);
   let now = current;
   return steps.map(([at, desired]) => {
-    const verdict = history.normalizeDesiredReplicas(at * SECOND, { current: now, desired, min: 1, max }, FIVE_MINUTES, behavior);
-    if (verdict.replicas !== now) history.storeScaleEvent(at * SECOND, now, verdict.replicas, behavior);
+    const verdict = history.normalizeDesiredReplicas(
+      at * SECOND,
+      { current: now, desired, min: 1, max },
+      FIVE_MINUTES,
+      behavior,
+    );
+    if (verdict.replicas !== now)
+      history.storeScaleEvent(at * SECOND, now, verdict.replicas, behavior);
     now = verdict.replicas;
     return now;
   });
@@ -45,7 +54,10 @@ test("by default, replicas at most double, and scale down after five minutes wit
   expect(run(8, undefined, [[15, 50]], 10)).toEqual([10]);
 });
 
-const rules = (more: autoscaling.HPAScalingRules): autoscaling.HPAScalingRules => ({ stabilizationWindowSeconds: 0, ...more });
+const rules = (more: autoscaling.HPAScalingRules): autoscaling.HPAScalingRules => ({
+  stabilizationWindowSeconds: 0,
+  ...more,
+});
 
 test("policies limit the scale-up per period", () => {
   const four = rules({ policies: [{ type: "Pods", value: 4, periodSeconds: 60 }] });
@@ -61,8 +73,12 @@ test("policies limit the scale-up per period", () => {
     { type: "Percent", value: 100, periodSeconds: 15 },
   ];
   expect(run(5, { scaleUp: rules({ policies: either }) }, [[0, 50]])).toEqual([10]);
-  expect(run(5, { scaleUp: rules({ policies: either, selectPolicy: "Min" }) }, [[0, 50]])).toEqual([7]);
-  expect(run(5, { scaleUp: rules({ policies: either, selectPolicy: "Disabled" }) }, [[0, 50]])).toEqual([5]);
+  expect(run(5, { scaleUp: rules({ policies: either, selectPolicy: "Min" }) }, [[0, 50]])).toEqual([
+    7,
+  ]);
+  expect(
+    run(5, { scaleUp: rules({ policies: either, selectPolicy: "Disabled" }) }, [[0, 50]]),
+  ).toEqual([5]);
 });
 
 test("policies limit the scale-down per period", () => {
@@ -91,7 +107,10 @@ test("a stabilization window uses the highest recommendation to scale down, and 
   const all: autoscaling.HPAScalingPolicy[] = [{ type: "Percent", value: 1000, periodSeconds: 1 }];
   const behavior = {
     scaleUp: { stabilizationWindowSeconds: 60, policies: all },
-    scaleDown: { stabilizationWindowSeconds: 60, policies: [{ type: "Percent", value: 100, periodSeconds: 1 }] },
+    scaleDown: {
+      stabilizationWindowSeconds: 60,
+      policies: [{ type: "Percent", value: 100, periodSeconds: 1 }],
+    },
   };
   expect(
     run(5, behavior, [

@@ -25,7 +25,11 @@ class ScalingApi extends MemoryApi {
     const { subresource, ...of } = target;
     if (subresource !== "scale") return super.get<T>(target);
     const { metadata, spec } = await super.get<apps.Deployment>(of);
-    return { metadata, spec: { replicas: spec.replicas }, status: { replicas: spec.replicas, selector: "app=web" } } as T;
+    return {
+      metadata,
+      spec: { replicas: spec.replicas },
+      status: { replicas: spec.replicas, selector: "app=web" },
+    } as T;
   }
 
   override async update<T>(target: Target & { name: string }, object: object): Promise<T> {
@@ -59,10 +63,21 @@ afterEach(async () => {
   for (const m of running.splice(0)) await m.stop();
 });
 
-async function cluster(replicas: number, usage: string[], spec: Partial<autoscaling.HorizontalPodAutoscalerSpec>, conflicts = 0) {
+async function cluster(
+  replicas: number,
+  usage: string[],
+  spec: Partial<autoscaling.HorizontalPodAutoscalerSpec>,
+  conflicts = 0,
+) {
   const api = new ScalingApi();
   api.conflicts = conflicts;
-  api.resources.push({ group: "apps", version: "v1", resource: "deployments", kind: "Deployment", namespaced: true });
+  api.resources.push({
+    group: "apps",
+    version: "v1",
+    resource: "deployments",
+    kind: "Deployment",
+    namespaced: true,
+  });
   const template = { spec: { containers: [] } };
   await resource(api, deployments, "default").create({
     metadata: { name: "web", namespace: "default" },
@@ -74,7 +89,11 @@ async function cluster(replicas: number, usage: string[], spec: Partial<autoscal
     await resource(api, pods, "default").create({
       metadata: { name, namespace: "default", labels: { app: "web" } },
       spec: { containers: [{ name: "c", image: "i", resources: { requests: { cpu: "100m" } } }] },
-      status: { phase: "Running", startTime: long, conditions: [{ type: "Ready", status: "True", lastTransitionTime: long }] },
+      status: {
+        phase: "Running",
+        startTime: long,
+        conditions: [{ type: "Ready", status: "True", lastTransitionTime: long }],
+      },
     } as core.Pod);
     if (cpu) api.usage.set(name, { cpu, memory: "100Mi" });
   }
@@ -85,16 +104,25 @@ async function cluster(replicas: number, usage: string[], spec: Partial<autoscal
       scaleTargetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "web" },
       minReplicas: 1,
       maxReplicas: 10,
-      metrics: [{ type: "Resource", resource: { name: "cpu", target: { type: "Utilization", averageUtilization: 50 } } }],
+      metrics: [
+        {
+          type: "Resource",
+          resource: { name: "cpu", target: { type: "Utilization", averageUtilization: 50 } },
+        },
+      ],
       ...spec,
     },
   });
-  const manager = new ControllerManager({ transport: api, controllers: ["horizontal-pod-autoscaler-controller"] });
+  const manager = new ControllerManager({
+    transport: api,
+    controllers: ["horizontal-pod-autoscaler-controller"],
+  });
   running.push(manager);
   await manager.start();
   return until("a verdict", async () => {
     const { status } = await all.get("web");
-    if (status?.conditions?.some((c) => c.type === "ScalingActive") || status?.lastScaleTime) return { api, status };
+    if (status?.conditions?.some((c) => c.type === "ScalingActive") || status?.lastScaleTime)
+      return { api, status };
     return undefined;
   });
 }
@@ -107,7 +135,10 @@ test("a busy Deployment gets the pods that bring it to its target", async () => 
   expect(api.scaledTo).toEqual([4]);
   expect(status).toMatchObject({ currentReplicas: 2, desiredReplicas: 4 });
   expect(status.currentMetrics).toEqual([
-    { type: "Resource", resource: { name: "cpu", current: { averageUtilization: 100, averageValue: "100m" } } },
+    {
+      type: "Resource",
+      resource: { name: "cpu", current: { averageUtilization: 100, averageValue: "100m" } },
+    },
   ]);
   expect(conditions(status)).toEqual({
     AbleToScale: "True SucceededRescale",
@@ -126,7 +157,10 @@ test("an HPA enforces minReplicas and maxReplicas before it reads metrics", asyn
   expect((await cluster(12, [], {})).api.scaledTo).toEqual([10]);
   expect((await cluster(1, [], { minReplicas: 3 })).api.scaledTo).toEqual([3]);
   const off = await cluster(0, [], {});
-  expect([off.api.scaledTo, conditions(off.status).ScalingActive]).toEqual([[], "False ScalingDisabled"]);
+  expect([off.api.scaledTo, conditions(off.status).ScalingActive]).toEqual([
+    [],
+    "False ScalingDisabled",
+  ]);
 });
 
 test("an HPA without metrics reports the reason, and does not scale", async () => {
@@ -141,12 +175,21 @@ test("an HPA without metrics reports the reason, and does not scale", async () =
 
 test("the metric that proposes the most replicas wins", async () => {
   const metrics: autoscaling.MetricSpec[] = [
-    { type: "Resource", resource: { name: "cpu", target: { type: "Utilization", averageUtilization: 50 } } },
-    { type: "Resource", resource: { name: "memory", target: { type: "AverageValue", averageValue: "50Mi" } } },
+    {
+      type: "Resource",
+      resource: { name: "cpu", target: { type: "Utilization", averageUtilization: 50 } },
+    },
+    {
+      type: "Resource",
+      resource: { name: "memory", target: { type: "AverageValue", averageValue: "50Mi" } },
+    },
   ];
   const { api, status } = await cluster(2, ["10m", "10m"], { metrics });
   expect(api.scaledTo).toEqual([4]);
-  expect(status.currentMetrics?.[1]).toEqual({ type: "Resource", resource: { name: "memory", current: { averageValue: "104857600" } } });
+  expect(status.currentMetrics?.[1]).toEqual({
+    type: "Resource",
+    resource: { name: "memory", current: { averageValue: "104857600" } },
+  });
 });
 
 test("a conflict on the scale is retried within the same sync", async () => {
@@ -156,23 +199,53 @@ test("a conflict on the scale is retried within the same sync", async () => {
 
 test("since 1.37 an HPA scales to zero and back, but ignores a target that a user scaled to zero", async () => {
   const [api, clock] = [new ScalingApi(), new SimulatedClock()];
-  api.resources.push({ group: "apps", version: "v1", resource: "deployments", kind: "Deployment", namespaced: true });
+  api.resources.push({
+    group: "apps",
+    version: "v1",
+    resource: "deployments",
+    kind: "Deployment",
+    namespaced: true,
+  });
   const queued = (value: string) =>
-    api.custom.set("/apis/external.metrics.k8s.io/v1beta1/namespaces/default/queue", { items: [{ value }] });
-  const [web, all] = [resource(api, deployments, "default"), resource(api, horizontalPodAutoscalers, "default")];
-  await web.create({ metadata: { name: "web", namespace: "default" }, spec: { replicas: 1, selector: {}, template: {} } });
+    api.custom.set("/apis/external.metrics.k8s.io/v1beta1/namespaces/default/queue", {
+      items: [{ value }],
+    });
+  const [web, all] = [
+    resource(api, deployments, "default"),
+    resource(api, horizontalPodAutoscalers, "default"),
+  ];
+  await web.create({
+    metadata: { name: "web", namespace: "default" },
+    spec: { replicas: 1, selector: {}, template: {} },
+  });
   await all.create({
     metadata: { name: "web", namespace: "default" },
     spec: {
       scaleTargetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "web" },
       minReplicas: 0,
       maxReplicas: 10,
-      metrics: [{ type: "External", external: { metric: { name: "queue" }, target: { type: "AverageValue", averageValue: "10" } } }],
+      metrics: [
+        {
+          type: "External",
+          external: {
+            metric: { name: "queue" },
+            target: { type: "AverageValue", averageValue: "10" },
+          },
+        },
+      ],
     },
   });
   queued("0");
-  const settings = { kubernetesVersion: "1.37", horizontalPodAutoscalerDownscaleStabilization: 0 } as const;
-  const manager = new ControllerManager({ transport: api, clock, controllers: ["horizontal-pod-autoscaler-controller"], ...settings });
+  const settings = {
+    kubernetesVersion: "1.37",
+    horizontalPodAutoscalerDownscaleStabilization: 0,
+  } as const;
+  const manager = new ControllerManager({
+    transport: api,
+    clock,
+    controllers: ["horizontal-pod-autoscaler-controller"],
+    ...settings,
+  });
   running.push(manager);
   await manager.start();
   const reaches = (type: string, wanted: string) =>
@@ -182,7 +255,9 @@ test("since 1.37 an HPA scales to zero and back, but ignores a target that a use
       return status && conditions(status)[type] === wanted && status;
     });
 
-  expect((await reaches("ScaledToZero", "True ScaledToZero")).observedGeneration).toBe((await all.get("web")).metadata.generation ?? 0);
+  expect((await reaches("ScaledToZero", "True ScaledToZero")).observedGeneration).toBe(
+    (await all.get("web")).metadata.generation ?? 0,
+  );
   queued("20");
   await reaches("ScaledToZero", "False NotScaledToZero");
   await web.patch("web", "merge", { spec: { replicas: 0 } });

@@ -1,4 +1,5 @@
-// The HorizontalPodAutoscaler controller: periodically reads metrics, computes the replicas and scales the target.
+// The HorizontalPodAutoscaler controller: periodically reads metrics, computes the replicas and
+// scales the target.
 import { deepEqual } from "../../api/equal.ts";
 import type * as autoscalingV1 from "../../api/gen/autoscaling/v1.ts";
 import type * as autoscaling from "../../api/gen/autoscaling/v2.ts";
@@ -12,12 +13,22 @@ import type { Informer } from "../../client/informer.ts";
 import { type Collection, horizontalPodAutoscalers, keyOf, pods } from "../../client/resources.ts";
 import type { Target } from "../../client/transport.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { discover } from "../framework/discovery.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { updateStatus } from "../framework/write.ts";
 import { ScaleHistory } from "./behavior.ts";
-import { computeReplicasForMetric, MetricError, type MetricProposal, type MetricsClient } from "./metrics.ts";
+import {
+  computeReplicasForMetric,
+  MetricError,
+  type MetricProposal,
+  type MetricsClient,
+} from "./metrics.ts";
 import { RestMetricsClient, resourceForReference } from "./metrics-client.ts";
 
 const MAX_RESCALE_ATTEMPTS = 5;
@@ -43,8 +54,15 @@ class Conditions {
     const status = isTrue ? "True" : "False";
     const at = this.#conditions.findIndex((c) => c.type === type);
     const before = this.#conditions[at];
-    const lastTransitionTime = before?.status === status ? before.lastTransitionTime : timestamp(this.#now);
-    this.#conditions.splice(at < 0 ? this.#conditions.length : at, at < 0 ? 0 : 1, { type, status, lastTransitionTime, reason, message });
+    const lastTransitionTime =
+      before?.status === status ? before.lastTransitionTime : timestamp(this.#now);
+    this.#conditions.splice(at < 0 ? this.#conditions.length : at, at < 0 ? 0 : 1, {
+      type,
+      status,
+      lastTransitionTime,
+      reason,
+      message,
+    });
   }
 
   isTrue(type: string): boolean {
@@ -81,13 +99,23 @@ class PodAutoscaler implements Controller {
     this.#events = ctx.events("horizontal-pod-autoscaler");
     this.#autoscalers = ctx.informers.for(horizontalPodAutoscalers);
     this.#pods = ctx.informers.for(pods);
-    this.#metrics = new RestMetricsClient(ctx.transport, (reference) => this.#collection(reference));
-    const options = queueOptions(ctx, settings.concurrentHorizontalPodAutoscalerSyncs, settings.horizontalPodAutoscalerSyncPeriod);
-    this.#queue = new WorkQueue("horizontalpodautoscaler", (key) => this.#reconcile(key), { ...options, isPeriodic: true });
+    this.#metrics = new RestMetricsClient(ctx.transport, (reference) =>
+      this.#collection(reference),
+    );
+    const options = queueOptions(
+      ctx,
+      settings.concurrentHorizontalPodAutoscalerSyncs,
+      settings.horizontalPodAutoscalerSyncPeriod,
+    );
+    this.#queue = new WorkQueue("horizontalpodautoscaler", (key) => this.#reconcile(key), {
+      ...options,
+      isPeriodic: true,
+    });
     this.#autoscalers.on({
       add: (a) => this.#queue.add(keyOf(a)),
       // The controller's own status updates must not trigger an early sync.
-      update: (before, a) => before.metadata.generation !== a.metadata.generation && this.#queue.add(keyOf(a)),
+      update: (before, a) =>
+        before.metadata.generation !== a.metadata.generation && this.#queue.add(keyOf(a)),
       delete: (a) => {
         this.#histories.delete(keyOf(a));
         this.#selectors.delete(keyOf(a));
@@ -113,8 +141,15 @@ class PodAutoscaler implements Controller {
     }
   }
 
-  /** Retries conflicts at once. They are common, because the target's controller keeps updating its status. */
-  async #rescale(target: Target & { name: string }, currentScale: Scale, replicas: number): Promise<void> {
+  /**
+   * Retries conflicts at once. They are common, because the target's controller keeps updating its
+   * status.
+   */
+  async #rescale(
+    target: Target & { name: string },
+    currentScale: Scale,
+    replicas: number,
+  ): Promise<void> {
     const { transport } = this.#ctx;
     for (let attempt = 1, scale = currentScale; ; attempt++) {
       try {
@@ -132,11 +167,20 @@ class PodAutoscaler implements Controller {
     const now = this.#ctx.clock.now();
     const conditions = new Conditions(now, autoscaler.status?.conditions ?? []);
     const warn = (reason: string, message: string) =>
-      this.#events.event(referenceTo(autoscaler, horizontalPodAutoscalers), "Warning", reason, message);
+      this.#events.event(
+        referenceTo(autoscaler, horizontalPodAutoscalers),
+        "Warning",
+        reason,
+        message,
+      );
     const next = { requeueAfter: this.#settings.horizontalPodAutoscalerSyncPeriod };
 
     const { scaleTargetRef } = autoscaler.spec;
-    const target = { namespace: autoscaler.metadata.namespace, name: scaleTargetRef.name, subresource: "scale" };
+    const target = {
+      namespace: autoscaler.metadata.namespace,
+      name: scaleTargetRef.name,
+      subresource: "scale",
+    };
     let collection: Collection;
     let scale: Scale;
     try {
@@ -150,7 +194,12 @@ class PodAutoscaler implements Controller {
     } catch (error) {
       const cause = error instanceof Error ? error.message : String(error);
       warn("FailedGetScale", cause);
-      conditions.set("AbleToScale", false, "FailedGetScale", `the HPA controller was unable to get the target's current scale: ${cause}`);
+      conditions.set(
+        "AbleToScale",
+        false,
+        "FailedGetScale",
+        `the HPA controller was unable to get the target's current scale: ${cause}`,
+      );
       await this.#updateStatusIfNeeded(
         autoscaler,
         { ...autoscaler.status, desiredReplicas: autoscaler.status?.desiredReplicas ?? 0 },
@@ -158,36 +207,70 @@ class PodAutoscaler implements Controller {
       );
       return next;
     }
-    conditions.set("AbleToScale", true, "SucceededGetScale", "the HPA controller was able to get the target's current scale");
+    conditions.set(
+      "AbleToScale",
+      true,
+      "SucceededGetScale",
+      "the HPA controller was able to get the target's current scale",
+    );
 
     const current = scale.spec?.replicas ?? 0;
     const history = this.#histories.get(key) ?? new ScaleHistory();
     this.#histories.set(key, history);
     history.recordInitialRecommendation(now, current);
-    const { metrics, ...decision } = await this.#computeDesiredReplicas(autoscaler, scale, history, conditions, warn);
+    const { metrics, ...decision } = await this.#computeDesiredReplicas(
+      autoscaler,
+      scale,
+      history,
+      conditions,
+      warn,
+    );
     const status = {
-      ...(autoscaler.status?.lastScaleTime ? { lastScaleTime: autoscaler.status.lastScaleTime } : {}),
+      ...(autoscaler.status?.lastScaleTime
+        ? { lastScaleTime: autoscaler.status.lastScaleTime }
+        : {}),
       currentReplicas: current,
       desiredReplicas: decision.replicas ?? autoscaler.status?.desiredReplicas ?? 0,
       currentMetrics: metrics ?? null,
-      ...(this.#ctx.gates.enabled("HPAGeneration") ? { observedGeneration: autoscaler.metadata.generation ?? 0 } : {}),
+      ...(this.#ctx.gates.enabled("HPAGeneration")
+        ? { observedGeneration: autoscaler.metadata.generation ?? 0 }
+        : {}),
     };
     if (decision.replicas !== undefined && decision.replicas !== current) {
       const size = `New size: ${decision.replicas}; reason: ${decision.reason}`;
       try {
         await this.#rescale(
-          { group: collection.group, version: collection.version, resource: collection.resource, ...target },
+          {
+            group: collection.group,
+            version: collection.version,
+            resource: collection.resource,
+            ...target,
+          },
           scale,
           decision.replicas,
         );
       } catch (error) {
         const cause = error instanceof Error ? error.message : String(error);
         warn("FailedRescale", `${size}; error: ${cause}`);
-        conditions.set("AbleToScale", false, "FailedUpdateScale", `the HPA controller was unable to update the target scale: ${cause}`);
-        await this.#updateStatusIfNeeded(autoscaler, { ...status, desiredReplicas: autoscaler.status?.desiredReplicas ?? 0 }, conditions);
+        conditions.set(
+          "AbleToScale",
+          false,
+          "FailedUpdateScale",
+          `the HPA controller was unable to update the target scale: ${cause}`,
+        );
+        await this.#updateStatusIfNeeded(
+          autoscaler,
+          { ...status, desiredReplicas: autoscaler.status?.desiredReplicas ?? 0 },
+          conditions,
+        );
         throw error;
       }
-      this.#events.event(referenceTo(autoscaler, horizontalPodAutoscalers), "Normal", "SuccessfulRescale", size);
+      this.#events.event(
+        referenceTo(autoscaler, horizontalPodAutoscalers),
+        "Normal",
+        "SuccessfulRescale",
+        size,
+      );
       conditions.set(
         "AbleToScale",
         true,
@@ -196,8 +279,19 @@ class PodAutoscaler implements Controller {
       );
       if (!this.#reportsScaledToZero) conditions.remove("ScaledToZero");
       else if (decision.replicas === 0)
-        conditions.set("ScaledToZero", true, "ScaledToZero", "the HPA controller scaled the workload to zero");
-      else conditions.set("ScaledToZero", false, "NotScaledToZero", "the HPA controller did not scale the workload to zero");
+        conditions.set(
+          "ScaledToZero",
+          true,
+          "ScaledToZero",
+          "the HPA controller scaled the workload to zero",
+        );
+      else
+        conditions.set(
+          "ScaledToZero",
+          false,
+          "NotScaledToZero",
+          "the HPA controller did not scale the workload to zero",
+        );
       history.storeScaleEvent(now, current, decision.replicas, autoscaler.spec.behavior);
       status.lastScaleTime = timestamp(now);
     }
@@ -205,9 +299,14 @@ class PodAutoscaler implements Controller {
     return next;
   }
 
-  /** Since 1.36, the ScaledToZero condition records that the HPA, rather than a user, scaled the target to zero. */
+  /**
+   * Since 1.36, the ScaledToZero condition records that the HPA, rather than a user, scaled the
+   * target to zero.
+   */
   get #reportsScaledToZero(): boolean {
-    return this.#ctx.gates.enabled("HPAScaleToZero") && this.#ctx.gates.has("HPAScaledToZeroCondition");
+    return (
+      this.#ctx.gates.enabled("HPAScaleToZero") && this.#ctx.gates.has("HPAScaledToZeroCondition")
+    );
   }
 
   /** The result has no `replicas` if the metrics are unavailable. */
@@ -225,10 +324,16 @@ class PodAutoscaler implements Controller {
       : min === 0;
     if (current === 0 && !scalesFromZero) {
       if (!this.#reportsScaledToZero) conditions.remove("ScaledToZero");
-      conditions.set("ScalingActive", false, "ScalingDisabled", "scaling is disabled since the replica count of the target is zero");
+      conditions.set(
+        "ScalingActive",
+        false,
+        "ScalingDisabled",
+        "scaling is disabled since the replica count of the target is zero",
+      );
       return { replicas: 0, reason: "" };
     }
-    if (current > max) return { replicas: max, reason: "Current number of replicas above Spec.MaxReplicas" };
+    if (current > max)
+      return { replicas: max, reason: "Current number of replicas above Spec.MaxReplicas" };
     const belowMin = { replicas: min, reason: "Current number of replicas below Spec.MinReplicas" };
     if (current > 0 && current < min) return belowMin;
     const measured = await this.#computeReplicasForMetrics(autoscaler, scale, conditions, warn);
@@ -242,12 +347,17 @@ class PodAutoscaler implements Controller {
     );
     conditions.set("AbleToScale", true, ...normalized.ableToScale);
     conditions.set("ScalingLimited", normalized.limited, ...normalized.limitReason);
-    if (current === 0 && normalized.replicas < min) return { ...belowMin, metrics: measured.metrics };
-    const reason = measured.replicas > current ? `${measured.name} above target` : "All metrics below target";
+    if (current === 0 && normalized.replicas < min)
+      return { ...belowMin, metrics: measured.metrics };
+    const reason =
+      measured.replicas > current ? `${measured.name} above target` : "All metrics below target";
     return { replicas: normalized.replicas, reason, metrics: measured.metrics };
   }
 
-  /** Returns the highest replica count that any metric proposes. If any metric cannot be read, the target is not scaled down. */
+  /**
+   * Returns the highest replica count that any metric proposes. If any metric cannot be read, the
+   * target is not scaled down.
+   */
   async #computeReplicasForMetrics(
     autoscaler: Autoscaler,
     scale: Scale,
@@ -259,10 +369,18 @@ class PodAutoscaler implements Controller {
     const selector = scale.status?.selector ?? "";
     const selected = this.#selectPods(autoscaler, selector);
     if (typeof selected === "string") {
-      const [reason, message] = selector === "" ? ["SelectorRequired", "selector is required"] : ["AmbiguousSelector", selected];
+      const [reason, message] =
+        selector === ""
+          ? ["SelectorRequired", "selector is required"]
+          : ["AmbiguousSelector", selected];
       warn(reason, message);
       warn("FailedComputeMetricsReplicas", message);
-      conditions.set("ScalingActive", false, selector === "" ? "InvalidSelector" : reason, selected);
+      conditions.set(
+        "ScalingActive",
+        false,
+        selector === "" ? "InvalidSelector" : reason,
+        selected,
+      );
       return undefined;
     }
     const defaultTolerance = this.#settings.horizontalPodAutoscalerTolerance;
@@ -281,19 +399,28 @@ class PodAutoscaler implements Controller {
       },
     };
     const results = await Promise.all(
-      metrics.map((spec) => computeReplicasForMetric(this.#metrics, target, spec).catch((error: unknown) => error)),
+      metrics.map((spec) =>
+        computeReplicasForMetric(this.#metrics, target, spec).catch((error: unknown) => error),
+      ),
     );
     const errors = results.filter((f) => f instanceof MetricError);
     const other = results.find((f) => f instanceof Error && !(f instanceof MetricError));
     if (other) throw other;
     const proposals = results.filter((f) => !(f instanceof Error)) as MetricProposal[];
     // A failed metric keeps its position in the list.
-    const statuses = results.map((f) => (f instanceof Error ? { type: "" } : (f as MetricProposal).status)) as autoscaling.MetricStatus[];
+    const statuses = results.map((f) =>
+      f instanceof Error ? { type: "" } : (f as MetricProposal).status,
+    ) as autoscaling.MetricStatus[];
     for (const error of errors) warn(error.reason, error.detail);
     const largest = proposals.reduce((a, b) => (b.replicas > a.replicas ? b : a), proposals[0]!);
     const [first] = errors;
     if (first && (!largest || largest.replicas < target.replicas.spec)) {
-      conditions.set("ScalingActive", false, first.reason, `the HPA was unable to compute the replica count: ${first.detail}`);
+      conditions.set(
+        "ScalingActive",
+        false,
+        first.reason,
+        `the HPA was unable to compute the replica count: ${first.detail}`,
+      );
       warn(
         "FailedComputeMetricsReplicas",
         `invalid metrics (${errors.length} invalid out of ${metrics.length}), first error is: ${first.message}`,
@@ -319,7 +446,9 @@ class PodAutoscaler implements Controller {
     const selected = all.filter((pod) => parseLabelSelector(selector).matches(pod.metadata.labels));
     const others = [...this.#selectors].filter(
       ([other, text]) =>
-        other !== key && other.startsWith(`${namespace}/`) && selected.some((pod) => parseLabelSelector(text).matches(pod.metadata.labels)),
+        other !== key &&
+        other.startsWith(`${namespace}/`) &&
+        selected.some((pod) => parseLabelSelector(text).matches(pod.metadata.labels)),
     );
     if (others.length === 0) return selected;
     const keys = [key, ...others.map(([other]) => other)].sort();
@@ -336,6 +465,10 @@ class PodAutoscaler implements Controller {
   ): Promise<void> {
     const next = { ...status, conditions: [...conditions] };
     if (!deepEqual(next, autoscaler.status))
-      await execute(this.#ctx.transport, this.#events, updateStatus(horizontalPodAutoscalers, { ...autoscaler, status: next }));
+      await execute(
+        this.#ctx.transport,
+        this.#events,
+        updateStatus(horizontalPodAutoscalers, { ...autoscaler, status: next }),
+      );
   }
 }

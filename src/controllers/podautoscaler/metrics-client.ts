@@ -1,4 +1,5 @@
-// A client of metrics.k8s.io, which kubun serves, and of the custom and external metrics APIs, which adapters serve.
+// A client of metrics.k8s.io, which kubun serves, and of the custom and external metrics APIs,
+// which adapters serve.
 import type * as autoscaling from "../../api/gen/autoscaling/v2.ts";
 import type * as meta from "../../api/gen/meta/v1.ts";
 import type * as metrics from "../../api/gen/metrics/v1beta1.ts";
@@ -14,10 +15,20 @@ const podMetrics = { group: "metrics.k8s.io", version: "v1beta1", resource: "pod
 
 interface CustomValues {
   /** The field `windowSeconds` of v1beta2 is called `window` in v1beta1. */
-  items?: { describedObject?: { name?: string }; value: string; timestamp?: string; windowSeconds?: number; window?: number }[];
+  items?: {
+    describedObject?: { name?: string };
+    value: string;
+    timestamp?: string;
+    windowSeconds?: number;
+    window?: number;
+  }[];
 }
 interface Groups {
-  groups?: { name: string; preferredVersion?: { version: string }; versions?: { version: string }[] }[];
+  groups?: {
+    name: string;
+    preferredVersion?: { version: string };
+    versions?: { version: string }[];
+  }[];
 }
 
 const CUSTOM_METRICS_GROUP = "custom.metrics.k8s.io";
@@ -27,7 +38,10 @@ interface ExternalValues {
   items?: { value: string }[];
 }
 
-/** The sampling window, in milliseconds, that is assumed for a custom metric that does not report its window. */
+/**
+ * The sampling window, in milliseconds, that is assumed for a custom metric that does not report
+ * its window.
+ */
 const DEFAULT_METRIC_WINDOW = 60_000;
 
 const parseDurationMs = (duration: string): number => {
@@ -37,10 +51,13 @@ const parseDurationMs = (duration: string): number => {
   return total;
 };
 
-const selectorText = (selector: meta.LabelSelector | undefined): string => (selector ? labelSelectorAsSelector(selector).toString() : "");
+const selectorText = (selector: meta.LabelSelector | undefined): string =>
+  selector ? labelSelectorAsSelector(selector).toString() : "";
 
 const query = (values: Record<string, string>): string => {
-  const encoded = new URLSearchParams(Object.entries(values).filter(([, v]) => v !== "")).toString();
+  const encoded = new URLSearchParams(
+    Object.entries(values).filter(([, v]) => v !== ""),
+  ).toString();
   return encoded && `?${encoded}`;
 };
 
@@ -51,31 +68,56 @@ export class RestMetricsClient implements MetricsClient {
   readonly #resourceOf: (kind: autoscaling.CrossVersionObjectReference) => Promise<Collection>;
 
   /** `resourceOf` maps a described object's kind to its resource. */
-  constructor(transport: ApiTransport, resourceOf: (kind: autoscaling.CrossVersionObjectReference) => Promise<Collection>) {
+  constructor(
+    transport: ApiTransport,
+    resourceOf: (kind: autoscaling.CrossVersionObjectReference) => Promise<Collection>,
+  ) {
     this.#transport = transport;
     this.#resourceOf = resourceOf;
   }
 
-  async getResourceMetric(namespace: string, labelSelector: string, resource: string, container?: string): Promise<Map<string, Sample>> {
+  async getResourceMetric(
+    namespace: string,
+    labelSelector: string,
+    resource: string,
+    container?: string,
+  ): Promise<Map<string, Sample>> {
     const { items } = await this.#transport
       .list<metrics.PodMetrics>({ ...podMetrics, namespace }, { labelSelector })
-      .catch((cause) => fail(`unable to get metrics for resource ${resource}: unable to fetch metrics from resource metrics API`, cause));
+      .catch((cause) =>
+        fail(
+          `unable to get metrics for resource ${resource}: unable to fetch metrics from resource metrics API`,
+          cause,
+        ),
+      );
     if (items.length === 0)
-      throw new Error(`unable to get metrics for resource ${resource}: no metrics returned from resource metrics API`);
+      throw new Error(
+        `unable to get metrics for resource ${resource}: no metrics returned from resource metrics API`,
+      );
     const found = new Map<string, Sample>();
     for (const { metadata, containers, timestamp, window } of items) {
       const counted = containers.filter((c) => container === undefined || c.name === container);
       if (counted.length === 0 && container !== undefined)
-        throw new Error(`container ${container} not present in metrics for pod ${metadata.namespace}/${metadata.name}`);
+        throw new Error(
+          `container ${container} not present in metrics for pod ${metadata.namespace}/${metadata.name}`,
+        );
       // Skip a pod if any of its containers lacks the metric.
       if (counted.some((c) => c.usage?.[resource] === undefined)) continue;
       const value = counted.reduce((sum, c) => sum + toMilli(c.usage[resource]!), 0);
-      found.set(metadata.name!, { value, timestamp: Date.parse(timestamp), window: parseDurationMs(window) });
+      found.set(metadata.name!, {
+        value,
+        timestamp: Date.parse(timestamp),
+        window: parseDurationMs(window),
+      });
     }
     return found;
   }
 
-  async getPodsMetric(namespace: string, labelSelector: string, metric: autoscaling.MetricIdentifier): Promise<Map<string, Sample>> {
+  async getPodsMetric(
+    namespace: string,
+    labelSelector: string,
+    metric: autoscaling.MetricIdentifier,
+  ): Promise<Map<string, Sample>> {
     const path = `namespaces/${namespace}/pods/*/${metric.name}`;
     const { items = [] } = await this.#getCustomMetrics(path, metric, { labelSelector });
     if (items.length === 0) throw new Error("no metrics returned from custom metrics API");
@@ -98,22 +140,34 @@ export class RestMetricsClient implements MetricsClient {
     metric: autoscaling.MetricIdentifier,
   ): Promise<number> {
     const resourceType = await this.#resourceOf(object);
-    const resource = resourceType.group === "" ? resourceType.resource : `${resourceType.resource}.${resourceType.group}`;
+    const resource =
+      resourceType.group === ""
+        ? resourceType.resource
+        : `${resourceType.resource}.${resourceType.group}`;
     // A namespace's own metrics have a different path.
     const objectPath =
       object.kind === "Namespace" && resourceType.group === ""
         ? `namespaces/${object.name}/metrics`
         : `${resourceType.namespaced ? `namespaces/${namespace}/` : ""}${resource}/${object.name}`;
     const { items = [] } = await this.#getCustomMetrics(`${objectPath}/${metric.name}`, metric, {});
-    if (items.length === 0) throw new Error(`no metrics returned from custom metrics API for ${object.kind} ${object.name}`);
+    if (items.length === 0)
+      throw new Error(
+        `no metrics returned from custom metrics API for ${object.kind} ${object.name}`,
+      );
     return toMilli(items[0]!.value);
   }
 
-  async getExternalMetric(namespace: string, name: string, selector: meta.LabelSelector | undefined): Promise<number> {
+  async getExternalMetric(
+    namespace: string,
+    name: string,
+    selector: meta.LabelSelector | undefined,
+  ): Promise<number> {
     const path = `/apis/external.metrics.k8s.io/v1beta1/namespaces/${namespace}/${name}${query({ labelSelector: selectorText(selector) })}`;
     const found = (await this.#transport
       .raw(path)
-      .catch((cause) => fail("unable to fetch metrics from external metrics API", cause))) as ExternalValues;
+      .catch((cause) =>
+        fail("unable to fetch metrics from external metrics API", cause),
+      )) as ExternalValues;
     if (!found.items?.length) throw new Error("no metrics returned from external metrics API");
     return found.items.reduce((sum, m) => sum + toMilli(m.value), 0);
   }
@@ -126,7 +180,9 @@ export class RestMetricsClient implements MetricsClient {
     const url = `${path}${query({ ...overrides, metricLabelSelector: selectorText(selector) })}`;
     try {
       this.#version ??= await this.#customVersion();
-      return (await this.#transport.raw(`/apis/${CUSTOM_METRICS_GROUP}/${this.#version}/${url}`)) as CustomValues;
+      return (await this.#transport.raw(
+        `/apis/${CUSTOM_METRICS_GROUP}/${this.#version}/${url}`,
+      )) as CustomValues;
     } catch (cause) {
       // The adapter may have been replaced by one with another version.
       this.#version = undefined;
@@ -138,7 +194,9 @@ export class RestMetricsClient implements MetricsClient {
     const { groups = [] } = (await this.#transport.raw("/apis")) as Groups;
     const group = groups.find((g) => g.name === CUSTOM_METRICS_GROUP);
     if (!group) throw new Error(`no custom metrics API (${CUSTOM_METRICS_GROUP}) registered`);
-    const found = [group.preferredVersion, ...(group.versions ?? [])].find((v) => v && customVersions.includes(v.version));
+    const found = [group.preferredVersion, ...(group.versions ?? [])].find(
+      (v) => v && customVersions.includes(v.version),
+    );
     if (!found) throw new Error("no known available metric versions found");
     return found.version;
   }
@@ -155,7 +213,17 @@ export const resourceForReference = (
 ): Collection => {
   const { group, version } = parseApiVersion(apiVersion);
   const found =
-    all.find((r) => r.group === group && r.version === version && r.kind === kind) ?? all.find((r) => r.group === group && r.kind === kind);
-  if (!found) throw new Error(`no matches for kind ${JSON.stringify(kind)} in group ${JSON.stringify(group)}`);
-  return collection(found.group, found.version, found.resource, found.kind, found.namespaced ? "Namespaced" : "Cluster");
+    all.find((r) => r.group === group && r.version === version && r.kind === kind) ??
+    all.find((r) => r.group === group && r.kind === kind);
+  if (!found)
+    throw new Error(
+      `no matches for kind ${JSON.stringify(kind)} in group ${JSON.stringify(group)}`,
+    );
+  return collection(
+    found.group,
+    found.version,
+    found.resource,
+    found.kind,
+    found.namespaced ? "Namespaced" : "Cluster",
+  );
 };

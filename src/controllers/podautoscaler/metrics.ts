@@ -17,18 +17,34 @@ import {
   usageRatioReplicaCount,
 } from "./replica-calculator.ts";
 
-/** A client of the metrics APIs. Values are in milli-units, and each method throws if there are none. */
+/**
+ * A client of the metrics APIs. Values are in milli-units, and each method throws if there are
+ * none.
+ */
 export interface MetricsClient {
   /** Each pod's CPU or memory usage, in total or for one container. */
-  getResourceMetric(namespace: string, selector: string, resource: string, container?: string): Promise<Map<string, Sample>>;
+  getResourceMetric(
+    namespace: string,
+    selector: string,
+    resource: string,
+    container?: string,
+  ): Promise<Map<string, Sample>>;
   /** Each pod's value of a custom metric. */
-  getPodsMetric(namespace: string, selector: string, metric: autoscaling.MetricIdentifier): Promise<Map<string, Sample>>;
+  getPodsMetric(
+    namespace: string,
+    selector: string,
+    metric: autoscaling.MetricIdentifier,
+  ): Promise<Map<string, Sample>>;
   getObjectMetric(
     namespace: string,
     object: autoscaling.CrossVersionObjectReference,
     metric: autoscaling.MetricIdentifier,
   ): Promise<number>;
-  getExternalMetric(namespace: string, name: string, selector: meta.LabelSelector | undefined): Promise<number>;
+  getExternalMetric(
+    namespace: string,
+    name: string,
+    selector: meta.LabelSelector | undefined,
+  ): Promise<number>;
 }
 
 export interface ScaleTarget {
@@ -71,7 +87,9 @@ async function wrapError<T>(what: string, work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (cause) {
-    throw new Error(`${what}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
+    throw new Error(`${what}: ${cause instanceof Error ? cause.message : String(cause)}`, {
+      cause,
+    });
   }
 }
 
@@ -88,7 +106,9 @@ async function computeResourceMetric(
 ): Promise<ResourceProposal> {
   const { averageValue, averageUtilization } = spec.target;
   if (averageValue === undefined && averageUtilization === undefined)
-    throw new Error("invalid resource metric source: neither an average utilization target nor an average value (usage) target was set");
+    throw new Error(
+      "invalid resource metric source: neither an average utilization target nor an average value (usage) target was set",
+    );
   const what = averageValue === undefined ? "utilization" : "usage";
   return wrapError(`failed to get ${spec.name} ${what}`, getResourceReplicas(source, target, spec));
 }
@@ -98,14 +118,31 @@ async function getResourceReplicas(
   { namespace, selector, pods, replicas, tolerances, timing }: ScaleTarget,
   { name: resource, target, container }: autoscaling.ResourceMetricSource & { container?: string },
 ): Promise<ResourceProposal> {
-  const calculate = async (overrides: Pick<Parameters<typeof calculateReplicas>[0], "ratio" | "fallbackValue">): Promise<Proposal> =>
-    calculateReplicas({ current: replicas.spec, pods, samples, isCpu: resource === "cpu", tolerances, timing, ...overrides });
+  const calculate = async (
+    overrides: Pick<Parameters<typeof calculateReplicas>[0], "ratio" | "fallbackValue">,
+  ): Promise<Proposal> =>
+    calculateReplicas({
+      current: replicas.spec,
+      pods,
+      samples,
+      isCpu: resource === "cpu",
+      tolerances,
+      timing,
+      ...overrides,
+    });
   const { averageValue, averageUtilization = 0 } = target;
   const samples = await source.getResourceMetric(namespace, selector, resource, container);
   if (averageValue !== undefined) {
     const targetUsage = toMilli(averageValue);
-    const proposal = await calculate({ ratio: metricUsageRatio(targetUsage), fallbackValue: () => targetUsage });
-    return { replicas: proposal.replicas, name: `${resource} resource`, current: { averageValue: quantity(proposal.average) } };
+    const proposal = await calculate({
+      ratio: metricUsageRatio(targetUsage),
+      fallbackValue: () => targetUsage,
+    });
+    return {
+      replicas: proposal.replicas,
+      name: `${resource} resource`,
+      current: { averageValue: quantity(proposal.average) },
+    };
   }
   const requests = requestsOf(pods, resource, container);
   const share = Math.max(100, averageUtilization) / 100;
@@ -121,13 +158,25 @@ async function getResourceReplicas(
 }
 
 /** Evaluates an object or external metric against a Value or AverageValue target. */
-function computeValueMetric(total: number, target: autoscaling.MetricTarget, { replicas, tolerances, pods }: ScaleTarget, what: string) {
+function computeValueMetric(
+  total: number,
+  target: autoscaling.MetricTarget,
+  { replicas, tolerances, pods }: ScaleTarget,
+  what: string,
+) {
   if (target.averageValue !== undefined) {
-    const proposal = perPodMetricReplicas(replicas.status, total, toMilli(target.averageValue), tolerances);
+    const proposal = perPodMetricReplicas(
+      replicas.status,
+      total,
+      toMilli(target.averageValue),
+      tolerances,
+    );
     return { replicas: proposal.replicas, current: { averageValue: quantity(proposal.average) } };
   }
   if (target.value === undefined)
-    throw new Error(`invalid ${what} metric source: neither a value target nor an average value target was set`);
+    throw new Error(
+      `invalid ${what} metric source: neither a value target nor an average value target was set`,
+    );
   return {
     replicas: usageRatioReplicaCount(replicas.spec, total, toMilli(target.value), tolerances, pods),
     current: { value: quantity(total) },
@@ -152,24 +201,51 @@ const metricTypes: Record<
   },
   ContainerResource: {
     reason: "FailedGetContainerResourceMetric",
-    errorPrefix: ({ containerResource }) => `failed to get ${containerResource?.container} container metric value`,
+    errorPrefix: ({ containerResource }) =>
+      `failed to get ${containerResource?.container} container metric value`,
     async measure(source, target, { type, containerResource }) {
       const { name, container } = containerResource!;
-      const { current, ...proposal } = await computeResourceMetric(source, target, containerResource!);
+      const { current, ...proposal } = await computeResourceMetric(
+        source,
+        target,
+        containerResource!,
+      );
       return { ...proposal, status: { type, containerResource: { name, container, current } } };
     },
   },
   Pods: {
     reason: "FailedGetPodsMetric",
     errorPrefix: () => "failed to get pods metric value",
-    async measure(source, { namespace, selector, pods, replicas, tolerances, timing }, { type, pods: spec }) {
+    async measure(
+      source,
+      { namespace, selector, pods, replicas, tolerances, timing },
+      { type, pods: spec },
+    ) {
       const { metric, target } = spec!;
       const targetUsage = toMilli(target.averageValue ?? "0");
-      const samples = await wrapError(`unable to get metric ${metric.name}`, source.getPodsMetric(namespace, selector, metric));
-      const overrides = { ratio: metricUsageRatio(targetUsage), fallbackValue: () => targetUsage, isCpu: false };
-      const proposal = calculateReplicas({ current: replicas.spec, pods, samples, tolerances, timing, ...overrides });
+      const samples = await wrapError(
+        `unable to get metric ${metric.name}`,
+        source.getPodsMetric(namespace, selector, metric),
+      );
+      const overrides = {
+        ratio: metricUsageRatio(targetUsage),
+        fallbackValue: () => targetUsage,
+        isCpu: false,
+      };
+      const proposal = calculateReplicas({
+        current: replicas.spec,
+        pods,
+        samples,
+        tolerances,
+        timing,
+        ...overrides,
+      });
       const current = { averageValue: quantity(proposal.average) };
-      return { replicas: proposal.replicas, name: `pods metric ${metric.name}`, status: { type, pods: { metric, current } } };
+      return {
+        replicas: proposal.replicas,
+        name: `pods metric ${metric.name}`,
+        status: { type, pods: { metric, current } },
+      };
     },
   },
   Object: {
@@ -197,23 +273,38 @@ const metricTypes: Record<
     errorPrefix: ({ external }) => `failed to get ${external?.metric.name} external metric value`,
     async measure(source, target, { type, external }) {
       const { metric } = external!;
-      const what = external!.target.averageValue === undefined ? `external metric ${metric.name}` : `${metric.name} external metric`;
+      const what =
+        external!.target.averageValue === undefined
+          ? `external metric ${metric.name}`
+          : `${metric.name} external metric`;
       const query = `unable to get external metric ${target.namespace}/${metric.name}/${selectorText(metric.selector)}`;
       const total = await wrapError(
         `failed to get ${what}`,
         wrapError(query, source.getExternalMetric(target.namespace, metric.name, metric.selector)),
       );
       const { replicas, current } = computeValueMetric(total, external!.target, target, "external");
-      return { replicas, name: `external metric ${metric.name}`, status: { type, external: { metric, current } } };
+      return {
+        replicas,
+        name: `external metric ${metric.name}`,
+        status: { type, external: { metric, current } },
+      };
     },
   },
 };
 
 /** Throws MetricError. */
-export async function computeReplicasForMetric(source: MetricsClient, target: ScaleTarget, spec: Spec): Promise<MetricProposal> {
+export async function computeReplicasForMetric(
+  source: MetricsClient,
+  target: ScaleTarget,
+  spec: Spec,
+): Promise<MetricProposal> {
   const kind = metricTypes[spec.type];
   if (!kind)
-    throw new MetricError("InvalidMetricSourceType", "failed", new Error(`unknown metric source type ${JSON.stringify(spec.type)}`));
+    throw new MetricError(
+      "InvalidMetricSourceType",
+      "failed",
+      new Error(`unknown metric source type ${JSON.stringify(spec.type)}`),
+    );
   try {
     return await kind.measure(source, target, spec);
   } catch (error) {

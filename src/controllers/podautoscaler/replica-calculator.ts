@@ -1,4 +1,5 @@
-// Calculates replica counts from metric values (k8s.io/kubernetes/pkg/controller/podautoscaler, replica_calculator.go).
+// Calculates replica counts from metric values (k8s.io/kubernetes/pkg/controller/podautoscaler,
+// replica_calculator.go).
 import type * as core from "../../api/gen/core/v1.ts";
 import { toMilli } from "../../api/quantity.ts";
 import { condition, isReady } from "../../api/rules/conditions.ts";
@@ -27,7 +28,11 @@ export interface Timing {
 }
 
 /** Computes usage divided by the target. */
-type Ratio = (values: ReadonlyMap<string, number>) => { ratio: number; utilization?: number; average: number };
+type Ratio = (values: ReadonlyMap<string, number>) => {
+  ratio: number;
+  utilization?: number;
+  average: number;
+};
 
 export interface ReplicaInput {
   current: number;
@@ -48,23 +53,40 @@ export interface Proposal {
   average: number;
 }
 
-export const isWithinTolerance = (ratio: number, { down, up }: Tolerances): boolean => 1 - down <= ratio && ratio <= 1 + up;
+export const isWithinTolerance = (ratio: number, { down, up }: Tolerances): boolean =>
+  1 - down <= ratio && ratio <= 1 + up;
 
-const time = (text: string | undefined): number => (text === undefined ? Number.NaN : Date.parse(text));
+const time = (text: string | undefined): number =>
+  text === undefined ? Number.NaN : Date.parse(text);
 
 /** Whether the CPU sample reflects the pod's startup instead of its load. */
-function isStarting(pod: core.Pod, sample: Sample, { now, cpuInitializationPeriod, initialReadinessDelay }: Timing): boolean {
+function isStarting(
+  pod: core.Pod,
+  sample: Sample,
+  { now, cpuInitializationPeriod, initialReadinessDelay }: Timing,
+): boolean {
   const ready = condition(pod, "Ready");
   if (!ready || !pod.status?.startTime) return true;
   const started = time(pod.status.startTime);
   const changed = time(ready.lastTransitionTime);
   const isUnready = ready.status === "False";
-  if (started + cpuInitializationPeriod > now) return isUnready || sample.timestamp < changed + sample.window;
+  if (started + cpuInitializationPeriod > now)
+    return isUnready || sample.timestamp < changed + sample.window;
   return isUnready && started + initialReadinessDelay > changed;
 }
 
-export function calculateReplicas({ current, pods, samples, isCpu, ratio, fallbackValue, tolerances, timing }: ReplicaInput): Proposal {
-  if (pods.length === 0) throw new Error("no pods returned by selector while calculating replica count");
+export function calculateReplicas({
+  current,
+  pods,
+  samples,
+  isCpu,
+  ratio,
+  fallbackValue,
+  tolerances,
+  timing,
+}: ReplicaInput): Proposal {
+  if (pods.length === 0)
+    throw new Error("no pods returned by selector while calculating replica count");
   const values = new Map<string, number>();
   const unready: string[] = [];
   const missing: string[] = [];
@@ -77,21 +99,27 @@ export function calculateReplicas({ current, pods, samples, isCpu, ratio, fallba
     else if (isCpu && isStarting(pod, sample, timing)) unready.push(name);
     else values.set(name, sample.value);
   }
-  if (values.size === 0) throw new Error("did not receive metrics for targeted pods (pods might be unready)");
+  if (values.size === 0)
+    throw new Error("did not receive metrics for targeted pods (pods might be unready)");
   const first = ratio(values);
   const unchanged = { ...first, replicas: current };
   const withUnready = unready.length > 0 && first.ratio > 1;
   if (!withUnready && missing.length === 0)
-    return isWithinTolerance(first.ratio, tolerances) ? unchanged : { ...first, replicas: Math.ceil(first.ratio * values.size) };
+    return isWithinTolerance(first.ratio, tolerances)
+      ? unchanged
+      : { ...first, replicas: Math.ceil(first.ratio * values.size) };
 
   // Fill in missing values conservatively, so that they dampen the change.
-  if (first.ratio !== 1) for (const name of missing) values.set(name, first.ratio < 1 ? fallbackValue(name) : 0);
+  if (first.ratio !== 1)
+    for (const name of missing) values.set(name, first.ratio < 1 ? fallbackValue(name) : 0);
   if (withUnready) for (const name of unready) values.set(name, 0);
   const newRatio = ratio(values).ratio;
   const changesDirection = (first.ratio < 1 && newRatio > 1) || (first.ratio > 1 && newRatio < 1);
   if (isWithinTolerance(newRatio, tolerances) || changesDirection) return unchanged;
   const replicas = Math.ceil(newRatio * values.size);
-  return (newRatio < 1 && replicas > current) || (newRatio > 1 && replicas < current) ? unchanged : { ...first, replicas };
+  return (newRatio < 1 && replicas > current) || (newRatio > 1 && replicas < current)
+    ? unchanged
+    : { ...first, replicas };
 }
 
 const sum = (values: Iterable<number>): number => {
@@ -120,29 +148,49 @@ export const resourceUtilizationRatio =
     return { ratio: utilization / target, utilization, average: Math.trunc(used / known.length) };
   };
 
-/** The request of each pod, or of one of its containers, in milli-units. Throws if a request is missing. */
-export function requestsOf(pods: readonly core.Pod[], resource: string, container?: string): Map<string, number> {
+/**
+ * The request of each pod, or of one of its containers, in milli-units. Throws if a request is
+ * missing.
+ */
+export function requestsOf(
+  pods: readonly core.Pod[],
+  resource: string,
+  container?: string,
+): Map<string, number> {
   return new Map(pods.map((pod) => [pod.metadata.name!, requestOf(pod, resource, container)]));
 }
 
 function requestOf({ metadata, spec }: core.Pod, resource: string, container?: string): number {
-  if (container === undefined && spec.resources?.requests && Object.keys(spec.resources.requests).length > 0) {
+  if (
+    container === undefined &&
+    spec.resources?.requests &&
+    Object.keys(spec.resources.requests).length > 0
+  ) {
     const podLevel = podRequests(spec).get(resource);
-    if (podLevel === undefined) throw new Error(`missing pod-level request for ${resource} in Pod ${metadata.name}`);
+    if (podLevel === undefined)
+      throw new Error(`missing pod-level request for ${resource} in Pod ${metadata.name}`);
     return resource === "cpu" ? podLevel : podLevel * 1000;
   }
-  const all = [...spec.containers, ...sidecarsOf(spec)].filter((c) => container === undefined || c.name === container);
+  const all = [...spec.containers, ...sidecarsOf(spec)].filter(
+    (c) => container === undefined || c.name === container,
+  );
   if (all.length === 0) throw new Error(`container ${container} not found in Pod ${metadata.name}`);
   return sum(
     all.map((c) => {
       const request = c.resources?.requests?.[resource];
-      if (request === undefined) throw new Error(`missing request for ${resource} in container ${c.name} of Pod ${metadata.name}`);
+      if (request === undefined)
+        throw new Error(
+          `missing request for ${resource} in container ${c.name} of Pod ${metadata.name}`,
+        );
       return toMilli(request);
     }),
   );
 }
 
-/** The replicas for an object or external metric with a Value target. `total` and `target` are in milli-units. */
+/**
+ * The replicas for an object or external metric with a Value target. `total` and `target` are in
+ * milli-units.
+ */
 export function usageRatioReplicaCount(
   current: number,
   total: number,
@@ -153,7 +201,10 @@ export function usageRatioReplicaCount(
   const ratio = total / target;
   if (current === 0) return Math.ceil(ratio);
   if (isWithinTolerance(ratio, tolerances)) return current;
-  return Math.min(2 ** 31 - 1, Math.ceil(ratio * pods.filter((pod) => pod.status?.phase === "Running" && isReady(pod)).length));
+  return Math.min(
+    2 ** 31 - 1,
+    Math.ceil(ratio * pods.filter((pod) => pod.status?.phase === "Running" && isReady(pod)).length),
+  );
 }
 
 /** The replicas for an object or external metric with an AverageValue target. */

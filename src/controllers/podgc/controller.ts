@@ -36,7 +36,9 @@ export function podGcController(ctx: ControllerContext, threshold: number): Cont
               await markFailedAndDeletePod(ctx, d);
             } catch (error) {
               if (!isNotFound(error))
-                ctx.log.error("PodGC failed to delete pod", error, { pod: `${d.pod.metadata.namespace}/${d.pod.metadata.name}` });
+                ctx.log.error("PodGC failed to delete pod", error, {
+                  pod: `${d.pod.metadata.namespace}/${d.pod.metadata.name}`,
+                });
             }
           }),
       );
@@ -45,13 +47,30 @@ export function podGcController(ctx: ControllerContext, threshold: number): Cont
     { clock: ctx.clock, log: ctx.log, metrics: ctx.metrics, isPeriodic: true },
   );
 
-  async function markFailedAndDeletePod(context: ControllerContext, { pod, reason }: PodToDelete): Promise<void> {
-    context.log.info("PodGC is force deleting Pod", { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, reason });
+  async function markFailedAndDeletePod(
+    context: ControllerContext,
+    { pod, reason }: PodToDelete,
+  ): Promise<void> {
+    context.log.info("PodGC is force deleting Pod", {
+      pod: `${pod.metadata.namespace}/${pod.metadata.name}`,
+      reason,
+    });
     if (reason !== "terminated" && !isTerminal(pod)) {
       const status: Record<string, unknown> = { phase: "Failed" };
       if (reason === "orphaned")
-        status.conditions = [disruptionTarget(pod, "DeletionByPodGC", "PodGC: node no longer exists", context.clock.now())];
-      await execute(context.transport, sink, patch(pods, pod, "strategic", { metadata: { uid: pod.metadata.uid }, status }, "status"));
+        status.conditions = [
+          disruptionTarget(
+            pod,
+            "DeletionByPodGC",
+            "PodGC: node no longer exists",
+            context.clock.now(),
+          ),
+        ];
+      await execute(
+        context.transport,
+        sink,
+        patch(pods, pod, "strategic", { metadata: { uid: pod.metadata.uid }, status }, "status"),
+      );
     }
     await execute(context.transport, sink, remove(pods, pod, { gracePeriodSeconds: 0 }));
   }

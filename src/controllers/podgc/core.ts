@@ -8,7 +8,10 @@ export interface PodGcInput {
   nodes: readonly coreV1.Node[];
   /** Finished pods to keep; 0 keeps all. */
   threshold: number;
-  /** When each missing node was first noticed, in milliseconds. `selectPodsToDelete` updates the map. */
+  /**
+   * When each missing node was first noticed, in milliseconds. `selectPodsToDelete` updates the
+   * map.
+   */
   nodeMissingSince: Map<string, number>;
   now: number;
 }
@@ -22,8 +25,14 @@ export interface PodToDelete {
   reason: "orphaned" | "terminated" | "unscheduled" | "out-of-service";
 }
 
-/** Selects the pods to delete. `nodesToVerify` lists the nodes whose absence must first be confirmed with the API server. */
-export function selectPodsToDelete(input: PodGcInput): { toDelete: PodToDelete[]; nodesToVerify: string[] } {
+/**
+ * Selects the pods to delete. `nodesToVerify` lists the nodes whose absence must first be confirmed
+ * with the API server.
+ */
+export function selectPodsToDelete(input: PodGcInput): {
+  toDelete: PodToDelete[];
+  nodesToVerify: string[];
+} {
   const toDelete = new Map<coreV1.Pod, PodToDelete>();
   const nodes = new Map(input.nodes.map((n) => [n.metadata.name ?? "", n]));
   const nodesToVerify = new Set<string>();
@@ -45,19 +54,28 @@ export function selectPodsToDelete(input: PodGcInput): { toDelete: PodToDelete[]
         nodesToVerify.add(nodeName);
         toDelete.set(pod, { pod, reason: "orphaned" });
       }
-    } else if (pod.metadata.deletionTimestamp && !isReady(node) && node.spec?.taints?.some((t) => t.key === OUT_OF_SERVICE)) {
+    } else if (
+      pod.metadata.deletionTimestamp &&
+      !isReady(node) &&
+      node.spec?.taints?.some((t) => t.key === OUT_OF_SERVICE)
+    ) {
       toDelete.set(pod, { pod, reason: "out-of-service" });
     }
   }
-  for (const name of [...input.nodeMissingSince.keys()]) if (!missingNodes.has(name)) input.nodeMissingSince.delete(name);
+  for (const name of [...input.nodeMissingSince.keys()])
+    if (!missingNodes.has(name)) input.nodeMissingSince.delete(name);
   const excess = input.threshold > 0 ? finished.length - input.threshold : 0;
   if (excess > 0) {
     const createdAt = (p: coreV1.Pod) => Date.parse(p.metadata.creationTimestamp ?? "") || 0;
     const evicted = (p: coreV1.Pod) => (p.status?.reason === "Evicted" ? 0 : 1);
     finished.sort(
-      (a, b) => evicted(a) - evicted(b) || createdAt(a) - createdAt(b) || ((a.metadata.name ?? "") < (b.metadata.name ?? "") ? -1 : 1),
+      (a, b) =>
+        evicted(a) - evicted(b) ||
+        createdAt(a) - createdAt(b) ||
+        ((a.metadata.name ?? "") < (b.metadata.name ?? "") ? -1 : 1),
     );
-    for (const pod of finished.slice(0, excess)) if (!toDelete.has(pod)) toDelete.set(pod, { pod, reason: "terminated" });
+    for (const pod of finished.slice(0, excess))
+      if (!toDelete.has(pod)) toDelete.set(pod, { pod, reason: "terminated" });
   }
   return { toDelete: [...toDelete.values()], nodesToVerify: [...nodesToVerify] };
 }

@@ -7,7 +7,10 @@ import { until } from "../../testing/until.ts";
 import { ControllerManager } from "../mod.ts";
 
 const labels = { app: "web" };
-const template = (image: string): coreV1.PodTemplateSpec => ({ metadata: { labels }, spec: { containers: [{ name: "c", image }] } });
+const template = (image: string): coreV1.PodTemplateSpec => ({
+  metadata: { labels },
+  spec: { containers: [{ name: "c", image }] },
+});
 
 test.each([
   ["resumes after scaling", "v1", 8],
@@ -15,12 +18,19 @@ test.each([
 ])("slow start %s", async (_, image, firstBatch) => {
   const api = new MemoryApi();
   const log = { info() {}, warn() {}, error() {} };
-  const manager = new ControllerManager({ transport: api, controllers: ["replicaset-controller"], log });
+  const manager = new ControllerManager({
+    transport: api,
+    controllers: ["replicaset-controller"],
+    log,
+  });
   await using cleanup = new AsyncDisposableStack();
   cleanup.defer(() => manager.stop());
   await manager.start();
   const sets = resource(api, replicaSets, "default");
-  await sets.create({ metadata: { name: "web" }, spec: { replicas: 8, selector: { matchLabels: labels }, template: template("v1") } });
+  await sets.create({
+    metadata: { name: "web" },
+    spec: { replicas: 8, selector: { matchLabels: labels }, template: template("v1") },
+  });
   await until("the first pods", async () => (await sets.get("web")).status?.replicas === 8);
 
   // The first batch fails, and the sync then reports that in the status.

@@ -1,19 +1,36 @@
-// The controller of ReplicaSets and ReplicationControllers: watches them and their pods, and executes what core.ts decides.
+// The controller of ReplicaSets and ReplicationControllers: watches them and their pods, and
+// executes what core.ts decides.
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { type LabelMatcher, labelMatcher, matchesLabels } from "../../api/rules/label-matcher.ts";
 import type { EventSink } from "../../client/events.ts";
-import { type Collection, keyOf, replicaSets, replicationControllers } from "../../client/resources.ts";
+import {
+  type Collection,
+  keyOf,
+  replicaSets,
+  replicationControllers,
+} from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { byController, controllerOf } from "../framework/controller-ref-manager.ts";
 import { RECHECK_INTERVAL } from "../framework/expectations.ts";
 import { PodControl, type PodControlFailure } from "../framework/pod-control.ts";
 import { podFromTemplate } from "../framework/pods.ts";
 import { SyncThrottle } from "../framework/sync-throttle.ts";
 import { updateStatus } from "../framework/write.ts";
-import { calculateStatus, manageReplicas, nextAvailabilityCheck, type ReplicaSpec, type ReplicaStatus } from "./core.ts";
+import {
+  calculateStatus,
+  manageReplicas,
+  nextAvailabilityCheck,
+  type ReplicaSpec,
+  type ReplicaStatus,
+} from "./core.ts";
 
 /** Adapts ReplicaSet or ReplicationController to the shared controller. */
 interface KindAdapter<T extends KubeObject> {
@@ -75,7 +92,11 @@ class ReplicaController<T extends KubeObject> implements Controller {
     this.#adapter = adapter;
     this.#events = ctx.events(adapter.component);
     this.#throttle = new SyncThrottle(ctx.clock);
-    this.#queue = new WorkQueue(adapter.collection.resource.slice(0, -1), (key) => this.#reconcile(key), queueOptions(ctx, workers));
+    this.#queue = new WorkQueue(
+      adapter.collection.resource.slice(0, -1),
+      (key) => this.#reconcile(key),
+      queueOptions(ctx, workers),
+    );
     this.#control = new PodControl(ctx, {
       ownerCollection: adapter.collection,
       events: this.#events,
@@ -103,7 +124,9 @@ class ReplicaController<T extends KubeObject> implements Controller {
     }
     const wait = this.#throttle.remainingDelay(key);
     if (wait !== undefined) return { requeueAfter: wait };
-    const reportsTerminating = this.#adapter.hasTerminating && this.#ctx.gates.enabled("DeploymentReplicaSetTerminatingReplicas");
+    const reportsTerminating =
+      this.#adapter.hasTerminating &&
+      this.#ctx.gates.enabled("DeploymentReplicaSetTerminatingReplicas");
     const spec = { ...this.#adapter.spec(owner), reportsTerminating };
     const satisfied = await this.#control.satisfiedExpectations(key, owner);
     const owned = await this.#throttle.run(key, () => this.#control.claimPods(owner));
@@ -111,15 +134,37 @@ class ReplicaController<T extends KubeObject> implements Controller {
     if (!satisfied) return { requeueAfter: RECHECK_INTERVAL };
     const failed = await this.#manageReplicas(key, owner, spec, owned);
     const now = this.#ctx.clock.now();
-    const status = calculateStatus(spec, owner.metadata.generation, this.#adapter.status(owner), owned, failed, now);
-    if (status) await execute(this.#ctx.transport, this.#events, updateStatus(this.#adapter.collection, { ...owner, status }));
+    const status = calculateStatus(
+      spec,
+      owner.metadata.generation,
+      this.#adapter.status(owner),
+      owned,
+      failed,
+      now,
+    );
+    if (status)
+      await execute(
+        this.#ctx.transport,
+        this.#events,
+        updateStatus(this.#adapter.collection, { ...owner, status }),
+      );
     if (failed) throw failed.error;
     const requeueAfter = nextAvailabilityCheck(spec, owned, now);
     return requeueAfter === undefined ? undefined : { requeueAfter };
   }
 
-  async #manageReplicas(key: string, owner: T, spec: ReplicaSpec, owned: coreV1.Pod[]): Promise<PodControlFailure | undefined> {
-    const action = manageReplicas(spec, owned, () => this.#getIndirectlyRelatedPods(owner, owned), this.#ctx.clock.now());
+  async #manageReplicas(
+    key: string,
+    owner: T,
+    spec: ReplicaSpec,
+    owned: coreV1.Pod[],
+  ): Promise<PodControlFailure | undefined> {
+    const action = manageReplicas(
+      spec,
+      owned,
+      () => this.#getIndirectlyRelatedPods(owner, owned),
+      this.#ctx.clock.now(),
+    );
     if (!action) return undefined;
     if ("remove" in action) return this.#control.remove(key, owner, action.remove);
     const template = this.#adapter.template(owner);
@@ -128,11 +173,16 @@ class ReplicaController<T extends KubeObject> implements Controller {
     return this.#control.create(key, owner, Array<coreV1.Pod>(action.create).fill(pod));
   }
 
-  /** Returns the pods of `owner` and of its siblings under the same controller, such as all ReplicaSets of one Deployment. */
+  /**
+   * Returns the pods of `owner` and of its siblings under the same controller, such as all
+   * ReplicaSets of one Deployment.
+   */
   #getIndirectlyRelatedPods(owner: T, owned: coreV1.Pod[]): coreV1.Pod[] {
     if (!controllerOf(owner)) return owned;
     return this.#control.owners.lister
       .byIndex(byController.name, byController.values(owner)[0]!)
-      .flatMap((o) => this.#control.pods.lister.byIndex(byController.name, byController.ownerKey(o)));
+      .flatMap((o) =>
+        this.#control.pods.lister.byIndex(byController.name, byController.ownerKey(o)),
+      );
   }
 }

@@ -1,4 +1,5 @@
-// Decides which pods a ReplicaSet or ReplicationController creates and deletes, and computes its status.
+// Decides which pods a ReplicaSet or ReplicationController creates and deletes, and computes its
+// status.
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
@@ -22,7 +23,10 @@ export interface ReplicaSpec {
 
 export type ScaleAction = { create: number } | { remove: coreV1.Pod[] } | undefined;
 
-/** Returns how many pods to create, or which to delete. `related` also includes the pods of sibling ReplicaSets. */
+/**
+ * Returns how many pods to create, or which to delete. `related` also includes the pods of sibling
+ * ReplicaSets.
+ */
 export function manageReplicas(
   spec: ReplicaSpec,
   owned: readonly coreV1.Pod[],
@@ -33,7 +37,8 @@ export function manageReplicas(
   const active = owned.filter(isActive);
   const missing = spec.replicas - active.length;
   if (missing > 0) return { create: Math.min(missing, BURST_REPLICAS) };
-  if (missing < 0) return { remove: podsToDelete(active, related(), Math.min(-missing, BURST_REPLICAS), now) };
+  if (missing < 0)
+    return { remove: podsToDelete(active, related(), Math.min(-missing, BURST_REPLICAS), now) };
   return undefined;
 }
 
@@ -111,11 +116,21 @@ function failureCondition(
   if (before) return current; // As upstream, later failures do not replace the first.
   return [
     ...(current ?? []),
-    { type: "ReplicaFailure", status: "True", lastTransitionTime: timestamp(now), reason: failure.reason, message: failure.message },
+    {
+      type: "ReplicaFailure",
+      status: "True",
+      lastTransitionTime: timestamp(now),
+      reason: failure.reason,
+      message: failure.message,
+    },
   ];
 }
 
 /** When a ready pod will have been ready for minReadySeconds, in milliseconds from now. */
-export function nextAvailabilityCheck(spec: ReplicaSpec, owned: readonly coreV1.Pod[], now: number): number | undefined {
+export function nextAvailabilityCheck(
+  spec: ReplicaSpec,
+  owned: readonly coreV1.Pod[],
+  now: number,
+): number | undefined {
   return timeUntilAvailable(owned.filter(isActive), spec.minReadySeconds, now);
 }

@@ -22,7 +22,12 @@ async function cluster() {
   running.push(manager);
   await manager.start();
   const claims = resource(api, resourceClaims, "n");
-  return { api, claims, pods: resource(api, pods, "n"), all: async () => (await claims.list()).items };
+  return {
+    api,
+    claims,
+    pods: resource(api, pods, "n"),
+    all: async () => (await claims.list()).items,
+  };
 }
 
 const withClaims = (...resourceClaimsOf: core.PodResourceClaim[]): core.Pod => ({
@@ -51,7 +56,9 @@ test("a pod gets one claim from its template, which is deleted when the pod fini
   });
   const [claim, ...more] = await c.all();
   expect(more).toEqual([]);
-  expect(pod.status!.resourceClaimStatuses).toEqual([{ name: "gpu", resourceClaimName: claim!.metadata.name! }]);
+  expect(pod.status!.resourceClaimStatuses).toEqual([
+    { name: "gpu", resourceClaimName: claim!.metadata.name! },
+  ]);
   expect(claim!.metadata).toMatchObject({
     generateName: "p-gpu-",
     labels: { a: "b" },
@@ -65,14 +72,21 @@ test("a pod gets one claim from its template, which is deleted when the pod fini
 test("a claim that several pods share frees its devices when the last of them has left", async () => {
   const c = await cluster();
   const finalizers = ["resource.kubernetes.io/delete-protection"];
-  const claim = await c.claims.create({ metadata: { name: "shared", finalizers }, spec: { devices: {} } });
+  const claim = await c.claims.create({
+    metadata: { name: "shared", finalizers },
+    spec: { devices: {} },
+  });
   const users = await Promise.all(
     ["a", "b"].map((name) =>
-      c.pods.create({ ...withClaims({ name: "gpu", resourceClaimName: "shared" }), metadata: { name, namespace: "n" } }),
+      c.pods.create({
+        ...withClaims({ name: "gpu", resourceClaimName: "shared" }),
+        metadata: { name, namespace: "n" },
+      }),
     ),
   );
   await c.claims.updateStatus(allocated(claim, ...users));
-  const consumers = async () => (await c.claims.get("shared")).status?.reservedFor?.map((r) => r.name).join();
+  const consumers = async () =>
+    (await c.claims.get("shared")).status?.reservedFor?.map((r) => r.name).join();
   await c.pods.delete("a");
   await until("one consumer", async () => (await consumers()) === "b");
   expect((await c.claims.get("shared")).status?.allocation).toBeDefined();
@@ -90,5 +104,8 @@ test("a pod that bypassed the scheduler is added to its claim's reservedFor", as
   await c.claims.updateStatus(allocated(claim));
   const pod = withClaims({ name: "gpu", resourceClaimName: "shared" });
   await c.pods.create({ ...pod, spec: { ...pod.spec, nodeName: "n1" } });
-  await until("a consumer", async () => (await c.claims.get("shared")).status?.reservedFor?.[0]?.name === "p");
+  await until(
+    "a consumer",
+    async () => (await c.claims.get("shared")).status?.reservedFor?.[0]?.name === "p",
+  );
 });

@@ -4,17 +4,38 @@ import type * as resource from "../../api/gen/resource/v1.ts";
 import { isNotFound } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
-import { keyOf, pods, resourceClaims, resourceClaimTemplates, splitKey } from "../../client/resources.ts";
+import {
+  keyOf,
+  pods,
+  resourceClaims,
+  resourceClaimTemplates,
+  splitKey,
+} from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { byController } from "../framework/controller-ref-manager.ts";
 import { messageOf } from "../framework/pod-control.ts";
 import { create, patch, remove, update, updateStatus } from "../framework/write.ts";
-import { claimName, FINALIZER, isForPod, isPodDone, newClaim, POD_CLAIM_ANNOTATION, removeConsumers, reserveForPod } from "./core.ts";
+import {
+  claimName,
+  FINALIZER,
+  isForPod,
+  isPodDone,
+  newClaim,
+  POD_CLAIM_ANNOTATION,
+  removeConsumers,
+  reserveForPod,
+} from "./core.ts";
 
 const BY_CLAIM = "resource claims";
 
-export const resourceClaimController = (ctx: ControllerContext, workers: number): Controller => new ResourceClaimController(ctx, workers);
+export const resourceClaimController = (ctx: ControllerContext, workers: number): Controller =>
+  new ResourceClaimController(ctx, workers);
 
 class ResourceClaimController implements Controller {
   readonly #ctx: ControllerContext;
@@ -24,15 +45,27 @@ class ResourceClaimController implements Controller {
   readonly #templates: Informer<resource.ResourceClaimTemplate>;
   readonly #podQueue: WorkQueue;
   readonly #claimQueue: WorkQueue;
-  /** The names of created claims, by pod UID and pod claim name. The cache may not show them yet. */
+  /**
+   * The names of created claims, by pod UID and pod claim name. The cache may not show them yet.
+   */
   readonly #created = new Map<string, Map<string, string>>();
 
   constructor(ctx: ControllerContext, workers: number) {
     this.#ctx = ctx;
     this.#events = ctx.events("resource_claim");
-    this.#podQueue = new WorkQueue("resource_claim_pod", (key) => this.#syncPod(key), queueOptions(ctx, workers));
-    this.#claimQueue = new WorkQueue("resource_claim", (key) => this.#syncClaim(key), queueOptions(ctx, workers));
-    this.#claims = ctx.informers.for(resourceClaims).addIndex(byController.name, byController.values);
+    this.#podQueue = new WorkQueue(
+      "resource_claim_pod",
+      (key) => this.#syncPod(key),
+      queueOptions(ctx, workers),
+    );
+    this.#claimQueue = new WorkQueue(
+      "resource_claim",
+      (key) => this.#syncClaim(key),
+      queueOptions(ctx, workers),
+    );
+    this.#claims = ctx.informers
+      .for(resourceClaims)
+      .addIndex(byController.name, byController.values);
     this.#templates = ctx.informers.for(resourceClaimTemplates);
     this.#pods = ctx.informers.for(pods).addIndex(BY_CLAIM, (pod) => this.#claimsOf(pod));
     this.#pods.on({
@@ -45,13 +78,19 @@ class ResourceClaimController implements Controller {
     });
     const enqueueClaim = (claim: resource.ResourceClaim) => {
       this.#claimQueue.add(keyOf(claim));
-      for (const pod of this.#pods.lister.byIndex(BY_CLAIM, keyOf(claim))) this.#podQueue.add(keyOf(pod));
+      for (const pod of this.#pods.lister.byIndex(BY_CLAIM, keyOf(claim)))
+        this.#podQueue.add(keyOf(pod));
     };
-    this.#claims.on({ add: enqueueClaim, update: (_, claim) => enqueueClaim(claim), delete: enqueueClaim });
+    this.#claims.on({
+      add: enqueueClaim,
+      update: (_, claim) => enqueueClaim(claim),
+      delete: enqueueClaim,
+    });
     this.#templates.on({
       add: ({ metadata }) => {
         for (const pod of this.#pods.lister.list(metadata.namespace))
-          if (pod.spec.resourceClaims?.some((c) => c.resourceClaimTemplateName === metadata.name)) this.#podQueue.add(keyOf(pod));
+          if (pod.spec.resourceClaims?.some((c) => c.resourceClaimTemplateName === metadata.name))
+            this.#podQueue.add(keyOf(pod));
       },
     });
   }
@@ -83,29 +122,51 @@ class ResourceClaimController implements Controller {
     for (const claim of pod.spec.resourceClaims ?? []) {
       try {
         const name = await this.#claimFor(pod, claim);
-        if (name && name !== claimName(pod, claim)) created.push({ name: claim.name, resourceClaimName: name });
+        if (name && name !== claimName(pod, claim))
+          created.push({ name: claim.name, resourceClaimName: name });
       } catch (error) {
         const message = `PodResourceClaim ${claim.name}: ${messageOf(error)}`;
-        this.#events.event(referenceTo(pod, pods), "Warning", "FailedResourceClaimCreation", message);
+        this.#events.event(
+          referenceTo(pod, pods),
+          "Warning",
+          "FailedResourceClaimCreation",
+          message,
+        );
         throw error;
       }
     }
     if (created.length > 0) {
-      const others = (pod.status?.resourceClaimStatuses ?? []).filter((s) => !created.some((m) => m.name === s.name));
-      const body = { metadata: { uid: pod.metadata.uid }, status: { resourceClaimStatuses: [...others, ...created] } };
-      await execute(this.#ctx.transport, this.#events, patch(pods, pod, "strategic", body, "status"));
+      const others = (pod.status?.resourceClaimStatuses ?? []).filter(
+        (s) => !created.some((m) => m.name === s.name),
+      );
+      const body = {
+        metadata: { uid: pod.metadata.uid },
+        status: { resourceClaimStatuses: [...others, ...created] },
+      };
+      await execute(
+        this.#ctx.transport,
+        this.#events,
+        patch(pods, pod, "strategic", body, "status"),
+      );
     }
     // The scheduler reserves the claims of unscheduled pods.
     if (!pod.spec.nodeName) return;
     for (const name of this.#claimsOf(pod)) {
       const claim = this.#claims.lister.get(name);
       const next = claim && reserveForPod(claim, pod);
-      if (next) await execute(this.#ctx.transport, this.#events, updateStatus(resourceClaims, next));
+      if (next)
+        await execute(this.#ctx.transport, this.#events, updateStatus(resourceClaims, next));
     }
   }
 
-  /** Returns the claim's name, creating the claim if needed. Returns undefined if it has no template or is not needed. */
-  async #claimFor(pod: core.Pod, { name, resourceClaimTemplateName: template }: core.PodResourceClaim): Promise<string | undefined> {
+  /**
+   * Returns the claim's name, creating the claim if needed. Returns undefined if it has no template
+   * or is not needed.
+   */
+  async #claimFor(
+    pod: core.Pod,
+    { name, resourceClaimTemplateName: template }: core.PodResourceClaim,
+  ): Promise<string | undefined> {
     const { namespace, uid = "" } = pod.metadata;
     const nameInStatus = claimName(pod, { name });
     if (!template || nameInStatus === null) return undefined;
@@ -133,10 +194,20 @@ class ResourceClaimController implements Controller {
     return (await this.#get(resourceClaims, namespace, name)) !== undefined;
   }
 
-  async #get<T>(collection: { group: string; version: string; resource: string; item?: T }, namespace: string | undefined, name: string) {
+  async #get<T>(
+    collection: { group: string; version: string; resource: string; item?: T },
+    namespace: string | undefined,
+    name: string,
+  ) {
     const { group, version, resource: plural } = collection;
     try {
-      return await this.#ctx.transport.get<T>({ group, version, resource: plural, namespace, name });
+      return await this.#ctx.transport.get<T>({
+        group,
+        version,
+        resource: plural,
+        namespace,
+        name,
+      });
     } catch (error) {
       if (!isNotFound(error)) throw error;
       return undefined;
@@ -150,7 +221,12 @@ class ResourceClaimController implements Controller {
     const { transport } = this.#ctx;
     const finished = await this.#finishedConsumers(claim);
     const next = removeConsumers(claim, finished);
-    if (next) claim = (await execute(transport, this.#events, updateStatus(resourceClaims, next))) as resource.ResourceClaim;
+    if (next)
+      claim = (await execute(
+        transport,
+        this.#events,
+        updateStatus(resourceClaims, next),
+      )) as resource.ResourceClaim;
     const { finalizers = [], deletionTimestamp } = claim.metadata;
     const isFree = !claim.status?.allocation && !claim.status?.reservedFor?.length;
     if (finalizers.includes(FINALIZER) && isFree && (next || deletionTimestamp)) {
@@ -159,9 +235,12 @@ class ResourceClaimController implements Controller {
     }
     if (claim.status?.reservedFor?.length || deletionTimestamp) return;
     // Delete a generated claim now, because its finished pod may be kept for a long time.
-    const owner = claim.metadata.ownerReferences?.find((o) => o.controller && o.apiVersion === "v1" && o.kind === pods.kind);
+    const owner = claim.metadata.ownerReferences?.find(
+      (o) => o.controller && o.apiVersion === "v1" && o.kind === pods.kind,
+    );
     const pod = owner && this.#pods.lister.get(`${splitKey(key).namespace}/${owner.name}`);
-    if (pod && (pod.metadata.uid !== owner.uid || isPodDone(pod))) await execute(transport, this.#events, remove(resourceClaims, claim));
+    if (pod && (pod.metadata.uid !== owner.uid || isPodDone(pod)))
+      await execute(transport, this.#events, remove(resourceClaims, claim));
   }
 
   /** The UIDs of consumers that no longer need the claim. Throws if a consumer is not a pod. */
@@ -169,7 +248,8 @@ class ResourceClaimController implements Controller {
     const { namespace } = claim.metadata;
     const finished = new Set<string>();
     for (const { apiGroup, resource: plural, name, uid } of claim.status?.reservedFor ?? []) {
-      if (apiGroup || plural !== pods.resource) throw new Error(`unsupported ReservedFor entry: ${plural}.${apiGroup} ${name}`);
+      if (apiGroup || plural !== pods.resource)
+        throw new Error(`unsupported ReservedFor entry: ${plural}.${apiGroup} ${name}`);
       // The scheduler may be ahead of the cache, so confirm a pod's absence with the API server.
       const cached = this.#pods.lister.get(`${namespace}/${name}`);
       const pod = cached?.metadata.uid === uid ? cached : await this.#get(pods, namespace, name);

@@ -1,16 +1,40 @@
-// Recalculates the usage of ResourceQuotas. Admission charges for new objects, and this controller replenishes the
-// quota when objects are deleted (k8s.io/kubernetes/pkg/controller/resourcequota).
+// Recalculates the usage of ResourceQuotas. Admission charges for new objects, and this controller
+// replenishes the quota when objects are deleted (k8s.io/kubernetes/pkg/controller/resourcequota).
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { type DeviceLookup, type GroupResource, objectCountQuotaName } from "../../api/rules/quota/mod.ts";
+import {
+  type DeviceLookup,
+  type GroupResource,
+  objectCountQuotaName,
+} from "../../api/rules/quota/mod.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
 import type { Informer } from "../../client/informer.ts";
-import { type Collection, deviceClasses, keyOf, pods, resourceClaims, resourceQuotas } from "../../client/resources.ts";
+import {
+  type Collection,
+  deviceClasses,
+  keyOf,
+  pods,
+  resourceClaims,
+  resourceQuotas,
+} from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import type { Timer } from "../../platform/time/clock.ts";
-import { type Controller, type ControllerContext, FIELD_MANAGER, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  FIELD_MANAGER,
+  queueOptions,
+} from "../framework/context.ts";
 import { discover } from "../framework/discovery.ts";
-import { calculateUsage, hardLimitsChanged, hasMissingUsage, limitedResources, nextStatus, syncDelay, usageChanged } from "./core.ts";
+import {
+  calculateUsage,
+  hardLimitsChanged,
+  hasMissingUsage,
+  limitedResources,
+  nextStatus,
+  syncDelay,
+  usageChanged,
+} from "./core.ts";
 
 /** Milliseconds until discovery is retried for a resource that is not served. */
 const DISCOVERY_RETRY_DELAY = 10_000;
@@ -18,12 +42,20 @@ const DISCOVERY_RETRY_DELAY = 10_000;
 const CONFLICT_RETRY_DELAY = 20;
 
 /** @param period Milliseconds between full resyncs; 0 disables them. */
-export function resourceQuotaController(ctx: ControllerContext, workers: number, period: number): Controller {
+export function resourceQuotaController(
+  ctx: ControllerContext,
+  workers: number,
+  period: number,
+): Controller {
   return new ResourceQuotaController(ctx, workers, period);
 }
 
 function devicesOf({ informers }: ControllerContext): DeviceLookup {
-  const [classes, allPods, claims] = [informers.for(deviceClasses), informers.for(pods), informers.for(resourceClaims)];
+  const [classes, allPods, claims] = [
+    informers.for(deviceClasses),
+    informers.for(pods),
+    informers.for(resourceClaims),
+  ];
   return {
     classes: () => classes.lister.list(),
     pods: (namespace) => allPods.lister.list(namespace),
@@ -36,7 +68,10 @@ class ResourceQuotaController implements Controller {
   readonly #period: number;
   readonly #queue: WorkQueue;
   /** The watched resources, by `objectCountQuotaName`. */
-  readonly #watched = new Map<string, { informer: Informer<KubeObject>; unsubscribe: () => void }>();
+  readonly #watched = new Map<
+    string,
+    { informer: Informer<KubeObject>; unsubscribe: () => void }
+  >();
   /** The resources from the last discovery, by objectCountQuotaName. */
   #served: Promise<Map<string, Collection>> | undefined;
   /** The earliest time of each quota's next sync, in the clock's elapsed time. */
@@ -48,7 +83,11 @@ class ResourceQuotaController implements Controller {
     this.#ctx = ctx;
     this.#period = period;
     this.#devices = ctx.gates.enabled("DRAExtendedResource") ? devicesOf(ctx) : undefined;
-    this.#queue = new WorkQueue("resourcequota_primary", (key) => this.#reconcile(key), queueOptions(ctx, workers));
+    this.#queue = new WorkQueue(
+      "resourcequota_primary",
+      (key) => this.#reconcile(key),
+      queueOptions(ctx, workers),
+    );
     ctx.informers.for(resourceQuotas).on({
       add: (quota) => this.#queue.add(keyOf(quota)),
       update: (_, quota) => {
@@ -89,7 +128,9 @@ class ResourceQuotaController implements Controller {
       return await this.#syncResourceQuota(key);
     } catch (error) {
       if (!isConflict(error)) throw error;
-      return { requeueAfter: Math.max(CONFLICT_RETRY_DELAY, syncDelay(clock.elapsed() - startedAt)) };
+      return {
+        requeueAfter: Math.max(CONFLICT_RETRY_DELAY, syncDelay(clock.elapsed() - startedAt)),
+      };
     } finally {
       const now = clock.elapsed();
       this.#notBefore.set(key, now + syncDelay(now - startedAt));
@@ -103,8 +144,8 @@ class ResourceQuotaController implements Controller {
   }
 
   /**
-   * Reads the quota before the objects, and updates it conditionally. So an object that is created meanwhile is either
-   * counted or causes a conflict.
+   * Reads the quota before the objects, and updates it conditionally. So an object that is created
+   * meanwhile is either counted or causes a conflict.
    */
   async #syncResourceQuota(key: string): Promise<Outcome> {
     const [namespace = "", name = ""] = key.split("/");
@@ -119,14 +160,22 @@ class ResourceQuotaController implements Controller {
     if (!quota) return;
     const { objects, complete } = await this.#objects(quota);
     const status = nextStatus(quota, calculateUsage(quota, objects, clock.now(), this.#devices));
-    if (status) await transport.update({ ...target, subresource: "status" }, { ...quota, status }, { fieldManager: FIELD_MANAGER });
-    // Admission did not charge against the new limits until now, so the count may have missed an object.
+    if (status)
+      await transport.update(
+        { ...target, subresource: "status" },
+        { ...quota, status },
+        { fieldManager: FIELD_MANAGER },
+      );
+    // Admission did not charge against the new limits until now, so the count may have missed an
+    // object.
     if (status && hardLimitsChanged(quota)) return { requeueAfter: 0 };
     return complete ? undefined : { requeueAfter: DISCOVERY_RETRY_DELAY };
   }
 
   /** Lists the objects that the quota limits. `complete` is false if a resource is not served. */
-  async #objects(quota: core.ResourceQuota): Promise<{ objects: Map<GroupResource, readonly KubeObject[]>; complete: boolean }> {
+  async #objects(
+    quota: core.ResourceQuota,
+  ): Promise<{ objects: Map<GroupResource, readonly KubeObject[]>; complete: boolean }> {
     const { namespace } = quota.metadata;
     const limited = limitedResources(quota, this.#devices);
     const objects = new Map<GroupResource, readonly KubeObject[]>();
@@ -135,7 +184,10 @@ class ResourceQuotaController implements Controller {
       if (!collection) continue;
       this.#watch(groupResource, collection);
       try {
-        objects.set(groupResource, (await this.#ctx.transport.list({ ...collection, namespace })).items);
+        objects.set(
+          groupResource,
+          (await this.#ctx.transport.list({ ...collection, namespace })).items,
+        );
       } catch (error) {
         // The CRD may have been deleted, or may serve another version now.
         if (isNotFound(error)) this.#served = undefined;
@@ -151,7 +203,11 @@ class ResourceQuotaController implements Controller {
     if (known) return known;
     const served = discover(this.#ctx.transport).then(
       ({ resources }) =>
-        new Map(resources.filter((r) => r.namespaced && r.verbs.includes("list")).map((r) => [objectCountQuotaName(r), r])),
+        new Map(
+          resources
+            .filter((r) => r.namespaced && r.verbs.includes("list"))
+            .map((r) => [objectCountQuotaName(r), r]),
+        ),
     );
     const found = (await served).get(name);
     this.#served = served;
@@ -165,14 +221,24 @@ class ResourceQuotaController implements Controller {
     const known = this.#watched.get(name);
     if (known?.informer === informer) return;
     known?.unsubscribe();
-    const replenish = (namespace: string | undefined, isAffected: (quota: core.ResourceQuota) => boolean = () => true) => {
+    const replenish = (
+      namespace: string | undefined,
+      isAffected: (quota: core.ResourceQuota) => boolean = () => true,
+    ) => {
       for (const quota of this.#quotas(namespace))
-        if (limitedResources(quota, this.#devices).some((limited) => objectCountQuotaName(limited) === name) && isAffected(quota))
+        if (
+          limitedResources(quota, this.#devices).some(
+            (limited) => objectCountQuotaName(limited) === name,
+          ) &&
+          isAffected(quota)
+        )
           this.#replenishQuota(quota);
     };
     const unsubscribe = informer.on({
       update: (before, after) =>
-        replenish(after.metadata.namespace, (quota) => usageChanged(quota, groupResource, before, after, this.#ctx.clock.now())),
+        replenish(after.metadata.namespace, (quota) =>
+          usageChanged(quota, groupResource, before, after, this.#ctx.clock.now()),
+        ),
       delete: ({ metadata }) => replenish(metadata.namespace),
     });
     this.#watched.set(name, { informer, unsubscribe });

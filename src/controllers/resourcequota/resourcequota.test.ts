@@ -13,8 +13,15 @@ let servers: TestApiServer[] = [];
 let manager: ControllerManager;
 
 async function startController(resourceQuotaSyncPeriod: number): Promise<ControllerManager> {
-  const transport = servers[1]!.api.transport({ name: "system:kube-controller-manager", groups: ["system:authenticated"] });
-  const started = new ControllerManager({ transport, controllers: ["resourcequota"], resourceQuotaSyncPeriod });
+  const transport = servers[1]!.api.transport({
+    name: "system:kube-controller-manager",
+    groups: ["system:authenticated"],
+  });
+  const started = new ControllerManager({
+    transport,
+    controllers: ["resourcequota"],
+    resourceQuotaSyncPeriod,
+  });
   await started.start();
   return started;
 }
@@ -37,9 +44,12 @@ async function limited(name: string, spec: core.ResourceQuotaSpec) {
   const at = `/api/v1/namespaces/${name}`;
   await call("POST", "/api/v1/namespaces", { metadata: { name } });
   await call("POST", `${at}/resourcequotas`, { metadata: { name: "q" }, spec });
-  const status = async (): Promise<core.ResourceQuotaStatus> => (await call("GET", `${at}/resourcequotas/q`)).body.status ?? {};
+  const status = async (): Promise<core.ResourceQuotaStatus> =>
+    (await call("GET", `${at}/resourcequotas/q`)).body.status ?? {};
   const uses = (used: Record<string, string>) =>
-    until(`${name} uses ${JSON.stringify(used)}`, async () => Bun.deepEquals((await status()).used, used));
+    until(`${name} uses ${JSON.stringify(used)}`, async () =>
+      Bun.deepEquals((await status()).used, used),
+    );
   return { at, status, uses };
 }
 
@@ -47,18 +57,34 @@ test("a new quota counts the existing objects, and follows a change of its limit
   const at = "/api/v1/namespaces/before";
   await call("POST", "/api/v1/namespaces", { metadata: { name: "before" } });
   for (const name of ["a", "b"]) await call("POST", `${at}/configmaps`, { metadata: { name } });
-  const { uses, status } = await limited("before", { hard: { configmaps: "5", "count/deployments.apps": "1" } });
+  const { uses, status } = await limited("before", {
+    hard: { configmaps: "5", "count/deployments.apps": "1" },
+  });
   await uses({ configmaps: "2", "count/deployments.apps": "0" });
-  await call("PATCH", `${at}/resourcequotas/q`, { spec: { hard: { configmaps: "1", secrets: "3" } } }, "application/merge-patch+json");
+  await call(
+    "PATCH",
+    `${at}/resourcequotas/q`,
+    { spec: { hard: { configmaps: "1", secrets: "3" } } },
+    "application/merge-patch+json",
+  );
   await uses({ configmaps: "2", "count/deployments.apps": "0", secrets: "0" });
-  expect((await status()).hard).toEqual({ configmaps: "1", "count/deployments.apps": "1", secrets: "3" });
+  expect((await status()).hard).toEqual({
+    configmaps: "1",
+    "count/deployments.apps": "1",
+    secrets: "3",
+  });
 });
 
 test("a status that another client wrote is corrected", async () => {
   const { at, uses, status } = await limited("foreign", { hard: { configmaps: "5" } });
   await uses({ configmaps: "0" });
   for (const wrong of [{ hard: { configmaps: "9" } }, { hard: { configmaps: "5" }, used: null }]) {
-    await call("PATCH", `${at}/resourcequotas/q/status`, { status: wrong }, "application/merge-patch+json");
+    await call(
+      "PATCH",
+      `${at}/resourcequotas/q/status`,
+      { status: wrong },
+      "application/merge-patch+json",
+    );
     await until("the status is right", async () =>
       Bun.deepEquals(await status(), { hard: { configmaps: "5" }, used: { configmaps: "0" } }),
     );
@@ -66,12 +92,17 @@ test("a status that another client wrote is corrected", async () => {
 });
 
 test("a finished pod releases its quota before it is deleted", async () => {
-  const { at, uses } = await limited("ending", { hard: { pods: "1", "count/pods": "5", "requests.cpu": "1" } });
+  const { at, uses } = await limited("ending", {
+    hard: { pods: "1", "count/pods": "5", "requests.cpu": "1" },
+  });
   await uses({ pods: "0", "count/pods": "0", "requests.cpu": "0" });
   const spec = { containers: [{ name: "c", image: "i", resources: { requests: { cpu: "1" } } }] };
   const { body } = await call("POST", `${at}/pods`, { metadata: { name: "p" }, spec });
   await uses({ pods: "1", "count/pods": "1", "requests.cpu": "1" });
-  await call("PUT", `${at}/pods/p/status`, { ...body, status: { ...body.status, phase: "Succeeded" } });
+  await call("PUT", `${at}/pods/p/status`, {
+    ...body,
+    status: { ...body.status, phase: "Succeeded" },
+  });
   await uses({ pods: "0", "count/pods": "1", "requests.cpu": "0" });
 });
 
@@ -79,7 +110,10 @@ test("the periodic resync finds changes that caused no event", async () => {
   const { at, status, uses } = await limited("intervals", { hard: { configmaps: "5" } });
   await uses({ configmaps: "0" });
   const { body } = await call("GET", `${at}/resourcequotas/q`);
-  await call("PUT", `${at}/resourcequotas/q/status`, { ...body, status: { ...(await status()), used: { configmaps: "4" } } });
+  await call("PUT", `${at}/resourcequotas/q/status`, {
+    ...body,
+    status: { ...(await status()), used: { configmaps: "4" } },
+  });
   const counting = await startController(20);
   try {
     await uses({ configmaps: "0" });
@@ -96,17 +130,28 @@ test("the periodic resync finds changes that caused no event", async () => {
 
 test("custom resources are counted", async () => {
   const names = { plural: "widgets", singular: "widget", kind: "Widget" };
-  const versions = [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object" } } }];
-  const definition = { metadata: { name: "widgets.example.com" }, spec: { group: "example.com", scope: "Namespaced", names, versions } };
+  const versions = [
+    { name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object" } } },
+  ];
+  const definition = {
+    metadata: { name: "widgets.example.com" },
+    spec: { group: "example.com", scope: "Namespaced", names, versions },
+  };
   await call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition);
   const served = "/apis/example.com/v1/widgets";
   await until("widgets are served", async () => (await call("GET", served)).code === 200);
   const { uses } = await limited("widgets", { hard: { "count/widgets.example.com": "1" } });
   await uses({ "count/widgets.example.com": "0" });
   const make = (name: string) =>
-    call("POST", "/apis/example.com/v1/namespaces/widgets/widgets", { apiVersion: "example.com/v1", kind: "Widget", metadata: { name } });
+    call("POST", "/apis/example.com/v1/namespaces/widgets/widgets", {
+      apiVersion: "example.com/v1",
+      kind: "Widget",
+      metadata: { name },
+    });
   expect((await make("a")).code).toBe(201);
-  expect((await make("b")).body.message).toContain("exceeded quota: q, requested: count/widgets.example.com=1");
+  expect((await make("b")).body.message).toContain(
+    "exceeded quota: q, requested: count/widgets.example.com=1",
+  );
 });
 
 test("concurrent creates and deletes through two API servers never exceed a quota, and the final usage is exact", async () => {
@@ -115,13 +160,19 @@ test("concurrent creates and deletes through two API servers never exceed a quot
   // There are two quotas, and neither may be charged for an object that the other rejects.
   const { at, uses, status } = await limited("many", { hard: { pods: "7", "requests.cpu": "2" } });
   await uses({ pods: "0", "requests.cpu": "0" });
-  await call("POST", `${at}/resourcequotas`, { metadata: { name: "small" }, spec: { hard: { "count/pods": "6" } } });
+  await call("POST", `${at}/resourcequotas`, {
+    metadata: { name: "small" },
+    spec: { hard: { "count/pods": "6" } },
+  });
   const small = async (): Promise<string | undefined> =>
     (await call("GET", `${at}/resourcequotas/small`)).body.status?.used?.["count/pods"];
   await until("the second quota is counted", async () => (await small()) === "0");
   const existingPods = async () => {
     const items = (await call("GET", `${at}/pods`)).body.items as core.Pod[];
-    const cpu = items.reduce((sum, { spec }) => sum + toMilli(spec.containers[0]!.resources!.requests!.cpu!), 0);
+    const cpu = items.reduce(
+      (sum, { spec }) => sum + toMilli(spec.containers[0]!.resources!.requests!.cpu!),
+      0,
+    );
     return { pods: items.length, cpu };
   };
   const codes = new Map<number, number>();
@@ -130,7 +181,10 @@ test("concurrent creates and deletes through two API servers never exceed a quot
     for (let i = 0; i < 25; i++) {
       const server = servers[random(2)]!;
       if (own.length > 0 && random(2) === 0) {
-        const { code } = await server.call("DELETE", `${at}/pods/${own.pop()}?gracePeriodSeconds=0`);
+        const { code } = await server.call(
+          "DELETE",
+          `${at}/pods/${own.pop()}?gracePeriodSeconds=0`,
+        );
         expect(code).toBe(200);
       } else {
         // Some creates reuse an existing name.

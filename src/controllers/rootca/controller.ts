@@ -2,7 +2,12 @@
 import { isAlreadyExists, isNamespaceTerminating } from "../../api/status.ts";
 import { configMaps, keyOf, namespaces } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { create, update } from "../framework/write.ts";
 
 const NAME = "kube-root-ca.crt";
@@ -25,9 +30,16 @@ export function rootCaPublisher(ctx: ControllerContext, pem: string): Controller
       try {
         if (!present) {
           const metadata = { name: NAME, namespace, annotations };
-          await execute(ctx.transport, sink, create(configMaps, { apiVersion: "v1", kind: "ConfigMap", metadata, data }));
+          await execute(
+            ctx.transport,
+            sink,
+            create(configMaps, { apiVersion: "v1", kind: "ConfigMap", metadata, data }),
+          );
         } else if (present.data?.["ca.crt"] !== pem || Object.keys(present.data).length !== 1) {
-          const metadata = { ...present.metadata, annotations: { ...present.metadata.annotations, ...annotations } };
+          const metadata = {
+            ...present.metadata,
+            annotations: { ...present.metadata.annotations, ...annotations },
+          };
           await execute(ctx.transport, sink, update(configMaps, { ...present, metadata, data }));
         }
       } catch (error) {
@@ -37,6 +49,9 @@ export function rootCaPublisher(ctx: ControllerContext, pem: string): Controller
     queueOptions(ctx, 4),
   );
   all.on({ add: (n) => queue.add(keyOf(n)), update: (_, n) => queue.add(keyOf(n)) });
-  maps.on({ update: (_, m) => queue.add(m.metadata.namespace ?? ""), delete: (m) => queue.add(m.metadata.namespace ?? "") });
+  maps.on({
+    update: (_, m) => queue.add(m.metadata.namespace ?? ""),
+    delete: (m) => queue.add(m.metadata.namespace ?? ""),
+  });
   return { start: () => queue.start(), stop: () => queue.stop() };
 }

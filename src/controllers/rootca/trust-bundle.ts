@@ -6,7 +6,12 @@ import { trustBundlePrefix } from "../../api/validation/signers.ts";
 import { trustBundlesIn } from "../../client/served-versions.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { createHash } from "../../platform/hash.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { create, remove, update, type Write } from "../framework/write.ts";
 
 const SIGNER = "kubernetes.io/kube-apiserver-serving";
@@ -14,8 +19,11 @@ const SIGNER = "kubernetes.io/kube-apiserver-serving";
 export function trustBundlePublisher(ctx: ControllerContext, pem: string): Controller {
   const sink = ctx.events("kube-apiserver-serving-clustertrustbundle-publisher");
   const clusterTrustBundles = trustBundlesIn(ctx.gates);
-  const bundles = ctx.informers.for(clusterTrustBundles, { fieldSelector: `spec.signerName=${SIGNER}` });
-  const name = trustBundlePrefix(SIGNER) + createHash("sha256").update(pem).digest("hex").slice(0, 24);
+  const bundles = ctx.informers.for(clusterTrustBundles, {
+    fieldSelector: `spec.signerName=${SIGNER}`,
+  });
+  const name =
+    trustBundlePrefix(SIGNER) + createHash("sha256").update(pem).digest("hex").slice(0, 24);
   const spec = { signerName: SIGNER, trustBundle: pem };
   const write = (what: Write) => execute(ctx.transport, sink, what);
   const queue = new WorkQueue(
@@ -32,12 +40,14 @@ export function trustBundlePublisher(ctx: ControllerContext, pem: string): Contr
               spec,
             }),
           );
-        else if (present.spec.trustBundle !== pem) await write(update(clusterTrustBundles, { ...present, spec }));
+        else if (present.spec.trustBundle !== pem)
+          await write(update(clusterTrustBundles, { ...present, spec }));
       } catch (error) {
         if (!isAlreadyExists(error)) throw error;
       }
       // Delete old bundles last, so that pods that select the signer always find one.
-      for (const other of [...bundles.lister.list()]) if (other.metadata.name !== name) await write(remove(clusterTrustBundles, other));
+      for (const other of [...bundles.lister.list()])
+        if (other.metadata.name !== name) await write(remove(clusterTrustBundles, other));
     },
     queueOptions(ctx, 1),
   );

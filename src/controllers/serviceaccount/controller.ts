@@ -2,7 +2,12 @@
 import { isAlreadyExists, isNamespaceTerminating } from "../../api/status.ts";
 import { keyOf, namespaces, serviceAccounts } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { create } from "../framework/write.ts";
 
 const ACCOUNT = "default";
@@ -15,12 +20,21 @@ export function serviceAccountController(ctx: ControllerContext): Controller {
     "serviceaccount",
     async (name) => {
       const namespace = all.lister.get(name);
-      if (!namespace || namespace.metadata.deletionTimestamp || accounts.lister.get(`${name}/${ACCOUNT}`)) return;
+      if (
+        !namespace ||
+        namespace.metadata.deletionTimestamp ||
+        accounts.lister.get(`${name}/${ACCOUNT}`)
+      )
+        return;
       try {
         await execute(
           ctx.transport,
           sink,
-          create(serviceAccounts, { apiVersion: "v1", kind: "ServiceAccount", metadata: { name: ACCOUNT, namespace: name } }),
+          create(serviceAccounts, {
+            apiVersion: "v1",
+            kind: "ServiceAccount",
+            metadata: { name: ACCOUNT, namespace: name },
+          }),
         );
       } catch (error) {
         if (!isAlreadyExists(error) && !isNamespaceTerminating(error)) throw error;

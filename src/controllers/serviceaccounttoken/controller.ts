@@ -1,4 +1,5 @@
-// Fills Secrets of the type kubernetes.io/service-account-token, and deletes them with their account.
+// Fills Secrets of the type kubernetes.io/service-account-token, and deletes them with their
+// account.
 import type * as core from "../../api/gen/core/v1.ts";
 import {
   LEGACY_TOKEN_ISSUER,
@@ -11,7 +12,12 @@ import { keyOf, resource, secrets, serviceAccounts, splitKey } from "../../clien
 import { WorkQueue } from "../../client/workqueue.ts";
 import { signingAlgorithm } from "../../platform/crypto/jwt.ts";
 import { createPrivateKey } from "../../platform/crypto/x509/keys.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { remove, update } from "../framework/write.ts";
 import { isServiceAccountToken, populateSecret } from "./core.ts";
 
@@ -22,17 +28,24 @@ export interface AccountTokenSettings {
   workers: number;
 }
 
-export function serviceAccountTokenController(ctx: ControllerContext, settings: AccountTokenSettings): Controller {
+export function serviceAccountTokenController(
+  ctx: ControllerContext,
+  settings: AccountTokenSettings,
+): Controller {
   const { tokenKeyPem, rootCaPem, workers } = settings;
   const sink = ctx.events("serviceaccount-token-controller");
   const accounts = ctx.informers.for(serviceAccounts);
-  const tokens = ctx.informers.for(secrets, { fieldSelector: `type=${SERVICE_ACCOUNT_TOKEN_TYPE}` });
+  const tokens = ctx.informers.for(secrets, {
+    fieldSelector: `type=${SERVICE_ACCOUNT_TOKEN_TYPE}`,
+  });
   const key = createPrivateKey(tokenKeyPem);
   const algorithm = signingAlgorithm(key);
 
   const sign = async (account: core.ServiceAccount, secret: string) => {
     const { SignJWT } = await import("jose/jwt/sign");
-    const token = new SignJWT(legacyTokenClaims(account, secret)).setProtectedHeader({ alg: algorithm });
+    const token = new SignJWT(legacyTokenClaims(account, secret)).setProtectedHeader({
+      alg: algorithm,
+    });
     return token.setIssuer(LEGACY_TOKEN_ISSUER).sign(key);
   };
 
@@ -84,7 +97,8 @@ export function serviceAccountTokenController(ctx: ControllerContext, settings: 
   accounts.on({
     delete: ({ metadata }) => {
       for (const secret of tokens.lister.list(metadata.namespace ?? ""))
-        if (secret.metadata.annotations?.[SERVICE_ACCOUNT_NAME_KEY] === metadata.name) enqueue(secret);
+        if (secret.metadata.annotations?.[SERVICE_ACCOUNT_NAME_KEY] === metadata.name)
+          enqueue(secret);
     },
   });
   return { start: () => queue.start(), stop: () => queue.stop() };

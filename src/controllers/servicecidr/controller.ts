@@ -3,7 +3,12 @@ import type * as networking from "../../api/gen/networking/v1.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { ipAddresses, keyOf, serviceCidrs } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { update, updateStatus, type Write } from "../framework/write.ts";
 import { type Action, FINALIZER, nextAction } from "./core.ts";
 
@@ -25,21 +30,28 @@ export function serviceCidrController(ctx: ControllerContext): Controller {
     },
     queueOptions(ctx, 5),
   );
-  // A change to any ServiceCIDR, or the deletion of an IPAddress, can unblock the deletion of another ServiceCIDR.
+  // A change to any ServiceCIDR, or the deletion of an IPAddress, can unblock the deletion of
+  // another ServiceCIDR.
   const enqueueAll = () => {
     for (const cidr of cidrs.lister.list()) queue.add(keyOf(cidr));
   };
   const enqueueTerminating = () => {
-    for (const cidr of cidrs.lister.list()) if (cidr.metadata.deletionTimestamp) queue.add(keyOf(cidr));
+    for (const cidr of cidrs.lister.list())
+      if (cidr.metadata.deletionTimestamp) queue.add(keyOf(cidr));
   };
   cidrs.on({ add: enqueueAll, update: enqueueAll, delete: enqueueAll });
   addresses.on({ delete: enqueueTerminating });
   return { start: () => queue.start(), stop: () => queue.stop() };
 }
 
-function writeOf(cidr: networking.ServiceCIDR, step: Action, lastTransitionTime: string): Write | undefined {
+function writeOf(
+  cidr: networking.ServiceCIDR,
+  step: Action,
+  lastTransitionTime: string,
+): Write | undefined {
   const { finalizers = [] } = cidr.metadata;
-  const withFinalizers = (list: string[]) => update(serviceCidrs, { ...cidr, metadata: { ...cidr.metadata, finalizers: list } });
+  const withFinalizers = (list: string[]) =>
+    update(serviceCidrs, { ...cidr, metadata: { ...cidr.metadata, finalizers: list } });
   if (step.do === "protect") return withFinalizers([...finalizers, FINALIZER]);
   if (step.do === "release") return withFinalizers(finalizers.filter((f) => f !== FINALIZER));
   if (step.do !== "report") return undefined;

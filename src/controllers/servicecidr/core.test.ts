@@ -9,7 +9,9 @@ const cidr = (name: string, cidrs: string[], metadata: object = {}): networking.
 });
 const own = cidr("kubernetes", ["10.96.0.0/16"]);
 const terminating = (milliseconds: number) =>
-  cidr("more", ["10.200.0.0/24"], { deletionTimestamp: new Date(now - milliseconds).toISOString() });
+  cidr("more", ["10.200.0.0/24"], {
+    deletionTimestamp: new Date(now - milliseconds).toISOString(),
+  });
 
 test("a ServiceCIDR first gets its finalizer, then its Ready condition", () => {
   const fresh = cidr("more", ["10.200.0.0/24"], { finalizers: [] });
@@ -23,12 +25,27 @@ test("a ServiceCIDR first gets its finalizer, then its Ready condition", () => {
 
 test("the finalizer is removed once no address needs the ServiceCIDR and the grace period has passed", () => {
   const old = terminating(DELETION_GRACE_PERIOD);
-  const rows: [title: string, range: networking.ServiceCIDR, others: networking.ServiceCIDR[], addresses: string[], expected: string][] = [
+  const rows: [
+    title: string,
+    range: networking.ServiceCIDR,
+    others: networking.ServiceCIDR[],
+    addresses: string[],
+    expected: string,
+  ][] = [
     ["only it contains an allocated address", old, [own], ["10.200.0.7"], "report"],
-    ["another range has the address too", old, [own, cidr("wide", ["10.0.0.0/8"])], ["10.200.0.7"], "release"],
+    [
+      "another range has the address too",
+      old,
+      [own, cidr("wide", ["10.0.0.0/8"])],
+      ["10.200.0.7"],
+      "release",
+    ],
     ["addresses are elsewhere", old, [own], ["10.96.0.1", "fd00::1"], "release"],
     ["it was deleted a moment ago", terminating(0), [own], [], "wait"],
   ];
   for (const [title, range, others, addresses, expected] of rows)
-    expect([title, nextAction(range, [range, ...others], addresses, now).do]).toEqual([title, expected]);
+    expect([title, nextAction(range, [range, ...others], addresses, now).do]).toEqual([
+      title,
+      expected,
+    ]);
 });

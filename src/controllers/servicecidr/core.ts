@@ -1,4 +1,5 @@
-// Decides when a ServiceCIDR is ready, and when it can be deleted (k8s.io/kubernetes/pkg/controller/servicecidrs).
+// Decides when a ServiceCIDR is ready, and when it can be deleted
+// (k8s.io/kubernetes/pkg/controller/servicecidrs).
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { contains, type Network, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
@@ -10,12 +11,18 @@ export const DELETION_GRACE_PERIOD = 10_000;
 type Cidr = networking.ServiceCIDR;
 type Condition = Omit<metaV1.Condition, "lastTransitionTime">;
 
-const ready: Condition = { type: "Ready", status: "True", reason: "", message: "Kubernetes Service CIDR is ready" };
+const ready: Condition = {
+  type: "Ready",
+  status: "True",
+  reason: "",
+  message: "Kubernetes Service CIDR is ready",
+};
 const terminating: Condition = {
   type: "Ready",
   status: "False",
   reason: "Terminating",
-  message: "There are still IPAddresses referencing the ServiceCIDR, please remove them or create a new ServiceCIDR",
+  message:
+    "There are still IPAddresses referencing the ServiceCIDR, please remove them or create a new ServiceCIDR",
 };
 
 export type Action =
@@ -31,10 +38,16 @@ const within = (outer: Network, inner: Network) =>
 function isNeeded(cidr: Cidr, others: readonly Cidr[], addresses: Iterable<string>): boolean {
   const networks = networksOf(cidr);
   const otherNetworks = others.flatMap(networksOf);
-  if (networks.every((network) => otherNetworks.some((other) => within(other, network)))) return false;
+  if (networks.every((network) => otherNetworks.some((other) => within(other, network))))
+    return false;
   for (const text of addresses) {
     const address = parseAddress(text);
-    if (address && networks.some((n) => contains(n, address)) && !otherNetworks.some((n) => contains(n, address))) return true;
+    if (
+      address &&
+      networks.some((n) => contains(n, address)) &&
+      !otherNetworks.some((n) => contains(n, address))
+    )
+      return true;
   }
   return false;
 }
@@ -43,11 +56,18 @@ function isNeeded(cidr: Cidr, others: readonly Cidr[], addresses: Iterable<strin
  * @param addresses The allocated IP addresses.
  * @param now Milliseconds since the epoch.
  */
-export function nextAction(cidr: Cidr, all: Iterable<Cidr>, addresses: Iterable<string>, now: number): Action {
+export function nextAction(
+  cidr: Cidr,
+  all: Iterable<Cidr>,
+  addresses: Iterable<string>,
+  now: number,
+): Action {
   const { deletionTimestamp, finalizers = [] } = cidr.metadata;
   const report = (condition: Condition): Action => {
     const current = cidr.status?.conditions?.find((c) => c.type === condition.type);
-    const isUpToDate = current && (["status", "reason", "message"] as const).every((key) => current[key] === condition[key]);
+    const isUpToDate =
+      current &&
+      (["status", "reason", "message"] as const).every((key) => current[key] === condition[key]);
     return isUpToDate ? { do: "nothing" } : { do: "report", condition };
   };
   if (!deletionTimestamp) return finalizers.includes(FINALIZER) ? report(ready) : { do: "protect" };

@@ -7,7 +7,11 @@ type Policy = appsV1.StatefulSetPersistentVolumeClaimRetentionPolicy;
 
 const set = (policy?: Policy): appsV1.StatefulSet => ({
   metadata: { name: "db", namespace: "n", uid: "S" },
-  spec: { selector: {}, template: {}, ...(policy ? { persistentVolumeClaimRetentionPolicy: policy } : {}) },
+  spec: {
+    selector: {},
+    template: {},
+    ...(policy ? { persistentVolumeClaimRetentionPolicy: policy } : {}),
+  },
 });
 const pod: coreV1.Pod = { metadata: { name: "db-1", uid: "P" }, spec: { containers: [] } };
 const claim = (
@@ -36,12 +40,25 @@ test("a PVC's owner follows the retention policy", () => {
     [{ whenDeleted: "Delete", whenScaled: "Delete" }, ["S"], ["P"]],
   ];
   for (const [policy, ...wanted] of cases)
-    for (const before of [claim(), claim(bySet), claim(byPod), claim({ ...bySet, controller: false })])
+    for (const before of [
+      claim(),
+      claim(bySet),
+      claim(byPod),
+      claim({ ...bySet, controller: false }),
+    ])
       expect(
         [true, false].map((stays) => {
           const { owners } = desiredClaimOwners(set(policy), before, pod, stays);
-          const next = { ...before, metadata: { ...before.metadata, ownerReferences: owners ?? before.metadata.ownerReferences } };
-          expect(desiredClaimOwners(set(policy), next, pod, stays)).toEqual({ hasUnexpectedController: false });
+          const next = {
+            ...before,
+            metadata: {
+              ...before.metadata,
+              ownerReferences: owners ?? before.metadata.ownerReferences,
+            },
+          };
+          expect(desiredClaimOwners(set(policy), next, pod, stays)).toEqual({
+            hasUnexpectedController: false,
+          });
           return next.metadata.ownerReferences!.map((o) => o.uid);
         }),
       ).toEqual(wanted);
@@ -49,12 +66,17 @@ test("a PVC's owner follows the retention policy", () => {
 
 test("a PVC of another controller or of an earlier pod is not adopted", () => {
   const all = set({ whenDeleted: "Delete", whenScaled: "Delete" });
-  expect(desiredClaimOwners(all, claim(byOther), pod, true)).toEqual({ hasUnexpectedController: true });
-  expect(desiredClaimOwners(all, claim(byOther, bySet), pod, true)).toEqual({ hasUnexpectedController: true, owners: [byOther] });
+  expect(desiredClaimOwners(all, claim(byOther), pod, true)).toEqual({
+    hasUnexpectedController: true,
+  });
+  expect(desiredClaimOwners(all, claim(byOther, bySet), pod, true)).toEqual({
+    hasUnexpectedController: true,
+    owners: [byOther],
+  });
   const left = claim({ ...byPod, uid: "before" });
-  expect([desiredClaimOwners(all, left, pod, true), isClaimStale(all, left, pod), isClaimStale(set(), left, pod)]).toEqual([
-    { hasUnexpectedController: false },
-    true,
-    false,
-  ]);
+  expect([
+    desiredClaimOwners(all, left, pod, true),
+    isClaimStale(all, left, pod),
+    isClaimStale(set(), left, pod),
+  ]).toEqual([{ hasUnexpectedController: false }, true, false]);
 });

@@ -24,7 +24,9 @@ test("a Parallel StatefulSet whose pods are rejected gets the PVC of only its fi
     },
   });
   await cluster.runMacrotasks(TASKS);
-  expect(cluster.list(persistentVolumeClaims).map(({ metadata }) => metadata.name)).toEqual(["data-web-0"]);
+  expect(cluster.list(persistentVolumeClaims).map(({ metadata }) => metadata.name)).toEqual([
+    "data-web-0",
+  ]);
 
   cluster.api.beforeWrite = undefined;
   await cluster.settle();

@@ -1,4 +1,5 @@
-// The StatefulSet controller: watches StatefulSets, pods and PVCs, and executes the plans of core.ts.
+// The StatefulSet controller: watches StatefulSets, pods and PVCs, and executes the plans of
+// core.ts.
 import { deepEqual } from "../../api/equal.ts";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -8,14 +9,33 @@ import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { keyOf, persistentVolumeClaims, pods, statefulSets } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, executeAll, queueOptions } from "../framework/context.ts";
-import { HASH_LABEL, REVISION_LABEL, syncHistory, templateOf, truncateHistory } from "../framework/history.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  executeAll,
+  queueOptions,
+} from "../framework/context.ts";
+import {
+  HASH_LABEL,
+  REVISION_LABEL,
+  syncHistory,
+  templateOf,
+  truncateHistory,
+} from "../framework/history.ts";
 import { messageOf, PodControl, slowStartBatch } from "../framework/pod-control.ts";
 import { timeUntilAvailable } from "../framework/pods.ts";
 import { Revisions } from "../framework/revisions.ts";
 import { create, patch, remove, update, updateStatus } from "../framework/write.ts";
 import { claimsOf, desiredClaimOwners, isClaimStale } from "./claims.ts";
-import { identityLabels, ordinalOf, POD_NAME_LABEL, podInOrdinalRange, reconcileStatefulSet, type StatefulPlan } from "./core.ts";
+import {
+  identityLabels,
+  ordinalOf,
+  POD_NAME_LABEL,
+  podInOrdinalRange,
+  reconcileStatefulSet,
+  type StatefulPlan,
+} from "./core.ts";
 
 export function statefulSetController(ctx: ControllerContext, workers: number): Controller {
   return new StatefulSetController(ctx, workers);
@@ -32,7 +52,11 @@ class StatefulSetController implements Controller {
   constructor(ctx: ControllerContext, workers: number) {
     this.#ctx = ctx;
     this.#events = ctx.events("statefulset-controller");
-    this.#queue = new WorkQueue("statefulset", (key) => this.#reconcile(key), queueOptions(ctx, workers));
+    this.#queue = new WorkQueue(
+      "statefulset",
+      (key) => this.#reconcile(key),
+      queueOptions(ctx, workers),
+    );
     const enqueue = (s: appsV1.StatefulSet) => this.#queue.add(keyOf(s));
     this.#control = new PodControl(ctx, {
       ownerCollection: statefulSets,
@@ -45,11 +69,17 @@ class StatefulSetController implements Controller {
     this.#claims.on({
       delete: (claim) => {
         for (const set of this.#control.owners.lister.list(claim.metadata.namespace))
-          if (set.spec.volumeClaimTemplates?.some((t) => claim.metadata.name?.startsWith(`${t.metadata.name}-${set.metadata.name}-`)))
+          if (
+            set.spec.volumeClaimTemplates?.some((t) =>
+              claim.metadata.name?.startsWith(`${t.metadata.name}-${set.metadata.name}-`),
+            )
+          )
             enqueue(set);
       },
     });
-    this.#revisions = new Revisions(ctx, this.#events, statefulSets, (s) => labelMatcher(s.spec.selector));
+    this.#revisions = new Revisions(ctx, this.#events, statefulSets, (s) =>
+      labelMatcher(s.spec.selector),
+    );
     this.#control.owners.on({ add: enqueue, update: (_, s) => enqueue(s), delete: enqueue });
   }
 
@@ -75,17 +105,37 @@ class StatefulSetController implements Controller {
       revisions,
       version: this.#ctx.gates.version,
     });
-    if (!set.metadata.deletionTimestamp && (await this.#revisions.commit(set, history)) === "collision") {
-      const status = { ...set.status, replicas: set.status?.replicas ?? 0, collisionCount: (set.status?.collisionCount ?? 0) + 1 };
-      await execute(this.#ctx.transport, this.#events, updateStatus(statefulSets, { ...set, status }));
+    if (
+      !set.metadata.deletionTimestamp &&
+      (await this.#revisions.commit(set, history)) === "collision"
+    ) {
+      const status = {
+        ...set.status,
+        replicas: set.status?.replicas ?? 0,
+        collisionCount: (set.status?.collisionCount ?? 0) + 1,
+      };
+      await execute(
+        this.#ctx.transport,
+        this.#events,
+        updateStatus(statefulSets, { ...set, status }),
+      );
       return;
     }
     const updated = { name: history.current.metadata.name ?? "", template: set.spec.template };
     const before = revisions.find((r) => r.metadata.name === set.status?.currentRevision);
-    const current = before ? { name: before.metadata.name ?? "", template: templateOf(before) } : updated;
+    const current = before
+      ? { name: before.metadata.name ?? "", template: templateOf(before) }
+      : updated;
     const owned = await this.#control.claimPods(set, (pod) => ordinalOf(set, pod) !== undefined);
     const now = this.#ctx.clock.now();
-    const plan = reconcileStatefulSet({ set, pods: owned, current, update: updated, now, gates: this.#ctx.gates });
+    const plan = reconcileStatefulSet({
+      set,
+      pods: owned,
+      current,
+      update: updated,
+      now,
+      gates: this.#ctx.gates,
+    });
     let failure: unknown;
     try {
       if (!set.metadata.deletionTimestamp) await this.#executePlan(set, plan, owned);
@@ -93,9 +143,16 @@ class StatefulSetController implements Controller {
       failure = error;
     }
     if (!deepEqual(set.status, plan.status))
-      await execute(this.#ctx.transport, this.#events, updateStatus(statefulSets, { ...set, status: plan.status }));
+      await execute(
+        this.#ctx.transport,
+        this.#events,
+        updateStatus(statefulSets, { ...set, status: plan.status }),
+      );
     if (failure !== undefined) throw failure;
-    const liveRevisions = new Set([current.name, ...owned.map((p) => p.metadata.labels?.[REVISION_LABEL] ?? "")]);
+    const liveRevisions = new Set([
+      current.name,
+      ...owned.map((p) => p.metadata.labels?.[REVISION_LABEL] ?? ""),
+    ]);
     await executeAll(
       this.#ctx.transport,
       this.#events,
@@ -105,27 +162,45 @@ class StatefulSetController implements Controller {
     return requeueAfter === undefined ? undefined : { requeueAfter };
   }
 
-  async #executePlan(set: appsV1.StatefulSet, plan: StatefulPlan, owned: readonly coreV1.Pod[]): Promise<void> {
+  async #executePlan(
+    set: appsV1.StatefulSet,
+    plan: StatefulPlan,
+    owned: readonly coreV1.Pod[],
+  ): Promise<void> {
     const { transport } = this.#ctx;
     // The PVCs' owner references must be up to date before a pod is deleted.
     await Promise.all(owned.map((pod) => this.#updateStatefulPod(set, pod)));
     const attempts = [
       this.#createStatefulPods(set, plan.create),
       ...plan.remove.map((pod) =>
-        this.#withEvent(set, "Delete", `Pod ${pod.metadata.name}`, () => execute(transport, this.#events, remove(pods, pod))),
+        this.#withEvent(set, "Delete", `Pod ${pod.metadata.name}`, () =>
+          execute(transport, this.#events, remove(pods, pod)),
+        ),
       ),
     ];
     const failed = (await Promise.allSettled(attempts)).find((r) => r.status === "rejected");
     if (failed) throw failed.reason;
   }
 
-  /** In slow-start batches, so that a template that the API server rejects does not get the PVCs of every replica. */
-  async #createStatefulPods(set: appsV1.StatefulSet, missing: StatefulPlan["create"]): Promise<void> {
-    const { error } = await slowStartBatch(missing.length, (i) => this.#createStatefulPod(set, missing[i]!.pod, missing[i]!.claims));
+  /**
+   * In slow-start batches, so that a template that the API server rejects does not get the PVCs of
+   * every replica.
+   */
+  async #createStatefulPods(
+    set: appsV1.StatefulSet,
+    missing: StatefulPlan["create"],
+  ): Promise<void> {
+    const { error } = await slowStartBatch(missing.length, (i) =>
+      this.#createStatefulPod(set, missing[i]!.pod, missing[i]!.claims),
+    );
     if (error !== undefined) throw error;
   }
 
-  async #createStatefulPod(set: appsV1.StatefulSet, pod: coreV1.Pod, claims: readonly coreV1.PersistentVolumeClaim[]): Promise<void> {
+  async #createStatefulPod(
+    set: appsV1.StatefulSet,
+    pod: coreV1.Pod,
+    claims: readonly coreV1.PersistentVolumeClaim[],
+  ): Promise<void> {
     for (const claim of claims) {
       const existing = this.#claims.lister.get(keyOf(claim));
       // The PVC's deletion requeues the StatefulSet.
@@ -133,16 +208,24 @@ class StatefulSetController implements Controller {
     }
     await this.#withEvent(set, "Create", `Pod ${pod.metadata.name}`, async () => {
       await this.#createClaims(set, pod, claims);
-      return this.#tolerateExisting(() => execute(this.#ctx.transport, this.#events, create(pods, pod)));
+      return this.#tolerateExisting(() =>
+        execute(this.#ctx.transport, this.#events, create(pods, pod)),
+      );
     });
   }
 
-  async #createClaims(set: appsV1.StatefulSet, pod: coreV1.Pod, claims: readonly coreV1.PersistentVolumeClaim[]): Promise<void> {
+  async #createClaims(
+    set: appsV1.StatefulSet,
+    pod: coreV1.Pod,
+    claims: readonly coreV1.PersistentVolumeClaim[],
+  ): Promise<void> {
     for (const claim of claims) {
       const existing = this.#claims.lister.get(keyOf(claim));
-      if (existing?.metadata.deletionTimestamp) throw new Error(`pvc ${claim.metadata.name} is being deleted`);
+      if (existing?.metadata.deletionTimestamp)
+        throw new Error(`pvc ${claim.metadata.name} is being deleted`);
       if (existing) continue;
-      const make = () => execute(this.#ctx.transport, this.#events, create(persistentVolumeClaims, claim));
+      const make = () =>
+        execute(this.#ctx.transport, this.#events, create(persistentVolumeClaims, claim));
       await this.#withEvent(
         set,
         "Create",
@@ -158,22 +241,36 @@ class StatefulSetController implements Controller {
     const { transport } = this.#ctx;
     const { name = "", labels = {} } = pod.metadata;
     const claims = claimsOf(set, name);
-    if (pod.status?.phase === "Pending" && !pod.metadata.deletionTimestamp) await this.#createClaims(set, pod, claims);
+    if (pod.status?.phase === "Pending" && !pod.metadata.deletionTimestamp)
+      await this.#createClaims(set, pod, claims);
     for (const claim of claims) {
       const existing = this.#claims.lister.get(keyOf(claim));
-      const { owners, hasUnexpectedController } = existing ? desiredClaimOwners(set, existing, pod, podInOrdinalRange(set, pod)) : {};
+      const { owners, hasUnexpectedController } = existing
+        ? desiredClaimOwners(set, existing, pod, podInOrdinalRange(set, pod))
+        : {};
       if (!existing || !owners) continue;
       if (hasUnexpectedController) {
         const conflict =
           "has a conflicting OwnerReference that acts as a manging controller, the retention policy is ignored for this claim";
-        this.#recordEvent(set, "Warning", "ConflictingController", `PersistentVolumeClaim ${claim.metadata.name} ${conflict}`);
+        this.#recordEvent(
+          set,
+          "Warning",
+          "ConflictingController",
+          `PersistentVolumeClaim ${claim.metadata.name} ${conflict}`,
+        );
       }
       const metadata = { ...existing.metadata, ownerReferences: owners };
-      await execute(transport, this.#events, update(persistentVolumeClaims, { ...existing, metadata }));
+      await execute(
+        transport,
+        this.#events,
+        update(persistentVolumeClaims, { ...existing, metadata }),
+      );
     }
     if (labels[POD_NAME_LABEL] === name || pod.metadata.deletionTimestamp) return;
     const identity = { metadata: { uid: pod.metadata.uid, labels: identityLabels(set, pod) } };
-    await this.#withEvent(set, "Update", `Pod ${name}`, () => execute(transport, this.#events, patch(pods, pod, "merge", identity)));
+    await this.#withEvent(set, "Update", `Pod ${name}`, () =>
+      execute(transport, this.#events, patch(pods, pod, "merge", identity)),
+    );
   }
 
   /** Runs `work` and records its outcome as an event, unless it returns false. */
@@ -186,14 +283,23 @@ class StatefulSetController implements Controller {
   ): Promise<void> {
     const message = `${verb} ${what} in StatefulSet ${set.metadata.name}`;
     try {
-      if ((await work()) !== false) this.#recordEvent(set, "Normal", `Successful${verb}`, `${message} ${successText}`);
+      if ((await work()) !== false)
+        this.#recordEvent(set, "Normal", `Successful${verb}`, `${message} ${successText}`);
     } catch (error) {
-      this.#recordEvent(set, "Warning", `Failed${verb}`, `${message} failed error: ${messageOf(error)}`);
+      this.#recordEvent(
+        set,
+        "Warning",
+        `Failed${verb}`,
+        `${message} failed error: ${messageOf(error)}`,
+      );
       throw error;
     }
   }
 
-  /** Returns whether the object was created. Names are deterministic, so AlreadyExists only means that the cache is stale. */
+  /**
+   * Returns whether the object was created. Names are deterministic, so AlreadyExists only means
+   * that the cache is stale.
+   */
   async #tolerateExisting(make: () => Promise<unknown>): Promise<boolean> {
     try {
       await make();
@@ -204,7 +310,12 @@ class StatefulSetController implements Controller {
     }
   }
 
-  #recordEvent(set: appsV1.StatefulSet, type: "Normal" | "Warning", reason: string, message: string): void {
+  #recordEvent(
+    set: appsV1.StatefulSet,
+    type: "Normal" | "Warning",
+    reason: string,
+    message: string,
+  ): void {
     this.#events.event(referenceTo(set, statefulSets), type, reason, message);
   }
 }

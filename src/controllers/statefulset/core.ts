@@ -1,4 +1,5 @@
-// Decides which pods a StatefulSet creates and deletes (k8s.io/kubernetes/pkg/controller/statefulset, stateful_set_control.go).
+// Decides which pods a StatefulSet creates and deletes
+// (k8s.io/kubernetes/pkg/controller/statefulset, stateful_set_control.go).
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -33,7 +34,10 @@ export interface StatefulPlan {
 export const POD_NAME_LABEL = "statefulset.kubernetes.io/pod-name";
 
 /** The labels that identify a single pod of the set. */
-export const identityLabels = (set: StatefulSet, pod: Pick<coreV1.Pod, "metadata">): Record<string, string> => ({
+export const identityLabels = (
+  set: StatefulSet,
+  pod: Pick<coreV1.Pod, "metadata">,
+): Record<string, string> => ({
   [POD_NAME_LABEL]: pod.metadata.name ?? "",
   "apps.kubernetes.io/pod-index": String(ordinalOf(set, pod)),
 });
@@ -57,7 +61,11 @@ export function reconcileStatefulSet(input: StatefulInput): StatefulPlan {
     else condemned.push(pod);
   }
   condemned.sort((a, b) => ordinalOf(set, b)! - ordinalOf(set, a)!);
-  const plan: StatefulPlan = { create: [], remove: [], status: statusOf(input, replicas, condemned) };
+  const plan: StatefulPlan = {
+    create: [],
+    remove: [],
+    status: statusOf(input, replicas, condemned),
+  };
   // Each step runs only if the previous step reports that it is done.
   if (
     !set.metadata.deletionTimestamp &&
@@ -84,11 +92,17 @@ export function podInOrdinalRange(set: StatefulSet, pod: coreV1.Pod): boolean {
 const getStartOrdinal = (set: StatefulSet) => set.spec.ordinals?.start ?? 0;
 const replicasOf = (set: StatefulSet) => set.spec.replicas ?? 1;
 const isOrdered = (set: StatefulSet) => set.spec.podManagementPolicy !== "Parallel";
-const isRolling = (set: StatefulSet) => (set.spec.updateStrategy?.type ?? "RollingUpdate") === "RollingUpdate";
+const isRolling = (set: StatefulSet) =>
+  (set.spec.updateStrategy?.type ?? "RollingUpdate") === "RollingUpdate";
 const isHealthy = ({ set, now }: StatefulInput, pod: coreV1.Pod) =>
-  isRunning(pod) && !pod.metadata.deletionTimestamp && isAvailable(pod, set.spec.minReadySeconds ?? 0, now);
+  isRunning(pod) &&
+  !pod.metadata.deletionTimestamp &&
+  isAvailable(pod, set.spec.minReadySeconds ?? 0, now);
 
-/** Creates missing pods. With OrderedReady, each waits until its predecessors are healthy. Returns whether the step is done. */
+/**
+ * Creates missing pods. With OrderedReady, each waits until its predecessors are healthy. Returns
+ * whether the step is done.
+ */
 function processReplicas(input: StatefulInput, replicas: Replicas, plan: StatefulPlan): boolean {
   const ordered = isOrdered(input.set);
   for (let index = 0; index < replicasOf(input.set); index++) {
@@ -103,8 +117,15 @@ function processReplicas(input: StatefulInput, replicas: Replicas, plan: Statefu
   return true;
 }
 
-/** Deletes condemned pods, highest ordinal first, and one at a time with OrderedReady. Returns whether the step is done. */
-function processCondemned(input: StatefulInput, condemned: readonly coreV1.Pod[], plan: StatefulPlan): boolean {
+/**
+ * Deletes condemned pods, highest ordinal first, and one at a time with OrderedReady. Returns
+ * whether the step is done.
+ */
+function processCondemned(
+  input: StatefulInput,
+  condemned: readonly coreV1.Pod[],
+  plan: StatefulPlan,
+): boolean {
   if (!isOrdered(input.set)) {
     plan.remove.push(...condemned.filter((pod) => !pod.metadata.deletionTimestamp));
     return true;
@@ -113,11 +134,16 @@ function processCondemned(input: StatefulInput, condemned: readonly coreV1.Pod[]
   if (!highest) return true;
   // An unhealthy pod may be deleted only if no condemned pod with a lower ordinal is unhealthy.
   const lowestUnhealthy = condemned.findLast((pod) => !isHealthy(input, pod));
-  if (!highest.metadata.deletionTimestamp && (isHealthy(input, highest) || highest === lowestUnhealthy)) plan.remove.push(highest);
+  if (
+    !highest.metadata.deletionTimestamp &&
+    (isHealthy(input, highest) || highest === lowestUnhealthy)
+  )
+    plan.remove.push(highest);
   return false;
 }
 
-const isOld = ({ update }: StatefulInput, pod: coreV1.Pod): boolean => pod.metadata.labels?.[REVISION_LABEL] !== update.name;
+const isOld = ({ update }: StatefulInput, pod: coreV1.Pod): boolean =>
+  pod.metadata.labels?.[REVISION_LABEL] !== update.name;
 
 /** Deletes outdated pods from the highest ordinal down, within maxUnavailable. */
 function rollingUpdate(input: StatefulInput, replicas: Replicas, plan: StatefulPlan): void {
@@ -126,36 +152,50 @@ function rollingUpdate(input: StatefulInput, replicas: Replicas, plan: StatefulP
   if (!isRolling(set)) return;
   // The partition is relative to spec.ordinals.start.
   const { partition = 0, maxUnavailable = 1 } = set.spec.updateStrategy?.rollingUpdate ?? {};
-  const highestFirst = [...replicas].sort(([a], [b]) => b - a).filter(([index]) => index >= partition);
-  const needsUpdate = (pod: coreV1.Pod): boolean => !pod.metadata.deletionTimestamp && !isTerminal(pod) && isOld(input, pod);
+  const highestFirst = [...replicas]
+    .sort(([a], [b]) => b - a)
+    .filter(([index]) => index >= partition);
+  const needsUpdate = (pod: coreV1.Pod): boolean =>
+    !pod.metadata.deletionTimestamp && !isTerminal(pod) && isOld(input, pod);
   if (!gates.enabled("MaxUnavailableStatefulSet")) {
-    // Update one pod at a time. Only pods with higher ordinals must be healthy, so a fixed template can replace a broken pod.
+    // Update one pod at a time. Only pods with higher ordinals must be healthy, so a fixed template
+    // can replace a broken pod.
     const next = highestFirst.find(([, pod]) => needsUpdate(pod) || !isHealthy(input, pod));
     const above = highestFirst.filter(([index]) => next !== undefined && index > next[0]);
-    if (next && needsUpdate(next[1]) && above.length === desired - 1 - next[0]) plan.remove.push(next[1]);
+    if (next && needsUpdate(next[1]) && above.length === desired - 1 - next[0])
+      plan.remove.push(next[1]);
     return;
   }
-  // From 1.38 on, pods below the partition are ignored, both in resolving a maxUnavailable percentage and in counting
-  // unavailable pods.
+  // From 1.38 on, pods below the partition are ignored, both in resolving a maxUnavailable
+  // percentage and in counting unavailable pods.
   const lowest = gates.has("MaxUnavailableAbovePartition") ? Math.min(partition, desired) : 0;
   const counted = desired - lowest;
-  const healthy = [...replicas].filter(([index, pod]) => index >= lowest && isHealthy(input, pod)).length;
-  const allowed = Math.max(1, scaledValueFromIntOrPercent(maxUnavailable, counted, false)) - (counted - healthy);
+  const healthy = [...replicas].filter(
+    ([index, pod]) => index >= lowest && isHealthy(input, pod),
+  ).length;
+  const allowed =
+    Math.max(1, scaledValueFromIntOrPercent(maxUnavailable, counted, false)) - (counted - healthy);
   const outdated = highestFirst.map(([, pod]) => pod).filter(needsUpdate);
-  // Replacing an unavailable pod costs no availability. With OrderedReady, this code is reached only if all pods are available.
+  // Replacing an unavailable pod costs no availability. With OrderedReady, this code is reached
+  // only if all pods are available.
   plan.remove.push(
     ...outdated.filter((pod) => !isHealthy(input, pod)),
     ...outdated.filter((pod) => isHealthy(input, pod)).slice(0, Math.max(0, allowed)),
   );
 }
 
-/** The Recreate strategy deletes all old pods before it creates new pods. Returns whether the step is done. */
+/**
+ * The Recreate strategy deletes all old pods before it creates new pods. Returns whether the step
+ * is done.
+ */
 function recreate(input: StatefulInput, plan: StatefulPlan): boolean {
   if (input.set.spec.updateStrategy?.type !== "Recreate") return true;
   const old = input.pods.filter((pod) => isOld(input, pod));
   plan.remove.push(...old.filter((pod) => !pod.metadata.deletionTimestamp));
-  const message = old.length > 0 ? "Deleting old revision pods" : "Waiting for new-revision pods to be created";
-  if (old.length > 0 || input.current.name !== input.update.name) setProgressing(input, plan.status, "True", "RecreateInProgress", message);
+  const message =
+    old.length > 0 ? "Deleting old revision pods" : "Waiting for new-revision pods to be created";
+  if (old.length > 0 || input.current.name !== input.update.name)
+    setProgressing(input, plan.status, "True", "RecreateInProgress", message);
   return old.length === 0;
 }
 
@@ -169,12 +209,19 @@ function setProgressing(
   const before = condition(set, "Progressing");
   const lastTransitionTime = before?.status === status ? before.lastTransitionTime : timestamp(now);
   const others = (setStatus.conditions ?? []).filter(({ type }) => type !== "Progressing");
-  setStatus.conditions = [...others, { type: "Progressing", status, lastTransitionTime, reason, message }];
+  setStatus.conditions = [
+    ...others,
+    { type: "Progressing", status, lastTransitionTime, reason, message },
+  ];
 }
 
 const isRunning = (pod: coreV1.Pod) => pod.status?.phase === "Running";
 
-function statusOf(input: StatefulInput, replicas: Replicas, condemned: readonly coreV1.Pod[]): appsV1.StatefulSetStatus {
+function statusOf(
+  input: StatefulInput,
+  replicas: Replicas,
+  condemned: readonly coreV1.Pod[],
+): appsV1.StatefulSetStatus {
   const { set, now } = input;
   const s = { replicas: 0, ready: 0, available: 0, current: 0, updated: 0 };
   for (const pod of [...replicas.values(), ...condemned]) {
@@ -215,10 +262,15 @@ function completeRollingUpdate(input: StatefulInput, status: appsV1.StatefulSetS
     setProgressing(input, status, "False", "RecreateCompleted", "All pods recreated successfully");
 }
 
-function newPod(input: StatefulInput, ordinal: number): { pod: coreV1.Pod; claims: coreV1.PersistentVolumeClaim[] } {
+function newPod(
+  input: StatefulInput,
+  ordinal: number,
+): { pod: coreV1.Pod; claims: coreV1.PersistentVolumeClaim[] } {
   const { set } = input;
   const rolling = set.spec.updateStrategy?.rollingUpdate;
-  const firstUpdatedOrdinal = getStartOrdinal(set) + (rolling ? (rolling.partition ?? 0) : (set.status?.currentReplicas ?? 0));
+  const firstUpdatedOrdinal =
+    getStartOrdinal(set) +
+    (rolling ? (rolling.partition ?? 0) : (set.status?.currentReplicas ?? 0));
   const old = isRolling(set) && ordinal < firstUpdatedOrdinal;
   const revision = old ? input.current : input.update;
   const name = `${set.metadata.name}-${ordinal}`;
@@ -227,9 +279,14 @@ function newPod(input: StatefulInput, ordinal: number): { pod: coreV1.Pod; claim
   const claims = claimsOf(set, name);
   const volumes = [
     ...templates.map((t, i): coreV1.Volume => {
-      return { name: t.metadata.name ?? "", persistentVolumeClaim: { claimName: claims[i]!.metadata.name! } };
+      return {
+        name: t.metadata.name ?? "",
+        persistentVolumeClaim: { claimName: claims[i]!.metadata.name! },
+      };
     }),
-    ...(fromTemplate.spec.volumes ?? []).filter((v) => !templates.some((t) => t.metadata.name === v.name)),
+    ...(fromTemplate.spec.volumes ?? []).filter(
+      (v) => !templates.some((t) => t.metadata.name === v.name),
+    ),
   ];
   const pod: coreV1.Pod = {
     ...fromTemplate,

@@ -6,7 +6,10 @@ import { ControllerManager } from "../mod.ts";
 
 test("a claim that is deleted stays until no pod uses it", async () => {
   const api = new MemoryApi();
-  const manager = new ControllerManager({ transport: api, controllers: ["persistentvolumeclaim-protection-controller"] });
+  const manager = new ControllerManager({
+    transport: api,
+    controllers: ["persistentvolumeclaim-protection-controller"],
+  });
   const claims = resource(api, persistentVolumeClaims, "default");
   const all = resource(api, pods, "default");
   const claimExists = async () => (await claims.list()).items.length === 1;

@@ -13,7 +13,12 @@ import {
   volumeAttributesClasses,
 } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { update, updateStatus } from "../framework/write.ts";
 import { changedFinalizers, claimsInUse, protectedClaims, withUnusedCondition } from "./core.ts";
 
@@ -38,8 +43,19 @@ function protectionController<T extends KubeObject>(
     name,
     async (key) => {
       const object = all.lister.get(key);
-      const finalizers = object && changedFinalizers(object, finalizer, object.metadata.deletionTimestamp ? await isUsed(object) : true);
-      if (finalizers) await execute(ctx.transport, sink, update(of, { ...object, metadata: { ...object.metadata, finalizers } }));
+      const finalizers =
+        object &&
+        changedFinalizers(
+          object,
+          finalizer,
+          object.metadata.deletionTimestamp ? await isUsed(object) : true,
+        );
+      if (finalizers)
+        await execute(
+          ctx.transport,
+          sink,
+          update(of, { ...object, metadata: { ...object.metadata, finalizers } }),
+        );
       // After a write, the watch event requeues the object.
       const changed = object && !finalizers ? withStatus?.(object) : undefined;
       if (changed) await execute(ctx.transport, sink, updateStatus(of, changed));
@@ -68,12 +84,19 @@ export function pvcProtectionController(ctx: ControllerContext): Controller {
       const key = keyOf(claim);
       if (allPods.lister.byIndex("kept claims", key).length > 0) return true;
       // Deleting a PVC can delete its data, so also check for pods that the cache has not seen.
-      const { items } = await ctx.transport.list<core.Pod>({ ...pods, namespace: claim.metadata.namespace });
+      const { items } = await ctx.transport.list<core.Pod>({
+        ...pods,
+        namespace: claim.metadata.namespace,
+      });
       return items.some((pod) => protectedClaims(pod).includes(key));
     },
     withStatus: (claim) =>
       reportsUnused
-        ? withUnusedCondition(claim, allPods.lister.byIndex("used claims", keyOf(claim)).length > 0, ctx.clock.now())
+        ? withUnusedCondition(
+            claim,
+            allPods.lister.byIndex("used claims", keyOf(claim)).length > 0,
+            ctx.clock.now(),
+          )
         : undefined,
     onRelease(enqueue) {
       const changed = (pod: core.Pod) => enqueue([...protectedClaims(pod), ...usedBy(pod)]);
@@ -99,16 +122,24 @@ export function vacProtectionController(ctx: ControllerContext): Controller {
       c.status?.currentVolumeAttributesClassName,
       c.status?.modifyVolumeStatus?.targetVolumeAttributesClassName,
     ].filter((name) => name !== undefined);
-  const classOf = (v: core.PersistentVolume) => (v.spec.volumeAttributesClassName ? [v.spec.volumeAttributesClassName] : []);
+  const classOf = (v: core.PersistentVolume) =>
+    v.spec.volumeAttributesClassName ? [v.spec.volumeAttributesClassName] : [];
   return protectionController<storage.VolumeAttributesClass>(ctx, {
     name: "volumeattributesclass-protection-controller",
     of: volumeAttributesClasses,
     finalizer: storageFinalizers.volumeattributesclasses,
     isUsed: ({ metadata: { name } }) =>
-      claims.lister.list().some((c) => classesOf(c).includes(name!)) || volumes.lister.list().some((v) => classOf(v).includes(name!)),
+      claims.lister.list().some((c) => classesOf(c).includes(name!)) ||
+      volumes.lister.list().some((v) => classOf(v).includes(name!)),
     onRelease(enqueue) {
-      claims.on({ update: (before) => enqueue(classesOf(before)), delete: (c) => enqueue(classesOf(c)) });
-      volumes.on({ update: (before) => enqueue(classOf(before)), delete: (v) => enqueue(classOf(v)) });
+      claims.on({
+        update: (before) => enqueue(classesOf(before)),
+        delete: (c) => enqueue(classesOf(c)),
+      });
+      volumes.on({
+        update: (before) => enqueue(classOf(before)),
+        delete: (v) => enqueue(classOf(v)),
+      });
     },
   });
 }

@@ -3,7 +3,8 @@ import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts
 import { crdStatus } from "./core.ts";
 
 const spec = { versions: [{ name: "v1" }, { name: "v2", storage: true }] };
-const definition = (generation: number, status?: object) => ({ metadata: { generation }, spec, status }) as CustomResourceDefinition;
+const definition = (generation: number, status?: object) =>
+  ({ metadata: { generation }, spec, status }) as CustomResourceDefinition;
 const started = crdStatus(definition(1), "a", "Running", 0);
 
 test("storedVersions are trimmed only by a successful migration that saw the CRD unchanged", () => {
@@ -12,7 +13,12 @@ test("storedVersions are trimmed only by a successful migration that saw the CRD
     conditions: [expect.objectContaining({ reason: "MigrationFailed" })],
   });
   expect(crdStatus(definition(2, started), "a", "Succeeded", 0)).toEqual({
-    conditions: [expect.objectContaining({ status: "False", message: expect.stringContaining("generation mismatch") })],
+    conditions: [
+      expect.objectContaining({
+        status: "False",
+        message: expect.stringContaining("generation mismatch"),
+      }),
+    ],
   });
 });
 

@@ -1,9 +1,15 @@
-// The taint eviction controller: syncs a pod when it or its node's taints change, and when its toleration expires.
+// The taint eviction controller: syncs a pod when it or its node's taints change, and when its
+// toleration expires.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isNotFound } from "../../api/status.ts";
 import { keyOf, nodes, pods } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, executeAll, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  executeAll,
+  queueOptions,
+} from "../framework/context.ts";
 import { podsByNode } from "../framework/pods-by-node.ts";
 import { type Eviction, processPodOnNode } from "./core.ts";
 
@@ -18,7 +24,12 @@ export function taintEvictionController(ctx: ControllerContext): Controller {
     async (key) => {
       const pod = allPods.lister.get(key);
       const node = pod?.spec.nodeName ? allNodes.lister.get(pod.spec.nodeName) : undefined;
-      const next = processPodOnNode(due.get(key), { pod, node, elapsed: ctx.clock.elapsed(), now: ctx.clock.now() });
+      const next = processPodOnNode(due.get(key), {
+        pod,
+        node,
+        elapsed: ctx.clock.elapsed(),
+        now: ctx.clock.now(),
+      });
       try {
         await executeAll(ctx.transport, sink, next.writes);
       } catch (error) {
@@ -32,7 +43,8 @@ export function taintEvictionController(ctx: ControllerContext): Controller {
     queueOptions(ctx, 8),
   );
 
-  const noExecuteTaints = (node: coreV1.Node) => (node.spec?.taints ?? []).filter((t) => t.effect === "NoExecute");
+  const noExecuteTaints = (node: coreV1.Node) =>
+    (node.spec?.taints ?? []).filter((t) => t.effect === "NoExecute");
   const enqueuePodsOnNode = (name: string) => {
     for (const pod of allPods.lister.byIndex(podsByNode.name, name)) queue.add(keyOf(pod));
   };
@@ -56,7 +68,11 @@ export function taintEvictionController(ctx: ControllerContext): Controller {
   allPods.on({
     add: enqueuePod,
     update: (before, after) => {
-      if (before.spec.nodeName !== after.spec.nodeName || before.spec.tolerations !== after.spec.tolerations) enqueuePod(after);
+      if (
+        before.spec.nodeName !== after.spec.nodeName ||
+        before.spec.tolerations !== after.spec.tolerations
+      )
+        enqueuePod(after);
     },
     delete: (pod) => void due.delete(keyOf(pod)),
   });

@@ -1,4 +1,5 @@
-// Decides when a node's NoExecute taints evict a pod (k8s.io/kubernetes/pkg/controller/tainteviction).
+// Decides when a node's NoExecute taints evict a pod
+// (k8s.io/kubernetes/pkg/controller/tainteviction).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { disruptionTarget } from "../../api/rules/pods.ts";
 import { tolerates } from "../../api/rules/taints.ts";
@@ -15,7 +16,8 @@ export interface Eviction {
 
 /**
  * Returns the pod's eviction, or undefined if it tolerates the taints forever.
- * @param before The previous result. The toleration period starts when pod and taint are first seen together.
+ * @param before The previous result. The toleration period starts when pod and taint are first seen
+ *   together.
  */
 export function nextEviction(
   before: Eviction | undefined,
@@ -31,10 +33,12 @@ export function nextEviction(
     const toleration = pod.spec.tolerations?.find((t) => tolerates(t, taint));
     if (!toleration) return { uid, fireAt: now };
     const limit = toleration.tolerationSeconds;
-    if (limit !== undefined) seconds = Math.min(seconds ?? Number.POSITIVE_INFINITY, Math.max(0, limit));
+    if (limit !== undefined)
+      seconds = Math.min(seconds ?? Number.POSITIVE_INFINITY, Math.max(0, limit));
   }
   if (seconds === undefined) return undefined;
-  // As upstream, an eviction that is already scheduled keeps its time, even if tolerationSeconds has changed since.
+  // As upstream, an eviction that is already scheduled keeps its time, even if tolerationSeconds
+  // has changed since.
   return before?.uid === uid ? before : { uid, fireAt: now + seconds * 1000 };
 }
 
@@ -50,23 +54,42 @@ export interface PodInput {
 const REASON = "DeletionByTaintManager";
 
 /**
- * Whether this controller has evicted the pod. A pod that is terminating for another reason still gets the DisruptionTarget
- * condition, which a Job's `podFailurePolicy` may match.
+ * Whether this controller has evicted the pod. A pod that is terminating for another reason still
+ * gets the DisruptionTarget condition, which a Job's `podFailurePolicy` may match.
  */
 const isEvicted = ({ metadata, status }: coreV1.Pod): boolean =>
-  !!metadata.deletionTimestamp && !!status?.conditions?.some((c) => c.type === "DisruptionTarget" && c.reason === REASON);
+  !!metadata.deletionTimestamp &&
+  !!status?.conditions?.some((c) => c.type === "DisruptionTarget" && c.reason === REASON);
 
-/** Returns the writes and the pod's scheduled eviction. `due` is the eviction from the previous sync. */
-export function processPodOnNode(due: Eviction | undefined, { pod, node, elapsed, now }: PodInput): Plan & { due: Eviction | undefined } {
+/**
+ * Returns the writes and the pod's scheduled eviction. `due` is the eviction from the previous
+ * sync.
+ */
+export function processPodOnNode(
+  due: Eviction | undefined,
+  { pod, node, elapsed, now }: PodInput,
+): Plan & { due: Eviction | undefined } {
   if (!pod || !node || isEvicted(pod)) return { due: undefined, writes: [] };
-  const evictionEvent = (message: string) => event(pods, pod, "Normal", "TaintManagerEviction", `${message} Pod ${keyOf(pod)}`);
+  const evictionEvent = (message: string) =>
+    event(pods, pod, "Normal", "TaintManagerEviction", `${message} Pod ${keyOf(pod)}`);
   const eviction = nextEviction(due, pod, node.spec?.taints ?? [], elapsed);
-  if (!eviction) return { due: undefined, writes: due ? [evictionEvent("Cancelling deletion of")] : [] };
-  if (eviction.fireAt > elapsed) return { due: eviction, writes: [], requeueAfter: eviction.fireAt - elapsed };
-  const condition = disruptionTarget(pod, REASON, "Taint manager: deleting due to NoExecute taint", now);
+  if (!eviction)
+    return { due: undefined, writes: due ? [evictionEvent("Cancelling deletion of")] : [] };
+  if (eviction.fireAt > elapsed)
+    return { due: eviction, writes: [], requeueAfter: eviction.fireAt - elapsed };
+  const condition = disruptionTarget(
+    pod,
+    REASON,
+    "Taint manager: deleting due to NoExecute taint",
+    now,
+  );
   const body = { metadata: { uid: pod.metadata.uid }, status: { conditions: [condition] } };
   return {
     due: undefined,
-    writes: [evictionEvent("Marking for deletion"), patch(pods, pod, "strategic", body, "status"), remove(pods, pod)],
+    writes: [
+      evictionEvent("Marking for deletion"),
+      patch(pods, pod, "strategic", body, "status"),
+      remove(pods, pod),
+    ],
   };
 }

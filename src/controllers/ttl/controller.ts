@@ -1,8 +1,13 @@
-// Annotates nodes with how long kubelets may cache Secrets and ConfigMaps, which grows with the cluster's size
-// (k8s.io/kubernetes/pkg/controller/ttl).
+// Annotates nodes with how long kubelets may cache Secrets and ConfigMaps, which grows with the
+// cluster's size (k8s.io/kubernetes/pkg/controller/ttl).
 import { keyOf, nodes } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { patch } from "../framework/write.ts";
 
 const ANNOTATION = "node.alpha.kubernetes.io/ttl";
@@ -16,7 +21,10 @@ const ttlBoundaries = [
   { sizeMin: 1800, sizeMax: Number.POSITIVE_INFINITY, seconds: 300 },
 ] as const;
 
-/** Returns the index into `ttlBoundaries` for a cluster of `count` nodes. `before` is the index that is currently in use. */
+/**
+ * Returns the index into `ttlBoundaries` for a cluster of `count` nodes. `before` is the index that
+ * is currently in use.
+ */
 export function boundaryStep(count: number, before = 0): number {
   let step = before;
   while (count > ttlBoundaries[step]!.sizeMax) step++;
@@ -35,7 +43,11 @@ export function ttlController(ctx: ControllerContext): Controller {
       const node = all.lister.get(name);
       const seconds = String(ttlBoundaries[step]!.seconds);
       if (!node || node.metadata.annotations?.[ANNOTATION] === seconds) return;
-      await execute(ctx.transport, sink, patch(nodes, node, "merge", { metadata: { annotations: { [ANNOTATION]: seconds } } }));
+      await execute(
+        ctx.transport,
+        sink,
+        patch(nodes, node, "merge", { metadata: { annotations: { [ANNOTATION]: seconds } } }),
+      );
     },
     queueOptions(ctx, 5),
   );

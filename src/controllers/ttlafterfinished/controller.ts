@@ -2,7 +2,12 @@
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import { jobs, keyOf } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+} from "../framework/context.ts";
 import { remove } from "../framework/write.ts";
 import { finishedCondition } from "../job/core.ts";
 
@@ -10,7 +15,8 @@ import { finishedCondition } from "../job/core.ts";
 export function expiry(job: batchV1.Job): number | undefined {
   const ttl = job.spec.ttlSecondsAfterFinished;
   const finished = finishedCondition(job);
-  if (ttl === undefined || !finished?.lastTransitionTime || job.metadata.deletionTimestamp) return undefined;
+  if (ttl === undefined || !finished?.lastTransitionTime || job.metadata.deletionTimestamp)
+    return undefined;
   return Date.parse(finished.lastTransitionTime) + ttl * 1000;
 }
 
@@ -27,7 +33,14 @@ export function ttlAfterFinishedController(ctx: ControllerContext, workers: numb
       if (left > 0) return { requeueAfter: left };
       const { uid, resourceVersion } = job.metadata;
       // The resourceVersion precondition protects a Job whose TTL has just changed.
-      await execute(ctx.transport, sink, remove(jobs, job, { propagationPolicy: "Foreground", preconditions: { uid, resourceVersion } }));
+      await execute(
+        ctx.transport,
+        sink,
+        remove(jobs, job, {
+          propagationPolicy: "Foreground",
+          preconditions: { uid, resourceVersion },
+        }),
+      );
       return;
     },
     queueOptions(ctx, workers),

@@ -1,5 +1,6 @@
 // Records an ExternalExpanding event on PVCs that request more than their capacity
-// (k8s.io/kubernetes/pkg/controller/volume/expand). Only a CSI driver's external resizer can expand a volume.
+// (k8s.io/kubernetes/pkg/controller/volume/expand). Only a CSI driver's external resizer can expand
+// a volume.
 import type * as core from "../../api/gen/core/v1.ts";
 import { compareQuantity } from "../../api/quantity.ts";
 import { referenceTo } from "../../client/events.ts";
@@ -8,7 +9,8 @@ import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, queueOptions } from "../framework/context.ts";
 
 export const needsExpansion = ({ spec, status }: core.PersistentVolumeClaim): boolean =>
-  status?.phase === "Bound" && compareQuantity(spec.resources?.requests?.storage ?? "0", status.capacity?.storage ?? "0") > 0;
+  status?.phase === "Bound" &&
+  compareQuantity(spec.resources?.requests?.storage ?? "0", status.capacity?.storage ?? "0") > 0;
 
 export function volumeExpandController(ctx: ControllerContext): Controller {
   const sink = ctx.events("volume_expand");
@@ -27,7 +29,8 @@ export function volumeExpandController(ctx: ControllerContext): Controller {
     },
     queueOptions(ctx, 1),
   );
-  const sizes = ({ spec, status }: core.PersistentVolumeClaim) => `${spec.resources?.requests?.storage} ${status?.capacity?.storage}`;
+  const sizes = ({ spec, status }: core.PersistentVolumeClaim) =>
+    `${spec.resources?.requests?.storage} ${status?.capacity?.storage}`;
   claims.on({
     add: (claim) => queue.add(keyOf(claim)),
     update: (before, after) => sizes(before) !== sizes(after) && queue.add(keyOf(after)),

@@ -14,7 +14,11 @@ import {
 const DAY = 86_400;
 const disabled: CacheLimits = { ttl: 0, min: 0, capacity: 0, except: [""] };
 /** The configuration without a `cache` directive. */
-export const disabledCacheConfig: CacheConfig = { success: disabled, denial: disabled, servfailTtl: 0 };
+export const disabledCacheConfig: CacheConfig = {
+  success: disabled,
+  denial: disabled,
+  servfailTtl: 0,
+};
 
 function parseLimits(option: Directive, before: CacheLimits): CacheLimits {
   checkArgCount(option, option, 1, 3);
@@ -31,8 +35,10 @@ function parseLimits(option: Directive, before: CacheLimits): CacheLimits {
 function parseServeStale(option: Directive): CacheConfig["stale"] {
   checkArgCount(option, option, 0, 3);
   const [duration, mode = "immediate", timeout] = option.args;
-  if (mode !== "immediate" && mode !== "verify") throw directiveError(option, `${JSON.stringify(mode)} is neither immediate nor verify`);
-  if (mode === "immediate" && timeout !== undefined) throw directiveError(option, "immediate takes no timeout");
+  if (mode !== "immediate" && mode !== "verify")
+    throw directiveError(option, `${JSON.stringify(mode)} is neither immediate nor verify`);
+  if (mode === "immediate" && timeout !== undefined)
+    throw directiveError(option, "immediate takes no timeout");
   const wait = timeout === undefined ? 0 : parseDurationArg(timeout, option);
   return {
     maxAge: duration === undefined ? 3_600_000 : parseDurationArg(duration, option),
@@ -44,7 +50,8 @@ function parseServeStale(option: Directive): CacheConfig["stale"] {
 function parsePrefetch(option: Directive): CacheConfig["prefetch"] {
   checkArgCount(option, option, 1, 3);
   const [minHits, window, percentage = "10%"] = option.args;
-  if (!percentage.endsWith("%")) throw directiveError(option, `${JSON.stringify(percentage)} is not a percentage such as 10%`);
+  if (!percentage.endsWith("%"))
+    throw directiveError(option, `${JSON.stringify(percentage)} is not a percentage such as 10%`);
   return {
     minHits: parseIntegerArg(minHits, option, [0, 1_000_000]),
     window: window === undefined ? 60_000 : parseDurationArg(window, option),
@@ -55,10 +62,19 @@ function parsePrefetch(option: Directive): CacheConfig["prefetch"] {
 /** @param zones The zones of the server block. */
 export function parseCache(directive: Directive, zones: readonly string[]): CacheConfig {
   const [first] = directive.args;
-  const maxTtl = /^\d+$/.test(first ?? "") ? parseIntegerArg(first, directive, [1, DAY]) : undefined;
-  const cachedZones = parseZonesOrDefault(directive.args.slice(maxTtl === undefined ? 0 : 1), zones, directive);
+  const maxTtl = /^\d+$/.test(first ?? "")
+    ? parseIntegerArg(first, directive, [1, DAY])
+    : undefined;
+  const cachedZones = parseZonesOrDefault(
+    directive.args.slice(maxTtl === undefined ? 0 : 1),
+    zones,
+    directive,
+  );
   if (cachedZones !== zones && cachedZones.join() !== zones.join())
-    throw directiveError(directive, "zone arguments are not supported: put the directive in a server block for those zones");
+    throw directiveError(
+      directive,
+      "zone arguments are not supported: put the directive in a server block for those zones",
+    );
   let config: CacheConfig = {
     success: { ttl: maxTtl ?? 3600, min: 5, capacity: 9984, except: [] },
     denial: { ttl: maxTtl ?? 1800, min: 5, capacity: 9984, except: [] },
@@ -79,12 +95,14 @@ export function parseCache(directive: Directive, zones: readonly string[]): Cach
     },
     servfail: (option) => {
       const servfailTtl = parseDurationArg(option.args[0], option) / 1000;
-      if (servfailTtl > 300) throw directiveError(option, "failures may be cached for at most 5 minutes (RFC 2308)");
+      if (servfailTtl > 300)
+        throw directiveError(option, "failures may be cached for at most 5 minutes (RFC 2308)");
       config = { ...config, servfailTtl };
     },
     disable: (option) => {
       const [which, ...names] = option.args;
-      if (which !== "success" && which !== "denial") throw directiveError(option, "takes success or denial first");
+      if (which !== "success" && which !== "denial")
+        throw directiveError(option, "takes success or denial first");
       const except = names.length === 0 ? [""] : names.map((name) => parseZone(name, option));
       config = { ...config, [which]: { ...config[which], except } };
     },

@@ -11,10 +11,15 @@ const context: CorefileContext = {
   domain: "cluster.local",
   env: { RESOLVER: "192.0.2.53" },
   readGlob: (pattern) =>
-    new Map(Object.entries(files).filter(([path]) => path === pattern || (pattern === "conf.d/*.conf" && path.startsWith("conf.d")))),
+    new Map(
+      Object.entries(files).filter(
+        ([path]) => path === pattern || (pattern === "conf.d/*.conf" && path.startsWith("conf.d")),
+      ),
+    ),
   readFile: (path) => `text of ${path}`,
   validatePath(path) {
-    if (path.startsWith("/secret")) throw new Error(`${path} cannot be read by a Corefile in a ConfigMap`);
+    if (path.startsWith("/secret"))
+      throw new Error(`${path} cannot be read by a Corefile in a ConfigMap`);
   },
 };
 const read = (text: string) => readCorefile(text, context);
@@ -51,8 +56,21 @@ test("kubeadm's Corefile is accepted, with warnings for the settings that flags 
     {
       zones: [""],
       rewrites: [],
-      kubernetes: { reverse: true, pods: "insecure", ttl: 30, fallthrough: ["in-addr.arpa", "ip6.arpa"] },
-      forwards: [{ zone: "", except: [], to: [{ file: "/etc/resolv.conf" }], policy: "random", maxConcurrent: 1000 }],
+      kubernetes: {
+        reverse: true,
+        pods: "insecure",
+        ttl: 30,
+        fallthrough: ["in-addr.arpa", "ip6.arpa"],
+      },
+      forwards: [
+        {
+          zone: "",
+          except: [],
+          to: [{ file: "/etc/resolv.conf" }],
+          policy: "random",
+          maxConcurrent: 1000,
+        },
+      ],
       cache: {
         success: { ttl: 30, min: 5, capacity: 9984, except: ["cluster.local"] },
         denial: { ttl: 30, min: 5, capacity: 9984, except: ["cluster.local"] },
@@ -79,7 +97,10 @@ test("server blocks have zones of their own, snippets, files, variables and comm
       import conf.d/*.conf
       import common
     }`);
-  expect(servers.map((s) => s.zones)).toEqual([["corp.example", "10.in-addr.arpa", "lab.example"], [""]]);
+  expect(servers.map((s) => s.zones)).toEqual([
+    ["corp.example", "10.in-addr.arpa", "lab.example"],
+    [""],
+  ]);
   expect(servers[0]!.forwards[0]).toMatchObject({
     except: ["secret.corp.example"],
     policy: "round_robin",
@@ -90,30 +111,54 @@ test("server blocks have zones of their own, snippets, files, variables and comm
     ],
   });
   expect(servers.map((s) => s.cache.success.ttl)).toEqual([60, 60]);
-  expect(servers[1]!.hosts).toMatchObject({ inlineEntries: ["192.0.2.7 seven.test"], zones: [""], fallthrough: [""] });
+  expect(servers[1]!.hosts).toMatchObject({
+    inlineEntries: ["192.0.2.7 seven.test"],
+    zones: [""],
+    fallthrough: [""],
+  });
 });
 
 describe("an error names the line of", () => {
   const rows: [what: string, text: string, error: string][] = [
-    ["an unknown plugin", ". {\n errors\n dnssec\n}", 'line 3: plugin "dnssec" is not supported; supported plugins are cache, errors, '],
+    [
+      "an unknown plugin",
+      ". {\n errors\n dnssec\n}",
+      'line 3: plugin "dnssec" is not supported; supported plugins are cache, errors, ',
+    ],
     [
       "an unknown option",
       ". {\n cache {\n  keepttl\n }\n}",
       'line 3: cache: option "keepttl" is not supported; supported options are success, ',
     ],
-    ["an option named like an Object method", ". {\n cache {\n  toString\n }\n}", 'line 3: cache: option "toString" is not supported'],
+    [
+      "an option named like an Object method",
+      ". {\n cache {\n  toString\n }\n}",
+      'line 3: cache: option "toString" is not supported',
+    ],
     ["an unclosed block", ". {\n errors\n", "line 1: the block that starts here is not closed"],
     ["an unterminated quoted string", '. {\n log "x\n}', "line 2: unterminated quoted string"],
     ["a port", ".:1053 {\n}", "line 1: server block: the port is set by --listen: remove :1053"],
     ["another protocol", "tls://. {\n}", "line 1: server block: tls:// is not served"],
-    ["a network that ends within a label", "10.0.0.0/12 {\n}", "line 1: server block: 10.0.0.0/12 does not end on a label boundary"],
+    [
+      "a network that ends within a label",
+      "10.0.0.0/12 {\n}",
+      "line 1: server block: 10.0.0.0/12 does not end on a label boundary",
+    ],
     [
       "a zone that two blocks serve",
       "a.test {\n}\nb.test a.test {\n}",
       "line 3: the server block on line 1 already serves the zone a.test",
     ],
-    ["DNS over HTTPS", ". {\n forward . https://dns.test\n}", 'line 2: forward: "https://dns.test" uses https://'],
-    ["an inaccessible file", ". {\n forward . /secret/x\n}", "line 2: forward: /secret/x cannot be read by a Corefile in a ConfigMap"],
+    [
+      "DNS over HTTPS",
+      ". {\n forward . https://dns.test\n}",
+      'line 2: forward: "https://dns.test" uses https://',
+    ],
+    [
+      "an inaccessible file",
+      ". {\n forward . /secret/x\n}",
+      "line 2: forward: /secret/x cannot be read by a Corefile in a ConfigMap",
+    ],
     [
       "another domain of the cluster",
       ". {\n kubernetes k8s.test\n}",
@@ -124,10 +169,26 @@ describe("an error names the line of", () => {
       ". {\n rewrite name regex (.*)\\.a {2}.b\n}",
       'line 2: rewrite: {2} in "{2}.b" refers to a group',
     ],
-    ["a field that can't be rewritten", ". {\n rewrite edns0 nsid set\n}", 'line 2: rewrite: "edns0" can\'t be rewritten'],
-    ["an invalid number", ". {\n cache {\n  success many\n }\n}", 'line 3: success: "many" is not a number from 1 to'],
-    ["an invalid duration", ". {\n cache {\n  serve_stale soon\n }\n}", 'line 3: serve_stale: "soon" is not a duration such as 30s'],
-    ["a file that imports itself", ". {\n import loop.conf\n}", "loop.conf:1: import loop.conf: import cycle"],
+    [
+      "a field that can't be rewritten",
+      ". {\n rewrite edns0 nsid set\n}",
+      'line 2: rewrite: "edns0" can\'t be rewritten',
+    ],
+    [
+      "an invalid number",
+      ". {\n cache {\n  success many\n }\n}",
+      'line 3: success: "many" is not a number from 1 to',
+    ],
+    [
+      "an invalid duration",
+      ". {\n cache {\n  serve_stale soon\n }\n}",
+      'line 3: serve_stale: "soon" is not a duration such as 30s',
+    ],
+    [
+      "a file that imports itself",
+      ". {\n import loop.conf\n}",
+      "loop.conf:1: import loop.conf: import cycle",
+    ],
     ["an unknown snippet", ". {\n import none\n}", "line 2: import none: no such snippet or file"],
     ["nothing", "# only this", "line 1: has no server block"],
   ];

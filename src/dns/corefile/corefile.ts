@@ -1,5 +1,5 @@
-// Turns a Corefile into the DNS server's configuration. Unsupported directives are rejected with their line, so that
-// responses never differ silently from CoreDNS's.
+// Turns a Corefile into the DNS server's configuration. Unsupported directives are rejected with
+// their line, so that responses never differ silently from CoreDNS's.
 import {
   type AnswerClass,
   ConfigError,
@@ -12,9 +12,18 @@ import { disabledCacheConfig, parseCache } from "./cache.ts";
 import { type ForwardContext, parseForward } from "./forward.ts";
 import { type Block, type Directive, type ParserContext, parseServerBlocks } from "./parser.ts";
 import { parseRewriteRule } from "./rewrite.ts";
-import { checkArgCount, directiveError, parseIntegerArg, parseOptions, parseZone, parseZonesOrDefault } from "./values.ts";
+import {
+  checkArgCount,
+  directiveError,
+  parseIntegerArg,
+  parseOptions,
+  parseZone,
+  parseZonesOrDefault,
+} from "./values.ts";
 
-export interface CorefileContext extends ParserContext, Pick<ForwardContext, "readFile" | "validatePath"> {
+export interface CorefileContext
+  extends ParserContext,
+    Pick<ForwardContext, "readFile" | "validatePath"> {
   /** The cluster's domain: "cluster.local". */
   domain: string;
 }
@@ -25,12 +34,16 @@ export interface Corefile {
   warnings: string[];
 }
 
-type Draft = { -readonly [K in keyof ServerConfig]: ServerConfig[K] } & { rewrites: ServerConfig["rewrites"][number][] };
+type Draft = { -readonly [K in keyof ServerConfig]: ServerConfig[K] } & {
+  rewrites: ServerConfig["rewrites"][number][];
+};
 
 /** Parses "example.org:53", ".:53" or "10.0.0.0/8". Only --listen can set another port. */
 function serverZone(key: string, at: Directive): string {
-  const [, scheme = "dns", zone = "", port = "53"] = /^(?:([a-z0-9]+):\/\/)?(.*?)(?::(\d+))?$/.exec(key) ?? [];
-  if (scheme !== "dns") throw directiveError(at, `${scheme}:// is not served, only DNS over UDP and TCP`);
+  const [, scheme = "dns", zone = "", port = "53"] =
+    /^(?:([a-z0-9]+):\/\/)?(.*?)(?::(\d+))?$/.exec(key) ?? [];
+  if (scheme !== "dns")
+    throw directiveError(at, `${scheme}:// is not served, only DNS over UDP and TCP`);
   if (port !== "53") throw directiveError(at, `the port is set by --listen: remove :${port}`);
   return parseZone(zone, at);
 }
@@ -38,18 +51,26 @@ function serverZone(key: string, at: Directive): string {
 const classes: readonly AnswerClass[] = ["all", "success", "denial", "error"];
 
 function parseLog(directive: Directive): LogConfig {
-  if (directive.args.some((a) => a.includes("{"))) throw directiveError(directive, "custom log formats are not supported");
+  if (directive.args.some((a) => a.includes("{")))
+    throw directiveError(directive, "custom log formats are not supported");
   let logClasses: AnswerClass[] = [];
   parseOptions(directive, {
     class: (option) => {
       for (const name of option.args) {
         const answerClass = classes.find((c) => c === name);
-        if (!answerClass) throw directiveError(option, `${JSON.stringify(name)} is not one of ${classes.join(", ")}`);
+        if (!answerClass)
+          throw directiveError(
+            option,
+            `${JSON.stringify(name)} is not one of ${classes.join(", ")}`,
+          );
         logClasses = [...logClasses, answerClass];
       }
     },
   });
-  return { zones: parseZonesOrDefault(directive.args, [""], directive), classes: logClasses.length > 0 ? logClasses : ["all"] };
+  return {
+    zones: parseZonesOrDefault(directive.args, [""], directive),
+    classes: logClasses.length > 0 ? logClasses : ["all"],
+  };
 }
 
 function parseKubernetes(
@@ -74,7 +95,9 @@ function parseKubernetes(
   };
   parseOptions(directive, {
     pods: (option) => {
-      const mode = (["disabled", "insecure", "verified"] as const).find((m) => m === option.args[0]);
+      const mode = (["disabled", "insecure", "verified"] as const).find(
+        (m) => m === option.args[0],
+      );
       if (!mode) throw directiveError(option, "takes disabled, insecure or verified");
       config = { ...config, pods: mode };
     },
@@ -91,7 +114,11 @@ function parseKubernetes(
   return config;
 }
 
-function parseHosts(directive: Directive, zones: readonly string[], { validatePath }: CorefileContext): HostsConfig {
+function parseHosts(
+  directive: Directive,
+  zones: readonly string[],
+  { validatePath }: CorefileContext,
+): HostsConfig {
   const [file = "/etc/hosts", ...names] = directive.args;
   try {
     validatePath(file);
@@ -122,12 +149,16 @@ function parseHosts(directive: Directive, zones: readonly string[], { validatePa
     reload: (option) => checkArgCount(option, option, 1),
   };
   const isEntry = ({ name }: Directive) => /^[\d.]+$|:/.test(name);
-  for (const option of directive.options.filter(isEntry)) inlineEntries.push([option.name, ...option.args].join(" "));
+  for (const option of directive.options.filter(isEntry))
+    inlineEntries.push([option.name, ...option.args].join(" "));
   parseOptions({ ...directive, options: directive.options.filter((o) => !isEntry(o)) }, table);
   return config;
 }
 
-/** Plugins that are always enabled. Each value is the warning to log if the plugin has arguments, which are ignored. */
+/**
+ * Plugins that are always enabled. Each value is the warning to log if the plugin has arguments,
+ * which are ignored.
+ */
 const alwaysEnabled: Readonly<Record<string, string>> = {
   errors: "",
   loop: "",
@@ -138,30 +169,55 @@ const alwaysEnabled: Readonly<Record<string, string>> = {
   prometheus: "it is served at --metrics-host and --metrics-port",
 };
 
-const plugins = [...Object.keys(alwaysEnabled), "cache", "forward", "hosts", "kubernetes", "log", "rewrite"].sort().join(", ");
+const plugins = [
+  ...Object.keys(alwaysEnabled),
+  "cache",
+  "forward",
+  "hosts",
+  "kubernetes",
+  "log",
+  "rewrite",
+]
+  .sort()
+  .join(", ");
 
-function parseServerBlock(block: Block, context: CorefileContext, warn: (at: Directive, message: string) => void): ServerConfig {
+function parseServerBlock(
+  block: Block,
+  context: CorefileContext,
+  warn: (at: Directive, message: string) => void,
+): ServerConfig {
   const at: Directive = { name: "server block", args: [], options: [], line: block.line };
   const zones = block.keys.map((key) => serverZone(key, at));
   const draft: Draft = { zones, rewrites: [], forwards: [], cache: disabledCacheConfig };
   const seen = new Set<string>();
   for (const d of block.directives) {
-    if (seen.has(d.name) && !["forward", "rewrite", "log"].includes(d.name)) throw directiveError(d, "appears twice in a server block");
+    if (seen.has(d.name) && !["forward", "rewrite", "log"].includes(d.name))
+      throw directiveError(d, "appears twice in a server block");
     seen.add(d.name);
     if (d.name === "cache") draft.cache = parseCache(d, zones);
-    else if (d.name === "forward") draft.forwards = [...draft.forwards, parseForward(d, { ...context, warn })];
+    else if (d.name === "forward")
+      draft.forwards = [...draft.forwards, parseForward(d, { ...context, warn })];
     else if (d.name === "hosts") draft.hosts = parseHosts(d, zones, context);
     else if (d.name === "kubernetes")
-      draft.kubernetes = parseKubernetes(d, zones, context, (option) => warn(option, "it has no effect in CoreDNS either"));
+      draft.kubernetes = parseKubernetes(d, zones, context, (option) =>
+        warn(option, "it has no effect in CoreDNS either"),
+      );
     else if (d.name === "log") draft.log = parseLog(d);
     else if (d.name === "rewrite") draft.rewrites = [...draft.rewrites, parseRewriteRule(d)];
     else if (Object.hasOwn(alwaysEnabled, d.name)) {
       if (d.name === "loadbalance" && d.args.length > 0 && d.args[0] !== "round_robin")
         throw directiveError(d, `${d.args[0]} is not supported, only round_robin is`);
       const isDefault = d.name === "prometheus" && d.args.join() === ":9153";
-      if (alwaysEnabled[d.name] && !isDefault && d.args.length + d.options.length > 0) warn(d, alwaysEnabled[d.name]!);
-      if (d.name === "prometheus" && /^(localhost|127\.[\d.]+|\[::1\]):/.test(d.args[0] ?? "")) draft.hasLocalMetrics = true;
-    } else throw new ConfigError(d.line, `plugin ${JSON.stringify(d.name)} is not supported; supported plugins are ${plugins}`, d.file);
+      if (alwaysEnabled[d.name] && !isDefault && d.args.length + d.options.length > 0)
+        warn(d, alwaysEnabled[d.name]!);
+      if (d.name === "prometheus" && /^(localhost|127\.[\d.]+|\[::1\]):/.test(d.args[0] ?? ""))
+        draft.hasLocalMetrics = true;
+    } else
+      throw new ConfigError(
+        d.line,
+        `plugin ${JSON.stringify(d.name)} is not supported; supported plugins are ${plugins}`,
+        d.file,
+      );
   }
   return draft;
 }
@@ -169,7 +225,8 @@ function parseServerBlock(block: Block, context: CorefileContext, warn: (at: Dir
 /** Throws a ConfigError if the Corefile is malformed or uses something unsupported. */
 export function readCorefile(text: string, context: CorefileContext): Corefile {
   const warnings: string[] = [];
-  const warn = ({ name, line }: Directive, message: string) => warnings.push(`line ${line}: ${name}: ${message}`);
+  const warn = ({ name, line }: Directive, message: string) =>
+    warnings.push(`line ${line}: ${name}: ${message}`);
   const blocks = parseServerBlocks(text, context);
   if (blocks.length === 0) throw new ConfigError(1, "has no server block");
   const servers = blocks.map((block) => parseServerBlock(block, context, warn));
@@ -178,13 +235,19 @@ export function readCorefile(text: string, context: CorefileContext): Corefile {
     const { line } = blocks[i]!;
     for (const zone of zones) {
       if (lineByZone.has(zone))
-        throw new ConfigError(line, `the server block on line ${lineByZone.get(zone)} already serves the zone ${zone || "."}`);
+        throw new ConfigError(
+          line,
+          `the server block on line ${lineByZone.get(zone)} already serves the zone ${zone || "."}`,
+        );
       lineByZone.set(zone, line);
     }
     const first = servers.find((s) => s.kubernetes)?.kubernetes;
     const { ttl, pods } = kubernetes ?? {};
     if (kubernetes && first && (first.ttl !== ttl || first.pods !== pods))
-      throw new ConfigError(line, "kubernetes must have the same ttl and pods in every server block");
+      throw new ConfigError(
+        line,
+        "kubernetes must have the same ttl and pods in every server block",
+      );
   });
   return { servers, warnings };
 }

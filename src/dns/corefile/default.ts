@@ -1,4 +1,7 @@
-/** The default configuration as a Corefile. The layout matches kubeadm's Corefile, so that existing patch scripts work. */
+/**
+ * The default configuration as a Corefile. The layout matches kubeadm's Corefile, so that existing
+ * patch scripts work.
+ */
 export const defaultCorefile = (domain: string): string => `.:53 {
     errors
     health

@@ -2,7 +2,13 @@
 import type { ForwardConfig } from "../model/config.ts";
 import { parseUpstream, type UpstreamAddress, type UpstreamTls } from "../model/upstream.ts";
 import type { Directive } from "./parser.ts";
-import { checkArgCount, directiveError, parseIntegerArg, parseOptions, parseZone } from "./values.ts";
+import {
+  checkArgCount,
+  directiveError,
+  parseIntegerArg,
+  parseOptions,
+  parseZone,
+} from "./values.ts";
 
 const policies = ["random", "round_robin", "sequential"] as const;
 const DEFAULT_MAX_CONCURRENT = 100_000;
@@ -26,19 +32,22 @@ function tlsOf({ args }: Directive, at: Directive, { readFile }: ForwardContext)
     }
   };
   const [first, second, third] = args;
-  const [cert, key, ca] = args.length === 1 ? [undefined, undefined, first] : [first, second, third];
+  const [cert, key, ca] =
+    args.length === 1 ? [undefined, undefined, first] : [first, second, third];
   return { ...(cert ? { cert: text(cert), key: text(key) } : {}), ...(ca ? { ca: text(ca) } : {}) };
 }
 
 export function parseForward(directive: Directive, context: ForwardContext): ForwardConfig {
   const [zone, ...to] = directive.args;
-  if (zone === undefined || to.length === 0) throw directiveError(directive, "takes a zone and its upstream servers");
+  if (zone === undefined || to.length === 0)
+    throw directiveError(directive, "takes a zone and its upstream servers");
   let except: string[] = [];
   let policy: ForwardConfig["policy"] = "random";
   let maxConcurrent = DEFAULT_MAX_CONCURRENT;
   let tcp = false;
   let tls: UpstreamTls = {};
-  const ignoreHealthOption = (option: Directive) => context.warn(option, "upstream health checks are not configurable");
+  const ignoreHealthOption = (option: Directive) =>
+    context.warn(option, "upstream health checks are not configurable");
   parseOptions(directive, {
     except: (option) => {
       checkArgCount(option, option, 1, Number.POSITIVE_INFINITY);
@@ -50,7 +59,8 @@ export function parseForward(directive: Directive, context: ForwardContext): For
       policy = found;
     },
     max_concurrent: (option) => {
-      maxConcurrent = parseIntegerArg(option.args[0], option, [0, 1_000_000]) || DEFAULT_MAX_CONCURRENT;
+      maxConcurrent =
+        parseIntegerArg(option.args[0], option, [0, 1_000_000]) || DEFAULT_MAX_CONCURRENT;
     },
     force_tcp: (option) => {
       checkArgCount(option, option, 0);
@@ -67,7 +77,8 @@ export function parseForward(directive: Directive, context: ForwardContext): For
     },
     health_check: ignoreHealthOption,
     max_fails: ignoreHealthOption,
-    expire: (option) => context.warn(option, "the idle timeout of upstream connections is not configurable"),
+    expire: (option) =>
+      context.warn(option, "the idle timeout of upstream connections is not configurable"),
   });
   const parseTarget = (text: string): UpstreamAddress | { file: string } => {
     try {
@@ -76,10 +87,18 @@ export function parseForward(directive: Directive, context: ForwardContext): For
         return { file: text };
       }
       const found = parseUpstream(text);
-      return found.tls ? { ...found, tls: { ...tls, ...found.tls } } : { ...found, ...(tcp ? { tcp } : {}) };
+      return found.tls
+        ? { ...found, tls: { ...tls, ...found.tls } }
+        : { ...found, ...(tcp ? { tcp } : {}) };
     } catch (error) {
       throw directiveError(directive, (error as Error).message);
     }
   };
-  return { zone: parseZone(zone, directive), except, to: to.map(parseTarget), policy, maxConcurrent };
+  return {
+    zone: parseZone(zone, directive),
+    except,
+    to: to.map(parseTarget),
+    policy,
+    maxConcurrent,
+  };
 }

@@ -13,11 +13,19 @@ export interface Token {
 const VARIABLE = /\{(?:\$(\w+)|%(\w+)%)\}/g;
 
 /** Throws a ConfigError on an unterminated quoted string. */
-export function tokenize(text: string, env: Readonly<Record<string, string | undefined>>, file?: string): Token[] {
+export function tokenize(
+  text: string,
+  env: Readonly<Record<string, string | undefined>>,
+  file?: string,
+): Token[] {
   const tokens: Token[] = [];
   let line = 1;
   const add = (text: string, at: number) =>
-    tokens.push({ text: text.replace(VARIABLE, (_, a, b) => env[a ?? b] ?? ""), line: at, ...(file ? { file } : {}) });
+    tokens.push({
+      text: text.replace(VARIABLE, (_, a, b) => env[a ?? b] ?? ""),
+      line: at,
+      ...(file ? { file } : {}),
+    });
   for (let i = 0; i < text.length; ) {
     const c = text[i]!;
     if (c === "\n") {

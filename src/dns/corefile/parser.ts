@@ -32,7 +32,12 @@ class Parser {
   readonly #depth: number;
   #position = 0;
 
-  constructor(tokens: readonly Token[], sources: ParserContext, snippets = new Map<string, Directive[]>(), depth = 0) {
+  constructor(
+    tokens: readonly Token[],
+    sources: ParserContext,
+    snippets = new Map<string, Directive[]>(),
+    depth = 0,
+  ) {
     this.#tokens = tokens;
     this.#sources = sources;
     this.#snippets = snippets;
@@ -45,12 +50,21 @@ class Parser {
       const first = this.#tokens[this.#position]!;
       if (first.text === "import") {
         const [, ...args] = this.#restOfLine().map((t) => t.text);
-        for (const [file, text] of this.#readImportedFiles(first, args)) found.push(...this.#parserForImport(text, file).blocks());
+        for (const [file, text] of this.#readImportedFiles(first, args))
+          found.push(...this.#parserForImport(text, file).blocks());
         continue;
       }
       const keys: string[] = [];
-      for (let token = this.#tokens[this.#position]; token?.text !== "{"; token = this.#tokens[++this.#position]) {
-        if (!token || token.text === "}") throw syntaxError(first, `expects { behind ${keys.join(" ") || "a server block's zones"}`);
+      for (
+        let token = this.#tokens[this.#position];
+        token?.text !== "{";
+        token = this.#tokens[++this.#position]
+      ) {
+        if (!token || token.text === "}")
+          throw syntaxError(
+            first,
+            `expects { behind ${keys.join(" ") || "a server block's zones"}`,
+          );
         keys.push(...token.text.split(",").filter((key) => key !== ""));
       }
       this.#position++;
@@ -82,7 +96,12 @@ class Parser {
       if (name!.text === "import") found.push(...this.#expandImport(name!, args));
       else {
         const { text, ...where } = name!;
-        found.push({ name: text, args, options: hasBlock ? this.#parseDirectives(name) : [], ...where });
+        found.push({
+          name: text,
+          args,
+          options: hasBlock ? this.#parseDirectives(name) : [],
+          ...where,
+        });
       }
     }
   }
@@ -90,7 +109,10 @@ class Parser {
   #restOfLine(): Token[] {
     const { line, file } = this.#tokens[this.#position]!;
     const start = this.#position;
-    while (this.#tokens[this.#position]?.line === line && this.#tokens[this.#position]?.file === file) {
+    while (
+      this.#tokens[this.#position]?.line === line &&
+      this.#tokens[this.#position]?.file === file
+    ) {
       // "}" may end a block on the line of its last directive.
       if (this.#position > start && this.#tokens[this.#position]!.text === "}") break;
       this.#position++;
@@ -102,23 +124,35 @@ class Parser {
   #expandImport(at: Token, args: readonly string[]): Directive[] {
     const snippet = this.#snippets.get(args[0] ?? "");
     if (snippet) return snippet;
-    return [...this.#readImportedFiles(at, args)].flatMap(([file, text]) => this.#parserForImport(text, file).#parseDirectives(undefined));
+    return [...this.#readImportedFiles(at, args)].flatMap(([file, text]) =>
+      this.#parserForImport(text, file).#parseDirectives(undefined),
+    );
   }
 
-  #readImportedFiles(at: Token, [pattern, ...more]: readonly string[]): ReadonlyMap<string, string> {
+  #readImportedFiles(
+    at: Token,
+    [pattern, ...more]: readonly string[],
+  ): ReadonlyMap<string, string> {
     if (!pattern || more.length > 0) throw syntaxError(at, "import takes one snippet or file");
     if (this.#depth >= MAX_IMPORT_DEPTH) throw syntaxError(at, `import ${pattern}: import cycle`);
     const found = this.#sources.readGlob(pattern);
-    if (found.size === 0 && !/[*?[]/.test(pattern)) throw syntaxError(at, `import ${pattern}: no such snippet or file`);
+    if (found.size === 0 && !/[*?[]/.test(pattern))
+      throw syntaxError(at, `import ${pattern}: no such snippet or file`);
     return found;
   }
 
   #parserForImport(text: string, file: string): Parser {
-    return new Parser(tokenize(text, this.#sources.env, file), this.#sources, this.#snippets, this.#depth + 1);
+    return new Parser(
+      tokenize(text, this.#sources.env, file),
+      this.#sources,
+      this.#snippets,
+      this.#depth + 1,
+    );
   }
 }
 
-const syntaxError = ({ line, file }: Token, message: string) => new ConfigError(line, message, file);
+const syntaxError = ({ line, file }: Token, message: string) =>
+  new ConfigError(line, message, file);
 
 /** Reads a Corefile. Throws a ConfigError that names the line. */
 export const parseServerBlocks = (text: string, sources: ParserContext): Block[] =>

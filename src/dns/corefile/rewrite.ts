@@ -1,5 +1,10 @@
 // `rewrite` (github.com/coredns/coredns/plugin/rewrite).
-import { type AnswerRewrite, ConfigError, type NameMatch, type RewriteRule } from "../model/config.ts";
+import {
+  type AnswerRewrite,
+  ConfigError,
+  type NameMatch,
+  type RewriteRule,
+} from "../model/config.ts";
 import { typeNumber } from "../model/types.ts";
 import type { Directive } from "./parser.ts";
 import { directiveError } from "./values.ts";
@@ -21,38 +26,62 @@ function checkGroups(pattern: RegExp, to: string, at: Directive): void {
   const groups = new RegExp(`${pattern.source}|`, pattern.flags).exec("")!.length - 1;
   for (const [text, n] of to.matchAll(/\{(\d+)\}/g))
     if (Number(n) > groups)
-      throw directiveError(at, `${text} in ${JSON.stringify(to)} refers to a group that ${pattern.source} does not have`);
+      throw directiveError(
+        at,
+        `${text} in ${JSON.stringify(to)} refers to a group that ${pattern.source} does not have`,
+      );
 }
 
-/** Parses "[TYPE] PATTERN", which at least `trailing` further arguments must follow. The default type is exact. */
-function parseNameMatch(args: readonly string[], at: Directive, trailing: number): { match: NameMatch; rest: readonly string[] } {
+/**
+ * Parses "[TYPE] PATTERN", which at least `trailing` further arguments must follow. The default
+ * type is exact.
+ */
+function parseNameMatch(
+  args: readonly string[],
+  at: Directive,
+  trailing: number,
+): { match: NameMatch; rest: readonly string[] } {
   const hasKind = args.length > trailing + 1;
   const kind = hasKind ? args[0]!.toLowerCase() : "exact";
   const [text, ...rest] = hasKind ? args.slice(1) : args;
   if (!matchTypes.includes(kind))
-    throw directiveError(at, `${JSON.stringify(args[0])} is not a match type; supported types are ${matchTypes.join(", ")}`);
-  if (text === undefined || rest.length < trailing) throw directiveError(at, "has too few arguments");
+    throw directiveError(
+      at,
+      `${JSON.stringify(args[0])} is not a match type; supported types are ${matchTypes.join(", ")}`,
+    );
+  if (text === undefined || rest.length < trailing)
+    throw directiveError(at, "has too few arguments");
   if (kind === "regex") return { match: { kind, pattern: parseRegex(text, at) }, rest };
   return { match: { kind: kind as Exclude<NameMatch["kind"], "regex">, text: fqdn(text) }, rest };
 }
 
-function parseAnswerRewrites(args: readonly string[], at: Directive): { auto: boolean; answers: AnswerRewrite[] } {
+function parseAnswerRewrites(
+  args: readonly string[],
+  at: Directive,
+): { auto: boolean; answers: AnswerRewrite[] } {
   const answers: AnswerRewrite[] = [];
   let auto = false;
-  if (args.length > 0 && args[0] !== "answer") throw directiveError(at, `expected "answer", got ${JSON.stringify(args[0])}`);
+  if (args.length > 0 && args[0] !== "answer")
+    throw directiveError(at, `expected "answer", got ${JSON.stringify(args[0])}`);
   for (let i = 0; i < args.length; ) {
     if (args[i] === "answer") i++;
     const field = args[i++];
     if (field === "auto") auto = true;
     else if (field === "name" || field === "value") {
       const [from, to] = [args[i++], args[i++]];
-      if (from === undefined || to === undefined) throw directiveError(at, `answer ${field} takes two arguments`);
+      if (from === undefined || to === undefined)
+        throw directiveError(at, `answer ${field} takes two arguments`);
       const pattern = parseRegex(from, at);
       checkGroups(pattern, to, at);
       answers.push({ field, pattern, to: fqdn(to) });
-    } else throw directiveError(at, `answer takes auto, name or value, not ${JSON.stringify(field ?? "nothing")}`);
+    } else
+      throw directiveError(
+        at,
+        `answer takes auto, name or value, not ${JSON.stringify(field ?? "nothing")}`,
+      );
   }
-  if (auto && answers.some((a) => a.field === "name")) throw directiveError(at, "answer auto and answer name are mutually exclusive");
+  if (auto && answers.some((a) => a.field === "name"))
+    throw directiveError(at, "answer auto and answer name are mutually exclusive");
   return { auto, answers };
 }
 
@@ -70,15 +99,24 @@ export function parseRewriteRule(directive: Directive): RewriteRule {
       const [to = "", ...options] = rest;
       if (match.kind === "regex") checkGroups(match.pattern, to, at);
       const { auto, answers } = parseAnswerRewrites(options, at);
-      return { continues, rewrite: { field, match, to: fqdn(to), auto: auto || match.kind === "exact", answers } };
+      return {
+        continues,
+        rewrite: { field, match, to: fqdn(to), auto: auto || match.kind === "exact", answers },
+      };
     }
     case "ttl": {
       const { match, rest } = parseNameMatch(args, at, 1);
       const [, min, dash, max] = /^(\d*)(-?)(\d*)$/.exec(rest[0]!) ?? [];
       if (rest.length > 1 || (!min && !max))
-        throw directiveError(at, `${JSON.stringify(rest.join(" "))} is not a TTL such as 30, 30-300, 30- or -300`);
+        throw directiveError(
+          at,
+          `${JSON.stringify(rest.join(" "))} is not a TTL such as 30, 30-300, 30- or -300`,
+        );
       const minTtl = Number(min || 0);
-      return { continues, rewrite: { field, match, min: minTtl, max: dash ? Number(max || MAX_TTL) : minTtl } };
+      return {
+        continues,
+        rewrite: { field, match, min: minTtl, max: dash ? Number(max || MAX_TTL) : minTtl },
+      };
     }
     case "type": {
       const [from, to] = args.map((text) => typeNumber(text.toUpperCase()));
@@ -87,6 +125,10 @@ export function parseRewriteRule(directive: Directive): RewriteRule {
       return { continues, rewrite: { field, from, to } };
     }
     default:
-      throw new ConfigError(at.line, `rewrite: ${JSON.stringify(field)} can't be rewritten, only name, ttl and type can`, at.file);
+      throw new ConfigError(
+        at.line,
+        `rewrite: ${JSON.stringify(field)} can't be rewritten, only name, ttl and type can`,
+        at.file,
+      );
   }
 }

@@ -13,8 +13,14 @@ function reverseZone(text: string): string | undefined {
   const bits = family === "IPv4" ? 8 : 4;
   if (prefix % bits !== 0) return undefined;
   const bytes = [...bytesOf({ family, value: base } satisfies Address)];
-  const labels = family === "IPv4" ? bytes.map(String) : bytes.flatMap((b) => [(b >> 4).toString(16), (b & 15).toString(16)]);
-  return [...labels.slice(0, prefix / bits).reverse(), family === "IPv4" ? "in-addr.arpa" : "ip6.arpa"].join(".");
+  const labels =
+    family === "IPv4"
+      ? bytes.map(String)
+      : bytes.flatMap((b) => [(b >> 4).toString(16), (b & 15).toString(16)]);
+  return [
+    ...labels.slice(0, prefix / bits).reverse(),
+    family === "IPv4" ? "in-addr.arpa" : "ip6.arpa",
+  ].join(".");
 }
 
 /** Parses a domain name or a CIDR as a zone. Throws a ConfigError. */
@@ -27,7 +33,10 @@ export function parseZone(text: string, at: Directive): string {
       throw directiveError(at, (error as Error).message);
     }
     if (zone === undefined)
-      throw directiveError(at, `${text} does not end on a label boundary: use a prefix length that is a multiple of 8, or of 4 for IPv6`);
+      throw directiveError(
+        at,
+        `${text} does not end on a label boundary: use a prefix length that is a multiple of 8, or of 4 for IPv6`,
+      );
     return zone;
   }
   const name = text.toLowerCase().replace(/\.$/, "");
@@ -37,13 +46,23 @@ export function parseZone(text: string, at: Directive): string {
 }
 
 /** Parses `args` as zones, or returns `fallback` if there are none. */
-export const parseZonesOrDefault = (args: readonly string[], fallback: readonly string[], at: Directive): readonly string[] =>
-  args.length === 0 ? fallback : args.map((text) => parseZone(text, at));
+export const parseZonesOrDefault = (
+  args: readonly string[],
+  fallback: readonly string[],
+  at: Directive,
+): readonly string[] => (args.length === 0 ? fallback : args.map((text) => parseZone(text, at)));
 
-export function parseIntegerArg(text: string | undefined, at: Directive, [min, max]: readonly [number, number]): number {
+export function parseIntegerArg(
+  text: string | undefined,
+  at: Directive,
+  [min, max]: readonly [number, number],
+): number {
   const n = Number(text);
   if (text === undefined || !/^\d+$/.test(text) || n < min || n > max)
-    throw directiveError(at, `${text === undefined ? "needs" : `${JSON.stringify(text)} is not`} a number from ${min} to ${max}`);
+    throw directiveError(
+      at,
+      `${text === undefined ? "needs" : `${JSON.stringify(text)} is not`} a number from ${min} to ${max}`,
+    );
   return n;
 }
 
@@ -52,19 +71,30 @@ export function parseDurationArg(text: string | undefined, at: Directive): numbe
   try {
     return duration(0, "").parse(text ?? "");
   } catch {
-    throw directiveError(at, `${text === undefined ? "needs" : `${JSON.stringify(text)} is not`} a duration such as 30s`);
+    throw directiveError(
+      at,
+      `${text === undefined ? "needs" : `${JSON.stringify(text)} is not`} a duration such as 30s`,
+    );
   }
 }
 
 /** Throws a ConfigError unless the directive has between `min` and `max` arguments. */
 export function checkArgCount({ args }: Directive, at: Directive, min: number, max = min): void {
   if (args.length >= min && args.length <= max) return;
-  const expected = min === max ? (max === 0 ? "no" : String(max)) : `${min} to ${max === Number.POSITIVE_INFINITY ? "any" : max}`;
+  const expected =
+    min === max
+      ? max === 0
+        ? "no"
+        : String(max)
+      : `${min} to ${max === Number.POSITIVE_INFINITY ? "any" : max}`;
   throw directiveError(at, `takes ${expected} argument${max === 1 ? "" : "s"}, not ${args.length}`);
 }
 
 /** Calls each option's handler in `table`. Throws a ConfigError on an unknown option. */
-export function parseOptions(directive: Directive, table: Readonly<Record<string, (option: Directive) => void>>): void {
+export function parseOptions(
+  directive: Directive,
+  table: Readonly<Record<string, (option: Directive) => void>>,
+): void {
   for (const option of directive.options) {
     const read = Object.hasOwn(table, option.name) ? table[option.name] : undefined;
     if (!read)

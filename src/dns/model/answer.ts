@@ -5,6 +5,9 @@ export interface Answer {
   type: number;
   /** The same response with its records rotated, for round-robin. */
   rotations?: readonly Uint8Array[];
-  /** The response may be cached while the zone has this generation. Undefined if the response is not cacheable. */
+  /**
+   * The response may be cached while the zone has this generation. Undefined if the response is not
+   * cacheable.
+   */
   generation?: number;
 }

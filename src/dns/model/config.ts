@@ -1,4 +1,5 @@
-// The parsed configuration: one server block per set of zones, as in CoreDNS. Names are in lower case, without the trailing dot.
+// The parsed configuration: one server block per set of zones, as in CoreDNS. Names are in lower
+// case, without the trailing dot.
 import type { UpstreamAddress } from "./upstream.ts";
 
 export interface ServerConfig {
@@ -89,8 +90,13 @@ export interface CacheConfig {
   };
 }
 
-/** Matches the names that a rule applies to. As in CoreDNS, `text` has a trailing dot, so a match ends at a label boundary. */
-export type NameMatch = { kind: "exact" | "prefix" | "suffix" | "substring"; text: string } | { kind: "regex"; pattern: RegExp };
+/**
+ * Matches the names that a rule applies to. As in CoreDNS, `text` has a trailing dot, so a match
+ * ends at a label boundary.
+ */
+export type NameMatch =
+  | { kind: "exact" | "prefix" | "suffix" | "substring"; text: string }
+  | { kind: "regex"; pattern: RegExp };
 
 /** Rewrites matching names in the response. "{1}" in `to` is the first capture group. */
 export interface AnswerRewrite {
@@ -103,7 +109,13 @@ export interface RewriteRule {
   /** Whether later rules also apply. */
   continues: boolean;
   rewrite:
-    | { field: "name"; match: NameMatch; to: string; auto: boolean; answers: readonly AnswerRewrite[] }
+    | {
+        field: "name";
+        match: NameMatch;
+        to: string;
+        auto: boolean;
+        answers: readonly AnswerRewrite[];
+      }
     | { field: "ttl"; match: NameMatch; min: number; max: number }
     | { field: "type"; from: number; to: number };
 }

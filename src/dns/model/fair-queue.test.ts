@@ -4,7 +4,9 @@ import { BATCH_SIZE, FairQueue, FairScheduler } from "./fair-queue.ts";
 
 test("a source that fills the queue loses its own items, and others do not wait behind it", () => {
   const queue = new FairQueue<string>(4);
-  const dropped = ["a1", "a2", "a3", "a4", "a5", "b1", "c1", "a6"].map((item) => queue.push(item[0]!, item));
+  const dropped = ["a1", "a2", "a3", "a4", "a5", "b1", "c1", "a6"].map((item) =>
+    queue.push(item[0]!, item),
+  );
   expect(dropped.filter((item) => item !== undefined)).toEqual(["a5", "a4", "a3", "a6"]);
   expect([queue.dequeue(2), queue.dequeue(9), queue.size]).toEqual([["a1", "b1"], ["c1", "a2"], 0]);
 });

@@ -1,15 +1,22 @@
-// Queues queries fairly by source while they wait for the main thread, which the API server and the kubelet share.
+// Queues queries fairly by source while they wait for the main thread, which the API server and the
+// kubelet share.
 
 /** Queries handled in one turn of the event loop. */
 export const BATCH_SIZE = 64;
 const CAPACITY = 4096;
 
-/** A bounded queue that serves its sources round-robin. When full, it drops the newest item of the source with the most items. */
+/**
+ * A bounded queue that serves its sources round-robin. When full, it drops the newest item of the
+ * source with the most items.
+ */
 export class FairQueue<T> {
   readonly #capacity: number;
   /** Each source's non-empty queue, in the order in which they are served next. */
   readonly #queues = new Map<string, T[]>();
-  /** The longest queue, updated only on push. It can be stale after `dequeue`, but a flooding source's next push corrects it. */
+  /**
+   * The longest queue, updated only on push. It can be stale after `dequeue`, but a flooding
+   * source's next push corrects it.
+   */
   #longest: { source: string; items: T[] } | undefined;
   #size = 0;
 
@@ -37,7 +44,8 @@ export class FairQueue<T> {
 
   dequeue(count: number): T[] {
     const batch: T[] = [];
-    // A Map iterator also visits re-inserted entries, so this loop cycles through the sources until the batch is full.
+    // A Map iterator also visits re-inserted entries, so this loop cycles through the sources until
+    // the batch is full.
     for (const [source, items] of this.#queues) {
       if (batch.length === count) break;
       batch.push(items.shift()!);

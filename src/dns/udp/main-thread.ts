@@ -1,5 +1,5 @@
-// Serves UDP on the main thread, where no worker thread is available. Responses from the zone are cached by the query's
-// bytes, so a repeated query is not parsed.
+// Serves UDP on the main thread, where no worker thread is available. Responses from the zone are
+// cached by the query's bytes, so a repeated query is not parsed.
 
 import type { Logger } from "../../platform/log.ts";
 import { bindUdp, type HostPort, type UdpSocket } from "../../platform/sockets.ts";
@@ -61,9 +61,11 @@ export class MainThreadUdp implements UdpServer {
     udp.#socket = await bindUdp(at, {
       data: (socket, data, port, address) => udp.#onDatagram(socket, data, port, address),
       drain: (socket) => {
-        for (const { data, port, address } of udp.#unsent.splice(0)) udp.#send(socket, data, port, address);
+        for (const { data, port, address } of udp.#unsent.splice(0))
+          udp.#send(socket, data, port, address);
       },
-      // Errors are expected: replying to a client that has closed its socket causes an ICMP port unreachable error.
+      // Errors are expected: replying to a client that has closed its socket causes an ICMP port
+      // unreachable error.
       error: (error) => options.log.info("UDP socket error", { err: error.message }, 4),
     });
     return udp;
@@ -85,7 +87,13 @@ export class MainThreadUdp implements UdpServer {
       const bytes = cached.answers[cached.rotation++ % cached.answers.length]!;
       bytes[0] = data[0]!;
       bytes[1] = data[1]!;
-      countAnswer(this.#options.counts, cached.seriesIndex, data.length, bytes.length, isIPv6Client(address));
+      countAnswer(
+        this.#options.counts,
+        cached.seriesIndex,
+        data.length,
+        bytes.length,
+        isIPv6Client(address),
+      );
       this.#send(socket, bytes, port, address);
       return;
     }
@@ -95,7 +103,8 @@ export class MainThreadUdp implements UdpServer {
   #resolve({ socket, data, port, address }: Datagram): void {
     if (this.#socket !== socket) return;
     const answer = this.#options.answer(data, address);
-    if (answer instanceof Promise) void answer.then((a) => a && this.#send(socket, a.bytes, port, address));
+    if (answer instanceof Promise)
+      void answer.then((a) => a && this.#send(socket, a.bytes, port, address));
     else if (answer) {
       this.#store(data, answer);
       this.#send(socket, answer.bytes, port, address);
@@ -122,7 +131,10 @@ export class MainThreadUdp implements UdpServer {
       });
   }
 
-  /** Queues the datagram if the socket's send buffer is full. Drops the datagram if the queue is full too. */
+  /**
+   * Queues the datagram if the socket's send buffer is full. Drops the datagram if the queue is
+   * full too.
+   */
   #send(socket: UdpSocket, data: Uint8Array, port: number, address: string): void {
     if (this.#socket !== socket) return;
     if (!this.#trySend(socket, data, port, address) && this.#unsent.length < MAX_UNSENT)
@@ -130,7 +142,8 @@ export class MainThreadUdp implements UdpServer {
   }
 
   /**
-   * Retries after an error, which may belong to an earlier datagram. The response is dropped if the error persists.
+   * Retries after an error, which may belong to an earlier datagram. The response is dropped if the
+   * error persists.
    * @returns false if the socket is full
    */
   #trySend(socket: UdpSocket, data: Uint8Array, port: number, address: string): boolean {
@@ -139,7 +152,11 @@ export class MainThreadUdp implements UdpServer {
         return socket.send(data, port, address);
       } catch (error) {
         if (attempt < MAX_SEND_ATTEMPTS) continue;
-        this.#options.log.info("Failed to send DNS response", { err: (error as Error).message, to: address }, 4);
+        this.#options.log.info(
+          "Failed to send DNS response",
+          { err: (error as Error).message, to: address },
+          4,
+        );
         return true;
       }
     }

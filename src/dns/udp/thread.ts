@@ -1,5 +1,5 @@
-// Serves UDP from a worker thread that answers from a cache. The main thread, which may be busy and needs a system
-// call per datagram, handles only cache misses.
+// Serves UDP from a worker thread that answers from a cache. The main thread, which may be busy and
+// needs a system call per datagram, handles only cache misses.
 import { closeSync } from "node:fs";
 import { type Address, bytesOf, formatAddress } from "../../api/rules/ip.ts";
 import { sendDatagram } from "../../platform/linux/datagram-batch.ts";
@@ -9,7 +9,12 @@ import type { Logger } from "../../platform/log.ts";
 import { threadFile } from "../../platform/threads.ts";
 import type { Answer } from "../model/answer.ts";
 import type { UdpOptions, UdpServer } from "./main-thread.ts";
-import { type CacheMiss, MAX_DATAGRAM_SIZE, type WorkerMessage, type WorkerTask } from "./worker.ts";
+import {
+  type CacheMiss,
+  MAX_DATAGRAM_SIZE,
+  type WorkerMessage,
+  type WorkerTask,
+} from "./worker.ts";
 
 /** The socket buffer holds thousands of queries. */
 const SOCKET_BUFFER_SIZE = 4 << 20;
@@ -20,10 +25,15 @@ const SEND_RETRY_DELAY = 5;
 /** Formats the IP address of a sockaddr_in or sockaddr_in6. */
 function formatSockaddr(socket: Uint8Array): string {
   const toBigInt = (bytes: Uint8Array) => BigInt(`0x${Buffer.from(bytes).toString("hex")}`);
-  if (socket.length === 16) return formatAddress({ family: "IPv4", value: toBigInt(socket.subarray(4, 8)) });
+  if (socket.length === 16)
+    return formatAddress({ family: "IPv4", value: toBigInt(socket.subarray(4, 8)) });
   const value = toBigInt(socket.subarray(8, 24));
   // A dual-stack socket shows IPv4 clients as IPv4-mapped addresses.
-  return formatAddress(value >> 32n === 0xffffn ? { family: "IPv4", value: value & 0xffff_ffffn } : { family: "IPv6", value });
+  return formatAddress(
+    value >> 32n === 0xffffn
+      ? { family: "IPv4", value: value & 0xffff_ffffn }
+      : { family: "IPv6", value },
+  );
 }
 
 export class UdpThread implements UdpServer {
@@ -42,7 +52,11 @@ export class UdpThread implements UdpServer {
   constructor(host: Address, port: number, options: UdpOptions) {
     this.#options = options;
     this.#log = options.log;
-    const { fd, port: bound } = openDatagramSocket(socketAddress(bytesOf(host), port), SOCKET_BUFFER_SIZE, false);
+    const { fd, port: bound } = openDatagramSocket(
+      socketAddress(bytesOf(host), port),
+      SOCKET_BUFFER_SIZE,
+      false,
+    );
     this.#socket = fd;
     this.port = bound;
     this.#worker = this.#start();
@@ -93,18 +107,33 @@ export class UdpThread implements UdpServer {
 
   #store(data: Uint8Array, answer: Answer): void {
     const { bytes, rotations = [bytes], generation } = answer;
-    if (generation === undefined || !this.#options.isCacheable(data) || rotations.some((r) => r.length > MAX_DATAGRAM_SIZE)) return;
+    if (
+      generation === undefined ||
+      !this.#options.isCacheable(data) ||
+      rotations.some((r) => r.length > MAX_DATAGRAM_SIZE)
+    )
+      return;
     const cacheKey = Buffer.from(data.buffer, data.byteOffset, data.length).toString("latin1", 2);
-    this.#post({ cacheKey, answers: rotations, generation, seriesIndex: this.#options.seriesIndexOf(data, answer) });
+    this.#post({
+      cacheKey,
+      answers: rotations,
+      generation,
+      seriesIndex: this.#options.seriesIndexOf(data, answer),
+    });
   }
 
-  /** Queues the datagram if the socket's send buffer is full. Drops the datagram if the queue is full too. */
+  /**
+   * Queues the datagram if the socket's send buffer is full. Drops the datagram if the queue is
+   * full too.
+   */
   #send(answer: Uint8Array, to: Uint8Array): void {
-    if (this.#closed || sendDatagram(this.#socket, to, answer) || this.#unsent.length >= MAX_UNSENT) return;
+    if (this.#closed || sendDatagram(this.#socket, to, answer) || this.#unsent.length >= MAX_UNSENT)
+      return;
     this.#unsent.push({ answer, to });
     if (this.#unsent.length === 1)
       setTimeout(() => {
-        for (const { answer: bytes, to: client } of this.#unsent.splice(0)) this.#send(bytes, client);
+        for (const { answer: bytes, to: client } of this.#unsent.splice(0))
+          this.#send(bytes, client);
       }, SEND_RETRY_DELAY);
   }
 

@@ -13,14 +13,22 @@ import { MainThreadUdp, type UdpOptions, type UdpServer } from "./main-thread.ts
 import { UdpThread } from "./thread.ts";
 
 const servers: Record<string, (options: UdpOptions, host?: string) => Promise<UdpServer>> = {
-  "on a worker thread": async (options, host = "127.0.0.1") => new UdpThread(parseAddress(host)!, 0, options),
-  "on the main thread": (options, host = "127.0.0.1") => MainThreadUdp.open({ host, port: 0 }, options),
+  "on a worker thread": async (options, host = "127.0.0.1") =>
+    new UdpThread(parseAddress(host)!, 0, options),
+  "on the main thread": (options, host = "127.0.0.1") =>
+    MainThreadUdp.open({ host, port: 0 }, options),
 };
 
-/** A client that sends queries one by one with new IDs, and returns each response's text after the ID. */
+/**
+ * A client that sends queries one by one with new IDs, and returns each response's text after the
+ * ID.
+ */
 async function connectClient(port: number, host = "127.0.0.1") {
   let next = Promise.withResolvers<Buffer>();
-  const socket = await connectUdp({ host, port }, { data: (_, data) => next.resolve(Buffer.from(data)), error: () => {} });
+  const socket = await connectUdp(
+    { host, port },
+    { data: (_, data) => next.resolve(Buffer.from(data)), error: () => {} },
+  );
   let id = 0;
   const sendQuery = async (question: string): Promise<string> => {
     next = Promise.withResolvers();
@@ -41,18 +49,35 @@ for (const [name, open] of Object.entries(servers))
       const bytes = (text: string) => Buffer.concat([data.slice(0, 2), Buffer.from(text)]);
       const question = Buffer.from(data).toString("latin1", 2);
       queries.push(`${question} from ${from}`);
-      if (question.startsWith("elsewhere")) return Promise.resolve({ bytes: bytes("there"), rcode: 0, type: 1 });
+      if (question.startsWith("elsewhere"))
+        return Promise.resolve({ bytes: bytes("there"), rcode: 0, type: 1 });
       const at = generation[0]!;
-      return { bytes: bytes(`first ${at}`), rotations: [bytes(`first ${at}`), bytes(`second ${at}`)], rcode: 0, type: 1, generation: at };
+      return {
+        bytes: bytes(`first ${at}`),
+        rotations: [bytes(`first ${at}`), bytes(`second ${at}`)],
+        rcode: 0,
+        type: 1,
+        generation: at,
+      };
     };
-    const udp = await open({ answer, isCacheable: () => true, seriesIndexOf: () => 1, counts, generation, log: logger("dns") });
+    const udp = await open({
+      answer,
+      isCacheable: () => true,
+      seriesIndexOf: () => 1,
+      counts,
+      generation,
+      log: logger("dns"),
+    });
     using client = await connectClient(udp.port);
     try {
       const found: string[] = [];
       // The worker caches a response shortly after it is sent.
       while (!found.includes("second 1")) found.push(await client.sendQuery("a question"));
       const before = queries.length;
-      expect([await client.sendQuery("a question"), await client.sendQuery("a question")]).toEqual(["first 1", "second 1"]);
+      expect([await client.sendQuery("a question"), await client.sendQuery("a question")]).toEqual([
+        "first 1",
+        "second 1",
+      ]);
       expect(queries.length).toBe(before);
       expect(drainCounts(counts, 1).answers).toBe(found.length + 2 - before);
       Atomics.store(generation, 0, 2);
@@ -69,7 +94,14 @@ for (const [name, open] of Object.entries(servers))
       await (
         await MainThreadUdp.open(
           { host: "127.0.0.1", port },
-          { answer, isCacheable: () => true, seriesIndexOf: () => 0, counts, generation, log: logger("dns") },
+          {
+            answer,
+            isCacheable: () => true,
+            seriesIndexOf: () => 0,
+            counts,
+            generation,
+            log: logger("dns"),
+          },
         )
       ).close();
   });
@@ -90,8 +122,17 @@ for (const [name, open] of Object.entries(servers))
       return undefined;
     };
     const [generation, counts] = [new Uint32Array(new SharedArrayBuffer(4)), newCounts(1)];
-    const udp = await open({ answer, isCacheable: () => true, seriesIndexOf: () => 0, counts, generation, log: logger("dns") });
-    const [flooder, other] = await Promise.all(["127.0.0.1", "127.0.0.2"].map((hostname) => Bun.udpSocket({ hostname })));
+    const udp = await open({
+      answer,
+      isCacheable: () => true,
+      seriesIndexOf: () => 0,
+      counts,
+      generation,
+      log: logger("dns"),
+    });
+    const [flooder, other] = await Promise.all(
+      ["127.0.0.1", "127.0.0.2"].map((hostname) => Bun.udpSocket({ hostname })),
+    );
     try {
       // Few enough for a socket's default buffer, and all are sent before this thread answers one.
       for (let i = 0; i < FLOOD; i++) flooder!.send(`..name ${i}......`, udp.port, "127.0.0.1");
@@ -110,25 +151,40 @@ for (const [name, open] of Object.entries(servers))
     ["127.0.0.1", "127.0.0.1", "1"],
     ["::ffff:127.0.0.1", "127.0.0.1", "1"],
     ["::1", "::1", "2"],
-  ])(`${name}, queries to %s from %s count under family %s, cached or not`, async (host, source, family) => {
-    const metrics = new Metrics();
-    let [sent, misses] = [0, 0];
-    const answer = (data: Uint8Array, from: string): Answer => {
-      const echo = { bytes: Buffer.from(data), rcode: 0, type: 1, generation: 0 };
-      metrics.recordResponse("udp", data, echo, from);
-      misses++;
-      return echo;
-    };
-    const [generation, seriesIndexOf] = [new Uint32Array(new SharedArrayBuffer(4)), metrics.seriesIndexOf.bind(metrics, "udp")];
-    const udp = await open(
-      { answer, isCacheable: () => true, seriesIndexOf, counts: metrics.counts, generation, log: logger("dns") },
-      host,
-    );
-    try {
-      using client = await connectClient(udp.port, source);
-      for (; sent === misses; sent++) await client.sendQuery("a question");
-      expect(metrics.text().match(/family=".*/g)).toEqual([`family="${family}",type="A"} ${sent}`]);
-    } finally {
-      await udp.close();
-    }
-  });
+  ])(
+    `${name}, queries to %s from %s count under family %s, cached or not`,
+    async (host, source, family) => {
+      const metrics = new Metrics();
+      let [sent, misses] = [0, 0];
+      const answer = (data: Uint8Array, from: string): Answer => {
+        const echo = { bytes: Buffer.from(data), rcode: 0, type: 1, generation: 0 };
+        metrics.recordResponse("udp", data, echo, from);
+        misses++;
+        return echo;
+      };
+      const [generation, seriesIndexOf] = [
+        new Uint32Array(new SharedArrayBuffer(4)),
+        metrics.seriesIndexOf.bind(metrics, "udp"),
+      ];
+      const udp = await open(
+        {
+          answer,
+          isCacheable: () => true,
+          seriesIndexOf,
+          counts: metrics.counts,
+          generation,
+          log: logger("dns"),
+        },
+        host,
+      );
+      try {
+        using client = await connectClient(udp.port, source);
+        for (; sent === misses; sent++) await client.sendQuery("a question");
+        expect(metrics.text().match(/family=".*/g)).toEqual([
+          `family="${family}",type="A"} ${sent}`,
+        ]);
+      } finally {
+        await udp.close();
+      }
+    },
+  );

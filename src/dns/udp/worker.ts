@@ -1,5 +1,5 @@
-// The UDP worker thread: answers repeated queries from its cache, passes misses to the main thread in small batches,
-// and caches their responses.
+// The UDP worker thread: answers repeated queries from its cache, passes misses to the main thread
+// in small batches, and caches their responses.
 
 import { readSync } from "node:fs";
 import { DatagramBatch, Poll } from "../../platform/linux/datagram-batch.ts";
@@ -34,11 +34,15 @@ export interface CacheMiss {
   from: Uint8Array;
 }
 
-/** "ready": the main thread has handled the last batch of cache misses and yielded to its event loop, so it can take another. */
+/**
+ * "ready": the main thread has handled the last batch of cache misses and yielded to its event
+ * loop, so it can take another.
+ */
 export type WorkerMessage = CachedResponse | "ready" | "end";
 
 /** The IP address of a sockaddr_in or sockaddr_in6, without the port. */
-const sourceOf = (from: Uint8Array): string => String.fromCharCode(...(from.length === 16 ? from.subarray(4, 8) : from.subarray(8, 24)));
+const sourceOf = (from: Uint8Array): string =>
+  String.fromCharCode(...(from.length === 16 ? from.subarray(4, 8) : from.subarray(8, 24)));
 
 /** The number of datagrams per system call. */
 const DATAGRAMS_PER_SYSCALL = 64;
@@ -69,7 +73,8 @@ class UdpWorker {
     else if (message === "ready") this.#isMainReady = true;
     else {
       this.#clearCacheIfStaleOrFull();
-      // If a query missed the cache twice, its response arrives twice. Keep the first entry, so that round-robin does not restart.
+      // If a query missed the cache twice, its response arrives twice. Keep the first entry, so
+      // that round-robin does not restart.
       if (message.generation === this.#generation && !this.#cache.has(message.cacheKey))
         this.#cache.set(message.cacheKey, { ...message, rotation: 1 });
     }
@@ -84,7 +89,8 @@ class UdpWorker {
       if (poll.hasEvent(1)) {
         readSync(wakeFd, new Uint8Array(8));
         // Messages are delivered only while this loop yields.
-        while (this.#received < Atomics.load(postedMessageCount, 0)) await new Promise((resolve) => setImmediate(resolve));
+        while (this.#received < Atomics.load(postedMessageCount, 0))
+          await new Promise((resolve) => setImmediate(resolve));
       }
       if (!this.#isMainReady || this.#misses.size === 0) continue;
       this.#isMainReady = false;

@@ -4,11 +4,21 @@ import { parseNetworkConfig, type SubnetSource } from "./config.ts";
 import type { SubnetRange } from "./types.ts";
 
 const range = ({ network, subnetLen, subnetMin, subnetMax }: SubnetRange) =>
-  [formatNetwork(network), subnetLen, ...[subnetMin, subnetMax].map((value) => formatAddress({ family: network.family, value }))].join(" ");
+  [
+    formatNetwork(network),
+    subnetLen,
+    ...[subnetMin, subnetMax].map((value) => formatAddress({ family: network.family, value })),
+  ].join(" ");
 
-const ipv4 = (text: string, from: SubnetSource = "etcd") => range(parseNetworkConfig(text, from).ipv4!);
+const ipv4 = (text: string, from: SubnetSource = "etcd") =>
+  range(parseNetworkConfig(text, from).ipv4!);
 const ipv6 = (fields: string) =>
-  range(parseNetworkConfig(`{"EnableIPv4": false, "EnableIPv6": true, "Backend": {"Type": "vxlan"}, ${fields}}`, "etcd").ipv6!);
+  range(
+    parseNetworkConfig(
+      `{"EnableIPv4": false, "EnableIPv6": true, "Backend": {"Type": "vxlan"}, ${fields}}`,
+      "etcd",
+    ).ipv6!,
+  );
 
 const errorOf = (text: string, from: SubnetSource = "etcd"): string => {
   try {
@@ -29,11 +39,14 @@ test("a network is cut into subnets as upstream does by default", () => {
 });
 
 test("the subnets that are handed out can be chosen", () => {
-  const text = '{"Network": "10.3.0.0/16", "SubnetMin": "10.3.5.0", "SubnetMax": "10.3.8.0", "SubnetLen": 28}';
+  const text =
+    '{"Network": "10.3.0.0/16", "SubnetMin": "10.3.5.0", "SubnetMax": "10.3.8.0", "SubnetLen": 28}';
   expect(ipv4(text)).toBe("10.3.0.0/16 28 10.3.5.0 10.3.8.0");
-  expect(ipv6('"IPv6Network": "fc00::/48", "IPv6SubnetMin": "fc00:0:0:1::", "IPv6SubnetMax": "fc00:0:0:f::", "IPv6SubnetLen": 124')).toBe(
-    "fc00::/48 124 fc00:0:0:1:: fc00:0:0:f::",
-  );
+  expect(
+    ipv6(
+      '"IPv6Network": "fc00::/48", "IPv6SubnetMin": "fc00:0:0:1::", "IPv6SubnetMax": "fc00:0:0:f::", "IPv6SubnetLen": 124',
+    ),
+  ).toBe("fc00::/48 124 fc00:0:0:1:: fc00:0:0:f::");
 });
 
 test("field names are case-insensitive, the last duplicate wins, and null means absent", () => {
@@ -55,16 +68,30 @@ test("field names are case-insensitive, the last duplicate wins, and null means 
 
 test("the default backend is udp, as upstream", () => {
   const config = parseNetworkConfig('{"Network": "10.3.0.0/16"}', "etcd");
-  expect(config).toMatchObject({ enableIPv4: true, enableIPv6: false, enableNFTables: false, backend: { type: "udp", port: 8285 } });
-  expect(parseNetworkConfig('{"Network": "10.3.0.0/16", "Backend": {"Type": "host-gw"}}', "etcd").backend).toEqual({ type: "host-gw" });
+  expect(config).toMatchObject({
+    enableIPv4: true,
+    enableIPv6: false,
+    enableNFTables: false,
+    backend: { type: "udp", port: 8285 },
+  });
+  expect(
+    parseNetworkConfig('{"Network": "10.3.0.0/16", "Backend": {"Type": "host-gw"}}', "etcd")
+      .backend,
+  ).toEqual({ type: "host-gw" });
 });
 
 test("an invalid network is reported with upstream's message and the value", () => {
   const cases: [string, string][] = [
     ["{}", "please define a correct Network parameter in the flannel config"],
     ['{"Network": "0.0.0.0/0"}', "please define a correct Network parameter in the flannel config"],
-    ['{"Network": "10.3.0.0/29"}', "network is too small. Minimum useful network prefix is /28: Network is 10.3.0.0/29"],
-    ['{"Network": "10.3.0.0/16", "SubnetLen": 31}', "SubnetLen must be less than /31: SubnetLen is 31"],
+    [
+      '{"Network": "10.3.0.0/29"}',
+      "network is too small. Minimum useful network prefix is /28: Network is 10.3.0.0/29",
+    ],
+    [
+      '{"Network": "10.3.0.0/16", "SubnetLen": 31}',
+      "SubnetLen must be less than /31: SubnetLen is 31",
+    ],
     [
       '{"Network": "10.3.0.0/16", "SubnetLen": 17}',
       "network must be able to accommodate at least four subnets: 10.3.0.0/16 has too few of /17, so make SubnetLen 18 or more",
@@ -92,14 +119,35 @@ test("an invalid network is reported with upstream's message and the value", () 
 
 test("a value of the wrong type is reported with the expected type", () => {
   const cases: [string, string][] = [
-    ['{"Network": "10.3.0.0"}', 'Network must be an IPv4 CIDR, such as "10.5.0.0/16", not "10.3.0.0"'],
-    ['{"Network": "fd00::/48"}', 'Network must be an IPv4 CIDR, such as "10.5.0.0/16", not "fd00::/48"'],
-    ['{"Network": "10.3.0.0/16", "SubnetLen": "24"}', 'SubnetLen must be a whole number from 0 to 32, without quotes, not "24"'],
-    ['{"Network": "10.3.0.0/16", "SubnetLen": -1}', "SubnetLen must be a whole number from 0 to 32, without quotes, not -1"],
-    ['{"Network": "10.3.0.0/16", "EnableIPv6": "yes"}', 'EnableIPv6 must be true or false, without quotes, not "yes"'],
-    ['{"Network": "10.3.0.0/16", "SubnetMin": "10.3"}', 'SubnetMin must be an IPv4 address, not "10.3"'],
+    [
+      '{"Network": "10.3.0.0"}',
+      'Network must be an IPv4 CIDR, such as "10.5.0.0/16", not "10.3.0.0"',
+    ],
+    [
+      '{"Network": "fd00::/48"}',
+      'Network must be an IPv4 CIDR, such as "10.5.0.0/16", not "fd00::/48"',
+    ],
+    [
+      '{"Network": "10.3.0.0/16", "SubnetLen": "24"}',
+      'SubnetLen must be a whole number from 0 to 32, without quotes, not "24"',
+    ],
+    [
+      '{"Network": "10.3.0.0/16", "SubnetLen": -1}',
+      "SubnetLen must be a whole number from 0 to 32, without quotes, not -1",
+    ],
+    [
+      '{"Network": "10.3.0.0/16", "EnableIPv6": "yes"}',
+      'EnableIPv6 must be true or false, without quotes, not "yes"',
+    ],
+    [
+      '{"Network": "10.3.0.0/16", "SubnetMin": "10.3"}',
+      'SubnetMin must be an IPv4 address, not "10.3"',
+    ],
     ['{"Backend": "vxlan"}', 'Backend must be an object, such as {"Type": …}, not "vxlan"'],
-    ['{"Backend": {"Type": "udp", "Port": 70000}}', "Backend.Port must be a whole number from 0 to 65535, without quotes, not 70000"],
+    [
+      '{"Backend": {"Type": "udp", "Port": 70000}}',
+      "Backend.Port must be a whole number from 0 to 65535, without quotes, not 70000",
+    ],
     [
       '{"Network": "10.3.0.0/16", "Backend": {"Type": "vxlan", "MacPrefix": "0F-2A"}}',
       'Backend.MacPrefix must be the first two bytes of a host\'s MAC address, such as "0E-2A", not "0F-2A"',
@@ -110,7 +158,8 @@ test("a value of the wrong type is reported with the expected type", () => {
 });
 
 test("the wireguard backend has flanneld's defaults, and an invalid PSK is not shown", () => {
-  const text = (more: string) => `{"Network": "10.3.0.0/16", "Backend": {"Type": "wireguard"${more}}}`;
+  const text = (more: string) =>
+    `{"Network": "10.3.0.0/16", "Backend": {"Type": "wireguard"${more}}}`;
   expect(parseNetworkConfig(text(""), "nodes").backend).toEqual({
     type: "wireguard",
     port: 51820,
@@ -120,7 +169,9 @@ test("the wireguard backend has flanneld's defaults, and an invalid PSK is not s
     keepalive: 0,
     mode: "separate",
   });
-  expect(errorOf(text(', "PSK": "secret"'))).toBe("Backend.PSK must be 32 bytes in base64, as 'wg genpsk' prints them");
+  expect(errorOf(text(', "PSK": "secret"'))).toBe(
+    "Backend.PSK must be 32 bytes in base64, as 'wg genpsk' prints them",
+  );
   expect(errorOf(text(', "Mode": "both"'))).toStartWith('Backend.Mode must be "separate"');
 });
 
@@ -137,7 +188,10 @@ test("an unknown backend is reported with the supported ones", () => {
 test("invalid JSON is reported with line, column and a hint for common mistakes", () => {
   const cases: [string, string][] = [
     ["", "line 1, column 1: unexpected end of JSON input: it is empty"],
-    ['\uFEFF{"Network": "10.3.0.0/16"}', "line 1: JSON does not allow a byte order mark: save the file as UTF-8 without one"],
+    [
+      '\uFEFF{"Network": "10.3.0.0/16"}',
+      "line 1: JSON does not allow a byte order mark: save the file as UTF-8 without one",
+    ],
     [
       '{\n  // pods\n  "Network": "10.3.0.0/16"\n}',
       "line 2, column 3: invalid character '/' looking for beginning of object key string: JSON does not allow comments",
@@ -156,6 +210,10 @@ test("invalid JSON is reported with line, column and a hint for common mistakes"
 });
 
 test("where nodes have their subnets from Kubernetes, only the network counts", () => {
-  expect(ipv4('{"Network": "10.244.0.0/24", "SubnetLen": 31, "SubnetMin": "1.2.3.4"}', "nodes")).toStartWith("10.244.0.0/24 ");
-  expect(errorOf("{}", "nodes")).toBe("please define a correct Network parameter in the flannel config");
+  expect(
+    ipv4('{"Network": "10.244.0.0/24", "SubnetLen": 31, "SubnetMin": "1.2.3.4"}', "nodes"),
+  ).toStartWith("10.244.0.0/24 ");
+  expect(errorOf("{}", "nodes")).toBe(
+    "please define a correct Network parameter in the flannel config",
+  );
 });

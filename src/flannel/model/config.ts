@@ -28,7 +28,8 @@ export type SubnetSource = "etcd" | "nodes";
 /**
  * Reads a configuration and fills in defaults.
  *
- * @param from Where subnets are allocated. With "nodes", SubnetLen, SubnetMin and SubnetMax are ignored, as in upstream flannel.
+ * @param from Where subnets are allocated. With "nodes", SubnetLen, SubnetMin and SubnetMax are
+ *   ignored, as in upstream flannel.
  * @throws NetworkConfigError
  */
 export function parseNetworkConfig(text: string, from: SubnetSource): NetworkConfig {
@@ -41,7 +42,8 @@ export function parseNetworkConfig(text: string, from: SubnetSource): NetworkCon
   };
   if (config.enableIPv4) config.ipv4 = subnetRange(fields, ipv4, from);
   if (config.enableIPv6) config.ipv6 = subnetRange(fields, ipv6, from);
-  if (!config.ipv4 && !config.ipv6) fail("none defined stack: set EnableIPv4 or EnableIPv6 to true");
+  if (!config.ipv4 && !config.ipv6)
+    fail("none defined stack: set EnableIPv4 or EnableIPv6 to true");
   return config;
 }
 
@@ -50,7 +52,8 @@ function fail(message: string): never {
 }
 
 function parseJson(text: string): unknown {
-  if (text.startsWith("\uFEFF")) fail("line 1: JSON does not allow a byte order mark: save the file as UTF-8 without one");
+  if (text.startsWith("\uFEFF"))
+    fail("line 1: JSON does not allow a byte order mark: save the file as UTF-8 without one");
   try {
     return roundIntegers(parseJsonStrict(text).value);
   } catch (error) {
@@ -70,11 +73,15 @@ function syntaxHint(text: string, at: number): string {
   if (text.trim() === "") return ": it is empty";
   if (/^(\/\/|\/\*|#)/.test(text.slice(at))) return ": JSON does not allow comments";
   if (text[at] === "'") return ": JSON strings need double quotes";
-  if (/^[}\]]/.test(text.slice(at)) && /,\s*$/.test(text.slice(0, at))) return ": remove the comma before it";
+  if (/^[}\]]/.test(text.slice(at)) && /,\s*$/.test(text.slice(0, at)))
+    return ": remove the comma before it";
   return "";
 }
 
-/** Reads fields as Go's decoder does: names are case-insensitive, the last duplicate wins, and null means absent. */
+/**
+ * Reads fields as Go's decoder does: names are case-insensitive, the last duplicate wins, and null
+ * means absent.
+ */
 class Fields {
   readonly #members = new Map<string, unknown>();
   readonly #path: string;
@@ -82,8 +89,11 @@ class Fields {
   constructor(value: unknown, path: string) {
     this.#path = path;
     if (typeof value !== "object" || value === null || Array.isArray(value))
-      fail(`${path || "the configuration"} must be an object, such as {"${path ? "Type" : "Network"}": …}, not ${JSON.stringify(value)}`);
-    for (const [name, member] of Object.entries(value)) if (member !== null) this.#members.set(name.toLowerCase(), member);
+      fail(
+        `${path || "the configuration"} must be an object, such as {"${path ? "Type" : "Network"}": …}, not ${JSON.stringify(value)}`,
+      );
+    for (const [name, member] of Object.entries(value))
+      if (member !== null) this.#members.set(name.toLowerCase(), member);
   }
 
   get(name: string): unknown {
@@ -91,12 +101,16 @@ class Fields {
   }
 
   #invalid(name: string, expected: string): never {
-    fail(`${this.#path}${this.#path && "."}${name} must be ${expected}, not ${JSON.stringify(this.get(name))}`);
+    fail(
+      `${this.#path}${this.#path && "."}${name} must be ${expected}, not ${JSON.stringify(this.get(name))}`,
+    );
   }
 
   flag(name: string, fallback: boolean): boolean {
     const value = this.get(name) ?? fallback;
-    return typeof value === "boolean" ? value : this.#invalid(name, "true or false, without quotes");
+    return typeof value === "boolean"
+      ? value
+      : this.#invalid(name, "true or false, without quotes");
   }
 
   /** A whole number from 0 to `max`. */
@@ -107,14 +121,18 @@ class Fields {
       : this.#invalid(name, `a whole number from 0 to ${max}, without quotes`);
   }
 
-  /** @param shape A pattern that the value must match, and its description for the error message. */
+  /**
+   * @param shape A pattern that the value must match, and its description for the error message.
+   */
   text(
     name: string,
     fallback: string,
     shape: { pattern: RegExp; description: string } = { pattern: /^/, description: "a string" },
   ): string {
     const value = this.get(name) ?? fallback;
-    return typeof value === "string" && shape.pattern.test(value) ? value : this.#invalid(name, shape.description);
+    return typeof value === "string" && shape.pattern.test(value)
+      ? value
+      : this.#invalid(name, shape.description);
   }
 
   network(name: string, family: Family): Network | undefined {
@@ -127,7 +145,10 @@ class Fields {
       if (!(error instanceof RangeError)) throw error;
     }
     if (network?.family !== family)
-      this.#invalid(name, `an ${family} CIDR, such as ${family === "IPv4" ? '"10.5.0.0/16"' : '"fd00:5::/48"'}`);
+      this.#invalid(
+        name,
+        `an ${family} CIDR, such as ${family === "IPv4" ? '"10.5.0.0/16"' : '"fd00:5::/48"'}`,
+      );
     // Upstream treats the zero network as absent.
     return network.base === 0n && network.prefix === 0 ? undefined : network;
   }
@@ -152,12 +173,18 @@ interface FamilyRules {
 const ipv4: FamilyRules = { family: "IPv4", prefix: "", defaultLen: 24 };
 const ipv6: FamilyRules = { family: "IPv6", prefix: "IPv6", defaultLen: 64 };
 
-function subnetRange(fields: Fields, { family, prefix, defaultLen }: FamilyRules, from: SubnetSource): SubnetRange {
+function subnetRange(
+  fields: Fields,
+  { family, prefix, defaultLen }: FamilyRules,
+  from: SubnetSource,
+): SubnetRange {
   const name = (field: string) => `${prefix}${field}`;
   const width = addressBits(family);
   const network = fields.network(name("Network"), family);
-  if (!network) return fail(`please define a correct ${name("Network")} parameter in the flannel config`);
-  const lastSubnet = (len: number) => network.base + (1n << BigInt(width - network.prefix)) - (1n << BigInt(width - len));
+  if (!network)
+    return fail(`please define a correct ${name("Network")} parameter in the flannel config`);
+  const lastSubnet = (len: number) =>
+    network.base + (1n << BigInt(width - network.prefix)) - (1n << BigInt(width - len));
   if (from === "nodes")
     return {
       network,
@@ -166,10 +193,12 @@ function subnetRange(fields: Fields, { family, prefix, defaultLen }: FamilyRules
       subnetMax: lastSubnet(Math.max(network.prefix, defaultLen)),
     };
 
-  // A subnet needs addresses for the tunnel and the bridge. The network needs four subnets, because the first is not used.
+  // A subnet needs addresses for the tunnel and the bridge. The network needs four subnets, because
+  // the first is not used.
   const maxLen = width - 2;
   let subnetLen = fields.integer(name("SubnetLen"), 0, width);
-  if (subnetLen > maxLen) fail(`SubnetLen must be less than /${maxLen + 1}: ${name("SubnetLen")} is ${subnetLen}`);
+  if (subnetLen > maxLen)
+    fail(`SubnetLen must be less than /${maxLen + 1}: ${name("SubnetLen")} is ${subnetLen}`);
   if (subnetLen > 0 && subnetLen < network.prefix + 2)
     fail(
       `network must be able to accommodate at least four subnets: ${formatNetwork(network)} has too few of /${subnetLen}, so make ${name("SubnetLen")} ${network.prefix + 2} or more`,
@@ -187,9 +216,13 @@ function subnetRange(fields: Fields, { family, prefix, defaultLen }: FamilyRules
     const value = fields.address(name(field), family) || fallback;
     const formatted = formatAddress({ family, value });
     if (!contains(network, { family, value }))
-      fail(`${name(field)} is not in the range of the ${name("Network")}: ${formatted} lies outside ${formatNetwork(network)}`);
+      fail(
+        `${name(field)} is not in the range of the ${name("Network")}: ${formatted} lies outside ${formatNetwork(network)}`,
+      );
     if (value % size !== 0n)
-      fail(`${name(field)} is not on a SubnetLen boundary: ${formatted} is within a /${subnetLen}, and not its first address`);
+      fail(
+        `${name(field)} is not on a SubnetLen boundary: ${formatted} is within a /${subnetLen}, and not its first address`,
+      );
     return value;
   };
   // Skip the first subnet, whose device would get the network's own address.
@@ -210,7 +243,10 @@ const macPrefix = {
   description: 'the first two bytes of a host\'s MAC address, such as "0E-2A"',
 };
 
-const modes = { pattern: /^(separate|auto|ipv4|ipv6)$/, description: '"separate", "auto", "ipv4" or "ipv6"' };
+const modes = {
+  pattern: /^(separate|auto|ipv4|ipv6)$/,
+  description: '"separate", "auto", "ipv4" or "ipv6"',
+};
 
 const backends: Record<BackendConfig["type"], (fields: Fields) => BackendConfig> = {
   udp: (fields) => ({ type: "udp", port: fields.integer("Port", 8285, MAX_PORT) }),
@@ -242,7 +278,8 @@ const backends: Record<BackendConfig["type"], (fields: Fields) => BackendConfig>
   "host-gw": () => ({ type: "host-gw" }),
 };
 
-export const isBackendType = (type: string): type is BackendConfig["type"] => Object.hasOwn(backends, type);
+export const isBackendType = (type: string): type is BackendConfig["type"] =>
+  Object.hasOwn(backends, type);
 
 function parseBackend(config: Fields): BackendConfig {
   const value = config.get("Backend");
@@ -254,5 +291,7 @@ function parseBackend(config: Fields): BackendConfig {
     .join(", ")
     .replace(/, ([^,]*)$/, " or $1")}, on all hosts`;
   if (type === "") fail(`Backend has no Type: ${hint}`);
-  return isBackendType(type) ? backends[type](fields) : fail(`unknown backend type: ${given}: ${hint}`);
+  return isBackendType(type)
+    ? backends[type](fields)
+    : fail(`unknown backend type: ${given}: ${hint}`);
 }

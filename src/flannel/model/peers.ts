@@ -11,17 +11,24 @@ export interface Peer {
   data: unknown;
 }
 
-export const subnetOf = (lease: Lease, family: Family): Network | undefined => (family === "IPv4" ? lease.ipv4 : lease.ipv6);
+export const subnetOf = (lease: Lease, family: Family): Network | undefined =>
+  family === "IPv4" ? lease.ipv4 : lease.ipv6;
 
-/** The leased subnets outside the configured networks: those of hosts that have not yet moved to a new configuration. */
+/**
+ * The leased subnets outside the configured networks: those of hosts that have not yet moved to a
+ * new configuration.
+ */
 export const subnetsOutside = (networks: readonly Network[], leases: readonly Lease[]): Network[] =>
-  leases.flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6].filter((subnet) => subnet !== undefined)).filter((subnet) => !isInside(subnet, networks));
+  leases
+    .flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6].filter((subnet) => subnet !== undefined))
+    .filter((subnet) => !isInside(subnet, networks));
 
 export const backendDataOf = (attributes: Partial<LeaseAttributes>, family: Family): unknown =>
   family === "IPv4" ? attributes.backendData : attributes.backendV6Data;
 
 /**
- * Returns the peers that this backend can reach, and adds a message to `errors` for each lease that it cannot reach.
+ * Returns the peers that this backend can reach, and adds a message to `errors` for each lease that
+ * it cannot reach.
  * @param underlayFamily The family of the underlay, if it differs from the subnets'.
  */
 export function peersOf(
@@ -38,10 +45,20 @@ export function peersOf(
     const key = formatNetwork(subnet);
     const { backendType, publicIP, publicIPv6 } = lease.attributes;
     const host = underlayFamily === "IPv4" ? publicIP : publicIPv6;
-    if (backendType !== type) errors.push(`no route to ${key}: its host uses the backend ${backendType}, and this host uses ${type}`);
-    else if (host === undefined) errors.push(`no route to ${key}: its lease has no public ${underlayFamily} address`);
-    else if (peers.has(key)) errors.push(`no route to ${key} at ${host}: ${peers.get(key)!.host} has the same subnet`);
-    else peers.set(key, { subnet, host: canonicalAddress(host), data: backendDataOf(lease.attributes, family) });
+    if (backendType !== type)
+      errors.push(
+        `no route to ${key}: its host uses the backend ${backendType}, and this host uses ${type}`,
+      );
+    else if (host === undefined)
+      errors.push(`no route to ${key}: its lease has no public ${underlayFamily} address`);
+    else if (peers.has(key))
+      errors.push(`no route to ${key} at ${host}: ${peers.get(key)!.host} has the same subnet`);
+    else
+      peers.set(key, {
+        subnet,
+        host: canonicalAddress(host),
+        data: backendDataOf(lease.attributes, family),
+      });
   }
   return [...peers.values()];
 }

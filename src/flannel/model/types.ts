@@ -44,7 +44,10 @@ export type BackendConfig =
       psk: string;
       /** WireGuard's persistent keepalive interval in seconds; 0 disables keepalives. */
       keepalive: number;
-      /** "separate" creates one device per IP family. The other modes use a single device, and select the underlay's IP family. */
+      /**
+       * "separate" creates one device per IP family. The other modes use a single device, and
+       * select the underlay's IP family.
+       */
       mode: "separate" | "auto" | "ipv4" | "ipv6";
     }
   | { type: "host-gw" };
@@ -63,7 +66,9 @@ export interface Lease {
   ipv4?: Network;
   ipv6?: Network;
   attributes: LeaseAttributes;
-  /** When the host's own lease expires, in milliseconds since the epoch. Absent if it never does. */
+  /**
+   * When the host's own lease expires, in milliseconds since the epoch. Absent if it never does.
+   */
   expires?: number;
 }
 
@@ -72,18 +77,26 @@ export interface SubnetManager {
   /** Retries while the store is down. Throws if the configuration is invalid. */
   networkConfig(signal: AbortSignal): Promise<NetworkConfig>;
   /**
-   * This host's stored attributes: public IPs that an administrator set, which override flags, and backend data, so
-   * that a VTEP keeps its MAC address.
+   * This host's stored attributes: public IPs that an administrator set, which override flags, and
+   * backend data, so that a VTEP keeps its MAC address.
    */
   storedAttributes(signal: AbortSignal): Promise<Partial<LeaseAttributes>>;
   /** Acquires this host's lease, reusing its previous subnet if that is still valid. */
-  acquireLease(config: NetworkConfig, attributes: LeaseAttributes, signal: AbortSignal): Promise<Lease>;
+  acquireLease(
+    config: NetworkConfig,
+    attributes: LeaseAttributes,
+    signal: AbortSignal,
+  ): Promise<Lease>;
   /**
-   * Calls `onChange` with all other hosts' leases, initially and after each change, and renews the host's own lease
-   * until `signal` aborts. An outage of the store does not trigger `onChange`.
+   * Calls `onChange` with all other hosts' leases, initially and after each change, and renews the
+   * host's own lease until `signal` aborts. An outage of the store does not trigger `onChange`.
    * Rejects if the lease is lost to another host.
    */
-  watchLeases(ownLease: Lease, onChange: (peerLeases: readonly Lease[]) => void, signal: AbortSignal): Promise<void>;
+  watchLeases(
+    ownLease: Lease,
+    onChange: (peerLeases: readonly Lease[]) => void,
+    signal: AbortSignal,
+  ): Promise<void>;
   /** Returns why the manager is not ready, or undefined. */
   notReady(): string | undefined;
 }
@@ -109,12 +122,15 @@ export interface Backend {
   /** Configures the backend for the host's own subnet. Idempotent. */
   configure(ownLease: Lease): Promise<void>;
   /**
-   * Syncs the kernel with other hosts' leases, and describes the changes. Called after every change, and periodically
-   * to repair drift.
+   * Syncs the kernel with other hosts' leases, and describes the changes. Called after every
+   * change, and periodically to repair drift.
    */
   syncPeers(peerLeases: readonly Lease[]): Promise<string[]>;
   /** Returns the backend's own metrics in the Prometheus text format. */
   metrics?(): string;
-  /** Stops the backend. Kernel routes and devices stay, so that pods remain connected across a restart. */
+  /**
+   * Stops the backend. Kernel routes and devices stay, so that pods remain connected across a
+   * restart.
+   */
   stop(): Promise<void>;
 }

@@ -1,5 +1,11 @@
 // Chooses a host's subnet: its current one, its previous one, or a random free one.
-import { addressBits, addressCount, type Network, overlaps, parseNetwork } from "../../api/rules/ip.ts";
+import {
+  addressBits,
+  addressCount,
+  type Network,
+  overlaps,
+  parseNetwork,
+} from "../../api/rules/ip.ts";
 import type { NetworkConfig, SubnetRange } from "../model/types.ts";
 import type { SubnetPair } from "./keys.ts";
 
@@ -14,7 +20,10 @@ export interface StoredLease extends SubnetPair {
 export type SubnetDecision<T extends StoredLease> =
   /** The host's existing lease is still valid. */
   | { action: "own"; lease: T }
-  /** The host's lease no longer fits the configuration, or overlaps an older one. Delete it and choose again. */
+  /**
+   * The host's lease no longer fits the configuration, or overlaps an older one. Delete it and
+   * choose again.
+   */
   | { action: "away"; lease: T }
   | { action: "new"; subnets: SubnetPair };
 
@@ -37,24 +46,39 @@ export function chooseSubnet<T extends StoredLease>(
 ): SubnetDecision<T> {
   // A crash during an earlier acquisition may have left a second lease.
   const ownLeases = table.filter((lease) => lease.publicIP === publicIP);
-  const own = ownLeases.find((lease) => previous?.ipv4 && sameNetwork(lease.ipv4, previous.ipv4)) ?? ownLeases[0];
+  const own =
+    ownLeases.find((lease) => previous?.ipv4 && sameNetwork(lease.ipv4, previous.ipv4)) ??
+    ownLeases[0];
   if (own)
     return {
-      action: isSubnetConfigCompat(config, own) && !table.some((lease) => isOlderOverlappingLease(lease, own)) ? "own" : "away",
+      action:
+        isSubnetConfigCompat(config, own) &&
+        !table.some((lease) => isOlderOverlappingLease(lease, own))
+          ? "own"
+          : "away",
       lease: own,
     };
   if (previous?.ipv4) {
     const previousSubnets = { ...previous, ipv4: previous.ipv4 };
-    if (isSubnetConfigCompat(config, previousSubnets) && !table.some((lease) => subnetsOverlap(lease, previousSubnets)))
+    if (
+      isSubnetConfigCompat(config, previousSubnets) &&
+      !table.some((lease) => subnetsOverlap(lease, previousSubnets))
+    )
       return { action: "new", subnets: previousSubnets };
   }
   const pick = (range: SubnetRange, taken: (Network | undefined)[]): Network => {
     const free = freeSubnets(range, taken, CANDIDATES);
     if (free.length === 0) throw new Error("out of subnets");
-    return { family: range.network.family, base: free[Math.floor(random() * free.length)]!, prefix: range.subnetLen };
+    return {
+      family: range.network.family,
+      base: free[Math.floor(random() * free.length)]!,
+      prefix: range.subnetLen,
+    };
   };
   // Subnets must not contain the hosts' public IPs.
-  const hosts = [publicIP, ...table.map((lease) => lease.publicIP)].map((ip) => (ip ? parseNetwork(`${ip}/32`) : undefined));
+  const hosts = [publicIP, ...table.map((lease) => lease.publicIP)].map((ip) =>
+    ip ? parseNetwork(`${ip}/32`) : undefined,
+  );
   const ipv4 = pick(config.ipv4!, [...table.map((lease) => lease.ipv4), ...hosts]);
   if (!config.ipv6) return { action: "new", subnets: { ipv4 } };
   const ipv6 = pick(
@@ -67,15 +91,16 @@ export function chooseSubnet<T extends StoredLease>(
 export const sameNetwork = (a: Network, b: Network) => a.base === b.base && a.prefix === b.prefix;
 
 /**
- * Whether `lease` overlaps `other` and is older. etcd's keys prevent identical leases, but not overlaps in only one
- * family or between different lengths.
+ * Whether `lease` overlaps `other` and is older. etcd's keys prevent identical leases, but not
+ * overlaps in only one family or between different lengths.
  */
 export const isOlderOverlappingLease = (lease: StoredLease, other: StoredLease): boolean =>
   lease.createRevision < other.createRevision && subnetsOverlap(lease, other);
 
 /** Whether two leases share an address, of either family. */
 export const subnetsOverlap = (a: SubnetPair, b: SubnetPair): boolean =>
-  overlaps(a.ipv4, b.ipv4) || (a.ipv6 !== undefined && b.ipv6 !== undefined && overlaps(a.ipv6, b.ipv6));
+  overlaps(a.ipv4, b.ipv4) ||
+  (a.ipv6 !== undefined && b.ipv6 !== undefined && overlaps(a.ipv6, b.ipv6));
 
 /** Whether the subnets have the configured SubnetLen and lie between SubnetMin and SubnetMax. */
 export const isSubnetConfigCompat = (config: NetworkConfig, { ipv4, ipv6 }: SubnetPair): boolean =>
@@ -83,17 +108,26 @@ export const isSubnetConfigCompat = (config: NetworkConfig, { ipv4, ipv6 }: Subn
 
 const within = (range: SubnetRange | undefined, subnet: Network | undefined): boolean =>
   range && subnet
-    ? subnet.prefix === range.subnetLen && subnet.base >= range.subnetMin && subnet.base <= range.subnetMax
+    ? subnet.prefix === range.subnetLen &&
+      subnet.base >= range.subnetMin &&
+      subnet.base <= range.subnetMax
     : !range && !subnet;
 
 /** The first `limit` subnets of the range that overlap none of `taken`. */
-export function freeSubnets(range: SubnetRange, taken: readonly (Network | undefined)[], limit: number): bigint[] {
+export function freeSubnets(
+  range: SubnetRange,
+  taken: readonly (Network | undefined)[],
+  limit: number,
+): bigint[] {
   const size = 1n << BigInt(addressBits(range.network.family) - range.subnetLen);
-  const blocks = taken.filter((n) => n !== undefined).sort((a, b) => (a.base < b.base ? -1 : a.base > b.base ? 1 : 0));
+  const blocks = taken
+    .filter((n) => n !== undefined)
+    .sort((a, b) => (a.base < b.base ? -1 : a.base > b.base ? 1 : 0));
   const free: bigint[] = [];
   let at = range.subnetMin;
   const fillUpTo = (end: bigint) => {
-    for (; at + size <= end && at <= range.subnetMax && free.length < limit; at += size) free.push(at);
+    for (; at + size <= end && at <= range.subnetMax && free.length < limit; at += size)
+      free.push(at);
   };
   for (const block of blocks) {
     fillUpTo(block.base);

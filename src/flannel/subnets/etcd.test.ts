@@ -57,23 +57,41 @@ interface Running {
 
 async function run(n: number, options: Partial<EtcdSubnetManagerOptions> = {}): Promise<Running> {
   const manager = new EtcdSubnetManager({ store, clock, random: () => 0, ...options });
-  const own = await manager.acquireLease(await manager.networkConfig(neverAborted), host(n), neverAborted);
+  const own = await manager.acquireLease(
+    await manager.networkConfig(neverAborted),
+    host(n),
+    neverAborted,
+  );
   const stopping = new AbortController();
   stop.push(stopping);
   const updates: string[][] = [];
   const ended = manager
-    .watchLeases(own, (others) => void updates.push(others.map((lease) => formatNetwork(lease.ipv4!))), stopping.signal)
+    .watchLeases(
+      own,
+      (others) => void updates.push(others.map((lease) => formatNetwork(lease.ipv4!))),
+      stopping.signal,
+    )
     .then(
       () => "stopped",
       (error: Error) => `${error.name}: ${error.message}`,
     );
   await settle();
-  return { manager, own, subnet: formatNetwork(own.ipv4!), updates, stop: () => stopping.abort(), ended };
+  return {
+    manager,
+    own,
+    subnet: formatNetwork(own.ipv4!),
+    updates,
+    stop: () => stopping.abort(),
+    ended,
+  };
 }
 
 test("each host leases a subnet, and learns when others join and leave", async () => {
   const [a, b] = [await run(1), await run(2)];
-  expect(await subnets(store)).toEqual({ "10.5.1.0-24": leaseOfHost(1), "10.5.2.0-24": leaseOfHost(2) });
+  expect(await subnets(store)).toEqual({
+    "10.5.1.0-24": leaseOfHost(1),
+    "10.5.2.0-24": leaseOfHost(2),
+  });
   await remove(store, `${PREFIX}/subnets/10.5.9.0-24`);
   await put(store, `${PREFIX}/subnets/10.5.9.0-24`, leaseOfHost(9));
   await settle();
@@ -123,9 +141,11 @@ test("a lease is renewed soon after the machine has slept", async () => {
 });
 
 test("a lease that is shorter than the margin is renewed halfway through", () => {
-  expect([secondsUntilRenewal(86_400, 3600), secondsUntilRenewal(86_400, 1439 * 60), secondsUntilRenewal(60, 3600)]).toEqual([
-    82_800, 60, 30,
-  ]);
+  expect([
+    secondsUntilRenewal(86_400, 3600),
+    secondsUntilRenewal(86_400, 1439 * 60),
+    secondsUntilRenewal(60, 3600),
+  ]).toEqual([82_800, 60, 30]);
 });
 
 test("a host regains its subnet after a restart, by its address or its subnet.env", async () => {
@@ -152,7 +172,11 @@ test("a host keeps its subnet when it switches from an unsupported backend", asy
 test("a host keeps its subnet when its address changes", async () => {
   const a = await run(1, { random: () => 0.5 });
   a.stop();
-  const own = await a.manager.acquireLease(await a.manager.networkConfig(neverAborted), host(7), neverAborted);
+  const own = await a.manager.acquireLease(
+    await a.manager.networkConfig(neverAborted),
+    host(7),
+    neverAborted,
+  );
   expect(formatNetwork(own.ipv4!)).toBe(a.subnet);
   expect(Object.values(await subnets(store))).toEqual([leaseOfHost(7)]);
 });
@@ -182,7 +206,10 @@ test("a host reacquires its deleted lease", async () => {
   const [a, b] = [await run(1), await run(2)];
   await remove(store, `${PREFIX}/subnets/10.5.1.0-24`);
   await settle();
-  expect(await subnets(store)).toEqual({ "10.5.1.0-24": leaseOfHost(1), "10.5.2.0-24": leaseOfHost(2) });
+  expect(await subnets(store)).toEqual({
+    "10.5.1.0-24": leaseOfHost(1),
+    "10.5.2.0-24": leaseOfHost(2),
+  });
   expect(b.updates).toEqual([["10.5.1.0/24"], [], ["10.5.1.0/24"]]);
   expect(logged.join("")).toContain("acquired the same subnet again");
   a.stop();
@@ -195,10 +222,16 @@ test("a host that loses its subnet reports the new owner", async () => {
   expect(await a.ended).toBe("LeaseLostError: the lease of 10.5.1.0/24 was lost to 192.0.0.2");
 
   const b = await run(3);
-  const other = { ...host(3), backendType: "vxlan", backendData: { VNI: 1, VtepMAC: "02:00:00:00:00:01" } } as const;
+  const other = {
+    ...host(3),
+    backendType: "vxlan",
+    backendData: { VNI: 1, VtepMAC: "02:00:00:00:00:01" },
+  } as const;
   const second = new EtcdSubnetManager({ store, clock });
   await second.acquireLease(await second.networkConfig(neverAborted), other, neverAborted);
-  expect(await b.ended).toStartWith("LeaseLostError: another flannel with public IP 192.0.0.3 has taken over the lease of 10.5.2.0/24");
+  expect(await b.ended).toStartWith(
+    "LeaseLostError: another flannel with public IP 192.0.0.3 has taken over the lease of 10.5.2.0/24",
+  );
 
   const c = await run(4);
   await put(store, `${PREFIX}/config`, '{"Network": "10.6.0.0/16"}');
@@ -246,7 +279,8 @@ test("the last leases stay in effect while etcd is down, and an expired own leas
 test("leases are relisted after etcd is restored from a backup, although the watch shows nothing", async () => {
   let current: StoreClient = store;
   const client = new Proxy<StoreClient>(store, {
-    get: (_, name: keyof StoreClient) => (name === "watch" ? store.watch.bind(store) : (current[name] as () => unknown).bind(current)),
+    get: (_, name: keyof StoreClient) =>
+      name === "watch" ? store.watch.bind(store) : (current[name] as () => unknown).bind(current),
   });
   const a = await run(1, { store: client });
   await run(2);
@@ -256,7 +290,10 @@ test("leases are relisted after etcd is restored from a backup, although the wat
   current = backup;
   await advance(6 * 60_000, 60_000);
   expect(a.updates.at(-1)).toEqual(["10.5.3.0/24"]);
-  expect(await subnets(backup)).toEqual({ "10.5.1.0-24": leaseOfHost(1), "10.5.3.0-24": leaseOfHost(3) });
+  expect(await subnets(backup)).toEqual({
+    "10.5.1.0-24": leaseOfHost(1),
+    "10.5.3.0-24": leaseOfHost(3),
+  });
   await backup.close();
 });
 
@@ -272,11 +309,14 @@ test("an invalid lease is skipped, and logged once", async () => {
     "10.5.26.1-24": leaseOfHost(1),
     "10.5.25.0-24": leaseOfHost(9),
   };
-  for (const [name, value] of Object.entries(entries)) await put(store, `${PREFIX}/subnets/${name}`, value);
+  for (const [name, value] of Object.entries(entries))
+    await put(store, `${PREFIX}/subnets/${name}`, value);
   await advance(HOUR, 60_000);
   expect(a.updates).toEqual([[], ["10.5.25.0/24"]]);
   const warnings = logged.filter((line) => line.includes("Ignoring invalid subnet lease"));
-  expect(warnings.map((line) => /lease="([^"]*)-2[45]: (.*)"/.exec(line)?.slice(1).join(" "))).toEqual([
+  expect(
+    warnings.map((line) => /lease="([^"]*)-2[45]: (.*)"/.exec(line)?.slice(1).join(" ")),
+  ).toEqual([
     "10.5.20.0 its value is not JSON",
     '10.5.21.0 its backend is \\"ipsec\\", which is not supported',
     "10.5.22.0 it has no public IP address",
@@ -308,7 +348,9 @@ test("a missing configuration is waited for with a message, and an invalid one i
     `${PREFIX}/config`,
     '{"EnableIPv4": false, "EnableIPv6": true, "IPv6Network": "fd00::/48", "Backend": {"Type": "vxlan"}}',
   );
-  await expect(manager.networkConfig(neverAborted)).rejects.toThrow("leases in etcd are keyed by IPv4 subnet");
+  await expect(manager.networkConfig(neverAborted)).rejects.toThrow(
+    "leases in etcd are keyed by IPv4 subnet",
+  );
 });
 
 test("aborting the signal ends any wait", async () => {
@@ -324,9 +366,11 @@ test("aborting the signal ends any wait", async () => {
 test("a host without an IPv4 address or a free subnet gets an error", async () => {
   const manager = new EtcdSubnetManager({ store, clock });
   const config = await manager.networkConfig(neverAborted);
-  await expect(manager.acquireLease(config, { backendType: "host-gw" }, neverAborted)).rejects.toThrow(
-    "leases in etcd identify hosts by IPv4 address",
-  );
+  await expect(
+    manager.acquireLease(config, { backendType: "host-gw" }, neverAborted),
+  ).rejects.toThrow("leases in etcd identify hosts by IPv4 address");
   await put(store, `${PREFIX}/subnets/10.5.0.0-16`, leaseOfHost(9));
-  await expect(manager.acquireLease(config, host(1), neverAborted)).rejects.toThrow("out of subnets");
+  await expect(manager.acquireLease(config, host(1), neverAborted)).rejects.toThrow(
+    "out of subnets",
+  );
 });

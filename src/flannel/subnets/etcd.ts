@@ -1,4 +1,5 @@
-// The subnet manager for etcd: each host leases a subnet, which expires 24 hours after its last renewal.
+// The subnet manager for etcd: each host leases a subnet, which expires 24 hours after its last
+// renewal.
 import { type Settings, withDefaults } from "../../api/options/settings.ts";
 import { type StoreClient, StoreError } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
@@ -49,7 +50,11 @@ export class EtcdSubnetManager implements SubnetManager {
     this.#renewMargin = renewMargin * 60;
     this.#clock = options.clock ?? realClock;
     this.#random = options.random ?? Math.random;
-    this.#retrier = new Retrier(this.#clock, log, (error) => error instanceof StoreError && error.reason !== "invalid");
+    this.#retrier = new Retrier(
+      this.#clock,
+      log,
+      (error) => error instanceof StoreError && error.reason !== "invalid",
+    );
   }
 
   notReady(): string | undefined {
@@ -61,7 +66,9 @@ export class EtcdSubnetManager implements SubnetManager {
       const config = await this.#registry.config();
       if (config) return config;
       const command = `etcdctl put ${this.#registry.configKey} '{"Network": "10.5.0.0/16"}'`;
-      throw new RetryableError(`flannel config not found in etcd store. Did you create your config using etcdv3 API? ${command}`);
+      throw new RetryableError(
+        `flannel config not found in etcd store. Did you create your config using etcdv3 API? ${command}`,
+      );
     });
   }
 
@@ -69,50 +76,79 @@ export class EtcdSubnetManager implements SubnetManager {
     return {};
   }
 
-  async acquireLease(config: NetworkConfig, attributes: LeaseAttributes, signal: AbortSignal): Promise<Lease> {
+  async acquireLease(
+    config: NetworkConfig,
+    attributes: LeaseAttributes,
+    signal: AbortSignal,
+  ): Promise<Lease> {
     const { publicIP } = attributes;
     if (!publicIP)
-      throw new Error("leases in etcd identify hosts by IPv4 address, and this host has none: set --public-ip or a different --iface");
+      throw new Error(
+        "leases in etcd identify hosts by IPv4 address, and this host has none: set --public-ip or a different --iface",
+      );
     return this.#retrier.retry("the store", signal, async () => {
       for (;;) {
         signal.throwIfAborted();
         const { rows } = await this.#registry.list();
         // The host keeps its subnet even if its address has changed.
         const hasPreviousLease = rows.some(
-          (row) => row.publicIP === this.#leasedTo && this.#previous?.ipv4 && sameNetwork(row.ipv4, this.#previous.ipv4),
+          (row) =>
+            row.publicIP === this.#leasedTo &&
+            this.#previous?.ipv4 &&
+            sameNetwork(row.ipv4, this.#previous.ipv4),
         );
         const address = (hasPreviousLease && this.#leasedTo) || publicIP;
         const choice = chooseSubnet(config, rows, address, this.#previous, this.#random);
         if (choice.action === "away") {
-          log.info("Existing subnet lease is not compatible with the network config; deleting it", { subnet: choice.lease.name });
+          log.info("Existing subnet lease is not compatible with the network config; deleting it", {
+            subnet: choice.lease.name,
+          });
           await this.#registry.remove(choice.lease, choice.lease.modRevision);
           continue;
         }
         const { ipv4, ipv6 } = choice.action === "own" ? choice.lease : choice.subnets;
         const subnets: SubnetPair = { ipv4, ...(ipv6 ? { ipv6 } : {}) };
-        const acquired = await this.#registry.putSubnet(subnets, attributes, choice.action === "own" ? choice.lease : undefined);
+        const acquired = await this.#registry.putSubnet(
+          subnets,
+          attributes,
+          choice.action === "own" ? choice.lease : undefined,
+        );
         // Another host won the race. The next list includes its lease.
         if (!acquired) continue;
         this.#previous = subnets;
         this.#leasedTo = publicIP;
-        return { ...subnets, attributes, ...(acquired.ttl ? { expires: this.#clock.now() + acquired.ttl * 1000 } : {}) };
+        return {
+          ...subnets,
+          attributes,
+          ...(acquired.ttl ? { expires: this.#clock.now() + acquired.ttl * 1000 } : {}),
+        };
       }
     });
   }
 
-  async watchLeases(ownLease: Lease, onChange: (peerLeases: readonly Lease[]) => void, signal: AbortSignal): Promise<void> {
+  async watchLeases(
+    ownLease: Lease,
+    onChange: (peerLeases: readonly Lease[]) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { ipv4, ipv6, attributes } = ownLease;
     if (!ipv4) throw new Error("a lease in etcd must have an IPv4 subnet");
     const subnets: SubnetPair = { ipv4, ...(ipv6 ? { ipv6 } : {}) };
     const table = new LeaseTable(subnets, attributes);
     const renewal: Renewal = { lease: 0n, monotonicDeadline: 0, wallClockDeadline: 0 };
     const publish = () => {
-      for (const warning of table.takeWarnings()) log.warn("Ignoring invalid subnet lease", { lease: warning });
+      for (const warning of table.takeWarnings())
+        log.warn("Ignoring invalid subnet lease", { lease: warning });
       const peerLeases = table.takeChanges();
       if (peerLeases) onChange(peerLeases);
     };
-    // After the first list, an etcd outage does not affect readiness, because the routes keep working.
-    const background = new Retrier(this.#clock, log, (error) => !(error instanceof LeaseLostError || error instanceof NetworkConfigError));
+    // After the first list, an etcd outage does not affect readiness, because the routes keep
+    // working.
+    const background = new Retrier(
+      this.#clock,
+      log,
+      (error) => !(error instanceof LeaseLostError || error instanceof NetworkConfigError),
+    );
     let retrier = this.#retrier;
     try {
       while (!signal.aborted) {
@@ -127,15 +163,29 @@ export class EtcdSubnetManager implements SubnetManager {
           }
         });
         retrier = background;
-        await this.#watch(table, publish, revision, Math.min(RELIST_PERIOD, renewal.monotonicDeadline - this.#clock.elapsed()), signal);
+        await this.#watch(
+          table,
+          publish,
+          revision,
+          Math.min(RELIST_PERIOD, renewal.monotonicDeadline - this.#clock.elapsed()),
+          signal,
+        );
       }
     } catch (error) {
       if (!signal.aborted) throw error;
     }
   }
 
-  /** Renews the host's lease when it is due, and reacquires it if it is gone. Returns false if the leases must be relisted. */
-  async #maintainLease(table: LeaseTable, subnets: SubnetPair, attributes: LeaseAttributes, renewal: Renewal): Promise<boolean> {
+  /**
+   * Renews the host's lease when it is due, and reacquires it if it is gone. Returns false if the
+   * leases must be relisted.
+   */
+  async #maintainLease(
+    table: LeaseTable,
+    subnets: SubnetPair,
+    attributes: LeaseAttributes,
+    renewal: Renewal,
+  ): Promise<boolean> {
     const state = table.ownLeaseState();
     if (state.status === "lost") throw new LeaseLostError(state.reason);
     if (state.status === "gone") {
@@ -145,7 +195,9 @@ export class EtcdSubnetManager implements SubnetManager {
           `the lease of ${subnetKey(subnets)} was lost, and the network configuration no longer contains that subnet`,
         );
       if (await this.#registry.putSubnet(subnets, attributes))
-        log.warn("Subnet lease was lost; acquired the same subnet again", { subnet: subnetKey(subnets) });
+        log.warn("Subnet lease was lost; acquired the same subnet again", {
+          subnet: subnetKey(subnets),
+        });
       return false;
     }
     const { lease } = state.row;
@@ -165,8 +217,17 @@ export class EtcdSubnetManager implements SubnetManager {
     return true;
   }
 
-  /** Applies watch events after `revision`. Returns when a relist is needed, or after `timeout` milliseconds. */
-  async #watch(table: LeaseTable, publish: () => void, revision: number, timeout: number, signal: AbortSignal): Promise<void> {
+  /**
+   * Applies watch events after `revision`. Returns when a relist is needed, or after `timeout`
+   * milliseconds.
+   */
+  async #watch(
+    table: LeaseTable,
+    publish: () => void,
+    revision: number,
+    timeout: number,
+    signal: AbortSignal,
+  ): Promise<void> {
     const done = Promise.withResolvers<Error | undefined>();
     const end = () => done.resolve(undefined);
     const timer = this.#clock.after(timeout, end);
@@ -199,5 +260,9 @@ interface Renewal {
   wallClockDeadline: number;
 }
 
-/** Returns the seconds until a lease is renewed. A lease shorter than the margin is renewed halfway through. */
-export const secondsUntilRenewal = (ttl: number, margin: number): number => (ttl > margin ? ttl - margin : ttl / 2);
+/**
+ * Returns the seconds until a lease is renewed. A lease shorter than the margin is renewed halfway
+ * through.
+ */
+export const secondsUntilRenewal = (ttl: number, margin: number): number =>
+  ttl > margin ? ttl - margin : ttl / 2;

@@ -10,7 +10,8 @@ export interface SubnetPair {
 
 const keyPart = (network: Network) => formatNetwork(network).replace("/", "-");
 
-export const subnetKey = ({ ipv4, ipv6 }: SubnetPair): string => keyPart(ipv4) + (ipv6 ? `&${keyPart(ipv6)}` : "");
+export const subnetKey = ({ ipv4, ipv6 }: SubnetPair): string =>
+  keyPart(ipv4) + (ipv6 ? `&${keyPart(ipv6)}` : "");
 
 /** Returns undefined if the name is not a subnet key. */
 export function parseSubnetKey(name: string): SubnetPair | undefined {

@@ -33,7 +33,10 @@ afterEach(async () => {
 afterAll(restoreLog);
 
 const createNode = (api: ApiTransport, name: string, podCIDR?: string) =>
-  resource(api, nodes).create({ metadata: { name }, spec: podCIDR ? { podCIDR, podCIDRs: [podCIDR] } : {} });
+  resource(api, nodes).create({
+    metadata: { name },
+    spec: podCIDR ? { podCIDR, podCIDRs: [podCIDR] } : {},
+  });
 
 /** A connection to the API server that can break and recover. */
 class BreakableConnection {
@@ -46,7 +49,8 @@ class BreakableConnection {
         (_, name: keyof ApiTransport) =>
         (...args: unknown[]) => {
           if (this.#broken.signal.aborted) throw new Error("connection refused");
-          if (name === "watch") args[2] = AbortSignal.any([args[2] as AbortSignal, this.#broken.signal]);
+          if (name === "watch")
+            args[2] = AbortSignal.any([args[2] as AbortSignal, this.#broken.signal]);
           return (api[name] as (...args: unknown[]) => unknown).apply(api, args);
         },
     });
@@ -70,7 +74,10 @@ async function run(transport: ApiTransport, name: string, n: number) {
   const ended = manager
     .watchLeases(
       own,
-      (others) => void updates.push(others.map((l) => `${formatNetwork(l.ipv4!)} via ${l.attributes.publicIP}`)),
+      (others) =>
+        void updates.push(
+          others.map((l) => `${formatNetwork(l.ipv4!)} via ${l.attributes.publicIP}`),
+        ),
       stopping.signal,
     )
     .then(
@@ -94,13 +101,19 @@ test("nodes learn when others join, change and leave", async () => {
   expect(a.updates).toEqual([[]]);
   const b = await run(api, "b", 2);
   await until("b is seen", () => a.updates.length === 2);
-  expect([a.updates.at(-1), b.updates]).toEqual([["10.244.1.0/24 via 192.0.2.2"], [["10.244.0.0/24 via 192.0.2.1"]]]);
+  expect([a.updates.at(-1), b.updates]).toEqual([
+    ["10.244.1.0/24 via 192.0.2.2"],
+    [["10.244.0.0/24 via 192.0.2.1"]],
+  ]);
 
   const all = resource(api, nodes);
   await all.patch("b", "merge", { metadata: { labels: { zone: "1" } } });
   await all.patch("b", "merge", { metadata: { annotations: { [`${P}public-ip`]: "192.0.2.9" } } });
   await until("b has another address, and takes it back", () => a.updates.length === 4);
-  expect(a.updates.slice(2)).toEqual([["10.244.1.0/24 via 192.0.2.9"], ["10.244.1.0/24 via 192.0.2.2"]]);
+  expect(a.updates.slice(2)).toEqual([
+    ["10.244.1.0/24 via 192.0.2.9"],
+    ["10.244.1.0/24 via 192.0.2.2"],
+  ]);
   b.stop();
   expect(await b.ended).toBe("stopped");
   await all.delete("b");
@@ -113,10 +126,17 @@ test("an unregistered node, or one without a podCIDR, is waited for with a messa
   const manager = new NodeSubnetManager({ transport: api, nodeName: "late", netConf });
   const acquired = manager.acquireLease(await manager.networkConfig(), vxlan(1), neverAborted);
   await until("the words", () => manager.notReady() !== undefined);
-  expect(manager.notReady()).toBe('node "late" not found: wait for its kubelet to register it, or correct NODE_NAME');
+  expect(manager.notReady()).toBe(
+    'node "late" not found: wait for its kubelet to register it, or correct NODE_NAME',
+  );
   await createNode(api, "late");
-  await until("the next words", () => manager.notReady()?.includes('node "late" pod cidr not assigned') ?? false);
-  await resource(api, nodes).patch("late", "merge", { spec: { podCIDR: "10.244.7.0/24", podCIDRs: ["10.244.7.0/24"] } });
+  await until(
+    "the next words",
+    () => manager.notReady()?.includes('node "late" pod cidr not assigned') ?? false,
+  );
+  await resource(api, nodes).patch("late", "merge", {
+    spec: { podCIDR: "10.244.7.0/24", podCIDRs: ["10.244.7.0/24"] },
+  });
   expect(formatNetwork((await acquired).ipv4!)).toBe("10.244.7.0/24");
   expect(manager.notReady()).toBeUndefined();
 
@@ -132,7 +152,12 @@ test("while waiting for the node, API server errors are reported until they clea
   await createNode(api, "late");
   const line = new BreakableConnection(api);
   const clock = new SimulatedClock();
-  const manager = new NodeSubnetManager({ transport: line.transport, nodeName: "late", netConf, clock });
+  const manager = new NodeSubnetManager({
+    transport: line.transport,
+    nodeName: "late",
+    netConf,
+    clock,
+  });
   const stopping = new AbortController();
   const waiting = manager.acquireLease(await manager.networkConfig(), vxlan(1), stopping.signal);
   const waitForStatus = (words: string) =>
@@ -156,7 +181,10 @@ test("a re-registered node is annotated again, and a changed podCIDR ends the wa
   const all = resource(api, nodes);
   const isAnnotated = async () => {
     const node = await all.get("a").catch(() => undefined);
-    return node?.metadata.annotations?.[`${P}public-ip`] === "192.0.2.1" && node.status?.conditions?.[0]?.reason === "FlannelIsUp";
+    return (
+      node?.metadata.annotations?.[`${P}public-ip`] === "192.0.2.1" &&
+      node.status?.conditions?.[0]?.reason === "FlannelIsUp"
+    );
   };
   await until("its annotations and condition", isAnnotated);
   await all.delete("a");
@@ -164,7 +192,9 @@ test("a re-registered node is annotated again, and a changed podCIDR ends the wa
   await until("them again", isAnnotated);
   await all.delete("a");
   await createNode(api, "a", "10.244.5.0/24");
-  expect(await a.ended).toBe('the podCIDRs of node "a" changed to 10.244.5.0/24 from 10.244.0.0/24');
+  expect(await a.ended).toBe(
+    'the podCIDRs of node "a" changed to 10.244.5.0/24 from 10.244.0.0/24',
+  );
 });
 
 test("the last leases stay in effect while the API server is down", async () => {
@@ -185,9 +215,14 @@ test("a node with incomplete annotations is skipped, and logged once", async () 
   await createNode(api, "a", "10.244.0.0/24");
   await createNode(api, "odd", "10.244.1.0/24");
   const all = resource(api, nodes);
-  await all.patch("odd", "merge", { metadata: { annotations: { [`${P}kube-subnet-manager`]: "true", [`${P}backend-type`]: "ipsec" } } });
+  await all.patch("odd", "merge", {
+    metadata: {
+      annotations: { [`${P}kube-subnet-manager`]: "true", [`${P}backend-type`]: "ipsec" },
+    },
+  });
   await run(api, "a", 1);
-  for (const zone of ["1", "2"]) await all.patch("odd", "merge", { metadata: { labels: { zone } } });
+  for (const zone of ["1", "2"])
+    await all.patch("odd", "merge", { metadata: { labels: { zone } } });
   await until("all is seen", () => api.drained);
   const lines = logged.filter((line) => line.includes("invalid flannel lease"));
   expect(lines.length).toBe(1);
@@ -196,8 +231,14 @@ test("a node with incomplete annotations is skipped, and logged once", async () 
 
 test("a configuration that is missing or wrong is refused with its path", async () => {
   const manager = (conf: { text: string } | { path: string }) =>
-    new NodeSubnetManager({ transport: new MemoryApi(), nodeName: "a", netConf: conf }).networkConfig();
-  await expect(manager({ path: "/nowhere/net-conf.json" })).rejects.toThrow("failed to read net conf: /nowhere/net-conf.json: ENOENT");
+    new NodeSubnetManager({
+      transport: new MemoryApi(),
+      nodeName: "a",
+      netConf: conf,
+    }).networkConfig();
+  await expect(manager({ path: "/nowhere/net-conf.json" })).rejects.toThrow(
+    "failed to read net conf: /nowhere/net-conf.json: ENOENT",
+  );
   await expect(manager({ text: "{}" })).rejects.toThrow(
     "error parsing subnet config: net-conf.json: please define a correct Network parameter",
   );
@@ -205,8 +246,14 @@ test("a configuration that is missing or wrong is refused with its path", async 
 
 test("the node name is found from the pod", async () => {
   const api = new MemoryApi();
-  await resource(api, pods, "flannel").create({ metadata: { name: "f", namespace: "flannel" }, spec: { nodeName: "a", containers: [] } });
-  await resource(api, pods, "flannel").create({ metadata: { name: "g", namespace: "flannel" }, spec: { containers: [] } });
+  await resource(api, pods, "flannel").create({
+    metadata: { name: "f", namespace: "flannel" },
+    spec: { nodeName: "a", containers: [] },
+  });
+  await resource(api, pods, "flannel").create({
+    metadata: { name: "g", namespace: "flannel" },
+    spec: { containers: [] },
+  });
   expect(await findNodeName(api, { NODE_NAME: "b", POD_NAME: "f" })).toBe("b");
   expect(await findNodeName(api, { POD_NAME: "f", POD_NAMESPACE: "flannel" })).toBe("a");
   await expect(findNodeName(api, { POD_NAME: "g", POD_NAMESPACE: "flannel" })).rejects.toThrow(
@@ -215,7 +262,9 @@ test("the node name is found from the pod", async () => {
   await expect(findNodeName(api, { POD_NAME: "h", POD_NAMESPACE: "flannel" })).rejects.toThrow(
     "error retrieving pod spec for 'flannel/h': ",
   );
-  await expect(findNodeName(api, {})).rejects.toThrow("env variables POD_NAME and POD_NAMESPACE must be set");
+  await expect(findNodeName(api, {})).rejects.toThrow(
+    "env variables POD_NAME and POD_NAMESPACE must be set",
+  );
 });
 
 test("the RBAC permissions of upstream's manifest are sufficient", async () => {
@@ -234,11 +283,16 @@ test("the RBAC permissions of upstream's manifest are sufficient", async () => {
   });
   await createNode(admin, "a", "10.244.0.0/24");
   await createNode(admin, "b", "10.244.1.0/24");
-  const flannel = new HttpTransport(await defaultConfig(await server.kubeconfigFor("flannel")), { userAgent: "flannel" });
+  const flannel = new HttpTransport(await defaultConfig(await server.kubeconfigFor("flannel")), {
+    userAgent: "flannel",
+  });
   const a = await run(flannel, "a", 1);
   await run(flannel, "b", 2);
   await until("b is seen", () => a.updates.at(-1)?.[0] === "10.244.1.0/24 via 192.0.2.2");
-  await until("the condition", async () => (await resource(admin, nodes).get("a")).status?.conditions !== undefined);
+  await until(
+    "the condition",
+    async () => (await resource(admin, nodes).get("a")).status?.conditions !== undefined,
+  );
   const node = await resource(admin, nodes).get("a");
   expect(node.metadata.annotations).toMatchObject({
     [`${P}backend-data`]: '{"VNI":1,"VtepMAC":"02:00:00:00:00:01"}',
@@ -247,8 +301,15 @@ test("the RBAC permissions of upstream's manifest are sufficient", async () => {
     [`${P}public-ip`]: "192.0.2.1",
   });
   expect(node.status?.conditions).toMatchObject([
-    { type: "NetworkUnavailable", status: "False", reason: "FlannelIsUp", message: "Flannel is running on this node" },
+    {
+      type: "NetworkUnavailable",
+      status: "False",
+      reason: "FlannelIsUp",
+      message: "Flannel is running on this node",
+    },
   ]);
-  expect(await a.manager.storedAttributes(neverAborted)).toEqual({ backendData: { VNI: 1, VtepMAC: "02:00:00:00:00:01" } });
+  expect(await a.manager.storedAttributes(neverAborted)).toEqual({
+    backendData: { VNI: 1, VtepMAC: "02:00:00:00:00:01" },
+  });
   for (const stop of stops.splice(0)) await stop();
 });

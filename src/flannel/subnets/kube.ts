@@ -1,4 +1,5 @@
-// The subnet manager for Kubernetes: each node's subnet is its podCIDR, and its backend data is in annotations.
+// The subnet manager for Kubernetes: each node's subnet is its podCIDR, and its backend data is in
+// annotations.
 import { readFile } from "node:fs/promises";
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -66,8 +67,13 @@ export class NodeSubnetManager implements SubnetManager {
       this.#config = parseNetworkConfig(text, "nodes");
       return this.#config;
     } catch (error) {
-      const what = error instanceof NetworkConfigError ? "error parsing subnet config" : "failed to read net conf";
-      throw new NetworkConfigError(`${what}: ${source}: ${(error as Error).message}`, { cause: error });
+      const what =
+        error instanceof NetworkConfigError
+          ? "error parsing subnet config"
+          : "failed to read net conf";
+      throw new NetworkConfigError(`${what}: ${source}: ${(error as Error).message}`, {
+        cause: error,
+      });
     }
   }
 
@@ -86,7 +92,11 @@ export class NodeSubnetManager implements SubnetManager {
     return `node ${JSON.stringify(this.#options.nodeName)} not found: wait for its kubelet to register it, or correct NODE_NAME`;
   }
 
-  async acquireLease(config: NetworkConfig, attributes: LeaseAttributes, signal: AbortSignal): Promise<Lease> {
+  async acquireLease(
+    config: NetworkConfig,
+    attributes: LeaseAttributes,
+    signal: AbortSignal,
+  ): Promise<Lease> {
     this.#config = config;
     const { node, subnets } = await this.#waitForPodCidr(config, signal);
     await this.#patchNode(() => node, attributes, signal);
@@ -94,7 +104,10 @@ export class NodeSubnetManager implements SubnetManager {
   }
 
   /** Waits until this host's Node exists and has its podCIDRs. */
-  async #waitForPodCidr(config: NetworkConfig, signal: AbortSignal): Promise<{ node: coreV1.Node; subnets: NodeSubnets }> {
+  async #waitForPodCidr(
+    config: NetworkConfig,
+    signal: AbortSignal,
+  ): Promise<{ node: coreV1.Node; subnets: NodeSubnets }> {
     const { transport, nodeName } = this.#options;
     /** The latest reason for waiting: the Node is not registered, or has no podCIDR. */
     let missing: string | undefined;
@@ -135,7 +148,10 @@ export class NodeSubnetManager implements SubnetManager {
     }
   }
 
-  /** Patches the node's missing annotations, and `condition` if given. `node` returns its latest state. */
+  /**
+   * Patches the node's missing annotations, and `condition` if given. `node` returns its latest
+   * state.
+   */
   async #patchNode(
     node: () => coreV1.Node | undefined,
     attributes: LeaseAttributes,
@@ -148,13 +164,22 @@ export class NodeSubnetManager implements SubnetManager {
       if (!current) return;
       const annotations = missingAnnotations(current, this.#names, attributes);
       if (Object.keys(annotations).length === 0 && !condition) return;
-      const patch = { metadata: { annotations }, ...(condition ? { status: { conditions: [condition] } } : {}) };
+      const patch = {
+        metadata: { annotations },
+        ...(condition ? { status: { conditions: [condition] } } : {}),
+      };
       // Flannel's role allows patching only nodes/status, which also accepts annotations.
-      await resource(transport, nodes).patch(nodeName, "strategic", patch, { subresource: "status" });
+      await resource(transport, nodes).patch(nodeName, "strategic", patch, {
+        subresource: "status",
+      });
     });
   }
 
-  async watchLeases(ownLease: Lease, onChange: (peerLeases: readonly Lease[]) => void, signal: AbortSignal): Promise<void> {
+  async watchLeases(
+    ownLease: Lease,
+    onChange: (peerLeases: readonly Lease[]) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { transport, nodeName, setNodeNetworkUnavailable = true } = this.#options;
     const config = this.#config ?? (await this.networkConfig());
     if (signal.aborted) return;
@@ -179,7 +204,10 @@ export class NodeSubnetManager implements SubnetManager {
     const syncOwnNode = (node: coreV1.Node) => {
       try {
         const subnets = localNodeSubnets(node, config);
-        if (typeof subnets !== "string" && !deepEqual(formatSubnets(subnets), formatSubnets(ownLease)))
+        if (
+          typeof subnets !== "string" &&
+          !deepEqual(formatSubnets(subnets), formatSubnets(ownLease))
+        )
           throw new Error(
             `the podCIDRs of node ${JSON.stringify(nodeName)} changed to ${formatSubnets(subnets)} from ${formatSubnets(ownLease)}`,
           );
@@ -204,7 +232,11 @@ export class NodeSubnetManager implements SubnetManager {
       if (node.metadata.name === nodeName) syncOwnNode(node);
       else if (table.set(node)) publish();
     };
-    informer.on({ add: onNode, update: (_, node) => onNode(node), delete: (node) => table.delete(node) && publish() });
+    informer.on({
+      add: onNode,
+      update: (_, node) => onNode(node),
+      delete: (node) => table.delete(node) && publish(),
+    });
     signal.addEventListener("abort", end, { once: true });
     informer.start();
     void informer.synced.then(publish);
@@ -228,7 +260,8 @@ export class NodeSubnetManager implements SubnetManager {
   }
 }
 
-const formatSubnets = ({ ipv4, ipv6 }: NodeSubnets) => [ipv4, ipv6].flatMap((n) => (n ? [formatNetwork(n)] : [])).join(" and ");
+const formatSubnets = ({ ipv4, ipv6 }: NodeSubnets) =>
+  [ipv4, ipv6].flatMap((n) => (n ? [formatNetwork(n)] : [])).join(" and ");
 
 /** The leases of all other nodes. */
 class NodeTable {
@@ -259,7 +292,8 @@ class NodeTable {
       this.#warnings.delete(name);
     } catch (error) {
       const { message } = error as Error;
-      if (this.#warnings.get(name) !== message) log.warn("Ignoring node with an invalid flannel lease", { node: name, why: message });
+      if (this.#warnings.get(name) !== message)
+        log.warn("Ignoring node with an invalid flannel lease", { node: name, why: message });
       this.#warnings.set(name, message);
     }
     if (deepEqual(before, lease)) return false;

@@ -1,7 +1,14 @@
-// Converts between Node objects and leases: the podCIDRs are the subnets, and annotations hold the attributes (pkg/subnet/kube).
+// Converts between Node objects and leases: the podCIDRs are the subnets, and annotations hold the
+// attributes (pkg/subnet/kube).
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { contains, type Family, formatNetwork, type Network, parseNetwork } from "../../api/rules/ip.ts";
+import {
+  contains,
+  type Family,
+  formatNetwork,
+  type Network,
+  parseNetwork,
+} from "../../api/rules/ip.ts";
 import type { Lease, LeaseAttributes, NetworkConfig } from "../model/types.ts";
 import { decodeBackendType, encodeBackendType, parsePublicAddress } from "./attributes.ts";
 import { nodeLeaseOptions } from "./settings.ts";
@@ -25,7 +32,9 @@ export interface AnnotationNames {
  * The names of annotations under a prefix, as --kube-annotation-prefix takes it:
  * "example.com", "example.com/" or "example.com/name". Throws a RangeError.
  */
-export function annotationNames(prefix = nodeLeaseOptions.annotationPrefix.fallback): AnnotationNames {
+export function annotationNames(
+  prefix = nodeLeaseOptions.annotationPrefix.fallback,
+): AnnotationNames {
   const slashes = prefix.split("/").length - 1;
   if (slashes > 1) throw new RangeError("subnet/kube: prefix can contain at most single slash");
   const fullPrefix = slashes === 0 ? `${prefix}/` : /[/-]$/.test(prefix) ? prefix : `${prefix}-`;
@@ -53,7 +62,8 @@ const nameOf = (node: coreV1.Node) => JSON.stringify(node.metadata.name);
 function podNetworks(node: coreV1.Node, config: NetworkConfig): NodeSubnets {
   const { podCIDR, podCIDRs } = node.spec ?? {};
   const cidrs = podCIDRs?.length ? podCIDRs : podCIDR ? [podCIDR] : [];
-  if (cidrs.length > 2) throw new Error(`node ${nameOf(node)} pod cidrs should be IPv4/IPv6 only or dualstack`);
+  if (cidrs.length > 2)
+    throw new Error(`node ${nameOf(node)} pod cidrs should be IPv4/IPv6 only or dualstack`);
   const networks = cidrs.map(parseNetwork);
   const networkOf = (family: Family) => networks.find((n) => n.family === family);
   return {
@@ -62,10 +72,16 @@ function podNetworks(node: coreV1.Node, config: NetworkConfig): NodeSubnets {
   };
 }
 
-const subnetIfEnabled = (name: "ipv4" | "ipv6", isEnabled: boolean, network: Network | undefined): NodeSubnets =>
-  isEnabled && network ? { [name]: network } : {};
+const subnetIfEnabled = (
+  name: "ipv4" | "ipv6",
+  isEnabled: boolean,
+  network: Network | undefined,
+): NodeSubnets => (isEnabled && network ? { [name]: network } : {});
 
-/** Returns the node's subnets, or a message if they are not assigned yet. Throws if they do not fit the configuration. */
+/**
+ * Returns the node's subnets, or a message if they are not assigned yet. Throws if they do not fit
+ * the configuration.
+ */
 export function localNodeSubnets(node: coreV1.Node, config: NetworkConfig): NodeSubnets | string {
   if (!node.spec?.podCIDR && !node.spec?.podCIDRs?.length)
     return `node ${nameOf(node)} pod cidr not assigned: run the controller manager with --allocate-node-cidrs and --cluster-cidr`;
@@ -75,8 +91,14 @@ export function localNodeSubnets(node: coreV1.Node, config: NetworkConfig): Node
     ["IPv6", config.ipv6, subnets.ipv6],
   ] as const) {
     if (!range) continue;
-    if (!subnet) throw new Error(`node ${nameOf(node)} has no ${family} podCIDR, and the flannel net config sets Enable${family}`);
-    if (subnet.prefix < range.network.prefix || !contains(range.network, { family, value: subnet.base }))
+    if (!subnet)
+      throw new Error(
+        `node ${nameOf(node)} has no ${family} podCIDR, and the flannel net config sets Enable${family}`,
+      );
+    if (
+      subnet.prefix < range.network.prefix ||
+      !contains(range.network, { family, value: subnet.base })
+    )
       throw new Error(
         `subnet "${formatNetwork(range.network)}" specified in the flannel net config doesn't contain "${formatNetwork(subnet)}" PodCIDR of the ${nameOf(node)} node`,
       );
@@ -84,12 +106,22 @@ export function localNodeSubnets(node: coreV1.Node, config: NetworkConfig): Node
   return subnets;
 }
 
-/** Returns undefined if flannel has not annotated the node. Throws if its annotations are incomplete. */
-export function leaseOf(node: coreV1.Node, names: AnnotationNames, config: NetworkConfig): Lease | undefined {
+/**
+ * Returns undefined if flannel has not annotated the node. Throws if its annotations are
+ * incomplete.
+ */
+export function leaseOf(
+  node: coreV1.Node,
+  names: AnnotationNames,
+  config: NetworkConfig,
+): Lease | undefined {
   const annotations = node.metadata.annotations ?? {};
   if (annotations[names.managed] !== "true") return undefined;
   const backendType = decodeBackendType(annotations[names.backendType] ?? "");
-  if (!backendType) throw new Error(`its backend is ${JSON.stringify(annotations[names.backendType])}, which is not supported`);
+  if (!backendType)
+    throw new Error(
+      `its backend is ${JSON.stringify(annotations[names.backendType])}, which is not supported`,
+    );
   const subnets = podNetworks(node, config);
   const publicIP = parsePublicAddress(annotations[names.publicIP], "IPv4");
   const publicIPv6 = parsePublicAddress(annotations[names.publicIPv6], "IPv6");
@@ -112,24 +144,37 @@ export function leaseOf(node: coreV1.Node, names: AnnotationNames, config: Netwo
 }
 
 /** Throws on invalid JSON. */
-function parseBackendData(name: "backendData" | "backendV6Data", text: string | undefined): Partial<LeaseAttributes> {
+function parseBackendData(
+  name: "backendData" | "backendV6Data",
+  text: string | undefined,
+): Partial<LeaseAttributes> {
   if (!text) return {};
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw new Error(`its ${name === "backendData" ? "backend-data" : "backend-v6-data"} is not JSON: ${JSON.stringify(text)}`, {
-      cause: error,
-    });
+    throw new Error(
+      `its ${name === "backendData" ? "backend-data" : "backend-v6-data"} is not JSON: ${JSON.stringify(text)}`,
+      {
+        cause: error,
+      },
+    );
   }
   return value === null ? {} : { [name]: value };
 }
 
 /** The annotations that are missing from the node or outdated. */
-export function missingAnnotations(node: coreV1.Node, names: AnnotationNames, attributes: LeaseAttributes): Record<string, string> {
+export function missingAnnotations(
+  node: coreV1.Node,
+  names: AnnotationNames,
+  attributes: LeaseAttributes,
+): Record<string, string> {
   const current = node.metadata.annotations ?? {};
   const { backendType, backendData, backendV6Data, publicIP, publicIPv6 } = attributes;
-  const desired: Record<string, string> = { [names.managed]: "true", [names.backendType]: encodeBackendType(backendType) };
+  const desired: Record<string, string> = {
+    [names.managed]: "true",
+    [names.backendType]: encodeBackendType(backendType),
+  };
   // Upstream expects the IPv4 annotations for every backend except vxlan, even if they are empty.
   if (backendType !== "vxlan" || backendData != null) {
     desired[names.backendData] = JSON.stringify(backendData ?? null);
@@ -139,11 +184,19 @@ export function missingAnnotations(node: coreV1.Node, names: AnnotationNames, at
     desired[names.backendV6Data] = JSON.stringify(backendV6Data ?? null);
     desired[names.publicIPv6] = current[names.publicIPv6Overwrite] || publicIPv6;
   }
-  return Object.fromEntries(Object.entries(desired).filter(([name, value]) => current[name] !== value));
+  return Object.fromEntries(
+    Object.entries(desired).filter(([name, value]) => current[name] !== value),
+  );
 }
 
-/** The node's previous backend data, and the public IPs that an administrator set. Invalid values are ignored. */
-export function storedAttributesOf(node: coreV1.Node, names: AnnotationNames): Partial<LeaseAttributes> {
+/**
+ * The node's previous backend data, and the public IPs that an administrator set. Invalid values
+ * are ignored.
+ */
+export function storedAttributesOf(
+  node: coreV1.Node,
+  names: AnnotationNames,
+): Partial<LeaseAttributes> {
   const annotations = node.metadata.annotations ?? {};
   const publicIP = parsePublicAddress(annotations[names.nodePublicIP], "IPv4");
   const publicIPv6 = parsePublicAddress(annotations[names.nodePublicIPv6], "IPv6");

@@ -10,13 +10,18 @@ import { EtcdSubnetManager } from "./etcd.ts";
 import { host, neverAborted, PREFIX, put, subnets, unreliable } from "./testing.ts";
 
 const networks = {
-  "a network with spare subnets": { config: '{"Network": "10.5.0.0/16", "Backend": {"Type": "host-gw"}}', hosts: 24 },
+  "a network with spare subnets": {
+    config: '{"Network": "10.5.0.0/16", "Backend": {"Type": "host-gw"}}',
+    hosts: 24,
+  },
   "a network with as many subnets as hosts": {
-    config: '{"Network": "10.5.0.0/20", "SubnetMin": "10.5.1.0", "SubnetMax": "10.5.12.0", "Backend": {"Type": "host-gw"}}',
+    config:
+      '{"Network": "10.5.0.0/20", "SubnetMin": "10.5.1.0", "SubnetMax": "10.5.12.0", "Backend": {"Type": "host-gw"}}',
     hosts: 12,
   },
   "a dual-stack network": {
-    config: '{"Network": "10.5.0.0/19", "EnableIPv6": true, "IPv6Network": "fd00:5::/59", "Backend": {"Type": "host-gw"}}',
+    config:
+      '{"Network": "10.5.0.0/19", "EnableIPv6": true, "IPv6Network": "fd00:5::/59", "Backend": {"Type": "host-gw"}}',
     hosts: 16,
   },
 };
@@ -46,8 +51,16 @@ async function acquireAll(seed: number, config: string, hosts: number): Promise<
   await put(store, `${PREFIX}/config`, config);
   let waiting = hosts;
   const acquisitions = Array.from({ length: hosts }, async (_, n) => {
-    const manager = new EtcdSubnetManager({ store: unreliable(store, random.next), clock, random: random.next });
-    const lease = await manager.acquireLease(await manager.networkConfig(neverAborted), host(n), neverAborted);
+    const manager = new EtcdSubnetManager({
+      store: unreliable(store, random.next),
+      clock,
+      random: random.next,
+    });
+    const lease = await manager.acquireLease(
+      await manager.networkConfig(neverAborted),
+      host(n),
+      neverAborted,
+    );
     waiting--;
     return lease;
   });
@@ -64,7 +77,12 @@ async function acquireAll(seed: number, config: string, hosts: number): Promise<
   }
   await failed;
   const leases = await Promise.all(acquisitions);
-  const owners = Object.values(await subnets(store)).map((value) => (JSON.parse(value) as { PublicIP: string }).PublicIP);
-  expect([seed, owners.sort()]).toEqual([seed, leases.map((lease) => lease.attributes.publicIP!).sort()]);
+  const owners = Object.values(await subnets(store)).map(
+    (value) => (JSON.parse(value) as { PublicIP: string }).PublicIP,
+  );
+  expect([seed, owners.sort()]).toEqual([
+    seed,
+    leases.map((lease) => lease.attributes.publicIP!).sort(),
+  ]);
   return leases;
 }

@@ -1,7 +1,14 @@
 // flannel's keys in etcd: the configuration, and a key for each subnet that a
 // host has (pkg/subnet/etcd).
 import { posix } from "node:path";
-import type { KeyValue, Op, StoreClient, Watch, WatchEvent, WatchHandler } from "../../client/etcd.ts";
+import type {
+  KeyValue,
+  Op,
+  StoreClient,
+  Watch,
+  WatchEvent,
+  WatchHandler,
+} from "../../client/etcd.ts";
 import { NetworkConfigError, parseNetworkConfig } from "../model/config.ts";
 import type { LeaseAttributes, NetworkConfig } from "../model/types.ts";
 import { encodeAttributes } from "./attributes.ts";
@@ -35,16 +42,25 @@ export class SubnetRegistry {
     const { kvs } = await this.#store.range(bytes(this.configKey));
     if (!kvs[0]) return undefined;
     try {
-      const config = parseNetworkConfig(new TextDecoder("utf-8", { ignoreBOM: true }).decode(kvs[0].value), "etcd");
+      const config = parseNetworkConfig(
+        new TextDecoder("utf-8", { ignoreBOM: true }).decode(kvs[0].value),
+        "etcd",
+      );
       if (config.ipv4) return config;
-      throw new NetworkConfigError("leases in etcd are keyed by IPv4 subnet: set EnableIPv4 to true, or use --kube-subnet-mgr");
+      throw new NetworkConfigError(
+        "leases in etcd are keyed by IPv4 subnet: set EnableIPv4 to true, or use --kube-subnet-mgr",
+      );
     } catch (error) {
-      throw new NetworkConfigError(`${this.configKey}: ${(error as Error).message}`, { cause: error });
+      throw new NetworkConfigError(`${this.configKey}: ${(error as Error).message}`, {
+        cause: error,
+      });
     }
   }
 
   async list(): Promise<{ rows: LeaseRecord[]; revision: number }> {
-    const { kvs, revision } = await this.#store.range(this.#subnetRange.key, { end: this.#subnetRange.end });
+    const { kvs, revision } = await this.#store.range(this.#subnetRange.key, {
+      end: this.#subnetRange.end,
+    });
     return { rows: this.#rows(kvs), revision };
   }
 
@@ -61,14 +77,24 @@ export class SubnetRegistry {
   }
 
   /**
-   * Writes the lease if its key is unchanged since `before`, or still absent. Returns undefined if it changed, or if
-   * the subnet overlaps another lease.
+   * Writes the lease if its key is unchanged since `before`, or still absent. Returns undefined if
+   * it changed, or if the subnet overlaps another lease.
    */
-  async putSubnet(subnets: SubnetPair, attributes: LeaseAttributes, before?: LeaseRecord): Promise<{ ttl?: number } | undefined> {
+  async putSubnet(
+    subnets: SubnetPair,
+    attributes: LeaseAttributes,
+    before?: LeaseRecord,
+  ): Promise<{ ttl?: number } | undefined> {
     const key = this.#key(subnets);
-    // A key without an etcd lease is a permanent subnet reservation, so do not attach an etcd lease when updating it.
+    // A key without an etcd lease is a permanent subnet reservation, so do not attach an etcd lease
+    // when updating it.
     const lease = before?.lease === 0n ? undefined : await this.#store.leaseGrant(SUBNET_TTL);
-    const put: Op = { type: "put", key, value: bytes(encodeAttributes(attributes)), ...(lease ? { lease: lease.id } : {}) };
+    const put: Op = {
+      type: "put",
+      key,
+      value: bytes(encodeAttributes(attributes)),
+      ...(lease ? { lease: lease.id } : {}),
+    };
     const { succeeded, results, revision } = await this.#store.txn(
       [{ key, target: "modRevision", op: "=", value: before?.modRevision ?? 0 }],
       [put, { type: "range", ...this.#subnetRange }],
@@ -77,7 +103,9 @@ export class SubnetRegistry {
     // The range ran in the same transaction, so all other leases in it are older.
     const created: StoredLease = { ...subnets, createRevision: revision };
     const collides =
-      !before && rangeResult?.type === "range" && this.#rows(rangeResult.kvs).some((row) => isOlderOverlappingLease(row, created));
+      !before &&
+      rangeResult?.type === "range" &&
+      this.#rows(rangeResult.kvs).some((row) => isOlderOverlappingLease(row, created));
     if (collides) await this.remove(subnets, revision);
     if (succeeded && !collides) return lease ? { ttl: lease.ttl } : {};
     if (lease) await this.#store.leaseRevoke(lease.id);
@@ -87,7 +115,10 @@ export class SubnetRegistry {
   /** Deletes a lease, unless its key was modified after `modRevision`. */
   async remove(subnets: SubnetPair, modRevision: number): Promise<void> {
     const key = this.#key(subnets);
-    await this.#store.txn([{ key, target: "modRevision", op: "=", value: modRevision }], [{ type: "delete", key }]);
+    await this.#store.txn(
+      [{ key, target: "modRevision", op: "=", value: modRevision }],
+      [{ type: "delete", key }],
+    );
   }
 
   /** Renews the etcd lease, and returns its TTL in seconds. Throws StoreError. */
@@ -96,11 +127,18 @@ export class SubnetRegistry {
   }
 
   /** Watches the subnet keys after `revision`. */
-  watch(revision: number, onEvents: (events: [name: string, event: WatchEvent][]) => void, closed: WatchHandler["closed"]): Watch {
+  watch(
+    revision: number,
+    onEvents: (events: [name: string, event: WatchEvent][]) => void,
+    closed: WatchHandler["closed"],
+  ): Watch {
     return this.#store.watch(
       this.#subnetRange.key,
       { end: this.#subnetRange.end, startRevision: revision + 1 },
-      { events: (events) => onEvents(events.map((event) => [this.#nameOf(event.kv), event])), closed },
+      {
+        events: (events) => onEvents(events.map((event) => [this.#nameOf(event.kv), event])),
+        closed,
+      },
     );
   }
 }

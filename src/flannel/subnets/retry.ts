@@ -1,5 +1,5 @@
-// Retries an operation with backoff, for example while etcd is down or a node has no podCIDR. The current reason is
-// exposed for readiness, and logged when it changes.
+// Retries an operation with backoff, for example while etcd is down or a node has no podCIDR. The
+// current reason is exposed for readiness, and logged when it changes.
 
 import type { Logger } from "../../platform/log.ts";
 import { Backoff } from "../../platform/time/backoff.ts";
@@ -33,7 +33,9 @@ export class Retrier {
     this.#waitingFor = what;
   }
 
-  /** Returns the result of the first successful attempt. Throws the signal's reason when it aborts. */
+  /**
+   * Returns the result of the first successful attempt. Throws the signal's reason when it aborts.
+   */
   async retry<T>(what: string, signal: AbortSignal, attempt: () => Promise<T>): Promise<T> {
     const backoff = new Backoff({ initial: 200, max: 5000, factor: 2, jitter: 0.2 });
     for (;;) {

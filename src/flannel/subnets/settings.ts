@@ -2,9 +2,21 @@
 import { integer, text } from "../../api/options/option.ts";
 
 export const etcdLeaseOptions = {
-  prefix: { ...text("KEY", "/coreos.com/network", "etcd key prefix of the network configuration and subnet leases"), flag: "etcd-prefix" },
+  prefix: {
+    ...text(
+      "KEY",
+      "/coreos.com/network",
+      "etcd key prefix of the network configuration and subnet leases",
+    ),
+    flag: "etcd-prefix",
+  },
   renewMargin: {
-    ...integer("MINUTES", 60, "minutes before its expiry at which a subnet lease in etcd is renewed", [1, 1439]),
+    ...integer(
+      "MINUTES",
+      60,
+      "minutes before its expiry at which a subnet lease in etcd is renewed",
+      [1, 1439],
+    ),
     flag: "subnet-lease-renew-margin",
   },
 };

@@ -1,5 +1,5 @@
-// Simulates weeks in which hosts start, crash, lose etcd and sleep past their lease's expiry, and administrators delete
-// keys. Each seed is one history.
+// Simulates weeks in which hosts start, crash, lose etcd and sleep past their lease's expiry, and
+// administrators delete keys. Each seed is one history.
 import { expect, test } from "bun:test";
 import { formatNetwork } from "../../api/rules/ip.ts";
 import { type StoreClient, StoreError, type Watch } from "../../client/etcd.ts";
@@ -50,7 +50,8 @@ class Connection {
                 next = revision + 1;
                 handler.events(events, revision);
               },
-              closed: (reason) => reason.compacted !== undefined && current === inner && handler.closed(reason),
+              closed: (reason) =>
+                reason.compacted !== undefined && current === inner && handler.closed(reason),
             },
           );
           current = inner;
@@ -83,14 +84,23 @@ interface Host {
 }
 
 /** Like the daemon, acquires a new lease after losing one. */
-async function runHost(self: Host, n: number, clock: SimulatedClock, random: () => number): Promise<void> {
+async function runHost(
+  self: Host,
+  n: number,
+  clock: SimulatedClock,
+  random: () => number,
+): Promise<void> {
   const { signal } = self.stop;
   const manager = new EtcdSubnetManager({ store: self.line.client, clock, random });
   while (!signal.aborted) {
     try {
       const own = await manager.acquireLease(await manager.networkConfig(signal), host(n), signal);
       self.subnet = formatNetwork(own.ipv4!);
-      await manager.watchLeases(own, (others) => (self.others = others.map((l) => formatNetwork(l.ipv4!))), signal);
+      await manager.watchLeases(
+        own,
+        (others) => (self.others = others.map((l) => formatNetwork(l.ipv4!))),
+        signal,
+      );
     } catch (error) {
       if (!signal.aborted && (error as Error).name !== "LeaseLostError") throw error;
     }
@@ -117,7 +127,11 @@ async function history(seed: number): Promise<void> {
     hosts.get(n)?.stop.abort(new Error("crashed"));
     hosts.delete(n);
   };
-  await put(store, `${PREFIX}/config`, '{"Network": "10.5.0.0/20", "SubnetMax": "10.5.6.0", "Backend": {"Type": "host-gw"}}');
+  await put(
+    store,
+    `${PREFIX}/config`,
+    '{"Network": "10.5.0.0/20", "SubnetMax": "10.5.6.0", "Backend": {"Type": "host-gw"}}',
+  );
 
   const steps: Record<string, (n: number) => unknown> = {
     start: (n) => {
@@ -141,7 +155,10 @@ async function history(seed: number): Promise<void> {
     },
     compact: async () => {
       // A revision can be compacted only once.
-      const { revision } = await store.txn([], [{ type: "put", key: Buffer.from("/other"), value: new Uint8Array() }]);
+      const { revision } = await store.txn(
+        [],
+        [{ type: "put", key: Buffer.from("/other"), value: new Uint8Array() }],
+      );
       await store.compact(revision);
     },
     sleep: () => clock.stepWallClock(random.below(30) * HOUR),
@@ -149,7 +166,17 @@ async function history(seed: number): Promise<void> {
     hours: () => pass(random.below(30) * HOUR),
   };
   for (let i = 0; i < 60; i++) {
-    const step = random.weighted({ start: 6, crash: 1, break: 2, mend: 2, delete: 1, compact: 1, sleep: 0.5, minutes: 4, hours: 1 });
+    const step = random.weighted({
+      start: 6,
+      crash: 1,
+      break: 2,
+      mend: 2,
+      delete: 1,
+      compact: 1,
+      sleep: 0.5,
+      minutes: 4,
+      hours: 1,
+    });
     await steps[step]!(random.below(HOSTS));
   }
   for (const { line } of hosts.values()) line.broken = false;
@@ -161,8 +188,16 @@ async function history(seed: number): Promise<void> {
   }));
   for (const [n, { subnet, others }] of hosts) {
     const { publicIP } = host(n);
-    expect([seed, n, leases.find((lease) => lease.subnet === subnet)?.publicIP]).toEqual([seed, n, publicIP]);
-    expect([seed, n, others]).toEqual([seed, n, leases.filter((lease) => lease.publicIP !== publicIP).map((lease) => lease.subnet)]);
+    expect([seed, n, leases.find((lease) => lease.subnet === subnet)?.publicIP]).toEqual([
+      seed,
+      n,
+      publicIP,
+    ]);
+    expect([seed, n, others]).toEqual([
+      seed,
+      n,
+      leases.filter((lease) => lease.publicIP !== publicIP).map((lease) => lease.subnet),
+    ]);
   }
   for (const n of [...hosts.keys()]) crash(n);
   await pass(MINUTE);

@@ -14,9 +14,18 @@ export interface StoreFlags {
 }
 
 /** Creates a client that connects on first use. Throws an Error that names an invalid flag. */
-export function openStore({ endpoints, keyfile, certfile, cafile, username, password }: StoreFlags): StoreClient {
-  if (!keyfile !== !certfile) throw new Error("--etcd-keyfile and --etcd-certfile must be set together");
-  if (!username !== !password) throw new Error("--etcd-username and --etcd-password must be set together");
+export function openStore({
+  endpoints,
+  keyfile,
+  certfile,
+  cafile,
+  username,
+  password,
+}: StoreFlags): StoreClient {
+  if (!keyfile !== !certfile)
+    throw new Error("--etcd-keyfile and --etcd-certfile must be set together");
+  if (!username !== !password)
+    throw new Error("--etcd-username and --etcd-password must be set together");
   const read = (flag: string, path: string | undefined) => {
     try {
       return path ? readFileSync(path, "utf8") : undefined;
@@ -24,7 +33,11 @@ export function openStore({ endpoints, keyfile, certfile, cafile, username, pass
       throw new Error(`--${flag}: ${(error as Error).message}`, { cause: error });
     }
   };
-  const tls = { ca: read("etcd-cafile", cafile), cert: read("etcd-certfile", certfile), key: read("etcd-keyfile", keyfile) };
+  const tls = {
+    ca: read("etcd-cafile", cafile),
+    cert: read("etcd-certfile", certfile),
+    key: read("etcd-keyfile", keyfile),
+  };
   const secure = Boolean(cafile || certfile);
   return new EtcdClient({
     endpoints: endpoints

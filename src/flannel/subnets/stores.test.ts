@@ -73,14 +73,23 @@ const stores: Record<string, () => Promise<Served>> = {
     const members = await startEtcdMembers(1);
     open.push(() => members[Symbol.asyncDispose]());
     const [endpoint] = members.endpoints as [string];
-    return { client: client(endpoint), endpoint, stop: () => members.kill(0), restart: async () => members.start(0) };
+    return {
+      client: client(endpoint),
+      endpoint,
+      stop: () => members.kill(0),
+      restart: async () => members.start(0),
+    };
   },
 };
 
 /** Watches the leases as a host, and records the latest update. */
 async function follow(store: StoreClient, n: number) {
   const manager = new EtcdSubnetManager({ store, random: () => 0 });
-  const own = await manager.acquireLease(await manager.networkConfig(neverAborted), host(n), neverAborted);
+  const own = await manager.acquireLease(
+    await manager.networkConfig(neverAborted),
+    host(n),
+    neverAborted,
+  );
   const seen = { peers: undefined as string[] | undefined, subnet: formatNetwork(own.ipv4!) };
   const stopping = new AbortController();
   const ended = manager.watchLeases(
@@ -101,25 +110,28 @@ async function follow(store: StoreClient, n: number) {
 for (const [name, start] of Object.entries(stores)) {
   const skip = name !== "our store" && lacks("etcd");
 
-  test.skipIf(skip)(`on ${name} leases survive its restart, and later changes are seen`, async () => {
-    const served = await start();
-    await put(served.client, `${PREFIX}/config`, CONFIG);
-    const a = await follow(served.client, 1);
-    const b = await follow(served.client, 2);
-    expect([a.subnet, b.subnet]).toEqual(["10.5.1.0/24", "10.5.2.0/24"]);
-    await until("the other host", () => a.peers?.length === 1);
-    await served.stop();
-    expect(a.peers).toEqual(["10.5.2.0/24"]);
-    await served.restart();
-    const writer = client(served.endpoint);
-    await put(writer, `${PREFIX}/subnets/10.5.9.0-24`, leaseOfHost(9));
-    await until("the host that came after", () => a.peers?.length === 2 && b.peers?.length === 2);
-    expect(await subnets(writer)).toEqual({
-      "10.5.1.0-24": leaseOfHost(1),
-      "10.5.2.0-24": leaseOfHost(2),
-      "10.5.9.0-24": leaseOfHost(9),
-    });
-  });
+  test.skipIf(skip)(
+    `on ${name} leases survive its restart, and later changes are seen`,
+    async () => {
+      const served = await start();
+      await put(served.client, `${PREFIX}/config`, CONFIG);
+      const a = await follow(served.client, 1);
+      const b = await follow(served.client, 2);
+      expect([a.subnet, b.subnet]).toEqual(["10.5.1.0/24", "10.5.2.0/24"]);
+      await until("the other host", () => a.peers?.length === 1);
+      await served.stop();
+      expect(a.peers).toEqual(["10.5.2.0/24"]);
+      await served.restart();
+      const writer = client(served.endpoint);
+      await put(writer, `${PREFIX}/subnets/10.5.9.0-24`, leaseOfHost(9));
+      await until("the host that came after", () => a.peers?.length === 2 && b.peers?.length === 2);
+      expect(await subnets(writer)).toEqual({
+        "10.5.1.0-24": leaseOfHost(1),
+        "10.5.2.0-24": leaseOfHost(2),
+        "10.5.9.0-24": leaseOfHost(9),
+      });
+    },
+  );
 
   test.skipIf(skip)(`on ${name} leases are relisted after a compaction`, async () => {
     const { client: store } = await start();
@@ -184,14 +196,22 @@ test.skipIf(lacks("etcd"))(
     );
     open.push(() => etcd[Symbol.asyncDispose]());
     const [hostname, port] = etcd.endpoint.split(":") as [string, string];
-    using channel = connect({ host: hostname, port: Number(port) }, { tls: { ca: pki.ca, cert: flannel.cert, key: flannel.key } });
+    using channel = connect(
+      { host: hostname, port: Number(port) },
+      { tls: { ca: pki.ca, cert: flannel.cert, key: flannel.key } },
+    );
     const auth = createClient(Auth, channel);
     await auth.userAdd({ name: "root", password: "secret" });
     await auth.roleAdd({ name: "root" }).catch(() => {}); // Newer releases already have the role.
     await auth.userGrantRole({ user: "root", role: "root" });
     await auth.authEnable({});
 
-    const flags = { endpoints: `https://127.0.0.1:1, ${etcd.endpoint}`, certfile, keyfile, cafile: ca };
+    const flags = {
+      endpoints: `https://127.0.0.1:1, ${etcd.endpoint}`,
+      certfile,
+      keyfile,
+      cafile: ca,
+    };
     const store = openStore({ ...flags, username: "root", password: "secret" });
     open.push(() => store.close());
     await put(store, `${PREFIX}/config`, CONFIG);
@@ -199,14 +219,20 @@ test.skipIf(lacks("etcd"))(
 
     const guess = openStore({ ...flags, username: "root", password: "guess" });
     open.push(() => guess.close());
-    await expect(new EtcdSubnetManager({ store: guess }).networkConfig(neverAborted)).rejects.toThrow("authentication failed");
+    await expect(
+      new EtcdSubnetManager({ store: guess }).networkConfig(neverAborted),
+    ).rejects.toThrow("authentication failed");
   },
 );
 
 test("a flag without its required partner is rejected by name", () => {
   const endpoints = "http://127.0.0.1:2379";
-  expect(() => openStore({ endpoints, keyfile: "/nowhere/key" })).toThrow("--etcd-keyfile and --etcd-certfile must be set together");
-  expect(() => openStore({ endpoints, username: "root" })).toThrow("--etcd-username and --etcd-password must be set together");
+  expect(() => openStore({ endpoints, keyfile: "/nowhere/key" })).toThrow(
+    "--etcd-keyfile and --etcd-certfile must be set together",
+  );
+  expect(() => openStore({ endpoints, username: "root" })).toThrow(
+    "--etcd-username and --etcd-password must be set together",
+  );
   expect(() => openStore({ endpoints, cafile: "/nowhere/ca" })).toThrow("--etcd-cafile: ENOENT");
   expect(() => openStore({ endpoints: "http://" })).toThrow('"http://" is not an etcd endpoint');
   expect(() => openStore({ endpoints: " , " })).toThrow("at least one etcd endpoint is required");

@@ -38,7 +38,11 @@ test("subnet.env has upstream's lines, and is written atomically", () => {
 
 test("the subnet file round-trips", () => {
   const path = join(dir, "subnet.env");
-  const lease: Lease = { ipv4: parseNetwork("10.42.3.0/24"), ipv6: parseNetwork("2001:cafe:42:3::/64"), attributes };
+  const lease: Lease = {
+    ipv4: parseNetwork("10.42.3.0/24"),
+    ipv6: parseNetwork("2001:cafe:42:3::/64"),
+    attributes,
+  };
   writeSubnetFile(path, dual, lease, 1430, false);
   expect(readSubnetFile(path)).toEqual({
     network: dual.ipv4!.network,

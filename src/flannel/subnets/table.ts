@@ -22,9 +22,16 @@ export interface LeaseRecord extends StoredLease {
 export function decodeLeaseRecord(name: string, kv: KeyValue): LeaseRecord | undefined {
   const subnets = parseSubnetKey(name);
   if (!subnets) return undefined;
-  const row = { ...subnets, name, lease: kv.lease, createRevision: kv.createRevision, modRevision: kv.modRevision };
+  const row = {
+    ...subnets,
+    name,
+    lease: kv.lease,
+    createRevision: kv.createRevision,
+    modRevision: kv.modRevision,
+  };
   // A manual reservation such as 10.5.1.1-24 is not canonical, so no host would find it.
-  if (subnetKey(subnets) !== name) return { ...row, problem: `its key must be ${subnetKey(subnets)}` };
+  if (subnetKey(subnets) !== name)
+    return { ...row, problem: `its key must be ${subnetKey(subnets)}` };
   return { ...row, ...decodeAttributes(new TextDecoder().decode(kv.value)) };
 }
 
@@ -77,7 +84,8 @@ export class LeaseTable {
     const before = this.#entries.get(row.name);
     this.#entries.set(row.name, entry);
     if (!deepEqual(before?.lease, entry.lease)) this.#changed = true;
-    if (entry.problem !== undefined && entry.problem !== before?.problem) this.#warnings.push(`${row.name}: ${entry.problem}`);
+    if (entry.problem !== undefined && entry.problem !== before?.problem)
+      this.#warnings.push(`${row.name}: ${entry.problem}`);
   }
 
   #delete(name: string): void {
@@ -89,22 +97,29 @@ export class LeaseTable {
     // The host's own current or previous lease must not become a route.
     if (name === this.#name || publicIP === this.#attributes?.publicIP) return {};
     if (!attributes) return { problem };
-    if (subnetsOverlap({ ipv4, ipv6 }, this.#ownSubnets)) return { problem: `it overlaps this host's ${this.#name}` };
+    if (subnetsOverlap({ ipv4, ipv6 }, this.#ownSubnets))
+      return { problem: `it overlaps this host's ${this.#name}` };
     return { lease: { ipv4, ...(ipv6 ? { ipv6 } : {}), attributes } };
   }
 
   ownLeaseState(): OwnLeaseState {
     const row = this.#entries.get(this.#name)?.row;
-    if (row?.attributes && deepEqual(row.attributes, this.#attributes)) return { status: "held", row };
+    if (row?.attributes && deepEqual(row.attributes, this.#attributes))
+      return { status: "held", row };
     const subnet = formatNetwork(this.#ownSubnets.ipv4);
     if (row && row.publicIP === this.#attributes?.publicIP)
       return {
         status: "lost",
         reason: `another flannel with public IP ${row.publicIP} has taken over the lease of ${subnet}: run one flannel per host, each with its own address`,
       };
-    const newOwner = row ?? [...this.#entries.values()].find((other) => subnetsOverlap(other.row, this.#ownSubnets))?.row;
+    const newOwner =
+      row ??
+      [...this.#entries.values()].find((other) => subnetsOverlap(other.row, this.#ownSubnets))?.row;
     return newOwner
-      ? { status: "lost", reason: `the lease of ${subnet} was lost to ${newOwner.publicIP ?? "another host"}` }
+      ? {
+          status: "lost",
+          reason: `the lease of ${subnet} was lost to ${newOwner.publicIP ?? "another host"}`,
+        }
       : { status: "gone" };
   }
 

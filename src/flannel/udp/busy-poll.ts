@@ -5,13 +5,22 @@
 
 /** How long to poll before sleeping, in ms. Covers a round trip on a LAN. */
 const POLL_WINDOW_MS = 0.2;
-/** Polling starts after this many waits in a row that ended within the window. An occasional request causes only one or two. */
+/**
+ * Polling starts after this many waits in a row that ended within the window. An occasional request
+ * causes only one or two.
+ */
 const MIN_STREAK = 3;
 /** More bytes than this between two waits are a bulk transfer, which polling does not speed up. */
 const BULK_TRANSFER_BYTES = 16_384;
-/** A yield that takes longer than this many ms is contended: a CPU-bound thread ran for its whole time slice. */
+/**
+ * A yield that takes longer than this many ms is contended: a CPU-bound thread ran for its whole
+ * time slice.
+ */
 const CONTENDED_YIELD_MS = 0.5;
-/** The budget for time lost to contended yields: a fraction of elapsed time, and a burst in ms. Polling pauses above it. */
+/**
+ * The budget for time lost to contended yields: a fraction of elapsed time, and a burst in ms.
+ * Polling pauses above it.
+ */
 const LOSS_RATE = 0.02;
 const LOSS_BURST = 10;
 
@@ -29,7 +38,9 @@ export interface Poller {
 export class BusyPoll {
   readonly #poller: Poller;
   #streak = 0;
-  /** The time at which the delay lost to contended yields falls back within the LOSS_RATE budget. */
+  /**
+   * The time at which the delay lost to contended yields falls back within the LOSS_RATE budget.
+   */
   #budgetRestoredAt = 0;
 
   constructor(poller: Poller) {
@@ -43,21 +54,26 @@ export class BusyPoll {
   wait(bytes: number): void {
     if (bytes > BULK_TRANSFER_BYTES) this.#streak = 0;
     const start = this.#poller.now();
-    const shouldPoll = this.#streak >= MIN_STREAK && (this.#budgetRestoredAt - start) * LOSS_RATE < LOSS_BURST;
+    const shouldPoll =
+      this.#streak >= MIN_STREAK && (this.#budgetRestoredAt - start) * LOSS_RATE < LOSS_BURST;
     if (!shouldPoll || !this.#poll(start)) this.#poller.sleep();
-    this.#streak = this.#poller.now() - start <= POLL_WINDOW_MS ? Math.min(this.#streak + 1, MIN_STREAK) : 0;
+    this.#streak =
+      this.#poller.now() - start <= POLL_WINDOW_MS ? Math.min(this.#streak + 1, MIN_STREAK) : 0;
   }
 
   /** Returns whether a descriptor became ready within the window. */
   #poll(start: number): boolean {
     for (let before = start; before - start < POLL_WINDOW_MS; ) {
-      // Yield first, because the process that received the last packet is often waiting in this CPU's run queue.
+      // Yield first, because the process that received the last packet is often waiting in this
+      // CPU's run queue.
       this.#poller.yield();
       const after = this.#poller.now();
-      // A contended yield adds latency: a sleeping worker would preempt the CPU-bound thread when a packet arrives, but a worker
-      // that has yielded must wait. Charge the delay to the budget.
+      // A contended yield adds latency: a sleeping worker would preempt the CPU-bound thread when a
+      // packet arrives, but a worker that has yielded must wait. Charge the delay to the budget.
       if (after - before > CONTENDED_YIELD_MS)
-        this.#budgetRestoredAt = Math.max(this.#budgetRestoredAt, after) + Math.min(after - before, LOSS_BURST) / LOSS_RATE;
+        this.#budgetRestoredAt =
+          Math.max(this.#budgetRestoredAt, after) +
+          Math.min(after - before, LOSS_BURST) / LOSS_RATE;
       if (this.#poller.ready()) return true;
       before = after;
     }

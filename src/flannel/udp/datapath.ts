@@ -14,7 +14,9 @@ export class DataPath {
   readonly #workerExited: Promise<void>;
   #running = true;
 
-  /** Starts forwarding between the TUN device and the socket. The caller closes both descriptors. */
+  /**
+   * Starts forwarding between the TUN device and the socket. The caller closes both descriptors.
+   */
   constructor(memory: OverlayMemory, tun: number, socket: number) {
     this.#memory = memory;
     memory.stopRequested = false;
@@ -31,7 +33,12 @@ export class DataPath {
       log.error("UDP backend worker thread failed", event.message);
       end();
     };
-    worker.postMessage({ memory: memory.memory, tun, socket, wake: this.#wake.fd } satisfies WorkerTask);
+    worker.postMessage({
+      memory: memory.memory,
+      tun,
+      socket,
+      wake: this.#wake.fd,
+    } satisfies WorkerTask);
   }
 
   /** False once the worker was stopped, has failed, or has lost its device. */

@@ -1,4 +1,5 @@
-// The TypeScript reference for the WebAssembly kernel's writes to the TUN device: packets and ICMP errors.
+// The TypeScript reference for the WebAssembly kernel's writes to the TUN device: packets and ICMP
+// errors.
 import * as L from "../../../wasm/overlay/layout.ts";
 import { icmpTypes, maxQuotedBytes, maySendIcmp } from "./icmp-twin.ts";
 import type { PacketMemory } from "./packet-twin.ts";
@@ -26,7 +27,18 @@ export interface Write {
 
 export type DeviceTwin = ReturnType<typeof deviceTwin>;
 
-export function deviceTwin({ v, u8, u32, hasOffload, setPointer, setU64, isV6, sumWords, checksum, pseudoHeaderSum }: PacketMemory) {
+export function deviceTwin({
+  v,
+  u8,
+  u32,
+  hasOffload,
+  setPointer,
+  setU64,
+  isV6,
+  sumWords,
+  checksum,
+  pseudoHeaderSum,
+}: PacketMemory) {
   let writes: Write[] = [];
   let icmpErrorCount = 0;
   const begin = () => {
@@ -38,7 +50,9 @@ export function deviceTwin({ v, u8, u32, hasOffload, setPointer, setU64, isV6, s
     let iovec = area + L.WRITE_IOVECS;
     for (const [i, { iovecs }] of writes.entries()) {
       const record = area + L.WRITES + i * L.WRITE_BYTES;
-      const all = hasOffload(L.OFFLOAD_HEADER) ? [[record + VIRTIO_HEADER_OFFSET, L.HEADER_BYTES] as const, ...iovecs] : iovecs;
+      const all = hasOffload(L.OFFLOAD_HEADER)
+        ? [[record + VIRTIO_HEADER_OFFSET, L.HEADER_BYTES] as const, ...iovecs]
+        : iovecs;
       v.setUint32(record, iovec, true);
       v.setUint32(record + 4, all.length, true);
       for (const [at, length] of all) {
@@ -52,8 +66,15 @@ export function deviceTwin({ v, u8, u32, hasOffload, setPointer, setU64, isV6, s
 
   function queueIcmpError(area: number, at: number, length: number, reason: number): void {
     const v6 = isV6(at);
-    const device = v6 ? u8.slice(L.DEVICE6, L.DEVICE6 + 16) : u8.slice(L.DEVICE4, L.DEVICE4 + 4).reverse();
-    if (icmpErrorCount === L.ICMP_ERRORS_MAX || device.every((b) => b === 0) || !maySendIcmp(u8.subarray(at, at + length))) return;
+    const device = v6
+      ? u8.slice(L.DEVICE6, L.DEVICE6 + 16)
+      : u8.slice(L.DEVICE4, L.DEVICE4 + 4).reverse();
+    if (
+      icmpErrorCount === L.ICMP_ERRORS_MAX ||
+      device.every((b) => b === 0) ||
+      !maySendIcmp(u8.subarray(at, at + length))
+    )
+      return;
     const to = area + L.ICMP_ERRORS + icmpErrorCount * L.ICMP_ERROR_BYTES;
     const ip = v6 ? 40 : 20;
     const quoted = Math.min(length, maxQuotedBytes(v6));
@@ -67,11 +88,17 @@ export function deviceTwin({ v, u8, u32, hasOffload, setPointer, setU64, isV6, s
       u8.set([0x60, 0, 0, 0, (8 + quoted) >> 8, (8 + quoted) & 255, 58, 64, ...device], to);
       u8.copyWithin(to + 24, at + 8, at + 24);
     } else {
-      u8.set([0x45, 0, (28 + quoted) >> 8, (28 + quoted) & 255, 0, 0, 0, 0, 64, 1, 0, 0, ...device], to);
+      u8.set(
+        [0x45, 0, (28 + quoted) >> 8, (28 + quoted) & 255, 0, 0, 0, 0, 64, 1, 0, 0, ...device],
+        to,
+      );
       u8.copyWithin(to + 16, at + 12, at + 16);
       v.setUint16(to + 10, checksum(sumWords(to, 20)));
     }
-    v.setUint16(to + ip + 2, checksum(sumWords(to + ip, 8 + quoted), v6 ? pseudoHeaderSum(to, 58, 8 + quoted) : 0));
+    v.setUint16(
+      to + ip + 2,
+      checksum(sumWords(to + ip, 8 + quoted), v6 ? pseudoHeaderSum(to, 58, 8 + quoted) : 0),
+    );
     icmpErrorCount++;
     clearVirtio(area, writes.length);
     writes.push({ iovecs: [[to, ip + 8 + quoted]] });

@@ -1,5 +1,5 @@
-// The loop that forwards packets between the TUN device and the socket. It blocks in system calls, so routes and the
-// stop flag reach it through shared memory.
+// The loop that forwards packets between the TUN device and the socket. It blocks in system calls,
+// so routes and the stop flag reach it through shared memory.
 import * as L from "../../../wasm/overlay/layout.ts";
 import { Errno, errno, libc } from "../../platform/ffi.ts";
 import { BusyPoll } from "./busy-poll.ts";
@@ -18,9 +18,15 @@ export type ForwardingKernel = Omit<Kernel, "sum" | "lookup4" | "lookup6">;
 
 const MSG_DONTWAIT = 0x40;
 const POLLIN = 1;
-/** The maximum number of consecutive batches to read from the TUN device, so that receiving from the socket is not starved. */
+/**
+ * The maximum number of consecutive batches to read from the TUN device, so that receiving from the
+ * socket is not starved.
+ */
 const MAX_BATCHES = 4;
-/** The errors with which UDP GSO fails if the route's MTU is too small or the device lacks checksum offload. */
+/**
+ * The errors with which UDP GSO fails if the route's MTU is too small or the device lacks checksum
+ * offload.
+ */
 const gsoErrors: ReadonlySet<number> = new Set([Errno.EINVAL, Errno.EMSGSIZE, Errno.EIO]);
 /** POLLERR, POLLHUP and POLLNVAL */
 const POLL_GONE = 0x38;
@@ -38,10 +44,16 @@ export function forward({ memory, tun, socket, wake }: WorkerTask, kernel: Forwa
   // bun:ffi takes an address as a number, and its types don't say so.
   const address = (offset: number) => (origin + offset) as never;
 
-  // Drops packets when the socket is full, as a router would. Blocking would stall the receive path.
+  // Drops packets when the socket is full, as a router would. Blocking would stall the receive
+  // path.
   const send = (messages: number, count: number) => {
     for (let sent = 0; sent < count; ) {
-      const n = sendmmsg(socket, address(L.AREA_OUT + messages + sent * L.MESSAGE_BYTES), count - sent, MSG_DONTWAIT);
+      const n = sendmmsg(
+        socket,
+        address(L.AREA_OUT + messages + sent * L.MESSAGE_BYTES),
+        count - sent,
+        MSG_DONTWAIT,
+      );
       if (n > 0) {
         sent += n;
         continue;
@@ -58,7 +70,8 @@ export function forward({ memory, tun, socket, wake }: WorkerTask, kernel: Forwa
   const write = (area: number, count: number) => {
     for (let i = 0; i < count; i++) {
       const record = (area + L.WRITES + i * L.WRITE_BYTES) / 4;
-      if (writev(tun, address(words[record]!), words[record + 1]!) < 0) kernel.drop(area, L.WRITE_FAILED, 1);
+      if (writev(tun, address(words[record]!), words[record + 1]!) < 0)
+        kernel.drop(area, L.WRITE_FAILED, 1);
     }
   };
 
@@ -84,13 +97,20 @@ export function forward({ memory, tun, socket, wake }: WorkerTask, kernel: Forwa
     }
   };
 
-  const maxMessages = (words[L.OFFLOAD / 4]! & L.OFFLOAD_SEGMENT) !== 0 ? L.IN_GRO_MESSAGES_MAX : L.IN_MESSAGES_MAX;
+  const maxMessages =
+    (words[L.OFFLOAD / 4]! & L.OFFLOAD_SEGMENT) !== 0 ? L.IN_GRO_MESSAGES_MAX : L.IN_MESSAGES_MAX;
   const receivedPackets = () => words[(L.COUNTERS + L.COUNTERS_BYTES + 8 * L.PACKETS) / 4]!;
   /** Whether a bulk stream is arriving without GRO. */
   let isBulkStream = false;
   const receive = () => {
     const before = receivedPackets();
-    const count = recvmmsg(socket, address(L.AREA_IN + L.MESSAGES), maxMessages, MSG_DONTWAIT, null);
+    const count = recvmmsg(
+      socket,
+      address(L.AREA_IN + L.MESSAGES),
+      maxMessages,
+      MSG_DONTWAIT,
+      null,
+    );
     if (count > 0) write(L.AREA_IN, kernel.takeIn(count));
     isBulkStream = count >= STREAM_THRESHOLD && receivedPackets() - before <= count;
     return count === maxMessages;
@@ -101,7 +121,9 @@ export function forward({ memory, tun, socket, wake }: WorkerTask, kernel: Forwa
   /** A descriptor's revents from the last poll(2). */
   const events = (i: number) => words[L.POLLS / 4 + 2 * i + 1]! >> 16;
   /** Bytes in both directions, modulo 2^32. */
-  const forwarded = () => words[(L.COUNTERS + 8 * L.BYTES) / 4]! + words[(L.COUNTERS + L.COUNTERS_BYTES + 8 * L.BYTES) / 4]!;
+  const forwarded = () =>
+    words[(L.COUNTERS + 8 * L.BYTES) / 4]! +
+    words[(L.COUNTERS + L.COUNTERS_BYTES + 8 * L.BYTES) / 4]!;
   let forwardedAtWait = forwarded();
   const busyPoll = new BusyPoll({
     now: () => performance.now(),
@@ -116,7 +138,8 @@ export function forward({ memory, tun, socket, wake }: WorkerTask, kernel: Forwa
     const moreOut = transmit();
     isSocketReadable = true;
     if (moreIn || moreOut) continue;
-    // Waking up for each datagram would cost more than forwarding it, and would leave little to coalesce.
+    // Waking up for each datagram would cost more than forwarding it, and would leave little to
+    // coalesce.
     if (isBulkStream) {
       isBulkStream = false;
       usleep(STREAM_PAUSE);

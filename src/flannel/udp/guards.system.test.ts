@@ -19,7 +19,9 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     network = await TestNetwork.make([0, 0, 0]);
     hosts = network.hosts;
     const config = dualStack({ type: "udp" as const, port: 8285 });
-    backends = hosts.map(({ external, ip, netns }) => new Udp({ config, external, ip, namespace: netns }));
+    backends = hosts.map(
+      ({ external, ip, netns }) => new Udp({ config, external, ip, namespace: netns }),
+    );
     await (await connect(hosts, ({ n }) => backends[n - 1]!)).apply();
   });
   afterAll(async () => {
@@ -72,34 +74,78 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
       const before = dropped(0, "received", reason);
       writeFileSync(join(dir, "datagram"), datagram);
       await hosts[1]!.run("bash", "-c", `cat ${dir}/datagram > /dev/udp/${hosts[0]!.address}/8285`);
-      await until(`packet ${i} to be dropped as ${reason}`, () => dropped(0, "received", reason) === before + 1);
+      await until(
+        `packet ${i} to be dropped as ${reason}`,
+        () => dropped(0, "received", reason) === before + 1,
+      );
     }
     expect(metric(0, 'packets_total{direction="received"}')).toBe(passed);
     expect(await hosts[1]!.canPing(hosts[0]!)).toBe(true);
   });
 
   test("decrements the TTL on both hosts, and sends Time Exceeded", async () => {
-    const trace = await hosts[0]!.runInPod("busybox", "traceroute", "-n", "-q", "1", "-w", "2", "10.244.2.10");
+    const trace = await hosts[0]!.runInPod(
+      "busybox",
+      "traceroute",
+      "-n",
+      "-q",
+      "1",
+      "-w",
+      "2",
+      "10.244.2.10",
+    );
     const hops = trace
       .split("\n")
       .slice(0, -1)
       .map((line) => line.trim().split(/ +/)[1]);
-    expect(hops.filter((hop) => hop !== "to")).toEqual(["10.244.1.1", "10.244.1.0", "10.244.2.0", "10.244.2.0", "10.244.2.10"]);
+    expect(hops.filter((hop) => hop !== "to")).toEqual([
+      "10.244.1.1",
+      "10.244.1.0",
+      "10.244.2.0",
+      "10.244.2.0",
+      "10.244.2.10",
+    ]);
   });
 
   test("sends Destination Unreachable for an unleased subnet", async () => {
     const before = dropped(0, "sent", "no_route");
-    // Use traceroute, because Linux ignores an ICMP error that arrives while connect(2) still locks the socket.
-    const trace = await hosts[0]!.runInPod("busybox", "traceroute", "-n", "-q", "1", "-w", "20", "10.244.200.2");
+    // Use traceroute, because Linux ignores an ICMP error that arrives while connect(2) still locks
+    // the socket.
+    const trace = await hosts[0]!.runInPod(
+      "busybox",
+      "traceroute",
+      "-n",
+      "-q",
+      "1",
+      "-w",
+      "20",
+      "10.244.200.2",
+    );
     expect(trace.trim().split("\n").at(-1)).toMatch(/^ 2 +10\.244\.1\.0 .* !N$/);
     await untilTrue(() => dropped(0, "sent", "no_route") > before);
-    const { stderr } = Bun.spawnSync(["nsenter", `--net=${hosts[0]!.podNetns}`, "bash", "-c", "exec 3<>/dev/tcp/10.244.200.2/80"]);
+    const { stderr } = Bun.spawnSync([
+      "nsenter",
+      `--net=${hosts[0]!.podNetns}`,
+      "bash",
+      "-c",
+      "exec 3<>/dev/tcp/10.244.200.2/80",
+    ]);
     expect(stderr.toString()).toContain("unreachable");
   });
 
   test("reports the MTU to pods if the device accepts larger packets", async () => {
     writeFileSync(join(dir, "file"), Buffer.alloc(1 << 20, 7));
-    const server = Bun.spawn(["nsenter", `--net=${hosts[0]!.podNetns}`, "busybox", "httpd", "-f", "-p", "80", "-h", dir]);
+    const server = Bun.spawn([
+      "nsenter",
+      `--net=${hosts[0]!.podNetns}`,
+      "busybox",
+      "httpd",
+      "-f",
+      "-p",
+      "80",
+      "-h",
+      dir,
+    ]);
     try {
       await hosts[0]!.run("ip", "link", "set", "flannel0", "mtu", "9000");
       const load = "until busybox wget -qO- http://10.244.1.10/file; do :; done | busybox wc -c";
@@ -114,7 +160,17 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
   test("fragments datagrams if the path MTU is below the interface's", async () => {
     const [a, b] = hosts as [TestHost, TestHost];
     writeFileSync(join(dir, "file"), Buffer.alloc(1 << 20, 7));
-    const server = Bun.spawn(["nsenter", `--net=${a.podNetns}`, "busybox", "httpd", "-f", "-p", "80", "-h", dir]);
+    const server = Bun.spawn([
+      "nsenter",
+      `--net=${a.podNetns}`,
+      "busybox",
+      "httpd",
+      "-f",
+      "-p",
+      "80",
+      "-h",
+      dir,
+    ]);
     const failed = dropped(0, "sent", "send_failed");
     try {
       await a.run("ip", "route", "add", b.address, "dev", "eth0", "mtu", "1300");
@@ -130,11 +186,19 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
   test("reports a conflicting port or device, and recovers its device", async () => {
     const { external, ip, netns, subnets } = hosts[0]!;
     const join = (device: string) =>
-      new Udp({ config: dualStack({ type: "udp" as const, port: 8285 }), external, ip, namespace: netns, device })
+      new Udp({
+        config: dualStack({ type: "udp" as const, port: 8285 }),
+        external,
+        ip,
+        namespace: netns,
+        device,
+      })
         .configure({ ...subnets, attributes: backends[0]!.attributes })
         .catch((error: Error) => error.message);
     expect(await join("flannel9")).toBe("UDP port 8285 is in use by another program");
-    expect(await join("flannel0")).toBe("device flannel0 already exists and is in use by another process");
+    expect(await join("flannel0")).toBe(
+      "device flannel0 already exists and is in use by another process",
+    );
     expect(await hosts[0]!.run("ip", "-br", "link")).not.toContain("flannel9");
   });
 
@@ -145,9 +209,13 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     expect(await host.canPing(hosts[1]!)).toBe(true);
     other.kill("SIGKILL");
     await other.exited;
-    expect(await host.run("sh", "-c", "ip -br link; ip route show 10.244.2.10; ip route get 10.244.2.10 2>&1 || true")).not.toContain(
-      "flannel0",
-    );
+    expect(
+      await host.run(
+        "sh",
+        "-c",
+        "ip -br link; ip route show 10.244.2.10; ip route get 10.244.2.10 2>&1 || true",
+      ),
+    ).not.toContain("flannel0");
     expect(await host.run("ip", "route", "show", "root", "10.244.0.0/16")).toContain("blackhole");
     const again = await startBackend(host, "all");
     expect(await host.canPing(hosts[1]!)).toBe(true);

@@ -7,10 +7,15 @@ export const icmpTypes: Record<4 | 6, Record<number, readonly [type: number, cod
   6: { [L.NO_ROUTE]: [1, 0], [L.TTL_EXCEEDED]: [3, 0], [L.TOO_BIG]: [2, 0] },
 };
 
-/** How many bytes of the dropped packet an ICMP error may include, so that the error fits the minimum MTU. */
+/**
+ * How many bytes of the dropped packet an ICMP error may include, so that the error fits the
+ * minimum MTU.
+ */
 export const maxQuotedBytes = (v6: boolean): number => (v6 ? 1280 - 48 : 576 - 28);
 
-/** No ICMP error is sent for multicast, invalid sources, other ICMP errors or non-first fragments. */
+/**
+ * No ICMP error is sent for multicast, invalid sources, other ICMP errors or non-first fragments.
+ */
 export function maySendIcmp(packet: Uint8Array): boolean {
   if (packet[0]! >> 4 === 6) {
     const source = packet.subarray(8, 24);
@@ -21,5 +26,12 @@ export function maySendIcmp(packet: Uint8Array): boolean {
   const type = packet[(packet[0]! & 15) * 4] ?? 3;
   const isLaterFragment = (packet[6]! & 0x1f) !== 0 || packet[7] !== 0;
   const error = packet[9] === 1 && type !== 0 && type !== 8 && type < 13;
-  return source !== 0 && source !== 127 && source < 224 && destination < 224 && !isLaterFragment && !error;
+  return (
+    source !== 0 &&
+    source !== 127 &&
+    source < 224 &&
+    destination < 224 &&
+    !isLaterFragment &&
+    !error
+  );
 }

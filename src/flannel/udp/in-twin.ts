@@ -23,18 +23,25 @@ export function receivePathTwin(memory: PacketMemory, device: DeviceTwin): Pick<
 
   function flowOf(offset: number, total: number): Flow | undefined {
     const v6 = isV6(offset);
-    if (!v6 && (v.getUint8(offset) !== 0x45 || (v.getUint16(offset + 6) & 0xbfff) !== 0)) return undefined;
+    if (!v6 && (v.getUint8(offset) !== 0x45 || (v.getUint16(offset + 6) & 0xbfff) !== 0))
+      return undefined;
     const transportOffset = v6 ? 40 : 20;
     const protocol = v.getUint8(offset + (v6 ? 6 : 9));
     const minHeader = protocol === TCP ? 20 : protocol === UDP ? 8 : Number.POSITIVE_INFINITY;
     if (total < transportOffset + minHeader) return undefined;
-    const headerLength = transportOffset + (protocol === TCP ? (v.getUint8(offset + transportOffset + 12) >> 4) * 4 : 8);
+    const headerLength =
+      transportOffset +
+      (protocol === TCP ? (v.getUint8(offset + transportOffset + 12) >> 4) * 4 : 8);
     if (headerLength < transportOffset + minHeader || headerLength > total) return undefined;
     const transportAt = offset + transportOffset;
     const protocolAllowsGro =
-      protocol === TCP ? (v.getUint8(transportAt + 13) & ~(FIN_PSH | 0x40)) === 0x10 : hasOffload(L.OFFLOAD_DATAGRAMS);
+      protocol === TCP
+        ? (v.getUint8(transportAt + 13) & ~(FIN_PSH | 0x40)) === 0x10
+        : hasOffload(L.OFFLOAD_DATAGRAMS);
     const isWellFormed =
-      protocol === TCP || (v.getUint16(transportAt + 6) !== 0 && v.getUint16(transportAt + 4) === total - transportOffset);
+      protocol === TCP ||
+      (v.getUint16(transportAt + 6) !== 0 &&
+        v.getUint16(transportAt + 4) === total - transportOffset);
     const isCoalescable = total > headerLength && protocolAllowsGro && isWellFormed;
     return {
       offset,
@@ -48,18 +55,29 @@ export function receivePathTwin(memory: PacketMemory, device: DeviceTwin): Pick<
       checksumVerified: false,
     };
   }
-  const bytesEqual = (a: number, b: number, length: number) => Buffer.compare(u8.subarray(a, a + length), u8.subarray(b, b + length)) === 0;
+  const bytesEqual = (a: number, b: number, length: number) =>
+    Buffer.compare(u8.subarray(a, a + length), u8.subarray(b, b + length)) === 0;
   const sameFlow = (a: Flow, b: Flow) =>
     isV6(a.offset) === isV6(b.offset) &&
     a.protocol === b.protocol &&
-    (isV6(a.offset) ? bytesEqual(a.offset + 8, b.offset + 8, 32) : bytesEqual(a.offset + 12, b.offset + 12, 8)) &&
+    (isV6(a.offset)
+      ? bytesEqual(a.offset + 8, b.offset + 8, 32)
+      : bytesEqual(a.offset + 12, b.offset + 12, 8)) &&
     bytesEqual(a.offset + a.transportOffset, b.offset + b.transportOffset, 4);
   const hasValidChecksum = (f: Flow) => {
     const length = f.headerLength + f.segmentSize - f.transportOffset;
-    return checksum(pseudoHeaderSum(f.offset, f.protocol, length), sumWords(f.offset + f.transportOffset, length)) === 0;
+    return (
+      checksum(
+        pseudoHeaderSum(f.offset, f.protocol, length),
+        sumWords(f.offset + f.transportOffset, length),
+      ) === 0
+    );
   };
 
-  /** Whether packet `b` can be coalesced into `a`: their headers match, and `b` is the next segment in sequence. */
+  /**
+   * Whether packet `b` can be coalesced into `a`: their headers match, and `b` is the next segment
+   * in sequence.
+   */
   function canCoalesce(a: Flow, b: Flow): boolean {
     if (
       a.headerLength !== b.headerLength ||
@@ -69,10 +87,18 @@ export function receivePathTwin(memory: PacketMemory, device: DeviceTwin): Pick<
     )
       return false;
     if (isV6(a.offset)) {
-      if (!bytesEqual(a.offset, b.offset, 4) || v.getUint8(a.offset + 7) !== v.getUint8(b.offset + 7)) return false;
+      if (
+        !bytesEqual(a.offset, b.offset, 4) ||
+        v.getUint8(a.offset + 7) !== v.getUint8(b.offset + 7)
+      )
+        return false;
     } else {
-      if ([1, 6, 8].some((i) => v.getUint8(a.offset + i) !== v.getUint8(b.offset + i))) return false;
-      if (v.getUint8(a.offset + 6) === 0 && ((v.getUint16(a.offset + 4) + a.segmentCount) & 0xffff) !== v.getUint16(b.offset + 4))
+      if ([1, 6, 8].some((i) => v.getUint8(a.offset + i) !== v.getUint8(b.offset + i)))
+        return false;
+      if (
+        v.getUint8(a.offset + 6) === 0 &&
+        ((v.getUint16(a.offset + 4) + a.segmentCount) & 0xffff) !== v.getUint16(b.offset + 4)
+      )
         return false;
     }
     if (a.protocol === UDP) return true;
@@ -90,7 +116,8 @@ export function receivePathTwin(memory: PacketMemory, device: DeviceTwin): Pick<
   function coalesce(at: number, total: number): void {
     const flow = hasOffload(L.OFFLOAD_HEADER) ? flowOf(at, total) : undefined;
     const endsFlow = (f: Flow, size: number) =>
-      size < f.segmentSize || (f.protocol === TCP && (v.getUint8(at + f.transportOffset + 13) & FIN) !== 0);
+      size < f.segmentSize ||
+      (f.protocol === TCP && (v.getUint8(at + f.transportOffset + 13) & FIN) !== 0);
     const found =
       flow &&
       device
@@ -101,12 +128,21 @@ export function receivePathTwin(memory: PacketMemory, device: DeviceTwin): Pick<
       const before = found.flow;
       before.checksumVerified ||= flow.isCoalescable && hasValidChecksum(before);
       before.isCoalescable = before.checksumVerified;
-      if (flow.isCoalescable && before.isCoalescable && canCoalesce(before, flow) && hasValidChecksum(flow)) {
+      if (
+        flow.isCoalescable &&
+        before.isCoalescable &&
+        canCoalesce(before, flow) &&
+        hasValidChecksum(flow)
+      ) {
         found.iovecs.push([at + flow.headerLength, flow.segmentSize]);
         before.payloadBytes += flow.segmentSize;
         before.segmentCount++;
         const flags = before.offset + before.transportOffset + 13;
-        if (flow.protocol === TCP) v.setUint8(flags, v.getUint8(flags) | (v.getUint8(at + flow.transportOffset + 13) & FIN_PSH));
+        if (flow.protocol === TCP)
+          v.setUint8(
+            flags,
+            v.getUint8(flags) | (v.getUint8(at + flow.transportOffset + 13) & FIN_PSH),
+          );
         before.isCoalescable = !endsFlow(before, flow.segmentSize);
         return;
       }
@@ -130,7 +166,10 @@ export function receivePathTwin(memory: PacketMemory, device: DeviceTwin): Pick<
       }
       const udp = protocol === UDP;
       if (udp) v.setUint16(offset + transportOffset + 4, total - transportOffset);
-      v.setUint16(offset + transportOffset + (udp ? 6 : 16), checksum(pseudoHeaderSum(offset, protocol, total - transportOffset)) ^ 0xffff);
+      v.setUint16(
+        offset + transportOffset + (udp ? 6 : 16),
+        checksum(pseudoHeaderSum(offset, protocol, total - transportOffset)) ^ 0xffff,
+      );
       const header = L.AREA_IN + L.WRITES + i * L.WRITE_BYTES + VIRTIO_HEADER_OFFSET;
       v.setUint8(header, 1);
       v.setUint8(header + 1, udp ? 5 : isV6(offset) ? 4 : 1);
@@ -148,11 +187,17 @@ export function receivePathTwin(memory: PacketMemory, device: DeviceTwin): Pick<
     const host = sockaddrOffsetOf(hop);
     if (
       !bytesEqual(host, senderSockaddr, 2) ||
-      !(v.getUint16(host, true) === 2 ? bytesEqual(host + 4, senderSockaddr + 4, 4) : bytesEqual(host + 8, senderSockaddr + 8, 16))
+      !(v.getUint16(host, true) === 2
+        ? bytesEqual(host + 4, senderSockaddr + 4, 4)
+        : bytesEqual(host + 8, senderSockaddr + 8, 16))
     )
       return drop(L.FOREIGN_SOURCE);
     const isLocal = isV6(at)
-      ? [0, 8].every((i) => (v.getBigUint64(at + 24 + i) & v.getBigUint64(L.OWN6_MASK + i, true)) === v.getBigUint64(L.OWN6 + i, true))
+      ? [0, 8].every(
+          (i) =>
+            (v.getBigUint64(at + 24 + i) & v.getBigUint64(L.OWN6_MASK + i, true)) ===
+            v.getBigUint64(L.OWN6 + i, true),
+        )
       : (v.getUint32(at + 16) & u32(L.OWN4_MASK)) >>> 0 === u32(L.OWN4);
     if (!isLocal) return drop(L.FOREIGN_DESTINATION);
     if (v.getUint8(at + (isV6(at) ? 7 : 8)) <= 1) {
@@ -176,7 +221,10 @@ export function receivePathTwin(memory: PacketMemory, device: DeviceTwin): Pick<
         addToCounter(L.AREA_IN, L.DROPPED + L.TRUNCATED, 1);
         continue;
       }
-      const isGro = u32(message + L.MESSAGE_CONTROL_LENGTH) > 0 && u32(control + 8) === 17 && u32(control + 12) === 104;
+      const isGro =
+        u32(message + L.MESSAGE_CONTROL_LENGTH) > 0 &&
+        u32(control + 8) === 17 &&
+        u32(control + 12) === 104;
       const size = isGro ? u32(control + 16) : length;
       const senderSockaddr = L.AREA_IN + L.NAMES + i * L.HOP_BYTES;
       let from = 0;

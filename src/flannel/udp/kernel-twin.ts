@@ -1,5 +1,5 @@
-// A TypeScript reference implementation of the WebAssembly overlay kernel, for tests and benchmarks. It writes the same messages, device
-// writes and counters to memory.
+// A TypeScript reference implementation of the WebAssembly overlay kernel, for tests and
+// benchmarks. It writes the same messages, device writes and counters to memory.
 import * as L from "../../../wasm/overlay/layout.ts";
 import { deviceTwin } from "./device-twin.ts";
 import { receivePathTwin } from "./in-twin.ts";

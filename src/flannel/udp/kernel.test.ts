@@ -9,7 +9,12 @@ import builds from "./gen/kernel.ts";
 import { loadKernel } from "./kernel.ts";
 import { createKernelTwin, type KernelTwin } from "./kernel-twin.ts";
 import { OverlayMemory } from "./memory.ts";
-import { arbitraryReceiveBatch, arbitraryTunRead, runReceivePath, runSendPath } from "./testing/packets.ts";
+import {
+  arbitraryReceiveBatch,
+  arbitraryTunRead,
+  runReceivePath,
+  runSendPath,
+} from "./testing/packets.ts";
 
 const EVERYTHING = L.OFFLOAD_HEADER | L.OFFLOAD_SEGMENT | L.OFFLOAD_DATAGRAMS;
 const runs = { numRuns: rounds(300) };
@@ -36,7 +41,9 @@ const reference = createKernelTwin(theirs.memory);
 
 /** Returns the nonzero counters. */
 const counted = (memory: OverlayMemory) =>
-  ([0, 1] as const).map((direction) => Array.from({ length: 16 }, (_, i) => memory.readCounter(direction, i)));
+  ([0, 1] as const).map((direction) =>
+    Array.from({ length: 16 }, (_, i) => memory.readCounter(direction, i)),
+  );
 
 describe.each([
   ["fastest", builds],
@@ -63,13 +70,17 @@ describe.each([
 
   test("writes the same as its twin in TypeScript, for any datagrams of the socket", () => {
     fc.assert(
-      fc.property(arbitraryReceiveBatch, fc.constantFrom(0, L.OFFLOAD_HEADER, EVERYTHING), (datagrams, offload) => {
-        const run = (memory: OverlayMemory, k: KernelTwin) => {
-          memory.offload = offload;
-          return [runReceivePath(memory.memory, k, datagrams), counted(memory)];
-        };
-        expect(run(ours, kernel)).toEqual(run(theirs, reference));
-      }),
+      fc.property(
+        arbitraryReceiveBatch,
+        fc.constantFrom(0, L.OFFLOAD_HEADER, EVERYTHING),
+        (datagrams, offload) => {
+          const run = (memory: OverlayMemory, k: KernelTwin) => {
+            memory.offload = offload;
+            return [runReceivePath(memory.memory, k, datagrams), counted(memory)];
+          };
+          expect(run(ours, kernel)).toEqual(run(theirs, reference));
+        },
+      ),
       runs,
     );
   });

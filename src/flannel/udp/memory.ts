@@ -58,7 +58,8 @@ export class OverlayMemory {
    * @param hops Each next hop's sockaddr_in or sockaddr_in6.
    */
   async setRoutes(networks: readonly RoutedNetwork[], hops: readonly Uint8Array[]): Promise<void> {
-    // The tables are double-buffered. The worker may still be reading the spare table for its current batch, so wait for it.
+    // The tables are double-buffered. The worker may still be reading the spare table for its
+    // current batch, so wait for it.
     while (Atomics.load(this.#words, L.USING / 4) === this.#spareTable) await delay(1);
     this.#load(networks, hops);
   }
@@ -85,7 +86,8 @@ export class OverlayMemory {
       hops: allocate(hops.length * L.HOP_BYTES),
       buckets4: allocate(buckets.nextHops.length * 4),
     };
-    if (end > L.TABLE_BYTES) throw new Error(`${networks.length} subnets exceed the limit of the udp backend`);
+    if (end > L.TABLE_BYTES)
+      throw new Error(`${networks.length} subnets exceed the limit of the udp backend`);
     const table = this.#spareTable;
     const v = this.#view;
     const words: [number, number][] = [
@@ -102,7 +104,8 @@ export class OverlayMemory {
       [L.NEXT_HOPS, at.hops],
     ];
     for (const [word, value] of words) v.setUint32(table + word, value, true);
-    for (const [i, found] of buckets.nextHops.entries()) v.setInt32(table + at.buckets4 + i * 4, found, true);
+    for (const [i, found] of buckets.nextHops.entries())
+      v.setInt32(table + at.buckets4 + i * 4, found, true);
     for (const [i, r] of ranges4.entries()) {
       v.setUint32(table + at.starts4 + i * 4, Number(r.start), true);
       v.setInt32(table + at.hops4 + i * 4, r.hop, true);

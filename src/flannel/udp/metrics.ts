@@ -25,16 +25,23 @@ const directions = [
 /** @param count reads a counter of the send (0) or the receive (1) direction */
 export function metricsText(count: (worker: 0 | 1, counter: number) => bigint): string {
   const metrics = new MetricSet();
-  const packets = metrics.counter("flannel_udp_packets_total", "Packets forwarded between this host's pods and other hosts.");
+  const packets = metrics.counter(
+    "flannel_udp_packets_total",
+    "Packets forwarded between this host's pods and other hosts.",
+  );
   const bytes = metrics.counter(
     "flannel_udp_bytes_total",
     "Bytes forwarded between this host's pods and other hosts, including IP headers.",
   );
-  const dropped = metrics.counter("flannel_udp_dropped_packets_total", "Packets dropped, by reason.");
+  const dropped = metrics.counter(
+    "flannel_udp_dropped_packets_total",
+    "Packets dropped, by reason.",
+  );
   for (const [worker, direction] of directions) {
     packets.inc(Number(count(worker, L.PACKETS)), { direction });
     bytes.inc(Number(count(worker, L.BYTES)), { direction });
-    for (const [number, reason] of reasons) dropped.inc(Number(count(worker, L.DROPPED + number)), { direction, reason });
+    for (const [number, reason] of reasons)
+      dropped.inc(Number(count(worker, L.DROPPED + number)), { direction, reason });
   }
   return metrics.text();
 }

@@ -33,7 +33,15 @@ export function sendPathTwin(
   let segmentAreaInUse = false;
   let started = false;
   let pendingGso:
-    | { at: number; end: number; segmentedBytes: number; headers: Uint8Array; transport: number; size: number; hop: number }
+    | {
+        at: number;
+        end: number;
+        segmentedBytes: number;
+        headers: Uint8Array;
+        transport: number;
+        size: number;
+        hop: number;
+      }
     | undefined;
   const segmentArea = L.AREA_OUT + L.ARENA;
 
@@ -43,21 +51,33 @@ export function sendPathTwin(
     datagrams++;
     const last = messages.at(-1);
     const [, size = 0] = last?.datagrams[0] ?? [];
-    const fits = last?.hop === hop && last.datagrams.at(-1)![1] === size && length <= size && last.datagrams.length < 64;
+    const fits =
+      last?.hop === hop &&
+      last.datagrams.at(-1)![1] === size &&
+      length <= size &&
+      last.datagrams.length < 64;
     if (hasOffload(L.OFFLOAD_SEGMENT) && fits && last.bytes + length <= 65_507) {
       last.datagrams.push([at, length]);
       last.bytes += length;
     } else messages.push({ hop, bytes: length, datagrams: [[at, length]] });
   }
 
-  /** Whether the last message is left unsent, so that datagrams from the next read can be appended to it. */
+  /**
+   * Whether the last message is left unsent, so that datagrams from the next read can be appended
+   * to it.
+   */
   let isLastHeldBack = false;
 
   function buildMessages(willReadMore: boolean): number {
     const last = messages.at(-1);
     const sizes = last?.datagrams.map(([, length]) => length) ?? [];
-    const canGrow = sizes.length < 64 && sizes.at(-1) === sizes[0] && (last?.bytes ?? 0) <= L.KEPT_MAX;
-    isLastHeldBack = (willReadMore || pendingGso !== undefined) && last !== undefined && hasOffload(L.OFFLOAD_SEGMENT) && canGrow;
+    const canGrow =
+      sizes.length < 64 && sizes.at(-1) === sizes[0] && (last?.bytes ?? 0) <= L.KEPT_MAX;
+    isLastHeldBack =
+      (willReadMore || pendingGso !== undefined) &&
+      last !== undefined &&
+      hasOffload(L.OFFLOAD_SEGMENT) &&
+      canGrow;
     const sent = isLastHeldBack ? messages.slice(0, -1) : messages;
     let iovec = L.AREA_OUT + L.SEND_IOVECS;
     for (const [i, { hop, datagrams: all }] of sent.entries()) {
@@ -65,7 +85,11 @@ export function sendPathTwin(
       const control = L.AREA_OUT + L.CONTROLS + i * L.CONTROL_BYTES;
       u8.fill(0, message, message + L.MESSAGE_LENGTH);
       setPointer(message + L.MESSAGE_NAME, sockaddrOffsetOf(hop));
-      v.setUint32(message + L.MESSAGE_NAME_LENGTH, u32(sockaddrOffsetOf(hop) + L.NAME_LENGTH), true);
+      v.setUint32(
+        message + L.MESSAGE_NAME_LENGTH,
+        u32(sockaddrOffsetOf(hop) + L.NAME_LENGTH),
+        true,
+      );
       setPointer(message + L.MESSAGE_IOVECS, iovec);
       setU64(message + L.MESSAGE_IOVEC_COUNT, all.length);
       for (const [at, length] of all) {
@@ -85,7 +109,11 @@ export function sendPathTwin(
   }
 
   /** Parses a GSO packet's headers. Returns undefined if they contradict its virtio-net header. */
-  function segmentOf(at: number, total: number, virtio: number): { transport: number; headerLength: number; size: number } | undefined {
+  function segmentOf(
+    at: number,
+    total: number,
+    virtio: number,
+  ): { transport: number; headerLength: number; size: number } | undefined {
     const kind = v.getUint8(virtio + 1) & 0x7f;
     const transport = v.getUint16(virtio + 6, true);
     const size = v.getUint16(virtio + 4, true);
@@ -95,8 +123,11 @@ export function sendPathTwin(
     const ip = v6 ? 40 : (v.getUint8(at) & 15) * 4;
     if (v6 ? transport < ip : transport !== ip || v.getUint8(at + 9) !== protocol) return undefined;
     if (size === 0 || transport + 20 > L.HEADERS_MAX || transport + 8 > total) return undefined;
-    const headerLength = transport + (protocol === UDP ? 8 : (v.getUint8(at + transport + 12) >> 4) * 4);
-    return headerLength >= total || headerLength > L.HEADERS_MAX || (protocol === TCP && headerLength < transport + 20)
+    const headerLength =
+      transport + (protocol === UDP ? 8 : (v.getUint8(at + transport + 12) >> 4) * 4);
+    return headerLength >= total ||
+      headerLength > L.HEADERS_MAX ||
+      (protocol === TCP && headerLength < transport + 20)
       ? undefined
       : { transport, headerLength, size };
   }
@@ -107,7 +138,11 @@ export function sendPathTwin(
     const headerLength = headers.length;
     const udp = headerLength === transport + 8;
     let at = segmentArea;
-    while (pendingGso.at < end && at + headerLength + 16 <= pendingGso.at && datagrams < L.OUT_MAX) {
+    while (
+      pendingGso.at < end &&
+      at + headerLength + 16 <= pendingGso.at &&
+      datagrams < L.OUT_MAX
+    ) {
       const length = Math.min(size, end - pendingGso.at);
       const transportAt = at + transport;
       u8.copyWithin(at + headerLength, pendingGso.at, pendingGso.at + length);
@@ -123,7 +158,12 @@ export function sendPathTwin(
       else {
         v.setUint32(transportAt + 4, v.getUint32(transportAt + 4) + pendingGso.segmentedBytes);
         const last = pendingGso.at + length === end;
-        v.setUint8(transportAt + 13, v.getUint8(transportAt + 13) & ~(last ? 0 : FIN_PSH) & ~(pendingGso.segmentedBytes > 0 ? CWR : 0));
+        v.setUint8(
+          transportAt + 13,
+          v.getUint8(transportAt + 13) &
+            ~(last ? 0 : FIN_PSH) &
+            ~(pendingGso.segmentedBytes > 0 ? CWR : 0),
+        );
       }
       v.setUint16(transportAt + (udp ? 6 : 16), 0);
       const check = checksum(
@@ -149,7 +189,8 @@ export function sendPathTwin(
     const packet = virtio ? at + L.HEADER_BYTES : at;
     const total = packetLength(packet, virtio ? length - L.HEADER_BYTES : length);
     const after = Math.floor((at + length + 127) / 64) * 64 - L.HEADER_BYTES;
-    const nextReadOffset = after + L.PACKET_BYTES_MAX <= segmentArea + L.OUT_ARENA_BYTES ? after : 0;
+    const nextReadOffset =
+      after + L.PACKET_BYTES_MAX <= segmentArea + L.OUT_ARENA_BYTES ? after : 0;
     const drop = (reason: number, sendsIcmp: boolean) => {
       addToCounter(L.AREA_OUT, L.DROPPED + reason, 1);
       if (sendsIcmp) device.queueIcmpError(L.AREA_OUT, packet, total, reason);
@@ -182,7 +223,10 @@ export function sendPathTwin(
     if (virtio && (v.getUint8(at) & 1) !== 0) {
       const [start, offset] = [v.getUint16(at + 6, true), v.getUint16(at + 8, true)];
       if (start + offset + 2 > total) return drop(L.MALFORMED, false);
-      v.setUint16(packet + start + offset, checksum(sumWords(packet + start, total - start)) || 0xffff);
+      v.setUint16(
+        packet + start + offset,
+        checksum(sumWords(packet + start, total - start)) || 0xffff,
+      );
     }
     datagram(hop, packet, total);
     segmentAreaInUse = true;

@@ -14,7 +14,8 @@ export function packetMemory(memory: WebAssembly.Memory) {
   const origin = v.getBigUint64(L.ORIGIN, true);
   const u32 = (at: number) => v.getUint32(at, true);
   const hasOffload = (flag: number) => (u32(L.OFFLOAD) & flag) !== 0;
-  const setPointer = (at: number, target: number) => v.setBigUint64(at, origin + BigInt(target), true);
+  const setPointer = (at: number, target: number) =>
+    v.setBigUint64(at, origin + BigInt(target), true);
   const setU64 = (at: number, value: number) => v.setBigUint64(at, BigInt(value), true);
   const isV6 = (at: number) => v.getUint8(at) >> 4 === 6;
   const addToCounter = (area: number, counter: number, by: number) => {
@@ -41,7 +42,10 @@ export function packetMemory(memory: WebAssembly.Memory) {
   function lookup4(table: number, address: number): number {
     const offset = (address - u32(table + L.FIRST4)) >>> 0;
     if (offset > u32(table + L.SPAN4)) return -1;
-    const bucket = v.getInt32(table + u32(table + L.BUCKETS4) + (offset >>> u32(table + L.SHIFT4)) * 4, true);
+    const bucket = v.getInt32(
+      table + u32(table + L.BUCKETS4) + (offset >>> u32(table + L.SHIFT4)) * 4,
+      true,
+    );
     if (bucket >= -1) return bucket;
     const starts = table + u32(table + L.STARTS4);
     let [low, high] = [-2 - bucket, u32(table + L.ROUTES4) - 1];
@@ -58,15 +62,20 @@ export function packetMemory(memory: WebAssembly.Memory) {
     let [low, high] = [0, u32(table + L.ROUTES6) - 1];
     while (low < high) {
       const middle = (low + high + 1) >>> 1;
-      const start = (v.getBigUint64(starts + middle * 16, true) << 64n) | v.getBigUint64(starts + middle * 16 + 8, true);
+      const start =
+        (v.getBigUint64(starts + middle * 16, true) << 64n) |
+        v.getBigUint64(starts + middle * 16 + 8, true);
       if (start <= address) low = middle;
       else high = middle - 1;
     }
     return v.getInt32(table + u32(table + L.HOPS6) + low * 4, true);
   }
   const lookupNextHop = (at: number, v4: number, v6: number) =>
-    isV6(at) ? lookup6(u32(L.TABLE), v.getBigUint64(at + v6), v.getBigUint64(at + v6 + 8)) : lookup4(u32(L.TABLE), v.getUint32(at + v4));
-  const sockaddrOffsetOf = (hop: number) => u32(L.TABLE) + u32(u32(L.TABLE) + L.NEXT_HOPS) + hop * L.HOP_BYTES;
+    isV6(at)
+      ? lookup6(u32(L.TABLE), v.getBigUint64(at + v6), v.getBigUint64(at + v6 + 8))
+      : lookup4(u32(L.TABLE), v.getUint32(at + v4));
+  const sockaddrOffsetOf = (hop: number) =>
+    u32(L.TABLE) + u32(u32(L.TABLE) + L.NEXT_HOPS) + hop * L.HOP_BYTES;
 
   function packetLength(at: number, length: number): number {
     const version = length < 20 ? 0 : v.getUint8(at) >> 4;

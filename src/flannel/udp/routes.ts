@@ -1,4 +1,5 @@
-// Flattens nested CIDRs into disjoint ranges, so that a longest-prefix match becomes a binary search.
+// Flattens nested CIDRs into disjoint ranges, so that a longest-prefix match becomes a binary
+// search.
 import { addressBits, addressCount, type Family, type Network } from "../../api/rules/ip.ts";
 
 export interface Range {
@@ -13,11 +14,20 @@ export interface RoutedNetwork {
   hop: number;
 }
 
-/** Returns sorted ranges that cover an IP family's whole address space. If a network is listed twice, the last entry wins. */
+/**
+ * Returns sorted ranges that cover an IP family's whole address space. If a network is listed
+ * twice, the last entry wins.
+ */
 export function toRanges(family: Family, networks: readonly RoutedNetwork[]): Range[] {
   const sorted = networks
     .filter(({ network }) => network.family === family)
-    .sort((a, b) => (a.network.base < b.network.base ? -1 : a.network.base > b.network.base ? 1 : a.network.prefix - b.network.prefix));
+    .sort((a, b) =>
+      a.network.base < b.network.base
+        ? -1
+        : a.network.base > b.network.base
+          ? 1
+          : a.network.prefix - b.network.prefix,
+    );
   const ranges: Range[] = [];
   const startRange = (start: bigint, hop: number) => {
     const last = ranges.at(-1);
@@ -59,8 +69,8 @@ export interface Buckets {
 }
 
 /**
- * Indexes the routed IPv4 addresses by bucket. With equal-sized subnets, as in flannel, each bucket is one subnet and
- * needs no search.
+ * Indexes the routed IPv4 addresses by bucket. With equal-sized subnets, as in flannel, each bucket
+ * is one subnet and needs no search.
  */
 export function toBuckets(ranges: readonly Range[]): Buckets {
   const first = ranges.findIndex((r) => r.hop >= 0);

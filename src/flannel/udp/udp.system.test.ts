@@ -25,14 +25,21 @@ describe.skipIf(lacks(...hosts))("udp", () => {
   const udp = async (...offload: Offload[]) => {
     for (const backend of backends.splice(0)) await backend.stop();
     const connected = await connect(hosts, ({ external, ip, netns, n }) => {
-      const backend = new Udp({ config, external, ip, namespace: netns, offload: offload[n - 1] ?? "all" });
+      const backend = new Udp({
+        config,
+        external,
+        ip,
+        namespace: netns,
+        offload: offload[n - 1] ?? "all",
+      });
       backends.push(backend);
       return backend;
     });
     await connected.apply();
     return connected;
   };
-  const pairs = () => hosts.flatMap((a) => hosts.filter((b) => a !== b).map((b) => [a, b] as const));
+  const pairs = () =>
+    hosts.flatMap((a) => hosts.filter((b) => a !== b).map((b) => [a, b] as const));
   const reached = () => Promise.all(pairs().flatMap(([a, b]) => [a.canPing(b), a.canPing(b, 6)]));
 
   test("pods of three hosts reach each other over both families, and a second sync changes nothing", async () => {
@@ -44,9 +51,12 @@ describe.skipIf(lacks(...hosts))("udp", () => {
   test("the workers use no CPU once a burst of packets has ended", async () => {
     await udp();
     await hosts[0]!.runInPod("busybox", "ping", "-A", "-q", "-c", "200", "10.244.2.10");
-    const read = (thread: string, file: string) => readFileSync(`/proc/self/task/${thread}/${file}`, "utf8");
+    const read = (thread: string, file: string) =>
+      readFileSync(`/proc/self/task/${thread}/${file}`, "utf8");
     await until("all three workers to stay asleep", async () => {
-      const workers = readdirSync("/proc/self/task").filter((thread) => read(thread, "comm") === "flannel-udp\n");
+      const workers = readdirSync("/proc/self/task").filter(
+        (thread) => read(thread, "comm") === "flannel-udp\n",
+      );
       // A thread that polls is runnable, and one that wakes on a timer counts a context switch.
       const states = () =>
         workers.map((thread) =>
@@ -56,7 +66,10 @@ describe.skipIf(lacks(...hosts))("udp", () => {
         );
       const before = states();
       await Bun.sleep(100);
-      return workers.length >= 3 && states().every((state, i) => state.includes("sleeping") && state === before[i]);
+      return (
+        workers.length >= 3 &&
+        states().every((state, i) => state.includes("sleeping") && state === before[i])
+      );
     });
   });
 
@@ -65,7 +78,8 @@ describe.skipIf(lacks(...hosts))("udp", () => {
     const [host] = hosts as [TestHost];
     const faults: Record<string, string> = {
       "the route": "ip route delete 10.244.0.0/16 dev flannel0",
-      "a route with the wrong next hop": "ip route replace 10.244.0.0/16 via 10.9.0.254; ip -6 route replace fd44::/16 via fd09::fe",
+      "a route with the wrong next hop":
+        "ip route replace 10.244.0.0/16 via 10.9.0.254; ip -6 route replace fd44::/16 via fd09::fe",
       "a route of an earlier backend": "ip route add 10.244.2.0/24 via 10.9.0.254 protocol 107",
       "the addresses": "ip address flush dev flannel0 scope global",
       "the device, which is down": "ip link set flannel0 down",
@@ -76,21 +90,36 @@ describe.skipIf(lacks(...hosts))("udp", () => {
     for (const [what, script] of Object.entries(faults)) {
       await host.run("sh", "-c", script);
       const [done, ...others] = await apply();
-      outcome[what] = [done!.length > 0, others, await apply(), await host.canPing(hosts[1]!), await host.canPing(hosts[2]!, 6)];
+      outcome[what] = [
+        done!.length > 0,
+        others,
+        await apply(),
+        await host.canPing(hosts[1]!),
+        await host.canPing(hosts[2]!, 6),
+      ];
     }
-    expect(outcome).toEqual(Object.fromEntries(Object.keys(faults).map((what) => [what, [true, [[], []], [[], [], []], true, true]])));
+    expect(outcome).toEqual(
+      Object.fromEntries(
+        Object.keys(faults).map((what) => [what, [true, [[], []], [[], [], []], true, true]]),
+      ),
+    );
   });
 
   test("a stream arrives as it was sent, whichever of the hosts has offload", async () => {
     const dir = mkdtempSync(join(tmpdir(), "kubun-udp-"));
     // The content must not repeat at packet boundaries.
-    const content = Buffer.from(Uint32Array.from({ length: 1 << 19 }, (_, i) => Math.imul(i, 2_654_435_761)).buffer);
+    const content = Buffer.from(
+      Uint32Array.from({ length: 1 << 19 }, (_, i) => Math.imul(i, 2_654_435_761)).buffer,
+    );
     writeFileSync(join(dir, "file"), content);
     const sum = new Bun.CryptoHasher("md5").update(content).digest("hex");
     const serve = ({ podNetns }: TestHost) =>
-      Bun.spawn(["nsenter", `--net=${podNetns}`, "busybox", "httpd", "-f", "-p", "[::]:80", "-h", dir], {
-        stdio: ["ignore", "ignore", "inherit"],
-      });
+      Bun.spawn(
+        ["nsenter", `--net=${podNetns}`, "busybox", "httpd", "-f", "-p", "[::]:80", "-h", dir],
+        {
+          stdio: ["ignore", "ignore", "inherit"],
+        },
+      );
     const servers = hosts.slice(0, 2).map(serve);
     try {
       for (const offload of [
@@ -102,8 +131,15 @@ describe.skipIf(lacks(...hosts))("udp", () => {
       ] as const) {
         await udp(...offload);
         const load = (host: TestHost, address: string) =>
-          host.runInPod("sh", "-c", `until busybox wget -qO- http://${address}/file; do :; done | busybox md5sum`);
-        const loaded = [await load(hosts[0]!, "10.244.2.10"), await load(hosts[1]!, "[fd44:1::10]")];
+          host.runInPod(
+            "sh",
+            "-c",
+            `until busybox wget -qO- http://${address}/file; do :; done | busybox md5sum`,
+          );
+        const loaded = [
+          await load(hosts[0]!, "10.244.2.10"),
+          await load(hosts[1]!, "[fd44:1::10]"),
+        ];
         expect([offload, ...loaded.map((line) => line.split(" ")[0])]).toEqual([offload, sum, sum]);
       }
     } finally {

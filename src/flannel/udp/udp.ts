@@ -1,18 +1,35 @@
-// The udp backend: reads packets from a TUN device, and sends each in a UDP datagram to the host of its subnet. The
-// device exists only while this process runs.
+// The udp backend: reads packets from a TUN device, and sends each in a UDP datagram to the host of
+// its subnet. The device exists only while this process runs.
 import { closeSync, writeFileSync } from "node:fs";
 import * as L from "../../../wasm/overlay/layout.ts";
 import { type Address, addressBits, type Family, parseAddress } from "../../api/rules/ip.ts";
 import { runCommands } from "../../network/host.ts";
 import type { IpRoute } from "../../network/iproute.ts";
-import { addressChanges, blackholeChanges, type ListedAddresses, type ListedRoute, routeChanges } from "../../network/kernel/mod.ts";
-import { type DatagramSocket, openDatagramSocket, socketAddress } from "../../platform/linux/datagram-socket.ts";
+import {
+  addressChanges,
+  blackholeChanges,
+  type ListedAddresses,
+  type ListedRoute,
+  routeChanges,
+} from "../../network/kernel/mod.ts";
+import {
+  type DatagramSocket,
+  openDatagramSocket,
+  socketAddress,
+} from "../../platform/linux/datagram-socket.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
 import { openTun, type Tun } from "../../platform/linux/tun.ts";
 import { logger } from "../../platform/log.ts";
 import { peersOf, subnetOf } from "../model/peers.ts";
 import { FLANNEL_ROUTE_PROTOCOL } from "../model/protocol.ts";
-import type { Backend, BackendConfig, ExternalInterface, Lease, LeaseAttributes, NetworkConfig } from "../model/types.ts";
+import type {
+  Backend,
+  BackendConfig,
+  ExternalInterface,
+  Lease,
+  LeaseAttributes,
+  NetworkConfig,
+} from "../model/types.ts";
 import { DataPath } from "./datapath.ts";
 import { OverlayMemory } from "./memory.ts";
 import { metricsText } from "./metrics.ts";
@@ -40,7 +57,9 @@ export interface UdpOptions {
 
 const bytesOf = ({ family, value }: Address) => {
   const width = addressBits(family);
-  return Uint8Array.from({ length: width / 8 }, (_, i) => Number((value >> BigInt(width - 8 - 8 * i)) & 255n));
+  return Uint8Array.from({ length: width / 8 }, (_, i) =>
+    Number((value >> BigInt(width - 8 - 8 * i)) & 255n),
+  );
 };
 
 interface Running {
@@ -49,14 +68,20 @@ interface Running {
   dataPath: DataPath;
 }
 
-/** ICMP errors come from the device's own address, which Linux drops as martian without accept_local. */
+/**
+ * ICMP errors come from the device's own address, which Linux drops as martian without
+ * accept_local.
+ */
 function enableAcceptLocal(device: string): void {
   try {
     writeFileSync(`/proc/sys/net/ipv4/conf/${device}/accept_local`, "1");
   } catch (error) {
     // /proc/sys is read-only in an unprivileged container.
     if (!["EROFS", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
-    logger("flannel").warn("Failed to set the accept_local sysctl; pods get no ICMP unreachable errors", { err: error });
+    logger("flannel").warn(
+      "Failed to set the accept_local sysctl; pods get no ICMP unreachable errors",
+      { err: error },
+    );
   }
 }
 
@@ -81,12 +106,21 @@ export class Udp implements Backend {
     const { external, config } = options;
     this.#options = options;
     this.#device = options.device ?? "flannel0";
-    this.#families = [...(config.ipv4 ? ["IPv4" as const] : []), ...(config.ipv6 ? ["IPv6" as const] : [])];
+    this.#families = [
+      ...(config.ipv4 ? ["IPv4" as const] : []),
+      ...(config.ipv6 ? ["IPv6" as const] : []),
+    ];
     const local = parseAddress((config.ipv4 ? external.address : external.addressV6) ?? "");
-    if (!local) throw new Error(`${external.name} has no ${this.#families[0]} address, which the udp backend needs`);
+    if (!local)
+      throw new Error(
+        `${external.name} has no ${this.#families[0]} address, which the udp backend needs`,
+      );
     this.#local = local;
     this.mtu = external.mtu - overhead[local.family];
-    const [publicIP, publicIPv6] = [external.publicIP ?? external.address, external.publicIPv6 ?? external.addressV6];
+    const [publicIP, publicIPv6] = [
+      external.publicIP ?? external.address,
+      external.publicIPv6 ?? external.addressV6,
+    ];
     this.attributes = {
       backendType: "udp",
       ...(config.ipv4 && publicIP ? { publicIP } : {}),
@@ -98,7 +132,8 @@ export class Udp implements Backend {
     this.#ownLease = ownLease;
     for (const family of this.#families) {
       const subnet = subnetOf(ownLease, family);
-      if (!subnet) throw new Error(`the lease has no ${family} subnet, which the configuration requires`);
+      if (!subnet)
+        throw new Error(`the lease has no ${family} subnet, which the configuration requires`);
       this.#memory.setOwnSubnet(family, subnet, { family, value: subnet.base });
     }
     this.#memory.mtu = this.mtu;
@@ -158,14 +193,18 @@ export class Udp implements Backend {
     const commands = [
       ...(link?.mtu === this.mtu ? [] : [`link set ${device} mtu ${this.mtu}`]),
       ...(link?.flags.includes("UP") ? [] : [`link set ${device} up`]),
-      ...this.#families.flatMap((family) => addressChanges(device, subnetOf(this.#ownLease!, family)!, link)),
+      ...this.#families.flatMap((family) =>
+        addressChanges(device, subnetOf(this.#ownLease!, family)!, link),
+      ),
       ...routeChanges(
         networks.map((subnet) => ({ subnet, dev: device, onlink: false })),
         listedRoutes,
         { protocol: FLANNEL_ROUTE_PROTOCOL, networks, devices: [device] },
       ),
       // Without the device, pod traffic must not follow the default route.
-      ...blackholeChanges(networks, listedRoutes).map((command) => `${command} protocol ${FLANNEL_ROUTE_PROTOCOL}`),
+      ...blackholeChanges(networks, listedRoutes).map(
+        (command) => `${command} protocol ${FLANNEL_ROUTE_PROTOCOL}`,
+      ),
     ];
     changes.push(...(await runCommands(ip, "ip", commands, errors)));
     return changes;
@@ -186,7 +225,9 @@ export class Udp implements Backend {
     };
     const { tun, socket } = namespace === undefined ? open() : inNamespace("net", namespace, open);
     this.#memory.offload =
-      (tun.tcpOffload ? L.OFFLOAD_HEADER : 0) | (tun.udpOffload ? L.OFFLOAD_DATAGRAMS : 0) | (socket.supportsGso ? L.OFFLOAD_SEGMENT : 0);
+      (tun.tcpOffload ? L.OFFLOAD_HEADER : 0) |
+      (tun.udpOffload ? L.OFFLOAD_DATAGRAMS : 0) |
+      (socket.supportsGso ? L.OFFLOAD_SEGMENT : 0);
     return { tun, socket, dataPath: new DataPath(this.#memory, tun.fd, socket.fd) };
   }
 }

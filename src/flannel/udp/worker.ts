@@ -1,4 +1,5 @@
-// The thread that forwards packets. A second thread for the other direction added latency, and no throughput, on two CPUs.
+// The thread that forwards packets. A second thread for the other direction added latency, and no
+// throughput, on two CPUs.
 import { forward, type WorkerTask } from "./forward.ts";
 import { loadKernel } from "./kernel.ts";
 

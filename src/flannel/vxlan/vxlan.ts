@@ -1,5 +1,6 @@
-// The vxlan backend. Each lease becomes three kernel entries: a route through the remote VTEP's overlay address, a
-// neighbor entry with its MAC address, and an FDB entry with its host's public IP.
+// The vxlan backend. Each lease becomes three kernel entries: a route through the remote VTEP's
+// overlay address, a neighbor entry with its MAC address, and an FDB entry with its host's public
+// IP.
 import { type Family, formatAddress, formatNetwork } from "../../api/rules/ip.ts";
 import { linksTo, runCommands } from "../../network/host.ts";
 import type { IpRoute } from "../../network/iproute.ts";
@@ -18,7 +19,15 @@ import {
 import { type Device, deviceChanges, type ListedDevice } from "../../network/kernel/vxlan.ts";
 import { backendDataOf, type Peer, peersOf, subnetOf } from "../model/peers.ts";
 import { FLANNEL_ROUTE_PROTOCOL } from "../model/protocol.ts";
-import type { Backend, BackendConfig, ExternalInterface, Lease, LeaseAttributes, NetworkConfig, SubnetRange } from "../model/types.ts";
+import type {
+  Backend,
+  BackendConfig,
+  ExternalInterface,
+  Lease,
+  LeaseAttributes,
+  NetworkConfig,
+  SubnetRange,
+} from "../model/types.ts";
 
 /** Linux's default, which predates IANA's 4789. */
 const DEFAULT_PORT = 8472;
@@ -81,8 +90,18 @@ export class Vxlan implements Backend {
     const { config, external, ip, devices, storedAttributes = {} } = options;
     const { backend } = config;
     const families = [
-      { family: "IPv4" as const, range: config.ipv4, local: external.address, name: devices?.IPv4 ?? `flannel.${backend.vni}` },
-      { family: "IPv6" as const, range: config.ipv6, local: external.addressV6, name: devices?.IPv6 ?? `flannel-v6.${backend.vni}` },
+      {
+        family: "IPv4" as const,
+        range: config.ipv4,
+        local: external.address,
+        name: devices?.IPv4 ?? `flannel.${backend.vni}`,
+      },
+      {
+        family: "IPv6" as const,
+        range: config.ipv6,
+        local: external.addressV6,
+        name: devices?.IPv6 ?? `flannel-v6.${backend.vni}`,
+      },
     ];
     const [link, ...existing] = await ip.list<ListedDevice>(
       "ip",
@@ -91,7 +110,9 @@ export class Vxlan implements Backend {
     const familyDevices = families.flatMap(({ family, range, local, name }, i): FamilyDevice[] => {
       if (!range) return [];
       if (local === undefined)
-        throw new Error(`${external.name} has no ${family} address, which the vxlan of ${formatNetwork(range.network)} needs`);
+        throw new Error(
+          `${external.name} has no ${family} address, which the vxlan of ${formatNetwork(range.network)} needs`,
+        );
       const existingDevice = existing[i]?.rows[0];
       const device = {
         name,
@@ -123,25 +144,44 @@ export class Vxlan implements Backend {
     const { ip, config } = this.#options;
     const errors: string[] = [];
     const changes = await this.#syncDevices(errors);
-    const peers = this.#familyDevices.map((entry) => peersOf(peerLeases, entry.family, "vxlan", errors));
+    const peers = this.#familyDevices.map((entry) =>
+      peersOf(peerLeases, entry.family, "vxlan", errors),
+    );
     const direct = config.backend.directRouting
       ? await linksTo(
           ip,
           peers.flat().map((p) => p.host),
         )
       : new Map<string, string>();
-    const desired = this.#familyDevices.map((entry, i) => this.#desiredEntries(entry, peers[i]!, direct, errors));
+    const desired = this.#familyDevices.map((entry, i) =>
+      this.#desiredEntries(entry, peers[i]!, direct, errors),
+    );
     const names = this.#familyDevices.map((s) => s.device.name);
-    const [routes, ...neighbors] = await ip.list("ip", ["route show table all", ...names.map((name) => `neighbour show dev ${name}`)]);
+    const [routes, ...neighbors] = await ip.list("ip", [
+      "route show table all",
+      ...names.map((name) => `neighbour show dev ${name}`),
+    ]);
     const forwarding = await ip.list<ListedForwarding>(
       "bridge",
       names.map((name) => `fdb show dev ${name}`),
     );
-    const scope = { protocol: FLANNEL_ROUTE_PROTOCOL, networks: this.#familyDevices.map((s) => s.range.network), devices: names };
+    const scope = {
+      protocol: FLANNEL_ROUTE_PROTOCOL,
+      networks: this.#familyDevices.map((s) => s.range.network),
+      devices: names,
+    };
     // Add routes last, or the kernel would send ARP requests for the gateway that nothing answers.
     const steps = [
-      ["bridge", desired.flatMap(({ vteps }, i) => forwardingChanges(names[i]!, vteps, forwarding[i]!.rows))],
-      ["ip", desired.flatMap(({ vteps }, i) => neighborChanges(names[i]!, vteps, neighbors[i]!.rows as ListedNeighbor[]))],
+      [
+        "bridge",
+        desired.flatMap(({ vteps }, i) => forwardingChanges(names[i]!, vteps, forwarding[i]!.rows)),
+      ],
+      [
+        "ip",
+        desired.flatMap(({ vteps }, i) =>
+          neighborChanges(names[i]!, vteps, neighbors[i]!.rows as ListedNeighbor[]),
+        ),
+      ],
       [
         "ip",
         routeChanges(
@@ -151,7 +191,8 @@ export class Vxlan implements Backend {
         ),
       ],
     ] as const;
-    for (const [program, commands] of steps) changes.push(...(await runCommands(ip, program, commands, errors)));
+    for (const [program, commands] of steps)
+      changes.push(...(await runCommands(ip, program, commands, errors)));
     if (errors.length > 0) throw new Error(errors.join("; "));
     return changes;
   }
@@ -167,9 +208,11 @@ export class Vxlan implements Backend {
     const changes: string[] = [];
     for (const [i, { family, device }] of this.#familyDevices.entries()) {
       const subnet = this.#ownLease && subnetOf(this.#ownLease, family);
-      if (!subnet) throw new Error(`the lease has no ${family} subnet, which the configuration requires`);
+      if (!subnet)
+        throw new Error(`the lease has no ${family} subnet, which the configuration requires`);
       const { commands, recreateReason } = deviceChanges(device, subnet, listed[i]!.rows[0]);
-      if (recreateReason !== undefined) changes.push(`recreated ${device.name} because its settings differed (${recreateReason})`);
+      if (recreateReason !== undefined)
+        changes.push(`recreated ${device.name} because its settings differed (${recreateReason})`);
       try {
         await ip.applyOrThrow("ip", commands);
         changes.push(...commands);
@@ -182,10 +225,20 @@ export class Vxlan implements Backend {
     return changes;
   }
 
-  /** @param direct maps each directly reachable host's IP address to the local interface on its link, for DirectRouting */
-  #desiredEntries({ family, device }: FamilyDevice, peers: readonly Peer[], direct: ReadonlyMap<string, string>, errors: string[]) {
+  /**
+   * @param direct maps each directly reachable host's IP address to the local interface on its
+   *   link, for DirectRouting
+   */
+  #desiredEntries(
+    { family, device }: FamilyDevice,
+    peers: readonly Peer[],
+    direct: ReadonlyMap<string, string>,
+    errors: string[],
+  ) {
     const routes: Route[] = [];
-    const vteps = new Map<string, Vtep>([[device.mac, { gateway: "this host", mac: device.mac, host: device.local }]]);
+    const vteps = new Map<string, Vtep>([
+      [device.mac, { gateway: "this host", mac: device.mac, host: device.local }],
+    ]);
     for (const { subnet, host, data } of peers) {
       const link = direct.get(host);
       if (link !== undefined) {

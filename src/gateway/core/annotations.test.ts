@@ -3,7 +3,9 @@ import { restrictingAnnotations } from "./annotations.ts";
 
 function restricts(annotation: string): boolean {
   const [key = "", ...value] = annotation.split("=");
-  return restrictingAnnotations({ metadata: { annotations: { [key]: value.join("=") } } }).length > 0;
+  return (
+    restrictingAnnotations({ metadata: { annotations: { [key]: value.join("=") } } }).length > 0
+  );
 }
 
 test.each([

@@ -1,4 +1,5 @@
-// The hosts that are not served, because one Ingress restricts the whole host in a way that kubun does not enforce.
+// The hosts that are not served, because one Ingress restricts the whole host in a way that kubun
+// does not enforce.
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { hostRestrictingAnnotations, isClientCertificateAnnotation } from "./annotations.ts";
 
@@ -10,7 +11,10 @@ export interface ClosedHost {
   readonly allowsAcme: boolean;
 }
 
-/** Returns the closed hosts by name, with "" for the rules without a host. `served` has the oldest Ingress first. */
+/**
+ * Returns the closed hosts by name, with "" for the rules without a host. `served` has the oldest
+ * Ingress first.
+ */
 export function closedHosts(served: readonly networking.Ingress[]): Map<string, ClosedHost> {
   const closed = new Map<string, ClosedHost>();
   for (const ingress of served) {

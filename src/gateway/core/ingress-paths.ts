@@ -4,7 +4,10 @@ import type { PathMatch } from "../model/table.ts";
 import { exactPath, pathPrefix, toByteString } from "./matches.ts";
 import { compilePattern, literalPrefix } from "./pattern.ts";
 
-/** `invalidRegexFallbackPath` compiles a literal prefix as a regex. Truncating the prefix to this length keeps it within the regex size limit. */
+/**
+ * `invalidRegexFallbackPath` compiles a literal prefix as a regex. Truncating the prefix to this
+ * length keeps it within the regex size limit.
+ */
 const MAX_LITERAL_PREFIX_LENGTH = 256;
 
 export interface RankedPath {
@@ -17,16 +20,22 @@ export interface RankedPath {
  * Compiles a path that is not a regex. An Exact path ranks highest, followed by the longest prefix.
  * For an ingress-nginx class, ImplementationSpecific is a string prefix: /foo also matches /foobar.
  */
-export function literalPath({ path = "", pathType }: networking.HTTPIngressPath, useNginxDefaults: boolean): RankedPath {
+export function literalPath(
+  { path = "", pathType }: networking.HTTPIngressPath,
+  useNginxDefaults: boolean,
+): RankedPath {
   const exact = exactPath(path);
   if (pathType === "Exact") return { match: exact, rank: Number.MAX_SAFE_INTEGER };
   const match =
-    useNginxDefaults && pathType !== "Prefix" && path.length > 1 ? ({ type: "start", value: exact.value } as const) : pathPrefix(path);
+    useNginxDefaults && pathType !== "Prefix" && path.length > 1
+      ? ({ type: "start", value: exact.value } as const)
+      : pathPrefix(path);
   return { match, rank: match.value.length };
 }
 
 /**
- * ingress-nginx anchors the expression at the start and ignores case, regardless of the pathType, and tries the longest expression first.
+ * ingress-nginx anchors the expression at the start and ignores case, regardless of the pathType,
+ * and tries the longest expression first.
  * @throws {UnsupportedValue}
  */
 export const regexPath = (path: string): RankedPath => ({
@@ -34,7 +43,10 @@ export const regexPath = (path: string): RankedPath => ({
   rank: path === "/" ? 0 : path.length,
 });
 
-/** Matches the literal prefix of an invalid expression, so that no wider rule serves those requests without its restrictions. */
+/**
+ * Matches the literal prefix of an invalid expression, so that no wider rule serves those requests
+ * without its restrictions.
+ */
 export function invalidRegexFallbackPath(path: string): RankedPath {
   const prefix = literalPrefix(path).slice(0, MAX_LITERAL_PREFIX_LENGTH);
   return { match: regexPath(prefix).match, rank: prefix.length };

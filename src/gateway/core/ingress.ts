@@ -9,7 +9,11 @@ export function planIngresses(snapshot: Snapshot, plan: Plan): void {
   const isOurs = ingressFilter(snapshot.ingressClasses, snapshot.adoptedClasses);
   const served = snapshot.ingresses.filter(isOurs).sort(byAge);
   for (const object of snapshot.ingresses)
-    if (!isOurs(object) && isManagedByGateway(object, "status") && object.status?.loadBalancer?.ingress?.length)
+    if (
+      !isOurs(object) &&
+      isManagedByGateway(object, "status") &&
+      object.status?.loadBalancer?.ingress?.length
+    )
       plan.statuses.push({ collection: ingresses, object, status: { loadBalancer: {} } });
   if (served.length === 0) return;
 
@@ -19,7 +23,11 @@ export function planIngresses(snapshot: Snapshot, plan: Plan): void {
   const failure = snapshot.serviceErrors.get(service);
   for (const object of served) {
     if (typeof addresses !== "string")
-      plan.statuses.push({ collection: ingresses, object, status: { loadBalancer: { ingress: addresses } } });
+      plan.statuses.push({
+        collection: ingresses,
+        object,
+        status: { loadBalancer: { ingress: addresses } },
+      });
     if (failure) table.warn(object, "AddressNotAssigned", failure);
   }
   const listeners = [table.listener()];

@@ -13,6 +13,14 @@ export function withLocalhostService(plan: Plan, hostPorts: ReadonlyMap<number, 
     return [...ports].map((port) => ({ ...frontend, service, port }));
   });
   if (frontends.length === 0) return plan;
-  const frontendService = { metadata: localhostService, ports: [...new Set(frontends.map(({ port }) => port))], isInternal: true };
-  return { ...plan, frontends: [...plan.frontends, ...frontends], frontendServices: [...plan.frontendServices, frontendService] };
+  const frontendService = {
+    metadata: localhostService,
+    ports: [...new Set(frontends.map(({ port }) => port))],
+    isInternal: true,
+  };
+  return {
+    ...plan,
+    frontends: [...plan.frontends, ...frontends],
+    frontendServices: [...plan.frontendServices, frontendService],
+  };
 }

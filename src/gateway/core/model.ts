@@ -4,7 +4,14 @@ import type * as discovery from "../../api/gen/discovery/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { type Collection, keyOf } from "../../client/resources.ts";
-import type { Gateway, GatewayClass, GrpcMatch, HttpMatch, ReferenceGrant, Route } from "../model/api.ts";
+import type {
+  Gateway,
+  GatewayClass,
+  GrpcMatch,
+  HttpMatch,
+  ReferenceGrant,
+  Route,
+} from "../model/api.ts";
 import type { Frontend } from "../model/table.ts";
 
 /** Objects by "namespace/name". */
@@ -30,7 +37,10 @@ export interface Snapshot {
   readonly serviceErrors: Lookup<string>;
   /** Serve routes although their annotations restrict access. */
   readonly ignoreRestrictions?: boolean;
-  /** Other controllers' class names, such as "nginx". kubun serves their Ingresses as long as no IngressClass has the name. */
+  /**
+   * Other controllers' class names, such as "nginx". kubun serves their Ingresses as long as no
+   * IngressClass has the name.
+   */
   readonly adoptedClasses?: readonly string[];
 }
 
@@ -53,13 +63,20 @@ export interface Plan {
   readonly frontends: Frontend[];
   readonly frontendServices: FrontendService[];
   /** The desired status of each object, including unchanged ones. */
-  readonly statuses: { readonly collection: Collection; readonly object: KubeObject & { status?: object }; readonly status: object }[];
+  readonly statuses: {
+    readonly collection: Collection;
+    readonly object: KubeObject & { status?: object };
+    readonly status: object;
+  }[];
   /** Warning events, for Ingresses (which have no conditions) and for annotations. */
   readonly warnings: Warning[];
 }
 
 const compare = (a: string, b: string) => (a < b ? -1 : a > b ? 1 : 0);
 
-/** Sorts oldest first, then by namespace and name. In a conflict, the object that sorts first wins. */
+/**
+ * Sorts oldest first, then by namespace and name. In a conflict, the object that sorts first wins.
+ */
 export const byAge = (a: KubeObject, b: KubeObject): number =>
-  compare(a.metadata.creationTimestamp ?? "", b.metadata.creationTimestamp ?? "") || compare(keyOf(a), keyOf(b));
+  compare(a.metadata.creationTimestamp ?? "", b.metadata.creationTimestamp ?? "") ||
+  compare(keyOf(a), keyOf(b));

@@ -4,14 +4,32 @@ import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
 import type { ForwardPolicy } from "../../rpc/proxy/forward.ts";
 import type { AffinityCookie, Backend, Canary, Target } from "../model/table.ts";
 import type { Template } from "../model/template.ts";
-import { type AnnotationReader, bool, integer, oneOf, type Parser, printable, regexValidator, template, token } from "./nginx-reader.ts";
+import {
+  type AnnotationReader,
+  bool,
+  integer,
+  oneOf,
+  type Parser,
+  printable,
+  regexValidator,
+  template,
+  token,
+} from "./nginx-reader.ts";
 import { compilePattern } from "./pattern.ts";
 
-const protocols = { HTTP: "http", AUTO_HTTP: "http", HTTPS: "https", GRPC: "h2c", GRPCS: "h2", FCGI: undefined } as const;
+const protocols = {
+  HTTP: "http",
+  AUTO_HTTP: "http",
+  HTTPS: "https",
+  GRPC: "h2c",
+  GRPCS: "h2",
+  FCGI: undefined,
+} as const;
 const sizeUnits: Readonly<Record<string, number>> = { k: 2 ** 10, m: 2 ** 20, g: 2 ** 30 };
 
 const size: Parser<number> = (value) =>
-  Number.parseInt(regexValidator(/^\d{1,15}[kmg]?$/i, "a size such as 8m")(value), 10) * (sizeUnits[value.at(-1)!.toLowerCase()] ?? 1);
+  Number.parseInt(regexValidator(/^\d{1,15}[kmg]?$/i, "a size such as 8m")(value), 10) *
+  (sizeUnits[value.at(-1)!.toLowerCase()] ?? 1);
 const milliseconds: Parser<number> = (value) => Math.min(MAX_TIMER_DELAY, integer(value) * 1000);
 const attribute = regexValidator(/^[\x21-\x3a\x3c-\x7e]+$/, "a cookie attribute");
 
@@ -23,14 +41,23 @@ export interface BackendConnectionOptions {
 }
 
 export function readConnection(reader: AnnotationReader): BackendConnectionOptions {
-  const [read, send] = ["read", "send"].map((phase) => reader.get(`proxy-${phase}-timeout`, milliseconds));
-  const protocol = reader.get("backend-protocol", oneOf(...(Object.keys(protocols) as (keyof typeof protocols)[])));
-  // The gateway always terminates the client's TLS, so it re-encrypts for an ssl-passthrough backend.
+  const [read, send] = ["read", "send"].map((phase) =>
+    reader.get(`proxy-${phase}-timeout`, milliseconds),
+  );
+  const protocol = reader.get(
+    "backend-protocol",
+    oneOf(...(Object.keys(protocols) as (keyof typeof protocols)[])),
+  );
+  // The gateway always terminates the client's TLS, so it re-encrypts for an ssl-passthrough
+  // backend.
   const isPassthrough = reader.get("ssl-passthrough", bool);
   return {
     protocol: protocol ?? (isPassthrough ? "HTTPS" : undefined),
     connectTimeout: reader.get("proxy-connect-timeout", milliseconds) || undefined,
-    policy: { maxBody: reader.get("proxy-body-size", size), idle: read || send ? { read, send } : undefined },
+    policy: {
+      maxBody: reader.get("proxy-body-size", size),
+      idle: read || send ? { read, send } : undefined,
+    },
   };
 }
 
@@ -40,7 +67,10 @@ export function backendsOf(
 ): Pick<Target, "backend" | "secureBackend"> {
   if (found === 503 || name === "FCGI") return { backend: 503 };
   const backend = { ...found, protocol: name ? protocols[name] : found.protocol, connectTimeout };
-  return { backend, secureBackend: name === "AUTO_HTTP" ? { ...backend, protocol: "https" } : undefined };
+  return {
+    backend,
+    secureBackend: name === "AUTO_HTTP" ? { ...backend, protocol: "https" } : undefined,
+  };
 }
 
 export interface Affinity {
@@ -52,7 +82,8 @@ export interface Affinity {
 export function readAffinity(reader: AnnotationReader): Affinity {
   const hashBy = reader.get("upstream-hash-by", template);
   if (!reader.get("affinity", oneOf("cookie"))) return { hashBy, cookie: undefined };
-  const setting = <T>(name: string, parse: Parser<T>) => reader.get(`session-cookie-${name}`, parse);
+  const setting = <T>(name: string, parse: Parser<T>) =>
+    reader.get(`session-cookie-${name}`, parse);
   const cookie = {
     name: setting("name", token) ?? "INGRESSCOOKIE",
     persistent: reader.get("affinity-mode", oneOf("balanced", "persistent")) === "persistent",
@@ -81,7 +112,10 @@ export function readAffinity(reader: AnnotationReader): Affinity {
 }
 
 export interface CanaryOptions extends Omit<Canary, "target"> {
-  /** Whether the canary also sets the primary Ingress's affinity cookie, so that a client sent to the canary stays on the canary. */
+  /**
+   * Whether the canary also sets the primary Ingress's affinity cookie, so that a client sent to
+   * the canary stays on the canary.
+   */
   readonly isSticky: boolean;
 }
 
@@ -89,11 +123,15 @@ export function readCanary(reader: AnnotationReader): CanaryOptions | undefined 
   if (!reader.get("canary", bool)) return undefined;
   const name = reader.get("canary-by-header", token)?.toLowerCase();
   const exact = reader.get("canary-by-header-value", printable);
-  const expression = reader.get("canary-by-header-pattern", (source) => compilePattern(printable(source), "search"));
+  const expression = reader.get("canary-by-header-pattern", (source) =>
+    compilePattern(printable(source), "search"),
+  );
   return {
     header: name === undefined ? undefined : { name, value: exact ?? expression },
     cookie: reader.get("canary-by-cookie", token),
-    fraction: (reader.get("canary-weight", integer) ?? 0) / Math.max(100, reader.get("canary-weight-total", integer) ?? 0),
+    fraction:
+      (reader.get("canary-weight", integer) ?? 0) /
+      Math.max(100, reader.get("canary-weight-total", integer) ?? 0),
     isSticky: reader.get("affinity-canary-behavior", oneOf("sticky", "legacy")) !== "legacy",
   };
 }

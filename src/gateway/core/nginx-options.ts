@@ -18,7 +18,9 @@ import { Filters } from "./nginx-filters.ts";
 import { AnnotationReader, NGINX_PREFIX } from "./nginx-reader.ts";
 import { checkAnnotations } from "./refusal.ts";
 
-/** Buffer tuning annotations, which have no effect: kubun streams bodies, and accepts large headers. */
+/**
+ * Buffer tuning annotations, which have no effect: kubun streams bodies, and accepts large headers.
+ */
 const noOpAnnotations = [
   "client-body-buffer-size",
   "proxy-buffering",
@@ -33,7 +35,10 @@ export interface IngressOptions {
   readonly ingress: networking.Ingress;
   /** Whether the Ingress has an ingress-nginx class, and so gets that controller's defaults. */
   readonly useNginxDefaults: boolean;
-  /** Whether the Ingress has an ingress-nginx class or annotation. Only then do regex paths of other Ingresses affect it. */
+  /**
+   * Whether the Ingress has an ingress-nginx class or annotation. Only then do regex paths of other
+   * Ingresses affect it.
+   */
   readonly isForNginx: boolean;
   readonly filters: Filters;
   readonly connection: BackendConnectionOptions;
@@ -45,7 +50,10 @@ export interface IngressOptions {
   readonly unhandledAnnotations: Record<string, string>;
 }
 
-/** Parses an Ingress's annotations into options, and adds warnings about invalid or unsupported annotations to the plan. */
+/**
+ * Parses an Ingress's annotations into options, and adds warnings about invalid or unsupported
+ * annotations to the plan.
+ */
 export function readIngressOptions(
   snapshot: Snapshot,
   plan: Plan,
@@ -53,10 +61,16 @@ export function readIngressOptions(
   servesHost: AccessContext["servesHost"],
 ): IngressOptions {
   const warn = (message: string): void =>
-    void plan.warnings.push({ collection: ingresses, object: ingress, reason: "InvalidAnnotation", message });
+    void plan.warnings.push({
+      collection: ingresses,
+      object: ingress,
+      reason: "InvalidAnnotation",
+      message,
+    });
   const reader = new AnnotationReader(ingress, warn);
   const className = classNameOf(ingress) ?? "";
-  const useNginxDefaults = className.includes("nginx") && snapshot.adoptedClasses?.includes(className) === true;
+  const useNginxDefaults =
+    className.includes("nginx") && snapshot.adoptedClasses?.includes(className) === true;
   const options = {
     ingress,
     useNginxDefaults,
@@ -68,14 +82,26 @@ export function readIngressOptions(
     unhandledAnnotations: reader.unhandledAnnotations,
   };
   reader.markHandled(...noOpAnnotations);
-  if (options.connection.protocol === "FCGI") warn(`Responding with 503, because ${NGINX_PREFIX}backend-protocol FCGI is not supported`);
-  // A canary Ingress inherits the access restrictions of its primary Ingress, so its own are not read.
+  if (options.connection.protocol === "FCGI")
+    warn(`Responding with 503, because ${NGINX_PREFIX}backend-protocol FCGI is not supported`);
+  // A canary Ingress inherits the access restrictions of its primary Ingress, so its own are not
+  // read.
   if (isCanary(ingress)) return { ...options, access: undefined, unavailableReason: undefined };
   try {
     const access = snapshot.ignoreRestrictions
       ? undefined
       : readAccess(reader, { snapshot, namespace: ingress.metadata.namespace!, servesHost });
-    return { ...options, access, unavailableReason: checkAnnotations(snapshot, plan, ingresses, ingress, reader.unhandledAnnotations) };
+    return {
+      ...options,
+      access,
+      unavailableReason: checkAnnotations(
+        snapshot,
+        plan,
+        ingresses,
+        ingress,
+        reader.unhandledAnnotations,
+      ),
+    };
   } catch (error) {
     if (!(error instanceof UnsupportedValue)) throw error;
     warn(`Responding with 503, because of ${error.message}`);

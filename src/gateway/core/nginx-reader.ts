@@ -1,4 +1,5 @@
-// Reads the annotations of ingress-nginx, and tracks the unread annotations so that they can be reported as unsupported.
+// Reads the annotations of ingress-nginx, and tracks the unread annotations so that they can be
+// reported as unsupported.
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { NAME } from "../../rpc/http1/syntax.ts";
 import { UnsupportedValue } from "../model/errors.ts";
@@ -7,7 +8,10 @@ import { toByteString } from "./matches.ts";
 
 export const NGINX_PREFIX = "nginx.ingress.kubernetes.io/";
 
-/** The maximum length of a value that `regexValidator` accepts, because some validation regexes take more than linear time. */
+/**
+ * The maximum length of a value that `regexValidator` accepts, because some validation regexes take
+ * more than linear time.
+ */
 const MAX_LENGTH = 4096;
 
 /** Parses an annotation value. Throws UnsupportedValue if the value is invalid. */
@@ -20,7 +24,10 @@ export class AnnotationReader {
   readonly #annotations: Readonly<Record<string, string>>;
   readonly #warn: (message: string) => void;
 
-  constructor({ metadata: { annotations = {} } }: networking.Ingress, warn: (message: string) => void) {
+  constructor(
+    { metadata: { annotations = {} } }: networking.Ingress,
+    warn: (message: string) => void,
+  ) {
     this.unhandledAnnotations = { ...annotations };
     this.hasNginxAnnotations = Object.keys(annotations).some((key) => key.startsWith(NGINX_PREFIX));
     this.#annotations = annotations;
@@ -32,14 +39,19 @@ export class AnnotationReader {
     return this.#annotations[NGINX_PREFIX + name]?.trim() || undefined;
   }
 
-  /** Parses an annotation and marks it as read. If the value is invalid, throws an UnsupportedValue that names the annotation. */
+  /**
+   * Parses an annotation and marks it as read. If the value is invalid, throws an UnsupportedValue
+   * that names the annotation.
+   */
   getOrThrow<T>(name: string, parse: Parser<T>): T | undefined {
     const value = this.peek(name);
     this.markHandled(name);
     try {
       return value === undefined ? undefined : parse(value);
     } catch (error) {
-      throw error instanceof UnsupportedValue ? new UnsupportedValue(`${NGINX_PREFIX}${name}: ${error.message}`) : error;
+      throw error instanceof UnsupportedValue
+        ? new UnsupportedValue(`${NGINX_PREFIX}${name}: ${error.message}`)
+        : error;
     }
   }
 
@@ -66,11 +78,17 @@ export const regexValidator =
     return value;
   };
 
-/** A parser that matches one of `choices` case-insensitively, and returns the choice as it is spelled in `choices`. */
+/**
+ * A parser that matches one of `choices` case-insensitively, and returns the choice as it is
+ * spelled in `choices`.
+ */
 export const oneOf =
   <const T extends string>(...choices: readonly T[]): Parser<T> =>
   (value) => {
-    regexValidator(new RegExp(`^(${choices.join("|")})$`, "i"), `one of ${choices.join(", ")}`)(value);
+    regexValidator(
+      new RegExp(`^(${choices.join("|")})$`, "i"),
+      `one of ${choices.join(", ")}`,
+    )(value);
     return choices.find((choice) => choice.toLowerCase() === value.toLowerCase())!;
   };
 
@@ -79,8 +97,11 @@ export const listOf =
   (value) =>
     value.split(",").flatMap((item) => (item.trim() ? [parse(item.trim())] : []));
 
-export const bool: Parser<boolean> = (value) => /^[1t]/i.test(regexValidator(/^([01tf]|true|false)$/i, "true or false")(value));
-export const integer: Parser<number> = (value) => Number(regexValidator(/^\d{1,15}$/, "a whole number")(value));
+export const bool: Parser<boolean> = (value) =>
+  /^[1t]/i.test(regexValidator(/^([01tf]|true|false)$/i, "true or false")(value));
+export const integer: Parser<number> = (value) =>
+  Number(regexValidator(/^\d{1,15}$/, "a whole number")(value));
 export const token: Parser<string> = regexValidator(NAME, "a valid name");
-export const printable: Parser<string> = (value) => toByteString(regexValidator(/^[^\p{Cc}]+$/u, "a single line")(value));
+export const printable: Parser<string> = (value) =>
+  toByteString(regexValidator(/^[^\p{Cc}]+$/u, "a single line")(value));
 export const template: Parser<Template> = (value) => compileTemplate(toByteString(value));

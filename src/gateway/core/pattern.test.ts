@@ -6,11 +6,32 @@ import { literalPrefix } from "./pattern.ts";
 const textOf = (...parts: string[]) => fc.string({ unit: fc.constantFrom(...parts), maxLength: 6 });
 
 test("the literal prefix stops before the first character that may be absent", () => {
-  expect(["/api(/|$)(.*)", "^/files?", "/a|/b", "(?i)/a", "/v[0-9]"].map(literalPrefix)).toEqual(["/api", "/file", "", "", "/v"]);
+  expect(["/api(/|$)(.*)", "^/files?", "/a|/b", "(?i)/a", "/v[0-9]"].map(literalPrefix)).toEqual([
+    "/api",
+    "/file",
+    "",
+    "",
+    "/v",
+  ]);
 });
 
 test("every match starts with the literal prefix", () => {
-  const sources = textOf("a", "b", "/", "|", "(a|b)", "(|)", "?", "*", "+", "{0}", "[|(]", "\\|", ".", "(?i)");
+  const sources = textOf(
+    "a",
+    "b",
+    "/",
+    "|",
+    "(a|b)",
+    "(|)",
+    "?",
+    "*",
+    "+",
+    "{0}",
+    "[|(]",
+    "\\|",
+    ".",
+    "(?i)",
+  );
   fc.assert(
     fc.property(sources, textOf("a", "b", "/"), (source, text) => {
       const matches = () => RE2JS.compile(source).testExact(text);

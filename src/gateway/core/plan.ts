@@ -1,4 +1,5 @@
-// The planner: a pure function that computes the routing table, Services and statuses from a snapshot of API objects.
+// The planner: a pure function that computes the routing table, Services and statuses from a
+// snapshot of API objects.
 import { planGateways } from "./gateways.ts";
 import { planIngresses } from "./ingress.ts";
 import type { Plan, Snapshot } from "./model.ts";

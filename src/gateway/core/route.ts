@@ -1,10 +1,24 @@
 // Compiles the rules of an HTTPRoute or GRPCRoute.
 import { INVALID_VALUE } from "../../rpc/http1/syntax.ts";
 import type { ForwardPolicy } from "../../rpc/proxy/forward.ts";
-import type { Filter, HeaderModifier, PathModifier, Route, RouteRule, ServiceRef } from "../model/api.ts";
+import type {
+  Filter,
+  HeaderModifier,
+  PathModifier,
+  Route,
+  RouteRule,
+  ServiceRef,
+} from "../model/api.ts";
 import type { Problem } from "../model/conditions.ts";
 import { UnsupportedValue } from "../model/errors.ts";
-import type { Action, Backend, FilterStep, HeaderChange, RuleSource, Target } from "../model/table.ts";
+import type {
+  Action,
+  Backend,
+  FilterStep,
+  HeaderChange,
+  RuleSource,
+  Target,
+} from "../model/table.ts";
 import { type RankedMatch, toByteString } from "./matches.ts";
 import type { Snapshot } from "./model.ts";
 import { checkReferenceGrant, isProblem, resolveService } from "./references.ts";
@@ -24,7 +38,15 @@ export interface CompiledRoute {
 }
 
 /** These headers frame the message, so changing them would let a route smuggle requests. */
-const framingHeaders = new Set(["connection", "content-length", "keep-alive", "proxy-connection", "te", "transfer-encoding", "upgrade"]);
+const framingHeaders = new Set([
+  "connection",
+  "content-length",
+  "keep-alive",
+  "proxy-connection",
+  "te",
+  "transfer-encoding",
+  "upgrade",
+]);
 const PATH = /^(\/[\x21\x22\x24-\x3e\x40-\x7e]*)?$/;
 const units: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 /** Timers overflow above this. */
@@ -42,19 +64,26 @@ function milliseconds(text = ""): number {
 const policyOf = ({ timeouts, retry }: RouteRule<unknown>): ForwardPolicy => ({
   timeout: milliseconds(timeouts?.request),
   attemptTimeout: milliseconds(timeouts?.backendRequest),
-  retry: retry && { attempts: retry.attempts ?? 1, codes: retry.codes ?? [], backoff: milliseconds(retry.backoff) },
+  retry: retry && {
+    attempts: retry.attempts ?? 1,
+    codes: retry.codes ?? [],
+    backoff: milliseconds(retry.backoff),
+  },
 });
 
 function headerName(rawName: string): string {
   const name = rawName.toLowerCase();
-  if (name === "host") throw new UnsupportedValue("A header modifier cannot change Host: use a URLRewrite filter");
-  if (framingHeaders.has(name) || name.startsWith(":")) throw new UnsupportedValue(`A header modifier cannot change ${rawName}`);
+  if (name === "host")
+    throw new UnsupportedValue("A header modifier cannot change Host: use a URLRewrite filter");
+  if (framingHeaders.has(name) || name.startsWith(":"))
+    throw new UnsupportedValue(`A header modifier cannot change ${rawName}`);
   return name;
 }
 
 function headerChange({ set = [], add = [], remove = [] }: HeaderModifier): HeaderChange {
   const field = ({ name, value }: { name: string; value: string }) => {
-    if (INVALID_VALUE.test(toByteString(value))) throw new UnsupportedValue(`The value for the header ${name} has a control character`);
+    if (INVALID_VALUE.test(toByteString(value)))
+      throw new UnsupportedValue(`The value for the header ${name} has a control character`);
     return [headerName(name), toByteString(value.trim())];
   };
   return { set: set.flatMap(field), add: add.flatMap(field), remove: remove.map(headerName) };
@@ -62,7 +91,10 @@ function headerChange({ set = [], add = [], remove = [] }: HeaderModifier): Head
 
 function checkPath(modifier: PathModifier | undefined): void {
   const path = modifier?.replaceFullPath ?? modifier?.replacePrefixMatch ?? "";
-  if (!PATH.test(path)) throw new UnsupportedValue(`${JSON.stringify(path)} is not an absolute, percent-encoded path without a query`);
+  if (!PATH.test(path))
+    throw new UnsupportedValue(
+      `${JSON.stringify(path)} is not an absolute, percent-encoded path without a query`,
+    );
 }
 
 class RuleCompiler {
@@ -76,12 +108,21 @@ class RuleCompiler {
   }
 
   action(rule: RouteRule<unknown>): Action {
-    if (rule.sessionPersistence) throw new UnsupportedValue("sessionPersistence is not supported: set sessionAffinity on the Service");
+    if (rule.sessionPersistence)
+      throw new UnsupportedValue(
+        "sessionPersistence is not supported: set sessionAffinity on the Service",
+      );
     const shared = rule.filters ?? [];
     const targets = (rule.backendRefs ?? [])
-      .map((ref) => this.#target(ref.weight, [...shared, ...(ref.filters ?? [])], this.#backend(ref)))
+      .map((ref) =>
+        this.#target(ref.weight, [...shared, ...(ref.filters ?? [])], this.#backend(ref)),
+      )
       .filter(({ weight }) => weight > 0);
-    return { source: this.#source, targets: targets.length > 0 ? targets : [this.#target(1, shared, undefined)], policy: policyOf(rule) };
+    return {
+      source: this.#source,
+      targets: targets.length > 0 ? targets : [this.#target(1, shared, undefined)],
+      policy: policyOf(rule),
+    };
   }
 
   #target(weight: number, filters: readonly Filter[], backend: Backend | undefined): Target {
@@ -89,7 +130,10 @@ class RuleCompiler {
     const extension = filters.find(({ type }) => type === "ExtensionRef")?.extensionRef;
     if (!extension) return { weight, filters: steps, backend: backend ?? 500 };
     // The extension may authenticate requests, so it must not be skipped.
-    this.unresolvedRefs ??= { reason: "InvalidKind", message: `Filters of kind ${extension.kind} are not supported` };
+    this.unresolvedRefs ??= {
+      reason: "InvalidKind",
+      message: `Filters of kind ${extension.kind} are not supported`,
+    };
     return { weight, filters: [], backend: 500 };
   }
 
@@ -119,7 +163,13 @@ class RuleCompiler {
       case "RequestMirror": {
         const { backendRef, percent = 100, fraction } = filter.requestMirror!;
         const backend = this.#backend(backendRef);
-        return backend && { type: "mirror", backend, fraction: fraction ? fraction.numerator / fraction.denominator : percent / 100 };
+        return (
+          backend && {
+            type: "mirror",
+            backend,
+            fraction: fraction ? fraction.numerator / fraction.denominator : percent / 100,
+          }
+        );
       }
       case "CORS":
         return { type: "cors", cors: filter.cors! };
@@ -145,7 +195,10 @@ export function compileRoute<M extends object>(
   try {
     rules = (route.spec.rules ?? []).flatMap((rule) => {
       const action = { ...compiler.action(rule), unavailableReason };
-      return (rule.matches?.length ? rule.matches : [{} as M]).map((match) => ({ ...rank(match), action }));
+      return (rule.matches?.length ? rule.matches : [{} as M]).map((match) => ({
+        ...rank(match),
+        action,
+      }));
     });
   } catch (error) {
     if (!(error instanceof UnsupportedValue)) throw error;

@@ -22,7 +22,10 @@ const create = (kind: string, spec: object, query = "?dryRun=All") =>
   });
 
 test("a route gets the standard defaults", async () => {
-  const { body } = await create("HTTPRoute", { parentRefs: [{ name: "gw" }], rules: [{ backendRefs: [{ name: "a", port: 80 }] }] });
+  const { body } = await create("HTTPRoute", {
+    parentRefs: [{ name: "gw" }],
+    rules: [{ backendRefs: [{ name: "a", port: 80 }] }],
+  });
   expect(body.spec).toEqual({
     parentRefs: [{ group: GROUP, kind: "Gateway", name: "gw" }],
     rules: [
@@ -35,15 +38,34 @@ test("a route gets the standard defaults", async () => {
 });
 
 const listener = { name: "a", port: 80, protocol: "HTTP" };
-const rewrite = { type: "URLRewrite", urlRewrite: { path: { type: "ReplacePrefixMatch", replacePrefixMatch: "/" } } };
+const rewrite = {
+  type: "URLRewrite",
+  urlRewrite: { path: { type: "ReplacePrefixMatch", replacePrefixMatch: "/" } },
+};
 test.each([
-  ["Gateway", { gatewayClassName: "c", listeners: [listener, { ...listener, name: "b" }] }, "listeners must differ"],
-  ["Gateway", { gatewayClassName: "c", listeners: [{ ...listener, protocol: "HTTPS", tls: {} }] }, "needs certificateRefs"],
+  [
+    "Gateway",
+    { gatewayClassName: "c", listeners: [listener, { ...listener, name: "b" }] },
+    "listeners must differ",
+  ],
+  [
+    "Gateway",
+    { gatewayClassName: "c", listeners: [{ ...listener, protocol: "HTTPS", tls: {} }] },
+    "needs certificateRefs",
+  ],
   ["HTTPRoute", { parentRefs: [{ name: "gw" }, { name: "gw" }] }, "must differ in sectionName"],
   ["HTTPRoute", { rules: [{ backendRefs: [{ name: "a" }] }] }, "needs a port"],
   ["HTTPRoute", { rules: [{ matches: [{ path: { value: "/a/../b" } }] }] }, "dot segments"],
-  ["HTTPRoute", { rules: [{ filters: [{ type: "RequestRedirect" }] }] }, "requestRedirect must be set"],
-  ["HTTPRoute", { rules: [{ matches: [{ path: { type: "Exact" } }], filters: [rewrite] }] }, "exactly one match"],
+  [
+    "HTTPRoute",
+    { rules: [{ filters: [{ type: "RequestRedirect" }] }] },
+    "requestRedirect must be set",
+  ],
+  [
+    "HTTPRoute",
+    { rules: [{ matches: [{ path: { type: "Exact" } }], filters: [rewrite] }] },
+    "exactly one match",
+  ],
   ["GRPCRoute", { rules: [{ matches: [{ method: {} }] }] }, "service or method"],
 ])("an invalid %s is refused: %j", async (kind, spec, message) => {
   expect((await create(kind, spec)).body.message).toContain(message);
@@ -56,7 +78,9 @@ test("the class is accepted before anything runs, and the first Gateway of it is
     await classes.start();
     await until(
       "the GatewayClass is accepted",
-      async () => (await resource(transport, gatewayClasses).list()).items[0]?.status?.conditions?.[0]?.status === "True",
+      async () =>
+        (await resource(transport, gatewayClasses).list()).items[0]?.status?.conditions?.[0]
+          ?.status === "True",
     );
     expect(isDemanded).toBe(false);
     await create("Gateway", { gatewayClassName: "kubun", listeners: [listener] }, "");
@@ -68,9 +92,17 @@ test("the class is accepted before anything runs, and the first Gateway of it is
 
 test("nothing is installed or changed once a user has written one of the CRDs", async () => {
   const crds = resource(transport, customResourceDefinitions);
-  const [first, second] = gatewayApiCrds().map(({ metadata }) => metadata.name!) as [string, string];
+  const [first, second] = gatewayApiCrds().map(({ metadata }) => metadata.name!) as [
+    string,
+    string,
+  ];
   const downgrade = (name: string, fieldManager: string) =>
-    crds.patch(name, "merge", { metadata: { annotations: { [`${GROUP}/bundle-version`]: "v1.0.0" } } }, { fieldManager });
+    crds.patch(
+      name,
+      "merge",
+      { metadata: { annotations: { [`${GROUP}/bundle-version`]: "v1.0.0" } } },
+      { fieldManager },
+    );
   await downgrade(first, "kubectl");
   const { metadata } = await downgrade(second, "kubun-gateway");
   await installCrds(transport);

@@ -51,7 +51,10 @@ export const gatewayClass = {
   status: [
     withDefault(
       object({
-        conditions: [withDefault(conditions, pendingConditions("Accepted")), "Whether the controller accepts the class."],
+        conditions: [
+          withDefault(conditions, pendingConditions("Accepted")),
+          "Whether the controller accepts the class.",
+        ],
         supportedFeatures: [
           keyedList("name", object({ "name!": [anyString, "Name of the feature."] }), 64),
           "The features that the controller implements.",
@@ -83,14 +86,20 @@ const selector: Schema = {
 const namespaces = (fallback: string, ...choices: string[]) =>
   withDefault(
     object({
-      from: [withDefault(oneOf("All", "Selector", "Same", ...choices), fallback), "Which namespaces: Same is the Gateway's own."],
+      from: [
+        withDefault(oneOf("All", "Selector", "Same", ...choices), fallback),
+        "Which namespaces: Same is the Gateway's own.",
+      ],
       selector: [selector, "Selects namespaces by label if from is Selector."],
     }),
     { from: fallback },
   );
 
 const routeKinds = list(
-  object({ group: [withDefault(group, GROUP), "API group of the route."], "kind!": [kind, "Kind of the route."] }),
+  object({
+    group: [withDefault(group, GROUP), "API group of the route."],
+    "kind!": [kind, "Kind of the route."],
+  }),
   8,
 );
 const secretRef = object(refTo("", "Secret"));
@@ -98,7 +107,10 @@ const annotationValue = { ...stringAllowingEmpty(4096), minLength: 0 };
 
 const listener = object({
   "name!": [domain, "Unique within the Gateway; routes select the listener by it."],
-  hostname: [hostname, "The host to serve, or *.DOMAIN for all below a domain; by default every host."],
+  hostname: [
+    hostname,
+    "The host to serve, or *.DOMAIN for all below a domain; by default every host.",
+  ],
   "port!": [port, "The port to listen on."],
   "protocol!": [
     string(255, `^[a-zA-Z0-9]([-a-zA-Z0-9]*[a-zA-Z0-9])?$|${DOMAIN}\\/[A-Za-z0-9]+$`),
@@ -107,8 +119,14 @@ const listener = object({
   tls: [
     withValidations(
       object({
-        mode: [withDefault(oneOf("Terminate", "Passthrough"), "Terminate"), "Whether the Gateway decrypts connections."],
-        certificateRefs: [list(secretRef, 64), "TLS Secrets. One in another namespace needs a ReferenceGrant."],
+        mode: [
+          withDefault(oneOf("Terminate", "Passthrough"), "Terminate"),
+          "Whether the Gateway decrypts connections.",
+        ],
+        certificateRefs: [
+          list(secretRef, 64),
+          "TLS Secrets. One in another namespace needs a ReferenceGrant.",
+        ],
         options: [map(annotationValue, 16), "TLS settings that are specific to the controller."],
       }),
       [
@@ -120,7 +138,10 @@ const listener = object({
   ],
   allowedRoutes: [
     withDefault(
-      object({ namespaces: [namespaces("Same"), "Where routes may be."], kinds: [routeKinds, "By default all that suit the protocol."] }),
+      object({
+        namespaces: [namespaces("Same"), "Where routes may be."],
+        kinds: [routeKinds, "By default all that suit the protocol."],
+      }),
       { namespaces: { from: "Same" } },
     ),
     "The routes that may attach.",
@@ -129,13 +150,22 @@ const listener = object({
 
 const listeners = withValidations(
   nonEmpty(keyedList("name", listener, 64)),
-  ["!self.exists(l, has(l.tls) && l.protocol in ['HTTP', 'TCP', 'UDP'])", "tls must not be set for the protocols HTTP, TCP and UDP"],
+  [
+    "!self.exists(l, has(l.tls) && l.protocol in ['HTTP', 'TCP', 'UDP'])",
+    "tls must not be set for the protocols HTTP, TCP and UDP",
+  ],
   [
     "!self.exists(l, l.protocol == 'HTTPS' && has(l.tls) && l.tls.mode != 'Terminate')",
     "tls.mode must be Terminate for the protocol HTTPS",
   ],
-  ["!self.exists(l, l.protocol == 'TLS' && !has(l.tls))", "tls.mode must be set for the protocol TLS"],
-  ["!self.exists(l, has(l.hostname) && l.protocol in ['TCP', 'UDP'])", "hostname must not be set for the protocols TCP and UDP"],
+  [
+    "!self.exists(l, l.protocol == 'TLS' && !has(l.tls))",
+    "tls.mode must be set for the protocol TLS",
+  ],
+  [
+    "!self.exists(l, has(l.hostname) && l.protocol in ['TCP', 'UDP'])",
+    "hostname must not be set for the protocols TCP and UDP",
+  ],
   [
     "self.all(a, self.exists_one(b, a.port == b.port && a.protocol == b.protocol && has(a.hostname) == has(b.hostname) && (!has(a.hostname) || a.hostname == b.hostname)))",
     "listeners must differ in port, protocol or hostname",
@@ -153,11 +183,19 @@ const address = (value: Parameters<typeof object>[0]): Schema =>
         ...value,
       }),
       oneOf: [
-        { properties: { type: { enum: ["IPAddress"] }, value: { anyOf: [{ format: "ipv4" }, { format: "ipv6" }] } } },
+        {
+          properties: {
+            type: { enum: ["IPAddress"] },
+            value: { anyOf: [{ format: "ipv4" }, { format: "ipv6" }] },
+          },
+        },
         { properties: { type: { not: { enum: ["IPAddress"] } } } },
       ],
     },
-    [`self.type != 'Hostname' || !has(self.value) || self.value.matches(r'${HOSTNAME}')`, "value must be a lower-case DNS name"],
+    [
+      `self.type != 'Hostname' || !has(self.value) || self.value.matches(r'${HOSTNAME}')`,
+      "value must be a lower-case DNS name",
+    ],
   );
 
 const metadataMap = (values: Schema, max: number) =>
@@ -167,13 +205,19 @@ const metadataMap = (values: Schema, max: number) =>
       `self.all(key, key.matches(r'^(${DOMAIN}/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$'))`,
       "keys must be names of at most 63 characters, with an optional DNS prefix",
     ],
-    ["self.all(key, size(key.split('/')[0]) < 253)", "the prefix of a key must be shorter than 253 characters"],
+    [
+      "self.all(key, size(key.split('/')[0]) < 253)",
+      "the prefix of a key must be shorter than 253 characters",
+    ],
   );
 
 const frontendTls = object({
   validation: [
     object({
-      "caCertificateRefs!": [nonEmpty(list(namespacedRef, 16)), "Objects with the CAs that sign clients' certificates."],
+      "caCertificateRefs!": [
+        nonEmpty(list(namespacedRef, 16)),
+        "Objects with the CAs that sign clients' certificates.",
+      ],
       mode: [
         withDefault(oneOf("AllowValidOnly", "AllowInsecureFallback"), "AllowValidOnly"),
         "Whether clients without a valid certificate are admitted.",
@@ -184,12 +228,22 @@ const frontendTls = object({
 });
 
 const gatewayTls = object({
-  backend: [object({ clientCertificateRef: [secretRef, "The certificate to show to backends."] }), "For connections to backends."],
+  backend: [
+    object({ clientCertificateRef: [secretRef, "The certificate to show to backends."] }),
+    "For connections to backends.",
+  ],
   frontend: [
     object({
       "default!": [frontendTls, "For every HTTPS listener."],
       perPort: [
-        keyedList("port", object({ "port!": [port, "The listeners' port."], "tls!": [frontendTls, "Replaces the default."] }), 64),
+        keyedList(
+          "port",
+          object({
+            "port!": [port, "The listeners' port."],
+            "tls!": [frontendTls, "Replaces the default."],
+          }),
+          64,
+        ),
         "For the listeners on one port.",
       ],
     }),
@@ -198,9 +252,15 @@ const gatewayTls = object({
 });
 
 const gatewayStatus = object({
-  addresses: [list(address({ "value!": [string(253), "The address."] }), 16), "Where clients reach the Gateway."],
+  addresses: [
+    list(address({ "value!": [string(253), "The address."] }), 16),
+    "Where clients reach the Gateway.",
+  ],
   attachedListenerSets: [int32(), "The number of attached ListenerSets."],
-  conditions: [withDefault(conditions, pendingConditions("Accepted", "Programmed")), "Whether the Gateway is valid and served."],
+  conditions: [
+    withDefault(conditions, pendingConditions("Accepted", "Programmed")),
+    "Whether the Gateway is valid and served.",
+  ],
   listeners: [
     keyedList(
       "name",
@@ -222,10 +282,18 @@ export const gateway = {
       "gatewayClassName!": [name, "The GatewayClass, which selects the controller."],
       "listeners!": [listeners, "The ports and hosts to serve."],
       addresses: [
-        withValidations(list(address({ value: [stringAllowingEmpty(253), "The address; by default one is assigned."] }), 16), [
-          "self.all(a, !has(a.value) || !(a.type in ['IPAddress', 'Hostname']) || self.exists_one(b, b.type == a.type && has(b.value) && b.value == a.value))",
-          "addresses must be unique",
-        ]),
+        withValidations(
+          list(
+            address({
+              value: [stringAllowingEmpty(253), "The address; by default one is assigned."],
+            }),
+            16,
+          ),
+          [
+            "self.all(a, !has(a.value) || !(a.type in ['IPAddress', 'Hostname']) || self.exists_one(b, b.type == a.type && has(b.value) && b.value == a.value))",
+            "addresses must be unique",
+          ],
+        ),
         "The addresses to ask for.",
       ],
       allowedListeners: [
@@ -235,7 +303,13 @@ export const gateway = {
       infrastructure: [
         object({
           labels: [
-            metadataMap({ ...stringAllowingEmpty(63, "^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$"), minLength: 0 }, 8),
+            metadataMap(
+              {
+                ...stringAllowingEmpty(63, "^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$"),
+                minLength: 0,
+              },
+              8,
+            ),
             "Labels for them.",
           ],
           annotations: [metadataMap(annotationValue, 16), "Annotations for them."],
@@ -247,7 +321,10 @@ export const gateway = {
     }),
     "The desired state.",
   ],
-  status: [withDefault(gatewayStatus, { conditions: pendingConditions("Accepted", "Programmed") }), "The observed state."],
+  status: [
+    withDefault(gatewayStatus, { conditions: pendingConditions("Accepted", "Programmed") }),
+    "The observed state.",
+  ],
 } as const;
 
 const { "name!": _, ...groupAndKind } = localRef;
@@ -256,11 +333,21 @@ export const referenceGrant = {
   "spec!": [
     object({
       "from!": [
-        nonEmpty(list(object({ ...groupAndKind, "namespace!": [namespace, "Namespace of the object."] }), 16)),
+        nonEmpty(
+          list(
+            object({ ...groupAndKind, "namespace!": [namespace, "Namespace of the object."] }),
+            16,
+          ),
+        ),
         "The objects that may refer.",
       ],
       "to!": [
-        nonEmpty(list(object({ ...groupAndKind, name: [name, "Name of the object; by default any."] }), 16)),
+        nonEmpty(
+          list(
+            object({ ...groupAndKind, name: [name, "Name of the object; by default any."] }),
+            16,
+          ),
+        ),
         "The objects in this namespace that they may refer to.",
       ],
     }),

@@ -1,9 +1,17 @@
-// The CRDs of Gateway API's standard channel for the kinds that are implemented, and their installation.
+// The CRDs of Gateway API's standard channel for the kinds that are implemented, and their
+// installation.
 import type { KubeObject } from "../../api/object.ts";
 import { type Collection, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { logger } from "../../platform/log.ts";
-import { GROUP, gatewayClasses, gateways, grpcRoutes, httpRoutes, referenceGrants } from "../model/api.ts";
+import {
+  GROUP,
+  gatewayClasses,
+  gateways,
+  grpcRoutes,
+  httpRoutes,
+  referenceGrants,
+} from "../model/api.ts";
 import { customResourceDefinitions, isEstablished } from "../model/definitions.ts";
 import { FIELD_MANAGER, isManagedByGateway } from "../model/ownership.ts";
 import { gateway, gatewayClass, referenceGrant } from "./gateway.ts";
@@ -20,7 +28,8 @@ const APPROVAL = "https://github.com/kubernetes-sigs/gateway-api/pull/5371";
 const ESTABLISH_TIMEOUT = 30_000;
 
 const column = (name: string, jsonPath: string) => ({ name, type: "string", jsonPath });
-const conditionColumn = (type: string) => column(type, `.status.conditions[?(@.type=="${type}")].status`);
+const conditionColumn = (type: string) =>
+  column(type, `.status.conditions[?(@.type=="${type}")].status`);
 const age = { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" };
 const routeColumns = [column("Hostnames", ".spec.hostnames"), age];
 
@@ -94,13 +103,21 @@ function buildCrd({
     kind: [anyString, "The kind."],
     ...fields,
   });
-  const openAPIV3Schema = { ...root, description, properties: { ...(properties as object), metadata: { type: "object" } } };
+  const openAPIV3Schema = {
+    ...root,
+    description,
+    properties: { ...(properties as object), metadata: { type: "object" } },
+  };
   return {
     apiVersion: "apiextensions.k8s.io/v1",
     kind: "CustomResourceDefinition",
     metadata: {
       name: `${collection.resource}.${GROUP}`,
-      annotations: { "api-approved.kubernetes.io": APPROVAL, [`${GROUP}/bundle-version`]: VERSION, [`${GROUP}/channel`]: "standard" },
+      annotations: {
+        "api-approved.kubernetes.io": APPROVAL,
+        [`${GROUP}/bundle-version`]: VERSION,
+        [`${GROUP}/channel`]: "standard",
+      },
     },
     spec: {
       group: GROUP,
@@ -127,19 +144,30 @@ function buildCrd({
 
 export const gatewayApiCrds = (): (KubeObject & { spec: object })[] => templates.map(buildCrd);
 
-/** Whether kubun is the CRD's only field manager. A user who applies the official CRDs takes them over. */
+/**
+ * Whether kubun is the CRD's only field manager. A user who applies the official CRDs takes them
+ * over.
+ */
 const isManagedOnlyByKubun = (crd: KubeObject): boolean =>
   isManagedByGateway(crd) &&
-  crd.metadata.managedFields!.every(({ manager, subresource }) => manager === FIELD_MANAGER || subresource === "status");
+  crd.metadata.managedFields!.every(
+    ({ manager, subresource }) => manager === FIELD_MANAGER || subresource === "status",
+  );
 
-/** Installs or upgrades the CRDs, and waits until they are served. Does nothing if someone else has installed any Gateway API CRD. */
+/**
+ * Installs or upgrades the CRDs, and waits until they are served. Does nothing if someone else has
+ * installed any Gateway API CRD.
+ */
 export async function installCrds(transport: ApiTransport): Promise<void> {
   const crds = resource(transport, customResourceDefinitions);
   const existing = (await crds.list()).items.filter(({ spec }) => spec.group === GROUP);
   const foreign = existing.find((crd) => !isManagedOnlyByKubun(crd));
   // All or none: a mix of two releases is not supported by Gateway API.
   if (foreign)
-    return log.info("Leaving the Gateway API CRDs alone, because they were installed by someone else", { crd: foreign.metadata.name });
+    return log.info(
+      "Leaving the Gateway API CRDs alone, because they were installed by someone else",
+      { crd: foreign.metadata.name },
+    );
   const current = existing
     .filter((crd) => crd.metadata.annotations?.[`${GROUP}/bundle-version`] === VERSION)
     .map(({ metadata }) => metadata.name);
@@ -152,6 +180,10 @@ async function install(transport: ApiTransport, crd: KubeObject): Promise<void> 
   const name = crd.metadata.name!;
   const applied = await crds.patch(name, "apply", crd, { fieldManager: FIELD_MANAGER });
   if (isEstablished(applied)) return;
-  const from = { fieldSelector: `metadata.name=${name}`, resourceVersion: applied.metadata.resourceVersion! };
-  for await (const event of crds.watch(from, AbortSignal.timeout(ESTABLISH_TIMEOUT))) if (isEstablished(event.object)) return;
+  const from = {
+    fieldSelector: `metadata.name=${name}`,
+    resourceVersion: applied.metadata.resourceVersion!,
+  };
+  for await (const event of crds.watch(from, AbortSignal.timeout(ESTABLISH_TIMEOUT)))
+    if (isEstablished(event.object)) return;
 }

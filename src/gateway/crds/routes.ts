@@ -33,7 +33,8 @@ const valueMatches = (maxLength: number) =>
   );
 const headers = [valueMatches(4096), "Headers that must all match."] as const;
 
-const same = (field: string) => `has(a.${field}) == has(b.${field}) && (!has(a.${field}) || a.${field} == b.${field})`;
+const same = (field: string) =>
+  `has(a.${field}) == has(b.${field}) && (!has(a.${field}) || a.${field} == b.${field})`;
 const sameParent = `a.group == b.group && a.kind == b.kind && a.name == b.name && ${same("__namespace__")}`;
 const parentRefs = withValidations(
   list(parentRef, 32),
@@ -55,7 +56,10 @@ const matchCount = Array.from(
 const rules = (rule: Schema) =>
   withValidations(
     list(rule, MAX_RULES),
-    ["self.all(a, !has(a.name) || self.exists_one(b, has(b.name) && a.name == b.name))", "the names of rules must be unique"],
+    [
+      "self.all(a, !has(a.name) || self.exists_one(b, has(b.name) && a.name == b.name))",
+      "the names of rules must be unique",
+    ],
     [`${matchCount} <= 128`, "a route may have at most 128 matches in all its rules"],
   );
 
@@ -67,7 +71,10 @@ const ruleFields = (filters: Schema, matches: Schema) =>
     backendRefs: [
       list(
         backendRef({
-          weight: [withDefault(int32(0, 1_000_000), 1), "Its share of requests, relative to the other backends."],
+          weight: [
+            withDefault(int32(0, 1_000_000), 1),
+            "Its share of requests, relative to the other backends.",
+          ],
           filters: [filters, "Filters for this backend only."],
         }),
         16,
@@ -79,7 +86,10 @@ const ruleFields = (filters: Schema, matches: Schema) =>
 const parentStatus = object({
   "parentRef!": [parentRef, "The parent."],
   "controllerName!": [controllerName, "The controller that wrote this entry."],
-  "conditions!": [nonEmpty(conditions), "Whether the parent accepts the route, and whether its references are valid."],
+  "conditions!": [
+    nonEmpty(conditions),
+    "Whether the parent accepts the route, and whether its references are valid.",
+  ],
 });
 
 const route = (ruleList: Schema) =>
@@ -92,21 +102,36 @@ const route = (ruleList: Schema) =>
       }),
       "The desired state.",
     ],
-    status: [object({ "parents!": [list(parentStatus, 32), "The route's state for each parent."] }), "The observed state."],
+    status: [
+      object({ "parents!": [list(parentStatus, 32), "The route's state for each parent."] }),
+      "The observed state.",
+    ],
   }) as const;
 
-const literalPath = (rule: string, message: string): CelRule => [`self.type == 'RegularExpression' || ${rule}`, message];
+const literalPath = (rule: string, message: string): CelRule => [
+  `self.type == 'RegularExpression' || ${rule}`,
+  message,
+];
 
 const pathMatch = withValidations(
   object({
-    type: [withDefault(oneOf("Exact", "PathPrefix", "RegularExpression"), rootPath.type), "PathPrefix matches whole segments."],
-    value: [withDefault(stringAllowingEmpty(1024), rootPath.value), "The path, or a regular expression for all of it."],
+    type: [
+      withDefault(oneOf("Exact", "PathPrefix", "RegularExpression"), rootPath.type),
+      "PathPrefix matches whole segments.",
+    ],
+    value: [
+      withDefault(stringAllowingEmpty(1024), rootPath.value),
+      "The path, or a regular expression for all of it.",
+    ],
   }),
   literalPath(
     `self.value.matches(r"^/([-A-Za-z0-9/._~!$&'()*+,;=:@]|%[0-9a-fA-F]{2})*$")`,
     "value must be an absolute, percent-encoded path without a query or fragment",
   ),
-  literalPath("!self.value.matches(r'//|/\\.\\.?(/|$)|%2[fF]')", "value must not have empty segments, dot segments or encoded slashes"),
+  literalPath(
+    "!self.value.matches(r'//|/\\.\\.?(/|$)|%2[fF]')",
+    "value must not have empty segments, dot segments or encoded slashes",
+  ),
 );
 
 const httpMatch = object({
@@ -132,14 +157,20 @@ const timeouts = withValidations(
 const retry = object({
   attempts: [{ type: "integer", minimum: 0, default: 1 }, "The maximum number of retries."],
   backoff: [duration, "The time between attempts."],
-  codes: [set({ type: "integer", minimum: 400, maximum: 599 }), "Statuses of a backend that cause a retry."],
+  codes: [
+    set({ type: "integer", minimum: 400, maximum: 599 }),
+    "Statuses of a backend that cause a retry.",
+  ],
 });
 
 const ONE_PREFIX = "size(self.matches) == 1 && self.matches[0].path.type == 'PathPrefix'";
 const replacesPrefix = (owner: string, field: string) =>
   `has(${owner}.filters) && ${owner}.filters.exists(f, has(f.${field}) && has(f.${field}.path) && has(f.${field}.path.replacePrefixMatch))`;
 const needsOnePrefix = (field: string): CelRule[] =>
-  [replacesPrefix("self", field), `has(self.backendRefs) && self.backendRefs.exists(b, ${replacesPrefix("b", field)})`].map((uses) => [
+  [
+    replacesPrefix("self", field),
+    `has(self.backendRefs) && self.backendRefs.exists(b, ${replacesPrefix("b", field)})`,
+  ].map((uses) => [
     `!(${uses}) || ${ONE_PREFIX}`,
     `${field}.path.replacePrefixMatch needs exactly one match, of type PathPrefix`,
   ]);
@@ -158,7 +189,9 @@ const httpRule = withValidations(
   ...needsOnePrefix("urlRewrite"),
 );
 
-export const httpRoute = route(withDefault(nonEmpty(rules(httpRule)), [{ matches: [{ path: rootPath }] }]));
+export const httpRoute = route(
+  withDefault(nonEmpty(rules(httpRule)), [{ matches: [{ path: rootPath }] }]),
+);
 
 const IDENTIFIER = "[A-Za-z_][A-Za-z_0-9]*";
 
@@ -173,9 +206,19 @@ const methodMatch = withValidations(
     `self.type != 'Exact' || !has(self.service) || self.service.matches(r'^\\.?${IDENTIFIER}(\\.${IDENTIFIER})*$')`,
     "service must be identifiers with dots between them",
   ],
-  [`self.type != 'Exact' || !has(self.method) || self.method.matches('^${IDENTIFIER}$')`, "method must be an identifier"],
+  [
+    `self.type != 'Exact' || !has(self.method) || self.method.matches('^${IDENTIFIER}$')`,
+    "method must be an identifier",
+  ],
 );
 
 export const grpcRoute = route(
-  rules(object(ruleFields(grpcFilters, list(object({ method: [methodMatch, "The call must match."], headers }), 64)))),
+  rules(
+    object(
+      ruleFields(
+        grpcFilters,
+        list(object({ method: [methodMatch, "The call must match."], headers }), 64),
+      ),
+    ),
+  ),
 );

@@ -24,10 +24,21 @@ export const int32 = (minimum?: number, maximum?: number): Schema => ({
 });
 
 /** A property is [schema, description], and required if its name ends in "!". */
-export function object(properties: Readonly<Record<string, readonly [schema: Schema, description: string]>>): Schema {
-  const required = Object.keys(properties).flatMap((name) => (name.endsWith("!") ? name.slice(0, -1) : []));
-  const described = Object.entries(properties).map(([name, [schema, description]]) => [name.replace(/!$/, ""), { ...schema, description }]);
-  return { type: "object", properties: Object.fromEntries(described), ...(required.length > 0 && { required: required.sort() }) };
+export function object(
+  properties: Readonly<Record<string, readonly [schema: Schema, description: string]>>,
+): Schema {
+  const required = Object.keys(properties).flatMap((name) =>
+    name.endsWith("!") ? name.slice(0, -1) : [],
+  );
+  const described = Object.entries(properties).map(([name, [schema, description]]) => [
+    name.replace(/!$/, ""),
+    { ...schema, description },
+  ]);
+  return {
+    type: "object",
+    properties: Object.fromEntries(described),
+    ...(required.length > 0 && { required: required.sort() }),
+  };
 }
 
 const array = (type: string, items: Schema, maxItems?: number): Schema => ({
@@ -49,7 +60,10 @@ export const map = (values: Schema, maxProperties?: number): Schema => ({
 });
 
 export const nonEmpty = (schema: Schema): Schema => ({ ...schema, minItems: 1 });
-export const withDefault = (schema: Schema, value: unknown): Schema => ({ ...schema, default: value });
+export const withDefault = (schema: Schema, value: unknown): Schema => ({
+  ...schema,
+  default: value,
+});
 
 /** A CEL rule, and the message for a value that breaks it. */
 export type CelRule = readonly [rule: string, message: string];

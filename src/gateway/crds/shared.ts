@@ -1,6 +1,15 @@
 // Types that several kinds of Gateway API use.
 import { GROUP } from "../model/api.ts";
-import { int32, keyedList, object, oneOf, type Schema, string, stringAllowingEmpty, withDefault } from "./schema.ts";
+import {
+  int32,
+  keyedList,
+  object,
+  oneOf,
+  type Schema,
+  string,
+  stringAllowingEmpty,
+  withDefault,
+} from "./schema.ts";
 
 const LABEL = "[a-z0-9]([-a-z0-9]*[a-z0-9])?";
 export const DOMAIN = `${LABEL}(\\.${LABEL})*`;
@@ -44,12 +53,24 @@ export const parentRef = object({
 export const conditions: Schema = keyedList(
   "type",
   object({
-    "type!": [stringAllowingEmpty(316, `^(${DOMAIN}/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$`), "What the condition is about."],
+    "type!": [
+      stringAllowingEmpty(316, `^(${DOMAIN}/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$`),
+      "What the condition is about.",
+    ],
     "status!": [oneOf("True", "False", "Unknown"), "Whether it holds."],
-    "reason!": [string(1024, "^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$"), "The cause, for programs."],
+    "reason!": [
+      string(1024, "^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$"),
+      "The cause, for programs.",
+    ],
     "message!": [stringAllowingEmpty(32768), "The cause, for people."],
-    "lastTransitionTime!": [{ type: "string", format: "date-time" }, "When the status last changed."],
-    observedGeneration: [{ type: "integer", format: "int64", minimum: 0 }, "The generation of the object that the condition describes."],
+    "lastTransitionTime!": [
+      { type: "string", format: "date-time" },
+      "When the status last changed.",
+    ],
+    observedGeneration: [
+      { type: "integer", format: "int64", minimum: 0 },
+      "The generation of the object that the condition describes.",
+    ],
   }),
   8,
 );

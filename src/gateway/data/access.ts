@@ -1,4 +1,5 @@
-// Decides whether a request may reach its backend, as nginx's access phase does: by address, by password, then by subrequest.
+// Decides whether a request may reach its backend, as nginx's access phase does: by address, by
+// password, then by subrequest.
 import { HOST } from "../../rpc/http1/syntax.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { fieldValue, withoutFields } from "../../rpc/model/fields.ts";
@@ -16,9 +17,16 @@ import { Subrequest } from "./subrequest.ts";
 
 export interface AccessContext extends StepContext {
   readonly balancer: Balancer;
-  /** Sends a subrequest through the gateway's own routes. Undefined if this request is itself a subrequest. */
+  /**
+   * Sends a subrequest through the gateway's own routes. Undefined if this request is itself a
+   * subrequest.
+   */
   readonly routeSubrequest:
-    | ((exchange: Exchange, scheme: "http" | "https", request: ProxyRequest) => StreamListener | undefined)
+    | ((
+        exchange: Exchange,
+        scheme: "http" | "https",
+        request: ProxyRequest,
+      ) => StreamListener | undefined)
     | undefined;
   /** Set while a subrequest is in flight. */
   subrequest?: Subrequest;
@@ -32,12 +40,19 @@ export interface Denial {
   readonly error?: Error;
 }
 
-/** Headers removed from the auth subrequest, which has no body. With a gRPC Content-Type, a denial could come back as HTTP 200. */
+/**
+ * Headers removed from the auth subrequest, which has no body. With a gRPC Content-Type, a denial
+ * could come back as HTTP 200.
+ */
 const bodyHeaders = new Set(["content-length", "content-type", "upgrade", "te"]);
 
-const valuesOf = (fields: readonly string[], name: string): string[] => fields.filter((_, i) => i % 2 === 1 && fields[i - 1] === name);
+const valuesOf = (fields: readonly string[], name: string): string[] =>
+  fields.filter((_, i) => i % 2 === 1 && fields[i - 1] === name);
 
-function sendAuthSubrequest(auth: ExternalAuth, { variables, balancer, routeSubrequest }: AccessContext): Subrequest {
+function sendAuthSubrequest(
+  auth: ExternalAuth,
+  { variables, balancer, routeSubrequest }: AccessContext,
+): Subrequest {
   const { scheme, authority, path, query, method, id, ip } = variables;
   const authHeaders = Object.entries({
     "x-original-url": `${scheme}://${authority}${path}${query}`,
@@ -49,10 +64,18 @@ function sendAuthSubrequest(auth: ExternalAuth, { variables, balancer, routeSubr
     "x-scheme": scheme,
     "x-real-ip": ip,
   });
-  const received = withoutFields(variables.headers, (name) => bodyHeaders.has(name) || name.includes("_"));
+  const received = withoutFields(
+    variables.headers,
+    (name) => bodyHeaders.has(name) || name.includes("_"),
+  );
   const headers = withCdnLoopHeader(setHeaders(received, authHeaders.flat()));
   if (!headers) throw new Error("the request is in a loop");
-  const request = { method: auth.method, path: toRequestTarget(auth.path(variables)), authority: auth.authority(variables), headers };
+  const request = {
+    method: auth.method,
+    path: toRequestTarget(auth.path(variables)),
+    authority: auth.authority(variables),
+    headers,
+  };
   if (!HOST.test(request.authority)) throw new Error("the host is not valid");
   if (!auth.backend) {
     if (!routeSubrequest) throw new Error("the route of an auth-url has an auth-url itself");
@@ -73,13 +96,20 @@ function sendAuthSubrequest(auth: ExternalAuth, { variables, balancer, routeSubr
   );
 }
 
-async function checkExternalAuth(auth: ExternalAuth, context: AccessContext): Promise<Denial | undefined> {
+async function checkExternalAuth(
+  auth: ExternalAuth,
+  context: AccessContext,
+): Promise<Denial | undefined> {
   context.subrequest = sendAuthSubrequest(auth, context);
   const head = await context.subrequest.head;
   const status = Number(head[1]);
   context.cookies.push(...valuesOf(head, "set-cookie"));
   if (status === 403) return { status };
-  if (status === 401) return { status, headers: valuesOf(head, "www-authenticate").flatMap((value) => ["www-authenticate", value]) };
+  if (status === 401)
+    return {
+      status,
+      headers: valuesOf(head, "www-authenticate").flatMap((value) => ["www-authenticate", value]),
+    };
   if (status < 200 || status > 299) throw new Error(`unexpected status ${status}`);
   for (const name of auth.responseHeaders) {
     const value = valuesOf(head, name).join(", ");
@@ -88,16 +118,29 @@ async function checkExternalAuth(auth: ExternalAuth, context: AccessContext): Pr
   return undefined;
 }
 
-async function checkPassword({ users, realm }: NonNullable<Access["basic"]>, { variables }: AccessContext): Promise<Denial | undefined> {
+async function checkPassword(
+  { users, realm }: NonNullable<Access["basic"]>,
+  { variables }: AccessContext,
+): Promise<Denial | undefined> {
   const result = await verifyBasic(users, fieldValue(variables.headers, "authorization"));
   if (result === "busy") return { status: 429 };
-  return result ? undefined : { status: 401, headers: ["www-authenticate", `Basic realm="${realm.replace(/["\\]/g, "\\$&")}"`] };
+  return result
+    ? undefined
+    : {
+        status: 401,
+        headers: ["www-authenticate", `Basic realm="${realm.replace(/["\\]/g, "\\$&")}"`],
+      };
 }
 
-/** Removes the Authorization header of basic auth, and client-supplied copies of the auth-response-headers, which the backend trusts. */
+/**
+ * Removes the Authorization header of basic auth, and client-supplied copies of the
+ * auth-response-headers, which the backend trusts.
+ */
 function removeCredentials({ basic, external }: Access, request: ProxyRequest): void {
   const names = new Set(
-    [...(external?.responseHeaders ?? []), ...(basic ? ["authorization"] : [])].map((name) => name.replaceAll("_", "-")),
+    [...(external?.responseHeaders ?? []), ...(basic ? ["authorization"] : [])].map((name) =>
+      name.replaceAll("_", "-"),
+    ),
   );
   request.headers = withoutFields(request.headers, (name) => names.has(name.replaceAll("_", "-")));
 }
@@ -122,12 +165,23 @@ async function check(access: Access, context: AccessContext): Promise<Denial | u
   return denial;
 }
 
-/** Resolves to undefined if the request is allowed. Modifies the request's headers in place. The promise never rejects. */
-export async function authorize(access: Access, context: AccessContext): Promise<Denial | undefined> {
+/**
+ * Resolves to undefined if the request is allowed. Modifies the request's headers in place. The
+ * promise never rejects.
+ */
+export async function authorize(
+  access: Access,
+  context: AccessContext,
+): Promise<Denial | undefined> {
   removeCredentials(access, context.request);
   const denial = await check(access, context).catch(
-    (cause: Error): Denial => ({ status: 500, error: new Error(`authentication subrequest: ${cause.message}`, { cause }) }),
+    (cause: Error): Denial => ({
+      status: 500,
+      error: new Error(`authentication subrequest: ${cause.message}`, { cause }),
+    }),
   );
   const signIn = denial?.status === 401 && access.external?.signIn;
-  return signIn ? { status: 302, headers: redirectTo(302, signIn(context.variables), context).slice(2) } : denial;
+  return signIn
+    ? { status: 302, headers: redirectTo(302, signIn(context.variables), context).slice(2) }
+    : denial;
 }

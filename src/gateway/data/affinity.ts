@@ -8,8 +8,14 @@ import { endpointIdOf, type Pool } from "./balancer.ts";
 import { matchesValue } from "./budget.ts";
 import type { RequestAttributes } from "./router.ts";
 
-/** Returns the session key from the request's affinity cookie ("KEY|TARGET"), if the cookie was issued for this target. */
-function sessionKeyOf(headers: readonly string[], cookie: AffinityCookie | undefined): string | undefined {
+/**
+ * Returns the session key from the request's affinity cookie ("KEY|TARGET"), if the cookie was
+ * issued for this target.
+ */
+function sessionKeyOf(
+  headers: readonly string[],
+  cookie: AffinityCookie | undefined,
+): string | undefined {
   const [key, target] = (cookie && cookieOf(headers, cookie.name)?.split("|")) ?? [];
   return target === cookie?.target ? key : undefined;
 }
@@ -18,16 +24,22 @@ const alwaysOrNever = (value: string | undefined): boolean | undefined =>
   value === "always" ? true : value === "never" ? false : undefined;
 
 /**
- * Whether a request goes to the canary. In order of precedence: the affinity cookie, the canary's header, its cookie, and its
- * weight. Throws BadRequest.
+ * Whether a request goes to the canary. In order of precedence: the affinity cookie, the canary's
+ * header, its cookie, and its weight. Throws BadRequest.
  */
-export function goesToCanary(primary: Target, { target, header, cookie, fraction }: Canary, attributes: RequestAttributes): boolean {
+export function goesToCanary(
+  primary: Target,
+  { target, header, cookie, fraction }: Canary,
+  attributes: RequestAttributes,
+): boolean {
   const { headers } = attributes;
   if (sessionKeyOf(headers, primary.cookie)) return false;
   if (sessionKeyOf(headers, target.cookie)) return true;
   const sent = header && fieldValue(headers, header.name);
   const byHeader =
-    header?.value === undefined ? alwaysOrNever(sent) : (sent !== undefined && matchesValue(attributes, header.value, sent)) || undefined;
+    header?.value === undefined
+      ? alwaysOrNever(sent)
+      : (sent !== undefined && matchesValue(attributes, header.value, sent)) || undefined;
   return byHeader ?? alwaysOrNever(cookie && cookieOf(headers, cookie)) ?? Math.random() < fraction;
 }
 
@@ -52,11 +64,17 @@ export class StickySession {
     return origin;
   }
 
-  /** The Set-Cookie header for the response, or undefined if the client already sent the current session key. */
+  /**
+   * The Set-Cookie header for the response, or undefined if the client already sent the current
+   * session key.
+   */
   get setCookie(): string | undefined {
     if (this.#key === this.#received) return undefined;
     const { name, target, attributes, expires } = this.#cookie;
-    const expiry = expires === undefined ? "" : `; Expires=${new Date(Date.now() + expires * 1000).toUTCString()}`;
+    const expiry =
+      expires === undefined
+        ? ""
+        : `; Expires=${new Date(Date.now() + expires * 1000).toUTCString()}`;
     return `${name}=${this.#key}|${target}${expiry}${attributes}${this.#isSecure ? "; Secure" : ""}`;
   }
 }

@@ -27,10 +27,17 @@ export interface StepResult {
 
 const DOT_SEGMENT = /(^|\/)\.\.(\/|$)/;
 
-/** Builds a valid request target. Text from header values may contain spaces, tabs or "#", which must be percent-encoded. */
-export const toRequestTarget = (text: string): string => percentEncode(text.startsWith("/") ? text : `/${text}`, /[\t #]/g);
+/**
+ * Builds a valid request target. Text from header values may contain spaces, tabs or "#", which
+ * must be percent-encoded.
+ */
+export const toRequestTarget = (text: string): string =>
+  percentEncode(text.startsWith("/") ? text : `/${text}`, /[\t #]/g);
 
-/** Builds a redirect response. If the URL has the request's own host, adds the fallback port that replaces 80 or 443, if any. */
+/**
+ * Builds a redirect response. If the URL has the request's own host, adds the fallback port that
+ * replaces 80 or 443, if any.
+ */
 export function redirectTo(
   status: number,
   url: string,
@@ -39,7 +46,12 @@ export function redirectTo(
   const [origin = "", scheme, host] = /^(https?):\/\/([^/?#]*)/.exec(url) ?? [];
   const standard = standardPorts[scheme === "https" ? "https" : "http"];
   const port = (host === variables.host && fallbackPorts?.get(standard)) || standard;
-  return [":status", String(status), "location", port === standard ? url : `${origin}:${port}${url.slice(origin.length)}`];
+  return [
+    ":status",
+    String(status),
+    "location",
+    port === standard ? url : `${origin}:${port}${url.slice(origin.length)}`,
+  ];
 }
 
 function groupsOf(pattern: Pattern, { variables, budget }: StepContext): string[] | undefined {
@@ -47,16 +59,22 @@ function groupsOf(pattern: Pattern, { variables, budget }: StepContext): string[
   return chargeRegexCost(budget, pattern, path).groups(path)?.slice(0, 10);
 }
 
-const escapedAll = (groups: readonly string[] | undefined, characters: RegExp) => groups?.map((group) => percentEncode(group, characters));
+const escapedAll = (groups: readonly string[] | undefined, characters: RegExp) =>
+  groups?.map((group) => percentEncode(group, characters));
 
 function setPath(step: AnnotationStep & { type: "setPath" }, context: StepContext): void {
   const groups = groupsOf(step.groups, context);
   if (!groups) return;
   const { variables, request } = context;
   const path = toRequestTarget(step.path(variables, escapedAll(groups, UNSAFE_IN_PATH)));
-  // With the path "/app(.*)" and the target "/public/$1", "/app../secret" would leave the directory.
-  if (DOT_SEGMENT.test(decodedPath(path.split("?")[0]!))) throw new BadRequest("the rewritten path has a dot segment");
-  const queries = [step.query?.(variables, escapedAll(groups, UNSAFE_IN_QUERY)), step.keepsQuery && variables.query.slice(1)];
+  // With the path "/app(.*)" and the target "/public/$1", "/app../secret" would leave the
+  // directory.
+  if (DOT_SEGMENT.test(decodedPath(path.split("?")[0]!)))
+    throw new BadRequest("the rewritten path has a dot segment");
+  const queries = [
+    step.query?.(variables, escapedAll(groups, UNSAFE_IN_QUERY)),
+    step.keepsQuery && variables.query.slice(1),
+  ];
   const query = queries.filter(Boolean).join("&");
   request.path = query ? toRequestTarget(`${path}${path.includes("?") ? "&" : "?"}${query}`) : path;
 }
@@ -75,7 +93,8 @@ function staticCors({ origins, headers }: StaticCors, variables: Variables): Ste
   const origin = origins ? (fieldValue(variables.headers, "origin") ?? "") : "*";
   const lowerCase = origin.toLowerCase();
   const add = origins ? ["vary", "Origin"] : [];
-  if (origins && !origins.some((allowed) => allowsOrigin(allowed, lowerCase))) return { responseChange: { set: [], add, remove: [] } };
+  if (origins && !origins.some((allowed) => allowsOrigin(allowed, lowerCase)))
+    return { responseChange: { set: [], add, remove: [] } };
   return {
     responseChange: { set: ["access-control-allow-origin", origin, ...headers], add, remove: [] },
     response: variables.method === "OPTIONS" ? [":status", "204"] : undefined,
@@ -95,7 +114,9 @@ export function applyStep(step: AnnotationStep, context: StepContext): StepResul
     case "requireHttps": {
       if (variables.scheme === "https") return undefined;
       const url = `https://${variables.host}${variables.path}${variables.query}`;
-      return { response: redirectTo(308, step.keepsTrailingSlash ? url : url.replace(/\/$/, ""), context) };
+      return {
+        response: redirectTo(308, step.keepsTrailingSlash ? url : url.replace(/\/$/, ""), context),
+      };
     }
     case "setHeaders":
       request.headers = setHeaders(
@@ -105,7 +126,8 @@ export function applyStep(step: AnnotationStep, context: StepContext): StepResul
       return undefined;
     case "setHost":
       request.authority = step.host(variables);
-      if (!HOST.test(request.authority)) throw new BadRequest("the Host for the backend is not valid");
+      if (!HOST.test(request.authority))
+        throw new BadRequest("the Host for the backend is not valid");
       return undefined;
     case "setPath":
       return void setPath(step, context);

@@ -22,15 +22,27 @@ function hash(text: string): number {
   return value >>> 0;
 }
 
-/** The ready endpoints or, as in kube-proxy, those that still serve while terminating if none is ready. */
-export function endpointsOf(slices: readonly discovery.EndpointSlice[], { port: name, family }: Backend): { host: string; port: number }[] {
+/**
+ * The ready endpoints or, as in kube-proxy, those that still serve while terminating if none is
+ * ready.
+ */
+export function endpointsOf(
+  slices: readonly discovery.EndpointSlice[],
+  { port: name, family }: Backend,
+): { host: string; port: number }[] {
   const all = slices.flatMap(({ addressType, endpoints, ports }) => {
     const port = ports?.find((p) => (p.name ?? "") === name)?.port;
     if (!port || addressType === "FQDN") return [];
-    return (endpoints ?? []).map(({ addresses, conditions }) => ({ host: addresses[0]!, port, addressType, ...conditions }));
+    return (endpoints ?? []).map(({ addresses, conditions }) => ({
+      host: addresses[0]!,
+      port,
+      addressType,
+      ...conditions,
+    }));
   });
   const ready = all.filter((endpoint) => endpoint.ready !== false);
-  const usable = ready.length > 0 ? ready : all.filter(({ serving, terminating }) => serving && terminating);
+  const usable =
+    ready.length > 0 ? ready : all.filter(({ serving, terminating }) => serving && terminating);
   // A dual-stack pod is in a slice of each family.
   const preferred = usable.filter(({ addressType }) => addressType === family);
   return (preferred.length > 0 ? preferred : usable).map(({ host, port }) => ({ host, port }));
@@ -42,7 +54,8 @@ const ids = new WeakMap<Origin, string>();
 
 /** Returns the opaque ID that identifies an endpoint in a session affinity cookie. */
 export function endpointIdOf(origin: Origin): string {
-  if (!ids.has(origin)) ids.set(origin, createHash("sha256").update(origin.address).digest("hex").slice(0, 32));
+  if (!ids.has(origin))
+    ids.set(origin, createHash("sha256").update(origin.address).digest("hex").slice(0, 32));
   return ids.get(origin)!;
 }
 
@@ -65,13 +78,22 @@ export class Pool {
   /** Makes a server outside the cluster the only endpoint. */
   useExternal({ host, port }: NonNullable<Backend["external"]>, resolve: Resolver): void {
     const options = this.#originOptions(isIP(host) ? undefined : host);
-    this.#origins = [new Origin(host, port, { ...options, resolve: (failures) => resolveNonLocalAddress(resolve, host, failures) })];
+    this.#origins = [
+      new Origin(host, port, {
+        ...options,
+        resolve: (failures) => resolveNonLocalAddress(resolve, host, failures),
+      }),
+    ];
   }
 
   #originOptions(serverName?: string): OriginOptions {
     const { protocol, connectTimeout = CONNECT_TIMEOUT } = this.#backend;
-    // The certificate is not verified, as in other controllers, because no setting gives the backend's CA or name.
-    const tls = protocol === "https" || protocol === "h2" ? { insecureSkipVerify: true, serverName } : undefined;
+    // The certificate is not verified, as in other controllers, because no setting gives the
+    // backend's CA or name.
+    const tls =
+      protocol === "https" || protocol === "h2"
+        ? { insecureSkipVerify: true, serverName }
+        : undefined;
     return { tls, connectTimeout, maxIdle: MAX_IDLE };
   }
 
@@ -105,7 +127,8 @@ export class Pool {
     for (let i = 0; i < origins.length; i++) {
       const origin = origins[(first + i) % origins.length]!;
       if (origin === failed) continue;
-      if (origin.failedAt === undefined || performance.now() - origin.failedAt > EJECTION_TIME) return origin;
+      if (origin.failedAt === undefined || performance.now() - origin.failedAt > EJECTION_TIME)
+        return origin;
       fallback ??= origin;
     }
     return fallback;
@@ -121,9 +144,13 @@ export class Pool {
   }
 }
 
-const keyOf = ({ port, protocol, family, connectTimeout }: Backend) => `${port} ${protocol} ${family} ${connectTimeout}`;
+const keyOf = ({ port, protocol, family, connectTimeout }: Backend) =>
+  `${port} ${protocol} ${family} ${connectTimeout}`;
 
-/** Creates a pool for each Service port on its first request. Endpoint changes update the pools, not the routing table. */
+/**
+ * Creates a pool for each Service port on its first request. Endpoint changes update the pools, not
+ * the routing table.
+ */
 export class Balancer {
   readonly #slicesOf: (service: string) => readonly discovery.EndpointSlice[];
   readonly #services = new Map<string, Map<string, Pool>>();
@@ -131,7 +158,10 @@ export class Balancer {
   readonly #external = new Map<string, Pool>();
   #byBackend = new WeakMap<Backend, Pool>();
 
-  constructor(slicesOf: (service: string) => readonly discovery.EndpointSlice[], resolve: Resolver = systemResolver) {
+  constructor(
+    slicesOf: (service: string) => readonly discovery.EndpointSlice[],
+    resolve: Resolver = systemResolver,
+  ) {
     this.#slicesOf = slicesOf;
     this.#resolve = resolve;
   }

@@ -11,13 +11,22 @@ export interface RegexBudget {
   steps: number;
 }
 
-/** Adds the cost of matching `text` to the request's budget and returns the pattern. Throws BadRequest if a step limit is exceeded. */
+/**
+ * Adds the cost of matching `text` to the request's budget and returns the pattern. Throws
+ * BadRequest if a step limit is exceeded.
+ */
 export function chargeRegexCost(budget: RegexBudget, pattern: Pattern, text: string): Pattern {
   const cost = pattern.cost(text);
   budget.steps += cost;
   if (cost <= MAX_STEPS && budget.steps <= MAX_TOTAL_STEPS) return pattern;
-  throw new BadRequest("the path, a header or a parameter is too long for the routes' regular expressions");
+  throw new BadRequest(
+    "the path, a header or a parameter is too long for the routes' regular expressions",
+  );
 }
 
-export const matchesValue = (budget: RegexBudget, value: string | Pattern, text: string): boolean =>
+export const matchesValue = (
+  budget: RegexBudget,
+  value: string | Pattern,
+  text: string,
+): boolean =>
   typeof value === "string" ? text === value : chargeRegexCost(budget, value, text).test(text);

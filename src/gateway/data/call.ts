@@ -1,4 +1,5 @@
-// Handles one request: routes it, applies filters, and then forwards it to a backend or responds directly.
+// Handles one request: routes it, applies filters, and then forwards it to a backend or responds
+// directly.
 import type { Network } from "../../api/rules/ip.ts";
 import { reasonPhrases } from "../../rpc/http1/exchange.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
@@ -9,7 +10,15 @@ import type { Origin } from "../../rpc/proxy/origin.ts";
 import { type ProxyRequest, readRequest } from "../../rpc/proxy/request.ts";
 import { BadRequest } from "../model/errors.ts";
 import { standardPorts } from "../model/host-ports.ts";
-import type { Access, Action, Backend, HeaderChange, Rule, RuleSource, Target } from "../model/table.ts";
+import type {
+  Access,
+  Action,
+  Backend,
+  HeaderChange,
+  Rule,
+  RuleSource,
+  Target,
+} from "../model/table.ts";
 import { type AccessContext, authorize } from "./access.ts";
 import { goesToCanary, StickySession } from "./affinity.ts";
 import type { Balancer, Pool } from "./balancer.ts";
@@ -43,7 +52,14 @@ export interface Client extends ClientConnection {
 }
 
 /** Maps HTTP statuses to gRPC codes. All others are UNAVAILABLE. */
-const grpcCodes: Readonly<Record<number, string>> = { 400: "13", 401: "16", 403: "7", 404: "12", 413: "8", 504: "4" };
+const grpcCodes: Readonly<Record<number, string>> = {
+  400: "13",
+  401: "16",
+  403: "7",
+  404: "12",
+  413: "8",
+  504: "4",
+};
 const invalidRequest: ProxyRequest = { method: "", path: "", authority: "", headers: [] };
 const noPolicy: ForwardPolicy = {};
 const noFields: readonly string[] = [];
@@ -103,7 +119,8 @@ export class RequestHandler implements Destination, CompletedRequest {
     this.#attributes = attributes;
     try {
       const rule = this.#port.router.match(attributes, this.#client.serverName);
-      if (rule === undefined) return this.#respondWithError(404, "no Ingress or route matches this host and path");
+      if (rule === undefined)
+        return this.#respondWithError(404, "no Ingress or route matches this host and path");
       if (rule === "misdirected") return this.#respondWithError(421);
       request.path = attributes.path + attributes.query;
       request.headers = withForwarded(request, this.#client);
@@ -114,21 +131,39 @@ export class RequestHandler implements Destination, CompletedRequest {
     }
   }
 
-  #serve({ action, match }: Rule, attributes: RequestAttributes, end: boolean): StreamListener | undefined {
+  #serve(
+    { action, match }: Rule,
+    attributes: RequestAttributes,
+    end: boolean,
+  ): StreamListener | undefined {
     const { source, unavailableReason, policy, access } = action;
     this.source = source;
     this.policy = policy;
     if (unavailableReason) return this.#respondWithError(503, unavailableReason);
-    if (policy.maxBody && Number(fieldValue(attributes.headers, "content-length")) > policy.maxBody) return this.#respondWithError(413);
+    if (policy.maxBody && Number(fieldValue(attributes.headers, "content-length")) > policy.maxBody)
+      return this.#respondWithError(413);
     const target = this.#chooseTarget(action, attributes);
     if (target.filters.length === 0 && !access && !target.hashBy) return this.#forward(target, end);
-    const context = new FilterContext(this.request, attributes, source, target, this.#client, this.#port);
-    const { response, responseChanges, mirrorRequests } = applyFilters(target.filters, match.path, context);
+    const context = new FilterContext(
+      this.request,
+      attributes,
+      source,
+      target,
+      this.#client,
+      this.#port,
+    );
+    const { response, responseChanges, mirrorRequests } = applyFilters(
+      target.filters,
+      match.path,
+      context,
+    );
     this.#responseChanges = responseChanges;
     if (response) return this.#respondDirectly(response);
     this.#mirrorRequests = mirrorRequests;
     this.#hashKey = target.hashBy?.(context.variables);
-    return access ? this.#authorize(access, context, () => this.#forward(target, end)) : this.#forward(target, end);
+    return access
+      ? this.#authorize(access, context, () => this.#forward(target, end))
+      : this.#forward(target, end);
   }
 
   #chooseTarget({ targets, canary }: Action, attributes: RequestAttributes): Target {
@@ -167,8 +202,13 @@ export class RequestHandler implements Destination, CompletedRequest {
     });
     void authorize(access, context).then((denial) =>
       buffered.resume(() => {
-        this.#auth = { cookies: context.cookies, always: access.external?.alwaysSetCookie ?? false };
-        return denial ? this.#respondWithError(denial.status, undefined, denial.error, denial.headers) : proceed();
+        this.#auth = {
+          cookies: context.cookies,
+          always: access.external?.alwaysSetCookie ?? false,
+        };
+        return denial
+          ? this.#respondWithError(denial.status, undefined, denial.error, denial.headers)
+          : proceed();
       }),
     );
     return buffered;
@@ -179,7 +219,8 @@ export class RequestHandler implements Destination, CompletedRequest {
     const { grpc, headers } = this.#attributes!;
     const isHttps = this.#client.scheme === "https";
     const backend = (isHttps && target.secureBackend) || target.backend;
-    if (typeof backend === "number") return this.#respondWithError(backend, "the backend reference is missing or invalid");
+    if (typeof backend === "number")
+      return this.#respondWithError(backend, "the backend reference is missing or invalid");
     if (backend.external) {
       const withLoopHeader = withCdnLoopHeader(request.headers);
       if (!withLoopHeader) return this.#respondWithError(508);
@@ -211,28 +252,40 @@ export class RequestHandler implements Destination, CompletedRequest {
   #sendContinue(): void {
     // The HTTP/1.1 layer knows whether the client waits for 100 (Continue).
     if (this.#exchange.proceed) this.#exchange.proceed();
-    else if (fieldValue(this.#fields, "expect") === "100-continue") this.#exchange.sendHeaders([":status", "100"]);
+    else if (fieldValue(this.#fields, "expect") === "100-continue")
+      this.#exchange.sendHeaders([":status", "100"]);
   }
 
   // The methods below implement Destination.
 
   pickOrigin(failed: Origin | undefined): Origin | undefined {
     if (failed) this.#port.telemetry.recordRetry(this.source);
-    this.#origin = this.#session ? this.#session.pick(this.#pool!, failed) : this.#pool!.pick(this.#hashKey, failed);
+    this.#origin = this.#session
+      ? this.#session.pick(this.#pool!, failed)
+      : this.#pool!.pick(this.#hashKey, failed);
     return this.#origin;
   }
 
   rewriteResponseHeaders(responseFields: readonly string[]): readonly string[] {
     this.status = Number(responseFields[1]);
-    const fields = this.#responseChanges ? this.#responseChanges.reduce(changeHeaders, withDate(responseFields)) : withDate(responseFields);
+    const fields = this.#responseChanges
+      ? this.#responseChanges.reduce(changeHeaders, withDate(responseFields))
+      : withDate(responseFields);
     if (!this.#session && !this.#auth) return fields;
-    const cookies = [this.#session?.setCookie, ...(this.#auth && (this.#auth.always || this.status < 400) ? this.#auth.cookies : [])];
+    const cookies = [
+      this.#session?.setCookie,
+      ...(this.#auth && (this.#auth.always || this.status < 400) ? this.#auth.cookies : []),
+    ];
     return [...fields, ...cookies.flatMap((cookie) => (cookie ? ["set-cookie", cookie] : []))];
   }
 
   fail(status: number, error: Error): void {
     // The error contains cluster-internal addresses, so it is logged but not sent to the client.
-    this.#respondWithError(status, status === 503 ? "the Service has no ready endpoints" : undefined, error);
+    this.#respondWithError(
+      status,
+      status === 503 ? "the Service has no ready endpoints" : undefined,
+      error,
+    );
   }
 
   onComplete(bytes: number, error?: Error): void {
@@ -244,7 +297,13 @@ export class RequestHandler implements Destination, CompletedRequest {
   accessLogFields(): Record<string, unknown> {
     // The query is left out: it often holds credentials.
     const { method = "", host = "", path = "" } = this.#attributes ?? {};
-    return { client: this.#client.ip, method, host, path, ...(this.#origin && { endpoint: this.#origin.address }) };
+    return {
+      client: this.#client.ip,
+      method,
+      host,
+      path,
+      ...(this.#origin && { endpoint: this.#origin.address }),
+    };
   }
 
   #respondDirectly(fields: readonly string[]): undefined {
@@ -257,7 +316,16 @@ export class RequestHandler implements Destination, CompletedRequest {
     const exchange = this.#exchange;
     if (this.#attributes?.grpc) {
       exchange.sendHeaders(
-        [":status", "200", "content-type", "application/grpc", "grpc-status", grpcCodes[status] ?? "14", "grpc-message", text],
+        [
+          ":status",
+          "200",
+          "content-type",
+          "application/grpc",
+          "grpc-status",
+          grpcCodes[status] ?? "14",
+          "grpc-message",
+          text,
+        ],
         true,
       );
       this.status = status;

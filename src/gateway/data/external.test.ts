@@ -2,7 +2,8 @@
 import { expect, test } from "bun:test";
 import { resolveNonLocalAddress, withCdnLoopHeader } from "./external.ts";
 
-const choose = (addresses: string[], attempt = 0) => resolveNonLocalAddress(async () => addresses, "name", attempt);
+const choose = (addresses: string[], attempt = 0) =>
+  resolveNonLocalAddress(async () => addresses, "name", attempt);
 
 test.each([
   "127.0.0.1",
@@ -20,15 +21,26 @@ test.each([
   "fd00:ec2::1",
   "224.0.0.1",
   "127.1",
-])("a name that resolves to %s is refused", (address) => expect(choose([address])).rejects.toThrow("only loopback or link-local"));
+])("a name that resolves to %s is refused", (address) =>
+  expect(choose([address])).rejects.toThrow("only loopback or link-local"),
+);
 
 test("each attempt takes the next permitted address", async () => {
   const addresses = ["127.0.0.1", "192.0.2.1", "2001:db8::1"];
-  expect(await Promise.all([0, 1, 2].map((attempt) => choose(addresses, attempt)))).toEqual(["192.0.2.1", "2001:db8::1", "192.0.2.1"]);
+  expect(await Promise.all([0, 1, 2].map((attempt) => choose(addresses, attempt)))).toEqual([
+    "192.0.2.1",
+    "2001:db8::1",
+    "192.0.2.1",
+  ]);
 });
 
 test("a request that keeps coming back is stopped", () => {
   let hops = 0;
-  for (let headers = withCdnLoopHeader(["cdn-loop", "other"]); headers; headers = withCdnLoopHeader(headers)) hops++;
+  for (
+    let headers = withCdnLoopHeader(["cdn-loop", "other"]);
+    headers;
+    headers = withCdnLoopHeader(headers)
+  )
+    hops++;
   expect(hops).toBe(8);
 });

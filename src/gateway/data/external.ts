@@ -31,16 +31,24 @@ export const systemResolver: Resolver = async (host) => {
 };
 
 /**
- * The address to connect to. The connection uses the result, not the name, so DNS cannot answer differently after the check.
+ * The address to connect to. The connection uses the result, not the name, so DNS cannot answer
+ * differently after the check.
  * @param attempt selects among several addresses
  */
-export async function resolveNonLocalAddress(resolve: Resolver, host: string, attempt: number): Promise<string> {
+export async function resolveNonLocalAddress(
+  resolve: Resolver,
+  host: string,
+  attempt: number,
+): Promise<string> {
   const permitted = (await resolve(host)).filter((address) => !isLocalAddress(address));
   if (permitted.length === 0) throw new Error(`${host} has only loopback or link-local addresses`);
   return permitted[attempt % permitted.length]!;
 }
 
-/** Counts this hop in CDN-Loop (RFC 8586), because the server may be the gateway itself. Returns undefined for a loop. */
+/**
+ * Counts this hop in CDN-Loop (RFC 8586), because the server may be the gateway itself. Returns
+ * undefined for a loop.
+ */
 export function withCdnLoopHeader(headers: readonly string[]): string[] | undefined {
   const hops = fieldValue(headers, "cdn-loop");
   if (hops && hops.split("kubun").length > MAX_HOPS) return undefined;

@@ -3,7 +3,14 @@ import { randomBytes } from "node:crypto";
 import type { Network } from "../../api/rules/ip.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import type { ProxyRequest } from "../../rpc/proxy/request.ts";
-import type { Backend, FilterStep, HeaderChange, PathMatch, RuleSource, Target } from "../model/table.ts";
+import type {
+  Backend,
+  FilterStep,
+  HeaderChange,
+  PathMatch,
+  RuleSource,
+  Target,
+} from "../model/table.ts";
 import type { Variables } from "../model/template.ts";
 import { applyStep, type StepContext } from "./annotation-filters.ts";
 import { changeHeaders, changePath, corsChange, isPreflight, redirectLocation } from "./filters.ts";
@@ -42,7 +49,19 @@ export class FilterContext implements StepContext {
       const id = fieldValue(headers, "x-request-id") || randomBytes(16).toString("hex");
       const service = typeof backend === "number" ? "" : (backend.service.split("/")[1] ?? "");
       const owner = { namespace: source.namespace, ingress: source.name, service };
-      return { id, method, scheme, authority, host, port: connection.port, ip, path, query, headers, ...owner };
+      return {
+        id,
+        method,
+        scheme,
+        authority,
+        host,
+        port: connection.port,
+        ip,
+        path,
+        query,
+        headers,
+        ...owner,
+      };
     };
   }
 
@@ -50,7 +69,10 @@ export class FilterContext implements StepContext {
     return this.attributes;
   }
 
-  /** The nginx variables of the request, before any filter ran. Computed lazily, because only Ingress annotations use them. */
+  /**
+   * The nginx variables of the request, before any filter ran. Computed lazily, because only
+   * Ingress annotations use them.
+   */
   get variables(): Variables {
     this.#variables ??= this.#computeVariables();
     return this.#variables;
@@ -70,7 +92,11 @@ export interface FilterResult {
  * @param match the path match of the rule that the request was routed by
  * @throws {BadRequest}
  */
-export function applyFilters(steps: readonly FilterStep[], match: PathMatch, context: FilterContext): FilterResult {
+export function applyFilters(
+  steps: readonly FilterStep[],
+  match: PathMatch,
+  context: FilterContext,
+): FilterResult {
   const { request, attributes, connection, fallbackPorts } = context;
   const responseChanges: HeaderChange[] = [];
   const mirrorRequests: [Backend, ProxyRequest][] = [];
@@ -85,7 +111,8 @@ export function applyFilters(steps: readonly FilterStep[], match: PathMatch, con
         break;
       case "rewrite":
         request.authority = step.hostname ?? request.authority;
-        if (step.path) request.path = changePath(attributes.path, match, step.path) + attributes.query;
+        if (step.path)
+          request.path = changePath(attributes.path, match, step.path) + attributes.query;
         break;
       case "redirect":
         response ??= [

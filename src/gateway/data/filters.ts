@@ -10,8 +10,18 @@ import type { RequestAttributes } from "./router.ts";
 const wellKnownPorts: Readonly<Record<string, number>> = standardPorts;
 const ORIGIN = /^(https?):\/\/([^/:]+)(?::(\d+))?$/;
 
-export function changeHeaders(fields: readonly string[], { set, add, remove }: HeaderChange): string[] {
-  return [...withoutFields(fields, (name) => remove.includes(name) || fieldValue(set, name) !== undefined), ...set, ...add];
+export function changeHeaders(
+  fields: readonly string[],
+  { set, add, remove }: HeaderChange,
+): string[] {
+  return [
+    ...withoutFields(
+      fields,
+      (name) => remove.includes(name) || fieldValue(set, name) !== undefined,
+    ),
+    ...set,
+    ...add,
+  ];
 }
 
 /** @param set alternating names and values */
@@ -19,11 +29,18 @@ export const setHeaders = (fields: readonly string[], set: readonly string[]): s
   changeHeaders(fields, { set, add: [], remove: [] });
 
 /** @param match the match that routed the path */
-export function changePath(path: string, match: PathMatch, modifier: PathModifier | undefined): string {
+export function changePath(
+  path: string,
+  match: PathMatch,
+  modifier: PathModifier | undefined,
+): string {
   if (modifier?.replaceFullPath !== undefined) return modifier.replaceFullPath || "/";
   if (modifier?.replacePrefixMatch === undefined || match.type !== "prefix") return path;
   const rest = stripPathPrefix(path, match.value);
-  return (rest ? modifier.replacePrefixMatch.replace(/\/$/, "") + rest : modifier.replacePrefixMatch) || "/";
+  return (
+    (rest ? modifier.replacePrefixMatch.replace(/\/$/, "") + rest : modifier.replacePrefixMatch) ||
+    "/"
+  );
 }
 
 /** @param fallbackPorts maps 80 and 443 to the fallback ports that are used in their place */
@@ -37,7 +54,10 @@ export function redirectLocation(
   const scheme = redirect.scheme ?? connection.scheme;
   const requested = redirect.port ?? (redirect.scheme ? wellKnownPorts[scheme] : undefined);
   const host = redirect.hostname ?? attributes.host;
-  const port = requested === undefined ? connection.port : (host === attributes.host && fallbackPorts?.get(requested)) || requested;
+  const port =
+    requested === undefined
+      ? connection.port
+      : (host === attributes.host && fallbackPorts?.get(requested)) || requested;
   return `${scheme}://${host}${port === wellKnownPorts[scheme] ? "" : `:${port}`}${changePath(attributes.path, match, redirect.path)}${attributes.query}`;
 }
 
@@ -55,15 +75,22 @@ function allowsOrigin(pattern: string, origin: string): boolean {
 }
 
 export const isPreflight = ({ method, headers }: RequestAttributes): boolean =>
-  method === "OPTIONS" && fieldValue(headers, "origin") !== undefined && fieldValue(headers, "access-control-request-method") !== undefined;
+  method === "OPTIONS" &&
+  fieldValue(headers, "origin") !== undefined &&
+  fieldValue(headers, "access-control-request-method") !== undefined;
 
-/** The CORS response headers. For a wildcard, the request's value is echoed, because browsers reject "*" in credentialed requests. */
+/**
+ * The CORS response headers. For a wildcard, the request's value is echoed, because browsers reject
+ * "*" in credentialed requests.
+ */
 export function corsChange(cors: Cors, attributes: RequestAttributes): HeaderChange {
   const header = (name: string) => fieldValue(attributes.headers, name);
   const origin = header("origin");
   const set: string[] = [];
-  const put = (name: string, value: string | undefined) => value && set.push(`access-control-${name}`, value);
-  const listed = (items: readonly string[] = [], wildcard?: string) => (items[0] === "*" ? wildcard : items.join(", "));
+  const put = (name: string, value: string | undefined) =>
+    value && set.push(`access-control-${name}`, value);
+  const listed = (items: readonly string[] = [], wildcard?: string) =>
+    items[0] === "*" ? wildcard : items.join(", ");
   if (origin !== undefined && cors.allowOrigins?.some((pattern) => allowsOrigin(pattern, origin))) {
     put("allow-origin", origin);
     put("allow-credentials", cors.allowCredentials ? "true" : undefined);
@@ -74,5 +101,9 @@ export function corsChange(cors: Cors, attributes: RequestAttributes): HeaderCha
       put("max-age", String(cors.maxAge));
     }
   }
-  return { set, add: ["vary", "Origin"], remove: ["access-control-allow-origin", "access-control-allow-credentials"] };
+  return {
+    set,
+    add: ["vary", "Origin"],
+    remove: ["access-control-allow-origin", "access-control-allow-credentials"],
+  };
 }

@@ -1,4 +1,5 @@
-// Buffers a request's body and trailers until the request is authorized. Flow control bounds the buffer, because no data is consumed.
+// Buffers a request's body and trailers until the request is authorized. Flow control bounds the
+// buffer, because no data is consumed.
 import type { StreamFailure, StreamListener } from "../../rpc/model/stream.ts";
 
 export class BufferedRequest implements StreamListener {
@@ -11,7 +12,10 @@ export class BufferedRequest implements StreamListener {
     this.#onCanceled = onCanceled;
   }
 
-  /** Does nothing if the client has disconnected. @param proceed returns the listener for the request, or nothing to discard it */
+  /**
+   * Does nothing if the client has disconnected. @param proceed returns the listener for the
+   * request, or nothing to discard it
+   */
   resume(proceed: () => StreamListener | undefined): void {
     const events = this.#events;
     if (!events) return;

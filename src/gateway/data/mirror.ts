@@ -27,7 +27,12 @@ export class Mirror implements Exchange {
   copy(data: Uint8Array, end: boolean): void {
     this.#lag += data.length;
     if (this.#lag <= MAX_LAG) this.listener.data(data, end);
-    else this.listener.failed({ error: new Http2Error(ErrorCode.CANCEL, "the mirror is too slow"), unprocessed: false, connection: false });
+    else
+      this.listener.failed({
+        error: new Http2Error(ErrorCode.CANCEL, "the mirror is too slow"),
+        unprocessed: false,
+        connection: false,
+      });
   }
 
   consume(bytes: number): void {

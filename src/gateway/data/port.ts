@@ -34,7 +34,10 @@ export interface PortOptions {
 }
 
 const DAY = 86_400_000;
-/** An upgrade to one of these is ignored, because requests on the upgraded connection would bypass the routes. */
+/**
+ * An upgrade to one of these is ignored, because requests on the upgraded connection would bypass
+ * the routes.
+ */
 const HTTP_UPGRADE = /(^|,)\s*(h2|http\/|tls\b)/;
 const contexts = new WeakMap<KeyPair, SecureContext | undefined>();
 let selfSigned: KeyPair | undefined;
@@ -115,7 +118,8 @@ export class Port implements PortContext {
     const certificate = this.tls ? this.#certificateWithoutSni() : undefined;
     if (!certificate || certificate === this.#certificate) return;
     this.#certificate = certificate;
-    for (const listener of this.#listeners) await listener.useCertificate({ cert: certificate.cert, key: certificate.key });
+    for (const listener of this.#listeners)
+      await listener.useCertificate({ cert: certificate.cert, key: certificate.key });
   }
 
   /** Frees the port at once. @param grace milliseconds for the requests in flight */
@@ -138,8 +142,16 @@ export class Port implements PortContext {
       maxHeaderListSize: maxHeaderBytes,
       maxConcurrentStreams: 250,
       tcpKeepAlive: 60_000,
-      limits: { handshakeTimeout: timeout, maxIdle: timeout, stallTimeout: timeout, stallBytes: 0, lingerTimeout: timeout },
-      ...(this.#certificate && { tls: { cert: this.#certificate.cert, key: this.#certificate.key } }),
+      limits: {
+        handshakeTimeout: timeout,
+        maxIdle: timeout,
+        stallTimeout: timeout,
+        stallBytes: 0,
+        lingerTimeout: timeout,
+      },
+      ...(this.#certificate && {
+        tls: { cert: this.#certificate.cert, key: this.#certificate.key },
+      }),
       certificateFor: (name) => {
         const certificate = this.router.certificate(name.toLowerCase());
         return certificate && contextOf(certificate);
@@ -150,7 +162,10 @@ export class Port implements PortContext {
         supports: (protocol) => !HTTP_UPGRADE.test(protocol),
         accept(socket, fields, head, peer, headerCasing) {
           const exchange = new UpgradeExchange(socket, head, headerCasing);
-          exchange.start(request(exchange, fields, false, peer), Number(fieldValue(fields, "content-length") ?? 0));
+          exchange.start(
+            request(exchange, fields, false, peer),
+            Number(fieldValue(fields, "content-length") ?? 0),
+          );
         },
       },
     };

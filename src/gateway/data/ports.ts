@@ -1,8 +1,16 @@
-// The gateway's listening ports: a target port for each port of its Services, and the HTTP and HTTPS host ports.
+// The gateway's listening ports: a target port for each port of its Services, and the HTTP and
+// HTTPS host ports.
 import type * as core from "../../api/gen/core/v1.ts";
 import { localhostService } from "../../api/rules/localhost-service.ts";
 import { logger } from "../../platform/log.ts";
-import { candidatePorts, isOnLocalhost, isPortUnavailable, type Scheme, standardPorts, urlOf } from "../model/host-ports.ts";
+import {
+  candidatePorts,
+  isOnLocalhost,
+  isPortUnavailable,
+  type Scheme,
+  standardPorts,
+  urlOf,
+} from "../model/host-ports.ts";
 import type { Frontend } from "../model/table.ts";
 import { type DataPath, Port } from "./port.ts";
 import { Router } from "./router.ts";
@@ -30,8 +38,10 @@ export class ServicePorts {
   }
 
   /**
-   * @param hostPorts maps 80 and 443 to the bound host ports. Redirect URLs use these ports for requests through `localhostService`.
-   * @param currentTargetPort returns the port that a frontend's Service currently targets, so that it is reused after a restart
+   * @param hostPorts maps 80 and 443 to the bound host ports. Redirect URLs use these ports for
+   *   requests through `localhostService`.
+   * @param currentTargetPort returns the port that a frontend's Service currently targets, so that
+   *   it is reused after a restart
    */
   async update(
     frontends: readonly Frontend[],
@@ -50,9 +60,18 @@ export class ServicePorts {
       const existing = this.#ports.get(key);
       if (existing) await existing.update(router);
       else {
-        const fallbackPorts = frontend.service === `${localhostService.namespace}/${localhostService.name}` ? hostPorts : undefined;
-        const port = new Port(this.#dataPath, router, { tls: frontend.tls, publicPort: frontend.port, fallbackPorts });
-        await port.listen([this.#host], currentTargetPort(frontend) ?? 0).catch(() => port.listen([this.#host], 0));
+        const fallbackPorts =
+          frontend.service === `${localhostService.namespace}/${localhostService.name}`
+            ? hostPorts
+            : undefined;
+        const port = new Port(this.#dataPath, router, {
+          tls: frontend.tls,
+          publicPort: frontend.port,
+          fallbackPorts,
+        });
+        await port
+          .listen([this.#host], currentTargetPort(frontend) ?? 0)
+          .catch(() => port.listen([this.#host], 0));
         this.#ports.set(key, port);
       }
     }
@@ -64,7 +83,10 @@ export class ServicePorts {
   }
 }
 
-/** One host port for all frontends on port 80, and one for those on 443. Each is open only while it has frontends. */
+/**
+ * One host port for all frontends on port 80, and one for those on 443. Each is open only while it
+ * has frontends.
+ */
 export class HostPorts {
   /** Maps 80 and 443 to the ports that were bound for them. */
   readonly boundPorts = new Map<number, number>();
@@ -73,7 +95,11 @@ export class HostPorts {
   readonly #preferred: Readonly<Record<Scheme, number>>;
   readonly #ports = new Map<Scheme, Port>();
 
-  constructor(dataPath: DataPath, addresses: readonly string[], preferred: Readonly<Record<Scheme, number>>) {
+  constructor(
+    dataPath: DataPath,
+    addresses: readonly string[],
+    preferred: Readonly<Record<Scheme, number>>,
+  ) {
     this.#dataPath = dataPath;
     this.#addresses = addresses;
     this.#preferred = preferred;
@@ -90,8 +116,11 @@ export class HostPorts {
   async update(frontends: readonly Frontend[], pods: readonly core.Pod[]): Promise<void> {
     if (this.#addresses.length === 0) return;
     for (const scheme of ["http", "https"] as const) {
-      const served = frontends.filter((frontend) => isOnLocalhost(frontend) && frontend.port === standardPorts[scheme]);
-      const candidates = served.length > 0 ? candidatePorts(scheme, this.#preferred[scheme], pods) : [];
+      const served = frontends.filter(
+        (frontend) => isOnLocalhost(frontend) && frontend.port === standardPorts[scheme],
+      );
+      const candidates =
+        served.length > 0 ? candidatePorts(scheme, this.#preferred[scheme], pods) : [];
       const existing = this.#ports.get(scheme);
       if (existing && candidates.includes(existing.number)) {
         await existing.update(new Router(served));
@@ -104,20 +133,28 @@ export class HostPorts {
   }
 
   async #open(scheme: Scheme, router: Router, candidates: readonly number[]): Promise<void> {
-    const port = new Port(this.#dataPath, router, { tls: scheme === "https", fallbackPorts: this.boundPorts });
+    const port = new Port(this.#dataPath, router, {
+      tls: scheme === "https",
+      fallbackPorts: this.boundPorts,
+    });
     const where = this.#addresses.join(" and ");
     for (const candidate of candidates) {
       try {
         await port.listen(this.#addresses, candidate);
       } catch (error) {
         if (isPortUnavailable(error)) continue;
-        throw new Error(`failed to listen on ${where} (${(error as NodeJS.ErrnoException).code}): check --ingress-address`, {
-          cause: error,
-        });
+        throw new Error(
+          `failed to listen on ${where} (${(error as NodeJS.ErrnoException).code}): check --ingress-address`,
+          {
+            cause: error,
+          },
+        );
       }
       this.#ports.set(scheme, port);
       this.boundPorts.set(standardPorts[scheme], candidate);
-      return log.info("Serving Ingresses and Gateways", { url: urlOf(scheme, this.#addresses, candidate) });
+      return log.info("Serving Ingresses and Gateways", {
+        url: urlOf(scheme, this.#addresses, candidate),
+      });
     }
     throw new Error(`no free port on ${where}: choose one with --ingress-${scheme}-port`);
   }

@@ -8,17 +8,27 @@ import type { RequestAttributes } from "./router.ts";
 /** RFC 1035, section 2.3.4. Each label costs a lookup of wildcard hosts. */
 const MAX_HOST_LENGTH = 253;
 const MAYBE_DOTS = /\.\.|\/\.|%2e/i;
-/** Ambiguous dot segments. Servers differ on whether they mean the parent directory, so they cannot be routed safely. */
+/**
+ * Ambiguous dot segments. Servers differ on whether they mean the parent directory, so they cannot
+ * be routed safely.
+ */
 const AMBIGUOUS_DOTS = /(?:\/|\\|%2f|%5c)\.\.(?:\\|%2f|%5c|;)|(?:\\|%2f|%5c)\.\.(?:\/|$)/i;
 const INVALID_IN_PATH = /#|%(?![\da-f]{2})|%00/i;
 const GRPC = /^application\/grpc(?:$|[+;])/;
-/** Headers that untrusted clients must not set. Some servers treat "_" as "-", and CGI exposes the Proxy header as HTTP_PROXY. */
+/**
+ * Headers that untrusted clients must not set. Some servers treat "_" as "-", and CGI exposes the
+ * Proxy header as HTTP_PROXY.
+ */
 const SPOOFABLE_HEADER = /^(?:x[-_]forwarded[-_]|x[-_]real[-_]ip$|forwarded$|proxy$)/;
 
 /** Checks the first letter first, so that most header names skip the regular expression. */
-const isSpoofable = (name: string): boolean => (name[0] === "x" || name[0] === "f" || name[0] === "p") && SPOOFABLE_HEADER.test(name);
+const isSpoofable = (name: string): boolean =>
+  (name[0] === "x" || name[0] === "f" || name[0] === "p") && SPOOFABLE_HEADER.test(name);
 
-/** Removes dot segments (RFC 3986, section 5.2.4), so that the path that is routed is the one that is served. */
+/**
+ * Removes dot segments (RFC 3986, section 5.2.4), so that the path that is routed is the one that
+ * is served.
+ */
 export function normalizePath(path: string): string | undefined {
   if (!MAYBE_DOTS.test(path)) return path;
   const decoded = path.replace(/%2e/gi, ".");
@@ -37,12 +47,19 @@ export function normalizePath(path: string): string | undefined {
 /** Returns "example.com" for "Example.com.:8080". */
 export function hostOf(authority: string): string {
   const colon = authority.lastIndexOf(":");
-  const host = (colon > authority.lastIndexOf("]") ? authority.slice(0, colon) : authority).toLowerCase();
+  const host = (
+    colon > authority.lastIndexOf("]") ? authority.slice(0, colon) : authority
+  ).toLowerCase();
   return host.endsWith(".") ? host.slice(0, -1) : host;
 }
 
 /** Returns undefined if the host or the path is not acceptable. */
-export function attributesOf({ method, path: target, authority, headers }: ProxyRequest): RequestAttributes | undefined {
+export function attributesOf({
+  method,
+  path: target,
+  authority,
+  headers,
+}: ProxyRequest): RequestAttributes | undefined {
   const queryStart = target.indexOf("?");
   const rawPath = queryStart < 0 ? target : target.slice(0, queryStart);
   const path = INVALID_IN_PATH.test(rawPath) ? undefined : normalizePath(rawPath);
@@ -96,7 +113,10 @@ export function realClientOf(
 }
 
 /** Adds X-Forwarded-* headers, and removes those that an untrusted client sent. */
-export function withForwarded({ headers, authority }: ProxyRequest, { ip, trusted, scheme, port }: ClientConnection): string[] {
+export function withForwarded(
+  { headers, authority }: ProxyRequest,
+  { ip, trusted, scheme, port }: ClientConnection,
+): string[] {
   const kept: string[] = [];
   let chain = "";
   for (let i = 0; i < headers.length; i += 2) {

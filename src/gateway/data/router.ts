@@ -1,6 +1,13 @@
 // Finds the rule for a request. Pure.
 import { HostMap, specificity } from "../model/hostnames.ts";
-import type { Certificate, Frontend, Listener, PathMatch, Rule, ValueMatch } from "../model/table.ts";
+import type {
+  Certificate,
+  Frontend,
+  Listener,
+  PathMatch,
+  Rule,
+  ValueMatch,
+} from "../model/table.ts";
 import { matchesValue, type RegexBudget } from "./budget.ts";
 
 /** The parts of a request that rules match on. */
@@ -25,12 +32,18 @@ function matchesPath(match: PathMatch, attributes: RequestAttributes): boolean {
   switch (match.type) {
     case "prefix": {
       const { length } = match.value;
-      return length === 0 || (path.startsWith(match.value) && (path.length === length || path[length] === "/"));
+      return (
+        length === 0 ||
+        (path.startsWith(match.value) && (path.length === length || path[length] === "/"))
+      );
     }
     case "start":
       return path.startsWith(match.value);
     case "regex":
-      return matchesValue(attributes, match.value, rawPath) || (path !== rawPath && matchesValue(attributes, match.value, path));
+      return (
+        matchesValue(attributes, match.value, rawPath) ||
+        (path !== rawPath && matchesValue(attributes, match.value, path))
+      );
     default:
       return matchesValue(attributes, match.value, path);
   }
@@ -47,15 +60,28 @@ function headersOf({ headers, host }: RequestAttributes): Map<string, string> {
 }
 
 /** Parses the query. If a parameter is repeated, its first value is used. */
-const parametersOf = ({ query }: RequestAttributes): Map<string, string> => new Map([...new URLSearchParams(query)].reverse());
+const parametersOf = ({ query }: RequestAttributes): Map<string, string> =>
+  new Map([...new URLSearchParams(query)].reverse());
 
-const matchesAll = (required: readonly ValueMatch[], values: ReadonlyMap<string, string>, budget: RegexBudget): boolean =>
-  required.every(({ name, value }) => values.has(name) && matchesValue(budget, value, values.get(name)!));
+const matchesAll = (
+  required: readonly ValueMatch[],
+  values: ReadonlyMap<string, string>,
+  budget: RegexBudget,
+): boolean =>
+  required.every(
+    ({ name, value }) => values.has(name) && matchesValue(budget, value, values.get(name)!),
+  );
 
 function matches({ hostname, match }: Rule, attributes: RequestAttributes): boolean {
   const { host } = attributes;
-  if (match.singleLabelWildcard && hostname[0] === "*" && host.indexOf(".") !== host.length - hostname.length + 1) return false;
-  if ((match.grpc && !attributes.grpc) || (match.method && match.method !== attributes.method)) return false;
+  if (
+    match.singleLabelWildcard &&
+    hostname[0] === "*" &&
+    host.indexOf(".") !== host.length - hostname.length + 1
+  )
+    return false;
+  if ((match.grpc && !attributes.grpc) || (match.method && match.method !== attributes.method))
+    return false;
   if (!matchesPath(match.path, attributes)) return false;
   if (match.headers) {
     attributes.headerValues ??= headersOf(attributes);
@@ -66,7 +92,8 @@ function matches({ hostname, match }: Rule, attributes: RequestAttributes): bool
   return matchesAll(match.query, attributes.parameters, attributes);
 }
 
-const byHostname = (rules: readonly Rule[]) => new HostMap(Map.groupBy(rules, ({ hostname }) => hostname));
+const byHostname = (rules: readonly Rule[]) =>
+  new HostMap(Map.groupBy(rules, ({ hostname }) => hostname));
 
 class VirtualHost {
   readonly #hostname: string;
@@ -82,7 +109,8 @@ class VirtualHost {
   match(attributes: RequestAttributes): RankedRule | undefined {
     const first = (rules: readonly Rule[]) => rules.find((rule) => matches(rule, attributes));
     const rule = this.#rules.find(attributes.host, first);
-    if (rule) return { rule, rank: Math.max(specificity(rule.hostname), specificity(this.#hostname)) };
+    if (rule)
+      return { rule, rank: Math.max(specificity(rule.hostname), specificity(this.#hostname)) };
     const fallback = this.#defaults.find(attributes.host, first);
     return fallback && { rule: fallback, rank: -1 };
   }
@@ -94,21 +122,28 @@ interface RankedRule {
   readonly rank: number;
 }
 
-/** Routes for one frontend, or for several that share a host port. The most specific hostname wins. */
+/**
+ * Routes for one frontend, or for several that share a host port. The most specific hostname wins.
+ */
 export class Router {
   readonly #frontends: readonly HostMap<VirtualHost>[];
   readonly #certificates: HostMap<readonly Certificate[]>;
 
   constructor(frontends: readonly Frontend[]) {
-    this.#frontends = frontends.map(({ listeners }) => new HostMap(new Map(listeners.map((l) => [l.hostname, new VirtualHost(l)]))));
+    this.#frontends = frontends.map(
+      ({ listeners }) =>
+        new HostMap(new Map(listeners.map((l) => [l.hostname, new VirtualHost(l)]))),
+    );
     const certificates = new Map<string, readonly Certificate[]>();
     for (const frontend of frontends)
-      for (const [hostname, more] of frontend.certificates) certificates.set(hostname, [...(certificates.get(hostname) ?? []), ...more]);
+      for (const [hostname, more] of frontend.certificates)
+        certificates.set(hostname, [...(certificates.get(hostname) ?? []), ...more]);
     this.#certificates = new HostMap(certificates);
   }
 
   /**
-   * @param serverName the SNI name. If it selects a different listener than the request's host, the request is misdirected.
+   * @param serverName the SNI name. If it selects a different listener than the request's host, the
+   *   request is misdirected.
    * @throws {BadRequest}
    */
   match(attributes: RequestAttributes, serverName?: string): Rule | "misdirected" | undefined {
@@ -128,6 +163,9 @@ export class Router {
   /** @param serverName in lower case; "" if the client sent none */
   certificate(serverName: string): Certificate | undefined {
     const candidates = this.#certificates.get(serverName);
-    return (serverName && candidates?.find((certificate) => certificate.matchesHost(serverName))) || candidates?.[0];
+    return (
+      (serverName && candidates?.find((certificate) => certificate.matchesHost(serverName))) ||
+      candidates?.[0]
+    );
   }
 }

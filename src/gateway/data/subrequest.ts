@@ -26,7 +26,11 @@ export class Subrequest implements Exchange {
   fail(cause: Error): void {
     this.end();
     this.#head.reject(cause);
-    this.#listener?.failed({ error: new Http2Error(ErrorCode.CANCEL, cause.message), unprocessed: false, connection: false });
+    this.#listener?.failed({
+      error: new Http2Error(ErrorCode.CANCEL, cause.message),
+      unprocessed: false,
+      connection: false,
+    });
   }
 
   sendHeaders(fields: readonly string[], end = false): void {

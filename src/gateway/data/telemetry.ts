@@ -28,15 +28,27 @@ export class Telemetry {
   readonly metrics = new MetricSet();
   /** Requests and upgraded connections in flight. */
   activeRequests = 0;
-  readonly #requests = this.metrics.counter("gateway_requests_total", "Requests, by Ingress or route and status code.");
-  readonly #bytes = this.metrics.counter("gateway_response_bytes_total", "Bytes of response bodies, by Ingress or route.");
-  readonly #retries = this.metrics.counter("gateway_retries_total", "Attempts after the first, by Ingress or route.");
+  readonly #requests = this.metrics.counter(
+    "gateway_requests_total",
+    "Requests, by Ingress or route and status code.",
+  );
+  readonly #bytes = this.metrics.counter(
+    "gateway_response_bytes_total",
+    "Bytes of response bodies, by Ingress or route.",
+  );
+  readonly #retries = this.metrics.counter(
+    "gateway_retries_total",
+    "Attempts after the first, by Ingress or route.",
+  );
   readonly #duration = this.metrics.histogram(
     "gateway_request_duration_seconds",
     "Time from a request's header to the end of its response, by Ingress or route.",
     [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60],
   );
-  readonly #inFlight = this.metrics.gauge("gateway_requests_in_flight", "Requests and upgraded connections that are being served.");
+  readonly #inFlight = this.metrics.gauge(
+    "gateway_requests_in_flight",
+    "Requests and upgraded connections that are being served.",
+  );
   readonly #labels = new WeakMap<RuleSource, Labels>();
   readonly #accessLog: boolean;
 

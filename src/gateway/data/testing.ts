@@ -34,23 +34,47 @@ export interface Echo {
   body: string;
 }
 export const echo = () =>
-  serve(async (request) => Response.json({ url: request.url, headers: request.headers.toJSON(), body: await request.text() }));
+  serve(async (request) =>
+    Response.json({
+      url: request.url,
+      headers: request.headers.toJSON(),
+      body: await request.text(),
+    }),
+  );
 
 /** A TCP server that calls `respond` for each chunk. */
 export const rawServer = (respond: (text: string, socket: net.Socket) => unknown) =>
-  portOf(net.createServer((socket) => socket.on("error", () => {}).on("data", (chunk) => respond(chunk.toString("latin1"), socket))));
+  portOf(
+    net.createServer((socket) =>
+      socket.on("error", () => {}).on("data", (chunk) => respond(chunk.toString("latin1"), socket)),
+    ),
+  );
 
 export const OK = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
 
-export function dataPath(slices: Record<string, discovery.EndpointSlice[]>, more: Partial<DataPath> = {}): DataPath {
+export function dataPath(
+  slices: Record<string, discovery.EndpointSlice[]>,
+  more: Partial<DataPath> = {},
+): DataPath {
   const balancer = new Balancer((key) => slices[key.replace("default/", "")] ?? []);
   cleanups.push(() => balancer.close());
-  return { balancer, telemetry: new Telemetry(false), trustedProxies: [], maxHeaderBytes: 8192, clientTimeout: 60_000, ...more };
+  return {
+    balancer,
+    telemetry: new Telemetry(false),
+    trustedProxies: [],
+    maxHeaderBytes: 8192,
+    clientTimeout: 60_000,
+    ...more,
+  };
 }
 
-export const frontendsOf = (objects: Objects) => buildPlan(snapshot({ services: [service("a"), service("b")], ...objects })).frontends;
+export const frontendsOf = (objects: Objects) =>
+  buildPlan(snapshot({ services: [service("a"), service("b")], ...objects })).frontends;
 export const catchAllIngress = { ingresses: [ingress("i", ["- Prefix / a"])] };
-export const gatewayWithRules = (...rules: RouteRule<HttpMatch>[]) => ({ gateways: [gateway("gw")], httpRoutes: [route("r", rules)] });
+export const gatewayWithRules = (...rules: RouteRule<HttpMatch>[]) => ({
+  gateways: [gateway("gw")],
+  httpRoutes: [route("r", rules)],
+});
 
 /** @param endpoints the ports of Service a's endpoints */
 export async function open(
@@ -60,12 +84,14 @@ export async function open(
 ) {
   const slices = { a: endpoints.map((port) => slice(port)), b: [slice(b)] };
   const path = dataPath(slices, more);
-  const routerOf = (given: Objects) => new Router(frontendsOf(given).filter(({ tls }) => tls === secure));
+  const routerOf = (given: Objects) =>
+    new Router(frontendsOf(given).filter(({ tls }) => tls === secure));
   const port = new Port(path, routerOf(objects), { tls: secure, publicPort: secure ? 443 : 80 });
   await port.listen(["127.0.0.1"], 0);
   cleanups.push(() => port.close(0));
   const url = `http://127.0.0.1:${port.number}`;
-  const get = (target = "/", init: RequestInit = {}) => directFetch(url + target, { redirect: "manual", ...init });
+  const get = (target = "/", init: RequestInit = {}) =>
+    directFetch(url + target, { redirect: "manual", ...init });
   const connect = () => {
     const socket = net.connect(port.number, "127.0.0.1").on("error", () => {});
     cleanups.push(() => socket.destroy());
@@ -79,7 +105,8 @@ export async function open(
     connect,
     number: port.number,
     update: (given: Objects) => port.update(routerOf(given)),
-    echoed: async (target?: string, init?: RequestInit) => (await (await get(target, init)).json()) as Echo,
+    echoed: async (target?: string, init?: RequestInit) =>
+      (await (await get(target, init)).json()) as Echo,
     /** Sends the text and reads until the gateway closes the connection. */
     async raw(text: string): Promise<string> {
       const socket = connect();
@@ -100,8 +127,14 @@ export async function overHttp2(
   const session = http2.connect(url, { rejectUnauthorized: false, ...options });
   cleanups.push(() => session.destroy());
   const stream = session.request(headers, { endStream: body === undefined });
-  const result = { head: {} as http2.IncomingHttpHeaders, body: "", trailers: {} as http2.IncomingHttpHeaders };
-  stream.on("response", (head) => (result.head = head)).on("trailers", (trailers) => (result.trailers = trailers));
+  const result = {
+    head: {} as http2.IncomingHttpHeaders,
+    body: "",
+    trailers: {} as http2.IncomingHttpHeaders,
+  };
+  stream
+    .on("response", (head) => (result.head = head))
+    .on("trailers", (trailers) => (result.trailers = trailers));
   stream.on("data", (chunk) => (result.body += chunk));
   if (body !== undefined) stream.end(body);
   await once(stream, "close");

@@ -38,7 +38,10 @@ export interface ListenerSpec {
   port: number;
   protocol: string;
   tls?: { certificateRefs?: ObjectRef[] };
-  allowedRoutes?: { namespaces?: { from?: string; selector?: meta.LabelSelector }; kinds?: RouteKind[] };
+  allowedRoutes?: {
+    namespaces?: { from?: string; selector?: meta.LabelSelector };
+    kinds?: RouteKind[];
+  };
 }
 
 export interface ListenerStatus {
@@ -53,10 +56,18 @@ export interface Gateway extends KubeObject {
     gatewayClassName: string;
     listeners: ListenerSpec[];
     addresses?: { type: string; value?: string }[];
-    infrastructure?: { labels?: Record<string, string>; annotations?: Record<string, string>; parametersRef?: object };
+    infrastructure?: {
+      labels?: Record<string, string>;
+      annotations?: Record<string, string>;
+      parametersRef?: object;
+    };
     tls?: { backend?: object; frontend?: object };
   };
-  status?: { addresses?: { type: string; value: string }[]; conditions?: Condition[]; listeners?: ListenerStatus[] };
+  status?: {
+    addresses?: { type: string; value: string }[];
+    conditions?: Condition[];
+    listeners?: ListenerStatus[];
+  };
 }
 
 export interface ParentRef extends ObjectRef {
@@ -124,7 +135,11 @@ export interface Filter {
   type: string;
   requestHeaderModifier?: HeaderModifier;
   responseHeaderModifier?: HeaderModifier;
-  requestMirror?: { backendRef: ServiceRef; percent?: number; fraction?: { numerator: number; denominator: number } };
+  requestMirror?: {
+    backendRef: ServiceRef;
+    percent?: number;
+    fraction?: { numerator: number; denominator: number };
+  };
   requestRedirect?: Redirect;
   urlRewrite?: { hostname?: string; path?: PathModifier };
   cors?: Cors;
@@ -150,9 +165,20 @@ export interface ReferenceGrant extends KubeObject {
   spec: { from: (RouteKind & { namespace: string })[]; to: (RouteKind & { name?: string })[] };
 }
 
-export const gatewayClasses = collection<GatewayClass>(GROUP, "v1", "gatewayclasses", "GatewayClass", "Cluster");
+export const gatewayClasses = collection<GatewayClass>(
+  GROUP,
+  "v1",
+  "gatewayclasses",
+  "GatewayClass",
+  "Cluster",
+);
 export const gateways = collection<Gateway>(GROUP, "v1", "gateways", "Gateway");
 export const httpRoutes = collection<Route<HttpMatch>>(GROUP, "v1", "httproutes", "HTTPRoute");
 export const grpcRoutes = collection<Route<GrpcMatch>>(GROUP, "v1", "grpcroutes", "GRPCRoute");
 /** Uses v1beta1, which every Gateway API release serves. Only recent releases serve v1. */
-export const referenceGrants = collection<ReferenceGrant>(GROUP, "v1beta1", "referencegrants", "ReferenceGrant");
+export const referenceGrants = collection<ReferenceGrant>(
+  GROUP,
+  "v1beta1",
+  "referencegrants",
+  "ReferenceGrant",
+);

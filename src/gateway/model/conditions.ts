@@ -16,7 +16,8 @@ export const newCondition = (type: string, problem?: Problem): ConditionUpdate =
     : { type, status: "True", reason: type, message: "" };
 
 /**
- * Merges the updates into the conditions. Conditions of other types belong to other controllers, and are kept.
+ * Merges the updates into the conditions. Conditions of other types belong to other controllers,
+ * and are kept.
  * @param now RFC 3339, for the conditions whose status changes
  */
 export function mergeConditions(
@@ -29,7 +30,11 @@ export function mergeConditions(
   for (const next of updates) {
     const old = byType.get(next.type);
     const lastTransitionTime = old?.status === next.status ? old.lastTransitionTime : now;
-    byType.set(next.type, { ...next, observedGeneration: Number(object.metadata.generation ?? 0), lastTransitionTime });
+    byType.set(next.type, {
+      ...next,
+      observedGeneration: Number(object.metadata.generation ?? 0),
+      lastTransitionTime,
+    });
   }
   return [...byType.values()];
 }

@@ -6,10 +6,16 @@ import { logger } from "../../platform/log.ts";
 
 const log = logger("gateway");
 
-export const customResourceDefinitions = builtin("apiextensions.k8s.io/v1/CustomResourceDefinition");
+export const customResourceDefinitions = builtin(
+  "apiextensions.k8s.io/v1/CustomResourceDefinition",
+);
 
-export const isEstablished = (crd: Pick<CustomResourceDefinition, "metadata" | "status">): boolean =>
-  crd.status?.conditions?.some(({ type, status }) => type === "Established" && status === "True") === true;
+export const isEstablished = (
+  crd: Pick<CustomResourceDefinition, "metadata" | "status">,
+): boolean =>
+  crd.status?.conditions?.some(
+    ({ type, status }) => type === "Established" && status === "True",
+  ) === true;
 
 /** The objects of a custom resource, which are watched only while its CRD is installed. */
 export class OptionalInformer<T extends KubeObject> {
@@ -18,15 +24,23 @@ export class OptionalInformer<T extends KubeObject> {
   /** @param onChange is called when an object changes, and when the CRD is installed or deleted */
   constructor(informers: InformerFactory, collection: Collection<T>, onChange: () => void) {
     const name = `${collection.resource}.${collection.group}`;
-    const crds = informers.for(customResourceDefinitions, { fieldSelector: `metadata.name=${name}` });
+    const crds = informers.for(customResourceDefinitions, {
+      fieldSelector: `metadata.name=${name}`,
+    });
     const syncInformer = () => {
       const crd = crds.lister.get(name);
-      const isServed = crd !== undefined && isEstablished(crd) && crd.spec.versions.some((v) => v.served && v.name === collection.version);
+      const isServed =
+        crd !== undefined &&
+        isEstablished(crd) &&
+        crd.spec.versions.some((v) => v.served && v.name === collection.version);
       if (isServed === (this.#informer !== undefined)) return;
       this.#informer = isServed ? informers.for(collection) : undefined;
       this.#informer?.on({ add: onChange, update: onChange, delete: onChange });
       if (this.#informer) void this.#informer.synced.then(onChange);
-      else informers.drop(collection).then(onChange, (error) => log.error("Failed to stop an informer", error));
+      else
+        informers
+          .drop(collection)
+          .then(onChange, (error) => log.error("Failed to stop an informer", error));
     };
     crds.on({ add: syncInformer, update: syncInformer, delete: syncInformer });
   }

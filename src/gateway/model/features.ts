@@ -1,4 +1,7 @@
-/** The conformance feature names for the GatewayClass's `status.supportedFeatures`. Gateway API requires the list to be sorted. */
+/**
+ * The conformance feature names for the GatewayClass's `status.supportedFeatures`. Gateway API
+ * requires the list to be sorted.
+ */
 export const supportedFeatures: readonly string[] = [
   "Gateway",
   "GatewayAddressEmpty",

@@ -7,20 +7,32 @@ export type Scheme = "http" | "https";
 export const standardPorts: Readonly<Record<Scheme, number>> = { http: 80, https: 443 };
 
 /** Whether a frontend is also served on the machine's own ports. */
-export const isOnLocalhost = ({ port, tls }: { port: number; tls: boolean }): boolean => port === standardPorts[tls ? "https" : "http"];
+export const isOnLocalhost = ({ port, tls }: { port: number; tls: boolean }): boolean =>
+  port === standardPorts[tls ? "https" : "http"];
 
 const firstFallback: Readonly<Record<Scheme, number>> = { http: 8880, https: 8843 };
 const FALLBACKS = 32;
 
-/** Returns a pod's TCP hostPorts. A hostPort is a NAT rule, not a socket, so binding the port would not reveal the conflict. */
+/**
+ * Returns a pod's TCP hostPorts. A hostPort is a NAT rule, not a socket, so binding the port would
+ * not reveal the conflict.
+ */
 export function hostPortsOf({ spec, status }: core.Pod): number[] {
   if (status?.phase === "Succeeded" || status?.phase === "Failed") return [];
-  const ports = [...spec.containers, ...(spec.initContainers ?? [])].flatMap((container) => container.ports ?? []);
-  return ports.flatMap(({ hostPort, protocol = "TCP" }) => (hostPort && protocol === "TCP" ? [hostPort] : []));
+  const ports = [...spec.containers, ...(spec.initContainers ?? [])].flatMap(
+    (container) => container.ports ?? [],
+  );
+  return ports.flatMap(({ hostPort, protocol = "TCP" }) =>
+    hostPort && protocol === "TCP" ? [hostPort] : [],
+  );
 }
 
 /** The ports to try in order; none if `preferred` is 0. */
-export function candidatePorts(scheme: Scheme, preferred: number, pods: readonly core.Pod[]): number[] {
+export function candidatePorts(
+  scheme: Scheme,
+  preferred: number,
+  pods: readonly core.Pod[],
+): number[] {
   if (preferred === 0) return [];
   const reserved = new Set(pods.flatMap(hostPortsOf));
   const fallbacks = Array.from({ length: FALLBACKS }, (_, i) => firstFallback[scheme] + i);
@@ -43,13 +55,17 @@ export async function tryBind(hostname: string, port: number): Promise<unknown> 
 
 /** Drops ::1 on a machine without IPv6. */
 export async function usableAddresses(addresses: readonly string[]): Promise<readonly string[]> {
-  return addresses.includes("::1") && (await tryBind("::1", 0)) ? addresses.filter((address) => address !== "::1") : addresses;
+  return addresses.includes("::1") && (await tryBind("::1", 0))
+    ? addresses.filter((address) => address !== "::1")
+    : addresses;
 }
 
 /** Returns the URL that `kubun status` shows, such as "http://NAME.localhost:8880". */
 export function urlOf(scheme: Scheme, addresses: readonly string[], port: number): string {
   const [first = ""] = addresses;
-  const isLocal = addresses.some((address) => ["127.0.0.1", "::1", "0.0.0.0", "::"].includes(address));
+  const isLocal = addresses.some((address) =>
+    ["127.0.0.1", "::1", "0.0.0.0", "::"].includes(address),
+  );
   const host = isLocal ? "NAME.localhost" : first.includes(":") ? `[${first}]` : first;
   return `${scheme}://${host}${port === standardPorts[scheme] ? "" : `:${port}`}`;
 }

@@ -1,4 +1,5 @@
-// Hostname patterns: "shop.example.com", "*.example.com" for any number of labels, and "" for every host.
+// Hostname patterns: "shop.example.com", "*.example.com" for any number of labels, and "" for every
+// host.
 
 const covers = (pattern: string, other: string): boolean =>
   pattern === "" || pattern === other || (pattern[0] === "*" && other.endsWith(pattern.slice(1)));
@@ -7,7 +8,8 @@ const covers = (pattern: string, other: string): boolean =>
 export const intersects = (a: string, b: string): boolean => covers(a, b) || covers(b, a);
 
 /** Larger for a pattern that takes precedence. */
-export const specificity = (pattern: string): number => (pattern === "" || pattern[0] === "*" ? pattern.length : 1000);
+export const specificity = (pattern: string): number =>
+  pattern === "" || pattern[0] === "*" ? pattern.length : 1000;
 
 /** Values by hostname pattern. */
 export class HostMap<T> {
@@ -28,7 +30,11 @@ export class HostMap<T> {
   find<R>(host: string, select: (value: T) => R | undefined): R | undefined {
     let found = host === "" ? undefined : this.#select(host, select);
     if (this.#hasWildcards)
-      for (let dot = host.indexOf(".", 1); found === undefined && dot > 0; dot = host.indexOf(".", dot + 1))
+      for (
+        let dot = host.indexOf(".", 1);
+        found === undefined && dot > 0;
+        dot = host.indexOf(".", dot + 1)
+      )
         found = this.#select(`*${host.slice(dot)}`, select);
     return found ?? this.#select("", select);
   }

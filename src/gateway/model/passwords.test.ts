@@ -14,10 +14,15 @@ test.each([
   "{SSHA}QfxiiHIJQmzJIyLzIMZYLfLCznpzYWx0",
   "{PLAIN}correct horse battery staple, and then some more words",
 ])("%s accepts only its password", async (hash) => {
-  const results = [PASSWORD, PASSWORD.slice(1), ""].map((password) => passwordCheck(hash)!(Buffer.from(password)));
+  const results = [PASSWORD, PASSWORD.slice(1), ""].map((password) =>
+    passwordCheck(hash)!(Buffer.from(password)),
+  );
   expect(await Promise.all(results)).toEqual([true, false, false]);
 });
 
-test.each(["abJnggxhB/yWI", `$2y$13$${"a".repeat(53)}`, `$6$rounds=50001$salt$${"a".repeat(86)}`, ""])("%j is not supported", (hash) =>
-  expect(passwordCheck(hash)).toBeUndefined(),
-);
+test.each([
+  "abJnggxhB/yWI",
+  `$2y$13$${"a".repeat(53)}`,
+  `$6$rounds=50001$salt$${"a".repeat(86)}`,
+  "",
+])("%j is not supported", (hash) => expect(passwordCheck(hash)).toBeUndefined());

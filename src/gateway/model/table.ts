@@ -1,4 +1,5 @@
-// The routing table. The planner builds it from Ingresses and Gateways, and the data path serves it.
+// The routing table. The planner builds it from Ingresses and Gateways, and the data path serves
+// it.
 import type { Network } from "../../api/rules/ip.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import type { ForwardPolicy } from "../../rpc/proxy/forward.ts";
@@ -39,14 +40,19 @@ export interface Pattern {
   groups(text: string): string[] | undefined;
 }
 
-/** How a rule matches the request path. Paths are compared after normalization by `canonicalPath`. */
+/**
+ * How a rule matches the request path. Paths are compared after normalization by `canonicalPath`.
+ */
 export type PathMatch =
   | { readonly type: "exact"; readonly value: string }
   /** Whole segments. `value` has no slash at its end, so "" matches every path. */
   | { readonly type: "prefix"; readonly value: string }
   /** A plain string prefix, as in an nginx location: /foo also matches /foobar. */
   | { readonly type: "start"; readonly value: string }
-  /** "regex" is also tested against the undecoded path, because Gateway API does not say which form an expression is written for. */
+  /**
+   * "regex" is also tested against the undecoded path, because Gateway API does not say which form
+   * an expression is written for.
+   */
   | { readonly type: "regex" | "canonicalRegex"; readonly value: Pattern };
 
 export interface ValueMatch {
@@ -83,7 +89,10 @@ export interface Action {
   /** At least one, each with a positive weight. */
   readonly targets: readonly Target[];
   readonly policy: ForwardPolicy;
-  /** If set, every request gets a 503 with this reason. The rule is kept so that its requests do not fall through to a broader rule. */
+  /**
+   * If set, every request gets a 503 with this reason. The rule is kept so that its requests do not
+   * fall through to a broader rule.
+   */
   readonly unavailableReason?: string | undefined;
   /** Checked after the filters, unless one of them responds. */
   readonly access?: Access | undefined;
@@ -94,13 +103,18 @@ export interface Action {
 export interface Access {
   readonly deny?: readonly Network[] | undefined;
   readonly allow?: readonly Network[] | undefined;
-  readonly basic?: { readonly realm: string; readonly users: ReadonlyMap<string, string> } | undefined;
+  readonly basic?:
+    | { readonly realm: string; readonly users: ReadonlyMap<string, string> }
+    | undefined;
   readonly external?: ExternalAuth | undefined;
   /** One of the checks suffices. */
   readonly satisfyAny: boolean;
 }
 
-/** An external authentication server, whose response status to a subrequest allows or denies the request. */
+/**
+ * An external authentication server, whose response status to a subrequest allows or denies the
+ * request.
+ */
 export interface ExternalAuth {
   readonly scheme: "http" | "https";
   readonly authority: Template;
@@ -119,11 +133,19 @@ export interface ExternalAuth {
   readonly alwaysSetCookie: boolean;
 }
 
-/** An alternative target for requests that select it by header or cookie, and for a `fraction` of the remaining requests. */
+/**
+ * An alternative target for requests that select it by header or cookie, and for a `fraction` of
+ * the remaining requests.
+ */
 export interface Canary {
   readonly target: Target;
-  /** The canary-by-header rule. If no value is configured, the header's values "always" and "never" select the target. */
-  readonly header: { readonly name: string; readonly value: string | Pattern | undefined } | undefined;
+  /**
+   * The canary-by-header rule. If no value is configured, the header's values "always" and "never"
+   * select the target.
+   */
+  readonly header:
+    | { readonly name: string; readonly value: string | Pattern | undefined }
+    | undefined;
   readonly cookie: string | undefined;
   readonly fraction: number;
 }
@@ -131,9 +153,15 @@ export interface Canary {
 /** The settings of a session affinity cookie, which pins a client to one endpoint. */
 export interface AffinityCookie {
   readonly name: string;
-  /** Identifies the target, so that a client also stays pinned to either the primary or the canary target. */
+  /**
+   * Identifies the target, so that a client also stays pinned to either the primary or the canary
+   * target.
+   */
   readonly target: string;
-  /** Whether the cookie identifies a specific endpoint, so that sessions are not rebalanced when endpoints are added. */
+  /**
+   * Whether the cookie identifies a specific endpoint, so that sessions are not rebalanced when
+   * endpoints are added.
+   */
   readonly persistent: boolean;
   /** The cookie's attributes, each starting with "; ". */
   readonly attributes: string;
@@ -180,7 +208,10 @@ export interface HeaderChange {
   readonly remove: readonly string[];
 }
 
-/** CORS as in ingress-nginx, which also answers OPTIONS requests that are no preflight, and never echoes an origin for "*". */
+/**
+ * CORS as in ingress-nginx, which also answers OPTIONS requests that are no preflight, and never
+ * echoes an origin for "*".
+ */
 export interface StaticCors {
   /** In lower case, where "*" stands for one label. Undefined allows all. */
   readonly origins: readonly string[] | undefined;
@@ -191,9 +222,17 @@ export interface StaticCors {
 /** The steps that only annotations produce. `groups` supplies $1 to $9 from the path. */
 export type AnnotationStep =
   | { readonly type: "staticCors"; readonly cors: StaticCors }
-  | { readonly type: "redirectTo"; readonly status: number; readonly location: Template; readonly groups?: Pattern }
+  | {
+      readonly type: "redirectTo";
+      readonly status: number;
+      readonly location: Template;
+      readonly groups?: Pattern;
+    }
   | { readonly type: "requireHttps"; readonly keepsTrailingSlash: boolean }
-  | { readonly type: "setHeaders"; readonly headers: readonly (readonly [name: string, value: Template])[] }
+  | {
+      readonly type: "setHeaders";
+      readonly headers: readonly (readonly [name: string, value: Template])[];
+    }
   | { readonly type: "setHost"; readonly host: Template }
   | {
       readonly type: "setPath";
@@ -206,7 +245,11 @@ export type AnnotationStep =
 export type FilterStep =
   | AnnotationStep
   | { readonly type: "requestHeaders" | "responseHeaders"; readonly change: HeaderChange }
-  | { readonly type: "rewrite"; readonly hostname?: string | undefined; readonly path?: PathModifier | undefined }
+  | {
+      readonly type: "rewrite";
+      readonly hostname?: string | undefined;
+      readonly path?: PathModifier | undefined;
+    }
   | { readonly type: "redirect"; readonly redirect: Redirect }
   | { readonly type: "mirror"; readonly backend: Backend; readonly fraction: number }
   | { readonly type: "cors"; readonly cors: Cors };

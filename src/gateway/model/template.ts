@@ -59,7 +59,9 @@ const rows: readonly (readonly [names: string, value: Template])[] = [
   ["ingress_name", ({ ingress }) => ingress],
   ["service_name", ({ service }) => service],
 ];
-const byName = new Map(rows.flatMap(([names, value]) => names.split(" ").map((name) => [name, value] as const)));
+const byName = new Map(
+  rows.flatMap(([names, value]) => names.split(" ").map((name) => [name, value] as const)),
+);
 
 function variable(name: string): Template {
   const known = byName.get(name);
@@ -81,9 +83,13 @@ function variable(name: string): Template {
 export function compileTemplate(text: string): Template {
   if (INVALID_VALUE.test(text)) throw new UnsupportedValue("it has a control character");
   if (text.length > MAX_LENGTH) throw new UnsupportedValue(`it is longer than ${MAX_LENGTH} bytes`);
-  // split() yields triples: the literal text before a variable, then the two capture groups of VARIABLE.
+  // split() yields triples: the literal text before a variable, then the two capture groups of
+  // VARIABLE.
   const pieces: (string | undefined)[] = text.split(VARIABLE);
-  if (pieces.length > 3 * MAX_VARIABLES + 1) throw new UnsupportedValue(`it has more than ${MAX_VARIABLES} variables`);
-  const parts = pieces.flatMap((piece, i): Template[] => (!piece ? [] : [i % 3 === 0 ? () => piece : variable(piece)]));
+  if (pieces.length > 3 * MAX_VARIABLES + 1)
+    throw new UnsupportedValue(`it has more than ${MAX_VARIABLES} variables`);
+  const parts = pieces.flatMap((piece, i): Template[] =>
+    !piece ? [] : [i % 3 === 0 ? () => piece : variable(piece)],
+  );
   return (variables, groups) => parts.map((part) => part(variables, groups)).join("");
 }

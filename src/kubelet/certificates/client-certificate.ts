@@ -1,5 +1,5 @@
-// The kubelet's client certificate. The initial certificate is requested with bootstrap credentials (TLS bootstrapping).
-// Renewal requests authenticate with the current certificate.
+// The kubelet's client certificate. The initial certificate is requested with bootstrap credentials
+// (TLS bootstrapping). Renewal requests authenticate with the current certificate.
 
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
@@ -12,7 +12,13 @@ import { backoffDelay } from "../../platform/time/backoff.ts";
 import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
 import { certificateExpiries, metrics } from "../model/metrics.ts";
 import { kubeletRequest, requestCertificate } from "./request.ts";
-import { CertificateStore, ROTATION_CHECK_INTERVAL, runRotation, timeAtLifetimeFraction, writePrivateFile } from "./rotation.ts";
+import {
+  CertificateStore,
+  ROTATION_CHECK_INTERVAL,
+  runRotation,
+  timeAtLifetimeFraction,
+  writePrivateFile,
+} from "./rotation.ts";
 
 const log = logger("kubelet");
 const FIRST_RETRY = 1000;
@@ -21,7 +27,10 @@ export interface ClientCertificateOptions {
   nodeName: string;
   /** The path of the kubeconfig. It is written after bootstrapping if it does not exist. */
   kubeconfig: string;
-  /** The path of the kubeconfig that is used while there is no valid certificate. Empty if there is none. */
+  /**
+   * The path of the kubeconfig that is used while there is no valid certificate. Empty if there is
+   * none.
+   */
   bootstrapKubeconfig: string;
   certDir: string;
   /** Cancels pending requests and rotation. */
@@ -29,15 +38,22 @@ export interface ClientCertificateOptions {
   clock?: Clock;
 }
 
-const isExpired = ({ cert }: RestConfig, now: number) => cert !== undefined && timeAtLifetimeFraction(1, cert) <= now;
+const isExpired = ({ cert }: RestConfig, now: number) =>
+  cert !== undefined && timeAtLifetimeFraction(1, cert) <= now;
 
 /** Replaces the credentials of a config. */
-const withPair = ({ server, ca, insecureSkipTlsVerify, tlsServerName, proxyUrl }: RestConfig, pair: KeyPair): RestConfig => ({
+const withPair = (
+  { server, ca, insecureSkipTlsVerify, tlsServerName, proxyUrl }: RestConfig,
+  pair: KeyPair,
+): RestConfig => ({
   ...{ server, ca, insecureSkipTlsVerify, tlsServerName, proxyUrl },
   ...pair,
 });
 
-function kubeconfigText({ server, ca, insecureSkipTlsVerify, tlsServerName, proxyUrl }: RestConfig, pairFile: string): string {
+function kubeconfigText(
+  { server, ca, insecureSkipTlsVerify, tlsServerName, proxyUrl }: RestConfig,
+  pairFile: string,
+): string {
   const cluster = {
     server,
     "certificate-authority-data": ca && Buffer.from(ca).toString("base64"),
@@ -49,8 +65,12 @@ function kubeconfigText({ server, ca, insecureSkipTlsVerify, tlsServerName, prox
     apiVersion: "v1",
     kind: "Config",
     clusters: [{ name: "default-cluster", cluster }],
-    users: [{ name: "default-auth", user: { "client-certificate": pairFile, "client-key": pairFile } }],
-    contexts: [{ name: "default-context", context: { cluster: "default-cluster", user: "default-auth" } }],
+    users: [
+      { name: "default-auth", user: { "client-certificate": pairFile, "client-key": pairFile } },
+    ],
+    contexts: [
+      { name: "default-context", context: { cluster: "default-cluster", user: "default-auth" } },
+    ],
     "current-context": "default-context",
   };
   return `${JSON.stringify(config, null, 2)}\n`;
@@ -68,14 +88,20 @@ export class ClientCertificate {
     this.#store = new CertificateStore(resolve(options.certDir, "kubelet-client-current.pem"));
   }
 
-  /** Returns the client config. Without a valid certificate, it first bootstraps one, retrying until it succeeds. */
+  /**
+   * Returns the client config. Without a valid certificate, it first bootstraps one, retrying until
+   * it succeeds.
+   */
   async loadOrBootstrap(now = this.#clock.now()): Promise<RestConfig> {
     const { bootstrapKubeconfig } = this.#o;
     const existing = await this.#loadConfig().catch((error: unknown) => {
       if (!bootstrapKubeconfig) throw error;
       log.info("No valid client certificate found; starting TLS bootstrap", { err: error });
     });
-    this.#config = existing && !(bootstrapKubeconfig && isExpired(existing, now)) ? existing : await this.#bootstrap();
+    this.#config =
+      existing && !(bootstrapKubeconfig && isExpired(existing, now))
+        ? existing
+        : await this.#bootstrap();
     return this.#config;
   }
 
@@ -85,7 +111,9 @@ export class ClientCertificate {
     if (cert === undefined || now < this.#store.rotationDeadline(cert)) return undefined;
     const { bootstrapKubeconfig } = this.#o;
     const needsBootstrap = bootstrapKubeconfig && isExpired(this.#config, now);
-    const pair = await this.#requestCertificate(needsBootstrap ? await loadKubeconfig(bootstrapKubeconfig) : this.#config);
+    const pair = await this.#requestCertificate(
+      needsBootstrap ? await loadKubeconfig(bootstrapKubeconfig) : this.#config,
+    );
     this.#config = withPair(this.#config, pair);
     return pair;
   }
@@ -94,7 +122,8 @@ export class ClientCertificate {
   rotate(onCertificate: (pair: KeyPair) => void): Promise<void> {
     const { signal } = this.#o;
     const waitAndRenew = async () => {
-      if (this.#config.cert) certificateExpiries.set("client", timeAtLifetimeFraction(1, this.#config.cert));
+      if (this.#config.cert)
+        certificateExpiries.set("client", timeAtLifetimeFraction(1, this.#config.cert));
       await this.#delay(ROTATION_CHECK_INTERVAL);
       const pair = await this.renew();
       if (pair) onCertificate(pair);
@@ -106,12 +135,17 @@ export class ClientCertificate {
     return runRotation(waitAndRenew, onError, { interval: 0, signal, clock: this.#clock });
   }
 
-  /** Loads the kubeconfig. The certificate in `certDir` replaces the kubeconfig's certificate unless it is older. */
+  /**
+   * Loads the kubeconfig. The certificate in `certDir` replaces the kubeconfig's certificate unless
+   * it is older.
+   */
   async #loadConfig(): Promise<RestConfig> {
     const config = await defaultConfig(this.#o.kubeconfig || undefined);
     const stored = this.#store.load();
     const isNewer =
-      stored !== undefined && config.cert !== undefined && timeAtLifetimeFraction(0, stored.cert) >= timeAtLifetimeFraction(0, config.cert);
+      stored !== undefined &&
+      config.cert !== undefined &&
+      timeAtLifetimeFraction(0, stored.cert) >= timeAtLifetimeFraction(0, config.cert);
     return isNewer ? withPair(config, stored) : config;
   }
 
@@ -124,10 +158,13 @@ export class ClientCertificate {
         log.error("Failed to obtain a client certificate by TLS bootstrap; will retry", error),
       );
       if (pair) {
-        if (!existsSync(kubeconfig)) writePrivateFile(kubeconfig, kubeconfigText(config, this.#store.path));
+        if (!existsSync(kubeconfig))
+          writePrivateFile(kubeconfig, kubeconfigText(config, this.#store.path));
         return withPair(config, pair);
       }
-      await this.#delay(backoffDelay({ initial: FIRST_RETRY, max: ROTATION_CHECK_INTERVAL }, retries));
+      await this.#delay(
+        backoffDelay({ initial: FIRST_RETRY, max: ROTATION_CHECK_INTERVAL }, retries),
+      );
     }
   }
 
@@ -139,7 +176,11 @@ export class ClientCertificate {
 
   async #requestCertificate(credentials: RestConfig): Promise<KeyPair> {
     const transport = new HttpTransport(credentials, { userAgent: userAgentOf("kubelet") });
-    const pair = await requestCertificate(transport, kubeletRequest(this.#o.nodeName), this.#o.signal).finally(() => transport.close());
+    const pair = await requestCertificate(
+      transport,
+      kubeletRequest(this.#o.nodeName),
+      this.#o.signal,
+    ).finally(() => transport.close());
     const until = new Date(timeAtLifetimeFraction(1, pair.cert)).toISOString();
     this.#store.save(pair);
     log.info("Obtained a new client certificate", { until });

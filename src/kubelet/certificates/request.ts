@@ -16,7 +16,10 @@ const failureConditionOf = ({ status }: CertificateSigningRequest) =>
 export interface CertificateRequest {
   subject: { commonName: string; organizations: string[] };
   signerName: string;
-  /** The names and addresses of a serving certificate. Without them, a client certificate is requested. */
+  /**
+   * The names and addresses of a serving certificate. Without them, a client certificate is
+   * requested.
+   */
   hosts?: readonly string[] | undefined;
   /** Labels for the CertificateSigningRequest. */
   labels?: Record<string, string>;
@@ -26,16 +29,27 @@ export interface CertificateRequest {
 export class CsrFailedError extends Error {
   readonly reason: string;
 
-  constructor(name: string, { type, reason = "", message = reason }: { type: string; reason?: string; message?: string }) {
+  constructor(
+    name: string,
+    { type, reason = "", message = reason }: { type: string; reason?: string; message?: string },
+  ) {
     super(`CertificateSigningRequest ${name} is ${type}: ${message}`);
     this.reason = message;
   }
 }
 
-/** @param hosts the node's names and addresses, for a serving certificate; omitted for a client certificate */
-export const kubeletRequest = (nodeName: string, hosts?: readonly string[]): CertificateRequest => ({
+/**
+ * @param hosts the node's names and addresses, for a serving certificate; omitted for a client
+ *   certificate
+ */
+export const kubeletRequest = (
+  nodeName: string,
+  hosts?: readonly string[],
+): CertificateRequest => ({
   subject: { commonName: `system:node:${nodeName}`, organizations: ["system:nodes"] },
-  signerName: hosts ? "kubernetes.io/kubelet-serving" : "kubernetes.io/kube-apiserver-client-kubelet",
+  signerName: hosts
+    ? "kubernetes.io/kubelet-serving"
+    : "kubernetes.io/kube-apiserver-client-kubelet",
   hosts,
 });
 
@@ -48,15 +62,26 @@ export async function requestCertificate(
   const { request, key } = generateCsr(subject, hosts);
   const { metadata } = await resource(transport, certificateSigningRequests).create({
     metadata: { generateName: "csr-", ...(labels ? { labels } : {}) },
-    spec: { request: btoa(request), signerName, usages: ["digital signature", hosts ? "server auth" : "client auth"] },
+    spec: {
+      request: btoa(request),
+      signerName,
+      usages: ["digital signature", hosts ? "server auth" : "client auth"],
+    },
   });
   const name = metadata.name!;
-  logger("kubelet").info("Created a CertificateSigningRequest; if it is not approved automatically, run 'kubectl certificate approve'", {
-    csr: name,
-    signerName,
+  logger("kubelet").info(
+    "Created a CertificateSigningRequest; if it is not approved automatically, run 'kubectl certificate approve'",
+    {
+      csr: name,
+      signerName,
+    },
+  );
+  const isIssuedOrDenied = (csr: CertificateSigningRequest) =>
+    Boolean(csr.status?.certificate || failureConditionOf(csr));
+  const result = await waitFor(transport, certificateSigningRequests, name, isIssuedOrDenied, {
+    timeout: APPROVAL_TIMEOUT,
+    signal,
   });
-  const isIssuedOrDenied = (csr: CertificateSigningRequest) => Boolean(csr.status?.certificate || failureConditionOf(csr));
-  const result = await waitFor(transport, certificateSigningRequests, name, isIssuedOrDenied, { timeout: APPROVAL_TIMEOUT, signal });
   const failure = failureConditionOf(result);
   if (failure) throw new CsrFailedError(name, failure);
   return { cert: atob(result.status!.certificate!), key };

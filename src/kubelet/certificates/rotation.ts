@@ -1,4 +1,5 @@
-// Certificate rotation by CSR (client-go's util/certificate), for the kubelet and for the other components of a joined node.
+// Certificate rotation by CSR (client-go's util/certificate), for the kubelet and for the other
+// components of a joined node.
 import { X509Certificate } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
@@ -6,7 +7,10 @@ import { certificatesIn, type KeyPair } from "../../platform/crypto/certificate.
 import { readText, writeDurable } from "../../platform/files.ts";
 import { type PollOptions, pollUntil } from "../../platform/time/wait.ts";
 
-/** Milliseconds between deadline checks. A single timer would not advance while the machine is suspended. */
+/**
+ * Milliseconds between deadline checks. A single timer would not advance while the machine is
+ * suspended.
+ */
 export const ROTATION_CHECK_INTERVAL = 30_000;
 
 /** Returns the time at a fraction of a certificate's lifetime, in milliseconds since the epoch. */
@@ -23,7 +27,9 @@ export function writePrivateFile(file: string, text: string): void {
 /** A certificate and its key in one file, so that they are replaced atomically. */
 export class CertificateStore {
   readonly path: string;
-  /** The fraction of the lifetime at which to rotate. Jitter spreads out nodes that joined together. */
+  /**
+   * The fraction of the lifetime at which to rotate. Jitter spreads out nodes that joined together.
+   */
   readonly #fraction = 0.7 + 0.2 * Math.random();
 
   constructor(path: string) {
@@ -44,12 +50,18 @@ export class CertificateStore {
   }
 }
 
-/** Calls `renew` at once and after each interval, until the signal aborts. Errors that follow the abort are dropped. */
+/**
+ * Calls `renew` at once and after each interval, until the signal aborts. Errors that follow the
+ * abort are dropped.
+ */
 export async function runRotation(
   renew: () => Promise<void>,
   onError: (error: Error) => void | Promise<void>,
   options: PollOptions,
 ): Promise<void> {
   if (!options.signal?.aborted)
-    await pollUntil(() => renew().catch((error) => (options.signal?.aborted ? undefined : onError(error))), options);
+    await pollUntil(
+      () => renew().catch((error) => (options.signal?.aborted ? undefined : onError(error))),
+      options,
+    );
 }

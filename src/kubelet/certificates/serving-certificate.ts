@@ -1,5 +1,5 @@
-// Requests the kubelet's serving certificate (serverTLSBootstrap). These CSRs are not approved automatically, because
-// the API server cannot verify the node's addresses.
+// Requests the kubelet's serving certificate (serverTLSBootstrap). These CSRs are not approved
+// automatically, because the API server cannot verify the node's addresses.
 
 import { X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
@@ -10,7 +10,12 @@ import { logger } from "../../platform/log.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { certificateExpiries, metrics } from "../model/metrics.ts";
 import { kubeletRequest, requestCertificate } from "./request.ts";
-import { CertificateStore, ROTATION_CHECK_INTERVAL, runRotation, timeAtLifetimeFraction } from "./rotation.ts";
+import {
+  CertificateStore,
+  ROTATION_CHECK_INTERVAL,
+  runRotation,
+  timeAtLifetimeFraction,
+} from "./rotation.ts";
 
 const log = logger("kubelet");
 
@@ -28,7 +33,9 @@ export interface ServingCertificateOptions {
 
 function coversHosts(cert: string, hosts: readonly string[]): boolean {
   const certificate = new X509Certificate(cert);
-  return hosts.every((host) => (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined);
+  return hosts.every(
+    (host) => (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined,
+  );
 }
 
 export class ServingCertificate {
@@ -41,15 +48,25 @@ export class ServingCertificate {
     this.#store = new CertificateStore(resolve(options.certDir, "kubelet-server-current.pem"));
   }
 
-  /** Loads the stored certificate, and requests a new one if rotation is due or the addresses changed. */
+  /**
+   * Loads the stored certificate, and requests a new one if rotation is due or the addresses
+   * changed.
+   */
   async renew(now = (this.#o.clock ?? realClock).now()): Promise<void> {
     const { transport, nodeName, hosts, signal } = this.#o;
     if (this.#cert === undefined) await this.#loadStored();
-    if (this.#cert !== undefined && now < this.#store.rotationDeadline(this.#cert) && coversHosts(this.#cert, hosts)) return;
+    if (
+      this.#cert !== undefined &&
+      now < this.#store.rotationDeadline(this.#cert) &&
+      coversHosts(this.#cert, hosts)
+    )
+      return;
     const pair = await requestCertificate(transport, kubeletRequest(nodeName, hosts), signal);
     await this.#install(pair);
     this.#store.save(pair);
-    log.info("Obtained a new serving certificate", { until: new Date(timeAtLifetimeFraction(1, pair.cert)).toISOString() });
+    log.info("Obtained a new serving certificate", {
+      until: new Date(timeAtLifetimeFraction(1, pair.cert)).toISOString(),
+    });
   }
 
   /** Rotates the certificate until the signal aborts. */
@@ -58,14 +75,21 @@ export class ServingCertificate {
       metrics.serverRenewErrors.inc();
       log.error("Failed to obtain a serving certificate; will retry", error);
     };
-    return runRotation(() => this.renew(), onError, { interval: ROTATION_CHECK_INTERVAL, signal: this.#o.signal, clock: this.#o.clock });
+    return runRotation(() => this.renew(), onError, {
+      interval: ROTATION_CHECK_INTERVAL,
+      signal: this.#o.signal,
+      clock: this.#o.clock,
+    });
   }
 
   async #loadStored(): Promise<void> {
     const stored = this.#store.load();
     if (!stored) return;
     await this.#install(stored).catch((error: unknown) =>
-      log.warn("Failed to load the stored serving certificate", { file: this.#store.path, err: error }),
+      log.warn("Failed to load the stored serving certificate", {
+        file: this.#store.path,
+        err: error,
+      }),
     );
   }
 

@@ -1,4 +1,5 @@
-// The checkpoint of prepared ResourceClaims. It has upstream's format, so either kubelet can replace the other.
+// The checkpoint of prepared ResourceClaims. It has upstream's format, so either kubelet can
+// replace the other.
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { stringifyJson } from "../../platform/bigint-json.ts";
@@ -39,8 +40,13 @@ export function readCheckpoint(rootDir: string): PreparedClaim[] {
   const found = readJson<{ Data: string; Checksum: number }>(path);
   if (!found) return [];
   if (crc32(found.Data) !== found.Checksum)
-    throw new Error(`${path} is corrupt: checksum mismatch. Drain the node, delete the file and restart the kubelet`);
-  return (JSON.parse(found.Data) as { ClaimInfoStateList: PreparedClaim[] | null }).ClaimInfoStateList ?? [];
+    throw new Error(
+      `${path} is corrupt: checksum mismatch. Drain the node, delete the file and restart the kubelet`,
+    );
+  return (
+    (JSON.parse(found.Data) as { ClaimInfoStateList: PreparedClaim[] | null }).ClaimInfoStateList ??
+    []
+  );
 }
 
 export function writeCheckpoint(rootDir: string, claims: readonly PreparedClaim[]): void {

@@ -37,14 +37,19 @@ const isRegistered = () => {
 /** A pod whose container uses the claims by their names. */
 const podWith = (uid: string, ...names: string[]): core.Pod => {
   const resources = { claims: names.map((name) => ({ name })) };
-  const pod = makePod({ containers: [{ name: "c", image: "i", resources }] }, { uid, namespace: "ns" });
+  const pod = makePod(
+    { containers: [{ name: "c", image: "i", resources }] },
+    { uid, namespace: "ns" },
+  );
   pod.spec.resourceClaims = names.map((name) => ({ name, resourceClaimName: name }));
   return pod;
 };
 async function claim(name: string, ...users: core.Pod[]): Promise<void> {
   await claims.create({ metadata: { name, namespace: "ns" }, spec: { devices: {} } });
   const status: dra.ResourceClaimStatus = {
-    allocation: { devices: { results: [{ request: "r", driver: DRIVER, pool: "n", device: `dev-${name}` }] } },
+    allocation: {
+      devices: { results: [{ request: "r", driver: DRIVER, pool: "n", device: `dev-${name}` }] },
+    },
     reservedFor: users.map(({ metadata: m }) => ({ resource: "pods", name: m.name!, uid: m.uid! })),
   };
   await claims.updateStatus({ ...(await claims.get(name)), status });
@@ -75,7 +80,8 @@ test("a driver prepares a claim for its first pod, and unprepares it after the l
   expect(driver.calls).toEqual(["prepare shared"]);
   expect(devicesOf(m, a)).toEqual([`${DRIVER}/device=shared`]);
   await m.unprepare("a");
-  const prepared = (pod: core.Pod) => m.preparedFor(pod, pod.spec.containers[0]!).map((c) => c.ClaimName);
+  const prepared = (pod: core.Pod) =>
+    m.preparedFor(pod, pod.spec.containers[0]!).map((c) => c.ClaimName);
   expect([prepared(a), prepared(b)]).toEqual([[], ["shared"]]);
   expect(driver.calls).toEqual(["prepare shared"]);
   await m.unprepare("b");
@@ -103,24 +109,40 @@ test("a preparation failure reports its cause", async () => {
   const [owner, other] = [podWith("e", "taken"), podWith("f", "taken")];
   await claim("taken", owner);
   const m = manager();
-  await expect(m.prepare(other)).rejects.toThrow("prepare dynamic resources: pod p (f) is not allowed to use ResourceClaim taken");
+  await expect(m.prepare(other)).rejects.toThrow(
+    "prepare dynamic resources: pod p (f) is not allowed to use ResourceClaim taken",
+  );
   driver.prepareError = "out of order";
-  await expect(m.prepare(owner)).rejects.toThrow("NodePrepareResources failed for ResourceClaim taken: out of order");
+  await expect(m.prepare(owner)).rejects.toThrow(
+    "NodePrepareResources failed for ResourceClaim taken: out of order",
+  );
   driver.prepareError = undefined;
   await m.prepare(owner);
   await m.unprepare("e");
 });
 
 test("a container gets the devices of the claim that the scheduler made for its extended resources", async () => {
-  const pod = makePod({ containers: ["c", "other"].map((name) => ({ name, image: "i" })) }, { uid: "x", namespace: "ns" });
-  const requestMappings = [{ containerName: "c", resourceName: "example.com/gpu", requestName: "r" }];
+  const pod = makePod(
+    { containers: ["c", "other"].map((name) => ({ name, image: "i" })) },
+    { uid: "x", namespace: "ns" },
+  );
+  const requestMappings = [
+    { containerName: "c", resourceName: "example.com/gpu", requestName: "r" },
+  ];
   pod.status = { extendedResourceClaimStatus: { resourceClaimName: "extended", requestMappings } };
   await claim("extended", pod);
-  await claims.patch("extended", "merge", { metadata: { ownerReferences: [{ kind: "Pod", name: "p", uid: "x", controller: true }] } });
+  await claims.patch("extended", "merge", {
+    metadata: { ownerReferences: [{ kind: "Pod", name: "p", uid: "x", controller: true }] },
+  });
   const m = manager();
   await m.prepare(pod);
-  expect(pod.spec.containers.map((container) => m.devicesOf(pod, container))).toEqual([[`${DRIVER}/device=extended`], []]);
-  expect(m.preparedFor(pod, pod.spec.containers[0]!).map((prepared) => prepared.ClaimName)).toEqual(["extended"]);
+  expect(pod.spec.containers.map((container) => m.devicesOf(pod, container))).toEqual([
+    [`${DRIVER}/device=extended`],
+    [],
+  ]);
+  expect(m.preparedFor(pod, pod.spec.containers[0]!).map((prepared) => prepared.ClaimName)).toEqual(
+    ["extended"],
+  );
   await m.unprepare("x");
 });
 
@@ -128,7 +150,11 @@ test("a call that all of a driver's devices skip is not made, also after a resta
   const rootDir = mkdtempSync(join(dir, "skipping-"));
   const skipping = (optionalNodeOperationsEnabled = true) =>
     new ClaimManager({ rootDir, transport: api, drivers, log, optionalNodeOperationsEnabled });
-  const callsFor = async (name: string, driverName: string, ...skipped: dra.SkipNodeOperation[][]) => {
+  const callsFor = async (
+    name: string,
+    driverName: string,
+    ...skipped: dra.SkipNodeOperation[][]
+  ) => {
     const pod = podWith(name, name);
     await claim(name, pod);
     const stored = await claims.get(name);
@@ -139,7 +165,10 @@ test("a call that all of a driver's devices skip is not made, also after a resta
       device: `d${i}`,
       skipNodeOperations,
     }));
-    await claims.updateStatus({ ...stored, status: { ...stored.status, allocation: { devices: { results } } } });
+    await claims.updateStatus({
+      ...stored,
+      status: { ...stored.status, allocation: { devices: { results } } },
+    });
     driver.calls.length = 0;
     await skipping().prepare(pod);
     await skipping().unprepare(name);
@@ -148,7 +177,9 @@ test("a call that all of a driver's devices skip is not made, also after a resta
   expect(await callsFor("skips-all", "absent.example.com", ["*"])).toBe(0);
   expect(await callsFor("skips-one", DRIVER, ["*"], ["NodeUnprepareResources"])).toBe(1);
   expect(await callsFor("skips-none", DRIVER, ["*"], [])).toBe(2);
-  await expect(skipping(false).prepare(podWith("skips-all", "skips-all"))).rejects.toThrow("feature gate is disabled");
+  await expect(skipping(false).prepare(podWith("skips-all", "skips-all"))).rejects.toThrow(
+    "feature gate is disabled",
+  );
 });
 
 test("an unregistered driver's ResourceSlices are deleted, and its claims cannot be prepared", async () => {
@@ -161,7 +192,12 @@ test("an unregistered driver's ResourceSlices are deleted, and its claims cannot
   await slices.create(slice("theirs", "other.example.com"));
   await driver.stop();
   await registry.rescan();
-  await eventually(() => expect(() => drivers.get(DRIVER)).toThrow(`DRA driver ${DRIVER} is not registered`));
+  await eventually(() =>
+    expect(() => drivers.get(DRIVER)).toThrow(`DRA driver ${DRIVER} is not registered`),
+  );
   clock.advance(30_000);
-  await until("its slice to go", async () => (await slices.list()).items.map((s) => s.metadata.name).join() === "theirs");
+  await until(
+    "its slice to go",
+    async () => (await slices.list()).items.map((s) => s.metadata.name).join() === "theirs",
+  );
 });

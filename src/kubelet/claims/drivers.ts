@@ -1,10 +1,18 @@
-// Tracks registered DRA drivers, and deletes the ResourceSlices of drivers that are gone (upstream's pkg/kubelet/cm/dra/plugin).
+// Tracks registered DRA drivers, and deletes the ResourceSlices of drivers that are gone
+// (upstream's pkg/kubelet/cm/dra/plugin).
 
 import { isNotFound } from "../../api/status.ts";
 import { resourceSlices } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
-import { type Clock, every, type Timer, UNREF, wait, withDeadline } from "../../platform/time/clock.ts";
+import {
+  type Clock,
+  every,
+  type Timer,
+  UNREF,
+  wait,
+  withDeadline,
+} from "../../platform/time/clock.ts";
 import type { Channel } from "../../rpc/client.ts";
 import type { DRAPlugin } from "../../rpc/gen/kubelet/dra_pb.ts";
 import type { Client } from "../../rpc/model/types.ts";
@@ -38,7 +46,10 @@ export interface DriversOptions {
 /** gRPC service names, as drivers register them. */
 const V1 = "v1.DRAPlugin";
 const V1BETA1 = "v1beta1.DRAPlugin";
-/** Milliseconds that a driver may be down before its ResourceSlices are deleted: long enough to replace a driver's pod. */
+/**
+ * Milliseconds that a driver may be down before its ResourceSlices are deleted: long enough to
+ * replace a driver's pod.
+ */
 const WIPING_DELAY = 30_000;
 const RETRY_DELAY = 10_000;
 /** Milliseconds between checks of the drivers' connections. */
@@ -71,7 +82,9 @@ export class DeviceDrivers implements PluginHandler {
   }
 
   healthOf(driver: string, pool: string, device: string): Health {
-    const reports = (this.#plugins.get(driver) ?? []).flatMap(({ health }) => health?.get(pool, device) ?? []);
+    const reports = (this.#plugins.get(driver) ?? []).flatMap(
+      ({ health }) => health?.get(pool, device) ?? [],
+    );
     return reports.at(-1) ?? { health: "Unknown", message: "" };
   }
 
@@ -85,7 +98,12 @@ export class DeviceDrivers implements PluginHandler {
     if (plugins.some((p) => p.endpoint === endpoint))
       throw new Error(`endpoint ${endpoint} already registered for DRA driver plugin ${name}`);
     // These modules are loaded when the first driver registers, because most nodes have none.
-    const [{ connect, createClient }, { DRAPlugin: current }, { DRAPlugin: older }, { DriverHealth }] = await Promise.all([
+    const [
+      { connect, createClient },
+      { DRAPlugin: current },
+      { DRAPlugin: older },
+      { DriverHealth },
+    ] = await Promise.all([
       import("../../rpc/client.ts"),
       import("../../rpc/gen/kubelet/dra_pb.ts"),
       import("../../rpc/gen/kubelet/dra_v1beta1_pb.ts"),
@@ -93,10 +111,16 @@ export class DeviceDrivers implements PluginHandler {
     ]);
     const channel = connect({ unix: endpoint }, { clock: this.#o.clock });
     const client = version === V1 ? createClient(current, channel) : createClient(older, channel);
-    const health = this.#o.onHealthChange && new DriverHealth(this.#o.onHealthChange, this.#o.clock);
+    const health =
+      this.#o.onHealthChange && new DriverHealth(this.#o.onHealthChange, this.#o.clock);
     void health?.watch(channel, versions);
     this.#plugins.set(name, [...plugins, { endpoint, channel, client, health }]);
-    this.#checkTimer ??= every(this.#o.clock, CONNECTION_CHECK_PERIOD, () => this.#checkConnections(), UNREF);
+    this.#checkTimer ??= every(
+      this.#o.clock,
+      CONNECTION_CHECK_PERIOD,
+      () => this.#checkConnections(),
+      UNREF,
+    );
     await this.#checkConnections();
   }
 
@@ -122,10 +146,15 @@ export class DeviceDrivers implements PluginHandler {
     [...this.#plugins.values()].flat().forEach(close);
   }
 
-  /** Schedules a wipe for each driver that does not respond. Checking the socket file is not enough: a killed driver leaves it behind. */
+  /**
+   * Schedules a wipe for each driver that does not respond. Checking the socket file is not enough:
+   * a killed driver leaves it behind.
+   */
   async #checkConnections(): Promise<void> {
     const isConnected = ({ channel }: Plugin) =>
-      withDeadline(this.#o.clock, CONNECTION_CHECK_PERIOD / 2, (signal) => channel.ready(signal)).then(
+      withDeadline(this.#o.clock, CONNECTION_CHECK_PERIOD / 2, (signal) =>
+        channel.ready(signal),
+      ).then(
         () => true,
         () => false,
       );
@@ -142,7 +171,11 @@ export class DeviceDrivers implements PluginHandler {
 
   #scheduleWipe(name: string): void {
     if (this.#pendingWipes.has(name) || this.#stopped) return;
-    const timer = this.#o.clock.after(WIPING_DELAY, () => void this.#wipeResourceSlices(name), UNREF);
+    const timer = this.#o.clock.after(
+      WIPING_DELAY,
+      () => void this.#wipeResourceSlices(name),
+      UNREF,
+    );
     this.#pendingWipes.set(name, timer);
   }
 
@@ -157,7 +190,10 @@ export class DeviceDrivers implements PluginHandler {
       } catch (error) {
         // The API server does not serve ResourceSlices.
         if (isNotFound(error)) return;
-        log.warn("Failed to delete the ResourceSlices of an unregistered DRA driver; will retry", { driver: driver ?? "any", err: error });
+        log.warn("Failed to delete the ResourceSlices of an unregistered DRA driver; will retry", {
+          driver: driver ?? "any",
+          err: error,
+        });
         await wait(this.#o.clock, RETRY_DELAY, undefined, UNREF);
       }
     }

@@ -1,5 +1,5 @@
-// Prepares a pod's ResourceClaims before its containers start, and unprepares a claim when no pod uses it any more (upstream's
-// pkg/kubelet/cm/dra).
+// Prepares a pod's ResourceClaims before its containers start, and unprepares a claim when no pod
+// uses it any more (upstream's pkg/kubelet/cm/dra).
 
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
@@ -8,7 +8,12 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
 import { formatRpcError } from "../cri/client.ts";
 import { KeyedLock } from "../model/keyed-lock.ts";
-import { type DriverState, type PreparedClaim, readCheckpoint, writeCheckpoint } from "./checkpoint.ts";
+import {
+  type DriverState,
+  type PreparedClaim,
+  readCheckpoint,
+  writeCheckpoint,
+} from "./checkpoint.ts";
 import type { DeviceDrivers } from "./drivers.ts";
 
 export interface ClaimManagerOptions {
@@ -24,7 +29,11 @@ export interface ClaimManagerOptions {
 const TIMEOUT = 45_000;
 
 const keyOf = (namespace: string | undefined, name: string) => `${namespace}/${name}`;
-const toClaimRef = ({ Namespace: namespace, ClaimUID: uid, ClaimName: name }: PreparedClaim) => ({ namespace, uid, name });
+const toClaimRef = ({ Namespace: namespace, ClaimUID: uid, ClaimName: name }: PreparedClaim) => ({
+  namespace,
+  uid,
+  name,
+});
 
 export class ClaimManager {
   readonly #o: ClaimManagerOptions;
@@ -38,7 +47,9 @@ export class ClaimManager {
   /** Throws an Error for a damaged checkpoint. */
   constructor(options: ClaimManagerOptions) {
     this.#o = options;
-    this.#claims = new Map(readCheckpoint(options.rootDir).map((c) => [keyOf(c.Namespace, c.ClaimName), c]));
+    this.#claims = new Map(
+      readCheckpoint(options.rootDir).map((c) => [keyOf(c.Namespace, c.ClaimName), c]),
+    );
   }
 
   /** Throws if the pod's claims cannot be prepared yet. */
@@ -57,7 +68,9 @@ export class ClaimManager {
     return claimsOf(pod).every(({ name }) => {
       const claim = this.#claims.get(keyOf(pod.metadata.namespace, name));
       if (!claim || !(pod.metadata.uid! in claim.PodUIDs)) return false;
-      return Object.values(claim.DriverState).every((state) => state.Devices || skips(state, "NodePrepareResources"));
+      return Object.values(claim.DriverState).every(
+        (state) => state.Devices || skips(state, "NodePrepareResources"),
+      );
     });
   }
 
@@ -77,7 +90,10 @@ export class ClaimManager {
     const pods = new Set([...this.#claims.values()].flatMap((c) => Object.keys(c.PodUIDs)));
     for (const pod of pods.difference(active))
       await this.unprepare(pod).catch((error: unknown) =>
-        this.#o.log.warn("Failed to unprepare the DRA resources of a deleted pod", { uid: pod, err: formatRpcError(error) }),
+        this.#o.log.warn("Failed to unprepare the DRA resources of a deleted pod", {
+          uid: pod,
+          err: formatRpcError(error),
+        }),
       );
   }
 
@@ -90,7 +106,10 @@ export class ClaimManager {
       if (!prepared) throw new Error(`unable to get information for ResourceClaim ${claim.name}`);
       const devices = Object.values(prepared.DriverState).flatMap((d) => d.Devices ?? []);
       return devices
-        .filter(({ RequestNames: names }) => !request || !names?.length || names.some((n) => n.split("/")[0] === request))
+        .filter(
+          ({ RequestNames: names }) =>
+            !request || !names?.length || names.some((n) => n.split("/")[0] === request),
+        )
         .flatMap((d) => d.CDIDeviceIDs ?? []);
     });
     return [...new Set(ids)];
@@ -100,12 +119,18 @@ export class ClaimManager {
   preparedFor(pod: core.Pod, container: core.Container): PreparedClaim[] {
     const { metadata, spec, status } = pod;
     const names = claimReferencesOf(pod, container).map(({ name }) => {
-      if (name === EXTENDED_RESOURCES_CLAIM) return status?.extendedResourceClaimStatus?.resourceClaimName;
+      if (name === EXTENDED_RESOURCES_CLAIM)
+        return status?.extendedResourceClaimStatus?.resourceClaimName;
       const named = (claim: { name: string }) => claim.name === name;
-      return spec.resourceClaims?.find(named)?.resourceClaimName ?? status?.resourceClaimStatuses?.find(named)?.resourceClaimName;
+      return (
+        spec.resourceClaims?.find(named)?.resourceClaimName ??
+        status?.resourceClaimStatuses?.find(named)?.resourceClaimName
+      );
     });
     return [...new Set(names)]
-      .flatMap((name) => (name === undefined ? [] : (this.#claims.get(keyOf(metadata.namespace, name)) ?? [])))
+      .flatMap((name) =>
+        name === undefined ? [] : (this.#claims.get(keyOf(metadata.namespace, name)) ?? []),
+      )
       .filter((claim) => metadata.uid! in claim.PodUIDs);
   }
 
@@ -116,7 +141,9 @@ export class ClaimManager {
   async #prepare(pod: core.Pod): Promise<void> {
     // Validate before calling any driver, so that a failure leaves nothing to unprepare.
     const resourceClaims = await Promise.all(claimsOf(pod).map((c) => this.#fetch(pod, c)));
-    for (const [driver, state] of resourceClaims.flatMap((claim) => Object.entries(driverStates(claim)))) {
+    for (const [driver, state] of resourceClaims.flatMap((claim) =>
+      Object.entries(driverStates(claim)),
+    )) {
       if (state.skipNodeOperations && !this.#o.optionalNodeOperationsEnabled)
         throw new Error("DRAOptionalNodeOperations feature gate is disabled on kubelet");
       if (!skips(state, "NodePrepareResources")) this.#o.drivers.get(driver);
@@ -166,13 +193,22 @@ export class ClaimManager {
 
   async #fetch(pod: core.Pod, { name, mustCheckOwner }: PodClaim): Promise<resource.ResourceClaim> {
     const { namespace, name: podName, uid } = pod.metadata;
-    const claim = await this.#o.transport.get<resource.ResourceClaim>({ ...resourceClaims, namespace, name }).catch((error: unknown) => {
-      throw new Error(`fetch ResourceClaim ${name}: ${formatRpcError(error)}`, { cause: error });
-    });
-    if (mustCheckOwner && !claim.metadata.ownerReferences?.some((o) => o.controller && o.uid === uid))
-      throw new Error(`ResourceClaim ${namespace}/${name} was not created for pod ${namespace}/${podName} (pod is not owner)`);
+    const claim = await this.#o.transport
+      .get<resource.ResourceClaim>({ ...resourceClaims, namespace, name })
+      .catch((error: unknown) => {
+        throw new Error(`fetch ResourceClaim ${name}: ${formatRpcError(error)}`, { cause: error });
+      });
+    if (
+      mustCheckOwner &&
+      !claim.metadata.ownerReferences?.some((o) => o.controller && o.uid === uid)
+    )
+      throw new Error(
+        `ResourceClaim ${namespace}/${name} was not created for pod ${namespace}/${podName} (pod is not owner)`,
+      );
     if (!claim.status?.reservedFor?.some((r) => r.uid === uid))
-      throw new Error(`pod ${podName} (${uid}) is not allowed to use ResourceClaim ${name} (${claim.metadata.uid})`);
+      throw new Error(
+        `pod ${podName} (${uid}) is not allowed to use ResourceClaim ${name} (${claim.metadata.uid})`,
+      );
     if (!claim.status.allocation) throw new Error(`ResourceClaim ${name}: not allocated`);
     return claim;
   }
@@ -202,9 +238,13 @@ function checkResults<R extends { error: string }>(
   results: Readonly<Record<string, R>>,
 ): R[] {
   const unknown = Object.keys(results).find((uid) => !requested.some((c) => c.ClaimUID === uid));
-  if (unknown !== undefined) throw new Error(`${call} returned result for unknown claim UID ${unknown}`);
+  if (unknown !== undefined)
+    throw new Error(`${call} returned result for unknown claim UID ${unknown}`);
   const failed = requested.find((c) => results[c.ClaimUID]?.error);
-  if (failed) throw new Error(`${call} failed for ResourceClaim ${failed.ClaimName}: ${results[failed.ClaimUID]!.error}`);
+  if (failed)
+    throw new Error(
+      `${call} failed for ResourceClaim ${failed.ClaimName}: ${results[failed.ClaimUID]!.error}`,
+    );
   const skipped = requested.length - Object.keys(results).length;
   if (skipped > 0) throw new Error(`${call} skipped ${skipped} ResourceClaims`);
   return requested.map((c) => results[c.ClaimUID]!);
@@ -218,50 +258,79 @@ interface PodClaim {
   mustCheckOwner: boolean;
 }
 
-/** A placeholder name for the ResourceClaim that the scheduler creates for extended resources. It is not a valid name in a pod spec. */
+/**
+ * A placeholder name for the ResourceClaim that the scheduler creates for extended resources. It is
+ * not a valid name in a pod spec.
+ */
 const EXTENDED_RESOURCES_CLAIM = "<extended-resources>";
 
-/** Returns a container's claim references, including those for extended resources. A reference may select one request of its claim. */
+/**
+ * Returns a container's claim references, including those for extended resources. A reference may
+ * select one request of its claim.
+ */
 function claimReferencesOf({ status }: core.Pod, container: core.Container): core.ResourceClaim[] {
   const mappings = (status?.extendedResourceClaimStatus?.requestMappings ?? []).filter(
     ({ containerName }) => containerName === container.name,
   );
   return [
     ...(container.resources?.claims ?? []),
-    ...mappings.map(({ requestName }) => ({ name: EXTENDED_RESOURCES_CLAIM, request: requestName })),
+    ...mappings.map(({ requestName }) => ({
+      name: EXTENDED_RESOURCES_CLAIM,
+      request: requestName,
+    })),
   ];
 }
 
 /** Throws if a claim has not been created yet. */
 function claimsOf({ metadata, spec, status }: core.Pod): PodClaim[] {
-  const named = (spec.resourceClaims ?? []).flatMap(({ name: podClaimName, resourceClaimName }): PodClaim[] => {
-    if (resourceClaimName !== undefined) return [{ podClaimName, name: resourceClaimName, mustCheckOwner: false }];
-    const generated = status?.resourceClaimStatuses?.find((s) => s.name === podClaimName);
-    if (!generated) throw new Error(`pod "${metadata.namespace}/${metadata.name}": ResourceClaim not created yet`);
-    return generated.resourceClaimName === undefined ? [] : [{ podClaimName, name: generated.resourceClaimName, mustCheckOwner: true }];
-  });
+  const named = (spec.resourceClaims ?? []).flatMap(
+    ({ name: podClaimName, resourceClaimName }): PodClaim[] => {
+      if (resourceClaimName !== undefined)
+        return [{ podClaimName, name: resourceClaimName, mustCheckOwner: false }];
+      const generated = status?.resourceClaimStatuses?.find((s) => s.name === podClaimName);
+      if (!generated)
+        throw new Error(
+          `pod "${metadata.namespace}/${metadata.name}": ResourceClaim not created yet`,
+        );
+      return generated.resourceClaimName === undefined
+        ? []
+        : [{ podClaimName, name: generated.resourceClaimName, mustCheckOwner: true }];
+    },
+  );
   const extended = status?.extendedResourceClaimStatus?.resourceClaimName;
-  return extended ? [...named, { podClaimName: EXTENDED_RESOURCES_CLAIM, name: extended, mustCheckOwner: true }] : named;
+  return extended
+    ? [...named, { podClaimName: EXTENDED_RESOURCES_CLAIM, name: extended, mustCheckOwner: true }]
+    : named;
 }
 
 const operations = ["NodePrepareResources", "NodeUnprepareResources"] as const;
 type Operation = (typeof operations)[number];
 
-const skips = ({ skipNodeOperations: skipped = [] }: Pick<DriverState, "skipNodeOperations">, operation: Operation): boolean =>
-  skipped.includes("*") || skipped.includes(operation);
+const skips = (
+  { skipNodeOperations: skipped = [] }: Pick<DriverState, "skipNodeOperations">,
+  operation: Operation,
+): boolean => skipped.includes("*") || skipped.includes(operation);
 
 /** The initial state of each driver, before it has prepared anything. */
 function driverStates({ status }: resource.ResourceClaim): PreparedClaim["DriverState"] {
   const grouped = Map.groupBy(status?.allocation?.devices?.results ?? [], ({ driver }) => driver);
   const states = Array.from(grouped, ([driver, results]): [string, DriverState] => {
-    const skipNodeOperations = operations.filter((operation) => results.every((result) => skips(result, operation)));
-    return [driver, { Devices: null, ...(skipNodeOperations.length > 0 && { skipNodeOperations }) }];
+    const skipNodeOperations = operations.filter((operation) =>
+      results.every((result) => skips(result, operation)),
+    );
+    return [
+      driver,
+      { Devices: null, ...(skipNodeOperations.length > 0 && { skipNodeOperations }) },
+    ];
   });
   return Object.fromEntries(states);
 }
 
 /** Groups the claims by driver, leaving out a claim if its driver skips `operation` for it. */
-function byDriver(claims: readonly PreparedClaim[], operation: Operation): Map<string, PreparedClaim[]> {
+function byDriver(
+  claims: readonly PreparedClaim[],
+  operation: Operation,
+): Map<string, PreparedClaim[]> {
   const found = new Map<string, PreparedClaim[]>();
   for (const claim of claims)
     for (const [driver, state] of Object.entries(claim.DriverState))

@@ -13,7 +13,10 @@ test("a missing object gives upstream's error, and is found once it is created",
     expect(cache.configMap(pod, "absent")).rejects.toThrow('configmap "absent" not found');
     expect(cache.secret(pod, "absent")).rejects.toThrow('secret "absent" not found');
     await cache.configMap(pod, "absent").catch(() => {});
-    await api.create({ ...configMaps, namespace: "ns" }, { metadata: { name: "absent" }, data: { a: "b" } });
+    await api.create(
+      { ...configMaps, namespace: "ns" },
+      { metadata: { name: "absent" }, data: { a: "b" } },
+    );
     expect(await arrived.promise).toBe("u1");
     expect((await cache.configMap(pod, "absent")).data).toEqual({ a: "b" });
   } finally {

@@ -1,11 +1,17 @@
-// Caches the objects that pods refer to (upstream's watch-based manager). Each ConfigMap and Secret in use has a
-// separate watch, so the kubelet needs no permission to list them all.
+// Caches the objects that pods refer to (upstream's watch-based manager). Each ConfigMap and Secret
+// in use has a separate watch, so the kubelet needs no permission to list them all.
 import type * as certificatesV1 from "../../api/gen/certificates/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { notFound } from "../../api/status.ts";
 import { Informer, type Selection } from "../../client/informer.ts";
-import { type Collection, clusterTrustBundles, configMaps, podCertificateRequests, secrets } from "../../client/resources.ts";
+import {
+  type Collection,
+  clusterTrustBundles,
+  configMaps,
+  podCertificateRequests,
+  secrets,
+} from "../../client/resources.ts";
 import type { Lister } from "../../client/store.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
@@ -26,7 +32,11 @@ export class ObjectCache {
   readonly #entries = new Map<string, Entry>();
 
   /** `changed` is called for each pod that uses an object that changed. */
-  constructor(transport: ApiTransport, changed: (podUid: string) => void, clock: Clock = realClock) {
+  constructor(
+    transport: ApiTransport,
+    changed: (podUid: string) => void,
+    clock: Clock = realClock,
+  ) {
     this.#clock = clock;
     this.#transport = transport;
     this.#changed = changed;
@@ -41,25 +51,51 @@ export class ObjectCache {
     return this.#get(secrets, pod, name);
   }
 
-  async trustBundles(pod: coreV1.Pod, collection = clusterTrustBundles): Promise<Iterable<certificatesV1.ClusterTrustBundle>> {
+  async trustBundles(
+    pod: coreV1.Pod,
+    collection = clusterTrustBundles,
+  ): Promise<Iterable<certificatesV1.ClusterTrustBundle>> {
     return (await this.#watch(collection, pod, {})).list();
   }
 
-  /** Returns the pod's PodCertificateRequests. A node may watch them only with a field selector on its own node name. */
-  certificateRequests(pod: coreV1.Pod, nodeName: string): Promise<Lister<certificatesV1.PodCertificateRequest>> {
+  /**
+   * Returns the pod's PodCertificateRequests. A node may watch them only with a field selector on
+   * its own node name.
+   */
+  certificateRequests(
+    pod: coreV1.Pod,
+    nodeName: string,
+  ): Promise<Lister<certificatesV1.PodCertificateRequest>> {
     const { namespace, name } = pod.metadata;
-    return this.#watch(podCertificateRequests, pod, { namespace, fieldSelector: `spec.nodeName=${nodeName},spec.podName=${name}` });
+    return this.#watch(podCertificateRequests, pod, {
+      namespace,
+      fieldSelector: `spec.nodeName=${nodeName},spec.podName=${name}`,
+    });
   }
 
-  async #get<T extends KubeObject>(collection: Collection<T>, pod: coreV1.Pod, name: string): Promise<T> {
+  async #get<T extends KubeObject>(
+    collection: Collection<T>,
+    pod: coreV1.Pod,
+    name: string,
+  ): Promise<T> {
     const namespace = pod.metadata.namespace ?? "";
-    const object = (await this.#watch(collection, pod, { namespace, fieldSelector: `metadata.name=${name}` })).get(`${namespace}/${name}`);
+    const object = (
+      await this.#watch(collection, pod, { namespace, fieldSelector: `metadata.name=${name}` })
+    ).get(`${namespace}/${name}`);
     // Upstream's kubelet uses the singular resource name in this message: secret "foo" not found.
-    if (!object) throw notFound({ group: collection.group, resource: collection.resource.replace(/s$/, "") }, name);
+    if (!object)
+      throw notFound(
+        { group: collection.group, resource: collection.resource.replace(/s$/, "") },
+        name,
+      );
     return object;
   }
 
-  async #watch<T extends KubeObject>(collection: Collection<T>, pod: coreV1.Pod, selection: Selection): Promise<Lister<T>> {
+  async #watch<T extends KubeObject>(
+    collection: Collection<T>,
+    pod: coreV1.Pod,
+    selection: Selection,
+  ): Promise<Lister<T>> {
     const key = `${collection.resource}/${selection.namespace}/${selection.fieldSelector}`;
     let entry = this.#entries.get(key);
     if (!entry) {
@@ -75,7 +111,10 @@ export class ObjectCache {
     }
     entry.users.add(pod.metadata.uid ?? "");
     if (!entry.informer.hasSynced) {
-      const error = () => new Error(`failed to sync ${collection.resource} cache: timed out waiting for the condition`);
+      const error = () =>
+        new Error(
+          `failed to sync ${collection.resource} cache: timed out waiting for the condition`,
+        );
       await withTimeout(entry.informer.synced, SYNC_TIMEOUT, error, this.#clock);
     }
     return entry.informer.lister as Lister<T>;

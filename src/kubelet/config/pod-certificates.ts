@@ -1,5 +1,5 @@
-// Keys and certificates of podCertificate projections (KEP-4317). A key exists only in this process and in
-// the pod's tmpfs, so a restarted kubelet requests new certificates, as upstream's does.
+// Keys and certificates of podCertificate projections (KEP-4317). A key exists only in this process
+// and in the pod's tmpfs, so a restarted kubelet requests new certificates, as upstream's does.
 import type * as certificatesV1 from "../../api/gen/certificates/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { nodes, podCertificateRequests, serviceAccounts } from "../../client/resources.ts";
@@ -24,8 +24,17 @@ export interface PodCertificatesOptions {
 
 /** The state of one projection. Times are milliseconds since the epoch. */
 interface State {
-  issued?: Credentials & { readonly refreshAt: number; readonly notAfter: number; readonly warned: Set<string> };
-  pending?: { readonly key: string; readonly name: string; readonly abandonAt: number; isSeen: boolean };
+  issued?: Credentials & {
+    readonly refreshAt: number;
+    readonly notAfter: number;
+    readonly warned: Set<string>;
+  };
+  pending?: {
+    readonly key: string;
+    readonly name: string;
+    readonly abandonAt: number;
+    isSeen: boolean;
+  };
   /** Why the signer denied the request. A denial is final. */
   permanentError?: string;
   /** When to check again even if no request changes. */
@@ -37,7 +46,10 @@ const RETRY_DELAY = 10_000;
 /** A request that the watch has not shown after this many milliseconds counts as deleted. */
 const ABANDON_AFTER = 10 * MINUTE;
 const OVERDUE_AFTER = 10 * MINUTE;
-/** The maximum random delay added to the refresh time, so that pods that started together do not all renew at once. */
+/**
+ * The maximum random delay added to the refresh time, so that pods that started together do not all
+ * renew at once.
+ */
 const MAX_JITTER = 5 * MINUTE;
 
 const failureMessages: Readonly<Record<string, { event: string; error: string }>> = {
@@ -61,7 +73,11 @@ export class PodCertificates {
    * Throws until the first certificate is issued, and after a request is denied or has failed.
    * @param id identifies the projection within its pod
    */
-  async get(pod: coreV1.Pod, id: string, projection: coreV1.PodCertificateProjection): Promise<Credentials> {
+  async get(
+    pod: coreV1.Pod,
+    id: string,
+    projection: coreV1.PodCertificateProjection,
+  ): Promise<Credentials> {
     const states = this.#pods.get(pod.metadata.uid!) ?? new Map<string, State>();
     const state = states.get(id) ?? { nextCheckAt: 0 };
     this.#pods.set(pod.metadata.uid!, states.set(id, state));
@@ -78,9 +94,13 @@ export class PodCertificates {
     return state.issued;
   }
 
-  /** Milliseconds since the epoch when `get` has to be called again for a pod; undefined if never. */
+  /**
+   * Milliseconds since the epoch when `get` has to be called again for a pod; undefined if never.
+   */
   nextRenewalTime(podUid: string): number | undefined {
-    const due = [...(this.#pods.get(podUid)?.values() ?? [])].filter((s) => !s.permanentError).map((s) => s.nextCheckAt);
+    const due = [...(this.#pods.get(podUid)?.values() ?? [])]
+      .filter((s) => !s.permanentError)
+      .map((s) => s.nextCheckAt);
     return due.length > 0 ? Math.min(...due) : undefined;
   }
 
@@ -88,7 +108,11 @@ export class PodCertificates {
     this.#pods.delete(podUid);
   }
 
-  async #advance(pod: coreV1.Pod, projection: coreV1.PodCertificateProjection, state: State): Promise<void> {
+  async #advance(
+    pod: coreV1.Pod,
+    projection: coreV1.PodCertificateProjection,
+    state: State,
+  ): Promise<void> {
     state.nextCheckAt = this.#clock.now() + RETRY_DELAY;
     const requests = await this.#o.objects.certificateRequests(pod, this.#o.nodeName);
     const { pending } = state;
@@ -98,11 +122,16 @@ export class PodCertificates {
       else if (pending.isSeen || this.#clock.now() > pending.abandonAt) state.pending = undefined;
     }
     if (state.permanentError) return;
-    if (!state.pending && this.#clock.now() >= (state.issued?.refreshAt ?? 0)) state.pending = await this.#request(pod, projection);
+    if (!state.pending && this.#clock.now() >= (state.issued?.refreshAt ?? 0))
+      state.pending = await this.#request(pod, projection);
     state.nextCheckAt = state.pending ? this.#clock.now() + MINUTE : state.issued!.refreshAt;
   }
 
-  #observe(pod: coreV1.Pod, { metadata, status }: certificatesV1.PodCertificateRequest, state: State): void {
+  #observe(
+    pod: coreV1.Pod,
+    { metadata, status }: certificatesV1.PodCertificateRequest,
+    state: State,
+  ): void {
     const pending = state.pending!;
     pending.isSeen = true;
     // The API allows only one condition, which is final.
@@ -111,7 +140,10 @@ export class PodCertificates {
     state.pending = undefined;
     const failure = failureMessages[outcome.type];
     if (failure) {
-      const [reason, message] = [`reason=${JSON.stringify(outcome.reason)}`, `message=${JSON.stringify(outcome.message ?? "")}`];
+      const [reason, message] = [
+        `reason=${JSON.stringify(outcome.reason)}`,
+        `message=${JSON.stringify(outcome.message ?? "")}`,
+      ];
       state.permanentError = `PodCertificateRequest ${failure.error}: ${reason} ${message}`;
       this.#o.warn(
         pod,
@@ -131,7 +163,10 @@ export class PodCertificates {
     };
   }
 
-  #warnIfLate(pod: coreV1.Pod, { refreshAt, notAfter, warned }: NonNullable<State["issued"]>): void {
+  #warnIfLate(
+    pod: coreV1.Pod,
+    { refreshAt, notAfter, warned }: NonNullable<State["issued"]>,
+  ): void {
     const deadlines = [
       [refreshAt + OVERDUE_AFTER, "CertificateOverdueForRefresh", "PodCertificate refresh overdue"],
       [notAfter, "CertificateExpired", "PodCertificate expired"],
@@ -143,12 +178,19 @@ export class PodCertificates {
     }
   }
 
-  async #request(pod: coreV1.Pod, projection: coreV1.PodCertificateProjection): Promise<State["pending"]> {
+  async #request(
+    pod: coreV1.Pod,
+    projection: coreV1.PodCertificateProjection,
+  ): Promise<State["pending"]> {
     const { transport, nodeName } = this.#o;
     const { namespace, name, uid } = pod.metadata as Required<coreV1.Pod["metadata"]>;
     const { serviceAccountName = "default" } = pod.spec;
     const [account, node] = await Promise.all([
-      transport.get<coreV1.ServiceAccount>({ ...serviceAccounts, namespace, name: serviceAccountName }),
+      transport.get<coreV1.ServiceAccount>({
+        ...serviceAccounts,
+        namespace,
+        name: serviceAccountName,
+      }),
       transport.get<coreV1.Node>({ ...nodes, name: nodeName }),
     ]);
     const { generateStubCsr } = await import("../../platform/crypto/stub-csr.ts");
@@ -158,7 +200,11 @@ export class PodCertificates {
       {
         apiVersion: "certificates.k8s.io/v1",
         kind: "PodCertificateRequest",
-        metadata: { namespace, generateName: "req-", ownerReferences: [{ apiVersion: "v1", kind: "Pod", name, uid }] },
+        metadata: {
+          namespace,
+          generateName: "req-",
+          ownerReferences: [{ apiVersion: "v1", kind: "Pod", name, uid }],
+        },
         spec: {
           signerName: projection.signerName!,
           podName: name,
@@ -173,6 +219,11 @@ export class PodCertificates {
         },
       },
     );
-    return { key, name: created.metadata.name!, abandonAt: this.#clock.now() + ABANDON_AFTER, isSeen: false };
+    return {
+      key,
+      name: created.metadata.name!,
+      abandonAt: this.#clock.now() + ABANDON_AFTER,
+      isSeen: false,
+    };
   }
 }

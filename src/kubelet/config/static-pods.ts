@@ -1,4 +1,5 @@
-// Static pods (staticPodPath). Each runs while its manifest file exists, and appears in the API as a mirror pod.
+// Static pods (staticPodPath). Each runs while its manifest file exists, and appears in the API as
+// a mirror pod.
 
 import { createHash } from "node:crypto";
 import type { FSWatcher } from "node:fs";
@@ -22,22 +23,35 @@ import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
 import { CONFIG_HASH_ANNOTATION, CONFIG_SOURCE_ANNOTATION } from "../../pod/labels.ts";
 
-/** Milliseconds between periodic rereads of the manifests, in case the file watcher misses a change. */
+/**
+ * Milliseconds between periodic rereads of the manifests, in case the file watcher misses a change.
+ */
 const REREAD_PERIOD = 20_000;
 /** Milliseconds to wait after a change, because editors write a file in several steps. */
 const DEBOUNCE_DELAY = 20;
 
 /** Builds a static pod from a manifest. Throws if the manifest is not a valid pod. */
-export function staticPod(object: unknown, nodeName: string, file: string, gates: FeatureGates = defaultGates): coreV1.Pod {
+export function staticPod(
+  object: unknown,
+  nodeName: string,
+  file: string,
+  gates: FeatureGates = defaultGates,
+): coreV1.Pod {
   const kind = kindNamed("v1/Pod");
   const manifest = object as Partial<coreV1.Pod> | null;
-  // Decode as strictly as the API server: a field of the wrong type, such as the string "false", is an error.
+  // Decode as strictly as the API server: a field of the wrong type, such as the string "false", is
+  // an error.
   const pod = (
-    manifest?.kind === "Pod" && manifest.apiVersion === "v1" ? decodeJson(kind.schema, manifest).object : {}
+    manifest?.kind === "Pod" && manifest.apiVersion === "v1"
+      ? decodeJson(kind.schema, manifest).object
+      : {}
   ) as Partial<coreV1.Pod>;
   if (!pod.metadata?.name || !pod.spec?.containers?.length)
     throw new Error(`${file} does not describe a v1 Pod with a name and containers`);
-  const uid = createHash("md5").update(`host:${nodeName}file:${file}`).update(JSON.stringify(manifest)).digest("hex");
+  const uid = createHash("md5")
+    .update(`host:${nodeName}file:${file}`)
+    .update(JSON.stringify(manifest))
+    .digest("hex");
   const result: coreV1.Pod = structuredClone({
     apiVersion: "v1",
     kind: "Pod",
@@ -62,7 +76,10 @@ export function staticPod(object: unknown, nodeName: string, file: string, gates
   // The API server has not validated this pod, and its names become directory names.
   kind.defaults?.(result, gates);
   const errors = validate(kind, result, undefined, "", gates);
-  if (errors.length > 0) throw new Error(`${file}: invalid pod: ${errors.map((e) => `${e.field}: ${e.message}`).join(", ")}`);
+  if (errors.length > 0)
+    throw new Error(
+      `${file}: invalid pod: ${errors.map((e) => `${e.field}: ${e.message}`).join(", ")}`,
+    );
   const reference = gates.enabled("PreventStaticPodAPIReferences") && apiReferenceOf(result);
   if (reference) throw new Error(`${file}: static pods may not reference ${reference}`);
   return deepFreeze(result);
@@ -95,7 +112,10 @@ export class StaticPods {
     try {
       this.#watcher = watchDirectory(this.#o.path, () => this.#scheduleRead(DEBOUNCE_DELAY));
     } catch (error) {
-      this.#o.log.warn("Failed to watch the static pod path; falling back to polling", { path: this.#o.path, err: error });
+      this.#o.log.warn("Failed to watch the static pod path; falling back to polling", {
+        path: this.#o.path,
+        err: error,
+      });
     }
     this.#scheduleRead(REREAD_PERIOD);
   }
@@ -113,7 +133,11 @@ export class StaticPods {
       () => {
         this.#reading = this.#reading
           .then(() => this.#read())
-          .catch((error: unknown) => this.#o.log.error("Failed to read the static pod path; will retry", error, { path: this.#o.path }))
+          .catch((error: unknown) =>
+            this.#o.log.error("Failed to read the static pod path; will retry", error, {
+              path: this.#o.path,
+            }),
+          )
           .finally(() => this.#scheduleRead(REREAD_PERIOD));
       },
       UNREF,
@@ -124,7 +148,9 @@ export class StaticPods {
     const found = await stat(this.#o.path).catch(() => undefined);
     if (!found) return [];
     if (!found.isDirectory()) return [this.#o.path];
-    return (await readdir(this.#o.path)).filter((f) => !f.startsWith(".")).map((f) => join(this.#o.path, f));
+    return (await readdir(this.#o.path))
+      .filter((f) => !f.startsWith("."))
+      .map((f) => join(this.#o.path, f));
   }
 
   async #read(): Promise<void> {
@@ -164,8 +190,17 @@ export class MirrorPods {
       ...pod,
       metadata: {
         ...metadata,
-        annotations: { ...metadata.annotations, [MIRROR_ANNOTATION]: metadata.annotations?.[CONFIG_HASH_ANNOTATION] },
-        ...(owner ? { ownerReferences: [{ apiVersion: "v1", kind: "Node", name: nodeName, uid: owner, controller: true }] } : {}),
+        annotations: {
+          ...metadata.annotations,
+          [MIRROR_ANNOTATION]: metadata.annotations?.[CONFIG_HASH_ANNOTATION],
+        },
+        ...(owner
+          ? {
+              ownerReferences: [
+                { apiVersion: "v1", kind: "Node", name: nodeName, uid: owner, controller: true },
+              ],
+            }
+          : {}),
       },
       status: undefined,
     };
@@ -173,7 +208,10 @@ export class MirrorPods {
       await this.#transport.create({ ...pods, namespace: metadata.namespace! }, mirror);
     } catch (error) {
       if (isAlreadyExists(error)) return true;
-      this.#log.warn("Failed creating a mirror pod", { pod: `${metadata.namespace}/${metadata.name}`, err: error });
+      this.#log.warn("Failed creating a mirror pod", {
+        pod: `${metadata.namespace}/${metadata.name}`,
+        err: error,
+      });
       return false;
     }
     return true;
@@ -182,7 +220,10 @@ export class MirrorPods {
   async delete(mirror: coreV1.Pod): Promise<boolean> {
     const { namespace, name, uid } = mirror.metadata;
     try {
-      await this.#transport.delete({ ...pods, namespace: namespace!, name: name! }, { gracePeriodSeconds: 0, preconditions: { uid } });
+      await this.#transport.delete(
+        { ...pods, namespace: namespace!, name: name! },
+        { gracePeriodSeconds: 0, preconditions: { uid } },
+      );
     } catch (error) {
       if (isNotFound(error)) return true;
       this.#log.warn("Failed deleting a mirror pod", { pod: `${namespace}/${name}`, err: error });

@@ -1,4 +1,5 @@
-// Caches service account tokens for pods (TokenRequest API). A token is renewed after 80% of its lifetime, or after a day.
+// Caches service account tokens for pods (TokenRequest API). A token is renewed after 80% of its
+// lifetime, or after a day.
 import type * as authenticationV1 from "../../api/gen/authentication/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { serviceAccounts } from "../../client/resources.ts";
@@ -35,12 +36,19 @@ export class TokenManager {
   }
 
   /** Returns a valid token with its expiration time. */
-  async getWithExpiration(pod: coreV1.Pod, projection: coreV1.ServiceAccountTokenProjection): Promise<authenticationV1.TokenRequestStatus> {
+  async getWithExpiration(
+    pod: coreV1.Pod,
+    projection: coreV1.ServiceAccountTokenProjection,
+  ): Promise<authenticationV1.TokenRequestStatus> {
     const { token, expires } = await this.#entry(this.#key(pod, projection), pod, projection);
     return { token, expirationTimestamp: new Date(expires).toISOString().replace(/\.\d+Z$/, "Z") };
   }
 
-  async #entry(key: string, pod: coreV1.Pod, projection: coreV1.ServiceAccountTokenProjection): Promise<Entry> {
+  async #entry(
+    key: string,
+    pod: coreV1.Pod,
+    projection: coreV1.ServiceAccountTokenProjection,
+  ): Promise<Entry> {
     const known = this.#entries.get(key);
     if (known) {
       const entry = await known.catch(() => undefined);
@@ -60,7 +68,9 @@ export class TokenManager {
 
   /** Returns the earliest renewal time of a pod's tokens, in milliseconds since the epoch. */
   nextRenewalTime(podUid: string): number | undefined {
-    const due = [...this.#renewals].filter(([key]) => key.startsWith(`${podUid}/`)).map(([, at]) => at);
+    const due = [...this.#renewals]
+      .filter(([key]) => key.startsWith(`${podUid}/`))
+      .map(([, at]) => at);
     return due.length > 0 ? Math.min(...due) : undefined;
   }
 
@@ -90,7 +100,12 @@ export class TokenManager {
       spec: {
         audiences: p.audience ? [p.audience] : [],
         expirationSeconds: p.expirationSeconds ?? DEFAULT_EXPIRATION_SECONDS,
-        boundObjectRef: { kind: "Pod", apiVersion: "v1", name: pod.metadata.name, uid: pod.metadata.uid },
+        boundObjectRef: {
+          kind: "Pod",
+          apiVersion: "v1",
+          name: pod.metadata.name,
+          uid: pod.metadata.uid,
+        },
       },
     };
     const name = pod.spec.serviceAccountName ?? "default";
@@ -99,8 +114,15 @@ export class TokenManager {
       { ...serviceAccounts, namespace: pod.metadata.namespace, name, subresource: "token" },
       request,
     );
-    if (!response.status) throw new Error(`the API server returned no token for service account ${pod.metadata.namespace}/${name}`);
+    if (!response.status)
+      throw new Error(
+        `the API server returned no token for service account ${pod.metadata.namespace}/${name}`,
+      );
     const expires = Date.parse(response.status.expirationTimestamp);
-    return { token: response.status.token, expires, renewAt: Math.min(requestedAt + (expires - requestedAt) * 0.8, requestedAt + DAY) };
+    return {
+      token: response.status.token,
+      expires,
+      renewAt: Math.min(requestedAt + (expires - requestedAt) * 0.8, requestedAt + DAY),
+    };
   }
 }

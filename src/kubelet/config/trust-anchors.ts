@@ -5,8 +5,9 @@ import { labelSelectorAsSelector } from "../../api/rules/selectors.ts";
 import { encodePem, pemBlocks } from "../../platform/crypto/x509/pem.ts";
 
 /**
- * The certificates of the selected bundles in PEM, deduplicated and without comments. They are sorted, so that
- * the file changes only when the set of certificates does. Throws if nothing is selected and the projection is not optional.
+ * The certificates of the selected bundles in PEM, deduplicated and without comments. They are
+ * sorted, so that the file changes only when the set of certificates does. Throws if nothing is
+ * selected and the projection is not optional.
  */
 export function trustAnchors(
   bundles: Iterable<certificatesV1.ClusterTrustBundle>,
@@ -14,7 +15,9 @@ export function trustAnchors(
 ): string {
   const selector = labelSelectorAsSelector(labelSelector);
   const selected = [...bundles].filter(({ metadata, spec }) =>
-    name === undefined ? spec.signerName === signerName && selector.matches(metadata.labels) : metadata.name === name,
+    name === undefined
+      ? spec.signerName === signerName && selector.matches(metadata.labels)
+      : metadata.name === name,
   );
   if (selected.length === 0 && !optional)
     throw new Error(
@@ -22,6 +25,8 @@ export function trustAnchors(
         ? "combination of signerName and labelSelector matched zero ClusterTrustBundles"
         : `while getting ClusterTrustBundle: clustertrustbundle.certificates.k8s.io ${JSON.stringify(name)} not found`,
     );
-  const anchors = selected.flatMap(({ spec }) => pemBlocks(spec.trustBundle)).map(({ bytes }) => encodePem("CERTIFICATE", bytes));
+  const anchors = selected
+    .flatMap(({ spec }) => pemBlocks(spec.trustBundle))
+    .map(({ bytes }) => encodePem("CERTIFICATE", bytes));
   return [...new Set(anchors)].sort().join("");
 }

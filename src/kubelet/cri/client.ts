@@ -1,11 +1,28 @@
 // The CRI clients, and the conversion of their responses to the kubelet's types.
 
 import { labelText } from "../../platform/metrics.ts";
-import { containerInfo, OWNER_ANNOTATION, POD_NAME_LABEL, POD_NAMESPACE_LABEL, POD_UID_LABEL } from "../../pod/labels.ts";
-import type { RuntimeContainer, RuntimeContainerState, RuntimePod, RuntimeSandbox } from "../../pod/runtime-pod.ts";
+import {
+  containerInfo,
+  OWNER_ANNOTATION,
+  POD_NAME_LABEL,
+  POD_NAMESPACE_LABEL,
+  POD_UID_LABEL,
+} from "../../pod/labels.ts";
+import type {
+  RuntimeContainer,
+  RuntimeContainerState,
+  RuntimePod,
+  RuntimeSandbox,
+} from "../../pod/runtime-pod.ts";
 import type { Channel } from "../../rpc/client.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
-import { ContainerState, ImageService, NamespaceMode, PodSandboxState, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
+import {
+  ContainerState,
+  ImageService,
+  NamespaceMode,
+  PodSandboxState,
+  RuntimeService,
+} from "../../rpc/gen/cri/runtime_pb.ts";
 import { type CallOptions, type Client, Code, RpcError } from "../../rpc/model/types.ts";
 import { metrics } from "../model/metrics.ts";
 import { streamingImages, streamingRuntime } from "./list-streaming.ts";
@@ -29,7 +46,8 @@ type TimeoutOf = (request: { timeout?: bigint }) => number | undefined;
 const timeouts: Record<string, TimeoutOf> = {
   runPodSandbox: () => 2 * RUNTIME_REQUEST_TIMEOUT,
   stopContainer: ({ timeout }) => RUNTIME_REQUEST_TIMEOUT + Number(timeout ?? 0n) * 1000,
-  execSync: ({ timeout }) => (timeout ? RUNTIME_REQUEST_TIMEOUT + Number(timeout) * 1000 : undefined),
+  execSync: ({ timeout }) =>
+    timeout ? RUNTIME_REQUEST_TIMEOUT + Number(timeout) * 1000 : undefined,
   pullImage: () => undefined,
   getContainerEvents: () => undefined,
 };
@@ -37,9 +55,13 @@ const timeouts: Record<string, TimeoutOf> = {
 /** The metric labels that are not simply the CRI method's name in snake case. */
 const operations: Record<string, string> = { updateContainerResources: "update_container" };
 const operationOf = (method: string): string =>
-  operations[method] ?? method.replace("Sandbox", "sandbox").replace(/[A-Z]/g, (capital) => `_${capital.toLowerCase()}`);
+  operations[method] ??
+  method.replace("Sandbox", "sandbox").replace(/[A-Z]/g, (capital) => `_${capital.toLowerCase()}`);
 
-/** Records the count, error and latency metrics of a CRI call when it completes. Streaming calls are not recorded. */
+/**
+ * Records the count, error and latency metrics of a CRI call when it completes. Streaming calls are
+ * not recorded.
+ */
 function recordMetrics(labels: string, response: unknown): unknown {
   if (!(response instanceof Promise)) return response;
   const startedAt = performance.now();
@@ -57,12 +79,15 @@ function recordMetrics(labels: string, response: unknown): unknown {
 
 /** Wraps each method of a CRI client to record metrics and apply a default timeout. */
 function instrumentClient<C extends object>(client: C): C {
-  const calls = Object.entries(client as Record<string, (request: object, options?: CallOptions) => unknown>).map(([name, call]) => {
+  const calls = Object.entries(
+    client as Record<string, (request: object, options?: CallOptions) => unknown>,
+  ).map(([name, call]) => {
     const timeoutOf = timeouts[name] ?? (() => RUNTIME_REQUEST_TIMEOUT);
     const labels = labelText({ operation_type: operationOf(name) });
     return [
       name,
-      (request: object, options?: CallOptions) => recordMetrics(labels, call(request, { timeout: timeoutOf(request), ...options })),
+      (request: object, options?: CallOptions) =>
+        recordMetrics(labels, call(request, { timeout: timeoutOf(request), ...options })),
     ] as const;
   });
   return Object.fromEntries(calls) as C;
@@ -72,7 +97,10 @@ function instrumentClient<C extends object>(client: C): C {
 export async function dial(endpoint: string, { streamsLists = false } = {}): Promise<Cri> {
   const { connect, createClient } = await import("../../rpc/client.ts");
   const channel = await connect({ unix: socketPath(endpoint) });
-  const [runtime, image] = [createClient(RuntimeService, channel), createClient(ImageService, channel)];
+  const [runtime, image] = [
+    createClient(RuntimeService, channel),
+    createClient(ImageService, channel),
+  ];
   return {
     runtime: instrumentClient(streamsLists ? streamingRuntime(runtime) : runtime),
     image: instrumentClient(streamsLists ? streamingImages(image) : image),
@@ -81,9 +109,12 @@ export async function dial(endpoint: string, { streamsLists = false } = {}): Pro
   };
 }
 
-export const isUnimplemented = (error: unknown): boolean => error instanceof RpcError && error.code === Code.Unimplemented;
-export const isDeadlineExceeded = (error: unknown): boolean => error instanceof RpcError && error.code === Code.DeadlineExceeded;
-export const isRpcNotFound = (error: unknown): boolean => error instanceof RpcError && error.code === Code.NotFound;
+export const isUnimplemented = (error: unknown): boolean =>
+  error instanceof RpcError && error.code === Code.Unimplemented;
+export const isDeadlineExceeded = (error: unknown): boolean =>
+  error instanceof RpcError && error.code === Code.DeadlineExceeded;
+export const isRpcNotFound = (error: unknown): boolean =>
+  error instanceof RpcError && error.code === Code.NotFound;
 
 export function ignoreNotFound(error: unknown): void {
   if (!isRpcNotFound(error)) throw error;
@@ -91,7 +122,8 @@ export function ignoreNotFound(error: unknown): void {
 
 /** Formats an error as upstream prints it, with the gRPC status code and the runtime's message. */
 export function formatRpcError(error: unknown): string {
-  if (error instanceof RpcError) return `rpc error: code = ${Code[error.code]} desc = ${error.message}`;
+  if (error instanceof RpcError)
+    return `rpc error: code = ${Code[error.code]} desc = ${error.message}`;
   return error instanceof Error ? error.message : String(error);
 }
 
@@ -129,7 +161,15 @@ export function toContainer(status: pb.ContainerStatus, sandboxId: string): Runt
     ...(info.podLimits ? { podLimits: info.podLimits } : {}),
     ...(info.devices ? { devices: info.devices } : {}),
     recursiveReadOnly: status.mounts.filter((m) => m.recursiveReadOnly).map((m) => m.containerPath),
-    ...(user ? { user: { uid: Number(user.uid), gid: Number(user.gid), supplementalGroups: user.supplementalGroups.map(Number) } } : {}),
+    ...(user
+      ? {
+          user: {
+            uid: Number(user.uid),
+            gid: Number(user.gid),
+            supplementalGroups: user.supplementalGroups.map(Number),
+          },
+        }
+      : {}),
   };
 }
 
@@ -140,18 +180,28 @@ export function toSandbox(status: pb.PodSandboxStatus): RuntimeSandbox {
     attempt: status.metadata?.attempt ?? 0,
     ready: status.state === PodSandboxState.SANDBOX_READY,
     createdAt: nanosToMillis(status.createdAt),
-    ips: [network?.ip ?? "", ...(network?.additionalIps ?? []).map((a) => a.ip)].filter((ip) => ip !== ""),
+    ips: [network?.ip ?? "", ...(network?.additionalIps ?? []).map((a) => a.ip)].filter(
+      (ip) => ip !== "",
+    ),
     hostNetwork: status.linux?.namespaces?.options?.network === NamespaceMode.NODE,
     runtimeHandler: status.runtimeHandler,
   };
 }
 
-/** Identifies the pod of a sandbox or container by its labels. Returns undefined if no kubelet created it. */
+/**
+ * Identifies the pod of a sandbox or container by its labels. Returns undefined if no kubelet
+ * created it.
+ */
 export function podFromLabels(
   labels: Record<string, string>,
   annotations: Record<string, string> = {},
 ): Pick<RuntimePod, "uid" | "name" | "namespace" | "owner"> | undefined {
   const uid = labels[POD_UID_LABEL];
   if (!uid) return undefined;
-  return { uid, name: labels[POD_NAME_LABEL] ?? "", namespace: labels[POD_NAMESPACE_LABEL] ?? "", owner: annotations[OWNER_ANNOTATION] };
+  return {
+    uid,
+    name: labels[POD_NAME_LABEL] ?? "",
+    namespace: labels[POD_NAMESPACE_LABEL] ?? "",
+    owner: annotations[OWNER_ANNOTATION],
+  };
 }

@@ -16,7 +16,8 @@ function runtime(code?: Code) {
     listContainers: async () => ({ containers: [{ id: "unary" }] }),
     listPodSandbox: async () => ({ items: [] }),
   } as unknown as Parameters<typeof streamingRuntime>[0]);
-  const ids = async () => (await client.listContainers({ filter: { podSandboxId: "s" } })).containers.map((c) => c.id);
+  const ids = async () =>
+    (await client.listContainers({ filter: { podSandboxId: "s" } })).containers.map((c) => c.id);
   return { client, calls, ids };
 }
 
@@ -27,7 +28,8 @@ test("a list combines all responses of its stream", async () => {
 });
 
 test("a runtime without the streaming calls is probed for them only once", async () => {
-  const fallbacks = () => metrics.listStreams.get({ operation_type: "list_containers", result: "fallback" });
+  const fallbacks = () =>
+    metrics.listStreams.get({ operation_type: "list_containers", result: "fallback" });
   const before = fallbacks();
   const { client, calls, ids } = runtime(Code.Unimplemented);
   expect([await ids(), await ids()]).toEqual([["unary"], ["unary"]]);

@@ -1,4 +1,5 @@
-// Lists through the CRI's streaming calls, which have no limit on the size of a whole list (KEP-5825).
+// Lists through the CRI's streaming calls, which have no limit on the size of a whole list
+// (KEP-5825).
 
 import * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { create } from "../../rpc/model/protobuf.ts";
@@ -8,7 +9,10 @@ import { metrics } from "../model/metrics.ts";
 type Runtime = Client<typeof pb.RuntimeService>;
 type Images = Client<typeof pb.ImageService>;
 
-/** Creates the list function of one service. As upstream, after one Unimplemented error all of its lists use the unary calls. */
+/**
+ * Creates the list function of one service. As upstream, after one Unimplemented error all of its
+ * lists use the unary calls.
+ */
 function lister() {
   let isSupported = true;
   return async <Batch, Response>(
@@ -18,7 +22,8 @@ function lister() {
     unary: () => Promise<Response>,
   ): Promise<Response> => {
     if (!isSupported) return unary();
-    const count = (result: string) => metrics.listStreams.inc(1, { operation_type: operation, result });
+    const count = (result: string) =>
+      metrics.listStreams.inc(1, { operation_type: operation, result });
     try {
       const response = join(await Array.fromAsync(stream()));
       count("success");
@@ -42,21 +47,30 @@ export function streamingRuntime(client: Runtime): Runtime {
       list(
         "list_podsandbox",
         () => client.streamPodSandboxes({ filter: request.filter }, options),
-        (all) => create(pb.ListPodSandboxResponseSchema, { items: all.flatMap((batch) => batch.podSandboxes) }),
+        (all) =>
+          create(pb.ListPodSandboxResponseSchema, {
+            items: all.flatMap((batch) => batch.podSandboxes),
+          }),
         () => client.listPodSandbox(request, options),
       ),
     listContainers: (request, options) =>
       list(
         "list_containers",
         () => client.streamContainers({ filter: request.filter }, options),
-        (all) => create(pb.ListContainersResponseSchema, { containers: all.flatMap((batch) => batch.containers) }),
+        (all) =>
+          create(pb.ListContainersResponseSchema, {
+            containers: all.flatMap((batch) => batch.containers),
+          }),
         () => client.listContainers(request, options),
       ),
     listContainerStats: (request, options) =>
       list(
         "list_container_stats",
         () => client.streamContainerStats({ filter: request.filter }, options),
-        (all) => create(pb.ListContainerStatsResponseSchema, { stats: all.flatMap((batch) => batch.containerStats) }),
+        (all) =>
+          create(pb.ListContainerStatsResponseSchema, {
+            stats: all.flatMap((batch) => batch.containerStats),
+          }),
         () => client.listContainerStats(request, options),
       ),
   };
@@ -70,7 +84,8 @@ export function streamingImages(client: Images): Images {
       list(
         "list_images",
         () => client.streamImages({ filter: request.filter }, options),
-        (all) => create(pb.ListImagesResponseSchema, { images: all.flatMap((batch) => batch.images) }),
+        (all) =>
+          create(pb.ListImagesResponseSchema, { images: all.flatMap((batch) => batch.images) }),
         () => client.listImages(request, options),
       ),
   };

@@ -6,7 +6,8 @@ import { parseLogLines } from "./log-format.ts";
 const log = Buffer.from(
   "2026-01-02T03:04:05.000000006+00:00 stdout F one\n2026-01-02T03:04:05Z stderr P tw\n2026-01-02T03:04:05Z stderr F o\n\n",
 );
-const shown = (data: Buffer) => [...parseLogLines(data)].map((l) => `${l.time} ${l.stream} ${l.partial} ${l.content}`);
+const shown = (data: Buffer) =>
+  [...parseLogLines(data)].map((l) => `${l.time} ${l.stream} ${l.partial} ${l.content}`);
 
 test("lines are parsed with their tags, and a trailing fragment is skipped", () => {
   const lines = [

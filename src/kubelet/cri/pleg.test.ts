@@ -38,16 +38,32 @@ function runtimeWithEvents(events: readonly object[]) {
 async function follow(events: readonly object[]) {
   const { cri, calls } = runtimeWithEvents(events);
   const { promise: changed, resolve } = Promise.withResolvers<string>();
-  const pleg = new Pleg({ cri, log: logger("kubelet"), onPodChanged: resolve, onRuntimeError: () => {}, clock: new SimulatedClock() });
+  const pleg = new Pleg({
+    cri,
+    log: logger("kubelet"),
+    onPodChanged: resolve,
+    onRuntimeError: () => {},
+    clock: new SimulatedClock(),
+  });
   await pleg.start();
   expect(await changed).toBe("u1");
   pleg.stop();
   return { pod: pleg.get("u1"), calls };
 }
 
-const podSandboxStatus = { id: "s1", metadata: { uid: "u1" }, labels, state: PodSandboxState.SANDBOX_READY, network: { ip: "10.0.0.2" } };
+const podSandboxStatus = {
+  id: "s1",
+  metadata: { uid: "u1" },
+  labels,
+  state: PodSandboxState.SANDBOX_READY,
+  network: { ip: "10.0.0.2" },
+};
 const running: Partial<ContainerStatus> = { id: "c1", state: ContainerState.CONTAINER_RUNNING };
-const started = { containerId: "c1", containerEventType: ContainerEventType.CONTAINER_STARTED_EVENT, podSandboxStatus };
+const started = {
+  containerId: "c1",
+  containerEventType: ContainerEventType.CONTAINER_STARTED_EVENT,
+  podSandboxStatus,
+};
 
 test("an event with the pod's state needs no CRI call", async () => {
   const { pod, calls } = await follow([{ ...started, containersStatuses: [running] }]);

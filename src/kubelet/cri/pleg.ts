@@ -1,6 +1,6 @@
-// The pod lifecycle event generator (PLEG) caches each pod's runtime state and reports changes. It follows the
-// runtime's event stream, or else relists every second. A pod is also refreshed right after the kubelet acts on it, so
-// starts never wait for a relist.
+// The pod lifecycle event generator (PLEG) caches each pod's runtime state and reports changes. It
+// follows the runtime's event stream, or else relists every second. A pod is also refreshed right
+// after the kubelet acts on it, so starts never wait for a relist.
 
 import type { Logger } from "../../platform/log.ts";
 import { type Clock, type Timer, UNREF, wait } from "../../platform/time/clock.ts";
@@ -26,7 +26,10 @@ const LIST_PERIOD = 1000;
 const LIST_PERIOD_WITH_EVENTS = 60_000;
 const RETRY_PERIOD = 1000;
 const FIRST_POLL_DELAY = 15;
-/** Milliseconds for which the first list is retried, because a runtime that has just started may answer some calls before others. */
+/**
+ * Milliseconds for which the first list is retried, because a runtime that has just started may
+ * answer some calls before others.
+ */
 const STARTUP_TIMEOUT = 20_000;
 const STARTUP_RETRY_PERIOD = 50;
 /** Consecutive failures that indicate a problem with the runtime rather than with one pod. */
@@ -45,11 +48,19 @@ export interface PlegOptions {
 }
 
 /** Summarizes a pod's state for change detection. */
-const fingerprint = ({ sandboxes, containers }: Pick<RuntimePod, "sandboxes" | "containers">): string =>
-  [...sandboxes.map((s) => `${s.id} ${s.ready}`), ...containers.map((c) => `${c.id} ${c.state}`)].sort().join();
+const fingerprint = ({
+  sandboxes,
+  containers,
+}: Pick<RuntimePod, "sandboxes" | "containers">): string =>
+  [...sandboxes.map((s) => `${s.id} ${s.ready}`), ...containers.map((c) => `${c.id} ${c.state}`)]
+    .sort()
+    .join();
 
 /** Computes the same fingerprint from a list result. */
-const listedFingerprint = (sandboxes: readonly pb.PodSandbox[], containers: readonly pb.Container[]): string =>
+const listedFingerprint = (
+  sandboxes: readonly pb.PodSandbox[],
+  containers: readonly pb.Container[],
+): string =>
   [
     ...sandboxes.map((s) => `${s.id} ${s.state === PodSandboxState.SANDBOX_READY}`),
     ...containers.map((c) => `${c.id} ${containerStates[c.state]}`),
@@ -60,8 +71,16 @@ const listedFingerprint = (sandboxes: readonly pb.PodSandbox[], containers: read
 const newestFirst = (containers: readonly RuntimeContainer[]): RuntimeContainer[] =>
   [...containers].sort((a, b) => b.createdAt - a.createdAt || b.restartCount - a.restartCount);
 
-/** Whether an event has the state of its whole pod. Some runtimes leave out the container that the event is about. */
-const hasFullPodStatus = ({ containerId, containerEventType, podSandboxStatus, containersStatuses }: pb.ContainerEventResponse): boolean =>
+/**
+ * Whether an event has the state of its whole pod. Some runtimes leave out the container that the
+ * event is about.
+ */
+const hasFullPodStatus = ({
+  containerId,
+  containerEventType,
+  podSandboxStatus,
+  containersStatuses,
+}: pb.ContainerEventResponse): boolean =>
   podFromLabels(podSandboxStatus?.labels ?? {}) !== undefined &&
   containerEventType !== ContainerEventType.CONTAINER_DELETED_EVENT &&
   (containerId === podSandboxStatus!.id || containersStatuses.some((c) => c.id === containerId));
@@ -140,7 +159,11 @@ export class Pleg {
   #handleError(error: unknown): void {
     if (this.#stop.signal.aborted) return;
     const message = formatRpcError(error);
-    this.#options.log.info("Failed to list pods from the container runtime; will retry", { err: message }, 2);
+    this.#options.log.info(
+      "Failed to list pods from the container runtime; will retry",
+      { err: message },
+      2,
+    );
     if (++this.#failures >= FAILURE_THRESHOLD) this.#options.onRuntimeError(message);
     this.#schedule(RETRY_PERIOD);
   }
@@ -148,14 +171,18 @@ export class Pleg {
   /** Lists everything and reads the pods that changed. */
   relist(): Promise<void> {
     const now = this.#options.clock.elapsed();
-    if (this.#relistStartedAt !== undefined) metrics.relistInterval.observe((now - this.#relistStartedAt) / 1000);
+    if (this.#relistStartedAt !== undefined)
+      metrics.relistInterval.observe((now - this.#relistStartedAt) / 1000);
     this.#relistStartedAt = now;
     return metrics.relist.time({}, () => this.#relist());
   }
 
   async #relist(): Promise<void> {
     const { runtime } = this.#options.cri;
-    const [sandboxes, containers] = await Promise.all([runtime.listPodSandbox({}), runtime.listContainers({})]);
+    const [sandboxes, containers] = await Promise.all([
+      runtime.listPodSandbox({}),
+      runtime.listContainers({}),
+    ]);
     const pods = new Map<string, { sandboxes: pb.PodSandbox[]; containers: pb.Container[] }>();
     const entryFor = (uid: string) => {
       const pod = pods.get(uid) ?? { sandboxes: [], containers: [] };
@@ -171,7 +198,9 @@ export class Pleg {
       if (pod) entryFor(pod.uid).containers.push(c);
     }
     const changed: string[] = [];
-    for (const [uid, pod] of pods) if (this.#fingerprints.get(uid) !== listedFingerprint(pod.sandboxes, pod.containers)) changed.push(uid);
+    for (const [uid, pod] of pods)
+      if (this.#fingerprints.get(uid) !== listedFingerprint(pod.sandboxes, pod.containers))
+        changed.push(uid);
     for (const uid of this.#pods.keys()) if (!pods.has(uid)) changed.push(uid);
     await Promise.all(
       changed.map(async (uid) => {
@@ -184,7 +213,10 @@ export class Pleg {
     this.#options.onRuntimeError(undefined);
   }
 
-  /** Reads one pod's state as of this call or later. Reads of a pod are serialized, so that an older one never overwrites a newer. */
+  /**
+   * Reads one pod's state as of this call or later. Reads of a pod are serialized, so that an older
+   * one never overwrites a newer.
+   */
   refresh(uid: string): Promise<RuntimePod> {
     const running = this.#reads.get(uid);
     if (!running) return this.#trackRead(uid, this.#fetch(uid));
@@ -214,11 +246,18 @@ export class Pleg {
   async #fetch(uid: string): Promise<RuntimePod> {
     const { runtime } = this.#options.cri;
     const filter = { labelSelector: { [POD_UID_LABEL]: uid } };
-    const [sandboxes, containers] = await Promise.all([runtime.listPodSandbox({ filter }), runtime.listContainers({ filter })]);
+    const [sandboxes, containers] = await Promise.all([
+      runtime.listPodSandbox({ filter }),
+      runtime.listContainers({ filter }),
+    ]);
     return this.#read(uid, sandboxes.items, containers.containers);
   }
 
-  async #read(uid: string, sandboxes: pb.PodSandbox[], containers: pb.Container[]): Promise<RuntimePod> {
+  async #read(
+    uid: string,
+    sandboxes: pb.PodSandbox[],
+    containers: pb.Container[],
+  ): Promise<RuntimePod> {
     const newest = [...sandboxes].sort((a, b) => Number(b.createdAt - a.createdAt));
     const [statuses, found] = await Promise.all([
       Promise.all(newest.map((s) => this.#sandbox(s.id))),
@@ -227,7 +266,9 @@ export class Pleg {
     const present = statuses.filter((s) => s !== undefined);
     const labelSource = newest[0] ?? containers[0];
     const pod: RuntimePod = {
-      ...(labelSource ? podFromLabels(labelSource.labels, newest[0]?.annotations)! : { uid, name: "", namespace: "" }),
+      ...(labelSource
+        ? podFromLabels(labelSource.labels, newest[0]?.annotations)!
+        : { uid, name: "", namespace: "" }),
       sandboxes: present.map(toSandbox),
       containers: newestFirst(found.filter((c) => c !== undefined)),
     };
@@ -244,7 +285,8 @@ export class Pleg {
       return;
     }
     const containerIds = new Set(pod.containers.map((c) => c.id));
-    for (const c of this.#pods.get(pod.uid)?.containers ?? []) if (!containerIds.has(c.id)) this.#exited.delete(c.id);
+    for (const c of this.#pods.get(pod.uid)?.containers ?? [])
+      if (!containerIds.has(c.id)) this.#exited.delete(c.id);
     this.#pods.set(pod.uid, pod);
     this.#fingerprints.set(pod.uid, fingerprint(pod));
   }
@@ -282,8 +324,8 @@ export class Pleg {
   }
 
   /**
-   * Hints that a container of the pod will exit soon. Without an event stream, the pod is polled with backoff up to the
-   * relist period.
+   * Hints that a container of the pod will exit soon. Without an event stream, the pod is polled
+   * with backoff up to the relist period.
    */
   pollForExit(uid: string): void {
     if (this.#hasEventStream || this.#polledPods.has(uid)) return;
@@ -294,7 +336,11 @@ export class Pleg {
       try {
         await this.refresh(uid);
       } catch (error) {
-        this.#options.log.info("Failed to get pod status from the container runtime", { uid, err: formatRpcError(error) }, 2);
+        this.#options.log.info(
+          "Failed to get pod status from the container runtime",
+          { uid, err: formatRpcError(error) },
+          2,
+        );
       }
       if (this.#fingerprints.get(uid) !== before) {
         this.#polledPods.delete(uid);
@@ -312,7 +358,8 @@ export class Pleg {
   /** Like `pollForExit`, for the pod of a container or sandbox. Unknown IDs are ignored. */
   expectExit(id: string): void {
     for (const pod of this.#pods.values()) {
-      if (pod.containers.some((c) => c.id === id) || pod.sandboxes.some((s) => s.id === id)) return this.pollForExit(pod.uid);
+      if (pod.containers.some((c) => c.id === id) || pod.sandboxes.some((s) => s.id === id))
+        return this.pollForExit(pod.uid);
     }
   }
 
@@ -329,7 +376,11 @@ export class Pleg {
       } catch (error) {
         this.#hasEventStream = false;
         if (signal.aborted || isUnimplemented(error)) return;
-        this.#options.log.info("Container runtime event stream closed", { err: formatRpcError(error) }, 2);
+        this.#options.log.info(
+          "Container runtime event stream closed",
+          { err: formatRpcError(error) },
+          2,
+        );
       }
       // Fall back to relisting until the stream reconnects.
       this.#hasEventStream = false;
@@ -339,14 +390,24 @@ export class Pleg {
   }
 
   /** Builds a pod's state from an event, without a CRI call. */
-  async #podFromEvent(uid: string, { podSandboxStatus, containersStatuses }: pb.ContainerEventResponse): Promise<RuntimePod> {
+  async #podFromEvent(
+    uid: string,
+    { podSandboxStatus, containersStatuses }: pb.ContainerEventResponse,
+  ): Promise<RuntimePod> {
     const sandbox = toSandbox(podSandboxStatus!);
-    const reported = await Promise.all(containersStatuses.map((status) => this.#toContainer(status, sandbox.id)));
+    const reported = await Promise.all(
+      containersStatuses.map((status) => this.#toContainer(status, sandbox.id)),
+    );
     const known = this.get(uid);
     const pod: RuntimePod = {
       ...podFromLabels(podSandboxStatus!.labels, podSandboxStatus!.annotations)!,
-      sandboxes: [sandbox, ...known.sandboxes.filter((s) => s.id !== sandbox.id)].sort((a, b) => b.createdAt - a.createdAt),
-      containers: newestFirst([...reported, ...known.containers.filter((c) => c.sandboxId !== sandbox.id)]),
+      sandboxes: [sandbox, ...known.sandboxes.filter((s) => s.id !== sandbox.id)].sort(
+        (a, b) => b.createdAt - a.createdAt,
+      ),
+      containers: newestFirst([
+        ...reported,
+        ...known.containers.filter((c) => c.sandboxId !== sandbox.id),
+      ]),
     };
     this.#updateCache(pod);
     return pod;
@@ -354,7 +415,8 @@ export class Pleg {
 
   async #handleEvent(uid: string, event: pb.ContainerEventResponse): Promise<void> {
     try {
-      // A read in flight may be older or newer than the event, so query the runtime again instead of using the event's status.
+      // A read in flight may be older or newer than the event, so query the runtime again instead
+      // of using the event's status.
       if (this.#reads.has(uid) || !hasFullPodStatus(event)) await this.refresh(uid);
       else await this.#trackRead(uid, this.#podFromEvent(uid, event));
       this.#options.onPodChanged(uid);

@@ -14,17 +14,25 @@ interface ContainerdConfig {
 }
 
 /** Returns containerd's configuration, or undefined if the runtime is not containerd. */
-async function containerdConfig({ runtime }: Pick<Cri, "runtime">): Promise<ContainerdConfig | undefined> {
+async function containerdConfig({
+  runtime,
+}: Pick<Cri, "runtime">): Promise<ContainerdConfig | undefined> {
   const { info } = await runtime.status({ verbose: true });
-  const config = info.config?.startsWith("{") ? (JSON.parse(info.config) as ContainerdConfig) : undefined;
+  const config = info.config?.startsWith("{")
+    ? (JSON.parse(info.config) as ContainerdConfig)
+    : undefined;
   return config?.containerd ? config : undefined;
 }
 
 /**
- * The runtime's cgroup driver (KEP-4033). containerd before 2.0 lacks RuntimeConfig, but reports its configuration.
+ * The runtime's cgroup driver (KEP-4033). containerd before 2.0 lacks RuntimeConfig, but reports
+ * its configuration.
  * @param fallback the value of --cgroup-driver, for runtimes that do neither
  */
-export async function cgroupDriverOf(cri: Pick<Cri, "runtime">, fallback: CgroupDriver): Promise<CgroupDriver> {
+export async function cgroupDriverOf(
+  cri: Pick<Cri, "runtime">,
+  fallback: CgroupDriver,
+): Promise<CgroupDriver> {
   try {
     const { linux } = await cri.runtime.runtimeConfig({});
     if (linux) return linux.cgroupDriver === CriDriver.SYSTEMD ? "systemd" : "cgroupfs";
@@ -41,6 +49,9 @@ export const containerdSnapshotter = async (cri: Pick<Cri, "runtime">): Promise<
   (await containerdConfig(cri))?.containerd?.snapshotter ?? "overlayfs";
 
 /** Whether the runtime gives containers SELinux labels on a machine that has SELinux. */
-export async function runtimeSupportsSELinux(cri: Pick<Cri, "runtime">, runtimeName: string): Promise<boolean> {
+export async function runtimeSupportsSELinux(
+  cri: Pick<Cri, "runtime">,
+  runtimeName: string,
+): Promise<boolean> {
   return runtimeName !== "kubun" && (await containerdConfig(cri))?.enableSelinux !== false;
 }

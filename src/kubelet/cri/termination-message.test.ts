@@ -22,7 +22,9 @@ test("the termination message is read only from a regular file", async () => {
     symlinkSync("secret", join(dir, "link"));
     mkfifo(join(dir, "pipe"), 0o600);
     expect(await messageOf("words")).toBe("done");
-    expect(await messageOf("link")).toStartWith(`Error on reading termination log ${join(dir, "link")}: ELOOP`);
+    expect(await messageOf("link")).toStartWith(
+      `Error on reading termination log ${join(dir, "link")}: ELOOP`,
+    );
     expect(await messageOf("pipe")).toBe("");
   } finally {
     rmSync(dir, { recursive: true, force: true });

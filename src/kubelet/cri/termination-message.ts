@@ -1,5 +1,5 @@
-// Reads a container's termination message from its file or the tail of its log (Kubernetes documentation, "Determine
-// the Reason for Pod Failure").
+// Reads a container's termination message from its file or the tail of its log (Kubernetes
+// documentation, "Determine the Reason for Pod Failure").
 
 import { constants } from "node:fs";
 import { open } from "node:fs/promises";
@@ -14,8 +14,12 @@ const MAX_FILE_BYTES = 4096;
 const MAX_LOG_BYTES = 2048;
 const MAX_LOG_LINES = 80;
 
-/** The path may be in a volume, where a container could create a symbolic link or a FIFO. The flags prevent following or blocking. */
-const openMessageFile = (path: string) => open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+/**
+ * The path may be in a volume, where a container could create a symbolic link or a FIFO. The flags
+ * prevent following or blocking.
+ */
+const openMessageFile = (path: string) =>
+  open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
 
 async function tail(path: string, size: number, openFile = openMessageFile): Promise<string> {
   try {
@@ -36,18 +40,25 @@ async function logTail(path: string): Promise<string> {
   const text = await tail(path, MAX_LOG_BYTES + MAX_LOG_LINES * 48, openLog);
   const lines = text.split("\n").filter((l) => l !== "");
   const parsed = lines.map((l) => parseLogLine(Buffer.from(l))).filter((l) => l !== undefined);
-  const content = parsed.slice(-MAX_LOG_LINES).flatMap((l) => (l.partial ? [l.content] : [l.content, Buffer.from("\n")]));
+  const content = parsed
+    .slice(-MAX_LOG_LINES)
+    .flatMap((l) => (l.partial ? [l.content] : [l.content, Buffer.from("\n")]));
   return Buffer.concat(content).subarray(-MAX_LOG_BYTES).toString("utf8");
 }
 
 async function containerMessage(status: pb.ContainerStatus): Promise<string> {
   const info = containerInfo(status.annotations);
   if (info.terminationMessagePath) {
-    const mount = status.mounts.find((m) => resolve("/", m.containerPath) === resolve("/", info.terminationMessagePath));
+    const mount = status.mounts.find(
+      (m) => resolve("/", m.containerPath) === resolve("/", info.terminationMessagePath),
+    );
     const text = mount ? await tail(mount.hostPath, MAX_FILE_BYTES) : "";
     if (text !== "") return text;
   }
-  const fallsBackToLogs = info.terminationMessagePolicy === "FallbackToLogsOnError" && status.exitCode !== 0 && status.logPath !== "";
+  const fallsBackToLogs =
+    info.terminationMessagePolicy === "FallbackToLogsOnError" &&
+    status.exitCode !== 0 &&
+    status.logPath !== "";
   return fallsBackToLogs ? await logTail(status.logPath) : "";
 }
 

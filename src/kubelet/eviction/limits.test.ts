@@ -24,17 +24,23 @@ test("a pod within all of its limits is not evicted", () => {
 });
 
 test("the limits of a volume, of the pod and of a container are distinguished", () => {
-  expect(exceededStorageLimit(pod, stored(11, 0, 11))?.message).toBe('Usage of EmptyDir volume "scratch" exceeds the limit "10Mi". ');
+  expect(exceededStorageLimit(pod, stored(11, 0, 11))?.message).toBe(
+    'Usage of EmptyDir volume "scratch" exceeds the limit "10Mi". ',
+  );
   expect(exceededStorageLimit(pod, stored(9, 0, 21))?.message).toBe(
     "Pod ephemeral local storage usage exceeds the total limit of containers 20Mi. ",
   );
   const two = structuredClone(pod);
   two.spec.containers[1]!.resources = { limits: { "ephemeral-storage": "1Gi" } };
-  expect(exceededStorageLimit(two, stored(0, 21, 21))?.message).toBe('Container a exceeded its local ephemeral storage limit "20Mi". ');
+  expect(exceededStorageLimit(two, stored(0, 21, 21))?.message).toBe(
+    'Container a exceeded its local ephemeral storage limit "20Mi". ',
+  );
 });
 
 test("from 1.38 on, no pod is evicted for a memory-backed volume, which may hold more than a limit that it was resized to", () => {
-  const pod = makePod({ volumes: [{ name: "v", emptyDir: { medium: "Memory", sizeLimit: "1Ki" } }] });
+  const pod = makePod({
+    volumes: [{ name: "v", emptyDir: { medium: "Memory", sizeLimit: "1Ki" } }],
+  });
   const stored = { volumes: new Map([["v", 2048]]), containers: new Map(), total: 0 };
   expect(exceededStorageLimit(pod, stored)?.signal).toBe("emptydirfs.limit");
   expect(exceededStorageLimit(pod, stored, new FeatureGates({}, "1.38"))).toBeUndefined();

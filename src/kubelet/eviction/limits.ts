@@ -1,4 +1,5 @@
-// Checks pods against their ephemeral storage limits, regardless of disk pressure (upstream's localStorageEviction). Pure.
+// Checks pods against their ephemeral storage limits, regardless of disk pressure (upstream's
+// localStorageEviction). Pure.
 import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { canonicalQuantity, formatQuantity, toBytes, valueOfQuantity } from "../../api/quantity.ts";
@@ -16,7 +17,8 @@ export interface StorageUsage {
   total: number;
 }
 
-const containerLimit = ({ resources }: coreV1.Container): string => resources?.limits?.[RESOURCE] ?? "0";
+const containerLimit = ({ resources }: coreV1.Container): string =>
+  resources?.limits?.[RESOURCE] ?? "0";
 
 /** Whether the pod's disk usage needs to be measured. */
 export const hasStorageLimits = ({ spec }: coreV1.Pod): boolean =>
@@ -36,10 +38,19 @@ export function exceededStorageLimit(
   gates: FeatureGates = defaultGates,
 ): ExceededLimit | undefined {
   for (const { name, emptyDir } of spec.volumes ?? []) {
-    // The kernel enforces the size limit of a tmpfs, and a volume that is being shrunk may temporarily exceed its new limit.
-    if (emptyDir?.medium === "Memory" && gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes")) continue;
+    // The kernel enforces the size limit of a tmpfs, and a volume that is being shrunk may
+    // temporarily exceed its new limit.
+    if (
+      emptyDir?.medium === "Memory" &&
+      gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes")
+    )
+      continue;
     const limit = emptyDir?.sizeLimit;
-    if (limit !== undefined && toBytes(limit) > 0 && (usage.volumes.get(name) ?? 0) > toBytes(limit))
+    if (
+      limit !== undefined &&
+      toBytes(limit) > 0 &&
+      (usage.volumes.get(name) ?? 0) > toBytes(limit)
+    )
       return {
         signal: "emptydirfs.limit",
         message: `Usage of EmptyDir volume ${JSON.stringify(name)} exceeds the limit ${JSON.stringify(canonicalQuantity(limit))}. `,

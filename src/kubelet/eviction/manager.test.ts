@@ -21,10 +21,16 @@ function node(pods: coreV1.Pod[], thresholds: Threshold[]) {
   const [ended, warned, events]: [[string, TerminationCause][], string[], string[]] = [[], [], []];
   const manager = new EvictionManager({
     context: {
-      cri: { image: { imageFsInfo: async () => ({ imageFilesystems: [] }) }, runtime: { listContainerStats: async () => ({ stats: [] }) } },
+      cri: {
+        image: { imageFsInfo: async () => ({ imageFilesystems: [] }) },
+        runtime: { listContainerStats: async () => ({ stats: [] }) },
+      },
       node: { rootDir, podLogsDir: rootDir, cgroupRoot: "/kubun-none" },
       volumes: { podDir: () => rootDir, usage: async () => new Map() },
-      events: { event: (about: coreV1.ObjectReference, _: string, reason: string) => void events.push(`${about.name} ${reason}`) },
+      events: {
+        event: (about: coreV1.ObjectReference, _: string, reason: string) =>
+          void events.push(`${about.name} ${reason}`),
+      },
       clock: new SimulatedClock(),
     } as unknown as PodContext,
     thresholds,
@@ -42,25 +48,39 @@ function node(pods: coreV1.Pod[], thresholds: Threshold[]) {
   return { manager, ended, warned, events };
 }
 
-const pod = (name: string, priority: number) => makePod({ priority, terminationGracePeriodSeconds: 30 }, { name, uid: name });
+const pod = (name: string, priority: number) =>
+  makePod({ priority, terminationGracePeriodSeconds: 30 }, { name, uid: name });
 
 test("memory pressure sets the condition and evicts pods one at a time, lowest priority first", async () => {
   const pods = [pod("critical", SYSTEM_CLUSTER_CRITICAL), pod("important", 10), pod("other", 0)];
-  const { manager, ended, warned, events } = node(pods, [{ signal: "memory.available", value: ENDLESS, gracePeriod: 0 }]);
+  const { manager, ended, warned, events } = node(pods, [
+    { signal: "memory.available", value: ENDLESS, gracePeriod: 0 },
+  ]);
   await manager.synchronize();
   expect(manager.conditions).toEqual(["MemoryPressure"]);
   expect(warned).toEqual(["changed", "EvictionThresholdMet: Attempting to reclaim memory"]);
-  expect(ended).toEqual([["other", expect.objectContaining({ reason: "Evicted", grace: 1, disruption: true })]]);
-  expect(ended[0]![1].message).toStartWith(`The node was low on resource: memory. Threshold quantity: ${ENDLESS}, available: `);
+  expect(ended).toEqual([
+    ["other", expect.objectContaining({ reason: "Evicted", grace: 1, disruption: true })],
+  ]);
+  expect(ended[0]![1].message).toStartWith(
+    `The node was low on resource: memory. Threshold quantity: ${ENDLESS}, available: `,
+  );
   expect(events).toEqual(["other Evicted"]);
 });
 
 test("a soft threshold allows a grace period, and disk pressure first reclaims unused data", async () => {
-  const { manager, ended, warned } = node([pod("a", 0)], [{ signal: "nodefs.available", value: ENDLESS, gracePeriod: 5000 }]);
+  const { manager, ended, warned } = node(
+    [pod("a", 0)],
+    [{ signal: "nodefs.available", value: ENDLESS, gracePeriod: 5000 }],
+  );
   await manager.synchronize(0);
   expect(ended).toEqual([]);
   await manager.synchronize(5000);
-  expect(warned).toEqual(["changed", "EvictionThresholdMet: Attempting to reclaim ephemeral-storage", "reclaimed"]);
+  expect(warned).toEqual([
+    "changed",
+    "EvictionThresholdMet: Attempting to reclaim ephemeral-storage",
+    "reclaimed",
+  ]);
   expect(ended.map(([name, why]) => [name, why.grace])).toEqual([["a", 7]]);
   expect([...manager.evictions]).toEqual([["nodefs.available", 1]]);
 });

@@ -1,12 +1,18 @@
-// Every ten seconds, evicts pods if the node is under pressure or they exceed their storage limits (upstream's
-// pkg/kubelet/eviction).
+// Every ten seconds, evicts pods if the node is under pressure or they exceed their storage limits
+// (upstream's pkg/kubelet/eviction).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type Timer, UNREF } from "../../platform/time/clock.ts";
 import { isCritical } from "../../pod/labels.ts";
 import type { TerminationCause } from "../../pod/lifecycle.ts";
 import { formatRpcError } from "../cri/client.ts";
-import { type Observations, PressureTracker, signals, type Threshold, type ThresholdEvaluation } from "../model/thresholds.ts";
+import {
+  type Observations,
+  PressureTracker,
+  signals,
+  type Threshold,
+  type ThresholdEvaluation,
+} from "../model/thresholds.ts";
 import { type PodContext, recorder } from "../pod/context.ts";
 import { exceededStorageLimit, hasStorageLimits } from "./limits.ts";
 import { imageFsPath, makeSignalObservations, podUsages, storageUsageOf } from "./observe.ts";
@@ -41,7 +47,9 @@ const PERIOD = 10_000;
 /** Milliseconds to wait for an evicted pod's cleanup before the next check. */
 const POD_CLEANUP_TIMEOUT = 30_000;
 const POD_CLEANUP_POLL_PERIOD = 1000;
-/** Disk usage scans are expensive, so each is followed by a pause of this many times its duration. */
+/**
+ * Disk usage scans are expensive, so each is followed by a pause of this many times its duration.
+ */
 const SCAN_PAUSE_FACTOR = 20;
 /** The grace period of hard evictions. */
 const IMMEDIATE_GRACE_SECONDS = 1;
@@ -87,7 +95,10 @@ export class EvictionManager {
 
   async #tick(): Promise<void> {
     const active = new Set(this.#o.activePods().map((pod) => pod.metadata.uid!));
-    if (this.#evictedPods.some((uid) => active.has(uid)) && this.#o.context.clock.elapsed() - this.#evictedAt < POD_CLEANUP_TIMEOUT)
+    if (
+      this.#evictedPods.some((uid) => active.has(uid)) &&
+      this.#o.context.clock.elapsed() - this.#evictedAt < POD_CLEANUP_TIMEOUT
+    )
       return this.#scheduleTick(POD_CLEANUP_POLL_PERIOD);
     const hadEvictedPods = this.#evictedPods.length > 0;
     this.#evictedPods = [];
@@ -97,7 +108,9 @@ export class EvictionManager {
     } catch (error) {
       this.#o.log.warn("Eviction manager: failed to synchronize", { err: formatRpcError(error) });
     }
-    this.#scheduleTick(this.#evictedPods.length > 0 || hadEvictedPods ? POD_CLEANUP_POLL_PERIOD : PERIOD);
+    this.#scheduleTick(
+      this.#evictedPods.length > 0 || hadEvictedPods ? POD_CLEANUP_POLL_PERIOD : PERIOD,
+    );
   }
 
   /** Checks limits and thresholds once, and evicts pods as needed. */
@@ -123,12 +136,20 @@ export class EvictionManager {
     let evictedAny = false;
     for (const [pod, usage] of all) {
       const excess = exceededStorageLimit(pod, usage, this.#o.context.node.gates);
-      if (excess && this.#evict(pod, { message: excess.message }, IMMEDIATE_GRACE_SECONDS, excess.signal)) evictedAny = true;
+      if (
+        excess &&
+        this.#evict(pod, { message: excess.message }, IMMEDIATE_GRACE_SECONDS, excess.signal)
+      )
+        evictedAny = true;
     }
     return evictedAny;
   }
 
-  async #reclaimOrEvict({ thresholdsMet: [threshold] }: ThresholdEvaluation, observations: Observations, imageFs: string): Promise<void> {
+  async #reclaimOrEvict(
+    { thresholdsMet: [threshold] }: ThresholdEvaluation,
+    observations: Observations,
+    imageFs: string,
+  ): Promise<void> {
     if (!threshold) return;
     const { context, log, reclaimDisk, memoryForPods } = this.#o;
     const { resource, condition } = signals[threshold.signal];
@@ -137,13 +158,30 @@ export class EvictionManager {
       await reclaimDisk().catch((error: unknown) =>
         log.warn("Eviction manager: failed to reclaim disk space", { err: formatRpcError(error) }),
       );
-      if (this.#pressure.areThresholdsCleared(makeSignalObservations(context, imageFs, memoryForPods))) return;
+      if (
+        this.#pressure.areThresholdsCleared(makeSignalObservations(context, imageFs, memoryForPods))
+      )
+        return;
     }
-    const ranked = rankForEviction(await podUsages(context, imageFs, this.#o.activePods(), threshold.signal), threshold.signal);
+    const ranked = rankForEviction(
+      await podUsages(context, imageFs, this.#o.activePods(), threshold.signal),
+      threshold.signal,
+    );
     for (const podUsage of ranked) {
-      const podGrace = podUsage.pod.spec.terminationGracePeriodSeconds ?? this.#o.maxPodGracePeriodSeconds;
-      const grace = threshold.gracePeriod === 0 ? IMMEDIATE_GRACE_SECONDS : Math.min(this.#o.maxPodGracePeriodSeconds, podGrace);
-      if (this.#evict(podUsage.pod, { ...evictionMessage(podUsage, threshold, observations), disruption: true }, grace, threshold.signal))
+      const podGrace =
+        podUsage.pod.spec.terminationGracePeriodSeconds ?? this.#o.maxPodGracePeriodSeconds;
+      const grace =
+        threshold.gracePeriod === 0
+          ? IMMEDIATE_GRACE_SECONDS
+          : Math.min(this.#o.maxPodGracePeriodSeconds, podGrace);
+      if (
+        this.#evict(
+          podUsage.pod,
+          { ...evictionMessage(podUsage, threshold, observations), disruption: true },
+          grace,
+          threshold.signal,
+        )
+      )
         return;
     }
     log.warn("Eviction manager: unable to evict any pods from the node", { resource });
@@ -151,12 +189,18 @@ export class EvictionManager {
 
   #evict(
     pod: coreV1.Pod,
-    { message, annotations, disruption }: { message: string; annotations?: Record<string, string>; disruption?: boolean },
+    {
+      message,
+      annotations,
+      disruption,
+    }: { message: string; annotations?: Record<string, string>; disruption?: boolean },
     grace: number,
     signal: string,
   ): boolean {
     if (isCritical(pod)) {
-      this.#o.log.warn("Eviction manager: cannot evict a critical pod", { pod: `${pod.metadata.namespace}/${pod.metadata.name}` });
+      this.#o.log.warn("Eviction manager: cannot evict a critical pod", {
+        pod: `${pod.metadata.namespace}/${pod.metadata.name}`,
+      });
       return false;
     }
     recorder(this.#o.context, pod)("Warning", REASON, message, annotations);

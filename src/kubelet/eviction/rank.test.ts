@@ -4,9 +4,23 @@ import { evictionMessage, type PodUsage, rankForEviction } from "./rank.ts";
 
 const MIB = 2 ** 20;
 
-const use = (name: string, memory: number | undefined, request?: string, priority = 0): PodUsage => ({
+const use = (
+  name: string,
+  memory: number | undefined,
+  request?: string,
+  priority = 0,
+): PodUsage => ({
   pod: makePod(
-    { priority, containers: [{ name: "c", image: "i", ...(request ? { resources: { requests: { memory: request } } } : {}) }] },
+    {
+      priority,
+      containers: [
+        {
+          name: "c",
+          image: "i",
+          ...(request ? { resources: { requests: { memory: request } } } : {}),
+        },
+      ],
+    },
     { name },
   ),
   ...(memory === undefined ? {} : { memory: memory * MIB }),
@@ -26,11 +40,19 @@ test("pods are ranked by exceeding requests, then priority, then excess usage", 
     use("large", 200, "50Mi"),
     use("unknown", undefined),
   ];
-  expect(names(uses, "memory.available")).toEqual(["unknown", "large", "small", "important", "within"]);
+  expect(names(uses, "memory.available")).toEqual([
+    "unknown",
+    "large",
+    "small",
+    "important",
+    "within",
+  ]);
 });
 
 test("PID pressure ranks by priority first", () => {
-  expect(names([use("many", 50, undefined, 1), use("few", 2), use("some", 10)], "pid.available")).toEqual(["some", "few", "many"]);
+  expect(
+    names([use("many", 50, undefined, 1), use("few", 2), use("some", 10)], "pid.available"),
+  ).toEqual(["some", "few", "many"]);
 });
 
 test("the eviction message names the resource and the pod's usage", () => {
@@ -40,6 +62,10 @@ test("the eviction message names the resource and the pod's usage", () => {
     message:
       "The node was low on resource: memory. Threshold quantity: 100Mi, available: 64Mi. " +
       "Container c was using 200Mi, request is 50Mi, has larger consumption of memory. ",
-    annotations: { offending_containers: "c", offending_containers_usage: "200Mi", starved_resource: "memory" },
+    annotations: {
+      offending_containers: "c",
+      offending_containers_usage: "200Mi",
+      starved_resource: "memory",
+    },
   });
 });

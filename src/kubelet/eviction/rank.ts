@@ -1,9 +1,17 @@
-// Ranks pods for eviction and formats eviction messages (upstream's pkg/kubelet/eviction/helpers.go). Pure.
+// Ranks pods for eviction and formats eviction messages (upstream's
+// pkg/kubelet/eviction/helpers.go). Pure.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { canonicalQuantity } from "../../api/quantity.ts";
 import { podRequests, resourceAmount } from "../../api/rules/resources.ts";
 import type { DiskUsage } from "../../platform/linux/disk-usage.ts";
-import { formatAmount, type Observations, resolveThresholdValue, type Signal, signals, type Threshold } from "../model/thresholds.ts";
+import {
+  formatAmount,
+  type Observations,
+  resolveThresholdValue,
+  type Signal,
+  signals,
+  type Threshold,
+} from "../model/thresholds.ts";
 
 /** A pod's resource usage. Unknown values are undefined. */
 export interface PodUsage {
@@ -33,7 +41,10 @@ const usedOf: Record<Resource, (usage: PodUsage) => number | undefined> = {
   pids: ({ processes }) => processes,
 };
 
-/** Sorts pods by whether usage exceeds requests, then by lowest priority, then by the size of the excess. */
+/**
+ * Sorts pods by whether usage exceeds requests, then by lowest priority, then by the size of the
+ * excess.
+ */
 export function rankForEviction(usages: readonly PodUsage[], signal: Signal): PodUsage[] {
   const { resource } = signals[signal];
   const excessByPod = new Map(
@@ -53,7 +64,11 @@ export function rankForEviction(usages: readonly PodUsage[], signal: Signal): Po
   const priority = ({ pod }: PodUsage) => pod.spec.priority ?? 0;
   return usages.toSorted((a, b) => {
     const [x, y] = [excessByPod.get(a)!, excessByPod.get(b)!];
-    return Number(y.exceeds) - Number(x.exceeds) || priority(a) - priority(b) || (x.beyond === y.beyond ? 0 : y.beyond - x.beyond);
+    return (
+      Number(y.exceeds) - Number(x.exceeds) ||
+      priority(a) - priority(b) ||
+      (x.beyond === y.beyond ? 0 : y.beyond - x.beyond)
+    );
   });
 }
 
@@ -62,7 +77,11 @@ export interface EvictionMessage {
   annotations: Record<string, string>;
 }
 
-export function evictionMessage({ pod, containers, memory }: PodUsage, threshold: Threshold, observations: Observations): EvictionMessage {
+export function evictionMessage(
+  { pod, containers, memory }: PodUsage,
+  threshold: Threshold,
+  observations: Observations,
+): EvictionMessage {
   const { resource } = signals[threshold.signal];
   const observation = observations[threshold.signal];
   const parts = [`The node was low on resource: ${resource}. `];
@@ -72,10 +91,14 @@ export function evictionMessage({ pod, containers, memory }: PodUsage, threshold
       typeof threshold.value === "string"
         ? threshold.value
         : formatAmount(resource, resolveThresholdValue(threshold.value, observation.capacity));
-    parts.push(`Threshold quantity: ${quantity}, available: ${formatAmount(resource, observation.available)}. `);
+    parts.push(
+      `Threshold quantity: ${quantity}, available: ${formatAmount(resource, observation.available)}. `,
+    );
   }
   const addUsageMessage = (what: string, used: string, request: string) =>
-    parts.push(`${what} was using ${used}, request is ${request}, has larger consumption of ${resource}. `);
+    parts.push(
+      `${what} was using ${used}, request is ${request}, has larger consumption of ${resource}. `,
+    );
   const podRequest = resource === "memory" ? pod.spec.resources?.requests?.memory : undefined;
   if (podRequest !== undefined && memory !== undefined) {
     const used = formatAmount(resource, memory);
@@ -84,8 +107,15 @@ export function evictionMessage({ pod, containers, memory }: PodUsage, threshold
   }
   const offending: [name: string, used: string][] = [];
   for (const { name, ...usage } of containers) {
-    const spec = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])].find((c) => c.name === name);
-    const used = resource === "memory" ? usage.memory : resource === "ephemeral-storage" ? usage.storage : undefined;
+    const spec = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])].find(
+      (c) => c.name === name,
+    );
+    const used =
+      resource === "memory"
+        ? usage.memory
+        : resource === "ephemeral-storage"
+          ? usage.storage
+          : undefined;
     if (!spec || used === undefined) continue;
     const request = spec.resources?.requests?.[resource] ?? "0";
     if (used <= resourceAmount(resource, request)) continue;

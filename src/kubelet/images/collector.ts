@@ -1,4 +1,5 @@
-// Image garbage collection: deletes unused images when the image file system is over 85% full, until it is at 80%.
+// Image garbage collection: deletes unused images when the image file system is over 85% full,
+// until it is at 80%.
 
 import type { Logger } from "../../platform/log.ts";
 import { type Clock, every, realClock, type Timer, UNREF } from "../../platform/time/clock.ts";
@@ -12,7 +13,9 @@ const PERIOD = 300_000;
 export interface Candidate {
   id: string;
   size: number;
-  /** When the image was last in use or, failing that, first seen, in milliseconds since the epoch. */
+  /**
+   * When the image was last in use or, failing that, first seen, in milliseconds since the epoch.
+   */
   lastUsed: number;
 }
 
@@ -26,8 +29,16 @@ export interface CollectorSettings {
   imageMaximumGCAge: number;
 }
 
-/** Selects images to delete, least recently used first, until `bytes` are free. Skips images used within `age` milliseconds. */
-export function selectImagesToDelete(candidates: readonly Candidate[], bytes: number, now: number, age: number): string[] {
+/**
+ * Selects images to delete, least recently used first, until `bytes` are free. Skips images used
+ * within `age` milliseconds.
+ */
+export function selectImagesToDelete(
+  candidates: readonly Candidate[],
+  bytes: number,
+  now: number,
+  age: number,
+): string[] {
   const chosen: string[] = [];
   let freed = 0;
   for (const c of [...candidates].sort((a, b) => a.lastUsed - b.lastUsed)) {
@@ -63,7 +74,9 @@ export class ImageCollector {
 
   start(): void {
     const collect = (): Promise<void> =>
-      this.collect().catch((error: unknown) => this.#log.warn("Image garbage collection failed", { err: formatRpcError(error) }));
+      this.collect().catch((error: unknown) =>
+        this.#log.warn("Image garbage collection failed", { err: formatRpcError(error) }),
+      );
     this.#timer = every(this.#clock, PERIOD, collect, UNREF);
   }
 
@@ -89,10 +102,13 @@ export class ImageCollector {
       this.#cri.image.imageFsInfo({}),
     ]);
     const used = new Set(containers.flatMap((c) => [c.imageRef, c.imageId, c.image?.image ?? ""]));
-    const isUsed = (i: pb.Image) => used.has(i.id) || [...i.repoTags, ...i.repoDigests].some((n) => used.has(n));
-    for (const i of images) if (isUsed(i) || !this.#images.lastUsed.has(i.id)) this.#images.lastUsed.set(i.id, now);
+    const isUsed = (i: pb.Image) =>
+      used.has(i.id) || [...i.repoTags, ...i.repoDigests].some((n) => used.has(n));
+    for (const i of images)
+      if (isUsed(i) || !this.#images.lastUsed.has(i.id)) this.#images.lastUsed.set(i.id, now);
     const present = new Set(images.map((i) => i.id));
-    for (const id of this.#images.lastUsed.keys()) if (!present.has(id)) this.#images.lastUsed.delete(id);
+    for (const id of this.#images.lastUsed.keys())
+      if (!present.has(id)) this.#images.lastUsed.delete(id);
     this.#images.pullRecords.prune(present, now);
 
     const candidates: Candidate[] = [];

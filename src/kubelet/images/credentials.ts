@@ -3,7 +3,13 @@
 import { hash } from "node:crypto";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { parseReference } from "../../api/rules/image-reference.ts";
-import { type AuthEntry, decodeAuth, parseRegistries, type Registries, readFirstDockerConfig } from "./docker-config.ts";
+import {
+  type AuthEntry,
+  decodeAuth,
+  parseRegistries,
+  type Registries,
+  readFirstDockerConfig,
+} from "./docker-config.ts";
 import type { ImagePullSecret } from "./pull-records.ts";
 
 /** The content of an image pull Secret. */
@@ -33,7 +39,9 @@ export interface NodeCredentialSource {
   credentialsFor(image: string): Promise<Credential[]>;
 }
 
-const secretFormats: Readonly<Record<string, { key: string; format: "config.json" | ".dockercfg" }>> = {
+const secretFormats: Readonly<
+  Record<string, { key: string; format: "config.json" | ".dockercfg" }>
+> = {
   "kubernetes.io/dockerconfigjson": { key: ".dockerconfigjson", format: "config.json" },
   "kubernetes.io/dockercfg": { key: ".dockercfg", format: ".dockercfg" },
 };
@@ -45,10 +53,18 @@ export function dockerConfig(secret: coreV1.Secret): DockerConfig | undefined {
   if (data === undefined || format === undefined) return undefined;
   const { uid = "", namespace = "", name = "" } = secret.metadata;
   try {
-    return { uid, namespace, name, registries: parseRegistries(Buffer.from(data, "base64").toString("utf8"), format) };
+    return {
+      uid,
+      namespace,
+      name,
+      registries: parseRegistries(Buffer.from(data, "base64").toString("utf8"), format),
+    };
   } catch (error) {
     const { message } = error as Error;
-    throw new Error(`secret ${namespace}/${name}: ${key} is ${message === "not JSON" ? message : `invalid: ${message}`}`, { cause: error });
+    throw new Error(
+      `secret ${namespace}/${name}: ${key} is ${message === "not JSON" ? message : `invalid: ${message}`}`,
+      { cause: error },
+    );
   }
 }
 
@@ -104,7 +120,10 @@ export function credentialsFor(image: string, configs: readonly DockerConfig[]):
     for (const [key, entry] of Object.entries(registries)) {
       if (!registryPatternMatches(key, host, path)) continue;
       const auth = authOf(entry);
-      found.push({ key, credential: { auth, secret: { uid, namespace, name, credentialHash: hashOf(auth) } } });
+      found.push({
+        key,
+        credential: { auth, secret: { uid, namespace, name, credentialHash: hashOf(auth) } },
+      });
     }
   }
   return found.sort((a, b) => b.key.length - a.key.length).map((f) => f.credential);
@@ -120,8 +139,14 @@ export function nodeCredentialsFor(image: string, all: readonly Registries[]): C
     .map(([, entry]) => ({ auth: authOf(entry) }));
 }
 
-/** The node's Docker configuration, and then its credential providers. Each pull reads the files again. */
-export const nodeCredentials = (dockerConfigFiles: readonly string[], providers?: NodeCredentialSource): NodeCredentialSource => ({
+/**
+ * The node's Docker configuration, and then its credential providers. Each pull reads the files
+ * again.
+ */
+export const nodeCredentials = (
+  dockerConfigFiles: readonly string[],
+  providers?: NodeCredentialSource,
+): NodeCredentialSource => ({
   credentialsFor: async (image) => [
     ...nodeCredentialsFor(image, [await readFirstDockerConfig(dockerConfigFiles)]),
     ...((await providers?.credentialsFor(image)) ?? []),

@@ -8,7 +8,8 @@ import { dockerConfigFiles, parseRegistries } from "./docker-config.ts";
 const dir = mkdtempSync(join(tmpdir(), "kubun-docker-config-"));
 afterAll(() => rmSync(dir, { recursive: true }));
 
-const parse = (entry: unknown) => parseRegistries(JSON.stringify({ Auths: { "r.io": entry } }), "config.json")["r.io"]!;
+const parse = (entry: unknown) =>
+  parseRegistries(JSON.stringify({ Auths: { "r.io": entry } }), "config.json")["r.io"]!;
 
 test.each<[string, object]>([
   ["auth beside empty fields", { username: "", password: "", auth: btoa("me:pw") }],
@@ -16,7 +17,9 @@ test.each<[string, object]>([
   ["auth without padding", { auth: btoa("me:pw").replaceAll("=", "") }],
   ["auth with line breaks", { auth: "bWU6\ncHc=\n" }],
   ["fields in another case", { Username: "me", PASSWORD: "pw", auth: null }],
-])("a login is read from %s", (_, entry) => expect(authOf(parse(entry))).toMatchObject({ username: "me", password: "pw" }));
+])("a login is read from %s", (_, entry) =>
+  expect(authOf(parse(entry))).toMatchObject({ username: "me", password: "pw" }),
+);
 
 test.each<[unknown, string]>([
   [{ auth: btoa("secret") }, "unable to parse auth field"],
@@ -29,12 +32,16 @@ test("a node uses the first valid file, and a home directory only if it is given
   const [root, home] = [join(dir, "kubelet"), join(dir, "home")];
   for (const path of [root, join(home, ".docker")]) mkdirSync(path, { recursive: true });
   const logins = (username: string) => ({ "r.io": { username } });
-  const users = async (files: string[]) => (await nodeCredentials(files).credentialsFor("r.io/app")).map(({ auth }) => auth.username);
+  const users = async (files: string[]) =>
+    (await nodeCredentials(files).credentialsFor("r.io/app")).map(({ auth }) => auth.username);
   writeFileSync(join(home, ".docker/config.json"), JSON.stringify({ auths: logins("home") }));
   expect(await users(dockerConfigFiles(root))).toEqual([]);
   writeFileSync(join(root, ".dockercfg"), JSON.stringify(logins("legacy")));
   writeFileSync(join(root, "config.json"), "{");
-  expect([await users(dockerConfigFiles(root)), await users(dockerConfigFiles(root, home))]).toEqual([["legacy"], ["home"]]);
+  expect([
+    await users(dockerConfigFiles(root)),
+    await users(dockerConfigFiles(root, home)),
+  ]).toEqual([["legacy"], ["home"]]);
   writeFileSync(join(root, "config.json"), JSON.stringify({ auths: logins("kubelet") }));
   expect(await users(dockerConfigFiles(root, home))).toEqual(["kubelet"]);
 });

@@ -1,4 +1,5 @@
-// Reads Docker's config.json and the older .dockercfg, as upstream's pkg/credentialprovider/config.go does.
+// Reads Docker's config.json and the older .dockercfg, as upstream's
+// pkg/credentialprovider/config.go does.
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isObject } from "../../api/equal.ts";
@@ -20,7 +21,9 @@ const entryFields = ["username", "password", "auth", "identitytoken", "registryt
 
 /** Go's JSON decoder matches field names in any case, lets the last match win, and ignores null. */
 export const fieldOf = (object: object, name: string): unknown =>
-  Object.entries(object).findLast(([key, value]) => key.toLowerCase() === name.toLowerCase() && value !== null)?.[1];
+  Object.entries(object).findLast(
+    ([key, value]) => key.toLowerCase() === name.toLowerCase() && value !== null,
+  )?.[1];
 
 function objectOf(value: unknown, what: string): object {
   if (value === null || value === undefined) return {};
@@ -33,7 +36,8 @@ export function decodeAuth(auth: string): { username: string; password: string }
   const encoded = auth.replace(/[\r\n]/g, "");
   const isBase64 = /^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}(==)?|[A-Za-z0-9+/]{3}=?)?$/.test(encoded);
   const [username = "", ...rest] = Buffer.from(encoded, "base64").toString("utf8").split(":");
-  if (!isBase64 || rest.length === 0) throw new Error("unable to parse auth field, must be formatted as base64(username:password)");
+  if (!isBase64 || rest.length === 0)
+    throw new Error("unable to parse auth field, must be formatted as base64(username:password)");
   return { username, password: rest.join(":") };
 }
 
@@ -51,7 +55,9 @@ export function parseAuthEntry(value: unknown): AuthEntry {
   return entry;
 }
 
-/** Parses the top level of a file. @throws Error that does not quote the text, which has passwords */
+/**
+ * Parses the top level of a file. @throws Error that does not quote the text, which has passwords
+ */
 export function parseConfigObject(text: string): object {
   let value: unknown;
   try {
@@ -64,7 +70,12 @@ export function parseConfigObject(text: string): object {
 
 /** @throws Error if any entry is invalid */
 export const registriesOf = (entries: unknown): Registries =>
-  Object.fromEntries(Object.entries(objectOf(entries, "auths")).map(([registry, entry]) => [registry, parseAuthEntry(entry)]));
+  Object.fromEntries(
+    Object.entries(objectOf(entries, "auths")).map(([registry, entry]) => [
+      registry,
+      parseAuthEntry(entry),
+    ]),
+  );
 
 /** @throws Error if the text or any entry is invalid */
 export function parseRegistries(text: string, format: "config.json" | ".dockercfg"): Registries {
@@ -74,22 +85,33 @@ export function parseRegistries(text: string, format: "config.json" | ".dockercf
 
 /**
  * The files that a kubelet tries, in upstream's order.
- * @param home the home directory of the node's root user. Without it, only the kubelet's own directory is searched
+ * @param home the home directory of the node's root user. Without it, only the kubelet's own
+ *   directory is searched
  */
 export function dockerConfigFiles(rootDir: string, home?: string): string[] {
-  const jsonDirs = home === undefined ? [rootDir] : [rootDir, process.cwd(), join(home, ".docker"), "/.docker"];
+  const jsonDirs =
+    home === undefined ? [rootDir] : [rootDir, process.cwd(), join(home, ".docker"), "/.docker"];
   const legacyDirs = home === undefined ? [rootDir] : [rootDir, process.cwd(), home, "/"];
-  return [...jsonDirs.map((dir) => join(dir, "config.json")), ...legacyDirs.map((dir) => join(dir, ".dockercfg"))];
+  return [
+    ...jsonDirs.map((dir) => join(dir, "config.json")),
+    ...legacyDirs.map((dir) => join(dir, ".dockercfg")),
+  ];
 }
 
 /** Reads the first of the files that is valid. */
 export async function readFirstDockerConfig(files: readonly string[]): Promise<Registries> {
   for (const file of files) {
     try {
-      return parseRegistries(await readFile(file, "utf8"), file.endsWith("/.dockercfg") ? ".dockercfg" : "config.json");
+      return parseRegistries(
+        await readFile(file, "utf8"),
+        file.endsWith("/.dockercfg") ? ".dockercfg" : "config.json",
+      );
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "ENOENT")
-        logger("kubelet").warn("Ignoring a Docker configuration file that cannot be read", { file, err: (error as Error).message });
+        logger("kubelet").warn("Ignoring a Docker configuration file that cannot be read", {
+          file,
+          err: (error as Error).message,
+        });
     }
   }
   return {};

@@ -11,23 +11,39 @@ describe("image names", () => {
     [`a@sha256:${"0".repeat(64)}`, `a@sha256:${"0".repeat(64)}`],
     ["kubun.dev/bun", "kubun.dev/bun:latest"],
   ];
-  for (const [name, expected] of cases) test(`${name} is ${expected}`, () => expect(applyDefaultImageTag(name)).toBe(expected));
+  for (const [name, expected] of cases)
+    test(`${name} is ${expected}`, () => expect(applyDefaultImageTag(name)).toBe(expected));
   test("invalid names are rejected", () => {
-    for (const name of ["", " x", "a/B:1", "-x"]) expect(() => applyDefaultImageTag(name)).toThrow("couldn't parse image name");
+    for (const name of ["", " x", "a/B:1", "-x"])
+      expect(() => applyDefaultImageTag(name)).toThrow("couldn't parse image name");
   });
 });
 
 describe("credentials", () => {
-  const held = (registries: DockerConfig["registries"]) => ({ uid: "u", namespace: "n", name: "s", registries });
+  const held = (registries: DockerConfig["registries"]) => ({
+    uid: "u",
+    namespace: "n",
+    name: "s",
+    registries,
+  });
   const auth = (user: string) => ({ auth: Buffer.from(`${user}:p:w`).toString("base64") });
   const users = (image: string, registries: string[]) =>
-    credentialsFor(image, [held(Object.fromEntries(registries.map((r) => [r, auth(r.replace(":", "_"))])))]).map((c) => c.auth.username);
+    credentialsFor(image, [
+      held(Object.fromEntries(registries.map((r) => [r, auth(r.replace(":", "_"))]))),
+    ]).map((c) => c.auth.username);
 
   test("match by host, port and path, the most specific first", () => {
     expect(
-      users("reg.example.com/team/app:1", ["reg.example.com", "reg.example.com/team", "reg.example.com/other", "example.com"]),
+      users("reg.example.com/team/app:1", [
+        "reg.example.com",
+        "reg.example.com/team",
+        "reg.example.com/other",
+        "example.com",
+      ]),
     ).toEqual(["reg.example.com/team", "reg.example.com"]);
-    expect(users("reg.example.com:5000/app", ["reg.example.com", "reg.example.com:5000"])).toEqual(["reg.example.com_5000"]);
+    expect(users("reg.example.com:5000/app", ["reg.example.com", "reg.example.com:5000"])).toEqual([
+      "reg.example.com_5000",
+    ]);
   });
   test("match by globs over one label", () => {
     expect(users("a.example.com/app", ["*.example.com"])).toEqual(["*.example.com"]);
@@ -43,17 +59,37 @@ describe("credentials", () => {
     }));
   test("are read from both Secret types, and a malformed one is named", () => {
     const data = (key: string, text: string) => ({ [key]: Buffer.from(text).toString("base64") });
-    const secret = (type: string, d: Record<string, string>) => ({ metadata: { uid: "u", namespace: "n", name: "s" }, type, data: d });
-    expect(dockerConfig(secret("kubernetes.io/dockerconfigjson", data(".dockerconfigjson", '{"auths":{"r.io":{}}}')))).toEqual(
-      held({ "r.io": {} }),
+    const secret = (type: string, d: Record<string, string>) => ({
+      metadata: { uid: "u", namespace: "n", name: "s" },
+      type,
+      data: d,
+    });
+    expect(
+      dockerConfig(
+        secret(
+          "kubernetes.io/dockerconfigjson",
+          data(".dockerconfigjson", '{"auths":{"r.io":{}}}'),
+        ),
+      ),
+    ).toEqual(held({ "r.io": {} }));
+    expect(
+      dockerConfig(secret("kubernetes.io/dockercfg", data(".dockercfg", '{"r.io":{}}'))),
+    ).toEqual(held({ "r.io": {} }));
+    expect(() => dockerConfig(secret("kubernetes.io/dockercfg", data(".dockercfg", "{")))).toThrow(
+      "secret n/s: .dockercfg is not JSON",
     );
-    expect(dockerConfig(secret("kubernetes.io/dockercfg", data(".dockercfg", '{"r.io":{}}')))).toEqual(held({ "r.io": {} }));
-    expect(() => dockerConfig(secret("kubernetes.io/dockercfg", data(".dockercfg", "{")))).toThrow("secret n/s: .dockercfg is not JSON");
   });
 });
 
 test("durations read as Go prints them", () => {
-  expect([5, 1500, 10_000, 80_000, 300_000, 3_661_000].map(goDuration)).toEqual(["5ms", "1.5s", "10s", "1m20s", "5m0s", "1h1m1s"]);
+  expect([5, 1500, 10_000, 80_000, 300_000, 3_661_000].map(goDuration)).toEqual([
+    "5ms",
+    "1.5s",
+    "10s",
+    "1m20s",
+    "5m0s",
+    "1h1m1s",
+  ]);
 });
 
 test("least recently used images are collected first, and recent ones are kept", () => {

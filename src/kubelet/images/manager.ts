@@ -10,7 +10,12 @@ import { imageNameError } from "../../pod/image-name.ts";
 import type { ImageUser } from "../../pod/non-root.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
 import type { SandboxConfig } from "../model/runtime-config.ts";
-import { type Credential, credentialsFor, type DockerConfig, type NodeCredentialSource } from "./credentials.ts";
+import {
+  type Credential,
+  credentialsFor,
+  type DockerConfig,
+  type NodeCredentialSource,
+} from "./credentials.ts";
 import type { ImagePullSecret, PullRecords } from "./pull-records.ts";
 
 /** An error that keeps a container waiting. `reason` appears in the container's status. */
@@ -19,7 +24,11 @@ export class WaitError extends Error {
   readonly reason: string;
   /** Milliseconds until the next retry, if known. */
   readonly retryAfter?: number;
-  constructor(reason: string, message: string, options: { retryAfter?: number; cause?: unknown } = {}) {
+  constructor(
+    reason: string,
+    message: string,
+    options: { retryAfter?: number; cause?: unknown } = {},
+  ) {
     super(message, { cause: options.cause });
     this.reason = reason;
     this.retryAfter = options.retryAfter;
@@ -32,7 +41,12 @@ export interface ResolvedImage {
   user: ImageUser;
 }
 
-export type RecordEvent = (type: "Normal" | "Warning", reason: string, message: string, annotations?: Record<string, string>) => void;
+export type RecordEvent = (
+  type: "Normal" | "Warning",
+  reason: string,
+  message: string,
+  annotations?: Record<string, string>,
+) => void;
 
 export interface ImageRequest {
   pod: coreV1.Pod;
@@ -63,7 +77,9 @@ interface Pulled {
   secret?: ImagePullSecret;
 }
 
-/** Wraps an image pull, so that the node can set up what the pull needs, or supply the image itself. */
+/**
+ * Wraps an image pull, so that the node can set up what the pull needs, or supply the image itself.
+ */
 export type PullWrapper = (image: string, pull: () => Promise<Pulled>) => Promise<Pulled>;
 
 export class ImageManager {
@@ -112,10 +128,19 @@ export class ImageManager {
       throw new WaitError("ImageInspectError", message, { cause: error });
     });
     // Resolve credentials at most once, because each lookup reports missing Secrets.
-    const credentials = present || policy !== "Never" ? credentialsFor(name, await request.credentials()) : [];
+    const credentials =
+      present || policy !== "Never" ? credentialsFor(name, await request.credentials()) : [];
     const secrets = credentials.flatMap((c) => c.secret ?? []);
-    if (present && policy !== "Always" && this.pullRecords.isAccessible(name, repository(parseReference(name)), present.ref, secrets)) {
-      record("Normal", "Pulled", `Container image ${JSON.stringify(image)} already present on machine and can be accessed by the pod`);
+    if (
+      present &&
+      policy !== "Always" &&
+      this.pullRecords.isAccessible(name, repository(parseReference(name)), present.ref, secrets)
+    ) {
+      record(
+        "Normal",
+        "Pulled",
+        `Container image ${JSON.stringify(image)} already present on machine and can be accessed by the pod`,
+      );
       return present;
     }
     if (policy === "Never") {
@@ -128,7 +153,11 @@ export class ImageManager {
     return this.#pull(name, credentials, request);
   }
 
-  async #pull(name: string, credentials: readonly Credential[], request: ImageRequest): Promise<ResolvedImage> {
+  async #pull(
+    name: string,
+    credentials: readonly Credential[],
+    request: ImageRequest,
+  ): Promise<ResolvedImage> {
     const { pod, container, record, signal } = request;
     const quoted = JSON.stringify(container.image);
     const key = `${pod.metadata.uid}_${container.image}`;
@@ -137,7 +166,11 @@ export class ImageManager {
       const message = `Back-off pulling image ${quoted}`;
       record("Normal", "BackOff", message);
       const error = this.#errors.get(key);
-      throw new WaitError("ImagePullBackOff", error ? `${message}: ErrImagePull: ${error}` : message, { retryAfter: remainingBackoff });
+      throw new WaitError(
+        "ImagePullBackOff",
+        error ? `${message}: ErrImagePull: ${error}` : message,
+        { retryAfter: remainingBackoff },
+      );
     }
     record("Normal", "Pulling", `Pulling image ${quoted}`);
     const startedAt = this.#clock.elapsed();
@@ -167,7 +200,11 @@ export class ImageManager {
     }
   }
 
-  async #pullOnce(name: string, credentials: readonly Credential[], request: ImageRequest): Promise<string> {
+  async #pullOnce(
+    name: string,
+    credentials: readonly Credential[],
+    request: ImageRequest,
+  ): Promise<string> {
     const key = `${name} ${JSON.stringify(credentials.map((c) => c.auth))}`;
     let pulled: Pulled | undefined;
     try {
@@ -175,25 +212,47 @@ export class ImageManager {
       this.pullRecords.recordPullIntent(name);
       let pull = this.#pulls.get(key);
       if (!pull) {
-        pull = this.#aroundPull(name, () => this.#pullWithCredentials(name, credentials, request)).finally(() => this.#pulls.delete(key));
+        pull = this.#aroundPull(name, () =>
+          this.#pullWithCredentials(name, credentials, request),
+        ).finally(() => this.#pulls.delete(key));
         this.#pulls.set(key, pull);
       }
       pulled = await pull;
       return pulled.ref;
     } finally {
-      this.pullRecords.recordPullResult(name, repository(parseReference(name)), pulled?.ref, pulled?.secret);
+      this.pullRecords.recordPullResult(
+        name,
+        repository(parseReference(name)),
+        pulled?.ref,
+        pulled?.secret,
+      );
     }
   }
 
   /** Tries the pod's credentials, then the node's. Pulls anonymously if there are none. */
-  async #pullWithCredentials(name: string, podCredentials: readonly Credential[], request: ImageRequest): Promise<Pulled> {
-    const credentials = [...podCredentials, ...((await this.#providers?.credentialsFor(name)) ?? [])];
-    const image = { image: name, userSpecifiedImage: request.container.image ?? "", runtimeHandler: request.runtimeHandler };
+  async #pullWithCredentials(
+    name: string,
+    podCredentials: readonly Credential[],
+    request: ImageRequest,
+  ): Promise<Pulled> {
+    const credentials = [
+      ...podCredentials,
+      ...((await this.#providers?.credentialsFor(name)) ?? []),
+    ];
+    const image = {
+      image: name,
+      userSpecifiedImage: request.container.image ?? "",
+      runtimeHandler: request.runtimeHandler,
+    };
     let failure: unknown;
     for (const credential of credentials.length > 0 ? credentials : [undefined]) {
       try {
         const auth = credential && { auth: credential.auth };
-        const { imageRef } = await this.#cri.image.pullImage({ image, sandboxConfig: request.sandbox, ...auth });
+        const { imageRef } = await this.#cri.image.pullImage({
+          image,
+          sandboxConfig: request.sandbox,
+          ...auth,
+        });
         return { ref: imageRef, secret: credential?.secret };
       } catch (error) {
         failure = error;
@@ -202,11 +261,20 @@ export class ImageManager {
     throw failure;
   }
 
-  async #status(name: string, request: ImageRequest): Promise<(ResolvedImage & { size: bigint }) | undefined> {
-    const { image } = await this.#cri.image.imageStatus({ image: { image: name, runtimeHandler: request.runtimeHandler } });
+  async #status(
+    name: string,
+    request: ImageRequest,
+  ): Promise<(ResolvedImage & { size: bigint }) | undefined> {
+    const { image } = await this.#cri.image.imageStatus({
+      image: { image: name, runtimeHandler: request.runtimeHandler },
+    });
     if (!image) return undefined;
     this.lastUsed.set(image.id, this.#clock.now());
-    const user: ImageUser = image.uid ? { uid: Number(image.uid.value) } : image.username ? { username: image.username } : { uid: 0 };
+    const user: ImageUser = image.uid
+      ? { uid: Number(image.uid.value) }
+      : image.username
+        ? { username: image.username }
+        : { uid: 0 };
     return { ref: image.id, user, size: image.size };
   }
 }

@@ -25,14 +25,24 @@ class Runtime {
         const id = [...this.images].find((i) => i === image.image || this.#id(image.image) === i);
         return { image: id && { id, size: 1n, username: "" } };
       },
-      pullImage: async ({ image, auth }: { image: { image: string }; auth?: { password: string } }) => {
+      pullImage: async ({
+        image,
+        auth,
+      }: {
+        image: { image: string };
+        auth?: { password: string };
+      }) => {
         this.pulls.push(`${image.image} ${auth?.password ?? "-"}`);
-        if (image.image.includes("private") && !auth?.password.startsWith("right")) throw new Error("pull access denied");
+        if (image.image.includes("private") && !auth?.password.startsWith("right"))
+          throw new Error("pull access denied");
         this.images.add(this.#id(image.image));
         return { imageRef: this.#id(image.image) };
       },
-      listImages: async () => ({ images: [...this.images].map((id) => ({ id, size: 1n, repoTags: [], repoDigests: [] })) }),
-      removeImage: async ({ image }: { image: { image: string } }) => this.images.delete(image.image),
+      listImages: async () => ({
+        images: [...this.images].map((id) => ({ id, size: 1n, repoTags: [], repoDigests: [] })),
+      }),
+      removeImage: async ({ image }: { image: { image: string } }) =>
+        this.images.delete(image.image),
       imageFsInfo: async () => ({ imageFilesystems: [] }),
     },
     runtime: { listContainers: async () => ({ containers: [] }) },
@@ -61,7 +71,11 @@ beforeEach(() => {
 });
 
 /** Returns a new pod's result ("there" or its waiting reason) and the pulls that it caused. */
-async function start(image: string, secrets: DockerConfig[] = [], imagePullPolicy = "IfNotPresent"): Promise<[string, string[]]> {
+async function start(
+  image: string,
+  secrets: DockerConfig[] = [],
+  imagePullPolicy = "IfNotPresent",
+): Promise<[string, string[]]> {
   runtime.pulls.length = 0;
   const request = {
     pod: { metadata: { name: "p", uid: `pod-${n++}` } },
@@ -107,7 +121,9 @@ test("a pull is remembered after a restart, even if its record is corrupt or mis
   expect(JSON.parse(readFileSync(join(root, "pulled", file!), "utf8"))).toMatchObject({
     kind: "ImagePulledRecord",
     imageRef: `sha256:${image}`,
-    credentialMapping: { "reg.test/private": { kubernetesSecrets: [{ uid: "a", namespace: "default", name: "a" }] } },
+    credentialMapping: {
+      "reg.test/private": { kubernetesSecrets: [{ uid: "a", namespace: "default", name: "a" }] },
+    },
   });
   manager = new ImageManager(runtime.cri, new PullRecords(root));
   expect((await start(image, [secret("a", "right")]))[1]).toEqual([]);
@@ -123,8 +139,13 @@ test("a pull is remembered after a restart, even if its record is corrupt or mis
 
 test("every pod may use an image that was pulled with the node's credentials", async () => {
   const image = "reg.test/private:1";
-  manager = new ImageManager(runtime.cri, new PullRecords(root), { credentialsFor: async () => [{ auth: authOf({ password: "right" }) }] });
-  expect(await start(image, [secret("a", "wrong")])).toEqual(["there", [`${image} wrong`, `${image} right`]]);
+  manager = new ImageManager(runtime.cri, new PullRecords(root), {
+    credentialsFor: async () => [{ auth: authOf({ password: "right" }) }],
+  });
+  expect(await start(image, [secret("a", "wrong")])).toEqual([
+    "there",
+    [`${image} wrong`, `${image} right`],
+  ]);
   expect(await start(image)).toEqual(["there", []]);
 });
 
@@ -132,7 +153,10 @@ test("records are deleted with their images", async () => {
   await start("reg.test/public:1");
   await start("reg.test/public:2");
   runtime.images.delete("sha256:reg.test/public:1");
-  const collector = new ImageCollector(runtime.cri, manager, withDefaults(kubeletOptions, {}), { info: () => {}, warn: () => {} } as never);
+  const collector = new ImageCollector(runtime.cri, manager, withDefaults(kubeletOptions, {}), {
+    info: () => {},
+    warn: () => {},
+  } as never);
   await collector.collect(Date.now() + 1000);
   expect(readdirSync(join(root, "pulled")).length).toBe(1);
 });
@@ -149,20 +173,33 @@ test.each([
   ["NeverVerifyPreloadedImages", "there there ErrImagePull"],
   ["NeverVerifyAllowlistedImages", "there ErrImagePull ErrImagePull"],
   ["AlwaysVerify", "ErrImagePull ErrImagePull ErrImagePull"],
-])("the policy %s decides who may use a listed, a preloaded and a pulled image", async (policy, expected) => {
-  const settings = { imagePullCredentialsVerificationPolicy: policy, preloadedImagesVerificationAllowlist: ["reg.test/listed/*"] };
-  manager = new ImageManager(runtime.cri, new PullRecords(root, settings));
-  const images = ["listed", "loaded", "pulled"].map((name) => `reg.test/${name}/private:1`);
-  for (const image of images.slice(0, 2)) runtime.images.add(`sha256:${image}`);
-  await start(images[2]!, [secret("a", "right")]);
-  expect((await Promise.all(images.map(async (image) => (await start(image))[0]))).join(" ")).toBe(expected);
-});
+])(
+  "the policy %s decides who may use a listed, a preloaded and a pulled image",
+  async (policy, expected) => {
+    const settings = {
+      imagePullCredentialsVerificationPolicy: policy,
+      preloadedImagesVerificationAllowlist: ["reg.test/listed/*"],
+    };
+    manager = new ImageManager(runtime.cri, new PullRecords(root, settings));
+    const images = ["listed", "loaded", "pulled"].map((name) => `reg.test/${name}/private:1`);
+    for (const image of images.slice(0, 2)) runtime.images.add(`sha256:${image}`);
+    await start(images[2]!, [secret("a", "right")]);
+    expect(
+      (await Promise.all(images.map(async (image) => (await start(image))[0]))).join(" "),
+    ).toBe(expected);
+  },
+);
 
 test("an unused image is removed at its maximum age, however empty the disk is", async () => {
   runtime.images.add("sha256:old");
-  const collector = new ImageCollector(runtime.cri, manager, withDefaults(kubeletOptions, { imageMaximumGCAge: 1000 }), {
-    info() {},
-  } as never);
+  const collector = new ImageCollector(
+    runtime.cri,
+    manager,
+    withDefaults(kubeletOptions, { imageMaximumGCAge: 1000 }),
+    {
+      info() {},
+    } as never,
+  );
   for (const [now, left] of [
     [0, 1],
     [1000, 1],

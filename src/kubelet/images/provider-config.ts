@@ -40,18 +40,31 @@ const configShape: Shape = {
   ],
 };
 
-const versions = ["v1", "v1beta1", "v1alpha1"].map((version) => `credentialprovider.kubelet.k8s.io/${version}`);
+const versions = ["v1", "v1beta1", "v1alpha1"].map(
+  (version) => `credentialprovider.kubelet.k8s.io/${version}`,
+);
 
 function providerOf(entry: ProviderEntry, binDir: string): Provider {
-  const { name = "", apiVersion = "", matchImages, defaultCacheDuration, args, env, ...others } = entry;
+  const {
+    name = "",
+    apiVersion = "",
+    matchImages,
+    defaultCacheDuration,
+    args,
+    env,
+    ...others
+  } = entry;
   const invalid = (why: string) => new Error(`provider ${JSON.stringify(name)}: ${why}`);
   const [other] = Object.keys(others);
-  if (other === "tokenAttributes") throw invalid("tokenAttributes are not supported: providers do not get service account tokens");
+  if (other === "tokenAttributes")
+    throw invalid("tokenAttributes are not supported: providers do not get service account tokens");
   if (other !== undefined) throw invalid(`unknown field ${JSON.stringify(other)}`);
   if (!/^[^/ ]+$/.test(name) || /^\.\.?$/.test(name))
     throw invalid("name must be the name of a file in --image-credential-provider-bin-dir");
-  if (!versions.includes(apiVersion)) throw invalid(`apiVersion must be one of ${versions.join(", ")}`);
-  if (!Array.isArray(matchImages) || matchImages.length === 0) throw invalid("at least 1 item in matchImages is required");
+  if (!versions.includes(apiVersion))
+    throw invalid(`apiVersion must be one of ${versions.join(", ")}`);
+  if (!Array.isArray(matchImages) || matchImages.length === 0)
+    throw invalid("at least 1 item in matchImages is required");
   if (defaultCacheDuration === undefined) throw invalid("defaultCacheDuration is required");
   const program = resolve(binDir, name);
   accessSync(program, constants.X_OK);
@@ -68,22 +81,34 @@ function providerOf(entry: ProviderEntry, binDir: string): Provider {
 function filesOf(path: string): string[] {
   if (!statSync(path, { throwIfNoEntry: false })?.isDirectory()) return [path];
   const names = readdirSync(path).filter((name) => /\.(json|ya?ml)$/.test(name));
-  if (names.length === 0) throw new UsageError(`--image-credential-provider-config: ${path} has no .json, .yaml or .yml file`);
+  if (names.length === 0)
+    throw new UsageError(
+      `--image-credential-provider-config: ${path} has no .json, .yaml or .yml file`,
+    );
   return names.sort().map((name) => join(path, name));
 }
 
 /** Reads providers from a file or directory. Throws a UsageError that names the invalid file. */
 export function readProviders(path: string, binDir: string): Provider[] {
-  if (!binDir) throw new UsageError("--image-credential-provider-config needs --image-credential-provider-bin-dir");
+  if (!binDir)
+    throw new UsageError(
+      "--image-credential-provider-config needs --image-credential-provider-bin-dir",
+    );
   return filesOf(path).flatMap((file) => {
     try {
       const document = parseDocument(readTextFile(file), { allowDuplicates: true }) ?? {};
-      const { kind, providers } = validateShape<{ kind?: string; providers?: ProviderEntry[] }>(document, configShape, "ignore");
+      const { kind, providers } = validateShape<{ kind?: string; providers?: ProviderEntry[] }>(
+        document,
+        configShape,
+        "ignore",
+      );
       if (kind !== "CredentialProviderConfig" || !Array.isArray(providers))
         throw new Error("not a CredentialProviderConfig with providers");
       return providers.map((entry) => providerOf(entry, binDir));
     } catch (error) {
-      throw new UsageError(`--image-credential-provider-config: ${file}: ${(error as Error).message}`);
+      throw new UsageError(
+        `--image-credential-provider-config: ${file}: ${(error as Error).message}`,
+      );
     }
   });
 }

@@ -11,20 +11,48 @@ afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 const API_VERSION = "credentialprovider.kubelet.k8s.io/v1";
 
-/** A plugin that responds with its argument and logs requests to a file named in its environment. */
+/**
+ * A plugin that responds with its argument and logs requests to a file named in its environment.
+ */
 function provider(answer: object, written: object = {}) {
   const dir = mkdtempSync(join(root, "p"));
   const notes = join(dir, "asked");
   writeFileSync(join(dir, "cloud"), '#!/bin/sh\ncat >> "$NOTES"\necho "$1"\n', { mode: 0o755 });
-  const auth = { "*.reg.test": { username: "me", password: "any" }, "eu.reg.test/team": { username: "me", password: "team" } };
-  const args = [JSON.stringify({ kind: "CredentialProviderResponse", apiVersion: API_VERSION, cacheKeyType: "Image", auth, ...answer })];
+  const auth = {
+    "*.reg.test": { username: "me", password: "any" },
+    "eu.reg.test/team": { username: "me", password: "team" },
+  };
+  const args = [
+    JSON.stringify({
+      kind: "CredentialProviderResponse",
+      apiVersion: API_VERSION,
+      cacheKeyType: "Image",
+      auth,
+      ...answer,
+    }),
+  ];
   const env = [{ name: "NOTES", value: notes }];
-  const one = { name: "cloud", apiVersion: API_VERSION, matchImages: ["*.reg.test"], defaultCacheDuration: "1m", args, env, ...written };
-  writeFileSync(join(dir, "config.yaml"), `kind: CredentialProviderConfig\nproviders:\n- ${JSON.stringify(one)}\n`);
+  const one = {
+    name: "cloud",
+    apiVersion: API_VERSION,
+    matchImages: ["*.reg.test"],
+    defaultCacheDuration: "1m",
+    args,
+    env,
+    ...written,
+  };
+  writeFileSync(
+    join(dir, "config.yaml"),
+    `kind: CredentialProviderConfig\nproviders:\n- ${JSON.stringify(one)}\n`,
+  );
   const providers = new CredentialProviders(readProviders(dir, dir));
   return {
-    passwords: async (image: string, now = 0) => (await providers.credentialsFor(image, now)).map((c) => c.auth.password),
-    asked: () => (readText(notes) ?? "").split("\n").flatMap((line) => (line ? [JSON.parse(line) as unknown] : [])),
+    passwords: async (image: string, now = 0) =>
+      (await providers.credentialsFor(image, now)).map((c) => c.auth.password),
+    asked: () =>
+      (readText(notes) ?? "")
+        .split("\n")
+        .flatMap((line) => (line ? [JSON.parse(line) as unknown] : [])),
   };
 }
 
@@ -32,7 +60,9 @@ test("a provider is called only for its own images, and the most specific match 
   const { passwords, asked } = provider({});
   expect(await passwords("other.test/app:1")).toEqual([]);
   expect(await passwords("eu.reg.test/team/app:1")).toEqual(["team", "any"]);
-  expect(asked()).toEqual([{ kind: "CredentialProviderRequest", apiVersion: API_VERSION, image: "eu.reg.test/team/app" }]);
+  expect(asked()).toEqual([
+    { kind: "CredentialProviderRequest", apiVersion: API_VERSION, image: "eu.reg.test/team/app" },
+  ]);
 });
 
 test.each([
@@ -43,13 +73,18 @@ test.each([
   [{ cacheKeyType: "Global", cacheDuration: "0s" }, 5],
 ])("a response with %j causes %d calls", async (answer, times) => {
   const { passwords, asked } = provider(answer);
-  for (const image of ["eu.reg.test/a:1", "eu.reg.test/a:2", "eu.reg.test/b:1", "us.reg.test/a:1"]) await passwords(image);
+  for (const image of ["eu.reg.test/a:1", "eu.reg.test/a:2", "eu.reg.test/b:1", "us.reg.test/a:1"])
+    await passwords(image);
   await passwords("eu.reg.test/a:1", 61_000);
   expect(asked()).toHaveLength(times);
 });
 
 test("an invalid response gives no credentials", async () => {
-  for (const { passwords } of [provider({ apiVersion: "v0" }), provider({ cacheKeyType: "Pod" }), provider({}, { args: ["{"] })])
+  for (const { passwords } of [
+    provider({ apiVersion: "v0" }),
+    provider({ cacheKeyType: "Pod" }),
+    provider({}, { args: ["{"] }),
+  ])
     expect(await passwords("eu.reg.test/a:1")).toEqual([]);
 });
 

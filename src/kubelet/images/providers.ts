@@ -19,9 +19,16 @@ interface ProviderResponse {
   auth?: Registries;
 }
 
-async function execPlugin({ argv, env, apiVersion }: Provider, image: string): Promise<ProviderResponse> {
+async function execPlugin(
+  { argv, env, apiVersion }: Provider,
+  image: string,
+): Promise<ProviderResponse> {
   const input = `${JSON.stringify({ kind: "CredentialProviderRequest", apiVersion, image })}\n`;
-  const { code, stdout, stderr } = await run(argv, { input, env: { ...process.env, ...env }, timeout: TIMEOUT });
+  const { code, stdout, stderr } = await run(argv, {
+    input,
+    env: { ...process.env, ...env },
+    timeout: TIMEOUT,
+  });
   if (code !== 0) throw new Error(`exit code ${code}: ${stderr.trim()}`);
   let response: ProviderResponse | null;
   try {
@@ -32,7 +39,8 @@ async function execPlugin({ argv, env, apiVersion }: Provider, image: string): P
   }
   if (response?.kind !== "CredentialProviderResponse" || response.apiVersion !== apiVersion)
     throw new Error(`response is not a CredentialProviderResponse of ${apiVersion}`);
-  if (!["Image", "Registry", "Global"].includes(response.cacheKeyType)) throw new Error("cacheKeyType must be Image, Registry or Global");
+  if (!["Image", "Registry", "Global"].includes(response.cacheKeyType))
+    throw new Error("cacheKeyType must be Image, Registry or Global");
   return response;
 }
 
@@ -44,13 +52,18 @@ export class CredentialProviders {
     this.#providers = providers;
   }
 
-  /** Returns matching credentials, most specific first. A failing plugin is skipped, because the image may be public. */
+  /**
+   * Returns matching credentials, most specific first. A failing plugin is skipped, because the
+   * image may be public.
+   */
   async credentialsFor(image: string, now = Date.now()): Promise<Credential[]> {
     for (const [key, { until }] of this.#cache) if (until <= now) this.#cache.delete(key);
     const { domain, path } = parseReference(image);
     const matchesImage = (pattern: string) => registryPatternMatches(pattern, domain, path);
     const responses = await Promise.all(
-      this.#providers.filter((p) => p.matchImages.some(matchesImage)).map((p) => this.#lookUp(p, image, now)),
+      this.#providers
+        .filter((p) => p.matchImages.some(matchesImage))
+        .map((p) => this.#lookUp(p, image, now)),
     );
     return nodeCredentialsFor(image, responses);
   }
@@ -58,13 +71,22 @@ export class CredentialProviders {
   async #lookUp(provider: Provider, image: string, now: number): Promise<Registries> {
     const reference = parseReference(image);
     const { name } = provider;
-    const keys = { Image: `${name} ${repository(reference)}`, Registry: `${name} ${reference.domain}`, Global: name };
-    const known = this.#cache.get(keys.Image) ?? this.#cache.get(keys.Registry) ?? this.#cache.get(keys.Global);
+    const keys = {
+      Image: `${name} ${repository(reference)}`,
+      Registry: `${name} ${reference.domain}`,
+      Global: name,
+    };
+    const known =
+      this.#cache.get(keys.Image) ?? this.#cache.get(keys.Registry) ?? this.#cache.get(keys.Global);
     if (known) return known.registries;
     try {
-      const { auth, cacheKeyType, cacheDuration } = await execPlugin(provider, repository(reference));
+      const { auth, cacheKeyType, cacheDuration } = await execPlugin(
+        provider,
+        repository(reference),
+      );
       const registries = registriesOf(auth);
-      const until = now + (cacheDuration ? parseDuration(cacheDuration) / 1e6 : provider.cacheDuration);
+      const until =
+        now + (cacheDuration ? parseDuration(cacheDuration) / 1e6 : provider.cacheDuration);
       this.#cache.set(keys[cacheKeyType], { registries, until });
       return registries;
     } catch (error) {

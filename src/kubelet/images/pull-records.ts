@@ -1,5 +1,6 @@
-// Records the credentials with which each image was pulled, so that a pod uses a private image only if it could have pulled
-// it. The behavior and the files are those of upstream's KubeletEnsureSecretPulledImages (KEP-2535).
+// Records the credentials with which each image was pulled, so that a pod uses a private image only
+// if it could have pulled it. The behavior and the files are those of upstream's
+// KubeletEnsureSecretPulledImages (KEP-2535).
 import { hash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, rmdirSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -51,7 +52,8 @@ function remove(directory: string, name: string): void {
   }
 }
 
-const isSameSecret = (a: ImagePullSecret, b: ImagePullSecret) => a.uid === b.uid && a.namespace === b.namespace && a.name === b.name;
+const isSameSecret = (a: ImagePullSecret, b: ImagePullSecret) =>
+  a.uid === b.uid && a.namespace === b.namespace && a.name === b.name;
 
 /** The directory of the records, relative to the kubelet's root. The name is upstream's. */
 export const IMAGE_MANAGER_DIR = "image_manager";
@@ -63,10 +65,17 @@ export interface VerificationSettings {
 
 /** Whether every pod may use an image that the kubelet did not pull. */
 function isExempt(settings: VerificationSettings, image: string, repository: string): boolean {
-  const { imagePullCredentialsVerificationPolicy: policy, preloadedImagesVerificationAllowlist: allowlist } = settings;
+  const {
+    imagePullCredentialsVerificationPolicy: policy,
+    preloadedImagesVerificationAllowlist: allowlist,
+  } = settings;
   if (policy !== "NeverVerifyAllowlistedImages") return policy !== "AlwaysVerify";
   const names = [repository, image.replace(/(:[^:/@]*)?(@.*)?$/, "")];
-  return names.some((name) => allowlist?.some((entry) => (entry.endsWith("/*") ? name.startsWith(entry.slice(0, -1)) : name === entry)));
+  return names.some((name) =>
+    allowlist?.some((entry) =>
+      entry.endsWith("/*") ? name.startsWith(entry.slice(0, -1)) : name === entry,
+    ),
+  );
 }
 
 export class PullRecords {
@@ -83,16 +92,28 @@ export class PullRecords {
     this.#pulledDir = join(dir, "pulled");
   }
 
-  /** Records the intent before a pull, so that the image counts as pulled even if the kubelet crashes. */
+  /**
+   * Records the intent before a pull, so that the image counts as pulled even if the kubelet
+   * crashes.
+   */
   recordPullIntent(image: string): void {
     this.#running.set(image, (this.#running.get(image) ?? 0) + 1);
     write(this.#pullingDir, image, { kind: "ImagePullIntent", apiVersion: API_VERSION, image });
   }
 
   /** Records the result of a pull: the image `ref` and the Secret that was used, if any. */
-  recordPullResult(image: string, repository: string, ref?: string, secret?: ImagePullSecret): void {
+  recordPullResult(
+    image: string,
+    repository: string,
+    ref?: string,
+    secret?: ImagePullSecret,
+  ): void {
     if (ref !== undefined)
-      this.#grant(repository, ref, secret === undefined ? { nodePodsAccessible: true } : { kubernetesSecrets: [secret] });
+      this.#grant(
+        repository,
+        ref,
+        secret === undefined ? { nodePodsAccessible: true } : { kubernetesSecrets: [secret] },
+      );
     const left = (this.#running.get(image) ?? 1) - 1;
     if (left > 0) this.#running.set(image, left);
     else {
@@ -101,18 +122,31 @@ export class PullRecords {
     }
   }
 
-  /** Whether a pod with these Secrets may use a local image without authenticating to the registry. */
-  isAccessible(image: string, repository: string, ref: string, secrets: readonly ImagePullSecret[]): boolean {
+  /**
+   * Whether a pod with these Secrets may use a local image without authenticating to the registry.
+   */
+  isAccessible(
+    image: string,
+    repository: string,
+    ref: string,
+    secrets: readonly ImagePullSecret[],
+  ): boolean {
     if (this.#settings.imagePullCredentialsVerificationPolicy === "NeverVerify") return true;
     const record = this.#record(ref);
     if (record === undefined)
-      return isExempt(this.#settings, image, repository) && readText(join(this.#pullingDir, fileName(image))) === undefined;
+      return (
+        isExempt(this.#settings, image, repository) &&
+        readText(join(this.#pullingDir, fileName(image))) === undefined
+      );
     const access = record.credentialMapping?.[repository];
     if (access?.nodePodsAccessible) return true;
     const known = access?.kubernetesSecrets ?? [];
     // Matches a copied Secret by hash, or a rotated Secret by identity.
-    const matching = secrets.find((s) => known.some((k) => k.credentialHash === s.credentialHash || isSameSecret(k, s)));
-    if (matching !== undefined && known.length < MAX_SECRETS) this.#grant(repository, ref, { kubernetesSecrets: [matching] });
+    const matching = secrets.find((s) =>
+      known.some((k) => k.credentialHash === s.credentialHash || isSameSecret(k, s)),
+    );
+    if (matching !== undefined && known.length < MAX_SECRETS)
+      this.#grant(repository, ref, { kubernetesSecrets: [matching] });
     return matching !== undefined;
   }
 
@@ -120,14 +154,22 @@ export class PullRecords {
   wasPulled(image: string, repository: string, ref: string): boolean {
     const record = this.#record(ref);
     const isPulling = existsSync(join(this.#pullingDir, fileName(image)));
-    return isPulling || (record !== undefined && (record.credentialMapping === undefined || repository in record.credentialMapping));
+    return (
+      isPulling ||
+      (record !== undefined &&
+        (record.credentialMapping === undefined || repository in record.credentialMapping))
+    );
   }
 
-  /** Deletes the records of images that are not in `presentImages`, except records written after `at` (milliseconds since the epoch). */
+  /**
+   * Deletes the records of images that are not in `presentImages`, except records written after
+   * `at` (milliseconds since the epoch).
+   */
   prune(presentImages: ReadonlySet<string>, at: number): void {
     const kept = new Set([...presentImages].map(fileName));
     for (const name of existsSync(this.#pulledDir) ? readdirSync(this.#pulledDir) : []) {
-      if (!kept.has(name) && statSync(join(this.#pulledDir, name)).mtimeMs < at) remove(this.#pulledDir, name);
+      if (!kept.has(name) && statSync(join(this.#pulledDir, name)).mtimeMs < at)
+        remove(this.#pulledDir, name);
     }
   }
 
@@ -135,8 +177,14 @@ export class PullRecords {
     try {
       return readJson<PulledRecord>(join(this.#pulledDir, fileName(ref)));
     } catch {
-      // A corrupt record still shows that the image was pulled, so credentials must be verified again.
-      return { kind: "ImagePulledRecord", apiVersion: API_VERSION, lastUpdatedTime: "", imageRef: ref };
+      // A corrupt record still shows that the image was pulled, so credentials must be verified
+      // again.
+      return {
+        kind: "ImagePulledRecord",
+        apiVersion: API_VERSION,
+        lastUpdatedTime: "",
+        imageRef: ref,
+      };
     }
   }
 
@@ -146,14 +194,26 @@ export class PullRecords {
     if (before?.nodePodsAccessible) return;
     const added = access.kubernetesSecrets ?? [];
     const known = before?.kubernetesSecrets ?? [];
-    if (added.length > 0 && added.every((s) => known.some((k) => isSameSecret(k, s) && k.credentialHash === s.credentialHash))) return;
-    const kubernetesSecrets = [...known.filter((k) => !added.some((s) => isSameSecret(k, s))), ...added];
+    if (
+      added.length > 0 &&
+      added.every((s) =>
+        known.some((k) => isSameSecret(k, s) && k.credentialHash === s.credentialHash),
+      )
+    )
+      return;
+    const kubernetesSecrets = [
+      ...known.filter((k) => !added.some((s) => isSameSecret(k, s))),
+      ...added,
+    ];
     const next: PulledRecord = {
       kind: "ImagePulledRecord",
       apiVersion: API_VERSION,
       lastUpdatedTime: timestamp(Date.now()),
       imageRef: ref,
-      credentialMapping: { ...record?.credentialMapping, [repository]: access.nodePodsAccessible ? access : { kubernetesSecrets } },
+      credentialMapping: {
+        ...record?.credentialMapping,
+        [repository]: access.nodePodsAccessible ? access : { kubernetesSecrets },
+      },
     };
     write(this.#pulledDir, ref, next);
   }

@@ -1,4 +1,7 @@
-import type { NodeServiceCapability_RPC_Type as Capability, Node } from "../../rpc/gen/csi/v1_pb.ts";
+import type {
+  NodeServiceCapability_RPC_Type as Capability,
+  Node,
+} from "../../rpc/gen/csi/v1_pb.ts";
 import type { Client } from "../../rpc/model/types.ts";
 
 /** A registered CSI driver. */

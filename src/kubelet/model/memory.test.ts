@@ -11,7 +11,10 @@ const node = (version: 1 | 2, more: Partial<NodeMemory> = {}): NodeMemory => ({
   ...more,
 });
 
-function sized(resources: coreV1.ResourceRequirements, spec: Partial<coreV1.PodSpec> = {}): [coreV1.Pod, coreV1.Container] {
+function sized(
+  resources: coreV1.ResourceRequirements,
+  spec: Partial<coreV1.PodSpec> = {},
+): [coreV1.Pod, coreV1.Container] {
   const container = { name: "c", resources };
   return [{ metadata: {}, spec: { containers: [container], ...spec } }, container];
 }
@@ -34,10 +37,23 @@ test("only Burstable containers get swap, in proportion to their memory request"
 
 test("only the cgroup files that the kernel has are set", () => {
   const controlsOn = (of: NodeMemory) => memoryControls(...sized(burstable), 100n, of);
-  expect(controlsOn(node(1))).toEqual({ unified: {}, memorySwapLimitInBytes: 100n, hugepageLimits: [] });
-  expect(controlsOn(node(2, { swap: 0 })).unified).toEqual({ "memory.swap.max": "0", "memory.oom.group": "1" });
-  expect(controlsOn(node(2, { singleProcessOOMKill: true })).unified).toEqual({ "memory.swap.max": String(GIB / 2) });
-  expect(controlsOn(node(2, { hasCgroupFile: () => false }))).toEqual({ unified: {}, memorySwapLimitInBytes: 0n, hugepageLimits: [] });
+  expect(controlsOn(node(1))).toEqual({
+    unified: {},
+    memorySwapLimitInBytes: 100n,
+    hugepageLimits: [],
+  });
+  expect(controlsOn(node(2, { swap: 0 })).unified).toEqual({
+    "memory.swap.max": "0",
+    "memory.oom.group": "1",
+  });
+  expect(controlsOn(node(2, { singleProcessOOMKill: true })).unified).toEqual({
+    "memory.swap.max": String(GIB / 2),
+  });
+  expect(controlsOn(node(2, { hasCgroupFile: () => false }))).toEqual({
+    unified: {},
+    memorySwapLimitInBytes: 0n,
+    hugepageLimits: [],
+  });
 });
 
 test("a container has the huge pages that it or its pod asks for, and none of other sizes", () => {
@@ -48,5 +64,9 @@ test("a container has the huge pages that it or its pod asks for, and none of ot
       { pageSize: "2MB", limit: 4n << 20n },
       { pageSize: "1GB", limit: 0n },
     ]);
-  expect([2 ** 16, 2 ** 25, 2 ** 34].map(hugePagesResource).map(cgroupPageSize)).toEqual(["64KB", "32MB", "16GB"]);
+  expect([2 ** 16, 2 ** 25, 2 ** 34].map(hugePagesResource).map(cgroupPageSize)).toEqual([
+    "64KB",
+    "32MB",
+    "16GB",
+  ]);
 });

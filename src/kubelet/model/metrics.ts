@@ -1,5 +1,5 @@
-// The kubelet's metrics. As upstream, they are process-wide, because certificate rotation, for example, starts before
-// the kubelet exists.
+// The kubelet's metrics. As upstream, they are process-wide, because certificate rotation, for
+// example, starts before the kubelet exists.
 import { defaultBuckets, exponentialBuckets, MetricSet } from "../../platform/metrics.ts";
 
 const set = new MetricSet();
@@ -10,20 +10,48 @@ export const metrics = {
   podStart: set.histogram(
     "kubelet_pod_start_duration_seconds",
     "Seconds from when the kubelet first sees a pod until the pod runs.",
-    [0.5, 1, 2, 3, 4, 5, 6, 8, 10, 20, 30, 45, 60, 120, 180, 240, 300, 360, 480, 600, 900, 1200, 1800, 2700, 3600],
+    [
+      0.5, 1, 2, 3, 4, 5, 6, 8, 10, 20, 30, 45, 60, 120, 180, 240, 300, 360, 480, 600, 900, 1200,
+      1800, 2700, 3600,
+    ],
   ),
-  podWorker: set.histogram("kubelet_pod_worker_duration_seconds", "Seconds to sync a pod, by create, update or sync.", defaultBuckets),
-  cgroups: set.histogram("kubelet_cgroup_manager_duration_seconds", "Seconds to create, update or destroy a cgroup.", defaultBuckets),
-  relist: set.histogram("kubelet_pleg_relist_duration_seconds", "Seconds to list all pods of the container runtime.", defaultBuckets),
-  relistInterval: set.histogram("kubelet_pleg_relist_interval_seconds", "Seconds between two lists of all pods.", defaultBuckets),
-  runtimeCalls: set.counter("kubelet_runtime_operations_total", "Calls to the container runtime, by operation."),
-  runtimeErrors: set.counter("kubelet_runtime_operations_errors_total", "Failed calls to the container runtime, by operation."),
+  podWorker: set.histogram(
+    "kubelet_pod_worker_duration_seconds",
+    "Seconds to sync a pod, by create, update or sync.",
+    defaultBuckets,
+  ),
+  cgroups: set.histogram(
+    "kubelet_cgroup_manager_duration_seconds",
+    "Seconds to create, update or destroy a cgroup.",
+    defaultBuckets,
+  ),
+  relist: set.histogram(
+    "kubelet_pleg_relist_duration_seconds",
+    "Seconds to list all pods of the container runtime.",
+    defaultBuckets,
+  ),
+  relistInterval: set.histogram(
+    "kubelet_pleg_relist_interval_seconds",
+    "Seconds between two lists of all pods.",
+    defaultBuckets,
+  ),
+  runtimeCalls: set.counter(
+    "kubelet_runtime_operations_total",
+    "Calls to the container runtime, by operation.",
+  ),
+  runtimeErrors: set.counter(
+    "kubelet_runtime_operations_errors_total",
+    "Failed calls to the container runtime, by operation.",
+  ),
   runtimeDuration: set.histogram(
     "kubelet_runtime_operations_duration_seconds",
     "Latency in seconds of calls to the container runtime, by operation.",
     exponentialBuckets(0.005, 2.5, 14),
   ),
-  listStreams: set.counter("kubelet_cri_list_streaming_total", "Streaming list calls to the container runtime, by operation and result."),
+  listStreams: set.counter(
+    "kubelet_cri_list_streaming_total",
+    "Streaming list calls to the container runtime, by operation and result.",
+  ),
   storage: set.histogram(
     "storage_operation_duration_seconds",
     "Seconds to mount or unmount a volume, by plugin and status.",
@@ -33,12 +61,21 @@ export const metrics = {
     "kubelet_certificate_manager_client_expiration_renew_errors",
     "Failed renewals of the client certificate.",
   ),
-  serverRenewErrors: set.counter("kubelet_server_expiration_renew_errors", "Failed renewals of the serving certificate."),
+  serverRenewErrors: set.counter(
+    "kubelet_server_expiration_renew_errors",
+    "Failed renewals of the serving certificate.",
+  ),
 };
 
 const ttls = {
-  client: set.gauge("kubelet_certificate_manager_client_ttl_seconds", "Seconds until the client certificate expires."),
-  server: set.gauge("kubelet_certificate_manager_server_ttl_seconds", "Seconds until the serving certificate expires."),
+  client: set.gauge(
+    "kubelet_certificate_manager_client_ttl_seconds",
+    "Seconds until the client certificate expires.",
+  ),
+  server: set.gauge(
+    "kubelet_certificate_manager_server_ttl_seconds",
+    "Seconds until the serving certificate expires.",
+  ),
 };
 
 /** When each certificate that the kubelet rotates expires, in milliseconds since the epoch. */

@@ -18,11 +18,11 @@ test.each([
 });
 
 test("a path has the usual name of the innermost directory that it is in", () => {
-  expect(["/data/kubelet/logs/a/0.log", "/data/kubelet/pods", "/data"].map((path) => paths.toWellKnownPath(path))).toEqual([
-    "/var/log/pods/a/0.log",
-    "/var/lib/kubelet/pods",
-    "/data",
-  ]);
+  expect(
+    ["/data/kubelet/logs/a/0.log", "/data/kubelet/pods", "/data"].map((path) =>
+      paths.toWellKnownPath(path),
+    ),
+  ).toEqual(["/var/log/pods/a/0.log", "/var/lib/kubelet/pods", "/data"]);
 });
 
 test("a directory of the machine contains the usual paths below it", () => {
@@ -33,6 +33,10 @@ test("a directory of the machine contains the usual paths below it", () => {
 });
 
 test("a data directory below a usual path is not translated twice", () => {
-  const nested = new NodePaths([{ wellKnownPath: "/var/lib/kubelet", perNodePath: "/var/lib/kubelet/node/kubelet" }]);
-  expect(nested.toPerNodePath("/var/lib/kubelet/node/kubelet/pods")).toBe("/var/lib/kubelet/node/kubelet/pods");
+  const nested = new NodePaths([
+    { wellKnownPath: "/var/lib/kubelet", perNodePath: "/var/lib/kubelet/node/kubelet" },
+  ]);
+  expect(nested.toPerNodePath("/var/lib/kubelet/node/kubelet/pods")).toBe(
+    "/var/lib/kubelet/node/kubelet/pods",
+  );
 });

@@ -1,4 +1,5 @@
-// Maps well-known host paths, such as /var/lib/kubelet, to per-node directories, because several nodes may share one machine.
+// Maps well-known host paths, such as /var/lib/kubelet, to per-node directories, because several
+// nodes may share one machine.
 import { join, relative, resolve } from "node:path";
 
 export interface PathMapping {
@@ -9,23 +10,33 @@ export interface PathMapping {
 }
 
 /** Whether `path` is `dir` or below it. Both are absolute and normalized. */
-export const isWithin = (path: string, dir: string): boolean => path === dir || path.startsWith(dir === "/" ? dir : `${dir}/`);
+export const isWithin = (path: string, dir: string): boolean =>
+  path === dir || path.startsWith(dir === "/" ? dir : `${dir}/`);
 
 export class NodePaths {
   readonly #mappings: readonly PathMapping[];
-  /** Creates an empty host directory at a well-known path, on which containers mount the per-node directory. Returns false on failure. */
+  /**
+   * Creates an empty host directory at a well-known path, on which containers mount the per-node
+   * directory. Returns false on failure.
+   */
   readonly ensureMountPoint: (wellKnownPath: string) => boolean;
 
   /** With no mappings, all paths are used unchanged. */
-  constructor(mappings: readonly PathMapping[] = [], ensureMountPoint: (wellKnownPath: string) => boolean = () => false) {
+  constructor(
+    mappings: readonly PathMapping[] = [],
+    ensureMountPoint: (wellKnownPath: string) => boolean = () => false,
+  ) {
     this.#mappings = mappings;
     this.ensureMountPoint = ensureMountPoint;
   }
 
-  /** Returns the mapping whose well-known directory contains `path`, a host path from a pod spec. */
+  /**
+   * Returns the mapping whose well-known directory contains `path`, a host path from a pod spec.
+   */
   mappingOf(path: string): PathMapping | undefined {
     const clean = resolve("/", path);
-    // Do not translate a path twice: a per-node directory may itself be inside a well-known directory.
+    // Do not translate a path twice: a per-node directory may itself be inside a well-known
+    // directory.
     if (this.#mappings.some(({ perNodePath }) => isWithin(clean, perNodePath))) return undefined;
     return this.#mappings.find(({ wellKnownPath }) => isWithin(clean, wellKnownPath));
   }
@@ -33,7 +44,9 @@ export class NodePaths {
   /** Translates a well-known path from a pod spec to its per-node location on the host. */
   toPerNodePath(path: string): string {
     const mapping = this.mappingOf(path);
-    return mapping ? join(mapping.perNodePath, relative(mapping.wellKnownPath, resolve("/", path))) : path;
+    return mapping
+      ? join(mapping.perNodePath, relative(mapping.wellKnownPath, resolve("/", path)))
+      : path;
   }
 
   /** Translates a per-node host path back to the well-known path that pods use. */
@@ -48,6 +61,8 @@ export class NodePaths {
   /** Returns the mappings whose well-known path is below a host directory, such as /var/log. */
   mappingsBelow(dir: string): PathMapping[] {
     const clean = resolve("/", dir);
-    return this.#mappings.filter(({ wellKnownPath }) => wellKnownPath !== clean && isWithin(wellKnownPath, clean));
+    return this.#mappings.filter(
+      ({ wellKnownPath }) => wellKnownPath !== clean && isWithin(wellKnownPath, clean),
+    );
   }
 }

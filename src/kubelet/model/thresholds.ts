@@ -1,4 +1,5 @@
-// Parses and evaluates eviction thresholds such as --eviction-hard (upstream's pkg/kubelet/eviction). Pure.
+// Parses and evaluates eviction thresholds such as --eviction-hard (upstream's
+// pkg/kubelet/eviction). Pure.
 import { parseDuration } from "../../api/codec/time.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { canonicalQuantity, compareQuantity, fromValue, toValue } from "../../api/quantity.ts";
@@ -40,16 +41,22 @@ export interface ThresholdSettings {
   evictionMinimumReclaim: Readonly<Record<string, string>>;
 }
 
-/** Validates a signal name. The containerfs.* signals, which upstream derives from nodefs and imagefs, are not supported. */
+/**
+ * Validates a signal name. The containerfs.* signals, which upstream derives from nodefs and
+ * imagefs, are not supported.
+ */
 function signalOf(name: string): Signal {
   if (Object.hasOwn(signals, name)) return name as Signal;
-  throw new Error(`unsupported eviction signal ${name}; supported signals are ${Object.keys(signals).join(", ")}`);
+  throw new Error(
+    `unsupported eviction signal ${name}; supported signals are ${Object.keys(signals).join(", ")}`,
+  );
 }
 
 const parsePercentage = (text: string): number | undefined => {
   if (!text.endsWith("%")) return undefined;
   const percent = Number(text.slice(0, -1));
-  if (text.length < 2 || Number.isNaN(percent)) throw new Error(`invalid percentage ${JSON.stringify(text)}`);
+  if (text.length < 2 || Number.isNaN(percent))
+    throw new Error(`invalid percentage ${JSON.stringify(text)}`);
   return percent / 100;
 };
 
@@ -57,20 +64,25 @@ function threshold(name: string, text: string, gracePeriod: number): Threshold[]
   const signal = signalOf(name);
   const fraction = parsePercentage(text);
   if (fraction === undefined) {
-    if (compareQuantity(text, 0) <= 0) throw new Error(`eviction threshold ${signal} must be positive: ${text}`);
+    if (compareQuantity(text, 0) <= 0)
+      throw new Error(`eviction threshold ${signal} must be positive: ${text}`);
     return [{ signal, value: canonicalQuantity(text), gracePeriod }];
   }
-  if (fraction < 0) throw new Error(`eviction percentage threshold ${signal} must be >= 0%: ${text}`);
-  if (fraction > 1) throw new Error(`eviction percentage threshold ${signal} must be <= 100%: ${text}`);
+  if (fraction < 0)
+    throw new Error(`eviction percentage threshold ${signal} must be >= 0%: ${text}`);
+  if (fraction > 1)
+    throw new Error(`eviction percentage threshold ${signal} must be <= 100%: ${text}`);
   // 0% and 100% disable the threshold.
   return fraction === 0 || fraction === 1 ? [] : [{ signal, value: fraction, gracePeriod }];
 }
 
 function graceOf(signal: string, periods: Readonly<Record<string, string>>): number {
   const text = periods[signal];
-  if (text === undefined) throw new Error(`grace period must be specified for the soft eviction threshold ${signal}`);
+  if (text === undefined)
+    throw new Error(`grace period must be specified for the soft eviction threshold ${signal}`);
   const grace = parseDuration(text) / 1e6;
-  if (grace < 0) throw new Error(`invalid eviction grace period specified: ${text}, must be a positive value`);
+  if (grace < 0)
+    throw new Error(`invalid eviction grace period specified: ${text}, must be a positive value`);
   return grace;
 }
 
@@ -88,7 +100,9 @@ export function thresholdsOf(settings: ThresholdSettings): Threshold[] {
   );
   const all = [
     ...Object.entries(evictionHard).flatMap(([name, text]) => threshold(name, text, 0)),
-    ...Object.entries(evictionSoft).flatMap(([name, text]) => threshold(name, text, graceOf(name, evictionSoftGracePeriod))),
+    ...Object.entries(evictionSoft).flatMap(([name, text]) =>
+      threshold(name, text, graceOf(name, evictionSoftGracePeriod)),
+    ),
   ];
   return all.map((t) => (reclaim.has(t.signal) ? { ...t, minReclaim: reclaim.get(t.signal)! } : t));
 }
@@ -114,12 +128,20 @@ export const resolveThresholdValue = (value: ThresholdValue, capacity: number): 
 
 /** Formats an amount for messages. */
 export const formatAmount = (resource: string, amount: number): string =>
-  fromValue(Math.trunc(amount), resource === "pids" || resource === "inodes" ? "DecimalSI" : "BinarySI");
+  fromValue(
+    Math.trunc(amount),
+    resource === "pids" || resource === "inodes" ? "DecimalSI" : "BinarySI",
+  );
 
-function isMet({ signal, value, minReclaim }: Threshold, observations: Observations, withReclaim: boolean): boolean {
+function isMet(
+  { signal, value, minReclaim }: Threshold,
+  observations: Observations,
+  withReclaim: boolean,
+): boolean {
   const at = observations[signal];
   if (!at) return false;
-  const reclaim = withReclaim && minReclaim !== undefined ? resolveThresholdValue(minReclaim, at.capacity) : 0;
+  const reclaim =
+    withReclaim && minReclaim !== undefined ? resolveThresholdValue(minReclaim, at.capacity) : 0;
   return resolveThresholdValue(value, at.capacity) + reclaim > at.available;
 }
 
@@ -141,7 +163,10 @@ export class PressureTracker {
   #thresholdsMet: Threshold[] = [];
   readonly #lastSeen = new Map<coreV1.NodeConditionType, number>();
 
-  /** @param transition milliseconds for which a pressure condition stays true after its threshold was last met */
+  /**
+   * @param transition milliseconds for which a pressure condition stays true after its threshold
+   *   was last met
+   */
   constructor(thresholds: readonly Threshold[], transition: number) {
     this.#thresholds = thresholds;
     this.#transitionPeriod = transition;
@@ -150,16 +175,31 @@ export class PressureTracker {
   synchronize(observations: Observations, now: number): ThresholdEvaluation {
     const previouslyMet = new Set(this.#thresholdsMet.map(keyOf));
     const met = this.#thresholds.filter(
-      (t) => isMet(t, observations, false) || (previouslyMet.has(keyOf(t)) && isMet(t, observations, true)),
+      (t) =>
+        isMet(t, observations, false) ||
+        (previouslyMet.has(keyOf(t)) && isMet(t, observations, true)),
     );
-    this.#firstObservedAt = new Map(met.map((t) => [keyOf(t), { threshold: t, at: this.#firstObservedAt.get(keyOf(t))?.at ?? now }]));
+    this.#firstObservedAt = new Map(
+      met.map((t) => [
+        keyOf(t),
+        { threshold: t, at: this.#firstObservedAt.get(keyOf(t))?.at ?? now },
+      ]),
+    );
     for (const { signal } of met) this.#lastSeen.set(signals[signal].condition, now);
-    const conditions = [...this.#lastSeen].filter(([, at]) => now - at < this.#transitionPeriod || at === now).map(([type]) => type);
+    const conditions = [...this.#lastSeen]
+      .filter(([, at]) => now - at < this.#transitionPeriod || at === now)
+      .map(([type]) => type);
     this.#thresholdsMet = [...this.#firstObservedAt.values()]
       .filter(({ threshold: t, at }) => now - at >= t.gracePeriod)
       .map(({ threshold: t }) => t);
     const isMemory = (t: Threshold) => signals[t.signal].resource === "memory";
-    return { conditions, thresholdsMet: [...this.#thresholdsMet.filter(isMemory), ...this.#thresholdsMet.filter((t) => !isMemory(t))] };
+    return {
+      conditions,
+      thresholdsMet: [
+        ...this.#thresholdsMet.filter(isMemory),
+        ...this.#thresholdsMet.filter((t) => !isMemory(t)),
+      ],
+    };
   }
 
   /** Whether reclaiming resources has cleared all thresholds. */

@@ -91,18 +91,24 @@ test.each([
   ["NetworkReady", "False"],
   ["ContainerdHasNoDeprecationWarnings", "True"],
 ])("while the runtime's condition %s is false, Ready is %s", async (type, expected) => {
-  const response = create(StatusResponseSchema, { status: { conditions: [{ type, status: false }] } });
+  const response = create(StatusResponseSchema, {
+    status: { conditions: [{ type, status: false }] },
+  });
   using _status = spyOn(cri.runtime, "status").mockResolvedValue(response);
   await agent.update();
   expect(await ready()).toBe(expected);
 });
 
 test("a node stays ready while its runtime is slow, for half a minute", async () => {
-  using _status = spyOn(cri.runtime, "status").mockImplementation(() => Promise.reject(new RpcError(Code.DeadlineExceeded, "too late")));
+  using _status = spyOn(cri.runtime, "status").mockImplementation(() =>
+    Promise.reject(new RpcError(Code.DeadlineExceeded, "too late")),
+  );
   await agent.update();
   expect(agent.notReadyReasons).toEqual([]);
   clock.advance(31_000);
-  await eventually(() => expect(agent.notReadyReasons).toEqual([expect.stringContaining("container runtime is down")]));
+  await eventually(() =>
+    expect(agent.notReadyReasons).toEqual([expect.stringContaining("container runtime is down")]),
+  );
 });
 
 test("the Node follows the machine's address", async () => {
@@ -110,11 +116,15 @@ test("the Node follows the machine's address", async () => {
   // The first call may join an update that is under way.
   await agent.update();
   await agent.update();
-  expect((await api.get<coreV1.Node>(target)).status!.addresses).toContainEqual({ type: "InternalIP", address });
+  expect((await api.get<coreV1.Node>(target)).status!.addresses).toContainEqual({
+    type: "InternalIP",
+    address,
+  });
 });
 
 test("retries of the Lease do not multiply while its namespace is missing", async () => {
-  const missing = () => Promise.reject(notFound({ group: "", resource: "namespaces" }, "kube-node-lease"));
+  const missing = () =>
+    Promise.reject(notFound({ group: "", resource: "namespaces" }, "kube-node-lease"));
   using _patch = spyOn(api, "patch").mockImplementation(missing);
   using create = spyOn(api, "create").mockImplementation(missing);
   for (let step = 0; step < 300; step++) {

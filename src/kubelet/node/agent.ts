@@ -21,13 +21,19 @@ const LEASE_RETRY_DELAY = 200;
 const STATUS_PERIOD = 10_000;
 /** Milliseconds between reports of an unchanged status. */
 const REPORT_PERIOD = 300_000;
-/** Milliseconds to reuse the runtime's last status while Status calls time out, as upstream. A NotReady node loses its endpoints. */
+/**
+ * Milliseconds to reuse the runtime's last status while Status calls time out, as upstream. A
+ * NotReady node loses its endpoints.
+ */
 const MAX_RUNTIME_STATUS_AGE = 30_000;
 const INITIAL_RETRY_DELAY = 20;
 const MAX_RETRY_DELAY = 2000;
 const MAX_IMAGES = 50;
 
-/** The CRI's required conditions, with the message for each. Others, such as ContainerdHasNoDeprecationWarnings, only inform. */
+/**
+ * The CRI's required conditions, with the message for each. Others, such as
+ * ContainerdHasNoDeprecationWarnings, only inform.
+ */
 const requiredConditions: ReadonlyMap<string, string> = new Map([
   ["RuntimeReady", "container runtime not ready"],
   ["NetworkReady", "container runtime network not ready"],
@@ -89,7 +95,9 @@ export class NodeAgent {
     this.#o = options;
   }
 
-  /** The reasons why the node is not ready. Empty once it is ready and the API server knows that. */
+  /**
+   * The reasons why the node is not ready. Empty once it is ready and the API server knows that.
+   */
   get notReadyReasons(): string[] {
     return this.#ready ? [] : [...this.#runtimeProblems, ...this.#o.notReadyReasons()];
   }
@@ -108,7 +116,10 @@ export class NodeAgent {
     try {
       return await this.#get();
     } catch (error) {
-      this.#o.log.warn("Failed to get node from API server; using the cached copy", { node: this.#o.name, err: error });
+      this.#o.log.warn("Failed to get node from API server; using the cached copy", {
+        node: this.#o.name,
+        err: error,
+      });
       return this.cachedNode;
     }
   }
@@ -137,7 +148,10 @@ export class NodeAgent {
     }
   }
 
-  /** Updates the status until the node is ready. The runtime's network may become ready a little later than the runtime. */
+  /**
+   * Updates the status until the node is ready. The runtime's network may become ready a little
+   * later than the runtime.
+   */
   async #untilReady(): Promise<void> {
     let delay = INITIAL_RETRY_DELAY;
     while (!this.#stop.signal.aborted) {
@@ -155,17 +169,28 @@ export class NodeAgent {
       this.#lastRuntimeResponse = this.#o.clock.elapsed();
       for (const c of response.status?.conditions ?? []) {
         const what = requiredConditions.get(c.type);
-        if (what && !c.status) problems.push(`${what}: ${c.type}=false reason:${c.reason} message:${c.message}`);
+        if (what && !c.status)
+          problems.push(`${what}: ${c.type}=false reason:${c.reason} message:${c.message}`);
       }
       this.#handlers = response.runtimeHandlers.map((h) => ({
         name: h.name,
         ...(h.features
-          ? { features: { recursiveReadOnlyMounts: h.features.recursiveReadOnlyMounts, userNamespaces: h.features.userNamespaces } }
+          ? {
+              features: {
+                recursiveReadOnlyMounts: h.features.recursiveReadOnlyMounts,
+                userNamespaces: h.features.userNamespaces,
+              },
+            }
           : {}),
       }));
-      if (response.features) this.#features = { supplementalGroupsPolicy: response.features.supplementalGroupsPolicy };
+      if (response.features)
+        this.#features = { supplementalGroupsPolicy: response.features.supplementalGroupsPolicy };
     } catch (error) {
-      if (isDeadlineExceeded(error) && this.#o.clock.elapsed() - this.#lastRuntimeResponse < MAX_RUNTIME_STATUS_AGE) return;
+      if (
+        isDeadlineExceeded(error) &&
+        this.#o.clock.elapsed() - this.#lastRuntimeResponse < MAX_RUNTIME_STATUS_AGE
+      )
+        return;
       problems.push(`container runtime is down: ${formatRpcError(error)}`);
     }
     this.#runtimeProblems = problems;
@@ -179,7 +204,10 @@ export class NodeAgent {
     try {
       const { images } = await this.#o.cri.image.listImages({}, { timeout: 5000 });
       this.#images = images
-        .map((i) => ({ names: [...i.repoDigests, ...i.repoTags].slice(0, 5), sizeBytes: Number(i.size) }))
+        .map((i) => ({
+          names: [...i.repoDigests, ...i.repoTags].slice(0, 5),
+          sizeBytes: Number(i.size),
+        }))
         .filter((i) => i.names.length > 0)
         .sort((a, b) => b.sizeBytes - a.sizeBytes)
         .slice(0, MAX_IMAGES);
@@ -223,10 +251,16 @@ export class NodeAgent {
         this.#node = this.#o.register ? await this.#createOrUpdate() : await this.#get();
         await this.#updatePodCidr();
         const ready = this.#node.status?.conditions?.find((c) => c.type === "Ready");
-        this.#lastReport = this.#o.register && ready?.status === "True" ? this.#o.clock.elapsed() : Number.NEGATIVE_INFINITY;
+        this.#lastReport =
+          this.#o.register && ready?.status === "True"
+            ? this.#o.clock.elapsed()
+            : Number.NEGATIVE_INFINITY;
         return;
       } catch (error) {
-        this.#o.log.warn("Unable to register node with API server", { node: this.#o.name, err: error });
+        this.#o.log.warn("Unable to register node with API server", {
+          node: this.#o.name,
+          err: error,
+        });
         await wait(this.#o.clock, delay, this.#stop.signal, UNREF);
         delay = Math.min(MAX_RETRY_DELAY, delay * 1.5);
       }
@@ -240,15 +274,18 @@ export class NodeAgent {
   async #createOrUpdate(): Promise<coreV1.Node> {
     let existing: coreV1.Node;
     try {
-      // Get before create. A create calls admission webhooks even if the Node exists, and a webhook's pod may be waiting for this kubelet.
+      // Get before create. A create calls admission webhooks even if the Node exists, and a
+      // webhook's pod may be waiting for this kubelet.
       existing = await this.#get();
     } catch (error) {
       if (!isNotFound(error)) throw error;
       const podCIDR = (await this.#o.isPodCidrFree?.()) === false ? undefined : this.#o.podCIDR;
-      return this.#o.transport.create<coreV1.Node>(nodes, nodeObject({ ...this.#input(), podCIDR })).catch((cause: unknown) => {
-        if (!isAlreadyExists(cause)) throw cause;
-        return this.#createOrUpdate();
-      });
+      return this.#o.transport
+        .create<coreV1.Node>(nodes, nodeObject({ ...this.#input(), podCIDR }))
+        .catch((cause: unknown) => {
+          if (!isAlreadyExists(cause)) throw cause;
+          return this.#createOrUpdate();
+        });
     }
     const labels = { ...existing.metadata.labels, ...nodeLabels(this.#input()) };
     const changed = Object.entries(labels).some(([k, v]) => existing.metadata.labels?.[k] !== v);
@@ -278,20 +315,33 @@ export class NodeAgent {
 
   async #update(): Promise<void> {
     try {
-      // Fetch the Node each time, because the node lifecycle controller sets conditions to Unknown after missed heartbeats.
+      // Fetch the Node each time, because the node lifecycle controller sets conditions to Unknown
+      // after missed heartbeats.
       const node = this.#get();
-      await Promise.allSettled([node, this.#checkRuntime(), this.#listImages(), this.#listVolumes()]);
+      await Promise.allSettled([
+        node,
+        this.#checkRuntime(),
+        this.#listImages(),
+        this.#listVolumes(),
+      ]);
       this.#node = await node;
       const { ips, findIP } = this.#o;
       if (findIP) ips[0] = findIP(ips[0]!);
       const input = this.#input();
       const before = this.#node.status ?? {};
       const status = nodeStatus(input, before);
-      if (statusChanged(before, status) || this.#o.clock.elapsed() - this.#lastReport > REPORT_PERIOD) {
+      if (
+        statusChanged(before, status) ||
+        this.#o.clock.elapsed() - this.#lastReport > REPORT_PERIOD
+      ) {
         // Conditions are merged by type, so that those of other writers are kept.
-        this.#node = await this.#o.transport.patch<coreV1.Node>({ ...nodes, name: this.#o.name, subresource: "status" }, "strategic", {
-          status: { ...status, addresses: [{ $patch: "replace" }, ...(status.addresses ?? [])] },
-        });
+        this.#node = await this.#o.transport.patch<coreV1.Node>(
+          { ...nodes, name: this.#o.name, subresource: "status" },
+          "strategic",
+          {
+            status: { ...status, addresses: [{ $patch: "replace" }, ...(status.addresses ?? [])] },
+          },
+        );
         this.#lastReport = this.#o.clock.elapsed();
       }
       await this.#updatePodCidr();
@@ -307,9 +357,15 @@ export class NodeAgent {
 
   /** Sends the node's pod CIDRs to the runtime. */
   async #updatePodCidr(): Promise<void> {
-    const cidr = (this.#node?.spec.podCIDRs ?? []).join(",") || this.#node?.spec.podCIDR || this.#o.podCIDR || "";
+    const cidr =
+      (this.#node?.spec.podCIDRs ?? []).join(",") ||
+      this.#node?.spec.podCIDR ||
+      this.#o.podCIDR ||
+      "";
     if (cidr === "" || cidr === this.#podCidr) return;
-    await this.#o.cri.runtime.updateRuntimeConfig({ runtimeConfig: { networkConfig: { podCidr: cidr } } });
+    await this.#o.cri.runtime.updateRuntimeConfig({
+      runtimeConfig: { networkConfig: { podCidr: cidr } },
+    });
     this.#podCidr = cidr;
   }
 
@@ -333,7 +389,12 @@ export class NodeAgent {
 
   #event(reason: string, message: string, type: EventType = "Normal"): void {
     this.#o.events.event(
-      { kind: "Node", name: this.#o.name, uid: this.#node?.metadata.uid ?? this.#o.name, apiVersion: "v1" },
+      {
+        kind: "Node",
+        name: this.#o.name,
+        uid: this.#node?.metadata.uid ?? this.#o.name,
+        apiVersion: "v1",
+      },
       type,
       reason,
       message,
@@ -345,7 +406,9 @@ export class NodeAgent {
     const target = { ...leases, namespace: LEASE_NAMESPACE, name };
     const renewTime = microTimestamp(this.#o.clock.now());
     try {
-      await transport.patch(target, "merge", { spec: { holderIdentity: name, leaseDurationSeconds: LEASE_SECONDS, renewTime } });
+      await transport.patch(target, "merge", {
+        spec: { holderIdentity: name, leaseDurationSeconds: LEASE_SECONDS, renewTime },
+      });
     } catch (error) {
       if (!isNotFound(error)) return this.#leaseError(error);
       const uid = this.#node?.metadata.uid;

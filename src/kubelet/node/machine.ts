@@ -31,11 +31,16 @@ export const architecture = architectures[process.arch] ?? process.arch;
 
 /** @param directory the sysfs hugepages directory of the machine or of a NUMA node */
 export function hugePagesIn(directory: string): HugePages {
-  const sizes = (existsSync(directory) ? readdirSync(directory) : []).flatMap((name) => /^hugepages-(\d+)kB$/.exec(name)?.[1] ?? []);
+  const sizes = (existsSync(directory) ? readdirSync(directory) : []).flatMap(
+    (name) => /^hugepages-(\d+)kB$/.exec(name)?.[1] ?? [],
+  );
   return Object.fromEntries(
     sizes.map((kB) => {
       const size = Number(kB) * 1024;
-      return [hugePagesResource(size), size * Number(read(`${directory}/hugepages-${kB}kB/nr_hugepages`) ?? 0)];
+      return [
+        hugePagesResource(size),
+        size * Number(read(`${directory}/hugepages-${kB}kB/nr_hugepages`) ?? 0),
+      ];
     }),
   );
 }
@@ -67,17 +72,30 @@ export function readMachineInfo(version: KubernetesVersion = DEFAULT_VERSION): M
 }
 
 /** Returns the capacity and free space of the file system that holds a path. */
-export function fileSystemCapacity(path: string): { total: number; available: number; inodes: number; inodesFree: number } {
+export function fileSystemCapacity(path: string): {
+  total: number;
+  available: number;
+  inodes: number;
+  inodesFree: number;
+} {
   const s = statfsSync(path);
-  return { total: s.blocks * s.bsize, available: s.bavail * s.bsize, inodes: s.files, inodesFree: s.ffree };
+  return {
+    total: s.blocks * s.bsize,
+    available: s.bavail * s.bsize,
+    inodes: s.files,
+    inodesFree: s.ffree,
+  };
 }
 
-/** The address of the default route's interface, or else `before`, or else any non-loopback address. */
+/**
+ * The address of the default route's interface, or else `before`, or else any non-loopback address.
+ */
 export function defaultIP(before?: string): string {
   const routes = (read("/proc/net/route") ?? "").split("\n").slice(1);
   const via = routes.map((r) => r.split("\t")).find((r) => r[1] === "00000000")?.[0];
   const all = networkInterfaces();
-  const pick = (name: string) => all[name]?.find((a) => !a.internal && a.family === "IPv4")?.address;
+  const pick = (name: string) =>
+    all[name]?.find((a) => !a.internal && a.family === "IPv4")?.address;
   const first = (via ? pick(via) : undefined) ?? before;
   if (first) return first;
   for (const name of Object.keys(all)) {

@@ -14,7 +14,12 @@ test("allocatable excludes system-reserved, kube-reserved and hard eviction thre
     { signal: "nodefs.available", value: 0.1, gracePeriod: 0 },
     { signal: "imagefs.available", value: 0.5, gracePeriod: 0 },
   ] as const;
-  expect(allocatable(capacity, given, thresholds)).toEqual({ cpu: "3500m", memory: "6Gi", "ephemeral-storage": "89Gi", pods: "110" });
+  expect(allocatable(capacity, given, thresholds)).toEqual({
+    cpu: "3500m",
+    memory: "6Gi",
+    "ephemeral-storage": "89Gi",
+    pods: "110",
+  });
 });
 
 test("reservations cannot exceed the capacity", () => {

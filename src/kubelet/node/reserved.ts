@@ -1,6 +1,13 @@
-// Computes node allocatable from capacity and reservations (upstream's pkg/kubelet/cm/node_container_manager).
+// Computes node allocatable from capacity and reservations (upstream's
+// pkg/kubelet/cm/node_container_manager).
 
-import { addQuantity, compareQuantity, fromValue, subtractQuantity, toBytes } from "../../api/quantity.ts";
+import {
+  addQuantity,
+  compareQuantity,
+  fromValue,
+  subtractQuantity,
+  toBytes,
+} from "../../api/quantity.ts";
 import { isHugePages } from "../../api/validation/resource-names.ts";
 import { resolveThresholdValue, type Threshold } from "../model/thresholds.ts";
 
@@ -21,11 +28,19 @@ function minus(capacity: ResourceList, name: Reservable, reserved: string): stri
 }
 
 /** Returns all reservations. An explicit CPU set overrides the reserved CPU amounts. */
-export const reservations = (amounts: readonly ResourceList[], cpus: readonly number[]): readonly ResourceList[] =>
-  cpus.length === 0 ? amounts : [...amounts.map((list) => ({ ...list, cpu: "0" })), { cpu: String(cpus.length) }];
+export const reservations = (
+  amounts: readonly ResourceList[],
+  cpus: readonly number[],
+): readonly ResourceList[] =>
+  cpus.length === 0
+    ? amounts
+    : [...amounts.map((list) => ({ ...list, cpu: "0" })), { cpu: String(cpus.length) }];
 
 /** Returns capacity minus system-reserved and kube-reserved. Throws if they exceed the capacity. */
-export function unreservedCapacity(capacity: ResourceList, reserved: readonly ResourceList[]): Record<string, string> {
+export function unreservedCapacity(
+  capacity: ResourceList,
+  reserved: readonly ResourceList[],
+): Record<string, string> {
   const result = { ...capacity };
   for (const name of reservable) {
     const sum = reserved.reduce((total, list) => addQuantity(total, list[name] ?? "0"), "0");
@@ -48,7 +63,11 @@ export function allocatable(
   for (const { signal, value, gracePeriod } of thresholds) {
     const name = resourceBySignal[signal];
     if (!name || gracePeriod > 0) continue;
-    result[name] = minus(result, name, fromValue(resolveThresholdValue(value, toBytes(capacity[name]!)), "BinarySI"));
+    result[name] = minus(
+      result,
+      name,
+      fromValue(resolveThresholdValue(value, toBytes(capacity[name]!)), "BinarySI"),
+    );
   }
   // Preallocated huge pages are not available as memory.
   for (const [name, bytes] of Object.entries(capacity))

@@ -1,4 +1,5 @@
-// The Node object: labels, capacity, conditions (upstream's pkg/kubelet/nodestatus). Pure: agent.ts collects the inputs.
+// The Node object: labels, capacity, conditions (upstream's pkg/kubelet/nodestatus). Pure: agent.ts
+// collects the inputs.
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -38,11 +39,18 @@ export interface NodeInput {
 
 const Ki = (bytes: number) => `${Math.floor(bytes / 1024)}Ki`;
 
-export function capacity(input: Pick<NodeInput, "machine" | "storage" | "maxPods">): Record<string, string> {
+export function capacity(
+  input: Pick<NodeInput, "machine" | "storage" | "maxPods">,
+): Record<string, string> {
   return {
     cpu: String(input.machine.cpus),
     "ephemeral-storage": Ki(input.storage),
-    ...Object.fromEntries(Object.entries(input.machine.hugePages).map(([name, bytes]) => [name, fromValue(bytes, "BinarySI")])),
+    ...Object.fromEntries(
+      Object.entries(input.machine.hugePages).map(([name, bytes]) => [
+        name,
+        fromValue(bytes, "BinarySI"),
+      ]),
+    ),
     memory: Ki(input.machine.memory),
     pods: String(input.maxPods),
   };
@@ -65,7 +73,10 @@ function pressure(
   };
 }
 
-export function conditions(input: NodeInput, before: readonly coreV1.NodeCondition[]): coreV1.NodeCondition[] {
+export function conditions(
+  input: NodeInput,
+  before: readonly coreV1.NodeCondition[],
+): coreV1.NodeCondition[] {
   const ready = input.notReadyReasons.length === 0;
   const drafts: Draft[] = [
     pressure(
@@ -99,7 +110,8 @@ export function conditions(input: NodeInput, before: readonly coreV1.NodeConditi
     return {
       ...d,
       lastHeartbeatTime: now,
-      lastTransitionTime: old?.status === d.status && old.lastTransitionTime ? old.lastTransitionTime : now,
+      lastTransitionTime:
+        old?.status === d.status && old.lastTransitionTime ? old.lastTransitionTime : now,
     };
   });
   return [...own, ...before.filter((c) => !own.some((o) => o.type === c.type))];
@@ -107,9 +119,13 @@ export function conditions(input: NodeInput, before: readonly coreV1.NodeConditi
 
 export function nodeStatus(input: NodeInput, before: coreV1.NodeStatus = {}): coreV1.NodeStatus {
   // Users advertise an extended resource by adding it to the capacity.
-  const extended = Object.fromEntries(Object.entries(before.capacity ?? {}).filter(([name]) => !isNativeResource(name)));
+  const extended = Object.fromEntries(
+    Object.entries(before.capacity ?? {}).filter(([name]) => !isNativeResource(name)),
+  );
   const removed = Object.fromEntries(
-    Object.keys(before.allocatable ?? {}).flatMap((name) => (isNativeResource(name) ? [] : [[name, "0"]])),
+    Object.keys(before.allocatable ?? {}).flatMap((name) =>
+      isNativeResource(name) ? [] : [[name, "0"]],
+    ),
   );
   return {
     ...before,
@@ -123,14 +139,20 @@ export function nodeStatus(input: NodeInput, before: coreV1.NodeStatus = {}): co
     daemonEndpoints: { kubeletEndpoint: { Port: input.port } },
     nodeInfo: { ...input.machine.info, containerRuntimeVersion: input.runtimeVersion },
     images: input.images,
-    ...(input.volumesInUse.length > 0 || before.volumesInUse?.length ? { volumesInUse: [...input.volumesInUse] } : {}),
+    ...(input.volumesInUse.length > 0 || before.volumesInUse?.length
+      ? { volumesInUse: [...input.volumesInUse] }
+      : {}),
     ...(input.runtimeHandlers.length > 0 ? { runtimeHandlers: input.runtimeHandlers } : {}),
     ...(input.features ? { features: input.features } : {}),
-    ...(input.declaredFeatures?.length || before.declaredFeatures?.length ? { declaredFeatures: [...(input.declaredFeatures ?? [])] } : {}),
+    ...(input.declaredFeatures?.length || before.declaredFeatures?.length
+      ? { declaredFeatures: [...(input.declaredFeatures ?? [])] }
+      : {}),
   };
 }
 
-export function nodeLabels(input: Pick<NodeInput, "name" | "machine" | "labels">): Record<string, string> {
+export function nodeLabels(
+  input: Pick<NodeInput, "name" | "machine" | "labels">,
+): Record<string, string> {
   const { operatingSystem, architecture } = input.machine.info;
   return {
     "beta.kubernetes.io/arch": architecture,
@@ -155,7 +177,9 @@ export function nodeObject(input: NodeInput): coreV1.Node {
       ...(input.providerID ? { providerID: input.providerID } : {}),
       ...(input.taints.length > 0 ? { taints: [...input.taints] } : {}),
       ...(input.unschedulable ? { unschedulable: true } : {}),
-      ...(input.podCIDR ? { podCIDR: input.podCIDR.split(",")[0]!, podCIDRs: input.podCIDR.split(",") } : {}),
+      ...(input.podCIDR
+        ? { podCIDR: input.podCIDR.split(",")[0]!, podCIDRs: input.podCIDR.split(",") }
+        : {}),
     },
     status: nodeStatus(input),
   };
@@ -165,7 +189,9 @@ export function nodeObject(input: NodeInput): coreV1.Node {
 export function statusChanged(a: coreV1.NodeStatus, b: coreV1.NodeStatus): boolean {
   const strip = (s: coreV1.NodeStatus) => ({
     ...s,
-    conditions: Object.fromEntries((s.conditions ?? []).map(({ lastHeartbeatTime: _, ...c }) => [c.type, c])),
+    conditions: Object.fromEntries(
+      (s.conditions ?? []).map(({ lastHeartbeatTime: _, ...c }) => [c.type, c]),
+    ),
   });
   return !deepEqual(strip(a), strip(b));
 }

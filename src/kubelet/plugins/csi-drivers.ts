@@ -1,5 +1,5 @@
-// Tracks registered CSI drivers, and publishes them in the CSINode and the Node's annotation and labels (upstream's
-// pkg/volume/csi/nodeinfomanager).
+// Tracks registered CSI drivers, and publishes them in the CSINode and the Node's annotation and
+// labels (upstream's pkg/volume/csi/nodeinfomanager).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
 import { isNotFound } from "../../api/status.ts";
@@ -24,9 +24,13 @@ interface Registered extends CsiDriver {
 
 /** Returns the highest CSI version that both sides support, or throws. */
 function checkedVersion({ name, versions }: PluginInfo): string {
-  const supported = versions.filter((v) => /^v?1(\.\d+)*$/.test(v)).sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
+  const supported = versions
+    .filter((v) => /^v?1(\.\d+)*$/.test(v))
+    .sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
   if (supported.length === 0)
-    throw new Error(`CSI driver ${JSON.stringify(name)}: none of the versions ${JSON.stringify(versions)} is supported, only 1.x`);
+    throw new Error(
+      `CSI driver ${JSON.stringify(name)}: none of the versions ${JSON.stringify(versions)} is supported, only 1.x`,
+    );
   return supported.at(-1)!;
 }
 
@@ -44,7 +48,10 @@ export class CsiDrivers implements PluginHandler {
     this.#nodeName = nodeName;
   }
 
-  /** Creates the CSINode, which every node has even without drivers. After a failure, the next call tries again. */
+  /**
+   * Creates the CSINode, which every node has even without drivers. After a failure, the next call
+   * tries again.
+   */
   ensureCsiNode(): Promise<void> {
     this.#csiNode ??= this.#updateCsiNode("", undefined).catch((error: unknown) => {
       this.#csiNode = undefined;
@@ -56,7 +63,8 @@ export class CsiDrivers implements PluginHandler {
   /** Throws if the driver is not registered. */
   get(name: string): CsiDriver {
     const found = this.#drivers.get(name);
-    if (!found) throw new Error(`driver name ${name} not found in the list of registered CSI drivers`);
+    if (!found)
+      throw new Error(`driver name ${name} not found in the list of registered CSI drivers`);
     return found;
   }
 
@@ -64,15 +72,15 @@ export class CsiDrivers implements PluginHandler {
     const { name, endpoint } = plugin;
     const version = checkedVersion(plugin);
     // These modules are loaded when the first driver registers, because most nodes have none.
-    const [{ connect, createClient }, { Node, NodeServiceCapability_RPC_Type: Capability }] = await Promise.all([
-      import("../../rpc/client.ts"),
-      import("../../rpc/gen/csi/v1_pb.ts"),
-    ]);
+    const [{ connect, createClient }, { Node, NodeServiceCapability_RPC_Type: Capability }] =
+      await Promise.all([import("../../rpc/client.ts"), import("../../rpc/gen/csi/v1_pb.ts")]);
     const channel = connect({ unix: endpoint }, { clock: this.#clock });
     const node = createClient(Node, channel);
     try {
       const { capabilities } = await node.nodeGetCapabilities({}, { timeout: TIMEOUT });
-      const types = new Set(capabilities.map((c) => (c.type.case === "rpc" ? c.type.value.type : Capability.UNKNOWN)));
+      const types = new Set(
+        capabilities.map((c) => (c.type.case === "rpc" ? c.type.value.type : Capability.UNKNOWN)),
+      );
       await this.#publishDriver({ name, node });
       await this.#drivers.get(name)?.channel.close();
       this.#drivers.set(name, {
@@ -99,14 +107,23 @@ export class CsiDrivers implements PluginHandler {
     await this.#publishDriver(driver);
   }
 
-  /** Refreshes the limits of drivers whose `nodeAllocatableUpdatePeriodSeconds` have passed (KEP-4876). */
+  /**
+   * Refreshes the limits of drivers whose `nodeAllocatableUpdatePeriodSeconds` have passed
+   * (KEP-4876).
+   */
   async reconcile(now = this.#clock.elapsed()): Promise<void> {
     await this.ensureCsiNode();
     if (this.#drivers.size === 0) return;
-    const { items } = await this.#transport.list<storageV1.CSIDriver>(csiDrivers, { resourceVersion: "0" });
+    const { items } = await this.#transport.list<storageV1.CSIDriver>(csiDrivers, {
+      resourceVersion: "0",
+    });
     for (const { metadata, spec } of items) {
-      const [driver, period] = [this.#drivers.get(metadata.name!), spec.nodeAllocatableUpdatePeriodSeconds];
-      if (driver && period && now - driver.limitReportedAt >= 1000 * period) await this.refreshVolumeLimit(driver.name);
+      const [driver, period] = [
+        this.#drivers.get(metadata.name!),
+        spec.nodeAllocatableUpdatePeriodSeconds,
+      ];
+      if (driver && period && now - driver.limitReportedAt >= 1000 * period)
+        await this.refreshVolumeLimit(driver.name);
     }
   }
 
@@ -131,7 +148,8 @@ export class CsiDrivers implements PluginHandler {
 
   async #publishDriver({ name, node }: Pick<CsiDriver, "name" | "node">): Promise<void> {
     const info = await node.nodeGetInfo({}, { timeout: TIMEOUT });
-    if (!info.nodeId) throw new Error("error adding CSI driver node info: driverNodeID must not be empty");
+    if (!info.nodeId)
+      throw new Error("error adding CSI driver node info: driverNodeID must not be empty");
     const topology = info.accessibleTopology?.segments ?? {};
     await this.#serialize(() => this.#updateNode(name, info.nodeId, topology));
     await this.ensureCsiNode();
@@ -140,12 +158,18 @@ export class CsiDrivers implements PluginHandler {
         name,
         nodeID: info.nodeId,
         topologyKeys: Object.keys(topology).sort(),
-        ...(info.maxVolumesPerNode > 0n ? { allocatable: { count: Number(info.maxVolumesPerNode) } } : {}),
+        ...(info.maxVolumesPerNode > 0n
+          ? { allocatable: { count: Number(info.maxVolumesPerNode) } }
+          : {}),
       }),
     );
   }
 
-  async #updateNode(driver: string, id: string | undefined, topology: Record<string, string>): Promise<void> {
+  async #updateNode(
+    driver: string,
+    id: string | undefined,
+    topology: Record<string, string>,
+  ): Promise<void> {
     const target = { ...nodes, name: this.#nodeName };
     const { metadata } = await this.#transport.get<coreV1.Node>(target);
     for (const [key, value] of Object.entries(topology)) {
@@ -155,28 +179,43 @@ export class CsiDrivers implements PluginHandler {
           `detected topology value collision: driver reported "${key}":"${value}" but existing label is "${key}":"${existing}"`,
         );
     }
-    const ids = JSON.parse(metadata.annotations?.[NODE_ID_ANNOTATION] ?? "{}") as Record<string, string>;
+    const ids = JSON.parse(metadata.annotations?.[NODE_ID_ANNOTATION] ?? "{}") as Record<
+      string,
+      string
+    >;
     const { [driver]: before, ...others } = ids;
-    const isUpToDate = before === id && Object.keys(topology).every((key) => metadata.labels?.[key] !== undefined);
+    const isUpToDate =
+      before === id && Object.keys(topology).every((key) => metadata.labels?.[key] !== undefined);
     if (isUpToDate) return;
     const after = id === undefined ? others : { ...others, [driver]: id };
     await this.#transport.patch(target, "merge", {
-      metadata: { annotations: { [NODE_ID_ANNOTATION]: Object.keys(after).length > 0 ? JSON.stringify(after) : null }, labels: topology },
+      metadata: {
+        annotations: {
+          [NODE_ID_ANNOTATION]: Object.keys(after).length > 0 ? JSON.stringify(after) : null,
+        },
+        labels: topology,
+      },
     });
   }
 
   async #updateCsiNode(driver: string, entry: storageV1.CSINodeDriver | undefined): Promise<void> {
     const target = { ...csiNodes, name: this.#nodeName };
-    const existing = await this.#transport.get<storageV1.CSINode>(target).catch((error: unknown) => {
-      if (!isNotFound(error)) throw error;
-    });
+    const existing = await this.#transport
+      .get<storageV1.CSINode>(target)
+      .catch((error: unknown) => {
+        if (!isNotFound(error)) throw error;
+      });
     const others = (existing?.spec.drivers ?? []).filter((d) => d.name !== driver);
-    const drivers = (entry ? [...others, entry] : others).sort((a, b) => (a.name < b.name ? -1 : 1));
+    const drivers = (entry ? [...others, entry] : others).sort((a, b) =>
+      a.name < b.name ? -1 : 1,
+    );
     const node = await this.#transport.get<coreV1.Node>({ ...nodes, name: this.#nodeName });
     const owner = { apiVersion: "v1", kind: "Node", name: this.#nodeName, uid: node.metadata.uid! };
-    // Always reset the owner: a CSINode that is still owned by a deleted Node of the same name would be garbage collected.
+    // Always reset the owner: a CSINode that is still owned by a deleted Node of the same name
+    // would be garbage collected.
     const metadata = { name: this.#nodeName, ...existing?.metadata, ownerReferences: [owner] };
-    if (existing) await this.#transport.update(target, { ...existing, metadata, spec: { drivers } });
+    if (existing)
+      await this.#transport.update(target, { ...existing, metadata, spec: { drivers } });
     else await this.#transport.create(csiNodes, { metadata, spec: { drivers } });
   }
 }

@@ -2,7 +2,12 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
 import { isForbidden, isNotFound } from "../../api/status.ts";
-import { csiDrivers, persistentVolumeClaims, secrets, volumeAttachments } from "../../client/resources.ts";
+import {
+  csiDrivers,
+  persistentVolumeClaims,
+  secrets,
+  volumeAttachments,
+} from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import type { TokenManager } from "../config/tokens.ts";
@@ -19,7 +24,15 @@ export interface CsiHostOptions {
   clock?: Clock;
 }
 
-export function csiHost({ transport, drivers, tokens, rootDir, nodeName, onVolumesInUseChanged, clock }: CsiHostOptions): CsiHost {
+export function csiHost({
+  transport,
+  drivers,
+  tokens,
+  rootDir,
+  nodeName,
+  onVolumesInUseChanged,
+  clock,
+}: CsiHostOptions): CsiHost {
   const orUndefined = <T>(get: Promise<T>, isAbsent = isNotFound): Promise<T | undefined> =>
     get.catch((error: unknown) => {
       if (isAbsent(error)) return undefined;
@@ -31,14 +44,23 @@ export function csiHost({ transport, drivers, tokens, rootDir, nodeName, onVolum
     nodeName,
     onVolumesInUseChanged,
     driver: (name) => drivers.get(name),
-    driverObject: (name) => orUndefined(transport.get<storageV1.CSIDriver>({ ...csiDrivers, name })),
+    driverObject: (name) =>
+      orUndefined(transport.get<storageV1.CSIDriver>({ ...csiDrivers, name })),
     // A node may read only its own VolumeAttachments, so a missing one is also Forbidden.
     attachment: (name) =>
-      orUndefined(transport.get<storageV1.VolumeAttachment>({ ...volumeAttachments, name }), (e) => isNotFound(e) || isForbidden(e)),
+      orUndefined(
+        transport.get<storageV1.VolumeAttachment>({ ...volumeAttachments, name }),
+        (e) => isNotFound(e) || isForbidden(e),
+      ),
     secret: (namespace, name) => transport.get<coreV1.Secret>({ ...secrets, namespace, name }),
-    token: (pod, { audience, expirationSeconds }) => tokens.getWithExpiration(pod, { audience, expirationSeconds, path: "" }),
+    token: (pod, { audience, expirationSeconds }) =>
+      tokens.getWithExpiration(pod, { audience, expirationSeconds, path: "" }),
     refreshVolumeLimit: (name) => drivers.refreshVolumeLimit(name),
     patchClaimStatus: ({ metadata: { namespace, name } }, status) =>
-      transport.patch({ ...persistentVolumeClaims, namespace, name: name!, subresource: "status" }, "merge", { status }),
+      transport.patch(
+        { ...persistentVolumeClaims, namespace, name: name!, subresource: "status" },
+        "merge",
+        { status },
+      ),
   };
 }

@@ -1,5 +1,6 @@
-// The device manager's checkpoint, which survives restarts and reboots. Without it, the resource of a plugin that has not registered yet
-// would look like a plain extended resource, and containers would start without their devices.
+// The device manager's checkpoint, which survives restarts and reboots. Without it, the resource of
+// a plugin that has not registered yet would look like a plain extended resource, and containers
+// would start without their devices.
 import { join } from "node:path";
 import { readJson, writeDurable } from "../../platform/files.ts";
 
@@ -27,10 +28,15 @@ const VERSION = 1;
 export function readCheckpoint(rootDir: string): DeviceCheckpoint {
   const path = join(rootDir, DEVICES_FILE);
   const found = readJson<DeviceCheckpoint & { version: number }>(path);
-  if (found && found.version !== VERSION) throw new Error(`${path} has version ${found.version}; this kubelet reads version ${VERSION}`);
+  if (found && found.version !== VERSION)
+    throw new Error(`${path} has version ${found.version}; this kubelet reads version ${VERSION}`);
   return found ?? { resources: [], allocations: [] };
 }
 
 export function writeCheckpoint(rootDir: string, checkpoint: DeviceCheckpoint): void {
-  writeDurable(join(rootDir, DEVICES_FILE), JSON.stringify({ version: VERSION, ...checkpoint }), 0o600);
+  writeDurable(
+    join(rootDir, DEVICES_FILE),
+    JSON.stringify({ version: VERSION, ...checkpoint }),
+    0o600,
+  );
 }

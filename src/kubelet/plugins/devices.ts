@@ -1,4 +1,5 @@
-// The device manager, which allocates the devices of device plugins (upstream's pkg/kubelet/cm/devicemanager).
+// The device manager, which allocates the devices of device plugins (upstream's
+// pkg/kubelet/cm/devicemanager).
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
@@ -12,7 +13,11 @@ import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import type { DeviceIds } from "../../pod/labels.ts";
 import type { RuntimePod } from "../../pod/runtime-pod.ts";
 import type { Channel } from "../../rpc/client.ts";
-import { ContainerAllocateResponseSchema, DevicePlugin, Registration } from "../../rpc/gen/kubelet/deviceplugin_pb.ts";
+import {
+  ContainerAllocateResponseSchema,
+  DevicePlugin,
+  Registration,
+} from "../../rpc/gen/kubelet/deviceplugin_pb.ts";
 import { fromBinary, toBinary } from "../../rpc/model/protobuf.ts";
 import { type Client, Code, RpcError } from "../../rpc/model/types.ts";
 import type { RpcListener } from "../../rpc/server.ts";
@@ -69,7 +74,10 @@ interface Request {
 
 const VERSION = "v1beta1";
 const TIMEOUT = 60_000;
-/** Milliseconds after which a plugin that is down counts as uninstalled (upstream's endpointStopGracePeriod). */
+/**
+ * Milliseconds after which a plugin that is down counts as uninstalled (upstream's
+ * endpointStopGracePeriod).
+ */
 const GRACE_PERIOD = 300_000;
 
 export const devicesDir = (rootDir: string) => join(rootDir, "device-plugins");
@@ -81,7 +89,10 @@ export class DeviceManager implements PluginHandler {
   /** Resources whose plugin is down, each with the timer of its grace period. */
   readonly #stoppedPlugins = new Map<string, Timer>();
   #allocations: Allocation[] = [];
-  /** Allocations that were checked against the plugin's healthy devices since startup. Checkpointed devices may be gone after a reboot. */
+  /**
+   * Allocations that were checked against the plugin's healthy devices since startup. Checkpointed
+   * devices may be gone after a reboot.
+   */
   readonly #verified = new WeakSet<Allocation>();
   /** Serializes allocations per resource, so that no two containers choose the same device. */
   readonly #lock = new KeyedLock();
@@ -93,14 +104,19 @@ export class DeviceManager implements PluginHandler {
     this.#dir = devicesDir(options.rootDir);
   }
 
-  /** Restores allocations from the checkpoint, and also from container annotations, because earlier releases wrote no checkpoint. */
+  /**
+   * Restores allocations from the checkpoint, and also from container annotations, because earlier
+   * releases wrote no checkpoint.
+   */
   restore(pods: Iterable<RuntimePod>): void {
     const { resources, allocations } = readCheckpoint(this.#o.rootDir);
     this.#allocations = [...allocations];
     for (const { uid, containers } of pods)
       for (const { name, devices = {} } of containers)
-        for (const [resource, ids] of Object.entries(devices)) this.#allocationOf(uid, name, resource, ids);
-    for (const resource of new Set([...resources, ...this.#allocations.map((a) => a.resource)])) this.#awaitPlugin(resource);
+        for (const [resource, ids] of Object.entries(devices))
+          this.#allocationOf(uid, name, resource, ids);
+    for (const resource of new Set([...resources, ...this.#allocations.map((a) => a.resource)]))
+      this.#awaitPlugin(resource);
   }
 
   #awaitPlugin(resource: string): void {
@@ -124,7 +140,9 @@ export class DeviceManager implements PluginHandler {
 
   #save(): void {
     this.#releaseInactive();
-    const installed = [...this.#plugins].filter(([, { devices }]) => devices.size > 0).map(([name]) => name);
+    const installed = [...this.#plugins]
+      .filter(([, { devices }]) => devices.size > 0)
+      .map(([name]) => name);
     writeCheckpoint(this.#o.rootDir, {
       resources: [...new Set([...installed, ...this.#stoppedPlugins.keys()])],
       allocations: this.#allocations,
@@ -136,7 +154,10 @@ export class DeviceManager implements PluginHandler {
     try {
       await this.#listen();
     } catch (error) {
-      this.#o.log.warn("Failed to start the device plugin registration server", { path: this.#dir, err: error });
+      this.#o.log.warn("Failed to start the device plugin registration server", {
+        path: this.#dir,
+        err: error,
+      });
     }
   }
 
@@ -148,13 +169,19 @@ export class DeviceManager implements PluginHandler {
     const { createRpcServer, service } = await import("../../rpc/server.ts");
     const registration = service(Registration, {
       register: async ({ version, endpoint, resourceName }) => {
-        await this.register({ name: resourceName, endpoint: join(this.#dir, endpoint), versions: [version] }).catch((error: unknown) => {
+        await this.register({
+          name: resourceName,
+          endpoint: join(this.#dir, endpoint),
+          versions: [version],
+        }).catch((error: unknown) => {
           throw new RpcError(Code.Unknown, (error as Error).message, { cause: error });
         });
         return {};
       },
     });
-    this.#listener = await createRpcServer({ services: [registration] }).listen({ unix: join(this.#dir, "kubelet.sock") });
+    this.#listener = await createRpcServer({ services: [registration] }).listen({
+      unix: join(this.#dir, "kubelet.sock"),
+    });
   }
 
   async stop(): Promise<void> {
@@ -169,7 +196,8 @@ export class DeviceManager implements PluginHandler {
       throw new Error(
         `requested API version ${JSON.stringify(versions.join())} is not supported by kubelet. Supported version is ${VERSION}`,
       );
-    if (isNativeResource(name)) throw new Error(`the ResourceName ${JSON.stringify(name)} is invalid`);
+    if (isNativeResource(name))
+      throw new Error(`the ResourceName ${JSON.stringify(name)} is invalid`);
     const { connect, createClient } = await import("../../rpc/client.ts");
     const channel = connect({ unix: endpoint }, { clock: this.#o.clock });
     const client = createClient(DevicePlugin, channel);
@@ -200,7 +228,11 @@ export class DeviceManager implements PluginHandler {
       for await (const { devices } of plugin.client.listAndWatch({})) {
         const isNew = plugin.devices.size === 0;
         plugin.devices = new Map(devices.map((d) => [d.ID, d.health === "Healthy"]));
-        plugin.nodes = new Map(devices.flatMap(({ ID, topology }) => (topology?.nodes[0] ? [[ID, Number(topology.nodes[0].ID)]] : [])));
+        plugin.nodes = new Map(
+          devices.flatMap(({ ID, topology }) =>
+            topology?.nodes[0] ? [[ID, Number(topology.nodes[0].ID)]] : [],
+          ),
+        );
         plugin.hasListed = true;
         this.#stoppedPlugins.get(name)?.cancel();
         this.#stoppedPlugins.delete(name);
@@ -209,7 +241,10 @@ export class DeviceManager implements PluginHandler {
         this.#o.onDevicesChanged();
       }
     } catch (error) {
-      this.#o.log.info("ListAndWatch ended unexpectedly for device plugin", { resource: name, err: formatRpcError(error) });
+      this.#o.log.info("ListAndWatch ended unexpectedly for device plugin", {
+        resource: name,
+        err: formatRpcError(error),
+      });
     }
     if (this.#stopped || this.#plugins.get(name) !== plugin) return;
     this.#awaitPlugin(name);
@@ -221,15 +256,27 @@ export class DeviceManager implements PluginHandler {
   resources(): { capacity: Record<string, string>; allocatable: Record<string, string> } {
     const count = (predicate: (healthy: boolean) => boolean) =>
       Object.fromEntries(
-        Array.from(this.#plugins, ([name, { devices }]) => [name, String([...devices.values()].filter(predicate).length)]),
+        Array.from(this.#plugins, ([name, { devices }]) => [
+          name,
+          String([...devices.values()].filter(predicate).length),
+        ]),
       );
-    const zeroCounts = Object.fromEntries(Array.from(this.#stoppedPlugins.keys(), (name) => [name, "0"]));
-    return { capacity: { ...zeroCounts, ...count(() => true) }, allocatable: { ...zeroCounts, ...count((healthy) => healthy) } };
+    const zeroCounts = Object.fromEntries(
+      Array.from(this.#stoppedPlugins.keys(), (name) => [name, "0"]),
+    );
+    return {
+      capacity: { ...zeroCounts, ...count(() => true) },
+      allocatable: { ...zeroCounts, ...count((healthy) => healthy) },
+    };
   }
 
-  /** Counts healthy devices per NUMA node, for resources whose devices all report their topology. */
+  /**
+   * Counts healthy devices per NUMA node, for resources whose devices all report their topology.
+   */
   countsByNumaNode(): Record<string, Record<number, number>> {
-    const withTopology = [...this.#plugins].filter(([, { devices, nodes }]) => nodes.size > 0 && nodes.size === devices.size);
+    const withTopology = [...this.#plugins].filter(
+      ([, { devices, nodes }]) => nodes.size > 0 && nodes.size === devices.size,
+    );
     return Object.fromEntries(
       withTopology.map(([name, { devices, nodes }]) => {
         const counts: Record<number, number> = {};
@@ -241,7 +288,9 @@ export class DeviceManager implements PluginHandler {
 
   healthyDevices(): DeviceInstance[] {
     return [...this.#plugins].flatMap(([resource, { devices }]) =>
-      [...devices].filter(([, isHealthy]) => isHealthy).map(([id]) => this.#withNumaNode(resource, id)),
+      [...devices]
+        .filter(([, isHealthy]) => isHealthy)
+        .map(([id]) => this.#withNumaNode(resource, id)),
     );
   }
 
@@ -261,13 +310,27 @@ export class DeviceManager implements PluginHandler {
     return { resource, id, node: this.#plugins.get(resource)?.nodes.get(id) };
   }
 
-  /** Whether a device plugin provides this resource. Other extended resources are only counted, and have no devices to allocate. */
+  /**
+   * Whether a device plugin provides this resource. Other extended resources are only counted, and
+   * have no devices to allocate.
+   */
   isDevicePluginResource(resource: string): boolean {
-    return this.#plugins.has(resource) || this.#stoppedPlugins.has(resource) || this.#allocations.some((a) => a.resource === resource);
+    return (
+      this.#plugins.has(resource) ||
+      this.#stoppedPlugins.has(resource) ||
+      this.#allocations.some((a) => a.resource === resource)
+    );
   }
 
-  #allocationOf(pod: string, container: string, resource: string, ids: readonly string[] = []): Allocation {
-    const known = this.#allocations.find((a) => a.pod === pod && a.container === container && a.resource === resource);
+  #allocationOf(
+    pod: string,
+    container: string,
+    resource: string,
+    ids: readonly string[] = [],
+  ): Allocation {
+    const known = this.#allocations.find(
+      (a) => a.pod === pod && a.container === container && a.resource === resource,
+    );
     if (!known) this.#allocations.push({ pod, container, resource, ids });
     return known ?? this.#allocations.at(-1)!;
   }
@@ -275,7 +338,10 @@ export class DeviceManager implements PluginHandler {
   #requestsOf(pod: coreV1.Pod, { name, resources }: coreV1.Container): Request[] {
     return Object.entries(resources?.limits ?? {})
       .filter(
-        ([resource, quantity]) => this.isDevicePluginResource(resource) && !isBackedByResourceClaim(pod, resource) && toValue(quantity) > 0,
+        ([resource, quantity]) =>
+          this.isDevicePluginResource(resource) &&
+          !isBackedByResourceClaim(pod, resource) &&
+          toValue(quantity) > 0,
       )
       .map(([resource, quantity]) => ({
         pod,
@@ -285,11 +351,16 @@ export class DeviceManager implements PluginHandler {
   }
 
   /**
-   * Allocates the devices of a new pod. If a plugin has not registered yet, `allocate` allocates its devices later.
+   * Allocates the devices of a new pod. If a plugin has not registered yet, `allocate` allocates
+   * its devices later.
    * @param nodesOf the NUMA nodes that a container prefers
-   * @returns undefined if the pod requests no devices; otherwise a promise that rejects if the allocation fails
+   * @returns undefined if the pod requests no devices; otherwise a promise that rejects if the
+   *   allocation fails
    */
-  admit(pod: coreV1.Pod, nodesOf: (container: string) => readonly number[] | undefined): Promise<void> | undefined {
+  admit(
+    pod: coreV1.Pod,
+    nodesOf: (container: string) => readonly number[] | undefined,
+  ): Promise<void> | undefined {
     const requests = initAndRegularContainers(pod.spec).flatMap((c) => this.#requestsOf(pod, c));
     if (requests.length === 0) return undefined;
     const resources = requests.map(({ allocation }) => allocation.resource);
@@ -297,7 +368,8 @@ export class DeviceManager implements PluginHandler {
       try {
         for (const request of requests) {
           const plugin = this.#plugins.get(request.allocation.resource);
-          if (plugin?.hasListed) await this.#assign(request, plugin, nodesOf(request.allocation.container) ?? []);
+          if (plugin?.hasListed)
+            await this.#assign(request, plugin, nodesOf(request.allocation.container) ?? []);
         }
       } catch (error) {
         this.#allocations = this.#allocations.filter((a) => a.pod !== pod.metadata.uid);
@@ -308,59 +380,94 @@ export class DeviceManager implements PluginHandler {
   }
 
   /**
-   * Allocates the devices of a container that is about to be created. A restarted container gets the same ones. Throws if they are
-   * unavailable.
+   * Allocates the devices of a container that is about to be created. A restarted container gets
+   * the same ones. Throws if they are unavailable.
    * @param nodes the preferred NUMA nodes; devices of other nodes are used if these have too few
    */
-  async allocate(pod: coreV1.Pod, container: coreV1.Container, nodes: readonly number[] = []): Promise<DeviceRunOptions | undefined> {
+  async allocate(
+    pod: coreV1.Pod,
+    container: coreV1.Container,
+    nodes: readonly number[] = [],
+  ): Promise<DeviceRunOptions | undefined> {
     const ids: Record<string, string[]> = {};
     const responses: AllocateResponse[] = [];
     for (const request of this.#requestsOf(pod, container)) {
       const { allocation } = request;
       const { resource } = allocation;
       const plugin = this.#plugins.get(resource);
-      if (!plugin?.hasListed) throw new Error(`the device plugin of ${resource} has not registered yet`);
+      if (!plugin?.hasListed)
+        throw new Error(`the device plugin of ${resource} has not registered yet`);
       if (!this.#verified.has(allocation)) {
         await this.#lock.run([resource], () => this.#assign(request, plugin, nodes));
         this.#save();
       }
       ids[resource] = [...allocation.ids];
-      responses.push(fromBinary(ContainerAllocateResponseSchema, Buffer.from(allocation.response!, "base64")));
-      if (plugin.preStartRequired) await plugin.client.preStartContainer({ devicesIds: ids[resource] }, { timeout: TIMEOUT });
+      responses.push(
+        fromBinary(ContainerAllocateResponseSchema, Buffer.from(allocation.response!, "base64")),
+      );
+      if (plugin.preStartRequired)
+        await plugin.client.preStartContainer({ devicesIds: ids[resource] }, { timeout: TIMEOUT });
     }
     return responses.length > 0 ? { responses, ids } : undefined;
   }
 
-  /** Chooses devices and calls Allocate. Plugins expect one call per container, so the call is repeated only if the devices change. */
+  /**
+   * Chooses devices and calls Allocate. Plugins expect one call per container, so the call is
+   * repeated only if the devices change.
+   */
   async #assign(request: Request, plugin: Plugin, nodes: readonly number[]): Promise<void> {
     const { allocation } = request;
     const devicesIds = await this.#choose(request, plugin, nodes);
-    if (allocation.response === undefined || devicesIds.some((id) => !allocation.ids.includes(id))) {
-      const { containerResponses } = await plugin.client.allocate({ containerRequests: [{ devicesIds }] }, { timeout: TIMEOUT });
-      if (!containerResponses[0]) throw new Error(`the device plugin of ${allocation.resource} returned an empty allocation`);
+    if (
+      allocation.response === undefined ||
+      devicesIds.some((id) => !allocation.ids.includes(id))
+    ) {
+      const { containerResponses } = await plugin.client.allocate(
+        { containerRequests: [{ devicesIds }] },
+        { timeout: TIMEOUT },
+      );
+      if (!containerResponses[0])
+        throw new Error(`the device plugin of ${allocation.resource} returned an empty allocation`);
       allocation.ids = devicesIds;
-      allocation.response = Buffer.from(toBinary(ContainerAllocateResponseSchema, containerResponses[0])).toString("base64");
+      allocation.response = Buffer.from(
+        toBinary(ContainerAllocateResponseSchema, containerResponses[0]),
+      ).toString("base64");
     }
     this.#verified.add(allocation);
   }
 
-  async #choose({ pod, allocation, count }: Request, plugin: Plugin, nodes: readonly number[]): Promise<string[]> {
+  async #choose(
+    { pod, allocation, count }: Request,
+    plugin: Plugin,
+    nodes: readonly number[],
+  ): Promise<string[]> {
     const { resource } = allocation;
     const healthy = new Set([...plugin.devices.keys()].filter((id) => plugin.devices.get(id)));
-    if (healthy.size === 0) throw new Error(`no healthy devices present; cannot allocate unhealthy devices ${resource}`);
+    if (healthy.size === 0)
+      throw new Error(`no healthy devices present; cannot allocate unhealthy devices ${resource}`);
     this.#releaseInactive();
     const allocations = this.#allocations.filter((a) => a.resource === resource);
     const { reusable, free } = candidateDevices(pod, allocation, healthy, allocations);
     const needed = count - reusable.length;
     if (needed <= 0) return reusable.slice(0, count);
     if (free.length < needed)
-      throw new Error(`requested number of devices unavailable for ${resource}. Requested: ${needed}, Available: ${free.length}`);
+      throw new Error(
+        `requested number of devices unavailable for ${resource}. Requested: ${needed}, Available: ${free.length}`,
+      );
     const aligned = free.filter((id) => nodes.includes(plugin.nodes.get(id) ?? -1));
-    const [required, available] = aligned.length > needed ? [reusable, aligned] : [[...reusable, ...aligned], free];
+    const [required, available] =
+      aligned.length > needed ? [reusable, aligned] : [[...reusable, ...aligned], free];
     let preferred: string[] = [];
     if (plugin.getPreferredAllocationAvailable && required.length < count) {
-      const request = { availableDeviceIDs: [...reusable, ...available], mustIncludeDeviceIDs: required, allocationSize: count };
-      const { containerResponses } = await plugin.client.getPreferredAllocation({ containerRequests: [request] }, { timeout: TIMEOUT });
+      const request = {
+        availableDeviceIDs: [...reusable, ...available],
+        mustIncludeDeviceIDs: required,
+        allocationSize: count,
+      };
+      const { containerResponses } = await plugin.client.getPreferredAllocation(
+        { containerRequests: [request] },
+        { timeout: TIMEOUT },
+      );
       preferred = containerResponses[0]?.deviceIDs.filter((id) => available.includes(id)) ?? [];
     }
     return [...new Set([...required, ...preferred, ...available])].slice(0, count);

@@ -9,7 +9,9 @@ import { type PluginHandler, PluginRegistry, registryDir } from "./registry.ts";
 
 test("a plugin that hangs does not keep another from registering", async () => {
   await using undo = new AsyncDisposableStack();
-  const rootDir = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-plugins-")), (dir) => rmSync(dir, { recursive: true }));
+  const rootDir = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-plugins-")), (dir) =>
+    rmSync(dir, { recursive: true }),
+  );
   const [asked, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const handler: PluginHandler = {
     async register({ name }) {
@@ -19,8 +21,9 @@ test("a plugin that hangs does not keep another from registering", async () => {
     async unregister() {},
   };
   const clock = new SimulatedClock();
-  const registry = undo.adopt(new PluginRegistry({ rootDir, handlers: { CSIPlugin: handler }, log: logger("test"), clock }), (made) =>
-    made.stop(),
+  const registry = undo.adopt(
+    new PluginRegistry({ rootDir, handlers: { CSIPlugin: handler }, log: logger("test"), clock }),
+    (made) => made.stop(),
   );
   await registry.start();
   const register = async (name: string): Promise<string> =>

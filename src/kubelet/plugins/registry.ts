@@ -1,4 +1,5 @@
-// Discovers plugin sockets in <root>/plugins_registry and runs the registration handshake (upstream's pkg/kubelet/pluginmanager).
+// Discovers plugin sockets in <root>/plugins_registry and runs the registration handshake
+// (upstream's pkg/kubelet/pluginmanager).
 
 import { lstat, mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -24,7 +25,10 @@ export interface PluginHandler {
   /** Throws to reject the plugin. */
   register(plugin: PluginInfo): Promise<void>;
   unregister(name: string): Promise<void>;
-  /** Called when one instance of a plugin is gone. `unregister` is called after the last instance is gone. */
+  /**
+   * Called when one instance of a plugin is gone. `unregister` is called after the last instance is
+   * gone.
+   */
   unregisterEndpoint?(name: string, endpoint: string): void;
 }
 
@@ -76,7 +80,10 @@ export class PluginRegistry {
       this.#watcher = watchDirectory(this.#dir, () => void this.rescan());
     } catch (error) {
       // The inotify watch limit may be exhausted.
-      this.#o.log.warn("Failed to watch the plugin registration directory; falling back to polling", { path: this.#dir, err: error });
+      this.#o.log.warn(
+        "Failed to watch the plugin registration directory; falling back to polling",
+        { path: this.#dir, err: error },
+      );
     }
     void this.rescan();
   }
@@ -93,7 +100,10 @@ export class PluginRegistry {
     else
       this.#scanning = this.#scan()
         .catch((error: unknown) =>
-          this.#o.log.warn("Failed to scan the plugin registration directory", { path: this.#dir, err: formatRpcError(error) }),
+          this.#o.log.warn("Failed to scan the plugin registration directory", {
+            path: this.#dir,
+            err: formatRpcError(error),
+          }),
         )
         .finally(() => {
           this.#scanning = undefined;
@@ -117,13 +127,16 @@ export class PluginRegistry {
       this.#registered.delete(path);
       if (type && name && endpoint) this.#o.handlers[type]!.unregisterEndpoint?.(name, endpoint);
       // The same plugin may have registered again through another socket.
-      const hasOtherSocket = [...this.#registered.values()].some((k) => k.type === type && k.name === name);
+      const hasOtherSocket = [...this.#registered.values()].some(
+        (k) => k.type === type && k.name === name,
+      );
       if (type && name && !hasOtherSocket) await this.#o.handlers[type]!.unregister(name);
     }
     let needsRetry = false;
     for (const [path, identity] of sockets) {
       if (this.#registered.has(path)) continue;
-      if (!this.#registering.has(path)) await waitAtMost(this.#register(path, identity), MAX_DELAY, this.#o.clock);
+      if (!this.#registering.has(path))
+        await waitAtMost(this.#register(path, identity), MAX_DELAY, this.#o.clock);
       needsRetry ||= !this.#registered.has(path);
     }
     this.#timer?.cancel();
@@ -151,8 +164,11 @@ export class PluginRegistry {
       } = await client.getInfo({}, { timeout: REGISTRATION_TIMEOUT });
       const { paths } = this.#o;
       const endpoint = (paths?.toPerNodePath(reportedEndpoint) ?? reportedEndpoint) || path;
-      // A plugin that reports a socket under /var/lib/kubelet sees the kubelet's root at that path, so translate the paths sent to it.
-      const pathFor = paths?.mappingOf(reportedEndpoint) && ((hostPath: string) => paths.toWellKnownPath(hostPath));
+      // A plugin that reports a socket under /var/lib/kubelet sees the kubelet's root at that path,
+      // so translate the paths sent to it.
+      const pathFor =
+        paths?.mappingOf(reportedEndpoint) &&
+        ((hostPath: string) => paths.toWellKnownPath(hostPath));
       const handler = Object.hasOwn(this.#o.handlers, type) ? this.#o.handlers[type]! : undefined;
       let failure: string | undefined;
       try {
@@ -168,15 +184,25 @@ export class PluginRegistry {
       }
       // The plugin stays registered even if the notification fails.
       await client
-        .notifyRegistrationStatus({ pluginRegistered: failure === undefined, error: failure ?? "" }, { timeout: REGISTRATION_TIMEOUT })
+        .notifyRegistrationStatus(
+          { pluginRegistered: failure === undefined, error: failure ?? "" },
+          { timeout: REGISTRATION_TIMEOUT },
+        )
         .catch((error: unknown) =>
-          this.#o.log.warn("Failed to send the registration status to plugin", { plugin: name, err: formatRpcError(error) }),
+          this.#o.log.warn("Failed to send the registration status to plugin", {
+            plugin: name,
+            err: formatRpcError(error),
+          }),
         );
       if (failure === undefined) return { type, name, endpoint };
       return handler ? undefined : {};
     } catch (error) {
       // The socket is stale, or its plugin is not listening yet.
-      this.#o.log.info("Failed to get plugin info from socket", { socket: path, err: formatRpcError(error) }, 2);
+      this.#o.log.info(
+        "Failed to get plugin info from socket",
+        { socket: path, err: formatRpcError(error) },
+        2,
+      );
       return undefined;
     } finally {
       await channel.close();

@@ -35,9 +35,14 @@ test("a CSI driver is given paths below the directory that it registered with, h
   stack.defer(() => registry.stop());
   await registry.start();
 
-  for (const [name, known] of Object.entries({ "usual.test": "/var/lib/kubelet", "actual.test": rootDir })) {
+  for (const [name, known] of Object.entries({
+    "usual.test": "/var/lib/kubelet",
+    "actual.test": rootDir,
+  })) {
     const driver = stack.use(await TestCsiDriver.start(join(inPod, "plugins", name), name));
-    expect(await driver.register(join(inPod, "plugins_registry"), `${known}/plugins/${name}/csi.sock`)).toBe("");
+    expect(
+      await driver.register(join(inPod, "plugins_registry"), `${known}/plugins/${name}/csi.sock`),
+    ).toBe("");
     expect(drivers.get(name).pathFor(`${rootDir}/pods/u1`)).toBe(`${known}/pods/u1`);
   }
 });

@@ -6,13 +6,21 @@ import type { WaitReason } from "../../pod/container-status.ts";
 import { formatRpcError } from "../cri/client.ts";
 import { type ResolvedImage, WaitError } from "../images/manager.ts";
 
-/** The retry backoff, in milliseconds, for start failures that do not specify their own retry delay. */
+/**
+ * The retry backoff, in milliseconds, for start failures that do not specify their own retry delay.
+ */
 const retryBackoff = { initial: 500, max: 10_000 };
-/** Milliseconds from an ErrImagePull to the next sync, which changes the waiting reason to ImagePullBackOff. */
+/**
+ * Milliseconds from an ErrImagePull to the next sync, which changes the waiting reason to
+ * ImagePullBackOff.
+ */
 const SHOW_BACKOFF_AFTER = 1000;
-/** Milliseconds between repeated BackOff events, plus up to 50% jitter (upstream's backOffPeriod). */
+/**
+ * Milliseconds between repeated BackOff events, plus up to 50% jitter (upstream's backOffPeriod).
+ */
 const REPEAT_BACKOFF = 10_000;
-const isBackoff = (reason: string) => reason === "CrashLoopBackOff" || reason === "ImagePullBackOff";
+const isBackoff = (reason: string) =>
+  reason === "CrashLoopBackOff" || reason === "ImagePullBackOff";
 
 export class StartAttempts {
   /** The waiting reason of each container, by container name. */
@@ -45,14 +53,18 @@ export class StartAttempts {
   }
 
   /** Records a failure, and returns its reason and the retry delay in milliseconds. */
-  recordFailure(container: coreV1.Container, error: unknown): { reason: string; retryAfter: number } {
+  recordFailure(
+    container: coreV1.Container,
+    error: unknown,
+  ): { reason: string; retryAfter: number } {
     this.#images.delete(container.name);
     const wait = error instanceof WaitError ? error : undefined;
     const reason = wait?.reason ?? "CreateContainerError";
     this.reasons.set(container.name, { reason, message: wait?.message ?? formatRpcError(error) });
     let retryAfter = wait?.retryAfter ?? backoffDelay(retryBackoff, this.#retries);
     if (reason === "ErrImagePull") retryAfter = Math.min(SHOW_BACKOFF_AFTER, retryAfter);
-    else if (isBackoff(reason)) retryAfter = Math.min(retryAfter, REPEAT_BACKOFF * (1 + Math.random() / 2));
+    else if (isBackoff(reason))
+      retryAfter = Math.min(retryAfter, REPEAT_BACKOFF * (1 + Math.random() / 2));
     else if (wait?.retryAfter === undefined) this.#retries++;
     this.#retryAt.set(container.name, this.#clock.elapsed() + retryAfter);
     return { reason, retryAfter };
@@ -71,7 +83,8 @@ export class StartAttempts {
 
   /** Resets the retry delays of config errors, after a referenced object changed. */
   resetConfigErrors(): void {
-    for (const [name, { reason }] of this.reasons) if (reason === "CreateContainerConfigError") this.#retryAt.delete(name);
+    for (const [name, { reason }] of this.reasons)
+      if (reason === "CreateContainerConfigError") this.#retryAt.delete(name);
     this.#retries = 0;
   }
 }

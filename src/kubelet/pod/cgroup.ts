@@ -6,11 +6,22 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { podQos } from "../../api/rules/qos.ts";
 import { podRequests } from "../../api/rules/resources.ts";
 import { cgroupDir } from "../../platform/linux/cgroup.ts";
-import { type CgroupLimits, limitCgroup, raisedLimits, releaseCgroup } from "../../platform/linux/cgroup-limits.ts";
+import {
+  type CgroupLimits,
+  limitCgroup,
+  raisedLimits,
+  releaseCgroup,
+} from "../../platform/linux/cgroup-limits.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type HugePages, hugePageLimits } from "../../pod/huge-pages.ts";
 import { cpuQuota, cpuShares, DEFAULT_CPU_PERIOD, podTotals } from "../../pod/resources.ts";
-import { type CgroupLayout, podCgroup, podsCgroup, possibleCgroups, qosCgroup } from "../model/cgroup-names.ts";
+import {
+  type CgroupLayout,
+  podCgroup,
+  podsCgroup,
+  possibleCgroups,
+  qosCgroup,
+} from "../model/cgroup-names.ts";
 import { metrics } from "../model/metrics.ts";
 
 export interface PodLimits {
@@ -18,7 +29,10 @@ export interface PodLimits {
   pids: number;
   /** The CFS quota period, in microseconds. */
   cpuPeriod?: number;
-  /** The node's unreserved CPU in millicores, which determines the CPU shares of the kubepods cgroup. */
+  /**
+   * The node's unreserved CPU in millicores, which determines the CPU shares of the kubepods
+   * cgroup.
+   */
   cpu: number;
   /** The memory limit for all pods together, in bytes; undefined for unlimited. */
   memory: number | undefined;
@@ -34,7 +48,10 @@ export class PodCgroups {
   readonly #log: Logger;
   /** Milli-CPUs that each Burstable pod requests, by UID. */
   readonly #burstable = new Map<string, number>();
-  /** The queue of updates to the Burstable cgroup's CPU shares. They run one at a time, so that the last one wins. */
+  /**
+   * The queue of updates to the Burstable cgroup's CPU shares. They run one at a time, so that the
+   * last one wins.
+   */
   #sharesUpdates: Promise<void> = Promise.resolve();
   #burstableShares: number | undefined;
   #warned = false;
@@ -69,7 +86,9 @@ export class PodCgroups {
 
   #updateBurstableShares(): Promise<void> {
     this.#sharesUpdates = this.#sharesUpdates.then(async () => {
-      const shares = cpuShares([...this.#burstable.values()].reduce((sum, request) => sum + request, 0));
+      const shares = cpuShares(
+        [...this.#burstable.values()].reduce((sum, request) => sum + request, 0),
+      );
       if (shares === this.#burstableShares) return;
       this.#burstableShares = shares;
       await this.#set(qosCgroup(this.#layout, "Burstable"), () => ({ cpuShares: shares }));
@@ -77,18 +96,24 @@ export class PodCgroups {
     return this.#sharesUpdates;
   }
 
-  /** Creates the cgroup of a pod. If that fails, the pod still runs, with only its container-level limits. */
+  /**
+   * Creates the cgroup of a pod. If that fails, the pod still runs, with only its container-level
+   * limits.
+   */
   create(pod: coreV1.Pod): Promise<void> {
     return this.#set(podCgroup(this.#layout, pod), () => this.#limitsOf(pod), "create");
   }
 
   /**
    * Updates the cgroup of a resized pod.
-   * @param which "more" only raises limits, because a pod's limits must be raised before its containers' limits
+   * @param which "more" only raises limits, because a pod's limits must be raised before its
+   *   containers' limits
    */
   resize(pod: coreV1.Pod, which: "more" | "all"): Promise<void> {
     const path = podCgroup(this.#layout, pod);
-    return this.#set(path, () => (which === "all" ? this.#limitsOf(pod) : raisedLimits(path, this.#limitsOf(pod))));
+    return this.#set(path, () =>
+      which === "all" ? this.#limitsOf(pod) : raisedLimits(path, this.#limitsOf(pod)),
+    );
   }
 
   #limitsOf(pod: coreV1.Pod): CgroupLimits {
@@ -104,11 +129,19 @@ export class PodCgroups {
     };
   }
 
-  async #set(path: string, limits: () => CgroupLimits, operation: "create" | "update" = "update"): Promise<void> {
+  async #set(
+    path: string,
+    limits: () => CgroupLimits,
+    operation: "create" | "update" = "update",
+  ): Promise<void> {
     try {
       await metrics.cgroups.time({ operation_type: operation }, () => limitCgroup(path, limits()));
     } catch (error) {
-      if (!this.#warned) this.#log.warn("Failed to set up a cgroup; pod-level limits are not enforced", { cgroup: path, err: error });
+      if (!this.#warned)
+        this.#log.warn("Failed to set up a cgroup; pod-level limits are not enforced", {
+          cgroup: path,
+          err: error,
+        });
       this.#warned = true;
     }
   }

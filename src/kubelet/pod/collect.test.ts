@@ -4,7 +4,11 @@ import { findGarbage } from "./collect.ts";
 
 test("the two newest instances of each container are kept, with their sandboxes", () => {
   const rt = runtimePod(
-    [sandbox({ id: "s2" }), sandbox({ id: "s1", ready: false }), sandbox({ id: "s0", ready: false })],
+    [
+      sandbox({ id: "s2" }),
+      sandbox({ id: "s1", ready: false }),
+      sandbox({ id: "s0", ready: false }),
+    ],
     [
       container("a", { id: "a3", sandboxId: "s2" }),
       exited("a", 1, { id: "a2", sandboxId: "s1" }),
@@ -16,6 +20,9 @@ test("the two newest instances of each container are kept, with their sandboxes"
 });
 
 test("running containers are never collected", () => {
-  const rt = runtimePod([sandbox()], [container("a", { id: "a2" }), container("a", { id: "a1" }), container("a", { id: "a0" })]);
+  const rt = runtimePod(
+    [sandbox()],
+    [container("a", { id: "a2" }), container("a", { id: "a1" }), container("a", { id: "a0" })],
+  );
   expect(findGarbage(rt)).toEqual({ containers: [], sandboxes: [] });
 });

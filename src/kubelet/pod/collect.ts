@@ -20,7 +20,9 @@ export function findGarbage(rt: RuntimePod): { containers: string[]; sandboxes: 
   return { containers, sandboxes: sandboxes.map((s) => s.id) };
 }
 
-/** Removes a pod's dead containers and sandboxes in the background. The next sync retries failures. */
+/**
+ * Removes a pod's dead containers and sandboxes in the background. The next sync retries failures.
+ */
 export function collectGarbage(ctx: PodContext, rt: RuntimePod): void {
   const { runtime } = ctx.cri;
   const remove = async (id: string, removal: () => Promise<unknown>) => {
@@ -30,12 +32,17 @@ export function collectGarbage(ctx: PodContext, rt: RuntimePod): void {
       await removal();
     } catch (error) {
       if (!isRpcNotFound(error))
-        ctx.log.warn("Failed to remove dead container", { pod: `${rt.namespace}/${rt.name}`, err: formatRpcError(error) });
+        ctx.log.warn("Failed to remove dead container", {
+          pod: `${rt.namespace}/${rt.name}`,
+          err: formatRpcError(error),
+        });
     } finally {
       ctx.removalsInFlight.delete(id);
     }
   };
   const { containers, sandboxes } = findGarbage(rt);
-  for (const containerId of containers) void remove(containerId, () => runtime.removeContainer({ containerId }));
-  for (const podSandboxId of sandboxes) void remove(podSandboxId, () => runtime.removePodSandbox({ podSandboxId }));
+  for (const containerId of containers)
+    void remove(containerId, () => runtime.removeContainer({ containerId }));
+  for (const podSandboxId of sandboxes)
+    void remove(podSandboxId, () => runtime.removePodSandbox({ podSandboxId }));
 }

@@ -6,9 +6,20 @@ import { longRunningContainers } from "../../api/rules/pods.ts";
 import { type Amounts, podRequests } from "../../api/rules/resources.ts";
 import { expand, TextBudget } from "../../pod/expand.ts";
 import { kernelHostname } from "../../pod/hostname.ts";
-import { containerAnnotations, containerLabels, sandboxAnnotations, sandboxLabels } from "../../pod/labels.ts";
+import {
+  containerAnnotations,
+  containerLabels,
+  sandboxAnnotations,
+  sandboxLabels,
+} from "../../pod/labels.ts";
 import type { ImageUser } from "../../pod/non-root.ts";
-import { containerResources, cpuQuota, cpuShares, DEFAULT_CPU_PERIOD, reportedLimits } from "../../pod/resources.ts";
+import {
+  containerResources,
+  cpuQuota,
+  cpuShares,
+  DEFAULT_CPU_PERIOD,
+  reportedLimits,
+} from "../../pod/resources.ts";
 import { podSysctls } from "../../pod/sysctls.ts";
 import { unescapedBytes } from "../../pod/utf8.ts";
 import { Protocol, Signal } from "../../rpc/gen/cri/runtime_pb.ts";
@@ -40,12 +51,17 @@ export interface NodeConfig extends NodeMemory, CgroupLayout, EnforcementSupport
   volumeGroups?(pod: coreV1.Pod): readonly number[];
 }
 
-const protocols: Record<string, Protocol> = { TCP: Protocol.TCP, UDP: Protocol.UDP, SCTP: Protocol.SCTP };
+const protocols: Record<string, Protocol> = {
+  TCP: Protocol.TCP,
+  UDP: Protocol.UDP,
+  SCTP: Protocol.SCTP,
+};
 
 export const podLogDirectory = (podLogsDir: string, pod: coreV1.Pod) =>
   `${podLogsDir}/${pod.metadata.namespace}_${pod.metadata.name}_${pod.metadata.uid}`;
 
-export const containerLogPath = (name: string, restartCount: number) => `${name}/${restartCount}.log`;
+export const containerLogPath = (name: string, restartCount: number) =>
+  `${name}/${restartCount}.log`;
 
 export const seccompRoot = (rootDir: string) => `${rootDir}/seccomp`;
 
@@ -59,14 +75,28 @@ function sandboxResources(requests: Amounts, limits: Amounts, period = DEFAULT_C
   };
 }
 
-export function sandboxConfig(pod: coreV1.Pod, attempt: number, dns: DnsConfig, node: NodeConfig): SandboxConfig {
+export function sandboxConfig(
+  pod: coreV1.Pod,
+  attempt: number,
+  dns: DnsConfig,
+  node: NodeConfig,
+): SandboxConfig {
   const ports = longRunningContainers(pod.spec).flatMap((c) => c.ports ?? []);
-  // The sandbox's resources exclude the pod overhead, because a VM-based runtime adds the overhead itself when it sizes the VM.
+  // The sandbox's resources exclude the pod overhead, because a VM-based runtime adds the overhead
+  // itself when it sizes the VM.
   const { overhead: overheadSpec, ...spec } = pod.spec;
   const overhead = overheadSpec && podRequests({ containers: [], overhead: overheadSpec });
   return {
-    metadata: { name: pod.metadata.name ?? "", namespace: pod.metadata.namespace ?? "", uid: pod.metadata.uid ?? "", attempt },
-    hostname: pod.spec.hostNetwork && !pod.spec.hostnameOverride ? "" : kernelHostname(pod, node.clusterDomain, node.hostname),
+    metadata: {
+      name: pod.metadata.name ?? "",
+      namespace: pod.metadata.namespace ?? "",
+      uid: pod.metadata.uid ?? "",
+      attempt,
+    },
+    hostname:
+      pod.spec.hostNetwork && !pod.spec.hostnameOverride
+        ? ""
+        : kernelHostname(pod, node.clusterDomain, node.hostname),
     logDirectory: podLogDirectory(node.podLogsDir, pod),
     dnsConfig: dns,
     portMappings: ports.map((p) => ({
@@ -79,9 +109,17 @@ export function sandboxConfig(pod: coreV1.Pod, attempt: number, dns: DnsConfig, 
     annotations: sandboxAnnotations(pod, node.rootDir),
     linux: {
       cgroupParent: podCgroup(node, pod),
-      securityContext: sandboxSecurity(pod.spec, node.userNamespaces.getOrCreateMappings(pod), node.volumeGroups?.(pod)),
+      securityContext: sandboxSecurity(
+        pod.spec,
+        node.userNamespaces.getOrCreateMappings(pod),
+        node.volumeGroups?.(pod),
+      ),
       sysctls: podSysctls(pod.spec, node.defaultSysctls),
-      resources: sandboxResources(podRequests(spec), reportedLimits(spec, node.gates), node.cpuPeriod),
+      resources: sandboxResources(
+        podRequests(spec),
+        reportedLimits(spec, node.gates),
+        node.cpuPeriod,
+      ),
       overhead: overhead ? sandboxResources(overhead, overhead, node.cpuPeriod) : {},
     },
   };
@@ -122,7 +160,11 @@ export interface RunContainerOptions {
 /** Makes the mounts ID-mapped if the pod has a user namespace. */
 const withIdMappings = (users: UserNamespace | undefined, mounts: MountConfig[]): MountConfig[] =>
   users
-    ? mounts.map((mount) => (mount.image ? mount : ({ ...mount, uidMappings: users.uids, gidMappings: users.gids } as MountConfig)))
+    ? mounts.map((mount) =>
+        mount.image
+          ? mount
+          : ({ ...mount, uidMappings: users.uids, gidMappings: users.gids } as MountConfig),
+      )
     : mounts;
 
 export function containerConfig(
@@ -132,11 +174,16 @@ export function containerConfig(
   node: NodeConfig,
 ): ContainerConfig {
   const deviceResponses = parts.devices?.responses ?? [];
-  const env = new Map([...deviceResponses.flatMap((g) => Object.entries(g.envs ?? {})), ...parts.env]);
+  const env = new Map([
+    ...deviceResponses.flatMap((g) => Object.entries(g.envs ?? {})),
+    ...parts.env,
+  ]);
   const lookup = (name: string) => env.get(name);
   const budget = new TextBudget();
   for (const [name, value] of parts.env) budget.spend(name.length + value.length);
-  const stopSignalName = node.gates.enabled("ContainerStopSignals") ? container.lifecycle?.stopSignal : undefined;
+  const stopSignalName = node.gates.enabled("ContainerStopSignals")
+    ? container.lifecycle?.stopSignal
+    : undefined;
   const signal = stopSignalName?.replace("+", "PLUS").replace(/MAX-/, "MAXMINUS");
   const users = node.userNamespaces.getOrCreateMappings(pod);
   const { targetId } = parts;
@@ -151,7 +198,11 @@ export function containerConfig(
     mounts: [
       ...withIdMappings(users, parts.mounts),
       ...deviceResponses.flatMap((g) =>
-        (g.mounts ?? []).map((m) => ({ containerPath: m.containerPath, hostPath: toPerNodePath(m.hostPath ?? ""), readonly: m.readOnly })),
+        (g.mounts ?? []).map((m) => ({
+          containerPath: m.containerPath,
+          hostPath: toPerNodePath(m.hostPath ?? ""),
+          readonly: m.readOnly,
+        })),
       ),
     ],
     devices: [
@@ -177,15 +228,23 @@ export function containerConfig(
     stdin: container.stdin ?? false,
     stdinOnce: container.stdinOnce ?? false,
     tty: container.tty ?? false,
-    ...(signal ? { stopSignal: Signal[signal as keyof typeof Signal] ?? Signal.RUNTIME_DEFAULT } : {}),
+    ...(signal
+      ? { stopSignal: Signal[signal as keyof typeof Signal] ?? Signal.RUNTIME_DEFAULT }
+      : {}),
     linux: {
       resources: linuxResources(pod, container, node),
-      securityContext: containerSecurity(pod, container, parts.imageUser, seccompRoot(node.rootDir), {
-        ...(targetId ? { targetId } : {}),
-        ...(users ? { users } : {}),
-        seccompDefault: node.seccompDefault,
-        volumeGroups: node.volumeGroups?.(pod),
-      }),
+      securityContext: containerSecurity(
+        pod,
+        container,
+        parts.imageUser,
+        seccompRoot(node.rootDir),
+        {
+          ...(targetId ? { targetId } : {}),
+          ...(users ? { users } : {}),
+          seccompDefault: node.seccompDefault,
+          volumeGroups: node.volumeGroups?.(pod),
+        },
+      ),
     },
   };
 }

@@ -39,7 +39,10 @@ export interface PodContext {
   devices: Pick<DeviceManager, "admit" | "allocate">;
   /** Set only if a CPU, memory or topology manager policy is enabled. */
   topology?: TopologyManager;
-  claims: Pick<ClaimManager, "prepare" | "isPrepared" | "unprepare" | "devicesOf" | "preparedFor" | "reconcile">;
+  claims: Pick<
+    ClaimManager,
+    "prepare" | "isPrepared" | "unprepare" | "devicesOf" | "preparedFor" | "reconcile"
+  >;
   /** The allocatedResourcesStatus of a container. */
   deviceHealth(pod: coreV1.Pod, container: coreV1.Container): coreV1.ResourceStatus[];
   statuses: StatusManager;
@@ -71,7 +74,11 @@ export interface PodContext {
 const podKind = { group: "", version: "v1", kind: "Pod" };
 
 /** Writes events about a pod, or about one of its containers. */
-export function recorder(ctx: Pick<PodContext, "events">, pod: coreV1.Pod, container?: coreV1.Container): RecordEvent {
+export function recorder(
+  ctx: Pick<PodContext, "events">,
+  pod: coreV1.Pod,
+  container?: coreV1.Container,
+): RecordEvent {
   const field = container && containerFieldPath(pod, container.name);
   return (type, reason, message, annotations) =>
     ctx.events.event(

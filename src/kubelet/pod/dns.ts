@@ -11,7 +11,10 @@ export interface DnsConfig {
 /** A forwarder to the DNS servers on the machine's loopback. */
 export interface DnsRelay {
   address: string;
-  /** Whether the node is a network namespace, whose host-network pods cannot reach the machine's loopback either. */
+  /**
+   * Whether the node is a network namespace, whose host-network pods cannot reach the machine's
+   * loopback either.
+   */
   hasOwnLoopback: boolean;
 }
 
@@ -24,33 +27,43 @@ export interface DnsSettings {
 }
 
 /** Keeps the last value of each option, such as "ndots:2". */
-const mergeOptions = (options: readonly string[]): string[] => [...new Map(options.map((o) => [o.split(":")[0], o])).values()];
+const mergeOptions = (options: readonly string[]): string[] => [
+  ...new Map(options.map((o) => [o.split(":")[0], o])).values(),
+];
 
 /**
- * Parses the text of a resolv.conf as upstream's kubelet does. It drops the search domain ".", with which musl 1.2.3 resolves nothing,
- * ignores `domain`, and knows only comments that fill a line.
+ * Parses the text of a resolv.conf as upstream's kubelet does. It drops the search domain ".", with
+ * which musl 1.2.3 resolves nothing, ignores `domain`, and knows only comments that fill a line.
  */
 export function parseResolvConf(text: string): DnsConfig {
   const config: DnsConfig = { servers: [], searches: [], options: [] };
   for (const line of text.split("\n")) {
     const [word, ...rest] = line.trim().split(/\s+/);
     if (word === "nameserver" && rest[0]) config.servers.push(rest[0]);
-    else if (word === "search") config.searches = rest.filter((s) => s !== ".").map((s) => s.replace(/\.$/, ""));
+    else if (word === "search")
+      config.searches = rest.filter((s) => s !== ".").map((s) => s.replace(/\.$/, ""));
     else if (word === "options") config.options = mergeOptions([...config.options, ...rest]);
   }
   return config;
 }
 
 /**
- * /etc/resolv.conf may name a loopback stub that pods cannot reach. systemd-resolved and NetworkManager list the
- * upstream servers in the other files.
+ * /etc/resolv.conf may name a loopback stub that pods cannot reach. systemd-resolved and
+ * NetworkManager list the upstream servers in the other files.
  */
-const resolvConfPaths = ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf", "/run/NetworkManager/no-stub-resolv.conf"];
+const resolvConfPaths = [
+  "/etc/resolv.conf",
+  "/run/systemd/resolve/resolv.conf",
+  "/run/NetworkManager/no-stub-resolv.conf",
+];
 
 export const hasOnlyLoopbackServers = ({ servers }: DnsConfig): boolean =>
   servers.length > 0 && servers.every((ip) => /^(::ffff:)?127\./.test(ip) || ip === "::1");
 
-/** The resolver configuration that pods inherit. `read` gives a file's text, or undefined where there is none. */
+/**
+ * The resolver configuration that pods inherit. `read` gives a file's text, or undefined where
+ * there is none.
+ */
 export function inheritedDns(read: (path: string) => string | undefined): DnsConfig {
   const found = resolvConfPaths.flatMap((path) => {
     const text = read(path);
@@ -58,32 +71,46 @@ export function inheritedDns(read: (path: string) => string | undefined): DnsCon
   });
   const [first = { servers: [], searches: [], options: [] }] = found;
   return hasOnlyLoopbackServers(first)
-    ? (found.find((config) => config.servers.length > 0 && !hasOnlyLoopbackServers(config)) ?? first)
+    ? (found.find((config) => config.servers.length > 0 && !hasOnlyLoopbackServers(config)) ??
+        first)
     : first;
 }
 
 const unique = (items: string[]) => [...new Set(items)];
 
 function hostServers(pod: coreV1.Pod, { host, relay }: DnsSettings): string[] {
-  const needsRelay = relay && hasOnlyLoopbackServers(host) && (relay.hasOwnLoopback || !pod.spec.hostNetwork);
+  const needsRelay =
+    relay && hasOnlyLoopbackServers(host) && (relay.hasOwnLoopback || !pod.spec.hostNetwork);
   return needsRelay ? [relay.address] : [...host.servers];
 }
 
 export function podDns(pod: coreV1.Pod, settings: DnsSettings): DnsConfig {
   const policy = pod.spec.dnsPolicy ?? "ClusterFirst";
   const cluster =
-    settings.clusterDns.length > 0 && (policy === "ClusterFirstWithHostNet" || (policy === "ClusterFirst" && !pod.spec.hostNetwork));
+    settings.clusterDns.length > 0 &&
+    (policy === "ClusterFirstWithHostNet" || (policy === "ClusterFirst" && !pod.spec.hostNetwork));
   let config: DnsConfig;
   if (policy === "None") config = { servers: [], searches: [], options: [] };
   else if (cluster) {
     const domain = settings.clusterDomain;
     const own = domain ? [`${pod.metadata.namespace}.svc.${domain}`, `svc.${domain}`, domain] : [];
-    config = { servers: [...settings.clusterDns], searches: unique([...own, ...settings.host.searches]), options: ["ndots:5"] };
-  } else config = { servers: hostServers(pod, settings), searches: [...settings.host.searches], options: [...settings.host.options] };
+    config = {
+      servers: [...settings.clusterDns],
+      searches: unique([...own, ...settings.host.searches]),
+      options: ["ndots:5"],
+    };
+  } else
+    config = {
+      servers: hostServers(pod, settings),
+      searches: [...settings.host.searches],
+      options: [...settings.host.options],
+    };
 
   const extra = pod.spec.dnsConfig;
   if (!extra) return config;
-  const options = (extra.options ?? []).flatMap(({ name, value }) => (name ? [value ? `${name}:${value}` : name] : []));
+  const options = (extra.options ?? []).flatMap(({ name, value }) =>
+    name ? [value ? `${name}:${value}` : name] : [],
+  );
   return {
     servers: unique([...config.servers, ...(extra.nameservers ?? [])]),
     searches: unique([...config.searches, ...(extra.searches ?? [])]),
@@ -99,7 +126,9 @@ const MAX_SEARCH_LINE = 2048;
 /** Drops entries beyond the resolvers' limits. `warnings` are the messages of upstream's events. */
 export function withinDnsLimits(config: DnsConfig): { config: DnsConfig; warnings: string[] } {
   const servers = config.servers.slice(0, MAX_NAMESERVERS);
-  const searches = config.searches.slice(0, MAX_SEARCHES).filter((search) => search.length <= MAX_SEARCH_LENGTH);
+  const searches = config.searches
+    .slice(0, MAX_SEARCHES)
+    .filter((search) => search.length <= MAX_SEARCH_LENGTH);
   while (searches.join(" ").length > MAX_SEARCH_LINE) searches.pop();
   const warnings: string[] = [];
   if (servers.length < config.servers.length)

@@ -1,8 +1,8 @@
 import type { Clock, Timer } from "../../platform/time/clock.ts";
 
 /**
- * A termination grace period. It starts on construction and can only be shortened, for example by a second deletion
- * (upstream's calculateEffectiveGracePeriod).
+ * A termination grace period. It starts on construction and can only be shortened, for example by a
+ * second deletion (upstream's calculateEffectiveGracePeriod).
  */
 export class GracePeriod {
   readonly #clock: Clock;

@@ -5,7 +5,11 @@ import type { Logger } from "../../platform/log.ts";
 import { type DnsConfig, hasOnlyLoopbackServers, inheritedDns, parseResolvConf } from "./dns.ts";
 
 /** @param resolvConf the file to read; undefined for the machine's default */
-export function hostDns(resolvConf: string | undefined, hasRelay: boolean, log: Logger): () => DnsConfig {
+export function hostDns(
+  resolvConf: string | undefined,
+  hasRelay: boolean,
+  log: Logger,
+): () => DnsConfig {
   let warned = false;
   return () => {
     try {
@@ -14,13 +18,18 @@ export function hostDns(resolvConf: string | undefined, hasRelay: boolean, log: 
       if (resolvConf !== undefined) return parseResolvConf(readFileSync(resolvConf, "utf8"));
       const dns = inheritedDns(readText);
       if (hasOnlyLoopbackServers(dns) && !hasRelay && !warned)
-        log.warn("The node's DNS servers are unreachable from pods; pods with dnsPolicy Default cannot resolve names", {
-          servers: dns.servers.join(", "),
-        });
+        log.warn(
+          "The node's DNS servers are unreachable from pods; pods with dnsPolicy Default cannot resolve names",
+          {
+            servers: dns.servers.join(", "),
+          },
+        );
       warned = hasOnlyLoopbackServers(dns);
       return dns;
     } catch (error) {
-      log.warn("Failed to read the node's resolv.conf; pods inherit no DNS servers from it", { err: error });
+      log.warn("Failed to read the node's resolv.conf; pods inherit no DNS servers from it", {
+        err: error,
+      });
       return { servers: [], searches: [], options: [] };
     }
   };

@@ -5,7 +5,12 @@ import { podHostname } from "../../pod/hostname.ts";
  * The text of a pod's /etc/hosts. A hostNetwork pod gets the node's /etc/hosts
  * with the pod's hostAliases appended.
  */
-export function hostsFile(pod: coreV1.Pod, ips: readonly string[], clusterDomain: string, nodeHosts: string): string {
+export function hostsFile(
+  pod: coreV1.Pod,
+  ips: readonly string[],
+  clusterDomain: string,
+  nodeHosts: string,
+): string {
   let text: string;
   if (pod.spec.hostNetwork) text = `# Kubernetes-managed hosts file (host network).\n${nodeHosts}`;
   else {
@@ -18,7 +23,9 @@ export function hostsFile(pod: coreV1.Pod, ips: readonly string[], clusterDomain
       "fe00::0\tip6-mcastprefix",
       "fe00::1\tip6-allnodes",
       "fe00::2\tip6-allrouters",
-      ...ips.map((ip) => (domain ? `${ip}\t${hostname}.${domain}\t${hostname}` : `${ip}\t${hostname}`)),
+      ...ips.map((ip) =>
+        domain ? `${ip}\t${hostname}.${domain}\t${hostname}` : `${ip}\t${hostname}`,
+      ),
     ];
     text = `${lines.join("\n")}\n`;
   }

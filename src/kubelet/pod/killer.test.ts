@@ -6,12 +6,20 @@ import { nextTurn } from "../../platform/time/timers.ts";
 import { restoredPod } from "../../pod/runtime-pod.ts";
 import { container, exited, makePod, runtimePod, sandbox } from "../../pod/testing.ts";
 import { GracePeriod } from "./grace.ts";
-import { gracePeriod, type KillContext, killContainer, killPod, resetContainers } from "./killer.ts";
+import {
+  gracePeriod,
+  type KillContext,
+  killContainer,
+  killPod,
+  resetContainers,
+} from "./killer.ts";
 
 const clock = new SimulatedClock();
 
 /** A runtime that records calls. Hooks and stops wait for `work`. */
-function node(work: { hook?: () => Promise<unknown>; stop?: (id: string) => Promise<unknown> } = {}) {
+function node(
+  work: { hook?: () => Promise<unknown>; stop?: (id: string) => Promise<unknown> } = {},
+) {
   const requests: string[] = [];
   const events: string[] = [];
   const runtime = {
@@ -25,16 +33,28 @@ function node(work: { hook?: () => Promise<unknown>; stop?: (id: string) => Prom
       await work.stop?.(containerId);
       requests.push(`ended ${containerId}`);
     },
-    removeContainer: async ({ containerId }: { containerId: string }) => requests.push(`remove ${containerId}`),
+    removeContainer: async ({ containerId }: { containerId: string }) =>
+      requests.push(`remove ${containerId}`),
     stopPodSandbox: async () => requests.push("stop sandbox"),
   };
-  const event = (_: unknown, __: string, reason: string, message: string) => events.push(`${reason}: ${message}`);
-  const context = { cri: { runtime }, events: { event }, hostIPs: [], clock, log: logger("killer-test") } as unknown as KillContext;
+  const event = (_: unknown, __: string, reason: string, message: string) =>
+    events.push(`${reason}: ${message}`);
+  const context = {
+    cri: { runtime },
+    events: { event },
+    hostIPs: [],
+    clock,
+    log: logger("killer-test"),
+  } as unknown as KillContext;
   return { context, requests, events };
 }
 
 const preStop = { exec: { command: ["save"] } };
-const hooked = (name: string, more: Partial<coreV1.Container> = {}): coreV1.Container => ({ name, lifecycle: { preStop }, ...more });
+const hooked = (name: string, more: Partial<coreV1.Container> = {}): coreV1.Container => ({
+  name,
+  lifecycle: { preStop },
+  ...more,
+});
 const never = () => new Promise(() => {});
 
 test.each([
@@ -45,21 +65,36 @@ test.each([
   [30, 1, 1],
   [30, 0, 1],
   [30, 60, 60],
-])("a pod with a grace period of %p seconds that is deleted with %p gets %p", (promised, deletion, seconds) => {
-  const metadata = deletion === undefined ? {} : { deletionTimestamp: "2026-01-01T00:00:00Z", deletionGracePeriodSeconds: deletion };
-  expect(gracePeriod(makePod({ terminationGracePeriodSeconds: promised }, metadata))).toBe(seconds);
-});
+])(
+  "a pod with a grace period of %p seconds that is deleted with %p gets %p",
+  (promised, deletion, seconds) => {
+    const metadata =
+      deletion === undefined
+        ? {}
+        : { deletionTimestamp: "2026-01-01T00:00:00Z", deletionGracePeriodSeconds: deletion };
+    expect(gracePeriod(makePod({ terminationGracePeriodSeconds: promised }, metadata))).toBe(
+      seconds,
+    );
+  },
+);
 
 test.each([
   [0, 2],
   [1, 2],
   [2, 2],
   [30, 30],
-])("a grace period of %p seconds leaves %p between the stop signal and SIGKILL", async (given, seconds) => {
-  const { context, requests } = node();
-  await killContainer(context, { pod: makePod(), container: container("a"), grace: new GracePeriod(given, clock) });
-  expect(requests[0]).toBe(`stop a-0 ${seconds}`);
-});
+])(
+  "a grace period of %p seconds leaves %p between the stop signal and SIGKILL",
+  async (given, seconds) => {
+    const { context, requests } = node();
+    await killContainer(context, {
+      pod: makePod(),
+      container: container("a"),
+      grace: new GracePeriod(given, clock),
+    });
+    expect(requests[0]).toBe(`stop a-0 ${seconds}`);
+  },
+);
 
 test("a hook that uses the whole grace period leaves two seconds for the program", async () => {
   const { context, requests, events } = node({ hook: never });
@@ -83,7 +118,10 @@ test("a failing hook does not block termination", async () => {
     grace: new GracePeriod(9, clock),
   });
   expect(requests).toEqual(["stop a-0 9", "ended a-0"]);
-  expect(events).toEqual(["Killing: Stopping container a", "FailedPreStopHook: PreStopHook failed"]);
+  expect(events).toEqual([
+    "Killing: Stopping container a",
+    "FailedPreStopHook: PreStopHook failed",
+  ]);
 });
 
 test("a shorter grace period stops a container sooner, but lets its hook finish first", async () => {
@@ -91,7 +129,11 @@ test("a shorter grace period stops a container sooner, but lets its hook finish 
   const stop = Promise.withResolvers<void>();
   const { context, requests } = node({ hook: () => hook.promise, stop: () => stop.promise });
   const grace = new GracePeriod(60, clock);
-  const killed = killContainer(context, { pod: makePod({ containers: [hooked("a")] }), container: container("a"), grace });
+  const killed = killContainer(context, {
+    pod: makePod({ containers: [hooked("a")] }),
+    container: container("a"),
+    grace,
+  });
   grace.shorten(20);
   await nextTurn();
   expect(requests).toEqual(["hook a-0"]);
@@ -107,7 +149,10 @@ test("a shorter grace period stops a container sooner, but lets its hook finish 
 test("sidecars end last and in reverse; their hooks run at once", async () => {
   const { context, requests } = node({ stop: nextTurn });
   const sidecar = (name: string) => hooked(name, { restartPolicy: "Always" });
-  const pod = makePod({ initContainers: [sidecar("s"), { name: "i" }, sidecar("t")], containers: [{ name: "a" }] });
+  const pod = makePod({
+    initContainers: [sidecar("s"), { name: "i" }, sidecar("t")],
+    containers: [{ name: "a" }],
+  });
   const live = [container("a"), container("s"), container("t"), exited("i", 0)];
   await killPod(context, pod, runtimePod([sandbox()], live), new GracePeriod(10, clock));
   expect(requests).toEqual([
@@ -118,14 +163,21 @@ test("sidecars end last and in reverse; their hooks run at once", async () => {
 
 test("an orphaned pod keeps its grace period and hooks", () => {
   const termination = { grace: 45, preStop, ports: [{ name: "web", containerPort: 80 }] };
-  const pod = restoredPod(runtimePod([sandbox()], [container("a", { termination }), container("b")]));
+  const pod = restoredPod(
+    runtimePod([sandbox()], [container("a", { termination }), container("b")]),
+  );
   expect(gracePeriod(pod)).toBe(45);
-  expect(pod.spec.containers).toEqual([{ name: "a", lifecycle: { preStop }, ports: termination.ports }, { name: "b" }]);
+  expect(pod.spec.containers).toEqual([
+    { name: "a", lifecycle: { preStop }, ports: termination.ports },
+    { name: "b" },
+  ]);
   expect(gracePeriod(restoredPod(runtimePod([], [])))).toBe(30);
 });
 
 test("a restart of all containers gives each two seconds, and runs no hook", async () => {
   const { context, requests } = node();
-  await resetContainers(context, makePod({ containers: [hooked("a")] }), [container("a", { id: "a" })]);
+  await resetContainers(context, makePod({ containers: [hooked("a")] }), [
+    container("a", { id: "a" }),
+  ]);
   expect(requests).toEqual(["stop a 2", "ended a", "remove a"]);
 });

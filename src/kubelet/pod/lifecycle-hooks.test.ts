@@ -18,10 +18,19 @@ afterAll(() => server.stop(true));
 const clock = new SimulatedClock();
 const run = async (handler: coreV1.LifecycleHandler, cri: unknown = {}) => {
   const events: string[] = [];
-  const record = (_: string, reason: string, message: string) => void events.push(`${reason}: ${message}`);
+  const record = (_: string, reason: string, message: string) =>
+    void events.push(`${reason}: ${message}`);
   const container = { name: "c", ports: [{ name: "web", containerPort: server.port! }] };
   const signal = new AbortController().signal;
-  await runHook(handler, { cri: cri as Cri, container, containerId: "c-0", podIP: "127.0.0.1", record, signal, clock });
+  await runHook(handler, {
+    cri: cri as Cri,
+    container,
+    containerId: "c-0",
+    podIP: "127.0.0.1",
+    record,
+    signal,
+    clock,
+  });
   return events;
 };
 
@@ -47,7 +56,11 @@ test("an HTTPS hook to a server without TLS is retried over HTTP, without its cr
 });
 
 test("a failing command reports its error", async () => {
-  const execSync = async () => ({ exitCode: 3, stdout: Buffer.from("out"), stderr: Buffer.from("err") });
+  const execSync = async () => ({
+    exitCode: 3,
+    stdout: Buffer.from("out"),
+    stderr: Buffer.from("err"),
+  });
   await expect(run({ exec: { command: ["a", "b"] } }, { runtime: { execSync } })).rejects.toThrow(
     `Exec lifecycle hook (["a","b"]) failed - error: command 'a b' exited with 3: outerr, message: "outerr"`,
   );

@@ -26,16 +26,24 @@ export interface HookInput {
   clock: Clock;
 }
 
-async function exec(action: coreV1.ExecAction, { cri, containerId, signal }: HookInput): Promise<void> {
+async function exec(
+  action: coreV1.ExecAction,
+  { cri, containerId, signal }: HookInput,
+): Promise<void> {
   const command = action.command ?? [];
   const answer = await cri.runtime.execSync({ containerId, cmd: command, timeout: 0n }, { signal });
   if (answer.exitCode === 0) return;
   const text = Buffer.concat([answer.stdout, answer.stderr]).toString("utf8");
-  throw new Error(`command '${command.join(" ")}' exited with ${answer.exitCode}: ${text}, message: ${JSON.stringify(text)}`);
+  throw new Error(
+    `command '${command.join(" ")}' exited with ${answer.exitCode}: ${text}, message: ${JSON.stringify(text)}`,
+  );
 }
 
 /** Any HTTP response counts as success, whatever its status. */
-async function http(action: coreV1.HTTPGetAction, { container, podIP, version, record, signal }: HookInput): Promise<void> {
+async function http(
+  action: coreV1.HTTPGetAction,
+  { container, podIP, version, record, signal }: HookInput,
+): Promise<void> {
   const target = {
     action,
     version,
@@ -47,7 +55,9 @@ async function http(action: coreV1.HTTPGetAction, { container, podIP, version, r
   try {
     await httpGet(target).catch(async (error: unknown) => {
       if (!(error instanceof HttpRequestError && error.isPlaintextResponse)) throw error;
-      const httpHeaders = action.httpHeaders?.filter((h) => h.name.toLowerCase() !== "authorization");
+      const httpHeaders = action.httpHeaders?.filter(
+        (h) => h.name.toLowerCase() !== "authorization",
+      );
       await httpGet({ ...target, action: { ...action, scheme: "HTTP", httpHeaders } });
       const where = hostPort(target.host, target.port);
       const message = `request to HTTPS lifecycle hook ${where} got HTTP response, retry with HTTP succeeded`;
@@ -71,7 +81,11 @@ async function run(handler: coreV1.LifecycleHandler, input: HookInput): Promise<
 }
 
 const kinds = ["exec", "httpGet", "sleep"] as const;
-const titles = { exec: "Exec lifecycle hook", httpGet: "HTTP lifecycle hook", sleep: "Sleep lifecycle hook" };
+const titles = {
+  exec: "Exec lifecycle hook",
+  httpGet: "HTTP lifecycle hook",
+  sleep: "Sleep lifecycle hook",
+};
 
 /** Runs a hook to its end. Throws HookError. */
 export async function runHook(handler: coreV1.LifecycleHandler, input: HookInput): Promise<void> {
@@ -79,8 +93,16 @@ export async function runHook(handler: coreV1.LifecycleHandler, input: HookInput
     await run(handler, input);
   } catch (error) {
     const kind = kinds.find((k) => handler[k]);
-    const what = kind === "exec" ? JSON.stringify(handler.exec!.command ?? []) : kind === "httpGet" ? handler.httpGet!.path || "/" : "";
+    const what =
+      kind === "exec"
+        ? JSON.stringify(handler.exec!.command ?? [])
+        : kind === "httpGet"
+          ? handler.httpGet!.path || "/"
+          : "";
     const title = kind ? titles[kind] : "Lifecycle hook";
-    throw new HookError(`${title}${what ? ` (${what})` : ""} failed - error: ${formatRpcError(error)}`, { cause: error });
+    throw new HookError(
+      `${title}${what ? ` (${what})` : ""} failed - error: ${formatRpcError(error)}`,
+      { cause: error },
+    );
   }
 }

@@ -5,6 +5,8 @@ import { removeTree } from "../../platform/remove-tree.ts";
 
 export async function removeLogs(podLogsDir: string, uids: readonly string[]): Promise<void> {
   const own = new Set(uids);
-  const names = (await readdirOrEmpty(podLogsDir)).filter((name) => own.has(name.slice(name.lastIndexOf("_") + 1)));
+  const names = (await readdirOrEmpty(podLogsDir)).filter((name) =>
+    own.has(name.slice(name.lastIndexOf("_") + 1)),
+  );
   await Promise.all(names.map((name) => removeTree(join(podLogsDir, name))));
 }

@@ -12,11 +12,16 @@ test("a failure to list pod directories is logged and is not fatal", async () =>
       claims: { reconcile: async () => {} },
       volumes: { podUidsOnDisk: () => Promise.reject(new Error("too many open files")) },
     },
-    log: { ...logger("kubelet"), error: (message: string, error: unknown) => resolve(`${message}: ${error}`) },
+    log: {
+      ...logger("kubelet"),
+      error: (message: string, error: unknown) => resolve(`${message}: ${error}`),
+    },
   } as unknown as PodManagerOptions);
   manager.markSynced();
   try {
-    expect(await said).toBe("Failed to clean up orphaned pod directories: Error: too many open files");
+    expect(await said).toBe(
+      "Failed to clean up orphaned pod directories: Error: too many open files",
+    );
   } finally {
     await manager.stop();
   }

@@ -1,10 +1,16 @@
-// Admits pods, runs their workers (upstream's podWorkers), and removes orphaned pods from the runtime and the disk.
+// Admits pods, runs their workers (upstream's podWorkers), and removes orphaned pods from the
+// runtime and the disk.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
 import { isSamePath } from "../../platform/real-path.ts";
 import { every, type Timer, UNREF } from "../../platform/time/clock.ts";
-import { type AdmissionContext, type AdmissionFailure, admissionFailure, dependsOnNode } from "../../pod/admission.ts";
+import {
+  type AdmissionContext,
+  type AdmissionFailure,
+  admissionFailure,
+  dependsOnNode,
+} from "../../pod/admission.ts";
 import { Allocations, resizeMessage } from "../../pod/allocations.ts";
 import { isStaticPod } from "../../pod/labels.ts";
 import type { TerminationCause } from "../../pod/lifecycle.ts";
@@ -67,7 +73,9 @@ export class PodManager {
 
   /** The pods that hold node resources. */
   get activePods(): coreV1.Pod[] {
-    return [...this.#workers.values()].filter((w) => w.active && !this.#awaitingAdmission.includes(w)).map((w) => w.pod);
+    return [...this.#workers.values()]
+      .filter((w) => w.active && !this.#awaitingAdmission.includes(w))
+      .map((w) => w.pod);
   }
 
   isActive(uid: string): boolean {
@@ -89,7 +97,8 @@ export class PodManager {
   find(namespace: string, name: string, uid?: string): coreV1.Pod | undefined {
     for (const w of this.#workers.values()) {
       const m = w.pod.metadata;
-      if (m.namespace === namespace && m.name === name && (uid === undefined || uid === m.uid)) return { ...w.pod, status: w.status };
+      if (m.namespace === namespace && m.name === name && (uid === undefined || uid === m.uid))
+        return { ...w.pod, status: w.status };
     }
     return undefined;
   }
@@ -117,7 +126,8 @@ export class PodManager {
     }
     this.#workers.set(uid, newWorker);
     // Free resources are unknown until all pods are synced. Static pods cannot wait for that.
-    if (!this.#synced && !isStaticPod(pod) && !this.#wasAdmitted(pod)) this.#deferAdmission(newWorker);
+    if (!this.#synced && !isStaticPod(pod) && !this.#wasAdmitted(pod))
+      this.#deferAdmission(newWorker);
     else this.#admit(newWorker);
   }
 
@@ -133,7 +143,10 @@ export class PodManager {
       pod: allocatedPod,
       pending,
       resized,
-    } = this.#allocations.allocate(pod, this.#otherActivePods(worker), { ...admission, node: node.cachedNode });
+    } = this.#allocations.allocate(pod, this.#otherActivePods(worker), {
+      ...admission,
+      node: node.cachedNode,
+    });
     worker.pendingResize = pending;
     if (pending) {
       const pendingGeneration = this.#pendingResizes.get(worker.uid)?.metadata.generation;
@@ -144,16 +157,25 @@ export class PodManager {
           resizeMessage(pending.reason, pod, pending.message, context.node.gates),
         );
       this.#pendingResizes.set(worker.uid, pod);
-      if (this.#schedulerPreempts && this.#allocations.shouldRequestReevaluation(pod, pending)) worker.needsResizeReevaluation = true;
+      if (this.#schedulerPreempts && this.#allocations.shouldRequestReevaluation(pod, pending))
+        worker.needsResizeReevaluation = true;
     } else this.#pendingResizes.delete(worker.uid);
-    if (resized) recorder(context, pod)("Normal", "ResizeStarted", resizeMessage("started", pod, undefined, context.node.gates));
+    if (resized)
+      recorder(context, pod)(
+        "Normal",
+        "ResizeStarted",
+        resizeMessage("started", pod, undefined, context.node.gates),
+      );
     worker.update(allocatedPod);
   }
 
   /** Retries pending resizes after resources may have been freed. */
   #retryResizes(except?: string): void {
     if (this.#pendingResizes.size === 0 || !this.#synced) return;
-    for (const pod of this.#allocations.sortPendingResizes(this.#pendingResizes.values(), this.#schedulerPreempts)) {
+    for (const pod of this.#allocations.sortPendingResizes(
+      this.#pendingResizes.values(),
+      this.#schedulerPreempts,
+    )) {
       const uid = pod.metadata.uid!;
       if (uid === except) continue;
       const worker = this.#workers.get(uid);
@@ -172,7 +194,9 @@ export class PodManager {
 
   /** Returns the other active pods. */
   #otherActivePods(worker: PodWorker): coreV1.Pod[] {
-    return [...this.#workers.values()].filter((w) => w !== worker && w.active && !this.#awaitingAdmission.includes(w)).map((w) => w.pod);
+    return [...this.#workers.values()]
+      .filter((w) => w !== worker && w.active && !this.#awaitingAdmission.includes(w))
+      .map((w) => w.pod);
   }
 
   /** Whether the pod was admitted before the kubelet restarted. */
@@ -187,7 +211,8 @@ export class PodManager {
 
   #admit(worker: PodWorker, node?: coreV1.Node): void {
     const failure = this.#admissionFailure(worker, node ?? this.#o.node.cachedNode);
-    // Retry admission with a freshly fetched Node, because the cached Node may be older than the version that the scheduler saw.
+    // Retry admission with a freshly fetched Node, because the cached Node may be older than the
+    // version that the scheduler saw.
     if (failure && dependsOnNode(failure) && !node) {
       this.#deferAdmission(worker);
       void this.#o.node.fetchNode().then((fresh) => {
@@ -198,8 +223,11 @@ export class PodManager {
     }
     const { pod } = worker;
     const { devices, topology } = this.#o.context;
-    const isNew = !failure && worker.active && !pod.metadata.deletionTimestamp && !this.#wasAdmitted(pod);
-    const allocated = isNew ? devices.admit(pod, (container) => topology?.deviceNodes(pod, container)) : undefined;
+    const isNew =
+      !failure && worker.active && !pod.metadata.deletionTimestamp && !this.#wasAdmitted(pod);
+    const allocated = isNew
+      ? devices.admit(pod, (container) => topology?.deviceNodes(pod, container))
+      : undefined;
     if (!allocated) return this.#finishAdmission(worker, failure);
     worker.pause();
     void allocated.then(
@@ -225,7 +253,10 @@ export class PodManager {
     const { topology } = this.#o.context;
     if (pod.metadata.deletionTimestamp) return undefined;
     if (!this.#wasAdmitted(pod))
-      return admissionFailure(pod, this.#otherActivePods(worker), { ...this.#o.admission, node }) ?? topology?.admit(pod);
+      return (
+        admissionFailure(pod, this.#otherActivePods(worker), { ...this.#o.admission, node }) ??
+        topology?.admit(pod)
+      );
     // An admitted pod keeps running even if it lost its CPU and NUMA assignment, as after a reboot.
     if (worker.active) topology?.admit(pod);
     return undefined;
@@ -288,12 +319,18 @@ export class PodManager {
 
   async #removeOrphans(): Promise<void> {
     const { pleg } = this.#o.context;
-    await Promise.all([...pleg.pods.values()].filter((rt) => !this.#workers.has(rt.uid)).map((rt) => this.#removeOrphan(rt)));
+    await Promise.all(
+      [...pleg.pods.values()]
+        .filter((rt) => !this.#workers.has(rt.uid))
+        .map((rt) => this.#removeOrphan(rt)),
+    );
     // A driver or a mount that hangs must not get another call in every period.
     if (this.#isCleaningUp) return;
     this.#isCleaningUp = true;
     try {
-      await this.#o.context.claims.reconcile(new Set([...this.#workers.keys(), ...pleg.pods.keys()]));
+      await this.#o.context.claims.reconcile(
+        new Set([...this.#workers.keys(), ...pleg.pods.keys()]),
+      );
       await this.#removeOrphanedDirs();
     } catch (error) {
       this.#o.log.error("Failed to clean up orphaned pod directories", error);

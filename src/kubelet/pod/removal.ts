@@ -34,7 +34,8 @@ export async function deletePodFromApi(ctx: PodContext, pod: coreV1.Pod): Promis
 /** Removes containers, volumes' data and logs, and forgets the pod. */
 export async function purgePod(ctx: PodContext, pod: coreV1.Pod): Promise<void> {
   const uid = pod.metadata.uid!;
-  // Remove the logs first: after a crash, the kubelet finds leftover pods by their sandbox and directory.
+  // Remove the logs first: after a crash, the kubelet finds leftover pods by their sandbox and
+  // directory.
   await removeTree(podLogDirectory(ctx.node.podLogsDir, pod));
   await removePod(ctx, ctx.pleg.get(uid));
   await ctx.volumes.tearDown(uid, false);
@@ -43,7 +44,10 @@ export async function purgePod(ctx: PodContext, pod: coreV1.Pod): Promise<void> 
   ctx.statuses.forget(uid);
 }
 
-/** Removes a stopped orphaned pod. The pod directory is removed last, because the kubelet finds unfinished cleanups by that directory. */
+/**
+ * Removes a stopped orphaned pod. The pod directory is removed last, because the kubelet finds
+ * unfinished cleanups by that directory.
+ */
 export async function removeOrphaned(ctx: PodContext, uid: string): Promise<void> {
   await removeLogs(ctx.node.podLogsDir, [uid]);
   await ctx.cgroups.removeOrphaned(uid);

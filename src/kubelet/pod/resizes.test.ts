@@ -4,22 +4,45 @@ import type { PodActions } from "../../pod/actions.ts";
 import type { RuntimeContainer, RuntimePod } from "../../pod/runtime-pod.ts";
 import { ResizeActuator } from "./resizes.ts";
 
-const cpu = (limit: string): coreV1.ResourceRequirements => ({ limits: { cpu: limit }, requests: { cpu: limit } });
-const running = (name: string, resources?: coreV1.ResourceRequirements) => ({ id: `id-${name}`, name, state: "running", resources });
-const runtime = (...containers: object[]) => ({ uid: "u", sandboxes: [], containers }) as unknown as RuntimePod;
-const pod = (...containers: coreV1.Container[]): coreV1.Pod => ({ metadata: { name: "p", uid: "u" }, spec: { containers } });
+const cpu = (limit: string): coreV1.ResourceRequirements => ({
+  limits: { cpu: limit },
+  requests: { cpu: limit },
+});
+const running = (name: string, resources?: coreV1.ResourceRequirements) => ({
+  id: `id-${name}`,
+  name,
+  state: "running",
+  resources,
+});
+const runtime = (...containers: object[]) =>
+  ({ uid: "u", sandboxes: [], containers }) as unknown as RuntimePod;
+const pod = (...containers: coreV1.Container[]): coreV1.Pod => ({
+  metadata: { name: "p", uid: "u" },
+  spec: { containers },
+});
 
 function node() {
   const done: string[] = [];
   const ctx = {
     cri: {
       runtime: {
-        updateContainerResources: async ({ containerId, linux }: { containerId: string; linux: { cpuQuota: bigint } }) =>
-          void done.push(`${containerId} ${linux.cpuQuota}`),
+        updateContainerResources: async ({
+          containerId,
+          linux,
+        }: {
+          containerId: string;
+          linux: { cpuQuota: bigint };
+        }) => void done.push(`${containerId} ${linux.cpuQuota}`),
       },
     },
     cgroups: { resize: (_: unknown, which: string) => void done.push(`pod ${which}`) },
-    node: { memory: 2 ** 30, swap: 0, hugePages: {}, hasCgroupFile: () => false, hasController: () => true },
+    node: {
+      memory: 2 ** 30,
+      swap: 0,
+      hugePages: {},
+      hasCgroupFile: () => false,
+      hasController: () => true,
+    },
     events: { event() {} },
   };
   return { done, ctx: ctx as unknown as Parameters<ResizeActuator["actuate"]>[0] };
@@ -42,7 +65,11 @@ test("a running container is resized once, between the updates of the pod's cgro
 test("the pod's cgroup is resized before a container restarts with more resources", async () => {
   const resizes = new ResizeActuator();
   const { done, ctx } = node();
-  await resizes.actuate(ctx, pod({ name: "a", resources: cpu("100m") }), runtime(running("a", cpu("100m"))));
+  await resizes.actuate(
+    ctx,
+    pod({ name: "a", resources: cpu("100m") }),
+    runtime(running("a", cpu("100m"))),
+  );
   expect(done).toEqual([]);
   const more = pod({ name: "a", resources: cpu("200m") });
   await resizes.actuate(ctx, more, runtime());
@@ -61,11 +88,25 @@ test("a container without recorded resources is assumed to match the spec", asyn
 });
 
 test("RestartContainer restarts a container only for the named resource", () => {
-  const resizePolicy: coreV1.ContainerResizePolicy[] = [{ resourceName: "cpu", restartPolicy: "RestartContainer" }];
+  const resizePolicy: coreV1.ContainerResizePolicy[] = [
+    { resourceName: "cpu", restartPolicy: "RestartContainer" },
+  ];
   const restarts = (resources: coreV1.ResourceRequirements) => {
-    const actions = { killPod: false, containersToKill: [], containers: [], initContainers: [] } as unknown as PodActions;
-    new ResizeActuator().addRestarts(actions, pod({ name: "a", resizePolicy, resources }), runtime(running("a", cpu("100m"))));
-    return [actions.containersToKill.map((k) => (k.container as RuntimeContainer).name), actions.containers.map((c) => c.name)];
+    const actions = {
+      killPod: false,
+      containersToKill: [],
+      containers: [],
+      initContainers: [],
+    } as unknown as PodActions;
+    new ResizeActuator().addRestarts(
+      actions,
+      pod({ name: "a", resizePolicy, resources }),
+      runtime(running("a", cpu("100m"))),
+    );
+    return [
+      actions.containersToKill.map((k) => (k.container as RuntimeContainer).name),
+      actions.containers.map((c) => c.name),
+    ];
   };
   expect(restarts(cpu("200m"))).toEqual([["a"], ["a"]]);
   expect(restarts({ ...cpu("100m"), limits: { cpu: "100m", memory: "1Gi" } })).toEqual([[], []]);
@@ -73,11 +114,21 @@ test("RestartContainer restarts a container only for the named resource", () => 
 
 test("a resize that restarts a container is in progress until the next one exists", () => {
   const resizes = new ResizeActuator();
-  const wanted = pod({ name: "a", resources: cpu("200m"), resizePolicy: [{ resourceName: "cpu", restartPolicy: "RestartContainer" }] });
+  const wanted = pod({
+    name: "a",
+    resources: cpu("200m"),
+    resizePolicy: [{ resourceName: "cpu", restartPolicy: "RestartContainer" }],
+  });
   const old = running("a", cpu("100m"));
-  resizes.addRestarts({ containersToKill: [], containers: [], initContainers: [] } as unknown as PodActions, wanted, runtime(old));
+  resizes.addRestarts(
+    { containersToKill: [], containers: [], initContainers: [] } as unknown as PodActions,
+    wanted,
+    runtime(old),
+  );
   expect(resizes.isResizeInProgress(wanted, runtime({ ...old, state: "exited" }))).toBe(true);
-  expect(resizes.isResizeInProgress(wanted, runtime({ ...running("a", cpu("200m")), id: "next" }))).toBe(false);
+  expect(
+    resizes.isResizeInProgress(wanted, runtime({ ...running("a", cpu("200m")), id: "next" })),
+  ).toBe(false);
 });
 
 test("a pod-level limit is applied to the containers that have none of their own, and to a running init container", async () => {
@@ -114,7 +165,10 @@ test("volumes shrink before the cgroups change and grow after, and one that cann
       due = due.filter((v) => v.name !== name);
     },
   });
-  const [wanted, rt] = [pod({ name: "a", resources: cpu("200m") }), runtime(running("a", cpu("100m")))];
+  const [wanted, rt] = [
+    pod({ name: "a", resources: cpu("200m") }),
+    runtime(running("a", cpu("100m"))),
+  ];
   await resizes.actuate(ctx, wanted, rt);
   expect([resizes.failure, done]).toEqual(["too full", []]);
   isFull = false;

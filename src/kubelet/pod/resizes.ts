@@ -1,5 +1,5 @@
-// In-place pod resize (KEP-1287). Containers are updated or restarted according to their resizePolicy, and
-// memory-backed volumes are resized too.
+// In-place pod resize (KEP-1287). Containers are updated or restarted according to their
+// resizePolicy, and memory-backed volumes are resized too.
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -18,7 +18,9 @@ import { type PodContext, recorder } from "./context.ts";
 type ResizeContext = Pick<PodContext, "cri" | "cgroups" | "node" | "events">;
 
 export class ResizeActuator extends ActuatedResources {
-  /** True while the containers may already have their new resources, but the pod's cgroup does not. */
+  /**
+   * True while the containers may already have their new resources, but the pod's cgroup does not.
+   */
   #isApplying = false;
 
   readonly #volumes: Pick<MemoryVolumes, "pendingResizes" | "resize"> | undefined;
@@ -31,15 +33,19 @@ export class ResizeActuator extends ActuatedResources {
 
   /** Whether a container or a volume does not yet have the resources that the pod was granted. */
   override isResizeInProgress(pod: coreV1.Pod, rt: RuntimePod): boolean {
-    return Boolean(this.#volumes?.pendingResizes(pod).length) || this.#isApplying || super.isResizeInProgress(pod, rt);
+    return (
+      Boolean(this.#volumes?.pendingResizes(pod).length) ||
+      this.#isApplying ||
+      super.isResizeInProgress(pod, rt)
+    );
   }
 
   /** The error of the last attempt, if it failed. */
   failure: string | undefined;
 
   /**
-   * Resizes the pod's cgroup and running containers. Call it before starting containers, whose limits may not exceed
-   * the pod's. Returns whether the pod's status changed.
+   * Resizes the pod's cgroup and running containers. Call it before starting containers, whose
+   * limits may not exceed the pod's. Returns whether the pod's status changed.
    */
   async actuate(ctx: ResizeContext, pod: coreV1.Pod, rt: RuntimePod): Promise<boolean> {
     const before = this.failure;
@@ -49,25 +55,44 @@ export class ResizeActuator extends ActuatedResources {
       return changed || before !== undefined;
     } catch (error) {
       this.failure = formatRpcError(error);
-      if (this.failure !== before) recorder(ctx, pod)("Warning", "ResizeError", resizeMessage("error", pod, this.failure, ctx.node.gates));
+      if (this.failure !== before)
+        recorder(ctx, pod)(
+          "Warning",
+          "ResizeError",
+          resizeMessage("error", pod, this.failure, ctx.node.gates),
+        );
       return true;
     } finally {
       this.#isApplying = false;
     }
   }
 
-  /** Throws if memory usage exceeds a new limit, which the kernel would reject or enforce with an OOM kill. */
-  async #checkMemory(ctx: ResizeContext, pod: coreV1.Pod, resizes: readonly Resize[]): Promise<void> {
-    const [podLimit, podLimitBefore] = [pod.spec, this.podSpec!].map((spec) => podTotals(spec).memoryLimit);
-    const isLowered = pod.spec.resources && podLimit && podLimit < (podLimitBefore ?? Number.POSITIVE_INFINITY);
+  /**
+   * Throws if memory usage exceeds a new limit, which the kernel would reject or enforce with an
+   * OOM kill.
+   */
+  async #checkMemory(
+    ctx: ResizeContext,
+    pod: coreV1.Pod,
+    resizes: readonly Resize[],
+  ): Promise<void> {
+    const [podLimit, podLimitBefore] = [pod.spec, this.podSpec!].map(
+      (spec) => podTotals(spec).memoryLimit,
+    );
+    const isLowered =
+      pod.spec.resources && podLimit && podLimit < (podLimitBefore ?? Number.POSITIVE_INFINITY);
     const podUsed = isLowered ? Number(cgroupUsage(podCgroup(ctx.node, pod))?.memory ?? 0) : 0;
     if (podLimit && podUsed >= podLimit)
-      throw new Error(`cannot decrease memory limits: attempting to set pod memory limit (${podLimit}) below current usage (${podUsed})`);
+      throw new Error(
+        `cannot decrease memory limits: attempting to set pod memory limit (${podLimit}) below current usage (${podUsed})`,
+      );
     for (const { container, spec, before, after } of resizes) {
       const [limit, old] = [after, before].map((r) => toBytes(r.limits?.memory ?? "0"));
       if (!limit || (old && limit >= old)) continue;
       const { stats } = await ctx.cri.runtime.containerStats({ containerId: container.id });
-      const used = Number(stats?.memory?.usageBytes?.value ?? stats?.memory?.workingSetBytes?.value ?? 0n);
+      const used = Number(
+        stats?.memory?.usageBytes?.value ?? stats?.memory?.workingSetBytes?.value ?? 0n,
+      );
       if (used >= limit)
         throw new Error(
           `cannot decrease memory limits: attempting to set container ${JSON.stringify(spec.name)} memory limit (${limit}) below current usage (${used})`,
@@ -84,7 +109,8 @@ export class ResizeActuator extends ActuatedResources {
     if (!isResize && !this.needsPodCgroupUpdate(pod)) return false;
     this.#isApplying = resizes.length > 0;
     await this.#checkMemory(ctx, pod, resizes);
-    // Shrink volumes before the cgroups are resized and grow them afterwards, so that a volume never exceeds the pod's memory limit.
+    // Shrink volumes before the cgroups are resized and grow them afterwards, so that a volume
+    // never exceeds the pod's memory limit.
     for (const volume of volumes) if (volume.to < volume.from) this.#volumes!.resize(pod, volume);
     await ctx.cgroups.resize(pod, "more");
     for (const { container, spec } of resizes) {
@@ -96,7 +122,11 @@ export class ResizeActuator extends ActuatedResources {
     this.podSpec = pod.spec;
     for (const volume of volumes) if (volume.to > volume.from) this.#volumes!.resize(pod, volume);
     if (!isResize) return true;
-    recorder(ctx, pod)("Normal", "ResizeCompleted", resizeMessage("completed", pod, undefined, ctx.node.gates));
+    recorder(ctx, pod)(
+      "Normal",
+      "ResizeCompleted",
+      resizeMessage("completed", pod, undefined, ctx.node.gates),
+    );
     return true;
   }
 }

@@ -5,18 +5,32 @@ import { NamespaceMode } from "../../rpc/gen/cri/runtime_pb.ts";
 import { containerSecurity, sandboxSecurity } from "./security.ts";
 
 const security = (securityContext?: coreV1.SecurityContext, spec: Partial<coreV1.PodSpec> = {}) =>
-  containerSecurity(makePod(spec), { name: "a", image: "img:1", ...(securityContext ? { securityContext } : {}) }, { uid: 0 }, "/seccomp");
+  containerSecurity(
+    makePod(spec),
+    { name: "a", image: "img:1", ...(securityContext ? { securityContext } : {}) },
+    { uid: 0 },
+    "/seccomp",
+  );
 
 test("the kernel's files are masked, unless a container asks for an unmasked /proc", () => {
   // To a runtime an empty list means that nothing is masked.
-  for (const context of [undefined, {}, { privileged: false }, { privileged: true }, { procMount: "Default" as const }]) {
+  for (const context of [
+    undefined,
+    {},
+    { privileged: false },
+    { privileged: true },
+    { procMount: "Default" as const },
+  ]) {
     const { maskedPaths, readonlyPaths } = security(context);
     expect(maskedPaths).toContain("/proc/kcore");
     expect(maskedPaths).toContain("/sys/firmware");
     expect(readonlyPaths).toContain("/proc/sys");
   }
   const unmasked = { procMount: "Unmasked" as const };
-  expect(security(unmasked, { hostUsers: false })).toMatchObject({ maskedPaths: [], readonlyPaths: [] });
+  expect(security(unmasked, { hostUsers: false })).toMatchObject({
+    maskedPaths: [],
+    readonlyPaths: [],
+  });
   expect(() => security(unmasked)).toThrow("`hostUsers` must be false to use `Unmasked`");
 });
 
@@ -27,20 +41,29 @@ test("a sandbox is privileged for a debug container too", () => {
 });
 
 test("runAsNonRoot rejects a container that would run as root", () => {
-  expect(() => security({ runAsNonRoot: true })).toThrow("container has runAsNonRoot and image will run as root");
-  expect(() => security({ runAsNonRoot: true, runAsUser: 0 })).toThrow("container's runAsUser breaks non-root policy");
-  expect(security({ runAsNonRoot: true, runAsUser: 5 })).toMatchObject({ runAsUser: { value: 5n } });
+  expect(() => security({ runAsNonRoot: true })).toThrow(
+    "container has runAsNonRoot and image will run as root",
+  );
+  expect(() => security({ runAsNonRoot: true, runAsUser: 0 })).toThrow(
+    "container's runAsUser breaks non-root policy",
+  );
+  expect(security({ runAsNonRoot: true, runAsUser: 5 })).toMatchObject({
+    runAsUser: { value: 5n },
+  });
 });
 
 test("a sandbox runs under the runtime's seccomp profile, whichever the pod names", () => {
-  const { spec } = makePod({ securityContext: { seccompProfile: { type: "Localhost", localhostProfile: "strict.json" } } });
+  const { spec } = makePod({
+    securityContext: { seccompProfile: { type: "Localhost", localhostProfile: "strict.json" } },
+  });
   expect(sandboxSecurity(spec).seccomp).toEqual(sandboxSecurity(makePod().spec).seccomp);
 });
 
 test("a debug container joins its target's PID namespace only where containers have their own", () => {
   const pidOf = (spec: object) => {
     const pod = makePod(spec);
-    return containerSecurity(pod, { name: "debug" }, {}, "/seccomp", { targetId: "a" }).namespaceOptions?.pid;
+    return containerSecurity(pod, { name: "debug" }, {}, "/seccomp", { targetId: "a" })
+      .namespaceOptions?.pid;
   };
   expect([pidOf({}), pidOf({ shareProcessNamespace: true }), pidOf({ hostPID: true })]).toEqual([
     NamespaceMode.TARGET,

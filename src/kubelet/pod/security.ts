@@ -49,7 +49,10 @@ function seccomp(profile: coreV1.SeccompProfile | undefined, root: string) {
     case "RuntimeDefault":
       return { profileType: SecurityProfile_ProfileType.RuntimeDefault };
     case "Localhost":
-      return { profileType: SecurityProfile_ProfileType.Localhost, localhostRef: join(root, profile.localhostProfile ?? "") };
+      return {
+        profileType: SecurityProfile_ProfileType.Localhost,
+        localhostRef: join(root, profile.localhostProfile ?? ""),
+      };
     default:
       return { profileType: SecurityProfile_ProfileType.Unconfined };
   }
@@ -65,7 +68,10 @@ function apparmor(profile: coreV1.AppArmorProfile | undefined) {
       return { apparmor: { profileType: Unconfined }, apparmorProfile: "unconfined" };
     case "Localhost": {
       const { localhostProfile: name = "" } = profile;
-      return { apparmor: { profileType: Localhost, localhostRef: name }, apparmorProfile: `localhost/${name}` };
+      return {
+        apparmor: { profileType: Localhost, localhostRef: name },
+        apparmorProfile: `localhost/${name}`,
+      };
     }
     default:
       return undefined;
@@ -77,18 +83,27 @@ function namespaces(spec: coreV1.PodSpec, users: UserNamespace | undefined) {
     usernsOptions: users ?? { mode: NamespaceMode.NODE },
     network: spec.hostNetwork ? NamespaceMode.NODE : NamespaceMode.POD,
     ipc: spec.hostIPC ? NamespaceMode.NODE : NamespaceMode.POD,
-    pid: spec.hostPID ? NamespaceMode.NODE : spec.shareProcessNamespace ? NamespaceMode.POD : NamespaceMode.CONTAINER,
+    pid: spec.hostPID
+      ? NamespaceMode.NODE
+      : spec.shareProcessNamespace
+        ? NamespaceMode.POD
+        : NamespaceMode.CONTAINER,
   };
 }
 
 function groups(spec: coreV1.PodSpec, volumeGroups: readonly number[] = []): bigint[] {
   const context = spec.securityContext;
-  const list = [...(context?.fsGroup === undefined ? [] : [context.fsGroup]), ...(context?.supplementalGroups ?? [])];
+  const list = [
+    ...(context?.fsGroup === undefined ? [] : [context.fsGroup]),
+    ...(context?.supplementalGroups ?? []),
+  ];
   return [...list, ...volumeGroups].map(BigInt);
 }
 
 const groupsPolicy = (spec: coreV1.PodSpec) =>
-  spec.securityContext?.supplementalGroupsPolicy === "Strict" ? SupplementalGroupsPolicy.Strict : SupplementalGroupsPolicy.Merge;
+  spec.securityContext?.supplementalGroupsPolicy === "Strict"
+    ? SupplementalGroupsPolicy.Strict
+    : SupplementalGroupsPolicy.Merge;
 
 export function sandboxSecurity(
   spec: coreV1.PodSpec,
@@ -99,7 +114,8 @@ export function sandboxSecurity(
   return {
     namespaceOptions: namespaces(spec, users),
     privileged: allContainers(spec).some((c) => c.securityContext?.privileged === true),
-    // This ignores the pod's profile, which is written for its containers and need not allow what the pause program does.
+    // This ignores the pod's profile, which is written for its containers and need not allow what
+    // the pause program does.
     seccomp: { profileType: SecurityProfile_ProfileType.RuntimeDefault },
     supplementalGroups: groups(spec, volumeGroups),
     supplementalGroupsPolicy: groupsPolicy(spec),
@@ -119,7 +135,12 @@ export function containerSecurity(
     users,
     seccompDefault,
     volumeGroups,
-  }: { targetId?: string; users?: UserNamespace; seccompDefault?: boolean; volumeGroups?: readonly number[] } = {},
+  }: {
+    targetId?: string;
+    users?: UserNamespace;
+    seccompDefault?: boolean;
+    volumeGroups?: readonly number[];
+  } = {},
 ): MessageInitShape<typeof LinuxContainerSecurityContextSchema> {
   const containerContext = container.securityContext;
   const podContext = pod.spec.securityContext;
@@ -146,7 +167,9 @@ export function containerSecurity(
     namespaceOptions: {
       ...podNamespaces,
       // With a shared PID namespace, the target container has no separate namespace to join.
-      ...(targetId && podNamespaces.pid === NamespaceMode.CONTAINER ? { pid: NamespaceMode.TARGET, targetId } : {}),
+      ...(targetId && podNamespaces.pid === NamespaceMode.CONTAINER
+        ? { pid: NamespaceMode.TARGET, targetId }
+        : {}),
     },
     supplementalGroups: groups(pod.spec, volumeGroups),
     supplementalGroupsPolicy: groupsPolicy(pod.spec),
@@ -154,10 +177,16 @@ export function containerSecurity(
     readonlyRootfs: containerContext?.readOnlyRootFilesystem ?? false,
     noNewPrivs: containerContext?.allowPrivilegeEscalation === false,
     ...(containerContext?.capabilities
-      ? { capabilities: { addCapabilities: containerContext.capabilities.add, dropCapabilities: containerContext.capabilities.drop } }
+      ? {
+          capabilities: {
+            addCapabilities: containerContext.capabilities.add,
+            dropCapabilities: containerContext.capabilities.drop,
+          },
+        }
       : {}),
     seccomp: seccomp(
-      containerContext?.seccompProfile ?? podContext?.seccompProfile ?? { type: seccompDefault ? "RuntimeDefault" : "Unconfined" },
+      containerContext?.seccompProfile ??
+        podContext?.seccompProfile ?? { type: seccompDefault ? "RuntimeDefault" : "Unconfined" },
       seccompRoot,
     ),
     maskedPaths: unmasked ? [] : maskedPaths,

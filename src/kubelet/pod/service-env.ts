@@ -1,4 +1,5 @@
-// The environment variables that describe Services to a container (Kubernetes documentation, "Service", environment variables).
+// The environment variables that describe Services to a container (Kubernetes documentation,
+// "Service", environment variables).
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { clusterIPsOf } from "../../api/rules/services.ts";
@@ -16,7 +17,8 @@ function variables(service: coreV1.Service): Record<string, string> {
     [`${name}_SERVICE_HOST`]: ip,
     [`${name}_SERVICE_PORT`]: String(ports[0]!.port),
   };
-  for (const p of ports) if (p.name) env[`${name}_SERVICE_PORT_${envName(p.name)}`] = String(p.port);
+  for (const p of ports)
+    if (p.name) env[`${name}_SERVICE_PORT_${envName(p.name)}`] = String(p.port);
   ports.forEach((p, i) => {
     const protocol = p.protocol ?? "TCP";
     const prefix = `${name}_PORT_${p.port}_${protocol}`;
@@ -30,8 +32,15 @@ function variables(service: coreV1.Service): Record<string, string> {
   return env;
 }
 
-/** Always includes the kubernetes Service. With `links`, also includes the Services of the pod's namespace. */
-export function serviceEnv(services: Iterable<coreV1.Service>, namespace: string, links: boolean): Record<string, string> {
+/**
+ * Always includes the kubernetes Service. With `links`, also includes the Services of the pod's
+ * namespace.
+ */
+export function serviceEnv(
+  services: Iterable<coreV1.Service>,
+  namespace: string,
+  links: boolean,
+): Record<string, string> {
   const own: coreV1.Service[] = [];
   let env: Record<string, string> = {};
   for (const s of services) {

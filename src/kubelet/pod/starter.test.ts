@@ -6,8 +6,14 @@ import { startContainer } from "./starter.ts";
 test("an ephemeral container waits for a target that was never created", async () => {
   const container = { name: "debug", image: "img:1", targetContainerName: "a" };
   const ctx = { events: { event() {} } } as unknown as PodContext;
-  const input = { pod: makePod({ ephemeralContainers: [container] }), container, rt: runtimePod([sandbox()], []) };
-  await expect(startContainer(ctx, input as unknown as Parameters<typeof startContainer>[1])).rejects.toMatchObject({
+  const input = {
+    pod: makePod({ ephemeralContainers: [container] }),
+    container,
+    rt: runtimePod([sandbox()], []),
+  };
+  await expect(
+    startContainer(ctx, input as unknown as Parameters<typeof startContainer>[1]),
+  ).rejects.toMatchObject({
     reason: "CreateContainerConfigError",
     message: "unable to find target container a",
   });
@@ -23,7 +29,14 @@ test("a container's devices are prepared before its environment", async () => {
     allocatable: () => ({}),
     services: () => Promise.reject(new Error("no Services")),
   } as unknown as PodContext;
-  const input = { pod: makePod({ containers: [container] }), container, sandbox: { ips: [] }, rt: runtimePod([sandbox()], []) };
-  await expect(startContainer(ctx, input as unknown as Parameters<typeof startContainer>[1])).rejects.toThrow("no Services");
+  const input = {
+    pod: makePod({ containers: [container] }),
+    container,
+    sandbox: { ips: [] },
+    rt: runtimePod([sandbox()], []),
+  };
+  await expect(
+    startContainer(ctx, input as unknown as Parameters<typeof startContainer>[1]),
+  ).rejects.toThrow("no Services");
   expect(ctx.devices.allocate).toHaveBeenCalledTimes(1);
 });

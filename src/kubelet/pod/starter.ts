@@ -39,25 +39,43 @@ export async function runtimeHandler(ctx: PodContext, pod: coreV1.Pod): Promise<
   return (await ctx.runtimeClass(pod.spec.runtimeClassName)).handler;
 }
 
-export async function supportsRecursiveReadOnly(ctx: PodContext, pod: coreV1.Pod): Promise<boolean> {
-  const [{ runtimeHandlers }, name] = await Promise.all([ctx.cri.runtime.status({}), runtimeHandler(ctx, pod)]);
+export async function supportsRecursiveReadOnly(
+  ctx: PodContext,
+  pod: coreV1.Pod,
+): Promise<boolean> {
+  const [{ runtimeHandlers }, name] = await Promise.all([
+    ctx.cri.runtime.status({}),
+    runtimeHandler(ctx, pod),
+  ]);
   return runtimeHandlers.find((h) => h.name === name)?.features?.recursiveReadOnlyMounts ?? false;
 }
 
 /** Builds the sandbox config. Records an event and throws if the spec is invalid. */
-export function makeSandboxConfig(ctx: PodContext, pod: coreV1.Pod, attempt: number): SandboxConfig {
+export function makeSandboxConfig(
+  ctx: PodContext,
+  pod: coreV1.Pod,
+  attempt: number,
+): SandboxConfig {
   try {
     const { config, warnings } = withinDnsLimits(podDns(pod, ctx.dns()));
     for (const warning of warnings) recorder(ctx, pod)("Warning", "DNSConfigForming", warning);
     return sandboxConfig(pod, attempt, config, ctx.node);
   } catch (error) {
-    recorder(ctx, pod)("Warning", "FailedCreatePodSandBox", `Failed to create pod sandbox: ${formatRpcError(error)}`);
+    recorder(ctx, pod)(
+      "Warning",
+      "FailedCreatePodSandBox",
+      `Failed to create pod sandbox: ${formatRpcError(error)}`,
+    );
     throw error;
   }
 }
 
 /** Rejects if the pod needs a user namespace and its runtime handler does not support them. */
-async function checkUserNamespaceSupport(ctx: PodContext, pod: coreV1.Pod, handler: string): Promise<void> {
+async function checkUserNamespaceSupport(
+  ctx: PodContext,
+  pod: coreV1.Pod,
+  handler: string,
+): Promise<void> {
   if (pod.spec.hostUsers !== false) return;
   const { runtimeHandlers } = await ctx.cri.runtime.status({});
   if (!runtimeHandlers.find((h) => h.name === handler)?.features?.userNamespaces)
@@ -80,42 +98,74 @@ export async function checkNetworkReady(ctx: PodContext, pod: coreV1.Pod): Promi
 /** Records an event and throws on failure. */
 export async function prepareClaims(ctx: PodContext, pod: coreV1.Pod): Promise<void> {
   await ctx.claims.prepare(pod).catch((error: unknown) => {
-    recorder(ctx, pod)("Warning", "FailedPrepareDynamicResources", `Failed to prepare dynamic resources: ${formatRpcError(error)}`);
+    recorder(ctx, pod)(
+      "Warning",
+      "FailedPrepareDynamicResources",
+      `Failed to prepare dynamic resources: ${formatRpcError(error)}`,
+    );
     throw error;
   });
 }
 
 /** Runs a sandbox and returns its ID. Records an event and throws on failure. */
-export async function createSandbox(ctx: PodContext, pod: coreV1.Pod, config: SandboxConfig): Promise<string> {
+export async function createSandbox(
+  ctx: PodContext,
+  pod: coreV1.Pod,
+  config: SandboxConfig,
+): Promise<string> {
   const record = recorder(ctx, pod);
   ctx.startCounts.add(pod.spec, "attempted");
   try {
-    // The pod directory lets the kubelet find the logs and cgroup if it crashes before the sandbox exists.
+    // The pod directory lets the kubelet find the logs and cgroup if it crashes before the sandbox
+    // exists.
     await mkdir(ctx.volumes.podDir(pod.metadata.uid!), { recursive: true, mode: 0o750 });
-    const [handler] = await Promise.all([runtimeHandler(ctx, pod), mkdir(config.logDirectory!, { recursive: true })]);
+    const [handler] = await Promise.all([
+      runtimeHandler(ctx, pod),
+      mkdir(config.logDirectory!, { recursive: true }),
+    ]);
     await checkUserNamespaceSupport(ctx, pod, handler);
     await ctx.cgroups.create(pod);
-    const { podSandboxId } = await ctx.cri.runtime.runPodSandbox({ config, runtimeHandler: handler });
+    const { podSandboxId } = await ctx.cri.runtime.runPodSandbox({
+      config,
+      runtimeHandler: handler,
+    });
     for (const event of unenforcedSettingEvents(pod, ctx.node)) record(...event);
     return podSandboxId;
   } catch (error) {
     ctx.startCounts.add(pod.spec, "failed");
-    record("Warning", "FailedCreatePodSandBox", `Failed to create pod sandbox: ${formatRpcError(error)}`);
+    record(
+      "Warning",
+      "FailedCreatePodSandBox",
+      `Failed to create pod sandbox: ${formatRpcError(error)}`,
+    );
     throw error;
   }
 }
 
-export const hostsPath = (ctx: PodContext, pod: coreV1.Pod) => join(ctx.volumes.podDir(pod.metadata.uid!), "etc-hosts");
+export const hostsPath = (ctx: PodContext, pod: coreV1.Pod) =>
+  join(ctx.volumes.podDir(pod.metadata.uid!), "etc-hosts");
 
 /** Writes the hosts file that the pod's containers share. */
-export async function writeHosts(ctx: PodContext, pod: coreV1.Pod, ips: readonly string[]): Promise<void> {
-  const nodeHosts = pod.spec.hostNetwork ? await readFile("/etc/hosts", "utf8").catch(() => "127.0.0.1\tlocalhost\n") : "";
+export async function writeHosts(
+  ctx: PodContext,
+  pod: coreV1.Pod,
+  ips: readonly string[],
+): Promise<void> {
+  const nodeHosts = pod.spec.hostNetwork
+    ? await readFile("/etc/hosts", "utf8").catch(() => "127.0.0.1\tlocalhost\n")
+    : "";
   await mkdir(ctx.volumes.podDir(pod.metadata.uid!), { recursive: true, mode: 0o750 });
   await writeFile(hostsPath(ctx, pod), hostsFile(pod, ips, ctx.node.clusterDomain, nodeHosts));
 }
 
 /** Throws WaitError CrashLoopBackOff while a container must not be started again. */
-export function checkCrashLoop(ctx: PodContext, pod: coreV1.Pod, container: coreV1.Container, rt: RuntimePod, now: number): void {
+export function checkCrashLoop(
+  ctx: PodContext,
+  pod: coreV1.Pod,
+  container: coreV1.Container,
+  rt: RuntimePod,
+  now: number,
+): void {
   const wait = crashLoopWait(ctx.backoff, pod, container, rt, now);
   if (!wait) return;
   recorder(ctx, pod, container)("Warning", "BackOff", wait.eventMessage);
@@ -149,9 +199,16 @@ async function mountedImages(ctx: PodContext, { pod, container, sandbox, signal 
   const found = await Promise.all(
     imageVolumes.map(async ({ name, image }) => {
       const { reference = "", pullPolicy } = image!;
-      const imageRequest = { ...container, image: reference, imagePullPolicy: pullPolicy ?? "IfNotPresent" };
+      const imageRequest = {
+        ...container,
+        image: reference,
+        imagePullPolicy: pullPolicy ?? "IfNotPresent",
+      };
       const { ref } = await ensureImage(ctx, pod, imageRequest, sandbox.config, signal);
-      return [name, { image: ref, userSpecifiedImage: reference, annotations: sandbox.config.annotations }] as const;
+      return [
+        name,
+        { image: ref, userSpecifiedImage: reference, annotations: sandbox.config.annotations },
+      ] as const;
     }),
   );
   return new Map(found);
@@ -189,7 +246,10 @@ export interface StartInput {
   signal: AbortSignal;
 }
 
-/** Creates and starts a container and runs its postStart hook. Throws WaitError with the reason to show. */
+/**
+ * Creates and starts a container and runs its postStart hook. Throws WaitError with the reason to
+ * show.
+ */
 export async function startContainer(ctx: PodContext, input: StartInput): Promise<void> {
   const { pod, container, sandbox, image, rt } = input;
   const record = recorder(ctx, pod, container);
@@ -203,7 +263,10 @@ export async function startContainer(ctx: PodContext, input: StartInput): Promis
     if (target && !targetId) throw new Error(`unable to find target container ${target}`);
     const [config] = await Promise.all([
       buildConfig(ctx, { ...input, images }, image, restartCount, targetId),
-      mkdir(join(podLogDirectory(ctx.node.podLogsDir, pod), containerLogPath(container.name, 0), ".."), { recursive: true }),
+      mkdir(
+        join(podLogDirectory(ctx.node.podLogsDir, pod), containerLogPath(container.name, 0), ".."),
+        { recursive: true },
+      ),
     ]);
     Object.assign(config.linux!.resources!, await ctx.topology?.resourcesOf(pod, container.name));
     id = await create(ctx, sandbox, config).catch((error: unknown) => {
@@ -213,7 +276,11 @@ export async function startContainer(ctx: PodContext, input: StartInput): Promis
     const failed =
       error instanceof WaitError
         ? error
-        : new WaitError("CreateContainerConfigError", error instanceof Error ? error.message : String(error), { cause: error });
+        : new WaitError(
+            "CreateContainerConfigError",
+            error instanceof Error ? error.message : String(error),
+            { cause: error },
+          );
     record("Warning", "Failed", `Error: ${failed.message}`);
     throw failed;
   }
@@ -228,8 +295,16 @@ export async function startContainer(ctx: PodContext, input: StartInput): Promis
   if (container.lifecycle?.postStart) await postStart(ctx, input, id);
 }
 
-async function create(ctx: PodContext, sandbox: Sandbox, config: ReturnType<typeof containerConfig>): Promise<string> {
-  const { containerId } = await ctx.cri.runtime.createContainer({ podSandboxId: sandbox.id, config, sandboxConfig: sandbox.config });
+async function create(
+  ctx: PodContext,
+  sandbox: Sandbox,
+  config: ReturnType<typeof containerConfig>,
+): Promise<string> {
+  const { containerId } = await ctx.cri.runtime.createContainer({
+    podSandboxId: sandbox.id,
+    config,
+    sandboxConfig: sandbox.config,
+  });
   return containerId;
 }
 
@@ -242,7 +317,8 @@ async function readEnvFile(volume: string, path: string): Promise<string> {
     await checkMountResponsive(join(volume, path));
     return await withPathInside(volume, path, async (at) => {
       const found = await stat(at);
-      if (!found.isFile() || found.size > MAX_ENV_FILE) throw new Error(`not a regular file of at most ${MAX_ENV_FILE} bytes`);
+      if (!found.isFile() || found.size > MAX_ENV_FILE)
+        throw new Error(`not a regular file of at most ${MAX_ENV_FILE} bytes`);
       return utf8(await readFile(at), `env file ${JSON.stringify(path)}`);
     });
   } catch (error) {
@@ -251,7 +327,11 @@ async function readEnvFile(volume: string, path: string): Promise<string> {
   }
 }
 
-function isContainerdBefore({ runtimeName, runtimeVersion }: PodContext, major: number, minor: number): boolean {
+function isContainerdBefore(
+  { runtimeName, runtimeVersion }: PodContext,
+  major: number,
+  minor: number,
+): boolean {
   const [hasMajor = 0, hasMinor = 0] = runtimeVersion.replace(/^v/, "").split(".").map(Number);
   return runtimeName === "containerd" && (hasMajor - major || hasMinor - minor) < 0;
 }
@@ -268,24 +348,49 @@ interface ConfigInput extends StartInput {
   images: Awaited<ReturnType<typeof mountedImages>>;
 }
 
-/** Mounts the container's image volumes on the node if the runtime cannot. Otherwise returns undefined. */
-async function imagesOnNode(ctx: PodContext, { pod, container, sandbox, images }: ConfigInput): Promise<Map<string, Volume> | undefined> {
+/**
+ * Mounts the container's image volumes on the node if the runtime cannot. Otherwise returns
+ * undefined.
+ */
+async function imagesOnNode(
+  ctx: PodContext,
+  { pod, container, sandbox, images }: ConfigInput,
+): Promise<Map<string, Volume> | undefined> {
   const { channel } = ctx.cri;
   if (!images || !channel || !isContainerdBefore(ctx, 2, 1)) return undefined;
   const { mountContainerdImage } = await import("../volumes/containerd-image.ts");
   const volumes = new Map<string, Volume>();
   for (const [name, { image }] of images) {
-    const path = join(ctx.volumes.podDir(pod.metadata.uid!), "volumes/kubernetes.io~image", name, container.name);
-    await mountContainerdImage({ ...ctx.cri, channel }, { image, sandboxId: sandbox.id, use: `${name}/${container.name}`, path });
+    const path = join(
+      ctx.volumes.podDir(pod.metadata.uid!),
+      "volumes/kubernetes.io~image",
+      name,
+      container.name,
+    );
+    await mountContainerdImage(
+      { ...ctx.cri, channel },
+      { image, sandboxId: sandbox.id, use: `${name}/${container.name}`, path },
+    );
     volumes.set(name, { path, readOnly: true, isProjected: false, block: false });
   }
   return volumes;
 }
 
-async function buildConfig(ctx: PodContext, input: ConfigInput, image: ResolvedImage, restartCount: number, targetId: string | undefined) {
+async function buildConfig(
+  ctx: PodContext,
+  input: ConfigInput,
+  image: ResolvedImage,
+  restartCount: number,
+  targetId: string | undefined,
+) {
   const { pod, container, sandbox } = input;
-  // As upstream, a device plugin gets PreStartContainer even if the environment or a mount then fails.
-  const devices = await ctx.devices.allocate(pod, container, ctx.topology?.deviceNodes(pod, container.name));
+  // As upstream, a device plugin gets PreStartContainer even if the environment or a mount then
+  // fails.
+  const devices = await ctx.devices.allocate(
+    pod,
+    container,
+    ctx.topology?.deviceNodes(pod, container.name),
+  );
   const podIPs = pod.spec.hostNetwork ? ctx.hostIPs : sandbox.ips;
   const env = await makeEnvironmentVariables(pod, container, {
     configMap: (name) => ctx.objects.configMap(pod, name),
@@ -293,7 +398,11 @@ async function buildConfig(ctx: PodContext, input: ConfigInput, image: ResolvedI
     file: (volume, path) => readEnvFile(ctx.volumes.volume(pod, volume).path, path),
     addresses: { podIPs, hostIPs: ctx.hostIPs },
     allocatable: ctx.allocatable(),
-    services: serviceEnv(await ctx.services(pod), pod.metadata.namespace ?? "", pod.spec.enableServiceLinks ?? true),
+    services: serviceEnv(
+      await ctx.services(pod),
+      pod.metadata.namespace ?? "",
+      pod.spec.enableServiceLinks ?? true,
+    ),
   });
   await ctx.volumes.checkMountsResponsive(pod, container);
   const imageVolumes = await imagesOnNode(ctx, input);
@@ -308,7 +417,9 @@ async function buildConfig(ctx: PodContext, input: ConfigInput, image: ResolvedI
     paths: ctx.node.paths,
     recursiveReadOnly: () => supportsRecursiveReadOnly(ctx, pod),
   }).catch((error: unknown) => {
-    throw error instanceof ConfigError ? error : new ConfigError(error instanceof Error ? error.message : String(error), { cause: error });
+    throw error instanceof ConfigError
+      ? error
+      : new ConfigError(error instanceof Error ? error.message : String(error), { cause: error });
   });
   const blockDevices = (container.volumeDevices ?? []).map(({ name, devicePath }) => {
     const { path, readOnly } = ctx.volumes.volume(pod, name);
@@ -354,7 +465,13 @@ async function postStart(ctx: PodContext, input: StartInput, id: string): Promis
     const running = rt.containers.find((c) => c.id === id);
     if (running) {
       const grace = new GracePeriod(gracePeriod(pod), ctx.clock);
-      await killContainer(ctx, { pod, container: running, grace, message: "FailedPostStartHook", podIP });
+      await killContainer(ctx, {
+        pod,
+        container: running,
+        grace,
+        message: "FailedPostStartHook",
+        podIP,
+      });
     }
     throw new WaitError("PostStartHookError", error.message, { cause: error });
   }

@@ -38,8 +38,17 @@ export class PodStarter {
     this.#o = options;
   }
 
-  /** Sets up volumes, DRA devices, the sandbox and the containers, in upstream's order. Returns whether it did anything. */
-  async start(pod: coreV1.Pod, toStart: coreV1.Container[], actions: PodActions, rt: RuntimePod, signal: AbortSignal): Promise<boolean> {
+  /**
+   * Sets up volumes, DRA devices, the sandbox and the containers, in upstream's order. Returns
+   * whether it did anything.
+   */
+  async start(
+    pod: coreV1.Pod,
+    toStart: coreV1.Container[],
+    actions: PodActions,
+    rt: RuntimePod,
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const { ctx, attempts, volumes } = this.#o;
     await unlessAborted(volumes.setUp(pod, signal), signal);
     this.#o.scheduleVolumeRefresh();
@@ -49,14 +58,20 @@ export class PodStarter {
     if (actions.createSandbox || !ctx.claims.isPrepared(pod)) await prepareClaims(ctx, pod);
     if (signal.aborted) return true;
     const config = makeSandboxConfig(ctx, pod, actions.attempt);
-    const pull = (c: coreV1.Container) => attempts.image(c, () => ensureImage(ctx, pod, c, config, signal));
+    const pull = (c: coreV1.Container) =>
+      attempts.image(c, () => ensureImage(ctx, pod, c, config, signal));
     // Unlike upstream, a new pod's images are pulled while its sandbox is created.
-    const images = new Map(rt.containers.length === 0 ? candidates.map((c) => [c.name, pull(c)]) : []);
+    const images = new Map(
+      rt.containers.length === 0 ? candidates.map((c) => [c.name, pull(c)]) : [],
+    );
     const sandbox = await this.#sandbox(pod, actions, config, rt);
     if (signal.aborted) return true;
     if (actions.createSandbox) this.#o.publishStatus();
-    // checkCrashLoop advances the restart backoff, so it runs only now: a volume or sandbox failure must not lengthen the backoff.
-    const startable = candidates.filter((c) => this.#passesCheck(pod, c, () => checkCrashLoop(ctx, pod, c, rt, ctx.clock.now())));
+    // checkCrashLoop advances the restart backoff, so it runs only now: a volume or sandbox failure
+    // must not lengthen the backoff.
+    const startable = candidates.filter((c) =>
+      this.#passesCheck(pod, c, () => checkCrashLoop(ctx, pod, c, rt, ctx.clock.now())),
+    );
     for (const c of startable) if (!images.has(c.name)) images.set(c.name, pull(c));
     if (startable.length > 0) await writeHosts(ctx, pod, sandbox.ips);
     let started = actions.createSandbox;
@@ -70,8 +85,13 @@ export class PodStarter {
       } catch (error) {
         if (signal.aborted) return true;
         this.#recordFailure(pod, container, error);
-        if (actions.createSandbox && pod.spec.hostUsers === false) ctx.startCounts.userNamespaced.failed++;
-        if (error instanceof WaitError && (error.reason === "RunContainerError" || error.reason === "PostStartHookError")) started = true;
+        if (actions.createSandbox && pod.spec.hostUsers === false)
+          ctx.startCounts.userNamespaced.failed++;
+        if (
+          error instanceof WaitError &&
+          (error.reason === "RunContainerError" || error.reason === "PostStartHookError")
+        )
+          started = true;
         // The next init container must wait for this one.
         if (actions.initContainers.includes(container)) break;
       }
@@ -80,14 +100,21 @@ export class PodStarter {
   }
 
   /** Returns the pod's sandbox with its IPs, and creates it if necessary. */
-  async #sandbox(pod: coreV1.Pod, actions: PodActions, config: Sandbox["config"], rt: RuntimePod): Promise<Sandbox> {
+  async #sandbox(
+    pod: coreV1.Pod,
+    actions: PodActions,
+    config: Sandbox["config"],
+    rt: RuntimePod,
+  ): Promise<Sandbox> {
     const { ctx } = this.#o;
     const id = actions.createSandbox ? await createSandbox(ctx, pod, config) : actions.sandboxId!;
     if (actions.createSandbox) rt = await ctx.pleg.refresh(pod.metadata.uid!);
     const found = rt.sandboxes.find((s) => s.id === id);
     if (!found) throw new Error(`sandbox ${id} not found after it was created`);
-    if (actions.createSandbox && !pod.spec.hostNetwork && found.ips.length === 0) throw new Error(`sandbox ${id} has no IP address`);
-    if (actions.createSandbox && !pod.spec.hostNetwork) await ctx.onSandboxNetworkReady(pod, found.ips);
+    if (actions.createSandbox && !pod.spec.hostNetwork && found.ips.length === 0)
+      throw new Error(`sandbox ${id} has no IP address`);
+    if (actions.createSandbox && !pod.spec.hostNetwork)
+      await ctx.onSandboxNetworkReady(pod, found.ips);
     return { id, config, ips: found.ips };
   }
 

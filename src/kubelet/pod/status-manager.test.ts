@@ -19,7 +19,11 @@ test("where an init container runs again in a new sandbox, the rest of the statu
   const manager = new StatusManager(api, logger("kubelet"), new SimulatedClock());
   const report = async (state: core.ContainerState, ready: string) => {
     const init = { name: "init", image: "i", imageID: "", ready: false, restartCount: 0, state };
-    manager.set(pod, { ...pod.status, initContainerStatuses: [init], conditions: [{ type: "Ready", status: ready }] });
+    manager.set(pod, {
+      ...pod.status,
+      initContainerStatuses: [init],
+      conditions: [{ type: "Ready", status: ready }],
+    });
     await manager.waitForFlush(pod.metadata.uid!);
   };
   try {

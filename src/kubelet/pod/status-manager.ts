@@ -1,5 +1,5 @@
-// The status manager writes pod statuses to the API server. Each pod has at most one patch in flight, and
-// the latest status is sent next.
+// The status manager writes pod statuses to the API server. Each pod has at most one patch in
+// flight, and the latest status is sent next.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isConflict, isForbidden, isNotFound } from "../../api/status.ts";
@@ -21,7 +21,10 @@ interface Entry {
   /** The status that the API server is known to have. */
   apiStatus: coreV1.PodStatus;
   pendingStatus?: coreV1.PodStatus;
-  /** Whether the next patch removes the pod condition in which the scheduler recorded its evaluation of a deferred resize. */
+  /**
+   * Whether the next patch removes the pod condition in which the scheduler recorded its evaluation
+   * of a deferred resize.
+   */
   clearResizeEvaluation?: boolean;
   writing?: Promise<void>;
   isRemoved: boolean;
@@ -75,7 +78,10 @@ export class StatusManager {
     };
   }
 
-  /** Records the status that the API server now has for a pod. If another client overwrote the kubelet's status, writes it again. */
+  /**
+   * Records the status that the API server now has for a pod. If another client overwrote the
+   * kubelet's status, writes it again.
+   */
   observeApiStatus(pod: coreV1.Pod): void {
     const entry = this.#entries.get(pod.metadata.uid!);
     if (!entry || entry.writing) return;
@@ -86,7 +92,8 @@ export class StatusManager {
 
   /** Resolves when the newest status is written, or the pod is gone. */
   async waitForFlush(uid: string): Promise<void> {
-    for (let entry = this.#entries.get(uid); entry?.writing; entry = this.#entries.get(uid)) await entry.writing;
+    for (let entry = this.#entries.get(uid); entry?.writing; entry = this.#entries.get(uid))
+      await entry.writing;
   }
 
   forget(uid: string): void {
@@ -104,10 +111,15 @@ export class StatusManager {
   /** Whether the pod was replaced by another with the same name. */
   async #replaced(entry: Entry): Promise<boolean> {
     try {
-      const pod = await this.#transport.get<coreV1.Pod>({ ...pods, namespace: entry.namespace, name: entry.name });
+      const pod = await this.#transport.get<coreV1.Pod>({
+        ...pods,
+        namespace: entry.namespace,
+        name: entry.name,
+      });
       return pod.metadata.uid !== entry.uid;
     } catch (error) {
-      // Forbidden also means replaced: the Node authorizer denies reading a pod that is bound to another node.
+      // Forbidden also means replaced: the Node authorizer denies reading a pod that is bound to
+      // another node.
       return isNotFound(error) || isForbidden(error);
     }
   }
@@ -125,15 +137,26 @@ export class StatusManager {
         const patch = statusPatch(entry.apiStatus, allowed, clearResizeEvaluation);
         if (patch) {
           try {
-            await this.#transport.patch({ ...pods, namespace: entry.namespace, name: entry.name, subresource: "status" }, "strategic", {
-              metadata: { uid: entry.uid },
-              status: patch,
-            });
+            await this.#transport.patch(
+              { ...pods, namespace: entry.namespace, name: entry.name, subresource: "status" },
+              "strategic",
+              {
+                metadata: { uid: entry.uid },
+                status: patch,
+              },
+            );
           } catch (error) {
             // The pod was deleted, or replaced by another of the same name.
-            if (isNotFound(error) || ((isConflict(error) || isForbidden(error)) && (await this.#replaced(entry)))) return;
+            if (
+              isNotFound(error) ||
+              ((isConflict(error) || isForbidden(error)) && (await this.#replaced(entry)))
+            )
+              return;
             entry.clearResizeEvaluation ||= clearResizeEvaluation;
-            this.#log.warn("Failed to update status for pod", { pod: `${entry.namespace}/${entry.name}`, err: error });
+            this.#log.warn("Failed to update status for pod", {
+              pod: `${entry.namespace}/${entry.name}`,
+              err: error,
+            });
             await wait(this.#clock, backoff.next());
             continue;
           }

@@ -3,15 +3,30 @@ import { makePod } from "../../pod/testing.ts";
 import { linuxResources } from "./config.ts";
 import { type EnforcementSupport, unenforcedSettingEvents } from "./unenforced.ts";
 
-const limited = makePod({ containers: [{ name: "a", resources: { limits: { cpu: "1", memory: "64Mi" } } }] });
+const limited = makePod({
+  containers: [{ name: "a", resources: { limits: { cpu: "1", memory: "64Mi" } } }],
+});
 const labeled = makePod({ securityContext: { seLinuxOptions: { level: "s0:c1" } } });
 const reasons = (...args: Parameters<typeof unenforcedSettingEvents>) =>
   unenforcedSettingEvents(...args).map(([type, reason]) => `${type} ${reason}`);
 
 test("without the memory controller a container gets its other limits, and its pod an event", () => {
-  const machine = { memory: 2 ** 30, swap: 0, hugePages: {}, singleProcessOOMKill: false, hasCgroupFile: () => false };
-  const node = { ...machine, hasController: (name: string) => name !== "memory", selinux: "absent" as const };
-  expect(linuxResources(limited, limited.spec.containers[0]!, node)).toMatchObject({ memoryLimitInBytes: 0n, cpuQuota: 100_000n });
+  const machine = {
+    memory: 2 ** 30,
+    swap: 0,
+    hugePages: {},
+    singleProcessOOMKill: false,
+    hasCgroupFile: () => false,
+  };
+  const node = {
+    ...machine,
+    hasController: (name: string) => name !== "memory",
+    selinux: "absent" as const,
+  };
+  expect(linuxResources(limited, limited.spec.containers[0]!, node)).toMatchObject({
+    memoryLimitInBytes: 0n,
+    cpuQuota: 100_000n,
+  });
   expect(unenforcedSettingEvents(limited, node)).toEqual([
     ["Warning", "LimitNotEnforced", expect.stringContaining("cgroup_enable=memory")],
   ]);
@@ -19,6 +34,11 @@ test("without the memory controller a container gets its other limits, and its p
 });
 
 test("seLinuxOptions that have no effect are reported", () => {
-  const on = (selinux: EnforcementSupport["selinux"]) => reasons(labeled, { hasController: () => true, selinux });
-  expect([on("absent"), on("unused"), on("used")]).toEqual([["Normal SELinuxOptionsIgnored"], ["Warning SELinuxOptionsIgnored"], []]);
+  const on = (selinux: EnforcementSupport["selinux"]) =>
+    reasons(labeled, { hasController: () => true, selinux });
+  expect([on("absent"), on("unused"), on("used")]).toEqual([
+    ["Normal SELinuxOptionsIgnored"],
+    ["Warning SELinuxOptionsIgnored"],
+    [],
+  ]);
 });

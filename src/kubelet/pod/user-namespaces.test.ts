@@ -9,11 +9,17 @@ test("each user-namespaced pod gets a unique ID range that survives a restart", 
   const rootDir = mkdtempSync(join(tmpdir(), "kubun-users-"));
   try {
     const users = new UserNamespaceManager(rootDir);
-    const pods = Array.from({ length: 20 }, (_, i) => makePod({ hostUsers: false }, { uid: `u${i}` }));
+    const pods = Array.from({ length: 20 }, (_, i) =>
+      makePod({ hostUsers: false }, { uid: `u${i}` }),
+    );
     const first = pods.map((pod) => users.getOrCreateMappings(pod)!.uids![0]!.hostId!);
     expect(new Set(first).size).toBe(pods.length);
     expect(first.every((id) => id >= 2 ** 20 && id % 65_536 === 0)).toBe(true);
-    expect(pods.map((pod) => new UserNamespaceManager(rootDir).getOrCreateMappings(pod)!.gids![0]!.hostId!)).toEqual(first);
+    expect(
+      pods.map(
+        (pod) => new UserNamespaceManager(rootDir).getOrCreateMappings(pod)!.gids![0]!.hostId!,
+      ),
+    ).toEqual(first);
     expect(users.getOrCreateMappings(makePod())).toBeUndefined();
   } finally {
     rmSync(rootDir, { recursive: true, force: true });

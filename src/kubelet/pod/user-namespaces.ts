@@ -22,7 +22,10 @@ interface UsernsRecord {
   gidMappings: Mapping[];
 }
 
-/** IDs per pod, and the bounds of the range index. Ranges are random, because other kubelets may share the machine. */
+/**
+ * IDs per pod, and the bounds of the range index. Ranges are random, because other kubelets may
+ * share the machine.
+ */
 const IDS_PER_POD = 65_536;
 const MIN_RANGE_INDEX = 16;
 const MAX_RANGE_INDEX = 32_768;
@@ -34,7 +37,10 @@ export class UserNamespaceManager {
     this.#rootDir = rootDir;
   }
 
-  /** Returns the pod's ID mappings, which last as long as its directory; undefined if it uses host users. */
+  /**
+   * Returns the pod's ID mappings, which last as long as its directory; undefined if it uses host
+   * users.
+   */
   getOrCreateMappings(pod: coreV1.Pod): UserNamespace | undefined {
     if (pod.spec.hostUsers !== false) return undefined;
     const uid = pod.metadata.uid!;
@@ -53,7 +59,9 @@ export class UserNamespaceManager {
   #allocate(uid: string): UsernsRecord {
     const pods = join(this.#rootDir, "pods");
     const others = existsSync(pods) ? readdirSync(pods) : [];
-    const taken = new Set(others.flatMap((other) => this.#readRecord(other)?.uidMappings.map((m) => m.hostId) ?? []));
+    const taken = new Set(
+      others.flatMap((other) => this.#readRecord(other)?.uidMappings.map((m) => m.hostId) ?? []),
+    );
     let hostId: number;
     do hostId = randomInt(MIN_RANGE_INDEX, MAX_RANGE_INDEX) * IDS_PER_POD;
     while (taken.has(hostId));

@@ -4,14 +4,19 @@ import { makePod } from "../../pod/testing.ts";
 import type { PodContext } from "./context.ts";
 import { PodVolumes } from "./volumes.ts";
 
-const mounting = (name: string): coreV1.Container => ({ name, volumeMounts: [{ name, mountPath: "/v" }] });
+const mounting = (name: string): coreV1.Container => ({
+  name,
+  volumeMounts: [{ name, mountPath: "/v" }],
+});
 const spec = { volumes: [{ name: "main" }, { name: "debug" }], containers: [mounting("main")] };
 const volumesWith = (volumes: object): PodVolumes =>
   new PodVolumes({ volumes, events: { event() {} }, log: { warn() {} } } as unknown as PodContext);
 
 test("a volume is set up once, when the first container uses it", async () => {
   const mounted: string[] = [];
-  const volumes = volumesWith({ setUp: (_: coreV1.Pod, { name }: coreV1.Volume) => mounted.push(name) });
+  const volumes = volumesWith({
+    setUp: (_: coreV1.Pod, { name }: coreV1.Volume) => mounted.push(name),
+  });
   const { signal } = new AbortController();
   await volumes.setUp(makePod(spec), signal);
   expect(mounted).toEqual(["main"]);
@@ -21,7 +26,9 @@ test("a volume is set up once, when the first container uses it", async () => {
 
 test("a refresh is repeated until it succeeds", async () => {
   let attempts = 0;
-  const volumes = volumesWith({ refresh: () => ++attempts === 1 && Promise.reject(new Error("the API server is down")) });
+  const volumes = volumesWith({
+    refresh: () => ++attempts === 1 && Promise.reject(new Error("the API server is down")),
+  });
   for (let i = 0; i < 3; i++) await volumes.refresh(makePod(spec));
   expect(attempts).toBe(2);
 });

@@ -1,11 +1,15 @@
-// The volumes of one pod. Those in use are set up before its sandbox, and projected ones are refreshed when their API objects change.
+// The volumes of one pod. Those in use are set up before its sandbox, and projected ones are
+// refreshed when their API objects change.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { usedVolumes } from "../../pod/volumes.ts";
 import { AttachLimitError, MissingSourceError } from "../volumes/plugin.ts";
 import { type PodContext, recorder } from "./context.ts";
 
-/** Thrown when some volumes cannot be set up yet. A FailedMount event has already been recorded for each failure. */
+/**
+ * Thrown when some volumes cannot be set up yet. A FailedMount event has already been recorded for
+ * each failure.
+ */
 export class VolumesNotReady extends Error {
   override name = "VolumesNotReady";
 }
@@ -14,7 +18,10 @@ export class PodVolumes {
   readonly #ctx: PodContext;
   /** The names of the volumes that this kubelet has set up. */
   readonly #mounted = new Set<string>();
-  /** Initially true, because a pod that was already running when the kubelet started may have outdated volume content. */
+  /**
+   * Initially true, because a pod that was already running when the kubelet started may have
+   * outdated volume content.
+   */
   #stale = true;
 
   constructor(ctx: PodContext) {
@@ -31,7 +38,9 @@ export class PodVolumes {
     return this.#stale;
   }
 
-  /** Sets up missing volumes, and refreshes the others. Throws VolumesNotReady or AttachLimitError. */
+  /**
+   * Sets up missing volumes, and refreshes the others. Throws VolumesNotReady or AttachLimitError.
+   */
   async setUp(pod: coreV1.Pod, signal: AbortSignal): Promise<void> {
     const { mounted = [], missing = [] } = Object.groupBy(usedVolumes(pod), ({ name }) =>
       this.#mounted.has(name) ? "mounted" : "missing",
@@ -45,20 +54,32 @@ export class PodVolumes {
     if (signal.aborted) return;
     const unmounted = `unmounted volumes=[${[...failed.keys()].join(" ")}]`;
     if ([...failed.values()].some((error) => error instanceof AttachLimitError))
-      throw new AttachLimitError(`Node has reached its volume attachment limit, rejecting pod. ${unmounted}`);
+      throw new AttachLimitError(
+        `Node has reached its volume attachment limit, rejecting pod. ${unmounted}`,
+      );
     if (failed.size > 0) throw new VolumesNotReady(unmounted);
   }
 
   /** Refreshes the volumes that project API objects, if those objects may have changed. */
-  async refresh(pod: coreV1.Pod, volumes: readonly coreV1.Volume[] = usedVolumes(pod)): Promise<void> {
+  async refresh(
+    pod: coreV1.Pod,
+    volumes: readonly coreV1.Volume[] = usedVolumes(pod),
+  ): Promise<void> {
     if (!this.#stale) return;
     this.#stale = false;
-    const failed = await this.#forEachVolume(pod, volumes, (volume) => this.#ctx.volumes.refresh(pod, volume));
+    const failed = await this.#forEachVolume(pod, volumes, (volume) =>
+      this.#ctx.volumes.refresh(pod, volume),
+    );
     // Running containers keep the old content.
     for (const [volume, error] of failed) {
-      const fields = { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, volume, err: (error as Error).message };
+      const fields = {
+        pod: `${pod.metadata.namespace}/${pod.metadata.name}`,
+        volume,
+        err: (error as Error).message,
+      };
       const message = "Failed to refresh pod volume; containers keep the current contents";
-      // A deleted Secret or ConfigMap is reported to the pod's owner by an event, and is not an error of the node.
+      // A deleted Secret or ConfigMap is reported to the pod's owner by an event, and is not an
+      // error of the node.
       if (error instanceof MissingSourceError) this.#ctx.log.info(message, fields, 2);
       else {
         this.#ctx.log.warn(message, fields);
@@ -67,7 +88,10 @@ export class PodVolumes {
     }
   }
 
-  /** Runs `work` on all volumes concurrently. Records a FailedMount event for each failure, and returns the errors by volume name. */
+  /**
+   * Runs `work` on all volumes concurrently. Records a FailedMount event for each failure, and
+   * returns the errors by volume name.
+   */
   async #forEachVolume(
     pod: coreV1.Pod,
     volumes: readonly coreV1.Volume[],

@@ -7,7 +7,14 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { logger } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
-import { container, exited, makePod, probeResults, runtimePod, sandbox } from "../../pod/testing.ts";
+import {
+  container,
+  exited,
+  makePod,
+  probeResults,
+  runtimePod,
+  sandbox,
+} from "../../pod/testing.ts";
 import { RunningClock } from "../../testing/running-clock.ts";
 import type { PodContext } from "./context.ts";
 import { PodWorker } from "./worker.ts";
@@ -30,10 +37,14 @@ function flakyNode(clock = new SimulatedClock()) {
   const context = {
     clock,
     pleg: { get: () => rt, refresh: async () => rt },
-    cri: { runtime: { stopPodSandbox: async () => {}, removePodSandbox: () => step("removePodSandbox") } },
+    cri: {
+      runtime: { stopPodSandbox: async () => {}, removePodSandbox: () => step("removePodSandbox") },
+    },
     probes: { sync() {}, remove() {}, started: () => false, ready: () => false },
     statuses: { forget() {} },
-    volumes: { tearDown: (_: string, keep: boolean) => step(`tearDown, ${keep ? "keeping" : "removing"}`) },
+    volumes: {
+      tearDown: (_: string, keep: boolean) => step(`tearDown, ${keep ? "keeping" : "removing"}`),
+    },
     cgroups: { updateQosShares: async () => {}, remove: async () => {} },
     claims: { unprepare: () => step("unprepare") },
     objects: { release() {} },
@@ -52,7 +63,11 @@ function flakyNode(clock = new SimulatedClock()) {
       memory: 1,
       gates: defaultGates,
     },
-    dns: () => ({ clusterDns: [], clusterDomain: "cluster.local", host: { servers: [], searches: [], options: [] } }),
+    dns: () => ({
+      clusterDns: [],
+      clusterDomain: "cluster.local",
+      host: { servers: [], searches: [], options: [] },
+    }),
   } as unknown as PodContext;
   return { context, tried, clock };
 }
@@ -81,11 +96,16 @@ test("tokens that expired during a suspend are renewed within a minute of the re
     renewed.push(clock.now());
     until = clock.now() + 48 * 60_000;
   };
-  Object.assign(context, { pleg: { get: () => rt, refresh: async () => rt }, volumes: { nextRenewalTime: () => until, refresh } });
+  Object.assign(context, {
+    pleg: { get: () => rt, refresh: async () => rt },
+    volumes: { nextRenewalTime: () => until, refresh },
+  });
   Object.assign(context.statuses, { set() {} });
   Object.assign(context.probes, probeResults());
   const pod = makePod({
-    containers: [{ ...makePod().spec.containers[0]!, volumeMounts: [{ name: "token", mountPath: "/token" }] }],
+    containers: [
+      { ...makePod().spec.containers[0]!, volumeMounts: [{ name: "token", mountPath: "/token" }] },
+    ],
     volumes: [{ name: "token", projected: { sources: [] } }],
   });
   const worker = new PodWorker(context, pod, () => {});
@@ -118,10 +138,15 @@ test("a container that is being replaced is shown as ended only if that takes lo
     },
   });
   Object.assign(context.statuses, {
-    set: (_: unknown, status: coreV1.PodStatus) => ready.push(status.conditions?.find((c) => c.type === "Ready")?.status),
+    set: (_: unknown, status: coreV1.PodStatus) =>
+      ready.push(status.conditions?.find((c) => c.type === "Ready")?.status),
   });
   Object.assign(context.probes, probeResults(), { ready: () => true });
-  const worker = new PodWorker(context, makePod({ containers: [{ name: "a", image: "img:2" }] }), () => {});
+  const worker = new PodWorker(
+    context,
+    makePod({ containers: [{ name: "a", image: "img:2" }] }),
+    () => {},
+  );
   try {
     worker.requestSync();
     await stopping.promise;
@@ -138,7 +163,10 @@ test("a container that is being replaced is shown as ended only if that takes lo
 
 test("after a reboot, every old sandbox is stopped before a new one is created", async () => {
   const { context, clock } = flakyNode();
-  const rt = runtimePod([sandbox({ id: "s1", attempt: 1, ready: false }), sandbox({ id: "s0", ready: false })], []);
+  const rt = runtimePod(
+    [sandbox({ id: "s1", attempt: 1, ready: false }), sandbox({ id: "s0", ready: false })],
+    [],
+  );
   const stopped: string[] = [];
   const stoppedAtCreation = Promise.withResolvers<string[]>();
   const nothing = async (): Promise<void> => {};
@@ -153,7 +181,8 @@ test("after a reboot, every old sandbox is stopped before a new one is created",
     node: { ...context.node, userNamespaces: { getOrCreateMappings() {} } },
   });
   Object.assign(context.cri.runtime, {
-    stopPodSandbox: async ({ podSandboxId }: { podSandboxId: string }) => stopped.push(podSandboxId),
+    stopPodSandbox: async ({ podSandboxId }: { podSandboxId: string }) =>
+      stopped.push(podSandboxId),
     status: async () => ({}),
     runPodSandbox: () => new Promise(() => stoppedAtCreation.resolve([...stopped])),
   });

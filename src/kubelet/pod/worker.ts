@@ -1,5 +1,5 @@
-// The pod worker syncs the runtime with one pod's spec (upstream's SyncPod) and publishes its status. It is driven by
-// events rather than by a periodic sync.
+// The pod worker syncs the runtime with one pod's spec (upstream's SyncPod) and publishes its
+// status. It is driven by events rather than by a periodic sync.
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -11,7 +11,14 @@ import { waitAtMost } from "../../platform/time/wait.ts";
 import { type ContainerToKill, computePodActions, type PodActions } from "../../pod/actions.ts";
 import type { PendingResize } from "../../pod/allocations.ts";
 import { requestsRecursiveReadOnly } from "../../pod/container-status.ts";
-import { type Effect, nextStep, type Stage, type Step, type TerminationCause, timeUntilActiveDeadline } from "../../pod/lifecycle.ts";
+import {
+  type Effect,
+  nextStep,
+  type Stage,
+  type Step,
+  type TerminationCause,
+  timeUntilActiveDeadline,
+} from "../../pod/lifecycle.ts";
 import { isLive, type RuntimeContainer } from "../../pod/runtime-pod.ts";
 import { isKubeletCondition, podStatus } from "../../pod/status.ts";
 import { nonKubeletFields } from "../../pod/status-patch.ts";
@@ -23,18 +30,33 @@ import { StartAttempts } from "./attempts.ts";
 import { collectGarbage } from "./collect.ts";
 import { type PodContext, recorder } from "./context.ts";
 import { GracePeriod } from "./grace.ts";
-import { allSettledOrThrow, gracePeriod, killContainer, killPod, resetContainers } from "./killer.ts";
+import {
+  allSettledOrThrow,
+  gracePeriod,
+  killContainer,
+  killPod,
+  resetContainers,
+} from "./killer.ts";
 import { cleanUp, deletePodFromApi, purgePod } from "./removal.ts";
 import { ResizeActuator } from "./resizes.ts";
 import { supportsRecursiveReadOnly } from "./starter.ts";
 import { PodStarter } from "./starts.ts";
 import { PodVolumes, VolumesNotReady } from "./volumes.ts";
 
-/** The retry backoff after a failed sync, in milliseconds. There is no periodic sync that would retry it. */
+/**
+ * The retry backoff after a failed sync, in milliseconds. There is no periodic sync that would
+ * retry it.
+ */
 const retryBackoff = { initial: 500, max: 10_000 };
-/** Milliseconds to delay the status while a container is replaced. This matches upstream's relist period. */
+/**
+ * Milliseconds to delay the status while a container is replaced. This matches upstream's relist
+ * period.
+ */
 const REPLACEMENT_STATUS_DELAY = 1000;
-/** The minimum milliseconds between restarts of all containers, which have no backoff. Upstream's relist period has the same effect. */
+/**
+ * The minimum milliseconds between restarts of all containers, which have no backoff. Upstream's
+ * relist period has the same effect.
+ */
 const MIN_RESET_INTERVAL = 1000;
 /** Milliseconds between checks of wall-clock deadlines, like upstream's sync period. */
 const CLOCK_PERIOD = 60_000;
@@ -43,7 +65,8 @@ const CLOCK_PERIOD = 60_000;
 const expectsExit = (pod: coreV1.Pod, started: coreV1.Container[]) =>
   started.some(
     (c) =>
-      (c.restartPolicy ?? pod.spec.restartPolicy) !== "Always" || pod.spec.initContainers?.some((i) => i.name === c.name && !isSidecar(i)),
+      (c.restartPolicy ?? pod.spec.restartPolicy) !== "Always" ||
+      pod.spec.initContainers?.some((i) => i.name === c.name && !isSidecar(i)),
   );
 
 export class PodWorker {
@@ -79,7 +102,10 @@ export class PodWorker {
   /** Why the next sync runs, for metrics. */
   #syncType: "create" | "update" | "sync" = "create";
   #isReplacing = false;
-  /** The names of the containers being killed and restarted. Unlike #isReplacing, this stays set until the whole sync has finished. */
+  /**
+   * The names of the containers being killed and restarted. Unlike #isReplacing, this stays set
+   * until the whole sync has finished.
+   */
   #replacingContainers: readonly string[] = [];
   #supportsRecursiveReadOnly: boolean | undefined;
   #lastReset = Number.NEGATIVE_INFINITY;
@@ -90,8 +116,15 @@ export class PodWorker {
   /** If true, the next status update asks the scheduler to evaluate the deferred resize again. */
   needsResizeReevaluation = false;
 
-  /** `done` is called when the pod is completely removed, and `published` when it has a new status. */
-  constructor(ctx: PodContext, pod: coreV1.Pod, done: (uid: string) => void, published?: () => void) {
+  /**
+   * `done` is called when the pod is completely removed, and `published` when it has a new status.
+   */
+  constructor(
+    ctx: PodContext,
+    pod: coreV1.Pod,
+    done: (uid: string) => void,
+    published?: () => void,
+  ) {
     this.#ctx = ctx;
     this.#pod = pod;
     this.uid = pod.metadata.uid!;
@@ -125,7 +158,10 @@ export class PodWorker {
     const before = this.#pod;
     this.#pod = pod;
     if (this.#syncType === "sync") this.#syncType = "update";
-    if (pod.metadata.labels !== before.metadata.labels || pod.metadata.annotations !== before.metadata.annotations)
+    if (
+      pod.metadata.labels !== before.metadata.labels ||
+      pod.metadata.annotations !== before.metadata.annotations
+    )
       this.#volumes.invalidate();
     if (!deepEqual(pod.spec, before.spec)) this.#attempts.resetDelays();
     if (pod.metadata.deletionTimestamp) {
@@ -148,7 +184,8 @@ export class PodWorker {
   terminate(why: TerminationCause): void {
     this.#termination ??= why;
     this.#abort.abort();
-    if (this.#termination.grace !== undefined) for (const grace of this.#gracePeriods) grace.shorten(this.#termination.grace);
+    if (this.#termination.grace !== undefined)
+      for (const grace of this.#gracePeriods) grace.shorten(this.#termination.grace);
     this.requestSync();
   }
 
@@ -210,9 +247,13 @@ export class PodWorker {
 
   /** Publishes a runtime change immediately, even during a long sync. */
   runtimeChanged(): void {
-    // Publish no status while the pod awaits admission, because a startTime in the status marks a pod as admitted.
+    // Publish no status while the pod awaits admission, because a startTime in the status marks a
+    // pod as admitted.
     if (this.#isPaused) return;
-    if (this.#isReplacing) this.#replacingTimer ??= this.#ctx.clock.after(REPLACEMENT_STATUS_DELAY, () => this.#finishReplacement());
+    if (this.#isReplacing)
+      this.#replacingTimer ??= this.#ctx.clock.after(REPLACEMENT_STATUS_DELAY, () =>
+        this.#finishReplacement(),
+      );
     else this.publishStatus();
     this.requestSync();
   }
@@ -247,37 +288,61 @@ export class PodWorker {
       hostIPs: this.#ctx.hostIPs,
       terminal: !isActive,
       ...(isActive
-        ? { pendingResize: this.pendingResize, resizing: this.#resizes.isResizeInProgress(pod, rt), failedResize: this.#resizes.failure }
+        ? {
+            pendingResize: this.pendingResize,
+            resizing: this.#resizes.isResizeInProgress(pod, rt),
+            failedResize: this.#resizes.failure,
+          }
         : {}),
       // A terminal status frees the pod's resources, so it is withheld while containers may run.
-      ...(this.#termination && (!isActive || this.#termination.rejected) ? { termination: this.#termination } : {}),
+      ...(this.#termination && (!isActive || this.#termination.rejected)
+        ? { termination: this.#termination }
+        : {}),
       terminating: this.#termination !== undefined,
       statusAtDeletion: this.#statusAtDeletion,
       containersBeingReplaced: this.#replacingContainers,
     });
     // The phase must not become terminal while the pod is still terminating.
-    if (this.#stage === "terminating" && isTerminalPhase(status.phase) && !isTerminalPhase(pod.status?.phase))
+    if (
+      this.#stage === "terminating" &&
+      isTerminalPhase(status.phase) &&
+      !isTerminalPhase(pod.status?.phase)
+    )
       status.phase = pod.status?.phase ?? "Running";
     if (pod.status?.phase === "Pending" && status.phase === "Running")
       metrics.podStart.observe((this.#ctx.clock.elapsed() - this.#firstSeen) / 1000);
     this.#status = status;
     this.#onStatusPublished?.();
-    if (!this.#removed) statuses.set(this.#pod, status, this.#shouldClearResizeEvaluation(isActive));
+    if (!this.#removed)
+      statuses.set(this.#pod, status, this.#shouldClearResizeEvaluation(isActive));
     this.needsResizeReevaluation = false;
     return status;
   }
 
   #shouldClearResizeEvaluation(isActive: boolean): boolean {
-    if (!resizeEvaluationOf(this.#pod) || !this.#ctx.node.gates.enabled("InPlacePodVerticalScalingSchedulerPreemption")) return false;
+    if (
+      !resizeEvaluationOf(this.#pod) ||
+      !this.#ctx.node.gates.enabled("InPlacePodVerticalScalingSchedulerPreemption")
+    )
+      return false;
     return this.needsResizeReevaluation || !isActive || this.pendingResize?.reason !== "Deferred";
   }
 
-  /** The pod with the last status computed here, and with other writers' fields and conditions from the API server. */
+  /**
+   * The pod with the last status computed here, and with other writers' fields and conditions from
+   * the API server.
+   */
   #withStatus(): coreV1.Pod {
     if (!this.#status) return this.#pod;
     const own = (this.#status.conditions ?? []).filter(isKubeletCondition);
-    const foreign = (this.#pod.status?.conditions ?? []).filter((c) => !isKubeletCondition(c) && !own.some((o) => o.type === c.type));
-    const status = { ...nonKubeletFields(this.#pod.status), ...this.#status, conditions: [...own, ...foreign] };
+    const foreign = (this.#pod.status?.conditions ?? []).filter(
+      (c) => !isKubeletCondition(c) && !own.some((o) => o.type === c.type),
+    );
+    const status = {
+      ...nonKubeletFields(this.#pod.status),
+      ...this.#status,
+      conditions: [...own, ...foreign],
+    };
     return { ...this.#pod, status };
   }
 
@@ -293,12 +358,19 @@ export class PodWorker {
           this.#retry.reset();
         } catch (error) {
           if (this.#stopped) return;
-          if (error instanceof AttachLimitError) this.terminate({ reason: "VolumeAttachmentLimitExceeded", message: error.message });
-          // This is normal while a pod's Secrets and ConfigMaps are still being created. The pod's events have the cause.
+          if (error instanceof AttachLimitError)
+            this.terminate({ reason: "VolumeAttachmentLimitExceeded", message: error.message });
+          // This is normal while a pod's Secrets and ConfigMaps are still being created. The pod's
+          // events have the cause.
           if (error instanceof VolumesNotReady)
-            this.#ctx.log.info("Waiting for the volumes of a pod", { pod: formatPod(this.#pod), err: error.message });
+            this.#ctx.log.info("Waiting for the volumes of a pod", {
+              pod: formatPod(this.#pod),
+              err: error.message,
+            });
           else if (!this.#abort.signal.aborted || this.#stage !== "running")
-            this.#ctx.log.error("Error syncing pod, skipping", formatRpcError(error), { pod: formatPod(this.#pod) });
+            this.#ctx.log.error("Error syncing pod, skipping", formatRpcError(error), {
+              pod: formatPod(this.#pod),
+            });
           this.#scheduleSync(this.#retry.next());
         }
       }
@@ -316,20 +388,36 @@ export class PodWorker {
     this.#timer = this.#ctx.clock.after(ms, () => this.requestSync());
   }
 
-  /** Schedules a sync for a wall-clock deadline in `left` ms. The wait is capped, because timers ignore suspends and clock changes. */
+  /**
+   * Schedules a sync for a wall-clock deadline in `left` ms. The wait is capped, because timers
+   * ignore suspends and clock changes.
+   */
   #scheduleSyncForDeadline(left: number): void {
     this.#scheduleSync(Math.min(left, CLOCK_PERIOD));
   }
 
   #next(): Step {
-    return nextStep(this.#stage, { pod: this.#pod, removed: this.#removed, termination: this.#termination, phase: this.#status?.phase });
+    return nextStep(this.#stage, {
+      pod: this.#pod,
+      removed: this.#removed,
+      termination: this.#termination,
+      phase: this.#status?.phase,
+    });
   }
 
   /** Advances the state machine until it has to wait. */
   async #sync(): Promise<void> {
-    // The status reports recursiveReadOnly even for a terminated pod. Errors are ignored here, because starting the pod reports them.
-    if (initAndRegularContainers(this.#pod.spec).some((c) => c.volumeMounts?.some(requestsRecursiveReadOnly)))
-      this.#supportsRecursiveReadOnly ??= await supportsRecursiveReadOnly(this.#ctx, this.#pod).catch(() => undefined);
+    // The status reports recursiveReadOnly even for a terminated pod. Errors are ignored here,
+    // because starting the pod reports them.
+    if (
+      initAndRegularContainers(this.#pod.spec).some((c) =>
+        c.volumeMounts?.some(requestsRecursiveReadOnly),
+      )
+    )
+      this.#supportsRecursiveReadOnly ??= await supportsRecursiveReadOnly(
+        this.#ctx,
+        this.#pod,
+      ).catch(() => undefined);
     if (this.#stage === "running" || this.#stage === "terminating") {
       this.#checkDeadline();
       this.publishStatus();
@@ -405,7 +493,11 @@ export class PodWorker {
     if (actions.killPod) {
       if (rt.sandboxes.length > 0 || rt.containers.some(isLive)) {
         if (actions.createSandbox && actions.sandboxId)
-          recorder(ctx, pod)("Normal", "SandboxChanged", "Pod sandbox changed, it will be killed and re-created.");
+          recorder(ctx, pod)(
+            "Normal",
+            "SandboxChanged",
+            "Pod sandbox changed, it will be killed and re-created.",
+          );
         acted = rt.sandboxes.some((s) => s.ready) || rt.containers.some(isLive);
         await this.#kill(gracePeriod(pod), (grace) => killPod(ctx, pod, rt, grace));
         rt = await ctx.pleg.refresh(this.uid);
@@ -470,10 +562,17 @@ export class PodWorker {
   }
 
   #killOne(pod: coreV1.Pod, k: ContainerToKill): Promise<void> {
-    const probe = k.reason === "LivenessProbe" ? k.spec?.livenessProbe : k.reason === "StartupProbe" ? k.spec?.startupProbe : undefined;
+    const probe =
+      k.reason === "LivenessProbe"
+        ? k.spec?.livenessProbe
+        : k.reason === "StartupProbe"
+          ? k.spec?.startupProbe
+          : undefined;
     const seconds = probe?.terminationGracePeriodSeconds ?? gracePeriod(pod);
     const podIP = this.#ctx.pleg.get(this.uid).sandboxes[0]?.ips[0];
-    return this.#kill(seconds, (grace) => killContainer(this.#ctx, { pod, container: k.container, grace, message: k.message, podIP }));
+    return this.#kill(seconds, (grace) =>
+      killContainer(this.#ctx, { pod, container: k.container, grace, message: k.message, podIP }),
+    );
   }
 
   #scheduleVolumeRefresh(): void {
@@ -488,13 +587,23 @@ export class PodWorker {
   async #stopContainers(): Promise<void> {
     const ctx = this.#ctx;
     const before = await ctx.pleg.refresh(this.uid);
-    const seconds = Math.min(gracePeriod(this.#pod), this.#termination?.grace ?? Number.POSITIVE_INFINITY);
-    await this.#kill(seconds, (grace) => killPod(ctx, this.#pod, before, grace)).catch((error: unknown) => {
-      recorder(ctx, this.#pod)("Warning", "FailedKillPod", `error killing pod: ${formatRpcError(error)}`);
-      throw error;
-    });
+    const seconds = Math.min(
+      gracePeriod(this.#pod),
+      this.#termination?.grace ?? Number.POSITIVE_INFINITY,
+    );
+    await this.#kill(seconds, (grace) => killPod(ctx, this.#pod, before, grace)).catch(
+      (error: unknown) => {
+        recorder(ctx, this.#pod)(
+          "Warning",
+          "FailedKillPod",
+          `error killing pod: ${formatRpcError(error)}`,
+        );
+        throw error;
+      },
+    );
     const after = await ctx.pleg.refresh(this.uid);
-    if (after.containers.some(isLive)) throw new Error("containers are still running after they were stopped");
+    if (after.containers.some(isLive))
+      throw new Error("containers are still running after they were stopped");
     // This must precede the terminal status, which frees the devices for other pods.
     await ctx.claims.unprepare(this.uid);
     this.#attempts.reasons.clear();

@@ -7,7 +7,13 @@ import { lookup } from "../../platform/runtime/lookup.ts";
 import { type Clock, MAX_TIMER_DELAY, withDeadline } from "../../platform/time/clock.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
-import { HttpBodyReadError, HttpRequestError, hostPort, httpGet, isConnectionRefused } from "./http-get.ts";
+import {
+  HttpBodyReadError,
+  HttpRequestError,
+  hostPort,
+  httpGet,
+  isConnectionRefused,
+} from "./http-get.ts";
 import type { ProbeOutcome } from "./outcome.ts";
 
 /** Resolves a port number or the name of a container port. Throws if it is invalid. */
@@ -15,7 +21,8 @@ export function resolvePort(port: number | string, container: coreV1.Container):
   const n = Number(port);
   if (Number.isInteger(n) && n > 0 && n < 65_536) return n;
   const named = container.ports?.find((p) => p.name === port);
-  if (!named) throw new Error(`couldn't find port: ${JSON.stringify(port)} in container ${container.name}`);
+  if (!named)
+    throw new Error(`couldn't find port: ${JSON.stringify(port)} in container ${container.name}`);
   return named.containerPort;
 }
 
@@ -28,15 +35,30 @@ async function http(
   { container, podIP, version, allowsH2c, clock }: ProbeTarget,
   timeout: number,
 ): Promise<ProbeOutcome> {
-  const target = { action, version, host: action.host || podIP, port: resolvePort(action.port, container), purpose: "probe" as const };
+  const target = {
+    action,
+    version,
+    host: action.host || podIP,
+    port: resolvePort(action.port, container),
+    purpose: "probe" as const,
+  };
   try {
     const h2c = allowsH2c && action.protocol === "HTTP2";
-    const { status, body } = await withDeadline(clock, timeout, (signal) => httpGet({ ...target, h2c, signal }));
-    if (status < 200 || status >= 400) return { ok: false, output: `HTTP probe failed with statuscode: ${status}` };
-    if (status >= 300) return { ok: true, warning: true, output: `Probe terminated redirects, Response body: ${body}` };
+    const { status, body } = await withDeadline(clock, timeout, (signal) =>
+      httpGet({ ...target, h2c, signal }),
+    );
+    if (status < 200 || status >= 400)
+      return { ok: false, output: `HTTP probe failed with statuscode: ${status}` };
+    if (status >= 300)
+      return {
+        ok: true,
+        warning: true,
+        output: `Probe terminated redirects, Response body: ${body}`,
+      };
     return { ok: true, output: body };
   } catch (error) {
-    if (error instanceof HttpBodyReadError) return { ok: false, output: error.message, errored: "failure" };
+    if (error instanceof HttpBodyReadError)
+      return { ok: false, output: error.message, errored: "failure" };
     if (!(error instanceof HttpRequestError)) throw error;
     return { ok: false, output: error.message, ...(error.refused ? { refused: true } : {}) };
   }
@@ -51,7 +73,9 @@ function tcp(host: string, port: number, timeout: number, clock: Clock): Promise
       resolve(outcome);
     };
     const at = hostPort(host, port);
-    const timer = clock.after(timeout, () => end({ ok: false, output: `dial tcp ${at}: i/o timeout` }));
+    const timer = clock.after(timeout, () =>
+      end({ ok: false, output: `dial tcp ${at}: i/o timeout` }),
+    );
     socket.once("connect", () => end({ ok: true, output: "" }));
     socket.once("error", (error) =>
       end({
@@ -63,15 +87,30 @@ function tcp(host: string, port: number, timeout: number, clock: Clock): Promise
   });
 }
 
-async function exec(cri: Cri, containerId: string, command: string[], timeout: number): Promise<ProbeOutcome> {
+async function exec(
+  cri: Cri,
+  containerId: string,
+  command: string[],
+  timeout: number,
+): Promise<ProbeOutcome> {
   try {
-    // The CRI client waits two minutes longer, as upstream's. Giving up sooner would start the next probe beside this one's children.
-    const response = await cri.runtime.execSync({ containerId, cmd: command, timeout: BigInt(Math.ceil(timeout / 1000)) });
-    const output = Buffer.concat([response.stdout, response.stderr]).subarray(0, MAX_OUTPUT).toString("utf8");
+    // The CRI client waits two minutes longer, as upstream's. Giving up sooner would start the next
+    // probe beside this one's children.
+    const response = await cri.runtime.execSync({
+      containerId,
+      cmd: command,
+      timeout: BigInt(Math.ceil(timeout / 1000)),
+    });
+    const output = Buffer.concat([response.stdout, response.stderr])
+      .subarray(0, MAX_OUTPUT)
+      .toString("utf8");
     return { ok: response.exitCode === 0, output };
   } catch (error) {
     if (error instanceof RpcError && error.code === Code.DeadlineExceeded)
-      return { ok: false, output: `command timed out: ${JSON.stringify(command.join(" "))} timed out after ${timeout / 1000}s` };
+      return {
+        ok: false,
+        output: `command timed out: ${JSON.stringify(command.join(" "))} timed out after ${timeout / 1000}s`,
+      };
     return { ok: false, output: formatRpcError(error), errored: "unknown" };
   }
 }
@@ -90,17 +129,31 @@ export interface ProbeTarget {
 async function runOnce(probe: coreV1.Probe, target: ProbeTarget): Promise<ProbeOutcome> {
   const timeout = Math.min(probe.timeoutSeconds || 1, Math.floor(MAX_TIMER_DELAY / 1000)) * 1000;
   try {
-    if (probe.exec) return await exec(target.cri, target.containerId, probe.exec.command ?? [], timeout);
+    if (probe.exec)
+      return await exec(target.cri, target.containerId, probe.exec.command ?? [], timeout);
     if (probe.httpGet) return await http(probe.httpGet, target, timeout);
     if (probe.tcpSocket)
-      return await tcp(probe.tcpSocket.host || target.podIP, resolvePort(probe.tcpSocket.port, target.container), timeout, target.clock);
+      return await tcp(
+        probe.tcpSocket.host || target.podIP,
+        resolvePort(probe.tcpSocket.port, target.container),
+        timeout,
+        target.clock,
+      );
     if (probe.grpc) {
       const { grpcHealth } = await import("./grpc-health.ts");
       return await grpcHealth(target.podIP, probe.grpc, timeout, target.clock);
     }
-    return { ok: false, output: `missing probe handler for ${target.container.name}`, errored: "unknown" };
+    return {
+      ok: false,
+      output: `missing probe handler for ${target.container.name}`,
+      errored: "unknown",
+    };
   } catch (error) {
-    return { ok: false, output: error instanceof Error ? error.message : String(error), errored: "unknown" };
+    return {
+      ok: false,
+      output: error instanceof Error ? error.message : String(error),
+      errored: "unknown",
+    };
   }
 }
 

@@ -5,7 +5,10 @@ export interface Thresholds {
   failure: number;
 }
 
-/** Counts consecutive probe outcomes against the success and failure thresholds (upstream's prober worker). */
+/**
+ * Counts consecutive probe outcomes against the success and failure thresholds (upstream's prober
+ * worker).
+ */
 export class ProbeCounter {
   readonly #thresholds: Thresholds;
   #last: ProbeResult | undefined;
@@ -21,7 +24,9 @@ export class ProbeCounter {
     return this.#result;
   }
 
-  /** Records an outcome. Returns true if its threshold is reached, even if the result is unchanged. */
+  /**
+   * Records an outcome. Returns true if its threshold is reached, even if the result is unchanged.
+   */
   record(outcome: ProbeResult): boolean {
     this.#consecutiveCount = this.#last === outcome ? this.#consecutiveCount + 1 : 1;
     this.#last = outcome;

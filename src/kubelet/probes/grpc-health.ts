@@ -1,7 +1,10 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { connect, createClient } from "../../rpc/client.ts";
-import { Health, HealthCheckResponse_ServingStatus as Serving } from "../../rpc/gen/grpc/health/v1/health_pb.ts";
+import {
+  Health,
+  HealthCheckResponse_ServingStatus as Serving,
+} from "../../rpc/gen/grpc/health/v1/health_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { ProbeOutcome } from "./outcome.ts";
 
@@ -22,11 +25,22 @@ export async function grpcHealth(
   } catch (error) {
     if (!(error instanceof RpcError)) throw error;
     if (error.code === Code.Unimplemented)
-      return { ok: false, output: "error: this server does not implement the grpc health protocol (grpc.health.v1.Health)" };
+      return {
+        ok: false,
+        output:
+          "error: this server does not implement the grpc health protocol (grpc.health.v1.Health)",
+      };
     if (error.code === Code.DeadlineExceeded)
-      return { ok: false, output: `timeout: health rpc did not complete within ${timeout / 1000}s` };
+      return {
+        ok: false,
+        output: `timeout: health rpc did not complete within ${timeout / 1000}s`,
+      };
     const refused = /refused/i.test(`${error.message} ${String(error.cause ?? "")}`);
-    return { ok: false, output: `error: health rpc probe failed: rpc error: code = ${Code[error.code]} desc = ${error.message}`, refused };
+    return {
+      ok: false,
+      output: `error: health rpc probe failed: rpc error: code = ${Code[error.code]} desc = ${error.message}`,
+      refused,
+    };
   } finally {
     await channel.close();
   }

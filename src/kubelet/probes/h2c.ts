@@ -1,9 +1,13 @@
-// A GET in HTTP/2 without TLS, with prior knowledge (RFC 9113, section 3.3), on a connection of its own.
+// A GET in HTTP/2 without TLS, with prior knowledge (RFC 9113, section 3.3), on a connection of its
+// own.
 import { Readable } from "node:stream";
 import { dial } from "../../rpc/transport/client.ts";
 import { headerValue } from "../../rpc/web/base.ts";
 
-/** Headers that are not sent: HTTP/2 forbids connection-specific headers (RFC 9113, section 8.2.2), and :authority replaces Host. */
+/**
+ * Headers that are not sent: HTTP/2 forbids connection-specific headers (RFC 9113, section 8.2.2),
+ * and :authority replaces Host.
+ */
 const omitted = new Set(["connection", "host", "keep-alive", "proxy-connection", "upgrade"]);
 
 export interface H2cRequest {
@@ -16,14 +20,32 @@ export interface H2cRequest {
   signal: AbortSignal | undefined;
 }
 
-/** The response, as a stream of its body. The connection is closed when the stream is fully read or destroyed. */
-export type H2cResponse = Readable & { statusCode: number; headers: { location: string | undefined } };
+/**
+ * The response, as a stream of its body. The connection is closed when the stream is fully read or
+ * destroyed.
+ */
+export type H2cResponse = Readable & {
+  statusCode: number;
+  headers: { location: string | undefined };
+};
 
 function fieldsOf({ authority, path, headers }: H2cRequest): string[] {
   const named = Object.entries(headers).flatMap(([name, values]) =>
-    omitted.has(name.toLowerCase()) ? [] : [values].flat().flatMap((value) => [name.toLowerCase(), value]),
+    omitted.has(name.toLowerCase())
+      ? []
+      : [values].flat().flatMap((value) => [name.toLowerCase(), value]),
   );
-  return [":method", "GET", ":scheme", "http", ":authority", [headers.Host ?? authority].flat()[0]!, ":path", path, ...named];
+  return [
+    ":method",
+    "GET",
+    ":scheme",
+    "http",
+    ":authority",
+    [headers.Host ?? authority].flat()[0]!,
+    ":path",
+    path,
+    ...named,
+  ];
 }
 
 export function h2cGet(request: H2cRequest): Promise<H2cResponse> {
@@ -39,7 +61,13 @@ export function h2cGet(request: H2cRequest): Promise<H2cResponse> {
       headers(fields, end) {
         // Trailers have no status.
         const statusCode = Number(headerValue(fields, ":status"));
-        if (statusCode >= 200) resolve(Object.assign(body, { statusCode, headers: { location: headerValue(fields, "location") } }));
+        if (statusCode >= 200)
+          resolve(
+            Object.assign(body, {
+              statusCode,
+              headers: { location: headerValue(fields, "location") },
+            }),
+          );
         if (end) body.push(null);
       },
       data(data, end) {

@@ -15,7 +15,10 @@ afterAll(() => {
 });
 
 /** A server that sends scripted responses and records requests. */
-async function raw(answer: string, then: "ends" | "hangs" = "ends"): Promise<{ port: number; seen: string[] }> {
+async function raw(
+  answer: string,
+  then: "ends" | "hangs" = "ends",
+): Promise<{ port: number; seen: string[] }> {
   const seen: string[] = [];
   const server = createServer((socket) => {
     socket.on("error", () => {});
@@ -30,13 +33,19 @@ async function raw(answer: string, then: "ends" | "hangs" = "ends"): Promise<{ p
   return { port: (server.address() as AddressInfo).port, seen };
 }
 
-const ask = (port: number, action: Partial<coreV1.HTTPGetAction> = {}, more: Partial<Parameters<typeof httpGet>[0]> = {}) =>
-  httpGet({ action: { port, ...action }, host: "127.0.0.1", port, purpose: "probe", ...more });
+const ask = (
+  port: number,
+  action: Partial<coreV1.HTTPGetAction> = {},
+  more: Partial<Parameters<typeof httpGet>[0]> = {},
+) => httpGet({ action: { port, ...action }, host: "127.0.0.1", port, purpose: "probe", ...more });
 
 const OK = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
 
 describe("the request", () => {
-  const sent = async (action: Partial<coreV1.HTTPGetAction>, purpose: "probe" | "lifecycle" = "probe") => {
+  const sent = async (
+    action: Partial<coreV1.HTTPGetAction>,
+    purpose: "probe" | "lifecycle" = "probe",
+  ) => {
     const { port, seen } = await raw(OK);
     await ask(port, action, { purpose });
     const [line, ...headers] = seen[0]!.trim().split("\r\n");
@@ -46,7 +55,10 @@ describe("the request", () => {
   test("has the headers that upstream's has, and no others", async () => {
     const always = ["Accept: */*", "Connection: close", "Host: 127.0.0.1:PORT"];
     expect((await sent({})).headers).toEqual([...always, "User-Agent: kube-probe/1.35"]);
-    expect((await sent({}, "lifecycle")).headers).toEqual([...always, "User-Agent: kube-lifecycle/1.35"]);
+    expect((await sent({}, "lifecycle")).headers).toEqual([
+      ...always,
+      "User-Agent: kube-lifecycle/1.35",
+    ]);
   });
 
   test("has the action's headers, where an empty value removes a default", async () => {
@@ -58,7 +70,9 @@ describe("the request", () => {
       ["Host", "web.test"],
       ["Content-Length", "5"],
     ];
-    const { headers } = await sent({ httpHeaders: pairs.map(([name, value]) => ({ name: name!, value: value! })) });
+    const { headers } = await sent({
+      httpHeaders: pairs.map(([name, value]) => ({ name: name!, value: value! })),
+    });
     expect(headers).toEqual(["Connection: close", "Host: web.test", "X-Key: 1", "X-Key: 2"]);
   });
 
@@ -82,8 +96,12 @@ describe("the response", () => {
     const half = "HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nhalf";
     const [hangs, ends] = [await raw(half, "hangs"), await raw(half)];
     using clock = new RunningClock();
-    await expect(withDeadline(clock, 1000, (signal) => ask(hangs.port, {}, { signal }))).rejects.toThrow(
-      new HttpBodyReadError("context deadline exceeded (Client.Timeout or context cancellation while reading body)"),
+    await expect(
+      withDeadline(clock, 1000, (signal) => ask(hangs.port, {}, { signal })),
+    ).rejects.toThrow(
+      new HttpBodyReadError(
+        "context deadline exceeded (Client.Timeout or context cancellation while reading body)",
+      ),
     );
     await expect(ask(ends.port)).rejects.toThrow(new HttpBodyReadError("unexpected EOF"));
   });
@@ -94,20 +112,28 @@ describe("the response", () => {
     const late = withDeadline(clock, 1000, (signal) => ask(silent.port, {}, { signal }));
     const url = `Get "http://127.0.0.1:${silent.port}/"`;
     await expect(late).rejects.toThrow(
-      new HttpRequestError(`${url}: context deadline exceeded (Client.Timeout exceeded while awaiting headers)`),
+      new HttpRequestError(
+        `${url}: context deadline exceeded (Client.Timeout exceeded while awaiting headers)`,
+      ),
     );
     const closed = await raw("");
-    await expect(ask(closed.port)).rejects.toThrow(new HttpRequestError(`Get "http://127.0.0.1:${closed.port}/": EOF`));
+    await expect(ask(closed.port)).rejects.toThrow(
+      new HttpRequestError(`Get "http://127.0.0.1:${closed.port}/": EOF`),
+    );
     const tls = ask(closed.port, { scheme: "HTTPS" });
     await expect(tls).rejects.toThrow(`Get "https://127.0.0.1:${closed.port}/": `);
   });
 
   test("follows redirects only on the same host", async () => {
     const last = await raw(OK);
-    const moved = await raw(`HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:${last.port}/new?a=1\r\n\r\n`);
+    const moved = await raw(
+      `HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:${last.port}/new?a=1\r\n\r\n`,
+    );
     expect(await ask(moved.port)).toEqual({ status: 200, body: "ok" });
     expect(last.seen[0]).toStartWith("GET /new?a=1 HTTP/1.1\r\n");
-    const otherHost = await raw("HTTP/1.1 302 Found\r\nLocation: http://192.0.2.9/\r\nContent-Length: 4\r\n\r\naway");
+    const otherHost = await raw(
+      "HTTP/1.1 302 Found\r\nLocation: http://192.0.2.9/\r\nContent-Length: 4\r\n\r\naway",
+    );
     expect(await ask(otherHost.port)).toEqual({ status: 302, body: "away" });
     const endless = Bun.serve({
       port: 0,
@@ -120,8 +146,18 @@ describe("the response", () => {
 });
 
 test("proxy environment variables are ignored", async () => {
-  const [host, proxy] = [await raw(OK), await raw("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nproxy")];
-  const names = ["HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "ALL_PROXY", "all_proxy"];
+  const [host, proxy] = [
+    await raw(OK),
+    await raw("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nproxy"),
+  ];
+  const names = [
+    "HTTP_PROXY",
+    "http_proxy",
+    "HTTPS_PROXY",
+    "https_proxy",
+    "ALL_PROXY",
+    "all_proxy",
+  ];
   const env = {
     ...Object.fromEntries(names.map((name) => [name, `http://127.0.0.1:${proxy.port}`])),
     NO_PROXY: "x.test",
@@ -131,16 +167,23 @@ test("proxy environment variables are ignored", async () => {
 const { httpGet } = await import(process.argv[1]);
 const port = Number(process.argv[2]);
 console.log((await httpGet({ action: { port }, host: "127.0.0.1", port, purpose: "probe" })).body);`;
-  const child = Bun.spawn([process.execPath, "-e", program, join(import.meta.dir, "http-get.ts"), String(host.port)], {
-    env,
-    stdout: "pipe",
-  });
+  const child = Bun.spawn(
+    [process.execPath, "-e", program, join(import.meta.dir, "http-get.ts"), String(host.port)],
+    {
+      env,
+      stdout: "pipe",
+    },
+  );
   expect(await new Response(child.stdout).text()).toBe("ok\n");
   expect(proxy.seen).toEqual([]);
 });
 
 describe("HTTP/2 without TLS", () => {
-  async function h2cServer(): Promise<{ port: number; seen: IncomingHttpHeaders[]; open(): number }> {
+  async function h2cServer(): Promise<{
+    port: number;
+    seen: IncomingHttpHeaders[];
+    open(): number;
+  }> {
     const seen: IncomingHttpHeaders[] = [];
     let open = 0;
     const server = createHttp2Server(({ url, headers }, response) => {
@@ -161,9 +204,20 @@ describe("HTTP/2 without TLS", () => {
 
   test("sends the headers, follows a redirect, reads the beginning of a body, and leaves no connection open", async () => {
     const { port, seen, open } = await h2cServer();
-    const httpHeaders = Object.entries({ Host: "example.test", Connection: "close", "X-A": "1" }).map(([name, value]) => ({ name, value }));
-    expect(await ask(port, { path: "/moved", httpHeaders }, { h2c: true })).toEqual({ status: 200, body: "/ok" });
-    expect(seen[0]).toMatchObject({ ":authority": "example.test", "x-a": "1", "user-agent": "kube-probe/1.35" });
+    const httpHeaders = Object.entries({
+      Host: "example.test",
+      Connection: "close",
+      "X-A": "1",
+    }).map(([name, value]) => ({ name, value }));
+    expect(await ask(port, { path: "/moved", httpHeaders }, { h2c: true })).toEqual({
+      status: 200,
+      body: "/ok",
+    });
+    expect(seen[0]).toMatchObject({
+      ":authority": "example.test",
+      "x-a": "1",
+      "user-agent": "kube-probe/1.35",
+    });
     expect(await ask(port, { path: "/empty" }, { h2c: true })).toEqual({ status: 503, body: "" });
     expect((await ask(port, { path: "/endless" }, { h2c: true })).body).toHaveLength(10_240);
     await until("the connections to close", () => open() === 0);
@@ -172,12 +226,19 @@ describe("HTTP/2 without TLS", () => {
   test("fails at its timeout, without a server, and with a server of HTTP/1.1", async () => {
     const { port, seen, open } = await h2cServer();
     const timeout = new AbortController();
-    const silent = ask(port, { path: "/silent" }, { h2c: true, signal: timeout.signal }).catch((error: unknown) => error);
+    const silent = ask(port, { path: "/silent" }, { h2c: true, signal: timeout.signal }).catch(
+      (error: unknown) => error,
+    );
     await until("the request", () => seen.length > 0);
     timeout.abort();
-    expect(await silent).toMatchObject({ name: "HttpRequestError", message: expect.stringContaining("context deadline exceeded") });
+    expect(await silent).toMatchObject({
+      name: "HttpRequestError",
+      message: expect.stringContaining("context deadline exceeded"),
+    });
     await until("the connection to close", () => open() === 0);
     await expect(ask(freePort(), {}, { h2c: true })).rejects.toMatchObject({ refused: true });
-    await expect(ask((await raw("HTTP/1.1 400 Bad Request\r\n\r\n")).port, {}, { h2c: true })).rejects.toBeInstanceOf(HttpRequestError);
+    await expect(
+      ask((await raw("HTTP/1.1 400 Bad Request\r\n\r\n")).port, {}, { h2c: true }),
+    ).rejects.toBeInstanceOf(HttpRequestError);
   });
 });

@@ -1,5 +1,5 @@
-// Sends httpGet requests (upstream's pkg/probe/http) on a new connection with only upstream's headers. `agent: false`
-// also bypasses proxies, which cannot reach pods.
+// Sends httpGet requests (upstream's pkg/probe/http) on a new connection with only upstream's
+// headers. `agent: false` also bypasses proxies, which cannot reach pods.
 
 import type { Readable } from "node:stream";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -42,10 +42,12 @@ export class HttpBodyReadError extends Error {
 const NOT_TLS = "ERR_SSL_WRONG_VERSION_NUMBER";
 const codeOf = (error: unknown) => (error as { code?: string } | undefined)?.code;
 export const isConnectionRefused = (error: unknown): boolean => codeOf(error) === "ECONNREFUSED";
-export const hostPort = (host: string, port: number): string => (host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`);
+export const hostPort = (host: string, port: number): string =>
+  host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 
 /** Canonicalizes a header name as Go does, such as X-Api-Key. */
-const canonical = (name: string) => name.toLowerCase().replace(/(^|-)[a-z]/g, (start) => start.toUpperCase());
+const canonical = (name: string) =>
+  name.toLowerCase().replace(/(^|-)[a-z]/g, (start) => start.toUpperCase());
 
 export function requestHeaders(
   action: coreV1.HTTPGetAction,
@@ -60,16 +62,22 @@ export function requestHeaders(
   if (!headers.has("User-Agent")) headers.set("User-Agent", [`kube-${purpose}/${version}`]);
   if (!headers.has("Accept")) headers.set("Accept", ["*/*"]);
   // An empty value removes these headers.
-  for (const name of ["Accept", "User-Agent", "Host"]) if (headers.get(name)?.[0] === "") headers.delete(name);
-  return Object.fromEntries([...headers].map(([name, values]) => [name, values.length === 1 ? values[0]! : values]));
+  for (const name of ["Accept", "User-Agent", "Host"])
+    if (headers.get(name)?.[0] === "") headers.delete(name);
+  return Object.fromEntries(
+    [...headers].map(([name, values]) => [name, values.length === 1 ? values[0]! : values]),
+  );
 }
 
 /** Returns the request target. Nothing is normalized, and only invalid characters are escaped. */
 function target(path: string): string {
   const [withoutFragment = ""] = path.split("#");
   const at = withoutFragment.indexOf("?");
-  const [before, query] = at < 0 ? [withoutFragment, ""] : [withoutFragment.slice(0, at), withoutFragment.slice(at)];
-  const escaped = before.replace(/[^\w\-.~$&+,/:;=@!'()*[\]%]/gu, encodeURIComponent) + query.replace(/[^\x21-\x7e]/gu, encodeURIComponent);
+  const [before, query] =
+    at < 0 ? [withoutFragment, ""] : [withoutFragment.slice(0, at), withoutFragment.slice(at)];
+  const escaped =
+    before.replace(/[^\w\-.~$&+,/:;=@!'()*[\]%]/gu, encodeURIComponent) +
+    query.replace(/[^\x21-\x7e]/gu, encodeURIComponent);
   return escaped.startsWith("/") ? escaped : `/${escaped}`;
 }
 
@@ -80,11 +88,13 @@ interface Address {
   path: string;
 }
 
-const urlOf = ({ tls, host, port, path }: Address) => `${tls ? "https" : "http"}://${hostPort(host, port)}${path}`;
+const urlOf = ({ tls, host, port, path }: Address) =>
+  `${tls ? "https" : "http"}://${hostPort(host, port)}${path}`;
 
 function reason(error: unknown, { host, port }: Address): string {
   const { name, code, message } = error as Error & { code?: string };
-  if (isConnectionRefused(error)) return `dial tcp ${hostPort(host, port)}: connect: connection refused`;
+  if (isConnectionRefused(error))
+    return `dial tcp ${hostPort(host, port)}: connect: connection refused`;
   if (name === "AbortError" || name === "TimeoutError" || code === "ETIMEDOUT")
     return "context deadline exceeded (Client.Timeout exceeded while awaiting headers)";
   if (code === "EHOSTUNREACH") return `dial tcp ${hostPort(host, port)}: connect: no route to host`;
@@ -92,22 +102,38 @@ function reason(error: unknown, { host, port }: Address): string {
   return code === "ECONNRESET" ? "EOF" : message;
 }
 
-type Response = Readable & { statusCode?: number | undefined; headers: { location?: string | undefined } };
+type Response = Readable & {
+  statusCode?: number | undefined;
+  headers: { location?: string | undefined };
+};
 
-async function send(address: Address, headers: Record<string, string | string[]>, { signal, h2c }: HttpGet): Promise<Response> {
+async function send(
+  address: Address,
+  headers: Record<string, string | string[]>,
+  { signal, h2c }: HttpGet,
+): Promise<Response> {
   const { tls, host, port, path } = address;
   const options = { host, port, path, headers, agent: false, signal, lookup };
   try {
-    if (h2c && !tls) return await (await import("./h2c.ts")).h2cGet({ ...options, authority: hostPort(host, port) });
+    if (h2c && !tls)
+      return await (await import("./h2c.ts")).h2cGet({
+        ...options,
+        authority: hostPort(host, port),
+      });
     return await new Promise<Response>((resolve, reject) => {
       const request = tls
-        ? process.getBuiltinModule("node:https").request({ ...options, rejectUnauthorized: false }, resolve)
+        ? process
+            .getBuiltinModule("node:https")
+            .request({ ...options, rejectUnauthorized: false }, resolve)
         : process.getBuiltinModule("node:http").request(options, resolve);
       request.on("error", reject);
       request.end();
     });
   } catch (error) {
-    throw new HttpRequestError(`Get ${JSON.stringify(urlOf(address))}: ${reason(error, address)}`, error);
+    throw new HttpRequestError(
+      `Get ${JSON.stringify(urlOf(address))}: ${reason(error, address)}`,
+      error,
+    );
   }
 }
 
@@ -122,8 +148,11 @@ async function read(response: Response, signal: AbortSignal | undefined): Promis
       if (size >= MAX_BODY) break;
     }
   } catch (error) {
-    const timeoutMessage = "context deadline exceeded (Client.Timeout or context cancellation while reading body)";
-    throw new HttpBodyReadError(signal?.aborted ? timeoutMessage : "unexpected EOF", { cause: error });
+    const timeoutMessage =
+      "context deadline exceeded (Client.Timeout or context cancellation while reading body)";
+    throw new HttpBodyReadError(signal?.aborted ? timeoutMessage : "unexpected EOF", {
+      cause: error,
+    });
   }
   return Buffer.concat(chunks).subarray(0, MAX_BODY).toString("utf8");
 }
@@ -134,7 +163,10 @@ function follow(location: string, from: Address): Address | undefined {
   try {
     next = new URL(location, urlOf(from));
   } catch (error) {
-    throw new HttpRequestError(`Get ${JSON.stringify(urlOf(from))}: failed to parse Location header ${JSON.stringify(location)}`, error);
+    throw new HttpRequestError(
+      `Get ${JSON.stringify(urlOf(from))}: failed to parse Location header ${JSON.stringify(location)}`,
+      error,
+    );
   }
   if (next.hostname.replace(/^\[|\]$/g, "") !== from.host.toLowerCase()) return undefined;
   const tls = next.protocol === "https:";
@@ -154,11 +186,19 @@ export interface HttpGet {
   signal?: AbortSignal;
 }
 
-/** Sends the request and follows redirects on the same host. Throws HttpRequestError or HttpBodyReadError. */
+/**
+ * Sends the request and follows redirects on the same host. Throws HttpRequestError or
+ * HttpBodyReadError.
+ */
 export async function httpGet(request: HttpGet): Promise<HttpResult> {
   const { action, host, port, purpose, version, signal } = request;
   const headers = requestHeaders(action, purpose, version);
-  let address: Address = { tls: action.scheme === "HTTPS", host, port, path: target(action.path ?? "") };
+  let address: Address = {
+    tls: action.scheme === "HTTPS",
+    host,
+    port,
+    path: target(action.path ?? ""),
+  };
   for (let i = 1; ; i++) {
     const response = await send(address, headers, request);
     const status = response.statusCode ?? 0;
@@ -166,7 +206,8 @@ export async function httpGet(request: HttpGet): Promise<HttpResult> {
     const next = location === undefined ? undefined : follow(location, address);
     if (next === undefined) return { status, body: await read(response, signal) };
     response.destroy();
-    if (i >= MAX_REDIRECTS) throw new HttpRequestError(`Get ${JSON.stringify(urlOf(next))}: stopped after 10 redirects`);
+    if (i >= MAX_REDIRECTS)
+      throw new HttpRequestError(`Get ${JSON.stringify(urlOf(next))}: stopped after 10 redirects`);
     headers.Referer = urlOf(address);
     address = next;
   }

@@ -19,15 +19,21 @@ export interface ProbeManagerOptions {
   /** Called when a probe result of the pod changes. */
   onResultChanged(podUid: string): void;
   /** Records a Warning event for a container. */
-  warn(pod: coreV1.Pod, container: coreV1.Container, reason: "Unhealthy" | "ProbeWarning", message: string): void;
+  warn(
+    pod: coreV1.Pod,
+    container: coreV1.Container,
+    reason: "Unhealthy" | "ProbeWarning",
+    message: string,
+  ): void;
   /** Whether probe durations are also recorded as Prometheus native histograms. */
   nativeHistograms?: boolean;
   clock: Clock;
 }
 
 /**
- * The first retry delay, in milliseconds, of a readiness or startup probe whose connection is refused. It backs off to
- * the probe's period. Refusals are normal while a server starts, and the application cannot observe them.
+ * The first retry delay, in milliseconds, of a readiness or startup probe whose connection is
+ * refused. It backs off to the probe's period. Refusals are normal while a server starts, and the
+ * application cannot observe them.
  */
 const REFUSED_RETRY_DELAY = 10;
 
@@ -75,7 +81,10 @@ class Worker {
     this.#manager = manager;
     this.#mayRun = mayRun;
     if (manager.nativeHistograms) this.duration.native = new NativeBuckets();
-    this.counter = new ProbeCounter({ success: probe.successThreshold || 1, failure: probe.failureThreshold || 3 }, initial);
+    this.counter = new ProbeCounter(
+      { success: probe.successThreshold || 1, failure: probe.failureThreshold || 3 },
+      initial,
+    );
     this.#lastCountedAt = manager.clock.elapsed();
     const age = Math.max(0, manager.clock.now() - subject.runtime.startedAt);
     this.#nextRunAt = manager.clock.elapsed() - age + (probe.initialDelaySeconds ?? 0) * 1000;
@@ -94,7 +103,10 @@ class Worker {
   schedule(): void {
     if (this.#busy || this.#stopped) return;
     this.#timer?.cancel();
-    this.#timer = this.#manager.clock.after(this.#nextRunAt - this.#manager.clock.elapsed(), () => void this.#run());
+    this.#timer = this.#manager.clock.after(
+      this.#nextRunAt - this.#manager.clock.elapsed(),
+      () => void this.#run(),
+    );
   }
 
   stop(): void {
@@ -112,7 +124,11 @@ class Worker {
     const startedAt = this.#manager.clock.elapsed();
     this.#busy = true;
     const { pod, container, runtime, podIP } = this.#subject;
-    const outcome = await this.#manager.run(this.#probe, { container, containerId: runtime.id, podIP });
+    const outcome = await this.#manager.run(this.#probe, {
+      container,
+      containerId: runtime.id,
+      podIP,
+    });
     this.#busy = false;
     if (this.#stopped) return;
     const isRefusedDuringStartup =
@@ -135,15 +151,28 @@ class Worker {
       this.#manager.warn(pod, container, "Unhealthy", message);
       return this.schedule();
     }
-    if (outcome.warning) this.#manager.warn(pod, container, "ProbeWarning", `${this.type} probe warning: ${outcome.output}`);
-    if (!outcome.ok) this.#manager.warn(pod, container, "Unhealthy", `${this.type} probe failed: ${outcome.output}`);
+    if (outcome.warning)
+      this.#manager.warn(
+        pod,
+        container,
+        "ProbeWarning",
+        `${this.type} probe warning: ${outcome.output}`,
+      );
+    if (!outcome.ok)
+      this.#manager.warn(
+        pod,
+        container,
+        "Unhealthy",
+        `${this.type} probe failed: ${outcome.output}`,
+      );
     const before = this.counter.result;
     const reachedThreshold = this.counter.record(outcome.ok ? "success" : "failure");
     const failed = reachedThreshold && !outcome.ok && this.type !== "Readiness";
     // Stop probing a container that is about to be killed.
     if (failed || (this.type === "Startup" && reachedThreshold && outcome.ok)) this.stop();
     if (failed) this.failed = true;
-    if (reachedThreshold && (before !== this.counter.result || failed)) this.#manager.onResultChanged(pod.metadata.uid!);
+    if (reachedThreshold && (before !== this.counter.result || failed))
+      this.#manager.onResultChanged(pod.metadata.uid!);
     this.schedule();
   }
 
@@ -190,14 +219,18 @@ export class ProbeManager implements ProbeResults {
     return [...this.#entries.values()].flatMap(({ workers }) => [...workers.values()]);
   }
 
-  /** Starts and stops probe workers to match the running containers. With `isTerminating`, only readiness probes run. */
+  /**
+   * Starts and stops probe workers to match the running containers. With `isTerminating`, only
+   * readiness probes run.
+   */
   sync(pod: coreV1.Pod, rt: RuntimePod, isTerminating: boolean): void {
     const uid = pod.metadata.uid!;
     const podIP = rt.sandboxes[0]?.ips[0] ?? pod.status?.hostIP ?? "";
     const running = new Set<string>();
     const probed = longRunningContainers(pod.spec);
     for (const container of probed) {
-      if (!container.startupProbe && !container.readinessProbe && !container.livenessProbe) continue;
+      if (!container.startupProbe && !container.readinessProbe && !container.livenessProbe)
+        continue;
       const runtime = findContainer(rt, container.name);
       if (runtime?.state !== "running") continue;
       running.add(runtime.id);
@@ -208,7 +241,8 @@ export class ProbeManager implements ProbeResults {
       if (!running.has(id)) {
         for (const w of entry.workers.values()) w.stop();
         this.#entries.delete(id);
-      } else if (isTerminating) for (const w of entry.workers.values()) if (w.type !== "Readiness") w.stop();
+      } else if (isTerminating)
+        for (const w of entry.workers.values()) if (w.type !== "Readiness") w.stop();
     }
   }
 
@@ -221,10 +255,12 @@ export class ProbeManager implements ProbeResults {
     }
     const entry: Entry = { podUid: pod.metadata.uid!, name: container.name, workers: new Map() };
     this.#entries.set(runtime.id, entry);
-    // After a kubelet restart, a container keeps its started and ready state until a probe changes it.
-    const before = [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])].find((s) =>
-      s.containerID?.endsWith(`://${runtime.id}`),
-    );
+    // After a kubelet restart, a container keeps its started and ready state until a probe changes
+    // it.
+    const before = [
+      ...(pod.status?.containerStatuses ?? []),
+      ...(pod.status?.initContainerStatuses ?? []),
+    ].find((s) => s.containerID?.endsWith(`://${runtime.id}`));
     const initial: Record<ProbeType, ProbeResult> = {
       Startup: before?.started ? "success" : "failure",
       Readiness: before?.ready ? "success" : "failure",
@@ -234,11 +270,17 @@ export class ProbeManager implements ProbeResults {
       const probe = specs[type](container);
       if (!probe || (type === "Startup" && initial.Startup === "success")) continue;
       const mayRun = () => type === "Startup" || this.started(runtime.id);
-      entry.workers.set(type, new Worker(type, probe, subject, initial[type], this.#workerOptions(runtime.id), mayRun));
+      entry.workers.set(
+        type,
+        new Worker(type, probe, subject, initial[type], this.#workerOptions(runtime.id), mayRun),
+      );
     }
   }
 
-  /** Returns worker options whose `onResultChanged` also wakes the container's workers, so that they run once the startup probe succeeds. */
+  /**
+   * Returns worker options whose `onResultChanged` also wakes the container's workers, so that they
+   * run once the startup probe succeeds.
+   */
   #workerOptions(id: string): ProbeManagerOptions {
     return {
       ...this.#options,

@@ -4,7 +4,10 @@ import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
 import { container, makePod, runtimePod, sandbox } from "../../pod/testing.ts";
-import { Health, HealthCheckResponse_ServingStatus as Serving } from "../../rpc/gen/grpc/health/v1/health_pb.ts";
+import {
+  Health,
+  HealthCheckResponse_ServingStatus as Serving,
+} from "../../rpc/gen/grpc/health/v1/health_pb.ts";
 import { service } from "../../rpc/model/service.ts";
 import { createRpcServer } from "../../rpc/server.ts";
 import { RunningClock } from "../../testing/running-clock.ts";
@@ -16,7 +19,12 @@ import { ProbeManager } from "./manager.ts";
 import type { ProbeOutcome } from "./outcome.ts";
 
 describe("a probe's result", () => {
-  const run = (outcomes: string, success: number, failure: number, initial: "success" | "failure") => {
+  const run = (
+    outcomes: string,
+    success: number,
+    failure: number,
+    initial: "success" | "failure",
+  ) => {
     const counter = new ProbeCounter({ success, failure }, initial);
     return [...outcomes]
       .map((o) => {
@@ -42,9 +50,12 @@ describe("probe actions", () => {
       fetch: (request) => {
         seen = request.headers;
         const path = new URL(request.url).pathname;
-        if (path === "/moved") return new Response("", { status: 302, headers: { Location: "/ok" } });
-        if (path === "/away") return new Response("", { status: 302, headers: { Location: "http://192.0.2.9/" } });
-        if (path === "/half") return new Response(new ReadableStream({ start: (c) => c.enqueue("x") }));
+        if (path === "/moved")
+          return new Response("", { status: 302, headers: { Location: "/ok" } });
+        if (path === "/away")
+          return new Response("", { status: 302, headers: { Location: "http://192.0.2.9/" } });
+        if (path === "/half")
+          return new Response(new ReadableStream({ start: (c) => c.enqueue("x") }));
         if (path === "/slow") return new Promise<Response>(() => {});
         return new Response(path, { status: path === "/ok" ? 200 : 500 });
       },
@@ -64,17 +75,29 @@ describe("probe actions", () => {
     probe({ httpGet: { path, port: "web", ...rest } }, clock);
 
   test("httpGet succeeds from 200 to 399, by a named port and with headers", async () => {
-    expect(await get("/ok", { httpHeaders: [{ name: "X-A", value: "1" }] })).toEqual({ ok: true, output: "/ok" });
+    expect(await get("/ok", { httpHeaders: [{ name: "X-A", value: "1" }] })).toEqual({
+      ok: true,
+      output: "/ok",
+    });
     expect([seen.get("x-a"), seen.get("user-agent")]).toEqual(["1", "kube-probe/1.35"]);
-    expect(await get("/bad")).toEqual({ ok: false, output: "HTTP probe failed with statuscode: 500" });
+    expect(await get("/bad")).toEqual({
+      ok: false,
+      output: "HTTP probe failed with statuscode: 500",
+    });
   });
   test("httpGet follows redirects on the host, and takes others as an answer", async () => {
     expect((await get("/moved")).output).toBe("/ok");
-    expect(await get("/away")).toEqual({ ok: true, warning: true, output: "Probe terminated redirects, Response body: " });
+    expect(await get("/away")).toEqual({
+      ok: true,
+      warning: true,
+      output: "Probe terminated redirects, Response body: ",
+    });
   });
   test("httpGet reports timeouts and refused connections", async () => {
     using clock = new RunningClock();
-    expect((await get("/slow", {}, clock)).output).toEndWith("context deadline exceeded (Client.Timeout exceeded while awaiting headers)");
+    expect((await get("/slow", {}, clock)).output).toEndWith(
+      "context deadline exceeded (Client.Timeout exceeded while awaiting headers)",
+    );
     expect(await get("/", { port: 1 })).toEqual({
       ok: false,
       output: 'Get "http://127.0.0.1:1/": dial tcp 127.0.0.1:1: connect: connection refused',
@@ -101,7 +124,11 @@ describe("probe actions", () => {
     const close = (): void => {
       isClosed = true;
     };
-    using silent = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data: () => asked.resolve(), close } });
+    using silent = Bun.listen({
+      hostname: "127.0.0.1",
+      port: 0,
+      socket: { data: () => asked.resolve(), close },
+    });
     const clock = new SimulatedClock();
     const outcome = probe(spec(silent.port), clock);
     await asked.promise;
@@ -111,7 +138,11 @@ describe("probe actions", () => {
   });
 
   test("exec leaves the deadline of the call to the CRI client", async () => {
-    const execSync = mock(async () => ({ exitCode: 0, stdout: Buffer.alloc(0), stderr: Buffer.alloc(0) }));
+    const execSync = mock(async () => ({
+      exitCode: 0,
+      stdout: Buffer.alloc(0),
+      stderr: Buffer.alloc(0),
+    }));
     const cri = { runtime: { execSync } } as unknown as Cri;
     await runProbe(
       { exec: { command: ["true"] } },
@@ -122,18 +153,25 @@ describe("probe actions", () => {
 
   test("a probe error counts as neither success nor failure", async () => {
     const output = 'couldn\'t find port: "none" in container c';
-    expect(await probe({ tcpSocket: { port: "none" } })).toEqual({ ok: false, output, errored: "unknown" });
+    expect(await probe({ tcpSocket: { port: "none" } })).toEqual({
+      ok: false,
+      output,
+      errored: "unknown",
+    });
     using clock = new RunningClock();
     expect(await get("/half", {}, clock)).toEqual({
       ok: false,
-      output: "context deadline exceeded (Client.Timeout or context cancellation while reading body)",
+      output:
+        "context deadline exceeded (Client.Timeout or context cancellation while reading body)",
       errored: "failure",
     });
   });
 
   test("grpc calls the health service", async () => {
     let serving = Serving.SERVING;
-    const rpc = createRpcServer({ services: [service(Health, { check: () => ({ status: serving }) })] });
+    const rpc = createRpcServer({
+      services: [service(Health, { check: () => ({ status: serving }) })],
+    });
     const listener = await rpc.listen({ host: "127.0.0.1", port: 0 });
     try {
       const { port } = listener.address as { port: number };
@@ -150,8 +188,15 @@ describe("probe actions", () => {
   });
 
   test("grpc with the mode TLS accepts any certificate", async () => {
-    const tls = issueCertificate({ commonName: "self-signed", notBefore: new Date(0), notAfter: new Date(1000) });
-    const rpc = createRpcServer({ services: [service(Health, { check: () => ({ status: Serving.SERVING }) })], tls });
+    const tls = issueCertificate({
+      commonName: "self-signed",
+      notBefore: new Date(0),
+      notAfter: new Date(1000),
+    });
+    const rpc = createRpcServer({
+      services: [service(Health, { check: () => ({ status: Serving.SERVING }) })],
+      tls,
+    });
     const listener = await rpc.listen({ host: "127.0.0.1", port: 0 });
     try {
       const { port } = listener.address as { port: number };
@@ -189,7 +234,10 @@ describe("the probe manager", () => {
   };
 
   test("probes at once, and a container is not ready before", async () => {
-    const t = setUp({ readinessProbe: { exec: {}, periodSeconds: 300 } }, () => ({ ok: true, output: "" }));
+    const t = setUp({ readinessProbe: { exec: {}, periodSeconds: 300 } }, () => ({
+      ok: true,
+      output: "",
+    }));
     expect(t.manager.ready("a-0")).toBe(false);
     await t.advance(0);
     expect(t.manager.ready("a-0")).toBe(true);
@@ -235,7 +283,10 @@ describe("the probe manager", () => {
   test("continues when the machine's clock is set back", async () => {
     let up = false;
     const probe = { exec: {}, periodSeconds: 1 };
-    const t = setUp({ startupProbe: { ...probe, failureThreshold: 10 }, readinessProbe: probe }, () => ({ ok: up, output: "not yet" }));
+    const t = setUp(
+      { startupProbe: { ...probe, failureThreshold: 10 }, readinessProbe: probe },
+      () => ({ ok: up, output: "not yet" }),
+    );
     await t.advance(0);
     expect(t.unhealthy).toHaveLength(1);
     t.clock.stepWallClock(-3_600_000);
@@ -247,22 +298,42 @@ describe("the probe manager", () => {
   });
 
   test("a failed liveness probe is final for its container", async () => {
-    const t = setUp({ livenessProbe: { exec: {}, failureThreshold: 1, periodSeconds: 1 } }, () => ({ ok: false, output: "x" }));
+    const t = setUp({ livenessProbe: { exec: {}, failureThreshold: 1, periodSeconds: 1 } }, () => ({
+      ok: false,
+      output: "x",
+    }));
     await t.advance(0);
     expect(t.manager.livenessFailed("a-0")).toBe(true);
     expect(t.changes()).toBe(1);
-    t.manager.sync(t.pod, runtimePod([sandbox()], [container("a", { id: "a-1", startedAt: t.clock.now() })]), false);
-    expect([t.manager.livenessFailed("a-0"), t.manager.livenessFailed("a-1")]).toEqual([false, false]);
+    t.manager.sync(
+      t.pod,
+      runtimePod([sandbox()], [container("a", { id: "a-1", startedAt: t.clock.now() })]),
+      false,
+    );
+    expect([t.manager.livenessFailed("a-0"), t.manager.livenessFailed("a-1")]).toEqual([
+      false,
+      false,
+    ]);
     t.manager.stop();
   });
 
   test("a probe error neither fails a container nor makes it ready", async () => {
     const probe = { exec: {}, failureThreshold: 1, periodSeconds: 300 };
-    const t = setUp({ livenessProbe: probe, readinessProbe: probe }, () => ({ ok: false, output: "x", errored: "unknown" }));
+    const t = setUp({ livenessProbe: probe, readinessProbe: probe }, () => ({
+      ok: false,
+      output: "x",
+      errored: "unknown",
+    }));
     await t.advance(0);
     expect(t.unhealthy).toHaveLength(2);
-    expect(t.unhealthy).toContain("Unhealthy: Liveness probe errored and resulted in unknown state: x");
-    expect([t.manager.livenessFailed("a-0"), t.manager.ready("a-0"), t.changes()]).toEqual([false, false, 0]);
+    expect(t.unhealthy).toContain(
+      "Unhealthy: Liveness probe errored and resulted in unknown state: x",
+    );
+    expect([t.manager.livenessFailed("a-0"), t.manager.ready("a-0"), t.changes()]).toEqual([
+      false,
+      false,
+      0,
+    ]);
     t.manager.stop();
   });
 
@@ -273,9 +344,21 @@ describe("the probe manager", () => {
       warn: () => {},
       clock: new SimulatedClock(),
     });
-    const status = { name: "a", ready: true, started: true, restartCount: 0, image: "", imageID: "", containerID: "containerd://a-0" };
+    const status = {
+      name: "a",
+      ready: true,
+      started: true,
+      restartCount: 0,
+      image: "",
+      imageID: "",
+      containerID: "containerd://a-0",
+    };
     const pod = {
-      ...makePod({ containers: [{ name: "a", image: "img:1", readinessProbe: { exec: {} }, startupProbe: { exec: {} } }] }),
+      ...makePod({
+        containers: [
+          { name: "a", image: "img:1", readinessProbe: { exec: {} }, startupProbe: { exec: {} } },
+        ],
+      }),
       status: { containerStatuses: [status] },
     };
     manager.sync(pod, runtimePod([sandbox()], [container("a")]), false);

@@ -1,5 +1,5 @@
-// Attach for stdinOnce containers. Output is read from the start of the log so that none is lost, and the runtime's
-// attach carries the input.
+// Attach for stdinOnce containers. Output is read from the start of the log so that none is lost,
+// and the runtime's attach carries the input.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Timer } from "../../platform/time/clock.ts";
 import type { RuntimeContainer } from "../../pod/runtime-pod.ts";
@@ -12,14 +12,19 @@ import { AttachedOutput } from "./attached-output.ts";
 import { HttpError } from "./http.ts";
 import { logLines } from "./log-reader.ts";
 
-/** Milliseconds to wait for the attach stream to confirm a held-back newline. A line written before the attach is never confirmed. */
+/**
+ * Milliseconds to wait for the attach stream to confirm a held-back newline. A line written before
+ * the attach is never confirmed.
+ */
 const NEWLINE_DELAY = 30;
 /** Milliseconds for an exited container's log to catch up with the attach stream. */
 const DRAIN_TIME = 500;
 
 /** Whether an attach first replays the output that the container has already written. */
 export function attachesFromStart(pod: coreV1.Pod, name: string): boolean {
-  const c = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])].find((x) => x.name === name);
+  const c = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])].find(
+    (x) => x.name === name,
+  );
   return Boolean(c?.stdin && c.stdinOnce && !c.tty);
 }
 
@@ -31,10 +36,17 @@ export interface AttachInput {
   upgrade: Upgrade;
 }
 
-/** Serves an attach with all of the container's output, until it exits. Throws HttpError before the upgrade is accepted. */
+/**
+ * Serves an attach with all of the container's output, until it exits. Throws HttpError before the
+ * upgrade is accepted.
+ */
 export async function attachFromStart(input: AttachInput): Promise<void> {
-  const { acceptExec, execStreams, failureStatus, successStatus } = await import("../../rpc/remotecommand/mod.ts");
-  const streams = execStreams(new URL(input.upgrade.request.url ?? "/", "http://localhost").searchParams);
+  const { acceptExec, execStreams, failureStatus, successStatus } = await import(
+    "../../rpc/remotecommand/mod.ts"
+  );
+  const streams = execStreams(
+    new URL(input.upgrade.request.url ?? "/", "http://localhost").searchParams,
+  );
   const url = await runtimeAttach(input);
   const session = await acceptExec(input.upgrade, streams);
   if (!session) return;
@@ -47,10 +59,22 @@ export async function attachFromStart(input: AttachInput): Promise<void> {
 }
 
 /** Returns the runtime's attach URL, or undefined if the container has exited. */
-async function runtimeAttach({ context, uid, container }: AttachInput): Promise<string | undefined> {
+async function runtimeAttach({
+  context,
+  uid,
+  container,
+}: AttachInput): Promise<string | undefined> {
   if (container.state !== "running") return undefined;
   try {
-    return (await context.cri.runtime.attach({ containerId: container.id, stdin: true, stdout: true, stderr: true, tty: false })).url;
+    return (
+      await context.cri.runtime.attach({
+        containerId: container.id,
+        stdin: true,
+        stdout: true,
+        stderr: true,
+        tty: false,
+      })
+    ).url;
   } catch (error) {
     const rt = await context.pleg.refresh(uid);
     if (rt.containers.find((c) => c.id === container.id)?.state !== "running") return undefined;
@@ -76,7 +100,9 @@ class Attachment {
     this.#session = session;
   }
 
-  /** Resolves when the container has ended and all that it wrote is sent, or the client has gone. */
+  /**
+   * Resolves when the container has ended and all that it wrote is sent, or the client has gone.
+   */
   async run(url: string | undefined): Promise<void> {
     const { signal } = this.#session;
     const finished = new AbortController();
@@ -118,7 +144,8 @@ class Attachment {
       else this.#flushNewlines();
     }
     this.#idle = false;
-    for (const [sink, output] of this.#sinksAndOutputs()) if (output.endsWithNewline !== false) sink?.write(output.takePendingNewline());
+    for (const [sink, output] of this.#sinksAndOutputs())
+      if (output.endsWithNewline !== false) sink?.write(output.takePendingNewline());
   }
 
   #sinksAndOutputs(): [Sink | undefined, AttachedOutput][] {
@@ -130,20 +157,26 @@ class Attachment {
 
   async #sendLines(lines: Buffer): Promise<void> {
     const parts: Record<"stdout" | "stderr", Buffer[]> = { stdout: [], stderr: [] };
-    for (const line of parseLogLines(lines)) parts[line.stream].push(this.#outputs[line.stream].appendLogLine(line));
+    for (const line of parseLogLines(lines))
+      parts[line.stream].push(this.#outputs[line.stream].appendLogLine(line));
     for (const stream of ["stdout", "stderr"] as const) {
       const data = Buffer.concat(parts[stream]);
       if (data.length > 0) await this.#session[stream]?.write(data);
     }
   }
 
-  /** Sends each held-back trailing newline that the attach stream has confirmed. Unconfirmed newlines are sent after NEWLINE_DELAY. */
+  /**
+   * Sends each held-back trailing newline that the attach stream has confirmed. Unconfirmed
+   * newlines are sent after NEWLINE_DELAY.
+   */
   #flushNewlines(): void {
     if (!this.#idle) return;
     let hasUnconfirmedNewline = false;
     for (const [sink, output] of this.#sinksAndOutputs()) {
-      if (output.hasPendingNewline && output.endsWithNewline === true) sink?.write(output.takePendingNewline());
-      else if (output.hasPendingNewline && output.endsWithNewline === undefined) hasUnconfirmedNewline = true;
+      if (output.hasPendingNewline && output.endsWithNewline === true)
+        sink?.write(output.takePendingNewline());
+      else if (output.hasPendingNewline && output.endsWithNewline === undefined)
+        hasUnconfirmedNewline = true;
     }
     if (!hasUnconfirmedNewline || this.#timer) return;
     this.#timer = this.#input.context.clock.after(NEWLINE_DELAY, () => {
@@ -156,7 +189,8 @@ class Attachment {
 
   #expectsMore(): boolean {
     const { context, uid, container } = this.#input;
-    if (context.pleg.get(uid).containers.find((c) => c.id === container.id)?.state === "running") return true;
+    if (context.pleg.get(uid).containers.find((c) => c.id === container.id)?.state === "running")
+      return true;
     if (this.#exitSeenAt === undefined) {
       this.#exitSeenAt = context.clock.elapsed();
       context.clock.after(DRAIN_TIME, () => this.#wake());
@@ -172,13 +206,16 @@ class Attachment {
   }
 
   /**
-   * Forwards input, and records the attach output for comparison with the log. Never rejects, because the container may
-   * exit at any time.
+   * Forwards input, and records the attach output for comparison with the log. Never rejects,
+   * because the container may exit at any time.
    */
   async #attach(url: string, signal: AbortSignal): Promise<void> {
     try {
       const { dialExec } = await import("../../rpc/remotecommand/mod.ts");
-      const remote = await dialExec({ url, signal }, { stdin: true, stdout: true, stderr: true, tty: false });
+      const remote = await dialExec(
+        { url, signal },
+        { stdin: true, stdout: true, stderr: true, tty: false },
+      );
       signal.addEventListener("abort", () => remote.close(), { once: true });
       if (signal.aborted) return remote.close();
       void this.#forwardStdin(remote);
@@ -189,7 +226,12 @@ class Attachment {
       ]);
       remote.close();
     } catch (error) {
-      if (!signal.aborted) this.#input.context.log.info("Attach stream from the container runtime failed", { err: error }, 2);
+      if (!signal.aborted)
+        this.#input.context.log.info(
+          "Attach stream from the container runtime failed",
+          { err: error },
+          2,
+        );
     }
   }
 

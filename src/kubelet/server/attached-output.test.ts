@@ -2,17 +2,28 @@ import { expect, test } from "bun:test";
 import type { LogLine } from "../cri/log-format.ts";
 import { AttachedOutput } from "./attached-output.ts";
 
-const line = (text: string, partial = false): LogLine => ({ time: "", stream: "stdout", partial, content: Buffer.from(text) });
+const line = (text: string, partial = false): LogLine => ({
+  time: "",
+  stream: "stdout",
+  partial,
+  content: Buffer.from(text),
+});
 const bytes = (text: string) => Buffer.from(text);
 
 test("a line's newline is sent with the output that follows it", () => {
   const output = new AttachedOutput();
-  expect([output.appendLogLine(line("a")), output.appendLogLine(line("b", true)), output.appendLogLine(line("c"))].map(String)).toEqual([
-    "a",
-    "\nb",
-    "c",
-  ]);
-  expect([output.hasPendingNewline, String(output.takePendingNewline()), String(output.takePendingNewline())]).toEqual([true, "\n", ""]);
+  expect(
+    [
+      output.appendLogLine(line("a")),
+      output.appendLogLine(line("b", true)),
+      output.appendLogLine(line("c")),
+    ].map(String),
+  ).toEqual(["a", "\nb", "c"]);
+  expect([
+    output.hasPendingNewline,
+    String(output.takePendingNewline()),
+    String(output.takePendingNewline()),
+  ]).toEqual([true, "\n", ""]);
 });
 
 test("the attach stream shows whether the last line had a newline", () => {

@@ -1,5 +1,5 @@
-// Reconstructs an output stream from a container's log. The log does not record whether the last line had a newline, so
-// that newline is held until the attach stream confirms it.
+// Reconstructs an output stream from a container's log. The log does not record whether the last
+// line had a newline, so that newline is held until the attach stream confirms it.
 import type { LogLine } from "../cri/log-format.ts";
 
 /** The number of trailing bytes to compare. */
@@ -13,7 +13,8 @@ const tailOf = (a: Buffer, b: Uint8Array): Buffer => {
   return Buffer.concat([a.subarray(-(TAIL_BYTES - b.length)), b]);
 };
 
-const endsWith = (a: Buffer, b: Buffer): boolean => a.length >= b.length && a.subarray(a.length - b.length).equals(b);
+const endsWith = (a: Buffer, b: Buffer): boolean =>
+  a.length >= b.length && a.subarray(a.length - b.length).equals(b);
 
 export class AttachedOutput {
   /** The tail of the log, without the pending newline. */

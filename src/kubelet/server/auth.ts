@@ -1,5 +1,5 @@
-// Authenticates kubelet API clients by certificate or bearer token, and authorizes them for node subresources
-// (Kubernetes documentation, "Kubelet authentication/authorization").
+// Authenticates kubelet API clients by certificate or bearer token, and authorizes them for node
+// subresources (Kubernetes documentation, "Kubelet authentication/authorization").
 import { DelegatedAuth } from "../../client/delegated-auth.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { HttpError } from "./http.ts";
@@ -18,7 +18,14 @@ const subresources: [prefix: string, subresource: string][] = [
   ["/pods", "pods"],
   ["/runningpods", "pods"],
 ];
-const verbs: Record<string, string> = { GET: "get", HEAD: "get", POST: "create", PUT: "update", PATCH: "patch", DELETE: "delete" };
+const verbs: Record<string, string> = {
+  GET: "get",
+  HEAD: "get",
+  POST: "create",
+  PUT: "update",
+  PATCH: "patch",
+  DELETE: "delete",
+};
 
 export class Authorizer {
   readonly #auth: DelegatedAuth;
@@ -33,14 +40,27 @@ export class Authorizer {
    * Throws HttpError 401 or 403.
    * @param certificate the client's verified certificate in DER
    */
-  async check(certificate: Uint8Array | undefined, authorization: string | undefined, method: string, path: string): Promise<void> {
+  async check(
+    certificate: Uint8Array | undefined,
+    authorization: string | undefined,
+    method: string,
+    path: string,
+  ): Promise<void> {
     const user = await this.#auth.authenticate(certificate, authorization);
     if (!user) throw new HttpError(401, "Unauthorized");
     const verb = verbs[method] ?? "get";
-    const fineGrained = subresources.find(([prefix]) => path === prefix || path.startsWith(`${prefix}/`))?.[1];
+    const fineGrained = subresources.find(
+      ([prefix]) => path === prefix || path.startsWith(`${prefix}/`),
+    )?.[1];
     // nodes/proxy also grants the fine-grained subresources.
     for (const subresource of fineGrained ? [fineGrained, "proxy"] : ["proxy"]) {
-      const resourceAttributes = { verb, version: "v1", resource: "nodes", subresource, name: this.#node };
+      const resourceAttributes = {
+        verb,
+        version: "v1",
+        resource: "nodes",
+        subresource,
+        name: this.#node,
+      };
       if (await this.#auth.allows(user, { resourceAttributes })) return;
     }
     throw new HttpError(

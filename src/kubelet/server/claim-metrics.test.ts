@@ -23,7 +23,12 @@ test("a shared PVC is reported once, and measured once a minute", async () => {
   };
   const metrics = new ClaimMetrics({ volumes: { usage }, log: logger("kubelet") });
   const data = { name: "data", persistentVolumeClaim: { claimName: "c" } };
-  const pods = [pod("a", [data]), pod("going", [data]), pod("b", [data]), pod("none", [{ name: "scratch", emptyDir: {} }])];
+  const pods = [
+    pod("a", [data]),
+    pod("going", [data]),
+    pod("b", [data]),
+    pod("none", [{ name: "scratch", emptyDir: {} }]),
+  ];
   const text = await metrics.text(pods, 0);
   expect(text.match(/^kubelet.*/gm)).toEqual([
     'kubelet_volume_stats_capacity_bytes{namespace="ns",persistentvolumeclaim="c"} 100',
@@ -39,7 +44,10 @@ test("a shared PVC is reported once, and measured once a minute", async () => {
 });
 
 test("scrapes share a measurement that takes longer than a minute", () => {
-  const metrics = new ClaimMetrics({ volumes: { usage: () => new Promise(() => {}) }, log: logger("kubelet") });
+  const metrics = new ClaimMetrics({
+    volumes: { usage: () => new Promise(() => {}) },
+    log: logger("kubelet"),
+  });
   const pods = [pod("a", [{ name: "data", persistentVolumeClaim: { claimName: "c" } }])];
   expect(metrics.text(pods, 0)).toBe(metrics.text(pods, 600_000));
 });

@@ -9,15 +9,28 @@ import type { VolumeUsage } from "../volumes/usage.ts";
 const PERIOD = 60_000;
 
 const metrics: readonly [name: string, help: string, value: (u: VolumeUsage) => number][] = [
-  ["kubelet_volume_stats_capacity_bytes", "Capacity in bytes of the volume", (u) => u.capacity.bytes],
-  ["kubelet_volume_stats_available_bytes", "Number of available bytes in the volume", (u) => u.free.bytes],
+  [
+    "kubelet_volume_stats_capacity_bytes",
+    "Capacity in bytes of the volume",
+    (u) => u.capacity.bytes,
+  ],
+  [
+    "kubelet_volume_stats_available_bytes",
+    "Number of available bytes in the volume",
+    (u) => u.free.bytes,
+  ],
   ["kubelet_volume_stats_used_bytes", "Number of used bytes in the volume", (u) => u.used.bytes],
-  ["kubelet_volume_stats_inodes", "Maximum number of inodes in the volume", (u) => u.capacity.inodes],
+  [
+    "kubelet_volume_stats_inodes",
+    "Maximum number of inodes in the volume",
+    (u) => u.capacity.inodes,
+  ],
   ["kubelet_volume_stats_inodes_free", "Number of free inodes in the volume", (u) => u.free.inodes],
   ["kubelet_volume_stats_inodes_used", "Number of used inodes in the volume", (u) => u.used.inodes],
 ];
 
-const hasClaims = ({ spec }: coreV1.Pod) => spec.volumes?.some((v) => v.persistentVolumeClaim || v.ephemeral) ?? false;
+const hasClaims = ({ spec }: coreV1.Pod) =>
+  spec.volumes?.some((v) => v.persistentVolumeClaim || v.ephemeral) ?? false;
 
 interface Source {
   volumes: Pick<PodContext["volumes"], "usage">;
@@ -56,7 +69,11 @@ export class ClaimMetrics {
       pods.filter(hasClaims).map(async (pod) => {
         const namespace = pod.metadata.namespace ?? "";
         for (const { claim, ...usage } of await this.#volumesOf(pod))
-          if (claim) claims.set(`${namespace}/${claim}`, [{ namespace, persistentvolumeclaim: claim }, usage]);
+          if (claim)
+            claims.set(`${namespace}/${claim}`, [
+              { namespace, persistentvolumeclaim: claim },
+              usage,
+            ]);
       }),
     );
     const all = [...claims.values()];
@@ -72,12 +89,19 @@ export class ClaimMetrics {
       .join("");
   }
 
-  /** Skips a pod whose volumes are unresponsive or being removed, so that the others are still reported. */
+  /**
+   * Skips a pod whose volumes are unresponsive or being removed, so that the others are still
+   * reported.
+   */
   async #volumesOf(pod: coreV1.Pod) {
     try {
       return [...(await this.#o.volumes.usage(pod)).values()];
     } catch (error) {
-      this.#o.log.info("Failed to get PVC stats for pod", { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, err: error }, 4);
+      this.#o.log.info(
+        "Failed to get PVC stats for pod",
+        { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, err: error },
+        4,
+      );
       return [];
     }
   }

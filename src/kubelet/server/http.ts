@@ -37,10 +37,16 @@ export function requestHead(fields: readonly string[]): RequestHead {
     headers[name] = headers[name] === undefined ? value : `${headers[name]}, ${value}`;
     rawHeaders.push(name, value);
   }
-  return { method: pseudoHeaders[":method"] ?? "GET", url: pseudoHeaders[":path"] ?? "/", headers, rawHeaders };
+  return {
+    method: pseudoHeaders[":method"] ?? "GET",
+    url: pseudoHeaders[":path"] ?? "/",
+    headers,
+    rawHeaders,
+  };
 }
 
-const bytesOf = (chunk: Uint8Array | string) => (typeof chunk === "string" ? Buffer.from(chunk) : chunk);
+const bytesOf = (chunk: Uint8Array | string) =>
+  typeof chunk === "string" ? Buffer.from(chunk) : chunk;
 
 export class Reply {
   /** Receives the remaining stream events. The body is not read. */
@@ -81,7 +87,10 @@ export class Reply {
   writeHead(status: number, type: string, length?: number): void {
     this.#headersSent = true;
     const size = length === undefined ? [] : ["content-length", String(length)];
-    this.#exchange.sendHeaders([":status", String(status), "content-type", type, ...size], this.#headOnly);
+    this.#exchange.sendHeaders(
+      [":status", String(status), "content-type", type, ...size],
+      this.#headOnly,
+    );
   }
 
   /** Resolves when the stream can accept more data. */

@@ -1,7 +1,10 @@
 import { Duplex } from "node:stream";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 
-/** Wraps a socket so that it is closed after `timeout` milliseconds without traffic in either direction. */
+/**
+ * Wraps a socket so that it is closed after `timeout` milliseconds without traffic in either
+ * direction.
+ */
 export function withIdleTimeout(socket: Duplex, timeout: number, clock: Clock = realClock): Duplex {
   let lastActivity = clock.elapsed();
   const check = (): void => {

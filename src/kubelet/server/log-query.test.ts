@@ -8,7 +8,9 @@ const parse = (text: string) => parseLogQuery(new URLSearchParams(text));
 
 test("options become arguments of journalctl, each with its flag", () => {
   expect(parse("")).toBeUndefined();
-  expect(parse("query=kubelet&sinceTime=2026-01-02T03:04:05%2B01:00&tailLines=0&boot=-1&pattern=--help")).toEqual({
+  expect(
+    parse("query=kubelet&sinceTime=2026-01-02T03:04:05%2B01:00&tailLines=0&boot=-1&pattern=--help"),
+  ).toEqual({
     services: ["kubelet"],
     file: undefined,
     options: ["--since=2026-01-02 02:04:05 UTC", "--lines=0", "--boot=-1", "--grep=--help"],
@@ -29,7 +31,9 @@ test.each([
 
 test("a service that is not in the journal is read from its file or directory, and no other path is", async () => {
   using cleanUp = new DisposableStack();
-  const dir = cleanUp.adopt(mkdtempSync(join(tmpdir(), "kubun-log-query-")), (path) => rmSync(path, { recursive: true }));
+  const dir = cleanUp.adopt(mkdtempSync(join(tmpdir(), "kubun-log-query-")), (path) =>
+    rmSync(path, { recursive: true }),
+  );
   mkdirSync(join(dir, "log/kubun-second"), { recursive: true });
   writeFileSync(join(dir, "log/kubun-first.log"), "one\n");
   writeFileSync(join(dir, "log/kubun-second/kubun-second.log"), "two\n");
@@ -38,8 +42,16 @@ test("a service that is not in the journal is read from its file or directory, a
   const write = async (chunk: Uint8Array | string) => {
     text += String(chunk);
   };
-  const reply = { signal: new AbortController().signal, writeHead() {}, end() {}, text() {}, write };
+  const reply = {
+    signal: new AbortController().signal,
+    writeHead() {},
+    end() {},
+    text() {},
+    write,
+  };
   await queryLogs(parse("query=kubun-first&query=kubun-second&query=..")!, reply, join(dir, "log"));
   expect(text).toBe("one\ntwo\n\nlog not found for ..\n");
-  await expect(queryLogs(parse("query=/../outside")!, reply, join(dir, "log"))).rejects.toThrow("404");
+  await expect(queryLogs(parse("query=/../outside")!, reply, join(dir, "log"))).rejects.toThrow(
+    "404",
+  );
 });

@@ -1,4 +1,5 @@
-// GET /logs/?query=NAME: the log of a service of the node, from the journal or from /var/log (KEP-2258).
+// GET /logs/?query=NAME: the log of a service of the node, from the journal or from /var/log
+// (KEP-2258).
 
 // biome-ignore lint/style/noRestrictedImports: the journal is streamed
 import { spawn } from "node:child_process";
@@ -16,20 +17,25 @@ export interface LogQuery {
   readonly services: readonly string[];
   /** The path of a log file, relative to /var/log. */
   readonly file: string | undefined;
-  /** Arguments of journalctl. Each has the form --flag=value, so that a client's value cannot be parsed as a flag. */
+  /**
+   * Arguments of journalctl. Each has the form --flag=value, so that a client's value cannot be
+   * parsed as a flag.
+   */
   readonly options: readonly string[];
 }
 
 function throwIfAny({ list }: Errors, status: number): void {
   const texts = list.map(({ field, message }) => `${field}: ${message}`);
-  if (texts.length > 0) throw new HttpError(status, `${texts.length === 1 ? texts[0] : `[${texts.join(", ")}]`}\n`);
+  if (texts.length > 0)
+    throw new HttpError(status, `${texts.length === 1 ? texts[0] : `[${texts.join(", ")}]`}\n`);
 }
 
-const journalTime = (ms: number) => `${new Date(ms).toISOString().slice(0, 19).replace("T", " ")} UTC`;
+const journalTime = (ms: number) =>
+  `${new Date(ms).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 
 /**
- * Parses a log query. Returns undefined if the request has none. Throws HttpError 400 for a malformed parameter, and 406 for a value that
- * is not allowed.
+ * Parses a log query. Returns undefined if the request has none. Throws HttpError 400 for a
+ * malformed parameter, and 406 for a value that is not allowed.
  */
 export function parseLogQuery(parameters: URLSearchParams): LogQuery | undefined {
   const errors = new Errors();
@@ -38,10 +44,15 @@ export function parseLogQuery(parameters: URLSearchParams): LogQuery | undefined
     if (text && (!format.test(text) || Number.isNaN(parse(text)))) errors.invalid(name, text, why);
     return text ? parse(text) : undefined;
   };
-  const [since, until] = ["sinceTime", "untilTime"].map((name) => number(name, /^\d{4}-\d\d-\d\dT/, Date.parse, "invalid time format"));
-  const [boot, lines] = ["boot", "tailLines"].map((name) => number(name, /^[-+]?\d{1,9}$/, Number, "must be an integer"));
+  const [since, until] = ["sinceTime", "untilTime"].map((name) =>
+    number(name, /^\d{4}-\d\d-\d\dT/, Date.parse, "invalid time format"),
+  );
+  const [boot, lines] = ["boot", "tailLines"].map((name) =>
+    number(name, /^[-+]?\d{1,9}$/, Number, "must be an integer"),
+  );
   const names = parameters.getAll("query").filter((name) => name.trim() !== "");
-  if (parameters.has("query") && names.length === 0) errors.invalid("query", parameters.getAll("query"), "may not be empty");
+  if (parameters.has("query") && names.length === 0)
+    errors.invalid("query", parameters.getAll("query"), "may not be empty");
   throwIfAny(errors, 400);
 
   const values = {
@@ -51,30 +62,45 @@ export function parseLogQuery(parameters: URLSearchParams): LogQuery | undefined
     boot,
     grep: parameters.get("pattern") || undefined,
   };
-  const options = Object.entries(values).flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}=${value}`]));
+  const options = Object.entries(values).flatMap(([flag, value]) =>
+    value === undefined ? [] : [`--${flag}=${value}`],
+  );
   if (names.length === 0 && options.length === 0) return undefined;
   const files = names.filter((name) => /[/\\]/.test(name));
   const services = names.filter((name) => !files.includes(name));
   for (const name of services) {
-    if (name.length > MAX_NAME) errors.invalid("query", name, `length must be less than ${MAX_NAME}`);
-    else if (!/^[\w.:@-]+$/.test(name)) errors.invalid("query", name, "input contains unsupported characters");
+    if (name.length > MAX_NAME)
+      errors.invalid("query", name, `length must be less than ${MAX_NAME}`);
+    else if (!/^[\w.:@-]+$/.test(name))
+      errors.invalid("query", name, "input contains unsupported characters");
   }
   if (services.length > MAX_SERVICES) errors.tooMany("query", services.length, MAX_SERVICES);
   if (names.length === 0) errors.required("query", "cannot be empty with options");
-  else if (files.length > 0 && services.length > 0) errors.invalid("query", names, "cannot specify a file and service");
+  else if (files.length > 0 && services.length > 0)
+    errors.invalid("query", names, "cannot specify a file and service");
   else if (files.length > 1) errors.invalid("query", files, "cannot specify more than one file");
-  else if (files.length === 1 && options.length > 0) errors.invalid("query", files, "cannot specify file with options");
-  if (since! > until!) errors.invalid("untilTime", parameters.get("untilTime"), "must be after `sinceTime`");
+  else if (files.length === 1 && options.length > 0)
+    errors.invalid("query", files, "cannot specify file with options");
+  if (since! > until!)
+    errors.invalid("untilTime", parameters.get("untilTime"), "must be after `sinceTime`");
   if (boot! > 0) errors.invalid("boot", boot, "must be less than 1");
-  if (lines! < 0 || lines! > MAX_TAIL_LINES) errors.invalid("tailLines", lines, `must be between 0 and ${MAX_TAIL_LINES}, inclusive`);
+  if (lines! < 0 || lines! > MAX_TAIL_LINES)
+    errors.invalid("tailLines", lines, `must be between 0 and ${MAX_TAIL_LINES}, inclusive`);
   if (values.grep?.includes("\0")) errors.invalid("pattern", values.grep, "must not contain NUL");
   throwIfAny(errors, 406);
   return { services, file: files[0], options };
 }
 
-/** Yields the output of journalctl, including its errors. Yields nothing if journalctl is not installed. */
+/**
+ * Yields the output of journalctl, including its errors. Yields nothing if journalctl is not
+ * installed.
+ */
 async function* journalctl(args: readonly string[], signal: AbortSignal): AsyncGenerator<Buffer> {
-  const child = spawn("journalctl", args, { stdio: ["ignore", "pipe", "pipe"], signal, timeout: TIMEOUT });
+  const child = spawn("journalctl", args, {
+    stdio: ["ignore", "pipe", "pipe"],
+    signal,
+    timeout: TIMEOUT,
+  });
   const stderr: Buffer[] = [];
   child.stderr.on("data", (chunk: Buffer) => stderr.push(chunk));
   const closed = new Promise((resolve) => child.on("error", resolve).on("close", resolve));
@@ -86,9 +112,13 @@ async function* journalctl(args: readonly string[], signal: AbortSignal): AsyncG
 
 type LogReply = Parameters<typeof systemLogs>[1];
 
-/** Appends a service's log file to the response. Tries NAME, NAME.log and NAME/NAME.log, in that order. */
+/**
+ * Appends a service's log file to the response. Tries NAME, NAME.log and NAME/NAME.log, in that
+ * order.
+ */
 async function serviceFile(service: string, reply: LogReply, directory: string): Promise<void> {
-  // The response has already begun, and other services may follow, so only a file's content is passed on.
+  // The response has already begun, and other services may follow, so only a file's content is
+  // passed on.
   let isFile = false;
   const bodyOnlyReply = {
     signal: reply.signal,
@@ -108,21 +138,35 @@ async function serviceFile(service: string, reply: LogReply, directory: string):
   await reply.write(Buffer.from(`\nlog not found for ${service}\n`));
 }
 
-export async function queryLogs({ services, file, options }: LogQuery, reply: LogReply, directory = "/var/log"): Promise<void> {
+export async function queryLogs(
+  { services, file, options }: LogQuery,
+  reply: LogReply,
+  directory = "/var/log",
+): Promise<void> {
   if (file !== undefined) return systemLogs(file.split("/"), reply, directory);
-  const units = Buffer.concat(await Array.fromAsync(journalctl(["--field=_SYSTEMD_UNIT"], reply.signal)))
+  const units = Buffer.concat(
+    await Array.fromAsync(journalctl(["--field=_SYSTEMD_UNIT"], reply.signal)),
+  )
     .toString()
     .split("\n");
   const inJournal = services.filter((name) => units.includes(`${name}.service`));
   const inFiles = services.filter((name) => !inJournal.includes(name));
   reply.writeHead(200, "text/plain; charset=utf-8");
   if (inJournal.length > 0) {
-    const args = ["--utc", "--no-pager", "--output=short-precise", ...options, ...inJournal.map((name) => `--unit=${name}`)];
+    const args = [
+      "--utc",
+      "--no-pager",
+      "--output=short-precise",
+      ...options,
+      ...inJournal.map((name) => `--unit=${name}`),
+    ];
     for await (const chunk of journalctl(args, reply.signal)) await reply.write(chunk);
   }
   if (inFiles.length > 0 && options.length > 0)
     await reply.write(
-      Buffer.from(`\noptions present and query resolved to log files for [${inFiles.join(" ")}]\ntry without specifying options\n`),
+      Buffer.from(
+        `\noptions present and query resolved to log files for [${inFiles.join(" ")}]\ntry without specifying options\n`,
+      ),
     );
   else for (const name of inFiles) await serviceFile(name, reply, directory);
   reply.end();

@@ -50,8 +50,8 @@ export async function tailOffset(file: FileHandle, lines: number): Promise<numbe
 }
 
 /**
- * Bun's watcher drops events that closely follow another for the same file, so readers poll briefly after each event.
- * In milliseconds.
+ * Bun's watcher drops events that closely follow another for the same file, so readers poll briefly
+ * after each event. In milliseconds.
  */
 const COALESCING_WINDOW = 50;
 const POLL_INTERVAL = 4;
@@ -84,7 +84,8 @@ class Waker {
     if (!this.#pending)
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
-        if (this.#clock.elapsed() - this.#lastEventAt < COALESCING_WINDOW) timer = this.#clock.after(POLL_INTERVAL, resolve);
+        if (this.#clock.elapsed() - this.#lastEventAt < COALESCING_WINDOW)
+          timer = this.#clock.after(POLL_INTERVAL, resolve);
       });
     timer?.cancel();
     this.#wake = undefined;
@@ -98,7 +99,11 @@ class Waker {
 }
 
 /** The log's content in chunks. Throws an ENOENT error when there is no such file. */
-export async function* readLog(source: LogSource, options: LogOptions, signal: AbortSignal): AsyncGenerator<Buffer> {
+export async function* readLog(
+  source: LogSource,
+  options: LogOptions,
+  signal: AbortSignal,
+): AsyncGenerator<Buffer> {
   let budget = options.limitBytes ?? Number.POSITIVE_INFINITY;
   if (budget <= 0) return;
   const format = new Formatter(options);
@@ -111,7 +116,10 @@ export async function* readLog(source: LogSource, options: LogOptions, signal: A
   }
 }
 
-/** Yields batches of raw log lines, and undefined whenever it catches up with a followed log. Throws as readLog. */
+/**
+ * Yields batches of raw log lines, and undefined whenever it catches up with a followed log. Throws
+ * as readLog.
+ */
 export async function* logLines(
   source: LogSource,
   options: Pick<LogOptions, "follow" | "tail">,
@@ -122,7 +130,9 @@ export async function* logLines(
   try {
     let offset = options.tail === undefined ? 0 : await tailOffset(file, options.tail);
     // Limit the lines, because the container may keep writing while the tail is read.
-    let remainingLines = options.follow ? Number.POSITIVE_INFINITY : (options.tail ?? Number.POSITIVE_INFINITY);
+    let remainingLines = options.follow
+      ? Number.POSITIVE_INFINITY
+      : (options.tail ?? Number.POSITIVE_INFINITY);
     let rest: Buffer = Buffer.alloc(0);
     /** Whether the file has been rotated. */
     let isRotated = false;

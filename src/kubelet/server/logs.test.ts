@@ -1,5 +1,13 @@
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
-import { appendFileSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdirSync,
+  mkdtempSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openLog } from "../cri/log-file.ts";
@@ -20,13 +28,21 @@ const idle = { running: () => false, onChange: () => () => {} };
 
 async function read(options: LogOptions): Promise<string> {
   let text = "";
-  for await (const chunk of readLog({ path, ...idle }, options, new AbortController().signal)) text += chunk.toString();
+  for await (const chunk of readLog({ path, ...idle }, options, new AbortController().signal))
+    text += chunk.toString();
   return text;
 }
 
 describe("readLog", () => {
   beforeEach(() =>
-    writeFileSync(path, line(0, "zero") + line(1, "one", "stderr") + line(2, "two ", "stdout", "P") + line(2, "parts") + line(3, "")),
+    writeFileSync(
+      path,
+      line(0, "zero") +
+        line(1, "one", "stderr") +
+        line(2, "two ", "stdout", "P") +
+        line(2, "parts") +
+        line(3, ""),
+    ),
   );
 
   const cases: [title: string, options: LogOptions, expected: string][] = [
@@ -43,7 +59,8 @@ describe("readLog", () => {
       "2026-01-01T00:00:02.123456789Z two parts\n2026-01-01T00:00:03.123456789Z \n",
     ],
   ];
-  for (const [title, options, expected] of cases) test(title, async () => expect(await read(options)).toBe(expected));
+  for (const [title, options, expected] of cases)
+    test(title, async () => expect(await read(options)).toBe(expected));
 
   test("finds the tail across blocks of a large file", async () => {
     writeFileSync(path, Array.from({ length: 5000 }, (_, i) => line(0, `number ${i}`)).join(""));
@@ -63,7 +80,11 @@ test("tail returns the requested lines while the container writes, and follow ad
       return true;
     };
     let text = "";
-    for await (const chunk of readLog({ path, running, onChange: () => () => {} }, options, gone.signal)) {
+    for await (const chunk of readLog(
+      { path, running, onChange: () => () => {} },
+      options,
+      gone.signal,
+    )) {
       text += chunk.toString();
       if (options.follow && text.endsWith("more\n")) gone.abort();
     }
@@ -134,7 +155,11 @@ test("a follower sees writes in quick succession", async () => {
   let seen = "";
   let more = Promise.withResolvers<void>();
   const reading = (async () => {
-    for await (const chunk of readLog({ path, running: () => true, onChange: () => () => {} }, { follow: true }, gone.signal)) {
+    for await (const chunk of readLog(
+      { path, running: () => true, onChange: () => () => {} },
+      { follow: true },
+      gone.signal,
+    )) {
       seen += chunk.toString();
       more.resolve();
     }
@@ -159,7 +184,11 @@ test("a follower stops when its client disconnects", async () => {
   writeFileSync(path, "");
   const gone = new AbortController();
   const reading = (async () => {
-    for await (const _ of readLog({ path, running: () => true, onChange: () => () => {} }, { follow: true }, gone.signal))
+    for await (const _ of readLog(
+      { path, running: () => true, onChange: () => () => {} },
+      { follow: true },
+      gone.signal,
+    ))
       throw new Error("nothing was written");
   })();
   gone.abort();
@@ -169,7 +198,9 @@ test("a follower stops when its client disconnects", async () => {
 test("options are read as kubectl sends them, and bad ones refused", () => {
   const now = Date.UTC(2026, 0, 1);
   const parse = (q: string) => logOptions(new URLSearchParams(q), now);
-  expect(parse("follow=true&tailLines=5&sinceSeconds=10&timestamps=true&previous=true")).toMatchObject({
+  expect(
+    parse("follow=true&tailLines=5&sinceSeconds=10&timestamps=true&previous=true"),
+  ).toMatchObject({
     follow: true,
     tail: 5,
     since: now - 10_000,
@@ -186,7 +217,9 @@ test("a symbolic link in place of a log is not followed, except to Docker's own 
   const [docker, secret] = [join(dir, "containers", id, `${id}-json.log`), join(dir, "secret")];
   for (const file of [docker, secret]) writeFileSync(file, "text");
   symlinkSync(secret, path);
-  await expect(openLog(path)).rejects.toThrow(`log file ${path} is a symbolic link, which is not followed`);
+  await expect(openLog(path)).rejects.toThrow(
+    `log file ${path} is a symbolic link, which is not followed`,
+  );
   rmSync(path);
   symlinkSync(docker, path);
   await using file = await openLog(path);

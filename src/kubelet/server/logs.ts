@@ -12,7 +12,8 @@ function count(q: URLSearchParams, name: string): number | undefined {
   const text = q.get(name);
   if (text === null || text === "") return undefined;
   const n = Number(text);
-  if (!Number.isSafeInteger(n) || n < 0) throw new HttpError(422, `invalid ${name}: ${JSON.stringify(text)}`);
+  if (!Number.isSafeInteger(n) || n < 0)
+    throw new HttpError(422, `invalid ${name}: ${JSON.stringify(text)}`);
   return n;
 }
 
@@ -21,15 +22,22 @@ export function logOptions(q: URLSearchParams, now: number): LogOptions & { prev
   const seconds = count(q, "sinceSeconds");
   const time = q.get("sinceTime");
   const since = seconds !== undefined ? now - seconds * 1000 : time ? Date.parse(time) : undefined;
-  if (since !== undefined && Number.isNaN(since)) throw new HttpError(422, `invalid sinceTime: ${JSON.stringify(time)}`);
+  if (since !== undefined && Number.isNaN(since))
+    throw new HttpError(422, `invalid sinceTime: ${JSON.stringify(time)}`);
   const tail = q.get("tailLines") ?? q.get("tail");
   const stream = q.get("stream")?.toLowerCase();
-  const { previous = false, follow = false, timestamps = false } = decodeParameters(q, ["previous", "follow", "timestamps"]);
+  const {
+    previous = false,
+    follow = false,
+    timestamps = false,
+  } = decodeParameters(q, ["previous", "follow", "timestamps"]);
   return {
     previous,
     follow,
     timestamps,
-    ...(tail && tail !== "all" ? { tail: count(q, q.has("tailLines") ? "tailLines" : "tail") } : {}),
+    ...(tail && tail !== "all"
+      ? { tail: count(q, q.has("tailLines") ? "tailLines" : "tail") }
+      : {}),
     ...(since === undefined ? {} : { since }),
     limitBytes: count(q, "limitBytes"),
     ...(stream === "stdout" || stream === "stderr" ? { stream } : {}),
@@ -40,11 +48,16 @@ export function logOptions(q: URLSearchParams, now: number): LogOptions & { prev
 export function containerForLogs(pod: coreV1.Pod, name: string, previous: boolean): string {
   const podName = pod.metadata.name;
   const s = pod.status;
-  const status = [...(s?.containerStatuses ?? []), ...(s?.initContainerStatuses ?? []), ...(s?.ephemeralContainerStatuses ?? [])].find(
-    (c) => c.name === name,
-  );
+  const status = [
+    ...(s?.containerStatuses ?? []),
+    ...(s?.initContainerStatuses ?? []),
+    ...(s?.ephemeralContainerStatuses ?? []),
+  ].find((c) => c.name === name);
   const badRequest = (text: string) => new HttpError(400, text);
-  if (!status) throw badRequest(`container ${JSON.stringify(name)} in pod ${JSON.stringify(podName)} is not available`);
+  if (!status)
+    throw badRequest(
+      `container ${JSON.stringify(name)} in pod ${JSON.stringify(podName)} is not available`,
+    );
   const { waiting, running, terminated } = status.state ?? {};
   const last = status.lastState?.terminated;
   const where = `container ${JSON.stringify(name)} in pod ${JSON.stringify(podName)}`;
@@ -56,13 +69,18 @@ export function containerForLogs(pod: coreV1.Pod, name: string, previous: boolea
   else if (terminated?.containerID) id = terminated.containerID;
   else if (last?.containerID) id = last.containerID;
   else if (terminated || last) throw badRequest(`${where} is terminated`);
-  else if (waiting?.reason === "ErrImagePull") throw badRequest(`${where} is waiting to start: image can't be pulled`);
-  else if (waiting?.reason === "ImagePullBackOff") throw badRequest(`${where} is waiting to start: trying and failing to pull image`);
+  else if (waiting?.reason === "ErrImagePull")
+    throw badRequest(`${where} is waiting to start: image can't be pulled`);
+  else if (waiting?.reason === "ImagePullBackOff")
+    throw badRequest(`${where} is waiting to start: trying and failing to pull image`);
   else throw badRequest(`${where} is waiting to start: ${waiting?.reason ?? "no logs yet"}`);
   return id!.replace(/^.*:\/\//, "");
 }
 
-/** Returns the log of a kubun component that runs as a host process and is represented by a mirror pod, or undefined for any other pod. */
+/**
+ * Returns the log of a kubun component that runs as a host process and is represented by a mirror
+ * pod, or undefined for any other pod.
+ */
 export type ComponentLogs = (
   namespace: string,
   name: string,
@@ -70,7 +88,11 @@ export type ComponentLogs = (
   signal: AbortSignal,
 ) => AsyncIterable<string> | undefined;
 
-async function sendLines(lines: AsyncIterable<string>, { limitBytes }: LogOptions, reply: Reply): Promise<void> {
+async function sendLines(
+  lines: AsyncIterable<string>,
+  { limitBytes }: LogOptions,
+  reply: Reply,
+): Promise<void> {
   reply.writeHead(200, "text/plain");
   let remaining = limitBytes ?? Number.POSITIVE_INFINITY;
   for await (const line of lines) {
@@ -83,7 +105,11 @@ async function sendLines(lines: AsyncIterable<string>, { limitBytes }: LogOption
 }
 
 export async function containerLogs(
-  { context, pods, componentLogs }: { context: PodContext; pods: PodManager; componentLogs?: ComponentLogs | undefined },
+  {
+    context,
+    pods,
+    componentLogs,
+  }: { context: PodContext; pods: PodManager; componentLogs?: ComponentLogs | undefined },
   [namespace = "", name = "", container = ""]: string[],
   query: URLSearchParams,
   reply: Reply,
@@ -93,17 +119,28 @@ export async function containerLogs(
   if (!pod) {
     const lines = componentLogs?.(namespace, name, options, reply.signal);
     if (!lines) throw new HttpError(404, `pod ${JSON.stringify(name)} does not exist`);
-    if (options.previous) throw new HttpError(400, `the log of pod ${JSON.stringify(name)} includes earlier runs: omit --previous`);
+    if (options.previous)
+      throw new HttpError(
+        400,
+        `the log of pod ${JSON.stringify(name)} includes earlier runs: omit --previous`,
+      );
     return sendLines(lines, options, reply);
   }
   const all = allContainers(pod.spec);
   if (!all.some((c) => c.name === container))
-    throw new HttpError(404, `container ${JSON.stringify(container)} not found in pod ${JSON.stringify(name)}`);
+    throw new HttpError(
+      404,
+      `container ${JSON.stringify(container)} not found in pod ${JSON.stringify(name)}`,
+    );
   const id = containerForLogs(pod, container, options.previous);
   const uid = pod.metadata.uid!;
   const find = () => context.pleg.get(uid).containers.find((c) => c.id === id);
   const path = find()?.logPath;
-  if (!path) throw new HttpError(400, `unable to retrieve container logs for ${context.runtimeName}://${id}`);
+  if (!path)
+    throw new HttpError(
+      400,
+      `unable to retrieve container logs for ${context.runtimeName}://${id}`,
+    );
   const source = {
     path,
     clock: context.clock,

@@ -6,8 +6,15 @@ import { HttpError } from "./http.ts";
 /** The maximum size of a body, in bytes. */
 const MAX_BODY = 1 << 20;
 
-/** Buffers the body and forwards other events to `next`. The returned function resolves to the parsed JSON or throws HttpError. */
-export function withJsonBody(exchange: Exchange, next: StreamListener, hasEnded: boolean): [StreamListener, () => Promise<unknown>] {
+/**
+ * Buffers the body and forwards other events to `next`. The returned function resolves to the
+ * parsed JSON or throws HttpError.
+ */
+export function withJsonBody(
+  exchange: Exchange,
+  next: StreamListener,
+  hasEnded: boolean,
+): [StreamListener, () => Promise<unknown>] {
   const chunks: Uint8Array[] = [];
   let size = 0;
   const { promise: ended, resolve: end } = Promise.withResolvers<void>();
@@ -28,7 +35,8 @@ export function withJsonBody(exchange: Exchange, next: StreamListener, hasEnded:
   };
   const read = async (): Promise<unknown> => {
     await ended;
-    if (size > MAX_BODY) throw new HttpError(413, `the request body is larger than ${MAX_BODY} bytes`);
+    if (size > MAX_BODY)
+      throw new HttpError(413, `the request body is larger than ${MAX_BODY} bytes`);
     try {
       return JSON.parse(Buffer.concat(chunks).toString());
     } catch (error) {

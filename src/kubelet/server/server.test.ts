@@ -24,27 +24,54 @@ let admin: { cert: string; key: string };
 let untrusted: { cert: string; key: string };
 
 /** A runtime whose exec echoes its request. */
-const exec = async ({ cmd, stdout, stderr }: { cmd: string[]; stdout: boolean; stderr: boolean }) => {
+const exec = async ({
+  cmd,
+  stdout,
+  stderr,
+}: {
+  cmd: string[];
+  stdout: boolean;
+  stderr: boolean;
+}) => {
   const spec = { process: { env: [], args: [] } };
   const target = { id: "c1", bundle: dir, spec, runtime: new OciRuntime("/bin/echo", dir) };
-  return { url: await streaming.exec({ target, cmd, stdin: false, stdout, stderr, tty: false } as never) };
+  return {
+    url: await streaming.exec({ target, cmd, stdin: false, stdout, stderr, tty: false } as never),
+  };
 };
 
 beforeAll(async () => {
   const pki = Pki.open(join(dir, "pki"));
   ca = pki.ca.cert;
   admin = pki.leaf({ name: "admin", commonName: "admin", organizations: ["system:masters"] });
-  untrusted = await Pki.open(join(dir, "other")).leaf({ name: "admin", commonName: "admin", organizations: ["system:masters"] });
-  const tls = { ...pki.leaf({ name: "kubelet", commonName: "node", hosts: ["127.0.0.1"] }), clientCa: ca };
+  untrusted = await Pki.open(join(dir, "other")).leaf({
+    name: "admin",
+    commonName: "admin",
+    organizations: ["system:masters"],
+  });
+  const tls = {
+    ...pki.leaf({ name: "kubelet", commonName: "node", hosts: ["127.0.0.1"] }),
+    clientCa: ca,
+  };
   const found = { containers: [{ name: "c", state: "running", id: "c1" }], sandboxes: [] };
   server = await KubeletServer.start({
     serving: { host: "127.0.0.1", port: 0, tls },
-    context: { transport: {}, clock: new SimulatedClock(), pleg: { get: () => found }, cri: { runtime: { exec } } },
+    context: {
+      transport: {},
+      clock: new SimulatedClock(),
+      pleg: { get: () => found },
+      cri: { runtime: { exec } },
+    },
     pods: { pods: [], find: () => ({ metadata: { uid: "u" } }) },
     nodeName: "node",
     settings: withDefaults(serverOptions, {}),
     configz: () => ({ maxPods: 110 }),
-    componentInfo: componentInfo("kubelet", {}, { kubernetesVersion: "1.36", flags: { "max-pods": "110" } }, []),
+    componentInfo: componentInfo(
+      "kubelet",
+      {},
+      { kubernetesVersion: "1.36", flags: { "max-pods": "110" } },
+      [],
+    ),
     healthError: () => undefined,
     log: logger("kubelet"),
   } as unknown as KubeletServerOptions);
@@ -69,7 +96,9 @@ test("only /healthz is served to clients without a certificate from the cluster 
 
 test("HEAD returns only the length, and unknown paths return 404", async () => {
   const head = await get("/pods", admin, "HEAD");
-  expect([head.status, Number(head.headers.get("content-length")) > 10, await head.text()]).toEqual([200, true, ""]);
+  expect([head.status, Number(head.headers.get("content-length")) > 10, await head.text()]).toEqual(
+    [200, true, ""],
+  );
   expect((await get("/nothing", admin)).status).toBe(404);
   expect((await get("/exec/ns/p/c", admin)).status).toBe(400);
 });
@@ -77,7 +106,10 @@ test("HEAD returns only the length, and unknown paths return 404", async () => {
 test("a command's output comes through, and its connections leave nothing behind", async () => {
   const once = async () => {
     const url = `${server.address}/exec/ns/p/c?command=hello&output=1&error=1`;
-    const session = await dialExec({ url, tls: { ca, ...admin } }, { stdin: false, stdout: true, stderr: true, tty: false });
+    const session = await dialExec(
+      { url, tls: { ca, ...admin } },
+      { stdin: false, stdout: true, stderr: true, tty: false },
+    );
     let output = "";
     for await (const chunk of session.stdout!) output += Buffer.from(chunk).toString();
     expect(await session.status).toMatchObject({ status: "Success" });
@@ -96,7 +128,10 @@ test("a command's output comes through, and its connections leave nothing behind
   await eventually(() => expect(connections()).toBeLessThanOrEqual(maxConnections));
 });
 
-async function restricted(settings: Partial<ServerSettings>, context: object = {}): Promise<{ address: string } & AsyncDisposable> {
+async function restricted(
+  settings: Partial<ServerSettings>,
+  context: object = {},
+): Promise<{ address: string } & AsyncDisposable> {
   const { options } = server;
   const other = await KubeletServer.start({
     ...options,
@@ -112,18 +147,36 @@ test("debugging handlers and the node's logs can be turned off", async () => {
   await using noDebugging = await restricted({ enableDebuggingHandlers: false });
   await using noLogs = await restricted({ enableSystemLogHandler: false });
   const codes = ({ address }: { address: string }, paths: string[]): Promise<number[]> =>
-    Promise.all(paths.map(async (path) => (await fetch(`${address}/${path}`, { tls: { ca, ...admin } })).status));
-  expect(await codes(noDebugging, ["run/ns/p/c", "%72un/ns/p/c", "containerLogs/ns/p/c", "logs/", "configz", "pods"])).toEqual([
-    405, 405, 405, 405, 405, 200,
-  ]);
+    Promise.all(
+      paths.map(
+        async (path) => (await fetch(`${address}/${path}`, { tls: { ca, ...admin } })).status,
+      ),
+    );
+  expect(
+    await codes(noDebugging, [
+      "run/ns/p/c",
+      "%72un/ns/p/c",
+      "containerLogs/ns/p/c",
+      "logs/",
+      "configz",
+      "pods",
+    ]),
+  ).toEqual([405, 405, 405, 405, 405, 200]);
   expect(await codes(noLogs, ["logs/", "configz"])).toEqual([405, 200]);
-  await expect(dialExec({ url: `${noDebugging.address}/exec/ns/p/c?command=a`, tls: { ca, ...admin } }, streams)).rejects.toThrow(
-    "disabled",
-  );
+  await expect(
+    dialExec(
+      { url: `${noDebugging.address}/exec/ns/p/c?command=a`, tls: { ca, ...admin } },
+      streams,
+    ),
+  ).rejects.toThrow("disabled");
 });
 
 test("a stream works under an idle timeout, and ends when it is silent", async () => {
-  const dial = (address: string) => dialExec({ url: `${address}/exec/ns/p/c?command=a&output=1&error=1`, tls: { ca, ...admin } }, streams);
+  const dial = (address: string) =>
+    dialExec(
+      { url: `${address}/exec/ns/p/c?command=a&output=1&error=1`, tls: { ca, ...admin } },
+      streams,
+    );
   await using patient = await restricted({ streamingConnectionIdleTimeout: 60_000 });
   const session = await dial(patient.address);
   expect(Buffer.concat(await Array.fromAsync(session.stdout!)).toString()).toEndWith(" c1\n");
@@ -132,6 +185,9 @@ test("a stream works under an idle timeout, and ends when it is silent", async (
   using silent = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
   const runtime = { exec: async () => ({ url: `http://127.0.0.1:${silent.port}/` }) };
   using clock = new RunningClock();
-  await using strict = await restricted({ streamingConnectionIdleTimeout: 1000 }, { cri: { runtime }, clock });
+  await using strict = await restricted(
+    { streamingConnectionIdleTimeout: 1000 },
+    { cri: { runtime }, clock },
+  );
   await expect(dial(strict.address)).rejects.toThrow(/closed|ended|reset|hang up/i);
 });

@@ -69,7 +69,8 @@ const routes: Record<string, Handler> = {
     const healthError = parts[0] === "ping" ? undefined : s.checkHealth();
     reply.text(healthError ? 500 : 200, healthError ?? "ok");
   },
-  pods: (s, _, __, reply) => reply.json({ kind: "PodList", apiVersion: "v1", metadata: {}, items: s.options.pods.pods }),
+  pods: (s, _, __, reply) =>
+    reply.json({ kind: "PodList", apiVersion: "v1", metadata: {}, items: s.options.pods.pods }),
   runningpods: (s, _, __, reply) =>
     reply.json({
       kind: "PodList",
@@ -77,15 +78,28 @@ const routes: Record<string, Handler> = {
       metadata: {},
       items: [...s.options.context.pleg.pods.values()].map((rt) => ({
         metadata: { name: rt.name, namespace: rt.namespace, uid: rt.uid },
-        spec: { containers: rt.containers.filter((c) => c.state === "running").map((c) => ({ name: c.name, image: c.image })) },
+        spec: {
+          containers: rt.containers
+            .filter((c) => c.state === "running")
+            .map((c) => ({ name: c.name, image: c.image })),
+        },
         status: {},
       })),
     }),
   configz: (s, _, __, reply) => reply.json({ kubeletconfig: s.options.configz() }),
   metrics: async (s, parts, _, reply, __, { headers }) => {
-    if (parts[0] === "resource") return reply.text(200, await resourceMetrics(s.options.context, s.options.pods), METRICS_CONTENT_TYPE);
+    if (parts[0] === "resource")
+      return reply.text(
+        200,
+        await resourceMetrics(s.options.context, s.options.pods),
+        METRICS_CONTENT_TYPE,
+      );
     if (parts[0] === "cadvisor")
-      return reply.text(200, await cadvisorMetrics(s.options.context, s.options.pods.pods), METRICS_CONTENT_TYPE);
+      return reply.text(
+        200,
+        await cadvisorMetrics(s.options.context, s.options.pods.pods),
+        METRICS_CONTENT_TYPE,
+      );
     if (parts[0] === "probes") {
       const { type, body } = await scrape(probeMetrics(s.options.context), headers.accept);
       return reply.text(200, body, type);
@@ -95,9 +109,17 @@ const routes: Record<string, Handler> = {
       return reply.text(200, s.health.text(), METRICS_CONTENT_TYPE);
     }
     if (parts.length > 0) throw new HttpError(404, "404 page not found\n");
-    const { context, pods, nodeName, nodeMetrics, restClientMetrics, nativeHistograms: native } = s.options;
+    const {
+      context,
+      pods,
+      nodeName,
+      nodeMetrics,
+      restClientMetrics,
+      nativeHistograms: native,
+    } = s.options;
     const claims = await s.claimMetrics.text(pods.pods);
-    const text = () => metricsText(context, pods, nodeName, nodeMetrics()) + claims + restClientMetrics.text();
+    const text = () =>
+      metricsText(context, pods, nodeName, nodeMetrics()) + claims + restClientMetrics.text();
     const { type, body } = await scrape({ text, native }, headers.accept);
     reply.text(200, body, type);
   },
@@ -119,19 +141,35 @@ const routes: Record<string, Handler> = {
   },
   flows: async (s, _, query, reply) => {
     if (!s.options.listFlows) throw new HttpError(404, "404 page not found\n");
-    reply.text(200, await s.options.listFlows(Buffer.from(query.get("request") ?? "", "base64url")), "application/protobuf");
+    reply.text(
+      200,
+      await s.options.listFlows(Buffer.from(query.get("request") ?? "", "base64url")),
+      "application/protobuf",
+    );
   },
   run: async (s, parts, query, reply) => {
     const { id } = await runningContainer(s.options.context, s.options.pods, parts);
     const cmd = (query.get("cmd") ?? "").split(" ").filter((w) => w !== "");
-    const response = await s.options.context.cri.runtime.execSync({ containerId: id, cmd, timeout: 0n });
+    const response = await s.options.context.cri.runtime.execSync({
+      containerId: id,
+      cmd,
+      timeout: 0n,
+    });
     reply.text(200, Buffer.concat([response.stdout, response.stderr]));
   },
 };
 
 const streams = new Set(["exec", "attach", "portForward"]);
 /** The routes that --enable-debugging-handlers=false disables. */
-const debugging = new Set([...streams, "run", "containerLogs", "runningpods", "logs", "configz", "flagz"]);
+const debugging = new Set([
+  ...streams,
+  "run",
+  "containerLogs",
+  "runningpods",
+  "logs",
+  "configz",
+  "flagz",
+]);
 /** The supported Upgrade protocols. */
 const protocols = new Set(["websocket", "spdy/3.1"]);
 /** The header size limit in bytes. It is large because exec commands are in the URL. */
@@ -149,7 +187,11 @@ export class KubeletServer {
   private constructor(options: KubeletServerOptions) {
     this.options = options;
     this.claimMetrics = new ClaimMetrics(options.context);
-    this.#authorizer = new Authorizer(options.context.transport, options.nodeName, options.settings);
+    this.#authorizer = new Authorizer(
+      options.context.transport,
+      options.nodeName,
+      options.settings,
+    );
   }
 
   /** Starts listening, or rejects. */
@@ -160,10 +202,16 @@ export class KubeletServer {
       await server.#listen(port);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE" || !fallbackToFreePort)
-        throw new Error(`the kubelet failed to listen on ${host}:${port}: ${(error as Error).message}`, { cause: error });
+        throw new Error(
+          `the kubelet failed to listen on ${host}:${port}: ${(error as Error).message}`,
+          { cause: error },
+        );
       await server.#listen(0);
     }
-    options.serving.onListening?.([options.nodeName, ...options.context.hostIPs], server.#listener!);
+    options.serving.onListening?.(
+      [options.nodeName, ...options.context.hostIPs],
+      server.#listener!,
+    );
     return server;
   }
 
@@ -175,14 +223,20 @@ export class KubeletServer {
       { host, port },
       {
         // A client without a valid certificate may still have a token.
-        tls: { ...tls, ...tlsLimitsOf(this.options.settings), clientCa: tls.clientCa || undefined, admitUnverified: true },
+        tls: {
+          ...tls,
+          ...tlsLimitsOf(this.options.settings),
+          clientCa: tls.clientCa || undefined,
+          admitUnverified: true,
+        },
         maxHeaderListSize: MAX_HEAD,
         tcpKeepAlive: TCP_KEEP_ALIVE,
         request,
         request1: request,
         upgrades: {
           supports: (protocol) => protocols.has(protocol),
-          accept: (socket, fields, head, peer) => void this.#upgrade(requestHead(fields), socket, head, peer),
+          accept: (socket, fields, head, peer) =>
+            void this.#upgrade(requestHead(fields), socket, head, peer),
         },
       },
     );
@@ -209,11 +263,18 @@ export class KubeletServer {
     await this.#listener?.close();
   }
 
-  #onStream(exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer): StreamListener {
+  #onStream(
+    exchange: Exchange,
+    fields: readonly string[],
+    end: boolean,
+    peer: Peer,
+  ): StreamListener {
     const head = requestHead(fields);
     const reply = new Reply(exchange, head);
     const hasBody = head.method === "POST" && head.url.startsWith("/images/");
-    const [listener, body] = hasBody ? withJsonBody(exchange, reply.streamListener, end) : [reply.streamListener];
+    const [listener, body] = hasBody
+      ? withJsonBody(exchange, reply.streamListener, end)
+      : [reply.streamListener];
     void this.#request(head, reply, peer, body);
     return listener;
   }
@@ -235,16 +296,25 @@ export class KubeletServer {
       await handler(this, parts, url.searchParams, reply, body, head);
     } catch (error) {
       if (reply.headersSent) {
-        this.options.log.warn("Request failed after the response had started", { path: head.url, err: error });
+        this.options.log.warn("Request failed after the response had started", {
+          path: head.url,
+          err: error,
+        });
         return reply.end();
       }
       const status = error instanceof HttpError ? error.status : 500;
-      if (status === 500) this.options.log.error("Failed to handle request", error, { path: head.url });
+      if (status === 500)
+        this.options.log.error("Failed to handle request", error, { path: head.url });
       reply.text(status, error instanceof HttpError ? error.message : formatRpcError(error));
     }
   }
 
-  async #upgrade(request: RequestHead, socket: Duplex, head: Uint8Array, peer: Peer): Promise<void> {
+  async #upgrade(
+    request: RequestHead,
+    socket: Duplex,
+    head: Uint8Array,
+    peer: Peer,
+  ): Promise<void> {
     // A client disconnect is not a server error.
     socket.on("error", () => socket.destroy());
     try {
@@ -254,21 +324,42 @@ export class KubeletServer {
       const verb = parts.shift() ?? "";
       if (!streams.has(verb)) throw new HttpError(404, "404 page not found\n");
       const { streamingConnectionIdleTimeout: timeout } = this.options.settings;
-      const upgrade = { request, socket: timeout > 0 ? withIdleTimeout(socket, timeout, this.options.context.clock) : socket, head };
-      await serveStream(this.options.context, this.options.pods, verb, parts, url.searchParams, upgrade);
+      const upgrade = {
+        request,
+        socket: timeout > 0 ? withIdleTimeout(socket, timeout, this.options.context.clock) : socket,
+        head,
+      };
+      await serveStream(
+        this.options.context,
+        this.options.pods,
+        verb,
+        parts,
+        url.searchParams,
+        upgrade,
+      );
     } catch (error) {
       const code = error instanceof HttpError ? error.status : 500;
-      // Send a Status: Go clients parse plain text as YAML, which loses a message such as "rpc error: …".
-      const text = JSON.stringify(errorFromText(code, error instanceof HttpError ? error.message : formatRpcError(error)).status);
-      const lines = ["Connection: close", "Content-Type: application/json", `Content-Length: ${Buffer.byteLength(text)}`];
+      // Send a Status: Go clients parse plain text as YAML, which loses a message such as "rpc
+      // error: …".
+      const text = JSON.stringify(
+        errorFromText(code, error instanceof HttpError ? error.message : formatRpcError(error))
+          .status,
+      );
+      const lines = [
+        "Connection: close",
+        "Content-Type: application/json",
+        `Content-Length: ${Buffer.byteLength(text)}`,
+      ];
       socket.end(`HTTP/1.1 ${code} Error\r\n${lines.join("\r\n")}\r\n\r\n${text}`);
     }
   }
 
   #checkEnabled(route = ""): void {
     const { enableDebuggingHandlers, enableSystemLogHandler } = this.options.settings;
-    if (!enableDebuggingHandlers && debugging.has(route)) throw new HttpError(405, "Debug endpoints are disabled.\n");
-    if (!enableSystemLogHandler && route === "logs") throw new HttpError(405, "logs endpoint is disabled.\n");
+    if (!enableDebuggingHandlers && debugging.has(route))
+      throw new HttpError(405, "Debug endpoints are disabled.\n");
+    if (!enableSystemLogHandler && route === "logs")
+      throw new HttpError(405, "logs endpoint is disabled.\n");
   }
 
   #parse(path: string): { url: URL; parts: string[] } {
@@ -280,10 +371,19 @@ export class KubeletServer {
     return { url, parts };
   }
 
-  async #authorize({ certificate }: Peer, { method, headers }: RequestHead, path: string): Promise<void> {
+  async #authorize(
+    { certificate }: Peer,
+    { method, headers }: RequestHead,
+    path: string,
+  ): Promise<void> {
     const { anonymousAuth, authenticationTokenWebhook } = this.options.settings;
     // Unauthenticated, like upstream's localhost health endpoint. It reveals nothing.
     if (anonymousAuth !== false && (path === "/healthz" || path === "/healthz/ping")) return;
-    await this.#authorizer.check(certificate, authenticationTokenWebhook ? headers.authorization : undefined, method, path);
+    await this.#authorizer.check(
+      certificate,
+      authenticationTokenWebhook ? headers.authorization : undefined,
+      method,
+      path,
+    );
   }
 }

@@ -16,6 +16,12 @@ export interface ServingOptions {
   tls: ServingTls;
   /** Take another port when this one is in use. */
   fallbackToFreePort?: boolean;
-  /** Called with the node's names and addresses once the server listens, to set up certificate rotation. */
-  onListening?(hosts: readonly string[], listener: Pick<Http2Listener, "useCertificate" | "useClientCa">): void;
+  /**
+   * Called with the node's names and addresses once the server listens, to set up certificate
+   * rotation.
+   */
+  onListening?(
+    hosts: readonly string[],
+    listener: Pick<Http2Listener, "useCertificate" | "useClientCa">,
+  ): void;
 }

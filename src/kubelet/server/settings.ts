@@ -5,7 +5,10 @@ import { tlsOptions } from "../../api/options/tls.ts";
 import { decisionCacheOptions } from "../../client/delegated-auth.ts";
 
 const anonymousAuth: Option<boolean | undefined> = {
-  ...bool(false, "set to false to require credentials for /healthz too; other paths always require them"),
+  ...bool(
+    false,
+    "set to false to require credentials for /healthz too; other paths always require them",
+  ),
   fallback: undefined,
 };
 
@@ -13,12 +16,19 @@ export const serverOptions = {
   ...tlsOptions,
   ...decisionCacheOptions,
   anonymousAuth: lenient(anonymousAuth),
-  authenticationTokenWebhook: lenient(bool(true, "accept bearer tokens, which the API server reviews")),
+  authenticationTokenWebhook: lenient(
+    bool(true, "accept bearer tokens, which the API server reviews"),
+  ),
   enableServer: lenient(bool(true, "serve the kubelet API")),
-  enableDebuggingHandlers: lenient(bool(true, "serve logs, exec, attach, port forwarding and the kubelet's configuration")),
+  enableDebuggingHandlers: lenient(
+    bool(true, "serve logs, exec, attach, port forwarding and the kubelet's configuration"),
+  ),
   enableSystemLogHandler: lenient(bool(true, "serve the node's logs at /logs")),
   streamingConnectionIdleTimeout: lenient(
-    duration(0, "time without traffic after which exec, attach and port forwarding end; 0 disables it"),
+    duration(
+      0,
+      "time without traffic after which exec, attach and port forwarding end; 0 disables it",
+    ),
   ),
 };
 

@@ -1,5 +1,5 @@
-// Proxies exec, attach and port-forward to the runtime's streaming URL. Bytes pass through unchanged, so both SPDY and
-// WebSocket work.
+// Proxies exec, attach and port-forward to the runtime's streaming URL. Bytes pass through
+// unchanged, so both SPDY and WebSocket work.
 
 import { connect } from "node:net";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -14,7 +14,11 @@ import type { PodManager } from "../pod/manager.ts";
 import { HttpError, type RequestHead } from "./http.ts";
 
 /** Parses /verb/{namespace}/{pod}[/{uid}][/{container}] into the pod and the remaining segments. */
-function podOf(pods: PodManager, parts: string[], withContainer: boolean): { pod: coreV1.Pod; container: string } {
+function podOf(
+  pods: PodManager,
+  parts: string[],
+  withContainer: boolean,
+): { pod: coreV1.Pod; container: string } {
   const [namespace = "", name = "", ...rest] = parts;
   const container = withContainer ? (rest.pop() ?? "") : "";
   const pod = pods.find(namespace, name, rest[0]);
@@ -23,7 +27,12 @@ function podOf(pods: PodManager, parts: string[], withContainer: boolean): { pod
 }
 
 /** Returns the running container that the path names. Throws HttpError if there is none. */
-export async function runningContainer(context: PodContext, pods: PodManager, parts: string[], verb = "exec"): Promise<RuntimeContainer> {
+export async function runningContainer(
+  context: PodContext,
+  pods: PodManager,
+  parts: string[],
+  verb = "exec",
+): Promise<RuntimeContainer> {
   const { pod, container } = podOf(pods, parts, true);
   const running = (rt: RuntimePod) => {
     const found = findContainer(rt, container);
@@ -33,12 +42,18 @@ export async function runningContainer(context: PodContext, pods: PodManager, pa
   // Refresh on a miss, because the container may just have started.
   const found = running(context.pleg.get(uid)) ?? running(await context.pleg.refresh(uid));
   if (!found && verb === "attach")
-    throw new HttpError(500, `container ${container} not found in pod ${pod.metadata.name}_${pod.metadata.namespace}`);
+    throw new HttpError(
+      500,
+      `container ${container} not found in pod ${pod.metadata.name}_${pod.metadata.namespace}`,
+    );
   if (!found) throw new HttpError(500, `container not found (${JSON.stringify(container)})`);
   return found;
 }
 
-/** Serves an exec, attach or portForward upgrade request. May throw HttpError before the upgrade is accepted. */
+/**
+ * Serves an exec, attach or portForward upgrade request. May throw HttpError before the upgrade is
+ * accepted.
+ */
 export async function serveStream(
   context: PodContext,
   pods: PodManager,
@@ -51,20 +66,31 @@ export async function serveStream(
     const { pod, container: name } = podOf(pods, parts.slice(), true);
     const container = findContainer(context.pleg.get(pod.metadata.uid!), name);
     const { attachesFromStart, attachFromStart } = await import("./attach.ts");
-    if (attachesFromStart(pod, name) && (container?.state === "running" || container?.state === "exited"))
+    if (
+      attachesFromStart(pod, name) &&
+      (container?.state === "running" || container?.state === "exited")
+    )
       return attachFromStart({ context, pods, uid: pod.metadata.uid!, container, upgrade });
   }
   passThrough(upgrade, await streamUrl(context, pods, verb, parts, query));
 }
 
 /** Requests a streaming URL from the runtime. */
-async function streamUrl(context: PodContext, pods: PodManager, verb: string, parts: string[], q: URLSearchParams): Promise<URL> {
+async function streamUrl(
+  context: PodContext,
+  pods: PodManager,
+  verb: string,
+  parts: string[],
+  q: URLSearchParams,
+): Promise<URL> {
   const { runtime } = context.cri;
   const streams = execStreams(q);
   try {
     if (verb === "exec") {
       const { id } = await runningContainer(context, pods, parts);
-      return new URL((await runtime.exec({ containerId: id, cmd: q.getAll("command"), ...streams })).url);
+      return new URL(
+        (await runtime.exec({ containerId: id, cmd: q.getAll("command"), ...streams })).url,
+      );
     }
     if (verb === "attach") {
       const { id } = await runningContainer(context, pods, parts, verb);
@@ -72,7 +98,11 @@ async function streamUrl(context: PodContext, pods: PodManager, verb: string, pa
     }
     const { pod } = podOf(pods, parts, false);
     const sandbox = context.pleg.get(pod.metadata.uid!).sandboxes.find((s) => s.ready);
-    if (!sandbox) throw new HttpError(404, `pod not found (${JSON.stringify(`${pod.metadata.name}_${pod.metadata.namespace}`)})`);
+    if (!sandbox)
+      throw new HttpError(
+        404,
+        `pod not found (${JSON.stringify(`${pod.metadata.name}_${pod.metadata.namespace}`)})`,
+      );
     const ports = q
       .getAll("port")
       .flatMap((p) => p.split(","))
@@ -81,13 +111,20 @@ async function streamUrl(context: PodContext, pods: PodManager, verb: string, pa
     return new URL((await runtime.portForward({ podSandboxId: sandbox.id, port: ports })).url);
   } catch (error) {
     if (error instanceof HttpError) throw error;
-    throw new HttpError(error instanceof RpcError && error.code === Code.ResourceExhausted ? 429 : 500, formatRpcError(error), {
-      cause: error,
-    });
+    throw new HttpError(
+      error instanceof RpcError && error.code === Code.ResourceExhausted ? 429 : 500,
+      formatRpcError(error),
+      {
+        cause: error,
+      },
+    );
   }
 }
 
-/** Forwards an upgrade request to the runtime's streaming URL, then pipes the connection in both directions. */
+/**
+ * Forwards an upgrade request to the runtime's streaming URL, then pipes the connection in both
+ * directions.
+ */
 function passThrough({ request, socket: client, head }: Upgrade<RequestHead>, url: URL): void {
   const upstream = connect({ host: url.hostname.replace(/^\[|\]$/g, ""), port: urlPort(url) });
   const end = () => {
@@ -95,7 +132,11 @@ function passThrough({ request, socket: client, head }: Upgrade<RequestHead>, ur
     client.destroy();
   };
   upstream.once("connect", () => {
-    const lines = [`${request.method} ${url.pathname}${url.search} HTTP/1.1`, `Host: ${url.host}`, "Connection: Upgrade"];
+    const lines = [
+      `${request.method} ${url.pathname}${url.search} HTTP/1.1`,
+      `Host: ${url.host}`,
+      "Connection: Upgrade",
+    ];
     const raw = request.rawHeaders;
     for (let i = 0; i < raw.length; i += 2) {
       const name = raw[i]!;

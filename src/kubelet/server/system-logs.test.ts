@@ -32,7 +32,13 @@ async function get(...parts: string[]): Promise<string> {
 }
 
 test("directories are listed and files are served unchanged", async () => {
-  expect((await get()).match(/>[^<\n]+</g)).toEqual([">a&lt;b<", ">apt/<", ">latest<", ">out<", ">syslog<"]);
+  expect((await get()).match(/>[^<\n]+</g)).toEqual([
+    ">a&lt;b<",
+    ">apt/<",
+    ">latest<",
+    ">out<",
+    ">syslog<",
+  ]);
   expect(await get("syslog")).toBe("a line\n");
   expect(await get("latest")).toBe("a line\n");
   expect(await get("a<b")).toBe("");

@@ -4,13 +4,22 @@ import { readdir, realpath, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { HttpError, type Reply } from "./http.ts";
 
-const escapes: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&#34;", "'": "&#39;" };
+const escapes: Readonly<Record<string, string>> = {
+  "&": "&amp;",
+  "<": "&lt;",
+  ">": "&gt;",
+  '"': "&#34;",
+  "'": "&#39;",
+};
 const escaped = (text: string) => text.replace(/[&<>"']/g, (c) => escapes[c]!);
 
 async function page(directory: string): Promise<string> {
   const entries = await readdir(directory, { withFileTypes: true });
   const names = entries.map((e) => (e.isDirectory() ? `${e.name}/` : e.name)).sort();
-  const links = names.map((name) => `<a href="./${escaped(name.split("/").map(encodeURIComponent).join("/"))}">${escaped(name)}</a>\n`);
+  const links = names.map(
+    (name) =>
+      `<a href="./${escaped(name.split("/").map(encodeURIComponent).join("/"))}">${escaped(name)}</a>\n`,
+  );
   return `<!doctype html>\n<pre>\n${links.join("")}</pre>\n`;
 }
 

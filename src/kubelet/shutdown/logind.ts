@@ -1,4 +1,5 @@
-// A client for systemd-logind's shutdown signal and inhibitor locks (https://systemd.io/INHIBITOR_LOCKS).
+// A client for systemd-logind's shutdown signal and inhibitor locks
+// (https://systemd.io/INHIBITOR_LOCKS).
 import { closeSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Bus } from "../../platform/linux/dbus/bus.ts";
@@ -11,7 +12,10 @@ const login = { destination: SERVICE, path: PATH };
 
 /** Milliseconds between polls for a D-Bus signal. */
 const POLL_INTERVAL = 250;
-/** The initial delay in milliseconds, and the number of checks, while logind reloads its configuration. */
+/**
+ * The initial delay in milliseconds, and the number of checks, while logind reloads its
+ * configuration.
+ */
 const RELOAD_DELAY = 100;
 const RELOAD_TRIES = 5;
 
@@ -28,30 +32,56 @@ export class Logind implements Disposable {
   }
 
   /** Connects to the D-Bus system bus. Rejects if the machine has no bus. */
-  static async connect(bus: string, configDir = "/etc/systemd/logind.conf.d", clock: Clock = realClock): Promise<Logind> {
+  static async connect(
+    bus: string,
+    configDir = "/etc/systemd/logind.conf.d",
+    clock: Clock = realClock,
+  ): Promise<Logind> {
     return new Logind(await Bus.connect(bus), configDir, clock);
   }
 
   /** Returns InhibitDelayMaxUSec in milliseconds. */
   async #maxInhibitDelay(): Promise<number> {
-    const properties = { ...login, interface: "org.freedesktop.DBus.Properties", member: "Get", signature: "ss" };
-    const [microseconds] = await this.#bus.call({ ...properties, arguments: [MANAGER, "InhibitDelayMaxUSec"] });
+    const properties = {
+      ...login,
+      interface: "org.freedesktop.DBus.Properties",
+      member: "Get",
+      signature: "ss",
+    };
+    const [microseconds] = await this.#bus.call({
+      ...properties,
+      arguments: [MANAGER, "InhibitDelayMaxUSec"],
+    });
     return Number(microseconds) / 1000;
   }
 
-  /** Takes an inhibitor lock that can delay a shutdown by `milliseconds`. Rejects if InhibitDelayMaxSec cannot be raised that far. */
+  /**
+   * Takes an inhibitor lock that can delay a shutdown by `milliseconds`. Rejects if
+   * InhibitDelayMaxSec cannot be raised that far.
+   */
   async inhibit(milliseconds: number): Promise<void> {
-    await this.#bus.subscribe(`type='signal',interface='${MANAGER}',member='PrepareForShutdown',path='${PATH}'`);
-    if ((await this.#maxInhibitDelay()) < milliseconds) await this.#raiseMaxInhibitDelay(milliseconds);
+    await this.#bus.subscribe(
+      `type='signal',interface='${MANAGER}',member='PrepareForShutdown',path='${PATH}'`,
+    );
+    if ((await this.#maxInhibitDelay()) < milliseconds)
+      await this.#raiseMaxInhibitDelay(milliseconds);
     await this.lock();
   }
 
   async #raiseMaxInhibitDelay(milliseconds: number): Promise<void> {
     const seconds = Math.ceil(milliseconds / 1000);
     mkdirSync(this.#configDir, { recursive: true });
-    writeFileSync(join(this.#configDir, "99-kubelet.conf"), `# Kubelet logind override\n[Login]\nInhibitDelayMaxSec=${seconds}\n`);
+    writeFileSync(
+      join(this.#configDir, "99-kubelet.conf"),
+      `# Kubelet logind override\n[Login]\nInhibitDelayMaxSec=${seconds}\n`,
+    );
     const systemd = { destination: "org.freedesktop.systemd1", path: "/org/freedesktop/systemd1" };
-    const kill = { ...systemd, interface: "org.freedesktop.systemd1.Manager", member: "KillUnit", signature: "ssi" };
+    const kill = {
+      ...systemd,
+      interface: "org.freedesktop.systemd1.Manager",
+      member: "KillUnit",
+      signature: "ssi",
+    };
     // SIGHUP reloads logind's configuration.
     await this.#bus.call({ ...kill, arguments: ["systemd-logind.service", "all", 1] });
     let granted = 0;
@@ -67,7 +97,12 @@ export class Logind implements Disposable {
 
   /** Takes the inhibitor lock, which delays a shutdown. */
   async lock(): Promise<void> {
-    const inhibitArguments = ["shutdown", "kubelet", "Kubelet needs time to handle node shutdown", "delay"];
+    const inhibitArguments = [
+      "shutdown",
+      "kubelet",
+      "Kubelet needs time to handle node shutdown",
+      "delay",
+    ];
     const [lock] = await this.#bus.call({
       ...login,
       interface: MANAGER,
@@ -85,10 +120,14 @@ export class Logind implements Disposable {
     this.#lock = undefined;
   }
 
-  /** Yields true when a shutdown starts and false when it is canceled. Throws if the connection is lost. */
+  /**
+   * Yields true when a shutdown starts and false when it is canceled. Throws if the connection is
+   * lost.
+   */
   async *shutdowns(signal: AbortSignal): AsyncGenerator<boolean> {
     while (!signal.aborted) {
-      for (const { member, values } of this.#bus.received()) if (member === "PrepareForShutdown") yield values[0] === true;
+      for (const { member, values } of this.#bus.received())
+        if (member === "PrepareForShutdown") yield values[0] === true;
       await wait(this.#clock, POLL_INTERVAL, signal, UNREF);
     }
   }

@@ -1,4 +1,5 @@
-// Graceful node shutdown: terminates the node's pods in ascending order of priority (upstream's pkg/kubelet/nodeshutdown).
+// Graceful node shutdown: terminates the node's pods in ascending order of priority (upstream's
+// pkg/kubelet/nodeshutdown).
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
@@ -36,7 +37,10 @@ export const SHUTDOWN_FILE = "graceful_node_shutdown_state";
 
 const RECONNECT_DELAY = 1000;
 const MESSAGE = "Pod was terminated in response to imminent node shutdown.";
-const shutdownRejection: AdmissionFailure = { reason: "NodeShutdown", message: "Pod was rejected as the node is shutting down." };
+const shutdownRejection: AdmissionFailure = {
+  reason: "NodeShutdown",
+  message: "Pod was rejected as the node is shutting down.",
+};
 
 export class NodeShutdown {
   readonly #o: NodeShutdownOptions;
@@ -99,16 +103,24 @@ export class NodeShutdown {
       } catch (error) {
         if (signal.aborted) return;
         if (!wasConnected)
-          return log.warn("Failed to connect to systemd-logind; graceful node shutdown starts only on SIGUSR2", {
-            err: (error as Error).message,
-          });
-        log.warn("Lost the connection to systemd-logind, which reports node shutdowns", { err: (error as Error).message });
+          return log.warn(
+            "Failed to connect to systemd-logind; graceful node shutdown starts only on SIGUSR2",
+            {
+              err: (error as Error).message,
+            },
+          );
+        log.warn("Lost the connection to systemd-logind, which reports node shutdowns", {
+          err: (error as Error).message,
+        });
       }
       await wait(this.#o.clock, RECONNECT_DELAY, signal, UNREF);
     }
   }
 
-  /** Terminates the pods one group at a time. Resolves when all have stopped or their grace periods have expired. */
+  /**
+   * Terminates the pods one group at a time. Resolves when all have stopped or their grace periods
+   * have expired.
+   */
   async shutDown(): Promise<void> {
     const { groups, log } = this.#o;
     this.#o.recordEvent("NodeShutdown", "Shutdown manager detected shutdown event");
@@ -118,8 +130,17 @@ export class NodeShutdown {
     this.#saveTimes({ startTime });
     for (const [group, pods] of groupByPriority(groups, this.#o.activePods())) {
       if (pods.length === 0) continue;
-      log.info("Shutdown manager terminating pods", { pods: pods.length, priority: group.priority, seconds: group.seconds });
-      const why = { reason: "Terminated", message: MESSAGE, disruption: true, grace: group.seconds };
+      log.info("Shutdown manager terminating pods", {
+        pods: pods.length,
+        priority: group.priority,
+        seconds: group.seconds,
+      });
+      const why = {
+        reason: "Terminated",
+        message: MESSAGE,
+        disruption: true,
+        grace: group.seconds,
+      };
       const all = Promise.all(pods.map((pod) => this.#o.killPod(pod, why)));
       await waitAtMost(all, group.seconds * 1000, this.#o.clock);
     }

@@ -18,12 +18,18 @@ export interface Disk extends DiskIo {
 }
 
 const SECTOR = 512;
-const rowsOf = (text: string): string[][] => text.split("\n").map((line) => line.trim().split(/\s+/));
+const rowsOf = (text: string): string[][] =>
+  text.split("\n").map((line) => line.trim().split(/\s+/));
 
 export function parseDiskStats(text: string): Disk[] {
   return rowsOf(text).flatMap(([major, minor, name, ...columns]) => {
     const [reads = 0, , sectorsRead = 0, , writes = 0, , sectorsWritten = 0] = columns.map(Number);
-    const io = { reads, readBytes: sectorsRead * SECTOR, writes, writtenBytes: sectorsWritten * SECTOR };
+    const io = {
+      reads,
+      readBytes: sectorsRead * SECTOR,
+      writes,
+      writtenBytes: sectorsWritten * SECTOR,
+    };
     return reads + writes > 0 ? [{ id: `${major}:${minor}`, device: `/dev/${name}`, ...io }] : [];
   });
 }
@@ -31,15 +37,27 @@ export function parseDiskStats(text: string): Disk[] {
 /** io.stat of cgroup v2. */
 export function parseIoStat(text: string): DiskIo[] {
   return rowsOf(text).flatMap(([id = "", ...pairs]) => {
-    const value = (key: string) => Number(pairs.find((pair) => pair.startsWith(`${key}=`))?.slice(key.length + 1) ?? 0);
-    return id ? [{ id, reads: value("rios"), readBytes: value("rbytes"), writes: value("wios"), writtenBytes: value("wbytes") }] : [];
+    const value = (key: string) =>
+      Number(pairs.find((pair) => pair.startsWith(`${key}=`))?.slice(key.length + 1) ?? 0);
+    return id
+      ? [
+          {
+            id,
+            reads: value("rios"),
+            readBytes: value("rbytes"),
+            writes: value("wios"),
+            writtenBytes: value("wbytes"),
+          },
+        ]
+      : [];
   });
 }
 
 /** blkio.throttle.io_serviced and io_service_bytes of cgroup v1. */
 export function parseBlkio(operations: string, bytes: string): DiskIo[] {
   const [counts, sizes] = [rowsOf(operations), rowsOf(bytes)];
-  const value = (rows: string[][], id: string, kind: string) => Number(rows.find((row) => row[0] === id && row[1] === kind)?.[2] ?? 0);
+  const value = (rows: string[][], id: string, kind: string) =>
+    Number(rows.find((row) => row[0] === id && row[1] === kind)?.[2] ?? 0);
   const ids = counts.flatMap(([id, kind]) => (kind === "Read" ? [id!] : []));
   return ids.map((id) => ({
     id,
@@ -53,10 +71,17 @@ export function parseBlkio(operations: string, bytes: string): DiskIo[] {
 /** The node's block devices that have been used. */
 export const nodeDisks = (): Disk[] => parseDiskStats(readFileSync("/proc/diskstats", "utf8"));
 
-/** Returns a cgroup's I/O on `disks`. Under cgroup v1, recent kernels count only devices for which a throttle was ever set. */
+/**
+ * Returns a cgroup's I/O on `disks`. Under cgroup v1, recent kernels count only devices for which a
+ * throttle was ever set.
+ */
 export function cgroupDisks(path: string, disks: readonly Disk[]): Disk[] {
   const blkio = (name: string) => cgroupFile("blkio", path, `blkio.throttle.${name}_recursive`);
   const all =
-    cgroups().version === 2 ? parseIoStat(cgroupFile("io", path, "io.stat")) : parseBlkio(blkio("io_serviced"), blkio("io_service_bytes"));
-  return all.flatMap((io) => disks.filter(({ id }) => id === io.id).map(({ device }) => ({ ...io, device })));
+    cgroups().version === 2
+      ? parseIoStat(cgroupFile("io", path, "io.stat"))
+      : parseBlkio(blkio("io_serviced"), blkio("io_service_bytes"));
+  return all.flatMap((io) =>
+    disks.filter(({ id }) => id === io.id).map(({ device }) => ({ ...io, device })),
+  );
 }

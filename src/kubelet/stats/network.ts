@@ -34,7 +34,19 @@ export function interfacesOf(pid: number | "self"): InterfaceCounters[] {
     const columns = numbers.trim().split(/\s+/).map(Number);
     const [rxBytes = 0, rxPackets = 0, rxErrors = 0, rxDropped = 0] = columns;
     const [txBytes = 0, txPackets = 0, txErrors = 0, txDropped = 0] = columns.slice(8);
-    return [{ name: name!.trim(), rxBytes, rxPackets, rxErrors, rxDropped, txBytes, txPackets, txErrors, txDropped }];
+    return [
+      {
+        name: name!.trim(),
+        rxBytes,
+        rxPackets,
+        rxErrors,
+        rxDropped,
+        txBytes,
+        txPackets,
+        txErrors,
+        txDropped,
+      },
+    ];
   });
 }
 
@@ -42,39 +54,54 @@ function readProcFile(file: string): string | undefined {
   try {
     return readFileSync(file, "utf8");
   } catch (error) {
-    if (["ENOENT", "ESRCH", "EINVAL"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    if (["ENOENT", "ESRCH", "EINVAL"].includes((error as NodeJS.ErrnoException).code ?? ""))
+      return undefined;
     throw error;
   }
 }
 
 const nodeInterfaces = (): InterfaceStats[] =>
-  interfacesOf("self").map(({ name, rxBytes, rxErrors, txBytes, txErrors }) => ({ name, rxBytes, rxErrors, txBytes, txErrors }));
+  interfacesOf("self").map(({ name, rxBytes, rxErrors, txBytes, txErrors }) => ({
+    name,
+    rxBytes,
+    rxErrors,
+    txBytes,
+    txErrors,
+  }));
 
 /** Returns the name of the interface that has the node's default route. */
-const mainInterface = () => /^(\S+)\t00000000\t/m.exec(readFileSync("/proc/net/route", "utf8"))?.[1];
+const mainInterface = () =>
+  /^(\S+)\t00000000\t/m.exec(readFileSync("/proc/net/route", "utf8"))?.[1];
 
 export const nodeNetwork = () => network(nodeInterfaces(), mainInterface());
 
 /** Returns undefined for hostNetwork pods, and if the runtime has no stats for the sandbox. */
-export async function podNetwork({ cri, pleg, log }: PodContext, pod: coreV1.Pod): Promise<ReturnType<typeof network> | undefined> {
+export async function podNetwork(
+  { cri, pleg, log }: PodContext,
+  pod: coreV1.Pod,
+): Promise<ReturnType<typeof network> | undefined> {
   const [sandbox] = pleg.get(pod.metadata.uid!).sandboxes;
   if (!sandbox?.ready || sandbox.hostNetwork) return undefined;
-  const { stats } = await cri.runtime.podSandboxStats({ podSandboxId: sandbox.id }).catch((error: unknown) => {
-    log.info(
-      "Failed to get network stats for pod",
-      { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, err: formatRpcError(error) },
-      4,
-    );
-    return { stats: undefined };
-  });
+  const { stats } = await cri.runtime
+    .podSandboxStats({ podSandboxId: sandbox.id })
+    .catch((error: unknown) => {
+      log.info(
+        "Failed to get network stats for pod",
+        { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, err: formatRpcError(error) },
+        4,
+      );
+      return { stats: undefined };
+    });
   const { interfaces = [], defaultInterface } = stats?.linux?.network ?? {};
   const others = interfaces.filter((i) => i.name !== defaultInterface?.name);
-  const links = (defaultInterface ? [defaultInterface, ...others] : others).map(({ name, rxBytes, rxErrors, txBytes, txErrors }) => ({
-    name,
-    rxBytes: Number(rxBytes?.value ?? 0n),
-    rxErrors: Number(rxErrors?.value ?? 0n),
-    txBytes: Number(txBytes?.value ?? 0n),
-    txErrors: Number(txErrors?.value ?? 0n),
-  }));
+  const links = (defaultInterface ? [defaultInterface, ...others] : others).map(
+    ({ name, rxBytes, rxErrors, txBytes, txErrors }) => ({
+      name,
+      rxBytes: Number(rxBytes?.value ?? 0n),
+      rxErrors: Number(rxErrors?.value ?? 0n),
+      txBytes: Number(txBytes?.value ?? 0n),
+      txErrors: Number(txErrors?.value ?? 0n),
+    }),
+  );
   return links.length === 0 ? undefined : network(links, defaultInterface?.name);
 }

@@ -15,22 +15,39 @@ export interface PodStorage {
   volumes: Map<string, VolumeUsage & { claim?: string }>;
   /** By the container's name. */
   logs: Map<string, DiskUsage>;
-  /** Local ephemeral volumes, logs and kubelet-managed files. The runtime reports writable layers separately. */
+  /**
+   * Local ephemeral volumes, logs and kubelet-managed files. The runtime reports writable layers
+   * separately.
+   */
   ephemeral: DiskUsage;
 }
 
-/** Whether a volume is stored on the node's disk and deleted with its pod (upstream's IsLocalEphemeralVolume). */
+/**
+ * Whether a volume is stored on the node's disk and deleted with its pod (upstream's
+ * IsLocalEphemeralVolume).
+ */
 export const isLocalEphemeral = ({ emptyDir, configMap, downwardAPI }: coreV1.Volume): boolean =>
   Boolean((emptyDir && !emptyDir.medium) || configMap || downwardAPI);
 
-export async function podStorage({ node, volumes: manager }: StorageContext, pod: coreV1.Pod): Promise<PodStorage> {
+export async function podStorage(
+  { node, volumes: manager }: StorageContext,
+  pod: coreV1.Pod,
+): Promise<PodStorage> {
   const logDir = podLogDirectory(node.podLogsDir, pod);
   const dir = manager.podDir(pod.metadata.uid!);
   const [volumes, logs, own] = await Promise.all([
     manager.usage(pod),
-    readdirOrEmpty(logDir).then((found) => Promise.all(found.map(async (name) => [name, await diskUsage(join(logDir, name))] as const))),
+    readdirOrEmpty(logDir).then((found) =>
+      Promise.all(found.map(async (name) => [name, await diskUsage(join(logDir, name))] as const)),
+    ),
     Promise.all(["etc-hosts", "containers"].map((name) => diskUsage(join(dir, name)))),
   ]);
-  const local = (pod.spec.volumes ?? []).filter(isLocalEphemeral).flatMap(({ name }) => volumes.get(name)?.used ?? []);
-  return { volumes, logs: new Map(logs), ephemeral: sumOfUsage([...local, ...logs.map(([, used]) => used), ...own]) };
+  const local = (pod.spec.volumes ?? [])
+    .filter(isLocalEphemeral)
+    .flatMap(({ name }) => volumes.get(name)?.used ?? []);
+  return {
+    volumes,
+    logs: new Map(logs),
+    ephemeral: sumOfUsage([...local, ...logs.map(([, used]) => used), ...own]),
+  };
 }

@@ -11,7 +11,15 @@ import type { VolumeUsage } from "../volumes/usage.ts";
 import { nodeNetwork, podNetwork } from "./network.ts";
 import { type Pressure, pressureOf } from "./pressure.ts";
 import { podStorage } from "./storage.ts";
-import { type ContainerUsage, containerUsages, kubeletProcessUsage, nodeUsage, podUsage, readCgroupUsage, type Usage } from "./usage.ts";
+import {
+  type ContainerUsage,
+  containerUsages,
+  kubeletProcessUsage,
+  nodeUsage,
+  podUsage,
+  readCgroupUsage,
+  type Usage,
+} from "./usage.ts";
 
 const iso = (ms: number) => new Date(ms).toISOString();
 
@@ -25,7 +33,10 @@ function cpuRate(key: string, usage: Usage, samples: Map<string, Usage>): number
   return Math.round(((usage.cpu - before.cpu) * 1e9) / ((usage.time - before.time) / 1000));
 }
 
-/** @param reported the PSI values from the CRI stats. They take precedence, because the runtime may use a different cgroup path. */
+/**
+ * @param reported the PSI values from the CRI stats. They take precedence, because the runtime may
+ *   use a different cgroup path.
+ */
 const pressure = ({ node }: PodContext, cgroup: string, reported?: Pressure): Pressure =>
   node.gates.enabled("KubeletPSI") ? (reported ?? pressureOf(cgroup)) : {};
 
@@ -33,7 +44,12 @@ function usageStats(key: string, usage: Usage, samples: Map<string, Usage>, psi:
   const rate = cpuRate(key, usage, samples);
   const time = iso(usage.time);
   return {
-    cpu: { time, ...(rate === undefined ? {} : { usageNanoCores: rate }), usageCoreNanoSeconds: Math.round(usage.cpu * 1e9), psi: psi.cpu },
+    cpu: {
+      time,
+      ...(rate === undefined ? {} : { usageNanoCores: rate }),
+      usageCoreNanoSeconds: Math.round(usage.cpu * 1e9),
+      psi: psi.cpu,
+    },
     memory: {
       time,
       availableBytes: usage.available,
@@ -62,12 +78,20 @@ function diskOf(path: string) {
   const { total, available, inodes, inodesFree } = fileSystemCapacity(path);
   return {
     time: iso(Date.now()),
-    ...capacityOf({ free: { bytes: available, inodes: inodesFree }, capacity: { bytes: total, inodes } }),
+    ...capacityOf({
+      free: { bytes: available, inodes: inodesFree },
+      capacity: { bytes: total, inodes },
+    }),
     ...used({ bytes: total - available, inodes: inodes - inodesFree }),
   };
 }
 
-async function podStats(context: PodContext, pod: coreV1.Pod, containers: readonly ContainerUsage[], samples: Map<string, Usage>) {
+async function podStats(
+  context: PodContext,
+  pod: coreV1.Pod,
+  containers: readonly ContainerUsage[],
+  samples: Map<string, Usage>,
+) {
   const { uid, name, namespace } = pod.metadata;
   const [storage, net] = await Promise.all([podStorage(context, pod), podNetwork(context, pod)]);
   const usage = podUsage(context, pod);
@@ -89,12 +113,22 @@ async function podStats(context: PodContext, pod: coreV1.Pod, containers: readon
       return {
         name: c.container,
         startTime: iso(c.startedAt),
-        ...usageStats(`${uid}/${c.container}/${c.startedAt}`, c, samples, pressure(context, containerCgroup(cgroup, c.id), c.pressure)),
+        ...usageStats(
+          `${uid}/${c.container}/${c.startedAt}`,
+          c,
+          samples,
+          pressure(context, containerCgroup(cgroup, c.id), c.pressure),
+        ),
         ...(c.rootfs ? { rootfs: { ...fsStats, ...used(c.rootfs) } } : {}),
         ...(logs ? { logs: { ...fsStats, ...used(logs) } } : {}),
       };
     }),
-    ...(usage ? { ...usageStats(uid!, usage, samples, pressure(context, cgroup)), process_stats: { process_count: usage.processes } } : {}),
+    ...(usage
+      ? {
+          ...usageStats(uid!, usage, samples, pressure(context, cgroup)),
+          process_stats: { process_count: usage.processes },
+        }
+      : {}),
     ...(net ? { network: net } : {}),
     volume: Array.from(storage.volumes, ([volume, { claim, ...found }]) => ({
       time,
@@ -103,7 +137,10 @@ async function podStats(context: PodContext, pod: coreV1.Pod, containers: readon
       name: volume,
       ...(claim ? { pvcRef: { name: claim, namespace } } : {}),
     })),
-    "ephemeral-storage": { ...fsStats, ...used(sumOfUsage([storage.ephemeral, ...containers.flatMap((c) => c.rootfs ?? [])])) },
+    "ephemeral-storage": {
+      ...fsStats,
+      ...used(sumOfUsage([storage.ephemeral, ...containers.flatMap((c) => c.rootfs ?? [])])),
+    },
   };
 }
 
@@ -112,18 +149,35 @@ function systemContainers(context: PodContext, samples: Map<string, Usage>) {
   const parts = { kubelet: kubeletProcessUsage(), pods: readCgroupUsage(cgroup) };
   const startTime = iso(performance.timeOrigin);
   return Object.entries(parts).flatMap(([name, usage]) =>
-    usage ? [{ name, startTime, ...usageStats(name, usage, samples, name === "pods" ? pressure(context, cgroup) : {}) }] : [],
+    usage
+      ? [
+          {
+            name,
+            startTime,
+            ...usageStats(name, usage, samples, name === "pods" ? pressure(context, cgroup) : {}),
+          },
+        ]
+      : [],
   );
 }
 
-export async function summary(context: PodContext, pods: readonly coreV1.Pod[], nodeName: string): Promise<unknown> {
-  const [containers, images] = await Promise.all([containerUsages(context), context.cri.image.imageFsInfo({})]);
+export async function summary(
+  context: PodContext,
+  pods: readonly coreV1.Pod[],
+  nodeName: string,
+): Promise<unknown> {
+  const [containers, images] = await Promise.all([
+    containerUsages(context),
+    context.cri.image.imageFsInfo({}),
+  ]);
   const samples = new Map<string, Usage>();
   const imageFs = images.imageFilesystems[0];
   const stats = {
     node: {
       nodeName,
-      startTime: iso(Date.now() - Number(readFileSync("/proc/uptime", "utf8").split(" ")[0]) * 1000),
+      startTime: iso(
+        Date.now() - Number(readFileSync("/proc/uptime", "utf8").split(" ")[0]) * 1000,
+      ),
       systemContainers: systemContainers(context, samples),
       ...usageStats("node", nodeUsage(), samples, pressure(context, "/")),
       network: nodeNetwork(),
@@ -133,11 +187,18 @@ export async function summary(context: PodContext, pods: readonly coreV1.Pod[], 
           ? {
               imageFs: {
                 ...diskOf(imageFs.fsId.mountpoint),
-                ...used({ bytes: Number(imageFs.usedBytes?.value ?? 0n), inodes: Number(imageFs.inodesUsed?.value ?? 0n) }),
+                ...used({
+                  bytes: Number(imageFs.usedBytes?.value ?? 0n),
+                  inodes: Number(imageFs.inodesUsed?.value ?? 0n),
+                }),
               },
             }
           : {}),
-        containerFs: diskOf(images.containerFilesystems[0]?.fsId?.mountpoint || imageFs?.fsId?.mountpoint || context.node.rootDir),
+        containerFs: diskOf(
+          images.containerFilesystems[0]?.fsId?.mountpoint ||
+            imageFs?.fsId?.mountpoint ||
+            context.node.rootDir,
+        ),
       },
       rlimit: rlimitStats(),
       cpus: availableParallelism(),
@@ -155,7 +216,9 @@ export async function summary(context: PodContext, pods: readonly coreV1.Pod[], 
 
 /** Returns the machine's PID limit and process count. */
 export function rlimitStats(): { time: string; maxpid: number; curproc: number } {
-  const limits = ["pid_max", "threads-max"].map((name) => Number(readFileSync(`/proc/sys/kernel/${name}`, "utf8")));
+  const limits = ["pid_max", "threads-max"].map((name) =>
+    Number(readFileSync(`/proc/sys/kernel/${name}`, "utf8")),
+  );
   const running = readFileSync("/proc/loadavg", "utf8").split(" ")[3]!.split("/")[1];
   return { time: iso(Date.now()), maxpid: Math.min(...limits), curproc: Number(running) };
 }

@@ -53,11 +53,16 @@ const stallOf = (data: PsiData | undefined) => ({
   avg300: data?.Avg300 ?? 0,
 });
 
-const stallsOf = (psi: PsiStats | undefined): Stalls | undefined => psi && { full: stallOf(psi.Full), some: stallOf(psi.Some) };
+const stallsOf = (psi: PsiStats | undefined): Stalls | undefined =>
+  psi && { full: stallOf(psi.Full), some: stallOf(psi.Some) };
 
 /** Returns the CRI stats of running containers, for one pod or all. */
-export async function containerUsages(context: PodContext, podUid?: string): Promise<ContainerUsage[]> {
-  const filter = podUid === undefined ? {} : { filter: { labelSelector: { [POD_UID_LABEL]: podUid } } };
+export async function containerUsages(
+  context: PodContext,
+  podUid?: string,
+): Promise<ContainerUsage[]> {
+  const filter =
+    podUid === undefined ? {} : { filter: { labelSelector: { [POD_UID_LABEL]: podUid } } };
   const { stats } = await context.cri.runtime.listContainerStats(filter).catch((error: unknown) => {
     if (isUnimplemented(error)) return { stats: [] };
     throw error;
@@ -87,9 +92,22 @@ export async function containerUsages(context: PodContext, podUid?: string): Pro
       pageFaults: Number(s.memory?.pageFaults?.value ?? 0n),
       majorPageFaults: Number(s.memory?.majorPageFaults?.value ?? 0n),
       time: nanosToMillis(s.cpu?.timestamp ?? 0n) || Date.now(),
-      ...(s.cpu?.psi ? { pressure: { cpu: stallsOf(s.cpu.psi), memory: stallsOf(s.memory?.psi), io: stallsOf(s.io?.psi) } } : {}),
+      ...(s.cpu?.psi
+        ? {
+            pressure: {
+              cpu: stallsOf(s.cpu.psi),
+              memory: stallsOf(s.memory?.psi),
+              io: stallsOf(s.io?.psi),
+            },
+          }
+        : {}),
       ...(s.writableLayer?.usedBytes
-        ? { rootfs: { bytes: Number(s.writableLayer.usedBytes.value), inodes: Number(s.writableLayer.inodesUsed?.value ?? 0n) } }
+        ? {
+            rootfs: {
+              bytes: Number(s.writableLayer.usedBytes.value),
+              inodes: Number(s.writableLayer.inodesUsed?.value ?? 0n),
+            },
+          }
         : {}),
     });
   }
@@ -100,14 +118,19 @@ const CLOCK_TICKS = 100;
 
 /** Returns the CPU and memory usage of the whole machine. */
 export function nodeUsage(): Usage {
-  const [, user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0] = readFileSync("/proc/stat", "utf8")
+  const [, user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0] = readFileSync(
+    "/proc/stat",
+    "utf8",
+  )
     .split("\n")[0]!
     .split(/\s+/)
     .map(Number);
   const info = readFileSync("/proc/meminfo", "utf8");
-  const kb = (name: string) => Number(new RegExp(`^${name}:\\s+(\\d+) kB`, "m").exec(info)?.[1] ?? 0) * 1024;
+  const kb = (name: string) =>
+    Number(new RegExp(`^${name}:\\s+(\\d+) kB`, "m").exec(info)?.[1] ?? 0) * 1024;
   const counters = readFileSync("/proc/vmstat", "utf8");
-  const counted = (name: string) => Number(new RegExp(`^${name} (\\d+)`, "m").exec(counters)?.[1] ?? 0);
+  const counted = (name: string) =>
+    Number(new RegExp(`^${name} (\\d+)`, "m").exec(counters)?.[1] ?? 0);
   const memory = kb("MemTotal") - kb("MemFree");
   return {
     cpu: (user + nice + system + irq + softirq) / CLOCK_TICKS,
@@ -138,7 +161,8 @@ export function kubeletProcessUsage(): Usage {
   };
 }
 
-export const podUsage = ({ node }: Pick<PodContext, "node">, pod: coreV1.Pod): Usage | undefined => readCgroupUsage(podCgroup(node, pod));
+export const podUsage = ({ node }: Pick<PodContext, "node">, pod: coreV1.Pod): Usage | undefined =>
+  readCgroupUsage(podCgroup(node, pod));
 
 /** Returns a cgroup's usage, or undefined if the cgroup does not exist. */
 export function readCgroupUsage(path: string): Usage | undefined {
@@ -151,7 +175,10 @@ export function readCgroupUsage(path: string): Usage | undefined {
     rss: Number(usage.rss),
     swap: Number(usage.swap),
     cache: Number(usage.cache),
-    available: usage.memoryLimit === undefined ? undefined : Math.max(0, Number(usage.memoryLimit - usage.workingSet)),
+    available:
+      usage.memoryLimit === undefined
+        ? undefined
+        : Math.max(0, Number(usage.memoryLimit - usage.workingSet)),
     pageFaults: Number(usage.pageFaults),
     majorPageFaults: Number(usage.majorPageFaults),
     processes: Number(usage.processes),

@@ -1,5 +1,5 @@
-// An in-memory API server with the extras that a kubelet needs: strategic merge patches, service account tokens, access
-// reviews and grace periods.
+// An in-memory API server with the extras that a kubelet needs: strategic merge patches, service
+// account tokens, access reviews and grace periods.
 import type * as authenticationV1 from "../../api/gen/authentication/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { applyStrategicMergePatch } from "../../api/patch/strategic.ts";
@@ -18,7 +18,11 @@ export class KubeletTestApi extends MemoryApi {
   /** The lifetime of issued tokens. */
   tokenSeconds = 3600;
 
-  override async patch<T>(target: Target & { name: string }, type: PatchType, patch: unknown): Promise<T> {
+  override async patch<T>(
+    target: Target & { name: string },
+    type: PatchType,
+    patch: unknown,
+  ): Promise<T> {
     const schema = schemas[target.resource];
     if (type !== "strategic" || !schema) return super.patch(target, type, patch);
     const present = await this.get<KubeObject>(target);
@@ -29,9 +33,16 @@ export class KubeletTestApi extends MemoryApi {
     if (target.subresource === "token") {
       const request = object as authenticationV1.TokenRequest;
       const expires = new Date(Date.now() + this.tokenSeconds * 1000).toISOString();
-      return { ...request, status: { token: `token-${++this.tokens}-for-${target.name}`, expirationTimestamp: expires } } as T;
+      return {
+        ...request,
+        status: {
+          token: `token-${++this.tokens}-for-${target.name}`,
+          expirationTimestamp: expires,
+        },
+      } as T;
     }
-    if (target.resource === "subjectaccessreviews") return { ...object, status: { allowed: false } } as T;
+    if (target.resource === "subjectaccessreviews")
+      return { ...object, status: { allowed: false } } as T;
     return super.create(target, object);
   }
 }

@@ -1,5 +1,13 @@
 // A private containerd for tests. Its root, state, socket, bridge and CIDR are removed on disposal.
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { removeCgroup } from "../../platform/linux/cgroup.ts";
@@ -37,10 +45,16 @@ async function run(cmd: string[], input?: Buffer): Promise<void> {
   if (code !== 0) throw new Error(`${cmd.join(" ")} ended with ${code}: ${err}`);
 }
 
-/** @param hostPorts enables host ports, at the cost of one more CNI plugin call per sandbox start and stop */
-export async function startContainerd({ hostPorts = true } = {}): Promise<TestRuntime & { pid: number }> {
+/**
+ * @param hostPorts enables host ports, at the cost of one more CNI plugin call per sandbox start
+ *   and stop
+ */
+export async function startContainerd({
+  hostPorts = true,
+} = {}): Promise<TestRuntime & { pid: number }> {
   const dir = mkdtempSync(join(tmpdir(), "kl-"));
-  // The root user of a pod's user namespace must be able to traverse this directory to reach the OCI bundles.
+  // The root user of a pod's user namespace must be able to traverse this directory to reach the
+  // OCI bundles.
   chmodSync(dir, 0o711);
   const id = crypto.getRandomValues(new Uint8Array(4)).toHex();
   const socket = join(dir, "c.sock");
@@ -71,7 +85,10 @@ export async function startContainerd({ hostPorts = true } = {}): Promise<TestRu
     }),
   );
   const logFile = join(dir, "containerd.log");
-  const daemon = Bun.spawn(["containerd", "-c", join(dir, "config.toml")], { stdout: Bun.file(logFile), stderr: Bun.file(logFile) });
+  const daemon = Bun.spawn(["containerd", "-c", join(dir, "config.toml")], {
+    stdout: Bun.file(logFile),
+    stderr: Bun.file(logFile),
+  });
   const ctr = ["ctr", "-a", socket, "-n", "k8s.io"];
   const cgroupRoot = `/kubun-test-${id}`;
 
@@ -85,9 +102,13 @@ export async function startContainerd({ hostPorts = true } = {}): Promise<TestRu
   };
   try {
     const details = (): string => readFileSync(logFile, "utf8");
-    await until("containerd to listen", () => existsSync(socket) || daemon.exitCode !== null, { details });
+    await until("containerd to listen", () => existsSync(socket) || daemon.exitCode !== null, {
+      details,
+    });
     if (daemon.exitCode !== null) throw new Error(`containerd did not start: ${details()}`);
-    const pause = await busyboxArchive(["kubun.dev/pause:test"], { Entrypoint: ["/bin/busybox", "sleep", "2147483647"] });
+    const pause = await busyboxArchive(["kubun.dev/pause:test"], {
+      Entrypoint: ["/bin/busybox", "sleep", "2147483647"],
+    });
     await run([...ctr, "images", "import", "-"], pause);
     await run([...ctr, "images", "import", "-"], await busyboxArchive(["kubun.test/busybox:1"]));
   } catch (error) {

@@ -1,4 +1,5 @@
-// A test DRA driver that serves its registration and plugin sockets in the kubelet's root directory.
+// A test DRA driver that serves its registration and plugin sockets in the kubelet's root
+// directory.
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { DRAPlugin } from "../../rpc/gen/kubelet/dra_pb.ts";
@@ -16,10 +17,16 @@ export interface TestDriver {
   stop(): Promise<void>;
 }
 
-/** Starts a driver that prepares one CDI device per ResourceClaim, named "gpu.example.com/device=NAME". */
+/**
+ * Starts a driver that prepares one CDI device per ResourceClaim, named
+ * "gpu.example.com/device=NAME".
+ */
 export async function testDriver(rootDir: string): Promise<TestDriver> {
   const directory = join(rootDir, "plugins", DRIVER);
-  const [own, registration] = [join(directory, "dra.sock"), join(registryDir(rootDir), `${DRIVER}-reg.sock`)];
+  const [own, registration] = [
+    join(directory, "dra.sock"),
+    join(registryDir(rootDir), `${DRIVER}-reg.sock`),
+  ];
   for (const dir of [directory, registryDir(rootDir)]) mkdirSync(dir, { recursive: true });
   const calls: string[] = [];
   const driver: TestDriver = {
@@ -36,7 +43,18 @@ export async function testDriver(rootDir: string): Promise<TestDriver> {
         claims.map(({ uid, name }) => {
           if (driver.prepareError) return [uid, { error: driver.prepareError }];
           calls.push(`prepare ${name}`);
-          return [uid, { devices: [{ poolName: "n", deviceName: `dev-${name}`, cdiDeviceIds: [`${DRIVER}/device=${name}`] }] }];
+          return [
+            uid,
+            {
+              devices: [
+                {
+                  poolName: "n",
+                  deviceName: `dev-${name}`,
+                  cdiDeviceIds: [`${DRIVER}/device=${name}`],
+                },
+              ],
+            },
+          ];
         }),
       ),
     }),
@@ -50,7 +68,12 @@ export async function testDriver(rootDir: string): Promise<TestDriver> {
     }),
   });
   const info = service(Registration, {
-    getInfo: () => ({ type: "DRAPlugin", name: DRIVER, endpoint: own, supportedVersions: ["v1.DRAPlugin"] }),
+    getInfo: () => ({
+      type: "DRAPlugin",
+      name: DRIVER,
+      endpoint: own,
+      supportedVersions: ["v1.DRAPlugin"],
+    }),
     notifyRegistrationStatus: () => ({}),
   });
   const listeners = [

@@ -3,11 +3,14 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { pack } from "tar-stream";
 
-async function tar(files: { name: string; data?: Buffer | string; mode?: number; link?: string }[]): Promise<Buffer> {
+async function tar(
+  files: { name: string; data?: Buffer | string; mode?: number; link?: string }[],
+): Promise<Buffer> {
   const archive = pack();
   for (const f of files) {
     if (f.link !== undefined) archive.entry({ name: f.name, type: "symlink", linkname: f.link });
-    else if (f.name.endsWith("/")) archive.entry({ name: f.name, type: "directory", mode: f.mode ?? 0o755 });
+    else if (f.name.endsWith("/"))
+      archive.entry({ name: f.name, type: "directory", mode: f.mode ?? 0o755 });
     else archive.entry({ name: f.name, mode: f.mode ?? 0o644 }, f.data as Buffer);
   }
   archive.finalize();
@@ -22,9 +25,15 @@ const applets =
   );
 
 /** Builds a busybox image with the given tags, in the `docker save` archive format. */
-export async function busyboxArchive(tags: string[], config: Record<string, unknown> = {}): Promise<Buffer> {
+export async function busyboxArchive(
+  tags: string[],
+  config: Record<string, unknown> = {},
+): Promise<Buffer> {
   const layer = await tar([
-    ...["bin/", "tmp/", "etc/", "proc/", "sys/", "dev/", "var/"].map((name) => ({ name, mode: name === "tmp/" ? 0o1777 : 0o755 })),
+    ...["bin/", "tmp/", "etc/", "proc/", "sys/", "dev/", "var/"].map((name) => ({
+      name,
+      mode: name === "tmp/" ? 0o1777 : 0o755,
+    })),
     { name: "bin/busybox", data: readFileSync("/bin/busybox"), mode: 0o755 },
     ...applets.map((a) => ({ name: `bin/${a}`, link: "busybox" })),
     { name: "etc/passwd", data: "root:x:0:0:root:/:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n" },
@@ -40,7 +49,12 @@ export async function busyboxArchive(tags: string[], config: Record<string, unkn
   });
   const id = createHash("sha256").update(image).digest("hex");
   return tar([
-    { name: "manifest.json", data: JSON.stringify([{ Config: `${id}.json`, RepoTags: tags, Layers: [`${digest}/layer.tar`] }]) },
+    {
+      name: "manifest.json",
+      data: JSON.stringify([
+        { Config: `${id}.json`, RepoTags: tags, Layers: [`${digest}/layer.tar`] },
+      ]),
+    },
     { name: `${id}.json`, data: image },
     { name: `${digest}/`, mode: 0o755 },
     { name: `${digest}/layer.tar`, data: layer },

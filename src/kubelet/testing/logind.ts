@@ -25,7 +25,10 @@ export class TestLogind implements AsyncDisposable {
     const config = `<busconfig><type>system</type><listen>unix:path=${this.socket}</listen><auth>EXTERNAL</auth>
       <policy context="default"><allow own="*"/><allow send_destination="*"/><allow eavesdrop="true"/><allow user="*"/></policy></busconfig>`;
     writeFileSync(join(this.#dir, "bus.conf"), config);
-    this.#daemon = Bun.spawn(["dbus-daemon", "--nofork", `--config-file=${this.#dir}/bus.conf`], { stdout: "ignore", stderr: "inherit" });
+    this.#daemon = Bun.spawn(["dbus-daemon", "--nofork", `--config-file=${this.#dir}/bus.conf`], {
+      stdout: "ignore",
+      stderr: "inherit",
+    });
     this.#timer = every(realClock, 2, () => this.#answer());
   }
 
@@ -37,7 +40,12 @@ export class TestLogind implements AsyncDisposable {
     const logind = new TestLogind();
     await until("the message bus listens", () => existsSync(logind.socket));
     const bus = await Bus.connect(logind.socket);
-    const own = { destination: "org.freedesktop.DBus", path: "/org/freedesktop/DBus", interface: "org.freedesktop.DBus", signature: "su" };
+    const own = {
+      destination: "org.freedesktop.DBus",
+      path: "/org/freedesktop/DBus",
+      interface: "org.freedesktop.DBus",
+      signature: "su",
+    };
     for (const name of ["org.freedesktop.login1", "org.freedesktop.systemd1"])
       await bus.call({ ...own, member: "RequestName", arguments: [name, 0] });
     logind.#bus = bus;
@@ -61,7 +69,12 @@ export class TestLogind implements AsyncDisposable {
     } else if (member === "KillUnit") {
       this.maxDelaySeconds = this.maxDelayAfterReload ?? this.maxDelaySeconds;
       this.#bus!.send(reply);
-    } else this.#bus!.send({ ...reply, signature: "v", arguments: [BigInt(this.maxDelaySeconds) * 1_000_000n] });
+    } else
+      this.#bus!.send({
+        ...reply,
+        signature: "v",
+        arguments: [BigInt(this.maxDelaySeconds) * 1_000_000n],
+      });
   }
 
   /** The number of inhibitor locks held. */
@@ -76,7 +89,12 @@ export class TestLogind implements AsyncDisposable {
 
   /** Emits PrepareForShutdown. */
   emitPrepareForShutdown(isShuttingDown: boolean): void {
-    const signal = { path: "/org/freedesktop/login1", interface: MANAGER, member: "PrepareForShutdown", signature: "b" };
+    const signal = {
+      path: "/org/freedesktop/login1",
+      interface: MANAGER,
+      member: "PrepareForShutdown",
+      signature: "b",
+    };
     this.#bus!.send({ type: "signal", ...signal, arguments: [isShuttingDown] });
   }
 

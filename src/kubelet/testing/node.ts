@@ -42,13 +42,18 @@ export class TestNode implements AsyncDisposable {
     mkdirSync(this.manifests);
   }
 
-  static async start(runtime: TestRuntime, options: Partial<KubeletOptions> = {}): Promise<TestNode> {
+  static async start(
+    runtime: TestRuntime,
+    options: Partial<KubeletOptions> = {},
+  ): Promise<TestNode> {
     const node = new TestNode(runtime, testPki(), options);
     await node.restart();
     return node;
   }
 
-  /** Stops the current kubelet, if any, and starts a new kubelet. This simulates a process restart. */
+  /**
+   * Stops the current kubelet, if any, and starts a new kubelet. This simulates a process restart.
+   */
   async restart(): Promise<void> {
     await this.kubelet?.stop();
     this.kubelet = new Kubelet({
@@ -60,7 +65,11 @@ export class TestNode implements AsyncDisposable {
       cgroupRoot: this.#runtime.cgroupRoot,
       clusterDNS: ["10.96.0.10"],
       clusterDomain: "cluster.local",
-      serving: { host: "127.0.0.1", port: 0, tls: { ...this.#pki.issue("n1"), clientCa: this.#pki.ca } },
+      serving: {
+        host: "127.0.0.1",
+        port: 0,
+        tls: { ...this.#pki.issue("n1"), clientCa: this.#pki.ca },
+      },
       staticPodPath: this.manifests,
       allowedUnsafeSysctls: ["net.ipv4.conf.eth0.*"],
       // No disk thresholds, because the test machine's disk may be nearly full.
@@ -98,8 +107,13 @@ export class TestNode implements AsyncDisposable {
   }
 
   secret(name: string, data: Record<string, string>): Promise<unknown> {
-    const encoded = Object.fromEntries(Object.entries(data).map(([k, v]) => [k, Buffer.from(v).toString("base64")]));
-    return this.api.create({ ...secrets, namespace: NAMESPACE }, { metadata: { name }, data: encoded });
+    const encoded = Object.fromEntries(
+      Object.entries(data).map(([k, v]) => [k, Buffer.from(v).toString("base64")]),
+    );
+    return this.api.create(
+      { ...secrets, namespace: NAMESPACE },
+      { metadata: { name }, data: encoded },
+    );
   }
 
   /** Creates a pod that is bound to this node and whose container runs a shell script. */
@@ -153,11 +167,17 @@ export class TestNode implements AsyncDisposable {
   }
 
   waitForReady(name: string): Promise<coreV1.Pod> {
-    return this.until(name, "is ready", (p) => p.status?.conditions?.some((c) => c.type === "Ready" && c.status === "True"));
+    return this.until(name, "is ready", (p) =>
+      p.status?.conditions?.some((c) => c.type === "Ready" && c.status === "True"),
+    );
   }
 
   waitForCompletion(name: string): Promise<coreV1.Pod> {
-    return this.until(name, "has ended", (p) => p.status?.phase === "Succeeded" || p.status?.phase === "Failed");
+    return this.until(
+      name,
+      "has ended",
+      (p) => p.status?.phase === "Succeeded" || p.status?.phase === "Failed",
+    );
   }
 
   async delete(name: string): Promise<void> {
@@ -184,9 +204,13 @@ export class TestNode implements AsyncDisposable {
   /** The events about a pod, as "Reason: message". */
   async events(name: string): Promise<string[]> {
     const list = await this.api.list<coreV1.Event>(coreEvents);
-    return list.items.filter((e) => e.involvedObject.name === name).map((e) => `${e.reason}: ${e.message}`);
+    return list.items
+      .filter((e) => e.involvedObject.name === name)
+      .map((e) => `${e.reason}: ${e.message}`);
   }
 }
 
 export const container = (pod: coreV1.Pod, name = "c"): coreV1.ContainerStatus =>
-  [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])].find((s) => s.name === name)!;
+  [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])].find(
+    (s) => s.name === name,
+  )!;

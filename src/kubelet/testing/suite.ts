@@ -13,7 +13,11 @@ import { serverTests } from "./suite/server.ts";
 import { volumeTests } from "./suite/volumes.ts";
 
 /** Defines the suite for one runtime. */
-export function kubeletSuite(name: string, needs: readonly Need[], start: () => Promise<TestRuntime>): void {
+export function kubeletSuite(
+  name: string,
+  needs: readonly Need[],
+  start: () => Promise<TestRuntime>,
+): void {
   describe.skipIf(lacks(...needs))(`a kubelet on ${name}`, () => tests(name, start));
 }
 
@@ -31,8 +35,14 @@ function tests(name: string, start: () => Promise<TestRuntime>): void {
 
   test("registers a node that is Ready, with a lease", async () => {
     const { status, metadata } = await node.node();
-    expect(status?.conditions?.find((c) => c.type === "Ready")).toMatchObject({ status: "True", reason: "KubeletReady" });
-    expect(metadata.labels).toMatchObject({ "kubernetes.io/hostname": "n1", "kubernetes.io/os": "linux" });
+    expect(status?.conditions?.find((c) => c.type === "Ready")).toMatchObject({
+      status: "True",
+      reason: "KubeletReady",
+    });
+    expect(metadata.labels).toMatchObject({
+      "kubernetes.io/hostname": "n1",
+      "kubernetes.io/os": "linux",
+    });
     expect(status?.nodeInfo?.containerRuntimeVersion).toStartWith(`${name}://`);
     expect(status?.capacity).toMatchObject({ pods: "110" });
     const lease = await until("a lease", () =>

@@ -1,4 +1,5 @@
-// The CPU, memory and topology managers. Assigns CPUs and NUMA nodes at admission, and enforces them with cpusets.
+// The CPU, memory and topology managers. Assigns CPUs and NUMA nodes at admission, and enforces
+// them with cpusets.
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
@@ -7,12 +8,21 @@ import { type Clock, every, type Timer, UNREF } from "../../platform/time/clock.
 import { isLive } from "../../pod/runtime-pod.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
 import type { Pleg } from "../cri/pleg.ts";
-import { type AssignableResources, assign, type ContainerAssignment, type PodAssignment, TopologyAdmissionError } from "./assign.ts";
+import {
+  type AssignableResources,
+  assign,
+  type ContainerAssignment,
+  type PodAssignment,
+  TopologyAdmissionError,
+} from "./assign.ts";
 import { ASSIGNMENTS_FILE } from "./checkpoint.ts";
 import { machineCpus, machineMemory, type NumaAmounts } from "./machine.ts";
 import { assignableResources, type ReservationSettings } from "./supply.ts";
 
-/** A lower bound for cpuManagerReconcilePeriod, in milliseconds, because kubeadm's configuration files set the period to 0s. */
+/**
+ * A lower bound for cpuManagerReconcilePeriod, in milliseconds, because kubeadm's configuration
+ * files set the period to 0s.
+ */
 const MIN_RECONCILE_PERIOD = 1000;
 const cpuOptions = ["full-pcpus-only", "strict-cpu-reservation"];
 
@@ -39,15 +49,22 @@ export class TopologyManager {
   #reconciling = Promise.resolve();
   #timer: Timer | undefined;
 
-  /** Throws a UsageError if the settings conflict with each other or with the machine's CPUs and memory. */
+  /**
+   * Throws a UsageError if the settings conflict with each other or with the machine's CPUs and
+   * memory.
+   */
   constructor(options: TopologyOptions) {
     this.#o = options;
     this.#file = join(options.rootDir, ASSIGNMENTS_FILE);
     this.assignable = assignableResources(machineCpus(), machineMemory(), options);
-    this.#assigned = new Map(Object.entries(readJson<Record<string, PodAssignment>>(this.#file) ?? {}));
+    this.#assigned = new Map(
+      Object.entries(readJson<Record<string, PodAssignment>>(this.#file) ?? {}),
+    );
     for (const [name, isOn] of Object.entries(options.cpuManagerPolicyOptions))
       if (isOn && !cpuOptions.includes(name))
-        options.log.warn(`Ignoring unsupported CPU manager policy option ${name}; supported options are ${cpuOptions.join(" and ")}`);
+        options.log.warn(
+          `Ignoring unsupported CPU manager policy option ${name}; supported options are ${cpuOptions.join(" and ")}`,
+        );
   }
 
   /** The policy that prevents resizing Guaranteed pods, as upstream's message names it. */
@@ -59,7 +76,12 @@ export class TopologyManager {
   /** Call this once the runtime's pods are known. */
   start(): void {
     if (this.#o.cpuManagerPolicy !== "static") return;
-    this.#timer = every(this.#o.clock, Math.max(MIN_RECONCILE_PERIOD, this.#o.cpuManagerReconcilePeriod), () => this.#reconcile(), UNREF);
+    this.#timer = every(
+      this.#o.clock,
+      Math.max(MIN_RECONCILE_PERIOD, this.#o.cpuManagerReconcilePeriod),
+      () => this.#reconcile(),
+      UNREF,
+    );
   }
 
   stop(): void {
@@ -78,14 +100,17 @@ export class TopologyManager {
       if (Object.keys(assignment).length > 0) this.#assigned.set(uid, assignment);
       return undefined;
     } catch (error) {
-      if (error instanceof TopologyAdmissionError) return { reason: error.reason, message: error.message };
+      if (error instanceof TopologyAdmissionError)
+        return { reason: error.reason, message: error.message };
       throw error;
     }
   }
 
   /** Whether any of a pod's containers has exclusive CPUs. */
   hasExclusiveCpus({ metadata }: coreV1.Pod): boolean {
-    return Object.values(this.#assigned.get(metadata.uid!) ?? {}).some(({ cpus }) => cpus.length > 0);
+    return Object.values(this.#assigned.get(metadata.uid!) ?? {}).some(
+      ({ cpus }) => cpus.length > 0,
+    );
   }
 
   /** Returns the NUMA nodes for a container's devices; empty for any. */
@@ -93,14 +118,21 @@ export class TopologyManager {
     return this.containerAssignment(metadata.uid!, container)?.deviceNodes ?? [];
   }
 
-  /** Returns a container's cpuset, after it is checkpointed and other containers have left its exclusive CPUs. */
-  async resourcesOf({ metadata }: coreV1.Pod, container: string): Promise<{ cpusetCpus: string; cpusetMems: string; cpuQuota?: bigint }> {
+  /**
+   * Returns a container's cpuset, after it is checkpointed and other containers have left its
+   * exclusive CPUs.
+   */
+  async resourcesOf(
+    { metadata }: coreV1.Pod,
+    container: string,
+  ): Promise<{ cpusetCpus: string; cpusetMems: string; cpuQuota?: bigint }> {
     const assigned = this.containerAssignment(metadata.uid!, container);
     const hasExclusiveCpus = assigned !== undefined && assigned.cpus.length > 0;
     if (assigned) writeDurable(this.#file, JSON.stringify(Object.fromEntries(this.#assigned)));
     if (hasExclusiveCpus) await this.#reconcile();
     return {
-      cpusetCpus: this.#o.cpuManagerPolicy === "static" ? this.#cpusOf(metadata.uid!, container) : "",
+      cpusetCpus:
+        this.#o.cpuManagerPolicy === "static" ? this.#cpusOf(metadata.uid!, container) : "",
       cpusetMems: assigned?.memoryNodes.join() ?? "",
       // The cpuset already limits the container, and an equal quota would sometimes throttle it.
       ...(hasExclusiveCpus ? { cpuQuota: -1n } : {}),
@@ -117,18 +149,28 @@ export class TopologyManager {
     if (exclusiveCpus?.length) return exclusiveCpus.join();
     const { cpus, reserved } = this.assignable;
     const taken = new Set(
-      [...this.#assigned.values()].flatMap((assignment) => Object.values(assignment).flatMap((assigned) => assigned.cpus)),
+      [...this.#assigned.values()].flatMap((assignment) =>
+        Object.values(assignment).flatMap((assigned) => assigned.cpus),
+      ),
     );
     const shared = cpus.map(({ id }) => id).filter((id) => !taken.has(id));
     const unreserved = shared.filter((id) => !reserved.includes(id));
     // An empty cpuset would mean all CPUs.
-    return (this.#o.cpuManagerPolicyOptions["strict-cpu-reservation"] && unreserved.length > 0 ? unreserved : shared).join();
+    return (
+      this.#o.cpuManagerPolicyOptions["strict-cpu-reservation"] && unreserved.length > 0
+        ? unreserved
+        : shared
+    ).join();
   }
 
-  /** Releases the assignments of terminated pods. The checkpoint is not rewritten, because a restarted kubelet releases them again. */
+  /**
+   * Releases the assignments of terminated pods. The checkpoint is not rewritten, because a
+   * restarted kubelet releases them again.
+   */
   #release(): void {
     for (const uid of this.#assigned.keys())
-      if (!this.#o.isActive(uid) && !this.#o.pleg.get(uid).containers.some(isLive)) this.#assigned.delete(uid);
+      if (!this.#o.isActive(uid) && !this.#o.pleg.get(uid).containers.some(isLive))
+        this.#assigned.delete(uid);
   }
 
   /** Serialized, so that an older cpuset never overwrites a newer one. */
@@ -145,10 +187,16 @@ export class TopologyManager {
         const cpusetCpus = this.#cpusOf(uid, name);
         try {
           if (this.#appliedCpusets.get(id) !== cpusetCpus)
-            await this.#o.cri.runtime.updateContainerResources({ containerId: id, linux: { cpusetCpus } });
+            await this.#o.cri.runtime.updateContainerResources({
+              containerId: id,
+              linux: { cpusetCpus },
+            });
           applied.set(id, cpusetCpus);
         } catch (error) {
-          this.#o.log.warn("Failed to update the container's cpuset; will retry", { container: id, err: formatRpcError(error) });
+          this.#o.log.warn("Failed to update the container's cpuset; will retry", {
+            container: id,
+            err: formatRpcError(error),
+          });
         }
       }
     this.#appliedCpusets = applied;

@@ -5,10 +5,19 @@ import { toBytes } from "../../api/quantity.ts";
 import { isHugePages } from "../../api/validation/resource-names.ts";
 import { type NumaAmounts, parseCpus } from "./machine.ts";
 
-/** A policy option. Case is ignored, because upstream has both "static" and "Static". "", as in kubeadm's files, means the default. */
+/**
+ * A policy option. Case is ignored, because upstream has both "static" and "Static". "", as in
+ * kubeadm's files, means the default.
+ */
 function policy<const C extends string>(choices: readonly [C, ...C[]], help: string): Option<C> {
   const option = choice(choices, choices[0], help);
-  return { ...option, parse: (s) => option.parse(s === "" ? choices[0] : (choices.find((c) => c.toLowerCase() === s.toLowerCase()) ?? s)) };
+  return {
+    ...option,
+    parse: (s) =>
+      option.parse(
+        s === "" ? choices[0] : (choices.find((c) => c.toLowerCase() === s.toLowerCase()) ?? s),
+      ),
+  };
 }
 
 const reservedCpus: Option<readonly number[]> = {
@@ -27,7 +36,8 @@ const cpuOptions: Option<Readonly<Record<string, boolean>>> = {
     Object.fromEntries(
       (s === "" ? [] : s.split(",")).map((pair) => {
         const [, name, value] = /^([\w-]+)=(true|false)$/i.exec(pair.trim()) ?? [];
-        if (name === undefined) throw new Error("must be comma-separated option=true or option=false pairs");
+        if (name === undefined)
+          throw new Error("must be comma-separated option=true or option=false pairs");
         return [name, value!.toLowerCase() === "true"];
       }),
     ),
@@ -35,7 +45,9 @@ const cpuOptions: Option<Readonly<Record<string, boolean>>> = {
 };
 
 const mergeAmounts = (a: NumaAmounts, b: NumaAmounts): NumaAmounts =>
-  Object.fromEntries(Object.keys({ ...a, ...b }).map((resource) => [resource, { ...a[resource], ...b[resource] }]));
+  Object.fromEntries(
+    Object.keys({ ...a, ...b }).map((resource) => [resource, { ...a[resource], ...b[resource] }]),
+  );
 
 const reservedMemory: Option<NumaAmounts> = {
   placeholder: "NODE:RESOURCE=QUANTITY,…",
@@ -47,8 +59,10 @@ const reservedMemory: Option<NumaAmounts> = {
     for (const part of s === "" ? [] : s.split(/[;,]/)) {
       const [, named, resource, quantity] = /^(?:(\d+):)?([\w.-]+)=(.+)$/.exec(part.trim()) ?? [];
       node = named ?? node;
-      if (node === undefined || resource === undefined) throw new Error("must be like 0:memory=1Gi,hugepages-2Mi=4Mi;1:memory=2Gi");
-      if (resource !== "memory" && !isHugePages(resource)) throw new Error(`can reserve memory and huge pages, not ${resource}`);
+      if (node === undefined || resource === undefined)
+        throw new Error("must be like 0:memory=1Gi,hugepages-2Mi=4Mi;1:memory=2Gi");
+      if (resource !== "memory" && !isHugePages(resource))
+        throw new Error(`can reserve memory and huge pages, not ${resource}`);
       if (toBytes(quantity!) < 0) throw new Error(`${resource} must not be negative`);
       all = mergeAmounts(all, { [resource]: { [node]: toBytes(quantity!) } });
     }
@@ -64,7 +78,10 @@ export const topologyOptions = {
     "CPU manager policy; static gives exclusive CPUs to containers of Guaranteed pods that request whole CPUs",
   ),
   cpuManagerPolicyOptions: cpuOptions,
-  cpuManagerReconcilePeriod: duration(10_000, "interval at which the CPU manager updates the cpusets of containers"),
+  cpuManagerReconcilePeriod: duration(
+    10_000,
+    "interval at which the CPU manager updates the cpusets of containers",
+  ),
   memoryManagerPolicy: policy(
     ["None", "Static"],
     "memory manager policy; Static allocates the memory of Guaranteed pods from as few NUMA nodes as possible",
@@ -74,11 +91,16 @@ export const topologyOptions = {
     ["none", "best-effort", "restricted", "single-numa-node"],
     "topology manager policy: how strictly CPUs, memory and devices are aligned to the same NUMA nodes",
   ),
-  topologyManagerScope: policy(["container", "pod"], "whether the topology manager aligns resources per container or per pod"),
+  topologyManagerScope: policy(
+    ["container", "pod"],
+    "whether the topology manager aligns resources per container or per pod",
+  ),
 };
 
 export type TopologySettings = Settings<typeof topologyOptions>;
 
 /** Whether any CPU, memory or topology policy is enabled. */
 export const needsTopologyManager = (o: TopologySettings): boolean =>
-  o.cpuManagerPolicy === "static" || o.memoryManagerPolicy === "Static" || o.topologyManagerPolicy !== "none";
+  o.cpuManagerPolicy === "static" ||
+  o.memoryManagerPolicy === "Static" ||
+  o.topologyManagerPolicy !== "none";

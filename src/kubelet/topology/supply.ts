@@ -25,11 +25,18 @@ function reservedCpus(
   { reservedSystemCPUs: named, systemReserved, kubeReserved }: ReservationSettings,
 ): readonly number[] {
   const unknown = named.find((id) => !all.some((cpu) => cpu.id === id));
-  if (unknown !== undefined) throw new UsageError(`--reserved-cpus: this machine has no CPU ${unknown}`);
+  if (unknown !== undefined)
+    throw new UsageError(`--reserved-cpus: this machine has no CPU ${unknown}`);
   if (named.length > 0) return named;
-  const count = Math.ceil((resourceAmount("cpu", systemReserved.cpu ?? "0") + resourceAmount("cpu", kubeReserved.cpu ?? "0")) / 1000);
+  const count = Math.ceil(
+    (resourceAmount("cpu", systemReserved.cpu ?? "0") +
+      resourceAmount("cpu", kubeReserved.cpu ?? "0")) /
+      1000,
+  );
   if (count === 0)
-    throw new UsageError("--cpu-manager-policy=static needs --reserved-cpus, or cpu in --kube-reserved or --system-reserved");
+    throw new UsageError(
+      "--cpu-manager-policy=static needs --reserved-cpus, or cpu in --kube-reserved or --system-reserved",
+    );
   return takeByTopology(all, count);
 }
 
@@ -42,7 +49,9 @@ function memoryForPods(
   for (const [resource, byNode] of Object.entries(reservedMemory))
     for (const [node, bytes] of Object.entries(byNode))
       if (bytes > totalOnNodes(memory, resource, [Number(node)]))
-        throw new UsageError(`--reserved-memory: this machine has no NUMA node ${node} with ${text(bytes)} of ${resource}`);
+        throw new UsageError(
+          `--reserved-memory: this machine has no NUMA node ${node} with ${text(bytes)} of ${resource}`,
+        );
   const reserved = totalOnNodes(reservedMemory, "memory", nodes);
   if (reserved !== totalReservedMemory)
     throw new UsageError(
@@ -52,8 +61,15 @@ function memoryForPods(
   return addAmounts(memory, reservedMemory, -1);
 }
 
-/** Throws a UsageError if the settings conflict with each other or with the machine's CPUs and memory. */
-export function assignableResources(cpus: readonly Cpu[], memory: NumaAmounts, settings: ReservationSettings): AssignableResources {
+/**
+ * Throws a UsageError if the settings conflict with each other or with the machine's CPUs and
+ * memory.
+ */
+export function assignableResources(
+  cpus: readonly Cpu[],
+  memory: NumaAmounts,
+  settings: ReservationSettings,
+): AssignableResources {
   const nodes = Object.keys(memory.memory!).map(Number);
   const pinsMemory = settings.memoryManagerPolicy === "Static";
   if (nodes.length > MAX_NUMA_NODES && (pinsMemory || settings.topologyManagerPolicy !== "none"))

@@ -16,5 +16,7 @@ test.each(["-oremount", "a,b", "a b", ""])("%j is not an NFS server", async (ser
 });
 
 test.each(["ext4/../x", "ext4,xfs", "-V"])("%j is not a file system type", async (fsType) => {
-  await expect(localDevice.setUp({ path: join(dir, "device"), fsType }, place)).rejects.toThrow("invalid fsType");
+  await expect(localDevice.setUp({ path: join(dir, "device"), fsType }, place)).rejects.toThrow(
+    "invalid fsType",
+  );
 });

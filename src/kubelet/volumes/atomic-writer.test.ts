@@ -1,5 +1,14 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync, symlinkSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Payload, writeAtomically } from "./atomic-writer.ts";
@@ -21,7 +30,10 @@ test("each name is a link through ..data to the newest files", async () => {
   expect(await writeAtomically(dir, payload({ a: "1", "d/b": "2" }, 0o400))).toBe(true);
   expect(visible()).toEqual(["a", "d"]);
   expect(readlinkSync(join(dir, "a"))).toBe("..data/a");
-  expect([readFileSync(join(dir, "a"), "utf8"), readFileSync(join(dir, "d/b"), "utf8")]).toEqual(["1", "2"]);
+  expect([readFileSync(join(dir, "a"), "utf8"), readFileSync(join(dir, "d/b"), "utf8")]).toEqual([
+    "1",
+    "2",
+  ]);
   expect(statSync(join(dir, "a")).mode & 0o777).toBe(0o400);
 });
 

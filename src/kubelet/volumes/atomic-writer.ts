@@ -1,5 +1,6 @@
-// Updates a set of files atomically (upstream's pkg/volume/util/atomic_writer.go). The files are in a timestamped
-// directory, the symbolic link `..data` is swapped to it by rename, and each visible name links through `..data`.
+// Updates a set of files atomically (upstream's pkg/volume/util/atomic_writer.go). The files are in
+// a timestamped directory, the symbolic link `..data` is swapped to it by rename, and each visible
+// name links through `..data`.
 
 import { closeSync, fchmodSync, fchownSync, openSync, writeFileSync } from "node:fs";
 import { chown, lstat, readdir, readFile, readlink, rename, rm, symlink } from "node:fs/promises";
@@ -19,13 +20,19 @@ export interface FileContent {
 /** Files by relative path. */
 export type Payload = Map<string, FileContent>;
 
-/** The maximum total size of the files, in bytes. An object has at most 1 MiB, but `items` can name each key any number of times. */
+/**
+ * The maximum total size of the files, in bytes. An object has at most 1 MiB, but `items` can name
+ * each key any number of times.
+ */
 const MAX_PAYLOAD = 64 << 20;
 /** Milliseconds of writing before yielding to the event loop. */
 const TIME_SLICE = 4;
 
 const DATA_LINK = "..data";
-/** Matches valid targets of `..data`. In earlier releases, containers could write to these volumes and change the link. */
+/**
+ * Matches valid targets of `..data`. In earlier releases, containers could write to these volumes
+ * and change the link.
+ */
 const TIMESTAMPED_DIR = /^\.\.\d{4}(_\d\d){5}\.\d+$/;
 
 async function currentDataDir(dir: string): Promise<string | undefined> {
@@ -64,15 +71,17 @@ const timeName = (now: Date) =>
   `..${now.toISOString().replace(/[-:]/g, "_").replace(/T/, "_").replace(/\..*$/, "")}.${Math.floor(Math.random() * 1e9)}`;
 
 /**
- * Adds missing links and removes stale ones. Returns whether anything changed. Other entries are kept, because runtimes
- * create mount points here.
+ * Adds missing links and removes stale ones. Returns whether anything changed. Other entries are
+ * kept, because runtimes create mount points here.
  */
 async function syncVisibleLinks(dir: string, payload: Payload): Promise<boolean> {
   const topLevelNames = new Set([...payload.keys()].map((p) => p.split("/")[0]!));
   const present = await readdir(dir, { withFileTypes: true });
   const names = new Set(present.map((p) => p.name));
   const missing = [...topLevelNames].filter((t) => !names.has(t));
-  const stale = present.filter((p) => p.isSymbolicLink() && !p.name.startsWith("..") && !topLevelNames.has(p.name));
+  const stale = present.filter(
+    (p) => p.isSymbolicLink() && !p.name.startsWith("..") && !topLevelNames.has(p.name),
+  );
   await Promise.all([
     ...missing.map((t) => symlink(join(DATA_LINK, t), join(dir, t))),
     ...stale.map((p) => rm(join(dir, p.name), { force: true })),
@@ -85,7 +94,12 @@ export interface Ownership {
   fsGroup?: number;
 }
 
-async function writeInside(directory: PathHandle, [name, ...rest]: string[], content: FileContent, ownership: Ownership): Promise<void> {
+async function writeInside(
+  directory: PathHandle,
+  [name, ...rest]: string[],
+  content: FileContent,
+  ownership: Ownership,
+): Promise<void> {
   const { fsGroup } = ownership;
   if (rest.length > 0) {
     using child = directory.ensureDirectory(name!, 0o755);
@@ -95,7 +109,8 @@ async function writeInside(directory: PathHandle, [name, ...rest]: string[], con
   const fd = openSync(`${directory.path}/${name}`, "wx", content.mode);
   try {
     writeFileSync(fd, content.data);
-    if (content.uid !== undefined || fsGroup !== undefined) fchownSync(fd, content.uid ?? 0, fsGroup ?? 0);
+    if (content.uid !== undefined || fsGroup !== undefined)
+      fchownSync(fd, content.uid ?? 0, fsGroup ?? 0);
     fchmodSync(fd, fsGroup === undefined ? content.mode : content.mode | 0o040);
   } finally {
     closeSync(fd);
@@ -103,10 +118,14 @@ async function writeInside(directory: PathHandle, [name, ...rest]: string[], con
 }
 
 /**
- * Makes a directory contain exactly the payload. Returns false if it already does. Throws RangeError for an escaping
- * path or too much data.
+ * Makes a directory contain exactly the payload. Returns false if it already does. Throws
+ * RangeError for an escaping path or too much data.
  */
-export async function writeAtomically(dir: string, payload: Payload, ownership: Ownership = {}): Promise<boolean> {
+export async function writeAtomically(
+  dir: string,
+  payload: Payload,
+  ownership: Ownership = {},
+): Promise<boolean> {
   for (const path of payload.keys()) {
     const parts = path.split("/");
     if (path.startsWith("/") || parts.includes("..") || path.startsWith("..") || path === "")
@@ -116,8 +135,10 @@ export async function writeAtomically(dir: string, payload: Payload, ownership: 
     throw new RangeError(`the files of the volume exceed the limit of ${MAX_PAYLOAD >> 20} MiB`);
   using top = new PathHandle(dir);
   const before = await currentDataDir(dir);
-  // Sync the visible links even if the content is unchanged: a kubelet may have been killed right after it swapped `..data`.
-  if (before !== undefined && (await matchesPayload(join(dir, before), payload))) return await syncVisibleLinks(dir, payload);
+  // Sync the visible links even if the content is unchanged: a kubelet may have been killed right
+  // after it swapped `..data`.
+  if (before !== undefined && (await matchesPayload(join(dir, before), payload)))
+    return await syncVisibleLinks(dir, payload);
 
   const name = timeName(new Date());
   using root = top.ensureDirectory(name, ownership.fsGroup === undefined ? 0o755 : 0o2775);

@@ -6,10 +6,19 @@ import { localPathOf } from "../../api/rules/local-volumes.ts";
 import { pvcNameOf } from "../../api/rules/pod-references.ts";
 import { storageFinalizers } from "../../api/rules/well-known.ts";
 import { checkMountResponsive } from "../../platform/linux/remote-mounts.ts";
-import { type ClaimPlugin, type ResolvedClaim, VolumeError, type VolumeHost, type VolumeSources } from "./plugin.ts";
+import {
+  type ClaimPlugin,
+  type ResolvedClaim,
+  VolumeError,
+  type VolumeHost,
+  type VolumeSources,
+} from "./plugin.ts";
 
 /** The fields of a PersistentVolume's spec that are not volume sources. */
-type NonSourceField = Exclude<keyof coreV1.PersistentVolumeSpec, keyof coreV1.PersistentVolumeSource>;
+type NonSourceField = Exclude<
+  keyof coreV1.PersistentVolumeSpec,
+  keyof coreV1.PersistentVolumeSource
+>;
 
 const isDevice = (path: string) =>
   stat(path).then(
@@ -18,7 +27,10 @@ const isDevice = (path: string) =>
   );
 
 /** Converts a PersistentVolume to a pod volume source. */
-async function sourceOf(volume: coreV1.PersistentVolume, { localVolumesDir }: VolumeHost): Promise<VolumeSources> {
+async function sourceOf(
+  volume: coreV1.PersistentVolume,
+  { localVolumesDir }: VolumeHost,
+): Promise<VolumeSources> {
   const {
     accessModes: _accessModes,
     capacity: _capacity,
@@ -31,22 +43,33 @@ async function sourceOf(volume: coreV1.PersistentVolume, { localVolumesDir }: Vo
     volumeMode,
     local: recorded,
     ...source
-  }: coreV1.PersistentVolumeSource & Partial<Pick<coreV1.PersistentVolumeSpec, NonSourceField>> = volume.spec;
+  }: coreV1.PersistentVolumeSource &
+    Partial<Pick<coreV1.PersistentVolumeSpec, NonSourceField>> = volume.spec;
   const local = recorded && { ...recorded, path: localPathOf(volume, localVolumesDir)! };
   if (local) await checkMountResponsive(local.path);
-  if (local && volumeMode !== "Block" && (await isDevice(local.path))) return { localDevice: local };
+  if (local && volumeMode !== "Block" && (await isDevice(local.path)))
+    return { localDevice: local };
   // The path must exist: creating it would hide that the data is missing.
   return local
     ? { hostPath: { path: local.path, type: volumeMode === "Block" ? "BlockDevice" : "Directory" } }
     : (source as Omit<coreV1.Volume, "name">);
 }
 
-async function resolve(pod: coreV1.Pod, name: string, readOnly: boolean, host: VolumeHost): Promise<ResolvedClaim> {
+async function resolve(
+  pod: coreV1.Pod,
+  name: string,
+  readOnly: boolean,
+  host: VolumeHost,
+): Promise<ResolvedClaim> {
   const namespace = pod.metadata.namespace!;
   const description = `PVC ${namespace}/${name}`;
   const claim = await host.claim(namespace, name);
-  // A terminating PVC stays usable while it has the pvc-protection finalizer, so that its pods can start again after a reboot.
-  if (claim.metadata.deletionTimestamp && !claim.metadata.finalizers?.includes(storageFinalizers.persistentvolumeclaims))
+  // A terminating PVC stays usable while it has the pvc-protection finalizer, so that its pods can
+  // start again after a reboot.
+  if (
+    claim.metadata.deletionTimestamp &&
+    !claim.metadata.finalizers?.includes(storageFinalizers.persistentvolumeclaims)
+  )
     throw new VolumeError(`${description} is being deleted`);
   const { volumeName = "" } = claim.spec;
   const phase = claim.status?.phase ?? "";
@@ -55,14 +78,23 @@ async function resolve(pod: coreV1.Pod, name: string, readOnly: boolean, host: V
       `${description} has non-bound phase (${JSON.stringify(phase)}) or empty pvc.Spec.VolumeName (${JSON.stringify(volumeName)})`,
     );
   const volume = await host.persistentVolume(volumeName);
-  if (volume.spec.claimRef?.uid !== claim.metadata.uid) throw new VolumeError(`PV ${volumeName} is not bound to ${description}`);
+  if (volume.spec.claimRef?.uid !== claim.metadata.uid)
+    throw new VolumeError(`PV ${volumeName} is not bound to ${description}`);
   const isBlock = volume.spec.volumeMode === "Block";
   if (isBlock && !volume.spec.local && !volume.spec.csi)
     throw new VolumeError(`${description}: only local and CSI volumes can be block volumes`);
   const source = await sourceOf(volume, host);
   if (volume.spec.mountOptions?.length && source.hostPath)
-    throw new VolumeError(`${description}: mount options are not supported for a bind-mounted directory of the node`);
-  return { source, claim: name, volume, readOnly, fsGroup: volume.spec.local !== undefined && !isBlock && !readOnly };
+    throw new VolumeError(
+      `${description}: mount options are not supported for a bind-mounted directory of the node`,
+    );
+  return {
+    source,
+    claim: name,
+    volume,
+    readOnly,
+    fsGroup: volume.spec.local !== undefined && !isBlock && !readOnly,
+  };
 }
 
 export const persistentVolumeClaim: ClaimPlugin<"persistentVolumeClaim"> = {
@@ -78,7 +110,9 @@ export const ephemeral: ClaimPlugin<"ephemeral"> = {
     const name = pvcNameOf(pod, volume)!;
     const claim = await host.claim(pod.metadata.namespace!, name);
     if (!claim.metadata.ownerReferences?.some((o) => o.controller && o.uid === pod.metadata.uid))
-      throw new VolumeError(`PVC ${pod.metadata.namespace}/${name} was not created for pod ${pod.metadata.name} (pod is not owner)`);
+      throw new VolumeError(
+        `PVC ${pod.metadata.namespace}/${name} was not created for pod ${pod.metadata.name} (pod is not owner)`,
+      );
     return resolve(pod, name, false, host);
   },
 };

@@ -1,11 +1,21 @@
 // Classifies the errors of CSI calls.
 import { Code, RpcError } from "../../rpc/model/types.ts";
 
-const uncertainCodes: readonly Code[] = [Code.Canceled, Code.DeadlineExceeded, Code.Unavailable, Code.ResourceExhausted, Code.Aborted];
+const uncertainCodes: readonly Code[] = [
+  Code.Canceled,
+  Code.DeadlineExceeded,
+  Code.Unavailable,
+  Code.ResourceExhausted,
+  Code.Aborted,
+];
 const infeasible: readonly Code[] = [Code.InvalidArgument, Code.OutOfRange, Code.NotFound];
 
-/** Whether the operation definitely failed. After other errors, it may have succeeded or still be running. */
-export const isFinalError = (error: unknown): error is RpcError => error instanceof RpcError && !uncertainCodes.includes(error.code);
+/**
+ * Whether the operation definitely failed. After other errors, it may have succeeded or still be
+ * running.
+ */
+export const isFinalError = (error: unknown): error is RpcError =>
+  error instanceof RpcError && !uncertainCodes.includes(error.code);
 
 /** Whether retrying the same request cannot succeed. */
 export const isInfeasible = (error: RpcError): boolean => infeasible.includes(error.code);

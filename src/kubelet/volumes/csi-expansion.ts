@@ -10,11 +10,15 @@ type Status = coreV1.PersistentVolumeClaimStatus;
 
 const ERROR = "NodeResizeError";
 const resizeConditions = ["FileSystemResizePending", "Resizing", "ControllerResizeError", ERROR];
-/** The PVC resize statuses in which the node may expand the volume. Older external-resizers leave the status undefined. */
+/**
+ * The PVC resize statuses in which the node may expand the volume. Older external-resizers leave
+ * the status undefined.
+ */
 const nodeResizeStatuses = [undefined, "NodeResizePending", "NodeResizeInProgress"];
 
 const needsExpansion = (status: Status, size: string) =>
-  compareQuantity(size, status.capacity?.storage ?? size) > 0 && nodeResizeStatuses.includes(status.allocatedResourceStatuses?.storage);
+  compareQuantity(size, status.capacity?.storage ?? size) > 0 &&
+  nodeResizeStatuses.includes(status.allocatedResourceStatuses?.storage);
 
 const resizedStatus = ({ conditions = [] }: Status, storage: string) => ({
   capacity: { storage },
@@ -22,19 +26,34 @@ const resizedStatus = ({ conditions = [] }: Status, storage: string) => ({
   allocatedResourceStatuses: null,
 });
 
-function failedStatus({ spec, status: { conditions = [] } = {} }: coreV1.PersistentVolumeClaim, size: string, error: RpcError) {
+function failedStatus(
+  { spec, status: { conditions = [] } = {} }: coreV1.PersistentVolumeClaim,
+  size: string,
+  error: RpcError,
+) {
   const before = conditions.find((c) => c.type === ERROR);
-  // The user requested another size after the failure. The resizer acts on it only once this size is marked infeasible.
-  const isSuperseded = before !== undefined && compareQuantity(spec.resources?.requests?.storage ?? size, size) !== 0;
+  // The user requested another size after the failure. The resizer acts on it only once this size
+  // is marked infeasible.
+  const isSuperseded =
+    before !== undefined && compareQuantity(spec.resources?.requests?.storage ?? size, size) !== 0;
   const lastTransitionTime = before?.lastTransitionTime ?? timestamp(Date.now());
-  const condition = { type: ERROR, status: "True", lastTransitionTime, message: `failed to expand pvc with ${error.message}` };
+  const condition = {
+    type: ERROR,
+    status: "True",
+    lastTransitionTime,
+    message: `failed to expand pvc with ${error.message}`,
+  };
   return {
     conditions: [...conditions.filter((c) => c.type !== ERROR), condition],
-    ...((isInfeasible(error) || isSuperseded) && { allocatedResourceStatuses: { storage: "NodeResizeInfeasible" } }),
+    ...((isInfeasible(error) || isSuperseded) && {
+      allocatedResourceStatuses: { storage: "NodeResizeInfeasible" },
+    }),
   };
 }
 
-/** Calls `grow` if the PersistentVolume is larger than the PVC's status shows. Rethrows its errors. */
+/**
+ * Calls `grow` if the PersistentVolume is larger than the PVC's status shows. Rethrows its errors.
+ */
 export async function expandIfNeeded(
   { metadata, spec }: coreV1.PersistentVolume,
   host: VolumeHost,
@@ -42,12 +61,17 @@ export async function expandIfNeeded(
 ): Promise<void> {
   const ref = spec.claimRef;
   if (!ref?.name) return;
-  const [volume, claim] = await Promise.all([host.persistentVolume(metadata.name!), host.claim(ref.namespace!, ref.name)]);
+  const [volume, claim] = await Promise.all([
+    host.persistentVolume(metadata.name!),
+    host.claim(ref.namespace!, ref.name),
+  ]);
   const size = volume.spec.capacity?.storage ?? "0";
   const { status = {} } = claim;
   if (!needsExpansion(status, size)) return;
   if (status.allocatedResourceStatuses?.storage === "NodeResizePending")
-    await host.csi.patchClaimStatus(claim, { allocatedResourceStatuses: { storage: "NodeResizeInProgress" } });
+    await host.csi.patchClaimStatus(claim, {
+      allocatedResourceStatuses: { storage: "NodeResizeInProgress" },
+    });
   try {
     await grow(volume, size);
   } catch (error) {

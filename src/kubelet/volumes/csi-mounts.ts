@@ -17,11 +17,20 @@ import { expandIfNeeded } from "./csi-expansion.ts";
 import { attachmentName, inlineHandle, stagingDir, uniqueVolumeName } from "./csi-names.ts";
 import { capability, podInfo, supportsFsGroup } from "./csi-requests.ts";
 import { setVolumeOwnership } from "./ownership.ts";
-import { AttachLimitError, VolumeError, type VolumeHost, type VolumeSource, type VolumeTarget } from "./plugin.ts";
+import {
+  AttachLimitError,
+  VolumeError,
+  type VolumeHost,
+  type VolumeSource,
+  type VolumeTarget,
+} from "./plugin.ts";
 import { contextOptions, mountLabel } from "./selinux.ts";
 import { fileSystemUsage, type VolumeUsage } from "./usage.ts";
 
-/** Timeout of driver calls and of waiting for an attachment, in milliseconds (upstream's csiTimeout). */
+/**
+ * Timeout of driver calls and of waiting for an attachment, in milliseconds (upstream's
+ * csiTimeout).
+ */
 const TIMEOUT = 120_000;
 const ATTACH_PERIOD = 500;
 
@@ -41,13 +50,18 @@ interface CsiVolume {
 /** Serializes calls per volume. */
 const lock = new KeyedLock();
 
-async function resolveVolume(source: VolumeSource<"csi">, { pod, host, name, volume, readOnly }: VolumeTarget): Promise<CsiVolume> {
+async function resolveVolume(
+  source: VolumeSource<"csi">,
+  { pod, host, name, volume, readOnly }: VolumeTarget,
+): Promise<CsiVolume> {
   const persistent = volume?.spec.csi;
   const driver = host.csi.driver(source.driver);
   const driverObject = await host.csi.driverObject(source.driver);
   const mode = persistent ? "Persistent" : "Ephemeral";
   if (!persistent && !driverObject)
-    throw new VolumeError(`volume mode "Ephemeral" not supported by driver ${source.driver} (no CSIDriver object)`);
+    throw new VolumeError(
+      `volume mode "Ephemeral" not supported by driver ${source.driver} (no CSIDriver object)`,
+    );
   const modes = driverObject?.spec.volumeLifecycleModes ?? ["Persistent"];
   if (!modes.includes(mode))
     throw new VolumeError(
@@ -65,7 +79,14 @@ async function resolveVolume(source: VolumeSource<"csi">, { pod, host, name, vol
 }
 
 const stagingPath = (host: VolumeHost, driver: string, handle: string): string =>
-  join(host.csi.rootDir, "plugins", "kubernetes.io", "csi", stagingDir(driver, handle), "globalmount");
+  join(
+    host.csi.rootDir,
+    "plugins",
+    "kubernetes.io",
+    "csi",
+    stagingDir(driver, handle),
+    "globalmount",
+  );
 
 /** Waits for the VolumeAttachment, if the driver needs one, and returns its publish context. */
 async function waitForAttachment(
@@ -77,35 +98,53 @@ async function waitForAttachment(
   const metadata = async (): Promise<Record<string, string> | undefined> => {
     signal?.throwIfAborted();
     const attachment = await host.csi.attachment(name);
-    if (attachment?.metadata.deletionTimestamp) throw new VolumeError("volume attachment is being deleted");
+    if (attachment?.metadata.deletionTimestamp)
+      throw new VolumeError("volume attachment is being deleted");
     if (attachment?.status?.attached) return attachment.status.attachmentMetadata ?? {};
     const { message, errorCode } = attachment?.status?.attachError ?? {};
-    if (errorCode === Code.ResourceExhausted && driverObject?.spec.nodeAllocatableUpdatePeriodSeconds) {
+    if (
+      errorCode === Code.ResourceExhausted &&
+      driverObject?.spec.nodeAllocatableUpdatePeriodSeconds
+    ) {
       await host.csi.refreshVolumeLimit(driver.name);
       throw new AttachLimitError(message);
     }
     if (message) throw new VolumeError(message);
   };
-  const publishContext = await pollUntil(metadata, { interval: ATTACH_PERIOD, timeout: TIMEOUT, clock: host.csi.clock });
+  const publishContext = await pollUntil(metadata, {
+    interval: ATTACH_PERIOD,
+    timeout: TIMEOUT,
+    clock: host.csi.clock,
+  });
   if (!publishContext)
-    throw new VolumeError(`timed out waiting for external-attacher of ${driver.name} CSI driver to attach volume ${handle}`);
+    throw new VolumeError(
+      `timed out waiting for external-attacher of ${driver.name} CSI driver to attach volume ${handle}`,
+    );
   return publishContext;
 }
 
-async function secretOf(host: VolumeHost, ref: coreV1.SecretReference | undefined): Promise<Record<string, string>> {
+async function secretOf(
+  host: VolumeHost,
+  ref: coreV1.SecretReference | undefined,
+): Promise<Record<string, string>> {
   if (!ref?.name) return {};
   const { data = {} } = await host.csi.secret(ref.namespace ?? "", ref.name);
-  const text = (key: string, value: string) => utf8(Buffer.from(value, "base64"), `key ${key} of Secret ${ref.namespace}/${ref.name}`);
+  const text = (key: string, value: string) =>
+    utf8(Buffer.from(value, "base64"), `key ${key} of Secret ${ref.namespace}/${ref.name}`);
   return Object.fromEntries(Object.entries(data).map(([key, value]) => [key, text(key, value)]));
 }
 
 /** Returns the service account tokens that the driver requests, as one volume attribute. */
-async function tokens({ driverObject }: CsiVolume, { pod, host }: VolumeTarget): Promise<Record<string, string>> {
+async function tokens(
+  { driverObject }: CsiVolume,
+  { pod, host }: VolumeTarget,
+): Promise<Record<string, string>> {
   const requests = driverObject?.spec.tokenRequests ?? [];
   if (requests.length === 0) return {};
   const issued = await Promise.all(
     requests.map(
-      async ({ audience, expirationSeconds }) => [audience, await host.csi.token(pod, { audience, expirationSeconds })] as const,
+      async ({ audience, expirationSeconds }) =>
+        [audience, await host.csi.token(pod, { audience, expirationSeconds })] as const,
     ),
   );
   return { "csi.storage.k8s.io/serviceAccount.tokens": JSON.stringify(Object.fromEntries(issued)) };
@@ -121,13 +160,22 @@ const capabilityOf = ({ driver, volume, fsType, label }: CsiVolume, group: numbe
     supportsMultiWriter: driver.hasCapability("SINGLE_NODE_MULTI_WRITER"),
   });
 
-async function stage(csiVolume: CsiVolume, { pod, host }: VolumeTarget, publishContext: Record<string, string>): Promise<string> {
+async function stage(
+  csiVolume: CsiVolume,
+  { pod, host }: VolumeTarget,
+  publishContext: Record<string, string>,
+): Promise<string> {
   const { driver, handle, volume } = csiVolume;
   const path = stagingPath(host, driver.name, handle);
   await mkdir(path, { recursive: true, mode: 0o750 });
-  // Write vol_data.json even if the driver does not support staging, because the Node's volumesInUse is derived from these files.
+  // Write vol_data.json even if the driver does not support staging, because the Node's
+  // volumesInUse is derived from these files.
   const before = await loadVolumeData(path);
-  const data = { volumeHandle: handle, driverName: driver.name, seLinuxMountContext: csiVolume.label };
+  const data = {
+    volumeHandle: handle,
+    driverName: driver.name,
+    seLinuxMountContext: csiVolume.label,
+  };
   saveVolumeData(path, data);
   if (!before) host.csi.onVolumesInUseChanged();
   if (!driver.hasCapability("STAGE_UNSTAGE_VOLUME")) return "";
@@ -140,13 +188,17 @@ async function stage(csiVolume: CsiVolume, { pod, host }: VolumeTarget, publishC
     volumeContext: csiVolume.attributes,
   };
   await driver.node.nodeStageVolume(request, { timeout: TIMEOUT }).catch((error: unknown) => {
-    if (isFinalError(error) && (!before || before.vacant)) saveVolumeData(path, { ...data, vacant: "true" });
+    if (isFinalError(error) && (!before || before.vacant))
+      saveVolumeData(path, { ...data, vacant: "true" });
     throw error;
   });
   return path;
 }
 
-/** Returns the SELinux mount label. Throws if the volume is staged with a different label, because all its mounts must share one label. */
+/**
+ * Returns the SELinux mount label. Throws if the volume is staged with a different label, because
+ * all its mounts must share one label.
+ */
 async function labelOf(
   { driver, driverObject, handle, volume }: CsiVolume,
   { pod, name, host }: VolumeTarget,
@@ -161,7 +213,10 @@ async function labelOf(
   return label;
 }
 
-/** Records the mount as `vacant` (not mounted yet) before calling the driver, so that teardown also finds a partial mount. */
+/**
+ * Records the mount as `vacant` (not mounted yet) before calling the driver, so that teardown also
+ * finds a partial mount.
+ */
 async function recordMount(csiVolume: CsiVolume, target: VolumeTarget): Promise<VolumeData> {
   const { driver, handle, volume } = csiVolume;
   const { name, path, host } = target;
@@ -183,7 +238,12 @@ async function recordMount(csiVolume: CsiVolume, target: VolumeTarget): Promise<
   return data;
 }
 
-async function publish(csiVolume: CsiVolume, target: VolumeTarget, publishContext: Record<string, string>, staging: string): Promise<void> {
+async function publish(
+  csiVolume: CsiVolume,
+  target: VolumeTarget,
+  publishContext: Record<string, string>,
+  staging: string,
+): Promise<void> {
   const { driver, driverObject, handle, volume } = csiVolume;
   const { pod, path, host } = target;
   const accountTokens = await tokens(csiVolume, target);
@@ -224,7 +284,10 @@ async function mount(source: VolumeSource<"csi">, target: VolumeTarget): Promise
   return csiVolume;
 }
 
-/** Removes a target path and its data file. The driver should have removed the target, but not all drivers do. */
+/**
+ * Removes a target path and its data file. The driver should have removed the target, but not all
+ * drivers do.
+ */
 async function removeTarget(path: string): Promise<void> {
   const ignoreMissing = (error: NodeJS.ErrnoException) => {
     if (error.code !== "ENOENT") throw error;
@@ -242,7 +305,10 @@ async function unstage(host: VolumeHost, data: VolumeData): Promise<void> {
   if (!staged) return;
   const driver = host.csi.driver(data.driverName);
   if (!staged.vacant && driver.hasCapability("STAGE_UNSTAGE_VOLUME"))
-    await driver.node.nodeUnstageVolume({ volumeId: data.volumeHandle, stagingTargetPath: driver.pathFor(path) }, { timeout: TIMEOUT });
+    await driver.node.nodeUnstageVolume(
+      { volumeId: data.volumeHandle, stagingTargetPath: driver.pathFor(path) },
+      { timeout: TIMEOUT },
+    );
   await removeTarget(path);
   host.csi.onVolumesInUseChanged();
 }
@@ -253,9 +319,16 @@ export async function tearDown(path: string, host: VolumeHost): Promise<void> {
   await lock.run([uniqueVolumeName(data.driverName, data.volumeHandle)], async () => {
     if (!data.vacant) {
       const driver = host.csi.driver(data.driverName);
-      await driver.node.nodeUnpublishVolume({ volumeId: data.volumeHandle, targetPath: driver.pathFor(path) }, { timeout: TIMEOUT });
+      await driver.node.nodeUnpublishVolume(
+        { volumeId: data.volumeHandle, targetPath: driver.pathFor(path) },
+        { timeout: TIMEOUT },
+      );
     }
-    if (data.volumeLifecycleMode !== "Ephemeral" && !(await hasOtherMounts(host.csi.rootDir, data, path))) await unstage(host, data);
+    if (
+      data.volumeLifecycleMode !== "Ephemeral" &&
+      !(await hasOtherMounts(host.csi.rootDir, data, path))
+    )
+      await unstage(host, data);
     // Delete the data file last, because a retried teardown needs that file to identify the volume.
     await removeTarget(path);
   });
@@ -270,15 +343,22 @@ async function expand(csiVolume: CsiVolume, { path, host }: VolumeTarget): Promi
       volumeId: handle,
       volumePath: driver.pathFor(path),
       capacityRange: { requiredBytes: BigInt(toBytes(size)) },
-      stagingTargetPath: driver.hasCapability("STAGE_UNSTAGE_VOLUME") ? driver.pathFor(stagingPath(host, driver.name, handle)) : "",
+      stagingTargetPath: driver.hasCapability("STAGE_UNSTAGE_VOLUME")
+        ? driver.pathFor(stagingPath(host, driver.name, handle))
+        : "",
       volumeCapability: capabilityOf(csiVolume, undefined),
       secrets: await secretOf(host, spec.csi?.nodeExpandSecretRef),
     };
-    await lock.run([uniqueVolumeName(driver.name, handle)], () => driver.node.nodeExpandVolume(request, { timeout: TIMEOUT }));
+    await lock.run([uniqueVolumeName(driver.name, handle)], () =>
+      driver.node.nodeExpandVolume(request, { timeout: TIMEOUT }),
+    );
   });
 }
 
-/** The timeout of NodeGetVolumeStats, in milliseconds. It is short because the node's summary waits for every volume. */
+/**
+ * The timeout of NodeGetVolumeStats, in milliseconds. It is short because the node's summary waits
+ * for every volume.
+ */
 const STATS_TIMEOUT = 10_000;
 
 export async function usage(path: string, host: VolumeHost): Promise<VolumeUsage> {
@@ -295,7 +375,11 @@ export async function usage(path: string, host: VolumeHost): Promise<VolumeUsage
     bytes: Number(bytes?.[what] ?? 0n),
     inodes: Number(inodes?.[what] ?? 0n),
   });
-  return { used: bytesAndInodes("used"), free: bytesAndInodes("available"), capacity: bytesAndInodes("total") };
+  return {
+    used: bytesAndInodes("used"),
+    free: bytesAndInodes("available"),
+    capacity: bytesAndInodes("total"),
+  };
 }
 
 /** This function and `reconcile` implement MountPlugin. */

@@ -2,7 +2,10 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
-import { VolumeCapability_AccessMode_Mode as Mode, type VolumeCapabilitySchema } from "../../rpc/gen/csi/v1_pb.ts";
+import {
+  VolumeCapability_AccessMode_Mode as Mode,
+  type VolumeCapabilitySchema,
+} from "../../rpc/gen/csi/v1_pb.ts";
 
 type Capability = MessageInitShape<typeof VolumeCapabilitySchema>;
 
@@ -31,10 +34,25 @@ function accessMode(mode: coreV1.PersistentVolumeAccessMode, supportsMultiWriter
 }
 
 export function capability(input: CapabilityInput): Capability {
-  const { accessModes = [], volumeMode, fsType = "", mountOptions = [], group, supportsMultiWriter } = input;
-  const mount = { fsType, mountFlags: [...mountOptions], volumeMountGroup: group === undefined ? "" : String(group) };
-  const accessType: Capability["accessType"] = volumeMode === "Block" ? { case: "block", value: {} } : { case: "mount", value: mount };
-  return { accessType, accessMode: { mode: accessMode(accessModes[0] ?? "ReadWriteOnce", supportsMultiWriter) } };
+  const {
+    accessModes = [],
+    volumeMode,
+    fsType = "",
+    mountOptions = [],
+    group,
+    supportsMultiWriter,
+  } = input;
+  const mount = {
+    fsType,
+    mountFlags: [...mountOptions],
+    volumeMountGroup: group === undefined ? "" : String(group),
+  };
+  const accessType: Capability["accessType"] =
+    volumeMode === "Block" ? { case: "block", value: {} } : { case: "mount", value: mount };
+  return {
+    accessType,
+    accessMode: { mode: accessMode(accessModes[0] ?? "ReadWriteOnce", supportsMultiWriter) },
+  };
 }
 
 /** The volume context for drivers with podInfoOnMount. */
@@ -56,10 +74,15 @@ export interface GroupInput {
 }
 
 /** Whether the kubelet applies fsGroup, according to the driver's fsGroupPolicy. */
-export function supportsFsGroup(driver: storageV1.CSIDriver | undefined, { fsType, readOnly, accessModes, isInline }: GroupInput): boolean {
+export function supportsFsGroup(
+  driver: storageV1.CSIDriver | undefined,
+  { fsType, readOnly, accessModes, isInline }: GroupInput,
+): boolean {
   const policy = driver?.spec.fsGroupPolicy ?? "ReadWriteOnceWithFSType";
   if (readOnly || policy === "None") return false;
   if (policy === "File") return true;
-  const isReadWriteOnce = isInline || (accessModes ?? []).some((mode) => mode === "ReadWriteOnce" || mode === "ReadWriteOncePod");
+  const isReadWriteOnce =
+    isInline ||
+    (accessModes ?? []).some((mode) => mode === "ReadWriteOnce" || mode === "ReadWriteOncePod");
   return Boolean(fsType) && isReadWriteOnce;
 }

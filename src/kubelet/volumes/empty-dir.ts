@@ -11,9 +11,19 @@ import { podTotals } from "../../pod/resources.ts";
 import { emptyDirMediumError } from "../../pod/volumes.ts";
 import { type MountPlugin, VolumeError } from "./plugin.ts";
 
-/** Returns a tmpfs size in bytes: the smallest of sizeLimit, the pod's memory limit and allocatable memory. */
-export function memorySize(pod: coreV1.Pod, source: coreV1.EmptyDirVolumeSource, allocatable: string): number {
-  const limits = [source.sizeLimit === undefined ? 0 : toBytes(source.sizeLimit), podTotals(pod.spec).memoryLimit ?? 0];
+/**
+ * Returns a tmpfs size in bytes: the smallest of sizeLimit, the pod's memory limit and allocatable
+ * memory.
+ */
+export function memorySize(
+  pod: coreV1.Pod,
+  source: coreV1.EmptyDirVolumeSource,
+  allocatable: string,
+): number {
+  const limits = [
+    source.sizeLimit === undefined ? 0 : toBytes(source.sizeLimit),
+    podTotals(pod.spec).memoryLimit ?? 0,
+  ];
   return Math.min(toBytes(allocatable), ...limits.filter((limit) => limit > 0));
 }
 
@@ -31,28 +41,34 @@ export interface TmpfsOptions {
 }
 
 /** Mounts a tmpfs unless one is already mounted. */
-export async function ensureTmpfs(path: string, { mode, group = 0, size }: TmpfsOptions): Promise<void> {
+export async function ensureTmpfs(
+  path: string,
+  { mode, group = 0, size }: TmpfsOptions,
+): Promise<void> {
   await mkdir(path, { recursive: true });
   if (await isMount(path)) return;
   mountTmpfs(path, 0, `mode=${mode.toString(8)},gid=${group},size=${size}`);
 }
 
 /** Resizes a tmpfs. Throws a SystemError with EINVAL if it holds more than `size` bytes. */
-export const resizeTmpfs = (path: string, size: number): void => mountTmpfs(path, MountFlag.REMOUNT, `size=${size}`);
+export const resizeTmpfs = (path: string, size: number): void =>
+  mountTmpfs(path, MountFlag.REMOUNT, `size=${size}`);
 
 function mountTmpfs(path: string, flags: number, options: string): void {
   try {
     // Swapping would write Secrets to disk.
     mount("tmpfs", path, "tmpfs", flags, `${options},noswap`);
   } catch (error) {
-    // Linux supports noswap since 6.4, and only outside of user namespaces. A remount can neither add nor drop it.
+    // Linux supports noswap since 6.4, and only outside of user namespaces. A remount can neither
+    // add nor drop it.
     if (!(error instanceof SystemError && error.errno === Errno.EINVAL)) throw error;
     mount("tmpfs", path, "tmpfs", flags, options);
   }
 }
 
 /**
- * Returns the page size in bytes for a medium such as "HugePages-2Mi". For plain "HugePages", it is the one size that the pod requests.
+ * Returns the page size in bytes for a medium such as "HugePages-2Mi". For plain "HugePages", it is
+ * the one size that the pod requests.
  * @throws VolumeError for any other medium
  */
 export function hugePageSize(pod: coreV1.Pod, medium: string): number {
@@ -85,7 +101,8 @@ export const emptyDir: MountPlugin<"emptyDir"> = {
       if (error.code !== "ENOENT") throw error;
     });
     if (existing) return;
-    // Prepare the directory under a temporary name. ".new" cannot collide with another volume, because volume names contain no dots.
+    // Prepare the directory under a temporary name. ".new" cannot collide with another volume,
+    // because volume names contain no dots.
     const fresh = `${path}.new`;
     await mkdir(fresh, { recursive: true });
     if (group !== undefined) await chown(fresh, 0, group);

@@ -23,13 +23,18 @@ export const hostPath: MountPlugin<"hostPath"> = {
   dirName: "host-path",
   path: ({ path }) => path,
   async setUp({ path: specPath, type = "" }, { path, host: { paths } }) {
-    // Create the parents of the node's mapped directories, so that a hostPath such as /etc/cni works even if the host lacks it.
-    if (!(await find(path))) for (const { wellKnownPath } of paths?.mappingsBelow(specPath) ?? []) paths!.ensureMountPoint(wellKnownPath);
+    // Create the parents of the node's mapped directories, so that a hostPath such as /etc/cni
+    // works even if the host lacks it.
+    if (!(await find(path)))
+      for (const { wellKnownPath } of paths?.mappingsBelow(specPath) ?? [])
+        paths!.ensureMountPoint(wellKnownPath);
     const found = await find(path);
     if (!found && type === "FileOrCreate") return writeFile(path, "", { mode: 0o644, flag: "a" });
     // Without a type, a missing path becomes a directory, as with other runtimes.
-    if (!found && (type === "DirectoryOrCreate" || !(type in checks))) return void (await mkdir(path, { recursive: true, mode: 0o755 }));
+    if (!found && (type === "DirectoryOrCreate" || !(type in checks)))
+      return void (await mkdir(path, { recursive: true, mode: 0o755 }));
     const check = checks[type.replace("OrCreate", "")];
-    if (check && !(found && check[1](found))) throw new VolumeError(`hostPath type check failed: ${specPath} is not ${check[0]}`);
+    if (check && !(found && check[1](found)))
+      throw new VolumeError(`hostPath type check failed: ${specPath} is not ${check[0]}`);
   },
 };

@@ -13,7 +13,10 @@ const dir = mkdtempSync(join(tmpdir(), "device-"));
 const file = join(dir, "disk");
 writeFileSync(file, "");
 truncateSync(file, 8 * 2 ** 20);
-const found = process.getuid?.() === 0 && programs.every((p) => Bun.which(p)) ? await run(["losetup", "-f", "--show", file]) : undefined;
+const found =
+  process.getuid?.() === 0 && programs.every((p) => Bun.which(p))
+    ? await run(["losetup", "-f", "--show", file])
+    : undefined;
 const device = found?.stdout.trim();
 if (!device) rmSync(dir, { recursive: true });
 
@@ -22,7 +25,9 @@ test.skipIf(lacks("root", ...programs, ["a free loop device", Boolean(device)]))
   async () => {
     try {
       const setUp = (name: string, fsType?: string) =>
-        localDevice.setUp({ path: device!, ...(fsType ? { fsType } : {}) }, { path: join(dir, name) } as VolumeTarget);
+        localDevice.setUp({ path: device!, ...(fsType ? { fsType } : {}) }, {
+          path: join(dir, name),
+        } as VolumeTarget);
       await Promise.all([setUp("a"), setUp("b")]);
       writeFileSync(join(dir, "a/file"), "kept");
       expect(readFileSync(join(dir, "b/file"), "utf8")).toBe("kept");
@@ -33,8 +38,12 @@ test.skipIf(lacks("root", ...programs, ["a free loop device", Boolean(device)]))
       expect(readFileSync(join(dir, "c/file"), "utf8")).toBe("kept");
       const volume = { metadata: {}, spec: { mountOptions: ["noexec", "noatime"] } };
       await localDevice.setUp({ path: device! }, { path: join(dir, "e"), volume } as VolumeTarget);
-      expect(readFileSync("/proc/self/mounts", "utf8")).toContain(`${dir}/e ext4 rw,noexec,noatime`);
-      await expect(setUp("d", "xfs")).rejects.toThrow(`failed to mount ${device} as xfs: it already contains ext4`);
+      expect(readFileSync("/proc/self/mounts", "utf8")).toContain(
+        `${dir}/e ext4 rw,noexec,noatime`,
+      );
+      await expect(setUp("d", "xfs")).rejects.toThrow(
+        `failed to mount ${device} as xfs: it already contains ext4`,
+      );
     } finally {
       detachAllUnder(dir);
       await run(["losetup", "-d", device!]);

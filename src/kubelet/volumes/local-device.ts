@@ -1,4 +1,5 @@
-// Local PersistentVolumes on a block device in Filesystem mode. The device is formatted on first use and mounted per pod.
+// Local PersistentVolumes on a block device in Filesystem mode. The device is formatted on first
+// use and mounted per pod.
 
 import { resolve } from "node:path";
 import { run } from "../../platform/process.ts";
@@ -11,12 +12,27 @@ const NO_SIGNATURE = 2;
 
 /** Formats a blank device. Throws if it has other content. */
 async function format(device: string, type: string, readOnly: boolean): Promise<void> {
-  const { code, stdout, stderr } = await run(["blkid", "-p", "-s", "TYPE", "-s", "PTTYPE", "-o", "export", device]);
-  if (code === NO_SIGNATURE && readOnly) throw new VolumeError(`cannot mount unformatted disk ${device} in read-only mode`);
-  if (code === NO_SIGNATURE) return runOrThrow([`mkfs.${type}`, ...(type.startsWith("ext") ? ["-F", "-m0"] : []), device]);
+  const { code, stdout, stderr } = await run([
+    "blkid",
+    "-p",
+    "-s",
+    "TYPE",
+    "-s",
+    "PTTYPE",
+    "-o",
+    "export",
+    device,
+  ]);
+  if (code === NO_SIGNATURE && readOnly)
+    throw new VolumeError(`cannot mount unformatted disk ${device} in read-only mode`);
+  if (code === NO_SIGNATURE)
+    return runOrThrow([`mkfs.${type}`, ...(type.startsWith("ext") ? ["-F", "-m0"] : []), device]);
   if (code !== 0) throw new VolumeError(`blkid ${device}: ${stderr.trim()}`);
   const found = /^TYPE=(.+)$/m.exec(stdout)?.[1];
-  if (found !== type) throw new VolumeError(`failed to mount ${device} as ${type}: it already contains ${found ?? "partitions"}`);
+  if (found !== type)
+    throw new VolumeError(
+      `failed to mount ${device} as ${type}: it already contains ${found ?? "partitions"}`,
+    );
 }
 
 /** Serializes formatting per device, so that two pods that start at once do not both format it. */
@@ -29,7 +45,10 @@ export const localDevice: MountPlugin<"localDevice"> = {
     mountAt(path, async () => {
       const type = fsType || "ext4";
       // The type becomes part of a program's name (mkfs.TYPE).
-      if (!/^\w+$/.test(type)) throw new VolumeError(`invalid fsType ${JSON.stringify(type)}: must be a name such as ext4 or xfs`);
+      if (!/^\w+$/.test(type))
+        throw new VolumeError(
+          `invalid fsType ${JSON.stringify(type)}: must be a name such as ext4 or xfs`,
+        );
       const source = resolve(device);
       await lock.run([source], () => format(source, type, readOnly));
       return { type, source, options: mountOptionsOf(volume) };

@@ -1,5 +1,14 @@
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bindMount, detachAllUnder } from "../../platform/linux/mount.ts";
@@ -14,17 +23,20 @@ afterAll(() => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-test.skipIf(lacks("root"))("removing a pod directory behind a link keeps the user's files that are mounted in it", async () => {
-  const target = join(dir, "disk/pods/u1/volume-subpaths/v/c/0");
-  mkdirSync(target, { recursive: true });
-  mkdirSync(join(dir, "user/deep"), { recursive: true });
-  writeFileSync(join(dir, "user/deep/file"), "theirs");
-  symlinkSync("disk", join(dir, "link"));
-  bindMount(join(dir, "user"), target);
-  await removePodDir(join(dir, "link"), "u1");
-  expect(readdirSync(join(dir, "disk/pods"))).toEqual([]);
-  expect(readFileSync(join(dir, "user/deep/file"), "utf8")).toBe("theirs");
-});
+test.skipIf(lacks("root"))(
+  "removing a pod directory behind a link keeps the user's files that are mounted in it",
+  async () => {
+    const target = join(dir, "disk/pods/u1/volume-subpaths/v/c/0");
+    mkdirSync(target, { recursive: true });
+    mkdirSync(join(dir, "user/deep"), { recursive: true });
+    writeFileSync(join(dir, "user/deep/file"), "theirs");
+    symlinkSync("disk", join(dir, "link"));
+    bindMount(join(dir, "user"), target);
+    await removePodDir(join(dir, "link"), "u1");
+    expect(readdirSync(join(dir, "disk/pods"))).toEqual([]);
+    expect(readFileSync(join(dir, "user/deep/file"), "utf8")).toBe("theirs");
+  },
+);
 
 test("a pod UID cannot escape the pods directory", async () => {
   mkdirSync(join(dir, "kept/pods/u2"), { recursive: true });

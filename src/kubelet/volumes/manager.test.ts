@@ -5,7 +5,9 @@ import { persistentVolumeClaim } from "./claim.ts";
 import { VolumeManager, type VolumeOptions } from "./manager.ts";
 import type { MountPlugin } from "./plugin.ts";
 
-/** Sets up a pod with a volume for each of `readOnly`, all of one PVC. Returns what the plugin did. */
+/**
+ * Sets up a pod with a volume for each of `readOnly`, all of one PVC. Returns what the plugin did.
+ */
 async function setUp(readOnly: readonly boolean[], claimMetadata: object = {}): Promise<string[]> {
   const calls: string[] = [];
   const plugin: MountPlugin = {
@@ -20,10 +22,20 @@ async function setUp(readOnly: readonly boolean[], claimMetadata: object = {}): 
   const manager = new VolumeManager({
     rootDir: "/nonexistent",
     plugins: [persistentVolumeClaim, plugin],
-    claim: async () => ({ metadata: { uid: "c", ...claimMetadata }, spec: { volumeName: "pv" }, status: { phase: "Bound" } }),
-    persistentVolume: async () => ({ metadata: { name: "pv" }, spec: { claimRef: { uid: "c" }, nfs: {} } }),
+    claim: async () => ({
+      metadata: { uid: "c", ...claimMetadata },
+      spec: { volumeName: "pv" },
+      status: { phase: "Bound" },
+    }),
+    persistentVolume: async () => ({
+      metadata: { name: "pv" },
+      spec: { claimRef: { uid: "c" }, nfs: {} },
+    }),
   } as unknown as VolumeOptions);
-  const volumes = readOnly.map((flag, i) => ({ name: `v${i}`, persistentVolumeClaim: { claimName: "data", readOnly: flag } }));
+  const volumes = readOnly.map((flag, i) => ({
+    name: `v${i}`,
+    persistentVolumeClaim: { claimName: "data", readOnly: flag },
+  }));
   await Promise.all(volumes.map((volume) => manager.setUp(makePod({ volumes }), volume)));
   return calls;
 }
@@ -38,6 +50,8 @@ test("volumes that share a claim are set up one at a time, and writable if one o
 
 test("a deleted PVC is mounted only while it is protected", async () => {
   const deleted = { deletionTimestamp: "2026-01-01T00:00:00Z" };
-  expect(await setUp([false], { ...deleted, finalizers: ["kubernetes.io/pvc-protection"] })).toContain("done");
+  expect(
+    await setUp([false], { ...deleted, finalizers: ["kubernetes.io/pvc-protection"] }),
+  ).toContain("done");
   await expect(setUp([false], deleted)).rejects.toThrow("is being deleted");
 });

@@ -1,4 +1,5 @@
-// The volume manager sets up, refreshes and tears down volumes in <root>/pods/<uid>/volumes. Plugins implement each volume type.
+// The volume manager sets up, refreshes and tears down volumes in <root>/pods/<uid>/volumes.
+// Plugins implement each volume type.
 
 import { lstat, mkdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -64,7 +65,8 @@ interface ResolvedVolume extends Volume {
 
 /** Throws if the UID is not a safe directory name. A static pod's UID comes from its manifest. */
 export function podDir(rootDir: string, uid: string): string {
-  if (!/^[\w.:-]+$/.test(uid) || /^\.\.?$/.test(uid)) throw new VolumeError(`invalid pod UID ${JSON.stringify(uid)}`);
+  if (!/^[\w.:-]+$/.test(uid) || /^\.\.?$/.test(uid))
+    throw new VolumeError(`invalid pod UID ${JSON.stringify(uid)}`);
   return join(rootDir, "pods", uid);
 }
 
@@ -73,27 +75,42 @@ function checkMode({ spec }: coreV1.Pod, name: string, mode: string): void {
   const [asDirectory, asDevice] = (["volumeMounts", "volumeDevices"] as const).map((field) =>
     allContainers(spec).some((c) => c[field]?.some((use) => use.name === name)),
   );
-  const invalidField = mode === "Block" ? asDirectory && "volumeMounts" : asDevice && "volumeDevices";
-  if (invalidField) throw new VolumeError(`volume ${name} has volumeMode ${mode}, but is specified in ${invalidField}`);
+  const invalidField =
+    mode === "Block" ? asDirectory && "volumeMounts" : asDevice && "volumeDevices";
+  if (invalidField)
+    throw new VolumeError(
+      `volume ${name} has volumeMode ${mode}, but is specified in ${invalidField}`,
+    );
 }
 
 /** Whether all of the pod's volumes that use the claim are read-only. They share one mount. */
 const isClaimReadOnly = (pod: coreV1.Pod, claim: string | undefined): boolean =>
-  (pod.spec.volumes ?? []).every((volume) => pvcNameOf(pod, volume) !== claim || volume.persistentVolumeClaim?.readOnly);
+  (pod.spec.volumes ?? []).every(
+    (volume) => pvcNameOf(pod, volume) !== claim || volume.persistentVolumeClaim?.readOnly,
+  );
 
 const GID_ANNOTATION = "pv.beta.kubernetes.io/gid";
 
 const pluginName = ({ dirName }: MountPlugin): string => `kubernetes.io/${dirName}`;
 
 /** Records an operation of a volume plugin in storage_operation_duration_seconds. */
-async function measure(plugin: MountPlugin, operation: "volume_mount" | "volume_unmount", work: () => Promise<void>): Promise<void> {
+async function measure(
+  plugin: MountPlugin,
+  operation: "volume_mount" | "volume_unmount",
+  work: () => Promise<void>,
+): Promise<void> {
   const startedAt = performance.now();
   let status = "fail-unknown";
   try {
     await work();
     status = "success";
   } finally {
-    const labels = { migrated: "false", operation_name: operation, status, volume_plugin: pluginName(plugin) };
+    const labels = {
+      migrated: "false",
+      operation_name: operation,
+      status,
+      volume_plugin: pluginName(plugin),
+    };
     metrics.storage.observe((performance.now() - startedAt) / 1000, labels);
   }
 }
@@ -101,7 +118,10 @@ async function measure(plugin: MountPlugin, operation: "volume_mount" | "volume_
 /** Operations in progress for a pod's volumes. */
 interface PodOperations {
   readonly teardown: AbortController;
-  /** In-flight calls to plugins that implement tearDown. Teardown waits for these calls, so that it sees the mounts that they create. */
+  /**
+   * In-flight calls to plugins that implement tearDown. Teardown waits for these calls, so that it
+   * sees the mounts that they create.
+   */
   readonly calls: Set<Promise<void>>;
   /** The plugin of each volume whose source has been found, mounted or not. */
   readonly desired: Map<string, MountPlugin>;
@@ -120,27 +140,39 @@ export class VolumeManager {
 
   constructor(options: VolumeOptions) {
     this.#options = options;
-    this.#plugins = new Map((options.plugins ?? volumePlugins).map((plugin) => [plugin.type, plugin]));
+    this.#plugins = new Map(
+      (options.plugins ?? volumePlugins).map((plugin) => [plugin.type, plugin]),
+    );
   }
 
   podDir(uid: string): string {
     return podDir(this.#options.rootDir, uid);
   }
 
-  /** Returns a volume that has been set up. Throws VolumeError otherwise, because its path may depend on a PVC. */
+  /**
+   * Returns a volume that has been set up. Throws VolumeError otherwise, because its path may
+   * depend on a PVC.
+   */
   volume(pod: coreV1.Pod, name: string): Volume {
     const resolved = this.#volumes.get(pod.metadata.uid!)?.get(name);
     if (!resolved) throw new VolumeError(`volume ${JSON.stringify(name)} is not set up`);
     return resolved;
   }
 
-  /** Returns the extra supplemental groups from the pv.beta.kubernetes.io/gid annotations of the pod's mounted PersistentVolumes. */
+  /**
+   * Returns the extra supplemental groups from the pv.beta.kubernetes.io/gid annotations of the
+   * pod's mounted PersistentVolumes.
+   */
   groupsOf({ metadata, spec }: coreV1.Pod): number[] {
     const resolved = [...(this.#volumes.get(metadata.uid!)?.values() ?? [])];
     const gids = resolved
       .map(({ target }) => target.volume?.metadata.annotations?.[GID_ANNOTATION] ?? "")
       .filter((gid) => /^\d{1,10}$/.test(gid));
-    return [...new Set(gids.sort().map(Number)).difference(new Set(spec.securityContext?.supplementalGroups))];
+    return [
+      ...new Set(gids.sort().map(Number)).difference(
+        new Set(spec.securityContext?.supplementalGroups),
+      ),
+    ];
   }
 
   /** Sets up one volume, or throws. */
@@ -165,7 +197,8 @@ export class VolumeManager {
     const usages = await Promise.all(
       resolved.map(async ([name, { path, claim, plugin }]) => {
         try {
-          const usage = await (plugin.usage?.(path, this.#options) ?? (claim ? fileSystemUsage(path) : directoryUsage(path)));
+          const usage = await (plugin.usage?.(path, this.#options) ??
+            (claim ? fileSystemUsage(path) : directoryUsage(path)));
           return [[name, { ...usage, ...(claim ? { claim } : {}) }] as const];
         } catch (error) {
           // One broken mount must not break statistics and eviction for the whole node.
@@ -177,8 +210,14 @@ export class VolumeManager {
     return new Map(usages.flat());
   }
 
-  /** Throws if a volume's file server is unresponsive, because preparing the mounts would block the kubelet. */
-  async checkMountsResponsive(pod: coreV1.Pod, { volumeMounts = [] }: coreV1.Container): Promise<void> {
+  /**
+   * Throws if a volume's file server is unresponsive, because preparing the mounts would block the
+   * kubelet.
+   */
+  async checkMountsResponsive(
+    pod: coreV1.Pod,
+    { volumeMounts = [] }: coreV1.Container,
+  ): Promise<void> {
     for (const { name } of volumeMounts) {
       const resolved = this.#volumes.get(pod.metadata.uid!)?.get(name);
       if (!resolved) continue;
@@ -193,14 +232,21 @@ export class VolumeManager {
       this.#claimExclusive(resolved.target);
       // A CSI driver is called even if the mount is unresponsive, because the call may repair it.
       if (!resolved.plugin.tearDown) await checkMountResponsive(resolved.path);
-      await measure(resolved.plugin, "volume_mount", () => resolved.plugin.setUp(resolved.source as never, resolved.target));
+      await measure(resolved.plugin, "volume_mount", () =>
+        resolved.plugin.setUp(resolved.source as never, resolved.target),
+      );
     });
-    if (resolved.fsGroup && !resolved.target.signal?.aborted) await this.#applyFsGroup(pod, name, resolved);
+    if (resolved.fsGroup && !resolved.target.signal?.aborted)
+      await this.#applyFsGroup(pod, name, resolved);
     this.#markSetUp(pod, name, resolved);
   }
 
   #operationsOf(uid: string): PodOperations {
-    const work = this.#operations.get(uid) ?? { teardown: new AbortController(), calls: new Set(), desired: new Map() };
+    const work = this.#operations.get(uid) ?? {
+      teardown: new AbortController(),
+      calls: new Set(),
+      desired: new Map(),
+    };
     this.#operations.set(uid, work);
     return work;
   }
@@ -219,14 +265,25 @@ export class VolumeManager {
     if (!volume?.spec.accessModes?.includes("ReadWriteOncePod")) return;
     const [name, uid] = [volume.metadata.name!, pod.metadata.uid!];
     if ((this.#holders.get(name) ?? uid) !== uid)
-      throw new VolumeError("volume uses the ReadWriteOncePod access mode and is already in use by another pod");
+      throw new VolumeError(
+        "volume uses the ReadWriteOncePod access mode and is already in use by another pod",
+      );
     this.#holders.set(name, uid);
   }
 
   /** Applies fsGroup once per pod, so that a container restart preserves permission changes. */
-  async #applyFsGroup({ metadata, spec }: coreV1.Pod, name: string, { path, readOnly }: ResolvedVolume): Promise<void> {
+  async #applyFsGroup(
+    { metadata, spec }: coreV1.Pod,
+    name: string,
+    { path, readOnly }: ResolvedVolume,
+  ): Promise<void> {
     const { fsGroup: group, fsGroupChangePolicy: policy } = spec.securityContext ?? {};
-    const markerDir = join(this.podDir(metadata.uid!), "volumes", "kubernetes.io~local-volume", name);
+    const markerDir = join(
+      this.podDir(metadata.uid!),
+      "volumes",
+      "kubernetes.io~local-volume",
+      name,
+    );
     if (group === undefined || (await lstat(markerDir).catch(() => undefined))) return;
     await setVolumeOwnership(path, { group, policy, readOnly });
     await mkdir(markerDir, { recursive: true });
@@ -247,7 +304,10 @@ export class VolumeManager {
   ): Promise<ResolvedVolume> {
     const { name, ...sources } = volume;
     // A volume without a source is an emptyDir.
-    const [type, source] = Object.entries(sources).find(([, value]) => value !== undefined) ?? ["emptyDir", {}];
+    const [type, source] = Object.entries(sources).find(([, value]) => value !== undefined) ?? [
+      "emptyDir",
+      {},
+    ];
     const plugin = this.#plugins.get(type);
     if (!plugin) throw new VolumeError(`volumes of type ${type} are not supported by this kubelet`);
     if ("resolve" in plugin) {
@@ -256,7 +316,8 @@ export class VolumeManager {
       return this.#resolve(pod, { ...claimSource.source, name }, claimSource, signal);
     }
     const { readOnly = false, claim, fsGroup, volume: pv } = claimed ?? {};
-    const volumeDir = () => join(this.#pluginDir(pod.metadata.uid!, plugin), pv?.metadata.name ?? name);
+    const volumeDir = () =>
+      join(this.#pluginDir(pod.metadata.uid!, plugin), pv?.metadata.name ?? name);
     const specPath = plugin.path?.(source as never);
     const path =
       specPath === undefined
@@ -297,24 +358,33 @@ export class VolumeManager {
   /** Runs the plugins' periodic work, such as expansion. Returns the errors with their pods. */
   async reconcile(): Promise<[pod: coreV1.Pod, error: unknown][]> {
     const failed: [coreV1.Pod, unknown][] = [];
-    for (const resolved of [...this.#volumes.values()].flatMap((volumes) => [...volumes.values()])) {
+    for (const resolved of [...this.#volumes.values()].flatMap((volumes) => [
+      ...volumes.values(),
+    ])) {
       if (resolved.plugin.reconcile)
-        await this.#call(resolved, () => resolved.plugin.reconcile!(resolved.source as never, resolved.target)).catch((error: unknown) =>
-          failed.push([resolved.target.pod, error]),
-        );
+        await this.#call(resolved, () =>
+          resolved.plugin.reconcile!(resolved.source as never, resolved.target),
+        ).catch((error: unknown) => failed.push([resolved.target.pod, error]));
     }
     return failed;
   }
 
-  /** Returns the next renewal time of a pod's tokens or certificates, in milliseconds since the epoch. */
+  /**
+   * Returns the next renewal time of a pod's tokens or certificates, in milliseconds since the
+   * epoch.
+   */
   nextRenewalTime(uid: string): number | undefined {
-    const due = [this.#options.tokens.nextRenewalTime(uid), this.#options.certificates?.nextRenewalTime(uid)].filter(
-      (at) => at !== undefined,
-    );
+    const due = [
+      this.#options.tokens.nextRenewalTime(uid),
+      this.#options.certificates?.nextRenewalTime(uid),
+    ].filter((at) => at !== undefined);
     return due.length > 0 ? Math.min(...due) : undefined;
   }
 
-  /** Tears down a pod's volumes. `keepPodDir` preserves the pod directory, which has the termination messages. */
+  /**
+   * Tears down a pod's volumes. `keepPodDir` preserves the pod directory, which has the termination
+   * messages.
+   */
   async tearDown(uid: string, keepPodDir: boolean): Promise<void> {
     const { teardown, calls } = this.#operationsOf(uid);
     teardown.abort();
@@ -341,8 +411,12 @@ export class VolumeManager {
   /** Lists the plugin of each desired volume and of each mounted one. */
   inventory(): { desired: string[]; actual: string[] } {
     return {
-      desired: [...this.#operations.values()].flatMap(({ desired }) => Array.from(desired.values(), pluginName)),
-      actual: [...this.#volumes.values()].flatMap((volumes) => Array.from(volumes.values(), ({ plugin }) => pluginName(plugin))),
+      desired: [...this.#operations.values()].flatMap(({ desired }) =>
+        Array.from(desired.values(), pluginName),
+      ),
+      actual: [...this.#volumes.values()].flatMap((volumes) =>
+        Array.from(volumes.values(), ({ plugin }) => pluginName(plugin)),
+      ),
     };
   }
 

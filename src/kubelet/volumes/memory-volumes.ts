@@ -25,7 +25,10 @@ export class MemoryVolumes {
     this.#allocatable = allocatable;
   }
 
-  /** Returns the mounted volumes that need a resize to match their sizeLimit and the pod's memory limit. */
+  /**
+   * Returns the mounted volumes that need a resize to match their sizeLimit and the pod's memory
+   * limit.
+   */
   pendingResizes(pod: coreV1.Pod): VolumeResize[] {
     return memoryVolumesOf(pod.spec).flatMap(({ name, emptyDir: source }) => {
       const path = this.#path(pod, name);
@@ -38,16 +41,26 @@ export class MemoryVolumes {
     });
   }
 
-  /** Throws a VolumeError if the kernel refuses, as it does if the volume holds more than the new size. */
+  /**
+   * Throws a VolumeError if the kernel refuses, as it does if the volume holds more than the new
+   * size.
+   */
   resize(pod: coreV1.Pod, { name, to }: VolumeResize): void {
     try {
       resizeTmpfs(this.#path(pod, name), to);
     } catch (error) {
-      throw new VolumeError(`failed to resize volume ${name}: ${(error as Error).message}`, { cause: error });
+      throw new VolumeError(`failed to resize volume ${name}: ${(error as Error).message}`, {
+        cause: error,
+      });
     }
   }
 
   #path(pod: coreV1.Pod, name: string): string {
-    return join(podDir(this.#rootDir, pod.metadata.uid!), "volumes", `kubernetes.io~${emptyDir.dirName}`, name);
+    return join(
+      podDir(this.#rootDir, pod.metadata.uid!),
+      "volumes",
+      `kubernetes.io~${emptyDir.dirName}`,
+      name,
+    );
   }
 }

@@ -1,5 +1,15 @@
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -18,7 +28,11 @@ afterAll(() => {
 
 let made = 0;
 /** The mounts of a container, and the directories that stand for its volumes. */
-function pod(volumeMounts: coreV1.VolumeMount[], possible = true, spec: Partial<coreV1.PodSpec> = {}) {
+function pod(
+  volumeMounts: coreV1.VolumeMount[],
+  possible = true,
+  spec: Partial<coreV1.PodSpec> = {},
+) {
   const place = join(dir, String(made++));
   const volumes = [
     { name: "data", emptyDir: {} },
@@ -35,7 +49,12 @@ function pod(volumeMounts: coreV1.VolumeMount[], possible = true, spec: Partial<
       pod: makePod({ ...spec, volumes, containers: [container] }),
       container,
       env: new Map([["NAME", "../up"]]),
-      volume: (name) => ({ path: join(place, name), isProjected: name !== "data", readOnly: name !== "data", block: false }),
+      volume: (name) => ({
+        path: join(place, name),
+        isProjected: name !== "data",
+        readOnly: name !== "data",
+        block: false,
+      }),
       images: new Map([["image", { image: "i" }]]),
       podDir: join(place, "pod"),
       hostsFile: join(place, "etc-hosts"),
@@ -60,14 +79,19 @@ test("volumes that project API objects are always read-only", async () => {
 
 test("a container has the kubelet's hosts file, also on the host's network, unless it mounts its own", async () => {
   const paths = async (mountPath: string) =>
-    (await pod([{ name: "data", mountPath }], true, { hostNetwork: true }).mounts()).map((m) => m.hostPath);
+    (await pod([{ name: "data", mountPath }], true, { hostNetwork: true }).mounts()).map(
+      (m) => m.hostPath,
+    );
   expect((await paths("/data")).some((path) => path.endsWith("/etc-hosts"))).toBe(true);
   expect((await paths("/etc/hosts")).some((path) => path.endsWith("/etc-hosts"))).toBe(false);
 });
 
 test("recursiveReadOnly is applied where supported, or rejected", async () => {
-  const mount = (recursiveReadOnly: string, more = {}) => [{ name: "data", mountPath: "/d", readOnly: true, recursiveReadOnly, ...more }];
-  const result = async (...args: Parameters<typeof pod>) => (await pod(...args).mounts())[0]!.recursiveReadOnly;
+  const mount = (recursiveReadOnly: string, more = {}) => [
+    { name: "data", mountPath: "/d", readOnly: true, recursiveReadOnly, ...more },
+  ];
+  const result = async (...args: Parameters<typeof pod>) =>
+    (await pod(...args).mounts())[0]!.recursiveReadOnly;
   expect(await result(mount("IfPossible"))).toBe(true);
   expect(await result(mount("IfPossible"), false)).toBe(false);
   expect(await result(mount("Enabled"))).toBe(true);
@@ -91,7 +115,8 @@ test("a mount nested in a read-only volume gets a mount point", async () => {
   await mounts();
   await mounts();
   expect(statSync(join(place, "conf/app/data")).isDirectory()).toBe(true);
-  for (const file of ["hosts", "hostname", "resolv.conf"]) expect(statSync(join(place, "conf", file)).isFile()).toBe(true);
+  for (const file of ["hosts", "hostname", "resolv.conf"])
+    expect(statSync(join(place, "conf", file)).isFile()).toBe(true);
   expect(readdirSync(join(place, "conf/app/data"))).toEqual([]);
 });
 
@@ -110,20 +135,23 @@ test.skipIf(lacks("root"))("a subPath is mounted, and created if it is missing",
   expect(readFileSync(b!.hostPath, "utf8")).toBe("theirs");
 });
 
-test.skipIf(lacks("root"))("a subPath includes the disks that are mounted in it, but not other pods' mounts", async () => {
-  const { place, mounts } = pod([{ name: "data", mountPath: "/a", subPath: "user" }]);
-  mkdirSync(join(place, "data/user/disk"), { recursive: true });
-  mount("tmpfs", join(place, "data/user/disk"), "tmpfs", 0);
-  const [user] = await mounts();
-  expect(mountsUnder(user!.hostPath).length).toBe(2);
+test.skipIf(lacks("root"))(
+  "a subPath includes the disks that are mounted in it, but not other pods' mounts",
+  async () => {
+    const { place, mounts } = pod([{ name: "data", mountPath: "/a", subPath: "user" }]);
+    mkdirSync(join(place, "data/user/disk"), { recursive: true });
+    mount("tmpfs", join(place, "data/user/disk"), "tmpfs", 0);
+    const [user] = await mounts();
+    expect(mountsUnder(user!.hostPath).length).toBe(2);
 
-  const all = pod([{ name: "data", mountPath: "/a", subPath: "." }]);
-  // As with a hostPath of the whole disk.
-  rmSync(join(all.place, "data"), { recursive: true });
-  symlinkSync(dir, join(all.place, "data"));
-  const [whole] = await all.mounts();
-  expect(mountsUnder(whole!.hostPath).length).toBe(1);
-});
+    const all = pod([{ name: "data", mountPath: "/a", subPath: "." }]);
+    // As with a hostPath of the whole disk.
+    rmSync(join(all.place, "data"), { recursive: true });
+    symlinkSync(dir, join(all.place, "data"));
+    const [whole] = await all.mounts();
+    expect(mountsUnder(whole!.hostPath).length).toBe(1);
+  },
+);
 
 test("a subPath never escapes its volume, and creates nothing outside it", async () => {
   const outside = join(dir, "outside");
@@ -136,9 +164,17 @@ test("a subPath never escapes its volume, and creates nothing outside it", async
       (error: Error) => error.message,
     );
   };
-  expect(await refusal({ subPath: "link/made" })).toBe('failed to create subPath directory for volumeMount "data" of container "c"');
-  expect(await refusal({ subPath: "link" })).toBe('failed to prepare subPath for volumeMount "data" of container "c"');
-  expect(await refusal({ subPath: "/tmp" })).toBe("error SubPath `/tmp` must not be an absolute path");
-  expect(await refusal({ subPathExpr: "$(NAME)" })).toBe("unable to provision SubPath `../up`: must not contain '..'");
+  expect(await refusal({ subPath: "link/made" })).toBe(
+    'failed to create subPath directory for volumeMount "data" of container "c"',
+  );
+  expect(await refusal({ subPath: "link" })).toBe(
+    'failed to prepare subPath for volumeMount "data" of container "c"',
+  );
+  expect(await refusal({ subPath: "/tmp" })).toBe(
+    "error SubPath `/tmp` must not be an absolute path",
+  );
+  expect(await refusal({ subPathExpr: "$(NAME)" })).toBe(
+    "unable to provision SubPath `../up`: must not contain '..'",
+  );
   expect(readdirSync(outside)).toEqual([]);
 });

@@ -1,4 +1,5 @@
-// Builds one container's mounts: its volume mounts with their subPaths, the hosts file, and the termination message file.
+// Builds one container's mounts: its volume mounts with their subPaths, the hosts file, and the
+// termination message file.
 
 import { chmod, mkdir, open, realpath, stat, writeFile } from "node:fs/promises";
 import { dirname, join, relative, resolve } from "node:path";
@@ -25,7 +26,10 @@ const propagation: Record<string, MountPropagation> = {
 };
 
 /** The files that runtimes mount into every container. */
-const runtimeFiles = ["/etc/hostname", "/etc/resolv.conf"].map((containerPath) => ({ containerPath, hostPath: "/dev/null" }));
+const runtimeFiles = ["/etc/hostname", "/etc/resolv.conf"].map((containerPath) => ({
+  containerPath,
+  hostPath: "/dev/null",
+}));
 
 type ContainerMount = MountConfig & MountPaths;
 
@@ -44,8 +48,16 @@ export interface MountInput {
   recursiveReadOnly(): Promise<boolean>;
 }
 
-/** Runs `work`. On failure, logs the cause and throws a generic error, so that the pod's status reveals nothing about host files. */
-async function withRedactedError<T>(input: MountInput, volume: string, what: string, work: () => Promise<T>): Promise<T> {
+/**
+ * Runs `work`. On failure, logs the cause and throws a generic error, so that the pod's status
+ * reveals nothing about host files.
+ */
+async function withRedactedError<T>(
+  input: MountInput,
+  volume: string,
+  what: string,
+  work: () => Promise<T>,
+): Promise<T> {
   try {
     return await work();
   } catch (error) {
@@ -64,20 +76,38 @@ const exists = (path: string) =>
 const absolute = (path: string) => (path.startsWith("/") ? path : resolve("/", path));
 
 /**
- * Returns the directory to which a subPath is confined, and the subPath relative to it. For example, the subPath "pods" of /var/log
- * resolves to the node's own log directory.
+ * Returns the directory to which a subPath is confined, and the subPath relative to it. For
+ * example, the subPath "pods" of /var/log resolves to the node's own log directory.
  */
-function subPathRoot({ path, specPath }: Volume, subPath: string, paths: NodePaths | undefined): [root: string, subPath: string] {
+function subPathRoot(
+  { path, specPath }: Volume,
+  subPath: string,
+  paths: NodePaths | undefined,
+): [root: string, subPath: string] {
   const mapping = specPath === path ? paths?.mappingOf(join(path, subPath)) : undefined;
-  return mapping ? [mapping.perNodePath, relative(mapping.wellKnownPath, join(path, subPath))] : [path, subPath];
+  return mapping
+    ? [mapping.perNodePath, relative(mapping.wellKnownPath, join(path, subPath))]
+    : [path, subPath];
 }
 
-/** Bind-mounts a volume's subPath, so that no symbolic link in it can lead outside the volume. Returns the mount point. */
-async function subPathMount(input: MountInput, volume: string, requested: string, index: number): Promise<string> {
+/**
+ * Bind-mounts a volume's subPath, so that no symbolic link in it can lead outside the volume.
+ * Returns the mount point.
+ */
+async function subPathMount(
+  input: MountInput,
+  volume: string,
+  requested: string,
+  index: number,
+): Promise<string> {
   const [root, subPath] = subPathRoot(input.volume(volume), requested, input.paths);
-  await withRedactedError(input, volume, "reach subPath", () => checkMountResponsive(join(root, subPath)));
+  await withRedactedError(input, volume, "reach subPath", () =>
+    checkMountResponsive(join(root, subPath)),
+  );
   if (!(await exists(join(root, subPath))))
-    await withRedactedError(input, volume, "create subPath directory", async () => mkdirInside(root, subPath));
+    await withRedactedError(input, volume, "create subPath directory", async () =>
+      mkdirInside(root, subPath),
+    );
   const target = join(
     input.podDir,
     "volume-subpaths",
@@ -86,14 +116,16 @@ async function subPathMount(input: MountInput, volume: string, requested: string
     String(index),
   );
   await withRedactedError(input, volume, "prepare subPath", async () => {
-    // Recreate the mount point, because the subPath may have changed between file and directory since the container last started.
+    // Recreate the mount point, because the subPath may have changed between file and directory
+    // since the container last started.
     detachAllUnder(target);
     await removeTree(target);
     await withPathInside(root, subPath, async (path) => {
       await mkdir(dirname(target), { recursive: true });
       if ((await stat(path)).isDirectory()) await mkdir(target);
       else await (await open(target, "wx")).close();
-      // Submounts are included, unless the source contains the mount point: each recursive bind would then duplicate all earlier ones.
+      // Submounts are included, unless the source contains the mount point: each recursive bind
+      // would then duplicate all earlier ones.
       const containsTarget = target.startsWith(`${(await realpath(path)).replace(/\/$/, "")}/`);
       bindMount(path, target, { recursive: !containsTarget });
     });
@@ -109,9 +141,11 @@ async function isRecursiveReadOnly(input: MountInput, m: coreV1.VolumeMount): Pr
       `failed to resolve recursive read-only mode: volume ${JSON.stringify(m.name)} requested recursive read-only mode, but it is ${why}`,
     );
   if (!m.readOnly) throw configError("not read-only");
-  if ((m.mountPropagation ?? "None") !== "None") throw configError(`not compatible with propagation ${JSON.stringify(m.mountPropagation)}`);
+  if ((m.mountPropagation ?? "None") !== "None")
+    throw configError(`not compatible with propagation ${JSON.stringify(m.mountPropagation)}`);
   const isSupported = await input.recursiveReadOnly();
-  if (!isSupported && m.recursiveReadOnly === "Enabled") throw configError("not supported by the runtime");
+  if (!isSupported && m.recursiveReadOnly === "Enabled")
+    throw configError("not supported by the runtime");
   return isSupported;
 }
 
@@ -121,15 +155,20 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
   const mounts: ContainerMount[] = [];
   /** The mounts of volumes that project API objects, which no container may change. */
   const projectedMounts: ContainerMount[] = [];
-  /** Maps each hostPath mount to its host path as written in the pod spec, including the subPath. */
+  /**
+   * Maps each hostPath mount to its host path as written in the pod spec, including the subPath.
+   */
   const hostPathMounts = new Map<ContainerMount, string>();
   for (const [index, m] of (container.volumeMounts ?? []).entries()) {
     if (!pod.spec.volumes?.some((v) => v.name === m.name))
-      throw new ConfigError(`cannot find volume ${JSON.stringify(m.name)} to mount into container ${JSON.stringify(container.name)}`);
+      throw new ConfigError(
+        `cannot find volume ${JSON.stringify(m.name)} to mount into container ${JSON.stringify(container.name)}`,
+      );
     const subPath = subPathOf(m, input.env);
     const common = {
       containerPath: absolute(m.mountPath),
-      propagation: propagation[m.mountPropagation ?? "None"] ?? MountPropagation.PROPAGATION_PRIVATE,
+      propagation:
+        propagation[m.mountPropagation ?? "None"] ?? MountPropagation.PROPAGATION_PRIVATE,
       recursiveReadOnly: await isRecursiveReadOnly(input, m),
     };
     const image = input.images?.get(m.name);
@@ -148,8 +187,14 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
     if (specPath !== undefined) hostPathMounts.set(mount, join(specPath, subPath));
   }
   const { paths } = input;
-  if (paths) mounts.push(...[...hostPathMounts].flatMap(([mount, specPath]) => mountsInside(mount, specPath, mounts, paths)));
-  if (!mounts.some((m) => m.containerPath === "/etc/hosts")) mounts.push({ hostPath: input.hostsFile, containerPath: "/etc/hosts" });
+  if (paths)
+    mounts.push(
+      ...[...hostPathMounts].flatMap(([mount, specPath]) =>
+        mountsInside(mount, specPath, mounts, paths),
+      ),
+    );
+  if (!mounts.some((m) => m.containerPath === "/etc/hosts"))
+    mounts.push({ hostPath: input.hostsFile, containerPath: "/etc/hosts" });
   if (container.terminationMessagePath) {
     const path = join(
       input.podDir,
@@ -166,6 +211,7 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
   }
   // An image's mount point is always a directory.
   const mountPaths = mounts.map((mount) => (mount.image ? { ...mount, hostPath: "/" } : mount));
-  for (const mount of projectedMounts) await makeMountPoints(mount, [...mountPaths, ...runtimeFiles]);
+  for (const mount of projectedMounts)
+    await makeMountPoints(mount, [...mountPaths, ...runtimeFiles]);
   return mounts;
 }

@@ -1,5 +1,14 @@
 import { afterAll, expect, test } from "bun:test";
-import { chmodSync, chownSync, lstatSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  chownSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
@@ -19,7 +28,12 @@ test.skipIf(lacks("root"))("fsGroup is applied recursively without following lin
     return `${gid} ${(mode & 0o7777).toString(8)}`;
   };
   await setVolumeOwnership(volume, { group: 3000, readOnly: false });
-  expect(["volume", "volume/data", "volume/data/file", "outside"].map(seen)).toEqual(["3000 2775", "3000 2775", "3000 660", "0 600"]);
+  expect(["volume", "volume/data", "volume/data/file", "outside"].map(seen)).toEqual([
+    "3000 2775",
+    "3000 2775",
+    "3000 660",
+    "0 600",
+  ]);
 
   chownSync(join(volume, "data/file"), 0, 0);
   await setVolumeOwnership(volume, { group: 3000, readOnly: false, policy: "OnRootMismatch" });

@@ -4,7 +4,10 @@ import { threadFile } from "../../platform/threads.ts";
 import type { Ownership } from "./ownership-worker.ts";
 import { VolumeError } from "./plugin.ts";
 
-/** Changes ownership recursively, the root last. Never follows symbolic links, even if other pods modify the volume meanwhile. */
+/**
+ * Changes ownership recursively, the root last. Never follows symbolic links, even if other pods
+ * modify the volume meanwhile.
+ */
 export async function setVolumeOwnership(path: string, ownership: Ownership): Promise<void> {
   await checkMountResponsive(path);
   const worker = new Worker(threadFile("kubelet/volumes/ownership-worker.ts"), { name: "fsgroup" });

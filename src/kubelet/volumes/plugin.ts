@@ -31,7 +31,10 @@ export class VolumeError extends Error {
 /** The Secret or ConfigMap that a volume refers to does not exist. */
 export class MissingSourceError extends VolumeError {}
 
-/** The node has reached a driver's attach limit although the scheduler found capacity. The pod must run elsewhere. */
+/**
+ * The node has reached a driver's attach limit although the scheduler found capacity. The pod must
+ * run elsewhere.
+ */
 export class AttachLimitError extends VolumeError {
   override name = "AttachLimitError";
 }
@@ -51,7 +54,10 @@ export interface VolumeHost {
   csi: CsiHost;
   /** Whether CSI volumes are mounted with the SELinux label of their pod. */
   seLinuxMountEnabled?: boolean;
-  /** Maps well-known host paths in pod specs to per-node directories. If omitted, paths are used unchanged. */
+  /**
+   * Maps well-known host paths in pod specs to per-node directories. If omitted, paths are used
+   * unchanged.
+   */
   paths?: NodePaths | undefined;
   localVolumesDir?: string | undefined;
 }
@@ -66,7 +72,10 @@ export interface CsiHost {
   driverObject(name: string): Promise<storageV1.CSIDriver | undefined>;
   attachment(name: string): Promise<storageV1.VolumeAttachment | undefined>;
   secret(namespace: string, name: string): Promise<coreV1.Secret>;
-  token(pod: coreV1.Pod, request: storageV1.TokenRequest): Promise<{ token: string; expirationTimestamp: string }>;
+  token(
+    pod: coreV1.Pod,
+    request: storageV1.TokenRequest,
+  ): Promise<{ token: string; expirationTimestamp: string }>;
   /** Updates a PVC's status with a merge patch. */
   patchClaimStatus(claim: coreV1.PersistentVolumeClaim, status: object): Promise<unknown>;
   /** Refreshes a driver's volume limit in the CSINode. */
@@ -95,7 +104,9 @@ export interface MountPlugin<T extends VolumeType = VolumeType> {
   readonly type: T;
   /** The plugin's directory name: upstream's plugin name without "kubernetes.io/". */
   readonly dirName: string;
-  /** Whether the volume projects API objects. Such a volume is read-only, and `setUp` refreshes it. */
+  /**
+   * Whether the volume projects API objects. Such a volume is read-only, and `setUp` refreshes it.
+   */
   readonly isProjected?: boolean;
   /** Returns the path in the pod spec, for volumes outside the pod's directory. */
   path?(source: VolumeSource<T>): string;
@@ -103,7 +114,9 @@ export interface MountPlugin<T extends VolumeType = VolumeType> {
   readonly mountSubdirectory?: string;
   /** Sets up the volume, or throws. Idempotent. */
   setUp(source: VolumeSource<T>, target: VolumeTarget): Promise<void>;
-  /** Tears down a volume using only on-disk state. By default, everything is unmounted and deleted. */
+  /**
+   * Tears down a volume using only on-disk state. By default, everything is unmounted and deleted.
+   */
   tearDown?(path: string, host: VolumeHost): Promise<void>;
   /** Reports usage if it cannot be read from the file system. */
   usage?(path: string, host: VolumeHost): Promise<VolumeUsage>;

@@ -1,5 +1,13 @@
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -59,16 +67,36 @@ const device = readdirSync("/dev")
 
 const size = { storage: "1Gi" };
 const claims: Record<string, coreV1.PersistentVolumeClaim> = {
-  data: { metadata: { name: "data", uid: "c1" }, spec: { volumeName: "disk" }, status: { phase: "Bound" } },
+  data: {
+    metadata: { name: "data", uid: "c1" },
+    spec: { volumeName: "disk" },
+    status: { phase: "Bound" },
+  },
   waiting: { metadata: { name: "waiting" }, spec: {}, status: { phase: "Pending" } },
-  block: { metadata: { name: "block", uid: "c2" }, spec: { volumeName: "device", volumeMode: "Block" }, status: { phase: "Bound" } },
-  stolen: { metadata: { name: "stolen", uid: "c3" }, spec: { volumeName: "disk" }, status: { phase: "Bound" } },
+  block: {
+    metadata: { name: "block", uid: "c2" },
+    spec: { volumeName: "device", volumeMode: "Block" },
+    status: { phase: "Bound" },
+  },
+  stolen: {
+    metadata: { name: "stolen", uid: "c3" },
+    spec: { volumeName: "disk" },
+    status: { phase: "Bound" },
+  },
 };
 const persistentVolumes: Record<string, coreV1.PersistentVolume> = {
-  disk: { metadata: { name: "disk" }, spec: { capacity: size, claimRef: { uid: "c1" }, local: { path: dir } } },
+  disk: {
+    metadata: { name: "disk" },
+    spec: { capacity: size, claimRef: { uid: "c1" }, local: { path: dir } },
+  },
   device: {
     metadata: { name: "device" },
-    spec: { capacity: size, claimRef: { uid: "c2" }, volumeMode: "Block", local: { path: device ?? "/dev/null" } },
+    spec: {
+      capacity: size,
+      claimRef: { uid: "c2" },
+      volumeMode: "Block",
+      local: { path: device ?? "/dev/null" },
+    },
   },
 };
 
@@ -91,41 +119,67 @@ test("a ConfigMap's entries become files and follow its updates", async () => {
 });
 
 test("a missing object or key fails the setup unless it is optional", async () => {
-  const attempt = (configMap: coreV1.ConfigMapVolumeSource) => pod([{ name: "v", configMap }]).setUp();
+  const attempt = (configMap: coreV1.ConfigMapVolumeSource) =>
+    pod([{ name: "v", configMap }]).setUp();
   await expect(attempt({ name: "gone" })).rejects.toThrow('configmap "gone" not found');
-  await expect(attempt({ name: "conf", items: [{ key: "x", path: "x" }] })).rejects.toThrow("references non-existent config key: x");
+  await expect(attempt({ name: "conf", items: [{ key: "x", path: "x" }] })).rejects.toThrow(
+    "references non-existent config key: x",
+  );
   expect(files((await attempt({ name: "gone", optional: true })).path)).toEqual({});
-  expect(files((await attempt({ name: "conf", optional: true, items: [{ key: "x", path: "x" }] })).path)).toEqual({});
+  expect(
+    files((await attempt({ name: "conf", optional: true, items: [{ key: "x", path: "x" }] })).path),
+  ).toEqual({});
 });
 
-test.skipIf(lacks("root"))("a projected volume has the files of all its parts, in memory", async () => {
-  const sources: coreV1.VolumeProjection[] = [
-    { configMap: { name: "conf", items: [{ key: "b", path: "same" }] } },
-    { secret: { name: "key", items: [{ key: "password", path: "same" }] } },
-    { downwardAPI: { items: [{ path: "app", fieldRef: { fieldPath: "metadata.labels['app']" } }] } },
-  ];
-  const { path } = await pod([{ name: "v", projected: { sources } }]).setUp();
-  expect(files(path)).toEqual({ same: "secret", app: "web" });
-  expect(statSync(path).dev).not.toBe(statSync(dir).dev);
-});
+test.skipIf(lacks("root"))(
+  "a projected volume has the files of all its parts, in memory",
+  async () => {
+    const sources: coreV1.VolumeProjection[] = [
+      { configMap: { name: "conf", items: [{ key: "b", path: "same" }] } },
+      { secret: { name: "key", items: [{ key: "password", path: "same" }] } },
+      {
+        downwardAPI: {
+          items: [{ path: "app", fieldRef: { fieldPath: "metadata.labels['app']" } }],
+        },
+      },
+    ];
+    const { path } = await pod([{ name: "v", projected: { sources } }]).setUp();
+    expect(files(path)).toEqual({ same: "secret", app: "web" });
+    expect(statSync(path).dev).not.toBe(statSync(dir).dev);
+  },
+);
 
 test("a hostPath is checked or created, outside the pod's directory", async () => {
-  const attempt = (path: string, type?: coreV1.HostPathType) => pod([{ name: "v", hostPath: { path: join(dir, path), type } }]).setUp();
+  const attempt = (path: string, type?: coreV1.HostPathType) =>
+    pod([{ name: "v", hostPath: { path: join(dir, path), type } }]).setUp();
   writeFileSync(join(dir, "file"), "");
-  expect(await attempt("file", "File")).toMatchObject({ path: join(dir, "file"), isProjected: false });
-  await expect(attempt("file", "Directory")).rejects.toThrow(`hostPath type check failed: ${dir}/file is not a directory`);
+  expect(await attempt("file", "File")).toMatchObject({
+    path: join(dir, "file"),
+    isProjected: false,
+  });
+  await expect(attempt("file", "Directory")).rejects.toThrow(
+    `hostPath type check failed: ${dir}/file is not a directory`,
+  );
   await expect(attempt("file", "DirectoryOrCreate")).rejects.toThrow("is not a directory");
   await expect(attempt("absent", "File")).rejects.toThrow("is not a file");
   await attempt("new/folder", "DirectoryOrCreate");
   await attempt("new/file", "FileOrCreate");
   await attempt("other");
-  expect(["new/folder", "new/file", "other"].map((path) => statSync(join(dir, path)).isDirectory())).toEqual([true, false, true]);
+  expect(
+    ["new/folder", "new/file", "other"].map((path) => statSync(join(dir, path)).isDirectory()),
+  ).toEqual([true, false, true]);
 });
 
 test("a PVC is resolved later to its volume's type", async () => {
   const bound = Promise.withResolvers<ResolvedClaim>();
-  const claim: ClaimPlugin<"persistentVolumeClaim"> = { type: "persistentVolumeClaim", resolve: () => bound.promise };
-  const { manager, owner, setUp } = pod([{ name: "v", persistentVolumeClaim: { claimName: "data" } }], claim);
+  const claim: ClaimPlugin<"persistentVolumeClaim"> = {
+    type: "persistentVolumeClaim",
+    resolve: () => bound.promise,
+  };
+  const { manager, owner, setUp } = pod(
+    [{ name: "v", persistentVolumeClaim: { claimName: "data" } }],
+    claim,
+  );
   const done = setUp();
   expect(() => manager.volume(owner, "v")).toThrow('volume "v" is not set up');
   bound.resolve({ source: { emptyDir: {} }, claim: "data", readOnly: true });
@@ -138,10 +192,13 @@ test("a PVC is resolved later to its volume's type", async () => {
 });
 
 test("a PVC mounts its bound volume, read-only if requested", async () => {
-  const of = (claimName: string, readOnly = false) => pod([{ name: "v", persistentVolumeClaim: { claimName, readOnly } }]).setUp();
+  const of = (claimName: string, readOnly = false) =>
+    pod([{ name: "v", persistentVolumeClaim: { claimName, readOnly } }]).setUp();
   expect(await of("data")).toMatchObject({ path: dir, readOnly: false });
   expect(await of("data", true)).toMatchObject({ path: dir, readOnly: true });
-  await expect(of("waiting")).rejects.toThrow('PVC ns/waiting has non-bound phase ("Pending") or empty pvc.Spec.VolumeName ("")');
+  await expect(of("waiting")).rejects.toThrow(
+    'PVC ns/waiting has non-bound phase ("Pending") or empty pvc.Spec.VolumeName ("")',
+  );
   await expect(of("stolen")).rejects.toThrow("PV disk is not bound to PVC ns/stolen");
 });
 
@@ -154,16 +211,20 @@ test.skipIf(lacks(["a block device", device !== undefined]))(
     container!.volumeDevices = [{ name: "v", devicePath: "/dev/x" }];
     expect(await setUp()).toMatchObject({ path: device, block: true });
     container!.volumeMounts = [{ name: "v", mountPath: "/x" }];
-    await expect(setUp()).rejects.toThrow("volume v has volumeMode Block, but is specified in volumeMounts");
+    await expect(setUp()).rejects.toThrow(
+      "volume v has volumeMode Block, but is specified in volumeMounts",
+    );
     claim.persistentVolumeClaim = { claimName: "data" };
-    await expect(setUp()).rejects.toThrow("volume v has volumeMode Filesystem, but is specified in volumeDevices");
+    await expect(setUp()).rejects.toThrow(
+      "volume v has volumeMode Filesystem, but is specified in volumeDevices",
+    );
   },
 );
 
 test("a volume type without a plugin is rejected by name", async () => {
-  await expect(pod([{ name: "v", iscsi: { targetPortal: "a", iqn: "b", lun: 0 } }]).setUp()).rejects.toThrow(
-    "volumes of type iscsi are not supported by this kubelet",
-  );
+  await expect(
+    pod([{ name: "v", iscsi: { targetPortal: "a", iqn: "b", lun: 0 } }]).setUp(),
+  ).rejects.toThrow("volumes of type iscsi are not supported by this kubelet");
 });
 
 test.skipIf(lacks("root"))("a file belongs to its item's user, else to its volume's", async () => {
@@ -174,16 +235,25 @@ test.skipIf(lacks("root"))("a file belongs to its item's user, else to its volum
   const sources = [
     { configMap: { name: "conf", items } },
     { secret: { name: "key" } },
-    { downwardAPI: { items: [{ path: "name", user: 1002, fieldRef: { fieldPath: "metadata.name" } }] } },
+    {
+      downwardAPI: {
+        items: [{ path: "name", user: 1002, fieldRef: { fieldPath: "metadata.name" } }],
+      },
+    },
   ];
   const { path } = await pod([{ name: "v", projected: { defaultUser: 1000, sources } }]).setUp();
-  expect(["a", "b", "password", "name"].map((file) => statSync(join(path, file)).uid)).toEqual([1000, 1001, 1000, 1002]);
+  expect(["a", "b", "password", "name"].map((file) => statSync(join(path, file)).uid)).toEqual([
+    1000, 1001, 1000, 1002,
+  ]);
 });
 
-test.skipIf(lacks("root"))("an emptyDir has the mode that it asks for, on disk and in memory", async () => {
-  for (const medium of ["", "Memory"])
-    for (const mode of [0o750, 0o1777]) {
-      const { path } = await pod([{ name: "v", emptyDir: { medium, mode } }]).setUp();
-      expect(statSync(path).mode & 0o7777).toBe(mode);
-    }
-});
+test.skipIf(lacks("root"))(
+  "an emptyDir has the mode that it asks for, on disk and in memory",
+  async () => {
+    for (const medium of ["", "Memory"])
+      for (const mode of [0o750, 0o1777]) {
+        const { path } = await pod([{ name: "v", emptyDir: { medium, mode } }]).setUp();
+        expect(statSync(path).mode & 0o7777).toBe(mode);
+      }
+  },
+);

@@ -27,7 +27,11 @@ export class VolumeReconciler {
 
   start(): void {
     if (this.#stopped) return;
-    this.#timer = this.#clock.after(PERIOD, () => void this.#tick().finally(() => this.start()), UNREF);
+    this.#timer = this.#clock.after(
+      PERIOD,
+      () => void this.#tick().finally(() => this.start()),
+      UNREF,
+    );
   }
 
   stop(): void {
@@ -37,9 +41,14 @@ export class VolumeReconciler {
 
   async #tick(): Promise<void> {
     for (const [{ metadata }, error] of await this.#volumes.reconcile())
-      this.#log.warn("Periodic volume sync failed", { pod: `${metadata.namespace}/${metadata.name}`, err: formatRpcError(error) });
+      this.#log.warn("Periodic volume sync failed", {
+        pod: `${metadata.namespace}/${metadata.name}`,
+        err: formatRpcError(error),
+      });
     await this.#drivers
       .reconcile()
-      .catch((error: unknown) => this.#log.warn("Failed to update the CSINode", { err: formatRpcError(error) }));
+      .catch((error: unknown) =>
+        this.#log.warn("Failed to update the CSINode", { err: formatRpcError(error) }),
+      );
   }
 }

@@ -4,7 +4,14 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isNotFound } from "../../api/status.ts";
 import { type Payload, writeAtomically } from "./atomic-writer.ts";
 import { ensureTmpfs, memorySize } from "./empty-dir.ts";
-import { MissingSourceError, type MountPlugin, VolumeError, type VolumeHost, type VolumeSource, type VolumeType } from "./plugin.ts";
+import {
+  MissingSourceError,
+  type MountPlugin,
+  VolumeError,
+  type VolumeHost,
+  type VolumeSource,
+  type VolumeType,
+} from "./plugin.ts";
 
 export const DEFAULT_MODE = 0o644;
 
@@ -36,9 +43,19 @@ export function projectionPlugin<T extends "configMap" | "secret" | "downwardAPI
     dirName: kind.dirName,
     isProjected: true,
     async setUp(source, { pod, name, path, host, signal }) {
-      const payload = await kind.files(source, { pod, name, host, mode: source.defaultMode ?? DEFAULT_MODE, user: source.defaultUser });
+      const payload = await kind.files(source, {
+        pod,
+        name,
+        host,
+        mode: source.defaultMode ?? DEFAULT_MODE,
+        user: source.defaultUser,
+      });
       signal?.throwIfAborted();
-      if (kind.inMemory) await ensureTmpfs(path, { mode: 0o755, size: memorySize(pod, {}, host.allocatable().memory) });
+      if (kind.inMemory)
+        await ensureTmpfs(path, {
+          mode: 0o755,
+          size: memorySize(pod, {}, host.allocatable().memory),
+        });
       else {
         await mkdir(path, { recursive: true });
         // Override the umask, because containers may run as any user.
@@ -58,7 +75,11 @@ export interface KeyProjection {
 }
 
 /** Returns the referenced object, or undefined if it is missing and optional. */
-export async function getReferenced<T>(ref: KeyProjection, what: string, get: (name: string) => Promise<T>): Promise<T | undefined> {
+export async function getReferenced<T>(
+  ref: KeyProjection,
+  what: string,
+  get: (name: string) => Promise<T>,
+): Promise<T | undefined> {
   try {
     if (ref.name) return await get(ref.name);
   } catch (error) {
@@ -75,7 +96,8 @@ export function makePayload(
   { mode, user }: RenderInput,
   what: string,
 ): Payload {
-  if (!items?.length) return new Map(Array.from(entries, ([key, data]) => [key, { data, mode, uid: user }]));
+  if (!items?.length)
+    return new Map(Array.from(entries, ([key, data]) => [key, { data, mode, uid: user }]));
   const payload: Payload = new Map();
   for (const item of items) {
     const data = entries.get(item.key);

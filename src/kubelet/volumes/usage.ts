@@ -17,7 +17,8 @@ const usageOf = (s: FileSystemStats): VolumeUsage => ({
 });
 
 /** Measures a volume that is a whole file system. */
-export const fileSystemUsage = async (path: string): Promise<VolumeUsage> => usageOf(await fileSystemStats(path));
+export const fileSystemUsage = async (path: string): Promise<VolumeUsage> =>
+  usageOf(await fileSystemStats(path));
 
 /** Measures a directory on a shared file system. */
 export async function directoryUsage(path: string): Promise<VolumeUsage> {

@@ -1,5 +1,6 @@
-// Decides where to insert accept rules for a cluster's traffic into other programs' firewall chains. An accept in
-// kubun's own table is not enough, because the packet still traverses the other tables.
+// Decides where to insert accept rules for a cluster's traffic into other programs' firewall
+// chains. An accept in kubun's own table is not enough, because the packet still traverses the
+// other tables.
 import type { Family } from "../../api/rules/ip.ts";
 
 export interface FirewallRule {
@@ -25,12 +26,15 @@ export interface FirewallChain {
 export const hooks = ["input", "forward", "output"] as const;
 export type Hook = (typeof hooks)[number];
 
-/** An unconditional rule's effect: it drops or rejects ("block"), accepts or returns ("pass"), or jumps. */
+/**
+ * An unconditional rule's effect: it drops or rejects ("block"), accepts or returns ("pass"), or
+ * jumps.
+ */
 export type Verdict = "block" | "pass" | { chain: string };
 
 /**
- * Whether a rule blocks all packets, following jumps. `verdicts` returns the verdict of each rule in a chain.
- * `callers` lists the chains that led to this rule, to detect loops.
+ * Whether a rule blocks all packets, following jumps. `verdicts` returns the verdict of each rule
+ * in a chain. `callers` lists the chains that led to this rule, to detect loops.
  */
 export function blocksAll(
   verdict: Verdict | undefined,
@@ -46,7 +50,9 @@ export function blocksAll(
   return false;
 }
 
-/** Matches traffic from or to an interface, an interface prefix ("cali*") or a CIDR ("10.5.0.0/16"). */
+/**
+ * Matches traffic from or to an interface, an interface prefix ("cali*") or a CIDR ("10.5.0.0/16").
+ */
 export interface Match {
   direction: "in" | "out";
   peer: string;
@@ -64,17 +70,29 @@ export interface InputMatch {
 export const formatInputMatch = ({ source, destination, protocol, port }: InputMatch): string =>
   `from ${source}${destination ? ` to ${destination}` : ""}${protocol ? ` ${protocol} ${port}` : ""}`;
 
-/** Parses a peer that `formatInputMatch` formatted. Returns undefined for an interface or a CIDR. */
+/**
+ * Parses a peer that `formatInputMatch` formatted. Returns undefined for an interface or a CIDR.
+ */
 export function parseInputMatch(peer: string): InputMatch | undefined {
-  const [, source, destination, protocol, port] = /^from (\S+)(?: to (\S+))?(?: (\w+) (\d+))?$/.exec(peer) ?? [];
-  return source === undefined ? undefined : { source, destination, protocol, port: port === undefined ? undefined : Number(port) };
+  const [, source, destination, protocol, port] =
+    /^from (\S+)(?: to (\S+))?(?: (\w+) (\d+))?$/.exec(peer) ?? [];
+  return source === undefined
+    ? undefined
+    : { source, destination, protocol, port: port === undefined ? undefined : Number(port) };
 }
 
-/** Builds a rule's comment. For incoming traffic it includes the match, because nft and iptables print port matches inconsistently. */
-export const commentOf = (tag: string, { peer }: Match): string => (parseInputMatch(peer) ? `${tag} ${peer}` : tag);
+/**
+ * Builds a rule's comment. For incoming traffic it includes the match, because nft and iptables
+ * print port matches inconsistently.
+ */
+export const commentOf = (tag: string, { peer }: Match): string =>
+  parseInputMatch(peer) ? `${tag} ${peer}` : tag;
 
 /** Recovers the match text from a comment that `commentOf` built. */
-export const matchTextFromComment = (comment: string | undefined, tag: string): string | undefined =>
+export const matchTextFromComment = (
+  comment: string | undefined,
+  tag: string,
+): string | undefined =>
   comment?.startsWith(`${tag} from `) ? `in ${comment.slice(tag.length + 1)}` : undefined;
 
 /** Whether a peer is a CIDR. Interface names cannot contain a slash. */
@@ -82,10 +100,13 @@ export const isCidr = (peer: string): boolean => peer.includes("/");
 const familyOf = (network: string): Family => (network.includes(":") ? "IPv6" : "IPv4");
 
 /**
- * All traffic on the cluster's interfaces is accepted. Traffic of a CIDR is accepted only for forwarding, and gets no
- * access to the machine itself.
+ * All traffic on the cluster's interfaces is accepted. Traffic of a CIDR is accepted only for
+ * forwarding, and gets no access to the machine itself.
  */
-function matches(peers: readonly string[], { hook, families }: Pick<FirewallChain, "hook" | "families">): Match[] {
+function matches(
+  peers: readonly string[],
+  { hook, families }: Pick<FirewallChain, "hook" | "families">,
+): Match[] {
   const applies = (peer: string): boolean => {
     if (parseInputMatch(peer)) return hook === "input" && families.includes(familyOf(peer));
     return !isCidr(peer) || (hook === "forward" && families.includes(familyOf(peer)));
@@ -108,22 +129,33 @@ export interface Change {
 }
 
 /**
- * Places the accept rules as late in the chain as possible, so that the owner's specific denials still apply. Returns
- * undefined if no change is needed.
+ * Places the accept rules as late in the chain as possible, so that the owner's specific denials
+ * still apply. Returns undefined if no change is needed.
  */
 export function planChange(chain: FirewallChain, peers: readonly string[]): Change | undefined {
   const blockingIndex = chain.rules.findIndex((r) => r.blocksAll && r.kubunMatch === undefined);
   if (blockingIndex < 0 && !chain.hasDropPolicy) return undefined;
   const desired = matches(peers, chain);
-  const reachableMatches = chain.rules.slice(0, blockingIndex < 0 ? undefined : blockingIndex).map((r) => r.kubunMatch);
+  const reachableMatches = chain.rules
+    .slice(0, blockingIndex < 0 ? undefined : blockingIndex)
+    .map((r) => r.kubunMatch);
   if (desired.every((m) => reachableMatches.includes(matchText(m)))) return undefined;
   const before = chain.rules[blockingIndex];
-  return { remove: chain.rules.filter((r) => r.kubunMatch !== undefined), add: desired, ...(before ? { before } : {}) };
+  return {
+    remove: chain.rules.filter((r) => r.kubunMatch !== undefined),
+    add: desired,
+    ...(before ? { before } : {}),
+  };
 }
 
 /** Like `planChange`, but also removes kubun's rules for other peers. */
-export function planChangeWithPruning(chain: FirewallChain, peers: readonly string[]): Change | undefined {
+export function planChangeWithPruning(
+  chain: FirewallChain,
+  peers: readonly string[],
+): Change | undefined {
   const desired = new Set(matches(peers, chain).map(matchText));
-  const remove = chain.rules.filter(({ kubunMatch }) => kubunMatch !== undefined && !desired.has(kubunMatch));
+  const remove = chain.rules.filter(
+    ({ kubunMatch }) => kubunMatch !== undefined && !desired.has(kubunMatch),
+  );
   return planChange(chain, peers) ?? (remove.length > 0 ? { remove, add: [] } : undefined);
 }

@@ -1,7 +1,14 @@
 import { describe, expect, test } from "bun:test";
 import { type FirewallChain, planChange } from "./chains.ts";
 import { iptablesCommands, parseChains } from "./legacy.ts";
-import { chainsOf, commandsOf, firewallTables, hidesAddressTypes, type Listing, withAddressTypes } from "./nftables.ts";
+import {
+  chainsOf,
+  commandsOf,
+  firewallTables,
+  hidesAddressTypes,
+  type Listing,
+  withAddressTypes,
+} from "./nftables.ts";
 
 const TAG = "kubun-proxy-0badcafe";
 const links = ["kb-0badcafe"];
@@ -9,12 +16,18 @@ const links = ["kb-0badcafe"];
 /** Returns the planned insertion for each chain of `iptables -S` output: "CHAIN in LINK at N". */
 const changes = (printed: string) =>
   parseChains(printed, TAG).flatMap((c) =>
-    iptablesCommands(c.name, planChange(c, links) ?? { remove: [], add: [] }, TAG).map((call) => call.slice(0, 4).join(" ")),
+    iptablesCommands(c.name, planChange(c, links) ?? { remove: [], add: [] }, TAG).map((call) =>
+      call.slice(0, 4).join(" "),
+    ),
   );
 
 describe("accept rules for a cluster are inserted", () => {
   const rows: [name: string, printed: string, calls: string[]][] = [
-    ["nowhere, if the chain accepts everything", "-P INPUT ACCEPT\n-P FORWARD ACCEPT\n-A FORWARD -i eth0 -j DROP", []],
+    [
+      "nowhere, if the chain accepts everything",
+      "-P INPUT ACCEPT\n-P FORWARD ACCEPT\n-A FORWARD -i eth0 -j DROP",
+      [],
+    ],
     [
       "at the end, where the policy drops what is left",
       "-P FORWARD DROP\n-A FORWARD -s 10.0.0.5/32 -j DROP",
@@ -40,27 +53,80 @@ describe("accept rules for a cluster are inserted", () => {
       "-P INPUT DROP\n-N rest\n-A INPUT -j rest\n-A rest -m addrtype --dst-type MULTICAST -j RETURN\n-A rest -j DROP",
       ["-I INPUT 1 -i"],
     ],
-    ["no second time", `-P INPUT DROP\n-A INPUT -i kb-0badcafe -m comment --comment ${TAG} -j ACCEPT`, []],
+    [
+      "no second time",
+      `-P INPUT DROP\n-A INPUT -i kb-0badcafe -m comment --comment ${TAG} -j ACCEPT`,
+      [],
+    ],
     [
       "again, if they have ended up behind a blocking rule",
       `-P INPUT DROP\n-A INPUT -j DROP\n-A INPUT -i kb-0badcafe -m comment --comment ${TAG} -j ACCEPT`,
       ["-D INPUT 2", "-I INPUT 1 -i"],
     ],
-    ["past chains that jump to each other", "-P INPUT ACCEPT\n-A INPUT -j a\n-A a -j b\n-A b -j a", []],
+    [
+      "past chains that jump to each other",
+      "-P INPUT ACCEPT\n-A INPUT -j a\n-A a -j b\n-A b -j a",
+      [],
+    ],
   ];
-  for (const [name, printed, calls] of rows) test(name, () => expect(changes(printed)).toEqual(calls));
+  for (const [name, printed, calls] of rows)
+    test(name, () => expect(changes(printed)).toEqual(calls));
 });
 
 const listing: Listing = {
   nftables: [
-    { chain: { family: "ip", table: "filter", name: "FORWARD", type: "filter", hook: "forward", policy: "drop" } },
+    {
+      chain: {
+        family: "ip",
+        table: "filter",
+        name: "FORWARD",
+        type: "filter",
+        hook: "forward",
+        policy: "drop",
+      },
+    },
     { chain: { family: "ip", table: "filter", name: "late" } },
-    { chain: { family: "ip", table: "nat", name: "POSTROUTING", type: "nat", hook: "postrouting", policy: "accept" } },
-    { chain: { family: "ip6", table: "filter", name: "FORWARD", type: "filter", hook: "forward", policy: "drop" } },
-    { chain: { family: "ip", table: TAG, name: "filter-forward", type: "filter", hook: "forward", policy: "accept" } },
+    {
+      chain: {
+        family: "ip",
+        table: "nat",
+        name: "POSTROUTING",
+        type: "nat",
+        hook: "postrouting",
+        policy: "accept",
+      },
+    },
+    {
+      chain: {
+        family: "ip6",
+        table: "filter",
+        name: "FORWARD",
+        type: "filter",
+        hook: "forward",
+        policy: "drop",
+      },
+    },
+    {
+      chain: {
+        family: "ip",
+        table: TAG,
+        name: "filter-forward",
+        type: "filter",
+        hook: "forward",
+        policy: "accept",
+      },
+    },
     { rule: { chain: "FORWARD", handle: 4, expr: [{ match: {} }, { drop: null }] } },
-    { rule: { chain: "FORWARD", handle: 7, expr: [{ counter: {} }, { jump: { target: "late" } }] } },
-    { rule: { chain: "late", handle: 9, expr: [{ counter: {} }, { xt: { type: "target", name: "REJECT" } }] } },
+    {
+      rule: { chain: "FORWARD", handle: 7, expr: [{ counter: {} }, { jump: { target: "late" } }] },
+    },
+    {
+      rule: {
+        chain: "late",
+        handle: 9,
+        expr: [{ counter: {} }, { xt: { type: "target", name: "REJECT" } }],
+      },
+    },
   ],
 };
 
@@ -73,7 +139,8 @@ test("nftables filter tables are inspected, except those of clusters", () => {
 
 test("rules of nftables go before the first that refuses all, and are found again", () => {
   const id = { family: "ip", table: "filter" };
-  const forward = (l: Listing): FirewallChain => chainsOf(l, TAG).find((c) => c.name === "FORWARD")!;
+  const forward = (l: Listing): FirewallChain =>
+    chainsOf(l, TAG).find((c) => c.name === "FORWARD")!;
   expect(commandsOf(id, "FORWARD", planChange(forward(listing), links)!, TAG)).toEqual([
     'insert rule ip filter FORWARD handle 7 iifname "kb-0badcafe" counter accept comment "kubun-proxy-0badcafe"',
     'insert rule ip filter FORWARD handle 7 oifname "kb-0badcafe" counter accept comment "kubun-proxy-0badcafe"',
@@ -98,16 +165,36 @@ test("the type of an address, which nftables' JSON leaves out, is taken from its
   const type = { xt: { type: "match", name: "addrtype" } };
   const listed: Listing = {
     nftables: [
-      { chain: { family: "ip", table: "filter", name: "INPUT", type: "filter", hook: "input", policy: "drop" } },
-      { rule: { chain: "INPUT", handle: 5, expr: [{ counter: {} }, { jump: { target: "not-local" } }] } },
+      {
+        chain: {
+          family: "ip",
+          table: "filter",
+          name: "INPUT",
+          type: "filter",
+          hook: "input",
+          policy: "drop",
+        },
+      },
+      {
+        rule: {
+          chain: "INPUT",
+          handle: 5,
+          expr: [{ counter: {} }, { jump: { target: "not-local" } }],
+        },
+      },
       { rule: { chain: "not-local", handle: 8, expr: [type, { counter: {} }, { return: null }] } },
       { rule: { chain: "not-local", handle: 9, expr: [{ counter: {} }, { drop: null }] } },
     ],
   };
   expect(hidesAddressTypes(listed)).toBe(true);
   const stops = (of: string) =>
-    chainsOf(withAddressTypes(listed, `\t\tfib daddr type ${of} counter packets 0 bytes 0 return # handle 8\n`), TAG)[0]!.rules[0]!
-      .blocksAll;
+    chainsOf(
+      withAddressTypes(
+        listed,
+        `\t\tfib daddr type ${of} counter packets 0 bytes 0 return # handle 8\n`,
+      ),
+      TAG,
+    )[0]!.rules[0]!.blocksAll;
   expect(stops("local")).toBe(false);
   expect(stops("multicast")).toBe(true);
 });
@@ -115,17 +202,30 @@ test("the type of an address, which nftables' JSON leaves out, is taken from its
 test("networks are let through where packets are forwarded, in the tables of their family", () => {
   const network = "10.5.0.0/16";
   const peers = [network, "fd00:5::/48"];
-  const drops = (hook: FirewallChain["hook"], family: "IPv4" | "IPv6", rules: FirewallChain["rules"] = []): FirewallChain => ({
+  const drops = (
+    hook: FirewallChain["hook"],
+    family: "IPv4" | "IPv6",
+    rules: FirewallChain["rules"] = [],
+  ): FirewallChain => ({
     ...{ name: hook.toUpperCase(), hook, families: [family], hasDropPolicy: true, rules },
   });
   expect(planChange(drops("input", "IPv4"), peers)).toBeUndefined();
-  const legacy = iptablesCommands("FORWARD", planChange(drops("forward", "IPv4"), peers)!, "flannel");
-  expect(legacy.map((call) => call.slice(0, 4).join(" "))).toEqual([`-A FORWARD -s ${network}`, `-A FORWARD -d ${network}`]);
+  const legacy = iptablesCommands(
+    "FORWARD",
+    planChange(drops("forward", "IPv4"), peers)!,
+    "flannel",
+  );
+  expect(legacy.map((call) => call.slice(0, 4).join(" "))).toEqual([
+    `-A FORWARD -s ${network}`,
+    `-A FORWARD -d ${network}`,
+  ]);
   const printed = `-P FORWARD DROP\n${legacy.map((call) => call.join(" ")).join("\n")}`;
   expect(planChange(parseChains(printed, "flannel")[0]!, peers)).toBeUndefined();
 
   const id = { family: "ip6", table: "filter" };
-  expect(commandsOf(id, "FORWARD", planChange(drops("forward", "IPv6"), peers)!, "flannel")).toEqual([
+  expect(
+    commandsOf(id, "FORWARD", planChange(drops("forward", "IPv6"), peers)!, "flannel"),
+  ).toEqual([
     'add rule ip6 filter FORWARD ip6 saddr fd00:5::/48 counter accept comment "flannel"',
     'add rule ip6 filter FORWARD ip6 daddr fd00:5::/48 counter accept comment "flannel"',
   ]);
@@ -135,19 +235,43 @@ test("networks are let through where packets are forwarded, in the tables of the
       handle: 30 + i,
       comment: "flannel",
       expr: [
-        { match: { op: "==", left: { payload: { protocol: "ip6", field } }, right: { prefix: { addr: "fd00:5::", len: 48 } } } },
+        {
+          match: {
+            op: "==",
+            left: { payload: { protocol: "ip6", field } },
+            right: { prefix: { addr: "fd00:5::", len: 48 } },
+          },
+        },
         { accept: null },
       ],
     },
   }));
-  const chain = { family: "ip6", table: "filter", name: "FORWARD", type: "filter", hook: "forward", policy: "drop" };
-  expect(planChange(chainsOf({ nftables: [{ chain }, ...listed] }, "flannel")[0]!, peers)).toBeUndefined();
+  const chain = {
+    family: "ip6",
+    table: "filter",
+    name: "FORWARD",
+    type: "filter",
+    hook: "forward",
+    policy: "drop",
+  };
+  expect(
+    planChange(chainsOf({ nftables: [{ chain }, ...listed] }, "flannel")[0]!, peers),
+  ).toBeUndefined();
 });
 
 test("an interface prefix needs only one rule", () => {
-  const drops: FirewallChain = { name: "FORWARD", hook: "forward", families: ["IPv4"], hasDropPolicy: true, rules: [] };
+  const drops: FirewallChain = {
+    name: "FORWARD",
+    hook: "forward",
+    families: ["IPv4"],
+    hasDropPolicy: true,
+    rules: [],
+  };
   const calls = iptablesCommands("FORWARD", planChange(drops, ["c0a1b*"])!, "tag");
-  expect(calls.map((call) => call.slice(0, 4).join(" "))).toEqual(["-A FORWARD -i c0a1b+", "-A FORWARD -o c0a1b+"]);
+  expect(calls.map((call) => call.slice(0, 4).join(" "))).toEqual([
+    "-A FORWARD -i c0a1b+",
+    "-A FORWARD -o c0a1b+",
+  ]);
   const printed = `-P FORWARD DROP\n${calls.map((call) => call.join(" ")).join("\n")}`;
   expect(planChange(parseChains(printed, "tag")[0]!, ["c0a1b*"])).toBeUndefined();
 });

@@ -1,13 +1,28 @@
-// Adds rules that accept a cluster's traffic to the host's firewall, which may otherwise drop it, as Docker's FORWARD policy does. A
-// comment with the cluster's name identifies the rules.
+// Adds rules that accept a cluster's traffic to the host's firewall, which may otherwise drop it,
+// as Docker's FORWARD policy does. A comment with the cluster's name identifies the rules.
 import { existsSync, readFileSync } from "node:fs";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { run as runProgram } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
-import { type Change, type FirewallChain, isCidr, parseInputMatch, planChange, planChangeWithPruning } from "./chains.ts";
+import {
+  type Change,
+  type FirewallChain,
+  isCidr,
+  parseInputMatch,
+  planChange,
+  planChangeWithPruning,
+} from "./chains.ts";
 import { Firewalld, firewalldTable } from "./firewalld.ts";
 import { iptablesCommands, parseChains } from "./legacy.ts";
-import { chainsOf, commandsOf, firewallTables, hidesAddressTypes, type Listing, type TableId, withAddressTypes } from "./nftables.ts";
+import {
+  chainsOf,
+  commandsOf,
+  firewallTables,
+  hidesAddressTypes,
+  type Listing,
+  type TableId,
+  withAddressTypes,
+} from "./nftables.ts";
 
 /** Legacy iptables. Listing a table would create it, so /proc is checked first. */
 const legacyPrograms = [
@@ -15,15 +30,23 @@ const legacyPrograms = [
   { family: "IPv6", program: "ip6tables", tables: "/proc/net/ip6_tables_names" },
 ] as const;
 const isFiltering = (tables: string) => tables.split("\n").includes("filter");
-const hasLegacy = () => legacyPrograms.some(({ tables }) => existsSync(tables) && isFiltering(readFileSync(tables, "utf8")));
+const hasLegacy = () =>
+  legacyPrograms.some(
+    ({ tables }) => existsSync(tables) && isFiltering(readFileSync(tables, "utf8")),
+  );
 
 type Decide = (chain: FirewallChain, name: string) => Change | undefined;
 
-/** A firewall is known to block the cluster's traffic. After other errors, such as an unreadable table, it may or may not. */
+/**
+ * A firewall is known to block the cluster's traffic. After other errors, such as an unreadable
+ * table, it may or may not.
+ */
 export class BlockedTrafficError extends Error {}
 
-const isOwnedTableError = (error: unknown): boolean => /Operation not permitted/.test((error as Error).message);
-const hasFirewallCmd = ({ table }: TableId): boolean => table === firewalldTable.table && which("firewall-cmd") !== undefined;
+const isOwnedTableError = (error: unknown): boolean =>
+  /Operation not permitted/.test((error as Error).message);
+const hasFirewallCmd = ({ table }: TableId): boolean =>
+  table === firewalldTable.table && which("firewall-cmd") !== undefined;
 
 export class Firewall {
   readonly #tag: string;
@@ -37,12 +60,18 @@ export class Firewall {
     this.#firewalld = new Firewalld(tag, (flags) => this.#run(["firewall-cmd", ...flags]));
   }
 
-  /** Returns the nftables ruleset generation, for change detection. Undefined with legacy iptables or a command prefix. */
+  /**
+   * Returns the nftables ruleset generation, for change detection. Undefined with legacy iptables
+   * or a command prefix.
+   */
   generation(): number | undefined {
     return this.#prefix.length > 0 || hasLegacy() ? undefined : nftablesGeneration();
   }
 
-  /** Adds the missing accept rules for these interfaces and CIDRs, and returns the names of the changed chains. */
+  /**
+   * Adds the missing accept rules for these interfaces and CIDRs, and returns the names of the
+   * changed chains.
+   */
   allow(peers: readonly string[]): Promise<string[]> {
     return this.#change((chain) => planChange(chain, peers));
   }
@@ -64,13 +93,22 @@ export class Firewall {
     return found;
   }
 
-  /** Whether `allow` can open a chain of `blockingChains`, by itself or through firewalld. Changes nothing. */
+  /**
+   * Whether `allow` can open a chain of `blockingChains`, by itself or through firewalld. Changes
+   * nothing.
+   */
   async canOpen(chainName: string): Promise<boolean> {
     const [family = "", table = ""] = chainName.split(" ");
     if (legacyPrograms.some(({ program }) => program === family)) return true;
-    const isOwned = await this.#run(["nft", "--check", `add rule ${chainName} counter`]).then(() => false, isOwnedTableError);
+    const isOwned = await this.#run(["nft", "--check", `add rule ${chainName} counter`]).then(
+      () => false,
+      isOwnedTableError,
+    );
     if (!isOwned) return true;
-    return hasFirewallCmd({ family, table }) && (await runProgram([...this.#prefix, "firewall-cmd", "--state"])).code === 0;
+    return (
+      hasFirewallCmd({ family, table }) &&
+      (await runProgram([...this.#prefix, "firewall-cmd", "--state"])).code === 0
+    );
   }
 
   /** Removes all of kubun's rules, and nothing else. */
@@ -86,7 +124,9 @@ export class Firewall {
   #pruneFirewalld(kept: readonly string[]): Promise<void> {
     const { family, table } = firewalldTable;
     return this.#firewalld.removeExcept(kept, async () => {
-      const isRunning = firewallTables(await this.#list("chains")).some((id) => id.family === family && id.table === table);
+      const isRunning = firewallTables(await this.#list("chains")).some(
+        (id) => id.family === family && id.table === table,
+      );
       return isRunning ? this.#list("table", family, table) : undefined;
     });
   }
@@ -104,13 +144,17 @@ export class Firewall {
     };
     const changed: string[] = [];
     await attempt(async () => {
-      for (const id of firewallTables(await this.#list("chains"))) changed.push(...(await attempt(() => this.#changeTable(id, decide))));
+      for (const id of firewallTables(await this.#list("chains")))
+        changed.push(...(await attempt(() => this.#changeTable(id, decide))));
       return [];
     });
-    for (const legacy of legacyPrograms) changed.push(...(await attempt(() => this.#changeLegacy(legacy, decide))));
+    for (const legacy of legacyPrograms)
+      changed.push(...(await attempt(() => this.#changeLegacy(legacy, decide))));
     if (errors.length === 0) return changed;
     const message = errors.map((error) => error.message).join("; ");
-    throw errors.some((error) => error instanceof BlockedTrafficError) ? new BlockedTrafficError(message) : new Error(message);
+    throw errors.some((error) => error instanceof BlockedTrafficError)
+      ? new BlockedTrafficError(message)
+      : new Error(message);
   }
 
   async #list(...what: string[]): Promise<Listing> {
@@ -120,14 +164,19 @@ export class Firewall {
   async #changeTable(id: TableId, decide: Decide): Promise<string[]> {
     let listing = await this.#list("table", id.family, id.table);
     if (hidesAddressTypes(listing))
-      listing = withAddressTypes(listing, await this.#run(["nft", "--handle", "list", "table", id.family, id.table]));
+      listing = withAddressTypes(
+        listing,
+        await this.#run(["nft", "--handle", "list", "table", id.family, id.table]),
+      );
     const changes = chainsOf(listing, this.#tag).flatMap((chain) => {
       const name = nameOf(id, chain);
       const change = decide(chain, name);
       return change ? [{ chain, name, change }] : [];
     });
     if (changes.length === 0) return [];
-    const commands = changes.flatMap(({ chain, change }) => commandsOf(id, chain.name, change, this.#tag));
+    const commands = changes.flatMap(({ chain, change }) =>
+      commandsOf(id, chain.name, change, this.#tag),
+    );
     try {
       await this.#run(["nft", "-f", "-"], `${commands.join("\n")}\n`);
     } catch (error) {
@@ -139,38 +188,64 @@ export class Firewall {
   }
 
   /** For a table that only its own program may change. */
-  async #allowInOwnedTable(id: TableId, listing: Listing, peers: readonly string[]): Promise<string[]> {
+  async #allowInOwnedTable(
+    id: TableId,
+    listing: Listing,
+    peers: readonly string[],
+  ): Promise<string[]> {
     if (hasFirewallCmd(id)) {
       const isChanged = await this.#firewalld.allow(peers, listing).catch((cause: Error) => {
-        throw new BlockedTrafficError(`firewalld blocks cluster traffic, and refused to allow it: ${cause.message}`, { cause });
+        throw new BlockedTrafficError(
+          `firewalld blocks cluster traffic, and refused to allow it: ${cause.message}`,
+          { cause },
+        );
       });
       return isChanged ? [id.table] : [];
     }
     const sources = [...new Set(peers.map(sourceOf))];
     // If the table already mentions all of them, assume that the user has allowed them manually.
-    if (sources.every((source) => JSON.stringify(listing).includes(`"${source.split("/")[0]}"`))) return [];
+    if (sources.every((source) => JSON.stringify(listing).includes(`"${source.split("/")[0]}"`)))
+      return [];
     throw new BlockedTrafficError(ownedTableMessage(id, sources));
   }
 
-  async #changeLegacy({ family, program: name, tables }: (typeof legacyPrograms)[number], decide: Decide): Promise<string[]> {
+  async #changeLegacy(
+    { family, program: name, tables }: (typeof legacyPrograms)[number],
+    decide: Decide,
+  ): Promise<string[]> {
     if (!existsSync(tables)) return [];
-    if (!isFiltering(this.#prefix.length > 0 ? await this.#run(["cat", tables]) : readFileSync(tables, "utf8"))) return [];
+    if (
+      !isFiltering(
+        this.#prefix.length > 0 ? await this.#run(["cat", tables]) : readFileSync(tables, "utf8"),
+      )
+    )
+      return [];
     const program = which(`${name}-legacy`) ?? which(name);
-    if (!program) throw new Error(`the machine has a firewall of ${name}, and not that program: install the package iptables`);
+    if (!program)
+      throw new Error(
+        `the machine has a firewall of ${name}, and not that program: install the package iptables`,
+      );
     const changed: string[] = [];
     for (const chain of parseChains(await this.#run([program, "-w", "-S"]), this.#tag, family)) {
       const title = `${name} ${chain.name}`;
       const change = decide(chain, title);
       if (!change) continue;
       changed.push(title);
-      for (const call of iptablesCommands(chain.name, change, this.#tag)) await this.#run([program, "-w", ...call]);
+      for (const call of iptablesCommands(chain.name, change, this.#tag))
+        await this.#run([program, "-w", ...call]);
     }
     return changed;
   }
 
   async #run(command: string[], input?: string): Promise<string> {
-    const { code, stdout, stderr } = await runProgram([...this.#prefix, ...command], input === undefined ? {} : { input });
-    if (code !== 0) throw new Error(`${command.slice(0, 4).join(" ")}: ${stderr.trim().split("\n")[0] || `exit code ${code}`}`);
+    const { code, stdout, stderr } = await runProgram(
+      [...this.#prefix, ...command],
+      input === undefined ? {} : { input },
+    );
+    if (code !== 0)
+      throw new Error(
+        `${command.slice(0, 4).join(" ")}: ${stderr.trim().split("\n")[0] || `exit code ${code}`}`,
+      );
     return stdout;
   }
 }
@@ -178,10 +253,14 @@ export class Firewall {
 /** Returns a peer's source interface name or CIDR. A single IP becomes a /32 or /128. */
 function sourceOf(peer: string): string {
   const source = parseInputMatch(peer)?.source;
-  return source === undefined || isCidr(source) ? (source ?? peer) : `${source}/${source.includes(":") ? 128 : 32}`;
+  return source === undefined || isCidr(source)
+    ? (source ?? peer)
+    : `${source}/${source.includes(":") ? 128 : 32}`;
 }
 
-/** The advice for a table that only its owner may change (nft(8), flags owner), such as firewalld's. */
+/**
+ * The advice for a table that only its owner may change (nft(8), flags owner), such as firewalld's.
+ */
 function ownedTableMessage({ family, table }: TableId, peers: readonly string[]): string {
   const advice =
     table === "firewalld"
@@ -190,9 +269,13 @@ function ownedTableMessage({ family, table }: TableId, peers: readonly string[])
   return `firewall table ${family} ${table} blocks cluster traffic and is owned by another program: ${advice}`;
 }
 
-const nameOf = ({ family, table }: TableId, chain: FirewallChain) => `${family} ${table} ${chain.name}`;
+const nameOf = ({ family, table }: TableId, chain: FirewallChain) =>
+  `${family} ${table} ${chain.name}`;
 
-/** Lists the host firewall chains that would block a cluster's traffic unless kubun adds accept rules. */
+/**
+ * Lists the host firewall chains that would block a cluster's traffic unless kubun adds accept
+ * rules.
+ */
 export const listBlockingChains = (): Promise<string[]> => new Firewall("").blockingChains();
 
 /** Returns those of the chains in which kubun cannot allow a cluster's traffic. */

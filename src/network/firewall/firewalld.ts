@@ -1,5 +1,6 @@
-// Asks firewalld to accept a cluster's traffic. Since version 2.2, no other program can change its table. Only the runtime
-// configuration changes, so nothing outlives a reboot, and the next sync restores what a reload has dropped.
+// Asks firewalld to accept a cluster's traffic. Since version 2.2, no other program can change its
+// table. Only the runtime configuration changes, so nothing outlives a reboot, and the next sync
+// restores what a reload has dropped.
 import { rmSync } from "node:fs";
 import { readJson, writeAtomic } from "../../platform/files.ts";
 import { filteringZones, hasRuleFor, type Setting, settingsFor } from "./firewalld-settings.ts";
@@ -7,7 +8,10 @@ import type { Listing, TableId } from "./nftables.ts";
 
 export const firewalldTable: TableId = { family: "inet", table: "firewalld" };
 
-const flagsOf = (verb: "add" | "remove", { zone, option }: Setting): string[] => [`--zone=${zone}`, `--${verb}-${option}`];
+const flagsOf = (verb: "add" | "remove", { zone, option }: Setting): string[] => [
+  `--zone=${zone}`,
+  `--${verb}-${option}`,
+];
 
 export class Firewalld {
   /** Records which of firewalld's settings are this tag's, because they have no comments. */
@@ -20,7 +24,10 @@ export class Firewalld {
     this.#run = run;
   }
 
-  /** Adds settings for the peers that have no rule. Those that the user has configured stay as they are. Returns whether it added any. */
+  /**
+   * Adds settings for the peers that have no rule. Those that the user has configured stay as they
+   * are. Returns whether it added any.
+   */
   async allow(peers: readonly string[], listing: Listing): Promise<boolean> {
     const missing = peers.filter((peer) => !hasRuleFor(peer, listing));
     if (missing.length === 0) return false;
@@ -36,12 +43,21 @@ export class Firewalld {
    * Removes what `allow` has added for other peers than these.
    * @param list lists firewalld's table; undefined if this network namespace has none
    */
-  async removeExcept(peers: readonly string[], list: () => Promise<Listing | undefined>): Promise<void> {
-    const { kept = [], unused = [] } = Object.groupBy(this.#recorded(), ({ peer }) => (peers.includes(peer) ? "kept" : "unused"));
+  async removeExcept(
+    peers: readonly string[],
+    list: () => Promise<Listing | undefined>,
+  ): Promise<void> {
+    const { kept = [], unused = [] } = Object.groupBy(this.#recorded(), ({ peer }) =>
+      peers.includes(peer) ? "kept" : "unused",
+    );
     const listing = unused.length > 0 ? await list() : undefined;
     if (!listing) return;
     // Two peers can share a setting, which can be removed only once.
-    const removed = new Map(unused.filter(({ peer }) => hasRuleFor(peer, listing)).map((s) => [`${s.zone} ${s.option}`, s]));
+    const removed = new Map(
+      unused
+        .filter(({ peer }) => hasRuleFor(peer, listing))
+        .map((s) => [`${s.zone} ${s.option}`, s]),
+    );
     for (const setting of removed.values()) await this.#run(flagsOf("remove", setting));
     this.#record(kept);
   }

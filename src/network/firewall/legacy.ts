@@ -19,14 +19,21 @@ interface Line {
   words: string[];
 }
 
-const CONDITION = /^(!|-[sdiopf]|--(source|destination|in-interface|out-interface|protocol|fragment))$/;
+const CONDITION =
+  /^(!|-[sdiopf]|--(source|destination|in-interface|out-interface|protocol|fragment))$/;
 
 /** Whether the rule matches only some packets. */
 function hasCondition(words: readonly string[], hook: Hook): boolean {
-  // Every packet in the input hook has a local destination, so `--dst-type LOCAL` always matches and is ignored.
-  const localMatchIndex = words.findIndex((_, i) => words.slice(i, i + 4).join(" ") === "-m addrtype --dst-type LOCAL");
-  const args = hook === "input" && localMatchIndex >= 0 ? words.toSpliced(localMatchIndex, 4) : words;
-  return args.some((word, i) => CONDITION.test(word) || (word === "-m" && args[i + 1] !== "comment"));
+  // Every packet in the input hook has a local destination, so `--dst-type LOCAL` always matches
+  // and is ignored.
+  const localMatchIndex = words.findIndex(
+    (_, i) => words.slice(i, i + 4).join(" ") === "-m addrtype --dst-type LOCAL",
+  );
+  const args =
+    hook === "input" && localMatchIndex >= 0 ? words.toSpliced(localMatchIndex, 4) : words;
+  return args.some(
+    (word, i) => CONDITION.test(word) || (word === "-m" && args[i + 1] !== "comment"),
+  );
 }
 
 const optionValue = (words: readonly string[], ...options: string[]): string | undefined => {
@@ -35,9 +42,19 @@ const optionValue = (words: readonly string[], ...options: string[]): string | u
 };
 
 /** The chains of a family's filter table. `tag` is the comment of our rules. */
-export function parseChains(printed: string, tag: string, family: Family = "IPv4"): FirewallChain[] {
-  const lines = printed.split("\n").map((line) => (line.match(/"(?:\\.|[^"])*"|\S+/g) ?? []).map((word) => word.replace(/^"(.*)"$/, "$1")));
-  const rules: Line[] = lines.filter(([verb]) => verb === "-A").map(([, chain = "", ...words]) => ({ chain, words }));
+export function parseChains(
+  printed: string,
+  tag: string,
+  family: Family = "IPv4",
+): FirewallChain[] {
+  const lines = printed
+    .split("\n")
+    .map((line) =>
+      (line.match(/"(?:\\.|[^"])*"|\S+/g) ?? []).map((word) => word.replace(/^"(.*)"$/, "$1")),
+    );
+  const rules: Line[] = lines
+    .filter(([verb]) => verb === "-A")
+    .map(([, chain = "", ...words]) => ({ chain, words }));
   const verdictOf = ({ words }: Line, hook: Hook): Verdict | undefined => {
     const target = optionValue(words, "-j", "-g");
     if (target === undefined || hasCondition(words, hook)) return undefined;
@@ -55,7 +72,8 @@ export function parseChains(printed: string, tag: string, family: Family = "IPv4
   return lines.flatMap(([verb, name = "", policy]) => {
     const hook = name.toLowerCase() as Hook;
     if (verb !== "-P" || !hooks.includes(hook)) return [];
-    const verdicts = (chain: string) => rules.filter((r) => r.chain === chain).map((r) => verdictOf(r, hook));
+    const verdicts = (chain: string) =>
+      rules.filter((r) => r.chain === chain).map((r) => verdictOf(r, hook));
     const chainRules = rules.filter((r) => r.chain === name);
     return [
       {
@@ -77,12 +95,22 @@ function options({ direction, peer }: Match): string[] {
   const from = parseInputMatch(peer);
   if (from) {
     const { source, destination, protocol, port } = from;
-    return ["-s", source, ...(destination ? ["-d", destination] : []), ...(protocol ? ["-p", protocol, "--dport", String(port)] : [])];
+    return [
+      "-s",
+      source,
+      ...(destination ? ["-d", destination] : []),
+      ...(protocol ? ["-p", protocol, "--dport", String(port)] : []),
+    ];
   }
-  return isCidr(peer) ? [direction === "in" ? "-s" : "-d", peer] : [direction === "in" ? "-i" : "-o", peer.replace(/\*$/, "+")];
+  return isCidr(peer)
+    ? [direction === "in" ? "-s" : "-d", peer]
+    : [direction === "in" ? "-i" : "-o", peer.replace(/\*$/, "+")];
 }
 
-/** The arguments of each iptables call. Rule numbers are adjusted for the deletions and insertions of earlier calls. */
+/**
+ * The arguments of each iptables call. Rule numbers are adjusted for the deletions and insertions
+ * of earlier calls.
+ */
 export function iptablesCommands(chain: string, change: Change, tag: string): string[][] {
   const removed = change.remove.map((r) => r.position).sort((a, b) => b - a);
   const { before } = change;

@@ -1,4 +1,5 @@
-// Parses and edits the chains of `nft --json`, including those of iptables-nft. Added rules stay readable by iptables.
+// Parses and edits the chains of `nft --json`, including those of iptables-nft. Added rules stay
+// readable by iptables.
 import { isDeepStrictEqual } from "node:util";
 import type { Family } from "../../api/rules/ip.ts";
 import {
@@ -43,7 +44,11 @@ export interface TableId {
 }
 
 /** The IP families of each table family. */
-const families: Readonly<Record<string, readonly Family[]>> = { ip: ["IPv4"], ip6: ["IPv6"], inet: ["IPv4", "IPv6"] };
+const families: Readonly<Record<string, readonly Family[]>> = {
+  ip: ["IPv4"],
+  ip6: ["IPv6"],
+  inet: ["IPv4", "IPv6"],
+};
 
 /** The tables with filter base chains, except kubun's own. */
 export function firewallTables({ nftables }: Listing): TableId[] {
@@ -55,29 +60,53 @@ export function firewallTables({ nftables }: Listing): TableId[] {
   return [...found.values()];
 }
 
-const isFilter = ({ family, type, hook }: ListedChain): boolean => family in families && type === "filter" && hooks.includes(hook as Hook);
+const isFilter = ({ family, type, hook }: ListedChain): boolean =>
+  family in families && type === "filter" && hooks.includes(hook as Hook);
 
 const nonMatchingKeys = new Set(["counter", "log", "comment"]);
 /** Non-terminating iptables targets. */
-const nonTerminating = new Set(["LOG", "NFLOG", "MARK", "CONNMARK", "TRACE", "CT", "SET", "TCPMSS"]);
+const nonTerminating = new Set([
+  "LOG",
+  "NFLOG",
+  "MARK",
+  "CONNMARK",
+  "TRACE",
+  "CT",
+  "SET",
+  "TCPMSS",
+]);
 
-const localDestination = { match: { op: "==", left: { fib: { result: "type", flags: ["daddr"] } }, right: "local" } };
+const localDestination = {
+  match: { op: "==", left: { fib: { result: "type", flags: ["daddr"] } }, right: "local" },
+};
 
 /** Whether the expression matches a local destination, which is always true in the input hook. */
-const isLocalDestination = (expression: Expression): boolean => isDeepStrictEqual(expression, localDestination);
+const isLocalDestination = (expression: Expression): boolean =>
+  isDeepStrictEqual(expression, localDestination);
 
-const isAddressType = ({ xt }: Expression): boolean => (xt as { name?: string } | null | undefined)?.name === "addrtype";
+const isAddressType = ({ xt }: Expression): boolean =>
+  (xt as { name?: string } | null | undefined)?.name === "addrtype";
 
 /** Whether any rule has an iptables addrtype match, whose type the JSON omits. */
-export const hidesAddressTypes = ({ nftables }: Listing): boolean => nftables.some(({ rule }) => rule?.expr.some(isAddressType));
+export const hidesAddressTypes = ({ nftables }: Listing): boolean =>
+  nftables.some(({ rule }) => rule?.expr.some(isAddressType));
 
-/** Fills in the addrtype matches for local destinations from the text of `nft --handle list table`. */
+/**
+ * Fills in the addrtype matches for local destinations from the text of `nft --handle list table`.
+ */
 export function withAddressTypes({ nftables }: Listing, printed: string): Listing {
-  const handles = new Set([...printed.matchAll(/^\s*fib daddr type local .*# handle (\d+)$/gm)].map((m) => Number(m[1])));
+  const handles = new Set(
+    [...printed.matchAll(/^\s*fib daddr type local .*# handle (\d+)$/gm)].map((m) => Number(m[1])),
+  );
   return {
     nftables: nftables.map((item) =>
       item.rule && handles.has(item.rule.handle)
-        ? { rule: { ...item.rule, expr: item.rule.expr.map((e) => (isAddressType(e) ? localDestination : e)) } }
+        ? {
+            rule: {
+              ...item.rule,
+              expr: item.rule.expr.map((e) => (isAddressType(e) ? localDestination : e)),
+            },
+          }
         : item,
     ),
   };
@@ -91,7 +120,9 @@ export function chainsOf({ nftables }: Listing, tag: string): FirewallChain[] {
   );
   const verdictOf = ({ expr }: ListedRule, hook: Hook): Verdict | undefined => {
     const expressions = expr.filter(
-      (e) => !Object.keys(e).every((key) => nonMatchingKeys.has(key)) && !(hook === "input" && isLocalDestination(e)),
+      (e) =>
+        !Object.keys(e).every((key) => nonMatchingKeys.has(key)) &&
+        !(hook === "input" && isLocalDestination(e)),
     );
     const [verdict] = expressions;
     // A rule with a condition affects only some packets.
@@ -99,11 +130,15 @@ export function chainsOf({ nftables }: Listing, tag: string): FirewallChain[] {
     if ("drop" in verdict || "reject" in verdict) return "block";
     if ("return" in verdict || "accept" in verdict) return "pass";
     // nft before 1.0.4 does not name the target, which may then be REJECT.
-    if ("xt" in verdict) return nonTerminating.has((verdict.xt as { name?: string } | null)?.name ?? "") ? undefined : "block";
+    if ("xt" in verdict)
+      return nonTerminating.has((verdict.xt as { name?: string } | null)?.name ?? "")
+        ? undefined
+        : "block";
     const { target } = (verdict.jump ?? verdict.goto ?? {}) as { target?: string };
     return target === undefined ? undefined : { chain: target };
   };
-  const verdicts = (hook: Hook) => (chain: string) => (rules.get(chain) ?? []).map((r) => verdictOf(r, hook));
+  const verdicts = (hook: Hook) => (chain: string) =>
+    (rules.get(chain) ?? []).map((r) => verdictOf(r, hook));
   return nftables.flatMap(({ chain }) =>
     chain && isFilter(chain)
       ? [
@@ -114,8 +149,12 @@ export function chainsOf({ nftables }: Listing, tag: string): FirewallChain[] {
             hasDropPolicy: chain.policy === "drop",
             rules: (rules.get(chain.name) ?? []).map((r) => ({
               position: r.handle,
-              blocksAll: blocksAll(verdictOf(r, chain.hook as Hook), verdicts(chain.hook as Hook), [chain.name]),
-              ...withText(r.comment === tag ? matchTextOf(r) : matchTextFromComment(r.comment, tag)),
+              blocksAll: blocksAll(verdictOf(r, chain.hook as Hook), verdicts(chain.hook as Hook), [
+                chain.name,
+              ]),
+              ...withText(
+                r.comment === tag ? matchTextOf(r) : matchTextFromComment(r.comment, tag),
+              ),
             })),
           },
         ]
@@ -123,13 +162,17 @@ export function chainsOf({ nftables }: Listing, tag: string): FirewallChain[] {
   );
 }
 
-const withText = (kubunMatch: string | undefined) => (kubunMatch === undefined ? {} : { kubunMatch });
+const withText = (kubunMatch: string | undefined) =>
+  kubunMatch === undefined ? {} : { kubunMatch };
 
 /** Returns the match text from which one of kubun's rules was built. */
 function matchTextOf({ expr }: ListedRule): string {
   for (const { match } of expr as { match?: ListedMatch }[]) {
     const key = match?.left?.meta?.key ?? match?.left?.payload?.field;
-    const right = typeof match?.right === "object" ? `${match.right.prefix?.addr}/${match.right.prefix?.len}` : match?.right;
+    const right =
+      typeof match?.right === "object"
+        ? `${match.right.prefix?.addr}/${match.right.prefix?.len}`
+        : match?.right;
     if (key === "iifname" || key === "saddr") return `in ${right}`;
     if (key === "oifname" || key === "daddr") return `out ${right}`;
   }
@@ -146,7 +189,11 @@ function expression({ direction, peer }: Match): string {
   const from = parseInputMatch(peer);
   if (from) {
     const { source, destination, protocol, port } = from;
-    return [`${ip} saddr ${source}`, destination && `${ip} daddr ${destination}`, protocol && `${protocol} dport ${port}`]
+    return [
+      `${ip} saddr ${source}`,
+      destination && `${ip} daddr ${destination}`,
+      protocol && `${protocol} dport ${port}`,
+    ]
       .filter(Boolean)
       .join(" ");
   }
@@ -156,11 +203,20 @@ function expression({ direction, peer }: Match): string {
 }
 
 /** Commands for `nft -f`. */
-export function commandsOf({ family, table }: TableId, chain: string, change: Change, tag: string): string[] {
+export function commandsOf(
+  { family, table }: TableId,
+  chain: string,
+  change: Change,
+  tag: string,
+): string[] {
   const where = `${family} ${table} ${chain}`;
-  const at = change.before ? `insert rule ${where} handle ${change.before.position}` : `add rule ${where}`;
+  const at = change.before
+    ? `insert rule ${where} handle ${change.before.position}`
+    : `add rule ${where}`;
   return [
-    ...change.add.map((m) => `${at} ${expression(m)} counter accept comment "${commentOf(tag, m)}"`),
+    ...change.add.map(
+      (m) => `${at} ${expression(m)} counter accept comment "${commentOf(tag, m)}"`,
+    ),
     ...change.remove.map((r) => `delete rule ${where} handle ${r.position}`),
   ];
 }

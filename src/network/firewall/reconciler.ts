@@ -1,4 +1,5 @@
-// Restores a cluster's firewall rules and network settings, which other programs may reset at any time.
+// Restores a cluster's firewall rules and network settings, which other programs may reset at any
+// time.
 
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
@@ -9,13 +10,21 @@ import { enforceLinkConfig } from "../watcher.ts";
 import { BlockedTrafficError, Firewall } from "./firewall.ts";
 
 const log = logger("firewall");
-/** Milliseconds between checks for firewall changes. A check is cheap, because it spawns no process. */
+/**
+ * Milliseconds between checks for firewall changes. A check is cheap, because it spawns no process.
+ */
 const CHECK_PERIOD = 2000;
-/** Milliseconds between syncs after a failure, and with legacy iptables, whose changes cannot be detected. */
+/**
+ * Milliseconds between syncs after a failure, and with legacy iptables, whose changes cannot be
+ * detected.
+ */
 const SYNC_PERIOD = 10_000;
 
 export interface FirewallReconcilerOptions {
-  /** Restores network settings that other programs have changed, and returns their names. Called in every sync but the first. */
+  /**
+   * Restores network settings that other programs have changed, and returns their names. Called in
+   * every sync but the first.
+   */
   repair?: () => string[] | Promise<string[]>;
   /** The links and routes to restore. */
   linkConfig?: LinkConfig | undefined;
@@ -40,7 +49,10 @@ export class FirewallReconciler implements Component {
   #lastError: Error | undefined;
   #lastSync: { generation: number | undefined; time: number } | undefined;
 
-  /** `tag` identifies the rules for cleanup. `links` are the interfaces of the cluster's pods and hosts. */
+  /**
+   * `tag` identifies the rules for cleanup. `links` are the interfaces of the cluster's pods and
+   * hosts.
+   */
   constructor(tag: string, links: readonly string[], options: FirewallReconcilerOptions = {}) {
     this.#firewall = options.firewall ?? new Firewall(tag);
     this.#links = links;
@@ -50,7 +62,9 @@ export class FirewallReconciler implements Component {
     this.#clock = options.clock ?? realClock;
   }
 
-  /** Resolves after the first sync, even if it fails, because many clusters work without the rules. */
+  /**
+   * Resolves after the first sync, even if it fails, because many clusters work without the rules.
+   */
   async start(): Promise<void> {
     const linkConfig = this.#linkConfig;
     this.#unwatch ??= linkConfig && enforceLinkConfig(() => linkConfig);
@@ -63,7 +77,10 @@ export class FirewallReconciler implements Component {
     return this.#lastError?.message;
   }
 
-  /** Whether the last sync found that the firewall blocks the cluster's traffic, and could not change that. */
+  /**
+   * Whether the last sync found that the firewall blocks the cluster's traffic, and could not
+   * change that.
+   */
   get isBlocked(): boolean {
     return this.#lastError instanceof BlockedTrafficError;
   }
@@ -77,23 +94,32 @@ export class FirewallReconciler implements Component {
 
   async #sync(): Promise<void> {
     try {
-      // Skip the repair in the first sync (no timer yet), because the cluster has only just set up the network.
+      // Skip the repair in the first sync (no timer yet), because the cluster has only just set up
+      // the network.
       const undone = this.#timer ? await this.#repair() : [];
-      if (undone.length > 0) log.info("Restored network settings that another program changed", { undone: undone.join(", ") });
+      if (undone.length > 0)
+        log.info("Restored network settings that another program changed", {
+          undone: undone.join(", "),
+        });
       // Read the generation first, so that a change during the sync triggers another.
       const generation = this.#firewall.generation();
       const [last, time] = [this.#lastSync, this.#clock.elapsed()];
       const isSettled = generation !== undefined && this.#lastError === undefined;
-      if (last && generation === last.generation && (isSettled || time - last.time < SYNC_PERIOD)) return;
+      if (last && generation === last.generation && (isSettled || time - last.time < SYNC_PERIOD))
+        return;
       this.#lastSync = { generation, time };
       await this.#tables?.ensure();
       const changed = await this.#firewall.allow(this.#links);
       this.#lastError = undefined;
-      if (changed.length > 0) log.info("Added host firewall rules to accept cluster traffic", { chains: changed.join(", ") });
+      if (changed.length > 0)
+        log.info("Added host firewall rules to accept cluster traffic", {
+          chains: changed.join(", "),
+        });
     } catch (error) {
       const { message } = error as Error;
       // Log each error once, because it may persist.
-      if (message !== this.#lastError?.message) log.error("Failed to add host firewall rules to accept cluster traffic", error);
+      if (message !== this.#lastError?.message)
+        log.error("Failed to add host firewall rules to accept cluster traffic", error);
       this.#lastError = error as Error;
     }
   }

@@ -1,4 +1,5 @@
-// Pure functions that compute the iproute2 commands which bring the kernel to a desired state. Start with routes.ts.
+// Pure functions that compute the iproute2 commands which bring the kernel to a desired state.
+// Start with routes.ts.
 
 export * from "./addresses.ts";
 export * from "./neighbors.ts";

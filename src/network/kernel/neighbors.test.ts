@@ -19,7 +19,9 @@ test("only neighbours that are missing, wrong or left over change", () => {
     `neighbour replace 10.244.2.0 lladdr ${b} dev flannel.1 nud permanent`,
     "neighbour delete 10.244.3.0 dev flannel.1",
   ]);
-  expect(neighborChanges("flannel.1", desired, [permanent("10.244.1.0", a), permanent("10.244.2.0", b)])).toEqual([]);
+  expect(
+    neighborChanges("flannel.1", desired, [permanent("10.244.1.0", a), permanent("10.244.2.0", b)]),
+  ).toEqual([]);
 });
 
 test("each MAC address has exactly one FDB entry", () => {

@@ -24,11 +24,18 @@ export interface ListedForwarding {
 }
 
 /** The `ip` commands for the neighbor table. Dynamic entries are left to expire. */
-export function neighborChanges(device: string, desired: readonly Vtep[], found: readonly ListedNeighbor[]): string[] {
-  const current = new Map(found.filter((n) => n.state.includes("PERMANENT")).map((n) => [n.dst, n.lladdr]));
+export function neighborChanges(
+  device: string,
+  desired: readonly Vtep[],
+  found: readonly ListedNeighbor[],
+): string[] {
+  const current = new Map(
+    found.filter((n) => n.state.includes("PERMANENT")).map((n) => [n.dst, n.lladdr]),
+  );
   const changes: string[] = [];
   for (const { gateway, mac } of desired) {
-    if (current.get(gateway) !== mac) changes.push(`neighbour replace ${gateway} lladdr ${mac} dev ${device} nud permanent`);
+    if (current.get(gateway) !== mac)
+      changes.push(`neighbour replace ${gateway} lladdr ${mac} dev ${device} nud permanent`);
     current.delete(gateway);
   }
   for (const gateway of current.keys()) changes.push(`neighbour delete ${gateway} dev ${device}`);
@@ -36,7 +43,11 @@ export function neighborChanges(device: string, desired: readonly Vtep[], found:
 }
 
 /** The `bridge` commands for the forwarding database. */
-export function forwardingChanges(device: string, desired: readonly Vtep[], found: readonly ListedForwarding[]): string[] {
+export function forwardingChanges(
+  device: string,
+  desired: readonly Vtep[],
+  found: readonly ListedForwarding[],
+): string[] {
   const hosts = new Map(desired.map((v) => [v.mac, v.host]));
   const upToDate = new Set<string>();
   const changes: string[] = [];
@@ -46,6 +57,8 @@ export function forwardingChanges(device: string, desired: readonly Vtep[], foun
     // Delete the old destination first, or frames would go to both.
     else changes.push(`fdb delete ${mac} dev ${device} dst ${dst} self`);
   }
-  for (const [mac, host] of hosts) if (!upToDate.has(mac)) changes.push(`fdb append ${mac} dev ${device} dst ${host} self permanent`);
+  for (const [mac, host] of hosts)
+    if (!upToDate.has(mac))
+      changes.push(`fdb append ${mac} dev ${device} dst ${host} self permanent`);
   return changes;
 }

@@ -2,13 +2,38 @@ import { describe, expect, test } from "bun:test";
 import { parseNetwork } from "../../api/rules/ip.ts";
 import { blackholeChanges, type ListedRoute, type Route, routeChanges } from "./routes.ts";
 
-const scope = { protocol: "107", networks: [parseNetwork("10.244.0.0/16"), parseNetwork("fd44::/16")], devices: ["flannel.1"] };
-const over = (subnet: string, via: string): Route => ({ subnet: parseNetwork(subnet), via, dev: "flannel.1", onlink: true });
-const direct = (subnet: string, via: string): Route => ({ subnet: parseNetwork(subnet), via, dev: "eth0", onlink: false });
+const scope = {
+  protocol: "107",
+  networks: [parseNetwork("10.244.0.0/16"), parseNetwork("fd44::/16")],
+  devices: ["flannel.1"],
+};
+const over = (subnet: string, via: string): Route => ({
+  subnet: parseNetwork(subnet),
+  via,
+  dev: "flannel.1",
+  onlink: true,
+});
+const direct = (subnet: string, via: string): Route => ({
+  subnet: parseNetwork(subnet),
+  via,
+  dev: "eth0",
+  onlink: false,
+});
 
 /** The routes as `ip -json -details route show table all` prints them. */
-const listed = (dst: string, gateway?: string, overrides: Partial<ListedRoute> = {}): ListedRoute => ({
-  ...{ type: "unicast", dst, dev: "flannel.1", table: "main", protocol: "107", flags: gateway === undefined ? [] : ["onlink"] },
+const listed = (
+  dst: string,
+  gateway?: string,
+  overrides: Partial<ListedRoute> = {},
+): ListedRoute => ({
+  ...{
+    type: "unicast",
+    dst,
+    dev: "flannel.1",
+    table: "main",
+    protocol: "107",
+    flags: gateway === undefined ? [] : ["onlink"],
+  },
   ...(gateway === undefined ? {} : { gateway }),
   ...(dst.includes(":") ? { metric: 1024, pref: "medium" } : {}),
   ...overrides,
@@ -17,7 +42,11 @@ const onLink = { dev: "eth0", flags: [] };
 
 describe("routes to other hosts' subnets", () => {
   test("that are correct on flannel's device are kept, regardless of their protocol", () => {
-    const desired = [over("10.244.2.0/24", "10.244.2.0"), over("fd44:2::/64", "fd44:2::"), direct("10.244.3.0/24", "10.9.0.3")];
+    const desired = [
+      over("10.244.2.0/24", "10.244.2.0"),
+      over("fd44:2::/64", "fd44:2::"),
+      direct("10.244.3.0/24", "10.9.0.3"),
+    ];
     const found = [
       listed("10.244.2.0/24", "10.244.2.0", { protocol: "boot" }),
       listed("fd44:2::/64", "fd44:2::"),
@@ -28,14 +57,19 @@ describe("routes to other hosts' subnets", () => {
 
   test("outside the network are added once", () => {
     const desired = [over("10.5.2.0/24", "10.5.2.0")];
-    expect(routeChanges(desired, [], scope)).toEqual(["route replace 10.5.2.0/24 via 10.5.2.0 dev flannel.1 onlink protocol 107"]);
+    expect(routeChanges(desired, [], scope)).toEqual([
+      "route replace 10.5.2.0/24 via 10.5.2.0 dev flannel.1 onlink protocol 107",
+    ]);
     expect(routeChanges(desired, [listed("10.5.2.0/24", "10.5.2.0")], scope)).toEqual([]);
   });
 
   test("are marked as flannel's on a shared device, by an atomic replace", () => {
     const foreign = { ...onLink, protocol: "boot" };
     const desired = [direct("10.244.3.0/24", "10.9.0.3"), direct("fd44:3::/64", "fd09::3")];
-    const found = [listed("10.244.3.0/24", "10.9.0.3", foreign), listed("fd44:3::/64", "fd09::3", foreign)];
+    const found = [
+      listed("10.244.3.0/24", "10.9.0.3", foreign),
+      listed("fd44:3::/64", "fd09::3", foreign),
+    ];
     expect(routeChanges(desired, found, scope)).toEqual([
       "route replace 10.244.3.0/24 via 10.9.0.3 dev eth0 protocol 107",
       "route replace fd44:3::/64 via fd09::3 dev eth0 protocol 107",
@@ -78,6 +112,11 @@ describe("routes to other hosts' subnets", () => {
 test("a subnet's blackhole route is added once, with the lowest priority", () => {
   const subnets = [parseNetwork("10.244.1.0/24"), parseNetwork("fd44:1::/64")];
   const commands = blackholeChanges(subnets, []);
-  expect(commands).toEqual(["route add blackhole 10.244.1.0/24 metric 4294967295", "route add blackhole fd44:1::/64 metric 4294967295"]);
-  expect(blackholeChanges(subnets, [listed("10.244.1.0/24", undefined, { type: "blackhole" })])).toEqual(commands.slice(1));
+  expect(commands).toEqual([
+    "route add blackhole 10.244.1.0/24 metric 4294967295",
+    "route add blackhole fd44:1::/64 metric 4294967295",
+  ]);
+  expect(
+    blackholeChanges(subnets, [listed("10.244.1.0/24", undefined, { type: "blackhole" })]),
+  ).toEqual(commands.slice(1));
 });

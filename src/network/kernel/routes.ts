@@ -1,12 +1,22 @@
 // Computes the `ip route` commands that reconcile the kernel's routes to other hosts' pod subnets.
-import { contains, formatAddress, formatNetwork, type Network, networkOf, parseAddress } from "../../api/rules/ip.ts";
+import {
+  contains,
+  formatAddress,
+  formatNetwork,
+  type Network,
+  networkOf,
+  parseAddress,
+} from "../../api/rules/ip.ts";
 
 export interface Route {
   subnet: Network;
   /** The gateway. Absent for a device route. */
   via?: string;
   dev: string;
-  /** The route's onlink flag: treat the gateway as directly reachable, even if it is outside the device's subnets. */
+  /**
+   * The route's onlink flag: treat the gateway as directly reachable, even if it is outside the
+   * device's subnets.
+   */
   onlink: boolean;
 }
 
@@ -31,7 +41,13 @@ export interface ListedRoute {
 export function destination(dst: string): Network | undefined {
   const [ip = "", prefix] = dst.split("/");
   const address = parseAddress(ip);
-  return address && networkOf(address, prefix === undefined ? (address.family === "IPv4" ? 32 : 128) : Number(prefix));
+  return (
+    address &&
+    networkOf(
+      address,
+      prefix === undefined ? (address.family === "IPv4" ? 32 : 128) : Number(prefix),
+    )
+  );
 }
 
 /** The kernel's default metric. */
@@ -50,7 +66,9 @@ export interface RouteScope {
 }
 
 export const isInside = (subnet: Network, networks: readonly Network[]): boolean =>
-  networks.some((n) => n.prefix <= subnet.prefix && contains(n, { family: subnet.family, value: subnet.base }));
+  networks.some(
+    (n) => n.prefix <= subnet.prefix && contains(n, { family: subnet.family, value: subnet.base }),
+  );
 
 /** Returns the `ip` commands that turn `found` into `desired`. */
 export function routeChanges(
@@ -71,18 +89,28 @@ export function routeChanges(
   const changes: string[] = [];
   for (const { subnet, via, dev, onlink } of desired) {
     const key = formatNetwork(subnet);
-    const sameMetric = (bySubnet.get(key) ?? []).filter(({ listed }) => (listed.metric ?? 0) === defaultMetric(subnet));
+    const sameMetric = (bySubnet.get(key) ?? []).filter(
+      ({ listed }) => (listed.metric ?? 0) === defaultMetric(subnet),
+    );
     bySubnet.delete(key);
     const matching = sameMetric.find(
       ({ listed: l }) =>
-        l.dev === dev && l.gateway === via && l.flags.includes("onlink") === onlink && (devices.includes(dev) || l.protocol === protocol),
+        l.dev === dev &&
+        l.gateway === via &&
+        l.flags.includes("onlink") === onlink &&
+        (devices.includes(dev) || l.protocol === protocol),
     );
-    // In IPv6, another route to the subnet could remain next to the new one, or make the kernel reject its gateway.
-    const hasOtherNextHop = ({ listed: l }: { listed: ListedRoute }) => l.gateway !== via || l.dev !== dev;
+    // In IPv6, another route to the subnet could remain next to the new one, or make the kernel
+    // reject its gateway.
+    const hasOtherNextHop = ({ listed: l }: { listed: ListedRoute }) =>
+      l.gateway !== via || l.dev !== dev;
     const conflicting = subnet.family === "IPv6" ? sameMetric.filter(hasOtherNextHop) : [];
-    for (const { listed } of conflicting) changes.push(`route delete ${formatRoute(subnet, listed)}`);
+    for (const { listed } of conflicting)
+      changes.push(`route delete ${formatRoute(subnet, listed)}`);
     if (matching) continue;
-    changes.push(`route replace ${key}${via === undefined ? "" : ` via ${via}`} dev ${dev}${onlink ? " onlink" : ""} protocol ${protocol}`);
+    changes.push(
+      `route replace ${key}${via === undefined ? "" : ` via ${via}`} dev ${dev}${onlink ? " onlink" : ""} protocol ${protocol}`,
+    );
   }
   for (const { subnet, listed } of [...bySubnet.values()].flat())
     if (listed.protocol === protocol || (listed.dev !== undefined && devices.includes(listed.dev)))
@@ -97,12 +125,23 @@ export function canonicalAddress(address: string): string {
   return formatAddress(parsed);
 }
 
-/** Blackhole routes use the highest metric, so that any other route to the subnet, such as a bridge's, takes precedence. */
+/**
+ * Blackhole routes use the highest metric, so that any other route to the subnet, such as a
+ * bridge's, takes precedence.
+ */
 const MAX_METRIC = 4_294_967_295;
 
-/** Adds missing blackhole routes, so that packets for unassigned addresses do not follow the default route. */
-export function blackholeChanges(subnets: readonly Network[], found: readonly ListedRoute[]): string[] {
-  const existing = found.flatMap((r) => (r.type === "blackhole" && r.table === "main" ? [destination(r.dst)] : []));
+/**
+ * Adds missing blackhole routes, so that packets for unassigned addresses do not follow the default
+ * route.
+ */
+export function blackholeChanges(
+  subnets: readonly Network[],
+  found: readonly ListedRoute[],
+): string[] {
+  const existing = found.flatMap((r) =>
+    r.type === "blackhole" && r.table === "main" ? [destination(r.dst)] : [],
+  );
   return subnets
     .map(formatNetwork)
     .filter((subnet) => !existing.some((t) => t && formatNetwork(t) === subnet))

@@ -23,7 +23,15 @@ export interface ListedDevice extends ListedAddresses {
   address: string;
   linkinfo?: {
     info_kind?: string;
-    info_data?: { id?: number; local?: string; local6?: string; link?: string; port?: number; learning?: boolean; gbp?: boolean };
+    info_data?: {
+      id?: number;
+      local?: string;
+      local6?: string;
+      link?: string;
+      port?: number;
+      learning?: boolean;
+      gbp?: boolean;
+    };
   };
 }
 
@@ -56,14 +64,20 @@ export interface DeviceChanges {
  * @param subnet the host's subnet; the device gets its first address
  * @param found the existing device, if any
  */
-export function deviceChanges(desired: Device, subnet: Network, found: ListedDevice | undefined): DeviceChanges {
+export function deviceChanges(
+  desired: Device,
+  subnet: Network,
+  found: ListedDevice | undefined,
+): DeviceChanges {
   const recreateReason = found && incompatible(desired, found);
   const reusable = recreateReason === undefined ? found : undefined;
   const commands: string[] = [];
   if (recreateReason !== undefined) commands.push(`link delete ${desired.name}`);
   if (!reusable) commands.push(addCommand(desired));
-  if (reusable && reusable.address !== desired.mac) commands.push(`link set ${desired.name} address ${desired.mac}`);
-  if (reusable && reusable.mtu !== desired.mtu) commands.push(`link set ${desired.name} mtu ${desired.mtu}`);
+  if (reusable && reusable.address !== desired.mac)
+    commands.push(`link set ${desired.name} address ${desired.mac}`);
+  if (reusable && reusable.mtu !== desired.mtu)
+    commands.push(`link set ${desired.name} mtu ${desired.mtu}`);
   commands.push(...addressChanges(desired.name, subnet, reusable));
   if (!reusable?.flags.includes("UP")) commands.push(`link set ${desired.name} up`);
   return { commands, ...(recreateReason === undefined ? {} : { recreateReason }) };

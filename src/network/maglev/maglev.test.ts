@@ -3,8 +3,11 @@ import fc from "fast-check";
 import { Maglev, tableSize } from "./maglev.ts";
 import { twin } from "./maglev-twin.ts";
 
-const names = fc.uniqueArray(fc.string({ minLength: 0, maxLength: 24, unit: "binary" }), { maxLength: 60 });
-const backends = (n: number) => Array.from({ length: n }, (_, i) => `10.244.${i >> 8}.${i & 255}:8080`);
+const names = fc.uniqueArray(fc.string({ minLength: 0, maxLength: 24, unit: "binary" }), {
+  maxLength: 60,
+});
+const backends = (n: number) =>
+  Array.from({ length: n }, (_, i) => `10.244.${i >> 8}.${i & 255}:8080`);
 
 describe("Maglev", () => {
   test("builds the same table as its twin in TypeScript, for any names", () => {
@@ -38,6 +41,8 @@ describe("Maglev", () => {
   });
 
   test("has a prime number of slots, at least ten for each backend", () => {
-    expect([0, 6, 7, 25, 26, 400, 6552].map(tableSize)).toEqual([61, 61, 251, 251, 1021, 4093, 65521]);
+    expect([0, 6, 7, 25, 26, 400, 6552].map(tableSize)).toEqual([
+      61, 61, 251, 251, 1021, 4093, 65521,
+    ]);
   });
 });

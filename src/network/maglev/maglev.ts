@@ -10,7 +10,14 @@ export function tableSize(backends: number): number {
   return sizes.find((s) => s >= backends * 10) ?? sizes.at(-1)!;
 }
 
-type Build = (ends: number, names: number, count: number, scratch: number, table: number, size: number) => void;
+type Build = (
+  ends: number,
+  names: number,
+  count: number,
+  scratch: number,
+  table: number,
+  size: number,
+) => void;
 /** The first free offset in linear memory. The WebAssembly module reserves the bytes below it. */
 const START = 1024;
 
@@ -24,8 +31,8 @@ export class Maglev {
   }
 
   /**
-   * Returns each slot's backend index, or -1 without backends. The same names in the same order give the same table,
-   * and adding or removing one moves few other slots.
+   * Returns each slot's backend index, or -1 without backends. The same names in the same order
+   * give the same table, and adding or removing one moves few other slots.
    */
   table(names: readonly string[], size = tableSize(names.length)): Int32Array {
     const bytes = names.map((n) => this.#encoder.encode(n));

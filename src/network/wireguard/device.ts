@@ -6,7 +6,14 @@ import { inNamespace } from "../../platform/linux/netns.ts";
 import type { IpRoute } from "../iproute.ts";
 import { addressChanges } from "../kernel/addresses.ts";
 import type { ListedDevice } from "../kernel/vxlan.ts";
-import { attributesOf, configChanges, decodeDevice, getDevice, type WireGuardConfig, type WireGuardPeer } from "./messages.ts";
+import {
+  attributesOf,
+  configChanges,
+  decodeDevice,
+  getDevice,
+  type WireGuardConfig,
+  type WireGuardPeer,
+} from "./messages.ts";
 
 const GENL_ID_CTRL = 0x10;
 const CTRL_CMD_GETFAMILY = 3;
@@ -14,7 +21,10 @@ const CTRL_ATTR_FAMILY_ID = 1;
 const CTRL_ATTR_FAMILY_NAME = 2;
 
 function familyId(socket: Netlink): number {
-  const body = Buffer.concat([Uint8Array.of(CTRL_CMD_GETFAMILY, 1, 0, 0), attribute(CTRL_ATTR_FAMILY_NAME, Buffer.from("wireguard\0"))]);
+  const body = Buffer.concat([
+    Uint8Array.of(CTRL_CMD_GETFAMILY, 1, 0, 0),
+    attribute(CTRL_ATTR_FAMILY_NAME, Buffer.from("wireguard\0")),
+  ]);
   const answer = socket.get({ type: GENL_ID_CTRL, flags: 0, body });
   if (!answer) throw new Error("the kernel has no WireGuard netlink interface");
   return attributesOf(answer.body).get(CTRL_ATTR_FAMILY_ID)!.readUInt16LE();
@@ -47,9 +57,18 @@ export class WireGuardDevice {
     const [listed] = await this.#ip.list<ListedDevice>("ip", [`address show dev ${name}`]);
     const [found] = listed!.rows;
     const existing = found?.linkinfo?.info_kind === "wireguard" ? found : undefined;
-    const created = existing ? [] : [...(found ? [`link delete ${name}`] : []), `link add ${name} mtu ${desired.mtu} type wireguard`];
-    const failed = created.length > 0 ? (await this.#ip.apply("ip", created)).at(-1)!.failed : undefined;
-    if (failed !== undefined) throw new Error(`failed to create the WireGuard device ${name} (${failed}): try 'modprobe wireguard'`);
+    const created = existing
+      ? []
+      : [
+          ...(found ? [`link delete ${name}`] : []),
+          `link add ${name} mtu ${desired.mtu} type wireguard`,
+        ];
+    const failed =
+      created.length > 0 ? (await this.#ip.apply("ip", created)).at(-1)!.failed : undefined;
+    if (failed !== undefined)
+      throw new Error(
+        `failed to create the WireGuard device ${name} (${failed}): try 'modprobe wireguard'`,
+      );
     const configured = this.#configure(desired);
     const commands = [
       ...(existing && existing.mtu !== desired.mtu ? [`link set ${name} mtu ${desired.mtu}`] : []),
@@ -58,7 +77,10 @@ export class WireGuardDevice {
     ];
     if (commands.length > 0)
       await this.#ip.applyOrThrow("ip", commands).catch((cause: Error) => {
-        throw new Error(`failed to start the WireGuard device ${name} on UDP port ${desired.port}: ${cause.message}`, { cause });
+        throw new Error(
+          `failed to start the WireGuard device ${name} on UDP port ${desired.port}: ${cause.message}`,
+          { cause },
+        );
       });
     return [...created, ...configured, ...commands];
   }
@@ -68,11 +90,16 @@ export class WireGuardDevice {
     using socket = this.#netns === undefined ? open() : inNamespace("net", this.#netns, open);
     const type = familyId(socket);
     const answers: Buffer[] = [];
-    socket.dump({ type, flags: 0, body: getDevice(this.name) }, ({ body }) => void answers.push(Buffer.from(body)));
+    socket.dump(
+      { type, flags: 0, body: getDevice(this.name) },
+      ({ body }) => void answers.push(Buffer.from(body)),
+    );
     const found = decodeDevice(answers);
     const config = { privateKey, port, peers: peers ?? [...found.peers.values()] };
     const changes = configChanges(this.name, config, found, this.#previous, Date.now() / 1000);
-    for (const [index, errno] of socket.applyBatch(changes.map(({ body }) => ({ type, flags: 0, body }))))
+    for (const [index, errno] of socket.applyBatch(
+      changes.map(({ body }) => ({ type, flags: 0, body })),
+    ))
       throw new SystemError(changes[index]!.description, errno);
     this.#previous = peers ?? this.#previous;
     return changes.map(({ description }) => description);

@@ -19,7 +19,9 @@ test("a private key is created once, for its owner only", () => {
     expect(loadPrivateKey(file)).toBe(loadPrivateKey(file));
     expect(statSync(file).mode & 0o777).toBe(0o400);
     writeFileSync(join(dir, "other"), "text");
-    expect(() => loadPrivateKey(join(dir, "other"))).toThrow("does not contain a WireGuard private key");
+    expect(() => loadPrivateKey(join(dir, "other"))).toThrow(
+      "does not contain a WireGuard private key",
+    );
   } finally {
     rmSync(dir, { recursive: true });
   }
@@ -33,15 +35,29 @@ const peer: WireGuardPeer = {
   allowedIPs: ["10.5.1.0/24", "fd00:5::/64"],
 };
 
-function changes(desired: WireGuardPeer[], found: WireGuardPeer[], { age = 10, previous = desired } = {}) {
+function changes(
+  desired: WireGuardPeer[],
+  found: WireGuardPeer[],
+  { age = 10, previous = desired } = {},
+) {
   const peers = new Map(found.map((p) => [p.publicKey, { ...p, lastHandshake: 1000 - age }]));
-  return configChanges("wg0", { privateKey, port: 51820, peers: desired }, { publicKey, port: 51820, peers }, previous, 1000);
+  return configChanges(
+    "wg0",
+    { privateKey, port: 51820, peers: desired },
+    { publicKey, port: 51820, peers },
+    previous,
+    1000,
+  );
 }
 
 test("peers are added and removed, and one that is right is left alone", () => {
-  expect([...decodeDevice(changes([peer], []).map(({ body }) => body)).peers.values()]).toEqual([{ ...peer, lastHandshake: 0 }]);
+  expect([...decodeDevice(changes([peer], []).map(({ body }) => body)).peers.values()]).toEqual([
+    { ...peer, lastHandshake: 0 },
+  ]);
   expect(changes([peer], [peer])).toEqual([]);
-  expect(changes([], [peer]).map(({ description }) => description)).toEqual([`remove peer ${peer.publicKey} from wg0`]);
+  expect(changes([], [peer]).map(({ description }) => description)).toEqual([
+    `remove peer ${peer.publicKey} from wg0`,
+  ]);
 });
 
 test("an endpoint that the kernel learned through NAT is kept until the session expires or the peer moves", () => {

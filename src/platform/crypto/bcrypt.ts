@@ -5,4 +5,5 @@ import { runtime } from "../runtime/runtime.ts";
 export const bcryptHash = (password: Uint8Array, cost: number): Promise<string> =>
   runtime.password.hash(password, { algorithm: "bcrypt", cost });
 
-export const bcryptVerify = (password: Uint8Array, hash: string): Promise<boolean> => runtime.password.verify(password, hash, "bcrypt");
+export const bcryptVerify = (password: Uint8Array, hash: string): Promise<boolean> =>
+  runtime.password.verify(password, hash, "bcrypt");

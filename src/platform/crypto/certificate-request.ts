@@ -13,7 +13,17 @@ import {
   signedPem,
   spkiOf,
 } from "./x509/certificate.ts";
-import { constructedTag, der, type Element, oid, oidOf, parseChildren, parseElements, sequence, Tag } from "./x509/der.ts";
+import {
+  constructedTag,
+  der,
+  type Element,
+  oid,
+  oidOf,
+  parseChildren,
+  parseElements,
+  sequence,
+  Tag,
+} from "./x509/der.ts";
 import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from "./x509/keys.ts";
 import { type AltNames, encodeAltNames, readAltNames } from "./x509/names.ts";
 import { encodeSubject, issuedSubject, readSubject, type Subject } from "./x509/subject.ts";
@@ -34,7 +44,10 @@ const EXTENSION_REQUEST = "1.2.840.113549.1.9.14";
 
 /** Parses the fields of a CSR that are used here, mostly leaving them in DER. */
 function parse(pem: string) {
-  const [, base64] = /-----BEGIN (?:NEW )?CERTIFICATE REQUEST-----([^-]*)-----END (?:NEW )?CERTIFICATE REQUEST-----/.exec(pem) ?? [];
+  const [, base64] =
+    /-----BEGIN (?:NEW )?CERTIFICATE REQUEST-----([^-]*)-----END (?:NEW )?CERTIFICATE REQUEST-----/.exec(
+      pem,
+    ) ?? [];
   if (!base64) throw new Error("PEM block type must be CERTIFICATE REQUEST");
   return parseDer(Buffer.from(base64, "base64"));
 }
@@ -43,15 +56,24 @@ function parseDer(bytes: Uint8Array) {
   const [request, trailing] = parseElements(bytes);
   if (!request || trailing) throw new Error("malformed DER: expected one certificate request");
   const [info, algorithm, signature] = parseChildren(request, 3) as [Element, Element, Element];
-  const [, name, publicKey, attributes] = parseChildren(info, 3) as [Element, Element, Element, Element | undefined];
+  const [, name, publicKey, attributes] = parseChildren(info, 3) as [
+    Element,
+    Element,
+    Element,
+    Element | undefined,
+  ];
   const [names, duplicate] = (attributes ? parseChildren(attributes) : [])
     .map((attribute) => parseChildren(attribute, 2))
     .filter(([type]) => oidOf(type!) === EXTENSION_REQUEST)
-    .flatMap(([, values]) => findExtension(parseChildren(values!, 1)[0], SUBJECT_ALTERNATIVE_NAME) ?? []);
+    .flatMap(
+      ([, values]) => findExtension(parseChildren(values!, 1)[0], SUBJECT_ALTERNATIVE_NAME) ?? [],
+    );
   if (duplicate) throw new Error(`duplicate extension ${SUBJECT_ALTERNATIVE_NAME}`);
   return {
     ...{ info, algorithm, signature, name, publicKey },
-    names: names ? readAltNames(names) : { emailAddresses: [], dnsNames: [], uris: [], ipAddresses: [], rawNames: [] },
+    names: names
+      ? readAltNames(names)
+      : { emailAddresses: [], dnsNames: [], uris: [], ipAddresses: [], rawNames: [] },
   };
 }
 
@@ -59,19 +81,39 @@ function parseDer(bytes: Uint8Array) {
  * Generates a key and a CSR, both in PEM.
  * @param hosts a server's DNS names and IP addresses
  */
-export function generateCsr(name: Subject, hosts: readonly string[] = []): { request: string; key: string } {
+export function generateCsr(
+  name: Subject,
+  hosts: readonly string[] = [],
+): { request: string; key: string } {
   const { publicKey, privateKey } = generateEcKeys();
   const extensionRequest = () =>
-    sequence(oid(EXTENSION_REQUEST), der(Tag.set, sequence(extensions.subjectAlternativeName(encodeAltNames(hosts)))));
+    sequence(
+      oid(EXTENSION_REQUEST),
+      der(Tag.set, sequence(extensions.subjectAlternativeName(encodeAltNames(hosts)))),
+    );
   const attributes = der(constructedTag(0), ...(hosts.length > 0 ? [extensionRequest()] : []));
-  const info = sequence(der(Tag.integer, Uint8Array.of(0)), encodeSubject(name), spkiOf(publicKey), attributes);
-  return { request: signedPem("CERTIFICATE REQUEST", info, signerOf(privateKey)), key: privatePem(privateKey) };
+  const info = sequence(
+    der(Tag.integer, Uint8Array.of(0)),
+    encodeSubject(name),
+    spkiOf(publicKey),
+    attributes,
+  );
+  return {
+    request: signedPem("CERTIFICATE REQUEST", info, signerOf(privateKey)),
+    key: privatePem(privateKey),
+  };
 }
 
-/** Returns the key of a CSR in DER, and a check of its signature. Throws if the CSR is malformed. */
+/**
+ * Returns the key of a CSR in DER, and a check of its signature. Throws if the CSR is malformed.
+ */
 export function publicKeyOfCsr(bytes: Uint8Array): { key: KeyObject; isSelfSigned(): boolean } {
   const { info, algorithm, signature, publicKey } = parseDer(bytes);
-  const key = createPublicKey({ key: Buffer.from(publicKey.fullBytes), format: "der", type: "spki" });
+  const key = createPublicKey({
+    key: Buffer.from(publicKey.fullBytes),
+    format: "der",
+    type: "spki",
+  });
   return {
     key,
     isSelfSigned() {
@@ -93,21 +135,34 @@ export function parseCsr(pem: string): CsrIdentity {
 }
 
 /**
- * Signs a CSR and returns the certificate in PEM. It expires no later than the CA. Throws if the CSR's signature is
- * invalid or the CA has expired.
+ * Signs a CSR and returns the certificate in PEM. It expires no later than the CA. Throws if the
+ * CSR's signature is invalid or the CA has expired.
  */
 export function signCsr(pem: string, options: SigningOptions, issuer: KeyPair): string {
   const { info, algorithm, signature, name, publicKey, names } = parse(pem);
-  const key = createPublicKey({ key: Buffer.from(publicKey.fullBytes), format: "der", type: "spki" });
-  if (!isSignedBy(key, info.fullBytes, algorithm, signature)) throw new Error("the request's signature does not match its key");
+  const key = createPublicKey({
+    key: Buffer.from(publicKey.fullBytes),
+    format: "der",
+    type: "spki",
+  });
+  if (!isSignedBy(key, info.fullBytes, algorithm, signature))
+    throw new Error("the request's signature does not match its key");
   const parent = issuerOf(issuer.cert);
-  if (parent.notAfter <= new Date()) throw new Error(`the signer has expired: NotAfter=${parent.notAfter.toISOString()}`);
+  if (parent.notAfter <= new Date())
+    throw new Error(`the signer has expired: NotAfter=${parent.notAfter.toISOString()}`);
   const contents = {
-    ...{ subject: issuedSubject(name), issuer: parent.name, publicKey: publicKey.fullBytes, notBefore: options.notBefore },
+    ...{
+      subject: issuedSubject(name),
+      issuer: parent.name,
+      publicKey: publicKey.fullBytes,
+      notBefore: options.notBefore,
+    },
     notAfter: new Date(Math.min(options.notAfter.getTime(), parent.notAfter.getTime())),
     extensions: [
       ...(options.keyUsages.length ? [extensions.keyUsage(options.keyUsages)] : []),
-      ...(options.extendedUsages.length ? [extensions.extendedKeyUsage(options.extendedUsages)] : []),
+      ...(options.extendedUsages.length
+        ? [extensions.extendedKeyUsage(options.extendedUsages)]
+        : []),
       extensions.basicConstraints(false),
       extensions.authorityKeyIdentifier(parent.keyIdentifier),
       ...(names.rawNames.length ? [extensions.subjectAlternativeName(names.rawNames)] : []),

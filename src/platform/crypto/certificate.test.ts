@@ -7,8 +7,12 @@ import { lacks } from "../../testing/needs.ts";
 import { type CertificateSpec, issueCertificate, type KeyPair } from "./certificate.ts";
 
 const DAY = 86_400_000;
-const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 30 * DAY) };
-const newCa = () => issueCertificate({ commonName: "kubernetes", isCa: true, hosts: ["kubernetes"], ...times });
+const times = {
+  notBefore: new Date(Date.now() - 60_000),
+  notAfter: new Date(Date.now() + 30 * DAY),
+};
+const newCa = () =>
+  issueCertificate({ commonName: "kubernetes", isCa: true, hosts: ["kubernetes"], ...times });
 const leafSpec: CertificateSpec = {
   commonName: "system:node:a",
   organizations: ["system:nodes", "Straße"],
@@ -52,7 +56,17 @@ test.skipIf(lacks("openssl"))(
   async () => {
     const ca = await newCa();
     const files = { "ca.pem": ca.cert, "leaf.pem": issueCertificate(leafSpec, ca).cert };
-    const verify = (purpose: string) => openssl(files, "verify", "-x509_strict", "-purpose", purpose, "-CAfile", "ca.pem", "leaf.pem");
+    const verify = (purpose: string) =>
+      openssl(
+        files,
+        "verify",
+        "-x509_strict",
+        "-purpose",
+        purpose,
+        "-CAfile",
+        "ca.pem",
+        "leaf.pem",
+      );
     expect(verify("sslserver")).toEqual({ code: 0, out: "leaf.pem: OK\n" });
     expect(verify("sslclient").code).not.toBe(0);
     const shown = openssl(files, "x509", "-in", "leaf.pem", "-noout", "-text").out;
@@ -65,10 +79,24 @@ test.skipIf(lacks("openssl"))(
 test.skipIf(lacks("openssl"))("an external RSA CA can sign", async () => {
   const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
   const key = String(privateKey.export({ type: "pkcs8", format: "pem" }));
-  const created = openssl({ "ca.key": key }, "req", "-x509", "-new", "-key", "ca.key", "-subj", "/O=elsewhere/CN=own ca", "-days", "3");
+  const created = openssl(
+    { "ca.key": key },
+    "req",
+    "-x509",
+    "-new",
+    "-key",
+    "ca.key",
+    "-subj",
+    "/O=elsewhere/CN=own ca",
+    "-days",
+    "3",
+  );
   const ca: KeyPair = { cert: created.out.slice(created.out.indexOf("-----BEGIN")), key };
   const leaf = issueCertificate(leafSpec, ca);
-  expect(openssl({ "ca.pem": ca.cert, "leaf.pem": leaf.cert }, "verify", "-CAfile", "ca.pem", "leaf.pem").out).toBe("leaf.pem: OK\n");
+  expect(
+    openssl({ "ca.pem": ca.cert, "leaf.pem": leaf.cert }, "verify", "-CAfile", "ca.pem", "leaf.pem")
+      .out,
+  ).toBe("leaf.pem: OK\n");
 });
 
 test("a TLS client that trusts the CA accepts the server under the certificate's names", async () => {
@@ -79,16 +107,24 @@ test("a TLS client that trusts the CA accepts the server under the certificate's
     tls: issueCertificate({ ...leafSpec, hosts: ["127.0.0.1"] }, ca),
     fetch: () => new Response("ok"),
   });
-  expect(await (await fetch(`https://127.0.0.1:${server.port}`, { tls: { ca: ca.cert } })).text()).toBe("ok");
-  await expect(fetch(`https://localhost:${server.port}`, { tls: { ca: ca.cert } })).rejects.toThrow();
+  expect(
+    await (await fetch(`https://127.0.0.1:${server.port}`, { tls: { ca: ca.cert } })).text(),
+  ).toBe("ok");
+  await expect(
+    fetch(`https://localhost:${server.port}`, { tls: { ca: ca.cert } }),
+  ).rejects.toThrow();
 });
 
 test("a key is written as Java's clients read it: SEC 1, with the curve's name and the public point", async () => {
-  const { key } = issueCertificate({ ...leafSpec, usages: ["clientAuth"], hosts: [] }, await newCa());
+  const { key } = issueCertificate(
+    { ...leafSpec, usages: ["clientAuth"], hosts: [] },
+    await newCa(),
+  );
   const [, label, body] = /^-----BEGIN (.+)-----\n([\s\S]+)-----END \1-----\n$/.exec(key)!;
   expect(label).toBe("EC PRIVATE KEY");
   const der = Buffer.from(body!, "base64");
-  // RFC 5915: SEQUENCE { INTEGER 1, OCTET STRING (32), [0] { OID prime256v1 }, [1] { BIT STRING (65) } }
+  // RFC 5915: SEQUENCE { INTEGER 1, OCTET STRING (32), [0] { OID prime256v1 }, [1] { BIT STRING
+  // (65) } }
   expect(der.subarray(0, 7).toString("hex")).toBe("30770201010420");
   expect(der.subarray(39, 57).toString("hex")).toBe("a00a06082a8648ce3d030107a14403420004");
   expect(der.length).toBe(121);

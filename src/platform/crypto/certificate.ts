@@ -1,6 +1,17 @@
 // Generates keys and issues X.509 certificates.
-import { extensions, issuerOf, keyIdentifier, signCertificate, spkiOf } from "./x509/certificate.ts";
-import { createPrivateKey, generateKeyPairSync, type KeyObject, X509Certificate } from "./x509/keys.ts";
+import {
+  extensions,
+  issuerOf,
+  keyIdentifier,
+  signCertificate,
+  spkiOf,
+} from "./x509/certificate.ts";
+import {
+  createPrivateKey,
+  generateKeyPairSync,
+  type KeyObject,
+  X509Certificate,
+} from "./x509/keys.ts";
 import { encodeAltNames } from "./x509/names.ts";
 import { encodeSubject } from "./x509/subject.ts";
 
@@ -28,16 +39,22 @@ export interface CertificateSpec {
 const usageIds = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2" } as const;
 
 /** A new P-256 key pair. */
-export const generateEcKeys = (): { privateKey: KeyObject; publicKey: KeyObject } => generateKeyPairSync("ec", { namedCurve: "P-256" });
+export const generateEcKeys = (): { privateKey: KeyObject; publicKey: KeyObject } =>
+  generateKeyPairSync("ec", { namedCurve: "P-256" });
 
 const keyFormats: Readonly<Record<string, string>> = { ec: "sec1", rsa: "pkcs1" };
 
 /**
- * Encodes EC keys as SEC 1 (RFC 5915), like kubeadm, because Java clients read any other format as RSA. RSA keys are
- * PKCS #1, and others PKCS #8.
+ * Encodes EC keys as SEC 1 (RFC 5915), like kubeadm, because Java clients read any other format as
+ * RSA. RSA keys are PKCS #1, and others PKCS #8.
  */
 export const privatePem = (key: KeyObject) =>
-  String(key.export({ type: keyFormats[key.asymmetricKeyType!] ?? "pkcs8", format: "pem" } as { type: "sec1"; format: "pem" }));
+  String(
+    key.export({ type: keyFormats[key.asymmetricKeyType!] ?? "pkcs8", format: "pem" } as {
+      type: "sec1";
+      format: "pem";
+    }),
+  );
 export const publicPem = (key: KeyObject) => String(key.export({ type: "spki", format: "pem" }));
 
 /** Each certificate of a bundle, in PEM. */
@@ -46,11 +63,28 @@ export const certificatesIn = (bundle: string): string[] =>
 
 /** The first CA of a bundle that has signed any of the certificates. */
 export const findIssuer = (bundle: string, ...certificates: string[]): string | undefined =>
-  certificatesIn(bundle).find((ca) => certificates.some((cert) => new X509Certificate(cert).verify(new X509Certificate(ca).publicKey)));
+  certificatesIn(bundle).find((ca) =>
+    certificates.some((cert) =>
+      new X509Certificate(cert).verify(new X509Certificate(ca).publicKey),
+    ),
+  );
 
 /** Generates a key and a certificate. Without an issuer, it is self-signed. */
-export function issueCertificate(spec: CertificateSpec, issuer?: KeyPair, keys = generateEcKeys()): KeyPair {
-  const { commonName, organizations = [], uids, isCa = false, usages = [], hosts = [], notBefore, notAfter } = spec;
+export function issueCertificate(
+  spec: CertificateSpec,
+  issuer?: KeyPair,
+  keys = generateEcKeys(),
+): KeyPair {
+  const {
+    commonName,
+    organizations = [],
+    uids,
+    isCa = false,
+    usages = [],
+    hosts = [],
+    notBefore,
+    notAfter,
+  } = spec;
   const publicKey = spkiOf(keys.publicKey);
   const name = encodeSubject({ commonName, organizations, uids });
   const parent = issuer && issuerOf(issuer.cert);
@@ -58,12 +92,21 @@ export function issueCertificate(spec: CertificateSpec, issuer?: KeyPair, keys =
     ...{ subject: name, issuer: parent?.name ?? name, notBefore, notAfter, publicKey },
     extensions: [
       extensions.basicConstraints(isCa),
-      extensions.keyUsage(["digitalSignature", "keyEncipherment", ...(isCa ? (["keyCertSign"] as const) : [])]),
-      ...(usages.length ? [extensions.extendedKeyUsage(usages.map((usage) => usageIds[usage]))] : []),
+      extensions.keyUsage([
+        "digitalSignature",
+        "keyEncipherment",
+        ...(isCa ? (["keyCertSign"] as const) : []),
+      ]),
+      ...(usages.length
+        ? [extensions.extendedKeyUsage(usages.map((usage) => usageIds[usage]))]
+        : []),
       extensions.subjectKeyIdentifier(keyIdentifier(publicKey)),
       ...(parent ? [extensions.authorityKeyIdentifier(parent.keyIdentifier)] : []),
       ...(hosts.length ? [extensions.subjectAlternativeName(encodeAltNames(hosts))] : []),
     ],
   };
-  return { cert: signCertificate(contents, issuer ? createPrivateKey(issuer.key) : keys.privateKey), key: privatePem(keys.privateKey) };
+  return {
+    cert: signCertificate(contents, issuer ? createPrivateKey(issuer.key) : keys.privateKey),
+    key: privatePem(keys.privateKey),
+  };
 }

@@ -7,7 +7,8 @@ function bind() {
     clock_gettime: { args: [T.i32, T.ptr], returns: T.i32 },
     dup: { args: [T.i32], returns: T.i32 },
     dup2: { args: [T.i32, T.i32], returns: T.i32 },
-    // fcntl is variadic, and arm64 passes variadic arguments on the stack, so this binding supports only commands without an argument.
+    // fcntl is variadic, and arm64 passes variadic arguments on the stack, so this binding supports
+    // only commands without an argument.
     fcntl: { args: [T.i32, T.i32], returns: T.i32 },
     flock: { args: [T.i32, T.i32], returns: T.i32 },
     proc_listallpids: { args: [T.ptr, T.i32], returns: T.i32 },
@@ -29,7 +30,14 @@ export function libSystem(): ReturnType<typeof bind> {
 }
 
 /** The macOS errno values that callers check (sys/errno.h). */
-export const DarwinErrno = { EINVAL: 22, ENOTTY: 25, EAGAIN: 35, ENOTSUP: 45, ENOSYS: 78, EOPNOTSUPP: 102 } as const;
+export const DarwinErrno = {
+  EINVAL: 22,
+  ENOTTY: 25,
+  EAGAIN: 35,
+  ENOTSUP: 45,
+  ENOSYS: 78,
+  EOPNOTSUPP: 102,
+} as const;
 
 /** errno of the calling thread's last failed call. */
 export const darwinErrno = (): number => ffi().read.i32(libSystem().__error()!, 0);

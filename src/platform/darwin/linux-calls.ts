@@ -1,11 +1,15 @@
-// Emulates on macOS the Linux libc functions that the control plane calls. Callers pass Linux constants and get Linux errno values.
+// Emulates on macOS the Linux libc functions that the control plane calls. Callers pass Linux
+// constants and get Linux errno values.
 import type { Pointer } from "bun:ffi";
 import { flushDrive } from "./flush.ts";
 import { DarwinErrno, darwinErrno, libSystem } from "./lib-system.ts";
 
 const ENOSYS = 38;
 const ENOTSUP = 95;
-/** Maps macOS errno values to Linux's. The numbers up to 34 are the same on both systems, except EAGAIN. */
+/**
+ * Maps macOS errno values to Linux's. The numbers up to 34 are the same on both systems, except
+ * EAGAIN.
+ */
 const linuxErrnos = new Map<number, number>([
   [DarwinErrno.EAGAIN, 11],
   [DarwinErrno.ENOTSUP, ENOTSUP],
@@ -39,8 +43,10 @@ const calls = {
   dup2: (from: number, to: number) => withLinuxErrno(libSystem().dup2(from, to)),
   flock: (fd: number, operation: number) => withLinuxErrno(libSystem().flock(fd, operation)),
   // The clock argument is ignored, because callers only request CLOCK_BOOTTIME.
-  clock_gettime: (_clock: number, time: Pointer) => withLinuxErrno(libSystem().clock_gettime(CLOCK_MONOTONIC, time)),
-  // The dirfd and flags arguments are ignored, because callers always pass AT_FDCWD and AT_SYMLINK_NOFOLLOW.
+  clock_gettime: (_clock: number, time: Pointer) =>
+    withLinuxErrno(libSystem().clock_gettime(CLOCK_MONOTONIC, time)),
+  // The dirfd and flags arguments are ignored, because callers always pass AT_FDCWD and
+  // AT_SYMLINK_NOFOLLOW.
   utimensat: (_dir: number, path: Pointer, times: Pointer) =>
     withLinuxErrno(libSystem().utimensat(AT_FDCWD, path, times, AT_SYMLINK_NOFOLLOW)),
   syncfs(fd: number) {
@@ -55,7 +61,10 @@ const calls = {
   posix_fallocate: () => ENOSYS,
 };
 
-/** Returns an implementation of each named libc function. Functions that are not emulated fail with ENOSYS. */
+/**
+ * Returns an implementation of each named libc function. Functions that are not emulated fail with
+ * ENOSYS.
+ */
 export const emulatedLibc = (names: readonly string[]): object => ({
   ...Object.fromEntries(names.map((name) => [name, () => fail(ENOSYS)])),
   ...calls,

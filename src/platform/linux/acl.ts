@@ -1,6 +1,16 @@
 // Uses POSIX ACLs to share a file with exactly one user besides its owner (acl(5)).
 import { chmodSync, chownSync, statSync } from "node:fs";
-import { checkSyscall, cstring, Errno, errno, getXattr, libc, listXattrs, ptr, setXattr } from "../ffi.ts";
+import {
+  checkSyscall,
+  cstring,
+  Errno,
+  errno,
+  getXattr,
+  libc,
+  listXattrs,
+  ptr,
+  setXattr,
+} from "../ffi.ts";
 
 /** From linux/posix_acl.h and posix_acl_xattr.h. */
 const Tag = { owner: 0x01, user: 0x02, group: 0x04, mask: 0x10, other: 0x20 } as const;
@@ -12,7 +22,10 @@ const NO_ID = 0xffff_ffff;
 /** An ACL without entries. Setting it removes the ACL. */
 export const EMPTY_ACL: Uint8Array = Uint8Array.of(VERSION, 0, 0, 0);
 
-/** The value of system.posix_acl_access for a file that only its owner and one user can use. Permissions are rwx bits. */
+/**
+ * The value of system.posix_acl_access for a file that only its owner and one user can use.
+ * Permissions are rwx bits.
+ */
 function encodeAcl(ownerPermissions: number, uid: number, permissions: number): Buffer {
   const entries = [
     [Tag.owner, ownerPermissions, NO_ID],
@@ -36,7 +49,10 @@ function setAttribute(handle: string, attribute: string, value: Uint8Array): num
   return libc().setxattr(ptr(path), ptr(name), ptr(bytes), BigInt(value.length), 0);
 }
 
-/** Copies all extended attributes, including the ACL and SELinux label, to an open file (/proc/self/fd/N) on the same file system. */
+/**
+ * Copies all extended attributes, including the ACL and SELinux label, to an open file
+ * (/proc/self/fd/N) on the same file system.
+ */
 export function copyXattrs(from: string, handle: string): void {
   for (const name of listXattrs(from)) {
     const value = getXattr(from, name);
@@ -45,9 +61,11 @@ export function copyXattrs(from: string, handle: string): void {
 }
 
 /**
- * Restricts a file to its owner and one more user. On a file system without ACLs, that user becomes its owner.
+ * Restricts a file to its owner and one more user. On a file system without ACLs, that user becomes
+ * its owner.
  *
- * @param handle /proc/self/fd/N of the open file, because a regular path could be swapped for a symbolic link concurrently
+ * @param handle /proc/self/fd/N of the open file, because a regular path could be swapped for a
+ *   symbolic link concurrently
  * @param permissions the user's rwx bits, from 0 to 7
  */
 export function allowUser(handle: string, uid: number, permissions: number): void {
@@ -59,7 +77,10 @@ export function allowUser(handle: string, uid: number, permissions: number): voi
   chownSync(handle, uid, -1);
 }
 
-/** Makes new files in a directory get the modes that they are created with. A default ACL would override those, and the umask. */
+/**
+ * Makes new files in a directory get the modes that they are created with. A default ACL would
+ * override those, and the umask.
+ */
 export function removeDefaultAcl(directory: string): void {
   // The calls do not follow a symbolic link at the end of a path.
   const path = `${directory}/.`;

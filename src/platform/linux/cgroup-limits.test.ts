@@ -2,7 +2,13 @@ import { expect, test } from "bun:test";
 import { memoryOfProcesses } from "./cgroup.ts";
 import { limitFiles, sliceProperties } from "./cgroup-limits.ts";
 
-const limits = { cpuShares: 1024, cpuQuota: 10_100, memory: Number.POSITIVE_INFINITY, pids: 9, hugePages: [["2MB", 0] as const] };
+const limits = {
+  cpuShares: 1024,
+  cpuQuota: 10_100,
+  memory: Number.POSITIVE_INFINITY,
+  pids: 9,
+  hugePages: [["2MB", 0] as const],
+};
 
 test("limits are written in the units of each cgroup version", () => {
   expect(Object.fromEntries(limitFiles(limits, 2))).toEqual({
@@ -29,7 +35,10 @@ test("a slice gets its quota in whole percents of a CPU, rounded up", () => {
     MemoryMax: "18446744073709551615",
     TasksMax: "9",
   });
-  expect(Object.fromEntries(sliceProperties({ cpuShares: 2, memory: 4096 }, 1))).toEqual({ CPUShares: "2", MemoryLimit: "4096" });
+  expect(Object.fromEntries(sliceProperties({ cpuShares: 2, memory: 4096 }, 1))).toEqual({
+    CPUShares: "2",
+    MemoryLimit: "4096",
+  });
 });
 
 test("memory is summed over processes, of which some may have exited", () => {

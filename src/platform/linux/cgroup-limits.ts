@@ -3,7 +3,14 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { run } from "../process.ts";
-import { cgroupDir, cgroupDirs, cgroups, createCgroup, hasController, removeCgroup } from "./cgroup.ts";
+import {
+  cgroupDir,
+  cgroupDirs,
+  cgroups,
+  createCgroup,
+  hasController,
+  removeCgroup,
+} from "./cgroup.ts";
 
 /** The limits of a cgroup. An absent limit is left as it is, and Infinity removes it. */
 export interface CgroupLimits {
@@ -21,16 +28,26 @@ export interface CgroupLimits {
 }
 
 /** cpu.weight of cgroup v2 for cpu.shares of v1 (KEP-2254). */
-export const cpuWeight = (shares: number): number => Math.max(1, Math.floor(1 + ((shares - 2) * 9999) / 262_142));
+export const cpuWeight = (shares: number): number =>
+  Math.max(1, Math.floor(1 + ((shares - 2) * 9999) / 262_142));
 
-/** Converts limits to cgroup interface file names and values. Each file name starts with its controller, as in "memory.max". */
+/**
+ * Converts limits to cgroup interface file names and values. Each file name starts with its
+ * controller, as in "memory.max".
+ */
 export function limitFiles(
   { cpuShares, cpuQuota, cpuPeriod, memory, pids, hugePages = [] }: CgroupLimits,
   version: 1 | 2,
 ): Map<string, string> {
   const files = new Map<string, string>();
-  const put = (file: string, value: number | undefined, unlimited = version === 2 ? "max" : "-1", suffix = "") => {
-    if (value !== undefined) files.set(file, `${Number.isFinite(value) ? value : unlimited}${suffix}`);
+  const put = (
+    file: string,
+    value: number | undefined,
+    unlimited = version === 2 ? "max" : "-1",
+    suffix = "",
+  ) => {
+    if (value !== undefined)
+      files.set(file, `${Number.isFinite(value) ? value : unlimited}${suffix}`);
   };
   if (version === 2) {
     put("cpu.weight", cpuShares && cpuWeight(cpuShares));
@@ -49,7 +66,10 @@ export function limitFiles(
 
 const UINT64_MAX = "18446744073709551615";
 
-/** The limits as D-Bus properties of a slice (systemd.resource-control(5)), which has none for huge pages. */
+/**
+ * The limits as D-Bus properties of a slice (systemd.resource-control(5)), which has none for huge
+ * pages.
+ */
 export function sliceProperties(
   { cpuShares, cpuQuota, cpuPeriod, memory, pids }: CgroupLimits,
   version: 1 | 2,
@@ -63,24 +83,46 @@ export function sliceProperties(
     CPUQuotaPeriodUSec: cpuPeriod,
     TasksMax: pids,
   };
-  return Object.entries(values).flatMap(([name, n]) => (n === undefined ? [] : [[name, Number.isFinite(n) ? String(n) : UINT64_MAX]]));
+  return Object.entries(values).flatMap(([name, n]) =>
+    n === undefined ? [] : [[name, Number.isFinite(n) ? String(n) : UINT64_MAX]],
+  );
 }
 
 const isSlice = (path: string): boolean => path.endsWith(".slice");
 
 /** Calls a method of systemd's manager, and returns its error message if it fails. */
-async function callSystemd(method: string, signature: string, ...args: string[]): Promise<string | undefined> {
-  const manager = ["org.freedesktop.systemd1", "/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager"];
-  const { code, stderr } = await run(["busctl", "call", "--", ...manager, method, signature, ...args], { timeout: 30_000 });
+async function callSystemd(
+  method: string,
+  signature: string,
+  ...args: string[]
+): Promise<string | undefined> {
+  const manager = [
+    "org.freedesktop.systemd1",
+    "/org/freedesktop/systemd1",
+    "org.freedesktop.systemd1.Manager",
+  ];
+  const { code, stderr } = await run(
+    ["busctl", "call", "--", ...manager, method, signature, ...args],
+    { timeout: 30_000 },
+  );
   return code === 0 ? undefined : `systemd: ${method} ${args[0]}: ${stderr.trim()}`;
 }
 
 async function setSlice(path: string, limits: CgroupLimits): Promise<void> {
   const unit = basename(path);
-  const properties = sliceProperties(limits, cgroups().version).map(([name, value]) => [name, "t", value]);
+  const properties = sliceProperties(limits, cgroups().version).map(([name, value]) => [
+    name,
+    "t",
+    value,
+  ]);
   const list = [String(properties.length), ...properties.flat()];
-  // Create the slice as a transient unit, which leaves no unit file behind. That fails if it exists, so then update its properties.
-  if ((await callSystemd("StartTransientUnit", "ssa(sv)a(sa(sv))", unit, "replace", ...list, "0")) === undefined) return;
+  // Create the slice as a transient unit, which leaves no unit file behind. That fails if it
+  // exists, so then update its properties.
+  if (
+    (await callSystemd("StartTransientUnit", "ssa(sv)a(sa(sv))", unit, "replace", ...list, "0")) ===
+    undefined
+  )
+    return;
   const error = await callSystemd("SetUnitProperties", "sba(sv)", unit, "true", ...list);
   if (error !== undefined) throw new Error(error);
 }
@@ -90,13 +132,21 @@ export function enableControllers(path: string): void {
   const parts = path.split("/").filter((part) => part !== "");
   for (let i = 0; i < parts.length; i++) {
     const dir = cgroupDir("", parts.slice(0, i).join("/"))!;
-    const [available, enabled] = ["controllers", "subtree_control"].map((f) => readFileSync(`${dir}/cgroup.${f}`, "utf8").split(/\s/));
-    const missing = ["cpu", "memory", "pids", "hugetlb"].filter((c) => available!.includes(c) && !enabled!.includes(c));
-    if (missing.length > 0) writeFileSync(`${dir}/cgroup.subtree_control`, missing.map((c) => `+${c}`).join(" "));
+    const [available, enabled] = ["controllers", "subtree_control"].map((f) =>
+      readFileSync(`${dir}/cgroup.${f}`, "utf8").split(/\s/),
+    );
+    const missing = ["cpu", "memory", "pids", "hugetlb"].filter(
+      (c) => available!.includes(c) && !enabled!.includes(c),
+    );
+    if (missing.length > 0)
+      writeFileSync(`${dir}/cgroup.subtree_control`, missing.map((c) => `+${c}`).join(" "));
   }
 }
 
-/** Returns the path and value of each cgroup file to write for these limits, skipping files that this kernel does not have. */
+/**
+ * Returns the path and value of each cgroup file to write for these limits, skipping files that
+ * this kernel does not have.
+ */
 function filesOf(path: string, limits: CgroupLimits): [file: string, value: string][] {
   return [...limitFiles(limits, cgroups().version)].flatMap(([name, value]) => {
     const controller = name.split(".")[0]!;
@@ -120,12 +170,18 @@ export function raisedLimits(path: string, limits: CgroupLimits): CgroupLimits {
     const current = Number.parseInt(readFileSync(file, "utf8"), 10);
     return current >= 0 && Number.parseInt(value, 10) > current;
   };
-  return Object.fromEntries(Object.entries(limits).filter(([name, value]) => filesOf(path, { [name]: value }).some(isHigher)));
+  return Object.fromEntries(
+    Object.entries(limits).filter(([name, value]) =>
+      filesOf(path, { [name]: value }).some(isHigher),
+    ),
+  );
 }
 
 /** Removes a group that `limitCgroup` created, if it exists. Its processes must have exited. */
 export async function releaseCgroup(path: string): Promise<void> {
-  // Ignore the error, which normally means that the unit is not loaded. Any other cause also fails the removal.
-  if (isSlice(path) && cgroupDirs(path).some((dir) => existsSync(dir))) await callSystemd("StopUnit", "ss", basename(path), "replace");
+  // Ignore the error, which normally means that the unit is not loaded. Any other cause also fails
+  // the removal.
+  if (isSlice(path) && cgroupDirs(path).some((dir) => existsSync(dir)))
+    await callSystemd("StopUnit", "ss", basename(path), "replace");
   await removeCgroup(path);
 }

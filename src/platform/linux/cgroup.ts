@@ -31,9 +31,12 @@ export function cgroups(): CgroupMounts {
     if (mountPoint === undefined) continue;
     if (type === "cgroup2") {
       hierarchies.push({ mountPoint, controllers: [] });
-      if (mountPoint === ROOT) unified = (options ?? "").split(",").filter((o) => !["rw", "ro", "seclabel"].includes(o));
+      if (mountPoint === ROOT)
+        unified = (options ?? "").split(",").filter((o) => !["rw", "ro", "seclabel"].includes(o));
     } else if (type === "cgroup") {
-      const controllers = (options ?? "").split(",").filter((o) => !["rw", "ro", "xattr", "noprefix", "clone_children"].includes(o));
+      const controllers = (options ?? "")
+        .split(",")
+        .filter((o) => !["rw", "ro", "xattr", "noprefix", "clone_children"].includes(o));
       hierarchies.push({ mountPoint, controllers });
     }
   }
@@ -44,7 +47,10 @@ export function cgroups(): CgroupMounts {
 /** A cgroup's directory for a controller; undefined if the controller is not mounted. */
 export function cgroupDir(controller: string, path: string): string | undefined {
   const { version, hierarchies } = cgroups();
-  const h = version === 2 ? hierarchies.find((x) => x.mountPoint === ROOT) : hierarchies.find((x) => x.controllers.includes(controller));
+  const h =
+    version === 2
+      ? hierarchies.find((x) => x.mountPoint === ROOT)
+      : hierarchies.find((x) => x.controllers.includes(controller));
   return h === undefined ? undefined : `${h.mountPoint}/${path.replace(/^\/+/, "")}`;
 }
 
@@ -55,15 +61,18 @@ export function hasController(name: string): boolean {
 }
 
 /** The cgroup's directory in every hierarchy, whether or not it exists. */
-export const cgroupDirs = (path: string): string[] => cgroups().hierarchies.map((h) => `${h.mountPoint}/${path.replace(/^\/+/, "")}`);
+export const cgroupDirs = (path: string): string[] =>
+  cgroups().hierarchies.map((h) => `${h.mountPoint}/${path.replace(/^\/+/, "")}`);
 
 /** Returns `fallback` if the cgroup or process disappears during the read. */
 function unlessGone<T>(read: () => T, fallback: T): T {
   try {
     return read();
   } catch (error) {
-    // Reading an open file fails with ENODEV after its cgroup is removed, and with ESRCH after its process exits.
-    if (["ENOENT", "ENODEV", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return fallback;
+    // Reading an open file fails with ENODEV after its cgroup is removed, and with ESRCH after its
+    // process exits.
+    if (["ENOENT", "ENODEV", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? ""))
+      return fallback;
     throw error;
   }
 }
@@ -87,7 +96,10 @@ export function cgroupPids(path: string): number[] {
   return [...pids];
 }
 
-/** Sends SIGKILL to every process in a group and below, until none is left. Rejects after `timeout` ms. */
+/**
+ * Sends SIGKILL to every process in a group and below, until none is left. Rejects after `timeout`
+ * ms.
+ */
 export async function killCgroup(path: string, timeout = 5000): Promise<void> {
   const kill = (): void => {
     const pids = cgroupPids(path).filter((pid) => pid > 1 && pid !== process.pid);
@@ -98,20 +110,28 @@ export async function killCgroup(path: string, timeout = 5000): Promise<void> {
         if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
       }
     }
-    if (pids.length > 0) throw new Error(`${pids.length} of the processes in cgroup ${path} did not exit, such as ${pids[0]}`);
+    if (pids.length > 0)
+      throw new Error(
+        `${pids.length} of the processes in cgroup ${path} did not exit, such as ${pids[0]}`,
+      );
   };
   await retry(kill, { interval: 5, timeout });
 }
 
-/** Removes a cgroup and its descendants in every hierarchy. Its processes must have exited; EBUSY is retried. */
+/**
+ * Removes a cgroup and its descendants in every hierarchy. Its processes must have exited; EBUSY is
+ * retried.
+ */
 export async function removeCgroup(path: string, timeout = 2000): Promise<void> {
   const remove = (): void => {
-    for (const top of cgroupDirs(path)) while (existsSync(top)) for (const dir of tree(top)) rmdirSync(dir);
+    for (const top of cgroupDirs(path))
+      while (existsSync(top)) for (const dir of tree(top)) rmdirSync(dir);
   };
   await retry(remove, {
     interval: 5,
     timeout,
-    isRetriable: (error) => ["EBUSY", "ENOENT"].includes((error as NodeJS.ErrnoException).code ?? ""),
+    isRetriable: (error) =>
+      ["EBUSY", "ENOENT"].includes((error as NodeJS.ErrnoException).code ?? ""),
   });
 }
 
@@ -125,7 +145,8 @@ function readNumber(file: string): bigint | undefined {
     const text = readFileSync(file, "utf8").trim();
     return /^\d+$/.test(text) ? BigInt(text) : undefined;
   } catch (error) {
-    if (["ENOENT", "ENODEV", "ENOTSUP"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    if (["ENOENT", "ENODEV", "ENOTSUP"].includes((error as NodeJS.ErrnoException).code ?? ""))
+      return undefined;
     throw error;
   }
 }
@@ -134,7 +155,8 @@ function readStats(file: string): Map<string, bigint> {
   const values = new Map<string, bigint>();
   for (const line of unlessGone(() => readFileSync(file, "utf8"), "").split("\n")) {
     const [key, value] = line.split(" ");
-    if (key !== undefined && value !== undefined && /^\d+$/.test(value)) values.set(key, BigInt(value));
+    if (key !== undefined && value !== undefined && /^\d+$/.test(value))
+      values.set(key, BigInt(value));
   }
   return values;
 }
@@ -191,7 +213,8 @@ function usageV1(path: string): CgroupUsage {
     return dir === undefined ? undefined : readNumber(`${dir}/${file}`);
   };
   const memoryDir = cgroupDir("memory", path);
-  const stat = memoryDir === undefined ? new Map<string, bigint>() : readStats(`${memoryDir}/memory.stat`);
+  const stat =
+    memoryDir === undefined ? new Map<string, bigint>() : readStats(`${memoryDir}/memory.stat`);
   const memory = at("memory", "memory.usage_in_bytes") ?? 0n;
   const inactive = stat.get("total_inactive_file") ?? 0n;
   const limit = at("memory", "memory.limit_in_bytes");
@@ -209,10 +232,18 @@ function usageV1(path: string): CgroupUsage {
   };
 }
 
-/** Sums the processes' RSS, for a kernel without the memory controller. Shared pages count once per process. */
-export function memoryOfProcesses(pids: readonly number[]): Pick<CgroupUsage, "memory" | "workingSet" | "rss"> {
-  const statuses = pids.map((pid) => unlessGone(() => readFileSync(`/proc/${pid}/status`, "utf8"), ""));
-  const sum = (field: RegExp) => statuses.reduce((bytes, status) => bytes + BigInt(field.exec(status)?.[1] ?? 0) * 1024n, 0n);
+/**
+ * Sums the processes' RSS, for a kernel without the memory controller. Shared pages count once per
+ * process.
+ */
+export function memoryOfProcesses(
+  pids: readonly number[],
+): Pick<CgroupUsage, "memory" | "workingSet" | "rss"> {
+  const statuses = pids.map((pid) =>
+    unlessGone(() => readFileSync(`/proc/${pid}/status`, "utf8"), ""),
+  );
+  const sum = (field: RegExp) =>
+    statuses.reduce((bytes, status) => bytes + BigInt(field.exec(status)?.[1] ?? 0) * 1024n, 0n);
   const resident = sum(/^VmRSS:\s+(\d+)/m);
   return { memory: resident, workingSet: resident, rss: sum(/^RssAnon:\s+(\d+)/m) };
 }
@@ -230,7 +261,11 @@ export function cgroupUsage(path: string): CgroupUsage | undefined {
 }
 
 /** CFS bandwidth statistics: elapsed periods, throttled periods, and throttled seconds. */
-export function cgroupThrottling(path: string): { periods: number; throttled: number; seconds: number } {
+export function cgroupThrottling(path: string): {
+  periods: number;
+  throttled: number;
+  seconds: number;
+} {
   const dir = cgroupDir("cpu", path);
   const stat = dir === undefined ? new Map<string, bigint>() : readStats(`${dir}/cpu.stat`);
   const counter = (name: string) => Number(stat.get(name) ?? 0n);

@@ -1,8 +1,10 @@
 import { expect, test } from "bun:test";
 import { lacks } from "../../testing/needs.ts";
 
-test.skipIf(lacks("root", "unshare", "ip", "nft", "conntrack"))("exactly the given conntrack entries are deleted", async () => {
-  const script = `
+test.skipIf(lacks("root", "unshare", "ip", "nft", "conntrack"))(
+  "exactly the given conntrack entries are deleted",
+  async () => {
+    const script = `
     import { deleteFlows } from ${JSON.stringify(`${import.meta.dirname}/conntrack-delete.ts`)};
     const run = (...argv) => Bun.spawnSync(argv).stdout.toString();
     run("ip", "link", "set", "lo", "up");
@@ -13,6 +15,10 @@ test.skipIf(lacks("root", "unshare", "ip", "nft", "conntrack"))("exactly the giv
     const left = () => [...run("conntrack", "-L", "-p", "udp").matchAll(/sport=(500.) dport=9 /g)].map((m) => m[1]).sort().join();
     console.log(left(), deleteFlows([flow(5001), flow(5009)]), left());
     process.exit(0);`;
-  const child = Bun.spawn(["unshare", "--net", process.execPath, "-e", script], { stdout: "pipe", stderr: "inherit" });
-  expect(await new Response(child.stdout).text()).toBe("5001,5002 1 5002\n");
-});
+    const child = Bun.spawn(["unshare", "--net", process.execPath, "-e", script], {
+      stdout: "pipe",
+      stderr: "inherit",
+    });
+    expect(await new Response(child.stdout).text()).toBe("5001,5002 1 5002\n");
+  },
+);

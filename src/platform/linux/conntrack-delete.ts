@@ -1,4 +1,5 @@
-// Deletes conntrack entries by tuple, which is a hash lookup. The conntrack program scans the whole table for each.
+// Deletes conntrack entries by tuple, which is a hash lookup. The conntrack program scans the whole
+// table for each.
 import { readSync, writeSync } from "node:fs";
 import { withNetfilter } from "./netfilter.ts";
 import { attribute } from "./netlink.ts";
@@ -21,9 +22,19 @@ export interface FlowTuple {
 
 const port = (n: number): Uint8Array => Uint8Array.of(n >> 8, n & 255);
 
-function message({ protocol, source, destination, sourcePort, destinationPort }: FlowTuple): Buffer {
+function message({
+  protocol,
+  source,
+  destination,
+  sourcePort,
+  destinationPort,
+}: FlowTuple): Buffer {
   const isV4 = source.length === 4;
-  const ip = attribute(1 | NESTED, attribute(isV4 ? 1 : 3, source), attribute(isV4 ? 2 : 4, destination));
+  const ip = attribute(
+    1 | NESTED,
+    attribute(isV4 ? 1 : 3, source),
+    attribute(isV4 ? 2 : 4, destination),
+  );
   const transport = attribute(
     2 | NESTED,
     attribute(1, Uint8Array.of(protocol)),
@@ -39,7 +50,10 @@ function message({ protocol, source, destination, sourcePort, destinationPort }:
   return Buffer.concat([head, tuple]);
 }
 
-/** Deletes entries by their original tuple in this process's network namespace, and returns how many existed. */
+/**
+ * Deletes entries by their original tuple in this process's network namespace, and returns how many
+ * existed.
+ */
 export function deleteFlows(flows: readonly FlowTuple[]): number {
   return withNetfilter((fd) => {
     let deleted = 0;
@@ -50,7 +64,8 @@ export function deleteFlows(flows: readonly FlowTuple[]): number {
       readSync(fd, response);
       const error = -response.readInt32LE(16);
       if (error === 0) deleted++;
-      else if (error !== ENOENT) throw new Error(`failed to delete a conntrack entry: errno ${error}`);
+      else if (error !== ENOENT)
+        throw new Error(`failed to delete a conntrack entry: errno ${error}`);
     }
     return deleted;
   });

@@ -26,7 +26,8 @@ class MessageVector {
     this.addresses = Buffer.alloc(count * SOCKADDR_SIZE);
     this.#headers = Buffer.alloc(count * MMSGHDR_SIZE);
     this.#vectors = new BigUint64Array(count * 2);
-    const at = (buffer: Uint8Array | BigUint64Array, offset: number) => BigInt(ptr(buffer)) + BigInt(offset);
+    const at = (buffer: Uint8Array | BigUint64Array, offset: number) =>
+      BigInt(ptr(buffer)) + BigInt(offset);
     for (let i = 0; i < count; i++) {
       this.#vectors[2 * i] = at(this.bytes, i * size);
       this.#headers.writeBigUInt64LE(at(this.addresses, i * SOCKADDR_SIZE), i * MMSGHDR_SIZE);
@@ -46,13 +47,19 @@ class MessageVector {
     return this.#headers.readUInt32LE(i * MMSGHDR_SIZE + MSG_LEN_OFFSET);
   }
   addressOf(i: number): Buffer {
-    return this.addresses.subarray(i * SOCKADDR_SIZE, i * SOCKADDR_SIZE + this.#headers.readUInt32LE(i * MMSGHDR_SIZE + 8));
+    return this.addresses.subarray(
+      i * SOCKADDR_SIZE,
+      i * SOCKADDR_SIZE + this.#headers.readUInt32LE(i * MMSGHDR_SIZE + 8),
+    );
   }
   /** Reads the sockaddr in place, because it is called for every datagram. */
   isIPv6(i: number): boolean {
     if (this.#headers.readUInt32LE(i * MMSGHDR_SIZE + 8) === SOCKADDR_IN_SIZE) return false;
     const at = i * SOCKADDR_SIZE + 8;
-    return this.addresses.compare(mappedPrefix, 0, mappedPrefix.length, at, at + mappedPrefix.length) !== 0;
+    return (
+      this.addresses.compare(mappedPrefix, 0, mappedPrefix.length, at, at + mappedPrefix.length) !==
+      0
+    );
   }
   startOf(i: number): number {
     return i * this.#size;
@@ -82,7 +89,10 @@ export class DatagramBatch {
 
   /** Receives without blocking, and returns the number of datagrams. */
   receive(fd: number): number {
-    return Math.max(0, libc().recvmmsg(fd, this.#in.headerPointer(0), this.#count, MSG_DONTWAIT, null));
+    return Math.max(
+      0,
+      libc().recvmmsg(fd, this.#in.headerPointer(0), this.#count, MSG_DONTWAIT, null),
+    );
   }
 
   /** A received datagram, valid until the next `receive`. */

@@ -32,13 +32,22 @@ export interface DatagramSocket {
 }
 
 /**
- * Binds a socket in the calling thread's network namespace. Throws an Error with a code, such as EADDRINUSE.
+ * Binds a socket in the calling thread's network namespace. Throws an Error with a code, such as
+ * EADDRINUSE.
  * @param buffer the size of the send and receive buffers
  * @param offload enable GSO and GRO if the kernel supports them
  */
-export function openDatagramSocket(address: Buffer, buffer: number, offload: boolean): DatagramSocket {
-  const fd = checkSyscall(libc().socket(address.readUInt16LE(0), SOCK_DGRAM | SOCK_CLOEXEC, 0), "socket");
-  const set = (level: number, option: number, value: number) => libc().setsockopt(fd, level, option, ptr(Int32Array.of(value)), 4) === 0;
+export function openDatagramSocket(
+  address: Buffer,
+  buffer: number,
+  offload: boolean,
+): DatagramSocket {
+  const fd = checkSyscall(
+    libc().socket(address.readUInt16LE(0), SOCK_DGRAM | SOCK_CLOEXEC, 0),
+    "socket",
+  );
+  const set = (level: number, option: number, value: number) =>
+    libc().setsockopt(fd, level, option, ptr(Int32Array.of(value)), 4) === 0;
   try {
     for (const option of [SO_SNDBUFFORCE, SO_RCVBUFFORCE]) set(SOL_SOCKET, option, buffer);
     const supportsGso = offload && set(SOL_UDP, UDP_SEGMENT, 0);
@@ -46,11 +55,16 @@ export function openDatagramSocket(address: Buffer, buffer: number, offload: boo
     if (libc().bind(fd, ptr(address), address.length) === -1) {
       const [code, port] = [errno(), address.readUInt16BE(2)];
       if (code === Errno.EADDRINUSE)
-        throw Object.assign(new Error(`UDP port ${port} is in use by another program`), { code: "EADDRINUSE" });
+        throw Object.assign(new Error(`UDP port ${port} is in use by another program`), {
+          code: "EADDRINUSE",
+        });
       throw new SystemError(`bind to UDP port ${port}`, code);
     }
     const bound = Buffer.alloc(28);
-    checkSyscall(libc().getsockname(fd, ptr(bound), ptr(Uint32Array.of(bound.length))), "getsockname");
+    checkSyscall(
+      libc().getsockname(fd, ptr(bound), ptr(Uint32Array.of(bound.length))),
+      "getsockname",
+    );
     return { fd, port: bound.readUInt16BE(2), supportsGso };
   } catch (error) {
     closeSync(fd);

@@ -19,23 +19,33 @@ const slash = Buffer.from("/");
 
 /** Files that are deleted during the count, or nested beyond PATH_MAX, are skipped. */
 function ignoreMissing(error: unknown): void {
-  if (!["ENOENT", "ENOTDIR", "ENAMETOOLONG", "ELOOP"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+  if (
+    !["ENOENT", "ENOTDIR", "ENAMETOOLONG", "ELOOP"].includes(
+      (error as NodeJS.ErrnoException).code ?? "",
+    )
+  )
+    throw error;
 }
 
 /** Lists a directory. The names are bytes, because a container's file names need not be UTF-8. */
 async function namesOf(dir: Buffer, { size }: BigIntStats): Promise<Buffer[]> {
   const options = { encoding: "buffer" } as const;
-  return (size > LARGE_DIRECTORY ? await readdir(dir, options) : readdirSync(dir, options)) as unknown as Buffer[];
+  return (size > LARGE_DIRECTORY
+    ? await readdir(dir, options)
+    : readdirSync(dir, options)) as unknown as Buffer[];
 }
 
 /**
  * The blocks and inodes of a file or directory tree, within one file system. Hard links count once.
- * @param path without symbolic links, so that remote mounts, which may hang, are recognized and skipped
+ * @param path without symbolic links, so that remote mounts, which may hang, are recognized and
+ *   skipped
  */
 export async function diskUsage(path: string): Promise<DiskUsage> {
   const total = { bytes: 0, inodes: 0 };
   const seenInodes = new Set<bigint>();
-  const todo: { prefix: Buffer; names: Buffer[] }[] = [{ prefix: Buffer.alloc(0), names: [Buffer.from(path)] }];
+  const todo: { prefix: Buffer; names: Buffer[] }[] = [
+    { prefix: Buffer.alloc(0), names: [Buffer.from(path)] },
+  ];
   let device: bigint | undefined;
   let since = performance.now();
   while (todo.length > 0) {
@@ -55,7 +65,8 @@ export async function diskUsage(path: string): Promise<DiskUsage> {
       const stats = lstatSync(file, { bigint: true });
       device ??= stats.dev;
       if (stats.dev !== device || seenInodes.has(stats.ino)) continue;
-      if (stats.isDirectory()) todo.push({ prefix: Buffer.concat([file, slash]), names: await namesOf(file, stats) });
+      if (stats.isDirectory())
+        todo.push({ prefix: Buffer.concat([file, slash]), names: await namesOf(file, stats) });
       else if (stats.nlink > 1n) seenInodes.add(stats.ino);
       total.bytes += Number(stats.blocks) * 512;
       total.inodes++;
@@ -67,4 +78,7 @@ export async function diskUsage(path: string): Promise<DiskUsage> {
 }
 
 export const sumOfUsage = (parts: readonly DiskUsage[]): DiskUsage =>
-  parts.reduce((sum, { bytes, inodes }) => ({ bytes: sum.bytes + bytes, inodes: sum.inodes + inodes }), { bytes: 0, inodes: 0 });
+  parts.reduce(
+    (sum, { bytes, inodes }) => ({ bytes: sum.bytes + bytes, inodes: sum.inodes + inodes }),
+    { bytes: 0, inodes: 0 },
+  );

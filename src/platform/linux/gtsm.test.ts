@@ -9,7 +9,10 @@ test("a datagram with a TTL below 255 is dropped, in IPv4 and IPv6", async () =>
   const { promise, resolve } = Promise.withResolvers<void>();
   const listener = await bindGtsmUdp(
     { host: "::", port: 0 },
-    { ...quiet, data: (_, data, __, address) => received.push(`${data} ${address}`) === 2 && resolve() },
+    {
+      ...quiet,
+      data: (_, data, __, address) => received.push(`${data} ${address}`) === 2 && resolve(),
+    },
   );
   try {
     for (const host of ["127.0.0.1", "::1"]) {

@@ -1,5 +1,5 @@
-// Single-hop UDP with the Generalized TTL Security Mechanism (RFC 5082): datagrams are sent with a TTL of 255, and
-// dropped if they arrive with less.
+// Single-hop UDP with the Generalized TTL Security Mechanism (RFC 5082): datagrams are sent with a
+// TTL of 255, and dropped if they arrive with less.
 import { checkSyscall, libc, ptr } from "../ffi.ts";
 import { bindUdp, type HostPort, type UdpHandler, type UdpSocket } from "../sockets.ts";
 import { sendWithMaxTtl } from "./tcp-peers.ts";
@@ -13,7 +13,12 @@ const MAX_TTL = 255;
 
 /** Classic BPF opcodes. */
 const Bpf = { loadByte: 0x30, and: 0x54, jumpIfEqual: 0x15, return: 0x06 } as const;
-const ttlFilter: readonly (readonly [code: number, ifTrue: number, ifFalse: number, operand: number])[] = [
+const ttlFilter: readonly (readonly [
+  code: number,
+  ifTrue: number,
+  ifFalse: number,
+  operand: number,
+])[] = [
   [Bpf.loadByte, 0, 0, offsets.version],
   [Bpf.and, 0, 0, 0xf0],
   [Bpf.jumpIfEqual, 0, 2, 0x40],
@@ -46,7 +51,10 @@ export async function bindGtsmUdp(at: HostPort, handler: UdpHandler): Promise<Ud
   fprog.writeUInt16LE(ttlFilter.length, 0);
   fprog.writeBigUInt64LE(BigInt(ptr(program)), 8);
   try {
-    checkSyscall(libc().setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, ptr(fprog), fprog.length), "SO_ATTACH_FILTER");
+    checkSyscall(
+      libc().setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, ptr(fprog), fprog.length),
+      "SO_ATTACH_FILTER",
+    );
     sendWithMaxTtl({ fd }, at.host.includes(":") ? 16 : 4);
     return socket;
   } catch (error) {

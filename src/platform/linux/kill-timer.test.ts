@@ -11,5 +11,9 @@ const run = async (then: string) => {
 test("the timer kills a process that is blocked or stopped, and no other", async () => {
   const blocked = "set(1); Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)";
   const stopped = "set(1); process.kill(process.pid, 'SIGSTOP')";
-  expect(await Promise.all([run(blocked), run(stopped), run("set(600)")])).toEqual(["SIGKILL", "SIGKILL", 0]);
+  expect(await Promise.all([run(blocked), run(stopped), run("set(600)")])).toEqual([
+    "SIGKILL",
+    "SIGKILL",
+    0,
+  ]);
 });

@@ -28,8 +28,19 @@ console.log(JSON.stringify({ before, lost, closed: closed.sort() }));
 process.exit();
 `;
 
-test.skipIf(lacks("root"))("only connections whose local address was removed are closed", async () => {
-  const child = Bun.spawn(["unshare", "--net", process.execPath, "-e", program], { stdout: "pipe", stderr: "inherit", timeout: DEADLINE });
-  // This process holds both ends of each connection.
-  expect(JSON.parse(await new Response(child.stdout).text())).toEqual({ before: 0, lost: 4, closed: ["gone", "goneV6"] });
-});
+test.skipIf(lacks("root"))(
+  "only connections whose local address was removed are closed",
+  async () => {
+    const child = Bun.spawn(["unshare", "--net", process.execPath, "-e", program], {
+      stdout: "pipe",
+      stderr: "inherit",
+      timeout: DEADLINE,
+    });
+    // This process holds both ends of each connection.
+    expect(JSON.parse(await new Response(child.stdout).text())).toEqual({
+      before: 0,
+      lost: 4,
+      closed: ["gone", "goneV6"],
+    });
+  },
+);

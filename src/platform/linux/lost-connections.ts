@@ -1,4 +1,5 @@
-// Closes connections whose local address was removed, for example by a new DHCP lease. TCP would take 15 minutes to time them out.
+// Closes connections whose local address was removed, for example by a new DHCP lease. TCP would
+// take 15 minutes to time them out.
 import { readdirSync, readlinkSync } from "node:fs";
 import { BlockList } from "node:net";
 import { networkInterfaces } from "node:os";
@@ -8,8 +9,14 @@ const AF_INET = 2;
 const AF_INET6 = 10;
 const SHUT_RDWR = 2;
 
-/** Returns a socket's local or peer address. Undefined if the call fails, as for an unconnected socket, or it is not an IP socket. */
-function socketAddressOf(fd: number, call: "getsockname" | "getpeername"): { ip: string; port: number } | undefined {
+/**
+ * Returns a socket's local or peer address. Undefined if the call fails, as for an unconnected
+ * socket, or it is not an IP socket.
+ */
+function socketAddressOf(
+  fd: number,
+  call: "getsockname" | "getpeername",
+): { ip: string; port: number } | undefined {
   const [address, length] = [Buffer.alloc(128), Uint32Array.of(128)];
   const ip = libc()[call](fd, ptr(address), ptr(length)) === 0 ? ipOf(address) : undefined;
   return ip === undefined ? undefined : { ip, port: address.readUInt16BE(2) };
@@ -33,7 +40,8 @@ function sockets(): number[] {
       try {
         return readlinkSync(`/proc/self/fd/${fd}`).startsWith("socket:");
       } catch (error) {
-        // The descriptor was closed after it was listed. This always happens to the descriptor that readdir itself used.
+        // The descriptor was closed after it was listed. This always happens to the descriptor that
+        // readdir itself used.
         if ((error as NodeJS.ErrnoException).code === "ENOENT") return false;
         throw error;
       }
@@ -44,7 +52,9 @@ function sockets(): number[] {
 export function closeLostConnections(): number {
   const localAddresses = new BlockList();
   localAddresses.addSubnet("127.0.0.0", 8, "ipv4");
-  for (const { address, family } of Object.values(networkInterfaces()).flatMap((list) => list ?? []))
+  for (const { address, family } of Object.values(networkInterfaces()).flatMap(
+    (list) => list ?? [],
+  ))
     localAddresses.addAddress(address, family === "IPv6" ? "ipv6" : "ipv4");
   const lost = sockets().filter((fd) => {
     const local = socketAddressOf(fd, "getpeername") && socketAddressOf(fd, "getsockname");
@@ -54,12 +64,16 @@ export function closeLostConnections(): number {
   return lost.length;
 }
 
-/** Shuts down this process's connections to a server. They are half-open after the server loses power, for example. */
+/**
+ * Shuts down this process's connections to a server. They are half-open after the server loses
+ * power, for example.
+ */
 export function closeConnectionsTo(ips: readonly string[], port: number): void {
   const server = new BlockList();
   for (const ip of ips) server.addAddress(ip, familyOf(ip));
   for (const fd of sockets()) {
     const peer = socketAddressOf(fd, "getpeername");
-    if (peer?.port === port && server.check(peer.ip, familyOf(peer.ip))) libc().shutdown(fd, SHUT_RDWR);
+    if (peer?.port === port && server.check(peer.ip, familyOf(peer.ip)))
+      libc().shutdown(fd, SHUT_RDWR);
   }
 }

@@ -25,5 +25,10 @@ test("a path is on its deepest and most recent mount", () => {
 
 test("a mount's propagation type is parsed", () => {
   const propagation = (path: string) => mountOf(path, table)?.propagation;
-  expect(["/", "/data2", "/taken/a", "/alone"].map(propagation)).toEqual(["shared", "private", "slave", "unbindable"]);
+  expect(["/", "/data2", "/taken/a", "/alone"].map(propagation)).toEqual([
+    "shared",
+    "private",
+    "slave",
+    "unbindable",
+  ]);
 });

@@ -3,13 +3,18 @@ import { readFileSync } from "node:fs";
 
 /** Decodes the octal escapes in a mountinfo field. */
 export const unescapeMountField = (field: string): string =>
-  field.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
+  field.replace(/\\([0-7]{3})/g, (_, octal: string) =>
+    String.fromCharCode(Number.parseInt(octal, 8)),
+  );
 
 export interface MountInfo {
   device: string;
   type: string;
   mountPoint: string;
-  /** The propagation type (mount_namespaces(7)). A mount that is both shared and a slave is "shared". */
+  /**
+   * The propagation type (mount_namespaces(7)). A mount that is both shared and a slave is
+   * "shared".
+   */
   propagation: "shared" | "slave" | "private" | "unbindable";
 }
 
@@ -20,7 +25,9 @@ const propagationOf = (tags: readonly string[]): MountInfo["propagation"] => {
 };
 
 /** All mounts in this process's namespace, oldest first. */
-export function mountTable(mountinfo: string = readFileSync("/proc/self/mountinfo", "utf8")): MountInfo[] {
+export function mountTable(
+  mountinfo: string = readFileSync("/proc/self/mountinfo", "utf8"),
+): MountInfo[] {
   return mountinfo
     .split("\n")
     .filter((line) => line !== "")
@@ -28,13 +35,23 @@ export function mountTable(mountinfo: string = readFileSync("/proc/self/mountinf
       const [left = "", right = ""] = line.split(" - ");
       const [, , , , mountPoint = "", , ...tags] = left.split(" ");
       const [type = "", device = ""] = right.split(" ");
-      return { device: unescapeMountField(device), type, mountPoint: unescapeMountField(mountPoint), propagation: propagationOf(tags) };
+      return {
+        device: unescapeMountField(device),
+        type,
+        mountPoint: unescapeMountField(mountPoint),
+        propagation: propagationOf(tags),
+      };
     });
 }
 
 /** Returns the mount that contains `path`, which must not include symbolic links. */
-export function mountOf(path: string, table: readonly MountInfo[] = mountTable()): MountInfo | undefined {
-  const ancestors = table.filter(({ mountPoint: p }) => p === "/" || path === p || path.startsWith(`${p}/`));
+export function mountOf(
+  path: string,
+  table: readonly MountInfo[] = mountTable(),
+): MountInfo | undefined {
+  const ancestors = table.filter(
+    ({ mountPoint: p }) => p === "/" || path === p || path.startsWith(`${p}/`),
+  );
   // A later mount on the same mount point hides earlier ones.
   return ancestors.reduce<MountInfo | undefined>(
     (found, m) => (m.mountPoint.length >= (found?.mountPoint.length ?? 0) ? m : found),

@@ -29,14 +29,27 @@ const MNT_DETACH = 2;
 const UMOUNT_NOFOLLOW = 8;
 
 /** mount(2). Throws SystemError naming the target. */
-export function mount(source: string | null, target: string, type: string | null, flags: number, data: string | null = null): void {
+export function mount(
+  source: string | null,
+  target: string,
+  type: string | null,
+  flags: number,
+  data: string | null = null,
+): void {
   const texts = [source, target, type, data].map((t) => (t === null ? null : cstring(t)));
   const [s, t, f, d] = texts.map((b) => (b === null ? null : ptr(b!)));
-  checkSyscall(libc().mount(s ?? null, t ?? null, f ?? null, BigInt(flags), d ?? null), `mount ${type ?? source ?? ""} on ${target}`);
+  checkSyscall(
+    libc().mount(s ?? null, t ?? null, f ?? null, BigInt(flags), d ?? null),
+    `mount ${type ?? source ?? ""} on ${target}`,
+  );
 }
 
 /** Bind-mounts a file or directory. */
-export function bindMount(source: string, target: string, options: { recursive?: boolean; readonly?: boolean } = {}): void {
+export function bindMount(
+  source: string,
+  target: string,
+  options: { recursive?: boolean; readonly?: boolean } = {},
+): void {
   const bind = MountFlag.BIND | (options.recursive ? MountFlag.REC : 0);
   mount(source, target, null, bind);
   // A bind ignores MS_RDONLY; only a remount sets it.
@@ -47,10 +60,27 @@ const SYS_MOUNT_SETATTR = 442;
 const AT_FDCWD = -100;
 const AT_RECURSIVE = 0x8000;
 
-/** Makes a mount read-only, and from Linux 5.12 on also the mounts below it. Unlike a remount, this keeps flags such as nosuid. */
+/**
+ * Makes a mount read-only, and from Linux 5.12 on also the mounts below it. Unlike a remount, this
+ * keeps flags such as nosuid.
+ */
 export function makeReadOnly(target: string): void {
-  const [path, attributes] = [cstring(target), BigUint64Array.of(BigInt(MountFlag.RDONLY), 0n, 0n, 0n)];
-  if (Number(libc().syscall(SYS_MOUNT_SETATTR, AT_FDCWD, ptr(path), AT_RECURSIVE, ptr(attributes), attributes.byteLength)) !== 0)
+  const [path, attributes] = [
+    cstring(target),
+    BigUint64Array.of(BigInt(MountFlag.RDONLY), 0n, 0n, 0n),
+  ];
+  if (
+    Number(
+      libc().syscall(
+        SYS_MOUNT_SETATTR,
+        AT_FDCWD,
+        ptr(path),
+        AT_RECURSIVE,
+        ptr(attributes),
+        attributes.byteLength,
+      ),
+    ) !== 0
+  )
     mount(null, target, null, MountFlag.BIND | MountFlag.REMOUNT | MountFlag.RDONLY);
 }
 
@@ -62,16 +92,27 @@ const MAX_OPTIONS_BYTES = 4095;
 const MAX_LAYERS = 500;
 
 /**
- * Mounts an overlay; `lower` is ordered from the top down. Paths that are too long together, or that need escaping, are
- * passed as descriptors.
+ * Mounts an overlay; `lower` is ordered from the top down. Paths that are too long together, or
+ * that need escaping, are passed as descriptors.
  */
-export function mountOverlay(target: string, lower: readonly string[], upper: string, work: string): void {
-  if (lower.length > MAX_LAYERS) throw new Error(`too many image layers (${lower.length}): overlayfs takes at most ${MAX_LAYERS}`);
+export function mountOverlay(
+  target: string,
+  lower: readonly string[],
+  upper: string,
+  work: string,
+): void {
+  if (lower.length > MAX_LAYERS)
+    throw new Error(
+      `too many image layers (${lower.length}): overlayfs takes at most ${MAX_LAYERS}`,
+    );
   const options = (layers: readonly string[], top: string, scratch: string) =>
     `lowerdir=${layers.join(":")},upperdir=${top},workdir=${scratch}${isInUserNamespace() ? ",userxattr" : ""}`;
   const paths = [...lower, upper, work];
   const direct = options(lower, upper, work);
-  if (paths.every((path) => NEEDS_NO_ESCAPING.test(path)) && Buffer.byteLength(direct) <= MAX_OPTIONS_BYTES)
+  if (
+    paths.every((path) => NEEDS_NO_ESCAPING.test(path)) &&
+    Buffer.byteLength(direct) <= MAX_OPTIONS_BYTES
+  )
     return mount("overlay", target, "overlay", 0, direct);
   const fds: number[] = [];
   try {
@@ -83,10 +124,13 @@ export function mountOverlay(target: string, lower: readonly string[], upper: st
         prefix + fds.at(-1),
       );
     const fdOptions = optionsWithFdPrefix("/proc/self/fd/");
-    if (fdOptions.length <= MAX_OPTIONS_BYTES) return mount("overlay", target, "overlay", 0, fdOptions);
-    // Only paths relative to /proc/PID/fd are short enough. A child process does the mount, because chdir would affect all our threads.
-    // LIBMOUNT_FORCE_MOUNT2 keeps util-linux 2.39 and newer from using fsconfig(2), which limits each option to 256 bytes.
-    const script = 'cd "$0" && LIBMOUNT_FORCE_MOUNT2=always exec mount --no-canonicalize -t overlay -o "$1" overlay "$2"';
+    if (fdOptions.length <= MAX_OPTIONS_BYTES)
+      return mount("overlay", target, "overlay", 0, fdOptions);
+    // Only paths relative to /proc/PID/fd are short enough. A child process does the mount, because
+    // chdir would affect all our threads. LIBMOUNT_FORCE_MOUNT2 keeps util-linux 2.39 and newer
+    // from using fsconfig(2), which limits each option to 256 bytes.
+    const script =
+      'cd "$0" && LIBMOUNT_FORCE_MOUNT2=always exec mount --no-canonicalize -t overlay -o "$1" overlay "$2"';
     const { code, stderr } = runSync([
       "sh",
       "-c",
@@ -95,7 +139,8 @@ export function mountOverlay(target: string, lower: readonly string[], upper: st
       optionsWithFdPrefix(""),
       resolve(target),
     ]);
-    if (code !== 0) throw new Error(`failed to mount an overlay of ${lower.length} layers: ${stderr.trim()}`);
+    if (code !== 0)
+      throw new Error(`failed to mount an overlay of ${lower.length} layers: ${stderr.trim()}`);
   } finally {
     for (const fd of fds) closeSync(fd);
   }
@@ -103,7 +148,8 @@ export function mountOverlay(target: string, lower: readonly string[], upper: st
 
 /** Unmounts lazily. False if nothing was mounted there. */
 export function detachMount(target: string | Buffer): boolean {
-  const name = typeof target === "string" ? cstring(target) : Buffer.concat([target, Buffer.alloc(1)]);
+  const name =
+    typeof target === "string" ? cstring(target) : Buffer.concat([target, Buffer.alloc(1)]);
   if (libc().umount2(ptr(name), MNT_DETACH | UMOUNT_NOFOLLOW) === 0) return true;
   const e = errno();
   if (e === Errno.EINVAL || e === Errno.ENOENT) return false;
@@ -112,13 +158,16 @@ export function detachMount(target: string | Buffer): boolean {
 
 /** The mount points at or below a path, oldest first, in Latin-1. */
 function mountPointsUnder(path: string): string[] {
-  const directory = Buffer.from(isRemoteMountPoint(path) ? path : realPath(path)).toString("latin1");
+  const directory = Buffer.from(isRemoteMountPoint(path) ? path : realPath(path)).toString(
+    "latin1",
+  );
   const points: string[] = [];
   for (const line of readFileSync("/proc/self/mountinfo", "latin1").split("\n")) {
     const raw = line.split(" ")[4];
     if (raw === undefined) continue;
     const point = unescapeMountField(raw);
-    if (point === directory || point.startsWith(directory === "/" ? directory : `${directory}/`)) points.push(point);
+    if (point === directory || point.startsWith(directory === "/" ? directory : `${directory}/`))
+      points.push(point);
   }
   return points;
 }
@@ -134,10 +183,18 @@ const unmountPoll = { timeout: 5000, interval: 2 };
 
 const isRemote = (point: string): boolean => remoteMountPoints().has(point);
 
-/** Unmounts a remote file system in a background process, because the last unmount blocks on its server after the mount is gone. */
+/**
+ * Unmounts a remote file system in a background process, because the last unmount blocks on its
+ * server after the mount is gone.
+ */
 function detachRemote(point: string): boolean {
   const path = Buffer.from(point, "latin1").toString();
-  runSync(["sh", "-c", 'umount --lazy --internal-only --no-canonicalize "$0" >/dev/null 2>&1 &', path]);
+  runSync([
+    "sh",
+    "-c",
+    'umount --lazy --internal-only --no-canonicalize "$0" >/dev/null 2>&1 &',
+    path,
+  ]);
   const deadline = performance.now() + unmountPoll.timeout;
   while (isRemote(point) && performance.now() < deadline)
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, unmountPoll.interval);
@@ -148,16 +205,20 @@ function detachRemote(point: string): boolean {
 function detachTree(point: string): boolean {
   const target = Buffer.from(point, "latin1");
   const name = Buffer.concat([target, Buffer.alloc(1)]);
-  // Make the tree private first. With shared propagation (systemd's default), unmounting a submount would also unmount its peers.
-  if (libc().mount(null, ptr(name), null, BigInt(MountFlag.REC | MountFlag.PRIVATE), null) !== 0 && errno() !== Errno.EINVAL) {
+  // Make the tree private first. With shared propagation (systemd's default), unmounting a submount
+  // would also unmount its peers.
+  if (
+    libc().mount(null, ptr(name), null, BigInt(MountFlag.REC | MountFlag.PRIVATE), null) !== 0 &&
+    errno() !== Errno.EINVAL
+  ) {
     throw new SystemError(`mount --make-rprivate ${target}`, errno());
   }
   return isRemote(point) ? detachRemote(point) : detachMount(target);
 }
 
 /**
- * Unmounts everything at or below a path, and returns the number of mounts. A user's disks that were bind-mounted there
- * stay mounted in their original location.
+ * Unmounts everything at or below a path, and returns the number of mounts. A user's disks that
+ * were bind-mounted there stay mounted in their original location.
  */
 export function detachAllUnder(path: string): number {
   const found = mountPointsUnder(path);

@@ -1,6 +1,6 @@
-// Cached netfilter netlink sockets (netlink(7)). Closing one waits until the kernel has freed deleted objects, which
-// can take tens of milliseconds and blocks all nftables changes in the namespace. So sockets are reused, and closed on
-// the thread pool.
+// Cached netfilter netlink sockets (netlink(7)). Closing one waits until the kernel has freed
+// deleted objects, which can take tens of milliseconds and blocks all nftables changes in the
+// namespace. So sockets are reused, and closed on the thread pool.
 import { close, readlinkSync } from "node:fs";
 import { checkSyscall, libc } from "../ffi.ts";
 
@@ -25,7 +25,10 @@ interface Socket {
 const sockets = new Map<string, Socket>();
 
 function open(namespace: string): Socket {
-  const fd = checkSyscall(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_NETFILTER), "socket");
+  const fd = checkSyscall(
+    libc().socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_NETFILTER),
+    "socket",
+  );
   const socket = { fd, idle: setTimeout(() => drop(namespace), IDLE_TIMEOUT) };
   socket.idle.unref();
   sockets.set(namespace, socket);
@@ -42,8 +45,8 @@ function drop(namespace: string): void {
 }
 
 /**
- * Calls `use` with a non-blocking socket in the calling thread's network namespace. It must read all replies, which are
- * available as soon as a write returns.
+ * Calls `use` with a non-blocking socket in the calling thread's network namespace. It must read
+ * all replies, which are available as soon as a write returns.
  */
 export function withNetfilter<R>(use: (fd: number) => R): R {
   const namespace = readlinkSync("/proc/thread-self/ns/net");

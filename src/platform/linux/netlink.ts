@@ -56,16 +56,21 @@ export class Netlink implements Disposable {
   /** Opens a socket in the calling thread's network namespace. */
   constructor(protocol: number = NETLINK_ROUTE) {
     this.#fd = checkSyscall(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, protocol), "socket");
-    const set = (level: number, option: number, value: number) => libc().setsockopt(this.#fd, level, option, ptr(Int32Array.of(value)), 4);
+    const set = (level: number, option: number, value: number) =>
+      libc().setsockopt(this.#fd, level, option, ptr(Int32Array.of(value)), 4);
     // Older kernels ignore dump filters, so callers must filter too.
     set(SOL_NETLINK, NETLINK_GET_STRICT_CHK, 1);
-    for (const option of [SO_SNDBUFFORCE, SO_RCVBUFFORCE]) set(SOL_SOCKET, option, SOCKET_BUFFER_SIZE);
+    for (const option of [SO_SNDBUFFORCE, SO_RCVBUFFORCE])
+      set(SOL_SOCKET, option, SOCKET_BUFFER_SIZE);
   }
 
   /** The netlink port ID, which identifies this socket's changes in notifications. */
   get portId(): number {
     const address = Buffer.alloc(12);
-    checkSyscall(libc().getsockname(this.#fd, ptr(address), ptr(Uint32Array.of(address.length))), "getsockname");
+    checkSyscall(
+      libc().getsockname(this.#fd, ptr(address), ptr(Uint32Array.of(address.length))),
+      "getsockname",
+    );
     return address.readUInt32LE(4);
   }
 
@@ -78,7 +83,11 @@ export class Netlink implements Disposable {
     if (requests.length === 0) return failed;
     const first = this.#sequence + 1;
     // Errors are always reported, so only the last request needs an ACK to mark the end.
-    this.#send(requests.map((r, i) => (i === requests.length - 1 ? { ...r, flags: r.flags | NLM_F_ACK } : r)));
+    this.#send(
+      requests.map((r, i) =>
+        i === requests.length - 1 ? { ...r, flags: r.flags | NLM_F_ACK } : r,
+      ),
+    );
     this.#receive((type, sequence, body) => {
       if (type !== NLMSG_ERROR) return false;
       const code = -body.readInt32LE(0);
@@ -105,7 +114,8 @@ export class Netlink implements Disposable {
     this.#send([{ ...request, flags: request.flags | NLM_F_DUMP }]);
     this.#receive((type, sequence, body) => {
       if (sequence !== this.#sequence) return false;
-      if (type === NLMSG_ERROR && body.readInt32LE(0) !== 0) throw new SystemError("listing of rtnetlink", -body.readInt32LE(0));
+      if (type === NLMSG_ERROR && body.readInt32LE(0) !== 0)
+        throw new SystemError("listing of rtnetlink", -body.readInt32LE(0));
       if (type === NLMSG_DONE || type === NLMSG_ERROR) return true;
       handle({ type, body });
       return false;
@@ -113,7 +123,9 @@ export class Netlink implements Disposable {
   }
 
   #send(requests: readonly Request[]): void {
-    const messages = Buffer.alloc(requests.reduce((sum, { body }) => sum + ((HEADER_SIZE + body.length + 3) & ~3), 0));
+    const messages = Buffer.alloc(
+      requests.reduce((sum, { body }) => sum + ((HEADER_SIZE + body.length + 3) & ~3), 0),
+    );
     let at = 0;
     for (const { type, flags, body } of requests) {
       messages.writeUInt32LE(HEADER_SIZE + body.length, at);
@@ -124,7 +136,10 @@ export class Netlink implements Disposable {
       messages.set(body, at + HEADER_SIZE);
       at += (HEADER_SIZE + body.length + 3) & ~3;
     }
-    checkSyscall(libc().write(this.#fd, ptr(messages), BigInt(messages.length)), "write to rtnetlink");
+    checkSyscall(
+      libc().write(this.#fd, ptr(messages), BigInt(messages.length)),
+      "write to rtnetlink",
+    );
   }
 
   /** Reads replies until `handle` returns true. */
@@ -138,7 +153,8 @@ export class Netlink implements Disposable {
       for (let at = 0; at + HEADER_SIZE <= length; ) {
         const size = this.#buffer.readUInt32LE(at);
         const body = this.#buffer.subarray(at + HEADER_SIZE, at + size);
-        if (handle(this.#buffer.readUInt16LE(at + 4), this.#buffer.readUInt32LE(at + 8), body)) done = true;
+        if (handle(this.#buffer.readUInt16LE(at + 4), this.#buffer.readUInt32LE(at + 8), body))
+          done = true;
         at += Math.max(HEADER_SIZE, (size + 3) & ~3);
       }
     }

@@ -5,7 +5,16 @@ import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
 import { detachAllUnder } from "./mount.ts";
-import { connectLoopback, createNamespaces, inNamespace, linkCounters, linkUp, removeNamespace, setHostname, setSysctls } from "./netns.ts";
+import {
+  connectLoopback,
+  createNamespaces,
+  inNamespace,
+  linkCounters,
+  linkUp,
+  removeNamespace,
+  setHostname,
+  setSysctls,
+} from "./netns.ts";
 
 const root = process.getuid?.() === 0;
 const dir = mkdtempSync(join(tmpdir(), "kubun-netns-"));
@@ -25,9 +34,15 @@ test.skipIf(lacks("root"))("a thread enters a pinned namespace, and returns to i
   });
   expect(readlinkSync("/proc/thread-self/ns/net")).toBe(before);
   expect(hostname()).toBe(host);
-  expect(inNamespace("uts", pins.uts, () => readFileSync("/proc/sys/kernel/hostname", "utf8"))).toBe("inside\n");
-  expect(inNamespace("net", pins.net, () => readFileSync("/proc/sys/net/core/somaxconn", "utf8"))).toBe("77\n");
-  expect(inNamespace("ipc", pins.ipc, () => readFileSync("/proc/sys/kernel/msgmax", "utf8"))).toBe("9000\n");
+  expect(
+    inNamespace("uts", pins.uts, () => readFileSync("/proc/sys/kernel/hostname", "utf8")),
+  ).toBe("inside\n");
+  expect(
+    inNamespace("net", pins.net, () => readFileSync("/proc/sys/net/core/somaxconn", "utf8")),
+  ).toBe("77\n");
+  expect(inNamespace("ipc", pins.ipc, () => readFileSync("/proc/sys/kernel/msgmax", "utf8"))).toBe(
+    "9000\n",
+  );
   expect(readFileSync("/proc/sys/kernel/msgmax", "utf8")).not.toBe("9000\n");
   expect(() =>
     inNamespace("net", pins.net, () => {
@@ -41,47 +56,60 @@ test.skipIf(lacks("root"))("a thread enters a pinned namespace, and returns to i
 });
 
 test.skipIf(lacks("root"))("the error for a sysctl names it and its value", () => {
-  const set = (values: Record<string, string>) => () => createNamespaces({ net: join(dir, "net3") }, (own) => setSysctls(values, own));
+  const set = (values: Record<string, string>) => () =>
+    createNamespaces({ net: join(dir, "net3") }, (own) => setSysctls(values, own));
   expect(set({ "net.ipv4.tcp_fin_timeout": "soon" })).toThrow(
     'can\'t set sysctl "net.ipv4.tcp_fin_timeout" to "soon": EINVAL: invalid argument',
   );
-  expect(set({ "net/ipv4/no_such_thing": "1" })).toThrow('can\'t set sysctl "net.ipv4.no_such_thing" to "1": ENOENT');
+  expect(set({ "net/ipv4/no_such_thing": "1" })).toThrow(
+    'can\'t set sysctl "net.ipv4.no_such_thing" to "1": ENOENT',
+  );
 });
 
-test.skipIf(lacks("root"))("a socket made inside a namespace reaches its loopback from outside", async () => {
-  const pin = join(dir, "net2");
-  createNamespaces({ net: pin }, () => linkUp("lo"));
-  const server = Bun.spawn(
-    [
-      "nsenter",
-      `--net=${pin}`,
-      process.execPath,
-      "-e",
-      `
+test.skipIf(lacks("root"))(
+  "a socket made inside a namespace reaches its loopback from outside",
+  async () => {
+    const pin = join(dir, "net2");
+    createNamespaces({ net: pin }, () => linkUp("lo"));
+    const server = Bun.spawn(
+      [
+        "nsenter",
+        `--net=${pin}`,
+        process.execPath,
+        "-e",
+        `
     const s = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data(c, d) { c.write(d); } } });
     console.log(s.port);`,
-    ],
-    { stdout: "pipe" },
-  );
-  const { value } = await server.stdout.getReader().read();
-  const port = Number(Buffer.from(value!).toString());
-  const socket = net.connect({ fd: await connectLoopback(pin, 4, port) } as unknown as net.NetConnectOpts);
-  socket.write("hello");
-  const echoed = await new Promise<string>((resolve, reject) => socket.once("data", (d) => resolve(d.toString())).once("error", reject));
-  expect(echoed).toBe("hello");
-  socket.destroy();
-  await expect(connectLoopback(pin, 6, port)).rejects.toThrow("ECONNREFUSED");
-  server.kill();
-  await server.exited;
-  removeNamespace(pin);
-});
+      ],
+      { stdout: "pipe" },
+    );
+    const { value } = await server.stdout.getReader().read();
+    const port = Number(Buffer.from(value!).toString());
+    const socket = net.connect({
+      fd: await connectLoopback(pin, 4, port),
+    } as unknown as net.NetConnectOpts);
+    socket.write("hello");
+    const echoed = await new Promise<string>((resolve, reject) =>
+      socket.once("data", (d) => resolve(d.toString())).once("error", reject),
+    );
+    expect(echoed).toBe("hello");
+    socket.destroy();
+    await expect(connectLoopback(pin, 6, port)).rejects.toThrow("ECONNREFUSED");
+    server.kill();
+    await server.exited;
+    removeNamespace(pin);
+  },
+);
 
-test.skipIf(lacks("root"))("unshareHostname affects the process and its children, but not the machine", () => {
-  const before = hostname();
-  const code = `import { unshareHostname } from "${join(import.meta.dirname, "netns.ts")}";
+test.skipIf(lacks("root"))(
+  "unshareHostname affects the process and its children, but not the machine",
+  () => {
+    const before = hostname();
+    const code = `import { unshareHostname } from "${join(import.meta.dirname, "netns.ts")}";
     unshareHostname("another");
     console.log(require("node:os").hostname(), Bun.spawnSync(["hostname"]).stdout.toString().trim());`;
-  const child = Bun.spawnSync([process.execPath, "-e", code], { stderr: "inherit" });
-  expect(child.stdout.toString().trim()).toBe("another another");
-  expect(hostname()).toBe(before);
-});
+    const child = Bun.spawnSync([process.execPath, "-e", code], { stderr: "inherit" });
+    expect(child.stdout.toString().trim()).toBe("another another");
+    expect(hostname()).toBe(before);
+  },
+);

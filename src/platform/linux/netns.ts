@@ -1,5 +1,5 @@
-// Creates namespaces, pins them to files, and enters them briefly. All switches are synchronous and undone before
-// returning, so other code never runs in the wrong namespace.
+// Creates namespaces, pins them to files, and enters them briefly. All switches are synchronous and
+// undone before returning, so other code never runs in the wrong namespace.
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -13,7 +13,10 @@ export type NamespaceKind = keyof typeof flags;
 
 const currentNamespacePath = (kind: NamespaceKind) => `/proc/thread-self/ns/${kind}`;
 
-/** Returns to the original namespace. Aborts the process on failure, because continuing in the wrong namespace is unsafe. */
+/**
+ * Returns to the original namespace. Aborts the process on failure, because continuing in the wrong
+ * namespace is unsafe.
+ */
 function restoreNamespace(fd: number, kind: NamespaceKind): void {
   if (libc().setns(fd, flags[kind]) === 0) return;
   process.stderr.write(`fatal: can't return to the ${kind} namespace: errno ${errno()}\n`);
@@ -21,8 +24,9 @@ function restoreNamespace(fd: number, kind: NamespaceKind): void {
 }
 
 /**
- * Creates namespaces and pins each to a new file. The `setup` callback runs in the new namespaces before they are pinned,
- * for example to set the host name. Its argument lists the namespace kinds that were created; all other kinds are still the host's.
+ * Creates namespaces and pins each to a new file. The `setup` callback runs in the new namespaces
+ * before they are pinned, for example to set the host name. Its argument lists the namespace kinds
+ * that were created; all other kinds are still the host's.
  */
 export function createNamespaces(
   pinPaths: Partial<Record<NamespaceKind, string>>,
@@ -82,7 +86,8 @@ export function inNamespace<R>(kind: NamespaceKind, pinPath: string, visit: () =
 /** Sets the host name of the UTS namespace this is called in. */
 export function setHostname(name: string): void {
   const bytes = Buffer.from(name);
-  if (bytes.length > 0) checkSyscall(libc().sethostname(ptr(bytes), BigInt(bytes.length)), "sethostname");
+  if (bytes.length > 0)
+    checkSyscall(libc().sethostname(ptr(bytes), BigInt(bytes.length)), "sethostname");
 }
 
 /** Moves this process and its future children to a new UTS namespace with the given host name. */
@@ -130,7 +135,10 @@ function loopbackAddress(family: 4 | 6, port: number): Buffer {
   return address;
 }
 
-/** The poll interval for a pending connect, in milliseconds. A loopback connect usually completes without polling. */
+/**
+ * The poll interval for a pending connect, in milliseconds. A loopback connect usually completes
+ * without polling.
+ */
 const CONNECT_POLL = 5;
 
 /**
@@ -139,9 +147,21 @@ const CONNECT_POLL = 5;
  * non-blocking descriptor that the caller owns; rejects with the errno, or
  * after `timeout` milliseconds.
  */
-export async function connectLoopback(pinPath: string, family: 4 | 6, port: number, timeout = 10_000): Promise<number> {
+export async function connectLoopback(
+  pinPath: string,
+  family: 4 | 6,
+  port: number,
+  timeout = 10_000,
+): Promise<number> {
   const fd = inNamespace("net", pinPath, () =>
-    checkSyscall(libc().socket(family === 4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), "socket"),
+    checkSyscall(
+      libc().socket(
+        family === 4 ? AF_INET : AF_INET6,
+        SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC,
+        0,
+      ),
+      "socket",
+    ),
   );
   const address = loopbackAddress(family, port);
   const deadline = Date.now() + timeout;
@@ -150,7 +170,8 @@ export async function connectLoopback(pinPath: string, family: 4 | 6, port: numb
     while (libc().connect(fd, ptr(address), address.length) !== 0) {
       const e = errno();
       if (e === Errno.EISCONN) break;
-      if ((e !== Errno.EINPROGRESS && e !== Errno.EALREADY) || Date.now() > deadline) throw new SystemError(`connect to port ${port}`, e);
+      if ((e !== Errno.EINPROGRESS && e !== Errno.EALREADY) || Date.now() > deadline)
+        throw new SystemError(`connect to port ${port}`, e);
       if (e === Errno.EALREADY) await delay(CONNECT_POLL);
     }
     return fd;
@@ -189,17 +210,23 @@ export function linkCounters(pinPath: string): LinkCounters[] {
 }
 
 /**
- * Sets sysctls such as {"net.core.somaxconn": "128"} in the current namespaces. Throws before writing anything if one
- * is outside the namespaces in `privateKinds`.
+ * Sets sysctls such as {"net.core.somaxconn": "128"} in the current namespaces. Throws before
+ * writing anything if one is outside the namespaces in `privateKinds`.
  */
-export function setSysctls(values: Readonly<Record<string, string>>, privateKinds: ReadonlySet<NamespaceKind>): void {
+export function setSysctls(
+  values: Readonly<Record<string, string>>,
+  privateKinds: ReadonlySet<NamespaceKind>,
+): void {
   checkSysctls(Object.keys(values), privateKinds);
   for (const [name, value] of Object.entries(values)) {
     try {
       writeFileSync(sysctlFile(name), value);
     } catch (error) {
       const [reason] = (error as Error).message.split(", ");
-      throw new Error(`can't set sysctl ${JSON.stringify(dottedSysctl(name))} to ${JSON.stringify(value)}: ${reason}`, { cause: error });
+      throw new Error(
+        `can't set sysctl ${JSON.stringify(dottedSysctl(name))} to ${JSON.stringify(value)}: ${reason}`,
+        { cause: error },
+      );
     }
   }
 }

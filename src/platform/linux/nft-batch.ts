@@ -1,4 +1,5 @@
-// Sends nftables changes over netlink. A batch is an atomic transaction (linux/netfilter/nfnetlink.h).
+// Sends nftables changes over netlink. A batch is an atomic transaction
+// (linux/netfilter/nfnetlink.h).
 import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 import { withNetfilter } from "./netfilter.ts";
 
@@ -41,14 +42,21 @@ export interface NftBatchError {
 
 function encodeBatch(messages: readonly NftMessage[]): Buffer {
   const begin = { type: BATCH_BEGIN, flags: 0, body: Uint8Array.of(0, 0, 0, NFTABLES) };
-  const all = [begin, ...messages.map((m) => ({ ...m, type: (NFTABLES << 8) | m.type })), { ...begin, type: BATCH_END }];
+  const all = [
+    begin,
+    ...messages.map((m) => ({ ...m, type: (NFTABLES << 8) | m.type })),
+    { ...begin, type: BATCH_END },
+  ];
   const batch = Buffer.allocUnsafe(all.reduce((sum, m) => sum + HEADER + m.body.length, 0));
   let at = 0;
   all.forEach(({ type, flags, body }, sequence) => {
     batch.writeUInt32LE(HEADER + body.length, at);
     batch.writeUInt16LE(type, at + 4);
     // Errors are always reported, so only the last change needs an ACK to mark the end.
-    batch.writeUInt16LE(flags | NLM_F_REQUEST | (sequence === messages.length ? NLM_F_ACK : 0), at + 6);
+    batch.writeUInt16LE(
+      flags | NLM_F_REQUEST | (sequence === messages.length ? NLM_F_ACK : 0),
+      at + 6,
+    );
     batch.writeUInt32LE(sequence, at + 8);
     batch.writeUInt32LE(0, at + 12);
     batch.set(body, at + HEADER);
@@ -61,7 +69,11 @@ function encodeBatch(messages: readonly NftMessage[]): Buffer {
 function offsetIn(response: Buffer): number | undefined {
   if ((response.readUInt16LE(6) & NLM_F_ACK_TLVS) === 0) return undefined;
   // Skip the errno and the rejected message's header.
-  for (let at = HEADER + 4 + HEADER; at + 8 <= response.length; at += Math.max(4, (response.readUInt16LE(at) + 3) & ~3))
+  for (
+    let at = HEADER + 4 + HEADER;
+    at + 8 <= response.length;
+    at += Math.max(4, (response.readUInt16LE(at) + 3) & ~3)
+  )
     if (response.readUInt16LE(at + 2) === NLMSGERR_ATTR_OFFS) return response.readUInt32LE(at + 4);
   return undefined;
 }
@@ -97,14 +109,15 @@ function readBatchError(fd: number, changes: number): NftBatchError | undefined 
 }
 
 /**
- * Applies the changes atomically in the calling thread's network namespace. Throws a SystemError if the netlink call
- * itself fails, for example without privileges.
+ * Applies the changes atomically in the calling thread's network namespace. Throws a SystemError if
+ * the netlink call itself fails, for example without privileges.
  */
 export function applyNftBatch(messages: readonly NftMessage[]): NftBatchError | undefined {
   if (messages.length === 0) return undefined;
   return withNetfilter((fd) => {
     const batch = encodeBatch(messages);
-    const set = (level: number, option: number, value: number) => libc().setsockopt(fd, level, option, ptr(Int32Array.of(value)), 4);
+    const set = (level: number, option: number, value: number) =>
+      libc().setsockopt(fd, level, option, ptr(Int32Array.of(value)), 4);
     set(SOL_SOCKET, SO_SNDBUFFORCE, batch.length + BUFFER_OVERHEAD);
     // Older kernels ignore these options: they echo the whole message, and report no offset.
     set(SOL_NETLINK, NETLINK_CAP_ACK, 1);

@@ -14,7 +14,8 @@ test.skipIf(lacks("root"))("the nftables generation changes only when a table do
   createNamespaces({ net: pin });
   try {
     const generation = () => inNamespace("net", pin, nftablesGeneration);
-    const nft = (...args: string[]) => expect(Bun.spawnSync(["nsenter", `--net=${pin}`, "nft", ...args]).exitCode).toBe(0);
+    const nft = (...args: string[]) =>
+      expect(Bun.spawnSync(["nsenter", `--net=${pin}`, "nft", ...args]).exitCode).toBe(0);
     const first = generation();
     expect(first).toBeNumber();
     nft("list", "tables");

@@ -1,4 +1,5 @@
-// The nftables generation ID, which every change increments. Checking it avoids listing unchanged rules.
+// The nftables generation ID, which every change increments. Checking it avoids listing unchanged
+// rules.
 import { readSync, writeSync } from "node:fs";
 import { withNetfilter } from "./netfilter.ts";
 
@@ -9,7 +10,10 @@ const REQUEST = 1;
 /** The size of nlmsghdr and nfgenmsg. The generation is the first attribute after them. */
 const HEADERS = 20;
 
-/** The generation in this process's network namespace; undefined if the kernel refuses, as it does without root. */
+/**
+ * The generation in this process's network namespace; undefined if the kernel refuses, as it does
+ * without root.
+ */
 export function nftablesGeneration(): number | undefined {
   return withNetfilter((fd) => {
     const request = Buffer.alloc(HEADERS);
@@ -20,6 +24,8 @@ export function nftablesGeneration(): number | undefined {
     // The reply is available as soon as the write returns.
     const response = Buffer.alloc(256);
     readSync(fd, response);
-    return response.readUInt16LE(4) === NEW_GENERATION ? response.readUInt32BE(HEADERS + 4) : undefined;
+    return response.readUInt16LE(4) === NEW_GENERATION
+      ? response.readUInt32BE(HEADERS + 4)
+      : undefined;
   });
 }

@@ -1,4 +1,5 @@
-// Counts nftables rules over netlink, which takes microseconds. `nft list table` spawns a process, and takes seconds for a large table.
+// Counts nftables rules over netlink, which takes microseconds. `nft list table` spawns a process,
+// and takes seconds for a large table.
 import { readSync, writeSync } from "node:fs";
 import { withNetfilter } from "./netfilter.ts";
 import { attribute } from "./netlink.ts";
@@ -13,9 +14,19 @@ const DUMP_INTERRUPTED = 0x10;
 const DONE = 3;
 const families = { inet: 1, ip: 2, arp: 3, netdev: 5, bridge: 7, ip6: 10 } as const;
 
-/** Counts a chain's rules, or returns 0 if the chain does not exist. Undefined without root, or if a transaction interrupted the dump. */
-export function countRules(family: keyof typeof families, table: string, chain: string): number | undefined {
-  const names = [attribute(RULE_TABLE, Buffer.from(`${table}\0`)), attribute(RULE_CHAIN, Buffer.from(`${chain}\0`))];
+/**
+ * Counts a chain's rules, or returns 0 if the chain does not exist. Undefined without root, or if a
+ * transaction interrupted the dump.
+ */
+export function countRules(
+  family: keyof typeof families,
+  table: string,
+  chain: string,
+): number | undefined {
+  const names = [
+    attribute(RULE_TABLE, Buffer.from(`${table}\0`)),
+    attribute(RULE_CHAIN, Buffer.from(`${chain}\0`)),
+  ];
   const request = Buffer.concat([Buffer.alloc(20), ...names]);
   request.writeUInt32LE(request.length, 0);
   request.writeUInt16LE(GET_RULE, 4);
@@ -30,7 +41,8 @@ export function countRules(family: keyof typeof families, table: string, chain: 
       for (let at = 0; at < length; at += (response.readUInt32LE(at) + 3) & ~3, count++) {
         const type = response.readUInt16LE(at + 4);
         flags |= response.readUInt16LE(at + 6);
-        if (type !== NEW_RULE) return type === DONE && !(flags & DUMP_INTERRUPTED) ? count : undefined;
+        if (type !== NEW_RULE)
+          return type === DONE && !(flags & DUMP_INTERRUPTED) ? count : undefined;
       }
     }
   });

@@ -11,7 +11,11 @@ test("orphans are reaped, and direct children's exit codes are preserved, even o
   }, 10);
   try {
     const codes = Array.from({ length: 15 }, (_, i) => i);
-    const ended = await Promise.all(codes.map((code) => run(["sh", "-c", `sleep 0.0${code % 10} >&- 2>&- & echo $!; exit ${code}`])));
+    const ended = await Promise.all(
+      codes.map((code) =>
+        run(["sh", "-c", `sleep 0.0${code % 10} >&- 2>&- & echo $!; exit ${code}`]),
+      ),
+    );
     expect(ended.map(({ code }) => code)).toEqual(codes);
     const left = ended.map(({ stdout }) => stdout.trim());
     await eventually(() => expect(left.filter((pid) => existsSync(`/proc/${pid}`))).toEqual([]));

@@ -1,5 +1,5 @@
-// Makes this process a subreaper. Otherwise orphans go to PID 1, which in a container often does not reap them, and a
-// zombie prevents its PID namespace from exiting (pid_namespaces(7)).
+// Makes this process a subreaper. Otherwise orphans go to PID 1, which in a container often does
+// not reap them, and a zombie prevents its PID namespace from exiting (pid_namespaces(7)).
 import { closeSync } from "node:fs";
 import { setImmediate as turn } from "node:timers/promises";
 import { checkSyscall, libc, ptr } from "../ffi.ts";
@@ -32,7 +32,10 @@ const reapOne = (pid: number): boolean => libc().waitpid(pid, null, WNOHANG) ===
 
 let reaping = false;
 
-/** Reaps zombies. Waits a few event loop turns first, so that Bun can reap its own children and does not lose their exit codes. */
+/**
+ * Reaps zombies. Waits a few event loop turns first, so that Bun can reap its own children and does
+ * not lose their exit codes.
+ */
 async function reap(): Promise<void> {
   if (reaping) return;
   reaping = true;
@@ -43,7 +46,10 @@ async function reap(): Promise<void> {
   reaping = false;
 }
 
-/** Whether the kernel supports pidfds (Linux 5.3 or later). Without them Bun relies on SIGCHLD, so we must not install a handler. */
+/**
+ * Whether the kernel supports pidfds (Linux 5.3 or later). Without them Bun relies on SIGCHLD, so
+ * we must not install a handler.
+ */
 function hasPidfds(): boolean {
   const fd = Number(libc().syscall(SYS_PIDFD_OPEN, process.pid, null, 0, null, 0));
   if (fd >= 0) closeSync(fd);
@@ -52,7 +58,10 @@ function hasPidfds(): boolean {
 
 let adopting = false;
 
-/** Makes this process adopt and reap its orphaned descendants (prctl(2)). Call it on the main thread. */
+/**
+ * Makes this process adopt and reap its orphaned descendants (prctl(2)). Call it on the main
+ * thread.
+ */
 export function adoptOrphans(): void {
   if (adopting || !hasPidfds()) return;
   checkSyscall(libc().prctl(PR_SET_CHILD_SUBREAPER, 1n, 0n, 0n, 0n), "prctl");

@@ -25,27 +25,41 @@ const NFULNL_CFG_F_SEQ = 1;
 /** Bytes of nlmsghdr and nfgenmsg. */
 const HEADERS = 20;
 
-/** The number of bytes captured from each packet, which is enough for its IP and transport headers. */
+/**
+ * The number of bytes captured from each packet, which is enough for its IP and transport headers.
+ */
 const SNAP_LENGTH = 128;
 /** The socket's receive buffer size (SO_RCVBUF), in bytes. The kernel doubles this value. */
 const RECEIVE_BUFFER = 512 * 1024;
 /** Hundredths of a second for which the kernel batches packets. */
 const FLUSH_TIMEOUT = 5;
-/** The range of nflog groups. A group has one listener per network namespace, so each listener takes the first free one. */
+/**
+ * The range of nflog groups. A group has one listener per network namespace, so each listener takes
+ * the first free one.
+ */
 const FIRST_GROUP = 27_500;
 const GROUPS = 256;
 
 export class PacketLog implements Disposable {
   readonly group: number;
-  /** The number of packets lost to a full receive buffer. A loss is detected from the sequence number of the next packet read. */
+  /**
+   * The number of packets lost to a full receive buffer. A loss is detected from the sequence
+   * number of the next packet read.
+   */
   dropped = 0;
   readonly #fd: number;
   readonly #buffer = Buffer.alloc(65_536);
   #nextSequence = 0;
 
-  /** Listens in the network namespace of the calling thread. Throws a SystemError without CONFIG_NETFILTER_NETLINK_LOG. */
+  /**
+   * Listens in the network namespace of the calling thread. Throws a SystemError without
+   * CONFIG_NETFILTER_NETLINK_LOG.
+   */
   constructor() {
-    this.#fd = checkSyscall(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_NETFILTER), "socket");
+    this.#fd = checkSyscall(
+      libc().socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_NETFILTER),
+      "socket",
+    );
     // SO_RCVBUFFORCE fails in a user namespace.
     for (const option of [SO_RCVBUF, SO_RCVBUFFORCE])
       libc().setsockopt(this.#fd, SOL_SOCKET, option, ptr(Int32Array.of(RECEIVE_BUFFER)), 4);
@@ -74,8 +88,10 @@ export class PacketLog implements Disposable {
     message.writeUInt16LE(NLM_F_REQUEST_ACK, 6);
     message.writeUInt16BE(group, 18);
     if (libc().write(this.#fd, ptr(message), BigInt(message.length)) < 0) return errno();
-    // Skip messages until the ACK, because a log rule left over from an earlier listener may deliver packets first.
-    do if (libc().read(this.#fd, ptr(this.#buffer), BigInt(this.#buffer.length)) < 0) return errno();
+    // Skip messages until the ACK, because a log rule left over from an earlier listener may
+    // deliver packets first.
+    do
+      if (libc().read(this.#fd, ptr(this.#buffer), BigInt(this.#buffer.length)) < 0) return errno();
     while (this.#buffer.readUInt16LE(4) !== NLMSG_ERROR);
     return Math.abs(this.#buffer.readInt32LE(16));
   }
@@ -95,7 +111,8 @@ export class PacketLog implements Disposable {
       }
       for (let at = 0; at + HEADERS <= length; count++) {
         const size = this.#buffer.readUInt32LE(at);
-        if (this.#buffer.readUInt16LE(at + 4) === NFULNL_MSG_PACKET) this.#parse(this.#buffer.subarray(at + HEADERS, at + size), onPacket);
+        if (this.#buffer.readUInt16LE(at + 4) === NFULNL_MSG_PACKET)
+          this.#parse(this.#buffer.subarray(at + HEADERS, at + size), onPacket);
         at += Math.max(HEADERS, (size + 3) & ~3);
       }
     }
@@ -106,7 +123,8 @@ export class PacketLog implements Disposable {
     let packet: Buffer | undefined;
     for (let at = 0; at + 4 <= attributes.length; ) {
       const [size, type] = [attributes.readUInt16LE(at), attributes.readUInt16LE(at + 2)];
-      if (type === packetAttributes.PREFIX) prefix = attributes.toString("latin1", at + 4, at + size - 1);
+      if (type === packetAttributes.PREFIX)
+        prefix = attributes.toString("latin1", at + 4, at + size - 1);
       if (type === packetAttributes.PAYLOAD) packet = attributes.subarray(at + 4, at + size);
       if (type === packetAttributes.SEQ) {
         const sequence = attributes.readUInt32BE(at + 4);

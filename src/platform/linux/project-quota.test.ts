@@ -13,7 +13,15 @@ test("a directory's limit is enforced, or the reason why not is returned", () =>
     chmodSync(dir, 0o777);
     // Quotas do not apply with CAP_SYS_RESOURCE, which root may have.
     const nobody = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"];
-    const write = () => Bun.spawnSync([...nobody, "dd", "if=/dev/zero", `of=${join(dir, "large")}`, "bs=1M", "count=2"]);
+    const write = () =>
+      Bun.spawnSync([
+        ...nobody,
+        "dd",
+        "if=/dev/zero",
+        `of=${join(dir, "large")}`,
+        "bs=1M",
+        "count=2",
+      ]);
     expect(write().stderr.toString()).toContain("quota exceeded");
     setDirectoryQuota(dir, project, 0);
     expect(write().exitCode).toBe(0);

@@ -1,4 +1,5 @@
-// Limits the size of directories with ext4 and XFS project quotas (quotactl(2), ioctl_fsgetxattr(2)).
+// Limits the size of directories with ext4 and XFS project quotas (quotactl(2),
+// ioctl_fsgetxattr(2)).
 import { closeSync, openSync } from "node:fs";
 import { checkSyscall, cstring, libc, ptr, SystemError } from "../ffi.ts";
 import { realPath } from "../real-path.ts";
@@ -9,7 +10,10 @@ const command = (number: number): number => (number << 8) | PRJQUOTA;
 const getQuota = command(0x800007);
 const setQuota = command(0x800008);
 
-/** The layout of struct if_dqblk (linux/quota.h). Its first field is the hard limit, in 1 KiB blocks. */
+/**
+ * The layout of struct if_dqblk (linux/quota.h). Its first field is the hard limit, in 1 KiB
+ * blocks.
+ */
 const DQBLK_SIZE = 72;
 const DQBLK_VALID = 64;
 const QIF_BLIMITS = 1;
@@ -17,7 +21,10 @@ const BLOCK = 1024;
 
 const FS_IOC_FSGETXATTR = 0x801c_581fn;
 const FS_IOC_FSSETXATTR = 0x401c_5820n;
-/** The size of struct fsxattr (linux/fs.h), and the offset of its fsx_projid. fsx_xflags is at offset 0. */
+/**
+ * The size of struct fsxattr (linux/fs.h), and the offset of its fsx_projid. fsx_xflags is at
+ * offset 0.
+ */
 const FSXATTR_SIZE = 28;
 const PROJECT_ID_OFFSET = 12;
 const FS_XFLAG_PROJINHERIT = 0x200;
@@ -39,10 +46,16 @@ function setProject(path: string, project: number): void {
   const fd = openSync(path, "r");
   try {
     const attributes = Buffer.alloc(FSXATTR_SIZE);
-    checkSyscall(libc().ioctl(fd, FS_IOC_FSGETXATTR, ptr(attributes)), `read the project of ${path}`);
+    checkSyscall(
+      libc().ioctl(fd, FS_IOC_FSGETXATTR, ptr(attributes)),
+      `read the project of ${path}`,
+    );
     attributes.writeUInt32LE(attributes.readUInt32LE(0) | FS_XFLAG_PROJINHERIT, 0);
     attributes.writeUInt32LE(project, PROJECT_ID_OFFSET);
-    checkSyscall(libc().ioctl(fd, FS_IOC_FSSETXATTR, ptr(attributes)), `set the project of ${path}`);
+    checkSyscall(
+      libc().ioctl(fd, FS_IOC_FSSETXATTR, ptr(attributes)),
+      `set the project of ${path}`,
+    );
   } finally {
     closeSync(fd);
   }
@@ -51,13 +64,18 @@ function setProject(path: string, project: number): void {
 const supportedTypes = ["ext4", "xfs"];
 
 /**
- * Limits a directory to `bytes`; 0 is unlimited. `project` must be unique on the file system. Returns the reason if the
- * limit cannot be enforced.
+ * Limits a directory to `bytes`; 0 is unlimited. `project` must be unique on the file system.
+ * Returns the reason if the limit cannot be enforced.
  */
-export function setDirectoryQuota(path: string, project: number, bytes: number): string | undefined {
+export function setDirectoryQuota(
+  path: string,
+  project: number,
+  bytes: number,
+): string | undefined {
   const real = realPath(path);
   const mounted = mountOf(real);
-  if (mounted === undefined || !supportedTypes.includes(mounted.type)) return `${mounted?.type ?? "its file system"} has no project quotas`;
+  if (mounted === undefined || !supportedTypes.includes(mounted.type))
+    return `${mounted?.type ?? "its file system"} has no project quotas`;
   const { device, type, mountPoint } = mounted;
   try {
     hardLimit(device, project);
@@ -71,5 +89,7 @@ export function setDirectoryQuota(path: string, project: number, bytes: number):
   limits.writeUInt32LE(QIF_BLIMITS, DQBLK_VALID);
   setProject(real, project);
   quota(setQuota, device, project, limits);
-  return hardLimit(device, project) === blocks ? undefined : `${type} on ${mountPoint} did not apply the limit`;
+  return hardLimit(device, project) === blocks
+    ? undefined
+    : `${type} on ${mountPoint} did not apply the limit`;
 }

@@ -1,5 +1,5 @@
-// Detects changes to links, addresses, routes and permanent neighbors (rtnetlink(7)). Checking costs one system call,
-// so reconcilers can skip listing them.
+// Detects changes to links, addresses, routes and permanent neighbors (rtnetlink(7)). Checking
+// costs one system call, so reconcilers can skip listing them.
 import { closeSync } from "node:fs";
 import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 
@@ -10,7 +10,10 @@ const SOCK_CLOEXEC = 0o2000000;
 const NETLINK_ROUTE = 0;
 const ENOBUFS = 105;
 
-/** Groups of rtnetlink(7): RTMGRP_LINK, NEIGH, IPV4_IFADDR, IPV4_ROUTE, IPV4_RULE, IPV6_IFADDR, IPV6_ROUTE. */
+/**
+ * Groups of rtnetlink(7): RTMGRP_LINK, NEIGH, IPV4_IFADDR, IPV4_ROUTE, IPV4_RULE, IPV6_IFADDR,
+ * IPV6_ROUTE.
+ */
 const GROUPS = 0x1 | 0x4 | 0x10 | 0x40 | 0x80 | 0x100 | 0x400;
 
 const RTM_NEWNEIGH = 28;
@@ -25,7 +28,11 @@ function isRelevant(message: Buffer): boolean {
   const type = message.readUInt16LE(4);
   if (type !== RTM_NEWNEIGH && type !== RTM_DELNEIGH) return true;
   // ndmsg: the family, three bytes, the link, the state, and flags.
-  const [family, state, flags] = [message.readUInt8(16), message.readUInt16LE(24), message.readUInt8(26)];
+  const [family, state, flags] = [
+    message.readUInt8(16),
+    message.readUInt16LE(24),
+    message.readUInt8(26),
+  ];
   if (family === AF_BRIDGE) return (flags & NTF_SELF) !== 0;
   // A deleted entry is reported in the FAILED state.
   return state === NUD_PERMANENT || (type === RTM_DELNEIGH && state === NUD_FAILED);
@@ -42,7 +49,10 @@ export class RouteEvents implements Disposable {
    */
   constructor(ignoredPortId?: number) {
     this.#ignoredPortId = ignoredPortId;
-    this.#fd = checkSyscall(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_ROUTE), "socket");
+    this.#fd = checkSyscall(
+      libc().socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_ROUTE),
+      "socket",
+    );
     const address = Buffer.alloc(12);
     address.writeUInt16LE(AF_NETLINK, 0);
     address.writeUInt32LE(GROUPS, 8);
@@ -70,7 +80,9 @@ export class RouteEvents implements Disposable {
       }
       for (let at = 0; at + 16 <= length && !found; ) {
         const size = this.#buffer.readUInt32LE(at);
-        found = this.#buffer.readUInt32LE(at + 12) !== this.#ignoredPortId && isRelevant(this.#buffer.subarray(at, at + size));
+        found =
+          this.#buffer.readUInt32LE(at + 12) !== this.#ignoredPortId &&
+          isRelevant(this.#buffer.subarray(at, at + size));
         at += Math.max(16, (size + 3) & ~3);
       }
     }

@@ -33,8 +33,10 @@ symlinkSync(join(dir, "user/later"), join(root, "dangling"));
 const read = (path: string) => withPathInside(root, path, async (p) => readFileSync(p, "utf8"));
 
 test("symbolic links may point within the directory, but not out of it", async () => {
-  for (const path of ["sub/file", "relative", "absolute/file", "./sub//file"]) expect(await read(path)).toBe("inside");
-  for (const path of ["out/secret", "up/secret", "../user/secret"]) expect(read(path)).rejects.toThrow("is outside of allowed base");
+  for (const path of ["sub/file", "relative", "absolute/file", "./sub//file"])
+    expect(await read(path)).toBe("inside");
+  for (const path of ["out/secret", "up/secret", "../user/secret"])
+    expect(read(path)).rejects.toThrow("is outside of allowed base");
   expect(read("missing")).rejects.toThrow("ENOENT");
 });
 
@@ -45,7 +47,10 @@ test("directories are created with the root's mode, and never outside it", () =>
   expect(statSync(join(root, "sub/new/er")).mode & 0o7777).toBe(0o2775);
   for (const path of ["out/made", "up/made", "dangling", "dangling/made", "sub/../../made"])
     expect(() => mkdirInside(root, path)).toThrow();
-  expect([existsSync(join(dir, "made")), readdirSync(join(dir, "user"))]).toEqual([false, ["secret"]]);
+  expect([existsSync(join(dir, "made")), readdirSync(join(dir, "user"))]).toEqual([
+    false,
+    ["secret"],
+  ]);
 });
 
 test("replacing a directory with a symbolic link during the walk has no effect", () => {
@@ -57,5 +62,8 @@ test("replacing a directory with a symbolic link during the walk has no effect",
   held.ensureDirectory("made", 0o755)[Symbol.dispose]();
   expect(() => top.child("real")).toThrow("unexpected symlink found");
   expect(() => top.ensureDirectory("real", 0o755)).toThrow("unexpected symlink found");
-  expect([readdirSync(join(root, "moved")), readdirSync(join(dir, "user"))]).toEqual([["made"], ["secret"]]);
+  expect([readdirSync(join(root, "moved")), readdirSync(join(dir, "user"))]).toEqual([
+    ["made"],
+    ["secret"],
+  ]);
 });

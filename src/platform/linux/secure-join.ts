@@ -1,6 +1,16 @@
-// Resolves paths inside a directory that others can write to, such as a container's volume. It walks one component at a
-// time by descriptor, so that no symbolic link can escape, even one that is created concurrently.
-import { closeSync, constants, fchmodSync, fstatSync, mkdirSync, openSync, realpathSync, statSync } from "node:fs";
+// Resolves paths inside a directory that others can write to, such as a container's volume. It
+// walks one component at a time by descriptor, so that no symbolic link can escape, even one that
+// is created concurrently.
+import {
+  closeSync,
+  constants,
+  fchmodSync,
+  fstatSync,
+  mkdirSync,
+  openSync,
+  realpathSync,
+  statSync,
+} from "node:fs";
 import { join } from "node:path";
 import { pathOfFd, pathOnlyFlag } from "../files.ts";
 
@@ -52,7 +62,9 @@ export class PathHandle implements Disposable {
 
 const names = (path: string) => path.split("/").filter((name) => name !== "" && name !== ".");
 
-/** Resolves a path to its components below `realRoot`. Throws if it does not exist or lies outside. */
+/**
+ * Resolves a path to its components below `realRoot`. Throws if it does not exist or lies outside.
+ */
 function resolveBelow(realRoot: string, path: string): string[] {
   const real = realpathSync(join(realRoot, path));
   if (real !== realRoot && !real.startsWith(realRoot === "/" ? realRoot : `${realRoot}/`))
@@ -61,7 +73,11 @@ function resolveBelow(realRoot: string, path: string): string[] {
 }
 
 /** Walks the components. The caller closes the result. */
-function descend(start: PathHandle, steps: readonly string[], step: (at: PathHandle, name: string) => PathHandle): PathHandle {
+function descend(
+  start: PathHandle,
+  steps: readonly string[],
+  step: (at: PathHandle, name: string) => PathHandle,
+): PathHandle {
   let at = start;
   for (const name of steps) {
     using before = at;
@@ -70,22 +86,30 @@ function descend(start: PathHandle, steps: readonly string[], step: (at: PathHan
   return at;
 }
 
-const walk = (realRoot: string, steps: readonly string[]) => descend(new PathHandle(realRoot), steps, (at, name) => at.child(name));
+const walk = (realRoot: string, steps: readonly string[]) =>
+  descend(new PathHandle(realRoot), steps, (at, name) => at.child(name));
 
 /** Opens an absolute path. Throws if any part of it is a symbolic link. */
 export const openWithoutLinks = (path: string): PathHandle => walk("/", names(path));
 
 /**
- * Calls `use` with a pinned path to `path` below `root`. Symbolic links are resolved as the host sees them. Throws if
- * the path does not exist or leads outside `root`.
+ * Calls `use` with a pinned path to `path` below `root`. Symbolic links are resolved as the host
+ * sees them. Throws if the path does not exist or leads outside `root`.
  */
-export async function withPathInside<R>(root: string, path: string, use: (path: string) => Promise<R>): Promise<R> {
+export async function withPathInside<R>(
+  root: string,
+  path: string,
+  use: (path: string) => Promise<R>,
+): Promise<R> {
   const realRoot = realpathSync(root);
   using found = walk(realRoot, resolveBelow(realRoot, path));
   return await use(found.path);
 }
 
-/** Creates the missing directories of `path` below `root`, with the mode of `root`. Throws like `withPathInside`. */
+/**
+ * Creates the missing directories of `path` below `root`, with the mode of `root`. Throws like
+ * `withPathInside`.
+ */
 export function mkdirInside(root: string, path: string): void {
   const realRoot = realpathSync(root);
   const all = names(path);
@@ -100,5 +124,7 @@ export function mkdirInside(root: string, path: string): void {
     }
   }
   const mode = statSync(realRoot).mode & 0o7777;
-  descend(walk(realRoot, steps), all.slice(existing), (at, name) => at.ensureDirectory(name, mode))[Symbol.dispose]();
+  descend(walk(realRoot, steps), all.slice(existing), (at, name) => at.ensureDirectory(name, mode))[
+    Symbol.dispose
+  ]();
 }

@@ -1,8 +1,11 @@
-// Determines which sysctls are namespaced, and so can be set without affecting the host (namespaces(7)).
+// Determines which sysctls are namespaced, and so can be set without affecting the host
+// (namespaces(7)).
 
 /** The System V IPC parameters that are per IPC namespace. */
 const ipc: ReadonlySet<string> = new Set(
-  ["msgmax", "msgmnb", "msgmni", "sem", "shmall", "shmmax", "shmmni", "shm_rmid_forced"].map((name) => `kernel.${name}`),
+  ["msgmax", "msgmnb", "msgmni", "sem", "shmall", "shmmax", "shmmni", "shm_rmid_forced"].map(
+    (name) => `kernel.${name}`,
+  ),
 );
 
 import { dottedSysctl } from "../sysctl-name.ts";
@@ -27,12 +30,20 @@ export function sysctlNamespace(name: string): "net" | "ipc" | "uts" | "user" | 
 }
 
 /** Throws runc's error for a parameter outside the given namespaces. */
-export function checkSysctls(names: Iterable<string>, privateNamespaces: ReadonlySet<string>): void {
+export function checkSysctls(
+  names: Iterable<string>,
+  privateNamespaces: ReadonlySet<string>,
+): void {
   for (const name of names) {
     sysctlFile(name);
     const kind = sysctlNamespace(name);
-    if (kind === undefined) throw new Error(`sysctl ${JSON.stringify(dottedSysctl(name))} is not in a separate kernel namespace`);
+    if (kind === undefined)
+      throw new Error(
+        `sysctl ${JSON.stringify(dottedSysctl(name))} is not in a separate kernel namespace`,
+      );
     if (!privateNamespaces.has(kind))
-      throw new Error(`sysctl ${JSON.stringify(dottedSysctl(name))} is not allowed in the host's ${kind} namespace`);
+      throw new Error(
+        `sysctl ${JSON.stringify(dottedSysctl(name))} is not allowed in the host's ${kind} namespace`,
+      );
   }
 }

@@ -17,7 +17,11 @@ test("a state is sent to NOTIFY_SOCKET, as a path or an abstract name", () => {
       using socket = listenDatagrams(bound);
       sdNotify("READY=1", named);
       sdNotify("STOPPING=1", named);
-      expect([socket.next(), socket.next(), socket.next()]).toEqual(["READY=1", "STOPPING=1", undefined]);
+      expect([socket.next(), socket.next(), socket.next()]).toEqual([
+        "READY=1",
+        "STOPPING=1",
+        undefined,
+      ]);
     }
   } finally {
     rmSync(dir, { recursive: true });
@@ -33,5 +37,8 @@ test("a missing listener is logged, and is not fatal", () => {
   } finally {
     restore();
   }
-  expect(lines).toEqual([expect.stringContaining("Failed to notify systemd"), expect.stringContaining("Failed to notify systemd")]);
+  expect(lines).toEqual([
+    expect.stringContaining("Failed to notify systemd"),
+    expect.stringContaining("Failed to notify systemd"),
+  ]);
 });

@@ -13,7 +13,10 @@ const MAX_PATH = 108;
 const inherited = process.env.NOTIFY_SOCKET;
 delete process.env.NOTIFY_SOCKET;
 
-/** Sends a state such as "READY=1", if $NOTIFY_SOCKET is set. A failure is logged, because systemd will time the service out. */
+/**
+ * Sends a state such as "READY=1", if $NOTIFY_SOCKET is set. A failure is logged, because systemd
+ * will time the service out.
+ */
 export function sdNotify(state: string, path = inherited): void {
   if (!path) return;
   // "@" stands for the zero byte of an abstract name.
@@ -24,7 +27,8 @@ export function sdNotify(state: string, path = inherited): void {
     const address = Buffer.alloc(2 + name.length);
     address.writeUInt16LE(AF_UNIX);
     name.copy(address, 2);
-    if (fd < 0 || name.length > MAX_PATH || connect(fd, address, address.length) !== 0) throw new Error(`nothing is listening on ${path}`);
+    if (fd < 0 || name.length > MAX_PATH || connect(fd, address, address.length) !== 0)
+      throw new Error(`nothing is listening on ${path}`);
     writeSync(fd, state);
   } catch (error) {
     logger("systemd").warn("Failed to notify systemd", { state, error: (error as Error).message });

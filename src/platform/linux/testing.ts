@@ -9,7 +9,9 @@ import { detachAllUnder } from "./mount.ts";
  * Creates a temporary directory, which is unmounted and deleted after the file's last test.
  * @returns a function that creates a directory tree in it, and returns the path
  */
-export function tempDirectories(prefix: string): (name: string, ...directories: string[]) => string {
+export function tempDirectories(
+  prefix: string,
+): (name: string, ...directories: string[]) => string {
   const dir = mkdtempSync(join(tmpdir(), prefix));
   afterAll(() => {
     if (process.getuid?.() === 0) detachAllUnder(dir);
@@ -17,7 +19,8 @@ export function tempDirectories(prefix: string): (name: string, ...directories: 
   });
   return (name, ...directories) => {
     const path = join(dir, name);
-    for (const directory of ["", ...directories]) mkdirSync(join(path, directory), { recursive: true });
+    for (const directory of ["", ...directories])
+      mkdirSync(join(path, directory), { recursive: true });
     return path;
   };
 }

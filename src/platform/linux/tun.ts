@@ -23,11 +23,13 @@ export interface Tun {
 }
 
 /**
- * Creates a TUN device in the calling thread's network namespace. Closing the descriptor removes it.
+ * Creates a TUN device in the calling thread's network namespace. Closing the descriptor removes
+ * it.
  * @param offload enable segmentation offload if the kernel supports it
  */
 export function openTun(name: string, offload: boolean): Tun {
-  if (Buffer.byteLength(name) > 15) throw new Error(`${name} is longer than the 15 bytes allowed for a device name`);
+  if (Buffer.byteLength(name) > 15)
+    throw new Error(`${name} is longer than the 15 bytes allowed for a device name`);
   const attach = (flags: number) => {
     const fd = openSync("/dev/net/tun", constants.O_RDWR | constants.O_NONBLOCK);
     const request = Buffer.alloc(40);
@@ -36,14 +38,17 @@ export function openTun(name: string, offload: boolean): Tun {
     if (libc().ioctl(fd, TUNSETIFF, ptr(request)) === 0) return fd;
     const code = errno();
     closeSync(fd);
-    if (code === Errno.EBUSY) throw new Error(`device ${name} already exists and is in use by another process`);
+    if (code === Errno.EBUSY)
+      throw new Error(`device ${name} already exists and is in use by another process`);
     throw new SystemError(`TUNSETIFF ${name}`, code);
   };
   // This ioctl takes its argument by value.
-  const setOffload = (fd: number, features: number) => libc().ioctl(fd, TUNSETOFFLOAD, features as never) === 0;
+  const setOffload = (fd: number, features: number) =>
+    libc().ioctl(fd, TUNSETOFFLOAD, features as never) === 0;
   if (offload) {
     const fd = attach(IFF_TUN | IFF_NO_PI | IFF_VNET_HDR);
-    if (setOffload(fd, OFFLOAD_TCP | OFFLOAD_UDP)) return { fd, tcpOffload: true, udpOffload: true };
+    if (setOffload(fd, OFFLOAD_TCP | OFFLOAD_UDP))
+      return { fd, tcpOffload: true, udpOffload: true };
     if (setOffload(fd, OFFLOAD_TCP)) return { fd, tcpOffload: true, udpOffload: false };
     closeSync(fd);
   }

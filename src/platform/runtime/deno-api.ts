@@ -1,4 +1,5 @@
-// Types for the Deno APIs that kubun uses (docs.deno.com/api/deno). Deno's own types cannot be installed beside Bun's.
+// Types for the Deno APIs that kubun uses (docs.deno.com/api/deno). Deno's own types cannot be
+// installed beside Bun's.
 
 export interface Pointer {
   readonly [pointer]: unknown;
@@ -19,7 +20,14 @@ export interface Deno {
     symbols: Record<string, { parameters: readonly string[]; result: string }>,
   ): { symbols: Record<string, (...args: unknown[]) => unknown> };
   serve(
-    options: { hostname?: string; port?: number; path?: string; cert?: string; key?: string; onListen(): void },
+    options: {
+      hostname?: string;
+      port?: number;
+      path?: string;
+      cert?: string;
+      key?: string;
+      onListen(): void;
+    },
     handler: (request: Request) => Response | Promise<Response>,
   ): Server;
 }

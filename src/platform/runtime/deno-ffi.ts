@@ -15,7 +15,10 @@ const ffi = {
   ptr: (bytes: ArrayBufferView) => deno().UnsafePointer.of(bytes),
   read: { i32: (at: Pointer, offset = 0) => new (deno().UnsafePointerView)(at).getInt32(offset) },
   dlopen: (name: string, signatures: Record<string, Signature>) => {
-    const symbols = Object.entries(signatures).map(([symbol, { args, returns }]) => [symbol, { parameters: args, result: returns }]);
+    const symbols = Object.entries(signatures).map(([symbol, { args, returns }]) => [
+      symbol,
+      { parameters: args, result: returns },
+    ]);
     return deno().dlopen(name, Object.fromEntries(symbols));
   },
 };

@@ -19,29 +19,44 @@ interface Options {
   detached?: boolean;
 }
 
-const stdioOf = ({ stdin = "ignore", stdout = "pipe", stderr = "ignore", stdio = [stdin, stdout, stderr] }: Options) => [...stdio];
+const stdioOf = ({
+  stdin = "ignore",
+  stdout = "pipe",
+  stderr = "ignore",
+  stdio = [stdin, stdout, stderr],
+}: Options) => [...stdio];
 
 /** Emulates Bun's FileSink. */
 const sinkOf = (to: Writable) => ({
-  write: (bytes: string | Uint8Array) => new Promise<void>((done, fail) => to.write(bytes, (error) => (error ? fail(error) : done()))),
+  write: (bytes: string | Uint8Array) =>
+    new Promise<void>((done, fail) => to.write(bytes, (error) => (error ? fail(error) : done()))),
   flush: async () => {},
   end: () => new Promise<void>((done) => to.end(done)),
 });
 
-const streamOf = (from: Readable | null) => from && (streams().Readable.toWeb(from) as unknown as ReadableStream<Uint8Array>);
+const streamOf = (from: Readable | null) =>
+  from && (streams().Readable.toWeb(from) as unknown as ReadableStream<Uint8Array>);
 
 const exitOf = (child: ChildProcess): Promise<number> =>
-  new Promise((done) => child.once("exit", (code, signal) => done(code ?? 128 + constants.signals[signal!])));
+  new Promise((done) =>
+    child.once("exit", (code, signal) => done(code ?? 128 + constants.signals[signal!])),
+  );
 
 export function spawn([program, ...args]: [string, ...string[]], options: Options = {}) {
-  if ("terminal" in options || (options.stdio as readonly unknown[] | undefined)?.includes("socket-fd"))
+  if (
+    "terminal" in options ||
+    (options.stdio as readonly unknown[] | undefined)?.includes("socket-fd")
+  )
     throw new Error("programs in a terminal or with a socket of their own need Bun");
   const { stdin: _stdin, stdout: _stdout, stderr: _stderr, ...rest } = options;
   const child = processes().spawn(program, args, { ...rest, stdio: stdioOf(options) });
   // Bun throws where there is no such program.
   if (child.pid === undefined) {
     child.once("error", () => undefined);
-    throw Object.assign(new Error(`Executable not found in $PATH: "${program}"`), { code: "ENOENT", path: program });
+    throw Object.assign(new Error(`Executable not found in $PATH: "${program}"`), {
+      code: "ENOENT",
+      path: program,
+    });
   }
   return {
     pid: child.pid,

@@ -12,7 +12,8 @@ const isTlsSocket = (socket: Socket): socket is TLSSocket => "encrypted" in sock
 /** The TLS handshake timeout in milliseconds, as upstream. */
 const HANDSHAKE_TIMEOUT = 10_000;
 
-interface Tls extends Pick<TlsOptions, "ca" | "cert" | "key" | "requestCert" | "rejectUnauthorized"> {
+interface Tls
+  extends Pick<TlsOptions, "ca" | "cert" | "key" | "requestCert" | "rejectUnauthorized"> {
   serverName?: string;
   ALPNProtocols?: ArrayBuffer;
 }
@@ -32,11 +33,16 @@ const nodeTls = ({ ALPNProtocols, ...tls }: Tls) => ({
   ...(ALPNProtocols ? { ALPNProtocols: new Uint8Array(ALPNProtocols) } : {}),
 });
 
-/** Node's options for the name that a server's certificate must have. It refuses to send an IP address by SNI. */
+/**
+ * Node's options for the name that a server's certificate must have. It refuses to send an IP
+ * address by SNI.
+ */
 export function serverNameOptions(name: string | undefined): ConnectionOptions {
   if (!name) return {};
   if (!net().isIP(name)) return { servername: name };
-  return { checkServerIdentity: (_, certificate) => tlsModule().checkServerIdentity(name, certificate) };
+  return {
+    checkServerIdentity: (_, certificate) => tlsModule().checkServerIdentity(name, certificate),
+  };
 }
 
 class SocketAdapter<T> {
@@ -88,7 +94,9 @@ class SocketAdapter<T> {
     if (this.#socket.destroyed || this.#socket.writableEnded) return -1;
     if (this.#isFull) return 0;
     // Copy the bytes, because the caller reuses its buffer.
-    this.#isFull = !this.#socket.write(Uint8Array.prototype.slice.call(bytes, start, start + length));
+    this.#isFull = !this.#socket.write(
+      Uint8Array.prototype.slice.call(bytes, start, start + length),
+    );
     return length;
   }
 
@@ -118,9 +126,12 @@ class SocketAdapter<T> {
   }
 }
 
-const errorOf = (reason: unknown): Error | null => (reason ? (reason instanceof Error ? reason : new Error(String(reason))) : null);
+const errorOf = (reason: unknown): Error | null =>
+  reason ? (reason instanceof Error ? reason : new Error(String(reason))) : null;
 
-/** Unlike Bun.listen, this is asynchronous. Rejects with an Error with a code, such as EADDRINUSE. */
+/**
+ * Unlike Bun.listen, this is asynchronous. Rejects with an Error with a code, such as EADDRINUSE.
+ */
 export async function listen<T>({ hostname, port, unix, tls, data, socket: handler }: Options<T>) {
   const open = new Set<Socket>();
   const accept = (socket: Socket): BunSocket<T> => {
@@ -132,16 +143,21 @@ export async function listen<T>({ hostname, port, unix, tls, data, socket: handl
   };
   let server: Server;
   if (tls) {
-    server = tlsModule().createServer({ ...nodeTls(tls), allowHalfOpen: true, handshakeTimeout: HANDSHAKE_TIMEOUT }, (socket) => {
-      void handler.handshake?.(accept(socket), true, errorOf(socket.authorizationError));
-    });
+    server = tlsModule().createServer(
+      { ...nodeTls(tls), allowHalfOpen: true, handshakeTimeout: HANDSHAKE_TIMEOUT },
+      (socket) => {
+        void handler.handshake?.(accept(socket), true, errorOf(socket.authorizationError));
+      },
+    );
     server.on("tlsClientError", (error: Error, socket: TLSSocket) => {
       void handler.handshake?.(new SocketAdapter(socket, {}, data as T).asBun(), false, error);
       socket.destroy();
     });
   } else server = net().createServer({ allowHalfOpen: true }, accept);
   server.listen(unix === undefined ? { host: hostname, port } : { path: unix });
-  await new Promise<void>((listening, onError) => server.once("listening", listening).once("error", onError));
+  await new Promise<void>((listening, onError) =>
+    server.once("listening", listening).once("error", onError),
+  );
   const address = server.address();
   return {
     port: typeof address === "object" && address ? address.port : 0,
@@ -152,10 +168,22 @@ export async function listen<T>({ hostname, port, unix, tls, data, socket: handl
   };
 }
 
-export function connect<T>({ hostname, port, unix, tls, data, socket: handler }: Options<T>): Promise<BunSocket<T>> {
+export function connect<T>({
+  hostname,
+  port,
+  unix,
+  tls,
+  data,
+  socket: handler,
+}: Options<T>): Promise<BunSocket<T>> {
   const { promise, resolve, reject } = Promise.withResolvers<BunSocket<T>>();
-  const to = { ...(unix === undefined ? { host: hostname, port: port! } : { path: unix }), allowHalfOpen: true };
-  const socket = tls ? tlsModule().connect({ ...to, ...nodeTls(tls), ...serverNameOptions(tls.serverName) }) : net().connect(to);
+  const to = {
+    ...(unix === undefined ? { host: hostname, port: port! } : { path: unix }),
+    allowHalfOpen: true,
+  };
+  const socket = tls
+    ? tlsModule().connect({ ...to, ...nodeTls(tls), ...serverNameOptions(tls.serverName) })
+    : net().connect(to);
   const onError = (error: Error) => {
     void handler.connectError?.(undefined as never, error);
     reject(error);
@@ -165,7 +193,8 @@ export function connect<T>({ hostname, port, unix, tls, data, socket: handler }:
     socket.off("error", onError);
     const adapter = new SocketAdapter(socket, handler, data as T).asBun();
     void handler.open?.(adapter);
-    if (tls) void handler.handshake?.(adapter, true, errorOf((socket as TLSSocket).authorizationError));
+    if (tls)
+      void handler.handshake?.(adapter, true, errorOf((socket as TLSSocket).authorizationError));
     resolve(adapter);
   });
   return promise;

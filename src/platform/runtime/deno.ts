@@ -20,8 +20,14 @@ const isProgram = (path: string): boolean => {
   }
 };
 
-const which = (name: string, { PATH = process.env.PATH ?? "" }: { PATH?: string } = {}): string | null =>
-  (name.includes("/") ? [name] : PATH.split(delimiter).map((directory) => join(directory, name))).find(isProgram) ?? null;
+const which = (
+  name: string,
+  { PATH = process.env.PATH ?? "" }: { PATH?: string } = {},
+): string | null =>
+  (name.includes("/")
+    ? [name]
+    : PATH.split(delimiter).map((directory) => join(directory, name))
+  ).find(isProgram) ?? null;
 
 interface ServeOptions {
   unix?: string;
@@ -33,8 +39,12 @@ interface ServeOptions {
 
 function serve({ unix, hostname, port, tls, fetch: handler }: ServeOptions) {
   if (tls?.requestCert) unsupported("this port asks for client certificates")();
-  const at = unix === undefined ? { ...(hostname ? { hostname } : {}), port: port ?? 0 } : { path: unix };
-  const server = deno().serve({ ...at, ...(tls ? { cert: tls.cert, key: tls.key } : {}), onListen: () => undefined }, handler);
+  const at =
+    unix === undefined ? { ...(hostname ? { hostname } : {}), port: port ?? 0 } : { path: unix };
+  const server = deno().serve(
+    { ...at, ...(tls ? { cert: tls.cert, key: tls.key } : {}), onListen: () => undefined },
+    handler,
+  );
   return { port: server.addr.port, stop: () => server.shutdown() };
 }
 
@@ -48,7 +58,26 @@ const zstdDecompressSync = (bytes: Uint8Array): Uint8Array => zlib().zstdDecompr
 
 export function denoApis(): RuntimeApis {
   const version = process.versions.deno ?? process.versions.node;
-  const password = { hash: unsupported("passwords are hashed"), verify: unsupported("passwords are checked") };
-  const apis = { connect, listen, password, serve, spawn, spawnSync, version, which, zstdCompressSync, zstdDecompressSync };
-  return { ...apis, gc: () => undefined, shrink: () => undefined, udpSocket: unsupported("UDP sockets open") } as unknown as RuntimeApis;
+  const password = {
+    hash: unsupported("passwords are hashed"),
+    verify: unsupported("passwords are checked"),
+  };
+  const apis = {
+    connect,
+    listen,
+    password,
+    serve,
+    spawn,
+    spawnSync,
+    version,
+    which,
+    zstdCompressSync,
+    zstdDecompressSync,
+  };
+  return {
+    ...apis,
+    gc: () => undefined,
+    shrink: () => undefined,
+    udpSocket: unsupported("UDP sockets open"),
+  } as unknown as RuntimeApis;
 }

@@ -1,13 +1,20 @@
 // Limits concurrent connection attempts to a server.
-// A thousand TLS handshakes at once overflow a server's listen backlog, and on a busy machine all time out together.
+// A thousand TLS handshakes at once overflow a server's listen backlog, and on a busy machine all
+// time out together.
 
 /** The limit on requests to one server that have not been sent yet. */
 export const MAX_DIALING = 32;
 
 const queues = new Map<string, { dialing: number; waiting: Set<() => void> }>();
 
-/** Waits for a free connection slot for the server. Returns a function that releases the slot, which must be called exactly once. */
-export async function acquireDialSlot(server: string, signal: AbortSignal | null | undefined): Promise<() => void> {
+/**
+ * Waits for a free connection slot for the server. Returns a function that releases the slot, which
+ * must be called exactly once.
+ */
+export async function acquireDialSlot(
+  server: string,
+  signal: AbortSignal | null | undefined,
+): Promise<() => void> {
   signal?.throwIfAborted();
   const queue = queues.get(server) ?? { dialing: 0, waiting: new Set() };
   queues.set(server, queue);

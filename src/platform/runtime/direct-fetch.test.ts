@@ -13,14 +13,38 @@ for (const url of [plain, plain + "moved", secure]) await print(directFetch(url,
 
 test("directFetch ignores the proxy environment variables", async () => {
   const respondWith = (text: string) => (request: Request) =>
-    request.url.endsWith("/moved") ? new Response("", { status: 302, headers: { Location: "/" } }) : new Response(text);
+    request.url.endsWith("/moved")
+      ? new Response("", { status: 302, headers: { Location: "/" } })
+      : new Response(text);
   const options = { port: 0, hostname: "127.0.0.1" };
   using host = Bun.serve({ ...options, fetch: respondWith("host") });
-  using secure = Bun.serve({ ...options, fetch: respondWith("host"), tls: testPki().issue("localhost") });
+  using secure = Bun.serve({
+    ...options,
+    fetch: respondWith("host"),
+    tls: testPki().issue("localhost"),
+  });
   using proxy = Bun.serve({ ...options, fetch: () => new Response("proxy") });
-  const names = ["HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "ALL_PROXY", "all_proxy"];
-  const env = { ...Object.fromEntries(names.map((name) => [name, proxy.url.href])), NO_PROXY: "elsewhere.test", NODE_USE_ENV_PROXY: "1" };
-  const argv = [process.execPath, "-e", PROGRAM, join(import.meta.dir, "direct-fetch.ts"), host.url.href, secure.url.href];
+  const names = [
+    "HTTP_PROXY",
+    "http_proxy",
+    "HTTPS_PROXY",
+    "https_proxy",
+    "ALL_PROXY",
+    "all_proxy",
+  ];
+  const env = {
+    ...Object.fromEntries(names.map((name) => [name, proxy.url.href])),
+    NO_PROXY: "elsewhere.test",
+    NODE_USE_ENV_PROXY: "1",
+  };
+  const argv = [
+    process.execPath,
+    "-e",
+    PROGRAM,
+    join(import.meta.dir, "direct-fetch.ts"),
+    host.url.href,
+    secure.url.href,
+  ];
   const child = Bun.spawn(argv, { env, stdout: "pipe" });
   const lines = (await new Response(child.stdout).text()).trim().split("\n");
   // The first request uses plain fetch, which proves that the variables are in effect.

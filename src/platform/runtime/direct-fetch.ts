@@ -3,32 +3,62 @@ import { fetchUnqueued } from "./fetch-budget.ts";
 import { needsLookup, withResolvedAddress } from "./lookup.ts";
 import { isBun } from "./runtime.ts";
 
-/** `fetch` without a proxy. Bun applies HTTP_PROXY to every request, but a corporate proxy cannot reach pods, nodes or the API server. */
-export const directFetch = (input: string | URL, init: BunFetchRequestInit = {}): Promise<Response> =>
-  portableFetch(input, { ...init, proxy: false });
+/**
+ * `fetch` without a proxy. Bun applies HTTP_PROXY to every request, but a corporate proxy cannot
+ * reach pods, nodes or the API server.
+ */
+export const directFetch = (
+  input: string | URL,
+  init: BunFetchRequestInit = {},
+): Promise<Response> => portableFetch(input, { ...init, proxy: false });
 
-/** Bun's `fetch`, with its options, on every runtime. A request that stays open must have `timeout: false` (see fetch-budget.ts). */
+/**
+ * Bun's `fetch`, with its options, on every runtime. A request that stays open must have
+ * `timeout: false` (see fetch-budget.ts).
+ */
 export const portableFetch = (input: string | URL, init: BunFetchRequestInit): Promise<Response> =>
-  isBun ? fetchByAddress(input, init) : import("./node-fetch.ts").then(({ nodeFetch }) => nodeFetch(input, init));
+  isBun
+    ? fetchByAddress(input, init)
+    : import("./node-fetch.ts").then(({ nodeFetch }) => nodeFetch(input, init));
 
-/** Resolves the host name with lookup.ts, then calls `fetch` with the IP address. This avoids Bun's blocking DNS lookup. */
-export async function fetchByAddress(input: string | URL, init: BunFetchRequestInit): Promise<Response> {
+/**
+ * Resolves the host name with lookup.ts, then calls `fetch` with the IP address. This avoids Bun's
+ * blocking DNS lookup.
+ */
+export async function fetchByAddress(
+  input: string | URL,
+  init: BunFetchRequestInit,
+): Promise<Response> {
   const url = new URL(input);
-  if (init.proxy || init.unix || !needsLookup(url.hostname)) return await fetchUnqueued(input, init);
+  if (init.proxy || init.unix || !needsLookup(url.hostname))
+    return await fetchUnqueued(input, init);
   const { signal, redirect = "follow" } = init;
   signal?.throwIfAborted();
   const isSecure = url.protocol === "https:";
   const headers = new Headers(init.headers);
   if (!headers.has("host")) headers.set("host", url.host);
-  const tls = isSecure ? { ...init.tls, serverName: init.tls?.serverName ?? url.hostname.replace(/\.$/, "") } : undefined;
-  const sent = withResolvedAddress(url.hostname, Number(url.port) || (isSecure ? 443 : 80), (address) => {
-    const target = new URL(url);
-    target.hostname = address.includes(":") ? `[${address}]` : address;
-    return fetchUnqueued(target, { ...init, headers, tls, redirect: redirect === "follow" ? "manual" : redirect });
-  });
+  const tls = isSecure
+    ? { ...init.tls, serverName: init.tls?.serverName ?? url.hostname.replace(/\.$/, "") }
+    : undefined;
+  const sent = withResolvedAddress(
+    url.hostname,
+    Number(url.port) || (isSecure ? 443 : 80),
+    (address) => {
+      const target = new URL(url);
+      target.hostname = address.includes(":") ? `[${address}]` : address;
+      return fetchUnqueued(target, {
+        ...init,
+        headers,
+        tls,
+        redirect: redirect === "follow" ? "manual" : redirect,
+      });
+    },
+  );
   const response = await unlessAborted(sent, signal);
-  if (redirect !== "follow" || ![301, 302, 303, 307, 308].includes(response.status)) return response;
-  // To follow a redirect, repeat the request by host name. Otherwise the runtime would send our Host header and SNI name to the new host.
+  if (redirect !== "follow" || ![301, 302, 303, 307, 308].includes(response.status))
+    return response;
+  // To follow a redirect, repeat the request by host name. Otherwise the runtime would send our
+  // Host header and SNI name to the new host.
   await response.body?.cancel();
   return await fetchUnqueued(input, init);
 }

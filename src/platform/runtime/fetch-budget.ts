@@ -1,15 +1,25 @@
 // Bun's `fetch` runs 256 requests at a time in a process, also over HTTP/2, and queues the rest.
-// A running process cannot raise that limit. So kubun takes only a part of it, which leaves room for a
-// program that imports kubun, and further requests use node:http, which has no limit.
+// A running process cannot raise that limit. So kubun takes only a part of it, which leaves room
+// for a program that imports kubun, and further requests use node:http, which has no limit.
 import { unlessAborted } from "../time/wait.ts";
 
-/** The maximum number of concurrent `fetch` calls in each of two pools: long-running requests, and all other requests. */
+/**
+ * The maximum number of concurrent `fetch` calls in each of two pools: long-running requests, and
+ * all other requests.
+ */
 export const FETCH_BUDGET = 100;
 
 const inFlight = { longRunning: 0, other: 0 };
 
-/** Wraps a response body so that `onEnd` is called when the body is fully read, fails, or is canceled or aborted. */
-function withEndCallback(body: ReadableStream<Uint8Array>, onEnd: () => void, signal?: AbortSignal | null): ReadableStream<Uint8Array> {
+/**
+ * Wraps a response body so that `onEnd` is called when the body is fully read, fails, or is
+ * canceled or aborted.
+ */
+function withEndCallback(
+  body: ReadableStream<Uint8Array>,
+  onEnd: () => void,
+  signal?: AbortSignal | null,
+): ReadableStream<Uint8Array> {
   const reader = body.getReader();
   unlessAborted(reader.closed, signal).then(onEnd, onEnd);
   return new ReadableStream(
@@ -26,12 +36,17 @@ function withEndCallback(body: ReadableStream<Uint8Array>, onEnd: () => void, si
 }
 
 /**
- * `fetch` that never waits for other requests. The caller reads the body to the end, cancels it, or aborts.
- * `init.timeout` is false for a response that may stay open for hours, and true for one whose body follows its headers at once.
+ * `fetch` that never waits for other requests. The caller reads the body to the end, cancels it, or
+ * aborts. `init.timeout` is false for a response that may stay open for hours, and true for one
+ * whose body follows its headers at once.
  */
-export async function fetchUnqueued(input: string | URL, init: BunFetchRequestInit): Promise<Response> {
+export async function fetchUnqueued(
+  input: string | URL,
+  init: BunFetchRequestInit,
+): Promise<Response> {
   const pool = init.timeout === false ? "longRunning" : "other";
-  if (inFlight[pool] >= FETCH_BUDGET) return (await import("./node-fetch.ts")).nodeFetch(input, init);
+  if (inFlight[pool] >= FETCH_BUDGET)
+    return (await import("./node-fetch.ts")).nodeFetch(input, init);
   inFlight[pool]++;
   const release = (): void => void inFlight[pool]--;
   // Callers set their own deadlines. Bun's would end any request after five idle minutes.
@@ -40,7 +55,8 @@ export async function fetchUnqueued(input: string | URL, init: BunFetchRequestIn
     release();
     throw error;
   });
-  if (init.timeout !== true && response.body) return new Response(withEndCallback(response.body, release, init.signal), response);
+  if (init.timeout !== true && response.body)
+    return new Response(withEndCallback(response.body, release, init.signal), response);
   release();
   return response;
 }

@@ -9,11 +9,15 @@ const factorsAfter = (policy: JitPolicy, cpuShares: readonly number[]): number[]
   });
 
 test("compilation is deferred after five idle samples, until the first busy one", () => {
-  expect(factorsAfter(new JitPolicy(), [0, 0.01, 0, 0, 0, 0.08, 0.2, 0])).toEqual([1, 1, 1, 1, 30, 30, 1, 1]);
+  expect(factorsAfter(new JitPolicy(), [0, 0.01, 0, 0, 0, 0.08, 0.2, 0])).toEqual([
+    1, 1, 1, 1, 30, 30, 1, 1,
+  ]);
 });
 
 test("short pauses in the load do not defer compilation", () => {
-  expect(factorsAfter(new JitPolicy(), [0, 0, 0, 0, 1, 0, 0, 0, 0])).toEqual([1, 1, 1, 1, 1, 1, 1, 1, 1]);
+  expect(factorsAfter(new JitPolicy(), [0, 0, 0, 0, 1, 0, 0, 0, 0])).toEqual([
+    1, 1, 1, 1, 1, 1, 1, 1, 1,
+  ]);
 });
 
 test("compilation stays deferred during a busy startup", () => {

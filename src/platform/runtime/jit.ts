@@ -2,14 +2,23 @@
 
 /** Multiplies the JIT's thresholds while compilation is deferred. */
 const DEFERRED_JIT_FACTOR = 30;
-/** Milliseconds until the thresholds are restored: after a command starts, or after it reports readiness. */
+/**
+ * Milliseconds until the thresholds are restored: after a command starts, or after it reports
+ * readiness.
+ */
 const STARTUP_TIME = 1000;
 const AFTER_READY = 500;
 /** Milliseconds between samples of CPU usage. */
 const SAMPLE_PERIOD = 1000;
-/** The share of one CPU above which a sample is busy. Periodic work, such as collecting a node's statistics, stays below it. */
+/**
+ * The share of one CPU above which a sample is busy. Periodic work, such as collecting a node's
+ * statistics, stays below it.
+ */
 const BUSY_CPU_SHARE = 0.1;
-/** How many consecutive samples must not be busy, so that a short pause in the load does not count as idle. */
+/**
+ * How many consecutive samples must not be busy, so that a short pause in the load does not count
+ * as idle.
+ */
 const IDLE_SAMPLES = 5;
 
 /** Decides by which factor the JIT's thresholds are multiplied. */
@@ -31,14 +40,18 @@ const policy = new JitPolicy();
 let timer: ReturnType<typeof setTimeout> | undefined;
 
 // Avoids importing `isBun`, to keep the entry point small.
-const applyPolicy = (): void => void ("Bun" in globalThis && Bun.unsafe.setJITPolicy(policy.factor));
+const applyPolicy = (): void =>
+  void ("Bun" in globalThis && Bun.unsafe.setJITPolicy(policy.factor));
 
 function setStarting(isStarting: boolean): void {
   policy.isStarting = isStarting;
   applyPolicy();
 }
 
-/** Raises the JIT's thresholds. Most startup code never runs again, and compiling it would take a third of startup's CPU time. */
+/**
+ * Raises the JIT's thresholds. Most startup code never runs again, and compiling it would take a
+ * third of startup's CPU time.
+ */
 export const deferJit = (): void => setStarting(true);
 
 /** Restores the JIT's thresholds after a delay. */
@@ -47,13 +60,17 @@ export function restoreJitAfter(milliseconds: number = STARTUP_TIME): void {
   if ("Bun" in globalThis) timer = setTimeout(() => setStarting(false), milliseconds).unref();
 }
 
-/** Keeps the raised thresholds until `markReady`. Optimizing startup code would permanently cost up to 10 MiB. */
+/**
+ * Keeps the raised thresholds until `markReady`. Optimizing startup code would permanently cost up
+ * to 10 MiB.
+ */
 export const deferJitUntilReady = (): void => clearTimeout(timer);
 export const markReady = (): void => restoreJitAfter(AFTER_READY);
 
 /**
- * Raises the JIT's thresholds whenever the process is idle. Lease renewals and status updates would otherwise reach them
- * within minutes, and compiling that code costs a cluster about 10 MiB without saving CPU time.
+ * Raises the JIT's thresholds whenever the process is idle. Lease renewals and status updates would
+ * otherwise reach them within minutes, and compiling that code costs a cluster about 10 MiB without
+ * saving CPU time.
  */
 export function deferJitWhileIdle(): void {
   let before = process.cpuUsage();

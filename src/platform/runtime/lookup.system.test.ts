@@ -8,7 +8,8 @@ import { DEADLINE } from "../../testing/until.ts";
 import { mustRun } from "../process.ts";
 
 const files = {
-  hosts: "127.0.0.1 localhost\n127.0.0.2 one.test other.test\n127.0.0.3 two.test\n127.0.0.2 two.test\n",
+  hosts:
+    "127.0.0.1 localhost\n127.0.0.2 one.test other.test\n127.0.0.3 two.test\n127.0.0.2 two.test\n",
   "host.conf": "multi on\n",
   "nsswitch.conf": "hosts: files dns\n",
   "resolv.conf": "nameserver 127.0.0.1\noptions timeout:3 attempts:1\n",
@@ -31,9 +32,27 @@ async function resultOf(program: string): Promise<unknown> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-lookup-"));
   try {
     for (const [name, content] of Object.entries(files)) writeFileSync(join(dir, name), content);
-    const prepare = 'ip link set lo up; for name in *; do [ ! -e /etc/$name ] || mount --bind $name /etc/$name; done; exec "$@"';
-    const argv = ["unshare", "--net", "--mount", "sh", "-ec", prepare, "sh", process.execPath, "-e", prelude + program];
-    return JSON.parse(await mustRun(argv, { cwd: dir, env: { PATH: process.env.PATH, UV_THREADPOOL_SIZE: "2" }, timeout: DEADLINE }));
+    const prepare =
+      'ip link set lo up; for name in *; do [ ! -e /etc/$name ] || mount --bind $name /etc/$name; done; exec "$@"';
+    const argv = [
+      "unshare",
+      "--net",
+      "--mount",
+      "sh",
+      "-ec",
+      prepare,
+      "sh",
+      process.execPath,
+      "-e",
+      prelude + program,
+    ];
+    return JSON.parse(
+      await mustRun(argv, {
+        cwd: dir,
+        env: { PATH: process.env.PATH, UV_THREADPOOL_SIZE: "2" },
+        timeout: DEADLINE,
+      }),
+    );
   } finally {
     rmSync(dir, { recursive: true });
   }
@@ -41,8 +60,10 @@ async function resultOf(program: string): Promise<unknown> {
 
 const skips = lacks("root", "ip", "getent", "unshare");
 
-test.skipIf(skips)("lookups that the DNS server does not answer hold up neither file I/O nor other names", async () => {
-  const result = await resultOf(`
+test.skipIf(skips)(
+  "lookups that the DNS server does not answer hold up neither file I/O nor other names",
+  async () => {
+    const result = await resultOf(`
       const asked = new Set();
       const { promise: allAsked, resolve } = Promise.withResolvers();
       const data = (_, query) => asked.add(/slow\\d+/.exec(query.toString("latin1"))[0]).size === 10 && resolve();
@@ -63,11 +84,19 @@ test.skipIf(skips)("lookups that the DNS server does not answer hold up neither 
       const aborted = await text(directFetch("http://slow0.test.", { signal: AbortSignal.timeout(1) }));
       end({ other, aborted, ended, codes: [...new Set(await Promise.all(slow))] });
     `);
-  expect(result).toEqual({ other: "served", aborted: "TimeoutError", ended: 0, codes: ["EAI_AGAIN"] });
-});
+    expect(result).toEqual({
+      other: "served",
+      aborted: "TimeoutError",
+      ended: 0,
+      codes: ["EAI_AGAIN"],
+    });
+  },
+);
 
-test.skipIf(skips)("the name stays in the Host header, and the certificate must be for it", async () => {
-  const result = await resultOf(`
+test.skipIf(skips)(
+  "the name stays in the Host header, and the certificate must be for it",
+  async () => {
+    const result = await resultOf(`
       const nxdomain = (socket, query, port, address) => socket.send(query.fill(0x81, 2, 3).fill(0x83, 3, 4), port, address);
       await Bun.udpSocket({ hostname: "127.0.0.1", port: 53, socket: { data: nxdomain } });
       const times = { notBefore: new Date(Date.now() - 60000), notAfter: new Date(Date.now() + 3600000) };
@@ -88,13 +117,14 @@ test.skipIf(skips)("the name stays in the Host header, and the certificate must 
         missing: await text(directFetch("http://missing.test")),
       });
     `);
-  expect(result).toEqual({
-    right: "one.test:8443",
-    wrong: "ERR_TLS_CERT_ALTNAME_INVALID",
-    sockets: [true, false],
-    secondAddress: "two.test",
-    probe: "two.test",
-    redirected: ["other.test", "other.test"],
-    missing: "ENOTFOUND",
-  });
-});
+    expect(result).toEqual({
+      right: "one.test:8443",
+      wrong: "ERR_TLS_CERT_ALTNAME_INVALID",
+      sockets: [true, false],
+      secondAddress: "two.test",
+      probe: "two.test",
+      redirected: ["other.test", "other.test"],
+      missing: "ENOTFOUND",
+    });
+  },
+);

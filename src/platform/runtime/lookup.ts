@@ -11,21 +11,33 @@ import { isBun, runtime } from "./runtime.ts";
 const MAX_LOOKUPS = 256;
 /** Milliseconds that a lookup may take: the C library's own limit with three servers. */
 const LOOKUP_TIMEOUT = 30_000;
-/** Milliseconds after which a lookup that failed is taken to have timed out. resolv.conf allows no shorter timeout. */
+/**
+ * Milliseconds after which a lookup that failed is taken to have timed out. resolv.conf allows no
+ * shorter timeout.
+ */
 const MIN_TIMEOUT = 1000;
-/** Milliseconds for which a host's chosen IP address is cached. This matches Bun's own DNS cache. */
+/**
+ * Milliseconds for which a host's chosen IP address is cached. This matches Bun's own DNS cache.
+ */
 const ADDRESS_LIFETIME = 30_000;
 /** Milliseconds until the next address is tried as well (RFC 8305). */
 const ATTEMPT_DELAY = 250;
 const CONNECT_TIMEOUT = 10_000;
 const GETENT_NOT_FOUND = 2;
 
-/** Whether to resolve this host with getent. True on Bun on Linux, except for IP addresses and "localhost". */
+/**
+ * Whether to resolve this host with getent. True on Bun on Linux, except for IP addresses and
+ * "localhost".
+ */
 export const needsLookup = (host: string): boolean =>
   isBun && process.platform === "linux" && host !== "localhost" && !/^[\d.]*$|:/.test(host);
 
 const failure = (code: string, hostname: string): Error =>
-  Object.assign(new Error(`getaddrinfo ${code} ${hostname}`), { code, hostname, syscall: "getaddrinfo" });
+  Object.assign(new Error(`getaddrinfo ${code} ${hostname}`), {
+    code,
+    hostname,
+    syscall: "getaddrinfo",
+  });
 
 async function lookUpInRuntime(name: string): Promise<string[]> {
   const found = await process.getBuiltinModule("node:dns").promises.lookup(name, { all: true });
@@ -34,7 +46,10 @@ async function lookUpInRuntime(name: string): Promise<string[]> {
 
 let isExplaining = false;
 
-/** Repeats a failed lookup in the runtime, which reports the cause, unlike getent. At most one such lookup runs at a time. */
+/**
+ * Repeats a failed lookup in the runtime, which reports the cause, unlike getent. At most one such
+ * lookup runs at a time.
+ */
 async function explainFailure(name: string): Promise<string[]> {
   if (isExplaining) throw failure("ENOTFOUND", name);
   isExplaining = true;
@@ -44,7 +59,12 @@ async function explainFailure(name: string): Promise<string[]> {
 }
 
 async function getent(name: string): Promise<{ code: number; stdout: string }> {
-  const child = runtime.spawn(["getent", "ahosts", name], { stderr: "ignore", stdout: "pipe", env: process.env, timeout: LOOKUP_TIMEOUT });
+  const child = runtime.spawn(["getent", "ahosts", name], {
+    stderr: "ignore",
+    stdout: "pipe",
+    env: process.env,
+    timeout: LOOKUP_TIMEOUT,
+  });
   return { stdout: await new Response(child.stdout).text(), code: await child.exited };
 }
 
@@ -79,7 +99,10 @@ export const lookup: LookupFunction = (name, options, done) => {
   if (!needsLookup(name)) return process.getBuiltinModule("node:dns").lookup(name, options, done);
   addressesOf(name).then(
     (addresses) => {
-      const found = addresses.map((address) => ({ address, family: address.includes(":") ? 6 : 4 }));
+      const found = addresses.map((address) => ({
+        address,
+        family: address.includes(":") ? 6 : 4,
+      }));
       if (options.all) done(null, found);
       else done(null, found[0]!.address, found[0]!.family);
     },
@@ -92,10 +115,15 @@ async function firstToConnect(addresses: readonly string[], port: number): Promi
   if (addresses.length === 1) return addresses[0]!;
   const attempts: Promise<string>[] = [];
   for (const host of addresses) {
-    const attempt = canConnect({ host, port }, CONNECT_TIMEOUT).then((connects) => (connects ? host : Promise.reject()));
+    const attempt = canConnect({ host, port }, CONNECT_TIMEOUT).then((connects) =>
+      connects ? host : Promise.reject(),
+    );
     attempts.push(attempt);
     // The next attempt starts when this one fails or is slow.
-    const winner = await waitAtMost(Promise.race([Promise.any(attempts), attempt]), ATTEMPT_DELAY).catch(() => undefined);
+    const winner = await waitAtMost(
+      Promise.race([Promise.any(attempts), attempt]),
+      ATTEMPT_DELAY,
+    ).catch(() => undefined);
     if (winner) return winner;
   }
   return await Promise.any(attempts).catch(() => addresses[0]!);
@@ -103,8 +131,15 @@ async function firstToConnect(addresses: readonly string[], port: number): Promi
 
 const addressCache = new Map<string, Promise<string>>();
 
-/** For `fetch` and `Bun.connect`, which have no option `lookup`: calls `use` with the address to connect to. */
-export function withResolvedAddress<T>(host: string, port: number, use: (address: string) => Promise<T>): Promise<T> {
+/**
+ * For `fetch` and `Bun.connect`, which have no option `lookup`: calls `use` with the address to
+ * connect to.
+ */
+export function withResolvedAddress<T>(
+  host: string,
+  port: number,
+  use: (address: string) => Promise<T>,
+): Promise<T> {
   if (!needsLookup(host)) return use(host);
   const key = `${host}:${port}`;
   const cached = addressCache.get(key);

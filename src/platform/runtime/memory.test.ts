@@ -4,7 +4,9 @@ import { MemoryReleasePolicy } from "./memory.ts";
 const MIB = 2 ** 20;
 /** Returns the numbers of the samples at which memory is released. */
 const due = (memory: MemoryReleasePolicy, samples: number, share: number, mib: number) =>
-  Array.from({ length: samples }, (_, i) => i + 1).filter(() => memory.shouldRelease(share, mib * MIB));
+  Array.from({ length: samples }, (_, i) => i + 1).filter(() =>
+    memory.shouldRelease(share, mib * MIB),
+  );
 
 test("memory is released after ten idle seconds, and again only after the process has grown", () => {
   const memory = new MemoryReleasePolicy();

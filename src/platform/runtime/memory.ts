@@ -7,7 +7,9 @@ export const collectGarbage = (): void => runtime.gc(true);
 /** This process's PSS in bytes, or undefined if the system does not report it. */
 export function proportionalSetSize(): number | undefined {
   try {
-    return 1024 * Number(/^Pss:\s+(\d+)/m.exec(readFileSync("/proc/self/smaps_rollup", "latin1"))![1]);
+    return (
+      1024 * Number(/^Pss:\s+(\d+)/m.exec(readFileSync("/proc/self/smaps_rollup", "latin1"))![1])
+    );
   } catch {
     return undefined;
   }
@@ -20,9 +22,15 @@ const FIRST_PERIOD = 1000;
 const IDLE_SAMPLES = 2;
 /** The CPU share up to which a process is idle. It allows for lease renewals and probes. */
 const IDLE_CPU_SHARE = 0.05;
-/** The minimum RSS growth that triggers a release. A release drops JIT code, and smaller savings are not worth recompiling it. */
+/**
+ * The minimum RSS growth that triggers a release. A release drops JIT code, and smaller savings are
+ * not worth recompiling it.
+ */
 const MIN_GROWTH = 16 * MIB;
-/** No memory is released above this RSS: JIT code is then a small share, and a full garbage collection would delay etcd's heartbeats. */
+/**
+ * No memory is released above this RSS: JIT code is then a small share, and a full garbage
+ * collection would delay etcd's heartbeats.
+ */
 const MAX_RSS = 512 * MIB;
 
 /** Decides, for each sample, whether to release memory. */
@@ -35,13 +43,21 @@ export class MemoryReleasePolicy {
   shouldRelease(share: number, resident: number): boolean {
     this.#idleSamples = share <= IDLE_CPU_SHARE ? this.#idleSamples + 1 : 0;
     this.#minRss = Math.min(this.#minRss, resident);
-    if (this.#idleSamples < IDLE_SAMPLES || resident < this.#minRss + MIN_GROWTH || resident > MAX_RSS) return false;
+    if (
+      this.#idleSamples < IDLE_SAMPLES ||
+      resident < this.#minRss + MIN_GROWTH ||
+      resident > MAX_RSS
+    )
+      return false;
     [this.#idleSamples, this.#minRss] = [0, resident];
     return true;
   }
 }
 
-/** Drops JIT-compiled code when idle. The engine would keep it forever, and it is an eighth of a small cluster's memory. */
+/**
+ * Drops JIT-compiled code when idle. The engine would keep it forever, and it is an eighth of a
+ * small cluster's memory.
+ */
 export function shrinkWhenIdle(): void {
   const memory = new MemoryReleasePolicy();
   let before = process.cpuUsage();
@@ -51,7 +67,8 @@ export function shrinkWhenIdle(): void {
     const { user, system } = process.cpuUsage(before);
     before = process.cpuUsage();
     if (memory.shouldRelease((user + system) / 1000 / period, process.memoryUsage.rss())) {
-      // This API is deprecated, but no other drops compiled code. If Bun removes it, the memory stays allocated.
+      // This API is deprecated, but no other drops compiled code. If Bun removes it, the memory
+      // stays allocated.
       runtime.shrink?.();
       period = PERIOD;
     }

@@ -1,5 +1,10 @@
 // `fetch` on node:http, with Bun's extensions: Unix sockets and per-request TLS options.
-import { type ClientRequest, Agent as HttpAgent, type IncomingMessage, request as requestHttp } from "node:http";
+import {
+  type ClientRequest,
+  Agent as HttpAgent,
+  type IncomingMessage,
+  request as requestHttp,
+} from "node:http";
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import { Readable } from "node:stream";
 import { serverNameOptions } from "./deno-sockets.ts";
@@ -15,14 +20,22 @@ interface Tls {
 }
 
 /** Idle connections are closed before the 90 seconds after which API servers close them. */
-const pooling = { keepAlive: true, maxSockets: Number.POSITIVE_INFINITY, maxFreeSockets: 256, timeout: 60_000 };
+const pooling = {
+  keepAlive: true,
+  maxSockets: Number.POSITIVE_INFINITY,
+  maxFreeSockets: 256,
+  timeout: 60_000,
+};
 const agents = { "http:": new HttpAgent(pooling), "https:": new HttpsAgent(pooling) };
 /** The limit for a response's headers. A registry's redirect may exceed the default of 16 KiB. */
 const MAX_HEADER_BYTES = 2 ** 20;
 
 const withoutBody = new Set([101, 204, 205, 304]);
 
-/** Readable.toWeb is not used: on Node.js 20, it throws an uncaught error if data arrives after the reader has canceled. */
+/**
+ * Readable.toWeb is not used: on Node.js 20, it throws an uncaught error if data arrives after the
+ * reader has canceled.
+ */
 function bodyOf(message: IncomingMessage): ReadableStream<Uint8Array> {
   const chunks = message[Symbol.asyncIterator]();
   return new ReadableStream({
@@ -37,7 +50,8 @@ function bodyOf(message: IncomingMessage): ReadableStream<Uint8Array> {
 
 function responseOf(message: IncomingMessage): Response {
   const headers = new Headers();
-  for (let i = 0; i < message.rawHeaders.length; i += 2) headers.append(message.rawHeaders[i]!, message.rawHeaders[i + 1]!);
+  for (let i = 0; i < message.rawHeaders.length; i += 2)
+    headers.append(message.rawHeaders[i]!, message.rawHeaders[i + 1]!);
   const { statusCode: status = 0, statusMessage: statusText = "" } = message;
   if (withoutBody.has(status)) message.resume();
   const body = withoutBody.has(status) ? null : bodyOf(message);
@@ -66,7 +80,11 @@ export async function nodeFetch(input: string | URL, init: BunFetchRequestInit):
   // For some methods, Node would send a body without any framing header.
   const isStream = init.body instanceof ReadableStream;
   const body = isStream || !content.body ? undefined : new Uint8Array(await content.arrayBuffer());
-  const length: Record<string, string> = isStream ? { "transfer-encoding": "chunked" } : body ? { "content-length": `${body.length}` } : {};
+  const length: Record<string, string> = isStream
+    ? { "transfer-encoding": "chunked" }
+    : body
+      ? { "content-length": `${body.length}` }
+      : {};
   const options = {
     agent: agentFor(url, init.proxy),
     maxHeaderSize: MAX_HEADER_BYTES,
@@ -76,8 +94,12 @@ export async function nodeFetch(input: string | URL, init: BunFetchRequestInit):
     ...(unix ? { socketPath: unix } : {}),
   };
   const onResponse = (message: IncomingMessage) => resolve(responseOf(message));
-  // Requests that stay open have a queue of their own, so that a thousand new watches delay no other request.
-  const releaseSlot = await acquireDialSlot(`${unix ?? url.origin} ${init.timeout === false}`, init.signal);
+  // Requests that stay open have a queue of their own, so that a thousand new watches delay no
+  // other request.
+  const releaseSlot = await acquireDialSlot(
+    `${unix ?? url.origin} ${init.timeout === false}`,
+    init.signal,
+  );
   try {
     const request: ClientRequest =
       url.protocol === "https:"

@@ -1,4 +1,5 @@
-// Bun's APIs, or their emulation on Deno. Node.js runs only clients, and uses the same emulation for sockets.
+// Bun's APIs, or their emulation on Deno. Node.js runs only clients, and uses the same emulation
+// for sockets.
 import type { RuntimeApis } from "./apis.ts";
 import { denoApis } from "./deno.ts";
 import { isBun, isDeno } from "./name.ts";

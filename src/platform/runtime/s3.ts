@@ -21,7 +21,13 @@ const PART_TIMEOUT = 1_200_000;
 function unlessStalled<T>(ms: number, work: (progress: () => void) => Promise<T>): Promise<T> {
   const { promise: stalled, reject } = Promise.withResolvers<never>();
   const timer = setTimeout(
-    () => reject(Object.assign(new Error(`no response for ${ms / 1000}s`), { name: "S3Error", code: "Timeout" })),
+    () =>
+      reject(
+        Object.assign(new Error(`no response for ${ms / 1000}s`), {
+          name: "S3Error",
+          code: "Timeout",
+        }),
+      ),
     ms,
   );
   return Promise.race([work(() => timer.refresh()), stalled]).finally(() => clearTimeout(timer));
@@ -32,12 +38,16 @@ export class Bucket {
 
   constructor(bucket: string, settings: S3Settings) {
     if (!isBun) throw new Error("S3 needs Bun");
-    this.#client = new Bun.S3Client({ ...Object.fromEntries(Object.entries(settings).filter(([, value]) => value)), bucket });
+    this.#client = new Bun.S3Client({
+      ...Object.fromEntries(Object.entries(settings).filter(([, value]) => value)),
+      bucket,
+    });
   }
 
   /** Uploads an object atomically. */
   async put(key: string, content: AsyncIterable<Uint8Array>): Promise<void> {
-    // `writer()` is not used, because it stores a partial object even when it is ended with an error.
+    // `writer()` is not used, because it stores a partial object even when it is ended with an
+    // error.
     const pieces = content[Symbol.asyncIterator]();
     const body = (progress: () => void) =>
       new ReadableStream<Uint8Array>({
@@ -49,7 +59,9 @@ export class Bucket {
         },
       });
     const options = { partSize: PART_BYTES, queueSize: 1, type: "application/octet-stream" };
-    await unlessStalled(PART_TIMEOUT, (progress) => this.#client.write(key, new Response(body(progress)), options));
+    await unlessStalled(PART_TIMEOUT, (progress) =>
+      this.#client.write(key, new Response(body(progress)), options),
+    );
   }
 
   async *get(key: string): AsyncIterable<Uint8Array> {

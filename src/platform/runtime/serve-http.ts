@@ -20,12 +20,22 @@ export interface HttpServer {
   stop(): Promise<void>;
 }
 
-/** The TCP idle timeout. Bun counts a handler's running time as idle. Unix sockets have only trusted clients, and no timeout. */
+/**
+ * The TCP idle timeout. Bun counts a handler's running time as idle. Unix sockets have only trusted
+ * clients, and no timeout.
+ */
 const IDLE_SECONDS = 90;
 const MAX_BODY_BYTES = 16 * 2 ** 20;
 
-/** Answers requests until it is stopped. Throws an Error with a code, such as EADDRINUSE, where it can't listen. */
-export function serveHttp(address: HttpAddress, handler: (request: Request) => Response | Promise<Response>, tls?: HttpTls): HttpServer {
+/**
+ * Answers requests until it is stopped. Throws an Error with a code, such as EADDRINUSE, where it
+ * can't listen.
+ */
+export function serveHttp(
+  address: HttpAddress,
+  handler: (request: Request) => Response | Promise<Response>,
+  tls?: HttpTls,
+): HttpServer {
   const options = {
     fetch: handler,
     maxRequestBodySize: MAX_BODY_BYTES,

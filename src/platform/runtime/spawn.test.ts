@@ -12,7 +12,11 @@ test("a piped program reads its input, and reports its exit code", async () => {
   await child.stdin!.write(Buffer.from("one "));
   await child.stdin!.write(Buffer.from("two"));
   await child.stdin!.end();
-  expect(await Promise.all([text(child.stdout), text(child.stderr), child.exited])).toEqual(["one two", "bad\n", 3]);
+  expect(await Promise.all([text(child.stdout), text(child.stderr), child.exited])).toEqual([
+    "one two",
+    "bad\n",
+    3,
+  ]);
 });
 
 test("writing to a closed stdin rejects the write, and raises no other error", async () => {
@@ -36,7 +40,9 @@ test("a program that is missing can't be started", () => {
 
 test("a terminal has the requested size, and all of its output arrives", async () => {
   const seen: Uint8Array[] = [];
-  const child = spawnInTerminal(["sh", "-c", "read line; stty size; echo $line"], (chunk) => seen.push(chunk));
+  const child = spawnInTerminal(["sh", "-c", "read line; stty size; echo $line"], (chunk) =>
+    seen.push(chunk),
+  );
   child.resize(90, 30);
   child.write(Buffer.from("hello\n"));
   expect(await child.exited).toBe(0);
@@ -51,7 +57,11 @@ test("a detached program gets its own session", async () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-spawn-"));
   try {
     const out = openSync(join(dir, "out"), "w");
-    const child = spawnToFiles(["sh", "-c", "pwd; cut -d' ' -f6 /proc/$$/stat"], { stdout: out, cwd: "/", detached: true });
+    const child = spawnToFiles(["sh", "-c", "pwd; cut -d' ' -f6 /proc/$$/stat"], {
+      stdout: out,
+      cwd: "/",
+      detached: true,
+    });
     closeSync(out);
     expect(await child.exited).toBe(0);
     expect(readFileSync(join(dir, "out"), "utf8")).toBe(`/\n${child.pid}\n`);
@@ -61,7 +71,11 @@ test("a detached program gets its own session", async () => {
 });
 
 test("a program's descriptor 3 is a socket to us", async () => {
-  const fd = spawnWithChannel(["sh", "-c", 'echo "$NAME" >&3'], { cwd: "/", env: { PATH: process.env.PATH!, NAME: "kubun" }, stderr: 2 });
+  const fd = spawnWithChannel(["sh", "-c", 'echo "$NAME" >&3'], {
+    cwd: "/",
+    env: { PATH: process.env.PATH!, NAME: "kubun" },
+    stderr: 2,
+  });
   const socket = net.connect({ fd } as unknown as net.NetConnectOpts);
   let output = "";
   for await (const chunk of socket) output += chunk;

@@ -1,4 +1,5 @@
-// Starts interactive or long-lived child processes. To just collect a program's output, use `run` in process.ts.
+// Starts interactive or long-lived child processes. To just collect a program's output, use `run`
+// in process.ts.
 import { runtime } from "./runtime.ts";
 
 export interface Child {
@@ -22,7 +23,11 @@ export interface PipedChild extends Child {
 
 /** Starts a program with piped output. Throws ENOENT if it does not exist. */
 export function spawnPiped(argv: readonly string[], options: { stdin?: boolean } = {}): PipedChild {
-  const child = runtime.spawn([...argv], { stdin: options.stdin ? "pipe" : "ignore", stdout: "pipe", stderr: "pipe" });
+  const child = runtime.spawn([...argv], {
+    stdin: options.stdin ? "pipe" : "ignore",
+    stdout: "pipe",
+    stderr: "pipe",
+  });
   const { stdin: sink, stdout, stderr, exited } = child;
   const piped = { exited, stdout, stderr, kill: (signal: NodeJS.Signals) => child.kill(signal) };
   if (sink === undefined) return piped;
@@ -50,7 +55,10 @@ export interface TerminalChild extends Child {
 }
 
 /** Starts a program in a new pseudoterminal. `data` may retain its chunks. */
-export function spawnInTerminal(argv: readonly string[], data: (chunk: Uint8Array) => void): TerminalChild {
+export function spawnInTerminal(
+  argv: readonly string[],
+  data: (chunk: Uint8Array) => void,
+): TerminalChild {
   const { promise: drained, resolve } = Promise.withResolvers<void>();
   const child = runtime.spawn([...argv], {
     // Copy the chunk, because the terminal may reuse its buffer.
@@ -72,14 +80,24 @@ export interface FileOptions {
   stdout?: number;
   stderr?: number;
   cwd?: string;
-  /** Starts a new session, out of reach of our terminal's signals. The child does not keep this process alive. */
+  /**
+   * Starts a new session, out of reach of our terminal's signals. The child does not keep this
+   * process alive.
+   */
   detached?: boolean;
 }
 
 /** Starts a program that writes to files, which its own children may keep open. */
-export function spawnToFiles(argv: readonly string[], options: FileOptions): Child & { readonly pid: number } {
+export function spawnToFiles(
+  argv: readonly string[],
+  options: FileOptions,
+): Child & { readonly pid: number } {
   const { stdout = "ignore", stderr = "ignore", cwd, detached = false } = options;
-  const child = runtime.spawn([...argv], { stdio: ["ignore", stdout, stderr], detached, ...(cwd === undefined ? {} : { cwd }) });
+  const child = runtime.spawn([...argv], {
+    stdio: ["ignore", stdout, stderr],
+    detached,
+    ...(cwd === undefined ? {} : { cwd }),
+  });
   if (detached) child.unref();
   return { pid: child.pid, exited: child.exited, kill: (signal) => child.kill(signal) };
 }
@@ -92,11 +110,18 @@ export interface ChannelOptions {
 }
 
 /**
- * Starts a program with a socket as descriptor 3, and returns our end, which the caller owns. The child does not keep
- * this process alive.
+ * Starts a program with a socket as descriptor 3, and returns our end, which the caller owns. The
+ * child does not keep this process alive.
  */
-export function spawnWithChannel(argv: readonly string[], { cwd, env, stderr }: ChannelOptions): number {
-  const child = runtime.spawn([...argv], { stdio: ["ignore", "ignore", stderr, "socket-fd"], cwd, env });
+export function spawnWithChannel(
+  argv: readonly string[],
+  { cwd, env, stderr }: ChannelOptions,
+): number {
+  const child = runtime.spawn([...argv], {
+    stdio: ["ignore", "ignore", stderr, "socket-fd"],
+    cwd,
+    env,
+  });
   child.unref();
   return child.stdio[3] as number;
 }

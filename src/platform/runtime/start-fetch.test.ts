@@ -12,9 +12,12 @@ test("a first request without free file descriptors fails without crashing the p
       // That call used the last free descriptor.
     }
     await fetch("http://127.0.0.1:1/").catch((error) => console.log(error.code));`;
-  const child = Bun.spawn(["sh", "-c", 'ulimit -n 100; exec "$0" -e "$1"', process.execPath, program], {
-    stdout: "pipe",
-    stderr: "ignore",
-  });
+  const child = Bun.spawn(
+    ["sh", "-c", 'ulimit -n 100; exec "$0" -e "$1"', process.execPath, program],
+    {
+      stdout: "pipe",
+      stderr: "ignore",
+    },
+  );
   expect([await new Response(child.stdout).text(), await child.exited]).toEqual(["EMFILE\n", 0]);
 });

@@ -14,12 +14,17 @@ test.each([
   ["a pipe that process.stdin has opened", "process.stdin.isTTY;"],
 ])("%s is read to its end, though its writer pauses", async (_, before) => {
   const parts = [randomBytes(1 << 20), randomBytes(7)];
-  await using child = Bun.spawn([process.execPath, "-e", program(before)], { stdin: "pipe", stdout: "pipe" });
+  await using child = Bun.spawn([process.execPath, "-e", program(before)], {
+    stdin: "pipe",
+    stdout: "pipe",
+  });
   for (const part of parts) {
     await child.stdin.write(part);
     await child.stdin.flush();
     await Bun.sleep(50);
   }
   await child.stdin.end();
-  expect((await new Response(child.stdout).text()).trim()).toBe(createHash("sha256").update(Buffer.concat(parts)).digest("hex"));
+  expect((await new Response(child.stdout).text()).trim()).toBe(
+    createHash("sha256").update(Buffer.concat(parts)).digest("hex"),
+  );
 });

@@ -14,7 +14,10 @@ const readInto = (buffer: Uint8Array): Promise<number | undefined> =>
     }),
   );
 
-/** All of standard input. On a busy machine, Bun 1.4's `process.stdin` can miss the end of a pipe after it was paused. */
+/**
+ * All of standard input. On a busy machine, Bun 1.4's `process.stdin` can miss the end of a pipe
+ * after it was paused.
+ */
 export async function* standardInput(): AsyncGenerator<Uint8Array> {
   const buffer = new Uint8Array(CHUNK);
   for (;;) {

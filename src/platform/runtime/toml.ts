@@ -7,7 +7,10 @@ function errorIn(text: string): string | undefined {
   }
 }
 
-/** Bun's errors have no position, so this searches for the shortest beginning of the text that has the same error. */
+/**
+ * Bun's errors have no position, so this searches for the shortest beginning of the text that has
+ * the same error.
+ */
 function lineOf(message: string, lines: readonly string[]): number {
   let [low, high] = [1, lines.length];
   while (low < high) {
@@ -26,7 +29,9 @@ export function parseToml(text: string): Record<string, unknown> {
     const { message } = cause as Error;
     const lines = text.split("\n");
     const line = lineOf(message, lines);
-    const hint = lines[line - 1]!.includes("\u00a0") ? "; it has a no-break space (U+00A0) in place of a space" : "";
+    const hint = lines[line - 1]!.includes("\u00a0")
+      ? "; it has a no-break space (U+00A0) in place of a space"
+      : "";
     throw new Error(`line ${line}: ${message}${hint}`, { cause });
   }
 }

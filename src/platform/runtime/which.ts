@@ -20,7 +20,10 @@ export const systemDirectories = [
   "/usr/local/lib/podman",
 ];
 
-/** Appends the system directories to PATH: after `su`, and in cron jobs, PATH lacks the directories of nft, ip and runc. */
+/**
+ * Appends the system directories to PATH: after `su`, and in cron jobs, PATH lacks the directories
+ * of nft, ip and runc.
+ */
 export function extendPath(): void {
   const path = process.env.PATH?.split(":") ?? ["/usr/local/bin", "/usr/bin", "/bin"];
   process.env.PATH = [...new Set([...path, ...systemDirectories])].join(":");

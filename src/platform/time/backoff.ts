@@ -14,9 +14,14 @@ export interface BackoffOptions {
 /** The delays of client-go's reflector between failed lists and watches. */
 export const reflectorBackoff: BackoffOptions = { initial: 800, max: 30_000, jitter: 1 };
 
-/** Returns the next delay in milliseconds, given the number of retries so far. For callers that count failures themselves. */
-export const backoffDelay = ({ initial, max, factor = 2, jitter = 0 }: BackoffOptions, retries: number): number =>
-  Math.min(max, initial * factor ** retries) * (1 + jitter * Math.random());
+/**
+ * Returns the next delay in milliseconds, given the number of retries so far. For callers that
+ * count failures themselves.
+ */
+export const backoffDelay = (
+  { initial, max, factor = 2, jitter = 0 }: BackoffOptions,
+  retries: number,
+): number => Math.min(max, initial * factor ** retries) * (1 + jitter * Math.random());
 
 export class Backoff {
   readonly #options: BackoffOptions;

@@ -7,7 +7,10 @@ export interface Timer {
 export interface TimerOptions {
   /** Whether the pending timer keeps the process alive. Default true. */
   readonly ref?: boolean;
-  /** Whether something is due then, such as a CronJob, as opposed to a retry or a periodic check. A cluster that sleeps wakes for it. */
+  /**
+   * Whether something is due then, such as a CronJob, as opposed to a retry or a periodic check. A
+   * cluster that sleeps wakes for it.
+   */
   readonly isDeadline?: boolean;
 }
 
@@ -17,7 +20,10 @@ export const UNREF: TimerOptions = { ref: false };
 export interface Clock {
   /** Milliseconds since the epoch, which jump when the machine's clock is set. */
   now(): number;
-  /** Monotonic milliseconds, for measuring durations. They do not advance while the machine is suspended. */
+  /**
+   * Monotonic milliseconds, for measuring durations. They do not advance while the machine is
+   * suspended.
+   */
   elapsed(): number;
   /** Calls `fn` once, `ms` milliseconds from now at the earliest. */
   after(ms: number, fn: () => void, options?: TimerOptions): Timer;
@@ -32,7 +38,10 @@ export const realClock: Clock = {
   after(ms, fn, options) {
     let handle: ReturnType<typeof setTimeout>;
     const arm = (left: number): void => {
-      handle = left > MAX_TIMER_DELAY ? setTimeout(() => arm(left - MAX_TIMER_DELAY), MAX_TIMER_DELAY) : setTimeout(fn, Math.max(0, left));
+      handle =
+        left > MAX_TIMER_DELAY
+          ? setTimeout(() => arm(left - MAX_TIMER_DELAY), MAX_TIMER_DELAY)
+          : setTimeout(fn, Math.max(0, left));
       // A browser's timer is a number.
       if (options?.ref === false) handle.unref?.();
     };
@@ -61,7 +70,9 @@ export class SimulatedClock implements Clock {
     return this.#now;
   }
 
-  /** Steps the wall clock by `ms`, as an administrator or NTP would. Monotonic time is unaffected. */
+  /**
+   * Steps the wall clock by `ms`, as an administrator or NTP would. Monotonic time is unaffected.
+   */
   stepWallClock(ms: number): void {
     this.#wallOffset += ms;
   }
@@ -88,7 +99,9 @@ export class SimulatedClock implements Clock {
     const end = this.#now + ms;
     for (;;) {
       let first = this.#timers[0];
-      for (const t of this.#timers) if (first && (t.due < first.due || (t.due === first.due && t.sequence < first.sequence))) first = t;
+      for (const t of this.#timers)
+        if (first && (t.due < first.due || (t.due === first.due && t.sequence < first.sequence)))
+          first = t;
       if (!first || first.due > end) break;
       this.#timers.splice(this.#timers.indexOf(first), 1);
       this.#now = Math.max(this.#now, first.due);
@@ -99,10 +112,15 @@ export class SimulatedClock implements Clock {
 }
 
 /**
- * Calls `work` every `ms` milliseconds (at least 1) until the timer is canceled. If it returns a promise, no call is made
- * until that has settled, so slow work does not pile up.
+ * Calls `work` every `ms` milliseconds (at least 1) until the timer is canceled. If it returns a
+ * promise, no call is made until that has settled, so slow work does not pile up.
  */
-export function every(clock: Clock, ms: number, work: () => unknown, options?: TimerOptions): Timer {
+export function every(
+  clock: Clock,
+  ms: number,
+  work: () => unknown,
+  options?: TimerOptions,
+): Timer {
   const period = Math.max(1, ms);
   let isRunning = false;
   const tick = (): void => {
@@ -121,7 +139,12 @@ export function every(clock: Clock, ms: number, work: () => unknown, options?: T
 }
 
 /** Resolves after `ms`, or at once when the signal aborts. */
-export function wait(clock: Clock, ms: number, signal?: AbortSignal, options?: TimerOptions): Promise<void> {
+export function wait(
+  clock: Clock,
+  ms: number,
+  signal?: AbortSignal,
+  options?: TimerOptions,
+): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted) return resolve();
     const done = () => {
@@ -135,7 +158,11 @@ export function wait(clock: Clock, ms: number, signal?: AbortSignal, options?: T
 }
 
 /** Runs `work` with a signal that aborts after `ms`. */
-export async function withDeadline<T>(clock: Clock, ms: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+export async function withDeadline<T>(
+  clock: Clock,
+  ms: number,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
   const timeout = new AbortController();
   const timer = clock.after(ms, () => timeout.abort(new Error(`timed out after ${ms / 1000}s`)));
   try {

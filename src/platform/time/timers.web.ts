@@ -16,4 +16,5 @@ export const onNextTurn: typeof native.onNextTurn = (callback) => {
 
 export const nextTurn: typeof native.nextTurn = () => new Promise((resolve) => onNextTurn(resolve));
 
-export const sleep: typeof native.sleep = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
+export const sleep: typeof native.sleep = (milliseconds) =>
+  new Promise((resolve) => setTimeout(resolve, milliseconds));

@@ -1,4 +1,7 @@
-/** A rate limit of `burst` events at once, then `rate` per second. Callers pass the time, in milliseconds. */
+/**
+ * A rate limit of `burst` events at once, then `rate` per second. Callers pass the time, in
+ * milliseconds.
+ */
 export class TokenBucket {
   readonly #rate: number;
   readonly #burst: number;
@@ -30,7 +33,11 @@ export class TokenBucket {
   }
 
   #refill(now: number): void {
-    if (now > this.#refilledAt) this.#tokens = Math.min(this.#burst, this.#tokens + ((now - this.#refilledAt) / 1000) * this.#rate);
+    if (now > this.#refilledAt)
+      this.#tokens = Math.min(
+        this.#burst,
+        this.#tokens + ((now - this.#refilledAt) / 1000) * this.#rate,
+      );
     this.#refilledAt = now;
   }
 }

@@ -2,7 +2,9 @@
 import { type Clock, realClock, wait } from "./clock.ts";
 
 export interface PollOptions {
-  /** The delay between attempts, or a function that returns the next delay, such as `Backoff.next`. */
+  /**
+   * The delay between attempts, or a function that returns the next delay, such as `Backoff.next`.
+   */
   interval: number | (() => number);
   /** Checked after each attempt, so a running attempt is not interrupted. Default: no timeout. */
   timeout?: number;
@@ -12,8 +14,9 @@ export interface PollOptions {
 }
 
 /**
- * Calls `condition` at once, and again until it returns something other than `undefined` or `false`. Resolves with that
- * value, or with undefined after the timeout or an abort. Rejects if the condition throws.
+ * Calls `condition` at once, and again until it returns something other than `undefined` or
+ * `false`. Resolves with that value, or with undefined after the timeout or an abort. Rejects if
+ * the condition throws.
  */
 export async function pollUntil<T>(
   condition: () => T | false | undefined | Promise<T | false | undefined>,
@@ -29,7 +32,10 @@ export async function pollUntil<T>(
   return undefined;
 }
 
-/** Calls `attempt` until it succeeds. Rejects with its last error after the timeout or an abort, or if the error is not retriable. */
+/**
+ * Calls `attempt` until it succeeds. Rejects with its last error after the timeout or an abort, or
+ * if the error is not retriable.
+ */
 export async function retry<T>(
   attempt: () => T | Promise<T>,
   options: PollOptions & { isRetriable?: (error: unknown) => boolean },
@@ -49,24 +55,41 @@ export async function retry<T>(
 }
 
 /** Settles with `work`, or resolves with undefined after `timeout`. The work is not canceled. */
-export function waitAtMost<T>(work: T | Promise<T>, timeout: number, clock: Clock = realClock): Promise<T | undefined> {
+export function waitAtMost<T>(
+  work: T | Promise<T>,
+  timeout: number,
+  clock: Clock = realClock,
+): Promise<T | undefined> {
   const expired = Promise.withResolvers<undefined>();
   const timer = clock.after(timeout, () => expired.resolve(undefined));
   return Promise.race([work, expired.promise]).finally(() => timer.cancel());
 }
 
 /** Settles with `work`, or rejects with `error()` after `timeout`. The work is not canceled. */
-export async function withTimeout<T>(work: Promise<T>, timeout: number, error: () => Error, clock: Clock = realClock): Promise<T> {
+export async function withTimeout<T>(
+  work: Promise<T>,
+  timeout: number,
+  error: () => Error,
+  clock: Clock = realClock,
+): Promise<T> {
   const done = await waitAtMost(Promise.all([work]), timeout, clock);
   if (!done) throw error();
   return done[0];
 }
 
-/** Settles with `work`, or rejects with the signal's reason once it aborts. The work is not canceled. */
-export async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | null | undefined): Promise<T> {
+/**
+ * Settles with `work`, or rejects with the signal's reason once it aborts. The work is not
+ * canceled.
+ */
+export async function unlessAborted<T>(
+  work: Promise<T>,
+  signal: AbortSignal | null | undefined,
+): Promise<T> {
   const aborted = Promise.withResolvers<never>();
   const abort = (): void => aborted.reject(signal?.reason);
   if (signal?.aborted) abort();
   signal?.addEventListener("abort", abort, { once: true });
-  return await Promise.race([aborted.promise, work]).finally(() => signal?.removeEventListener("abort", abort));
+  return await Promise.race([aborted.promise, work]).finally(() =>
+    signal?.removeEventListener("abort", abort),
+  );
 }

@@ -6,9 +6,13 @@ import { conditionOf } from "../../console/page/model/health.ts";
 import { formatAge } from "../../console/page/model/text.ts";
 
 /** The simulation sends heartbeats only for nodes that have its annotation. */
-export const isStopped = ({ metadata }: core.Node): boolean => metadata.annotations?.[FAKE_NODE_ANNOTATION] === undefined;
+export const isStopped = ({ metadata }: core.Node): boolean =>
+  metadata.annotations?.[FAKE_NODE_ANNOTATION] === undefined;
 
-/** Returns when a NoExecute taint evicts a pod, in milliseconds since the epoch, or Infinity if the pod tolerates it forever. */
+/**
+ * Returns when a NoExecute taint evicts a pod, in milliseconds since the epoch, or Infinity if the
+ * pod tolerates it forever.
+ */
 function evictionTime({ spec }: core.Pod, taint: core.Taint): number {
   const toleration = spec.tolerations?.find((candidate) => tolerates(candidate, taint));
   const seconds = toleration ? (toleration.tolerationSeconds ?? Number.POSITIVE_INFINITY) : 0;
@@ -20,12 +24,16 @@ function evictionTime({ spec }: core.Pod, taint: core.Taint): number {
  * @param now the cluster's time, in milliseconds since the epoch
  */
 export function explainOutage(node: core.Node, pods: readonly core.Pod[], now: number): string {
-  if (conditionOf(node, "Ready")) return "Kubernetes has not noticed yet. It waits 50 seconds for a heartbeat.";
+  if (conditionOf(node, "Ready"))
+    return "Kubernetes has not noticed yet. It waits 50 seconds for a heartbeat.";
   const taint = node.spec?.taints?.find(({ effect }) => effect === "NoExecute");
-  if (!taint) return "No heartbeats. Kubernetes starts evictions one node at a time, and not at all while every node is down.";
+  if (!taint)
+    return "No heartbeats. Kubernetes starts evictions one node at a time, and not at all while every node is down.";
   const remaining = pods.filter(({ metadata }) => !metadata.deletionTimestamp);
   const nextEviction = Math.min(...remaining.map((pod) => evictionTime(pod, taint)));
-  if (Number.isFinite(nextEviction)) return `Tainted as unreachable. Its pods tolerate that for another ${formatAge(now, nextEviction)}.`;
-  if (remaining.length < pods.length) return "Its pods were evicted. They stay Terminating until the node returns.";
+  if (Number.isFinite(nextEviction))
+    return `Tainted as unreachable. Its pods tolerate that for another ${formatAge(now, nextEviction)}.`;
+  if (remaining.length < pods.length)
+    return "Its pods were evicted. They stay Terminating until the node returns.";
   return "Tainted as unreachable, so the scheduler skips it.";
 }

@@ -1,7 +1,11 @@
-// The messages between the page and the Web Worker that runs the cluster. Each call has its own MessageChannel for the replies.
+// The messages between the page and the Web Worker that runs the cluster. Each call has its own
+// MessageChannel for the replies.
 
 export interface StartOptions {
-  /** The name of the IndexedDB database that keeps the cluster. Without one, the cluster is only in memory. */
+  /**
+   * The name of the IndexedDB database that keeps the cluster. Without one, the cluster is only in
+   * memory.
+   */
   database: string | undefined;
 }
 
@@ -39,8 +43,8 @@ export interface FetchCall {
 export type Call = CommandCall | FetchCall;
 
 /**
- * Every call ends with "done" or "error". Before that, an API request gets "head" and any number of "chunk" replies. Bodies are sent in
- * chunks because not every browser can transfer a stream.
+ * Every call ends with "done" or "error". Before that, an API request gets "head" and any number of
+ * "chunk" replies. Bodies are sent in chunks because not every browser can transfer a stream.
  */
 export type Reply =
   | { type: "head"; status: number; headers: [string, string][] }
@@ -48,5 +52,8 @@ export type Reply =
   | { type: "done"; result: unknown }
   | { type: "error"; message: string };
 
-/** `clockOffset` is the number of milliseconds by which the cluster's clock is ahead of the browser's. */
+/**
+ * `clockOffset` is the number of milliseconds by which the cluster's clock is ahead of the
+ * browser's.
+ */
 export type ReplyMessage = Reply & { clockOffset: number };

@@ -37,13 +37,19 @@ const newDeployment: apps.Deployment = {
     selector: { matchLabels: labels },
     template: {
       // There is no registry, so the annotation says which tag it would lack.
-      metadata: { labels, annotations: { [simulationAnnotationKey("simulate")]: `pull-error=${MISSING_TAG}` } },
+      metadata: {
+        labels,
+        annotations: { [simulationAnnotationKey("simulate")]: `pull-error=${MISSING_TAG}` },
+      },
       spec: { containers: [{ name: NAME, image: IMAGE }] },
     },
   },
 };
 
-const newService: core.Service = { metadata: { name: NAME, labels }, spec: { selector: labels, ports: [{ port: 8080 }] } };
+const newService: core.Service = {
+  metadata: { name: NAME, labels },
+  spec: { selector: labels, ports: [{ port: 8080 }] },
+};
 
 async function rollBack(): Promise<void> {
   const deployment = await getJson<apps.Deployment>(DEPLOYMENT);
@@ -53,7 +59,8 @@ async function rollBack(): Promise<void> {
   await patch(DEPLOYMENT, previous.undoPatch);
 }
 
-const wasUpdated = ({ deployment }: State): boolean => Number(deployment?.metadata.annotations?.["deployment.kubernetes.io/revision"]) > 1;
+const wasUpdated = ({ deployment }: State): boolean =>
+  Number(deployment?.metadata.annotations?.["deployment.kubernetes.io/revision"]) > 1;
 
 const steps: readonly Step[] = [
   {
@@ -71,27 +78,36 @@ const steps: readonly Step[] = [
   {
     title: "Scale it",
     command: `kubectl scale deployment ${NAME} --replicas=${REPLICAS}`,
-    run: () => patch(`${DEPLOYMENT}/scale`, { type: "merge", body: { spec: { replicas: REPLICAS } } }),
+    run: () =>
+      patch(`${DEPLOYMENT}/scale`, { type: "merge", body: { spec: { replicas: REPLICAS } } }),
     isDone: ({ deployment }) => (deployment?.spec.replicas ?? 0) > 1,
   },
   {
     title: "Set a bad image",
     command: `kubectl set image deployment/${NAME} ${NAME}=${MISSING_IMAGE}`,
     run: () =>
-      patch(DEPLOYMENT, { type: "json", body: [{ op: "replace", path: "/spec/template/spec/containers/0/image", value: MISSING_IMAGE }] }),
+      patch(DEPLOYMENT, {
+        type: "json",
+        body: [
+          { op: "replace", path: "/spec/template/spec/containers/0/image", value: MISSING_IMAGE },
+        ],
+      }),
     isDone: wasUpdated,
   },
   {
     title: "Roll it back",
     command: `kubectl rollout undo deployment/${NAME}`,
     run: rollBack,
-    isDone: (state) => wasUpdated(state) && state.deployment?.spec.template.spec?.containers[0]?.image === IMAGE,
+    isDone: (state) =>
+      wasUpdated(state) && state.deployment?.spec.template.spec?.containers[0]?.image === IMAGE,
   },
 ];
 
 export function Basics() {
   const state: State = {
-    deployment: useWatchedList<apps.Deployment>(`${APPS}/deployments`).find(({ metadata }) => metadata.name === NAME),
+    deployment: useWatchedList<apps.Deployment>(`${APPS}/deployments`).find(
+      ({ metadata }) => metadata.name === NAME,
+    ),
     service: useWatchedList<core.Service>(SERVICES).find(({ metadata }) => metadata.name === NAME),
   };
   const suggested = steps.find(({ isDone }) => !isDone(state));

@@ -1,4 +1,5 @@
-// Features that a browser may deny, for example on plain HTTP or when the user blocks site data. The playground runs without them.
+// Features that a browser may deny, for example on plain HTTP or when the user blocks site data.
+// The playground runs without them.
 import { SharedState } from "../../console/page/client/shared.ts";
 
 export type OfflineSupport = "downloading" | "ready" | "unavailable";
@@ -17,7 +18,10 @@ export async function enableOfflineUse(): Promise<void> {
     const { installing, active } = await serviceWorker.register("service-worker.js");
     // A forced reload bypasses the service worker.
     if (active?.state === "activated") reportUnavailable();
-    installing?.addEventListener("statechange", () => installing.state === "redundant" && reportUnavailable());
+    installing?.addEventListener(
+      "statechange",
+      () => installing.state === "redundant" && reportUnavailable(),
+    );
   } catch {
     reportUnavailable();
   }
@@ -28,7 +32,10 @@ function reportUnavailable(): void {
   if (offlineSupport.value !== "ready") offlineSupport.set("unavailable");
 }
 
-/** Replaces Web Storage with maps if the browser denies it, because the console keeps its preferences there. */
+/**
+ * Replaces Web Storage with maps if the browser denies it, because the console keeps its
+ * preferences there.
+ */
 export function ensureWebStorage(): void {
   for (const name of ["localStorage", "sessionStorage"] as const) {
     try {

@@ -8,10 +8,12 @@ export class ClusterWorker {
   readonly #loadFailure = Promise.withResolvers<never>();
 
   constructor(script: URL) {
-    // A worker inherits the page's Content Security Policy only from a blob URL. Otherwise the file host would have to send a header.
+    // A worker inherits the page's Content Security Policy only from a blob URL. Otherwise the file
+    // host would have to send a header.
     const loader = new Blob([`import ${JSON.stringify(script)};`], { type: "text/javascript" });
     this.#worker = new Worker(URL.createObjectURL(loader), { type: "module", name: "cluster" });
-    this.#worker.onerror = ({ message }) => this.#loadFailure.reject(new Error(message || "its scripts could not be loaded"));
+    this.#worker.onerror = ({ message }) =>
+      this.#loadFailure.reject(new Error(message || "its scripts could not be loaded"));
   }
 
   terminate(): void {
@@ -32,7 +34,10 @@ export class ClusterWorker {
     return port1;
   }
 
-  run<Name extends keyof Commands>(name: Name, ...args: Parameters<Commands[Name]>): ReturnType<Commands[Name]> {
+  run<Name extends keyof Commands>(
+    name: Name,
+    ...args: Parameters<Commands[Name]>
+  ): ReturnType<Commands[Name]> {
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     this.#send({ type: "command", name, args }, (reply) => {
       if (reply.type === "done") resolve(reply.result);
@@ -41,7 +46,10 @@ export class ClusterWorker {
     return Promise.race([promise, this.#loadFailure.promise]) as ReturnType<Commands[Name]>;
   }
 
-  /** Sends a request to the cluster's API server. As with the global `fetch`, the body is streamed and the signal cancels it. */
+  /**
+   * Sends a request to the cluster's API server. As with the global `fetch`, the body is streamed
+   * and the signal cancels it.
+   */
   async fetch(path: string, { signal, ...init }: RequestInit): Promise<Response> {
     signal?.throwIfAborted();
     const response = Promise.withResolvers<Response>();

@@ -33,7 +33,8 @@ export function OperationButton({ operation, label, isPrimary, children }: Opera
   );
 }
 
-export const advanceMinutes = (minutes: number): Promise<void> => worker.run("advanceClock", minutes * 60_000);
+export const advanceMinutes = (minutes: number): Promise<void> =>
+  worker.run("advanceClock", minutes * 60_000);
 
 function ResetDialog({ onClose }: { onClose(): void }) {
   const dialog = useRef<HTMLDialogElement>(null);
@@ -47,7 +48,10 @@ function ResetDialog({ onClose }: { onClose(): void }) {
     <dialog ref={dialog} aria-labelledby="reset-title" onClose={onClose}>
       <form onSubmit={reset}>
         <h2 id="reset-title">Reset the playground</h2>
-        <p>This deletes all objects and unsaved edits, and starts a new cluster with the sample application.</p>
+        <p>
+          This deletes all objects and unsaved edits, and starts a new cluster with the sample
+          application.
+        </p>
         <div class="buttons">
           <button type="button" onClick={() => dialog.current!.close()}>
             Cancel
@@ -67,11 +71,16 @@ export function HeaderControls() {
   return (
     <div class="cluster-controls">
       <span>
-        <small>Cluster time</small> <time dateTime={now.toISOString()}>{now.toLocaleTimeString([], { hourCycle: "h23" })}</time>
+        <small>Cluster time</small>{" "}
+        <time dateTime={now.toISOString()}>{now.toLocaleTimeString([], { hourCycle: "h23" })}</time>
       </span>
       <OperationButton operation={() => advanceMinutes(1)}>+1 min</OperationButton>
       <OperationButton operation={() => advanceMinutes(10)}>+10 min</OperationButton>
-      <button type="button" onClick={() => setConfirmingReset(true)} disabled={useSharedState(isBusy)}>
+      <button
+        type="button"
+        onClick={() => setConfirmingReset(true)}
+        disabled={useSharedState(isBusy)}
+      >
         Reset
       </button>
       {isConfirmingReset && <ResetDialog onClose={() => setConfirmingReset(false)} />}

@@ -1,5 +1,6 @@
 /** @jsxImportSource preact */
-// The playground's own view: an introduction with the nodes and recent Events, or the YAML editor with an example.
+// The playground's own view: an introduction with the nodes and recent Events, or the YAML editor
+// with an example.
 import type * as core from "../../api/gen/core/v1.ts";
 import { useKinds } from "../../console/page/client/discover.ts";
 import { useSharedState } from "../../console/page/client/shared.ts";
@@ -41,7 +42,13 @@ function Introduction() {
     <div class="introduction">
       <div class="bar">
         <h1>Kubernetes in a browser tab</h1>
-        <Badge of={isSaved ? { label: "Saved in this browser", tone: undefined } : { label: "Not saved", tone: "busy" }} />
+        <Badge
+          of={
+            isSaved
+              ? { label: "Saved in this browser", tone: undefined }
+              : { label: "Not saved", tone: "busy" }
+          }
+        />
         <Badge of={offlineBadges[useSharedState(offlineSupport)]} />
         <div class="actions">
           {examples.map(({ kindName, title }) => (
@@ -52,14 +59,16 @@ function Introduction() {
         </div>
       </div>
       <p class="soft">
-        kubun is Kubernetes in TypeScript. Its API server, controllers and scheduler run here, with simulated nodes and containers. Nothing
-        leaves the page. To run real containers, <a href="manual/README.html">install kubun</a>, or read{" "}
+        kubun is Kubernetes in TypeScript. Its API server, controllers and scheduler run here, with
+        simulated nodes and containers. Nothing leaves the page. To run real containers,{" "}
+        <a href="manual/README.html">install kubun</a>, or read{" "}
         <a href="manual/docs/README.html">its manual</a>.
       </p>
       {storageProblem !== undefined && (
         <p class="notice">
-          This cluster ends with the page, because the browser’s storage could not be opened. It needs HTTPS and permission for site data.
-          Reset discards a saved cluster that is unreadable. <small>{storageProblem}</small>
+          This cluster ends with the page, because the browser’s storage could not be opened. It
+          needs HTTPS and permission for site data. Reset discards a saved cluster that is
+          unreadable. <small>{storageProblem}</small>
         </p>
       )}
     </div>
@@ -97,7 +106,11 @@ function Home() {
   const { query } = useRoute();
   const example = examples.find(({ kindName }) => kindName === query.get("example"));
   const kind = useKinds().find((candidate) => candidate.kind === example?.kindName);
-  return example && kind ? <CreateView key={kind.id} kind={kind} namespace="default" template={example.yaml} /> : <Dashboard />;
+  return example && kind ? (
+    <CreateView key={kind.id} kind={kind} namespace="default" template={example.yaml} />
+  ) : (
+    <Dashboard />
+  );
 }
 
 export const homeView: ExtraView = { id: HOME_ROUTE, title: "Playground", Body: Home };

@@ -14,7 +14,10 @@ export type ClusterState =
   | { phase: "failed"; message: string }
   | ({ phase: "running"; kinds: readonly Kind[] } & StartResult);
 
-/** Milliseconds to wait for the lock before the user is notified. After a reload, the previous page can hold it for a moment. */
+/**
+ * Milliseconds to wait for the lock before the user is notified. After a reload, the previous page
+ * can hold it for a moment.
+ */
 const OTHER_TAB_DELAY = 500;
 
 export const worker = new ClusterWorker(new URL(WORKER_SCRIPT, location.href));
@@ -25,8 +28,8 @@ export const isBusy = new SharedState(false);
 export const isTemporary = new URLSearchParams(location.search).has("temporary");
 
 /**
- * Resolves when no other tab uses the database, and keeps other tabs waiting until the signal aborts. The storage's own lock is not
- * enough, because a reset releases it.
+ * Resolves when no other tab uses the database, and keeps other tabs waiting until the signal
+ * aborts. The storage's own lock is not enough, because a reset releases it.
  */
 async function lockForThisTab(database: string, signal: AbortSignal): Promise<void> {
   // Where locks are missing or denied, the storage fails to open too, and the worker reports why.
@@ -60,7 +63,8 @@ async function finishStart(starting: Promise<StartResult>): Promise<void> {
 }
 
 export async function startCluster(): Promise<void> {
-  // A page that the user has left can stay in the back/forward cache, where it would keep its locks.
+  // A page that the user has left can stay in the back/forward cache, where it would keep its
+  // locks.
   const pageHidden = new AbortController();
   addEventListener("pagehide", () => {
     worker.terminate();
@@ -68,7 +72,9 @@ export async function startCluster(): Promise<void> {
   });
   window.addEventListener("pageshow", ({ persisted }) => persisted && location.reload());
   // Playgrounds in different directories of one host have separate clusters.
-  const database = isTemporary ? undefined : `kubun-playground ${new URL(".", location.href).pathname}`;
+  const database = isTemporary
+    ? undefined
+    : `kubun-playground ${new URL(".", location.href).pathname}`;
   if (database) await lockForThisTab(database, pageHidden.signal);
   await finishStart(worker.run("start", { database }));
 }

@@ -13,8 +13,10 @@ import { HeaderControls, HOME_LINK } from "./controls.tsx";
 import { homeView } from "./home.tsx";
 import { type ClusterState, clusterState, isBusy, startCluster, worker } from "./lifecycle.ts";
 
-const NEEDS_CONTAINERS = "The playground only simulates containers. To run real ones, start a cluster with kubun up.";
-const NEEDS_NETWORK = "The playground has no pod network. To get one, start a cluster with kubun up.";
+const NEEDS_CONTAINERS =
+  "The playground only simulates containers. To run real ones, start a cluster with kubun up.";
+const NEEDS_NETWORK =
+  "The playground has no pod network. To get one, start a cluster with kubun up.";
 
 const workerBackend: Backend = {
   fetch: (path, init) => worker.fetch(path, init),
@@ -25,7 +27,10 @@ const workerBackend: Backend = {
     ["portforward", NEEDS_CONTAINERS],
     ["ephemeralcontainers", NEEDS_CONTAINERS],
     ["flows", NEEDS_NETWORK],
-    ["history", "The playground does not record the history of objects. A cluster started with kubun up does."],
+    [
+      "history",
+      "The playground does not record the history of objects. A cluster started with kubun up does.",
+    ],
   ]),
 };
 
@@ -34,10 +39,14 @@ const StartScreen = ({ state }: { state: ClusterState }) => (
     <h1 class="brand">
       <Icon name="logo" /> kubun playground
     </h1>
-    {state.phase === "starting" && <p role="status">Starting a Kubernetes control plane in this tab …</p>}
+    {state.phase === "starting" && (
+      <p role="status">Starting a Kubernetes control plane in this tab …</p>
+    )}
     {state.phase === "openInOtherTab" && (
       <>
-        <p role="status">Your cluster is running in another tab. Close that tab, and the cluster continues here.</p>
+        <p role="status">
+          Your cluster is running in another tab. Close that tab, and the cluster continues here.
+        </p>
         <a class="button" href="?temporary">
           Start a temporary cluster
         </a>

@@ -13,7 +13,10 @@ import { OperationButton } from "./controls.tsx";
 import { worker } from "./lifecycle.ts";
 
 const MAX_PODS_PER_CARD = 30;
-/** Pods younger than this many milliseconds are marked, so that replacements stand out after the clock was advanced. */
+/**
+ * Pods younger than this many milliseconds are marked, so that replacements stand out after the
+ * clock was advanced.
+ */
 const RECENT_POD_AGE = 300_000;
 
 export interface NodesAndPods {
@@ -34,8 +37,14 @@ const PodList = ({ pods, now }: { pods: readonly core.Pod[]; now: number }) => (
       const { uid, namespace, name, creationTimestamp, deletionTimestamp } = pod.metadata;
       const { label, tone = "soft" } = podHealth(pod, now);
       return (
-        <li key={uid} class={now - Date.parse(creationTimestamp!) < RECENT_POD_AGE ? "recent" : undefined}>
-          <a class={deletionTimestamp ? "soft" : tone} href={linkTo("pods", namespace, name, "placement")}>
+        <li
+          key={uid}
+          class={now - Date.parse(creationTimestamp!) < RECENT_POD_AGE ? "recent" : undefined}
+        >
+          <a
+            class={deletionTimestamp ? "soft" : tone}
+            href={linkTo("pods", namespace, name, "placement")}
+          >
             <span class="pod-name" title={name}>
               {shortName(pod)}
             </span>{" "}
@@ -52,13 +61,30 @@ const PodList = ({ pods, now }: { pods: readonly core.Pod[]; now: number }) => (
   </ul>
 );
 
-function NodeCard({ node, pods, now }: { node: core.Node; pods: readonly core.Pod[]; now: number }) {
+function NodeCard({
+  node,
+  pods,
+  now,
+}: {
+  node: core.Node;
+  pods: readonly core.Pod[];
+  now: number;
+}) {
   const name = node.metadata.name!;
   const allocatableCpus = usageOf(node.status?.allocatable).cpu;
-  const requestedCpus = pods.reduce((sum, pod) => sum + (isFinished(pod) ? 0 : (podRequests(pod.spec).get("cpu") ?? 0)), 0) / 1000;
-  const [verb, command] = isStopped(node) ? (["Start", "startNode"] as const) : (["Stop", "stopNode"] as const);
+  const requestedCpus =
+    pods.reduce(
+      (sum, pod) => sum + (isFinished(pod) ? 0 : (podRequests(pod.spec).get("cpu") ?? 0)),
+      0,
+    ) / 1000;
+  const [verb, command] = isStopped(node)
+    ? (["Start", "startNode"] as const)
+    : (["Stop", "stopNode"] as const);
   return (
-    <section class={isStopped(node) ? "card node-card stopped" : "card node-card"} aria-label={name}>
+    <section
+      class={isStopped(node) ? "card node-card stopped" : "card node-card"}
+      aria-label={name}
+    >
       <div class="bar">
         <h3>
           <a href={linkTo("nodes", undefined, name)}>{name}</a>
@@ -85,12 +111,18 @@ function NodeCard({ node, pods, now }: { node: core.Node; pods: readonly core.Po
 /** Shows the pods that the scheduler has rejected, grouped by its reason. */
 function UnschedulablePods({ pods, now }: { pods: readonly core.Pod[]; now: number }) {
   // The first sentence has the reason. The rest is about preemption and devices.
-  const podsByReason = Map.groupBy(pods, (pod) => conditionOf(pod, "PodScheduled", "False")?.message?.split(". ")[0]);
+  const podsByReason = Map.groupBy(
+    pods,
+    (pod) => conditionOf(pod, "PodScheduled", "False")?.message?.split(". ")[0],
+  );
   podsByReason.delete(undefined);
   if (podsByReason.size === 0) return null;
   return (
     <Card title="Waiting for a node">
-      {[...podsByReason].map(([reason, rejected]) => [<p class="soft">{reason}</p>, <PodList pods={rejected} now={now} />])}
+      {[...podsByReason].map(([reason, rejected]) => [
+        <p class="soft">{reason}</p>,
+        <PodList pods={rejected} now={now} />,
+      ])}
     </Card>
   );
 }
@@ -107,7 +139,12 @@ export function NodeBoard({ nodes, pods }: NodesAndPods) {
       <UnschedulablePods pods={podsByNode.get(undefined) ?? []} now={now} />
       <div class="node-board">
         {nodes.toSorted(oldestFirst).map((node) => (
-          <NodeCard key={node.metadata.uid} node={node} pods={podsByNode.get(node.metadata.name) ?? []} now={now} />
+          <NodeCard
+            key={node.metadata.uid}
+            node={node}
+            pods={podsByNode.get(node.metadata.name) ?? []}
+            now={now}
+          />
         ))}
       </div>
     </>

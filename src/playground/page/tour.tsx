@@ -1,5 +1,6 @@
 /** @jsxImportSource preact */
-// Four steps that show rescheduling. The suggested step follows from the cluster's state, so it survives a reload.
+// Four steps that show rescheduling. The suggested step follows from the cluster's state, so it
+// survives a reload.
 import { patch } from "../../console/page/actions/action.ts";
 import { conditionOf } from "../../console/page/model/health.ts";
 import { isStopped } from "../model/node-outage.ts";
@@ -38,8 +39,12 @@ const steps: readonly Step[] = [
     title: `Scale web to ${SCALED_REPLICAS}`,
     effect: "Two nodes lack the CPUs, so some pods have to wait.",
     run: () =>
-      patch("/apis/apps/v1/namespaces/default/deployments/web/scale", { type: "merge", body: { spec: { replicas: SCALED_REPLICAS } } }),
-    isDone: ({ pods }) => pods.filter(({ metadata }) => metadata.labels?.app === "web").length >= SCALED_REPLICAS,
+      patch("/apis/apps/v1/namespaces/default/deployments/web/scale", {
+        type: "merge",
+        body: { spec: { replicas: SCALED_REPLICAS } },
+      }),
+    isDone: ({ pods }) =>
+      pods.filter(({ metadata }) => metadata.labels?.app === "web").length >= SCALED_REPLICAS,
   },
   {
     title: "Add a node",

@@ -6,16 +6,24 @@ import { toast } from "../../console/page/ui/open-work.ts";
 /** Milliseconds. */
 const RETRY_DELAY = 2000;
 
-/** Lists a collection and watches it until the server ends the watch. Calls `onChange` with the objects by UID. */
+/**
+ * Lists a collection and watches it until the server ends the watch. Calls `onChange` with the
+ * objects by UID.
+ */
 async function listAndWatch<T extends KubeObject>(
   path: string,
   signal: AbortSignal,
   onChange: (objects: ReadonlyMap<string, T>) => void,
 ): Promise<void> {
-  const { items, metadata } = await getJson<{ items: T[]; metadata: { resourceVersion: string } }>(path, { signal });
+  const { items, metadata } = await getJson<{ items: T[]; metadata: { resourceVersion: string } }>(
+    path,
+    { signal },
+  );
   const objects = new Map(items.map((object) => [object.metadata.uid!, object]));
   onChange(objects);
-  const response = await stream(`${path}?watch=1&resourceVersion=${metadata.resourceVersion}`, { signal });
+  const response = await stream(`${path}?watch=1&resourceVersion=${metadata.resourceVersion}`, {
+    signal,
+  });
   for await (const { type, object } of jsonLines<{ type: string; object: T }>(response)) {
     if (type === "ERROR") return;
     if (type === "DELETED") objects.delete(object.metadata.uid!);
@@ -24,7 +32,10 @@ async function listAndWatch<T extends KubeObject>(
   }
 }
 
-/** Returns the current objects of a collection such as "/api/v1/pods". The component renders at most once per animation frame. */
+/**
+ * Returns the current objects of a collection such as "/api/v1/pods". The component renders at most
+ * once per animation frame.
+ */
 export function useWatchedList<T extends KubeObject>(path: string): readonly T[] {
   const [list, setList] = useState<readonly T[]>([]);
   useLayoutEffect(() => {

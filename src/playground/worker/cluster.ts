@@ -3,12 +3,21 @@ import type { Hono } from "hono";
 import type * as core from "../../api/gen/core/v1.ts";
 import { simulationAnnotationKey } from "../../api/rules/simulated.ts";
 import { FAKE_NODE_ANNOTATION } from "../../api/rules/well-known.ts";
-import { Cluster, type ClusterStorage, createApp, indexedDbStorage, StorageInUseError } from "../../library/web.ts";
+import {
+  Cluster,
+  type ClusterStorage,
+  createApp,
+  indexedDbStorage,
+  StorageInUseError,
+} from "../../library/web.ts";
 import type { Commands, StartOptions, StartResult } from "../model/protocol.ts";
 import sampleApplication from "../samples/shop.yaml" with { type: "text" };
 
 const INITIAL_NODES = 3;
-/** Set on kube-system after the sample application was created, so that a reload does not undo the user's changes to the application. */
+/**
+ * Set on kube-system after the sample application was created, so that a reload does not undo the
+ * user's changes to the application.
+ */
 const SAMPLE_ANNOTATION = "playground.kubun.dev/sample-installed";
 
 const deleteDatabase = (name: string): Promise<unknown> =>
@@ -22,8 +31,15 @@ const deleteDatabase = (name: string): Promise<unknown> =>
 const newNode = (name: string): core.Node => ({
   metadata: {
     name,
-    labels: { "kubernetes.io/hostname": name, "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64" },
-    annotations: { [FAKE_NODE_ANNOTATION]: "fake", [simulationAnnotationKey("simulate")]: "strict" },
+    labels: {
+      "kubernetes.io/hostname": name,
+      "kubernetes.io/os": "linux",
+      "kubernetes.io/arch": "amd64",
+    },
+    annotations: {
+      [FAKE_NODE_ANNOTATION]: "fake",
+      [simulationAnnotationKey("simulate")]: "strict",
+    },
   },
   spec: {},
   status: { capacity: { cpu: "32", memory: "256Gi", pods: "110" } },
@@ -50,7 +66,10 @@ export class PlaygroundCluster implements Commands {
     return this.#startWithFallback({ discardStored: true });
   }
 
-  /** Starts the cluster in the database, or in memory if the browser denies storage or the stored cluster is unreadable. */
+  /**
+   * Starts the cluster in the database, or in memory if the browser denies storage or the stored
+   * cluster is unreadable.
+   */
   async #startWithFallback({ discardStored }: { discardStored: boolean }): Promise<StartResult> {
     const database = this.#database;
     try {
@@ -58,7 +77,8 @@ export class PlaygroundCluster implements Commands {
       await this.#startCluster(database ? indexedDbStorage(database) : undefined);
       return {};
     } catch (error) {
-      // The page has locked out other tabs, so the storage can only be held by a previous page's worker, which is about to exit.
+      // The page has locked out other tabs, so the storage can only be held by a previous page's
+      // worker, which is about to exit.
       if (error instanceof StorageInUseError) return this.#startWithFallback({ discardStored });
       await this.#startCluster(undefined);
       return { storageProblem: (error as Error).message };
@@ -66,7 +86,12 @@ export class PlaygroundCluster implements Commands {
   }
 
   async #startCluster(storage: ClusterStorage | undefined): Promise<void> {
-    this.#cluster = await Cluster.start({ nodes: INITIAL_NODES, simulated: true, strict: true, storage });
+    this.#cluster = await Cluster.start({
+      nodes: INITIAL_NODES,
+      simulated: true,
+      strict: true,
+      storage,
+    });
     // Only the page can reach this app, so it needs no token.
     this.#app = createApp(this.#cluster, { token: false });
   }
@@ -80,10 +105,15 @@ export class PlaygroundCluster implements Commands {
     const { metadata } = await namespaces.get("kube-system");
     if (metadata.annotations?.[SAMPLE_ANNOTATION]) return;
     await this.#cluster.apply(sampleApplication);
-    await namespaces.patch("kube-system", "merge", { metadata: { annotations: { [SAMPLE_ANNOTATION]: "true" } } });
+    await namespaces.patch("kube-system", "merge", {
+      metadata: { annotations: { [SAMPLE_ANNOTATION]: "true" } },
+    });
   }
 
-  /** The new node is not named simulated-N, because each start deletes such nodes beyond INITIAL_NODES. */
+  /**
+   * The new node is not named simulated-N, because each start deletes such nodes beyond
+   * INITIAL_NODES.
+   */
   async addNode(): Promise<void> {
     const nodes = this.#cluster.in("v1/Node");
     const usedNames = new Set((await nodes.list()).items.map(({ metadata }) => metadata.name));

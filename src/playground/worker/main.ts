@@ -13,7 +13,10 @@ async function streamResponse({ path, init }: FetchCall, port: MessagePort): Pro
   port.onmessage = () => controller.abort();
   const { status, headers, body } = await cluster.fetch(path, { ...init, signal });
   sendReply(port, { type: "head", status, headers: [...headers] });
-  await body?.pipeTo(new WritableStream({ write: (bytes) => sendReply(port, { type: "chunk", bytes }) }), { signal });
+  await body?.pipeTo(
+    new WritableStream({ write: (bytes) => sendReply(port, { type: "chunk", bytes }) }),
+    { signal },
+  );
 }
 
 async function handleCall(call: Call, port: MessagePort): Promise<void> {
@@ -29,4 +32,7 @@ async function handleCall(call: Call, port: MessagePort): Promise<void> {
   }
 }
 
-addEventListener("message", ({ data, ports }: MessageEvent<Call>) => void handleCall(data, ports[0]!));
+addEventListener(
+  "message",
+  ({ data, ports }: MessageEvent<Call>) => void handleCall(data, ports[0]!),
+);

@@ -1,5 +1,5 @@
-// Builds CSI requests from Kubernetes objects, and PVs from the responses (kubernetes-csi's external-provisioner,
-// -attacher and -resizer).
+// Builds CSI requests from Kubernetes objects, and PVs from the responses (kubernetes-csi's
+// external-provisioner, -attacher and -resizer).
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
@@ -16,14 +16,16 @@ import type { Parameters } from "./parameters.ts";
 
 type Capability = MessageInitShape<typeof VolumeCapabilitySchema>;
 
-const deletionSecretAnnotations = ["name", "namespace"].map((what) => `volume.kubernetes.io/provisioner-deletion-secret-${what}`) as [
-  string,
-  string,
-];
+const deletionSecretAnnotations = ["name", "namespace"].map(
+  (what) => `volume.kubernetes.io/provisioner-deletion-secret-${what}`,
+) as [string, string];
 
-export const volumeName = ({ metadata }: core.PersistentVolumeClaim): string => `pvc-${metadata.uid}`;
+export const volumeName = ({ metadata }: core.PersistentVolumeClaim): string =>
+  `pvc-${metadata.uid}`;
 
-/** Whether the PVC waits for this driver. A WaitForFirstConsumer PVC must have its selected node. */
+/**
+ * Whether the PVC waits for this driver. A WaitForFirstConsumer PVC must have its selected node.
+ */
 export function shouldProvision(
   { metadata, spec }: core.PersistentVolumeClaim,
   driver: string,
@@ -31,8 +33,15 @@ export function shouldProvision(
 ): boolean {
   const { annotations = {}, deletionTimestamp } = metadata;
   if (spec.volumeName || deletionTimestamp) return false;
-  if ((annotations[volumeAnnotations.provisioner] ?? annotations[volumeAnnotations.betaProvisioner]) !== driver) return false;
-  return storageClass?.volumeBindingMode !== "WaitForFirstConsumer" || annotations[volumeAnnotations.selectedNode] !== undefined;
+  if (
+    (annotations[volumeAnnotations.provisioner] ??
+      annotations[volumeAnnotations.betaProvisioner]) !== driver
+  )
+    return false;
+  return (
+    storageClass?.volumeBindingMode !== "WaitForFirstConsumer" ||
+    annotations[volumeAnnotations.selectedNode] !== undefined
+  );
 }
 
 const modes: Record<string, Mode> = {
@@ -50,10 +59,20 @@ export interface Access {
 }
 
 /** Returns one capability per access mode. */
-export function capabilities({ accessModes = [], volumeMode, fsType = "", mountOptions = [] }: Access): Capability[] {
+export function capabilities({
+  accessModes = [],
+  volumeMode,
+  fsType = "",
+  mountOptions = [],
+}: Access): Capability[] {
   const accessType: Capability["accessType"] =
-    volumeMode === "Block" ? { case: "block", value: {} } : { case: "mount", value: { fsType, mountFlags: [...mountOptions] } };
-  return accessModes.map((mode) => ({ accessType, accessMode: { mode: modes[mode] ?? Mode.UNKNOWN } }));
+    volumeMode === "Block"
+      ? { case: "block", value: {} }
+      : { case: "mount", value: { fsType, mountFlags: [...mountOptions] } };
+  return accessModes.map((mode) => ({
+    accessType,
+    accessMode: { mode: modes[mode] ?? Mode.UNKNOWN },
+  }));
 }
 
 export interface ProvisionOptions {
@@ -80,7 +99,12 @@ export function createRequest({
       requiredBytes: BigInt(toValue(resources?.requests?.storage ?? "0")),
       limitBytes: BigInt(toValue(resources?.limits?.storage ?? "0")),
     },
-    volumeCapabilities: capabilities({ accessModes, volumeMode, fsType: parameters.fsType, mountOptions: storageClass.mountOptions }),
+    volumeCapabilities: capabilities({
+      accessModes,
+      volumeMode,
+      fsType: parameters.fsType,
+      mountOptions: storageClass.mountOptions,
+    }),
     parameters: parameters.driverParameters,
     secrets,
     ...(at ? { accessibilityRequirements: { requisite: [at], preferred: [at] } } : {}),
@@ -88,11 +112,19 @@ export function createRequest({
 }
 
 const term = ({ segments }: Pick<Topology, "segments">): core.NodeSelectorTerm => ({
-  matchExpressions: Object.entries(segments).map(([key, value]) => ({ key, operator: "In", values: [value] })),
+  matchExpressions: Object.entries(segments).map(([key, value]) => ({
+    key,
+    operator: "In",
+    values: [value],
+  })),
 });
 
 /** Builds the PV for a created volume. */
-export function volumeFor(driver: string, { claim, storageClass, parameters }: ProvisionOptions, created: Volume): core.PersistentVolume {
+export function volumeFor(
+  driver: string,
+  { claim, storageClass, parameters }: ProvisionOptions,
+  created: Volume,
+): core.PersistentVolume {
   const { namespace, name, uid, resourceVersion } = claim.metadata;
   const { secrets, fsType } = parameters;
   const requested = claim.spec.resources?.requests?.storage ?? "0";
@@ -103,15 +135,28 @@ export function volumeFor(driver: string, { claim, storageClass, parameters }: P
       annotations: {
         [volumeAnnotations.provisionedBy]: driver,
         ...(secrets.provisioner
-          ? { [deletionSecretAnnotations[0]]: secrets.provisioner.name, [deletionSecretAnnotations[1]]: secrets.provisioner.namespace }
+          ? {
+              [deletionSecretAnnotations[0]]: secrets.provisioner.name,
+              [deletionSecretAnnotations[1]]: secrets.provisioner.namespace,
+            }
           : {}),
       },
     },
     spec: {
       // A capacity of 0 means unknown, so assume the requested size.
-      capacity: { storage: created.capacityBytes > 0n ? fromValue(created.capacityBytes, "BinarySI") : requested },
+      capacity: {
+        storage:
+          created.capacityBytes > 0n ? fromValue(created.capacityBytes, "BinarySI") : requested,
+      },
       accessModes: claim.spec.accessModes,
-      claimRef: { apiVersion: "v1", kind: "PersistentVolumeClaim", namespace, name, uid, resourceVersion },
+      claimRef: {
+        apiVersion: "v1",
+        kind: "PersistentVolumeClaim",
+        namespace,
+        name,
+        uid,
+        resourceVersion,
+      },
       persistentVolumeReclaimPolicy: storageClass.reclaimPolicy ?? "Delete",
       storageClassName: storageClassOf(claim),
       volumeMode: claim.spec.volumeMode ?? "Filesystem",
@@ -120,27 +165,40 @@ export function volumeFor(driver: string, { claim, storageClass, parameters }: P
         driver,
         volumeHandle: created.volumeId,
         ...(isBlock || !fsType ? {} : { fsType }),
-        ...(Object.keys(created.volumeContext).length > 0 ? { volumeAttributes: created.volumeContext } : {}),
-        ...(secrets["controller-publish"] ? { controllerPublishSecretRef: secrets["controller-publish"] } : {}),
+        ...(Object.keys(created.volumeContext).length > 0
+          ? { volumeAttributes: created.volumeContext }
+          : {}),
+        ...(secrets["controller-publish"]
+          ? { controllerPublishSecretRef: secrets["controller-publish"] }
+          : {}),
         ...(secrets["node-stage"] ? { nodeStageSecretRef: secrets["node-stage"] } : {}),
         ...(secrets["node-publish"] ? { nodePublishSecretRef: secrets["node-publish"] } : {}),
-        ...(secrets["controller-expand"] ? { controllerExpandSecretRef: secrets["controller-expand"] } : {}),
+        ...(secrets["controller-expand"]
+          ? { controllerExpandSecretRef: secrets["controller-expand"] }
+          : {}),
         ...(secrets["node-expand"] ? { nodeExpandSecretRef: secrets["node-expand"] } : {}),
       },
       ...(created.accessibleTopology.length > 0
-        ? { nodeAffinity: { required: { nodeSelectorTerms: created.accessibleTopology.map(term) } } }
+        ? {
+            nodeAffinity: { required: { nodeSelectorTerms: created.accessibleTopology.map(term) } },
+          }
         : {}),
     },
   };
 }
 
-export const shouldDelete = ({ metadata, spec, status }: core.PersistentVolume, driver: string): boolean =>
+export const shouldDelete = (
+  { metadata, spec, status }: core.PersistentVolume,
+  driver: string,
+): boolean =>
   metadata.annotations?.[volumeAnnotations.provisionedBy] === driver &&
   status?.phase === "Released" &&
   spec.persistentVolumeReclaimPolicy === "Delete";
 
 /** The Secret for DeleteVolume. */
-export function deletionSecret({ metadata }: core.PersistentVolume): core.SecretReference | undefined {
+export function deletionSecret({
+  metadata,
+}: core.PersistentVolume): core.SecretReference | undefined {
   const [name, namespace] = deletionSecretAnnotations.map((key) => metadata.annotations?.[key]);
   return name && namespace ? { name, namespace } : undefined;
 }
@@ -148,8 +206,12 @@ export function deletionSecret({ metadata }: core.PersistentVolume): core.Secret
 /** The requested size of a bound PVC, if it exceeds the capacity in its status. */
 export function expandedSize({ spec, status }: core.PersistentVolumeClaim): string | undefined {
   const requested = spec.resources?.requests?.storage ?? "0";
-  return status?.phase === "Bound" && compareQuantity(requested, status.capacity?.storage ?? "0") > 0 ? requested : undefined;
+  return status?.phase === "Bound" &&
+    compareQuantity(requested, status.capacity?.storage ?? "0") > 0
+    ? requested
+    : undefined;
 }
 
 /** Keeps a VolumeAttachment until the driver has detached the volume. */
-export const finalizer = (driver: string): string => `external-attacher/${driver.replace(/[^\w-]/g, "-")}`;
+export const finalizer = (driver: string): string =>
+  `external-attacher/${driver.replace(/[^\w-]/g, "-")}`;

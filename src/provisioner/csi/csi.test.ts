@@ -26,7 +26,10 @@ import { parametersOf } from "./parameters.ts";
 const variable = (name: string) => `\${${name}}`;
 const api = new MemoryApi();
 const dir = mkdtempSync(join(tmpdir(), "kubun-csi-"));
-const controllers = ["persistentvolume-binder-controller", "persistentvolume-attach-detach-controller"];
+const controllers = [
+  "persistentvolume-binder-controller",
+  "persistentvolume-attach-detach-controller",
+];
 const manager = new ControllerManager({ transport: api, controllers });
 const claims = resource(api, persistentVolumeClaims, "default");
 let driver: TestCsiDriver;
@@ -45,7 +48,10 @@ beforeAll(async () => {
     metadata: { name: "one" },
     spec: { drivers: [{ name: driver.name, nodeID: "node-id", topologyKeys: [] }] },
   });
-  await api.create({ ...secrets, namespace: "default" }, { metadata: { name: "data" }, data: { key: "dmFsdWU=" } });
+  await api.create(
+    { ...secrets, namespace: "default" },
+    { metadata: { name: "data" }, data: { key: "dmFsdWU=" } },
+  );
   await api.create(storageClasses, {
     metadata: { name: "disk" },
     provisioner: driver.name,
@@ -95,7 +101,11 @@ test("the driver provisions, attaches, expands, detaches and deletes a PVC's vol
     { ...pods, namespace: "default" },
     {
       metadata: { name: "p" },
-      spec: { nodeName: "one", containers: [{ name: "c" }], volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }] },
+      spec: {
+        nodeName: "one",
+        containers: [{ name: "c" }],
+        volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }],
+      },
     },
   );
   const attachments = async () => (await resource(api, volumeAttachments).list()).items;
@@ -134,19 +144,32 @@ test("a driver's error is reported in an event on the PVC, and retried", async (
   };
   await claims.create({ metadata: { name: "late", namespace: "default" }, spec });
   await until("a bound claim", async () => (await claims.get("late")).status?.phase === "Bound");
-  const text = 'failed to provision volume with StorageClass "disk": rpc error: code = Internal desc = the shelf is full';
-  await until("the event", async () => (await resource(api, coreEvents).list()).items.some((e) => e.message === text));
+  const text =
+    'failed to provision volume with StorageClass "disk": rpc error: code = Internal desc = the shelf is full';
+  await until("the event", async () =>
+    (await resource(api, coreEvents).list()).items.some((e) => e.message === text),
+  );
 });
 
 describe("invalid StorageClass parameters are rejected", () => {
   const claim = { metadata: { name: "c", namespace: "n" }, spec: {} };
   const cases: [parameters: Record<string, string>, message: string][] = [
-    [{ "csi.storage.k8s.io/colour": "red" }, 'found unknown parameter key "csi.storage.k8s.io/colour"'],
-    [{ "csi.storage.k8s.io/node-publish-secret-name": "s" }, "either name and namespace for node-publish secrets specified"],
     [
-      { "csi.storage.k8s.io/provisioner-secret-name": variable("pod.name"), "csi.storage.k8s.io/provisioner-secret-namespace": "n" },
+      { "csi.storage.k8s.io/colour": "red" },
+      'found unknown parameter key "csi.storage.k8s.io/colour"',
+    ],
+    [
+      { "csi.storage.k8s.io/node-publish-secret-name": "s" },
+      "either name and namespace for node-publish secrets specified",
+    ],
+    [
+      {
+        "csi.storage.k8s.io/provisioner-secret-name": variable("pod.name"),
+        "csi.storage.k8s.io/provisioner-secret-namespace": "n",
+      },
       'invalid tokens: ["pod.name"]',
     ],
   ];
-  for (const [parameters, message] of cases) test(message, () => expect(() => parametersOf(parameters, claim, "v")).toThrow(message));
+  for (const [parameters, message] of cases)
+    test(message, () => expect(() => parametersOf(parameters, claim, "v")).toThrow(message));
 });

@@ -1,5 +1,5 @@
-// The CSI controller: provisions, deletes, attaches and expands volumes through a driver's socket. It replaces the
-// usual sidecar containers. core.ts builds the requests.
+// The CSI controller: provisions, deletes, attaches and expands volumes through a driver's socket.
+// It replaces the usual sidecar containers. core.ts builds the requests.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
 import { fromValue, toValue } from "../../api/quantity.ts";
@@ -55,7 +55,9 @@ const TIMEOUT = 120_000;
 const RETRY_DELAY = 1000;
 
 const message = (error: unknown) =>
-  error instanceof RpcError ? `rpc error: code = ${Code[error.code]} desc = ${error.message}` : String((error as Error).message ?? error);
+  error instanceof RpcError
+    ? `rpc error: code = ${Code[error.code]} desc = ${error.message}`
+    : String((error as Error).message ?? error);
 
 const ignoreMissing = (error: unknown): undefined => {
   if (!isNotFound(error)) throw error;
@@ -96,17 +98,23 @@ export class CsiController implements Component {
     return this.#notReadyReason ?? this.#informers.trouble;
   }
 
-  /** Does not wait for the CSI driver or the API server, because either may start after this controller. */
+  /**
+   * Does not wait for the CSI driver or the API server, because either may start after this
+   * controller.
+   */
   async start(): Promise<void> {
     const watch = (kind: string, of: Informer<never>) => {
-      const add = (object: Parameters<typeof keyOf>[0]) => this.#queue.add(`${kind} ${keyOf(object)}`);
+      const add = (object: Parameters<typeof keyOf>[0]) =>
+        this.#queue.add(`${kind} ${keyOf(object)}`);
       of.on({ add, update: (_, after) => add(after) });
     };
     watch("claim", this.#claims as never);
     watch("volume", this.#volumes as never);
     watch("attachment", this.#attachments as never);
     this.#informers.start();
-    void Promise.all([this.#probeDriver(), this.#informers.synced()]).then(() => this.#stop.signal.aborted || this.#queue.start());
+    void Promise.all([this.#probeDriver(), this.#informers.synced()]).then(
+      () => this.#stop.signal.aborted || this.#queue.start(),
+    );
   }
 
   async stop(): Promise<void> {
@@ -125,12 +133,19 @@ export class CsiController implements Component {
           this.#controller.controllerGetCapabilities({}, { timeout: TIMEOUT }),
         ]);
         this.#driver = info.name;
-        this.#capabilities = new Set(supported.map((c) => (c.type.case === "rpc" ? c.type.value.type : RpcCapability.UNKNOWN)));
+        this.#capabilities = new Set(
+          supported.map((c) => (c.type.case === "rpc" ? c.type.value.type : RpcCapability.UNKNOWN)),
+        );
         this.#hasTopology = plugin.capabilities.some(
-          ({ type }) => type.case === "service" && type.value.type === ServiceType.VOLUME_ACCESSIBILITY_CONSTRAINTS,
+          ({ type }) =>
+            type.case === "service" &&
+            type.value.type === ServiceType.VOLUME_ACCESSIBILITY_CONSTRAINTS,
         );
         this.#notReadyReason = undefined;
-        this.#log.info("Connected to CSI driver", { driver: info.name, version: info.vendorVersion });
+        this.#log.info("Connected to CSI driver", {
+          driver: info.name,
+          version: info.vendorVersion,
+        });
         return;
       } catch (error) {
         this.#notReadyReason = `the CSI driver at ${this.#options.endpoint} is not responding: ${message(error)}`;
@@ -151,18 +166,33 @@ export class CsiController implements Component {
       const claim = this.#claims.lister.get(name);
       if (!claim) return;
       if (claim.spec.volumeName) await this.#expand(claim);
-      else if (this.#capabilities.has(RpcCapability.CREATE_DELETE_VOLUME)) await this.#provision(claim);
+      else if (this.#capabilities.has(RpcCapability.CREATE_DELETE_VOLUME))
+        await this.#provision(claim);
     }
   }
 
-  #recordEvent(claim: core.PersistentVolumeClaim, type: EventType, reason: string, text: string): void {
+  #recordEvent(
+    claim: core.PersistentVolumeClaim,
+    type: EventType,
+    reason: string,
+    text: string,
+  ): void {
     this.#events.event(referenceTo(claim, persistentVolumeClaims), type, reason, text);
   }
 
   async #secret(ref: core.SecretReference | undefined): Promise<Record<string, string>> {
     if (!ref?.name) return {};
-    const { data = {} } = await this.#options.transport.get<core.Secret>({ ...secrets, namespace: ref.namespace, name: ref.name });
-    return Object.fromEntries(Object.entries(data).map(([key, value]) => [key, Buffer.from(value, "base64").toString("utf8")]));
+    const { data = {} } = await this.#options.transport.get<core.Secret>({
+      ...secrets,
+      namespace: ref.namespace,
+      name: ref.name,
+    });
+    return Object.fromEntries(
+      Object.entries(data).map(([key, value]) => [
+        key,
+        Buffer.from(value, "base64").toString("utf8"),
+      ]),
+    );
   }
 
   /** The node's values for the driver's topology keys. */
@@ -179,7 +209,10 @@ export class CsiController implements Component {
     const { transport } = this.#options;
     if (!shouldProvision(claim, this.#driver)) return;
     const className = storageClassOf(claim);
-    const storageClass = await transport.get<storage.StorageClass>({ ...storageClasses, name: className });
+    const storageClass = await transport.get<storage.StorageClass>({
+      ...storageClasses,
+      name: className,
+    });
     if (!shouldProvision(claim, this.#driver, storageClass)) return;
     const node = claim.metadata.annotations?.[volumeAnnotations.selectedNode];
     this.#recordEvent(
@@ -190,8 +223,10 @@ export class CsiController implements Component {
     );
     try {
       if (claim.spec.selector) throw new Error("claim Selector is not supported");
-      if (claim.spec.dataSource || claim.spec.dataSourceRef) throw new Error("data sources are not supported");
-      if (claim.spec.volumeAttributesClassName) throw new Error("a VolumeAttributesClass needs the driver's own provisioner and resizer");
+      if (claim.spec.dataSource || claim.spec.dataSourceRef)
+        throw new Error("data sources are not supported");
+      if (claim.spec.volumeAttributesClassName)
+        throw new Error("a VolumeAttributesClass needs the driver's own provisioner and resizer");
       const parameters = parametersOf(storageClass.parameters ?? {}, claim, volumeName(claim));
       const options: ProvisionOptions = {
         claim,
@@ -200,34 +235,61 @@ export class CsiController implements Component {
         secrets: await this.#secret(parameters.secrets.provisioner),
         ...(this.#hasTopology && node ? { topology: await this.#topologyOf(node) } : {}),
       };
-      const { volume } = await this.#controller.createVolume(createRequest(options), { timeout: TIMEOUT });
-      if (!volume?.volumeId) throw new Error("the CSI driver returned no volume");
-      await transport.create(persistentVolumes, volumeFor(this.#driver, options, volume)).catch((error: unknown) => {
-        if (!isAlreadyExists(error)) throw error;
+      const { volume } = await this.#controller.createVolume(createRequest(options), {
+        timeout: TIMEOUT,
       });
+      if (!volume?.volumeId) throw new Error("the CSI driver returned no volume");
+      await transport
+        .create(persistentVolumes, volumeFor(this.#driver, options, volume))
+        .catch((error: unknown) => {
+          if (!isAlreadyExists(error)) throw error;
+        });
     } catch (error) {
       const text = `failed to provision volume with StorageClass ${JSON.stringify(className)}: ${message(error)}`;
       this.#recordEvent(claim, "Warning", "ProvisioningFailed", text);
       throw error;
     }
-    this.#recordEvent(claim, "Normal", "ProvisioningSucceeded", `Successfully provisioned volume ${volumeName(claim)}`);
+    this.#recordEvent(
+      claim,
+      "Normal",
+      "ProvisioningSucceeded",
+      `Successfully provisioned volume ${volumeName(claim)}`,
+    );
   }
 
   async #delete(volume: core.PersistentVolume): Promise<void> {
     const { transport } = this.#options;
     const name = volume.metadata.name!;
-    const live = await transport.get<core.PersistentVolume>({ ...persistentVolumes, name }).catch(ignoreMissing);
-    if (!live || live.metadata.uid !== volume.metadata.uid || !shouldDelete(live, this.#driver)) return;
-    const attachment = this.#attachments.lister.list().find((a) => a.spec.source.persistentVolumeName === name);
-    if (attachment) throw new Error(`persistentvolume ${name} is still attached to node ${attachment.spec.nodeName}`);
+    const live = await transport
+      .get<core.PersistentVolume>({ ...persistentVolumes, name })
+      .catch(ignoreMissing);
+    if (!live || live.metadata.uid !== volume.metadata.uid || !shouldDelete(live, this.#driver))
+      return;
+    const attachment = this.#attachments.lister
+      .list()
+      .find((a) => a.spec.source.persistentVolumeName === name);
+    if (attachment)
+      throw new Error(
+        `persistentvolume ${name} is still attached to node ${attachment.spec.nodeName}`,
+      );
     try {
-      const request = { volumeId: live.spec.csi!.volumeHandle, secrets: await this.#secret(deletionSecret(live)) };
+      const request = {
+        volumeId: live.spec.csi!.volumeHandle,
+        secrets: await this.#secret(deletionSecret(live)),
+      };
       await this.#controller.deleteVolume(request, { timeout: TIMEOUT });
     } catch (error) {
-      this.#events.event(referenceTo(live, persistentVolumes), "Warning", "VolumeFailedDelete", message(error));
+      this.#events.event(
+        referenceTo(live, persistentVolumes),
+        "Warning",
+        "VolumeFailedDelete",
+        message(error),
+      );
       throw error;
     }
-    await transport.delete({ ...persistentVolumes, name }, { preconditions: { uid: live.metadata.uid } }).catch(ignoreMissing);
+    await transport
+      .delete({ ...persistentVolumes, name }, { preconditions: { uid: live.metadata.uid } })
+      .catch(ignoreMissing);
   }
 
   async #attach(cached: storage.VolumeAttachment): Promise<void> {
@@ -242,13 +304,20 @@ export class CsiController implements Component {
     const isDeleting = metadata.deletionTimestamp !== undefined;
     if (isDeleting ? !hasFinalizer : status?.attached) return;
     const patchStatus = (change: Partial<storage.VolumeAttachmentStatus>) =>
-      transport.patch({ ...target, subresource: "status" }, "merge", { status: { attached: status?.attached ?? false, ...change } });
+      transport.patch({ ...target, subresource: "status" }, "merge", {
+        status: { attached: status?.attached ?? false, ...change },
+      });
     const setFinalizers = (finalizers: string[]) =>
-      transport.patch(target, "merge", { metadata: { finalizers, resourceVersion: metadata.resourceVersion } });
+      transport.patch(target, "merge", {
+        metadata: { finalizers, resourceVersion: metadata.resourceVersion },
+      });
     const errorField = isDeleting ? "detachError" : "attachError";
     try {
       const volume = await transport
-        .get<core.PersistentVolume>({ ...persistentVolumes, name: spec.source.persistentVolumeName! })
+        .get<core.PersistentVolume>({
+          ...persistentVolumes,
+          name: spec.source.persistentVolumeName!,
+        })
         .catch((error: unknown) => (isDeleting ? ignoreMissing(error) : Promise.reject(error)));
       // Without the PV, the volume handle to detach is unknown.
       if (!volume) return void (await setFinalizers(otherFinalizers));
@@ -257,28 +326,51 @@ export class CsiController implements Component {
         ? await this.#publishOrUnpublish(volume, spec.nodeName, isDeleting)
         : {};
       if (isDeleting) await setFinalizers(otherFinalizers);
-      else await patchStatus({ attached: true, attachmentMetadata: context, attachError: null as never });
+      else
+        await patchStatus({
+          attached: true,
+          attachmentMetadata: context,
+          attachError: null as never,
+        });
     } catch (error) {
       const errorCode = error instanceof RpcError ? error.code : null;
-      await patchStatus({ [errorField]: { message: message(error), errorCode, time: timestamp(Date.now()) } }).catch(ignoreMissing);
+      await patchStatus({
+        [errorField]: { message: message(error), errorCode, time: timestamp(Date.now()) },
+      }).catch(ignoreMissing);
       throw error;
     }
   }
 
   /** Calls ControllerPublishVolume or ControllerUnpublishVolume. Returns the publish context. */
-  async #publishOrUnpublish({ spec }: core.PersistentVolume, node: string, detach: boolean): Promise<Record<string, string>> {
+  async #publishOrUnpublish(
+    { spec }: core.PersistentVolume,
+    node: string,
+    detach: boolean,
+  ): Promise<Record<string, string>> {
     const csi = spec.csi!;
-    const { spec: csiNodeSpec } = await this.#options.transport.get<storage.CSINode>({ ...csiNodes, name: node });
+    const { spec: csiNodeSpec } = await this.#options.transport.get<storage.CSINode>({
+      ...csiNodes,
+      name: node,
+    });
     const nodeId = csiNodeSpec.drivers?.find((d) => d.name === this.#driver)?.nodeID;
     if (!nodeId) throw new Error(`CSINode ${node} does not contain driver ${this.#driver}`);
-    const request = { volumeId: csi.volumeHandle, nodeId, secrets: await this.#secret(csi.controllerPublishSecretRef) };
+    const request = {
+      volumeId: csi.volumeHandle,
+      nodeId,
+      secrets: await this.#secret(csi.controllerPublishSecretRef),
+    };
     if (detach) {
       await this.#controller.controllerUnpublishVolume(request, { timeout: TIMEOUT });
       return {};
     }
     const access = { ...spec, fsType: csi.fsType };
     const { publishContext } = await this.#controller.controllerPublishVolume(
-      { ...request, volumeCapability: capabilities(access)[0], readonly: csi.readOnly ?? false, volumeContext: csi.volumeAttributes ?? {} },
+      {
+        ...request,
+        volumeCapability: capabilities(access)[0],
+        readonly: csi.readOnly ?? false,
+        volumeContext: csi.volumeAttributes ?? {},
+      },
       { timeout: TIMEOUT },
     );
     return publishContext;
@@ -299,8 +391,18 @@ export class CsiController implements Component {
     const csi = volume.spec.csi!;
     // The kubelet completes the expansion on the node.
     if (toValue(volume.spec.capacity?.storage ?? "0") >= toValue(requested)) return;
-    this.#recordEvent(claim, "Normal", "Resizing", `External resizer is resizing volume ${volume.metadata.name}`);
-    const target = { ...persistentVolumeClaims, namespace: claim.metadata.namespace, name: claim.metadata.name!, subresource: "status" };
+    this.#recordEvent(
+      claim,
+      "Normal",
+      "Resizing",
+      `External resizer is resizing volume ${volume.metadata.name}`,
+    );
+    const target = {
+      ...persistentVolumeClaims,
+      namespace: claim.metadata.namespace,
+      name: claim.metadata.name!,
+      subresource: "status",
+    };
     try {
       const response = await this.#controller.controllerExpandVolume(
         {
@@ -313,18 +415,34 @@ export class CsiController implements Component {
       );
       const size = fromValue(response.capacityBytes || BigInt(toValue(requested)), "BinarySI");
       if (response.nodeExpansionRequired) {
-        const condition = { type: "FileSystemResizePending", status: "True", lastTransitionTime: timestamp(Date.now()) };
+        const condition = {
+          type: "FileSystemResizePending",
+          status: "True",
+          lastTransitionTime: timestamp(Date.now()),
+        };
         const others = (claim.status?.conditions ?? []).filter((c) => c.type !== condition.type);
         await transport.patch(target, "merge", { status: { conditions: [...others, condition] } });
       }
       // Update the PV last, because that triggers the kubelet's expansion.
-      await transport.patch({ ...persistentVolumes, name: volume.metadata.name! }, "merge", { spec: { capacity: { storage: size } } });
+      await transport.patch({ ...persistentVolumes, name: volume.metadata.name! }, "merge", {
+        spec: { capacity: { storage: size } },
+      });
       if (response.nodeExpansionRequired)
-        return this.#recordEvent(claim, "Normal", "FileSystemResizeRequired", "Require file system resize of volume on node");
+        return this.#recordEvent(
+          claim,
+          "Normal",
+          "FileSystemResizeRequired",
+          "Require file system resize of volume on node",
+        );
       await transport.patch(target, "merge", { status: { capacity: { storage: size } } });
       this.#recordEvent(claim, "Normal", "VolumeResizeSuccessful", "Resize volume succeeded");
     } catch (error) {
-      this.#recordEvent(claim, "Warning", "VolumeResizeFailed", `resize volume ${volume.metadata.name} failed: ${message(error)}`);
+      this.#recordEvent(
+        claim,
+        "Warning",
+        "VolumeResizeFailed",
+        `resize volume ${volume.metadata.name} failed: ${message(error)}`,
+      );
       throw error;
     }
   }

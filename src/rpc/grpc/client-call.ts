@@ -10,7 +10,13 @@ import { type CallOptions, Code, RpcError } from "../model/types.ts";
 import type { Channel, PendingCall } from "../transport/channel.ts";
 import { compress, decompress, ENCODINGS } from "./compression.ts";
 import { Deframer, type FrameListener, tooLargeToSend } from "./framing.ts";
-import { codeOfHttpStatus, DEFAULT_MAX_MESSAGE, errorOfFailure, errorOfTrailers, formatTimeout } from "./protocol.ts";
+import {
+  codeOfHttpStatus,
+  DEFAULT_MAX_MESSAGE,
+  errorOfFailure,
+  errorOfTrailers,
+  formatTimeout,
+} from "./protocol.ts";
 
 export interface ResponseListener<T = Message> {
   message(message: T, cost: number): void;
@@ -35,13 +41,22 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
   #encoding: string | undefined;
   #done = false;
   #retried = false;
-  /** Requests queued before the stream opened. If the request stream is already complete, they are kept for a transparent retry. */
+  /**
+   * Requests queued before the stream opened. If the request stream is already complete, they are
+   * kept for a transparent retry.
+   */
   #requests: Uint8Array[] = [];
   #requestsEnded = false;
   #drained: (() => void) | undefined;
 
   /** @param decode decodes a response, and may retain the bytes */
-  constructor(channel: Channel, method: DescMethod, options: CallOptions, listener: ResponseListener<T>, decode: (bytes: Uint8Array) => T) {
+  constructor(
+    channel: Channel,
+    method: DescMethod,
+    options: CallOptions,
+    listener: ResponseListener<T>,
+    decode: (bytes: Uint8Array) => T,
+  ) {
     this.#channel = channel;
     this.#method = method;
     this.#options = options;
@@ -50,7 +65,8 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
     this.waitForReady = options.waitForReady === true;
     this.#maxSize = channel.options.maxReceiveSize ?? DEFAULT_MAX_MESSAGE;
     this.#deframer = new Deframer(this.#maxSize, this);
-    this.#deadline = options.timeout === undefined ? undefined : channel.clock.elapsed() + options.timeout;
+    this.#deadline =
+      options.timeout === undefined ? undefined : channel.clock.elapsed() + options.timeout;
   }
 
   start(): void {
@@ -62,7 +78,8 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
       signal.addEventListener("abort", this.#abort, { once: true });
     }
     if (timeout !== undefined) {
-      const expire = () => this.cancel(new RpcError(Code.DeadlineExceeded, "context deadline exceeded"));
+      const expire = () =>
+        this.cancel(new RpcError(Code.DeadlineExceeded, "context deadline exceeded"));
       this.#timer = this.#channel.clock.after(timeout, expire);
     }
     this.#channel.start(this);
@@ -79,7 +96,10 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
   /** Sends a request, which may be encoded already. Returns a promise under backpressure. */
   send(request: Message | Uint8Array): Promise<void> | undefined {
     if (this.#done) return undefined;
-    const bytes = request instanceof Uint8Array ? request : toBinary(this.#method.input, create(this.#method.input, request));
+    const bytes =
+      request instanceof Uint8Array
+        ? request
+        : toBinary(this.#method.input, create(this.#method.input, request));
     const { maxSendSize = Number.POSITIVE_INFINITY } = this.#channel.options;
     if (bytes.length > maxSendSize) {
       this.cancel(tooLargeToSend(bytes.length, maxSendSize));
@@ -141,11 +161,28 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
 
   #fields(): string[] {
     const { options, authority } = this.#channel;
-    const fields = [":method", "POST", ":scheme", options.tls ? "https" : "http", ":path", methodPath(this.#method)];
-    fields.push(":authority", authority, "content-type", "application/grpc", "te", "trailers", "user-agent", "grpc-kubun/0.1");
+    const fields = [
+      ":method",
+      "POST",
+      ":scheme",
+      options.tls ? "https" : "http",
+      ":path",
+      methodPath(this.#method),
+    ];
+    fields.push(
+      ":authority",
+      authority,
+      "content-type",
+      "application/grpc",
+      "te",
+      "trailers",
+      "user-agent",
+      "grpc-kubun/0.1",
+    );
     fields.push("grpc-accept-encoding", ENCODINGS);
     if (options.compressFrom !== undefined) fields.push("grpc-encoding", "gzip");
-    if (this.#deadline !== undefined) fields.push("grpc-timeout", formatTimeout(this.#deadline - this.#channel.clock.elapsed()));
+    if (this.#deadline !== undefined)
+      fields.push("grpc-timeout", formatTimeout(this.#deadline - this.#channel.clock.elapsed()));
     if (options.headers) appendHeaders(fields, options.headers);
     if (this.#options.headers) appendHeaders(fields, this.#options.headers);
     return fields;
@@ -159,7 +196,9 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
       if (this.#readHead(fields, end)) return;
     }
     if (!end) return;
-    const error = this.#deframer.hasPartialMessage ? new RpcError(Code.Internal, "the response ended within a message") : undefined;
+    const error = this.#deframer.hasPartialMessage
+      ? new RpcError(Code.Internal, "the response ended within a message")
+      : undefined;
     this.#finish(error ?? errorOfTrailers(fields, this.#status, () => toHeaders(fields)));
   }
 
@@ -173,7 +212,12 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
     this.#options.onHeaders?.(toHeaders(fields));
     if (end || (this.#status === "200" && contentType.startsWith("application/grpc"))) return false;
     const code = this.#status === "200" ? Code.Unknown : codeOfHttpStatus(this.#status);
-    this.#finish(new RpcError(code, `unexpected HTTP status ${this.#status} with content-type ${JSON.stringify(contentType)}`));
+    this.#finish(
+      new RpcError(
+        code,
+        `unexpected HTTP status ${this.#status} with content-type ${JSON.stringify(contentType)}`,
+      ),
+    );
     return true;
   }
 
@@ -183,7 +227,9 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
       if (buffered > 0) this.#stream?.consume(buffered);
     } catch (error) {
       const failure =
-        error instanceof RpcError ? error : new RpcError(Code.Internal, `grpc: error unmarshalling: ${error}`, { cause: error });
+        error instanceof RpcError
+          ? error
+          : new RpcError(Code.Internal, `grpc: error unmarshalling: ${error}`, { cause: error });
       return this.cancel(failure);
     }
     if (end) this.#finish(new RpcError(Code.Internal, "the response ended without trailers"));

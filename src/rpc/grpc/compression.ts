@@ -9,23 +9,38 @@ export const listsGzip = (value: string | undefined): boolean =>
 
 export const compress = gzip;
 
-/** Throws RpcError: Unimplemented for an encoding other than gzip, ResourceExhausted for a message over `max` bytes. */
-export function decompress(data: Uint8Array, encoding: string | undefined, max: number): Uint8Array {
+/**
+ * Throws RpcError: Unimplemented for an encoding other than gzip, ResourceExhausted for a message
+ * over `max` bytes.
+ */
+export function decompress(
+  data: Uint8Array,
+  encoding: string | undefined,
+  max: number,
+): Uint8Array {
   if (encoding === undefined || encoding === "identity") {
     throw new RpcError(Code.Internal, "grpc: compressed flag set with identity or empty encoding");
   }
   if (encoding !== "gzip") {
-    throw new RpcError(Code.Unimplemented, `grpc: Decompressor is not installed for grpc-encoding ${JSON.stringify(encoding)}`);
+    throw new RpcError(
+      Code.Unimplemented,
+      `grpc: Decompressor is not installed for grpc-encoding ${JSON.stringify(encoding)}`,
+    );
   }
   let message: Uint8Array | undefined;
   try {
     message = gunzip(data, max);
   } catch (error) {
-    throw new RpcError(Code.Internal, "grpc: failed to decompress the received message", { cause: error });
+    throw new RpcError(Code.Internal, "grpc: failed to decompress the received message", {
+      cause: error,
+    });
   }
   if (!message) throw tooLargeDecompressed(max);
   return message;
 }
 
 const tooLargeDecompressed = (max: number) =>
-  new RpcError(Code.ResourceExhausted, `grpc: received message after decompression larger than max (${max + 1} vs. ${max})`);
+  new RpcError(
+    Code.ResourceExhausted,
+    `grpc: received message after decompression larger than max (${max + 1} vs. ${max})`,
+  );

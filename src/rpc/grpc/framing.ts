@@ -1,4 +1,5 @@
-// Length-prefixed messages (grpc/grpc, doc/PROTOCOL-HTTP2.md): a compression flag byte, a four-byte length, and the message.
+// Length-prefixed messages (grpc/grpc, doc/PROTOCOL-HTTP2.md): a compression flag byte, a four-byte
+// length, and the message.
 import { Code, RpcError } from "../model/types.ts";
 
 export const PREFIX_SIZE = 5;
@@ -37,8 +38,8 @@ export class Deframer {
   }
 
   /**
-   * Parses a chunk, and returns how many of its bytes were buffered for an incomplete message. Throws RpcError with
-   * ResourceExhausted if a message is too large.
+   * Parses a chunk, and returns how many of its bytes were buffered for an incomplete message.
+   * Throws RpcError with ResourceExhausted if a message is too large.
    */
   push(chunk: Uint8Array): number {
     let at = 0;
@@ -47,7 +48,11 @@ export class Deframer {
       const from = at + PREFIX_SIZE;
       if (chunk.length - from < length) break;
       at = from + length;
-      this.#listener.frame(chunk[from - PREFIX_SIZE]!, sliceMessage(chunk, from, at), PREFIX_SIZE + length);
+      this.#listener.frame(
+        chunk[from - PREFIX_SIZE]!,
+        sliceMessage(chunk, from, at),
+        PREFIX_SIZE + length,
+      );
     }
     return at < chunk.length ? this.#reassemble(chunk, at) : 0;
   }
@@ -59,7 +64,8 @@ export class Deframer {
     while (at < chunk.length) {
       const from = at;
       if (this.#headLength < PREFIX_SIZE) {
-        while (this.#headLength < PREFIX_SIZE && at < chunk.length) head[this.#headLength++] = chunk[at++]!;
+        while (this.#headLength < PREFIX_SIZE && at < chunk.length)
+          head[this.#headLength++] = chunk[at++]!;
         if (this.#headLength < PREFIX_SIZE) return at - from;
         const length = this.#size(head, 0);
         if (chunk.length - at >= length) {
@@ -96,11 +102,19 @@ export class Deframer {
 
 /** Copies small messages, because a view would keep the whole chunk alive. */
 function sliceMessage(chunk: Uint8Array, from: number, to: number): Uint8Array {
-  return (to - from) * 2 < chunk.buffer.byteLength ? chunk.slice(from, to) : chunk.subarray(from, to);
+  return (to - from) * 2 < chunk.buffer.byteLength
+    ? chunk.slice(from, to)
+    : chunk.subarray(from, to);
 }
 
 export const tooLargeToSend = (size: number, max: number) =>
-  new RpcError(Code.ResourceExhausted, `trying to send message larger than max (${size} vs. ${max})`);
+  new RpcError(
+    Code.ResourceExhausted,
+    `trying to send message larger than max (${size} vs. ${max})`,
+  );
 
 export const tooLarge = (size: number, max: number) =>
-  new RpcError(Code.ResourceExhausted, `grpc: received message larger than max (${size} vs. ${max})`);
+  new RpcError(
+    Code.ResourceExhausted,
+    `grpc: received message larger than max (${size} vs. ${max})`,
+  );

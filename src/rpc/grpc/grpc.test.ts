@@ -27,13 +27,19 @@ const kv = service(KV, {
   async range({ key, limit }, context) {
     const behavior = text(key);
     seen.set(behavior, context);
-    if (behavior === "error") throw new RpcError(Code.NotFound, "no ümlaut % here\n", { metadata: new Headers({ "x-why": "gone" }) });
+    if (behavior === "error")
+      throw new RpcError(Code.NotFound, "no ümlaut % here\n", {
+        metadata: new Headers({ "x-why": "gone" }),
+      });
     if (behavior === "bug") throw new TypeError("not meant for anybody");
     if (behavior === "big") return { kvs: [{ value: new Uint8Array(Number(limit)).fill(7) }] };
     if (behavior === "hold") await new Promise<void>((resolve) => held.set("hold", resolve));
     if (behavior === "meta") {
       context.responseHeaders.set("x-head", context.requestHeaders.get("x-ask") ?? "");
-      context.responseTrailers.set("x-tail-bin", encodeBinary(decodeBinary(context.requestHeaders.get("x-ask-bin")!).reverse()));
+      context.responseTrailers.set(
+        "x-tail-bin",
+        encodeBinary(decodeBinary(context.requestHeaders.get("x-ask-bin")!).reverse()),
+      );
     }
     return { count: 1n };
   },
@@ -46,7 +52,8 @@ const streams = service(Watch, {
       if (requestUnion.case === "cancelRequest") throw new RpcError(Code.Aborted, "as asked");
       if (requestUnion.case !== "createRequest") continue;
       const { startRevision, watchId } = requestUnion.value;
-      for (let i = 0n; i < startRevision; i++) yield { watchId, compactRevision: i, cancelReason: "x".repeat(1000) };
+      for (let i = 0n; i < startRevision; i++)
+        yield { watchId, compactRevision: i, cancelReason: "x".repeat(1000) };
     }
   },
 });
@@ -71,10 +78,16 @@ afterAll(() => rmSync(dir, { recursive: true }));
 /** The servers and channels of `transports` expire a deadline only when a test advances this. */
 const deadlineClock = new SimulatedClock();
 
-const transports: { name: string; start: () => Promise<{ listener: RpcListener; channel: Channel }> }[] = [
+const transports: {
+  name: string;
+  start: () => Promise<{ listener: RpcListener; channel: Channel }>;
+}[] = [
   { name: "TCP", start: () => start({ host: "127.0.0.1", port: 0 }) },
   { name: "a unix socket", start: () => start({ unix: join(dir, "s") }) },
-  { name: "gzip both ways", start: () => start({ host: "127.0.0.1", port: 0 }, { compressFrom: 0 }) },
+  {
+    name: "gzip both ways",
+    start: () => start({ host: "127.0.0.1", port: 0 }, { compressFrom: 0 }),
+  },
   {
     name: "TLS with client certificates",
     async start() {
@@ -84,14 +97,30 @@ const transports: { name: string; start: () => Promise<{ listener: RpcListener; 
         clock: deadlineClock,
         tls: { ...server, clientCa: client.cert, requireClientCert: true },
       }).listen({ host: "127.0.0.1", port: 0 });
-      return { listener, channel: connect(listener.address, { tls: { ...client, ca: server.cert }, clock: deadlineClock }) };
+      return {
+        listener,
+        channel: connect(listener.address, {
+          tls: { ...client, ca: server.cert },
+          clock: deadlineClock,
+        }),
+      };
     },
   },
 ];
 
 async function start(address: Address, options: Partial<RpcServerOptions> = {}) {
-  const listener = await createRpcServer({ services: [kv, streams], clock: deadlineClock, ...options }).listen(address);
-  return { listener, channel: connect(listener.address, { compressFrom: options.compressFrom, clock: deadlineClock }) };
+  const listener = await createRpcServer({
+    services: [kv, streams],
+    clock: deadlineClock,
+    ...options,
+  }).listen(address);
+  return {
+    listener,
+    channel: connect(listener.address, {
+      compressFrom: options.compressFrom,
+      clock: deadlineClock,
+    }),
+  };
 }
 
 for (const { name, start } of transports) {
@@ -107,26 +136,40 @@ for (const { name, start } of transports) {
     });
 
     test("a unary call carries a message each way", async () => {
-      const { prevKv } = await createClient(KV, channel).put({ key: bytes("k"), value: new Uint8Array(100_000).fill(3) });
+      const { prevKv } = await createClient(KV, channel).put({
+        key: bytes("k"),
+        value: new Uint8Array(100_000).fill(3),
+      });
       expect(prevKv?.value).toEqual(new Uint8Array(100_000).fill(3));
     });
 
     test("concurrent calls each get their own response", async () => {
       const client = createClient(KV, channel);
-      const responses = await Promise.all(Array.from({ length: 500 }, (_, i) => client.put({ key: bytes(`k${i}`) })));
-      expect(responses.map(({ prevKv }) => text(prevKv!.key))).toEqual(Array.from({ length: 500 }, (_, i) => `k${i}`));
+      const responses = await Promise.all(
+        Array.from({ length: 500 }, (_, i) => client.put({ key: bytes(`k${i}`) })),
+      );
+      expect(responses.map(({ prevKv }) => text(prevKv!.key))).toEqual(
+        Array.from({ length: 500 }, (_, i) => `k${i}`),
+      );
     });
 
     test("an error keeps its code, its non-ASCII message and its metadata", async () => {
       const error = await failure(createClient(KV, channel).range({ key: bytes("error") }));
-      expect([error.code, error.message, error.metadata.get("x-why")]).toEqual([Code.NotFound, "no ümlaut % here\n", "gone"]);
+      expect([error.code, error.message, error.metadata.get("x-why")]).toEqual([
+        Code.NotFound,
+        "no ümlaut % here\n",
+        "gone",
+      ]);
     });
 
     test("text and binary metadata go both ways", async () => {
       let head: Headers | undefined;
       await createClient(KV, channel).range(
         { key: bytes("meta") },
-        { headers: { "X-Ask": "hello", "x-ask-bin": encodeBinary(Uint8Array.of(0, 1, 255)) }, onHeaders: (headers) => (head = headers) },
+        {
+          headers: { "X-Ask": "hello", "x-ask-bin": encodeBinary(Uint8Array.of(0, 1, 255)) },
+          onHeaders: (headers) => (head = headers),
+        },
       );
       expect(head?.get("x-head")).toBe("hello");
       expect(seen.get("meta")?.requestHeaders.get("x-ask")).toBe("hello");
@@ -136,7 +179,9 @@ for (const { name, start } of transports) {
       const next: ((request: ReturnType<typeof create> | undefined) => void)[] = [];
       async function* requests() {
         for (;;) {
-          const request = await new Promise<ReturnType<typeof create> | undefined>((resolve) => next.push(resolve));
+          const request = await new Promise<ReturnType<typeof create> | undefined>((resolve) =>
+            next.push(resolve),
+          );
           if (!request) return;
           yield request;
         }
@@ -173,7 +218,8 @@ for (const { name, start } of transports) {
             yield create(5n, 3n);
             yield { requestUnion: { case: "cancelRequest" as const, value: {} } };
           }
-          for await (const { compactRevision } of createClient(Watch, channel).watch(requests())) got.push(compactRevision);
+          for await (const { compactRevision } of createClient(Watch, channel).watch(requests()))
+            got.push(compactRevision);
         })(),
       );
       expect([got, error.code, error.message]).toEqual([[0n, 1n, 2n], Code.Aborted, "as asked"]);
@@ -189,25 +235,31 @@ for (const { name, start } of transports) {
         break;
       }
       const { signal } = seen.get("watch")!;
-      if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve));
+      if (!signal.aborted)
+        await new Promise((resolve) => signal.addEventListener("abort", resolve));
       expect((signal.reason as RpcError).code).toBe(Code.Canceled);
     });
 
     test("a deadline ends the call at both ends", async () => {
       seen.delete("hold");
-      const late = failure(createClient(KV, channel).range({ key: bytes("hold") }, { timeout: 250 }));
+      const late = failure(
+        createClient(KV, channel).range({ key: bytes("hold") }, { timeout: 250 }),
+      );
       await untilTrue(() => seen.has("hold"));
       deadlineClock.advance(250);
       expect((await late).code).toBe(Code.DeadlineExceeded);
       const { signal } = seen.get("hold")!;
-      if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve));
+      if (!signal.aborted)
+        await new Promise((resolve) => signal.addEventListener("abort", resolve));
       held.get("hold")!();
     });
 
     test("a signal cancels the call", async () => {
       seen.delete("hold");
       const controller = new AbortController();
-      const call = failure(createClient(KV, channel).range({ key: bytes("hold") }, { signal: controller.signal }));
+      const call = failure(
+        createClient(KV, channel).range({ key: bytes("hold") }, { signal: controller.signal }),
+      );
       await untilTrue(() => seen.has("hold"));
       controller.abort();
       expect((await call).code).toBe(Code.Canceled);
@@ -217,15 +269,23 @@ for (const { name, start } of transports) {
     test("messages over 4 MiB are refused by either side", async () => {
       const client = createClient(KV, channel);
       if (name !== "gzip both ways") {
-        expect((await failure(client.put({ value: new Uint8Array(4 * 1024 * 1024) }))).code).toBe(Code.ResourceExhausted);
+        expect((await failure(client.put({ value: new Uint8Array(4 * 1024 * 1024) }))).code).toBe(
+          Code.ResourceExhausted,
+        );
       }
-      expect((await failure(client.range({ key: bytes("big"), limit: 5_000_000n }))).code).toBe(Code.ResourceExhausted);
-      expect((await client.range({ key: bytes("big"), limit: 4_000_000n })).kvs[0]?.value.length).toBe(4_000_000);
+      expect((await failure(client.range({ key: bytes("big"), limit: 5_000_000n }))).code).toBe(
+        Code.ResourceExhausted,
+      );
+      expect(
+        (await client.range({ key: bytes("big"), limit: 4_000_000n })).kvs[0]?.value.length,
+      ).toBe(4_000_000);
     });
 
     test("an unknown method is Unimplemented", async () => {
       expect((await failure(createClient(KV, channel).compact({}))).code).toBe(Code.Unimplemented);
-      expect((await failure(createClient(Lease, channel).leaseGrant({}))).message).toBe("unknown service etcdserverpb.Lease");
+      expect((await failure(createClient(Lease, channel).leaseGrant({}))).message).toBe(
+        "unknown service etcdserverpb.Lease",
+      );
     });
 
     test("a handler sees the peer", () => {
@@ -243,10 +303,23 @@ describe("the message size limit", () => {
     // 100 MB of zeros.
     const bomb = gzipSync(new Uint8Array(100_000_000));
     const { length } = bomb;
-    const head = [":method", "POST", ":scheme", "http", ":path", "/etcdserverpb.KV/Put", "content-type", "application/grpc"];
+    const head = [
+      ":method",
+      "POST",
+      ":scheme",
+      "http",
+      ":path",
+      "/etcdserverpb.KV/Put",
+      "content-type",
+      "application/grpc",
+    ];
     peer.send((f) => f.preface().headers(1, [...head, "grpc-encoding", "gzip"], 4));
     const message = Uint8Array.of(1, 0, length >> 16, length >> 8, length, ...bomb);
-    peer.send((f) => f.frame(FrameType.DATA, 0, 1, message.subarray(0, 50_000)).frame(FrameType.DATA, 1, 1, message.subarray(50_000)));
+    peer.send((f) =>
+      f
+        .frame(FrameType.DATA, 0, 1, message.subarray(0, 50_000))
+        .frame(FrameType.DATA, 1, 1, message.subarray(50_000)),
+    );
     await peer.until(() => peer.lines.some((line) => line.startsWith("HEADERS")));
     expect(peer.lines.at(-1)).toBe(
       "HEADERS 1 END_STREAM 200 grpc: received message after decompression larger than max (4194305 vs. 4194304)",
@@ -257,12 +330,18 @@ describe("the message size limit", () => {
   });
 
   test("can be set for a client's requests", async () => {
-    const listener = await createRpcServer({ services: [kv] }).listen({ host: "127.0.0.1", port: 0 });
+    const listener = await createRpcServer({ services: [kv] }).listen({
+      host: "127.0.0.1",
+      port: 0,
+    });
     using channel = connect(listener.address, { maxSendSize: 1000 });
     const client = createClient(KV, channel);
     expect((await client.put({ key: new Uint8Array(900) })).prevKv?.key.length).toBe(900);
     const error = await failure(client.put({ key: new Uint8Array(1000) }));
-    expect([error.code, error.message]).toEqual([Code.ResourceExhausted, "trying to send message larger than max (1003 vs. 1000)"]);
+    expect([error.code, error.message]).toEqual([
+      Code.ResourceExhausted,
+      "trying to send message larger than max (1003 vs. 1000)",
+    ]);
     await listener.close();
   });
 });
@@ -283,7 +362,9 @@ describe("a channel", () => {
     expect((await cutOff).code).toBe(Code.Unavailable);
     expect((await failure(client.put({}))).code).toBe(Code.Unavailable);
     const second = await createRpcServer({ services: [kv] }).listen(address);
-    expect(text((await client.put({ key: bytes("again") }, { waitForReady: true })).prevKv!.key)).toBe("again");
+    expect(
+      text((await client.put({ key: bytes("again") }, { waitForReady: true })).prevKv!.key),
+    ).toBe("again");
     await second.close();
   });
 
@@ -306,10 +387,15 @@ describe("a channel", () => {
   });
 
   test("queues calls that exceed the server's stream limit", async () => {
-    const listener = await createRpcServer({ services: [kv], http2: { maxConcurrentStreams: 2 } }).listen({ host: "127.0.0.1", port: 0 });
+    const listener = await createRpcServer({
+      services: [kv],
+      http2: { maxConcurrentStreams: 2 },
+    }).listen({ host: "127.0.0.1", port: 0 });
     using channel = connect(listener.address);
     const client = createClient(KV, channel);
-    const responses = await Promise.all(Array.from({ length: 50 }, () => client.put({ key: bytes("k") })));
+    const responses = await Promise.all(
+      Array.from({ length: 50 }, () => client.put({ key: bytes("k") })),
+    );
     expect(responses.length).toBe(50);
     await listener.close();
   });
@@ -324,9 +410,15 @@ describe("a channel", () => {
         data() {},
       },
     });
-    using channel = connect({ host: "127.0.0.1", port: silent.port }, { keepalive: { interval: 20, timeout: 20 } });
+    using channel = connect(
+      { host: "127.0.0.1", port: silent.port },
+      { keepalive: { interval: 20, timeout: 20 } },
+    );
     const error = await failure(createClient(KV, channel).put({}));
-    expect([error.code, error.message]).toEqual([Code.Unavailable, expect.stringContaining("keepalive")]);
+    expect([error.code, error.message]).toEqual([
+      Code.Unavailable,
+      expect.stringContaining("keepalive"),
+    ]);
     silent.stop(true);
   });
 
@@ -348,7 +440,17 @@ describe("a channel", () => {
           peer.onFrame = (type) => {
             if (type !== FrameType.PING) return;
             if (++pings === 2) return twice.resolve();
-            const debug = [0, 0, 0, 0, 0, 0, 0, ErrorCode.ENHANCE_YOUR_CALM, ...bytes("too_many_pings")];
+            const debug = [
+              0,
+              0,
+              0,
+              0,
+              0,
+              0,
+              0,
+              ErrorCode.ENHANCE_YOUR_CALM,
+              ...bytes("too_many_pings"),
+            ];
             peer.send((f) => f.frame(FrameType.GOAWAY, 0, 0, debug)).closeGracefully();
           };
         },
@@ -356,7 +458,10 @@ describe("a channel", () => {
         close: (socket) => socket.data.handler.close(),
       },
     });
-    using channel = connect({ host: "127.0.0.1", port: server.port }, { keepalive: { interval: 200, timeout: DEADLINE } });
+    using channel = connect(
+      { host: "127.0.0.1", port: server.port },
+      { keepalive: { interval: 200, timeout: DEADLINE } },
+    );
     // The GOAWAY marks this call as unprocessed, so it is retried on the second connection.
     const call = failure(createClient(KV, channel).put({}));
     await twice.promise;
@@ -366,7 +471,10 @@ describe("a channel", () => {
   });
 
   test("fails if the server's certificate is untrusted or nothing listens", async () => {
-    const listener = await createRpcServer({ services: [kv], tls: selfSigned("server") }).listen({ host: "127.0.0.1", port: 0 });
+    const listener = await createRpcServer({ services: [kv], tls: selfSigned("server") }).listen({
+      host: "127.0.0.1",
+      port: 0,
+    });
     using untrusting = connect(listener.address, { tls: { ca: selfSigned("other").cert } });
     expect((await failure(createClient(KV, untrusting).put({}))).code).toBe(Code.Unavailable);
     using trusting = connect(listener.address, { tls: { insecureSkipVerify: true } });
@@ -375,10 +483,17 @@ describe("a channel", () => {
   });
 
   test("a server rejects a client certificate from another CA, and a missing one if it is required", async () => {
-    const [server, client, other] = await Promise.all([selfSigned("server"), selfSigned("client"), selfSigned("other")]);
+    const [server, client, other] = await Promise.all([
+      selfSigned("server"),
+      selfSigned("client"),
+      selfSigned("other"),
+    ]);
     for (const requireClientCert of [true, false]) {
       const tls = { ...server, clientCa: client.cert, requireClientCert };
-      const listener = await createRpcServer({ services: [kv], tls }).listen({ host: "127.0.0.1", port: 0 });
+      const listener = await createRpcServer({ services: [kv], tls }).listen({
+        host: "127.0.0.1",
+        port: 0,
+      });
       const call = async (certificate: object) => {
         using channel = connect(listener.address, { tls: { ca: server.cert, ...certificate } });
         return await createClient(KV, channel).put({});

@@ -22,10 +22,14 @@ export function parseTimeout(value: string): number | undefined {
 export function formatTimeout(ms: number): string {
   const whole = Math.max(1, Math.ceil(ms));
   if (whole < 1e8) return `${whole}m`;
-  return whole < 1e11 ? `${Math.ceil(whole / 1000)}S` : `${Math.min(99_999_999, Math.ceil(whole / 3_600_000))}H`;
+  return whole < 1e11
+    ? `${Math.ceil(whole / 1000)}S`
+    : `${Math.min(99_999_999, Math.ceil(whole / 3_600_000))}H`;
 }
 
-/** Encodes a grpc-message: UTF-8, with "%" and everything outside printable ASCII percent-encoded. */
+/**
+ * Encodes a grpc-message: UTF-8, with "%" and everything outside printable ASCII percent-encoded.
+ */
 export function encodeMessage(text: string): string {
   // A leading or trailing space would make the field malformed.
   if (/^(?! )[ -$&-~]*(?<! )$/.test(text)) return text;
@@ -78,34 +82,57 @@ const codeOfReset: Partial<Record<ErrorCode, Code>> = {
   [ErrorCode.INADEQUATE_SECURITY]: Code.PermissionDenied,
 };
 
-/** The error for a stream that ended without a status. A lost connection is always Unavailable, so that callers retry. */
+/**
+ * The error for a stream that ended without a status. A lost connection is always Unavailable, so
+ * that callers retry.
+ */
 export function errorOfFailure({ error, unprocessed, connection }: StreamFailure): RpcError {
-  const code = connection || unprocessed ? Code.Unavailable : (codeOfReset[error.code] ?? Code.Internal);
+  const code =
+    connection || unprocessed ? Code.Unavailable : (codeOfReset[error.code] ?? Code.Internal);
   return new RpcError(code, error.message, { cause: error });
 }
 
 /** The trailer fields that carry a status. */
-export function statusFields({ code, message, details }: Pick<RpcError, "code" | "message" | "details">): string[] {
-  const fields = message ? ["grpc-status", String(code), "grpc-message", encodeMessage(message)] : ["grpc-status", String(code)];
-  if (details.length > 0) fields.push("grpc-status-details-bin", encodeBinary(encodeStatus(code, message, details)));
+export function statusFields({
+  code,
+  message,
+  details,
+}: Pick<RpcError, "code" | "message" | "details">): string[] {
+  const fields = message
+    ? ["grpc-status", String(code), "grpc-message", encodeMessage(message)]
+    : ["grpc-status", String(code)];
+  if (details.length > 0)
+    fields.push("grpc-status-details-bin", encodeBinary(encodeStatus(code, message, details)));
   return fields;
 }
 
 /** Reads the status from trailers. Returns undefined for OK. */
-export function errorOfTrailers(fields: readonly string[], status: string, metadata: () => Headers): RpcError | undefined {
+export function errorOfTrailers(
+  fields: readonly string[],
+  status: string,
+  metadata: () => Headers,
+): RpcError | undefined {
   let code: number | undefined;
   let message = "";
   let details: RpcError["details"] = [];
   for (let i = 0; i < fields.length; i += 2) {
     if (fields[i] === "grpc-status") code = Number(fields[i + 1]);
     else if (fields[i] === "grpc-message") message = decodeMessage(fields[i + 1]!);
-    else if (fields[i] === "grpc-status-details-bin") details = decodeDetails(decodeBinary(fields[i + 1]!));
+    else if (fields[i] === "grpc-status-details-bin")
+      details = decodeDetails(decodeBinary(fields[i + 1]!));
   }
   if (code === Code.OK) return undefined;
   if (code === undefined) {
     return status === "200"
-      ? new RpcError(Code.Unknown, "the response ended without a grpc-status", { metadata: metadata() })
-      : new RpcError(codeOfHttpStatus(status), `unexpected HTTP status ${status}`, { metadata: metadata() });
+      ? new RpcError(Code.Unknown, "the response ended without a grpc-status", {
+          metadata: metadata(),
+        })
+      : new RpcError(codeOfHttpStatus(status), `unexpected HTTP status ${status}`, {
+          metadata: metadata(),
+        });
   }
-  return new RpcError(code in Code ? code : Code.Unknown, message, { metadata: metadata(), details });
+  return new RpcError(code in Code ? code : Code.Unknown, message, {
+    metadata: metadata(),
+    details,
+  });
 }

@@ -18,7 +18,12 @@ export interface GrpcOptions {
   compressFrom: number;
 }
 
-const responseHeaders: readonly string[] = intern([":status", "200", "content-type", "application/grpc"]);
+const responseHeaders: readonly string[] = intern([
+  ":status",
+  "200",
+  "content-type",
+  "application/grpc",
+]);
 const okTrailers: readonly string[] = intern(["grpc-status", "0"]);
 
 /** The gRPC headers of a request. */
@@ -30,7 +35,12 @@ interface RequestHead {
 }
 
 const readHead = memoizeByFields((fields): RequestHead => {
-  const head: RequestHead = { timeout: undefined, badTimeout: false, encoding: undefined, acceptsGzip: false };
+  const head: RequestHead = {
+    timeout: undefined,
+    badTimeout: false,
+    encoding: undefined,
+    acceptsGzip: false,
+  };
   for (let i = 0; i < fields.length; i += 2) {
     const value = fields[i + 1]!;
     switch (fields[i]) {
@@ -57,7 +67,13 @@ class GrpcServerCall implements StreamListener, CallSink, FrameListener {
   readonly #call: Call;
   #sentHead = false;
 
-  constructor(stream: Stream, fields: readonly string[], bound: BoundMethod, peer: Peer, options: GrpcOptions) {
+  constructor(
+    stream: Stream,
+    fields: readonly string[],
+    bound: BoundMethod,
+    peer: Peer,
+    options: GrpcOptions,
+  ) {
     this.#stream = stream;
     this.#options = options;
     this.#head = readHead(fields);
@@ -66,7 +82,8 @@ class GrpcServerCall implements StreamListener, CallSink, FrameListener {
   }
 
   start(end: boolean): void {
-    if (this.#head.badTimeout) return this.#call.finish(new RpcError(Code.Internal, "malformed grpc-timeout"));
+    if (this.#head.badTimeout)
+      return this.#call.finish(new RpcError(Code.Internal, "malformed grpc-timeout"));
     this.#call.start(this.#head.timeout);
     if (end) this.#call.requestsEnd();
   }
@@ -89,14 +106,18 @@ class GrpcServerCall implements StreamListener, CallSink, FrameListener {
   }
 
   #requestsEnd(): void {
-    if (this.#deframer.hasPartialMessage) this.#call.finish(new RpcError(Code.Internal, "the request ended within a message"));
+    if (this.#deframer.hasPartialMessage)
+      this.#call.finish(new RpcError(Code.Internal, "the request ended within a message"));
     else this.#call.requestsEnd();
   }
 
   // This method implements FrameListener.
 
   frame(flags: number, data: Uint8Array, cost: number): void {
-    this.#call.message(flags & 1 ? decompress(data, this.#head.encoding, this.#options.maxReceiveSize) : data, cost);
+    this.#call.message(
+      flags & 1 ? decompress(data, this.#head.encoding, this.#options.maxReceiveSize) : data,
+      cost,
+    );
   }
 
   drain(): void {
@@ -105,7 +126,9 @@ class GrpcServerCall implements StreamListener, CallSink, FrameListener {
 
   failed(failure: StreamFailure): void {
     const error = errorOfFailure(failure);
-    this.#call.cancel(new RpcError(Code.Canceled, "the client has canceled the call", { cause: error }));
+    this.#call.cancel(
+      new RpcError(Code.Canceled, "the client has canceled the call", { cause: error }),
+    );
   }
 
   // The methods below implement CallSink.
@@ -142,7 +165,8 @@ class GrpcServerCall implements StreamListener, CallSink, FrameListener {
 
   finish(error: RpcError | undefined): void {
     const { responseTrailersIfSet, responseHeadersIfSet } = this.#call;
-    if (!error && this.#sentHead && !responseTrailersIfSet) return this.#stream.sendHeaders(okTrailers, true);
+    if (!error && this.#sentHead && !responseTrailersIfSet)
+      return this.#stream.sendHeaders(okTrailers, true);
     // If no message was sent, the status goes in the headers ("Trailers-Only").
     const fields = this.#sentHead ? [] : [...responseHeaders];
     if (!this.#sentHead && responseHeadersIfSet) appendHeaders(fields, responseHeadersIfSet);
@@ -175,7 +199,10 @@ export function serveGrpc(
     : isService(service)
       ? `unknown method ${method} for service ${service}`
       : `unknown service ${service}`;
-  stream.sendHeaders([...responseHeaders, ...statusFields({ code: Code.Unimplemented, message, details: [] })], true);
+  stream.sendHeaders(
+    [...responseHeaders, ...statusFields({ code: Code.Unimplemented, message, details: [] })],
+    true,
+  );
   return ignore;
 }
 

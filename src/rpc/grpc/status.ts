@@ -5,8 +5,16 @@ import type { ErrorDetail } from "../model/types.ts";
 
 const TYPE_URL_PREFIX = "type.googleapis.com/";
 
-export function encodeStatus(code: number, message: string, details: readonly ErrorDetail[]): Uint8Array {
-  const writer = new BinaryWriter().tag(1, WireType.Varint).int32(code).tag(2, WireType.LengthDelimited).string(message);
+export function encodeStatus(
+  code: number,
+  message: string,
+  details: readonly ErrorDetail[],
+): Uint8Array {
+  const writer = new BinaryWriter()
+    .tag(1, WireType.Varint)
+    .int32(code)
+    .tag(2, WireType.LengthDelimited)
+    .string(message);
   for (const { type, value } of details) {
     writer.tag(3, WireType.LengthDelimited).fork();
     writer.tag(1, WireType.LengthDelimited).string(TYPE_URL_PREFIX + type);

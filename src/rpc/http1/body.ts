@@ -3,9 +3,15 @@ import type { Input } from "./input.ts";
 
 const SIZE_LINE = /^([0-9a-fA-F]{1,12})[ \t]*(?:;[\t\x20-\x7e\x80-\xff]*)?$/;
 const MAX_LINE = 4096;
-/** The maximum bytes of trailers and excess chunk framing in a body. It stops a peer from sending mostly chunk extensions. */
+/**
+ * The maximum bytes of trailers and excess chunk framing in a body. It stops a peer from sending
+ * mostly chunk extensions.
+ */
 const MAX_OVERHEAD = 16 * 1024;
-/** Each chunk may have this many framing bytes, plus twice its data size, before they count towards MAX_OVERHEAD. */
+/**
+ * Each chunk may have this many framing bytes, plus twice its data size, before they count towards
+ * MAX_OVERHEAD.
+ */
 const FREE_OVERHEAD = 16;
 
 /** Reads a body incrementally, by Content-Length or chunked (RFC 9112, sections 6 and 7). */
@@ -29,8 +35,8 @@ export class BodyReader {
   }
 
   /**
-   * Takes the next part from `input`, or returns undefined if more bytes are needed. A part may be empty. `done` is set
-   * after the last one.
+   * Takes the next part from `input`, or returns undefined if more bytes are needed. A part may be
+   * empty. `done` is set after the last one.
    * @throws {Http1Error}
    */
   read(input: Input): Uint8Array | undefined {
@@ -62,7 +68,10 @@ export class BodyReader {
       if (size === undefined) throw new Http1Error(400, "malformed chunk");
       this.#remaining = Number.parseInt(size, 16);
       this.#state = this.#remaining > 0 ? "data" : "trailers";
-      this.#overhead = Math.max(0, this.#overhead + line.length + 4 - FREE_OVERHEAD - 2 * this.#remaining);
+      this.#overhead = Math.max(
+        0,
+        this.#overhead + line.length + 4 - FREE_OVERHEAD - 2 * this.#remaining,
+      );
     } else if (this.#state === "end") {
       if (line !== "") throw new Http1Error(400, "malformed chunk");
       this.#state = "size";
@@ -71,7 +80,8 @@ export class BodyReader {
       if (!TRAILER.test(line)) throw new Http1Error(400, "malformed trailer");
       this.#overhead += line.length + 2;
     }
-    if (this.#overhead > MAX_OVERHEAD) throw new Http1Error(400, "more around the chunks than in them");
+    if (this.#overhead > MAX_OVERHEAD)
+      throw new Http1Error(400, "more around the chunks than in them");
   }
 }
 

@@ -1,5 +1,5 @@
-// An HTTP/1.1 client connection (RFC 9112), free of I/O. It looks like an HTTP/2 connection with one stream at a time.
-// After an upgrade, that stream's bodies carry the new protocol.
+// An HTTP/1.1 client connection (RFC 9112), free of I/O. It looks like an HTTP/2 connection with
+// one stream at a time. After an upgrade, that stream's bodies carry the new protocol.
 import type { Exchange } from "../model/exchange.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import { Output } from "../model/output.ts";
@@ -24,11 +24,17 @@ export interface Http1ClientEvents {
 const MAX_HEAD = 256 * 1024;
 const MAX_INTERIM_RESPONSES = 16;
 const HIGH_WATER = 256 * 1024;
-/** Reading from the socket pauses when the listener has more than this many unconsumed response bytes. */
+/**
+ * Reading from the socket pauses when the listener has more than this many unconsumed response
+ * bytes.
+ */
 const MAX_UNREAD = 256 * 1024;
 const empty = new Uint8Array(0);
 
-/** A request in flight. Its methods do nothing once the response is complete or the connection is closed. */
+/**
+ * A request in flight. Its methods do nothing once the response is complete or the connection is
+ * closed.
+ */
 class Call implements Exchange {
   readonly listener: StreamListener;
   readonly #connection: Http1Client;
@@ -94,11 +100,18 @@ export class Http1Client {
   }
 
   /**
-   * Sends a request. With the field "upgrade", data beyond the Content-Length may be sent only after a 101.
+   * Sends a request. With the field "upgrade", data beyond the Content-Length may be sent only
+   * after a 101.
    * @param fields :method, :scheme, :path and :authority in this order, then the other fields
-   * @throws {Error} before anything is sent, if the method, path or a header value has an invalid character such as CR or LF
+   * @throws {Error} before anything is sent, if the method, path or a header value has an invalid
+   *   character such as CR or LF
    */
-  request(fields: readonly string[], end: boolean, listener: StreamListener, headerCasing?: HeaderCasing): Exchange {
+  request(
+    fields: readonly string[],
+    end: boolean,
+    listener: StreamListener,
+    headerCasing?: HeaderCasing,
+  ): Exchange {
     const call = new Call(this, listener);
     const method = fields[1]!;
     if (!NAME.test(method) || !TARGET.test(fields[5]!)) throw new Error("invalid method or path");
@@ -117,7 +130,8 @@ export class Http1Client {
       }
       if (name !== "te") text += `${restoreHeaderCase(name, headerCasing)}: ${value}\r\n`;
     }
-    if (call.remainingBodyBytes > 0 && end) throw new Error("the request has a Content-Length but no body");
+    if (call.remainingBodyBytes > 0 && end)
+      throw new Error("the request has a Content-Length but no body");
     if (!end && call.framing === "none") {
       call.framing = hasLength ? "length" : "chunked";
       if (call.framing === "chunked") text += "Transfer-Encoding: chunked\r\n";
@@ -132,7 +146,12 @@ export class Http1Client {
 
   send(call: Call, data: Uint8Array, end: boolean): boolean {
     const { framing } = call;
-    if (this.#call !== call || framing === "none" || (framing === "upgrade" && call.remainingBodyBytes === 0)) return true;
+    if (
+      this.#call !== call ||
+      framing === "none" ||
+      (framing === "upgrade" && call.remainingBodyBytes === 0)
+    )
+      return true;
     if (framing === "length" || framing === "upgrade") {
       call.remainingBodyBytes -= data.length;
       if (call.remainingBodyBytes < 0 || (end && call.remainingBodyBytes > 0)) {
@@ -180,7 +199,8 @@ export class Http1Client {
     } catch (error) {
       return this.#fail((error as Error).message);
     }
-    // Close on unsolicited bytes, which would otherwise be parsed as the response to the next request.
+    // Close on unsolicited bytes, which would otherwise be parsed as the response to the next
+    // request.
     if (!this.#call && this.#input.length > 0) this.#close();
   }
 
@@ -219,17 +239,20 @@ export class Http1Client {
 
   #readHead(call: Call): boolean {
     const text = this.#input.takeResponseHead();
-    if ((text ?? this.#input).length > MAX_HEAD) throw new Error("the response's header is too large");
+    if ((text ?? this.#input).length > MAX_HEAD)
+      throw new Error("the response's header is too large");
     if (text === undefined) return false;
     const { fields, headerCasing, status, keepAlive: keep, length } = readResponseHead(text);
     if (status === 101) {
       if (call.framing !== "upgrade") throw new Error("the server switched protocols unasked");
       call.framing = "tunnel";
     } else if (status < 200) {
-      if (++call.interimResponses > MAX_INTERIM_RESPONSES) throw new Error("too many 1xx responses");
+      if (++call.interimResponses > MAX_INTERIM_RESPONSES)
+        throw new Error("too many 1xx responses");
       return true;
     }
-    const done = status !== 101 && (call.isHead || status === 204 || status === 304 || length === 0);
+    const done =
+      status !== 101 && (call.isHead || status === 204 || status === 304 || length === 0);
     call.keepAlive &&= keep;
     call.headerCasing = headerCasing;
     if (done) this.#complete(call);
@@ -240,7 +263,13 @@ export class Http1Client {
 
   #complete(call: Call): void {
     this.#call = undefined;
-    if (!call.keepAlive || call.framing !== "none" || this.#input.length > 0 || this.output.length > 0) return this.#close();
+    if (
+      !call.keepAlive ||
+      call.framing !== "none" ||
+      this.#input.length > 0 ||
+      this.output.length > 0
+    )
+      return this.#close();
     this.#pause(false);
     this.#events.idle();
   }
@@ -248,7 +277,11 @@ export class Http1Client {
   #fail(message: string): void {
     const call = this.#call;
     this.#close();
-    call?.listener.failed({ error: new Http2Error(ErrorCode.CONNECT_ERROR, message), unprocessed: false, connection: true });
+    call?.listener.failed({
+      error: new Http2Error(ErrorCode.CONNECT_ERROR, message),
+      unprocessed: false,
+      connection: true,
+    });
   }
 
   #close(): void {

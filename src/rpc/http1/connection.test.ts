@@ -21,7 +21,13 @@ async function settled() {
 }
 
 /** Creates a connection that records its requests, and collects its output in `sent`. */
-function open(options: { upgrades?: boolean; respond?: (recorded: RecordedRequest) => void; maxHead?: number } = {}) {
+function open(
+  options: {
+    upgrades?: boolean;
+    respond?: (recorded: RecordedRequest) => void;
+    maxHead?: number;
+  } = {},
+) {
   const requests: RecordedRequest[] = [];
   const pauses: boolean[] = [];
   const upgraded: { fields: string[]; rest: string; unsent: string }[] = [];
@@ -30,7 +36,14 @@ function open(options: { upgrades?: boolean; respond?: (recorded: RecordedReques
     {
       wake() {},
       request(exchange, fields, end) {
-        const recorded: RecordedRequest = { exchange, fields, body: "", whole: end, failure: undefined, drains: 0 };
+        const recorded: RecordedRequest = {
+          exchange,
+          fields,
+          body: "",
+          whole: end,
+          failure: undefined,
+          drains: 0,
+        };
         requests.push(recorded);
         if (end) options.respond?.(recorded);
         return {
@@ -46,7 +59,11 @@ function open(options: { upgrades?: boolean; respond?: (recorded: RecordedReques
       },
       upgrade(fields, rest, unsent) {
         if (!options.upgrades) return false;
-        upgraded.push({ fields, rest: Buffer.from(rest).toString(), unsent: Buffer.from(unsent).toString() });
+        upgraded.push({
+          fields,
+          rest: Buffer.from(rest).toString(),
+          unsent: Buffer.from(unsent).toString(),
+        });
         return true;
       },
       pause: (paused) => void pauses.push(paused),
@@ -57,7 +74,9 @@ function open(options: { upgrades?: boolean; respond?: (recorded: RecordedReques
   const take = (max = Number.POSITIVE_INFINITY) => {
     const { output } = connection;
     const count = Math.min(max, output.length);
-    sent += Buffer.from(output.bytes.subarray(output.start, output.start + count)).toString("latin1");
+    sent += Buffer.from(output.bytes.subarray(output.start, output.start + count)).toString(
+      "latin1",
+    );
     connection.markWritten(count);
     return count;
   };
@@ -87,7 +106,9 @@ const OK = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
 
 test("a request has its method, target and fields, in lower case and without spaces around values", async () => {
   const c = open();
-  await c.receive("PUT /a/b?c=%20 HTTP/1.1\r\nHost: h:1\r\nX-Some:\t v w \r\nContent-Length: 3\r\nTE: trailers\r\nEmpty:\r\n\r\nabc");
+  await c.receive(
+    "PUT /a/b?c=%20 HTTP/1.1\r\nHost: h:1\r\nX-Some:\t v w \r\nContent-Length: 3\r\nTE: trailers\r\nEmpty:\r\n\r\nabc",
+  );
   expect(c.requests).toMatchObject([{ body: "abc", whole: true }]);
   expect(c.requests[0]!.fields).toEqual(
     [":method", "PUT", ":scheme", "https", ":path", "/a/b?c=%20", ":authority", "h:1"].concat([
@@ -103,7 +124,9 @@ test("a request has its method, target and fields, in lower case and without spa
 
 test("an absolute-form target sets the authority", async () => {
   const c = open({ respond: ok });
-  await c.receive("GET http://one:80/x?y HTTP/1.1\r\nHost: two\r\n\r\nGET https://three HTTP/1.1\r\nhost: two\r\n\r\n");
+  await c.receive(
+    "GET http://one:80/x?y HTTP/1.1\r\nHost: two\r\n\r\nGET https://three HTTP/1.1\r\nhost: two\r\n\r\n",
+  );
   await c.receive("OPTIONS * HTTP/1.1\r\nhost:\r\n\r\n");
   expect(c.requests.map(({ fields }) => [fields[5], fields[7]])).toEqual([
     ["/x?y", "one:80"],
@@ -140,9 +163,21 @@ const refused: [status: number, what: string, text: string][] = [
   [400, "a length in hex", `${POST}Content-Length: 0x1\r\n\r\na`],
   [400, "an empty length", `${POST}Content-Length:\r\n\r\n`],
   [400, "a length of 17 digits", `${POST}Content-Length: 10000000000000000\r\n\r\n`],
-  [400, "length and chunks", `${POST}Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n`],
-  [400, "chunks and length", `${POST}Transfer-Encoding: chunked\r\nContent-Length: 5\r\n\r\n0\r\n\r\n`],
-  [400, "chunks twice", `${POST}Transfer-Encoding: chunked\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n`],
+  [
+    400,
+    "length and chunks",
+    `${POST}Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n`,
+  ],
+  [
+    400,
+    "chunks and length",
+    `${POST}Transfer-Encoding: chunked\r\nContent-Length: 5\r\n\r\n0\r\n\r\n`,
+  ],
+  [
+    400,
+    "chunks twice",
+    `${POST}Transfer-Encoding: chunked\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n`,
+  ],
   [501, "an unknown coding", `${POST}Transfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n`],
   [501, "a coding that resembles chunked", `${POST}Transfer-Encoding: xchunked\r\n\r\n0\r\n\r\n`],
   [400, "chunks in HTTP/1.0", "POST / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"],
@@ -150,12 +185,36 @@ const refused: [status: number, what: string, text: string][] = [
   [400, "a malformed chunk size", `${POST}Transfer-Encoding: chunked\r\n\r\nx\r\n`],
   [400, "a negative chunk size", `${POST}Transfer-Encoding: chunked\r\n\r\n-1\r\n`],
   [400, "a chunk size of 13 digits", `${POST}Transfer-Encoding: chunked\r\n\r\n1000000000000\r\n`],
-  [400, "a chunk that is longer than it says", `${POST}Transfer-Encoding: chunked\r\n\r\n1\r\nab\r\n`],
-  [400, "a chunk extension with a bare LF", `${POST}Transfer-Encoding: chunked\r\n\r\n1;a\nb\r\na\r\n0\r\n\r\n`],
-  [400, "an endless chunk extension", `${POST}Transfer-Encoding: chunked\r\n\r\n1;${"x".repeat(5000)}`],
-  [400, "extensions to many small chunks", `${POST}Transfer-Encoding: chunked\r\n\r\n${`1;${"x".repeat(200)}\r\na\r\n`.repeat(200)}`],
-  [400, "trailers without end", `${POST}Transfer-Encoding: chunked\r\n\r\n0\r\n${"a: b\r\n".repeat(5000)}`],
-  [400, "a malformed trailer", `${POST}Transfer-Encoding: chunked\r\n\r\n0\r\nGET / HTTP/1.1\r\n\r\n`],
+  [
+    400,
+    "a chunk that is longer than it says",
+    `${POST}Transfer-Encoding: chunked\r\n\r\n1\r\nab\r\n`,
+  ],
+  [
+    400,
+    "a chunk extension with a bare LF",
+    `${POST}Transfer-Encoding: chunked\r\n\r\n1;a\nb\r\na\r\n0\r\n\r\n`,
+  ],
+  [
+    400,
+    "an endless chunk extension",
+    `${POST}Transfer-Encoding: chunked\r\n\r\n1;${"x".repeat(5000)}`,
+  ],
+  [
+    400,
+    "extensions to many small chunks",
+    `${POST}Transfer-Encoding: chunked\r\n\r\n${`1;${"x".repeat(200)}\r\na\r\n`.repeat(200)}`,
+  ],
+  [
+    400,
+    "trailers without end",
+    `${POST}Transfer-Encoding: chunked\r\n\r\n0\r\n${"a: b\r\n".repeat(5000)}`,
+  ],
+  [
+    400,
+    "a malformed trailer",
+    `${POST}Transfer-Encoding: chunked\r\n\r\n0\r\nGET / HTTP/1.1\r\n\r\n`,
+  ],
   [431, "a head that is too long", `GET / HTTP/1.1\r\nHost: a\r\nX: ${"x".repeat(70_000)}`],
   [431, "too many fields", `${POST}${"a:\r\n".repeat(1001)}\r\n`],
   [400, "empty lines without end", "\r\n".repeat(50)],
@@ -173,7 +232,9 @@ for (const [status, title, text] of refused) {
 
 test("pipelined requests are answered one at a time, in order", async () => {
   const c = open();
-  await c.receive("GET /1 HTTP/1.1\r\nHost: a\r\n\r\n\r\nGET /2 HTTP/1.1\r\nHost: a\r\n\r\nGET /3 HTTP/1.1\r\nHost: a\r\n\r\n");
+  await c.receive(
+    "GET /1 HTTP/1.1\r\nHost: a\r\n\r\n\r\nGET /2 HTTP/1.1\r\nHost: a\r\n\r\nGET /3 HTTP/1.1\r\nHost: a\r\n\r\n",
+  );
   for (let i = 1; i <= 3; i++) {
     expect(c.requests.map(path)).toEqual(["/1", "/2", "/3"].slice(0, i));
     ok(c.requests.at(-1)!);
@@ -185,7 +246,9 @@ test("pipelined requests are answered one at a time, in order", async () => {
 test("reading pauses when too much is pipelined, until the response is complete", async () => {
   const c = open();
   await c.receive("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
-  await c.receive(`POST /2 HTTP/1.1\r\nHost: a\r\nContent-Length: 300000\r\n\r\n${"x".repeat(300_000)}`);
+  await c.receive(
+    `POST /2 HTTP/1.1\r\nHost: a\r\nContent-Length: 300000\r\n\r\n${"x".repeat(300_000)}`,
+  );
   expect([c.pauses, c.sent]).toEqual([[true], ""]);
   ok(c.requests[0]!);
   await c.receive("");
@@ -244,7 +307,10 @@ test("the connection closes after Connection: close, and after HTTP/1.0 without 
 
 test("a response of unknown length is chunked, or close-delimited for HTTP/1.0", async () => {
   for (const [version, expected] of [
-    ["1.1", "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n5\r\nhello\r\n3\r\na\r\n\r\n0\r\n\r\n"],
+    [
+      "1.1",
+      "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n5\r\nhello\r\n3\r\na\r\n\r\n0\r\n\r\n",
+    ],
     ["1.0", "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\nhelloa\r\n"],
   ] as const) {
     const c = open();
@@ -291,7 +357,9 @@ test("a client that expects 100 gets it if its body is read, and is disconnected
   unwanted.requests[0]!.exchange.sendHeaders([":status", "401"], true);
   // The server cannot know whether these two bytes are the body.
   await unwanted.receive("hiGET /smuggled HTTP/1.1\r\nHost: a\r\n\r\n");
-  expect(unwanted.sent).toBe("HTTP/1.1 401 Unauthorized\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
+  expect(unwanted.sent).toBe(
+    "HTTP/1.1 401 Unauthorized\r\ncontent-length: 0\r\nconnection: close\r\n\r\n",
+  );
   expect(unwanted.requests).toHaveLength(1);
   // Without a body there is nothing to wait for.
   const none = open({ respond: ok });
@@ -365,7 +433,9 @@ test("a client that half-closes still gets its response, unless the length is un
   expect(whole.sent).toContain("\r\n\r\nok");
   expect(whole.connection.ended).toBe(true);
   const several = open({ respond: ok });
-  await several.receive("GET /1 HTTP/1.1\r\nHost: a\r\n\r\nGET /2 HTTP/1.1\r\nHost: a\r\n\r\nGET /half");
+  await several.receive(
+    "GET /1 HTTP/1.1\r\nHost: a\r\n\r\nGET /2 HTTP/1.1\r\nHost: a\r\n\r\nGET /half",
+  );
   several.connection.inputEnded();
   for (let i = 0; i < 3; i++) await several.receive("");
   expect(several.sent).toBe(OK.repeat(2));
@@ -439,7 +509,20 @@ test("an upgrade hands over the remaining input and the unsent output", async ()
   );
   expect(c.upgraded).toEqual([
     {
-      fields: [":method", "GET", ":scheme", "https", ":path", "/exec", ":authority", "a", "sec-websocket-key", "k", "upgrade", "websocket"],
+      fields: [
+        ":method",
+        "GET",
+        ":scheme",
+        "https",
+        ":path",
+        "/exec",
+        ":authority",
+        "a",
+        "sec-websocket-key",
+        "k",
+        "upgrade",
+        "websocket",
+      ],
       rest: "rest",
       unsent: OK,
     },
@@ -481,17 +564,24 @@ test("parsing does not depend on chunk boundaries", async () => {
       return { path: `/${path}`, body: chunks.join(""), value, text };
     });
   await fc.assert(
-    fc.asyncProperty(fc.array(request, { maxLength: 6 }), fc.array(fc.nat(400), { maxLength: 30 }), async (requests, cutPoints) => {
-      const c = open({ respond: ok });
-      for (const piece of splitAtOffsets(new Uint8Array(Buffer.from(requests.map((r) => r.text).join(""), "latin1")), cutPoints)) {
-        await c.receive(Buffer.from(piece).toString("latin1"));
-      }
-      for (let i = 0; i < requests.length * 2; i++) await c.receive("");
-      expect(c.requests.map((r) => ({ path: path(r), body: r.body, value: r.fields[9] }))).toEqual(
-        requests.map((r) => ({ path: r.path, body: r.body, value: r.value })),
-      );
-      expect(c.sent).toBe(OK.repeat(requests.length));
-    }),
+    fc.asyncProperty(
+      fc.array(request, { maxLength: 6 }),
+      fc.array(fc.nat(400), { maxLength: 30 }),
+      async (requests, cutPoints) => {
+        const c = open({ respond: ok });
+        for (const piece of splitAtOffsets(
+          new Uint8Array(Buffer.from(requests.map((r) => r.text).join(""), "latin1")),
+          cutPoints,
+        )) {
+          await c.receive(Buffer.from(piece).toString("latin1"));
+        }
+        for (let i = 0; i < requests.length * 2; i++) await c.receive("");
+        expect(
+          c.requests.map((r) => ({ path: path(r), body: r.body, value: r.fields[9] })),
+        ).toEqual(requests.map((r) => ({ path: r.path, body: r.body, value: r.value })));
+        expect(c.sent).toBe(OK.repeat(requests.length));
+      },
+    ),
     { numRuns: 200 },
   );
 });

@@ -1,4 +1,5 @@
-// An HTTP/1.1 server connection (RFC 9112), free of I/O. It handles one request at a time, with backpressure in both directions.
+// An HTTP/1.1 server connection (RFC 9112), free of I/O. It handles one request at a time, with
+// backpressure in both directions.
 import type { Exchange } from "../model/exchange.ts";
 import { withoutFields } from "../model/fields.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
@@ -17,10 +18,15 @@ export interface Http1Events {
   /** A request has arrived. Its fields begin with :method, :scheme, :path and :authority. */
   request(exchange: Exchange, fields: string[], end: boolean): StreamListener | undefined;
   /**
-   * An upgrade request has arrived. Return true to take over the socket. `rest` is the input after the head, and
-   * `unsent` is output that must be written first.
+   * An upgrade request has arrived. Return true to take over the socket. `rest` is the input after
+   * the head, and `unsent` is output that must be written first.
    */
-  upgrade?(fields: string[], rest: Uint8Array, unsent: Uint8Array, headerCasing: HeaderCasing): boolean;
+  upgrade?(
+    fields: string[],
+    rest: Uint8Array,
+    unsent: Uint8Array,
+    headerCasing: HeaderCasing,
+  ): boolean;
   /** Pause or resume reading from the socket. */
   pause?(paused: boolean): void;
 }
@@ -29,8 +35,8 @@ export interface Http1Options {
   /** The maximum size of the request line and headers, in bytes. Default 64 KiB. */
   maxHead?: number;
   /**
-   * Proxy mode: the fields that a request's Connection header lists are removed, names and upgrade protocols keep their case,
-   * and an upgrade request may have a body.
+   * Proxy mode: the fields that a request's Connection header lists are removed, names and upgrade
+   * protocols keep their case, and an upgrade request may have a body.
    */
   proxy?: boolean;
 }
@@ -72,7 +78,11 @@ export class Http1Connection implements ExchangeOwner {
   #queueOffset = 0;
   #queued = 0;
 
-  constructor(events: Http1Events, scheme: string, { maxHead = 64 * 1024, proxy = false }: Http1Options = {}) {
+  constructor(
+    events: Http1Events,
+    scheme: string,
+    { maxHead = 64 * 1024, proxy = false }: Http1Options = {},
+  ) {
     this.#events = events;
     this.#scheme = scheme;
     this.#maxHead = maxHead;
@@ -85,17 +95,24 @@ export class Http1Connection implements ExchangeOwner {
     try {
       while (!this.ended && this.#step()) {}
     } catch (error) {
-      this.#rejectRequest(error instanceof Http1Error ? error : new Http1Error(500, "internal error"));
+      this.#rejectRequest(
+        error instanceof Http1Error ? error : new Http1Error(500, "internal error"),
+      );
     }
     if (this.#inputEnded && !this.ended && !this.#busy) this.finish();
   }
 
-  /** Handles a half-close. Received requests are still answered, but a response of unknown length is aborted. */
+  /**
+   * Handles a half-close. Received requests are still answered, but a response of unknown length is
+   * aborted.
+   */
   inputEnded(): void {
     if (this.ended) return;
     this.#inputEnded = true;
     if (this.#exchange && (this.#body || this.#exchange.hasUnknownLength)) {
-      this.#exchange.fail(new Http2Error(ErrorCode.CANCEL, "the client closed its side of the connection"));
+      this.#exchange.fail(
+        new Http2Error(ErrorCode.CANCEL, "the client closed its side of the connection"),
+      );
       this.finish();
     } else this.receive(empty);
   }
@@ -129,7 +146,10 @@ export class Http1Connection implements ExchangeOwner {
     if (!this.#busy) this.#resumeLater();
   }
 
-  /** The next request must wait, because one is in progress or the client has not read earlier responses. */
+  /**
+   * The next request must wait, because one is in progress or the client has not read earlier
+   * responses.
+   */
   get #busy(): boolean {
     return this.#exchange !== undefined || this.#queued > 0;
   }
@@ -142,7 +162,8 @@ export class Http1Connection implements ExchangeOwner {
 
   finish(): void {
     this.ended = true;
-    // After a normal close, an HTTP/1.0 client would treat a truncated body as complete, so send a TCP reset (RFC 9112, section 8).
+    // After a normal close, an HTTP/1.0 client would treat a truncated body as complete, so send a
+    // TCP reset (RFC 9112, section 8).
     if (this.#exchange?.closeDelimited) this.needsReset = true;
     this.#exchange = undefined;
     // Discard further input until the peer closes.
@@ -239,7 +260,8 @@ export class Http1Connection implements ExchangeOwner {
       return false;
     }
     this.#pause(false);
-    if (input.skipEmptyLines() > MAX_EMPTY_LINES) throw new Http1Error(400, "malformed request line");
+    if (input.skipEmptyLines() > MAX_EMPTY_LINES)
+      throw new Http1Error(400, "malformed request line");
     const text = input.length > 0 ? input.takeRequestHead() : undefined;
     if ((text ?? input).length > this.#maxHead) throw new Http1Error(431, "the head is too long");
     if (text === undefined) return false;
@@ -251,7 +273,10 @@ export class Http1Connection implements ExchangeOwner {
     this.established = true;
     this.lastStreamId++;
     const { upgrade, length, hopByHop } = head;
-    const fields = this.proxy && hopByHop ? withoutFields(head.fields, (name) => name[0] !== ":" && hopByHop.has(name)) : head.fields;
+    const fields =
+      this.proxy && hopByHop
+        ? withoutFields(head.fields, (name) => name[0] !== ":" && hopByHop.has(name))
+        : head.fields;
     if (upgrade && this.#tryUpgrade(head, fields, upgrade)) return;
     this.#body = length === 0 ? undefined : new BodyReader(length);
     this.#unread = 0;
@@ -260,12 +285,22 @@ export class Http1Connection implements ExchangeOwner {
     exchange.listener = this.#events.request(exchange, fields, !this.#body);
   }
 
-  #tryUpgrade({ length, expectsContinue, headerCasing }: Head, fields: readonly string[], protocol: string): boolean {
+  #tryUpgrade(
+    { length, expectsContinue, headerCasing }: Head,
+    fields: readonly string[],
+    protocol: string,
+  ): boolean {
     if (length !== 0 && (!this.proxy || length === "chunked" || expectsContinue)) return false;
     const input = this.#input;
-    const unsent = Buffer.concat([this.output.bytes.subarray(this.output.start, this.output.end), ...this.#unsent()]);
+    const unsent = Buffer.concat([
+      this.output.bytes.subarray(this.output.start, this.output.end),
+      ...this.#unsent(),
+    ]);
     const upgrade = this.proxy ? protocol : protocol.toLowerCase();
-    if (!this.#events.upgrade?.([...fields, "upgrade", upgrade], input.peek(), unsent, headerCasing)) return false;
+    if (
+      !this.#events.upgrade?.([...fields, "upgrade", upgrade], input.peek(), unsent, headerCasing)
+    )
+      return false;
     this.ended = true;
     return true;
   }

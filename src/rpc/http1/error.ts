@@ -1,4 +1,7 @@
-/** A malformed or unsupported HTTP/1.1 message. A server responds with `status` and closes the connection. */
+/**
+ * A malformed or unsupported HTTP/1.1 message. A server responds with `status` and closes the
+ * connection.
+ */
 export class Http1Error extends Error {
   readonly status: number;
   /** @param status 400 or larger */

@@ -37,7 +37,10 @@ export class Http1Exchange implements Exchange {
   #ended = false;
   #needsDrain = false;
 
-  constructor(owner: ExchangeOwner, { minor, method, keepAlive, expectsContinue, headerCasing }: Head) {
+  constructor(
+    owner: ExchangeOwner,
+    { minor, method, keepAlive, expectsContinue, headerCasing }: Head,
+  ) {
     this.headerCasing = headerCasing;
     this.#owner = owner;
     this.#minor = minor;
@@ -95,7 +98,8 @@ export class Http1Exchange implements Exchange {
       this.#keepAlive = false;
     }
     if (bodiless) this.#framing = undefined;
-    // A client that got no 100 (Continue) may or may not send its body, so the next bytes are ambiguous.
+    // A client that got no 100 (Continue) may or may not send its body, so the next bytes are
+    // ambiguous.
     if (this.#expectsContinue || !this.#owner.reusable) this.#keepAlive = false;
     if (!this.#keepAlive) text += this.#line("connection", "close");
     else if (this.#minor === 0) text += this.#line("connection", "keep-alive");

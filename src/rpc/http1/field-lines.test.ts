@@ -23,7 +23,16 @@ test("names with the same hash are told apart", () => {
   expect(readAll("Aa: 1\r\nBB: 2\r\nAa: 3").map((field) => field?.[1])).toEqual(["Aa", "BB", "Aa"]);
 });
 
-test.each([": a", "a", "a : b", " a: b", "a\r\nb: c", "a: b\rc", "a: b\nc: d", "a: b\r", "a: \0", "a: \x7f", "\xe9: a"])(
-  "the field line %j is malformed",
-  (line) => expect(readAll(line)).toEqual([undefined]),
-);
+test.each([
+  ": a",
+  "a",
+  "a : b",
+  " a: b",
+  "a\r\nb: c",
+  "a: b\rc",
+  "a: b\nc: d",
+  "a: b\r",
+  "a: \0",
+  "a: \x7f",
+  "\xe9: a",
+])("the field line %j is malformed", (line) => expect(readAll(line)).toEqual([undefined]));

@@ -34,14 +34,18 @@ export class FieldLineReader {
     return this.#at >= this.#text.length;
   }
 
-  /** Reads the next line, sets `value`, and returns the name. Returns undefined if the line is malformed. */
+  /**
+   * Reads the next line, sets `value`, and returns the name. Returns undefined if the line is
+   * malformed.
+   */
   read(): FieldName | undefined {
     const text = this.#text;
     const start = this.#at;
     const colon = skipAllowed(text, start, allowedInName);
     if (colon === start || text.charCodeAt(colon) !== COLON) return undefined;
     const end = skipAllowed(text, colon + 1, allowedInValue);
-    if (end < text.length && (text.charCodeAt(end) !== CR || text.charCodeAt(end + 1) !== LF)) return undefined;
+    if (end < text.length && (text.charCodeAt(end) !== CR || text.charCodeAt(end + 1) !== LF))
+      return undefined;
     this.value = trimmed(text, colon + 1, end);
     this.#at = end + 2;
     return fieldNameAt(text, start, colon);

@@ -14,7 +14,10 @@ interface ParsedRequest {
 }
 
 /** Returns the complete requests that our server parsed, and whether it rejected the rest. */
-async function ours(bytes: Uint8Array, cutPoints: readonly number[]): Promise<{ seen: ParsedRequest[]; refused: boolean }> {
+async function ours(
+  bytes: Uint8Array,
+  cutPoints: readonly number[],
+): Promise<{ seen: ParsedRequest[]; refused: boolean }> {
   const seen: ParsedRequest[] = [];
   const connection = new Http1Connection(
     {
@@ -62,7 +65,11 @@ async function theirs(bytes: Uint8Array): Promise<ParsedRequest[]> {
     request.on("data", (chunk) => chunks.push(chunk));
     request.on("error", () => {});
     request.on("end", () => {
-      seen.push({ method: request.method!, target: request.url!, body: Buffer.concat(chunks).toString("latin1") });
+      seen.push({
+        method: request.method!,
+        target: request.url!,
+        body: Buffer.concat(chunks).toString("latin1"),
+      });
       response.writeHead(204).end();
     });
   });
@@ -112,7 +119,9 @@ const fragments = [
 const request = fc.oneof(
   fc.constant("GET / HTTP/1.1\r\nHost: a\r\n\r\n"),
   fc.constant("POST /a HTTP/1.1\r\nHost: a\r\nContent-Length: 3\r\n\r\nabc"),
-  fc.constant("POST /a HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n"),
+  fc.constant(
+    "POST /a HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n",
+  ),
 );
 /** Valid requests with random insertions, deletions and replacements. */
 const mutated = fc
@@ -128,19 +137,25 @@ const mutated = fc
     }
     return text;
   });
-const pieces = fc.array(fc.constantFrom(...fragments), { maxLength: 14 }).map((parts) => parts.join(""));
+const pieces = fc
+  .array(fc.constantFrom(...fragments), { maxLength: 14 })
+  .map((parts) => parts.join(""));
 
 test("no input yields a request that node:http parses differently", async () => {
   let agreed = 0;
   await fc.assert(
-    fc.asyncProperty(fc.oneof(mutated, pieces), fc.array(fc.nat(300), { maxLength: 5 }), async (text, cutPoints) => {
-      const bytes = new Uint8Array(Buffer.from(text, "latin1"));
-      const [mine, other] = [(await ours(bytes, cutPoints)).seen, await theirs(bytes)];
-      // Either parser may reject earlier. They must agree up to that point.
-      const both = Math.min(mine.length, other.length);
-      agreed += both;
-      expect(mine.slice(0, both)).toEqual(other.slice(0, both));
-    }),
+    fc.asyncProperty(
+      fc.oneof(mutated, pieces),
+      fc.array(fc.nat(300), { maxLength: 5 }),
+      async (text, cutPoints) => {
+        const bytes = new Uint8Array(Buffer.from(text, "latin1"));
+        const [mine, other] = [(await ours(bytes, cutPoints)).seen, await theirs(bytes)];
+        // Either parser may reject earlier. They must agree up to that point.
+        const both = Math.min(mine.length, other.length);
+        agreed += both;
+        expect(mine.slice(0, both)).toEqual(other.slice(0, both));
+      },
+    ),
     { numRuns: rounds(1500) },
   );
   expect(agreed).toBeGreaterThan(300);

@@ -1,11 +1,15 @@
-// Parses the head of a request (RFC 9112, sections 2 to 6). Ambiguous requests are rejected, to prevent request smuggling.
+// Parses the head of a request (RFC 9112, sections 2 to 6). Ambiguous requests are rejected, to
+// prevent request smuggling.
 import { Http1Error } from "./error.ts";
 import { FieldLineReader } from "./field-lines.ts";
 import type { HeaderCasing } from "./names.ts";
 import { HOST, lineEnd, tokens } from "./syntax.ts";
 
 export interface Head {
-  /** In HTTP/2 form: :method, :scheme, :path, :authority, then alternating lower-case names and values. */
+  /**
+   * In HTTP/2 form: :method, :scheme, :path, :authority, then alternating lower-case names and
+   * values.
+   */
   readonly fields: string[];
   readonly headerCasing: HeaderCasing;
   readonly method: string;
@@ -58,7 +62,8 @@ export function readHead(text: string, scheme: string): Head {
     const { value } = lines;
     switch (name) {
       case "host":
-        if (host !== undefined || !HOST.test(value)) throw new Http1Error(400, "malformed Host field");
+        if (host !== undefined || !HOST.test(value))
+          throw new Http1Error(400, "malformed Host field");
         host = value;
         break;
       case "connection":
@@ -78,12 +83,14 @@ export function readHead(text: string, scheme: string): Head {
         chunked = true;
         break;
       case "content-length":
-        if (!/^\d{1,15}$/.test(value) || length !== undefined) throw new Http1Error(400, "malformed content-length");
+        if (!/^\d{1,15}$/.test(value) || length !== undefined)
+          throw new Http1Error(400, "malformed content-length");
         length = Number(value);
         fields.push(name, value);
         break;
       case "expect":
-        if (value.toLowerCase() !== "100-continue") throw new Http1Error(417, "unknown expectation");
+        if (value.toLowerCase() !== "100-continue")
+          throw new Http1Error(417, "unknown expectation");
         expects = minor === 1;
         break;
       case "upgrade":
@@ -98,7 +105,8 @@ export function readHead(text: string, scheme: string): Head {
         headerCasing.push(name, field.asReceived);
     }
   }
-  if (chunked && length !== undefined) throw new Http1Error(400, "content-length and transfer-encoding");
+  if (chunked && length !== undefined)
+    throw new Http1Error(400, "content-length and transfer-encoding");
   if (minor === 1 && host === undefined) throw new Http1Error(400, "no Host field");
   const { path, authority } = targetOf(method, target, host ?? "");
   fields[5] = path;
@@ -117,9 +125,15 @@ export function readHead(text: string, scheme: string): Head {
 }
 
 /** Parses a request target in origin, asterisk or absolute form (RFC 9112, section 3.2). */
-function targetOf(method: string, target: string, host: string): { path: string; authority: string } {
-  if (target.charCodeAt(0) === 47 || (target === "*" && method === "OPTIONS")) return { path: target, authority: host };
+function targetOf(
+  method: string,
+  target: string,
+  host: string,
+): { path: string; authority: string } {
+  if (target.charCodeAt(0) === 47 || (target === "*" && method === "OPTIONS"))
+    return { path: target, authority: host };
   const [, authority, rest = ""] = ABSOLUTE.exec(target) ?? [];
-  if (authority === undefined || !HOST.test(authority)) throw new Http1Error(400, "malformed target");
+  if (authority === undefined || !HOST.test(authority))
+    throw new Http1Error(400, "malformed target");
   return { path: rest.startsWith("/") ? rest : `/${rest}`, authority };
 }

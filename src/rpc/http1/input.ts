@@ -3,10 +3,17 @@ import { Http1Error } from "./error.ts";
 const CR = 13;
 const LF = 10;
 const empty = new Uint8Array(0);
-/** Parts of a chunk up to this size are copies. A view would cost more, because the engine first moves such an array to an ArrayBuffer. */
+/**
+ * Parts of a chunk up to this size are copies. A view would cost more, because the engine first
+ * moves such an array to an ArrayBuffer.
+ */
 const MAX_COPIED = 1000;
 
-const latin1Slice = Buffer.prototype.latin1Slice as (this: Uint8Array, from: number, to: number) => string;
+const latin1Slice = Buffer.prototype.latin1Slice as (
+  this: Uint8Array,
+  from: number,
+  to: number,
+) => string;
 
 /** A buffer of received, unparsed bytes. Bytes that it has handed out are never overwritten. */
 export class Input {
@@ -44,22 +51,36 @@ export class Input {
     this.#end += chunk.length;
   }
 
-  /** Skips the empty lines that may precede a request (RFC 9112, section 2.2), and returns their number. */
+  /**
+   * Skips the empty lines that may precede a request (RFC 9112, section 2.2), and returns their
+   * number.
+   */
   skipEmptyLines(): number {
     const from = this.#start;
-    while (this.length >= 2 && this.#bytes[this.#start] === CR && this.#bytes[this.#start + 1] === LF) this.#start += 2;
+    while (
+      this.length >= 2 &&
+      this.#bytes[this.#start] === CR &&
+      this.#bytes[this.#start + 1] === LF
+    )
+      this.#start += 2;
     return (this.#start - from) / 2;
   }
 
   /**
-   * Takes a request head and returns it without the final empty line, or undefined if it is incomplete.
+   * Takes a request head and returns it without the final empty line, or undefined if it is
+   * incomplete.
    * @throws {Http1Error} if a line ends in a bare LF
    */
   takeRequestHead(): string | undefined {
     const bytes = this.#bytes;
     const start = this.#start;
-    for (let at = this.#findLf(Math.max(start, this.#searched)); at >= 0; at = this.#findLf(at + 1)) {
-      if (at === start || bytes[at - 1] !== CR) throw new Http1Error(400, "a line ends in a bare LF");
+    for (
+      let at = this.#findLf(Math.max(start, this.#searched));
+      at >= 0;
+      at = this.#findLf(at + 1)
+    ) {
+      if (at === start || bytes[at - 1] !== CR)
+        throw new Http1Error(400, "a line ends in a bare LF");
       if (at < start + 3 || bytes[at - 2] !== LF) continue;
       this.#start = this.#searched = at + 1;
       return latin1Slice.call(bytes, start, at - 3);
@@ -68,16 +89,28 @@ export class Input {
     return undefined;
   }
 
-  /** Like `takeRequestHead`, for a response. Bare LFs, which servers written in shell often send, are converted to CRLF (RFC 9112, section 2.2). */
+  /**
+   * Like `takeRequestHead`, for a response. Bare LFs, which servers written in shell often send,
+   * are converted to CRLF (RFC 9112, section 2.2).
+   */
   takeResponseHead(): string | undefined {
     const bytes = this.#bytes;
-    // Bytes that an earlier call scanned are not scanned again, so assume that they contain a bare LF.
+    // Bytes that an earlier call scanned are not scanned again, so assume that they contain a bare
+    // LF.
     let mayHaveBareLf = this.#searched > this.#start;
-    for (let at = this.#findLf(Math.max(this.#start, this.#searched)); at >= 0; at = this.#findLf(at + 1)) {
+    for (
+      let at = this.#findLf(Math.max(this.#start, this.#searched));
+      at >= 0;
+      at = this.#findLf(at + 1)
+    ) {
       mayHaveBareLf ||= bytes[at - 1] !== CR;
       const last = bytes[at + 1] === CR ? at + 2 : at + 1;
       if (last >= this.#end || bytes[last] !== LF) continue;
-      const text = latin1Slice.call(bytes, this.#start, Math.max(this.#start, bytes[at - 1] === CR ? at - 1 : at));
+      const text = latin1Slice.call(
+        bytes,
+        this.#start,
+        Math.max(this.#start, bytes[at - 1] === CR ? at - 1 : at),
+      );
       this.#start = this.#searched = last + 1;
       return mayHaveBareLf ? text.replace(/\r?\n/g, "\r\n") : text;
     }
@@ -99,7 +132,9 @@ export class Input {
   take(count: number): Uint8Array {
     const start = this.#start;
     this.#start += count;
-    return this.#bytes.length <= MAX_COPIED ? this.#bytes.slice(start, this.#start) : this.#bytes.subarray(start, this.#start);
+    return this.#bytes.length <= MAX_COPIED
+      ? this.#bytes.slice(start, this.#start)
+      : this.#bytes.subarray(start, this.#start);
   }
 
   /** Returns the buffered bytes without consuming them. */

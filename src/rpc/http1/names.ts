@@ -1,8 +1,11 @@
-// The case of field names. Fields have lower-case names in memory, but some old HTTP/1.1 programs depend on the case, so a
-// proxy writes a name as it was received.
+// The case of field names. Fields have lower-case names in memory, but some old HTTP/1.1 programs
+// depend on the case, so a proxy writes a name as it was received.
 import { fieldValue } from "../model/fields.ts";
 
-/** A flat list of pairs: a lower-case header name, then the name in its original case, such as ["etag", "ETag"]. */
+/**
+ * A flat list of pairs: a lower-case header name, then the name in its original case, such as
+ * ["etag", "ETag"].
+ */
 export type HeaderCasing = readonly string[];
 
 export interface FieldName {
@@ -13,7 +16,10 @@ export interface FieldName {
 const MAX_CACHED = 1024;
 const MAX_CACHED_LENGTH = 64;
 
-/** Most messages use the same few names. Each has one slot, which a name with the same hash takes over. */
+/**
+ * Most messages use the same few names. Each has one slot, which a name with the same hash takes
+ * over.
+ */
 const receivedNames = new Array<FieldName | undefined>(MAX_CACHED).fill(undefined);
 const canonicalNames = new Map<string, string>();
 
@@ -25,7 +31,8 @@ export function fieldNameAt(text: string, from: number, to: number): FieldName {
   let hash = 0;
   for (let at = from; at < to; at++) hash = (hash * 31 + text.charCodeAt(at)) & (MAX_CACHED - 1);
   const cached = receivedNames[hash];
-  if (cached?.asReceived.length === to - from && text.startsWith(cached.asReceived, from)) return cached;
+  if (cached?.asReceived.length === to - from && text.startsWith(cached.asReceived, from))
+    return cached;
   const asReceived = copyOf(text.slice(from, to));
   const name = { lowerCase: asReceived.toLowerCase(), asReceived };
   if (asReceived.length <= MAX_CACHED_LENGTH) receivedNames[hash] = name;
@@ -43,6 +50,9 @@ function capitalized(name: string): string {
   return canonical;
 }
 
-/** Returns a header name in its original case if known, and otherwise in canonical form, such as "Content-Type". */
+/**
+ * Returns a header name in its original case if known, and otherwise in canonical form, such as
+ * "Content-Type".
+ */
 export const restoreHeaderCase = (name: string, headerCasing: HeaderCasing | undefined): string =>
   (headerCasing && fieldValue(headerCasing, name)) ?? capitalized(name);

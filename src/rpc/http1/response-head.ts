@@ -12,7 +12,10 @@ export interface ResponseHead {
   readonly status: number;
   /** The connection may be reused. */
   readonly keepAlive: boolean;
-  /** The body length in bytes, if the method and status allow a body. "close" means that the body ends when the connection closes. */
+  /**
+   * The body length in bytes, if the method and status allow a body. "close" means that the body
+   * ends when the connection closes.
+   */
   readonly length: number | "chunked" | "close";
 }
 
@@ -45,12 +48,14 @@ export function readResponseHead(text: string): ResponseHead {
     const { value } = lines;
     switch (name) {
       case "content-length":
-        if (!LENGTH.test(value) || (length !== undefined && length !== Number(value))) throw new Error("malformed Content-Length");
+        if (!LENGTH.test(value) || (length !== undefined && length !== Number(value)))
+          throw new Error("malformed Content-Length");
         if (length === undefined) fields.push(name, value);
         length = Number(value);
         break;
       case "transfer-encoding":
-        if (chunked || isHttp10 || value.toLowerCase() !== "chunked") throw new Error("unsupported Transfer-Encoding");
+        if (chunked || isHttp10 || value.toLowerCase() !== "chunked")
+          throw new Error("unsupported Transfer-Encoding");
         chunked = true;
         break;
       case "connection":
@@ -71,11 +76,17 @@ export function readResponseHead(text: string): ResponseHead {
         headerCasing.push(name, field.asReceived);
     }
   }
-  if (chunked && length !== undefined) throw new Error("the response has both Content-Length and Transfer-Encoding");
+  if (chunked && length !== undefined)
+    throw new Error("the response has both Content-Length and Transfer-Encoding");
   const hopByHop = options;
   if (hopByHop?.has("close")) keepAlive = false;
   return {
-    fields: hopByHop ? withoutFields(fields, (name) => name !== ":status" && name !== "upgrade" && hopByHop.has(name)) : fields,
+    fields: hopByHop
+      ? withoutFields(
+          fields,
+          (name) => name !== ":status" && name !== "upgrade" && hopByHop.has(name),
+        )
+      : fields,
     headerCasing,
     status: Number(status),
     keepAlive,

@@ -17,8 +17,14 @@ let secure: RpcListener;
 let puts = 0;
 const seen: (boolean | undefined)[] = [];
 beforeAll(async () => {
-  const message = toBinary(PutRequestSchema, create(PutRequestSchema, { key: new Uint8Array(10), value: new Uint8Array(256) }));
-  await Bun.write(body, Uint8Array.of(0, 0, 0, message.length >> 8, message.length & 0xff, ...message));
+  const message = toBinary(
+    PutRequestSchema,
+    create(PutRequestSchema, { key: new Uint8Array(10), value: new Uint8Array(256) }),
+  );
+  await Bun.write(
+    body,
+    Uint8Array.of(0, 0, 0, message.length >> 8, message.length & 0xff, ...message),
+  );
   const [pair, client] = await Promise.all([selfSigned("server"), selfSigned("client")]);
   await Promise.all([
     Bun.write(join(dir, "client.crt"), client.cert),
@@ -54,7 +60,10 @@ afterAll(async () => {
 
 async function run(...command: string[]): Promise<{ out: string; code: number }> {
   const child = Bun.spawn(command, { stdout: "pipe", stderr: "pipe" });
-  const [out] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text()]);
+  const [out] = await Promise.all([
+    new Response(child.stdout).text(),
+    new Response(child.stderr).text(),
+  ]);
   return { out, code: await child.exited };
 }
 const grpc = ["-H", "content-type: application/grpc", "-H", "te: trailers"];
@@ -66,7 +75,19 @@ describe.skipIf(lacks("nghttp", "h2load", "curl"))("third-party clients", () => 
   ] as const) {
     test(`h2load makes 20,000 gRPC calls over ${transport}, and none fails`, async () => {
       puts = 0;
-      const { out } = await run("h2load", "-c", "8", "-m", "32", "-n", "20000", "-d", body, ...grpc, `${url()}/etcdserverpb.KV/Put`);
+      const { out } = await run(
+        "h2load",
+        "-c",
+        "8",
+        "-m",
+        "32",
+        "-n",
+        "20000",
+        "-d",
+        body,
+        ...grpc,
+        `${url()}/etcdserverpb.KV/Put`,
+      );
       expect(out).toContain("20000 done, 20000 succeeded, 0 failed, 0 errored, 0 timeout");
       expect(puts).toBe(20_000);
     });
@@ -77,7 +98,13 @@ describe.skipIf(lacks("nghttp", "h2load", "curl"))("third-party clients", () => 
       expect([large.out.length, large.code]).toEqual([300_000, 0]);
       const call = await run("nghttp", "-v", "-d", body, ...grpc, `${url()}/etcdserverpb.KV/Put`);
       expect(call.out).toContain("grpc-status: 0");
-      const settings = await run("nghttp", "-v", "--header-table-size=0", "--max-concurrent-streams=1", `${url()}/large`);
+      const settings = await run(
+        "nghttp",
+        "-v",
+        "--header-table-size=0",
+        "--max-concurrent-streams=1",
+        `${url()}/large`,
+      );
       expect(settings.out).toContain(":status: 200");
     });
 
@@ -112,7 +139,12 @@ describe.skipIf(lacks("nghttp", "h2load", "curl"))("third-party clients", () => 
         `@${join(dir, "empty")}`,
       ];
       await Bun.write(join(dir, "empty"), new Uint8Array(5));
-      const { out } = await run("curl", ...flags, ...grpc, `${url()}/etcdserverpb.Maintenance/Snapshot`);
+      const { out } = await run(
+        "curl",
+        ...flags,
+        ...grpc,
+        `${url()}/etcdserverpb.Maintenance/Snapshot`,
+      );
       expect(out).toContain("HTTP/2 200");
       expect(out).toContain("grpc-status: 0");
       expect(out.length).toBeGreaterThan(2_000_000);

@@ -16,7 +16,10 @@ export type CloseReason =
 const kinds: readonly CloseReason[] = ["ended", "reset by the peer", "reset here"];
 const CAPACITY = 256;
 
-/** The most recently closed streams. The meaning of a late frame depends on how its stream closed (RFC 9113, section 5.1). */
+/**
+ * The most recently closed streams. The meaning of a late frame depends on how its stream closed
+ * (RFC 9113, section 5.1).
+ */
 export class ClosedStreams {
   readonly #ids = new Uint32Array(CAPACITY);
   readonly #kinds = new Uint8Array(CAPACITY);
@@ -42,7 +45,9 @@ export class ClosedStreams {
  * @throws Http2Error if the frame cannot have been in flight when the stream closed
  */
 export function needsReset(id: number, reason: CloseReason): boolean {
-  if (reason === "never opened") throw new Http2Error(ErrorCode.PROTOCOL_ERROR, `stream ${id} after a later one`);
-  if (reason === "ended") throw new Http2Error(ErrorCode.STREAM_CLOSED, `a frame for stream ${id}, which has ended`);
+  if (reason === "never opened")
+    throw new Http2Error(ErrorCode.PROTOCOL_ERROR, `stream ${id} after a later one`);
+  if (reason === "ended")
+    throw new Http2Error(ErrorCode.STREAM_CLOSED, `a frame for stream ${id}, which has ended`);
   return reason === "reset by the peer";
 }

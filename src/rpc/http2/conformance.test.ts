@@ -1,4 +1,5 @@
-// How the server handles valid and invalid frames, by section of RFC 9113 and RFC 7541, over real sockets.
+// How the server handles valid and invalid frames, by section of RFC 9113 and RFC 7541, over real
+// sockets.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { ErrorCode, type Frames, FrameType, RawPeer, Setting } from "../testing/raw-http2.ts";
 import { type Http2Listener, listen } from "../transport/server.ts";
@@ -39,8 +40,13 @@ beforeAll(async () => {
 });
 afterAll(() => listener.close());
 
-/** Returns the server's frames after its preface, followed by "closed" if it closed the connection. */
-async function outcome(build: (frames: Frames) => void, settings: [number, number][] = []): Promise<string[]> {
+/**
+ * Returns the server's frames after its preface, followed by "closed" if it closed the connection.
+ */
+async function outcome(
+  build: (frames: Frames) => void,
+  settings: [number, number][] = [],
+): Promise<string[]> {
   const peer = await RawPeer.connect(port);
   peer.send((frames) => frames.preface(settings)).send(build);
   await peer.pingRoundTrip();
@@ -77,7 +83,11 @@ describe("flow control of a server", () => {
     const peer = await handshake([[Setting.INITIAL_WINDOW_SIZE, 100]]);
     await peer.send((f) => f.headers(1, request("/1000"))).pingRoundTrip();
     expect(peer.received.get(1)).toBe(100);
-    await peer.send((f) => f.settings([[Setting.INITIAL_WINDOW_SIZE, 20]]).uint32Frame(WINDOW_UPDATE, 1, 80)).pingRoundTrip();
+    await peer
+      .send((f) =>
+        f.settings([[Setting.INITIAL_WINDOW_SIZE, 20]]).uint32Frame(WINDOW_UPDATE, 1, 80),
+      )
+      .pingRoundTrip();
     expect(peer.received.get(1)).toBe(100);
     await peer.send((f) => f.uint32Frame(WINDOW_UPDATE, 1, 1)).pingRoundTrip();
     expect(peer.received.get(1)).toBe(101);
@@ -90,7 +100,11 @@ describe("flow control of a server", () => {
 
   test("6.9.1: all streams share the connection's window, and none starves", async () => {
     const peer = await handshake([[Setting.INITIAL_WINDOW_SIZE, 1_000_000]]);
-    await peer.send((f) => f.headers(1, request("/60000")).headers(3, request("/60000")).headers(5, request("/60000"))).pingRoundTrip();
+    await peer
+      .send((f) =>
+        f.headers(1, request("/60000")).headers(3, request("/60000")).headers(5, request("/60000")),
+      )
+      .pingRoundTrip();
     const sum = () => [...peer.received.values()].reduce((a, b) => a + b, 0);
     expect(sum()).toBe(65_535);
     await peer.send((f) => f.uint32Frame(WINDOW_UPDATE, 0, 60_000)).pingRoundTrip();
@@ -106,10 +120,16 @@ describe("flow control of a server", () => {
     const sizes: number[] = [];
     peer.onData = (_, length) => void sizes.push(length);
     await Bun.connect({ hostname: "127.0.0.1", port, socket: peer.handler });
-    await peer.send((f) => f.preface([[Setting.INITIAL_WINDOW_SIZE, 1 << 20]]).uint32Frame(WINDOW_UPDATE, 0, 1 << 20)).pingRoundTrip();
+    await peer
+      .send((f) =>
+        f.preface([[Setting.INITIAL_WINDOW_SIZE, 1 << 20]]).uint32Frame(WINDOW_UPDATE, 0, 1 << 20),
+      )
+      .pingRoundTrip();
     await peer.send((f) => f.headers(1, request("/100000"))).pingRoundTrip();
     expect(Math.max(...sizes.splice(0))).toBe(16_384);
-    await peer.send((f) => f.settings([[Setting.MAX_FRAME_SIZE, 50_000]]).headers(3, request("/100000"))).pingRoundTrip();
+    await peer
+      .send((f) => f.settings([[Setting.MAX_FRAME_SIZE, 50_000]]).headers(3, request("/100000")))
+      .pingRoundTrip();
     expect(Math.max(...sizes)).toBe(50_000);
     peer.terminate();
   });
@@ -139,7 +159,9 @@ describe("flow control of a server", () => {
       )
       .pingRoundTrip();
     expect([...peer.blocks.at(-1)!.subarray(0, 4)]).toEqual([0x20, 0x3f, 0xe1, 0x1f]);
-    expect(peer.lines.filter((line) => line.startsWith("HEADERS"))).toEqual([1, 3, 5, 7, 11].map((id) => `HEADERS ${id} 200`));
+    expect(peer.lines.filter((line) => line.startsWith("HEADERS"))).toEqual(
+      [1, 3, 5, 7, 11].map((id) => `HEADERS ${id} 200`),
+    );
     peer.terminate();
   });
 
@@ -150,7 +172,11 @@ describe("flow control of a server", () => {
   });
 
   test("3.4: a connection without the preface is closed", async () => {
-    for (const text of ["PRI * HTTP/2.0\r\n\r\nSN\r\n\r\n", "GET / HTTP/1.1\r\n\r\n", "\x16\x03\x01\x00"]) {
+    for (const text of [
+      "PRI * HTTP/2.0\r\n\r\nSN\r\n\r\n",
+      "GET / HTTP/1.1\r\n\r\n",
+      "\x16\x03\x01\x00",
+    ]) {
       const peer = await RawPeer.connect(port);
       peer.write(new TextEncoder().encode(text));
       await peer.until(() => peer.closed);

@@ -5,7 +5,16 @@ import { Output } from "../model/output.ts";
 import type { Stream, StreamFailure, StreamListener } from "../model/stream.ts";
 import { splitAtOffsets } from "../testing/cut.ts";
 import { Connection } from "./connection.ts";
-import { clientPreface, Flag, FrameReader, FrameType, frameHeader, Setting, settingsFrame, wordFrame } from "./frame.ts";
+import {
+  clientPreface,
+  Flag,
+  FrameReader,
+  FrameType,
+  frameHeader,
+  Setting,
+  settingsFrame,
+  wordFrame,
+} from "./frame.ts";
 import { HpackEncoder } from "./hpack/encoder.ts";
 import type { ConnectionOptions } from "./options.ts";
 import { STREAM_ID_LIMIT } from "./streams.ts";
@@ -92,7 +101,14 @@ function pair(options: { client?: ConnectionOptions; server?: ConnectionOptions 
     return got;
   };
   run();
-  return { client, server, requests, run, request, onRequest: (f: typeof onRequest) => (onRequest = f) };
+  return {
+    client,
+    server,
+    requests,
+    run,
+    request,
+    onRequest: (f: typeof onRequest) => (onRequest = f),
+  };
 }
 
 /** Builds the bytes of a misbehaving peer. */
@@ -110,19 +126,38 @@ function serverAfterReceiving(bytes: Uint8Array, options?: ConnectionOptions) {
   const failures: number[] = [];
   const server = new Connection(
     "server",
-    { wake() {}, request: () => ({ headers() {}, data() {}, failed: ({ error }) => failures.push(error.code) }) },
+    {
+      wake() {},
+      request: () => ({
+        headers() {},
+        data() {},
+        failed: ({ error }) => failures.push(error.code),
+      }),
+    },
     options,
   );
   server.receive(bytes);
   return { server, failures };
 }
 
-const frame = (out: Output, type: number, flags: number, stream: number, payload = new Uint8Array(0)) => {
+const frame = (
+  out: Output,
+  type: number,
+  flags: number,
+  stream: number,
+  payload = new Uint8Array(0),
+) => {
   frameHeader(out, payload.length, type, flags, stream);
   out.append(payload);
 };
 
-const headers = (out: Output, stream: number, fields: string[], flags: number, encoder = new HpackEncoder()) => {
+const headers = (
+  out: Output,
+  stream: number,
+  fields: string[],
+  flags: number,
+  encoder = new HpackEncoder(),
+) => {
   const block = new Output();
   encoder.encode(fields, block);
   frameHeader(out, block.length, FrameType.HEADERS, flags, stream);
@@ -152,31 +187,47 @@ describe("a request", () => {
     const sizes = fc.array(fc.integer({ min: 0, max: 300_000 }), { minLength: 1, maxLength: 4 });
     const cutPoints = fc.array(fc.nat(), { maxLength: 12 });
     fc.assert(
-      fc.property(sizes, sizes, cutPoints, fc.integer({ min: 65535, max: 400_000 }), (up, down, at, window) => {
-        const options = { streamWindow: window, connectionWindow: window * 2 };
-        const { requests, run, request, onRequest, client, server } = pair({ client: options, server: options });
-        onRequest(({ stream, got }) => {
-          got.onEnd = () => {
-            stream.sendHeaders([":status", "200"]);
-            down.forEach((size, i) => void stream.sendData(new Uint8Array(size).fill(i + 1)));
-            stream.sendHeaders(["x-end", "1"], true);
-          };
-        });
-        const streams = up.map((size, i) => {
-          const got = request(get, false);
-          got.stream!.sendData(new Uint8Array(size).fill(i + 1));
-          got.stream!.end();
-          return got;
-        });
-        run(at, 100_000);
-        up.forEach((size, i) => {
-          expect(requests[i]!.got.bytes).toEqual(new Uint8Array(size).fill(i + 1));
-          expect(streams[i]!.bytes).toEqual(new Uint8Array(Buffer.concat(down.map((n, k) => new Uint8Array(n).fill(k + 1)))));
-          expect(streams[i]!.sections[1]).toEqual(["x-end", "1"]);
-          expect(streams[i]!.ended).toBe(true);
-        });
-        expect([client.streams, server.streams, client.ended, server.ended]).toEqual([0, 0, false, false]);
-      }),
+      fc.property(
+        sizes,
+        sizes,
+        cutPoints,
+        fc.integer({ min: 65535, max: 400_000 }),
+        (up, down, at, window) => {
+          const options = { streamWindow: window, connectionWindow: window * 2 };
+          const { requests, run, request, onRequest, client, server } = pair({
+            client: options,
+            server: options,
+          });
+          onRequest(({ stream, got }) => {
+            got.onEnd = () => {
+              stream.sendHeaders([":status", "200"]);
+              down.forEach((size, i) => void stream.sendData(new Uint8Array(size).fill(i + 1)));
+              stream.sendHeaders(["x-end", "1"], true);
+            };
+          });
+          const streams = up.map((size, i) => {
+            const got = request(get, false);
+            got.stream!.sendData(new Uint8Array(size).fill(i + 1));
+            got.stream!.end();
+            return got;
+          });
+          run(at, 100_000);
+          up.forEach((size, i) => {
+            expect(requests[i]!.got.bytes).toEqual(new Uint8Array(size).fill(i + 1));
+            expect(streams[i]!.bytes).toEqual(
+              new Uint8Array(Buffer.concat(down.map((n, k) => new Uint8Array(n).fill(k + 1)))),
+            );
+            expect(streams[i]!.sections[1]).toEqual(["x-end", "1"]);
+            expect(streams[i]!.ended).toBe(true);
+          });
+          expect([client.streams, server.streams, client.ended, server.ended]).toEqual([
+            0,
+            0,
+            false,
+            false,
+          ]);
+        },
+      ),
       { numRuns: 60 },
     );
   });
@@ -252,7 +303,9 @@ describe("draining", () => {
   });
 
   test("a client that runs out of stream IDs opens no more, and closes after its running streams", () => {
-    const { requests, run, request, client, server } = pair({ client: { firstStreamId: STREAM_ID_LIMIT - 4 } });
+    const { requests, run, request, client, server } = pair({
+      client: { firstStreamId: STREAM_ID_LIMIT - 4 },
+    });
     const calls = [request(), request()];
     expect(client.canOpen).toBe(false);
     run();
@@ -266,21 +319,55 @@ describe("draining", () => {
 });
 
 describe("a peer that breaks the protocol", () => {
-  const { PROTOCOL_ERROR, FRAME_SIZE_ERROR, FLOW_CONTROL_ERROR, COMPRESSION_ERROR, ENHANCE_YOUR_CALM } = ErrorCode;
+  const {
+    PROTOCOL_ERROR,
+    FRAME_SIZE_ERROR,
+    FLOW_CONTROL_ERROR,
+    COMPRESSION_ERROR,
+    ENHANCE_YOUR_CALM,
+  } = ErrorCode;
   const violations: [string, ErrorCode, (out: Output) => void][] = [
     ["DATA of an idle stream", PROTOCOL_ERROR, (out) => frame(out, FrameType.DATA, 0, 1)],
     ["HEADERS of stream 0", PROTOCOL_ERROR, (out) => headers(out, 0, get, Flag.END_HEADERS)],
     ["HEADERS of an even stream", PROTOCOL_ERROR, (out) => headers(out, 2, get, Flag.END_HEADERS)],
     ["PUSH_PROMISE", PROTOCOL_ERROR, (out) => frame(out, FrameType.PUSH_PROMISE, 0, 1)],
     ["CONTINUATION alone", PROTOCOL_ERROR, (out) => frame(out, FrameType.CONTINUATION, 0, 1)],
-    ["SETTINGS of 5 bytes", FRAME_SIZE_ERROR, (out) => frame(out, FrameType.SETTINGS, 0, 0, new Uint8Array(5))],
-    ["PING of 4 bytes", FRAME_SIZE_ERROR, (out) => frame(out, FrameType.PING, 0, 0, new Uint8Array(4))],
-    ["RST_STREAM of an idle stream", PROTOCOL_ERROR, (out) => wordFrame(out, FrameType.RST_STREAM, 1, 8)],
+    [
+      "SETTINGS of 5 bytes",
+      FRAME_SIZE_ERROR,
+      (out) => frame(out, FrameType.SETTINGS, 0, 0, new Uint8Array(5)),
+    ],
+    [
+      "PING of 4 bytes",
+      FRAME_SIZE_ERROR,
+      (out) => frame(out, FrameType.PING, 0, 0, new Uint8Array(4)),
+    ],
+    [
+      "RST_STREAM of an idle stream",
+      PROTOCOL_ERROR,
+      (out) => wordFrame(out, FrameType.RST_STREAM, 1, 8),
+    ],
     ["WINDOW_UPDATE of 0", PROTOCOL_ERROR, (out) => wordFrame(out, FrameType.WINDOW_UPDATE, 0, 0)],
-    ["a window over 2^31-1", FLOW_CONTROL_ERROR, (out) => wordFrame(out, FrameType.WINDOW_UPDATE, 0, 0x7fffffff)],
-    ["INITIAL_WINDOW_SIZE over 2^31-1", FLOW_CONTROL_ERROR, (out) => settingsFrame(out, [[Setting.INITIAL_WINDOW_SIZE, 0x80000000]])],
-    ["MAX_FRAME_SIZE of 1", PROTOCOL_ERROR, (out) => settingsFrame(out, [[Setting.MAX_FRAME_SIZE, 1]])],
-    ["an invalid HPACK block", COMPRESSION_ERROR, (out) => frame(out, FrameType.HEADERS, Flag.END_HEADERS, 1, Uint8Array.of(0x80))],
+    [
+      "a window over 2^31-1",
+      FLOW_CONTROL_ERROR,
+      (out) => wordFrame(out, FrameType.WINDOW_UPDATE, 0, 0x7fffffff),
+    ],
+    [
+      "INITIAL_WINDOW_SIZE over 2^31-1",
+      FLOW_CONTROL_ERROR,
+      (out) => settingsFrame(out, [[Setting.INITIAL_WINDOW_SIZE, 0x80000000]]),
+    ],
+    [
+      "MAX_FRAME_SIZE of 1",
+      PROTOCOL_ERROR,
+      (out) => settingsFrame(out, [[Setting.MAX_FRAME_SIZE, 1]]),
+    ],
+    [
+      "an invalid HPACK block",
+      COMPRESSION_ERROR,
+      (out) => frame(out, FrameType.HEADERS, Flag.END_HEADERS, 1, Uint8Array.of(0x80)),
+    ],
     [
       "another frame within a header block",
       PROTOCOL_ERROR,
@@ -330,7 +417,9 @@ describe("a peer that breaks the protocol", () => {
   }
 
   test("is disconnected if it sends no preface", () => {
-    const { server } = serverAfterReceiving(new TextEncoder().encode("GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
+    const { server } = serverAfterReceiving(
+      new TextEncoder().encode("GET / HTTP/1.1\r\nHost: a\r\n\r\n"),
+    );
     expect(server.error?.code).toBe(ErrorCode.PROTOCOL_ERROR);
   });
 
@@ -364,7 +453,10 @@ describe("a peer that breaks the protocol", () => {
   });
 
   test("is disconnected if it does not read the frames that it provokes", () => {
-    const ping = raw((out) => repeat(1000, () => frame(out, FrameType.PING, 0, 0, new Uint8Array(8))), false);
+    const ping = raw(
+      (out) => repeat(1000, () => frame(out, FrameType.PING, 0, 0, new Uint8Array(8))),
+      false,
+    );
     const { server } = serverAfterReceiving(raw(() => {}));
     for (let i = 0; i < 1000 && !server.ended; i++) server.receive(ping);
     expect(server.error?.code).toBe(ErrorCode.ENHANCE_YOUR_CALM);

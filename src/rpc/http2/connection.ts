@@ -1,16 +1,28 @@
-// An HTTP/2 connection (RFC 9113), free of I/O. The socket's owner passes input to receive() and writes out `output`.
-// FrameParser reads frames and Sender writes them; this file has their semantics.
+// An HTTP/2 connection (RFC 9113), free of I/O. The socket's owner passes input to receive() and
+// writes out `output`. FrameParser reads frames and Sender writes them; this file has their
+// semantics.
 
 import { TokenBucket } from "../../platform/time/token-bucket.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { Output } from "../model/output.ts";
-import { Stream, type StreamFailure, type StreamListener, type StreamOwner } from "../model/stream.ts";
+import {
+  Stream,
+  type StreamFailure,
+  type StreamListener,
+  type StreamOwner,
+} from "../model/stream.ts";
 import { needsReset } from "./closed.ts";
 import { DEFAULT_WINDOW, Flag, FrameType, frameHeader, MAX_WINDOW, wordFrame } from "./frame.ts";
 import { Goaway, keepalivePingPayload, pingFrame } from "./goaway.ts";
 import { type DecodedBlock, HpackDecoder } from "./hpack/decoder.ts";
 import { Inflow } from "./inflow.ts";
-import { checkRequest, checkResponse, exceedsHeaderListSize, MALFORMED, malformedTrailers } from "./message.ts";
+import {
+  checkRequest,
+  checkResponse,
+  exceedsHeaderListSize,
+  MALFORMED,
+  malformedTrailers,
+} from "./message.ts";
 import type { ConnectionEvents, ConnectionOptions } from "./options.ts";
 import { FrameParser, type FrameTarget } from "./parser.ts";
 import { PingGuard, TooManyPings } from "./pings.ts";
@@ -18,7 +30,9 @@ import { HIGH_WATER, Sender } from "./sender.ts";
 import { OUR_FRAME_SIZE, readSettings, writePreface } from "./settings.ts";
 import { StreamTable } from "./streams.ts";
 
-/** The maximum bytes of control frames, beyond HIGH_WATER, to buffer for a peer that does not read. */
+/**
+ * The maximum bytes of control frames, beyond HIGH_WATER, to buffer for a peer that does not read.
+ */
 const OUTPUT_LIMIT = 4 * 1024 * 1024;
 /** Window updates below this size force tiny frames ("data dribble", CVE-2019-9511). */
 const DRIBBLE = 128;
@@ -43,12 +57,19 @@ export class Connection implements StreamOwner, FrameTarget {
   readonly #maxStreams: number;
   readonly #inflow: Inflow;
   readonly #now: () => number;
-  /** Rate-limits frames that are cheap to send and expensive to handle: resets, and frames without effect. */
+  /**
+   * Rate-limits frames that are cheap to send and expensive to handle: resets, and frames without
+   * effect.
+   */
   readonly #floodLimiter = new TokenBucket(2000, 4000);
   readonly #pings: PingGuard | undefined;
   #peerInitialWindow = DEFAULT_WINDOW;
 
-  constructor(role: "client" | "server", events: ConnectionEvents, options: ConnectionOptions = {}) {
+  constructor(
+    role: "client" | "server",
+    events: ConnectionEvents,
+    options: ConnectionOptions = {},
+  ) {
     this.client = role === "client";
     this.#sender = new Sender(
       () => events.wake(),
@@ -61,12 +82,19 @@ export class Connection implements StreamOwner, FrameTarget {
     const maxHeaderListSize = options.maxHeaderListSize ?? 65536;
     const streamWindow = options.streamWindow ?? 1024 * 1024;
     const connectionWindow = Math.max(DEFAULT_WINDOW, options.connectionWindow ?? 4 * 1024 * 1024);
-    this.#inflow = new Inflow(this.output, connectionWindow, streamWindow, () => this.#sender.wake());
+    this.#inflow = new Inflow(this.output, connectionWindow, streamWindow, () =>
+      this.#sender.wake(),
+    );
     this.#decoder = new HpackDecoder(4096, maxHeaderListSize);
     this.#now = options.now ?? Date.now;
     this.#pings = options.pings && !this.client ? new PingGuard(options.pings) : undefined;
     this.#parser = new FrameParser(this, this.client, OUR_FRAME_SIZE, maxHeaderListSize);
-    writePreface(this.output, this.client, { maxStreams: this.#maxStreams, streamWindow, connectionWindow, maxHeaderListSize });
+    writePreface(this.output, this.client, {
+      maxStreams: this.#maxStreams,
+      streamWindow,
+      connectionWindow,
+      maxHeaderListSize,
+    });
   }
 
   /** The bytes to send. Call markWritten() with the number that were written. */
@@ -104,18 +132,33 @@ export class Connection implements StreamOwner, FrameTarget {
         throw new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, "the peer is not reading its responses");
       }
     } catch (error) {
-      this.#fail(error instanceof Http2Error ? error : new Http2Error(ErrorCode.INTERNAL_ERROR, "internal error", { cause: error }));
+      this.#fail(
+        error instanceof Http2Error
+          ? error
+          : new Http2Error(ErrorCode.INTERNAL_ERROR, "internal error", { cause: error }),
+      );
     }
   }
 
-  /** Starts a request; check `canOpen` first. Throws Http2Error if the fields exceed the server's header list size. */
+  /**
+   * Starts a request; check `canOpen` first. Throws Http2Error if the fields exceed the server's
+   * header list size.
+   */
   request(fields: readonly string[], end: boolean, listener: StreamListener): Stream {
     if (!this.canOpen) throw new Http2Error(ErrorCode.REFUSED_STREAM, "no stream can be opened");
     const max = this.#peerMaxHeaderListSize;
     if (exceedsHeaderListSize(fields, max)) {
-      throw new Http2Error(ErrorCode.INTERNAL_ERROR, `header list size to send violates the maximum size (${max} bytes) set by server`);
+      throw new Http2Error(
+        ErrorCode.INTERNAL_ERROR,
+        `header list size to send violates the maximum size (${max} bytes) set by server`,
+      );
     }
-    const stream = new Stream(this.#streams.takeId(), this, this.#peerInitialWindow, this.#inflow.streamSize);
+    const stream = new Stream(
+      this.#streams.takeId(),
+      this,
+      this.#peerInitialWindow,
+      this.#inflow.streamSize,
+    );
     stream.listener = listener;
     this.#streams.add(stream);
     this.writeHeaders(stream, fields, end);
@@ -131,7 +174,10 @@ export class Connection implements StreamOwner, FrameTarget {
     this.#sender.wake();
   }
 
-  /** Shuts down gracefully: accepts no new streams, and ends after the open ones (RFC 9113, section 6.8). */
+  /**
+   * Shuts down gracefully: accepts no new streams, and ends after the open ones (RFC 9113, section
+   * 6.8).
+   */
   drain(): void {
     if (this.ended || this.#goaway.sent) return;
     if (this.client) return this.#sendFinalGoaway();
@@ -159,9 +205,13 @@ export class Connection implements StreamOwner, FrameTarget {
   // The methods below implement StreamOwner.
 
   writeHeaders(stream: Stream, fields: readonly string[], end: boolean): void {
-    if (this.client || !exceedsHeaderListSize(fields, this.#peerMaxHeaderListSize)) return this.#sender.writeHeaders(stream, fields, end);
+    if (this.client || !exceedsHeaderListSize(fields, this.#peerMaxHeaderListSize))
+      return this.#sender.writeHeaders(stream, fields, end);
     this.resetStream(stream, ErrorCode.INTERNAL_ERROR);
-    const error = new Http2Error(ErrorCode.INTERNAL_ERROR, "more header fields than the client accepts");
+    const error = new Http2Error(
+      ErrorCode.INTERNAL_ERROR,
+      "more header fields than the client accepts",
+    );
     stream.listener?.failed({ error, unprocessed: false, connection: false });
   }
 
@@ -211,16 +261,25 @@ export class Connection implements StreamOwner, FrameTarget {
 
   #fail(error: Http2Error, sendGoaway = true): void {
     if (sendGoaway)
-      this.#goaway.send(this.#streams.lastPeerId, error.code, error instanceof TooManyPings ? TooManyPings.DEBUG : error.message);
+      this.#goaway.send(
+        this.#streams.lastPeerId,
+        error.code,
+        error instanceof TooManyPings ? TooManyPings.DEBUG : error.message,
+      );
     this.ended = true;
     this.error = error;
     const streams = this.#streams.clear();
     this.#events.goingAway?.(false, error.message);
-    for (const stream of streams) this.#failStream(stream, { error, unprocessed: false, connection: true }, "reset here");
+    for (const stream of streams)
+      this.#failStream(stream, { error, unprocessed: false, connection: true }, "reset here");
     this.#events.wake();
   }
 
-  #failStream(stream: Stream, failure: StreamFailure, reason: "reset by the peer" | "reset here"): void {
+  #failStream(
+    stream: Stream,
+    failure: StreamFailure,
+    reason: "reset by the peer" | "reset here",
+  ): void {
     if (stream.closed) return;
     this.#remove(stream, reason);
     stream.listener?.failed(failure);
@@ -229,10 +288,14 @@ export class Connection implements StreamOwner, FrameTarget {
   // The methods below implement FrameTarget.
 
   onIgnored(): void {
-    if (!this.#floodLimiter.tryTake(this.#now())) throw new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, "too many resets or empty frames");
+    if (!this.#floodLimiter.tryTake(this.#now()))
+      throw new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, "too many resets or empty frames");
   }
 
-  /** Handles DATA or HEADERS on a closed stream. That is an error unless the frame may have been in flight. */
+  /**
+   * Handles DATA or HEADERS on a closed stream. That is an error unless the frame may have been in
+   * flight.
+   */
   #onClosedStreamFrame(id: number, length: number): void {
     const reason = this.#streams.closeReason(id);
     // Clients are exempt: after a cancellation, many small frames may legitimately be in flight.
@@ -242,18 +305,38 @@ export class Connection implements StreamOwner, FrameTarget {
     this.#sender.wake();
   }
 
-  onData(id: number, b: Uint8Array, start: number, end: number, last: boolean, length: number): void {
+  onData(
+    id: number,
+    b: Uint8Array,
+    start: number,
+    end: number,
+    last: boolean,
+    length: number,
+  ): void {
     this.#inflow.received(length);
     const stream = this.#streams.get(id);
     if (!stream) return this.#onClosedStreamFrame(id, length);
     if (stream.remoteEnded || (this.client && !stream.gotHead)) {
-      return this.#streamError(stream, stream.remoteEnded ? ErrorCode.STREAM_CLOSED : ErrorCode.PROTOCOL_ERROR, "DATA out of place");
+      return this.#streamError(
+        stream,
+        stream.remoteEnded ? ErrorCode.STREAM_CLOSED : ErrorCode.PROTOCOL_ERROR,
+        "DATA out of place",
+      );
     }
     stream.receiveWindow -= length;
-    if (stream.receiveWindow < 0) return this.#streamError(stream, ErrorCode.FLOW_CONTROL_ERROR, "more data than the stream's window");
+    if (stream.receiveWindow < 0)
+      return this.#streamError(
+        stream,
+        ErrorCode.FLOW_CONTROL_ERROR,
+        "more data than the stream's window",
+      );
     const size = end - start;
     if (!stream.checkContentLength(size, last)) {
-      return this.#streamError(stream, ErrorCode.PROTOCOL_ERROR, "the body is not as long as its content-length");
+      return this.#streamError(
+        stream,
+        ErrorCode.PROTOCOL_ERROR,
+        "the body is not as long as its content-length",
+      );
     }
     if (size < length) stream.consume(length - size);
     if (size === 0 && !last) return this.onIgnored();
@@ -271,21 +354,33 @@ export class Connection implements StreamOwner, FrameTarget {
     const block = this.#decoder.decode(b, start, end);
     const stream = this.#streams.get(id);
     if (!stream) {
-      if (this.client || id <= this.#streams.lastPeerId) return this.#onClosedStreamFrame(id, end - start);
+      if (this.client || id <= this.#streams.lastPeerId)
+        return this.#onClosedStreamFrame(id, end - start);
       return this.#newRequest(id, block, last);
     }
-    if (stream.remoteEnded) return this.#streamError(stream, ErrorCode.STREAM_CLOSED, "HEADERS after the end");
-    if (block.tooLarge) return this.#streamError(stream, ErrorCode.ENHANCE_YOUR_CALM, "header list too large");
+    if (stream.remoteEnded)
+      return this.#streamError(stream, ErrorCode.STREAM_CLOSED, "HEADERS after the end");
+    if (block.tooLarge)
+      return this.#streamError(stream, ErrorCode.ENHANCE_YOUR_CALM, "header list too large");
     const { fields } = block;
     const head = this.client && !stream.gotHead;
     const length = head ? checkResponse(fields) : 0;
-    if (block.malformed || length === MALFORMED || (!head && (malformedTrailers(fields, last) || stream.bodyLeft > 0))) {
+    if (
+      block.malformed ||
+      length === MALFORMED ||
+      (!head && (malformedTrailers(fields, last) || stream.bodyLeft > 0))
+    ) {
       return this.#streamError(stream, ErrorCode.PROTOCOL_ERROR, "malformed header section");
     }
     if (head) {
       // Skip an interim (1xx) response (section 8.1).
       if (fields[1]!.charCodeAt(0) === 49) {
-        if (last) this.#streamError(stream, ErrorCode.PROTOCOL_ERROR, "the stream ends with an interim response");
+        if (last)
+          this.#streamError(
+            stream,
+            ErrorCode.PROTOCOL_ERROR,
+            "the stream ends with an interim response",
+          );
         return this.onIgnored();
       }
       stream.gotHead = true;
@@ -298,7 +393,8 @@ export class Connection implements StreamOwner, FrameTarget {
 
   #newRequest(id: number, block: DecodedBlock, last: boolean): void {
     this.#streams.lastPeerId = id;
-    // The ID is above the last stream ID in our GOAWAY, so the client knows that it was not processed.
+    // The ID is above the last stream ID in our GOAWAY, so the client knows that it was not
+    // processed.
     if (id > this.#goaway.lastStreamId) return this.#streams.refuse(id);
     const stream = new Stream(id, this, this.#peerInitialWindow, this.#inflow.streamSize);
     stream.gotHead = true;
@@ -306,10 +402,15 @@ export class Connection implements StreamOwner, FrameTarget {
     this.#streams.add(stream);
     block.checkedBodyLength ??= checkRequest(block.fields);
     stream.bodyLeft = block.checkedBodyLength;
-    if (block.malformed || (!block.tooLarge && (block.checkedBodyLength === MALFORMED || (last && block.checkedBodyLength > 0)))) {
+    if (
+      block.malformed ||
+      (!block.tooLarge &&
+        (block.checkedBodyLength === MALFORMED || (last && block.checkedBodyLength > 0)))
+    ) {
       return this.#streamError(stream, ErrorCode.PROTOCOL_ERROR, "malformed request");
     }
-    if (this.#streams.size > this.#maxStreams) return this.#streamError(stream, ErrorCode.REFUSED_STREAM, "too many streams");
+    if (this.#streams.size > this.#maxStreams)
+      return this.#streamError(stream, ErrorCode.REFUSED_STREAM, "too many streams");
     if (block.tooLarge) return this.writeHeaders(stream, [":status", "431"], true);
     stream.listener = this.#events.request?.(stream, block.fields, last);
     if (!stream.listener && !stream.closed) stream.reset(ErrorCode.REFUSED_STREAM);
@@ -319,7 +420,11 @@ export class Connection implements StreamOwner, FrameTarget {
     this.onIgnored();
     wordFrame(this.output, FrameType.RST_STREAM, stream.id, code);
     this.#sender.wake();
-    this.#failStream(stream, { error: new Http2Error(code, message), unprocessed: false, connection: false }, "reset here");
+    this.#failStream(
+      stream,
+      { error: new Http2Error(code, message), unprocessed: false, connection: false },
+      "reset here",
+    );
   }
 
   onReset(id: number, code: number): void {
@@ -330,9 +435,14 @@ export class Connection implements StreamOwner, FrameTarget {
     }
     if (!this.client) this.onIgnored();
     // A server that has responded may decline the rest of the request (section 8.1).
-    if (this.client && stream.remoteEnded && code === ErrorCode.NO_ERROR) return this.#remove(stream, "reset by the peer");
+    if (this.client && stream.remoteEnded && code === ErrorCode.NO_ERROR)
+      return this.#remove(stream, "reset by the peer");
     const error = new Http2Error(code, "stream terminated by RST_STREAM with error code");
-    this.#failStream(stream, { error, unprocessed: code === ErrorCode.REFUSED_STREAM, connection: false }, "reset by the peer");
+    this.#failStream(
+      stream,
+      { error, unprocessed: code === ErrorCode.REFUSED_STREAM, connection: false },
+      "reset by the peer",
+    );
   }
 
   onSettings(b: Uint8Array, start: number, end: number): void {
@@ -349,7 +459,8 @@ export class Connection implements StreamOwner, FrameTarget {
     if (settings.initialWindowSize !== undefined) {
       const change = settings.initialWindowSize - this.#peerInitialWindow;
       this.#peerInitialWindow = settings.initialWindowSize;
-      if (change !== 0) for (const stream of this.#streams.values()) this.#sender.growStreamWindow(stream, change);
+      if (change !== 0)
+        for (const stream of this.#streams.values()) this.#sender.growStreamWindow(stream, change);
     }
     frameHeader(this.output, 0, FrameType.SETTINGS, Flag.ACK, 0);
     this.#sender.wake();
@@ -374,7 +485,12 @@ export class Connection implements StreamOwner, FrameTarget {
     this.#events.goingAway?.(code === ErrorCode.NO_ERROR, error.message);
     if (this.client) {
       for (const stream of this.#streams.values()) {
-        if (stream.id > last) this.#failStream(stream, { error, unprocessed: true, connection: true }, "reset by the peer");
+        if (stream.id > last)
+          this.#failStream(
+            stream,
+            { error, unprocessed: true, connection: true },
+            "reset by the peer",
+          );
       }
     }
     this.#endIfDrained();
@@ -388,8 +504,10 @@ export class Connection implements StreamOwner, FrameTarget {
     } else {
       const stream = this.#streams.get(id);
       if (!stream) return this.#streams.checkIdle(id);
-      if (bytes === 0) return this.#streamError(stream, ErrorCode.PROTOCOL_ERROR, "WINDOW_UPDATE of 0");
-      if (stream.sendWindow + bytes > MAX_WINDOW) return this.#streamError(stream, ErrorCode.FLOW_CONTROL_ERROR, "window too large");
+      if (bytes === 0)
+        return this.#streamError(stream, ErrorCode.PROTOCOL_ERROR, "WINDOW_UPDATE of 0");
+      if (stream.sendWindow + bytes > MAX_WINDOW)
+        return this.#streamError(stream, ErrorCode.FLOW_CONTROL_ERROR, "window too large");
       if (bytes < DRIBBLE && stream.queued > 0) this.onIgnored();
       this.#sender.growStreamWindow(stream, bytes);
     }

@@ -27,10 +27,12 @@ test("frames come out whole, wherever the bytes are cut", () => {
         const got: typeof frames = [];
         const reader = new FrameReader(
           16384,
-          (type, flags, stream, b, start, end) => got.push({ type, flags, stream, payload: b.slice(start, end) }),
+          (type, flags, stream, b, start, end) =>
+            got.push({ type, flags, stream, payload: b.slice(start, end) }),
           withPreface ? clientPreface : undefined,
         );
-        for (const piece of splitAtOffsets(out.bytes.slice(out.start, out.end), cutPoints)) reader.push(piece);
+        for (const piece of splitAtOffsets(out.bytes.slice(out.start, out.end), cutPoints))
+          reader.push(piece);
         expect(got).toEqual(frames);
       },
     ),
@@ -45,19 +47,22 @@ test("a frame over the limit is refused before it is read", () => {
 
 test("output keeps its order while it grows and is taken", () => {
   fc.assert(
-    fc.property(fc.array(fc.tuple(fc.uint8Array({ maxLength: 50 }), fc.nat(60)), { maxLength: 50 }), (steps) => {
-      const out = new Output(8);
-      const expected: number[] = [];
-      const got: number[] = [];
-      for (const [data, take] of steps) {
-        out.append(data);
-        expected.push(...data);
-        const count = Math.min(take, out.length);
-        got.push(...out.bytes.subarray(out.start, out.start + count));
-        out.markWritten(count);
-      }
-      got.push(...out.bytes.subarray(out.start, out.end));
-      expect(got).toEqual(expected);
-    }),
+    fc.property(
+      fc.array(fc.tuple(fc.uint8Array({ maxLength: 50 }), fc.nat(60)), { maxLength: 50 }),
+      (steps) => {
+        const out = new Output(8);
+        const expected: number[] = [];
+        const got: number[] = [];
+        for (const [data, take] of steps) {
+          out.append(data);
+          expected.push(...data);
+          const count = Math.min(take, out.length);
+          got.push(...out.bytes.subarray(out.start, out.start + count));
+          out.markWritten(count);
+        }
+        got.push(...out.bytes.subarray(out.start, out.end));
+        expect(got).toEqual(expected);
+      },
+    ),
   );
 });

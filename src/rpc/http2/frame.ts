@@ -33,12 +33,25 @@ export const MAX_WINDOW = 0x7fffffff;
 export const DEFAULT_FRAME_SIZE = 16384;
 
 /** Appends a frame's header; its payload of `length` bytes follows. */
-export function frameHeader(out: Output, length: number, type: number, flags: number, stream: number): void {
+export function frameHeader(
+  out: Output,
+  length: number,
+  type: number,
+  flags: number,
+  stream: number,
+): void {
   const at = out.reserve(HEADER_SIZE);
   putHeader(out.bytes, at, length, type, flags, stream);
 }
 
-export function putHeader(b: Uint8Array, at: number, length: number, type: number, flags: number, stream: number): void {
+export function putHeader(
+  b: Uint8Array,
+  at: number,
+  length: number,
+  type: number,
+  flags: number,
+  stream: number,
+): void {
   b[at] = length >>> 16;
   b[at + 1] = length >>> 8;
   b[at + 2] = length;
@@ -54,7 +67,8 @@ export function putUint32(b: Uint8Array, at: number, value: number): void {
   b[at + 3] = value;
 }
 
-export const uint32 = (b: Uint8Array, at: number) => ((b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!) >>> 0;
+export const uint32 = (b: Uint8Array, at: number) =>
+  ((b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!) >>> 0;
 
 /** Appends a frame whose payload is 32-bit words. */
 export function wordFrame(out: Output, type: number, stream: number, ...words: number[]): void {
@@ -63,7 +77,10 @@ export function wordFrame(out: Output, type: number, stream: number, ...words: n
   for (let i = 0; i < words.length; i++) putUint32(out.bytes, at + i * 4, words[i]!);
 }
 
-export function settingsFrame(out: Output, settings: readonly (readonly [id: number, value: number])[]): void {
+export function settingsFrame(
+  out: Output,
+  settings: readonly (readonly [id: number, value: number])[],
+): void {
   frameHeader(out, settings.length * 6, FrameType.SETTINGS, 0, 0);
   for (const [id, value] of settings) {
     const at = out.reserve(6);
@@ -73,8 +90,18 @@ export function settingsFrame(out: Output, settings: readonly (readonly [id: num
   }
 }
 
-/** Handles a complete frame, whose payload is [start, end) of `bytes`. The handler may retain the bytes. */
-export type FrameHandler = (type: number, flags: number, stream: number, bytes: Uint8Array, start: number, end: number) => void;
+/**
+ * Handles a complete frame, whose payload is [start, end) of `bytes`. The handler may retain the
+ * bytes.
+ */
+export type FrameHandler = (
+  type: number,
+  flags: number,
+  stream: number,
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+) => void;
 
 /** Splits a byte stream into frames, regardless of chunk boundaries. */
 export class FrameReader {
@@ -95,7 +122,10 @@ export class FrameReader {
     this.#remainingPreface = preface;
   }
 
-  /** Throws Http2Error for a wrong preface or a frame that is too long. Errors from the handler propagate. */
+  /**
+   * Throws Http2Error for a wrong preface or a frame that is too long. Errors from the handler
+   * propagate.
+   */
   push(chunk: Uint8Array): void {
     let at = 0;
     if (this.#remainingPreface) {
@@ -124,7 +154,8 @@ export class FrameReader {
     const expect = this.#remainingPreface!;
     const length = Math.min(expect.length, chunk.length);
     for (let i = 0; i < length; i++) {
-      if (chunk[i] !== expect[i]) throw new Http2Error(ErrorCode.PROTOCOL_ERROR, "no HTTP/2 connection preface");
+      if (chunk[i] !== expect[i])
+        throw new Http2Error(ErrorCode.PROTOCOL_ERROR, "no HTTP/2 connection preface");
     }
     this.#remainingPreface = length < expect.length ? expect.subarray(length) : undefined;
     return length;
@@ -152,7 +183,10 @@ export class FrameReader {
   #length(b: Uint8Array, at: number): number {
     const length = (b[at]! << 16) | (b[at + 1]! << 8) | b[at + 2]!;
     if (length > this.#maxFrameSize) {
-      throw new Http2Error(ErrorCode.FRAME_SIZE_ERROR, `frame of ${length} bytes, at most ${this.#maxFrameSize} are allowed`);
+      throw new Http2Error(
+        ErrorCode.FRAME_SIZE_ERROR,
+        `frame of ${length} bytes, at most ${this.#maxFrameSize} are allowed`,
+      );
     }
     return length;
   }

@@ -1,4 +1,5 @@
-// Sends mutated sessions and random frames to both ends. They may cause connection and stream errors, but no crash, hang or leak.
+// Sends mutated sessions and random frames to both ends. They may cause connection and stream
+// errors, but no crash, hang or leak.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { rounds } from "../../testing/seed.ts";
@@ -13,10 +14,23 @@ import { Flag, Frames, FrameType, RawPeer } from "../testing/raw-http2.ts";
 import { Connection } from "./connection.ts";
 import { HpackDecoder } from "./hpack/decoder.ts";
 
-const request = (path: string, ...more: string[]) => [":method", "POST", ":scheme", "http", ":path", path, ":authority", "a", ...more];
+const request = (path: string, ...more: string[]) => [
+  ":method",
+  "POST",
+  ":scheme",
+  "http",
+  ":path",
+  path,
+  ":authority",
+  "a",
+  ...more,
+];
 const grpc = ["content-type", "application/grpc", "te", "trailers", "grpc-timeout", "1S"];
 
-/** A typical gRPC client's session: unary calls, a stream, window updates, pings, a cancellation and GOAWAY. */
+/**
+ * A typical gRPC client's session: unary calls, a stream, window updates, pings, a cancellation and
+ * GOAWAY.
+ */
 function clientSession(): Uint8Array {
   const f = new Frames().preface([[4, 1 << 20]]);
   f.uint32Frame(FrameType.WINDOW_UPDATE, 0, 1 << 20);
@@ -29,17 +43,29 @@ function clientSession(): Uint8Array {
   f.headers(3, request("/etcdserverpb.Watch/Watch", ...grpc), Flag.END_HEADERS);
   for (let i = 0; i < 4; i++) f.frame(FrameType.DATA, 0, 3, [0, 0, 0, 0, 4, 10, 2, 24, i]);
   f.ping(1).uint32Frame(FrameType.WINDOW_UPDATE, 3, 1000);
-  f.headers(5, request("/etcdserverpb.KV/Range", ...grpc, "x-a", "é".repeat(40)), Flag.END_HEADERS).uint32Frame(FrameType.RST_STREAM, 5, 8);
+  f.headers(
+    5,
+    request("/etcdserverpb.KV/Range", ...grpc, "x-a", "é".repeat(40)),
+    Flag.END_HEADERS,
+  ).uint32Frame(FrameType.RST_STREAM, 5, 8);
   const block = f.block(request("/etcdserverpb.KV/Put", ...grpc));
-  f.frame(FrameType.HEADERS, 0, 7, block.subarray(0, 5)).frame(FrameType.CONTINUATION, Flag.END_HEADERS, 7, block.subarray(5));
-  f.frame(FrameType.DATA, Flag.PADDED | Flag.END_STREAM, 7, [2, 0, 0, 0, 0, 3, 10, 1, 98, 0, 0]);
-  f.headers(9, [...request("/etcdserverpb.KV/Range"), "content-type", "application/json"], Flag.END_HEADERS).frame(
-    FrameType.DATA,
-    1,
-    9,
-    [123, 125],
+  f.frame(FrameType.HEADERS, 0, 7, block.subarray(0, 5)).frame(
+    FrameType.CONTINUATION,
+    Flag.END_HEADERS,
+    7,
+    block.subarray(5),
   );
-  f.headers(11, [...request("/etcdserverpb.KV/Range"), "content-type", "application/grpc-web-text"], Flag.END_HEADERS);
+  f.frame(FrameType.DATA, Flag.PADDED | Flag.END_STREAM, 7, [2, 0, 0, 0, 0, 3, 10, 1, 98, 0, 0]);
+  f.headers(
+    9,
+    [...request("/etcdserverpb.KV/Range"), "content-type", "application/json"],
+    Flag.END_HEADERS,
+  ).frame(FrameType.DATA, 1, 9, [123, 125]);
+  f.headers(
+    11,
+    [...request("/etcdserverpb.KV/Range"), "content-type", "application/grpc-web-text"],
+    Flag.END_HEADERS,
+  );
   f.frame(FrameType.DATA, 1, 11, [...Buffer.from("AAAAAAMKAWE=")]);
   f.settings([
     [1, 0],
@@ -57,10 +83,20 @@ function serverSession(): Uint8Array {
     .frame(FrameType.SETTINGS, Flag.ACK, 0)
     .uint32Frame(FrameType.WINDOW_UPDATE, 0, 1 << 20);
   for (const id of [1, 3, 5, 7]) {
-    f.headers(id, [":status", "200", "content-type", "application/grpc", "x-id", String(id)], Flag.END_HEADERS);
-    f.frame(FrameType.DATA, 0, id, [0, 0, 0, 0, 2, 24, id]).uint32Frame(FrameType.WINDOW_UPDATE, id, 100);
+    f.headers(
+      id,
+      [":status", "200", "content-type", "application/grpc", "x-id", String(id)],
+      Flag.END_HEADERS,
+    );
+    f.frame(FrameType.DATA, 0, id, [0, 0, 0, 0, 2, 24, id]).uint32Frame(
+      FrameType.WINDOW_UPDATE,
+      id,
+      100,
+    );
   }
-  f.headers(1, ["grpc-status", "0"]).uint32Frame(FrameType.RST_STREAM, 3, 2).headers(5, ["grpc-status", "13", "grpc-message", "a%20b"]);
+  f.headers(1, ["grpc-status", "0"])
+    .uint32Frame(FrameType.RST_STREAM, 3, 2)
+    .headers(5, ["grpc-status", "13", "grpc-message", "a%20b"]);
   f.ping(1)
     .settings([[5, 20_000]])
     .headers(7, ["grpc-status", "0"])
@@ -68,7 +104,12 @@ function serverSession(): Uint8Array {
   return f.take();
 }
 
-type Mutation = { kind: "flip" | "set" | "insert" | "remove" | "repeat" | "swap"; at: number; length: number; value: number };
+type Mutation = {
+  kind: "flip" | "set" | "insert" | "remove" | "repeat" | "swap";
+  at: number;
+  length: number;
+  value: number;
+};
 const mutation = fc.record<Mutation>({
   kind: fc.constantFrom("flip", "set", "insert", "remove", "repeat", "swap"),
   at: fc.nat(),
@@ -123,7 +164,10 @@ function check(connection: Connection): void {
   if (ended) expect(connection.canOpen).toBe(false);
 }
 
-const session = fc.tuple(fc.array(mutation, { minLength: 1, maxLength: 6 }), fc.array(fc.nat(), { maxLength: 6 }));
+const session = fc.tuple(
+  fc.array(mutation, { minLength: 1, maxLength: 6 }),
+  fc.array(fc.nat(), { maxLength: 6 }),
+);
 /** Frames with mostly plausible types, flags and stream IDs. */
 const frames = fc.array(
   fc.tuple(
@@ -162,7 +206,8 @@ describe("a connection", () => {
     const bytes = clientSession();
     const run = ([mutations, cutPoints]: [Mutation[], number[]]) => {
       const connection = server();
-      for (const piece of splitAtOffsets(mutate(bytes, mutations, 24), cutPoints)) connection.receive(piece);
+      for (const piece of splitAtOffsets(mutate(bytes, mutations, 24), cutPoints))
+        connection.receive(piece);
       check(connection);
     };
     fc.assert(fc.property(session, run), { numRuns: rounds(1500) });
@@ -177,7 +222,8 @@ describe("a connection", () => {
         listener.stream = connection.request(request("/x"), true, listener);
         return listener;
       });
-      for (const piece of splitAtOffsets(mutate(bytes, mutations, 0), cutPoints)) connection.receive(piece);
+      for (const piece of splitAtOffsets(mutate(bytes, mutations, 0), cutPoints))
+        connection.receive(piece);
       check(connection);
       // Each request has one outcome.
       for (const { ended, failures } of watched) expect(failures).toBe(ended ? 0 : 1);
@@ -190,7 +236,9 @@ describe("a connection", () => {
       fc.assert(
         fc.property(frames, (list) => {
           const connection = role === "server" ? server() : new Connection("client", { wake() {} });
-          if (role === "client") for (let i = 0; i < 4; i++) connection.request(request("/x"), i > 1, new CheckedListener());
+          if (role === "client")
+            for (let i = 0; i < 4; i++)
+              connection.request(request("/x"), i > 1, new CheckedListener());
           const f = role === "server" ? new Frames().preface() : new Frames().settings();
           if (role === "server") f.headers(1, request("/x"), Flag.END_HEADERS);
           for (const [type, flags, id, payload] of list) f.frame(type, flags, id, payload);
@@ -211,7 +259,8 @@ describe("a connection", () => {
             const { fields } = decoder.decode(block);
             expect(fields.length % 2).toBe(0);
             // A cached block must decode to the same fields.
-            if (decoder.decode(block).fields === fields) expect(decoder.decode(block).fields).toEqual(fields);
+            if (decoder.decode(block).fields === fields)
+              expect(decoder.decode(block).fields).toEqual(fields);
           } catch (error) {
             expect((error as Http2Error).code).toBe(ErrorCode.COMPRESSION_ERROR);
             return;
@@ -230,7 +279,10 @@ describe("a gRPC server on a socket", () => {
   beforeAll(async () => {
     listener = await createRpcServer({
       services: [
-        service(KV, { range: ({ key }) => ({ count: BigInt(key.length) }), put: rawUnary((bytes) => bytes) }),
+        service(KV, {
+          range: ({ key }) => ({ count: BigInt(key.length) }),
+          put: rawUnary((bytes) => bytes),
+        }),
         service(Watch, {
           watch: raw((call) => {
             running++;
@@ -257,7 +309,8 @@ describe("a gRPC server on a socket", () => {
     const client = createClient(KV, channel);
     const play = async ([mutations, cutPoints]: [Mutation[], number[]]) => {
       const peer = await RawPeer.connect(port);
-      for (const piece of splitAtOffsets(mutate(bytes, mutations, 24), cutPoints)) peer.write(piece);
+      for (const piece of splitAtOffsets(mutate(bytes, mutations, 24), cutPoints))
+        peer.write(piece);
       if (cutPoints.length % 2) peer.terminate();
       else peer.closeGracefully();
       expect((await client.range({ key: new Uint8Array(5) })).count).toBe(5n);

@@ -3,8 +3,8 @@ import type { Output } from "../model/output.ts";
 import { FrameType, frameHeader, MAX_WINDOW, putUint32 } from "./frame.ts";
 
 /**
- * Graceful shutdown (RFC 9113, section 6.8): a first GOAWAY, a round trip for streams in flight, and a final GOAWAY
- * with the last stream ID.
+ * Graceful shutdown (RFC 9113, section 6.8): a first GOAWAY, a round trip for streams in flight,
+ * and a final GOAWAY with the last stream ID.
  */
 export class Goaway {
   readonly #output: Output;

@@ -4,8 +4,8 @@ import type { Stream } from "../model/stream.ts";
 import { FrameType, wordFrame } from "./frame.ts";
 
 /**
- * Inbound flow control (RFC 9113, section 5.2). The connection window is replenished on receipt, and a stream's window
- * when its reader consumes the data.
+ * Inbound flow control (RFC 9113, section 5.2). The connection window is replenished on receipt,
+ * and a stream's window when its reader consumes the data.
  */
 export class Inflow {
   readonly #output: Output;
@@ -34,7 +34,8 @@ export class Inflow {
   /** Counts received DATA. Throws Http2Error if it exceeds the connection's window. */
   received(length: number): void {
     this.#window -= length;
-    if (this.#window < 0) throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "more data than the connection's window");
+    if (this.#window < 0)
+      throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "more data than the connection's window");
     // Do not wait for readers, so that a slow stream cannot block the others.
     if (this.#window >= this.#size / 2) return;
     wordFrame(this.#output, FrameType.WINDOW_UPDATE, 0, this.#size - this.#window);

@@ -1,16 +1,26 @@
-// Validates header sections (RFC 9113, sections 8.2 and 8.3). The HPACK decoder checks the characters of names and values.
+// Validates header sections (RFC 9113, sections 8.2 and 8.3). The HPACK decoder checks the
+// characters of names and values.
 
 /** Returned in place of a body length if the section is malformed. */
 export const MALFORMED = -2;
 /** Returned if the section has no content-length. */
 export const UNKNOWN_LENGTH = -1;
 
-const connectionFields = new Set(["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"]);
+const connectionFields = new Set([
+  "connection",
+  "keep-alive",
+  "proxy-connection",
+  "transfer-encoding",
+  "upgrade",
+]);
 
 const isPseudo = (name: string) => name.charCodeAt(0) === 58;
 const isSpace = (code: number) => code === 32 || code === 9;
 
-/** Validates the fields after the pseudo-headers. Returns the content-length, UNKNOWN_LENGTH or MALFORMED. */
+/**
+ * Validates the fields after the pseudo-headers. Returns the content-length, UNKNOWN_LENGTH or
+ * MALFORMED.
+ */
 function checkRegularFields(fields: readonly string[], from: number): number {
   let length = UNKNOWN_LENGTH;
   for (let i = from; i < fields.length; i += 2) {
@@ -29,7 +39,9 @@ function validPath(path: string, method: string): boolean {
   return path.charCodeAt(0) === 47 || (path === "*" && method === "OPTIONS");
 }
 
-/** Validates a request's header section. Returns the content-length, UNKNOWN_LENGTH or MALFORMED. */
+/**
+ * Validates a request's header section. Returns the content-length, UNKNOWN_LENGTH or MALFORMED.
+ */
 export function checkRequest(fields: readonly string[]): number {
   let method: string | undefined;
   let scheme: string | undefined;
@@ -60,11 +72,16 @@ export function checkRequest(fields: readonly string[]): number {
     }
   }
   if (!method) return MALFORMED;
-  if (method === "CONNECT" ? scheme !== undefined || path !== undefined || !authority : !scheme || !path || !validPath(path, method)) {
+  if (
+    method === "CONNECT"
+      ? scheme !== undefined || path !== undefined || !authority
+      : !scheme || !path || !validPath(path, method)
+  ) {
     return MALFORMED;
   }
-  // Only leading whitespace is rejected, because Go clients send trailing spaces, for example in user-agent. Responses
-  // are not checked, because servers send a grpc-message that ends in a space.
+  // Only leading whitespace is rejected, because Go clients send trailing spaces, for example in
+  // user-agent. Responses are not checked, because servers send a grpc-message that ends in a
+  // space.
   for (let at = i + 1; at < fields.length; at += 2) {
     const value = fields[at]!;
     if (value.length > 0 && isSpace(value.charCodeAt(0))) return MALFORMED;
@@ -74,7 +91,8 @@ export function checkRequest(fields: readonly string[]): number {
 
 /** Like checkRequest, for a response. HTTP/2 has no 101 (section 8.6). */
 export function checkResponse(fields: readonly string[]): number {
-  if (fields[0] !== ":status" || !/^[1-5][0-9][0-9]$/.test(fields[1]!) || fields[1] === "101") return MALFORMED;
+  if (fields[0] !== ":status" || !/^[1-5][0-9][0-9]$/.test(fields[1]!) || fields[1] === "101")
+    return MALFORMED;
   return checkRegularFields(fields, 2);
 }
 
@@ -82,7 +100,10 @@ export function malformedTrailers(fields: readonly string[], end: boolean): bool
   return !end || checkRegularFields(fields, 0) === MALFORMED;
 }
 
-/** Whether a header list has more bytes than `limit`, as SETTINGS_MAX_HEADER_LIST_SIZE counts them (section 6.5.2). */
+/**
+ * Whether a header list has more bytes than `limit`, as SETTINGS_MAX_HEADER_LIST_SIZE counts them
+ * (section 6.5.2).
+ */
 export function exceedsHeaderListSize(fields: readonly string[], limit: number): boolean {
   if (limit === Number.POSITIVE_INFINITY) return false;
   let size = 16 * fields.length;

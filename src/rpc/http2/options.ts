@@ -21,9 +21,15 @@ export interface ConnectionOptions {
 export interface ConnectionEvents {
   /** `output` has something to send, or the connection has ended. */
   wake(): void;
-  /** A request has arrived. Returns the listener for the rest of it. `fields` may be shared between requests: see intern(). */
+  /**
+   * A request has arrived. Returns the listener for the rest of it. `fields` may be shared between
+   * requests: see intern().
+   */
   request?(stream: Stream, fields: readonly string[], end: boolean): StreamListener | undefined;
-  /** A response has ended before its request. This callback must reset the stream. If it is not set, a server resets at once. */
+  /**
+   * A response has ended before its request. This callback must reset the stream. If it is not set,
+   * a server resets at once.
+   */
   respondedEarly?: ((stream: Stream) => void) | undefined;
   /** A SETTINGS frame has arrived. */
   settings?(): void;

@@ -1,4 +1,5 @@
-// Checks the syntax of frames (RFC 9113, section 6): sizes, padding and stream IDs. Also reassembles header blocks.
+// Checks the syntax of frames (RFC 9113, section 6): sizes, padding and stream IDs. Also
+// reassembles header blocks.
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import { clientPreface, Flag, FrameReader, FrameType, MAX_WINDOW, uint32 } from "./frame.ts";
 import { HeaderBlock } from "./headerblock.ts";
@@ -6,7 +7,14 @@ import { HeaderBlock } from "./headerblock.ts";
 /** Receives parsed frames, and may retain their bytes. */
 export interface FrameTarget {
   /** `length` counts for flow control: the payload with its padding. */
-  onData(id: number, b: Uint8Array, start: number, end: number, last: boolean, length: number): void;
+  onData(
+    id: number,
+    b: Uint8Array,
+    start: number,
+    end: number,
+    last: boolean,
+    length: number,
+  ): void;
   onHeaders(id: number, b: Uint8Array, start: number, end: number, last: boolean): void;
   onReset(id: number, code: number): void;
   /** Not called for an ACK. */
@@ -33,7 +41,12 @@ export class FrameParser {
    * @param client the frames come from a server
    * @param maxFrameSize as announced in SETTINGS_MAX_FRAME_SIZE
    */
-  constructor(target: FrameTarget, client: boolean, maxFrameSize: number, maxHeaderListSize: number) {
+  constructor(
+    target: FrameTarget,
+    client: boolean,
+    maxFrameSize: number,
+    maxHeaderListSize: number,
+  ) {
     this.#target = target;
     this.#client = client;
     this.#maxBlock = maxHeaderListSize + BLOCK_SLACK;
@@ -45,10 +58,19 @@ export class FrameParser {
     this.#reader.push(chunk);
   }
 
-  readonly #frame = (type: number, flags: number, id: number, b: Uint8Array, start: number, end: number): void => {
-    if (this.#block && (type !== FrameType.CONTINUATION || id !== this.#block.stream)) throw protocolError("a frame within a header block");
+  readonly #frame = (
+    type: number,
+    flags: number,
+    id: number,
+    b: Uint8Array,
+    start: number,
+    end: number,
+  ): void => {
+    if (this.#block && (type !== FrameType.CONTINUATION || id !== this.#block.stream))
+      throw protocolError("a frame within a header block");
     if (!this.#gotSettings) {
-      if (type !== FrameType.SETTINGS || flags & Flag.ACK) throw protocolError("the first frame is not SETTINGS");
+      if (type !== FrameType.SETTINGS || flags & Flag.ACK)
+        throw protocolError("the first frame is not SETTINGS");
       this.#gotSettings = true;
     }
     switch (type) {
@@ -109,7 +131,8 @@ export class FrameParser {
     }
     if (flags & Flag.PRIORITY) start += 5;
     checkSize(start <= end, "HEADERS");
-    if (flags & Flag.END_HEADERS) this.#target.onHeaders(id, b, start, end, (flags & Flag.END_STREAM) !== 0);
+    if (flags & Flag.END_HEADERS)
+      this.#target.onHeaders(id, b, start, end, (flags & Flag.END_STREAM) !== 0);
     else this.#block = new HeaderBlock(id, flags, b.slice(start, end), this.#maxBlock);
   }
 
@@ -120,7 +143,13 @@ export class FrameParser {
     if (!(flags & Flag.END_HEADERS)) return;
     this.#block = undefined;
     const whole = block.bytes;
-    this.#target.onHeaders(block.stream, whole, 0, whole.length, (block.flags & Flag.END_STREAM) !== 0);
+    this.#target.onHeaders(
+      block.stream,
+      whole,
+      0,
+      whole.length,
+      (block.flags & Flag.END_STREAM) !== 0,
+    );
   }
 }
 

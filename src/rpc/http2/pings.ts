@@ -4,7 +4,10 @@ import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 export interface PingPolicy {
   /** The minimum interval between pings, in milliseconds. Default 300,000; etcd uses 5,000. */
   minInterval?: number;
-  /** Also applies `minInterval` while no stream is open. Otherwise an idle client may ping once in two hours. Default false. */
+  /**
+   * Also applies `minInterval` while no stream is open. Otherwise an idle client may ping once in
+   * two hours. Default false.
+   */
   withoutStreams?: boolean;
 }
 
@@ -26,10 +29,12 @@ export class PingGuard {
   }
 
   /**
-   * Records a received PING. Throws Http2Error with ENHANCE_YOUR_CALM if the client pings too often.
+   * Records a received PING. Throws Http2Error with ENHANCE_YOUR_CALM if the client pings too
+   * often.
    * @param now milliseconds
    * @param streams the number of open streams
-   * @param sent response frames so far. A ping after new frames is always allowed, as clients use it to measure bandwidth
+   * @param sent response frames so far. A ping after new frames is always allowed, as clients use
+   *   it to measure bandwidth
    */
   ping(now: number, streams: number, sent: number): void {
     const last = this.#last;
@@ -39,7 +44,8 @@ export class PingGuard {
       this.#strikes = 0;
       return;
     }
-    const interval = streams === 0 && !this.#withoutStreams ? IDLE_MIN_INTERVAL_MS : this.#minInterval;
+    const interval =
+      streams === 0 && !this.#withoutStreams ? IDLE_MIN_INTERVAL_MS : this.#minInterval;
     if (now - last < interval && ++this.#strikes > MAX_PING_STRIKES) throw new TooManyPings();
   }
 }

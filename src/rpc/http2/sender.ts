@@ -1,4 +1,5 @@
-// The sending half of a connection. It writes frames to `output`, subject to flow control and socket backpressure.
+// The sending half of a connection. It writes frames to `output`, subject to flow control and
+// socket backpressure.
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import { Output } from "../model/output.ts";
 import type { Stream } from "../model/stream.ts";
@@ -67,7 +68,8 @@ export class Sender {
     const length = out.length - before - HEADER_SIZE;
     const at = out.start + before;
     const flags = end ? Flag.END_STREAM : 0;
-    if (length <= this.#frameSize) putHeader(out.bytes, at, length, FrameType.HEADERS, flags | Flag.END_HEADERS, stream.id);
+    if (length <= this.#frameSize)
+      putHeader(out.bytes, at, length, FrameType.HEADERS, flags | Flag.END_HEADERS, stream.id);
     else {
       const block = out.bytes.slice(at + HEADER_SIZE, out.end);
       out.end = at;
@@ -82,13 +84,20 @@ export class Sender {
     for (let from = 0; from < block.length; from += this.#frameSize) {
       const part = block.subarray(from, from + this.#frameSize);
       const last = from + part.length === block.length ? Flag.END_HEADERS : 0;
-      frameHeader(this.output, part.length, from ? FrameType.CONTINUATION : FrameType.HEADERS, from ? last : flags | last, id);
+      frameHeader(
+        this.output,
+        part.length,
+        from ? FrameType.CONTINUATION : FrameType.HEADERS,
+        from ? last : flags | last,
+        id,
+      );
       this.output.append(part);
     }
   }
 
   /**
-   * The fast path: writes the data as one frame, without queueing. Returns false if it does not fit the windows or `output`.
+   * The fast path: writes the data as one frame, without queueing. Returns false if it does not fit
+   * the windows or `output`.
    * @param flags the flags of a gRPC message prefix; negative for no prefix
    */
   writeDirect(stream: Stream, data: Uint8Array, end: boolean, flags: number): boolean {
@@ -96,7 +105,13 @@ export class Sender {
     const size = data.length;
     const length = size + prefix;
     const out = this.output;
-    if (length > this.#frameSize || length > this.#window || length > stream.sendWindow || out.length >= HIGH_WATER) return false;
+    if (
+      length > this.#frameSize ||
+      length > this.#window ||
+      length > stream.sendWindow ||
+      out.length >= HIGH_WATER
+    )
+      return false;
     let at = out.reserve(HEADER_SIZE + length);
     const b = out.bytes;
     putHeader(b, at, length, FrameType.DATA, end ? Flag.END_STREAM : 0, stream.id);
@@ -116,7 +131,10 @@ export class Sender {
     return true;
   }
 
-  /** Writes as much of a stream's queue as the windows and `output` allow. Returns true if the queue is empty. */
+  /**
+   * Writes as much of a stream's queue as the windows and `output` allow. Returns true if the queue
+   * is empty.
+   */
   writeQueued(stream: Stream): boolean {
     while (stream.queued > 0) {
       if (stream.sendWindow <= 0) {
@@ -176,7 +194,10 @@ export class Sender {
     }
   }
 
-  /** Whether any stream has data that is blocked by the connection's flow control window or by socket backpressure. */
+  /**
+   * Whether any stream has data that is blocked by the connection's flow control window or by
+   * socket backpressure.
+   */
   get hasBlockedStreams(): boolean {
     return this.#waiting.size > 0;
   }
@@ -201,13 +222,17 @@ export class Sender {
   /** Throws Http2Error if the window overflows. */
   growConnectionWindow(bytes: number): void {
     this.#window += bytes;
-    if (this.#window > MAX_WINDOW) throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "window too large");
+    if (this.#window > MAX_WINDOW)
+      throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "window too large");
   }
 
-  /** Adjusts a stream's window; `bytes` may be negative. Throws Http2Error if the window overflows. */
+  /**
+   * Adjusts a stream's window; `bytes` may be negative. Throws Http2Error if the window overflows.
+   */
   growStreamWindow(stream: Stream, bytes: number): void {
     stream.sendWindow += bytes;
-    if (stream.sendWindow > MAX_WINDOW) throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "window too large");
+    if (stream.sendWindow > MAX_WINDOW)
+      throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "window too large");
     if (stream.queued > 0 && stream.sendWindow > 0) this.#waiting.add(stream);
   }
 }

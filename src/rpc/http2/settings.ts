@@ -48,32 +48,46 @@ export interface PeerSettings {
   initialWindowSize?: number;
   maxFrameSize?: number;
   maxHeaderListSize?: number;
-  /** The smallest of several table sizes in the frame, which the encoder must also signal (RFC 7541, section 4.2). */
+  /**
+   * The smallest of several table sizes in the frame, which the encoder must also signal (RFC 7541,
+   * section 4.2).
+   */
   smallestHeaderTableSize?: number;
 }
 
 /** Parses [start, end) of `b`. The last value of a setting wins. Throws Http2Error. */
-export function readSettings(b: Uint8Array, start: number, end: number, fromServer: boolean): PeerSettings {
+export function readSettings(
+  b: Uint8Array,
+  start: number,
+  end: number,
+  fromServer: boolean,
+): PeerSettings {
   const settings: PeerSettings = {};
   for (let at = start; at < end; at += 6) {
     const value = uint32(b, at + 2);
     switch ((b[at]! << 8) | b[at + 1]!) {
       case Setting.HEADER_TABLE_SIZE:
         settings.headerTableSize = value;
-        settings.smallestHeaderTableSize = Math.min(value, settings.smallestHeaderTableSize ?? value);
+        settings.smallestHeaderTableSize = Math.min(
+          value,
+          settings.smallestHeaderTableSize ?? value,
+        );
         break;
       case Setting.ENABLE_PUSH:
-        if (value > (fromServer ? 0 : 1)) throw new Http2Error(ErrorCode.PROTOCOL_ERROR, `ENABLE_PUSH of ${value}`);
+        if (value > (fromServer ? 0 : 1))
+          throw new Http2Error(ErrorCode.PROTOCOL_ERROR, `ENABLE_PUSH of ${value}`);
         break;
       case Setting.MAX_CONCURRENT_STREAMS:
         settings.maxConcurrentStreams = value;
         break;
       case Setting.INITIAL_WINDOW_SIZE:
-        if (value > MAX_WINDOW) throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "initial window too large");
+        if (value > MAX_WINDOW)
+          throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "initial window too large");
         settings.initialWindowSize = value;
         break;
       case Setting.MAX_FRAME_SIZE:
-        if (value < DEFAULT_FRAME_SIZE || value > 0xffffff) throw new Http2Error(ErrorCode.PROTOCOL_ERROR, "wrong MAX_FRAME_SIZE");
+        if (value < DEFAULT_FRAME_SIZE || value > 0xffffff)
+          throw new Http2Error(ErrorCode.PROTOCOL_ERROR, "wrong MAX_FRAME_SIZE");
         settings.maxFrameSize = value;
         break;
       case Setting.MAX_HEADER_LIST_SIZE:

@@ -3,7 +3,10 @@ import type { Stream } from "../model/stream.ts";
 import { ClosedStreams, type CloseReason } from "./closed.ts";
 import { MAX_WINDOW } from "./frame.ts";
 
-/** The limit for a client's stream IDs. It is a few thousand below 2^31-1, because servers are rarely tested at the maximum. */
+/**
+ * The limit for a client's stream IDs. It is a few thousand below 2^31-1, because servers are
+ * rarely tested at the maximum.
+ */
 export const STREAM_ID_LIMIT = MAX_WINDOW - 2 * 4096;
 
 /** Tracks a connection's open streams, used IDs and recently closed streams. */
@@ -76,7 +79,8 @@ export class StreamTable {
   /** Throws Http2Error if the stream is idle (RFC 9113, section 5.1). */
   checkIdle(id: number): void {
     const last = this.#client === (id % 2 === 1) ? this.#nextId - 2 : this.lastPeerId;
-    if (id > last) throw new Http2Error(ErrorCode.PROTOCOL_ERROR, `a frame for the idle stream ${id}`);
+    if (id > last)
+      throw new Http2Error(ErrorCode.PROTOCOL_ERROR, `a frame for the idle stream ${id}`);
   }
 
   /** Returns how a stream was closed. Throws Http2Error if it is idle. */

@@ -1,10 +1,14 @@
-// The base of the streaming protocols: a byte channel to a peer, and the streams that are multiplexed over it.
+// The base of the streaming protocols: a byte channel to a peer, and the streams that are
+// multiplexed over it.
 
 /** A bidirectional connection: a socket, or the binary messages of a WebSocket. */
 export interface ByteChannel {
   /** Begins to read. Called once. */
   start(events: ChannelEvents): void;
-  /** Returns false under backpressure: wait for `drain`. `data` is not copied, so it must not be changed afterwards. */
+  /**
+   * Returns false under backpressure: wait for `drain`. `data` is not copied, so it must not be
+   * changed afterwards.
+   */
   write(data: Uint8Array): boolean;
   /** Closes the channel after flushing it. */
   end(): void;
@@ -24,7 +28,10 @@ export interface ChannelEvents {
 export interface ByteStream {
   /** The peer's data. It ends when the peer half-closes, and throws on a reset. */
   readonly readable: AsyncIterable<Uint8Array>;
-  /** Returns a promise under backpressure. Await it before writing more. `data` must not be changed afterwards. */
+  /**
+   * Returns a promise under backpressure. Await it before writing more. `data` must not be changed
+   * afterwards.
+   */
   write(data: Uint8Array): Promise<void> | undefined;
   /** Half-closes the stream. */
   end(): void;

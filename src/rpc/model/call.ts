@@ -1,4 +1,5 @@
-// The protocol-independent server side of a call: decodes requests, runs the handler, and sends responses and a status.
+// The protocol-independent server side of a call: decodes requests, runs the handler, and sends
+// responses and a status.
 import type { DescMessage, Message } from "@bufbuild/protobuf";
 import { logger } from "../../platform/log.ts";
 import type { Timer } from "../../platform/time/clock.ts";
@@ -6,7 +7,13 @@ import { toHeaders } from "./metadata.ts";
 import type { Peer } from "./peer.ts";
 import { create, fromBinary, toBinary } from "./protobuf.ts";
 import { MessageQueue } from "./queue.ts";
-import { PreparedMessage, type RawCall, type RawListener, type RawMessage, RawMethod } from "./raw.ts";
+import {
+  PreparedMessage,
+  type RawCall,
+  type RawListener,
+  type RawMessage,
+  RawMethod,
+} from "./raw.ts";
 import type { BoundMethod } from "./service.ts";
 import { Code, type HandlerContext, RpcError } from "./types.ts";
 
@@ -30,7 +37,10 @@ export const binaryCodec: Codec = {
 
 /** The protocol that sends a call's responses. */
 export interface CallSink {
-  /** Returns false under backpressure, until drained(). Only a binary codec passes a PreparedMessage. */
+  /**
+   * Returns false under backpressure, until drained(). Only a binary codec passes a
+   * PreparedMessage.
+   */
   send(message: RawMessage): boolean;
   /** Sends the status. Called once, last. */
   finish(error: RpcError | undefined): void;
@@ -64,7 +74,13 @@ export class Call implements HandlerContext, RawCall {
   /** Set only if calls are timed. */
   #startedAt = 0;
 
-  constructor(bound: BoundMethod, sink: CallSink, codec: Codec, peer: Peer, fields: readonly string[]) {
+  constructor(
+    bound: BoundMethod,
+    sink: CallSink,
+    codec: Codec,
+    peer: Peer,
+    fields: readonly string[],
+  ) {
     this.#bound = bound;
     this.#sink = sink;
     this.#codec = codec;
@@ -78,10 +94,12 @@ export class Call implements HandlerContext, RawCall {
     stats.started++;
     if (stats.times) this.#startedAt = performance.now();
     if (timeout !== undefined) {
-      const expire = () => this.cancel(new RpcError(Code.DeadlineExceeded, "context deadline exceeded"), true);
+      const expire = () =>
+        this.cancel(new RpcError(Code.DeadlineExceeded, "context deadline exceeded"), true);
       this.#deadline = this.#bound.clock.after(timeout, expire);
     }
-    if (!handle) return this.finish(new RpcError(Code.Unimplemented, `method ${method.name} not implemented`));
+    if (!handle)
+      return this.finish(new RpcError(Code.Unimplemented, `method ${method.name} not implemented`));
     if (handle instanceof RawMethod) {
       this.#guarded(() => {
         this.#raw = handle.open(this);
@@ -125,7 +143,8 @@ export class Call implements HandlerContext, RawCall {
 
   #rawMessage(listener: RawListener, bytes: Uint8Array, cost: number): void {
     this.#sink.consume(cost);
-    if (++this.#requests > 1 && !this.#isClientStreaming) return this.finish(tooManyRequestsError());
+    if (++this.#requests > 1 && !this.#isClientStreaming)
+      return this.finish(tooManyRequestsError());
     const { input } = this.#bound.method;
     let request = bytes;
     if (!this.#codec.binary) {
@@ -207,11 +226,19 @@ export class Call implements HandlerContext, RawCall {
     const output = this.#output;
     this.#output = undefined;
     // A generator that is awaiting something ends only at its next yield.
-    if (error) output?.return?.().catch((cause) => log.error("RPC handler failed after its call had finished", cause, this.#logFields()));
+    if (error)
+      output
+        ?.return?.()
+        .catch((cause) =>
+          log.error("RPC handler failed after its call had finished", cause, this.#logFields()),
+        );
   }
 
   #logFields() {
-    return { method: `${this.#bound.method.parent.typeName}/${this.#bound.method.name}`, peer: this.#peer.address };
+    return {
+      method: `${this.#bound.method.parent.typeName}/${this.#bound.method.name}`,
+      peer: this.#peer.address,
+    };
   }
 
   #run(input: Message | AsyncIterable<Message>): void {
@@ -219,7 +246,9 @@ export class Call implements HandlerContext, RawCall {
     try {
       const result = (this.#bound.handle as Unary | Streaming)(input as Message, this);
       if (method.methodKind === "server_streaming" || method.methodKind === "bidi_streaming") {
-        this.#stream(result as AsyncIterable<unknown>).catch((error) => this.#onHandlerError(error));
+        this.#stream(result as AsyncIterable<unknown>).catch((error) =>
+          this.#onHandlerError(error),
+        );
       } else if (result instanceof Promise) {
         result.then(
           (response) => this.#respond(response),
@@ -258,7 +287,10 @@ export class Call implements HandlerContext, RawCall {
   #fromBinary(message: RawMessage): RawMessage {
     if (this.#codec.binary) return message;
     const desc = this.#bound.method.output;
-    return this.#codec.encode(desc, binaryCodec.decode(desc, message instanceof PreparedMessage ? message.bytes : message));
+    return this.#codec.encode(
+      desc,
+      binaryCodec.decode(desc, message instanceof PreparedMessage ? message.bytes : message),
+    );
   }
 
   async #stream(responses: AsyncIterable<unknown>): Promise<void> {
@@ -279,7 +311,11 @@ export class Call implements HandlerContext, RawCall {
     if (error instanceof RpcError) return this.finish(error);
     if (this.#finished) return;
     log.error("RPC handler failed", error, this.#logFields());
-    this.finish(new RpcError(Code.Unknown, error instanceof Error ? error.message : String(error), { cause: error }));
+    this.finish(
+      new RpcError(Code.Unknown, error instanceof Error ? error.message : String(error), {
+        cause: error,
+      }),
+    );
   }
 
   // The methods below implement RawCall.
@@ -350,5 +386,6 @@ export class Call implements HandlerContext, RawCall {
   }
 }
 
-const tooManyRequestsError = () => new RpcError(Code.Internal, "more than one request for a method that takes one");
+const tooManyRequestsError = () =>
+  new RpcError(Code.Internal, "more than one request for a method that takes one");
 const noRequestError = () => new RpcError(Code.Internal, "no request for a method that takes one");

@@ -7,8 +7,12 @@ export function fieldValue(fields: readonly string[], name: string): string | un
 }
 
 /** A copy without the fields whose names `drop` selects. */
-export function withoutFields(fields: readonly string[], drop: (name: string) => boolean): string[] {
+export function withoutFields(
+  fields: readonly string[],
+  drop: (name: string) => boolean,
+): string[] {
   const kept: string[] = [];
-  for (let i = 0; i < fields.length; i += 2) if (!drop(fields[i]!)) kept.push(fields[i]!, fields[i + 1]!);
+  for (let i = 0; i < fields.length; i += 2)
+    if (!drop(fields[i]!)) kept.push(fields[i]!, fields[i + 1]!);
   return kept;
 }

@@ -10,37 +10,45 @@ test("appended data is read in order, whatever the sizes", () => {
     fc.constant({ take: 1 }),
   );
   fc.assert(
-    fc.property(fc.array(step, { maxLength: 40 }), fc.integer({ min: 1, max: 300 }), (steps, capacity) => {
-      // Use two outputs, because they share the pool of large buffers.
-      for (const output of [new Output(capacity), new Output()]) {
-        const waiting: number[] = [];
-        let next = 0;
-        for (const s of steps) {
-          if ("add" in s) {
-            output.append(new Uint8Array(s.add).fill(next));
-            waiting.push(...new Array(s.add > 0 ? 1 : 0).fill(next).map((b: number) => b * 1_000_000 + s.add));
-            next = (next + 1) % 251;
-          } else {
-            let left = Math.floor(output.length * s.take);
-            const got = output.bytes.slice(output.start, output.start + left);
-            let at = 0;
-            while (left > 0) {
-              const [byte, size] = [Math.floor(waiting[0]! / 1_000_000), waiting[0]! % 1_000_000];
-              const part = Math.min(size, left);
-              if (!got.subarray(at, at + part).every((b) => b === byte)) return false;
-              at += part;
-              left -= part;
-              if (part === size) waiting.shift();
-              else waiting[0] = waiting[0]! - part;
+    fc.property(
+      fc.array(step, { maxLength: 40 }),
+      fc.integer({ min: 1, max: 300 }),
+      (steps, capacity) => {
+        // Use two outputs, because they share the pool of large buffers.
+        for (const output of [new Output(capacity), new Output()]) {
+          const waiting: number[] = [];
+          let next = 0;
+          for (const s of steps) {
+            if ("add" in s) {
+              output.append(new Uint8Array(s.add).fill(next));
+              waiting.push(
+                ...new Array(s.add > 0 ? 1 : 0)
+                  .fill(next)
+                  .map((b: number) => b * 1_000_000 + s.add),
+              );
+              next = (next + 1) % 251;
+            } else {
+              let left = Math.floor(output.length * s.take);
+              const got = output.bytes.slice(output.start, output.start + left);
+              let at = 0;
+              while (left > 0) {
+                const [byte, size] = [Math.floor(waiting[0]! / 1_000_000), waiting[0]! % 1_000_000];
+                const part = Math.min(size, left);
+                if (!got.subarray(at, at + part).every((b) => b === byte)) return false;
+                at += part;
+                left -= part;
+                if (part === size) waiting.shift();
+                else waiting[0] = waiting[0]! - part;
+              }
+              output.markWritten(at);
             }
-            output.markWritten(at);
+            const sum = waiting.reduce((n, w) => n + (w % 1_000_000), 0);
+            if (output.length !== sum) return false;
           }
-          const sum = waiting.reduce((n, w) => n + (w % 1_000_000), 0);
-          if (output.length !== sum) return false;
         }
-      }
-      return true;
-    }),
+        return true;
+      },
+    ),
     { numRuns: 60 },
   );
 });

@@ -1,12 +1,22 @@
-/** A larger buffer is released when it empties, so that a burst does not hold memory for the life of the connection. */
+/**
+ * A larger buffer is released when it empties, so that a burst does not hold memory for the life of
+ * the connection.
+ */
 const MAX_RETAINED = 64 * 1024;
-/** The size of a pooled buffer. It holds a whole burst, because senders stop one frame past 256 KiB. */
+/**
+ * The size of a pooled buffer. It holds a whole burst, because senders stop one frame past 256 KiB.
+ */
 const POOLED_SIZE = 512 * 1024;
 const MAX_POOLED = 8;
 /** A pool of buffers of POOLED_SIZE bytes, shared by all connections. */
 const pool: Uint8Array[] = [];
 
-const latin1Write = Buffer.prototype.latin1Write as (this: Uint8Array, text: string, at: number, length: number) => number;
+const latin1Write = Buffer.prototype.latin1Write as (
+  this: Uint8Array,
+  text: string,
+  at: number,
+  length: number,
+) => number;
 
 /** A connection's output buffer. */
 export class Output {

@@ -8,11 +8,17 @@ export interface Peer {
   readonly certificate: Uint8Array | undefined;
   /** Why the client's certificate failed verification, if `admitUnverified` let it connect. */
   readonly certificateError: string | undefined;
-  /** The unverified certificate in DER. The client holds its key, so the caller may verify it against another CA. */
+  /**
+   * The unverified certificate in DER. The client holds its key, so the caller may verify it
+   * against another CA.
+   */
   readonly unverified?: Uint8Array | undefined;
 }
 
-/** Extracts the IP from "host:port". An IPv4-mapped address, such as ::ffff:10.0.0.1, becomes 10.0.0.1. */
+/**
+ * Extracts the IP from "host:port". An IPv4-mapped address, such as ::ffff:10.0.0.1, becomes
+ * 10.0.0.1.
+ */
 export const ipOf = (address: string): string =>
   address
     .replace(/:\d*$/, "")

@@ -1,4 +1,7 @@
-/** A stream's received messages, for one reader. `onTake` gets the cost of each message that is read, for flow control. */
+/**
+ * A stream's received messages, for one reader. `onTake` gets the cost of each message that is
+ * read, for flow control.
+ */
 export class MessageQueue<T> implements AsyncIterableIterator<T> {
   readonly #items: { value: T; cost: number }[] = [];
   readonly #onTake: (cost: number) => void;
@@ -49,7 +52,9 @@ export class MessageQueue<T> implements AsyncIterableIterator<T> {
     if (this.#end) {
       const { error } = this.#end;
       this.#end = { error: undefined };
-      return error === undefined ? Promise.resolve({ value: undefined, done: true }) : Promise.reject(error);
+      return error === undefined
+        ? Promise.resolve({ value: undefined, done: true })
+        : Promise.reject(error);
     }
     return new Promise((resolve, reject) => {
       this.#waiting = { resolve, reject };

@@ -1,7 +1,11 @@
 // Raw methods and prepared messages, over every protocol.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import { ConnectError, createClient as createConnectClient, type Transport } from "@connectrpc/connect";
+import {
+  ConnectError,
+  createClient as createConnectClient,
+  type Transport,
+} from "@connectrpc/connect";
 import { createConnectTransport, createGrpcWebTransport } from "@connectrpc/connect-web";
 import { connect, createClient } from "../client.ts";
 import {
@@ -23,7 +27,10 @@ import { Code, RpcError } from "./types.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 const prepared = new PreparedMessage(
-  toBinary(SnapshotResponseSchema, create(SnapshotResponseSchema, { remainingBytes: 5n, blob: new Uint8Array(3000) })),
+  toBinary(
+    SnapshotResponseSchema,
+    create(SnapshotResponseSchema, { remainingBytes: 5n, blob: new Uint8Array(3000) }),
+  ),
 );
 const canceled: RpcError[] = [];
 let onCanceled = () => {};
@@ -33,7 +40,8 @@ const services = [
     put: rawUnary(async (request, { responseHeaders }) => {
       responseHeaders.set("x-head", "h");
       const { key } = fromBinary(PutRequestSchema, request);
-      if (key.length === 0) throw new RpcError(Code.InvalidArgument, "etcdserver: key is not provided");
+      if (key.length === 0)
+        throw new RpcError(Code.InvalidArgument, "etcdserver: key is not provided");
       return toBinary(PutResponseSchema, create(PutResponseSchema, { prevKv: { key } }));
     }),
     range: rawUnary(() => {
@@ -42,8 +50,14 @@ const services = [
     deleteRange: rawReply((request, reply) => {
       const { key } = fromBinary(DeleteRangeRequestSchema, request);
       const respond = () =>
-        reply.send(toBinary(DeleteRangeResponseSchema, create(DeleteRangeResponseSchema, { deleted: BigInt(key.length) })));
-      if (key.length === 0) throw new RpcError(Code.InvalidArgument, "etcdserver: key is not provided");
+        reply.send(
+          toBinary(
+            DeleteRangeResponseSchema,
+            create(DeleteRangeResponseSchema, { deleted: BigInt(key.length) }),
+          ),
+        );
+      if (key.length === 0)
+        throw new RpcError(Code.InvalidArgument, "etcdserver: key is not provided");
       if (key.length === 1) return respond();
       if (key.length === 2) setTimeout(respond, 1);
       else setTimeout(() => reply.fail(new RpcError(Code.OutOfRange, "too many")), 1);
@@ -59,12 +73,20 @@ const services = [
     watch: raw((call: RawCall) => ({
       message(request) {
         const { requestUnion } = fromBinary(WatchRequestSchema, request);
-        if (requestUnion.case === "cancelRequest") return call.end(new RpcError(Code.Aborted, "as asked"));
+        if (requestUnion.case === "cancelRequest")
+          return call.end(new RpcError(Code.Aborted, "as asked"));
         if (requestUnion.case === "progressRequest") throw new RpcError(Code.DataLoss, "thrown");
-        call.send(toBinary(WatchResponseSchema, create(WatchResponseSchema, { watchId: requestUnion.value?.watchId ?? 0n })));
+        call.send(
+          toBinary(
+            WatchResponseSchema,
+            create(WatchResponseSchema, { watchId: requestUnion.value?.watchId ?? 0n }),
+          ),
+        );
       },
       requestsEnd() {
-        call.send(toBinary(WatchResponseSchema, create(WatchResponseSchema, { cancelReason: "end" })));
+        call.send(
+          toBinary(WatchResponseSchema, create(WatchResponseSchema, { cancelReason: "end" })),
+        );
         call.end();
       },
       canceled(error) {
@@ -78,12 +100,17 @@ const services = [
 let listener: RpcListener;
 let base: string;
 beforeAll(async () => {
-  listener = await createRpcServer({ services, compressFrom: 1000 }).listen({ host: "127.0.0.1", port: 0 });
+  listener = await createRpcServer({ services, compressFrom: 1000 }).listen({
+    host: "127.0.0.1",
+    port: 0,
+  });
   base = `http://127.0.0.1:${(listener.address as { port: number }).port}`;
 });
 afterAll(() => listener.close());
 
-const watchRequest = (watchId: bigint) => ({ requestUnion: { case: "createRequest" as const, value: { watchId } } });
+const watchRequest = (watchId: bigint) => ({
+  requestUnion: { case: "createRequest" as const, value: { watchId } },
+});
 async function* requests(...ids: bigint[]) {
   for (const id of ids) yield watchRequest(id);
 }
@@ -97,13 +124,22 @@ test("raw methods answer native gRPC", async () => {
   using channel = connect(listener.address);
   const kv = createClient(KV, channel);
   const heads: (string | null)[] = [];
-  const { prevKv } = await kv.put({ key: bytes("k") }, { onHeaders: (headers) => heads.push(headers.get("x-head")) });
+  const { prevKv } = await kv.put(
+    { key: bytes("k") },
+    { onHeaders: (headers) => heads.push(headers.get("x-head")) },
+  );
   expect([prevKv?.key, heads]).toEqual([bytes("k"), ["h"]]);
-  expect(await failure(kv.put({}))).toMatchObject({ code: Code.InvalidArgument, message: "etcdserver: key is not provided" });
+  expect(await failure(kv.put({}))).toMatchObject({
+    code: Code.InvalidArgument,
+    message: "etcdserver: key is not provided",
+  });
   expect(await failure(kv.range({}))).toMatchObject({ code: Code.Unknown, message: "broken" });
   expect((await createClient(Lease, channel).leaseGrant({})).TTL).toBe(60n);
   const got: unknown[] = [];
-  for await (const { watchId, cancelReason } of createClient(Watch, channel).watch(requests(1n, 2n))) got.push(cancelReason || watchId);
+  for await (const { watchId, cancelReason } of createClient(Watch, channel).watch(
+    requests(1n, 2n),
+  ))
+    got.push(cancelReason || watchId);
   expect(got).toEqual([1n, 2n, "end"]);
 });
 
@@ -112,17 +148,26 @@ test("a reply can be synchronous, asynchronous or an error", async () => {
   const kv = createClient(KV, channel);
   const remove = (key: string) => kv.deleteRange({ key: bytes(key) });
   expect([(await remove("a")).deleted, (await remove("ab")).deleted]).toEqual([1n, 2n]);
-  expect(await failure(remove(""))).toMatchObject({ code: Code.InvalidArgument, message: "etcdserver: key is not provided" });
-  expect(await failure(remove("abc"))).toMatchObject({ code: Code.OutOfRange, message: "too many" });
+  expect(await failure(remove(""))).toMatchObject({
+    code: Code.InvalidArgument,
+    message: "etcdserver: key is not provided",
+  });
+  expect(await failure(remove("abc"))).toMatchObject({
+    code: Code.OutOfRange,
+    message: "too many",
+  });
   // The call is canceled before the reply.
-  expect(await failure(kv.deleteRange({ key: bytes("ab") }, { signal: AbortSignal.abort() }))).toMatchObject({ code: Code.Canceled });
+  expect(
+    await failure(kv.deleteRange({ key: bytes("ab") }, { signal: AbortSignal.abort() })),
+  ).toMatchObject({ code: Code.Canceled });
 });
 
 test("a prepared message goes to any number of calls, compressed once", async () => {
   using channel = connect(listener.address);
   for (let call = 0; call < 3; call++) {
     let size = 0;
-    for await (const { blob } of createClient(Maintenance, channel).snapshot({})) size += blob.length;
+    for await (const { blob } of createClient(Maintenance, channel).snapshot({}))
+      size += blob.length;
     expect(size).toBe(15_000);
   }
   const packed = prepared.packed(() => expect.unreachable());
@@ -168,10 +213,14 @@ for (const [name, transport] of transports) {
     const kv = createConnectClient(KV, transport());
     expect((await kv.put({ key: bytes("k") })).prevKv?.key).toEqual(bytes("k"));
     const error = ConnectError.from(await failure(kv.put({})));
-    expect([error.code as number, error.rawMessage]).toEqual([Code.InvalidArgument, "etcdserver: key is not provided"]);
+    expect([error.code as number, error.rawMessage]).toEqual([
+      Code.InvalidArgument,
+      "etcdserver: key is not provided",
+    ]);
     expect((await createConnectClient(Lease, transport()).leaseGrant({})).TTL).toBe(60n);
     let size = 0;
-    for await (const { blob } of createConnectClient(Maintenance, transport()).snapshot({})) size += blob.length;
+    for await (const { blob } of createConnectClient(Maintenance, transport()).snapshot({}))
+      size += blob.length;
     expect(size).toBe(15_000);
   });
 }

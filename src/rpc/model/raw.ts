@@ -1,9 +1,10 @@
-// Methods that handle encoded messages: for hot paths with their own decoders, and for responses that are encoded once
-// for many calls.
+// Methods that handle encoded messages: for hot paths with their own decoders, and for responses
+// that are encoded once for many calls.
 import type { HandlerContext, RpcError } from "./types.ts";
 
 /**
- * A message in binary protobuf. Only JSON protocols encode it again. Its framed and compressed forms are cached across calls.
+ * A message in binary protobuf. Only JSON protocols encode it again. Its framed and compressed
+ * forms are cached across calls.
  *
  * ```ts
  * const prepared = new PreparedMessage(toBinary(WatchResponseSchema, response));
@@ -52,7 +53,10 @@ export interface RawCall extends HandlerContext {
   send(message: RawMessage): boolean;
   /** Ends the call, with status OK if there is no error. */
   end(error?: RpcError): void;
-  /** Fails the call as if its handler had thrown `error`. Anything but an RpcError is logged and reported as Unknown. */
+  /**
+   * Fails the call as if its handler had thrown `error`. Anything but an RpcError is logged and
+   * reported as Unknown.
+   */
   fail(error: unknown): void;
 }
 
@@ -68,7 +72,10 @@ export interface RawListener {
   canceled?(error: RpcError): void;
 }
 
-/** A method that handles encoded messages. A ServiceImpl accepts it in place of a typed handler function. */
+/**
+ * A method that handles encoded messages. A ServiceImpl accepts it in place of a typed handler
+ * function.
+ */
 export class RawMethod {
   readonly open: (call: RawCall) => RawListener;
   constructor(open: (call: RawCall) => RawListener) {
@@ -77,7 +84,8 @@ export class RawMethod {
 }
 
 /**
- * Defines a raw method of any kind. It uses callbacks, which avoids the cost of iterators and promises.
+ * Defines a raw method of any kind. It uses callbacks, which avoids the cost of iterators and
+ * promises.
  *
  * ```ts
  * service(Watch, { watch: raw((call) => ({ message: (request) => void call.send(request) })) });
@@ -92,8 +100,9 @@ export const raw = (open: (call: RawCall) => RawListener): RawMethod => new RawM
  * service(KV, { put: rawUnary((request) => putResponse(request)) });
  * ```
  */
-export const rawUnary = (handle: (request: Uint8Array, context: HandlerContext) => RawMessage | Promise<RawMessage>): RawMethod =>
-  new RawMethod((call) => new UnaryListener(call, handle));
+export const rawUnary = (
+  handle: (request: Uint8Array, context: HandlerContext) => RawMessage | Promise<RawMessage>,
+): RawMethod => new RawMethod((call) => new UnaryListener(call, handle));
 
 /** Completes a unary call. */
 export interface Reply {
@@ -104,7 +113,8 @@ export interface Reply {
 }
 
 /**
- * Like `rawUnary`, but `handle` responds through a callback instead of a promise. Throwing fails the call.
+ * Like `rawUnary`, but `handle` responds through a callback instead of a promise. Throwing fails
+ * the call.
  *
  * ```ts
  * service(KV, { put: rawReply((request, reply) => submit(request, (response) => reply.send(response))) });
@@ -143,10 +153,16 @@ class ReplyListener implements RawListener, Reply {
 
 class UnaryListener implements RawListener {
   readonly #call: RawCall;
-  readonly #handle: (request: Uint8Array, context: HandlerContext) => RawMessage | Promise<RawMessage>;
+  readonly #handle: (
+    request: Uint8Array,
+    context: HandlerContext,
+  ) => RawMessage | Promise<RawMessage>;
   #request: Uint8Array | undefined;
 
-  constructor(call: RawCall, handle: (request: Uint8Array, context: HandlerContext) => RawMessage | Promise<RawMessage>) {
+  constructor(
+    call: RawCall,
+    handle: (request: Uint8Array, context: HandlerContext) => RawMessage | Promise<RawMessage>,
+  ) {
     this.#call = call;
     this.#handle = handle;
   }

@@ -1,4 +1,10 @@
-import type { DescMessage, DescMethod, DescService, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import type {
+  DescMessage,
+  DescMethod,
+  DescService,
+  MessageInitShape,
+  MessageShape,
+} from "@bufbuild/protobuf";
 import type { PreparedMessage, RawMethod } from "./raw.ts";
 import type { HandlerContext } from "./types.ts";
 
@@ -6,14 +12,28 @@ import type { HandlerContext } from "./types.ts";
 type Result<D extends DescMessage> = MessageInitShape<D> | PreparedMessage;
 
 type Handler<M> = M extends DescMethod & { methodKind: "unary" }
-  ? (request: MessageShape<M["input"]>, context: HandlerContext) => Promise<Result<M["output"]>> | Result<M["output"]>
+  ? (
+      request: MessageShape<M["input"]>,
+      context: HandlerContext,
+    ) => Promise<Result<M["output"]>> | Result<M["output"]>
   : M extends DescMethod & { methodKind: "server_streaming" }
-    ? (request: MessageShape<M["input"]>, context: HandlerContext) => AsyncIterable<Result<M["output"]>>
+    ? (
+        request: MessageShape<M["input"]>,
+        context: HandlerContext,
+      ) => AsyncIterable<Result<M["output"]>>
     : M extends DescMethod & { methodKind: "client_streaming" }
-      ? (requests: AsyncIterable<MessageShape<M["input"]>>, context: HandlerContext) => Promise<Result<M["output"]>>
+      ? (
+          requests: AsyncIterable<MessageShape<M["input"]>>,
+          context: HandlerContext,
+        ) => Promise<Result<M["output"]>>
       : M extends DescMethod
-        ? (requests: AsyncIterable<MessageShape<M["input"]>>, context: HandlerContext) => AsyncIterable<Result<M["output"]>>
+        ? (
+            requests: AsyncIterable<MessageShape<M["input"]>>,
+            context: HandlerContext,
+          ) => AsyncIterable<Result<M["output"]>>
         : never;
 
 /** The implementation of a service. A method left out answers Unimplemented. */
-export type ServiceImpl<S extends DescService> = { [K in keyof S["method"]]?: Handler<S["method"][K]> | RawMethod };
+export type ServiceImpl<S extends DescService> = {
+  [K in keyof S["method"]]?: Handler<S["method"][K]> | RawMethod;
+};

@@ -12,13 +12,17 @@ export interface Service {
 
 export { PreparedMessage, type Reply, raw, rawReply, rawUnary } from "./raw.ts";
 
-/** Pairs a service descriptor generated from proto/ with its implementation. The handlers' types are inferred from the descriptor. */
+/**
+ * Pairs a service descriptor generated from proto/ with its implementation. The handlers' types are
+ * inferred from the descriptor.
+ */
 export function service<S extends DescService>(desc: S, impl: ServiceImpl<S>): Service {
   return { desc, impl: impl as Record<string, unknown> };
 }
 
 /** The method's :path, "/package.Service/Method". */
-export const methodPath = (method: DescMethod): string => `/${method.parent.typeName}/${method.name}`;
+export const methodPath = (method: DescMethod): string =>
+  `/${method.parent.typeName}/${method.name}`;
 
 export interface BoundMethod {
   readonly method: DescMethod;
@@ -29,13 +33,27 @@ export interface BoundMethod {
 }
 
 /** @param timed measure how long each call takes */
-export function bindMethods(services: readonly Service[], timed = false, clock: Clock = realClock): Map<string, BoundMethod> {
+export function bindMethods(
+  services: readonly Service[],
+  timed = false,
+  clock: Clock = realClock,
+): Map<string, BoundMethod> {
   const methods = new Map<string, BoundMethod>();
   for (const { desc, impl } of services) {
     for (const method of desc.methods) {
       const handle = impl[method.localName];
-      const bound = typeof handle === "function" ? handle.bind(impl) : handle instanceof RawMethod ? handle : undefined;
-      methods.set(methodPath(method), { method, handle: bound, stats: new MethodStats(timed), clock });
+      const bound =
+        typeof handle === "function"
+          ? handle.bind(impl)
+          : handle instanceof RawMethod
+            ? handle
+            : undefined;
+      methods.set(methodPath(method), {
+        method,
+        handle: bound,
+        stats: new MethodStats(timed),
+        clock,
+      });
     }
   }
   return methods;

@@ -36,9 +36,23 @@ test("a server counts calls, messages, their bytes, and how calls ended", async 
   const of = (path: string) => {
     const { handled, times, ...counts } = server.methods.get(path)!.stats;
     expect(times).toBeUndefined();
-    return { ...counts, ok: handled[Code.OK], invalid: handled[Code.InvalidArgument], unimplemented: handled[Code.Unimplemented] };
+    return {
+      ...counts,
+      ok: handled[Code.OK],
+      invalid: handled[Code.InvalidArgument],
+      unimplemented: handled[Code.Unimplemented],
+    };
   };
-  const none = { started: 0, received: 0, sent: 0, receivedBytes: 0, sentBytes: 0, ok: 0, invalid: 0, unimplemented: 0 };
+  const none = {
+    started: 0,
+    received: 0,
+    sent: 0,
+    receivedBytes: 0,
+    sentBytes: 0,
+    ok: 0,
+    invalid: 0,
+    unimplemented: 0,
+  };
   expect(of("/etcdserverpb.KV/Range")).toEqual({
     ...none,
     started: 2,
@@ -49,7 +63,14 @@ test("a server counts calls, messages, their bytes, and how calls ended", async 
     ok: 1,
     invalid: 1,
   });
-  expect(of("/etcdserverpb.Maintenance/Snapshot")).toEqual({ ...none, started: 1, received: 1, sent: 2, sentBytes: 204, ok: 1 });
+  expect(of("/etcdserverpb.Maintenance/Snapshot")).toEqual({
+    ...none,
+    started: 1,
+    received: 1,
+    sent: 2,
+    sentBytes: 204,
+    ok: 1,
+  });
   expect(of("/etcdserverpb.KV/Put")).toEqual({ ...none, started: 1, unimplemented: 1 });
 });
 

@@ -53,7 +53,10 @@ export class Stream {
   queueOffset = 0;
   /** Bytes in the queue. */
   queued = 0;
-  /** How to end the stream once the queue is empty: `true` sends END_STREAM, and a field list is sent as trailers with END_STREAM. */
+  /**
+   * How to end the stream once the queue is empty: `true` sends END_STREAM, and a field list is
+   * sent as trailers with END_STREAM.
+   */
   endAfterQueue: true | readonly string[] | undefined;
   readonly #owner: StreamOwner;
 
@@ -93,7 +96,11 @@ export class Stream {
     if (this.closed || this.localEnded || this.endAfterQueue) return true;
     if (this.queued === 0 && this.#owner.writeDirect(this, message, end, flags)) return true;
     const { length } = message;
-    return this.sendData(message, end, Uint8Array.of(flags, length >>> 24, length >>> 16, length >>> 8, length));
+    return this.sendData(
+      message,
+      end,
+      Uint8Array.of(flags, length >>> 24, length >>> 16, length >>> 8, length),
+    );
   }
 
   #enqueue(data: Uint8Array): void {
@@ -101,13 +108,18 @@ export class Stream {
     this.queued += data.length;
   }
 
-  /** Moves `length` bytes of the queue to the end of `out`, and subtracts them from the send window. */
+  /**
+   * Moves `length` bytes of the queue to the end of `out`, and subtracts them from the send window.
+   */
   dequeue(length: number, out: Output): void {
     let at = out.reserve(length);
     for (let left = length; left > 0; ) {
       const first = this.queue[0]!;
       const take = Math.min(left, first.length - this.queueOffset);
-      out.bytes.set(take === first.length ? first : first.subarray(this.queueOffset, this.queueOffset + take), at);
+      out.bytes.set(
+        take === first.length ? first : first.subarray(this.queueOffset, this.queueOffset + take),
+        at,
+      );
       at += take;
       left -= take;
       this.queueOffset += take;

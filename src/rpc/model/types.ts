@@ -1,4 +1,5 @@
-// The protocol-independent types of RPC clients and servers, shared by gRPC, gRPC-Web, Connect and in-process calls.
+// The protocol-independent types of RPC clients and servers, shared by gRPC, gRPC-Web, Connect and
+// in-process calls.
 import type { DescMethod, DescService, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { Peer } from "./peer.ts";
 
@@ -37,7 +38,11 @@ export class RpcError extends Error {
   /** Trailing metadata that came with the status. */
   readonly metadata: Headers;
   readonly details: readonly ErrorDetail[];
-  constructor(code: Code, message: string, options: { cause?: unknown; metadata?: Headers; details?: readonly ErrorDetail[] } = {}) {
+  constructor(
+    code: Code,
+    message: string,
+    options: { cause?: unknown; metadata?: Headers; details?: readonly ErrorDetail[] } = {},
+  ) {
     super(message, { cause: options.cause });
     this.name = "RpcError";
     this.code = code;
@@ -99,7 +104,10 @@ export interface HandlerContext {
   /** Aborts when the client cancels, its deadline passes, or the connection ends. */
   readonly signal: AbortSignal;
   readonly requestHeaders: Headers;
-  /** The raw request headers, as alternating names and values. Unlike Headers, this keeps repeated fields apart. */
+  /**
+   * The raw request headers, as alternating names and values. Unlike Headers, this keeps repeated
+   * fields apart.
+   */
   readonly requestFields: readonly string[];
   /** Sent before the first response. */
   readonly responseHeaders: Headers;

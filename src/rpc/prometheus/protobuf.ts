@@ -1,12 +1,21 @@
-// Converts metrics from Prometheus' text exposition format to its protobuf format, and adds native histogram buckets.
-// Converting the text guarantees that both formats report the same samples.
+// Converts metrics from Prometheus' text exposition format to its protobuf format, and adds native
+// histogram buckets. Converting the text guarantees that both formats report the same samples.
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { sizeDelimitedEncode } from "@bufbuild/protobuf/wire";
 import { Buffer } from "../../platform/buffer.ts";
 import type { Histogram } from "../../platform/metrics.ts";
-import { type BucketCounts, type NativeBuckets, ZERO_THRESHOLD } from "../../platform/native-buckets.ts";
-import { type HistogramSchema, MetricFamilySchema, type MetricSchema, MetricType } from "../gen/prometheus/metrics_pb.ts";
+import {
+  type BucketCounts,
+  type NativeBuckets,
+  ZERO_THRESHOLD,
+} from "../../platform/native-buckets.ts";
+import {
+  type HistogramSchema,
+  MetricFamilySchema,
+  type MetricSchema,
+  MetricType,
+} from "../gen/prometheus/metrics_pb.ts";
 import { create } from "../model/protobuf.ts";
 
 type Metric = MessageInitShape<typeof MetricSchema>;
@@ -29,9 +38,15 @@ function parseSample(line: string): Sample {
 }
 
 const labelPairs = (labels: string): Metric["label"] =>
-  Array.from(labels.matchAll(LABEL), ([, name, value]) => ({ name, value: value!.replace(/\\(.)/g, (_, c) => (c === "n" ? "\n" : c)) }));
+  Array.from(labels.matchAll(LABEL), ([, name, value]) => ({
+    name,
+    value: value!.replace(/\\(.)/g, (_, c) => (c === "n" ? "\n" : c)),
+  }));
 
-function spansOf(counts: BucketCounts = new Map()): { spans: { offset: number; length: number }[]; deltas: bigint[] } {
+function spansOf(counts: BucketCounts = new Map()): {
+  spans: { offset: number; length: number }[];
+  deltas: bigint[];
+} {
   const spans: { offset: number; length: number }[] = [];
   const deltas: bigint[] = [];
   let [next, previous] = [0, 0];
@@ -50,7 +65,10 @@ interface Classic {
   bucket: { upperBound: number; cumulativeCount: bigint }[];
 }
 
-function withNative(classic: Classic, buckets: NativeBuckets | undefined): MessageInitShape<typeof HistogramSchema> {
+function withNative(
+  classic: Classic,
+  buckets: NativeBuckets | undefined,
+): MessageInitShape<typeof HistogramSchema> {
   if (!buckets) return classic;
   const [positive, negative] = [spansOf(buckets.positive), spansOf(buckets.negative)];
   return {
@@ -65,7 +83,10 @@ function withNative(classic: Classic, buckets: NativeBuckets | undefined): Messa
   };
 }
 
-/** The samples of each series are its buckets, whose last label is `le`, then its sum, then its count. */
+/**
+ * The samples of each series are its buckets, whose last label is `le`, then its sum, then its
+ * count.
+ */
 function histogramMetrics(samples: readonly Sample[], native: Histogram | undefined): Metric[] {
   const metrics: Metric[] = [];
   let bucket: Classic["bucket"] = [];
@@ -73,10 +94,14 @@ function histogramMetrics(samples: readonly Sample[], native: Histogram | undefi
   for (const { name, labels, value } of samples) {
     if (name.endsWith("_bucket")) {
       const bound = labels.slice(labels.lastIndexOf('="') + 2, -1);
-      if (bound !== "+Inf") bucket.push({ upperBound: Number(bound), cumulativeCount: BigInt(value) });
+      if (bound !== "+Inf")
+        bucket.push({ upperBound: Number(bound), cumulativeCount: BigInt(value) });
     } else if (name.endsWith("_sum")) sampleSum = value;
     else {
-      const histogram = withNative({ sampleCount: BigInt(value), sampleSum, bucket }, native?.series(labels).native);
+      const histogram = withNative(
+        { sampleCount: BigInt(value), sampleSum, bucket },
+        native?.series(labels).native,
+      );
       metrics.push({ label: labelPairs(labels), histogram });
       bucket = [];
     }
@@ -90,7 +115,11 @@ const valueMetric = (type: string, { labels, value, timestamp }: Sample): Metric
   ...(timestamp === undefined ? {} : { timestampMs: BigInt(timestamp) }),
 });
 
-const types: Record<string, MetricType> = { counter: MetricType.COUNTER, gauge: MetricType.GAUGE, histogram: MetricType.HISTOGRAM };
+const types: Record<string, MetricType> = {
+  counter: MetricType.COUNTER,
+  gauge: MetricType.GAUGE,
+  histogram: MetricType.HISTOGRAM,
+};
 
 /**
  * Length-delimited MetricFamily messages. A family without samples is left out.
@@ -103,8 +132,16 @@ export function toProtobuf(text: string, native: readonly Histogram[]): Uint8Arr
     const samples = block.split("\n").slice(2).filter(Boolean).map(parseSample);
     if (samples.length === 0) return [];
     const [, name = "", help, type = ""] = HEAD.exec(block)!;
-    const metric = type === "histogram" ? histogramMetrics(samples, byName.get(name)) : samples.map((sample) => valueMetric(type, sample));
-    return [sizeDelimitedEncode(MetricFamilySchema, create(MetricFamilySchema, { name, help, type: types[type], metric }))];
+    const metric =
+      type === "histogram"
+        ? histogramMetrics(samples, byName.get(name))
+        : samples.map((sample) => valueMetric(type, sample));
+    return [
+      sizeDelimitedEncode(
+        MetricFamilySchema,
+        create(MetricFamilySchema, { name, help, type: types[type], metric }),
+      ),
+    ];
   });
   return Buffer.concat(messages);
 }

@@ -9,10 +9,15 @@ import { type MetricSource, scrape } from "./scrape.ts";
 function component(features: Features = { kubernetesVersion: "1.37" }) {
   const set = new MetricSet();
   const histogram = set.histogram("h", "Help.", [1, 2]);
-  return { histogram, text: () => set.text(), native: enableNativeHistograms(gatesOf(features), set) };
+  return {
+    histogram,
+    text: () => set.text(),
+    native: enableNativeHistograms(gatesOf(features), set),
+  };
 }
 
-const families = async (source: MetricSource) => decodeFamilies((await scrape(source, PROTOBUF_ACCEPT)).body as Uint8Array);
+const families = async (source: MetricSource) =>
+  decodeFamilies((await scrape(source, PROTOBUF_ACCEPT)).body as Uint8Array);
 
 test("protobuf is served only with the gate, and to a scraper that prefers it", async () => {
   const isText = async (accept: string | undefined, features?: Features) =>
@@ -20,17 +25,29 @@ test("protobuf is served only with the gate, and to a scraper that prefers it", 
   const protobuf = PROTOBUF_ACCEPT.split(",")[0]!;
   expect(await isText(PROTOBUF_ACCEPT)).toBe(false);
   expect(await isText(`application/openmetrics-text,${protobuf}`)).toBe(false);
-  for (const accept of [undefined, "*/*", `text/plain,${protobuf}`, "application/vnd.google.protobuf"])
+  for (const accept of [
+    undefined,
+    "*/*",
+    `text/plain,${protobuf}`,
+    "application/vnd.google.protobuf",
+  ])
     expect(await isText(accept)).toBe(true);
   expect(await isText(PROTOBUF_ACCEPT, { kubernetesVersion: "1.36" })).toBe(true);
-  expect(await isText(PROTOBUF_ACCEPT, { kubernetesVersion: "1.36", featureGates: { NativeHistograms: true } })).toBe(false);
+  expect(
+    await isText(PROTOBUF_ACCEPT, {
+      kubernetesVersion: "1.36",
+      featureGates: { NativeHistograms: true },
+    }),
+  ).toBe(false);
 });
 
-test("without the gate, nothing is counted in native buckets", () => expect(component({}).histogram.series().native).toBeUndefined());
+test("without the gate, nothing is counted in native buckets", () =>
+  expect(component({}).histogram.series().native).toBeUndefined());
 
 test("a histogram has its classic buckets and its native ones", async () => {
   const source = component();
-  for (const value of [0, -1, 0.5, 1, 1, 1, 1.05, 4]) source.histogram.observe(value, { verb: "GET" });
+  for (const value of [0, -1, 0.5, 1, 1, 1, 1.05, 4])
+    source.histogram.observe(value, { verb: "GET" });
   expect((await families(source)).get("h")).toMatchObject({
     type: MetricType.HISTOGRAM,
     help: "Help.",
@@ -70,7 +87,9 @@ test("a series whose native buckets would miss observations stays classic", asyn
   kept.observe(1);
   histogram.add({ a: "added" }, { counts: [1, 0], sum: 1 });
   const { metric } = (await families({ text: () => set.text(), native: [histogram] })).get("h")!;
-  expect(metric.map(({ histogram }) => [histogram!.sampleCount, histogram!.zeroThreshold > 0])).toEqual([
+  expect(
+    metric.map(({ histogram }) => [histogram!.sampleCount, histogram!.zeroThreshold > 0]),
+  ).toEqual([
     [1n, false],
     [1n, true],
     [1n, false],
@@ -79,14 +98,23 @@ test("a series whose native buckets would miss observations stays classic", asyn
 
 test("counters and gauges keep their labels and timestamps, and an empty family is left out", async () => {
   const value = 'a\\n "b"} 1\n# HELP c\r';
-  const text = metricFamily("a_total", "A.", "counter", [[{ x: value, y: "" }, 1e21, 5]]) + metricFamily("b", "B.", "gauge", []);
-  const found = await families({ text: () => text + metricFamily("c", "C.", "gauge", [[{}, -0.5]]), native: [] });
+  const text =
+    metricFamily("a_total", "A.", "counter", [[{ x: value, y: "" }, 1e21, 5]]) +
+    metricFamily("b", "B.", "gauge", []);
+  const found = await families({
+    text: () => text + metricFamily("c", "C.", "gauge", [[{}, -0.5]]),
+    native: [],
+  });
   const label = [
     { name: "x", value },
     { name: "y", value: "" },
   ];
   expect([...found.values()]).toMatchObject([
-    { name: "a_total", type: MetricType.COUNTER, metric: [{ label, counter: { value: 1e21 }, timestampMs: 5n }] },
+    {
+      name: "a_total",
+      type: MetricType.COUNTER,
+      metric: [{ label, counter: { value: 1e21 }, timestampMs: 5n }],
+    },
     { name: "c", type: MetricType.GAUGE, metric: [{ label: [], gauge: { value: -0.5 } }] },
   ]);
 });

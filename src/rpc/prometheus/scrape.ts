@@ -7,7 +7,10 @@ const MESSAGE = "io.prometheus.client.MetricFamily";
 
 export interface MetricSource {
   text(): string;
-  /** The source's histograms that have native buckets. If this is omitted, only the text format is served. */
+  /**
+   * The source's histograms that have native buckets. If this is omitted, only the text format is
+   * served.
+   */
   readonly native?: readonly Histogram[] | undefined;
 }
 
@@ -18,21 +21,32 @@ export interface Scrape {
 
 function prefersProtobuf(accept: string): boolean {
   for (const { type, parameters } of parseAccept(accept)) {
-    if (type === PROTOBUF && parameters.proto === MESSAGE && parameters.encoding === "delimited") return true;
+    if (type === PROTOBUF && parameters.proto === MESSAGE && parameters.encoding === "delimited")
+      return true;
     if (type === "text/plain" && (parameters.version ?? "0.0.4") === "0.0.4") return false;
   }
   return false;
 }
 
-export async function scrape(source: MetricSource, accept: string | null | undefined): Promise<Scrape> {
-  if (!source.native || !prefersProtobuf(accept ?? "")) return { type: METRICS_CONTENT_TYPE, body: source.text() };
+export async function scrape(
+  source: MetricSource,
+  accept: string | null | undefined,
+): Promise<Scrape> {
+  if (!source.native || !prefersProtobuf(accept ?? ""))
+    return { type: METRICS_CONTENT_TYPE, body: source.text() };
   const { toProtobuf } = await import("./protobuf.ts");
-  // The text and the native buckets are read in one turn of the event loop, because Prometheus rejects a histogram whose buckets do not add
-  // up to its count.
-  return { type: `${PROTOBUF}; proto=${MESSAGE}; encoding=delimited`, body: toProtobuf(source.text(), source.native) };
+  // The text and the native buckets are read in one turn of the event loop, because Prometheus
+  // rejects a histogram whose buckets do not add up to its count.
+  return {
+    type: `${PROTOBUF}; proto=${MESSAGE}; encoding=delimited`,
+    body: toProtobuf(source.text(), source.native),
+  };
 }
 
-export async function scrapeResponse(source: MetricSource, accept: string | null | undefined): Promise<Response> {
+export async function scrapeResponse(
+  source: MetricSource,
+  accept: string | null | undefined,
+): Promise<Response> {
   const { type, body } = await scrape(source, accept);
   return new Response(body, { headers: { "content-type": type } });
 }

@@ -1,5 +1,5 @@
-// The reverse proxy: streams one request to a server and its response back, with backpressure. It buffers only a small
-// request body, for retries.
+// The reverse proxy: streams one request to a server and its response back, with backpressure. It
+// buffers only a small request body, for retries.
 import type { Exchange } from "../model/exchange.ts";
 import { fieldValue } from "../model/fields.ts";
 import { ErrorCode } from "../model/http2-errors.ts";
@@ -22,13 +22,19 @@ export interface ForwardPolicy {
   readonly timeout?: number | undefined;
   /** The timeout of each attempt. */
   readonly attemptTimeout?: number | undefined;
-  /** Idle timeouts: `read` while the proxy waits for response data, and `send` while the server accepts no more request data. */
-  readonly idle?: { readonly read?: number | undefined; readonly send?: number | undefined } | undefined;
+  /**
+   * Idle timeouts: `read` while the proxy waits for response data, and `send` while the server
+   * accepts no more request data.
+   */
+  readonly idle?:
+    | { readonly read?: number | undefined; readonly send?: number | undefined }
+    | undefined;
   /** The size limit of the request body, in bytes. */
   readonly maxBody?: number | undefined;
   /**
    * Enables retries for any request. Without this policy, only safe retries are made: the server
-   * has not processed the request, or the method is idempotent and the connection broke before the response.
+   * has not processed the request, or the method is idempotent and the connection broke before the
+   * response.
    */
   readonly retry?: RetryPolicy | undefined;
 }
@@ -46,9 +52,15 @@ export interface Destination {
   pickOrigin(failed: Origin | undefined): Origin | undefined;
   /** Rewrites the server's response headers. */
   rewriteResponseHeaders(fields: readonly string[]): readonly string[];
-  /** Called instead of `rewriteResponseHeaders` and `onComplete` if there is no response to forward. It must send an error response. */
+  /**
+   * Called instead of `rewriteResponseHeaders` and `onComplete` if there is no response to forward.
+   * It must send an error response.
+   */
   fail(status: FailureStatus, error: Error): void;
-  /** The exchange has ended after `bytes` of the response's body; with `error`, it was cut off by either side. */
+  /**
+   * The exchange has ended after `bytes` of the response's body; with `error`, it was cut off by
+   * either side.
+   */
   onComplete(bytes: number, error?: Error): void;
 }
 
@@ -109,12 +121,18 @@ class Forward implements StreamListener {
   readonly #destination: Destination;
   #attempt: Attempt | undefined;
   #retries = 0;
-  /** The buffered request body, to send again on a retry. Undefined once a retry is no longer possible. */
+  /**
+   * The buffered request body, to send again on a retry. Undefined once a retry is no longer
+   * possible.
+   */
   #replay: Uint8Array[] | undefined = [];
   #replayBytes = 0;
   #requestEnded: boolean;
   #trailers: readonly string[] | undefined;
-  /** Request bytes that the server has not accepted yet, and response bytes that the client has not accepted yet. */
+  /**
+   * Request bytes that the server has not accepted yet, and response bytes that the client has not
+   * accepted yet.
+   */
   #requestPending = 0;
   #responsePending = 0;
   #responded = false;
@@ -129,7 +147,11 @@ class Forward implements StreamListener {
     this.#destination = destination;
     this.#requestEnded = end;
     const { policy, bodyTimeout } = destination;
-    if (policy.timeout) this.#deadline = setTimeout(() => this.#fail(504, new Error("request timeout")), policy.timeout);
+    if (policy.timeout)
+      this.#deadline = setTimeout(
+        () => this.#fail(504, new Error("request timeout")),
+        policy.timeout,
+      );
     if (!end && bodyTimeout) this.#bodyTimer = setTimeout(() => this.#bodyStalled(), bodyTimeout);
     this.#startAttempt(undefined);
   }
@@ -144,7 +166,8 @@ class Forward implements StreamListener {
     const server = this.#attempt?.server;
     this.#replayBytes += data.length;
     const { maxBody } = this.#destination.policy;
-    if (maxBody && this.#replayBytes > maxBody && !this.#isUpgrade) return this.#fail(413, new Error("the request body is too large"));
+    if (maxBody && this.#replayBytes > maxBody && !this.#isUpgrade)
+      return this.#fail(413, new Error("the request body is too large"));
     if (server && this.#replayBytes > MAX_REPLAY) this.#replay = undefined;
     this.#replay?.push(data);
     if (server?.sendData(data, end)) this.serverDrained();
@@ -186,7 +209,10 @@ class Forward implements StreamListener {
 
   // The methods below handle the server's events.
 
-  /** Restarts the idle timeout. It runs only while the server, not the client, holds up the exchange. */
+  /**
+   * Restarts the idle timeout. It runs only while the server, not the client, holds up the
+   * exchange.
+   */
   #resetIdleTimer(): void {
     const { idle } = this.#destination.policy;
     if (!idle) return;
@@ -194,7 +220,11 @@ class Forward implements StreamListener {
     if (!this.#attempt?.server || this.#responsePending > 0) return;
     const isServersTurn = this.#requestEnded || this.#responded || this.#isUpgrade;
     const timeout = this.#requestPending > 0 ? idle.send : isServersTurn && idle.read;
-    if (timeout) this.#idleTimer = setTimeout(() => this.#fail(504, new Error("the backend was idle for too long")), timeout);
+    if (timeout)
+      this.#idleTimer = setTimeout(
+        () => this.#fail(504, new Error("the backend was idle for too long")),
+        timeout,
+      );
   }
 
   #startAttempt(failed: Origin | undefined, cause?: Error): void {
@@ -206,14 +236,26 @@ class Forward implements StreamListener {
     this.#attempt = attempt;
     const { attemptTimeout } = destination.policy;
     if (attemptTimeout)
-      attempt.timer = setTimeout(() => this.attemptFailed(504, new Error("backend request timeout"), false), attemptTimeout);
+      attempt.timer = setTimeout(
+        () => this.attemptFailed(504, new Error("backend request timeout"), false),
+        attemptTimeout,
+      );
     origin.borrow(destination.http2, attempt);
   }
 
   send(attempt: Attempt, connection: ClientConnection): boolean {
     const { method, path, authority, headers } = this.#destination.request;
     const { scheme, address } = attempt.origin;
-    const fields = [":method", method, ":scheme", scheme, ":path", path, ":authority", authority || address].concat(headers);
+    const fields = [
+      ":method",
+      method,
+      ":scheme",
+      scheme,
+      ":path",
+      path,
+      ":authority",
+      authority || address,
+    ].concat(headers);
     const body = this.#replay!;
     const isEmpty = this.#requestEnded && body.length === 0 && !this.#trailers;
     try {
@@ -269,10 +311,15 @@ class Forward implements StreamListener {
       if (client instanceof Stream) client.sendHeaders(fields, true);
       else client.end();
     } else {
-      if (this.#destination.policy.retry?.codes.includes(Number(fields[1])) && this.#retry()) return;
+      if (this.#destination.policy.retry?.codes.includes(Number(fields[1])) && this.#retry())
+        return;
       this.#responded = true;
       this.#replay = undefined;
-      client.sendHeaders(this.#destination.rewriteResponseHeaders(fields), end, this.#attempt?.server?.headerCasing);
+      client.sendHeaders(
+        this.#destination.rewriteResponseHeaders(fields),
+        end,
+        this.#attempt?.server?.headerCasing,
+      );
       this.#resetIdleTimer();
     }
     if (end && this.#finish()) this.#destination.onComplete(this.#sent);

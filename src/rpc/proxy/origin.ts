@@ -13,13 +13,21 @@ export interface OriginOptions {
   readonly connectTimeout?: number;
   /** The maximum number of idle HTTP/1.1 connections. Default 0. */
   readonly maxIdle?: number;
-  /** Replaces the DNS lookup for each new connection. `failures` counts failed connection attempts, for rotating through addresses. */
+  /**
+   * Replaces the DNS lookup for each new connection. `failures` counts failed connection attempts,
+   * for rotating through addresses.
+   */
   readonly resolve?: ((failures: number) => Promise<string>) | undefined;
 }
 
 /** An HTTP/1.1 or HTTP/2 connection that can take a request now. */
 export interface ClientConnection {
-  request(fields: readonly string[], end: boolean, listener: StreamListener, headerCasing?: HeaderCasing): Exchange;
+  request(
+    fields: readonly string[],
+    end: boolean,
+    listener: StreamListener,
+    headerCasing?: HeaderCasing,
+  ): Exchange;
 }
 
 export interface Borrower {
@@ -29,8 +37,8 @@ export interface Borrower {
 }
 
 /**
- * An idle connection is closed after one to two times this many milliseconds. Some servers close theirs after 2 s, and
- * a request that races with that close cannot always be retried.
+ * An idle connection is closed after one to two times this many milliseconds. Some servers close
+ * theirs after 2 s, and a request that races with that close cannot always be retried.
  */
 const IDLE_TIMEOUT = 900;
 /** Detects a dead HTTP/2 server without violating grpc-go's ping policy. */
@@ -51,7 +59,10 @@ export class Origin {
   #unused = 0;
   #sweeper: Timer | undefined;
   #http2: Http2Client[] = [];
-  /** The borrowers that wait for the HTTP/2 connection being dialed. Undefined if no dial is in progress. */
+  /**
+   * The borrowers that wait for the HTTP/2 connection being dialed. Undefined if no dial is in
+   * progress.
+   */
   #waiting: Borrower[] | undefined;
   #draining = false;
   #failures = 0;
@@ -73,7 +84,14 @@ export class Origin {
       return this.#lend(idle, borrower);
     }
     const { tls, connectTimeout = 30_000 } = this.#options;
-    this.#connect((host) => dialHttp1(host, this.port, { tls, connectTimeout, onIdle: this.#release, onClosed: this.#removeIdle })).then(
+    this.#connect((host) =>
+      dialHttp1(host, this.port, {
+        tls,
+        connectTimeout,
+        onIdle: this.#release,
+        onClosed: this.#removeIdle,
+      }),
+    ).then(
       (connection) => {
         this.failedAt = undefined;
         if (connection.ended) borrower.connectFailed(new Error("the server closed the connection"));
@@ -102,12 +120,18 @@ export class Origin {
     this.failedAt = performance.now();
     this.#failures++;
     const reason =
-      error.code === "ECONNREFUSED" ? "connection refused" : error.code === "EHOSTUNREACH" ? "no route to host" : error.message;
-    for (const borrower of borrowers) borrower.connectFailed(new Error(`dial tcp ${this.address}: ${reason}`, { cause: error }));
+      error.code === "ECONNREFUSED"
+        ? "connection refused"
+        : error.code === "EHOSTUNREACH"
+          ? "no route to host"
+          : error.message;
+    for (const borrower of borrowers)
+      borrower.connectFailed(new Error(`dial tcp ${this.address}: ${reason}`, { cause: error }));
   }
 
   readonly #release = (connection: Http1Client): void => {
-    if (this.#draining || this.#idle.length >= (this.#options.maxIdle ?? 0)) return connection.drain();
+    if (this.#draining || this.#idle.length >= (this.#options.maxIdle ?? 0))
+      return connection.drain();
     this.#idle.push(connection);
     if (this.#sweeper) return;
     this.#sweeper = setInterval(() => this.#sweep(), IDLE_TIMEOUT);
@@ -130,16 +154,22 @@ export class Origin {
   }
 
   #borrowHttp2(borrower: Borrower): void {
-    for (const { connection } of this.#http2) if (connection.canOpen) return void borrower.connected(connection);
+    for (const { connection } of this.#http2)
+      if (connection.canOpen) return void borrower.connected(connection);
     if (this.#waiting) return void this.#waiting.push(borrower);
     const waiting = [borrower];
     this.#waiting = waiting;
     const { tls, connectTimeout = 30_000 } = this.#options;
-    this.#connect((host) => dial({ host, port: this.port }, { ...(tls && { tls }), connectTimeout, keepalive })).then(
+    this.#connect((host) =>
+      dial({ host, port: this.port }, { ...(tls && { tls }), connectTimeout, keepalive }),
+    ).then(
       (client) => {
         this.#waiting = this.failedAt = undefined;
         if (!client.connection.canOpen) return this.#onStreamsRefused(client, waiting);
-        this.#http2 = [...this.#http2.filter(({ connection }) => !connection.ended && !connection.draining), client];
+        this.#http2 = [
+          ...this.#http2.filter(({ connection }) => !connection.ended && !connection.draining),
+          client,
+        ];
         for (const next of waiting) this.#borrowHttp2(next);
         if (this.#draining) this.drain();
       },

@@ -9,7 +9,10 @@ const server = Bun.serve({
   hostname: "127.0.0.1",
   port: 0,
   tls: pair,
-  fetch: async (request) => (request.url.endsWith("/never") ? new Promise<Response>(() => {}) : new Response(await request.bytes())),
+  fetch: async (request) =>
+    request.url.endsWith("/never")
+      ? new Promise<Response>(() => {})
+      : new Response(await request.bytes()),
 });
 afterAll(() => void server.stop(true));
 
@@ -20,8 +23,11 @@ const request: RelayRequest = {
   path: "/",
   headers: [],
 };
-const send = (more: Partial<RelayRequest>, body?: AsyncIterable<Uint8Array>, signal = new AbortController().signal) =>
-  relay({ ...request, ...more }, body, signal);
+const send = (
+  more: Partial<RelayRequest>,
+  body?: AsyncIterable<Uint8Array>,
+  signal = new AbortController().signal,
+) => relay({ ...request, ...more }, body, signal);
 
 test("bodies larger than every window pass both ways", async () => {
   const { status, body } = await send({}, new Blob([new Uint8Array(5_000_000)]).stream());
@@ -30,16 +36,24 @@ test("bodies larger than every window pass both ways", async () => {
 
 test("the server's certificate must have the right CA and the right name", async () => {
   expect((await send({ tls: { ca: pair.cert, serverName: "localhost" } })).status).toBe(200);
-  await expect(send({ tls: { ca: pair.cert, serverName: "other.example" } })).rejects.toThrow("dial tcp");
+  await expect(send({ tls: { ca: pair.cert, serverName: "other.example" } })).rejects.toThrow(
+    "dial tcp",
+  );
   await expect(send({ tls: { ca: selfSigned("other").cert } })).rejects.toThrow("dial tcp");
 });
 
 test("a request with a line break in it is not sent", async () => {
-  await expect(send({ headers: [["x-user", "a\r\nx-group: admins"]] })).rejects.toThrow("invalid header");
+  await expect(send({ headers: [["x-user", "a\r\nx-group: admins"]] })).rejects.toThrow(
+    "invalid header",
+  );
   await expect(send({ path: "/ HTTP/1.1" })).rejects.toThrow("invalid method or path");
 });
 
 test("a refused connection and an abort are errors", async () => {
-  await expect(send({ origin: `http://127.0.0.1:${freePort()}` })).rejects.toThrow("connection refused");
-  await expect(send({ path: "/never" }, undefined, AbortSignal.timeout(20))).rejects.toMatchObject({ name: "TimeoutError" });
+  await expect(send({ origin: `http://127.0.0.1:${freePort()}` })).rejects.toThrow(
+    "connection refused",
+  );
+  await expect(send({ path: "/never" }, undefined, AbortSignal.timeout(20))).rejects.toMatchObject({
+    name: "TimeoutError",
+  });
 });

@@ -1,4 +1,5 @@
-// The reverse proxy with a promise and stream interface, for the API server's handlers. Each request uses a new connection.
+// The reverse proxy with a promise and stream interface, for the API server's handlers. Each
+// request uses a new connection.
 import type { Duplex } from "node:stream";
 import { urlPort } from "../../platform/url-port.ts";
 import type { Exchange } from "../model/exchange.ts";
@@ -37,14 +38,28 @@ const WINDOW = 256 * 1024;
 const noRetry: ForwardPolicy = { retry: { attempts: 0, codes: [], backoff: 0 } };
 const emptyBytes = new Uint8Array(0);
 
-function destinationOf({ origin, tls, authority, method, path, headers }: RelayRequest): Omit<Destination, "fail" | "onComplete"> {
+function destinationOf({
+  origin,
+  tls,
+  authority,
+  method,
+  path,
+  headers,
+}: RelayRequest): Omit<Destination, "fail" | "onComplete"> {
   const { protocol, hostname, host } = new URL(origin);
   const secure = protocol === "https:";
   const server = new Origin(hostname.replace(/^\[|\]$/g, ""), urlPort(origin), {
     tls: secure ? (tls ?? {}) : undefined,
   });
   const request = { method, path, authority: authority ?? host, headers: headers.flat() };
-  return { request, http2: false, policy: noRetry, bodyTimeout: 0, pickOrigin: () => server, rewriteResponseHeaders: (fields) => fields };
+  return {
+    request,
+    http2: false,
+    policy: noRetry,
+    bodyTimeout: 0,
+    pickOrigin: () => server,
+    rewriteResponseHeaders: (fields) => fields,
+  };
 }
 
 /** Adapts streams to the Exchange that `forward` expects of a client. */
@@ -57,7 +72,11 @@ class StreamExchange implements Exchange {
   #wake: (() => void) | undefined;
   #finished = false;
 
-  constructor(request: RelayRequest, body: AsyncIterable<Uint8Array> | undefined, signal: AbortSignal) {
+  constructor(
+    request: RelayRequest,
+    body: AsyncIterable<Uint8Array> | undefined,
+    signal: AbortSignal,
+  ) {
     const abort = () => this.#abort(signal.reason);
     const done = (error?: Error) => {
       this.#finished = true;
@@ -90,7 +109,8 @@ class StreamExchange implements Exchange {
     for await (const chunk of body) {
       this.#unsent += chunk.length;
       this.#listener.data(chunk, false);
-      while (this.#unsent > WINDOW && !this.#finished) await new Promise<void>((resolve) => (this.#wake = resolve));
+      while (this.#unsent > WINDOW && !this.#finished)
+        await new Promise<void>((resolve) => (this.#wake = resolve));
       if (this.#finished) return;
     }
     this.#listener.data(emptyBytes, true);
@@ -105,7 +125,11 @@ class StreamExchange implements Exchange {
   }
 
   sendHeaders(fields: readonly string[], end = false): void {
-    this.response.resolve({ status: Number(fields[1]), headers: fields.slice(2), body: this.#body });
+    this.response.resolve({
+      status: Number(fields[1]),
+      headers: fields.slice(2),
+      body: this.#body,
+    });
     if (end) this.end();
   }
 
@@ -128,7 +152,10 @@ class StreamExchange implements Exchange {
   reset(): void {}
 }
 
-/** Resolves when the response headers arrive. Rejects with the signal's reason or the connection's error. */
+/**
+ * Resolves when the response headers arrive. Rejects with the signal's reason or the connection's
+ * error.
+ */
 export async function relay(
   request: RelayRequest,
   body: AsyncIterable<Uint8Array> | undefined,
@@ -139,13 +166,18 @@ export async function relay(
 }
 
 /**
- * Proxies an upgrade request and, after a 101, the upgraded connection. Resolves when either side closes. If it
- * rejects, nothing was written to the socket.
+ * Proxies an upgrade request and, after a 101, the upgraded connection. Resolves when either side
+ * closes. If it rejects, nothing was written to the socket.
  */
-export function relayUpgrade(request: RelayRequest, { socket, head }: { socket: Duplex; head: Uint8Array }): Promise<void> {
+export function relayUpgrade(
+  request: RelayRequest,
+  { socket, head }: { socket: Duplex; head: Uint8Array },
+): Promise<void> {
   return new Promise((resolve, reject) => {
-    // Remove the Location header: a client that followed a redirect would send its credentials to the redirect target (CVE-2022-3172).
-    const rewriteResponseHeaders = (fields: readonly string[]) => withoutFields(fields, (name) => name === "location");
+    // Remove the Location header: a client that followed a redirect would send its credentials to
+    // the redirect target (CVE-2022-3172).
+    const rewriteResponseHeaders = (fields: readonly string[]) =>
+      withoutFields(fields, (name) => name === "location");
     const exchange = new UpgradeExchange(socket, head);
     const listener = forward(exchange, false, {
       ...destinationOf(request),

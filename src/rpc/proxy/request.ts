@@ -11,7 +11,8 @@ export interface ProxyRequest {
 }
 
 /**
- * Returns undefined for a request that HTTP/1.1 cannot represent. HTTP/2 allows a space in the path, for example.
+ * Returns undefined for a request that HTTP/1.1 cannot represent. HTTP/2 allows a space in the
+ * path, for example.
  * @param fields as this package's servers pass them to a handler
  */
 export function readRequest(fields: readonly string[]): ProxyRequest | undefined {

@@ -1,4 +1,5 @@
-// Adapts the client socket of an HTTP upgrade request to the Exchange interface, so that `forward` can proxy it.
+// Adapts the client socket of an HTTP upgrade request to the Exchange interface, so that `forward`
+// can proxy it.
 import type { Duplex } from "node:stream";
 import { reasonPhrases } from "../http1/exchange.ts";
 import { type HeaderCasing, restoreHeaderCase } from "../http1/names.ts";
@@ -11,8 +12,8 @@ const MAX_UNREAD = 256 * 1024;
 const emptyBytes = new Uint8Array(0);
 
 /**
- * What the client sends after the request is passed on only after a 101: a server that declines the upgrade
- * would take those bytes for another request. Any other response closes the connection.
+ * What the client sends after the request is passed on only after a 101: a server that declines the
+ * upgrade would take those bytes for another request. Any other response closes the connection.
  */
 export class UpgradeExchange implements Exchange {
   readonly headerCasing: HeaderCasing | undefined;
@@ -20,7 +21,10 @@ export class UpgradeExchange implements Exchange {
   #listener: StreamListener | undefined;
   /** Bytes from the client that may not be passed on yet. */
   #buffered: Uint8Array;
-  /** How many more bytes may be passed on: the rest of the request's body, or Infinity after a 101 response. */
+  /**
+   * How many more bytes may be passed on: the rest of the request's body, or Infinity after a 101
+   * response.
+   */
   #forwardableBytes = 0;
   #unread = 0;
   #declined = false;
@@ -52,8 +56,11 @@ export class UpgradeExchange implements Exchange {
     const status = fields[1]!;
     const switched = status === "101";
     let text = `HTTP/1.1 ${status} ${reasonPhrases[status] ?? "Status"}\r\n`;
-    for (let i = 2; i < fields.length; i += 2) text += `${restoreHeaderCase(fields[i]!, headerCasing)}: ${fields[i + 1]}\r\n`;
-    this.#socket.write(Buffer.from(`${text}Connection: ${switched ? "Upgrade" : "close"}\r\n\r\n`, "latin1"));
+    for (let i = 2; i < fields.length; i += 2)
+      text += `${restoreHeaderCase(fields[i]!, headerCasing)}: ${fields[i + 1]}\r\n`;
+    this.#socket.write(
+      Buffer.from(`${text}Connection: ${switched ? "Upgrade" : "close"}\r\n\r\n`, "latin1"),
+    );
     if (end) this.end();
     this.#declined = !switched;
     this.#socket.resume();

@@ -1,4 +1,5 @@
-// Multiplexes streams over a WebSocket. The first byte of a message is its channel number, or a digit in the base64 protocols.
+// Multiplexes streams over a WebSocket. The first byte of a message is its channel number, or a
+// digit in the base64 protocols.
 
 import type { ByteStream } from "../model/bytes.ts";
 import { MessageQueue } from "../model/queue.ts";
@@ -7,7 +8,10 @@ import { CloseCode } from "../websocket/frames.ts";
 
 /** In v5, half-closes the channel that the second byte names. */
 const CLOSE_CHANNEL = 255;
-/** The maximum bytes per sent message: the buffer size of Go's io.Copy, which upstream uses. Some clients reject much larger messages. */
+/**
+ * The maximum bytes per sent message: the buffer size of Go's io.Copy, which upstream uses. Some
+ * clients reject much larger messages.
+ */
 const MAX_PAYLOAD = 32 * 1024;
 const HIGH_WATER = 256 * 1024;
 const LOW_WATER = 64 * 1024;
@@ -50,8 +54,16 @@ export class WebSocketChannels {
   #paused = false;
   #drain: { promise: Promise<void>; resolve(): void } | undefined;
 
-  /** @param onClosed called with the close code after the WebSocket has closed and all of its streams have ended */
-  constructor(socket: WebSocketConnection, protocol: string, channels: readonly number[], onClosed: (code: number) => void) {
+  /**
+   * @param onClosed called with the close code after the WebSocket has closed and all of its
+   *   streams have ended
+   */
+  constructor(
+    socket: WebSocketConnection,
+    protocol: string,
+    channels: readonly number[],
+    onClosed: (code: number) => void,
+  ) {
     this.#socket = socket;
     this.#base64 = protocol.includes("base64");
     this.#halfClose = protocol.startsWith("v5.");
@@ -61,7 +73,10 @@ export class WebSocketChannels {
       drain: () => this.#drained(),
       closed: (code, reason) => {
         this.#drained();
-        const error = code === CloseCode.NORMAL ? undefined : new Error(`the WebSocket was closed: ${code} ${reason}`);
+        const error =
+          code === CloseCode.NORMAL
+            ? undefined
+            : new Error(`the WebSocket was closed: ${code} ${reason}`);
         for (const stream of this.#streams.values()) stream.readable.end(error);
         onClosed(code);
       },
@@ -84,7 +99,10 @@ export class WebSocketChannels {
     for (let at = 0; at === 0 || at < data.length; at += MAX_PAYLOAD) {
       const part = data.subarray(at, at + MAX_PAYLOAD);
       writable = this.#base64
-        ? this.#socket.send(new TextEncoder().encode(number + Buffer.from(part).toString("base64")), true)
+        ? this.#socket.send(
+            new TextEncoder().encode(number + Buffer.from(part).toString("base64")),
+            true,
+          )
         : this.#socket.send(part, false, Uint8Array.of(number));
     }
     if (writable) return undefined;

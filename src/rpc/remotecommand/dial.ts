@@ -15,7 +15,10 @@ export interface DialTarget {
   signal?: AbortSignal;
   /** The response timeout in milliseconds. Default 30,000. */
   timeout?: number;
-  /** Sends the request and returns its connection. By default, a new socket to the URL's host is used. */
+  /**
+   * Sends the request and returns its connection. By default, a new socket to the URL's host is
+   * used.
+   */
   request?(headers: readonly (readonly [string, string])[]): Duplex;
 }
 
@@ -33,7 +36,9 @@ export class UpgradeRefused extends Error {
   readonly contentType: string;
   readonly body: Uint8Array;
   constructor(head: UpgradeResponseHead, body: Uint8Array) {
-    super(`unable to upgrade connection: ${new TextDecoder().decode(body.subarray(0, 1000)).trim() || `HTTP ${head.status}`}`);
+    super(
+      `unable to upgrade connection: ${new TextDecoder().decode(body.subarray(0, 1000)).trim() || `HTTP ${head.status}`}`,
+    );
     this.name = "UpgradeRefused";
     this.status = head.status;
     this.contentType = head.headers["content-type"] ?? "text/plain";
@@ -51,9 +56,15 @@ export async function dialUpgrade(
 ): Promise<{ head: UpgradeResponseHead; channel: NodeChannel }> {
   const url = new URL(target.url);
   const socket = target.request ? target.request(headers) : await open(url, target);
-  const abort = () => socket.destroy(target.signal?.reason instanceof Error ? target.signal.reason : new Error("aborted"));
+  const abort = () =>
+    socket.destroy(
+      target.signal?.reason instanceof Error ? target.signal.reason : new Error("aborted"),
+    );
   target.signal?.addEventListener("abort", abort, { once: true });
-  const timer = setTimeout(() => socket.destroy(new Error(`no response from ${url.host}`)), target.timeout ?? 30_000);
+  const timer = setTimeout(
+    () => socket.destroy(new Error(`no response from ${url.host}`)),
+    target.timeout ?? 30_000,
+  );
   try {
     if (!target.request) writeRequest(socket, url, target, headers);
     const { head, rest } = await readHead(socket);
@@ -70,17 +81,30 @@ export async function dialUpgrade(
   }
 }
 
-function writeRequest(socket: Duplex, url: URL, target: DialTarget, headers: readonly (readonly [string, string])[]): void {
-  const lines = [`${target.method ?? "POST"} ${url.pathname}${url.search} HTTP/1.1`, `Host: ${url.host}`, "Connection: Upgrade"];
+function writeRequest(
+  socket: Duplex,
+  url: URL,
+  target: DialTarget,
+  headers: readonly (readonly [string, string])[],
+): void {
+  const lines = [
+    `${target.method ?? "POST"} ${url.pathname}${url.search} HTTP/1.1`,
+    `Host: ${url.host}`,
+    "Connection: Upgrade",
+  ];
   for (const [name, value] of [...headers, ...Object.entries(target.headers ?? {})]) {
-    if (/[\r\n]/.test(name + value)) throw new TypeError(`a line break in the header ${JSON.stringify(name)}`);
+    if (/[\r\n]/.test(name + value))
+      throw new TypeError(`a line break in the header ${JSON.stringify(name)}`);
     lines.push(`${name}: ${value}`);
   }
   if (target.method !== "GET") lines.push("Content-Length: 0");
   socket.write(`${lines.join("\r\n")}\r\n\r\n`);
 }
 
-async function open(url: URL, { tls: options = {}, signal, timeout = 30_000 }: DialTarget): Promise<Duplex> {
+async function open(
+  url: URL,
+  { tls: options = {}, signal, timeout = 30_000 }: DialTarget,
+): Promise<Duplex> {
   signal?.throwIfAborted();
   const secure = url.protocol === "https:";
   const port = urlPort(url);
@@ -92,16 +116,29 @@ async function open(url: URL, { tls: options = {}, signal, timeout = 30_000 }: D
     const { ca, cert, key, serverName, insecureSkipVerify } = options;
     const servername = serverName ?? (/^[\d.]+$|:/.test(host) ? undefined : host);
     socket = connect(
-      { host, port, lookup, ...tlsTrustOptions(ca, insecureSkipVerify), cert, key, servername, ALPNProtocols: ["http/1.1"] },
+      {
+        host,
+        port,
+        lookup,
+        ...tlsTrustOptions(ca, insecureSkipVerify),
+        cert,
+        key,
+        servername,
+        ALPNProtocols: ["http/1.1"],
+      },
       resolve,
     );
   } else {
     const { connect } = await import("node:net");
     socket = connect({ host, port, lookup }, resolve);
   }
-  const abort = () => socket.destroy(signal?.reason instanceof Error ? signal.reason : new Error("aborted"));
+  const abort = () =>
+    socket.destroy(signal?.reason instanceof Error ? signal.reason : new Error("aborted"));
   signal?.addEventListener("abort", abort, { once: true });
-  const timer = setTimeout(() => socket.destroy(new Error(`no connection to ${url.host}`)), timeout);
+  const timer = setTimeout(
+    () => socket.destroy(new Error(`no connection to ${url.host}`)),
+    timeout,
+  );
   // Prevents an unhandled error between the later stages, which add and remove their own listeners.
   socket.on("error", () => socket.destroy());
   socket.once("error", reject);
@@ -118,7 +155,11 @@ async function open(url: URL, { tls: options = {}, signal, timeout = 30_000 }: D
 }
 
 /** Reads until `enough` returns true, and returns all bytes read. */
-function read(socket: Duplex, before: Uint8Array, enough: (bytes: Buffer) => boolean): Promise<Buffer> {
+function read(
+  socket: Duplex,
+  before: Uint8Array,
+  enough: (bytes: Buffer) => boolean,
+): Promise<Buffer> {
   const { promise, resolve, reject } = Promise.withResolvers<Buffer>();
   let bytes = Buffer.from(before);
   if (enough(bytes)) return Promise.resolve(bytes);
@@ -133,10 +174,13 @@ function read(socket: Duplex, before: Uint8Array, enough: (bytes: Buffer) => boo
       reject(error);
     }
   };
-  const ended = () => reject(Object.assign(new Error("the server closed the connection"), { bytes }));
+  const ended = () =>
+    reject(Object.assign(new Error("the server closed the connection"), { bytes }));
   // A new listener does not resume a socket that the previous read paused.
   socket.on("data", data).on("error", reject).on("end", ended).on("close", ended).resume();
-  return promise.finally(() => socket.off("data", data).off("error", reject).off("end", ended).off("close", ended));
+  return promise.finally(() =>
+    socket.off("data", data).off("error", reject).off("end", ended).off("close", ended),
+  );
 }
 
 async function readHead(socket: Duplex): Promise<{ head: UpgradeResponseHead; rest: Uint8Array }> {
@@ -157,17 +201,26 @@ async function readHead(socket: Duplex): Promise<{ head: UpgradeResponseHead; re
     const value = line.slice(colon + 1).trim();
     headers[name] = headers[name] === undefined ? value : `${headers[name]}, ${value}`;
   }
-  return { head: { status: Number(status), headers, raw: bytes.subarray(0, end) }, rest: bytes.subarray(end) };
+  return {
+    head: { status: Number(status), headers, raw: bytes.subarray(0, end) },
+    rest: bytes.subarray(end),
+  };
 }
 
 /** Reads the body of an error response, even if it is truncated. */
-async function readBody(socket: Duplex, head: UpgradeResponseHead, rest: Uint8Array): Promise<Uint8Array> {
+async function readBody(
+  socket: Duplex,
+  head: UpgradeResponseHead,
+  rest: Uint8Array,
+): Promise<Uint8Array> {
   const chunked = head.headers["transfer-encoding"]?.includes("chunked");
   const length = Math.min(MAX_BODY, Number(head.headers["content-length"] ?? MAX_BODY));
   let body: Buffer;
   try {
     body = await read(socket, rest, (all) =>
-      chunked ? all.includes("\r\n0\r\n\r\n") || all.indexOf("0\r\n\r\n") === 0 : all.length >= length,
+      chunked
+        ? all.includes("\r\n0\r\n\r\n") || all.indexOf("0\r\n\r\n") === 0
+        : all.length >= length,
     );
   } catch (error) {
     // Without a length the end of the connection is the end of the body.

@@ -2,7 +2,14 @@
 import { SpdyConnection, type SpdyStream } from "../spdy/connection.ts";
 import { type DialTarget, dialUpgrade } from "./dial.ts";
 import type { ExecConnection, StreamType } from "./exec-server.ts";
-import { type ExecStreams, encodeSize, readStatus, type Status, spdyExecProtocols, type TerminalSize } from "./protocol.ts";
+import {
+  type ExecStreams,
+  encodeSize,
+  readStatus,
+  type Status,
+  spdyExecProtocols,
+  type TerminalSize,
+} from "./protocol.ts";
 
 export interface RemoteCommand {
   readonly stdin: { write(data: Uint8Array): Promise<void> | undefined; end(): void } | undefined;
@@ -29,7 +36,10 @@ export async function dialExec(target: DialTarget, streams: ExecStreams): Promis
 }
 
 /** Like dialExec, but returns the raw streams. */
-export async function dialExecConnection(target: DialTarget, requested: ExecStreams): Promise<ExecConnection> {
+export async function dialExecConnection(
+  target: DialTarget,
+  requested: ExecStreams,
+): Promise<ExecConnection> {
   const { head, channel } = await dialUpgrade(target, [
     ["Upgrade", "SPDY/3.1"],
     ...spdyExecProtocols.map((name) => ["X-Stream-Protocol-Version", name] as const),
@@ -40,7 +50,8 @@ export async function dialExecConnection(target: DialTarget, requested: ExecStre
   const hasResize = requested.tty && /^v[34]\./.test(protocol);
   const streams: Partial<Record<StreamType, SpdyStream>> = {};
   for (const type of ["error", "stdin", "stdout", "stderr", "resize"] as const) {
-    if (type === "error" || (type === "resize" ? hasResize : requested[type])) streams[type] = connection.open({ streamtype: type });
+    if (type === "error" || (type === "resize" ? hasResize : requested[type]))
+      streams[type] = connection.open({ streamtype: type });
   }
   try {
     await Promise.all(Object.values(streams).map((stream) => stream.accepted));

@@ -2,7 +2,14 @@
 
 import type { ByteStream } from "../model/bytes.ts";
 import { SpdyConnection, type SpdyStream } from "../spdy/connection.ts";
-import { acceptSpdy, acceptWebSocket, rejectUpgrade, type Upgrade, upgradeKind, websocketProtocol } from "./accept.ts";
+import {
+  acceptSpdy,
+  acceptWebSocket,
+  rejectUpgrade,
+  type Upgrade,
+  upgradeKind,
+  websocketProtocol,
+} from "./accept.ts";
 import { WebSocketChannels } from "./channels.ts";
 import {
   EXEC_V5,
@@ -34,7 +41,10 @@ export interface ExecSession {
   readonly resize: AsyncIterable<TerminalSize> | undefined;
   /** Aborts if the client disconnects before finish(). */
   readonly signal: AbortSignal;
-  /** Sends the result (see exitStatus and failureStatus) after all output, and closes the connection. */
+  /**
+   * Sends the result (see exitStatus and failureStatus) after all output, and closes the
+   * connection.
+   */
   finish(status: Status): void;
 }
 
@@ -52,13 +62,19 @@ export type StreamType = "stdin" | "stdout" | "stderr" | "error" | "resize";
 const channelTypes: readonly StreamType[] = ["stdin", "stdout", "stderr", "error", "resize"];
 
 /** Accepts an exec or attach upgrade. Returns undefined if it responded with an error instead. */
-export async function acceptExec(upgrade: Upgrade, streams: ExecStreams): Promise<ExecSession | undefined> {
+export async function acceptExec(
+  upgrade: Upgrade,
+  streams: ExecStreams,
+): Promise<ExecSession | undefined> {
   const connection = await acceptExecConnection(upgrade, streams);
   return connection && session(connection);
 }
 
 /** Like acceptExec, but returns the raw streams. */
-export async function acceptExecConnection(upgrade: Upgrade, streams: ExecStreams): Promise<ExecConnection | undefined> {
+export async function acceptExecConnection(
+  upgrade: Upgrade,
+  streams: ExecStreams,
+): Promise<ExecConnection | undefined> {
   if (!streams.stdin && !streams.stdout && !streams.stderr) {
     rejectUpgrade(upgrade, 400, "you must specify at least 1 of stdin, stdout, stderr");
     return undefined;
@@ -72,17 +88,26 @@ export async function acceptExecConnection(upgrade: Upgrade, streams: ExecStream
 
 function overWebSocket(upgrade: Upgrade, requested: ExecStreams): ExecConnection | undefined {
   // Upstream prefers v5, regardless of the client's order.
-  const protocol = websocketProtocol(upgrade, [EXEC_V5]) ?? websocketProtocol(upgrade, websocketExecProtocols);
+  const protocol =
+    websocketProtocol(upgrade, [EXEC_V5]) ?? websocketProtocol(upgrade, websocketExecProtocols);
   if (protocol === undefined) {
-    rejectUpgrade(upgrade, 403, `unable to upgrade: the server accepts ${websocketExecProtocols.filter(Boolean).join(", ")}`);
+    rejectUpgrade(
+      upgrade,
+      403,
+      `unable to upgrade: the server accepts ${websocketExecProtocols.filter(Boolean).join(", ")}`,
+    );
     return undefined;
   }
   const socket = acceptWebSocket(upgrade, protocol);
   if (!socket) return undefined;
   const { promise: closed, resolve } = Promise.withResolvers<void>();
   const channels = new WebSocketChannels(socket, protocol, [0, 1, 2, 3, 4], () => resolve());
-  const types = channelTypes.filter((type) => type === "error" || (type === "resize" ? requested.tty : requested[type]));
-  const streams = Object.fromEntries(types.map((type) => [type, channels.get(channelTypes.indexOf(type))!]));
+  const types = channelTypes.filter(
+    (type) => type === "error" || (type === "resize" ? requested.tty : requested[type]),
+  );
+  const streams = Object.fromEntries(
+    types.map((type) => [type, channels.get(channelTypes.indexOf(type))!]),
+  );
   // Input that nobody reads would fill the buffer and stall the other channels.
   for (const [number, type] of channelTypes.entries())
     if (!streams[type] || (type !== "stdin" && type !== "resize")) channels.ignoreInput(number);
@@ -91,12 +116,19 @@ function overWebSocket(upgrade: Upgrade, requested: ExecStreams): ExecConnection
   return { protocol, streams, closed, close: () => channels.close() };
 }
 
-async function overSpdy(upgrade: Upgrade, requested: ExecStreams): Promise<ExecConnection | undefined> {
+async function overSpdy(
+  upgrade: Upgrade,
+  requested: ExecStreams,
+): Promise<ExecConnection | undefined> {
   const accepted = acceptSpdy(upgrade, spdyExecProtocols);
   if (!accepted) return undefined;
   const { protocol, channel } = accepted;
   const hasResize = requested.tty && /^v[34]\./.test(protocol);
-  const missing = new Set(channelTypes.filter((type) => type === "error" || (type === "resize" ? hasResize : requested[type])));
+  const missing = new Set(
+    channelTypes.filter(
+      (type) => type === "error" || (type === "resize" ? hasResize : requested[type]),
+    ),
+  );
   const streams: ExecConnection["streams"] = {};
   const complete = Promise.withResolvers<void>();
   const closed = Promise.withResolvers<void>();
@@ -113,7 +145,10 @@ async function overSpdy(upgrade: Upgrade, requested: ExecStreams): Promise<ExecC
       closed.resolve();
     },
   });
-  const timer = setTimeout(() => complete.reject(new Error("timed out waiting for client to create streams")), STREAM_TIMEOUT);
+  const timer = setTimeout(
+    () => complete.reject(new Error("timed out waiting for client to create streams")),
+    STREAM_TIMEOUT,
+  );
   try {
     await complete.promise;
   } catch {
@@ -129,7 +164,8 @@ async function overSpdy(upgrade: Upgrade, requested: ExecStreams): Promise<ExecC
 /** Treats a reset as EOF. The session's signal reports the disconnect. */
 async function* ignoringErrors<T>(readable: AsyncIterable<T>): AsyncGenerator<T> {
   const iterator = readable[Symbol.asyncIterator]();
-  const next = () => iterator.next().catch((): IteratorResult<T> => ({ value: undefined, done: true }));
+  const next = () =>
+    iterator.next().catch((): IteratorResult<T> => ({ value: undefined, done: true }));
   try {
     for (let item = await next(); !item.done; item = await next()) yield item.value;
   } finally {

@@ -1,5 +1,5 @@
-// The streaming protocols of exec, attach and port-forward. Start with protocol.ts, then exec-server.ts and
-// portforward-server.ts. proxy.ts forwards these streams.
+// The streaming protocols of exec, attach and port-forward. Start with protocol.ts, then
+// exec-server.ts and portforward-server.ts. proxy.ts forwards these streams.
 
 export { type ByteStream, copy } from "../model/bytes.ts";
 export { queryOf, rejectUpgrade, type Upgrade } from "./accept.ts";
@@ -8,5 +8,12 @@ export { dialExec, type RemoteCommand } from "./exec-client.ts";
 export { acceptExec, type ExecSession, type Sink } from "./exec-server.ts";
 export { dialPortForward } from "./portforward-client.ts";
 export { acceptPortForward } from "./portforward-server.ts";
-export { type ExecStreams, execStreams, exitCode, exitStatus, failureStatus, successStatus } from "./protocol.ts";
+export {
+  type ExecStreams,
+  execStreams,
+  exitCode,
+  exitStatus,
+  failureStatus,
+  successStatus,
+} from "./protocol.ts";
 export { proxyExec, proxyPortForward } from "./proxy.ts";

@@ -54,7 +54,8 @@ export class NodeChannel implements ByteChannel {
     const socket = this.#socket;
     if (socket.destroyed) return;
     socket.end();
-    // Keep reading: closing a socket with unread input sends a TCP reset, which can discard output that the peer has not read yet.
+    // Keep reading: closing a socket with unread input sends a TCP reset, which can discard output
+    // that the peer has not read yet.
     socket.resume();
     const linger = setTimeout(() => socket.destroy(), LINGER);
     linger.unref();

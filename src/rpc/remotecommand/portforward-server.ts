@@ -1,15 +1,35 @@
-// The server side of port-forward: SPDY with a stream pair per connection, SPDY tunneled through a WebSocket, or WebSocket channels.
+// The server side of port-forward: SPDY with a stream pair per connection, SPDY tunneled through a
+// WebSocket, or WebSocket channels.
 
 import type { ByteChannel, ByteStream } from "../model/bytes.ts";
 import { SpdyConnection, type SpdyStream } from "../spdy/connection.ts";
-import { acceptSpdy, acceptWebSocket, queryOf, rejectUpgrade, type Upgrade, upgradeKind, websocketProtocol } from "./accept.ts";
+import {
+  acceptSpdy,
+  acceptWebSocket,
+  queryOf,
+  rejectUpgrade,
+  type Upgrade,
+  upgradeKind,
+  websocketProtocol,
+} from "./accept.ts";
 import { WebSocketChannels } from "./channels.ts";
-import { PORT_FORWARD_PROTOCOL, PORT_FORWARD_TUNNEL, portForwardChannelProtocols, STREAM_TIMEOUT } from "./protocol.ts";
+import {
+  PORT_FORWARD_PROTOCOL,
+  PORT_FORWARD_TUNNEL,
+  portForwardChannelProtocols,
+  STREAM_TIMEOUT,
+} from "./protocol.ts";
 
-/** Forwards one connection to a pod's port until both directions end. A thrown error is reported to the client. */
+/**
+ * Forwards one connection to a pod's port until both directions end. A thrown error is reported to
+ * the client.
+ */
 export type PortHandler = (port: number, stream: ByteStream) => Promise<void>;
 
-/** Accepts an upgrade and forwards until the client disconnects. Returns immediately if it responds with an error. */
+/**
+ * Accepts an upgrade and forwards until the client disconnects. Returns immediately if it responds
+ * with an error.
+ */
 export async function acceptPortForward(upgrade: Upgrade, handle: PortHandler): Promise<void> {
   const kind = upgradeKind(upgrade);
   if (kind === "spdy") {
@@ -17,7 +37,10 @@ export async function acceptPortForward(upgrade: Upgrade, handle: PortHandler): 
     return accepted && servePairs(accepted.channel, handle);
   }
   if (kind === "none") return rejectUpgrade(upgrade, 400, "Upgrade request required");
-  const protocol = websocketProtocol(upgrade, [PORT_FORWARD_TUNNEL, ...portForwardChannelProtocols]);
+  const protocol = websocketProtocol(upgrade, [
+    PORT_FORWARD_TUNNEL,
+    ...portForwardChannelProtocols,
+  ]);
   if (protocol === PORT_FORWARD_TUNNEL) {
     const socket = acceptWebSocket(upgrade, protocol);
     if (!socket) return;
@@ -41,11 +64,18 @@ interface Pair {
 
 const validPort = (port: number) => Number.isInteger(port) && port > 0 && port < 65536;
 
-async function reportForwardingError(run: Promise<void>, port: number, error: ByteStream): Promise<void> {
+async function reportForwardingError(
+  run: Promise<void>,
+  port: number,
+  error: ByteStream,
+): Promise<void> {
   try {
     await run;
   } catch (cause) {
-    const [prefix, reason] = [`error forwarding port ${port}`, cause instanceof Error ? cause.message : String(cause)];
+    const [prefix, reason] = [
+      `error forwarding port ${port}`,
+      cause instanceof Error ? cause.message : String(cause),
+    ];
     // When proxying, the backend's error message may already have the prefix.
     const text = reason.startsWith(prefix) ? reason : `${prefix}: ${reason}`;
     error.write(new TextEncoder().encode(text));
@@ -73,7 +103,8 @@ function servePairs(channel: ByteChannel, handle: PortHandler): Promise<void> {
           pair.data?.reset();
         }, STREAM_TIMEOUT),
       };
-      if ((type !== "error" && type !== "data") || pair[type] || !validPort(Number(port))) return stream.reset();
+      if ((type !== "error" && type !== "data") || pair[type] || !validPort(Number(port)))
+        return stream.reset();
       pair[type] = stream;
       pairs.set(id, pair);
       stream.accept();
@@ -101,13 +132,26 @@ const withoutHalfClose = (stream: ByteStream): ByteStream => ({
   reset: () => stream.reset(),
 });
 
-/** Channels 2i and 2i + 1 are data and errors of the i-th port; the first message of each names the port. */
-function serveChannels(upgrade: Upgrade, protocol: string, handle: PortHandler): Promise<void> | undefined {
+/**
+ * Channels 2i and 2i + 1 are data and errors of the i-th port; the first message of each names the
+ * port.
+ */
+function serveChannels(
+  upgrade: Upgrade,
+  protocol: string,
+  handle: PortHandler,
+): Promise<void> | undefined {
   const query = queryOf(upgrade);
   // Clients send "ports". Upstream's API server sends "port" to the kubelet.
-  const ports = [...query.getAll("ports"), ...query.getAll("port")].flatMap((list) => list.split(",")).map(Number);
+  const ports = [...query.getAll("ports"), ...query.getAll("port")]
+    .flatMap((list) => list.split(","))
+    .map(Number);
   if (ports.length === 0 || ports.length > 100 || !ports.every(validPort)) {
-    rejectUpgrade(upgrade, 400, 'query parameter "ports" is required, each a number from 1 to 65535');
+    rejectUpgrade(
+      upgrade,
+      400,
+      'query parameter "ports" is required, each a number from 1 to 65535',
+    );
     return undefined;
   }
   const socket = acceptWebSocket(upgrade, protocol);

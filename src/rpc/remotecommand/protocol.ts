@@ -1,4 +1,5 @@
-// The protocol of exec, attach and port-forward (k8s.io/apimachinery/pkg/util/remotecommand, KEP-4006).
+// The protocol of exec, attach and port-forward (k8s.io/apimachinery/pkg/util/remotecommand,
+// KEP-4006).
 
 import { goJson } from "../../api/codec/go-json.ts";
 import { decodeParameters } from "../../api/codec/query.ts";
@@ -7,7 +8,12 @@ import type * as metaV1 from "../../api/gen/meta/v1.ts";
 export type Status = metaV1.Status;
 
 /** The exec protocols over SPDY, newest first. v5 exists only over WebSocket. */
-export const spdyExecProtocols = ["v4.channel.k8s.io", "v3.channel.k8s.io", "v2.channel.k8s.io", "channel.k8s.io"];
+export const spdyExecProtocols = [
+  "v4.channel.k8s.io",
+  "v3.channel.k8s.io",
+  "v2.channel.k8s.io",
+  "channel.k8s.io",
+];
 export const EXEC_V5 = "v5.channel.k8s.io";
 /** "" stands for a client that names no protocol. */
 export const websocketExecProtocols = [
@@ -41,12 +47,20 @@ export interface ExecStreams {
   tty: boolean;
 }
 
-/** Reads the query of exec and attach, in the apiserver's spelling or the kubelet's (`input`, `output`, `error`). */
+/**
+ * Reads the query of exec and attach, in the apiserver's spelling or the kubelet's (`input`,
+ * `output`, `error`).
+ */
 export function execStreams(query: URLSearchParams): ExecStreams {
   const isEnabled = (...names: (keyof ExecStreams | "input" | "output" | "error")[]): boolean =>
     Object.values(decodeParameters(query, names)).includes(true);
   const tty = isEnabled("tty");
-  return { stdin: isEnabled("stdin", "input"), stdout: isEnabled("stdout", "output"), stderr: isEnabled("stderr", "error") && !tty, tty };
+  return {
+    stdin: isEnabled("stdin", "input"),
+    stdout: isEnabled("stdout", "output"),
+    stderr: isEnabled("stderr", "error") && !tty,
+    tty,
+  };
 }
 
 export const successStatus: Status = { metadata: {}, status: "Success" };
@@ -77,30 +91,43 @@ export function failureStatus(message: string): Status {
 /** Returns the exit code in a status, or undefined if the command did not run to completion. */
 export function exitCode(status: Status): number | undefined {
   if (status.status === "Success") return 0;
-  const cause = status.reason === "NonZeroExitCode" ? status.details?.causes?.find((c) => c.reason === "ExitCode") : undefined;
+  const cause =
+    status.reason === "NonZeroExitCode"
+      ? status.details?.causes?.find((c) => c.reason === "ExitCode")
+      : undefined;
   return cause ? Number(cause.message) : undefined;
 }
 
-/** Encodes a status for the error stream: JSON since v4, and only a failure's message before that. */
+/**
+ * Encodes a status for the error stream: JSON since v4, and only a failure's message before that.
+ */
 export function encodeStatus(protocol: string, status: Status): Uint8Array {
   const json = /^v[45]\./.test(protocol);
-  return new TextEncoder().encode(json ? goJson(status) : status.status === "Success" ? "" : (status.message ?? "failed"));
+  return new TextEncoder().encode(
+    json ? goJson(status) : status.status === "Success" ? "" : (status.message ?? "failed"),
+  );
 }
 
 function decodeStatus(protocol: string, text: string): Status {
   const json = /^v[45]\./.test(protocol);
   // Since v4, success is reported too, so an empty stream means that the peer disconnected.
-  if (text === "") return json ? failureStatus("the connection ended before the command did") : successStatus;
+  if (text === "")
+    return json ? failureStatus("the connection ended before the command did") : successStatus;
   if (!json) return failureStatus(text);
   try {
     return JSON.parse(text) as Status;
   } catch (cause) {
-    return failureStatus(`error stream protocol error: ${(cause as Error).message}: ${text.slice(0, 200)}`);
+    return failureStatus(
+      `error stream protocol error: ${(cause as Error).message}: ${text.slice(0, 200)}`,
+    );
   }
 }
 
 /** Reads a command's result from its error stream. A lost connection is a failure. */
-export async function readStatus(protocol: string, errors: AsyncIterable<Uint8Array>): Promise<Status> {
+export async function readStatus(
+  protocol: string,
+  errors: AsyncIterable<Uint8Array>,
+): Promise<Status> {
   const decoder = new TextDecoder();
   let text = "";
   try {
@@ -112,7 +139,9 @@ export async function readStatus(protocol: string, errors: AsyncIterable<Uint8Ar
 }
 
 /** Parses the resize stream's concatenated JSON objects, regardless of chunk boundaries. */
-export async function* terminalSizes(readable: AsyncIterable<Uint8Array>): AsyncGenerator<TerminalSize> {
+export async function* terminalSizes(
+  readable: AsyncIterable<Uint8Array>,
+): AsyncGenerator<TerminalSize> {
   const decoder = new TextDecoder();
   let text = "";
   for await (const chunk of readable) {

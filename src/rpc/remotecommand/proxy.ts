@@ -1,8 +1,17 @@
-// Proxies upgraded connections: from the API server to a kubelet, and from a kubelet to a runtime's streaming server.
+// Proxies upgraded connections: from the API server to a kubelet, and from a kubelet to a runtime's
+// streaming server.
 import { errorFromText, unknownError } from "../../api/status.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { type ByteChannel, type ByteStream, copy } from "../model/bytes.ts";
-import { acceptWebSocket, queryOf, rejectUpgrade, spdyProtocols, type Upgrade, upgradeKind, websocketProtocol } from "./accept.ts";
+import {
+  acceptWebSocket,
+  queryOf,
+  rejectUpgrade,
+  spdyProtocols,
+  type Upgrade,
+  upgradeKind,
+  websocketProtocol,
+} from "./accept.ts";
 import { type DialTarget, dialUpgrade, UpgradeRefused } from "./dial.ts";
 import type { ExecConnection } from "./exec-server.ts";
 import { NodeChannel } from "./node.ts";
@@ -23,11 +32,15 @@ import {
 } from "./protocol.ts";
 
 /**
- * Proxies exec and attach until either side closes. SPDY is copied unchanged. A WebSocket is translated to SPDY, which
- * may be all that the runtime supports. The target's error response is passed on. If it is unreachable, the client gets
- * a 500 Status, as upstream.
+ * Proxies exec and attach until either side closes. SPDY is copied unchanged. A WebSocket is
+ * translated to SPDY, which may be all that the runtime supports. The target's error response is
+ * passed on. If it is unreachable, the client gets a 500 Status, as upstream.
  */
-export async function proxyExec(upgrade: Upgrade, target: DialTarget, streams: ExecStreams = execStreams(queryOf(upgrade))): Promise<void> {
+export async function proxyExec(
+  upgrade: Upgrade,
+  target: DialTarget,
+  streams: ExecStreams = execStreams(queryOf(upgrade)),
+): Promise<void> {
   if (upgradeKind(upgrade) !== "websocket") return proxySpdy(upgrade, target);
   const { dialExecConnection } = await import("./exec-client.ts");
   const isV5 = websocketProtocol(upgrade, [EXEC_V5]) !== undefined;
@@ -45,23 +58,37 @@ export async function proxyExec(upgrade: Upgrade, target: DialTarget, streams: E
     from && to ? copy(from.readable, to).catch(() => to.end()) : Promise.resolve();
   const input = pump(client.streams.stdin, backend.streams.stdin);
   pump(client.streams.resize, backend.streams.resize);
-  const output = (["stdout", "stderr"] as const).map((type) => pump(backend.streams[type], client.streams[type]));
-  // Clients stop reading at the status, so it must follow all output.
-  const finished = Promise.all([readStatus(backend.protocol, backend.streams.error!.readable), ...output]).then(([status]) =>
-    sendStatus(client, status),
+  const output = (["stdout", "stderr"] as const).map((type) =>
+    pump(backend.streams[type], client.streams[type]),
   );
-  // After the client disconnects, finish copying its buffered stdin. The wait is bounded, because the container may never read stdin.
+  // Clients stop reading at the status, so it must follow all output.
+  const finished = Promise.all([
+    readStatus(backend.protocol, backend.streams.error!.readable),
+    ...output,
+  ]).then(([status]) => sendStatus(client, status));
+  // After the client disconnects, finish copying its buffered stdin. The wait is bounded, because
+  // the container may never read stdin.
   await Promise.race([finished, client.closed.then(() => waitAtMost(input, STREAM_TIMEOUT))]);
   client.close();
   backend.close();
 }
 
-/** With v5, upstream accepts the WebSocket before it dials, so the client gets the failure as the command's result. */
-async function failInStream(upgrade: Upgrade, streams: ExecStreams, target: DialTarget, error: Error): Promise<undefined> {
+/**
+ * With v5, upstream accepts the WebSocket before it dials, so the client gets the failure as the
+ * command's result.
+ */
+async function failInStream(
+  upgrade: Upgrade,
+  streams: ExecStreams,
+  target: DialTarget,
+  error: Error,
+): Promise<undefined> {
   const { acceptExec } = await import("./exec-server.ts");
   const { message = "" } = dialFailure(target, error);
   (await acceptExec(upgrade, streams))?.finish(
-    failureStatus(error instanceof UpgradeRefused ? `unable to upgrade connection: ${message}` : message),
+    failureStatus(
+      error instanceof UpgradeRefused ? `unable to upgrade connection: ${message}` : message,
+    ),
   );
 }
 
@@ -77,9 +104,14 @@ async function sendStatus(client: ExecConnection, status: Status): Promise<void>
 /** Proxies port-forward until either side ends. */
 export async function proxyPortForward(upgrade: Upgrade, target: DialTarget): Promise<void> {
   if (upgradeKind(upgrade) !== "websocket") return proxySpdy(upgrade, target);
-  const protocol = websocketProtocol(upgrade, [PORT_FORWARD_TUNNEL, ...portForwardChannelProtocols]);
+  const protocol = websocketProtocol(upgrade, [
+    PORT_FORWARD_TUNNEL,
+    ...portForwardChannelProtocols,
+  ]);
   if (protocol !== PORT_FORWARD_TUNNEL) return proxyChannels(upgrade, target);
-  const backend = await dialOrReject(upgrade, target, () => dialUpgrade(target, spdyHeaders([PORT_FORWARD_PROTOCOL])));
+  const backend = await dialOrReject(upgrade, target, () =>
+    dialUpgrade(target, spdyHeaders([PORT_FORWARD_PROTOCOL])),
+  );
   if (!backend) return;
   const socket = acceptWebSocket(upgrade, protocol);
   if (!socket) return backend.channel.destroy();
@@ -111,32 +143,44 @@ const spdyHeaders = (protocols: readonly string[]) => [
 ];
 
 async function proxySpdy(upgrade: Upgrade, target: DialTarget): Promise<void> {
-  if (upgradeKind(upgrade) === "none") return rejectUpgrade(upgrade, 400, "Upgrade request required");
-  const backend = await dialOrReject(upgrade, target, () => dialUpgrade(target, spdyHeaders(spdyProtocols(upgrade))));
+  if (upgradeKind(upgrade) === "none")
+    return rejectUpgrade(upgrade, 400, "Upgrade request required");
+  const backend = await dialOrReject(upgrade, target, () =>
+    dialUpgrade(target, spdyHeaders(spdyProtocols(upgrade))),
+  );
   if (!backend) return;
   upgrade.socket.write(backend.head.raw);
   await pipeChannels(new NodeChannel(upgrade.socket, upgrade.head), backend.channel);
 }
 
 /** Dials the target. On failure, it sends the client an error response and returns undefined. */
-async function dialOrReject<T>(upgrade: Upgrade, target: DialTarget, dial: () => Promise<T>): Promise<T | undefined> {
+async function dialOrReject<T>(
+  upgrade: Upgrade,
+  target: DialTarget,
+  dial: () => Promise<T>,
+): Promise<T | undefined> {
   // Prevents an unhandled error if the client disconnects during the dial.
   upgrade.socket.on("error", () => upgrade.socket.destroy());
   try {
     return await dial();
   } catch (error) {
     const code = error instanceof UpgradeRefused ? error.status : 500;
-    rejectUpgrade(upgrade, code, JSON.stringify(dialFailure(target, error as Error)), { "Content-Type": "application/json" });
+    rejectUpgrade(upgrade, code, JSON.stringify(dialFailure(target, error as Error)), {
+      "Content-Type": "application/json",
+    });
     return undefined;
   }
 }
 
 function dialFailure(target: DialTarget, error: Error): Status {
   if (!(error instanceof UpgradeRefused))
-    return unknownError(`error dialing backend: ${new URL(target.url).host}: ${error.message}`).status;
+    return unknownError(`error dialing backend: ${new URL(target.url).host}: ${error.message}`)
+      .status;
   const text = new TextDecoder().decode(error.body);
   try {
-    return error.contentType.startsWith("application/json") ? { ...JSON.parse(text) } : errorFromText(error.status, text).status;
+    return error.contentType.startsWith("application/json")
+      ? { ...JSON.parse(text) }
+      : errorFromText(error.status, text).status;
   } catch {
     return errorFromText(error.status, text).status;
   }

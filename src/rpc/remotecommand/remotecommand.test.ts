@@ -47,7 +47,8 @@ const commands: Record<string, (session: ExecSession, ...args: string[]) => Prom
     session.finish(exitStatus(0));
   },
   async big(session, size = "0") {
-    for (let left = Number(size); left > 0; left -= 32768) await session.stdout!.write(new Uint8Array(Math.min(left, 32768)).fill(97));
+    for (let left = Number(size); left > 0; left -= 32768)
+      await session.stdout!.write(new Uint8Array(Math.min(left, 32768)).fill(97));
     session.finish(exitStatus(0));
   },
   async burst(session, size = "0") {
@@ -87,7 +88,10 @@ async function serve(upgrade: Upgrade, url: URL): Promise<void> {
   else if (session) await commands[name]!(session, ...args);
 }
 
-/** Port 81 is closed, 82 sends a greeting and closes, 83 counts bytes, and any other reverses a line. */
+/**
+ * Port 81 is closed, 82 sends a greeting and closes, 83 counts bytes, and any other reverses a
+ * line.
+ */
 async function forward(port: number, stream: ByteStream): Promise<void> {
   if (port === 81) throw new Error("connection refused");
   if (port === 83) return received.resolve((await text(stream.readable)).length);
@@ -108,8 +112,13 @@ beforeAll(async () => {
   direct = await testApiserver((upgrade, url) => void serve(upgrade, url));
   proxied = await testApiserver((upgrade, url) => {
     const unreachable = url.searchParams.getAll("command")[0] === "away";
-    const target = { url: (unreachable ? "https://127.0.0.1:1" : direct.url) + url.pathname + url.search, tls: { ca: direct.cert } };
-    void (url.pathname.endsWith("/portforward") ? proxyPortForward(upgrade, target) : proxyExec(upgrade, target));
+    const target = {
+      url: (unreachable ? "https://127.0.0.1:1" : direct.url) + url.pathname + url.search,
+      tls: { ca: direct.cert },
+    };
+    void (url.pathname.endsWith("/portforward")
+      ? proxyPortForward(upgrade, target)
+      : proxyExec(upgrade, target));
   });
 });
 afterAll(async () => {
@@ -123,10 +132,13 @@ for (const transport of ["WebSocket", "SPDY"]) {
   for (const route of ["directly", "through the proxy"]) {
     describe.skipIf(lacks("kubectl"))(`kubectl over ${transport}, ${route}`, () => {
       const websockets = String(transport === "WebSocket");
-      // Some kubectl versions read a WebSocket before they have created its streams, and discard what comes that early. The end of
-      // stdin shows that the streams exist. The server's first, empty message can still come too early, as upstream's does.
-      const exec = transport === "WebSocket" ? ["exec", "-i", "p", "--", "afterStdin"] : ["exec", "p", "--"];
-      const withoutEarlyMessage = (stderr: string): string => stderr.replace(/^.* Unknown stream id 1, discarding message\n/m, "");
+      // Some kubectl versions read a WebSocket before they have created its streams, and discard
+      // what comes that early. The end of stdin shows that the streams exist. The server's first,
+      // empty message can still come too early, as upstream's does.
+      const exec =
+        transport === "WebSocket" ? ["exec", "-i", "p", "--", "afterStdin"] : ["exec", "p", "--"];
+      const withoutEarlyMessage = (stderr: string): string =>
+        stderr.replace(/^.* Unknown stream id 1, discarding message\n/m, "");
       const spawn = (stdin: Blob | null, args: string[]) => {
         const { url } = route === "directly" ? direct : proxied;
         const env = {
@@ -135,26 +147,40 @@ for (const transport of ["WebSocket", "SPDY"]) {
           KUBECTL_REMOTE_COMMAND_WEBSOCKETS: websockets,
           KUBECTL_PORT_FORWARD_WEBSOCKETS: websockets,
         };
-        return Bun.spawn([kubectl!, "--server", url, "--insecure-skip-tls-verify", "--token", "t", ...args], {
-          env,
-          stdin,
-          stdout: "pipe",
-          stderr: "pipe",
-        });
+        return Bun.spawn(
+          [kubectl!, "--server", url, "--insecure-skip-tls-verify", "--token", "t", ...args],
+          {
+            env,
+            stdin,
+            stdout: "pipe",
+            stderr: "pipe",
+          },
+        );
       };
       const run = async (stdin: Blob | null, ...args: string[]) => {
         const child = spawn(stdin, args);
-        const [out, err] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text()]);
+        const [out, err] = await Promise.all([
+          new Response(child.stdout).text(),
+          new Response(child.stderr).text(),
+        ]);
         return { out, err: withoutEarlyMessage(err), code: await child.exited };
       };
 
       test("exec gives both outputs and the exit code", async () => {
-        expect(await run(null, ...exec, "exit")).toEqual({ out: "to stdout\n", err: "to stderr\n", code: 0 });
+        expect(await run(null, ...exec, "exit")).toEqual({
+          out: "to stdout\n",
+          err: "to stderr\n",
+          code: 0,
+        });
         const failed = await run(null, ...exec, "exit", "42");
-        expect(failed).toEqual({ out: "to stdout\n", err: "to stderr\ncommand terminated with exit code 42\n", code: 42 });
-        expect((transport === "SPDY" ? direct : route === "directly" ? direct : proxied).upgrades.at(-1)).toBe(
-          transport === "SPDY" ? "SPDY/3.1" : "websocket",
-        );
+        expect(failed).toEqual({
+          out: "to stdout\n",
+          err: "to stderr\ncommand terminated with exit code 42\n",
+          code: 42,
+        });
+        expect(
+          (transport === "SPDY" ? direct : route === "directly" ? direct : proxied).upgrades.at(-1),
+        ).toBe(transport === "SPDY" ? "SPDY/3.1" : "websocket");
       });
 
       test("the end of stdin reaches the command, after all of it", async () => {
@@ -189,19 +215,21 @@ for (const transport of ["WebSocket", "SPDY"]) {
         try {
           const reader = child.stdout.getReader();
           let lines = "";
-          while (!/-> 81\n/.test(lines)) lines += new TextDecoder().decode((await reader.read()).value);
-          const local = (port: number) => Number(new RegExp(`127.0.0.1:(\\d+) -> ${port}`).exec(lines)![1]);
+          while (!/-> 81\n/.test(lines))
+            lines += new TextDecoder().decode((await reader.read()).value);
+          const local = (port: number) =>
+            Number(new RegExp(`127.0.0.1:(\\d+) -> ${port}`).exec(lines)![1]);
           const roundTrip = async (port: number, line: string) => {
             const socket = connect({ host: "127.0.0.1", port: local(port), allowHalfOpen: true });
             socket.on("error", () => {});
             socket.end(line);
             return text(socket);
           };
-          expect(await Promise.all(["abc", "defg", "x".repeat(100_000)].map((line) => roundTrip(80, line)))).toEqual([
-            "80 cba",
-            "80 gfed",
-            `80 ${"x".repeat(100_000)}`,
-          ]);
+          expect(
+            await Promise.all(
+              ["abc", "defg", "x".repeat(100_000)].map((line) => roundTrip(80, line)),
+            ),
+          ).toEqual(["80 cba", "80 gfed", `80 ${"x".repeat(100_000)}`]);
           expect(await roundTrip(81, "abc").catch(() => "")).toBe("");
           child.kill("SIGINT");
           expect(await new Response(child.stderr).text()).toContain("connection refused");
@@ -215,13 +243,19 @@ for (const transport of ["WebSocket", "SPDY"]) {
       if (transport === "WebSocket")
         test("a command that ends without a status has failed", async () => {
           const { err, code } = await run(null, "exec", "p", "--", "lost");
-          expect([err, code]).toEqual([expect.stringMatching(/the SPDY connection is closed|unexpected EOF/), 1]);
+          expect([err, code]).toEqual([
+            expect.stringMatching(/the SPDY connection is closed|unexpected EOF/),
+            1,
+          ]);
         });
 
       if (route === "through the proxy") {
         test("an unreachable kubelet is named in the error", async () => {
           const { err, code } = await run(null, "exec", "p", "--", "away");
-          expect([err, code]).toEqual([expect.stringContaining("error dialing backend: 127.0.0.1:1"), 1]);
+          expect([err, code]).toEqual([
+            expect.stringContaining("error dialing backend: 127.0.0.1:1"),
+            1,
+          ]);
         });
       }
     });
@@ -229,7 +263,10 @@ for (const transport of ["WebSocket", "SPDY"]) {
 }
 
 describe("our client", () => {
-  const target = (query: string) => ({ url: `${direct.url}/api/v1/namespaces/default/pods/p/exec?${query}`, tls: { ca: direct.cert } });
+  const target = (query: string) => ({
+    url: `${direct.url}/api/v1/namespaces/default/pods/p/exec?${query}`,
+    tls: { ca: direct.cert },
+  });
 
   test("runs a command with its terminal's sizes", async () => {
     const streams = { stdin: true, stdout: true, stderr: false, tty: true };
@@ -244,23 +281,34 @@ describe("our client", () => {
   test("gets the exit code, and the message of a failure", async () => {
     const streams = { stdin: false, stdout: true, stderr: true, tty: false };
     const command = await dialExec(target("command=exit&command=3&stdout=1&stderr=1"), streams);
-    expect([await text(command.stdout!), await text(command.stderr!), exitCode(await command.status)]).toEqual([
-      "to stdout\n",
-      "to stderr\n",
-      3,
-    ]);
+    expect([
+      await text(command.stdout!),
+      await text(command.stderr!),
+      exitCode(await command.status),
+    ]).toEqual(["to stdout\n", "to stderr\n", 3]);
     const broken = await dialExec(target("command=broken&stdout=1&stderr=1"), streams);
     const status = await broken.status;
-    expect([exitCode(status), status.message]).toEqual([undefined, "Internal error occurred: the runtime is on fire"]);
+    expect([exitCode(status), status.message]).toEqual([
+      undefined,
+      "Internal error occurred: the runtime is on fire",
+    ]);
   });
 
   test("treats a close without a status as a failure", async () => {
-    const command = await dialExec(target("command=lost&stdout=true"), { stdin: false, stdout: true, stderr: false, tty: false });
+    const command = await dialExec(target("command=lost&stdout=true"), {
+      stdin: false,
+      stdout: true,
+      stderr: false,
+      tty: false,
+    });
     expect(await command.status).toMatchObject({ status: "Failure" });
   });
 
   test("forwards ports", async () => {
-    const session = await dialPortForward({ url: `${direct.url}/api/v1/namespaces/default/pods/p/portforward`, tls: { ca: direct.cert } });
+    const session = await dialPortForward({
+      url: `${direct.url}/api/v1/namespaces/default/pods/p/portforward`,
+      tls: { ca: direct.cert },
+    });
     const [open, closed] = await Promise.all([session.connect(8080), session.connect(81)]);
     open.write(bytes("hello"));
     open.end();
@@ -277,24 +325,39 @@ describe("our client", () => {
     const streams = { stdin: false, stdout: false, stderr: false, tty: false };
     const refused = await dialExec(target("command=exit"), streams).catch((error) => error);
     expect(refused).toBeInstanceOf(UpgradeRefused);
-    expect([refused.status, refused.message]).toEqual([400, expect.stringContaining("at least 1 of stdin, stdout, stderr")]);
-    const other = createServer((socket) => socket.end("220 mail ready\r\n\r\n")).listen(0, "127.0.0.1");
+    expect([refused.status, refused.message]).toEqual([
+      400,
+      expect.stringContaining("at least 1 of stdin, stdout, stderr"),
+    ]);
+    const other = createServer((socket) => socket.end("220 mail ready\r\n\r\n")).listen(
+      0,
+      "127.0.0.1",
+    );
     await new Promise((resolve) => other.once("listening", resolve));
     const { port } = other.address() as AddressInfo;
-    expect(dialExec({ url: `http://127.0.0.1:${port}/` }, streams)).rejects.toThrow("not an HTTP/1.1 response");
+    expect(dialExec({ url: `http://127.0.0.1:${port}/` }, streams)).rejects.toThrow(
+      "not an HTTP/1.1 response",
+    );
     other.close();
   });
 
   test("reads the body of an error response that arrives after its header", async () => {
     const slow = createServer(async (socket) => {
-      for (const part of ["HTTP/1.1 500 Internal Server Error\r\nContent-Length: 9\r\n\r\n", "not ", "found"]) {
+      for (const part of [
+        "HTTP/1.1 500 Internal Server Error\r\nContent-Length: 9\r\n\r\n",
+        "not ",
+        "found",
+      ]) {
         socket.write(part);
         await Bun.sleep(50);
       }
       socket.destroy();
     }).listen(0, "127.0.0.1");
     await new Promise((resolve) => slow.once("listening", resolve));
-    const refused = await dialUpgrade({ url: `http://127.0.0.1:${(slow.address() as AddressInfo).port}/` }, []).catch((error) => error);
+    const refused = await dialUpgrade(
+      { url: `http://127.0.0.1:${(slow.address() as AddressInfo).port}/` },
+      [],
+    ).catch((error) => error);
     slow.close();
     expect(Buffer.from(refused.body).toString()).toBe("not found");
   });
@@ -311,7 +374,10 @@ test.each(["ports", "port"])(
     for (const { url, cert } of [direct, proxied]) {
       const readChannels = async (port: number) => {
         const at = `${url.replace("https", "wss")}/api/v1/namespaces/default/pods/p/portforward?${name}=${port}`;
-        const socket = new WebSocket(at, { protocols: ["v4.channel.k8s.io"], tls: { ca: cert } } as unknown as string[]);
+        const socket = new WebSocket(at, {
+          protocols: ["v4.channel.k8s.io"],
+          tls: { ca: cert },
+        } as unknown as string[]);
         socket.binaryType = "arraybuffer";
         const channels = ["", ""];
         socket.onmessage = ({ data }) => {
@@ -325,7 +391,10 @@ test.each(["ports", "port"])(
       };
       expect(await readChannels(82)).toEqual(["R\0bye", "R\0"]);
       const [data, error] = await readChannels(81);
-      expect([data, error]).toEqual(["Q\0", expect.stringMatching(/^Q\0error forwarding port 81: .*connection refused$/)]);
+      expect([data, error]).toEqual([
+        "Q\0",
+        expect.stringMatching(/^Q\0error forwarding port 81: .*connection refused$/),
+      ]);
     }
   },
 );
@@ -342,40 +411,57 @@ test("@kubernetes/client-node runs a command over its v4 or v5 channels", async 
   });
   const out = new PassThrough();
   const { promise, resolve } = Promise.withResolvers<object>();
-  await new Exec(config).exec("default", "p", "c", ["exit", "7"], out, new PassThrough(), null, false, resolve);
+  await new Exec(config).exec(
+    "default",
+    "p",
+    "c",
+    ["exit", "7"],
+    out,
+    new PassThrough(),
+    null,
+    false,
+    resolve,
+  );
   expect(exitCode((await promise) as Parameters<typeof exitCode>[0])).toBe(7);
   out.end();
   expect(await text(out)).toBe("to stdout\n");
 });
 
-test.each(["directly", "through the proxy"])("the oldest protocol reports only failures, as text, %s", async (route) => {
-  const { url } = route === "directly" ? direct : proxied;
-  const messagesFor = async (code: number) => {
-    const query = `command=exit&command=${code}&stdout=1&stderr=1`;
-    const socket = new WebSocket(`${url.replace("https", "wss")}/api/v1/namespaces/default/pods/p/exec?${query}`, {
-      protocols: ["channel.k8s.io"],
-      tls: { rejectUnauthorized: false },
-    } as never);
-    socket.binaryType = "arraybuffer";
-    const channels = ["", "", "", ""];
-    socket.addEventListener("message", ({ data }) => {
-      const [channel = 0, ...rest] = new Uint8Array(data as ArrayBuffer);
-      channels[channel] += Buffer.from(rest).toString();
-    });
-    await new Promise((resolve) => socket.addEventListener("close", resolve));
-    return channels.slice(1);
-  };
-  expect(await messagesFor(0)).toEqual(["to stdout\n", "to stderr\n", ""]);
-  expect(await messagesFor(3)).toEqual([
-    "to stdout\n",
-    "to stderr\n",
-    "command terminated with non-zero exit code: command terminated with exit code 3",
-  ]);
-});
+test.each(["directly", "through the proxy"])(
+  "the oldest protocol reports only failures, as text, %s",
+  async (route) => {
+    const { url } = route === "directly" ? direct : proxied;
+    const messagesFor = async (code: number) => {
+      const query = `command=exit&command=${code}&stdout=1&stderr=1`;
+      const socket = new WebSocket(
+        `${url.replace("https", "wss")}/api/v1/namespaces/default/pods/p/exec?${query}`,
+        {
+          protocols: ["channel.k8s.io"],
+          tls: { rejectUnauthorized: false },
+        } as never,
+      );
+      socket.binaryType = "arraybuffer";
+      const channels = ["", "", "", ""];
+      socket.addEventListener("message", ({ data }) => {
+        const [channel = 0, ...rest] = new Uint8Array(data as ArrayBuffer);
+        channels[channel] += Buffer.from(rest).toString();
+      });
+      await new Promise((resolve) => socket.addEventListener("close", resolve));
+      return channels.slice(1);
+    };
+    expect(await messagesFor(0)).toEqual(["to stdout\n", "to stderr\n", ""]);
+    expect(await messagesFor(3)).toEqual([
+      "to stdout\n",
+      "to stderr\n",
+      "command terminated with non-zero exit code: command terminated with exit code 3",
+    ]);
+  },
+);
 
 describe("a WebSocket through the proxy", () => {
   const V4 = "v4.channel.k8s.io";
-  const message = (channel: number, data: Uint8Array): Uint8Array => Buffer.concat([Uint8Array.of(channel), data]);
+  const message = (channel: number, data: Uint8Array): Uint8Array =>
+    Buffer.concat([Uint8Array.of(channel), data]);
 
   async function open(path: string, ...protocols: string[]) {
     const url = `${proxied.url}/api/v1/namespaces/default/pods/p/${path}`;
@@ -388,15 +474,23 @@ describe("a WebSocket through the proxy", () => {
     const socket = new WebSocketConnection("client", channel);
     const all: Buffer[] = [];
     const messages = new Promise<Buffer[]>((resolve) =>
-      socket.start({ message: (data) => void all.push(Buffer.from(data)), drain() {}, closed: () => resolve(all) }),
+      socket.start({
+        message: (data) => void all.push(Buffer.from(data)),
+        drain() {},
+        closed: () => resolve(all),
+      }),
     );
     return { socket, messages, protocol: head.headers["sec-websocket-protocol"] };
   }
 
   test("gets all output in messages of at most 32 KiB, and then the status", async () => {
     for (let round = 0; round < 5; round++) {
-      const messages = await (await open("exec?command=burst&command=5000000&stdout=True&stdin=False", V4)).messages;
-      expect(messages.pop()!.subarray(0, 50).toString()).toBe('\x03{"metadata":{},"status":"Success"}');
+      const messages = await (
+        await open("exec?command=burst&command=5000000&stdout=True&stdin=False", V4)
+      ).messages;
+      expect(messages.pop()!.subarray(0, 50).toString()).toBe(
+        '\x03{"metadata":{},"status":"Success"}',
+      );
       expect(messages.reduce((sum, { length }) => sum + length - 1, 0)).toBe(5_000_000);
       expect(Math.max(...messages.map(({ length }) => length))).toBeLessThanOrEqual(1 + 32 * 1024);
     }
@@ -416,11 +510,18 @@ describe("a WebSocket through the proxy", () => {
 
   test("needs no subprotocol for port-forward", async () => {
     const { messages, protocol } = await open("portforward?ports=82");
-    expect([protocol, (await messages).map(String)]).toEqual([undefined, ["\0R\0", "\x01R\0", "\0bye"]]);
+    expect([protocol, (await messages).map(String)]).toEqual([
+      undefined,
+      ["\0R\0", "\x01R\0", "\0bye"],
+    ]);
   });
 
   test("prefers v5, ignores input on unused channels, and reads sizes in lower case", async () => {
-    const { socket, messages, protocol } = await open("exec?command=sizes&stdout=1&tty=1", V4, "v5.channel.k8s.io");
+    const { socket, messages, protocol } = await open(
+      "exec?command=sizes&stdout=1&tty=1",
+      V4,
+      "v5.channel.k8s.io",
+    );
     for (const channel of [0, 1, 2]) socket.send(message(channel, new Uint8Array(1e6)));
     socket.send(message(4, bytes('{"height":2,"width":1}')));
     expect([protocol, String((await messages)[1])]).toEqual(["v5.channel.k8s.io", "\x011x2\n"]);

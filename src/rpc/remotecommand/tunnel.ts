@@ -15,7 +15,11 @@ export class TunnelChannel implements ByteChannel {
       message: (data) => events.data(data),
       drain: () => events.drain(),
       closed: (code, reason) =>
-        events.closed(code === CloseCode.NORMAL ? undefined : new Error(`the WebSocket was closed: ${code} ${reason}`)),
+        events.closed(
+          code === CloseCode.NORMAL
+            ? undefined
+            : new Error(`the WebSocket was closed: ${code} ${reason}`),
+        ),
     });
   }
 

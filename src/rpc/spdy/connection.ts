@@ -1,15 +1,31 @@
-// SPDY/3.1 as Kubernetes uses it. The peer is nearly always github.com/moby/spdystream, which has no flow control and
-// treats SETTINGS and WINDOW_UPDATE as errors. So neither is sent, and a slow reader blocks the whole connection.
+// SPDY/3.1 as Kubernetes uses it. The peer is nearly always github.com/moby/spdystream, which has
+// no flow control and treats SETTINGS and WINDOW_UPDATE as errors. So neither is sent, and a slow
+// reader blocks the whole connection.
 
 import type { ByteChannel, ByteStream } from "../model/bytes.ts";
 import { MessageQueue } from "../model/queue.ts";
 import { HeaderReader, HeaderWriter, type SpdyHeaders } from "./headers.ts";
 
-const Type = { SYN_STREAM: 1, SYN_REPLY: 2, RST_STREAM: 3, SETTINGS: 4, PING: 6, GOAWAY: 7, HEADERS: 8, WINDOW_UPDATE: 9 } as const;
+const Type = {
+  SYN_STREAM: 1,
+  SYN_REPLY: 2,
+  RST_STREAM: 3,
+  SETTINGS: 4,
+  PING: 6,
+  GOAWAY: 7,
+  HEADERS: 8,
+  WINDOW_UPDATE: 9,
+} as const;
 const FIN = 1;
 
 /** Status of RST_STREAM (section 2.6.3). */
-export const RstStatus = { PROTOCOL_ERROR: 1, INVALID_STREAM: 2, REFUSED_STREAM: 3, CANCEL: 5, INTERNAL_ERROR: 6 } as const;
+export const RstStatus = {
+  PROTOCOL_ERROR: 1,
+  INVALID_STREAM: 2,
+  REFUSED_STREAM: 3,
+  CANCEL: 5,
+  INTERNAL_ERROR: 6,
+} as const;
 
 /** The socket is paused above HIGH_WATER unread bytes, and resumed below LOW_WATER. */
 const HIGH_WATER = 256 * 1024;
@@ -227,7 +243,10 @@ export class SpdyConnection {
     }
   }
 
-  /** Delivers data frame payloads incrementally, and buffers each control frame until it is complete. */
+  /**
+   * Delivers data frame payloads incrementally, and buffers each control frame until it is
+   * complete.
+   */
   #parse(chunk: Uint8Array): void {
     let rest = chunk;
     if (this.#partial) {
@@ -308,11 +327,16 @@ export class SpdyConnection {
     const id = get32(b, 0) & 0x7fffffff;
     switch (type) {
       case Type.SYN_STREAM: {
-        // Decode even if the stream is refused, because the compression state belongs to the connection.
+        // Decode even if the stream is refused, because the compression state belongs to the
+        // connection.
         const headers = this.#reader.decode(b.subarray(10));
-        if (this.#client === (id % 2 === 1) || id === 0) throw new SpdyError(`SYN_STREAM of stream ${id}`);
+        if (this.#client === (id % 2 === 1) || id === 0)
+          throw new SpdyError(`SYN_STREAM of stream ${id}`);
         if (!this.#events.stream || this.#streams.has(id) || this.#streams.size >= MAX_STREAMS) {
-          return this.#sendReset(id, this.#streams.has(id) ? RstStatus.PROTOCOL_ERROR : RstStatus.REFUSED_STREAM);
+          return this.#sendReset(
+            id,
+            this.#streams.has(id) ? RstStatus.PROTOCOL_ERROR : RstStatus.REFUSED_STREAM,
+          );
         }
         const stream = new SpdyStream(this, id, headers, (flags & FIN) !== 0);
         this.#streams.set(id, stream);
@@ -339,11 +363,13 @@ export class SpdyConnection {
         const error = new SpdyError(`the peer reset the stream with status ${status}`);
         stream.localEnded = stream.remoteEnded = true;
         stream.acceptedResolvers.reject(error);
-        // Go servers cancel the remaining streams when they finish, and Go readers treat that as EOF.
+        // Go servers cancel the remaining streams when they finish, and Go readers treat that as
+        // EOF.
         return stream.readable.end(status === RstStatus.CANCEL ? undefined : error);
       }
       case Type.PING:
-        // Echo only the peer's pings. Clients use odd ping IDs, and servers use even IDs (section 2.6.5).
+        // Echo only the peer's pings. Clients use odd ping IDs, and servers use even IDs (section
+        // 2.6.5).
         if (this.#client === (id % 2 === 0)) {
           const frame = control(Type.PING, 0, 4);
           frame.set(b.subarray(0, 4), 8);
@@ -383,4 +409,5 @@ function put32(b: Uint8Array, at: number, value: number): void {
   b[at + 3] = value;
 }
 
-const get32 = (b: Uint8Array, at: number) => ((b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!) >>> 0;
+const get32 = (b: Uint8Array, at: number) =>
+  ((b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!) >>> 0;

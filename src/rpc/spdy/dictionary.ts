@@ -15,7 +15,9 @@ const TAIL =
 
 /** The zlib dictionary for header blocks (SPDY/3, section 2.6.10.1). */
 export function spdyDictionary(): Uint8Array {
-  const words = WORDS.split(" ").map((word) => `\0\0\0${String.fromCharCode(word.length)}${word.replace("_", " ")}`);
+  const words = WORDS.split(" ").map(
+    (word) => `\0\0\0${String.fromCharCode(word.length)}${word.replace("_", " ")}`,
+  );
   return new Uint8Array(Buffer.from(words.join("") + TAIL, "latin1"));
 }
 

@@ -1,4 +1,5 @@
-// SPDY/3.1 header blocks (section 2.6.10): pairs of length-prefixed strings, with one zlib stream per direction.
+// SPDY/3.1 header blocks (section 2.6.10): pairs of length-prefixed strings, with one zlib stream
+// per direction.
 import { DICTIONARY_ID, spdyDictionary } from "./dictionary.ts";
 import { Inflater } from "./inflate.ts";
 
@@ -6,14 +7,16 @@ import { Inflater } from "./inflate.ts";
 export type SpdyHeaders = Record<string, string>;
 
 /**
- * Writes uncompressed (stored) zlib blocks, as the headers are only a few dozen bytes. The empty block after each is
- * the sync flush that readers wait for.
+ * Writes uncompressed (stored) zlib blocks, as the headers are only a few dozen bytes. The empty
+ * block after each is the sync flush that readers wait for.
  */
 export class HeaderWriter {
   #zlibHeaderWritten = false;
 
   encode(headers: SpdyHeaders): Uint8Array {
-    const pairs = Object.entries(headers).map(([name, value]) => [Buffer.from(name.toLowerCase()), Buffer.from(value)] as const);
+    const pairs = Object.entries(headers).map(
+      ([name, value]) => [Buffer.from(name.toLowerCase()), Buffer.from(value)] as const,
+    );
     const length = pairs.reduce((sum, [name, value]) => sum + 8 + name.length + value.length, 4);
     if (length > 0xffff) throw new RangeError(`SPDY headers of ${length} bytes`);
     const out = Buffer.alloc((this.#zlibHeaderWritten ? 0 : 6) + 5 + length + 5);
@@ -38,7 +41,9 @@ export class HeaderWriter {
   }
 }
 
-/** Decompresses and parses header blocks. Unlike HeaderWriter, it supports all deflate block types. */
+/**
+ * Decompresses and parses header blocks. Unlike HeaderWriter, it supports all deflate block types.
+ */
 export class HeaderReader {
   readonly #inflater = new Inflater(spdyDictionary());
 

@@ -1,18 +1,28 @@
-// A synchronous inflate (RFC 1950, 1951) for a stream whose pieces each end in a sync flush, like SPDY's header blocks.
-// The runtimes' streaming zlib is asynchronous.
+// A synchronous inflate (RFC 1950, 1951) for a stream whose pieces each end in a sync flush, like
+// SPDY's header blocks. The runtimes' streaming zlib is asynchronous.
 
-const baseLength = [3, 4, 5, 6, 7, 8, 9, 10, 11, 13, 15, 17, 19, 23, 27, 31, 35, 43, 51, 59, 67, 83, 99, 115, 131, 163, 195, 227, 258];
-const extraLength = [0, 0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 5, 5, 0];
-const baseDistance = [
-  1, 2, 3, 4, 5, 7, 9, 13, 17, 25, 33, 49, 65, 97, 129, 193, 257, 385, 513, 769, 1025, 1537, 2049, 3073, 4097, 6145, 8193, 12289, 16385,
-  24577,
+const baseLength = [
+  3, 4, 5, 6, 7, 8, 9, 10, 11, 13, 15, 17, 19, 23, 27, 31, 35, 43, 51, 59, 67, 83, 99, 115, 131,
+  163, 195, 227, 258,
 ];
-const extraDistance = [0, 0, 0, 0, 1, 1, 2, 2, 3, 3, 4, 4, 5, 5, 6, 6, 7, 7, 8, 8, 9, 9, 10, 10, 11, 11, 12, 12, 13, 13];
+const extraLength = [
+  0, 0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 5, 5, 0,
+];
+const baseDistance = [
+  1, 2, 3, 4, 5, 7, 9, 13, 17, 25, 33, 49, 65, 97, 129, 193, 257, 385, 513, 769, 1025, 1537, 2049,
+  3073, 4097, 6145, 8193, 12289, 16385, 24577,
+];
+const extraDistance = [
+  0, 0, 0, 0, 1, 1, 2, 2, 3, 3, 4, 4, 5, 5, 6, 6, 7, 7, 8, 8, 9, 9, 10, 10, 11, 11, 12, 12, 13, 13,
+];
 const codeLengthOrder = [16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15];
 const WINDOW = 32768;
 const MAX_BITS = 15;
 
-/** A canonical Huffman code: the number of symbols for each code length, and the symbols sorted by code. */
+/**
+ * A canonical Huffman code: the number of symbols for each code length, and the symbols sorted by
+ * code.
+ */
 interface HuffmanCode {
   counts: Uint16Array;
   symbols: Uint16Array;
@@ -78,7 +88,8 @@ export class Inflater {
   #readZlibHeader(): void {
     this.#zlibHeaderRead = true;
     const [method, flags] = [this.#byte(), this.#byte()];
-    if ((method & 15) !== 8 || (method * 256 + flags) % 31 !== 0) throw new Error("inflate: no zlib header");
+    if ((method & 15) !== 8 || (method * 256 + flags) % 31 !== 0)
+      throw new Error("inflate: no zlib header");
     if (!(flags & 0x20)) return;
     for (let i = 0; i < 4; i++) this.#byte();
     this.#out.set(this.#dictionary);
@@ -118,7 +129,8 @@ export class Inflater {
   }
 
   #emit(byte: number): void {
-    if (this.#length - this.#pieceStart >= this.#maxOutput) throw new Error("inflate: too much output");
+    if (this.#length - this.#pieceStart >= this.#maxOutput)
+      throw new Error("inflate: too much output");
     if (this.#length === this.#out.length) {
       const larger = new Uint8Array(this.#out.length * 2);
       larger.set(this.#out);
@@ -159,12 +171,20 @@ export class Inflater {
       else {
         const value = symbol === 16 ? lengths.at(-1) : 0;
         if (value === undefined) throw new Error("inflate: nothing to repeat");
-        const times = symbol === 16 ? 3 + this.#bits(2) : symbol === 17 ? 3 + this.#bits(3) : 11 + this.#bits(7);
+        const times =
+          symbol === 16
+            ? 3 + this.#bits(2)
+            : symbol === 17
+              ? 3 + this.#bits(3)
+              : 11 + this.#bits(7);
         for (let i = 0; i < times; i++) lengths.push(value);
       }
     }
     if (lengths.length > literals + distances) throw new Error("inflate: too many lengths");
-    return { literals: makeCode(lengths.slice(0, literals)), distances: makeCode(lengths.slice(literals)) };
+    return {
+      literals: makeCode(lengths.slice(0, literals)),
+      distances: makeCode(lengths.slice(literals)),
+    };
   }
 
   #compressed({ literals, distances }: { literals: HuffmanCode; distances: HuffmanCode }): void {

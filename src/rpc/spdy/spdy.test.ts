@@ -20,7 +20,9 @@ async function deflated(pieces: Uint8Array[], options: object): Promise<Uint8Arr
     const take = (chunk: Uint8Array) => out.push(chunk);
     deflate.on("data", take);
     deflate.write(piece);
-    await new Promise<void>((resolve) => deflate.flush(constants.Z_SYNC_FLUSH, () => setImmediate(resolve)));
+    await new Promise<void>((resolve) =>
+      deflate.flush(constants.Z_SYNC_FLUSH, () => setImmediate(resolve)),
+    );
     deflate.off("data", take);
     result.push(new Uint8Array(Buffer.concat(out)));
   }
@@ -56,11 +58,17 @@ describe("inflate", () => {
       strategy: fc.constantFrom(constants.Z_DEFAULT_STRATEGY, constants.Z_FIXED),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(piece, { minLength: 1, maxLength: 12 }), options, async (pieces, options) => {
-        const inflater = new Inflater(dictionary);
-        const compressed = await deflated(pieces, { dictionary, ...options });
-        expect(compressed.map((part) => inflater.push(part))).toEqual(pieces.map((part) => new Uint8Array(part)));
-      }),
+      fc.asyncProperty(
+        fc.array(piece, { minLength: 1, maxLength: 12 }),
+        options,
+        async (pieces, options) => {
+          const inflater = new Inflater(dictionary);
+          const compressed = await deflated(pieces, { dictionary, ...options });
+          expect(compressed.map((part) => inflater.push(part))).toEqual(
+            pieces.map((part) => new Uint8Array(part)),
+          );
+        },
+      ),
       { numRuns: rounds(60) },
     );
   });
@@ -68,7 +76,8 @@ describe("inflate", () => {
   test("keeps a window of 32 KiB over many pieces", async () => {
     const pieces = Array.from({ length: 40 }, (_, i) => bytes(`${"abcdefghij".repeat(500)}${i}`));
     const inflater = new Inflater(dictionary);
-    for (const [i, part] of (await deflated(pieces, { dictionary })).entries()) expect(inflater.push(part)).toEqual(pieces[i]!);
+    for (const [i, part] of (await deflated(pieces, { dictionary })).entries())
+      expect(inflater.push(part)).toEqual(pieces[i]!);
   });
 
   test("rejects corrupt or oversized input with an inflate error", () => {
@@ -76,25 +85,34 @@ describe("inflate", () => {
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.boolean(), (noise, header) => {
         const inflater = new Inflater(dictionary, 10_000);
         try {
-          expect(inflater.push(header ? new Uint8Array([0x78, 0x9c, ...noise]) : noise).length).toBeLessThanOrEqual(10_000);
+          expect(
+            inflater.push(header ? new Uint8Array([0x78, 0x9c, ...noise]) : noise).length,
+          ).toBeLessThanOrEqual(10_000);
         } catch (error) {
           expect((error as Error).message).toStartWith("inflate: ");
         }
       }),
       { numRuns: rounds(2000) },
     );
-    expect(() => new Inflater(dictionary, 1000).push(deflateSync(new Uint8Array(100_000)))).toThrow("too much output");
+    expect(() => new Inflater(dictionary, 1000).push(deflateSync(new Uint8Array(100_000)))).toThrow(
+      "too much output",
+    );
   });
 });
 
 describe("header blocks", () => {
-  const headers = fc.dictionary(fc.stringMatching(/^[a-z][a-z0-9-]{0,20}$/), fc.string({ maxLength: 100 }), { maxKeys: 8 });
+  const headers = fc.dictionary(
+    fc.stringMatching(/^[a-z][a-z0-9-]{0,20}$/),
+    fc.string({ maxLength: 100 }),
+    { maxKeys: 8 },
+  );
 
   test("round-trip in sequence", () => {
     fc.assert(
       fc.property(fc.array(headers, { maxLength: 10 }), (blocks) => {
         const [writer, reader] = [new HeaderWriter(), new HeaderReader()];
-        for (const block of blocks) expect({ ...reader.decode(writer.encode(block)) }).toEqual({ ...block });
+        for (const block of blocks)
+          expect({ ...reader.decode(writer.encode(block)) }).toEqual({ ...block });
       }),
     );
   });
@@ -103,9 +121,14 @@ describe("header blocks", () => {
     const writer = new HeaderWriter();
     const [first, second] = [writer.encode({ streamtype: "error" }), writer.encode({ port: "80" })];
     expect([...first.slice(0, 6)]).toEqual([0x78, 0xbb, 0xe3, 0xc6, 0xa7, 0xc2]);
-    for (const block of [first, second]) expect([...block.slice(-5)]).toEqual([0, 0, 0, 0xff, 0xff]);
-    const plain = inflateRawSync(Buffer.concat([first.slice(6), second]), { finishFlush: constants.Z_SYNC_FLUSH });
-    expect(plain.toString("latin1")).toBe("\0\0\0\x01\0\0\0\x0astreamtype\0\0\0\x05error\0\0\0\x01\0\0\0\x04port\0\0\0\x0280");
+    for (const block of [first, second])
+      expect([...block.slice(-5)]).toEqual([0, 0, 0, 0xff, 0xff]);
+    const plain = inflateRawSync(Buffer.concat([first.slice(6), second]), {
+      finishFlush: constants.Z_SYNC_FLUSH,
+    });
+    expect(plain.toString("latin1")).toBe(
+      "\0\0\0\x01\0\0\0\x0astreamtype\0\0\0\x05error\0\0\0\x01\0\0\0\x04port\0\0\0\x0280",
+    );
   });
 });
 
@@ -150,11 +173,15 @@ describe("connections", () => {
             for (const chunk of down) streams[i]!.write(chunk);
             streams[i]!.end();
           });
-          const read = Promise.all([...opened, ...streams].map((stream) => collect(stream.readable)));
+          const read = Promise.all(
+            [...opened, ...streams].map((stream) => collect(stream.readable)),
+          );
           run(cutPoints);
           const want = [...plan.map(([, down]) => down), ...plan.map(([up]) => up)];
           expect(await read).toEqual(want.map((chunks) => new Uint8Array(Buffer.concat(chunks))));
-          expect(streams.map((stream) => stream.headers.port)).toEqual(plan.map((_, i) => String(i)));
+          expect(streams.map((stream) => stream.headers.port)).toEqual(
+            plan.map((_, i) => String(i)),
+          );
         },
       ),
       { numRuns: rounds(60) },
@@ -221,7 +248,11 @@ describe("connections", () => {
   test("arbitrary bytes are accepted or close the connection, without throwing", () => {
     const frame = fc
       .tuple(fc.integer({ min: 0, max: 12 }), fc.uint8Array({ maxLength: 40 }))
-      .map(([type, payload]) => (type === 0 ? payload : new Uint8Array([0x80, 3, 0, type, 0, 0, 0, payload.length, ...payload])));
+      .map(([type, payload]) =>
+        type === 0
+          ? payload
+          : new Uint8Array([0x80, 3, 0, type, 0, 0, 0, payload.length, ...payload]),
+      );
     fc.assert(
       fc.property(fc.array(frame, { maxLength: 20 }), (frames) => {
         const { a, b, run } = channelPair();

@@ -17,10 +17,20 @@ const pod = {
   kind: "Pod",
   apiVersion: "v1",
   metadata: { name: "p", namespace: "default", uid: "1" },
-  spec: { containers: [{ name: "c", image: "i", stdin: true, tty: false, ports: [{ containerPort: 80 }] }] },
+  spec: {
+    containers: [
+      { name: "c", image: "i", stdin: true, tty: false, ports: [{ containerPort: 80 }] },
+    ],
+  },
   status: { phase: "Running" },
 };
-const resource = (name: string) => ({ name, singularName: "", namespaced: true, kind: "Pod", verbs: ["get", "create"] });
+const resource = (name: string) => ({
+  name,
+  singularName: "",
+  namespaced: true,
+  kind: "Pod",
+  verbs: ["get", "create"],
+});
 const responses: Record<string, unknown> = {
   "/api": { kind: "APIVersions", versions: ["v1"] },
   "/apis": { kind: "APIGroupList", apiVersion: "v1", groups: [] },
@@ -32,14 +42,26 @@ const responses: Record<string, unknown> = {
   "/api/v1/namespaces/default/pods/p": pod,
 };
 
-export async function testApiserver(serve: (upgrade: Upgrade, url: URL) => void): Promise<TestApiserver> {
+export async function testApiserver(
+  serve: (upgrade: Upgrade, url: URL) => void,
+): Promise<TestApiserver> {
   const { cert, key } = selfSigned("testserver");
   const upgrades: string[] = [];
   const sockets = new Set<Duplex>();
   const server = createServer({ cert, key }, (request, response) => {
     const body = responses[new URL(request.url!, "https://x").pathname];
     response.writeHead(body ? 200 : 404, { "content-type": "application/json" });
-    response.end(JSON.stringify(body ?? { kind: "Status", apiVersion: "v1", status: "Failure", reason: "NotFound", code: 404 }));
+    response.end(
+      JSON.stringify(
+        body ?? {
+          kind: "Status",
+          apiVersion: "v1",
+          status: "Failure",
+          reason: "NotFound",
+          code: 404,
+        },
+      ),
+    );
   });
   server.on("upgrade", (request, socket, head) => {
     sockets.add(socket);

@@ -1,10 +1,13 @@
-// The script of the browser test's page. It makes calls over every protocol that a browser supports, and posts a report.
+// The script of the browser test's page. It makes calls over every protocol that a browser
+// supports, and posts a report.
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
 import { createConnectTransport, createGrpcWebTransport } from "@connectrpc/connect-web";
 import { KV, Maintenance } from "../gen/etcd/rpc_pb.ts";
 
 declare const location: { search: string };
-declare const performance: { getEntriesByType(type: string): { name: string; nextHopProtocol: string }[] };
+declare const performance: {
+  getEntriesByType(type: string): { name: string; nextHopProtocol: string }[];
+};
 
 /** The results of the calls over one protocol. */
 export interface PageReport {
@@ -28,7 +31,10 @@ const transports = {
 async function callAll(transport: (typeof transports)["gRPC-Web"]): Promise<PageReport> {
   const kv = createClient(KV, transport);
   const tails: (string | null)[] = [];
-  const options = { headers: { "x-ask": "page" }, onTrailer: (t: Headers) => void tails.push(t.get("x-tail")) };
+  const options = {
+    headers: { "x-ask": "page" },
+    onTrailer: (t: Headers) => void tails.push(t.get("x-tail")),
+  };
   const response = await kv.range({ key: bytes("k") }, options);
   const error = ConnectError.from(await kv.range({ key: bytes("error") }).catch((e) => e));
   const maintenance = createClient(Maintenance, transport);
@@ -41,7 +47,11 @@ async function callAll(transport: (typeof transports)["gRPC-Web"]): Promise<Page
   const stop = new AbortController();
   let canceled = "";
   try {
-    for await (const _ of maintenance.snapshot({}, { signal: stop.signal, headers: { "x-endless": "1" } })) stop.abort();
+    for await (const _ of maintenance.snapshot(
+      {},
+      { signal: stop.signal, headers: { "x-endless": "1" } },
+    ))
+      stop.abort();
   } catch (e) {
     canceled = Code[ConnectError.from(e).code]!;
   }
@@ -63,7 +73,9 @@ for (const [name, transport] of Object.entries(transports)) {
     if (!/Failed to fetch|network error/.test(String(reports[name]))) break;
   }
 }
-const entries = performance.getEntriesByType("resource").filter(({ name, nextHopProtocol }) => name.startsWith(base) && nextHopProtocol);
+const entries = performance
+  .getEntriesByType("resource")
+  .filter(({ name, nextHopProtocol }) => name.startsWith(base) && nextHopProtocol);
 reports.versions = [...new Set(entries.map(({ nextHopProtocol }) => nextHopProtocol))];
 const report = () => fetch("/report", { method: "POST", body: JSON.stringify(reports) });
 await report().catch(report);

@@ -1,7 +1,9 @@
 import type { ByteChannel, ChannelEvents } from "../model/bytes.ts";
 import { splitAtOffsets } from "./cut.ts";
 
-/** Two channels connected in memory. run() delivers the pending bytes, split at the given points. */
+/**
+ * Two channels connected in memory. run() delivers the pending bytes, split at the given points.
+ */
 export function channelPair() {
   class End implements ByteChannel {
     events: ChannelEvents | undefined;

@@ -1,7 +1,18 @@
-// An HTTP/2 peer that sends arbitrary frames over a real socket, and records one line per received frame.
+// An HTTP/2 peer that sends arbitrary frames over a real socket, and records one line per received
+// frame.
 import type { Socket } from "bun";
 import { until } from "../../testing/until.ts";
-import { clientPreface, Flag, FrameReader, FrameType, frameHeader, Setting, settingsFrame, uint32, wordFrame } from "../http2/frame.ts";
+import {
+  clientPreface,
+  Flag,
+  FrameReader,
+  FrameType,
+  frameHeader,
+  Setting,
+  settingsFrame,
+  uint32,
+  wordFrame,
+} from "../http2/frame.ts";
 import { HpackDecoder } from "../http2/hpack/decoder.ts";
 import { HpackEncoder } from "../http2/hpack/encoder.ts";
 import { ErrorCode } from "../model/http2-errors.ts";
@@ -24,7 +35,12 @@ export class Frames {
     return this;
   }
 
-  frame(type: number, flags: number, stream: number, payload: Uint8Array | readonly number[] = []): this {
+  frame(
+    type: number,
+    flags: number,
+    stream: number,
+    payload: Uint8Array | readonly number[] = [],
+  ): this {
     frameHeader(this.out, payload.length, type, flags, stream);
     this.out.append(Uint8Array.from(payload));
     return this;
@@ -41,7 +57,11 @@ export class Frames {
     return block.bytes.slice(block.start, block.end);
   }
 
-  headers(stream: number, fields: readonly string[], flags: number = Flag.END_HEADERS | Flag.END_STREAM): this {
+  headers(
+    stream: number,
+    fields: readonly string[],
+    flags: number = Flag.END_HEADERS | Flag.END_STREAM,
+  ): this {
     return this.frame(FrameType.HEADERS, flags, stream, this.block(fields));
   }
 
@@ -85,7 +105,11 @@ export class RawPeer {
 
   /** @param preface whether to expect a client preface */
   constructor(preface = false) {
-    this.#reader = new FrameReader(0xffffff, (...frame) => this.#frame(...frame), preface ? clientPreface : undefined);
+    this.#reader = new FrameReader(
+      0xffffff,
+      (...frame) => this.#frame(...frame),
+      preface ? clientPreface : undefined,
+    );
   }
 
   static async connect(port: number): Promise<RawPeer> {
@@ -137,9 +161,13 @@ export class RawPeer {
     }
   }
 
-  /** Waits until the condition holds or the socket closes. A timeout reports the received frames. */
+  /**
+   * Waits until the condition holds or the socket closes. A timeout reports the received frames.
+   */
   async until(callback: () => boolean): Promise<void> {
-    await until(String(callback), () => callback() || this.closed, { details: () => this.lines.join(", ") });
+    await until(String(callback), () => callback() || this.closed, {
+      details: () => this.lines.join(", "),
+    });
   }
 
   /** Sends a PING, and waits for its ACK or for the socket to close. */
@@ -165,7 +193,14 @@ export class RawPeer {
     this.onFrame(type, flags, id);
   }
 
-  #record(type: number, flags: number, id: number, b: Uint8Array, start: number, end: number): void {
+  #record(
+    type: number,
+    flags: number,
+    id: number,
+    b: Uint8Array,
+    start: number,
+    end: number,
+  ): void {
     const last = flags & Flag.END_STREAM ? " END_STREAM" : "";
     switch (type) {
       case FrameType.DATA:
@@ -182,7 +217,9 @@ export class RawPeer {
         return void this.lines.push(`RST_STREAM ${id} ${ErrorCode[uint32(b, start)]}`);
       case FrameType.GOAWAY: {
         const debug = new TextDecoder().decode(b.subarray(start + 8, end));
-        return void this.lines.push(`GOAWAY ${ErrorCode[uint32(b, start + 4)]}${debug === "too_many_pings" ? ` ${debug}` : ""}`);
+        return void this.lines.push(
+          `GOAWAY ${ErrorCode[uint32(b, start + 4)]}${debug === "too_many_pings" ? ` ${debug}` : ""}`,
+        );
       }
       case FrameType.PING:
         return void this.lines.push(flags & Flag.ACK ? `PONG ${b[end - 1]}` : "PING");
@@ -203,7 +240,9 @@ export class RawPeer {
     const whole = new Uint8Array(Buffer.concat(block.parts));
     this.blocks.push(whole);
     const { fields } = this.#decoder.decode(whole);
-    const values = [":status", "grpc-message"].map((name) => fields.indexOf(name)).filter((at) => at >= 0);
+    const values = [":status", "grpc-message"]
+      .map((name) => fields.indexOf(name))
+      .filter((at) => at >= 0);
     this.lines.push([block.head, ...values.map((at) => fields[at + 1])].join(" "));
   }
 }

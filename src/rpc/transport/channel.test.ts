@@ -48,16 +48,22 @@ function perConnection(peers: string[]): number[] {
 
 test("when stream IDs run out, queued calls move to a new connection and running calls continue", async () => {
   const proceed = Promise.withResolvers<void>();
-  const watchRequest = (watchId: bigint) => ({ requestUnion: { case: "createRequest" as const, value: { watchId } } });
+  const watchRequest = (watchId: bigint) => ({
+    requestUnion: { case: "createRequest" as const, value: { watchId } },
+  });
   async function* watchRequests() {
     yield watchRequest(1n);
     await proceed.promise;
     yield watchRequest(2n);
   }
-  const watch = createClient(Watch, channel).watch(watchRequests(), { timeout: DEADLINE })[Symbol.asyncIterator]();
+  const watch = createClient(Watch, channel)
+    .watch(watchRequests(), { timeout: DEADLINE })
+    [Symbol.asyncIterator]();
   expect((await watch.next()).value?.watchId).toBe(1n);
 
-  const peers = await Promise.all(Array.from({ length: CALLS - 1 + 3 * CALLS + 1 }, () => put(channel)));
+  const peers = await Promise.all(
+    Array.from({ length: CALLS - 1 + 3 * CALLS + 1 }, () => put(channel)),
+  );
   expect(perConnection(peers)).toEqual([CALLS - 1, CALLS, CALLS, CALLS, 1]);
 
   proceed.resolve();

@@ -1,4 +1,5 @@
-// A gRPC channel: it connects on demand, and reconnects after a failure (grpc/grpc, doc/connectivity-semantics-and-api.md).
+// A gRPC channel: it connects on demand, and reconnects after a failure (grpc/grpc,
+// doc/connectivity-semantics-and-api.md).
 
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import type { ConnectionOptions } from "../http2/options.ts";
@@ -17,8 +18,8 @@ export interface ChannelOptions {
   /** Compress requests of at least this many bytes with gzip. Default: never. */
   compressFrom?: number;
   /**
-   * Ping an idle server. Default: never, because grpc-go servers disconnect clients that ping too often (the minimum
-   * interval is 5 minutes by default, and 5 s in etcd).
+   * Ping an idle server. Default: never, because grpc-go servers disconnect clients that ping too
+   * often (the minimum interval is 5 minutes by default, and 5 s in etcd).
    */
   keepalive?: Keepalive;
   /** Milliseconds until an attempt to connect fails. Default 20 000. */
@@ -70,7 +71,11 @@ export class Channel {
     this.address = address;
     this.options = options;
     this.clock = options.clock ?? realClock;
-    this.authority = options.authority ?? ("unix" in address ? "localhost" : `${options.tls?.serverName ?? address.host}:${address.port}`);
+    this.authority =
+      options.authority ??
+      ("unix" in address
+        ? "localhost"
+        : `${options.tls?.serverName ?? address.host}:${address.port}`);
   }
 
   get state(): ChannelState {
@@ -79,8 +84,12 @@ export class Channel {
 
   /** Starts a call as soon as a connection can open a stream. */
   start(call: PendingCall): void {
-    if (this.#state === "closed") return call.onUnavailable(new RpcError(Code.Canceled, "grpc: the client connection is closing"));
-    if (this.#state === "backoff" && !call.waitForReady) return call.onUnavailable(this.#unavailableError());
+    if (this.#state === "closed")
+      return call.onUnavailable(
+        new RpcError(Code.Canceled, "grpc: the client connection is closing"),
+      );
+    if (this.#state === "backoff" && !call.waitForReady)
+      return call.onUnavailable(this.#unavailableError());
     this.#pending.push(call);
     if (this.#state === "idle") this.#connect();
     else this.#startPending();
@@ -149,7 +158,10 @@ export class Channel {
       clock: this.clock,
       signal: this.#closing.signal,
       connectTimeout: this.options.connectTimeout,
-      keepalive: keepalive && { ...keepalive, interval: keepalive.interval * this.#keepaliveFactor },
+      keepalive: keepalive && {
+        ...keepalive,
+        interval: keepalive.interval * this.#keepaliveFactor,
+      },
       settings: () => isCurrent() && this.#startPending(),
       streamEnded: () => isCurrent() && this.#startPending(),
       goingAway: (_, reason) => {
@@ -160,7 +172,10 @@ export class Channel {
       (client) => {
         if (!isCurrent()) return client.terminate();
         // The connection may have closed since its first frame.
-        if (!client.connection.canOpen) return this.#onConnectFailed(client.connection.error ?? new Error("the server is shutting down"));
+        if (!client.connection.canOpen)
+          return this.#onConnectFailed(
+            client.connection.error ?? new Error("the server is shutting down"),
+          );
         this.#client = client;
         this.#state = "ready";
         this.#failures = 0;
@@ -203,9 +218,14 @@ export class Channel {
   }
 
   #unavailableError(): RpcError {
-    const target = "unix" in this.address ? this.address.unix : `${this.address.host}:${this.address.port}`;
+    const target =
+      "unix" in this.address ? this.address.unix : `${this.address.host}:${this.address.port}`;
     const { message, code } = (this.#lastError ?? {}) as NodeJS.ErrnoException;
-    const detail = message ? `: ${message}${code && typeof code === "string" ? ` (${code})` : ""}` : "";
-    return new RpcError(Code.Unavailable, `connection to ${target} failed${detail}`, { cause: this.#lastError });
+    const detail = message
+      ? `: ${message}${code && typeof code === "string" ? ` (${code})` : ""}`
+      : "";
+    return new RpcError(Code.Unavailable, `connection to ${target} failed${detail}`, {
+      cause: this.#lastError,
+    });
   }
 }

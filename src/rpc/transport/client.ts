@@ -107,7 +107,9 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
   };
   const abort = (): void => giveUp(signal?.reason);
   signal?.addEventListener("abort", abort);
-  const timer = clock.after(connectTimeout, () => giveUp(new Error(`no HTTP/2 connection within ${connectTimeout} ms`)));
+  const timer = clock.after(connectTimeout, () =>
+    giveUp(new Error(`no HTTP/2 connection within ${connectTimeout} ms`)),
+  );
   try {
     const socket = handler;
     const connecting =

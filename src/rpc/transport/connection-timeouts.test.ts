@@ -39,7 +39,10 @@ test("a connection that sends nothing is closed after two minutes", () => {
   const { connection, after } = setUp({});
   connection.established = false;
   expect(after(119_999)).toEqual([]);
-  expect(after(1)).toEqual(["close: no request within the time for a handshake (ENHANCE_YOUR_CALM)", "terminate"]);
+  expect(after(1)).toEqual([
+    "close: no request within the time for a handshake (ENHANCE_YOUR_CALM)",
+    "terminate",
+  ]);
 });
 
 test("idleness counts from the last stream, and one drain is enough", () => {
@@ -67,7 +70,10 @@ test("an old connection is drained, and closed after the grace period", () => {
   expect(after(999)).toEqual([]);
   expect(after(1)).toEqual(["drain"]);
   expect(after(499)).toEqual([]);
-  expect(after(1)).toEqual(["close: the connection has reached its age (ENHANCE_YOUR_CALM)", "terminate"]);
+  expect(after(1)).toEqual([
+    "close: the connection has reached its age (ENHANCE_YOUR_CALM)",
+    "terminate",
+  ]);
 });
 
 test("a connection with a large backlog is closed only if it makes no progress", () => {
@@ -77,7 +83,10 @@ test("a connection with a large backlog is closed only if it makes no progress",
     connection.progress = i;
     expect(after(59_000)).toEqual([]);
   }
-  expect(after(60_000)).toEqual(["close: the peer is not reading its responses (ENHANCE_YOUR_CALM)", "terminate"]);
+  expect(after(60_000)).toEqual([
+    "close: the peer is not reading its responses (ENHANCE_YOUR_CALM)",
+    "terminate",
+  ]);
 });
 
 test("an ended connection has five seconds to flush its last frames", () => {
@@ -96,7 +105,10 @@ test("pings: grpc-go's policy", () => {
       try {
         guard.ping(i * interval, streams, responses ? i + 1 : 0);
       } catch (error) {
-        expect([(error as Http2Error).code, error instanceof Http2Error]).toEqual([ErrorCode.ENHANCE_YOUR_CALM, true]);
+        expect([(error as Http2Error).code, error instanceof Http2Error]).toEqual([
+          ErrorCode.ENHANCE_YOUR_CALM,
+          true,
+        ]);
         return i;
       }
     }

@@ -2,7 +2,10 @@
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 
 export interface ConnectionLimits {
-  /** The timeout in milliseconds for the TLS handshake and the first HTTP/2 frame or HTTP/1.1 request head. Default 120 000. */
+  /**
+   * The timeout in milliseconds for the TLS handshake and the first HTTP/2 frame or HTTP/1.1
+   * request head. Default 120 000.
+   */
   handshakeTimeout?: number;
   /** Milliseconds without a stream after which a connection is drained. Default: never. */
   maxIdle?: number;
@@ -10,7 +13,10 @@ export interface ConnectionLimits {
   maxAge?: number;
   /** Milliseconds for open streams to finish after `maxAge`. Default: no limit. */
   maxAgeGrace?: number;
-  /** A connection is closed if a backlog above this size makes no progress for `stallTimeout`. Default 16 MiB. */
+  /**
+   * A connection is closed if a backlog above this size makes no progress for `stallTimeout`.
+   * Default 16 MiB.
+   */
   stallBytes?: number;
   /** The timeout for `stallBytes`, in milliseconds. Default 60 000. */
   stallTimeout?: number;
@@ -68,9 +74,18 @@ export class ConnectionTimeouts {
 
   /** The sweep interval that the limits require, in milliseconds. */
   get interval(): number {
-    const { handshakeTimeout, maxIdle, maxAge, maxAgeGrace, stallTimeout, lingerTimeout } = this.#limits;
+    const { handshakeTimeout, maxIdle, maxAge, maxAgeGrace, stallTimeout, lingerTimeout } =
+      this.#limits;
     const shortest = Math.min(
-      ...[handshakeTimeout, maxIdle, maxAge, maxAgeGrace, stallTimeout, lingerTimeout, 60_000].filter((t) => t !== undefined),
+      ...[
+        handshakeTimeout,
+        maxIdle,
+        maxAge,
+        maxAgeGrace,
+        stallTimeout,
+        lingerTimeout,
+        60_000,
+      ].filter((t) => t !== undefined),
     );
     return Math.max(5, shortest / 4);
   }
@@ -81,7 +96,8 @@ export class ConnectionTimeouts {
 
   watch(timed: TimedConnection): void {
     const now = this.#now();
-    const expiresAt = now + (this.#limits.maxAge ?? Number.POSITIVE_INFINITY) * (0.9 + 0.2 * this.#random());
+    const expiresAt =
+      now + (this.#limits.maxAge ?? Number.POSITIVE_INFINITY) * (0.9 + 0.2 * this.#random());
     this.#records.set(timed, {
       openedAt: now,
       expiresAt,
@@ -104,7 +120,11 @@ export class ConnectionTimeouts {
   }
 
   #check(timed: TimedConnection, record: Activity, now: number): void {
-    const { handshakeTimeout = 120_000, maxIdle = Number.POSITIVE_INFINITY, maxAgeGrace = Number.POSITIVE_INFINITY } = this.#limits;
+    const {
+      handshakeTimeout = 120_000,
+      maxIdle = Number.POSITIVE_INFINITY,
+      maxAgeGrace = Number.POSITIVE_INFINITY,
+    } = this.#limits;
     const { connection } = timed;
     if (connection.ended) {
       record.endedAt ??= now;
@@ -112,22 +132,26 @@ export class ConnectionTimeouts {
       return;
     }
     if (!connection.established) {
-      if (now - record.openedAt >= handshakeTimeout) abortConnection(timed, "no request within the time for a handshake");
+      if (now - record.openedAt >= handshakeTimeout)
+        abortConnection(timed, "no request within the time for a handshake");
       return;
     }
     const { stallBytes = 16 * 1024 * 1024, stallTimeout = 60_000 } = this.#limits;
     if (connection.progress !== record.progress || connection.backlog <= stallBytes) {
       record.progress = connection.progress;
       record.progressAt = now;
-    } else if (now - record.progressAt >= stallTimeout) return abortConnection(timed, "the peer is not reading its responses");
-    if (connection.streams > 0 || connection.lastStreamId !== record.lastStreamId) record.idleSince = now;
+    } else if (now - record.progressAt >= stallTimeout)
+      return abortConnection(timed, "the peer is not reading its responses");
+    if (connection.streams > 0 || connection.lastStreamId !== record.lastStreamId)
+      record.idleSince = now;
     record.lastStreamId = connection.lastStreamId;
     const isExpired = now >= record.expiresAt;
     if (!record.draining && (isExpired || now - record.idleSince >= maxIdle)) {
       record.draining = true;
       connection.drain();
     }
-    if (isExpired && now - record.expiresAt >= maxAgeGrace) abortConnection(timed, "the connection has reached its age");
+    if (isExpired && now - record.expiresAt >= maxAgeGrace)
+      abortConnection(timed, "the connection has reached its age");
   }
 }
 

@@ -7,7 +7,16 @@ interface Terminable {
 
 /** A socket whose HTTP version is not known yet. */
 class UndetectedConnection implements TimedConnection {
-  readonly connection = { ended: false, established: false, streams: 0, lastStreamId: 0, backlog: 0, progress: 0, drain() {}, close() {} };
+  readonly connection = {
+    ended: false,
+    established: false,
+    streams: 0,
+    lastStreamId: 0,
+    backlog: 0,
+    progress: 0,
+    drain() {},
+    close() {},
+  };
   readonly #socket: Terminable;
   bytes: Uint8Array | undefined;
   constructor(socket: Terminable) {
@@ -33,7 +42,9 @@ export class HttpVersionDetector<S extends Terminable> {
     this.#timeouts.watch(waiting);
   }
 
-  /** Buffers input until the version is known, and then returns the version and the buffered bytes. */
+  /**
+   * Buffers input until the version is known, and then returns the version and the buffered bytes.
+   */
   receive(socket: S, chunk: Uint8Array): { version: 1 | 2; bytes: Uint8Array } | undefined {
     const waiting = this.#waiting.get(socket);
     if (!waiting) return undefined;

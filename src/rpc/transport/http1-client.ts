@@ -18,7 +18,11 @@ export interface Http1DialOptions {
 }
 
 /** Connects. Rejects with the socket's or the TLS handshake's error. */
-export function dialHttp1(host: string, port: number, options: Http1DialOptions): Promise<Http1Client> {
+export function dialHttp1(
+  host: string,
+  port: number,
+  options: Http1DialOptions,
+): Promise<Http1Client> {
   const { promise, resolve, reject } = Promise.withResolvers<Http1Client>();
   const { tls, connectTimeout } = options;
   let session: Session<Http1Client> | undefined;
@@ -31,7 +35,10 @@ export function dialHttp1(host: string, port: number, options: Http1DialOptions)
     reject(error);
     opened?.terminate();
   };
-  const timer = setTimeout(() => fail(new Error(`no connection within ${connectTimeout} ms`)), connectTimeout);
+  const timer = setTimeout(
+    () => fail(new Error(`no connection within ${connectTimeout} ms`)),
+    connectTimeout,
+  );
 
   const start = (socket: Socket<undefined>) => {
     clearTimeout(timer);
@@ -71,13 +78,21 @@ export function dialHttp1(host: string, port: number, options: Http1DialOptions)
     },
     drain: () => session?.onSocketDrain(),
     end: () => session?.inputEnded(),
-    close: (_, error) => (session ? session.onSocketClosed(error) : fail(error ?? new Error("the connection was closed"))),
+    close: (_, error) =>
+      session
+        ? session.onSocketClosed(error)
+        : fail(error ?? new Error("the connection was closed")),
     error: (_, error) => fail(error),
     connectError: (_, error) => fail(error),
   };
   const connect = async () =>
     withResolvedAddress(host, port, (hostname) =>
-      runtime.connect({ hostname, port, socket: handler, ...(tls && { tls: clientTls(tls, host, "http/1.1") }) }),
+      runtime.connect({
+        hostname,
+        port,
+        socket: handler,
+        ...(tls && { tls: clientTls(tls, host, "http/1.1") }),
+      }),
     );
   connect().catch(fail);
   return promise;

@@ -18,17 +18,23 @@ async function servedName(port: number): Promise<unknown> {
 }
 
 test("no connection is lost while the certificate changes, and the port is free after close", async () => {
-  const listener = await listen({ host: "127.0.0.1", port: 0 }, { tls: first, request: () => undefined });
+  const listener = await listen(
+    { host: "127.0.0.1", port: 0 },
+    { tls: first, request: () => undefined },
+  );
   const { port } = listener.address as { port: number };
   try {
-    // Each turn of the event loop finds the earlier connections at another stage: queued by the kernel, accepted, or in the handshake.
+    // Each turn of the event loop finds the earlier connections at another stage: queued by the
+    // kernel, accepted, or in the handshake.
     const names: Promise<unknown>[] = [];
     for (let turn = 0; turn < 20; turn++) {
       names.push(servedName(port).catch(String));
       await new Promise(setImmediate);
       await listener.useCertificate(second);
     }
-    expect((await Promise.all(names)).filter((name) => name !== "first" && name !== "second")).toEqual([]);
+    expect(
+      (await Promise.all(names)).filter((name) => name !== "first" && name !== "second"),
+    ).toEqual([]);
     expect(await servedName(port)).toBe("second");
   } finally {
     await listener.close();

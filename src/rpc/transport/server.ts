@@ -27,23 +27,48 @@ export interface UpgradeHandler {
   /** Whether a protocol, in lower case, is supported. If not, the Upgrade header is ignored. */
   supports(protocol: string): boolean;
   /** Takes over the socket. `head` has the bytes that followed the request's head. */
-  accept(socket: Tunnel, fields: readonly string[], head: Uint8Array, peer: Peer, headerCasing: HeaderCasing): void;
+  accept(
+    socket: Tunnel,
+    fields: readonly string[],
+    head: Uint8Array,
+    peer: Peer,
+    headerCasing: HeaderCasing,
+  ): void;
 }
 
 export interface ListenOptions extends ConnectionOptions {
   limits?: ConnectionLimits;
   tls?: TlsServerOptions;
-  /** The certificate for the server name that a client asks for (SNI); undefined selects the one in `tls`. Bun only. */
+  /**
+   * The certificate for the server name that a client asks for (SNI); undefined selects the one in
+   * `tls`. Bun only.
+   */
   certificateFor?(serverName: string): SecureContext | undefined;
   /** The server is a reverse proxy: see Http1Options. */
   proxy?: boolean;
   keepalive?: Keepalive;
-  /** Handles an HTTP/2 request. Returns the listener for its body and trailers, or undefined to refuse the stream. */
-  request(stream: Stream, fields: readonly string[], end: boolean, peer: Peer): StreamListener | undefined;
+  /**
+   * Handles an HTTP/2 request. Returns the listener for its body and trailers, or undefined to
+   * refuse the stream.
+   */
+  request(
+    stream: Stream,
+    fields: readonly string[],
+    end: boolean,
+    peer: Peer,
+  ): StreamListener | undefined;
   /** Handles an HTTP/1.1 request. Without this, only HTTP/2 is served. */
-  request1?(exchange: Exchange, fields: string[], end: boolean, peer: Peer): StreamListener | undefined;
+  request1?(
+    exchange: Exchange,
+    fields: string[],
+    end: boolean,
+    peer: Peer,
+  ): StreamListener | undefined;
   upgrades?: UpgradeHandler;
-  /** The probability that an HTTP/2 request drains its connection, which spreads clients over servers. Default 0. */
+  /**
+   * The probability that an HTTP/2 request drains its connection, which spreads clients over
+   * servers. Default 0.
+   */
   goawayChance?: number;
   /** The idle time before TCP keepalive probes, in milliseconds. Default: off. */
   tcpKeepAlive?: number;
@@ -54,13 +79,22 @@ export interface ListenOptions extends ConnectionOptions {
 export interface Http2Listener {
   /** The bound address, with the actual port if 0 was requested. */
   readonly address: Address;
-  /** Replaces the certificate for new connections. Throws, and keeps the old one, if the key does not match. */
+  /**
+   * Replaces the certificate for new connections. Throws, and keeps the old one, if the key does
+   * not match.
+   */
   useCertificate(pair: KeyPair): Promise<void>;
-  /** Replaces the client CA. Existing connections are drained, because clients are verified only once per connection. */
+  /**
+   * Replaces the client CA. Existing connections are drained, because clients are verified only
+   * once per connection.
+   */
   useClientCa(clientCa: string): Promise<void>;
   /** Stops accepting connections and requests. */
   drain(): void;
-  /** Drains, and resolves when running requests have finished or were aborted after `grace` milliseconds (default 0). */
+  /**
+   * Drains, and resolves when running requests have finished or were aborted after `grace`
+   * milliseconds (default 0).
+   */
   close(grace?: number): Promise<void>;
 }
 
@@ -97,7 +131,10 @@ function addressOf({ remoteAddress: host, remotePort }: Socket<unknown>): string
 /** Milliseconds for a client to read a response before its upload is canceled. */
 const RESET_DELAY = 1000;
 
-/** Resets a stream after a delay, because curl 7.88 drops a response that arrives together with RST_STREAM. */
+/**
+ * Resets a stream after a delay, because curl 7.88 drops a response that arrives together with
+ * RST_STREAM.
+ */
 function resetLater(stream: Stream): void {
   setTimeout(() => stream.reset(ErrorCode.NO_ERROR), RESET_DELAY).unref();
 }
@@ -138,7 +175,8 @@ export async function listen(address: Address, options: ListenOptions): Promise<
     );
     undetected.remove(socket);
     setOwner(socket, session);
-    if (options.keepalive && version === 2) session.keepAlive({ withoutStreams: true, ...options.keepalive });
+    if (options.keepalive && version === 2)
+      session.keepAlive({ withoutStreams: true, ...options.keepalive });
     if (closing) session.connection.drain();
     session.wake();
     return session;
@@ -160,25 +198,26 @@ export async function listen(address: Address, options: ListenOptions): Promise<
     return connection;
   };
 
-  const http1 = (socket: Socket<Owner | undefined>, peer: Peer) => (wake: () => void, session: () => Session) =>
-    new Http1Connection(
-      {
-        wake,
-        request: (exchange, fields, end) => options.request1?.(exchange, fields, end, peer),
-        upgrade(fields, rest, unsent, headerCasing) {
-          if (!upgrades?.supports(fields.at(-1)!.toLowerCase())) return false;
-          const tunnel = new Tunnel(socket, unsent);
-          session().detach();
-          setOwner(socket, tunnel);
-          disown(session());
-          upgrades.accept(tunnel, fields, rest, peer, headerCasing);
-          return true;
+  const http1 =
+    (socket: Socket<Owner | undefined>, peer: Peer) => (wake: () => void, session: () => Session) =>
+      new Http1Connection(
+        {
+          wake,
+          request: (exchange, fields, end) => options.request1?.(exchange, fields, end, peer),
+          upgrade(fields, rest, unsent, headerCasing) {
+            if (!upgrades?.supports(fields.at(-1)!.toLowerCase())) return false;
+            const tunnel = new Tunnel(socket, unsent);
+            session().detach();
+            setOwner(socket, tunnel);
+            disown(session());
+            upgrades.accept(tunnel, fields, rest, peer, headerCasing);
+            return true;
+          },
+          pause: (paused) => void (paused ? socket.pause() : socket.resume()),
         },
-        pause: (paused) => void (paused ? socket.pause() : socket.resume()),
-      },
-      options.tls ? "https" : "http",
-      { maxHead: options.maxHeaderListSize, proxy: options.proxy },
-    );
+        options.tls ? "https" : "http",
+        { maxHead: options.maxHeaderListSize, proxy: options.proxy },
+      );
 
   const handler: SocketHandler<Owner | undefined> = {
     binaryType: "uint8array",
@@ -194,7 +233,10 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       const failed = () => options.handshakeFailed?.(error ?? undefined, addressOf(socket));
       if (!success) failed();
       // A presented certificate must be valid even if certificates are optional.
-      const invalid = options.tls?.clientCa && error && (options.tls.requireClientCert || socket.getPeerCertificate()?.raw);
+      const invalid =
+        options.tls?.clientCa &&
+        error &&
+        (options.tls.requireClientCert || socket.getPeerCertificate()?.raw);
       if (invalid && options.tls?.admitUnverified) certificateErrors.set(socket, error.message);
       else if (invalid) {
         if (success) failed();
@@ -210,7 +252,8 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       }
       const detected = undetected.receive(socket, chunk);
       if (detected?.version === 2 && options.tls?.http1Only) socket.terminate();
-      else if (detected) start(socket, options.request1 ? detected.version : 2).data(detected.bytes);
+      else if (detected)
+        start(socket, options.request1 ? detected.version : 2).data(detected.bytes);
     },
     drain(socket) {
       socket.data?.onSocketDrain();
@@ -232,7 +275,10 @@ export async function listen(address: Address, options: ListenOptions): Promise<
   };
   const { certificateFor } = options;
   // Bun's types lack this handler, which Bun's node:tls uses to implement SNICallback.
-  if (certificateFor) Object.assign(handler, { serverName: (_: unknown, name: string) => certificateFor(name)?.context });
+  if (certificateFor)
+    Object.assign(handler, {
+      serverName: (_: unknown, name: string) => certificateFor(name)?.context,
+    });
   let { tls } = options;
   const open = (at: Address | { fd: number }) => {
     const common = { socket: handler, data: undefined, ...(tls ? { tls: serverTls(tls) } : {}) };
@@ -255,13 +301,18 @@ export async function listen(address: Address, options: ListenOptions): Promise<
     for (const owner of owners) owner.connection.drain();
   };
   let reopened: Promise<unknown> = Promise.resolve();
-  /** Reopens the listener with new TLS options, because Bun cannot change the certificates of an open listener. */
+  /**
+   * Reopens the listener with new TLS options, because Bun cannot change the certificates of an
+   * open listener.
+   */
   const reopen = (changed: Partial<TlsServerOptions>) => {
     const done = reopened.then(async () => {
-      const duplicate = isBun && !unix ? (await import("../../platform/ffi.ts")).duplicate : undefined;
+      const duplicate =
+        isBun && !unix ? (await import("../../platform/ffi.ts")).duplicate : undefined;
       if (closing) return;
       tls &&= { ...tls, ...changed };
-      // Keep the socket open, or the kernel would reset the connections that wait to be accepted, and refuse new ones.
+      // Keep the socket open, or the kernel would reset the connections that wait to be accepted,
+      // and refuse new ones.
       const at = duplicate ? { fd: duplicate((listener as unknown as { fd: number }).fd) } : bound;
       listener.stop(false);
       listener = await open(at);

@@ -5,9 +5,15 @@ import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { Output } from "../model/output.ts";
 import { scheduleFlush } from "./flush.ts";
 
-/** If handling input leaves more than this many bytes of output, they are written before the end of the event loop turn. */
+/**
+ * If handling input leaves more than this many bytes of output, they are written before the end of
+ * the event loop turn.
+ */
 const FLUSH_THRESHOLD = 128 * 1024;
-/** A keepalive tick is ignored if the time since the previous tick exceeds the timer's period by this factor. */
+/**
+ * A keepalive tick is ignored if the time since the previous tick exceeds the timer's period by
+ * this factor.
+ */
 const LATE_TICK_FACTOR = 1.5;
 
 export interface Keepalive {
@@ -24,7 +30,10 @@ export interface Protocol {
   readonly output: Output;
   /** The connection has ended: close the socket after flushing `output`. */
   readonly ended: boolean;
-  /** The socket must be reset instead of closed, because the peer can see the failure in no other way. */
+  /**
+   * The socket must be reset instead of closed, because the peer can see the failure in no other
+   * way.
+   */
   readonly needsReset?: boolean;
   receive(chunk: Uint8Array): void;
   markWritten(bytes: number): void;
@@ -71,7 +80,8 @@ export class Session<P extends Protocol = Protocol> {
   data(chunk: Uint8Array): void {
     this.#receivedData = true;
     this.connection.receive(chunk);
-    if (this.connection.output.length > FLUSH_THRESHOLD && !this.#blocked && !this.#closed) this.#write();
+    if (this.connection.output.length > FLUSH_THRESHOLD && !this.#blocked && !this.#closed)
+      this.#write();
   }
 
   onSocketDrain(): void {
@@ -83,7 +93,11 @@ export class Session<P extends Protocol = Protocol> {
     if (this.#closed) return;
     this.#closed = true;
     this.#keepalive?.cancel();
-    this.connection.close(new Http2Error(ErrorCode.CONNECT_ERROR, error ? error.message : "the connection was closed", { cause: error }));
+    this.connection.close(
+      new Http2Error(ErrorCode.CONNECT_ERROR, error ? error.message : "the connection was closed", {
+        cause: error,
+      }),
+    );
   }
 
   /** The peer has half-closed. */
@@ -116,7 +130,8 @@ export class Session<P extends Protocol = Protocol> {
         const now = clock.elapsed();
         const late = now - last > step * LATE_TICK_FACTOR;
         last = now;
-        // This process was stalled, so input may be waiting unread, and the peer may have been stalled too.
+        // This process was stalled, so input may be waiting unread, and the peer may have been
+        // stalled too.
         if (late) return;
         if (this.#receivedData || (!withoutStreams && this.connection.streams === 0)) {
           this.#receivedData = pinged = false;
@@ -125,7 +140,12 @@ export class Session<P extends Protocol = Protocol> {
         }
         waited += step;
         if (pinged && waited >= timeout) {
-          this.connection.close(new Http2Error(ErrorCode.CONNECT_ERROR, "keepalive ping failed to receive ACK within timeout"));
+          this.connection.close(
+            new Http2Error(
+              ErrorCode.CONNECT_ERROR,
+              "keepalive ping failed to receive ACK within timeout",
+            ),
+          );
           this.terminate();
         } else if (!pinged && waited >= interval) {
           pinged = true;

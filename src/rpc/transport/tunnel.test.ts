@@ -24,14 +24,19 @@ test("tunnels keep their own bytes in order when their sockets accept only part 
   const sender = fc.record({ sizes, limit: fc.integer({ min: 10_000, max: 400_000 }) });
   fc.assert(
     fc.property(fc.array(sender, { minLength: 2, maxLength: 2 }), (senders) => {
-      const all = senders.map(({ sizes, limit }) => ({ ...recordingTunnel(limit), chunks: sizes.map((size) => randomBytes(size)) }));
+      const all = senders.map(({ sizes, limit }) => ({
+        ...recordingTunnel(limit),
+        chunks: sizes.map((size) => randomBytes(size)),
+      }));
       for (const { tunnel, chunks } of all) {
         tunnel.cork();
         for (const chunk of chunks) tunnel.write(chunk);
         tunnel.uncork();
       }
-      while (all.some(({ tunnel }) => tunnel.connection.backlog > 0)) for (const { tunnel } of all) tunnel.onSocketDrain();
-      for (const { writes, chunks } of all) expect(Buffer.concat(writes).equals(Buffer.concat(chunks))).toBe(true);
+      while (all.some(({ tunnel }) => tunnel.connection.backlog > 0))
+        for (const { tunnel } of all) tunnel.onSocketDrain();
+      for (const { writes, chunks } of all)
+        expect(Buffer.concat(writes).equals(Buffer.concat(chunks))).toBe(true);
     }),
     { numRuns: rounds(30) },
   );

@@ -4,7 +4,10 @@ import type { Socket } from "bun";
 import type { TimedConnection } from "./connection-timeouts.ts";
 
 const GATHER_SIZE = 256 * 1024;
-/** Shared by all tunnels, because a socket copies what it accepts. New memory for each write would cost page faults. */
+/**
+ * Shared by all tunnels, because a socket copies what it accepts. New memory for each write would
+ * cost page faults.
+ */
 let gatherBuffer: Uint8Array | undefined;
 
 /** Returns the first bytes of `chunks` in one piece, which is valid until the next call. */

@@ -22,7 +22,14 @@ export abstract class WebCall implements StreamListener, CallSink {
   protected readonly call: Call;
   protected readonly options: WebOptions;
 
-  constructor(exchange: Exchange, fields: readonly string[], bound: BoundMethod, codec: Codec, peer: Peer, options: WebOptions) {
+  constructor(
+    exchange: Exchange,
+    fields: readonly string[],
+    bound: BoundMethod,
+    codec: Codec,
+    peer: Peer,
+    options: WebOptions,
+  ) {
     this.exchange = exchange;
     this.options = options;
     this.call = new Call(bound, this, codec, peer, fields);
@@ -42,7 +49,11 @@ export abstract class WebCall implements StreamListener, CallSink {
     try {
       this.body(chunk);
     } catch (error) {
-      return this.call.finish(error instanceof RpcError ? error : new RpcError(Code.Internal, String(error), { cause: error }));
+      return this.call.finish(
+        error instanceof RpcError
+          ? error
+          : new RpcError(Code.Internal, String(error), { cause: error }),
+      );
     }
     if (end && !this.call.finished) this.bodyEnd();
   }
@@ -52,7 +63,11 @@ export abstract class WebCall implements StreamListener, CallSink {
   }
 
   failed(failure: StreamFailure): void {
-    this.call.cancel(new RpcError(Code.Canceled, "the client has canceled the call", { cause: errorOfFailure(failure) }));
+    this.call.cancel(
+      new RpcError(Code.Canceled, "the client has canceled the call", {
+        cause: errorOfFailure(failure),
+      }),
+    );
   }
 
   consume(bytes: number): void {
@@ -60,7 +75,10 @@ export abstract class WebCall implements StreamListener, CallSink {
   }
 
   /** Compresses a message if it is large and the client accepts gzip. */
-  protected frameOf(message: RawMessage, acceptsGzip: boolean): { flags: number; data: Uint8Array } {
+  protected frameOf(
+    message: RawMessage,
+    acceptsGzip: boolean,
+  ): { flags: number; data: Uint8Array } {
     const prepared = message instanceof PreparedMessage;
     const data = prepared ? message.bytes : message;
     if (!acceptsGzip || data.length < this.options.compressFrom) return { flags: 0, data };

@@ -1,4 +1,5 @@
-// A page in Chromium calls a server of another origin: gRPC-Web and Connect, over HTTP/1.1 and HTTP/2.
+// A page in Chromium calls a server of another origin: gRPC-Web and Connect, over HTTP/1.1 and
+// HTTP/2.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -19,7 +20,10 @@ let page: ReturnType<typeof Bun.serve>;
 let reported: (report: Record<string, unknown>) => void;
 
 beforeAll(async () => {
-  const built = await Bun.build({ entrypoints: [join(import.meta.dir, "../testing/browser-page.ts")], target: "browser" });
+  const built = await Bun.build({
+    entrypoints: [join(import.meta.dir, "../testing/browser-page.ts")],
+    target: "browser",
+  });
   const script = await built.outputs[0]!.text();
   html = `<!doctype html><script type="module">${script.replaceAll("</script", "<\\/script")}</script>`;
   page = Bun.serve({
@@ -44,7 +48,10 @@ let resume = () => {};
 const services = [
   service(KV, {
     range({ key }, { responseHeaders, responseTrailers, requestHeaders }) {
-      if (text(key) === "error") throw new RpcError(Code.FailedPrecondition, "größer", { metadata: new Headers({ "x-why": "seven" }) });
+      if (text(key) === "error")
+        throw new RpcError(Code.FailedPrecondition, "größer", {
+          metadata: new Headers({ "x-why": "seven" }),
+        });
       if (text(key) === "go on") resume();
       responseHeaders.set("timing-allow-origin", "*");
       responseTrailers.set("x-tail", requestHeaders.get("x-ask") ?? "");
@@ -56,7 +63,8 @@ const services = [
       signal.addEventListener("abort", () => void canceled++);
       const resumed = new Promise<void>((resolve) => (resume = resolve));
       yield { blob: new Uint8Array(1000) };
-      if (requestHeaders.get("x-endless")) await new Promise((resolve) => signal.addEventListener("abort", resolve));
+      if (requestHeaders.get("x-endless"))
+        await new Promise((resolve) => signal.addEventListener("abort", resolve));
       await resumed;
       for (let i = 0; i < 20; i++) yield { blob: new Uint8Array(50_000) };
     },
@@ -71,10 +79,19 @@ describe.skipIf(lacks("chromium"))("a page in Chromium", () => {
     test(`calls, streams and cancels over ${version}`, async () => {
       canceled = 0;
       const tls = secure ? selfSigned("server") : undefined;
-      const listener = await createRpcServer({ services, tls, cors: [page.url.origin] }).listen({ host: "127.0.0.1", port: 0 });
+      const listener = await createRpcServer({ services, tls, cors: [page.url.origin] }).listen({
+        host: "127.0.0.1",
+        port: 0,
+      });
       const base = `${secure ? "https" : "http"}://127.0.0.1:${(listener.address as { port: number }).port}`;
       const report = new Promise<Record<string, unknown>>((resolve) => (reported = resolve));
-      const flags = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--ignore-certificate-errors"];
+      const flags = [
+        "--headless",
+        "--no-sandbox",
+        "--disable-gpu",
+        "--disable-dev-shm-usage",
+        "--ignore-certificate-errors",
+      ];
       flags.push(
         "--no-first-run",
         "--disable-background-networking",
@@ -84,7 +101,10 @@ describe.skipIf(lacks("chromium"))("a page in Chromium", () => {
       const log = join(dir, `net-${secure}`);
       flags.push(`--log-net-log=${log}`);
       // The debugging port keeps headless Chromium running.
-      flags.push("--remote-debugging-port=0", `${page.url.origin}/?base=${encodeURIComponent(base)}`);
+      flags.push(
+        "--remote-debugging-port=0",
+        `${page.url.origin}/?base=${encodeURIComponent(base)}`,
+      );
       const browser = Bun.spawn([chromium!, ...flags], {
         stdout: "ignore",
         stderr: "ignore",
@@ -103,10 +123,17 @@ describe.skipIf(lacks("chromium"))("a page in Chromium", () => {
           early: 21,
           canceled: "Canceled",
         };
-        expect(got).toEqual({ "gRPC-Web": all, "Connect with protobuf": all, "Connect with JSON": all, versions: [version] });
+        expect(got).toEqual({
+          "gRPC-Web": all,
+          "Connect with protobuf": all,
+          "Connect with JSON": all,
+          versions: [version],
+        });
         await untilTrue(() => canceled >= 3);
         // ERR_NETWORK_CHANGED and ERR_ABORTED are the only acceptable network errors.
-        const netErrors = [...(await Bun.file(log).text()).matchAll(/"net_error":(-\d+)/g)].map(([, code]) => Number(code));
+        const netErrors = [...(await Bun.file(log).text()).matchAll(/"net_error":(-\d+)/g)].map(
+          ([, code]) => Number(code),
+        );
         expect(netErrors.filter((code) => code <= -320 && code > -400)).toEqual([]);
       } finally {
         ended.catch(() => {});

@@ -16,7 +16,10 @@ import { Code, RpcError } from "../model/types.ts";
 import { headerValue, WebCall, type WebOptions } from "./base.ts";
 
 const jsonCodec: Codec = {
-  decode: (desc, bytes) => protobufEs().fromJsonString(desc, new TextDecoder().decode(bytes), { ignoreUnknownFields: true }),
+  decode: (desc, bytes) =>
+    protobufEs().fromJsonString(desc, new TextDecoder().decode(bytes), {
+      ignoreUnknownFields: true,
+    }),
   encode: (desc, message) => new TextEncoder().encode(protobufEs().toJsonString(desc, message)),
   binary: false,
   decodeErrorCode: Code.InvalidArgument,
@@ -49,20 +52,29 @@ const json = (value: unknown) => new TextEncoder().encode(JSON.stringify(value))
 const errorOf = ({ code, message, details }: RpcError) => ({
   code: codes[code][0],
   ...(message ? { message } : {}),
-  ...(details.length > 0 ? { details: details.map(({ type, value }) => ({ type, value: encodeBinary(value) })) } : {}),
+  ...(details.length > 0
+    ? { details: details.map(({ type, value }) => ({ type, value: encodeBinary(value) })) }
+    : {}),
 });
 
-const codecOf = (contentType: string): Codec => (contentType.includes("json") ? jsonCodec : protoCodec);
+const codecOf = (contentType: string): Codec =>
+  contentType.includes("json") ? jsonCodec : protoCodec;
 
 /** Validates the headers that all Connect requests share. */
 function validateHeaders(fields: readonly string[]): RpcError | undefined {
   const version = headerValue(fields, "connect-protocol-version");
   if (version !== undefined && version !== "1") {
-    return new RpcError(Code.InvalidArgument, `connect-protocol-version must be "1": got ${JSON.stringify(version)}`);
+    return new RpcError(
+      Code.InvalidArgument,
+      `connect-protocol-version must be "1": got ${JSON.stringify(version)}`,
+    );
   }
   const timeout = headerValue(fields, "connect-timeout-ms");
   if (timeout === undefined || /^\d{1,10}$/.test(timeout)) return undefined;
-  return new RpcError(Code.InvalidArgument, `protocol error: invalid timeout ${JSON.stringify(timeout)}`);
+  return new RpcError(
+    Code.InvalidArgument,
+    `protocol error: invalid timeout ${JSON.stringify(timeout)}`,
+  );
 }
 
 function timeoutOf(fields: readonly string[]): number | undefined {
@@ -108,17 +120,22 @@ export class ConnectUnaryCall extends WebCall {
 
   protected body(chunk: Uint8Array): void {
     this.#size += chunk.length;
-    if (this.#size > this.options.maxReceiveSize) throw tooLarge(this.#size, this.options.maxReceiveSize);
+    if (this.#size > this.options.maxReceiveSize)
+      throw tooLarge(this.#size, this.options.maxReceiveSize);
     this.exchange.consume(chunk.length);
     this.#parts.push(chunk.slice());
   }
 
   protected bodyEnd(): void {
     // Avoid a copy for the usual single chunk.
-    const body = this.#parts.length === 1 ? this.#parts[0]! : new Uint8Array(Buffer.concat(this.#parts));
+    const body =
+      this.#parts.length === 1 ? this.#parts[0]! : new Uint8Array(Buffer.concat(this.#parts));
     const compressed = this.#encoding !== undefined && this.#encoding !== "identity";
     try {
-      this.call.message(compressed ? decompress(body, this.#encoding, this.options.maxReceiveSize) : body, 0);
+      this.call.message(
+        compressed ? decompress(body, this.#encoding, this.options.maxReceiveSize) : body,
+        0,
+      );
     } catch (error) {
       return this.call.finish(error as RpcError);
     }
@@ -131,8 +148,15 @@ export class ConnectUnaryCall extends WebCall {
   }
 
   finish(error: RpcError | undefined): void {
-    const { flags, data: body } = error ? { flags: 0, data: json(errorOf(error)) } : this.frameOf(this.#response!, this.#acceptsGzip);
-    const fields = [":status", String(error ? codes[error.code][1] : 200), "content-type", error ? "application/json" : this.#contentType];
+    const { flags, data: body } = error
+      ? { flags: 0, data: json(errorOf(error)) }
+      : this.frameOf(this.#response!, this.#acceptsGzip);
+    const fields = [
+      ":status",
+      String(error ? codes[error.code][1] : 200),
+      "content-type",
+      error ? "application/json" : this.#contentType,
+    ];
     fields.push("content-length", String(body.length));
     if (flags) fields.push("content-encoding", "gzip");
     const { responseHeadersIfSet, responseTrailersIfSet } = this.call;
@@ -145,7 +169,9 @@ export class ConnectUnaryCall extends WebCall {
   }
 }
 
-/** A streaming call: messages are enveloped, and the response's last envelope carries the status. */
+/**
+ * A streaming call: messages are enveloped, and the response's last envelope carries the status.
+ */
 export class ConnectStreamCall extends WebCall {
   readonly timeout: number | undefined;
   readonly #contentType: string;
@@ -154,16 +180,27 @@ export class ConnectStreamCall extends WebCall {
   readonly #headerError: RpcError | undefined;
   #sentHead = false;
 
-  constructor(exchange: Exchange, fields: readonly string[], bound: BoundMethod, peer: Peer, options: WebOptions) {
+  constructor(
+    exchange: Exchange,
+    fields: readonly string[],
+    bound: BoundMethod,
+    peer: Peer,
+    options: WebOptions,
+  ) {
     const contentType = headerValue(fields, "content-type")!;
     super(exchange, fields, bound, codecOf(contentType), peer, options);
     this.#contentType = contentType;
     this.#headerError = validateHeaders(fields);
     this.timeout = this.#headerError ? undefined : timeoutOf(fields);
-    this.#acceptsGzip = options.compressFrom < Number.POSITIVE_INFINITY && listsGzip(headerValue(fields, "connect-accept-encoding"));
+    this.#acceptsGzip =
+      options.compressFrom < Number.POSITIVE_INFINITY &&
+      listsGzip(headerValue(fields, "connect-accept-encoding"));
     const encoding = headerValue(fields, "connect-content-encoding");
     const frame = (flags: number, data: Uint8Array, cost: number) =>
-      this.call.message(flags & 1 ? decompress(data, encoding, options.maxReceiveSize) : data, cost);
+      this.call.message(
+        flags & 1 ? decompress(data, encoding, options.maxReceiveSize) : data,
+        cost,
+      );
     this.#deframer = new Deframer(options.maxReceiveSize, { frame });
   }
 
@@ -178,7 +215,8 @@ export class ConnectStreamCall extends WebCall {
   }
 
   protected bodyEnd(): void {
-    if (this.#deframer.hasPartialMessage) this.call.finish(new RpcError(Code.InvalidArgument, "the request ended within a message"));
+    if (this.#deframer.hasPartialMessage)
+      this.call.finish(new RpcError(Code.InvalidArgument, "the request ended within a message"));
     else this.call.requestsEnd();
   }
 
@@ -193,7 +231,10 @@ export class ConnectStreamCall extends WebCall {
     const metadata: Record<string, string[]> = {};
     for (const headers of [this.call.responseTrailersIfSet, error?.metadata])
       for (const [name, value] of headers ?? []) metadata[name] = [value];
-    const end = json({ ...(error ? { error: errorOf(error) } : {}), ...(Object.keys(metadata).length > 0 ? { metadata } : {}) });
+    const end = json({
+      ...(error ? { error: errorOf(error) } : {}),
+      ...(Object.keys(metadata).length > 0 ? { metadata } : {}),
+    });
     this.exchange.sendData(end, true, prefix(end.length, END_STREAM));
   }
 
@@ -207,7 +248,10 @@ export class ConnectStreamCall extends WebCall {
   }
 }
 
-/** Serves a unary call whose request is in the query of a GET. This makes methods without side effects cacheable. */
+/**
+ * Serves a unary call whose request is in the query of a GET. This makes methods without side
+ * effects cacheable.
+ */
 export function connectGet(
   exchange: Exchange,
   fields: readonly string[],
@@ -219,8 +263,12 @@ export function connectGet(
   const encoding = query.get("encoding");
   if (encoding !== "proto" && encoding !== "json") return undefined;
   const text = query.get("message") ?? "";
-  const message = query.get("base64") === "1" ? Buffer.from(text, "base64url") : Buffer.from(text, "utf8");
-  const body = { contentType: `application/${encoding}`, encoding: query.get("compression") ?? undefined };
+  const message =
+    query.get("base64") === "1" ? Buffer.from(text, "base64url") : Buffer.from(text, "utf8");
+  const body = {
+    contentType: `application/${encoding}`,
+    encoding: query.get("compression") ?? undefined,
+  };
   const call = new ConnectUnaryCall(exchange, fields, bound, peer, options, body);
   call.start(call.timeout, false);
   call.data(new Uint8Array(message), true);

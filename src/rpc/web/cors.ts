@@ -14,11 +14,19 @@ const exposedHeaders = [
 /** Seconds for which a browser caches a preflight response. This is Chromium's maximum. */
 const MAX_AGE = "7200";
 
-/** The preflight response's headers. Every request header is allowed, because any may be metadata. */
+/**
+ * The preflight response's headers. Every request header is allowed, because any may be metadata.
+ */
 export function corsPreflightHeaders(request: readonly string[]): string[] {
   const requested = headerValue(request, "access-control-request-headers");
   const headers = requested === undefined ? [] : ["access-control-allow-headers", requested];
-  return ["access-control-allow-methods", "GET, POST", "access-control-max-age", MAX_AGE, ...headers];
+  return [
+    "access-control-allow-methods",
+    "GET, POST",
+    "access-control-max-age",
+    MAX_AGE,
+    ...headers,
+  ];
 }
 
 /** Lets a page read all of a call's response headers. */
@@ -40,27 +48,38 @@ export class Cors {
   /** The CORS headers for a request, or undefined if its origin is not allowed. */
   #allow(fields: readonly string[]): string[] | undefined {
     const origin = headerValue(fields, "origin");
-    if (origin === undefined || !(this.#allowsAnyOrigin || this.#origins.has(origin))) return undefined;
+    if (origin === undefined || !(this.#allowsAnyOrigin || this.#origins.has(origin)))
+      return undefined;
     return ["access-control-allow-origin", this.#allowsAnyOrigin ? "*" : origin, "vary", "origin"];
   }
 
   /** The response to an OPTIONS request, if it is a preflight from an allowed origin. */
   preflight(fields: readonly string[]): string[] | undefined {
     const allow = this.#allow(fields);
-    if (!allow || headerValue(fields, "access-control-request-method") === undefined) return undefined;
+    if (!allow || headerValue(fields, "access-control-request-method") === undefined)
+      return undefined;
     return [":status", "204", ...allow, ...corsPreflightHeaders(fields)];
   }
 
   /** Adds CORS headers to the response if the origin is allowed. */
   wrap(exchange: Exchange, fields: readonly string[]): Exchange {
     const allow = this.#allow(fields);
-    return allow ? withResponseHeaders(exchange, (head) => [...allow, ...corsExposeHeaders(head)]) : exchange;
+    return allow
+      ? withResponseHeaders(exchange, (head) => [...allow, ...corsExposeHeaders(head)])
+      : exchange;
   }
 }
 
 /** Wraps an exchange so that its response has more headers. */
-export const withResponseHeaders = (exchange: Exchange, extraHeaders: (head: readonly string[]) => readonly string[]): Exchange => ({
-  sendHeaders: (fields, end) => exchange.sendHeaders(fields[0] === ":status" ? [...fields, ...extraHeaders(fields)] : fields, end),
+export const withResponseHeaders = (
+  exchange: Exchange,
+  extraHeaders: (head: readonly string[]) => readonly string[],
+): Exchange => ({
+  sendHeaders: (fields, end) =>
+    exchange.sendHeaders(
+      fields[0] === ":status" ? [...fields, ...extraHeaders(fields)] : fields,
+      end,
+    ),
   sendData: (data, end, prefix) => exchange.sendData(data, end, prefix),
   end: () => exchange.end(),
   consume: (bytes) => exchange.consume(bytes),

@@ -26,14 +26,25 @@ export class GrpcWebCall extends WebCall {
   #sentHead = false;
   readonly #acceptsGzip: boolean;
 
-  constructor(exchange: Exchange, fields: readonly string[], bound: BoundMethod, peer: Peer, options: WebOptions) {
+  constructor(
+    exchange: Exchange,
+    fields: readonly string[],
+    bound: BoundMethod,
+    peer: Peer,
+    options: WebOptions,
+  ) {
     super(exchange, fields, bound, binaryCodec, peer, options);
     this.#contentType = headerValue(fields, "content-type")!;
     this.#isBase64 = this.#contentType.startsWith("application/grpc-web-text");
-    this.#acceptsGzip = options.compressFrom < Number.POSITIVE_INFINITY && listsGzip(headerValue(fields, "grpc-accept-encoding"));
+    this.#acceptsGzip =
+      options.compressFrom < Number.POSITIVE_INFINITY &&
+      listsGzip(headerValue(fields, "grpc-accept-encoding"));
     const encoding = headerValue(fields, "grpc-encoding");
     const frame = (flags: number, data: Uint8Array, cost: number) =>
-      this.call.message(flags & 1 ? decompress(data, encoding, options.maxReceiveSize) : data, this.#isBase64 ? 0 : cost);
+      this.call.message(
+        flags & 1 ? decompress(data, encoding, options.maxReceiveSize) : data,
+        this.#isBase64 ? 0 : cost,
+      );
     this.#deframer = new Deframer(options.maxReceiveSize, { frame });
     const timeout = headerValue(fields, "grpc-timeout");
     this.timeout = timeout === undefined ? undefined : parseTimeout(timeout);
@@ -91,6 +102,9 @@ export class GrpcWebCall extends WebCall {
   #frame(flags: number, data: Uint8Array, end: boolean): boolean {
     const head = prefix(data.length, flags);
     if (!this.#isBase64) return this.exchange.sendData(data, end, head);
-    return this.exchange.sendData(new TextEncoder().encode(Buffer.concat([head, data]).toString("base64")), end);
+    return this.exchange.sendData(
+      new TextEncoder().encode(Buffer.concat([head, data]).toString("base64")),
+      end,
+    );
   }
 }

@@ -1,9 +1,23 @@
 // Edge cases of Connect and gRPC-Web: GET, error details, compression, versions and CORS.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { gunzipSync, gzipSync } from "node:zlib";
-import { create, createFileRegistry, type DescService, fromBinary, toBinary } from "@bufbuild/protobuf";
-import { FileDescriptorProtoSchema, MethodOptions_IdempotencyLevel, StringValueSchema } from "@bufbuild/protobuf/wkt";
-import { ConnectError, createClient as createConnectClient, type Transport } from "@connectrpc/connect";
+import {
+  create,
+  createFileRegistry,
+  type DescService,
+  fromBinary,
+  toBinary,
+} from "@bufbuild/protobuf";
+import {
+  FileDescriptorProtoSchema,
+  MethodOptions_IdempotencyLevel,
+  StringValueSchema,
+} from "@bufbuild/protobuf/wkt";
+import {
+  ConnectError,
+  createClient as createConnectClient,
+  type Transport,
+} from "@connectrpc/connect";
 import { createConnectTransport, createGrpcWebTransport } from "@connectrpc/connect-web";
 import { lacks } from "../../testing/needs.ts";
 import { connect, createClient } from "../client.ts";
@@ -18,13 +32,19 @@ import { createRpcServer, type RpcListener, service } from "../server.ts";
 
 /** Health, whose Check is declared to have no side effects. */
 const health: DescService = (() => {
-  const proto = fromBinary(FileDescriptorProtoSchema, toBinary(FileDescriptorProtoSchema, healthFile.proto));
+  const proto = fromBinary(
+    FileDescriptorProtoSchema,
+    toBinary(FileDescriptorProtoSchema, healthFile.proto),
+  );
   const check = proto.service[0]!.method.find(({ name }) => name === "Check")!;
   check.options = { idempotencyLevel: MethodOptions_IdempotencyLevel.NO_SIDE_EFFECTS } as never;
   return createFileRegistry(proto, () => undefined).getService("grpc.health.v1.Health")!;
 })();
 
-const detail = { type: "google.protobuf.StringValue", value: toBinary(StringValueSchema, create(StringValueSchema, { value: "why" })) };
+const detail = {
+  type: "google.protobuf.StringValue",
+  value: toBinary(StringValueSchema, create(StringValueSchema, { value: "why" })),
+};
 const recorded: string[] = [];
 let listener: RpcListener;
 let base: string;
@@ -44,7 +64,8 @@ beforeAll(async () => {
       },
       service(KV, {
         range({ key, limit }) {
-          if (limit === 7n) throw new RpcError(Code.ResourceExhausted, "quota", { details: [detail] });
+          if (limit === 7n)
+            throw new RpcError(Code.ResourceExhausted, "quota", { details: [detail] });
           return { kvs: [{ key, value: new Uint8Array(Number(limit)) }] };
         },
       }),
@@ -68,26 +89,44 @@ describe("Connect by GET", () => {
         methods.push(init.method!);
         return fetch(url, init);
       }) as typeof fetch;
-      const transport = createConnectTransport({ baseUrl: base, useBinaryFormat, useHttpGet: true, fetch: spy });
-      const client = createConnectClient(health, transport) as unknown as Record<string, (m: object) => Promise<{ status: number }>>;
+      const transport = createConnectTransport({
+        baseUrl: base,
+        useBinaryFormat,
+        useHttpGet: true,
+        fetch: spy,
+      });
+      const client = createConnectClient(health, transport) as unknown as Record<
+        string,
+        (m: object) => Promise<{ status: number }>
+      >;
       expect((await client.check!({ service: "é" })).status).toBe(1);
       expect([methods, recorded.at(-1)]).toEqual([["GET"], "é"]);
     });
   }
 
-  const get = (query: string, path = "/grpc.health.v1.Health/Check") => fetch(`${base}${path}?${query}`);
+  const get = (query: string, path = "/grpc.health.v1.Health/Check") =>
+    fetch(`${base}${path}?${query}`);
 
   test("takes the message plain, in base64 and compressed", async () => {
     const json = encodeURIComponent('{"service":"x"}');
-    expect(await (await get(`connect=v1&encoding=json&message=${json}`)).json()).toEqual({ status: "SERVING" });
-    const binary = toBinary(HealthCheckRequestSchema, create(HealthCheckRequestSchema, { service: "abc" }));
+    expect(await (await get(`connect=v1&encoding=json&message=${json}`)).json()).toEqual({
+      status: "SERVING",
+    });
+    const binary = toBinary(
+      HealthCheckRequestSchema,
+      create(HealthCheckRequestSchema, { service: "abc" }),
+    );
     for (const [message, more] of [
       [binary, ""],
       [gzipSync(binary), "&compression=gzip"],
     ] as const) {
-      const response = await get(`encoding=proto&base64=1${more}&message=${Buffer.from(message).toString("base64url")}`);
+      const response = await get(
+        `encoding=proto&base64=1${more}&message=${Buffer.from(message).toString("base64url")}`,
+      );
       expect(response.headers.get("content-type")).toBe("application/proto");
-      expect(fromBinary(HealthCheckResponseSchema, await response.bytes()).status as number).toBe(3);
+      expect(fromBinary(HealthCheckResponseSchema, await response.bytes()).status as number).toBe(
+        3,
+      );
     }
   });
 
@@ -118,7 +157,10 @@ describe("details of an error", () => {
       } catch (error) {
         failures.push(error);
       }
-      expect(failures.map((e) => ConnectError.from(e).code as number)).toEqual([Code.ResourceExhausted, Code.DataLoss]);
+      expect(failures.map((e) => ConnectError.from(e).code as number)).toEqual([
+        Code.ResourceExhausted,
+        Code.DataLoss,
+      ]);
       for (const error of failures)
         expect(
           ConnectError.from(error)
@@ -152,9 +194,20 @@ describe("compression", () => {
     expect(response.headers.get("content-encoding")).toBe("gzip");
     const decoded = fromBinary(RangeResponseSchema, gunzipSync(await response.bytes()));
     expect(decoded.kvs[0]!.value.length).toBe(50_000);
-    const plain = await post("/etcdserverpb.KV/Range", { ...type, "accept-encoding": "identity" }, request);
-    expect([plain.headers.get("content-encoding"), (await plain.bytes()).length > 50_000]).toEqual([null, true]);
-    const unknown = await post("/etcdserverpb.KV/Range", { ...type, "content-encoding": "br" }, request);
+    const plain = await post(
+      "/etcdserverpb.KV/Range",
+      { ...type, "accept-encoding": "identity" },
+      request,
+    );
+    expect([plain.headers.get("content-encoding"), (await plain.bytes()).length > 50_000]).toEqual([
+      null,
+      true,
+    ]);
+    const unknown = await post(
+      "/etcdserverpb.KV/Range",
+      { ...type, "content-encoding": "br" },
+      request,
+    );
     expect([unknown.status, (await unknown.json()).code]).toEqual([501, "unimplemented"]);
   });
 
@@ -164,11 +217,19 @@ describe("compression", () => {
       ["application/grpc-web+proto", "grpc-accept-encoding", "grpc-encoding"],
     ] as const;
     for (const [type, accept, encoding] of streams) {
-      const response = await post("/etcdserverpb.Maintenance/Snapshot", { "content-type": type, [accept]: "gzip" }, new Uint8Array(5));
+      const response = await post(
+        "/etcdserverpb.Maintenance/Snapshot",
+        { "content-type": type, [accept]: "gzip" },
+        new Uint8Array(5),
+      );
       expect(response.headers.get(encoding)).toBe("gzip");
       const body = Buffer.from(await response.bytes());
       const length = body.readUInt32BE(1);
-      expect([body[0], length < 500, gunzipSync(body.subarray(5, 5 + length)).length]).toEqual([1, true, 10_003]);
+      expect([body[0], length < 500, gunzipSync(body.subarray(5, 5 + length)).length]).toEqual([
+        1,
+        true,
+        10_003,
+      ]);
     }
   });
 });
@@ -184,7 +245,10 @@ describe("a Connect request", () => {
   };
 
   test("with an unknown version, an invalid timeout or malformed JSON is InvalidArgument", async () => {
-    expect(await call({ "connect-protocol-version": "1", "connect-timeout-ms": "5000" })).toEqual([200, undefined]);
+    expect(await call({ "connect-protocol-version": "1", "connect-timeout-ms": "5000" })).toEqual([
+      200,
+      undefined,
+    ]);
     expect(await call({ "connect-protocol-version": "2" })).toEqual([400, "invalid_argument"]);
     expect(await call({ "connect-timeout-ms": "soon" })).toEqual([400, "invalid_argument"]);
     expect(await call({}, "{")).toEqual([400, "invalid_argument"]);
@@ -219,8 +283,15 @@ describe("a page of another origin", () => {
       expect(head).toContain("access-control-allow-headers: content-type,x-mine");
     }
     const headers = { "content-type": "application/json", origin: "https://page.example" };
-    const response = await fetch(`${base}/etcdserverpb.KV/Range`, { method: "POST", headers, body: "{}" });
-    expect([response.headers.get("access-control-allow-origin"), response.headers.get("vary")]).toEqual(["https://page.example", "origin"]);
+    const response = await fetch(`${base}/etcdserverpb.KV/Range`, {
+      method: "POST",
+      headers,
+      body: "{}",
+    });
+    expect([
+      response.headers.get("access-control-allow-origin"),
+      response.headers.get("vary"),
+    ]).toEqual(["https://page.example", "origin"]);
     expect(response.headers.get("access-control-expose-headers")).toContain("grpc-status");
   });
 

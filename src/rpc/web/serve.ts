@@ -10,12 +10,20 @@ import { GrpcWebCall } from "./grpc-web.ts";
 const protocols = [
   { matches: /^application\/grpc-web(-text)?(\+proto)?$/, unaryOnly: undefined, Call: GrpcWebCall },
   { matches: /^application\/connect\+(proto|json)$/, unaryOnly: false, Call: ConnectStreamCall },
-  { matches: /^application\/(proto|json)(; *charset=utf-8)?$/i, unaryOnly: true, Call: ConnectUnaryCall },
+  {
+    matches: /^application\/(proto|json)(; *charset=utf-8)?$/i,
+    unaryOnly: true,
+    Call: ConnectUnaryCall,
+  },
 ] as const;
 
-export const isWebContentType = (contentType: string): boolean => protocols.some(({ matches }) => matches.test(contentType));
+export const isWebContentType = (contentType: string): boolean =>
+  protocols.some(({ matches }) => matches.test(contentType));
 
-/** Serves a gRPC-Web or Connect call. Returns undefined if the content type does not suit the method's kind. */
+/**
+ * Serves a gRPC-Web or Connect call. Returns undefined if the content type does not suit the
+ * method's kind.
+ */
 export function serveWeb(
   exchange: Exchange,
   fields: readonly string[],
@@ -27,7 +35,8 @@ export function serveWeb(
 ): StreamListener | undefined {
   const unary = bound.method.methodKind === "unary";
   const protocol = protocols.find(
-    ({ matches, unaryOnly }) => matches.test(contentType) && (unaryOnly === undefined || unaryOnly === unary),
+    ({ matches, unaryOnly }) =>
+      matches.test(contentType) && (unaryOnly === undefined || unaryOnly === unary),
   );
   if (!protocol) return undefined;
   const call = new protocol.Call(exchange, fields, bound, peer, options);

@@ -1,8 +1,13 @@
-// gRPC-Web and Connect, spoken by @connectrpc/connect-web, fetch and curl, on the port of native gRPC.
+// gRPC-Web and Connect, spoken by @connectrpc/connect-web, fetch and curl, on the port of native
+// gRPC.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { connect as dial } from "node:net";
 import { create, toBinary } from "@bufbuild/protobuf";
-import { ConnectError, createClient as createConnectClient, type Transport } from "@connectrpc/connect";
+import {
+  ConnectError,
+  createClient as createConnectClient,
+  type Transport,
+} from "@connectrpc/connect";
 import { createConnectTransport, createGrpcWebTransport } from "@connectrpc/connect-web";
 import { lacks } from "../../testing/needs.ts";
 import { untilTrue } from "../../testing/until.ts";
@@ -18,11 +23,16 @@ let base: string;
 beforeAll(async () => {
   listener = await createRpcServer({
     fetch: (request) =>
-      new URL(request.url).pathname === "/health" ? Response.json({ health: "true" }) : new Response("nothing", { status: 404 }),
+      new URL(request.url).pathname === "/health"
+        ? Response.json({ health: "true" })
+        : new Response("nothing", { status: 404 }),
     services: [
       service(KV, {
         range({ key, limit }, context) {
-          if (limit === 7n) throw new RpcError(Code.FailedPrecondition, "ünlucky 100%", { metadata: new Headers({ "x-why": "seven" }) });
+          if (limit === 7n)
+            throw new RpcError(Code.FailedPrecondition, "ünlucky 100%", {
+              metadata: new Headers({ "x-why": "seven" }),
+            });
           context.responseHeaders.set("x-head", context.requestHeaders.get("x-ask") ?? "none");
           context.responseTrailers.set("x-tail", "end");
           return { kvs: [{ key, value: new Uint8Array(Number(limit)) }], count: 1n };
@@ -30,7 +40,8 @@ beforeAll(async () => {
       }),
       service(Maintenance, {
         async *snapshot(_, { requestHeaders }) {
-          for (let i = 0; i < 100; i++) yield { remainingBytes: BigInt(100 - i), blob: new Uint8Array(20_000) };
+          for (let i = 0; i < 100; i++)
+            yield { remainingBytes: BigInt(100 - i), blob: new Uint8Array(20_000) };
           if (requestHeaders.get("x-fail")) throw new RpcError(Code.DataLoss, "lost");
         },
       }),
@@ -52,7 +63,11 @@ for (const [name, transport] of transports) {
       const [heads, trailers]: (string | null)[][] = [[], []];
       const response = await createConnectClient(KV, transport()).range(
         { key: bytes("k"), limit: 100_000n },
-        { headers: { "x-ask": "me" }, onHeader: (h) => heads!.push(h.get("x-head")), onTrailer: (t) => trailers!.push(t.get("x-tail")) },
+        {
+          headers: { "x-ask": "me" },
+          onHeader: (h) => heads!.push(h.get("x-head")),
+          onTrailer: (t) => trailers!.push(t.get("x-tail")),
+        },
       );
       expect([response.kvs[0]!.value.length, heads, trailers]).toEqual([100_000, ["me"], ["end"]]);
     });
@@ -79,7 +94,11 @@ for (const [name, transport] of transports) {
       try {
         for await (const _ of client.snapshot({}, { headers: { "x-fail": "1" } })) count++;
       } catch (error) {
-        expect([count, ConnectError.from(error).code as number, ConnectError.from(error).rawMessage]).toEqual([100, Code.DataLoss, "lost"]);
+        expect([
+          count,
+          ConnectError.from(error).code as number,
+          ConnectError.from(error).rawMessage,
+        ]).toEqual([100, Code.DataLoss, "lost"]);
       }
       expect(count).toBe(100);
     });
@@ -96,7 +115,10 @@ for (const [name, transport] of transports) {
 }
 
 test("gRPC-Web as text is base64 both ways", async () => {
-  const message = toBinary(RangeRequestSchema, create(RangeRequestSchema, { key: bytes("k"), limit: 3n }));
+  const message = toBinary(
+    RangeRequestSchema,
+    create(RangeRequestSchema, { key: bytes("k"), limit: 3n }),
+  );
   const body = Buffer.from([0, 0, 0, 0, message.length, ...message]).toString("base64");
   const headers = { "content-type": "application/grpc-web-text" };
   const response = await fetch(`${base}/etcdserverpb.KV/Range`, { method: "POST", headers, body });
@@ -132,9 +154,17 @@ test.skipIf(lacks("curl"))("native gRPC, HTTP/2 and HTTP/1.1 share the port", as
 test("requests that are not RPCs go to fetch, and invalid RPCs are rejected", async () => {
   expect(await (await fetch(`${base}/health`)).json()).toEqual({ health: "true" });
   expect((await fetch(`${base}/other`)).status).toBe(404);
-  expect((await fetch(`${base}/etcdserverpb.KV/Range`, { method: "POST", body: "x" })).status).toBe(415);
+  expect((await fetch(`${base}/etcdserverpb.KV/Range`, { method: "POST", body: "x" })).status).toBe(
+    415,
+  );
   expect(
-    (await fetch(`${base}/no.Such/Method`, { method: "POST", headers: { "content-type": "application/json" }, body: "{}" })).status,
+    (
+      await fetch(`${base}/no.Such/Method`, {
+        method: "POST",
+        headers: { "content-type": "application/json" },
+        body: "{}",
+      })
+    ).status,
   ).toBe(404);
 });
 
@@ -150,7 +180,8 @@ test("HTTP/1.1 requests can be pipelined and chunked, and a malformed one closes
     socket.destroy();
     return got;
   };
-  const head = "POST /etcdserverpb.KV/Range HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n";
+  const head =
+    "POST /etcdserverpb.KV/Range HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n";
   const two = await sendRaw(
     `${head}Content-Length: 2\r\n\r\n{}${head}Transfer-Encoding: chunked\r\n\r\n5;x=y\r\n{"lim\r\n6\r\nit":2}\r\n0\r\n\r\nGET /health HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n`,
   );
@@ -179,14 +210,19 @@ test("deeply pipelined HTTP/1.1 requests are read once the earlier ones are answ
     await promise;
     return new Response("late");
   };
-  const slow = await createRpcServer({ services: [], fetch }).listen({ host: "127.0.0.1", port: 0 });
+  const slow = await createRpcServer({ services: [], fetch }).listen({
+    host: "127.0.0.1",
+    port: 0,
+  });
   const socket = dial({ host: "127.0.0.1", port: (slow.address as { port: number }).port });
   const one = Buffer.from("GET /health HTTP/1.1\r\nhost: a\r\n\r\n");
   const all = 20_000;
   const { promise: answered, resolve: done, reject } = Promise.withResolvers<void>();
   let responses = 0;
   let rest = "";
-  socket.on("error", reject).on("close", () => reject(new Error(`closed after ${responses} answers`)));
+  socket
+    .on("error", reject)
+    .on("close", () => reject(new Error(`closed after ${responses} answers`)));
   socket.on("data", (chunk) => {
     const parts = (rest + chunk).split("HTTP/1.1 200 ");
     responses += parts.length - 1;

@@ -1,7 +1,14 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import type { ByteChannel } from "../model/bytes.ts";
-import { CloseCode, encodeFrame, FrameParser, frameHeader, Opcode, WebSocketError } from "./frames.ts";
+import {
+  CloseCode,
+  encodeFrame,
+  FrameParser,
+  frameHeader,
+  Opcode,
+  WebSocketError,
+} from "./frames.ts";
 
 export interface WebSocketEvents {
   message(data: Uint8Array, text: boolean): void;
@@ -10,7 +17,9 @@ export interface WebSocketEvents {
   closed(code: number, reason: string): void;
 }
 
-/** A WebSocket on a channel, after the handshake. It answers Ping and Close frames automatically. */
+/**
+ * A WebSocket on a channel, after the handshake. It answers Ping and Close frames automatically.
+ */
 export class WebSocketConnection {
   readonly #channel: ByteChannel;
   readonly #client: boolean;
@@ -42,7 +51,10 @@ export class WebSocketConnection {
         try {
           parser.push(chunk);
         } catch (error) {
-          const { code, message } = error instanceof WebSocketError ? error : new WebSocketError(CloseCode.INTERNAL, String(error));
+          const { code, message } =
+            error instanceof WebSocketError
+              ? error
+              : new WebSocketError(CloseCode.INTERNAL, String(error));
           this.close(code, message);
           this.#end(code, message);
         }
@@ -88,7 +100,10 @@ export class WebSocketConnection {
 
   #send(opcode: number, data: Uint8Array, prefix?: Uint8Array): boolean {
     if (this.#sentClose || this.#closed) return true;
-    if (this.#client) return this.#channel.write(encodeFrame(opcode, prefix ? Buffer.concat([prefix, data]) : data, randomBytes(4)));
+    if (this.#client)
+      return this.#channel.write(
+        encodeFrame(opcode, prefix ? Buffer.concat([prefix, data]) : data, randomBytes(4)),
+      );
     this.#channel.write(frameHeader(opcode, (prefix?.length ?? 0) + data.length));
     if (prefix) this.#channel.write(prefix);
     return this.#channel.write(data);
@@ -109,14 +124,28 @@ export function requestedProtocols(request: Pick<IncomingMessage, "headers">): s
     .filter(Boolean);
 }
 
-export const isWebSocket = (request: Pick<IncomingMessage, "headers">): boolean => request.headers.upgrade?.toLowerCase() === "websocket";
+export const isWebSocket = (request: Pick<IncomingMessage, "headers">): boolean =>
+  request.headers.upgrade?.toLowerCase() === "websocket";
 
-/** Returns the handshake response (RFC 6455, section 4.2.2), or undefined if the key or version is invalid. */
-export function handshake(request: Pick<IncomingMessage, "headers">, protocol: string | undefined): string | undefined {
+/**
+ * Returns the handshake response (RFC 6455, section 4.2.2), or undefined if the key or version is
+ * invalid.
+ */
+export function handshake(
+  request: Pick<IncomingMessage, "headers">,
+  protocol: string | undefined,
+): string | undefined {
   const key = request.headers["sec-websocket-key"];
   if (!key || request.headers["sec-websocket-version"] !== "13") return undefined;
-  const accept = createHash("sha1").update(`${key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`).digest("base64");
-  const lines = ["HTTP/1.1 101 Switching Protocols", "Upgrade: websocket", "Connection: Upgrade", `Sec-WebSocket-Accept: ${accept}`];
+  const accept = createHash("sha1")
+    .update(`${key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`)
+    .digest("base64");
+  const lines = [
+    "HTTP/1.1 101 Switching Protocols",
+    "Upgrade: websocket",
+    "Connection: Upgrade",
+    `Sec-WebSocket-Accept: ${accept}`,
+  ];
   if (protocol) lines.push(`Sec-WebSocket-Protocol: ${protocol}`);
   return `${lines.join("\r\n")}\r\n\r\n`;
 }

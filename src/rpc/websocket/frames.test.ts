@@ -32,19 +32,35 @@ test("messages and pings come out whole, masked or not, wherever the bytes are c
     fc.uint8Array({ minLength: 4, maxLength: 4 }),
   );
   fc.assert(
-    fc.property(fc.array(message, { maxLength: 6 }), fc.array(fc.nat(), { maxLength: 20 }), fc.boolean(), (messages, cutPoints, masked) => {
-      const sent = messages.map(([opcode, data, mask]) => [opcode, opcode === Opcode.PING ? data.slice(0, 125) : data, mask] as const);
-      const wire = Buffer.concat(sent.map(([opcode, data, mask]) => encodeFrame(opcode, data, masked ? mask : undefined)));
-      const want = sent.map(([opcode, data]): Event => [opcode === Opcode.PING ? "ping" : `message ${opcode}`, data]);
-      expect(parse(splitAtOffsets(new Uint8Array(wire), cutPoints), masked)).toEqual(want);
-    }),
+    fc.property(
+      fc.array(message, { maxLength: 6 }),
+      fc.array(fc.nat(), { maxLength: 20 }),
+      fc.boolean(),
+      (messages, cutPoints, masked) => {
+        const sent = messages.map(
+          ([opcode, data, mask]) =>
+            [opcode, opcode === Opcode.PING ? data.slice(0, 125) : data, mask] as const,
+        );
+        const wire = Buffer.concat(
+          sent.map(([opcode, data, mask]) => encodeFrame(opcode, data, masked ? mask : undefined)),
+        );
+        const want = sent.map(
+          ([opcode, data]): Event => [opcode === Opcode.PING ? "ping" : `message ${opcode}`, data],
+        );
+        expect(parse(splitAtOffsets(new Uint8Array(wire), cutPoints), masked)).toEqual(want);
+      },
+    ),
     { numRuns: rounds(60) },
   );
 });
 
 test("fragments are joined, with a ping between them", () => {
-  const part = (first: number, text: string) => Uint8Array.of(first, text.length, ...new TextEncoder().encode(text));
-  const events = parse([part(0x02, "ab"), part(0x89, ""), part(0x00, "cd"), part(0x80, "ef")], false);
+  const part = (first: number, text: string) =>
+    Uint8Array.of(first, text.length, ...new TextEncoder().encode(text));
+  const events = parse(
+    [part(0x02, "ab"), part(0x89, ""), part(0x00, "cd"), part(0x80, "ef")],
+    false,
+  );
   expect(events.map(([what]) => what)).toEqual(["ping", "message 2"]);
   expect(new TextDecoder().decode(events[1]![1] as Uint8Array)).toBe("abcdef");
 });
@@ -63,7 +79,11 @@ test("protocol violations are rejected", () => {
 
 test("empty fragments take no memory", () => {
   const messages: Uint8Array[] = [];
-  const parser = new FrameParser({ message: (_, data) => messages.push(data), ping() {}, close() {} }, false, 1024);
+  const parser = new FrameParser(
+    { message: (_, data) => messages.push(data), ping() {}, close() {} },
+    false,
+    1024,
+  );
   const objects = () => {
     Bun.gc(true);
     return heapStats().objectCount;

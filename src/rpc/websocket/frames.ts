@@ -3,7 +3,13 @@
 export const Opcode = { CONTINUATION: 0, TEXT: 1, BINARY: 2, CLOSE: 8, PING: 9, PONG: 10 } as const;
 
 /** Why a connection is closed (section 7.4.1). */
-export const CloseCode = { NORMAL: 1000, GOING_AWAY: 1001, PROTOCOL_ERROR: 1002, TOO_LARGE: 1009, INTERNAL: 1011 } as const;
+export const CloseCode = {
+  NORMAL: 1000,
+  GOING_AWAY: 1001,
+  PROTOCOL_ERROR: 1002,
+  TOO_LARGE: 1009,
+  INTERNAL: 1011,
+} as const;
 
 export class WebSocketError extends Error {
   readonly code: number;
@@ -20,7 +26,8 @@ export function frameHeader(opcode: number, length: number, mask?: Uint8Array): 
   const header = new Uint8Array(2 + extended + (mask ? 4 : 0));
   header[0] = 0x80 | opcode;
   header[1] = (mask ? 0x80 : 0) | (extended === 0 ? length : extended === 2 ? 126 : 127);
-  for (let at = 1 + extended, left = length; at >= 2; at--, left = Math.floor(left / 256)) header[at] = left;
+  for (let at = 1 + extended, left = length; at >= 2; at--, left = Math.floor(left / 256))
+    header[at] = left;
   if (mask) header.set(mask, 2 + extended);
   return header;
 }
@@ -35,12 +42,15 @@ export function encodeFrame(opcode: number, payload: Uint8Array, mask?: Uint8Arr
   return frame;
 }
 
-/** Masks or unmasks a payload in place, with the four bytes before `start` as the key (section 5.3). */
+/**
+ * Masks or unmasks a payload in place, with the four bytes before `start` as the key (section 5.3).
+ */
 function applyMask(frame: DataView, start: number, end: number): void {
   const key = frame.getInt32(start - 4, true);
   let at = start;
   for (; at + 4 <= end; at += 4) frame.setInt32(at, frame.getInt32(at, true) ^ key, true);
-  for (let shift = 0; at < end; at++, shift += 8) frame.setUint8(at, frame.getUint8(at) ^ (key >>> shift));
+  for (let shift = 0; at < end; at++, shift += 8)
+    frame.setUint8(at, frame.getUint8(at) ^ (key >>> shift));
 }
 
 export interface FrameEvents {
@@ -51,7 +61,10 @@ export interface FrameEvents {
   close(code: number, reason: string): void;
 }
 
-/** Writes a chunk after the first `used` bytes. The buffer grows by doubling, so buffering a long message takes linear time. */
+/**
+ * Writes a chunk after the first `used` bytes. The buffer grows by doubling, so buffering a long
+ * message takes linear time.
+ */
 function appended(buffer: Uint8Array, used: number, chunk: Uint8Array): Uint8Array {
   let target = buffer;
   if (buffer.length < used + chunk.length) {
@@ -72,7 +85,10 @@ export class FrameParser {
   #restLength = 0;
   /** The length that the incomplete frame must reach before it is parsed again. */
   #need = 2;
-  /** A message's fragments, joined in the first #partsSize bytes. An array would let a peer exhaust memory with empty fragments. */
+  /**
+   * A message's fragments, joined in the first #partsSize bytes. An array would let a peer exhaust
+   * memory with empty fragments.
+   */
   #parts: Uint8Array = new Uint8Array(0);
   #partsSize = 0;
   /** The opcode of the fragmented message in progress. */
@@ -104,7 +120,10 @@ export class FrameParser {
     const part = chunk.subarray(at, at + this.#need - this.#restLength);
     this.#rest = appended(this.#rest, this.#restLength, part);
     this.#restLength += part.length;
-    if (this.#restLength === this.#need && this.#frame(this.#rest.subarray(0, this.#restLength), 0) > 0) {
+    if (
+      this.#restLength === this.#need &&
+      this.#frame(this.#rest.subarray(0, this.#restLength), 0) > 0
+    ) {
       this.#rest = new Uint8Array(0);
       this.#restLength = 0;
     }
@@ -120,7 +139,8 @@ export class FrameParser {
     const opcode = first & 15;
     const fin = (first & 0x80) !== 0;
     if (first & 0x70) throw new WebSocketError(CloseCode.PROTOCOL_ERROR, "a reserved bit is set");
-    if (((second & 0x80) !== 0) !== this.#masked) throw new WebSocketError(CloseCode.PROTOCOL_ERROR, "wrong mask bit");
+    if (((second & 0x80) !== 0) !== this.#masked)
+      throw new WebSocketError(CloseCode.PROTOCOL_ERROR, "wrong mask bit");
     let length = second & 0x7f;
     const extended = length === 126 ? 2 : length === 127 ? 8 : 0;
     const start = at + 2 + extended + (this.#masked ? 4 : 0);
@@ -129,8 +149,10 @@ export class FrameParser {
     const view = new DataView(b.buffer, b.byteOffset, b.byteLength);
     if (extended === 2) length = view.getUint16(at + 2);
     else if (extended === 8) length = Number(view.getBigUint64(at + 2));
-    if (opcode >= 8 && (!fin || length > 125)) throw new WebSocketError(CloseCode.PROTOCOL_ERROR, "a control frame too long or in parts");
-    if (length + this.#partsSize > this.#maxSize) throw new WebSocketError(CloseCode.TOO_LARGE, `a message over ${this.#maxSize} bytes`);
+    if (opcode >= 8 && (!fin || length > 125))
+      throw new WebSocketError(CloseCode.PROTOCOL_ERROR, "a control frame too long or in parts");
+    if (length + this.#partsSize > this.#maxSize)
+      throw new WebSocketError(CloseCode.TOO_LARGE, `a message over ${this.#maxSize} bytes`);
     const end = start + length;
     this.#need = end - at;
     if (b.length < end) return 0;

@@ -27,7 +27,10 @@ export interface ExportedImage<File = string> {
 /** A base image. */
 export interface BaseImage {
   config: ImageConfig;
-  /** The base image's layer blobs. Omitted if the runtime that will import the built image already has these layers. */
+  /**
+   * The base image's layer blobs. Omitted if the runtime that will import the built image already
+   * has these layers.
+   */
   layers?: readonly LayerFile[];
   /** The base image's files; empty if absent. */
   files?: ImageFiles;
@@ -52,7 +55,10 @@ function indexOf(manifest: Uint8Array, name: string): Index {
         digest: digestOf(manifest),
         size: manifest.length,
         platform: { os: "linux", architecture },
-        annotations: { "io.containerd.image.name": full, "org.opencontainers.image.ref.name": full.slice(full.lastIndexOf(":") + 1) },
+        annotations: {
+          "io.containerd.image.name": full,
+          "org.opencontainers.image.ref.name": full.slice(full.lastIndexOf(":") + 1),
+        },
       },
     ],
   };
@@ -63,26 +69,50 @@ export function manifestOf({ configBytes, layers }: ExportedImage<string | undef
   const manifest: Manifest = {
     schemaVersion: 2,
     mediaType: MediaType.manifest,
-    config: { mediaType: MediaType.config, digest: digestOf(configBytes), size: configBytes.length },
+    config: {
+      mediaType: MediaType.config,
+      digest: digestOf(configBytes),
+      size: configBytes.length,
+    },
     layers: layers.map(({ digest, size, mediaType }) => ({ mediaType, digest, size })),
   };
   return Buffer.from(JSON.stringify(manifest));
 }
 
 /** Writes an image archive with the newly built `layers` on top of the base image's layers. */
-export function writeImage(archive: string, name: string, config: ImageConfig, base: BaseImage, layers: readonly BuiltLayer[]): BuiltImage {
+export function writeImage(
+  archive: string,
+  name: string,
+  config: ImageConfig,
+  base: BaseImage,
+  layers: readonly BuiltLayer[],
+): BuiltImage {
   // Layers that the importing runtime already has are referenced by digest only.
   const baseLayers =
-    base.layers ?? base.config.rootfs.diff_ids.map((digest) => ({ digest, size: 0, file: undefined, mediaType: MediaType.layer }));
+    base.layers ??
+    base.config.rootfs.diff_ids.map((digest) => ({
+      digest,
+      size: 0,
+      file: undefined,
+      mediaType: MediaType.layer,
+    }));
   const all = [...baseLayers, ...layers.map((l) => ({ ...l, mediaType: MediaType.layer }))];
-  return writeArchive(archive, name, { configBytes: Buffer.from(JSON.stringify(config)), layers: all });
+  return writeArchive(archive, name, {
+    configBytes: Buffer.from(JSON.stringify(config)),
+    layers: all,
+  });
 }
 
-export function writeArchive(archive: string, name: string, image: ExportedImage<string | undefined>): BuiltImage {
+export function writeArchive(
+  archive: string,
+  name: string,
+  image: ExportedImage<string | undefined>,
+): BuiltImage {
   const { configBytes, layers } = image;
   const manifestBytes = manifestOf(image);
   using tar = new TarFile(archive);
-  const put = (path: string, content: string | Uint8Array) => tar.add({ name: path, type: "file" }, Buffer.from(content as Uint8Array));
+  const put = (path: string, content: string | Uint8Array) =>
+    tar.add({ name: path, type: "file" }, Buffer.from(content as Uint8Array));
   put("oci-layout", JSON.stringify({ imageLayoutVersion: "1.0.0" }));
   put("index.json", JSON.stringify(indexOf(manifestBytes, name)));
   for (const bytes of [manifestBytes, configBytes]) put(blobName(digestOf(bytes)), bytes);

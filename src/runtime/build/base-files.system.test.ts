@@ -16,18 +16,27 @@ const dir = mkdtempSync(join(tmpdir(), "kubun-base-files-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 let n = 0;
 
-/** "a/" is a directory, "a>b" a link to b, "-a" removes a, "a/*" empties a of what is below, and "a" is a file. */
+/**
+ * "a/" is a directory, "a>b" a link to b, "-a" removes a, "a/*" empties a of what is below, and "a"
+ * is a file.
+ */
 function entry(text: string): RandomEntry {
   const removed = /^(.*\/)?-([^/]+)$/.exec(text);
   if (removed) return { name: `${removed[1] ?? ""}.wh.${removed[2]}`, type: "file" };
   if (text.endsWith("/*")) return { name: text.replace("*", ".wh..wh..opq"), type: "file" };
-  if (text.endsWith("/")) return { name: text.slice(0, -1), type: "directory", mode: 0o700, uid: 7 };
+  if (text.endsWith("/"))
+    return { name: text.slice(0, -1), type: "directory", mode: 0o700, uid: 7 };
   const [name = "", linkname] = text.split(">");
-  return linkname === undefined ? { name, type: "file", mode: 0o644 } : { name, type: "symlink", linkname };
+  return linkname === undefined
+    ? { name, type: "file", mode: 0o644 }
+    : { name, type: "symlink", linkname };
 }
 
 /** Looks up the paths with both readers. */
-async function seen(layers: readonly string[][], paths: readonly string[]): Promise<[unpacked: string[], packed: string[]]> {
+async function seen(
+  layers: readonly string[][],
+  paths: readonly string[],
+): Promise<[unpacked: string[], packed: string[]]> {
   const directories: string[] = [];
   const tars = layers.map((entries) => rawTar(entries.map(entry)));
   const files = tars.map((tar) => {
@@ -51,28 +60,42 @@ async function seen(layers: readonly string[][], paths: readonly string[]): Prom
 
 test.skipIf(lacks("root"))("a layer's entry hides a link in the lower layers", async () => {
   const layers = [["data/", "srv>/data", "lib>usr/lib", "lib/so"], ["srv/page"], ["-data"]];
-  const told = ["/srv directory 700 7", "/srv/page file 644 0", "/data -", "/lib symlink usr/lib", "/usr/lib/so file 644 0"];
+  const told = [
+    "/srv directory 700 7",
+    "/srv/page file 644 0",
+    "/data -",
+    "/lib symlink usr/lib",
+    "/usr/lib/so file 644 0",
+  ];
   const paths = told.map((line) => line.split(" ")[0]!);
   expect(await seen(layers, paths)).toEqual([told, told]);
 });
 
 test.skipIf(lacks("root"))("both readers agree on arbitrary layers", async () => {
   const names = ["a", "b", "c"];
-  const all = names.flatMap((x) => [x, ...names.flatMap((y) => [`${x}/${y}`, ...names.map((z) => `${x}/${y}/${z}`)])]);
-  const text = fc.tuple(fc.constantFrom(...all), fc.constantFrom("file", "/", "/*", ">b", ">/c", "-")).map(([path, kind]) => {
-    if (kind === "-") return path.replace(/[^/]+$/, "-$&");
-    return kind === "file" ? path : path + kind;
-  });
+  const all = names.flatMap((x) => [
+    x,
+    ...names.flatMap((y) => [`${x}/${y}`, ...names.map((z) => `${x}/${y}/${z}`)]),
+  ]);
+  const text = fc
+    .tuple(fc.constantFrom(...all), fc.constantFrom("file", "/", "/*", ">b", ">/c", "-"))
+    .map(([path, kind]) => {
+      if (kind === "-") return path.replace(/[^/]+$/, "-$&");
+      return kind === "file" ? path : path + kind;
+    });
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.array(text, { maxLength: 4 }), { minLength: 1, maxLength: 3 }), async (layers) => {
-      const paths = all.map((path) => `/${path}`);
-      const [unpacked, packed] = await seen(layers, paths).catch((error: Error) => {
-        // Both readers reject a symbolic link loop.
-        if (error.message.startsWith("too many symbolic links")) return [[], []];
-        throw error;
-      });
-      expect(packed).toEqual(unpacked);
-    }),
+    fc.asyncProperty(
+      fc.array(fc.array(text, { maxLength: 4 }), { minLength: 1, maxLength: 3 }),
+      async (layers) => {
+        const paths = all.map((path) => `/${path}`);
+        const [unpacked, packed] = await seen(layers, paths).catch((error: Error) => {
+          // Both readers reject a symbolic link loop.
+          if (error.message.startsWith("too many symbolic links")) return [[], []];
+          throw error;
+        });
+        expect(packed).toEqual(unpacked);
+      },
+    ),
     { numRuns: 100 },
   );
 });

@@ -32,13 +32,17 @@ const OPAQUE_MARK = ".wh..wh..opq";
 
 type Files = Map<string, FileInfo>;
 
-const linkIn = (files: Files) => (path: string) => (files.get(path)?.type === "symlink" ? files.get(path)!.linkname : undefined);
+const linkIn = (files: Files) => (path: string) =>
+  files.get(path)?.type === "symlink" ? files.get(path)!.linkname : undefined;
 
 function deleteBelow(files: Files, path: string): void {
   for (const other of files.keys()) if (other.startsWith(`${path}/`)) files.delete(other);
 }
 
-/** Models the result of `unpackLayer`. Paths are resolved through this layer's symbolic links, but not those of lower layers. */
+/**
+ * Models the result of `unpackLayer`. Paths are resolved through this layer's symbolic links, but
+ * not those of lower layers.
+ */
 class PackedLayer {
   readonly #lowerFiles: Files;
   /** Directories precede their content. */
@@ -62,8 +66,16 @@ class PackedLayer {
     else if (name.startsWith(WHITEOUT)) this.#remove(`${dir}/${name.slice(WHITEOUT.length)}`);
     else {
       const { type, mode, uid, gid, mtime, linkname } = entry;
-      const hardLinkTarget = type === "link" ? this.#hardLinkTarget(posix.normalize(`/${linkname}`)) : undefined;
-      const info = hardLinkTarget ?? { type, mode, uid, gid, mtime, ...(type === "symlink" ? { linkname } : {}) };
+      const hardLinkTarget =
+        type === "link" ? this.#hardLinkTarget(posix.normalize(`/${linkname}`)) : undefined;
+      const info = hardLinkTarget ?? {
+        type,
+        mode,
+        uid,
+        gid,
+        mtime,
+        ...(type === "symlink" ? { linkname } : {}),
+      };
       this.#put(path, info);
       return { path, info };
     }
@@ -78,7 +90,8 @@ class PackedLayer {
     }
     for (const path of this.#opaque) deleteBelow(this.#lowerFiles, path);
     for (const [path, info] of this.#files) {
-      if (info.type !== "directory" && this.#lowerFiles.get(path)?.type === "directory") deleteBelow(this.#lowerFiles, path);
+      if (info.type !== "directory" && this.#lowerFiles.get(path)?.type === "directory")
+        deleteBelow(this.#lowerFiles, path);
       this.#lowerFiles.set(path, info);
     }
   }
@@ -94,7 +107,12 @@ class PackedLayer {
     if (dir === "" || this.#files.get(dir)?.type === "directory") return;
     this.#addImplicitDir(posix.dirname(dir).replace(/^\/$/, ""));
     const lowerDir = this.#lowerFiles.get(resolveSymlinks(dir, linkIn(this.#lowerFiles)));
-    this.#put(dir, lowerDir?.type === "directory" ? lowerDir : { type: "directory", mode: 0o755, uid: 0, gid: 0, mtime: 0n });
+    this.#put(
+      dir,
+      lowerDir?.type === "directory"
+        ? lowerDir
+        : { type: "directory", mode: 0o755, uid: 0, gid: 0, mtime: 0n },
+    );
   }
 
   #put(path: string, info: FileInfo): void {
@@ -102,7 +120,8 @@ class PackedLayer {
     if (before && !(before.type === "directory" && info.type === "directory")) {
       this.#files.delete(path);
       for (const own of [this.#files, this.#removed, this.#opaque])
-        for (const other of own.keys()) if (other === path || other.startsWith(`${path}/`)) own.delete(other);
+        for (const other of own.keys())
+          if (other === path || other.startsWith(`${path}/`)) own.delete(other);
     }
     if (this.#removed.delete(path) && info.type === "directory") this.#opaque.add(path);
     this.#files.set(path, info);
@@ -116,8 +135,15 @@ class PackedLayer {
   }
 
   #hardLinkTarget(target: string): FileInfo | undefined {
-    const own = this.#files.get(`${resolveSymlinks(posix.dirname(target), linkIn(this.#files))}/${posix.basename(target)}`);
-    return own ?? this.#lowerFiles.get(`${resolveSymlinks(posix.dirname(target), linkIn(this.#lowerFiles))}/${posix.basename(target)}`);
+    const own = this.#files.get(
+      `${resolveSymlinks(posix.dirname(target), linkIn(this.#files))}/${posix.basename(target)}`,
+    );
+    return (
+      own ??
+      this.#lowerFiles.get(
+        `${resolveSymlinks(posix.dirname(target), linkIn(this.#lowerFiles))}/${posix.basename(target)}`,
+      )
+    );
   }
 }
 
@@ -129,7 +155,8 @@ export async function filesOfTars(tars: readonly string[]): Promise<ImageFiles> 
     const layer = new PackedLayer(files);
     for await (const entry of tarEntries(await decompressed(createReadStream(tar)))) {
       const added = layer.add(entry);
-      if (added === undefined || entry.type !== "file" || !USER_DATABASE_FILES.test(added.path)) continue;
+      if (added === undefined || entry.type !== "file" || !USER_DATABASE_FILES.test(added.path))
+        continue;
       const pieces: Uint8Array[] = [];
       for await (const { bytes } of entry.content()) pieces.push(Buffer.from(bytes));
       contents.set(added.info, Buffer.concat(pieces));

@@ -1,15 +1,27 @@
-// The built-in builder: one stage that copies files and sets metadata, or a directory as the root file system. It supports only
-// features for which its output matches BuildKit's (checked in test/differential/images), and throws `Unsupported` for other features.
+// The built-in builder: one stage that copies files and sets metadata, or a directory as the root
+// file system. It supports only features for which its output matches BuildKit's (checked in
+// test/differential/images), and throws `Unsupported` for other features.
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, posix } from "node:path";
 import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { bytesOf, toByteString } from "../images/bytes.ts";
-import { architecture, areStrings, historyOf, type ImageConfig, type ProcessDefaults } from "../images/oci.ts";
+import {
+  architecture,
+  areStrings,
+  historyOf,
+  type ImageConfig,
+  type ProcessDefaults,
+} from "../images/oci.ts";
 import { errorMessage } from "../model/errors.ts";
 import { signalNumber } from "../model/signals.ts";
 import { type BaseImage, type BuiltImage, writeImage } from "./archive.ts";
-import { type BuildArgs, declareArguments, hostPlatform, predefinedArguments } from "./arguments.ts";
+import {
+  type BuildArgs,
+  declareArguments,
+  hostPlatform,
+  predefinedArguments,
+} from "./arguments.ts";
 import { BuildContext } from "./context.ts";
 import { type CopyOptions, copySource, type Source, sourcesOf } from "./copy.ts";
 import {
@@ -58,7 +70,10 @@ class Build {
   readonly #dockerfile: string | undefined;
   readonly #context: BuildContext;
   readonly #buildArgs: BuildArgs;
-  #base: BaseImage = { config: { architecture, os: "linux", rootfs: { type: "layers", diff_ids: [] } }, layers: [] };
+  #base: BaseImage = {
+    config: { architecture, os: "linux", rootfs: { type: "layers", diff_ids: [] } },
+    layers: [],
+  };
   #root = new ImageRoot(noFiles);
   readonly #layers: BuiltLayer[] = [];
   readonly #history: NonNullable<ImageConfig["history"]> = [];
@@ -98,32 +113,51 @@ class Build {
         throw new DockerfileError(i.line, errorMessage(error), { cause: error });
       }
       const files = this.#root.takeLayer();
-      if (files.length > 0) this.#layers.push(writeLayer(join(this.#workDir, `${this.#layers.length}.tar`), files));
-      if (this.#globals !== undefined && i.name !== "FROM") this.#addHistory(`${i.name} ${i.rawArgs}`, files.length > 0);
+      if (files.length > 0)
+        this.#layers.push(writeLayer(join(this.#workDir, `${this.#layers.length}.tar`), files));
+      if (this.#globals !== undefined && i.name !== "FROM")
+        this.#addHistory(`${i.name} ${i.rawArgs}`, files.length > 0);
     }
     if (this.#globals === undefined) throw new Error("the Dockerfile has no FROM instruction");
     return this.#write();
   }
 
-  /** Adds an entry to the image's history. Its timestamp is fixed, so that builds are reproducible. */
+  /**
+   * Adds an entry to the image's history. Its timestamp is fixed, so that builds are reproducible.
+   */
   #addHistory(step: string, hasLayer: boolean): void {
-    this.#history.push({ created: new Date(0).toISOString(), created_by: step, ...(hasLayer ? {} : { empty_layer: true }) });
+    this.#history.push({
+      created: new Date(0).toISOString(),
+      created_by: step,
+      ...(hasLayer ? {} : { empty_layer: true }),
+    });
   }
 
   async #apply(i: Instruction): Promise<void> {
     if (i.name === "FROM") return await this.#from(i);
-    if (i.name === "ARG") return declareArguments(i, this.#variables, this.#buildArgs, this.#globals ?? this.#variables);
-    if (this.#globals === undefined) throw new Error("no build stage in current context: the first instruction has to be FROM");
+    if (i.name === "ARG")
+      return declareArguments(
+        i,
+        this.#variables,
+        this.#buildArgs,
+        this.#globals ?? this.#variables,
+      );
+    if (this.#globals === undefined)
+      throw new Error("no build stage in current context: the first instruction has to be FROM");
     switch (i.name) {
       case "COPY":
       case "ADD":
         return await this.#copy(i);
       case "ENV":
         // Variables expand to the values that they had before this instruction.
-        for (const [name, value] of parseKeyValuePairs(i.name, i.rawArgs, this.#variables)) this.#setEnvironment(name, value);
+        for (const [name, value] of parseKeyValuePairs(i.name, i.rawArgs, this.#variables))
+          this.#setEnvironment(name, value);
         return;
       case "LABEL":
-        this.#config.Labels = { ...this.#config.Labels, ...Object.fromEntries(parseKeyValuePairs(i.name, i.rawArgs, this.#variables)) };
+        this.#config.Labels = {
+          ...this.#config.Labels,
+          ...Object.fromEntries(parseKeyValuePairs(i.name, i.rawArgs, this.#variables)),
+        };
         return;
       case "ENTRYPOINT":
         this.#config.Entrypoint = this.#command(i);
@@ -145,15 +179,20 @@ class Build {
         return;
       case "EXPOSE":
         // Only in this instruction may a variable expand to several words.
-        this.#config.ExposedPorts = withKeys(this.#config.ExposedPorts, this.#expand(i.rawArgs).match(/\S+/g)?.flatMap(portsOf) ?? []);
+        this.#config.ExposedPorts = withKeys(
+          this.#config.ExposedPorts,
+          this.#expand(i.rawArgs).match(/\S+/g)?.flatMap(portsOf) ?? [],
+        );
         return;
       case "VOLUME":
-        if (this.#words(i).includes("")) throw new Error("VOLUME specified can not be an empty string");
+        if (this.#words(i).includes(""))
+          throw new Error("VOLUME specified can not be an empty string");
         this.#config.Volumes = withKeys(this.#config.Volumes, this.#words(i));
         return;
       case "STOPSIGNAL":
         this.#config.StopSignal = this.#expand(i.rawArgs);
-        if (signalNumber(this.#config.StopSignal) === undefined) throw new Error(`invalid signal: ${this.#config.StopSignal}`);
+        if (signalNumber(this.#config.StopSignal) === undefined)
+          throw new Error(`invalid signal: ${this.#config.StopSignal}`);
         return;
       case "MAINTAINER":
         this.#author = i.rawArgs;
@@ -172,7 +211,10 @@ class Build {
     return expand(text, this.#variables);
   }
 
-  /** Splits and expands an instruction's arguments. Spaces split even inside quotes, so an argument with spaces needs the JSON form. */
+  /**
+   * Splits and expands an instruction's arguments. Spaces split even inside quotes, so an argument
+   * with spaces needs the JSON form.
+   */
   #words(i: Instruction): string[] {
     return (jsonWords(i) ?? i.rawArgs.split(WHITESPACE)).map((word) => this.#expand(word));
   }
@@ -187,18 +229,26 @@ class Build {
 
   async #from(i: Instruction): Promise<void> {
     const [, raw] = /^(\S+)(?:\s+as\s+[a-z][\w.-]*)?$/i.exec(i.rawArgs) ?? [];
-    if (raw === undefined) throw new Error("FROM requires an image, and optionally AS and a stage name that begins with a letter");
+    if (raw === undefined)
+      throw new Error(
+        "FROM requires an image, and optionally AS and a stage name that begins with a letter",
+      );
     const name = this.#expand(raw);
     if (name === "") throw new Error(`base name (${raw}) should not be blank`);
     const platform = this.#expand(this.#flag(i, "platform")[0] ?? hostPlatform);
-    if (platform !== hostPlatform) throw new Unsupported(`--platform=${platform} is not supported: this machine is ${hostPlatform}`);
+    if (platform !== hostPlatform)
+      throw new Unsupported(
+        `--platform=${platform} is not supported: this machine is ${hostPlatform}`,
+      );
     this.#globals = this.#variables;
     this.#variables = new Map();
     if (name !== "scratch") this.#base = await this.#options.base(name);
-    if (this.#base.config.config?.OnBuild?.length) throw new Unsupported(`the ONBUILD instructions of ${name} are not supported`);
+    if (this.#base.config.config?.OnBuild?.length)
+      throw new Unsupported(`the ONBUILD instructions of ${name} are not supported`);
     this.#root = new ImageRoot(this.#base.files ?? noFiles);
     this.#config = name === "scratch" ? { WorkingDir: "/" } : { ...this.#base.config.config };
-    for (const [variable, value = ""] of (this.#config.Env ?? []).map(nameAndValue)) this.#setEnvironment(variable, value);
+    for (const [variable, value = ""] of (this.#config.Env ?? []).map(nameAndValue))
+      this.#setEnvironment(variable, value);
     if (!this.#environment.has("PATH")) this.#setEnvironment("PATH", DEFAULT_PATH);
   }
 
@@ -225,19 +275,28 @@ class Build {
   }
 
   #owner(text: string): Owner {
-    const read = (path: string) => this.#root.read(path, (source) => readFileSync(bytesOf(source)))?.toString() ?? "";
+    const read = (path: string) =>
+      this.#root.read(path, (source) => readFileSync(bytesOf(source)))?.toString() ?? "";
     return ownerOf(text, read("/etc/passwd"), read("/etc/group"));
   }
 
   async #copy(i: Instruction): Promise<void> {
-    const paths = i.hasHeredoc ? i.rawArgs.split(WHITESPACE).filter((word) => !isHeredocWord(word)) : undefined;
+    const paths = i.hasHeredoc
+      ? i.rawArgs.split(WHITESPACE).filter((word) => !isHeredocWord(word))
+      : undefined;
     const list = paths?.map((word) => this.#expand(word)) ?? this.#words(i);
-    if (list.length + i.heredocs.length < 2) throw new Error(`${i.name} requires at least two arguments`);
+    if (list.length + i.heredocs.length < 2)
+      throw new Error(`${i.name} requires at least two arguments`);
     const raw = list.pop()!;
     if (list.some((source) => /^[a-z]+:\/\/|^[\w-]+@[\w.-]+:/.test(source)))
-      throw new Unsupported(`${i.name} of ${list.join(" ")} is not supported: only files in the build context are`);
-    const [owner, mode] = ["chown", "chmod"].map((name) => this.#expand(this.#flag(i, name)[0] ?? ""));
-    if (mode && !/^[0-7]{3,4}$/.test(mode)) throw new Unsupported(`--chmod=${mode}: only octal modes are supported, such as 755`);
+      throw new Unsupported(
+        `${i.name} of ${list.join(" ")} is not supported: only files in the build context are`,
+      );
+    const [owner, mode] = ["chown", "chmod"].map((name) =>
+      this.#expand(this.#flag(i, name)[0] ?? ""),
+    );
+    if (mode && !/^[0-7]{3,4}$/.test(mode))
+      throw new Unsupported(`--chmod=${mode}: only octal modes are supported, such as 755`);
     const copy: CopyOptions = {
       destination: toByteString(this.#inImage(raw)),
       isDirectory: /(^|\/)\.?$/.test(raw),
@@ -246,9 +305,11 @@ class Build {
       excluded: IgnoreMatcher.of(this.#flag(i, "exclude")),
       makeScratchDir: i.name === "ADD" ? () => mkdtempSync(join(this.#workDir, "add-")) : undefined,
     };
-    for (const source of list.flatMap((pattern) => this.#sources(i, pattern))) await copySource(this.#root, this.#context, source, copy);
+    for (const source of list.flatMap((pattern) => this.#sources(i, pattern)))
+      await copySource(this.#root, this.#context, source, copy);
     // BuildKit also copies here-documents after the files of the context.
-    for (const heredoc of i.heredocs) await copySource(this.#root, this.#context, this.#heredocSource(heredoc), copy);
+    for (const heredoc of i.heredocs)
+      await copySource(this.#root, this.#context, this.#heredocSource(heredoc), copy);
   }
 
   #heredocSource(heredoc: Heredoc): Source {
@@ -262,7 +323,9 @@ class Build {
     try {
       return sourcesOf(this.#context, pattern);
     } catch (error) {
-      throw error instanceof Unsupported ? error : new Error(`${i.name} failed: ${errorMessage(error)}`, { cause: error });
+      throw error instanceof Unsupported
+        ? error
+        : new Error(`${i.name} failed: ${errorMessage(error)}`, { cause: error });
     }
   }
 
@@ -275,10 +338,19 @@ class Build {
       os: "linux",
       author: this.#author ?? base.author,
       config: { ...this.#config, ...(env.length > 0 ? { Env: env } : {}) },
-      rootfs: { type: "layers", diff_ids: [...base.rootfs.diff_ids, ...this.#layers.map((l) => l.digest)] },
+      rootfs: {
+        type: "layers",
+        diff_ids: [...base.rootfs.diff_ids, ...this.#layers.map((l) => l.digest)],
+      },
       history: [...historyOf(base), ...this.#history],
     };
-    return writeImage(join(this.#workDir, "image.tar"), this.#options.name, config, this.#base, this.#layers);
+    return writeImage(
+      join(this.#workDir, "image.tar"),
+      this.#options.name,
+      config,
+      this.#base,
+      this.#layers,
+    );
   }
 }
 
@@ -287,46 +359,71 @@ function jsonWords({ json }: Instruction): string[] | undefined {
   throw new Error("a JSON list must contain only strings");
 }
 
-const withKeys = (set: Record<string, object> | null | undefined, keys: readonly string[]): Record<string, object> => ({
+const withKeys = (
+  set: Record<string, object> | null | undefined,
+  keys: readonly string[],
+): Record<string, object> => ({
   ...set,
   ...Object.fromEntries(keys.map((key) => [key, {}])),
 });
 
 /** Turns "80-81" into "80/tcp" and "81/tcp". */
 function portsOf(word: string): string[] {
-  const [, first, last = first, protocol = "tcp"] = /^(\d+)(?:-(\d+))?(?:\/(tcp|udp|sctp))?$/i.exec(word) ?? [];
+  const [, first, last = first, protocol = "tcp"] =
+    /^(\d+)(?:-(\d+))?(?:\/(tcp|udp|sctp))?$/i.exec(word) ?? [];
   if (first === undefined && /[:/]/.test(word))
     throw new Unsupported(`EXPOSE ${word} is not supported: only ports such as 80 or 53/udp are`);
-  if (first === undefined || Number(last) < Number(first) || Number(last) > 65_535) throw new Error(`invalid containerPort: ${word}`);
-  return Array.from({ length: Number(last) - Number(first) + 1 }, (_, i) => `${Number(first) + i}/${protocol.toLowerCase()}`);
+  if (first === undefined || Number(last) < Number(first) || Number(last) > 65_535)
+    throw new Error(`invalid containerPort: ${word}`);
+  return Array.from(
+    { length: Number(last) - Number(first) + 1 },
+    (_, i) => `${Number(first) + i}/${protocol.toLowerCase()}`,
+  );
 }
 
 /**
- * Returns the Dockerfile's path: `given` if set, otherwise the Dockerfile or Containerfile in `dir`, or undefined if there is none.
- * @throws Error if the directory or the given file does not exist, or if its only Dockerfiles have other names
+ * Returns the Dockerfile's path: `given` if set, otherwise the Dockerfile or Containerfile in
+ * `dir`, or undefined if there is none.
+ * @throws Error if the directory or the given file does not exist, or if its only Dockerfiles have
+ *   other names
  */
 export function findDockerfile(dir: string, given: string | undefined): string | undefined {
-  if (!existsSync(dir) || !statSync(dir).isDirectory()) throw new Error(`${dir}: no such directory`);
+  if (!existsSync(dir) || !statSync(dir).isDirectory())
+    throw new Error(`${dir}: no such directory`);
   if (given !== undefined && !existsSync(given)) throw new Error(`${given}: no such file`);
   const found = given ?? defaultDockerfiles.map((f) => join(dir, f)).find((f) => existsSync(f));
-  // A directory with a file such as Dockerfile.prod is a source tree, so fail instead of packing it as a root file system.
+  // A directory with a file such as Dockerfile.prod is a source tree, so fail instead of packing it
+  // as a root file system.
   const other =
     found === undefined &&
     readdirSync(dir)
       .sort()
       .find((name) => OTHER_DOCKERFILE.test(name));
-  if (other) throw new Error(`${dir} has no file named Dockerfile: select one with -f, such as -f ${join(dir, other)}`);
+  if (other)
+    throw new Error(
+      `${dir} has no file named Dockerfile: select one with -f, such as -f ${join(dir, other)}`,
+    );
   return found;
 }
 
-/** Builds an image, passes it to `use`, and removes the temporary files. @throws Error for invalid input. */
-export async function buildImage<T>(options: BuildOptions, use: (image: BuiltImage) => Promise<T>): Promise<T> {
+/**
+ * Builds an image, passes it to `use`, and removes the temporary files. @throws Error for invalid
+ * input.
+ */
+export async function buildImage<T>(
+  options: BuildOptions,
+  use: (image: BuiltImage) => Promise<T>,
+): Promise<T> {
   const file = findDockerfile(options.dir, options.file);
   normalizeReference(options.name);
   const workDir = mkdtempSync(join(tmpdir(), "kubun-build-"));
   try {
     const build = new Build(options, workDir, file);
-    return await use(await (file === undefined ? build.plainDirectory() : build.dockerfile(parseDockerfile(readBuildFile(file)))));
+    return await use(
+      await (file === undefined
+        ? build.plainDirectory()
+        : build.dockerfile(parseDockerfile(readBuildFile(file)))),
+    );
   } finally {
     rmSync(workDir, { recursive: true, force: true });
   }

@@ -1,5 +1,6 @@
-// The build context, which is the same for every builder. It excludes ignored files, and also data directories and backups,
-// which contain a cluster's keys and are often inside a project. Paths are as in images/bytes.ts, and the root is "".
+// The build context, which is the same for every builder. It excludes ignored files, and also data
+// directories and backups, which contain a cluster's keys and are often inside a project. Paths are
+// as in images/bytes.ts, and the root is "".
 import { closeSync, lstatSync, openSync, readFileSync, readSync, realpathSync } from "node:fs";
 import { posix } from "node:path";
 import { backupMagic } from "../../platform/backup-magic.ts";
@@ -16,7 +17,8 @@ function ifReadable<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch (error) {
-    if (["EACCES", "ENOENT"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    if (["EACCES", "ENOENT"].includes((error as NodeJS.ErrnoException).code ?? ""))
+      return undefined;
     throw error;
   }
 }
@@ -24,7 +26,10 @@ function ifReadable<T>(read: () => T): T | undefined {
 function isDataDir(path: string): boolean {
   if (path.endsWith("/.kubun")) return true;
   const file = `${path}/cluster.json`;
-  return statOf(file)?.isFile() === true && /"runDir":\s*"[^"]*kubun/.test(readFileSync(bytesOf(file), "utf8"));
+  return (
+    statOf(file)?.isFile() === true &&
+    /"runDir":\s*"[^"]*kubun/.test(readFileSync(bytesOf(file), "utf8"))
+  );
 }
 
 function isBackup(path: string): boolean {
@@ -43,17 +48,26 @@ export class BuildContext {
   readonly dir: string;
   /** The topmost excluded paths. */
   readonly excludedPaths: ReadonlySet<string>;
-  /** The relative paths of data directories and backups that were excluded although no ignore pattern matches them. */
+  /**
+   * The relative paths of data directories and backups that were excluded although no ignore
+   * pattern matches them.
+   */
   readonly sensitivePaths: string[] = [];
   readonly #root: string;
-  /** The literal paths of "!" rules in the ignore file. Only these, such as a CA certificate, may be copied from a data directory. */
+  /**
+   * The literal paths of "!" rules in the ignore file. Only these, such as a CA certificate, may be
+   * copied from a data directory.
+   */
   readonly #explicitIncludes: readonly string[];
 
   /** @throws Error if the directory is itself a data directory, or an ignore file is not valid */
   constructor(dir: string, dockerfile?: string) {
     this.dir = realpathSync(dir);
     this.#root = toByteString(this.dir);
-    if (isDataDir(this.#root)) throw new Error(`${dir} is a cluster's data directory, which has private keys: build another directory`);
+    if (isDataDir(this.#root))
+      throw new Error(
+        `${dir} is a cluster's data directory, which has private keys: build another directory`,
+      );
     const lines = ignoreLines(dir, dockerfile);
     this.#explicitIncludes = lines
       .flatMap((line) => /^\s*!\s*(.*\S)/.exec(line)?.[1] ?? [])
@@ -61,8 +75,15 @@ export class BuildContext {
     this.excludedPaths = new Set(this.#scan("", IgnoreMatcher.of(lines), false).excludedPaths);
   }
 
-  /** Returns the topmost paths below a directory that are left out, and whether that is all of its content. */
-  #scan(directory: string, rules: IgnoreMatcher, isSensitive: boolean): { excludedPaths: string[]; excludesAll: boolean } {
+  /**
+   * Returns the topmost paths below a directory that are left out, and whether that is all of its
+   * content.
+   */
+  #scan(
+    directory: string,
+    rules: IgnoreMatcher,
+    isSensitive: boolean,
+  ): { excludedPaths: string[]; excludesAll: boolean } {
     const excludedPaths: string[] = [];
     let excludesAll = true;
     for (const name of ifReadable(() => namesIn(this.#root + directory)) ?? []) {
@@ -81,31 +102,47 @@ export class BuildContext {
     const stats = ifReadable(() => lstatSync(bytesOf(full)));
     const isDirectory = stats?.isDirectory();
     if (!isDirectory && rules.isIgnored) return undefined;
-    const isSensitive = isInDataDir || ifReadable(() => (isDirectory ? isDataDir(full) : stats?.isFile() && isBackup(full))) === true;
+    const isSensitive =
+      isInDataDir ||
+      ifReadable(() => (isDirectory ? isDataDir(full) : stats?.isFile() && isBackup(full))) ===
+        true;
     const isExplicitlyIncluded = !isDirectory && this.#explicitIncludes.includes(path);
-    if (isSensitive && !isInDataDir && !rules.isIgnored && !isExplicitlyIncluded) this.sensitivePaths.push(text(path.slice(1)));
+    if (isSensitive && !isInDataDir && !rules.isIgnored && !isExplicitlyIncluded)
+      this.sensitivePaths.push(text(path.slice(1)));
     if (!isDirectory) return isSensitive && !isExplicitlyIncluded ? undefined : [];
-    if (isSensitive && !this.#explicitIncludes.some((named) => named.startsWith(`${path}/`))) return undefined;
+    if (isSensitive && !this.#explicitIncludes.some((named) => named.startsWith(`${path}/`)))
+      return undefined;
     const { excludedPaths, excludesAll } = this.#scan(path, rules, isSensitive);
     // An excluded directory is kept only if some of its content is included.
     return excludesAll && (isSensitive || rules.isIgnored) ? undefined : excludedPaths;
   }
 
-  /** Returns the file at a path, or undefined if it is missing or excluded. The path's parents must not be symbolic links. */
+  /**
+   * Returns the file at a path, or undefined if it is missing or excluded. The path's parents must
+   * not be symbolic links.
+   */
   find(path: string): NewFile | undefined {
-    for (let at = path; at !== ""; at = at.slice(0, at.lastIndexOf("/"))) if (this.excludedPaths.has(at)) return undefined;
+    for (let at = path; at !== ""; at = at.slice(0, at.lastIndexOf("/")))
+      if (this.excludedPaths.has(at)) return undefined;
     return statOf(this.#root + path) && fileAt(this.#root + path);
   }
 
   names(directory: string): string[] {
-    return namesIn(this.#root + directory).filter((name) => !this.excludedPaths.has(`${directory}/${name}`));
+    return namesIn(this.#root + directory).filter(
+      (name) => !this.excludedPaths.has(`${directory}/${name}`),
+    );
   }
 
   /**
-   * Recursively yields the files of `directory` with paths relative to it, each directory before its content.
+   * Recursively yields the files of `directory` with paths relative to it, each directory before
+   * its content.
    * @param excluded the rules of COPY --exclude
    */
-  *files(directory = "", excluded = IgnoreMatcher.of([]), under = ""): Generator<[path: string, file: NewFile]> {
+  *files(
+    directory = "",
+    excluded = IgnoreMatcher.of([]),
+    under = "",
+  ): Generator<[path: string, file: NewFile]> {
     for (const name of this.names(directory + under)) {
       const [path, rules] = [`${under}/${name}`, excluded.child(text(name))];
       const file = rules.ignoresAll ? undefined : fileAt(this.#root + directory + path);

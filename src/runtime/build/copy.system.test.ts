@@ -1,6 +1,14 @@
 // What COPY, ADD and WORKDIR do to an image that has files already.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { chmodSync, linkSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -15,8 +23,18 @@ import { type RandomEntry, rawTar } from "../testing/random-layers.ts";
 import { filesOfDirs, filesOfTars } from "./base-files.ts";
 import { type BaseImage, buildImage } from "./build.ts";
 
-const file = (name: string, content = name): RandomEntry => ({ name, type: "file", content: Buffer.from(content) });
-const directory = (name: string, mode = 0o755, uid = 0): RandomEntry => ({ name, type: "directory", mode, uid, gid: uid });
+const file = (name: string, content = name): RandomEntry => ({
+  name,
+  type: "file",
+  content: Buffer.from(content),
+});
+const directory = (name: string, mode = 0o755, uid = 0): RandomEntry => ({
+  name,
+  type: "directory",
+  mode,
+  uid,
+  gid: uid,
+});
 const copiedLayers = [
   [
     directory("usr"),
@@ -75,27 +93,45 @@ describe.skipIf(lacks("root"))("an image with files", () => {
   });
   afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-  /** Files of an image that is built on the base; `path` gives what is there as "type mode uid:gid". */
+  /**
+   * Files of an image that is built on the base; `path` gives what is there as "type mode uid:gid".
+   */
   async function built(lines: string, files?: BaseImage["files"]) {
     const dockerfile = join(dir, `Dockerfile${n++}`);
     writeFileSync(dockerfile, `FROM base:1\n${lines}\n`);
-    const from = async () => ({ config: store.config(base), files: files ?? filesOfDirs(store.lowerDirs(base)) });
+    const from = async () => ({
+      config: store.config(base),
+      files: files ?? filesOfDirs(store.lowerDirs(base)),
+    });
     const options = { dir: context, name: "t:1", file: dockerfile, base: from };
     const [image] = await buildImage(options, ({ archive }) => importArchive(store, archive));
     const merged = new MergedLayers(store.lowerDirs(image!));
     const at = (path: string) => {
       const found = merged.find(path);
       if (found === undefined) return "nothing";
-      const kind = found.stats.isDirectory() ? "folder" : found.stats.isSymbolicLink() ? "link" : "file";
+      const kind = found.stats.isDirectory()
+        ? "folder"
+        : found.stats.isSymbolicLink()
+          ? "link"
+          : "file";
       return `${kind} ${(Number(found.stats.mode) & 0o7777).toString(8)} ${found.stats.uid}:${found.stats.gid}`;
     };
-    return { at, layers: image!.layers.length - base.layers.length, find: (path: string) => merged.find(path) };
+    return {
+      at,
+      layers: image!.layers.length - base.layers.length,
+      find: (path: string) => merged.find(path),
+    };
   }
 
   test.each<[string, Record<string, string>]>([
     [
       "COPY hello.sh /bin",
-      { "/bin": "link 777 0:0", "/usr/bin": "folder 711 0:0", "/usr/bin/hello.sh": "file 644 0:0", "/usr/bin/sh": "file 644 0:0" },
+      {
+        "/bin": "link 777 0:0",
+        "/usr/bin": "folder 711 0:0",
+        "/usr/bin/hello.sh": "file 644 0:0",
+        "/usr/bin/sh": "file 644 0:0",
+      },
     ],
     ["COPY hello.sh /bin/", { "/usr/bin/hello.sh": "file 644 0:0", "/usr/bin/sh": "file 644 0:0" }],
     ["COPY hello.sh /bin/sh", { "/bin": "link 777 0:0", "/usr/bin/sh": "file 644 0:0" }],
@@ -108,8 +144,18 @@ describe.skipIf(lacks("root"))("an image with files", () => {
     ["COPY hello.sh /etc/link", { "/etc/link": "link 777 0:0", "/etc/motd": "file 644 0:0" }],
     ["COPY link /l", { "/l": "file 644 0:0" }],
     ["COPY link /tmp", { "/tmp/link": "file 644 0:0" }],
-    ["COPY hello.* nothing* .hidden /tmp", { "/tmp/hello.sh": "file 644 0:0", "/tmp/.hidden": "file 644 0:0" }],
-    ["COPY * /all/", { "/all/.hidden": "file 644 0:0", "/all/one.txt": "file 644 0:0", "/all/deep": "folder 700 0:0" }],
+    [
+      "COPY hello.* nothing* .hidden /tmp",
+      { "/tmp/hello.sh": "file 644 0:0", "/tmp/.hidden": "file 644 0:0" },
+    ],
+    [
+      "COPY * /all/",
+      {
+        "/all/.hidden": "file 644 0:0",
+        "/all/one.txt": "file 644 0:0",
+        "/all/deep": "folder 700 0:0",
+      },
+    ],
     ['COPY ["a b", "/tmp/"]', { "/tmp/a b": "file 644 0:0" }],
     [
       "COPY sub /s",
@@ -122,31 +168,66 @@ describe.skipIf(lacks("root"))("an image with files", () => {
       },
     ],
     ["COPY --exclude=deep sub /s", { "/s/one.txt": "file 644 0:0", "/s/deep": "nothing" }],
-    ["COPY --exclude=*.txt sub/ /s/", { "/s/one.txt": "nothing", "/s/deep/two.txt": "file 644 0:0" }],
-    ["COPY --exclude=*.sh --exclude=.hid* . /s/", { "/s/hello.sh": "nothing", "/s/.hidden": "nothing", "/s/a b": "file 644 0:0" }],
-    ["COPY --exclude=* --exclude=!*.t* sub /s", { "/s/one.txt": "file 644 0:0", "/s/deep": "nothing", "/s/a.tmp": "nothing" }],
+    [
+      "COPY --exclude=*.txt sub/ /s/",
+      { "/s/one.txt": "nothing", "/s/deep/two.txt": "file 644 0:0" },
+    ],
+    [
+      "COPY --exclude=*.sh --exclude=.hid* . /s/",
+      { "/s/hello.sh": "nothing", "/s/.hidden": "nothing", "/s/a b": "file 644 0:0" },
+    ],
+    [
+      "COPY --exclude=* --exclude=!*.t* sub /s",
+      { "/s/one.txt": "file 644 0:0", "/s/deep": "nothing", "/s/a.tmp": "nothing" },
+    ],
     [
       "COPY --chown=app --chmod=0750 sub /s",
-      { "/s": "folder 755 1000:1001", "/s/deep": "folder 750 1000:1001", "/s/one.txt": "file 750 1000:1001" },
+      {
+        "/s": "folder 755 1000:1001",
+        "/s/deep": "folder 750 1000:1001",
+        "/s/one.txt": "file 750 1000:1001",
+      },
     ],
-    ["COPY --chown=app:staff hello.sh /tmp/", { "/tmp": "folder 1777 0:0", "/tmp/hello.sh": "file 644 1000:50" }],
-    ["COPY --chown=7 hello.sh /home/app", { "/home/app": "folder 700 1000:1000", "/home/app/hello.sh": "file 644 7:7" }],
-    ["WORKDIR /tmp\nCOPY hello.sh .", { "/tmp": "folder 1777 0:0", "/tmp/hello.sh": "file 644 0:0" }],
-    ["USER app\nWORKDIR /srv/app", { "/srv": "folder 755 1000:1001", "/srv/app": "folder 755 1000:1001" }],
+    [
+      "COPY --chown=app:staff hello.sh /tmp/",
+      { "/tmp": "folder 1777 0:0", "/tmp/hello.sh": "file 644 1000:50" },
+    ],
+    [
+      "COPY --chown=7 hello.sh /home/app",
+      { "/home/app": "folder 700 1000:1000", "/home/app/hello.sh": "file 644 7:7" },
+    ],
+    [
+      "WORKDIR /tmp\nCOPY hello.sh .",
+      { "/tmp": "folder 1777 0:0", "/tmp/hello.sh": "file 644 0:0" },
+    ],
+    [
+      "USER app\nWORKDIR /srv/app",
+      { "/srv": "folder 755 1000:1001", "/srv/app": "folder 755 1000:1001" },
+    ],
     ["WORKDIR /bin/x", { "/usr/bin/x": "folder 755 0:0", "/usr/bin": "folder 711 0:0" }],
     // biome-ignore lint/suspicious/noTemplateCurlyInString: it is the syntax under test
     ["ENV D=/tmp\nCOPY ${F:-hello}.sh $D/x", { "/tmp/x": "file 644 0:0" }],
     ["COPY hello.sh /gone", { "/gone": "file 644 0:0" }],
     [
       "ADD archive /tmp",
-      { "/tmp": "folder 1777 0:0", "/tmp/in": "folder 750 7:7", "/tmp/in/it": "file 644 5:6", "/tmp/in/again": "file 644 5:6" },
+      {
+        "/tmp": "folder 1777 0:0",
+        "/tmp/in": "folder 750 7:7",
+        "/tmp/in/it": "file 644 5:6",
+        "/tmp/in/again": "file 644 5:6",
+      },
     ],
-    ["COPY --chown=9 rootfs/tmp /new/tmp/\nCOPY rootfs /new", { "/new": "folder 755 9:9", "/new/tmp": "folder 755 0:0" }],
+    [
+      "COPY --chown=9 rootfs/tmp /new/tmp/\nCOPY rootfs /new",
+      { "/new": "folder 755 9:9", "/new/tmp": "folder 755 0:0" },
+    ],
     ["COPY hello.sh .hidden /new", { "/new": "file 644 0:0" }],
     ["COPY archive /a", { "/a": "file 644 0:0" }],
   ])("%j", async (lines, expected) => {
     const { at } = await built(lines);
-    expect(Object.fromEntries(Object.keys(expected).map((path) => [path, at(path)]))).toEqual(expected);
+    expect(Object.fromEntries(Object.keys(expected).map((path) => [path, at(path)]))).toEqual(
+      expected,
+    );
     expect([at("/etc/passwd"), at("/usr/bin/sh")]).toEqual(["file 644 0:0", "file 644 0:0"]);
   });
 
@@ -178,14 +259,27 @@ describe.skipIf(lacks("root"))("an image with files", () => {
       return path;
     });
     const [ours, theirs] = [filesOfDirs(store.lowerDirs(base)), await filesOfTars(tars)];
-    for (const path of ["/bin", "/usr/bin", "/usr/bin/sh", "/tmp", "/home/app", "/gone", "/gone/x", "/etc", "/etc/link", "/no"]) {
+    for (const path of [
+      "/bin",
+      "/usr/bin",
+      "/usr/bin/sh",
+      "/tmp",
+      "/home/app",
+      "/gone",
+      "/gone/x",
+      "/etc",
+      "/etc/link",
+      "/no",
+    ]) {
       const [one, other] = [ours.find(path), theirs.find(path)].map(
         (f) => f && [f.type, f.type === "symlink" || f.mode, f.uid, f.gid, f.linkname],
       );
       expect([path, one]).toEqual([path, other]);
     }
     expect(theirs.read("/etc/passwd")).toEqual(ours.read("/etc/passwd"));
-    expect((await built("COPY --chown=app hello.sh /bin", theirs)).at("/usr/bin/hello.sh")).toBe("file 644 1000:1001");
+    expect((await built("COPY --chown=app hello.sh /bin", theirs)).at("/usr/bin/hello.sh")).toBe(
+      "file 644 1000:1001",
+    );
   });
 
   test("gets no layer where nothing changes, and one copy of a file with two names", async () => {

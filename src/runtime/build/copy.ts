@@ -19,23 +19,34 @@ export interface Source {
 /** The files that an argument names. @throws Error if a name without wildcards does not exist. */
 export function sourcesOf(context: BuildContext, pattern: string): Source[] {
   const relative = posix.normalize(pattern);
-  if (relative === ".." || relative.startsWith("../")) throw new Unsupported(`${pattern} is outside the build context`);
+  if (relative === ".." || relative.startsWith("../"))
+    throw new Unsupported(`${pattern} is outside the build context`);
   // Links are followed as if the context were the root, so none leads out of it.
-  const resolve = (path: string): string => resolveSymlinks(path, (at) => context.find(at)?.linkname);
+  const resolve = (path: string): string =>
+    resolveSymlinks(path, (at) => context.find(at)?.linkname);
   const parts = relative.split("/").filter((part) => part !== "" && part !== ".");
   const wildcards = parts.some(hasWildcard) ? parts.splice(parts.findIndex(hasWildcard)) : [];
   let paths = [toByteString(`/${parts.join("/")}`)];
   if (wildcards.length > 0) paths = [resolve(paths[0]!)];
   if (wildcards.length > 0 && context.find(paths[0]!)?.type !== "directory")
-    throw new Unsupported(`the directory of ${JSON.stringify(pattern)} is not in the build context`);
+    throw new Unsupported(
+      `the directory of ${JSON.stringify(pattern)} is not in the build context`,
+    );
   for (const name of wildcards.map((part) => compilePattern(part)))
     paths = paths
       .filter((path) => context.find(path)?.type === "directory")
-      .flatMap((path) => context.names(path).flatMap((found) => (name.test(bytesOf(found).toString()) ? [`${path}/${found}`] : [])));
+      .flatMap((path) =>
+        context
+          .names(path)
+          .flatMap((found) => (name.test(bytesOf(found).toString()) ? [`${path}/${found}`] : [])),
+      );
   return paths.map((unresolved) => {
     const path = resolve(unresolved);
     const file = context.find(path);
-    if (file === undefined) throw new Error(`${wildcards.length > 0 ? quoted(unresolved.slice(1)) : JSON.stringify(pattern)}: not found`);
+    if (file === undefined)
+      throw new Error(
+        `${wildcards.length > 0 ? quoted(unresolved.slice(1)) : JSON.stringify(pattern)}: not found`,
+      );
     return { name: posix.basename(unresolved), path, file };
   });
 }
@@ -53,14 +64,26 @@ export interface CopyOptions {
   makeScratchDir: (() => string) | undefined;
 }
 
-/** Copies a directory's content, or a file into a directory or to a file path. @throws Error if a file and a directory conflict. */
-export async function copySource(root: ImageRoot, context: BuildContext, { name, path, file }: Source, copy: CopyOptions): Promise<void> {
+/**
+ * Copies a directory's content, or a file into a directory or to a file path. @throws Error if a
+ * file and a directory conflict.
+ */
+export async function copySource(
+  root: ImageRoot,
+  context: BuildContext,
+  { name, path, file }: Source,
+  copy: CopyOptions,
+): Promise<void> {
   const { destination, owner = rootOwner, mode, excluded, makeScratchDir } = copy;
   if (file.type !== "directory" && excluded.child(bytesOf(name).toString()).isIgnored)
-    throw new Unsupported(`--exclude is supported for the content of directories, but it matches the source ${quoted(name)}`);
+    throw new Unsupported(
+      `--exclude is supported for the content of directories, but it matches the source ${quoted(name)}`,
+    );
   if (makeScratchDir !== undefined && file.type === "file" && (await isArchive(file.source!))) {
     if (copy.owner !== undefined)
-      throw new Unsupported("ADD --chown of an archive is not supported: its meaning depends on Docker's version");
+      throw new Unsupported(
+        "ADD --chown of an archive is not supported: its meaning depends on Docker's version",
+      );
     return await addArchive(root, file.source!, destination, makeScratchDir());
   }
   const withOwnerAndMode = (entry: NewFile): NewFile => ({
@@ -72,6 +95,11 @@ export async function copySource(root: ImageRoot, context: BuildContext, { name,
   // The destination may be a link to a path whose parents are missing.
   const target = root.resolve(destination);
   root.makeDirectories(file.type === "directory" ? target : posix.dirname(target || "/"), owner);
-  if (file.type !== "directory") return root.put(root.isDirectory(target) ? `${target}/${name}` : target, withOwnerAndMode(file));
-  for (const [relativePath, entry] of context.files(path, excluded)) root.put(target + relativePath, withOwnerAndMode(entry));
+  if (file.type !== "directory")
+    return root.put(
+      root.isDirectory(target) ? `${target}/${name}` : target,
+      withOwnerAndMode(file),
+    );
+  for (const [relativePath, entry] of context.files(path, excluded))
+    root.put(target + relativePath, withOwnerAndMode(entry));
 }

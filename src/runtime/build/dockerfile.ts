@@ -1,4 +1,5 @@
-// Splits any Dockerfile into instructions, as BuildKit's frontend/dockerfile/parser does. The builder validates them.
+// Splits any Dockerfile into instructions, as BuildKit's frontend/dockerfile/parser does. The
+// builder validates them.
 
 export interface InstructionFlag {
   name: string;
@@ -37,7 +38,9 @@ export interface Instruction {
 export interface Dockerfile {
   lines: readonly string[];
   /** The parser directives at the top, such as `# syntax=…`. */
-  directives: Readonly<Partial<Record<"syntax" | "escape" | "check", { line: number; value: string }>>>;
+  directives: Readonly<
+    Partial<Record<"syntax" | "escape" | "check", { line: number; value: string }>>
+  >;
   instructions: readonly Instruction[];
 }
 
@@ -49,7 +52,10 @@ export class DockerfileError extends Error {
   }
 }
 
-/** Thrown for a Dockerfile feature that the built-in builder lacks, but that an external builder such as Docker may support. */
+/**
+ * Thrown for a Dockerfile feature that the built-in builder lacks, but that an external builder
+ * such as Docker may support.
+ */
 export class Unsupported extends Error {
   override name = "Unsupported";
 }
@@ -64,14 +70,17 @@ const SHELL_WORD = /(?:\d*<<-?[ \t]*)?(?:\\.|"(?:\\.|[^"\\])*"|'[^']*'|[^\s"'\\]
 function directivesOf(lines: readonly string[]): Dockerfile["directives"] {
   const end = lines.findIndex((line) => !DIRECTIVE.test(line));
   const matches = lines.slice(0, end < 0 ? undefined : end).map((line) => DIRECTIVE.exec(line)!);
-  return Object.fromEntries(matches.map(([, name, value], i) => [name!.toLowerCase(), { line: i + 1, value }]));
+  return Object.fromEntries(
+    matches.map(([, name, value], i) => [name!.toLowerCase(), { line: i + 1, value }]),
+  );
 }
 
 /** @param text with "\n" as the line ending */
 export function parseDockerfile(text: string): Dockerfile {
   const lines = text.split("\n");
   const directives = directivesOf(lines);
-  // The escape character at the end of a line joins it with the next, unless the escape character is doubled.
+  // The escape character at the end of a line joins it with the next, unless the escape character
+  // is doubled.
   const continued = directives.escape?.value === "`" ? /(?<!`)`[ \t]*$/ : /(?<!\\)\\[ \t]*$/;
   const isBlank = (line: string): boolean => /^\s*(#|$)/.test(line);
   const instructions: Instruction[] = [];
@@ -100,7 +109,9 @@ function split(line: string): Parts {
   const flags: InstructionFlag[] = [];
   let rawArgs = line.slice(name.length).trimStart();
   for (let match = FLAG.exec(rawArgs); match !== null; match = FLAG.exec(rawArgs)) {
-    const unquoted = match[1]!.replace(/"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|(\\.)/g, "$1$2$3").replace(/\\(.)/g, "$1");
+    const unquoted = match[1]!
+      .replace(/"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|(\\.)/g, "$1$2$3")
+      .replace(/\\(.)/g, "$1");
     const [flag, value] = nameAndValue(unquoted);
     flags.push({ name: flag, value, text: `--${match[1]}` });
     rawArgs = rawArgs.slice(match[0].length);
@@ -109,7 +120,8 @@ function split(line: string): Parts {
 }
 
 /** Splits at the first "=". */
-export const nameAndValue = (text: string): [name: string, value?: string] => text.split(/=(.*)/s, 2) as [string, string?];
+export const nameAndValue = (text: string): [name: string, value?: string] =>
+  text.split(/=(.*)/s, 2) as [string, string?];
 
 function jsonList(text: string): unknown[] | undefined {
   try {
@@ -126,7 +138,11 @@ interface FoundHeredocs extends Pick<Instruction, "hasHeredoc" | "heredocs"> {
 }
 
 /** Reads the here-documents that follow the line at `at`. */
-function readHeredocs({ name, rawArgs, json }: Parts, lines: readonly string[], at: number): FoundHeredocs {
+function readHeredocs(
+  { name, rawArgs, json }: Parts,
+  lines: readonly string[],
+  at: number,
+): FoundHeredocs {
   const found: FoundHeredocs = { hasHeredoc: false, heredocs: [], end: at };
   if (!/^(ADD|COPY|RUN|ONBUILD)$/.test(name) || json !== undefined) return found;
   for (const word of rawArgs.match(SHELL_WORD) ?? []) {
@@ -150,8 +166,12 @@ export const usesCustomFrontend = ({ directives: { syntax } }: Dockerfile): bool
   syntax !== undefined && !/(^|\/)docker\/dockerfile(-upstream)?([:@ ]|$)/.test(syntax.value);
 
 /** The Dockerfile's text with some instructions changed. Every other line keeps its number. */
-export function rewrite({ lines, instructions }: Dockerfile, change: (instruction: Instruction) => Instruction): string {
-  const textOf = ({ name, flags, rawArgs }: Instruction): string => [name, ...flags.map(({ text }) => text), rawArgs].join(" ");
+export function rewrite(
+  { lines, instructions }: Dockerfile,
+  change: (instruction: Instruction) => Instruction,
+): string {
+  const textOf = ({ name, flags, rawArgs }: Instruction): string =>
+    [name, ...flags.map(({ text }) => text), rawArgs].join(" ");
   const result = [...lines];
   for (const instruction of instructions) {
     const changed = textOf(change(instruction));

@@ -12,16 +12,26 @@ const SIMPLE_HEREDOC = /^<<-?(["']?)\w[\w.-]*\1$/;
 
 export const isHeredocWord = (word: string): boolean => word.includes("<<");
 
-/** Whether an instruction is a COPY whose here-documents are all simple, terminated, and sources. */
+/**
+ * Whether an instruction is a COPY whose here-documents are all simple, terminated, and sources.
+ */
 export function hasSimpleHeredocs({ name, rawArgs, heredocs }: Instruction): boolean {
   const words = rawArgs.split(WHITESPACE);
   const markers = words.filter(isHeredocWord);
-  const areSimple = markers.length === heredocs.length && markers.every((word) => SIMPLE_HEREDOC.test(word));
+  const areSimple =
+    markers.length === heredocs.length && markers.every((word) => SIMPLE_HEREDOC.test(word));
   return name === "COPY" && areSimple && !isHeredocWord(words.at(-1)!);
 }
 
-/** Writes a here-document into `dir`. As in BuildKit, the file is named after the delimiter and has the mode 0644. */
-export function heredocSource({ delimiter, text, isQuoted }: Heredoc, variables: Variables, dir: string): Source {
+/**
+ * Writes a here-document into `dir`. As in BuildKit, the file is named after the delimiter and has
+ * the mode 0644.
+ */
+export function heredocSource(
+  { delimiter, text, isQuoted }: Heredoc,
+  variables: Variables,
+  dir: string,
+): Source {
   const source = join(dir, delimiter);
   writeFileSync(source, isQuoted ? text : expandDocument(text, variables));
   return {

@@ -1,9 +1,12 @@
-// The file system of an image during a build: new files over those of the base. Paths are as in images/bytes.ts, and the root is "".
+// The file system of an image during a build: new files over those of the base. Paths are as in
+// images/bytes.ts, and the root is "".
 import { posix } from "node:path";
 import { quoted, resolveSymlinks } from "../images/bytes.ts";
 import type { TarEntry } from "../images/tar-reader.ts";
 
-export type FileInfo = Pick<TarEntry, "type" | "mode" | "uid" | "gid" | "mtime"> & { linkname?: string };
+export type FileInfo = Pick<TarEntry, "type" | "mode" | "uid" | "gid" | "mtime"> & {
+  linkname?: string;
+};
 
 /** Read access to a base image. */
 export interface ImageFiles {
@@ -16,7 +19,9 @@ export interface ImageFiles {
 export const noFiles: ImageFiles = { find: () => undefined, read: () => undefined };
 
 /** A file of a new layer. */
-export interface NewFile extends FileInfo, Partial<Pick<TarEntry, "xattrs" | "devmajor" | "devminor">> {
+export interface NewFile
+  extends FileInfo,
+    Partial<Pick<TarEntry, "xattrs" | "devmajor" | "devminor">> {
   /** The host file that provides the content and remaining metadata. */
   source?: string;
 }
@@ -41,7 +46,10 @@ export class ImageRoot {
     return this.#added.get(path) ?? this.#base.find(path);
   }
 
-  /** Reads a small file, following symbolic links. For a file that this build added, `readSource` reads its source on the host. */
+  /**
+   * Reads a small file, following symbolic links. For a file that this build added, `readSource`
+   * reads its source on the host.
+   */
   read(path: string, readSource: (source: string) => Buffer): Buffer | undefined {
     const real = this.resolve(path);
     const added = this.#added.get(real);
@@ -61,20 +69,25 @@ export class ImageRoot {
     return path === "" || this.find(path)?.type === "directory";
   }
 
-  /** Creates a directory and its parents, and returns its resolved path. @throws Error if a file is in the way. */
+  /**
+   * Creates a directory and its parents, and returns its resolved path. @throws Error if a file is
+   * in the way.
+   */
   makeDirectories(path: string, owner: Owner): string {
     const real = this.resolve(path);
     const parts = real.split("/").slice(1);
     for (const directory of parts.map((_, i) => `/${parts.slice(0, i + 1).join("/")}`)) {
       if (this.isDirectory(directory)) continue;
-      if (this.find(directory) !== undefined) throw new Error(`mkdir ${quoted(directory)}: not a directory`);
+      if (this.find(directory) !== undefined)
+        throw new Error(`mkdir ${quoted(directory)}: not a directory`);
       this.put(directory, { type: "directory", mode: 0o755, mtime: 0n, ...owner });
     }
     return real;
   }
 
   /**
-   * Adds a file to an existing directory. A directory that is there already takes the new owner and mode.
+   * Adds a file to an existing directory. A directory that is there already takes the new owner and
+   * mode.
    * @throws Error if a directory and a non-directory conflict.
    */
   put(path: string, file: NewFile): void {
@@ -90,10 +103,14 @@ export class ImageRoot {
     this.#changed.add(path);
   }
 
-  /** Returns the files changed since the last layer with their parent directories, in extraction order. */
+  /**
+   * Returns the files changed since the last layer with their parent directories, in extraction
+   * order.
+   */
   takeLayer(): [path: string, file: NewFile][] {
     const paths = new Set(this.#changed);
-    for (const path of this.#changed) for (let at = posix.dirname(path); at !== "/"; at = posix.dirname(at)) paths.add(at);
+    for (const path of this.#changed)
+      for (let at = posix.dirname(path); at !== "/"; at = posix.dirname(at)) paths.add(at);
     this.#changed.clear();
     return [...paths].sort().map((path) => [path, this.find(path)!]);
   }

@@ -40,12 +40,15 @@ export function fileAt(source: string): NewFile | undefined {
     // Truncate to seconds, the precision of a ustar header.
     mtime: seconds * 1_000_000_000n,
     source,
-    ...(type === "symlink" ? { linkname: readlinkSync(bytesOf(source), { encoding: "latin1" as BufferEncoding }) } : {}),
+    ...(type === "symlink"
+      ? { linkname: readlinkSync(bytesOf(source), { encoding: "latin1" as BufferEncoding }) }
+      : {}),
   };
 }
 
 /** Returns the sorted entries of a local directory. */
-export const namesIn = (directory: string): string[] => readdirSync(bytesOf(directory), { encoding: "latin1" as BufferEncoding }).sort();
+export const namesIn = (directory: string): string[] =>
+  readdirSync(bytesOf(directory), { encoding: "latin1" as BufferEncoding }).sort();
 
 /** Yields every entry of a directory, as it appears in an image with that root. */
 export function* filesOf(directory: string, under = ""): Generator<[path: string, file: NewFile]> {
@@ -61,36 +64,56 @@ export function* filesOf(directory: string, under = ""): Generator<[path: string
 /** Returns the remaining header fields of a source file. */
 function sourceHeader(source: string, type: EntryType): Partial<TarHeader> & { inode?: string } {
   const s = lstatSync(bytesOf(source), { bigint: true });
-  const names = type === "symlink" ? [] : listXattrs(bytesOf(source)).filter((name) => KEPT_XATTR.test(name));
+  const names =
+    type === "symlink" ? [] : listXattrs(bytesOf(source)).filter((name) => KEPT_XATTR.test(name));
   return {
     size: type === "file" ? Number(s.size) : 0,
-    xattrs: new Map(names.map((name) => [toByteString(name), getXattr(bytesOf(source), name) ?? Buffer.alloc(0)])),
+    xattrs: new Map(
+      names.map((name) => [toByteString(name), getXattr(bytesOf(source), name) ?? Buffer.alloc(0)]),
+    ),
     // Split st_rdev like glibc's major() and minor() macros.
     ...(type.endsWith("device")
-      ? { devmajor: Number((s.rdev >> 8n) & 0xfffn), devminor: Number((s.rdev & 0xffn) | ((s.rdev >> 12n) & 0xfff00n)) }
+      ? {
+          devmajor: Number((s.rdev >> 8n) & 0xfffn),
+          devminor: Number((s.rdev & 0xffn) | ((s.rdev >> 12n) & 0xfff00n)),
+        }
       : {}),
     ...(type === "file" && s.nlink > 1n ? { inode: `${s.dev}:${s.ino}` } : {}),
   };
 }
 
 /** Yields the tar headers with their source files. Hard-linked content is stored once. */
-export function* entriesOf(files: Iterable<[path: string, file: NewFile]>): Generator<{ header: TarHeader; source: string | undefined }> {
+export function* entriesOf(
+  files: Iterable<[path: string, file: NewFile]>,
+): Generator<{ header: TarHeader; source: string | undefined }> {
   const inodes = new Map<string, string>();
   for (const [path, { source, ...info }] of files) {
     const { inode, ...sourceFields } = source === undefined ? {} : sourceHeader(source, info.type);
-    const header = { ...sourceFields, ...info, name: path.slice(1) + (info.type === "directory" ? "/" : "") };
+    const header = {
+      ...sourceFields,
+      ...info,
+      name: path.slice(1) + (info.type === "directory" ? "/" : ""),
+    };
     // Files with different owners or modes cannot be hard links.
-    const hardLinkKey = inode === undefined ? undefined : `${inode} ${info.mode} ${info.uid} ${info.gid}`;
+    const hardLinkKey =
+      inode === undefined ? undefined : `${inode} ${info.mode} ${info.uid} ${info.gid}`;
     const first = hardLinkKey === undefined ? undefined : inodes.get(hardLinkKey);
     if (hardLinkKey !== undefined) inodes.set(hardLinkKey, first ?? header.name);
-    yield { header: first === undefined ? header : { ...header, type: "link", linkname: first }, source };
+    yield {
+      header: first === undefined ? header : { ...header, type: "link", linkname: first },
+      source,
+    };
   }
 }
 
-export function writeLayer(file: string, files: Iterable<[path: string, file: NewFile]>): BuiltLayer {
+export function writeLayer(
+  file: string,
+  files: Iterable<[path: string, file: NewFile]>,
+): BuiltLayer {
   using tar = new TarFile(file);
   for (const { header, source } of entriesOf(files)) {
-    if (source !== undefined && header.type === "file") tar.addFile(header, source, header.size ?? 0);
+    if (source !== undefined && header.type === "file")
+      tar.addFile(header, source, header.size ?? 0);
     else tar.add(header);
   }
   return { file, digest: tar.finish(), size: tar.size };

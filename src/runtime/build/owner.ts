@@ -16,12 +16,15 @@ const entryOf = (file: string, name: string): string[] | undefined =>
  */
 export function ownerOf(text: string, passwd: string, group: string): Owner {
   const [user = "", groupName] = text.split(/:(.*)/s, 2);
-  const number = (name: string) => (name === "root" ? 0 : /^\d{1,9}$/.test(name) ? Number(name) : undefined);
+  const number = (name: string) =>
+    name === "root" ? 0 : /^\d{1,9}$/.test(name) ? Number(name) : undefined;
   const found = number(user) === undefined ? entryOf(passwd, user) : undefined;
   const uid = number(user) ?? (found && Number(found[2]));
-  if (uid === undefined) throw new Unsupported(`the image's /etc/passwd has no user ${JSON.stringify(user)}`);
+  if (uid === undefined)
+    throw new Unsupported(`the image's /etc/passwd has no user ${JSON.stringify(user)}`);
   if (groupName === undefined) return { uid, gid: found ? Number(found[3]) : uid };
   const gid = number(groupName) ?? Number(entryOf(group, groupName)?.[2] ?? Number.NaN);
-  if (Number.isNaN(gid)) throw new Unsupported(`the image's /etc/group has no group ${JSON.stringify(groupName)}`);
+  if (Number.isNaN(gid))
+    throw new Unsupported(`the image's /etc/group has no group ${JSON.stringify(groupName)}`);
   return { uid, gid };
 }

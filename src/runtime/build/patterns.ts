@@ -1,23 +1,37 @@
-// Patterns of file names: those of COPY (Go's path/filepath.Match), and those of .dockerignore (github.com/moby/patternmatcher).
+// Patterns of file names: those of COPY (Go's path/filepath.Match), and those of .dockerignore
+// (github.com/moby/patternmatcher).
 import { existsSync } from "node:fs";
 import { posix } from "node:path";
 import { readTextFile } from "../../platform/text-file.ts";
 
 const quote = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&");
 
-/** Compiles a pattern to an anchored RegExp; `deep` enables "**". @throws Error for a character class that is not valid. */
+/**
+ * Compiles a pattern to an anchored RegExp; `deep` enables "**". @throws Error for a character
+ * class that is not valid.
+ */
 export function compilePattern(pattern: string, deep = false): RegExp {
   const invalid = () => new Error(`${JSON.stringify(pattern)}: syntax error in pattern`);
-  const source = pattern.replace(/\*\*\/?|\\.|\[\^?(?:\\.|[^\]\\])+\]|./gsu, (token, at: number) => {
-    if (token.startsWith("**") && !deep) return `[^/]*${token.slice(2)}`;
-    // "**" stands for whole directories, except at the end and before a plain suffix, as in "**.go".
-    if (token.startsWith("**"))
-      return at + token.length === pattern.length || /^\*\*[^/*?[\]\\][^*?[\]\\]*$/.test(pattern) ? ".*" : "(?:.*/)?";
-    if (token === "*" || token === "?") return token === "*" ? "[^/]*" : "[^/]";
-    if (token === "[" || token === "\\") throw invalid();
-    if (token[0] === "[") return token.replace(/\\(.)/gsu, (_, escaped: string) => `\\u{${escaped.codePointAt(0)!.toString(16)}}`);
-    return quote(token.replace(/^\\/, ""));
-  });
+  const source = pattern.replace(
+    /\*\*\/?|\\.|\[\^?(?:\\.|[^\]\\])+\]|./gsu,
+    (token, at: number) => {
+      if (token.startsWith("**") && !deep) return `[^/]*${token.slice(2)}`;
+      // "**" stands for whole directories, except at the end and before a plain suffix, as in
+      // "**.go".
+      if (token.startsWith("**"))
+        return at + token.length === pattern.length || /^\*\*[^/*?[\]\\][^*?[\]\\]*$/.test(pattern)
+          ? ".*"
+          : "(?:.*/)?";
+      if (token === "*" || token === "?") return token === "*" ? "[^/]*" : "[^/]";
+      if (token === "[" || token === "\\") throw invalid();
+      if (token[0] === "[")
+        return token.replace(
+          /\\(.)/gsu,
+          (_, escaped: string) => `\\u{${escaped.codePointAt(0)!.toString(16)}}`,
+        );
+      return quote(token.replace(/^\\/, ""));
+    },
+  );
   try {
     return new RegExp(`^${source}$`, "su");
   } catch {
@@ -27,9 +41,14 @@ export function compilePattern(pattern: string, deep = false): RegExp {
 
 export const hasWildcard = (pattern: string): boolean => /[*?[]/.test(pattern.replace(/\\./g, ""));
 
-/** Escapes a path as an exact .dockerignore pattern. Undefined if it has characters that some Docker versions cannot match literally. */
+/**
+ * Escapes a path as an exact .dockerignore pattern. Undefined if it has characters that some Docker
+ * versions cannot match literally.
+ */
 export const escapeIgnorePattern = (path: string): string | undefined =>
-  /^\s|\s$|[\p{Cc}\ufffd\ufeff\\^+(){}|$]/u.test(path) ? undefined : path.replace(/[*?[\]!#]/g, "\\$&");
+  /^\s|\s$|[\p{Cc}\ufffd\ufeff\\^+(){}|$]/u.test(path)
+    ? undefined
+    : path.replace(/[*?[\]!#]/g, "\\$&");
 
 interface Rule {
   /** Whether the rule is an exception, which begins with "!". */
@@ -39,7 +58,10 @@ interface Rule {
   literalPrefix: string;
 }
 
-/** The result of the ignore rules for one path. As in Docker, it is derived from the result for the parent directory. */
+/**
+ * The result of the ignore rules for one path. As in Docker, it is derived from the result for the
+ * parent directory.
+ */
 export class IgnoreMatcher {
   readonly isIgnored: boolean = false;
   readonly #rules: readonly Rule[];
@@ -56,11 +78,13 @@ export class IgnoreMatcher {
     for (const [i, { isException, pattern }] of rules.entries()) {
       const matches = pattern.test(path);
       if (matches || i === parent.#lastMatch) this.#lastMatch = i;
-      // Docker does not try a rule that would change nothing, so an exception for a directory that is not ignored has no effect.
+      // Docker does not try a rule that would change nothing, so an exception for a directory that
+      // is not ignored has no effect.
       this.#applied[i] = parent.#applied[i] || (isException === this.isIgnored && matches);
       if (this.#applied[i]) this.isIgnored = !isException;
     }
-    // Docker checks every rule again when it reads a file, and withholds the content if the last match excludes it.
+    // Docker checks every rule again when it reads a file, and withholds the content if the last
+    // match excludes it.
     if (rules[this.#lastMatch]?.isException === false) this.isIgnored = true;
   }
 
@@ -75,7 +99,11 @@ export class IgnoreMatcher {
         const [, mark, written] = /^(!?)\s*(.*)$/s.exec(line.trim())!;
         if (written === "") throw new Error('illegal exclusion pattern: "!"');
         const pattern = posix.normalize(written!).replace(/^\/|\/$/g, "");
-        return { isException: mark === "!", pattern: compilePattern(pattern, true), literalPrefix: pattern.replace(/[\\*?[].*/s, "") };
+        return {
+          isException: mark === "!",
+          pattern: compilePattern(pattern, true),
+          literalPrefix: pattern.replace(/[\\*?[].*/s, ""),
+        };
       });
     return new IgnoreMatcher(rules, "");
   }
@@ -91,7 +119,8 @@ export class IgnoreMatcher {
       this.isIgnored &&
       !later.some(
         ({ isException, literalPrefix }) =>
-          isException && (this.#path.startsWith(literalPrefix) || literalPrefix.startsWith(`${this.#path}/`)),
+          isException &&
+          (this.#path.startsWith(literalPrefix) || literalPrefix.startsWith(`${this.#path}/`)),
       )
     );
   }
@@ -106,9 +135,15 @@ export function readBuildFile(file: string): string {
   }
 }
 
-/** Reads .dockerignore and .containerignore in `dir`. Per-Dockerfile files, such as Dockerfile.dockerignore, replace them. */
+/**
+ * Reads .dockerignore and .containerignore in `dir`. Per-Dockerfile files, such as
+ * Dockerfile.dockerignore, replace them.
+ */
 export function ignoreLines(dir: string, dockerfile: string | undefined): string[] {
-  const filesAt = (stem: string): string[] => [`${stem}.dockerignore`, `${stem}.containerignore`].filter((path) => existsSync(path));
+  const filesAt = (stem: string): string[] =>
+    [`${stem}.dockerignore`, `${stem}.containerignore`].filter((path) => existsSync(path));
   const own = dockerfile === undefined ? [] : filesAt(dockerfile);
-  return (own.length > 0 ? own : filesAt(`${dir}/`)).flatMap((file) => readBuildFile(file).split("\n"));
+  return (own.length > 0 ? own : filesAt(`${dir}/`)).flatMap((file) =>
+    readBuildFile(file).split("\n"),
+  );
 }

@@ -27,21 +27,33 @@ const entries: TarHeader[] = [
 async function described(tar: AsyncIterable<Uint8Array>): Promise<object[]> {
   const found: object[] = [];
   for await (const entry of tarEntries(tar)) {
-    const bytes = Buffer.concat(await Array.fromAsync(entry.content(), (piece) => Buffer.from(piece.bytes)));
+    const bytes = Buffer.concat(
+      await Array.fromAsync(entry.content(), (piece) => Buffer.from(piece.bytes)),
+    );
     found.push({ ...entry, offset: undefined, content: bytes.toString() });
   }
   return found;
 }
 
-test.skipIf(lacks("root"))("an unpacked layer is packed with its whiteouts, links, owners and attributes", async () => {
-  const dir = mkdtempSync(join(tmpdir(), "kubun-repack-"));
-  using _ = { [Symbol.dispose]: () => rmSync(dir, { recursive: true }) };
-  const blocks = entries.flatMap((entry) => [tarHeader(entry), ...(entry.size ? [content, paddingOf(entry.size)] : [])]);
-  const original = () => Readable.from([Buffer.concat([...blocks, endOfArchive])]);
-  mkdirSync(join(dir, "diff"));
-  await unpackLayer(original(), join(dir, "diff"));
-  expect(await described(repackLayer(join(dir, "diff")))).toEqual(
-    // A whiteout is packed where the file that it hides would be.
-    await described(original()).then(([whiteout, ...rest]) => [...rest.slice(0, -1), whiteout!, rest.at(-1)!]),
-  );
-});
+test.skipIf(lacks("root"))(
+  "an unpacked layer is packed with its whiteouts, links, owners and attributes",
+  async () => {
+    const dir = mkdtempSync(join(tmpdir(), "kubun-repack-"));
+    using _ = { [Symbol.dispose]: () => rmSync(dir, { recursive: true }) };
+    const blocks = entries.flatMap((entry) => [
+      tarHeader(entry),
+      ...(entry.size ? [content, paddingOf(entry.size)] : []),
+    ]);
+    const original = () => Readable.from([Buffer.concat([...blocks, endOfArchive])]);
+    mkdirSync(join(dir, "diff"));
+    await unpackLayer(original(), join(dir, "diff"));
+    expect(await described(repackLayer(join(dir, "diff")))).toEqual(
+      // A whiteout is packed where the file that it hides would be.
+      await described(original()).then(([whiteout, ...rest]) => [
+        ...rest.slice(0, -1),
+        whiteout!,
+        rest.at(-1)!,
+      ]),
+    );
+  },
+);

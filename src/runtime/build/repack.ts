@@ -30,7 +30,10 @@ function* pieces(dir: string): Generator<Uint8Array> {
   for (const { header, source } of entriesOf(filesOf(toByteString(dir)))) {
     const { name, type, devmajor, devminor, size = 0 } = header;
     if (type === "character-device" && devmajor === 0 && devminor === 0) {
-      yield tarHeader({ name: posix.join(posix.dirname(name), `.wh.${posix.basename(name)}`), type: "file" });
+      yield tarHeader({
+        name: posix.join(posix.dirname(name), `.wh.${posix.basename(name)}`),
+        type: "file",
+      });
       continue;
     }
     yield tarHeader(header);

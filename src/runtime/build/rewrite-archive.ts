@@ -1,7 +1,12 @@
 // Rewrites an image archive as an uncompressed tar, with the image names that the caller assigned.
 import { mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { type Descriptor, digestOf, type Manifest, MediaType } from "../../api/rules/image-manifest.ts";
+import {
+  type Descriptor,
+  digestOf,
+  type Manifest,
+  MediaType,
+} from "../../api/rules/image-manifest.ts";
 import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { type ArchivedImage, readArchive } from "../images/archive.ts";
 import { toByteString } from "../images/bytes.ts";
@@ -9,12 +14,19 @@ import { digestHex } from "../images/oci.ts";
 import { TarFile } from "./tar-file.ts";
 
 /** Copies an archive of one image into a new directory, with other names. Returns the copy. */
-export async function renamedArchive(file: string, names: readonly string[], dir: string): Promise<string> {
+export async function renamedArchive(
+  file: string,
+  names: readonly string[],
+  dir: string,
+): Promise<string> {
   mkdirSync(dir);
   return rewriteArchive(join(dir, "renamed.tar"), await readArchive(file, dir, names));
 }
 
-/** Writes images as an OCI layout or, if they have no manifest, in `docker save` format. Returns the file. */
+/**
+ * Writes images as an OCI layout or, if they have no manifest, in `docker save` format. Returns the
+ * file.
+ */
 export function rewriteArchive(file: string, images: readonly ArchivedImage[]): string {
   using tar = new TarFile(file);
   const written = new Set<string>();
@@ -23,18 +35,26 @@ export function rewriteArchive(file: string, images: readonly ArchivedImage[]): 
     written.add(name);
   };
   const put = (name: string, content: Uint8Array | string) =>
-    once(name, () => tar.add({ name, type: "file" }, typeof content === "string" ? Buffer.from(content) : content));
+    once(name, () =>
+      tar.add({ name, type: "file" }, typeof content === "string" ? Buffer.from(content) : content),
+    );
   const manifests: Descriptor[] = [];
   const list: object[] = [];
   for (const { image, layers } of images) {
     const blob = (digest: string) => `blobs/sha256/${digestHex(digest)}`;
     const config = blob(digestOf(image.configBytes!));
-    const manifest = image.manifestBytes && (JSON.parse(Buffer.from(image.manifestBytes).toString()) as Manifest);
-    const names = layers.map((_, i) => blob(manifest?.layers[i]?.digest ?? image.config.rootfs.diff_ids[i]!));
+    const manifest =
+      image.manifestBytes && (JSON.parse(Buffer.from(image.manifestBytes).toString()) as Manifest);
+    const names = layers.map((_, i) =>
+      blob(manifest?.layers[i]?.digest ?? image.config.rootfs.diff_ids[i]!),
+    );
     put(config, image.configBytes!);
     for (const [i, path] of layers.entries()) {
-      if (path === undefined) throw new Error(`layer ${image.config.rootfs.diff_ids[i]} is missing`);
-      once(names[i]!, () => tar.addFile({ name: names[i]!, type: "file" }, toByteString(path), statSync(path).size));
+      if (path === undefined)
+        throw new Error(`layer ${image.config.rootfs.diff_ids[i]} is missing`);
+      once(names[i]!, () =>
+        tar.addFile({ name: names[i]!, type: "file" }, toByteString(path), statSync(path).size),
+      );
     }
     list.push({ Config: config, RepoTags: image.names.map(normalizeReference), Layers: names });
     if (image.manifestBytes === undefined) continue;

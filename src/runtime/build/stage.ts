@@ -1,5 +1,15 @@
-// Copies a build context without its excluded files, for a builder that would not exclude all of them.
-import { chmodSync, constants, copyFileSync, linkSync, lstatSync, lutimesSync, mkdirSync, symlinkSync } from "node:fs";
+// Copies a build context without its excluded files, for a builder that would not exclude all of
+// them.
+import {
+  chmodSync,
+  constants,
+  copyFileSync,
+  linkSync,
+  lstatSync,
+  lutimesSync,
+  mkdirSync,
+  symlinkSync,
+} from "node:fs";
 import { setXattr } from "../../platform/ffi.ts";
 import { bytesOf, toByteString } from "../images/bytes.ts";
 import type { BuildContext } from "./context.ts";
@@ -14,7 +24,9 @@ const CAPABILITY = "security.capability";
 export function stageContext(context: BuildContext, to: string): string {
   mkdirSync(to, { recursive: true });
   const inCopy = (name: string): Buffer => bytesOf(`${toByteString(to)}/${name}`);
-  const entries = [...entriesOf(context.files())].filter(({ header }) => !/device|fifo/.test(header.type));
+  const entries = [...entriesOf(context.files())].filter(
+    ({ header }) => !/device|fifo/.test(header.type),
+  );
   for (const { header, source } of entries) {
     const path = inCopy(header.name);
     if (header.type === "directory") mkdirSync(path);
@@ -22,7 +34,8 @@ export function stageContext(context: BuildContext, to: string): string {
     else if (header.type === "link") linkSync(inCopy(header.linkname!), path);
     else copyFileSync(bytesOf(source!), path, constants.COPYFILE_FICLONE);
   }
-  // Non-root users cannot set file capabilities, and could not empty a read-only directory afterwards.
+  // Non-root users cannot set file capabilities, and could not empty a read-only directory
+  // afterwards.
   const isRoot = process.getuid?.() === 0;
   for (const { header, source } of entries) {
     const { name, type, mode = 0, xattrs } = header;

@@ -6,13 +6,23 @@ import { addNetwork } from "./invoke.ts";
 
 /** The runtimeConfig that a plugin with these capabilities gets for a pod with this limit. */
 async function offered(capabilities: Record<string, boolean>, egress: string): Promise<unknown> {
-  const pod = create(PodSandboxConfigSchema, { annotations: { "kubernetes.io/egress-bandwidth": egress }, linux: { cgroupParent: "/p" } });
+  const pod = create(PodSandboxConfigSchema, {
+    annotations: { "kubernetes.io/egress-bandwidth": egress },
+    linux: { cgroupParent: "/p" },
+  });
   let seen: unknown;
   const plugin = async ({ config }: { config: Record<string, unknown> }) => {
     seen = config.runtimeConfig;
     return undefined;
   };
-  const target = { containerId: "c", netns: "", ifName: "eth0", args: {}, portMappings: [], inProcessPlugins: new Map([["x", plugin]]) };
+  const target = {
+    containerId: "c",
+    netns: "",
+    ifName: "eth0",
+    args: {},
+    portMappings: [],
+    inProcessPlugins: new Map([["x", plugin]]),
+  };
   await addNetwork(
     { cniVersion: "1.0.0", name: "n", plugins: [{ type: "x", capabilities }] },
     { ...target, capabilities: capabilitiesOf(pod) },
@@ -22,7 +32,9 @@ async function offered(capabilities: Record<string, boolean>, egress: string): P
 }
 
 test("a plugin gets the capabilities that it declares and the pod has", async () => {
-  expect(await offered({ bandwidth: true, cgroupPath: true, dns: true, portMappings: true }, "1M")).toEqual({
+  expect(
+    await offered({ bandwidth: true, cgroupPath: true, dns: true, portMappings: true }, "1M"),
+  ).toEqual({
     bandwidth: { egressRate: 1_000_000, egressBurst: 2 ** 32 - 1 },
     cgroupPath: "/p",
   });

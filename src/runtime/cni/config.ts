@@ -7,7 +7,15 @@ import { readTextFile } from "../../platform/text-file.ts";
 export type { CniConfig, CniPlugin };
 
 /** The supported CNI versions, newest first. */
-const supportedVersions: readonly string[] = ["1.1.0", "1.0.0", "0.4.0", "0.3.1", "0.3.0", "0.2.0", "0.1.0"];
+const supportedVersions: readonly string[] = [
+  "1.1.0",
+  "1.0.0",
+  "0.4.0",
+  "0.3.1",
+  "0.3.0",
+  "0.2.0",
+  "0.1.0",
+];
 
 export const isVersionAtLeast = ({ cniVersion }: CniConfig, version: string): boolean =>
   supportedVersions.indexOf(cniVersion) <= supportedVersions.indexOf(version);
@@ -22,7 +30,10 @@ const filesIn = (dir: string, pattern: RegExp): string[] =>
 const pluginsIn = (dir: string): CniPlugin[] =>
   filesIn(dir, /\.conf$/).map((name) => JSON.parse(readTextFile(join(dir, name))) as CniPlugin);
 
-/** Loads a directory's first valid configuration, in the order of file names. @throws Error if there is none. */
+/**
+ * Loads a directory's first valid configuration, in the order of file names. @throws Error if there
+ * is none.
+ */
 export function loadConfig(dir: string): CniConfig {
   const names = filesIn(dir, /\.(conflist|conf|json)$/);
   if (names.length === 0) throw new Error(`no network config found in ${dir}`);
@@ -39,16 +50,27 @@ export function loadConfig(dir: string): CniConfig {
 
 /**
  * Parses a list, or a single plugin's configuration as a list of one.
- * @param pluginsOf loads the plugins in the subdirectory named after the network, which run after the inlined plugins
+ * @param pluginsOf loads the plugins in the subdirectory named after the network, which run after
+ *   the inlined plugins
  */
-export function parseConfig(text: string, pluginsOf: (network: string) => CniPlugin[] = () => []): CniConfig {
+export function parseConfig(
+  text: string,
+  pluginsOf: (network: string) => CniPlugin[] = () => [],
+): CniConfig {
   const value = JSON.parse(text) as Partial<CniConfig> & Partial<CniPlugin>;
   if (typeof value.name !== "string" || value.name === "") throw new Error("no name");
-  if (!/^[a-zA-Z0-9][\w.-]*$/.test(value.name)) throw new Error(`invalid network name ${JSON.stringify(value.name)}`);
+  if (!/^[a-zA-Z0-9][\w.-]*$/.test(value.name))
+    throw new Error(`invalid network name ${JSON.stringify(value.name)}`);
   const offered = [value.cniVersion || [], value.cniVersions ?? []].flat();
-  const versions = offered.length === 0 ? ["0.2.0"] : supportedVersions.filter((version) => offered.includes(version));
+  const versions =
+    offered.length === 0
+      ? ["0.2.0"]
+      : supportedVersions.filter((version) => offered.includes(version));
   const [cniVersion] = versions;
-  if (!cniVersion) throw new Error(`CNI version ${offered.join(", ")} is not supported: use one of ${supportedVersions.join(", ")}`);
+  if (!cniVersion)
+    throw new Error(
+      `CNI version ${offered.join(", ")} is not supported: use one of ${supportedVersions.join(", ")}`,
+    );
   const isOn = (flag: unknown): boolean => String(flag).toLowerCase() === "true";
   const inlined = Array.isArray(value.plugins) ? value.plugins : [];
   const plugins =

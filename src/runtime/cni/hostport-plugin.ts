@@ -1,5 +1,5 @@
-// The CNI plugin by which containerd opens host ports. It also records each pod's CNI result, so that attachments.ts can
-// restore rules, bridge ports and routes that another program removes.
+// The CNI plugin by which containerd opens host ports. It also records each pod's CNI result, so
+// that attachments.ts can restore rules, bridge ports and routes that another program removes.
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { type CniPlugin, type InProcessCniPlugin, NETWORK_NAME } from "../../network/cni.ts";
@@ -8,15 +8,28 @@ import { type Attachment, addressesAndLinks } from "./attachments.ts";
 import { addHostPorts, removeHostPorts } from "./hostport.ts";
 import type { PortMapping } from "./invoke.ts";
 
-/** Parses a port mapping case-insensitively, as Go plugins do. containerd capitalizes the field names. */
+/**
+ * Parses a port mapping case-insensitively, as Go plugins do. containerd capitalizes the field
+ * names.
+ */
 function mappingOf(given: object): PortMapping {
-  const fields = Object.fromEntries(Object.entries(given).map(([name, value]) => [name.toLowerCase(), value]));
+  const fields = Object.fromEntries(
+    Object.entries(given).map(([name, value]) => [name.toLowerCase(), value]),
+  );
   const { hostport = 0, containerport, protocol = "tcp", hostip } = fields;
-  return { hostPort: hostport, containerPort: containerport, protocol: `${protocol}`.toLowerCase(), hostIP: hostip };
+  return {
+    hostPort: hostport,
+    containerPort: containerport,
+    protocol: `${protocol}`.toLowerCase(),
+    hostIP: hostip,
+  };
 }
 
 /** Appended to containerd's plugin chain to open and close host ports. */
-export const hostPortPlugin: CniPlugin = { type: "kubun-hostport", capabilities: { portMappings: true } };
+export const hostPortPlugin: CniPlugin = {
+  type: "kubun-hostport",
+  capabilities: { portMappings: true },
+};
 
 /** Stores attachments in a file, which must be on a file system that a reboot clears. */
 export class AttachmentFile {
@@ -52,6 +65,12 @@ export const hostPortProgram =
     if (command !== "ADD") return undefined;
     const { addresses, links } = addressesAndLinks(config.prevResult);
     await addHostPorts(clusterId, sandboxId, addresses, links, hostPorts);
-    attachments.set(sandboxId, { sandboxId, addresses, links, ownsLinks: config.name === NETWORK_NAME, hostPorts });
+    attachments.set(sandboxId, {
+      sandboxId,
+      addresses,
+      links,
+      ownsLinks: config.name === NETWORK_NAME,
+      hostPorts,
+    });
     return config.prevResult;
   };

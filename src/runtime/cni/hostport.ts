@@ -16,10 +16,20 @@ import { countRules } from "../../platform/linux/nft-rules.ts";
 import { logger } from "../../platform/log.ts";
 import { mustRun, run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
-import { type HostPort, hostPortRules, parseHostPort, portsOf, ruleCounts } from "./hostport-rules.ts";
+import {
+  type HostPort,
+  hostPortRules,
+  parseHostPort,
+  portsOf,
+  ruleCounts,
+} from "./hostport-rules.ts";
 import type { PortMapping } from "./invoke.ts";
 
-const conntrack = new Conntrack([], logger("cri-runtime"), "a UDP client of a host port may lose its pod when that is replaced");
+const conntrack = new Conntrack(
+  [],
+  logger("cri-runtime"),
+  "a UDP client of a host port may lose its pod when that is replaced",
+);
 
 let lacksFib: Promise<boolean> | undefined;
 
@@ -32,28 +42,41 @@ function listsAddresses(): Promise<boolean> {
 /** The addresses that this process wrote into each table, by the table's name. */
 const listedAddresses = new Map<string, string>();
 
-const addressesOf = (routes: readonly ListedRoute[]): string => [...localNetworks("IPv4", routes), ...localNetworks("IPv6", routes)].join();
+const addressesOf = (routes: readonly ListedRoute[]): string =>
+  [...localNetworks("IPv4", routes), ...localNetworks("IPv6", routes)].join();
 
 function table(clusterId: string, sandboxId: string): string {
   const name = `kubun-hostport-${clusterId}-${sandboxId.slice(0, 12)}`;
-  if (!/^[\w.-]+$/.test(name)) throw new Error(`invalid name for an nftables table: ${JSON.stringify(name)}`);
+  if (!/^[\w.-]+$/.test(name))
+    throw new Error(`invalid name for an nftables table: ${JSON.stringify(name)}`);
   return name;
 }
 
 /**
- * Deletes stale conntrack entries. NAT is decided by a flow's first packet, and later packets renew its entry, so a UDP client that keeps
- * its socket would otherwise never reach the new pod.
+ * Deletes stale conntrack entries. NAT is decided by a flow's first packet, and later packets renew
+ * its entry, so a UDP client that keeps its socket would otherwise never reach the new pod.
  */
-async function clearUdpConntrack(ports: readonly Pick<PortMapping, "protocol" | "hostPort">[]): Promise<void> {
+async function clearUdpConntrack(
+  ports: readonly Pick<PortMapping, "protocol" | "hostPort">[],
+): Promise<void> {
   const numbers = new Set(ports.filter((p) => p.protocol === "udp").map((p) => p.hostPort));
   if (numbers.size === 0) return;
-  const local = new Set(Object.values(networkInterfaces()).flatMap((addresses) => (addresses ?? []).map((a) => a.address)));
+  const local = new Set(
+    Object.values(networkInterfaces()).flatMap((addresses) =>
+      (addresses ?? []).map((a) => a.address),
+    ),
+  );
   const isStale = (flow: TrackedFlow) =>
-    numbers.has(flow.destinationPort) && (local.has(flow.destination) || flow.destination.startsWith("127."));
-  for (const family of ["IPv4", "IPv6"] as const) await conntrack.delete(family, (await conntrack.list(family, "udp")).filter(isStale));
+    numbers.has(flow.destinationPort) &&
+    (local.has(flow.destination) || flow.destination.startsWith("127."));
+  for (const family of ["IPv4", "IPv6"] as const)
+    await conntrack.delete(family, (await conntrack.list(family, "udp")).filter(isStale));
 }
 
-/** Throws if another cluster on the machine has one of the ports. The kubelet reports that, and tries again. */
+/**
+ * Throws if another cluster on the machine has one of the ports. The kubelet reports that, and
+ * tries again.
+ */
 function claimHostPorts(clusterId: string, sandboxId: string, ports: readonly HostPort[]): void {
   const claims = new PortClaims(clusterId);
   const requested = ports.map(({ protocol, hostPort, hostIP }) => ({
@@ -67,13 +90,18 @@ function claimHostPorts(clusterId: string, sandboxId: string, ports: readonly Ho
   }
 }
 
-/** Returns the DNAT targets: the pod's first IP in each IP family for which a host port is requested. */
+/**
+ * Returns the DNAT targets: the pod's first IP in each IP family for which a host port is
+ * requested.
+ */
 function targetsOf(podIps: readonly string[], ports: readonly HostPort[]): Address[] {
   const families = Map.groupBy(
     podIps.flatMap((ip) => parseAddress(ip) ?? []),
     ({ family }) => family,
   );
-  return Array.from(families.values(), ([first]) => first!).filter((pod) => portsOf(pod, ports).length > 0);
+  return Array.from(families.values(), ([first]) => first!).filter(
+    (pod) => portsOf(pod, ports).length > 0,
+  );
 }
 
 const nftFamily = ({ family }: Address): "ip" | "ip6" => (family === "IPv4" ? "ip" : "ip6");
@@ -88,19 +116,29 @@ export function areHostPortRulesMissing(
   const ports = mappings.map(parseHostPort);
   return targetsOf(podIps, ports).some((pod) =>
     Object.entries(ruleCounts(pod, portsOf(pod, ports))).some(
-      ([chain, count]) => (countRules(nftFamily(pod), table(clusterId, sandboxId), chain) ?? count) < count,
+      ([chain, count]) =>
+        (countRules(nftFamily(pod), table(clusterId, sandboxId), chain) ?? count) < count,
     ),
   );
 }
 
-/** Whether the rules of `addHostPorts` may list other addresses than the host has with these routes. */
-export async function areHostAddressesStale(clusterId: string, sandboxId: string, routes: readonly ListedRoute[]): Promise<boolean> {
-  return (await listsAddresses()) && listedAddresses.get(table(clusterId, sandboxId)) !== addressesOf(routes);
+/**
+ * Whether the rules of `addHostPorts` may list other addresses than the host has with these routes.
+ */
+export async function areHostAddressesStale(
+  clusterId: string,
+  sandboxId: string,
+  routes: readonly ListedRoute[],
+): Promise<boolean> {
+  return (
+    (await listsAddresses()) &&
+    listedAddresses.get(table(clusterId, sandboxId)) !== addressesOf(routes)
+  );
 }
 
 /**
- * Opens a pod's host ports, for its first IP of each family. `links` are the pod's host-side interfaces. Idempotent. Throws if a port is
- * invalid or nft fails.
+ * Opens a pod's host ports, for its first IP of each family. `links` are the pod's host-side
+ * interfaces. Idempotent. Throws if a port is invalid or nft fails.
  */
 export async function addHostPorts(
   clusterId: string,
@@ -113,7 +151,8 @@ export async function addHostPorts(
   const pods = targetsOf(podIps, ports);
   if (pods.length === 0) return;
   claimHostPorts(clusterId, sandboxId, ports);
-  // route_localnet lets packets from 127.0.0.0/8 reach the pod. The table's guard chain keeps pods from reaching the host's loopback.
+  // route_localnet lets packets from 127.0.0.0/8 reach the pod. The table's guard chain keeps pods
+  // from reaching the host's loopback.
   for (const link of pods.some(({ family }) => family === "IPv4") ? links : []) {
     const file = `/proc/sys/net/ipv4/conf/${link}/route_localnet`;
     if (existsSync(file)) writeFileSync(file, "1");
@@ -134,8 +173,13 @@ export async function addHostPorts(
  * Closes a pod's host ports, if it has any.
  * @param mappings empty if they are no longer known
  */
-export async function removeHostPorts(clusterId: string, sandboxId: string, mappings: readonly PortMapping[] = []): Promise<void> {
-  for (const family of ["ip", "ip6"]) await run(["nft", "delete", "table", family, table(clusterId, sandboxId)]);
+export async function removeHostPorts(
+  clusterId: string,
+  sandboxId: string,
+  mappings: readonly PortMapping[] = [],
+): Promise<void> {
+  for (const family of ["ip", "ip6"])
+    await run(["nft", "delete", "table", family, table(clusterId, sandboxId)]);
   listedAddresses.delete(table(clusterId, sandboxId));
   new PortClaims(clusterId).release(sandboxId);
   await clearUdpConntrack(mappings);
@@ -146,6 +190,7 @@ export async function removeAllHostPorts(clusterId: string): Promise<void> {
   if (which("nft") === undefined) return;
   const { stdout } = await run(["nft", "list", "tables"]);
   for (const [, family, name] of stdout.matchAll(/^table (\S+) (\S+)$/gm)) {
-    if (name!.startsWith(`kubun-hostport-${clusterId}-`)) await run(["nft", "delete", "table", family!, name!]);
+    if (name!.startsWith(`kubun-hostport-${clusterId}-`))
+      await run(["nft", "delete", "table", family!, name!]);
   }
 }

@@ -1,6 +1,17 @@
-// CNI plugins that pods install into the node's /opt/cni/bin. They read their kubeconfig from /etc/cni/net.d and pass the pod's network
-// namespace to their agent by its path, so they run in a mount namespace that has the node's directories at the standard paths.
-import { chmodSync, type FSWatcher, lstatSync, mkdirSync, readdirSync, readlinkSync, renameSync, rmSync, symlinkSync } from "node:fs";
+// CNI plugins that pods install into the node's /opt/cni/bin. They read their kubeconfig from
+// /etc/cni/net.d and pass the pod's network namespace to their agent by its path, so they run in a
+// mount namespace that has the node's directories at the standard paths.
+import {
+  chmodSync,
+  type FSWatcher,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
@@ -23,7 +34,10 @@ export interface InstalledPluginsOptions {
 const log = logger("cri-runtime");
 
 function launcherScript({ netnsDir, mounts }: InstalledPluginsOptions, plugins: string): string {
-  const binds = mounts().map(({ wellKnownPath, perNodePath }) => `mount --rbind ${shellQuote(perNodePath)} ${shellQuote(wellKnownPath)}`);
+  const binds = mounts().map(
+    ({ wellKnownPath, perNodePath }) =>
+      `mount --rbind ${shellQuote(perNodePath)} ${shellQuote(wellKnownPath)}`,
+  );
   return `#!/bin/sh
 set -e
 [ "$1" = --unshared ] || exec unshare --mount --propagation slave "$0" --unshared
@@ -44,7 +58,10 @@ function replaceLink(target: string, path: string): void {
 /** Keeps a link to one launcher script in `searchDir` for each installed plugin. */
 export class InstalledPlugins {
   readonly #options: InstalledPluginsOptions;
-  /** The launcher script's path. It is outside `searchDir`, which may be on a file system that is mounted noexec. */
+  /**
+   * The launcher script's path. It is outside `searchDir`, which may be on a file system that is
+   * mounted noexec.
+   */
   readonly #launcher: string;
   /** The previous target of each link that now points to the launcher, by plugin name. */
   readonly #previousTargets = new Map<string, string | undefined>();
@@ -59,11 +76,15 @@ export class InstalledPlugins {
     const { installDir, searchDir } = this.#options;
     mkdirSync(installDir, { recursive: true, mode: 0o755 });
     mkdirSync(searchDir, { recursive: true, mode: 0o700 });
-    for (const name of readdirSync(searchDir)) if (this.#target(name) === this.#launcher) rmSync(join(searchDir, name));
+    for (const name of readdirSync(searchDir))
+      if (this.#target(name) === this.#launcher) rmSync(join(searchDir, name));
     try {
       this.#watcher = watchDirectory(installDir, () => this.#update());
     } catch (error) {
-      log.warn("Failed to watch for CNI plugins; new ones are found when the node restarts", { path: installDir, err: error });
+      log.warn("Failed to watch for CNI plugins; new ones are found when the node restarts", {
+        path: installDir,
+        err: error,
+      });
     }
     this.#update();
   }
@@ -75,7 +96,9 @@ export class InstalledPlugins {
   /** Returns the target of a link in `searchDir`, or undefined if the entry is not a link. */
   #target(name: string): string | undefined {
     const path = join(this.#options.searchDir, name);
-    return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(path) : undefined;
+    return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink()
+      ? readlinkSync(path)
+      : undefined;
   }
 
   #update(): void {
@@ -85,12 +108,15 @@ export class InstalledPlugins {
       for (const name of names) if (!this.#previousTargets.has(name)) this.#add(name);
       for (const name of this.#previousTargets.keys()) if (!names.has(name)) this.#remove(name);
     } catch (error) {
-      log.error("Failed to register the CNI plugins that pods have installed", error, { path: this.#options.installDir });
+      log.error("Failed to register the CNI plugins that pods have installed", error, {
+        path: this.#options.installDir,
+      });
     }
   }
 
   #writeLauncher(): void {
-    // Refer to `installDir` through a symlink: its path may contain a colon, which is the separator in CNI_PATH.
+    // Refer to `installDir` through a symlink: its path may contain a colon, which is the separator
+    // in CNI_PATH.
     const plugins = join(dirname(this.#options.searchDir), "installed");
     replaceLink(this.#options.installDir, plugins);
     writeAtomic(this.#launcher, launcherScript(this.#options, plugins));

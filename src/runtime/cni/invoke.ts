@@ -49,7 +49,10 @@ function pluginPath(type: string, binDirs: readonly string[]): string {
 
 /** Returns the runtimeConfig for the capabilities that the plugin declares. */
 function runtimeConfig(plugin: CniPlugin, target: CniTarget): Record<string, unknown> | undefined {
-  const offered = { ...target.capabilities, portMappings: () => (target.portMappings.length > 0 ? target.portMappings : undefined) };
+  const offered = {
+    ...target.capabilities,
+    portMappings: () => (target.portMappings.length > 0 ? target.portMappings : undefined),
+  };
   const declared = Object.entries(offered)
     .map(([name, value]) => [name, plugin.capabilities?.[name] ? value() : undefined] as const)
     .filter(([, value]) => value !== undefined);
@@ -65,13 +68,21 @@ async function invoke(
   prevResult: CniResult | undefined,
 ): Promise<CniResult | undefined> {
   const { capabilities: _, ...rest } = plugin;
-  const input = { ...rest, cniVersion: config.cniVersion, name: config.name, runtimeConfig: runtimeConfig(plugin, target), prevResult };
+  const input = {
+    ...rest,
+    cniVersion: config.cniVersion,
+    name: config.name,
+    runtimeConfig: runtimeConfig(plugin, target),
+    prevResult,
+  };
   const program = target.inProcessPlugins?.get(plugin.type) ?? inProcessBridgePlugin(input);
   if (program) {
     const { containerId, netns, ifName, args } = target;
-    return program({ command, containerId, netns, ifName, args, config: input }).catch((error: unknown) => {
-      throw new CniError(plugin.type, command, 0, (error as Error).message);
-    });
+    return program({ command, containerId, netns, ifName, args, config: input }).catch(
+      (error: unknown) => {
+        throw new CniError(plugin.type, command, 0, (error as Error).message);
+      },
+    );
   }
   const args = { IgnoreUnknown: "1", ...target.args };
   return execute(plugin.type, command, input, binDirs, {
@@ -96,14 +107,24 @@ async function execute<T>(
     timeout: TIMEOUT,
     env: { ...process.env, ...env, CNI_COMMAND: command, CNI_PATH: binDirs.join(":") },
   });
-  if (result.code !== 0) throw failure(type, command, result.stdout, result.stderr || `exit code ${result.code}`);
+  if (result.code !== 0)
+    throw failure(type, command, result.stdout, result.stderr || `exit code ${result.code}`);
   return result.stdout.trim() === "" ? undefined : (JSON.parse(result.stdout) as T);
 }
 
 function failure(plugin: string, command: string, stdout: string, fallback: string): CniError {
   try {
-    const { code, msg, details } = JSON.parse(stdout) as { code?: number; msg?: string; details?: string };
-    return new CniError(plugin, command, code ?? 0, [msg, details].filter(Boolean).join("; ") || fallback.trim());
+    const { code, msg, details } = JSON.parse(stdout) as {
+      code?: number;
+      msg?: string;
+      details?: string;
+    };
+    return new CniError(
+      plugin,
+      command,
+      code ?? 0,
+      [msg, details].filter(Boolean).join("; ") || fallback.trim(),
+    );
   } catch {
     // The output is not a CNI error object, so report it as it is.
     return new CniError(plugin, command, 0, (stdout.trim() || fallback).trim());
@@ -111,18 +132,38 @@ function failure(plugin: string, command: string, stdout: string, fallback: stri
 }
 
 /** Runs CNI ADD for each plugin in order, passing the previous plugin's result as prevResult. */
-export async function addNetwork(config: CniConfig, target: CniTarget, binDirs: readonly string[]): Promise<CniResult> {
+export async function addNetwork(
+  config: CniConfig,
+  target: CniTarget,
+  binDirs: readonly string[],
+): Promise<CniResult> {
   let result: CniResult | undefined;
-  for (const plugin of config.plugins) result = (await invoke("ADD", config, plugin, target, binDirs, result)) ?? result;
+  for (const plugin of config.plugins)
+    result = (await invoke("ADD", config, plugin, target, binDirs, result)) ?? result;
   return result ?? {};
 }
 
-/** Runs CNI DEL for the plugins in reverse order. Every plugin is called, and the first failure is thrown at the end. */
-export async function delNetwork(config: CniConfig, target: CniTarget, binDirs: readonly string[], cached?: CniResult): Promise<void> {
+/**
+ * Runs CNI DEL for the plugins in reverse order. Every plugin is called, and the first failure is
+ * thrown at the end.
+ */
+export async function delNetwork(
+  config: CniConfig,
+  target: CniTarget,
+  binDirs: readonly string[],
+  cached?: CniResult,
+): Promise<void> {
   const failures: unknown[] = [];
   for (const plugin of [...config.plugins].reverse()) {
     try {
-      await invoke("DEL", config, plugin, target, binDirs, isVersionAtLeast(config, "0.4.0") ? cached : undefined);
+      await invoke(
+        "DEL",
+        config,
+        plugin,
+        target,
+        binDirs,
+        isVersionAtLeast(config, "0.4.0") ? cached : undefined,
+      );
     } catch (error) {
       failures.push(error);
     }
@@ -130,15 +171,37 @@ export async function delNetwork(config: CniConfig, target: CniTarget, binDirs: 
   if (failures.length > 0) throw failures[0];
 }
 
-/** Extracts the pod's IPs from a result of any CNI version, ignoring IPs of other interfaces, such as host-side links. */
-export function addressesOf({ ips = [], ip4, ip6, interfaces = [] }: CniResult, ifName: string): string[] {
-  const podIps = ips.filter(({ interface: index = -1 }) => (interfaces[index]?.name ?? ifName) === ifName);
-  return [...podIps.map(({ address }) => address), ip4?.ip, ip6?.ip].flatMap((cidr) => cidr?.split("/")[0] ?? []);
+/**
+ * Extracts the pod's IPs from a result of any CNI version, ignoring IPs of other interfaces, such
+ * as host-side links.
+ */
+export function addressesOf(
+  { ips = [], ip4, ip6, interfaces = [] }: CniResult,
+  ifName: string,
+): string[] {
+  const podIps = ips.filter(
+    ({ interface: index = -1 }) => (interfaces[index]?.name ?? ifName) === ifName,
+  );
+  return [...podIps.map(({ address }) => address), ip4?.ip, ip6?.ip].flatMap(
+    (cidr) => cidr?.split("/")[0] ?? [],
+  );
 }
 
 /** The versions of the specification that an executable plugin supports. */
-export async function pluginVersions(type: string, binDirs: readonly string[]): Promise<readonly string[]> {
-  return (await execute<{ supportedVersions?: string[] }>(type, "VERSION", { cniVersion: "1.1.0" }, binDirs))?.supportedVersions ?? [];
+export async function pluginVersions(
+  type: string,
+  binDirs: readonly string[],
+): Promise<readonly string[]> {
+  return (
+    (
+      await execute<{ supportedVersions?: string[] }>(
+        type,
+        "VERSION",
+        { cniVersion: "1.1.0" },
+        binDirs,
+      )
+    )?.supportedVersions ?? []
+  );
 }
 
 export interface PluginSources {
@@ -148,39 +211,77 @@ export interface PluginSources {
 }
 
 const executablesOf = ({ name, plugins }: CniConfig, { cniPrograms }: PluginSources): CniPlugin[] =>
-  plugins.filter((plugin) => !cniPrograms?.has(plugin.type) && !inProcessBridgePlugin({ ...plugin, name }));
+  plugins.filter(
+    (plugin) => !cniPrograms?.has(plugin.type) && !inProcessBridgePlugin({ ...plugin, name }),
+  );
 
-/** Chooses the highest of a configuration's versions that all its plugins support (SPEC, "Version considerations"). */
-export async function negotiateVersion({ cniVersions, ...config }: CniConfig, sources: PluginSources): Promise<CniConfig> {
+/**
+ * Chooses the highest of a configuration's versions that all its plugins support (SPEC, "Version
+ * considerations").
+ */
+export async function negotiateVersion(
+  { cniVersions, ...config }: CniConfig,
+  sources: PluginSources,
+): Promise<CniConfig> {
   if (!cniVersions) return config;
-  const types = new Set(executablesOf(config, sources).flatMap(({ type, ipam }) => (ipam?.type ? [type, basename(ipam.type)] : [type])));
-  const supported = await Promise.all(Array.from(types, (type) => pluginVersions(type, sources.cniBinDirs)));
-  const cniVersion = cniVersions.find((version) => supported.every((versions) => versions.includes(version)));
-  if (!cniVersion) throw new Error(`the plugins ${[...types].join(", ")} share none of the CNI versions ${cniVersions.join(", ")}`);
+  const types = new Set(
+    executablesOf(config, sources).flatMap(({ type, ipam }) =>
+      ipam?.type ? [type, basename(ipam.type)] : [type],
+    ),
+  );
+  const supported = await Promise.all(
+    Array.from(types, (type) => pluginVersions(type, sources.cniBinDirs)),
+  );
+  const cniVersion = cniVersions.find((version) =>
+    supported.every((versions) => versions.includes(version)),
+  );
+  if (!cniVersion)
+    throw new Error(
+      `the plugins ${[...types].join(", ")} share none of the CNI versions ${cniVersions.join(", ")}`,
+    );
   return { ...config, cniVersion };
 }
 
-/** Runs a command about the whole network. Every plugin is called; the first failure is thrown at the end. */
-async function executeAll(command: "STATUS" | "GC", config: CniConfig, sources: PluginSources, extraFields?: object): Promise<void> {
+/**
+ * Runs a command about the whole network. Every plugin is called; the first failure is thrown at
+ * the end.
+ */
+async function executeAll(
+  command: "STATUS" | "GC",
+  config: CniConfig,
+  sources: PluginSources,
+  extraFields?: object,
+): Promise<void> {
   if (!isVersionAtLeast(config, "1.1.0")) return;
   const { cniVersion, name } = config;
   const failures: unknown[] = [];
   for (const plugin of executablesOf(config, sources))
-    await execute(plugin.type, command, { ...plugin, cniVersion, name, ...extraFields }, sources.cniBinDirs).catch((error) =>
-      failures.push(error),
-    );
+    await execute(
+      plugin.type,
+      command,
+      { ...plugin, cniVersion, name, ...extraFields },
+      sources.cniBinDirs,
+    ).catch((error) => failures.push(error));
   if (failures.length > 0) throw failures[0];
 }
 
 /** @throws CniError if a plugin cannot connect pods now. */
-export const networkStatus = (config: CniConfig, sources: PluginSources): Promise<void> => executeAll("STATUS", config, sources);
+export const networkStatus = (config: CniConfig, sources: PluginSources): Promise<void> =>
+  executeAll("STATUS", config, sources);
 
-/** Runs CNI GC, which releases the resources of every attachment that is not in `valid`. No ADD or DEL may run meanwhile. */
+/**
+ * Runs CNI GC, which releases the resources of every attachment that is not in `valid`. No ADD or
+ * DEL may run meanwhile.
+ */
 export async function garbageCollectNetwork(
   config: CniConfig,
   sources: PluginSources,
   valid: readonly { containerID: string; ifname: string }[],
 ): Promise<void> {
   // Versions of the specification differ in the name of this key, so send both.
-  if (!config.disableGC) await executeAll("GC", config, sources, { "cni.dev/valid-attachments": valid, "cni.dev/attachments": valid });
+  if (!config.disableGC)
+    await executeAll("GC", config, sources, {
+      "cni.dev/valid-attachments": valid,
+      "cni.dev/attachments": valid,
+    });
 }

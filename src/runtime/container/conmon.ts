@@ -1,5 +1,14 @@
-// conmon monitors one container. It holds the standard streams, writes the CRI log and the exit code, and outlives the runtime.
-import { closeSync, constants, existsSync, openSync, readFileSync, symlinkSync, writeSync } from "node:fs";
+// conmon monitors one container. It holds the standard streams, writes the CRI log and the exit
+// code, and outlives the runtime.
+import {
+  closeSync,
+  constants,
+  existsSync,
+  openSync,
+  readFileSync,
+  symlinkSync,
+  writeSync,
+} from "node:fs";
 import net from "node:net";
 import { basename, dirname, join } from "node:path";
 import { connectSeqpacket } from "../../platform/ffi.ts";
@@ -28,7 +37,8 @@ let conmonPath: string | undefined;
 
 function findConmon(): string {
   conmonPath ??= which("conmon", "/usr/libexec/podman", "/usr/local/sbin", "/usr/sbin");
-  if (conmonPath === undefined) throw new Error("conmon not found: install the Debian package conmon");
+  if (conmonPath === undefined)
+    throw new Error("conmon not found: install the Debian package conmon");
   return conmonPath;
 }
 
@@ -37,21 +47,40 @@ export class CreateError extends Error {
   override name = "CreateError";
 }
 
-/** conmon splits its log argument at colons. A log path with a colon is therefore passed via a symlink in the bundle, conmon's cwd. */
+/**
+ * conmon splits its log argument at colons. A log path with a colon is therefore passed via a
+ * symlink in the bundle, conmon's cwd.
+ */
 function logArgument(bundle: string, path: string): string {
   if (!path.includes(":")) return path;
   symlinkSync(dirname(path), join(bundle, "logs"));
   return join("logs", basename(path));
 }
 
-/** Creates the container under a new conmon; returns the pid of its first process, which waits to be started. */
+/**
+ * Creates the container under a new conmon; returns the pid of its first process, which waits to be
+ * started.
+ */
 export async function createUnderConmon(options: ConmonOptions): Promise<number> {
   const { id, bundle, runtime } = options;
   const log = join(bundle, "conmon.log");
   const argv = [
     ...[findConmon(), "--api-version", "1", "-c", id, "-u", id, "-n", id, "-b", bundle],
-    ...["-r", runtime.path, ...runtime.globalFlagsForCreate(bundle).flatMap((arg) => ["--runtime-arg", arg])],
-    ...["-p", pidFile(bundle), "-P", conmonPidFile(bundle), "--exit-dir", options.exitDir, "--persist-dir", bundle],
+    ...[
+      "-r",
+      runtime.path,
+      ...runtime.globalFlagsForCreate(bundle).flatMap((arg) => ["--runtime-arg", arg]),
+    ],
+    ...[
+      "-p",
+      pidFile(bundle),
+      "-P",
+      conmonPidFile(bundle),
+      "--exit-dir",
+      options.exitDir,
+      "--persist-dir",
+      bundle,
+    ],
     ...[
       "-l",
       options.logPath === undefined ? "none" : `k8s-file:${logArgument(bundle, options.logPath)}`,
@@ -69,7 +98,11 @@ export async function createUnderConmon(options: ConmonOptions): Promise<number>
       stderr,
       cwd: bundle,
       // conmon rejects arguments that are invalid in its locale.
-      env: { PATH: process.env.PATH ?? "/usr/sbin:/usr/bin:/sbin:/bin", LC_ALL: "C.UTF-8", _OCI_SYNCPIPE: "3" },
+      env: {
+        PATH: process.env.PATH ?? "/usr/sbin:/usr/bin:/sbin:/bin",
+        LC_ALL: "C.UTF-8",
+        _OCI_SYNCPIPE: "3",
+      },
     });
   } finally {
     closeSync(stderr);
@@ -83,7 +116,10 @@ export async function createUnderConmon(options: ConmonOptions): Promise<number>
 
 function parseResponse(text: string): { data?: number; message?: string } {
   try {
-    return JSON.parse(text.split("\n").find((line) => line !== "") ?? "{}") as { data?: number; message?: string };
+    return JSON.parse(text.split("\n").find((line) => line !== "") ?? "{}") as {
+      data?: number;
+      message?: string;
+    };
   } catch (error) {
     throw new CreateError(`conmon's response is not JSON: ${text.slice(0, 200)}`, { cause: error });
   }
@@ -103,7 +139,10 @@ function readFirstLine(fd: number): Promise<string> {
   });
 }
 
-/** The byte with which conmon marks a packet of an attached container's stderr. It marks stdout with 2. */
+/**
+ * The byte with which conmon marks a packet of an attached container's stderr. It marks stdout
+ * with 2.
+ */
 export const STDERR = 3;
 
 /** Connects to a container's standard streams. The caller owns the descriptor. */
@@ -137,7 +176,10 @@ export const resizeTerminal = (bundle: string, height: number, width: number): v
 /** Milliseconds until conmon must have opened a new log. */
 const REOPEN_TIMEOUT = 10_000;
 
-/** Makes conmon open the log file again, after it was renamed; resolves when the new one is there. Rejects with ENXIO if conmon is gone. */
+/**
+ * Makes conmon open the log file again, after it was renamed; resolves when the new one is there.
+ * Rejects with ENXIO if conmon is gone.
+ */
 export async function reopenLog(bundle: string, path: string): Promise<void> {
   control(bundle, REOPEN, 0, 0);
   if (!(await pollUntil(() => existsSync(path), { interval: 1, timeout: REOPEN_TIMEOUT })))

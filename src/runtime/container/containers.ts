@@ -1,4 +1,5 @@
-// The container lifecycle. Durable state is in conmon and on disk, so the in-memory state can be rebuilt.
+// The container lifecycle. Durable state is in conmon and on disk, so the in-memory state can be
+// rebuilt.
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -9,7 +10,12 @@ import type { Logger } from "../../platform/log.ts";
 import { bootId, identifyProcess, isProcessAlive, signalProcess } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
-import { type ContainerConfig, ContainerEventType, type LinuxContainerResources, Signal } from "../../rpc/gen/cri/runtime_pb.ts";
+import {
+  type ContainerConfig,
+  ContainerEventType,
+  type LinuxContainerResources,
+  Signal,
+} from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { ImageStore } from "../images/store.ts";
 import { errorMessage, notFound } from "../model/errors.ts";
@@ -31,7 +37,13 @@ import { ExitWatcher } from "./exits.ts";
 import { unmapMounts } from "./mapped-mounts.ts";
 import { imagesOf, mountImages, unmountImages } from "./mounted-images.ts";
 import { containerUser, mergeResources, prepareSpec } from "./prepare.ts";
-import { type ContainerRecord, decodeContainer, type Exit, encodeContainer, stateOf } from "./record.ts";
+import {
+  type ContainerRecord,
+  decodeContainer,
+  type Exit,
+  encodeContainer,
+  stateOf,
+} from "./record.ts";
 import { mountRootfs, unmountRootfs } from "./rootfs.ts";
 
 export interface ContainersOptions extends layout.RuntimePaths {
@@ -89,12 +101,16 @@ export class Containers {
         const stored = readJson<unknown>(join(this.#dir(id), "state.json"));
         if (stored === undefined) throw new Error("no state.json");
         const entry: Entry = { record: decodeContainer(stored), exited: Promise.withResolvers() };
-        if (this.#options.sandboxes.find(entry.record.sandboxId) === undefined) throw new Error("its sandbox is gone");
+        if (this.#options.sandboxes.find(entry.record.sandboxId) === undefined)
+          throw new Error("its sandbox is gone");
         this.#all.set(id, entry);
         this.#recover(entry.record);
         this.#reconcile(entry);
       } catch (error) {
-        this.#options.log.warn("Removing a partially created container", { containerID: id, err: errorMessage(error) });
+        this.#options.log.warn("Removing a partially created container", {
+          containerID: id,
+          err: errorMessage(error),
+        });
         await this.#removeState(id);
       }
     }
@@ -121,7 +137,9 @@ export class Containers {
   }
 
   listBySandbox(sandboxId: string): ContainerRecord[] {
-    return [...this.#all.values()].filter((e) => e.record.sandboxId === sandboxId).map((e) => e.record);
+    return [...this.#all.values()]
+      .filter((e) => e.record.sandboxId === sandboxId)
+      .map((e) => e.record);
   }
 
   dir(record: ContainerRecord): string {
@@ -134,13 +152,22 @@ export class Containers {
 
   async create(sandbox: SandboxRecord, config: ContainerConfig): Promise<ContainerRecord> {
     const checkSandbox = () => {
-      if (!sandbox.ready) throw new RpcError(Code.Unknown, `sandbox container ${JSON.stringify(sandbox.id)} is not running`);
+      if (!sandbox.ready)
+        throw new RpcError(
+          Code.Unknown,
+          `sandbox container ${JSON.stringify(sandbox.id)} is not running`,
+        );
     };
     checkSandbox();
     const name = config.image?.image ?? "";
     const image = this.#options.images.find(name);
-    if (image === undefined) throw new RpcError(Code.NotFound, `failed to resolve image ${JSON.stringify(name)}: not found`);
-    // Protect the layers from deletion until the container is registered. Copying image volumes can make that take a while.
+    if (image === undefined)
+      throw new RpcError(
+        Code.NotFound,
+        `failed to resolve image ${JSON.stringify(name)}: not found`,
+      );
+    // Protect the layers from deletion until the container is registered. Copying image volumes can
+    // make that take a while.
     const mounted = imagesOf(config, this.#options.images);
     const layers = [...new Set([image, ...mounted.values()].flatMap((i) => i.layers))];
     using _lease = this.#options.images.lease(layers);
@@ -168,8 +195,10 @@ export class Containers {
       checkSandbox();
       if (users) exposeRoot(spec, id, users.hostId);
       spec.linux.resources = dropUnsupportedLimits(spec.linux.resources, hasController);
-      const criStop = config.stopSignal === Signal.RUNTIME_DEFAULT ? "" : signalName(config.stopSignal);
-      const logPath = config.logPath === "" ? undefined : join(sandbox.config.logDirectory, config.logPath);
+      const criStop =
+        config.stopSignal === Signal.RUNTIME_DEFAULT ? "" : signalName(config.stopSignal);
+      const logPath =
+        config.logPath === "" ? undefined : join(sandbox.config.logDirectory, config.logPath);
       const record: ContainerRecord = {
         id,
         sandboxId: sandbox.id,
@@ -204,7 +233,10 @@ export class Containers {
     const entry = this.#entry(id);
     const { record } = entry;
     if (stateOf(record) !== 0 || entry.removing) {
-      throw new RpcError(Code.Unknown, `container ${JSON.stringify(record.id)} is not in created state`);
+      throw new RpcError(
+        Code.Unknown,
+        `container ${JSON.stringify(record.id)} is not in created state`,
+      );
     }
     entry.starting = true;
     let startedAt = now();
@@ -241,7 +273,8 @@ export class Containers {
       return;
     }
     if (timeout > 0 && record.startedAt !== undefined) {
-      // `asked` persists that the stop signal was sent. Many programs exit immediately on a second one.
+      // `asked` persists that the stop signal was sent. Many programs exit immediately on a second
+      // one.
       if (!record.asked) {
         signalProcess(record.init, signalNumber(record.stopSignal) ?? "SIGTERM");
         record.asked = true;
@@ -253,7 +286,10 @@ export class Containers {
     // In a shared or host PID namespace, other processes survive the init process.
     await killCgroup(record.cgroupPath, KILL_TIMEOUT);
     if (!(await this.#exitsWithin(entry, KILL_TIMEOUT))) {
-      throw new RpcError(Code.DeadlineExceeded, `container ${JSON.stringify(record.id)} did not exit after SIGKILL`);
+      throw new RpcError(
+        Code.DeadlineExceeded,
+        `container ${JSON.stringify(record.id)} did not exit after SIGKILL`,
+      );
     }
   }
 
@@ -280,9 +316,15 @@ export class Containers {
   async update(id: string, linux: LinuxContainerResources): Promise<void> {
     const { record } = this.#entry(id);
     await this.#entry(id).creating;
-    if (record.exit !== undefined) throw new RpcError(Code.Unknown, `container ${JSON.stringify(record.id)} is not running`);
-    await this.#options.oci.update(record.id, this.dir(record), dropUnsupportedLimits(toOciResources(linux), hasController));
-    if (record.config.linux !== undefined) record.config.linux.resources = mergeResources(record.config.linux.resources, linux);
+    if (record.exit !== undefined)
+      throw new RpcError(Code.Unknown, `container ${JSON.stringify(record.id)} is not running`);
+    await this.#options.oci.update(
+      record.id,
+      this.dir(record),
+      dropUnsupportedLimits(toOciResources(linux), hasController),
+    );
+    if (record.config.linux !== undefined)
+      record.config.linux.resources = mergeResources(record.config.linux.resources, linux);
     this.#save(record);
   }
 
@@ -300,7 +342,9 @@ export class Containers {
     const entry = this.#entry(id);
     this.#reconcile(entry);
     if (stateOf(entry.record) !== 1) {
-      const state = ["CONTAINER_CREATED", "CONTAINER_RUNNING", "CONTAINER_EXITED"][stateOf(entry.record)];
+      const state = ["CONTAINER_CREATED", "CONTAINER_RUNNING", "CONTAINER_EXITED"][
+        stateOf(entry.record)
+      ];
       throw new RpcError(Code.Unknown, `container is in ${state} state`);
     }
     return entry.record;
@@ -341,7 +385,12 @@ export class Containers {
   }
 
   #emit(record: ContainerRecord, type: ContainerEventType): void {
-    this.#options.events.emit({ containerId: record.id, sandboxId: record.sandboxId, type, at: now() });
+    this.#options.events.emit({
+      containerId: record.id,
+      sandboxId: record.sandboxId,
+      type,
+      at: now(),
+    });
   }
 
   async #createProcess(entry: Entry, terminal: boolean): Promise<void> {
@@ -366,7 +415,11 @@ export class Containers {
     const pidPath = pidFile(this.dir(record));
     if (record.init === undefined && existsSync(pidPath)) {
       const found = identifyProcess(Number(readFileSync(pidPath, "utf8")));
-      if (found !== undefined && readFileSync(`/proc/${found.pid}/cgroup`, "utf8").includes(record.id)) record.init = found;
+      if (
+        found !== undefined &&
+        readFileSync(`/proc/${found.pid}/cgroup`, "utf8").includes(record.id)
+      )
+        record.init = found;
     }
     if (
       record.startedAt === undefined &&
@@ -385,7 +438,10 @@ export class Containers {
     try {
       this.#reconcile(entry);
     } catch (error) {
-      if (!isRetry) this.#options.log.error("Failed to read the container's exit status; will retry", error, { containerID: id });
+      if (!isRetry)
+        this.#options.log.error("Failed to read the container's exit status; will retry", error, {
+          containerID: id,
+        });
       setTimeout(() => this.#onExit(id, true), EXIT_RETRY).unref();
     }
   }
@@ -398,15 +454,22 @@ export class Containers {
     if (file !== undefined) {
       // conmon may report the exit before the OOM kill, so check the cgroup too.
       const oom = existsSync(join(this.dir(record), "oom")) || oomKills(record.cgroupPath) > 0n;
-      this.#finish(entry, { ...file, reason: oom ? "OOMKilled" : file.code === 0 ? "Completed" : "Error", message: "" });
+      this.#finish(entry, {
+        ...file,
+        reason: oom ? "OOMKilled" : file.code === 0 ? "Completed" : "Error",
+        message: "",
+      });
       return;
     }
     if (entry.creating !== undefined && record.init === undefined) return;
-    const gone = record.bootId !== bootId() || record.init === undefined || !isProcessAlive(record.init);
+    const gone =
+      record.bootId !== bootId() || record.init === undefined || !isProcessAlive(record.init);
     if (gone)
       this.#confirmGone(entry).catch((error: unknown) => {
         // The next reconcile retries.
-        this.#options.log.error("Failed to confirm that the container has exited", error, { containerID: record.id });
+        this.#options.log.error("Failed to confirm that the container has exited", error, {
+          containerID: record.id,
+        });
       });
   }
 
@@ -414,9 +477,17 @@ export class Containers {
   async #confirmGone(entry: Entry): Promise<void> {
     const { record } = entry;
     const bundle = this.dir(record);
-    const conmon = existsSync(join(bundle, "conmon.pid")) ? Number(readFileSync(join(bundle, "conmon.pid"), "utf8")) : Number.NaN;
-    const monitor = record.bootId === bootId() && Number.isInteger(conmon) ? identifyProcess(conmon) : undefined;
-    while (monitor !== undefined && isProcessAlive(monitor) && this.#exits.read(record.id) === undefined) await delay(5);
+    const conmon = existsSync(join(bundle, "conmon.pid"))
+      ? Number(readFileSync(join(bundle, "conmon.pid"), "utf8"))
+      : Number.NaN;
+    const monitor =
+      record.bootId === bootId() && Number.isInteger(conmon) ? identifyProcess(conmon) : undefined;
+    while (
+      monitor !== undefined &&
+      isProcessAlive(monitor) &&
+      this.#exits.read(record.id) === undefined
+    )
+      await delay(5);
     if (record.exit !== undefined) return;
     const file = this.#exits.read(record.id);
     if (file !== undefined) {
@@ -430,15 +501,23 @@ export class Containers {
     const { record } = entry;
     if (record.exit !== undefined) return;
     // File times use the kernel's coarse clock, which lags by a few milliseconds.
-    record.exit = record.startedAt !== undefined && exit.at < record.startedAt ? { ...exit, at: record.startedAt } : exit;
+    record.exit =
+      record.startedAt !== undefined && exit.at < record.startedAt
+        ? { ...exit, at: record.startedAt }
+        : exit;
     try {
       if (existsSync(this.dir(record))) this.#save(record);
     } catch (error) {
-      // The disk may be full. After a restart, the runtime recovers the status from conmon's exit file.
-      this.#options.log.error("Failed to save the container's exit status", error, { containerID: record.id });
+      // The disk may be full. After a restart, the runtime recovers the status from conmon's exit
+      // file.
+      this.#options.log.error("Failed to save the container's exit status", error, {
+        containerID: record.id,
+      });
     }
     entry.reaping = this.#reap(record).catch((error: unknown) => {
-      this.#options.log.error("Failed to clean up exited container", error, { containerID: record.id });
+      this.#options.log.error("Failed to clean up exited container", error, {
+        containerID: record.id,
+      });
     });
     entry.exited.resolve();
     this.#emit(record, ContainerEventType.CONTAINER_STOPPED_EVENT);
@@ -455,7 +534,10 @@ export class Containers {
 
   async #exitsWithin(entry: Entry, timeout: number): Promise<boolean> {
     const timer = new AbortController();
-    const exited = await waitAtMost(Promise.race([entry.exited.promise.then(() => true), this.#watch(entry, timer.signal)]), timeout);
+    const exited = await waitAtMost(
+      Promise.race([entry.exited.promise.then(() => true), this.#watch(entry, timer.signal)]),
+      timeout,
+    );
     timer.abort();
     return exited ?? false;
   }

@@ -1,5 +1,13 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setLogWriter } from "../../platform/log.ts";
@@ -9,7 +17,10 @@ import { until } from "../../testing/until.ts";
 import { OciRuntime } from "../oci/runtime.ts";
 import { ExecProcess, type ExecTarget, execSync, prepareExec } from "./exec.ts";
 
-/** Like runc, it outlives the command until the command's children have closed their output. The test allows each step. */
+/**
+ * Like runc, it outlives the command until the command's children have closed their output. The
+ * test allows each step.
+ */
 const RUNTIME = `#!/bin/sh
 cd "$(dirname "$0")"
 await() { while [ -e runtime ] && [ ! -e "$1" ]; do sleep 0.01; done; }
@@ -83,7 +94,9 @@ test("a failure to kill a command is logged, not thrown", async () => {
   const lines: string[] = [];
   const undo = setLogWriter((line) => lines.push(line));
   try {
-    expect(await new ExecProcess(session, { exited: new Promise(() => {}), kill() {} }).kill()).toBe(false);
+    expect(
+      await new ExecProcess(session, { exited: new Promise(() => {}), kill() {} }).kill(),
+    ).toBe(false);
   } finally {
     undo();
   }

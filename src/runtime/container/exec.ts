@@ -1,5 +1,5 @@
-// Runs commands in containers. The OCI runtime stays a child of this process, so exec sessions, unlike containers, do
-// not survive a restart.
+// Runs commands in containers. The OCI runtime stays a child of this process, so exec sessions,
+// unlike containers, do not survive a restart.
 
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -38,8 +38,16 @@ export function prepareExec(target: ExecTarget, cmd: readonly string[], tty: boo
   if (cmd.length === 0) throw new RpcError(Code.InvalidArgument, "exec needs a command");
   const dir = join(target.bundle, `exec-${newId().slice(0, 16)}`);
   mkdirSync(dir, { mode: 0o700 });
-  const env = tty && !target.spec.process.env.some((e) => e.startsWith("TERM=")) ? [...target.spec.process.env, "TERM=xterm"] : undefined;
-  const process: OciProcess = { ...target.spec.process, args: [...cmd], terminal: tty, ...(env === undefined ? {} : { env }) };
+  const env =
+    tty && !target.spec.process.env.some((e) => e.startsWith("TERM="))
+      ? [...target.spec.process.env, "TERM=xterm"]
+      : undefined;
+  const process: OciProcess = {
+    ...target.spec.process,
+    args: [...cmd],
+    terminal: tty,
+    ...(env === undefined ? {} : { env }),
+  };
   const pidFile = join(dir, "pid");
   const runtimeLog = join(dir, "log");
   writeFileSync(join(dir, "process.json"), JSON.stringify(process), { mode: 0o600 });
@@ -72,7 +80,9 @@ function readOr(path: string, fallback: string): string {
 /** Milliseconds between checks of whether the OCI runtime has started or reaped a command. */
 const POLL_INTERVAL = 20;
 
-/** The command of an exec session. Nothing here rejects, because timers and abort handlers call it. */
+/**
+ * The command of an exec session. Nothing here rejects, because timers and abort handlers call it.
+ */
 export class ExecProcess {
   /** Resolves once the command has started, or the OCI runtime has exited. */
   readonly started: Promise<void>;
@@ -84,8 +94,11 @@ export class ExecProcess {
   constructor({ pidFile }: Session, runtime: Child) {
     this.#runtime = runtime;
     void runtime.exited.then(() => this.#runtimeExit.abort());
-    // Identify the command early: its children can keep the session open until its PID has been reused.
-    this.started = this.#identify(pidFile).catch((error: unknown) => log.error("Failed to find exec process", error, { pidFile }));
+    // Identify the command early: its children can keep the session open until its PID has been
+    // reused.
+    this.started = this.#identify(pidFile).catch((error: unknown) =>
+      log.error("Failed to find exec process", error, { pidFile }),
+    );
   }
 
   /** Kills the command, as soon as it has started. Resolves with whether it was still running. */
@@ -99,7 +112,10 @@ export class ExecProcess {
     }
   }
 
-  /** Kills the command, and then the OCI runtime, which would otherwise wait for the output of the command's children. */
+  /**
+   * Kills the command, and then the OCI runtime, which would otherwise wait for the output of the
+   * command's children.
+   */
   async abandon(): Promise<void> {
     // A command that is not reaped keeps its container from exiting.
     if (await this.kill()) await this.#poll(() => !existsSync(`/proc/${this.#id!.pid}`));
@@ -144,12 +160,17 @@ export interface ExecOptions {
 }
 
 /**
- * Runs a command until it has exited and its output is closed. As in containerd, that also holds after a timeout: the
- * children of a killed shell delay the answer, and with it the next probe, so that they do not pile up.
+ * Runs a command until it has exited and its output is closed. As in containerd, that also holds
+ * after a timeout: the children of a killed shell delay the answer, and with it the next probe, so
+ * that they do not pile up.
  *
  * @throws RpcError DeadlineExceeded if the command was killed at its timeout
  */
-export async function execSync(target: ExecTarget, cmd: readonly string[], options: ExecOptions): Promise<ExecResult> {
+export async function execSync(
+  target: ExecTarget,
+  cmd: readonly string[],
+  options: ExecOptions,
+): Promise<ExecResult> {
   const { timeout, signal, clock = realClock } = options;
   signal.throwIfAborted();
   const session = prepareExec(target, cmd, false);
@@ -166,7 +187,12 @@ export async function execSync(target: ExecTarget, cmd: readonly string[], optio
     const armed = command.started.then(() => {
       if (timeout > 0) timer = clock.after(timeout, expire);
     });
-    const [stdout, stderr, exitCode] = await Promise.all([collect(child.stdout), collect(child.stderr), child.exited, armed]);
+    const [stdout, stderr, exitCode] = await Promise.all([
+      collect(child.stdout),
+      collect(child.stderr),
+      child.exited,
+      armed,
+    ]);
     signal.throwIfAborted();
     if (await timedOut) {
       throw new RpcError(
@@ -176,7 +202,10 @@ export async function execSync(target: ExecTarget, cmd: readonly string[], optio
     }
     const failure = session.startError(exitCode);
     if (failure !== undefined)
-      throw new RpcError(Code.Unknown, `failed to exec in container: OCI runtime exec failed: ${failure}: unknown`);
+      throw new RpcError(
+        Code.Unknown,
+        `failed to exec in container: OCI runtime exec failed: ${failure}: unknown`,
+      );
     return { stdout, stderr, exitCode };
   } finally {
     timer?.cancel();

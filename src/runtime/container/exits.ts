@@ -1,4 +1,5 @@
-// Watches conmon's exit files with inotify. The files persist, so exits during runtime downtime are found too.
+// Watches conmon's exit files with inotify. The files persist, so exits during runtime downtime are
+// found too.
 import { type FSWatcher, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { watchDirectory } from "../../platform/watch-directory.ts";

@@ -9,15 +9,23 @@ import { Code, RpcError } from "../../rpc/model/types.ts";
 const mountsDir = (dir: string) => join(dir, "mapped");
 
 /**
- * Creates the requested ID-mapped mounts in the container's directory, and returns mounts that point to them. The
- * originals stay unchanged, because the kubelet reads the termination message after these are unmounted.
+ * Creates the requested ID-mapped mounts in the container's directory, and returns mounts that
+ * point to them. The originals stay unchanged, because the kubelet reads the termination message
+ * after these are unmounted.
  */
-export function mapMounts(dir: string, mounts: readonly Mount[], userNamespace: string | undefined): Mount[] {
+export function mapMounts(
+  dir: string,
+  mounts: readonly Mount[],
+  userNamespace: string | undefined,
+): Mount[] {
   return mounts.map((mount, index) => {
     if (mount.uidMappings.length === 0) return mount;
     const path = JSON.stringify(mount.containerPath);
     if (userNamespace === undefined)
-      throw new RpcError(Code.InvalidArgument, `mount ${path} has ID mappings, but its pod has no user namespace`);
+      throw new RpcError(
+        Code.InvalidArgument,
+        `mount ${path} has ID mappings, but its pod has no user namespace`,
+      );
     const target = join(mountsDir(dir), String(index));
     mkdirSync(mountsDir(dir), { recursive: true, mode: 0o711 });
     if (statSync(mount.hostPath).isDirectory()) mkdirSync(target);

@@ -17,14 +17,23 @@ export function imagesOf(config: ContainerConfig, images: ImageStore): Map<Mount
   return new Map(
     config.mounts.filter(isImage).map((mount) => {
       const found = images.find(mount.image!.image);
-      if (!found) throw new RpcError(Code.NotFound, `failed to mount image volume: image ${JSON.stringify(mount.image!.image)} not found`);
+      if (!found)
+        throw new RpcError(
+          Code.NotFound,
+          `failed to mount image volume: image ${JSON.stringify(mount.image!.image)} not found`,
+        );
       return [mount, found];
     }),
   );
 }
 
 /** Mounts the images and points the container's mounts at them. */
-export function mountImages(dir: string, found: ReadonlyMap<Mount, ImageRecord>, images: ImageStore, users?: UserNamespace): void {
+export function mountImages(
+  dir: string,
+  found: ReadonlyMap<Mount, ImageRecord>,
+  images: ImageStore,
+  users?: UserNamespace,
+): void {
   for (const [index, [mount, image]] of [...found].entries()) {
     const mountDir = join(mountsDir(dir), String(index));
     mkdirSync(mountDir, { recursive: true, mode: 0o711 });

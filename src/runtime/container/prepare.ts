@@ -1,4 +1,5 @@
-// Gathers the host state for a container's OCI spec: user, mount sources, devices and security profiles.
+// Gathers the host state for a container's OCI spec: user, mount sources, devices and security
+// profiles.
 
 import { existsSync, mkdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -32,13 +33,18 @@ import { imageVolumes } from "./volumes.ts";
 const MAX_USER_FILE = 4 << 20;
 
 /** Resolves the user from the container's files. @throws Error for an unknown name. */
-export function containerUser(config: ContainerConfig, imageUser: string | undefined, rootfs: string): ResolvedUser {
+export function containerUser(
+  config: ContainerConfig,
+  imageUser: string | undefined,
+  rootfs: string,
+): ResolvedUser {
   const security = config.linux?.securityContext;
   const file = (path: string) => {
     const real = resolveInside(rootfs, path);
     if (!existsSync(real)) return "";
     const stats = statSync(real);
-    if (stats.size > MAX_USER_FILE) throw new Error(`${path} of the image is larger than ${MAX_USER_FILE >> 20} MiB`);
+    if (stats.size > MAX_USER_FILE)
+      throw new Error(`${path} of the image is larger than ${MAX_USER_FILE >> 20} MiB`);
     return stats.isFile() ? readFileSync(real, "utf8") : "";
   };
   return resolveUser(
@@ -68,7 +74,10 @@ export interface PrepareSpecInput {
   hostPathOf?: HostPathOf;
 }
 
-/** Builds the OCI configuration, and creates mounts' missing host directories. `pidOf` returns a running container's PID. */
+/**
+ * Builds the OCI configuration, and creates mounts' missing host directories. `pidOf` returns a
+ * running container's PID.
+ */
 export async function prepareSpec(
   parts: PrepareSpecInput,
   pidOf: (container: string) => number | undefined,
@@ -84,8 +93,16 @@ export async function prepareSpec(
   }
   checkPropagation(config.mounts);
   const mounts = mapMounts(dirname(rootfs), config.mounts, sandbox.namespaces.user);
-  const volumes = await imageVolumes(Object.keys(image.config?.Volumes ?? {}), config.mounts, rootfs, join(dirname(rootfs), "volumes"));
-  const target = security?.namespaceOptions?.pid === NamespaceMode.TARGET ? security.namespaceOptions.targetId : undefined;
+  const volumes = await imageVolumes(
+    Object.keys(image.config?.Volumes ?? {}),
+    config.mounts,
+    rootfs,
+    join(dirname(rootfs), "volumes"),
+  );
+  const target =
+    security?.namespaceOptions?.pid === NamespaceMode.TARGET
+      ? security.namespaceOptions.targetId
+      : undefined;
   const profile = security?.seccomp?.localhostRef ?? "";
   const spec = containerSpec({
     id,
@@ -111,11 +128,15 @@ export async function prepareSpec(
     oomScoreFloor: oomScoreFloor(log),
     devices: containerDevices(config),
     seccompProfile: profile === "" ? undefined : (JSON.parse(readTextFile(profile)) as OciSeccomp),
-    apparmorProfile: await parts.apparmor.profile(security?.apparmor, security?.privileged ?? false),
+    apparmorProfile: await parts.apparmor.profile(
+      security?.apparmor,
+      security?.privileged ?? false,
+    ),
     annotations: {
       "io.kubernetes.cri.container-type": "container",
       "io.kubernetes.cri.container-name": config.metadata?.name ?? "",
-      "io.kubernetes.cri.image-name": config.image?.userSpecifiedImage || (config.image?.image ?? ""),
+      "io.kubernetes.cri.image-name":
+        config.image?.userSpecifiedImage || (config.image?.image ?? ""),
       "io.kubernetes.cri.sandbox-id": sandbox.id,
       "io.kubernetes.cri.sandbox-name": sandbox.config.metadata?.name ?? "",
       "io.kubernetes.cri.sandbox-namespace": sandbox.config.metadata?.namespace ?? "",
@@ -132,7 +153,10 @@ export async function prepareSpec(
 }
 
 /** Overrides `before` with the fields that are set in `next`. */
-export function mergeResources(before: LinuxContainerResources | undefined, next: LinuxContainerResources): LinuxContainerResources {
+export function mergeResources(
+  before: LinuxContainerResources | undefined,
+  next: LinuxContainerResources,
+): LinuxContainerResources {
   if (before === undefined) return next;
   const merged = { ...before } as Record<string, unknown>;
   for (const [key, value] of Object.entries(next)) {

@@ -2,13 +2,20 @@
 import { type MountInfo, mountOf, mountTable } from "../../platform/linux/mount-table.ts";
 import { MountPropagation } from "../../rpc/gen/cri/runtime_pb.ts";
 
-const requiredHostModes = new Map<MountPropagation, { modes: readonly MountInfo["propagation"][]; name: string }>([
-  [MountPropagation.PROPAGATION_HOST_TO_CONTAINER, { modes: ["shared", "slave"], name: "shared or slave mount" }],
+const requiredHostModes = new Map<
+  MountPropagation,
+  { modes: readonly MountInfo["propagation"][]; name: string }
+>([
+  [
+    MountPropagation.PROPAGATION_HOST_TO_CONTAINER,
+    { modes: ["shared", "slave"], name: "shared or slave mount" },
+  ],
   [MountPropagation.PROPAGATION_BIDIRECTIONAL, { modes: ["shared"], name: "shared mount" }],
 ]);
 
 /**
- * Rejects a propagation mode that the host mount lacks, or a CSI driver's mounts would silently stay in its container.
+ * Rejects a propagation mode that the host mount lacks, or a CSI driver's mounts would silently
+ * stay in its container.
  * @param mounts with resolved host paths
  */
 export function checkPropagation(
@@ -22,6 +29,8 @@ export function checkPropagation(
     const { modes, name } = requiredHostModes.get(propagation)!;
     const hostMount = mountOf(hostPath, mounted);
     if (hostMount === undefined || modes.includes(hostMount.propagation)) continue;
-    throw new Error(`path "${hostPath}" is mounted on "${hostMount.mountPoint}" but it is not a ${name}: run 'mount --make-rshared /'`);
+    throw new Error(
+      `path "${hostPath}" is mounted on "${hostMount.mountPoint}" but it is not a ${name}: run 'mount --make-rshared /'`,
+    );
   }
 }

@@ -1,6 +1,10 @@
 // The on-disk record of a container.
 import type { ProcessId } from "../../platform/process.ts";
-import { type ContainerConfig, ContainerConfigSchema, ContainerState } from "../../rpc/gen/cri/runtime_pb.ts";
+import {
+  type ContainerConfig,
+  ContainerConfigSchema,
+  ContainerState,
+} from "../../rpc/gen/cri/runtime_pb.ts";
 import { decodeConfig, encodeConfig, type StoredConfig } from "../model/stored-config.ts";
 import type { ResolvedUser } from "../oci/user.ts";
 
@@ -30,7 +34,10 @@ export interface ContainerRecord {
   logPath?: string;
   /** The image's stop signal, or SIGTERM. */
   stopSignal: string;
-  /** Whether the stop signal was sent. Many programs exit immediately on a second one. The name is a key of state.json. */
+  /**
+   * Whether the stop signal was sent. Many programs exit immediately on a second one. The name is a
+   * key of state.json.
+   */
   asked?: boolean;
   /** The container's init process, once the OCI runtime has created it. */
   init?: ProcessId;
@@ -60,7 +67,10 @@ export function encodeContainer(record: ContainerRecord): string {
 /** @throws Error for a record of a newer version. */
 export function decodeContainer(stored: unknown): ContainerRecord {
   const { version, ...s } = stored as Stored;
-  if (version !== 1 && version !== 2) throw new Error(`container record has version ${String(version)}; supported versions are 1 and 2`);
+  if (version !== 1 && version !== 2)
+    throw new Error(
+      `container record has version ${String(version)}; supported versions are 1 and 2`,
+    );
   return {
     ...s,
     createdAt: BigInt(s.createdAt),
@@ -72,5 +82,7 @@ export function decodeContainer(stored: unknown): ContainerRecord {
 
 export function stateOf(record: ContainerRecord): ContainerState {
   if (record.exit !== undefined) return ContainerState.CONTAINER_EXITED;
-  return record.startedAt === undefined ? ContainerState.CONTAINER_CREATED : ContainerState.CONTAINER_RUNNING;
+  return record.startedAt === undefined
+    ? ContainerState.CONTAINER_CREATED
+    : ContainerState.CONTAINER_RUNNING;
 }

@@ -43,7 +43,9 @@ export class StatsCollector {
         annotations: record.config.annotations,
       },
       ...(usage === undefined ? {} : this.#usage(record.id, usage)),
-      ...(usage === undefined ? {} : { swap: { timestamp: now(), swapUsageBytes: uint64Value(usage.swap) } }),
+      ...(usage === undefined
+        ? {}
+        : { swap: { timestamp: now(), swapUsageBytes: uint64Value(usage.swap) } }),
       writableLayer: {
         timestamp: now(),
         fsId: { mountpoint: upperOf(dir) },
@@ -53,14 +55,20 @@ export class StatsCollector {
     };
   }
 
-  sandbox(record: SandboxRecord, cgroupPath: string, containers: ContainerStats[]): PodSandboxStats {
+  sandbox(
+    record: SandboxRecord,
+    cgroupPath: string,
+    containers: ContainerStats[],
+  ): PodSandboxStats {
     const usage = cgroupUsage(cgroupPath);
     const { metadata, labels, annotations } = record.config;
     return {
       attributes: { id: record.id, metadata, labels, annotations },
       linux: {
         ...(usage === undefined ? {} : this.#usage(record.id, usage)),
-        ...(usage === undefined ? {} : { process: { timestamp: now(), processCount: uint64Value(usage.processes) } }),
+        ...(usage === undefined
+          ? {}
+          : { process: { timestamp: now(), processCount: uint64Value(usage.processes) } }),
         ...this.#network(record),
         containers,
       },
@@ -77,7 +85,13 @@ export class StatsCollector {
       txBytes: uint64Value(l.txBytes),
       txErrors: uint64Value(l.txErrors),
     }));
-    return { network: { timestamp: now(), defaultInterface: links.find((l) => l.name === "eth0"), interfaces: links } };
+    return {
+      network: {
+        timestamp: now(),
+        defaultInterface: links.find((l) => l.name === "eth0"),
+        interfaces: links,
+      },
+    };
   }
 
   #usage(id: string, usage: CgroupUsage): Pick<ContainerStats, "cpu" | "memory"> {
@@ -85,7 +99,8 @@ export class StatsCollector {
     const before = this.#samples.get(id);
     let rate = before?.rate ?? 0n;
     if (before === undefined || at - before.at >= MIN_INTERVAL) {
-      if (before !== undefined && usage.cpu >= before.cpu) rate = ((usage.cpu - before.cpu) * 1_000_000_000n) / (at - before.at);
+      if (before !== undefined && usage.cpu >= before.cpu)
+        rate = ((usage.cpu - before.cpu) * 1_000_000_000n) / (at - before.at);
       this.#samples.set(id, { at, cpu: usage.cpu, rate });
     }
     const limit = usage.memoryLimit;
@@ -102,7 +117,11 @@ export class StatsCollector {
         rssBytes: uint64Value(usage.rss),
         pageFaults: uint64Value(usage.pageFaults),
         majorPageFaults: uint64Value(usage.majorPageFaults),
-        ...(limit === undefined ? {} : { availableBytes: uint64Value(limit > usage.workingSet ? limit - usage.workingSet : 0n) }),
+        ...(limit === undefined
+          ? {}
+          : {
+              availableBytes: uint64Value(limit > usage.workingSet ? limit - usage.workingSet : 0n),
+            }),
       },
     };
   }

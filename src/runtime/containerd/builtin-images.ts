@@ -11,11 +11,17 @@ const BUN_IMAGE = `${BUN_REPOSITORY}:latest`;
 export const builtinImages: readonly string[] = [PAUSE_IMAGE, BUN_IMAGE];
 
 /** Stores one of `builtinImages`, unless it is there and current. Resolves when the CRI has it. */
-export async function ensureBuiltinImage(paths: ContainerdPaths, channel: Channel, name: string): Promise<StoredImage> {
+export async function ensureBuiltinImage(
+  paths: ContainerdPaths,
+  channel: Channel,
+  name: string,
+): Promise<StoredImage> {
   const images = createClient(ImageService, channel);
-  const currentId = async (): Promise<string | undefined> => (await images.imageStatus({ image: { image: name } })).image?.id;
+  const currentId = async (): Promise<string | undefined> =>
+    (await images.imageStatus({ image: { image: name } })).image?.id;
   const id = await currentId();
-  if (id && (name !== BUN_IMAGE || isBunCurrent(paths))) return { name, id, durable: Promise.resolve() };
+  if (id && (name !== BUN_IMAGE || isBunCurrent(paths)))
+    return { name, id, durable: Promise.resolve() };
   const stored = await (name === BUN_IMAGE ? putBun : putPause)(paths, channel);
   // The CRI plugin learns of new images asynchronously.
   await pollUntil(async () => (await currentId()) === stored.id, { interval: 2 });
@@ -24,7 +30,9 @@ export async function ensureBuiltinImage(paths: ContainerdPaths, channel: Channe
 
 async function pathsOf(socket: string, channel: Channel): Promise<ContainerdPaths> {
   const { info } = await createClient(RuntimeService, channel).status({ verbose: true });
-  const { containerdRootDir: root, stateDir: state = "" } = JSON.parse(info.config ?? "{}") as Record<string, string | undefined>;
+  const { containerdRootDir: root, stateDir: state = "" } = JSON.parse(
+    info.config ?? "{}",
+  ) as Record<string, string | undefined>;
   if (!root) throw new Error("kubun's built-in images need containerd or the embedded runtime");
   return { root, state, socket };
 }
@@ -45,7 +53,8 @@ let lastCall: Promise<unknown> = Promise.resolve();
 
 /** Takes the place of a pull from kubun.dev, which is no registry. Returns the image's ID. */
 export async function provideBuiltinImage(socket: string, name: string): Promise<string> {
-  if (!builtinImages.includes(name)) throw new Error(`${name} not found: the built-in images are ${builtinImages.join(" and ")}`);
+  if (!builtinImages.includes(name))
+    throw new Error(`${name} not found: the built-in images are ${builtinImages.join(" and ")}`);
   const call = lastCall.then(() => provide(socket, name));
   lastCall = Promise.allSettled([call]);
   return call;

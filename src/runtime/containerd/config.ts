@@ -21,23 +21,31 @@ export interface ContainerdOptions extends ContainerdPaths {
   cniBinDirs: readonly string[];
   /** Plugins that run in this process. */
   inProcessPlugins?: CniShimOptions | undefined;
-  /** Plugins that pods install. Their `searchDir` must be the directory that has the executables for `inProcessPlugins`. */
+  /**
+   * Plugins that pods install. Their `searchDir` must be the directory that has the executables for
+   * `inProcessPlugins`.
+   */
   installedPlugins?: InstalledPluginsOptions;
 }
 
-/** The longest root path, in bytes, that leaves enough of the 4096 bytes of mount options for the layers. */
+/**
+ * The longest root path, in bytes, that leaves enough of the 4096 bytes of mount options for the
+ * layers.
+ */
 const MAX_ROOT_LENGTH = 512;
 
 /** Where `netns_mounts_under_state_dir` puts the network namespaces. */
-export const netnsDir = ({ state }: Pick<ContainerdPaths, "state">): string => join(state, "io.containerd.grpc.v1.cri/netns");
+export const netnsDir = ({ state }: Pick<ContainerdPaths, "state">): string =>
+  join(state, "io.containerd.grpc.v1.cri/netns");
 
 export const PAUSE_IMAGE = "kubun.dev/pause:1";
 
 const quoted = (text: string) => JSON.stringify(text);
 
 /**
- * Returns the root path to configure. containerd puts paths into mount options unescaped and within one page, so an
- * unsuitable root is replaced by a link. Each start recreates the link, which a reboot may remove.
+ * Returns the root path to configure. containerd puts paths into mount options unescaped and within
+ * one page, so an unsuitable root is replaced by a link. Each start recreates the link, which a
+ * reboot may remove.
  */
 export const rootFor = ({ root, state }: Pick<ContainerdPaths, "root" | "state">): string =>
   /[\\,:]/.test(root) || Buffer.byteLength(root) > MAX_ROOT_LENGTH ? join(state, "root") : root;
@@ -61,7 +69,10 @@ const CRI = '[plugins."io.containerd.grpc.v1.cri"';
 /** The OCI runtime that containerd runs. RHEL 10 has no runc. */
 export const ociRuntimeName = (): string => (!which("runc") && which("crun") ? "crun" : "runc");
 
-/** config.toml in version 2, which containerd 1.6 and 1.7 read as it is and 2.x migrates at each start. */
+/**
+ * config.toml in version 2, which containerd 1.6 and 1.7 read as it is and 2.x migrates at each
+ * start.
+ */
 export function containerdConfig(o: ContainerdOptions): string {
   const runtime = (name: string) => `${CRI}.containerd.runtimes.${name}]
   runtime_type = "io.containerd.runc.v2"

@@ -36,7 +36,11 @@ test.skipIf(lacks(...containers, "containerd"))(
       host.connect();
       const { runtimeName } = await host.runtime.version({});
       expect(runtimeName).toBe("containerd");
-      const pod = await runPod(host, { linux: { cgroupParent: `/kubun-${host.id}/pod` } } as never, "bun");
+      const pod = await runPod(
+        host,
+        { linux: { cgroupParent: `/kubun-${host.id}/pod` } } as never,
+        "bun",
+      );
       // Compare by name, because other tests create and delete their own links meanwhile.
       links.push(...(await host.podLinks()));
       expect(links.length).toBe(1);
@@ -45,7 +49,12 @@ test.skipIf(lacks(...containers, "containerd"))(
       writeFileSync(join(app, "main.ts"), "console.log(Bun.version, process.argv[2] as string);");
       const mounts = [{ containerPath: "/app", hostPath: app, readonly: true }];
       const image = { image: "kubun.dev/bun" };
-      const id = await startContainer(host, pod, "", { image, command: [], args: ["/app/main.ts", "x"], mounts } as never);
+      const id = await startContainer(host, pod, "", {
+        image,
+        command: [],
+        args: ["/app/main.ts", "x"],
+        mounts,
+      } as never);
       expect((await waitForExit(host, id)).exitCode).toBe(0);
       expect(await logOf(host, id)).toBe(`${Bun.version} x`);
 
@@ -57,22 +66,43 @@ test.skipIf(lacks(...containers, "containerd"))(
       expect((await run(["cat", join(options.state, "containerd.pid")])).stdout).toBe(pid);
       expect(again.notReady()).toBeUndefined();
 
-      const short = await startContainer(host, pod, "", { image, command: [], args: ["-e", "0"], metadata: { name: "short" } } as never);
+      const short = await startContainer(host, pod, "", {
+        image,
+        command: [],
+        args: ["-e", "0"],
+        metadata: { name: "short" },
+      } as never);
       expect(await over.promise).toBe(short);
 
       process.kill(Number(pid), "SIGKILL");
-      const hasNewPid = async () => (await run(["cat", join(options.state, "containerd.pid")])).stdout !== pid;
-      await until("containerd to restart", async () => (await hasNewPid()) && again.notReady() === undefined);
-      expect((await host.images.imageStatus({ image }, { waitForReady: true })).image).toBeDefined();
+      const hasNewPid = async () =>
+        (await run(["cat", join(options.state, "containerd.pid")])).stdout !== pid;
+      await until(
+        "containerd to restart",
+        async () => (await hasNewPid()) && again.notReady() === undefined,
+      );
+      expect(
+        (await host.images.imageStatus({ image }, { waitForReady: true })).image,
+      ).toBeDefined();
 
-      const longRunning = { image, command: [], args: ["-e", "setInterval(() => {}, 1e6)"], metadata: { name: "lasting" } } as never;
+      const longRunning = {
+        image,
+        command: [],
+        args: ["-e", "setInterval(() => {}, 1e6)"],
+        metadata: { name: "lasting" },
+      } as never;
       const containerId = await startContainer(host, pod, "", longRunning);
       await again.stop();
       const binDir = `${options.cniBinDirs[0]}/.`;
       const upgraded = new Containerd({ ...options, cniBinDirs: [binDir] });
       await upgraded.start();
-      expect((await run(["cat", join(options.root, "config.toml")])).stdout).toContain(`bin_dir = ${JSON.stringify(binDir)}`);
-      const { status } = await host.runtime.containerStatus({ containerId }, { waitForReady: true });
+      expect((await run(["cat", join(options.root, "config.toml")])).stdout).toContain(
+        `bin_dir = ${JSON.stringify(binDir)}`,
+      );
+      const { status } = await host.runtime.containerStatus(
+        { containerId },
+        { waitForReady: true },
+      );
       expect(status?.state).toBe(ContainerState.CONTAINER_RUNNING);
       await upgraded.stop();
     } finally {
@@ -82,7 +112,9 @@ test.skipIf(lacks(...containers, "containerd"))(
       await removeCgroup(`/kubun-${host.id}`);
       rmSync(dir, { recursive: true, force: true });
     }
-    expect((await machineState([...marks, ...links])).filter((line) => line !== `link kb-${host.id}`)).toEqual(before);
+    expect(
+      (await machineState([...marks, ...links])).filter((line) => line !== `link kb-${host.id}`),
+    ).toEqual(before);
   },
 );
 
@@ -94,11 +126,17 @@ test.skipIf(lacks(...containers, "containerd"))(
     const own: InProcessCniPlugin = async ({ command, netns, args }) => {
       calls.push(`${command} ${args.K8S_POD_NAME}`);
       const interfaces = [{ name: "eth0", mac: "02:00:00:00:00:01", sandbox: netns }];
-      return command === "ADD" ? { cniVersion: "1.0.0", interfaces, ips: [{ address: "10.1.2.3/32", interface: 0 }] } : undefined;
+      return command === "ADD"
+        ? { cniVersion: "1.0.0", interfaces, ips: [{ address: "10.1.2.3/32", interface: 0 }] }
+        : undefined;
     };
     const dir = join("/run/kubun", host.id, "cni");
     const options = {
-      ...{ root: join(host.dir, "root"), state: join("/run/kubun", host.id, "containerd"), socket: host.options.socketPath },
+      ...{
+        root: join(host.dir, "root"),
+        state: join("/run/kubun", host.id, "containerd"),
+        socket: host.options.socketPath,
+      },
       ...{ cniConfDir: host.options.cniConfDir, cniBinDirs: [cniShimDir(dir), "/usr/lib/cni"] },
       inProcessPlugins: {
         dir,
@@ -113,7 +151,11 @@ test.skipIf(lacks(...containers, "containerd"))(
       const containerd = new Containerd(options);
       await containerd.start();
       host.connect();
-      const pod = await runPod(host, { linux: { cgroupParent: `/kubun-${host.id}/pod` } } as never, "bun");
+      const pod = await runPod(
+        host,
+        { linux: { cgroupParent: `/kubun-${host.id}/pod` } } as never,
+        "bun",
+      );
       const { status } = await host.runtime.podSandboxStatus({ podSandboxId: pod.id });
       expect(status?.network?.ip).toBe("10.1.2.3");
       expect(calls).toEqual([`ADD ${pod.config.metadata!.name}`]);

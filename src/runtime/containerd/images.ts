@@ -1,7 +1,17 @@
-// Builds the built-in pause and Bun images, and stores them in containerd as a layer blob and a snapshot of hard links.
+// Builds the built-in pause and Bun images, and stores them in containerd as a layer blob and a
+// snapshot of hard links.
 
 import { createHash } from "node:crypto";
-import { createReadStream, createWriteStream, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
+import {
+  createReadStream,
+  createWriteStream,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
@@ -25,7 +35,8 @@ async function* tarOf(root: string, under = ""): AsyncGenerator<Uint8Array> {
     const [name, path] = [join(under, entry), join(root, under, entry)];
     const stats = lstatSync(path);
     const header = { name: toByteString(name), mode: stats.mode & 0o7777 };
-    if (stats.isSymbolicLink()) yield tarHeader({ ...header, type: "symlink", linkname: toByteString(readlinkSync(path)) });
+    if (stats.isSymbolicLink())
+      yield tarHeader({ ...header, type: "symlink", linkname: toByteString(readlinkSync(path)) });
     else if (stats.isDirectory()) {
       yield tarHeader({ ...header, name: `${header.name}/`, type: "directory" });
       yield* tarOf(root, name);
@@ -56,8 +67,8 @@ async function flush(file: string): Promise<void> {
 }
 
 /**
- * Stores a single-layer image. `fill` writes its root and returns its process defaults. The image is usable
- * immediately; `durable` resolves once it is durable.
+ * Stores a single-layer image. `fill` writes its root and returns its process defaults. The image
+ * is usable immediately; `durable` resolves once it is durable.
  */
 async function putImage(
   paths: ContainerdPaths,
@@ -81,7 +92,12 @@ async function putImage(
       await store.putFile(file, written.digest, size);
       return written.digest;
     });
-    const config: ImageConfig = { architecture, os: "linux", config: defaults, rootfs: { type: "layers", diff_ids: [layer] } };
+    const config: ImageConfig = {
+      architecture,
+      os: "linux",
+      config: defaults,
+      rootfs: { type: "layers", diff_ids: [layer] },
+    };
     const configBytes = Buffer.from(JSON.stringify(config));
     id = await store.putBytes(configBytes, gcRefs.snapshot(layer));
     const manifest: Manifest = {
@@ -94,7 +110,10 @@ async function putImage(
     const digest = await store.putBytes(manifestBytes, gcRefs.content(id, layer));
     await store.putImage(name, MediaType.manifest, digest, manifestBytes.length);
   });
-  return { id, durable: flush(file).finally(() => rmSync(scratch, { recursive: true, force: true })) };
+  return {
+    id,
+    durable: flush(file).finally(() => rmSync(scratch, { recursive: true, force: true })),
+  };
 }
 
 /** An image that is in containerd. */
@@ -118,12 +137,18 @@ export async function putPause(paths: ContainerdPaths, channel: Channel): Promis
 const bunMarker = (paths: ContainerdPaths) => join(paths.root, "kubun-bun-image");
 
 /** Whether the stored image matches the running Bun. */
-export const isBunCurrent = (paths: ContainerdPaths): boolean => readText(bunMarker(paths)) === bunFingerprint();
+export const isBunCurrent = (paths: ContainerdPaths): boolean =>
+  readText(bunMarker(paths)) === bunFingerprint();
 
 /** Stores kubun.dev/bun, with the Bun that runs this process. */
 export async function putBun(paths: ContainerdPaths, channel: Channel): Promise<StoredImage> {
   const fingerprint = bunFingerprint();
   const name = `${BUN_REPOSITORY}:latest`;
-  const { id, durable } = await putImage(paths, channel, name, (root) => writeBunRoot(root).config ?? {});
+  const { id, durable } = await putImage(
+    paths,
+    channel,
+    name,
+    (root) => writeBunRoot(root).config ?? {},
+  );
   return { name, id, durable: durable.then(() => writeAtomic(bunMarker(paths), fingerprint)) };
 }

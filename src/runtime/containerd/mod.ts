@@ -1,5 +1,5 @@
-// Manages a private containerd. It outlives kubun: the next start adopts it, and `removeAll` stops it. Start reading at
-// `Containerd`.
+// Manages a private containerd. It outlives kubun: the next start adopts it, and `removeAll` stops
+// it. Start reading at `Containerd`.
 
 import {
   chmodSync,
@@ -21,7 +21,13 @@ import { readText, writeAtomic } from "../../platform/files.ts";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
 import { logger } from "../../platform/log.ts";
-import { identifyProcess, isProcessAlive, killAfter, type ProcessId, signalProcess } from "../../platform/process.ts";
+import {
+  identifyProcess,
+  isProcessAlive,
+  killAfter,
+  type ProcessId,
+  signalProcess,
+} from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import type { HttpServer } from "../../platform/runtime/serve-http.ts";
@@ -51,11 +57,18 @@ const pidFile = (o: ContainerdOptions) => join(o.state, "containerd.pid");
 const configFile = (o: ContainerdOptions) => join(o.root, "config.toml");
 const logFile = (o: ContainerdOptions) => join(o.root, "containerd.log");
 
-const withRealPaths = (o: ContainerdOptions): ContainerdOptions => ({ ...o, root: realPath(o.root), state: realPath(o.state) });
+const withRealPaths = (o: ContainerdOptions): ContainerdOptions => ({
+  ...o,
+  root: realPath(o.root),
+  state: realPath(o.state),
+});
 
 type Clients = { runtime: Client<typeof RuntimeService>; channel: Channel };
 
-async function withClients<T>(o: ContainerdOptions, use: (clients: Clients) => Promise<T>): Promise<T> {
+async function withClients<T>(
+  o: ContainerdOptions,
+  use: (clients: Clients) => Promise<T>,
+): Promise<T> {
   const channel = connect({ unix: o.socket });
   try {
     return await use({ runtime: createClient(RuntimeService, channel), channel });
@@ -68,13 +81,17 @@ async function withClients<T>(o: ContainerdOptions, use: (clients: Clients) => P
 function findDaemon(o: ContainerdOptions): ProcessId | undefined {
   const process = identifyProcess(Number(readText(pidFile(o)) ?? "NaN"));
   if (process === undefined) return undefined;
-  return readFileSync(`/proc/${process.pid}/cmdline`, "utf8").includes(o.socket) ? process : undefined;
+  return readFileSync(`/proc/${process.pid}/cmdline`, "utf8").includes(o.socket)
+    ? process
+    : undefined;
 }
 
 function spawn(o: ContainerdOptions): ProcessId {
   const program = which("containerd", "/usr/sbin");
-  if (program === undefined) throw new Error("containerd not found: install the package containerd");
-  for (const dir of [o.root, o.state, dirname(o.socket)]) mkdirSync(dir, { recursive: true, mode: 0o711 });
+  if (program === undefined)
+    throw new Error("containerd not found: install the package containerd");
+  for (const dir of [o.root, o.state, dirname(o.socket)])
+    mkdirSync(dir, { recursive: true, mode: 0o711 });
   const root = rootFor(o);
   if (root !== o.root) {
     rmSync(root, { force: true });
@@ -86,7 +103,12 @@ function spawn(o: ContainerdOptions): ProcessId {
   const output = openSync(logFile(o), "a", 0o600);
   try {
     const argv = [program, "--config", config, "--address", o.socket];
-    const { pid } = spawnToFiles(argv, { stdout: output, stderr: output, cwd: "/", detached: true });
+    const { pid } = spawnToFiles(argv, {
+      stdout: output,
+      stderr: output,
+      cwd: "/",
+      detached: true,
+    });
     writeAtomic(pidFile(o), String(pid));
     const found = identifyProcess(pid);
     if (found === undefined) throw new Error(failure(o));
@@ -103,20 +125,36 @@ function failure(o: ContainerdOptions): string {
 
 async function waitUntilReady(o: ContainerdOptions, process: ProcessId): Promise<void> {
   const status = async (): Promise<void> => {
-    if (!existsSync(o.socket)) throw new Error(`containerd has no socket after ${START_TIMEOUT / 1000} s (log: ${logFile(o)})`);
-    await withClients(o, ({ runtime }) => runtime.status({}, { timeout: 2000 })).catch((cause: unknown) => {
-      throw new Error(`containerd is not responding: ${errorMessage(cause)} (log: ${logFile(o)})`, { cause });
-    });
+    if (!existsSync(o.socket))
+      throw new Error(
+        `containerd has no socket after ${START_TIMEOUT / 1000} s (log: ${logFile(o)})`,
+      );
+    await withClients(o, ({ runtime }) => runtime.status({}, { timeout: 2000 })).catch(
+      (cause: unknown) => {
+        throw new Error(
+          `containerd is not responding: ${errorMessage(cause)} (log: ${logFile(o)})`,
+          { cause },
+        );
+      },
+    );
   };
-  await retry(status, { interval: 10, timeout: START_TIMEOUT, isRetriable: () => isProcessAlive(process) }).finally(() => {
+  await retry(status, {
+    interval: 10,
+    timeout: START_TIMEOUT,
+    isRetriable: () => isProcessAlive(process),
+  }).finally(() => {
     if (!isProcessAlive(process)) throw new Error(failure(o));
   });
 }
 
-/** Stops a containerd with an outdated configuration, which it cannot reload. Containers keep running. */
+/**
+ * Stops a containerd with an outdated configuration, which it cannot reload. Containers keep
+ * running.
+ */
 async function stopIfOutdated(o: ContainerdOptions): Promise<void> {
   const found = findDaemon(o);
-  if (found !== undefined && readText(configFile(o)) !== containerdConfig(o)) await terminate(found);
+  if (found !== undefined && readText(configFile(o)) !== containerdConfig(o))
+    await terminate(found);
 }
 
 async function launch(o: ContainerdOptions): Promise<void> {
@@ -153,7 +191,9 @@ export class Containerd implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#notReadyReason ?? (findDaemon(this.#options) ? undefined : "containerd has exited");
+    return (
+      this.#notReadyReason ?? (findDaemon(this.#options) ? undefined : "containerd has exited")
+    );
   }
 
   /** Adopts or starts containerd, and adds the built-in images. */
@@ -164,17 +204,26 @@ export class Containerd implements Component {
       if (o.inProcessPlugins) this.#plugins = serveCniShims(o.inProcessPlugins, o.cniBinDirs);
       this.#installed = o.installedPlugins && new InstalledPlugins(o.installedPlugins);
       this.#installed?.start();
-      // Older containerd versions leave the database, with each container's environment, and pods' /dev/shm accessible to all users
-      // (CVE-2024-25621).
-      for (const dir of [o.root, join(o.state, "io.containerd.grpc.v1.cri")]) makePrivateDirectory(dir);
+      // Older containerd versions leave the database, with each container's environment, and pods'
+      // /dev/shm accessible to all users (CVE-2024-25621).
+      for (const dir of [o.root, join(o.state, "io.containerd.grpc.v1.cri")])
+        makePrivateDirectory(dir);
       // With containerd 2 the root user of a pod with `hostUsers: false` has to reach its bundle.
-      for (let dir = o.state; dir.startsWith("/run/"); dir = dirname(dir)) chmodSync(dir, statSync(dir).mode | 0o011);
+      for (let dir = o.state; dir.startsWith("/run/"); dir = dirname(dir))
+        chmodSync(dir, statSync(dir).mode | 0o011);
       await stopIfOutdated(o);
       await launch(o);
-      const images = await withClients(o, ({ channel }) => Promise.all(builtinImages.map((name) => ensureBuiltinImage(o, channel, name))));
+      const images = await withClients(o, ({ channel }) =>
+        Promise.all(builtinImages.map((name) => ensureBuiltinImage(o, channel, name))),
+      );
       for (const { durable } of images)
         this.#pendingSyncs.push(
-          durable.catch((error) => log.error("Failed to persist a built-in image; it will be rebuilt on the next start", error)),
+          durable.catch((error) =>
+            log.error(
+              "Failed to persist a built-in image; it will be rebuilt on the next start",
+              error,
+            ),
+          ),
         );
       this.#notReadyReason = undefined;
       void this.#supervise();
@@ -194,7 +243,8 @@ export class Containerd implements Component {
       try {
         for await (const id of exitedContainers(channel, signal)) this.#onExit(id);
       } catch (error) {
-        if (!signal.aborted) log.info("containerd event stream closed", { err: errorMessage(error) }, 2);
+        if (!signal.aborted)
+          log.info("containerd event stream closed", { err: errorMessage(error) }, 2);
       } finally {
         await channel.close();
       }
@@ -224,7 +274,9 @@ export class Containerd implements Component {
     await Promise.all([...this.#pendingSyncs, this.#plugins?.stop()]);
   }
 
-  /** Removes all pods, stops containerd and deletes its runtime state. Images are kept. Idempotent. */
+  /**
+   * Removes all pods, stops containerd and deletes its runtime state. Images are kept. Idempotent.
+   */
   static async removeAll(options: ContainerdOptions): Promise<void> {
     const o = withRealPaths(options);
     const hasState = existsSync(o.state) && readdirSync(o.state).length > 0;
@@ -233,14 +285,17 @@ export class Containerd implements Component {
         await launch(o);
         await removePods(o);
       } catch (error) {
-        log.warn("Failed to remove pods through containerd; killing its processes instead", { err: errorMessage(error) });
+        log.warn("Failed to remove pods through containerd; killing its processes instead", {
+          err: errorMessage(error),
+        });
       }
       const daemon = findDaemon(o);
       if (daemon !== undefined) await terminate(daemon);
       await stopShims(o);
     }
     detachAllUnder(o.state);
-    // containerd mounts images here temporarily. Other mounts below its root may be the user's disks.
+    // containerd mounts images here temporarily. Other mounts below its root may be the user's
+    // disks.
     detachAllUnder(join(o.root, "tmpmounts"));
     await removeTree(o.state);
     rmSync(o.socket, { force: true });
@@ -249,20 +304,25 @@ export class Containerd implements Component {
   }
 }
 
-/** Shim socket directories. They are not configurable, and other containerd instances share them. */
+/**
+ * Shim socket directories. They are not configurable, and other containerd instances share them.
+ */
 const shimDirs = ["/run/containerd/s", "/run/containerd"];
 
 function removeEmpty(dir: string): void {
   try {
     rmdirSync(dir);
   } catch (error) {
-    if (!["ENOENT", "ENOTEMPTY", "EBUSY"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+    if (!["ENOENT", "ENOTEMPTY", "EBUSY"].includes((error as NodeJS.ErrnoException).code ?? ""))
+      throw error;
   }
 }
 
 async function removePod(runtime: Clients["runtime"], podSandboxId: string): Promise<void> {
   const { containers } = await runtime.listContainers({ filter: { podSandboxId } });
-  await Promise.all(containers.map(({ id: containerId }) => runtime.stopContainer({ containerId, timeout: 0n })));
+  await Promise.all(
+    containers.map(({ id: containerId }) => runtime.stopContainer({ containerId, timeout: 0n })),
+  );
   await runtime.stopPodSandbox({ podSandboxId });
   await runtime.removePodSandbox({ podSandboxId });
 }

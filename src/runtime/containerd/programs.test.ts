@@ -19,9 +19,20 @@ test("an in-process plugin is callable as an executable, beside the other plugin
     if (call.command === "CHECK") throw new Error("there is no link");
     return call.command === "ADD" ? { ips: [{ address: "10.0.0.1/32" }] } : undefined;
   };
-  const command = (socket: string) => [process.execPath, main, "calico", "cni", `--socket=${socket}`];
+  const command = (socket: string) => [
+    process.execPath,
+    main,
+    "calico",
+    "cni",
+    `--socket=${socket}`,
+  ];
   const server = serveCniShims(
-    { dir: join(dir, "cni"), executable: join(dir, "data/shim"), programs: new Map([["calico", calico]]), command },
+    {
+      dir: join(dir, "cni"),
+      executable: join(dir, "data/shim"),
+      programs: new Map([["calico", calico]]),
+      command,
+    },
     [others, "/nowhere"],
   );
   const call = async (verb: string) => {
@@ -34,13 +45,22 @@ test("an in-process plugin is callable as an executable, beside the other plugin
       CNI_ARGS: "A=1;B=2",
     };
     const input = JSON.stringify({ cniVersion: "1.0.0", name: "kubun", type: "calico" });
-    const { code, stdout } = await run([join(cniShimDir(join(dir, "cni")), "calico")], { env, input });
+    const { code, stdout } = await run([join(cniShimDir(join(dir, "cni")), "calico")], {
+      env,
+      input,
+    });
     return [code, stdout === "" ? undefined : JSON.parse(stdout)];
   };
   try {
     expect(existsSync(join(cniShimDir(join(dir, "cni")), "loopback"))).toBe(true);
     expect(await call("ADD")).toEqual([0, { ips: [{ address: "10.0.0.1/32" }] }]);
-    expect(calls[0]).toMatchObject({ command: "ADD", containerId: "c", netns: "/n", ifName: "eth0", args: { A: "1", B: "2" } });
+    expect(calls[0]).toMatchObject({
+      command: "ADD",
+      containerId: "c",
+      netns: "/n",
+      ifName: "eth0",
+      args: { A: "1", B: "2" },
+    });
     expect(await call("CHECK")).toEqual([1, expect.objectContaining({ msg: "there is no link" })]);
     // A pod can be disconnected even when none of the cluster's processes runs.
     await server.stop();

@@ -1,6 +1,15 @@
-// Exposes in-process CNI plugins to containerd through small executables that forward each call over a socket.
+// Exposes in-process CNI plugins to containerd through small executables that forward each call
+// over a socket.
 
-import { accessSync, constants, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
+import {
+  accessSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import type { CniCall, InProcessCniPlugins } from "../../network/cni.ts";
 import { writeAtomic } from "../../platform/files.ts";
@@ -10,7 +19,10 @@ import { shellQuote } from "../../platform/shell-word.ts";
 export interface CniShimOptions {
   /** A private directory whose path is short enough for a Unix socket. */
   dir: string;
-  /** Where to write the executable. `dir` is only the last resort, because /run is often mounted noexec. */
+  /**
+   * Where to write the executable. `dir` is only the last resort, because /run is often mounted
+   * noexec.
+   */
   executable: string;
   programs: InProcessCniPlugins;
   /** Returns the command that forwards a call to the socket. */
@@ -38,11 +50,19 @@ function writeExecutable(paths: readonly string[], script: string): string {
     writeAtomic(path, script, 0o700);
     if (mayExecute(path)) return path;
   }
-  throw new Error(`containerd cannot run the CNI plugin ${paths[0]}, whose file system is mounted noexec: choose another --data-dir`);
+  throw new Error(
+    `containerd cannot run the CNI plugin ${paths[0]}, whose file system is mounted noexec: choose another --data-dir`,
+  );
 }
 
-/** Writes the forwarding executable and links to the plugins in `binDirs`, and serves the calls until the server is stopped. */
-export function serveCniShims({ dir, executable, programs, command }: CniShimOptions, binDirs: readonly string[]): HttpServer {
+/**
+ * Writes the forwarding executable and links to the plugins in `binDirs`, and serves the calls
+ * until the server is stopped.
+ */
+export function serveCniShims(
+  { dir, executable, programs, command }: CniShimOptions,
+  binDirs: readonly string[],
+): HttpServer {
   const [bin, unix] = [cniShimDir(dir), socketIn(dir)];
   rmSync(dir, { recursive: true, force: true });
   mkdirSync(bin, { recursive: true, mode: 0o700 });
@@ -50,7 +70,8 @@ export function serveCniShims({ dir, executable, programs, command }: CniShimOpt
   const shim = writeExecutable([executable, join(dir, "shim")], script);
   for (const name of programs.keys()) symlinkSync(shim, join(bin, name));
   for (const from of binDirs.filter((d) => d !== bin && existsSync(d)))
-    for (const name of readdirSync(from)) if (!existsSync(join(bin, name))) symlinkSync(join(from, name), join(bin, name));
+    for (const name of readdirSync(from))
+      if (!existsSync(join(bin, name))) symlinkSync(join(from, name), join(bin, name));
   return serveHttp({ unix }, async (request) => {
     const call = (await request.json()) as CniCall;
     try {

@@ -1,11 +1,16 @@
-// A client for containerd's content, snapshot and image stores. It avoids starting `ctr`, and resumes interrupted writes.
+// A client for containerd's content, snapshot and image stores. It avoids starting `ctr`, and
+// resumes interrupted writes.
 import { createReadStream, linkSync, mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { digestOf } from "../../api/rules/image-manifest.ts";
 import type { Channel } from "../../rpc/client.ts";
 import { createClient } from "../../rpc/client.ts";
-import { Content, WriteAction, type WriteContentRequestSchema } from "../../rpc/gen/containerd/content_pb.ts";
+import {
+  Content,
+  WriteAction,
+  type WriteContentRequestSchema,
+} from "../../rpc/gen/containerd/content_pb.ts";
 import { Images } from "../../rpc/gen/containerd/images_pb.ts";
 import { Leases } from "../../rpc/gen/containerd/leases_pb.ts";
 import { Snapshots } from "../../rpc/gen/containerd/snapshots_pb.ts";
@@ -25,7 +30,8 @@ const LEASE_HOURS = 1;
 type Labels = Record<string, string>;
 type Request = MessageInitShape<typeof WriteContentRequestSchema>;
 
-const isCode = (error: unknown, code: Code): boolean => error instanceof RpcError && error.code === code;
+const isCode = (error: unknown, code: Code): boolean =>
+  error instanceof RpcError && error.code === code;
 
 export class ContainerdStore {
   readonly #paths: ContainerdPaths;
@@ -39,7 +45,11 @@ export class ContainerdStore {
   }
 
   /** Runs `use` under a lease that protects its writes from garbage collection. */
-  static async withLease(paths: ContainerdPaths, channel: Channel, use: (store: ContainerdStore) => Promise<void>): Promise<void> {
+  static async withLease(
+    paths: ContainerdPaths,
+    channel: Channel,
+    use: (store: ContainerdStore) => Promise<void>,
+  ): Promise<void> {
     const leases = createClient(Leases, channel);
     const headers = { "containerd-namespace": NAMESPACE };
     const id = `kubun-${crypto.randomUUID()}`;
@@ -65,21 +75,33 @@ export class ContainerdStore {
     return digest;
   }
 
-  /** Moves a file directly into containerd's blob directory. The content is streamed only if containerd does not find it there. */
+  /**
+   * Moves a file directly into containerd's blob directory. The content is streamed only if
+   * containerd does not find it there.
+   */
   async putFile(file: string, digest: string, size: number): Promise<void> {
     const blobs = join(this.#paths.root, "io.containerd.content.v1.content/blobs/sha256");
     const blob = join(blobs, digestHex(digest));
     mkdirSync(blobs, { recursive: true });
-    // The hard link keeps the content available if containerd collects the blob before it is committed.
+    // The hard link keeps the content available if containerd collects the blob before it is
+    // committed.
     const temporaryLink = `${file}.moving`;
     linkSync(file, temporaryLink);
     renameSync(temporaryLink, blob);
     await this.#write(digest, size, {}, async function* (offset) {
-      yield* createReadStream(file, { start: offset, highWaterMark: CHUNK_SIZE }) as AsyncIterable<Buffer>;
+      yield* createReadStream(file, {
+        start: offset,
+        highWaterMark: CHUNK_SIZE,
+      }) as AsyncIterable<Buffer>;
     });
   }
 
-  async #write(digest: string, size: number, labels: Labels, content: (offset: number) => AsyncIterable<Uint8Array>): Promise<void> {
+  async #write(
+    digest: string,
+    size: number,
+    labels: Labels,
+    content: (offset: number) => AsyncIterable<Uint8Array>,
+  ): Promise<void> {
     const client = createClient(Content, this.#channel);
     const ref = `kubun-${digest}`;
     const { promise: resumeOffset, resolve: setResumeOffset } = Promise.withResolvers<number>();
@@ -106,13 +128,19 @@ export class ContainerdStore {
     }
   }
 
-  /** Creates a snapshot. `fill` writes its content and returns the layer digest, which becomes its name. */
+  /**
+   * Creates a snapshot. `fill` writes its content and returns the layer digest, which becomes its
+   * name.
+   */
   async putSnapshot(fill: (root: string) => Promise<string>): Promise<string> {
     const client = createClient(Snapshots, this.#channel);
     const key = `${this.#lease}-${crypto.randomUUID()}`;
     const { mounts } = await client.prepare({ snapshotter: SNAPSHOTTER, key }, this.#options);
     const [mount] = mounts;
-    if (mount?.type !== "bind") throw new Error(`containerd's snapshotter returned a mount of type ${mount?.type} for an empty root`);
+    if (mount?.type !== "bind")
+      throw new Error(
+        `containerd's snapshotter returned a mount of type ${mount?.type} for an empty root`,
+      );
     const name = await fill(mount.source);
     try {
       await client.commit({ snapshotter: SNAPSHOTTER, name, key }, this.#options);
@@ -126,8 +154,13 @@ export class ContainerdStore {
   /** Creates or replaces a named image. */
   async putImage(name: string, mediaType: string, digest: string, size: number): Promise<void> {
     const client = createClient(Images, this.#channel);
-    // Pinned, so that no garbage collection removes it: containerd would look for the pause image in a registry.
-    const image = { name, labels: { "io.cri-containerd.pinned": "pinned" }, target: { mediaType, digest, size: BigInt(size) } };
+    // Pinned, so that no garbage collection removes it: containerd would look for the pause image
+    // in a registry.
+    const image = {
+      name,
+      labels: { "io.cri-containerd.pinned": "pinned" },
+      target: { mediaType, digest, size: BigInt(size) },
+    };
     try {
       await client.create({ image }, this.#options);
     } catch (error) {
@@ -137,7 +170,9 @@ export class ContainerdStore {
   }
 }
 
-/** The gc.ref labels, which protect an image's config, layer and snapshot from garbage collection. */
+/**
+ * The gc.ref labels, which protect an image's config, layer and snapshot from garbage collection.
+ */
 export const gcRefs = {
   content: (config: string, layer: string): Labels => ({
     "containerd.io/gc.ref.content.config": config,

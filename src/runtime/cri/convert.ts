@@ -18,12 +18,18 @@ import type { ImageRecord } from "../images/store.ts";
 import { criSignal } from "../model/signals.ts";
 import type { SandboxRecord } from "../sandbox/record.ts";
 
-const labelsMatch = (labels: Record<string, string>, selector: Record<string, string> | undefined) =>
-  Object.entries(selector ?? {}).every(([k, v]) => labels[k] === v);
+const labelsMatch = (
+  labels: Record<string, string>,
+  selector: Record<string, string> | undefined,
+) => Object.entries(selector ?? {}).every(([k, v]) => labels[k] === v);
 
-const sandboxState = (record: SandboxRecord) => (record.ready ? PodSandboxState.SANDBOX_READY : PodSandboxState.SANDBOX_NOTREADY);
+const sandboxState = (record: SandboxRecord) =>
+  record.ready ? PodSandboxState.SANDBOX_READY : PodSandboxState.SANDBOX_NOTREADY;
 
-export function matchesSandbox(record: SandboxRecord, filter: PodSandboxFilter | undefined): boolean {
+export function matchesSandbox(
+  record: SandboxRecord,
+  filter: PodSandboxFilter | undefined,
+): boolean {
   if (filter === undefined) return true;
   return (
     record.id.startsWith(filter.id) &&
@@ -32,7 +38,9 @@ export function matchesSandbox(record: SandboxRecord, filter: PodSandboxFilter |
   );
 }
 
-type ContainerQuery = Pick<ContainerFilter, "id" | "podSandboxId" | "labelSelector"> & { state?: ContainerFilter["state"] };
+type ContainerQuery = Pick<ContainerFilter, "id" | "podSandboxId" | "labelSelector"> & {
+  state?: ContainerFilter["state"];
+};
 
 /** Whether a container matches a filter, ignoring the state. */
 export const matchesContainer = (filter: ContainerQuery | undefined) => (record: ContainerRecord) =>
@@ -41,8 +49,9 @@ export const matchesContainer = (filter: ContainerQuery | undefined) => (record:
     record.sandboxId.startsWith(filter.podSandboxId) &&
     labelsMatch(record.config.labels, filter.labelSelector));
 
-export const matchesContainerState = (filter: ContainerQuery | undefined) => (record: ContainerRecord) =>
-  filter?.state === undefined || filter.state.state === stateOf(record);
+export const matchesContainerState =
+  (filter: ContainerQuery | undefined) => (record: ContainerRecord) =>
+    filter?.state === undefined || filter.state.state === stateOf(record);
 
 export function sandboxItem(record: SandboxRecord): MessageInitShape<typeof PodSandboxSchema> {
   const { metadata, labels, annotations } = record.config;
@@ -57,7 +66,9 @@ export function sandboxItem(record: SandboxRecord): MessageInitShape<typeof PodS
   };
 }
 
-export function sandboxStatus(record: SandboxRecord): MessageInitShape<typeof PodSandboxStatusSchema> {
+export function sandboxStatus(
+  record: SandboxRecord,
+): MessageInitShape<typeof PodSandboxStatusSchema> {
   const options = record.config.linux?.securityContext?.namespaceOptions;
   const [ip = "", ...additional] = record.ready ? record.ips : [];
   return {
@@ -92,7 +103,9 @@ export function containerItem(record: ContainerRecord): MessageInitShape<typeof 
   };
 }
 
-export function containerStatus(record: ContainerRecord): MessageInitShape<typeof ContainerStatusSchema> {
+export function containerStatus(
+  record: ContainerRecord,
+): MessageInitShape<typeof ContainerStatusSchema> {
   const { metadata, labels, annotations, image, mounts, linux } = record.config;
   const state = stateOf(record);
   return {
@@ -119,13 +132,20 @@ export function containerStatus(record: ContainerRecord): MessageInitShape<typeo
     logPath: record.logPath ?? "",
     resources: linux?.resources === undefined ? undefined : { linux: linux.resources },
     user: {
-      linux: { uid: BigInt(record.user.uid), gid: BigInt(record.user.gid), supplementalGroups: record.user.groups.map(BigInt) },
+      linux: {
+        uid: BigInt(record.user.uid),
+        gid: BigInt(record.user.gid),
+        supplementalGroups: record.user.groups.map(BigInt),
+      },
     },
     stopSignal: criSignal(record.stopSignal),
   };
 }
 
-export function imageItem(record: ImageRecord, config: ImageConfig): MessageInitShape<typeof ImageSchema> {
+export function imageItem(
+  record: ImageRecord,
+  config: ImageConfig,
+): MessageInitShape<typeof ImageSchema> {
   const [user = ""] = (config.config?.User ?? "").split(":");
   const numeric = /^\d+$/.test(user);
   return {
@@ -140,5 +160,8 @@ export function imageItem(record: ImageRecord, config: ImageConfig): MessageInit
 }
 
 /** The `info` field of a verbose response. */
-export const verboseInfo = (verbose: boolean, name: string, content: () => unknown): Record<string, string> =>
-  verbose ? { [name]: JSON.stringify(content()) } : {};
+export const verboseInfo = (
+  verbose: boolean,
+  name: string,
+  content: () => unknown,
+): Record<string, string> => (verbose ? { [name]: JSON.stringify(content()) } : {});

@@ -44,7 +44,8 @@ export function imageService(o: ImageServiceOptions): Service {
 
   const list = (filter?: ImageFilter) => {
     const reference = filter?.image?.image ?? "";
-    const found = reference === "" ? images.list() : [images.find(reference)].filter((i) => i !== undefined);
+    const found =
+      reference === "" ? images.list() : [images.find(reference)].filter((i) => i !== undefined);
     return found.map((i) => imageItem(i, images.config(i)));
   };
 
@@ -58,7 +59,10 @@ export function imageService(o: ImageServiceOptions): Service {
       const config = images.config(found);
       return {
         image: imageItem(found, config),
-        info: verboseInfo(verbose, "info", () => ({ imageSpec: config, lowerDirs: images.lowerDirs(found) })),
+        info: verboseInfo(verbose, "info", () => ({
+          imageSpec: config,
+          lowerDirs: images.lowerDirs(found),
+        })),
       };
     },
 
@@ -77,7 +81,8 @@ export function imageService(o: ImageServiceOptions): Service {
 
     async removeImage({ image }) {
       const found = images.find(image?.image ?? "");
-      if (found !== undefined && !found.pinned) await images.remove(image!.image, o.containers.layersInUse());
+      if (found !== undefined && !found.pinned)
+        await images.remove(image!.image, o.containers.layersInUse());
       return {};
     },
 

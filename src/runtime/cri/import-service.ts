@@ -1,4 +1,5 @@
-// A gRPC service for image operations that the CRI lacks: importing archives, listing their files and exporting their layers.
+// A gRPC service for image operations that the CRI lacks: importing archives, listing their files
+// and exporting their layers.
 
 import { setImmediate } from "node:timers/promises";
 import { machineRoot } from "../../platform/machine-root.ts";
@@ -19,7 +20,11 @@ export function importService(images: ImageStore): Service {
         const added = await importArchive(images, machineRoot() + path, names);
         return { images: added.map((i) => ({ id: i.id, names: i.tags })) };
       } catch (error) {
-        throw new RpcError(Code.InvalidArgument, errorMessage(error).replaceAll(machineRoot(), ""), { cause: error });
+        throw new RpcError(
+          Code.InvalidArgument,
+          errorMessage(error).replaceAll(machineRoot(), ""),
+          { cause: error },
+        );
       }
     },
     async *listFiles({ image: name }) {
@@ -37,12 +42,16 @@ export function importService(images: ImageStore): Service {
     async *exportLayer({ image: name, index }) {
       const { repackLayer } = await import("../build/repack.ts");
       const layer = images.find(name)?.layers[index];
-      if (layer === undefined) throw new RpcError(Code.NotFound, `no such image, or no layer ${index} in it: ${name}`);
+      if (layer === undefined)
+        throw new RpcError(Code.NotFound, `no such image, or no layer ${index} in it: ${name}`);
       using _lease = images.lease([layer]);
-      for await (const data of repackLayer(images.lowerDirs({ layers: [layer] })[0]!)) yield { data };
+      for await (const data of repackLayer(images.lowerDirs({ layers: [layer] })[0]!))
+        yield { data };
     },
     listTransfers: () => ({
-      transfers: images.transfers.list().map(({ name, done, total }) => ({ name, done: BigInt(done), total: BigInt(total) })),
+      transfers: images.transfers
+        .list()
+        .map(({ name, done, total }) => ({ name, done: BigInt(done), total: BigInt(total) })),
     }),
   });
 }

@@ -31,16 +31,27 @@ const usage: Family<Pick<ContainerStats, "cpu" | "memory">>[] = [
     name: "container_cpu_usage_seconds_total",
     help: "Cumulative cpu time consumed in seconds.",
     type: COUNTER,
-    read: ({ cpu }) => cpu?.usageCoreNanoSeconds && { value: (cpu.usageCoreNanoSeconds.value ?? 0n) / SECOND },
+    read: ({ cpu }) =>
+      cpu?.usageCoreNanoSeconds && { value: (cpu.usageCoreNanoSeconds.value ?? 0n) / SECOND },
   },
-  { name: "container_memory_usage_bytes", help: "Current memory usage in bytes.", type: GAUGE, read: ({ memory }) => memory?.usageBytes },
+  {
+    name: "container_memory_usage_bytes",
+    help: "Current memory usage in bytes.",
+    type: GAUGE,
+    read: ({ memory }) => memory?.usageBytes,
+  },
   {
     name: "container_memory_working_set_bytes",
     help: "Current working set in bytes.",
     type: GAUGE,
     read: ({ memory }) => memory?.workingSetBytes,
   },
-  { name: "container_memory_rss", help: "Size of RSS in bytes.", type: GAUGE, read: ({ memory }) => memory?.rssBytes },
+  {
+    name: "container_memory_rss",
+    help: "Size of RSS in bytes.",
+    type: GAUGE,
+    read: ({ memory }) => memory?.rssBytes,
+  },
 ];
 
 const disk: Family<ContainerStats>[] = [
@@ -52,7 +63,9 @@ const disk: Family<ContainerStats>[] = [
   },
 ];
 
-type Interface = NonNullable<NonNullable<NonNullable<PodStats["linux"]>["network"]>["defaultInterface"]>;
+type Interface = NonNullable<
+  NonNullable<NonNullable<PodStats["linux"]>["network"]>["defaultInterface"]
+>;
 
 const network: Family<Interface>[] = [
   {
@@ -82,7 +95,12 @@ const network: Family<Interface>[] = [
 ];
 
 const processes: Family<NonNullable<PodStats["linux"]>>[] = [
-  { name: "container_processes", help: "Number of processes running.", type: GAUGE, read: ({ process }) => process?.processCount },
+  {
+    name: "container_processes",
+    help: "Number of processes running.",
+    type: GAUGE,
+    read: ({ process }) => process?.processCount,
+  },
 ];
 
 const labels = ["id", "name"];
@@ -92,14 +110,24 @@ export const metricDescriptors: MessageInitShape<typeof MetricDescriptorSchema>[
   ...network.map(({ name, help }) => ({ name, help, labelKeys: [...labels, "interface"] })),
 ];
 
-function values<S>(families: readonly Family<S>[], stats: S, labelValues: string[], timestamp: bigint): Metric[] {
+function values<S>(
+  families: readonly Family<S>[],
+  stats: S,
+  labelValues: string[],
+  timestamp: bigint,
+): Metric[] {
   return families.flatMap(({ name, type, read }) => {
     const value = read(stats);
-    return value ? [{ name, metricType: type, labelValues, timestamp, value: { value: value.value ?? 0n } }] : [];
+    return value
+      ? [{ name, metricType: type, labelValues, timestamp, value: { value: value.value ?? 0n } }]
+      : [];
   });
 }
 
-export function podMetrics(id: string, stats: PodStats): MessageInitShape<typeof PodSandboxMetricsSchema> {
+export function podMetrics(
+  id: string,
+  stats: PodStats,
+): MessageInitShape<typeof PodSandboxMetricsSchema> {
   const now = BigInt(Date.now()) * 1_000_000n;
   const linux = stats.linux ?? {};
   const podLabels = [id, stats.attributes?.metadata?.name ?? ""];
@@ -108,13 +136,21 @@ export function podMetrics(id: string, stats: PodStats): MessageInitShape<typeof
     metrics: [
       ...values(usage, linux, podLabels, now),
       ...values(processes, linux, podLabels, now),
-      ...(linux.network?.interfaces ?? []).flatMap((link) => values(network, link, [...podLabels, link.name ?? ""], now)),
+      ...(linux.network?.interfaces ?? []).flatMap((link) =>
+        values(network, link, [...podLabels, link.name ?? ""], now),
+      ),
     ],
     containerMetrics: (linux.containers ?? []).map((container) => {
-      const containerLabels = [container.attributes?.id ?? "", container.attributes?.metadata?.name ?? ""];
+      const containerLabels = [
+        container.attributes?.id ?? "",
+        container.attributes?.metadata?.name ?? "",
+      ];
       return {
         containerId: containerLabels[0]!,
-        metrics: [...values(usage, container, containerLabels, now), ...values(disk, container, containerLabels, now)],
+        metrics: [
+          ...values(usage, container, containerLabels, now),
+          ...values(disk, container, containerLabels, now),
+        ],
       };
     }),
   };

@@ -42,7 +42,8 @@ export interface RuntimeServiceOptions {
 /** Milliseconds between SIGTERM and SIGKILL when a pod is stopped with containers in it. */
 const SANDBOX_STOP_GRACE_MS = 0;
 
-const unimplemented = (what: string) => new RpcError(Code.Unimplemented, `${what} is not implemented`);
+const unimplemented = (what: string) =>
+  new RpcError(Code.Unimplemented, `${what} is not implemented`);
 
 export function runtimeService(o: RuntimeServiceOptions): Service {
   const { sandboxes, containers } = o;
@@ -58,7 +59,9 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
     const record = sandboxes.find(id);
     if (record === undefined) return;
     sandboxes.markNotReady(record);
-    await Promise.all(containers.listBySandbox(record.id).map((c) => containers.stop(c.id, SANDBOX_STOP_GRACE_MS)));
+    await Promise.all(
+      containers.listBySandbox(record.id).map((c) => containers.stop(c.id, SANDBOX_STOP_GRACE_MS)),
+    );
     await sandboxes.stop(record);
   }
 
@@ -92,7 +95,10 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
       .map(sandboxItem);
 
   const listContainers = (filter?: pb.ContainerFilter) =>
-    containers.list(matchesContainer(filter)).filter(matchesContainerState(filter)).map(containerItem);
+    containers
+      .list(matchesContainer(filter))
+      .filter(matchesContainerState(filter))
+      .map(containerItem);
 
   const listContainerStats = (filter?: pb.ContainerStatsFilter) =>
     Promise.all(
@@ -119,7 +125,12 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
     );
 
   const impl: ServiceImpl<typeof RuntimeService> = {
-    version: () => ({ version: "0.1.0", runtimeName: "kubun", runtimeVersion: o.version, runtimeApiVersion: "v1" }),
+    version: () => ({
+      version: "0.1.0",
+      runtimeName: "kubun",
+      runtimeVersion: o.version,
+      runtimeApiVersion: "v1",
+    }),
 
     status: async ({ verbose }) => {
       const net = await network();
@@ -130,7 +141,10 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
             { type: "NetworkReady", ...net },
           ],
         },
-        info: verboseInfo(verbose, "config", () => ({ ociRuntime: o.oci.path, cniConfDir: o.cniConfDir })),
+        info: verboseInfo(verbose, "config", () => ({
+          ociRuntime: o.oci.path,
+          cniConfDir: o.cniConfDir,
+        })),
         runtimeHandlers: runtimeHandlerNames.map((name) => ({
           name,
           features: { recursiveReadOnlyMounts: true, userNamespaces: supportsUserNamespaces() },
@@ -143,7 +157,8 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
     updateRuntimeConfig: () => ({}),
 
     async runPodSandbox({ config, runtimeHandler }) {
-      if (config?.metadata === undefined) throw new RpcError(Code.InvalidArgument, "sandbox config must include metadata");
+      if (config?.metadata === undefined)
+        throw new RpcError(Code.InvalidArgument, "sandbox config must include metadata");
       checkSandbox(config);
       return { podSandboxId: (await sandboxes.run(config, runtimeHandler)).id };
     },
@@ -167,17 +182,22 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
       const record = sandboxes.get(podSandboxId);
       return {
         status: sandboxStatus(record),
-        info: verboseInfo(verbose, "info", () => ({ namespaces: record.namespaces, network: record.network?.result })),
+        info: verboseInfo(verbose, "info", () => ({
+          namespaces: record.namespaces,
+          network: record.network?.result,
+        })),
         containersStatuses: containers.listBySandbox(record.id).map(containerStatus),
         timestamp: BigInt(Date.now()) * 1_000_000n,
       };
     },
 
     listPodSandbox: ({ filter }) => ({ items: listSandboxes(filter) }),
-    streamPodSandboxes: ({ filter }) => inBatches(listSandboxes(filter), (podSandboxes) => ({ podSandboxes })),
+    streamPodSandboxes: ({ filter }) =>
+      inBatches(listSandboxes(filter), (podSandboxes) => ({ podSandboxes })),
 
     async createContainer({ podSandboxId, config, sandboxConfig }) {
-      if (config === undefined) throw new RpcError(Code.InvalidArgument, "container config is missing");
+      if (config === undefined)
+        throw new RpcError(Code.InvalidArgument, "container config is missing");
       const sandbox = sandboxes.get(podSandboxId);
       checkContainer(config, sandboxConfig ?? sandbox.config);
       inheritSandboxPidMode(config, sandbox.config);
@@ -201,13 +221,17 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
     },
 
     listContainers: ({ filter }) => ({ containers: listContainers(filter) }),
-    streamContainers: ({ filter }) => inBatches(listContainers(filter), (batch) => ({ containers: batch })),
+    streamContainers: ({ filter }) =>
+      inBatches(listContainers(filter), (batch) => ({ containers: batch })),
 
     containerStatus: ({ containerId, verbose }) => {
       const record = containers.get(containerId);
       return {
         status: containerStatus(record),
-        info: verboseInfo(verbose, "info", () => ({ pid: record.init?.pid, runtimeSpec: containers.spec(record) })),
+        info: verboseInfo(verbose, "info", () => ({
+          pid: record.init?.pid,
+          runtimeSpec: containers.spec(record),
+        })),
       };
     },
 
@@ -222,7 +246,10 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
     },
 
     async execSync({ containerId, cmd, timeout }, { signal }) {
-      return await execSync(execTarget(containers.getRunning(containerId)), cmd, { timeout: Number(timeout) * 1000, signal });
+      return await execSync(execTarget(containers.getRunning(containerId)), cmd, {
+        timeout: Number(timeout) * 1000,
+        signal,
+      });
     },
 
     exec: async ({ containerId, cmd, tty, stdin, stdout, stderr }) => {
@@ -233,13 +260,24 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
     attach: async ({ containerId, stdin, stdout, stderr, tty }) => {
       const record = containers.getRunning(containerId);
       return {
-        url: await o.streaming.attach({ bundle: containers.dir(record), tty, stdinOnce: record.config.stdinOnce, stdin, stdout, stderr }),
+        url: await o.streaming.attach({
+          bundle: containers.dir(record),
+          tty,
+          stdinOnce: record.config.stdinOnce,
+          stdin,
+          stdout,
+          stderr,
+        }),
       };
     },
 
     portForward: async ({ podSandboxId, port }) => {
       const record = sandboxes.get(podSandboxId);
-      if (!record.ready) throw new RpcError(Code.Unknown, `sandbox container ${JSON.stringify(record.id)} is not running`);
+      if (!record.ready)
+        throw new RpcError(
+          Code.Unknown,
+          `sandbox container ${JSON.stringify(record.id)} is not running`,
+        );
       return { url: await o.streaming.portForward({ netns: record.namespaces.net, ports: port }) };
     },
 
@@ -249,12 +287,14 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
     },
 
     listContainerStats: async ({ filter }) => ({ stats: await listContainerStats(filter) }),
-    streamContainerStats: ({ filter }) => inBatches(listContainerStats(filter), (containerStats) => ({ containerStats })),
+    streamContainerStats: ({ filter }) =>
+      inBatches(listContainerStats(filter), (containerStats) => ({ containerStats })),
 
     podSandboxStats: async ({ podSandboxId }) => ({ stats: await sandboxStats(podSandboxId) }),
 
     listPodSandboxStats: async ({ filter }) => ({ stats: await listSandboxStats(filter) }),
-    streamPodSandboxStats: ({ filter }) => inBatches(listSandboxStats(filter), (podSandboxStats) => ({ podSandboxStats })),
+    streamPodSandboxStats: ({ filter }) =>
+      inBatches(listSandboxStats(filter), (podSandboxStats) => ({ podSandboxStats })),
 
     async *getContainerEvents(_, context) {
       for await (const event of o.events.subscribe(context.signal)) {
@@ -274,7 +314,8 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
     },
     listMetricDescriptors: () => ({ descriptors: metricDescriptors }),
     listPodSandboxMetrics: async () => ({ podMetrics: await listSandboxMetrics() }),
-    streamPodSandboxMetrics: () => inBatches(listSandboxMetrics(), (podSandboxMetrics) => ({ podSandboxMetrics })),
+    streamPodSandboxMetrics: () =>
+      inBatches(listSandboxMetrics(), (podSandboxMetrics) => ({ podSandboxMetrics })),
     updatePodSandboxResources: () => ({}),
   };
   return service(RuntimeService, impl);

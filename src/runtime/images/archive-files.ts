@@ -1,5 +1,14 @@
 // The files of an image archive: in a directory, or in place in a plain tar.
-import { closeSync, createReadStream, fstatSync, mkdirSync, openSync, readSync, statSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  createReadStream,
+  fstatSync,
+  mkdirSync,
+  openSync,
+  readSync,
+  statSync,
+  writeSync,
+} from "node:fs";
 import { dirname, join, posix } from "node:path";
 import { bytesOf, toByteString } from "./bytes.ts";
 import { decompressed } from "./compression.ts";
@@ -20,14 +29,16 @@ export type ArchiveFiles = (name: string) => Extent | undefined;
 const HEADER_READ = 16 << 10;
 
 /** Returns an entry's normalized path in the archive; "" for the root. */
-const nameIn = (name: string): string => posix.normalize(`/${bytesOf(name).toString()}`).replace(/^\/|\/$/g, "");
+const nameIn = (name: string): string =>
+  posix.normalize(`/${bytesOf(name).toString()}`).replace(/^\/|\/$/g, "");
 
 async function writeFile(path: string, entry: TarEntry): Promise<void> {
   mkdirSync(dirname(path), { recursive: true });
   const fd = openSync(path, "w");
   try {
     for await (const { at, bytes } of entry.content())
-      for (let done = 0; done < bytes.length; ) done += writeSync(fd, bytes, done, bytes.length - done, at + done);
+      for (let done = 0; done < bytes.length; )
+        done += writeSync(fd, bytes, done, bytes.length - done, at + done);
   } finally {
     closeSync(fd);
   }
@@ -36,7 +47,8 @@ async function writeFile(path: string, entry: TarEntry): Promise<void> {
 /** Docker's legacy layout uses links, which become aliases of their targets. */
 function recordLink(links: Map<string, string>, entry: TarEntry): void {
   const name = nameIn(entry.name);
-  if (entry.type === "symlink") links.set(name, nameIn(join(dirname(name), bytesOf(entry.linkname).toString())));
+  if (entry.type === "symlink")
+    links.set(name, nameIn(join(dirname(name), bytesOf(entry.linkname).toString())));
   if (entry.type === "link") links.set(name, nameIn(entry.linkname));
 }
 
@@ -50,7 +62,10 @@ export async function unpackArchive(file: string, directory: string): Promise<Ma
   return links;
 }
 
-export function filesInDirectory(directory: string, links: ReadonlyMap<string, string> = new Map()): ArchiveFiles {
+export function filesInDirectory(
+  directory: string,
+  links: ReadonlyMap<string, string> = new Map(),
+): ArchiveFiles {
   return (name) => {
     const file = resolveInside(directory, links.get(nameIn(name)) ?? name);
     const stats = statSync(file, { throwIfNoEntry: false });
@@ -78,7 +93,9 @@ function seekable(fd: number, size: number): TarSource {
   };
 }
 
-/** Reads only the headers of a plain tar. Undefined if it has sparse files, which must be extracted. */
+/**
+ * Reads only the headers of a plain tar. Undefined if it has sparse files, which must be extracted.
+ */
 export async function filesInTar(file: string): Promise<ArchiveFiles | undefined> {
   const extents = new Map<string, Extent>();
   const links = new Map<string, string>();
@@ -89,7 +106,8 @@ export async function filesInTar(file: string): Promise<ArchiveFiles | undefined
       recordLink(links, entry);
       if (entry.type !== "file") continue;
       if (entry.offset === undefined) return undefined;
-      if (entry.offset + entry.size > size) throw new TarError("the archive ends in the middle of a file");
+      if (entry.offset + entry.size > size)
+        throw new TarError("the archive ends in the middle of a file");
       extents.set(nameIn(entry.name), { file, start: entry.offset, size: entry.size });
     }
   } finally {

@@ -28,13 +28,19 @@ const config: Json = {
   rootfs: { type: "layers", diff_ids: [digestOf(Buffer.from("layer"))] },
 };
 const manifest: Json = { schemaVersion: 2, config: blob("{}"), layers: [blob("layer")] };
-const index: Json = { schemaVersion: 2, manifests: [{ ...blob("{}"), annotations: { "org.opencontainers.image.ref.name": "a:b" } }] };
+const index: Json = {
+  schemaVersion: 2,
+  manifests: [{ ...blob("{}"), annotations: { "org.opencontainers.image.ref.name": "a:b" } }],
+};
 const docker = [{ Config: "config.json", RepoTags: ["a:b"], Layers: ["layer.tar"] }];
 
 /** Lists every nested value as its parent and key. */
 function places(value: unknown): [within: Json, name: string][] {
   if (typeof value !== "object" || value === null) return [];
-  return Object.entries(value).flatMap(([name, below]) => [[value as Json, name], ...places(below)]);
+  return Object.entries(value).flatMap(([name, below]) => [
+    [value as Json, name],
+    ...places(below),
+  ]);
 }
 
 const odd = [null, "", "x", "../../x", "sha256:x", 0, -1, true, {}, [], [null], [{}]];
@@ -52,9 +58,11 @@ test("a corrupt archive is either read or rejected with a reason", async () => {
     const wrong = pick(odd);
     within[name] = wrong;
     // Keep the unmodified parts consistent.
-    const write = (file: string, value: unknown) => writeFileSync(join(dir, file), JSON.stringify(value));
+    const write = (file: string, value: unknown) =>
+      writeFileSync(join(dir, file), JSON.stringify(value));
     const refer = (to: unknown, value: unknown) => {
-      if (typeof to === "object" && to !== null && "digest" in to && to !== harm) Object.assign(to, blob(JSON.stringify(value)));
+      if (typeof to === "object" && to !== null && "digest" in to && to !== harm)
+        Object.assign(to, blob(JSON.stringify(value)));
     };
     rmSync(join(dir, "index.json"), { force: true });
     rmSync(join(dir, "manifest.json"), { force: true });
@@ -72,7 +80,10 @@ test("a corrupt archive is either read or rejected with a reason", async () => {
     } catch (error) {
       refused++;
       if (!(error instanceof TypeError) && (error as Error).message !== "") continue;
-      throw new Error(`KUBUN_SEED=${seed}: ${name} = ${JSON.stringify(wrong)} in ${JSON.stringify(harm)}`, { cause: error });
+      throw new Error(
+        `KUBUN_SEED=${seed}: ${name} = ${JSON.stringify(wrong)} in ${JSON.stringify(harm)}`,
+        { cause: error },
+      );
     }
   }
   expect([refused > rounds(600) / 10, refused < rounds(600)]).toEqual([true, true]);
@@ -81,9 +92,23 @@ test("a corrupt archive is either read or rejected with a reason", async () => {
 test.each<[string, Json, Json, string]>([
   ["a large config", { padding: " ".repeat(16 << 20) }, {}, "is larger than 16 MiB"],
   ["a large manifest", {}, { padding: " ".repeat(5 << 20) }, "is larger than 4 MiB"],
-  ["too many layers", { rootfs: { diff_ids: Array.from({ length: 501 }, (_, i) => digestOf(String(i))) } }, {}, "at most 500"],
-])("an archive with %s is refused, as a pull of it is", async (_, inConfig, inManifest, message) => {
-  const described = blob(JSON.stringify({ ...manifest, ...inManifest, config: blob(JSON.stringify({ ...config, ...inConfig })) }));
-  writeFileSync(join(dir, "index.json"), JSON.stringify({ manifests: [described] }));
-  await expect(readArchive(dir, dir, ["a:b"])).rejects.toThrow(message);
-});
+  [
+    "too many layers",
+    { rootfs: { diff_ids: Array.from({ length: 501 }, (_, i) => digestOf(String(i))) } },
+    {},
+    "at most 500",
+  ],
+])(
+  "an archive with %s is refused, as a pull of it is",
+  async (_, inConfig, inManifest, message) => {
+    const described = blob(
+      JSON.stringify({
+        ...manifest,
+        ...inManifest,
+        config: blob(JSON.stringify({ ...config, ...inConfig })),
+      }),
+    );
+    writeFileSync(join(dir, "index.json"), JSON.stringify({ manifests: [described] }));
+    await expect(readArchive(dir, dir, ["a:b"])).rejects.toThrow(message);
+  },
+);

@@ -6,10 +6,27 @@ import { type Descriptor, digestOf, type Manifest } from "../../api/rules/image-
 import { normalizeReference, parseReference } from "../../api/rules/image-reference.ts";
 import { errorMessage } from "../model/errors.ts";
 import type { LayerSource } from "./add-layers.ts";
-import { type ArchiveFiles, type Extent, filesInDirectory, filesInTar, readExtent, unpackArchive } from "./archive-files.ts";
+import {
+  type ArchiveFiles,
+  type Extent,
+  filesInDirectory,
+  filesInTar,
+  readExtent,
+  unpackArchive,
+} from "./archive-files.ts";
 import { compressionOfFile } from "./compression.ts";
 import type { LayerLease } from "./layer-store.ts";
-import { areStrings, digestHex, isIndex, isManifest, isSha256, MAX_CONFIG, MAX_INDEX_DEPTH, MAX_MANIFEST, parseConfig } from "./oci.ts";
+import {
+  areStrings,
+  digestHex,
+  isIndex,
+  isManifest,
+  isSha256,
+  MAX_CONFIG,
+  MAX_INDEX_DEPTH,
+  MAX_MANIFEST,
+  parseConfig,
+} from "./oci.ts";
 import { noMatchingPlatform, selectPlatformManifest } from "./platforms.ts";
 import type { ImageRecord, ImageStore, NewImage } from "./store.ts";
 import { runInThread } from "./threads.ts";
@@ -37,7 +54,9 @@ class Archive {
     try {
       return JSON.parse(text);
     } catch (error) {
-      throw new Error(`${name} in the archive is not valid JSON: ${errorMessage(error)}`, { cause: error });
+      throw new Error(`${name} in the archive is not valid JSON: ${errorMessage(error)}`, {
+        cause: error,
+      });
     }
   }
 
@@ -52,7 +71,8 @@ class Archive {
   #read(name: string, limit: number): Buffer {
     const extent = this.find(name);
     if (extent === undefined) throw new Error(`the archive has no ${name}`);
-    if (extent.size > limit) throw new Error(`${name} in the archive is larger than ${limit >> 20} MiB`);
+    if (extent.size > limit)
+      throw new Error(`${name} in the archive is larger than ${limit >> 20} MiB`);
     return readExtent(extent);
   }
 }
@@ -60,7 +80,10 @@ class Archive {
 /** An image of an archive before its layers are unpacked. */
 export interface ArchivedImage<Layer = string> {
   image: NewImage;
-  /** The layer tars, base layer first; by default their paths. An entry is undefined if the archive lacks that layer. */
+  /**
+   * The layer tars, base layer first; by default their paths. An entry is undefined if the archive
+   * lacks that layer.
+   */
   layers: (Layer | undefined)[];
 }
 
@@ -83,21 +106,34 @@ function toArchivedImage(
 ): ArchivedImage<Extent> {
   const config = parseConfig(configBytes);
   const count = config.rootfs.diff_ids.length;
-  if (count !== layers.length) throw new Error(`an image in the archive has ${layers.length} layers, but its config lists ${count}`);
+  if (count !== layers.length)
+    throw new Error(
+      `an image in the archive has ${layers.length} layers, but its config lists ${count}`,
+    );
   if (names.length === 0)
-    throw new Error("the image in the archive has no name; save it by its name, or name it with -t of 'kubun image import'");
+    throw new Error(
+      "the image in the archive has no name; save it by its name, or name it with -t of 'kubun image import'",
+    );
   for (const name of names) parseReference(name);
   return { image: { config, configBytes, ...manifests, names }, layers };
 }
 
-function resolveManifest(archive: Archive, descriptor: Descriptor, depth = 0): { manifest: Manifest; bytes: Buffer } {
-  if (depth > MAX_INDEX_DEPTH) throw new Error(`the archive has indexes within indexes more than ${MAX_INDEX_DEPTH} deep`);
+function resolveManifest(
+  archive: Archive,
+  descriptor: Descriptor,
+  depth = 0,
+): { manifest: Manifest; bytes: Buffer } {
+  if (depth > MAX_INDEX_DEPTH)
+    throw new Error(`the archive has indexes within indexes more than ${MAX_INDEX_DEPTH} deep`);
   const bytes = archive.bytes(blobName(descriptor.digest), MAX_MANIFEST, descriptor.digest);
   const value = JSON.parse(bytes.toString()) as unknown;
   if (isManifest(value)) return { manifest: value, bytes };
-  if (!isIndex(value)) throw new Error(`${descriptor.digest} in the archive is neither a manifest nor an index`);
+  if (!isIndex(value))
+    throw new Error(`${descriptor.digest} in the archive is neither a manifest nor an index`);
   // `docker save` keeps the whole index, but only the manifests of the platforms that were pulled.
-  const present = value.manifests.filter(({ digest }) => isSha256(digest) && archive.has(blobName(digest)));
+  const present = value.manifests.filter(
+    ({ digest }) => isSha256(digest) && archive.has(blobName(digest)),
+  );
   const chosen = selectPlatformManifest({ manifests: present }) ?? selectPlatformManifest(value);
   if (chosen === undefined) throw new Error(noMatchingPlatform(value));
   return resolveManifest(archive, chosen, depth + 1);
@@ -108,7 +144,8 @@ function manifestsIn(archive: Archive): Descriptor[] {
   return isIndex(index) ? index.manifests : [];
 }
 
-const namedManifests = (archive: Archive) => manifestsIn(archive).filter((m) => nameOf(m) !== undefined);
+const namedManifests = (archive: Archive) =>
+  manifestsIn(archive).filter((m) => nameOf(m) !== undefined);
 
 function readOciLayout(archive: Archive, names: readonly string[]): ArchivedImage<Extent>[] {
   const all = manifestsIn(archive);
@@ -120,39 +157,70 @@ function readOciLayout(archive: Archive, names: readonly string[]): ArchivedImag
   return entries.map((entry) => {
     if (entry === undefined) throw new Error("the archive's index is empty");
     const { manifest, bytes } = resolveManifest(archive, entry);
-    const config = archive.bytes(blobName(manifest.config.digest), MAX_CONFIG, manifest.config.digest);
+    const config = archive.bytes(
+      blobName(manifest.config.digest),
+      MAX_CONFIG,
+      manifest.config.digest,
+    );
     const annotatedName = nameOf(entry);
     const layers = manifest.layers.map((layer) => archive.find(blobName(layer.digest)));
-    const manifests = { manifestBytes: bytes, indexDigest: entry.digest === digestOf(bytes) ? undefined : entry.digest };
-    return toArchivedImage(config, layers, names.length > 0 || annotatedName === undefined ? names : [annotatedName], manifests);
+    const manifests = {
+      manifestBytes: bytes,
+      indexDigest: entry.digest === digestOf(bytes) ? undefined : entry.digest,
+    };
+    return toArchivedImage(
+      config,
+      layers,
+      names.length > 0 || annotatedName === undefined ? names : [annotatedName],
+      manifests,
+    );
   });
 }
 
 function readDockerArchive(archive: Archive, names: readonly string[]): ArchivedImage<Extent>[] {
   const entries = archive.json("manifest.json");
-  if (!Array.isArray(entries) || entries.length === 0) throw new Error("manifest.json in the archive lists no images");
+  if (!Array.isArray(entries) || entries.length === 0)
+    throw new Error("manifest.json in the archive lists no images");
   return (entries as DockerEntry[]).map((entry) => {
-    if (typeof entry?.Config !== "string" || !areStrings(entry.Layers) || !areStrings(entry.RepoTags ?? []))
-      throw new Error("manifest.json in the archive has an entry without a valid Config, Layers or RepoTags");
+    if (
+      typeof entry?.Config !== "string" ||
+      !areStrings(entry.Layers) ||
+      !areStrings(entry.RepoTags ?? [])
+    )
+      throw new Error(
+        "manifest.json in the archive has an entry without a valid Config, Layers or RepoTags",
+      );
     const layers = entry.Layers.map((layer) => archive.find(layer));
-    return toArchivedImage(archive.bytes(entry.Config, MAX_CONFIG), layers, names.length > 0 ? names : (entry.RepoTags ?? []));
+    return toArchivedImage(
+      archive.bytes(entry.Config, MAX_CONFIG),
+      layers,
+      names.length > 0 ? names : (entry.RepoTags ?? []),
+    );
   });
 }
 
 function readImages(archive: Archive, names: readonly string[]): ArchivedImage<Extent>[] {
   const [isLayout, isDocker] = [archive.has("index.json"), archive.has("manifest.json")];
   if (!isLayout && !isDocker)
-    throw new Error("it is neither an OCI layout nor a docker archive: it has no index.json and no manifest.json");
-  // Docker writes both index.json and manifest.json, and for some images only manifest.json has the names.
+    throw new Error(
+      "it is neither an OCI layout nor a docker archive: it has no index.json and no manifest.json",
+    );
+  // Docker writes both index.json and manifest.json, and for some images only manifest.json has the
+  // names.
   const isNamed = names.length > 0 || !isDocker || (isLayout && namedManifests(archive).length > 0);
-  const images = isLayout && isNamed ? readOciLayout(archive, names) : readDockerArchive(archive, names);
+  const images =
+    isLayout && isNamed ? readOciLayout(archive, names) : readDockerArchive(archive, names);
   const count = new Set(images.map(({ image }) => digestOf(image.configBytes!))).size;
-  if (names.length > 0 && count > 1) throw new Error(`-t needs an archive with one image, but this one has ${count}`);
+  if (names.length > 0 && count > 1)
+    throw new Error(`-t needs an archive with one image, but this one has ${count}`);
   return images;
 }
 
 /** A layer that is read in place. @param onProgress gets the number of bytes that are done */
-export function extentSource({ file, start, size }: Extent, onProgress: (bytes: number) => void): LayerSource {
+export function extentSource(
+  { file, start, size }: Extent,
+  onProgress: (bytes: number) => void,
+): LayerSource {
   return {
     open: () => ({
       file,
@@ -168,12 +236,18 @@ export function extentSource({ file, start, size }: Extent, onProgress: (bytes: 
   };
 }
 
-async function importAll(store: ImageStore, images: readonly ArchivedImage<Extent>[], lease: LayerLease): Promise<ImageRecord[]> {
+async function importAll(
+  store: ImageStore,
+  images: readonly ArchivedImage<Extent>[],
+  lease: LayerLease,
+): Promise<ImageRecord[]> {
   const ready: NewImage[] = [];
   for (const { image, layers } of images) {
     const diffIds = image.config.rootfs.diff_ids;
     const progress = new Map<number, number>();
-    const sources = layers.map((extent, i) => extent && extentSource(extent, (bytes) => progress.set(i, bytes)));
+    const sources = layers.map(
+      (extent, i) => extent && extentSource(extent, (bytes) => progress.set(i, bytes)),
+    );
     const missing = store.missingLayerIndexes(diffIds);
     const total = missing.reduce((bytes, i) => bytes + (layers[i]?.size ?? 0), 0);
     const done = () => missing.reduce((bytes, i) => bytes + (progress.get(i) ?? 0), 0);
@@ -185,32 +259,56 @@ async function importAll(store: ImageStore, images: readonly ArchivedImage<Exten
 }
 
 /**
- * Lists the images of an archive, extracting it unless it is a directory. `names` overrides their names.
+ * Lists the images of an archive, extracting it unless it is a directory. `names` overrides their
+ * names.
  * @throws Error if the archive is invalid.
  */
-export async function readArchive(file: string, directory: string, names: readonly string[]): Promise<ArchivedImage[]> {
-  const files = statSync(file).isDirectory() ? filesInDirectory(file) : filesInDirectory(directory, await unpackArchive(file, directory));
-  return readImages(new Archive(files), names).map(({ image, layers }) => ({ image, layers: layers.map((extent) => extent?.file) }));
+export async function readArchive(
+  file: string,
+  directory: string,
+  names: readonly string[],
+): Promise<ArchivedImage[]> {
+  const files = statSync(file).isDirectory()
+    ? filesInDirectory(file)
+    : filesInDirectory(directory, await unpackArchive(file, directory));
+  return readImages(new Archive(files), names).map(({ image, layers }) => ({
+    image,
+    layers: layers.map((extent) => extent?.file),
+  }));
 }
 
-/** Reads a plain tar in place, so that layers which the cluster has are never read. A compressed one is extracted to `directory`. */
+/**
+ * Reads a plain tar in place, so that layers which the cluster has are never read. A compressed one
+ * is extracted to `directory`.
+ */
 async function openArchive(file: string, directory: string): Promise<ArchiveFiles> {
   const stats = statSync(file);
   if (stats.isDirectory()) return filesInDirectory(file);
-  const inPlace = stats.isFile() && compressionOfFile(file) === undefined ? await filesInTar(file) : undefined;
+  const inPlace =
+    stats.isFile() && compressionOfFile(file) === undefined ? await filesInTar(file) : undefined;
   return inPlace ?? filesInDirectory(directory, await runInThread("extract", { file, directory }));
 }
 
 /**
- * Imports all images of an archive, or none, and returns their records. `names` overrides their names.
+ * Imports all images of an archive, or none, and returns their records. `names` overrides their
+ * names.
  * @throws Error if the archive is invalid.
  */
-export async function importArchive(store: ImageStore, file: string, names: readonly string[] = []): Promise<ImageRecord[]> {
-  if (lstatSync(file, { throwIfNoEntry: false }) === undefined) throw new Error(`${file}: no such file`);
+export async function importArchive(
+  store: ImageStore,
+  file: string,
+  names: readonly string[] = [],
+): Promise<ImageRecord[]> {
+  if (lstatSync(file, { throwIfNoEntry: false }) === undefined)
+    throw new Error(`${file}: no such file`);
   const work = store.makeTempDir();
   const lease = store.lease();
   try {
-    return await importAll(store, readImages(new Archive(await openArchive(file, work)), names), lease);
+    return await importAll(
+      store,
+      readImages(new Archive(await openArchive(file, work)), names),
+      lease,
+    );
   } catch (error) {
     throw new Error(`${file} can't be imported: ${errorMessage(error)}`, { cause: error });
   } finally {

@@ -26,7 +26,10 @@ export interface TokenRequest {
   readonly body?: string;
 }
 
-/** Sends a request to a token server and returns the response body. @throws UnexpectedStatus, ConnectionError */
+/**
+ * Sends a request to a token server and returns the response body. @throws UnexpectedStatus,
+ * ConnectionError
+ */
 export type SendTokenRequest = (request: TokenRequest) => Promise<Buffer>;
 
 interface Login {
@@ -43,27 +46,43 @@ function loginOf({ username, password, auth, identityToken }: Credentials): Logi
   return { username: user, password: rest.join(":").replace(/^\0+|\0+$/g, ""), identityToken };
 }
 
-const basic = (username: string, password: string): string => `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`;
+const basic = (username: string, password: string): string =>
+  `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`;
 
 /**
  * The ways to ask for a token, in the order in which they are tried. Servers differ in which they
- * implement. Like Docker, we send a password by GET first, which the specification requires every server to support.
+ * implement. Like Docker, we send a password by GET first, which the specification requires every
+ * server to support.
  */
-function tokenRequests({ parameters }: Challenge, scope: string, { username, password, identityToken }: Login): TokenRequest[] {
+function tokenRequests(
+  { parameters }: Challenge,
+  scope: string,
+  { username, password, identityToken }: Login,
+): TokenRequest[] {
   const realm = URL.parse(parameters.get("realm") ?? "");
   if (realm === null || !/^https?:$/.test(realm.protocol))
-    throw new Error(`failed to authorize: invalid token auth challenge realm ${JSON.stringify(parameters.get("realm") ?? "")}`);
+    throw new Error(
+      `failed to authorize: invalid token auth challenge realm ${JSON.stringify(parameters.get("realm") ?? "")}`,
+    );
   const service = parameters.get("service") ?? "";
-  const scopes = [...new Set([scope, ...(parameters.get("scope") ?? "").split(" ")])].filter(Boolean).sort();
+  const scopes = [...new Set([scope, ...(parameters.get("scope") ?? "").split(" ")])]
+    .filter(Boolean)
+    .sort();
   const url = new URL(realm);
   if (service !== "") url.searchParams.append("service", service);
   for (const each of scopes) url.searchParams.append("scope", each);
-  const get = (secret: string): TokenRequest => ({ url, method: "GET", headers: secret ? { authorization: basic(username, secret) } : {} });
+  const get = (secret: string): TokenRequest => ({
+    url,
+    method: "GET",
+    headers: secret ? { authorization: basic(username, secret) } : {},
+  });
   const post = (grant: Record<string, string>): TokenRequest => ({
     url: realm,
     method: "POST",
     headers: { "content-type": "application/x-www-form-urlencoded; charset=utf-8" },
-    body: String(new URLSearchParams({ ...grant, client_id: "kubun", service, scope: scopes.join(" ") })),
+    body: String(
+      new URLSearchParams({ ...grant, client_id: "kubun", service, scope: scopes.join(" ") }),
+    ),
   });
   return [
     ...(identityToken ? [post({ grant_type: "refresh_token", refresh_token: identityToken })] : []),
@@ -81,14 +100,26 @@ interface Grant {
 
 function parseToken(body: Buffer, now: number): Grant {
   // Go's decoder, which servers are tested with, matches field names in any case.
-  const fields = new Map(Object.entries(JSON.parse(body.toString()) ?? {}).map(([name, value]) => [name.toLowerCase(), value]));
+  const fields = new Map(
+    Object.entries(JSON.parse(body.toString()) ?? {}).map(([name, value]) => [
+      name.toLowerCase(),
+      value,
+    ]),
+  );
   const token = fields.get("access_token") || fields.get("token");
-  if (typeof token !== "string" || token === "") throw new Error("authorization server did not include a token in the response");
+  if (typeof token !== "string" || token === "")
+    throw new Error("authorization server did not include a token in the response");
   const seconds = Number(fields.get("expires_in"));
-  return { authorization: `Bearer ${token}`, expires: seconds > 0 ? now + seconds * 1000 : Number.POSITIVE_INFINITY };
+  return {
+    authorization: `Bearer ${token}`,
+    expires: seconds > 0 ? now + seconds * 1000 : Number.POSITIVE_INFINITY,
+  };
 }
 
-/** Provides Authorization headers for one repository. A token is cached per origin, and is sent only to the origin that demanded it. */
+/**
+ * Provides Authorization headers for one repository. A token is cached per origin, and is sent only
+ * to the origin that demanded it.
+ */
 export class Authorizer {
   readonly #scope: string;
   readonly #credentials: Credentials | undefined;
@@ -102,7 +133,10 @@ export class Authorizer {
     this.#clock = clock;
   }
 
-  /** The Authorization header for a URL. `isRegistry` is false for a host that the registry has redirected to. */
+  /**
+   * The Authorization header for a URL. `isRegistry` is false for a host that the registry has
+   * redirected to.
+   */
   authorization(url: URL, isRegistry: boolean): string | undefined {
     const grant = this.#grants.get(url.origin);
     if (grant !== undefined && grant.expires > this.#clock.now()) return grant.authorization;
@@ -111,10 +145,14 @@ export class Authorizer {
   }
 
   /**
-   * Answers a WWW-Authenticate challenge from `url`, with a bearer token or basic auth. Returns the new Authorization
-   * header, or undefined if no challenge can be answered.
+   * Answers a WWW-Authenticate challenge from `url`, with a bearer token or basic auth. Returns the
+   * new Authorization header, or undefined if no challenge can be answered.
    */
-  async handleChallenge(url: URL, header: string, send: SendTokenRequest): Promise<string | undefined> {
+  async handleChallenge(
+    url: URL,
+    header: string,
+    send: SendTokenRequest,
+  ): Promise<string | undefined> {
     const challenges = parseChallenges(header);
     const credentials = this.#credentialsFor(url);
     const login = credentials === undefined ? anonymous : loginOf(credentials);
@@ -122,8 +160,15 @@ export class Authorizer {
     let grant: Grant;
     if (bearer !== undefined) grant = await this.#fetchToken(bearer, login, send);
     else if (!challenges.some(({ scheme }) => scheme === "basic")) return undefined;
-    else if (login.username !== "") grant = { authorization: basic(login.username, login.password), expires: Number.POSITIVE_INFINITY };
-    else throw new Error("pull access denied, repository does not exist or may require authorization: no basic auth credentials");
+    else if (login.username !== "")
+      grant = {
+        authorization: basic(login.username, login.password),
+        expires: Number.POSITIVE_INFINITY,
+      };
+    else
+      throw new Error(
+        "pull access denied, repository does not exist or may require authorization: no basic auth credentials",
+      );
     this.#grants.set(url.origin, grant);
     return grant.authorization;
   }
@@ -131,7 +176,9 @@ export class Authorizer {
   #credentialsFor(url: URL): Credentials | undefined {
     const address = this.#credentials?.serverAddress;
     if (!address) return this.#credentials;
-    return URL.parse(address.includes("://") ? address : `https://${address}`)?.host === url.host ? this.#credentials : undefined;
+    return URL.parse(address.includes("://") ? address : `https://${address}`)?.host === url.host
+      ? this.#credentials
+      : undefined;
   }
 
   async #fetchToken(challenge: Challenge, login: Login, send: SendTokenRequest): Promise<Grant> {
@@ -145,8 +192,13 @@ export class Authorizer {
       }
     }
     // An unsupported HTTP method does not mean that the credentials are wrong.
-    const cause = failures.find((error) => !(error instanceof UnexpectedStatus && [404, 405].includes(error.status))) ?? failures[0];
+    const cause =
+      failures.find(
+        (error) => !(error instanceof UnexpectedStatus && [404, 405].includes(error.status)),
+      ) ?? failures[0];
     const kind = login.password || login.identityToken ? "oauth" : "anonymous";
-    throw new Error(`failed to authorize: failed to fetch ${kind} token: ${errorMessage(cause)}`, { cause });
+    throw new Error(`failed to authorize: failed to fetch ${kind} token: ${errorMessage(cause)}`, {
+      cause,
+    });
   }
 }

@@ -17,7 +17,11 @@ test("a new Bun replaces the image, and the old layer stays while a container us
   const store = new ImageStore(dir);
   const old = Buffer.from("a layer of an earlier Bun");
   await store.buildLayer(digestOf(old), () => 0);
-  const before = store.add({ config: configOf([old]), names: [`${BUN_REPOSITORY}:latest`], pinned: true });
+  const before = store.add({
+    config: configOf([old]),
+    names: [`${BUN_REPOSITORY}:latest`],
+    pinned: true,
+  });
   const image = await ensureBunImage(store, new Set([digestOf(old)]));
   expect(store.list().map((i) => i.id)).toEqual([image.id]);
   expect(image.id).not.toBe(before.id);

@@ -1,5 +1,6 @@
-// The image kubun.dev/bun: a root with nothing but the Bun that runs kubun and its libraries. The big files are links
-// to those of the host, so it costs no space, and pods share the program's memory.
+// The image kubun.dev/bun: a root with nothing but the Bun that runs kubun and its libraries. The
+// big files are links to those of the host, so it costs no space, and pods share the program's
+// memory.
 import {
   chmodSync,
   constants,
@@ -31,7 +32,8 @@ function linkOrCopy(source: string, target: string): number {
   try {
     linkSync(source, target);
   } catch (error) {
-    if (!["EXDEV", "EPERM", "EMLINK"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+    if (!["EXDEV", "EPERM", "EMLINK"].includes((error as NodeJS.ErrnoException).code ?? ""))
+      throw error;
     copyFileSync(source, target, constants.COPYFILE_FICLONE);
     chmodSync(target, 0o755);
   }
@@ -45,7 +47,10 @@ interface HostFile {
 
 function hostFiles(): HostFile[] {
   const program = realpathSync(bunProgram().path);
-  const list = [{ source: program, target: BUN }, ...sharedObjects(program).map((path) => ({ source: path, target: path }))];
+  const list = [
+    { source: program, target: BUN },
+    ...sharedObjects(program).map((path) => ({ source: path, target: path })),
+  ];
   if (existsSync(CA_BUNDLE)) list.push({ source: CA_BUNDLE, target: CA_BUNDLE });
   return list.map(({ source, target }) => {
     const real = realpathSync(source);
@@ -61,10 +66,15 @@ function fingerprint(list: readonly HostFile[]): string {
     const s = statSync(source);
     return [target, s.dev, s.ino, s.size, s.mtimeMs];
   });
-  return digestOf(JSON.stringify(["kubun.dev/bun", 1, bunVersion, bunRevision, bunProgram().isKubun, identities]));
+  return digestOf(
+    JSON.stringify(["kubun.dev/bun", 1, bunVersion, bunRevision, bunProgram().isKubun, identities]),
+  );
 }
 
-/** Writes the image's root file system into `root`. Returns the total size of the host files in bytes. */
+/**
+ * Writes the image's root file system into `root`. Returns the total size of the host files in
+ * bytes.
+ */
 function writeRoot(root: string, list: readonly HostFile[]): number {
   let size = 0;
   // A merged /usr, as on Debian, so that both library paths work.
@@ -82,7 +92,10 @@ function writeRoot(root: string, list: readonly HostFile[]): number {
     mkdirSync(join(root, name), { recursive: true });
     chmodSync(join(root, name), 0o1777);
   }
-  writeFileSync(join(root, "etc/passwd"), "root:x:0:0:root:/root:/sbin/nologin\nnobody:x:65534:65534:nobody:/:/sbin/nologin\n");
+  writeFileSync(
+    join(root, "etc/passwd"),
+    "root:x:0:0:root:/root:/sbin/nologin\nnobody:x:65534:65534:nobody:/:/sbin/nologin\n",
+  );
   writeFileSync(join(root, "etc/group"), "root:x:0:\nnogroup:x:65534:\n");
   writeFileSync(join(root, "etc/nsswitch.conf"), "hosts: files dns\n");
   symlinkSync("bun", join(root, "usr/local/bin/bunx"));
@@ -91,18 +104,32 @@ function writeRoot(root: string, list: readonly HostFile[]): number {
 }
 
 function config(layer: string): ImageConfig {
-  const env = ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "BUN_RUNTIME_TRANSPILER_CACHE_PATH=0"];
+  const env = [
+    "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+    "BUN_RUNTIME_TRANSPILER_CACHE_PATH=0",
+  ];
   if (bunProgram().isKubun) env.push("BUN_BE_BUN=1");
   return {
     architecture,
     os: "linux",
-    config: { Env: env, Entrypoint: ["bun"], WorkingDir: "/", Labels: { "dev.kubun.bun.version": bunVersion } },
+    config: {
+      Env: env,
+      Entrypoint: ["bun"],
+      WorkingDir: "/",
+      Labels: { "dev.kubun.bun.version": bunVersion },
+    },
     rootfs: { type: "layers", diff_ids: [layer] },
   };
 }
 
-/** Adds the image for the running Bun unless it exists. Layers of the previous image are kept if they are in `inUse`. */
-export async function ensureBunImage(store: ImageStore, inUse: ReadonlySet<string>): Promise<ImageRecord> {
+/**
+ * Adds the image for the running Bun unless it exists. Layers of the previous image are kept if
+ * they are in `inUse`.
+ */
+export async function ensureBunImage(
+  store: ImageStore,
+  inUse: ReadonlySet<string>,
+): Promise<ImageRecord> {
   const list = hostFiles();
   const layer = fingerprint(list);
   const name = `${BUN_REPOSITORY}:latest`;
@@ -117,7 +144,10 @@ export async function ensureBunImage(store: ImageStore, inUse: ReadonlySet<strin
 /** Identifies the image's content. It changes with Bun or its libraries. */
 export const bunFingerprint = (): string => fingerprint(hostFiles());
 
-/** Writes the image's root file system into `root` and returns its process config, for importing the image into containerd. */
+/**
+ * Writes the image's root file system into `root` and returns its process config, for importing the
+ * image into containerd.
+ */
 export function writeBunRoot(root: string): { config: ImageConfig["config"] } {
   writeRoot(root, hostFiles());
   return { config: config("").config };

@@ -4,7 +4,10 @@
 
 /** Converts bytes or a host path to a string with one character per byte. */
 export const toByteString = (text: string | Uint8Array): string =>
-  (typeof text === "string" ? Buffer.from(text) : Buffer.from(text.buffer, text.byteOffset, text.length)).toString("latin1");
+  (typeof text === "string"
+    ? Buffer.from(text)
+    : Buffer.from(text.buffer, text.byteOffset, text.length)
+  ).toString("latin1");
 
 /** The inverse of `toByteString`, for file system calls. */
 export const bytesOf = (name: string): Buffer => Buffer.from(name, "latin1");
@@ -15,10 +18,14 @@ export const quoted = (name: string): string => JSON.stringify(bytesOf(name).toS
 const MAX_LINKS = 40;
 
 /**
- * Resolves symbolic links and ".." as in a chroot, never leaving the root. Missing components are kept as written.
- * `linkAt` returns a link's target, or undefined for other files. Paths begin with a slash, and the root is "".
+ * Resolves symbolic links and ".." as in a chroot, never leaving the root. Missing components are
+ * kept as written. `linkAt` returns a link's target, or undefined for other files. Paths begin with
+ * a slash, and the root is "".
  */
-export function resolveSymlinks(path: string, linkAt: (path: string) => string | undefined): string {
+export function resolveSymlinks(
+  path: string,
+  linkAt: (path: string) => string | undefined,
+): string {
   let resolved = "";
   let remaining = path.split("/");
   let links = 0;

@@ -1,10 +1,19 @@
-// A user's cache of layers for later clusters. It has only layers that were pulled without credentials. No cluster
-// depends on it: a node links a layer's files into its own store, and checks that it got them all.
+// A user's cache of layers for later clusters. It has only layers that were pulled without
+// credentials. No cluster depends on it: a node links a layer's files into its own store, and
+// checks that it got them all.
 //
 //   layers/<hex>  a layer (layer-dir.ts). The directory's mtime is the time of its last use
 //   claims/       the layers that are being downloaded (claim.ts)
 //   tmp/          layers that are being added or deleted; each is locked by its process
-import { lstatSync, mkdirSync, mkdtempSync, readdirSync, renameSync, type Stats, statSync } from "node:fs";
+import {
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  type Stats,
+  statSync,
+} from "node:fs";
 import { utimes } from "node:fs/promises";
 import { join } from "node:path";
 import { digestOf } from "../../api/rules/image-manifest.ts";
@@ -14,7 +23,14 @@ import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
 import { machineRoot } from "../../platform/machine-root.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { bytesOf, resolveSymlinks, toByteString } from "./bytes.ts";
-import { type FoundLayer, findLayerIn, type LayerInfo, type LayerOrigin, readLayerInfo, writeLayerInfo } from "./layer-dir.ts";
+import {
+  type FoundLayer,
+  findLayerIn,
+  type LayerInfo,
+  type LayerOrigin,
+  readLayerInfo,
+  writeLayerInfo,
+} from "./layer-dir.ts";
 import { linkTarget } from "./merged-layers.ts";
 import { digestHex } from "./oci.ts";
 import { LayerSyncer } from "./unsynced.ts";
@@ -35,7 +51,10 @@ export interface CacheEntry {
 
 /** Bytes that each file counts beyond its content, so that the limit also bounds empty files. */
 const ENTRY_OVERHEAD = 512;
-/** Milliseconds for which a temporary directory is left alone, because its process may not have locked it yet. */
+/**
+ * Milliseconds for which a temporary directory is left alone, because its process may not have
+ * locked it yet.
+ */
 const MIN_LEFTOVER_AGE = 10_000;
 const STICKY = 0o1000;
 
@@ -57,7 +76,9 @@ export function listCache(dir: string): CacheEntry[] {
   return pathsIn(join(dir, "layers")).flatMap((entry) => {
     const stats = statSync(entry, { throwIfNoEntry: false });
     const info = readLayerInfo(entry);
-    return stats === undefined ? [] : { dir: entry, size: info && cachedSize(info), lastUsed: stats.mtimeMs };
+    return stats === undefined
+      ? []
+      : { dir: entry, size: info && cachedSize(info), lastUsed: stats.mtimeMs };
   });
 }
 
@@ -74,7 +95,8 @@ export function selectEvictions(entries: readonly CacheEntry[], maxSize: number)
 
 /** Whether only root can replace what a directory or symbolic link leads to. */
 const isRootOnly = (stats: Stats): boolean =>
-  stats.uid === 0 && (stats.isSymbolicLink() || (stats.mode & 0o022) === 0 || (stats.mode & STICKY) !== 0);
+  stats.uid === 0 &&
+  (stats.isSymbolicLink() || (stats.mode & 0o022) === 0 || (stats.mode & STICKY) !== 0);
 
 /**
  * Creates the cache's directory, and returns its path without symbolic links.
@@ -87,12 +109,14 @@ export function openCacheDir(path: string): string {
     const component = bytesOf(root + at);
     if (lstatSync(component, { throwIfNoEntry: false }) === undefined)
       mkdirSync(component, { recursive: true, mode: at === toByteString(path) ? 0o700 : 0o755 });
-    if (isMachineRoot && !isRootOnly(lstatSync(component))) throw new Error(`users other than root can change ${bytesOf(at)}`);
+    if (isMachineRoot && !isRootOnly(lstatSync(component)))
+      throw new Error(`users other than root can change ${bytesOf(at)}`);
     return linkTarget(root + at);
   });
   const dir = root + bytesOf(resolved).toString();
   const { uid, mode } = lstatSync(dir);
-  if (uid !== process.geteuid!() || (mode & 0o077) !== 0) throw new Error(`${path} must belong to this user and have the mode 0700`);
+  if (uid !== process.geteuid!() || (mode & 0o077) !== 0)
+    throw new Error(`${path} must belong to this user and have the mode 0700`);
   return dir;
 }
 
@@ -115,11 +139,19 @@ export class LayerCache {
   }
 
   #dirOf({ registry, blob }: LayerOrigin, name: string): string {
-    return join(this.dir, "layers", digestHex(digestOf(JSON.stringify([this.#idMaps, registry, blob, name]))));
+    return join(
+      this.dir,
+      "layers",
+      digestHex(digestOf(JSON.stringify([this.#idMaps, registry, blob, name]))),
+    );
   }
 
   /** Finds a layer that was downloaded as the same blob from the same registry. */
-  find(origin: LayerOrigin, diffId: string, lower: readonly string[] | undefined): FoundLayer | undefined {
+  find(
+    origin: LayerOrigin,
+    diffId: string,
+    lower: readonly string[] | undefined,
+  ): FoundLayer | undefined {
     return findLayerIn((name) => this.#dirOf(origin, name), diffId, lower);
   }
 
@@ -134,7 +166,11 @@ export class LayerCache {
    * Adds a layer, and evicts others to keep the size limit.
    * @param fill creates the directory `diff` with the layer's files
    */
-  async add(name: string, info: LayerInfo & { origin: LayerOrigin }, fill: (diff: string) => Promise<void>): Promise<void> {
+  async add(
+    name: string,
+    info: LayerInfo & { origin: LayerOrigin },
+    fill: (diff: string) => Promise<void>,
+  ): Promise<void> {
     if (cachedSize(info) > this.#maxSize) return;
     const entry = this.#dirOf(info.origin, name);
     if (readLayerInfo(entry) !== undefined) return this.markUsed(entry);
@@ -151,7 +187,10 @@ export class LayerCache {
     await this.shrink(this.#maxSize);
   }
 
-  /** Evicts layers until the rest has at most `maxSize` bytes, and deletes what killed processes left. */
+  /**
+   * Evicts layers until the rest has at most `maxSize` bytes, and deletes what killed processes
+   * left.
+   */
   async shrink(maxSize: number): Promise<void> {
     for (const { dir } of selectEvictions(listCache(this.dir), maxSize)) await this.remove(dir);
     for (const work of pathsIn(join(this.dir, "tmp"))) {

@@ -11,9 +11,14 @@ const TOKEN = /[\w!#$%&'*+.^`|~-]+/;
 /** Unquoted values have to be tokens, but servers also leave URLs unquoted. */
 const VALUE = /"((?:[^"\\]|\\.)*)"|([^\s,]*)/;
 /** A parameter or a scheme. Anything else, such as a token68, is skipped. */
-const item = new RegExp(`(,?)\\s*(?:(${TOKEN.source})(?:\\s*=\\s*(?:${VALUE.source}))?|[^\\s,]*)`, "gy");
+const item = new RegExp(
+  `(,?)\\s*(?:(${TOKEN.source})(?:\\s*=\\s*(?:${VALUE.source}))?|[^\\s,]*)`,
+  "gy",
+);
 
-/** The challenges of a header value, in order. Several header lines are one value, joined by commas. */
+/**
+ * The challenges of a header value, in order. Several header lines are one value, joined by commas.
+ */
 export function parseChallenges(header: string): Challenge[] {
   const challenges: { scheme: string; parameters: Map<string, string> }[] = [];
   for (const match of header.matchAll(item)) {
@@ -21,7 +26,8 @@ export function parseChallenges(header: string): Challenge[] {
     if (name === undefined) continue;
     const value = quoted?.replace(/\\(.)/g, "$1") ?? bare;
     if (value !== undefined) challenges.at(-1)?.parameters.set(name.toLowerCase(), value);
-    else if (comma || match.index === 0) challenges.push({ scheme: name.toLowerCase(), parameters: new Map() });
+    else if (comma || match.index === 0)
+      challenges.push({ scheme: name.toLowerCase(), parameters: new Map() });
   }
   return challenges;
 }

@@ -1,5 +1,5 @@
-// Lets one process download or unpack a layer while others wait for the result. A claim only saves work: the stores
-// stay correct if two processes add the same layer.
+// Lets one process download or unpack a layer while others wait for the result. A claim only saves
+// work: the stores stay correct if two processes add the same layer.
 import { fstatSync, futimesSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { digestOf } from "../../api/rules/image-manifest.ts";
@@ -36,10 +36,16 @@ function hold(file: string, lock: FileLock, clock: Clock): Disposable {
 }
 
 /**
- * Waits until no other pull or load works on `key`, and claims it. The kernel releases the claim of a killed process.
- * Resolves with undefined if the holder is frozen or `dir` is unusable. Rejects only when `signal` aborts.
+ * Waits until no other pull or load works on `key`, and claims it. The kernel releases the claim of
+ * a killed process. Resolves with undefined if the holder is frozen or `dir` is unusable. Rejects
+ * only when `signal` aborts.
  */
-export async function claim(dir: string, key: string, signal?: AbortSignal, clock: Clock = realClock): Promise<Disposable | undefined> {
+export async function claim(
+  dir: string,
+  key: string,
+  signal?: AbortSignal,
+  clock: Clock = realClock,
+): Promise<Disposable | undefined> {
   const file = join(dir, digestHex(digestOf(key)));
   let lastBeat: number | undefined;
   let silentSince = clock.elapsed();
@@ -54,7 +60,10 @@ export async function claim(dir: string, key: string, signal?: AbortSignal, cloc
       if (beat !== lastBeat) silentSince = clock.elapsed();
       lastBeat = beat;
     } catch (error) {
-      log.warn("Failed to claim a layer; other nodes may download it too", { file, err: errorMessage(error) });
+      log.warn("Failed to claim a layer; other nodes may download it too", {
+        file,
+        err: errorMessage(error),
+      });
       return undefined;
     }
     await wait(clock, POLL_INTERVAL, signal);

@@ -7,7 +7,10 @@ import { constants, createGunzip, createZstdDecompress } from "node:zlib";
 /** The decompressor's chunk size, in bytes. */
 const CHUNK = 256 << 10;
 
-/** Windows of up to 512 MiB (`zstd --long=29`), the limit of containerd's decoder. libzstd's default is 128 MiB. */
+/**
+ * Windows of up to 512 MiB (`zstd --long=29`), the limit of containerd's decoder. libzstd's default
+ * is 128 MiB.
+ */
 const MAX_WINDOW_LOG = 29;
 
 interface Compression {
@@ -24,17 +27,23 @@ const compressions: readonly Compression[] = [
     name: "zstd",
     // A stream may begin with a skippable frame, as those of pzstd do (RFC 8878, section 3.1.2).
     magic: /^(28b52ffd|5.2a4d18)/,
-    create: () => createZstdDecompress({ chunkSize: CHUNK, params: { [constants.ZSTD_d_windowLogMax]: MAX_WINDOW_LOG } }),
+    create: () =>
+      createZstdDecompress({
+        chunkSize: CHUNK,
+        params: { [constants.ZSTD_d_windowLogMax]: MAX_WINDOW_LOG },
+      }),
   },
   { name: "xz", magic: /^fd377a585a/ },
-  // This includes the magic number of the first block, because the name of a tar's first file may also begin with "BZh".
+  // This includes the magic number of the first block, because the name of a tar's first file may
+  // also begin with "BZh".
   { name: "bzip2", magic: /^425a683.314159265359/ },
   { name: "lz4", magic: /^04224d18/ },
 ];
 /** Bytes of the longest magic. */
 const MAGIC_LENGTH = 10;
 
-const compressionOf = (first: Buffer) => compressions.find(({ magic }) => magic.test(first.toString("hex", 0, MAGIC_LENGTH)));
+const compressionOf = (first: Buffer) =>
+  compressions.find(({ magic }) => magic.test(first.toString("hex", 0, MAGIC_LENGTH)));
 
 /** "gzip", "zstd" and so on, or undefined for a file that is not compressed. */
 export function compressionOfFile(file: string | Buffer): string | undefined {
@@ -49,7 +58,8 @@ export function compressionOfFile(file: string | Buffer): string | undefined {
 }
 
 /**
- * Decompresses a stream if needed. The source may reuse a chunk's memory for the next; a plain stream's chunks are passed on as they are.
+ * Decompresses a stream if needed. The source may reuse a chunk's memory for the next; a plain
+ * stream's chunks are passed on as they are.
  * @throws Error for an unsupported format.
  */
 export async function decompressed(source: AsyncIterable<Buffer>): Promise<AsyncIterable<Buffer>> {
@@ -63,14 +73,17 @@ export async function decompressed(source: AsyncIterable<Buffer>): Promise<Async
   const compression = compressionOf(first);
   if (compression !== undefined && compression.create === undefined) {
     await rest.return?.();
-    throw new Error(`${compression.name} compression is not supported: decompress the file, or compress it with gzip or zstd`);
+    throw new Error(
+      `${compression.name} compression is not supported: decompress the file, or compress it with gzip or zstd`,
+    );
   }
   const decompressor = compression?.create?.();
   async function* whole(): AsyncGenerator<Buffer> {
     try {
       if (first.length > 0) yield first;
       // The decompressor reads ahead, so it needs copies.
-      for await (const chunk of { [Symbol.asyncIterator]: () => rest }) yield decompressor === undefined ? chunk : Buffer.from(chunk);
+      for await (const chunk of { [Symbol.asyncIterator]: () => rest })
+        yield decompressor === undefined ? chunk : Buffer.from(chunk);
     } finally {
       await rest.return?.();
     }
@@ -83,7 +96,10 @@ export async function decompressed(source: AsyncIterable<Buffer>): Promise<Async
 }
 
 /** Passes bytes on, and adds them to a hash. */
-export async function* hashed(source: AsyncIterable<Uint8Array>, hash: Hash): AsyncGenerator<Uint8Array> {
+export async function* hashed(
+  source: AsyncIterable<Uint8Array>,
+  hash: Hash,
+): AsyncGenerator<Uint8Array> {
   for await (const chunk of source) {
     hash.update(chunk);
     yield chunk;

@@ -38,7 +38,12 @@ async function registry(answer: Answer): Promise<{ name: string; host: string } 
 }
 
 /** Sends part of the layer starting at `from`, then drops the connection. */
-async function some(store: ImageStore, response: ServerResponse, from: number, count: number): Promise<void> {
+async function some(
+  store: ImageStore,
+  response: ServerResponse,
+  from: number,
+  count: number,
+): Promise<void> {
   response.writeHead(from === 0 ? 200 : 206, {
     "content-length": layer.length - from,
     ...(from === 0 ? {} : { "content-range": `bytes ${from}-${layer.length - 1}/${layer.length}` }),
@@ -47,12 +52,16 @@ async function some(store: ImageStore, response: ServerResponse, from: number, c
   if (from + count >= layer.length) return void response.end(part);
   response.write(part);
   // fetch discards unread data when its connection fails.
-  const files = () => readdirSync(store.root, { recursive: true, encoding: "utf8" }).map((name) => statSync(join(store.root, name)));
+  const files = () =>
+    readdirSync(store.root, { recursive: true, encoding: "utf8" }).map((name) =>
+      statSync(join(store.root, name)),
+    );
   await eventually(() => expect(files().map(({ size }) => size)).toContain(from + count));
   response.destroy();
 }
 
-const first = (request: IncomingMessage): number => Number(/^bytes=(\d+)-$/.exec(request.headers.range ?? "")?.[1] ?? 0);
+const first = (request: IncomingMessage): number =>
+  Number(/^bytes=(\d+)-$/.exec(request.headers.range ?? "")?.[1] ?? 0);
 
 test.skipIf(lacks("root"))("an interrupted download resumes", async () => {
   const asked: number[] = [];
@@ -68,31 +77,42 @@ test.skipIf(lacks("root"))("an interrupted download resumes", async () => {
   expect(readdirSync(join(store.root, "tmp"))).toEqual([]);
 });
 
-test.skipIf(lacks("root"))("bytes already received are skipped if the registry ignores ranges", async () => {
-  let asked = 0;
-  using server = await registry((_, response) => some(store, response, 0, asked++ === 0 ? 100_000 : layer.length));
-  const store = new ImageStore(join(dir, "whole"));
-  const image = await new Puller(store).pull(server.name);
-  expect(readFileSync(join(store.lowerDirs(image)[0]!, "big")).equals(content)).toBe(true);
-});
+test.skipIf(lacks("root"))(
+  "bytes already received are skipped if the registry ignores ranges",
+  async () => {
+    let asked = 0;
+    using server = await registry((_, response) =>
+      some(store, response, 0, asked++ === 0 ? 100_000 : layer.length),
+    );
+    const store = new ImageStore(join(dir, "whole"));
+    const image = await new Puller(store).pull(server.name);
+    expect(readFileSync(join(store.lowerDirs(image)[0]!, "big")).equals(content)).toBe(true);
+  },
+);
 
-test.skipIf(lacks("root"))("a failed download reports its progress, and the next pull resumes it", async () => {
-  let isUp = false;
-  const asked: number[] = [];
-  using server = await registry((request, response) => {
-    asked.push(first(request));
-    if (isUp || first(request) === 0) some(store, response, first(request), isUp ? layer.length : 100_000);
-    else response.destroy();
-  });
-  const store = new ImageStore(join(dir, "again"));
-  const puller = new Puller(store);
-  const error = await puller.pull(server.name).catch((e: Error) => e.message);
-  const came = asked.at(-1)!;
-  expect(error).toStartWith(`download of blob ${digestOf(layer)} was interrupted after ${came} of ${layer.length} bytes: `);
-  expect(error).toEndWith(`${server.host} closed the connection`);
-  isUp = true;
-  const image = await puller.pull(server.name);
-  expect(asked.at(-1)).toBe(came);
-  expect(came).toBeGreaterThan(0);
-  expect(existsSync(join(store.lowerDirs(image)[0]!, "big"))).toBe(true);
-});
+test.skipIf(lacks("root"))(
+  "a failed download reports its progress, and the next pull resumes it",
+  async () => {
+    let isUp = false;
+    const asked: number[] = [];
+    using server = await registry((request, response) => {
+      asked.push(first(request));
+      if (isUp || first(request) === 0)
+        some(store, response, first(request), isUp ? layer.length : 100_000);
+      else response.destroy();
+    });
+    const store = new ImageStore(join(dir, "again"));
+    const puller = new Puller(store);
+    const error = await puller.pull(server.name).catch((e: Error) => e.message);
+    const came = asked.at(-1)!;
+    expect(error).toStartWith(
+      `download of blob ${digestOf(layer)} was interrupted after ${came} of ${layer.length} bytes: `,
+    );
+    expect(error).toEndWith(`${server.host} closed the connection`);
+    isUp = true;
+    const image = await puller.pull(server.name);
+    expect(asked.at(-1)).toBe(came);
+    expect(came).toBeGreaterThan(0);
+    expect(existsSync(join(store.lowerDirs(image)[0]!, "big"))).toBe(true);
+  },
+);

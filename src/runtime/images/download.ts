@@ -28,10 +28,18 @@ class PartialBlob implements Disposable {
     for await (const chunk of createReadStream(file)) this.#count(chunk as Uint8Array);
   }
 
-  /** Appends a response body, skipping bytes that the file already has. A server may ignore the Range header and start at byte 0. */
+  /**
+   * Appends a response body, skipping bytes that the file already has. A server may ignore the
+   * Range header and start at byte 0.
+   */
   async append({ status, headers, body }: Reply): Promise<void> {
     const range = headers.get("content-range");
-    const start = range === null ? (status === 206 ? this.length : 0) : Number(/^bytes (\d+)-/.exec(range)?.[1]);
+    const start =
+      range === null
+        ? status === 206
+          ? this.length
+          : 0
+        : Number(/^bytes (\d+)-/.exec(range)?.[1]);
     let skip = this.length - start;
     if (!(skip >= 0)) throw new Error(`unhandled content range in response: ${range}`);
     for await (const chunk of body) {
@@ -43,7 +51,9 @@ class PartialBlob implements Disposable {
   #write(chunk: Uint8Array): void {
     const { digest, size } = this.#blob;
     if (size > 0 && this.length + chunk.length > size)
-      throw new DigestMismatch(`blob ${digest} is larger than the ${size} bytes that its manifest specifies`);
+      throw new DigestMismatch(
+        `blob ${digest} is larger than the ${size} bytes that its manifest specifies`,
+      );
     for (let at = 0; at < chunk.length; ) at += writeSync(this.#fd, chunk, at);
     this.#count(chunk);
   }
@@ -81,15 +91,21 @@ export async function download(
   const read = async (reply: Reply) => {
     // Ignore a connection error after the last byte: a request for the rest would get a 416.
     await partial.append(reply).catch((error: unknown) => isComplete() || Promise.reject(error));
-    if (partial.length < blob.size && !isComplete()) throw new ConnectionError("GET", reply.url, new Error("unexpected EOF"));
+    if (partial.length < blob.size && !isComplete())
+      throw new ConnectionError("GET", reply.url, new Error("unexpected EOF"));
   };
   try {
-    if (partial.length === 0 || partial.length < blob.size) await session.blob(blob, read, { signal, offset: () => partial.length });
+    if (partial.length === 0 || partial.length < blob.size)
+      await session.blob(blob, read, { signal, offset: () => partial.length });
   } catch (error) {
     if (!(error instanceof ConnectionError)) throw error;
-    throw new Error(`download of blob ${blob.digest} was interrupted after ${partial.length} of ${blob.size} bytes: ${error.message}`, {
-      cause: error,
-    });
+    throw new Error(
+      `download of blob ${blob.digest} was interrupted after ${partial.length} of ${blob.size} bytes: ${error.message}`,
+      {
+        cause: error,
+      },
+    );
   }
-  if (!isComplete()) throw new DigestMismatch(`unexpected digest ${partial.digest()}, expected ${blob.digest}`);
+  if (!isComplete())
+    throw new DigestMismatch(`unexpected digest ${partial.digest()}, expected ${blob.digest}`);
 }

@@ -1,5 +1,6 @@
-// Downloads layers into files that are read while they grow. The file lets a slow connection and a slow disk each
-// go at its own pace without buffering in memory, and lets the next pull resume a failed download.
+// Downloads layers into files that are read while they grow. The file lets a slow connection and a
+// slow disk each go at its own pace without buffering in memory, and lets the next pull resume a
+// failed download.
 import { writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -30,7 +31,12 @@ export class Downloads {
   }
 
   /** @param onProgress gets the length of each chunk */
-  start(session: Session, layer: Descriptor, signal: AbortSignal, onProgress: (bytes: number) => void): LayerBlob {
+  start(
+    session: Session,
+    layer: Descriptor,
+    signal: AbortSignal,
+    onProgress: (bytes: number) => void,
+  ): LayerBlob {
     const dir = this.#partial.get(layer.digest) ?? this.#makeTempDir();
     this.#partial.delete(layer.digest);
     const file = join(dir, "blob");
@@ -54,18 +60,21 @@ export class Downloads {
     });
     const isResumable = fetched.then(
       () => false,
-      (error: NodeJS.ErrnoException) => !(error instanceof DigestMismatch) && error.code !== "ENOSPC",
+      (error: NodeJS.ErrnoException) =>
+        !(error instanceof DigestMismatch) && error.code !== "ENOSPC",
     );
     return {
       file,
       start: 0,
       async bytesAfter(offset) {
-        while (length <= offset && !hasEnded) await new Promise<void>((resolve) => (wakeReader = resolve));
+        while (length <= offset && !hasEnded)
+          await new Promise<void>((resolve) => (wakeReader = resolve));
         if (hasEnded) await fetched;
         return length - offset;
       },
       waitForEnd: () => fetched,
-      [Symbol.asyncDispose]: async () => ((await isResumable) ? this.#keep(layer.digest, dir) : discard(dir)),
+      [Symbol.asyncDispose]: async () =>
+        (await isResumable) ? this.#keep(layer.digest, dir) : discard(dir),
     };
   }
 

@@ -34,7 +34,8 @@ export function elfDependencies(path: string): ElfDependencies {
       return buffer;
     };
     const head = readAt(0, 64);
-    if (head.readUInt32BE(0) !== 0x7f454c46 || head[4] !== 2 || head[5] !== 1) throw new Error(`${path} is not a 64-bit ELF file`);
+    if (head.readUInt32BE(0) !== 0x7f454c46 || head[4] !== 2 || head[5] !== 1)
+      throw new Error(`${path} is not a 64-bit ELF file`);
     const entrySize = head.readUInt16LE(54);
     const table = readAt(Number(head.readBigUInt64LE(32)), entrySize * head.readUInt16LE(56));
     const segments: Segment[] = [];
@@ -48,7 +49,8 @@ export function elfDependencies(path: string): ElfDependencies {
     }
     const interp = segments.find((s) => s.type === PT_INTERP);
     const dynamic = segments.find((s) => s.type === PT_DYNAMIC);
-    const interpreter = interp && readAt(interp.offset, interp.size).toString().replace(/\0.*$/, "");
+    const interpreter =
+      interp && readAt(interp.offset, interp.size).toString().replace(/\0.*$/, "");
     if (dynamic === undefined) return { interpreter, needed: [] };
 
     const entries = readAt(dynamic.offset, dynamic.size);
@@ -59,29 +61,51 @@ export function elfDependencies(path: string): ElfDependencies {
       values.set(tag, [...(values.get(tag) ?? []), entries.readBigUInt64LE(i + 8)]);
     }
     const address = values.get(DT_STRTAB)?.[0] ?? 0n;
-    const stringsSegment = segments.find((s) => s.type === PT_LOAD && address >= s.address && address < s.address + BigInt(s.size));
+    const stringsSegment = segments.find(
+      (s) => s.type === PT_LOAD && address >= s.address && address < s.address + BigInt(s.size),
+    );
     if (stringsSegment === undefined) return { interpreter, needed: [] };
-    const strings = readAt(stringsSegment.offset + Number(address - stringsSegment.address), Number(values.get(DT_STRSZ)?.[0] ?? 0n));
-    const needed = (values.get(DT_NEEDED) ?? []).map((o) => strings.toString("latin1", Number(o), strings.indexOf(0, Number(o))));
+    const strings = readAt(
+      stringsSegment.offset + Number(address - stringsSegment.address),
+      Number(values.get(DT_STRSZ)?.[0] ?? 0n),
+    );
+    const needed = (values.get(DT_NEEDED) ?? []).map((o) =>
+      strings.toString("latin1", Number(o), strings.indexOf(0, Number(o))),
+    );
     return { interpreter, needed };
   } finally {
     closeSync(fd);
   }
 }
 
-/** Directories that the dynamic linker searches: its configuration, then its defaults (ld.so(8)). */
+/**
+ * Directories that the dynamic linker searches: its configuration, then its defaults (ld.so(8)).
+ */
 export function libraryDirs(): string[] {
   const triplet = process.arch === "arm64" ? "aarch64-linux-gnu" : "x86_64-linux-gnu";
   const configured: string[] = [];
-  for (const file of existsSync("/etc/ld.so.conf.d") ? readdirSync("/etc/ld.so.conf.d").sort() : []) {
+  for (const file of existsSync("/etc/ld.so.conf.d")
+    ? readdirSync("/etc/ld.so.conf.d").sort()
+    : []) {
     for (const line of readFileSync(join("/etc/ld.so.conf.d", file), "utf8").split("\n"))
       if (line.startsWith("/")) configured.push(line.trim());
   }
-  return [...new Set([...configured, `/lib/${triplet}`, `/usr/lib/${triplet}`, "/lib64", "/usr/lib64", "/lib", "/usr/lib"])];
+  return [
+    ...new Set([
+      ...configured,
+      `/lib/${triplet}`,
+      `/usr/lib/${triplet}`,
+      "/lib64",
+      "/usr/lib64",
+      "/lib",
+      "/usr/lib",
+    ]),
+  ];
 }
 
 /**
- * Returns the host paths of a program's dynamic linker and of all shared libraries that it needs, transitively.
+ * Returns the host paths of a program's dynamic linker and of all shared libraries that it needs,
+ * transitively.
  * @throws Error naming a library that can't be found.
  */
 export function sharedObjects(program: string): string[] {
@@ -95,7 +119,8 @@ export function sharedObjects(program: string): string[] {
     for (const name of needed) {
       if (found.has(name) || [...interpreters].some((i) => i.endsWith(`/${name}`))) continue;
       const dir = dirs.find((f) => existsSync(join(f, name)));
-      if (dir === undefined) throw new Error(`${program} needs ${name}, which was not found in ${dirs.join(", ")}`);
+      if (dir === undefined)
+        throw new Error(`${program} needs ${name}, which was not found in ${dirs.join(", ")}`);
       found.set(name, join(dir, name));
       todo.push(join(dir, name));
     }

@@ -9,7 +9,10 @@ import { ConnectionError, UnexpectedStatus } from "./errors.ts";
 import { type HttpRequest, type ReadReply, readAll, roundTrip } from "./exchange.ts";
 import type { RegistryHost } from "./registry-hosts.ts";
 
-/** The limit on challenges per origin and request. A token may be rejected once, for example because it has just expired. */
+/**
+ * The limit on challenges per origin and request. A token may be rejected once, for example because
+ * it has just expired.
+ */
 const MAX_CHALLENGES = 2;
 /** Origins that may challenge one request as it is redirected. */
 const MAX_ORIGINS = 5;
@@ -25,9 +28,14 @@ export interface ApiRequest extends Omit<HttpRequest, "url"> {
 async function dial(url: URL, milliseconds: number): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const port = urlPort(url);
-  const socket = connect({ host: url.hostname.replace(/^\[|\]$/g, ""), port, lookup, timeout: milliseconds }, resolve);
+  const socket = connect(
+    { host: url.hostname.replace(/^\[|\]$/g, ""), port, lookup, timeout: milliseconds },
+    resolve,
+  );
   socket.once("error", reject);
-  socket.once("timeout", () => reject(Object.assign(new Error("i/o timeout"), { code: "ETIMEDOUT" })));
+  socket.once("timeout", () =>
+    reject(Object.assign(new Error("i/o timeout"), { code: "ETIMEDOUT" })),
+  );
   await promise.finally(() => socket.destroy());
 }
 
@@ -36,17 +44,28 @@ export class Endpoint {
   readonly #repository: string;
   readonly #authorizer: Authorizer;
   readonly #clock: Clock;
-  /** The API's base URL, with the scheme (HTTP or HTTPS) that worked. Undefined until the host has responded. */
+  /**
+   * The API's base URL, with the scheme (HTTP or HTTPS) that worked. Undefined until the host has
+   * responded.
+   */
   #api: URL | undefined;
 
-  constructor(host: RegistryHost, repository: string, credentials: Credentials | undefined, clock: Clock) {
+  constructor(
+    host: RegistryHost,
+    repository: string,
+    credentials: Credentials | undefined,
+    clock: Clock,
+  ) {
     this.host = host;
     this.#repository = repository;
     this.#authorizer = new Authorizer(repository, credentials, clock);
     this.#clock = clock;
   }
 
-  /** Sends a request, answering challenges, and passes a successful response to `read`. It does not retry failures. */
+  /**
+   * Sends a request, answering challenges, and passes a successful response to `read`. It does not
+   * retry failures.
+   */
   async request<T>(request: ApiRequest, read: ReadReply<T>): Promise<T> {
     const challenges = new Map<string, number>();
     for (;;) {
@@ -59,20 +78,37 @@ export class Endpoint {
         challenges.set(origin, (challenges.get(origin) ?? 0) + 1);
         if (challenges.get(origin)! > MAX_CHALLENGES || challenges.size > MAX_ORIGINS) throw error;
         const header = error.headers.get("www-authenticate") ?? "";
-        const authorization = await this.#authorizer.handleChallenge(error.url, header, this.#tokenSender(request.signal));
+        const authorization = await this.#authorizer.handleChallenge(
+          error.url,
+          header,
+          this.#tokenSender(request.signal),
+        );
         // Do not resend a rejected password, which could trigger an account lockout.
-        if (authorization === undefined || (authorization.startsWith("Basic ") && authorization === sent.get(origin))) throw error;
+        if (
+          authorization === undefined ||
+          (authorization.startsWith("Basic ") && authorization === sent.get(origin))
+        )
+          throw error;
       }
     }
   }
 
-  /** @param sent filled with the Authorization header that was sent to each origin in the redirect chain */
-  async #send<T>(request: ApiRequest, read: ReadReply<T>, sent: Map<string, string | undefined>): Promise<T> {
+  /**
+   * @param sent filled with the Authorization header that was sent to each origin in the redirect
+   *   chain
+   */
+  async #send<T>(
+    request: ApiRequest,
+    read: ReadReply<T>,
+    sent: Map<string, string | undefined>,
+  ): Promise<T> {
     const sendTo = async (api: URL): Promise<T> => {
       const url = new URL(`${api.href.replace(/\/$/, "")}/${this.#repository}/${request.path}`);
       if (this.host.mirrorOf !== undefined) url.searchParams.set("ns", this.host.mirrorOf);
       if (this.#api === undefined && this.host.dialTimeout !== undefined && !proxyFor(url))
-        await dial(url, this.host.dialTimeout).catch((error: unknown) => Promise.reject(new ConnectionError(request.method, url, error)));
+        await dial(url, this.host.dialTimeout).catch((error: unknown) =>
+          Promise.reject(new ConnectionError(request.method, url, error)),
+        );
       const optionsFor = (at: URL): PerUrlOptions => {
         const authorization = this.#authorizer.authorization(at, at.origin === api.origin);
         sent.set(at.origin, authorization);
@@ -90,7 +126,8 @@ export class Endpoint {
           this.#clock,
         );
       } catch (error) {
-        // An error status confirms the scheme, except for 400, which HTTPS servers also return for a plain HTTP request.
+        // An error status confirms the scheme, except for 400, which HTTPS servers also return for
+        // a plain HTTP request.
         if (error instanceof UnexpectedStatus && error.status !== 400) this.#api = api;
         throw error;
       }
@@ -99,23 +136,40 @@ export class Endpoint {
     try {
       return await sendTo(api);
     } catch (error) {
-      if (this.#api?.href === api.href || !this.#mayUseTls(api) || (error instanceof ConnectionError && error.code === "ETIMEDOUT"))
+      if (
+        this.#api?.href === api.href ||
+        !this.#mayUseTls(api) ||
+        (error instanceof ConnectionError && error.code === "ETIMEDOUT")
+      )
         throw error;
       const secure = new URL(api.href.replace("http:", "https:"));
       return await sendTo(secure).catch((httpsError: unknown) => {
-        throw this.#api === undefined && httpsError instanceof ConnectionError && !httpsError.isCertificateError ? error : httpsError;
+        throw this.#api === undefined &&
+          httpsError instanceof ConnectionError &&
+          !httpsError.isCertificateError
+          ? error
+          : httpsError;
       });
     }
   }
 
-  /** As in containerd, a registry on this machine, and an http:// host with TLS settings, may turn out to speak HTTPS. */
+  /**
+   * As in containerd, a registry on this machine, and an http:// host with TLS settings, may turn
+   * out to speak HTTPS.
+   */
   #mayUseTls(api: URL): boolean {
-    return api.protocol === "http:" && (isLoopback(api) || Object.keys(this.host.tls ?? {}).length > 0);
+    return (
+      api.protocol === "http:" && (isLoopback(api) || Object.keys(this.host.tls ?? {}).length > 0)
+    );
   }
 
-  /** Skips certificate verification for a loopback registry that is configured as http://, but not for its redirects or token server. */
+  /**
+   * Skips certificate verification for a loopback registry that is configured as http://, but not
+   * for its redirects or token server.
+   */
   #tls(url: URL, api: URL): PerUrlOptions["tls"] {
-    const isExempt = url.origin === api.origin && isLoopback(url) && this.host.api.startsWith("http:");
+    const isExempt =
+      url.origin === api.origin && isLoopback(url) && this.host.api.startsWith("http:");
     return isExempt ? { ...this.host.tls, rejectUnauthorized: false } : this.host.tls;
   }
 

@@ -14,19 +14,30 @@ export class DigestMismatch extends Error {
   override name = "DigestMismatch";
 }
 
-/** Formats a URL for an error message. Query values are redacted, because redirects often use presigned URLs. */
+/**
+ * Formats a URL for an error message. Query values are redacted, because redirects often use
+ * presigned URLs.
+ */
 function redacted({ origin, pathname, searchParams }: URL): string {
-  const query = [...searchParams].map(([name, value]) => `${name}=${["ns", "scope", "service"].includes(name) ? value : "REDACTED"}`);
+  const query = [...searchParams].map(
+    ([name, value]) => `${name}=${["ns", "scope", "service"].includes(name) ? value : "REDACTED"}`,
+  );
   return origin + pathname + (query.length > 0 ? `?${query.join("&")}` : "");
 }
 
 /** The maximum number of characters of a registry's error text to include in an error message. */
 const MAX_EXPLANATION = 500;
 
-/** The messages of an error response in the format of the distribution specification or of OAuth2, or else its text. */
+/**
+ * The messages of an error response in the format of the distribution specification or of OAuth2,
+ * or else its text.
+ */
 function explanationIn(body: string): string {
   try {
-    const { errors, error, error_description, details } = JSON.parse(body) as Record<string, unknown>;
+    const { errors, error, error_description, details } = JSON.parse(body) as Record<
+      string,
+      unknown
+    >;
     const entries = Array.isArray(errors)
       ? errors.map((entry: Record<string, unknown>) => [
           String(entry.code ?? "")
@@ -35,7 +46,11 @@ function explanationIn(body: string): string {
           entry.message,
         ])
       : [[error, error_description, details]];
-    return entries.map((parts) => parts.filter((part) => typeof part === "string" && part !== "").join(": ")).join("; ") || body;
+    return (
+      entries
+        .map((parts) => parts.filter((part) => typeof part === "string" && part !== "").join(": "))
+        .join("; ") || body
+    );
   } catch {
     return /^\s*<(!doctype|html)/i.test(body) ? (/<title>([^<]*)/i.exec(body)?.[1] ?? "") : body;
   }
@@ -54,7 +69,9 @@ export class UnexpectedStatus extends Error {
       .replace(/[\s\p{Cc}]+/gu, " ")
       .trim()
       .slice(0, MAX_EXPLANATION);
-    super(`unexpected status from ${method} request to ${redacted(url)}: ${status} ${statusText}${explanation && `: ${explanation}`}`);
+    super(
+      `unexpected status from ${method} request to ${redacted(url)}: ${status} ${statusText}${explanation && `: ${explanation}`}`,
+    );
     this.url = url;
     this.status = status;
     this.headers = headers;
@@ -65,7 +82,8 @@ const NOT_VERIFIED = "tls: failed to verify certificate: x509:";
 
 /** Describes a failed connection with the messages of Go's net package. */
 function connectionFailure(code: string, { host, hostname }: URL): string | undefined {
-  if (/^UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED/.test(code)) return `${NOT_VERIFIED} certificate signed by unknown authority`;
+  if (/^UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED/.test(code))
+    return `${NOT_VERIFIED} certificate signed by unknown authority`;
   const failures: Readonly<Record<string, string>> = {
     ENOTFOUND: `dial tcp: lookup ${hostname}: no such host`,
     EAI_AGAIN: `dial tcp: lookup ${hostname}: Temporary failure in name resolution`,
@@ -95,7 +113,10 @@ export class ConnectionError extends Error {
   constructor(method: string, url: URL, cause: unknown) {
     const code = String((cause as { code?: unknown }).code ?? "");
     const reason = connectionFailure(code, url) ?? errorMessage(cause);
-    super(`failed to do request: ${method[0]}${method.slice(1).toLowerCase()} ${JSON.stringify(redacted(url))}: ${reason}`, { cause });
+    super(
+      `failed to do request: ${method[0]}${method.slice(1).toLowerCase()} ${JSON.stringify(redacted(url))}: ${reason}`,
+      { cause },
+    );
     this.code = code;
     this.isCertificateError = reason.startsWith(NOT_VERIFIED);
   }
@@ -105,7 +126,10 @@ export class ConnectionError extends Error {
   }
 }
 
-/** Wraps a pull error as an RpcError with the message `failed to pull and unpack image "…": …` and a matching gRPC code. */
+/**
+ * Wraps a pull error as an RpcError with the message `failed to pull and unpack image "…": …` and a
+ * matching gRPC code.
+ */
 export function wrapPullError(name: string, error: unknown): RpcError {
   if (error instanceof RpcError) return error;
   let reference = name;
@@ -115,10 +139,16 @@ export function wrapPullError(name: string, error: unknown): RpcError {
     return new RpcError(Code.InvalidArgument, errorMessage(error), { cause: error });
   }
   const code = error instanceof ImageNotFound ? Code.NotFound : Code.Unknown;
-  return new RpcError(code, `failed to pull and unpack image ${JSON.stringify(reference)}: ${errorMessage(error)}`, { cause: error });
+  return new RpcError(
+    code,
+    `failed to pull and unpack image ${JSON.stringify(reference)}: ${errorMessage(error)}`,
+    { cause: error },
+  );
 }
 
-/** The error for a missing image that a command needs. `error` says why it cannot be pulled either. */
+/**
+ * The error for a missing image that a command needs. `error` says why it cannot be pulled either.
+ */
 export const missingImageError = (name: string, error?: unknown) =>
   new Error(
     `image ${JSON.stringify(normalizeReference(name))} is not present${error === undefined ? "" : ` and cannot be pulled: ${errorMessage(error)}`}; 'kubun image list' shows the available images`,

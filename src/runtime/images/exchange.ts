@@ -32,7 +32,11 @@ export interface Reply {
 export type ReadReply<T> = (reply: Reply) => Promise<T> | T;
 
 /** Reads a whole body into memory. @throws Error if it has more than `limit` bytes. */
-export async function readAll({ body }: Pick<Reply, "body">, what: string, limit: number): Promise<Buffer> {
+export async function readAll(
+  { body }: Pick<Reply, "body">,
+  what: string,
+  limit: number,
+): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
   let size = 0;
   for await (const chunk of body) {
@@ -57,9 +61,13 @@ export async function roundTrip<T>(
   const { method, signal } = request;
   let url = request.url;
   const abort = new AbortController();
-  const timeout = (ms: number) => clock.after(ms, () => abort.abort(Object.assign(new Error("i/o timeout"), { code: "ETIMEDOUT" })));
+  const timeout = (ms: number) =>
+    clock.after(ms, () =>
+      abort.abort(Object.assign(new Error("i/o timeout"), { code: "ETIMEDOUT" })),
+    );
   let timer = timeout(HEADER_TIMEOUT);
-  const failure = (error: unknown): unknown => (signal?.aborted ? signal.reason : new ConnectionError(method, url, error));
+  const failure = (error: unknown): unknown =>
+    signal?.aborted ? signal.reason : new ConnectionError(method, url, error);
 
   async function* bodyOf(response: Response): AsyncGenerator<Uint8Array> {
     try {
@@ -84,7 +92,12 @@ export async function roundTrip<T>(
         return optionsFor(next);
       },
     }).catch((error: unknown) => Promise.reject(failure(error)));
-    const reply = { url, status: response.status, headers: response.headers, body: bodyOf(response) };
+    const reply = {
+      url,
+      status: response.status,
+      headers: response.headers,
+      body: bodyOf(response),
+    };
     if (response.ok) return await read(reply);
     // Report the status even if the response body cannot be read.
     const explanation = await readAll(reply, "error", MAX_ERROR_BODY).then(String, () => "");

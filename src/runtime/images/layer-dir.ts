@@ -1,14 +1,18 @@
 // The directory of one unpacked layer. Image stores and the layer cache have the same format.
 //
 //   diff       the layer's files, as an overlayfs lower directory
-//   fits       whether the layer is valid on "any" lower layers or only on the "same" ones. Layers of earlier versions
-//              lack this file: their images keep them, and new images do not share them
-//   info.json  what another store needs to take the layer (LayerInfo). Layers without it stay in their store
+//   fits       whether the layer is valid on "any" lower layers or only on the "same" ones. Layers
+//              of earlier versions lack this file: their images keep them, and new images do not
+//              share them
+//   info.json  what another store needs to take the layer (LayerInfo). Layers without it stay in
+//              their store
 //   size       the size in bytes; written last, so a layer without it is incomplete
-//   unsynced   exists until the layer is synced to disk, and is then renamed to "synced" (unsynced.ts)
+//   unsynced   exists until the layer is synced to disk, and is then renamed to "synced"
+//              (unsynced.ts)
 //
-// A layer is named by its diff ID. If its content depends on its lower layers, as the metadata of implicit directories
-// does, it is named by the whole chain, and shared only by images with the same lower layers.
+// A layer is named by its diff ID. If its content depends on its lower layers, as the metadata of
+// implicit directories does, it is named by the whole chain, and shared only by images with the
+// same lower layers.
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { digestOf } from "../../api/rules/image-manifest.ts";
@@ -40,7 +44,8 @@ export interface FoundLayer {
 }
 
 /** The name of a layer whose unpacked content depends on its lower layers. */
-export const chainedName = (lower: readonly string[], diffId: string): string => digestOf([...lower, diffId].join(" "));
+export const chainedName = (lower: readonly string[], diffId: string): string =>
+  digestOf([...lower, diffId].join(" "));
 
 export const isComplete = (dir: string): boolean => existsSync(join(dir, "size"));
 
@@ -49,7 +54,11 @@ export const isComplete = (dir: string): boolean => existsSync(join(dir, "size")
  * @param dirOf returns the directory that a layer of this name would have
  * @param lower the names of the lower layers, lowest first; undefined while some are being unpacked
  */
-export function findLayerIn(dirOf: (name: string) => string, diffId: string, lower: readonly string[] | undefined): FoundLayer | undefined {
+export function findLayerIn(
+  dirOf: (name: string) => string,
+  diffId: string,
+  lower: readonly string[] | undefined,
+): FoundLayer | undefined {
   const fits = isComplete(dirOf(diffId)) ? readText(join(dirOf(diffId), "fits")) : undefined;
   const isValid = fits === "any" || (fits === "same" && lower?.length === 0);
   const name = isValid ? diffId : lower && chainedName(lower, diffId);
@@ -65,12 +74,18 @@ export function writeLayerInfo(dir: string, { fits, size, entries, origin }: Lay
   writeFileSync(join(dir, "size"), String(size));
 }
 
-/** Describes a layer that another process owns. Undefined if it has another format, or a power cut may have damaged it. */
+/**
+ * Describes a layer that another process owns. Undefined if it has another format, or a power cut
+ * may have damaged it.
+ */
 export function readLayerInfo(dir: string): LayerInfo | undefined {
   // The absence of the marker proves nothing, because someone may be deleting the directory.
-  if (readText(join(dir, "unsynced")) !== bootId() && !existsSync(join(dir, "synced"))) return undefined;
+  if (readText(join(dir, "unsynced")) !== bootId() && !existsSync(join(dir, "synced")))
+    return undefined;
   try {
-    const info = JSON.parse(readText(join(dir, "info.json")) ?? "") as (LayerInfo & { version: number }) | null;
+    const info = JSON.parse(readText(join(dir, "info.json")) ?? "") as
+      | (LayerInfo & { version: number })
+      | null;
     return info?.version === 1 ? info : undefined;
   } catch (error) {
     if (error instanceof SyntaxError) return undefined;

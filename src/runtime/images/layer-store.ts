@@ -1,10 +1,17 @@
-// The unpacked layers of one node. Only its runtime changes them; the other nodes of the cluster read them.
+// The unpacked layers of one node. Only its runtime changes them; the other nodes of the cluster
+// read them.
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
 import { bootId } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
-import { chainedName, findLayerIn, isComplete, type LayerInfo, writeLayerInfo } from "./layer-dir.ts";
+import {
+  chainedName,
+  findLayerIn,
+  isComplete,
+  type LayerInfo,
+  writeLayerInfo,
+} from "./layer-dir.ts";
 import { digestHex } from "./oci.ts";
 import { LayerSyncer } from "./unsynced.ts";
 
@@ -17,7 +24,8 @@ export interface LayerLease extends Disposable {
 }
 
 /** The directory of a layer in the image store at `root`. */
-export const layerDirIn = (root: string, name: string): string => join(root, "layers", digestHex(name));
+export const layerDirIn = (root: string, name: string): string =>
+  join(root, "layers", digestHex(name));
 
 export class LayerStore {
   readonly root: string;
@@ -67,14 +75,24 @@ export class LayerStore {
     return Number(readText(join(this.dirOf(name), "size")) ?? 0);
   }
 
-  /** Returns the name of a stored layer that is valid on these lower layers, if any. See `findLayerIn`. */
+  /**
+   * Returns the name of a stored layer that is valid on these lower layers, if any. See
+   * `findLayerIn`.
+   */
   find(diffId: string, lower: readonly string[] | undefined): string | undefined {
     return findLayerIn((name) => this.dirOf(name), diffId, lower)?.name;
   }
 
-  /** Protects layers from garbage collection. Take the lease before adding them, and keep it until their image is added. */
+  /**
+   * Protects layers from garbage collection. Take the lease before adding them, and keep it until
+   * their image is added.
+   */
   lease(layers: readonly string[] = []): LayerLease {
-    const lease: LayerLease = { layers: [...layers], createdLayers: [], [Symbol.dispose]: () => void this.#leases.delete(lease) };
+    const lease: LayerLease = {
+      layers: [...layers],
+      createdLayers: [],
+      [Symbol.dispose]: () => void this.#leases.delete(lease),
+    };
     this.#leases.add(lease);
     return lease;
   }
@@ -125,7 +143,9 @@ export class LayerStore {
 
   /** The names of all layers, complete or not. */
   list(): string[] {
-    return readdirSync(join(this.root, "layers")).flatMap((entry) => (/^[0-9a-f]{64}$/.test(entry) ? `sha256:${entry}` : []));
+    return readdirSync(join(this.root, "layers")).flatMap((entry) =>
+      /^[0-9a-f]{64}$/.test(entry) ? `sha256:${entry}` : [],
+    );
   }
 
   /** Removes a layer unless it is leased. */

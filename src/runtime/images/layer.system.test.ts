@@ -1,5 +1,14 @@
 import { afterAll, describe, expect, test } from "bun:test";
-import { lstatSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
@@ -14,8 +23,18 @@ const dir = mkdtempSync(join(tmpdir(), "kubun-layer-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 let n = 0;
 
-const file = (name: string, more: Partial<RandomEntry> = {}): RandomEntry => ({ name, type: "file", content: Buffer.from(name), ...more });
-const directory = (name: string, more: Partial<RandomEntry> = {}): RandomEntry => ({ name, type: "directory", mode: 0o755, ...more });
+const file = (name: string, more: Partial<RandomEntry> = {}): RandomEntry => ({
+  name,
+  type: "file",
+  content: Buffer.from(name),
+  ...more,
+});
+const directory = (name: string, more: Partial<RandomEntry> = {}): RandomEntry => ({
+  name,
+  type: "directory",
+  mode: 0o755,
+  ...more,
+});
 
 /** Unpacks layers onto each other; returns their directories, topmost first. */
 async function unpacked(...layers: (RandomEntry[] | Buffer)[]): Promise<string[]> {
@@ -23,7 +42,11 @@ async function unpacked(...layers: (RandomEntry[] | Buffer)[]): Promise<string[]
   for (const layer of layers) {
     const into = join(dir, `l${n++}`);
     mkdirSync(into);
-    await unpackLayer(Readable.from([Array.isArray(layer) ? rawTar(layer) : layer]), into, async () => new MergedLayers(directories));
+    await unpackLayer(
+      Readable.from([Array.isArray(layer) ? rawTar(layer) : layer]),
+      into,
+      async () => new MergedLayers(directories),
+    );
     directories.unshift(into);
   }
   return directories;
@@ -46,7 +69,11 @@ describe.skipIf(lacks("root"))("a layer", () => {
         xattrs: new Map([["user.of", Buffer.from("app")]]),
       }),
     ];
-    const [top] = await unpacked(below, [file("etc/middle")], [file("tmp/x"), file("home/app/.rc"), file("new/x")]);
+    const [top] = await unpacked(
+      below,
+      [file("etc/middle")],
+      [file("tmp/x"), file("home/app/.rc"), file("new/x")],
+    );
     expect(ownership(join(top!, "tmp"))).toEqual(["1777", 0, 0]);
     expect(ownership(join(top!, "home/app"))).toEqual(["700", 1000, 1001]);
     expect(ownership(join(top!, "new"))).toEqual(["755", 0, 0]);
@@ -55,10 +82,20 @@ describe.skipIf(lacks("root"))("a layer", () => {
   });
 
   test("takes nothing from directories that a layer between has removed or replaced", async () => {
-    const below = [directory("a", { mode: 0o700 }), directory("b/c", { mode: 0o700 }), directory("d/e", { mode: 0o700 })];
-    const between = [file(".wh.a", { content: undefined }), directory("b"), file("b/.wh..wh..opq", { content: undefined }), file("d")];
+    const below = [
+      directory("a", { mode: 0o700 }),
+      directory("b/c", { mode: 0o700 }),
+      directory("d/e", { mode: 0o700 }),
+    ];
+    const between = [
+      file(".wh.a", { content: undefined }),
+      directory("b"),
+      file("b/.wh..wh..opq", { content: undefined }),
+      file("d"),
+    ];
     const [top] = await unpacked(below, between, [file("a/x"), file("b/c/x"), file("d/e/x")]);
-    for (const name of ["a", "b/c", "d/e"]) expect(ownership(join(top!, name))).toEqual(["755", 0, 0]);
+    for (const name of ["a", "b/c", "d/e"])
+      expect(ownership(join(top!, name))).toEqual(["755", 0, 0]);
   });
 
   test("keeps attributes and names as the bytes that they are", async () => {
@@ -83,7 +120,9 @@ describe.skipIf(lacks("root"))("a layer", () => {
   });
 
   test("keeps owners and times that overflow a ustar header", async () => {
-    const [top] = await unpacked([file("f", { uid: 3_000_000, gid: 4_000_000_000, mtime: 1_600_000_000_123_456_789n })]);
+    const [top] = await unpacked([
+      file("f", { uid: 3_000_000, gid: 4_000_000_000, mtime: 1_600_000_000_123_456_789n }),
+    ]);
     expect(ownership(join(top!, "f"))).toEqual(["644", 3_000_000, 4_000_000_000]);
     expect(lstatSync(join(top!, "f"), { bigint: true }).mtimeNs).toBe(1_600_000_000_123_456_789n);
   });
@@ -103,30 +142,45 @@ describe.skipIf(lacks("root"))("a layer", () => {
     const outside = join(dir, "outside");
     mkdirSync(join(outside, "sub"), { recursive: true });
     const before = lstatSync(join(outside, "sub")).mtimeMs;
-    const [top] = await unpacked([directory("a/sub", { mtime: 0n }), { name: "a", type: "symlink", linkname: outside }]);
-    expect([lstatSync(join(outside, "sub")).mtimeMs, lstatSync(join(top!, "a")).isSymbolicLink()]).toEqual([before, true]);
+    const [top] = await unpacked([
+      directory("a/sub", { mtime: 0n }),
+      { name: "a", type: "symlink", linkname: outside },
+    ]);
+    expect([
+      lstatSync(join(outside, "sub")).mtimeMs,
+      lstatSync(join(top!, "a")).isSymbolicLink(),
+    ]).toEqual([before, true]);
   });
 
   test("can link to a file of a layer below", async () => {
-    const [top] = await unpacked([file("bin/tool", { mode: 0o4755, uid: 7 })], [{ name: "bin/other", type: "link", linkname: "bin/tool" }]);
+    const [top] = await unpacked(
+      [file("bin/tool", { mode: 0o4755, uid: 7 })],
+      [{ name: "bin/other", type: "link", linkname: "bin/tool" }],
+    );
     expect(ownership(join(top!, "bin/other"))).toEqual(["4755", 7, 0]);
     expect(statSync(join(top!, "bin/other")).ino).toBe(statSync(join(top!, "bin/tool")).ino);
     expect(readFileSync(join(top!, "bin/other"), "utf8")).toBe("bin/tool");
   });
 
-  test.each(["gnu", "posix --sparse-version=0.0", "posix --sparse-version=0.1", "posix --sparse-version=1.0"])(
-    "has sparse files as GNU tar packs them: --format=%s",
-    async (format) => {
-      const source = join(dir, `sparse${n++}`);
-      mkdirSync(source);
-      // More pieces than a header has room for, and a hole at the end.
-      const content = Buffer.alloc(3 << 20);
-      for (let i = 0; i < 30; i++) content.write(`piece ${i}`, i * 65_536);
-      writeFileSync(join(source, "f"), content);
-      const [top] = await unpacked(Buffer.from(await Bun.$`tar -C ${source} --sparse --format=${{ raw: format }} -cf - f`.arrayBuffer()));
-      expect(readFileSync(join(top!, "f")).equals(content)).toBe(true);
-    },
-  );
+  test.each([
+    "gnu",
+    "posix --sparse-version=0.0",
+    "posix --sparse-version=0.1",
+    "posix --sparse-version=1.0",
+  ])("has sparse files as GNU tar packs them: --format=%s", async (format) => {
+    const source = join(dir, `sparse${n++}`);
+    mkdirSync(source);
+    // More pieces than a header has room for, and a hole at the end.
+    const content = Buffer.alloc(3 << 20);
+    for (let i = 0; i < 30; i++) content.write(`piece ${i}`, i * 65_536);
+    writeFileSync(join(source, "f"), content);
+    const [top] = await unpacked(
+      Buffer.from(
+        await Bun.$`tar -C ${source} --sparse --format=${{ raw: format }} -cf - f`.arrayBuffer(),
+      ),
+    );
+    expect(readFileSync(join(top!, "f")).equals(content)).toBe(true);
+  });
 
   test("is rejected with a message if it is truncated, corrupt or of an unknown format", async () => {
     const whole = rawTar([file("a", { content: Buffer.alloc(2000, "x") }), file("b")]);
@@ -142,8 +196,12 @@ describe.skipIf(lacks("root"))("a layer", () => {
         .padStart(6, "0"),
       148,
     );
-    await expect(unpacked(whole.subarray(0, 1500))).rejects.toThrow("the archive ends in the middle of a file");
-    await expect(unpacked(whole.subarray(0, 700 + 2048))).rejects.toThrow("the archive ends in the middle of an entry");
+    await expect(unpacked(whole.subarray(0, 1500))).rejects.toThrow(
+      "the archive ends in the middle of a file",
+    );
+    await expect(unpacked(whole.subarray(0, 700 + 2048))).rejects.toThrow(
+      "the archive ends in the middle of an entry",
+    );
     await expect(unpacked(damaged)).rejects.toThrow("a header's checksum is wrong");
     await expect(unpacked(odd)).rejects.toThrow('"a" has an unsupported tar entry type ("D")');
     await expect(unpacked(Buffer.from("<html>".repeat(200)))).rejects.toThrow("not a tar archive");

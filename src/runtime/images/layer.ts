@@ -16,7 +16,15 @@ import {
   writeSync,
 } from "node:fs";
 import { posix } from "node:path";
-import { getXattr, listXattrs, mkfifo, mknod, SystemError, setFileTimes, setXattr } from "../../platform/ffi.ts";
+import {
+  getXattr,
+  listXattrs,
+  mkfifo,
+  mknod,
+  SystemError,
+  setFileTimes,
+  setXattr,
+} from "../../platform/ffi.ts";
 import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
 import { bytesOf, quoted, resolveSymlinks, toByteString } from "./bytes.ts";
 import {
@@ -33,13 +41,21 @@ import { type TarEntry, tarEntries } from "./tar-reader.ts";
 const WHITEOUT = ".wh.";
 const OPAQUE_MARK = ".wh..wh..opq";
 
-/** Resolves symbolic links and ".." as in a chroot, never leaving `root`. Missing components are kept as written. */
+/**
+ * Resolves symbolic links and ".." as in a chroot, never leaving `root`. Missing components are
+ * kept as written.
+ */
 export function resolveInside(root: string, path: string): string {
   const base = toByteString(root);
-  return root + bytesOf(resolveSymlinks(toByteString(path), (at) => linkTarget(base + at))).toString();
+  return (
+    root + bytesOf(resolveSymlinks(toByteString(path), (at) => linkTarget(base + at))).toString()
+  );
 }
 
-/** Sets an extended attribute. trusted.* and overlayfs attributes are skipped, because they could expose files outside the layer. */
+/**
+ * Sets an extended attribute. trusted.* and overlayfs attributes are skipped, because they could
+ * expose files outside the layer.
+ */
 function setAttribute(path: string, name: string, value: Uint8Array): void {
   if (name.startsWith("trusted.") || name.startsWith(overlayAttributes)) return;
   try {
@@ -47,7 +63,8 @@ function setAttribute(path: string, name: string, value: Uint8Array): void {
   } catch (error) {
     // The file system does not support this attribute, or not on links and devices (xattr(7)).
     const isUnsupported =
-      error instanceof SystemError && (error.code === "ENOTSUP" || (error.code === "EPERM" && name.startsWith("user.")));
+      error instanceof SystemError &&
+      (error.code === "ENOTSUP" || (error.code === "EPERM" && name.startsWith("user.")));
     if (!isUnsupported) throw error;
   }
 }
@@ -64,14 +81,20 @@ function createUnlessPresent(path: string): number | undefined {
   }
 }
 
-/** Waits until the lower layers are unpacked. Most layers never need them, and so can be unpacked at the same time. */
+/**
+ * Waits until the lower layers are unpacked. Most layers never need them, and so can be unpacked at
+ * the same time.
+ */
 export type LowerLayers = () => Promise<MergedLayers>;
 
 class LayerWriter {
   readonly #root: string;
   /** The lower layers, if known. */
   readonly #lowerLayers: LowerLayers | undefined;
-  /** Directory as written in the tar → real directory below the root; cleared when something is replaced. */
+  /**
+   * Directory as written in the tar → real directory below the root; cleared when something is
+   * replaced.
+   */
   readonly #resolvedDirs = new Map<string, string>();
   readonly #dirTimes = new Map<string, bigint>();
   /** Bytes of file content. */
@@ -84,19 +107,24 @@ class LayerWriter {
 
   async add(entry: TarEntry): Promise<void> {
     const name = posix.normalize(entry.name).replace(/^\/|\/$/g, "");
-    // Skip the root entry: overlayfs takes the root directory's attributes from the container's upper directory.
+    // Skip the root entry: overlayfs takes the root directory's attributes from the container's
+    // upper directory.
     if (name === "." || name === "") return;
-    if (name === ".." || name.startsWith("../")) throw new Error(`layer entry leaves the root file system: ${quoted(entry.name)}`);
+    if (name === ".." || name.startsWith("../"))
+      throw new Error(`layer entry leaves the root file system: ${quoted(entry.name)}`);
     const directory = await this.#resolveDir(posix.dirname(`/${name}`));
     const base = posix.basename(name);
-    if (base === OPAQUE_MARK) setXattr(bytesOf(this.#root + directory), opaqueAttribute, Buffer.from("y"));
-    else if (base.startsWith(WHITEOUT)) await this.#whiteout(directory, base.slice(WHITEOUT.length));
+    if (base === OPAQUE_MARK)
+      setXattr(bytesOf(this.#root + directory), opaqueAttribute, Buffer.from("y"));
+    else if (base.startsWith(WHITEOUT))
+      await this.#whiteout(directory, base.slice(WHITEOUT.length));
     else await this.#createEntry(`${this.#root}${directory}/${base}`, entry);
   }
 
   /** Directory times are set last, because creating their contents changes them. */
   finish(): void {
-    for (const [path, time] of this.#dirTimes) if (statOf(path)?.isDirectory()) setFileTimes(bytesOf(path), time);
+    for (const [path, time] of this.#dirTimes)
+      if (statOf(path)?.isDirectory()) setFileTimes(bytesOf(path), time);
   }
 
   async #resolveDir(entryDir: string): Promise<string> {
@@ -118,7 +146,8 @@ class LayerWriter {
     await this.#createImplicitDir(directory.slice(0, directory.lastIndexOf("/")));
     if (existing !== undefined) rmSync(bytesOf(path));
     mkdirSync(bytesOf(path));
-    if (existing && isWhiteout(existing)) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
+    if (existing && isWhiteout(existing))
+      setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
     chmodSync(bytesOf(path), 0o755);
     const lower = await this.#lowerLayers?.();
     const lowerDir = lower?.find(lower.resolve(directory));
@@ -128,13 +157,15 @@ class LayerWriter {
   #copyAttributes({ path: from, stats }: MergedEntry, path: string): void {
     lchownSync(bytesOf(path), Number(stats.uid), Number(stats.gid));
     if (!stats.isSymbolicLink()) chmodSync(bytesOf(path), Number(stats.mode) & 0o7777);
-    for (const name of listXattrs(bytesOf(from))) setAttribute(path, toByteString(name), getXattr(bytesOf(from), name) ?? Buffer.alloc(0));
+    for (const name of listXattrs(bytesOf(from)))
+      setAttribute(path, toByteString(name), getXattr(bytesOf(from), name) ?? Buffer.alloc(0));
     if (stats.isDirectory()) this.#dirTimes.set(path, stats.mtimeNs);
     else setFileTimes(bytesOf(path), stats.mtimeNs);
   }
 
   async #whiteout(directory: string, name: string): Promise<void> {
-    // Ignore invalid names, and AUFS metadata files such as ".wh..wh.plnk", which are not whiteouts.
+    // Ignore invalid names, and AUFS metadata files such as ".wh..wh.plnk", which are not
+    // whiteouts.
     if (name === "" || name === "." || name === ".." || name.startsWith(WHITEOUT)) return;
     const path = `${this.#root}${directory}/${name}`;
     const existing = statOf(path);
@@ -154,12 +185,14 @@ class LayerWriter {
       rmSync(bytesOf(path), { recursive: true, force: true });
       this.#resolvedDirs.clear();
       // A symbolic link in the directory's place could redirect the time updates outside the root.
-      for (const directory of this.#dirTimes.keys()) if (`${directory}/`.startsWith(`${path}/`)) this.#dirTimes.delete(directory);
+      for (const directory of this.#dirTimes.keys())
+        if (`${directory}/`.startsWith(`${path}/`)) this.#dirTimes.delete(directory);
     }
     switch (entry.type) {
       case "directory":
         if (!existing?.isDirectory()) mkdirSync(bytesOf(path));
-        if (existing && isWhiteout(existing)) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
+        if (existing && isWhiteout(existing))
+          setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
         break;
       case "file":
         await this.#write(fd ?? createFile(path), entry);
@@ -174,7 +207,13 @@ class LayerWriter {
       case "block-device":
         // A user namespace cannot create device nodes. Containers get a separate /dev anyway.
         if (isInUserNamespace()) return;
-        mknod(bytesOf(path), entry.type === "character-device" ? "char" : "block", entry.mode, entry.devmajor, entry.devminor);
+        mknod(
+          bytesOf(path),
+          entry.type === "character-device" ? "char" : "block",
+          entry.mode,
+          entry.devmajor,
+          entry.devminor,
+        );
         break;
       case "fifo":
         mkfifo(bytesOf(path), entry.mode);
@@ -188,7 +227,8 @@ class LayerWriter {
     try {
       let end = 0;
       for await (const { at, bytes } of entry.content()) {
-        for (let done = 0; done < bytes.length; ) done += writeSync(fd, bytes, done, bytes.length - done, at + done);
+        for (let done = 0; done < bytes.length; )
+          done += writeSync(fd, bytes, done, bytes.length - done, at + done);
         end = at + bytes.length;
         this.size += bytes.length;
       }
@@ -222,7 +262,10 @@ class LayerWriter {
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "EINVAL") throw error;
       const owner = `${entry.uid}:${entry.gid}`;
-      throw new Error(`${quoted(entry.name)} belongs to ${owner}, beyond this user's IDs in /etc/subuid and /etc/subgid`, { cause: error });
+      throw new Error(
+        `${quoted(entry.name)} belongs to ${owner}, beyond this user's IDs in /etc/subuid and /etc/subgid`,
+        { cause: error },
+      );
     }
     // chown clears the set-user-ID bit and the file's capabilities, so both come after it.
     if (entry.type !== "symlink") chmodSync(bytesOf(path), entry.mode);
@@ -235,10 +278,14 @@ class LayerWriter {
 }
 
 /**
- * Unpacks an uncompressed tar stream, and returns the size of its content. Implicit directories get their metadata from
- * the lower layers. Rejects at the first entry that cannot be created.
+ * Unpacks an uncompressed tar stream, and returns the size of its content. Implicit directories get
+ * their metadata from the lower layers. Rejects at the first entry that cannot be created.
  */
-export async function unpackLayer(tar: AsyncIterable<Uint8Array>, root: string, lowerLayers?: LowerLayers): Promise<number> {
+export async function unpackLayer(
+  tar: AsyncIterable<Uint8Array>,
+  root: string,
+  lowerLayers?: LowerLayers,
+): Promise<number> {
   const writer = new LayerWriter(root, lowerLayers);
   for await (const entry of tarEntries(tar)) await writer.add(entry);
   writer.finish();

@@ -1,4 +1,5 @@
-// A merged view of an image's unpacked layers, by the rules of overlayfs (kernel Documentation/filesystems/overlayfs.rst).
+// A merged view of an image's unpacked layers, by the rules of overlayfs (kernel
+// Documentation/filesystems/overlayfs.rst).
 
 import { type BigIntStats, lstatSync, readlinkSync } from "node:fs";
 import { getXattr } from "../../platform/ffi.ts";
@@ -21,10 +22,13 @@ export function statOf(path: string): BigIntStats | undefined {
 
 /** Where a symbolic link points; undefined for anything else. */
 export const linkTarget = (path: string): string | undefined =>
-  statOf(path)?.isSymbolicLink() ? readlinkSync(bytesOf(path), { encoding: "latin1" as BufferEncoding }) : undefined;
+  statOf(path)?.isSymbolicLink()
+    ? readlinkSync(bytesOf(path), { encoding: "latin1" as BufferEncoding })
+    : undefined;
 
 /** Whether a file is an overlayfs whiteout. */
-export const isWhiteout = (stats: BigIntStats): boolean => stats.isCharacterDevice() && stats.rdev === 0n;
+export const isWhiteout = (stats: BigIntStats): boolean =>
+  stats.isCharacterDevice() && stats.rdev === 0n;
 
 export interface MergedEntry {
   /** The host path. */
@@ -52,7 +56,8 @@ export class MergedLayers {
         const stats = statOf(at);
         if (stats === undefined) continue;
         if (stats.isDirectory()) merged.push(at);
-        if (stats.isDirectory() || (merged.length === 0 && !isWhiteout(stats))) found ??= { path: at, stats };
+        if (stats.isDirectory() || (merged.length === 0 && !isWhiteout(stats)))
+          found ??= { path: at, stats };
         if (!stats.isDirectory() || getXattr(bytesOf(at), opaqueAttribute) !== undefined) break;
       }
       if (found === undefined) return undefined;

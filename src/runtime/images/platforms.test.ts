@@ -4,11 +4,18 @@ import { platformsOf, selectPlatformManifest } from "./platforms.ts";
 
 const V2 = "processor\t: 0\nflags\t\t: fpu cx16 lahf_lm popcnt sse4_1 sse4_2 ssse3 avx\n";
 
-/** Entries are "os/architecture/variant", or "none" for one without a platform. Each is its own digest. */
+/**
+ * Entries are "os/architecture/variant", or "none" for one without a platform. Each is its own
+ * digest.
+ */
 function indexOf(entries: string): Index {
   const manifests = entries.split(" ").map((digest) => {
     const [os, architecture, variant] = digest.split("/");
-    return { digest, size: 1, ...(digest !== "none" && { platform: { os, architecture, variant } }) };
+    return {
+      digest,
+      size: 1,
+      ...(digest !== "none" && { platform: { os, architecture, variant } }),
+    };
   });
   return { manifests };
 }
@@ -28,7 +35,9 @@ test.each([
   ["arm64", "linux/arm/v5 linux/arm/6", "linux/arm/6"],
   ["arm64", "linux/amd64 linux/arm64/v9", undefined],
 ])("on %s, of %s, the choice is %s", (arch, entries, expected) => {
-  expect(selectPlatformManifest(indexOf(entries), platformsOf(arch, arch === "amd64" ? V2 : ""))?.digest).toBe(expected);
+  expect(
+    selectPlatformManifest(indexOf(entries), platformsOf(arch, arch === "amd64" ? V2 : ""))?.digest,
+  ).toBe(expected);
 });
 
 test("an entry that needs features of the operating system is passed over", () => {

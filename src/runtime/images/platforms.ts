@@ -1,4 +1,5 @@
-// Which entry of an image index runs on this machine. It ranks as github.com/containerd/platforms does.
+// Which entry of an image index runs on this machine. It ranks as github.com/containerd/platforms
+// does.
 
 import type { Descriptor, Index, Platform } from "../../api/rules/image-manifest.ts";
 import { readText } from "../../platform/files.ts";
@@ -38,22 +39,34 @@ const amd64Levels = [
 
 /**
  * The platforms that a machine runs, best first. Like containerd, it prefers the baseline, so that
- * all nodes run the same image. Higher x86-64 levels that the CPU supports, such as amd64/v3, are only a fallback.
+ * all nodes run the same image. Higher x86-64 levels that the CPU supports, such as amd64/v3, are
+ * only a fallback.
  */
 export function platformsOf(arch: string, cpuinfo: string): string[] {
   const flags = new Set(/^flags\s*:(.*)$/m.exec(cpuinfo)?.[1]?.split(" "));
   const unsupported = amd64Levels.findIndex((level) => !level.every((flag) => flags.has(flag)));
-  const levels = amd64Levels.slice(0, unsupported < 0 ? undefined : unsupported).map((_, i) => `amd64/v${i + 2}`);
+  const levels = amd64Levels
+    .slice(0, unsupported < 0 ? undefined : unsupported)
+    .map((_, i) => `amd64/v${i + 2}`);
   return [...(compatible[arch] ?? [arch]), ...levels].map((name) => `linux/${name}`);
 }
 
 let ownPlatforms: readonly string[] | undefined;
 
-/** The entry of an index that fits best; undefined if none does. An entry without a platform is the last resort. */
-export function selectPlatformManifest({ manifests }: Index, platforms?: readonly string[]): Descriptor | undefined {
+/**
+ * The entry of an index that fits best; undefined if none does. An entry without a platform is the
+ * last resort.
+ */
+export function selectPlatformManifest(
+  { manifests }: Index,
+  platforms?: readonly string[],
+): Descriptor | undefined {
   ownPlatforms ??= platformsOf(architecture, readText("/proc/cpuinfo") ?? "");
   for (const wanted of platforms ?? ownPlatforms) {
-    const found = manifests.find(({ platform }) => platform && !platform["os.features"]?.length && formatPlatform(platform) === wanted);
+    const found = manifests.find(
+      ({ platform }) =>
+        platform && !platform["os.features"]?.length && formatPlatform(platform) === wanted,
+    );
     if (found !== undefined) return found;
   }
   return manifests.find(({ platform }) => !platform);
@@ -61,6 +74,10 @@ export function selectPlatformManifest({ manifests }: Index, platforms?: readonl
 
 /** The error for an index without an entry for this machine's platform. */
 export function noMatchingPlatform({ manifests }: Index): string {
-  const offered = new Set(manifests.flatMap(({ platform }) => (platform && platform.os !== "unknown" ? [formatPlatform(platform)] : [])));
+  const offered = new Set(
+    manifests.flatMap(({ platform }) =>
+      platform && platform.os !== "unknown" ? [formatPlatform(platform)] : [],
+    ),
+  );
   return `no match for platform in manifest: this machine is linux/${architecture}, and the image has ${[...offered].join(", ") || "no platform"}`;
 }

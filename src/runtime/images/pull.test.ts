@@ -56,14 +56,27 @@ interface PullOptions {
 }
 
 /** Returns the content of the image's file "name". */
-async function pull({ name = `${registry.host}/team/app:v1`, login, hosts }: PullOptions = {}): Promise<string> {
-  const credentials = login && { username: "", password: "", auth: "", identityToken: "", registryToken: "", ...login };
-  const hostsFor = (domain: string) => (hosts ?? [{}]).map((host) => ({ ...hostsOf(domain, [])[0]!, ...host }));
+async function pull({
+  name = `${registry.host}/team/app:v1`,
+  login,
+  hosts,
+}: PullOptions = {}): Promise<string> {
+  const credentials = login && {
+    username: "",
+    password: "",
+    auth: "",
+    identityToken: "",
+    registryToken: "",
+    ...login,
+  };
+  const hostsFor = (domain: string) =>
+    (hosts ?? [{}]).map((host) => ({ ...hostsOf(domain, [])[0]!, ...host }));
   const image = await new Puller(store, hostsFor, clock).pull(name, credentials);
   return readFileSync(join(store.lowerDirs(image)[0]!, "name"), "utf8");
 }
 
-const status = (code: number, headers: HeadersInit = {}) => new Response(null, { status: code, headers });
+const status = (code: number, headers: HeadersInit = {}) =>
+  new Response(null, { status: code, headers });
 const denial = (code: number, message: string, headers: HeadersInit = {}) =>
   Response.json({ errors: [{ code: "DENIED", message }] }, { status: code, headers });
 const manifestOf = (tag: string) => JSON.parse(registry.content.get(tag)!.toString()) as Manifest;
@@ -76,7 +89,13 @@ describe("cached content", () => {
     await pull();
     registry.takeLog();
     expect(await pull({ name })).toBe("mine");
-    expect(registry.takeLog()).toEqual(["HEAD manifests", "GET manifests", "GET manifests", "GET blobs", "GET blobs"]);
+    expect(registry.takeLog()).toEqual([
+      "HEAD manifests",
+      "GET manifests",
+      "GET manifests",
+      "GET blobs",
+      "GET blobs",
+    ]);
     await store.remove(`${registry.host}/team/app:v1`);
     store = new ImageStore(dir);
     for (const again of [name, store.find(name)!.digests[0]!, `${registry.host}/copy:v2`]) {
@@ -99,31 +118,41 @@ describe("cached content", () => {
     const { digest } = await registry.putImage("newer", "v1");
     expect(await pull()).toBe("newer");
     registry.intercept = () => status(403);
-    await expect(pull({ name: `${registry.host}/team/app@${digest}` })).rejects.toThrow("403 Forbidden");
+    await expect(pull({ name: `${registry.host}/team/app@${digest}` })).rejects.toThrow(
+      "403 Forbidden",
+    );
   });
 
   test("is not available to another registry that only knows its digest", async () => {
     await pull();
     const { digest } = registry.put(registry.content.get("v1")!);
     using other = new MockRegistry();
-    other.intercept = ({ method }) => (method === "HEAD" ? status(200, { "docker-content-digest": digest }) : undefined);
+    other.intercept = ({ method }) =>
+      method === "HEAD" ? status(200, { "docker-content-digest": digest }) : undefined;
     await expect(pull({ name: `${other.host}/app:v1` })).rejects.toBeInstanceOf(ImageNotFound);
   });
 });
 
 describe("a manifest", () => {
-  test.each([200, 400, 405, 501])("is fetched once if HEAD gives %i and no digest", async (code) => {
-    registry.intercept = ({ method }) => (method === "HEAD" ? status(code) : undefined);
-    expect(await pull()).toBe("app");
-    expect(registry.takeLog().filter((line) => line === "GET manifests")).toHaveLength(1);
-  });
+  test.each([200, 400, 405, 501])(
+    "is fetched once if HEAD gives %i and no digest",
+    async (code) => {
+      registry.intercept = ({ method }) => (method === "HEAD" ? status(code) : undefined);
+      expect(await pull()).toBe("app");
+      expect(registry.takeLog().filter((line) => line === "GET manifests")).toHaveLength(1);
+    },
+  );
 
   test("may embed blobs, place them elsewhere, use SHA-512, and list blobs that are not layers", async () => {
     const { config, layers } = manifestOf("v1");
     const bytes = registry.content.get(layers[0]!.digest)!;
     using elsewhere = new MockRegistry();
     elsewhere.put(bytes, "layer");
-    const urls = ["ftp://127.0.0.1/layer", `${elsewhere.origin}/missing`, `${elsewhere.origin}/layer`];
+    const urls = [
+      "ftp://127.0.0.1/layer",
+      `${elsewhere.origin}/missing`,
+      `${elsewhere.origin}/layer`,
+    ];
     const manifest = {
       config: { ...config, data: registry.content.get(config.digest)!.toString("base64") },
       layers: [
@@ -134,14 +163,26 @@ describe("a manifest", () => {
     registry.put(manifest, "v1");
     registry.content.delete(config.digest);
     expect(await pull({ login: { registryToken: "secret" } })).toBe("app");
-    expect(elsewhere.requests.map(({ headers }) => headers.get("authorization"))).toEqual([null, null]);
+    expect(elsewhere.requests.map(({ headers }) => headers.get("authorization"))).toEqual([
+      null,
+      null,
+    ]);
   });
 
   test("that cannot be run reports why", async () => {
-    const chart = { config: { ...registry.put({ name: "chart" }), mediaType: "application/vnd.cncf.helm.config.v1+json" }, layers: [] };
+    const chart = {
+      config: {
+        ...registry.put({ name: "chart" }),
+        mediaType: "application/vnd.cncf.helm.config.v1+json",
+      },
+      layers: [],
+    };
     const rows: [Buffer | object, string][] = [
       [{ schemaVersion: 1, fsLayers: [] }, "schema 1 are not supported"],
-      [chart, "not a container image: its config has the media type application/vnd.cncf.helm.config.v1+json"],
+      [
+        chart,
+        "not a container image: its config has the media type application/vnd.cncf.helm.config.v1+json",
+      ],
       [Buffer.from("<html>Sign in"), `the registry's response is not a manifest: "<html>Sign in"`],
       [{ manifests: [{ digest: "sha256:../../x" }] }, 'invalid digest "sha256:../../x"'],
       [
@@ -176,7 +217,11 @@ describe("authentication", () => {
   const login = { username: "me", password: "se:cret" };
 
   /** Makes a registry demand the token "good", which `issueToken` answers requests for. */
-  function demandToken(server: MockRegistry, issueToken: (request: ReceivedRequest) => Response, extra = ""): void {
+  function demandToken(
+    server: MockRegistry,
+    issueToken: (request: ReceivedRequest) => Response,
+    extra = "",
+  ): void {
     const challenge = `Bearer realm="${server.origin}/token?tenant=1",service="mock",scope="aws"${extra}`;
     server.intercept = (request) => {
       if (request.kind === "token") return issueToken(request);
@@ -202,14 +247,29 @@ describe("authentication", () => {
   const byGet = (expected: string) => (r: ReceivedRequest) =>
     tokenIf(r.method === "GET" && r.headers.get("authorization") === expected, 404);
   const byPost = (grant: string, field: string, value: string) => (r: ReceivedRequest) =>
-    tokenIf(r.form.get("grant_type") === grant && r.form.get(field) === value && r.form.get("service") === "mock", 405);
+    tokenIf(
+      r.form.get("grant_type") === grant &&
+        r.form.get(field) === value &&
+        r.form.get("service") === "mock",
+      405,
+    );
 
   test.each([
     ["a password by GET", login, byGet(BASIC), ["GET"]],
     ["an encoded password by GET", { auth: btoa("me:se:cret") }, byGet(BASIC), ["GET"]],
     ["a password by POST", login, byPost("password", "password", "se:cret"), ["GET", "POST"]],
-    ["an identity token by POST", { username: "0000", identityToken: "id" }, byPost("refresh_token", "refresh_token", "id"), ["POST"]],
-    ["an identity token by GET", { identityToken: "id" }, byGet(`Basic ${btoa(":id")}`), ["POST", "GET"]],
+    [
+      "an identity token by POST",
+      { username: "0000", identityToken: "id" },
+      byPost("refresh_token", "refresh_token", "id"),
+      ["POST"],
+    ],
+    [
+      "an identity token by GET",
+      { identityToken: "id" },
+      byGet(`Basic ${btoa(":id")}`),
+      ["POST", "GET"],
+    ],
     ["a registry token", { registryToken: "good" }, () => status(500), []],
   ])("works with a server that takes %s", async (_, credentials, issueToken, methods) => {
     demandToken(registry, issueToken);
@@ -219,10 +279,20 @@ describe("authentication", () => {
 
   test("sends a rejected Basic password once for each method, and none that is meant for another server", async () => {
     registry.intercept = ({ headers }) =>
-      headers.get("authorization") === BASIC ? undefined : status(401, { "www-authenticate": "Basic" });
-    await expect(pull({ login: { ...login, password: "wrong" } })).rejects.toThrow("pull access denied");
-    expect(registry.requests.filter(({ headers }) => headers.has("authorization")).map(({ method }) => method)).toEqual(["HEAD", "GET"]);
-    await expect(pull({ login: { ...login, serverAddress: "https://other.test" } })).rejects.toThrow("no basic auth credentials");
+      headers.get("authorization") === BASIC
+        ? undefined
+        : status(401, { "www-authenticate": "Basic" });
+    await expect(pull({ login: { ...login, password: "wrong" } })).rejects.toThrow(
+      "pull access denied",
+    );
+    expect(
+      registry.requests
+        .filter(({ headers }) => headers.has("authorization"))
+        .map(({ method }) => method),
+    ).toEqual(["HEAD", "GET"]);
+    await expect(
+      pull({ login: { ...login, serverAddress: "https://other.test" } }),
+    ).rejects.toThrow("no basic auth credentials");
     expect(await pull({ login: { ...login, serverAddress: registry.origin } })).toBe("app");
   });
 
@@ -250,23 +320,40 @@ describe("authentication", () => {
         : status(401, { "www-authenticate": "Basic" });
     demandToken(registry, byGet(BASIC));
     const demand = registry.intercept;
-    registry.intercept = (r) => demand(r) ?? (r.kind === "blobs" ? status(302, { location: `${cdn.origin}/cdn/${r.name}` }) : undefined);
+    registry.intercept = (r) =>
+      demand(r) ??
+      (r.kind === "blobs" ? status(302, { location: `${cdn.origin}/cdn/${r.name}` }) : undefined);
     expect(await pull({ name: `${gateway.host}/team/app:v1`, login })).toBe("app");
     const seen = (server: MockRegistry) =>
-      new Set(server.requests.flatMap((r) => (r.kind === "token" ? [] : [r.headers.get("authorization")])));
-    expect([gateway, registry, cdn].map(seen)).toEqual([new Set([null, BASIC]), new Set([null, "Bearer good"]), new Set([null])]);
+      new Set(
+        server.requests.flatMap((r) =>
+          r.kind === "token" ? [] : [r.headers.get("authorization")],
+        ),
+      );
+    expect([gateway, registry, cdn].map(seen)).toEqual([
+      new Set([null, BASIC]),
+      new Set([null, "Bearer good"]),
+      new Set([null]),
+    ]);
   });
 
   test("reports the registry's own reason, and no secret", async () => {
     demandToken(registry, ({ method }) => (method === "GET" ? tokenIf(false) : status(404)));
-    await expect(pull({ login })).rejects.toThrow(/failed to fetch oauth token: .* 401 Unauthorized: denied: wrong password$/);
+    await expect(pull({ login })).rejects.toThrow(
+      /failed to fetch oauth token: .* 401 Unauthorized: denied: wrong password$/,
+    );
     demandToken(registry, () => Response.json({}));
-    await expect(pull()).rejects.toThrow("failed to fetch anonymous token: authorization server did not include a token");
+    await expect(pull()).rejects.toThrow(
+      "failed to fetch anonymous token: authorization server did not include a token",
+    );
     demandToken(registry, () => Response.json({ token: "bad" }), ',error="insufficient_scope"');
-    await expect(pull()).rejects.toThrow(/pull access denied.*server message: insufficient_scope.*denied: no access to team\/app$/);
+    await expect(pull()).rejects.toThrow(
+      /pull access denied.*server message: insufficient_scope.*denied: no access to team\/app$/,
+    );
     registry.intercept = () => denial(403, "billing is\ndisabled");
     await expect(pull()).rejects.toThrow(/403 Forbidden: denied: billing is disabled$/);
-    registry.intercept = ({ kind }) => (kind === "cdn" ? status(403) : status(307, { location: "/cdn/x?signature=secret" }));
+    registry.intercept = ({ kind }) =>
+      kind === "cdn" ? status(403) : status(307, { location: "/cdn/x?signature=secret" });
     await expect(pull()).rejects.toThrow(/\/cdn\/x\?signature=REDACTED: 403 Forbidden$/);
   });
 
@@ -281,14 +368,18 @@ describe("a failed request", () => {
   /** Answers the first request for each method and path with `response`. */
   function failOnce(response: () => Response | Promise<Response>): void {
     const seen = new Set<string>();
-    registry.intercept = ({ method, name }) => (seen.size < seen.add(method + name).size ? response() : undefined);
+    registry.intercept = ({ method, name }) =>
+      seen.size < seen.add(method + name).size ? response() : undefined;
   }
 
-  test.each([408, 429, 500, 502, 503, 504])("is retried after status %i, for any request", async (code) => {
-    failOnce(() => status(code));
-    expect(await pull()).toBe("app");
-    expect(delays).toEqual([100, 100, 100, 100]);
-  });
+  test.each([408, 429, 500, 502, 503, 504])(
+    "is retried after status %i, for any request",
+    async (code) => {
+      failOnce(() => status(code));
+      expect(await pull()).toBe("app");
+      expect(delays).toEqual([100, 100, 100, 100]);
+    },
+  );
 
   test.each([
     ["3", 3000],
@@ -302,7 +393,8 @@ describe("a failed request", () => {
   });
 
   test("is abandoned after five attempts", async () => {
-    registry.intercept = ({ method }) => (method === "GET" ? denial(429, "pull rate limit reached") : undefined);
+    registry.intercept = ({ method }) =>
+      method === "GET" ? denial(429, "pull rate limit reached") : undefined;
     await expect(pull()).rejects.toThrow("429 Too Many Requests: denied: pull rate limit reached");
     expect(delays).toEqual([100, 200, 400, 800]);
   });
@@ -323,7 +415,10 @@ describe("a failed request", () => {
     expect(await pull({ hosts: [{ api: `${mirror.origin}/v2` }, {}] })).toBe("app");
     expect(delays).toEqual([]);
     mirror[Symbol.dispose]();
-    const absent = pull({ name: `${registry.host}/team/app:v2`, hosts: [{ api: `${mirror.origin}/v2` }, {}] });
+    const absent = pull({
+      name: `${registry.host}/team/app:v2`,
+      hosts: [{ api: `${mirror.origin}/v2` }, {}],
+    });
     await expect(absent).rejects.toBeInstanceOf(ImageNotFound);
   });
 
@@ -334,15 +429,23 @@ describe("a failed request", () => {
 });
 
 describe("TLS", () => {
-  const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
+  const times = {
+    notBefore: new Date(Date.now() - 60_000),
+    notAfter: new Date(Date.now() + 3_600_000),
+  };
   const ca = issueCertificate({ commonName: "registry-ca", isCa: true, ...times });
-  const serving = issueCertificate({ commonName: "registry", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, ca);
+  const serving = issueCertificate(
+    { commonName: "registry", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times },
+    ca,
+  );
 
   test("is verified for an https:// host, without retries", async () => {
     using secure = new MockRegistry(serving);
     await secure.putImage("secure", "v1");
     const api = `${secure.origin}/v2`;
-    await expect(pull({ hosts: [{ api }] })).rejects.toThrow("x509: certificate signed by unknown authority");
+    await expect(pull({ hosts: [{ api }] })).rejects.toThrow(
+      "x509: certificate signed by unknown authority",
+    );
     expect(delays).toEqual([]);
     expect(await pull({ hosts: [{ api, tls: { ca: [ca.cert] } }] })).toBe("secure");
   });

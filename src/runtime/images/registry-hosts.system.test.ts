@@ -30,7 +30,8 @@ test("a registry without settings is contacted directly", () => {
     ["example.com:5000", "https://example.com:5000/v2"],
     ["localhost:5000", "http://localhost:5000/v2"],
   ] as const;
-  for (const [domain, api] of rows) expect(hosts(domain)).toEqual([{ api, resolves: true, pulls: true, headers: {}, tls: {} }]);
+  for (const [domain, api] of rows)
+    expect(hosts(domain)).toEqual([{ api, resolves: true, pulls: true, headers: {}, tls: {} }]);
 });
 
 test("mirrors come in the file's order, and the registry after them", () => {
@@ -84,7 +85,10 @@ test("settings are read as leniently as by containerd", () => {
   write("a.example/both.cert", "both");
   write("a.example/directory.crt/file", "");
   expect(hosts("a.example")[0]!.tls).toEqual({ cert: "both", key: "both" });
-  write("a.example/hosts.toml", `capabilities = []\n[host."b.example"]\ncapabilities = ["Pull", "referrers"]`);
+  write(
+    "a.example/hosts.toml",
+    `capabilities = []\n[host."b.example"]\ncapabilities = ["Pull", "referrers"]`,
+  );
   expect(hosts("a.example")).toMatchObject([
     { pulls: true, resolves: false },
     { pulls: true, resolves: true },
@@ -106,7 +110,9 @@ test("the error for an invalid file names it", () => {
 describe.skipIf(lacks("root"))("a pull", () => {
   test("tries the next host if one lacks the image, fails or may not resolve tags", async () => {
     const parts = ociParts([await tarOf([{ name: "hello", content: "world" }])]);
-    const blobs = new Map([parts.config, parts.manifest, ...parts.layers].map((b) => [digestOf(b), b]));
+    const blobs = new Map(
+      [parts.config, parts.manifest, ...parts.layers].map((b) => [digestOf(b), b]),
+    );
     const serve = (answer: (name: string) => Uint8Array | undefined) => {
       const asked: string[] = [];
       const server = Bun.serve({
@@ -119,7 +125,12 @@ describe.skipIf(lacks("root"))("a pull", () => {
           return body ? new Response(new Uint8Array(body)) : new Response("", { status: 404 });
         },
       });
-      return { asked, server, url: `http://127.0.0.1:${server.port}`, [Symbol.dispose]: () => void server.stop(true) };
+      return {
+        asked,
+        server,
+        url: `http://127.0.0.1:${server.port}`,
+        [Symbol.dispose]: () => void server.stop(true),
+      };
     };
     using empty = serve(() => undefined);
     using blobsOnly = serve((name) => blobs.get(name));
@@ -132,11 +143,15 @@ describe.skipIf(lacks("root"))("a pull", () => {
 [host."${blobsOnly.url}"]
   capabilities = ["pull"]`,
     );
-    const image = await new Puller(new ImageStore(join(dir, "store")), hosts).pull("team.example/app:v1");
+    const image = await new Puller(new ImageStore(join(dir, "store")), hosts).pull(
+      "team.example/app:v1",
+    );
     expect(image.tags).toEqual(["team.example/app:v1"]);
     expect(empty.asked[0]).toBe("/v2/app/manifests/v1?ns=team.example");
     expect(blobsOnly.asked.toSorted()).toEqual(
-      [parts.config, ...parts.layers].map((blob) => `/v2/app/blobs/${digestOf(blob)}?ns=team.example`).toSorted(),
+      [parts.config, ...parts.layers]
+        .map((blob) => `/v2/app/blobs/${digestOf(blob)}?ns=team.example`)
+        .toSorted(),
     );
     // HEAD, and GET because this mock sends no digest header.
     expect(whole.asked).toEqual(Array(2).fill("/v2/app/manifests/v1?ns=team.example"));

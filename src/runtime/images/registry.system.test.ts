@@ -85,7 +85,12 @@ describe.skipIf(lacks("root"))("a registry", () => {
         schemaVersion: 2,
         mediaType: MediaType.index,
         manifests: [
-          { mediaType: MediaType.manifest, digest: `sha256:${"1".repeat(64)}`, size: 1, platform: { os: "linux", architecture: "s390x" } },
+          {
+            mediaType: MediaType.manifest,
+            digest: `sha256:${"1".repeat(64)}`,
+            size: 1,
+            platform: { os: "linux", architecture: "s390x" },
+          },
           {
             mediaType: MediaType.manifest,
             digest: digestOf(parts.manifest),
@@ -114,15 +119,26 @@ describe.skipIf(lacks("root"))("a registry", () => {
         }
         const last = url.pathname.split("/").at(-1)!;
         if (url.pathname.includes("/manifests/")) {
-          const body = last === "1" ? index : last === digestOf(parts.manifest) ? parts.manifest : undefined;
-          return body === undefined ? new Response("", { status: 404 }) : new Response(new Uint8Array(body));
+          const body =
+            last === "1" ? index : last === digestOf(parts.manifest) ? parts.manifest : undefined;
+          return body === undefined
+            ? new Response("", { status: 404 })
+            : new Response(new Uint8Array(body));
         }
         const blob = blobs.get(last);
-        return blob === undefined ? new Response("", { status: 404 }) : new Response(new Uint8Array(blob));
+        return blob === undefined
+          ? new Response("", { status: 404 })
+          : new Response(new Uint8Array(blob));
       },
     });
     const name = `127.0.0.1:${server.port}/a/b:1`;
-    const credentials = { username: "me", password: "secret", auth: "", identityToken: "", registryToken: "" };
+    const credentials = {
+      username: "me",
+      password: "secret",
+      auth: "",
+      identityToken: "",
+      registryToken: "",
+    };
     const { store, puller: p } = puller();
     const image = await p.pull(name, credentials);
     expect(readFileSync(join(store.lowerDirs(image)[0]!, "mine"), "utf8")).toBe(architecture);
@@ -135,8 +151,13 @@ describe.skipIf(lacks("root"))("a registry", () => {
   });
 
   test("may be slow with one layer without earlier layers being garbage collected", async () => {
-    const parts = ociParts([await tarOf([{ name: "a", content: "1" }]), await tarOf([{ name: "b", content: "2" }])]);
-    const blobs = new Map([parts.config, parts.manifest, ...parts.layers].map((b) => [digestOf(b), b]));
+    const parts = ociParts([
+      await tarOf([{ name: "a", content: "1" }]),
+      await tarOf([{ name: "b", content: "2" }]),
+    ]);
+    const blobs = new Map(
+      [parts.config, parts.manifest, ...parts.layers].map((b) => [digestOf(b), b]),
+    );
     const last = Promise.withResolvers<void>();
     using server = Bun.serve({
       hostname: "127.0.0.1",

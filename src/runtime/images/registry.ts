@@ -1,7 +1,12 @@
 // Pulls images by the distribution protocol (opencontainers/distribution-spec),
 // with bearer tokens or basic authentication.
 import type { Descriptor, Manifest } from "../../api/rules/image-manifest.ts";
-import { formatReference, parseReference, type Reference, repository } from "../../api/rules/image-reference.ts";
+import {
+  formatReference,
+  parseReference,
+  type Reference,
+  repository,
+} from "../../api/rules/image-reference.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { errorMessage } from "../model/errors.ts";
 import type { LayerSource, RemoteLayer } from "./add-layers.ts";
@@ -11,7 +16,15 @@ import { Downloads } from "./downloads.ts";
 import { ImageNotFound, UnexpectedStatus } from "./errors.ts";
 import { readAll } from "./exchange.ts";
 import type { LayerLease } from "./layer-store.ts";
-import { embedded, isIndex, isManifest, MAX_CONFIG, MAX_INDEX_DEPTH, parseConfig, verifyDigest } from "./oci.ts";
+import {
+  embedded,
+  isIndex,
+  isManifest,
+  MAX_CONFIG,
+  MAX_INDEX_DEPTH,
+  parseConfig,
+  verifyDigest,
+} from "./oci.ts";
 import { noMatchingPlatform, selectPlatformManifest } from "./platforms.ts";
 import { hostsOf } from "./registry-hosts.ts";
 import { type ResolvedReference, Session } from "./session.ts";
@@ -25,32 +38,46 @@ function parseManifest(bytes: Buffer): unknown {
   try {
     return JSON.parse(bytes.toString());
   } catch (error) {
-    throw new Error(`the registry's response is not a manifest: ${JSON.stringify(bytes.toString("utf8", 0, 80))}`, { cause: error });
+    throw new Error(
+      `the registry's response is not a manifest: ${JSON.stringify(bytes.toString("utf8", 0, 80))}`,
+      { cause: error },
+    );
   }
 }
 
 function unsupportedManifest(value: unknown): Error {
   const isSchema1 = (value as Partial<Manifest> | null)?.schemaVersion === 1;
-  return new Error(isSchema1 ? "Docker image manifests of schema 1 are not supported; rebuild the image" : "unsupported manifest format");
+  return new Error(
+    isSchema1
+      ? "Docker image manifests of schema 1 are not supported; rebuild the image"
+      : "unsupported manifest format",
+  );
 }
 
 /** Wraps a failure to resolve an image reference, using containerd's error messages. */
 function resolveError(name: string, error: unknown): Error {
   let reason = errorMessage(error);
   if (error instanceof UnexpectedStatus && error.status === 401) {
-    const explanation = parseChallenges(error.headers.get("www-authenticate") ?? "").find(({ parameters }) => parameters.has("error"));
+    const explanation = parseChallenges(error.headers.get("www-authenticate") ?? "").find(
+      ({ parameters }) => parameters.has("error"),
+    );
     const detail = explanation ? `server message: ${explanation.parameters.get("error")}: ` : "";
     reason = `pull access denied, repository does not exist or may require authorization: ${detail}authorization failed: ${reason}`;
   }
   const Kind = error instanceof ImageNotFound ? ImageNotFound : Error;
-  return new Kind(`failed to resolve reference ${JSON.stringify(name)}: ${reason}`, { cause: error });
+  return new Kind(`failed to resolve reference ${JSON.stringify(name)}: ${reason}`, {
+    cause: error,
+  });
 }
 
 export class Puller {
   readonly #store: ImageStore;
   readonly #hosts: typeof hostsOf;
   readonly #clock: Clock;
-  /** In-flight pulls, keyed by reference and credentials, so that concurrent identical pulls are deduplicated. */
+  /**
+   * In-flight pulls, keyed by reference and credentials, so that concurrent identical pulls are
+   * deduplicated.
+   */
   readonly #running = new Map<string, Promise<ImageRecord>>();
   readonly #downloads: Downloads;
 
@@ -65,7 +92,10 @@ export class Puller {
   /** Pulls and unpacks an image. Rejects with containerd's error messages. */
   pull(name: string, credentials?: Credentials): Promise<ImageRecord> {
     const reference = parseReference(name);
-    const key = JSON.stringify([formatReference(reference), credentials && Object.values(credentials)]);
+    const key = JSON.stringify([
+      formatReference(reference),
+      credentials && Object.values(credentials),
+    ]);
     let work = this.#running.get(key);
     if (work === undefined) {
       work = this.#pull(reference, credentials).finally(() => this.#running.delete(key));
@@ -90,9 +120,13 @@ export class Puller {
     const config = parseConfig(configBytes, manifest.config.mediaType);
     const ids = config.rootfs.diff_ids;
     // A manifest may list other blobs among its layers, such as signatures.
-    const layers = manifest.layers.filter(({ mediaType = "" }) => manifest.layers.length === ids.length || LAYER_TYPE.test(mediaType));
+    const layers = manifest.layers.filter(
+      ({ mediaType = "" }) => manifest.layers.length === ids.length || LAYER_TYPE.test(mediaType),
+    );
     if (layers.length !== ids.length)
-      throw new Error(`the image's manifest lists ${layers.length} layers, but its config lists ${ids.length}`);
+      throw new Error(
+        `the image's manifest lists ${layers.length} layers, but its config lists ${ids.length}`,
+      );
     using lease = this.#store.lease(ids);
     return this.#store.add({
       config,
@@ -111,7 +145,10 @@ export class Puller {
   }
 
   /** The manifest for this machine, and the manifests and indexes below `top` that lead to it. */
-  async #selectManifest(session: Session, top: Buffer): Promise<{ manifest: Manifest; nested: Buffer[] }> {
+  async #selectManifest(
+    session: Session,
+    top: Buffer,
+  ): Promise<{ manifest: Manifest; nested: Buffer[] }> {
     for (const nested: Buffer[] = []; nested.length <= MAX_INDEX_DEPTH; ) {
       const value = parseManifest(nested.at(-1) ?? top);
       if (isManifest(value)) return { manifest: value, nested };
@@ -125,12 +162,19 @@ export class Puller {
 
   async #config(session: Session, descriptor: Descriptor, domain: string): Promise<Buffer> {
     const { digest } = descriptor;
-    // Reuse a stored config only if it came from the same registry. Otherwise, a manifest on any registry could give access to a
-    // private image on this node by referring to its config digest.
-    const isKnown = this.#store.list().some(({ id, digests }) => id === digest && digests.some((name) => name.startsWith(`${domain}/`)));
+    // Reuse a stored config only if it came from the same registry. Otherwise, a manifest on any
+    // registry could give access to a private image on this node by referring to its config digest.
+    const isKnown = this.#store
+      .list()
+      .some(
+        ({ id, digests }) => id === digest && digests.some((name) => name.startsWith(`${domain}/`)),
+      );
     const local = (isKnown ? this.#store.readBlob(digest) : undefined) ?? embedded(descriptor);
     return (
-      local ?? (await session.blob(descriptor, async (reply) => verifyDigest(await readAll(reply, `config ${digest}`, MAX_CONFIG), digest)))
+      local ??
+      (await session.blob(descriptor, async (reply) =>
+        verifyDigest(await readAll(reply, `config ${digest}`, MAX_CONFIG), digest),
+      ))
     );
   }
 
@@ -142,7 +186,9 @@ export class Puller {
     layers: readonly Descriptor[],
     lease: LayerLease,
   ): Promise<string[]> {
-    const total = this.#store.missingLayerIndexes(ids).reduce((bytes, i) => bytes + layers[i]!.size, 0);
+    const total = this.#store
+      .missingLayerIndexes(ids)
+      .reduce((bytes, i) => bytes + layers[i]!.size, 0);
     const transfer = { name: formatReference(reference), done: 0, total };
     using _tracked = this.#store.transfers.track(() => transfer);
     const onProgress = (bytes: number) => {
@@ -159,7 +205,11 @@ export class Puller {
   }
 }
 
-function remoteLayer({ domain, path }: Reference, session: Session, { digest, urls }: Descriptor): RemoteLayer {
+function remoteLayer(
+  { domain, path }: Reference,
+  session: Session,
+  { digest, urls }: Descriptor,
+): RemoteLayer {
   let isServed: Promise<boolean> | undefined;
   return {
     origin: { registry: domain, repository: path, blob: digest },

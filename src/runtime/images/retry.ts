@@ -9,29 +9,40 @@ const MAX_ATTEMPTS = 5;
 /** Milliseconds before the second attempt. Each further delay is twice as long. */
 const FIRST_DELAY = 100;
 /**
- * The longest Retry-After that is honored, in milliseconds. The kubelet pulls one image at a time, so longer waits are left to
- * its back-off.
+ * The longest Retry-After that is honored, in milliseconds. The kubelet pulls one image at a time,
+ * so longer waits are left to its back-off.
  */
 const MAX_RETRY_AFTER = 30_000;
 
 const throttled = new Set([408, 429]);
 const unavailable = new Set([500, 502, 503, 504]);
 
-/** Whether an HTTP status indicates throttling or a temporary server error, so that a retry may succeed. */
-export const isTransientStatus = (status: number): boolean => throttled.has(status) || unavailable.has(status);
+/**
+ * Whether an HTTP status indicates throttling or a temporary server error, so that a retry may
+ * succeed.
+ */
+export const isTransientStatus = (status: number): boolean =>
+  throttled.has(status) || unavailable.has(status);
 
-/** The milliseconds that a Retry-After header asks for (RFC 9110, section 10.2.3); 0 if it is invalid or too long. */
+/**
+ * The milliseconds that a Retry-After header asks for (RFC 9110, section 10.2.3); 0 if it is
+ * invalid or too long.
+ */
 function retryAfter(header: string, now: number): number {
   const delay = /^\d+$/.test(header) ? Number(header) * 1000 : Date.parse(header) - now;
   return delay <= MAX_RETRY_AFTER ? delay : 0;
 }
 
-/** The minimum delay before a retry, in milliseconds; undefined if the error should not be retried. */
+/**
+ * The minimum delay before a retry, in milliseconds; undefined if the error should not be retried.
+ */
 function minimumDelay(error: unknown, isLastHost: boolean, now: number): number | undefined {
   if (error instanceof ConnectionError) return isLastHost && error.isTransient ? 0 : undefined;
   if (error instanceof UnexpectedStatus) {
     if (!isLastHost) return throttled.has(error.status) ? 0 : undefined;
-    return isTransientStatus(error.status) ? retryAfter(error.headers.get("retry-after") ?? "", now) : undefined;
+    return isTransientStatus(error.status)
+      ? retryAfter(error.headers.get("retry-after") ?? "", now)
+      : undefined;
   }
   return error instanceof Error ? minimumDelay(error.cause, isLastHost, now) : undefined;
 }
@@ -41,12 +52,21 @@ export interface RetryOptions {
   /** An unavailable mirror is not retried. The next host is tried instead. */
   readonly isLastHost: boolean;
   readonly signal?: AbortSignal | undefined;
-  /** Returns the bytes received so far. If an attempt receives data before its connection breaks, the failure count is reset. */
+  /**
+   * Returns the bytes received so far. If an attempt receives data before its connection breaks,
+   * the failure count is reset.
+   */
   readonly progress?: (() => number) | undefined;
 }
 
-/** Calls `attempt` until it succeeds, fails permanently or has failed too often. Rejects with its last error. */
-export async function withRetries<T>(attempt: () => Promise<T>, { clock, isLastHost, signal, progress }: RetryOptions): Promise<T> {
+/**
+ * Calls `attempt` until it succeeds, fails permanently or has failed too often. Rejects with its
+ * last error.
+ */
+export async function withRetries<T>(
+  attempt: () => Promise<T>,
+  { clock, isLastHost, signal, progress }: RetryOptions,
+): Promise<T> {
   for (let failures = 0; ; ) {
     const before = progress?.();
     try {
@@ -59,7 +79,14 @@ export async function withRetries<T>(attempt: () => Promise<T>, { clock, isLastH
       }
       const minimum = minimumDelay(error, isLastHost, clock.now());
       if (minimum === undefined || ++failures === MAX_ATTEMPTS) throw error;
-      await wait(clock, Math.max(minimum, backoffDelay({ initial: FIRST_DELAY, max: MAX_RETRY_AFTER }, failures - 1)), signal);
+      await wait(
+        clock,
+        Math.max(
+          minimum,
+          backoffDelay({ initial: FIRST_DELAY, max: MAX_RETRY_AFTER }, failures - 1),
+        ),
+        signal,
+      );
     }
   }
 }

@@ -1,4 +1,5 @@
-// What one node takes from another and from the cache. src/cluster/images/layer-sharing.system.test.ts generates longer histories.
+// What one node takes from another and from the cache.
+// src/cluster/images/layer-sharing.system.test.ts generates longer histories.
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import {
   chmodSync,
@@ -42,7 +43,9 @@ describe.skipIf(lacks("root"))("shared layers", () => {
 
   beforeEach(() => {
     stack = new DisposableStack();
-    dir = stack.adopt(mkdtempSync(join(tmpdir(), "kubun-sharing-")), (made) => rmSync(made, { recursive: true }));
+    dir = stack.adopt(mkdtempSync(join(tmpdir(), "kubun-sharing-")), (made) =>
+      rmSync(made, { recursive: true }),
+    );
     registry = stack.use(new MockRegistry());
   });
   afterEach(() => stack.dispose());
@@ -63,16 +66,27 @@ describe.skipIf(lacks("root"))("shared layers", () => {
   const layerWith = (name: string, size = 1000): Promise<Buffer> =>
     tarOf([{ name, content: Buffer.alloc(size, name), mtime: new Date(0) }]);
 
-  /** Pushes an image whose layers have one file each. Returns its name and the digests of its layers. */
-  async function push(repository: string, files: readonly string[], size?: number): Promise<{ name: string; blobs: string[] }> {
+  /**
+   * Pushes an image whose layers have one file each. Returns its name and the digests of its
+   * layers.
+   */
+  async function push(
+    repository: string,
+    files: readonly string[],
+    size?: number,
+  ): Promise<{ name: string; blobs: string[] }> {
     const parts = ociParts(await Promise.all(files.map((file) => layerWith(file, size))));
     const tag = files.join("-");
     registry.put(parts.config);
     registry.put(parts.manifest, tag);
-    return { name: `${registry.host}/${repository}:${tag}`, blobs: parts.layers.map((layer) => registry.put(layer).digest) };
+    return {
+      name: `${registry.host}/${repository}:${tag}`,
+      blobs: parts.layers.map((layer) => registry.put(layer).digest),
+    };
   }
 
-  const downloadsOf = (blob: string): number => registry.requests.filter(({ method, name }) => method === "GET" && name === blob).length;
+  const downloadsOf = (blob: string): number =>
+    registry.requests.filter(({ method, name }) => method === "GET" && name === blob).length;
   const cachedFiles = (): string[] =>
     listCache(join(dir, "cache"))
       .flatMap((entry) => readdirSync(join(entry.dir, "diff")))
@@ -102,7 +116,12 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     const pull = new Puller(store).pull(name);
     const tmp = join(store.root, "tmp");
     const upper = digestOf(await layerWith("upper"));
-    await until("both layers", () => store.hasLayer(upper) && readdirSync(tmp).some((work) => existsSync(join(tmp, work, "diff/lower"))));
+    await until(
+      "both layers",
+      () =>
+        store.hasLayer(upper) &&
+        readdirSync(tmp).some((work) => existsSync(join(tmp, work, "diff/lower"))),
+    );
     expect(readdirSync(join(store.root, "layers"))).toEqual([upper.slice(7)]);
     release.resolve();
     expect((await pull).layers).toHaveLength(2);
@@ -114,9 +133,15 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     const file = join(dir, "app.tar");
     writeFileSync(file, archive);
     await importArchive(first, file);
-    writeFileSync(file, archive.toString("latin1").replaceAll("payloadpayload", "damageddamaged"), "latin1");
+    writeFileSync(
+      file,
+      archive.toString("latin1").replaceAll("payloadpayload", "damageddamaged"),
+      "latin1",
+    );
     await importArchive(second, file);
-    const inodes = [first, second].map((store) => statSync(join(store.lowerDirs(store.find("app:1")!)[0]!, "payload")).ino);
+    const inodes = [first, second].map(
+      (store) => statSync(join(store.lowerDirs(store.find("app:1")!)[0]!, "payload")).ino,
+    );
     expect(inodes[1]).toBe(inodes[0]!);
     await expect(importArchive(cluster("two")[0], file)).rejects.toThrow("layer is corrupt");
   });
@@ -124,24 +149,29 @@ describe.skipIf(lacks("root"))("shared layers", () => {
   test("the cache evicts the least recently used layer, and skips one beyond its limit", async () => {
     const [a, b, c] = await Promise.all(["a", "b", "c"].map((name) => push("app", [name])));
     const large = await push("app", ["large"], 5000);
-    for (const [i, { name }] of [a!, b!, a!, c!, large].entries()) await new Puller(cluster(`cluster${i}`, 4000)[0]).pull(name);
+    for (const [i, { name }] of [a!, b!, a!, c!, large].entries())
+      await new Puller(cluster(`cluster${i}`, 4000)[0]).pull(name);
     expect(cachedFiles()).toEqual(["a", "c"]);
   });
 
-  test.each(["from another boot", "deleted"])("a cached layer is downloaded again if its unsynced marker is %s", async (state) => {
-    const { name, blobs } = await push("app", ["a"]);
-    const [first] = cluster("one");
-    await new Puller(first).pull(name);
-    await first.waitForSync();
-    const entry = listCache(join(dir, "cache"))[0]!.dir;
-    rmSync(join(entry, "synced"));
-    if (state !== "deleted") writeFileSync(join(entry, "unsynced"), "another boot");
-    await new Puller(cluster("two")[0]).pull(name);
-    expect(downloadsOf(blobs[0]!)).toBe(2);
-  });
+  test.each(["from another boot", "deleted"])(
+    "a cached layer is downloaded again if its unsynced marker is %s",
+    async (state) => {
+      const { name, blobs } = await push("app", ["a"]);
+      const [first] = cluster("one");
+      await new Puller(first).pull(name);
+      await first.waitForSync();
+      const entry = listCache(join(dir, "cache"))[0]!.dir;
+      rmSync(join(entry, "synced"));
+      if (state !== "deleted") writeFileSync(join(entry, "unsynced"), "another boot");
+      await new Puller(cluster("two")[0]).pull(name);
+      expect(downloadsOf(blobs[0]!)).toBe(2);
+    },
+  );
 
   test("a header from hosts.toml counts as credentials", async () => {
-    const hosts = (domain: string) => hostsOf(domain, []).map((host) => ({ ...host, headers: { authorization: "Bearer x" } }));
+    const hosts = (domain: string) =>
+      hostsOf(domain, []).map((host) => ({ ...host, headers: { authorization: "Bearer x" } }));
     await new Puller(cluster("one")[0], hosts).pull((await push("app", ["a"])).name);
     expect(cachedFiles()).toEqual([]);
   });
@@ -151,8 +181,14 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     const store = cluster("small")[0];
     await new Puller(store).pull((await push("app", ["a"])).name);
     expect(cachedFiles()).toEqual(["a"]);
-    await expect(new Puller(store).pull((await push("app", ["large"], 2 << 20)).name)).rejects.toThrow("ENOSPC");
-    expect([readdirSync(join(store.root, "layers")).length, readdirSync(join(store.root, "tmp")), cachedFiles()]).toEqual([1, [], []]);
+    await expect(
+      new Puller(store).pull((await push("app", ["large"], 2 << 20)).name),
+    ).rejects.toThrow("ENOSPC");
+    expect([
+      readdirSync(join(store.root, "layers")).length,
+      readdirSync(join(store.root, "tmp")),
+      cachedFiles(),
+    ]).toEqual([1, [], []]);
   });
 
   test("a full cache fails no pull", async () => {
@@ -167,7 +203,15 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     const xattrs = new Map([["user.note", Buffer.from("kept")]]);
     const tar = rawTar([
       { name: ".wh.removed", type: "file" },
-      { name: "d\xff/", type: "directory", mode: 0o2750, uid: 7, gid: 8, mtime: 5_000_000_000n, xattrs },
+      {
+        name: "d\xff/",
+        type: "directory",
+        mode: 0o2750,
+        uid: 7,
+        gid: 8,
+        mtime: 5_000_000_000n,
+        xattrs,
+      },
       { name: "d\xff/.wh..wh..opq", type: "file" },
       { name: "d\xff/a", type: "file", mode: 0o4755, uid: 9, content: Buffer.from("a"), xattrs },
       { name: "d\xff/b", type: "link", linkname: "d\xff/a" },
@@ -177,22 +221,35 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     const original = join(dir, "original");
     mkdirSync(original);
     await unpackLayer(Readable.from([tar]), original);
-    for (const to of [join(dir, "linked"), join(mountTmpfs(join(dir, "other"), "size=1m"), "copied")]) {
+    for (const to of [
+      join(dir, "linked"),
+      join(mountTmpfs(join(dir, "other"), "size=1m"), "copied"),
+    ]) {
       linkTree(original, to, countEntries(original));
       expect(await buffer(repackLayer(to))).toEqual(await buffer(repackLayer(original)));
     }
-    expect(() => linkTree(original, join(dir, "short"), 7)).toThrow("is incomplete: it has 6 of 7 files");
+    expect(() => linkTree(original, join(dir, "short"), 7)).toThrow(
+      "is incomplete: it has 6 of 7 files",
+    );
   });
 
   test("a default ACL above a store or the cache reaches no layer", async () => {
     // user::rwx, group::---, other::---
-    setXattr(dir, "system.posix_acl_default", Buffer.from("0200000001000700ffffffff04000000ffffffff20000000ffffffff", "hex"));
+    setXattr(
+      dir,
+      "system.posix_acl_default",
+      Buffer.from("0200000001000700ffffffff04000000ffffffff20000000ffffffff", "hex"),
+    );
     const parts = ociParts([await tarOf([{ name: "etc/" }])]);
     for (const blob of [parts.config, ...parts.layers]) registry.put(blob);
     registry.put(parts.manifest, "1");
     for (const [store] of [cluster("one"), cluster("two")]) {
       const image = await new Puller(store).pull(`${registry.host}/app:1`);
-      expect(listXattrs(join(store.lowerDirs(image)[0]!, "etc")).filter((name) => name.startsWith("system."))).toEqual([]);
+      expect(
+        listXattrs(join(store.lowerDirs(image)[0]!, "etc")).filter((name) =>
+          name.startsWith("system."),
+        ),
+      ).toEqual([]);
     }
   });
 
@@ -203,28 +260,48 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     symlinkSync("elsewhere", join(dir, "link"));
     lchownSync(join(dir, "link"), 1000, 1000);
     for (const name of ["users", "open", "link"])
-      expect(() => openCacheDir(join(dir, name, "cache"))).toThrow(`users other than root can change ${join(dir, name)}`);
-    expect(() => openCacheDir(join(dir, "readable"))).toThrow("must belong to this user and have the mode 0700");
+      expect(() => openCacheDir(join(dir, name, "cache"))).toThrow(
+        `users other than root can change ${join(dir, name)}`,
+      );
+    expect(() => openCacheDir(join(dir, "readable"))).toThrow(
+      "must belong to this user and have the mode 0700",
+    );
     expect(readdirSync(join(dir, "users"))).toEqual([]);
   });
 
   test("an image that is loaded by the digest of an index is found by it", async () => {
     const parts = ociParts([await layerWith("a")]);
-    const platform = { os: "linux", architecture: JSON.parse(parts.config.toString()).architecture };
-    const index = Buffer.from(JSON.stringify({ manifests: [{ digest: digestOf(parts.manifest), size: parts.manifest.length, platform }] }));
+    const platform = {
+      os: "linux",
+      architecture: JSON.parse(parts.config.toString()).architecture,
+    };
+    const index = Buffer.from(
+      JSON.stringify({
+        manifests: [{ digest: digestOf(parts.manifest), size: parts.manifest.length, platform }],
+      }),
+    );
     const blobs = [index, parts.manifest, parts.config, ...parts.layers].map((content) => ({
       name: `blobs/sha256/${digestOf(content).slice(7)}`,
       content,
     }));
     const byDigest = `x.test/app@${digestOf(index)}`;
     for (const [i, name] of [byDigest, "x.test/app:1"].entries()) {
-      const manifests = [{ digest: digestOf(index), size: index.length, annotations: { "io.containerd.image.name": name } }];
-      writeFileSync(join(dir, "app.tar"), await tarOf([...blobs, { name: "index.json", content: JSON.stringify({ manifests }) }]));
+      const manifests = [
+        {
+          digest: digestOf(index),
+          size: index.length,
+          annotations: { "io.containerd.image.name": name },
+        },
+      ];
+      writeFileSync(
+        join(dir, "app.tar"),
+        await tarOf([...blobs, { name: "index.json", content: JSON.stringify({ manifests }) }]),
+      );
       const [store] = cluster(`cluster${i}`);
       await importArchive(store, join(dir, "app.tar"));
-      expect([byDigest, `x.test/app@${digestOf(parts.manifest)}`].map((each) => store.find(each)?.id)).toEqual(
-        Array(2).fill(digestOf(parts.config)),
-      );
+      expect(
+        [byDigest, `x.test/app@${digestOf(parts.manifest)}`].map((each) => store.find(each)?.id),
+      ).toEqual(Array(2).fill(digestOf(parts.config)));
     }
   });
 });

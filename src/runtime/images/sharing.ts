@@ -1,4 +1,5 @@
-// Finds the layers that a node can take from the other nodes of its cluster and from the user's cache.
+// Finds the layers that a node can take from the other nodes of its cluster and from the user's
+// cache.
 import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
 import { machineRoot } from "../../platform/machine-root.ts";
@@ -10,7 +11,10 @@ import { type FoundLayer, findLayerIn, type LayerInfo, readLayerInfo } from "./l
 import { layerDirIn } from "./layer-store.ts";
 
 export interface SharingOptions {
-  /** Lists the image stores of the cluster's nodes on this machine. The first is the same for every node. */
+  /**
+   * Lists the image stores of the cluster's nodes on this machine. The first is the same for every
+   * node.
+   */
   readonly stores?: () => readonly string[];
   readonly cache?: CacheSettings | undefined;
 }
@@ -68,13 +72,18 @@ export class Sharing {
     for (const store of this.#stores()) {
       const shared = describeShared(() => {
         const root = this.linkable(store);
-        return root === own ? undefined : findLayerIn((name) => layerDirIn(root, name), diffId, lower);
+        return root === own
+          ? undefined
+          : findLayerIn((name) => layerDirIn(root, name), diffId, lower);
       });
       if (shared !== undefined) yield shared;
     }
   }
 
-  /** Opens the cache, or returns undefined if it is off or unsafe. It is checked each time, because it may have been deleted. */
+  /**
+   * Opens the cache, or returns undefined if it is off or unsafe. It is checked each time, because
+   * it may have been deleted.
+   */
   openCache(): LayerCache | undefined {
     const { cache } = this.#options;
     if (cache === undefined) return undefined;

@@ -1,5 +1,15 @@
 import { afterAll, describe, expect, test } from "bun:test";
-import { existsSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
@@ -8,7 +18,15 @@ import { digestOf } from "../../api/rules/image-manifest.ts";
 import { getXattr } from "../../platform/ffi.ts";
 import { detachMount, mountOverlay } from "../../platform/linux/mount.ts";
 import { lacks } from "../../testing/needs.ts";
-import { configOf, dockerArchive, type Entry, type OciParts, ociArchive, ociParts, tarOf } from "../testing/archives.ts";
+import {
+  configOf,
+  dockerArchive,
+  type Entry,
+  type OciParts,
+  ociArchive,
+  ociParts,
+  tarOf,
+} from "../testing/archives.ts";
 import { addTars } from "../testing/layers.ts";
 import { importArchive } from "./archive.ts";
 import { resolveInside, unpackLayer } from "./layer.ts";
@@ -38,7 +56,13 @@ describe.skipIf(lacks("root"))("layers", () => {
       { name: "bin/again", type: "link", linkname: "bin/su", content: "" },
     ]);
     const su = lstatSync(join(into, "bin/su"));
-    expect([su.mode & 0o7777, su.uid, su.gid, su.mtimeMs, su.nlink]).toEqual([0o4755, 1, 2, mtime.getTime(), 2]);
+    expect([su.mode & 0o7777, su.uid, su.gid, su.mtimeMs, su.nlink]).toEqual([
+      0o4755,
+      1,
+      2,
+      mtime.getTime(),
+      2,
+    ]);
     expect(lstatSync(join(into, "bin")).mode & 0o777).toBe(0o711);
     expect(lstatSync(join(into, "bin")).mtimeMs).toBe(mtime.getTime());
     expect(size).toBe(6);
@@ -84,8 +108,12 @@ describe.skipIf(lacks("root"))("layers", () => {
 
   test("nothing is written outside the root, by dots, by links or by both", async () => {
     const outside = fresh();
-    const attempts: Entry[][] = [[{ name: "../escape", content: "x" }], [{ name: "a/../../escape", content: "x" }]];
-    for (const attempt of attempts) await expect(unpack(attempt)).rejects.toThrow("leaves the root file system");
+    const attempts: Entry[][] = [
+      [{ name: "../escape", content: "x" }],
+      [{ name: "a/../../escape", content: "x" }],
+    ];
+    for (const attempt of attempts)
+      await expect(unpack(attempt)).rejects.toThrow("leaves the root file system");
     const { into } = await unpack([
       { name: "abs", type: "symlink", linkname: outside, content: "" },
       { name: "abs/escape", content: "x" },
@@ -99,7 +127,9 @@ describe.skipIf(lacks("root"))("layers", () => {
   });
 
   test("a hard link to a file outside the layer is refused", async () => {
-    await expect(unpack([{ name: "l", type: "link", linkname: "/etc/passwd", content: "" }])).rejects.toThrow("ENOENT");
+    await expect(
+      unpack([{ name: "l", type: "link", linkname: "/etc/passwd", content: "" }]),
+    ).rejects.toThrow("ENOENT");
   });
 });
 
@@ -111,7 +141,10 @@ test("a symbolic link loop is rejected", () => {
 });
 
 describe.skipIf(lacks("root"))("the store", () => {
-  const layers = async () => [await tarOf([{ name: "etc/one", content: "1" }]), await tarOf([{ name: "etc/two", content: "22" }])];
+  const layers = async () => [
+    await tarOf([{ name: "etc/one", content: "1" }]),
+    await tarOf([{ name: "etc/two", content: "22" }]),
+  ];
 
   test.each(["docker", "docker gzipped", "oci gzipped"])("imports an archive: %s", async (kind) => {
     const at = fresh();
@@ -125,7 +158,9 @@ describe.skipIf(lacks("root"))("the store", () => {
     expect(image?.tags).toEqual(["x.test/a:1"]);
     expect(store.config(image!).config?.User).toBe("5");
     const [top, bottom] = store.lowerDirs(image!);
-    expect(readFileSync(join(bottom!, "etc/one"), "utf8") + readFileSync(join(top!, "etc/two"), "utf8")).toBe("122");
+    expect(
+      readFileSync(join(bottom!, "etc/one"), "utf8") + readFileSync(join(top!, "etc/two"), "utf8"),
+    ).toBe("122");
     const again = new ImageStore(at);
     expect(again.find("x.test/a:1")?.id).toBe(image!.id);
     expect(again.find(image!.id.slice(7, 19))?.id).toBe(image!.id);
@@ -137,39 +172,80 @@ describe.skipIf(lacks("root"))("the store", () => {
     const parts = ociParts([one!], { User: "5" });
     const blob = (bytes: Buffer) => `blobs/sha256/${digestOf(bytes).slice(7)}`;
     const index = (annotations: object) =>
-      JSON.stringify({ schemaVersion: 2, manifests: [{ digest: digestOf(parts.manifest), size: parts.manifest.length, annotations }] });
-    const docker = JSON.stringify([{ Config: blob(parts.config), RepoTags: ["x.test/docker:1"], Layers: [blob(parts.layers[0]!)] }]);
-    const blobs = [parts.config, parts.manifest, ...parts.layers].map((bytes) => ({ name: blob(bytes), content: bytes }));
+      JSON.stringify({
+        schemaVersion: 2,
+        manifests: [{ digest: digestOf(parts.manifest), size: parts.manifest.length, annotations }],
+      });
+    const docker = JSON.stringify([
+      {
+        Config: blob(parts.config),
+        RepoTags: ["x.test/docker:1"],
+        Layers: [blob(parts.layers[0]!)],
+      },
+    ]);
+    const blobs = [parts.config, parts.manifest, ...parts.layers].map((bytes) => ({
+      name: blob(bytes),
+      content: bytes,
+    }));
     const imported = async (annotations: object, more: Entry[], names: string[] = []) => {
       const file = join(dir, `archive-${n++}`);
-      writeFileSync(file, await tarOf([...blobs, { name: "./index.json", content: index(annotations) }, ...more]));
+      writeFileSync(
+        file,
+        await tarOf([...blobs, { name: "./index.json", content: index(annotations) }, ...more]),
+      );
       return (await importArchive(new ImageStore(fresh()), file, names))[0]?.tags;
     };
     const list = { name: "manifest.json", content: docker };
     const bare = { "org.opencontainers.image.ref.name": "1" };
     expect(await imported(bare, [list])).toEqual(["x.test/docker:1"]);
-    expect(await imported({ "io.containerd.image.name": "x.test/oci:1" }, [list])).toEqual(["x.test/oci:1"]);
-    expect(await imported({ "org.opencontainers.image.ref.name": "x.test/podman:1" }, [])).toEqual(["x.test/podman:1"]);
+    expect(await imported({ "io.containerd.image.name": "x.test/oci:1" }, [list])).toEqual([
+      "x.test/oci:1",
+    ]);
+    expect(await imported({ "org.opencontainers.image.ref.name": "x.test/podman:1" }, [])).toEqual([
+      "x.test/podman:1",
+    ]);
     expect(await imported(bare, [], ["own:1"])).toEqual(["docker.io/library/own:1"]);
     await expect(imported(bare, [])).rejects.toThrow("name it with -t");
   });
 
   test("of several platforms, in an index or side by side under one name, the best one that the archive has is imported", async () => {
-    const [plain, tuned] = (await layers()).map((layer) => ociParts([layer])) as [OciParts, OciParts];
+    const [plain, tuned] = (await layers()).map((layer) => ociParts([layer])) as [
+      OciParts,
+      OciParts,
+    ];
     const entry = (bytes: Buffer, variant?: string) => ({
       digest: digestOf(bytes),
       size: bytes.length,
       platform: { os: "linux", architecture, variant },
       annotations: { "io.containerd.image.name": "x.test/a:1" },
     });
-    const manifests = [entry(Buffer.from("absent")), entry(tuned.manifest, "v4"), entry(plain.manifest), entry(tuned.manifest, "v9")];
+    const manifests = [
+      entry(Buffer.from("absent")),
+      entry(tuned.manifest, "v4"),
+      entry(plain.manifest),
+      entry(tuned.manifest, "v9"),
+    ];
     const index = Buffer.from(JSON.stringify({ manifests }));
-    const blobs = [index, ...[plain, tuned].flatMap((parts) => [parts.config, parts.manifest, ...parts.layers])];
+    const blobs = [
+      index,
+      ...[plain, tuned].flatMap((parts) => [parts.config, parts.manifest, ...parts.layers]),
+    ];
     for (const top of [[entry(index)], manifests.slice(1)]) {
       const file = join(dir, `archive-${n++}`);
-      const files = blobs.map((content) => ({ name: `blobs/sha256/${digestOf(content).slice(7)}`, content }));
-      writeFileSync(file, await tarOf([...files, { name: "index.json", content: JSON.stringify({ manifests: top }) }]));
-      expect((await importArchive(new ImageStore(fresh()), file)).map(({ id }) => id)).toEqual([digestOf(plain.config)]);
+      const files = blobs.map((content) => ({
+        name: `blobs/sha256/${digestOf(content).slice(7)}`,
+        content,
+      }));
+      writeFileSync(
+        file,
+        await tarOf([
+          ...files,
+          { name: "index.json", content: JSON.stringify({ manifests: top }) },
+        ]),
+      );
+      expect((await importArchive(new ImageStore(fresh()), file)).map(({ id }) => id)).toEqual([
+        digestOf(plain.config),
+      ]);
     }
   });
 
@@ -180,7 +256,11 @@ describe.skipIf(lacks("root"))("the store", () => {
     const put = async (tars: Buffer[], name: string) => {
       for (const tar of tars) await addTars(store, [tar]);
       return store.add({
-        config: { architecture: "amd64", os: "linux", rootfs: { type: "layers", diff_ids: tars.map((t) => digestOf(t)) } },
+        config: {
+          architecture: "amd64",
+          os: "linux",
+          rootfs: { type: "layers", diff_ids: tars.map((t) => digestOf(t)) },
+        },
         names: [name],
       });
     };
@@ -229,7 +309,9 @@ describe.skipIf(lacks("root"))("the store", () => {
       writeFileSync(file, await dockerArchive(`x.test/a:${mode}`, layers));
       images.push(...(await importArchive(store, file)));
     }
-    const modes = images.map((image) => lstatSync(join(store.lowerDirs(image)[1]!, "tmp")).mode & 0o7777);
+    const modes = images.map(
+      (image) => lstatSync(join(store.lowerDirs(image)[1]!, "tmp")).mode & 0o7777,
+    );
     expect(modes).toEqual([0o1777, 0o700]);
     expect(images[0]!.layers[2]).toBe(images[1]!.layers[2]!);
   });
@@ -251,7 +333,10 @@ describe.skipIf(lacks("root"))("the store", () => {
 
   test("images of earlier versions keep their layers; the same image unpacked now gets its own", async () => {
     const at = fresh();
-    const tars = [await tarOf([{ name: "tmp/", mode: 0o1777 }]), await tarOf([{ name: "tmp/x", content: "1" }])];
+    const tars = [
+      await tarOf([{ name: "tmp/", mode: 0o1777 }]),
+      await tarOf([{ name: "tmp/x", content: "1" }]),
+    ];
     const store = new ImageStore(at);
     for (const tar of tars) await addTars(store, [tar]);
     const older = store.add({ config: configOf(tars), names: ["a:1"] });
@@ -274,7 +359,10 @@ describe.skipIf(lacks("root"))("the store", () => {
     writeFileSync(file, await dockerArchive("a:1", tars));
     const store = new ImageStore(at);
     const [image] = await importArchive(store, file);
-    const marks = () => image!.layers.map((layer) => join(at, "layers", layer.slice(7), "unsynced")).filter((mark) => existsSync(mark));
+    const marks = () =>
+      image!.layers
+        .map((layer) => join(at, "layers", layer.slice(7), "unsynced"))
+        .filter((mark) => existsSync(mark));
     expect(marks().length).toBe(2);
     // A restarted runtime finds the files that the previous one wrote.
     expect(new ImageStore(at).find("a:1")?.id).toBe(image!.id);
@@ -285,7 +373,9 @@ describe.skipIf(lacks("root"))("the store", () => {
     const booted = new ImageStore(at);
     expect([booted.list(), booted.missingLayerIndexes(image!.layers)]).toEqual([[], [1]]);
     await importArchive(booted, file);
-    expect(readFileSync(join(booted.lowerDirs(booted.find("a:1")!)[0]!, "etc/two"), "utf8")).toBe("22");
+    expect(readFileSync(join(booted.lowerDirs(booted.find("a:1")!)[0]!, "etc/two"), "utf8")).toBe(
+      "22",
+    );
     await booted.waitForSync();
     expect(marks()).toEqual([]);
   });
@@ -316,20 +406,32 @@ describe.skipIf(lacks("root"))("the store", () => {
       [Buffer.alloc(0), "it is neither an OCI layout nor a docker archive"],
     ];
     writeFileSync(file, tar);
-    await expect(importArchive(store, file, ["b:1"])).rejects.toThrow("-t needs an archive with one image, but this one has 2");
+    await expect(importArchive(store, file, ["b:1"])).rejects.toThrow(
+      "-t needs an archive with one image, but this one has 2",
+    );
     for (const [content, words] of attempts) {
       writeFileSync(file, content);
-      await expect(importArchive(store, file)).rejects.toThrow(`${file} can't be imported: ${words}`);
+      await expect(importArchive(store, file)).rejects.toThrow(
+        `${file} can't be imported: ${words}`,
+      );
     }
-    expect([store.list(), readdirSync(join(at, "layers")), readdirSync(join(at, "tmp"))]).toEqual([[], [], []]);
+    expect([store.list(), readdirSync(join(at, "layers")), readdirSync(join(at, "tmp"))]).toEqual([
+      [],
+      [],
+      [],
+    ]);
   });
 
   test("a damaged layer leaves nothing behind", async () => {
     const at = fresh();
     const store = new ImageStore(at);
     const [tar] = await layers();
-    await expect(addTars(store, [tar!], [`sha256:${"0".repeat(64)}`])).rejects.toThrow("its digest is sha256:");
-    await expect(addTars(store, [gzipSync(tar!).subarray(0, 40)], [digestOf(tar!)])).rejects.toThrow();
+    await expect(addTars(store, [tar!], [`sha256:${"0".repeat(64)}`])).rejects.toThrow(
+      "its digest is sha256:",
+    );
+    await expect(
+      addTars(store, [gzipSync(tar!).subarray(0, 40)], [digestOf(tar!)]),
+    ).rejects.toThrow();
     expect([...readdirSync(join(at, "layers")), ...readdirSync(join(at, "tmp"))]).toEqual([]);
   });
 
@@ -337,7 +439,9 @@ describe.skipIf(lacks("root"))("the store", () => {
     const store = new ImageStore(fresh());
     const file = join(dir, "odd.tar");
     writeFileSync(file, await tarOf([{ name: "readme", content: "hello" }]));
-    await expect(importArchive(store, file)).rejects.toThrow("neither an OCI layout nor a docker archive");
+    await expect(importArchive(store, file)).rejects.toThrow(
+      "neither an OCI layout nor a docker archive",
+    );
     await expect(importArchive(store, join(dir, "none"))).rejects.toThrow("no such file");
   });
 });

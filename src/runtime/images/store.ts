@@ -1,16 +1,23 @@
-// The image store of one node. Manifests and configs are blobs named by their digest. A layer is unpacked once, and shared
-// by all images. The store is complete by itself: what it has in common with other stores are hard links (sharing.ts).
+// The image store of one node. Manifests and configs are blobs named by their digest. A layer is
+// unpacked once, and shared by all images. The store is complete by itself: what it has in common
+// with other stores are hard links (sharing.ts).
 //
 //   images.json         the image records, with their tags and digests
 //   blobs/sha256/<hex>  manifests and configs
 //   layers/<hex>        unpacked layers (layer-dir.ts)
-//   claims/             in the first node's store: the layers that a node of the cluster is adding (claim.ts)
+//   claims/             in the first node's store: the layers that a node of the cluster is adding
+//                       (claim.ts)
 //   tmp/                work in progress; emptied on open
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { digestOf } from "../../api/rules/image-manifest.ts";
-import { formatReference, normalizeReference, parseReference, repository } from "../../api/rules/image-reference.ts";
+import {
+  formatReference,
+  normalizeReference,
+  parseReference,
+  repository,
+} from "../../api/rules/image-reference.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { errorMessage } from "../model/errors.ts";
@@ -28,7 +35,10 @@ export interface ImageRecord {
   tags: string[];
   /** "docker.io/library/busybox@sha256:…", the digest being the manifest's. */
   digests: string[];
-  /** Digests of the manifests below its indexes, which are kept so that the next pull need not fetch them. */
+  /**
+   * Digests of the manifests below its indexes, which are kept so that the next pull need not fetch
+   * them.
+   */
   nestedManifests?: string[];
   /** Bytes of all its layers and its config. */
   size: number;
@@ -45,7 +55,10 @@ interface Table {
 
 export interface NewImage {
   config: ImageConfig;
-  /** The config's original bytes. Serializing `config` again could change its digest, which is the image ID. */
+  /**
+   * The config's original bytes. Serializing `config` again could change its digest, which is the
+   * image ID.
+   */
   configBytes?: Uint8Array;
   manifestBytes?: Uint8Array;
   /** If `manifestBytes` is an index, the manifests that lead from it to the image. */
@@ -80,9 +93,12 @@ export class ImageStore {
     for (const image of table?.images ?? []) {
       if (image.layers.every((layer) => this.hasLayer(layer))) this.#images.set(image.id, image);
       else
-        logger("cri-runtime").warn("Ignoring an image with missing layers; pull, build or import it again", {
-          image: image.tags[0] ?? image.id,
-        });
+        logger("cri-runtime").warn(
+          "Ignoring an image with missing layers; pull, build or import it again",
+          {
+            image: image.tags[0] ?? image.id,
+          },
+        );
     }
   }
 
@@ -138,7 +154,10 @@ export class ImageStore {
     return this.#layers.has(layer);
   }
 
-  /** Returns the indexes of the layers to unpack. It may include stored layers, whose names depend on a lower layer that is missing. */
+  /**
+   * Returns the indexes of the layers to unpack. It may include stored layers, whose names depend
+   * on a lower layer that is missing.
+   */
   missingLayerIndexes(diffIds: readonly string[]): number[] {
     const names: string[] = [];
     return diffIds.flatMap((diffId, i) => {
@@ -148,7 +167,10 @@ export class ImageStore {
     });
   }
 
-  /** Protects layers from garbage collection. Take the lease before adding them, and keep it until their image is added. */
+  /**
+   * Protects layers from garbage collection. Take the lease before adding them, and keep it until
+   * their image is added.
+   */
   lease(layers: readonly string[] = []): LayerLease {
     return this.#layers.lease(layers);
   }
@@ -159,13 +181,19 @@ export class ImageStore {
   }
 
   /**
-   * Adds an image's missing layers, and returns all layer names, lowest first. Leading layers without a source are
-   * taken from an existing image.
+   * Adds an image's missing layers, and returns all layer names, lowest first. Leading layers
+   * without a source are taken from an existing image.
    * @throws Error if no image has them, or a digest does not match.
    */
-  async addLayers(diffIds: readonly string[], sources: readonly (LayerSource | undefined)[], lease: LayerLease): Promise<string[]> {
+  async addLayers(
+    diffIds: readonly string[],
+    sources: readonly (LayerSource | undefined)[],
+    lease: LayerLease,
+  ): Promise<string[]> {
     const firstWithSource = diffIds.findIndex((_, i) => sources[i] !== undefined);
-    const base = this.#storedBaseLayers(diffIds.slice(0, firstWithSource < 0 ? diffIds.length : firstWithSource));
+    const base = this.#storedBaseLayers(
+      diffIds.slice(0, firstWithSource < 0 ? diffIds.length : firstWithSource),
+    );
     lease.layers.push(...base, ...diffIds);
     const { LayerAdder } = await import("./add-layers.ts");
     return await new LayerAdder(this.#layers, this.#sharing, lease, base).run(diffIds, sources);
@@ -174,9 +202,13 @@ export class ImageStore {
   /** Returns the layers of a stored image that starts with the same diff IDs. */
   #storedBaseLayers(diffIds: readonly string[]): string[] {
     if (diffIds.length === 0) return [];
-    const image = this.list().find((i) => diffIds.every((id, at) => this.config(i).rootfs.diff_ids[at] === id));
+    const image = this.list().find((i) =>
+      diffIds.every((id, at) => this.config(i).rootfs.diff_ids[at] === id),
+    );
     if (image === undefined)
-      throw new Error(`the archive lacks its base layers, and no image on this node has them (${diffIds.at(-1)} and below)`);
+      throw new Error(
+        `the archive lacks its base layers, and no image on this node has them (${diffIds.at(-1)} and below)`,
+      );
     return image.layers.slice(0, diffIds.length);
   }
 
@@ -196,7 +228,11 @@ export class ImageStore {
         });
         return;
       } catch (error) {
-        logger("cri-runtime").info("Failed to link a shared layer; trying its next source", { layer, from: dir, err: errorMessage(error) });
+        logger("cri-runtime").info("Failed to link a shared layer; trying its next source", {
+          layer,
+          from: dir,
+          err: errorMessage(error),
+        });
       }
     }
     await this.#layers.create(layer, noLowerLayers, lease, async (diff) => {
@@ -229,7 +265,9 @@ export class ImageStore {
     const digests = [
       // An archive may name an image by the digest of an index, of which it has only one platform.
       ...references.flatMap((r) => (r.digest === undefined ? [] : `${repository(r)}@${r.digest}`)),
-      ...[manifest, image.indexDigest].flatMap((digest) => (digest === undefined ? [] : repositories.map((r) => `${r}@${digest}`))),
+      ...[manifest, image.indexDigest].flatMap((digest) =>
+        digest === undefined ? [] : repositories.map((r) => `${r}@${digest}`),
+      ),
     ];
     for (const other of this.#images.values()) {
       if (other.id === id) continue;
@@ -252,7 +290,10 @@ export class ImageStore {
     return record;
   }
 
-  /** Removes an image and its unused layers, or only untags it if it has other names. Layers in `inUse` are kept. */
+  /**
+   * Removes an image and its unused layers, or only untags it if it has other names. Layers in
+   * `inUse` are kept.
+   */
   async remove(name: string, inUse: ReadonlySet<string> = new Set()): Promise<boolean> {
     const image = this.find(name);
     if (image === undefined) return false;
@@ -272,7 +313,11 @@ export class ImageStore {
   /** Removes layers and blobs that nothing refers to. */
   async #collect(inUse: ReadonlySet<string>): Promise<void> {
     for (const layer of this.#layers.list()) await this.#removeLayer(layer, inUse);
-    const digests = this.list().flatMap((i) => [i.id, ...i.digests.map((d) => d.slice(d.indexOf("@") + 1)), ...(i.nestedManifests ?? [])]);
+    const digests = this.list().flatMap((i) => [
+      i.id,
+      ...i.digests.map((d) => d.slice(d.indexOf("@") + 1)),
+      ...(i.nestedManifests ?? []),
+    ]);
     const blobs = new Set(digests.filter(isSha256).map(digestHex));
     for (const entry of readdirSync(join(this.root, "blobs/sha256"))) {
       if (!blobs.has(entry)) rmSync(join(this.root, "blobs/sha256", entry), { force: true });
@@ -281,7 +326,8 @@ export class ImageStore {
 
   async #removeLayer(layer: string, inUse: ReadonlySet<string>): Promise<void> {
     // Checked for each layer, because images may be added between removals.
-    if (!inUse.has(layer) && !this.list().some(({ layers }) => layers.includes(layer))) await this.#layers.remove(layer);
+    if (!inUse.has(layer) && !this.list().some(({ layers }) => layers.includes(layer)))
+      await this.#layers.remove(layer);
   }
 
   #blob(digest: string): string {

@@ -13,12 +13,18 @@ async function* inParts(bytes: Uint8Array, size: number): AsyncGenerator<Uint8Ar
 /** Reads a whole archive and returns the size of its content. */
 async function read(archive: Uint8Array, size = 4096): Promise<number> {
   let content = 0;
-  for await (const entry of tarEntries(inParts(archive, size))) for await (const { bytes } of entry.content()) content += bytes.length;
+  for await (const entry of tarEntries(inParts(archive, size)))
+    for await (const { bytes } of entry.content()) content += bytes.length;
   return content;
 }
 
 /** A header with a right checksum. */
-function header(name: string, flag: string, size: number, fields: Record<number, string> = {}): Buffer {
+function header(
+  name: string,
+  flag: string,
+  size: number,
+  fields: Record<number, string> = {},
+): Buffer {
   const block = Buffer.alloc(512);
   block.write(name, 0);
   block.write("0000644\0", 100);
@@ -31,18 +37,31 @@ function header(name: string, flag: string, size: number, fields: Record<number,
   return block;
 }
 
-const padded = (content: string | Buffer) => Buffer.concat([Buffer.from(content), Buffer.alloc((512 - (content.length % 512)) % 512)]);
+const padded = (content: string | Buffer) =>
+  Buffer.concat([Buffer.from(content), Buffer.alloc((512 - (content.length % 512)) % 512)]);
 
 /** A file whose data begins with the map of its extents. */
 function sparse(map: Buffer): Buffer {
-  const records = ["GNU.sparse.major=1", "GNU.sparse.minor=0", "GNU.sparse.name=a", "GNU.sparse.realsize=9007199254740991"];
+  const records = [
+    "GNU.sparse.major=1",
+    "GNU.sparse.minor=0",
+    "GNU.sparse.name=a",
+    "GNU.sparse.realsize=9007199254740991",
+  ];
   const pax = records.map((r) => `${r.length + 4} ${r}\n`).join("");
-  return Buffer.concat([header("pax", "x", pax.length), padded(pax), header("a", "0", map.length), padded(map)]);
+  return Buffer.concat([
+    header("pax", "x", pax.length),
+    padded(pax),
+    header("a", "0", map.length),
+    padded(map),
+  ]);
 }
 
 test("an archive may end anywhere in the padding of its last file, but not in the file", async () => {
   const archive = Buffer.concat([header("a", "0", 5), padded("hello")]);
-  expect([await read(archive.subarray(0, 517)), await read(archive.subarray(0, 600))]).toEqual([5, 5]);
+  expect([await read(archive.subarray(0, 517)), await read(archive.subarray(0, 600))]).toEqual([
+    5, 5,
+  ]);
   await expect(read(archive.subarray(0, 516))).rejects.toBeInstanceOf(TarError);
 });
 
@@ -66,20 +85,27 @@ test("a damaged archive is read, or refused as one", async () => {
   for (let round = 0; round < tries; round++) {
     const archive = Uint8Array.from(archives[round % archives.length]!);
     const at = () => Math.floor(random() * archive.length);
-    for (let n = 1 + Math.floor(random() * 3); n > 0; n--) archive[at()] = Math.floor(random() * 256);
+    for (let n = 1 + Math.floor(random() * 3); n > 0; n--)
+      archive[at()] = Math.floor(random() * 256);
     const damaged = random() < 0.3 ? archive.subarray(0, at()) : archive;
     try {
-      expect(await read(damaged, 100 + Math.floor(random() * 5000))).toBeLessThanOrEqual(damaged.length);
+      expect(await read(damaged, 100 + Math.floor(random() * 5000))).toBeLessThanOrEqual(
+        damaged.length,
+      );
     } catch (error) {
       refused++;
-      if (!(error instanceof TarError)) throw new Error(`round ${round}: ${Buffer.from(damaged).toString("base64")}`, { cause: error });
+      if (!(error instanceof TarError))
+        throw new Error(`round ${round}: ${Buffer.from(damaged).toString("base64")}`, {
+          cause: error,
+        });
     }
   }
   expect(refused).toBeGreaterThan(tries / 10);
 });
 
 test("a sparse map is read in linear time, and rejected past the limit", async () => {
-  const map = (extents: number) => padded(`${extents}\n${Array.from({ length: extents }, (_, i) => `${2 * i}\n1\n`).join("")}`);
+  const map = (extents: number) =>
+    padded(`${extents}\n${Array.from({ length: extents }, (_, i) => `${2 * i}\n1\n`).join("")}`);
   const data = Buffer.alloc(20_000, "x");
   expect(await read(sparse(Buffer.concat([map(20_000), data])))).toBe(20_000);
   // A quadratic reader would parse ten billion lines, and never finish.

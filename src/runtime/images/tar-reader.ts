@@ -1,12 +1,20 @@
-// A tar reader for ustar, GNU and pax headers, base-256 numbers and sparse files (POSIX pax(1); GNU tar manual, "Basic
-// Tar Format" and "Storing Sparse Files"). Names and attributes stay raw bytes, as in bytes.ts.
+// A tar reader for ustar, GNU and pax headers, base-256 numbers and sparse files (POSIX pax(1); GNU
+// tar manual, "Basic Tar Format" and "Storing Sparse Files"). Names and attributes stay raw bytes,
+// as in bytes.ts.
 import { bytesOf, quoted, toByteString } from "./bytes.ts";
 
 const BLOCK = 512;
 /** The size limit of extended headers and sparse maps, in bytes. */
 const MAX_EXTENDED = 4 << 20;
 
-export type EntryType = "file" | "link" | "symlink" | "character-device" | "block-device" | "directory" | "fifo";
+export type EntryType =
+  | "file"
+  | "link"
+  | "symlink"
+  | "character-device"
+  | "block-device"
+  | "directory"
+  | "fifo";
 
 export interface TarEntry {
   name: string;
@@ -24,7 +32,10 @@ export interface TarEntry {
   /** Bytes of a file, holes included. */
   size: number;
   xattrs: ReadonlyMap<string, Uint8Array>;
-  /** Where a file's content begins in the archive. Undefined for a sparse file, whose content is not in one piece. */
+  /**
+   * Where a file's content begins in the archive. Undefined for a sparse file, whose content is not
+   * in one piece.
+   */
   offset: number | undefined;
   /** Yields the file's data with offsets. Gaps are zeros, and unread data is skipped. */
   content(): AsyncGenerator<ContentChunk>;
@@ -55,7 +66,10 @@ export class TarError extends Error {
 
 /** The bytes of an archive. */
 export interface TarSource extends AsyncIterable<Uint8Array> {
-  /** Moves ahead without reading, and returns the number of bytes that it passed, which is less at the end. */
+  /**
+   * Moves ahead without reading, and returns the number of bytes that it passed, which is less at
+   * the end.
+   */
   seek?(length: number): number;
 }
 
@@ -84,9 +98,16 @@ class Input {
     return part;
   }
 
-  /** Reads an exact number of bytes. Returns undefined if the archive ends before the first of them. */
-  async readFull(length: number, truncated = "the archive ends in the middle of an entry"): Promise<Buffer | undefined> {
-    const first = (length === 0 ? new Uint8Array() : await this.readUpTo(length)) as Uint8Array | undefined;
+  /**
+   * Reads an exact number of bytes. Returns undefined if the archive ends before the first of them.
+   */
+  async readFull(
+    length: number,
+    truncated = "the archive ends in the middle of an entry",
+  ): Promise<Buffer | undefined> {
+    const first = (length === 0 ? new Uint8Array() : await this.readUpTo(length)) as
+      | Uint8Array
+      | undefined;
     if (first === undefined) return undefined;
     if (first.length === length) return Buffer.from(first.buffer, first.byteOffset, length);
     const all = Buffer.alloc(length);
@@ -152,7 +173,8 @@ function number(block: Buffer, at: number, length: number): number {
     const usual = plainOctal(block, at, length);
     if (usual !== undefined) return usual;
     const digits = octal(block, at, length);
-    if (!/^[0-7]*$/.test(digits)) throw new TarError("invalid tar header: a numeric field is not octal");
+    if (!/^[0-7]*$/.test(digits))
+      throw new TarError("invalid tar header: a numeric field is not octal");
     return digits === "" ? 0 : Number.parseInt(digits, 8);
   }
   let value = BigInt.asIntN(7, BigInt(first));
@@ -173,7 +195,8 @@ function checkSum(block: Buffer): void {
     signed += byte < 128 ? byte : byte - 256;
   }
   const stored = plainOctal(block, 148, 7) ?? Number.parseInt(octal(block, 148, 8), 8);
-  if (stored !== sum && stored !== signed) throw new TarError("not a tar archive, or a corrupt one: a header's checksum is wrong");
+  if (stored !== sum && stored !== signed)
+    throw new TarError("not a tar archive, or a corrupt one: a header's checksum is wrong");
 }
 
 type Records = [key: string, value: string][];
@@ -186,7 +209,13 @@ function paxRecords(content: Buffer): Records {
     const length = Number(content.toString("latin1", at, space));
     const line = content.toString("latin1", space + 1, at + length - 1);
     const equals = line.indexOf("=");
-    if (space < 0 || !Number.isInteger(length) || length <= space - at + 1 || at + length > content.length || equals < 1)
+    if (
+      space < 0 ||
+      !Number.isInteger(length) ||
+      length <= space - at + 1 ||
+      at + length > content.length ||
+      equals < 1
+    )
       throw new TarError("invalid PAX header: malformed record");
     records.push([line.slice(0, equals), line.slice(equals + 1)]);
     at += length;
@@ -203,7 +232,8 @@ function seconds(value: string): bigint {
 
 function integer(value: string): number {
   const parsed = Number(value);
-  if (!/^\d+$/.test(value) || !Number.isSafeInteger(parsed)) throw new TarError(`invalid PAX header: malformed number ${quoted(value)}`);
+  if (!/^\d+$/.test(value) || !Number.isSafeInteger(parsed))
+    throw new TarError(`invalid PAX header: malformed number ${quoted(value)}`);
   return parsed;
 }
 
@@ -215,7 +245,8 @@ function extents(numbers: readonly number[], size: number): Extent[] {
   let end = 0;
   for (let i = 0; i + 1 < numbers.length; i += 2) {
     const [at, length] = [numbers[i]!, numbers[i + 1]!];
-    if (at < end || at + length > size) throw new TarError("invalid sparse file: its map does not match its size");
+    if (at < end || at + length > size)
+      throw new TarError("invalid sparse file: its map does not match its size");
     end = at + length;
     found.push([at, length]);
   }
@@ -241,8 +272,10 @@ class Reader {
     let linkname: string | undefined;
     let pax: Records = [];
     for (;;) {
-      if (!(await this.#input.skip(this.#left))) throw new TarError("the archive ends in the middle of an entry");
-      // umoci and stacker wrote layers that end right after the last file's content, which Go's reader accepts.
+      if (!(await this.#input.skip(this.#left)))
+        throw new TarError("the archive ends in the middle of an entry");
+      // umoci and stacker wrote layers that end right after the last file's content, which Go's
+      // reader accepts.
       if (!(await this.#input.skip(this.#padding))) return undefined;
       this.#left = this.#padding = 0;
       const block = await this.#header();
@@ -258,16 +291,21 @@ class Reader {
   }
 
   async #header(): Promise<Buffer | undefined> {
-    const block = await this.#input.readFull(BLOCK, this.#hasReadHeader ? undefined : "not a tar archive");
+    const block = await this.#input.readFull(
+      BLOCK,
+      this.#hasReadHeader ? undefined : "not a tar archive",
+    );
     this.#hasReadHeader = true;
     if (block === undefined) return undefined;
     if (block.some((byte) => byte !== 0)) {
       checkSum(block);
-      // A sparse file's header is still needed after further reads, which may reuse the chunk's memory.
+      // A sparse file's header is still needed after further reads, which may reuse the chunk's
+      // memory.
       return Buffer.from(block);
     }
     const second = await this.#input.readFull(BLOCK);
-    if (second?.some((byte) => byte !== 0)) throw new TarError("the archive has data after its end marker");
+    if (second?.some((byte) => byte !== 0))
+      throw new TarError("the archive has data after its end marker");
     return undefined;
   }
 
@@ -278,7 +316,8 @@ class Reader {
   }
 
   async #extended(): Promise<Buffer> {
-    if (this.#left > MAX_EXTENDED) throw new TarError(`an extended tar header is too large: ${this.#left} bytes`);
+    if (this.#left > MAX_EXTENDED)
+      throw new TarError(`an extended tar header is too large: ${this.#left} bytes`);
     return await this.#take(this.#left);
   }
 
@@ -289,13 +328,27 @@ class Reader {
     return content;
   }
 
-  async #entry(block: Buffer, flag: string, longName: string | undefined, longLink: string | undefined, pax: Records): Promise<TarEntry> {
+  async #entry(
+    block: Buffer,
+    flag: string,
+    longName: string | undefined,
+    longLink: string | undefined,
+    pax: Records,
+  ): Promise<TarEntry> {
     const records = new Map(pax.filter(([, value]) => value !== ""));
-    const name = records.get("GNU.sparse.name") ?? (longName || undefined) ?? records.get("path") ?? prefix(block) + text(block, 0, 100);
+    const name =
+      records.get("GNU.sparse.name") ??
+      (longName || undefined) ??
+      records.get("path") ??
+      prefix(block) + text(block, 0, 100);
     const type = flag === "\0" && name.endsWith("/") ? "directory" : types[flag];
-    if (type === undefined) throw new TarError(`${quoted(name)} has an unsupported tar entry type (${JSON.stringify(flag)})`);
+    if (type === undefined)
+      throw new TarError(
+        `${quoted(name)} has an unsupported tar entry type (${JSON.stringify(flag)})`,
+      );
     if (name.includes("\0")) throw new TarError(`the name ${quoted(name)} contains a NUL byte`);
-    const idField = (key: string, at: number) => (records.has(key) ? integer(records.get(key)!) : number(block, at, 8));
+    const idField = (key: string, at: number) =>
+      records.has(key) ? integer(records.get(key)!) : number(block, at, 8);
     if (records.has("size")) this.#begin(integer(records.get("size")!));
     // Only regular files have content, regardless of the size field.
     if (type !== "file") this.#begin(0);
@@ -312,7 +365,11 @@ class Reader {
       devmajor: type.endsWith("device") ? number(block, 329, 8) : 0,
       devminor: type.endsWith("device") ? number(block, 337, 8) : 0,
       size: sparse?.size ?? this.#left,
-      xattrs: new Map(pax.filter(([key]) => key.startsWith(XATTR)).map(([key, value]) => [key.slice(XATTR.length), bytesOf(value)])),
+      xattrs: new Map(
+        pax
+          .filter(([key]) => key.startsWith(XATTR))
+          .map(([key, value]) => [key.slice(XATTR.length), bytesOf(value)]),
+      ),
       offset: sparse === undefined ? this.#input.position : undefined,
       content: () => this.#content(sparse?.map ?? [[0, this.#left]]),
     };
@@ -321,7 +378,10 @@ class Reader {
   async *#content(map: readonly Extent[]): AsyncGenerator<ContentChunk> {
     for (const [start, length] of map) {
       for (let at = start; at < start + length; ) {
-        const bytes = this.#left === 0 ? undefined : await this.#input.readUpTo(Math.min(start + length - at, this.#left));
+        const bytes =
+          this.#left === 0
+            ? undefined
+            : await this.#input.readUpTo(Math.min(start + length - at, this.#left));
         if (bytes === undefined) throw new TarError("the archive ends in the middle of a file");
         this.#left -= bytes.length;
         yield { at, bytes };
@@ -341,9 +401,11 @@ class Reader {
     const real = records.get("GNU.sparse.realsize") ?? records.get("GNU.sparse.size");
     if (real === undefined) return undefined;
     const size = integer(real);
-    if (records.get("GNU.sparse.major") === "1") return { size, map: extents(await this.#mapInData(), size) };
+    if (records.get("GNU.sparse.major") === "1")
+      return { size, map: extents(await this.#mapInData(), size) };
     const listed =
-      records.get("GNU.sparse.map")?.split(",") ?? pax.filter(([key]) => /^GNU\.sparse\.(offset|numbytes)$/.test(key)).map(([, v]) => v);
+      records.get("GNU.sparse.map")?.split(",") ??
+      pax.filter(([key]) => /^GNU\.sparse\.(offset|numbytes)$/.test(key)).map(([, v]) => v);
     return { size, map: extents(listed.map(integer), size) };
   }
 
@@ -365,7 +427,9 @@ class Reader {
     return { size, map: extents(numbers, size) };
   }
 
-  /** Reads a sparse map that precedes the data: a count and one number per line, padded to a block. */
+  /**
+   * Reads a sparse map that precedes the data: a count and one number per line, padded to a block.
+   */
   async #mapInData(): Promise<number[]> {
     const numbers: number[] = [];
     let rest = "";
@@ -382,23 +446,32 @@ class Reader {
   }
 }
 
-/** Returns the ustar prefix field (the directory part of a long name) with a trailing slash, or "" if the header has none. */
+/**
+ * Returns the ustar prefix field (the directory part of a long name) with a trailing slash, or ""
+ * if the header has none.
+ */
 function prefix(block: Buffer): string {
   const magic = block.toString("latin1", 257, 263);
-  // GNU's format stores two timestamps in this field. Go before 1.8 wrote a prefix anyway, which Go's reader still accepts.
-  const isTime = (at: number) => block[at] === 0 || block[at]! >= 0x80 || /^[0-7]*$/.test(octal(block, at, 12));
+  // GNU's format stores two timestamps in this field. Go before 1.8 wrote a prefix anyway, which
+  // Go's reader still accepts.
+  const isTime = (at: number) =>
+    block[at] === 0 || block[at]! >= 0x80 || /^[0-7]*$/.test(octal(block, at, 12));
   if (magic !== "ustar\0" && (magic !== "ustar " || (isTime(345) && isTime(357)))) return "";
   const star = block.toString("latin1", 508, 512) === "tar\0";
   const found = text(block, 345, star ? 131 : 155);
   return found === "" ? "" : `${found}/`;
 }
 
-/** Yields the entries of an uncompressed tar, then drains the source. @throws TarError if the archive is corrupt or truncated. */
+/**
+ * Yields the entries of an uncompressed tar, then drains the source. @throws TarError if the
+ * archive is corrupt or truncated.
+ */
 export async function* tarEntries(source: TarSource): AsyncGenerator<TarEntry> {
   const input = new Input(source);
   const reader = new Reader(input);
   try {
-    for (let entry = await reader.next(); entry !== undefined; entry = await reader.next()) yield entry;
+    for (let entry = await reader.next(); entry !== undefined; entry = await reader.next())
+      yield entry;
     await input.drain();
   } finally {
     await input.close();

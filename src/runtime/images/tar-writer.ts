@@ -1,4 +1,5 @@
-// Encodes ustar headers, with a pax header for values that do not fit (POSIX pax(1)). Names are as in bytes.ts.
+// Encodes ustar headers, with a pax header for values that do not fit (POSIX pax(1)). Names are as
+// in bytes.ts.
 import { bytesOf } from "./bytes.ts";
 import type { EntryType, TarEntry } from "./tar-reader.ts";
 
@@ -26,18 +27,24 @@ export const endOfArchive: Buffer = Buffer.alloc(2 * BLOCK);
 function record(key: string, value: Buffer): Buffer {
   const rest = Buffer.concat([Buffer.from(` ${key}=`), value, Buffer.from("\n")]);
   let length = rest.length + 1;
-  while (String(length).length + rest.length !== length) length = String(length).length + rest.length;
+  while (String(length).length + rest.length !== length)
+    length = String(length).length + rest.length;
   return Buffer.concat([Buffer.from(String(length)), rest]);
 }
 
 function ustar(
   flag: string,
-  fields: { name: string; linkname: string; numbers: readonly (readonly [at: number, digits: number, value: number])[] },
+  fields: {
+    name: string;
+    linkname: string;
+    numbers: readonly (readonly [at: number, digits: number, value: number])[];
+  },
 ): Buffer {
   const block = Buffer.alloc(BLOCK);
   block.write(fields.name.slice(0, 100), 0, "latin1");
   block.write(fields.linkname.slice(0, 100), 157, "latin1");
-  for (const [at, digits, value] of fields.numbers) block.write(value.toString(8).padStart(digits, "0"), at, "latin1");
+  for (const [at, digits, value] of fields.numbers)
+    block.write(value.toString(8).padStart(digits, "0"), at, "latin1");
   block.write(flag, 156, "latin1");
   block.write("ustar\x0000", 257, "latin1");
   block.fill(" ", 148, 156);
@@ -46,7 +53,10 @@ function ustar(
   return block;
 }
 
-/** Encodes an entry's header. The caller must then write the entry's content, followed by `paddingOf(size)`. */
+/**
+ * Encodes an entry's header. The caller must then write the entry's content, followed by
+ * `paddingOf(size)`.
+ */
 export function tarHeader(entry: TarHeader): Buffer {
   const { name, type, linkname = "", mtime = 0n } = entry;
   const records: Buffer[] = [];
@@ -58,8 +68,12 @@ export function tarHeader(entry: TarHeader): Buffer {
   };
   if (name.length > 100) records.push(record("path", bytesOf(name)));
   if (linkname.length > 100) records.push(record("linkpath", bytesOf(linkname)));
-  if (mtime % SECOND !== 0n) records.push(record("mtime", Buffer.from(`${mtime / SECOND}.${String(mtime % SECOND).padStart(9, "0")}`)));
-  for (const [key, value] of entry.xattrs ?? []) records.push(record(`SCHILY.xattr.${key}`, Buffer.from(value)));
+  if (mtime % SECOND !== 0n)
+    records.push(
+      record("mtime", Buffer.from(`${mtime / SECOND}.${String(mtime % SECOND).padStart(9, "0")}`)),
+    );
+  for (const [key, value] of entry.xattrs ?? [])
+    records.push(record(`SCHILY.xattr.${key}`, Buffer.from(value)));
   const numbers = [
     [100, 7, entry.mode ?? 0o644] as const,
     numberField("uid", 108, 7, entry.uid ?? 0),

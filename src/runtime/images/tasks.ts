@@ -13,14 +13,21 @@ const CHUNK = 256 << 10;
 
 /** What a task can ask the thread that started it. A rejection ends the task. */
 export interface Questions {
-  /** Resolves with the number of bytes that can be read after the first `offset`, as soon as there are any; 0 at the end. */
+  /**
+   * Resolves with the number of bytes that can be read after the first `offset`, as soon as there
+   * are any; 0 at the end.
+   */
   bytesAfter(offset: number): Promise<number>;
   /** Resolves with the directories of the lower layers, topmost first, once they are unpacked. */
   lowerDirs(): Promise<string[]>;
 }
 
 /** Reads a part of a file that may still be growing. Each chunk overwrites the previous one. */
-async function* follow(file: string, start: number, { bytesAfter }: Questions): AsyncGenerator<Buffer> {
+async function* follow(
+  file: string,
+  start: number,
+  { bytesAfter }: Questions,
+): AsyncGenerator<Buffer> {
   const chunk = Buffer.allocUnsafe(CHUNK);
   let fd: number | undefined;
   let offset = 0;
@@ -48,8 +55,14 @@ interface UnpackRequest {
 }
 
 export const tasks = {
-  /** Decompresses, hashes and unpacks a layer in one pass. @throws Error if the content does not match `diffId`. */
-  async unpack({ file, start, diffId, diff }: UnpackRequest, questions: Questions): Promise<LayerInfo> {
+  /**
+   * Decompresses, hashes and unpacks a layer in one pass. @throws Error if the content does not
+   * match `diffId`.
+   */
+  async unpack(
+    { file, start, diffId, diff }: UnpackRequest,
+    questions: Questions,
+  ): Promise<LayerInfo> {
     makeLayerRoot(diff);
     let lower: MergedLayers | undefined;
     const lowerLayers = async (): Promise<MergedLayers> => {
@@ -60,13 +73,28 @@ export const tasks = {
     const tar = await decompressed(follow(file, start, questions));
     const size = await unpackLayer(hashed(tar, hash), diff, lowerLayers);
     const digest = `sha256:${hash.digest("hex")}`;
-    if (digest !== diffId) throw new Error(`layer is corrupt: its digest is ${digest}, expected ${diffId}`);
+    if (digest !== diffId)
+      throw new Error(`layer is corrupt: its digest is ${digest}, expected ${diffId}`);
     return { fits: lower === undefined ? "any" : "same", size, entries: countEntries(diff) };
   },
 
-  link: async ({ from, to, entries }: { from: string; to: string; entries: number }): Promise<void> => linkTree(from, to, entries),
+  link: async ({
+    from,
+    to,
+    entries,
+  }: {
+    from: string;
+    to: string;
+    entries: number;
+  }): Promise<void> => linkTree(from, to, entries),
 
-  extract: ({ file, directory }: { file: string; directory: string }): Promise<Map<string, string>> => unpackArchive(file, directory),
+  extract: ({
+    file,
+    directory,
+  }: {
+    file: string;
+    directory: string;
+  }): Promise<Map<string, string>> => unpackArchive(file, directory),
 };
 
 export type Tasks = typeof tasks;

@@ -17,7 +17,10 @@ export async function outcomeOf(work: () => Promise<unknown>): Promise<Outcome> 
     return { value: await work() };
   } catch (error) {
     // Cloning an Error would drop its code.
-    return { message: String((error as Error).message ?? error), code: (error as NodeJS.ErrnoException).code };
+    return {
+      message: String((error as Error).message ?? error),
+      code: (error as NodeJS.ErrnoException).code,
+    };
   }
 }
 

@@ -1,5 +1,5 @@
-// Runs tasks.ts in worker threads, because the runtime shares its thread with the kubelet. Threads exist only while
-// there is work.
+// Runs tasks.ts in worker threads, because the runtime shares its thread with the kubelet. Threads
+// exist only while there is work.
 import { availableParallelism } from "node:os";
 import { threadFile } from "../../platform/threads.ts";
 import type { Questions, Tasks } from "./tasks.ts";
@@ -18,7 +18,9 @@ const threads = new Set<Thread>();
 let nextTaskId = 0;
 
 class Thread {
-  readonly #worker = new Worker(threadFile("runtime/images/worker.ts"), { name: "layers" }) as Worker & { ref(): void; unref(): void };
+  readonly #worker = new Worker(threadFile("runtime/images/worker.ts"), {
+    name: "layers",
+  }) as Worker & { ref(): void; unref(): void };
   readonly #tasks = new Map<number, RunningTask>();
   #idleTimer: ReturnType<typeof setTimeout> | undefined;
 
@@ -46,8 +48,14 @@ class Thread {
     const task = this.#tasks.get(message.taskId);
     if (message.type === "ask") {
       // A stream reads ahead, so a task that has failed may still ask.
-      const answer = () => task?.questions?.[message.question](message.offset) ?? Promise.reject(new Error("the task has ended"));
-      return this.#send({ type: "answer", questionId: message.questionId, outcome: await outcomeOf(answer) });
+      const answer = () =>
+        task?.questions?.[message.question](message.offset) ??
+        Promise.reject(new Error("the task has ended"));
+      return this.#send({
+        type: "answer",
+        questionId: message.questionId,
+        outcome: await outcomeOf(answer),
+      });
     }
     if (task !== undefined) settle(task.result, message.outcome);
     this.#tasks.delete(message.taskId);
@@ -63,7 +71,8 @@ class Thread {
   #exit(reason: string): void {
     threads.delete(this);
     this.#worker.terminate();
-    for (const { result } of this.#tasks.values()) result.reject(new Error(`the thread that unpacks layers failed: ${reason}`));
+    for (const { result } of this.#tasks.values())
+      result.reject(new Error(`the thread that unpacks layers failed: ${reason}`));
     this.#tasks.clear();
   }
 }
@@ -75,6 +84,10 @@ function leastBusyThread(): Thread {
 }
 
 /** Rejects with an Error that has the message and the `code` of the task's. */
-export function runInThread<K extends keyof Tasks>(task: K, request: Parameters<Tasks[K]>[0], questions?: Questions): ReturnType<Tasks[K]> {
+export function runInThread<K extends keyof Tasks>(
+  task: K,
+  request: Parameters<Tasks[K]>[0],
+  questions?: Questions,
+): ReturnType<Tasks[K]> {
   return leastBusyThread().run(task, request, questions) as ReturnType<Tasks[K]>;
 }

@@ -11,35 +11,46 @@ import { importArchive } from "./archive.ts";
 import { Puller } from "./registry.ts";
 import { ImageStore } from "./store.ts";
 
-test.skipIf(lacks("root"))("an import and a pull count the bytes of their layers, and are listed only while they run", async () => {
-  await using stack = new AsyncDisposableStack();
-  const dir = stack.adopt(mkdtempSync(join(tmpdir(), "kubun-transfers-")), (made) => rmSync(made, { recursive: true }));
-  mkdirSync(join(dir, "root"));
-  writeFileSync(join(dir, "root/file"), Buffer.alloc(102_400));
-  const source = stack.use(await localTarget(join(dir, "source")));
-  const [imported, pulled] = [new ImageStore(join(dir, "imported")), new ImageStore(join(dir, "pulled"))];
-  const tracked = [imported, pulled].map((store) => spyOn(store.transfers, "track"));
-  await buildImage({ dir: join(dir, "root"), name: "app:1", base: () => Promise.reject() }, async ({ archive }) => {
-    await source.import(archive, []);
-    await importArchive(imported, archive);
-  });
-  const registry = new Registry({
-    dir: join(dir, "registry"),
-    port: 0,
-    source: {
-      list: async () => [{ repository: "app", tag: "1", name: "app:1", id: "1" }],
-      async export(name, blobs) {
-        const image = await source.export(name, { dir: blobs });
-        return { manifest: manifestOf(image), config: image.configBytes };
+test.skipIf(lacks("root"))(
+  "an import and a pull count the bytes of their layers, and are listed only while they run",
+  async () => {
+    await using stack = new AsyncDisposableStack();
+    const dir = stack.adopt(mkdtempSync(join(tmpdir(), "kubun-transfers-")), (made) =>
+      rmSync(made, { recursive: true }),
+    );
+    mkdirSync(join(dir, "root"));
+    writeFileSync(join(dir, "root/file"), Buffer.alloc(102_400));
+    const source = stack.use(await localTarget(join(dir, "source")));
+    const [imported, pulled] = [
+      new ImageStore(join(dir, "imported")),
+      new ImageStore(join(dir, "pulled")),
+    ];
+    const tracked = [imported, pulled].map((store) => spyOn(store.transfers, "track"));
+    await buildImage(
+      { dir: join(dir, "root"), name: "app:1", base: () => Promise.reject() },
+      async ({ archive }) => {
+        await source.import(archive, []);
+        await importArchive(imported, archive);
       },
-    },
-  });
-  stack.defer(() => registry.stop());
-  await registry.start();
-  await new Puller(pulled).pull(`127.0.0.1:${new URL(registry.address!).port}/app:1`);
-  // A header, the content and the end of the tar.
-  const bytes = { done: 512 + 102_400 + 1024, total: 512 + 102_400 + 1024 };
-  expect(tracked.map((track) => track.mock.calls[0]![0]())).toMatchObject([bytes, bytes]);
-  expect([imported.transfers.list(), pulled.transfers.list()]).toEqual([[], []]);
-  await Promise.all([imported.waitForSync(), pulled.waitForSync()]);
-});
+    );
+    const registry = new Registry({
+      dir: join(dir, "registry"),
+      port: 0,
+      source: {
+        list: async () => [{ repository: "app", tag: "1", name: "app:1", id: "1" }],
+        async export(name, blobs) {
+          const image = await source.export(name, { dir: blobs });
+          return { manifest: manifestOf(image), config: image.configBytes };
+        },
+      },
+    });
+    stack.defer(() => registry.stop());
+    await registry.start();
+    await new Puller(pulled).pull(`127.0.0.1:${new URL(registry.address!).port}/app:1`);
+    // A header, the content and the end of the tar.
+    const bytes = { done: 512 + 102_400 + 1024, total: 512 + 102_400 + 1024 };
+    expect(tracked.map((track) => track.mock.calls[0]![0]())).toMatchObject([bytes, bytes]);
+    expect([imported.transfers.list(), pulled.transfers.list()]).toEqual([[], []]);
+    await Promise.all([imported.waitForSync(), pulled.waitForSync()]);
+  },
+);

@@ -3,7 +3,9 @@
 export interface Transfer {
   /** The image's name. */
   name: string;
-  /** The transferred and total bytes of the image's missing layers, measured before decompression. */
+  /**
+   * The transferred and total bytes of the image's missing layers, measured before decompression.
+   */
   done: number;
   total: number;
 }

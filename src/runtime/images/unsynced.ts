@@ -1,5 +1,6 @@
-// Layers are used before they are synced to disk. Until the sync, each has a marker file with the boot ID. A marker
-// from another boot means that the layer may be incomplete. After the sync, the marker is renamed to "synced".
+// Layers are used before they are synced to disk. Until the sync, each has a marker file with the
+// boot ID. A marker from another boot means that the layer may be incomplete. After the sync, the
+// marker is renamed to "synced".
 import { existsSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
@@ -9,7 +10,9 @@ import { errorMessage } from "../model/errors.ts";
 /** Milliseconds to batch layers into one sync. */
 const SYNC_DELAY = 5000;
 
-/** Distinguishes a marker from that of a later layer in the same place. Undefined if there is none. */
+/**
+ * Distinguishes a marker from that of a later layer in the same place. Undefined if there is none.
+ */
 function markerIdentity(layerDir: string): string | undefined {
   const stats = statSync(join(layerDir, "unsynced"), { bigint: true, throwIfNoEntry: false });
   return stats && `${stats.ino} ${stats.ctimeNs}`;
@@ -53,15 +56,21 @@ export class LayerSyncer {
     const layerDirs = [...this.#layerDirs];
     this.#layerDirs.clear();
     try {
-      const markers = layerDirs.map((dir) => ({ dir, identity: markerIdentity(dir) })).filter(({ identity }) => identity !== undefined);
+      const markers = layerDirs
+        .map((dir) => ({ dir, identity: markerIdentity(dir) }))
+        .filter(({ identity }) => identity !== undefined);
       if (markers.length === 0 || !existsSync(this.#root)) return;
       // Use a subprocess, because syncfs(2) blocks.
       await mustRun(["sync", "-f", this.#root]);
-      for (const { dir, identity } of markers) if (markerIdentity(dir) === identity) markSynced(dir);
+      for (const { dir, identity } of markers)
+        if (markerIdentity(dir) === identity) markSynced(dir);
     } catch (error) {
-      logger("cri-runtime").warn("Failed to sync image layers to disk; they will have to be pulled again after a power failure", {
-        err: errorMessage(error),
-      });
+      logger("cri-runtime").warn(
+        "Failed to sync image layers to disk; they will have to be pulled again after a power failure",
+        {
+          err: errorMessage(error),
+        },
+      );
     }
   }
 }

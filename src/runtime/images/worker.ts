@@ -1,4 +1,5 @@
-// The entry point of a thread that runs tasks.ts. Its tasks interleave, so one that waits for a download delays no other.
+// The entry point of a thread that runs tasks.ts. Its tasks interleave, so one that waits for a
+// download delays no other.
 import { type Questions, tasks } from "./tasks.ts";
 import { type FromThread, outcomeOf, settle, type ToThread } from "./thread-messages.ts";
 
@@ -27,5 +28,9 @@ self.onmessage = async ({ data }: MessageEvent<ToThread>) => {
     return;
   }
   const { taskId, task, request } = data;
-  send({ type: "end", taskId, outcome: await outcomeOf(() => tasks[task](request as never, questionsOf(taskId))) });
+  send({
+    type: "end",
+    taskId,
+    outcome: await outcomeOf(() => tasks[task](request as never, questionsOf(taskId))),
+  });
 };

@@ -2,9 +2,13 @@
 import { Code, RpcError } from "../../rpc/model/types.ts";
 
 export const notFound = (what: string, id: string): RpcError =>
-  new RpcError(Code.NotFound, `an error occurred when try to find ${what} ${JSON.stringify(id)}: not found`);
+  new RpcError(
+    Code.NotFound,
+    `an error occurred when try to find ${what} ${JSON.stringify(id)}: not found`,
+  );
 
-export const errorMessage = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+export const errorMessage = (error: unknown): string =>
+  error instanceof Error ? error.message : String(error);
 
 /** Prefixes an error's message with the failed operation, and keeps its gRPC status code. */
 export function wrap(operation: string, error: unknown): RpcError {

@@ -4,7 +4,10 @@ import { readText } from "../../platform/files.ts";
 import type { Logger } from "../../platform/log.ts";
 import { mustRun } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
-import { type SecurityProfile, SecurityProfile_ProfileType as Type } from "../../rpc/gen/cri/runtime_pb.ts";
+import {
+  type SecurityProfile,
+  SecurityProfile_ProfileType as Type,
+} from "../../rpc/gen/cri/runtime_pb.ts";
 
 const APPARMOR_FS = "/sys/kernel/security/apparmor";
 
@@ -21,15 +24,23 @@ export function defaultProfile(name: string, daemon = "unconfined", abi?: string
   const denied = [
     // Deny writes to /proc, except for /proc/<pid>/ and /proc/sys/kernel/shm*.
     "/proc/* w",
-    ...["/proc/[^1-9s]**", "/proc/s[^y]**", "/proc/sy[^s]**", ...globsExcept("/proc/sys/", "kernel/shm")].map((path) => `${path} w`),
+    ...[
+      "/proc/[^1-9s]**",
+      "/proc/s[^y]**",
+      "/proc/sy[^s]**",
+      ...globsExcept("/proc/sys/", "kernel/shm"),
+    ].map((path) => `${path} w`),
     ...["/proc/kcore", "/proc/sysrq-trigger"].map((path) => `${path} rwklx`),
     // Deny writes to /sys, except for /sys/fs/cgroup.
     ...globsExcept("/sys/", "fs/cgroup").map((path) => `${path} wklx`),
-    ...["/sys/firmware/**", "/sys/kernel/security/**", "/sys/devices/virtual/powercap/**"].map((path) => `${path} rwklx`),
+    ...["/sys/firmware/**", "/sys/kernel/security/**", "/sys/devices/virtual/powercap/**"].map(
+      (path) => `${path} rwklx`,
+    ),
     "mount",
   ];
   const senders = [...new Set(["unconfined", "runc", "crun", daemon])];
-  // With no_new_privs the profile is stacked on that of the OCI runtime, and a stack's label lists both: "crun//&kubun-1".
+  // With no_new_privs the profile is stacked on that of the OCI runtime, and a stack's label lists
+  // both: "crun//&kubun-1".
   const ownLabels = [name, `**//&${name}`, `${name}//&**`, `**//&${name}//&**`];
   const rules = [
     ...["network", "capability", "file", "umount"],
@@ -46,7 +57,9 @@ const parser = () => which("apparmor_parser", "/usr/sbin", "/sbin");
 
 /** Whether AppArmor is enabled and apparmor_parser is installed. */
 const isEnabled = () =>
-  readText("/sys/module/apparmor/parameters/enabled")?.trim() === "Y" && existsSync(APPARMOR_FS) && parser() !== undefined;
+  readText("/sys/module/apparmor/parameters/enabled")?.trim() === "Y" &&
+  existsSync(APPARMOR_FS) &&
+  parser() !== undefined;
 
 /** The name of a cluster's default profile. */
 export const profileName = (clusterId: string): string => `kubun-${clusterId}`;
@@ -66,12 +79,22 @@ export class AppArmor {
   async #load(): Promise<void> {
     const [daemon] = (readText("/proc/self/attr/current") ?? "").trim().split(" (");
     const abi = "abi/3.0";
-    const text = defaultProfile(this.#name, daemon || undefined, existsSync(`/etc/apparmor.d/${abi}`) ? abi : undefined);
+    const text = defaultProfile(
+      this.#name,
+      daemon || undefined,
+      existsSync(`/etc/apparmor.d/${abi}`) ? abi : undefined,
+    );
     await mustRun([parser()!, "--skip-cache", "--replace"], { input: text });
   }
 
-  /** Returns the loaded profile for a container, if any. Rejects with containerd's message if the requested profile is unavailable. */
-  async profile(requested: SecurityProfile | undefined, privileged: boolean): Promise<string | undefined> {
+  /**
+   * Returns the loaded profile for a container, if any. Rejects with containerd's message if the
+   * requested profile is unavailable.
+   */
+  async profile(
+    requested: SecurityProfile | undefined,
+    privileged: boolean,
+  ): Promise<string | undefined> {
     if (requested?.profileType === Type.Unconfined) return undefined;
     if (!isEnabled()) {
       if (requested) throw new Error("apparmor is not supported");
@@ -93,7 +116,9 @@ export class AppArmor {
       // Inside another container, the kernel may not allow loading profiles.
       if (requested) throw error;
       if (!this.#isWarned)
-        this.#log.warn("Failed to load the default AppArmor profile; containers run without it", { err: (error as Error).message });
+        this.#log.warn("Failed to load the default AppArmor profile; containers run without it", {
+          err: (error as Error).message,
+        });
       this.#isWarned = true;
       return undefined;
     }

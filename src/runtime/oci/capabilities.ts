@@ -11,16 +11,19 @@ BPF CHECKPOINT_RESTORE`
     .map((name) => `CAP_${name}`);
 
 /** The default capabilities of a container, the same as containerd's. */
-const defaults = "CHOWN DAC_OVERRIDE FSETID FOWNER MKNOD NET_RAW SETGID SETUID SETFCAP SETPCAP NET_BIND_SERVICE SYS_CHROOT KILL AUDIT_WRITE"
-  .split(" ")
-  .map((name) => `CAP_${name}`);
+const defaults =
+  "CHOWN DAC_OVERRIDE FSETID FOWNER MKNOD NET_RAW SETGID SETUID SETFCAP SETPCAP NET_BIND_SERVICE SYS_CHROOT KILL AUDIT_WRITE"
+    .split(" ")
+    .map((name) => `CAP_${name}`);
 
 let cachedCapabilities: ReadonlySet<string> | undefined;
 
 /** Returns this process's capabilities, which bound those of containers. */
 export function ownCapabilities(): ReadonlySet<string> {
   if (cachedCapabilities) return cachedCapabilities;
-  const mask = BigInt(`0x${/^CapEff:\s*([0-9a-f]+)/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1] ?? "0"}`);
+  const mask = BigInt(
+    `0x${/^CapEff:\s*([0-9a-f]+)/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1] ?? "0"}`,
+  );
   cachedCapabilities = new Set(names.filter((_, i) => (mask >> BigInt(i)) & 1n));
   return cachedCapabilities;
 }
@@ -32,12 +35,18 @@ export interface CapabilityRequest {
   ambient: readonly string[];
 }
 
-const canonicalName = (name: string) => (name.toUpperCase().startsWith("CAP_") ? name.toUpperCase() : `CAP_${name.toUpperCase()}`);
+const canonicalName = (name: string) =>
+  name.toUpperCase().startsWith("CAP_") ? name.toUpperCase() : `CAP_${name.toUpperCase()}`;
 
 /** Computes a container's capability sets. @throws Error for an unknown capability. */
-export function capabilitySets(request: CapabilityRequest, available: ReadonlySet<string> = ownCapabilities()): OciCapabilities {
+export function capabilitySets(
+  request: CapabilityRequest,
+  available: ReadonlySet<string> = ownCapabilities(),
+): OciCapabilities {
   const known = new Set([...names, "CAP_ALL"]);
-  const unknown = [...request.add, ...request.drop, ...request.ambient].map(canonicalName).find((name) => !known.has(name));
+  const unknown = [...request.add, ...request.drop, ...request.ambient]
+    .map(canonicalName)
+    .find((name) => !known.has(name));
   if (unknown !== undefined) throw new Error(`unknown capability ${JSON.stringify(unknown)}`);
   const add = request.add.map(canonicalName);
   const drop = request.drop.map(canonicalName);
@@ -47,5 +56,10 @@ export function capabilitySets(request: CapabilityRequest, available: ReadonlySe
   if (!request.privileged) for (const name of drop) if (!add.includes(name)) requested.delete(name);
   const set = names.filter((name) => requested.has(name) && available.has(name));
   const ambient = request.ambient.map(canonicalName).filter((name) => set.includes(name));
-  return { bounding: set, effective: set, permitted: set, ...(ambient.length > 0 ? { inheritable: ambient, ambient } : {}) };
+  return {
+    bounding: set,
+    effective: set,
+    permitted: set,
+    ...(ambient.length > 0 ? { inheritable: ambient, ambient } : {}),
+  };
 }

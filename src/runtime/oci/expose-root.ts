@@ -1,6 +1,16 @@
-// Exposes the root and volumes of a user-namespaced container. The OCI runtime opens them as the pod's root user, who
-// may be unable to traverse the data directory's parents, such as a home directory.
-import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, statSync, unlinkSync, writeFileSync } from "node:fs";
+// Exposes the root and volumes of a user-namespaced container. The OCI runtime opens them as the
+// pod's root user, who may be unable to traverse the data directory's parents, such as a home
+// directory.
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  statSync,
+  unlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { bindMount, detachAllUnder, mountsUnder } from "../../platform/linux/mount.ts";
 import { removeDirIfEmpty } from "../../platform/remove-tree.ts";
@@ -9,8 +19,8 @@ import type { OciSpec } from "./types.ts";
 const DIR = "/run/kubun-roots";
 
 /**
- * Bind-mounts a container's root and mount sources into a directory that only the pod's root user can access, and points the
- * OCI spec there.
+ * Bind-mounts a container's root and mount sources into a directory that only the pod's root user
+ * can access, and points the OCI spec there.
  * @param owner that user's ID on the machine
  */
 export function exposeRoot(spec: OciSpec, id: string, owner: number): void {
@@ -26,7 +36,8 @@ export function exposeRoot(spec: OciSpec, id: string, owner: number): void {
     return at;
   };
   spec.root.path = expose(spec.root.path, "rootfs");
-  for (const [i, mount] of spec.mounts.entries()) if (mount.type === "bind") mount.source = expose(mount.source!, String(i));
+  for (const [i, mount] of spec.mounts.entries())
+    if (mount.type === "bind") mount.source = expose(mount.source!, String(i));
 }
 
 /** Undoes `exposeRoot`. Idempotent. */
@@ -34,7 +45,8 @@ export function removeExposedRoot(id: string): void {
   const dir = join(DIR, id);
   if (!existsSync(dir)) return;
   detachAllUnder(dir);
-  // Earlier versions mounted the root at the directory itself, so it must be gone before anything is deleted.
+  // Earlier versions mounted the root at the directory itself, so it must be gone before anything
+  // is deleted.
   if (mountsUnder(dir).length > 0) throw new Error(`failed to unmount everything below ${dir}`);
   for (const entry of readdirSync(dir, { withFileTypes: true }))
     (entry.isDirectory() ? removeDirIfEmpty : unlinkSync)(join(dir, entry.name));

@@ -4,7 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import fc from "fast-check";
-import { ContainerConfigSchema, LinuxContainerResourcesSchema, MountPropagation, NamespaceMode } from "../../rpc/gen/cri/runtime_pb.ts";
+import {
+  ContainerConfigSchema,
+  LinuxContainerResourcesSchema,
+  MountPropagation,
+  NamespaceMode,
+} from "../../rpc/gen/cri/runtime_pb.ts";
 import { lacks } from "../../testing/needs.ts";
 import { until } from "../../testing/until.ts";
 import { signalNumber } from "../model/signals.ts";
@@ -16,7 +21,8 @@ import { defaultProfile } from "./seccomp.ts";
 import { commandLine, containerSpec, environment, type SpecInput } from "./spec.ts";
 import { resolveUser } from "./user.ts";
 
-const config = (init: MessageInitShape<typeof ContainerConfigSchema> = {}) => create(ContainerConfigSchema, init);
+const config = (init: MessageInitShape<typeof ContainerConfigSchema> = {}) =>
+  create(ContainerConfigSchema, init);
 const image = (entrypoint?: string[], cmd?: string[], env: string[] = []) => ({
   architecture: "amd64",
   os: "linux",
@@ -24,7 +30,10 @@ const image = (entrypoint?: string[], cmd?: string[], env: string[] = []) => ({
   rootfs: { type: "layers" as const, diff_ids: [] },
 });
 
-const input = (init: MessageInitShape<typeof ContainerConfigSchema> = {}, more: Partial<SpecInput> = {}): SpecInput => ({
+const input = (
+  init: MessageInitShape<typeof ContainerConfigSchema> = {},
+  more: Partial<SpecInput> = {},
+): SpecInput => ({
   id: "c",
   config: config(init),
   image: image(["run"]),
@@ -53,9 +62,12 @@ describe("the command line", () => {
     [["x"], [], ["e"], ["c"], ["x"]],
     [["x"], ["a"], ["e"], ["c"], ["x", "a"]],
     [[], [], undefined, ["c"], ["c"]],
-  ])("command %j, args %j, entrypoint %j, cmd %j give %j", (command, args, entrypoint, cmd, expected) => {
-    expect(commandLine(config({ command, args }), image(entrypoint, cmd))).toEqual(expected);
-  });
+  ])(
+    "command %j, args %j, entrypoint %j, cmd %j give %j",
+    (command, args, entrypoint, cmd, expected) => {
+      expect(commandLine(config({ command, args }), image(entrypoint, cmd))).toEqual(expected);
+    },
+  );
   test("nothing to run is an error", () => {
     expect(() => commandLine(config(), image())).toThrow("no command specified");
   });
@@ -67,21 +79,25 @@ test("the container's environment overrides the image's, and both override the d
     { key: "A", value: value("own=1") },
     { key: "B", value: value("") },
   ];
-  expect(environment(config({ envs, tty: true }), image(["e"], [], ["A=image", "PATH=/x", "broken"]), "h")).toEqual([
-    "PATH=/x",
-    "HOSTNAME=h",
-    "TERM=xterm",
-    "A=own=1",
-    "B=",
-  ]);
+  expect(
+    environment(
+      config({ envs, tty: true }),
+      image(["e"], [], ["A=image", "PATH=/x", "broken"]),
+      "h",
+    ),
+  ).toEqual(["PATH=/x", "HOSTNAME=h", "TERM=xterm", "A=own=1", "B="]);
 });
 
 describe("the configuration", () => {
   const destinations = (i: SpecInput) => containerSpec(i).mounts.map((m) => m.destination);
   test("a container's mount replaces the sandbox's, and parents come before children", () => {
-    const mounts = ["/a/b/c", "/etc/hosts", "/a", "/dev/shm"].map((containerPath) => ({ containerPath, hostPath: "/h" }));
+    const mounts = ["/a/b/c", "/etc/hosts", "/a", "/dev/shm"].map((containerPath) => ({
+      containerPath,
+      hostPath: "/h",
+    }));
     const found = destinations(input({ mounts }));
-    for (const path of ["/etc/hosts", "/dev/shm"]) expect(found.filter((d) => d === path).length).toBe(1);
+    for (const path of ["/etc/hosts", "/dev/shm"])
+      expect(found.filter((d) => d === path).length).toBe(1);
     expect(found.indexOf("/a")).toBeLessThan(found.indexOf("/a/b/c"));
     expect(found).toContain("/etc/resolv.conf");
   });
@@ -89,8 +105,16 @@ describe("the configuration", () => {
   test("propagation and access become mount options", () => {
     const mounts = [
       { containerPath: "/p", hostPath: "/h", readonly: true },
-      { containerPath: "/s", hostPath: "/h", propagation: MountPropagation.PROPAGATION_HOST_TO_CONTAINER },
-      { containerPath: "/b", hostPath: "/h", propagation: MountPropagation.PROPAGATION_BIDIRECTIONAL },
+      {
+        containerPath: "/s",
+        hostPath: "/h",
+        propagation: MountPropagation.PROPAGATION_HOST_TO_CONTAINER,
+      },
+      {
+        containerPath: "/b",
+        hostPath: "/h",
+        propagation: MountPropagation.PROPAGATION_BIDIRECTIONAL,
+      },
     ];
     const spec = containerSpec(input({ mounts }));
     const options = (path: string) => spec.mounts.find((m) => m.destination === path)?.options;
@@ -103,15 +127,21 @@ describe("the configuration", () => {
   });
 
   const pid = (mode: NamespaceMode, more: Partial<SpecInput> = {}) =>
-    containerSpec(input({ linux: { securityContext: { namespaceOptions: { pid: mode } } } }, more)).linux.namespaces.find(
-      (n) => n.type === "pid",
-    );
+    containerSpec(
+      input({ linux: { securityContext: { namespaceOptions: { pid: mode } } } }, more),
+    ).linux.namespaces.find((n) => n.type === "pid");
   test("PID namespaces are the container's own, the pod's, another container's or the host's", () => {
     const shared = { ...input().sandbox, pausePid: 5 };
     expect(pid(NamespaceMode.CONTAINER)).toEqual({ type: "pid" });
     expect(pid(NamespaceMode.POD)).toEqual({ type: "pid" });
-    expect(pid(NamespaceMode.POD, { sandbox: shared })).toEqual({ type: "pid", path: "/proc/5/ns/pid" });
-    expect(pid(NamespaceMode.TARGET, { pidTarget: 7 })).toEqual({ type: "pid", path: "/proc/7/ns/pid" });
+    expect(pid(NamespaceMode.POD, { sandbox: shared })).toEqual({
+      type: "pid",
+      path: "/proc/5/ns/pid",
+    });
+    expect(pid(NamespaceMode.TARGET, { pidTarget: 7 })).toEqual({
+      type: "pid",
+      path: "/proc/7/ns/pid",
+    });
     expect(pid(NamespaceMode.NODE)).toBeUndefined();
   });
 
@@ -122,8 +152,16 @@ describe("the configuration", () => {
   });
 
   test("unset resources are omitted", () => {
-    expect(containerSpec(input({ linux: { resources: {} } })).linux.resources).toEqual({ devices: [{ allow: false, access: "rwm" }] });
-    const some = { memoryLimitInBytes: 5n, cpuShares: 2n, cpuQuota: -1n, cpusetCpus: "0-1", unified: { "memory.high": "1" } };
+    expect(containerSpec(input({ linux: { resources: {} } })).linux.resources).toEqual({
+      devices: [{ allow: false, access: "rwm" }],
+    });
+    const some = {
+      memoryLimitInBytes: 5n,
+      cpuShares: 2n,
+      cpuQuota: -1n,
+      cpusetCpus: "0-1",
+      unified: { "memory.high": "1" },
+    };
     expect(containerSpec(input({ linux: { resources: some } })).linux.resources).toMatchObject({
       memory: { limit: 5, swap: undefined },
       cpu: { shares: 2, quota: -1, period: undefined, cpus: "0-1" },
@@ -133,14 +171,26 @@ describe("the configuration", () => {
 
   test("limits that no cgroup controller supports are omitted", () => {
     const requested = toOciResources(
-      create(LinuxContainerResourcesSchema, { cpuShares: 2n, hugepageLimits: [{ pageSize: "2MB", limit: 0n }] }),
+      create(LinuxContainerResourcesSchema, {
+        cpuShares: 2n,
+        hugepageLimits: [{ pageSize: "2MB", limit: 0n }],
+      }),
     );
-    expect(dropUnsupportedLimits(requested, (name) => name !== "hugetlb")).toEqual({ cpu: { shares: 2 } });
-    expect(dropUnsupportedLimits(requested, () => true).hugepageLimits).toEqual([{ pageSize: "2MB", limit: 0 }]);
+    expect(dropUnsupportedLimits(requested, (name) => name !== "hugetlb")).toEqual({
+      cpu: { shares: 2 },
+    });
+    expect(dropUnsupportedLimits(requested, () => true).hugepageLimits).toEqual([
+      { pageSize: "2MB", limit: 0 },
+    ]);
   });
 
   test("limits of a controller that the kernel lacks are left out", () => {
-    const all = { cpu: { shares: 2, quota: 1000, cpus: "0" }, memory: { limit: 1 }, unified: { "memory.oom.group": "1" }, devices: [] };
+    const all = {
+      cpu: { shares: 2, quota: 1000, cpus: "0" },
+      memory: { limit: 1 },
+      unified: { "memory.oom.group": "1" },
+      devices: [],
+    };
     const without = (missing: string) => dropUnsupportedLimits(all, (name) => name !== missing);
     expect(without("memory")).toEqual({ cpu: all.cpu, devices: [] });
     expect(without("cpu")).toEqual({ ...all, cpu: { cpus: "0" } });
@@ -150,9 +200,15 @@ describe("the configuration", () => {
   test("a privileged container stays in the host's cgroup namespace, and keeps the host's mount options", () => {
     const of = (privileged: boolean) => {
       const spec = containerSpec(
-        input({ linux: { securityContext: { privileged } } }, { cgroupVersion: 2, cgroupOptions: ["nsdelegate"] }),
+        input(
+          { linux: { securityContext: { privileged } } },
+          { cgroupVersion: 2, cgroupOptions: ["nsdelegate"] },
+        ),
       );
-      return [spec.linux.namespaces.some((n) => n.type === "cgroup"), spec.mounts.some((m) => m.options?.includes("nsdelegate"))];
+      return [
+        spec.linux.namespaces.some((n) => n.type === "cgroup"),
+        spec.mounts.some((m) => m.options?.includes("nsdelegate")),
+      ];
     };
     expect([of(false), of(true)]).toEqual([
       [true, false],
@@ -161,7 +217,10 @@ describe("the configuration", () => {
   });
 
   test("volumes at /etc and /dev hide no file of the sandbox, and /dev replaces the default mounts below it", () => {
-    const mounts = ["/etc", "/dev/", "/etc//hosts"].map((containerPath) => ({ containerPath, hostPath: "/v" }));
+    const mounts = ["/etc", "/dev/", "/etc//hosts"].map((containerPath) => ({
+      containerPath,
+      hostPath: "/v",
+    }));
     expect(containerSpec(input({ mounts })).mounts.map((m) => m.destination)).toEqual([
       ...["/proc", "/sys", "/sys/fs/cgroup", "/etc", "/dev/"],
       ...["/dev/shm", "/etc/hostname", "/etc/resolv.conf", "/etc//hosts"],
@@ -169,19 +228,28 @@ describe("the configuration", () => {
   });
 
   test("a user namespace gets an uncovered /proc if it asks for one, and the host's /sys on the host's network", () => {
-    const sandbox = { ...input().sandbox, namespaces: { user: "/n/user" }, users: { hostId: 65536, length: 65536 } };
+    const sandbox = {
+      ...input().sandbox,
+      namespaces: { user: "/n/user" },
+      users: { hostId: 65536, length: 65536 },
+    };
     const spec = containerSpec(input({}, { sandbox }));
     expect(spec.linux.readonlyPaths).toEqual([]);
-    expect(spec.mounts.find((m) => m.destination === "/sys")).toMatchObject({ type: "bind", source: "/sys" });
+    expect(spec.mounts.find((m) => m.destination === "/sys")).toMatchObject({
+      type: "bind",
+      source: "/sys",
+    });
   });
 
   test("host-wide /proc paths are read-only except in privileged containers", () => {
-    const paths = (securityContext: object) => containerSpec(input({ linux: { securityContext } })).linux.readonlyPaths;
+    const paths = (securityContext: object) =>
+      containerSpec(input({ linux: { securityContext } })).linux.readonlyPaths;
     expect(paths({})).toContain("/proc/sys");
-    expect(paths({ readonlyPaths: ["/tmp", "/proc/sys"] })!.filter((p) => p === "/tmp" || p === "/proc/sys")).toEqual([
-      "/tmp",
-      "/proc/sys",
-    ]);
+    expect(
+      paths({ readonlyPaths: ["/tmp", "/proc/sys"] })!.filter(
+        (p) => p === "/tmp" || p === "/proc/sys",
+      ),
+    ).toEqual(["/tmp", "/proc/sys"]);
     expect(paths({ privileged: true })).toBeUndefined();
   });
 
@@ -198,7 +266,11 @@ describe("the configuration", () => {
   });
 
   test("privileged containers have no masks and no filter", () => {
-    const securityContext = { privileged: true, maskedPaths: ["/proc/kcore"], seccomp: { profileType: 0 } };
+    const securityContext = {
+      privileged: true,
+      maskedPaths: ["/proc/kcore"],
+      seccomp: { profileType: 0 },
+    };
     const { linux } = containerSpec(input({ linux: { securityContext } }));
     expect([linux.maskedPaths, linux.seccomp]).toEqual([undefined, undefined]);
     expect(linux.resources.devices).toEqual([{ allow: true, access: "rwm" }]);
@@ -220,7 +292,9 @@ describe("capabilities", () => {
     expect(capabilitySets(request, all).effective).toEqual(expected);
   });
   test("an unknown one is an error", () => {
-    expect(() => capabilitySets({ ...none, add: ["FLY"] }, all)).toThrow('unknown capability "CAP_FLY"');
+    expect(() => capabilitySets({ ...none, add: ["FLY"] }, all)).toThrow(
+      'unknown capability "CAP_FLY"',
+    );
   });
 });
 
@@ -265,7 +339,9 @@ describe("users", () => {
     expect(() => resolveUser({ ...ask, imageUser: "who" }, passwd, group)).toThrow(
       "unable to find user who: no matching entries in passwd file",
     );
-    expect(() => resolveUser({ ...ask, imageUser: "app:who" }, passwd, group)).toThrow("unable to find group who");
+    expect(() => resolveUser({ ...ask, imageUser: "app:who" }, passwd, group)).toThrow(
+      "unable to find group who",
+    );
   });
   test("no content of the files breaks the lookup", () => {
     fc.assert(
@@ -285,8 +361,15 @@ test("the filter lets namespaces be made only with CAP_SYS_ADMIN", () => {
         .syscalls.filter((s) => s.action === "SCMP_ACT_ALLOW" && !s.args)
         .flatMap((s) => s.names),
     );
-  expect([names([]).has("unshare"), names([]).has("read"), names([]).has("clone")]).toEqual([false, true, false]);
-  expect([names(["CAP_SYS_ADMIN"]).has("unshare"), names(["CAP_SYS_ADMIN"]).has("clone")]).toEqual([true, true]);
+  expect([names([]).has("unshare"), names([]).has("read"), names([]).has("clone")]).toEqual([
+    false,
+    true,
+    false,
+  ]);
+  expect([names(["CAP_SYS_ADMIN"]).has("unshare"), names(["CAP_SYS_ADMIN"]).has("clone")]).toEqual([
+    true,
+    true,
+  ]);
 });
 
 test.each([
@@ -313,7 +396,9 @@ test.skipIf(lacks(["an x64 or arm64 CPU", ["x64", "arm64"].includes(process.arch
     try {
       writeFileSync(join(dir, "pause"), pauseProgram(), { mode: 0o755 });
       const child = Bun.spawn([join(dir, "pause")]);
-      await until("it to sleep", () => readFileSync(`/proc/${child.pid}/stat`, "utf8").includes("(pause) S"));
+      await until("it to sleep", () =>
+        readFileSync(`/proc/${child.pid}/stat`, "utf8").includes("(pause) S"),
+      );
       child.kill("SIGTERM");
       await child.exited;
       expect(child.signalCode).toBe("SIGTERM");
@@ -324,9 +409,11 @@ test.skipIf(lacks(["an x64 or arm64 CPU", ["x64", "arm64"].includes(process.arch
 );
 
 test("a runtime's error message is found in its log", () => {
-  expect(lastMessage('time="x" level=warning msg="first"\ntime="x" level=error msg="exec: \\"a\\": not found"\n')).toBe(
-    'exec: "a": not found',
-  );
+  expect(
+    lastMessage(
+      'time="x" level=warning msg="first"\ntime="x" level=error msg="exec: \\"a\\": not found"\n',
+    ),
+  ).toBe('exec: "a": not found');
   expect(lastMessage("plain words\n")).toBe("plain words");
   expect(lastMessage("")).toBe("");
 });
@@ -334,12 +421,20 @@ test("a runtime's error message is found in its log", () => {
 test("the default seccomp profile allows every socket family but AF_ALG and AF_VSOCK", () => {
   const rules = defaultProfile([]).syscalls.filter(({ names }) => names.includes("socket"));
   const holds = (family: number, { op, value }: { op: string; value: number }) =>
-    ({ SCMP_CMP_LT: family < value, SCMP_CMP_EQ: family === value, SCMP_CMP_GT: family > value })[op];
+    ({ SCMP_CMP_LT: family < value, SCMP_CMP_EQ: family === value, SCMP_CMP_GT: family > value })[
+      op
+    ];
   const families = Array.from({ length: 50 }, (_, family) => family);
-  expect(families.filter((family) => !rules.some(({ args = [] }) => args.every((arg) => holds(family, arg))))).toEqual([38, 40]);
+  expect(
+    families.filter(
+      (family) => !rules.some(({ args = [] }) => args.every((arg) => holds(family, arg))),
+    ),
+  ).toEqual([38, 40]);
 });
 
 test("crun is told that its log is a file, whose path may have a colon", () => {
-  const logs = ["/usr/bin/crun", "/usr/sbin/runc"].map((path) => new OciRuntime(path, "/state").logFlags("/a:b/log")[1]);
+  const logs = ["/usr/bin/crun", "/usr/sbin/runc"].map(
+    (path) => new OciRuntime(path, "/state").logFlags("/a:b/log")[1],
+  );
   expect(logs).toEqual(["file:/a:b/log", "/a:b/log"]);
 });

@@ -1,4 +1,5 @@
-// Without CAP_SYS_RESOURCE, a process cannot lower oom_score_adj below its inherited minimum (proc(5)).
+// Without CAP_SYS_RESOURCE, a process cannot lower oom_score_adj below its inherited minimum
+// (proc(5)).
 
 import { readFileSync } from "node:fs";
 import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
@@ -7,15 +8,21 @@ import { ownCapabilities } from "./capabilities.ts";
 
 let warned = false;
 
-/** Returns the lowest oom_score_adj that containers can get, or undefined if there is no limit. Warns once. */
+/**
+ * Returns the lowest oom_score_adj that containers can get, or undefined if there is no limit.
+ * Warns once.
+ */
 export function oomScoreFloor(log: Logger): number | undefined {
   if (ownCapabilities().has("CAP_SYS_RESOURCE") && !isInUserNamespace()) return undefined;
   const own = Number(readFileSync("/proc/self/oom_score_adj", "utf8"));
   if (!warned) {
     warned = true;
-    log.warn("Cannot lower oom_score_adj for containers without CAP_SYS_RESOURCE; they are not protected from the OOM killer", {
-      lowestOOMScoreAdj: own,
-    });
+    log.warn(
+      "Cannot lower oom_score_adj for containers without CAP_SYS_RESOURCE; they are not protected from the OOM killer",
+      {
+        lowestOOMScoreAdj: own,
+      },
+    );
   }
   return own;
 }

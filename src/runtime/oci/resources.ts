@@ -19,19 +19,38 @@ export function toOciResources(r: LinuxContainerResources | undefined): OciResou
     mems: r.cpusetMems || undefined,
   };
   if (Object.values(cpu).some((v) => v !== undefined)) out.cpu = cpu;
-  if (r.hugepageLimits.length > 0) out.hugepageLimits = r.hugepageLimits.map((h) => ({ pageSize: h.pageSize, limit: Number(h.limit) }));
+  if (r.hugepageLimits.length > 0)
+    out.hugepageLimits = r.hugepageLimits.map((h) => ({
+      pageSize: h.pageSize,
+      limit: Number(h.limit),
+    }));
   if (Object.keys(r.unified).length > 0) out.unified = { ...r.unified };
   return out;
 }
 
 /**
- * Drops limits whose cgroup controller is missing, which the OCI runtime would reject. Upstream's kubelet sends a limit
- * for every huge page size, even if unused.
+ * Drops limits whose cgroup controller is missing, which the OCI runtime would reject. Upstream's
+ * kubelet sends a limit for every huge page size, even if unused.
  */
-export function dropUnsupportedLimits(resources: OciResources, hasController: (name: string) => boolean): OciResources {
-  const { memory, pids, hugepageLimits, cpu: { cpus, mems, ...time } = {}, unified = {}, ...rest } = resources;
-  const cpu = { ...(hasController("cpu") ? time : {}), ...(hasController("cpuset") && (cpus || mems) ? { cpus, mems } : {}) };
-  const files = Object.entries(unified).filter(([name]) => name.startsWith("cgroup.") || hasController(name.split(".")[0]!));
+export function dropUnsupportedLimits(
+  resources: OciResources,
+  hasController: (name: string) => boolean,
+): OciResources {
+  const {
+    memory,
+    pids,
+    hugepageLimits,
+    cpu: { cpus, mems, ...time } = {},
+    unified = {},
+    ...rest
+  } = resources;
+  const cpu = {
+    ...(hasController("cpu") ? time : {}),
+    ...(hasController("cpuset") && (cpus || mems) ? { cpus, mems } : {}),
+  };
+  const files = Object.entries(unified).filter(
+    ([name]) => name.startsWith("cgroup.") || hasController(name.split(".")[0]!),
+  );
   return {
     ...rest,
     ...(Object.keys(cpu).length > 0 ? { cpu } : {}),

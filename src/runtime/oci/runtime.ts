@@ -11,7 +11,10 @@ import type { OciResources } from "./types.ts";
 /** Milliseconds that a command of the runtime may take. */
 const TIMEOUT = 60_000;
 
-/** Finds an OCI runtime in order of preference. crun refuses hybrid and v1 layouts, so it is used only with cgroup v2. */
+/**
+ * Finds an OCI runtime in order of preference. crun refuses hybrid and v1 layouts, so it is used
+ * only with cgroup v2.
+ */
 export function findOciRuntime(): string {
   const candidates = cgroups().version === 2 ? ["crun", "runc"] : ["runc"];
   for (const name of candidates) {
@@ -48,14 +51,23 @@ export class OciRuntime {
     return ["--root", this.root];
   }
 
-  /** The global flags that send the runtime's log to a file. crun needs "file:", because it parses a colon as the end of the log driver. */
+  /**
+   * The global flags that send the runtime's log to a file. crun needs "file:", because it parses a
+   * colon as the end of the log driver.
+   */
   logFlags(file: string): string[] {
     return ["--log", this.path.endsWith("/crun") ? `file:${file}` : file];
   }
 
-  /** The global flags for `create`. Without a log file, runc would log to the container's stderr. Errors go to both. */
+  /**
+   * The global flags for `create`. Without a log file, runc would log to the container's stderr.
+   * Errors go to both.
+   */
   globalFlagsForCreate(bundle: string): string[] {
-    return [...this.globalFlags, ...(this.#isRunc ? this.logFlags(join(bundle, "runtime.log")) : [])];
+    return [
+      ...this.globalFlags,
+      ...(this.#isRunc ? this.logFlags(join(bundle, "runtime.log")) : []),
+    ];
   }
 
   command(...args: string[]): string[] {
@@ -70,8 +82,8 @@ export class OciRuntime {
       return;
     }
     // Read exec.fifo directly instead of spawning `runc start`, which does nothing more.
-    // The container's init process blocks in open(2) until the FIFO has a reader, and writes one byte
-    // before it continues.
+    // The container's init process blocks in open(2) until the FIFO has a reader, and writes one
+    // byte before it continues.
     const fd = openSync(fifo, constants.O_RDONLY | constants.O_NONBLOCK);
     try {
       const byte = Buffer.alloc(1);
@@ -102,15 +114,21 @@ export class OciRuntime {
   /** Kills a container and deletes its OCI state. Idempotent. */
   async delete(id: string): Promise<void> {
     if (!existsSync(join(this.root, id))) return;
-    const { code, stdout, stderr } = await run(this.command("delete", "--force", id), { timeout: TIMEOUT });
-    if (code !== 0 && existsSync(join(this.root, id))) throw new Error(lastMessage(stderr || stdout));
+    const { code, stdout, stderr } = await run(this.command("delete", "--force", id), {
+      timeout: TIMEOUT,
+    });
+    if (code !== 0 && existsSync(join(this.root, id)))
+      throw new Error(lastMessage(stderr || stdout));
   }
 
   async update(id: string, bundle: string, resources: OciResources): Promise<void> {
-    // The input is not passed on stdin: crun opens /dev/stdin, which fails for the socket that a child process gets.
+    // The input is not passed on stdin: crun opens /dev/stdin, which fails for the socket that a
+    // child process gets.
     const file = join(bundle, "resources.json");
     writeAtomic(file, JSON.stringify(resources));
-    const { code, stdout, stderr } = await run(this.command("update", "--resources", file, id), { timeout: TIMEOUT });
+    const { code, stdout, stderr } = await run(this.command("update", "--resources", file, id), {
+      timeout: TIMEOUT,
+    });
     if (code !== 0) throw new Error(lastMessage(stderr || stdout));
   }
 

@@ -1,8 +1,10 @@
-// The seccomp profile for `seccompProfile: RuntimeDefault`. It allows the system calls that ordinary programs need, except those that
-// affect the host, and others fail with EPERM. Those in `byCapability` are allowed only with that capability.
+// The seccomp profile for `seccompProfile: RuntimeDefault`. It allows the system calls that
+// ordinary programs need, except those that affect the host, and others fail with EPERM. Those in
+// `byCapability` are allowed only with that capability.
 import type { OciSeccomp } from "./types.ts";
 
-const alwaysAllowed = `accept accept4 access adjtimex alarm bind brk cachestat capget capset chdir chmod chown chown32 clock_adjtime
+const alwaysAllowed =
+  `accept accept4 access adjtimex alarm bind brk cachestat capget capset chdir chmod chown chown32 clock_adjtime
 clock_adjtime64 clock_getres clock_getres_time64 clock_gettime clock_gettime64 clock_nanosleep clock_nanosleep_time64 close close_range
 connect copy_file_range creat dup dup2 dup3 epoll_create epoll_create1 epoll_ctl epoll_ctl_old epoll_pwait epoll_pwait2 epoll_wait
 epoll_wait_old eventfd eventfd2 execve execveat exit exit_group faccessat faccessat2 fadvise64 fadvise64_64 fallocate fanotify_mark fchdir
@@ -31,7 +33,9 @@ symlink symlinkat sync sync_file_range syncfs sysinfo tee tgkill time timer_crea
 timer_gettime64 timer_settime timer_settime64 timerfd_create timerfd_gettime timerfd_gettime64 timerfd_settime timerfd_settime64 times
 tkill truncate truncate64 ugetrlimit umask uname unlink unlinkat uretprobe utime utimensat utimensat_time64 utimes vfork vmsplice wait4
 waitid waitpid write writev ptrace process_vm_readv process_vm_writev arch_prctl modify_ldt arm_fadvise64_64 arm_sync_file_range
-sync_file_range2 breakpoint cacheflush set_tls lsm_get_self_attr lsm_list_modules lsm_set_self_attr`.split(/\s+/);
+sync_file_range2 breakpoint cacheflush set_tls lsm_get_self_attr lsm_list_modules lsm_set_self_attr`.split(
+    /\s+/,
+  );
 
 const byCapability: Readonly<Record<string, string>> = {
   CAP_DAC_READ_SEARCH: "open_by_handle_at",
@@ -57,7 +61,10 @@ const ENOSYS = 38;
 /** Values of personality(2) that change nothing a container relies on. */
 const personalities = [0x0, 0x0008, 0x20000, 0x20008, 0xffffffff];
 
-/** Allows all socket families except AF_ALG (38) and AF_VSOCK (40). A rule can compare an argument only once, hence three rules. */
+/**
+ * Allows all socket families except AF_ALG (38) and AF_VSOCK (40). A rule can compare an argument
+ * only once, hence three rules.
+ */
 const socketFamilies = [
   ["SCMP_CMP_LT", 38],
   ["SCMP_CMP_EQ", 39],
@@ -80,13 +87,26 @@ export function defaultProfile(bounding: readonly string[]): OciSeccomp {
     architectures: architectures[process.arch] ?? [],
     syscalls: [
       { names: [...new Set([...alwaysAllowed, ...extra])], action: ALLOW },
-      ...personalities.map((value) => ({ names: ["personality"], action: ALLOW, args: [{ index: 0, value, op: "SCMP_CMP_EQ" }] })),
-      ...socketFamilies.map(([op, value]) => ({ names: ["socket"], action: ALLOW, args: [{ index: 0, value, op }] })),
+      ...personalities.map((value) => ({
+        names: ["personality"],
+        action: ALLOW,
+        args: [{ index: 0, value, op: "SCMP_CMP_EQ" }],
+      })),
+      ...socketFamilies.map(([op, value]) => ({
+        names: ["socket"],
+        action: ALLOW,
+        args: [{ index: 0, value, op }],
+      })),
       ...(admin
         ? []
         : [
-            { names: ["clone"], action: ALLOW, args: [{ index: 0, value: CLONE_NEW, valueTwo: 0, op: "SCMP_CMP_MASKED_EQ" }] },
-            // Seccomp cannot inspect the flags of clone3. ENOSYS makes libc fall back to clone, whose flags are filtered above.
+            {
+              names: ["clone"],
+              action: ALLOW,
+              args: [{ index: 0, value: CLONE_NEW, valueTwo: 0, op: "SCMP_CMP_MASKED_EQ" }],
+            },
+            // Seccomp cannot inspect the flags of clone3. ENOSYS makes libc fall back to clone,
+            // whose flags are filtered above.
             { names: ["clone3"], action: "SCMP_ACT_ERRNO", errnoRet: ENOSYS },
           ]),
     ],

@@ -1,6 +1,11 @@
 // Builds a container's OCI spec from its CRI config, its image and its sandbox. Pure.
 import { posix } from "node:path";
-import { type ContainerConfig, MountPropagation, NamespaceMode, SecurityProfile_ProfileType } from "../../rpc/gen/cri/runtime_pb.ts";
+import {
+  type ContainerConfig,
+  MountPropagation,
+  NamespaceMode,
+  SecurityProfile_ProfileType,
+} from "../../rpc/gen/cri/runtime_pb.ts";
 import type { ImageConfig } from "../images/oci.ts";
 import { capabilitySets } from "./capabilities.ts";
 import { toOciResources } from "./resources.ts";
@@ -11,7 +16,10 @@ import { userSpec } from "./users.ts";
 
 export interface SandboxView {
   hostname: string;
-  /** The paths of the pod's bind-mounted namespace files. If an entry is absent, the pod uses the host's namespace. */
+  /**
+   * The paths of the pod's bind-mounted namespace files. If an entry is absent, the pod uses the
+   * host's namespace.
+   */
   namespaces: { net?: string; ipc?: string; uts?: string; user?: string };
   /** The host ID range of the pod's user namespace, if any. */
   users?: { hostId: number; length: number } | undefined;
@@ -50,7 +58,9 @@ export interface SpecInput {
 
 const DEFAULT_PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/** Command line by the rules of Kubernetes: a command replaces entrypoint and cmd, args replace cmd. */
+/**
+ * Command line by the rules of Kubernetes: a command replaces entrypoint and cmd, args replace cmd.
+ */
 export function commandLine(config: ContainerConfig, image: ImageConfig): string[] {
   const { Entrypoint, Cmd } = image.config ?? {};
   if (config.command.length > 0) return [...config.command, ...config.args];
@@ -63,7 +73,11 @@ export function commandLine(config: ContainerConfig, image: ImageConfig): string
 const utf8 = new TextDecoder();
 
 /** Returns the image's environment, overridden by the container's. */
-export function environment(config: ContainerConfig, image: ImageConfig, hostname: string): string[] {
+export function environment(
+  config: ContainerConfig,
+  image: ImageConfig,
+  hostname: string,
+): string[] {
   const env = new Map<string, string>();
   const put = (pair: string) => env.set(pair.slice(0, pair.indexOf("=")), pair);
   put(DEFAULT_PATH);
@@ -91,7 +105,12 @@ function kernelMounts({ sandbox, cgroupOptions = [] }: SpecInput, privileged: bo
   const canMountSys = sandbox.namespaces.user === undefined || sandbox.namespaces.net !== undefined;
   return [
     { destination: "/proc", type: "proc", source: "proc", options: restricted },
-    { destination: "/dev", type: "tmpfs", source: "tmpfs", options: ["nosuid", "strictatime", "mode=755", "size=65536k"] },
+    {
+      destination: "/dev",
+      type: "tmpfs",
+      source: "tmpfs",
+      options: ["nosuid", "strictatime", "mode=755", "size=65536k"],
+    },
     {
       destination: "/dev/pts",
       type: "devpts",
@@ -101,12 +120,18 @@ function kernelMounts({ sandbox, cgroupOptions = [] }: SpecInput, privileged: bo
     { destination: "/dev/mqueue", type: "mqueue", source: "mqueue", options: restricted },
     canMountSys
       ? { destination: "/sys", type: "sysfs", source: "sysfs", options: [...restricted, access] }
-      : { destination: "/sys", type: "bind", source: "/sys", options: ["rbind", "rro", ...restricted] },
+      : {
+          destination: "/sys",
+          type: "bind",
+          source: "/sys",
+          options: ["rbind", "rro", ...restricted],
+        },
     {
       destination: "/sys/fs/cgroup",
       type: "cgroup",
       source: "cgroup",
-      // A privileged container mounts in the host's cgroup namespace, which overwrites the host's cgroup2 options. So repeat them.
+      // A privileged container mounts in the host's cgroup namespace, which overwrites the host's
+      // cgroup2 options. So repeat them.
       options: [...restricted, "relatime", access, ...(privileged ? cgroupOptions : [])],
     },
   ];
@@ -115,9 +140,18 @@ function kernelMounts({ sandbox, cgroupOptions = [] }: SpecInput, privileged: bo
 /** The mounts that all containers of a pod share. */
 function sandboxMounts({ config, sandbox }: SpecInput): OciMount[] {
   const access = config.linux?.securityContext?.readonlyRootfs ? "ro" : "rw";
-  const files = { "/etc/hosts": sandbox.hostsFile, "/etc/hostname": sandbox.hostnameFile, "/etc/resolv.conf": sandbox.resolvConf };
+  const files = {
+    "/etc/hosts": sandbox.hostsFile,
+    "/etc/hostname": sandbox.hostnameFile,
+    "/etc/resolv.conf": sandbox.resolvConf,
+  };
   return [
-    { destination: "/dev/shm", type: "bind", source: sandbox.shm ?? "/dev/shm", options: ["rbind", "rw", "nosuid", "noexec", "nodev"] },
+    {
+      destination: "/dev/shm",
+      type: "bind",
+      source: sandbox.shm ?? "/dev/shm",
+      options: ["rbind", "rw", "nosuid", "noexec", "nodev"],
+    },
     ...Object.entries(files).map(([destination, source]) => ({
       destination,
       type: "bind",
@@ -142,23 +176,38 @@ function mounts(input: SpecInput, privileged: boolean): OciMount[] {
   const requestedPaths = new Set(requested.map((m) => cleaned(m.destination)));
   const isKept = ({ destination }: OciMount) => !requestedPaths.has(destination);
   return [
-    ...kernelMounts(input, privileged).filter((m) => isKept(m) && !(requestedPaths.has("/dev") && m.destination.startsWith("/dev/"))),
+    ...kernelMounts(input, privileged).filter(
+      (m) => isKept(m) && !(requestedPaths.has("/dev") && m.destination.startsWith("/dev/")),
+    ),
     // Sorted together, so that a volume at /etc does not hide resolv.conf.
-    ...[...sandboxMounts(input).filter(isKept), ...requested].sort((a, b) => depth(a.destination) - depth(b.destination)),
+    ...[...sandboxMounts(input).filter(isKept), ...requested].sort(
+      (a, b) => depth(a.destination) - depth(b.destination),
+    ),
   ];
 }
 
 /**
- * Paths in /proc that affect the whole host from any namespace. The kubelet lists them too, but other CRI clients may
- * not. Root in a user namespace cannot write them, and nested runtimes need them unmasked.
+ * Paths in /proc that affect the whole host from any namespace. The kubelet lists them too, but
+ * other CRI clients may not. Root in a user namespace cannot write them, and nested runtimes need
+ * them unmasked.
  */
-const hostWideProcPaths = ["acpi", "bus", "fs", "irq", "latency_stats", "scsi", "sys", "sysrq-trigger", "timer_stats"].map(
-  (name) => `/proc/${name}`,
-);
+const hostWideProcPaths = [
+  "acpi",
+  "bus",
+  "fs",
+  "irq",
+  "latency_stats",
+  "scsi",
+  "sys",
+  "sysrq-trigger",
+  "timer_stats",
+].map((name) => `/proc/${name}`);
 
 function rootfsPropagation(config: ContainerConfig): string | undefined {
-  if (config.mounts.some((m) => m.propagation === MountPropagation.PROPAGATION_BIDIRECTIONAL)) return "rshared";
-  if (config.mounts.some((m) => m.propagation === MountPropagation.PROPAGATION_HOST_TO_CONTAINER)) return "rslave";
+  if (config.mounts.some((m) => m.propagation === MountPropagation.PROPAGATION_BIDIRECTIONAL))
+    return "rshared";
+  if (config.mounts.some((m) => m.propagation === MountPropagation.PROPAGATION_HOST_TO_CONTAINER))
+    return "rslave";
   return undefined;
 }
 
@@ -175,19 +224,29 @@ export function sharedNamespaces({ net, ipc, uts }: SandboxView["namespaces"]): 
 function namespaces(input: SpecInput): OciNamespace[] {
   const { sandbox } = input;
   const options = input.config.linux?.securityContext?.namespaceOptions;
-  const list: OciNamespace[] = [...userSpec(sandbox.namespaces.user, sandbox.users).namespaces, { type: "mount" }];
+  const list: OciNamespace[] = [
+    ...userSpec(sandbox.namespaces.user, sandbox.users).namespaces,
+    { type: "mount" },
+  ];
   list.push(...sharedNamespaces(sandbox.namespaces));
   const mode = options?.pid ?? NamespaceMode.POD;
-  if (mode === NamespaceMode.TARGET && input.pidTarget !== undefined) list.push({ type: "pid", path: `/proc/${input.pidTarget}/ns/pid` });
+  if (mode === NamespaceMode.TARGET && input.pidTarget !== undefined)
+    list.push({ type: "pid", path: `/proc/${input.pidTarget}/ns/pid` });
   else if (mode === NamespaceMode.POD && sandbox.pausePid !== undefined)
     list.push({ type: "pid", path: `/proc/${sandbox.pausePid}/ns/pid` });
   else if (mode !== NamespaceMode.NODE) list.push({ type: "pid" });
-  // Privileged containers stay in the host's cgroup namespace, because node agents need to see the cgroups of other pods.
-  if (input.cgroupVersion === 2 && !input.config.linux?.securityContext?.privileged) list.push({ type: "cgroup" });
+  // Privileged containers stay in the host's cgroup namespace, because node agents need to see the
+  // cgroups of other pods.
+  if (input.cgroupVersion === 2 && !input.config.linux?.securityContext?.privileged)
+    list.push({ type: "cgroup" });
   return list;
 }
 
-function seccomp(input: SpecInput, privileged: boolean, bounding: readonly string[]): OciSeccomp | undefined {
+function seccomp(
+  input: SpecInput,
+  privileged: boolean,
+  bounding: readonly string[],
+): OciSeccomp | undefined {
   if (privileged) return undefined;
   switch (input.config.linux?.securityContext?.seccomp?.profileType) {
     case SecurityProfile_ProfileType.RuntimeDefault:
@@ -199,7 +258,10 @@ function seccomp(input: SpecInput, privileged: boolean, bounding: readonly strin
   }
 }
 
-/** Builds a container's complete OCI spec (config.json). @throws Error if there is nothing to run or a capability is unknown. */
+/**
+ * Builds a container's complete OCI spec (config.json). @throws Error if there is nothing to run or
+ * a capability is unknown.
+ */
 export function containerSpec(input: SpecInput): OciSpec {
   const { config, image, user, sandbox } = input;
   const security = config.linux?.securityContext;
@@ -213,12 +275,20 @@ export function containerSpec(input: SpecInput): OciSpec {
   const requestedOomScore = Number(config.linux?.resources?.oomScoreAdj ?? 0n);
   const limits = toOciResources(config.linux?.resources);
   const access = (device: OciDevice) =>
-    config.devices.find((d) => device.path === d.containerPath || device.path.startsWith(`${d.containerPath}/`))?.permissions || "rwm";
+    config.devices.find(
+      (d) => device.path === d.containerPath || device.path.startsWith(`${d.containerPath}/`),
+    )?.permissions || "rwm";
   limits.devices = privileged
     ? [{ allow: true, access: "rwm" }]
     : [
         { allow: false, access: "rwm" },
-        ...input.devices.map((d) => ({ allow: true, type: d.type, major: d.major, minor: d.minor, access: access(d) })),
+        ...input.devices.map((d) => ({
+          allow: true,
+          type: d.type,
+          major: d.major,
+          minor: d.minor,
+          access: access(d),
+        })),
       ];
   return {
     ociVersion: "1.0.2",
@@ -230,7 +300,10 @@ export function containerSpec(input: SpecInput): OciSpec {
       cwd: config.workingDir || image.config?.WorkingDir || "/",
       capabilities,
       noNewPrivileges: security?.noNewPrivs ?? false,
-      oomScoreAdj: input.oomScoreFloor === undefined ? requestedOomScore : Math.max(requestedOomScore, input.oomScoreFloor),
+      oomScoreAdj:
+        input.oomScoreFloor === undefined
+          ? requestedOomScore
+          : Math.max(requestedOomScore, input.oomScoreFloor),
       ...(input.apparmorProfile ? { apparmorProfile: input.apparmorProfile } : {}),
     },
     root: { path: input.rootfs, readonly: security?.readonlyRootfs ?? false },
@@ -246,7 +319,12 @@ export function containerSpec(input: SpecInput): OciSpec {
         ? {}
         : {
             maskedPaths: [...(security?.maskedPaths ?? [])],
-            readonlyPaths: [...new Set([...(security?.readonlyPaths ?? []), ...(sandbox.users ? [] : hostWideProcPaths)])],
+            readonlyPaths: [
+              ...new Set([
+                ...(security?.readonlyPaths ?? []),
+                ...(sandbox.users ? [] : hostWideProcPaths),
+              ]),
+            ],
           }),
       rootfsPropagation: rootfsPropagation(config),
       seccomp: seccomp(input, privileged, capabilities.bounding),

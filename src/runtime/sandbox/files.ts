@@ -27,5 +27,7 @@ export function writeSandboxFiles(dir: string, config: PodSandboxConfig, owner?:
   writeFileSync(resolvConfPath(dir), resolvConf(config), { mode: 0o644 });
   writeFileSync(hostnamePath(dir), `${podHostname(config)}\n`, { mode: 0o644 });
   writeFileSync(hostsPath(dir), readFileSync("/etc/hosts"), { mode: 0o644 });
-  if (owner !== undefined) for (const path of [resolvConfPath(dir), hostnamePath(dir), hostsPath(dir)]) chownSync(path, owner, owner);
+  if (owner !== undefined)
+    for (const path of [resolvConfPath(dir), hostnamePath(dir), hostsPath(dir)])
+      chownSync(path, owner, owner);
 }

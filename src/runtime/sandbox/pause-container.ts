@@ -18,9 +18,15 @@ import { pauseProgram } from "./pause.ts";
 import type { SandboxRecord } from "./record.ts";
 import { hostIdRangeOf } from "./users.ts";
 
-/** The UID of upstream's pause image. With a different UID, a container's root user cannot ptrace the pause process by default. */
+/**
+ * The UID of upstream's pause image. With a different UID, a container's root user cannot ptrace
+ * the pause process by default.
+ */
 const PAUSE_USER = 65535;
-/** This is lower than any container's score, because all containers of the pod die with this process. */
+/**
+ * This is lower than any container's score, because all containers of the pod die with this
+ * process.
+ */
 const OOM_SCORE_ADJ = -998;
 
 const bundle = (dir: string) => join(dir, "holder");
@@ -52,15 +58,33 @@ export async function startPauseContainer(
     },
     root: { path: rootfs, readonly: true },
     mounts: [
-      { destination: "/proc", type: "proc", source: "proc", options: ["nosuid", "noexec", "nodev"] },
+      {
+        destination: "/proc",
+        type: "proc",
+        source: "proc",
+        options: ["nosuid", "noexec", "nodev"],
+      },
       // crun requires a mount at /dev.
-      { destination: "/dev", type: "tmpfs", source: "tmpfs", options: ["nosuid", "mode=755", "size=64k"] },
+      {
+        destination: "/dev",
+        type: "tmpfs",
+        source: "tmpfs",
+        options: ["nosuid", "mode=755", "size=64k"],
+      },
     ],
     linux: {
       ...users.mappings,
-      namespaces: [...users.namespaces, ...sharedNamespaces(namespaces), { type: "mount" }, { type: "pid" }],
+      namespaces: [
+        ...users.namespaces,
+        ...sharedNamespaces(namespaces),
+        { type: "mount" },
+        { type: "pid" },
+      ],
       cgroupsPath: cgroupPath,
-      resources: dropUnsupportedLimits({ cpu: { shares: 2 }, devices: [{ allow: false, access: "rwm" }] }, hasController),
+      resources: dropUnsupportedLimits(
+        { cpu: { shares: 2 }, devices: [{ allow: false, access: "rwm" }] },
+        hasController,
+      ),
     },
   };
   for (const name of ["proc", "dev"]) mkdirSync(join(rootfs, name), { recursive: true });
@@ -68,16 +92,27 @@ export async function startPauseContainer(
   writeFileSync(join(bundle(dir), "config.json"), JSON.stringify(spec));
   const pidFile = join(bundle(dir), "pid");
   const logFile = join(bundle(dir), "log");
-  if ((await runToExit(runtime.command("create", "--bundle", bundle(dir), "--pid-file", pidFile, id), logFile)) !== 0) {
-    throw new Error(`can't make the pod's PID namespace: ${lastMessage(readFileSync(logFile, "utf8"))}`);
+  if (
+    (await runToExit(
+      runtime.command("create", "--bundle", bundle(dir), "--pid-file", pidFile, id),
+      logFile,
+    )) !== 0
+  ) {
+    throw new Error(
+      `can't make the pod's PID namespace: ${lastMessage(readFileSync(logFile, "utf8"))}`,
+    );
   }
   const pauseProcess = identifyProcess(Number(readFileSync(pidFile, "utf8")));
-  if (pauseProcess === undefined) throw new Error("the init process of the pod's PID namespace exited immediately");
+  if (pauseProcess === undefined)
+    throw new Error("the init process of the pod's PID namespace exited immediately");
   await runtime.start(id, pauseProcess);
   return pauseProcess;
 }
 
-/** Returns the exit code. stderr is a file, because the container inherits it and would keep a pipe open. */
+/**
+ * Returns the exit code. stderr is a file, because the container inherits it and would keep a pipe
+ * open.
+ */
 function runToExit(command: string[], log: string): Promise<number> {
   const stderr = openSync(log, "w");
   try {
@@ -87,7 +122,11 @@ function runToExit(command: string[], log: string): Promise<number> {
   }
 }
 
-export async function removePauseContainer(runtime: OciRuntime, id: string, dir: string): Promise<void> {
+export async function removePauseContainer(
+  runtime: OciRuntime,
+  id: string,
+  dir: string,
+): Promise<void> {
   await runtime.delete(id);
   removeExposedRoot(id);
   await removeTree(bundle(dir));

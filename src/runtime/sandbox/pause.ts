@@ -1,5 +1,6 @@
-// The smallest program that can be the first process of a PID namespace: it lets the kernel reap orphans and waits
-// forever. Assembled here, so that a pod needs neither an image nor a compiler for it.
+// The smallest program that can be the first process of a PID namespace: it lets the kernel reap
+// orphans and waits forever. Assembled here, so that a pod needs neither an image nor a compiler
+// for it.
 
 const EM_X86_64 = 62;
 const EM_AARCH64 = 183;
@@ -11,8 +12,9 @@ const x64 = Buffer.from("6a006a006a006a016a0d586a115f4889e631d26a08415a0f056a225
 
 /** The arm64 version. It has no pause(2), so it waits in ppoll(NULL, 0, NULL, NULL, 0). */
 const arm64Words = [
-  0xd10083ff, 0xd2800020, 0xf90003e0, 0xa900ffff, 0xf9000fff, 0xd2800220, 0x910003e1, 0xd2800002, 0xd2800103, 0xd28010c8, 0xd4000001,
-  0xd2800000, 0xd2800001, 0xd2800002, 0xd2800003, 0xd2800004, 0xd2800928, 0xd4000001, 0x17fffff9,
+  0xd10083ff, 0xd2800020, 0xf90003e0, 0xa900ffff, 0xf9000fff, 0xd2800220, 0x910003e1, 0xd2800002,
+  0xd2800103, 0xd28010c8, 0xd4000001, 0xd2800000, 0xd2800001, 0xd2800002, 0xd2800003, 0xd2800004,
+  0xd2800928, 0xd4000001, 0x17fffff9,
 ];
 
 function arm64(): Buffer {
@@ -21,7 +23,10 @@ function arm64(): Buffer {
   return code;
 }
 
-/** Returns the pause program as a static ELF executable. `arch` is a `process.arch` value. @throws Error unless it is x64 or arm64. */
+/**
+ * Returns the pause program as a static ELF executable. `arch` is a `process.arch` value. @throws
+ * Error unless it is x64 or arm64.
+ */
 export function pauseProgram(arch: string = process.arch): Buffer {
   if (arch !== "x64" && arch !== "arm64") throw new Error(`no pause program for ${arch}`);
   const code = arch === "x64" ? x64 : arm64();

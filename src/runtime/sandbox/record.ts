@@ -1,4 +1,5 @@
-// The on-disk record of a sandbox. It is written before the first namespace is created, and removed last.
+// The on-disk record of a sandbox. It is written before the first namespace is created, and removed
+// last.
 import type { ProcessId } from "../../platform/process.ts";
 import { type PodSandboxConfig, PodSandboxConfigSchema } from "../../rpc/gen/cri/runtime_pb.ts";
 import type { CniConfig } from "../cni/config.ts";
@@ -19,7 +20,10 @@ export interface SandboxRecord {
   ips: string[];
   /** The CNI configuration and result of ADD, kept for DEL. */
   network?: { config: CniConfig; result?: CniResult };
-  /** The pause process, PID 1 of the PID namespace that the pod's containers share. The name is a key of state.json. */
+  /**
+   * The pause process, PID 1 of the PID namespace that the pod's containers share. The name is a
+   * key of state.json.
+   */
   holder?: ProcessId;
 }
 
@@ -42,7 +46,10 @@ export function encodeSandbox(record: SandboxRecord): string {
 /** @throws Error for a record of a newer version. */
 export function decodeSandbox(stored: unknown): SandboxRecord {
   const { version, ...s } = stored as Stored;
-  if (version !== 1 && version !== 2) throw new Error(`sandbox record has version ${String(version)}; supported versions are 1 and 2`);
+  if (version !== 1 && version !== 2)
+    throw new Error(
+      `sandbox record has version ${String(version)}; supported versions are 1 and 2`,
+    );
   return {
     ...s,
     createdAt: BigInt(s.createdAt),

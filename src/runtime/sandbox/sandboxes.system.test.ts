@@ -23,7 +23,9 @@ describe.skipIf(lacks(...containers))("sandboxes", () => {
     process.on("unhandledRejection", note);
     try {
       const linux = { securityContext: { namespaceOptions: { pid: NamespaceMode.POD } } };
-      await expect(runPod(host, { linux } as never)).rejects.toThrow('failed to find plugin "absent"');
+      await expect(runPod(host, { linux } as never)).rejects.toThrow(
+        'failed to find plugin "absent"',
+      );
       expect(unhandled).toEqual([]);
     } finally {
       process.off("unhandledRejection", note);

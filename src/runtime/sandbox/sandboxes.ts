@@ -1,5 +1,5 @@
-// Pod sandboxes are pinned namespaces with a network, and need no process. Their state is on disk and in the kernel, so
-// they outlive the runtime.
+// Pod sandboxes are pinned namespaces with a network, and need no process. Their state is on disk
+// and in the kernel, so they outlive the runtime.
 
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -23,7 +23,12 @@ import { createUserNamespace, setUserSysctl } from "../../platform/linux/user-na
 import type { Logger } from "../../platform/log.ts";
 import { bootId } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
-import { ContainerEventType, NamespaceMode, type PodSandboxConfig, Protocol } from "../../rpc/gen/cri/runtime_pb.ts";
+import {
+  ContainerEventType,
+  NamespaceMode,
+  type PodSandboxConfig,
+  Protocol,
+} from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { type Attachment, type AttachmentSource, addressesAndLinks } from "../cni/attachments.ts";
 import { capabilitiesOf } from "../cni/capabilities.ts";
@@ -80,7 +85,10 @@ function inNamespaces(pins: Partial<Record<NamespaceKind, string>>, visit: () =>
 export class Sandboxes implements AttachmentSource {
   readonly #options: SandboxOptions;
   readonly #all = new Map<string, SandboxRecord>();
-  /** In-flight teardowns by sandbox ID. A concurrent stop of the same sandbox awaits the existing promise. */
+  /**
+   * In-flight teardowns by sandbox ID. A concurrent stop of the same sandbox awaits the existing
+   * promise.
+   */
   readonly #stopping = new Map<string, Promise<void>>();
   /** The CNI garbage collection in progress. Other CNI calls must wait for it. */
   #networkGc: Promise<void> | undefined;
@@ -98,11 +106,16 @@ export class Sandboxes implements AttachmentSource {
         if (stored === undefined) throw new Error("no state.json");
         const record = decodeSandbox(stored);
         // A reboot destroys the namespaces, but the IPs must still be released.
-        const gone = record.bootId !== bootId() || Object.values(record.namespaces).some((path) => !existsSync(path));
+        const gone =
+          record.bootId !== bootId() ||
+          Object.values(record.namespaces).some((path) => !existsSync(path));
         if (gone) record.ready = false;
         this.#all.set(id, record);
       } catch (error) {
-        this.#options.log.warn("Removing a partially created sandbox", { podSandboxID: id, err: errorMessage(error) });
+        this.#options.log.warn("Removing a partially created sandbox", {
+          podSandboxID: id,
+          err: errorMessage(error),
+        });
         await this.#tearDownOrphanedNetwork(id);
         await this.#removeState(id);
       }
@@ -110,14 +123,21 @@ export class Sandboxes implements AttachmentSource {
     this.#networkGc = this.#runNetworkGc();
   }
 
-  /** Runs CNI GC, because a power failure can lose the record of a sandbox whose address a plugin still holds. */
+  /**
+   * Runs CNI GC, because a power failure can lose the record of a sandbox whose address a plugin
+   * still holds.
+   */
   async #runNetworkGc(): Promise<void> {
     const valid = Array.from(this.#all.keys(), (containerID) => ({ containerID, ifname: IF_NAME }));
     try {
       await garbageCollectNetwork(await this.#network(), this.#options, valid);
     } catch (error) {
       // This is normal on a node whose CNI plugin is not installed yet.
-      this.#options.log.info("Skipped the garbage collection of the CNI network", { err: errorMessage(error) }, 2);
+      this.#options.log.info(
+        "Skipped the garbage collection of the CNI network",
+        { err: errorMessage(error) },
+        2,
+      );
     }
   }
 
@@ -149,7 +169,9 @@ export class Sandboxes implements AttachmentSource {
   }
 
   attachments(): Attachment[] {
-    return this.list().flatMap((record) => (record.ready && record.network ? [attachmentOf(record)] : []));
+    return this.list().flatMap((record) =>
+      record.ready && record.network ? [attachmentOf(record)] : [],
+    );
   }
 
   markDisconnected(id: string): void {
@@ -166,7 +188,10 @@ export class Sandboxes implements AttachmentSource {
 
   async run(config: PodSandboxConfig, handler: string): Promise<SandboxRecord> {
     if (!(runtimeHandlerNames as readonly string[]).includes(handler)) {
-      throw new RpcError(Code.Unknown, `failed to get sandbox runtime: no runtime for ${JSON.stringify(handler)} is configured`);
+      throw new RpcError(
+        Code.Unknown,
+        `failed to get sandbox runtime: no runtime for ${JSON.stringify(handler)} is configured`,
+      );
     }
     const id = newId();
     const dir = layout.sandboxDir(this.#options, id);
@@ -174,7 +199,8 @@ export class Sandboxes implements AttachmentSource {
     const hostNetwork = options?.network === NamespaceMode.NODE;
     const hostIpc = options?.ipc === NamespaceMode.NODE;
     const users = hostIdRangeOf(options);
-    const pin = (kind: NamespaceKind | "user") => join(layout.namespaceDir(this.#options, id), kind);
+    const pin = (kind: NamespaceKind | "user") =>
+      join(layout.namespaceDir(this.#options, id), kind);
     const record: SandboxRecord = {
       id,
       bootId: bootId(),
@@ -192,7 +218,10 @@ export class Sandboxes implements AttachmentSource {
       ips: [],
     };
     try {
-      checkSysctls(Object.keys(config.linux?.sysctls ?? {}), new Set(Object.keys(record.namespaces)));
+      checkSysctls(
+        Object.keys(config.linux?.sysctls ?? {}),
+        new Set(Object.keys(record.namespaces)),
+      );
     } catch (error) {
       throw new RpcError(Code.InvalidArgument, errorMessage(error), { cause: error });
     }
@@ -208,7 +237,13 @@ export class Sandboxes implements AttachmentSource {
         writeSandboxFiles(dir, config, users?.hostId);
         if (record.shm !== undefined) {
           mkdirSync(record.shm, { recursive: true });
-          mount("shm", record.shm, "tmpfs", MountFlag.NOSUID | MountFlag.NODEV | MountFlag.NOEXEC, `mode=1777,size=${SHM_SIZE}`);
+          mount(
+            "shm",
+            record.shm,
+            "tmpfs",
+            MountFlag.NOSUID | MountFlag.NODEV | MountFlag.NOEXEC,
+            `mode=1777,size=${SHM_SIZE}`,
+          );
         }
         if (options?.pid === NamespaceMode.POD) {
           record.holder = await startPauseContainer(
@@ -228,7 +263,9 @@ export class Sandboxes implements AttachmentSource {
       this.#save(record);
     } catch (error) {
       await this.#teardown(record).catch((cause: unknown) => {
-        this.#options.log.error("Failed to clean up a sandbox that did not start", cause, { podSandboxID: id });
+        this.#options.log.error("Failed to clean up a sandbox that did not start", cause, {
+          podSandboxID: id,
+        });
       });
       await this.#removeState(id);
       throw error;
@@ -239,7 +276,10 @@ export class Sandboxes implements AttachmentSource {
     return record;
   }
 
-  /** Marks the sandbox not ready, so that it accepts no containers and their exits are not mistaken for crashes. */
+  /**
+   * Marks the sandbox not ready, so that it accepts no containers and their exits are not mistaken
+   * for crashes.
+   */
   markNotReady(record: SandboxRecord): void {
     if (!record.ready) return;
     record.ready = false;
@@ -251,7 +291,13 @@ export class Sandboxes implements AttachmentSource {
   async stop(record: SandboxRecord): Promise<void> {
     const running = this.#stopping.get(record.id);
     if (running !== undefined) return await running;
-    if (!record.ready && record.network === undefined && record.holder === undefined && this.#unmounted(record)) return;
+    if (
+      !record.ready &&
+      record.network === undefined &&
+      record.holder === undefined &&
+      this.#unmounted(record)
+    )
+      return;
     const work = this.#teardown(record).finally(() => this.#stopping.delete(record.id));
     this.#stopping.set(record.id, work);
     await work;
@@ -267,7 +313,10 @@ export class Sandboxes implements AttachmentSource {
   }
 
   #unmounted(record: SandboxRecord): boolean {
-    return Object.values(record.namespaces).every((path) => !existsSync(path)) && (record.shm === undefined || !existsSync(record.shm));
+    return (
+      Object.values(record.namespaces).every((path) => !existsSync(path)) &&
+      (record.shm === undefined || !existsSync(record.shm))
+    );
   }
 
   #emit(record: SandboxRecord, type: ContainerEventType): void {
@@ -290,7 +339,10 @@ export class Sandboxes implements AttachmentSource {
       if (kinds.length > 0) createNamespaces(others, prepare);
       return;
     }
-    await createUserNamespace(hostIdRangeOf(config.linux?.securityContext?.namespaceOptions)!, { ...others, user });
+    await createUserNamespace(hostIdRangeOf(config.linux?.securityContext?.namespaceOptions)!, {
+      ...others,
+      user,
+    });
     inNamespaces(others, prepare);
   }
 
@@ -305,7 +357,9 @@ export class Sandboxes implements AttachmentSource {
       sysctlNamespace(name) === "user" ? "userSysctls" : "rest",
     );
     for (const [name, value] of userSysctls) await setUserSysctl(user!, name, value);
-    inNamespaces(others, () => setSysctls(Object.fromEntries(rest), new Set(Object.keys(others) as NamespaceKind[])));
+    inNamespaces(others, () =>
+      setSysctls(Object.fromEntries(rest), new Set(Object.keys(others) as NamespaceKind[])),
+    );
   }
 
   #target(record: SandboxRecord, netns: string): CniTarget {
@@ -334,7 +388,8 @@ export class Sandboxes implements AttachmentSource {
       const result = await addNetwork(config, target, this.#options.cniBinDirs);
       record.network = { config, result };
       record.ips = addressesOf(result, IF_NAME);
-      if (record.ips.length === 0) throw new Error(`network ${JSON.stringify(config.name)} returned no IP address`);
+      if (record.ips.length === 0)
+        throw new Error(`network ${JSON.stringify(config.name)} returned no IP address`);
       const { links, hostPorts } = attachmentOf(record);
       await addHostPorts(this.#options.clusterId, record.id, record.ips, links, hostPorts);
     } catch (error) {
@@ -357,7 +412,10 @@ export class Sandboxes implements AttachmentSource {
       await removeHostPorts(this.#options.clusterId, id);
       await delNetwork(await this.#network(), target, this.#options.cniBinDirs);
     } catch (error) {
-      this.#options.log.warn("Failed to destroy network for sandbox", { podSandboxID: id, err: errorMessage(error) });
+      this.#options.log.warn("Failed to destroy network for sandbox", {
+        podSandboxID: id,
+        err: errorMessage(error),
+      });
     }
   }
 
@@ -377,12 +435,15 @@ export class Sandboxes implements AttachmentSource {
       try {
         await this.#networkGc;
         const target = this.#target(record, netns);
-        await delNetwork(config, target, this.#options.cniBinDirs, result).catch(async (error: unknown) => {
-          // Retry with the current CNI config if it has changed since ADD. Otherwise the pod could never be restarted or deleted.
-          const current = await this.#network().catch(() => config);
-          if (deepEqual(current.plugins, config.plugins)) throw error;
-          await delNetwork(current, target, this.#options.cniBinDirs);
-        });
+        await delNetwork(config, target, this.#options.cniBinDirs, result).catch(
+          async (error: unknown) => {
+            // Retry with the current CNI config if it has changed since ADD. Otherwise the pod
+            // could never be restarted or deleted.
+            const current = await this.#network().catch(() => config);
+            if (deepEqual(current.plugins, config.plugins)) throw error;
+            await delNetwork(current, target, this.#options.cniBinDirs);
+          },
+        );
       } catch (error) {
         throw wrap(`failed to destroy network for sandbox ${JSON.stringify(record.id)}`, error);
       }
@@ -402,7 +463,13 @@ export class Sandboxes implements AttachmentSource {
 function attachmentOf({ id, ips, network, config }: SandboxRecord): Attachment {
   const { name, plugins } = network!.config;
   const hostPorts = plugins.some((p) => p.capabilities?.portMappings) ? [] : portMappings(config);
-  return { sandboxId: id, addresses: ips, links: addressesAndLinks(network!.result).links, ownsLinks: name === NETWORK_NAME, hostPorts };
+  return {
+    sandboxId: id,
+    addresses: ips,
+    links: addressesAndLinks(network!.result).links,
+    ownsLinks: name === NETWORK_NAME,
+    hostPorts,
+  };
 }
 
 /** Releases a sandbox's namespaces and shared memory. Idempotent. */

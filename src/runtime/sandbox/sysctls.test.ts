@@ -16,7 +16,12 @@ test.each([
   ],
   ["the host's network gets no defaults", {}, { ...plain, hasOwnNetwork: false }, {}],
   ["a user namespace gets no ping groups", {}, { ...plain, users }, { [PORTS]: "0" }],
-  ["a runtime in a user namespace sets no ping groups", {}, { ...plain, isNested: true }, { [PORTS]: "0" }],
+  [
+    "a runtime in a user namespace sets no ping groups",
+    {},
+    { ...plain, isNested: true },
+    { [PORTS]: "0" },
+  ],
   [
     "ping groups are those of the pod's user namespace",
     { [PING]: "5 2147483647" },

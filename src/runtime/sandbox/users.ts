@@ -14,9 +14,16 @@ export function hostIdRangeOf(options: NamespaceOption | undefined): IdRange | u
 /** The first kernel whose overlayfs supports ID-mapped layers. */
 const minKernel = [5, 19] as const;
 
-/** Whether the kernel supports user-namespaced pods. A file system may still lack ID-mapped mounts. */
+/**
+ * Whether the kernel supports user-namespaced pods. A file system may still lack ID-mapped mounts.
+ */
 export function supportsUserNamespaces(): boolean {
   const [major = 0, minor = 0] = release().split(".").map(Number);
-  const isKernelSupported = major > minKernel[0] || (major === minKernel[0] && minor >= minKernel[1]);
-  return isKernelSupported && existsSync("/proc/self/ns/user") && Number(readText("/proc/sys/user/max_user_namespaces") ?? 1) > 0;
+  const isKernelSupported =
+    major > minKernel[0] || (major === minKernel[0] && minor >= minKernel[1]);
+  return (
+    isKernelSupported &&
+    existsSync("/proc/self/ns/user") &&
+    Number(readText("/proc/sys/user/max_user_namespaces") ?? 1) > 0
+  );
 }

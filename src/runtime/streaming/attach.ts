@@ -22,15 +22,20 @@ const MAX_PACKET = 8192;
 const CONNECT_TIMEOUT = 30_000;
 
 /** conmon's attach socket has a small listen backlog. */
-const isBacklogFull = (error: unknown): boolean => error instanceof SystemError && error.errno === Errno.EAGAIN;
+const isBacklogFull = (error: unknown): boolean =>
+  error instanceof SystemError && error.errno === Errno.EAGAIN;
 
 /**
- * Runs until the container exits or the client disconnects. As in containerd, EOF on stdin also detaches, except with
- * stdinOnce, where output continues. kubectl relies on both. Never rejects.
+ * Runs until the container exits or the client disconnects. As in containerd, EOF on stdin also
+ * detaches, except with stdinOnce, where output continues. kubectl relies on both. Never rejects.
  */
 export async function serveAttach(client: ExecSession, request: AttachRequest): Promise<void> {
   try {
-    const fd = await retry(() => connectAttach(request.bundle), { interval: 10, timeout: CONNECT_TIMEOUT, isRetriable: isBacklogFull });
+    const fd = await retry(() => connectAttach(request.bundle), {
+      interval: 10,
+      timeout: CONNECT_TIMEOUT,
+      isRetriable: isBacklogFull,
+    });
     const socket = net.connect({ fd, allowHalfOpen: true } as unknown as net.NetConnectOpts);
     const onDisconnect = () => socket.destroy();
     if (client.signal.aborted) onDisconnect();
@@ -53,7 +58,11 @@ export async function serveAttach(client: ExecSession, request: AttachRequest): 
   }
 }
 
-async function pumpInput(client: ExecSession, socket: net.Socket, keepOutput: boolean): Promise<void> {
+async function pumpInput(
+  client: ExecSession,
+  socket: net.Socket,
+  keepOutput: boolean,
+): Promise<void> {
   if (client.stdin === undefined) return;
   for await (const chunk of client.stdin) {
     for (let at = 0; at < chunk.length && !socket.destroyed; at += MAX_PACKET) {
@@ -74,8 +83,12 @@ async function pumpSizes(client: ExecSession, bundle: string): Promise<void> {
       resizeTerminal(bundle, height, width);
     } catch (error) {
       // The container and its conmon may have exited. The end of the output reports that.
-      if (["ENXIO", "ENOENT", "EPIPE"].includes((error as NodeJS.ErrnoException).code ?? "")) return;
-      logger("cri-runtime").warn("Failed to resize the container's terminal", { bundle, err: error });
+      if (["ENXIO", "ENOENT", "EPIPE"].includes((error as NodeJS.ErrnoException).code ?? ""))
+        return;
+      logger("cri-runtime").warn("Failed to resize the container's terminal", {
+        bundle,
+        err: error,
+      });
     }
   }
 }

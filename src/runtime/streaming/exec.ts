@@ -16,9 +16,15 @@ export async function serveExec(client: ExecSession, request: ExecRequest): Prom
   let session: Session | undefined;
   try {
     session = prepareExec(request.target, request.cmd, request.tty);
-    const code = request.tty ? await runInTerminal(client, session) : await runWithPipes(client, session);
+    const code = request.tty
+      ? await runInTerminal(client, session)
+      : await runWithPipes(client, session);
     const failure = session.startError(code);
-    client.finish(failure === undefined ? exitStatus(code) : failureStatus(`error executing command in container: ${failure}`));
+    client.finish(
+      failure === undefined
+        ? exitStatus(code)
+        : failureStatus(`error executing command in container: ${failure}`),
+    );
   } catch (error) {
     client.finish(failureStatus(errorMessage(error)));
   } finally {
@@ -26,7 +32,10 @@ export async function serveExec(client: ExecSession, request: ExecRequest): Prom
   }
 }
 
-/** As with containerd, the command continues when its client disconnects: its input ends, and its output is discarded. */
+/**
+ * As with containerd, the command continues when its client disconnects: its input ends, and its
+ * output is discarded.
+ */
 async function runWithPipes(client: ExecSession, session: Session): Promise<number> {
   const child = spawnPiped(session.argv, { stdin: client.stdin !== undefined });
   const { stdin } = child;
@@ -37,18 +46,26 @@ async function runWithPipes(client: ExecSession, session: Session): Promise<numb
         await stdin.end();
       } catch (error) {
         // A command may close its stdin before the client has finished writing.
-        if ((error as NodeJS.ErrnoException).code !== "EPIPE") client.finish(failureStatus(errorMessage(error)));
+        if ((error as NodeJS.ErrnoException).code !== "EPIPE")
+          client.finish(failureStatus(errorMessage(error)));
       }
     })();
   }
   const copyOut = async (from: ReadableStream<Uint8Array>, to: Sink | undefined) => {
     for await (const chunk of from) if (!client.signal.aborted) await to?.write(chunk);
   };
-  const [code] = await Promise.all([child.exited, copyOut(child.stdout, client.stdout), copyOut(child.stderr, client.stderr)]);
+  const [code] = await Promise.all([
+    child.exited,
+    copyOut(child.stdout, client.stdout),
+    copyOut(child.stderr, client.stderr),
+  ]);
   return code;
 }
 
-/** A command with a terminal is killed when its client disconnects, or each lost connection would leave a shell behind. */
+/**
+ * A command with a terminal is killed when its client disconnects, or each lost connection would
+ * leave a shell behind.
+ */
 async function runInTerminal(client: ExecSession, session: Session): Promise<number> {
   let sent: Promise<void> = Promise.resolve();
   const terminal = spawnInTerminal(session.argv, (data) => {
@@ -58,7 +75,8 @@ async function runInTerminal(client: ExecSession, session: Session): Promise<num
   const onDisconnect = (): void => void command.abandon();
   client.signal.addEventListener("abort", onDisconnect);
   void (async () => {
-    for await (const { width, height } of client.resize ?? []) if (width > 0 && height > 0) terminal.resize(width, height);
+    for await (const { width, height } of client.resize ?? [])
+      if (width > 0 && height > 0) terminal.resize(width, height);
   })().catch(() => terminal.close());
   void (async () => {
     for await (const chunk of client.stdin ?? []) terminal.write(chunk);

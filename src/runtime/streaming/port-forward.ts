@@ -3,7 +3,9 @@ import net from "node:net";
 import { connectLoopback } from "../../platform/linux/netns.ts";
 import type { acceptPortForward, ByteStream, Upgrade } from "../../rpc/remotecommand/mod.ts";
 
-/** How long a half-closed connection stays open while the client sends nothing, as in containerd. */
+/**
+ * How long a half-closed connection stays open while the client sends nothing, as in containerd.
+ */
 const HALF_CLOSED_MS = 1000;
 
 export interface PortForwardRequest {
@@ -12,7 +14,11 @@ export interface PortForwardRequest {
   ports: readonly number[];
 }
 
-export async function servePortForward(upgrade: Upgrade, request: PortForwardRequest, accept: typeof acceptPortForward): Promise<void> {
+export async function servePortForward(
+  upgrade: Upgrade,
+  request: PortForwardRequest,
+  accept: typeof acceptPortForward,
+): Promise<void> {
   await accept(upgrade, (port, stream) => forward(request.netns, port, stream));
 }
 
@@ -21,16 +27,24 @@ async function dial(netns: string | undefined, port: number): Promise<net.Socket
   const failures: string[] = [];
   for (const family of [4, 6] as const) {
     try {
-      return netns === undefined ? await dialHost(family, port) : await dialPod(netns, family, port);
+      return netns === undefined
+        ? await dialHost(family, port)
+        : await dialPod(netns, family, port);
     } catch (error) {
       failures.push(`IPv${family}: ${dialFailure(family, port, error as NodeJS.ErrnoException)}`);
     }
   }
-  throw new Error(`failed to connect to localhost:${port} inside namespace ${JSON.stringify(netns ?? "host")}, ${failures.join(" ")}`);
+  throw new Error(
+    `failed to connect to localhost:${port} inside namespace ${JSON.stringify(netns ?? "host")}, ${failures.join(" ")}`,
+  );
 }
 
 /** Formats a connection error like Go's net package, because clients match on that text. */
-function dialFailure(family: 4 | 6, port: number, { code = "", message }: NodeJS.ErrnoException): string {
+function dialFailure(
+  family: 4 | 6,
+  port: number,
+  { code = "", message }: NodeJS.ErrnoException,
+): string {
   const reasons: Readonly<Record<string, string>> = {
     ECONNREFUSED: "connect: connection refused",
     ENETUNREACH: "connect: network is unreachable",
@@ -49,7 +63,11 @@ async function dialPod(netns: string, family: 4 | 6, port: number): Promise<net.
 }
 
 function dialHost(family: 4 | 6, port: number): Promise<net.Socket> {
-  const socket = net.connect({ host: family === 4 ? "127.0.0.1" : "::1", port, allowHalfOpen: true });
+  const socket = net.connect({
+    host: family === 4 ? "127.0.0.1" : "::1",
+    port,
+    allowHalfOpen: true,
+  });
   return new Promise((resolve, reject) => {
     socket.once("connect", () => resolve(socket));
     socket.once("error", reject);
@@ -68,7 +86,10 @@ async function forward(netns: string | undefined, port: number, stream: ByteStre
       for await (const chunk of stream.readable) {
         halfClosed?.refresh();
         if (!socket.write(chunk)) {
-          await Promise.race([new Promise<void>((resolve) => socket.once("drain", () => resolve())), ended.promise]);
+          await Promise.race([
+            new Promise<void>((resolve) => socket.once("drain", () => resolve())),
+            ended.promise,
+          ]);
         }
       }
       socket.end();
@@ -85,8 +106,12 @@ async function forward(netns: string | undefined, port: number, stream: ByteStre
   });
   socket.on("end", () => {
     stream.end();
-    // Avoid a deadlock: a client may keep its side open until the error stream ends, which happens only when this function returns.
-    halfClosed = setTimeout(() => (socket.writableNeedDrain ? halfClosed?.refresh() : socket.end()), HALF_CLOSED_MS);
+    // Avoid a deadlock: a client may keep its side open until the error stream ends, which happens
+    // only when this function returns.
+    halfClosed = setTimeout(
+      () => (socket.writableNeedDrain ? halfClosed?.refresh() : socket.end()),
+      HALF_CLOSED_MS,
+    );
   });
   await ended.promise;
   clearTimeout(halfClosed);

@@ -1,5 +1,6 @@
-// The CRI streaming server for exec, attach and port-forward. It listens on loopback, and each URL has a short-lived,
-// single-use token. It starts with the first session, because Node's HTTP server takes time and memory to load.
+// The CRI streaming server for exec, attach and port-forward. It listens on loopback, and each URL
+// has a short-lived, single-use token. It starts with the first session, because Node's HTTP server
+// takes time and memory to load.
 
 import { randomBytes } from "node:crypto";
 import type { IncomingMessage, Server } from "node:http";
@@ -26,7 +27,10 @@ type Pending =
 /** How long an unused streaming URL stays valid, in milliseconds. */
 const TOKEN_TTL = 60_000;
 const MAX_PENDING = 1000;
-/** The limit on concurrent execs. Each is a process of the OCI runtime, whose memory no pod is charged for. */
+/**
+ * The limit on concurrent execs. Each is a process of the OCI runtime, whose memory no pod is
+ * charged for.
+ */
 export const MAX_EXECS = 500;
 
 export class StreamingServer {
@@ -89,20 +93,30 @@ export class StreamingServer {
   async #url(session: Pending): Promise<string> {
     const port = await this.#port();
     const now = performance.now();
-    for (const [token, { expiresAt }] of this.#pending) if (expiresAt < now) this.#pending.delete(token);
-    if (this.#pending.size >= MAX_PENDING) throw new RpcError(Code.ResourceExhausted, "maximum number of in-flight requests exceeded");
+    for (const [token, { expiresAt }] of this.#pending)
+      if (expiresAt < now) this.#pending.delete(token);
+    if (this.#pending.size >= MAX_PENDING)
+      throw new RpcError(Code.ResourceExhausted, "maximum number of in-flight requests exceeded");
     const token = randomBytes(24).toString("base64url");
     this.#pending.set(token, { session, expiresAt: now + TOKEN_TTL });
     return `http://127.0.0.1:${port}/${session.kind}/${token}`;
   }
 
   async #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
-    const [, kind, token = ""] = new URL(request.url ?? "/", "http://localhost").pathname.split("/");
+    const [, kind, token = ""] = new URL(request.url ?? "/", "http://localhost").pathname.split(
+      "/",
+    );
     const pending = this.#pending.get(token);
     this.#pending.delete(token);
     const upgrade = { request, socket, head };
-    const { acceptExec, acceptPortForward, rejectUpgrade } = await import("../../rpc/remotecommand/mod.ts");
-    if (pending === undefined || pending.expiresAt < performance.now() || pending.session.kind !== kind) {
+    const { acceptExec, acceptPortForward, rejectUpgrade } = await import(
+      "../../rpc/remotecommand/mod.ts"
+    );
+    if (
+      pending === undefined ||
+      pending.expiresAt < performance.now() ||
+      pending.session.kind !== kind
+    ) {
       rejectUpgrade(upgrade, 404, "no such session, or it has expired");
       return;
     }
@@ -117,12 +131,17 @@ export class StreamingServer {
       const client = await accept();
       return client && (await import("./attach.ts")).serveAttach(client, session.request);
     }
-    if (this.#runningExecs >= MAX_EXECS) return rejectUpgrade(upgrade, 429, `the node already runs ${MAX_EXECS} exec sessions`);
+    if (this.#runningExecs >= MAX_EXECS)
+      return rejectUpgrade(upgrade, 429, `the node already runs ${MAX_EXECS} exec sessions`);
     this.#runningExecs++;
     // A command that outlives its client must not count toward the limit.
     try {
       const client = await accept();
-      if (client) await unlessAborted((await import("./exec.ts")).serveExec(client, session.request), client.signal).catch(() => undefined);
+      if (client)
+        await unlessAborted(
+          (await import("./exec.ts")).serveExec(client, session.request),
+          client.signal,
+        ).catch(() => undefined);
     } finally {
       this.#runningExecs--;
     }

@@ -2,7 +2,13 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { dialExec, dialPortForward, type ExecStreams, exitCode, UpgradeRefused } from "../../rpc/remotecommand/mod.ts";
+import {
+  dialExec,
+  dialPortForward,
+  type ExecStreams,
+  exitCode,
+  UpgradeRefused,
+} from "../../rpc/remotecommand/mod.ts";
 import { containers, lacks } from "../../testing/needs.ts";
 import { until } from "../../testing/until.ts";
 import { TestHost } from "../testing/host.ts";
@@ -44,7 +50,11 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     const command = await exec(["sh", "-c", "cat; echo problem >&2; exit 4"], streams("ioe"));
     command.stdin!.write(utf8.encode("from the client\n"));
     command.stdin!.end();
-    const [out, err, status] = await Promise.all([all(command.stdout), all(command.stderr), command.status]);
+    const [out, err, status] = await Promise.all([
+      all(command.stdout),
+      all(command.stderr),
+      command.status,
+    ]);
     expect([out, err, exitCode(status)]).toEqual(["from the client\n", "problem\n", 4]);
   });
 
@@ -52,7 +62,8 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     const command = await exec(["cat"], streams("io"));
     const data = Buffer.alloc(3 << 20, "0123456789abcdef");
     const feed = (async () => {
-      for (let at = 0; at < data.length; at += 60_000) await command.stdin!.write(data.subarray(at, at + 60_000));
+      for (let at = 0; at < data.length; at += 60_000)
+        await command.stdin!.write(data.subarray(at, at + 60_000));
       command.stdin!.end();
     })();
     const out = await all(command.stdout);
@@ -81,8 +92,12 @@ describe.skipIf(lacks(...containers))("streaming", () => {
 
   test("a command without a terminal continues when its client disconnects, even if the client had blocked it", async () => {
     const flood = "head -c 30000000 /dev/zero";
-    const command = await exec(["sh", "-c", `touch /begun; ${flood} && cat && ${flood} >&2 && touch /finished`], streams("ioe"));
-    const has = async (file: string) => (await host.runtime.execSync({ containerId, cmd: ["ls", file] })).exitCode === 0;
+    const command = await exec(
+      ["sh", "-c", `touch /begun; ${flood} && cat && ${flood} >&2 && touch /finished`],
+      streams("ioe"),
+    );
+    const has = async (file: string) =>
+      (await host.runtime.execSync({ containerId, cmd: ["ls", file] })).exitCode === 0;
     await until("the command to start", () => has("/begun"));
     command.close();
     expect(await until("the command to finish", () => has("/finished"))).toBe(true);
@@ -120,30 +135,52 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     const session = await dialExec({ url }, wanted);
     session.stdin!.write(utf8.encode("one\nerr\n"));
     session.stdin!.end();
-    const [out, err, status] = await Promise.all([all(session.stdout), all(session.stderr), session.status]);
+    const [out, err, status] = await Promise.all([
+      all(session.stdout),
+      all(session.stderr),
+      session.status,
+    ]);
     expect([out, err, exitCode(status)]).toEqual(["got one\ngot err\nover\n", "oops\n", 0]);
     expect((await waitForExit(host, id)).exitCode).toBe(5);
     // The order of lines between stdout and stderr is undefined.
-    expect((await logOf(host, id)).split("\n").sort()).toEqual(["got err", "got one", "oops", "over"]);
+    expect((await logOf(host, id)).split("\n").sort()).toEqual([
+      "got err",
+      "got one",
+      "oops",
+      "over",
+    ]);
   });
 
   test("a client detaches at the end of its input, and the container's stdin stays open", async () => {
-    const id = await startContainer(host, pod, 'while read line; do echo "got $line"; done; echo over', { stdin: true } as never);
+    const id = await startContainer(
+      host,
+      pod,
+      'while read line; do echo "got $line"; done; echo over',
+      { stdin: true } as never,
+    );
     const wanted = streams("ioe");
     for (const line of ["one", "two"]) {
-      const session = await dialExec({ url: (await host.runtime.attach({ containerId: id, ...wanted })).url }, wanted);
+      const session = await dialExec(
+        { url: (await host.runtime.attach({ containerId: id, ...wanted })).url },
+        wanted,
+      );
       session.stdin!.write(utf8.encode(`${line}\n`));
       session.stdin!.end();
       expect(exitCode(await session.status)).toBe(0);
     }
-    await until("both lines in the log", async () => (await logOf(host, id)).includes("got one\ngot two"));
+    await until("both lines in the log", async () =>
+      (await logOf(host, id)).includes("got one\ngot two"),
+    );
     expect(await logOf(host, id)).not.toContain("over");
     await host.runtime.stopContainer({ containerId: id, timeout: 0n });
   });
 
   test("attach to a terminal sees what is typed, and its size", async () => {
     const size = "until stty size | grep '33 99'; do sleep 0.02; done";
-    const id = await startContainer(host, pod, `read x; ${size}; echo "<$x>"`, { stdin: true, tty: true } as never);
+    const id = await startContainer(host, pod, `read x; ${size}; echo "<$x>"`, {
+      stdin: true,
+      tty: true,
+    } as never);
     const wanted = streams("io", true);
     const { url } = await host.runtime.attach({ containerId: id, ...wanted });
     const session = await dialExec({ url }, wanted);
@@ -156,7 +193,10 @@ describe.skipIf(lacks(...containers))("streaming", () => {
   });
 
   test("a failed terminal resize does not end the session", async () => {
-    const id = await startContainer(host, pod, 'read x; echo "<$x>"', { stdin: true, tty: true } as never);
+    const id = await startContainer(host, pod, 'read x; echo "<$x>"', {
+      stdin: true,
+      tty: true,
+    } as never);
     const wanted = streams("io", true);
     const { url } = await host.runtime.attach({ containerId: id, ...wanted });
     const control = join(host.options.root, "containers", id, "ctl");

@@ -1,4 +1,5 @@
-// Compares layer unpacking with Debian's containerd on seeded random layers, and tests imports into it.
+// Compares layer unpacking with Debian's containerd on seeded random layers, and tests imports into
+// it.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -20,17 +21,30 @@ const SEEDS = 6;
 describe.skipIf(lacks("root", "containerd"))("containerd", () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-peer-"));
   const socket = join(dir, "containerd.sock");
-  const ctr = (...args: string[]) => run(["ctr", "--address", socket, "--namespace", "test", ...args]);
+  const ctr = (...args: string[]) =>
+    run(["ctr", "--address", socket, "--namespace", "test", ...args]);
   let containerd: Bun.Subprocess | undefined;
 
   beforeAll(async () => {
-    const without = ["grpc.v1.cri", "internal.v1.opt", "internal.v1.restart", "internal.v1.tracing", "tracing.processor.v1.otlp"];
+    const without = [
+      "grpc.v1.cri",
+      "internal.v1.opt",
+      "internal.v1.restart",
+      "internal.v1.tracing",
+      "tracing.processor.v1.otlp",
+    ];
     const others = ["aufs", "btrfs", "devmapper", "zfs"].map((name) => `snapshotter.v1.${name}`);
     const disabled = JSON.stringify([...without, ...others].map((name) => `io.containerd.${name}`));
     const config = `version = 2\nroot = "${dir}/root"\nstate = "${dir}/state"\ndisabled_plugins = ${disabled}\n[grpc]\naddress = "${socket}"\n`;
     writeFileSync(join(dir, "config.toml"), config);
-    containerd = Bun.spawn(["containerd", "--config", join(dir, "config.toml")], { stdout: "ignore", stderr: "ignore" });
-    await until("containerd to answer", async () => existsSync(socket) && (await ctr("version")).code === 0);
+    containerd = Bun.spawn(["containerd", "--config", join(dir, "config.toml")], {
+      stdout: "ignore",
+      stderr: "ignore",
+    });
+    await until(
+      "containerd to answer",
+      async () => existsSync(socket) && (await ctr("version")).code === 0,
+    );
   });
 
   afterAll(async () => {
@@ -49,18 +63,18 @@ describe.skipIf(lacks("root", "containerd"))("containerd", () => {
       writeFileSync(archive, await dockerArchive(name, layers.map(rawTar)));
       expect(await ctr("images", "import", archive)).toMatchObject({ code: 0 });
       const [image] = await importArchive(store, archive);
-      const [theirs, ours, upper, work] = ["theirs", "ours", "upper", "work"].map((part) => join(dir, `${part}${seed}`)) as [
-        string,
-        string,
-        string,
-        string,
-      ];
+      const [theirs, ours, upper, work] = ["theirs", "ours", "upper", "work"].map((part) =>
+        join(dir, `${part}${seed}`),
+      ) as [string, string, string, string];
       for (const directory of [theirs, ours, upper, work]) mkdirSync(directory);
       expect(await ctr("images", "mount", name, theirs)).toMatchObject({ code: 0 });
       mountOverlay(ours, store.lowerDirs(image!), upper, work);
       // containerd gives implicit directories the time of unpacking.
       const untimed = impliedDirs(layers);
-      expect({ seed, files: listing(ours, untimed) }).toEqual({ seed, files: listing(theirs, untimed) });
+      expect({ seed, files: listing(ours, untimed) }).toEqual({
+        seed,
+        files: listing(theirs, untimed),
+      });
     }
   });
 
@@ -69,7 +83,20 @@ describe.skipIf(lacks("root", "containerd"))("containerd", () => {
     const layers = [rawTar([{ name: "f", type: "file", content: Buffer.from("f") }])];
     const file = join(dir, "packed");
     const names = async () =>
-      (await run(["ctr", "--address", socket, "--namespace", "k8s.io", "images", "list", "--quiet"])).stdout.trim().split("\n");
+      (
+        await run([
+          "ctr",
+          "--address",
+          socket,
+          "--namespace",
+          "k8s.io",
+          "images",
+          "list",
+          "--quiet",
+        ])
+      ).stdout
+        .trim()
+        .split("\n");
     writeFileSync(file, gzipSync(await dockerArchive("test.local/docker:1", layers)));
     expect(await target.import(file, [])).toEqual(["test.local/docker:1"]);
     writeFileSync(file, await ociArchive("test.local/oci:1", layers));
@@ -77,7 +104,9 @@ describe.skipIf(lacks("root", "containerd"))("containerd", () => {
     expect(await names()).toEqual(["docker.io/library/own:1", "test.local/docker:1"]);
     expect((await target.base("own:1", dir)).files?.find("/f")?.type).toBe("file");
     writeFileSync(file, (await dockerArchive("test.local/torn:1", layers)).subarray(0, 2000));
-    await expect(target.import(file, [])).rejects.toThrow(`${file} can't be imported: the archive ends in the middle of a file`);
+    await expect(target.import(file, [])).rejects.toThrow(
+      `${file} can't be imported: the archive ends in the middle of a file`,
+    );
     expect((await names()).length).toBe(2);
   });
 });

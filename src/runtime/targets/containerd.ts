@@ -21,12 +21,23 @@ import { ctrNames } from "../settings.ts";
 import type { ImageTarget } from "./target.ts";
 
 /** Implements image import, export and base image lookup by running `ctr`. */
-export function containerdImages(socket: string): Pick<ImageTarget, "import" | "base" | "export" | "transfers"> {
+export function containerdImages(
+  socket: string,
+): Pick<ImageTarget, "import" | "base" | "export" | "transfers"> {
   const ctr = (...args: string[]) =>
-    mustRun([ctrNames.find((name) => which(name)) ?? "ctr", "--address", socket, "--namespace", "k8s.io", "images", ...args]);
+    mustRun([
+      ctrNames.find((name) => which(name)) ?? "ctr",
+      "--address",
+      socket,
+      "--namespace",
+      "k8s.io",
+      "images",
+      ...args,
+    ]);
   async function exportImage(name: string, dir: string): Promise<ExportedImage> {
     const full = normalizeReference(name);
-    if (!(await ctr("list", "--quiet", `name==${full}`)).includes(full)) throw missingImageError(name);
+    if (!(await ctr("list", "--quiet", `name==${full}`)).includes(full))
+      throw missingImageError(name);
     const work = mkdtempSync(join(dir, "export-"));
     try {
       await ctr("export", join(work, "image.tar"), full);
@@ -42,12 +53,23 @@ export function containerdImages(socket: string): Pick<ImageTarget, "import" | "
       try {
         const images = await readArchive(file, scratch, names);
         // containerd imports only uncompressed tars, and generates names for unnamed images.
-        const isPlain = names.length === 0 && !statSync(file).isDirectory() && compressionOfFile(file) === undefined;
-        const isNamedInIndex = images.every(({ image }) => image.manifestBytes !== undefined) || !existsSync(join(scratch, "index.json"));
-        await ctr("import", isPlain && isNamedInIndex ? file : rewriteArchive(join(scratch, "plain.tar"), images));
+        const isPlain =
+          names.length === 0 &&
+          !statSync(file).isDirectory() &&
+          compressionOfFile(file) === undefined;
+        const isNamedInIndex =
+          images.every(({ image }) => image.manifestBytes !== undefined) ||
+          !existsSync(join(scratch, "index.json"));
+        await ctr(
+          "import",
+          isPlain && isNamedInIndex ? file : rewriteArchive(join(scratch, "plain.tar"), images),
+        );
         return images.flatMap(({ image }) => image.names.map(normalizeReference));
       } catch (error) {
-        throw new Error(`${file} can't be imported: ${errorMessage(error).replace(/^ctr .*: ctr: /s, "")}`, { cause: error });
+        throw new Error(
+          `${file} can't be imported: ${errorMessage(error).replace(/^ctr .*: ctr: /s, "")}`,
+          { cause: error },
+        );
       } finally {
         rmSync(scratch, { recursive: true, force: true });
       }
@@ -73,13 +95,16 @@ function takeFromLayout(layout: string, dir: string): ExportedImage {
     found = read(blob(next.digest)) as Index | Manifest;
   }
   if (!isManifest(found)) throw new Error("the image has no manifest");
-  for (const digest of new Set(found.layers.map((layer) => layer.digest))) renameSync(blob(digest), join(dir, digestHex(digest)));
+  for (const digest of new Set(found.layers.map((layer) => layer.digest)))
+    renameSync(blob(digest), join(dir, digestHex(digest)));
   const layers = found.layers.map(({ digest, size, mediaType = MediaType.layer }) => ({
     digest,
     size,
     file: join(dir, digestHex(digest)),
     // The layers will be listed in an OCI manifest.
-    mediaType: mediaType.replace("application/vnd.docker.image.rootfs.diff.tar", MediaType.layer).replace(/\.(gzip|zstd)$/, "+$1"),
+    mediaType: mediaType
+      .replace("application/vnd.docker.image.rootfs.diff.tar", MediaType.layer)
+      .replace(/\.(gzip|zstd)$/, "+$1"),
   }));
   return { configBytes: readFileSync(blob(found.config.digest)), layers };
 }

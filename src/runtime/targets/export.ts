@@ -1,5 +1,5 @@
-// Exports images from the embedded runtime. It keeps layers unpacked, so they are repacked, which changes their digests and the image's ID.
-// The copy's history records the ID of the original.
+// Exports images from the embedded runtime. It keeps layers unpacked, so they are repacked, which
+// changes their digests and the image's ID. The copy's history records the ID of the original.
 import { createHash, randomUUID } from "node:crypto";
 import { createWriteStream } from "node:fs";
 import { rename, rm } from "node:fs/promises";
@@ -42,14 +42,21 @@ export async function exportRepacked(
 ): Promise<ExportedImage> {
   const layers: LayerFile[] = [];
   for (const index of config.rootfs.diff_ids.keys()) {
-    // The cache key includes all lower layers, because a layer's implicit directories inherit their owners and modes from them.
+    // The cache key includes all lower layers, because a layer's implicit directories inherit their
+    // owners and modes from them.
     const key = config.rootfs.diff_ids.slice(0, index + 1).join();
     const layer = cache.get(key) ?? (await writeBlob(repack(index), dir));
     cache.set(key, layer);
     layers.push(layer);
   }
-  const copy: ImageConfig = { ...config, rootfs: { ...config.rootfs, diff_ids: layers.map(({ digest }) => digest) } };
+  const copy: ImageConfig = {
+    ...config,
+    rootfs: { ...config.rootfs, diff_ids: layers.map(({ digest }) => digest) },
+  };
   if (digestOf(JSON.stringify(copy)) !== id && originOf(id, config) === id)
-    copy.history = [...historyOf(config), { created: new Date(0).toISOString(), created_by: COPY_OF + id, empty_layer: true }];
+    copy.history = [
+      ...historyOf(config),
+      { created: new Date(0).toISOString(), created_by: COPY_OF + id, empty_layer: true },
+    ];
   return { configBytes: Buffer.from(JSON.stringify(copy)), layers };
 }

@@ -22,14 +22,21 @@ const TIMEOUT = 3_600_000;
 
 const OUTDATED = "the cluster was started by an older kubun: stop it and start it again";
 
-/** Whether the image is one that each node builds for itself. containerd does not report these as pinned. */
+/**
+ * Whether the image is one that each node builds for itself. containerd does not report these as
+ * pinned.
+ */
 export const isBuiltIn = (name: string): boolean => /^kubun\.dev\/(bun|pause):/.test(name);
 
 /**
  * A runtime behind a CRI socket: the embedded one, or containerd.
- * @param pathForRuntime returns the path by which the runtime opens a file of this process, without the file's symbolic links
+ * @param pathForRuntime returns the path by which the runtime opens a file of this process, without
+ *   the file's symbolic links
  */
-export async function remoteTarget(socket: string, pathForRuntime: (file: string) => string = realPath): Promise<ImageTarget> {
+export async function remoteTarget(
+  socket: string,
+  pathForRuntime: (file: string) => string = realPath,
+): Promise<ImageTarget> {
   const channel = connect({ unix: socket });
   try {
     const runtime = createClient(RuntimeService, channel);
@@ -37,18 +44,34 @@ export async function remoteTarget(socket: string, pathForRuntime: (file: string
     const cri = createClient(ImageService, channel);
     const inspect = async (name: string) => {
       const { image, info } = await cri.imageStatus({ image: { image: name }, verbose: true });
-      return image && { id: image.id, ...(JSON.parse(info.info ?? "{}") as { imageSpec: ImageConfig; lowerDirs?: string[] }) };
+      return (
+        image && {
+          id: image.id,
+          ...(JSON.parse(info.info ?? "{}") as { imageSpec: ImageConfig; lowerDirs?: string[] }),
+        }
+      );
     };
     const unusedImages = async () => {
       const { images } = await cri.listImages({});
       const { containers } = await runtime.listContainers({});
       const used = new Set(containers.flatMap((c) => [c.imageId, c.imageRef]));
-      return images.filter((i) => !i.pinned && !i.repoTags.some(isBuiltIn) && ![i.id, ...i.repoDigests].some((ref) => used.has(ref)));
+      return images.filter(
+        (i) =>
+          !i.pinned &&
+          !i.repoTags.some(isBuiltIn) &&
+          ![i.id, ...i.repoDigests].some((ref) => used.has(ref)),
+      );
     };
     const common = {
       async find(name: string) {
         const image = await inspect(name);
-        return image && { id: image.id, origin: originOf(image.id, image.imageSpec), architecture: image.imageSpec.architecture };
+        return (
+          image && {
+            id: image.id,
+            origin: originOf(image.id, image.imageSpec),
+            architecture: image.imageSpec.architecture,
+          }
+        );
       },
       unused: async () => (await unusedImages()).map(({ id }) => id),
       async list() {
@@ -83,7 +106,8 @@ export async function remoteTarget(socket: string, pathForRuntime: (file: string
       return {
         ...common,
         async import(file, names) {
-          // Resolve symlinks here: a node with a separate root directory would resolve an absolute symlink inside that root.
+          // Resolve symlinks here: a node with a separate root directory would resolve an absolute
+          // symlink inside that root.
           const path = pathForRuntime(file);
           try {
             const done = await images.import({ path, names: [...names] }, { timeout: TIMEOUT });
@@ -107,20 +131,31 @@ export async function remoteTarget(socket: string, pathForRuntime: (file: string
           const image = await inspect(name);
           if (image === undefined) throw missingImageError(name);
           async function* repack(index: number) {
-            for await (const { data } of images.exportLayer({ image: image!.id, index })) yield data;
+            for await (const { data } of images.exportLayer({ image: image!.id, index }))
+              yield data;
           }
-          return exportRepacked(image.id, image.imageSpec, repack, options).catch((error: unknown) => {
-            throw error instanceof RpcError && error.code === Code.Unimplemented ? new Error(OUTDATED, { cause: error }) : error;
-          });
+          return exportRepacked(image.id, image.imageSpec, repack, options).catch(
+            (error: unknown) => {
+              throw error instanceof RpcError && error.code === Code.Unimplemented
+                ? new Error(OUTDATED, { cause: error })
+                : error;
+            },
+          );
         },
         async transfers() {
           const { transfers } = await images.listTransfers({});
-          return transfers.map(({ name, done, total }) => ({ name, done: Number(done), total: Number(total) }));
+          return transfers.map(({ name, done, total }) => ({
+            name,
+            done: Number(done),
+            total: Number(total),
+          }));
         },
       };
     }
     if (runtimeName === "containerd") return { ...common, ...containerdImages(socket) };
-    throw new Error(`images can't be imported into ${runtimeName}: use the tools that come with it`);
+    throw new Error(
+      `images can't be imported into ${runtimeName}: use the tools that come with it`,
+    );
   } catch (error) {
     await channel.close();
     throw error;
@@ -132,12 +167,17 @@ export async function localTarget(root: string, sharing?: SharingOptions): Promi
   mkdirSync(root, { recursive: true, mode: 0o711 });
   const lock = tryLockFile(layout.lockFile({ root, runDir: "" }));
   if (!lock) throw new Error(`a runtime that doesn't answer has ${root} open`);
-  const [{ ImageStore }, { importArchive }] = await Promise.all([import("../images/store.ts"), import("../images/archive.ts")]);
+  const [{ ImageStore }, { importArchive }] = await Promise.all([
+    import("../images/store.ts"),
+    import("../images/archive.ts"),
+  ]);
   const store = new ImageStore(layout.images({ root, runDir: "" }), sharing);
   const remove = async (name: string) => {
     // Containers of a stopped runtime may still use the image's layers.
     if (existsSync(layout.containers({ root, runDir: "" })))
-      throw new Error("images can be removed only while the cluster runs, or after it was stopped cleanly");
+      throw new Error(
+        "images can be removed only while the cluster runs, or after it was stopped cleanly",
+      );
     return await store.remove(name);
   };
   return {
@@ -172,16 +212,25 @@ export async function localTarget(root: string, sharing?: SharingOptions): Promi
       const image = store.find(name);
       if (image === undefined) throw missingImageError(name);
       const { repackLayer } = await import("../build/repack.ts");
-      const repack = (index: number) => repackLayer(store.lowerDirs({ layers: [image.layers[index]!] })[0]!);
+      const repack = (index: number) =>
+        repackLayer(store.lowerDirs({ layers: [image.layers[index]!] })[0]!);
       return exportRepacked(image.id, store.config(image), repack, options);
     },
     async find(name) {
       const image = store.find(name);
-      return image && { id: image.id, origin: originOf(image.id, store.config(image)), architecture: store.config(image).architecture };
+      return (
+        image && {
+          id: image.id,
+          origin: originOf(image.id, store.config(image)),
+          architecture: store.config(image).architecture,
+        }
+      );
     },
     async unused() {
       // Without containers, nothing shows which images the cluster's pods need.
-      throw new Error("which images are in use is known only while the cluster runs; start it first");
+      throw new Error(
+        "which images are in use is known only while the cluster runs; start it first",
+      );
     },
     transfers: async () => store.transfers.list(),
     async [Symbol.asyncDispose]() {

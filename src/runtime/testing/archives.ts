@@ -20,11 +20,20 @@ export async function tarOf(entries: readonly Entry[]): Promise<Buffer> {
 }
 
 export function configOf(layers: readonly Buffer[], config: ProcessDefaults = {}): ImageConfig {
-  return { architecture, os: "linux", config, rootfs: { type: "layers", diff_ids: layers.map((l) => digestOf(l)) } };
+  return {
+    architecture,
+    os: "linux",
+    config,
+    rootfs: { type: "layers", diff_ids: layers.map((l) => digestOf(l)) },
+  };
 }
 
 /** Builds an archive in the format of `docker save`. */
-export async function dockerArchive(name: string, layers: readonly Buffer[], config?: ProcessDefaults): Promise<Buffer> {
+export async function dockerArchive(
+  name: string,
+  layers: readonly Buffer[],
+  config?: ProcessDefaults,
+): Promise<Buffer> {
   const json = JSON.stringify(configOf(layers, config));
   const configName = `${digestOf(json).slice(7)}.json`;
   return await tarOf([
@@ -32,7 +41,9 @@ export async function dockerArchive(name: string, layers: readonly Buffer[], con
     ...layers.map((layer, i) => ({ name: `${i}/layer.tar`, content: layer })),
     {
       name: "manifest.json",
-      content: JSON.stringify([{ Config: configName, RepoTags: [name], Layers: layers.map((_, i) => `${i}/layer.tar`) }]),
+      content: JSON.stringify([
+        { Config: configName, RepoTags: [name], Layers: layers.map((_, i) => `${i}/layer.tar`) },
+      ]),
     },
   ]);
 }
@@ -51,15 +62,27 @@ export function ociParts(layers: readonly Buffer[], config?: ProcessDefaults): O
     JSON.stringify({
       schemaVersion: 2,
       mediaType: MediaType.manifest,
-      config: { mediaType: MediaType.config, digest: digestOf(configBytes), size: configBytes.length },
-      layers: zipped.map((l) => ({ mediaType: MediaType.layerGzip, digest: digestOf(l), size: l.length })),
+      config: {
+        mediaType: MediaType.config,
+        digest: digestOf(configBytes),
+        size: configBytes.length,
+      },
+      layers: zipped.map((l) => ({
+        mediaType: MediaType.layerGzip,
+        digest: digestOf(l),
+        size: l.length,
+      })),
     }),
   );
   return { config: configBytes, manifest, layers: zipped };
 }
 
 /** An OCI layout in a tar, gzipped. */
-export async function ociArchive(name: string, layers: readonly Buffer[], config?: ProcessDefaults): Promise<Buffer> {
+export async function ociArchive(
+  name: string,
+  layers: readonly Buffer[],
+  config?: ProcessDefaults,
+): Promise<Buffer> {
   const parts = ociParts(layers, config);
   const index = {
     schemaVersion: 2,
@@ -72,7 +95,10 @@ export async function ociArchive(name: string, layers: readonly Buffer[], config
       },
     ],
   };
-  const blob = (bytes: Buffer) => ({ name: `blobs/sha256/${digestOf(bytes).slice(7)}`, content: bytes });
+  const blob = (bytes: Buffer) => ({
+    name: `blobs/sha256/${digestOf(bytes).slice(7)}`,
+    content: bytes,
+  });
   return gzipSync(
     await tarOf([
       { name: "oci-layout", content: '{"imageLayoutVersion":"1.0.0"}' },
@@ -113,7 +139,12 @@ export async function busyboxLayer(): Promise<Buffer | undefined> {
     { name: "etc" },
     { name: "tmp", mode: 0o1777 },
     { name: "bin/busybox", mode: 0o755, content: readFileSync(path) },
-    ...applets.map((a) => ({ name: `bin/${a}`, type: "symlink" as const, linkname: "busybox", content: "" })),
+    ...applets.map((a) => ({
+      name: `bin/${a}`,
+      type: "symlink" as const,
+      linkname: "busybox",
+      content: "",
+    })),
     { name: "etc/passwd", content: "root:x:0:0:root:/:/bin/sh\napp:x:1001:1002::/:/bin/sh\n" },
     { name: "etc/group", content: "root:x:0:\napp:x:1002:\nextra:x:1003:app\n" },
   ]);

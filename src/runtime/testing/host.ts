@@ -16,7 +16,10 @@ import { busyboxLayer, dockerArchive } from "./archives.ts";
 
 export const BUSYBOX = "test.local/busybox:1";
 
-/** The counter that picks each test runtime's subnet. It starts at the PID, to make collisions between test processes unlikely. */
+/**
+ * The counter that picks each test runtime's subnet. It starts at the PID, to make collisions
+ * between test processes unlikely.
+ */
 let nextSubnet = process.pid;
 
 export class TestHost implements AsyncDisposable {
@@ -49,7 +52,12 @@ export class TestHost implements AsyncDisposable {
       bridge: this.#bridge,
       isGateway: true,
       hairpinMode: true,
-      ipam: { type: "host-local", dataDir: join(this.dir, "ipam"), ranges: [[{ subnet }]], routes: [{ dst: "0.0.0.0/0" }] },
+      ipam: {
+        type: "host-local",
+        dataDir: join(this.dir, "ipam"),
+        ranges: [[{ subnet }]],
+        routes: [{ dst: "0.0.0.0/0" }],
+      },
     };
     const list = { cniVersion: "1.0.0", name: `kubun-${this.id}`, plugins: [plugin] };
     writeFileSync(join(this.options.cniConfDir, "10-test.conflist"), JSON.stringify(list));
@@ -89,7 +97,13 @@ export class TestHost implements AsyncDisposable {
   /** Imports a busybox under the name BUSYBOX. */
   async busybox(): Promise<void> {
     const file = join(this.dir, "busybox.tar");
-    writeFileSync(file, await dockerArchive(BUSYBOX, [(await busyboxLayer())!], { Cmd: ["sh"], Env: ["FROM_IMAGE=1"] }));
+    writeFileSync(
+      file,
+      await dockerArchive(BUSYBOX, [(await busyboxLayer())!], {
+        Cmd: ["sh"],
+        Env: ["FROM_IMAGE=1"],
+      }),
+    );
     await this.imports.import({ path: file });
   }
 
@@ -105,11 +119,18 @@ export class TestHost implements AsyncDisposable {
 /** The machine state that a runtime changes: links, mounts, cgroups and processes. */
 export async function machineState(marks: readonly string[]): Promise<string[]> {
   const marked = (text: string) => marks.some((mark) => text.includes(mark));
-  const links = (await run(["ip", "-o", "link"])).stdout.split("\n").map((l) => `link ${l.split(":")[1]?.trim().split("@")[0]}`);
+  const links = (await run(["ip", "-o", "link"])).stdout
+    .split("\n")
+    .map((l) => `link ${l.split(":")[1]?.trim().split("@")[0]}`);
   const mounts = readFileSync("/proc/self/mountinfo", "utf8")
     .split("\n")
-    .map((l) => `mount ${l.split(" ")[4]?.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)))}`);
-  const groups = cgroups().hierarchies.flatMap((h) => readdirSync(h.mountPoint).map((name) => `cgroup ${h.mountPoint}/${name}`));
+    .map(
+      (l) =>
+        `mount ${l.split(" ")[4]?.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)))}`,
+    );
+  const groups = cgroups().hierarchies.flatMap((h) =>
+    readdirSync(h.mountPoint).map((name) => `cgroup ${h.mountPoint}/${name}`),
+  );
   const processes = readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name))
     .map((pid) => {

@@ -7,7 +7,11 @@ import { extentSource } from "../images/archive.ts";
 import type { ImageStore } from "../images/store.ts";
 
 /** Adds the layers of one image, lowest first, and returns their names. */
-export async function addTars(store: ImageStore, tars: readonly Buffer[], diffIds = tars.map((tar) => digestOf(tar))): Promise<string[]> {
+export async function addTars(
+  store: ImageStore,
+  tars: readonly Buffer[],
+  diffIds = tars.map((tar) => digestOf(tar)),
+): Promise<string[]> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-tars-"));
   try {
     const sources = tars.map((tar, i) => {

@@ -24,13 +24,20 @@ export function podConfig(host: TestHost, more: Partial<PodInit> = {}): PodInit 
   } as PodInit;
 }
 
-export async function runPod(host: TestHost, more: Partial<PodInit> = {}, handler = ""): Promise<{ id: string; config: PodInit }> {
+export async function runPod(
+  host: TestHost,
+  more: Partial<PodInit> = {},
+  handler = "",
+): Promise<{ id: string; config: PodInit }> {
   const config = podConfig(host, more);
   const { podSandboxId } = await host.runtime.runPodSandbox({ config, runtimeHandler: handler });
   return { id: podSandboxId, config };
 }
 
-/** Creates and starts a container that runs `shell` with `sh -c`. `more` overrides fields of the container config. */
+/**
+ * Creates and starts a container that runs `shell` with `sh -c`. `more` overrides fields of the
+ * container config.
+ */
 export async function startContainer(
   host: TestHost,
   pod: { id: string; config: PodInit },
@@ -46,7 +53,11 @@ export async function startContainer(
     linux: {},
     ...more,
   } as ContainerInit;
-  const { containerId } = await host.runtime.createContainer({ podSandboxId: pod.id, config, sandboxConfig: pod.config });
+  const { containerId } = await host.runtime.createContainer({
+    podSandboxId: pod.id,
+    config,
+    sandboxConfig: pod.config,
+  });
   await host.runtime.startContainer({ containerId });
   return containerId;
 }

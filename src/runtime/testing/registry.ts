@@ -1,6 +1,11 @@
 // A registry on loopback whose behavior a test can change request by request.
 
-import { type Descriptor, digestOf, MediaType, type Platform } from "../../api/rules/image-manifest.ts";
+import {
+  type Descriptor,
+  digestOf,
+  MediaType,
+  type Platform,
+} from "../../api/rules/image-manifest.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { ociParts, tarOf } from "./archives.ts";
 
@@ -16,7 +21,9 @@ export interface ReceivedRequest {
 }
 
 /** Returns a response in place of the registry's own, or undefined. */
-export type Intercept = (request: ReceivedRequest) => Response | undefined | Promise<Response | undefined>;
+export type Intercept = (
+  request: ReceivedRequest,
+) => Response | undefined | Promise<Response | undefined>;
 
 export class MockRegistry implements Disposable {
   readonly requests: ReceivedRequest[] = [];
@@ -26,7 +33,12 @@ export class MockRegistry implements Disposable {
   readonly #server: Bun.Server<undefined>;
 
   constructor(tls?: KeyPair) {
-    this.#server = Bun.serve({ hostname: "127.0.0.1", port: 0, ...(tls && { tls }), fetch: (request) => this.#respond(request) });
+    this.#server = Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      ...(tls && { tls }),
+      fetch: (request) => this.#respond(request),
+    });
   }
 
   get origin(): string {
@@ -49,10 +61,21 @@ export class MockRegistry implements Disposable {
     return { digest: digestOf(bytes), size: bytes.length };
   }
 
-  /** Adds an image whose only file, "name", contains `name`. The current user owns the file, so that unpacking needs no root. */
+  /**
+   * Adds an image whose only file, "name", contains `name`. The current user owns the file, so that
+   * unpacking needs no root.
+   */
   async putImage(name: string, tag?: string): Promise<Descriptor> {
     const parts = ociParts([
-      await tarOf([{ name: "name", content: name, uid: process.getuid!(), gid: process.getgid!(), mtime: new Date(0) }]),
+      await tarOf([
+        {
+          name: "name",
+          content: name,
+          uid: process.getuid!(),
+          gid: process.getgid!(),
+          mtime: new Date(0),
+        },
+      ]),
     ]);
     for (const blob of [parts.config, ...parts.layers]) this.put(blob);
     return { ...this.put(parts.manifest, tag), mediaType: MediaType.manifest };
@@ -60,8 +83,14 @@ export class MockRegistry implements Disposable {
 
   /** Adds an index with one image for each platform, named by its key. */
   async putIndex(platforms: Readonly<Record<string, Platform>>, tag: string): Promise<Descriptor> {
-    const entries = Object.entries(platforms).map(async ([name, platform]) => ({ ...(await this.putImage(name)), platform }));
-    return this.put({ schemaVersion: 2, mediaType: MediaType.index, manifests: await Promise.all(entries) }, tag);
+    const entries = Object.entries(platforms).map(async ([name, platform]) => ({
+      ...(await this.putImage(name)),
+      platform,
+    }));
+    return this.put(
+      { schemaVersion: 2, mediaType: MediaType.index, manifests: await Promise.all(entries) },
+      tag,
+    );
   }
 
   async #respond(request: Request): Promise<Response> {
@@ -80,7 +109,9 @@ export class MockRegistry implements Disposable {
     if (intercepted !== undefined) return intercepted;
     const bytes = this.content.get(received.name);
     if (bytes === undefined) return new Response(null, { status: 404 });
-    return new Response(new Uint8Array(bytes), { headers: { "docker-content-digest": digestOf(bytes) } });
+    return new Response(new Uint8Array(bytes), {
+      headers: { "docker-content-digest": digestOf(bytes) },
+    });
   }
 
   [Symbol.dispose](): void {

@@ -27,7 +27,10 @@ const builtInPlugins: Readonly<Record<string, BuiltIn>> = {
   VolumeZone: { points: filters },
   PodTopologySpread: { points: [...filters, ...scores], weight: 2 },
   InterPodAffinity: { points: [...filters, ...scores], weight: 2 },
-  DynamicResources: { points: ["preEnqueue", ...filters, "postFilter", "score", "reserve", "preBind"], weight: 2 },
+  DynamicResources: {
+    points: ["preEnqueue", ...filters, "postFilter", "score", "reserve", "preBind"],
+    weight: 2,
+  },
   DefaultPreemption: { points: ["postFilter"] },
   NodeResourcesBalancedAllocation: { points: scores },
   ImageLocality: { points: ["score"] },
@@ -43,19 +46,30 @@ export const builtInPluginsFor = (gates: FeatureGates): Readonly<Record<string, 
 export const isBuiltIn = (name: string, point: ExtensionPoint, gates: FeatureGates): boolean =>
   builtInPluginsFor(gates)[name]?.points.includes(point) ?? false;
 
-const defaults: PluginRef[] = Object.entries(builtInPlugins).map(([name, { weight }]) => ({ name, ...(weight ? { weight } : {}) }));
+const defaults: PluginRef[] = Object.entries(builtInPlugins).map(([name, { weight }]) => ({
+  name,
+  ...(weight ? { weight } : {}),
+}));
 
-/** Merges a profile's multiPoint set into the defaults. A reconfigured default plugin keeps its position. */
+/**
+ * Merges a profile's multiPoint set into the defaults. A reconfigured default plugin keeps its
+ * position.
+ */
 function mergePluginSet({ enabled = [], disabled = [] }: PluginSet = {}): PluginRef[] {
   const disabledNames = new Set(disabled.map((p) => p.name));
-  const enabledDefaults = disabledNames.has("*") ? [] : defaults.filter((p) => !disabledNames.has(p.name));
+  const enabledDefaults = disabledNames.has("*")
+    ? []
+    : defaults.filter((p) => !disabledNames.has(p.name));
   const defaultNames = new Set(enabledDefaults.map((p) => p.name));
-  return [...enabledDefaults.map((p) => enabled.find((e) => e.name === p.name) ?? p), ...enabled.filter((e) => !defaultNames.has(e.name))];
+  return [
+    ...enabledDefaults.map((p) => enabled.find((e) => e.name === p.name) ?? p),
+    ...enabled.filter((e) => !defaultNames.has(e.name)),
+  ];
 }
 
 /**
- * Returns a profile's plugins for each extension point, in order and with their weights. `implementsPoint` is whether a plugin
- * implements a point.
+ * Returns a profile's plugins for each extension point, in order and with their weights.
+ * `implementsPoint` is whether a plugin implements a point.
  */
 export function resolvePluginSets(
   sets: PluginSets = {},

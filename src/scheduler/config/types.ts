@@ -1,5 +1,5 @@
-// The profiles and extenders of a KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1). Generic settings, such
-// as leader election, are flags.
+// The profiles and extenders of a KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1).
+// Generic settings, such as leader election, are flags.
 
 import type { Shape } from "../../api/config/shape.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -86,15 +86,25 @@ export interface ShapePoint {
 export interface PluginArgs {
   DefaultPreemption: { minCandidateNodesPercentage?: number; minCandidateNodesAbsolute?: number };
   DynamicResources: { filterTimeout?: string; bindingTimeout?: string };
-  InterPodAffinity: { hardPodAffinityWeight?: number; ignorePreferredTermsOfExistingPods?: boolean };
+  InterPodAffinity: {
+    hardPodAffinityWeight?: number;
+    ignorePreferredTermsOfExistingPods?: boolean;
+  };
   NodeAffinity: { addedAffinity?: core.NodeAffinity };
   NodeResourcesBalancedAllocation: { resources?: ResourceSpec[] };
   NodeResourcesFit: {
     ignoredResources?: string[];
     ignoredResourceGroups?: string[];
-    scoringStrategy?: { type?: string; resources?: ResourceSpec[]; requestedToCapacityRatio?: { shape?: ShapePoint[] } };
+    scoringStrategy?: {
+      type?: string;
+      resources?: ResourceSpec[];
+      requestedToCapacityRatio?: { shape?: ShapePoint[] };
+    };
   };
-  PodTopologySpread: { defaultConstraints?: core.TopologySpreadConstraint[]; defaultingType?: string };
+  PodTopologySpread: {
+    defaultConstraints?: core.TopologySpreadConstraint[];
+    defaultingType?: string;
+  };
   VolumeBinding: { bindTimeoutSeconds?: number; shape?: ShapePoint[] };
 }
 
@@ -113,7 +123,9 @@ export const configurationShape: Shape = {
     {
       schedulerName: "string",
       percentageOfNodesToScore: "integer",
-      plugins: Object.fromEntries([...extensionPoints, "multiPoint"].map((point) => [point, pluginSet])),
+      plugins: Object.fromEntries(
+        [...extensionPoints, "multiPoint"].map((point) => [point, pluginSet]),
+      ),
       pluginConfig: [{ name: "string", args: "any" }],
     },
   ],
@@ -145,16 +157,27 @@ export const configurationShape: Shape = {
 };
 
 const meta: Shape = { kind: "string", apiVersion: "string" };
-const args = (fields: Readonly<Record<string, Shape>>): Shape => ({ ...(meta as object), ...fields });
+const args = (fields: Readonly<Record<string, Shape>>): Shape => ({
+  ...(meta as object),
+  ...fields,
+});
 
 export const argsShapes: Readonly<Record<keyof PluginArgs, Shape>> = {
-  DefaultPreemption: args({ minCandidateNodesPercentage: "integer", minCandidateNodesAbsolute: "integer" }),
+  DefaultPreemption: args({
+    minCandidateNodesPercentage: "integer",
+    minCandidateNodesAbsolute: "integer",
+  }),
   DynamicResources: args({ filterTimeout: "duration", bindingTimeout: "duration" }),
-  InterPodAffinity: args({ hardPodAffinityWeight: "integer", ignorePreferredTermsOfExistingPods: "boolean" }),
+  InterPodAffinity: args({
+    hardPodAffinityWeight: "integer",
+    ignorePreferredTermsOfExistingPods: "boolean",
+  }),
   NodeAffinity: args({
     addedAffinity: {
       requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [nodeTerm] },
-      preferredDuringSchedulingIgnoredDuringExecution: [{ weight: "integer", preference: nodeTerm }],
+      preferredDuringSchedulingIgnoredDuringExecution: [
+        { weight: "integer", preference: nodeTerm },
+      ],
     },
   }),
   NodeResourcesBalancedAllocation: args({ resources }),

@@ -1,5 +1,5 @@
-// Caches each node's allocation result by the claims' specs. Many claims have the same spec, and an allocation changes
-// only one node, so most results stay valid.
+// Caches each node's allocation result by the claims' specs. Many claims have the same spec, and an
+// allocation changes only one node, so most results stay valid.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";

@@ -23,7 +23,12 @@ interface Cluster {
   node?: core.Node;
 }
 
-const contextFor = ({ slices, taken = [], classes = { any: {} }, features = allFeatures }: Cluster): AllocatorContext => ({
+const contextFor = ({
+  slices,
+  taken = [],
+  classes = { any: {} },
+  features = allFeatures,
+}: Cluster): AllocatorContext => ({
   features,
   pools: new Pools(slices, features),
   selectors: new Selectors(features.consumableCapacity),
@@ -32,12 +37,16 @@ const contextFor = ({ slices, taken = [], classes = { any: {} }, features = allF
     consumedCapacity: () => undefined,
     poolVersion: () => 0,
   },
-  getDeviceClass: (name) => (classes[name] ? { metadata: { name }, spec: classes[name] } : undefined),
+  getDeviceClass: (name) =>
+    classes[name] ? { metadata: { name }, spec: classes[name] } : undefined,
   newShareId: () => "part",
 });
 
 function run(cluster: Cluster, ...devices: dra.DeviceClaim[]): dra.AllocationResult[] | undefined {
-  const claims = devices.map((d, i) => ({ metadata: { name: `c${i}`, namespace: "ns" }, spec: { devices: d } }));
+  const claims = devices.map((d, i) => ({
+    metadata: { name: `c${i}`, namespace: "ns" },
+    spec: { devices: d },
+  }));
   const search = allocate(cluster.node ?? testNode, claims, contextFor(cluster));
   for (;;) {
     const { done, value } = search.next();
@@ -47,88 +56,156 @@ function run(cluster: Cluster, ...devices: dra.DeviceClaim[]): dra.AllocationRes
 const names = (results: dra.AllocationResult[] | undefined) =>
   results?.map((r) => r.devices!.results!.map((d) => `${d.request}: ${d.device}`));
 
-const slice = (devices: dra.Device[], overrides: Partial<dra.ResourceSliceSpec> = {}, name = "s"): dra.ResourceSlice => ({
+const slice = (
+  devices: dra.Device[],
+  overrides: Partial<dra.ResourceSliceSpec> = {},
+  name = "s",
+): dra.ResourceSlice => ({
   metadata: { name },
-  spec: { driver: DRIVER, nodeName: "n", pool: { name: "p", generation: 1, resourceSliceCount: 1 }, devices, ...overrides },
+  spec: {
+    driver: DRIVER,
+    nodeName: "n",
+    pool: { name: "p", generation: 1, resourceSliceCount: 1 },
+    devices,
+    ...overrides,
+  },
 });
-const exactly = (name: string, overrides: Partial<dra.ExactDeviceRequest> = {}): dra.DeviceRequest => ({
+const exactly = (
+  name: string,
+  overrides: Partial<dra.ExactDeviceRequest> = {},
+): dra.DeviceRequest => ({
   name,
   exactly: { deviceClassName: "any", allocationMode: "ExactCount", count: 1, ...overrides },
 });
 const selecting = (expression: string) => ({ selectors: [{ cel: { expression } }] });
 
 test("finds an allocation whenever one exists", () => {
-  const device = fc.record({ model: fc.constantFrom("a", "b"), numa: fc.nat(2), taken: fc.boolean() });
-  const request = fc.record({ model: fc.constantFrom("a", "b", undefined), count: fc.integer({ min: 1, max: 2 }) });
-  const claim = fc.record({ requests: fc.array(request, { minLength: 1, maxLength: 2 }), together: fc.boolean(), apart: fc.boolean() });
+  const device = fc.record({
+    model: fc.constantFrom("a", "b"),
+    numa: fc.nat(2),
+    taken: fc.boolean(),
+  });
+  const request = fc.record({
+    model: fc.constantFrom("a", "b", undefined),
+    count: fc.integer({ min: 1, max: 2 }),
+  });
+  const claim = fc.record({
+    requests: fc.array(request, { minLength: 1, maxLength: 2 }),
+    together: fc.boolean(),
+    apart: fc.boolean(),
+  });
   fc.assert(
-    fc.property(fc.array(device, { maxLength: 6 }), fc.array(claim, { minLength: 1, maxLength: 2 }), (devices, claims) => {
-      const all = devices.map(({ model, numa }, i) => ({ name: `d${i}`, attributes: { model: { string: model }, numa: { int: numa } } }));
-      const taken = devices.flatMap((d, i) => (d.taken ? [`d${i}`] : []));
-      const specs = claims.map(({ requests, together, apart }) => ({
-        requests: requests.map((r, i) =>
-          exactly(`r${i}`, { count: r.count, ...(r.model ? selecting(`device.attributes['${DRIVER}'].model == '${r.model}'`) : {}) }),
-        ),
-        constraints: [
-          ...(together ? [{ matchAttribute: `${DRIVER}/numa` }] : []),
-          ...(apart ? [{ requests: ["r0"], distinctAttribute: `${DRIVER}/model` }] : []),
-        ],
-      }));
-      // Tries every device in every position, and checks the constraints only at the end.
-      const places = claims.flatMap((c, at) => c.requests.flatMap((r, i) => Array.from({ length: r.count }, () => ({ at, i, ...r }))));
-      const holds = (chosen: readonly number[]) =>
-        claims.every(({ together, apart }, at) => {
-          const of = (keep: (place: (typeof places)[number]) => boolean) =>
-            chosen.flatMap((d, n) => (places[n]!.at === at && keep(places[n]!) ? [devices[d]!] : []));
-          const first = of((p) => p.i === 0);
-          return (
-            (!together || new Set(of(() => true).map((d) => d.numa)).size === 1) &&
-            (!apart || new Set(first.map((d) => d.model)).size === first.length)
-          );
-        });
-      const possible = (chosen: readonly number[]): boolean => {
-        const place = places[chosen.length];
-        if (!place) return holds(chosen);
-        return devices.some(
-          (d, i) => !d.taken && !chosen.includes(i) && (!place.model || place.model === d.model) && possible([...chosen, i]),
+    fc.property(
+      fc.array(device, { maxLength: 6 }),
+      fc.array(claim, { minLength: 1, maxLength: 2 }),
+      (devices, claims) => {
+        const all = devices.map(({ model, numa }, i) => ({
+          name: `d${i}`,
+          attributes: { model: { string: model }, numa: { int: numa } },
+        }));
+        const taken = devices.flatMap((d, i) => (d.taken ? [`d${i}`] : []));
+        const specs = claims.map(({ requests, together, apart }) => ({
+          requests: requests.map((r, i) =>
+            exactly(`r${i}`, {
+              count: r.count,
+              ...(r.model ? selecting(`device.attributes['${DRIVER}'].model == '${r.model}'`) : {}),
+            }),
+          ),
+          constraints: [
+            ...(together ? [{ matchAttribute: `${DRIVER}/numa` }] : []),
+            ...(apart ? [{ requests: ["r0"], distinctAttribute: `${DRIVER}/model` }] : []),
+          ],
+        }));
+        // Tries every device in every position, and checks the constraints only at the end.
+        const places = claims.flatMap((c, at) =>
+          c.requests.flatMap((r, i) => Array.from({ length: r.count }, () => ({ at, i, ...r }))),
         );
-      };
-      const found = run({ slices: [slice(all)], taken }, ...specs);
-      expect(found !== undefined).toBe(possible([]));
-      const allocated = found?.flatMap((r) => r.devices!.results!.map((d) => d.device)) ?? [];
-      expect(new Set([...allocated, ...taken]).size).toBe(allocated.length + taken.length);
-    }),
+        const holds = (chosen: readonly number[]) =>
+          claims.every(({ together, apart }, at) => {
+            const of = (keep: (place: (typeof places)[number]) => boolean) =>
+              chosen.flatMap((d, n) =>
+                places[n]!.at === at && keep(places[n]!) ? [devices[d]!] : [],
+              );
+            const first = of((p) => p.i === 0);
+            return (
+              (!together || new Set(of(() => true).map((d) => d.numa)).size === 1) &&
+              (!apart || new Set(first.map((d) => d.model)).size === first.length)
+            );
+          });
+        const possible = (chosen: readonly number[]): boolean => {
+          const place = places[chosen.length];
+          if (!place) return holds(chosen);
+          return devices.some(
+            (d, i) =>
+              !d.taken &&
+              !chosen.includes(i) &&
+              (!place.model || place.model === d.model) &&
+              possible([...chosen, i]),
+          );
+        };
+        const found = run({ slices: [slice(all)], taken }, ...specs);
+        expect(found !== undefined).toBe(possible([]));
+        const allocated = found?.flatMap((r) => r.devices!.results!.map((d) => d.device)) ?? [];
+        expect(new Set([...allocated, ...taken]).size).toBe(allocated.length + taken.length);
+      },
+    ),
     { numRuns: 150, seed },
   );
 });
 
-const four = [1, 2, 3, 4].map((gi): dra.Device => ({ name: `d${gi}`, capacity: { memory: { value: `${gi}Gi` } } }));
+const four = [1, 2, 3, 4].map(
+  (gi): dra.Device => ({ name: `d${gi}`, capacity: { memory: { value: `${gi}Gi` } } }),
+);
 
 test("chooses the first subrequest that can be satisfied", () => {
-  const atLeast = (size: string) => selecting(`device.capacity['${DRIVER}'].memory.compareTo(quantity('${size}')) >= 0`);
+  const atLeast = (size: string) =>
+    selecting(`device.capacity['${DRIVER}'].memory.compareTo(quantity('${size}')) >= 0`);
   const claim: dra.DeviceClaim = {
     requests: [
       {
         name: "r",
         firstAvailable: [
-          { name: "huge", deviceClassName: "any", allocationMode: "ExactCount", count: 1, ...atLeast("9Gi") },
-          { name: "pair", deviceClassName: "any", allocationMode: "ExactCount", count: 2, ...atLeast("2Gi") },
+          {
+            name: "huge",
+            deviceClassName: "any",
+            allocationMode: "ExactCount",
+            count: 1,
+            ...atLeast("9Gi"),
+          },
+          {
+            name: "pair",
+            deviceClassName: "any",
+            allocationMode: "ExactCount",
+            count: 2,
+            ...atLeast("2Gi"),
+          },
           { name: "one", deviceClassName: "any", allocationMode: "ExactCount", count: 1 },
         ],
       },
     ],
-    config: ["r/pair", "r/one"].map((r) => ({ requests: [r], opaque: { driver: DRIVER, parameters: { of: r } } })),
+    config: ["r/pair", "r/one"].map((r) => ({
+      requests: [r],
+      opaque: { driver: DRIVER, parameters: { of: r } },
+    })),
   };
   expect(names(run({ slices: [slice(four)] }, claim))).toEqual([["r/pair: d2", "r/pair: d3"]]);
   const [left] = run(
-    { slices: [slice(four)], taken: ["d2", "d3"], classes: { any: { config: [{ opaque: { driver: "x", parameters: 1 } }] } } },
+    {
+      slices: [slice(four)],
+      taken: ["d2", "d3"],
+      classes: { any: { config: [{ opaque: { driver: "x", parameters: 1 } }] } },
+    },
     claim,
   )!;
   expect(left!.devices).toEqual({
     results: [{ request: "r/one", driver: DRIVER, pool: "p", device: "d1" }],
     config: [
       { source: "FromClass", requests: ["r/one"], opaque: { driver: "x", parameters: 1 } },
-      { source: "FromClaim", requests: ["r/one"], opaque: { driver: DRIVER, parameters: { of: "r/one" } } },
+      {
+        source: "FromClaim",
+        requests: ["r/one"],
+        opaque: { driver: DRIVER, parameters: { of: "r/one" } },
+      },
     ],
   });
 });
@@ -142,7 +219,11 @@ test("allocationMode All allocates all devices or none, and fails while the pool
     `claim ns/c0, request r: asks for all devices, but resource pool ${DRIVER}/p is currently being updated`,
   );
   expect(run({ slices: [half] }, { requests: [exactly("r")] })).toBeUndefined();
-  const newer = slice([{ name: "new" }], { pool: { name: "p", generation: 3, resourceSliceCount: 1 } }, "t");
+  const newer = slice(
+    [{ name: "new" }],
+    { pool: { name: "p", generation: 3, resourceSliceCount: 1 } },
+    "t",
+  );
   expect(names(run({ slices: [half, newer] }, all))).toEqual([["r: new"]]);
 });
 
@@ -162,56 +243,104 @@ test("partitions of a device are allocated until its counters run out", () => {
   const { devices: _, ...spec } = slice([]).spec;
   const slices = [
     slice([part("whole", "40Gi"), part("half", "20Gi"), part("other", "20Gi")], { pool }),
-    { metadata: { name: "z" }, spec: { ...spec, pool, sharedCounters: [{ name: "card", counters: { memory: { value: "40Gi" } } }] } },
+    {
+      metadata: { name: "z" },
+      spec: {
+        ...spec,
+        pool,
+        sharedCounters: [{ name: "card", counters: { memory: { value: "40Gi" } } }],
+      },
+    },
   ];
-  expect(names(run({ slices }, { requests: [exactly("r", { count: 2 })] }))).toEqual([["r: half", "r: other"]]);
-  expect(names(run({ slices, taken: ["half"] }, { requests: [exactly("r")] }))).toEqual([["r: other"]]);
+  expect(names(run({ slices }, { requests: [exactly("r", { count: 2 })] }))).toEqual([
+    ["r: half", "r: other"],
+  ]);
+  expect(names(run({ slices, taken: ["half"] }, { requests: [exactly("r")] }))).toEqual([
+    ["r: other"],
+  ]);
   expect(run({ slices, taken: ["whole"] }, { requests: [exactly("r")] })).toBeUndefined();
 });
 
 test("a tainted device is for requests that tolerate it", () => {
-  const slices = [slice([{ name: "ill", taints: [{ key: "ill", value: "yes", effect: "NoSchedule" }] }])];
+  const slices = [
+    slice([{ name: "ill", taints: [{ key: "ill", value: "yes", effect: "NoSchedule" }] }]),
+  ];
   expect(run({ slices }, { requests: [exactly("r")] })).toBeUndefined();
   const tolerations = [{ key: "ill", operator: "Exists" as const }];
-  expect(run({ slices }, { requests: [exactly("r", { tolerations })] })![0]!.devices!.results).toEqual([
-    { request: "r", driver: DRIVER, pool: "p", device: "ill", tolerations },
-  ]);
+  expect(
+    run({ slices }, { requests: [exactly("r", { tolerations })] })![0]!.devices!.results,
+  ).toEqual([{ request: "r", driver: DRIVER, pool: "p", device: "ill", tolerations }]);
 });
 
 test("claims share a device until its capacity is used up", () => {
   const requestPolicy = { default: "1Gi", validRange: { min: "1Gi", step: "1Gi" } };
-  const slices = [slice([{ name: "nic", allowMultipleAllocations: true, capacity: { bandwidth: { value: "4Gi", requestPolicy } } }])];
-  const part = (bandwidth: string) => ({ requests: [exactly("r", { capacity: { requests: { bandwidth } } })] });
+  const slices = [
+    slice([
+      {
+        name: "nic",
+        allowMultipleAllocations: true,
+        capacity: { bandwidth: { value: "4Gi", requestPolicy } },
+      },
+    ]),
+  ];
+  const part = (bandwidth: string) => ({
+    requests: [exactly("r", { capacity: { requests: { bandwidth } } })],
+  });
   const found = run({ slices }, part("1500Mi"), part("2Gi"));
-  expect(found!.map((r) => r.devices!.results![0]!.consumedCapacity)).toEqual([{ bandwidth: "2Gi" }, { bandwidth: "2Gi" }]);
-  expect(run({ slices }, part("1500Mi"), part("2Gi"), { requests: [exactly("r")] })).toBeUndefined();
+  expect(found!.map((r) => r.devices!.results![0]!.consumedCapacity)).toEqual([
+    { bandwidth: "2Gi" },
+    { bandwidth: "2Gi" },
+  ]);
+  expect(
+    run({ slices }, part("1500Mi"), part("2Gi"), { requests: [exactly("r")] }),
+  ).toBeUndefined();
 });
 
 test("a selector's error names its claim or class", () => {
   const broken = `device.attributes['${DRIVER}'].nope`;
-  expect(() => run({ slices: [slice(four)] }, { requests: [exactly("r", selecting(broken))] })).toThrow(
-    "claim ns/c0: selector #0: CEL runtime error: no such key: nope",
-  );
-  expect(() => run({ slices: [slice(four)], classes: { any: selecting(broken) } }, { requests: [exactly("r")] })).toThrow(
-    "class any: selector #0: CEL runtime error: no such key: nope",
-  );
+  expect(() =>
+    run({ slices: [slice(four)] }, { requests: [exactly("r", selecting(broken))] }),
+  ).toThrow("claim ns/c0: selector #0: CEL runtime error: no such key: nope");
+  expect(() =>
+    run(
+      { slices: [slice(four)], classes: { any: selecting(broken) } },
+      { requests: [exactly("r")] },
+    ),
+  ).toThrow("class any: selector #0: CEL runtime error: no such key: nope");
 });
 
 test("a very long search can be abandoned", () => {
-  const many = Array.from({ length: 30 }, (_, i): dra.Device => ({ name: `d${i}`, attributes: { numa: { int: i } } }));
+  const many = Array.from(
+    { length: 30 },
+    (_, i): dra.Device => ({ name: `d${i}`, attributes: { numa: { int: i } } }),
+  );
   const requests = Array.from({ length: 12 }, (_, i) => exactly(`r${i}`, { count: 2 }));
-  const constraints = requests.slice(0, -1).map((r) => ({ requests: [r.name], distinctAttribute: `${DRIVER}/numa` }));
+  const constraints = requests
+    .slice(0, -1)
+    .map((r) => ({ requests: [r.name], distinctAttribute: `${DRIVER}/numa` }));
   const claim = {
     metadata: { name: "c", namespace: "ns" },
-    spec: { devices: { requests, constraints: [...constraints, { requests: ["r11"], matchAttribute: `${DRIVER}/numa` }] } },
+    spec: {
+      devices: {
+        requests,
+        constraints: [...constraints, { requests: ["r11"], matchAttribute: `${DRIVER}/numa` }],
+      },
+    },
   };
   const search = allocate(testNode, [claim], contextFor({ slices: [slice(many)] }));
   for (let i = 0; i < 100; i++) expect(search.next().done).toBe(false);
 });
 
 test("an attribute without a domain is one of the driver's", () => {
-  const at = { driver: DRIVER, device: { name: "d", attributes: { a: { int: 1 }, "other/a": { int: 2 } } } } as unknown as Candidate;
-  expect([`${DRIVER}/a`, "other/a", "third/a"].map((name) => [...attributeOf(at, name)])).toEqual([["int 1"], ["int 2"], []]);
+  const at = {
+    driver: DRIVER,
+    device: { name: "d", attributes: { a: { int: 1 }, "other/a": { int: 2 } } },
+  } as unknown as Candidate;
+  expect([`${DRIVER}/a`, "other/a", "third/a"].map((name) => [...attributeOf(at, name)])).toEqual([
+    ["int 1"],
+    ["int 2"],
+    [],
+  ]);
   expect(deviceId({ driver: DRIVER, pool: "a/b", device: "d" })).toBe(`${DRIVER}/a/b/d`);
 });
 
@@ -220,6 +349,11 @@ test("a device that skips node operations needs the gate and a node that declare
   const node = { ...testNode, status: { declaredFeatures: ["DRAOptionalNodeOperations"] } };
   const features = { ...allFeatures, optionalNodeOperations: true };
   const claim = { requests: [exactly("r")] };
-  expect([run({ slices, node }, claim), run({ slices, features }, claim)]).toEqual([undefined, undefined]);
-  expect(run({ slices, node, features }, claim)).toMatchObject([{ devices: { results: [{ device: "d", skipNodeOperations: ["*"] }] } }]);
+  expect([run({ slices, node }, claim), run({ slices, features }, claim)]).toEqual([
+    undefined,
+    undefined,
+  ]);
+  expect(run({ slices, node, features }, claim)).toMatchObject([
+    { devices: { results: [{ device: "d", skipNodeOperations: ["*"] }] } },
+  ]);
 });

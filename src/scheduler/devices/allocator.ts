@@ -1,5 +1,5 @@
-// Allocates devices for a pod's claims on one node, by a backtracking search over subrequests and devices
-// (k8s.io/dynamic-resource-allocation/structured).
+// Allocates devices for a pod's claims on one node, by a backtracking search over subrequests and
+// devices (k8s.io/dynamic-resource-allocation/structured).
 
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
@@ -46,15 +46,29 @@ interface ClaimState {
   readonly selectedRequests: RequestData[];
 }
 
-/** "done": all devices were allocated. "none": no allocation exists. "too many": a claim would exceed its device limit. */
+/**
+ * "done": all devices were allocated. "none": no allocation exists. "too many": a claim would
+ * exceed its device limit.
+ */
 type Outcome = "done" | "none" | "too many";
 
-/** Returns one result per claim, or undefined if no allocation exists. Yields regularly, so that the caller can pause or abort. */
+/**
+ * Returns one result per claim, or undefined if no allocation exists. Yields regularly, so that the
+ * caller can pause or abort.
+ */
 export type AllocationSearch = Generator<void, resource.AllocationResult[] | undefined>;
 
-export function* allocate(node: core.Node, claims: readonly resource.ResourceClaim[], context: AllocatorContext): AllocationSearch {
+export function* allocate(
+  node: core.Node,
+  claims: readonly resource.ResourceClaim[],
+  context: AllocatorContext,
+): AllocationSearch {
   const pools = context.pools.forNode(node);
-  const allocator = new Allocator(pools, context, context.features.optionalNodeOperations === true && supportsOptionalNodeOperations(node));
+  const allocator = new Allocator(
+    pools,
+    context,
+    context.features.optionalNodeOperations === true && supportsOptionalNodeOperations(node),
+  );
   const states: ClaimState[] = [];
   for (const claim of claims) {
     states.push(allocator.prepareClaim(claim));
@@ -69,7 +83,10 @@ export function* allocate(node: core.Node, claims: readonly resource.ResourceCla
   );
 }
 
-/** Allocation failed on a node that has an invalid pool. Unlike an AllocationError, this rejects only that node. */
+/**
+ * Allocation failed on a node that has an invalid pool. Unlike an AllocationError, this rejects
+ * only that node.
+ */
 export class InvalidPools extends Error {
   override name = "InvalidPools";
   constructor() {
@@ -102,20 +119,42 @@ class Allocator {
     const alternatives = requests.map((r) =>
       r.exactly
         ? [this.#requestData(name, r.name, r.exactly, r.exactly.adminAccess ?? false)]
-        : (r.firstAvailable ?? []).map((sub) => this.#requestData(name, `${r.name}/${sub.name}`, sub, false)),
+        : (r.firstAvailable ?? []).map((sub) =>
+            this.#requestData(name, `${r.name}/${sub.name}`, sub, false),
+          ),
     );
-    const minDevices = alternatives.reduce((sum, choices) => sum + Math.min(...choices.map((w) => w.count)), 0);
+    const minDevices = alternatives.reduce(
+      (sum, choices) => sum + Math.min(...choices.map((w) => w.count)),
+      0,
+    );
     if (minDevices > MAX_DEVICES_PER_CLAIM)
-      throw new AllocationError(`${name}: number of requested devices ${minDevices} exceeds the claim limit of ${MAX_DEVICES_PER_CLAIM}`);
+      throw new AllocationError(
+        `${name}: number of requested devices ${minDevices} exceeds the claim limit of ${MAX_DEVICES_PER_CLAIM}`,
+      );
     const parsed = constraints.map((constraint, i) => {
       const parsedConstraint = constraintOf(constraint);
-      if (!parsedConstraint) throw new AllocationError(`${name}, constraint #${i}: empty constraint (unsupported constraint type?)`);
+      if (!parsedConstraint)
+        throw new AllocationError(
+          `${name}, constraint #${i}: empty constraint (unsupported constraint type?)`,
+        );
       return parsedConstraint;
     });
-    return { claim, name, requests: alternatives, constraints: parsed, deviceResults: [], selectedRequests: [] };
+    return {
+      claim,
+      name,
+      requests: alternatives,
+      constraints: parsed,
+      deviceResults: [],
+      selectedRequests: [],
+    };
   }
 
-  #requestData(claim: string, name: string, request: RequestData["request"], adminAccess: boolean): RequestData {
+  #requestData(
+    claim: string,
+    name: string,
+    request: RequestData["request"],
+    adminAccess: boolean,
+  ): RequestData {
     const prefix = `${claim}, request ${name.split("/").at(-1)}`;
     const { deviceClassName, allocationMode, count = 1 } = request;
     const found = this.#context.getDeviceClass(deviceClassName);
@@ -123,41 +162,76 @@ class Allocator {
       throw new AllocationError(
         `${prefix}: could not retrieve device class ${deviceClassName}: deviceclass.resource.k8s.io ${JSON.stringify(deviceClassName)} not found`,
       );
-    const requestData: RequestData = { name, request, class: found, adminAccess, count, allDevices: undefined, selectorMatches: new Map() };
+    const requestData: RequestData = {
+      name,
+      request,
+      class: found,
+      adminAccess,
+      count,
+      allDevices: undefined,
+      selectorMatches: new Map(),
+    };
     if (allocationMode !== "All") return requestData;
     const allDevices: Candidate[] = [];
     for (const pool of this.#pools) {
       if (pool.unusableReason) {
         const state = pool.unusableReason === "incomplete" ? "being updated" : "invalid";
-        throw new AllocationError(`${prefix}: asks for all devices, but resource pool ${pool.id} is currently ${state}`);
+        throw new AllocationError(
+          `${prefix}: asks for all devices, but resource pool ${pool.id} is currently ${state}`,
+        );
       }
       for (const candidate of pool.candidates)
-        if (this.#isSelectable(claim, requestData, candidate) && this.#consumedCapacity(requestData, candidate)) allDevices.push(candidate);
+        if (
+          this.#isSelectable(claim, requestData, candidate) &&
+          this.#consumedCapacity(requestData, candidate)
+        )
+          allDevices.push(candidate);
     }
     return { ...requestData, count: allDevices.length, allDevices };
   }
 
-  #isSelectable(claim: string, { class: deviceClass, request, selectorMatches }: RequestData, candidate: Candidate): boolean {
+  #isSelectable(
+    claim: string,
+    { class: deviceClass, request, selectorMatches }: RequestData,
+    candidate: Candidate,
+  ): boolean {
     const known = selectorMatches.get(candidate.id);
     if (known !== undefined) return known;
     const { selectors, features } = this.#context;
     const found =
       (features.bindingConditions || !candidate.device.bindingConditions?.length) &&
-      selectors.match(deviceClass.spec.selectors, candidate, `class ${deviceClass.metadata.name}`) &&
+      selectors.match(
+        deviceClass.spec.selectors,
+        candidate,
+        `class ${deviceClass.metadata.name}`,
+      ) &&
       selectors.match(request.selectors, candidate, claim);
     selectorMatches.set(candidate.id, found);
     return found;
   }
 
   /** The capacity that the request would consume, or undefined if too little is left. */
-  #consumedCapacity({ request }: RequestData, candidate: Candidate): Record<string, Quantity> | undefined {
+  #consumedCapacity(
+    { request }: RequestData,
+    candidate: Candidate,
+  ): Record<string, Quantity> | undefined {
     if (!this.#context.features.consumableCapacity) return {};
     const used = new Map(this.#context.allocatedState.consumedCapacity(candidate.id));
-    for (const [name, amount] of this.#allocatingCapacity.get(candidate.id) ?? []) used.set(name, (used.get(name) ?? 0n) + amount);
-    return capacityConsumedBy(request.capacity, candidate.device, used, this.#context.features.fractionalCapacityRange);
+    for (const [name, amount] of this.#allocatingCapacity.get(candidate.id) ?? [])
+      used.set(name, (used.get(name) ?? 0n) + amount);
+    return capacityConsumedBy(
+      request.capacity,
+      candidate.device,
+      used,
+      this.#context.features.fractionalCapacityRange,
+    );
   }
 
-  *allocateRequest(states: readonly ClaimState[], claimIndex: number, requestIndex: number): Generator<void, Outcome> {
+  *allocateRequest(
+    states: readonly ClaimState[],
+    claimIndex: number,
+    requestIndex: number,
+  ): Generator<void, Outcome> {
     const current = states[claimIndex];
     if (!current) return "done";
     const choices = current.requests[requestIndex];
@@ -176,7 +250,10 @@ class Allocator {
     return tooMany ? "too many" : "none";
   }
 
-  /** `allocatedCount` is how many devices the request already has. Their order is irrelevant, so the search resumes at index `from`. */
+  /**
+   * `allocatedCount` is how many devices the request already has. Their order is irrelevant, so the
+   * search resumes at index `from`.
+   */
   *#allocateOne(
     states: readonly ClaimState[],
     claimIndex: number,
@@ -188,8 +265,10 @@ class Allocator {
     const current = states[claimIndex]!;
     const requestData = current.selectedRequests[requestIndex]!;
     if (requestData.allDevices?.length === 0) return "none";
-    if (allocatedCount >= requestData.count) return yield* this.allocateRequest(states, claimIndex, requestIndex + 1);
-    if (current.deviceResults.length + requestData.count - allocatedCount > MAX_DEVICES_PER_CLAIM) return "too many";
+    if (allocatedCount >= requestData.count)
+      return yield* this.allocateRequest(states, claimIndex, requestIndex + 1);
+    if (current.deviceResults.length + requestData.count - allocatedCount > MAX_DEVICES_PER_CLAIM)
+      return "too many";
     if (requestData.allDevices) {
       const candidate = requestData.allDevices[allocatedCount]!;
       const undo = this.#allocateDevice(current, requestData, candidate);
@@ -198,7 +277,13 @@ class Allocator {
           `${current.name}, request ${requestData.name.split("/").at(-1)}: cannot add device ${candidate.id} because a claim constraint would not be satisfied`,
         );
       if (!undo) return "none";
-      const outcome = yield* this.#allocateOne(states, claimIndex, requestIndex, allocatedCount + 1, 0);
+      const outcome = yield* this.#allocateOne(
+        states,
+        claimIndex,
+        requestIndex,
+        allocatedCount + 1,
+        0,
+      );
       if (outcome !== "done") undo();
       return outcome;
     }
@@ -206,10 +291,20 @@ class Allocator {
     for (const pool of this.#pools)
       for (const candidate of pool.candidates) {
         if (index++ < from) continue;
-        if (this.#deviceInUse(current, requestData, candidate) || !this.#isSelectable(current.name, requestData, candidate)) continue;
+        if (
+          this.#deviceInUse(current, requestData, candidate) ||
+          !this.#isSelectable(current.name, requestData, candidate)
+        )
+          continue;
         const undo = this.#allocateDevice(current, requestData, candidate);
         if (typeof undo !== "function") continue;
-        const outcome = yield* this.#allocateOne(states, claimIndex, requestIndex, allocatedCount + 1, index);
+        const outcome = yield* this.#allocateOne(
+          states,
+          claimIndex,
+          requestIndex,
+          allocatedCount + 1,
+          index,
+        );
         if (outcome === "done") return outcome;
         undo();
         if (outcome === "too many") return outcome;
@@ -219,12 +314,22 @@ class Allocator {
 
   #deviceInUse(current: ClaimState, { adminAccess }: RequestData, { id }: Candidate): boolean {
     const consumers = this.#allocatingDevices.get(id);
-    return adminAccess ? !!consumers?.has(current) : this.#context.allocatedState.isExclusivelyAllocated(id) || !!consumers?.size;
+    return adminAccess
+      ? !!consumers?.has(current)
+      : this.#context.allocatedState.isExclusivelyAllocated(id) || !!consumers?.size;
   }
 
-  /** Returns a function that undoes the allocation, "refused" if it violates a constraint, or undefined if the device is unavailable. */
-  #allocateDevice(current: ClaimState, requestData: RequestData, candidate: Candidate): (() => void) | "refused" | undefined {
-    if (candidate.slice.spec.skipNodeOperations?.length && !this.#skipsNodeOperations) return undefined;
+  /**
+   * Returns a function that undoes the allocation, "refused" if it violates a constraint, or
+   * undefined if the device is unavailable.
+   */
+  #allocateDevice(
+    current: ClaimState,
+    requestData: RequestData,
+    candidate: Candidate,
+  ): (() => void) | "refused" | undefined {
+    if (candidate.slice.spec.skipNodeOperations?.length && !this.#skipsNodeOperations)
+      return undefined;
     const { features, newShareId } = this.#context;
     const { device } = candidate;
     if (this.#deviceInUse(current, requestData, candidate)) return undefined;
@@ -234,9 +339,18 @@ class Allocator {
     // A shared device consumes its counters only for its first allocation.
     const consumesCounters =
       !!device.consumesCounters?.length &&
-      !(isShared && (this.#allocatingCapacity.has(candidate.id) || this.#context.allocatedState.consumedCapacity(candidate.id)));
-    if (features.taints && untoleratedTaints(requestData.request.tolerations, device.taints).length > 0) return undefined;
-    if (consumesCounters && !(features.partitionable && this.#counters.tryConsume(candidate))) return undefined;
+      !(
+        isShared &&
+        (this.#allocatingCapacity.has(candidate.id) ||
+          this.#context.allocatedState.consumedCapacity(candidate.id))
+      );
+    if (
+      features.taints &&
+      untoleratedTaints(requestData.request.tolerations, device.taints).length > 0
+    )
+      return undefined;
+    if (consumesCounters && !(features.partitionable && this.#counters.tryConsume(candidate)))
+      return undefined;
     const violated = current.constraints.findIndex((c) => !c.add(requestData.name, candidate));
     if (violated >= 0) {
       for (const c of current.constraints.slice(0, violated)) c.remove(requestData.name);
@@ -263,8 +377,12 @@ class Allocator {
   }
 }
 
-function sum(before: ReadonlyMap<string, bigint> | undefined, consumed: Readonly<Record<string, Quantity>>): Map<string, bigint> {
+function sum(
+  before: ReadonlyMap<string, bigint> | undefined,
+  consumed: Readonly<Record<string, Quantity>>,
+): Map<string, bigint> {
   const all = new Map(before);
-  for (const [name, { nano }] of Object.entries(consumed)) all.set(name, (all.get(name) ?? 0n) + nano);
+  for (const [name, { nano }] of Object.entries(consumed))
+    all.set(name, (all.get(name) ?? 0n) + nano);
   return all;
 }

@@ -1,4 +1,5 @@
-// The scheduler's view of ResourceClaims: the informer's objects, assumed writes, and in-flight allocations.
+// The scheduler's view of ResourceClaims: the informer's objects, assumed writes, and in-flight
+// allocations.
 import { deepEqual } from "../../api/equal.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import { parseQuantity } from "../../api/quantity.ts";
@@ -8,7 +9,8 @@ import { type AllocatedState, type DeviceId, deviceId } from "./model.ts";
 
 type Claim = resource.ResourceClaim;
 
-const isOlder = (a: Claim, b: Claim) => BigInt(a.metadata.resourceVersion ?? 0) < BigInt(b.metadata.resourceVersion ?? 0);
+const isOlder = (a: Claim, b: Claim) =>
+  BigInt(a.metadata.resourceVersion ?? 0) < BigInt(b.metadata.resourceVersion ?? 0);
 
 export class ClaimTracker {
   readonly #lister: Lister<Claim>;
@@ -28,14 +30,20 @@ export class ClaimTracker {
   get(key: string): Claim | undefined {
     const cached = this.#lister.get(key);
     const assumed = this.#assumed.get(key);
-    return cached && assumed && assumed.metadata.uid === cached.metadata.uid && isOlder(cached, assumed) ? assumed : cached;
+    return cached &&
+      assumed &&
+      assumed.metadata.uid === cached.metadata.uid &&
+      isOlder(cached, assumed)
+      ? assumed
+      : cached;
   }
 
   /** Handles an add or update event. */
   onUpdate(claim: Claim): void {
     const key = keyOf(claim);
     const assumed = this.#assumed.get(key);
-    if (assumed && !(assumed.metadata.uid === claim.metadata.uid && isOlder(claim, assumed))) this.#assumed.delete(key);
+    if (assumed && !(assumed.metadata.uid === claim.metadata.uid && isOlder(claim, assumed)))
+      this.#assumed.delete(key);
     this.#updateAllocatedDevices(claim);
     for (const listener of this.#listeners) listener();
   }
@@ -78,7 +86,10 @@ export class ClaimTracker {
   #updateAllocatedDevices(claim: Claim): void {
     const { uid } = claim.metadata;
     const current = this.#pending.get(uid!) ?? this.get(keyOf(claim));
-    this.#devices.set(uid!, current?.metadata.uid === uid ? current?.status?.allocation : undefined);
+    this.#devices.set(
+      uid!,
+      current?.metadata.uid === uid ? current?.status?.allocation : undefined,
+    );
   }
 }
 
@@ -127,7 +138,10 @@ class AllocatedDevices implements AllocatedState {
     const share = this.#shares.get(id) ?? { claims: 0, used: new Map<string, bigint>() };
     share.claims += sign;
     for (const [name, amount] of Object.entries(result.consumedCapacity ?? {}))
-      share.used.set(name, (share.used.get(name) ?? 0n) + BigInt(sign) * parseQuantity(amount).nano);
+      share.used.set(
+        name,
+        (share.used.get(name) ?? 0n) + BigInt(sign) * parseQuantity(amount).nano,
+      );
     if (share.claims > 0) this.#shares.set(id, share);
     else this.#shares.delete(id);
   }

@@ -1,4 +1,5 @@
-// Counters that devices of a pool share: for example, the memory that all partitions of one GPU draw from.
+// Counters that devices of a pool share: for example, the memory that all partitions of one GPU
+// draw from.
 import { parseQuantity } from "../../api/quantity.ts";
 import { type AllocatedState, type Candidate, deviceId, type Pool } from "./model.ts";
 
@@ -13,7 +14,9 @@ export class Counters {
     this.#allocatedState = allocatedState;
   }
 
-  /** Subtracts the device's consumption. Returns false, and changes nothing, if too little is left. */
+  /**
+   * Subtracts the device's consumption. Returns false, and changes nothing, if too little is left.
+   */
   tryConsume(candidate: Candidate): boolean {
     const available = this.#available(candidate.pool);
     const consumption = consumed(candidate);
@@ -24,7 +27,8 @@ export class Counters {
 
   release(candidate: Candidate): void {
     const available = this.#available(candidate.pool);
-    for (const [name, amount] of consumed(candidate)) available.set(name, available.get(name)! + amount);
+    for (const [name, amount] of consumed(candidate))
+      available.set(name, available.get(name)! + amount);
   }
 
   #available(pool: Pool): AvailableCounters {
@@ -34,12 +38,18 @@ export class Counters {
     this.#pools.set(pool.id, available);
     for (const { spec } of pool.slices)
       for (const { name: set, counters = {} } of spec.sharedCounters ?? [])
-        for (const [name, { value }] of Object.entries(counters)) available.set(`${set}/${name}`, parseQuantity(value).nano);
+        for (const [name, { value }] of Object.entries(counters))
+          available.set(`${set}/${name}`, parseQuantity(value).nano);
     for (const { spec } of pool.slices)
       for (const device of spec.devices ?? []) {
         const id = deviceId({ driver: pool.driver, pool: pool.name, device: device.name });
-        if (!this.#allocatedState.isExclusivelyAllocated(id) && !this.#allocatedState.consumedCapacity(id)) continue;
-        for (const [name, amount] of consumed({ device })) available.set(name, (available.get(name) ?? 0n) - amount);
+        if (
+          !this.#allocatedState.isExclusivelyAllocated(id) &&
+          !this.#allocatedState.consumedCapacity(id)
+        )
+          continue;
+        for (const [name, amount] of consumed({ device }))
+          available.set(name, (available.get(name) ?? 0n) - amount);
       }
     return available;
   }
@@ -47,5 +57,8 @@ export class Counters {
 
 const consumed = ({ device }: Pick<Candidate, "device">): [string, bigint][] =>
   (device.consumesCounters ?? []).flatMap(({ counterSet, counters = {} }) =>
-    Object.entries(counters).map(([name, { value }]): [string, bigint] => [`${counterSet}/${name}`, parseQuantity(value).nano]),
+    Object.entries(counters).map(([name, { value }]): [string, bigint] => [
+      `${counterSet}/${name}`,
+      parseQuantity(value).nano,
+    ]),
   );

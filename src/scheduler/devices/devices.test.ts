@@ -34,20 +34,45 @@ async function withDevices(...at: core.Node[]) {
       claims.create({
         metadata: { name, namespace: "default" },
         spec: {
-          devices: { requests: [{ name: "r", exactly: { deviceClassName: "gpu", allocationMode: "ExactCount", count: 1, ...overrides } }] },
+          devices: {
+            requests: [
+              {
+                name: "r",
+                exactly: {
+                  deviceClassName: "gpu",
+                  allocationMode: "ExactCount",
+                  count: 1,
+                  ...overrides,
+                },
+              },
+            ],
+          },
         },
       }),
     [Symbol.asyncDispose]: c[Symbol.asyncDispose],
   };
 }
 const user = (name: string, ...claims: string[]) =>
-  pod(name, { spec: { resourceClaims: claims.map((resourceClaimName) => ({ name: resourceClaimName, resourceClaimName })) } });
+  pod(name, {
+    spec: {
+      resourceClaims: claims.map((resourceClaimName) => ({
+        name: resourceClaimName,
+        resourceClaimName,
+      })),
+    },
+  });
 
 test("a pod is scheduled to the node with a matching device, which is allocated to its claim", async () => {
   await using c = await withDevices(node("a"), node("b"));
   await c.offer(slice("a", "1Gi"));
   await c.offer(slice("b", "1Gi", "8Gi"));
-  await c.claim("big", { selectors: [{ cel: { expression: `device.capacity['${DRIVER}'].memory.compareTo(quantity('4Gi')) >= 0` } }] });
+  await c.claim("big", {
+    selectors: [
+      {
+        cel: { expression: `device.capacity['${DRIVER}'].memory.compareTo(quantity('4Gi')) >= 0` },
+      },
+    ],
+  });
   const created = await c.create(user("web", "big"));
   expect(await c.bound("web")).toBe("b");
   const { metadata, status } = await c.claims.get("big");
@@ -55,7 +80,11 @@ test("a pod is scheduled to the node with a matching device, which is allocated 
   expect(status).toEqual({
     allocation: {
       devices: { results: [{ request: "r", driver: DRIVER, pool: "b", device: "gpu-1" }] },
-      nodeSelector: { nodeSelectorTerms: [{ matchFields: [{ key: "metadata.name", operator: "In", values: ["b"] }] }] },
+      nodeSelector: {
+        nodeSelectorTerms: [
+          { matchFields: [{ key: "metadata.name", operator: "In", values: ["b"] }] },
+        ],
+      },
     },
     reservedFor: [{ resource: "pods", name: "web", uid: created.metadata.uid! }],
   });
@@ -64,11 +93,14 @@ test("a pod is scheduled to the node with a matching device, which is allocated 
 test("a selector that fails is an error, which names the plugin", async () => {
   await using c = await withDevices(node("a"));
   await c.offer(slice("a", "1Gi"));
-  await c.claim("one", { selectors: [{ cel: { expression: `device.attributes['${DRIVER}'].nosuch == 1` } }] });
+  await c.claim("one", {
+    selectors: [{ cel: { expression: `device.attributes['${DRIVER}'].nosuch == 1` } }],
+  });
   await c.create(user("first", "one"));
   expect(await c.refused("first")).toMatchObject({
     reason: "SchedulerError",
-    message: 'running "DynamicResources" filter plugin: claim default/one: selector #0: CEL runtime error: no such key: nosuch',
+    message:
+      'running "DynamicResources" filter plugin: claim default/one: selector #0: CEL runtime error: no such key: nosuch',
   });
 });
 
@@ -113,7 +145,11 @@ test("pods share a claim, on the node that its device is on", async () => {
   await c.claim("shared");
   for (const name of ["one", "two", "three"]) await c.create(user(name, "shared"));
   for (const name of ["one", "two", "three"]) expect(await c.bound(name)).toBe("b");
-  expect((await c.claims.get("shared")).status?.reservedFor?.map((r) => r.name).sort()).toEqual(["one", "three", "two"]);
+  expect((await c.claims.get("shared")).status?.reservedFor?.map((r) => r.name).sort()).toEqual([
+    "one",
+    "three",
+    "two",
+  ]);
 });
 
 test("an unused claim is deallocated if its devices are on the wrong node", async () => {
@@ -126,7 +162,10 @@ test("an unused claim is deallocated if its devices are on the wrong node", asyn
   const { status, ...claim } = await c.claims.get("moved");
   await c.claims.updateStatus({ ...claim, status: { allocation: status!.allocation! } });
   await c.offer(slice("b", "1Gi"));
-  await c.create({ ...user("after", "moved"), spec: { ...user("after", "moved").spec, nodeSelector: { "kubernetes.io/hostname": "b" } } });
+  await c.create({
+    ...user("after", "moved"),
+    spec: { ...user("after", "moved").spec, nodeSelector: { "kubernetes.io/hostname": "b" } },
+  });
   expect(await c.bound("after")).toBe("b");
 });
 
@@ -140,7 +179,11 @@ test("pods with identical claims get one device each", async () => {
     await c.create(user(name, name));
   }
   const given = await until("three to have theirs", async () => {
-    const all = await Promise.all(names.map(async (name) => (await c.claims.get(name)).status?.allocation?.devices?.results?.[0]));
+    const all = await Promise.all(
+      names.map(
+        async (name) => (await c.claims.get(name)).status?.allocation?.devices?.results?.[0],
+      ),
+    );
     const found = all.flatMap((r) => (r ? [`${r.pool}/${r.device}`] : []));
     return found.length === 3 && found;
   });

@@ -9,11 +9,19 @@ type Request = resource.ExactDeviceRequest | resource.DeviceSubRequest;
 
 const formatCount = (n: number, what: string) => (n === 0 ? [] : [`${n} ${what}`]);
 
-/** Names the first request that fails by itself, or reports that the requests fail only together. */
-export function explainAllocationFailure(node: core.Node, claims: readonly resource.ResourceClaim[], context: AllocatorContext): string {
+/**
+ * Names the first request that fails by itself, or reports that the requests fail only together.
+ */
+export function explainAllocationFailure(
+  node: core.Node,
+  claims: readonly resource.ResourceClaim[],
+  context: AllocatorContext,
+): string {
   const pools = context.pools.forNode(node);
   const all = pools.flatMap((p) => p.candidates);
-  const unusable = pools.filter((p) => p.unusableReason).map((p) => `pool ${p.id} is ${p.unusableReason}`);
+  const unusable = pools
+    .filter((p) => p.unusableReason)
+    .map((p) => `pool ${p.id} is ${p.unusableReason}`);
   const available = `${all.length === 0 ? "no devices are" : all.length === 1 ? "1 device is" : `${all.length} devices are`} here`;
   for (const claim of claims)
     for (const { name, exactly, firstAvailable = [] } of claim.spec.devices?.requests ?? []) {
@@ -23,7 +31,9 @@ export function explainAllocationFailure(node: core.Node, claims: readonly resou
       const reason = [...new Set(reasons)].join("; or ");
       return `request ${name} of claim ${claim.metadata.name} ${reason} (${[available, ...unusable].join(", ")})`;
     }
-  const constraintsHint = claims.some((c) => c.spec.devices?.constraints?.length) ? ", or not with what their constraints want" : "";
+  const constraintsHint = claims.some((c) => c.spec.devices?.constraints?.length)
+    ? ", or not with what their constraints want"
+    : "";
   return `each request could be fulfilled, but not all of them at once${constraintsHint} (${available})`;
 }
 
@@ -39,13 +49,22 @@ function explainRequest(
   const excluded = { class: 0, selector: 0, taken: 0, tainted: 0 };
   let usable = 0;
   for (const candidate of all) {
-    if (!selectors.match(getDeviceClass(deviceClassName)?.spec.selectors, candidate, `class ${deviceClassName}`)) excluded.class++;
+    if (
+      !selectors.match(
+        getDeviceClass(deviceClassName)?.spec.selectors,
+        candidate,
+        `class ${deviceClassName}`,
+      )
+    )
+      excluded.class++;
     else if (!selectors.match(request.selectors, candidate, `claim ${claim}`)) excluded.selector++;
     else if (!isAdmin && allocatedState.isExclusivelyAllocated(candidate.id)) excluded.taken++;
-    else if (features.taints && untoleratedTaints(tolerations, candidate.device.taints).length > 0) excluded.tainted++;
+    else if (features.taints && untoleratedTaints(tolerations, candidate.device.taints).length > 0)
+      excluded.tainted++;
     else usable++;
   }
-  const required = allocationMode === "All" ? Math.max(1, usable + excluded.taken + excluded.tainted) : count;
+  const required =
+    allocationMode === "All" ? Math.max(1, usable + excluded.taken + excluded.tainted) : count;
   if (usable >= required) return undefined;
   const reasons = [
     ...formatCount(excluded.class, `not of class ${deviceClassName}`),

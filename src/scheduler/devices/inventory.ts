@@ -42,7 +42,9 @@ export class Inventory {
   /** The extended resources of a pod that DeviceClasses provide. */
   draExtendedResources(pod: core.Pod): DeviceClassByResource {
     const { classes } = this.#listers;
-    return this.#features.extendedResources && classes.size > 0 ? draExtendedResources(pod, classes.list()) : none;
+    return this.#features.extendedResources && classes.size > 0
+      ? draExtendedResources(pod, classes.list())
+      : none;
   }
 
   /** Call this when a ResourceSlice or a DeviceTaintRule changes. */
@@ -55,7 +57,9 @@ export class Inventory {
     this.#allocations.clear();
   }
 
-  cachedAllocations(claims: readonly resource.ResourceClaim[]): ReturnType<AllocationCache["resultsForClaims"]> {
+  cachedAllocations(
+    claims: readonly resource.ResourceClaim[],
+  ): ReturnType<AllocationCache["resultsForClaims"]> {
     return this.#allocations.resultsForClaims(claims);
   }
 

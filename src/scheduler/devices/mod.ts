@@ -1,5 +1,5 @@
-// Dynamic resource allocation (DRA) in the scheduler. Start with plugin.ts, the DynamicResources plugin, which calls
-// allocator.ts for each node.
+// Dynamic resource allocation (DRA) in the scheduler. Start with plugin.ts, the DynamicResources
+// plugin, which calls allocator.ts for each node.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import type { Informer } from "../../client/informer.ts";
@@ -51,25 +51,39 @@ export class Devices {
       );
       this.#profiles.set(profile, withPlugin);
     }
-    if (extendedResources.size === 0 || !profile.enabledPlugins.filter.has(DYNAMIC_RESOURCES_PLUGIN)) return withPlugin;
+    if (
+      extendedResources.size === 0 ||
+      !profile.enabledPlugins.filter.has(DYNAMIC_RESOURCES_PLUGIN)
+    )
+      return withPlugin;
     // The plugin checks these resources in the place of NodeResourcesFit.
-    return { ...withPlugin, ignoresResource: (name) => extendedResources.has(name) || profile.ignoresResource(name) };
+    return {
+      ...withPlugin,
+      ignoresResource: (name) => extendedResources.has(name) || profile.ignoresResource(name),
+    };
   }
 
-  /** Tracks claims and devices, and emits the events that may help pending pods. Returns functions that unsubscribe. */
+  /**
+   * Tracks claims and devices, and emits the events that may help pending pods. Returns functions
+   * that unsubscribe.
+   */
   addEventHandlers(
     { resourceClaims, deviceClasses, resourceSlices, taintRules }: DeviceInformers,
     emit: (event: DeviceEvent) => void,
   ): (() => void)[] {
     const { claims } = this.#inventory;
-    const onClaimUpdate = (before: resource.ResourceClaim | undefined, claim: resource.ResourceClaim) => {
+    const onClaimUpdate = (
+      before: resource.ResourceClaim | undefined,
+      claim: resource.ResourceClaim,
+    ) => {
       if (before && before.metadata.uid !== claim.metadata.uid) claims.onDelete(before);
       claims.onUpdate(claim);
       emit({ resource: "resourceclaim", resourceClaim: claim, before });
     };
     const onClaimDelete = (claim: resource.ResourceClaim) => {
       claims.onDelete(claim);
-      if (claim.status?.allocation) emit({ resource: "resourceclaim", resourceClaim: { ...claim, status: {} }, before: claim });
+      if (claim.status?.allocation)
+        emit({ resource: "resourceclaim", resourceClaim: { ...claim, status: {} }, before: claim });
     };
     const onClassUpdate = () => {
       this.#inventory.classesChanged();
@@ -80,10 +94,24 @@ export class Devices {
       emit({ resource: "resourceslice" });
     };
     return [
-      resourceClaims.on({ add: (claim) => onClaimUpdate(undefined, claim), update: onClaimUpdate, delete: onClaimDelete }),
-      deviceClasses.on({ add: onClassUpdate, update: onClassUpdate, delete: () => this.#inventory.classesChanged() }),
-      resourceSlices.on({ add: onSliceUpdate, update: onSliceUpdate, delete: () => this.#inventory.slicesChanged() }),
-      ...(taintRules ? [taintRules.on({ add: onSliceUpdate, update: onSliceUpdate, delete: onSliceUpdate })] : []),
+      resourceClaims.on({
+        add: (claim) => onClaimUpdate(undefined, claim),
+        update: onClaimUpdate,
+        delete: onClaimDelete,
+      }),
+      deviceClasses.on({
+        add: onClassUpdate,
+        update: onClassUpdate,
+        delete: () => this.#inventory.classesChanged(),
+      }),
+      resourceSlices.on({
+        add: onSliceUpdate,
+        update: onSliceUpdate,
+        delete: () => this.#inventory.slicesChanged(),
+      }),
+      ...(taintRules
+        ? [taintRules.on({ add: onSliceUpdate, update: onSliceUpdate, delete: onSliceUpdate })]
+        : []),
     ];
   }
 }

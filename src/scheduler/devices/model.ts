@@ -4,13 +4,24 @@ import type * as resource from "../../api/gen/resource/v1.ts";
 /** "driver/pool/device". This is unambiguous, because only the pool name can contain a slash. */
 export type DeviceId = string;
 
-export const deviceId = ({ driver, pool, device }: { driver: string; pool: string; device: string }): DeviceId =>
-  `${driver}/${pool}/${device}`;
+export const deviceId = ({
+  driver,
+  pool,
+  device,
+}: {
+  driver: string;
+  pool: string;
+  device: string;
+}): DeviceId => `${driver}/${pool}/${device}`;
 
 /** A change of devices or allocations. */
 export type DeviceEvent =
   /** `before` is undefined for a new claim. */
-  | { resource: "resourceclaim"; resourceClaim: resource.ResourceClaim; before: resource.ResourceClaim | undefined }
+  | {
+      resource: "resourceclaim";
+      resourceClaim: resource.ResourceClaim;
+      before: resource.ResourceClaim | undefined;
+    }
   | { resource: "deviceclass" | "resourceslice" };
 
 /** The feature gates that affect the allocator. */
@@ -29,7 +40,10 @@ export interface Features {
   optionalNodeOperations?: boolean;
   /** DRAExtendedResource */
   extendedResources?: boolean;
-  /** Since 1.37, a result lists each configuration once, and omits `requests` if the configuration applies to all of them. */
+  /**
+   * Since 1.37, a result lists each configuration once, and omits `requests` if the configuration
+   * applies to all of them.
+   */
   compactConfig?: boolean;
 }
 

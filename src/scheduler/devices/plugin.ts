@@ -1,4 +1,5 @@
-// The DynamicResources plugin: schedules pods to nodes on which their ResourceClaims can be allocated.
+// The DynamicResources plugin: schedules pods to nodes on which their ResourceClaims can be
+// allocated.
 
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -12,8 +13,17 @@ import type { Clock } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
 import type { Attempt, Change, NodeState, Refused, SchedulerPlugin } from "../framework/plugin.ts";
 import type { NodeAllocation } from "./allocation-cache.ts";
-import { type AllocationSearch, type AllocatorContext, allocate, InvalidPools } from "./allocator.ts";
-import { bindingDeadline, checkBindingConditions, hasBindingConditions } from "./binding-conditions.ts";
+import {
+  type AllocationSearch,
+  type AllocatorContext,
+  allocate,
+  InvalidPools,
+} from "./allocator.ts";
+import {
+  bindingDeadline,
+  checkBindingConditions,
+  hasBindingConditions,
+} from "./binding-conditions.ts";
 import { explainAllocationFailure } from "./explain.ts";
 import {
   checkDevicePluginCapacity,
@@ -43,7 +53,10 @@ const MAX_SYNC_SLICES = 20;
 const TIMED_OUT = "timed out trying to allocate devices";
 /** The maximum length of `firstAvailable`, and the score of its first entry. */
 const MAX_SUBREQUESTS = 8;
-/** How long to wait for a newly created ResourceClaim to appear in the informer cache, in milliseconds. */
+/**
+ * How long to wait for a newly created ResourceClaim to appear in the informer cache, in
+ * milliseconds.
+ */
 const CACHE_TIMEOUT = 120_000;
 
 export interface DynamicResourcesOptions {
@@ -74,13 +87,22 @@ interface ClaimsToAllocate {
 
 /** The plugin's state for one scheduling attempt. */
 interface State {
-  /** The pod's claims, in the order of its spec. PreBind replaces each claim with the updated object from the API server. */
+  /**
+   * The pod's claims, in the order of its spec. PreBind replaces each claim with the updated object
+   * from the API server.
+   */
   readonly claims: Claim[];
   readonly extendedResources: DeviceClassByResource;
   toAllocateOn(node: core.Node): ClaimsToAllocate;
   /** Each node's allocation, or the reason why it has none. */
-  readonly nodeAllocations: Map<string, { toAllocate: ClaimsToAllocate; allocation: NodeAllocation }>;
-  /** Allocated claims whose devices are unavailable on some node, or failed their binding conditions. */
+  readonly nodeAllocations: Map<
+    string,
+    { toAllocate: ClaimsToAllocate; allocation: NodeAllocation }
+  >;
+  /**
+   * Allocated claims whose devices are unavailable on some node, or failed their binding
+   * conditions.
+   */
   readonly unavailableClaims: Set<Claim>;
   /** Undefined if nothing has to be allocated. */
   readonly context: AllocatorContext | undefined;
@@ -110,11 +132,17 @@ export class DynamicResources implements SchedulerPlugin {
       // The pod's status says that no claim is needed.
       if (claimName === undefined) return [];
       const claim = this.#inventory.claims.get(`${namespace}/${claimName}`);
-      if (!claim) throw new Error(`resourceclaim.resource.k8s.io ${JSON.stringify(claimName)} not found`);
-      if (claim.metadata.deletionTimestamp) throw new Error(`resourceclaim ${JSON.stringify(claimName)} is being deleted`);
-      const isOwnedByPod = claim.metadata.ownerReferences?.some((o) => o.controller && o.uid === pod.metadata.uid);
+      if (!claim)
+        throw new Error(`resourceclaim.resource.k8s.io ${JSON.stringify(claimName)} not found`);
+      if (claim.metadata.deletionTimestamp)
+        throw new Error(`resourceclaim ${JSON.stringify(claimName)} is being deleted`);
+      const isOwnedByPod = claim.metadata.ownerReferences?.some(
+        (o) => o.controller && o.uid === pod.metadata.uid,
+      );
       if (podClaim.resourceClaimName === undefined && !isOwnedByPod)
-        throw new Error(`ResourceClaim ${namespace}/${claimName} was not created for pod ${namespace}/${name} (pod is not owner)`);
+        throw new Error(
+          `ResourceClaim ${namespace}/${claimName} was not created for pod ${namespace}/${name} (pod is not owner)`,
+        );
       return [claim];
     });
   }
@@ -140,11 +168,15 @@ export class DynamicResources implements SchedulerPlugin {
       if (this.#inventory.claims.isPending(claim.metadata.uid!))
         return `resource claim ${keyOf(claim)} is in the process of being allocated`;
       for (const [request, name] of classesOf(claim))
-        if (!this.#inventory.hasClass(name)) return `request ${request}: device class ${name} does not exist`;
+        if (!this.#inventory.hasClass(name))
+          return `request ${request}: device class ${name} does not exist`;
     }
     const extendedResources = this.#inventory.draExtendedResources(attempt.pod);
     if (extendedResources.size > 0) await this.#deleteStaleExtendedClaims(attempt.pod);
-    const context = toAllocate.length + extendedResources.size > 0 ? await this.#inventory.allocatorContext() : undefined;
+    const context =
+      toAllocate.length + extendedResources.size > 0
+        ? await this.#inventory.allocatorContext()
+        : undefined;
     const toAllocateOn = this.#toAllocateOn(attempt.pod, toAllocate, extendedResources);
     const state: State = {
       claims,
@@ -159,17 +191,29 @@ export class DynamicResources implements SchedulerPlugin {
     return undefined;
   }
 
-  /** Deletes the extended resource claims of earlier attempts. Such a claim is specific to one node, so each attempt creates a new one. */
+  /**
+   * Deletes the extended resource claims of earlier attempts. Such a claim is specific to one node,
+   * so each attempt creates a new one.
+   */
   async #deleteStaleExtendedClaims(pod: core.Pod): Promise<void> {
     const { claims } = this.#inventory;
-    for (const claim of claims.inNamespace(pod.metadata.namespace).filter((one) => isExtendedClaimOf(one, pod))) {
+    for (const claim of claims
+      .inNamespace(pod.metadata.namespace)
+      .filter((one) => isExtendedClaimOf(one, pod))) {
       if (!this.#options.explainMode) await deleteExtendedClaim(this.#options.transport, claim);
       claims.onDelete(claim);
     }
   }
 
-  /** The claims to allocate depend on the node, because a node's device plugins may provide some of the extended resources. */
-  #toAllocateOn(pod: core.Pod, podClaims: readonly Claim[], extendedResources: DeviceClassByResource): State["toAllocateOn"] {
+  /**
+   * The claims to allocate depend on the node, because a node's device plugins may provide some of
+   * the extended resources.
+   */
+  #toAllocateOn(
+    pod: core.Pod,
+    podClaims: readonly Claim[],
+    extendedResources: DeviceClassByResource,
+  ): State["toAllocateOn"] {
     const byResources = new Map<string, ClaimsToAllocate>();
     return (node) => {
       const onNode = draResourcesOnNode(node, extendedResources);
@@ -177,7 +221,11 @@ export class DynamicResources implements SchedulerPlugin {
       if (!byResources.has(key)) {
         const extended = onNode.size > 0 ? extendedClaim(pod, onNode) : undefined;
         const claims = extended ? [...podClaims, extended.claim] : podClaims;
-        byResources.set(key, { claims, extended, cache: this.#inventory.cachedAllocations(claims) });
+        byResources.set(key, {
+          claims,
+          extended,
+          cache: this.#inventory.cachedAllocations(claims),
+        });
       }
       return byResources.get(key)!;
     };
@@ -200,17 +248,21 @@ export class DynamicResources implements SchedulerPlugin {
   /** Stores the node's result in `state`. Yields at the end of each time slice. */
   *#search(state: State, node: core.Node, context: AllocatorContext): Generator<void, void> {
     const name = node.metadata.name!;
-    const version = context.pools.forNode(node).reduce((sum, pool) => sum + context.allocatedState.poolVersion(pool.id), 0);
+    const version = context.pools
+      .forNode(node)
+      .reduce((sum, pool) => sum + context.allocatedState.poolVersion(pool.id), 0);
     const toAllocate = state.toAllocateOn(node);
     const cached = toAllocate.cache.get(node);
-    if (cached?.version === version) return void state.nodeAllocations.set(name, { toAllocate, allocation: cached.allocation });
+    if (cached?.version === version)
+      return void state.nodeAllocations.set(name, { toAllocate, allocation: cached.allocation });
     const startedAt = performance.now();
     let sliceStartedAt = startedAt;
     const { filterTimeout, gates } = this.#options;
     const allocation = (a: NodeAllocation) => {
       state.nodeAllocations.set(name, { toAllocate, allocation: a });
       // Results with shared devices cannot be cached, because each needs new share IDs.
-      if (a !== TIMED_OUT && !context.features.consumableCapacity) toAllocate.cache.set(node, { allocation: a, version });
+      if (a !== TIMED_OUT && !context.features.consumableCapacity)
+        toAllocate.cache.set(node, { allocation: a, version });
     };
     try {
       const search: AllocationSearch = allocate(node, toAllocate.claims, context);
@@ -219,12 +271,15 @@ export class DynamicResources implements SchedulerPlugin {
         if (done)
           return allocation(
             value ??
-              (this.#options.explainMode ? explainAllocationFailure(node, toAllocate.claims, context) : "cannot allocate all claims"),
+              (this.#options.explainMode
+                ? explainAllocationFailure(node, toAllocate.claims, context)
+                : "cannot allocate all claims"),
           );
         const now = performance.now();
         if (filterTimeout > 0 && now - startedAt > filterTimeout) {
           // An error makes the queue retry the pod without waiting for a cluster event.
-          if (gates.has("DeviceTimeoutRetried")) throw new AllocationError(`node ${name}: ${TIMED_OUT}`);
+          if (gates.has("DeviceTimeoutRetried"))
+            throw new AllocationError(`node ${name}: ${TIMED_OUT}`);
           return allocation(TIMED_OUT);
         }
         if (now - sliceStartedAt < TIME_SLICE) continue;
@@ -232,7 +287,9 @@ export class DynamicResources implements SchedulerPlugin {
         sliceStartedAt = performance.now();
       }
     } catch (error) {
-      const rejectsNode = error instanceof InvalidPools || (this.#options.explainMode && error instanceof AllocationError);
+      const rejectsNode =
+        error instanceof InvalidPools ||
+        (this.#options.explainMode && error instanceof AllocationError);
       if (!rejectsNode) throw error;
       allocation(error.message);
     }
@@ -242,7 +299,10 @@ export class DynamicResources implements SchedulerPlugin {
   #searchSync(state: State, node: core.Node, context: AllocatorContext): void {
     const search = this.#search(state, node, context);
     for (let slices = 0; slices < MAX_SYNC_SLICES; slices++) if (search.next().done) return;
-    state.nodeAllocations.set(node.metadata.name!, { toAllocate: state.toAllocateOn(node), allocation: TIMED_OUT });
+    state.nodeAllocations.set(node.metadata.name!, {
+      toAllocate: state.toAllocateOn(node),
+      allocation: TIMED_OUT,
+    });
   }
 
   filter(attempt: Attempt, nodeState: NodeState): string | Refused | undefined {
@@ -251,7 +311,9 @@ export class DynamicResources implements SchedulerPlugin {
     const exhausted = checkDevicePluginCapacity(nodeState, attempt.pod, state.extendedResources);
     if (exhausted) return exhausted;
     const unavailable = state.claims.filter(
-      (claim) => !isAvailableOnNode(claim.status?.allocation, node) || this.#readiness(claim) instanceof Error,
+      (claim) =>
+        !isAvailableOnNode(claim.status?.allocation, node) ||
+        this.#readiness(claim) instanceof Error,
     );
     for (const claim of unavailable) state.unavailableClaims.add(claim);
     if (state.context) {
@@ -265,23 +327,33 @@ export class DynamicResources implements SchedulerPlugin {
 
   #readiness(claim: Claim): ReturnType<typeof checkBindingConditions> {
     const { gates, clock, bindingTimeout } = this.#options;
-    return gates.enabled("DRADeviceBindingConditions") ? checkBindingConditions(claim, clock.now(), bindingTimeout) : "ready";
+    return gates.enabled("DRADeviceBindingConditions")
+      ? checkBindingConditions(claim, clock.now(), bindingTimeout)
+      : "ready";
   }
 
   /** Deallocates an unused claim whose devices make the pod unschedulable. */
   async postFilter(attempt: Attempt): Promise<string | undefined> {
     const { unavailableClaims, claims, extendedResources } = this.#state(attempt);
-    const isFree = ({ status }: Claim) => (status?.reservedFor ?? []).every((r) => r.uid === attempt.pod.metadata.uid);
+    const isFree = ({ status }: Claim) =>
+      (status?.reservedFor ?? []).every((r) => r.uid === attempt.pod.metadata.uid);
     const claim = [...unavailableClaims].find(isFree);
     if (!claim && this.#options.gates.has("NoDeallocationMessage")) return undefined;
-    if (!claim) return claims.length + extendedResources.size === 0 ? "no new claims to deallocate" : "still not schedulable";
-    this.#inventory.claims.removePendingAllocation(claim.metadata.uid!, await deallocate(this.#options.transport, claim));
+    if (!claim)
+      return claims.length + extendedResources.size === 0
+        ? "no new claims to deallocate"
+        : "still not schedulable";
+    this.#inventory.claims.removePendingAllocation(
+      claim.metadata.uid!,
+      await deallocate(this.#options.transport, claim),
+    );
     return "deallocation of ResourceClaim completed";
   }
 
   /** Prefers nodes that satisfy earlier subrequests. */
   score(attempt: Attempt, { node }: NodeState): number {
-    const { toAllocate, allocation } = this.#state(attempt).nodeAllocations.get(node.metadata.name!) ?? {};
+    const { toAllocate, allocation } =
+      this.#state(attempt).nodeAllocations.get(node.metadata.name!) ?? {};
     if (!toAllocate || typeof allocation !== "object") return 0;
     let score = 0;
     toAllocate.claims.forEach(({ spec }, i) => {
@@ -305,8 +377,12 @@ export class DynamicResources implements SchedulerPlugin {
     const { toAllocate, allocation } = state.nodeAllocations.get(node) ?? {};
     if (!toAllocate || typeof allocation !== "object") return "claim allocation not found for node";
     const { gates, clock } = this.#options;
-    const stamp = gates.enabled("DRADeviceBindingConditions") ? { allocationTimestamp: timestamp(clock.now()) } : {};
-    state.chosenAllocations = new Map(toAllocate.claims.map(({ metadata }, i) => [metadata.uid!, { ...allocation[i]!, ...stamp }]));
+    const stamp = gates.enabled("DRADeviceBindingConditions")
+      ? { allocationTimestamp: timestamp(clock.now()) }
+      : {};
+    state.chosenAllocations = new Map(
+      toAllocate.claims.map(({ metadata }, i) => [metadata.uid!, { ...allocation[i]!, ...stamp }]),
+    );
     state.extended = toAllocate.extended;
     for (const claim of toAllocate.claims)
       this.#inventory.claims.signalPendingAllocation({
@@ -328,7 +404,11 @@ export class DynamicResources implements SchedulerPlugin {
       else if (claim.status?.allocation && isReservedFor(claim, attempt.pod))
         unreserveClaim(transport, claim, attempt.pod).then(
           (written) => this.#inventory.claims.removePendingAllocation(claim.metadata.uid!, written),
-          (error) => warn(`ResourceClaim ${keyOf(claim)} is still reserved for a pod that was not bound`, error),
+          (error) =>
+            warn(
+              `ResourceClaim ${keyOf(claim)} is still reserved for a pod that was not bound`,
+              error,
+            ),
         );
     }
   }
@@ -339,25 +419,46 @@ export class DynamicResources implements SchedulerPlugin {
     for (const [i, claim] of claims.entries()) {
       if (isReservedFor(claim, attempt.pod)) continue;
       const { uid } = claim.metadata;
-      const written = await reserveClaim(this.#options.transport, claim, attempt.pod, chosenAllocations.get(uid!));
+      const written = await reserveClaim(
+        this.#options.transport,
+        claim,
+        attempt.pod,
+        chosenAllocations.get(uid!),
+      );
       this.#inventory.claims.removePendingAllocation(uid!, written);
       claims[i] = written;
     }
     if (extended) await this.#bindExtended(attempt.pod, state, extended);
-    if (!this.#options.gates.enabled("DRADeviceBindingConditions") || !claims.some(hasBindingConditions)) return;
-    this.#options.recordEvent?.(attempt.pod, "BindingConditionsPending", `waiting for binding conditions for device on node ${node}`);
+    if (
+      !this.#options.gates.enabled("DRADeviceBindingConditions") ||
+      !claims.some(hasBindingConditions)
+    )
+      return;
+    this.#options.recordEvent?.(
+      attempt.pod,
+      "BindingConditionsPending",
+      `waiting for binding conditions for device on node ${node}`,
+    );
     for (const claim of claims) await this.#waitForBindingConditions(claim);
   }
 
-  async #bindExtended(pod: core.Pod, { claims, chosenAllocations }: State, extended: ExtendedClaim): Promise<void> {
+  async #bindExtended(
+    pod: core.Pod,
+    { claims, chosenAllocations }: State,
+    extended: ExtendedClaim,
+  ): Promise<void> {
     const { transport, clock } = this.#options;
     const placeholder = extended.claim.metadata.uid!;
     const created = await createExtendedClaim(transport, extended);
     const last = claims.push(created) - 1;
     const written = await reserveClaim(transport, created, pod, chosenAllocations.get(placeholder));
     claims[last] = written;
-    // Until the cache has the claim, only the pending allocation under the placeholder UID stops other pods from allocating its devices.
-    await this.#waitUntil(() => this.#inventory.claims.get(keyOf(written)) !== undefined, clock.now() + CACHE_TIMEOUT);
+    // Until the cache has the claim, only the pending allocation under the placeholder UID stops
+    // other pods from allocating its devices.
+    await this.#waitUntil(
+      () => this.#inventory.claims.get(keyOf(written)) !== undefined,
+      clock.now() + CACHE_TIMEOUT,
+    );
     this.#inventory.claims.removePendingAllocation(written.metadata.uid!, written);
     this.#inventory.claims.removePendingAllocation(placeholder);
     await patchExtendedClaimStatus(transport, pod, written, extended);
@@ -367,15 +468,27 @@ export class DynamicResources implements SchedulerPlugin {
     const { clock, bindingTimeout } = this.#options;
     const check = (): ReturnType<typeof checkBindingConditions> => {
       const latest = this.#inventory.claims.get(keyOf(claim));
-      const isStillAllocated = latest?.metadata.uid === claim.metadata.uid && latest?.status?.allocation;
-      return isStillAllocated ? this.#readiness(latest) : new Error(`claim ${keyOf(claim)} lost its devices in the meantime`);
+      const isStillAllocated =
+        latest?.metadata.uid === claim.metadata.uid && latest?.status?.allocation;
+      return isStillAllocated
+        ? this.#readiness(latest)
+        : new Error(`claim ${keyOf(claim)} lost its devices in the meantime`);
     };
-    await this.#waitUntil(() => check() !== "waiting", bindingDeadline(claim, bindingTimeout) || clock.now() + bindingTimeout);
+    await this.#waitUntil(
+      () => check() !== "waiting",
+      bindingDeadline(claim, bindingTimeout) || clock.now() + bindingTimeout,
+    );
     const outcome = check();
-    if (outcome !== "ready") throw outcome === "waiting" ? new Error(`device binding timeout: claim=${claim.metadata.name}`) : outcome;
+    if (outcome !== "ready")
+      throw outcome === "waiting"
+        ? new Error(`device binding timeout: claim=${claim.metadata.name}`)
+        : outcome;
   }
 
-  /** Resolves when `predicate` becomes true after a claim changes, at the deadline, or when the scheduler stops. */
+  /**
+   * Resolves when `predicate` becomes true after a claim changes, at the deadline, or when the
+   * scheduler stops.
+   */
   async #waitUntil(predicate: () => boolean, deadline: number): Promise<void> {
     const { clock, signal } = this.#options;
     if (predicate() || signal?.aborted) return;
@@ -392,7 +505,10 @@ export class DynamicResources implements SchedulerPlugin {
 
   helps(
     pod: core.Pod,
-    event: DeviceEvent | { resource: "node"; change: string } | { resource: Exclude<Change["resource"], "node" | DeviceEvent["resource"]> },
+    event:
+      | DeviceEvent
+      | { resource: "node"; change: string }
+      | { resource: Exclude<Change["resource"], "node" | DeviceEvent["resource"]> },
   ): boolean {
     switch (event.resource) {
       case "node":
@@ -420,9 +536,14 @@ async function finishSearchAsync(search: Generator<void, void>): Promise<void> {
   while (!search.next().done) await nextTurn();
 }
 
-const isAvailableOnNode = (allocation: resource.AllocationResult | undefined, node: core.Node): boolean =>
-  (!allocation?.nodeSelector || allocation.nodeSelector.nodeSelectorTerms.some((term) => matchesTerm(term, node))) &&
-  (supportsOptionalNodeOperations(node) || !allocation?.devices?.results?.some((result) => result.skipNodeOperations?.length));
+const isAvailableOnNode = (
+  allocation: resource.AllocationResult | undefined,
+  node: core.Node,
+): boolean =>
+  (!allocation?.nodeSelector ||
+    allocation.nodeSelector.nodeSelectorTerms.some((term) => matchesTerm(term, node))) &&
+  (supportsOptionalNodeOperations(node) ||
+    !allocation?.devices?.results?.some((result) => result.skipNodeOperations?.length));
 
 /** Returns the name of each request and subrequest, with the name of its DeviceClass. */
 const classesOf = ({ spec }: Claim): [request: string, name: string][] =>

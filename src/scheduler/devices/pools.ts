@@ -7,9 +7,14 @@ import { type Candidate, deviceId, type Features, type Pool } from "./model.ts";
 type Slice = resource.ResourceSlice;
 type NodeSelection = Pick<resource.Device, "nodeName" | "allNodes" | "nodeSelector">;
 
-function nodeMatches({ nodeName, allNodes, nodeSelector }: NodeSelection, node: core.Node): boolean {
+function nodeMatches(
+  { nodeName, allNodes, nodeSelector }: NodeSelection,
+  node: core.Node,
+): boolean {
   if (nodeName) return nodeName === node.metadata.name;
-  return allNodes === true || !!nodeSelector?.nodeSelectorTerms.some((term) => matchesTerm(term, node));
+  return (
+    allNodes === true || !!nodeSelector?.nodeSelectorTerms.some((term) => matchesTerm(term, node))
+  );
 }
 
 const poolOf = ({ spec: { driver, pool } }: Slice) => `${driver}/${pool.name}`;
@@ -35,7 +40,8 @@ export class Pools {
     for (const slice of [...slices].sort(byName)) {
       append(this.#byPool, poolOf(slice), slice);
       const { spec } = slice;
-      if (!features.partitionable && (spec.perDeviceNodeSelection || spec.sharedCounters?.length)) continue;
+      if (!features.partitionable && (spec.perDeviceNodeSelection || spec.sharedCounters?.length))
+        continue;
       if (spec.nodeName) append(this.#byNode, spec.nodeName, slice);
       else this.#nonLocalSlices.push(slice);
     }
@@ -53,18 +59,24 @@ export class Pools {
 
   #gather(node: core.Node): Pool[] {
     const relevantSlices = new Map<string, Slice[]>();
-    for (const slice of [...(this.#byNode.get(node.metadata.name!) ?? []), ...this.#nonLocalSlices].sort(byName))
+    for (const slice of [
+      ...(this.#byNode.get(node.metadata.name!) ?? []),
+      ...this.#nonLocalSlices,
+    ].sort(byName))
       if (this.#isRelevant(slice, node)) append(relevantSlices, poolOf(slice), slice);
     const pools = [...relevantSlices].flatMap(([id, slices]) => this.#pool(id, slices, node) ?? []);
     // Prefer devices without binding conditions.
-    const needsBinding = (pool: Pool) => pool.candidates.some(({ device }) => hasBindingConditions(device));
+    const needsBinding = (pool: Pool) =>
+      pool.candidates.some(({ device }) => hasBindingConditions(device));
     return [...pools.filter((p) => !needsBinding(p)), ...pools.filter(needsBinding)];
   }
 
   #isRelevant({ spec }: Slice, node: core.Node): boolean {
     // Shared counters apply to the pool's devices on all nodes.
     if (spec.sharedCounters?.length) return true;
-    return spec.perDeviceNodeSelection ? (spec.devices ?? []).some((d) => nodeMatches(d, node)) : nodeMatches(spec, node);
+    return spec.perDeviceNodeSelection
+      ? (spec.devices ?? []).some((d) => nodeMatches(d, node))
+      : nodeMatches(spec, node);
   }
 
   #pool(id: string, relevantSlices: readonly Slice[], node: core.Node): Pool | undefined {
@@ -77,21 +89,36 @@ export class Pools {
     const currentSlices = relevantSlices.filter(current);
     const { driver, pool: spec } = currentSlices[0]!.spec;
     const pool = { id, driver, name: spec.name, slices };
-    if (slices.length !== spec.resourceSliceCount) return { ...pool, unusableReason: "incomplete", candidates: [] };
-    if (!isValid(currentSlices, slices, this.#features)) return { ...pool, unusableReason: "invalid", candidates: [] };
+    if (slices.length !== spec.resourceSliceCount)
+      return { ...pool, unusableReason: "incomplete", candidates: [] };
+    if (!isValid(currentSlices, slices, this.#features))
+      return { ...pool, unusableReason: "invalid", candidates: [] };
     const candidates: Candidate[] = [];
     const result: Pool = { ...pool, unusableReason: undefined, candidates };
     const needsBinding = (slice: Slice) => (slice.spec.devices ?? []).some(hasBindingConditions);
-    for (const slice of [...currentSlices.filter((s) => !needsBinding(s)), ...currentSlices.filter(needsBinding)])
+    for (const slice of [
+      ...currentSlices.filter((s) => !needsBinding(s)),
+      ...currentSlices.filter(needsBinding),
+    ])
       for (const device of slice.spec.devices ?? [])
         if (!slice.spec.perDeviceNodeSelection || nodeMatches(device, node))
-          candidates.push({ id: deviceId({ driver, pool: spec.name, device: device.name }), driver, pool: result, device, slice });
+          candidates.push({
+            id: deviceId({ driver, pool: spec.name, device: device.name }),
+            driver,
+            pool: result,
+            device,
+            slice,
+          });
     return result;
   }
 }
 
 /** Checks that names are unique, and that every consumed counter is defined. */
-function isValid(currentSlices: readonly Slice[], all: readonly Slice[], { partitionable }: Features): boolean {
+function isValid(
+  currentSlices: readonly Slice[],
+  all: readonly Slice[],
+  { partitionable }: Features,
+): boolean {
   const names = currentSlices.flatMap((s) => (s.spec.devices ?? []).map((d) => d.name));
   if (new Set(names).size !== names.length) return false;
   if (!partitionable) return true;

@@ -8,7 +8,10 @@ import type { ApiTransport } from "../../client/transport.ts";
 
 type Claim = resource.ResourceClaim;
 
-/** Returns the pod and the lister as if its claims had been generated. Missing templates are skipped. */
+/**
+ * Returns the pod and the lister as if its claims had been generated. Missing templates are
+ * skipped.
+ */
 export async function withGeneratedClaims(
   pod: core.Pod,
   claims: Lister<Claim>,
@@ -18,7 +21,8 @@ export async function withGeneratedClaims(
   const known = new Set(pod.status?.resourceClaimStatuses?.map((s) => s.name));
   const generated = new Map<string, Claim>();
   const statuses: core.PodResourceClaimStatus[] = [];
-  for (const { name: podClaimName, resourceClaimTemplateName: template } of pod.spec.resourceClaims ?? []) {
+  for (const { name: podClaimName, resourceClaimTemplateName: template } of pod.spec
+    .resourceClaims ?? []) {
     if (!template || known.has(podClaimName)) continue;
     const found = await api
       .get<resource.ResourceClaimTemplate>({ ...resourceClaimTemplates, namespace, name: template })

@@ -5,30 +5,52 @@ import type * as resource from "../../api/gen/resource/v1.ts";
 import { LruCache } from "../../platform/lru-cache.ts";
 import { AllocationError, type Candidate } from "./model.ts";
 
-/** The size of the cache of compiled selectors. Many claims use the same selectors, so it can be small. */
+/**
+ * The size of the cache of compiled selectors. Many claims use the same selectors, so it can be
+ * small.
+ */
 const MAX_CACHED = 256;
 
 export class Selectors {
   readonly #consumableCapacity: boolean;
   readonly #compiled = new LruCache<CompiledExpression | { error: string }>(MAX_CACHED);
-  /** The CEL value of each device. It records the driver, because slices of different drivers may share one device object. */
-  readonly #values = new WeakMap<resource.Device, { driver: string; value: ReturnType<typeof deviceValue> }>();
+  /**
+   * The CEL value of each device. It records the driver, because slices of different drivers may
+   * share one device object.
+   */
+  readonly #values = new WeakMap<
+    resource.Device,
+    { driver: string; value: ReturnType<typeof deviceValue> }
+  >();
 
   /** @param consumableCapacity whether the DRAConsumableCapacity feature gate is enabled */
   constructor(consumableCapacity: boolean) {
     this.#consumableCapacity = consumableCapacity;
   }
 
-  /** Whether all selectors match the device. Throws an AllocationError that names `owner` if one fails to compile or run. */
-  match(list: readonly resource.DeviceSelector[] | undefined, { device, driver }: Candidate, owner: string): boolean {
+  /**
+   * Whether all selectors match the device. Throws an AllocationError that names `owner` if one
+   * fails to compile or run.
+   */
+  match(
+    list: readonly resource.DeviceSelector[] | undefined,
+    { device, driver }: Candidate,
+    owner: string,
+  ): boolean {
     return (list ?? []).every(({ cel }, i) => {
-      if (!cel) throw new AllocationError(`${owner}: selector #${i}: CEL expression empty (unsupported selector type?)`);
+      if (!cel)
+        throw new AllocationError(
+          `${owner}: selector #${i}: CEL expression empty (unsupported selector type?)`,
+        );
       const compiled = this.#compile(cel.expression);
-      if ("error" in compiled) throw new AllocationError(`${owner}: selector #${i}: CEL compile error: ${compiled.error}`);
+      if ("error" in compiled)
+        throw new AllocationError(`${owner}: selector #${i}: CEL compile error: ${compiled.error}`);
       try {
         return deviceMatches(compiled, this.#valueOf(driver, device));
       } catch (error) {
-        throw new AllocationError(`${owner}: selector #${i}: CEL runtime error: ${(error as Error).message}`);
+        throw new AllocationError(
+          `${owner}: selector #${i}: CEL runtime error: ${(error as Error).message}`,
+        );
       }
     });
   }

@@ -13,14 +13,18 @@ const FINALIZER = "resource.kubernetes.io/delete-protection";
 /** The maximum number of attempts on conflicts. */
 const ATTEMPTS = 5;
 
-const targetOf = ({ metadata: { namespace, name } }: Claim): Target & { name: string } => ({ ...resourceClaims, namespace, name: name! });
+const targetOf = ({ metadata: { namespace, name } }: Claim): Target & { name: string } => ({
+  ...resourceClaims,
+  namespace,
+  name: name!,
+});
 
 export const isReservedFor = ({ status }: Claim, { metadata }: core.Pod): boolean =>
   !!status?.reservedFor?.some((r) => r.uid === metadata.uid);
 
 /**
- * Adds the pod to `reservedFor`, stores a new `allocation`, and returns the updated claim. Throws if the claim was
- * allocated, deallocated or deleted concurrently.
+ * Adds the pod to `reservedFor`, stores a new `allocation`, and returns the updated claim. Throws
+ * if the claim was allocated, deallocated or deleted concurrently.
  */
 export async function reserveClaim(
   api: ApiTransport,
@@ -32,9 +36,12 @@ export async function reserveClaim(
   const name = `${claim.metadata.namespace}/${claim.metadata.name}`;
   for (let attempt = 1; ; attempt++) {
     try {
-      if (claim.metadata.deletionTimestamp) throw new Error(`claim ${name} got deleted in the meantime`);
-      if (allocation && claim.status?.allocation) throw new Error(`claim ${name} got allocated elsewhere in the meantime`);
-      if (!allocation && !claim.status?.allocation) throw new Error(`claim ${name} lost its devices in the meantime`);
+      if (claim.metadata.deletionTimestamp)
+        throw new Error(`claim ${name} got deleted in the meantime`);
+      if (allocation && claim.status?.allocation)
+        throw new Error(`claim ${name} got allocated elsewhere in the meantime`);
+      if (!allocation && !claim.status?.allocation)
+        throw new Error(`claim ${name} lost its devices in the meantime`);
       const { finalizers = [] } = claim.metadata;
       if (allocation && !finalizers.includes(FINALIZER))
         claim = await api.update<Claim>(targetOf(claim), {
@@ -43,7 +50,10 @@ export async function reserveClaim(
         });
       const reservedFor = [...(claim.status?.reservedFor ?? []), consumer];
       const status = { ...claim.status, ...(allocation ? { allocation } : {}), reservedFor };
-      return await api.update<Claim>({ ...targetOf(claim), subresource: "status" }, { ...claim, status });
+      return await api.update<Claim>(
+        { ...targetOf(claim), subresource: "status" },
+        { ...claim, status },
+      );
     } catch (error) {
       if (!isConflict(error) || attempt >= ATTEMPTS) throw error;
       claim = await api.get<Claim>(targetOf(claim));
@@ -67,20 +77,34 @@ export const deallocate = (api: ApiTransport, claim: Claim): Promise<Claim> =>
 /** Creates the claim for a pod's extended resources, not yet allocated. */
 export function createExtendedClaim(api: ApiTransport, { claim }: ExtendedClaim): Promise<Claim> {
   const { name: _, uid: __, ...metadata } = claim.metadata;
-  return api.create<Claim>({ ...resourceClaims, namespace: metadata.namespace }, { ...claim, metadata });
+  return api.create<Claim>(
+    { ...resourceClaims, namespace: metadata.namespace },
+    { ...claim, metadata },
+  );
 }
 
 /** Records which requests of the claim each container gets. The kubelet reads this. */
-export async function patchExtendedClaimStatus(api: ApiTransport, pod: core.Pod, claim: Claim, { mappings }: ExtendedClaim): Promise<void> {
+export async function patchExtendedClaimStatus(
+  api: ApiTransport,
+  pod: core.Pod,
+  claim: Claim,
+  { mappings }: ExtendedClaim,
+): Promise<void> {
   const { namespace, name = "", uid } = pod.metadata;
-  const extendedResourceClaimStatus = { resourceClaimName: claim.metadata.name, requestMappings: mappings };
+  const extendedResourceClaimStatus = {
+    resourceClaimName: claim.metadata.name,
+    requestMappings: mappings,
+  };
   await api.patch({ ...pods, namespace, name, subresource: "status" }, "strategic", {
     metadata: { uid },
     status: { extendedResourceClaimStatus },
   });
 }
 
-/** Removes the finalizer from a claim that a failed scheduling attempt created, and deletes the claim, which frees its devices. */
+/**
+ * Removes the finalizer from a claim that a failed scheduling attempt created, and deletes the
+ * claim, which frees its devices.
+ */
 export async function deleteExtendedClaim(api: ApiTransport, claim: Claim): Promise<void> {
   try {
     await api.patch(targetOf(claim), "strategic", {

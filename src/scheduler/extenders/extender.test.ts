@@ -18,7 +18,10 @@ function extender(answers: Record<string, (requests: never) => unknown>) {
       return answer === undefined ? new Response("no", { status: 500 }) : Response.json(answer);
     },
   });
-  const config = (more: Partial<ExtenderConfig>): ExtenderConfig => ({ urlPrefix: `http://127.0.0.1:${server.port}/scheduler`, ...more });
+  const config = (more: Partial<ExtenderConfig>): ExtenderConfig => ({
+    urlPrefix: `http://127.0.0.1:${server.port}/scheduler`,
+    ...more,
+  });
   return { requests, config, [Symbol.asyncDispose]: () => server.stop(true) };
 }
 const configured = (...extenders: ExtenderConfig[]) => ({ configuration: { extenders } });
@@ -30,16 +33,30 @@ test("an extender filters, prioritizes and binds, by names of nodes", async () =
       NodeNames: NodeNames.filter((name) => name !== "a"),
       FailedNodes: { a: "node(s) had no license" },
     }),
-    prioritize: ({ NodeNames }: { NodeNames: string[] }) => NodeNames.map((Host) => ({ Host, Score: Host === "c" ? 10 : 0 })),
+    prioritize: ({ NodeNames }: { NodeNames: string[] }) =>
+      NodeNames.map((Host) => ({ Host, Score: Host === "c" ? 10 : 0 })),
     bind(body: { PodName: string; Node: string }) {
       void bind(body);
       return {};
     },
   });
-  const all = { filterVerb: "filter", prioritizeVerb: "prioritize", bindVerb: "bind", weight: 5, nodeCacheCapable: true };
+  const all = {
+    filterVerb: "filter",
+    prioritizeVerb: "prioritize",
+    bindVerb: "bind",
+    weight: 5,
+    nodeCacheCapable: true,
+  };
   await using c = await clusterWith(configured(e.config(all)), node("a"), node("b"), node("c"));
   bind = async ({ PodName, Node }) => {
-    const target = { group: "", version: "v1", resource: "pods", namespace: "default", name: PodName, subresource: "binding" };
+    const target = {
+      group: "",
+      version: "v1",
+      resource: "pods",
+      namespace: "default",
+      name: PodName,
+      subresource: "binding",
+    };
     await c.api.create(target, { target: { name: Node } });
   };
   await c.create(pod("web"));
@@ -55,7 +72,10 @@ test("an extender is called only for pods with its managed resources, and may fa
   await using e = extender({});
   const manages = (name: string) => ({ filterVerb: "filter", managedResources: [{ name }] });
   const extraAllocatable = { "example.com/a": "9", "example.com/b": "9" };
-  const extenders = [e.config({ ...manages("example.com/a"), ignorable: true }), e.config(manages("example.com/b"))];
+  const extenders = [
+    e.config({ ...manages("example.com/a"), ignorable: true }),
+    e.config(manages("example.com/b")),
+  ];
   await using c = await clusterWith(configured(...extenders), node("n", { extraAllocatable }));
   await c.create(pod("plain"));
   await c.bound("plain");
@@ -64,13 +84,24 @@ test("an extender is called only for pods with its managed resources, and may fa
   await c.bound("ignores");
   expect(e.requests).toHaveLength(1);
   await c.create(pod("insists", { requests: { "example.com/b": "1" } }));
-  expect(await c.refused("insists")).toMatchObject({ reason: "SchedulerError", message: expect.stringContaining("code 500") });
+  expect(await c.refused("insists")).toMatchObject({
+    reason: "SchedulerError",
+    message: expect.stringContaining("code 500"),
+  });
 });
 
 test("nodes need not offer a resource that is ignoredByScheduler", async () => {
-  await using e = extender({ filter: ({ NodeNames }: { NodeNames: string[] }) => ({ nodenames: NodeNames }) });
-  const managedResources = [{ name: "example.com/a", ignoredByScheduler: true }, { name: "example.com/b" }];
-  await using c = await clusterWith(configured(e.config({ filterVerb: "filter", nodeCacheCapable: true, managedResources })), node("n"));
+  await using e = extender({
+    filter: ({ NodeNames }: { NodeNames: string[] }) => ({ nodenames: NodeNames }),
+  });
+  const managedResources = [
+    { name: "example.com/a", ignoredByScheduler: true },
+    { name: "example.com/b" },
+  ];
+  await using c = await clusterWith(
+    configured(e.config({ filterVerb: "filter", nodeCacheCapable: true, managedResources })),
+    node("n"),
+  );
   await c.create(pod("a", { requests: { "example.com/a": "9" } }));
   expect(await c.bound("a")).toBe("n");
   await c.create(pod("b", { requests: { "example.com/b": "9" } }));
@@ -90,17 +121,27 @@ test("an extender selects preemption victims", async () => {
       ),
     }),
   });
-  await using c = await clusterWith(configured(e.config({ preemptVerb: "preempt" })), node("a", { cpu: "1" }), node("b", { cpu: "1" }));
+  await using c = await clusterWith(
+    configured(e.config({ preemptVerb: "preempt" })),
+    node("a", { cpu: "1" }),
+    node("b", { cpu: "1" }),
+  );
   for (const [name, priority] of [
     ["low", 0],
     ["middle", 5],
   ] as const)
     await c.create(
-      pod(name, { requests: { cpu: "1" }, spec: { priority, nodeSelector: { "kubernetes.io/hostname": priority ? "b" : "a" } } }),
+      pod(name, {
+        requests: { cpu: "1" },
+        spec: { priority, nodeSelector: { "kubernetes.io/hostname": priority ? "b" : "a" } },
+      }),
     );
   await Promise.all([c.bound("low"), c.bound("middle")]);
   await c.create(pod("high", { requests: { cpu: "1" }, spec: { priority: 10 } }));
-  await until("the nomination", async () => (await c.get("high")).status?.nominatedNodeName === "b");
+  await until(
+    "the nomination",
+    async () => (await c.get("high")).status?.nominatedNodeName === "b",
+  );
   await c.remove("middle");
   expect(await c.bound("high")).toBe("b");
   expect((await c.get("low")).spec.nodeName).toBe("a");
@@ -109,19 +150,31 @@ test("an extender selects preemption victims", async () => {
 test("no pod is preempted for a pod that was recreated during an extender call", async () => {
   const answered = Promise.withResolvers<void>();
   await using e = extender({
-    async preempt({ NodeNameToVictims }: { NodeNameToVictims: Record<string, { Pods: core.Pod[] }> }) {
+    async preempt({
+      NodeNameToVictims,
+    }: {
+      NodeNameToVictims: Record<string, { Pods: core.Pod[] }>;
+    }) {
       await answered.promise;
-      return { NodeNameToMetaVictims: { a: { Pods: NodeNameToVictims.a!.Pods.map((p) => ({ UID: p.metadata.uid })) } } };
+      return {
+        NodeNameToMetaVictims: {
+          a: { Pods: NodeNameToVictims.a!.Pods.map((p) => ({ UID: p.metadata.uid })) },
+        },
+      };
     },
   });
-  await using c = await clusterWith(configured(e.config({ preemptVerb: "preempt" })), node("a", { cpu: "1" }));
+  await using c = await clusterWith(
+    configured(e.config({ preemptVerb: "preempt" })),
+    node("a", { cpu: "1" }),
+  );
   await c.create(pod("low", { requests: { cpu: "1" } }));
   await c.bound("low");
   await c.create(pod("high", { requests: { cpu: "1" }, spec: { priority: 10 } }));
   await until("the extender is asked", () => e.requests.length > 0);
   await c.remove("high");
   await c.create(pod("high"));
-  // MemoryApi delivers watch events in later turns of the event loop, and the extender must not overtake them.
+  // MemoryApi delivers watch events in later turns of the event loop, and the extender must not
+  // overtake them.
   for (let tick = 0; tick < 20; tick++) await new Promise(setImmediate);
   answered.resolve();
   expect(await c.bound("high")).toBe("a");

@@ -34,12 +34,18 @@ interface ExtenderFilterResult {
 
 /** Go matches JSON field names case-insensitively. */
 const lowerCaseKeys = (result: object | null): Record<string, unknown> =>
-  Object.fromEntries(Object.entries(result ?? {}).map(([name, value]) => [name.toLowerCase(), value]));
+  Object.fromEntries(
+    Object.entries(result ?? {}).map(([name, value]) => [name.toLowerCase(), value]),
+  );
 
 function tlsOf({ enableHTTPS, tlsConfig: t = {} }: ExtenderConfig) {
   const read = (file: string | undefined, data: string | undefined) =>
     data ? Buffer.from(data, "base64").toString() : file ? readFileSync(file, "utf8") : undefined;
-  const [ca, cert, key] = [read(t.caFile, t.caData), read(t.certFile, t.certData), read(t.keyFile, t.keyData)];
+  const [ca, cert, key] = [
+    read(t.caFile, t.caData),
+    read(t.certFile, t.certData),
+    read(t.keyFile, t.keyData),
+  ];
   return {
     ...(cert && key ? { cert, key } : {}),
     ...(t.serverName ? { serverName: t.serverName } : {}),
@@ -79,7 +85,9 @@ export class Extender {
   isInterested({ spec }: core.Pod): boolean {
     if (this.#managed.size === 0) return true;
     return initAndRegularContainers(spec).some(({ resources }) =>
-      [resources?.requests, resources?.limits].some((list) => Object.keys(list ?? {}).some((name) => this.#managed.has(name))),
+      [resources?.requests, resources?.limits].some((list) =>
+        Object.keys(list ?? {}).some((name) => this.#managed.has(name)),
+      ),
     );
   }
 
@@ -87,7 +95,9 @@ export class Extender {
     const all = new Set(nodes.map((n) => n.metadata.name!));
     const verb = this.#config.filterVerb;
     if (!verb) return { feasible: all, failed: new Map() };
-    const result = lowerCaseKeys(await this.#send(verb, { Pod: pod, ...this.#nodes(nodes) })) as ExtenderFilterResult;
+    const result = lowerCaseKeys(
+      await this.#send(verb, { Pod: pod, ...this.#nodes(nodes) }),
+    ) as ExtenderFilterResult;
     if (result.error) throw new Error(result.error);
     const names = result.nodenames ?? result.nodes?.items?.map((n) => n.metadata.name!) ?? [];
     const unknown = names.find((name) => !all.has(name));
@@ -99,15 +109,23 @@ export class Extender {
       Object.entries(of ?? {}).map(([name, reason]) => [name, { reason, resolvable }] as const);
     return {
       feasible: new Set(names),
-      failed: new Map([...reasons(result.failednodes, true), ...reasons(result.failedandunresolvablenodes, false)]),
+      failed: new Map([
+        ...reasons(result.failednodes, true),
+        ...reasons(result.failedandunresolvablenodes, false),
+      ]),
     };
   }
 
   /** Returns the amounts to add to the nodes' scores, by node name. */
-  async prioritize(pod: core.Pod, nodes: readonly core.Node[]): Promise<ReadonlyMap<string, number>> {
+  async prioritize(
+    pod: core.Pod,
+    nodes: readonly core.Node[],
+  ): Promise<ReadonlyMap<string, number>> {
     const { prioritizeVerb, weight = 1 } = this.#config;
     if (!prioritizeVerb) return new Map();
-    const result = (await this.#send(prioritizeVerb, { Pod: pod, ...this.#nodes(nodes) })) as object[] | null;
+    const result = (await this.#send(prioritizeVerb, { Pod: pod, ...this.#nodes(nodes) })) as
+      | object[]
+      | null;
     return new Map(
       (result ?? []).map((entry) => {
         const { host, score } = lowerCaseKeys(entry) as { host: string; score: number };
@@ -117,31 +135,47 @@ export class Extender {
   }
 
   /** Returns the candidate nodes that the extender accepts, each with its victims' UIDs. */
-  async preempt(pod: core.Pod, victims: ReadonlyMap<string, Victims>): Promise<ReadonlyMap<string, readonly string[]>> {
+  async preempt(
+    pod: core.Pod,
+    victims: ReadonlyMap<string, Victims>,
+  ): Promise<ReadonlyMap<string, readonly string[]>> {
     const encode = (pods: (v: Victims) => object[]) =>
-      Object.fromEntries([...victims].map(([node, v]) => [node, { Pods: pods(v), NumPDBViolations: v.violations }]));
+      Object.fromEntries(
+        [...victims].map(([node, v]) => [node, { Pods: pods(v), NumPDBViolations: v.violations }]),
+      );
     const args = this.#config.nodeCacheCapable
       ? { NodeNameToMetaVictims: encode((v) => v.pods.map((p) => ({ UID: p.metadata.uid }))) }
       : { NodeNameToVictims: encode((v) => [...v.pods]) };
-    const result = lowerCaseKeys(await this.#send(this.#config.preemptVerb!, { Pod: pod, ...args }));
+    const result = lowerCaseKeys(
+      await this.#send(this.#config.preemptVerb!, { Pod: pod, ...args }),
+    );
     return new Map(
-      Object.entries((result.nodenametometavictims ?? {}) as Record<string, object>).map(([node, nodeVictims]) => {
-        const pods = (lowerCaseKeys(nodeVictims).pods ?? []) as object[];
-        return [node, pods.map((p) => String(lowerCaseKeys(p).uid))] as const;
-      }),
+      Object.entries((result.nodenametometavictims ?? {}) as Record<string, object>).map(
+        ([node, nodeVictims]) => {
+          const pods = (lowerCaseKeys(nodeVictims).pods ?? []) as object[];
+          return [node, pods.map((p) => String(lowerCaseKeys(p).uid))] as const;
+        },
+      ),
     );
   }
 
   async bind({ metadata }: core.Pod, node: string): Promise<void> {
     const { name, namespace, uid } = metadata;
     const result = lowerCaseKeys(
-      await this.#send(this.#config.bindVerb!, { PodName: name, PodNamespace: namespace, PodUID: uid, Node: node }),
+      await this.#send(this.#config.bindVerb!, {
+        PodName: name,
+        PodNamespace: namespace,
+        PodUID: uid,
+        Node: node,
+      }),
     );
     if (result.error) throw new Error(String(result.error));
   }
 
   #nodes(nodes: readonly core.Node[]): object {
-    return this.#config.nodeCacheCapable ? { NodeNames: nodes.map((n) => n.metadata.name) } : { Nodes: { items: nodes } };
+    return this.#config.nodeCacheCapable
+      ? { NodeNames: nodes.map((n) => n.metadata.name) }
+      : { Nodes: { items: nodes } };
   }
 
   async #send(verb: string, body: object): Promise<object | null> {
@@ -153,7 +187,8 @@ export class Extender {
       signal: AbortSignal.timeout(this.#timeout),
       tls: this.#tls,
     });
-    if (!response.ok) throw new Error(`failed ${verb} with extender at URL ${url}, code ${response.status}`);
+    if (!response.ok)
+      throw new Error(`failed ${verb} with extender at URL ${url}, code ${response.status}`);
     return (await response.json()) as object | null;
   }
 }

@@ -11,7 +11,10 @@ export interface NodeState {
 /** One attempt to find a node for a pod. */
 export interface Attempt {
   readonly pod: core.Pod;
-  /** Data that plugins pass between extension points, each under its own key (upstream's CycleState). */
+  /**
+   * Data that plugins pass between extension points, each under its own key (upstream's
+   * CycleState).
+   */
   readonly state: Map<unknown, unknown>;
 }
 
@@ -24,17 +27,32 @@ export interface Refused {
 
 /** A cluster event that may make pods schedulable. */
 export interface Change {
-  resource: "node" | "pod" | "claim" | "volume" | "namespace" | "resourceclaim" | "deviceclass" | "resourceslice" | "*";
+  resource:
+    | "node"
+    | "pod"
+    | "claim"
+    | "volume"
+    | "namespace"
+    | "resourceclaim"
+    | "deviceclass"
+    | "resourceslice"
+    | "*";
 }
 
 /**
- * A plugin implements the methods of the extension points that it uses. Pods pass through the scheduling cycle, up to
- * `reserve`, one at a time. From `permit` on, a plugin may block while other pods are scheduled.
+ * A plugin implements the methods of the extension points that it uses. Pods pass through the
+ * scheduling cycle, up to `reserve`, one at a time. From `permit` on, a plugin may block while
+ * other pods are scheduled.
  */
 export interface SchedulerPlugin {
-  /** Returns a reason to keep the pod out of the active queue. Called again when the pod or the cluster changes. */
+  /**
+   * Returns a reason to keep the pod out of the active queue. Called again when the pod or the
+   * cluster changes.
+   */
   preEnqueue?(pod: core.Pod): string | undefined;
-  /** Whether `a` is scheduled before `b`. `since` is when a pod entered the queue, in milliseconds. */
+  /**
+   * Whether `a` is scheduled before `b`. `since` is when a pod entered the queue, in milliseconds.
+   */
   queueSort?(a: { pod: core.Pod; since: number }, b: { pod: core.Pod; since: number }): boolean;
   /** Runs once per attempt, before `filter`. Returns a reason to reject all nodes. */
   preFilter?(attempt: Attempt): string | undefined | Promise<string | undefined>;
@@ -42,11 +60,20 @@ export interface SchedulerPlugin {
   beforeFilter?(attempt: Attempt, nodeState: NodeState): Promise<void> | undefined;
   /** Returns a reason to reject the node, or undefined if it is feasible. */
   filter?(attempt: Attempt, nodeState: NodeState): string | Refused | undefined;
-  /** Runs if no node is feasible, and may try to change that. Its result is added to the pod's event. */
-  postFilter?(attempt: Attempt, refused: ReadonlyMap<string, string>): string | undefined | Promise<string | undefined>;
+  /**
+   * Runs if no node is feasible, and may try to change that. Its result is added to the pod's
+   * event.
+   */
+  postFilter?(
+    attempt: Attempt,
+    refused: ReadonlyMap<string, string>,
+  ): string | undefined | Promise<string | undefined>;
   /** Runs once with the feasible nodes, before `score`. */
   preScore?(attempt: Attempt, feasible: readonly NodeState[]): void;
-  /** Scores a feasible node from 0 to 100. Any number is allowed if the plugin implements `normalize`. */
+  /**
+   * Scores a feasible node from 0 to 100. Any number is allowed if the plugin implements
+   * `normalize`.
+   */
   score?(attempt: Attempt, nodeState: NodeState): number;
   /** Maps the feasible nodes' scores into the range from 0 to 100. */
   normalize?(attempt: Attempt, scores: readonly number[]): number[];
@@ -61,7 +88,10 @@ export interface SchedulerPlugin {
   /** Binds the pod. Returns false to leave the binding to the next plugin. */
   bind?(attempt: Attempt, node: string): Promise<boolean>;
   postBind?(attempt: Attempt, node: string): void;
-  /** A queueing hint: whether the change may help a pod that this plugin rejected. By default, every change may. */
+  /**
+   * A queueing hint: whether the change may help a pod that this plugin rejected. By default, every
+   * change may.
+   */
   helps?(pod: core.Pod, change: Change): boolean;
 }
 

@@ -34,16 +34,23 @@ export interface Profile {
   readonly schedulerName: string;
   readonly gates: FeatureGates;
   /** The enabled built-in plugins, by extension point. */
-  readonly enabledPlugins: Readonly<Record<"preEnqueue" | "filter" | "postFilter" | "bind", ReadonlySet<string>>>;
+  readonly enabledPlugins: Readonly<
+    Record<"preEnqueue" | "filter" | "postFilter" | "bind", ReadonlySet<string>>
+  >;
   /** Returns a plugin's score weight, or 0 if the plugin does not score. */
   weight(plugin: string): number;
-  /** Undefined for the kernel's built-in strategy: LeastAllocated, with equal weights for CPU and memory. */
+  /**
+   * Undefined for the kernel's built-in strategy: LeastAllocated, with equal weights for CPU and
+   * memory.
+   */
   readonly fitScoring: FitScoring | undefined;
   /** NodeResourcesBalancedAllocation's resources. Undefined for CPU and memory. */
   readonly balancedResources: readonly string[] | undefined;
   /** Since 1.36, NodeResourcesBalancedAllocation scores how much a pod changes a node's balance. */
   readonly scoresBalanceChange: boolean;
-  /** How VolumeBinding scores the utilization of storage. Undefined without StorageCapacityScoring. */
+  /**
+   * How VolumeBinding scores the utilization of storage. Undefined without StorageCapacityScoring.
+   */
   readonly storageShape: FitScoring["shape"] | undefined;
   /** Whether NodeResourcesFit ignores the extended resource. */
   ignoresResource(resource: string): boolean;
@@ -62,9 +69,15 @@ export interface Profile {
   readonly minCandidateNodes: { readonly percentage: number; readonly absolute: number };
   /** 0 adapts the percentage to the cluster's size. */
   readonly percentageOfNodesToScore: number;
-  /** The plugins that implement `SchedulerPlugin`, in order: custom plugins, and DynamicResources for pods with claims. */
+  /**
+   * The plugins that implement `SchedulerPlugin`, in order: custom plugins, and DynamicResources
+   * for pods with claims.
+   */
   readonly plugins: Readonly<Record<ExtensionPoint, readonly FrameworkPlugin[]>>;
-  /** True if `plugins` has at most PreEnqueue and QueueSort plugins, so the WebAssembly kernel alone selects the node. */
+  /**
+   * True if `plugins` has at most PreEnqueue and QueueSort plugins, so the WebAssembly kernel alone
+   * selects the node.
+   */
   readonly kernelOnly: boolean;
 }
 
@@ -72,15 +85,24 @@ const defaultResources: readonly Required<ResourceSpec>[] = [
   { name: "cpu", weight: 1 },
   { name: "memory", weight: 1 },
 ];
-export const defaultFit: FitScoring = { type: "LeastAllocated", resources: defaultResources, shape: [] };
+export const defaultFit: FitScoring = {
+  type: "LeastAllocated",
+  resources: defaultResources,
+  shape: [],
+};
 
 const isDefault = (resources: readonly Required<ResourceSpec>[]) =>
-  resources.length === 2 && defaultResources.every((u) => resources.some((r) => r.name === u.name && r.weight === u.weight));
+  resources.length === 2 &&
+  defaultResources.every((u) => resources.some((r) => r.name === u.name && r.weight === u.weight));
 
 const withDefaults = (resources: readonly ResourceSpec[] = []) =>
-  resources.length === 0 ? defaultResources : resources.map((r) => ({ name: r.name, weight: r.weight || 1 }));
+  resources.length === 0
+    ? defaultResources
+    : resources.map((r) => ({ name: r.name, weight: r.weight || 1 }));
 
-function compileFitScoring({ scoringStrategy: s }: PluginArgs["NodeResourcesFit"]): FitScoring | undefined {
+function compileFitScoring({
+  scoringStrategy: s,
+}: PluginArgs["NodeResourcesFit"]): FitScoring | undefined {
   const resources = withDefaults(s?.resources);
   const type = (s?.type ?? "LeastAllocated") as FitScoring["type"];
   if (type === defaultFit.type && isDefault(resources)) return undefined;
@@ -88,14 +110,18 @@ function compileFitScoring({ scoringStrategy: s }: PluginArgs["NodeResourcesFit"
 }
 
 /** Scales the scores of a configured shape (0 to 10) to plugin scores (0 to 100). */
-const curveOf = (shape: readonly ShapePoint[]): FitScoring["shape"] => shape.map((p) => [p.utilization, 10 * p.score]);
+const curveOf = (shape: readonly ShapePoint[]): FitScoring["shape"] =>
+  shape.map((p) => [p.utilization, 10 * p.score]);
 
 const mostFreeStorage: readonly ShapePoint[] = [
   { utilization: 0, score: 10 },
   { utilization: 100, score: 0 },
 ];
 
-/** `managed` lists the extenders' managedResources that set `ignoredByScheduler`. NodeResourcesFit skips these resources. */
+/**
+ * `managed` lists the extenders' managedResources that set `ignoredByScheduler`. NodeResourcesFit
+ * skips these resources.
+ */
 function newProfile(
   config: ProfileConfig,
   gates: FeatureGates,
@@ -103,7 +129,8 @@ function newProfile(
   custom: ReadonlyMap<string, SchedulerPlugin>,
   managed: ReadonlySet<string> = new Set(),
 ): Profile {
-  const args = <N extends keyof PluginArgs>(name: N) => (config.pluginConfig?.find((p) => p.name === name)?.args ?? {}) as PluginArgs[N];
+  const args = <N extends keyof PluginArgs>(name: N) =>
+    (config.pluginConfig?.find((p) => p.name === name)?.args ?? {}) as PluginArgs[N];
   const pluginsFor = resolvePluginSets(
     config.plugins,
     (name, point) => extendsPoint(custom.get(name), point) ?? isBuiltIn(name, point, gates),
@@ -119,35 +146,53 @@ function newProfile(
   const customAt = Object.fromEntries(
     extensionPoints.map((point) => [
       point,
-      pluginsFor(point).flatMap(({ name, weight }) => (custom.has(name) ? [{ name, weight, plugin: custom.get(name)! }] : [])),
+      pluginsFor(point).flatMap(({ name, weight }) =>
+        custom.has(name) ? [{ name, weight, plugin: custom.get(name)! }] : [],
+      ),
     ]),
   ) as unknown as Profile["plugins"];
   return {
     schedulerName: config.schedulerName ?? "default-scheduler",
     gates,
-    enabledPlugins: { preEnqueue: names("preEnqueue"), filter: names("filter"), postFilter: names("postFilter"), bind: names("bind") },
+    enabledPlugins: {
+      preEnqueue: names("preEnqueue"),
+      filter: names("filter"),
+      postFilter: names("postFilter"),
+      bind: names("bind"),
+    },
     weight: (plugin) => weights.get(plugin) ?? 0,
     fitScoring: compileFitScoring(args("NodeResourcesFit")),
     balancedResources: isDefault(balanced) ? undefined : balanced.map((r) => r.name),
     scoresBalanceChange: gates.has("BalanceChangeScored"),
-    storageShape: gates.enabled("StorageCapacityScoring") ? curveOf(shape.length > 0 ? shape : mostFreeStorage) : undefined,
+    storageShape: gates.enabled("StorageCapacityScoring")
+      ? curveOf(shape.length > 0 ? shape : mostFreeStorage)
+      : undefined,
     ignoresResource: (name) =>
-      managed.has(name) || (name.includes("/") && (ignoredResources.includes(name) || ignoredResourceGroups.includes(name.split("/")[0]!))),
+      managed.has(name) ||
+      (name.includes("/") &&
+        (ignoredResources.includes(name) || ignoredResourceGroups.includes(name.split("/")[0]!))),
     addedAffinity: args("NodeAffinity").addedAffinity,
-    defaultConstraints: spread.defaultingType === "List" ? (spread.defaultConstraints ?? []) : undefined,
+    defaultConstraints:
+      spread.defaultingType === "List" ? (spread.defaultConstraints ?? []) : undefined,
     hardPodAffinityWeight: affinity.hardPodAffinityWeight ?? 1,
     ignorePreferredTermsOfExistingPods: affinity.ignorePreferredTermsOfExistingPods ?? false,
     volumeBindTimeoutSeconds: args("VolumeBinding").bindTimeoutSeconds ?? 600,
     filterTimeout: parseDuration(args("DynamicResources").filterTimeout ?? "10s") / 1e6,
     bindingTimeout: parseDuration(args("DynamicResources").bindingTimeout ?? "10m") / 1e6,
-    minCandidateNodes: { percentage: preemption.minCandidateNodesPercentage ?? 10, absolute: preemption.minCandidateNodesAbsolute ?? 100 },
+    minCandidateNodes: {
+      percentage: preemption.minCandidateNodesPercentage ?? 10,
+      absolute: preemption.minCandidateNodesAbsolute ?? 100,
+    },
     percentageOfNodesToScore: config.percentageOfNodesToScore ?? percentage,
     plugins: customAt,
-    kernelOnly: extensionPoints.every((point) => point === "preEnqueue" || point === "queueSort" || customAt[point].length === 0),
+    kernelOnly: extensionPoints.every(
+      (point) => point === "preEnqueue" || point === "queueSort" || customAt[point].length === 0,
+    ),
   };
 }
 
-const extendsPoint = (plugin: SchedulerPlugin | undefined, point: ExtensionPoint) => plugin && typeof plugin[point] === "function";
+const extendsPoint = (plugin: SchedulerPlugin | undefined, point: ExtensionPoint) =>
+  plugin && typeof plugin[point] === "function";
 
 export const defaultProfile: Profile = newProfile({}, defaultGates, 0, new Map());
 
@@ -158,7 +203,8 @@ export interface ProfileOptions {
 }
 
 /**
- * Returns the profiles by schedulerName. Without `profiles`, the default profile runs all custom plugins.
+ * Returns the profiles by schedulerName. Without `profiles`, the default profile runs all custom
+ * plugins.
  * @throws {Error} with all validation errors
  */
 export function profilesOf(
@@ -167,10 +213,14 @@ export function profilesOf(
 ): ReadonlyMap<string, Profile> {
   const malformed = configurationSchemaErrors(config);
   if (malformed.length > 0) throw new Error(malformed.join(", "));
-  const withAllPlugins = { plugins: { multiPoint: { enabled: plugins.map(({ name }) => ({ name })) } } };
+  const withAllPlugins = {
+    plugins: { multiPoint: { enabled: plugins.map(({ name }) => ({ name })) } },
+  };
   const profiles: ProfileConfig[] = config.profiles?.length ? config.profiles : [withAllPlugins];
   const instances = profiles.map((p, i) => {
-    const enabled = new Set(Object.values(p.plugins ?? {}).flatMap((set) => (set?.enabled ?? []).map((e) => e.name)));
+    const enabled = new Set(
+      Object.values(p.plugins ?? {}).flatMap((set) => (set?.enabled ?? []).map((e) => e.name)),
+    );
     const configIndexOf = (name: string) => p.pluginConfig?.findIndex((c) => c.name === name) ?? -1;
     return new Map(
       plugins.map(({ name, create }) => {
@@ -179,7 +229,9 @@ export function profilesOf(
         try {
           return [name, create(p.pluginConfig?.[n]?.args, handle)] as const;
         } catch (error) {
-          throw new Error(`profiles[${i}].pluginConfig[${Math.max(n, 0)}].args: ${name}: ${(error as Error).message}`);
+          throw new Error(
+            `profiles[${i}].pluginConfig[${Math.max(n, 0)}].args: ${name}: ${(error as Error).message}`,
+          );
         }
       }),
     );
@@ -191,11 +243,19 @@ export function profilesOf(
   );
   if (errors.length > 0) throw new Error(errors.join(", "));
   const managed = new Set(
-    (config.extenders ?? []).flatMap((e) => (e.managedResources ?? []).filter((r) => r.ignoredByScheduler).map((r) => r.name)),
+    (config.extenders ?? []).flatMap((e) =>
+      (e.managedResources ?? []).filter((r) => r.ignoredByScheduler).map((r) => r.name),
+    ),
   );
   return new Map(
     profiles.map((p, i) => {
-      const compiled = newProfile(p, gates, config.percentageOfNodesToScore ?? 0, instances[i]!, managed);
+      const compiled = newProfile(
+        p,
+        gates,
+        config.percentageOfNodesToScore ?? 0,
+        instances[i]!,
+        managed,
+      );
       return [compiled.schedulerName, compiled];
     }),
   );

@@ -1,5 +1,5 @@
-// Parses a subset of jq: paths, pipes, operators, conditionals, objects and function calls. def, reduce, foreach and
-// variables are rejected.
+// Parses a subset of jq: paths, pipes, operators, conditionals, objects and function calls. def,
+// reduce, foreach and variables are rejected.
 
 export type Expr =
   /** The identity filter, `.`. */
@@ -32,7 +32,17 @@ const precedenceLevels: readonly (readonly string[])[] = [
   ["+", "-"],
   ["*", "/", "%"],
 ];
-const unsupportedKeywords = new Set(["def", "reduce", "foreach", "as", "label", "import", "include", "try", "catch"]);
+const unsupportedKeywords = new Set([
+  "def",
+  "reduce",
+  "foreach",
+  "as",
+  "label",
+  "import",
+  "include",
+  "try",
+  "catch",
+]);
 
 class Parser {
   readonly #source: string;
@@ -52,7 +62,8 @@ class Parser {
     const before = this.#token;
     TOKEN.lastIndex = this.#at;
     const found = TOKEN.exec(this.#source);
-    if (!found) this.#fail(`unexpected ${JSON.stringify(this.#source.slice(this.#at).trim()[0] ?? "end")}`);
+    if (!found)
+      this.#fail(`unexpected ${JSON.stringify(this.#source.slice(this.#at).trim()[0] ?? "end")}`);
     this.#token = found[1]!;
     this.#at = TOKEN.lastIndex;
     return before;
@@ -67,7 +78,10 @@ class Parser {
     return true;
   }
   #expect(token: string): void {
-    if (!this.#accept(token)) this.#fail(`expected ${JSON.stringify(token)}, not ${JSON.stringify(this.#token || "the end")}`);
+    if (!this.#accept(token))
+      this.#fail(
+        `expected ${JSON.stringify(token)}, not ${JSON.stringify(this.#token || "the end")}`,
+      );
   }
 
   parse(): Expr {
@@ -83,7 +97,8 @@ class Parser {
 
   #comma(): Expr {
     let left = this.#operators(0);
-    while (this.#accept(",")) left = { type: "binary", operator: ",", left, right: this.#operators(0) };
+    while (this.#accept(","))
+      left = { type: "binary", operator: ",", left, right: this.#operators(0) };
     return left;
   }
 
@@ -101,12 +116,15 @@ class Parser {
   }
 
   #unary(): Expr {
-    return this.#accept("-") ? { type: "minus", operand: this.#unary() } : this.#postfix(this.#term());
+    return this.#accept("-")
+      ? { type: "minus", operand: this.#unary() }
+      : this.#postfix(this.#term());
   }
 
   #postfix(operand: Expr): Expr {
     for (;;) {
-      if (/^\.[A-Za-z_]/.test(this.#token)) operand = { type: "field", operand, key: { type: "value", value: this.#next().slice(1) } };
+      if (/^\.[A-Za-z_]/.test(this.#token))
+        operand = { type: "field", operand, key: { type: "value", value: this.#next().slice(1) } };
       else if (this.#accept("?")) operand = { type: "try", operand };
       else if (this.#token === ".") {
         this.#next();
@@ -173,7 +191,8 @@ class Parser {
     const condition = this.#pipe();
     this.#expect("then");
     const thenBranch = this.#pipe();
-    if (this.#accept("elif")) return { type: "if", condition, thenBranch, elseBranch: this.#condition() };
+    if (this.#accept("elif"))
+      return { type: "if", condition, thenBranch, elseBranch: this.#condition() };
     const elseBranch = this.#accept("else") ? this.#pipe() : self;
     this.#expect("end");
     return { type: "if", condition, thenBranch, elseBranch };
@@ -189,7 +208,10 @@ class Parser {
         this.#expect(")");
       } else if (/^[A-Za-z_]/.test(this.#token)) key = { type: "value", value: this.#next() };
       else this.#fail(`unexpected ${JSON.stringify(this.#token || "end")} as a key`);
-      entries.push([key, this.#accept(":") ? this.#operators(0) : { type: "field", operand: self, key }]);
+      entries.push([
+        key,
+        this.#accept(":") ? this.#operators(0) : { type: "field", operand: self, key },
+      ]);
       if (this.#token !== "}") this.#expect(",");
     }
     return { type: "object", entries };

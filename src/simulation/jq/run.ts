@@ -8,14 +8,19 @@ type Call = (input: unknown, args: readonly Filter[]) => Iterable<unknown>;
 type Dict = Record<string, unknown>;
 
 const isTrue = (value: unknown) => value !== null && value !== undefined && value !== false;
-const isDict = (value: unknown): value is Dict => typeof value === "object" && value !== null && !Array.isArray(value);
-const typeOf = (value: unknown) => (value === null || value === undefined ? "null" : Array.isArray(value) ? "array" : typeof value);
+const isDict = (value: unknown): value is Dict =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+const typeOf = (value: unknown) =>
+  value === null || value === undefined ? "null" : Array.isArray(value) ? "array" : typeof value;
 const fail = (reason: string): never => {
   throw new Error(reason);
 };
-const stringify = (value: unknown) => (typeof value === "string" ? value : stringifyJson(value ?? null));
-const expectArray = (value: unknown): unknown[] => (Array.isArray(value) ? value : fail(`${typeOf(value)} is not an array`));
-const string = (value: unknown): string => (typeof value === "string" ? value : fail(`${typeOf(value)} is not a string`));
+const stringify = (value: unknown) =>
+  typeof value === "string" ? value : stringifyJson(value ?? null);
+const expectArray = (value: unknown): unknown[] =>
+  Array.isArray(value) ? value : fail(`${typeOf(value)} is not an array`);
+const string = (value: unknown): string =>
+  typeof value === "string" ? value : fail(`${typeOf(value)} is not a string`);
 
 const order = ["null", "boolean", "number", "string", "array", "object"];
 function compare(a: unknown, b: unknown): number {
@@ -29,23 +34,33 @@ function compare(a: unknown, b: unknown): number {
 
 function indexValue(value: unknown, key: unknown): unknown {
   if (value === null || value === undefined) return null;
-  if (typeof key === "string" && isDict(value)) return Object.hasOwn(value, key) ? value[key] : null;
+  if (typeof key === "string" && isDict(value))
+    return Object.hasOwn(value, key) ? value[key] : null;
   if (typeof key === "number" && Array.isArray(value)) return value.at(Math.floor(key)) ?? null;
   return fail(`Cannot index ${typeOf(value)} with ${stringify(key)}`);
 }
 
 const valuesOf = (value: unknown): unknown[] =>
-  Array.isArray(value) ? value : isDict(value) ? Object.values(value) : fail(`Cannot iterate over ${typeOf(value)}`);
+  Array.isArray(value)
+    ? value
+    : isDict(value)
+      ? Object.values(value)
+      : fail(`Cannot iterate over ${typeOf(value)}`);
 
 function* recurse(value: unknown): Generator<unknown> {
   yield value;
-  if (typeof value === "object" && value !== null) for (const inner of Object.values(value)) yield* recurse(inner);
+  if (typeof value === "object" && value !== null)
+    for (const inner of Object.values(value)) yield* recurse(inner);
 }
 
 function contains(all: unknown, part: unknown): boolean {
   if (typeof all === "string" && typeof part === "string") return all.includes(part);
-  if (Array.isArray(all) && Array.isArray(part)) return part.every((p) => all.some((a) => contains(a, p)));
-  if (isDict(all) && isDict(part)) return Object.entries(part).every(([key, p]) => Object.hasOwn(all, key) && contains(all[key], p));
+  if (Array.isArray(all) && Array.isArray(part))
+    return part.every((p) => all.some((a) => contains(a, p)));
+  if (isDict(all) && isDict(part))
+    return Object.entries(part).every(
+      ([key, p]) => Object.hasOwn(all, key) && contains(all[key], p),
+    );
   return deepEqual(all, part);
 }
 
@@ -59,7 +74,9 @@ function sum(a: unknown, b: unknown): unknown {
   return fail(`${typeOf(a)} and ${typeOf(b)} cannot be added`);
 }
 const numericOp = (a: unknown, b: unknown, evaluate: (a: number, b: number) => number): number =>
-  typeof a === "number" && typeof b === "number" ? evaluate(a, b) : fail(`${typeOf(a)} and ${typeOf(b)} are not numbers`);
+  typeof a === "number" && typeof b === "number"
+    ? evaluate(a, b)
+    : fail(`${typeOf(a)} and ${typeOf(b)} are not numbers`);
 
 const operators: Readonly<Record<string, (a: unknown, b: unknown) => unknown>> = {
   "==": (a, b) => deepEqual(a ?? null, b ?? null),
@@ -70,9 +87,12 @@ const operators: Readonly<Record<string, (a: unknown, b: unknown) => unknown>> =
   ">=": (a, b) => compare(a, b) >= 0,
   "+": sum,
   "-": (a, b) =>
-    Array.isArray(a) && Array.isArray(b) ? a.filter((x) => !b.some((y) => deepEqual(x, y))) : numericOp(a, b, (x, y) => x - y),
+    Array.isArray(a) && Array.isArray(b)
+      ? a.filter((x) => !b.some((y) => deepEqual(x, y)))
+      : numericOp(a, b, (x, y) => x - y),
   "*": (a, b) => numericOp(a, b, (x, y) => x * y),
-  "/": (a, b) => (typeof a === "string" && typeof b === "string" ? a.split(b) : numericOp(a, b, (x, y) => x / y)),
+  "/": (a, b) =>
+    typeof a === "string" && typeof b === "string" ? a.split(b) : numericOp(a, b, (x, y) => x / y),
   "%": (a, b) => numericOp(a, b, (x, y) => Math.trunc(x) % Math.trunc(y)),
 };
 
@@ -84,7 +104,10 @@ const withArgument = (evaluate: (input: unknown, argument: unknown) => unknown):
     for (const value of argument!(input)) yield evaluate(input, value);
   };
 const predicateResults = (input: unknown, args: readonly Filter[]) => {
-  const [from, test] = args.length === 2 ? [args[0]!(input), args[1]!] : [valuesOf(input), args[0] ?? ((v: unknown) => [v])];
+  const [from, test] =
+    args.length === 2
+      ? [args[0]!(input), args[1]!]
+      : [valuesOf(input), args[0] ?? ((v: unknown) => [v])];
   return [...from].flatMap((v) => [...test(v)]);
 };
 
@@ -93,26 +116,42 @@ const functions: Readonly<Record<string, Call>> = {
   "empty/0": () => [],
   "not/0": withoutArguments((v) => !isTrue(v)),
   "length/0": withoutArguments((v) =>
-    v === null || v === undefined ? 0 : typeof v === "number" ? Math.abs(v) : typeof v === "string" ? [...v].length : valuesOf(v).length,
+    v === null || v === undefined
+      ? 0
+      : typeof v === "number"
+        ? Math.abs(v)
+        : typeof v === "string"
+          ? [...v].length
+          : valuesOf(v).length,
   ),
-  "keys/0": withoutArguments((v) => (Array.isArray(v) ? [...v.keys()] : Object.keys(v as Dict).sort())),
+  "keys/0": withoutArguments((v) =>
+    Array.isArray(v) ? [...v.keys()] : Object.keys(v as Dict).sort(),
+  ),
   "type/0": withoutArguments(typeOf),
   "tostring/0": withoutArguments(stringify),
   "tonumber/0": withoutArguments((v) =>
-    Number.isNaN(Number(v)) || v === "" || v === null ? fail(`${stringify(v)} cannot be parsed as a number`) : Number(v),
+    Number.isNaN(Number(v)) || v === "" || v === null
+      ? fail(`${stringify(v)} cannot be parsed as a number`)
+      : Number(v),
   ),
   "ascii_downcase/0": withoutArguments((v) => string(v).toLowerCase()),
   "ascii_upcase/0": withoutArguments((v) => string(v).toUpperCase()),
-  "to_entries/0": withoutArguments((v) => Object.entries(v as Dict).map(([key, value]) => ({ key, value }))),
+  "to_entries/0": withoutArguments((v) =>
+    Object.entries(v as Dict).map(([key, value]) => ({ key, value })),
+  ),
   "sort/0": withoutArguments((v) => [...expectArray(v)].sort(compare)),
-  "unique/0": withoutArguments((v) => [...expectArray(v)].sort(compare).filter((x, i, all) => i === 0 || !deepEqual(x, all[i - 1]))),
+  "unique/0": withoutArguments((v) =>
+    [...expectArray(v)].sort(compare).filter((x, i, all) => i === 0 || !deepEqual(x, all[i - 1])),
+  ),
   "add/0": withoutArguments((v) => valuesOf(v).reduce(sum, null)),
   "min/0": withoutArguments((v) => [...expectArray(v)].sort(compare)[0] ?? null),
   "max/0": withoutArguments((v) => [...expectArray(v)].sort(compare).at(-1) ?? null),
   "floor/0": withoutArguments((v) => Math.floor(v as number)),
   "now/0": () => [Date.now() / 1000],
   "fromdate/0": withoutArguments((v) => Math.floor(Date.parse(string(v)) / 1000)),
-  "todate/0": withoutArguments((v) => new Date(1000 * Math.floor(v as number)).toISOString().replace(".000Z", "Z")),
+  "todate/0": withoutArguments((v) =>
+    new Date(1000 * Math.floor(v as number)).toISOString().replace(".000Z", "Z"),
+  ),
   "first/0": withoutArguments((v) => indexValue(v, 0)),
   "last/0": withoutArguments((v) => indexValue(v, -1)),
   "any/0": (v, args) => [predicateResults(v, args).some(isTrue)],
@@ -128,13 +167,19 @@ const functions: Readonly<Record<string, Call>> = {
     for (const value of test!(v)) if (isTrue(value)) yield v;
   },
   "map/1": (v, [evaluate]) => [valuesOf(v).flatMap((x) => [...evaluate!(x)])],
-  "has/1": withArgument((v, key) => (Array.isArray(v) ? (key as number) < v.length : Object.hasOwn(v as Dict, key as string))),
+  "has/1": withArgument((v, key) =>
+    Array.isArray(v) ? (key as number) < v.length : Object.hasOwn(v as Dict, key as string),
+  ),
   "contains/1": withArgument(contains),
   "inside/1": withArgument((v, all) => contains(all, v)),
   "startswith/1": withArgument((v, s) => string(v).startsWith(string(s))),
   "endswith/1": withArgument((v, s) => string(v).endsWith(string(s))),
-  "ltrimstr/1": withArgument((v, s) => (stringify(v).startsWith(stringify(s)) ? string(v).slice(string(s).length) : v)),
-  "rtrimstr/1": withArgument((v, s) => (stringify(v).endsWith(stringify(s)) && s !== "" ? string(v).slice(0, -string(s).length) : v)),
+  "ltrimstr/1": withArgument((v, s) =>
+    stringify(v).startsWith(stringify(s)) ? string(v).slice(string(s).length) : v,
+  ),
+  "rtrimstr/1": withArgument((v, s) =>
+    stringify(v).endsWith(stringify(s)) && s !== "" ? string(v).slice(0, -string(s).length) : v,
+  ),
   "test/1": withArgument((v, pattern) => new RegExp(string(pattern)).test(string(v))),
   "split/1": withArgument((v, s) => string(v).split(string(s))),
   "join/1": withArgument((v, s) =>
@@ -142,7 +187,9 @@ const functions: Readonly<Record<string, Call>> = {
       .map((x) => (x === null ? "" : stringify(x)))
       .join(string(s)),
   ),
-  "index/1": withArgument((v, s) => (string(v).includes(string(s)) ? string(v).indexOf(string(s)) : null)),
+  "index/1": withArgument((v, s) =>
+    string(v).includes(string(s)) ? string(v).indexOf(string(s)) : null,
+  ),
 };
 
 function compile(e: Expr): Filter {
@@ -155,7 +202,9 @@ function compile(e: Expr): Filter {
       return () => [e.value];
     case "text": {
       const parts = e.parts.map((p) => (typeof p === "string" ? p : compile(p)));
-      return (input) => [parts.map((p) => (typeof p === "string" ? p : stringify([...p(input)][0]))).join("")];
+      return (input) => [
+        parts.map((p) => (typeof p === "string" ? p : stringify([...p(input)][0]))).join(""),
+      ];
     }
     case "field": {
       const [evaluate, key] = [compile(e.operand), compile(e.key)];
@@ -164,10 +213,18 @@ function compile(e: Expr): Filter {
       };
     }
     case "slice": {
-      const [evaluate, from, to] = [compile(e.operand), e.from && compile(e.from), e.to && compile(e.to)];
+      const [evaluate, from, to] = [
+        compile(e.operand),
+        e.from && compile(e.from),
+        e.to && compile(e.to),
+      ];
       return function* (input) {
-        const [start, end] = [from && [...from(input)][0], to && [...to(input)][0]] as [number?, number?];
-        for (const value of evaluate(input)) yield value === null ? null : (value as string).slice(start ?? 0, end ?? undefined);
+        const [start, end] = [from && [...from(input)][0], to && [...to(input)][0]] as [
+          number?,
+          number?,
+        ];
+        for (const value of evaluate(input))
+          yield value === null ? null : (value as string).slice(start ?? 0, end ?? undefined);
       };
     }
     case "each": {
@@ -200,17 +257,28 @@ function compile(e: Expr): Filter {
     }
     case "object": {
       const entries = e.entries.map(([key, value]) => [compile(key), compile(value)] as const);
-      return (input) => [Object.fromEntries(entries.map(([key, value]) => [string([...key(input)][0]), [...value(input)][0] ?? null]))];
+      return (input) => [
+        Object.fromEntries(
+          entries.map(([key, value]) => [string([...key(input)][0]), [...value(input)][0] ?? null]),
+        ),
+      ];
     }
     case "if": {
-      const [condition, thenBranch, elseBranch] = [compile(e.condition), compile(e.thenBranch), compile(e.elseBranch)];
+      const [condition, thenBranch, elseBranch] = [
+        compile(e.condition),
+        compile(e.thenBranch),
+        compile(e.elseBranch),
+      ];
       return function* (input) {
-        for (const value of condition(input)) yield* isTrue(value) ? thenBranch(input) : elseBranch(input);
+        for (const value of condition(input))
+          yield* isTrue(value) ? thenBranch(input) : elseBranch(input);
       };
     }
     case "call": {
       const name = `${e.name}/${e.args.length}`;
-      const call = Object.hasOwn(functions, name) ? functions[name]! : fail(`function not defined: ${name}`);
+      const call = Object.hasOwn(functions, name)
+        ? functions[name]!
+        : fail(`function not defined: ${name}`);
       const args = e.args.map(compile);
       return (input) => call(input, args);
     }

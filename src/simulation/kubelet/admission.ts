@@ -16,7 +16,13 @@ import { isGenerationObserved, restoredRuntime, statusesOf } from "./runtime.ts"
 export function admissionContextOf(node: core.Node, gates: FeatureGates): AdmissionContext {
   const { pods = "0", cpu = "0", memory = "0", ...rest } = node.status?.allocatable ?? {};
   return {
-    allocatable: { "ephemeral-storage": "0", ...rest, pods: resourceAmount("pods", pods), cpu, memory },
+    allocatable: {
+      "ephemeral-storage": "0",
+      ...rest,
+      pods: resourceAmount("pods", pods),
+      cpu,
+      memory,
+    },
     node,
     sysctls: new SysctlAllowlist([], gates),
     apparmor: true,
@@ -24,21 +30,40 @@ export function admissionContextOf(node: core.Node, gates: FeatureGates): Admiss
   };
 }
 
-const amountsOf = ({ requests, limits }: core.ResourceRequirements = {}) => ({ requests: requests ?? {}, limits: limits ?? {} });
+const amountsOf = ({ requests, limits }: core.ResourceRequirements = {}) => ({
+  requests: requests ?? {},
+  limits: limits ?? {},
+});
 
-/** Returns the pod with the allocated resources from its status in its spec, or the same object if no resize is pending. */
+/**
+ * Returns the pod with the allocated resources from its status in its spec, or the same object if
+ * no resize is pending.
+ */
 export function withReportedResources(pod: core.Pod, gates: FeatureGates): core.Pod {
-  if (!pod.status?.startTime || (isGenerationObserved(pod) && !condition(pod, "PodResizePending"))) return pod;
+  if (!pod.status?.startTime || (isGenerationObserved(pod) && !condition(pod, "PodResizePending")))
+    return pod;
   const [rt, statuses] = [restoredRuntime(pod), statusesOf(pod)];
   const allocated = new Map<string, core.ResourceRequirements>();
   for (const { name } of longRunningContainers(pod.spec)) {
-    const [container, reported] = [findContainer(rt, name), statuses.find((status) => status.name === name)?.resources];
-    // The status includes limits inherited from the pod, so compare it with the status that the desired resources would produce.
+    const [container, reported] = [
+      findContainer(rt, name),
+      statuses.find((status) => status.name === name)?.resources,
+    ];
+    // The status includes limits inherited from the pod, so compare it with the status that the
+    // desired resources would produce.
     const desired = container && new ActuatedResources().resourcesOf(container);
-    if (reported && desired && !deepEqual(amountsOf(reported), amountsOf(desired))) allocated.set(name, reported);
+    if (reported && desired && !deepEqual(amountsOf(reported), amountsOf(desired)))
+      allocated.set(name, reported);
   }
   const { resources, allocatedResources } = pod.status;
-  if (pod.spec.resources && resources && !deepEqual(allocatedResources, podResourcesStatus(pod.spec, undefined, gates).allocatedResources))
+  if (
+    pod.spec.resources &&
+    resources &&
+    !deepEqual(
+      allocatedResources,
+      podResourcesStatus(pod.spec, undefined, gates).allocatedResources,
+    )
+  )
     allocated.set(POD_LEVEL, resources);
   return withAllocation(pod, allocated);
 }

@@ -1,4 +1,5 @@
-// How a simulated container behaves: the annotations kubun.dev/simulate and simulate.kubun.dev/CONTAINER.
+// How a simulated container behaves: the annotations kubun.dev/simulate and
+// simulate.kubun.dev/CONTAINER.
 import type * as core from "../../api/gen/core/v1.ts";
 import { duration, integer, type Option, text } from "../../api/options/option.ts";
 import { isSidecar } from "../../api/rules/pods.ts";
@@ -7,13 +8,19 @@ import { simulationAnnotationKey } from "../../api/rules/simulated.ts";
 export interface Behavior {
   /** Milliseconds from the pod's start until the container's. */
   readonly startAfter?: number;
-  /** Milliseconds until the container exits. If this and `exit` are absent, it runs until it is stopped. */
+  /**
+   * Milliseconds until the container exits. If this and `exit` are absent, it runs until it is
+   * stopped.
+   */
   readonly runFor?: number;
   readonly exit?: number;
   readonly isOutOfMemory?: boolean;
   /** Whether the container's exit fails the pod, regardless of the restart policy. */
   readonly failsPod?: boolean;
-  /** Limits the exit settings to the container's first N runs. For example, `exit=1,times=2` crashes twice and then runs normally. */
+  /**
+   * Limits the exit settings to the container's first N runs. For example, `exit=1,times=2` crashes
+   * twice and then runs normally.
+   */
   readonly times?: number;
   readonly isUnready?: boolean;
   /** The pull of an image whose name ends with this text fails. */
@@ -38,8 +45,14 @@ const settings = new Map<string, [field: keyof Behavior, Option<number> | Option
   ["times", ["times", integer("N", 0, "", [0, 1_000_000])]],
 ]);
 
-/** `pull-error` comes last, so that the message of 0.2.0, which users' tests may expect, is a prefix of this one. */
-const allowed = [...keywords.keys(), ...[...settings].map(([name, [, { placeholder }]]) => `${name}=${placeholder}`)]
+/**
+ * `pull-error` comes last, so that the message of 0.2.0, which users' tests may expect, is a prefix
+ * of this one.
+ */
+const allowed = [
+  ...keywords.keys(),
+  ...[...settings].map(([name, [, { placeholder }]]) => `${name}=${placeholder}`),
+]
   .toSorted((a, b) => Number(a.startsWith("pull-error")) - Number(b.startsWith("pull-error")))
   .join(", ");
 
@@ -57,7 +70,9 @@ function parse(annotation: string, value: string): Behavior {
     try {
       if (item !== "") behavior = { ...behavior, ...parseItem(item) };
     } catch (error) {
-      return { error: `annotation ${annotation}: ${JSON.stringify(item)}: ${(error as Error).message}` };
+      return {
+        error: `annotation ${annotation}: ${JSON.stringify(item)}: ${(error as Error).message}`,
+      };
     }
   }
   return behavior;
@@ -65,8 +80,14 @@ function parse(annotation: string, value: string): Behavior {
 
 const none: Behavior = {};
 
-/** A per-container annotation overrides the pod-wide annotation. The pod-wide annotation does not apply to init or ephemeral containers. */
-export function behaviorOf({ metadata: { annotations }, spec }: core.Pod, container: core.Container): Behavior {
+/**
+ * A per-container annotation overrides the pod-wide annotation. The pod-wide annotation does not
+ * apply to init or ephemeral containers.
+ */
+export function behaviorOf(
+  { metadata: { annotations }, spec }: core.Pod,
+  container: core.Container,
+): Behavior {
   if (!annotations) return none;
   const candidates = [
     simulationAnnotationKey("simulate", container.name),
@@ -76,22 +97,33 @@ export function behaviorOf({ metadata: { annotations }, spec }: core.Pod, contai
   return annotation === undefined ? none : parse(annotation, annotations[annotation]!);
 }
 
-const isOwnedByJob = ({ metadata }: core.Pod): boolean => metadata.ownerReferences?.some(({ kind }) => kind === "Job") === true;
+const isOwnedByJob = ({ metadata }: core.Pod): boolean =>
+  metadata.ownerReferences?.some(({ kind }) => kind === "Job") === true;
 
 const isHelmHook = ({ metadata, spec }: core.Pod): boolean =>
   metadata.annotations?.["helm.sh/hook"] !== undefined && spec.restartPolicy !== "Always";
 
-/** Treats restartPolicy Always as OnFailure for a Job-owned pod, so that it can complete. Tests often omit the policy on such pods. */
+/**
+ * Treats restartPolicy Always as OnFailure for a Job-owned pod, so that it can complete. Tests
+ * often omit the policy on such pods.
+ */
 export const withJobRestartPolicy = (pod: core.Pod): core.Pod =>
   (pod.spec.restartPolicy ?? "Always") === "Always" && isOwnedByJob(pod)
     ? { ...pod, spec: { ...pod.spec, restartPolicy: "OnFailure" } }
     : pod;
 
-/** Whether a container exits with 0 by itself: an init container, or one of a Job's pod or of a Helm hook. */
+/**
+ * Whether a container exits with 0 by itself: an init container, or one of a Job's pod or of a Helm
+ * hook.
+ */
 export function runsToCompletion(pod: core.Pod, container: core.Container): boolean {
   if (pod.spec.containers.includes(container)) return isOwnedByJob(pod) || isHelmHook(pod);
   return pod.spec.initContainers?.includes(container) === true && !isSidecar(container);
 }
 
-/** A node annotated kubun.dev/simulate=strict rejects the pods that a kubelet would, and records a kubelet's Events. */
-export const isStrict = (node: core.Node): boolean => node.metadata.annotations?.[simulationAnnotationKey("simulate")] === "strict";
+/**
+ * A node annotated kubun.dev/simulate=strict rejects the pods that a kubelet would, and records a
+ * kubelet's Events.
+ */
+export const isStrict = (node: core.Node): boolean =>
+  node.metadata.annotations?.[simulationAnnotationKey("simulate")] === "strict";

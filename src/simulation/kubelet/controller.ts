@@ -8,7 +8,13 @@ import { containerFieldPath, isTerminal } from "../../api/rules/pods.ts";
 import { isNotFound } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer, InformerFactory } from "../../client/informer.ts";
-import { configMaps, keyOf, persistentVolumeClaims, pods, secrets } from "../../client/resources.ts";
+import {
+  configMaps,
+  keyOf,
+  persistentVolumeClaims,
+  pods,
+  secrets,
+} from "../../client/resources.ts";
 import { ExponentialLimiter, type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
@@ -16,10 +22,17 @@ import { admissionFailure } from "../../pod/admission.ts";
 import { preserveTerminatedStates, statusPatch } from "../../pod/status-patch.ts";
 import { admissionContextOf, withReportedResources } from "./admission.ts";
 import { isStrict } from "./behavior.ts";
-import { firstStartError, type ReferencedObjects, type StartErrors, startErrorsOf } from "./references.ts";
+import {
+  firstStartError,
+  type ReferencedObjects,
+  type StartErrors,
+  startErrorsOf,
+} from "./references.ts";
 import { syncPod } from "./sync.ts";
 
-/** Receives, after each check of a pod, why a kubelet would not start it, or undefined if it would. */
+/**
+ * Receives, after each check of a pod, why a kubelet would not start it, or undefined if it would.
+ */
 export type StartCheckListener = (pod: core.Pod, error: string | undefined) => void;
 
 export interface KubeletOptions {
@@ -51,7 +64,8 @@ class WaitingPods {
   }
 
   delete(scope: string, key: string): void {
-    if (this.#keys.get(scope)?.delete(key) && this.#keys.get(scope)!.size === 0) this.#keys.delete(scope);
+    if (this.#keys.get(scope)?.delete(key) && this.#keys.get(scope)!.size === 0)
+      this.#keys.delete(scope);
   }
 
   has(scope: string, key: string): boolean {
@@ -68,11 +82,17 @@ export class SimulatedKubelet {
   readonly #pods: Informer<core.Pod>;
   readonly #queue: WorkQueue;
   readonly #removeHandlers: (() => void)[] = [];
-  /** Pods that cannot start, for example because a ConfigMap, Secret or PVC is missing. Grouped by namespace. */
+  /**
+   * Pods that cannot start, for example because a ConfigMap, Secret or PVC is missing. Grouped by
+   * namespace.
+   */
   readonly #blocked = new WaitingPods();
   /** By node, the pods whose resize does not fit yet. */
   readonly #deferred = new WaitingPods();
-  /** Resolves when the objects that pods refer to are cached. Only strict nodes and `onStartCheck` need them. */
+  /**
+   * Resolves when the objects that pods refer to are cached. Only strict nodes and `onStartCheck`
+   * need them.
+   */
   #referencesSynced: Promise<unknown> | undefined;
   readonly #stopped = Promise.withResolvers<void>();
 
@@ -120,15 +140,31 @@ export class SimulatedKubelet {
     for (const key of keys) this.#queue.add(key);
   }
 
-  /** On a non-strict node, most status-only updates trigger no sync, so that a pod status written by a test is not overwritten. */
+  /**
+   * On a non-strict node, most status-only updates trigger no sync, so that a pod status written by
+   * a test is not overwritten.
+   */
   #needsSync(before: core.Pod, pod: core.Pod): boolean {
     const node = this.#options.nodeOf(pod);
     if (!node) return false;
-    const [old, { uid, generation, deletionTimestamp, annotations }] = [before.metadata, pod.metadata];
-    if (uid !== old.uid || generation !== old.generation || deletionTimestamp || !deepEqual(annotations, old.annotations)) return true;
-    if (pod.status?.phase === "Pending" || pod.spec.readinessGates?.length || isStrict(node)) return true;
-    // The node lifecycle controller may mark pods as not ready even after their node has become Ready again.
-    const hasNodeRecovered = () => isReady(node) && (condition(node, "Ready")?.lastTransitionTime ?? "") > (pod.status?.startTime ?? "");
+    const [old, { uid, generation, deletionTimestamp, annotations }] = [
+      before.metadata,
+      pod.metadata,
+    ];
+    if (
+      uid !== old.uid ||
+      generation !== old.generation ||
+      deletionTimestamp ||
+      !deepEqual(annotations, old.annotations)
+    )
+      return true;
+    if (pod.status?.phase === "Pending" || pod.spec.readinessGates?.length || isStrict(node))
+      return true;
+    // The node lifecycle controller may mark pods as not ready even after their node has become
+    // Ready again.
+    const hasNodeRecovered = () =>
+      isReady(node) &&
+      (condition(node, "Ready")?.lastTransitionTime ?? "") > (pod.status?.startTime ?? "");
     return !isReady(pod) && isReady(before) && hasNodeRecovered();
   }
 
@@ -137,14 +173,22 @@ export class SimulatedKubelet {
     const node = pod && this.#options.nodeOf(pod);
     if (!pod || !node) return;
     const api = this.#options.informers.transport;
-    const { name, namespace, uid, deletionTimestamp, deletionGracePeriodSeconds, finalizers } = pod.metadata;
+    const { name, namespace, uid, deletionTimestamp, deletionGracePeriodSeconds, finalizers } =
+      pod.metadata;
     try {
       // Skip the final status of a pod that is about to be removed, to save a write.
       const needsStatus = !deletionTimestamp || finalizers?.length || isStrict(node);
-      const nextSyncDelay = needsStatus && !isTerminal(pod) ? await this.#syncStatus(pod, node) : Number.POSITIVE_INFINITY;
+      const nextSyncDelay =
+        needsStatus && !isTerminal(pod)
+          ? await this.#syncStatus(pod, node)
+          : Number.POSITIVE_INFINITY;
       if (deletionTimestamp && !(deletionGracePeriodSeconds === 0 && finalizers?.length))
-        await api.delete({ ...pods, namespace, name: name! }, { gracePeriodSeconds: 0, preconditions: { uid } });
-      if (Number.isFinite(nextSyncDelay)) return { requeueAfter: Math.min(nextSyncDelay, MAX_WAIT) };
+        await api.delete(
+          { ...pods, namespace, name: name! },
+          { gracePeriodSeconds: 0, preconditions: { uid } },
+        );
+      if (Number.isFinite(nextSyncDelay))
+        return { requeueAfter: Math.min(nextSyncDelay, MAX_WAIT) };
     } catch (error) {
       if (!isNotFound(error)) throw error;
     }
@@ -158,7 +202,9 @@ export class SimulatedKubelet {
     const startErrors = await this.#check(pod, node);
     const otherActivePods = () =>
       podsOn(nodeName)
-        .filter((other) => other.metadata.uid !== uid && other.status?.startTime && !isTerminal(other))
+        .filter(
+          (other) => other.metadata.uid !== uid && other.status?.startTime && !isTerminal(other),
+        )
         .map((other) => withReportedResources(other, gates));
     const { status, events, nextSyncDelay } = syncPod(pod, {
       node,
@@ -169,14 +215,30 @@ export class SimulatedKubelet {
       otherActivePods,
       allocateIP,
     });
-    this.#deferred[condition({ status }, "PodResizePending")?.reason === "Deferred" ? "add" : "delete"](nodeName, keyOf(pod));
-    const patch = statusPatch(pod.status ?? {}, preserveTerminatedStates(pod.spec, pod.status ?? {}, status));
-    // The simulated runtime's state is stored in the status, so the resourceVersion precondition rejects patches based on a stale pod.
+    this.#deferred[
+      condition({ status }, "PodResizePending")?.reason === "Deferred" ? "add" : "delete"
+    ](nodeName, keyOf(pod));
+    const patch = statusPatch(
+      pod.status ?? {},
+      preserveTerminatedStates(pod.spec, pod.status ?? {}, status),
+    );
+    // The simulated runtime's state is stored in the status, so the resourceVersion precondition
+    // rejects patches based on a stale pod.
     const body = { metadata: { resourceVersion }, status: patch };
     const written =
-      patch && (await informers.transport.patch<core.Pod>({ ...pods, namespace, name: name!, subresource: "status" }, "strategic", body));
+      patch &&
+      (await informers.transport.patch<core.Pod>(
+        { ...pods, namespace, name: name!, subresource: "status" },
+        "strategic",
+        body,
+      ));
     for (const { type, reason, message, container } of events)
-      recorder.event(referenceTo(pod, pods, container && containerFieldPath(pod, container)), type, reason, message);
+      recorder.event(
+        referenceTo(pod, pods, container && containerFieldPath(pod, container)),
+        type,
+        reason,
+        message,
+      );
     return written && nextSyncDelay === 0 ? this.#syncStatus(written, node) : nextSyncDelay;
   }
 
@@ -184,11 +246,16 @@ export class SimulatedKubelet {
   async #check(pod: core.Pod, node: core.Node): Promise<StartErrors | undefined> {
     const { onStartCheck, gates } = this.#options;
     // Once a pod has passed, it no longer matters whether its ConfigMaps exist.
-    const hasPassed = pod.status?.startTime && !this.#blocked.has(pod.metadata.namespace!, keyOf(pod));
+    const hasPassed =
+      pod.status?.startTime && !this.#blocked.has(pod.metadata.namespace!, keyOf(pod));
     const listener = hasPassed || pod.metadata.deletionTimestamp ? undefined : onStartCheck;
     if (!listener && !isStrict(node)) return undefined;
     const errors = await this.#startErrors(pod);
-    listener?.(pod, admissionFailure(pod, [], admissionContextOf(node, gates))?.message ?? firstStartError(errors));
+    listener?.(
+      pod,
+      admissionFailure(pod, [], admissionContextOf(node, gates))?.message ??
+        firstStartError(errors),
+    );
     return isStrict(node) ? errors : undefined;
   }
 
@@ -201,7 +268,11 @@ export class SimulatedKubelet {
     ];
     this.#referencesSynced ??= Promise.race([
       this.#stopped.promise,
-      Promise.all([configMapInformer, secretInformer, claimInformer].map((each) => this.#retryBlockedPodsOnChange(each))),
+      Promise.all(
+        [configMapInformer, secretInformer, claimInformer].map((each) =>
+          this.#retryBlockedPodsOnChange(each),
+        ),
+      ),
     ]);
     await this.#referencesSynced;
     const namespace = pod.metadata.namespace!;
@@ -217,9 +288,13 @@ export class SimulatedKubelet {
     return startErrors;
   }
 
-  /** Retries blocked pods when an object in their namespace changes. Resolves when the informer has synced. */
+  /**
+   * Retries blocked pods when an object in their namespace changes. Resolves when the informer has
+   * synced.
+   */
   #retryBlockedPodsOnChange(informer: Pick<Informer<KubeObject>, "on" | "synced">): Promise<void> {
-    const retry = ({ metadata }: KubeObject) => this.#retry(this.#blocked.keysFor(metadata.namespace));
+    const retry = ({ metadata }: KubeObject) =>
+      this.#retry(this.#blocked.keysFor(metadata.namespace));
     this.#removeHandlers.push(informer.on({ add: retry, update: retry }));
     return informer.synced;
   }

@@ -1,4 +1,5 @@
-// Finds the errors for which a kubelet would not start a pod, as far as they show in its spec and in the objects that it names.
+// Finds the errors for which a kubelet would not start a pod, as far as they show in its spec and
+// in the objects that it names.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { pvcNameOf } from "../../api/rules/pod-references.ts";
@@ -41,31 +42,51 @@ function missingFrom(
   const found: Pick<core.ConfigMap, "data" | "binaryData"> | undefined = objects[kind](name);
   if (!found) return `${kind} ${JSON.stringify(name)} not found`;
   const item = items.find(({ key }) => !Object.hasOwn({ ...found.data, ...found.binaryData }, key));
-  return item && `references non-existent ${kind === "secret" ? "secret" : "config"} key: ${item.key}`;
+  return (
+    item && `references non-existent ${kind === "secret" ? "secret" : "config"} key: ${item.key}`
+  );
 }
 
-function mountError(pod: core.Pod, volume: core.Volume, objects: ReferencedObjects): string | undefined {
+function mountError(
+  pod: core.Pod,
+  volume: core.Volume,
+  objects: ReferencedObjects,
+): string | undefined {
   const claim = pvcNameOf(pod, volume);
   if (claim !== undefined) {
     const found = objects.claim(claim);
     const description = `PVC ${pod.metadata.namespace}/${claim}`;
-    const isOwner = found?.metadata.ownerReferences?.some(({ controller, uid }) => controller && uid === pod.metadata.uid);
-    if (found && volume.ephemeral && !isOwner) return `${description} was not created for pod ${pod.metadata.name} (pod is not owner)`;
+    const isOwner = found?.metadata.ownerReferences?.some(
+      ({ controller, uid }) => controller && uid === pod.metadata.uid,
+    );
+    if (found && volume.ephemeral && !isOwner)
+      return `${description} was not created for pod ${pod.metadata.name} (pod is not owner)`;
     return found?.status?.phase === "Bound" ? undefined : `${description} is not bound`;
   }
   if (volume.emptyDir) return emptyDirMediumError(pod, volume.emptyDir.medium);
-  const directSource = { configMap: volume.configMap, secret: volume.secret && { ...volume.secret, name: volume.secret.secretName } };
+  const directSource = {
+    configMap: volume.configMap,
+    secret: volume.secret && { ...volume.secret, name: volume.secret.secretName },
+  };
   return [directSource, ...(volume.projected?.sources ?? [])]
     .map(({ configMap, secret }) =>
-      configMap ? missingFrom(objects, "configmap", configMap) : secret && missingFrom(objects, "secret", secret),
+      configMap
+        ? missingFrom(objects, "configmap", configMap)
+        : secret && missingFrom(objects, "secret", secret),
     )
     .find(Boolean);
 }
 
-async function configError(pod: core.Pod, container: core.Container, objects: ReferencedObjects): Promise<string | undefined> {
+async function configError(
+  pod: core.Pod,
+  container: core.Container,
+  objects: ReferencedObjects,
+): Promise<string | undefined> {
   const absent = (resource: string, name: string) => Promise.reject(notFound({ resource }, name));
   // Simulated containers never write env files.
-  const env = container.env?.map((variable) => (variable.valueFrom?.fileKeyRef ? { name: variable.name, value: "" } : variable));
+  const env = container.env?.map((variable) =>
+    variable.valueFrom?.fileKeyRef ? { name: variable.name, value: "" } : variable,
+  );
   try {
     const variables = await makeEnvironmentVariables(
       pod,
@@ -81,7 +102,12 @@ async function configError(pod: core.Pod, container: core.Container, objects: Re
     );
     for (const mount of container.volumeMounts ?? []) subPathOf(mount, variables);
     // No image is pulled, so the image's USER is unknown and only runAsUser can be checked.
-    verifyNonRoot(pod, container, container.securityContext?.runAsUser ?? pod.spec.securityContext?.runAsUser, {});
+    verifyNonRoot(
+      pod,
+      container,
+      container.securityContext?.runAsUser ?? pod.spec.securityContext?.runAsUser,
+      {},
+    );
     verifyProcMount(pod, container);
     return undefined;
   } catch (error) {
@@ -90,10 +116,18 @@ async function configError(pod: core.Pod, container: core.Container, objects: Re
   }
 }
 
-async function containerError(pod: core.Pod, container: core.Container, objects: ReferencedObjects): Promise<WaitReason | undefined> {
+async function containerError(
+  pod: core.Pod,
+  container: core.Container,
+  objects: ReferencedObjects,
+): Promise<WaitReason | undefined> {
   const mounted = new Set(container.volumeMounts?.map(({ name }) => name));
-  const mountedImages = (pod.spec.volumes ?? []).flatMap(({ name, image }) => (image && mounted.has(name) ? [image.reference] : []));
-  const invalidName = [container.image, ...mountedImages].map((image = "") => imageNameError(image)).find(Boolean);
+  const mountedImages = (pod.spec.volumes ?? []).flatMap(({ name, image }) =>
+    image && mounted.has(name) ? [image.reference] : [],
+  );
+  const invalidName = [container.image, ...mountedImages]
+    .map((image = "") => imageNameError(image))
+    .find(Boolean);
   if (invalidName) return { reason: "InvalidImageName", message: invalidName };
   const message = await configError(pod, container, objects);
   return message === undefined ? undefined : { reason: "CreateContainerConfigError", message };
@@ -109,15 +143,27 @@ function sandboxErrorOf(pod: core.Pod, clusterDomain: string): string | undefine
 }
 
 /** The error that a kubelet would meet first, in one line. */
-export function firstStartError({ mountErrors, sandboxError, containerErrors }: StartErrors): string | undefined {
-  const ofContainers = [...containerErrors].map(([name, { reason, message }]) => `container ${name}: ${reason}: ${message}`);
+export function firstStartError({
+  mountErrors,
+  sandboxError,
+  containerErrors,
+}: StartErrors): string | undefined {
+  const ofContainers = [...containerErrors].map(
+    ([name, { reason, message }]) => `container ${name}: ${reason}: ${message}`,
+  );
   return mountErrors[0] ?? sandboxError ?? ofContainers[0];
 }
 
-export async function startErrorsOf(pod: core.Pod, objects: ReferencedObjects, clusterDomain: string): Promise<StartErrors> {
+export async function startErrorsOf(
+  pod: core.Pod,
+  objects: ReferencedObjects,
+  clusterDomain: string,
+): Promise<StartErrors> {
   const mountErrors = usedVolumes(pod).flatMap((volume) => {
     const error = mountError(pod, volume, objects);
-    return error ? [`MountVolume.SetUp failed for volume ${JSON.stringify(volume.name)} : ${error}`] : [];
+    return error
+      ? [`MountVolume.SetUp failed for volume ${JSON.stringify(volume.name)} : ${error}`]
+      : [];
   });
   const containerErrors = new Map<string, WaitReason>();
   for (const container of allContainers(pod.spec)) {

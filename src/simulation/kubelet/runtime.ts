@@ -1,5 +1,5 @@
-// The container runtime of a simulated pod. Each sync rebuilds the runtime state from the pod's status, so the state
-// survives a restart and carries over to a cloned cluster.
+// The container runtime of a simulated pod. Each sync rebuilds the runtime state from the pod's
+// status, so the state survives a restart and carries over to a cloned cluster.
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { allContainers } from "../../api/rules/pods.ts";
@@ -8,10 +8,17 @@ import { hexDigest } from "../../platform/hash.ts";
 import { requestsRecursiveReadOnly } from "../../pod/container-status.ts";
 import { containerHash } from "../../pod/labels.ts";
 import { nextRestartCount } from "../../pod/restarts.ts";
-import { emptyRuntimePod, type RuntimeContainer, type RuntimePod, type RuntimeSandbox } from "../../pod/runtime-pod.ts";
+import {
+  emptyRuntimePod,
+  type RuntimeContainer,
+  type RuntimePod,
+  type RuntimeSandbox,
+} from "../../pod/runtime-pod.ts";
 
 const SANDBOX_ID = "sandbox";
-/** A container hash that the kubelet treats as matching any spec, so the container is not restarted. */
+/**
+ * A container hash that the kubelet treats as matching any spec, so the container is not restarted.
+ */
 const UP_TO_DATE = "";
 
 export const statusesOf = ({ status }: core.Pod): core.ContainerStatus[] => [
@@ -30,7 +37,12 @@ export const newSandbox = (pod: core.Pod, ips: string[]): RuntimeSandbox => ({
   runtimeHandler: "",
 });
 
-function runningContainer(pod: core.Pod, spec: core.Container, restartCount: number, startedAt: number): RuntimeContainer {
+function runningContainer(
+  pod: core.Pod,
+  spec: core.Container,
+  restartCount: number,
+  startedAt: number,
+): RuntimeContainer {
   const { name, image = "" } = spec;
   return {
     id: hexDigest("sha256", `${pod.metadata.uid}/${name}/${restartCount}`),
@@ -50,28 +62,54 @@ function runningContainer(pod: core.Pod, spec: core.Container, restartCount: num
     logPath: "",
     resources: spec.resources ?? {},
     podLimits: pod.spec.resources?.limits,
-    recursiveReadOnly: spec.volumeMounts?.filter(requestsRecursiveReadOnly).map(({ mountPath }) => mountPath),
+    recursiveReadOnly: spec.volumeMounts
+      ?.filter(requestsRecursiveReadOnly)
+      .map(({ mountPath }) => mountPath),
   };
 }
 
 /** Creates a running instance of the container, with the next restart count. */
-export const newContainer = (pod: core.Pod, rt: RuntimePod, spec: core.Container, now: number): RuntimeContainer =>
-  runningContainer(pod, spec, nextRestartCount(pod, rt, spec.name), now);
+export const newContainer = (
+  pod: core.Pod,
+  rt: RuntimePod,
+  spec: core.Container,
+  now: number,
+): RuntimeContainer => runningContainer(pod, spec, nextRestartCount(pod, rt, spec.name), now);
 
-/** Rebuilds a container's latest instance from its status. For a waiting container, `lastState` describes that instance. */
-function restoredContainer(pod: core.Pod, spec: core.Container, status: core.ContainerStatus): RuntimeContainer | undefined {
+/**
+ * Rebuilds a container's latest instance from its status. For a waiting container, `lastState`
+ * describes that instance.
+ */
+function restoredContainer(
+  pod: core.Pod,
+  spec: core.Container,
+  status: core.ContainerStatus,
+): RuntimeContainer | undefined {
   const { state = {}, lastState, containerID, image, imageID, restartCount = 0 } = status;
-  const terminated = state.terminated ?? (state.waiting && containerID ? lastState?.terminated : undefined);
+  const terminated =
+    state.terminated ?? (state.waiting && containerID ? lastState?.terminated : undefined);
   const started = state.running ?? terminated;
   if (!started) return undefined;
-  const instance = runningContainer(pod, spec, restartCount, Date.parse(started.startedAt ?? "") || 0);
-  // In the clone of a real cluster, the status has the image name as normalized by the real runtime, which may differ from the spec.
+  const instance = runningContainer(
+    pod,
+    spec,
+    restartCount,
+    Date.parse(started.startedAt ?? "") || 0,
+  );
+  // In the clone of a real cluster, the status has the image name as normalized by the real
+  // runtime, which may differ from the spec.
   const isSameImage =
-    image === spec.image || (state.running && containerID && !containerID.startsWith(SIMULATED_RUNTIME) && isGenerationObserved(pod));
+    image === spec.image ||
+    (state.running &&
+      containerID &&
+      !containerID.startsWith(SIMULATED_RUNTIME) &&
+      isGenerationObserved(pod));
   return {
     ...instance,
     id: containerID?.replace(/^.*:\/\//, "") ?? instance.id,
-    ...(isSameImage ? {} : { image, imageId: imageID, hash: containerHash({ name: spec.name, image }) }),
+    ...(isSameImage
+      ? {}
+      : { image, imageId: imageID, hash: containerHash({ name: spec.name, image }) }),
     ...(terminated && {
       state: "exited",
       finishedAt: Date.parse(terminated.finishedAt ?? "") || 0,
@@ -82,9 +120,13 @@ function restoredContainer(pod: core.Pod, spec: core.Container, status: core.Con
   };
 }
 
-export const isGenerationObserved = ({ metadata, status }: core.Pod): boolean => status?.observedGeneration === metadata.generation;
+export const isGenerationObserved = ({ metadata, status }: core.Pod): boolean =>
+  status?.observedGeneration === metadata.generation;
 
-/** Rebuilds the pod's sandbox and containers from its status. Container resources are taken from `pod.spec`. */
+/**
+ * Rebuilds the pod's sandbox and containers from its status. Container resources are taken from
+ * `pod.spec`.
+ */
 export function restoredRuntime(pod: core.Pod): RuntimePod {
   const rt = emptyRuntimePod(pod.metadata.uid!);
   const { podIP, podIPs } = pod.status ?? {};

@@ -1,5 +1,5 @@
-// One sync of a pod on a simulated node. The kubelet's own functions decide the actions and the status, and the
-// actions complete instantly. This file does no I/O.
+// One sync of a pod on a simulated node. The kubelet's own functions decide the actions and the
+// status, and the actions complete instantly. This file does no I/O.
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
@@ -16,10 +16,21 @@ import type { WaitReason } from "../../pod/container-status.ts";
 import { type TerminationCause, timeUntilActiveDeadline } from "../../pod/lifecycle.ts";
 import type { ProbeResults } from "../../pod/probe-results.ts";
 import { backoffKey, crashLoopBackoff, crashLoopWait } from "../../pod/restarts.ts";
-import { findContainer, isLive, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
+import {
+  findContainer,
+  isLive,
+  type RuntimeContainer,
+  type RuntimePod,
+} from "../../pod/runtime-pod.ts";
 import { podStatus } from "../../pod/status.ts";
 import { admissionContextOf, withReportedResources } from "./admission.ts";
-import { type Behavior, behaviorOf, isStrict, runsToCompletion, withJobRestartPolicy } from "./behavior.ts";
+import {
+  type Behavior,
+  behaviorOf,
+  isStrict,
+  runsToCompletion,
+  withJobRestartPolicy,
+} from "./behavior.ts";
 import type { StartErrors } from "./references.ts";
 import { newContainer, newSandbox, restoredRuntime, statusesOf } from "./runtime.ts";
 
@@ -52,12 +63,19 @@ export interface SyncResult {
 
 /** The exit code of a container that is stopped: 128 + SIGTERM. */
 const SIGTERM_EXIT_CODE = 143;
-/** The minimum run time in milliseconds before an eviction or a restart of all containers. They have no backoff, and would busy-loop. */
+/**
+ * The minimum run time in milliseconds before an eviction or a restart of all containers. They have
+ * no backoff, and would busy-loop.
+ */
 const MIN_LOOP_PERIOD = 1000;
 /** The number of restarts after which the backoff is at its limit. */
 const maxDoublings = Math.ceil(Math.log2(crashLoopBackoff.max / crashLoopBackoff.initial)) + 1;
 
-const probeResults: ProbeResults = { livenessFailed: () => false, startupFailed: () => false, started: () => true };
+const probeResults: ProbeResults = {
+  livenessFailed: () => false,
+  startupFailed: () => false,
+  started: () => true,
+};
 
 class PodSync {
   readonly #input: SyncInput;
@@ -98,14 +116,20 @@ class PodSync {
       this.#nextSyncDelay = Number.POSITIVE_INFINITY;
       this.#updateStatus({ terminal: true, statusAtDeletion: atDeletion });
     }
-    return { status: this.#pod.status!, events: [...this.#events.values()], nextSyncDelay: this.#nextSyncDelay };
+    return {
+      status: this.#pod.status!,
+      events: [...this.#events.values()],
+      nextSyncDelay: this.#nextSyncDelay,
+    };
   }
 
   #event(type: EventType, reason: string, message: string, container?: string): void {
     this.#events.set(`${container} ${message}`, { type, reason, message, container });
   }
 
-  /** Only strict nodes record these, because they would be most of the writes in a large cluster. */
+  /**
+   * Only strict nodes record these, because they would be most of the writes in a large cluster.
+   */
   #routineEvent(reason: string, message: string, container: string): void {
     if (isStrict(this.#input.node)) this.#event("Normal", reason, message, container);
   }
@@ -119,23 +143,43 @@ class PodSync {
 
   #admit(): void {
     const { node, gates, otherActivePods } = this.#input;
-    if (this.#pod.status?.startTime || this.#pod.metadata.deletionTimestamp || !isStrict(node)) return;
+    if (this.#pod.status?.startTime || this.#pod.metadata.deletionTimestamp || !isStrict(node))
+      return;
     const failure = admissionFailure(this.#pod, otherActivePods(), admissionContextOf(node, gates));
     if (!failure) return;
     this.#event("Warning", failure.reason, failure.message);
-    this.#termination = { reason: failure.reason, message: `Pod was rejected: ${failure.message}`, rejected: true };
+    this.#termination = {
+      reason: failure.reason,
+      message: `Pod was rejected: ${failure.message}`,
+      rejected: true,
+    };
   }
 
-  /** Returns the pod with its desired resources if they fit on the node, and with its allocated resources otherwise. */
+  /**
+   * Returns the pod with its desired resources if they fit on the node, and with its allocated
+   * resources otherwise.
+   */
   #allocateResize(desired: core.Pod, allocated: core.Pod): core.Pod {
     const { node, gates, otherActivePods } = this.#input;
     const allocations = new Allocations();
     allocations.add(allocated);
-    const { pod, pending, resized } = allocations.allocate(desired, otherActivePods(), admissionContextOf(node, gates));
+    const { pod, pending, resized } = allocations.allocate(
+      desired,
+      otherActivePods(),
+      admissionContextOf(node, gates),
+    );
     this.#pendingResize = pending;
     const before = condition(desired, "PodResizePending");
-    if (pending && (before?.reason !== pending.reason || before.observedGeneration !== desired.metadata.generation))
-      this.#event("Warning", `Resize${pending.reason}`, resizeMessage(pending.reason, desired, pending.message, gates));
+    if (
+      pending &&
+      (before?.reason !== pending.reason ||
+        before.observedGeneration !== desired.metadata.generation)
+    )
+      this.#event(
+        "Warning",
+        `Resize${pending.reason}`,
+        resizeMessage(pending.reason, desired, pending.message, gates),
+      );
     if (resized) {
       this.#event("Normal", "ResizeStarted", resizeMessage("started", pod, undefined, gates));
       this.#event("Normal", "ResizeCompleted", resizeMessage("completed", pod, undefined, gates));
@@ -148,7 +192,10 @@ class PodSync {
     if (this.#termination || pod.metadata.deletionTimestamp || isTerminal(pod)) return true;
     const left = timeUntilActiveDeadline(pod, pod.status, this.#input.now);
     if (left === undefined || !this.#isDue(this.#input.now + left)) return false;
-    this.#termination = { reason: "DeadlineExceeded", message: "Pod was active on the node longer than the specified deadline" };
+    this.#termination = {
+      reason: "DeadlineExceeded",
+      message: "Pod was active on the node longer than the specified deadline",
+    };
     this.#event("Normal", this.#termination.reason, this.#termination.message);
     return true;
   }
@@ -160,7 +207,10 @@ class PodSync {
   #updateStatus(end?: { terminal: true; statusAtDeletion: core.PodStatus | undefined }): void {
     const { gates, now, hostIP } = this.#input;
     const isReady = (id: string) =>
-      !behaviorOf(this.#pod, this.#specOf(this.#rt.containers.find((instance) => instance.id === id)!)).isUnready;
+      !behaviorOf(
+        this.#pod,
+        this.#specOf(this.#rt.containers.find((instance) => instance.id === id)!),
+      ).isUnready;
     const status = podStatus(this.#pod, this.#rt, {
       gates,
       now,
@@ -198,18 +248,33 @@ class PodSync {
       const spec = this.#specOf(instance);
       const behavior = behaviorOf(this.#pod, spec);
       if (behavior.error) this.#event("Warning", "Failed", `Error: ${behavior.error}`);
-      const exitBehavior: Behavior = instance.restartCount < (behavior.times ?? Number.POSITIVE_INFINITY) ? behavior : {};
+      const exitBehavior: Behavior =
+        instance.restartCount < (behavior.times ?? Number.POSITIVE_INFINITY) ? behavior : {};
       const { exit = 0, runFor, failsPod, isOutOfMemory } = exitBehavior;
-      if (exitBehavior.exit === undefined && runFor === undefined && !runsToCompletion(this.#pod, spec)) continue;
+      if (
+        exitBehavior.exit === undefined &&
+        runFor === undefined &&
+        !runsToCompletion(this.#pod, spec)
+      )
+        continue;
       // Defer the exit to the next sync, so that watchers see the Running phase before Succeeded.
-      if (exit === 0 && this.#justStarted.has(instance) && !runFor && this.#pod.spec.containers.includes(spec)) {
+      if (
+        exit === 0 &&
+        this.#justStarted.has(instance) &&
+        !runFor &&
+        this.#pod.spec.containers.includes(spec)
+      ) {
         this.#nextSyncDelay = 0;
         continue;
       }
       const evicts = failsPod && shouldRestartAfterExit(spec, this.#pod.spec, exit);
       if (!this.#isDue(instance.startedAt + (runFor ?? (evicts ? MIN_LOOP_PERIOD : 0)))) continue;
       this.#exit(instance, exit, isOutOfMemory ? "OOMKilled" : "");
-      if (evicts) this.#termination = { reason: "Evicted", message: `Container ${instance.name} failed, as its annotation asks.` };
+      if (evicts)
+        this.#termination = {
+          reason: "Evicted",
+          message: `Container ${instance.name} failed, as its annotation asks.`,
+        };
     }
   }
 
@@ -231,7 +296,13 @@ class PodSync {
   }
 
   #removeAll(instances: readonly RuntimeContainer[]): boolean {
-    if (!instances.every((instance) => instance.restartCount === 0 || this.#isDue(instance.startedAt + MIN_LOOP_PERIOD))) return false;
+    if (
+      !instances.every(
+        (instance) =>
+          instance.restartCount === 0 || this.#isDue(instance.startedAt + MIN_LOOP_PERIOD),
+      )
+    )
+      return false;
     this.#rt.containers = this.#rt.containers.filter((instance) => !instances.includes(instance));
     return true;
   }
@@ -240,7 +311,8 @@ class PodSync {
     const { startErrors, allocateIP, now } = this.#input;
     const [pod, rt] = [this.#pod, this.#rt];
     if (createSandbox) {
-      for (const message of startErrors?.mountErrors ?? []) this.#event("Warning", "FailedMount", message);
+      for (const message of startErrors?.mountErrors ?? [])
+        this.#event("Warning", "FailedMount", message);
       if (startErrors?.mountErrors.length) return false;
       if (startErrors?.sandboxError) {
         this.#event("Warning", "FailedCreatePodSandBox", startErrors.sandboxError);
@@ -250,7 +322,11 @@ class PodSync {
       rt.sandboxes = [newSandbox(pod, pod.spec.hostNetwork ? [] : [allocateIP()])];
     }
     let hasChanged = createSandbox;
-    for (const spec of [...(ephemeralContainers as core.Container[]), ...initContainers, ...containers]) {
+    for (const spec of [
+      ...(ephemeralContainers as core.Container[]),
+      ...initContainers,
+      ...containers,
+    ]) {
       const reason = this.#waitReason(spec);
       if (reason) {
         hasChanged ||= !this.#reasons.has(spec.name);
@@ -288,14 +364,24 @@ class PodSync {
     const pullFailure = this.#pullFailure(spec);
     if (pullFailure) return pullFailure;
     const target = (spec as core.EphemeralContainer).targetContainerName;
-    const noTarget = target && !findContainer(this.#rt, target) ? `unable to find target container ${target}` : undefined;
+    const noTarget =
+      target && !findContainer(this.#rt, target)
+        ? `unable to find target container ${target}`
+        : undefined;
     const { startAfter = 0, error = noTarget ?? startError?.message } = behaviorOf(pod, spec);
     if (error) {
       this.#event("Warning", "Failed", `Error: ${error}`);
       return { reason: "CreateContainerConfigError", message: error };
     }
-    if (startAfter === 0 || this.#isDue((Date.parse(pod.status?.startTime ?? "") || now) + startAfter)) return undefined;
-    return { reason: pod.spec.initContainers?.length ? "PodInitializing" : "ContainerCreating", message: "" };
+    if (
+      startAfter === 0 ||
+      this.#isDue((Date.parse(pod.status?.startTime ?? "") || now) + startAfter)
+    )
+      return undefined;
+    return {
+      reason: pod.spec.initContainers?.length ? "PodInitializing" : "ContainerCreating",
+      message: "",
+    };
   }
 
   /** As under a kubelet, the reason is ErrImagePull at first, and then ImagePullBackOff. */
@@ -305,10 +391,15 @@ class PodSync {
     if (unpullableSuffix === undefined || !image.endsWith(unpullableSuffix)) return undefined;
     const quoted = JSON.stringify(image);
     const error = `failed to resolve reference ${quoted}: not found`;
-    const reported = this.#reportedStatuses.find((status) => status.name === name)?.state?.waiting?.reason;
+    const reported = this.#reportedStatuses.find((status) => status.name === name)?.state?.waiting
+      ?.reason;
     if (reported === "ErrImagePull" || reported === "ImagePullBackOff") {
-      if (reported === "ErrImagePull") this.#event("Normal", "BackOff", `Back-off pulling image ${quoted}`, name);
-      return { reason: "ImagePullBackOff", message: `Back-off pulling image ${quoted}: ErrImagePull: ${error}` };
+      if (reported === "ErrImagePull")
+        this.#event("Normal", "BackOff", `Back-off pulling image ${quoted}`, name);
+      return {
+        reason: "ImagePullBackOff",
+        message: `Back-off pulling image ${quoted}: ErrImagePull: ${error}`,
+      };
     }
     this.#event("Normal", "Pulling", `Pulling image ${quoted}`, name);
     this.#event("Warning", "Failed", `Failed to pull image ${quoted}: ${error}`, name);
@@ -319,10 +410,15 @@ class PodSync {
   /** The backoff that a kubelet would have if every restart so far had followed a crash. */
   #backoffAfter(last: RuntimeContainer): Backoff {
     const backoff = new Backoff(crashLoopBackoff.initial, crashLoopBackoff.max);
-    for (let i = 0; i < Math.min(last.restartCount, maxDoublings); i++) backoff.next(backoffKey(this.#pod, last), last.startedAt);
+    for (let i = 0; i < Math.min(last.restartCount, maxDoublings); i++)
+      backoff.next(backoffKey(this.#pod, last), last.startedAt);
     return backoff;
   }
 }
 
-/** Applies all container starts and exits that are due at `input.now`, and returns the resulting pod status and events. */
-export const syncPod = (pod: core.Pod, input: SyncInput): SyncResult => new PodSync(withJobRestartPolicy(pod), input).run();
+/**
+ * Applies all container starts and exits that are due at `input.now`, and returns the resulting pod
+ * status and events.
+ */
+export const syncPod = (pod: core.Pod, input: SyncInput): SyncResult =>
+  new PodSync(withJobRestartPolicy(pod), input).run();

@@ -1,5 +1,11 @@
 // Compiles KWOK's Stage objects into rules.
-import { type CompiledExpression, CostTracker, compileExpression, fromUntypedJson, types } from "../../api/cel/mod.ts";
+import {
+  type CompiledExpression,
+  CostTracker,
+  compileExpression,
+  fromUntypedJson,
+  types,
+} from "../../api/cel/mod.ts";
 import { fieldAt, type KubeObject } from "../../api/object.ts";
 import { duration } from "../../api/options/option.ts";
 import { compileJq } from "../jq/run.ts";
@@ -7,7 +13,14 @@ import type { FuncMap } from "../template/functions.ts";
 import { compileGoTemplate } from "../template/run.ts";
 import { quoted, templateFunctions } from "./functions.ts";
 import type { StageContext, StageRule, Step } from "./rule.ts";
-import type { ExpressionFrom, MatchExpression, Stage, StageFinalizers, StagePatch, StageStep } from "./types.ts";
+import type {
+  ExpressionFrom,
+  MatchExpression,
+  Stage,
+  StageFinalizers,
+  StagePatch,
+  StageStep,
+} from "./types.ts";
 import { yaml } from "./yaml.ts";
 
 type Test = (object: KubeObject) => boolean;
@@ -16,9 +29,15 @@ type Test = (object: KubeObject) => boolean;
 const CEL_LIMIT = 1_000_000;
 
 function cel(source: string): (object: KubeObject) => unknown {
-  const compiled: CompiledExpression | { error: string } = compileExpression(source, { variables: { self: types.dynType } });
+  const compiled: CompiledExpression | { error: string } = compileExpression(source, {
+    variables: { self: types.dynType },
+  });
   if ("error" in compiled) throw new Error(compiled.error);
-  return (object) => compiled.program((name) => (name === "self" ? fromUntypedJson(object) : undefined), new CostTracker(CEL_LIMIT));
+  return (object) =>
+    compiled.program(
+      (name) => (name === "self" ? fromUntypedJson(object) : undefined),
+      new CostTracker(CEL_LIMIT),
+    );
 }
 
 function compileMatchExpression({
@@ -41,13 +60,16 @@ function compileMatchExpression({
   }
   if (!key) throw new Error("a match expression needs a key, jq or cel");
   const run = compileJq(key);
-  const has = (object: KubeObject) => run(object)?.some((v) => typeof v !== "object" && values.includes(String(v))) ?? false;
+  const has = (object: KubeObject) =>
+    run(object)?.some((v) => typeof v !== "object" && values.includes(String(v))) ?? false;
   const exists = (object: KubeObject) => (run(object)?.length ?? 0) > 0;
   const isSetOperator = operator === "In" || operator === "NotIn";
   if (!isSetOperator && operator !== "Exists" && operator !== "DoesNotExist")
     throw new Error(`${key}: operator ${JSON.stringify(operator)} is not supported`);
-  if (isSetOperator && values.length === 0) throw new Error(`${key}: for 'in', 'notin' operators, values set can't be empty`);
-  if (!isSetOperator && values.length > 0) throw new Error(`${key}: values set must be empty for exists and does not exist`);
+  if (isSetOperator && values.length === 0)
+    throw new Error(`${key}: for 'in', 'notin' operators, values set can't be empty`);
+  if (!isSetOperator && values.length > 0)
+    throw new Error(`${key}: values set must be empty for exists and does not exist`);
   if (operator === "In") return has;
   if (operator === "NotIn") return (object) => !has(object);
   if (operator === "Exists") return exists;
@@ -59,8 +81,13 @@ const hasAll =
   ({ metadata }) =>
     Object.entries(required).every(([key, value]) => metadata[field]?.[key] === value);
 
-/** Compiles a CEL or jq expression into a function that returns its first result. Returns undefined if no expression is set. */
-function valueFrom(from: ExpressionFrom | undefined): ((object: KubeObject) => unknown) | undefined {
+/**
+ * Compiles a CEL or jq expression into a function that returns its first result. Returns undefined
+ * if no expression is set.
+ */
+function valueFrom(
+  from: ExpressionFrom | undefined,
+): ((object: KubeObject) => unknown) | undefined {
   if (from?.cel) return cel(from.cel.expression);
   const source = from?.jq?.expression ?? from?.expressionFrom;
   if (!source) return undefined;
@@ -79,7 +106,8 @@ function compileDelay(
   if (!value) return () => fixed;
   return (object, now) => {
     const evaluated = value(object);
-    if (typeof evaluated !== "string" || evaluated === "") return evaluated === "" ? undefined : fixed;
+    if (typeof evaluated !== "string" || evaluated === "")
+      return evaluated === "" ? undefined : fixed;
     if (/^\d{4}-/.test(evaluated)) return Date.parse(evaluated) - now;
     try {
       return durationOption.parse(evaluated);
@@ -90,7 +118,11 @@ function compileDelay(
   };
 }
 
-function finalizers({ add = [], remove = [], empty }: StageFinalizers): (present: readonly string[]) => string[] {
+function finalizers({
+  add = [],
+  remove = [],
+  empty,
+}: StageFinalizers): (present: readonly string[]) => string[] {
   const removed = new Set(remove.map((f) => f.value));
   return (present) => {
     const kept = empty ? [] : present.filter((f) => !removed.has(f));
@@ -98,7 +130,13 @@ function finalizers({ add = [], remove = [], empty }: StageFinalizers): (present
   };
 }
 
-const patchTypes = { "": undefined, json: "json", merge: "merge", strategic: "strategic", apply: "apply" } as const;
+const patchTypes = {
+  "": undefined,
+  json: "json",
+  merge: "merge",
+  strategic: "strategic",
+  apply: "apply",
+} as const;
 
 type StepBuilder = (object: KubeObject, context: StageContext) => Step[];
 
@@ -109,9 +147,14 @@ function compileTemplate(
 ): (o: KubeObject, a: StageContext) => unknown {
   let context!: StageContext;
   let object!: KubeObject;
-  // The parser needs the functions' names now, but they are bound to an object only when the template runs.
-  const names = Object.keys(functions({ now: "", nodeIp: () => undefined, podIp: () => undefined }, { metadata: {} }));
-  const lateBound = Object.fromEntries(names.map((name) => [name, (...args: never[]) => functions(context, object)[name]!(...args)]));
+  // The parser needs the functions' names now, but they are bound to an object only when the
+  // template runs.
+  const names = Object.keys(
+    functions({ now: "", nodeIp: () => undefined, podIp: () => undefined }, { metadata: {} }),
+  );
+  const lateBound = Object.fromEntries(
+    names.map((name) => [name, (...args: never[]) => functions(context, object)[name]!(...args)]),
+  );
   const render = compileGoTemplate(text.trim(), lateBound);
   return (o, a) => {
     [object, context] = [o, a];
@@ -119,15 +162,22 @@ function compileTemplate(
   };
 }
 
-function compilePatch({ subresource, root, template: text = "", type = "", impersonation }: StagePatch, builtInKind: boolean): StepBuilder {
-  if (impersonation) throw new Error("impersonation is not supported: all writes are the simulation's own");
-  if (!Object.hasOwn(patchTypes, type) || type === "apply") throw new Error(`unknown patch type ${type}`);
-  const patchType = patchTypes[type as keyof typeof patchTypes] ?? (builtInKind ? "strategic" : "merge");
+function compilePatch(
+  { subresource, root, template: text = "", type = "", impersonation }: StagePatch,
+  builtInKind: boolean,
+): StepBuilder {
+  if (impersonation)
+    throw new Error("impersonation is not supported: all writes are the simulation's own");
+  if (!Object.hasOwn(patchTypes, type) || type === "apply")
+    throw new Error(`unknown patch type ${type}`);
+  const patchType =
+    patchTypes[type as keyof typeof patchTypes] ?? (builtInKind ? "strategic" : "merge");
   const render = compileTemplate(text, templateFunctions);
   return (object, context) => {
     let body = render(object, context);
     if (body === null || body === undefined) return [];
-    if (root && patchType === "json") body = (body as { path: string }[]).map((op) => ({ ...op, path: `/${root}${op.path}` }));
+    if (root && patchType === "json")
+      body = (body as { path: string }[]).map((op) => ({ ...op, path: `/${root}${op.path}` }));
     else if (root) body = { [root]: body };
     return [{ type: "patch", patchType, body, ...(subresource ? { subresource } : {}) }];
   };
@@ -144,13 +194,19 @@ function compileStep(s: StageStep, builtInKind: boolean): StepBuilder[] {
   if (s.delete) builders.push(() => [{ type: "delete" }]);
   else if (s.patch) builders.push(compilePatch(s.patch, builtInKind));
   if (apply) {
-    if (apply.impersonation) throw new Error("impersonation is not supported: all writes are the simulation's own");
+    if (apply.impersonation)
+      throw new Error("impersonation is not supported: all writes are the simulation's own");
     const patchType = patchTypes[(apply.type ?? "") as keyof typeof patchTypes] ?? "apply";
     if (patchType === "json") throw new Error("unknown apply type json");
     const render = compileTemplate(apply.template ?? "", templateFunctions);
     const { subresource } = apply;
     builders.push((object, context) => [
-      { type: "apply", patchType, object: render(object, context) as KubeObject, ...(subresource ? { subresource } : {}) },
+      {
+        type: "apply",
+        patchType,
+        object: render(object, context) as KubeObject,
+        ...(subresource ? { subresource } : {}),
+      },
     ]);
   }
   return builders;
@@ -172,10 +228,19 @@ function checkFields(stage: Stage): void {
   }
 }
 
-/** Returns `spec.steps` if it is set, and otherwise converts `spec.next` to the equivalent steps. */
+/**
+ * Returns `spec.steps` if it is set, and otherwise converts `spec.next` to the equivalent steps.
+ */
 function stepsOf({ spec: { steps = [], next } }: Stage): StageStep[] {
   if (steps.length > 0 || !next) return steps;
-  const { event, finalizers: finalizerChanges, patches = [], statusTemplate, statusSubresource = "status", statusPatchAs } = next;
+  const {
+    event,
+    finalizers: finalizerChanges,
+    patches = [],
+    statusTemplate,
+    statusSubresource = "status",
+    statusPatchAs,
+  } = next;
   const status: StagePatch[] = statusTemplate
     ? [
         {
@@ -207,8 +272,17 @@ export function compileStage(stage: Stage): StageRule | undefined {
     if (!spec.selector) return undefined;
     const { apiGroup = "v1", kind } = spec.resourceRef;
     const { matchLabels = {}, matchAnnotations = {}, matchExpressions = [] } = spec.selector;
-    const tests = [hasAll(matchLabels, "labels"), hasAll(matchAnnotations, "annotations"), ...matchExpressions.map(compileMatchExpression)];
-    const { durationMilliseconds = 0, durationFrom, jitterDurationMilliseconds, jitterDurationFrom } = spec.delay ?? {};
+    const tests = [
+      hasAll(matchLabels, "labels"),
+      hasAll(matchAnnotations, "annotations"),
+      ...matchExpressions.map(compileMatchExpression),
+    ];
+    const {
+      durationMilliseconds = 0,
+      durationFrom,
+      jitterDurationMilliseconds,
+      jitterDurationFrom,
+    } = spec.delay ?? {};
     const minDelay = compileDelay(durationMilliseconds, durationFrom);
     const maxDelay = compileDelay(jitterDurationMilliseconds, jitterDurationFrom);
     const weight = valueFrom(spec.weightFrom);
@@ -227,7 +301,10 @@ export function compileStage(stage: Stage): StageRule | undefined {
       delay(object, now, random) {
         const [from, to] = [minDelay(object, now), maxDelay(object, now)];
         if (from === undefined) return 0;
-        return Math.max(0, to === undefined ? from : to <= from ? to : from + random() * (to - from));
+        return Math.max(
+          0,
+          to === undefined ? from : to <= from ? to : from + random() * (to - from),
+        );
       },
       steps: (object, context) => builders.flatMap((make) => make(object, context)),
     };

@@ -18,7 +18,8 @@ const started = new Date().toISOString();
 
 export function templateFunctions(context: StageContext, { metadata }: KubeObject): FuncMap {
   const toList = (address: string | undefined) => (address ? [address] : []);
-  const podIp = (node: string, hostNetwork: boolean, uid: string) => context.podIp({ node, hostNetwork: !!hostNetwork, uid });
+  const podIp = (node: string, hostNetwork: boolean, uid: string) =>
+    context.podIp({ node, hostNetwork: !!hostNetwork, uid });
   const ownNode = () => context.nodeIp(metadata.name ?? "") ?? "";
   return {
     Quote: quoted,
@@ -37,7 +38,9 @@ export function templateFunctions(context: StageContext, { metadata }: KubeObjec
     NodeIPWith: (node: string) => context.nodeIp(node) ?? "",
     NodeIPsWith: (node: string) => toList(context.nodeIp(node)),
     PodIP: () => context.podIp({ node: "", hostNetwork: false, uid: metadata.uid ?? "" }) ?? "",
-    PodIPWith: (node: string, hostNetwork: boolean, uid: string) => podIp(node, hostNetwork, uid) ?? "",
-    PodIPsWith: (node: string, hostNetwork: boolean, uid: string) => toList(podIp(node, hostNetwork, uid)),
+    PodIPWith: (node: string, hostNetwork: boolean, uid: string) =>
+      podIp(node, hostNetwork, uid) ?? "",
+    PodIPsWith: (node: string, hostNetwork: boolean, uid: string) =>
+      toList(podIp(node, hostNetwork, uid)),
   };
 }

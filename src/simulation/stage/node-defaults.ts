@@ -1,4 +1,5 @@
-// The default stages of nodes. They match KWOK's, but use no templates, because thousands of nodes may arrive at once.
+// The default stages of nodes. They match KWOK's, but use no templates, because thousands of nodes
+// may arrive at once.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition, isReady } from "../../api/rules/conditions.ts";
@@ -9,7 +10,10 @@ import { hexDigest } from "../../platform/hash.ts";
 import { healthyNodeConditions } from "./conditions.ts";
 import type { StageContext, StageRule } from "./rule.ts";
 
-/** Milliseconds between updates of lastHeartbeatTime in a node's conditions. The node's Lease is renewed separately. */
+/**
+ * Milliseconds between updates of lastHeartbeatTime in a node's conditions. The node's Lease is
+ * renewed separately.
+ */
 const heartbeat: readonly [min: number, max: number] = [600_000, 610_000];
 
 function rule(
@@ -26,7 +30,12 @@ function rule(
     weight: () => 0,
     delay: (_, __, random) => min + random() * (max - min),
     steps: (node, context) => [
-      { type: "patch", patchType: "strategic", subresource: "status", body: { status: status(node as core.Node, context) } },
+      {
+        type: "patch",
+        patchType: "strategic",
+        subresource: "status",
+        body: { status: status(node as core.Node, context) },
+      },
     ],
   };
 }
@@ -44,12 +53,21 @@ const heartbeatConditions = (node: core.Node, now: string) =>
 const defaultCapacity = { cpu: "1k", memory: "1Ti", "ephemeral-storage": "1Ti", pods: "1M" };
 const KUBELET_PORT = 10_250;
 
-/** Returns a Ready node status, with defaults for missing fields. Without `internalIp`, only a Hostname address is added. */
-export function nodeStatus(node: core.Node, now: string, internalIp?: string, kubernetesVersion = DEFAULT_VERSION): core.NodeStatus {
+/**
+ * Returns a Ready node status, with defaults for missing fields. Without `internalIp`, only a
+ * Hostname address is added.
+ */
+export function nodeStatus(
+  node: core.Node,
+  now: string,
+  internalIp?: string,
+  kubernetesVersion = DEFAULT_VERSION,
+): core.NodeStatus {
   const { allocatable, capacity, nodeInfo, daemonEndpoints, addresses = [] } = node.status ?? {};
   const name = node.metadata.name!;
-  const missingAddresses = Object.entries({ InternalIP: internalIp, Hostname: name }).flatMap(([type, address]) =>
-    address && !addresses.some((a) => a.type === type) ? [{ type, address }] : [],
+  const missingAddresses = Object.entries({ InternalIP: internalIp, Hostname: name }).flatMap(
+    ([type, address]) =>
+      address && !addresses.some((a) => a.type === type) ? [{ type, address }] : [],
   );
   const machineID = hexDigest("sha256", name).slice(0, 32);
   const uuid = machineID.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
@@ -58,7 +76,9 @@ export function nodeStatus(node: core.Node, now: string, internalIp?: string, ku
     phase: "Running",
     conditions: heartbeatConditions(node, now),
     addresses: [...addresses, ...missingAddresses],
-    daemonEndpoints: { kubeletEndpoint: { Port: daemonEndpoints?.kubeletEndpoint?.Port || KUBELET_PORT } },
+    daemonEndpoints: {
+      kubeletEndpoint: { Port: daemonEndpoints?.kubeletEndpoint?.Port || KUBELET_PORT },
+    },
     allocatable: allocatable ?? capacity ?? defaultCapacity,
     capacity: capacity ?? allocatable ?? defaultCapacity,
     features: { supplementalGroupsPolicy: true },
@@ -79,12 +99,22 @@ export function nodeStatus(node: core.Node, now: string, internalIp?: string, ku
   } as core.NodeStatus;
 }
 
-/** Users advertise an extended resource by adding it to the capacity, and the kubelet makes it allocatable. */
-const pendingExtendedResources = ({ status: { capacity = {}, allocatable = {} } = {} }: core.Node): [string, string][] =>
-  Object.entries(capacity).filter(([name, amount]) => !isNativeResource(name) && allocatable[name] !== amount);
+/**
+ * Users advertise an extended resource by adding it to the capacity, and the kubelet makes it
+ * allocatable.
+ */
+const pendingExtendedResources = ({
+  status: { capacity = {}, allocatable = {} } = {},
+}: core.Node): [string, string][] =>
+  Object.entries(capacity).filter(
+    ([name, amount]) => !isNativeResource(name) && allocatable[name] !== amount,
+  );
 
 /** @param internalIpOf the address to publish for a node that has none */
-export const nodeStages = (internalIpOf: (node: core.Node) => string | undefined, version?: KubernetesVersion): StageRule[] => [
+export const nodeStages = (
+  internalIpOf: (node: core.Node) => string | undefined,
+  version?: KubernetesVersion,
+): StageRule[] => [
   rule(
     "node-initialize",
     (node) => !isReady(node),

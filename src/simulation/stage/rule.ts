@@ -9,7 +9,12 @@ export type Step =
   | { type: "finalizers"; updateFinalizers: (present: readonly string[]) => readonly string[] }
   | { type: "patch"; patchType: PatchType; body: unknown; subresource?: string }
   /** Creates or changes another object. */
-  | { type: "apply"; patchType: "apply" | "merge" | "strategic"; object: KubeObject; subresource?: string }
+  | {
+      type: "apply";
+      patchType: "apply" | "merge" | "strategic";
+      object: KubeObject;
+      subresource?: string;
+    }
   | { type: "delete" };
 
 /** The values that a stage's templates can use. */
@@ -37,7 +42,11 @@ export interface StageRule {
 }
 
 /** Picks one of the matching stages at random, by weight. */
-export function matchStage(rules: readonly StageRule[], object: KubeObject, random: () => number): StageRule | undefined {
+export function matchStage(
+  rules: readonly StageRule[],
+  object: KubeObject,
+  random: () => number,
+): StageRule | undefined {
   const matching = rules.filter((rule) => rule.matches(object));
   if (matching.length < 2) return matching[0];
   const weighted = matching.map((rule) => ({ rule, weight: rule.weight(object) }));

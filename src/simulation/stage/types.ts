@@ -41,12 +41,21 @@ export interface StageStep {
   finalizers?: StageFinalizers;
   patch?: StagePatch;
   delete?: boolean;
-  apply?: { template?: string; subresource?: string; type?: string; impersonation?: { username: string } };
+  apply?: {
+    template?: string;
+    subresource?: string;
+    type?: string;
+    impersonation?: { username: string };
+  };
 }
 
 export interface StageSpec {
   resourceRef: { apiGroup?: string; kind: string };
-  selector?: { matchLabels?: Record<string, string>; matchAnnotations?: Record<string, string>; matchExpressions?: MatchExpression[] };
+  selector?: {
+    matchLabels?: Record<string, string>;
+    matchAnnotations?: Record<string, string>;
+    matchExpressions?: MatchExpression[];
+  };
   weight?: number;
   weightFrom?: ExpressionFrom;
   delay?: {
@@ -68,7 +77,10 @@ export interface StageSpec {
   steps?: StageStep[];
 }
 
-/** KWOK's Stage: one transition of simulated objects, with a selector, a delay and the change to make. */
+/**
+ * KWOK's Stage: one transition of simulated objects, with a selector, a delay and the change to
+ * make.
+ */
 export interface Stage extends KubeObject {
   spec: StageSpec;
 }
@@ -93,7 +105,12 @@ export const stageShape: Shape = {
     },
     weight: "integer",
     weightFrom: from,
-    delay: { durationMilliseconds: "integer", durationFrom: from, jitterDurationMilliseconds: "integer", jitterDurationFrom: from },
+    delay: {
+      durationMilliseconds: "integer",
+      durationFrom: from,
+      jitterDurationMilliseconds: "integer",
+      jitterDurationFrom: from,
+    },
     immediateNextStage: "boolean",
     next: { ...actions, patches: [patch], statusTemplate: "string", statusSubresource: "string" },
     steps: [{ ...actions, patch, apply: patch }],

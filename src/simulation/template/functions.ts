@@ -10,8 +10,12 @@ export type FuncMap = Readonly<Record<string, (...args: never[]) => unknown>>;
 type Dict = Record<string, unknown>;
 
 export const isTrue = (value: unknown): boolean => {
-  if (value === null || value === undefined || value === false || value === 0 || value === "") return false;
-  return typeof value !== "object" || (Array.isArray(value) ? value.length > 0 : Object.keys(value).length > 0);
+  if (value === null || value === undefined || value === false || value === 0 || value === "")
+    return false;
+  return (
+    typeof value !== "object" ||
+    (Array.isArray(value) ? value.length > 0 : Object.keys(value).length > 0)
+  );
 };
 
 /** Formats a value as a Go template prints it, such as `[a b]` or `map[key:value]`. */
@@ -31,9 +35,16 @@ function printf(format: string, ...args: unknown[]): string {
       if (verb === "%") return "%";
       const value = args.shift();
       let out = verb === "q" ? JSON.stringify(formatValue(value)) : formatValue(value);
-      if (verb === "f") out = Number(value).toFixed(precision === undefined ? 6 : Number(precision));
-      if (verb === "x") out = typeof value === "number" ? value.toString(16) : Buffer.from(formatValue(value)).toString("hex");
-      return flags.includes("-") ? out.padEnd(Number(width)) : out.padStart(Number(width), flags.includes("0") ? "0" : " ");
+      if (verb === "f")
+        out = Number(value).toFixed(precision === undefined ? 6 : Number(precision));
+      if (verb === "x")
+        out =
+          typeof value === "number"
+            ? value.toString(16)
+            : Buffer.from(formatValue(value)).toString("hex");
+      return flags.includes("-")
+        ? out.padEnd(Number(width))
+        : out.padStart(Number(width), flags.includes("0") ? "0" : " ");
     },
   );
 }
@@ -49,7 +60,8 @@ function index(input: unknown, ...keys: unknown[]): unknown {
   return value;
 }
 
-const less = (a: unknown, b: unknown) => (typeof a === "string" ? a < String(b) : Number(a) < Number(b));
+const less = (a: unknown, b: unknown) =>
+  typeof a === "string" ? a < String(b) : Number(a) < Number(b);
 const text = (value: unknown) => (value === null || value === undefined ? "" : formatValue(value));
 const toInt = (value: unknown) => Math.trunc(Number(value)) || 0;
 const total = (values: unknown[]) => values.reduce((sum: number, v) => sum + toInt(v), 0);
@@ -59,17 +71,20 @@ const LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 
 /** Returns an integer from `min` up to, but not including, `max`. */
 function randomInt(min: number, max: number): number {
-  if (!(min < max)) throw new RangeError(`the maximum ${max} must be greater than the minimum ${min}`);
+  if (!(min < max))
+    throw new RangeError(`the maximum ${max} must be greater than the minimum ${min}`);
   return min + Math.floor(Math.random() * (max - min));
 }
 
-const random = (count: number, from: string) => Array.from({ length: count }, () => from[randomInt(0, from.length)]).join("");
+const random = (count: number, from: string) =>
+  Array.from({ length: count }, () => from[randomInt(0, from.length)]).join("");
 
 const go: FuncMap = {
   and: (...args: unknown[]) => args.find((a) => !isTrue(a)) ?? args.at(-1),
   or: (...args: unknown[]) => args.find(isTrue) ?? args.at(-1),
   not: (a: unknown) => !isTrue(a),
-  len: (a: unknown) => (typeof a === "string" ? Buffer.byteLength(a) : Object.keys((a ?? {}) as object).length),
+  len: (a: unknown) =>
+    typeof a === "string" ? Buffer.byteLength(a) : Object.keys((a ?? {}) as object).length,
   index,
   slice: (a: string, from = 0, to?: number) => a.slice(from, to),
   eq: (a: unknown, ...others: unknown[]) => others.some((b) => deepEqual(a ?? null, b ?? null)),
@@ -88,7 +103,8 @@ const sprig: FuncMap = {
   coalesce: (...args: unknown[]) => args.find(isTrue),
   empty: (a: unknown) => !isTrue(a),
   ternary: (yes: unknown, no: unknown, test: unknown) => (test ? yes : no),
-  dict: (...args: unknown[]) => Object.fromEntries(args.flatMap((a, i) => (i % 2 === 0 ? [[text(a), args[i + 1]]] : []))),
+  dict: (...args: unknown[]) =>
+    Object.fromEntries(args.flatMap((a, i) => (i % 2 === 0 ? [[text(a), args[i + 1]]] : []))),
   list: (...args: unknown[]) => args,
   get: (input: Dict, key: string) => input?.[key] ?? "",
   hasKey: (input: Dict, key: string) => Object.hasOwn(input ?? {}, key),
@@ -105,7 +121,8 @@ const sprig: FuncMap = {
   lower: (a: string) => text(a).toLowerCase(),
   trim: (a: string) => text(a).trim(),
   trimPrefix: (prefix: string, a: string) => (a.startsWith(prefix) ? a.slice(prefix.length) : a),
-  trimSuffix: (suffix: string, a: string) => (suffix && a.endsWith(suffix) ? a.slice(0, -suffix.length) : a),
+  trimSuffix: (suffix: string, a: string) =>
+    suffix && a.endsWith(suffix) ? a.slice(0, -suffix.length) : a,
   hasPrefix: (prefix: string, a: string) => text(a).startsWith(prefix),
   hasSuffix: (suffix: string, a: string) => text(a).endsWith(suffix),
   contains: (part: string, a: string) => text(a).includes(part),

@@ -40,7 +40,8 @@ function tokenize(text: string): string[] {
   for (let at = 0; text.slice(at).trim() !== ""; at = WORD.lastIndex) {
     WORD.lastIndex = at;
     const word = WORD.exec(text);
-    if (!word) throw new Error(`unexpected ${JSON.stringify(text.slice(at).trim())} in {{${text}}}`);
+    if (!word)
+      throw new Error(`unexpected ${JSON.stringify(text.slice(at).trim())} in {{${text}}}`);
     found.push(word[1]!);
   }
   return found;
@@ -85,13 +86,16 @@ class Action {
     const stages: Value[] = [];
     do stages.push(this.#command());
     while (this.peekedToken === "|" && this.nextToken());
-    if (inParentheses ? this.nextToken() !== ")" : this.#words.length > 0) this.fail(`unexpected ${this.peekedToken ?? "end"}`);
+    if (inParentheses ? this.nextToken() !== ")" : this.#words.length > 0)
+      this.fail(`unexpected ${this.peekedToken ?? "end"}`);
     return { variables, declares, stages };
   }
 
   #command(): Value {
-    if (this.peekedToken === undefined || this.peekedToken === "|" || this.peekedToken === ")") this.fail("missing value for command");
-    const isCall = /^[A-Za-z_]/.test(this.peekedToken) && !["true", "false", "nil"].includes(this.peekedToken);
+    if (this.peekedToken === undefined || this.peekedToken === "|" || this.peekedToken === ")")
+      this.fail("missing value for command");
+    const isCall =
+      /^[A-Za-z_]/.test(this.peekedToken) && !["true", "false", "nil"].includes(this.peekedToken);
     if (!isCall) {
       const value = this.#operand();
       if (this.peekedToken !== undefined && this.peekedToken !== "|" && this.peekedToken !== ")")
@@ -101,7 +105,8 @@ class Action {
     const name = this.nextToken()!;
     if (!this.#isDefined(name)) this.fail(`function ${JSON.stringify(name)} not defined`);
     const args: Value[] = [];
-    while (this.peekedToken !== undefined && this.peekedToken !== "|" && this.peekedToken !== ")") args.push(this.#operand());
+    while (this.peekedToken !== undefined && this.peekedToken !== "|" && this.peekedToken !== ")")
+      args.push(this.#operand());
     return { type: "call", name, args };
   }
 
@@ -109,7 +114,9 @@ class Action {
     const word = this.nextToken()!;
     if (word === "(") {
       const inner: Value = { type: "pipe", pipe: this.pipe(true) };
-      return this.peekedToken?.startsWith(".") && this.peekedToken !== "." ? this.#fields(inner, this.nextToken()!) : inner;
+      return this.peekedToken?.startsWith(".") && this.peekedToken !== "."
+        ? this.#fields(inner, this.nextToken()!)
+        : inner;
     }
     if (word === ".") return { type: "dot" };
     if (word.startsWith(".")) return this.#fields({ type: "dot" }, word);
@@ -188,19 +195,26 @@ export function parse(text: string, isDefined: (name: string) => boolean): Templ
       const name = JSON.parse(action.nextToken() ?? '""') as string;
       const nodes: Node[] = [];
       namedTemplates.set(name, nodes);
-      if (peekedToken === "block") top().nodes.push({ type: "template", name, pipe: action.pipe() });
+      if (peekedToken === "block")
+        top().nodes.push({ type: "template", name, pipe: action.pipe() });
       else action.expectEnd();
       open.push({ nodes, close: () => {} });
     } else if (peekedToken === "template") {
       action.nextToken();
       const name = JSON.parse(action.nextToken() ?? '""') as string;
-      top().nodes.push({ type: "template", name, pipe: action.peekedToken === undefined ? undefined : action.pipe() });
-    } else if (peekedToken === "break" || peekedToken === "continue") top().nodes.push({ type: peekedToken });
+      top().nodes.push({
+        type: "template",
+        name,
+        pipe: action.peekedToken === undefined ? undefined : action.pipe(),
+      });
+    } else if (peekedToken === "break" || peekedToken === "continue")
+      top().nodes.push({ type: peekedToken });
     else top().nodes.push({ type: "print", pipe: action.pipe() });
   };
 
   // "{{-" and "-}}" trim the adjacent whitespace.
-  const ACTION = /\{\{(-\s)?\s*(\/\*[\s\S]*?\*\/|(?:"(?:[^"\\]|\\.)*"|`[^`]*`|[^"`])*?)\s*(\s-)?\}\}/g;
+  const ACTION =
+    /\{\{(-\s)?\s*(\/\*[\s\S]*?\*\/|(?:"(?:[^"\\]|\\.)*"|`[^`]*`|[^"`])*?)\s*(\s-)?\}\}/g;
   let last = 0;
   let trims = false;
   const appendText = (piece: string) => piece && top().nodes.push({ type: "text", text: piece });
@@ -215,7 +229,10 @@ export function parse(text: string, isDefined: (name: string) => boolean): Templ
     if (!inside.startsWith("/*")) parseAction(new Action(inside, isDefined));
   }
   const rest = text.slice(last);
-  if (rest.includes("{{")) throw new Error(`unclosed action: ${JSON.stringify(rest.slice(rest.indexOf("{{"), rest.indexOf("{{") + 40))}`);
+  if (rest.includes("{{"))
+    throw new Error(
+      `unclosed action: ${JSON.stringify(rest.slice(rest.indexOf("{{"), rest.indexOf("{{") + 40))}`,
+    );
   appendText(trims ? rest.trimStart() : rest);
   if (open.length > 1) throw new Error("unexpected EOF: an {{end}} is missing");
   return { nodes: open[0]!.nodes, namedTemplates };

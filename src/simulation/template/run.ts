@@ -93,7 +93,8 @@ class Executor {
 
   #pipe({ variables, declares, stages }: Pipe, dot: unknown, scope: Scope): unknown {
     let value: unknown;
-    for (const [i, stage] of stages.entries()) value = this.#value(stage, dot, scope, i === 0 ? [] : [value]);
+    for (const [i, stage] of stages.entries())
+      value = this.#value(stage, dot, scope, i === 0 ? [] : [value]);
     for (const name of variables) {
       if (declares) scope.push({ name, value });
       else this.#variable(name, scope).value = value;
@@ -119,7 +120,8 @@ class Executor {
         return this.#variable(value.name, scope).value;
       case "field": {
         let receiver = this.#value(value.of, dot, scope);
-        for (const name of value.names) receiver = (receiver as Record<string, unknown> | null | undefined)?.[name];
+        for (const name of value.names)
+          receiver = (receiver as Record<string, unknown> | null | undefined)?.[name];
         return receiver;
       }
       case "pipe":
@@ -129,7 +131,13 @@ class Executor {
     }
   }
 
-  #call(name: string, args: readonly Value[], dot: unknown, scope: Scope, piped: readonly unknown[]): unknown {
+  #call(
+    name: string,
+    args: readonly Value[],
+    dot: unknown,
+    scope: Scope,
+    piped: readonly unknown[],
+  ): unknown {
     // `and` and `or` short-circuit.
     if (name === "and" || name === "or") {
       let last: unknown;
@@ -152,7 +160,10 @@ class Executor {
  * Compiles a template.
  * @throws {Error} on a syntax error or an undefined function
  */
-export function compileGoTemplate(text: string, extraFunctions: FuncMap = {}): (data: unknown) => string {
+export function compileGoTemplate(
+  text: string,
+  extraFunctions: FuncMap = {},
+): (data: unknown) => string {
   const functions: FuncMap = { ...builtinFunctions, ...extraFunctions };
   const parsed = parse(text, (name) => Object.hasOwn(functions, name));
   return (data) => new Executor(parsed, functions).execute(data);

@@ -1,13 +1,24 @@
 import { expect, test } from "bun:test";
 import { compileGoTemplate } from "./run.ts";
 
-const data = { name: "web", spec: { containers: [{ name: "a", image: "x" }, { name: "b" }] }, labels: { z: "1", a: "2" }, count: 3 };
+const data = {
+  name: "web",
+  spec: { containers: [{ name: "a", image: "x" }, { name: "b" }] },
+  labels: { z: "1", a: "2" },
+  count: 3,
+};
 
 test.each<[text: string, out: string]>([
   ["{{ .name }} has {{ .count }}", "web has 3"],
   ["{{ .missing }} {{ .missing.too }}", "<no value> <no value>"],
-  ["{{ range .spec.containers }}{{ .name }}{{ with .image }}={{ . }}{{ else }}?{{ end }} {{ end }}", "a=x b? "],
-  ["{{ range $i, $c := .spec.containers }}{{ $i }}{{ $c.name }}{{ $.name }} {{ end }}", "0aweb 1bweb "],
+  [
+    "{{ range .spec.containers }}{{ .name }}{{ with .image }}={{ . }}{{ else }}?{{ end }} {{ end }}",
+    "a=x b? ",
+  ],
+  [
+    "{{ range $i, $c := .spec.containers }}{{ $i }}{{ $c.name }}{{ $.name }} {{ end }}",
+    "0aweb 1bweb ",
+  ],
   ["{{ range $key, $value := .labels }}{{ $key }}{{ $value }}{{ end }}", "a2z1"],
   ["{{ range .none }}x{{ else }}nobody{{ end }}", "nobody"],
   ['{{ $a := "1" }}{{ if true }}{{ $a = "2" }}{{ $a := "3" }}{{ end }}{{ $a }}', "2"],
@@ -25,7 +36,9 @@ test.each<[text: string, out: string]>([
 });
 
 test("errors are reported when the template is parsed", () => {
-  expect(() => compileGoTemplate("{{ frobnicate 1 }}")).toThrow('function "frobnicate" not defined in {{frobnicate 1}}');
+  expect(() => compileGoTemplate("{{ frobnicate 1 }}")).toThrow(
+    'function "frobnicate" not defined in {{frobnicate 1}}',
+  );
   expect(() => compileGoTemplate("{{ if .a }}")).toThrow("an {{end}} is missing");
   expect(() => compileGoTemplate("{{ .a")).toThrow("unclosed action");
   expect(() => compileGoTemplate("{{ end }}")).toThrow("unexpected end");

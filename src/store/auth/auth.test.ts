@@ -16,7 +16,9 @@ class Bench {
 
   run<C extends Command>(command: C): { token?: string; revision?: number } {
     // Round-trip the command through the log's encoding.
-    return this.state.apply(++this.#index, 1, decodeCommand(encodeCommand(command)), this.now) as { token?: string };
+    return this.state.apply(++this.#index, 1, decodeCommand(encodeCommand(command)), this.now) as {
+      token?: string;
+    };
   }
 
   change(change: AuthChange, authInfo?: AuthInfo) {
@@ -44,7 +46,8 @@ class Bench {
 
   role(name: string, ...permissions: [Access, string, string][]) {
     this.change({ do: "roleAdd", role: name });
-    for (const [access, key, end] of permissions) this.change({ do: "roleGrant", role: name, permission: { access, key, end } });
+    for (const [access, key, end] of permissions)
+      this.change({ do: "roleGrant", role: name, permission: { access, key, end } });
   }
 
   as(user: string): AuthInfo {
@@ -58,7 +61,11 @@ const put = (key: string, overrides: { lease?: bigint; prevKv?: boolean } = {}) 
   value: bytes("x"),
   ...overrides,
 });
-const range = (key: string, end?: string) => ({ type: "range" as const, key: bytes(key), end: end === undefined ? undefined : bytes(end) });
+const range = (key: string, end?: string) => ({
+  type: "range" as const,
+  key: bytes(key),
+  end: end === undefined ? undefined : bytes(end),
+});
 const remove = (key: string, end?: string, prevKv = false) => ({
   type: "delete" as const,
   key: bytes(key),
@@ -93,7 +100,9 @@ test("auth is only enabled with a user root that has the role root", () => {
   expect([b.state.auth.enabled, b.state.auth.revision]).toEqual([true, revision]);
   expect(b.refusedChange({ do: "userDelete", user: "root" })).toBe("invalid-auth-management");
   expect(b.refusedChange({ do: "roleDelete", role: "root" })).toBe("invalid-auth-management");
-  expect(b.refusedChange({ do: "userRevoke", user: "root", role: "root" })).toBe("invalid-auth-management");
+  expect(b.refusedChange({ do: "userRevoke", user: "root", role: "root" })).toBe(
+    "invalid-auth-management",
+  );
   b.change({ do: "disable" });
   expect([b.state.auth.enabled, b.state.auth.revision]).toEqual([false, revision + 1]);
 });
@@ -114,11 +123,15 @@ test("invalid user and role changes fail with etcd's errors, and each change inc
     [{ do: "roleAdd", role: "" }, "role-empty"],
     [{ do: "roleAdd", role: "r" }, "role-exists"],
     [{ do: "roleDelete", role: "none" }, "role-not-found"],
-    [{ do: "roleGrant", role: "none", permission: { access: "read", key: "a", end: "" } }, "role-not-found"],
+    [
+      { do: "roleGrant", role: "none", permission: { access: "read", key: "a", end: "" } },
+      "role-not-found",
+    ],
     [{ do: "roleRevoke", role: "r", key: "a", end: "" }, "permission-not-granted"],
     [{ do: "authenticate", user: "alice", token: "t" }, "auth-not-enabled"],
   ];
-  for (const [change, refusal] of cases) expect([change, b.refusedChange(change)]).toEqual([change, refusal]);
+  for (const [change, refusal] of cases)
+    expect([change, b.refusedChange(change)]).toEqual([change, refusal]);
   expect(b.state.auth.revision).toBe(4);
   b.change({ do: "userGrant", user: "alice", role: "r" });
   expect(b.state.auth.revision).toBe(4);
@@ -148,10 +161,22 @@ test("a command needs permission for every key in its compares and in both branc
     [txn(nested(range("d")), alice), "permission-denied"],
     [txn(nested(range("a")), alice), undefined],
     [{ ...txn([], alice), failure: [put("a")] }, "permission-denied"],
-    [{ ...txn([], alice), compare: [{ key: bytes("c"), op: "=", target: "version", value: 0 }] }, "permission-denied"],
-    [{ ...txn([], alice), compare: [{ key: bytes("a"), end: bytes("d"), op: "=", target: "version", value: 0 }] }, "permission-denied"],
+    [
+      { ...txn([], alice), compare: [{ key: bytes("c"), op: "=", target: "version", value: 0 }] },
+      "permission-denied",
+    ],
+    [
+      {
+        ...txn([], alice),
+        compare: [{ key: bytes("a"), end: bytes("d"), op: "=", target: "version", value: 0 }],
+      },
+      "permission-denied",
+    ],
     [{ type: "compact", revision: 1, authInfo: alice }, "permission-denied"],
-    [{ type: "alarm", raise: true, alarm: { memberId: 1n, kind: "nospace" }, authInfo: alice }, "permission-denied"],
+    [
+      { type: "alarm", raise: true, alarm: { memberId: 1n, kind: "nospace" }, authInfo: alice },
+      "permission-denied",
+    ],
     [{ type: "leaseGrant", id: 7n, ttl: 60, authInfo: alice }, undefined],
     [{ type: "leaseGrant", id: 8n, ttl: 60, authInfo: anonymous }, "user-empty"],
     [txn([], anonymous), "user-empty"],
@@ -175,7 +200,9 @@ test("revoking a lease or attaching keys to it needs permission for its keys", (
   expect(b.refused(txn([put("c", { lease: 7n })], b.as("alice")))).toBeUndefined();
   b.run(txn([put("a", { lease: 7n })]));
   expect(b.refused(txn([put("c", { lease: 7n })], b.as("alice")))).toBe("permission-denied");
-  expect(b.refused({ type: "leaseRevoke", id: 7n, authInfo: b.as("alice") })).toBe("permission-denied");
+  expect(b.refused({ type: "leaseRevoke", id: 7n, authInfo: b.as("alice") })).toBe(
+    "permission-denied",
+  );
   expect(b.refused({ type: "leaseRevoke", id: 7n, authInfo: b.as("root") })).toBeUndefined();
 });
 
@@ -193,7 +220,8 @@ test("tokens are invalidated by expiry, a password change, user deletion and dis
   const b = withUsers();
   const { tokens } = b.state.auth;
   tokens.ttl = 1000;
-  const issueToken = (user = "alice") => b.change({ do: "authenticate", user, token: "t" }, anonymous).token!;
+  const issueToken = (user = "alice") =>
+    b.change({ do: "authenticate", user, token: "t" }, anonymous).token!;
   const token = issueToken();
   expect(token).toMatch(/^t\.\d+$/);
   expect(tokens.lookUpAndRenew(token, 900)).toBe("alice");
@@ -202,7 +230,10 @@ test("tokens are invalidated by expiry, a password change, user deletion and dis
   expect(tokens.size).toBe(0);
   const [first, others] = [issueToken(), issueToken("root")];
   b.change({ do: "userPassword", user: "alice", password: "h2" }, b.as("root"));
-  expect([tokens.lookUpAndRenew(first, 0), tokens.lookUpAndRenew(others, 0)]).toEqual([undefined, "root"]);
+  expect([tokens.lookUpAndRenew(first, 0), tokens.lookUpAndRenew(others, 0)]).toEqual([
+    undefined,
+    "root",
+  ]);
   const second = issueToken();
   b.change({ do: "userDelete", user: "alice" }, b.as("root"));
   expect(tokens.lookUpAndRenew(second, 0)).toBeUndefined();

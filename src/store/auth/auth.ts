@@ -1,11 +1,20 @@
-// The auth store: users, roles and permissions. It is part of the state machine, and so identical on every member.
+// The auth store: users, roles and permissions. It is part of the state machine, and so identical
+// on every member.
 
 import { Buffer } from "../../platform/buffer.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { Span } from "../mvcc/key.ts";
 import { KeyRanges, spanOfPermission } from "./ranges.ts";
 import { SimpleTokens } from "./tokens.ts";
-import { type AuthChange, type AuthDump, type AuthInfo, type Permission, ROOT, type Role, type User } from "./types.ts";
+import {
+  type AuthChange,
+  type AuthDump,
+  type AuthInfo,
+  type Permission,
+  ROOT,
+  type Role,
+  type User,
+} from "./types.ts";
 
 /** The merged permissions of all of a user's roles. */
 interface UserPermissions {
@@ -89,7 +98,8 @@ export class Auth {
    * @throws Refused, without changing anything
    */
   apply(change: AuthChange, index: number, now: number): AuthResult {
-    if (change.do === "authenticate") return { token: this.#authenticate(change.user, change.token, index, now) };
+    if (change.do === "authenticate")
+      return { token: this.#authenticate(change.user, change.token, index, now) };
     if (this.#change(change)) {
       this.#revision++;
       this.#permissionCache.clear();
@@ -98,7 +108,12 @@ export class Auth {
   }
 
   dump(): AuthDump {
-    return { enabled: this.#enabled, revision: this.#revision, users: this.users(), roles: this.roles() };
+    return {
+      enabled: this.#enabled,
+      revision: this.#revision,
+      users: this.users(),
+      roles: this.roles(),
+    };
   }
 
   /** Replaces all users and roles, and invalidates all tokens. */
@@ -108,7 +123,8 @@ export class Auth {
     this.#permissionCache.clear();
     this.tokens.clear();
     for (const user of dump.users) this.#users.set(user.name, { ...user, roles: [...user.roles] });
-    for (const role of dump.roles) this.#roles.set(role.name, { ...role, permissions: role.permissions.map((p) => ({ ...p })) });
+    for (const role of dump.roles)
+      this.#roles.set(role.name, { ...role, permissions: role.permissions.map((p) => ({ ...p })) });
     this.#enabled = dump.enabled;
     this.#revision = dump.revision;
   }
@@ -147,7 +163,12 @@ export class Auth {
         const { user: name, password, noPassword } = change;
         if (name === "") throw new Refused("user-empty");
         if (this.#users.has(name)) throw new Refused("user-exists");
-        this.#users.set(name, { name, password: noPassword ? "" : password, noPassword, roles: [] });
+        this.#users.set(name, {
+          name,
+          password: noPassword ? "" : password,
+          noPassword,
+          roles: [],
+        });
         return true;
       }
       case "userDelete":
@@ -171,7 +192,8 @@ export class Auth {
         return true;
       }
       case "userRevoke": {
-        if (this.#enabled && change.user === ROOT && change.role === ROOT) throw new Refused("invalid-auth-management");
+        if (this.#enabled && change.user === ROOT && change.role === ROOT)
+          throw new Refused("invalid-auth-management");
         const user = this.#userOf(change.user);
         if (!user.roles.includes(change.role)) throw new Refused("role-not-granted");
         this.#users.set(user.name, { ...user, roles: user.roles.filter((r) => r !== change.role) });
@@ -187,7 +209,11 @@ export class Auth {
         this.#roleOf(change.role);
         this.#roles.delete(change.role);
         for (const user of this.#users.values()) {
-          if (user.roles.includes(change.role)) this.#users.set(user.name, { ...user, roles: user.roles.filter((r) => r !== change.role) });
+          if (user.roles.includes(change.role))
+            this.#users.set(user.name, {
+              ...user,
+              roles: user.roles.filter((r) => r !== change.role),
+            });
         }
         return true;
       case "roleGrant":
@@ -216,8 +242,12 @@ export class Auth {
     const role = this.#roleOf(name);
     const { start, end } = spanOfPermission(permission);
     if (end !== undefined && start >= end) throw new Refused("invalid-auth-management");
-    const others = role.permissions.filter((p) => p.key !== permission.key || p.end !== permission.end);
-    const permissions = [...others, permission].sort((a, b) => (a.key === b.key ? (a.end < b.end ? -1 : 1) : a.key < b.key ? -1 : 1));
+    const others = role.permissions.filter(
+      (p) => p.key !== permission.key || p.end !== permission.end,
+    );
+    const permissions = [...others, permission].sort((a, b) =>
+      a.key === b.key ? (a.end < b.end ? -1 : 1) : a.key < b.key ? -1 : 1,
+    );
     this.#roles.set(name, { ...role, permissions });
   }
 
@@ -240,8 +270,16 @@ export class Auth {
     if (!user) throw new Refused("permission-denied");
     const permissions = user.roles.flatMap((role) => this.#roles.get(role)?.permissions ?? []);
     const ranges = (access: "read" | "write") =>
-      new KeyRanges(permissions.filter((p) => p.access === access || p.access === "readwrite").map(spanOfPermission));
-    const merged = { root: user.roles.includes(ROOT), read: ranges("read"), write: ranges("write") };
+      new KeyRanges(
+        permissions
+          .filter((p) => p.access === access || p.access === "readwrite")
+          .map(spanOfPermission),
+      );
+    const merged = {
+      root: user.roles.includes(ROOT),
+      read: ranges("read"),
+      write: ranges("write"),
+    };
     this.#permissionCache.set(name, merged);
     return merged;
   }

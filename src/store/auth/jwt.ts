@@ -17,7 +17,11 @@ export class JwtTokens {
   /** Verified tokens. */
   readonly #cache = new LruCache<AuthInfo>(MAX_CACHED_TOKENS, () => Date.now());
 
-  private constructor(options: JwtOptions, verificationKey: KeyObject | Uint8Array, signingKey: KeyObject | Uint8Array | undefined) {
+  private constructor(
+    options: JwtOptions,
+    verificationKey: KeyObject | Uint8Array,
+    signingKey: KeyObject | Uint8Array | undefined,
+  ) {
     this.#method = options.method;
     this.#ttl = options.ttl;
     this.#verificationKey = verificationKey;
@@ -34,7 +38,8 @@ export class JwtTokens {
       const signingKey = privateKey && createPrivateKey(privateKey);
       const derived = signingKey && createPublicKey(signingKey);
       const given = publicKey && createPublicKey(publicKey);
-      if (derived && given && !given.equals(derived)) throw new Error("auth: public and private keys don't match");
+      if (derived && given && !given.equals(derived))
+        throw new Error("auth: public and private keys don't match");
       tokens = new JwtTokens(options, (given ?? derived)!, signingKey);
     }
     // Check now that the key matches the signing method, instead of failing the first client.
@@ -57,9 +62,15 @@ export class JwtTokens {
   }
 
   async #verify(token: string): Promise<AuthInfo | undefined> {
-    const { payload } = await jwtVerify(token, this.#verificationKey, { algorithms: [this.#method] });
+    const { payload } = await jwtVerify(token, this.#verificationKey, {
+      algorithms: [this.#method],
+    });
     const { username, revision, exp } = payload;
     if (typeof username !== "string" || typeof revision !== "number") return undefined;
-    return this.#cache.set(token, { user: username, revision }, exp === undefined ? undefined : exp * 1000 - Date.now());
+    return this.#cache.set(
+      token,
+      { user: username, revision },
+      exp === undefined ? undefined : exp * 1000 - Date.now(),
+    );
   }
 }

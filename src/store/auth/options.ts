@@ -28,10 +28,21 @@ export function parseTokenOptions(text: string): TokenOptions {
   }
   if (kind === "simple") return { kind };
   if (kind !== "jwt") throw invalid;
-  for (const name of values.keys()) if (!["sign-method", "pub-key", "priv-key", "ttl"].includes(name)) throw invalid;
+  for (const name of values.keys())
+    if (!["sign-method", "pub-key", "priv-key", "ttl"].includes(name)) throw invalid;
   const method = values.get("sign-method") ?? "";
   if (!METHODS.test(method)) throw new Error("auth: invalid auth signature method");
-  const [publicKey, privateKey] = [values.get("pub-key") || undefined, values.get("priv-key") || undefined];
-  if (!privateKey && (!publicKey || method.startsWith("HS"))) throw new Error("auth: missing key data");
-  return { kind, method, publicKey, privateKey, ttl: values.has("ttl") ? parseDuration(values.get("ttl")!) / 1e6 : DEFAULT_TTL };
+  const [publicKey, privateKey] = [
+    values.get("pub-key") || undefined,
+    values.get("priv-key") || undefined,
+  ];
+  if (!privateKey && (!publicKey || method.startsWith("HS")))
+    throw new Error("auth: missing key data");
+  return {
+    kind,
+    method,
+    publicKey,
+    privateKey,
+    ttl: values.has("ttl") ? parseDuration(values.get("ttl")!) / 1e6 : DEFAULT_TTL,
+  };
 }

@@ -1,5 +1,5 @@
-// Hashes passwords with bcrypt, as etcd does. This happens before a command is proposed, because the salt is random and
-// every member must store the same hash.
+// Hashes passwords with bcrypt, as etcd does. This happens before a command is proposed, because
+// the salt is random and every member must store the same hash.
 import { bcryptHash, bcryptVerify } from "../../platform/crypto/bcrypt.ts";
 
 /** The default of etcd's --bcrypt-cost. */
@@ -22,5 +22,8 @@ export async function verifyPassword(password: string, hash: string): Promise<bo
 
 export const isHash = (text: string) => /^\$2[abxy]\$\d\d\$[./A-Za-z0-9]{53}$/.test(text);
 
-/** The runtime rejects an empty password. A single zero byte has the same hash, because bcrypt repeats the NUL-terminated key. */
+/**
+ * The runtime rejects an empty password. A single zero byte has the same hash, because bcrypt
+ * repeats the NUL-terminated key.
+ */
 const bytesOf = (password: string) => new TextEncoder().encode(password === "" ? "\0" : password);

@@ -21,7 +21,11 @@ test("a permission covers one key, a range, or all keys from a start", () => {
   expect(spanOfPermission({ access: "read", key: "a", end: "" })).toEqual(span("a", "a\0"));
   expect(spanOfPermission({ access: "read", key: "a", end: "b" })).toEqual(span("a", "b"));
   expect(spanOfPermission({ access: "read", key: "a", end: "\0" })).toEqual(span("a"));
-  expect(new KeyRanges([spanOfPermission({ access: "read", key: "a", end: "" })]).covers(span("a", "a\0"))).toBe(true);
+  expect(
+    new KeyRanges([spanOfPermission({ access: "read", key: "a", end: "" })]).covers(
+      span("a", "a\0"),
+    ),
+  ).toBe(true);
 });
 
 test("a range is covered exactly if each of its keys is", () => {
@@ -41,7 +45,11 @@ test("a range is covered exactly if each of its keys is", () => {
   const key = () => keys[below(keys.length)]!;
   const random = (): Span => {
     const start = key();
-    return below(6) === 0 ? span(start) : below(3) === 0 ? span(start, `${start}\0`) : span(start, key());
+    return below(6) === 0
+      ? span(start)
+      : below(3) === 0
+        ? span(start, `${start}\0`)
+        : span(start, key());
   };
   for (let round = 0; round < 3000; round++) {
     const spans = Array.from({ length: below(6) }, random);
@@ -52,8 +60,14 @@ test("a range is covered exactly if each of its keys is", () => {
       const inside = keys.flatMap((k) => [k, `${k}\0`]).filter((k) => inSpan(k, queried));
       const endless = queried.end !== undefined || spans.some((s) => s.end === undefined);
       const empty = queried.end !== undefined && queried.start >= queried.end;
-      const allowed = empty ? spans.some((s) => inSpan(queried.start, s)) : endless && inside.every((k) => spans.some((s) => inSpan(k, s)));
-      expect({ spans, queried, covers: ranges.covers(queried) }).toEqual({ spans, queried, covers: allowed });
+      const allowed = empty
+        ? spans.some((s) => inSpan(queried.start, s))
+        : endless && inside.every((k) => spans.some((s) => inSpan(k, s)));
+      expect({ spans, queried, covers: ranges.covers(queried) }).toEqual({
+        spans,
+        queried,
+        covers: allowed,
+      });
     }
   }
 });

@@ -27,7 +27,10 @@ export class KeyRanges {
     return this.#starts.length;
   }
 
-  /** Whether one of the ranges contains the whole span. For an empty span, a range must contain its start. */
+  /**
+   * Whether one of the ranges contains the whole span. For an empty span, a range must contain its
+   * start.
+   */
   covers(span: Span): boolean {
     let low = 0;
     let high = this.#starts.length;
@@ -42,7 +45,8 @@ export class KeyRanges {
   }
 }
 
-const overlapsOrAdjoins = (end: string | undefined, start: string) => end === undefined || end >= start;
+const overlapsOrAdjoins = (end: string | undefined, start: string) =>
+  end === undefined || end >= start;
 
 /** The key range that a permission covers. */
 export function spanOfPermission({ key, end }: Permission): Span {

@@ -1,6 +1,9 @@
 // The types of etcd's authpb. Keys are strings with one code unit per byte (mvcc/key.ts).
 
-/** The user on whose behalf a command is proposed, and the auth revision at which it was authenticated. */
+/**
+ * The user on whose behalf a command is proposed, and the auth revision at which it was
+ * authenticated.
+ */
 export interface AuthInfo {
   /** Empty for an anonymous caller. */
   readonly user: string;
@@ -52,7 +55,10 @@ export type AuthChange =
   | { do: "roleGrant"; role: string; permission: Permission }
   | { do: "roleRevoke"; role: string; key: string; end: string };
 
-/** The auth state in a snapshot. Tokens are left out, because clients authenticate again when theirs is rejected. */
+/**
+ * The auth state in a snapshot. Tokens are left out, because clients authenticate again when theirs
+ * is rejected.
+ */
 export interface AuthDump {
   enabled: boolean;
   revision: number;

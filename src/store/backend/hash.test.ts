@@ -7,7 +7,10 @@ import fc from "fast-check";
 import type { Op } from "../../client/etcd.ts";
 import { EtcdClient } from "../../client/etcd-grpc.ts";
 import { connect, createClient } from "../../rpc/client.ts";
-import { DowngradeRequest_DowngradeAction as Action, Maintenance } from "../../rpc/gen/etcd/rpc_pb.ts";
+import {
+  DowngradeRequest_DowngradeAction as Action,
+  Maintenance,
+} from "../../rpc/gen/etcd/rpc_pb.ts";
 import { Code, type RpcError } from "../../rpc/model/types.ts";
 import { startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
@@ -20,7 +23,10 @@ const bytes = (s: string) => new TextEncoder().encode(s);
 let directoryCount = 0;
 
 async function serve() {
-  const store = new Store({ dataDir: join(dir, String(directoryCount++)), listen: [{ host: "127.0.0.1", port: 0 }] });
+  const store = new Store({
+    dataDir: join(dir, String(directoryCount++)),
+    listen: [{ host: "127.0.0.1", port: 0 }],
+  });
   await store.start();
   return Object.assign(store, { [Symbol.asyncDispose]: () => store.stop() });
 }
@@ -28,7 +34,9 @@ async function serve() {
 function maintenance(endpoint: string) {
   const { hostname, port } = new URL(endpoint.includes("://") ? endpoint : `http://${endpoint}`);
   const channel = connect({ host: hostname, port: Number(port) });
-  return Object.assign(createClient(Maintenance, channel), { [Symbol.dispose]: () => channel.close() });
+  return Object.assign(createClient(Maintenance, channel), {
+    [Symbol.dispose]: () => channel.close(),
+  });
 }
 
 const op = fc.oneof(
@@ -38,7 +46,8 @@ const op = fc.oneof(
 );
 
 const opOf = (o: { put?: number; size?: number; delete?: number; all?: true }): Op => {
-  if (o.put !== undefined) return { type: "put", key: bytes(`k${o.put}`), value: new Uint8Array(o.size!).fill(1) };
+  if (o.put !== undefined)
+    return { type: "put", key: bytes(`k${o.put}`), value: new Uint8Array(o.size!).fill(1) };
   if (o.delete !== undefined) return { type: "delete", key: bytes(`k${o.delete}`) };
   return { type: "delete", key: Uint8Array.of(0), end: Uint8Array.of(0) };
 };
@@ -46,34 +55,41 @@ const opOf = (o: { put?: number; size?: number; delete?: number; all?: true }): 
 describe.skipIf(lacks("etcd"))("compared with Debian's etcd", () => {
   test("HashKV matches at every revision, after any compaction", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(op, { minLength: 8, maxLength: 30 }), fc.double({ min: 0, max: 1, noNaN: true }), async (ops, share) => {
-        await using etcd = await startEtcd();
-        await using ours = await serve();
-        const clients = [etcd.client(), new EtcdClient({ endpoints: [ours.address!] })];
-        using theirs = maintenance(etcd.endpoint);
-        using own = maintenance(ours.address!);
-        const hashes = async (revision: number) => {
-          const answers = await Promise.all(
-            [theirs, own].map((m) =>
-              m.hashKV({ revision: BigInt(revision) }).then(
-                ({ hash, compactRevision }) => ({ hash, compactRevision }),
-                (e: RpcError) => ({ code: e.code, message: e.message }),
+      fc.asyncProperty(
+        fc.array(op, { minLength: 8, maxLength: 30 }),
+        fc.double({ min: 0, max: 1, noNaN: true }),
+        async (ops, share) => {
+          await using etcd = await startEtcd();
+          await using ours = await serve();
+          const clients = [etcd.client(), new EtcdClient({ endpoints: [ours.address!] })];
+          using theirs = maintenance(etcd.endpoint);
+          using own = maintenance(ours.address!);
+          const hashes = async (revision: number) => {
+            const answers = await Promise.all(
+              [theirs, own].map((m) =>
+                m.hashKV({ revision: BigInt(revision) }).then(
+                  ({ hash, compactRevision }) => ({ hash, compactRevision }),
+                  (e: RpcError) => ({ code: e.code, message: e.message }),
+                ),
               ),
-            ),
-          );
-          expect({ revision, answer: answers[1] }).toEqual({ revision, answer: answers[0]! });
-        };
-        let now = 1;
-        for (const o of ops) for (const c of clients) now = (await c.txn([], [opOf(o)])).revision;
-        for (let r = 0; r <= now + 1; r++) await hashes(r);
-        const compacted = Math.round(share * now);
-        if (compacted > 0) for (const c of clients) await c.compact(compacted, { physical: true });
-        // etcd serves a hash at the compacted revision only since 3.5.5.
-        for (let r = 0; r <= now + 1; r++) if (r !== compacted || compacted === 0) await hashes(r);
-        for (const o of ops.slice(0, 5)) for (const c of clients) now = (await c.txn([], [opOf(o)])).revision;
-        await hashes(0);
-        await clients[1]!.close();
-      }),
+            );
+            expect({ revision, answer: answers[1] }).toEqual({ revision, answer: answers[0]! });
+          };
+          let now = 1;
+          for (const o of ops) for (const c of clients) now = (await c.txn([], [opOf(o)])).revision;
+          for (let r = 0; r <= now + 1; r++) await hashes(r);
+          const compacted = Math.round(share * now);
+          if (compacted > 0)
+            for (const c of clients) await c.compact(compacted, { physical: true });
+          // etcd serves a hash at the compacted revision only since 3.5.5.
+          for (let r = 0; r <= now + 1; r++)
+            if (r !== compacted || compacted === 0) await hashes(r);
+          for (const o of ops.slice(0, 5))
+            for (const c of clients) now = (await c.txn([], [opOf(o)])).revision;
+          await hashes(0);
+          await clients[1]!.close();
+        },
+      ),
       { numRuns: 3, endOnFailure: true },
     );
   });
@@ -99,9 +115,15 @@ test("defragmentation frees the disk space of compacted history", async () => {
   const data = join(dir, String(directoryCount - 1));
   const used = () =>
     ["wal", "snap"]
-      .flatMap((d) => readdirSync(join(data, d)).map((f) => statSync(join(data, d, f)).blocks * 512))
+      .flatMap((d) =>
+        readdirSync(join(data, d)).map((f) => statSync(join(data, d, f)).blocks * 512),
+      )
       .reduce((a, b) => a + b, 0);
-  for (let i = 0; i < 40; i++) await client.txn([], [{ type: "put", key: bytes("k"), value: new Uint8Array(1_250_000).fill(i) }]);
+  for (let i = 0; i < 40; i++)
+    await client.txn(
+      [],
+      [{ type: "put", key: bytes("k"), value: new Uint8Array(1_250_000).fill(i) }],
+    );
   const before = await api.status({});
   expect(Number(before.dbSizeInUse)).toBeGreaterThan(50_000_000);
   expect(used()).toBeGreaterThan(50_000_000);
@@ -110,7 +132,8 @@ test("defragmentation frees the disk space of compacted history", async () => {
   expect(Number(after.dbSizeInUse)).toBeLessThan(2_000_000);
   expect(used()).toBeGreaterThan(50_000_000);
   await api.defragment({});
-  // The limit allows for the remaining key-value pair, the current WAL segment and the preallocated one.
+  // The limit allows for the remaining key-value pair, the current WAL segment and the preallocated
+  // one.
   expect(used()).toBeLessThan(36_000_000);
   expect((await client.range(bytes("k"))).kvs[0]!.value.length).toBe(1_250_000);
 });
@@ -123,17 +146,32 @@ test("a downgrade is validated, enabled, reported, persisted and canceled", asyn
       () => undefined,
       (e: RpcError) => [e.code, e.message],
     );
-  expect(await refused(Action.VALIDATE, "x")).toEqual([Code.InvalidArgument, "etcdserver: wrong downgrade target version format"]);
-  expect(await refused(Action.ENABLE, "")).toEqual([Code.InvalidArgument, "etcdserver: wrong downgrade target version format"]);
+  expect(await refused(Action.VALIDATE, "x")).toEqual([
+    Code.InvalidArgument,
+    "etcdserver: wrong downgrade target version format",
+  ]);
+  expect(await refused(Action.ENABLE, "")).toEqual([
+    Code.InvalidArgument,
+    "etcdserver: wrong downgrade target version format",
+  ]);
   for (const target of ["3.4", "3.6.0", "4.5", "3.7.0"]) {
-    expect(await refused(Action.ENABLE, target)).toEqual([Code.InvalidArgument, "etcdserver: invalid downgrade target version"]);
+    expect(await refused(Action.ENABLE, target)).toEqual([
+      Code.InvalidArgument,
+      "etcdserver: invalid downgrade target version",
+    ]);
   }
   expect((await api.downgrade({ action: Action.VALIDATE, version: "3.5" })).version).toBe("3.6");
   expect((await api.status({})).downgradeInfo).toMatchObject({ enabled: false, targetVersion: "" });
   expect((await api.downgrade({ action: Action.ENABLE, version: "3.5.0" })).version).toBe("3.6");
-  expect(await refused(Action.ENABLE, "3.5.0")).toEqual([Code.FailedPrecondition, "etcdserver: cluster has a downgrade job in progress"]);
+  expect(await refused(Action.ENABLE, "3.5.0")).toEqual([
+    Code.FailedPrecondition,
+    "etcdserver: cluster has a downgrade job in progress",
+  ]);
   const { storageVersion, downgradeInfo } = await api.status({});
-  expect([storageVersion, downgradeInfo]).toMatchObject(["3.5.0", { enabled: true, targetVersion: "3.5.0" }]);
+  expect([storageVersion, downgradeInfo]).toMatchObject([
+    "3.5.0",
+    { enabled: true, targetVersion: "3.5.0" },
+  ]);
 
   await store.stop();
   const again = new Store({ dataDir: join(dir, String(directoryCount - 1)) });
@@ -141,10 +179,16 @@ test("a downgrade is validated, enabled, reported, persisted and canceled", asyn
   expect(again.member.state.clusterVersion).toBe("3.5.0");
   await again.member.snapshot();
   await again.stop();
-  const restored = new Store({ dataDir: join(dir, String(directoryCount - 1)), listen: [{ host: "127.0.0.1", port: 0 }] });
+  const restored = new Store({
+    dataDir: join(dir, String(directoryCount - 1)),
+    listen: [{ host: "127.0.0.1", port: 0 }],
+  });
   await restored.start();
   using second = maintenance(restored.address!);
-  expect((await second.status({})).downgradeInfo).toMatchObject({ enabled: true, targetVersion: "3.5.0" });
+  expect((await second.status({})).downgradeInfo).toMatchObject({
+    enabled: true,
+    targetVersion: "3.5.0",
+  });
   await second.downgrade({ action: Action.CANCEL });
   expect((await second.status({})).storageVersion).toBe("3.6.0");
   await restored.stop();

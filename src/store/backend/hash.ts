@@ -44,8 +44,9 @@ class Hasher {
 }
 
 /**
- * Implements Maintenance.HashKV up to a revision (0 means the current one). Members with the same compact revision get
- * the same hash. While it yields, writes may be applied, but nothing may be pruned.
+ * Implements Maintenance.HashKV up to a revision (0 means the current one). Members with the same
+ * compact revision get the same hash. While it yields, writes may be applied, but nothing may be
+ * pruned.
  *
  * @throws Refused "compacted" or "future-revision"
  */
@@ -64,15 +65,19 @@ export function* hashKv(mvcc: Mvcc, at: number): Generator<void, HashKv> {
     hasher.add(keyValueSize(v), value);
   };
   if (compactRevision > 0) {
-    // As in etcd, a key version written at or before the compacted revision is hashed only if it is still current at `revision`.
-    // If no key exists at `revision`, every version that was current at the compacted revision is hashed.
+    // As in etcd, a key version written at or before the compacted revision is hashed only if it is
+    // still current at `revision`. If no key exists at `revision`, every version that was current
+    // at the compacted revision is hashed.
     const fromBeforeCompaction: Version[] = [];
     let hasKeys = false;
     yield* visitKeyValuesAt(mvcc, revision, (version) => {
       hasKeys = true;
       if (version.modRevision <= compactRevision) fromBeforeCompaction.push(version);
     });
-    if (!hasKeys) yield* visitKeyValuesAt(mvcc, compactRevision, (version) => fromBeforeCompaction.push(version));
+    if (!hasKeys)
+      yield* visitKeyValuesAt(mvcc, compactRevision, (version) =>
+        fromBeforeCompaction.push(version),
+      );
     for (const version of yield* sortByRevisionYielding(fromBeforeCompaction)) {
       add(version);
       if (hasher.shouldYield) yield;
@@ -82,7 +87,10 @@ export function* hashKv(mvcc: Mvcc, at: number): Generator<void, HashKv> {
   return { hash: hasher.value, compactRevision, revision };
 }
 
-/** Keys excluded from the hash, because their values can differ between members that have the same data. */
+/**
+ * Keys excluded from the hash, because their values can differ between members that have the same
+ * data.
+ */
 const ignored = new Set(["meta/consistent_index", "meta/term", "meta/storageVersion"]);
 
 /** Implements Maintenance.Hash, which covers the whole backend. It yields regularly. */

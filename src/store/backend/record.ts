@@ -1,4 +1,5 @@
-// Encodes a version as etcd's backend does: the key is the revision, and the value an mvccpb.KeyValue.
+// Encodes a version as etcd's backend does: the key is the revision, and the value an
+// mvccpb.KeyValue.
 import { keyTextAt, writeKey } from "../mvcc/key.ts";
 import { noBytes, Version } from "../mvcc/types.ts";
 import { viewOf } from "../wal/format.ts";
@@ -8,7 +9,10 @@ const TOMBSTONE = 0x74;
 const REVISION_BYTES = 17;
 const TWO_32 = 0x1_0000_0000;
 
-/** The size in bytes of a version's backend key: main u64 | "_" | sub u64 (big-endian), followed by "t" for a tombstone. */
+/**
+ * The size in bytes of a version's backend key: main u64 | "_" | sub u64 (big-endian), followed by
+ * "t" for a tombstone.
+ */
 export const revisionSize = (v: Version) => (v.version === 0 ? REVISION_BYTES + 1 : REVISION_BYTES);
 
 function putU32(n: number, into: Uint8Array, at: number): void {
@@ -47,7 +51,9 @@ export function decodeRevision(bytes: Uint8Array): Revision | undefined {
   if ((bytes.length !== REVISION_BYTES && !tombstone) || bytes[8] !== SEPARATOR) return undefined;
   const view = viewOf(bytes);
   const main = view.getUint32(0) * TWO_32 + view.getUint32(4);
-  return view.getUint32(9) === 0 && Number.isSafeInteger(main) ? { main, sub: view.getUint32(13), tombstone } : undefined;
+  return view.getUint32(9) === 0 && Number.isSafeInteger(main)
+    ? { main, sub: view.getUint32(13), tombstone }
+    : undefined;
 }
 
 /** Returns the varint size of a non-negative safe integer. */
@@ -160,7 +166,16 @@ export function decodeKeyValue(revision: Revision, bytes: Uint8Array): Version {
   if (key === undefined) throw new Error("a pair has no key");
   const { main, sub, tombstone } = revision;
   if (tombstone) return new Version(key, value, 0, main, 0, 0n, sub);
-  const [, , create, mod, version, , lease] = numbers as [bigint, bigint, bigint, bigint, bigint, bigint, bigint];
-  if (Number(mod) !== main || version <= 0n) throw new Error(`a pair of revision ${mod} and version ${version}`);
+  const [, , create, mod, version, , lease] = numbers as [
+    bigint,
+    bigint,
+    bigint,
+    bigint,
+    bigint,
+    bigint,
+    bigint,
+  ];
+  if (Number(mod) !== main || version <= 0n)
+    throw new Error(`a pair of revision ${mod} and version ${version}`);
   return new Version(key, value, Number(create), main, Number(version), lease, sub);
 }

@@ -13,11 +13,17 @@ import { type BackendState, bucketsOf, type MemberRecord } from "./content.ts";
  *
  * @param self used if the state machine has no membership
  */
-export async function collectBackendState(member: Member, self: MemberRecord): Promise<BackendState> {
+export async function collectBackendState(
+  member: Member,
+  self: MemberRecord,
+): Promise<BackendState> {
   using _hold = await member.holdHistory();
   const { state } = member;
   const { log } = state.mvcc;
-  const members = state.membership.members.map((m) => ({ ...m, isLearner: state.membership.isLearner(m.id) }));
+  const members = state.membership.members.map((m) => ({
+    ...m,
+    isLearner: state.membership.isLearner(m.id),
+  }));
   const content = {
     members: members.length > 0 ? members : [self],
     index: state.index,

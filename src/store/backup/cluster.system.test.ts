@@ -18,11 +18,21 @@ afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
 const names = ["a", "b", "c"];
 const bytes = (s: string) => new TextEncoder().encode(s);
-const put = (key: string, value: string) => [{ type: "put" as const, key: bytes(key), value: bytes(value) }];
+const put = (key: string, value: string) => [
+  { type: "put" as const, key: bytes(key), value: bytes(value) },
+];
 
 async function etcdctl(...args: string[]): Promise<string> {
-  const child = Bun.spawn(["etcdctl", ...args], { env: { ...process.env, ETCDCTL_API: "3" }, stdout: "pipe", stderr: "pipe" });
-  const [out, err, code] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited]);
+  const child = Bun.spawn(["etcdctl", ...args], {
+    env: { ...process.env, ETCDCTL_API: "3" },
+    stdout: "pipe",
+    stderr: "pipe",
+  });
+  const [out, err, code] = await Promise.all([
+    new Response(child.stdout).text(),
+    new Response(child.stderr).text(),
+    child.exited,
+  ]);
   if (code !== 0) throw new Error(`etcdctl ${args.join(" ")}: ${err}`);
   // The log contains the cluster ID.
   return out + err;
@@ -30,7 +40,9 @@ async function etcdctl(...args: string[]): Promise<string> {
 
 /** The hash of every member of the cluster that an endpoint belongs to. */
 async function hashes(endpoint: string): Promise<number[]> {
-  const found = JSON.parse(await etcdctl("--endpoints", endpoint, "endpoint", "hashkv", "--cluster", "-w", "json")) as {
+  const found = JSON.parse(
+    await etcdctl("--endpoints", endpoint, "endpoint", "hashkv", "--cluster", "-w", "json"),
+  ) as {
     HashKV: { hash: number };
   }[];
   return found.map((f) => f.HashKV.hash);
@@ -45,7 +57,9 @@ const oneHash = (endpoint: string) =>
 
 /** Waits until a member knows all client URLs. */
 const published = (store: Store) =>
-  until("the client URLs of all", () => store.member.state.membership.members.every((m) => m.clientUrls.length > 0));
+  until("the client URLs of all", () =>
+    store.member.state.membership.members.every((m) => m.clientUrls.length > 0),
+  );
 
 /** Checks /health, /livez and /readyz of a member that can't reach the others. */
 async function checkIsolatedHealth(store: Store) {
@@ -59,7 +73,9 @@ async function checkIsolatedHealth(store: Store) {
   expect(await get("/livez")).toEqual([200, "ok\n"]);
   const [ready, report] = await get("/readyz");
   expect(ready).toBe(503);
-  expect(report).toContain("[+]serializable_read ok\n[-]linearizable_read failed: range error: etcdserver: ");
+  expect(report).toContain(
+    "[+]serializable_read ok\n[-]linearizable_read failed: range error: etcdserver: ",
+  );
 }
 
 describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
@@ -78,9 +94,25 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
     await using members = new Members({ clock: realClock });
     const initialCluster = names.map((name) => `${name}=${members.peerUrl(name)}`).join();
     for (const name of names) {
-      const options = { name, initialCluster, initialClusterToken: "restored", initialAdvertisePeerUrls: [members.peerUrl(name)] };
-      const restored = await restoreSnapshot(file, { ...options, dataDir: members.dataDir(name), skipHashCheck: false });
-      const flags = ["--name", name, "--initial-cluster", initialCluster, "--initial-cluster-token", "restored"];
+      const options = {
+        name,
+        initialCluster,
+        initialClusterToken: "restored",
+        initialAdvertisePeerUrls: [members.peerUrl(name)],
+      };
+      const restored = await restoreSnapshot(file, {
+        ...options,
+        dataDir: members.dataDir(name),
+        skipHashCheck: false,
+      });
+      const flags = [
+        "--name",
+        name,
+        "--initial-cluster",
+        initialCluster,
+        "--initial-cluster-token",
+        "restored",
+      ];
       const theirs = join(dir, `theirs-${name}`);
       const output = await etcdctl(
         "snapshot",
@@ -101,12 +133,16 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
     expect(await hashes(leader.address!)).toEqual([hash, hash, hash]);
     for (const name of names) {
       revision++;
-      expect((await members.get(name).client().txn([], put("after", name))).revision).toBe(revision);
+      expect((await members.get(name).client().txn([], put("after", name))).revision).toBe(
+        revision,
+      );
     }
     for (const store of members.stores.values()) {
       const { kvs } = await store.client().range(bytes("k3"), { revision: 30 });
       expect(Buffer.from(kvs[0]!.value).toString()).toBe("v21");
-      expect(Buffer.from((await store.client().range(bytes("after"))).kvs[0]!.value).toString()).toBe("c");
+      expect(
+        Buffer.from((await store.client().range(bytes("after"))).kvs[0]!.value).toString(),
+      ).toBe("c");
     }
     await oneHash(leader.address!);
 
@@ -115,7 +151,10 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
     const of = (name: string) => [...exported.get(name)!.samples.values()];
     expect(of("etcd_network_active_peers")).toEqual([1, 1]);
     expect(of("etcd_network_known_peers")).toEqual([1, 1, 1]);
-    for (const name of ["etcd_network_peer_sent_bytes_total", "etcd_network_peer_received_bytes_total"]) {
+    for (const name of [
+      "etcd_network_peer_sent_bytes_total",
+      "etcd_network_peer_received_bytes_total",
+    ]) {
       expect(of(name).length).toBe(2);
       for (const value of of(name)) expect(value).toBeGreaterThan(100);
     }
@@ -159,13 +198,17 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
         join(dir, `etcd-${name}`),
       ]);
       for (const f of flags) await etcdctl("snapshot", "restore", file, ...f);
-      const starting = flags.map((f, i) => startEtcd([...f, "--listen-peer-urls", urls[i]!]).then((etcd) => started.push(etcd)));
+      const starting = flags.map((f, i) =>
+        startEtcd([...f, "--listen-peer-urls", urls[i]!]).then((etcd) => started.push(etcd)),
+      );
       await Promise.all(starting);
       const { endpoint } = started[0]!;
       expect(await oneHash(endpoint)).toBe(hash);
       const client = started[1]!.client();
       expect((await client.txn([], put("after", "1"))).revision).toBe(revision + 1);
-      expect(Buffer.from((await client.range(bytes("k4"), { revision: 20 })).kvs[0]!.value).toString()).toBe("v14");
+      expect(
+        Buffer.from((await client.range(bytes("k4"), { revision: 20 })).kvs[0]!.value).toString(),
+      ).toBe("v14");
     } finally {
       for (const etcd of started) await etcd[Symbol.asyncDispose]();
     }

@@ -4,7 +4,13 @@ import { LeaseSchema } from "../../rpc/gen/etcd/lease_pb.ts";
 import { AlarmMemberSchema, AlarmType } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { create, toBinary } from "../../rpc/model/protobuf.ts";
 import type { AuthDump } from "../auth/types.ts";
-import { keyValueSize, putKeyValue, putRevision, revisionBytes, revisionSize } from "../backend/record.ts";
+import {
+  keyValueSize,
+  putKeyValue,
+  putRevision,
+  revisionBytes,
+  revisionSize,
+} from "../backend/record.ts";
 import { ArrayPairs, type BucketSource, type Pairs } from "../bolt/writer.ts";
 import type { Alarm, AlarmKind } from "../model/command.ts";
 import type { Version } from "../mvcc/types.ts";
@@ -36,7 +42,10 @@ export interface BackendState {
   downgradeTarget: string;
 }
 
-const alarms: Record<AlarmKind, AlarmType> = { nospace: AlarmType.NOSPACE, corrupt: AlarmType.CORRUPT };
+const alarms: Record<AlarmKind, AlarmType> = {
+  nospace: AlarmType.NOSPACE,
+  corrupt: AlarmType.CORRUPT,
+};
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 const empty = new Uint8Array(0);
@@ -72,15 +81,23 @@ class VersionPairs implements Pairs {
 /** Returns etcd 3.6's buckets, sorted by name. */
 export function bucketsOf(content: BackendState): BucketSource[] {
   const { auth, members } = content;
-  const bucket = (name: string, pairs: (readonly [Uint8Array | string, Uint8Array])[]): BucketSource => ({
+  const bucket = (
+    name: string,
+    pairs: (readonly [Uint8Array | string, Uint8Array])[],
+  ): BucketSource => ({
     name,
-    pairs: new ArrayPairs(pairs.map(([k, v]) => [typeof k === "string" ? bytes(k) : k, v] as const)),
+    pairs: new ArrayPairs(
+      pairs.map(([k, v]) => [typeof k === "string" ? bytes(k) : k, v] as const),
+    ),
   });
   return [
     bucket(
       "alarm",
       content.alarms.map((a) => [
-        toBinary(AlarmMemberSchema, create(AlarmMemberSchema, { memberID: a.memberId, alarm: alarms[a.kind] })),
+        toBinary(
+          AlarmMemberSchema,
+          create(AlarmMemberSchema, { memberID: a.memberId, alarm: alarms[a.kind] }),
+        ),
         empty,
       ]),
     ),
@@ -98,12 +115,23 @@ export function bucketsOf(content: BackendState): BucketSource[] {
     ),
     bucket("cluster", [
       ["clusterVersion", bytes(content.clusterVersion)],
-      ["downgrade", bytes(JSON.stringify({ "target-version": content.downgradeTarget, enabled: content.downgradeTarget !== "" }))],
+      [
+        "downgrade",
+        bytes(
+          JSON.stringify({
+            "target-version": content.downgradeTarget,
+            enabled: content.downgradeTarget !== "",
+          }),
+        ),
+      ],
     ]),
     { name: "key", pairs: new VersionPairs(content.versions) },
     bucket(
       "lease",
-      content.leases.map(({ id, ttl }) => [u64(id), toBinary(LeaseSchema, create(LeaseSchema, { ID: id, TTL: BigInt(ttl) }))]),
+      content.leases.map(({ id, ttl }) => [
+        u64(id),
+        toBinary(LeaseSchema, create(LeaseSchema, { ID: id, TTL: BigInt(ttl) })),
+      ]),
     ),
     bucket(
       "members",
@@ -117,7 +145,13 @@ export function bucketsOf(content: BackendState): BucketSource[] {
   ];
 }
 
-function metaOf({ index, term, compactRevision, members, clusterVersion }: BackendState): [string, Uint8Array][] {
+function metaOf({
+  index,
+  term,
+  compactRevision,
+  members,
+  clusterVersion,
+}: BackendState): [string, Uint8Array][] {
   const ids = (learner: boolean) => members.filter((m) => m.isLearner === learner).map((m) => m.id);
   const learners = ids(true);
   const confState = `{"voters":[${ids(false)}]${learners.length > 0 ? `,"learners":[${learners}]` : ""},"auto_leave":false}`;
@@ -131,12 +165,16 @@ function metaOf({ index, term, compactRevision, members, clusterVersion }: Backe
           ["scheduledCompactRev", compacted],
         ] as [string, Uint8Array][])
       : []),
-    ...(hasStorageVersion(clusterVersion) ? [["storageVersion", bytes(clusterVersion)] as [string, Uint8Array]] : []),
+    ...(hasStorageVersion(clusterVersion)
+      ? [["storageVersion", bytes(clusterVersion)] as [string, Uint8Array]]
+      : []),
     ["term", u64(term)],
   ];
 }
 
-/** The meta key `storageVersion` was added in etcd 3.6. Older releases reject a file that has it. */
+/**
+ * The meta key `storageVersion` was added in etcd 3.6. Older releases reject a file that has it.
+ */
 function hasStorageVersion(version: string): boolean {
   const [major, minor] = version.split(".").map(Number) as [number, number];
   return major > 3 || (major === 3 && minor >= 6);
@@ -144,7 +182,10 @@ function hasStorageVersion(version: string): boolean {
 
 /** Built by hand, because JSON.stringify cannot write 64-bit IDs as numbers. */
 function memberJson({ id, name, peerUrls, clientUrls, isLearner }: MemberRecord): string {
-  const attributes = JSON.stringify({ name: name || undefined, clientURLs: clientUrls.length > 0 ? clientUrls : undefined }).slice(1, -1);
+  const attributes = JSON.stringify({
+    name: name || undefined,
+    clientURLs: clientUrls.length > 0 ? clientUrls : undefined,
+  }).slice(1, -1);
   const learner = isLearner ? ',"isLearner":true' : "";
   return `{"id":${id},"peerURLs":${JSON.stringify(peerUrls)}${learner}${attributes ? `,${attributes}` : ""}}`;
 }

@@ -1,4 +1,5 @@
-// Takes and restores a snapshot of the store with Debian's etcdctl, and starts Debian's etcd from it.
+// Takes and restores a snapshot of the store with Debian's etcdctl, and starts Debian's etcd from
+// it.
 
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -20,20 +21,39 @@ const text = (b: Uint8Array) => new TextDecoder().decode(b);
 const all = { key: Uint8Array.of(0), end: Uint8Array.of(0) };
 
 const plain = ({ kvs }: RangeResult) =>
-  kvs.map((kv) => [text(kv.key), Bun.hash(kv.value), kv.createRevision, kv.modRevision, kv.version, kv.lease]);
+  kvs.map((kv) => [
+    text(kv.key),
+    Bun.hash(kv.value),
+    kv.createRevision,
+    kv.modRevision,
+    kv.version,
+    kv.lease,
+  ]);
 
 async function etcdctl(...args: string[]): Promise<string> {
-  const child = Bun.spawn(["etcdctl", ...args], { env: { ...process.env, ETCDCTL_API: "3" }, stdout: "pipe", stderr: "pipe" });
-  const [out, err, code] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited]);
+  const child = Bun.spawn(["etcdctl", ...args], {
+    env: { ...process.env, ETCDCTL_API: "3" },
+    stdout: "pipe",
+    stderr: "pipe",
+  });
+  const [out, err, code] = await Promise.all([
+    new Response(child.stdout).text(),
+    new Response(child.stderr).text(),
+    child.exited,
+  ]);
   if (code !== 0) throw new Error(`etcdctl ${args.join(" ")}: ${err}`);
   return out;
 }
 
-const hashOf = async (endpoint: string) => JSON.parse(await etcdctl("--endpoints", endpoint, "endpoint", "hashkv", "-w", "json"))[0].HashKV;
+const hashOf = async (endpoint: string) =>
+  JSON.parse(await etcdctl("--endpoints", endpoint, "endpoint", "hashkv", "-w", "json"))[0].HashKV;
 
 describe.skipIf(lacks("etcd", "etcdctl"))("kubun's snapshot in Debian's etcd", () => {
   test("has every key, revision and lease, and the same hash", async () => {
-    const store = new Store({ dataDir: join(dir, "ours"), listen: [{ host: "127.0.0.1", port: 0 }] });
+    const store = new Store({
+      dataDir: join(dir, "ours"),
+      listen: [{ host: "127.0.0.1", port: 0 }],
+    });
     await store.start();
     try {
       const client = store.client();
@@ -61,32 +81,57 @@ describe.skipIf(lacks("etcd", "etcdctl"))("kubun's snapshot in Debian's etcd", (
       const after = await theirs.range(all.key, { end: all.end });
       expect(after.revision).toBe(before.revision);
       expect(plain(after)).toEqual(plain(before));
-      expect(await hashOf(etcd.endpoint)).toEqual({ ...(await hashOf(ours)), header: expect.anything() });
+      expect(await hashOf(etcd.endpoint)).toEqual({
+        ...(await hashOf(ours)),
+        header: expect.anything(),
+      });
 
       const [fromOurs, fromTheirs] = [new WatchRecorder(), new WatchRecorder()];
       client.watch(all.key, { end: all.end, startRevision: 151 }, fromOurs);
       theirs.watch(all.key, { end: all.end, startRevision: 151 }, fromTheirs);
       const sawLastEvent = (c: WatchRecorder) => c.seen.some((e) => text(e.kv.key) === "empty");
       for (const collector of [fromOurs, fromTheirs]) await collector.until(sawLastEvent);
-      const eventLines = (c: WatchRecorder) => c.seen.map((e) => `${e.type} ${text(e.kv.key)} ${e.kv.modRevision} ${e.kv.value.length}`);
+      const eventLines = (c: WatchRecorder) =>
+        c.seen.map((e) => `${e.type} ${text(e.kv.key)} ${e.kv.modRevision} ${e.kv.value.length}`);
       expect(eventLines(fromTheirs)).toEqual(eventLines(fromOurs));
-      await expect(theirs.range(bytes("k1"), { revision: 140 })).rejects.toThrow("required revision has been compacted");
+      await expect(theirs.range(bytes("k1"), { revision: 140 })).rejects.toThrow(
+        "required revision has been compacted",
+      );
 
-      const lease = await etcdctl("--endpoints", etcd.endpoint, "lease", "timetolive", id.toString(16), "--keys");
+      const lease = await etcdctl(
+        "--endpoints",
+        etcd.endpoint,
+        "lease",
+        "timetolive",
+        id.toString(16),
+        "--keys",
+      );
       expect(lease).toMatch(/granted with TTL\(600s\).*attached keys\(\[leased\]\)/);
       await theirs.leaseRevoke(id);
       expect((await theirs.range(bytes("leased"))).count).toBe(0);
-      expect((await theirs.txn([], [{ type: "put", key: bytes("next"), value: bytes("1") }])).revision).toBe(before.revision + 2);
+      expect(
+        (await theirs.txn([], [{ type: "put", key: bytes("next"), value: bytes("1") }])).revision,
+      ).toBe(before.revision + 2);
     } finally {
       await store.stop();
     }
   });
 
   test("is streamed in little memory, while writes continue", async () => {
-    const child = Bun.spawn([executable, "store", "--data-dir", join(dir, "large"), "--listen-client-urls", "http://127.0.0.1:0"], {
-      stdout: "ignore",
-      stderr: "pipe",
-    });
+    const child = Bun.spawn(
+      [
+        executable,
+        "store",
+        "--data-dir",
+        join(dir, "large"),
+        "--listen-client-urls",
+        "http://127.0.0.1:0",
+      ],
+      {
+        stdout: "ignore",
+        stderr: "pipe",
+      },
+    );
     try {
       let log = "";
       let url: string | undefined;
@@ -105,14 +150,21 @@ describe.skipIf(lacks("etcd", "etcdctl"))("kubun's snapshot in Debian's etcd", (
         }));
         await client.txn([], ops);
       }
-      const peak = () => Number(/VmHWM:\s+(\d+) kB/.exec(readFileSync(`/proc/${child.pid}/status`, "utf8"))![1]) * 1024;
+      const peak = () =>
+        Number(/VmHWM:\s+(\d+) kB/.exec(readFileSync(`/proc/${child.pid}/status`, "utf8"))![1]) *
+        1024;
       const file = join(dir, "large.db");
       // Keep writing while the snapshot is saved.
       let saving = true;
       const before = peak();
-      const saved = etcdctl("--endpoints", url!, "snapshot", "save", file).finally(() => (saving = false));
+      const saved = etcdctl("--endpoints", url!, "snapshot", "save", file).finally(
+        () => (saving = false),
+      );
       let revision = 0;
-      while (saving) revision = (await client.txn([], [{ type: "put", key: bytes("meanwhile"), value: bytes("x") }])).revision;
+      while (saving)
+        revision = (
+          await client.txn([], [{ type: "put", key: bytes("meanwhile"), value: bytes("x") }])
+        ).revision;
       await saved;
       const grown = peak() - before;
       const status = JSON.parse(await etcdctl("snapshot", "status", file, "-w", "json"));

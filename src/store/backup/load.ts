@@ -10,7 +10,8 @@ import { readAuth } from "./auth.ts";
 const text = (b: Uint8Array) => new TextDecoder().decode(b);
 
 /**
- * Fills an empty state machine from a backend. Alarms are dropped, because they name members of the old cluster.
+ * Fills an empty state machine from a backend. Alarms are dropped, because they name members of the
+ * old cluster.
  *
  * @param now the time in milliseconds at which the leases' TTLs start
  * @param bump is added to the revision. Everything before it then counts as compacted.
@@ -26,7 +27,9 @@ export function loadBackend(db: BoltReader, state: StateMachine, now: number, bu
   state.auth.restore(readAuth(db));
 }
 
-/** Returns the newest compaction, finished or scheduled. etcd resumes a scheduled one at startup. */
+/**
+ * Returns the newest compaction, finished or scheduled. etcd resumes a scheduled one at startup.
+ */
 function compactRevisionOf(db: BoltReader): number {
   let newest = 0;
   for (const { key, value } of db.pairs("meta")) {
@@ -49,7 +52,8 @@ export function* versionsOf(db: BoltReader): Generator<Version> {
 }
 
 function loadVersions(db: BoltReader, state: StateMachine, scheduled: number, bump: number): void {
-  // A gap between revisions comes from a restore that bumped them, so no client can have watched across it.
+  // A gap between revisions comes from a restore that bumped them, so no client can have watched
+  // across it.
   let compacted = scheduled;
   let lastRevision = 0;
   for (const { modRevision } of versionsOf(db)) {

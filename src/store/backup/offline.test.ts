@@ -18,7 +18,15 @@ const bytes = (s: string) => new TextEncoder().encode(s);
 const all = { key: Uint8Array.of(0), end: Uint8Array.of(0) };
 
 async function save(file: string, ...flags: string[]): Promise<{ code: number; err: string }> {
-  const command = [process.execPath, join(import.meta.dir, "../../main.ts"), "store", "snapshot", "save", file, ...flags];
+  const command = [
+    process.execPath,
+    join(import.meta.dir, "../../main.ts"),
+    "store",
+    "snapshot",
+    "save",
+    file,
+    ...flags,
+  ];
   const child = Bun.spawn(command, { cwd: dir, stdout: "ignore", stderr: "pipe" });
   const err = await new Response(child.stderr).text();
   return { code: await child.exited, err };
@@ -29,7 +37,8 @@ test("a stopped cluster's data directory gives the same snapshot as its running 
   const store = new Store({ dataDir: join(cluster, "etcd"), name: "kubun" });
   await store.start();
   const client = store.client();
-  for (let i = 0; i < 100; i++) await client.txn([], [{ type: "put", key: bytes(`k${i % 30}`), value: bytes(`value ${i}`) }]);
+  for (let i = 0; i < 100; i++)
+    await client.txn([], [{ type: "put", key: bytes(`k${i % 30}`), value: bytes(`value ${i}`) }]);
   const before = await client.range(all.key, { end: all.end });
   const file = join(dir, "offline.db");
   const running = await save(file, `--data-dir=${cluster}`);
@@ -47,7 +56,10 @@ test("a stopped cluster's data directory gives the same snapshot as its running 
     initialAdvertisePeerUrls: ["http://127.0.0.1:1"],
     skipHashCheck: false,
   };
-  expect(await restoreSnapshot(file, options)).toMatchObject({ revision: before.revision, keys: 30 });
+  expect(await restoreSnapshot(file, options)).toMatchObject({
+    revision: before.revision,
+    keys: 30,
+  });
   const restored = new Store({ dataDir: options.dataDir, name: "a" });
   await restored.start();
   expect(await restored.client().range(all.key, { end: all.end })).toEqual(before);
@@ -60,7 +72,9 @@ test("a stopped cluster's data directory gives the same snapshot as its running 
 });
 
 test("a member of a multi-member cluster and a directory without etcd data are rejected with advice", async () => {
-  const initialCluster = ["a", "b", "c"].map((name, i) => `${name}=http://127.0.0.1:${i + 1}`).join(",");
+  const initialCluster = ["a", "b", "c"]
+    .map((name, i) => `${name}=http://127.0.0.1:${i + 1}`)
+    .join(",");
   const file = join(dir, "offline.db");
   const dataDir = join(dir, "one-of-three");
   await restoreSnapshot(file, {
@@ -72,9 +86,17 @@ test("a member of a multi-member cluster and a directory without etcd data are r
     skipHashCheck: false,
   });
   for (const [flags, message, code] of [
-    [[`--data-dir=${dataDir}`], `${dataDir} belongs to one of 3 members; take the snapshot from a running member`, 1],
+    [
+      [`--data-dir=${dataDir}`],
+      `${dataDir} belongs to one of 3 members; take the snapshot from a running member`,
+      1,
+    ],
     [[`--data-dir=${join(dir, "nothing")}`], "contains no etcd data", 1],
-    [[`--data-dir=${dataDir}`, "--endpoints=127.0.0.1:1"], "--data-dir takes an offline snapshot", 2],
+    [
+      [`--data-dir=${dataDir}`, "--endpoints=127.0.0.1:1"],
+      "--data-dir takes an offline snapshot",
+      2,
+    ],
   ] as const) {
     const r = await save(join(dir, "none.db"), ...flags);
     expect(r.err).toContain(message);

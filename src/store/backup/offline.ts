@@ -6,18 +6,25 @@ import { Member } from "../member/member.ts";
 import { DirectoryLocked } from "../wal/lock.ts";
 import { backupOf } from "./backup.ts";
 
-/** Accepts an etcd data directory, or that of a cluster with one control plane. Throws for anything else. */
+/**
+ * Accepts an etcd data directory, or that of a cluster with one control plane. Throws for anything
+ * else.
+ */
 function findDataDir(dir: string): string {
-  const found = [dir, join(dir, "etcd")].find((d) => existsSync(join(d, "wal")) || existsSync(join(d, "member")));
+  const found = [dir, join(dir, "etcd")].find(
+    (d) => existsSync(join(d, "wal")) || existsSync(join(d, "member")),
+  );
   if (found) return found;
-  throw new Error(`${dir} contains no etcd data${existsSync(join(dir, "control-plane1")) ? ` of a single member; ${ENDPOINTS_HINT}` : ""}`);
+  throw new Error(
+    `${dir} contains no etcd data${existsSync(join(dir, "control-plane1")) ? ` of a single member; ${ENDPOINTS_HINT}` : ""}`,
+  );
 }
 
 const ENDPOINTS_HINT = "take the snapshot from a running member with --endpoints";
 
 /**
- * Yields the same file as Maintenance.Snapshot, followed by its SHA-256. A member of a multi-member cluster is
- * rejected, because it may lack writes that the others acknowledged.
+ * Yields the same file as Maintenance.Snapshot, followed by its SHA-256. A member of a multi-member
+ * cluster is rejected, because it may lack writes that the others acknowledged.
  *
  * @throws DirectoryLocked if the directory is in use, CorruptFile, or another Error
  */
@@ -27,15 +34,23 @@ export async function* offlineSnapshot(dir: string): AsyncGenerator<Uint8Array> 
   try {
     await member.open();
   } catch (error) {
-    if (error instanceof DirectoryLocked) throw new Error(`${error.message}: stop it first, or ${ENDPOINTS_HINT}`, { cause: error });
+    if (error instanceof DirectoryLocked)
+      throw new Error(`${error.message}: stop it first, or ${ENDPOINTS_HINT}`, { cause: error });
     throw error;
   }
   try {
     const { members } = member.state.membership;
-    if (members.length > 1) throw new Error(`${dataDir} belongs to one of ${members.length} members; ${ENDPOINTS_HINT}`);
+    if (members.length > 1)
+      throw new Error(`${dataDir} belongs to one of ${members.length} members; ${ENDPOINTS_HINT}`);
     // For a single voter, entries beyond the stored commit index are committed too.
     await member.consensus.readBarrier();
-    const self = { id: member.identity.memberId, name: "default", peerUrls: [], clientUrls: [], isLearner: false };
+    const self = {
+      id: member.identity.memberId,
+      name: "default",
+      peerUrls: [],
+      clientUrls: [],
+      isLearner: false,
+    };
     const hash = createHash("sha256");
     for (const chunk of (await backupOf(member, self)).chunks()) {
       hash.update(chunk);

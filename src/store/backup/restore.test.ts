@@ -1,5 +1,13 @@
 import { expect, test } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { layOutBoltFile } from "../bolt/writer.ts";
@@ -10,8 +18,21 @@ import { restoreSnapshot } from "./restore.ts";
 function emptyBackend(): Uint8Array {
   const work = layOutBoltFile(
     bucketsOf({
-      ...{ index: 1, term: 1, compactRevision: 0, leases: [], alarms: [], members: [], removedMembers: [], versions: [] },
-      ...{ auth: { enabled: false, revision: 1, users: [], roles: [] }, clusterVersion: "3.6.0", downgradeTarget: "" },
+      ...{
+        index: 1,
+        term: 1,
+        compactRevision: 0,
+        leases: [],
+        alarms: [],
+        members: [],
+        removedMembers: [],
+        versions: [],
+      },
+      ...{
+        auth: { enabled: false, revision: 1, users: [], roles: [] },
+        clusterVersion: "3.6.0",
+        downgradeTarget: "",
+      },
     }),
   );
   for (;;) {

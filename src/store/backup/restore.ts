@@ -1,5 +1,5 @@
-// Creates the data directory of a new cluster's member from an etcd snapshot. Every member restores the same file with
-// the same --initial-cluster, and so starts with the same state and IDs.
+// Creates the data directory of a new cluster's member from an etcd snapshot. Every member restores
+// the same file with the same --initial-cluster, and so starts with the same state and IDs.
 import { existsSync, readdirSync } from "node:fs";
 import { resolve } from "node:path";
 import { checkInitialCluster, newCluster, parseInitialCluster } from "../membership/bootstrap.ts";
@@ -31,7 +31,10 @@ export interface RestoreResult {
 }
 
 /** @throws BootstrapError, CorruptFile, or an Error that says what is wrong */
-export async function restoreSnapshot(path: string, options: RestoreOptions): Promise<RestoreResult> {
+export async function restoreSnapshot(
+  path: string,
+  options: RestoreOptions,
+): Promise<RestoreResult> {
   const cluster = parseInitialCluster(options.initialCluster);
   checkInitialCluster(options.name, options.initialAdvertisePeerUrls, cluster);
   const dataDir = resolve(options.dataDir);
@@ -44,5 +47,10 @@ export async function restoreSnapshot(path: string, options: RestoreOptions): Pr
   loadBackend(file.db, state, performance.now(), options.bumpRevision);
   const created = newCluster(options.name, cluster, options.initialClusterToken);
   await createStore(dataDir, state, created);
-  return { clusterId: created.clusterId, memberId: created.memberId, revision: state.mvcc.revision, keys: state.mvcc.keys.liveCount };
+  return {
+    clusterId: created.clusterId,
+    memberId: created.memberId,
+    revision: state.mvcc.revision,
+    keys: state.mvcc.keys.liveCount,
+  };
 }

@@ -2,7 +2,14 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { collectVersions } from "../backend/collect.ts";
-import { decodeKeyValue, decodeRevision, keyValueSize, putKeyValue, putRevision, revisionSize } from "../backend/record.ts";
+import {
+  decodeKeyValue,
+  decodeRevision,
+  keyValueSize,
+  putKeyValue,
+  putRevision,
+  revisionSize,
+} from "../backend/record.ts";
 import { BoltReader } from "../bolt/reader.ts";
 import { layOutBoltFile } from "../bolt/writer.ts";
 import type { Command } from "../model/command.ts";
@@ -30,7 +37,11 @@ const put = fc.record({
   value: fc.uint8Array({ maxLength: 20 }),
   lease: fc.constantFrom(0n, 7n, -8n),
 });
-const del = fc.record({ type: fc.constant("delete" as const), key, end: fc.option(key, { nil: undefined }) });
+const del = fc.record({
+  type: fc.constant("delete" as const),
+  key,
+  end: fc.option(key, { nil: undefined }),
+});
 const command: fc.Arbitrary<Command> = fc.oneof(
   {
     weight: 10,
@@ -45,14 +56,28 @@ const command: fc.Arbitrary<Command> = fc.oneof(
         (ops): Command => ({
           type: "txn",
           compare: [],
-          success: ops.length > 1 ? ops.map((op) => (op.type === "delete" ? { ...op, end: undefined } : op)) : ops,
+          success:
+            ops.length > 1
+              ? ops.map((op) => (op.type === "delete" ? { ...op, end: undefined } : op))
+              : ops,
           failure: [],
         }),
       ),
   },
-  { weight: 1, arbitrary: fc.integer({ min: 1, max: 60 }).map((revision): Command => ({ type: "compact", revision })) },
-  { weight: 1, arbitrary: fc.constantFrom(7n, -8n).map((id): Command => ({ type: "leaseGrant", id, ttl: 60 })) },
-  { weight: 1, arbitrary: fc.constantFrom(7n, -8n).map((id): Command => ({ type: "leaseRevoke", id })) },
+  {
+    weight: 1,
+    arbitrary: fc
+      .integer({ min: 1, max: 60 })
+      .map((revision): Command => ({ type: "compact", revision })),
+  },
+  {
+    weight: 1,
+    arbitrary: fc.constantFrom(7n, -8n).map((id): Command => ({ type: "leaseGrant", id, ttl: 60 })),
+  },
+  {
+    weight: 1,
+    arbitrary: fc.constantFrom(7n, -8n).map((id): Command => ({ type: "leaseRevoke", id })),
+  },
 );
 
 function run(state: StateMachine, commands: readonly Command[]): void {
@@ -77,7 +102,15 @@ function contentOf(state: StateMachine, between?: () => void): BackendState {
     leases,
     alarms: [{ memberId: 5n, kind: "nospace" }],
     auth: { enabled: false, revision: 1, users: [], roles: [] },
-    members: [{ id: 0xcdf818194e3a8c32n, name: "a", peerUrls: ["http://h:1"], clientUrls: [], isLearner: true }],
+    members: [
+      {
+        id: 0xcdf818194e3a8c32n,
+        name: "a",
+        peerUrls: ["http://h:1"],
+        clientUrls: [],
+        isLearner: true,
+      },
+    ],
     removedMembers: [12n],
     clusterVersion: "3.6.0",
     downgradeTarget: "",
@@ -86,8 +119,14 @@ function contentOf(state: StateMachine, between?: () => void): BackendState {
 }
 
 function reader(content: BackendState): BoltReader {
-  const file = Buffer.concat(Array.from(finish(layOutBoltFile(bucketsOf(content))).chunks(), (c) => c.slice()));
-  return new BoltReader({ name: "db", size: file.length, read: (at, length) => file.subarray(at, at + length) });
+  const file = Buffer.concat(
+    Array.from(finish(layOutBoltFile(bucketsOf(content))).chunks(), (c) => c.slice()),
+  );
+  return new BoltReader({
+    name: "db",
+    size: file.length,
+    read: (at, length) => file.subarray(at, at + length),
+  });
 }
 
 /** Returns everything that a client can see, at every remaining revision. */
@@ -98,7 +137,8 @@ function visibleState(state: StateMachine) {
   const events: string[] = [];
   mvcc.visitEvents(from, mvcc.revision, { start: "", end: undefined }, ({ type, kv }: Event) => {
     // The compacted revision is covered by the pairs below.
-    if (kv.modRevision > mvcc.compactRevision) events.push(`${type} ${Buffer.from(kv.key)} ${kv.modRevision}.${kv.subRevision}`);
+    if (kv.modRevision > mvcc.compactRevision)
+      events.push(`${type} ${Buffer.from(kv.key)} ${kv.modRevision}.${kv.subRevision}`);
   });
   return {
     revision: mvcc.revision,
@@ -130,7 +170,11 @@ test("a backup is consistent despite concurrent writes and compactions", () => {
   const write = (n: number): Command => ({
     type: "txn",
     compare: [],
-    success: [put, put].map((_, i) => ({ type: "put", key: bytes(`${i}/${n % 9000}`), value: bytes(String(n)) })),
+    success: [put, put].map((_, i) => ({
+      type: "put",
+      key: bytes(`${i}/${n % 9000}`),
+      value: bytes(String(n)),
+    })),
     failure: [],
   });
   for (let n = 0; n < 12_000; n++) state.apply(n + 1, 1, write(n), 0);
@@ -145,7 +189,10 @@ test("a backup is consistent despite concurrent writes and compactions", () => {
   const restored = new StateMachine();
   loadBackend(reader(content), restored, 0);
   expect([restored.mvcc.revision, restored.mvcc.compactRevision]).toEqual([revision, 9000]);
-  const at = (s: StateMachine) => s.mvcc.range({ key: Uint8Array.of(0), end: Uint8Array.of(0), revision }).kvs.map((kv) => ({ ...kv }));
+  const at = (s: StateMachine) =>
+    s.mvcc
+      .range({ key: Uint8Array.of(0), end: Uint8Array.of(0), revision })
+      .kvs.map((kv) => ({ ...kv }));
   expect(at(restored)).toEqual(at(state));
 });
 
@@ -155,16 +202,33 @@ test("revisions that a restore had bumped leave a gap, which is taken as compact
     state,
     Array.from(
       { length: 5 },
-      (_, i): Command => ({ type: "txn", compare: [], success: [{ type: "put", key: bytes(`k${i}`), value: bytes("v") }], failure: [] }),
+      (_, i): Command => ({
+        type: "txn",
+        compare: [],
+        success: [{ type: "put", key: bytes(`k${i}`), value: bytes("v") }],
+        failure: [],
+      }),
     ),
   );
   const content = contentOf(state);
   const last = content.versions.at(-1)!;
-  const later = new Version(bytes("k9"), last.value, 1_000_006, 1_000_006, last.version, last.lease, last.subRevision);
+  const later = new Version(
+    bytes("k9"),
+    last.value,
+    1_000_006,
+    1_000_006,
+    last.version,
+    last.lease,
+    last.subRevision,
+  );
   const bumped = { ...content, versions: [...content.versions, later] };
   const restored = new StateMachine();
   loadBackend(reader(bumped), restored, 0);
-  expect([restored.mvcc.revision, restored.mvcc.compactRevision, restored.mvcc.keys.liveCount]).toEqual([1_000_006, 1_000_005, 6]);
+  expect([
+    restored.mvcc.revision,
+    restored.mvcc.compactRevision,
+    restored.mvcc.keys.liveCount,
+  ]).toEqual([1_000_006, 1_000_005, 6]);
 });
 
 test("a pair is encoded as in etcd", () => {
@@ -174,7 +238,9 @@ test("a pair is encoded as in etcd", () => {
     {
       type: "txn",
       compare: [],
-      success: [{ type: "put", key: bytes("a"), value: new Uint8Array(300), lease: 0x7fff_ffff_ffff_fff0n }],
+      success: [
+        { type: "put", key: bytes("a"), value: new Uint8Array(300), lease: 0x7fff_ffff_ffff_fff0n },
+      ],
       failure: [],
     },
     { type: "txn", compare: [], success: [{ type: "delete", key: bytes("a") }], failure: [] },
@@ -190,6 +256,10 @@ test("a pair is encoded as in etcd", () => {
   expect(decodeKeyValue({ main: 2, sub: 0, tombstone: false }, value)).toEqual(version!);
   expect(decodeRevision(key)).toEqual({ main: 3, sub: 0, tombstone: true });
   expect(decodeRevision(key.subarray(1))).toBeUndefined();
-  expect(() => decodeKeyValue({ main: 9, sub: 0, tombstone: false }, value)).toThrow("revision 2 and version 1");
-  expect(() => decodeKeyValue({ main: 2, sub: 0, tombstone: false }, value.subarray(0, 40))).toThrow("cut short");
+  expect(() => decodeKeyValue({ main: 9, sub: 0, tombstone: false }, value)).toThrow(
+    "revision 2 and version 1",
+  );
+  expect(() =>
+    decodeKeyValue({ main: 2, sub: 0, tombstone: false }, value.subarray(0, 40)),
+  ).toThrow("cut short");
 });

@@ -8,7 +8,10 @@ export interface SnapshotStatus {
   /** CRC-32C over the names, keys and values of all buckets. */
   hash: number;
   revision: number;
-  /** The number of non-deleted keys, as in etcd 3.6 and later. Earlier releases counted the entries of all buckets. */
+  /**
+   * The number of non-deleted keys, as in etcd 3.6 and later. Earlier releases counted the entries
+   * of all buckets.
+   */
   totalKey: number;
   /** Bytes of the backend. */
   totalSize: number;
@@ -18,7 +21,13 @@ export interface SnapshotStatus {
 
 /** Reads the whole file. Throws CorruptFile. */
 export function snapshotStatus(db: BoltReader): SnapshotStatus {
-  const status = { hash: 0, revision: 0, totalKey: 0, totalSize: db.meta.pages * db.meta.pageSize, version: "" };
+  const status = {
+    hash: 0,
+    revision: 0,
+    totalKey: 0,
+    totalSize: db.meta.pages * db.meta.pageSize,
+    version: "",
+  };
   const add = (bytes: Uint8Array) => {
     status.hash = crc32c(bytes, 0, bytes.length, status.hash);
   };
@@ -36,7 +45,8 @@ export function snapshotStatus(db: BoltReader): SnapshotStatus {
         if (version === 0) live.delete(keyString);
         else live.add(keyString);
       }
-      if (bucket === "meta" && Buffer.from(key).toString() === "storageVersion") status.version = Buffer.from(value).toString();
+      if (bucket === "meta" && Buffer.from(key).toString() === "storageVersion")
+        status.version = Buffer.from(value).toString();
     }
   }
   status.totalKey = live.size;

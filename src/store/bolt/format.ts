@@ -1,13 +1,15 @@
 // The file format of bbolt (go.etcd.io/bbolt, version 2 of its file format): a
 // file of equal-sized pages, with one B+ tree per bucket. All numbers are little-endian.
 //
-//   page      id u64 | flags u16 | count u16 | overflow u32 | body; `overflow` pages follow that belong to it
-//   meta      magic u32 | version u32 | page size u32 | flags u32 | root bucket | freelist page u64 |
-//             pages u64 | transaction u64 | FNV-1a 64 of these; in pages 0 and 1, the higher transaction wins
+//   page      id u64 | flags u16 | count u16 | overflow u32 | body; `overflow` pages follow that
+//             belong to it
+//   meta      magic u32 | version u32 | page size u32 | flags u32 | root bucket | freelist page u64
+//             | pages u64 | transaction u64 | FNV-1a 64 of these; in pages 0 and 1, the higher
+//             transaction wins
 //   bucket    root page u64 (0: the page follows inline) | sequence u64
 //   branch    elements { pos u32 | key bytes u32 | page u64 }, then the keys
-//   leaf      elements { flags u32 | pos u32 | key bytes u32 | value bytes u32 }, then keys and values
-//             `pos` counts from the element's own start; flag 1 marks a nested bucket
+//   leaf      elements { flags u32 | pos u32 | key bytes u32 | value bytes u32 }, then keys and
+//             values `pos` counts from the element's own start; flag 1 marks a nested bucket
 //   freelist  ids u64; with a count of 0xffff the first is the real count
 
 export const PAGE_SIZE = 4096;
@@ -48,9 +50,17 @@ export function putUint64(view: DataView, at: number, n: number): void {
   view.setUint32(at + 4, Math.floor(n / 0x1_0000_0000), true);
 }
 
-export const getUint64 = (view: DataView, at: number) => view.getUint32(at + 4, true) * 0x1_0000_0000 + view.getUint32(at, true);
+export const getUint64 = (view: DataView, at: number) =>
+  view.getUint32(at + 4, true) * 0x1_0000_0000 + view.getUint32(at, true);
 
-export function putPageHeader(view: DataView, at: number, id: number, flags: number, count: number, overflow: number): void {
+export function putPageHeader(
+  view: DataView,
+  at: number,
+  id: number,
+  flags: number,
+  count: number,
+  overflow: number,
+): void {
   putUint64(view, at, id);
   view.setUint16(at + 8, flags, true);
   view.setUint16(at + 10, count, true);
@@ -70,7 +80,11 @@ export function putMeta(view: DataView, at: number, id: number, meta: Meta): voi
   putUint64(view, m + 32, meta.freelist);
   putUint64(view, m + 40, meta.pages);
   view.setBigUint64(m + 48, meta.transaction, true);
-  view.setBigUint64(m + META_BYTES, fnv1a64(new Uint8Array(view.buffer, view.byteOffset + m, META_BYTES)), true);
+  view.setBigUint64(
+    m + META_BYTES,
+    fnv1a64(new Uint8Array(view.buffer, view.byteOffset + m, META_BYTES)),
+    true,
+  );
 }
 
 /** Decodes a meta page, or returns an error message. */
@@ -78,8 +92,12 @@ export function decodeMeta(bytes: Uint8Array): Meta | string {
   if (bytes.length < PAGE_HEADER_SIZE + META_BYTES + 8) return "the file ends early";
   const view = new DataView(bytes.buffer, bytes.byteOffset + PAGE_HEADER_SIZE, META_BYTES + 8);
   if (view.getUint32(0, true) !== MAGIC) return "not a bbolt file (wrong magic)";
-  if (view.getUint32(4, true) !== VERSION) return `a bbolt file of version ${view.getUint32(4, true)}, not ${VERSION}`;
-  if (view.getBigUint64(META_BYTES, true) !== fnv1a64(bytes.subarray(PAGE_HEADER_SIZE, PAGE_HEADER_SIZE + META_BYTES)))
+  if (view.getUint32(4, true) !== VERSION)
+    return `a bbolt file of version ${view.getUint32(4, true)}, not ${VERSION}`;
+  if (
+    view.getBigUint64(META_BYTES, true) !==
+    fnv1a64(bytes.subarray(PAGE_HEADER_SIZE, PAGE_HEADER_SIZE + META_BYTES))
+  )
     return "checksum of the meta page";
   return {
     pageSize: view.getUint32(8, true),

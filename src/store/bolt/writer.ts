@@ -1,5 +1,5 @@
-// Writes a bbolt file sequentially. The meta pages come first and point to the root, so the page layout is computed in
-// advance from the pairs' sizes. Only that layout is kept in memory.
+// Writes a bbolt file sequentially. The meta pages come first and point to the root, so the page
+// layout is computed in advance from the pairs' sizes. Only that layout is kept in memory.
 import {
   BRANCH_ELEMENT_SIZE,
   BUCKET_FLAG,
@@ -14,7 +14,10 @@ import {
   putUint64,
 } from "./format.ts";
 
-/** A bucket's pairs, sorted by unique, non-empty keys. They are read more than once, and must not change. */
+/**
+ * A bucket's pairs, sorted by unique, non-empty keys. They are read more than once, and must not
+ * change.
+ */
 export interface Pairs {
   readonly count: number;
   keySize(i: number): number;
@@ -52,7 +55,10 @@ export class ArrayPairs implements Pairs {
 
 /** The nodes at one level of a tree. */
 interface Level {
-  /** The index of each node's first element (a key-value pair in a leaf, a child node in a branch), followed by the element count. */
+  /**
+   * The index of each node's first element (a key-value pair in a leaf, a child node in a branch),
+   * followed by the element count.
+   */
   readonly starts: number[];
   /** The index of the first key-value pair in each node's subtree. */
   readonly firstPairs: number[];
@@ -76,7 +82,10 @@ const CHUNK = 64 * 1024;
 export interface BoltFile {
   /** Bytes of the whole file: a multiple of 4096. */
   readonly size: number;
-  /** Yields the file in chunks of 64 KiB, or more for a page with overflow. Each chunk is overwritten by the next. */
+  /**
+   * Yields the file in chunks of 64 KiB, or more for a page with overflow. Each chunk is
+   * overwritten by the next.
+   */
   chunks(): Generator<Uint8Array>;
 }
 
@@ -89,7 +98,10 @@ export function* layOutBoltFile(buckets: readonly BucketSource[]): Generator<voi
     next = nextPage(tree);
     trees.push(tree);
   }
-  const names = buckets.map(({ name }, i): [Uint8Array, Uint8Array] => [new TextEncoder().encode(name), bucketHeader(rootOf(trees[i]!))]);
+  const names = buckets.map(({ name }, i): [Uint8Array, Uint8Array] => [
+    new TextEncoder().encode(name),
+    bucketHeader(rootOf(trees[i]!)),
+  ]);
   const root = yield* layOut(new ArrayPairs(names), BUCKET_FLAG, next);
   const pages = nextPage(root);
   trees.push(root);
@@ -105,7 +117,10 @@ function bucketHeader(root: number): Uint8Array {
   return bytes;
 }
 
-/** Packs elements into pages. An oversized element gets its own node. The last level's `pages` ends with the next free page. */
+/**
+ * Packs elements into pages. An oversized element gets its own node. The last level's `pages` ends
+ * with the next free page.
+ */
 function* layOut(pairs: Pairs, flags: number, firstPage: number): Generator<void, Tree> {
   const levels: Level[] = [];
   let page = firstPage;
@@ -154,7 +169,13 @@ function* chunksOf(trees: readonly Tree[], root: number, pages: number): Generat
   const view = new DataView(chunk.buffer);
   for (const id of [0, 1]) {
     // The first meta page is the current one, so bbolt's next write goes to the second.
-    putMeta(view, id * PAGE_SIZE, id, { pageSize: PAGE_SIZE, root, freelist: FREELIST_PAGE, pages, transaction: BigInt(2 - id) });
+    putMeta(view, id * PAGE_SIZE, id, {
+      pageSize: PAGE_SIZE,
+      root,
+      freelist: FREELIST_PAGE,
+      pages,
+      transaction: BigInt(2 - id),
+    });
   }
   putPageHeader(view, FREELIST_PAGE * PAGE_SIZE, FREELIST_PAGE, Page.freelist, 0, 0);
   let used = FIRST_DATA_PAGE * PAGE_SIZE;
@@ -182,7 +203,14 @@ function putNode(tree: Tree, height: number, node: number, bytes: Uint8Array): v
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const start = level.starts[node]!;
   const count = level.starts[node + 1]! - start;
-  putPageHeader(view, 0, level.pages[node]!, below ? Page.branch : Page.leaf, count, bytes.length / PAGE_SIZE - 1);
+  putPageHeader(
+    view,
+    0,
+    level.pages[node]!,
+    below ? Page.branch : Page.leaf,
+    count,
+    bytes.length / PAGE_SIZE - 1,
+  );
   let data = PAGE_HEADER_SIZE + count * (below ? BRANCH_ELEMENT_SIZE : LEAF_ELEMENT_SIZE);
   for (let k = 0; k < count; k++) {
     const i = below ? below.firstPairs[start + k]! : start + k;

@@ -26,7 +26,10 @@ export class ConfChanges {
     this.#driver = driver;
   }
 
-  /** Resolves with the entry's position once it is applied. Rejects with Refused, or with the error of `buildChange`. */
+  /**
+   * Resolves with the entry's position once it is applied. Rejects with Refused, or with the error
+   * of `buildChange`.
+   */
   async change(buildChange: () => ConfChange): Promise<Position> {
     const since = this.#clock.elapsed();
     for (;;) {
@@ -43,14 +46,19 @@ export class ConfChanges {
     }
   }
 
-  /** Returns undefined while another change is pending, because `buildChange` needs the configuration that results from it. */
+  /**
+   * Returns undefined while another change is pending, because `buildChange` needs the
+   * configuration that results from it.
+   */
   #propose(buildChange: () => ConfChange): Position | undefined {
     const raft = this.#raft;
-    if (raft.snapshotMetaAt(this.#driver.appliedIndex())?.configuration !== raft.configuration) return undefined;
+    if (raft.snapshotMetaAt(this.#driver.appliedIndex())?.configuration !== raft.configuration)
+      return undefined;
     const proposed = raft.proposeConfChange(buildChange());
     this.#driver.pump();
     if ("at" in proposed) return proposed.at;
-    if ("forwarded" in proposed || proposed.refused === "transferring") throw new Refused("not-leader");
+    if ("forwarded" in proposed || proposed.refused === "transferring")
+      throw new Refused("not-leader");
     if (proposed.refused === "invalid-change") throw new Refused("unhealthy");
     return undefined;
   }

@@ -11,7 +11,10 @@ interface Waiter {
   reject(error: Error): void;
 }
 
-/** Milliseconds allowed for slow disks and large entries. The request timeout is this value plus two election timeouts. */
+/**
+ * Milliseconds allowed for slow disks and large entries. The request timeout is this value plus two
+ * election timeouts.
+ */
 const BASE_REQUEST_TIMEOUT = 5000;
 
 export class Deadlines {
@@ -29,7 +32,11 @@ export class Deadlines {
   #leaderWaiters: Waiter[] = [];
 
   /** @param election milliseconds */
-  constructor(election: number, network: { connectedSince(id: bigint): number | undefined }, clock: Clock) {
+  constructor(
+    election: number,
+    network: { connectedSince(id: bigint): number | undefined },
+    clock: Clock,
+  ) {
     this.#clock = clock;
     this.#electionTimeout = election;
     this.#network = network;
@@ -42,25 +49,39 @@ export class Deadlines {
 
   /** Returns the error for a timed-out request that started at `since`. */
   timeoutError(since: number): Refused {
-    if (since > this.#electedAt - 2 * this.#electionTimeout && since < this.#electedAt) return new Refused("timeout-leader-failure");
-    const connected = this.#isLeader || this.#leader === 0n ? undefined : this.#network.connectedSince(this.#leader);
-    const lost = !this.#isLeader && this.#leader !== 0n && (connected === undefined || connected > since);
+    if (since > this.#electedAt - 2 * this.#electionTimeout && since < this.#electedAt)
+      return new Refused("timeout-leader-failure");
+    const connected =
+      this.#isLeader || this.#leader === 0n
+        ? undefined
+        : this.#network.connectedSince(this.#leader);
+    const lost =
+      !this.#isLeader && this.#leader !== 0n && (connected === undefined || connected > since);
     return new Refused(lost ? "timeout-connection-lost" : "timeout");
   }
 
-  /** Resolves once the entry at this position is applied; rejects if an entry from another term is applied at that index. */
+  /**
+   * Resolves once the entry at this position is applied; rejects if an entry from another term is
+   * applied at that index.
+   */
   waitForEntry(at: Position, since: number): Promise<void> {
-    return new Promise((resolve, reject) => this.#entryWaiters.push({ at, since, resolve, reject }));
+    return new Promise((resolve, reject) =>
+      this.#entryWaiters.push({ at, since, resolve, reject }),
+    );
   }
 
   /** Resolves when the next entry is applied. */
   waitForNextEntry(since: number): Promise<void> {
-    return new Promise((resolve, reject) => this.#nextEntryWaiters.push({ since, resolve, reject }));
+    return new Promise((resolve, reject) =>
+      this.#nextEntryWaiters.push({ since, resolve, reject }),
+    );
   }
 
   /** Resolves when `target` is the leader. */
   waitForTransfer(target: bigint): Promise<void> {
-    return new Promise((resolve, reject) => this.#transferWaiters.push({ target, since: this.#clock.elapsed(), resolve, reject }));
+    return new Promise((resolve, reject) =>
+      this.#transferWaiters.push({ target, since: this.#clock.elapsed(), resolve, reject }),
+    );
   }
 
   /** Rejects pending leadership transfers whose target is member `id`. */
@@ -73,16 +94,21 @@ export class Deadlines {
 
   /** Resolves once an entry of this index is applied. */
   waitForIndex(index: number): Promise<void> {
-    return new Promise((resolve, reject) => this.#indexWaiters.push({ index, since: this.#clock.elapsed(), resolve, reject }));
+    return new Promise((resolve, reject) =>
+      this.#indexWaiters.push({ index, since: this.#clock.elapsed(), resolve, reject }),
+    );
   }
 
   /** Resolves when a leader is known. */
   waitForLeader(): Promise<void> {
-    return new Promise((resolve, reject) => this.#leaderWaiters.push({ since: this.#clock.elapsed(), resolve, reject }));
+    return new Promise((resolve, reject) =>
+      this.#leaderWaiters.push({ since: this.#clock.elapsed(), resolve, reject }),
+    );
   }
 
   onEntryApplied(entry: Entry): void {
-    if (this.#nextEntryWaiters.length > 0) for (const w of this.#nextEntryWaiters.splice(0)) w.resolve();
+    if (this.#nextEntryWaiters.length > 0)
+      for (const w of this.#nextEntryWaiters.splice(0)) w.resolve();
     if (this.#indexWaiters.length > 0) this.#resolveUpTo(entry.index);
     if (this.#entryWaiters.length === 0) return;
     this.#entryWaiters = this.#entryWaiters.filter((w) => {
@@ -128,21 +154,45 @@ export class Deadlines {
   }
 
   expire(now: number): void {
-    const rejectExpired = <W extends Waiter>(waiting: W[], timeout: number, reason: (w: W) => Refused): W[] =>
+    const rejectExpired = <W extends Waiter>(
+      waiting: W[],
+      timeout: number,
+      reason: (w: W) => Refused,
+    ): W[] =>
       waiting.filter((w) => {
         if (w.since > now - timeout) return true;
         w.reject(reason(w));
         return false;
       });
-    this.#entryWaiters = rejectExpired(this.#entryWaiters, this.requestTimeout, (w) => this.timeoutError(w.since));
-    this.#nextEntryWaiters = rejectExpired(this.#nextEntryWaiters, this.requestTimeout, (w) => this.timeoutError(w.since));
-    this.#indexWaiters = rejectExpired(this.#indexWaiters, this.requestTimeout, (w) => this.timeoutError(w.since));
-    this.#leaderWaiters = rejectExpired(this.#leaderWaiters, this.requestTimeout, () => new Refused("no-leader"));
-    this.#transferWaiters = rejectExpired(this.#transferWaiters, 2 * this.#electionTimeout, () => new Refused("transfer-timeout"));
+    this.#entryWaiters = rejectExpired(this.#entryWaiters, this.requestTimeout, (w) =>
+      this.timeoutError(w.since),
+    );
+    this.#nextEntryWaiters = rejectExpired(this.#nextEntryWaiters, this.requestTimeout, (w) =>
+      this.timeoutError(w.since),
+    );
+    this.#indexWaiters = rejectExpired(this.#indexWaiters, this.requestTimeout, (w) =>
+      this.timeoutError(w.since),
+    );
+    this.#leaderWaiters = rejectExpired(
+      this.#leaderWaiters,
+      this.requestTimeout,
+      () => new Refused("no-leader"),
+    );
+    this.#transferWaiters = rejectExpired(
+      this.#transferWaiters,
+      2 * this.#electionTimeout,
+      () => new Refused("transfer-timeout"),
+    );
   }
 
   rejectAll(error: Refused): void {
-    const lists: Waiter[][] = [this.#entryWaiters, this.#nextEntryWaiters, this.#transferWaiters, this.#indexWaiters, this.#leaderWaiters];
+    const lists: Waiter[][] = [
+      this.#entryWaiters,
+      this.#nextEntryWaiters,
+      this.#transferWaiters,
+      this.#indexWaiters,
+      this.#leaderWaiters,
+    ];
     for (const list of lists) for (const w of list.splice(0)) w.reject(error);
   }
 

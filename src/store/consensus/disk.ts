@@ -1,4 +1,5 @@
-// Queues Raft's writes to the WAL. Writes that arrive during an fdatasync share the next one (group commit).
+// Queues Raft's writes to the WAL. Writes that arrive during an fdatasync share the next one (group
+// commit).
 import { writeOut } from "../../rpc/server.ts";
 import type { Entry, SnapshotMeta } from "../raft/entry.ts";
 import type { HardState } from "../raft/types.ts";
@@ -17,12 +18,18 @@ export interface WalWriteCallbacks {
   onDurable(write: number): void;
   /** Installs a received snapshot, and resolves once it is durable. */
   installSnapshot(meta: SnapshotMeta): Promise<void>;
-  /** Called when a WAL write fails. No more writes are attempted until retry() or discard() is called. */
+  /**
+   * Called when a WAL write fails. No more writes are attempted until retry() or discard() is
+   * called.
+   */
   onError(error: WalError, writes: readonly WalWrite[]): void;
 }
 
 export class WalWriteQueue {
-  /** Whether to flush messages before a write blocks the event loop, so that followers write in parallel. */
+  /**
+   * Whether to flush messages before a write blocks the event loop, so that followers write in
+   * parallel.
+   */
   flushesMessagesFirst = false;
   readonly #wal: Wal;
   readonly #events: WalWriteCallbacks;
@@ -71,7 +78,8 @@ export class WalWriteQueue {
   }
 
   #start(): void {
-    if (!this.#failed && this.#queue.length > 0) this.#running ??= this.#run().finally(() => this.#restart());
+    if (!this.#failed && this.#queue.length > 0)
+      this.#running ??= this.#run().finally(() => this.#restart());
   }
 
   #restart(): void {
@@ -94,7 +102,10 @@ export class WalWriteQueue {
       } catch (error) {
         this.#writing = false;
         this.#failed = true;
-        this.#events.onError(error instanceof WalError ? error : new WalError(String(error), true, error), this.#queue);
+        this.#events.onError(
+          error instanceof WalError ? error : new WalError(String(error), true, error),
+          this.#queue,
+        );
         return;
       }
       this.#queue.splice(0, writes.length);

@@ -27,7 +27,9 @@ function follower(host: Partial<ConsensusHost> = {}) {
   consensus.step([heartbeat]);
   /** The next message of a type that goes to the leader. */
   const next = async <T extends Message["type"]>(type: T): Promise<Message & { type: T }> => {
-    const message = await until(`a message of type ${type}`, () => sent.find((m) => m.type === type));
+    const message = await until(`a message of type ${type}`, () =>
+      sent.find((m) => m.type === type),
+    );
     sent.splice(sent.indexOf(message), 1);
     return message as Message & { type: T };
   };
@@ -35,19 +37,37 @@ function follower(host: Partial<ConsensusHost> = {}) {
 }
 
 const entriesOf = (proposals: readonly Propose[]): Entry[] =>
-  proposals.flatMap((p) => p.datas).map((data, i) => ({ index: 2 + i, term: 2, type: EntryType.normal, data }));
+  proposals
+    .flatMap((p) => p.datas)
+    .map((data, i) => ({ index: 2 + i, term: 2, type: EntryType.normal, data }));
 
 test("a proposal that the leader rejects is retried, and resolves when it is applied", async () => {
   const { consensus, proposal } = follower();
   const answer = consensus.propose(command, encodedCommand());
   const first = await proposal();
-  consensus.step([{ type: "proposeRefused", ...leader, term: 0, context: first.context, refusal: "too-much-uncommitted" }]);
+  consensus.step([
+    {
+      type: "proposeRefused",
+      ...leader,
+      term: 0,
+      context: first.context,
+      refusal: "too-much-uncommitted",
+    },
+  ]);
   clock.advance(TICK);
   const second = await proposal();
   expect(second.context).not.toBe(first.context);
   expect(second.datas).toEqual(first.datas);
   // A duplicate rejection must not affect another proposal.
-  consensus.step([{ type: "proposeRefused", ...leader, term: 0, context: first.context, refusal: "too-much-uncommitted" }]);
+  consensus.step([
+    {
+      type: "proposeRefused",
+      ...leader,
+      term: 0,
+      context: first.context,
+      refusal: "too-much-uncommitted",
+    },
+  ]);
   const entries = entriesOf([second]);
   consensus.step([{ type: "append", ...leader, prevIndex: 1, prevTerm: 1, commit: 2, entries }]);
   expect((await answer) as unknown).toBe("applied");
@@ -62,7 +82,9 @@ test("only the proposals of the rejected message are retried", async () => {
   const first = await proposal();
   const two = consensus.propose(command, encodedCommand());
   const second = await proposal();
-  consensus.step([{ type: "proposeRefused", ...leader, term: 0, context: second.context, refusal: "no-leader" }]);
+  consensus.step([
+    { type: "proposeRefused", ...leader, term: 0, context: second.context, refusal: "no-leader" },
+  ]);
   clock.advance(TICK);
   const again = await proposal();
   expect(again.datas).toEqual(second.datas);
@@ -75,16 +97,24 @@ test("only the proposals of the rejected message are retried", async () => {
 
 test("a proposal that awaits a retry fails when the member stops", async () => {
   const { consensus, proposal } = follower();
-  const answer = consensus.propose(command, encodedCommand()).catch((error: Error) => error.message);
+  const answer = consensus
+    .propose(command, encodedCommand())
+    .catch((error: Error) => error.message);
   const { context } = await proposal();
-  consensus.step([{ type: "proposeRefused", ...leader, term: 0, context, refusal: "transferring" }]);
+  consensus.step([
+    { type: "proposeRefused", ...leader, term: 0, context, refusal: "transferring" },
+  ]);
   await consensus.stop();
   expect((await answer) as unknown).toBe("etcdserver: server stopped");
 });
 
 test("a follower does not propose conf changes", async () => {
   const { consensus } = follower();
-  const change = { changes: [{ type: "addLearner", id: 4n }], transition: "auto", context: new Uint8Array(0) } as const;
+  const change = {
+    changes: [{ type: "addLearner", id: 4n }],
+    transition: "auto",
+    context: new Uint8Array(0),
+  } as const;
   await expect(consensus.proposeConfChange(() => change)).rejects.toThrow("etcdserver: not leader");
   await consensus.stop();
 });
@@ -94,7 +124,13 @@ test("a snapshot resolves a read that waits for its index", async () => {
   const read = consensus.readBarrier();
   const { context } = await next("readIndex");
   consensus.step([{ type: "readIndexResponse", ...leader, term: 0, context, index: 150 }]);
-  consensus.step([{ type: "snapshot", ...leader, meta: { index: 150, term: 2, configuration: raft.configuration } }]);
+  consensus.step([
+    {
+      type: "snapshot",
+      ...leader,
+      meta: { index: 150, term: 2, configuration: raft.configuration },
+    },
+  ]);
   await read;
   await consensus.stop();
 });

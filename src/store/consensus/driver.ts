@@ -1,13 +1,26 @@
-// Drives the Raft core, like etcd's raftNode. It feeds in proposals, reads, messages and ticks, and processes each Ready.
+// Drives the Raft core, like etcd's raftNode. It feeds in proposals, reads, messages and ticks, and
+// processes each Ready.
 
 import { type Timer, UNREF } from "../../platform/time/clock.ts";
 import { writeOut } from "../../rpc/server.ts";
 import { decodeCommand } from "../model/codec.ts";
 import type { Command, ResultOf } from "../model/command.ts";
-import type { Consensus, ConsensusHost, Network, ProposalCallbacks, Timing } from "../model/consensus.ts";
+import type {
+  Consensus,
+  ConsensusHost,
+  Network,
+  ProposalCallbacks,
+  Timing,
+} from "../model/consensus.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { decodeConfChange, membersOf } from "../raft/configuration.ts";
-import { type Configuration, type Entry, EntryType, type Position, type SnapshotMeta } from "../raft/entry.ts";
+import {
+  type Configuration,
+  type Entry,
+  EntryType,
+  type Position,
+  type SnapshotMeta,
+} from "../raft/entry.ts";
 import type { Message, Propose } from "../raft/messages.ts";
 import type { ConfChange, FollowerStatus, RaftCore, Ready, Status } from "../raft/types.ts";
 import type { Wal, WalError } from "../wal/wal.ts";
@@ -39,7 +52,10 @@ export class RaftConsensus implements Consensus {
   #applied: number;
   /** Whether this is the leader and the only member. Everything durable is then committed. */
   #isSingleMember = false;
-  /** The last index when this member became the leader. Entries up to it may be acknowledged but not yet applied. */
+  /**
+   * The last index when this member became the leader. Entries up to it may be acknowledged but not
+   * yet applied.
+   */
   #lastIndexAtElection = 0;
   #isRemoved = false;
   readonly #ticker: Ticker;
@@ -56,14 +72,25 @@ export class RaftConsensus implements Consensus {
   /** The number of late heartbeats, for metrics. */
   lateHeartbeats = 0;
 
-  constructor(raft: RaftCore, wal: Wal, applied: number, host: ConsensusHost, network: Network, timing: Timing) {
+  constructor(
+    raft: RaftCore,
+    wal: Wal,
+    applied: number,
+    host: ConsensusHost,
+    network: Network,
+    timing: Timing,
+  ) {
     this.#raft = raft;
     this.#host = host;
     this.#network = network;
     this.#timing = timing;
     this.#applied = applied;
     this.#deadlines = new Deadlines(timing.electionMillis, network, timing.clock);
-    this.#ticker = new Ticker(timing.tickMillis, (now, late) => this.#tick(now, late), timing.clock);
+    this.#ticker = new Ticker(
+      timing.tickMillis,
+      (now, late) => this.#tick(now, late),
+      timing.clock,
+    );
     this.#leadership = new LeadershipTransfer(raft, network, this.#deadlines, () => this.#pump());
     this.#changes = new ConfChanges(
       raft,
@@ -144,10 +171,19 @@ export class RaftConsensus implements Consensus {
     return new Promise((resolve, reject) => this.submit(command, data, { resolve, reject }));
   }
 
-  submit<C extends Command>(command: C, data: Uint8Array, callbacks: ProposalCallbacks<ResultOf<C>>): void {
+  submit<C extends Command>(
+    command: C,
+    data: Uint8Array,
+    callbacks: ProposalCallbacks<ResultOf<C>>,
+  ): void {
     if (this.#stopped) return callbacks.reject(new Refused("unavailable"));
     if (this.#proposals.isFull) return callbacks.reject(new Refused("too-many-requests"));
-    this.#proposals.add(command, data, this.#timing.clock.elapsed(), callbacks as ProposalCallbacks<unknown>);
+    this.#proposals.add(
+      command,
+      data,
+      this.#timing.clock.elapsed(),
+      callbacks as ProposalCallbacks<unknown>,
+    );
     this.#schedulePump();
   }
 
@@ -156,7 +192,12 @@ export class RaftConsensus implements Consensus {
   }
 
   readBarrier(): Promise<void> | undefined {
-    if (this.#isSingleMember && this.#applied >= Math.max(this.#lastIndexAtElection, this.#raft.commit) && !this.#stopped) return undefined;
+    if (
+      this.#isSingleMember &&
+      this.#applied >= Math.max(this.#lastIndexAtElection, this.#raft.commit) &&
+      !this.#stopped
+    )
+      return undefined;
     if (this.#stopped) return Promise.reject(new Refused("unavailable"));
     const done = this.#reads.add(this.#timing.clock.elapsed());
     this.#schedulePump();
@@ -186,7 +227,8 @@ export class RaftConsensus implements Consensus {
   step(messages: readonly Message[]): void {
     if (this.#stopped || this.#hasLostEntries) return;
     for (const message of messages) {
-      // The leader caps a heartbeat's commit index at this member's acknowledged index, so a shorter local log means data loss.
+      // The leader caps a heartbeat's commit index at this member's acknowledged index, so a
+      // shorter local log means data loss.
       if (message.type === "heartbeat" && message.commit > this.#raft.lastIndex) {
         this.#hasLostEntries = true;
         return this.#host.onDataLoss(message.commit, this.#raft.lastIndex);
@@ -225,7 +267,12 @@ export class RaftConsensus implements Consensus {
   async stop(): Promise<void> {
     if (this.#stopped) return this.#disk.idle();
     // A single member completes its pending proposals first.
-    for (this.#pump(); this.#isSingleMember && this.#proposals.size > 0 && this.#disk.writing; this.#pump()) await this.#disk.idle();
+    for (
+      this.#pump();
+      this.#isSingleMember && this.#proposals.size > 0 && this.#disk.writing;
+      this.#pump()
+    )
+      await this.#disk.idle();
     this.#stopped = true;
     this.#ticker.stop();
     this.#diskRetryTimer?.cancel();
@@ -236,7 +283,10 @@ export class RaftConsensus implements Consensus {
     await this.#disk.idle();
   }
 
-  /** Batches the requests of one event loop turn. On a single member, those that arrive during an fdatasync share the next one. */
+  /**
+   * Batches the requests of one event loop turn. On a single member, those that arrive during an
+   * fdatasync share the next one.
+   */
   #schedulePump(): void {
     if (this.#scheduled || (this.#isSingleMember && this.#disk.busy)) return;
     this.#scheduled = true;
@@ -256,7 +306,8 @@ export class RaftConsensus implements Consensus {
         this.#needsPump = false;
         this.#propose();
         this.#requestReadIndex();
-        for (let ready = this.#raft.ready(); ready; ready = this.#raft.ready()) this.#processReady(ready);
+        for (let ready = this.#raft.ready(); ready; ready = this.#raft.ready())
+          this.#processReady(ready);
       }
       if (this.#isRemoved && this.#raft.isRemovalComplete) this.#host.onRemovalComplete();
     } finally {
@@ -265,7 +316,11 @@ export class RaftConsensus implements Consensus {
   }
 
   #propose(): void {
-    while (this.#proposals.queuedCount > 0 && !this.#proposalsPaused && !(this.#isSingleMember && this.#disk.busy)) {
+    while (
+      this.#proposals.queuedCount > 0 &&
+      !this.#proposalsPaused &&
+      !(this.#isSingleMember && this.#disk.busy)
+    ) {
       const batch = this.#proposals.dequeueBatch();
       const proposed = this.#raft.propose(batch.map((p) => p.data));
       // Raft has no leader or cannot accept more entries now, so requeue the batch.
@@ -279,7 +334,8 @@ export class RaftConsensus implements Consensus {
   #requestReadIndex(): void {
     const now = this.#timing.clock.elapsed();
     const context = this.#reads.startRound(now);
-    if (context !== undefined && !this.#raft.readIndex(context, this.#timing.readMode)) this.#reads.retry(now);
+    if (context !== undefined && !this.#raft.readIndex(context, this.#timing.readMode))
+      this.#reads.retry(now);
   }
 
   #processReady(ready: Ready): void {
@@ -307,7 +363,8 @@ export class RaftConsensus implements Consensus {
   #apply(entries: readonly Entry[]): void {
     for (const entry of entries) {
       if (entry.type === EntryType.normal) this.#applyCommand(entry);
-      else if (entry.type === EntryType.confChange) this.#host.applyConfChange(entry, decodeConfChange(entry.data));
+      else if (entry.type === EntryType.confChange)
+        this.#host.applyConfChange(entry, decodeConfChange(entry.data));
       else this.#host.applyEmpty(entry);
       this.#deadlines.onEntryApplied(entry);
     }
@@ -322,7 +379,9 @@ export class RaftConsensus implements Consensus {
 
   #applyCommand(entry: Entry): void {
     const proposal = this.#proposals.removeInflight(entry.data);
-    const command = proposal ? proposal.command : decodeCommand(entry.data, commandOffset(entry.data), true);
+    const command = proposal
+      ? proposal.command
+      : decodeCommand(entry.data, commandOffset(entry.data), true);
     let answer: unknown;
     try {
       answer = this.#host.apply(entry, command);
@@ -341,7 +400,8 @@ export class RaftConsensus implements Consensus {
   /** A follower that becomes the only voter must campaign first, and needs ticks for that. */
   #updateSingleMember(): void {
     const { id, configuration } = this.#raft;
-    this.#isSingleMember = this.isLeader && membersOf(configuration).every((member) => member === id);
+    this.#isSingleMember =
+      this.isLeader && membersOf(configuration).every((member) => member === id);
     this.#disk.flushesMessagesFirst = !this.#isSingleMember;
     // Keep ticking until requests that wait for a removed member have timed out.
     if (this.#isSingleMember) this.#ticker.stopAfter(this.#deadlines.requestTimeout);
@@ -364,7 +424,9 @@ export class RaftConsensus implements Consensus {
     this.#raft.tick();
     if (this.#reads.retry(now - READ_RETRY)) this.#slowReads++;
     const { requestTimeout } = this.#deadlines;
-    this.#proposals.expire(now - requestTimeout, (p) => this.#deadlines.timeoutError(p.submittedAt));
+    this.#proposals.expire(now - requestTimeout, (p) =>
+      this.#deadlines.timeoutError(p.submittedAt),
+    );
     this.#reads.expire(now - requestTimeout, () => new Refused("timeout"));
     this.#deadlines.expire(now);
     this.#pump();
@@ -372,18 +434,25 @@ export class RaftConsensus implements Consensus {
 
   #diskFailed(error: WalError, writes: readonly WalWrite[]): void {
     this.#host.onWriteFailed(error);
-    const toClientError = () => new Refused(error.noSpace ? "no-space" : "storage-failed", { cause: error });
+    const toClientError = () =>
+      new Refused(error.noSpace ? "no-space" : "storage-failed", { cause: error });
     const entries = writes.flatMap((w) => w.entries);
-    if (error.noSpace && (entries.length === 0 ? this.#isSingleMember : this.#raft.retract(entries[0]!.index))) {
+    if (
+      error.noSpace &&
+      (entries.length === 0 ? this.#isSingleMember : this.#raft.retract(entries[0]!.index))
+    ) {
       this.#disk.discard();
       for (const entry of entries) {
-        const proposal = entry.type === EntryType.normal ? this.#proposals.removeInflight(entry.data) : undefined;
+        const proposal =
+          entry.type === EntryType.normal ? this.#proposals.removeInflight(entry.data) : undefined;
         if (proposal) this.#proposals.fail(proposal, toClientError());
       }
-      if (entries.length > 0) this.#deadlines.onEntriesRetracted(entries[0]!.index, toClientError());
+      if (entries.length > 0)
+        this.#deadlines.onEntriesRetracted(entries[0]!.index, toClientError());
       return;
     }
-    // In a larger cluster, other members may still commit these entries, so their clients must not be given a failure.
+    // In a larger cluster, other members may still commit these entries, so their clients must not
+    // be given a failure.
     if (this.#isSingleMember) {
       this.#proposals.rejectAll(toClientError());
       this.#deadlines.onEntriesRetracted(0, toClientError());
@@ -392,7 +461,10 @@ export class RaftConsensus implements Consensus {
     this.#leadership.stepDown();
   }
 
-  /** Retries the failed write after DISK_RETRY. If the WAL is permanently broken, keeps trying to transfer leadership instead. */
+  /**
+   * Retries the failed write after DISK_RETRY. If the WAL is permanently broken, keeps trying to
+   * transfer leadership instead.
+   */
   #retry(error: WalError): void {
     const retry = () => {
       if (!error.isFatal) return this.#disk.retry();

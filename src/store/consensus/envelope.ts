@@ -1,4 +1,5 @@
-// The request ID in front of each command. A member uses the ID to match applied entries to its own pending proposals.
+// The request ID in front of each command. A member uses the ID to match applied entries to its own
+// pending proposals.
 //
 //   0xe0 | origin u64 | number u48 | command
 //
@@ -9,7 +10,10 @@ const TAG = 0xe0;
 /** The size of the envelope in bytes. */
 export const ENVELOPE_SIZE = 15;
 
-/** Writes the envelope into the reserved prefix. It avoids a DataView, which would allocate an ArrayBuffer for every entry. */
+/**
+ * Writes the envelope into the reserved prefix. It avoids a DataView, which would allocate an
+ * ArrayBuffer for every entry.
+ */
 export function writeEnvelope(data: Uint8Array, origin: Uint8Array, number: number): void {
   data[0] = TAG;
   for (let i = 0; i < 8; i++) data[1 + i] = origin[i]!;
@@ -23,7 +27,10 @@ export function writeEnvelope(data: Uint8Array, origin: Uint8Array, number: numb
   data[14] = high >>> 8;
 }
 
-/** Returns the proposal's number, or 0 if the entry was proposed by another process or has no envelope. */
+/**
+ * Returns the proposal's number, or 0 if the entry was proposed by another process or has no
+ * envelope.
+ */
 export function proposalNumberOf(data: Uint8Array, origin: Uint8Array): number {
   if (data[0] !== TAG) return 0;
   for (let i = 0; i < 8; i++) if (data[1 + i] !== origin[i]) return 0;

@@ -13,9 +13,14 @@ async function singleMember() {
   });
   await write(member);
   const fail = (code: string | undefined) => {
-    error = code ? new WalError("no", code !== "ENOSPC", Object.assign(new Error(code), { code })) : undefined;
+    error = code
+      ? new WalError("no", code !== "ENOSPC", Object.assign(new Error(code), { code }))
+      : undefined;
   };
-  const change = (id: bigint) => member.consensus.proposeConfChange(() => confChange("addLearner", id)).catch((e: Error) => e.message);
+  const change = (id: bigint) =>
+    member.consensus
+      .proposeConfChange(() => confChange("addLearner", id))
+      .catch((e: Error) => e.message);
   return { ...member, member, fail, change };
 }
 
@@ -23,7 +28,9 @@ test("a full disk fails a conf change and the one queued behind it, and a later 
   const { member, raft, consensus, fail, change } = await singleMember();
   fail("ENOSPC");
   const changes = [change(2n), change(3n)];
-  expect(await Promise.all(changes)).toEqual(Array(2).fill("etcdserver: mvcc: database space exceeded"));
+  expect(await Promise.all(changes)).toEqual(
+    Array(2).fill("etcdserver: mvcc: database space exceeded"),
+  );
   fail(undefined);
   await write(member);
   expect(raft.configuration.learners).toEqual([]);

@@ -10,7 +10,11 @@ import type { Message } from "../raft/messages.ts";
 import { type Core, confChange, core, write } from "../testing/cores.ts";
 
 /** Starts members 1 (the leader) and 2. Messages for which `lost` returns true are dropped. */
-async function pair(clock: Clock, lost: (message: Message) => boolean, host: Partial<ConsensusHost> = {}): Promise<[Core, Core]> {
+async function pair(
+  clock: Clock,
+  lost: (message: Message) => boolean,
+  host: Partial<ConsensusHost> = {},
+): Promise<[Core, Core]> {
   const cores = new Map<bigint, Core>();
   const send = (message: Message) => {
     if (!lost(message)) setImmediate(() => cores.get(message.to)!.consensus.step([message]));
@@ -26,7 +30,8 @@ async function pair(clock: Clock, lost: (message: Message) => boolean, host: Par
   return [a, b];
 }
 
-const removeFirst = ({ consensus }: Core) => consensus.proposeConfChange(() => confChange("remove", 1n)).catch(() => {});
+const removeFirst = ({ consensus }: Core) =>
+  consensus.proposeConfChange(() => confChange("remove", 1n)).catch(() => {});
 
 test("the last remaining voter becomes the leader even if the removed leader dies before the transfer", async () => {
   let dead = false;
@@ -55,7 +60,8 @@ test("the last remaining voter serves no read before it has applied the writes t
   let barrier: Promise<void> | undefined;
   // Drop only the messages that commit entries after the conf change.
   const lost = (m: Message) => {
-    if (m.type === "append") for (const e of m.entries) if (e.type === EntryType.confChange) change = e.index;
+    if (m.type === "append")
+      for (const e of m.entries) if (e.type === EntryType.confChange) change = e.index;
     return "commit" in m && m.commit > change;
   };
   let applied = 0;

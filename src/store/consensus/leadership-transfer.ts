@@ -23,7 +23,10 @@ export class LeadershipTransfer {
     return this.#raft.status.role === "leader";
   }
 
-  /** Transfers leadership, and resolves once the target is the leader. Rejects with Refused, also on a follower. */
+  /**
+   * Transfers leadership, and resolves once the target is the leader. Rejects with Refused, also on
+   * a follower.
+   */
   transfer(target: bigint): Promise<void> {
     if (!this.#isLeader) return Promise.reject(new Refused("not-leader"));
     if (target === this.#raft.status.leader) return Promise.resolve();
@@ -43,8 +46,12 @@ export class LeadershipTransfer {
       try {
         return await this.transfer(next.id);
       } catch (error) {
-        logger("etcd").warn("Failed to transfer leadership", { to: next.id.toString(16), error: String(error) });
-        // Only try the next candidate if this one is stopping too. Another timeout would just delay the shutdown.
+        logger("etcd").warn("Failed to transfer leadership", {
+          to: next.id.toString(16),
+          error: String(error),
+        });
+        // Only try the next candidate if this one is stopping too. Another timeout would just delay
+        // the shutdown.
         if (!(error instanceof Refused) || error.reason !== "bad-transferee") return;
       }
     }
@@ -61,7 +68,11 @@ export class LeadershipTransfer {
   #successors(): FollowerStatus[] {
     const network = this.#network;
     const candidates = this.#raft.followers.filter(
-      (f) => !f.learner && f.active && network.connectedSince(f.id) !== undefined && !network.isPeerStopping(f.id),
+      (f) =>
+        !f.learner &&
+        f.active &&
+        network.connectedSince(f.id) !== undefined &&
+        !network.isPeerStopping(f.id),
     );
     return candidates.sort((a, b) => b.match - a.match);
   }

@@ -48,7 +48,12 @@ export class Proposals {
    * @param data the encoded command, with space for the envelope in front
    * @param submittedAt milliseconds on the member's clock
    */
-  add(command: Command, data: Uint8Array, submittedAt: number, callbacks: ProposalCallbacks<unknown>): void {
+  add(
+    command: Command,
+    data: Uint8Array,
+    submittedAt: number,
+    callbacks: ProposalCallbacks<unknown>,
+  ): void {
     const number = ++this.#lastNumber;
     writeEnvelope(data, this.#origin, number);
     this.#waiting.push({ command, data, number, context: undefined, submittedAt, callbacks });
@@ -57,7 +62,8 @@ export class Proposals {
   /** Dequeues the next batch. */
   dequeueBatch(): Proposal[] {
     let n = 0;
-    for (let sum = 0; n < this.#waiting.length && n < BATCH_ENTRIES && sum < BATCH_BYTES; n++) sum += this.#waiting[n]!.data.length;
+    for (let sum = 0; n < this.#waiting.length && n < BATCH_ENTRIES && sum < BATCH_BYTES; n++)
+      sum += this.#waiting[n]!.data.length;
     if (n < this.#waiting.length) return this.#waiting.splice(0, n);
     const all = this.#waiting;
     this.#waiting = [];
@@ -79,7 +85,9 @@ export class Proposals {
 
   /** Requeues the forwarded batches that the leader rejected. */
   requeueRejected(contexts: ReadonlySet<number>): void {
-    const requeued = [...this.#inflight.values()].filter((p) => p.context !== undefined && contexts.has(p.context));
+    const requeued = [...this.#inflight.values()].filter(
+      (p) => p.context !== undefined && contexts.has(p.context),
+    );
     for (const p of requeued) {
       this.#inflight.delete(p.number);
       p.context = undefined;

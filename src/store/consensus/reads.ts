@@ -1,4 +1,5 @@
-// Batches linearizable reads: those that arrive during a ReadIndex round share the next one (the Raft dissertation, 6.4).
+// Batches linearizable reads: those that arrive during a ReadIndex round share the next one (the
+// Raft dissertation, 6.4).
 
 interface ReadBatch {
   readonly since: number;
@@ -18,7 +19,10 @@ interface Round {
   readonly reads: ReadBatch[];
 }
 
-/** ReadIndex request IDs (contexts) start at a random value, so that they are not reused after a restart. */
+/**
+ * ReadIndex request IDs (contexts) start at a random value, so that they are not reused after a
+ * restart.
+ */
 const firstContext = () => Math.floor(Math.random() * 2 ** 48);
 
 export class ReadIndexBatcher {
@@ -88,7 +92,10 @@ export class ReadIndexBatcher {
       });
     this.#waiting = rejectExpired(this.#waiting);
     if (this.#round) this.#round = { ...this.#round, reads: rejectExpired(this.#round.reads) };
-    this.#answered = this.#answered.map((round) => ({ ...round, reads: rejectExpired(round.reads) }));
+    this.#answered = this.#answered.map((round) => ({
+      ...round,
+      reads: rejectExpired(round.reads),
+    }));
   }
 
   rejectAll(error: Error): void {

@@ -12,7 +12,11 @@ test.each([
   [1n, "not committed if it was removed", 5],
 ])("member %d's entries after a snapshot are %s", (memberId, _, applied) => {
   const state = new StateMachine();
-  state.membership.restore({ ...noMembers, removed: [1n], configuration: { ...emptyConfiguration, voters: [2n] } });
+  state.membership.restore({
+    ...noMembers,
+    removed: [1n],
+    configuration: { ...emptyConfiguration, voters: [2n] },
+  });
   state.advance(5, 2);
   const replay = new Replay(state, new SnapshotTrigger(10_000), 0, 5000);
   replay.identity({ clusterId: 9n, memberId });

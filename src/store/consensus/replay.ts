@@ -1,5 +1,5 @@
-// Replays the WAL at startup. Committed entries are applied as they are read. Only uncommitted entries, and recent ones
-// that followers may need, stay in memory.
+// Replays the WAL at startup. Committed entries are applied as they are read. Only uncommitted
+// entries, and recent ones that followers may need, stay in memory.
 
 import { decodeBaseRecord } from "../membership/members.ts";
 import { decodeCommand } from "../model/codec.ts";
@@ -39,7 +39,11 @@ export class Replay implements LogVisitor {
     this.#snapshotTrigger = snapshotTrigger;
     this.#state = state;
     this.#now = now;
-    this.#base = { index: state.index, term: state.term, configuration: state.membership.configuration };
+    this.#base = {
+      index: state.index,
+      term: state.term,
+      configuration: state.membership.configuration,
+    };
   }
 
   identity({ memberId }: Identity): void {
@@ -52,7 +56,11 @@ export class Replay implements LogVisitor {
     if (this.#isSingleMember) {
       // A single member commits an entry by writing it. The data is a view, and is not retained.
       this.#apply(entry as Entry);
-      this.#base = { index: entry.index, term: entry.term, configuration: this.#state.membership.configuration };
+      this.#base = {
+        index: entry.index,
+        term: entry.term,
+        configuration: this.#state.membership.configuration,
+      };
       return;
     }
     this.#uncommitted.push({ ...(entry as Entry), data: entry.data.slice() });
@@ -65,7 +73,8 @@ export class Replay implements LogVisitor {
   }
 
   truncate(from: number): void {
-    while (this.#uncommitted.length > 0 && this.#uncommitted.at(-1)!.index >= from) this.#uncommitted.pop();
+    while (this.#uncommitted.length > 0 && this.#uncommitted.at(-1)!.index >= from)
+      this.#uncommitted.pop();
   }
 
   /** Treats all entries as committed, for --force-new-cluster. */
@@ -76,8 +85,12 @@ export class Replay implements LogVisitor {
   /** Returns Raft's initial state. */
   storedState(): StoredState {
     const { index, membership } = this.#state;
-    // Old WALs record no membership. The member that wrote such a WAL is treated as the only member.
-    const base = this.#base.configuration.voters.length > 0 ? this.#base : { ...this.#base, configuration: membership.configuration };
+    // Old WALs record no membership. The member that wrote such a WAL is treated as the only
+    // member.
+    const base =
+      this.#base.configuration.voters.length > 0
+        ? this.#base
+        : { ...this.#base, configuration: membership.configuration };
     return {
       hardState: { ...this.#hardState, commit: Math.max(this.#hardState.commit, index) },
       base,
@@ -86,12 +99,18 @@ export class Replay implements LogVisitor {
     };
   }
 
-  /** Whether this member is the cluster's only member. Also true for an old WAL that records no membership. */
+  /**
+   * Whether this member is the cluster's only member. Also true for an old WAL that records no
+   * membership.
+   */
   get #isSingleMember(): boolean {
     const { configuration } = this.#state.membership;
     const { voters, learners } = configuration;
     return (
-      this.#catchUpEntries.length === 0 && voters.every((id) => id === this.#memberId) && learners.length === 0 && !isJoint(configuration)
+      this.#catchUpEntries.length === 0 &&
+      voters.every((id) => id === this.#memberId) &&
+      learners.length === 0 &&
+      !isJoint(configuration)
     );
   }
 
@@ -104,14 +123,22 @@ export class Replay implements LogVisitor {
 
   #applyCommitted(): void {
     let n = 0;
-    for (; n < this.#uncommitted.length && this.#uncommitted[n]!.index <= this.#hardState.commit; n++) {
+    for (
+      ;
+      n < this.#uncommitted.length && this.#uncommitted[n]!.index <= this.#hardState.commit;
+      n++
+    ) {
       const entry = this.#uncommitted[n]!;
       this.#apply(entry);
       this.#catchUpEntries.push(entry);
       this.#catchUpBytes += entry.data.length;
     }
     if (n > 0) this.#uncommitted.splice(0, n);
-    if (this.#catchUpEntries.length > 2 * this.#maxCatchUpEntries || this.#catchUpBytes > CATCH_UP_BYTES) this.#trim();
+    if (
+      this.#catchUpEntries.length > 2 * this.#maxCatchUpEntries ||
+      this.#catchUpBytes > CATCH_UP_BYTES
+    )
+      this.#trim();
   }
 
   #trim(): void {
@@ -119,12 +146,16 @@ export class Replay implements LogVisitor {
     for (
       ;
       n < this.#catchUpEntries.length &&
-      (this.#catchUpEntries.length - n > this.#maxCatchUpEntries || this.#catchUpBytes > CATCH_UP_BYTES / 2);
+      (this.#catchUpEntries.length - n > this.#maxCatchUpEntries ||
+        this.#catchUpBytes > CATCH_UP_BYTES / 2);
       n++
     ) {
       const { index, term, type, data } = this.#catchUpEntries[n]!;
       const { configuration } = this.#base;
-      const next = type === EntryType.confChange ? applyConfChange(configuration, decodeConfChange(data)) : configuration;
+      const next =
+        type === EntryType.confChange
+          ? applyConfChange(configuration, decodeConfChange(data))
+          : configuration;
       this.#base = { index, term, configuration: next };
       this.#catchUpBytes -= data.length;
     }

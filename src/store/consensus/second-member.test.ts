@@ -27,7 +27,15 @@ test("a single member's pending proposals keep their full timeout when a voter i
   expect(heartbeats).toBeGreaterThan(3);
   expect(single.consensus.pendingProposals).toBe(1);
   const { raft, consensus } = single;
-  const answer = { from: 2n, to: 1n, term: raft.status.term, index: raft.lastIndex, rejected: false, hintIndex: 0, hintTerm: 0 };
+  const answer = {
+    from: 2n,
+    to: 1n,
+    term: raft.status.term,
+    index: raft.lastIndex,
+    rejected: false,
+    hintIndex: 0,
+    hintTerm: 0,
+  };
   consensus.step([{ type: "appendResponse", ...answer }]);
   expect(await written).toBe(raft.lastIndex);
   await consensus.stop();

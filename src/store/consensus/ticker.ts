@@ -9,7 +9,9 @@ export class Ticker {
   #tickedAt = 0;
   #until = Number.POSITIVE_INFINITY;
 
-  /** @param tick receives the time in milliseconds, and whether the tick is late by a whole interval */
+  /**
+   * @param tick receives the time in milliseconds, and whether the tick is late by a whole interval
+   */
   constructor(millis: number, tick: (now: number, late: boolean) => void, clock: Clock) {
     this.#clock = clock;
     this.#millis = millis;

@@ -46,14 +46,20 @@ export class LeaseExpirer {
     return Math.max(0, Math.floor((lease.expiry - this.#time.elapsed()) / 1000));
   }
 
-  /** Reschedules the timer if the next lease expiry is earlier than the timer's current deadline. */
+  /**
+   * Reschedules the timer if the next lease expiry is earlier than the timer's current deadline.
+   */
   reschedule(): void {
     if (!this.#running) return;
     const next = this.#lessor.nextExpiry();
     if (next === undefined || next >= this.#due) return;
     this.#timer?.cancel();
     this.#due = next;
-    this.#timer = this.#time.after(Math.max(0, next - this.#time.elapsed()) + 1, () => this.#fire(), UNREF);
+    this.#timer = this.#time.after(
+      Math.max(0, next - this.#time.elapsed()) + 1,
+      () => this.#fire(),
+      UNREF,
+    );
   }
 
   #fire(): void {
@@ -62,7 +68,9 @@ export class LeaseExpirer {
       this.expiredCount++;
       this.#revoke(lease.id).catch((error: unknown) => {
         if (error instanceof Refused && error.reason === "lease-not-found") return;
-        logger("etcd").error("Failed to revoke expired lease; will retry", error, { lease: lease.id.toString(16) });
+        logger("etcd").error("Failed to revoke expired lease; will retry", error, {
+          lease: lease.id.toString(16),
+        });
         this.#lessor.requeue(lease, this.#time.elapsed() + REVOKE_RETRY_MS);
         this.reschedule();
       });

@@ -1,10 +1,14 @@
-// Holds the leases. Grants and revocations come from the log, and are the same on every member. Only the leader tracks
-// expiry, and proposes a revocation for each expired lease. Callers supply the time.
+// Holds the leases. Grants and revocations come from the log, and are the same on every member.
+// Only the leader tracks expiry, and proposes a revocation for each expired lease. Callers supply
+// the time.
 
 import { Heap } from "../../platform/heap.ts";
 import { Refused } from "../mvcc/errors.ts";
 
-/** The shortest TTL that is granted, in seconds: one and a half of etcd's default election timeouts, rounded up. */
+/**
+ * The shortest TTL that is granted, in seconds: one and a half of etcd's default election timeouts,
+ * rounded up.
+ */
 export const MIN_TTL = 2;
 export const MAX_TTL = 9_000_000_000;
 
@@ -19,7 +23,10 @@ export interface Lease {
 
 export class Lessor {
   #leases = new Map<bigint, Lease>();
-  /** Ordered by the expiry at insertion. A renewed lease is pushed again when its stale entry reaches the top of the heap. */
+  /**
+   * Ordered by the expiry at insertion. A renewed lease is pushed again when its stale entry
+   * reaches the top of the heap.
+   */
   #heap = new Heap<{ at: number; lease: Lease }>((a, b) => a.at < b.at);
 
   /** Counters for metrics. */
@@ -69,7 +76,10 @@ export class Lessor {
     return lease;
   }
 
-  /** Resets every lease to its full TTL, because a new leader does not know when each lease was last renewed. */
+  /**
+   * Resets every lease to its full TTL, because a new leader does not know when each lease was last
+   * renewed.
+   */
   renewAll(now: number): void {
     for (const lease of this.#leases.values()) lease.expiry = now + lease.ttl * 1000;
   }
@@ -95,7 +105,11 @@ export class Lessor {
   /** Pops up to `limit` expired leases. The caller must remove or requeue each. */
   popExpired(now: number, limit: number): Lease[] {
     const found: Lease[] = [];
-    for (let top = this.#heap.peek(); top && top.at <= now && found.length < limit; top = this.#heap.peek()) {
+    for (
+      let top = this.#heap.peek();
+      top && top.at <= now && found.length < limit;
+      top = this.#heap.peek()
+    ) {
       this.#heap.pop();
       const { lease } = top;
       if (this.#leases.get(lease.id) !== lease) continue;

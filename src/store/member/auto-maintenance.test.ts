@@ -15,7 +15,12 @@ const value = new Uint8Array(100_000);
 /** Opens a store whose quota fits about 40 values. */
 async function open(name: string, autoMaintenance = false) {
   const clock = new SimulatedClock();
-  const store = new Store({ dataDir: join(dir, name), quotaBackendBytes: 40 * value.length, autoMaintenance, clock });
+  const store = new Store({
+    dataDir: join(dir, name),
+    quotaBackendBytes: 40 * value.length,
+    autoMaintenance,
+    clock,
+  });
   await store.start();
   const client = store.client();
   const put = (key: string) => client.txn([], [{ type: "put", key: Buffer.from(key), value }]);
@@ -28,7 +33,14 @@ async function open(name: string, autoMaintenance = false) {
       clock.advance(1000);
       return condition();
     });
-  return { maintainUntil, member: store.member, client, put, fill, [Symbol.asyncDispose]: () => store.stop() };
+  return {
+    maintainUntil,
+    member: store.member,
+    client,
+    put,
+    fill,
+    [Symbol.asyncDispose]: () => store.stop(),
+  };
 }
 
 test("history is kept while there is space, and compacted before it fills the store", async () => {
@@ -55,13 +67,19 @@ test("a store that stopped with NOSPACE accepts writes after a restart", async (
 
 test("a store full of live objects rejects writes until some are deleted, and keeps the others", async () => {
   await using store = await open("objects", true);
-  await expect(store.fill((i) => `${i % 2 ? "kept" : "gone"}/${i}`)).rejects.toThrow("space exceeded");
+  await expect(store.fill((i) => `${i % 2 ? "kept" : "gone"}/${i}`)).rejects.toThrow(
+    "space exceeded",
+  );
   const { mvcc } = store.member.state;
   await store.maintainUntil("all history to be gone", () => mvcc.compactRevision === mvcc.revision);
   expect(store.member.state.hasNoSpaceAlarm).toBe(true);
-  const kept = async () => (await store.client.range(Buffer.from("kept/"), { end: Buffer.from("kept0") })).count;
+  const kept = async () =>
+    (await store.client.range(Buffer.from("kept/"), { end: Buffer.from("kept0") })).count;
   const before = await kept();
-  await store.client.txn([], [{ type: "delete", key: Buffer.from("gone/"), end: Buffer.from("gone0") }]);
+  await store.client.txn(
+    [],
+    [{ type: "delete", key: Buffer.from("gone/"), end: Buffer.from("gone0") }],
+  );
   await store.maintainUntil("the end of the alarm", () => !store.member.state.hasNoSpaceAlarm);
   expect((await store.put("new")).succeeded).toBe(true);
   expect(await kept()).toBe(before);

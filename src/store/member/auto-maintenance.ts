@@ -1,17 +1,23 @@
-// Compacts, defragments and disarms the NOSPACE alarm automatically when etcd fills up. Otherwise the alarm would persist,
-// even across restarts.
+// Compacts, defragments and disarms the NOSPACE alarm automatically when etcd fills up. Otherwise
+// the alarm would persist, even across restarts.
 import { logger } from "../../platform/log.ts";
 import { type Timer, UNREF } from "../../platform/time/clock.ts";
 import type { Member } from "./member.ts";
 
 /** Milliseconds between two rounds. */
 const INTERVAL = 1000;
-/** The share of the quota below which the alarm is cleared. The margin keeps the next write from raising it again. */
+/**
+ * The share of the quota below which the alarm is cleared. The margin keeps the next write from
+ * raising it again.
+ */
 const DISARM_THRESHOLD = 0.9;
 
 export class AutoMaintenance {
   readonly #member: Member;
-  /** The smallest `sizeInUse` since the last compaction. Growth beyond this size may be old revisions that compaction can free. */
+  /**
+   * The smallest `sizeInUse` since the last compaction. Growth beyond this size may be old
+   * revisions that compaction can free.
+   */
   #baselineSize = 0;
   /** The previous round's revision, which watchers have had time to see. */
   #previousRevision: number;
@@ -26,9 +32,14 @@ export class AutoMaintenance {
   /** Resolves after the first round of maintenance. Further rounds run until stop(). */
   async start(): Promise<void> {
     await this.runOnce().catch((error: unknown) =>
-      logger("etcd").info("Failed to reclaim database space; will retry", { error: String(error) }, 1),
+      logger("etcd").info(
+        "Failed to reclaim database space; will retry",
+        { error: String(error) },
+        1,
+      ),
     );
-    if (!this.#stopped) this.#timer = this.#member.clock.after(INTERVAL, () => void this.start(), UNREF);
+    if (!this.#stopped)
+      this.#timer = this.#member.clock.after(INTERVAL, () => void this.start(), UNREF);
   }
 
   stop(): void {
@@ -41,22 +52,39 @@ export class AutoMaintenance {
     await this.#compact();
     state.mvcc.defragment();
     // Each member clears its own alarm, because only it knows whether its disk has space.
-    const alarm = state.alarms.find((a) => a.kind === "nospace" && a.memberId === identity.memberId);
+    const alarm = state.alarms.find(
+      (a) => a.kind === "nospace" && a.memberId === identity.memberId,
+    );
     if (!alarm || failure !== undefined || state.size > DISARM_THRESHOLD * quota) return;
     await this.#member.alarm(false, alarm);
-    logger("etcd").info("Database is below its space quota; cleared the NOSPACE alarm", { size: state.size, quota });
+    logger("etcd").info("Database is below its space quota; cleared the NOSPACE alarm", {
+      size: state.size,
+      quota,
+    });
   }
 
-  /** Compacts once the database has grown halfway from its size after the last compaction to the quota. */
+  /**
+   * Compacts once the database has grown halfway from its size after the last compaction to the
+   * quota.
+   */
   async #compact(): Promise<void> {
     const { state, quota, consensus } = this.#member;
     const revision = this.#previousRevision;
     this.#previousRevision = state.mvcc.revision;
     this.#baselineSize = Math.min(this.#baselineSize, state.sizeInUse);
-    const isDue = state.sizeInUse > Math.min((this.#baselineSize + quota) / 2, state.hasNoSpaceAlarm ? DISARM_THRESHOLD * quota : quota);
+    const isDue =
+      state.sizeInUse >
+      Math.min(
+        (this.#baselineSize + quota) / 2,
+        state.hasNoSpaceAlarm ? DISARM_THRESHOLD * quota : quota,
+      );
     if (!isDue || !consensus.isLeader || revision <= state.mvcc.compactRevision) return;
     await this.#member.compact(revision, true);
     this.#baselineSize = state.sizeInUse;
-    logger("etcd").info("Compacted early to stay within the space quota", { revision, size: state.sizeInUse, quota });
+    logger("etcd").info("Compacted early to stay within the space quota", {
+      revision,
+      size: state.sizeInUse,
+      quota,
+    });
   }
 }

@@ -17,7 +17,10 @@ const SAMPLES = 10;
 const HOUR = 3_600_000;
 
 /** Starts periodic compaction, and returns a function that stops it. */
-export function startAutoCompaction(member: Member, { mode, retention }: AutoCompaction): () => void {
+export function startAutoCompaction(
+  member: Member,
+  { mode, retention }: AutoCompaction,
+): () => void {
   const compact = (revision: number) => {
     if (revision <= member.state.mvcc.compactRevision) return;
     member.compact(revision).then(
@@ -30,7 +33,12 @@ export function startAutoCompaction(member: Member, { mode, retention }: AutoCom
   };
   let timer: Timer;
   if (mode === "revision") {
-    timer = every(member.clock, REVISION_CHECK, () => compact(member.state.mvcc.revision - retention), UNREF);
+    timer = every(
+      member.clock,
+      REVISION_CHECK,
+      () => compact(member.state.mvcc.revision - retention),
+      UNREF,
+    );
   } else {
     const samples: number[] = [];
     const maxSamples = Math.ceil((retention / Math.min(retention, HOUR)) * SAMPLES);

@@ -42,12 +42,16 @@ export class MembershipChanger {
       member,
       () => member.changeMembers(change),
       async (peer) => {
-        const answer = await peer.changeMembers({ kind: kinds[kind], id, peerUrls }, { timeout: TIMEOUT });
+        const answer = await peer.changeMembers(
+          { kind: kinds[kind], id, peerUrls },
+          { timeout: TIMEOUT },
+        );
         return { id: answer.id, index: Number(answer.index) };
       },
     );
     // A removed member receives no more entries.
-    if (kind !== "remove" || id !== member.identity.memberId) await member.consensus.waitForApplied(done.index);
+    if (kind !== "remove" || id !== member.identity.memberId)
+      await member.consensus.waitForApplied(done.index);
     return { id: done.id };
   }
 

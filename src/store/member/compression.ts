@@ -5,7 +5,8 @@ import type { BlockCodec } from "../mvcc/block.ts";
 import { ValueCompressor } from "../mvcc/compressor.ts";
 
 export const zstdCodec: BlockCodec = {
-  // The result is copied, because it may be part of a larger allocation that the block would keep in memory.
+  // The result is copied, because it may be part of a larger allocation that the block would keep
+  // in memory.
   compress: (bytes) => new Uint8Array(runtime.zstdCompressSync(bytes, { level: 1 })),
   decompress: (bytes) => runtime.zstdDecompressSync(bytes),
 };

@@ -1,4 +1,5 @@
-// Detects corruption by comparing the members' KV hashes at one revision (etcd's server/etcdserver/corrupt.go).
+// Detects corruption by comparing the members' KV hashes at one revision (etcd's
+// server/etcdserver/corrupt.go).
 import { logger } from "../../platform/log.ts";
 import { every, UNREF } from "../../platform/time/clock.ts";
 import { Code, type RpcError } from "../../rpc/model/types.ts";
@@ -19,11 +20,24 @@ async function localHash(member: Member, revision: number): Promise<Hash> {
   return runCooperatively(hashKv(member.state.mvcc, revision));
 }
 
-/** Fetches a peer's hash at this revision, or at its latest if that is lower. Returns undefined on failure. */
-async function hashOf(member: Member, id: bigint, revision: number): Promise<(Hash & { revision: number }) | undefined> {
+/**
+ * Fetches a peer's hash at this revision, or at its latest if that is lower. Returns undefined on
+ * failure.
+ */
+async function hashOf(
+  member: Member,
+  id: bigint,
+  revision: number,
+): Promise<(Hash & { revision: number }) | undefined> {
   const fetchHash = async (at: number) => {
-    const found = await member.transport.peer(id)!.hashKV({ revision: BigInt(at) }, { timeout: TIMEOUT });
-    return { hash: found.hash, compactRevision: Number(found.compactRevision), revision: Number(found.revision) };
+    const found = await member.transport
+      .peer(id)!
+      .hashKV({ revision: BigInt(at) }, { timeout: TIMEOUT });
+    return {
+      hash: found.hash,
+      compactRevision: Number(found.compactRevision),
+      revision: Number(found.revision),
+    };
   };
   try {
     return await fetchHash(revision).catch((error: RpcError) => {
@@ -32,7 +46,11 @@ async function hashOf(member: Member, id: bigint, revision: number): Promise<(Ha
       return fetchHash(0);
     });
   } catch (error) {
-    logger("etcd").info("Failed to fetch the KV hash of a member", { member: id.toString(16), error: String(error) }, 1);
+    logger("etcd").info(
+      "Failed to fetch the KV hash of a member",
+      { member: id.toString(16), error: String(error) },
+      1,
+    );
     return undefined;
   }
 }
@@ -49,7 +67,8 @@ export async function findInconsistentPeers(member: Member): Promise<bigint[]> {
     if (found.revision < mvcc.compactRevision) continue;
     const local = await localHash(member, found.revision);
     // Hashes with different compact revisions are not comparable.
-    if (found.compactRevision === local.compactRevision && found.hash !== local.hash) inconsistent.push(id);
+    if (found.compactRevision === local.compactRevision && found.hash !== local.hash)
+      inconsistent.push(id);
   }
   return inconsistent;
 }
@@ -57,10 +76,14 @@ export async function findInconsistentPeers(member: Member): Promise<bigint[]> {
 /** Throws etcd's error if a peer has different data. */
 export async function checkCorruptionAtStartup(member: Member): Promise<void> {
   const found = await findInconsistentPeers(member);
-  if (found.length > 0) throw new Error(`${member.identity.memberId.toString(16)} found data inconsistency with peers`);
+  if (found.length > 0)
+    throw new Error(`${member.identity.memberId.toString(16)} found data inconsistency with peers`);
 }
 
-/** Runs the check periodically on the leader, and raises CORRUPT alarms. Returns a function that stops it. */
+/**
+ * Runs the check periodically on the leader, and raises CORRUPT alarms. Returns a function that
+ * stops it.
+ */
 export function startPeriodicCorruptionCheck(member: Member, interval: number): () => void {
   const check = async () => {
     if (!member.consensus.isLeader) return;
@@ -69,9 +92,13 @@ export function startPeriodicCorruptionCheck(member: Member, interval: number): 
       for (const memberId of await findInconsistentPeers(member)) {
         const raised = await member.alarm(true, { memberId, kind: "corrupt" });
         if (raised)
-          logger("etcd").error("Data corruption detected: the member's KV hash differs from the leader's", undefined, {
-            member: memberId.toString(16),
-          });
+          logger("etcd").error(
+            "Data corruption detected: the member's KV hash differs from the leader's",
+            undefined,
+            {
+              member: memberId.toString(16),
+            },
+          );
       }
     } catch (error) {
       logger("etcd").warn("Failed to run the corruption check", { error: String(error) });

@@ -42,19 +42,29 @@ export class DiskFault {
     if (!this.#failure) return undefined;
     const { error, at } = this.#failure;
     if (error.isFatal) return new Refused("storage-failed", { cause: error });
-    // A single member retries with the next write. In a larger cluster, the driver retries by itself.
-    if (this.#member.consensus.isSingleMember && this.#member.clock.elapsed() - at >= RETRY_FULL_DISK) return undefined;
+    // A single member retries with the next write. In a larger cluster, the driver retries by
+    // itself.
+    if (
+      this.#member.consensus.isSingleMember &&
+      this.#member.clock.elapsed() - at >= RETRY_FULL_DISK
+    )
+      return undefined;
     return new Refused(error.noSpace ? "no-space" : "storage-failed", { cause: error });
   }
 
   /** The fatal error of a member of a multi-member cluster. */
   get fatalError(): WalError | undefined {
-    return this.#failure?.error.isFatal && !this.#member.consensus.isSingleMember ? this.#failure.error : undefined;
+    return this.#failure?.error.isFatal && !this.#member.consensus.isSingleMember
+      ? this.#failure.error
+      : undefined;
   }
 
   onWriteFailed(error: WalError): void {
     const before = this.#failure;
-    if (!before) this.#log.error("Failed to write to the WAL; rejecting writes", error, { broken: error.isFatal });
+    if (!before)
+      this.#log.error("Failed to write to the WAL; rejecting writes", error, {
+        broken: error.isFatal,
+      });
     this.#failure = { error, at: this.#member.clock.elapsed() };
     if (this.#member.consensus.isSingleMember) return;
     if (error.noSpace) this.reportNoSpace();
@@ -75,15 +85,21 @@ export class DiskFault {
   }
 
   /**
-   * Asks the leader to raise NOSPACE, because this member cannot write the entry. It is called for each failed write,
-   * so an alarm that is disarmed too early is raised again.
+   * Asks the leader to raise NOSPACE, because this member cannot write the entry. It is called for
+   * each failed write, so an alarm that is disarmed too early is raised again.
    */
   reportNoSpace(): void {
     const { consensus, transport } = this.#member;
-    // A leader reports the full disk after stepping down. A single member only shows the alarm locally.
-    const leader = !this.noSpace || consensus.isLeader ? undefined : transport.peer(consensus.leader);
+    // A leader reports the full disk after stepping down. A single member only shows the alarm
+    // locally.
+    const leader =
+      !this.noSpace || consensus.isLeader ? undefined : transport.peer(consensus.leader);
     leader?.reportNoSpace({}, { timeout: REPORT_TIMEOUT }).catch((error: unknown) => {
-      this.#log.info("Failed to report the NOSPACE alarm to the leader; will retry", { error: String(error) }, 1);
+      this.#log.info(
+        "Failed to report the NOSPACE alarm to the leader; will retry",
+        { error: String(error) },
+        1,
+      );
     });
   }
 }

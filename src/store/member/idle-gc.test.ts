@@ -2,7 +2,10 @@ import { expect, test } from "bun:test";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { IdleGc } from "./idle-gc.ts";
 
-/** Returns a function that writes bytes, lets the store become idle, and returns the number of collections. */
+/**
+ * Returns a function that writes bytes, lets the store become idle, and returns the number of
+ * collections.
+ */
 function store(collectFor: number, thresholdBytes: number, quickFrom = Number.POSITIVE_INFINITY) {
   let written = 0;
   let collected = 0;

@@ -1,5 +1,6 @@
-// Runs the garbage collector when the store becomes idle. The engine only collects on allocation, so an idle store
-// would keep the garbage of its last requests: 85 of 255 MiB after 100 000 pairs of 1 KB.
+// Runs the garbage collector when the store becomes idle. The engine only collects on allocation,
+// so an idle store would keep the garbage of its last requests: 85 of 255 MiB after 100 000 pairs
+// of 1 KB.
 import { collectGarbage } from "../../platform/runtime/memory.ts";
 import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
 
@@ -12,7 +13,10 @@ export interface IdleGcOptions {
   collect?(): void;
   /** The growth of `churnBytes` that justifies a collection. Default 16 MiB. */
   thresholdBytes?: number;
-  /** A collection that takes longer than this many milliseconds doubles the threshold, up to 16 × `thresholdBytes`. Default 100. */
+  /**
+   * A collection that takes longer than this many milliseconds doubles the threshold, up to 16 ×
+   * `thresholdBytes`. Default 100.
+   */
   maxPause?: number;
   clock: Clock;
 }
@@ -30,7 +34,12 @@ export class IdleGc {
   #churnAtCollection = 0;
 
   constructor(options: IdleGcOptions) {
-    const { churnBytes, collect = collectGarbage, thresholdBytes = 16 * 1024 * 1024, maxPause = 100 } = options;
+    const {
+      churnBytes,
+      collect = collectGarbage,
+      thresholdBytes = 16 * 1024 * 1024,
+      maxPause = 100,
+    } = options;
     this.#churnBytes = churnBytes;
     this.#collect = collect;
     this.#thresholdBytes = thresholdBytes;
@@ -58,6 +67,9 @@ export class IdleGc {
     const startedAt = this.#clock.elapsed();
     this.#collect();
     // A slow collection may be due to a busy machine, so fast ones lower the threshold again.
-    this.#factor = this.#clock.elapsed() - startedAt > this.#maxPause ? Math.min(16, this.#factor * 2) : Math.max(1, this.#factor / 2);
+    this.#factor =
+      this.#clock.elapsed() - startedAt > this.#maxPause
+        ? Math.min(16, this.#factor * 2)
+        : Math.max(1, this.#factor / 2);
   }
 }

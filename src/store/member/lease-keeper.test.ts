@@ -9,7 +9,10 @@ import { LeaseKeeper } from "./lease-keeper.ts";
 
 const TTL = 10;
 
-/** Creates a paused leader on which lease 7 has expired and lease 8 has not. Its first read barrier reveals whether it still leads. */
+/**
+ * Creates a paused leader on which lease 7 has expired and lease 8 has not. Its first read barrier
+ * reveals whether it still leads.
+ */
 function paused(isLeader: boolean) {
   const state = new StateMachine();
   const time = new SimulatedClock();
@@ -32,7 +35,10 @@ function paused(isLeader: boolean) {
   const leader = { renewLease: answer, leaseTimeToLive: answer } as unknown as Client<typeof Peer>;
   const transport = { peer: (id: bigint) => (id === 2n ? leader : undefined) };
   const clock = new LeaseExpirer(state.lessor, async () => {}, time);
-  const keeper = new LeaseKeeper({ state, transport, consensus: consensus as unknown as Consensus }, clock);
+  const keeper = new LeaseKeeper(
+    { state, transport, consensus: consensus as unknown as Consensus },
+    clock,
+  );
   return { keeper, requested };
 }
 

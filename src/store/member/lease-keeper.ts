@@ -1,4 +1,5 @@
-// Serves lease renewals and TTL queries on any member. They are forwarded to the leader, which alone tracks expiry.
+// Serves lease renewals and TTL queries on any member. They are forwarded to the leader, which
+// alone tracks expiry.
 
 import type { LeaseExpirer } from "../lease/clock.ts";
 import type { Consensus } from "../model/consensus.ts";
@@ -57,7 +58,9 @@ export class LeaseKeeper {
   /** Returns the IDs of all leases, ordered by expiry. Rejects with Refused. */
   async leases(): Promise<bigint[]> {
     await this.#host.consensus.readBarrier();
-    return [...this.#host.state.lessor.all()].sort((a, b) => a.expiry - b.expiry).map(({ id }) => id);
+    return [...this.#host.state.lessor.all()]
+      .sort((a, b) => a.expiry - b.expiry)
+      .map(({ id }) => id);
   }
 
   /** The leader's side of renew(). Rejects with Refused, which is "not-leader" on a follower. */

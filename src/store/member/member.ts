@@ -1,5 +1,5 @@
-// One member of an etcd cluster, like upstream's EtcdServer. It connects the state machine, the WAL, Raft and the
-// peers, and runs lease expiry, pruning and snapshots.
+// One member of an etcd cluster, like upstream's EtcdServer. It connects the state machine, the
+// WAL, Raft and the peers, and runs lease expiry, pruning and snapshots.
 import { withDefaults } from "../../api/options/settings.ts";
 import type { StoreMember } from "../../client/etcd.ts";
 import { type Logger, logger } from "../../platform/log.ts";
@@ -39,7 +39,10 @@ import { memberStatuses } from "./status.ts";
 import { VersionMonitor } from "./version-monitor.ts";
 import { Watches } from "./watches.ts";
 
-/** The number of revisions to prune, or to read for unsynced watchers, before yielding to the event loop. */
+/**
+ * The number of revisions to prune, or to read for unsynced watchers, before yielding to the event
+ * loop.
+ */
 const REVISIONS_PER_YIELD = 512;
 const VERSION_TIMEOUT = 2000;
 
@@ -82,16 +85,27 @@ export class Member implements ConsensusHost {
     const options = { ...partialOptions, ...withDefaults(storeOptions, partialOptions) };
     this.#options = options;
     this.clock = options.clock ?? realClock;
-    this.#idleGc = new IdleGc({ churnBytes: () => this.#wal.bytesWritten + this.state.mvcc.counts.prunedBytes, clock: this.clock });
+    this.#idleGc = new IdleGc({
+      churnBytes: () => this.#wal.bytesWritten + this.state.mvcc.counts.prunedBytes,
+      clock: this.clock,
+    });
     this.state.mvcc.compressor = options.compressor ?? newZstdCompressor(this.clock);
     this.metrics = new MemberMetrics(options.slowApply);
     const { heartbeatInterval, electionTimeout } = options;
-    // As in etcd, the minimum lease TTL is 1.5 election timeouts, rounded down to whole ticks and then up to whole seconds.
-    this.#minLeaseTtl = Math.ceil((Math.floor((3 * Math.floor(electionTimeout / heartbeatInterval)) / 2) * heartbeatInterval) / 1000);
+    // As in etcd, the minimum lease TTL is 1.5 election timeouts, rounded down to whole ticks and
+    // then up to whole seconds.
+    this.#minLeaseTtl = Math.ceil(
+      (Math.floor((3 * Math.floor(electionTimeout / heartbeatInterval)) / 2) * heartbeatInterval) /
+        1000,
+    );
     this.snapshotTrigger = new SnapshotTrigger(options.snapshotCount);
     this.#quota = new Quota(this, options);
     this.watches = new Watches(this.state.mvcc, REVISIONS_PER_YIELD);
-    this.leaseExpirer = new LeaseExpirer(this.state.lessor, (id) => this.propose({ type: "leaseRevoke", id }), this.clock);
+    this.leaseExpirer = new LeaseExpirer(
+      this.state.lessor,
+      (id) => this.propose({ type: "leaseRevoke", id }),
+      this.clock,
+    );
     this.leaseKeeper = new LeaseKeeper(this, this.leaseExpirer);
     this.#removal = new Removal(this, options.electionTimeout);
     this.#changer = new MembershipChanger(this, options);
@@ -106,10 +120,19 @@ export class Member implements ConsensusHost {
       },
       setClusterVersion: (version) => this.propose({ type: "clusterVersion", version }),
     });
-    this.snapshots = new Snapshots(`${options.dataDir}/snap`, this.state, REVISIONS_PER_YIELD, this.metrics, this.clock);
+    this.snapshots = new Snapshots(
+      `${options.dataDir}/snap`,
+      this.state,
+      REVISIONS_PER_YIELD,
+      this.metrics,
+      this.clock,
+    );
   }
 
-  /** Called when a member of a multi-member cluster has a broken disk or has lost entries. The others can serve while it restarts. */
+  /**
+   * Called when a member of a multi-member cluster has a broken disk or has lost entries. The
+   * others can serve while it restarts.
+   */
   set onFatalError(listener: (error: Error) => void) {
     this.#onFatalError = listener;
     const earlierError = this.#dataLoss ?? this.#fault.fatalError;
@@ -169,7 +192,8 @@ export class Member implements ConsensusHost {
   get alarms(): readonly Alarm[] {
     const { alarms } = this.state;
     const { memberId } = this.identity;
-    if (!this.#fault.noSpace || alarms.some((a) => a.kind === "nospace" && a.memberId === memberId)) return alarms;
+    if (!this.#fault.noSpace || alarms.some((a) => a.kind === "nospace" && a.memberId === memberId))
+      return alarms;
     return [...alarms, { memberId, kind: "nospace" }];
   }
 
@@ -181,14 +205,18 @@ export class Member implements ConsensusHost {
   /**
    * Loads or creates the data directory, and joins the cluster.
    *
-   * @throws DirectoryLocked, CorruptFile, BootstrapError, a system error, or an Error if this member was removed
+   * @throws DirectoryLocked, CorruptFile, BootstrapError, a system error, or an Error if this
+   *   member was removed
    */
   async open(): Promise<void> {
     const opened: OpenedMember = await openMember(this, this.#options);
     this.#lock = opened.lock;
     this.#wal = opened.wal;
     this.#transport = opened.transport;
-    if (opened.wal.truncated) this.#log.warn("Truncated an incomplete WAL record left by a crash", { ...opened.wal.truncated });
+    if (opened.wal.truncated)
+      this.#log.warn("Truncated an incomplete WAL record left by a crash", {
+        ...opened.wal.truncated,
+      });
     this.state.mvcc.prune();
     this.watches.open();
     try {
@@ -204,7 +232,10 @@ export class Member implements ConsensusHost {
     }
   }
 
-  /** Proposes a command, and resolves once it is durable on a majority and applied here. Rejects with Refused. */
+  /**
+   * Proposes a command, and resolves once it is durable on a majority and applied here. Rejects
+   * with Refused.
+   */
   propose<C extends Command>(command: C): Promise<ResultOf<C>> {
     return new Promise((resolve, reject) => this.submit(command, { resolve, reject }));
   }
@@ -218,18 +249,28 @@ export class Member implements ConsensusHost {
       const reject = (full: Refused) => callbacks.reject(full);
       return void this.#quota.raiseNoSpaceAlarm().then(reject, reject);
     }
-    if (this.#quota.isRequestTooLarge(data.length - ENVELOPE_SIZE)) return callbacks.reject(new Refused("request-too-large"));
+    if (this.#quota.isRequestTooLarge(data.length - ENVELOPE_SIZE))
+      return callbacks.reject(new Refused("request-too-large"));
     this.#consensus.submit(command, data, callbacks);
   }
 
   /** Raises or clears an alarm. Clearing NOSPACE also allows writes to a full disk again. */
   async alarm(raise: boolean, alarm: Alarm, authInfo?: AuthInfo): Promise<boolean> {
     const clearedLocally = !raise && alarm.kind === "nospace" && this.#fault.clearNoSpace();
-    return (await this.propose({ type: "alarm", authInfo, raise, alarm })).changed || clearedLocally;
+    return (
+      (await this.propose({ type: "alarm", authInfo, raise, alarm })).changed || clearedLocally
+    );
   }
 
-  /** Grants a lease. The TTL is raised to outlast an election. An ID of 0n lets the store choose one. */
-  grantLease(ttl: number, id: bigint, authInfo?: AuthInfo): Promise<ResultOf<Command & { type: "leaseGrant" }>> {
+  /**
+   * Grants a lease. The TTL is raised to outlast an election. An ID of 0n lets the store choose
+   * one.
+   */
+  grantLease(
+    ttl: number,
+    id: bigint,
+    authInfo?: AuthInfo,
+  ): Promise<ResultOf<Command & { type: "leaseGrant" }>> {
     return this.propose({
       type: "leaseGrant",
       authInfo,
@@ -238,7 +279,11 @@ export class Member implements ConsensusHost {
     });
   }
 
-  async compact(revision: number, physical = false, authInfo?: AuthInfo): Promise<{ revision: number }> {
+  async compact(
+    revision: number,
+    physical = false,
+    authInfo?: AuthInfo,
+  ): Promise<{ revision: number }> {
     // There is nothing to compact below the first revision.
     if (revision <= 0) throw new Refused("compacted");
     const answer = await this.propose({ type: "compact", authInfo, revision });
@@ -246,7 +291,10 @@ export class Member implements ConsensusHost {
     return answer;
   }
 
-  /** Changes the membership through the leader, and resolves once it is applied here. Rejects with Refused. */
+  /**
+   * Changes the membership through the leader, and resolves once it is applied here. Rejects with
+   * Refused.
+   */
   changeMembership(change: MemberChange): Promise<{ id: bigint }> {
     return this.#changer.change(change);
   }
@@ -304,8 +352,10 @@ export class Member implements ConsensusHost {
     this.metrics.startApply(now);
     const answer = this.state.apply(entry.index, entry.term, command, now);
     if (command.type === "compact") this.snapshots.prune();
-    else if (command.type === "leaseGrant") this.metrics.leaseTtl.observe((answer as ResultOf<typeof command>).ttl);
-    else if (command.type === "memberUpdate") this.#transport.configure(this.state.membership.members);
+    else if (command.type === "leaseGrant")
+      this.metrics.leaseTtl.observe((answer as ResultOf<typeof command>).ttl);
+    else if (command.type === "memberUpdate")
+      this.#transport.configure(this.state.membership.members);
     return answer;
   }
 
@@ -325,8 +375,13 @@ export class Member implements ConsensusHost {
     this.watches.publish();
     this.leaseExpirer.reschedule();
     this.#idleGc.scheduleCheck();
-    if (this.snapshots.isSaving || !this.snapshotTrigger.isDue(this.state.index, this.state.mvcc.size)) return;
-    // A failure loses nothing, because the log is kept. The next attempt follows after the usual interval.
+    if (
+      this.snapshots.isSaving ||
+      !this.snapshotTrigger.isDue(this.state.index, this.state.mvcc.size)
+    )
+      return;
+    // A failure loses nothing, because the log is kept. The next attempt follows after the usual
+    // interval.
     this.snapshot().catch((error) => {
       this.#log.error("Failed to save snapshot", error);
     });
@@ -340,7 +395,10 @@ export class Member implements ConsensusHost {
     this.snapshotTrigger.reset(meta.index);
     this.#transport.configure(this.state.membership.members);
     this.watches.resyncAll();
-    this.#log.info("Installed snapshot from leader", { index: meta.index, revision: this.state.mvcc.revision });
+    this.#log.info("Installed snapshot from leader", {
+      index: meta.index,
+      revision: this.state.mvcc.revision,
+    });
     if (this.#removal.isApplied) this.#removal.stopWhenSafe();
   }
 
@@ -352,7 +410,8 @@ export class Member implements ConsensusHost {
       this.metrics.leaderChanges++;
     }
     if (isLeader && !this.#leading) {
-      // Reset every lease to its full TTL, because a new leader does not know when each lease was last renewed.
+      // Reset every lease to its full TTL, because a new leader does not know when each lease was
+      // last renewed.
       this.state.lessor.renewAll(this.clock.elapsed());
       this.leaseExpirer.start();
       this.#versionMonitor.start();

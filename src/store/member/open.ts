@@ -8,7 +8,13 @@ import { shellQuote } from "../../platform/shell-word.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { RaftConsensus } from "../consensus/driver.ts";
 import { Replay } from "../consensus/replay.ts";
-import { checkInitialCluster, checkTimeouts, type NewCluster, newCluster, parseInitialCluster } from "../membership/bootstrap.ts";
+import {
+  checkInitialCluster,
+  checkTimeouts,
+  type NewCluster,
+  newCluster,
+  parseInitialCluster,
+} from "../membership/bootstrap.ts";
 import { encodeBaseRecord } from "../membership/members.ts";
 import type { ConsensusHost } from "../model/consensus.ts";
 import type { MemberMetrics } from "../model/metrics.ts";
@@ -20,7 +26,13 @@ import { Raft } from "../raft/raft.ts";
 import type { Snapshots } from "../snapshot/snapshots.ts";
 import type { SnapshotTrigger } from "../snapshot/trigger.ts";
 import type { StateMachine } from "../state/machine.ts";
-import { BASE_RECORD, CorruptFile, type Entry, type HardState, IncompleteLog } from "../wal/format.ts";
+import {
+  BASE_RECORD,
+  CorruptFile,
+  type Entry,
+  type HardState,
+  IncompleteLog,
+} from "../wal/format.ts";
 import { lockDirectory } from "../wal/lock.ts";
 import { Wal } from "../wal/wal.ts";
 import { DEFAULT_PEER_URL } from "./cluster-options.ts";
@@ -51,7 +63,10 @@ export interface OpenedMember {
 /** Where a new cluster's log begins; see raft/configuration.ts. */
 const firstPosition = { index: 1, term: 1 } as const;
 
-export async function openMember(member: MemberParts, options: ResolvedMemberOptions): Promise<OpenedMember> {
+export async function openMember(
+  member: MemberParts,
+  options: ResolvedMemberOptions,
+): Promise<OpenedMember> {
   const { dataDir, heartbeatInterval, electionTimeout, catchUpEntries } = options;
   checkTimeouts(heartbeatInterval, electionTimeout);
   rejectUpstreamDataDir(dataDir);
@@ -68,7 +83,10 @@ export async function openMember(member: MemberParts, options: ResolvedMemberOpt
       unsafeNoFsync: options.unsafeNoFsync,
       snapshotIndex: state.index,
       onSync: (milliseconds) => member.metrics.walFsync.observe(milliseconds / 1000),
-      create: () => ({ ...bootstrapped!.identity, ...(state.index === 0 ? initialWalRecords(bootstrapped!.cluster) : {}) }),
+      create: () => ({
+        ...bootstrapped!.identity,
+        ...(state.index === 0 ? initialWalRecords(bootstrapped!.cluster) : {}),
+      }),
       visit: replay,
     });
     if (bootstrapped?.cluster && state.membership.size === 0) {
@@ -79,7 +97,12 @@ export async function openMember(member: MemberParts, options: ResolvedMemberOpt
     const { memberId } = wal.identity;
     const singleMembership = () => {
       const { name, peerUrls = [DEFAULT_PEER_URL] } = options;
-      const localMember = state.membership.get(memberId) ?? { id: memberId, name, peerUrls, clientUrls: [] };
+      const localMember = state.membership.get(memberId) ?? {
+        id: memberId,
+        name,
+        peerUrls,
+        clientUrls: [],
+      };
       return {
         members: [localMember],
         removed: [],
@@ -87,23 +110,34 @@ export async function openMember(member: MemberParts, options: ResolvedMemberOpt
         version: state.membership.version,
       };
     };
-    // Membership that is not in the log must be saved in a snapshot, for restarts and for joining members.
+    // Membership that is not in the log must be saved in a snapshot, for restarts and for joining
+    // members.
     let needsSnapshot = bootstrapped?.cluster !== undefined && snapshots.newest !== undefined;
     if (options.forceNewCluster) {
       replay.commitAll();
       const removed = state.membership.members.map((m) => m.id).filter((id) => id !== memberId);
       state.membership.restore({ ...singleMembership(), removed });
       needsSnapshot = true;
-    } else if (!bootstrapped && state.membership.size === 0 && (state.index > 0 || wal.version === 1)) {
-      // This WAL is from an older version that recorded no membership, so assume a single-member cluster.
+    } else if (
+      !bootstrapped &&
+      state.membership.size === 0 &&
+      (state.index > 0 || wal.version === 1)
+    ) {
+      // This WAL is from an older version that recorded no membership, so assume a single-member
+      // cluster.
       state.membership.restore(singleMembership());
       needsSnapshot = true;
     }
     if (needsSnapshot) {
       if (state.index === 0) state.advance(firstPosition.index, firstPosition.term);
       await snapshots.save();
-      // Drop the entries before the snapshot, so that joining members receive the snapshot and its membership instead.
-      wal.resetToSnapshot(state.index, { term: Math.max(state.term, wal.hardState.term), vote: 0n, commit: state.index });
+      // Drop the entries before the snapshot, so that joining members receive the snapshot and its
+      // membership instead.
+      wal.resetToSnapshot(state.index, {
+        term: Math.max(state.term, wal.hardState.term),
+        vote: 0n,
+        commit: state.index,
+      });
     }
     const stored = needsSnapshot || bootstrapped ? undefined : replay.storedState();
 
@@ -111,22 +145,35 @@ export async function openMember(member: MemberParts, options: ResolvedMemberOpt
     const { members: peers } =
       state.membership.size > 0
         ? state.membership
-        : (bootstrapped ?? (await bootstrapMember({ ...options, initialClusterState: "existing" })));
+        : (bootstrapped ??
+          (await bootstrapMember({ ...options, initialClusterState: "existing" })));
     const events: TransportEvents = {
       onProposalUnsent: (message) => member.consensus.requeueUnsent(message),
       onUnreachable: (id) => member.consensus?.reportUnreachable(id),
       snapshotSent: (id, ok) => member.consensus.reportSnapshot(id, ok),
       snapshotFailed: (id, error) =>
-        logger("etcd").warn("Failed to send snapshot to peer", { peer: id.toString(16), error: String(error) }),
+        logger("etcd").warn("Failed to send snapshot to peer", {
+          peer: id.toString(16),
+          error: String(error),
+        }),
       onRemovalReported: (peerId) => member.onRemovalReported(peerId),
       wasRemoved: (id) => state.membership.wasRemoved(id),
       async snapshot() {
         const { newest } = snapshots;
         // The log must still contain the entries after the snapshot.
-        return newest && member.consensus.snapshotMetaAt(newest.meta.index) ? newest : snapshots.save();
+        return newest && member.consensus.snapshotMetaAt(newest.meta.index)
+          ? newest
+          : snapshots.save();
       },
     };
-    const transport = new Transport(wal.identity, options.peer?.clientTls, electionTimeout, events, member.metrics.peers, clock);
+    const transport = new Transport(
+      wal.identity,
+      options.peer?.clientTls,
+      electionTimeout,
+      events,
+      member.metrics.peers,
+      clock,
+    );
     transport.currentUrls = options.peer?.currentUrls;
     return {
       lock,
@@ -134,22 +181,36 @@ export async function openMember(member: MemberParts, options: ResolvedMemberOpt
       transport,
       startRaft(host) {
         const { hardState } = wal;
-        const base = { index: state.index, term: state.term, configuration: state.membership.configuration };
+        const base = {
+          index: state.index,
+          term: state.term,
+          configuration: state.membership.configuration,
+        };
         const raft = new Raft(
           {
             id: memberId,
             random: Math.random,
-            // A leader's lease must also expire while the machine is suspended, which the real clock does not count.
+            // A leader's lease must also expire while the machine is suspended, which the real
+            // clock does not count.
             clock: clock === realClock ? bootTime : () => clock.elapsed(),
             electionTicks: Math.round(electionTimeout / heartbeatInterval),
             tickMillis: heartbeatInterval,
             catchUpEntries,
           },
-          stored ?? { hardState: { ...hardState, commit: Math.max(hardState.commit, base.index) }, base, entries: [] },
+          stored ?? {
+            hardState: { ...hardState, commit: Math.max(hardState.commit, base.index) },
+            base,
+            entries: [],
+          },
         );
         transport.configure(peers);
         const readMode = options.leaseReads ? ("lease" as const) : ("quorum" as const);
-        const timing = { tickMillis: heartbeatInterval, electionMillis: electionTimeout, readMode, clock };
+        const timing = {
+          tickMillis: heartbeatInterval,
+          electionMillis: electionTimeout,
+          readMode,
+          clock,
+        };
         return new RaftConsensus(raft, wal, state.index, host, transport, timing);
       },
       async listenForPeers(member) {
@@ -160,7 +221,8 @@ export async function openMember(member: MemberParts, options: ResolvedMemberOpt
     };
   } catch (error) {
     lock.release();
-    if (error instanceof CorruptFile || error instanceof IncompleteLog) error.message += recoveryHint(dataDir);
+    if (error instanceof CorruptFile || error instanceof IncompleteLog)
+      error.message += recoveryHint(dataDir);
     throw error;
   }
 }
@@ -170,26 +232,43 @@ const recoveryHint = (dataDir: string): string =>
   "or restore a backup ('kubun restore', or 'kubun etcd snapshot restore' for a standalone etcd)";
 
 /** Determines the identity of a member without data. */
-async function bootstrapMember(options: ResolvedMemberOptions): Promise<JoinResult & { cluster: NewCluster | undefined }> {
+async function bootstrapMember(
+  options: ResolvedMemberOptions,
+): Promise<JoinResult & { cluster: NewCluster | undefined }> {
   const { name, peerUrls = [DEFAULT_PEER_URL], initialClusterToken, peer } = options;
-  const cluster = parseInitialCluster(options.initialCluster ?? peerUrls.map((url) => `${name}=${url}`).join());
+  const cluster = parseInitialCluster(
+    options.initialCluster ?? peerUrls.map((url) => `${name}=${url}`).join(),
+  );
   checkInitialCluster(name, peerUrls, cluster);
   if (options.initialClusterState === "existing") {
     const { joinCluster } = await import("../peer/join.ts");
-    return { ...(await joinCluster(name, cluster, { tls: peer?.clientTls, clock: options.clock })), cluster: undefined };
+    return {
+      ...(await joinCluster(name, cluster, { tls: peer?.clientTls, clock: options.clock })),
+      cluster: undefined,
+    };
   }
   const created = newCluster(name, cluster, initialClusterToken);
   if (cluster.size > 1) {
     const { checkNotBootstrapped } = await import("../peer/join.ts");
-    await checkNotBootstrapped(name, created.memberId, cluster, { tls: peer?.clientTls, clock: options.clock });
+    await checkNotBootstrapped(name, created.memberId, cluster, {
+      tls: peer?.clientTls,
+      clock: options.clock,
+    });
   }
   const { clusterId, memberId, membership } = created;
   return { identity: { clusterId, memberId }, members: membership.members, cluster: created };
 }
 
-function initialWalRecords(cluster: NewCluster | undefined): { base?: Entry; hardState?: HardState } {
+function initialWalRecords(cluster: NewCluster | undefined): {
+  base?: Entry;
+  hardState?: HardState;
+} {
   if (!cluster) return {};
-  const base: Entry = { ...firstPosition, type: BASE_RECORD, data: encodeBaseRecord(cluster.membership) };
+  const base: Entry = {
+    ...firstPosition,
+    type: BASE_RECORD,
+    data: encodeBaseRecord(cluster.membership),
+  };
   return { base, hardState: { term: firstPosition.term, vote: 0n, commit: firstPosition.index } };
 }
 

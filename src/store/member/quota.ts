@@ -46,8 +46,15 @@ export class Quota {
   async raiseNoSpaceAlarm(): Promise<Refused> {
     const { state, identity } = this.#member;
     if (!state.hasNoSpaceAlarm) {
-      logger("etcd").warn("Database space quota exceeded; raising the NOSPACE alarm", { size: state.size, quota: this.bytes });
-      await this.#member.propose({ type: "alarm", raise: true, alarm: { memberId: identity.memberId, kind: "nospace" } });
+      logger("etcd").warn("Database space quota exceeded; raising the NOSPACE alarm", {
+        size: state.size,
+        quota: this.bytes,
+      });
+      await this.#member.propose({
+        type: "alarm",
+        raise: true,
+        alarm: { memberId: identity.memberId, kind: "nospace" },
+      });
     }
     return new Refused("no-space");
   }

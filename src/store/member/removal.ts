@@ -1,5 +1,6 @@
-// Decides when a removed member stops. The remaining members may need its vote or its log to learn that the removal is committed
-// (raft/types.ts). So the member keeps running until Raft reports the removal as complete, every peer confirms it, or a timeout passes.
+// Decides when a removed member stops. The remaining members may need its vote or its log to learn
+// that the removal is committed (raft/types.ts). So the member keeps running until Raft reports the
+// removal as complete, every peer confirms it, or a timeout passes.
 
 import { logger } from "../../platform/log.ts";
 import { type Clock, every, type Timer } from "../../platform/time/clock.ts";
@@ -50,7 +51,9 @@ export class Removal {
   waitUntilSafeToStop(): Promise<void> {
     if (this.#done) return this.#done.promise;
     const { memberId } = this.#member.identity;
-    logger("etcd").warn("The member has been permanently removed from the cluster", { member: memberId.toString(16) });
+    logger("etcd").warn("The member has been permanently removed from the cluster", {
+      member: memberId.toString(16),
+    });
     this.#done = Promise.withResolvers();
     this.#pollTimer = every(this.#member.clock, POLL_INTERVAL, () => this.#poll());
     this.#timeoutTimer = this.#member.clock.after(this.#timeout, () => this.finishWaiting());
@@ -61,7 +64,8 @@ export class Removal {
   stopWhenSafe(): void {
     if (this.hasStarted || !this.#member.running) return;
     this.waitUntilSafeToStop().then(() => {
-      if (this.#member.running) this.#member.clock.after(STOP_DELAY, () => this.#member.onRemoved());
+      if (this.#member.running)
+        this.#member.clock.after(STOP_DELAY, () => this.#member.onRemoved());
     });
   }
 
@@ -85,6 +89,7 @@ export class Removal {
   }
 
   #poll(): void {
-    for (const id of this.#peerIds()) if (!this.#confirmedBy.has(id)) this.#member.transport.probeRemoval(id);
+    for (const id of this.#peerIds())
+      if (!this.#confirmedBy.has(id)) this.#member.transport.probeRemoval(id);
   }
 }

@@ -16,7 +16,10 @@ export interface StatusHost {
 }
 
 /** Followers have no stream to each other, so their latency is measured on demand. */
-async function probe(transport: StatusHost["transport"], id: bigint): Promise<Pick<StoreMember, "latency" | "problem">> {
+async function probe(
+  transport: StatusHost["transport"],
+  id: bigint,
+): Promise<Pick<StoreMember, "latency" | "problem">> {
   const peer = transport.peer(id);
   if (!peer) return { problem: "not connected" };
   const start = performance.now();
@@ -28,15 +31,28 @@ async function probe(transport: StatusHost["transport"], id: bigint): Promise<Pi
   }
 }
 
-export function memberStatuses({ identity, state, consensus, transport, metrics }: StatusHost): Promise<StoreMember[]> {
+export function memberStatuses({
+  identity,
+  state,
+  consensus,
+  transport,
+  metrics,
+}: StatusHost): Promise<StoreMember[]> {
   const { membership } = state;
   return Promise.all(
     membership.members.map(async ({ id, name, clientUrls: urls }): Promise<StoreMember> => {
-      const role = id === consensus.leader ? "leader" : membership.isLearner(id) ? "learner" : "follower";
+      const role =
+        id === consensus.leader ? "leader" : membership.isLearner(id) ? "learner" : "follower";
       const status = { id: id.toString(16), name, role, urls } as const;
       if (id === identity.memberId) return status;
-      const seconds = transport.connectedSince(id) === undefined ? undefined : metrics.peers.lastRoundTrip.get(id);
-      return { ...status, ...(seconds === undefined ? await probe(transport, id) : { latency: seconds * 1000 }) };
+      const seconds =
+        transport.connectedSince(id) === undefined
+          ? undefined
+          : metrics.peers.lastRoundTrip.get(id);
+      return {
+        ...status,
+        ...(seconds === undefined ? await probe(transport, id) : { latency: seconds * 1000 }),
+      };
     }),
   );
 }

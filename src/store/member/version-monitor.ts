@@ -1,4 +1,5 @@
-// The leader sets the cluster version to the lowest of the members' versions (etcd's server/etcdserver/version).
+// The leader sets the cluster version to the lowest of the members' versions (etcd's
+// server/etcdserver/version).
 import { logger } from "../../platform/log.ts";
 import { type Clock, every, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { VERSION } from "../model/version.ts";
@@ -24,7 +25,8 @@ const rank = (version: string) => {
 const withoutPatch = (version: string) => `${version.split(".").slice(0, 2).join(".")}.0`;
 
 /** Returns the lowest version, with a patch level of 0. */
-export const commonVersion = (versions: readonly string[]): string => withoutPatch(versions.reduce((a, b) => (rank(b) < rank(a) ? b : a)));
+export const commonVersion = (versions: readonly string[]): string =>
+  withoutPatch(versions.reduce((a, b) => (rank(b) < rank(a) ? b : a)));
 
 export class VersionMonitor {
   readonly #host: VersionHost;
@@ -53,10 +55,14 @@ export class VersionMonitor {
     if (this.#timer === undefined || this.#checking || others.length === 0) return;
     this.#checking = true;
     try {
-      const version = commonVersion([VERSION, ...(await Promise.all(others.map((m) => this.#host.versionOf(m.id))))]);
+      const version = commonVersion([
+        VERSION,
+        ...(await Promise.all(others.map((m) => this.#host.versionOf(m.id)))),
+      ]);
       const before = membership.version;
       // The version is never lowered automatically.
-      if (before === undefined || rank(version) > rank(before)) await this.#host.setClusterVersion(version);
+      if (before === undefined || rank(version) > rank(before))
+        await this.#host.setClusterVersion(version);
     } catch (error) {
       // The next check retries.
       logger("etcd").info("Failed to determine the cluster version", { error: String(error) }, 1);

@@ -1,4 +1,5 @@
-// Runs the watch hub. It publishes applied events, and syncs slow watchers without blocking the event loop.
+// Runs the watch hub. It publishes applied events, and syncs slow watchers without blocking the
+// event loop.
 
 import { onNextTurn } from "../../platform/time/timers.ts";
 import type { Mvcc } from "../mvcc/mvcc.ts";

@@ -2,13 +2,15 @@
 // server/etcdserver/api/membership).
 import { createHash } from "node:crypto";
 
-const hash = (data: string | Uint8Array): bigint => createHash("sha1").update(data).digest().readBigUInt64BE(0);
+const hash = (data: string | Uint8Array): bigint =>
+  createHash("sha1").update(data).digest().readBigUInt64BE(0);
 
 /**
  * The id of a member.
  *
  * @param token --initial-cluster-token
- * @param seconds the Unix time at which the member is added to a running cluster; absent at bootstrap
+ * @param seconds the Unix time at which the member is added to a running cluster; absent at
+ *   bootstrap
  */
 export function memberIdOf(peerUrls: readonly string[], token: string, seconds?: number): bigint {
   return hash(`${[...peerUrls].sort().join("")}${token}${seconds ?? ""}`);

@@ -22,11 +22,18 @@ export interface MembershipState {
   readonly members: readonly ClusterMember[];
   readonly removed: readonly bigint[];
   readonly configuration: Configuration;
-  /** The cluster version, such as "3.6.0". It is undefined until the first leader has determined it. */
+  /**
+   * The cluster version, such as "3.6.0". It is undefined until the first leader has determined it.
+   */
   readonly version: string | undefined;
 }
 
-export const noMembers: MembershipState = { members: [], removed: [], configuration: emptyConfiguration, version: undefined };
+export const noMembers: MembershipState = {
+  members: [],
+  removed: [],
+  configuration: emptyConfiguration,
+  version: undefined,
+};
 
 export class Membership {
   #members = new Map<bigint, ClusterMember>();
@@ -66,7 +73,12 @@ export class Membership {
   }
 
   state(): MembershipState {
-    return { members: this.members, removed: [...this.#removed], configuration: this.#configuration, version: this.#version };
+    return {
+      members: this.members,
+      removed: [...this.#removed],
+      configuration: this.#configuration,
+      version: this.#version,
+    };
   }
 
   restore({ members, removed, configuration, version }: MembershipState): void {
@@ -85,7 +97,12 @@ export class Membership {
         this.#members.delete(id);
         this.#removed.add(id);
       } else if (!this.#members.has(id)) {
-        this.#members.set(id, { id, name: context?.name ?? "", peerUrls: context?.peerUrls ?? [], clientUrls: [] });
+        this.#members.set(id, {
+          id,
+          name: context?.name ?? "",
+          peerUrls: context?.peerUrls ?? [],
+          clientUrls: [],
+        });
       }
     }
   }
@@ -113,8 +130,11 @@ export const encodeContext = (context: MemberContext): Uint8Array =>
   new TextEncoder().encode(JSON.stringify({ version: VERSION, ...context }));
 
 function decodeContext(data: Uint8Array): MemberContext {
-  const { version, name, peerUrls } = JSON.parse(new TextDecoder().decode(data)) as MemberContext & { version: number };
-  if (version !== VERSION) throw new RangeError(`the member data of a conf change has version ${version}, not ${VERSION}`);
+  const { version, name, peerUrls } = JSON.parse(
+    new TextDecoder().decode(data),
+  ) as MemberContext & { version: number };
+  if (version !== VERSION)
+    throw new RangeError(`the member data of a conf change has version ${version}, not ${VERSION}`);
   return { name, peerUrls };
 }
 
@@ -157,12 +177,18 @@ export function deserializeMembership(p: SerializedMembership): MembershipState 
   };
 }
 
-/** Encodes the initial membership for the base record that starts a new cluster's WAL (see wal/format.ts). */
+/**
+ * Encodes the initial membership for the base record that starts a new cluster's WAL (see
+ * wal/format.ts).
+ */
 export const encodeBaseRecord = (state: MembershipState): Uint8Array =>
   new TextEncoder().encode(JSON.stringify({ format: VERSION, ...serializeMembership(state) }));
 
 export function decodeBaseRecord(data: Uint8Array): MembershipState {
-  const value = JSON.parse(new TextDecoder().decode(data)) as SerializedMembership & { format: number };
-  if (value.format !== VERSION) throw new RangeError(`the base of a log has version ${value.format}, not ${VERSION}`);
+  const value = JSON.parse(new TextDecoder().decode(data)) as SerializedMembership & {
+    format: number;
+  };
+  if (value.format !== VERSION)
+    throw new RangeError(`the base of a log has version ${value.format}, not ${VERSION}`);
   return deserializeMembership(value);
 }

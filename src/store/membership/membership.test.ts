@@ -1,7 +1,14 @@
 import { describe, expect, test } from "bun:test";
 import type { Refused } from "../mvcc/errors.ts";
 import { emptyConfiguration } from "../raft/configuration.ts";
-import { BootstrapError, checkInitialCluster, checkTimeouts, findLocalMemberId, newCluster, parseInitialCluster } from "./bootstrap.ts";
+import {
+  BootstrapError,
+  checkInitialCluster,
+  checkTimeouts,
+  findLocalMemberId,
+  newCluster,
+  parseInitialCluster,
+} from "./bootstrap.ts";
 import { clusterIdOf, memberIdOf } from "./id.ts";
 import { decodeBaseRecord, encodeBaseRecord, encodeContext, Membership } from "./members.ts";
 import { confChangeOf, type LeaderView, type MemberChange } from "./operations.ts";
@@ -23,8 +30,16 @@ test("IDs match etcd's for its default flags", () => {
 });
 
 test("members compute the same cluster from the same flags in any order", () => {
-  const a = newCluster("a", parseInitialCluster("a=http://h1:1,b=http://h2:1,b=http://h2:2,c=http://h3:1"), "t");
-  const b = newCluster("b", parseInitialCluster("c=http://h3:1,b=http://h2:2,a=http://h1:1,b=http://h2:1"), "t");
+  const a = newCluster(
+    "a",
+    parseInitialCluster("a=http://h1:1,b=http://h2:1,b=http://h2:2,c=http://h3:1"),
+    "t",
+  );
+  const b = newCluster(
+    "b",
+    parseInitialCluster("c=http://h3:1,b=http://h2:2,a=http://h1:1,b=http://h2:1"),
+    "t",
+  );
   expect(b.clusterId).toBe(a.clusterId);
   expect(b.memberId).not.toBe(a.memberId);
   expect(b.membership.members.map((m) => m.id)).toEqual(a.membership.members.map((m) => m.id));
@@ -37,8 +52,12 @@ describe("invalid flags fail with etcd's errors", () => {
   const check = (name: string, advertised: string[], cluster: string) =>
     refused(() => checkInitialCluster(name, advertised, parseInitialCluster(cluster)));
   test("the initial cluster", () => {
-    expect(check("x", ["http://h:1"], "a=http://h:1")).toBe(`couldn't find local name "x" in the initial cluster configuration`);
-    expect(check("a", ["http://h:1"], "a=http://h:1,b=http://h:1/")).toBe("initial cluster a=http://h:1,b=http://h:1/ has duplicate url");
+    expect(check("x", ["http://h:1"], "a=http://h:1")).toBe(
+      `couldn't find local name "x" in the initial cluster configuration`,
+    );
+    expect(check("a", ["http://h:1"], "a=http://h:1,b=http://h:1/")).toBe(
+      "initial cluster a=http://h:1,b=http://h:1/ has duplicate url",
+    );
     expect(check("a", ["http://h:1"], "a=http://h:1,a=http://h:2")).toBe(
       "--initial-cluster has a=http://h:2 but missing from --initial-advertise-peer-urls=http://h:1",
     );
@@ -48,22 +67,28 @@ describe("invalid flags fail with etcd's errors", () => {
     expect(refused(() => parseInitialCluster("a"))).toContain('bad initial cluster "a"');
   });
   test("the timeouts", () => {
-    expect(refused(() => checkTimeouts(0, 1000))).toBe("--heartbeat-interval must be >0 (set to 0ms)");
+    expect(refused(() => checkTimeouts(0, 1000))).toBe(
+      "--heartbeat-interval must be >0 (set to 0ms)",
+    );
     expect(refused(() => checkTimeouts(100, 499))).toBe(
       "--election-timeout[499ms] should be at least as 5 times as --heartbeat-interval[100ms]",
     );
-    expect(refused(() => checkTimeouts(100, 50_001))).toBe("--election-timeout[50001ms] is too long, and should be set less than 50000ms");
+    expect(refused(() => checkTimeouts(100, 50_001))).toBe(
+      "--election-timeout[50001ms] is too long, and should be set less than 50000ms",
+    );
     checkTimeouts(100, 500);
   });
   test("an existing cluster of other members", () => {
     const members = [{ id: 7n, name: "a", peerUrls: ["http://h:1"], clientUrls: [] }];
     expect(findLocalMemberId("a", parseInitialCluster("a=http://h:1/"), members)).toBe(7n);
-    expect(refused(() => findLocalMemberId("a", parseInitialCluster("a=http://h:1,b=http://h:2"), members))).toContain(
-      "member count is unequal",
-    );
-    expect(refused(() => findLocalMemberId("a", parseInitialCluster("a=http://h:2"), members))).toContain(
-      "unmatched member while checking PeerURLs",
-    );
+    expect(
+      refused(() =>
+        findLocalMemberId("a", parseInitialCluster("a=http://h:1,b=http://h:2"), members),
+      ),
+    ).toContain("member count is unequal");
+    expect(
+      refused(() => findLocalMemberId("a", parseInitialCluster("a=http://h:2"), members)),
+    ).toContain("unmatched member while checking PeerURLs");
   });
 });
 
@@ -71,21 +96,34 @@ test("members are added as learners, promoted, renamed and removed, and restored
   const membership = new Membership();
   membership.restore(newCluster("a", parseInitialCluster("a=http://h1:1"), "t").membership);
   const [own] = membership.configuration.voters;
-  const add = { transition: "auto", context: encodeContext({ name: "", peerUrls: ["http://h2:1"] }) } as const;
+  const add = {
+    transition: "auto",
+    context: encodeContext({ name: "", peerUrls: ["http://h2:1"] }),
+  } as const;
   membership.apply({ changes: [{ type: "addLearner", id: 5n }], ...add });
   expect([membership.isLearner(5n), membership.get(5n)?.peerUrls]).toEqual([true, ["http://h2:1"]]);
   membership.publish(5n, "b", ["http://h2:2"]);
-  membership.apply({ changes: [{ type: "addVoter", id: 5n }], transition: "auto", context: new Uint8Array(0) });
+  membership.apply({
+    changes: [{ type: "addVoter", id: 5n }],
+    transition: "auto",
+    context: new Uint8Array(0),
+  });
   expect([membership.isLearner(5n), membership.get(5n)?.name]).toEqual([false, "b"]);
   expect(membership.setPeerUrls(5n, ["http://h2:9"])).toBe(true);
   expect(membership.setPeerUrls(6n, [])).toBe(false);
   membership.setVersion("3.6.0");
-  membership.apply({ changes: [{ type: "remove", id: own! }], transition: "auto", context: new Uint8Array(0) });
+  membership.apply({
+    changes: [{ type: "remove", id: own! }],
+    transition: "auto",
+    context: new Uint8Array(0),
+  });
   const restored = new Membership();
   restored.restore(decodeBaseRecord(encodeBaseRecord(membership.state())));
   expect(restored.state()).toEqual(membership.state());
   expect(restored.wasRemoved(own!)).toBe(true);
-  expect(restored.members).toEqual([{ id: 5n, name: "b", peerUrls: ["http://h2:9"], clientUrls: ["http://h2:2"] }]);
+  expect(restored.members).toEqual([
+    { id: 5n, name: "b", peerUrls: ["http://h2:9"], clientUrls: ["http://h2:2"] },
+  ]);
 });
 
 describe("a change that could cost the majority is refused", () => {
@@ -97,7 +135,10 @@ describe("a change that could cost the majority is refused", () => {
     next: 101,
     active,
   });
-  function view(members: { started: boolean; up: boolean }[], learner?: { match: number }): LeaderView {
+  function view(
+    members: { started: boolean; up: boolean }[],
+    learner?: { match: number },
+  ): LeaderView {
     const membership = new Membership();
     const all = members.map(({ started }, i) => ({
       id: BigInt(i + 1),
@@ -108,7 +149,12 @@ describe("a change that could cost the majority is refused", () => {
     const learners = learner ? [9n] : [];
     const voters = all.map((m) => m.id);
     if (learner) all.push({ id: 9n, name: "", peerUrls: ["http://h9:1"], clientUrls: [] });
-    membership.restore({ members: all, removed: [], version: undefined, configuration: { ...emptyConfiguration, voters, learners } });
+    membership.restore({
+      members: all,
+      removed: [],
+      version: undefined,
+      configuration: { ...emptyConfiguration, voters, learners },
+    });
     const up = members.flatMap((m, i) => (m.up ? [BigInt(i + 1)] : []));
     const followers = [
       ...voters.slice(1).map((id) => follower(id, up.includes(id))),
@@ -138,20 +184,64 @@ describe("a change that could cost the majority is refused", () => {
   };
   const cases: [what: string, found: () => string, expected: string][] = [
     ["adding a second member", () => attempt(view([running]), "add"), "addVoter"],
-    ["adding a third while the second never started", () => attempt(view([running, neverStarted]), "add"), "not-enough-started"],
-    ["adding a fourth while one is down", () => attempt(view([running, running, down]), "add"), "unhealthy"],
-    ["adding a learner while one is down", () => attempt(view([running, running, down]), "addLearner"), "addLearner"],
-    ["adding a second learner", () => attempt(view([running], { match: 1 }), "addLearner"), "too-many-learners"],
-    ["adding a duplicate URL", () => attempt(view([running]), "addLearner", 0n, ["http://h0:1"]), "peer-url-exists"],
+    [
+      "adding a third while the second never started",
+      () => attempt(view([running, neverStarted]), "add"),
+      "not-enough-started",
+    ],
+    [
+      "adding a fourth while one is down",
+      () => attempt(view([running, running, down]), "add"),
+      "unhealthy",
+    ],
+    [
+      "adding a learner while one is down",
+      () => attempt(view([running, running, down]), "addLearner"),
+      "addLearner",
+    ],
+    [
+      "adding a second learner",
+      () => attempt(view([running], { match: 1 }), "addLearner"),
+      "too-many-learners",
+    ],
+    [
+      "adding a duplicate URL",
+      () => attempt(view([running]), "addLearner", 0n, ["http://h0:1"]),
+      "peer-url-exists",
+    ],
     ["no URL", () => attempt(view([running]), "add", 0n, ["h:1"]), "bad-member-urls"],
-    ["promoting a learner that is behind", () => attempt(view([running], { match: 89 }), "promote", 9n), "learner-not-ready"],
-    ["promoting a learner that has caught up", () => attempt(view([running], { match: 90 }), "promote", 9n), "addVoter"],
-    ["promoting a voter", () => attempt(view([running, running]), "promote", 2n), "member-not-learner"],
+    [
+      "promoting a learner that is behind",
+      () => attempt(view([running], { match: 89 }), "promote", 9n),
+      "learner-not-ready",
+    ],
+    [
+      "promoting a learner that has caught up",
+      () => attempt(view([running], { match: 90 }), "promote", 9n),
+      "addVoter",
+    ],
+    [
+      "promoting a voter",
+      () => attempt(view([running, running]), "promote", 2n),
+      "member-not-learner",
+    ],
     ["nobody", () => attempt(view([running]), "remove", 7n), "member-not-found"],
     ["the last", () => attempt(view([running]), "remove", 1n), "not-enough-started"],
-    ["removing a member that is down", () => attempt(view([running, running, down]), "remove", 3n), "remove"],
-    ["removing a member needed for quorum", () => attempt(view([running, running, down]), "remove", 2n), "unhealthy"],
-    ["removing a member that never started", () => attempt(view([running, neverStarted]), "remove", 2n), "remove"],
+    [
+      "removing a member that is down",
+      () => attempt(view([running, running, down]), "remove", 3n),
+      "remove",
+    ],
+    [
+      "removing a member needed for quorum",
+      () => attempt(view([running, running, down]), "remove", 2n),
+      "unhealthy",
+    ],
+    [
+      "removing a member that never started",
+      () => attempt(view([running, neverStarted]), "remove", 2n),
+      "remove",
+    ],
     [
       "adding a fourth without the strict check",
       () => attempt({ ...view([running, running, down]), strictReconfigCheck: false }, "add"),
@@ -159,7 +249,8 @@ describe("a change that could cost the majority is refused", () => {
     ],
     [
       "removing a needed member without the strict check",
-      () => attempt({ ...view([running, running, down]), strictReconfigCheck: false }, "remove", 2n),
+      () =>
+        attempt({ ...view([running, running, down]), strictReconfigCheck: false }, "remove", 2n),
       "remove",
     ],
     [
@@ -168,5 +259,6 @@ describe("a change that could cost the majority is refused", () => {
       "not-enough-started",
     ],
   ];
-  for (const [what, found, expected] of cases) test(`${what}: ${expected}`, () => expect(found()).toBe(expected));
+  for (const [what, found, expected] of cases)
+    test(`${what}: ${expected}`, () => expect(found()).toBe(expected));
 });

@@ -1,5 +1,5 @@
-// Validates membership changes before they are proposed (etcd's server/etcdserver/server.go). Only the leader does
-// this, so the checks see the state to which the change will be applied.
+// Validates membership changes before they are proposed (etcd's server/etcdserver/server.go). Only
+// the leader does this, so the checks see the state to which the change will be applied.
 import { Refused } from "../mvcc/errors.ts";
 import type { ConfChange, FollowerStatus } from "../raft/types.ts";
 import { memberIdOf } from "./id.ts";
@@ -50,8 +50,14 @@ export function normalizePeerUrls(urls: readonly string[]): string[] {
 }
 
 /** @throws Refused "peer-url-exists" */
-export function checkPeerUrlsUnique(membership: Membership, urls: readonly string[], exceptId = 0n): void {
-  const taken = new Set(membership.members.filter((m) => m.id !== exceptId).flatMap((m) => m.peerUrls));
+export function checkPeerUrlsUnique(
+  membership: Membership,
+  urls: readonly string[],
+  exceptId = 0n,
+): void {
+  const taken = new Set(
+    membership.members.filter((m) => m.id !== exceptId).flatMap((m) => m.peerUrls),
+  );
   if (urls.some((url) => taken.has(url))) throw new Refused("peer-url-exists");
 }
 
@@ -60,33 +66,52 @@ export function checkPeerUrlsUnique(membership: Membership, urls: readonly strin
  *
  * @throws Refused
  */
-export function confChangeOf(change: MemberChange, view: LeaderView): { id: bigint; change: ConfChange } {
+export function confChangeOf(
+  change: MemberChange,
+  view: LeaderView,
+): { id: bigint; change: ConfChange } {
   const { membership } = view;
   const { kind } = change;
   if (kind === "add" || kind === "addLearner") {
     const peerUrls = normalizePeerUrls(change.peerUrls);
     let id = memberIdOf(peerUrls, view.token, view.nowSeconds);
     // A member that is added, removed and added again within a second would get the removed ID.
-    for (let offset = 1; membership.wasRemoved(id); offset++) id = memberIdOf(peerUrls, view.token, view.nowSeconds + offset);
+    for (let offset = 1; membership.wasRemoved(id); offset++)
+      id = memberIdOf(peerUrls, view.token, view.nowSeconds + offset);
     if (kind === "add") checkCanAdd(view);
     if (membership.get(id)) throw new Refused("member-exists");
     checkPeerUrlsUnique(membership, peerUrls);
-    if (kind === "addLearner" && membership.configuration.learners.length >= view.maxLearners) throw new Refused("too-many-learners");
+    if (kind === "addLearner" && membership.configuration.learners.length >= view.maxLearners)
+      throw new Refused("too-many-learners");
     const type = kind === "add" ? "addVoter" : "addLearner";
-    return { id, change: { changes: [{ type, id }], transition: "auto", context: encodeContext({ name: "", peerUrls }) } };
+    return {
+      id,
+      change: {
+        changes: [{ type, id }],
+        transition: "auto",
+        context: encodeContext({ name: "", peerUrls }),
+      },
+    };
   }
   const { id } = change;
   if (!membership.get(id)) throw new Refused("member-not-found");
   if (kind === "promote") {
     if (!membership.isLearner(id)) throw new Refused("member-not-learner");
     const learner = view.followers.find((f) => f.id === id);
-    if (!learner?.active || learner.match < view.commitIndex * READY_FRACTION) throw new Refused("learner-not-ready");
+    if (!learner?.active || learner.match < view.commitIndex * READY_FRACTION)
+      throw new Refused("learner-not-ready");
     checkCanAdd(view, 1);
-    return { id, change: { changes: [{ type: "addVoter", id }], transition: "auto", context: empty } };
+    return {
+      id,
+      change: { changes: [{ type: "addVoter", id }], transition: "auto", context: empty },
+    };
   }
   if (kind === "remove") {
     if (!membership.isLearner(id)) checkCanRemove(view, id);
-    return { id, change: { changes: [{ type: "remove", id }], transition: "auto", context: empty } };
+    return {
+      id,
+      change: { changes: [{ type: "remove", id }], transition: "auto", context: empty },
+    };
   }
   throw new RangeError(`${kind} is not a conf change`);
 }
@@ -99,13 +124,18 @@ function voters({ membership }: LeaderView) {
   return { ids, started: ids.filter((id) => membership.get(id)?.name !== "") };
 }
 
-/** The started members must still be a quorum with one more voter. `newlyStarted` is 1 if that voter is already running. */
+/**
+ * The started members must still be a quorum with one more voter. `newlyStarted` is 1 if that voter
+ * is already running.
+ */
 function checkCanAdd(view: LeaderView, newlyStarted = 0): void {
   if (!view.strictReconfigCheck) return;
   const { ids, started } = voters(view);
-  // Skip the quorum check when growing from one member to two, because the second member cannot start until it has been added.
+  // Skip the quorum check when growing from one member to two, because the second member cannot
+  // start until it has been added.
   const isSecondMember = started.length === 1 && ids.length === 1;
-  if (!isSecondMember && started.length + newlyStarted < quorum(ids.length + 1)) throw new Refused("not-enough-started");
+  if (!isSecondMember && started.length + newlyStarted < quorum(ids.length + 1))
+    throw new Refused("not-enough-started");
   if (ids.some((id) => !reachable(view, id))) throw new Refused("unhealthy");
 }
 
@@ -122,4 +152,5 @@ function checkCanRemove(view: LeaderView, id: bigint): void {
 }
 
 const reachable = (view: LeaderView, id: bigint) =>
-  id === view.localId || (view.connectedPeers.includes(id) && view.followers.some((f) => f.id === id && f.active));
+  id === view.localId ||
+  (view.connectedPeers.includes(id) && view.followers.some((f) => f.id === id && f.active));

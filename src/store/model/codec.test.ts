@@ -6,14 +6,22 @@ import { decodeCommand, encodeCommand } from "./codec.ts";
 import type { Command } from "./command.ts";
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text));
-const put = new PutInPlace("key", bytes("value"), 0, 5, 7n, { prevKv: true, ignoreValue: false, ignoreLease: false });
+const put = new PutInPlace("key", bytes("value"), 0, 5, 7n, {
+  prevKv: true,
+  ignoreValue: false,
+  ignoreLease: false,
+});
 const authInfo = { user: "root", revision: 3 };
 const commands: Command[] = [
   {
     type: "txn",
     authInfo,
     compare: [{ key: bytes("key"), op: "=", target: "modRevision", value: 5 }],
-    success: [put, { type: "delete", key: bytes("a"), end: bytes("b") }, { type: "txn", compare: [], success: [put], failure: [] }],
+    success: [
+      put,
+      { type: "delete", key: bytes("a"), end: bytes("b") },
+      { type: "txn", compare: [], success: [put], failure: [] },
+    ],
     failure: [{ type: "range", key: bytes("key"), limit: 10 }],
   },
   { type: "compact", revision: 1000 },
@@ -26,7 +34,10 @@ const commands: Command[] = [
 
 function countElements(value: unknown): number {
   if (typeof value !== "object" || value === null || value instanceof Uint8Array) return 0;
-  return Object.values(value).reduce((sum: number, child) => sum + countElements(child), Array.isArray(value) ? value.length : 0);
+  return Object.values(value).reduce(
+    (sum: number, child) => sum + countElements(child),
+    Array.isArray(value) ? value.length : 0,
+  );
 }
 
 test("a damaged command is rejected, or decoded as another with no more list elements than it has bytes", () => {
@@ -39,7 +50,10 @@ test("a damaged command is rejected, or decoded as another with no more list ele
       decoded = decodeCommand(corrupted);
     } catch (error) {
       refused++;
-      if (error instanceof TypeError) throw new Error(`KUBUN_SEED=${seed}: ${Buffer.from(corrupted).toString("hex")}`, { cause: error });
+      if (error instanceof TypeError)
+        throw new Error(`KUBUN_SEED=${seed}: ${Buffer.from(corrupted).toString("hex")}`, {
+          cause: error,
+        });
     }
     expect(countElements(decoded)).toBeLessThanOrEqual(corrupted.length);
   }
@@ -49,6 +63,8 @@ test("a damaged command is rejected, or decoded as another with no more list ele
 test("a list that claims a billion elements does not allocate them", () => {
   const command = encodeCommand({ type: "memberUpdate", id: 9n, peerUrls: [] });
   const before = process.memoryUsage.rss();
-  expect(() => decodeCommand(new Uint8Array([...command.subarray(0, -1), 0x80, 0x94, 0xeb, 0xdc, 0x03]))).toThrow(RangeError);
+  expect(() =>
+    decodeCommand(new Uint8Array([...command.subarray(0, -1), 0x80, 0x94, 0xeb, 0xdc, 0x03])),
+  ).toThrow(RangeError);
   expect(process.memoryUsage.rss() - before).toBeLessThan(100 * 1024 * 1024);
 });

@@ -5,7 +5,15 @@
 //   0x0a  an anonymous client's PutRequest: 0x0a is the tag of its key
 import { type AuthChange, type AuthInfo, anonymous } from "../auth/types.ts";
 import { keyTextAt } from "../mvcc/key.ts";
-import { type Compare, NO_LEASE, noBytes, type Op, PutInPlace, type RangeRequest, type TxnRequest } from "../mvcc/types.ts";
+import {
+  type Compare,
+  NO_LEASE,
+  noBytes,
+  type Op,
+  PutInPlace,
+  type RangeRequest,
+  type TxnRequest,
+} from "../mvcc/types.ts";
 import { readPutRequest, readTxnRequest } from "../wire/requests.ts";
 import type { Command, RawRequest } from "./command.ts";
 
@@ -60,7 +68,8 @@ class Writer {
   varint(n: number): void {
     this.#ensureCapacity(8);
     let rest = n;
-    for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) this.#bytes[this.#at++] = (rest % 0x80) | 0x80;
+    for (; rest >= 0x80; rest = Math.floor(rest / 0x80))
+      this.#bytes[this.#at++] = (rest % 0x80) | 0x80;
     this.#bytes[this.#at++] = rest;
   }
 
@@ -144,13 +153,16 @@ const writer = new Writer();
 
 /** @param headroom the number of bytes to reserve in front */
 export function encodeCommand(command: Command, headroom = 0): Uint8Array {
-  if (command.type === "txn" && command.rawRequest && command.authInfo?.user === "") return encodeRawRequest(command.rawRequest, headroom);
+  if (command.type === "txn" && command.rawRequest && command.authInfo?.user === "")
+    return encodeRawRequest(command.rawRequest, headroom);
   const w = writer;
   w.skip(headroom);
   w.byte(VERSION);
   w.byte(kinds.indexOf(command.type) | (command.authInfo ? HAS_USER : 0));
   if (command.authInfo) {
-    w.bytes(command.authInfo.user === "" ? noBytes : new TextEncoder().encode(command.authInfo.user));
+    w.bytes(
+      command.authInfo.user === "" ? noBytes : new TextEncoder().encode(command.authInfo.user),
+    );
     w.varint(command.authInfo.revision);
   }
   switch (command.type) {
@@ -202,11 +214,15 @@ export function encodeCommand(command: Command, headroom = 0): Uint8Array {
  * @param mayRetain whether the store may retain `bytes` instead of copying from them
  */
 export function decodeCommand(bytes: Uint8Array, at = 0, mayRetain = false): Command {
-  const request = bytes[at] === PUT_REQUEST || bytes[at] === TXN_REQUEST ? readRequest(bytes, at, mayRetain) : undefined;
+  const request =
+    bytes[at] === PUT_REQUEST || bytes[at] === TXN_REQUEST
+      ? readRequest(bytes, at, mayRetain)
+      : undefined;
   if (request) return request;
   const r = new Reader(bytes, at);
   const version = r.byte();
-  if (version !== VERSION) throw new Error(`a log entry has encoding ${version}, which a newer version of kubun wrote`);
+  if (version !== VERSION)
+    throw new Error(`a log entry has encoding ${version}, which a newer version of kubun wrote`);
   const kind = r.byte();
   const authInfo = kind & HAS_USER ? readAuthInfo(r) : undefined;
   const command = readChange(r, nameAt(kinds, kind & ~HAS_USER));
@@ -231,11 +247,20 @@ function readChange(r: Reader, type: Command["type"]): Command {
     case "leaseRevoke":
       return { type, id: r.int64() };
     case "alarm":
-      return { type, raise: r.byte() === 1, alarm: { memberId: BigInt.asUintN(64, r.int64()), kind: nameAt(alarms, r.byte()) } };
+      return {
+        type,
+        raise: r.byte() === 1,
+        alarm: { memberId: BigInt.asUintN(64, r.int64()), kind: nameAt(alarms, r.byte()) },
+      };
     case "auth":
       return { type, change: JSON.parse(r.text()) as AuthChange };
     case "memberPublish":
-      return { type, id: BigInt.asUintN(64, r.int64()), name: r.text(), clientUrls: readList(r, (r) => r.text()) };
+      return {
+        type,
+        id: BigInt.asUintN(64, r.int64()),
+        name: r.text(),
+        clientUrls: readList(r, (r) => r.text()),
+      };
     case "memberUpdate":
       return { type, id: BigInt.asUintN(64, r.int64()), peerUrls: readList(r, (r) => r.text()) };
     case "clusterVersion":
@@ -250,8 +275,15 @@ function writeTexts(w: Writer, texts: readonly string[]): void {
   for (const text of texts) w.text(text);
 }
 
-/** Copies a request into a log entry. The caller parses the request in place from that entry, so values are copied only once. */
-export function copyRequestToEntry(message: "PutRequest" | "TxnRequest", bytes: Uint8Array, headroom: number): RawRequest & { at: number } {
+/**
+ * Copies a request into a log entry. The caller parses the request in place from that entry, so
+ * values are copied only once.
+ */
+export function copyRequestToEntry(
+  message: "PutRequest" | "TxnRequest",
+  bytes: Uint8Array,
+  headroom: number,
+): RawRequest & { at: number } {
   // A put needs no marker, because it starts with its key's tag.
   const at = message === "PutRequest" ? headroom : headroom + 1;
   const entry = new Uint8Array(at + bytes.length);
@@ -276,7 +308,9 @@ function readRequest(bytes: Uint8Array, at: number, mayRetain: boolean): Command
     return txn && { type: "txn", authInfo: anonymous, ...txn };
   }
   const put = readPutRequest(source, from);
-  return put && { type: "txn", authInfo: anonymous, compare: empty, success: [put], failure: empty };
+  return (
+    put && { type: "txn", authInfo: anonymous, compare: empty, success: [put], failure: empty }
+  );
 }
 
 function nameAt<const T extends readonly string[]>(names: T, index: number): T[number] {
@@ -295,7 +329,11 @@ function writeTxn(w: Writer, txn: TxnRequest): void {
 }
 
 function readTxn(r: Reader): TxnRequest {
-  return { compare: readList(r, readCompare), success: readList(r, readOp), failure: readList(r, readOp) };
+  return {
+    compare: readList(r, readCompare),
+    success: readList(r, readOp),
+    failure: readList(r, readOp),
+  };
 }
 
 function readList<T>(r: Reader, read: (r: Reader) => T): T[] {
@@ -328,7 +366,13 @@ function writeOp(w: Writer, op: Op): void {
   const kind = opTypes.indexOf(op.type);
   if (op.type === "put") {
     const { ignoreValue, ignoreLease } = op as { ignoreValue?: boolean; ignoreLease?: boolean };
-    w.byte(kind | (op.lease ? 4 : 0) | (op.prevKv ? 8 : 0) | (ignoreValue ? 16 : 0) | (ignoreLease ? 32 : 0));
+    w.byte(
+      kind |
+        (op.lease ? 4 : 0) |
+        (op.prevKv ? 8 : 0) |
+        (ignoreValue ? 16 : 0) |
+        (ignoreLease ? 32 : 0),
+    );
     w.bytes(op.key);
     w.bytes(op.value);
     if (op.lease) w.int64(op.lease);
@@ -350,11 +394,21 @@ function readOp(r: Reader): Op {
   const type = nameAt(opTypes, code & 3);
   if (type === "txn") return { type, ...readTxn(r) };
   if (type === "range") return { type, ...readRange(r) };
-  if (type === "delete") return { type, key: r.bytes(), end: code & 4 ? r.bytes() : undefined, prevKv: (code & 8) !== 0 };
+  if (type === "delete")
+    return {
+      type,
+      key: r.bytes(),
+      end: code & 4 ? r.bytes() : undefined,
+      prevKv: (code & 8) !== 0,
+    };
   const key = r.key();
   const value = r.bytes();
   const lease = code & 4 ? r.int64() : NO_LEASE;
-  const flags = { prevKv: (code & 8) !== 0, ignoreValue: (code & 16) !== 0, ignoreLease: (code & 32) !== 0 };
+  const flags = {
+    prevKv: (code & 8) !== 0,
+    ignoreValue: (code & 16) !== 0,
+    ignoreLease: (code & 32) !== 0,
+  };
   return new PutInPlace(key, value, 0, value.length, lease, flags);
 }
 
@@ -367,7 +421,13 @@ function writeRange(w: Writer, op: RangeRequest): void {
   w.varint(Math.max(0, op.limit ?? 0));
   w.varint(Math.max(0, op.revision ?? 0));
   if (op.sort) w.byte(sorts.indexOf(op.sort.target));
-  for (const n of [op.minModRevision, op.maxModRevision, op.minCreateRevision, op.maxCreateRevision]) w.varint(Math.max(0, n ?? 0));
+  for (const n of [
+    op.minModRevision,
+    op.maxModRevision,
+    op.minCreateRevision,
+    op.maxCreateRevision,
+  ])
+    w.varint(Math.max(0, n ?? 0));
 }
 
 function readRange(r: Reader): RangeRequest {
@@ -377,8 +437,20 @@ function readRange(r: Reader): RangeRequest {
   const limit = r.varint();
   const absolute = r.varint();
   const revision = flags & 64 ? -1 : absolute;
-  const sort = flags & 8 ? { target: nameAt(sorts, r.byte()), descending: (flags & 16) !== 0, pageOnly: (flags & 32) !== 0 } : undefined;
-  const [minModRevision, maxModRevision, minCreateRevision, maxCreateRevision] = [r.varint(), r.varint(), r.varint(), r.varint()];
+  const sort =
+    flags & 8
+      ? {
+          target: nameAt(sorts, r.byte()),
+          descending: (flags & 16) !== 0,
+          pageOnly: (flags & 32) !== 0,
+        }
+      : undefined;
+  const [minModRevision, maxModRevision, minCreateRevision, maxCreateRevision] = [
+    r.varint(),
+    r.varint(),
+    r.varint(),
+    r.varint(),
+  ];
   return {
     key,
     end,

@@ -1,4 +1,5 @@
-// The commands in log entries, like etcd's InternalRaftRequest. Applying them must be deterministic.
+// The commands in log entries, like etcd's InternalRaftRequest. Applying them must be
+// deterministic.
 import type { AuthResult } from "../auth/auth.ts";
 import type { AuthChange, AuthInfo } from "../auth/types.ts";
 import type { MvccTxnResult, TxnRequest } from "../mvcc/types.ts";
@@ -17,7 +18,10 @@ export interface RawRequest {
   readonly headroom: number;
 }
 
-/** `authInfo` is the client's user, whose permissions are checked at apply time. Internal commands have none. */
+/**
+ * `authInfo` is the client's user, whose permissions are checked at apply time. Internal commands
+ * have none.
+ */
 export type Command = { authInfo?: AuthInfo } & Change;
 
 type Change =

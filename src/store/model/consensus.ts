@@ -8,7 +8,10 @@ import type { ConfChange, FollowerStatus, Status } from "../raft/types.ts";
 import type { WalError } from "../wal/wal.ts";
 import type { Command, ResultOf } from "./command.ts";
 
-/** Exactly one callback is called per proposal, possibly inside the apply loop. The callbacks must be fast, and must not throw. */
+/**
+ * Exactly one callback is called per proposal, possibly inside the apply loop. The callbacks must
+ * be fast, and must not throw.
+ */
 export interface ProposalCallbacks<A> {
   resolve(answer: A): void;
   reject(error: Refused): void;
@@ -32,9 +35,14 @@ export interface Consensus {
    */
   propose<C extends Command>(command: C, data: Uint8Array): Promise<ResultOf<C>>;
   /** Like propose(), with callbacks instead of a promise. */
-  submit<C extends Command>(command: C, data: Uint8Array, callbacks: ProposalCallbacks<ResultOf<C>>): void;
+  submit<C extends Command>(
+    command: C,
+    data: Uint8Array,
+    callbacks: ProposalCallbacks<ResultOf<C>>,
+  ): void;
   /**
-   * Proposes a conf change on the leader, and resolves with its position once it is applied. Rejects with Refused.
+   * Proposes a conf change on the leader, and resolves with its position once it is applied.
+   * Rejects with Refused.
    *
    * @param buildChange builds the change once no other is pending. It may be called more than once.
    */
@@ -43,9 +51,15 @@ export interface Consensus {
   waitForApplied(index: number): Promise<void>;
   /** Resolves when a leader is known. Rejects with Refused. */
   waitForLeader(): Promise<void>;
-  /** Resolves when this member has applied every write acknowledged before the call. Returns undefined if it already has. */
+  /**
+   * Resolves when this member has applied every write acknowledged before the call. Returns
+   * undefined if it already has.
+   */
   readBarrier(): Promise<void> | undefined;
-  /** Transfers leadership, and resolves once the target is the leader. Rejects with Refused, also on a follower. */
+  /**
+   * Transfers leadership, and resolves once the target is the leader. Rejects with Refused, also on
+   * a follower.
+   */
   transferLeadership(target: bigint): Promise<void>;
   /** Transfers leadership before shutdown, if there is a candidate. */
   transferLeadershipBeforeStop(): Promise<void>;
@@ -69,18 +83,27 @@ export interface ConsensusHost {
   onStatusChange(status: Status): void;
   /** Called for each failed write. If `error.isFatal` is set, writes fail until a restart. */
   onWriteFailed(error: WalError): void;
-  /** This member acknowledged entries up to `acknowledged`, but its log ends at `last`. It ignores all messages from now on. */
+  /**
+   * This member acknowledged entries up to `acknowledged`, but its log ends at `last`. It ignores
+   * all messages from now on.
+   */
   onDataLoss(acknowledged: number, last: number): void;
   /** Called after a successful write. */
   onWriteSucceeded(): void;
-  /** Called repeatedly while this member is not in the configuration and the remaining members no longer need its vote or log. */
+  /**
+   * Called repeatedly while this member is not in the configuration and the remaining members no
+   * longer need its vote or log.
+   */
   onRemovalComplete(): void;
 }
 
 /** Sends messages without waiting. Any may be lost. */
 export interface Network {
   send(messages: readonly Message[]): void;
-  /** When the current connection to a member was established, in milliseconds, or undefined if there is none. */
+  /**
+   * When the current connection to a member was established, in milliseconds, or undefined if there
+   * is none.
+   */
   connectedSince(id: bigint): number | undefined;
   /** Whether a member has said that it is about to stop. */
   isPeerStopping(id: bigint): boolean;

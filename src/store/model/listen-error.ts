@@ -15,14 +15,20 @@ export class ListenError extends Error {
   constructor(role: "client" | "peer", address: Address, cause: unknown) {
     const { code = "", message } = cause as { code?: string; message: string };
     const where =
-      "unix" in address ? `unix ${address.unix}` : `tcp ${address.host.includes(":") ? `[${address.host}]` : address.host}:${address.port}`;
+      "unix" in address
+        ? `unix ${address.unix}`
+        : `tcp ${address.host.includes(":") ? `[${address.host}]` : address.host}:${address.port}`;
     super(`listen ${where}: bind: ${errnoMessages[code] ?? message}`, { cause });
     this.role = role;
   }
 }
 
 /** Listens at all of the addresses, or at none. Throws ListenError. */
-export async function listenAt(server: RpcServer, role: "client" | "peer", addresses: readonly Address[]): Promise<RpcListener[]> {
+export async function listenAt(
+  server: RpcServer,
+  role: "client" | "peer",
+  addresses: readonly Address[],
+): Promise<RpcListener[]> {
   const listeners: RpcListener[] = [];
   for (const address of addresses) {
     try {

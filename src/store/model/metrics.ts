@@ -1,5 +1,5 @@
-// A member's histograms, under etcd's names. Per-request counters are plain fields where they are incremented
-// (Mvcc.counts, MethodStats). server/metrics.ts exports both.
+// A member's histograms, under etcd's names. Per-request counters are plain fields where they are
+// incremented (Mvcc.counts, MethodStats). server/metrics.ts exports both.
 import { exponentialBuckets, type Histogram, MetricSet } from "../../platform/metrics.ts";
 import { PeerMetrics } from "./peer-metrics.ts";
 
@@ -9,7 +9,12 @@ export const SLOW_APPLY = 100;
 export class MemberMetrics {
   readonly #slowApply: number;
   readonly #set = new MetricSet();
-  readonly walFsync = this.#seconds("etcd_disk_wal_fsync_duration_seconds", "The latency distributions of fsync called by WAL.", 0.001, 14);
+  readonly walFsync = this.#seconds(
+    "etcd_disk_wal_fsync_duration_seconds",
+    "The latency distributions of fsync called by WAL.",
+    0.001,
+    14,
+  );
   /** The backend is in memory, so a commit means applying a batch of entries. */
   readonly backendCommit = this.#seconds(
     "etcd_disk_backend_commit_duration_seconds",
@@ -29,7 +34,12 @@ export class MemberMetrics {
     0.1,
     13,
   );
-  readonly hash = this.#seconds("etcd_mvcc_hash_duration_seconds", "The latency distribution of storage hash operation.", 0.01, 15);
+  readonly hash = this.#seconds(
+    "etcd_mvcc_hash_duration_seconds",
+    "The latency distribution of storage hash operation.",
+    0.01,
+    15,
+  );
   readonly hashRev = this.#seconds(
     "etcd_mvcc_hash_rev_duration_seconds",
     "The latency distribution of storage hash by revision operation.",
@@ -48,13 +58,32 @@ export class MemberMetrics {
     0.001,
     14,
   );
-  readonly snapFsync = this.#seconds("etcd_snap_fsync_duration_seconds", "The latency distributions of fsync called by snap.", 0.001, 14);
+  readonly snapFsync = this.#seconds(
+    "etcd_snap_fsync_duration_seconds",
+    "The latency distributions of fsync called by snap.",
+    0.001,
+    14,
+  );
   /** Latencies of saving snapshots received from the leader. */
   readonly receivedSnapshots = {
-    save: this.#seconds("etcd_snap_db_save_total_duration_seconds", "The total latency distributions of v3 snapshot save", 0.1, 10),
-    fsync: this.#seconds("etcd_snap_db_fsync_duration_seconds", "The latency distributions of fsyncing .snap.db file", 0.001, 14),
+    save: this.#seconds(
+      "etcd_snap_db_save_total_duration_seconds",
+      "The total latency distributions of v3 snapshot save",
+      0.1,
+      10,
+    ),
+    fsync: this.#seconds(
+      "etcd_snap_db_fsync_duration_seconds",
+      "The latency distributions of fsyncing .snap.db file",
+      0.001,
+      14,
+    ),
   };
-  readonly leaseTtl = this.#histogram("etcd_debugging_lease_ttl_total", "Bucketed histogram of lease TTLs.", exponentialBuckets(1, 2, 24));
+  readonly leaseTtl = this.#histogram(
+    "etcd_debugging_lease_ttl_total",
+    "Bucketed histogram of lease TTLs.",
+    exponentialBuckets(1, 2, 24),
+  );
   readonly peers = new PeerMetrics(this.#set);
   readonly compaction = this.#histogram(
     "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",

@@ -1,5 +1,11 @@
-// Metrics of rare peer events. Byte counts are plain fields in PeerLink and MemberMetrics.peerReceived.
-import { exponentialBuckets, type Histogram, type MetricSet, type ScalarMetric } from "../../platform/metrics.ts";
+// Metrics of rare peer events. Byte counts are plain fields in PeerLink and
+// MemberMetrics.peerReceived.
+import {
+  exponentialBuckets,
+  type Histogram,
+  type MetricSet,
+  type ScalarMetric,
+} from "../../platform/metrics.ts";
 
 interface SnapshotCounts {
   readonly inflights: ScalarMetric;
@@ -24,7 +30,10 @@ export class PeerMetrics {
       "Round-Trip-Time histogram between peers",
       exponentialBuckets(0.0001, 2, 16),
     );
-    this.receiveFailures = set.counter("etcd_network_peer_received_failures_total", "The total number of receive failures from peers.");
+    this.receiveFailures = set.counter(
+      "etcd_network_peer_received_failures_total",
+      "The total number of receive failures from peers.",
+    );
     this.#sent = this.#snapshots("send", "sends");
     this.#received = this.#snapshots("receive", "receives");
   }
@@ -47,9 +56,15 @@ export class PeerMetrics {
   #snapshots(direction: "send" | "receive", verb: string): SnapshotCounts {
     const name = `etcd_network_snapshot_${direction}`;
     return {
-      inflights: this.#set.gauge(`${name}_inflights_total`, `Total number of inflight snapshot ${verb}`),
+      inflights: this.#set.gauge(
+        `${name}_inflights_total`,
+        `Total number of inflight snapshot ${verb}`,
+      ),
       success: this.#set.counter(`${name}_success`, `Total number of successful snapshot ${verb}`),
-      failures: this.#set.counter(`${name}_failures`, `Total number of snapshot ${direction} failures`),
+      failures: this.#set.counter(
+        `${name}_failures`,
+        `Total number of snapshot ${direction} failures`,
+      ),
       seconds: this.#set.histogram(
         `${name}_total_duration_seconds`,
         `Total latency distributions of v3 snapshot ${verb}`,
@@ -58,7 +73,11 @@ export class PeerMetrics {
     };
   }
 
-  async #measure<T>(counts: SnapshotCounts, labels: Record<string, string>, run: () => Promise<T>): Promise<T> {
+  async #measure<T>(
+    counts: SnapshotCounts,
+    labels: Record<string, string>,
+    run: () => Promise<T>,
+  ): Promise<T> {
     const start = performance.now();
     counts.inflights.inc(1, labels);
     try {

@@ -16,7 +16,10 @@ beforeAll(async () => {
   pki = testPki();
   const server = pki.issue("server");
   const tls = { ...server, clientCa: pki.ca, requireClientCert: true };
-  members = new Members({ tls, peer: { listen: [{ host: "127.0.0.1", port: freePort() }], tls: { ...tls, ca: pki.ca } } } as object);
+  members = new Members({
+    tls,
+    peer: { listen: [{ host: "127.0.0.1", port: freePort() }], tls: { ...tls, ca: pki.ca } },
+  } as object);
   store = await members.start("a");
   restore = setLogWriter((line) => lines.push(line));
 });
@@ -25,15 +28,24 @@ afterAll(async () => {
   await members?.[Symbol.asyncDispose]();
 });
 
-/** Connects with these TLS options and sends data. Resolves when the server closes the connection. */
+/**
+ * Connects with these TLS options and sends data. Resolves when the server closes the connection.
+ */
 async function attemptConnection(port: number, tls: object | false): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
-  const sendHttp = (socket: { write(text: string): void }) => socket.write("GET /health HTTP/1.1\r\nHost: x\r\n\r\n");
+  const sendHttp = (socket: { write(text: string): void }) =>
+    socket.write("GET /health HTTP/1.1\r\nHost: x\r\n\r\n");
   const socket = await Bun.connect({
     hostname: "127.0.0.1",
     port,
     ...(tls ? { tls: { rejectUnauthorized: false, ...tls } } : {}),
-    socket: { open: (s) => void (tls || sendHttp(s)), handshake: sendHttp, data() {}, close: () => resolve(), error: () => resolve() },
+    socket: {
+      open: (s) => void (tls || sendHttp(s)),
+      handshake: sendHttp,
+      data() {},
+      close: () => resolve(),
+      error: () => resolve(),
+    },
   });
   await promise;
   socket.terminate();
@@ -46,7 +58,11 @@ const cases: Record<string, [shows: () => Promise<object | false>, told: string]
     "tls: failed to verify client certificate: x509: certificate signed by unknown authority",
   ],
   "a self-signed certificate": [
-    async () => issueCert({ notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 60_000) }),
+    async () =>
+      issueCert({
+        notBefore: new Date(Date.now() - 60_000),
+        notAfter: new Date(Date.now() + 60_000),
+      }),
     "tls: failed to verify client certificate: x509: certificate signed by unknown authority",
   ],
   "no TLS at all": [async () => false, "tls: first record does not look like a TLS handshake"],
@@ -58,7 +74,10 @@ const issueCert = (times: { notBefore: Date; notAfter: Date }): KeyPair =>
 for (const [what, [shows, reason]] of Object.entries(cases)) {
   test(`the reason is logged when a client or peer that presents ${what} is rejected`, async () => {
     const shown = await shows();
-    for (const port of [Number(new URL(store.urls[0]!).port), Number(new URL(members.peerUrl("a")).port)]) {
+    for (const port of [
+      Number(new URL(store.urls[0]!).port),
+      Number(new URL(members.peerUrl("a")).port),
+    ]) {
       lines.length = 0;
       await attemptConnection(port, shown);
       await until("a line", () => lines.some((l) => l.includes("rejected connection")));
@@ -77,5 +96,7 @@ test("a port probe that sends nothing is not logged", async () => {
   // This connection is logged, which shows that the first has been handled.
   await attemptConnection(port, {});
   await until("a line", () => lines.length > 0);
-  expect(lines.filter((l) => l.includes("rejected"))).toEqual([expect.stringContaining("didn't provide a certificate")]);
+  expect(lines.filter((l) => l.includes("rejected"))).toEqual([
+    expect.stringContaining("didn't provide a certificate"),
+  ]);
 });

@@ -1,22 +1,39 @@
-// Logs failed TLS handshakes. The client gets little detail, so operators need the reason in the server's log.
+// Logs failed TLS handshakes. The client gets little detail, so operators need the reason in the
+// server's log.
 import { logger } from "../../platform/log.ts";
 
-/** Maps BoringSSL's and Node's errors to the messages of Go's crypto/tls, which etcd's operators know. */
+/**
+ * Maps BoringSSL's and Node's errors to the messages of Go's crypto/tls, which etcd's operators
+ * know.
+ */
 const goMessages: readonly [pattern: RegExp, words: string][] = [
   [/PEER_DID_NOT_RETURN_A_CERTIFICATE/, "tls: client didn't provide a certificate"],
-  [/HTTP_REQUEST|WRONG_VERSION_NUMBER|HTTPS_PROXY_REQUEST/, "tls: first record does not look like a TLS handshake"],
+  [
+    /HTTP_REQUEST|WRONG_VERSION_NUMBER|HTTPS_PROXY_REQUEST/,
+    "tls: first record does not look like a TLS handshake",
+  ],
   [/UNSUPPORTED_PROTOCOL/, "tls: client offered only unsupported versions"],
   [/NO_SHARED_CIPHER/, "tls: no cipher suite supported by both client and server"],
-  [/UNABLE_TO_|SELF_SIGNED/, "tls: failed to verify client certificate: x509: certificate signed by unknown authority"],
-  [/CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/, "tls: failed to verify client certificate: x509: certificate has expired or is not yet valid"],
+  [
+    /UNABLE_TO_|SELF_SIGNED/,
+    "tls: failed to verify client certificate: x509: certificate signed by unknown authority",
+  ],
+  [
+    /CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/,
+    "tls: failed to verify client certificate: x509: certificate has expired or is not yet valid",
+  ],
 ];
 /** Port probes close the connection without sending anything. */
 const PROBE_ERROR = "ECONNRESET";
 
 /** @param address HOST:PORT */
-export function logRejectedConnection(error: (Error & { code?: string }) | undefined, address: string): void {
+export function logRejectedConnection(
+  error: (Error & { code?: string }) | undefined,
+  address: string,
+): void {
   const detail = `${error?.code ?? ""} ${error?.message ?? ""}`.trim();
-  const message = goMessages.find(([pattern]) => pattern.test(detail))?.[1] ?? (detail || "unknown");
+  const message =
+    goMessages.find(([pattern]) => pattern.test(detail))?.[1] ?? (detail || "unknown");
   const fields = { "remote-addr": address, error: message };
   if (error?.code === PROBE_ERROR) logger("etcd").info("rejected connection", fields, 2);
   else logger("etcd").warn("rejected connection", fields);

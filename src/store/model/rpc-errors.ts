@@ -3,7 +3,9 @@ import { Refused } from "../mvcc/errors.ts";
 
 /** Converts Refused to a gRPC error. */
 export function rpcError(error: unknown): unknown {
-  return error instanceof Refused ? new RpcError(error.grpcCode, error.message, { cause: error }) : error;
+  return error instanceof Refused
+    ? new RpcError(error.grpcCode, error.message, { cause: error })
+    : error;
 }
 
 /** Runs a handler, and converts a Refused that it throws to a gRPC error. */

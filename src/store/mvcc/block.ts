@@ -9,7 +9,10 @@ export interface BlockCodec {
 /** Runs a task in a later turn of the event loop, after at least `delay` milliseconds. */
 export type ScheduleTask = (task: () => void, delay: number) => void;
 
-/** The cache is emptied this many milliseconds after it gets its first block, so that an idle store holds none. */
+/**
+ * The cache is emptied this many milliseconds after it gets its first block, so that an idle store
+ * holds none.
+ */
 const CACHE_LIFETIME = 5000;
 
 /** Decompresses blocks, and keeps the most recently used results. */
@@ -40,15 +43,16 @@ export class BlockCache {
   #evictOldest(): void {
     const [compressed, bytes] = this.#entries.entries().next().value!;
     this.#entries.delete(compressed);
-    // Detaching a buffer frees it at once. Otherwise, a scan would pile up decompressed blocks until a full garbage collection.
+    // Detaching a buffer frees it at once. Otherwise, a scan would pile up decompressed blocks
+    // until a full garbage collection.
     const isWholeBuffer = bytes.length === bytes.buffer.byteLength;
     if (isWholeBuffer) (bytes.buffer as ArrayBuffer).transfer(0);
   }
 }
 
 /**
- * The values of several versions, concatenated and compressed. The bytes never change, so a reader can still use a
- * version after it was pruned.
+ * The values of several versions, concatenated and compressed. The bytes never change, so a reader
+ * can still use a version after it was pruned.
  */
 export class Block<V extends { readonly valueLength: number }> {
   /** The versions in this block that have not been pruned. */
@@ -65,12 +69,18 @@ export class Block<V extends { readonly valueLength: number }> {
     this.#totalBytes = this.#liveBytes = totalValueLength(versions);
   }
 
-  /** Returns the concatenated values. They must not be modified, and are only valid until another block is read. */
+  /**
+   * Returns the concatenated values. They must not be modified, and are only valid until another
+   * block is read.
+   */
   read(): Uint8Array {
     return this.#cache.decompress(this.#compressed);
   }
 
-  /** Whether the live values are less than a quarter of the block, or would take less memory without compression. */
+  /**
+   * Whether the live values are less than a quarter of the block, or would take less memory without
+   * compression.
+   */
   get isSparse(): boolean {
     return this.#liveBytes < Math.max(this.#totalBytes / 4, this.#compressed.length);
   }

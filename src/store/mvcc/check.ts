@@ -1,7 +1,16 @@
-// Validates requests before they are proposed, in the same order as etcd. These checks do not depend on the store's state.
+// Validates requests before they are proposed, in the same order as etcd. These checks do not
+// depend on the store's state.
 import { Refused } from "./errors.ts";
 import { inSpan, type Span, spanOf } from "./key.ts";
-import { type DeleteRequest, keyOfPut, type Op, PutInPlace, type PutRequest, type RangeRequest, type TxnRequest } from "./types.ts";
+import {
+  type DeleteRequest,
+  keyOfPut,
+  type Op,
+  PutInPlace,
+  type PutRequest,
+  type RangeRequest,
+  type TxnRequest,
+} from "./types.ts";
 
 /** Operations that a transaction may have at most, per branch (etcd's --max-txn-ops). */
 export const MAX_TXN_OPS = 128;
@@ -24,11 +33,13 @@ export function checkDelete(r: DeleteRequest): void {
 export function checkTxn(txn: TxnRequest, maxOps = MAX_TXN_OPS): void {
   checkShape(txn, maxOps);
   // A single operation cannot collide with another.
-  for (const ops of [txn.success, txn.failure]) if (ops.length > 1 || ops[0]?.type === "txn") checkBranch(ops);
+  for (const ops of [txn.success, txn.failure])
+    if (ops.length > 1 || ops[0]?.type === "txn") checkBranch(ops);
 }
 
 function checkShape(txn: TxnRequest, maxOps: number): void {
-  if (Math.max(txn.compare.length, txn.success.length, txn.failure.length) > maxOps) throw new Refused("too-many-ops");
+  if (Math.max(txn.compare.length, txn.success.length, txn.failure.length) > maxOps)
+    throw new Refused("too-many-ops");
   for (const c of txn.compare) if (c.key.length === 0) throw new Refused("empty-key");
   for (const branch of [txn.success, txn.failure]) {
     for (const op of branch) {
@@ -47,8 +58,9 @@ interface WrittenKeys {
 }
 
 /**
- * A branch must not put a key twice, or both put and delete it. Like etcd's checkIntervals, this ignores open-ended
- * deletes, and a nested transaction's deletes of keys that an earlier nested transaction puts.
+ * A branch must not put a key twice, or both put and delete it. Like etcd's checkIntervals, this
+ * ignores open-ended deletes, and a nested transaction's deletes of keys that an earlier nested
+ * transaction puts.
  */
 function checkBranch(ops: readonly Op[]): WrittenKeys {
   const deletes: Span[] = [];
@@ -65,7 +77,8 @@ function checkBranch(ops: readonly Op[]): WrittenKeys {
     const branches = [checkBranch(op.success), checkBranch(op.failure)];
     for (const b of branches) {
       for (const key of b.puts) {
-        if (before.has(key) || deletes.some((d) => inSpan(key, d))) throw new Refused("duplicate-key");
+        if (before.has(key) || deletes.some((d) => inSpan(key, d)))
+          throw new Refused("duplicate-key");
         puts.add(key);
       }
     }

@@ -18,7 +18,12 @@ import { Model } from "./model.ts";
 import { Mvcc } from "./mvcc.ts";
 import { NO_LEASE, type RangeRequest, type Version } from "./types.ts";
 
-const smallLimits: CompressionLimits = { minStoreBytes: 0, minValueBytes: 8, blockBytes: 1000, batchBytes: 16_000 };
+const smallLimits: CompressionLimits = {
+  minStoreBytes: 0,
+  minValueBytes: 8,
+  blockBytes: 1000,
+  batchBytes: 16_000,
+};
 
 /** A store that compresses with zstd, and counts the calls. */
 class CompressedStore implements BlockCodec {
@@ -53,13 +58,16 @@ class CompressedStore implements BlockCodec {
 
   eventValues(from: number): string[] {
     const values: string[] = [];
-    this.mvcc.visitEvents(from, this.mvcc.revision, { start: "", end: undefined }, ({ kv }) => values.push(text(kv.value)));
+    this.mvcc.visitEvents(from, this.mvcc.revision, { start: "", end: undefined }, ({ kv }) =>
+      values.push(text(kv.value)),
+    );
     return values;
   }
 
   /** The number of blocks that hold the latest values. */
   get blockCount(): number {
-    return new Set(this.list().flatMap(({ source }) => (source instanceof Block ? [source] : []))).size;
+    return new Set(this.list().flatMap(({ source }) => (source instanceof Block ? [source] : [])))
+      .size;
   }
 
   reloadFromSnapshot(): void {
@@ -77,64 +85,84 @@ class CompressedStore implements BlockCodec {
   }
 }
 
-const valuesOf = (versions: readonly Version[]): string[] => versions.map((version) => text(version.value));
-const randomText = (random: Random, length: number): string => text(Uint8Array.from({ length }, () => random.below(256)));
+const valuesOf = (versions: readonly Version[]): string[] =>
+  versions.map((version) => text(version.value));
+const randomText = (random: Random, length: number): string =>
+  text(Uint8Array.from({ length }, () => random.below(256)));
 
-/** Returns a store with 1600 values of 100 bytes, which were written in random key order and fill 160 blocks. */
+/**
+ * Returns a store with 1600 values of 100 bytes, which were written in random key order and fill
+ * 160 blocks.
+ */
 function filledStore(): CompressedStore {
   const store = new CompressedStore(smallLimits);
-  for (const i of new Random(1).shuffled(Array(1600).keys())) store.put(`key-${i}`, String(i).padEnd(100));
+  for (const i of new Random(1).shuffled(Array(1600).keys()))
+    store.put(`key-${i}`, String(i).padEnd(100));
   return store;
 }
 
-test.each(seedsOf(1, 2, 3, 4, 5, 6))("a random history reads the same as the uncompressed model, seed %d", (seed) => {
-  const random = new Random(seed);
-  const store = new CompressedStore({ ...smallLimits, batchBytes: seed % 2 === 0 ? 2000 : 16_000 });
-  const model = new Model();
-  const uncompressed = new Mvcc();
-  const earlierReads: { versions: Version[]; values: string[] }[] = [];
-  const readableRevision = () => model.revision - random.below(model.revision - model.compacted);
-  const steps = {
-    put(key: string) {
-      const length = random.pick([0, 7, 8, 50, 50, 200, 200, 999, 1000, 1001]);
-      const value = random.chance(0.1) ? randomText(random, length) : "".padEnd(length, randomText(random, 5));
-      store.put(key, value);
-      uncompressed.writePut(key, bytes(value), 0, length, NO_LEASE);
-      model.write([{ type: "put", key, value, lease: NO_LEASE }]);
-    },
-    delete(key: string) {
-      for (const mvcc of [store.mvcc, uncompressed]) mvcc.write(() => mvcc.delete(bytes(key)));
-      model.write([{ type: "delete", key }]);
-    },
-    compact() {
-      if (model.compacted === model.revision) return;
-      model.compacted = readableRevision();
-      for (const mvcc of [store.mvcc, uncompressed]) mvcc.compact(model.compacted);
-    },
-    prune: () => store.mvcc.prune(1 + random.below(50)),
-    runTask: () => store.tasks.runNext(),
-    reload: () => store.reloadFromSnapshot(),
-    read() {
-      const revision = readableRevision();
-      const values = model.range("", "\0", revision).map((pair) => pair.value);
-      const versions = store.list({ revision });
-      expect(valuesOf(versions)).toEqual(values);
-      expect(versions.filter((version, i) => version.compareValue(bytes(values[i]!)) !== 0)).toEqual([]);
-      expect(valuesOf(store.list({ revision, sort: { target: "value", descending: false } }))).toEqual(values.toSorted());
-      expect(store.eventValues(revision)).toEqual(model.events.filter((event) => event.revision >= revision).map((event) => event.value));
-      earlierReads.push({ versions, values });
-    },
-  };
-  const weights = { put: 60, delete: 6, compact: 1, prune: 5, runTask: 10, reload: 0.3, read: 4 };
-  for (let i = 0; i < 1500; i++) steps[random.weighted(weights)](`key-${random.below(60)}`);
+test.each(seedsOf(1, 2, 3, 4, 5, 6))(
+  "a random history reads the same as the uncompressed model, seed %d",
+  (seed) => {
+    const random = new Random(seed);
+    const store = new CompressedStore({
+      ...smallLimits,
+      batchBytes: seed % 2 === 0 ? 2000 : 16_000,
+    });
+    const model = new Model();
+    const uncompressed = new Mvcc();
+    const earlierReads: { versions: Version[]; values: string[] }[] = [];
+    const readableRevision = () => model.revision - random.below(model.revision - model.compacted);
+    const steps = {
+      put(key: string) {
+        const length = random.pick([0, 7, 8, 50, 50, 200, 200, 999, 1000, 1001]);
+        const value = random.chance(0.1)
+          ? randomText(random, length)
+          : "".padEnd(length, randomText(random, 5));
+        store.put(key, value);
+        uncompressed.writePut(key, bytes(value), 0, length, NO_LEASE);
+        model.write([{ type: "put", key, value, lease: NO_LEASE }]);
+      },
+      delete(key: string) {
+        for (const mvcc of [store.mvcc, uncompressed]) mvcc.write(() => mvcc.delete(bytes(key)));
+        model.write([{ type: "delete", key }]);
+      },
+      compact() {
+        if (model.compacted === model.revision) return;
+        model.compacted = readableRevision();
+        for (const mvcc of [store.mvcc, uncompressed]) mvcc.compact(model.compacted);
+      },
+      prune: () => store.mvcc.prune(1 + random.below(50)),
+      runTask: () => store.tasks.runNext(),
+      reload: () => store.reloadFromSnapshot(),
+      read() {
+        const revision = readableRevision();
+        const values = model.range("", "\0", revision).map((pair) => pair.value);
+        const versions = store.list({ revision });
+        expect(valuesOf(versions)).toEqual(values);
+        expect(
+          versions.filter((version, i) => version.compareValue(bytes(values[i]!)) !== 0),
+        ).toEqual([]);
+        expect(
+          valuesOf(store.list({ revision, sort: { target: "value", descending: false } })),
+        ).toEqual(values.toSorted());
+        expect(store.eventValues(revision)).toEqual(
+          model.events.filter((event) => event.revision >= revision).map((event) => event.value),
+        );
+        earlierReads.push({ versions, values });
+      },
+    };
+    const weights = { put: 60, delete: 6, compact: 1, prune: 5, runTask: 10, reload: 0.3, read: 4 };
+    for (let i = 0; i < 1500; i++) steps[random.weighted(weights)](`key-${random.below(60)}`);
 
-  expect(store.decompressions).toBeGreaterThan(0);
-  // A slow reader may hold versions that have since been moved or pruned.
-  for (const { versions, values } of earlierReads) expect(valuesOf(versions)).toEqual(values);
-  for (const mvcc of [store.mvcc, uncompressed]) mvcc.prune();
-  expect(store.mvcc.size).toBe(uncompressed.size);
-  expect(runSync(hashKv(store.mvcc, 0))).toEqual(runSync(hashKv(uncompressed, 0)));
-});
+    expect(store.decompressions).toBeGreaterThan(0);
+    // A slow reader may hold versions that have since been moved or pruned.
+    for (const { versions, values } of earlierReads) expect(valuesOf(versions)).toEqual(values);
+    for (const mvcc of [store.mvcc, uncompressed]) mvcc.prune();
+    expect(store.mvcc.size).toBe(uncompressed.size);
+    expect(runSync(hashKv(store.mvcc, 0))).toEqual(runSync(hashKv(uncompressed, 0)));
+  },
+);
 
 test("writes compress nothing, and each background task compresses only a few blocks", () => {
   const store = filledStore();
@@ -148,15 +176,18 @@ test("writes compress nothing, and each background task compresses only a few bl
 test.each([
   ["key", (store: CompressedStore) => valuesOf(store.list())],
   ["revision", (store: CompressedStore) => store.eventValues(1)],
-])("reading in %s order decompresses each block once, and the cache is emptied later", (_, readAll) => {
-  const store = filledStore();
-  store.tasks.runAll();
-  const lastValue = readAll(store).at(-1)!;
-  expect(store.decompressions).toBe(160);
-  store.tasks.runAll();
-  expect(text(store.mvcc.get(`key-${lastValue.trim()}`)!.value)).toBe(lastValue);
-  expect(store.decompressions).toBe(161);
-});
+])(
+  "reading in %s order decompresses each block once, and the cache is emptied later",
+  (_, readAll) => {
+    const store = filledStore();
+    store.tasks.runAll();
+    const lastValue = readAll(store).at(-1)!;
+    expect(store.decompressions).toBe(160);
+    store.tasks.runAll();
+    expect(text(store.mvcc.get(`key-${lastValue.trim()}`)!.value)).toBe(lastValue);
+    expect(store.decompressions).toBe(161);
+  },
+);
 
 test("values stay intact after their blocks are evicted from the cache", () => {
   const store = filledStore();
@@ -188,7 +219,8 @@ test("pruning decompresses nothing, and the values that remain move into fewer b
   const { mvcc } = store;
   store.tasks.runAll();
   const kept = new Set(new Map(store.list().map((version) => [version.source, version])).values());
-  for (const version of store.list()) if (!kept.has(version)) mvcc.write(() => mvcc.delete(version.key));
+  for (const version of store.list())
+    if (!kept.has(version)) mvcc.write(() => mvcc.delete(version.key));
   mvcc.compact(mvcc.revision);
   mvcc.prune();
   expect([store.decompressions, store.blockCount]).toEqual([0, 160]);

@@ -1,26 +1,48 @@
-// Moves values into compressed blocks in the background. This changes only how they are held in memory.
+// Moves values into compressed blocks in the background. This changes only how they are held in
+// memory.
 //
-// Consecutive writes form a batch, which is sorted by key and cut into blocks. A reader in revision order (a watch or a
-// snapshot) then needs the blocks of one batch at a time, and a reader in key order needs one block of each batch. The
-// cache has room for both, so that neither has to decompress a block for every value.
-import { Block, BlockCache, type BlockCodec, type ScheduleTask, totalValueLength } from "./block.ts";
+// Consecutive writes form a batch, which is sorted by key and cut into blocks. A reader in revision
+// order (a watch or a snapshot) then needs the blocks of one batch at a time, and a reader in key
+// order needs one block of each batch. The cache has room for both, so that neither has to
+// decompress a block for every value.
+import {
+  Block,
+  BlockCache,
+  type BlockCodec,
+  type ScheduleTask,
+  totalValueLength,
+} from "./block.ts";
 import { byKey, type Version } from "./types.ts";
 
 /** All sizes are in uncompressed bytes. */
 export interface CompressionLimits {
   /** Values that are written while the store is smaller than this are not compressed. */
   readonly minStoreBytes: number;
-  /** Smaller values are not compressed, because most of their memory is the overhead of the version. At least 1. */
+  /**
+   * Smaller values are not compressed, because most of their memory is the overhead of the version.
+   * At least 1.
+   */
   readonly minValueBytes: number;
-  /** A block is full at this size. Larger values are not compressed, which bounds the time that one block takes. */
+  /**
+   * A block is full at this size. Larger values are not compressed, which bounds the time that one
+   * block takes.
+   */
   readonly blockBytes: number;
   readonly batchBytes: number;
 }
 
 const KIB = 1024;
-const defaultLimits: CompressionLimits = { minStoreBytes: 4096 * KIB, minValueBytes: 256, blockBytes: 32 * KIB, batchBytes: 2048 * KIB };
+const defaultLimits: CompressionLimits = {
+  minStoreBytes: 4096 * KIB,
+  minValueBytes: 256,
+  blockBytes: 32 * KIB,
+  batchBytes: 2048 * KIB,
+};
 
-/** The number of blocks to process before yielding to the event loop, which takes about a millisecond. */
+/**
+ * The number of blocks to process before yielding to the event loop, which takes about a
+ * millisecond.
+ */
 const BLOCKS_PER_YIELD = 12;
 /** A block is discarded if it is larger than this fraction of its values. */
 const MAX_COMPRESSED_FRACTION = 0.6;
@@ -45,7 +67,11 @@ export class ValueCompressor {
   #backoffBytes = 0;
   #isScheduled = false;
 
-  constructor(codec: BlockCodec, schedule: ScheduleTask, limits: CompressionLimits = defaultLimits) {
+  constructor(
+    codec: BlockCodec,
+    schedule: ScheduleTask,
+    limits: CompressionLimits = defaultLimits,
+  ) {
     this.#codec = codec;
     this.#schedule = schedule;
     this.#limits = limits;
@@ -56,7 +82,8 @@ export class ValueCompressor {
   add(version: Version, storeBytes: number): void {
     const { minStoreBytes, minValueBytes, blockBytes, batchBytes } = this.#limits;
     const { valueLength } = version;
-    if (storeBytes < minStoreBytes || valueLength < minValueBytes || valueLength > blockBytes) return;
+    if (storeBytes < minStoreBytes || valueLength < minValueBytes || valueLength > blockBytes)
+      return;
     this.#cache.capacity = 2 * Math.ceil(batchBytes / blockBytes + storeBytes / batchBytes);
     if (this.#backoffBytes > 0) this.#backoffBytes -= valueLength;
     else this.#enqueue(version);
@@ -81,7 +108,11 @@ export class ValueCompressor {
   }
 
   get #hasWork(): boolean {
-    return this.#batch.size > 0 || this.#queuedBytes >= this.#limits.batchBytes || this.#sparseBlocks.size > 0;
+    return (
+      this.#batch.size > 0 ||
+      this.#queuedBytes >= this.#limits.batchBytes ||
+      this.#sparseBlocks.size > 0
+    );
   }
 
   #scheduleWork(): void {
@@ -112,7 +143,8 @@ export class ValueCompressor {
     let length = 0;
     for (const version of versions) length += version.copyValue(this.#scratch, length);
     const compressed = this.#codec.compress(this.#scratch.subarray(0, length));
-    if (compressed.length > length * MAX_COMPRESSED_FRACTION) return this.#recordIncompressible(length);
+    if (compressed.length > length * MAX_COMPRESSED_FRACTION)
+      return this.#recordIncompressible(length);
 
     this.#incompressibleBytes = this.#backoffBytes = 0;
     const block = new Block(versions, compressed, this.#cache);
@@ -123,15 +155,22 @@ export class ValueCompressor {
     }
   }
 
-  /** Backs off exponentially once a whole batch has failed to compress, as it does if all values are encrypted. */
+  /**
+   * Backs off exponentially once a whole batch has failed to compress, as it does if all values are
+   * encrypted.
+   */
   #recordIncompressible(bytes: number): void {
     const { batchBytes } = this.#limits;
     this.#incompressibleBytes += bytes;
     const failedBatches = Math.floor(this.#incompressibleBytes / batchBytes);
-    if (failedBatches > 0) this.#backoffBytes = Math.min(4 ** failedBatches, MAX_BACKOFF_BATCHES) * batchBytes;
+    if (failedBatches > 0)
+      this.#backoffBytes = Math.min(4 ** failedBatches, MAX_BACKOFF_BATCHES) * batchBytes;
   }
 
-  /** Copies the live values out of a sparse block so that it can be freed, and queues them for a new block. */
+  /**
+   * Copies the live values out of a sparse block so that it can be freed, and queues them for a new
+   * block.
+   */
   #unpackSparseBlock(): void {
     const block = this.#sparseBlocks.values().next().value!;
     this.#sparseBlocks.delete(block);
@@ -142,7 +181,10 @@ export class ValueCompressor {
   }
 }
 
-/** Removes versions from the start of a set until their values add up to `bytes` or the set is empty, and returns them. */
+/**
+ * Removes versions from the start of a set until their values add up to `bytes` or the set is
+ * empty, and returns them.
+ */
 function takeVersions(versions: Set<Version>, bytes: number): Version[] {
   const taken: Version[] = [];
   let takenBytes = 0;

@@ -1,4 +1,5 @@
-// The store's errors. Client libraries recognize them by etcd's gRPC codes and messages (api/v3rpc/rpctypes).
+// The store's errors. Client libraries recognize them by etcd's gRPC codes and messages
+// (api/v3rpc/rpctypes).
 import { Code } from "../../rpc/model/types.ts";
 
 const errorsByReason = {
@@ -29,42 +30,75 @@ const errorsByReason = {
   "role-exists": [Code.FailedPrecondition, "etcdserver: role name already exists"],
   "role-not-found": [Code.FailedPrecondition, "etcdserver: role name not found"],
   "role-empty": [Code.InvalidArgument, "etcdserver: role name is empty"],
-  "auth-failed": [Code.InvalidArgument, "etcdserver: authentication failed, invalid user ID or password"],
+  "auth-failed": [
+    Code.InvalidArgument,
+    "etcdserver: authentication failed, invalid user ID or password",
+  ],
   "permission-not-given": [Code.InvalidArgument, "etcdserver: permission not given"],
   "permission-denied": [Code.PermissionDenied, "etcdserver: permission denied"],
   "role-not-granted": [Code.FailedPrecondition, "etcdserver: role is not granted to the user"],
-  "permission-not-granted": [Code.FailedPrecondition, "etcdserver: permission is not granted to the role"],
+  "permission-not-granted": [
+    Code.FailedPrecondition,
+    "etcdserver: permission is not granted to the role",
+  ],
   "auth-not-enabled": [Code.FailedPrecondition, "etcdserver: authentication is not enabled"],
   "invalid-auth-token": [Code.Unauthenticated, "etcdserver: invalid auth token"],
   "invalid-auth-management": [Code.InvalidArgument, "etcdserver: invalid auth management"],
   "auth-old-revision": [Code.InvalidArgument, "etcdserver: revision of auth store is old"],
-  "no-password-user": [Code.Unknown, "auth: authentication failed, password was given for no password user"],
+  "no-password-user": [
+    Code.Unknown,
+    "auth: authentication failed, password was given for no password user",
+  ],
   "no-signing-key": [Code.Unknown, "auth: token signing attempted with verify-only key"],
   "no-leader": [Code.Unavailable, "etcdserver: no leader"],
   "not-leader": [Code.FailedPrecondition, "etcdserver: not leader"],
   "leader-changed": [Code.Unavailable, "etcdserver: leader changed"],
-  "timeout-leader-failure": [Code.Unavailable, "etcdserver: request timed out, possibly due to previous leader failure"],
-  "timeout-connection-lost": [Code.Unavailable, "etcdserver: request timed out, possibly due to connection lost"],
+  "timeout-leader-failure": [
+    Code.Unavailable,
+    "etcdserver: request timed out, possibly due to previous leader failure",
+  ],
+  "timeout-connection-lost": [
+    Code.Unavailable,
+    "etcdserver: request timed out, possibly due to connection lost",
+  ],
   unhealthy: [Code.Unavailable, "etcdserver: unhealthy cluster"],
   "not-for-learner": [Code.Unavailable, "etcdserver: rpc not supported for learner"],
   "bad-transferee": [Code.FailedPrecondition, "etcdserver: bad leader transferee"],
-  "transfer-timeout": [Code.Unavailable, "etcdserver: request timed out, leader transfer took too long"],
+  "transfer-timeout": [
+    Code.Unavailable,
+    "etcdserver: request timed out, leader transfer took too long",
+  ],
   "member-exists": [Code.FailedPrecondition, "etcdserver: member ID already exist"],
   "peer-url-exists": [Code.FailedPrecondition, "etcdserver: Peer URLs already exists"],
-  "not-enough-started": [Code.FailedPrecondition, "etcdserver: re-configuration failed due to not enough started members"],
+  "not-enough-started": [
+    Code.FailedPrecondition,
+    "etcdserver: re-configuration failed due to not enough started members",
+  ],
   "bad-member-urls": [Code.InvalidArgument, "etcdserver: given member URLs are invalid"],
   "member-not-found": [Code.NotFound, "etcdserver: member not found"],
   "member-not-learner": [Code.FailedPrecondition, "etcdserver: can only promote a learner member"],
-  "learner-not-ready": [Code.FailedPrecondition, "etcdserver: can only promote a learner member which is in sync with leader"],
+  "learner-not-ready": [
+    Code.FailedPrecondition,
+    "etcdserver: can only promote a learner member which is in sync with leader",
+  ],
   "too-many-learners": [Code.FailedPrecondition, "etcdserver: too many learner members in cluster"],
-  "downgrade-version-format": [Code.InvalidArgument, "etcdserver: wrong downgrade target version format"],
+  "downgrade-version-format": [
+    Code.InvalidArgument,
+    "etcdserver: wrong downgrade target version format",
+  ],
   "downgrade-target": [Code.InvalidArgument, "etcdserver: invalid downgrade target version"],
-  "downgrade-in-process": [Code.FailedPrecondition, "etcdserver: cluster has a downgrade job in progress"],
+  "downgrade-in-process": [
+    Code.FailedPrecondition,
+    "etcdserver: cluster has a downgrade job in progress",
+  ],
 } as const;
 
 export type ErrorReason = keyof typeof errorsByReason;
 
-/** The error for a failed request, with etcd's gRPC code and message. After a timeout, the request may still be applied. */
+/**
+ * The error for a failed request, with etcd's gRPC code and message. After a timeout, the request
+ * may still be applied.
+ */
 export class Refused extends Error {
   override name = "Refused";
   readonly reason: ErrorReason;
@@ -79,7 +113,9 @@ export class Refused extends Error {
 
   /** Reconstructs the error from a peer's message. */
   static fromMessage(message: string): Refused | undefined {
-    const found = (Object.keys(errorsByReason) as ErrorReason[]).find((reason) => errorsByReason[reason][1] === message);
+    const found = (Object.keys(errorsByReason) as ErrorReason[]).find(
+      (reason) => errorsByReason[reason][1] === message,
+    );
     return found && new Refused(found);
   }
 }

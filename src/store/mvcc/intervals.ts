@@ -1,4 +1,5 @@
-// An interval tree: a treap ordered by start, with each subtree's maximum end. Priorities are deterministic.
+// An interval tree: a treap ordered by start, with each subtree's maximum end. Priorities are
+// deterministic.
 import type { Span } from "./key.ts";
 
 class Node<T> {
@@ -17,7 +18,8 @@ class Node<T> {
   }
 }
 
-const maxOfEnds = (a: string | undefined, b: string | undefined) => (a === undefined || b === undefined ? undefined : a > b ? a : b);
+const maxOfEnds = (a: string | undefined, b: string | undefined) =>
+  a === undefined || b === undefined ? undefined : a > b ? a : b;
 
 function update<T>(n: Node<T>): Node<T> {
   let end = n.span.end;

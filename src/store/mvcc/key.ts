@@ -1,4 +1,5 @@
-// Keys are Latin-1 strings inside the store. They compare like bytes, and JavaScriptCore stores one byte per character.
+// Keys are Latin-1 strings inside the store. They compare like bytes, and JavaScriptCore stores one
+// byte per character.
 import { Buffer } from "../../platform/buffer.ts";
 
 type Latin1 = {
@@ -11,7 +12,8 @@ const { latin1Slice, latin1Write } = Buffer.prototype as unknown as Latin1;
 export const keyText = (key: Uint8Array): string => latin1Slice.call(key, 0, key.length);
 
 /** Like keyText(), for a part of a buffer. */
-export const keyTextAt = (bytes: Uint8Array, start: number, end: number): string => latin1Slice.call(bytes, start, end);
+export const keyTextAt = (bytes: Uint8Array, start: number, end: number): string =>
+  latin1Slice.call(bytes, start, end);
 
 export function writeKey(text: string, into: Uint8Array, at: number): void {
   // For short keys, a JavaScript loop is faster than the native latin1Write call.
@@ -32,7 +34,10 @@ export interface Span {
   readonly end: string | undefined;
 }
 
-/** Converts an API range. An absent or empty `end` means one key, and "\0" means all keys from `key` on. */
+/**
+ * Converts an API range. An absent or empty `end` means one key, and "\0" means all keys from `key`
+ * on.
+ */
 export function spanOf(key: Uint8Array, end: Uint8Array | undefined): Span & { single: boolean } {
   const start = keyText(key);
   if (end === undefined || end.length === 0) return { start, end: `${start}\0`, single: true };
@@ -43,7 +48,8 @@ export function spanOf(key: Uint8Array, end: Uint8Array | undefined): Span & { s
 /** The span that contains only this key. */
 export const keySpan = (key: string): Span => ({ start: key, end: `${key}\0` });
 
-export const inSpan = (key: string, span: Span) => key >= span.start && (span.end === undefined || key < span.end);
+export const inSpan = (key: string, span: Span) =>
+  key >= span.start && (span.end === undefined || key < span.end);
 
 /** Compares bytes as memcmp does: negative, zero or positive. */
 export const compareBytes = (a: Uint8Array, b: Uint8Array): number => Buffer.compare(a, b);

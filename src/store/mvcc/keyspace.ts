@@ -67,7 +67,9 @@ export class Keyspace {
     return this.#live;
   }
 
-  /** The number of keys in the index, including deleted keys whose tombstones have not been pruned. */
+  /**
+   * The number of keys in the index, including deleted keys whose tombstones have not been pruned.
+   */
   get size(): number {
     return this.#size;
   }
@@ -160,13 +162,15 @@ export class Keyspace {
         continue;
       }
       const to = end === undefined ? keys.length : lowerBound(keys, end);
-      for (let i = lowerBound(keys, start); i < to; i++) if (records[i]!.latest.version !== 0) total++;
+      for (let i = lowerBound(keys, start); i < to; i++)
+        if (records[i]!.latest.version !== 0) total++;
     }
     return total;
   }
 
   #updateLiveCount(chunk: Chunk, before: Version | undefined, after: Version | undefined): void {
-    const change = (after && after.version !== 0 ? 1 : 0) - (before && before.version !== 0 ? 1 : 0);
+    const change =
+      (after && after.version !== 0 ? 1 : 0) - (before && before.version !== 0 ? 1 : 0);
     chunk.liveCount += change;
     this.#live += change;
   }
@@ -187,7 +191,11 @@ export class Keyspace {
     const chunk = this.#chunks[c]!;
     // Split the last chunk near its end, or ascending inserts would leave half-empty chunks.
     const at = c === this.#chunks.length - 1 ? MAX_CHUNK_KEYS - 16 : MAX_CHUNK_KEYS >> 1;
-    const upper: Chunk = { keys: chunk.keys.splice(at), records: chunk.records.splice(at), liveCount: 0 };
+    const upper: Chunk = {
+      keys: chunk.keys.splice(at),
+      records: chunk.records.splice(at),
+      liveCount: 0,
+    };
     for (const r of upper.records) if (r.latest.version !== 0) upper.liveCount++;
     chunk.liveCount -= upper.liveCount;
     this.#chunks.splice(c + 1, 0, upper);

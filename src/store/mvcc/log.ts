@@ -1,10 +1,14 @@
-// The events since the last compaction, which unsynced watchers read. Revisions have no gaps, so it is an array.
+// The events since the last compaction, which unsynced watchers read. Revisions have no gaps, so it
+// is an array.
 import type { Event } from "./types.ts";
 
 export class EventLog {
   /** The revision of the first slot. */
   #first: number;
-  /** One slot per revision. Most revisions have a single event, which is stored directly to avoid allocating an array. */
+  /**
+   * One slot per revision. Most revisions have a single event, which is stored directly to avoid
+   * allocating an array.
+   */
   #slots: (Event | readonly Event[])[] = [];
 
   constructor(first: number) {

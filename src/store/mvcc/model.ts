@@ -22,7 +22,8 @@ export interface ModelEvent {
   value: string;
 }
 
-const within = (key: string, from: string, end?: string) => (end === undefined ? key === from : key >= from && (end === "\0" || key < end));
+const within = (key: string, from: string, end?: string) =>
+  end === undefined ? key === from : key >= from && (end === "\0" || key < end);
 
 export class Model {
   /** The full keyspace at each revision, indexed by revision. Revision 1 is the empty store. */
@@ -41,12 +42,15 @@ export class Model {
 
   /** Pairs in order of their keys, as of a revision. */
   range(key: string, end: string | undefined, revision = this.revision): Pair[] {
-    return [...this.states[revision]!.values()].filter((p) => within(p.key, key, end)).sort((a, b) => (a.key < b.key ? -1 : 1));
+    return [...this.states[revision]!.values()]
+      .filter((p) => within(p.key, key, end))
+      .sort((a, b) => (a.key < b.key ? -1 : 1));
   }
 
   /** Runs operations as one revision; false if a lease is missing. */
   write(ops: readonly ModelOp[]): boolean {
-    if (ops.some((op) => op.type === "put" && op.lease !== 0n && !this.leases.has(op.lease))) return false;
+    if (ops.some((op) => op.type === "put" && op.lease !== 0n && !this.leases.has(op.lease)))
+      return false;
     const next = new Map(this.current);
     const revision = this.revision + 1;
     const before = this.events.length;
@@ -54,7 +58,14 @@ export class Model {
       if (op.type === "put") {
         const old = next.get(op.key);
         const { key, value, lease } = op;
-        next.set(key, { key, value, lease, create: old?.create ?? revision, mod: revision, version: (old?.version ?? 0) + 1 });
+        next.set(key, {
+          key,
+          value,
+          lease,
+          create: old?.create ?? revision,
+          mod: revision,
+          version: (old?.version ?? 0) + 1,
+        });
         this.events.push({ revision, type: "put", key, value });
       } else if (op.type === "delete") {
         for (const key of [...next.keys()].filter((k) => within(k, op.key, op.end)).sort()) {
@@ -73,12 +84,19 @@ export class Model {
     this.leases.delete(lease);
   }
 
-  evaluateCompare(key: string, c: { target: Compare["target"]; op: Compare["op"]; value: number | string }): boolean {
+  evaluateCompare(
+    key: string,
+    c: { target: Compare["target"]; op: Compare["op"]; value: number | string },
+  ): boolean {
     const p = this.current.get(key);
     if (c.target === "value" && !p) return false;
-    const actual = { value: p?.value ?? "", version: p?.version ?? 0, createRevision: p?.create ?? 0, modRevision: p?.mod ?? 0, lease: 0 }[
-      c.target
-    ];
+    const actual = {
+      value: p?.value ?? "",
+      version: p?.version ?? 0,
+      createRevision: p?.create ?? 0,
+      modRevision: p?.mod ?? 0,
+      lease: 0,
+    }[c.target];
     if (c.op === "=") return actual === c.value;
     if (c.op === "!=") return actual !== c.value;
     return c.op === "<" ? actual < c.value : actual > c.value;

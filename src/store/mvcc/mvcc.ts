@@ -1,11 +1,19 @@
-// The multi-version store: keys, their versions, and the event log. It is deterministic and does no I/O.
+// The multi-version store: keys, their versions, and the event log. It is deterministic and does no
+// I/O.
 import type { ValueCompressor } from "./compressor.ts";
 import { Refused } from "./errors.ts";
 import { inSpan, keyText, type Span, spanOf } from "./key.ts";
 import { type KeyRecord, Keyspace } from "./keyspace.ts";
 import { EventLog } from "./log.ts";
 import { rangeOver } from "./range.ts";
-import { type Event, type MvccRangeResult, NO_LEASE, type RangeRequest, tombstone, Version } from "./types.ts";
+import {
+  type Event,
+  type MvccRangeResult,
+  NO_LEASE,
+  type RangeRequest,
+  tombstone,
+  Version,
+} from "./types.ts";
 
 /** Called whenever a key's lease changes. */
 export type LeaseChange = (key: string, before: bigint, after: bigint) => void;
@@ -17,10 +25,20 @@ const sizeOf = (v: Version) => v.keyString.length + v.valueLength + OVERHEAD;
 export class Mvcc {
   keys = new Keyspace();
   log = new EventLog(2);
-  /** Compresses the values that are added after it is set. Without one, values stay uncompressed. */
+  /**
+   * Compresses the values that are added after it is set. Without one, values stay uncompressed.
+   */
   compressor: ValueCompressor | undefined;
   /** Counters for metrics. `pruned` counts freed versions. */
-  readonly counts = { puts: 0, putBytes: 0, deletes: 0, ranges: 0, txns: 0, pruned: 0, prunedBytes: 0 };
+  readonly counts = {
+    puts: 0,
+    putBytes: 0,
+    deletes: 0,
+    ranges: 0,
+    txns: 0,
+    pruned: 0,
+    prunedBytes: 0,
+  };
   #revision = 1;
   #compacted = 0;
   #size = 0;
@@ -95,7 +113,13 @@ export class Mvcc {
   }
 
   /** Runs one put as one revision. */
-  writePut(key: string, bytes: Uint8Array, valueStart: number, valueEnd: number, lease: bigint): Version | undefined {
+  writePut(
+    key: string,
+    bytes: Uint8Array,
+    valueStart: number,
+    valueEnd: number,
+    lease: bigint,
+  ): Version | undefined {
     this.#begin();
     const before = this.put(key, bytes, lease, valueStart, valueEnd);
     this.#end();
@@ -115,7 +139,13 @@ export class Mvcc {
   }
 
   /** Must be called inside write(). It retains `bytes`, and returns the previous version. */
-  put(key: Uint8Array | string, bytes: Uint8Array, lease: bigint, valueStart = 0, valueEnd = bytes.length): Version | undefined {
+  put(
+    key: Uint8Array | string,
+    bytes: Uint8Array,
+    lease: bigint,
+    valueStart = 0,
+    valueEnd = bytes.length,
+  ): Version | undefined {
     const keyString = typeof key === "string" ? key : keyText(key);
     this.counts.puts++;
     this.counts.putBytes += keyString.length + valueEnd - valueStart;
@@ -152,7 +182,11 @@ export class Mvcc {
       if (record) collect(record);
     } else this.keys.scan(span, collect);
     for (const before of found) {
-      this.#addVersion(undefined, tombstone(before, this.#revision + 1, this.#pendingEvents!.length), before);
+      this.#addVersion(
+        undefined,
+        tombstone(before, this.#revision + 1, this.#pendingEvents!.length),
+        before,
+      );
     }
     return found;
   }
@@ -173,7 +207,8 @@ export class Mvcc {
     this.#peak = this.allocated;
     const from = Math.max(this.#pruned + 1, this.log.firstRevision);
     const to = Math.min(this.#compacted, from + revisions - 1);
-    for (let r = from; r <= to; r++) this.log.visit(r, (event) => this.#pruneKey(event.kv.keyString));
+    for (let r = from; r <= to; r++)
+      this.log.visit(r, (event) => this.#pruneKey(event.kv.keyString));
     if (to >= from) this.#pruned = to;
     // The compacted revision itself can still be watched from.
     this.log.trim(this.#pruned);
@@ -190,10 +225,15 @@ export class Mvcc {
   }
 
   /**
-   * Initializes the store from a snapshot. `pairs` has the key-value pairs at revision `compacted` (0 if never compacted), in
-   * key order. `changesAtCompaction` has the changes made by that revision. Call replay() to add later revisions.
+   * Initializes the store from a snapshot. `pairs` has the key-value pairs at revision `compacted`
+   * (0 if never compacted), in key order. `changesAtCompaction` has the changes made by that
+   * revision. Call replay() to add later revisions.
    */
-  restore(compacted: number, pairs: Iterable<Version>, changesAtCompaction: readonly Version[]): void {
+  restore(
+    compacted: number,
+    pairs: Iterable<Version>,
+    changesAtCompaction: readonly Version[],
+  ): void {
     this.beginRestore(compacted);
     for (const v of pairs) this.restorePair(v);
     this.restoreChanges(changesAtCompaction);
@@ -216,7 +256,10 @@ export class Mvcc {
 
   /** The last step of restore(). */
   restoreChanges(changesAtCompaction: readonly Version[]): void {
-    if (this.#compacted >= 2) this.log.push(changesAtCompaction.map((v) => ({ type: v.version === 0 ? "delete" : "put", kv: v })));
+    if (this.#compacted >= 2)
+      this.log.push(
+        changesAtCompaction.map((v) => ({ type: v.version === 0 ? "delete" : "put", kv: v })),
+      );
   }
 
   /** Replaces this state with that of `other`, which must not be used afterwards. */
@@ -235,7 +278,11 @@ export class Mvcc {
     this.write(() => {
       for (const v of versions) {
         const record = this.keys.find(v.keyString);
-        this.#addVersion(record, v, record && record.latest.version !== 0 ? record.latest : undefined);
+        this.#addVersion(
+          record,
+          v,
+          record && record.latest.version !== 0 ? record.latest : undefined,
+        );
       }
     });
   }
@@ -250,7 +297,11 @@ export class Mvcc {
     this.compressor?.add(version, this.#size);
     const lease = before?.lease ?? NO_LEASE;
     if (lease !== version.lease) this.#leaseChanged(keyString, lease, version.lease);
-    this.#pendingEvents!.push({ type: version.version === 0 ? "delete" : "put", kv: version, prevKv: before });
+    this.#pendingEvents!.push({
+      type: version.version === 0 ? "delete" : "put",
+      kv: version,
+      prevKv: before,
+    });
   }
 
   #pruneKey(key: string): void {

@@ -25,29 +25,55 @@ type Filter = (v: Version) => boolean;
 function filterOf(r: RangeRequest): Filter | undefined {
   const { minModRevision: a, maxModRevision: b, minCreateRevision: c, maxCreateRevision: d } = r;
   if (!a && !b && !c && !d) return undefined;
-  return (v) => !((a && v.modRevision < a) || (b && v.modRevision > b) || (c && v.createRevision < c) || (d && v.createRevision > d));
+  return (v) =>
+    !(
+      (a && v.modRevision < a) ||
+      (b && v.modRevision > b) ||
+      (c && v.createRevision < c) ||
+      (d && v.createRevision > d)
+    );
 }
 
 /** @param currentRevision the store's latest revision, including a write transaction in progress */
-export function rangeOver(keys: Keyspace, request: RangeRequest, currentRevision: number): MvccRangeResult {
-  const readRevision = request.revision && request.revision > 0 ? request.revision : Number.POSITIVE_INFINITY;
+export function rangeOver(
+  keys: Keyspace,
+  request: RangeRequest,
+  currentRevision: number,
+): MvccRangeResult {
+  const readRevision =
+    request.revision && request.revision > 0 ? request.revision : Number.POSITIVE_INFINITY;
   const span = spanOf(request.key, request.end);
   const filter = filterOf(request);
   if (span.single) {
     const found = keys.find(span.start)?.at(readRevision);
-    return buildResult(request, found && (!filter || filter(found)) ? [found] : [], found ? 1 : 0, currentRevision);
+    return buildResult(
+      request,
+      found && (!filter || filter(found)) ? [found] : [],
+      found ? 1 : 0,
+      currentRevision,
+    );
   }
   const readsLatest = readRevision >= currentRevision;
-  const sort = request.sort && !(request.sort.target === "key" && !request.sort.descending) ? request.sort : undefined;
-  if (request.countOnly && readsLatest) return { revision: currentRevision, kvs: [], count: keys.count(span), more: false };
+  const sort =
+    request.sort && !(request.sort.target === "key" && !request.sort.descending)
+      ? request.sort
+      : undefined;
+  if (request.countOnly && readsLatest)
+    return { revision: currentRevision, kvs: [], count: keys.count(span), more: false };
 
   // One key past the limit shows whether there are more.
   const scanLimit =
-    request.limit && request.limit > 0 && (!sort || sort.pageOnly) && !filter ? request.limit + 1 : Number.POSITIVE_INFINITY;
+    request.limit && request.limit > 0 && (!sort || sort.pageOnly) && !filter
+      ? request.limit + 1
+      : Number.POSITIVE_INFINITY;
   const found: Version[] = [];
   let count = 0;
   keys.scan(span, (record) => {
-    const version = readsLatest ? (record.latest.version === 0 ? undefined : record.latest) : record.at(readRevision);
+    const version = readsLatest
+      ? record.latest.version === 0
+        ? undefined
+        : record.latest
+      : record.at(readRevision);
     if (!version) return true;
     count++;
     if (found.length < scanLimit) found.push(version);
@@ -62,13 +88,28 @@ export function rangeOver(keys: Keyspace, request: RangeRequest, currentRevision
   return buildResult(request, matching, count, currentRevision);
 }
 
-function buildResult(request: RangeRequest, found: Version[], count: number, revision: number): MvccRangeResult {
+function buildResult(
+  request: RangeRequest,
+  found: Version[],
+  count: number,
+  revision: number,
+): MvccRangeResult {
   if (request.countOnly) return { revision, kvs: [], count, more: false };
   const limit = request.limit && request.limit > 0 ? request.limit : found.length;
   const more = found.length > limit;
   const page = more ? found.slice(0, limit) : found;
   const kvs = request.keysOnly
-    ? page.map((v) => new Version(v.keyString, noBytes, v.createRevision, v.modRevision, v.version, v.lease, v.subRevision).withKeyOf(v))
+    ? page.map((v) =>
+        new Version(
+          v.keyString,
+          noBytes,
+          v.createRevision,
+          v.modRevision,
+          v.version,
+          v.lease,
+          v.subRevision,
+        ).withKeyOf(v),
+      )
     : page;
   return { revision, kvs, count, more };
 }

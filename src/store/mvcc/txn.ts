@@ -1,4 +1,5 @@
-// Applies transactions. The comparisons select a branch, whose operations run atomically as one revision.
+// Applies transactions. The comparisons select a branch, whose operations run atomically as one
+// revision.
 import { Refused } from "./errors.ts";
 import { spanOf } from "./key.ts";
 import type { Mvcc } from "./mvcc.ts";
@@ -22,7 +23,10 @@ export interface TxnContext {
   hasLease(id: bigint): boolean;
 }
 
-/** The selected branch of a transaction and of each nested transaction. All comparisons are evaluated before any write. */
+/**
+ * The selected branch of a transaction and of each nested transaction. All comparisons are
+ * evaluated before any write.
+ */
 interface Plan {
   succeeded: boolean;
   ops: readonly Op[];
@@ -45,7 +49,9 @@ export function applyTxn(context: TxnContext, txn: TxnRequest): MvccTxnResult {
 export function asSinglePut({ compare, success, failure }: TxnRequest): PutInPlace | undefined {
   const put = success[0];
   const only = success.length === 1 && compare.length === 0 && failure.length === 0;
-  return only && put instanceof PutInPlace && !put.ignoreValue && !put.ignoreLease ? put : undefined;
+  return only && put instanceof PutInPlace && !put.ignoreValue && !put.ignoreLease
+    ? put
+    : undefined;
 }
 
 /** The fast path for a single put. */
@@ -53,7 +59,11 @@ function applyPut({ mvcc, hasLease }: TxnContext, put: PutInPlace): MvccTxnResul
   if (put.lease && !hasLease(put.lease)) throw new Refused("lease-not-found");
   const prevKv = mvcc.writePut(put.keyString, put.bytes, put.valueStart, put.valueEnd, put.lease);
   const { revision } = mvcc;
-  return { revision, succeeded: true, results: [{ type: "put", revision, prevKv: put.prevKv ? prevKv : undefined }] };
+  return {
+    revision,
+    succeeded: true,
+    results: [{ type: "put", revision, prevKv: put.prevKv ? prevKv : undefined }],
+  };
 }
 
 /** Whether a transaction only reads, whichever branch it takes. */
@@ -71,7 +81,11 @@ export function hasPut(txn: TxnRequest): boolean {
 function planOf(mvcc: Mvcc, txn: TxnRequest): Plan {
   const succeeded = txn.compare.every((c) => evaluateCompare(mvcc, c));
   const ops = succeeded ? txn.success : txn.failure;
-  return { succeeded, ops, nested: ops.map((op) => (op.type === "txn" ? planOf(mvcc, op) : undefined)) };
+  return {
+    succeeded,
+    ops,
+    nested: ops.map((op) => (op.type === "txn" ? planOf(mvcc, op) : undefined)),
+  };
 }
 
 function checkPuts(context: TxnContext, plan: Plan): void {
@@ -89,19 +103,22 @@ function checkRanges(context: TxnContext, plan: Plan): void {
 }
 
 function checkRange({ mvcc }: TxnContext, { revision = 0 }: RangeRequest): void {
-  // As in etcd, a negative revision counts as compacted inside a transaction, although a plain Range reads the latest.
+  // As in etcd, a negative revision counts as compacted inside a transaction, although a plain
+  // Range reads the latest.
   if (revision < 0) throw new Refused("compacted");
   mvcc.checkRevision(revision);
 }
 
 function checkPut(context: TxnContext, put: PutRequest): void {
-  if ((put.ignoreValue || put.ignoreLease) && !context.mvcc.get(keyOfPut(put))) throw new Refused("key-not-found");
+  if ((put.ignoreValue || put.ignoreLease) && !context.mvcc.get(keyOfPut(put)))
+    throw new Refused("key-not-found");
   if (put.lease && !context.hasLease(put.lease)) throw new Refused("lease-not-found");
 }
 
 function runPlan(mvcc: Mvcc, plan: Plan): MvccTxnResult {
   const results = plan.ops.map(
-    (op, i): MvccOpResult => (op.type === "txn" ? { type: "txn", ...runPlan(mvcc, plan.nested[i]!) } : runOp(mvcc, op)),
+    (op, i): MvccOpResult =>
+      op.type === "txn" ? { type: "txn", ...runPlan(mvcc, plan.nested[i]!) } : runOp(mvcc, op),
   );
   return { revision: mvcc.pendingRevision, succeeded: plan.succeeded, results };
 }
@@ -118,7 +135,12 @@ function runOp(mvcc: Mvcc, op: Exclude<Op, { type: "txn" }>): MvccOpResult {
     }
     case "delete": {
       const deleted = mvcc.delete(op.key, op.end);
-      return { type: "delete", revision: mvcc.pendingRevision, deleted: deleted.length, prevKvs: op.prevKv ? deleted : [] };
+      return {
+        type: "delete",
+        revision: mvcc.pendingRevision,
+        deleted: deleted.length,
+        prevKvs: op.prevKv ? deleted : [],
+      };
     }
   }
 }
@@ -128,12 +150,16 @@ function runPut(mvcc: Mvcc, put: PutRequest): Version | undefined {
   const before = put.ignoreValue || put.ignoreLease ? mvcc.get(keyOfPut(put)) : undefined;
   const lease = (put.ignoreLease ? before?.lease : put.lease) ?? NO_LEASE;
   if (put.ignoreValue && before) return mvcc.put(key, before.value, lease);
-  return put instanceof PutInPlace ? mvcc.put(key, put.bytes, lease, put.valueStart, put.valueEnd) : mvcc.put(key, put.value, lease);
+  return put instanceof PutInPlace
+    ? mvcc.put(key, put.bytes, lease, put.valueStart, put.valueEnd)
+    : mvcc.put(key, put.value, lease);
 }
 
 const absent = new Version("", noBytes, 0, 0, 0, NO_LEASE, 0);
 
-/** For a missing key, value comparisons fail and the version, revisions and lease are treated as 0. */
+/**
+ * For a missing key, value comparisons fail and the version, revisions and lease are treated as 0.
+ */
 function evaluateCompare(mvcc: Mvcc, c: Compare): boolean {
   const span = spanOf(c.key, c.end);
   if (span.single) {

@@ -1,6 +1,11 @@
 // The etcd v3 data model as the state machine sees it. The operations extend
 // those of client/etcd.ts, so that a client's own objects pass through unchanged.
-import type { Compare as ClientCompare, Op as ClientOp, KeyValue, RangeOptions } from "../../client/etcd.ts";
+import type {
+  Compare as ClientCompare,
+  Op as ClientOp,
+  KeyValue,
+  RangeOptions,
+} from "../../client/etcd.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { Block } from "./block.ts";
 import { keyBytes, keyText } from "./key.ts";
@@ -8,7 +13,11 @@ import { keyBytes, keyText } from "./key.ts";
 export interface RangeRequest extends RangeOptions {
   key: Uint8Array;
   /** With `pageOnly`, only the first `limit` + 1 keys are sorted. */
-  sort?: { target: "key" | "version" | "create" | "mod" | "value"; descending: boolean; pageOnly?: boolean };
+  sort?: {
+    target: "key" | "version" | "create" | "mod" | "value";
+    descending: boolean;
+    pageOnly?: boolean;
+  };
   minModRevision?: number;
   maxModRevision?: number;
   minCreateRevision?: number;
@@ -40,7 +49,14 @@ export class PutInPlace implements PutRequest {
   readonly ignoreValue: boolean;
   readonly ignoreLease: boolean;
 
-  constructor(keyString: string, bytes: Uint8Array, valueStart: number, valueEnd: number, lease: bigint, flags: PutFlags = noFlags) {
+  constructor(
+    keyString: string,
+    bytes: Uint8Array,
+    valueStart: number,
+    valueEnd: number,
+    lease: bigint,
+    flags: PutFlags = noFlags,
+  ) {
     this.keyString = keyString;
     this.bytes = bytes;
     this.valueStart = valueStart;
@@ -61,7 +77,8 @@ export class PutInPlace implements PutRequest {
 }
 
 /** Returns a put's key as a Latin-1 string. */
-export const keyOfPut = (put: PutRequest): string => (put instanceof PutInPlace ? put.keyString : keyText(put.key));
+export const keyOfPut = (put: PutRequest): string =>
+  put instanceof PutInPlace ? put.keyString : keyText(put.key);
 
 export interface PutFlags {
   prevKv: boolean;
@@ -117,11 +134,21 @@ export const NO_LEASE = 0n;
 
 type BufferMethods = {
   copy(this: Uint8Array, target: Uint8Array, offset: number, start: number, end: number): number;
-  compare(this: Uint8Array, other: Uint8Array, otherStart: number, otherEnd: number, start: number, end: number): number;
+  compare(
+    this: Uint8Array,
+    other: Uint8Array,
+    otherStart: number,
+    otherEnd: number,
+    start: number,
+    end: number,
+  ): number;
 };
 const { compare, copy } = Buffer.prototype as unknown as BufferMethods;
 
-/** One version of a key, or a tombstone (version 0). Its value may be a slice of a larger buffer, such as the request or a block. */
+/**
+ * One version of a key, or a tombstone (version 0). Its value may be a slice of a larger buffer,
+ * such as the request or a block.
+ */
 export class Version implements KeyValue {
   /** The key as a Latin-1 string. */
   readonly keyString: string;
@@ -176,17 +203,22 @@ export class Version implements KeyValue {
   }
 
   /**
-   * May create a subarray, which makes the engine allocate a lasting ArrayBuffer that slows every GC. Code that visits
-   * all versions should use valueBytes() or copyValue().
+   * May create a subarray, which makes the engine allocate a lasting ArrayBuffer that slows every
+   * GC. Code that visits all versions should use valueBytes() or copyValue().
    */
   get value(): Uint8Array {
     const { source, valueLength } = this;
     // A subarray of a block would keep the whole decompressed block in memory.
     if (source instanceof Block) return this.valueBytes();
-    return valueLength === source.length ? source : source.subarray(this.#valueStart, this.#valueStart + valueLength);
+    return valueLength === source.length
+      ? source
+      : source.subarray(this.#valueStart, this.#valueStart + valueLength);
   }
 
-  /** Returns the value without creating a subarray view. Copies the value if it is only part of its source. */
+  /**
+   * Returns the value without creating a subarray view. Copies the value if it is only part of its
+   * source.
+   */
   valueBytes(): Uint8Array {
     const { source, valueLength } = this;
     if (!(source instanceof Block) && valueLength === source.length) return source;
@@ -197,12 +229,25 @@ export class Version implements KeyValue {
 
   /** Copies the value into `target` at `offset`, and returns its length. */
   copyValue(target: Uint8Array, offset: number): number {
-    return copy.call(bytesOf(this.source), target, offset, this.#valueStart, this.#valueStart + this.valueLength);
+    return copy.call(
+      bytesOf(this.source),
+      target,
+      offset,
+      this.#valueStart,
+      this.#valueStart + this.valueLength,
+    );
   }
 
   /** Compares the value with bytes as memcmp does: negative, zero or positive. */
   compareValue(bytes: Uint8Array): number {
-    return compare.call(bytesOf(this.source), bytes, 0, bytes.length, this.#valueStart, this.#valueStart + this.valueLength);
+    return compare.call(
+      bytesOf(this.source),
+      bytes,
+      0,
+      bytes.length,
+      this.#valueStart,
+      this.#valueStart + this.valueLength,
+    );
   }
 
   /** Switches to a source that has the same value at `offset`, and frees the cached key bytes. */
@@ -213,12 +258,16 @@ export class Version implements KeyValue {
   }
 }
 
-const bytesOf = (source: Uint8Array | Block<Version>): Uint8Array => (source instanceof Block ? source.read() : source);
+const bytesOf = (source: Uint8Array | Block<Version>): Uint8Array =>
+  source instanceof Block ? source.read() : source;
 
-export const byKey = (a: Version, b: Version): number => (a.keyString < b.keyString ? -1 : a.keyString > b.keyString ? 1 : 0);
+export const byKey = (a: Version, b: Version): number =>
+  a.keyString < b.keyString ? -1 : a.keyString > b.keyString ? 1 : 0;
 
 export const tombstone = (previous: Version, revision: number, subRevision: number) =>
-  new Version(previous.keyString, noBytes, 0, revision, 0, NO_LEASE, subRevision).withKeyOf(previous);
+  new Version(previous.keyString, noBytes, 0, revision, 0, NO_LEASE, subRevision).withKeyOf(
+    previous,
+  );
 
 /** All watchers share the same event object. */
 export interface Event {

@@ -1,5 +1,5 @@
-// Dispatches events to watchers. Synced watchers are looked up by each new event's key. Unsynced ones read the event
-// log until they have caught up.
+// Dispatches events to watchers. Synced watchers are looked up by each new event's key. Unsynced
+// ones read the event log until they have caught up.
 
 import { IntervalTree } from "./intervals.ts";
 import { type Span, spanOf } from "./key.ts";
@@ -16,7 +16,10 @@ export interface WatchSpec {
 }
 
 export interface WatchSink {
-  /** Delivers the watcher's matching events since the previous call, up to and including `revision`. `events` is never empty. */
+  /**
+   * Delivers the watcher's matching events since the previous call, up to and including `revision`.
+   * `events` is never empty.
+   */
   events(events: readonly Event[], revision: number): void;
   /** The next revision was compacted, and the watcher has been removed. */
   compacted(revision: number): void;
@@ -69,7 +72,10 @@ class Group {
   distribute(toNotify: Watcher[]): void {
     const first = this.#batches[0]![0]!.kv.modRevision;
     for (const w of this.watchers) {
-      const batch = w.nextRevision <= first ? this.#batchOf(w) : this.#batchOf(w).filter((e) => e.kv.modRevision >= w.nextRevision);
+      const batch =
+        w.nextRevision <= first
+          ? this.#batchOf(w)
+          : this.#batchOf(w).filter((e) => e.kv.modRevision >= w.nextRevision);
       if (batch.length === 0) continue;
       w.batch = batch;
       toNotify.push(w);
@@ -113,10 +119,12 @@ export class WatchHub {
 
   /** Adds a watcher; it gets nothing before publish() or syncWatchers() is called. */
   add(spec: WatchSpec, sink: WatchSink): Watcher {
-    const start = spec.startRevision && spec.startRevision > 0 ? spec.startRevision : this.#mvcc.revision + 1;
+    const start =
+      spec.startRevision && spec.startRevision > 0 ? spec.startRevision : this.#mvcc.revision + 1;
     const watcher = new Watcher(spec, sink, start);
     this.#count++;
-    // A watcher that starts at a future revision counts as synced. `nextRevision` filters its events.
+    // A watcher that starts at a future revision counts as synced. `nextRevision` filters its
+    // events.
     if (start > this.#published) this.#sync(watcher);
     else this.#unsynced.add(watcher);
     return watcher;
@@ -145,9 +153,17 @@ export class WatchHub {
     return this.#published === this.#mvcc.revision;
   }
 
-  /** Whether the watcher has received everything up to the latest revision, and does not start in the future. */
+  /**
+   * Whether the watcher has received everything up to the latest revision, and does not start in
+   * the future.
+   */
   isCurrent(watcher: Watcher): boolean {
-    return watcher.synced && watcher.batch === undefined && watcher.nextRevision <= this.#mvcc.revision + 1 && this.isFullyPublished;
+    return (
+      watcher.synced &&
+      watcher.batch === undefined &&
+      watcher.nextRevision <= this.#mvcc.revision + 1 &&
+      this.isFullyPublished
+    );
   }
 
   /** Hands the events since the last call to the synced watchers. */
@@ -226,7 +242,10 @@ export class WatchHub {
   #unsync(watcher: Watcher): void {
     watcher.synced = false;
     // Resume at the undelivered batch, or else after the published revision.
-    watcher.nextRevision = Math.max(watcher.nextRevision, watcher.batch?.[0]?.kv.modRevision ?? this.#published + 1);
+    watcher.nextRevision = Math.max(
+      watcher.nextRevision,
+      watcher.batch?.[0]?.kv.modRevision ?? this.#published + 1,
+    );
     watcher.batch = undefined;
     const { span } = watcher;
     const group = span.single ? this.#byKey.get(span.start) : this.#byRange.get(span);

@@ -23,12 +23,17 @@ test("a member that becomes the leader while it waits for one handles the reques
 test.each([
   ["no-space", 1],
   ["not-leader", 4],
-] as const)("a request that the leader rejects with %p is sent %d times", async (refusal, times) => {
-  let tries = 0;
-  const lead = () => {
-    tries++;
-    throw new Refused(refusal);
-  };
-  await expect(runOnLeader(successor(), lead, unexpectedCall)).rejects.toThrow(new Refused(refusal).message);
-  expect(tries).toBe(times);
-});
+] as const)(
+  "a request that the leader rejects with %p is sent %d times",
+  async (refusal, times) => {
+    let tries = 0;
+    const lead = () => {
+      tries++;
+      throw new Refused(refusal);
+    };
+    await expect(runOnLeader(successor(), lead, unexpectedCall)).rejects.toThrow(
+      new Refused(refusal).message,
+    );
+    expect(tries).toBe(times);
+  },
+);

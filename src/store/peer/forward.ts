@@ -9,7 +9,9 @@ import type { Transport } from "./transport.ts";
 /** Converts a peer's gRPC error back to Refused. */
 function fromRpcError(error: unknown): unknown {
   if (!(error instanceof RpcError)) return error;
-  return Refused.fromMessage(error.message) ?? new Refused("timeout-connection-lost", { cause: error });
+  return (
+    Refused.fromMessage(error.message) ?? new Refused("timeout-connection-lost", { cause: error })
+  );
 }
 
 export interface ForwardingHost {
@@ -20,8 +22,8 @@ export interface ForwardingHost {
 const MAX_ATTEMPTS = 5;
 
 /**
- * Calls `local` on the leader, and `forward` elsewhere, once a leader is known. Both must only fail with "not-leader"
- * if they had no effect, because that is retried. Rejects with Refused.
+ * Calls `local` on the leader, and `forward` elsewhere, once a leader is known. Both must only fail
+ * with "not-leader" if they had no effect, because that is retried. Rejects with Refused.
  */
 export async function runOnLeader<T>(
   member: ForwardingHost,
@@ -33,7 +35,8 @@ export async function runOnLeader<T>(
       return await (member.consensus.isLeader ? local() : forwardToLeader(member, forward));
     } catch (error) {
       // The leader has just changed.
-      if (!(error instanceof Refused && error.reason === "not-leader") || tries === MAX_ATTEMPTS) throw error;
+      if (!(error instanceof Refused && error.reason === "not-leader") || tries === MAX_ATTEMPTS)
+        throw error;
     }
   }
 }

@@ -13,7 +13,11 @@ export const URLS_ARE_CURRENT_HEADER = "kubun-peer-urls-current";
 export const MEMBER_REMOVED_MESSAGE = "the member has been permanently removed from the cluster";
 
 /** @param urls the caller's peer URLs */
-export const identityHeaders = ({ clusterId, memberId }: Identity, to: bigint, urls: readonly string[] = []): Record<string, string> => ({
+export const identityHeaders = (
+  { clusterId, memberId }: Identity,
+  to: bigint,
+  urls: readonly string[] = [],
+): Record<string, string> => ({
   [CLUSTER]: clusterId.toString(16),
   [FROM]: memberId.toString(16),
   [TO]: to.toString(16),
@@ -28,7 +32,8 @@ export const identityHeaders = ({ clusterId, memberId }: Identity, to: bigint, u
 export function callerUrls({ requestHeaders }: HandlerContext): string[] {
   const urls = (requestHeaders.get(URLS) ?? "").split(",").filter((url) => url !== "");
   const invalidUrl = urls.find((url) => !/^https?:/.test(url) || !URL.canParse(url));
-  if (invalidUrl !== undefined) throw new RpcError(Code.InvalidArgument, `invalid peer URL ${invalidUrl}`);
+  if (invalidUrl !== undefined)
+    throw new RpcError(Code.InvalidArgument, `invalid peer URL ${invalidUrl}`);
   return urls;
 }
 
@@ -37,14 +42,24 @@ export function callerUrls({ requestHeaders }: HandlerContext): string[] {
  *
  * @throws RpcError FailedPrecondition if it addresses another cluster or member, or was removed
  */
-export function checkIdentity({ requestHeaders }: HandlerContext, local: Identity, wasRemoved: (id: bigint) => boolean): bigint {
+export function checkIdentity(
+  { requestHeaders }: HandlerContext,
+  local: Identity,
+  wasRemoved: (id: bigint) => boolean,
+): bigint {
   const cluster = requestHeaders.get(CLUSTER);
   if (cluster !== local.clusterId.toString(16)) {
-    throw new RpcError(Code.FailedPrecondition, `cluster ID mismatch (local ${local.clusterId.toString(16)}, remote ${cluster})`);
+    throw new RpcError(
+      Code.FailedPrecondition,
+      `cluster ID mismatch (local ${local.clusterId.toString(16)}, remote ${cluster})`,
+    );
   }
   const to = requestHeaders.get(TO);
   if (to !== local.memberId.toString(16)) {
-    throw new RpcError(Code.FailedPrecondition, `member ID mismatch (local ${local.memberId.toString(16)}, meant ${to})`);
+    throw new RpcError(
+      Code.FailedPrecondition,
+      `member ID mismatch (local ${local.memberId.toString(16)}, meant ${to})`,
+    );
   }
   const from = BigInt(`0x${requestHeaders.get(FROM) ?? "0"}`);
   if (wasRemoved(from)) throw new RpcError(Code.FailedPrecondition, MEMBER_REMOVED_MESSAGE);

@@ -14,8 +14,15 @@ const TIMEOUT = 2000;
 
 type DialOptions = Pick<ChannelOptions, "tls" | "clock">;
 
-async function describe(url: string, { tls, clock }: DialOptions): Promise<DescribeResponse | RpcError> {
-  using channel = connect(addressOf(url), { tls: url.startsWith("https:") ? (tls ?? {}) : undefined, connectTimeout: TIMEOUT, clock });
+async function describe(
+  url: string,
+  { tls, clock }: DialOptions,
+): Promise<DescribeResponse | RpcError> {
+  using channel = connect(addressOf(url), {
+    tls: url.startsWith("https:") ? (tls ?? {}) : undefined,
+    connectTimeout: TIMEOUT,
+    clock,
+  });
   try {
     return await createClient(Peer, channel).describe({}, { timeout: TIMEOUT });
   } catch (error) {
@@ -47,17 +54,29 @@ export interface JoinResult {
 }
 
 /**
- * Asks the peers for the cluster ID, this member's ID and the member list. This member must already have been added to the cluster.
+ * Asks the peers for the cluster ID, this member's ID and the member list. This member must already
+ * have been added to the cluster.
  * @throws BootstrapError with etcd's message
  */
-export async function joinCluster(name: string, cluster: InitialCluster, options: DialOptions): Promise<JoinResult> {
+export async function joinCluster(
+  name: string,
+  cluster: InitialCluster,
+  options: DialOptions,
+): Promise<JoinResult> {
   const responses = await describePeers(name, cluster, options, (url, error) => {
-    logger("etcd").warn("Failed to get cluster information from peer", { url, error: error.message });
+    logger("etcd").warn("Failed to get cluster information from peer", {
+      url,
+      error: error.message,
+    });
   });
   // The peer with the highest index has the newest membership.
-  const best = responses.sort((a, b) => Number(b.index - a.index)).find((d) => d.members.length > 0);
+  const best = responses
+    .sort((a, b) => Number(b.index - a.index))
+    .find((d) => d.members.length > 0);
   if (!best) {
-    throw new BootstrapError("cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs");
+    throw new BootstrapError(
+      "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs",
+    );
   }
   const { clusterId, members } = best;
   return { identity: { clusterId, memberId: findLocalMemberId(name, cluster, members) }, members };
@@ -68,7 +87,12 @@ export async function joinCluster(name: string, cluster: InitialCluster, options
  *
  * @throws BootstrapError with etcd's message
  */
-export async function checkNotBootstrapped(name: string, memberId: bigint, cluster: InitialCluster, options: DialOptions): Promise<void> {
+export async function checkNotBootstrapped(
+  name: string,
+  memberId: bigint,
+  cluster: InitialCluster,
+  options: DialOptions,
+): Promise<void> {
   for (const { members } of await describePeers(name, cluster, options)) {
     const known = members.find((m) => m.id === memberId);
     if (known && known.clientUrls.length > 0) {

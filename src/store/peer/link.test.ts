@@ -33,7 +33,10 @@ test("an unreachable peer is logged once per URL, not once per attempt", async (
   }
   const hosts = urls.map((url) => new URL(url).host);
   // Ignore lines from other tests' links.
-  const warnings = lines.filter((line) => line.includes("Failed to reach peer") && hosts.some((host) => line.includes(host)));
+  const warnings = lines.filter(
+    (line) => line.includes("Failed to reach peer") && hosts.some((host) => line.includes(host)),
+  );
   expect(warnings.length).toBe(2);
-  for (const host of hosts) expect(warnings.some((line) => line.includes(`connection to ${host} failed`))).toBe(true);
+  for (const host of hosts)
+    expect(warnings.some((line) => line.includes(`connection to ${host} failed`))).toBe(true);
 });

@@ -1,7 +1,14 @@
-// The message stream to one peer, which reconnects when it ends. Messages that can't be sent soon are dropped, because Raft retries.
+// The message stream to one peer, which reconnects when it ends. Messages that can't be sent soon
+// are dropped, because Raft retries.
 import { logger } from "../../platform/log.ts";
 import { type Clock, UNREF } from "../../platform/time/clock.ts";
-import { type Channel, connect, createClient, openRequestStream, type RequestStream } from "../../rpc/client.ts";
+import {
+  type Channel,
+  connect,
+  createClient,
+  openRequestStream,
+  type RequestStream,
+} from "../../rpc/client.ts";
 import { Peer } from "../../rpc/gen/kubun/store/member_pb.ts";
 import { Raft } from "../../rpc/gen/kubun/store/raft_pb.ts";
 import type { Address, Client, RpcError, TlsClientOptions } from "../../rpc/model/types.ts";
@@ -63,7 +70,11 @@ export class PeerLink {
     this.options = options;
     this.#channel = this.#dial();
     const { idleTimeout } = options;
-    this.#probe = new Probe(() => this.peer.describe({}, { timeout: Math.max(idleTimeout, 1000) }), options.onRoundTrip, options.clock);
+    this.#probe = new Probe(
+      () => this.peer.describe({}, { timeout: Math.max(idleTimeout, 1000) }),
+      options.onRoundTrip,
+      options.clock,
+    );
   }
 
   /** When the current connection was established, in milliseconds. */
@@ -76,7 +87,10 @@ export class PeerLink {
   }
 
   /** Resolves when the other member has stored the snapshot. Rejects with RpcError. */
-  sendSnapshot(source: SnapshotSource, target: Identity & { to: bigint; term: number }): Promise<void> {
+  sendSnapshot(
+    source: SnapshotSource,
+    target: Identity & { to: bigint; term: number },
+  ): Promise<void> {
     return sendSnapshot(createClient(Raft, this.#channel), source, target);
   }
 
@@ -84,7 +98,10 @@ export class PeerLink {
   send(message: Message): void {
     if (this.#closed) return;
     const size = sizeOf(message);
-    if (this.#queue.length >= MAX_QUEUED_MESSAGES || (this.#bytes > 0 && this.#bytes + size > MAX_QUEUED_BYTES)) {
+    if (
+      this.#queue.length >= MAX_QUEUED_MESSAGES ||
+      (this.#bytes > 0 && this.#bytes + size > MAX_QUEUED_BYTES)
+    ) {
       this.failures++;
       this.options.onUnreachable();
       return;
@@ -171,7 +188,8 @@ export class PeerLink {
       this.#requests = requests;
       this.#probe.start();
       this.isPeerStopping = false;
-      if (this.#loggedErrors.size > 0) logger("etcd").info("Reconnected to peer", { peer: this.options.id.toString(16) });
+      if (this.#loggedErrors.size > 0)
+        logger("etcd").info("Reconnected to peer", { peer: this.options.id.toString(16) });
       this.#loggedErrors.clear();
       this.flush();
     };
@@ -183,10 +201,12 @@ export class PeerLink {
 
   #reportError(error: RpcError): void {
     this.options.onStreamError(error);
-    if (this.#loggedErrors.size >= MAX_LOGGED_ERRORS || this.#loggedErrors.has(error.message)) return;
+    if (this.#loggedErrors.size >= MAX_LOGGED_ERRORS || this.#loggedErrors.has(error.message))
+      return;
     this.#loggedErrors.add(error.message);
     // An announced shutdown needs no warning.
-    if (this.isPeerStopping) return logger("etcd").info("Peer shut down", { peer: this.options.id.toString(16) }, 1);
+    if (this.isPeerStopping)
+      return logger("etcd").info("Peer shut down", { peer: this.options.id.toString(16) }, 1);
     logger("etcd").warn("Failed to reach peer", {
       peer: this.options.id.toString(16),
       urls: this.options.urls.join(),

@@ -36,7 +36,10 @@ export interface PeerHost {
   changeMembers(change: MemberChange): Promise<{ id: bigint; index: number }>;
   /** Resolves with the new TTL in seconds, or 0 if the lease is gone. Rejects with Refused. */
   renewAsLeader(id: bigint): Promise<number>;
-  /** Returns a lease's remaining TTL in seconds, or -1 if it does not exist. Throws Refused on a follower. */
+  /**
+   * Returns a lease's remaining TTL in seconds, or -1 if it does not exist. Throws Refused on a
+   * follower.
+   */
   remainingAsLeader(id: bigint): number;
   /** Raises NOSPACE for a member whose disk is full. Rejects with Refused on a follower. */
   raiseNoSpaceFor(id: bigint): Promise<void>;
@@ -47,13 +50,19 @@ export interface PeerHost {
 const kinds = ["add", "addLearner", "promote", "remove", "update"] as const;
 const MAX_MESSAGE = 512 * 1024 * 1024;
 
-export async function servePeers(host: PeerHost, { listen, tls, allowedCertificates }: PeerOptions): Promise<RpcListener[]> {
+export async function servePeers(
+  host: PeerHost,
+  { listen, tls, allowedCertificates }: PeerOptions,
+): Promise<RpcListener[]> {
   const check = (context: HandlerContext) => {
     checkCertificate(context, allowedCertificates);
     return checkIdentity(context, host.identity, (id) => host.state.membership.wasRemoved(id));
   };
   /** Runs a handler after checking the caller's certificate and identity. */
-  const authenticated = async <T>(context: HandlerContext, run: (from: bigint) => T | Promise<T>): Promise<T> => {
+  const authenticated = async <T>(
+    context: HandlerContext,
+    run: (from: bigint) => T | Promise<T>,
+  ): Promise<T> => {
     if (allowedCertificates?.verifyPeerAddress) await checkAddress(context);
     const from = check(context);
     try {
@@ -64,13 +73,19 @@ export async function servePeers(host: PeerHost, { listen, tls, allowedCertifica
   };
   const recordCaller = (context: HandlerContext) => {
     const from = check(context);
-    host.transport.recordCaller(from, callerUrls(context), context.requestHeaders.get(URLS_ARE_CURRENT_HEADER) === "true");
+    host.transport.recordCaller(
+      from,
+      callerUrls(context),
+      context.requestHeaders.get(URLS_ARE_CURRENT_HEADER) === "true",
+    );
     return from;
   };
   const raft = service(Raft, {
     send: raw((call) => {
       let from: bigint | undefined;
-      let admission: "pending" | "admitted" | Error = allowedCertificates?.verifyPeerAddress ? "pending" : "admitted";
+      let admission: "pending" | "admitted" | Error = allowedCertificates?.verifyPeerAddress
+        ? "pending"
+        : "admitted";
       if (admission === "pending")
         checkAddress(call).then(
           () => (admission = "admitted"),
@@ -79,12 +94,15 @@ export async function servePeers(host: PeerHost, { listen, tls, allowedCertifica
       return {
         message(bytes) {
           if (admission instanceof Error) throw admission;
-          // Drop messages while the certificate's address check, which may need DNS, is pending. Raft tolerates message loss.
+          // Drop messages while the certificate's address check, which may need DNS, is pending.
+          // Raft tolerates message loss.
           if (admission === "pending") return;
           from ??= recordCaller(call);
           host.metrics.addReceivedBytes(from, bytes.length);
           const messages = decodeMessages(bytes);
-          for (const m of messages) if (m.from !== from) throw new RpcError(Code.InvalidArgument, "a message is from another member");
+          for (const m of messages)
+            if (m.from !== from)
+              throw new RpcError(Code.InvalidArgument, "a message is from another member");
           host.consensus.step(messages);
         },
         requestsEnd() {
@@ -92,7 +110,8 @@ export async function servePeers(host: PeerHost, { listen, tls, allowedCertifica
           call.end();
         },
         canceled() {
-          if (from !== undefined) host.metrics.peers.receiveFailures.inc(1, { From: from.toString(16) });
+          if (from !== undefined)
+            host.metrics.peers.receiveFailures.inc(1, { From: from.toString(16) });
         },
       };
     }),
@@ -101,12 +120,15 @@ export async function servePeers(host: PeerHost, { listen, tls, allowedCertifica
         const { metrics } = host;
         const { save, fsync } = metrics.receivedSnapshots;
         const receive = () => receiveSnapshot(host.snapshotDir, host.identity, chunks, fsync);
-        host.consensus.step([await metrics.peers.measureSnapshotReceive(from, () => metrics.timed(save, receive))]);
+        host.consensus.step([
+          await metrics.peers.measureSnapshotReceive(from, () => metrics.timed(save, receive)),
+        ]);
         return {};
       }),
   });
   const peer = service(Peer, {
-    // `describe` skips the identity check, because a joining member does not know the cluster ID yet.
+    // `describe` skips the identity check, because a joining member does not know the cluster ID
+    // yet.
     describe: async (_, context) => {
       if (allowedCertificates?.verifyPeerAddress) await checkAddress(context);
       checkCertificate(context, allowedCertificates);
@@ -130,7 +152,8 @@ export async function servePeers(host: PeerHost, { listen, tls, allowedCertifica
         const done = await host.changeMembers({ kind: kinds[kind]!, id, peerUrls });
         return { id: done.id, index: BigInt(done.index) };
       }),
-    renewLease: ({ id }, context) => authenticated(context, async () => ({ ttl: BigInt(await host.renewAsLeader(id)) })),
+    renewLease: ({ id }, context) =>
+      authenticated(context, async () => ({ ttl: BigInt(await host.renewAsLeader(id)) })),
     reportNoSpace: (_, context) =>
       authenticated(context, async () => {
         await host.raiseNoSpaceFor(check(context));
@@ -141,13 +164,18 @@ export async function servePeers(host: PeerHost, { listen, tls, allowedCertifica
         host.onPeerStopping(check(context));
         return {};
       }),
-    leaseTimeToLive: ({ id }, context) => authenticated(context, () => ({ ttl: BigInt(host.remainingAsLeader(id)) })),
+    leaseTimeToLive: ({ id }, context) =>
+      authenticated(context, () => ({ ttl: BigInt(host.remainingAsLeader(id)) })),
     hashKV: ({ revision }, context) =>
       authenticated(context, async () => {
         const { hashKv } = await import("../backend/hash.ts");
         using _hold = await host.holdHistory();
         const hash = await runCooperatively(hashKv(host.state.mvcc, Number(revision)));
-        return { hash: hash.hash, compactRevision: BigInt(hash.compactRevision), revision: BigInt(hash.revision) };
+        return {
+          hash: hash.hash,
+          compactRevision: BigInt(hash.compactRevision),
+          revision: BigInt(hash.revision),
+        };
       }),
   });
   // Peers may ping as often as their timeouts require.

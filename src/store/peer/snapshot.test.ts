@@ -22,7 +22,13 @@ function temporary() {
 const metaOf = (index: number): SnapshotMeta => ({
   index,
   term: 3,
-  configuration: { voters: [1n, 2n], outgoing: [], learners: [], learnersNext: [], autoLeave: false },
+  configuration: {
+    voters: [1n, 2n],
+    outgoing: [],
+    learners: [],
+    learnersNext: [],
+    autoLeave: false,
+  },
 });
 
 /** Returns the chunks that a leader sends for a file. */
@@ -34,7 +40,12 @@ async function sent(path: string, from: bigint, meta: SnapshotMeta): Promise<Sna
     },
   } as unknown as Client<typeof Raft>;
   const source = { snapshot: async () => ({ path, meta }), snapshotFailed() {} };
-  await sendSnapshot(raft, source, { clusterId: CLUSTER, memberId: from, to: ownIds.memberId, term: Number(from) });
+  await sendSnapshot(raft, source, {
+    clusterId: CLUSTER,
+    memberId: from,
+    to: ownIds.memberId,
+    term: Number(from),
+  });
   return all;
 }
 
@@ -97,7 +108,9 @@ test("an incomplete snapshot leaves no file behind", async () => {
     async function* stream() {
       yield* chunks;
     }
-    const refused = await receiveSnapshot(own.dir, ownIds, stream(), fsync).catch((error: unknown) => error);
+    const refused = await receiveSnapshot(own.dir, ownIds, stream(), fsync).catch(
+      (error: unknown) => error,
+    );
     expect(refused).toBeInstanceOf(RpcError);
     expect((refused as RpcError).message).toContain(words);
     expect(readdirSync(own.dir)).toEqual([]);

@@ -1,9 +1,14 @@
-// Streams a snapshot to a member that is too far behind: its metadata first, and then the file in chunks. The receiver
-// writes a temporary file, which is only installed once it is complete and Raft accepts it.
+// Streams a snapshot to a member that is too far behind: its metadata first, and then the file in
+// chunks. The receiver writes a temporary file, which is only installed once it is complete and
+// Raft accepts it.
 import { closeSync, openSync, readSync, renameSync, rmSync, writeSync } from "node:fs";
 import { fdatasync } from "../../platform/durable.ts";
 import type { Histogram } from "../../platform/metrics.ts";
-import { type Raft, type SnapshotChunk, SnapshotMetaSchema } from "../../rpc/gen/kubun/store/raft_pb.ts";
+import {
+  type Raft,
+  type SnapshotChunk,
+  SnapshotMetaSchema,
+} from "../../rpc/gen/kubun/store/raft_pb.ts";
 import { fromBinary, toBinary } from "../../rpc/model/protobuf.ts";
 import { type Client, Code, RpcError } from "../../rpc/model/types.ts";
 import type { SnapshotMeta } from "../raft/entry.ts";
@@ -31,7 +36,13 @@ export async function sendSnapshot(
   // An open file stays readable if a newer snapshot replaces it.
   const fd = openSync(path, "r");
   async function* chunks() {
-    const head = { clusterId, from: memberId, to, term: BigInt(term), meta: fromBinary(SnapshotMetaSchema, encodeMeta(meta)) };
+    const head = {
+      clusterId,
+      from: memberId,
+      to,
+      term: BigInt(term),
+      meta: fromBinary(SnapshotMetaSchema, encodeMeta(meta)),
+    };
     yield { part: { case: "head" as const, value: head } };
     let bytes = 0;
     let crc: number | undefined;
@@ -52,7 +63,10 @@ export async function sendSnapshot(
   }
 }
 
-/** Receives a snapshot into `dir`, and returns the message for Raft. Throws RpcError if it is incomplete or corrupt. */
+/**
+ * Receives a snapshot into `dir`, and returns the message for Raft. Throws RpcError if it is
+ * incomplete or corrupt.
+ */
 export async function receiveSnapshot(
   dir: string,
   local: Identity,
@@ -70,14 +84,23 @@ export async function receiveSnapshot(
       if (part.case === "head") {
         const { clusterId, from, to, term, meta } = part.value;
         if (!meta) throw rejection("its header is invalid");
-        if (clusterId !== local.clusterId || to !== local.memberId) throw rejection("it is for another member");
-        message = { type: "snapshot", from, to, term: Number(term), meta: decodeMeta(toBinary(SnapshotMetaSchema, meta)) };
+        if (clusterId !== local.clusterId || to !== local.memberId)
+          throw rejection("it is for another member");
+        message = {
+          type: "snapshot",
+          from,
+          to,
+          term: Number(term),
+          meta: decodeMeta(toBinary(SnapshotMetaSchema, meta)),
+        };
       } else if (part.case === "data") {
-        for (let at = 0; at < part.value.length; ) at += writeSync(fd, part.value, at, part.value.length - at, bytes + at);
+        for (let at = 0; at < part.value.length; )
+          at += writeSync(fd, part.value, at, part.value.length - at, bytes + at);
         bytes += part.value.length;
         crc = crc32c(part.value, 0, undefined, crc);
       } else if (part.case === "end") {
-        if (Number(part.value.bytes) !== bytes || part.value.crc32c !== (crc ?? 0)) throw rejection("it is corrupt");
+        if (Number(part.value.bytes) !== bytes || part.value.crc32c !== (crc ?? 0))
+          throw rejection("it is corrupt");
         isComplete = true;
       }
     }

@@ -3,7 +3,13 @@
 import { logger } from "../../platform/log.ts";
 import { type Clock, UNREF } from "../../platform/time/clock.ts";
 import type { Peer } from "../../rpc/gen/kubun/store/member_pb.ts";
-import type { Address, Client, RpcError, TlsClientOptions, TlsServerOptions } from "../../rpc/model/types.ts";
+import type {
+  Address,
+  Client,
+  RpcError,
+  TlsClientOptions,
+  TlsServerOptions,
+} from "../../rpc/model/types.ts";
 import type { RpcListener } from "../../rpc/server.ts";
 import type { ClusterMember } from "../membership/members.ts";
 import type { Network } from "../model/consensus.ts";
@@ -19,8 +25,9 @@ export interface PeerOptions {
   /** Where the other members reach this one. */
   readonly listen: readonly Address[];
   /**
-   * This member's current peer URLs, which peers use instead of the URLs stored in the membership. If a majority of members
-   * changed their addresses, they could otherwise never form the quorum that is needed to update the membership.
+   * This member's current peer URLs, which peers use instead of the URLs stored in the membership.
+   * If a majority of members changed their addresses, they could otherwise never form the quorum
+   * that is needed to update the membership.
    */
   readonly currentUrls?: readonly string[];
   readonly tls?: TlsServerOptions;
@@ -42,9 +49,16 @@ export interface TransportEvents extends SnapshotSource {
 
 /** In milliseconds. */
 const ANNOUNCE_TIMEOUT = 1000;
-/** A failed shutdown announcement is harmless: the peer detects the shutdown when the connection closes. */
+/**
+ * A failed shutdown announcement is harmless: the peer detects the shutdown when the connection
+ * closes.
+ */
 const logAnnounceFailure = (error: unknown) =>
-  logger("etcd").info("Failed to notify peer of this member's shutdown", { error: String(error) }, 2);
+  logger("etcd").info(
+    "Failed to notify peer of this member's shutdown",
+    { error: String(error) },
+    2,
+  );
 
 export class Transport implements Network {
   readonly #clock: Clock;
@@ -54,7 +68,10 @@ export class Transport implements Network {
   readonly #events: TransportEvents;
   readonly #metrics: PeerMetrics;
   readonly #links = new Map<bigint, PeerLink>();
-  /** Peer URLs learned from incoming RPCs. A lagging member needs them to reply to a leader that is not in its membership yet. */
+  /**
+   * Peer URLs learned from incoming RPCs. A lagging member needs them to reply to a leader that is
+   * not in its membership yet.
+   */
   readonly #callers = new Map<bigint, readonly string[]>();
   /** The `currentUrls` of peers. Each applies until the peer's URLs change in the membership. */
   readonly #urlOverrides = new Map<bigint, { from: string | undefined; to: readonly string[] }>();
@@ -84,10 +101,14 @@ export class Transport implements Network {
     this.#metrics = metrics;
   }
 
-  /** Connects to the current members and to callers that were not removed, and closes all other links. */
+  /**
+   * Connects to the current members and to callers that were not removed, and closes all other
+   * links.
+   */
   configure(members: readonly ClusterMember[]): void {
     this.#members = members;
-    for (const id of this.#callers.keys()) if (this.#events.wasRemoved(id)) this.#callers.delete(id);
+    for (const id of this.#callers.keys())
+      if (this.#events.wasRemoved(id)) this.#callers.delete(id);
     if (this.#module) return this.#connect(this.#module);
     // A single member does not load the link module.
     if (this.#callers.size === 0 && members.every((m) => m.id === this.#identity.memberId)) return;
@@ -125,7 +146,8 @@ export class Transport implements Network {
     const desiredUrls = new Map(this.#callers);
     for (const { id, peerUrls } of this.#members) {
       if (this.#urlOverrides.get(id)?.from !== peerUrls.join()) this.#urlOverrides.delete(id);
-      if (id !== this.#identity.memberId && peerUrls.length > 0) desiredUrls.set(id, this.#urlOverrides.get(id)?.to ?? peerUrls);
+      if (id !== this.#identity.memberId && peerUrls.length > 0)
+        desiredUrls.set(id, this.#urlOverrides.get(id)?.to ?? peerUrls);
     }
     for (const [id, link] of this.#links) {
       if (desiredUrls.get(id)?.join() === link.options.urls.join()) continue;
@@ -133,7 +155,8 @@ export class Transport implements Network {
       // Let in-flight messages arrive, such as the one that commits the peer's removal.
       this.#clock.after(1000, () => link.close(), UNREF);
     }
-    for (const [id, urls] of desiredUrls) if (!this.#links.has(id)) this.#links.set(id, this.#link(module, id, urls));
+    for (const [id, urls] of desiredUrls)
+      if (!this.#links.has(id)) this.#links.set(id, this.#link(module, id, urls));
   }
 
   send(messages: readonly Message[]): void {
@@ -141,7 +164,8 @@ export class Transport implements Network {
       const link = this.#links.get(message.to);
       if (!link) continue;
       if (message.type === "snapshot") this.#sendSnapshot(link, message.to, message.term);
-      else if (message.type === "propose" && link.connectedSince === undefined) this.#events.onProposalUnsent(message);
+      else if (message.type === "propose" && link.connectedSince === undefined)
+        this.#events.onProposalUnsent(message);
       else link.send(message);
     }
     for (const link of this.#links.values()) link.flush();
@@ -166,11 +190,15 @@ export class Transport implements Network {
     if (this.#hasAnnouncedStop) return;
     this.#hasAnnouncedStop = true;
     for (const link of this.#links.values()) {
-      if (link.connectedSince !== undefined) link.peer.reportStopping({}, { timeout: ANNOUNCE_TIMEOUT }).catch(logAnnounceFailure);
+      if (link.connectedSince !== undefined)
+        link.peer.reportStopping({}, { timeout: ANNOUNCE_TIMEOUT }).catch(logAnnounceFailure);
     }
   }
 
-  /** Announces this removed member's shutdown to a peer. `onRemovalReported` is called if the peer knows of the removal. */
+  /**
+   * Announces this removed member's shutdown to a peer. `onRemovalReported` is called if the peer
+   * knows of the removal.
+   */
   probeRemoval(id: bigint): void {
     const peer = this.#links.get(id)?.peer;
     peer?.reportStopping({}, { timeout: ANNOUNCE_TIMEOUT }).catch((error: RpcError) => {
@@ -185,7 +213,9 @@ export class Transport implements Network {
 
   /** The members that are connected now. */
   get connectedPeers(): bigint[] {
-    return [...this.#links].filter(([, link]) => link.connectedSince !== undefined).map(([id]) => id);
+    return [...this.#links]
+      .filter(([, link]) => link.connectedSince !== undefined)
+      .map(([id]) => id);
   }
 
   /** The links to the peers, by member ID. */
@@ -213,7 +243,11 @@ export class Transport implements Network {
       idleTimeout: this.#idleTimeout,
       clock: this.#clock,
       headers: {
-        ...identityHeaders(this.#identity, id, this.currentUrls ?? this.#urlsOf(this.#identity.memberId)),
+        ...identityHeaders(
+          this.#identity,
+          id,
+          this.currentUrls ?? this.#urlsOf(this.#identity.memberId),
+        ),
         ...(this.currentUrls && { [URLS_ARE_CURRENT_HEADER]: "true" }),
       },
       onUnreachable: () => this.#events.onUnreachable(id),
@@ -228,7 +262,9 @@ export class Transport implements Network {
     if (this.#snapshotsInFlight.has(id)) return;
     this.#snapshotsInFlight.add(id);
     this.#metrics
-      .measureSnapshotSend(id, () => link.sendSnapshot(this.#events, { ...this.#identity, to: id, term }))
+      .measureSnapshotSend(id, () =>
+        link.sendSnapshot(this.#events, { ...this.#identity, to: id, term }),
+      )
       .then(
         () => true,
         (error: unknown) => {

@@ -19,7 +19,8 @@ function storeOn(storage: MapStorage, clock?: Clock): MemoryStore & Disposable {
 
 const put = (store: MemoryStore, key: string, value: string, lease?: bigint) =>
   store.txn([], [{ type: "put", key: Buffer.from(key), value: Buffer.from(value), lease }]);
-const remove = (store: MemoryStore, key: string) => store.txn([], [{ type: "delete", key: Buffer.from(key) }]);
+const remove = (store: MemoryStore, key: string) =>
+  store.txn([], [{ type: "delete", key: Buffer.from(key) }]);
 const fail = () => Promise.reject(new Error("quota exceeded"));
 
 async function contentOf(store: MemoryStore): Promise<{ revision: number; kvs: KeyValue[] }> {
@@ -50,7 +51,10 @@ test("the writer, readers and watchers see a write only once the storage has it"
 
 test("a write that the storage fails is rejected with the cause, and changes nothing", async () => {
   using store = storeOn(Object.assign(new MapStorage(), { beforeWrite: fail }));
-  await expect(put(store, "a", "1")).rejects.toMatchObject({ reason: "unavailable", message: expect.stringContaining("quota exceeded") });
+  await expect(put(store, "a", "1")).rejects.toMatchObject({
+    reason: "unavailable",
+    message: expect.stringContaining("quota exceeded"),
+  });
   expect(await contentOf(store)).toEqual({ revision: 1, kvs: [] });
 });
 
@@ -70,7 +74,9 @@ test(`a restart after an acknowledged write has the same keys and revisions, wha
   ];
   for (let round = 0; round < 100; round++) {
     storage.beforeWrite = storage.afterWrite = () => (random() < 0.1 ? fail() : setImmediate());
-    await Promise.allSettled(Array.from({ length: 6 }, () => operations[Math.floor(random() * operations.length)]!()));
+    await Promise.allSettled(
+      Array.from({ length: 6 }, () => operations[Math.floor(random() * operations.length)]!()),
+    );
     storage.beforeWrite = storage.afterWrite = undefined;
     await put(store, "round", String(round));
     using restarted = storeOn(new MapStorage(storage.records));
@@ -92,7 +98,8 @@ test("deleted keys and leases leave no records, and the revision still does not 
 test("a lease runs out while the store is stopped", async () => {
   const storage = new MapStorage();
   using store = storeOn(storage);
-  for (const ttl of [3600, 7200]) await put(store, `ttl-${ttl}`, "", (await store.leaseGrant(ttl)).id);
+  for (const ttl of [3600, 7200])
+    await put(store, `ttl-${ttl}`, "", (await store.leaseGrant(ttl)).id);
   setSystemTime(Date.now() + 3_700_000);
   const clock = new SimulatedClock(performance.now());
   using restarted = storeOn(storage, clock);
@@ -104,14 +111,22 @@ test("a lease runs out while the store is stopped", async () => {
 
 test("format 1 opens, and a newer format or a damaged record is rejected", () => {
   const decode = (records: Record<string, string>) =>
-    decodeRecords(new Map(Object.entries(records).map(([name, text]) => [name, Buffer.from(text)])));
+    decodeRecords(
+      new Map(Object.entries(records).map(([name, text]) => [name, Buffer.from(text)])),
+    );
   const head = '{"format":1,"revision":9,"metadata":"m"}\n';
   const name = "key/ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb";
-  const record = '{"key":"a","createRevision":2,"modRevision":5,"version":3,"lease":"0","valueLength":2}\nhi';
+  const record =
+    '{"key":"a","createRevision":2,"modRevision":5,"version":3,"lease":"0","valueLength":2}\nhi';
   expect(keyRecordName("a")).toBe(name);
   const { state, metadata } = decode({ head, [name]: record });
-  expect([state.mvcc.revision, String(state.mvcc.get("a")?.value), metadata]).toEqual([9, "hi", "m"]);
+  expect([state.mvcc.revision, String(state.mvcc.get("a")?.value), metadata]).toEqual([
+    9,
+    "hi",
+    "m",
+  ]);
   expect(() => decode({ head: '{"format":2}\n' })).toThrow("upgrade kubun");
   expect(() => decode({ [name]: record })).toThrow("the record head");
-  for (const length of [10, -1]) expect(() => decode({ head, [name]: record.slice(0, length) })).toThrow(`the record ${name}`);
+  for (const length of [10, -1])
+    expect(() => decode({ head, [name]: record.slice(0, length) })).toThrow(`the record ${name}`);
 });

@@ -1,7 +1,8 @@
 // Writes the changes of a MemoryStore to a ClusterStorage before anyone can see them.
 //
-// Commands are first applied to a private staging copy of the state, which shows the records that they change. Once the storage has
-// those records, the commands are applied to the state that readers and watchers use. The two states share their values.
+// Commands are first applied to a private staging copy of the state, which shows the records that
+// they change. Once the storage has those records, the commands are applied to the state that
+// readers and watchers use. The two states share their values.
 import { StoreError } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
 import type { Command } from "../model/command.ts";
@@ -9,7 +10,14 @@ import { Refused } from "../mvcc/errors.ts";
 import { buildStateMachine, currentVersions } from "../state/build.ts";
 import type { StateMachine } from "../state/machine.ts";
 import type { Usage } from "./quota.ts";
-import { encodeHead, encodeKey, encodeLease, HEAD_RECORD, keyRecordName, leaseRecordName } from "./records.ts";
+import {
+  encodeHead,
+  encodeKey,
+  encodeLease,
+  HEAD_RECORD,
+  keyRecordName,
+  leaseRecordName,
+} from "./records.ts";
 import type { ClusterStorage } from "./storage.ts";
 
 const allKeys = { start: "", end: undefined };
@@ -31,7 +39,10 @@ export class Committer {
   #staging: StateMachine;
   /** The proposals for the next write, which starts when the current one ends. */
   readonly #queue: Proposal[] = [];
-  /** The keys and leases for the next write. Those of a failed write remain, because the storage may have applied it nevertheless. */
+  /**
+   * The keys and leases for the next write. Those of a failed write remain, because the storage may
+   * have applied it nevertheless.
+   */
   readonly #dirtyKeys = new Set<string>();
   readonly #dirtyLeases = new Set<bigint>();
   #writing: Promise<void> | undefined;
@@ -59,11 +70,16 @@ export class Committer {
     return { bytes: mvcc.size, bytesOf: (key) => mvcc.get(key)?.valueLength };
   }
 
-  /** Calls `apply` once the storage has the command's changes. Rejects with a StoreError if the storage fails. */
+  /**
+   * Calls `apply` once the storage has the command's changes. Rejects with a StoreError if the
+   * storage fails.
+   */
   async commit<T>(command: Command, apply: () => T): Promise<T> {
     // A compaction only drops history, and the storage has none.
     if (command.type === "compact") return apply();
-    return new Promise((resolve, reject) => this.#enqueue({ command, onDurable: () => resolve(apply()), reject }));
+    return new Promise((resolve, reject) =>
+      this.#enqueue({ command, onDurable: () => resolve(apply()), reject }),
+    );
   }
 
   /** Resolves once the storage has the current metadata. */
@@ -98,7 +114,11 @@ export class Committer {
       logger("etcd").error("Failed to write to the cluster's storage", cause);
       this.#staging = stagingCopyOf(this.#visible);
       for (const { reject } of batch)
-        reject(new StoreError("unavailable", `failed to write to the cluster's storage: ${cause}`, { cause }));
+        reject(
+          new StoreError("unavailable", `failed to write to the cluster's storage: ${cause}`, {
+            cause,
+          }),
+        );
       return;
     }
     this.#dirtyKeys.clear();
@@ -118,20 +138,26 @@ export class Committer {
     try {
       this.#staging.apply(index + 1, term, command, performance.now());
     } catch (error) {
-      // The visible state refuses the command for the same reason, and the caller gets that error. It may have more history, though.
+      // The visible state refuses the command for the same reason, and the caller gets that error.
+      // It may have more history, though.
       if (error instanceof Refused && error.reason !== "compacted") return;
       throw error;
     }
-    if (command.type === "leaseGrant" || command.type === "leaseRevoke") this.#dirtyLeases.add(command.id);
+    if (command.type === "leaseGrant" || command.type === "leaseRevoke")
+      this.#dirtyLeases.add(command.id);
     if (mvcc.revision === revisionBefore) return;
-    mvcc.visitEvents(mvcc.revision, mvcc.revision, allKeys, ({ kv }) => this.#dirtyKeys.add(kv.keyString));
+    mvcc.visitEvents(mvcc.revision, mvcc.revision, allKeys, ({ kv }) =>
+      this.#dirtyKeys.add(kv.keyString),
+    );
     mvcc.compact(mvcc.revision);
     mvcc.prune();
   }
 
   #changedRecords(): Map<string, Uint8Array | undefined> {
     const { mvcc, lessor } = this.#staging;
-    const changes = new Map<string, Uint8Array | undefined>([[HEAD_RECORD, encodeHead(mvcc.revision, this.#metadata())]]);
+    const changes = new Map<string, Uint8Array | undefined>([
+      [HEAD_RECORD, encodeHead(mvcc.revision, this.#metadata())],
+    ]);
     for (const key of this.#dirtyKeys) {
       const version = mvcc.get(key);
       changes.set(keyRecordName(key), version && encodeKey(version));

@@ -1,4 +1,5 @@
-// Keeps a cluster in the storage of a Cloudflare Durable Object. Each record is split into chunks, with the keys "kubun/NAME#INDEX".
+// Keeps a cluster in the storage of a Cloudflare Durable Object. Each record is split into chunks,
+// with the keys "kubun/NAME#INDEX".
 
 import { Buffer } from "../../platform/buffer.ts";
 import { HEAD_RECORD } from "./records.ts";
@@ -20,24 +21,40 @@ export interface DurableObjectStorageApi {
   sync(): Promise<void>;
 }
 
-/** The runtime runs one instance of a Durable Object, but that instance could start two clusters. */
+/**
+ * The runtime runs one instance of a Durable Object, but that instance could start two clusters.
+ */
 const openStorages = new WeakSet<DurableObjectStorageApi>();
 
 const chunkKey = (name: string, index: number): string => `${PREFIX}${name}#${index}`;
 
-async function readRecords(storage: DurableObjectStorageApi, prefix = PREFIX): Promise<Map<string, Uint8Array>> {
+async function readRecords(
+  storage: DurableObjectStorageApi,
+  prefix = PREFIX,
+): Promise<Map<string, Uint8Array>> {
   const chunks = (await storage.list({ prefix })) as Map<string, Uint8Array>;
   const records = new Map<string, Uint8Array>();
-  for (const [name, keys] of Map.groupBy(chunks.keys(), (key) => key.slice(PREFIX.length, key.lastIndexOf("#"))))
-    records.set(name, Buffer.concat(keys.flatMap((_, index) => chunks.get(chunkKey(name, index)) ?? [])));
+  for (const [name, keys] of Map.groupBy(chunks.keys(), (key) =>
+    key.slice(PREFIX.length, key.lastIndexOf("#")),
+  ))
+    records.set(
+      name,
+      Buffer.concat(keys.flatMap((_, index) => chunks.get(chunkKey(name, index)) ?? [])),
+    );
   return records;
 }
 
 /** Reads only the head record, without opening the storage. An empty storage has none. */
-export const readHeadRecord = async (storage: DurableObjectStorageApi): Promise<Uint8Array | undefined> =>
+export const readHeadRecord = async (
+  storage: DurableObjectStorageApi,
+): Promise<Uint8Array | undefined> =>
   (await readRecords(storage, `${PREFIX}${HEAD_RECORD}#`)).get(HEAD_RECORD);
 
-async function writeRecord(transaction: Transaction, name: string, value: Uint8Array = new Uint8Array(0)): Promise<void> {
+async function writeRecord(
+  transaction: Transaction,
+  name: string,
+  value: Uint8Array = new Uint8Array(0),
+): Promise<void> {
   let index = 0;
   // Each chunk is a copy, because the runtime would store the whole buffer of a subarray.
   for (let start = 0; start < value.length; start += CHUNK_BYTES)
@@ -51,10 +68,14 @@ async function writeRecord(transaction: Transaction, name: string, value: Uint8A
  * @param storage the object's `state.storage`
  */
 export function durableObjectStorage(storage: DurableObjectStorageApi): ClusterStorage {
-  if (typeof storage?.transaction !== "function") throw new TypeError("durableObjectStorage needs the `state.storage` of a Durable Object");
+  if (typeof storage?.transaction !== "function")
+    throw new TypeError("durableObjectStorage needs the `state.storage` of a Durable Object");
   return {
     async open() {
-      if (openStorages.has(storage)) throw new StorageInUseError("another cluster is using this Durable Object's storage: stop it first");
+      if (openStorages.has(storage))
+        throw new StorageInUseError(
+          "another cluster is using this Durable Object's storage: stop it first",
+        );
       openStorages.add(storage);
       return readRecords(storage).catch((error: unknown) => {
         openStorages.delete(storage);

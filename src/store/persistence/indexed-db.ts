@@ -4,7 +4,10 @@ import { realClock, withDeadline } from "../../platform/time/clock.ts";
 import { type ClusterStorage, StorageInUseError } from "./storage.ts";
 
 const OBJECT_STORE = "kubun-records";
-/** Milliseconds to wait for the lock. After a reload, the previous page's worker can hold it for two more seconds. */
+/**
+ * Milliseconds to wait for the lock. After a reload, the previous page's worker can hold it for two
+ * more seconds.
+ */
 const LOCK_TIMEOUT = 3000;
 
 const resultOf = <T>(request: IDBRequest<T>): Promise<T> =>
@@ -13,7 +16,10 @@ const resultOf = <T>(request: IDBRequest<T>): Promise<T> =>
     request.onerror = () => reject(request.error);
   });
 
-/** Resolves with a function that releases the lock. The browser also releases it when the tab closes or crashes. */
+/**
+ * Resolves with a function that releases the lock. The browser also releases it when the tab closes
+ * or crashes.
+ */
 function lockDatabase(name: string, signal: AbortSignal): Promise<() => void> {
   const inUse = `another cluster is using the IndexedDB database "${name}": stop it, close its tab, or use another name`;
   return new Promise((resolve, reject) => {
@@ -25,9 +31,14 @@ function lockDatabase(name: string, signal: AbortSignal): Promise<() => void> {
 
 async function readRecords(database: IDBDatabase): Promise<Map<string, Uint8Array>> {
   if (!database.objectStoreNames.contains(OBJECT_STORE))
-    throw new Error(`the IndexedDB database "${database.name}" belongs to another program: use another name`);
+    throw new Error(
+      `the IndexedDB database "${database.name}" belongs to another program: use another name`,
+    );
   const records = database.transaction(OBJECT_STORE).objectStore(OBJECT_STORE);
-  const [names, values] = await Promise.all([resultOf(records.getAllKeys()), resultOf<Uint8Array[]>(records.getAll())]);
+  const [names, values] = await Promise.all([
+    resultOf(records.getAllKeys()),
+    resultOf<Uint8Array[]>(records.getAll()),
+  ]);
   return new Map(names.map((name, i) => [String(name), values[i]!]));
 }
 
@@ -42,8 +53,12 @@ class IndexedDbStorage implements ClusterStorage {
 
   async open(): Promise<Map<string, Uint8Array>> {
     if (!globalThis.indexedDB || !navigator.locks)
-      throw new Error("indexedDbStorage needs IndexedDB and Web Locks: use it in a browser, on a page from HTTPS or localhost");
-    this.#unlock = await withDeadline(realClock, LOCK_TIMEOUT, (signal) => lockDatabase(this.#name, signal));
+      throw new Error(
+        "indexedDbStorage needs IndexedDB and Web Locks: use it in a browser, on a page from HTTPS or localhost",
+      );
+    this.#unlock = await withDeadline(realClock, LOCK_TIMEOUT, (signal) =>
+      lockDatabase(this.#name, signal),
+    );
     try {
       const request = indexedDB.open(this.#name);
       request.onupgradeneeded = () => request.result.createObjectStore(OBJECT_STORE);
@@ -56,7 +71,9 @@ class IndexedDbStorage implements ClusterStorage {
   }
 
   async write(changes: ReadonlyMap<string, Uint8Array | undefined>): Promise<void> {
-    const transaction = this.#database!.transaction(OBJECT_STORE, "readwrite", { durability: "strict" });
+    const transaction = this.#database!.transaction(OBJECT_STORE, "readwrite", {
+      durability: "strict",
+    });
     const records = transaction.objectStore(OBJECT_STORE);
     try {
       for (const [name, value] of changes) {
@@ -81,9 +98,15 @@ class IndexedDbStorage implements ClusterStorage {
   }
 }
 
-/** Keeps a cluster in the IndexedDB database with this name. To delete the cluster, stop it and call `indexedDB.deleteDatabase(name)`. */
+/**
+ * Keeps a cluster in the IndexedDB database with this name. To delete the cluster, stop it and call
+ * `indexedDB.deleteDatabase(name)`.
+ */
 export function indexedDbStorage(name = "kubun"): ClusterStorage {
   // IndexedDB would call every such database "[object Object]".
-  if (typeof name === "object") throw new TypeError('indexedDbStorage takes the name of a database, as in indexedDbStorage("demo")');
+  if (typeof name === "object")
+    throw new TypeError(
+      'indexedDbStorage takes the name of a database, as in indexedDbStorage("demo")',
+    );
   return new IndexedDbStorage(name);
 }

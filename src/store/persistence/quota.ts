@@ -3,11 +3,15 @@ import { StoreError } from "../../client/etcd.ts";
 import type { Command } from "../model/command.ts";
 import { keyText } from "../mvcc/key.ts";
 
-/** The bytes by which an object of a full cluster may still grow. Deleting a pod, for example, first adds a timestamp to it. */
+/**
+ * The bytes by which an object of a full cluster may still grow. Deleting a pod, for example, first
+ * adds a timestamp to it.
+ */
 const ALLOWED_GROWTH = 1024;
 
 /** The keys that the control plane writes only to show that it runs, or for its own maintenance. */
-const HOUSEKEEPING_KEY = /^(?!\/registry\/)|^\/registry\/(masterleases|leases\/kube-(system|node-lease))\//;
+const HOUSEKEEPING_KEY =
+  /^(?!\/registry\/)|^\/registry\/(masterleases|leases\/kube-(system|node-lease))\//;
 
 export interface Write {
   key: string;
@@ -38,7 +42,11 @@ export function checkQuota(writes: readonly Write[], usage: Usage, quota: number
   for (const { key, bytes = 0 } of writes) {
     const before = usage.bytesOf(key);
     const growth = bytes - (before ?? 0);
-    if (growth <= (before === undefined ? 0 : ALLOWED_GROWTH) || usage.bytes + growth <= quota) continue;
-    throw new StoreError("no-space", `the cluster is full: its objects may have ${quota / 2 ** 20} MiB in all, so delete some first`);
+    if (growth <= (before === undefined ? 0 : ALLOWED_GROWTH) || usage.bytes + growth <= quota)
+      continue;
+    throw new StoreError(
+      "no-space",
+      `the cluster is full: its objects may have ${quota / 2 ** 20} MiB in all, so delete some first`,
+    );
   }
 }

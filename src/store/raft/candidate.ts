@@ -1,4 +1,5 @@
-// The candidate role, for both the pre-vote (section 9.6 of Ongaro's dissertation) and the real election.
+// The candidate role, for both the pre-vote (section 9.6 of Ongaro's dissertation) and the real
+// election.
 import { membersOf } from "./configuration.ts";
 import type { Message } from "./messages.ts";
 import type { Node } from "./node.ts";
@@ -23,7 +24,15 @@ export class Candidate extends MemberRole {
     this.#term = term;
     for (const to of membersOf(configuration)) {
       if (to === id || configuration.learners.includes(to)) continue;
-      node.send({ type: voteType, from: id, to, term, lastIndex: log.last, lastTerm: log.lastTerm, transfer });
+      node.send({
+        type: voteType,
+        from: id,
+        to,
+        term,
+        lastIndex: log.last,
+        lastTerm: log.lastTerm,
+        transfer,
+      });
     }
   }
 
@@ -33,7 +42,10 @@ export class Candidate extends MemberRole {
       // Another member won the election.
       node.becomeFollower(node.term, m.from);
       node.role.step(m);
-    } else if ((m.type === "voteResponse" && this.#voteType === "vote") || (m.type === "preVoteResponse" && this.#voteType === "preVote")) {
+    } else if (
+      (m.type === "voteResponse" && this.#voteType === "vote") ||
+      (m.type === "preVoteResponse" && this.#voteType === "preVote")
+    ) {
       // Ignore a pre-vote for an earlier election.
       if (m.granted && m.term !== this.#term) return;
       this.#votes.set(m.from, m.granted);

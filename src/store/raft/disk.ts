@@ -1,5 +1,5 @@
-// Tracks which entries have been submitted to the disk, and which are durable. Writes are numbered, so that completing
-// an old write does not mark entries as durable that were replaced since.
+// Tracks which entries have been submitted to the disk, and which are durable. Writes are numbered,
+// so that completing an old write does not mark entries as durable that were replaced since.
 
 export class WriteTracker {
   #write = 0;
@@ -7,7 +7,9 @@ export class WriteTracker {
   /** The last submitted index, and the last durable one. */
   #submitted: number;
   #durable: number;
-  /** In-flight writes, each with the last log index that becomes durable when the write completes. */
+  /**
+   * In-flight writes, each with the last log index that becomes durable when the write completes.
+   */
   #pending: { write: number; index: number }[] = [];
 
   constructor(index: number) {
@@ -51,7 +53,8 @@ export class WriteTracker {
 
   /** Records that all writes up to and including number `write` are durable. */
   markDurable(write: number): void {
-    if (write > this.#write) throw new RangeError(`write ${write} can't be durable, the newest is ${this.#write}`);
+    if (write > this.#write)
+      throw new RangeError(`write ${write} can't be durable, the newest is ${this.#write}`);
     this.#done = Math.max(this.#done, write);
     let n = 0;
     for (; n < this.#pending.length && this.#pending[n]!.write <= write; n++) {

@@ -12,10 +12,14 @@ export function handleVoteRequest(node: Node, m: Vote): void {
     refuse(node, m);
     return;
   }
-  // Ignore the request while there is an active leader (section 4.2.3 of Ongaro's dissertation), except for a leadership transfer.
+  // Ignore the request while there is an active leader (section 4.2.3 of Ongaro's dissertation),
+  // except for a leadership transfer.
   if (!m.transfer && node.inLease) return;
   if (!pre && m.term > node.term) node.becomeFollower(m.term, 0n);
-  const canVote = pre && m.term > node.term ? true : node.vote === m.from || (node.vote === 0n && node.leader === 0n);
+  const canVote =
+    pre && m.term > node.term
+      ? true
+      : node.vote === m.from || (node.vote === 0n && node.leader === 0n);
   const isUpToDate = node.log.isUpToDate(m.lastIndex, m.lastTerm);
   if (!canVote || !isUpToDate) {
     refuse(node, m);
@@ -23,7 +27,13 @@ export function handleVoteRequest(node: Node, m: Vote): void {
     return;
   }
   if (!pre) node.setVote(m.from);
-  node.send({ type: pre ? "preVoteResponse" : "voteResponse", from: node.id, to: m.from, term: m.term, granted: true });
+  node.send({
+    type: pre ? "preVoteResponse" : "voteResponse",
+    from: node.id,
+    to: m.from,
+    term: m.term,
+    granted: true,
+  });
 }
 
 function refuse(node: Node, m: Vote): void {
@@ -32,9 +42,11 @@ function refuse(node: Node, m: Vote): void {
 }
 
 /**
- * Prevents a deadlock: a candidate that has not learned of this member's removal still needs this member's vote, but its log is
- * too old to get it. So this member campaigns, without counting its own vote, and leads until the voters know of its removal.
+ * Prevents a deadlock: a candidate that has not learned of this member's removal still needs this
+ * member's vote, but its log is too old to get it. So this member campaigns, without counting its
+ * own vote, and leads until the voters know of its removal.
  */
 function campaignIfRemoved(node: Node): void {
-  if (!isVoter(node.configuration, node.id) && node.role.name === "follower") node.becomePreCandidate();
+  if (!isVoter(node.configuration, node.id) && node.role.name === "follower")
+    node.becomePreCandidate();
 }

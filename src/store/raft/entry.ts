@@ -20,7 +20,9 @@ export interface Entry extends Position {
 /** The cluster's members, like etcd's ConfState. IDs are in ascending order. */
 export interface Configuration {
   readonly voters: readonly bigint[];
-  /** The previous voters during a joint configuration, which needs both majorities. Empty otherwise. */
+  /**
+   * The previous voters during a joint configuration, which needs both majorities. Empty otherwise.
+   */
   readonly outgoing: readonly bigint[];
   /** Learners receive the log, but do not vote. */
   readonly learners: readonly bigint[];
@@ -36,9 +38,9 @@ export interface SnapshotMeta extends Position {
 }
 
 /**
- * `quorum` (etcd's ReadOnlySafe) confirms leadership with a majority, and is correct with any clocks. `lease`
- * (ReadOnlyLeaseBased) relies on recent heartbeat responses, and needs clock drift within `maxClockDrift`. It falls
- * back to `quorum`.
+ * `quorum` (etcd's ReadOnlySafe) confirms leadership with a majority, and is correct with any
+ * clocks. `lease` (ReadOnlyLeaseBased) relies on recent heartbeat responses, and needs clock drift
+ * within `maxClockDrift`. It falls back to `quorum`.
  */
 export type ReadMode = "quorum" | "lease";
 
@@ -50,7 +52,10 @@ export type DropReason =
   | "transferring"
   /** `maxUncommittedBytes` would be exceeded. */
   | "too-much-uncommitted"
-  /** A change of the configuration is under way, or the leader has not committed an entry of its term yet. */
+  /**
+   * A change of the configuration is under way, or the leader has not committed an entry of its
+   * term yet.
+   */
   | "change-pending"
   /** The change is invalid for this configuration, such as removing the last voter. */
   | "invalid-change";

@@ -33,7 +33,15 @@ export class Follower extends MemberRole {
 
   #respondToHeartbeat({ from: to, round, sentAt }: Heartbeat): void {
     const { id: from, term, leaseMillis } = this.node;
-    this.node.send({ type: "heartbeatResponse", from, to, term, round, sentAt, promise: leaseMillis });
+    this.node.send({
+      type: "heartbeatResponse",
+      from,
+      to,
+      term,
+      round,
+      sentAt,
+      promise: leaseMillis,
+    });
   }
 
   #append(m: Append): void {
@@ -75,6 +83,15 @@ export class Follower extends MemberRole {
 
   #acknowledge(to: bigint, index: number): void {
     const { id, term } = this.node;
-    this.node.send({ type: "appendResponse", from: id, to, term, index, rejected: false, hintIndex: 0, hintTerm: 0 });
+    this.node.send({
+      type: "appendResponse",
+      from: id,
+      to,
+      term,
+      index,
+      rejected: false,
+      hintIndex: 0,
+      hintTerm: 0,
+    });
   }
 }

@@ -1,5 +1,12 @@
-// The leader role: it appends proposals, replicates the log, and commits what a majority has stored.
-import { applyConfChange, decodeConfChange, encodeConfChange, isJoint, isVoter } from "./configuration.ts";
+// The leader role: it appends proposals, replicates the log, and commits what a majority has
+// stored.
+import {
+  applyConfChange,
+  decodeConfChange,
+  encodeConfChange,
+  isJoint,
+  isVoter,
+} from "./configuration.ts";
 import { EntryType, type ReadMode } from "./entry.ts";
 import { bytesOf } from "./log.ts";
 import type { AppendResponse, HeartbeatResponse, Message } from "./messages.ts";
@@ -20,7 +27,10 @@ export class Leader extends MemberRole {
   readonly tracker: Tracker;
   readonly #replication: Replication;
   readonly #reads = new ReadIndexQueue();
-  /** The index of the last entry that may be a conf change. New conf changes are rejected until this index is committed. */
+  /**
+   * The index of the last entry that may be a conf change. New conf changes are rejected until this
+   * index is committed.
+   */
   #pendingConfIndex: number;
   /** Bytes of entries that are not committed. */
   #uncommitted = 0;
@@ -28,11 +38,13 @@ export class Leader extends MemberRole {
   /** The target of a leadership transfer, or 0n. */
   #transferee = 0n;
   /**
-   * A leader that is no longer a voter appends an empty entry, and steps down when that commits. A majority has then
-   * durably recorded that the conf change is committed.
+   * A leader that is no longer a voter appends an empty entry, and steps down when that commits. A
+   * majority has then durably recorded that the conf change is committed.
    */
   #stepDownIndex: number | undefined;
-  /** Set once TimeoutNow was sent. Its receiver may campaign at any time, so lease reads are unsafe. */
+  /**
+   * Set once TimeoutNow was sent. Its receiver may campaign at any time, so lease reads are unsafe.
+   */
   #leaseRevoked = false;
 
   constructor(node: Node) {
@@ -40,8 +52,10 @@ export class Leader extends MemberRole {
     this.tracker = new Tracker(node.options, node.configuration, node.log.last + 1);
     this.#replication = new Replication(node);
     this.#pendingConfIndex = node.log.last;
-    for (let i = node.commit + 1; i <= node.log.last; i++) this.#uncommitted += bytesOf(node.log.at(i));
-    // A leader commits entries of earlier terms only together with one of its own term (section 5.4.2 of the Raft paper).
+    for (let i = node.commit + 1; i <= node.log.last; i++)
+      this.#uncommitted += bytesOf(node.log.at(i));
+    // A leader commits entries of earlier terms only together with one of its own term (section
+    // 5.4.2 of the Raft paper).
     this.#append(EntryType.empty, noData);
     if (!isVoter(node.configuration, node.id)) this.#stepDownIndex = node.log.last;
   }
@@ -97,7 +111,8 @@ export class Leader extends MemberRole {
     let bytes = 0;
     for (const data of datas) bytes += data.length;
     // An oversized proposal is accepted if nothing is uncommitted, or it could never succeed.
-    if (this.#uncommitted > 0 && this.#uncommitted + bytes > options.maxUncommittedBytes) return { refused: "too-much-uncommitted" };
+    if (this.#uncommitted > 0 && this.#uncommitted + bytes > options.maxUncommittedBytes)
+      return { refused: "too-much-uncommitted" };
     const at = { index: log.last + 1, term };
     for (const data of datas) this.#append(kind, data);
     return { at };
@@ -130,8 +145,10 @@ export class Leader extends MemberRole {
 
   override onConfigurationChange(): void {
     const { node, tracker } = this;
-    for (const removed of tracker.configure(node.configuration, node.log.last + 1)) this.#replication.notifyRemoved(removed);
-    if (this.#transferee !== 0n && !node.configuration.voters.includes(this.#transferee)) this.#transferee = 0n;
+    for (const removed of tracker.configure(node.configuration, node.log.last + 1))
+      this.#replication.notifyRemoved(removed);
+    if (this.#transferee !== 0n && !node.configuration.voters.includes(this.#transferee))
+      this.#transferee = 0n;
     this.#stepDownIndex = undefined;
     if (isVoter(node.configuration, node.id)) return;
     this.#append(EntryType.empty, noData);
@@ -145,10 +162,13 @@ export class Leader extends MemberRole {
       this.#confirmReads();
     }
     for (const p of this.tracker.all()) this.#replication.send(p);
-    if (this.#stepDownIndex !== undefined && this.node.commit >= this.#stepDownIndex) this.#stepDown();
+    if (this.#stepDownIndex !== undefined && this.node.commit >= this.#stepDownIndex)
+      this.#stepDown();
   }
 
-  /** Removes entries that were neither durable nor sent. Returns false if a follower may have them. */
+  /**
+   * Removes entries that were neither durable nor sent. Returns false if a follower may have them.
+   */
   retract(from: number): boolean {
     const { node } = this;
     const { log, disk, term } = node;
@@ -203,7 +223,8 @@ export class Leader extends MemberRole {
   #checkConfChange(datas: readonly Uint8Array[]): "change-pending" | "invalid-change" | undefined {
     const { commit, configuration } = this.node;
     if (commit < this.#pendingConfIndex || !this.#hasCommittedInTerm) return "change-pending";
-    // This leader is about to step down. If it crashed, the others could not learn that a further change was committed.
+    // This leader is about to step down. If it crashed, the others could not learn that a further
+    // change was committed.
     if (this.#stepDownIndex !== undefined) return "change-pending";
     if (datas.length !== 1) return "invalid-change";
     try {
@@ -233,13 +254,20 @@ export class Leader extends MemberRole {
   #handleHeartbeatResponse(p: Progress, m: HeartbeatResponse): void {
     p.probeSent = false;
     p.needsResend = p.match < this.node.log.last;
-    // `m.promise` is the number of milliseconds for which the follower will not vote for another member.
-    p.leaseExpiry = Math.max(p.leaseExpiry, m.sentAt + m.promise * (1 - this.node.options.maxClockDrift));
+    // `m.promise` is the number of milliseconds for which the follower will not vote for another
+    // member.
+    p.leaseExpiry = Math.max(
+      p.leaseExpiry,
+      m.sentAt + m.promise * (1 - this.node.options.maxClockDrift),
+    );
     p.readRound = Math.max(p.readRound, m.round);
     this.#confirmReads();
   }
 
-  /** Commits up to the highest index that is durable on a majority, if that entry is from the current term (figure 8 of the Raft paper). */
+  /**
+   * Commits up to the highest index that is durable on a majority, if that entry is from the
+   * current term (figure 8 of the Raft paper).
+   */
   #maybeCommit(): void {
     const { node } = this;
     const { log, disk } = node;
@@ -250,7 +278,12 @@ export class Leader extends MemberRole {
       node.commitTo(index);
     }
     const { configuration } = node;
-    if (configuration.autoLeave && isJoint(configuration) && node.commit >= this.#pendingConfIndex && this.#hasCommittedInTerm) {
+    if (
+      configuration.autoLeave &&
+      isJoint(configuration) &&
+      node.commit >= this.#pendingConfIndex &&
+      this.#hasCommittedInTerm
+    ) {
       this.#append(EntryType.confChange, leaveJoint);
     }
   }
@@ -261,17 +294,27 @@ export class Leader extends MemberRole {
     const sentAt = options.clock();
     const { round } = this.#reads;
     for (const p of this.tracker.all()) {
-      this.node.send({ type: "heartbeat", from: id, to: p.id, term, commit: Math.min(commit, p.match), round, sentAt });
+      this.node.send({
+        type: "heartbeat",
+        from: id,
+        to: p.id,
+        term,
+        commit: Math.min(commit, p.match),
+        round,
+        sentAt,
+      });
     }
   }
 
   #read({ from, context, mode }: ReadRequest): void {
-    if (mode === "lease" && this.#hasCommittedInTerm && this.#holdsLease) this.#respondToRead({ from, context, mode }, this.node.commit);
+    if (mode === "lease" && this.#hasCommittedInTerm && this.#holdsLease)
+      this.#respondToRead({ from, context, mode }, this.node.commit);
     else this.#reads.add({ from, context, mode });
   }
 
   get #holdsLease(): boolean {
-    // A non-voting leader holds no lease: a single remaining voter becomes the leader as soon as it restarts.
+    // A non-voting leader holds no lease: a single remaining voter becomes the leader as soon as it
+    // restarts.
     if (this.#leaseRevoked || this.#stepDownIndex !== undefined) return false;
     return this.node.options.clock() < this.tracker.quorumValue(Infinity, (p) => p.leaseExpiry);
   }
@@ -279,7 +322,8 @@ export class Leader extends MemberRole {
   #confirmReads(): void {
     const round = this.tracker.quorumValue(Infinity, (p) => p.readRound);
     const confirmed = this.#reads.takeConfirmed(round);
-    if (confirmed) for (const request of confirmed.requests) this.#respondToRead(request, confirmed.index);
+    if (confirmed)
+      for (const request of confirmed.requests) this.#respondToRead(request, confirmed.index);
   }
 
   #respondToRead({ from, context }: ReadRequest, index: number): void {
@@ -295,11 +339,20 @@ export class Leader extends MemberRole {
     this.node.send({ type: "timeoutNow", from: id, to, term });
   }
 
-  /** Steps down after a conf change removed this member from the voters, and makes the most up-to-date voter campaign immediately. */
+  /**
+   * Steps down after a conf change removed this member from the voters, and makes the most
+   * up-to-date voter campaign immediately.
+   */
   #stepDown(): void {
     this.node.notePeerCommit(this.node.commit);
     const successor = this.tracker.mostAdvanced();
-    if (successor) this.node.send({ type: "timeoutNow", from: this.node.id, to: successor.id, term: this.node.term });
+    if (successor)
+      this.node.send({
+        type: "timeoutNow",
+        from: this.node.id,
+        to: successor.id,
+        term: this.node.term,
+      });
     this.node.becomeFollower(this.node.term, 0n);
   }
 }

@@ -6,7 +6,12 @@ import { type Entry, EntryType } from "./entry.ts";
 import { Inflight } from "./inflight.ts";
 import { bytesOf, Log } from "./log.ts";
 
-const entry = (index: number, term: number): Entry => ({ index, term, type: EntryType.normal, data: new Uint8Array(term) });
+const entry = (index: number, term: number): Entry => ({
+  index,
+  term,
+  type: EntryType.normal,
+  data: new Uint8Array(term),
+});
 /** Non-decreasing terms. */
 const terms = fc.array(fc.nat(2), { maxLength: 12 }).map((steps) => {
   let term = 1;
@@ -17,7 +22,8 @@ const logOf = (list: readonly number[]) =>
     { index: 0, term: 0 },
     list.map((t, i) => entry(i + 1, t)),
   );
-const termsOf = (log: Log) => Array.from({ length: log.last - log.base.index }, (_, i) => log.termAt(log.base.index + 1 + i));
+const termsOf = (log: Log) =>
+  Array.from({ length: log.last - log.base.index }, (_, i) => log.termAt(log.base.index + 1 + i));
 
 test("merging a leader's entries yields the leader's log, and keeps matching entries", () => {
   fc.assert(
@@ -164,7 +170,11 @@ test("in-flight messages and bytes are counted correctly when the ring wraps", (
         inflight.freeTo(to);
         model = model.filter((m) => m.index > to);
         const sum = model.reduce((n, m) => n + m.bytes, 0);
-        expect([inflight.count, inflight.bytes, inflight.full]).toEqual([model.length, sum, model.length >= 40 || sum >= 2000]);
+        expect([inflight.count, inflight.bytes, inflight.full]).toEqual([
+          model.length,
+          sum,
+          model.length >= 40 || sum >= 2000,
+        ]);
       }
     }),
   );

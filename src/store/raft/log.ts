@@ -1,4 +1,5 @@
-// The in-memory log: a base position, which the state machine has applied, and the entries after it.
+// The in-memory log: a base position, which the state machine has applied, and the entries after
+// it.
 import type { Entry, Position } from "./entry.ts";
 
 /** The per-entry overhead in bytes, so that limits also bound empty entries. */
@@ -15,7 +16,8 @@ export class Log {
     this.#base = { index: base.index, term: base.term };
     this.#entries = [...entries];
     for (const [i, e] of entries.entries()) {
-      if (e.index !== base.index + 1 + i) throw new RangeError(`entry ${e.index} of a log stands at ${base.index + 1 + i}`);
+      if (e.index !== base.index + 1 + i)
+        throw new RangeError(`entry ${e.index} of a log stands at ${base.index + 1 + i}`);
       this.#bytes += bytesOf(e);
     }
   }
@@ -52,11 +54,17 @@ export class Log {
   /** The entry at an index in memory. */
   at(index: number): Entry {
     const entry = this.#entries[index - this.#base.index - 1];
-    if (!entry) throw new RangeError(`entry ${index} is not in memory, which holds those after ${this.#base.index} up to ${this.last}`);
+    if (!entry)
+      throw new RangeError(
+        `entry ${index} is not in memory, which holds those after ${this.#base.index} up to ${this.last}`,
+      );
     return entry;
   }
 
-  /** Whether a log with this last entry is at least as up-to-date as this one (section 5.4.1 of the Raft paper). */
+  /**
+   * Whether a log with this last entry is at least as up-to-date as this one (section 5.4.1 of the
+   * Raft paper).
+   */
   isUpToDate(lastIndex: number, lastTerm: number): boolean {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.last);
   }
@@ -67,8 +75,8 @@ export class Log {
   }
 
   /**
-   * Appends a leader's entries, and truncates conflicting ones. Matching entries stay, because a delayed message must
-   * not remove newer entries.
+   * Appends a leader's entries, and truncates conflicting ones. Matching entries stay, because a
+   * delayed message must not remove newer entries.
    *
    * @returns the first new index, or undefined if there is none
    * @throws RangeError if a committed entry conflicts
@@ -77,7 +85,8 @@ export class Log {
     const firstNew = entries.findIndex((e) => !this.has(e));
     if (firstNew < 0) return undefined;
     const from = entries[firstNew]!.index;
-    if (from <= commit) throw new RangeError(`a leader contradicts entry ${from}, and ${commit} are committed`);
+    if (from <= commit)
+      throw new RangeError(`a leader contradicts entry ${from}, and ${commit} are committed`);
     this.truncate(from);
     for (let i = firstNew; i < entries.length; i++) this.append(entries[i]!);
     return from;
@@ -85,11 +94,15 @@ export class Log {
 
   /** Removes the entries starting at index `from`. */
   truncate(from: number): void {
-    if (from <= this.#base.index) throw new RangeError(`entry ${from} is in the state already and can't be taken back`);
+    if (from <= this.#base.index)
+      throw new RangeError(`entry ${from} is in the state already and can't be taken back`);
     for (const e of this.#entries.splice(from - this.#base.index - 1)) this.#bytes -= bytesOf(e);
   }
 
-  /** Returns the entries from `from` to `to` that fit the size limit, but at least one if any exists. */
+  /**
+   * Returns the entries from `from` to `to` that fit the size limit, but at least one if any
+   * exists.
+   */
   slice(from: number, to: number, maxBytes = Infinity): Entry[] {
     const start = from - this.#base.index - 1;
     const end = Math.min(to - this.#base.index, this.#entries.length);
@@ -102,7 +115,10 @@ export class Log {
     return this.#entries.slice(start, n);
   }
 
-  /** Returns the last local position with index <= `index` and term <= `term`: the latest point where the peer's log can match. */
+  /**
+   * Returns the last local position with index <= `index` and term <= `term`: the latest point
+   * where the peer's log can match.
+   */
   findConflictByTerm(index: number, term: number): Position {
     let at = Math.min(index, this.last);
     for (; at > this.#base.index; at--) {

@@ -4,7 +4,10 @@ import type { DropReason, Entry, EntryType, ReadMode, SnapshotMeta } from "./ent
 interface Envelope {
   readonly from: bigint;
   readonly to: bigint;
-  /** The sender's term, or in a pre-vote the term that it would campaign for. It is 0 in messages that are forwarded to the leader. */
+  /**
+   * The sender's term, or in a pre-vote the term that it would campaign for. It is 0 in messages
+   * that are forwarded to the leader.
+   */
   readonly term: number;
 }
 

@@ -1,7 +1,14 @@
-// The state that all roles share (term, vote, log and configuration), and the transitions between roles.
+// The state that all roles share (term, vote, log and configuration), and the transitions between
+// roles.
 import { applyConfChange, decodeConfChange, isVoter, membersOf } from "./configuration.ts";
 import { WriteTracker } from "./disk.ts";
-import { type Configuration, type Entry, EntryType, type ReadMode, type SnapshotMeta } from "./entry.ts";
+import {
+  type Configuration,
+  type Entry,
+  EntryType,
+  type ReadMode,
+  type SnapshotMeta,
+} from "./entry.ts";
 import { Log } from "./log.ts";
 import type { Message } from "./messages.ts";
 import type { Options } from "./options.ts";
@@ -56,9 +63,10 @@ export class Node {
   electionElapsed = 0;
   randomizedElectionTimeout = 0;
   /**
-   * When a leader was last heard from. No vote is granted for an election timeout afterwards, which makes leader leases
-   * safe. For the same reason, a new term does not reset this time, and a restart sets it to the start time. It is measured with
-   * the clock, because ticks can come in bursts.
+   * When a leader was last heard from. No vote is granted for an election timeout afterwards, which
+   * makes leader leases safe. For the same reason, a new term does not reset this time, and a
+   * restart sets it to the start time. It is measured with the clock, because ticks can come in
+   * bursts.
    */
   #lastLeaderContact: number;
   reads: ReadState[] = [];
@@ -81,7 +89,8 @@ export class Node {
     this.id = options.id;
     this.options = options;
     this.#roles = roles;
-    // After a crash between installing a snapshot and resetting the log, the entries are an older leader's.
+    // After a crash between installing a snapshot and resetting the log, the entries are an older
+    // leader's.
     const stale = entries.length > 0 && entries[0]!.term < base.term;
     this.log = new Log(base, stale ? [] : entries);
     this.disk = new WriteTracker(this.log.last);
@@ -103,11 +112,21 @@ export class Node {
     if (this.#isSingleVoter) this.#become(this.term + 1, this.id, () => this.becomeLeader());
   }
 
-  /** Holds a message until the term and vote are durable, and an acknowledgement until its entries are. */
+  /**
+   * Holds a message until the term and vote are durable, and an acknowledgement until its entries
+   * are.
+   */
   send(message: Message): void {
     let write = this.hardStateDirty ? this.disk.write + 1 : this.#hardStateWrite;
-    if (message.type === "appendResponse" && !message.rejected && message.index > this.disk.durableIndex) {
-      write = Math.max(write, this.log.last > this.disk.submittedIndex ? this.disk.write + 1 : this.disk.write);
+    if (
+      message.type === "appendResponse" &&
+      !message.rejected &&
+      message.index > this.disk.durableIndex
+    ) {
+      write = Math.max(
+        write,
+        this.log.last > this.disk.submittedIndex ? this.disk.write + 1 : this.disk.write,
+      );
     }
     this.outbox.send(message, write);
   }
@@ -119,7 +138,10 @@ export class Node {
 
   /** Whether this member was removed, and other members are known to have committed the removal. */
   get isRemovalComplete(): boolean {
-    return this.#peerCommit >= this.configurationIndex && !membersOf(this.configuration).includes(this.id);
+    return (
+      this.#peerCommit >= this.configurationIndex &&
+      !membersOf(this.configuration).includes(this.id)
+    );
   }
 
   notePeerCommit(commit: number): void {
@@ -186,7 +208,10 @@ export class Node {
 
   /** Whether this is the leader, or a leader may still hold a lease. */
   get inLease(): boolean {
-    return this.role.name === "leader" || this.options.clock() - this.#lastLeaderContact < this.leaseMillis;
+    return (
+      this.role.name === "leader" ||
+      this.options.clock() - this.#lastLeaderContact < this.leaseMillis
+    );
   }
 
   recordLeaderContact(leader: bigint): void {
@@ -215,7 +240,8 @@ export class Node {
   compact(index: number): void {
     this.log.compact(Math.min(index, this.applied));
     const configurations = this.#configurations;
-    while (configurations.length > 1 && configurations[1]!.index <= this.log.base.index) configurations.shift();
+    while (configurations.length > 1 && configurations[1]!.index <= this.log.base.index)
+      configurations.shift();
   }
 
   snapshotMetaAt(index: number): SnapshotMeta | undefined {
@@ -228,7 +254,10 @@ export class Node {
   /** Whether this member's own vote is a majority. */
   get #isSingleVoter(): boolean {
     const { id, configuration } = this;
-    return isVoter(configuration, id) && voteResult(configuration, (other) => (other === id ? true : undefined)) === "won";
+    return (
+      isVoter(configuration, id) &&
+      voteResult(configuration, (other) => (other === id ? true : undefined)) === "won"
+    );
   }
 
   #become(term: number, vote: bigint, begin: () => void): void {
@@ -253,9 +282,13 @@ export class Node {
   }
 
   #configure(entry: Entry): void {
-    // A removed member may shut down as soon as it learns of this, so the commit must be durable before any message is sent.
+    // A removed member may shut down as soon as it learns of this, so the commit must be durable
+    // before any message is sent.
     this.hardStateDirty = true;
-    this.#switchToConfig(entry.index, applyConfChange(this.configuration, decodeConfChange(entry.data)));
+    this.#switchToConfig(
+      entry.index,
+      applyConfChange(this.configuration, decodeConfChange(entry.data)),
+    );
   }
 
   #switchToConfig(index: number, configuration: Configuration): void {

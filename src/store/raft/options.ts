@@ -22,12 +22,17 @@ const defaults = {
 export function optionsOf(config: RaftConfig): Options {
   const options: Options = { ...defaults, ...config };
   if (config.id === 0n) throw new RangeError("0 is no member's id");
-  if (options.heartbeatTicks < 1) throw new RangeError(`heartbeatTicks is ${options.heartbeatTicks}, and has to be 1 or more`);
+  if (options.heartbeatTicks < 1)
+    throw new RangeError(`heartbeatTicks is ${options.heartbeatTicks}, and has to be 1 or more`);
   if (options.electionTicks <= options.heartbeatTicks) {
-    throw new RangeError(`electionTicks is ${options.electionTicks}, and has to be more than the ${options.heartbeatTicks} of a heartbeat`);
+    throw new RangeError(
+      `electionTicks is ${options.electionTicks}, and has to be more than the ${options.heartbeatTicks} of a heartbeat`,
+    );
   }
   if (!(options.maxClockDrift >= 0 && options.maxClockDrift < 1)) {
-    throw new RangeError(`maxClockDrift is ${options.maxClockDrift}, and has to be at least 0 and less than 1`);
+    throw new RangeError(
+      `maxClockDrift is ${options.maxClockDrift}, and has to be at least 0 and less than 1`,
+    );
   }
   return options;
 }

@@ -9,7 +9,10 @@ export type ProgressState = "probe" | "replicate" | "snapshot";
 
 export class Progress {
   readonly id: bigint;
-  /** The highest index up to which the follower's log is known to match the leader's, and to be durable. */
+  /**
+   * The highest index up to which the follower's log is known to match the leader's, and to be
+   * durable.
+   */
   match = 0;
   /** The next index to send. */
   next: number;
@@ -18,7 +21,9 @@ export class Progress {
   sentCommit = 0;
   /** The index of the snapshot being sent. */
   pendingSnapshot = 0;
-  /** Whether the follower has responded since the last quorum check. A new member starts as active. */
+  /**
+   * Whether the follower has responded since the last quorum check. A new member starts as active.
+   */
   active = true;
   /** The value of `active` before the last quorum check reset it. */
   wasActive = false;
@@ -28,7 +33,10 @@ export class Progress {
   needsResend = false;
   /** The latest ReadIndex round that the follower confirmed. */
   readRound = 0;
-  /** The follower grants no votes until this time on the leader's clock. Computed from the send time of the last acknowledged heartbeat. */
+  /**
+   * The follower grants no votes until this time on the leader's clock. Computed from the send time
+   * of the last acknowledged heartbeat.
+   */
   leaseExpiry = Number.NEGATIVE_INFINITY;
 
   constructor(id: bigint, next: number, maxInflight: number, maxInflightBytes: number) {

@@ -1,4 +1,5 @@
-// A minimal protobuf writer for Raft's messages. It creates no intermediate objects, because there may be 100 000 entries per second.
+// A minimal protobuf writer for Raft's messages. It creates no intermediate objects, because there
+// may be 100 000 entries per second.
 
 const VARINT = 0;
 const FIXED64 = 1;
@@ -98,8 +99,11 @@ export class Writer {
   #varint(n: number): void {
     let rest = n;
     // Shifts only work up to 32 bits.
-    if (n <= 0x7fff_ffff) for (; rest >= 0x80; rest >>>= 7) this.#bytes[this.#at++] = (rest & 0x7f) | 0x80;
-    else for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) this.#bytes[this.#at++] = (rest % 0x80) | 0x80;
+    if (n <= 0x7fff_ffff)
+      for (; rest >= 0x80; rest >>>= 7) this.#bytes[this.#at++] = (rest & 0x7f) | 0x80;
+    else
+      for (; rest >= 0x80; rest = Math.floor(rest / 0x80))
+        this.#bytes[this.#at++] = (rest % 0x80) | 0x80;
     this.#bytes[this.#at++] = rest;
   }
 

@@ -1,10 +1,16 @@
-// One member's Raft state machine, like etcd's RawNode (Ongaro and Ousterhout, "In Search of an Understandable
-// Consensus Algorithm"). It does no I/O. types.ts explains how to drive it.
+// One member's Raft state machine, like etcd's RawNode (Ongaro and Ousterhout, "In Search of an
+// Understandable Consensus Algorithm"). It does no I/O. types.ts explains how to drive it.
 
 import { Candidate } from "./candidate.ts";
 import { encodeConfChange } from "./configuration.ts";
 import { handleVoteRequest, isVoteRequest } from "./election.ts";
-import { type Configuration, type Entry, EntryType, type ReadMode, type SnapshotMeta } from "./entry.ts";
+import {
+  type Configuration,
+  type Entry,
+  EntryType,
+  type ReadMode,
+  type SnapshotMeta,
+} from "./entry.ts";
 import { Follower } from "./follower.ts";
 import { Leader } from "./leader.ts";
 import { bytesOf } from "./log.ts";
@@ -88,12 +94,14 @@ export class Raft implements RaftCore {
     const node = this.#node;
     // Forwarded requests and their responses have no term.
     if (m.type === "readIndexResponse") node.reads.push({ context: m.context, index: m.index });
-    else if (m.type === "proposeRefused") node.refused.push({ context: m.context, reason: m.refusal });
+    else if (m.type === "proposeRefused")
+      node.refused.push({ context: m.context, reason: m.refusal });
     else if (m.term === 0) node.role.stepForwarded(m);
     else if (isVoteRequest(m)) handleVoteRequest(node, m);
     else if (m.term < node.term) this.#respondToStaleLeader(m);
     else {
-      // Adopt a higher term, unless it comes from a granted pre-vote, which only echoes the term that this member proposed.
+      // Adopt a higher term, unless it comes from a granted pre-vote, which only echoes the term
+      // that this member proposed.
       if (m.term > node.term && !(m.type === "preVoteResponse" && m.granted)) {
         node.becomeFollower(m.term, isFromLeader(m) ? m.from : 0n);
       }
@@ -118,7 +126,8 @@ export class Raft implements RaftCore {
   }
 
   campaign(): void {
-    // Campaigning includes a self-vote, and no vote may be granted while the leader's lease may still be valid.
+    // Campaigning includes a self-vote, and no vote may be granted while the leader's lease may
+    // still be valid.
     if (!this.#node.inLease) this.#node.campaign();
   }
 
@@ -139,7 +148,10 @@ export class Raft implements RaftCore {
 
   appliedTo(index: number): void {
     const node = this.#node;
-    if (index > this.#applying) throw new RangeError(`entry ${index} can't be applied, those up to ${this.#applying} were handed out`);
+    if (index > this.#applying)
+      throw new RangeError(
+        `entry ${index} can't be applied, those up to ${this.#applying} were handed out`,
+      );
     node.applied = Math.max(node.applied, index);
     this.#trim();
   }
@@ -175,11 +187,25 @@ export class Raft implements RaftCore {
     const refused = node.refused.length > 0 ? node.refused : noneRefused;
     if (refused.length > 0) node.refused = [];
     const status = this.#newStatus();
-    const configuration = node.configuration === this.#prevConfiguration ? undefined : node.configuration;
+    const configuration =
+      node.configuration === this.#prevConfiguration ? undefined : node.configuration;
     this.#prevConfiguration = node.configuration;
     const effects = messages.length + committed.length + reads.length + refused.length;
     const hasReady = write !== undefined || effects > 0 || status || configuration;
-    return hasReady ? { messages, write, snapshot, hardState, entries, committed, reads, refused, status, configuration } : undefined;
+    return hasReady
+      ? {
+          messages,
+          write,
+          snapshot,
+          hardState,
+          entries,
+          committed,
+          reads,
+          refused,
+          status,
+          configuration,
+        }
+      : undefined;
   }
 
   get #leader(): Leader | undefined {
@@ -194,8 +220,9 @@ export class Raft implements RaftCore {
   }
 
   /**
-   * A new commit index alone triggers no write, but is saved with every other write. This ensures that a member that stores a
-   * conf change also records that the previous conf change is committed.
+   * A new commit index alone triggers no write, but is saved with every other write. This ensures
+   * that a member that stores a conf change also records that the previous conf change is
+   * committed.
    */
   #hardStateToWrite(hasOtherWrites: boolean): HardState | undefined {
     const { term, vote, commit, hardStateDirty } = this.#node;
@@ -208,8 +235,10 @@ export class Raft implements RaftCore {
     const { log, commit, disk, isHardStateDurable, configurationIndex } = this.#node;
     if (snapshot) this.#applying = snapshot.index;
     let to = Math.min(commit, disk.durableIndex);
-    // Apply a conf change only once its commit is durable, because an observer may then shut down the removed member.
-    if (!isHardStateDurable && configurationIndex > this.#applying) to = Math.min(to, configurationIndex - 1);
+    // Apply a conf change only once its commit is durable, because an observer may then shut down
+    // the removed member.
+    if (!isHardStateDurable && configurationIndex > this.#applying)
+      to = Math.min(to, configurationIndex - 1);
     if (to <= this.#applying) return noEntries;
     const entries = log.slice(this.#applying + 1, to);
     this.#applying = to;
@@ -219,28 +248,45 @@ export class Raft implements RaftCore {
   #newStatus(): Status | undefined {
     const { role, term, leader } = this.#node;
     const previous = this.#prevStatus;
-    if (previous.term === term && previous.leader === leader && previous.role === role.name) return undefined;
+    if (previous.term === term && previous.leader === leader && previous.role === role.name)
+      return undefined;
     this.#prevStatus = this.status;
     return this.#prevStatus;
   }
 
-  /** Sends the current term to an outdated leader. Otherwise a member with a higher term could never rejoin. */
+  /**
+   * Sends the current term to an outdated leader. Otherwise a member with a higher term could never
+   * rejoin.
+   */
   #respondToStaleLeader(m: Message): void {
     const { id, term } = this.#node;
     if (!isFromLeader(m)) return;
-    this.#node.send({ type: "heartbeatResponse", from: id, to: m.from, term, round: 0, sentAt: 0, promise: 0 });
+    this.#node.send({
+      type: "heartbeatResponse",
+      from: id,
+      to: m.from,
+      term,
+      round: 0,
+      sentAt: 0,
+      promise: 0,
+    });
   }
 
   /** Drops applied entries that no follower is likely to need. */
   #trim(): void {
     const { log, applied, options, configuration } = this.#node;
     const leader = this.#leader;
-    const hasPeers = leader ? leader.tracker.size > 0 : configuration.voters.length !== 1 || configuration.learners.length > 0;
+    const hasPeers = leader
+      ? leader.tracker.size > 0
+      : configuration.voters.length !== 1 || configuration.learners.length > 0;
     if (!hasPeers) {
       this.#node.compact(applied);
       return;
     }
-    let to = Math.min(applied - options.catchUpEntries, (leader?.firstNeededIndex() ?? Infinity) - 1);
+    let to = Math.min(
+      applied - options.catchUpEntries,
+      (leader?.firstNeededIndex() ?? Infinity) - 1,
+    );
     if (log.bytes > options.catchUpBytes) {
       // Trim below the limit, so that this does not run for every entry.
       let bytes = log.bytes - options.catchUpBytes * 0.75;
@@ -253,4 +299,5 @@ export class Raft implements RaftCore {
   }
 }
 
-const isFromLeader = (m: Message): boolean => m.type === "append" || m.type === "heartbeat" || m.type === "snapshot";
+const isFromLeader = (m: Message): boolean =>
+  m.type === "append" || m.type === "heartbeat" || m.type === "snapshot";

@@ -1,5 +1,5 @@
-// The leader's pending ReadIndex requests. A round of heartbeats confirms that it was still the leader when they
-// arrived (section 6.4 of Ongaro's dissertation).
+// The leader's pending ReadIndex requests. A round of heartbeats confirms that it was still the
+// leader when they arrived (section 6.4 of Ongaro's dissertation).
 import type { ReadMode } from "./entry.ts";
 
 export interface ReadRequest {
@@ -9,13 +9,18 @@ export interface ReadRequest {
 }
 
 export class ReadIndexQueue {
-  /** The requests that wait for the next round, including those that arrive during the current one. */
+  /**
+   * The requests that wait for the next round, including those that arrive during the current one.
+   */
   #waiting: ReadRequest[] = [];
   #inflight: ReadRequest[] = [];
   #index = 0;
   #round = 0;
 
-  /** The latest ReadIndex round number. Every heartbeat carries this number, so a lost heartbeat does not stall reads. */
+  /**
+   * The latest ReadIndex round number. Every heartbeat carries this number, so a lost heartbeat
+   * does not stall reads.
+   */
   get round(): number {
     return this.#round;
   }

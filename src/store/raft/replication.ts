@@ -18,13 +18,22 @@ export class Replication {
   send(p: Progress): void {
     const { log, options, commit } = this.#node;
     while (!p.paused && this.#isInLog(p)) {
-      const entries = log.last >= p.next ? log.slice(p.next, log.last, options.maxMessageBytes) : none;
-      if (entries.length === 0 && p.state === "replicate" && p.sentCommit >= commit && !p.needsResend) return;
+      const entries =
+        log.last >= p.next ? log.slice(p.next, log.last, options.maxMessageBytes) : none;
+      if (
+        entries.length === 0 &&
+        p.state === "replicate" &&
+        p.sentCommit >= commit &&
+        !p.needsResend
+      )
+        return;
       this.#append(p, entries);
       if (entries.length === 0) return;
     }
-    if (p.state !== "snapshot" && !this.#isInLog(p) && (!p.paused || p.needsResend)) this.#snapshot(p);
-    // The in-flight window is full. Send an empty append to get a response, in case all in-flight appends were lost.
+    if (p.state !== "snapshot" && !this.#isInLog(p) && (!p.paused || p.needsResend))
+      this.#snapshot(p);
+    // The in-flight window is full. Send an empty append to get a response, in case all in-flight
+    // appends were lost.
     else if (p.state === "replicate" && p.needsResend) this.#append(p, none);
   }
 
@@ -33,7 +42,10 @@ export class Replication {
     if (p.state === "replicate" && this.#isInLog(p)) this.#append(p, none);
   }
 
-  /** Whether the log has the entry before `next`. An empty follower always needs a snapshot, for the initial configuration. */
+  /**
+   * Whether the log has the entry before `next`. An empty follower always needs a snapshot, for the
+   * initial configuration.
+   */
   #isInLog(p: Progress): boolean {
     return p.next > Math.max(this.#node.log.base.index, 1);
   }
@@ -42,7 +54,16 @@ export class Replication {
     const { id, term, commit, log } = this.#node;
     const prevIndex = p.next - 1;
     const prevTerm = log.termAt(prevIndex)!;
-    this.#node.send({ type: "append", from: id, to: p.id, term, prevIndex, prevTerm, commit, entries });
+    this.#node.send({
+      type: "append",
+      from: id,
+      to: p.id,
+      term,
+      prevIndex,
+      prevTerm,
+      commit,
+      entries,
+    });
     p.needsResend = false;
     p.sentCommit = commit;
     let bytes = 0;

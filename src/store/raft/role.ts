@@ -21,12 +21,20 @@ export abstract class MemberRole implements RoleState {
   }
 
   protected refuse({ from, context }: Propose, reason: DropReason): void {
-    this.node.send({ type: "proposeRefused", from: this.node.id, to: from, term: 0, context, refusal: reason });
+    this.node.send({
+      type: "proposeRefused",
+      from: this.node.id,
+      to: from,
+      term: 0,
+      context,
+      refusal: reason,
+    });
   }
 
   tick(): void {
     const { node } = this;
-    // Campaigning includes a self-vote, and no vote may be granted while the leader's lease may still be valid.
+    // Campaigning includes a self-vote, and no vote may be granted while the leader's lease may
+    // still be valid.
     if (++node.electionElapsed < node.randomizedElectionTimeout || node.inLease) return;
     node.electionElapsed = 0;
     node.campaign();

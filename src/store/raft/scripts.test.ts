@@ -1,4 +1,5 @@
-// Runs the data-driven scripts in testdata/. `KUBUN_REWRITE=1 bun test` updates their expected output.
+// Runs the data-driven scripts in testdata/. `KUBUN_REWRITE=1 bun test` updates their expected
+// output.
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

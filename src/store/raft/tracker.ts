@@ -47,7 +47,8 @@ export class Tracker {
     const removed = [...this.#all.values()].filter((p) => !members.has(p.id));
     for (const p of removed) this.#all.delete(p.id);
     for (const id of members) {
-      if (id !== self && !this.#all.has(id)) this.#all.set(id, new Progress(id, next, maxInflight, maxInflightBytes));
+      if (id !== self && !this.#all.has(id))
+        this.#all.set(id, new Progress(id, next, maxInflight, maxInflightBytes));
     }
     return removed;
   }
@@ -55,7 +56,9 @@ export class Tracker {
   /** Returns the value that a majority has reached, counting `localValue` for this member. */
   quorumValue(localValue: number, getValue: (p: Progress) => number): number {
     const { id: self } = this.#options;
-    return quorumValue(this.#configuration, (id) => (id === self ? localValue : getValue(this.#all.get(id)!)));
+    return quorumValue(this.#configuration, (id) =>
+      id === self ? localValue : getValue(this.#all.get(id)!),
+    );
   }
 
   /** Whether a majority was heard from since the last call. */

@@ -1,8 +1,14 @@
-// Encodes the messages between members (kubun.store.MessageBatch of proto/kubun/store/raft.proto). Incoming ones are
-// validated here, once, because the core trusts them to be well-formed.
+// Encodes the messages between members (kubun.store.MessageBatch of proto/kubun/store/raft.proto).
+// Incoming ones are validated here, once, because the core trusts them to be well-formed.
 
 import { Reader, WireError } from "../../api/codec/wire.ts";
-import { type Configuration, type DropReason, type Entry, EntryType, type SnapshotMeta } from "./entry.ts";
+import {
+  type Configuration,
+  type DropReason,
+  type Entry,
+  EntryType,
+  type SnapshotMeta,
+} from "./entry.ts";
 import type { Message } from "./messages.ts";
 import { varintBytes, Writer } from "./protobuf.ts";
 
@@ -15,8 +21,8 @@ export function encodeMessages(messages: readonly Message[]): Uint8Array {
 }
 
 /**
- * Decodes a kubun.store.MessageBatch. The data of entries and proposals is copied, because a view would keep the whole
- * batch in memory. Unknown message types are skipped.
+ * Decodes a kubun.store.MessageBatch. The data of entries and proposals is copied, because a view
+ * would keep the whole batch in memory. Unknown message types are skipped.
  *
  * @throws WireError on invalid bytes
  */
@@ -63,7 +69,13 @@ const bodyFields = {
 } as const;
 
 /** Indexed by enum value. Unknown values are read as the first. */
-const refusals: readonly DropReason[] = ["no-leader", "transferring", "too-much-uncommitted", "change-pending", "invalid-change"];
+const refusals: readonly DropReason[] = [
+  "no-leader",
+  "transferring",
+  "too-much-uncommitted",
+  "change-pending",
+  "invalid-change",
+];
 
 function writeMessage(w: Writer, m: Message): void {
   w.fixed64(1, m.from);
@@ -135,13 +147,19 @@ function writeBody(w: Writer, m: Message): void {
   }
 }
 
-/** The encoded size of a tag plus the varint `n`, which may be a value or a length prefix. 0 if `n` is 0, because the field is omitted. */
+/**
+ * The encoded size of a tag plus the varint `n`, which may be a value or a length prefix. 0 if `n`
+ * is 0, because the field is omitted.
+ */
 const fieldBytes = (n: number): number => (n === 0 ? 0 : 1 + varintBytes(n));
 
 /** Computes the length first, to avoid moving the bytes of every entry. */
 function writeEntry(w: Writer, e: Entry): void {
   const size = e.data.length;
-  w.messageHeader(4, fieldBytes(e.index) + fieldBytes(e.term) + fieldBytes(e.type) + fieldBytes(size) + size);
+  w.messageHeader(
+    4,
+    fieldBytes(e.index) + fieldBytes(e.term) + fieldBytes(e.type) + fieldBytes(size) + size,
+  );
   w.uint(1, e.index);
   w.uint(2, e.term);
   w.uint(3, e.type);
@@ -200,16 +218,41 @@ function readBody(kind: number, r: Reader, head: Head): Message | undefined {
     case bodyFields.append:
       return readAppend(r, head);
     case bodyFields.appendResponse: {
-      const [, index, rejected, hintIndex, hintTerm] = readNumbers(r) as [number, number, number, number, number];
-      return { type: "appendResponse", ...head, index, rejected: rejected !== 0, hintIndex, hintTerm };
+      const [, index, rejected, hintIndex, hintTerm] = readNumbers(r) as [
+        number,
+        number,
+        number,
+        number,
+        number,
+      ];
+      return {
+        type: "appendResponse",
+        ...head,
+        index,
+        rejected: rejected !== 0,
+        hintIndex,
+        hintTerm,
+      };
     }
     case bodyFields.heartbeat:
       return readHeartbeat(r, head);
     case bodyFields.heartbeatResponse:
       return readHeartbeatResponse(r, head);
     case bodyFields.vote: {
-      const [, pre, lastIndex, lastTerm, transfer] = readNumbers(r) as [number, number, number, number, number];
-      return { type: pre ? "preVote" : "vote", ...head, lastIndex, lastTerm, transfer: transfer !== 0 };
+      const [, pre, lastIndex, lastTerm, transfer] = readNumbers(r) as [
+        number,
+        number,
+        number,
+        number,
+        number,
+      ];
+      return {
+        type: pre ? "preVote" : "vote",
+        ...head,
+        lastIndex,
+        lastTerm,
+        transfer: transfer !== 0,
+      };
     }
     case bodyFields.voteResponse: {
       const [, pre, granted] = readNumbers(r) as [number, number, number];
@@ -223,7 +266,12 @@ function readBody(kind: number, r: Reader, head: Head): Message | undefined {
       return readPropose(r, head);
     case bodyFields.proposeRefused: {
       const [, context, refusal] = readNumbers(r) as [number, number, number];
-      return { type: "proposeRefused", ...head, context, refusal: refusals[refusal] ?? "no-leader" };
+      return {
+        type: "proposeRefused",
+        ...head,
+        context,
+        refusal: refusals[refusal] ?? "no-leader",
+      };
     }
     case bodyFields.readIndex: {
       const [, context, lease] = readNumbers(r) as [number, number, number];
@@ -255,7 +303,8 @@ function readAppend(r: Reader, head: Head): Message {
   }
   const [, prevIndex, prevTerm, commit] = numbers as [number, number, number, number];
   for (const [i, e] of entries.entries()) {
-    if (e.index !== prevIndex + 1 + i) throw new WireError(`an append after ${prevIndex} has entry ${e.index} at place ${i}`);
+    if (e.index !== prevIndex + 1 + i)
+      throw new WireError(`an append after ${prevIndex} has entry ${e.index} at place ${i}`);
   }
   return { type: "append", ...head, prevIndex, prevTerm, commit, entries };
 }
@@ -319,7 +368,8 @@ function readPropose(r: Reader, head: Head): Message {
     else if (field === 3) context = r.uint();
     else r.skip();
   }
-  if (kind !== EntryType.normal && kind !== EntryType.confChange) throw new WireError(`a proposal has an unknown type ${kind}`);
+  if (kind !== EntryType.normal && kind !== EntryType.confChange)
+    throw new WireError(`a proposal has an unknown type ${kind}`);
   return { type: "propose", ...head, kind, datas, context };
 }
 

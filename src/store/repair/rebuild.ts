@@ -1,9 +1,24 @@
 // Replaces a member's damaged files with the salvaged data.
-import { closeSync, copyFileSync, existsSync, mkdirSync, mkdtempSync, openSync, readdirSync, renameSync, rmSync } from "node:fs";
+import {
+  closeSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { fsyncSync } from "../../platform/durable.ts";
 import { syncDirectory } from "../../platform/files.ts";
-import { REVISION_BUMP, singleMemberCluster, writeEmptyLog, writeStateSnapshot } from "../backup/create.ts";
+import {
+  REVISION_BUMP,
+  singleMemberCluster,
+  writeEmptyLog,
+  writeStateSnapshot,
+} from "../backup/create.ts";
 import { removeOlderSnapshots, snapshotIdOf } from "../snapshot/file.ts";
 import { buildStateMachine, currentVersions } from "../state/build.ts";
 import { listSegments } from "../wal/segments.ts";
@@ -22,9 +37,17 @@ function copyDurably(from: string, to: string): void {
   syncDirectory(to);
 }
 
-/** Copies the log and the snapshots into a new directory inside `dataDir`, and returns the new directory's path. */
-export function backUpOriginalFiles(dataDir: string, walDir: string = join(dataDir, "wal")): string {
-  const copy = mkdtempSync(join(dataDir, `before-repair-${new Date().toISOString().slice(0, 10)}-`));
+/**
+ * Copies the log and the snapshots into a new directory inside `dataDir`, and returns the new
+ * directory's path.
+ */
+export function backUpOriginalFiles(
+  dataDir: string,
+  walDir: string = join(dataDir, "wal"),
+): string {
+  const copy = mkdtempSync(
+    join(dataDir, `before-repair-${new Date().toISOString().slice(0, 10)}-`),
+  );
   copyDurably(walDir, join(copy, "wal"));
   copyDurably(join(dataDir, "snap"), join(copy, "snap"));
   syncDirectory(copy);
@@ -33,8 +56,9 @@ export function backUpOriginalFiles(dataDir: string, walDir: string = join(dataD
 }
 
 /**
- * Rebuilds the directory as a new single-member cluster. The caller must hold the directory lock and call backUpOriginalFiles() first.
- * The new snapshot is written before the old log is deleted, so a repair after an interruption finds the same data.
+ * Rebuilds the directory as a new single-member cluster. The caller must hold the directory lock
+ * and call backUpOriginalFiles() first. The new snapshot is written before the old log is deleted,
+ * so a repair after an interruption finds the same data.
  */
 export async function rebuild(
   dataDir: string,
@@ -42,13 +66,21 @@ export async function rebuild(
   walDir: string = join(dataDir, "wal"),
 ): Promise<{ keys: number; revision: number }> {
   const old = from.state;
-  const state = buildStateMachine(currentVersions(old), from.revision + REVISION_BUMP, old.lessor.all());
+  const state = buildStateMachine(
+    currentVersions(old),
+    from.revision + REVISION_BUMP,
+    old.lessor.all(),
+  );
   state.auth.restore(old.auth.dump());
-  const localMember = old.membership.get(from.identity?.memberId ?? 0n) ?? old.membership.members[0];
+  const localMember =
+    old.membership.get(from.identity?.memberId ?? 0n) ?? old.membership.members[0];
   const cluster = singleMemberCluster(localMember?.name || "default", localMember?.peerUrls);
   state.membership.restore(cluster.membership);
   const snapDir = join(dataDir, "snap");
-  state.advance(Math.max(old.index, ...namesIn(snapDir).map((name) => snapshotIdOf(name)?.index ?? 0)) + 1, old.term + 1);
+  state.advance(
+    Math.max(old.index, ...namesIn(snapDir).map((name) => snapshotIdOf(name)?.index ?? 0)) + 1,
+    old.term + 1,
+  );
   await writeStateSnapshot(dataDir, state);
   // The log's directory may be a mount point, so its files are replaced and not the directory.
   const tempDir = join(walDir, "repairing");

@@ -29,9 +29,12 @@ export interface SalvageResult {
   metadataLost: boolean;
 }
 
-export const isIntact = ({ identity, damage, gaps }: SalvageResult): boolean => identity !== undefined && damage.length + gaps.length === 0;
+export const isIntact = ({ identity, damage, gaps }: SalvageResult): boolean =>
+  identity !== undefined && damage.length + gaps.length === 0;
 
-async function load(snapshot: ScannedSnapshot): Promise<{ state: StateMachine; metadataLost: boolean }> {
+async function load(
+  snapshot: ScannedSnapshot,
+): Promise<{ state: StateMachine; metadataLost: boolean }> {
   const codec = await chunkCodec();
   const loaded = new StateMachine();
   const loader = new SnapshotLoader(loaded, snapshot);
@@ -61,24 +64,31 @@ async function load(snapshot: ScannedSnapshot): Promise<{ state: StateMachine; m
   return { state, metadataLost };
 }
 
-function applyCommand(state: StateMachine, { index, term, data }: Entry, gapReplayer: GapReplayer | undefined): void {
+function applyCommand(
+  state: StateMachine,
+  { index, term, data }: Entry,
+  gapReplayer: GapReplayer | undefined,
+): void {
   const command = decodeCommand(data, commandOffset(data));
   const now = performance.now();
   if (!gapReplayer) return void state.apply(index, term, command, now);
   if (command.type === "compact") return;
   if (command.type !== "txn") return void state.apply(index, term, command, now);
   for (const op of command.success)
-    if (op.type === "put" && op.lease && !state.lessor.has(op.lease)) state.lessor.grant(op.lease, UNKNOWN_TTL, now);
+    if (op.type === "put" && op.lease && !state.lessor.has(op.lease))
+      state.lessor.grant(op.lease, UNKNOWN_TTL, now);
   gapReplayer.replay(
     command,
-    (txn: TxnRequest) => state.apply(index, term, { type: "txn", authInfo: command.authInfo, ...txn }, now).succeeded,
+    (txn: TxnRequest) =>
+      state.apply(index, term, { type: "txn", authInfo: command.authInfo, ...txn }, now).succeeded,
   );
 }
 
 function apply(state: StateMachine, entry: Entry, gapReplayer: GapReplayer | undefined): void {
   try {
     if (entry.type === BASE_RECORD) state.membership.restore(decodeBaseRecord(entry.data));
-    else if (entry.type === EntryType.confChange) state.membership.apply(decodeConfChange(entry.data));
+    else if (entry.type === EntryType.confChange)
+      state.membership.apply(decodeConfChange(entry.data));
     else if (entry.type === EntryType.normal) applyCommand(state, entry, gapReplayer);
   } catch (error) {
     // The command failed the same way when it was first applied.
@@ -87,15 +97,26 @@ function apply(state: StateMachine, entry: Entry, gapReplayer: GapReplayer | und
   state.advance(entry.index, entry.term);
 }
 
-/** The caller makes sure that no process writes to the directory. Throws for files of a newer version. */
-export async function salvage(dataDir: string, walDir: string = join(dataDir, "wal")): Promise<SalvageResult> {
+/**
+ * The caller makes sure that no process writes to the directory. Throws for files of a newer
+ * version.
+ */
+export async function salvage(
+  dataDir: string,
+  walDir: string = join(dataDir, "wal"),
+): Promise<SalvageResult> {
   const { identity, entries, damage } = scanLog(walDir);
   const found = scanSnapshot(join(dataDir, "snap"));
-  const isRedundant = found && found.damage.length > 0 && entries[found.index - 1]?.index === found.index;
+  const isRedundant =
+    found && found.damage.length > 0 && entries[found.index - 1]?.index === found.index;
   const snapshot = isRedundant ? undefined : found;
-  const { state, metadataLost } = snapshot ? await load(snapshot) : { state: new StateMachine(), metadataLost: false };
+  const { state, metadataLost } = snapshot
+    ? await load(snapshot)
+    : { state: new StateMachine(), metadataLost: false };
   const gaps: SalvageResult["gaps"] = [];
-  let gapReplayer = snapshot?.damage.length ? new GapReplayer(currentVersions(state), 0) : undefined;
+  let gapReplayer = snapshot?.damage.length
+    ? new GapReplayer(currentVersions(state), 0)
+    : undefined;
   for (const entry of entries) {
     if (entry.index <= state.index) continue;
     if (entry.index > state.index + 1) {
@@ -115,6 +136,14 @@ export async function salvage(dataDir: string, walDir: string = join(dataDir, "w
   };
 }
 
-/** The member whose log is most up to date. Among a majority, Raft guarantees that it has every acknowledged write. */
+/**
+ * The member whose log is most up to date. Among a majority, Raft guarantees that it has every
+ * acknowledged write.
+ */
 export const mostRecent = <S extends SalvageResult>(members: readonly S[]): S | undefined =>
-  members.toSorted((a, b) => b.state.term - a.state.term || b.state.index - a.state.index || Number(isIntact(b)) - Number(isIntact(a)))[0];
+  members.toSorted(
+    (a, b) =>
+      b.state.term - a.state.term ||
+      b.state.index - a.state.index ||
+      Number(isIntact(b)) - Number(isIntact(a)),
+  )[0];

@@ -1,7 +1,14 @@
-// Reads the records of a member's files that pass their checksums, and skips damaged regions. It modifies nothing.
+// Reads the records of a member's files that pass their checksums, and skips damaged regions. It
+// modifies nothing.
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { CHUNK_HEADER_SIZE, checkSnapshotHeader, FILE_HEADER_SIZE, type SnapshotId, snapshotIdOf } from "../snapshot/file.ts";
+import {
+  CHUNK_HEADER_SIZE,
+  checkSnapshotHeader,
+  FILE_HEADER_SIZE,
+  type SnapshotId,
+  snapshotIdOf,
+} from "../snapshot/file.ts";
 import { crc32c } from "../wal/crc32c.ts";
 import { readEntireFile } from "../wal/files.ts";
 import {
@@ -28,7 +35,9 @@ export interface Damage {
 
 function damageIn(file: string, bytes: Buffer, offset: number, end: number): Damage {
   // In a snapshot, a key is followed at once by its value, which may begin with "k8s".
-  const keys = bytes.toString("latin1", offset, end).match(/\/registry\/[\w.:/-]+?(?=k8s[\0:]|[^\w.:/-])/g) ?? [];
+  const keys =
+    bytes.toString("latin1", offset, end).match(/\/registry\/[\w.:/-]+?(?=k8s[\0:]|[^\w.:/-])/g) ??
+    [];
   return { file, offset, bytes: end - offset, keys: [...new Set(keys)] };
 }
 
@@ -67,15 +76,32 @@ export function scanLog(dir: string): ScannedLog {
     else log.damage.push(damageIn(path, bytes, 0, Math.min(SEGMENT_HEADER_SIZE, bytes.length)));
     log.identity ??= header;
     for (let at = SEGMENT_HEADER_SIZE; at < bytes.length; ) {
-      const sequence = (at === SEGMENT_HEADER_SIZE ? header?.firstFrame : undefined) ?? decodeFrameHeader(bytes, at)?.sequence ?? 0;
+      const sequence =
+        (at === SEGMENT_HEADER_SIZE ? header?.firstFrame : undefined) ??
+        decodeFrameHeader(bytes, at)?.sequence ??
+        0;
       try {
-        scanSegment(path, bytes, sequence, i === segments.length - 1, { entry, hardState() {} }, at);
+        scanSegment(
+          path,
+          bytes,
+          sequence,
+          i === segments.length - 1,
+          { entry, hardState() {} },
+          at,
+        );
         break;
       } catch (error) {
         if (!(error instanceof CorruptFile)) throw error;
         // The rest of a segment is often preallocated zeros, which are not reported as damage.
         const next = findFrame(bytes, error.offset & ~7, sequence);
-        log.damage.push(damageIn(path, bytes, error.offset, next ?? Math.max(error.offset, bytes.findLastIndex((b) => b !== 0) + 1)));
+        log.damage.push(
+          damageIn(
+            path,
+            bytes,
+            error.offset,
+            next ?? Math.max(error.offset, bytes.findLastIndex((b) => b !== 0) + 1),
+          ),
+        );
         at = next ?? bytes.length;
       }
     }
@@ -95,7 +121,9 @@ function chunkAt(bytes: Buffer, at: number): Uint8Array | undefined {
   if (bytes[start] !== 0xa1 || ((bytes[start + 1] ?? 0) & 0xf8) !== 0x60) return undefined;
   const view = viewOf(bytes);
   const end = start + view.getUint32(at, true);
-  return end <= bytes.length && crc32c(bytes, start, end) === view.getUint32(at + 4, true) ? bytes.subarray(start, end) : undefined;
+  return end <= bytes.length && crc32c(bytes, start, end) === view.getUint32(at + 4, true)
+    ? bytes.subarray(start, end)
+    : undefined;
 }
 
 const endMark = Buffer.from("\xa1\x63end", "latin1");

@@ -18,14 +18,22 @@ interface CommandResult {
   code: number;
 }
 
-async function etcdctl(endpoint: string, args: readonly string[], input = ""): Promise<CommandResult> {
+async function etcdctl(
+  endpoint: string,
+  args: readonly string[],
+  input = "",
+): Promise<CommandResult> {
   const child = Bun.spawn(["etcdctl", "--endpoints", endpoint, ...args], {
     env: { ...process.env, ETCDCTL_API: "3" },
     stdin: new TextEncoder().encode(input),
     stdout: "pipe",
     stderr: "pipe",
   });
-  const [out, err, code] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited]);
+  const [out, err, code] = await Promise.all([
+    new Response(child.stdout).text(),
+    new Response(child.stderr).text(),
+    child.exited,
+  ]);
   // Ignore the client's log lines.
   return {
     out,
@@ -177,7 +185,11 @@ describe.skipIf(lacks("etcdctl", "etcd"))("side by side with a real etcd", () =>
   let etcd: RealEtcd;
   let store: Store;
   beforeAll(async () => {
-    store = new Store({ dataDir: join(dir, "store"), listen: [{ host: "127.0.0.1", port: 0 }], auth: { bcryptCost: 4 } });
+    store = new Store({
+      dataDir: join(dir, "store"),
+      listen: [{ host: "127.0.0.1", port: 0 }],
+      auth: { bcryptCost: 4 },
+    });
     [etcd] = await Promise.all([startEtcd(["--bcrypt-cost", "4"]), store.start()]);
   });
   afterAll(async () => {
@@ -188,9 +200,15 @@ describe.skipIf(lacks("etcdctl", "etcd"))("side by side with a real etcd", () =>
   test("etcdctl prints the same for users, roles, permissions and what they allow", async () => {
     const differences: unknown[] = [];
     for (const { line, args, input } of steps) {
-      const [ours, theirs] = await Promise.all([etcdctl(store.address!, args, input), etcdctl(etcd.endpoint, args, input)]);
+      const [ours, theirs] = await Promise.all([
+        etcdctl(store.address!, args, input),
+        etcdctl(etcd.endpoint, args, input),
+      ]);
       // etcd 3.4 has no code for this error. Use the message of later releases.
-      theirs.error = theirs.error.replace("rpc error: code = Unknown desc = auth: permission", "etcdserver: permission");
+      theirs.error = theirs.error.replace(
+        "rpc error: code = Unknown desc = auth: permission",
+        "etcdserver: permission",
+      );
       if (line.startsWith("~")) ours.out = theirs.out = "";
       if (!Bun.deepEquals(ours, theirs)) differences.push({ line, ours, theirs });
     }
@@ -198,37 +216,53 @@ describe.skipIf(lacks("etcdctl", "etcd"))("side by side with a real etcd", () =>
   });
 });
 
-test.skipIf(lacks("etcdctl", "etcd"))("users move to a real etcd and back, with passwords and permissions", async () => {
-  const [out, etcdDir, back, kubunDir] = ["out.db", "there", "back.db", "here"].map((name) => join(dir, name)) as [
-    string,
-    string,
-    string,
-    string,
-  ];
-  {
-    await using s = await TestServer.start();
-    await s.enableAuthWithUsers();
-    expect(await etcdctl(s.store.address!, ["snapshot", "save", out, "--user", "root:pw"])).toMatchObject({ code: 0 });
-  }
-  expect(await etcdctl("", ["snapshot", "restore", out, "--data-dir", etcdDir])).toMatchObject({ code: 0 });
-  {
-    await using etcd = await startEtcd(["--data-dir", etcdDir]);
-    expect(await etcdctl(etcd.endpoint, ["put", "a1", "x", "--user", "alice:apw"])).toMatchObject({ out: "OK\n" });
-    expect(await etcdctl(etcd.endpoint, ["get", "x", "--user", "alice:apw"])).toMatchObject({
-      error: "Error: etcdserver: permission denied",
+test.skipIf(lacks("etcdctl", "etcd"))(
+  "users move to a real etcd and back, with passwords and permissions",
+  async () => {
+    const [out, etcdDir, back, kubunDir] = ["out.db", "there", "back.db", "here"].map((name) =>
+      join(dir, name),
+    ) as [string, string, string, string];
+    {
+      await using s = await TestServer.start();
+      await s.enableAuthWithUsers();
+      expect(
+        await etcdctl(s.store.address!, ["snapshot", "save", out, "--user", "root:pw"]),
+      ).toMatchObject({ code: 0 });
+    }
+    expect(await etcdctl("", ["snapshot", "restore", out, "--data-dir", etcdDir])).toMatchObject({
+      code: 0,
     });
-    await etcdctl(etcd.endpoint, ["user", "add", "carol:cpw", "--user", "root:pw"]);
-    await etcdctl(etcd.endpoint, ["user", "grant-role", "carol", "r", "--user", "root:pw"]);
-    expect(await etcdctl(etcd.endpoint, ["snapshot", "save", back, "--user", "root:pw"])).toMatchObject({ code: 0 });
-  }
-  const peer = "http://localhost:2380";
-  await restoreSnapshot(back, {
-    ...{ dataDir: kubunDir, name: "default", skipHashCheck: false },
-    ...{ initialCluster: `default=${peer}`, initialClusterToken: "back", initialAdvertisePeerUrls: [peer] },
-  });
-  await using s = await TestServer.start({ dataDir: kubunDir });
-  const carol = await s.token("carol", "cpw");
-  expect(Buffer.from((await s.kv.range({ key: bytes("a1") }, carol)).kvs[0]!.value).toString()).toBe("x");
-  expect(await failure(s.kv.range({ key: bytes("x") }, await s.token("alice", "apw")))).toBe(PERMISSION_DENIED);
-  expect(await failure(s.kv.range({ key: bytes("a1") }))).toBe(USER_EMPTY);
-});
+    {
+      await using etcd = await startEtcd(["--data-dir", etcdDir]);
+      expect(await etcdctl(etcd.endpoint, ["put", "a1", "x", "--user", "alice:apw"])).toMatchObject(
+        { out: "OK\n" },
+      );
+      expect(await etcdctl(etcd.endpoint, ["get", "x", "--user", "alice:apw"])).toMatchObject({
+        error: "Error: etcdserver: permission denied",
+      });
+      await etcdctl(etcd.endpoint, ["user", "add", "carol:cpw", "--user", "root:pw"]);
+      await etcdctl(etcd.endpoint, ["user", "grant-role", "carol", "r", "--user", "root:pw"]);
+      expect(
+        await etcdctl(etcd.endpoint, ["snapshot", "save", back, "--user", "root:pw"]),
+      ).toMatchObject({ code: 0 });
+    }
+    const peer = "http://localhost:2380";
+    await restoreSnapshot(back, {
+      ...{ dataDir: kubunDir, name: "default", skipHashCheck: false },
+      ...{
+        initialCluster: `default=${peer}`,
+        initialClusterToken: "back",
+        initialAdvertisePeerUrls: [peer],
+      },
+    });
+    await using s = await TestServer.start({ dataDir: kubunDir });
+    const carol = await s.token("carol", "cpw");
+    expect(
+      Buffer.from((await s.kv.range({ key: bytes("a1") }, carol)).kvs[0]!.value).toString(),
+    ).toBe("x");
+    expect(await failure(s.kv.range({ key: bytes("x") }, await s.token("alice", "apw")))).toBe(
+      PERMISSION_DENIED,
+    );
+    expect(await failure(s.kv.range({ key: bytes("a1") }))).toBe(USER_EMPTY);
+  },
+);

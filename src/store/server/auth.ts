@@ -1,6 +1,9 @@
 // The Auth service, which manages users and roles and issues tokens.
 
-import { Permission_Type, type Permission as PermissionMessage } from "../../rpc/gen/etcd/auth_pb.ts";
+import {
+  Permission_Type,
+  type Permission as PermissionMessage,
+} from "../../rpc/gen/etcd/auth_pb.ts";
 import { Auth } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { service } from "../../rpc/model/service.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
@@ -53,7 +56,10 @@ export function authService(context: ServerContext) {
       return { header: header(context, revision) };
     });
 
-  /** Throws unless the user has the root role. A failed check is repeated after a read barrier, because the local state may be stale. */
+  /**
+   * Throws unless the user has the root role. A failed check is repeated after a read barrier,
+   * because the local state may be stale.
+   */
   async function requireRoot(authInfo: AuthInfo): Promise<void> {
     const allowed = () => !authenticator.enabled || member.state.auth.isRoot(authInfo.user);
     if (allowed()) return;
@@ -66,20 +72,32 @@ export function authService(context: ServerContext) {
     withRpcErrors(() =>
       authenticator.runAsCaller(call, async (authInfo) => {
         await member.consensus.readBarrier();
-        if (authenticator.enabled && !allowed(authInfo.user)) member.state.auth.requireRoot(authInfo);
+        if (authenticator.enabled && !allowed(authInfo.user))
+          member.state.auth.requireRoot(authInfo);
         return { header: header(context), ...answer() };
       }),
     );
 
   /** Hashes the password, or validates the client's own hash. */
-  async function hashOf({ password, hashedPassword }: { password: string; hashedPassword: string }): Promise<string> {
+  async function hashOf({
+    password,
+    hashedPassword,
+  }: {
+    password: string;
+    hashedPassword: string;
+  }): Promise<string> {
     if (password === "" && hashedPassword !== "") {
       const clientHash = Buffer.from(hashedPassword, "base64").toString("latin1");
-      if (!isHash(clientHash)) throw new RpcError(Code.InvalidArgument, "etcdserver: the hashed password is not one of bcrypt");
+      if (!isHash(clientHash))
+        throw new RpcError(
+          Code.InvalidArgument,
+          "etcdserver: the hashed password is not one of bcrypt",
+        );
       return clientHash;
     }
     const hash = await hashPassword(password, authenticator.bcryptCost);
-    if (hash === undefined) throw new RpcError(Code.Unknown, "bcrypt: password length exceeds 72 bytes");
+    if (hash === undefined)
+      throw new RpcError(Code.Unknown, "bcrypt: password length exceeds 72 bytes");
     return hash;
   }
 
@@ -100,7 +118,8 @@ export function authService(context: ServerContext) {
         for (;;) {
           const { auth } = member.state;
           const { revision } = auth;
-          if (!(await verifyPassword(password, auth.requirePasswordUser(name).password))) throw new Refused("auth-failed");
+          if (!(await verifyPassword(password, auth.requirePasswordUser(name).password)))
+            throw new Refused("auth-failed");
           const token = await authenticator.issueToken(name);
           // Retry if the password may have changed during the check.
           if (member.state.auth.revision === revision) return { header: header(context), token };
@@ -110,12 +129,20 @@ export function authService(context: ServerContext) {
     userAdd: (r, call) =>
       change(call, async () => {
         const noPassword = r.options?.noPassword ?? false;
-        return { do: "userAdd", user: r.name, password: noPassword ? "" : await hashOf(r), noPassword };
+        return {
+          do: "userAdd",
+          user: r.name,
+          password: noPassword ? "" : await hashOf(r),
+          noPassword,
+        };
       }),
     userDelete: (r, call) => change(call, () => ({ do: "userDelete", user: r.name })),
-    userChangePassword: (r, call) => change(call, async () => ({ do: "userPassword", user: r.name, password: await hashOf(r) })),
-    userGrantRole: (r, call) => change(call, () => ({ do: "userGrant", user: r.user, role: r.role })),
-    userRevokeRole: (r, call) => change(call, () => ({ do: "userRevoke", user: r.name, role: r.role })),
+    userChangePassword: (r, call) =>
+      change(call, async () => ({ do: "userPassword", user: r.name, password: await hashOf(r) })),
+    userGrantRole: (r, call) =>
+      change(call, () => ({ do: "userGrant", user: r.user, role: r.role })),
+    userRevokeRole: (r, call) =>
+      change(call, () => ({ do: "userRevoke", user: r.name, role: r.role })),
     userList: (_, call) =>
       read(
         call,
@@ -141,7 +168,12 @@ export function authService(context: ServerContext) {
         return { do: "roleGrant", role: r.name, permission: permissionOf(r.perm) };
       }),
     roleRevokePermission: (r, call) =>
-      change(call, () => ({ do: "roleRevoke", role: r.role, key: keyText(r.key), end: keyText(r.rangeEnd) })),
+      change(call, () => ({
+        do: "roleRevoke",
+        role: r.role,
+        key: keyText(r.key),
+        end: keyText(r.rangeEnd),
+      })),
     roleList: (_, call) =>
       read(
         call,
@@ -155,7 +187,9 @@ export function authService(context: ServerContext) {
         () => {
           const role = member.state.auth.role(name);
           if (!role) throw new Refused("role-not-found");
-          return { perm: (name === ROOT ? [rootPermission] : role.permissions).map(permissionMessage) };
+          return {
+            perm: (name === ROOT ? [rootPermission] : role.permissions).map(permissionMessage),
+          };
         },
       ),
   });

@@ -45,20 +45,33 @@ class LaggingMember {
   }
 }
 
-const call = (token?: string) => ({ requestHeaders: new Headers(token === undefined ? {} : { token }) }) as HandlerContext;
+const call = (token?: string) =>
+  ({ requestHeaders: new Headers(token === undefined ? {} : { token }) }) as HandlerContext;
 
 test("a token from another member is awaited, and one with an already applied index is rejected immediately", async () => {
   const member = new LaggingMember(setup);
   const authenticator = await member.authenticator();
   const at = member.state.index + 1;
   member.committed.push({ do: "authenticate", user: "alice", token: "t" });
-  expect(await authenticator.authenticate(call(`t.${at}`))).toEqual({ user: "alice", revision: member.state.auth.revision });
+  expect(await authenticator.authenticate(call(`t.${at}`))).toEqual({
+    user: "alice",
+    revision: member.state.auth.revision,
+  });
   expect(member.barriers).toBe(1);
-  expect(authenticator.authenticate(call(`t.${at}`))).toEqual({ user: "alice", revision: member.state.auth.revision });
-  expect(() => authenticator.authenticate(call(`u.${at}`))).toThrow("etcdserver: invalid auth token");
-  expect(() => authenticator.authenticate(call("nonsense"))).toThrow("etcdserver: invalid auth token");
+  expect(authenticator.authenticate(call(`t.${at}`))).toEqual({
+    user: "alice",
+    revision: member.state.auth.revision,
+  });
+  expect(() => authenticator.authenticate(call(`u.${at}`))).toThrow(
+    "etcdserver: invalid auth token",
+  );
+  expect(() => authenticator.authenticate(call("nonsense"))).toThrow(
+    "etcdserver: invalid auth token",
+  );
   expect(member.barriers).toBe(1);
-  expect(await failure(Promise.resolve(authenticator.authenticate(call(`u.${at + 5}`))))).toContain("invalid auth token");
+  expect(await failure(Promise.resolve(authenticator.authenticate(call(`u.${at + 5}`))))).toContain(
+    "invalid auth token",
+  );
   expect(member.barriers).toBe(2);
 });
 
@@ -84,8 +97,14 @@ test("with a simple token, changes of other roles in between are not noticed", a
   await using s = await TestServer.start();
   await s.enableAuthWithUsers();
   const [alice, root] = [await s.token("alice", "apw"), await s.token("root", "pw")];
-  const puts = Array.from({ length: 200 }, (_, i) => failure(s.kv.put({ key: bytes(`a${i}`) }, alice)));
-  const roles = Array.from({ length: 20 }, (_, i) => failure(s.auth.roleAdd({ name: `role${i}` }, root)));
-  const more = Array.from({ length: 200 }, (_, i) => failure(s.kv.put({ key: bytes(`a${i}`) }, alice)));
+  const puts = Array.from({ length: 200 }, (_, i) =>
+    failure(s.kv.put({ key: bytes(`a${i}`) }, alice)),
+  );
+  const roles = Array.from({ length: 20 }, (_, i) =>
+    failure(s.auth.roleAdd({ name: `role${i}` }, root)),
+  );
+  const more = Array.from({ length: 200 }, (_, i) =>
+    failure(s.kv.put({ key: bytes(`a${i}`) }, alice)),
+  );
   expect(new Set(await Promise.all([...puts, ...roles, ...more]))).toEqual(new Set([undefined]));
 });

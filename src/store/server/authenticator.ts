@@ -70,7 +70,10 @@ export class Authenticator {
     const token = headers.get("token") ?? headers.get("authorization")?.replace(/^Bearer /, "");
     if (token !== undefined) return this.#authenticateToken(token);
     if (this.#useCommonNameAsUser && call.peerCertificate) {
-      return { user: subjectOf(call.peerCertificate).commonName, revision: this.#member.state.auth.revision };
+      return {
+        user: subjectOf(call.peerCertificate).commonName,
+        revision: this.#member.state.auth.revision,
+      };
     }
     return anonymous;
   }
@@ -87,7 +90,12 @@ export class Authenticator {
       auth.requirePasswordUser(user);
       return this.#jwt.sign({ user, revision: auth.revision });
     }
-    return (await this.#member.propose({ type: "auth", change: { do: "authenticate", user, token: randomLetters() } })).token!;
+    return (
+      await this.#member.propose({
+        type: "auth",
+        change: { do: "authenticate", user, token: randomLetters() },
+      })
+    ).token!;
   }
 
   #authenticateToken(token: string): AuthInfo | Promise<AuthInfo> {
@@ -100,7 +108,9 @@ export class Authenticator {
     // Another member may have issued the token, in an entry that this one has not applied yet.
     const index = Number(/^[^.]+\.(\d+)$/.exec(token)?.[1] ?? 0);
     if (index <= this.#member.state.index) throw new Refused("invalid-auth-token");
-    return Promise.resolve(this.#member.consensus.readBarrier()).then(() => requireValid(this.#lookUpSimpleToken(token)));
+    return Promise.resolve(this.#member.consensus.readBarrier()).then(() =>
+      requireValid(this.#lookUpSimpleToken(token)),
+    );
   }
 
   #lookUpSimpleToken(token: string): AuthInfo | undefined {
@@ -120,7 +130,8 @@ function randomLetters(): string {
   let token = "";
   while (token.length < 16) {
     // Skip bytes from 208 (4 * 52) on, to avoid modulo bias.
-    for (const n of crypto.getRandomValues(new Uint8Array(32))) if (n < 208 && token.length < 16) token += letters[n % 52];
+    for (const n of crypto.getRandomValues(new Uint8Array(32)))
+      if (n < 208 && token.length < 16) token += letters[n % 52];
   }
   return token;
 }

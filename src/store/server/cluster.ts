@@ -21,7 +21,11 @@ export function clusterService(context: ServerContext) {
   // etcd reports no revision in these responses.
   const head = () => header(context, 0);
   const members = () => membership.members.map(message);
-  const change = async (kind: MemberChange["kind"], id: bigint, peerUrls: readonly string[] = []) => {
+  const change = async (
+    kind: MemberChange["kind"],
+    id: bigint,
+    peerUrls: readonly string[] = [],
+  ) => {
     const done = await member.changeMembership({ kind, id, peerUrls });
     return { header: head(), members: members(), id: done.id };
   };

@@ -25,7 +25,11 @@ let cached: { header: ResponseHeader; clusterId: bigint; memberId: bigint } | un
 export function wireHeader({ member }: ServerContext): ResponseHeader {
   const { clusterId, memberId } = member.identity;
   const { term } = member.consensus;
-  if (cached?.header.term !== term || cached.memberId !== memberId || cached.clusterId !== clusterId) {
+  if (
+    cached?.header.term !== term ||
+    cached.memberId !== memberId ||
+    cached.clusterId !== clusterId
+  ) {
     cached = { header: new ResponseHeader(clusterId, memberId, term), clusterId, memberId };
   }
   return cached.header;
@@ -34,5 +38,10 @@ export function wireHeader({ member }: ServerContext): ResponseHeader {
 /** A response header. */
 export function header({ member }: ServerContext, revision = member.state.mvcc.revision) {
   const { clusterId, memberId } = member.identity;
-  return { clusterId, memberId, revision: BigInt(revision), raftTerm: BigInt(member.consensus.term) };
+  return {
+    clusterId,
+    memberId,
+    revision: BigInt(revision),
+    raftTerm: BigInt(member.consensus.term),
+  };
 }

@@ -42,26 +42,35 @@ describe.skipIf(lacks("etcd"))("the store responds like Debian's etcd", () => {
     none: [],
   };
   for (const [what, urls] of Object.entries(URLS)) {
-    test(`to a member with URLs ${what}`, () => sides.expectSameResult(what, (channel) => addAndRemove(channel, urls)));
+    test(`to a member with URLs ${what}`, () =>
+      sides.expectSameResult(what, (channel) => addAndRemove(channel, urls)));
   }
 
   test("to alarms raised twice, listed and cleared", async () => {
     const steps = [1, 2, 0].flatMap((alarm) =>
-      [1, 1, 0, 2, 0, 2].flatMap((action) => [5n, 6n].map((memberID) => ({ alarm, action, memberID }))),
+      [1, 1, 0, 2, 0, 2].flatMap((action) =>
+        [5n, 6n].map((memberID) => ({ alarm, action, memberID })),
+      ),
     );
     for (const step of steps) {
       // An alarm of type NONE crashes etcd.
       if (step.alarm === 0 && step.action === 1) continue;
       await sides.expectSameResult(
         JSON.stringify(step, (_, v) => String(v)),
-        async (channel) => (await createClient(Maintenance, channel).alarm(step)).alarms.map((a) => `${a.alarm} ${a.memberID}`).sort(),
+        async (channel) =>
+          (await createClient(Maintenance, channel).alarm(step)).alarms
+            .map((a) => `${a.alarm} ${a.memberID}`)
+            .sort(),
       );
     }
   });
 
   test("to the shortest lease that a slow election allows", async () => {
     for (const TTL of [0n, 1n, 2n, 3n, 4n]) {
-      await sides.expectSameResult(`${TTL}`, async (channel) => (await createClient(Lease, channel).leaseGrant({ TTL })).TTL);
+      await sides.expectSameResult(
+        `${TTL}`,
+        async (channel) => (await createClient(Lease, channel).leaseGrant({ TTL })).TTL,
+      );
     }
   });
 
@@ -71,19 +80,27 @@ describe.skipIf(lacks("etcd"))("the store responds like Debian's etcd", () => {
     // Within 34 bytes of the limit, etcd's result depends on the length of an internal ID.
     for (const size of [limit - 40, limit - 14, limit, limit + 1]) {
       const value = new Uint8Array(size);
-      await sides.expectSameResult(`put ${size}`, (channel) => createClient(KV, channel).put({ key, value }));
+      await sides.expectSameResult(`put ${size}`, (channel) =>
+        createClient(KV, channel).put({ key, value }),
+      );
       const success = [{ request: { case: "requestPut" as const, value: { key, value } } }];
-      await sides.expectSameResult(`txn ${size}`, (channel) => createClient(KV, channel).txn({ success }));
+      await sides.expectSameResult(`txn ${size}`, (channel) =>
+        createClient(KV, channel).txn({ success }),
+      );
     }
   });
 
   test("to hashes of existing and missing revisions", async () => {
     await sides.runOnBoth(async (channel) => {
-      const { header } = await createClient(KV, channel).put({ key: bytes("k"), value: bytes("v") });
+      const { header } = await createClient(KV, channel).put({
+        key: bytes("k"),
+        value: bytes("v"),
+      });
       await createClient(KV, channel).compact({ revision: header!.revision - 1n, physical: true });
       await createClient(KV, channel).put({ key: bytes("k") });
     });
-    const now = (await createClient(KV, sides.channels[0]).range({ key: bytes("k") })).header!.revision;
+    const now = (await createClient(KV, sides.channels[0]).range({ key: bytes("k") })).header!
+      .revision;
     for (const revision of [0n, 1n, now - 1n, now, now + 1n]) {
       // etcd 3.4 does not return the hash revision.
       await sides.expectSameResult(`${revision}`, async (channel) => ({
@@ -98,7 +115,9 @@ describe.skipIf(lacks("etcd"))("the store responds like Debian's etcd", () => {
     const auth = createClient(Auth, ours);
     await auth.roleAdd({ name: "r" });
     const perm = { permType: 7, key: bytes("k") };
-    expect(await outcome(auth.roleGrantPermission({ name: "r", perm }))).toBe("InvalidArgument: etcdserver: permission not given");
+    expect(await outcome(auth.roleGrantPermission({ name: "r", perm }))).toBe(
+      "InvalidArgument: etcdserver: permission not given",
+    );
     expect((await auth.roleGet({ role: "r" })).perm).toEqual([]);
   });
 });

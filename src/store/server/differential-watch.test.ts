@@ -1,4 +1,5 @@
-// Runs the same random watch requests and writes on the store and on Debian's etcd, and compares the responses.
+// Runs the same random watch requests and writes on the store and on Debian's etcd, and compares
+// the responses.
 import { describe, expect, spyOn, test } from "bun:test";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { TxnRequestSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
@@ -41,9 +42,21 @@ function create(random: Random, { revision }: Progress): { what: unknown; step: 
 }
 
 function next(random: Random, now: Progress, open: Set<bigint>): { what: unknown; step: Step } {
-  const kind = random.weighted({ create: 10, cancel: 5, put: 12, delete: 5, txn: 4, progress: 2, nothing: 0.5, compact: 1 });
+  const kind = random.weighted({
+    create: 10,
+    cancel: 5,
+    put: 12,
+    delete: 5,
+    txn: 4,
+    progress: 2,
+    nothing: 0.5,
+    compact: 1,
+  });
   const key = bytes(random.pick(keys));
-  const requestStep = (what: WatchRequestInit, isResponse: Parameters<WatchStream["until"]>[1]): { what: unknown; step: Step } => ({
+  const requestStep = (
+    what: WatchRequestInit,
+    isResponse: Parameters<WatchStream["until"]>[1],
+  ): { what: unknown; step: Step } => ({
     what,
     step: async (stream) => {
       stream.send(what);
@@ -64,7 +77,10 @@ function next(random: Random, now: Progress, open: Set<bigint>): { what: unknown
     }
     case "delete": {
       const rangeEnd = bytes(random.pick(["", "", "b", "d"]));
-      return { what: ["delete", key, rangeEnd], step: (stream) => stream.kv.deleteRange({ key, rangeEnd }) };
+      return {
+        what: ["delete", key, rangeEnd],
+        step: (stream) => stream.kv.deleteRange({ key, rangeEnd }),
+      };
     }
     case "txn": {
       const success: MessageInitShape<typeof TxnRequestSchema>["success"] = random
@@ -78,7 +94,10 @@ function next(random: Random, now: Progress, open: Set<bigint>): { what: unknown
       return { what: success, step: (stream) => stream.kv.txn({ success }) };
     }
     case "progress":
-      return requestStep({ case: "progressRequest", value: {} }, (r) => r.watchId === -1n && !r.created);
+      return requestStep(
+        { case: "progressRequest", value: {} },
+        (r) => r.watchId === -1n && !r.created,
+      );
     case "nothing":
       return { what: kind, step: async (stream) => stream.send({ case: undefined }) };
     case "compact": {
@@ -86,7 +105,8 @@ function next(random: Random, now: Progress, open: Set<bigint>): { what: unknown
       const revision = BigInt(Math.max(1, now.revision - random.below(3)));
       return {
         what: ["compact", revision],
-        step: (stream) => stream.kv.compact({ revision, physical: true }).catch((e: Error) => e.message),
+        step: (stream) =>
+          stream.kv.compact({ revision, physical: true }).catch((e: Error) => e.message),
       };
     }
   }
@@ -105,9 +125,19 @@ describe.skipIf(lacks("etcd"))("watch responses match Debian's etcd,", () => {
       const now: Progress = { revision: 1 };
       for (let i = 0; i < STEPS; i++) {
         const { what, step } = next(random, now, open);
-        const [theirs, ours] = await Promise.all(streams.map(async (s) => [normalizeResponse(await step(s)), await s.takeResponses()]));
-        expect([seed, i, normalizeResponse(what), ours]).toEqual([seed, i, normalizeResponse(what), theirs]);
-        for (const [name, answers] of ours![1] as [string, { watchId: string; canceled: boolean }[]][]) {
+        const [theirs, ours] = await Promise.all(
+          streams.map(async (s) => [normalizeResponse(await step(s)), await s.takeResponses()]),
+        );
+        expect([seed, i, normalizeResponse(what), ours]).toEqual([
+          seed,
+          i,
+          normalizeResponse(what),
+          theirs,
+        ]);
+        for (const [name, answers] of ours![1] as [
+          string,
+          { watchId: string; canceled: boolean }[],
+        ][]) {
           const id = BigInt(answers[0]!.watchId);
           if (name.startsWith("created") && !answers[0]!.canceled) open.add(id);
           if (name.startsWith("canceled")) open.delete(id);
@@ -121,7 +151,10 @@ describe.skipIf(lacks("etcd"))("watch responses match Debian's etcd,", () => {
 });
 
 /** A stream with a watch of many keys, and one of "a" that begins later. */
-async function streamWithFutureWatch(served: TestServer, startRevision: bigint): Promise<WatchStream> {
+async function streamWithFutureWatch(
+  served: TestServer,
+  startRevision: bigint,
+): Promise<WatchStream> {
   const stream = new WatchStream(served.channel);
   for (const value of [
     { key: bytes("a"), rangeEnd: bytes("z") },
@@ -140,7 +173,9 @@ test("a progress request does not spin while a watch starts in the future", asyn
   using _stream = await streamWithFutureWatch(served, 1000n);
   for (let i = 0; i < 50; i++) await served.kv.range({ key: bytes("b") });
   // The calls themselves also use setImmediate.
-  expect(immediates.mock.calls.filter(([callback]) => String(callback).includes("Progress")).length).toBeLessThan(5);
+  expect(
+    immediates.mock.calls.filter(([callback]) => String(callback).includes("Progress")).length,
+  ).toBeLessThan(5);
 });
 
 test("progress is reported once all watches have started and received that revision", async () => {

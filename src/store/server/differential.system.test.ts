@@ -1,5 +1,6 @@
-// Sends the same random requests to the store and to Debian's etcd. All responses, errors and events must match. Add a
-// seed with KUBUN_STORE_SEEDS=1,2,3,4711: each seed's requests depend on the state that the earlier ones left.
+// Sends the same random requests to the store and to Debian's etcd. All responses, errors and
+// events must match. Add a seed with KUBUN_STORE_SEEDS=1,2,3,4711: each seed's requests depend on
+// the state that the earlier ones left.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { RequestQueue as RequestStream } from "../../client/etcd-grpc-endpoints.ts";
@@ -57,7 +58,8 @@ async function send(channel: Channel, request: StoreRequest): Promise<unknown> {
       const requests = new RequestStream<MessageInitShape<typeof LeaseKeepAliveRequestSchema>>();
       requests.push({ ID: request.id });
       try {
-        for await (const answer of lease.leaseKeepAlive(requests)) return { ...answer, header: undefined };
+        for await (const answer of lease.leaseKeepAlive(requests))
+          return { ...answer, header: undefined };
         return "ended";
       } finally {
         requests.end();
@@ -88,7 +90,9 @@ async function watch(
 ): Promise<Seen> {
   const requests = new RequestStream<MessageInitShape<typeof WatchRequestSchema>>();
   const stop = new AbortController();
-  const answers = createClient(Watch, channel).watch(requests, { signal: stop.signal })[Symbol.asyncIterator]();
+  const answers = createClient(Watch, channel)
+    .watch(requests, { signal: stop.signal })
+    [Symbol.asyncIterator]();
   const next = async () => (await answers.next()).value as WatchResponse;
   const seen: Seen = { created: [], canceled: new Map(), events: new Map() };
   const open = new Map<bigint, ReturnType<Requests["watch"]>>();
@@ -113,14 +117,21 @@ async function watch(
       if (r.watchId >= 0n && !r.canceled) open.set(r.watchId, create);
     }
     const from = await finish();
-    // Each key was put and then deleted: what a watch sees last follows from its range and its filter.
+    // Each key was put and then deleted: what a watch sees last follows from its range and its
+    // filter.
     const lastOf = ({ key, rangeEnd, filters }: ReturnType<Requests["watch"]>) => {
       const inside = someKeys.flatMap((k, i) => (within(k, key!, rangeEnd!) ? [i] : []));
-      return BigInt(inside.length === 0 ? 0 : from + inside.at(-1)! + (filters!.includes(1) ? 0 : someKeys.length));
+      return BigInt(
+        inside.length === 0
+          ? 0
+          : from + inside.at(-1)! + (filters!.includes(1) ? 0 : someKeys.length),
+      );
     };
     // etcd syncs watchers that start in the past every 100 ms.
-    const tooLate = ({ startRevision }: ReturnType<Requests["watch"]>) => startRevision! > 0n && startRevision! < compacted;
-    const waiting = () => [...open].some(([id, create]) => tooLate(create) || (reached.get(id) ?? 0n) < lastOf(create));
+    const tooLate = ({ startRevision }: ReturnType<Requests["watch"]>) =>
+      startRevision! > 0n && startRevision! < compacted;
+    const waiting = () =>
+      [...open].some(([id, create]) => tooLate(create) || (reached.get(id) ?? 0n) < lastOf(create));
     while (waiting()) take(await next());
     return seen;
   } finally {
@@ -133,7 +144,10 @@ function within(key: Uint8Array, start: Uint8Array, end: Uint8Array): boolean {
   // An empty key means the first key.
   const from = start.length === 0 ? Uint8Array.of(0) : start;
   if (end.length === 0) return Buffer.compare(key, from) === 0;
-  return Buffer.compare(key, from) >= 0 && ((end.length === 1 && end[0] === 0) || Buffer.compare(key, end) < 0);
+  return (
+    Buffer.compare(key, from) >= 0 &&
+    ((end.length === 1 && end[0] === 0) || Buffer.compare(key, end) < 0)
+  );
 }
 
 describe.skipIf(lacks("etcd"))("responses match Debian's etcd,", () => {
@@ -143,7 +157,10 @@ describe.skipIf(lacks("etcd"))("responses match Debian's etcd,", () => {
   const codec = new FakeCodec();
   const known: KnownRevisions = { revision: 2, compacted: 2 };
   beforeAll(async () => {
-    [etcd, served] = await Promise.all([startEtcd(), TestServer.start({ compressor: newEagerCompressor(codec) })]);
+    [etcd, served] = await Promise.all([
+      startEtcd(),
+      TestServer.start({ compressor: newEagerCompressor(codec) }),
+    ]);
     theirs = connect({ host: "127.0.0.1", port: Number(etcd.endpoint.split(":")[1]) });
     // etcd accepts one compaction at revision 0, if nothing was compacted before.
     for (const channel of [theirs, served.channel]) {
@@ -173,12 +190,17 @@ describe.skipIf(lacks("etcd"))("responses match Debian's etcd,", () => {
       const requests = new Requests(new Random(seed));
       for (let step = 0; step < STEPS; step++) {
         const request = requests.next(known);
-        const [expected, ours] = await Promise.all([answerOf(theirs, request), answerOf(served.channel, request)]);
-        if (!Bun.deepEquals(ours, expected)) console.log(`seed ${seed}, step ${step}: ${JSON.stringify(normalizeResponse(request))}`);
+        const [expected, ours] = await Promise.all([
+          answerOf(theirs, request),
+          answerOf(served.channel, request),
+        ]);
+        if (!Bun.deepEquals(ours, expected))
+          console.log(`seed ${seed}, step ${step}: ${JSON.stringify(normalizeResponse(request))}`);
         expect(ours).toEqual(expected);
         const revision = (ours as { header?: { revision: string } }).header?.revision;
         if (revision) known.revision = Math.max(known.revision, Number(revision));
-        if (request.kind === "compact" && typeof ours !== "string") known.compacted = Number(request.value.revision);
+        if (request.kind === "compact" && typeof ours !== "string")
+          known.compacted = Number(request.value.revision);
       }
 
       const creates = Array.from({ length: WATCHES }, () => requests.watch(known));
@@ -197,7 +219,8 @@ describe.skipIf(lacks("etcd"))("responses match Debian's etcd,", () => {
       expect(seen[1]!.created).toEqual(seen[0]!.created);
       const canceled = seen.map((s) => [...s.canceled].sort(([a], [b]) => Number(a) - Number(b)));
       expect(canceled[1]).toEqual(canceled[0]!);
-      for (const [id, events] of seen[0]!.events) expect([id, seen[1]!.events.get(id)]).toEqual([id, events]);
+      for (const [id, events] of seen[0]!.events)
+        expect([id, seen[1]!.events.get(id)]).toEqual([id, events]);
       expect([...seen[1]!.events.keys()].sort()).toEqual([...seen[0]!.events.keys()].sort());
       expect(codec.decompressions).toBeGreaterThan(0);
       known.revision += 2 * someKeys.length;

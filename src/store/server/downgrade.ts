@@ -1,6 +1,9 @@
-// Implements Maintenance.Downgrade. The target version is replicated through the log. The cluster then reports that
-// version, and writes snapshots that the target etcd release can restore.
-import { DowngradeRequest_DowngradeAction as Action, type DowngradeRequest } from "../../rpc/gen/etcd/rpc_pb.ts";
+// Implements Maintenance.Downgrade. The target version is replicated through the log. The cluster
+// then reports that version, and writes snapshots that the target etcd release can restore.
+import {
+  DowngradeRequest_DowngradeAction as Action,
+  type DowngradeRequest,
+} from "../../rpc/gen/etcd/rpc_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { header, type ServerContext } from "./context.ts";
@@ -23,14 +26,17 @@ export async function downgrade(context: ServerContext, { action, version }: Dow
     await member.propose({ type: "downgrade", target: "" });
     return answer();
   }
-  if (action !== Action.VALIDATE && action !== Action.ENABLE) throw new RpcError(Code.InvalidArgument, "etcdserver: unknown method");
+  if (action !== Action.VALIDATE && action !== Action.ENABLE)
+    throw new RpcError(Code.InvalidArgument, "etcdserver: unknown method");
   const target = minorOf(version);
   await member.consensus.readBarrier();
   const current = minorOf(member.state.clusterVersion);
   // Like upgrades, downgrades move one minor release at a time.
   if (member.state.downgradeTarget) throw new Refused("downgrade-in-process");
-  if (target.major !== current.major || target.minor !== current.minor - 1) throw new Refused("downgrade-target");
+  if (target.major !== current.major || target.minor !== current.minor - 1)
+    throw new Refused("downgrade-target");
   const before = answer();
-  if (action === Action.ENABLE) await member.propose({ type: "downgrade", target: `${target.major}.${target.minor}.0` });
+  if (action === Action.ENABLE)
+    await member.propose({ type: "downgrade", target: `${target.major}.${target.minor}.0` });
   return before;
 }

@@ -4,10 +4,20 @@ import { service } from "../../rpc/model/service.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
 import type { MvccTxnResult, Version } from "../mvcc/types.ts";
 import { header, type ServerContext } from "./context.ts";
-import { enqueueTxn, kvsOf, type QueueEntry, unknownError, WaiterQueue, withConcurrencyErrors } from "./queue.ts";
+import {
+  enqueueTxn,
+  kvsOf,
+  type QueueEntry,
+  unknownError,
+  WaiterQueue,
+  withConcurrencyErrors,
+} from "./queue.ts";
 
 export function electionService(context: ServerContext) {
-  const leader = (kv: Version, revision: number) => ({ header: header(context, revision), kv: message(kv) });
+  const leader = (kv: Version, revision: number) => ({
+    header: header(context, revision),
+    kv: message(kv),
+  });
 
   return service(Election, {
     campaign: (r, call) =>
@@ -16,9 +26,14 @@ export function electionService(context: ServerContext) {
         const lease = await queue.lease(r.lease);
         const answer = await queue.write(enqueueTxn(queue, lease, r.value));
         const [before] = answer.succeeded ? [] : kvsOf(answer, 0);
-        const entry: QueueEntry = { key: queue.keyOf(lease), lease, revision: before?.createRevision ?? answer.revision };
+        const entry: QueueEntry = {
+          key: queue.keyOf(lease),
+          lease,
+          revision: before?.createRevision ?? answer.revision,
+        };
         try {
-          if (before && Buffer.compare(before.value, r.value) !== 0) await proclaim(queue, entry, r.value);
+          if (before && Buffer.compare(before.value, r.value) !== 0)
+            await proclaim(queue, entry, r.value);
           await queue.waitUntilFirst(entry.revision - 1);
         } catch (error) {
           await queue.removeEntry(entry);
@@ -79,7 +94,11 @@ export function electionService(context: ServerContext) {
 
 const message = ({ key, value, createRevision, modRevision, version, lease }: Version) => ({
   ...{ key, value, lease },
-  ...{ createRevision: BigInt(createRevision), modRevision: BigInt(modRevision), version: BigInt(version) },
+  ...{
+    createRevision: BigInt(createRevision),
+    modRevision: BigInt(modRevision),
+    version: BigInt(version),
+  },
 });
 
 function entryOfLeaderKey(
@@ -94,7 +113,11 @@ function entryOfLeaderKey(
   };
 }
 
-async function proclaim(queue: WaiterQueue, { key, lease, revision }: QueueEntry, value: Uint8Array): Promise<MvccTxnResult> {
+async function proclaim(
+  queue: WaiterQueue,
+  { key, lease, revision }: QueueEntry,
+  value: Uint8Array,
+): Promise<MvccTxnResult> {
   const answer = await queue.write({
     compare: [{ key, op: "=", target: "createRevision", value: revision }],
     success: [{ type: "put", key, value, lease }],
@@ -104,9 +127,13 @@ async function proclaim(queue: WaiterQueue, { key, lease, revision }: QueueEntry
   return answer;
 }
 
-/** Waits for the first put in the queue from this revision on. Returns undefined if the revision was compacted. */
+/**
+ * Waits for the first put in the queue from this revision on. Returns undefined if the revision was
+ * compacted.
+ */
 async function firstPut(queue: WaiterQueue, from: number): Promise<Version | undefined> {
-  for await (const { put, kv } of flat(queue.watch(queue.range.key, queue.range.end, from))) if (put) return kv;
+  for await (const { put, kv } of flat(queue.watch(queue.range.key, queue.range.end, from)))
+    if (put) return kv;
   return undefined;
 }
 

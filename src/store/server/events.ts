@@ -18,14 +18,23 @@ export class EventWriter {
   readonly #context: ServerContext;
   /** The last batch, and its encodings by format. */
   #events: readonly Event[] | undefined;
-  readonly #encoded: Map<bigint, readonly PreparedMessage[]>[] = [new Map(), new Map(), new Map(), new Map()];
+  readonly #encoded: Map<bigint, readonly PreparedMessage[]>[] = [
+    new Map(),
+    new Map(),
+    new Map(),
+    new Map(),
+  ];
 
   constructor(context: ServerContext) {
     this.#context = context;
   }
 
   /** Returns the responses for a batch that ends at `revision`. */
-  messages(events: readonly Event[], revision: number, format: EventFormat): readonly PreparedMessage[] {
+  messages(
+    events: readonly Event[],
+    revision: number,
+    format: EventFormat,
+  ): readonly PreparedMessage[] {
     if (this.#events !== events) {
       // Watchers that share a batch get it consecutively, so the cache only lasts for this turn.
       if (!this.#events) queueMicrotask(() => this.#clearCache());
@@ -53,7 +62,11 @@ export class EventWriter {
     const { watchId, prevKv } = format;
     let from = 0;
     const flush = (to: number, upTo: number, fragment: boolean) => {
-      messages.push(new PreparedMessage(watchEvents(header, upTo, watchId, events, from, to, { prevKv, fragment })));
+      messages.push(
+        new PreparedMessage(
+          watchEvents(header, upTo, watchId, events, from, to, { prevKv, fragment }),
+        ),
+      );
       from = to;
     };
     let bytes = 0;

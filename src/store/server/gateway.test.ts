@@ -1,4 +1,5 @@
-// Sends the same JSON to kubun's gateway and to that of Debian's etcd, and compares the status and body.
+// Sends the same JSON to kubun's gateway and to that of Debian's etcd, and compares the status and
+// body.
 import { expect, test } from "bun:test";
 import { connect as connectHttp2 } from "node:http2";
 import { startEtcd } from "../../testing/etcd.ts";
@@ -20,12 +21,24 @@ interface Step {
   readonly ignore?: readonly string[];
 }
 
-const step = (path: string, body: unknown = {}, more: Partial<Step> = {}): Step => ({ path, body, ...more });
+const step = (path: string, body: unknown = {}, more: Partial<Step> = {}): Step => ({
+  path,
+  body,
+  ...more,
+});
 const text = (path: string, body: string): Step => ({ path, text: body });
 
 /** Fields that are specific to a cluster, or newer than etcd 3.4. */
 const instanceFields = ["cluster_id", "member_id", "raft_term"];
-const ofStatus = ["version", "dbSize", "dbSizeInUse", "leader", "raftIndex", "raftTerm", "raftAppliedIndex"];
+const ofStatus = [
+  "version",
+  "dbSize",
+  "dbSizeInUse",
+  "leader",
+  "raftIndex",
+  "raftTerm",
+  "raftAppliedIndex",
+];
 const header = ["header"];
 const newerFields = ["storageVersion", "dbSizeQuota", "downgradeInfo"];
 
@@ -61,9 +74,21 @@ const ranges: readonly string[] = [
   '{"key":[102,"o"]}',
   '{"key":[256]}',
   '{"key":"\\u0059\\u0057E="}',
-  ...["!!!", "Zm8", "Zm9v=", "Zm8=x", "Zm=", "Zm=8", "Z===", "Zm9vZm8=\\n", "_-A=", "Zg==", "Zg=", "Zg=x", "Zm8=="].map(
-    (k) => `{"key":"${k}"}`,
-  ),
+  ...[
+    "!!!",
+    "Zm8",
+    "Zm9v=",
+    "Zm8=x",
+    "Zm=",
+    "Zm=8",
+    "Z===",
+    "Zm9vZm8=\\n",
+    "_-A=",
+    "Zg==",
+    "Zg=",
+    "Zg=x",
+    "Zm8==",
+  ].map((k) => `{"key":"${k}"}`),
   '{"key":"Zm9v","limit":"1"}',
   '{"key":"Zm9v","limit":" 1 "}',
   '{"key":"Zm9v","limit":"1 2"}',
@@ -96,13 +121,26 @@ const beforeAuth: readonly Step[] = [
   step("/v3/kv/put", { key: b64("large"), value: b64("x".repeat(300_000)) }),
   step("/v3/kv/put", { key: foo, value: b64("baz"), prev_kv: true }),
   // These exceed the request limit and the gRPC message limit.
-  ...[1_700_000, 2_600_000].map((size) => step("/v3/kv/put", { key: foo, value: b64("x".repeat(size)) })),
+  ...[1_700_000, 2_600_000].map((size) =>
+    step("/v3/kv/put", { key: foo, value: b64("x".repeat(size)) }),
+  ),
   step("/v3beta/kv/put", { key: b64("empty") }),
   step("/v3/kv/range", { key: b64("empty") }),
   step("/v3/kv/range?limit=5", { key: foo }),
   ...ranges.map((r) => text("/v3/kv/range", r)),
-  ...["GET", "PUT", "DELETE", "PATCH"].map((method) => ({ path: "/v3/kv/range", method, text: method === "GET" ? undefined : "{}" })),
-  ...["/v3/", "/v3/kv/nothing", "/v3/kv/range/", "/v3/kv/range:x", "/v3/kv/lease/grant", "/v3beta/no"].map((p) => step(p)),
+  ...["GET", "PUT", "DELETE", "PATCH"].map((method) => ({
+    path: "/v3/kv/range",
+    method,
+    text: method === "GET" ? undefined : "{}",
+  })),
+  ...[
+    "/v3/",
+    "/v3/kv/nothing",
+    "/v3/kv/range/",
+    "/v3/kv/range:x",
+    "/v3/kv/lease/grant",
+    "/v3beta/no",
+  ].map((p) => step(p)),
   { path: "/v3/nothing", method: "GET" },
   step("/v3/kv/txn", {
     compare: [
@@ -118,8 +156,17 @@ const beforeAuth: readonly Step[] = [
       { request_txn: { failure: [], success: [{ request_range: { key: b64("nothing") } }] } },
     ],
   }),
-  step("/v3/kv/txn", { compare: [{ key: foo, target: "VERSION", version: 77 }], failure: [{ request_put: { key: foo, value: foo } }] }),
-  ...['{"success":{}}', '{"success":null}', '{"success":[1]}', '{"success":[{}]}', '{"compare":"x"}'].map((t) => text("/v3/kv/txn", t)),
+  step("/v3/kv/txn", {
+    compare: [{ key: foo, target: "VERSION", version: 77 }],
+    failure: [{ request_put: { key: foo, value: foo } }],
+  }),
+  ...[
+    '{"success":{}}',
+    '{"success":null}',
+    '{"success":[1]}',
+    '{"success":[{}]}',
+    '{"compare":"x"}',
+  ].map((t) => text("/v3/kv/txn", t)),
   step("/v3/kv/deleterange", { key: b64("empty"), prev_kv: true }),
   step("/v3/kv/compaction", { revision: "900" }),
   step("/v3/kv/compaction", { revision: 3, physical: true }),
@@ -145,8 +192,16 @@ const beforeAuth: readonly Step[] = [
   step("/v3/cluster/member/add", { peerURLs: ["no url"] }),
   step("/v3/maintenance/status", {}, { ignore: [...ofStatus, ...newerFields] }),
   step("/v3/maintenance/alarm", { action: "GET" }, { ignore: header }),
-  step("/v3/maintenance/alarm", { action: 1, alarm: "NOSPACE", memberID: "18446744073709551615" }, { ignore: header }),
-  step("/v3/maintenance/alarm", { action: "DEACTIVATE", alarm: "NOSPACE", memberID: "18446744073709551615" }, { ignore: header }),
+  step(
+    "/v3/maintenance/alarm",
+    { action: 1, alarm: "NOSPACE", memberID: "18446744073709551615" },
+    { ignore: header },
+  ),
+  step(
+    "/v3/maintenance/alarm",
+    { action: "DEACTIVATE", alarm: "NOSPACE", memberID: "18446744073709551615" },
+    { ignore: header },
+  ),
   step("/v3/maintenance/alarm", { action: "GET", memberID: "-1" }),
   step("/v3/maintenance/defragment", {}, { ignore: header }),
   step("/v3/maintenance/hash", {}, { ignore: ["hash"] }),
@@ -174,7 +229,10 @@ const beforeAuth: readonly Step[] = [
   step("/v3/auth/role/add", { name: "root" }),
   step("/v3/auth/role/add", { name: "r" }),
   step("/v3/auth/role/list"),
-  step("/v3/auth/role/grant", { name: "r", perm: { permType: "READWRITE", key: b64("a"), range_end: b64("b") } }),
+  step("/v3/auth/role/grant", {
+    name: "r",
+    perm: { permType: "READWRITE", key: b64("a"), range_end: b64("b") },
+  }),
   step("/v3/auth/role/grant", { name: "r", perm: { permType: "WRITE", key: b64("w") } }),
   step("/v3/auth/role/revoke", { role: "r", key: b64("w") }),
   step("/v3/auth/role/get", { role: "r" }),
@@ -189,7 +247,8 @@ const beforeAuth: readonly Step[] = [
 ];
 
 const withAuth = (token: string): readonly Step[] => {
-  const put = (key: string, headers: Record<string, string>) => step("/v3/kv/put", { key: b64(key) }, { headers });
+  const put = (key: string, headers: Record<string, string>) =>
+    step("/v3/kv/put", { key: b64(key) }, { headers });
   return [
     put("aa", {}),
     put("aa", { authorization: token }),
@@ -217,7 +276,10 @@ const parsed = (body: string): unknown => {
   }
 };
 
-async function send(endpoint: string, { path, body, text, method = "POST", headers, ignore = [] }: Step) {
+async function send(
+  endpoint: string,
+  { path, body, text, method = "POST", headers, ignore = [] }: Step,
+) {
   const sent = method === "GET" ? undefined : (text ?? JSON.stringify(body));
   const failed = (error: unknown) => {
     throw new Error(`${method} ${endpoint}${path} ${sent?.slice(0, 100)}: ${error}`);
@@ -225,10 +287,18 @@ async function send(endpoint: string, { path, body, text, method = "POST", heade
   const response = await fetch(endpoint + path, { method, headers, body: sent }).catch(failed);
   const names = new Set([...instanceFields, ...ignore]);
   const lines = (await response.text()).split("\n").map((line) => without(parsed(line), names));
-  return { step: `${method} ${path} ${sent?.slice(0, 100)}`, status: response.status, type: response.headers.get("content-type"), lines };
+  return {
+    step: `${method} ${path} ${sent?.slice(0, 100)}`,
+    status: response.status,
+    type: response.headers.get("content-type"),
+    lines,
+  };
 }
 
-/** Sends each part of a body after its number of response lines. Then it calls `last`, and awaits one more line. */
+/**
+ * Sends each part of a body after its number of response lines. Then it calls `last`, and awaits
+ * one more line.
+ */
 async function streamRequest(
   endpoint: string,
   path: string,
@@ -247,7 +317,8 @@ async function streamRequest(
     },
   });
   const lines = () => seen.split("\n").filter((line) => line.startsWith("{"));
-  const untilLines = (count: number) => until(`${count} lines`, () => lines().length >= count, { details: () => seen });
+  const untilLines = (count: number) =>
+    until(`${count} lines`, () => lines().length >= count, { details: () => seen });
   socket.write(`POST ${path} HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n`);
   for (const [count, text] of pieces) {
     await untilLines(count);
@@ -262,7 +333,10 @@ async function streamRequest(
 }
 
 const tokenOf = async (endpoint: string) => {
-  const response = await fetch(`${endpoint}/v3/auth/authenticate`, { method: "POST", body: '{"name":"alice","password":"apw"}' });
+  const response = await fetch(`${endpoint}/v3/auth/authenticate`, {
+    method: "POST",
+    body: '{"name":"alice","password":"apw"}',
+  });
   return ((await response.json()) as { token: string }).token;
 };
 
@@ -280,37 +354,46 @@ async function firstLines(endpoint: string, path: string, body: string, count: n
   }
   stop.abort();
   const lines = seen.trimEnd().split("\n");
-  return { status: response.status, lines: lines.map((line) => without(JSON.parse(line), new Set(instanceFields))) };
+  return {
+    status: response.status,
+    lines: lines.map((line) => without(JSON.parse(line), new Set(instanceFields))),
+  };
 }
 
 const create = `{"create_request":{"key":"${foo}","start_revision":2,"prev_kv":true}}`;
 const watches = [
   [2, create],
-  [4, `${create}{"create_request":{"key":"YQ==","watch_id":9,"filters":["NOPUT",1]}}{"cancel_request":{"watch_id":"9"}} bad`],
+  [
+    4,
+    `${create}{"create_request":{"key":"YQ==","watch_id":9,"filters":["NOPUT",1]}}{"cancel_request":{"watch_id":"9"}} bad`,
+  ],
   [1, '{"create_request":{"key":"Yg==","range_end":"YQ=="}}'],
 ] as const;
 
-test.skipIf(lacks("etcd"))("the gateway answers each request with the status and the body that Debian's etcd answers", async () => {
-  await using etcd = await startEtcd(["--bcrypt-cost", "4"]);
-  await using served = await TestServer.start();
-  const theirs = `http://${etcd.endpoint}`;
-  const ours = served.store.address!;
-  // The steps depend on each other, so they run in order.
-  const all = async (endpoint: string) => {
-    const answers: unknown[] = [];
-    for (const s of beforeAuth.slice(0, 3)) answers.push(await send(endpoint, s));
-    for (const [count, body] of watches) {
-      const { status, lines } = await firstLines(endpoint, "/v3/watch", body, count);
-      // The order across watches is unspecified.
-      answers.push({ status, lines: lines.map((line) => JSON.stringify(line)).sort() });
-    }
-    for (const s of beforeAuth.slice(3)) answers.push(await send(endpoint, s));
-    for (const s of withAuth(await tokenOf(endpoint))) answers.push(await send(endpoint, s));
-    return answers;
-  };
-  const [expected, got] = await Promise.all([all(theirs), all(ours)]);
-  expect(got).toEqual(expected!);
-});
+test.skipIf(lacks("etcd"))(
+  "the gateway answers each request with the status and the body that Debian's etcd answers",
+  async () => {
+    await using etcd = await startEtcd(["--bcrypt-cost", "4"]);
+    await using served = await TestServer.start();
+    const theirs = `http://${etcd.endpoint}`;
+    const ours = served.store.address!;
+    // The steps depend on each other, so they run in order.
+    const all = async (endpoint: string) => {
+      const answers: unknown[] = [];
+      for (const s of beforeAuth.slice(0, 3)) answers.push(await send(endpoint, s));
+      for (const [count, body] of watches) {
+        const { status, lines } = await firstLines(endpoint, "/v3/watch", body, count);
+        // The order across watches is unspecified.
+        answers.push({ status, lines: lines.map((line) => JSON.stringify(line)).sort() });
+      }
+      for (const s of beforeAuth.slice(3)) answers.push(await send(endpoint, s));
+      for (const s of withAuth(await tokenOf(endpoint))) answers.push(await send(endpoint, s));
+      return answers;
+    };
+    const [expected, got] = await Promise.all([all(theirs), all(ours)]);
+    expect(got).toEqual(expected!);
+  },
+);
 
 test("the gateway answers over HTTP/2, streams snapshots, and has the paths that came after 3.4", async () => {
   await using served = await TestServer.start();
@@ -329,7 +412,9 @@ test("the gateway answers over HTTP/2, streams snapshots, and has the paths that
   expect(await send(endpoint, step("/v3/cluster/member/promote", { ID: 1 }))).toMatchObject({
     status: 404,
     type: "application/json",
-    lines: [{ error: "etcdserver: member not found", message: "etcdserver: member not found", code: 5 }],
+    lines: [
+      { error: "etcdserver: member not found", message: "etcdserver: member not found", code: 5 },
+    ],
   });
 
   const post = async (path: string, text = "{}") => {
@@ -344,11 +429,18 @@ test("the gateway answers over HTTP/2, streams snapshots, and has the paths that
   const blobs = Buffer.concat(snapshot.map(({ blob }) => Buffer.from(blob ?? "", "base64")));
   // A page of bbolt begins with its number, and the meta page has this magic.
   expect(blobs.readUInt32LE(16)).toBe(0xed0cdaed);
-  expect(JSON.parse((await post("/v3/maintenance/hashkv", '{"revision":2}')).body)).toMatchObject({ hash_revision: "2" });
+  expect(JSON.parse((await post("/v3/maintenance/hashkv", '{"revision":2}')).body)).toMatchObject({
+    hash_revision: "2",
+  });
   expect(JSON.parse((await post("/v3/auth/status")).body)).toMatchObject({ authRevision: "1" });
-  expect(JSON.parse((await post("/v3/maintenance/downgrade", '{"action":"CANCEL"}')).body)).toMatchObject({ version: "3.6" });
+  expect(
+    JSON.parse((await post("/v3/maintenance/downgrade", '{"action":"CANCEL"}')).body),
+  ).toMatchObject({ version: "3.6" });
   // Such a body is not even read to its end.
-  const farTooLarge = await post("/v3/kv/put", JSON.stringify({ key: foo, value: b64("x".repeat(5_000_000)) }));
+  const farTooLarge = await post(
+    "/v3/kv/put",
+    JSON.stringify({ key: foo, value: b64("x".repeat(5_000_000)) }),
+  );
   expect(farTooLarge).toMatchObject({ status: 429, body: expect.stringContaining('"code":8') });
 });
 
@@ -368,27 +460,54 @@ test("a watch handles streamed requests, and continues after they end", async ()
   const result = (fields: object) => ({ result: expect.objectContaining(fields) });
   expect(await conversation).toEqual([
     result({ created: true }),
-    result({ events: [{ kv: { key: foo, create_revision: "2", mod_revision: "2", version: "1" } }] }),
+    result({
+      events: [{ kv: { key: foo, create_revision: "2", mod_revision: "2", version: "1" } }],
+    }),
     result({ created: true, watch_id: "9" }),
     result({ canceled: true, watch_id: "9" }),
-    result({ events: [{ kv: { key: foo, create_revision: "2", mod_revision: "3", version: "2" } }] }),
+    result({
+      events: [{ kv: { key: foo, create_revision: "2", mod_revision: "3", version: "2" } }],
+    }),
   ]);
 });
 
 test("--cors allows cross-origin requests to the gateway", async () => {
   await using served = await TestServer.start({ connections: { cors: ["https://a.example"] } });
   const request = async (origin: string, init: RequestInit) => {
-    const headers = { origin, "access-control-request-method": "POST", "access-control-request-headers": "authorization" };
+    const headers = {
+      origin,
+      "access-control-request-method": "POST",
+      "access-control-request-headers": "authorization",
+    };
     const response = await fetch(`${served.store.address}/v3/kv/range`, { headers, ...init });
-    return [response.status, response.headers.get("access-control-allow-origin"), response.headers.get("access-control-allow-headers")];
+    return [
+      response.status,
+      response.headers.get("access-control-allow-origin"),
+      response.headers.get("access-control-allow-headers"),
+    ];
   };
-  expect(await request("https://a.example", { method: "OPTIONS" })).toEqual([204, "https://a.example", "authorization"]);
-  expect(await request("https://a.example", { method: "POST", body: `{"key":"${foo}"}` })).toEqual([200, "https://a.example", null]);
-  expect(await request("https://b.example", { method: "POST", body: `{"key":"${foo}"}` })).toEqual([200, null, null]);
+  expect(await request("https://a.example", { method: "OPTIONS" })).toEqual([
+    204,
+    "https://a.example",
+    "authorization",
+  ]);
+  expect(await request("https://a.example", { method: "POST", body: `{"key":"${foo}"}` })).toEqual([
+    200,
+    "https://a.example",
+    null,
+  ]);
+  expect(await request("https://b.example", { method: "POST", body: `{"key":"${foo}"}` })).toEqual([
+    200,
+    null,
+    null,
+  ]);
 });
 
 test("a disabled gateway serves none of its paths", async () => {
   await using served = await TestServer.start({ gateway: false });
-  const response = await fetch(`${served.store.address}/v3/kv/range`, { method: "POST", body: `{"key":"${foo}"}` });
+  const response = await fetch(`${served.store.address}/v3/kv/range`, {
+    method: "POST",
+    body: `{"key":"${foo}"}`,
+  });
   expect(response.status).toBe(404);
 });

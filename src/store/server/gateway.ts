@@ -1,4 +1,5 @@
-// Maps the HTTP paths of etcd's JSON gateway to gRPC methods, following the HTTP annotations in etcd's .proto files.
+// Maps the HTTP paths of etcd's JSON gateway to gRPC methods, following the HTTP annotations in
+// etcd's .proto files.
 
 const KV = "/etcdserverpb.KV/";
 const LEASE = "/etcdserverpb.Lease/";
@@ -65,7 +66,9 @@ const methods: Readonly<Record<string, string>> = {
 
 /** etcd 3.3 used /v3beta/, which 3.4 still serves. */
 const routes: ReadonlyMap<string, string> = new Map(
-  ["/v3/", "/v3beta/"].flatMap((prefix) => Object.entries(methods).map(([path, method]) => [prefix + path, method] as const)),
+  ["/v3/", "/v3beta/"].flatMap((prefix) =>
+    Object.entries(methods).map(([path, method]) => [prefix + path, method] as const),
+  ),
 );
 
 export const routeOf = (path: string): string | undefined => routes.get(path);

@@ -9,7 +9,8 @@ const messageOf = (error: unknown) => (error instanceof Error ? error.message : 
 /** Throws if reads fail. */
 async function read(member: Member, linearizable: boolean): Promise<void> {
   if (!member.running) throw new Error("etcdserver: server stopped");
-  if (member.failure && !member.alarms.some((a) => a.kind === "nospace")) throw new Error(member.failure);
+  if (member.failure && !member.alarms.some((a) => a.kind === "nospace"))
+    throw new Error(member.failure);
   if (linearizable) await member.consensus.readBarrier();
   member.state.mvcc.range({ key: Uint8Array.of(0x61), limit: 1 });
 }
@@ -31,7 +32,10 @@ export async function health(member: Member, query: URLSearchParams): Promise<Re
   );
   if (reason) member.metrics.healthFailures++;
   else member.metrics.healthSuccesses++;
-  return new Response(`${JSON.stringify({ health: String(!reason), reason })}\n`, reason ? unavailable : ok);
+  return new Response(
+    `${JSON.stringify({ health: String(!reason), reason })}\n`,
+    reason ? unavailable : ok,
+  );
 }
 
 type Check = (member: Member) => void | Promise<void>;
@@ -59,13 +63,25 @@ const probes: Record<string, readonly string[]> = {
   "/readyz": ["data_corruption", "serializable_read", "linearizable_read", "non_learner"],
 };
 
-/** Serves /livez, /readyz and their per-check subpaths, with ?verbose and ?exclude=CHECK. Returns undefined for other paths. */
-export function probe(member: Member, path: string, query: URLSearchParams): Promise<Response> | undefined {
+/**
+ * Serves /livez, /readyz and their per-check subpaths, with ?verbose and ?exclude=CHECK. Returns
+ * undefined for other paths.
+ */
+export function probe(
+  member: Member,
+  path: string,
+  query: URLSearchParams,
+): Promise<Response> | undefined {
   const [, name, checkName, ...more] = path.split("/");
   const all = probes[`/${name}`];
-  if (!all || more.length > 0 || (checkName !== undefined && !all.includes(checkName))) return undefined;
+  if (!all || more.length > 0 || (checkName !== undefined && !all.includes(checkName)))
+    return undefined;
   const excluded = new Set(query.getAll("exclude"));
-  return run(member, checkName === undefined ? all.filter((c) => !excluded.has(c)) : [checkName], query.has("verbose"));
+  return run(
+    member,
+    checkName === undefined ? all.filter((c) => !excluded.has(c)) : [checkName],
+    query.has("verbose"),
+  );
 }
 
 async function run(member: Member, names: readonly string[], verbose: boolean): Promise<Response> {

@@ -12,12 +12,23 @@ const paths: Record<string, Handler> = {
   "/health": ({ member }, query) => health(member, query),
   "/version": ({ member }) => {
     const { clusterVersion } = member.state;
-    return Response.json({ etcdserver: VERSION, etcdcluster: clusterVersion, storage: clusterVersion });
+    return Response.json({
+      etcdserver: VERSION,
+      etcdcluster: clusterVersion,
+      storage: clusterVersion,
+    });
   },
-  "/metrics": (scrape) => new Response(metricsText(scrape), { headers: { "content-type": "text/plain; version=0.0.4; charset=utf-8" } }),
+  "/metrics": (scrape) =>
+    new Response(metricsText(scrape), {
+      headers: { "content-type": "text/plain; version=0.0.4; charset=utf-8" },
+    }),
 };
 
-const notFound = () => new Response("404 page not found\n", { status: 404, headers: { "content-type": "text/plain; charset=utf-8" } });
+const notFound = () =>
+  new Response("404 page not found\n", {
+    status: 404,
+    headers: { "content-type": "text/plain; charset=utf-8" },
+  });
 
 export async function handleHttp(scrape: MetricsSource, request: Request): Promise<Response> {
   const { pathname, searchParams } = new URL(request.url);
@@ -30,5 +41,9 @@ export async function handleHttp(scrape: MetricsSource, request: Request): Promi
 }
 
 /** Starts a separate HTTP or HTTPS server for these endpoints. */
-export const serveHealth = (scrape: MetricsSource, address: Address, tls?: TlsServerOptions): HttpServer =>
+export const serveHealth = (
+  scrape: MetricsSource,
+  address: Address,
+  tls?: TlsServerOptions,
+): HttpServer =>
   serveHttp(address, (request) => handleHttp(scrape, request), tls && serverTls(tls));

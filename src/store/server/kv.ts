@@ -1,6 +1,12 @@
-// The KV service. It is the hot path, so it uses the codecs in wire/ instead of protobuf-es. kv-auth.ts replaces it
-// while auth is enabled.
-import { DeleteRangeRequestSchema, KV, PutRequestSchema, RangeRequestSchema, TxnRequestSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
+// The KV service. It is the hot path, so it uses the codecs in wire/ instead of protobuf-es.
+// kv-auth.ts replaces it while auth is enabled.
+import {
+  DeleteRangeRequestSchema,
+  KV,
+  PutRequestSchema,
+  RangeRequestSchema,
+  TxnRequestSchema,
+} from "../../rpc/gen/etcd/rpc_pb.ts";
 import { type Reply, rawReply, service } from "../../rpc/model/service.ts";
 import { anonymous } from "../auth/types.ts";
 import { ENVELOPE_SIZE } from "../consensus/envelope.ts";
@@ -12,7 +18,12 @@ import { checkDelete, checkPut, checkRange, checkTxn } from "../mvcc/check.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { isReadOnly } from "../mvcc/txn.ts";
 import type { MvccOpResult, MvccTxnResult, Op, RangeRequest } from "../mvcc/types.ts";
-import { readDeleteRequest, readPutRequest, readRangeRequest, readTxnRequest } from "../wire/requests.ts";
+import {
+  readDeleteRequest,
+  readPutRequest,
+  readRangeRequest,
+  readTxnRequest,
+} from "../wire/requests.ts";
 import { deleteResponse, putResponse, rangeResponse, txnResponse } from "../wire/responses.ts";
 import { header, type ServerContext, wireHeader } from "./context.ts";
 import { decodeRequest, deleteOf, putOf, rangeOf, txnOf } from "./messages.ts";
@@ -59,7 +70,8 @@ class Write implements ProposalCallbacks<MvccTxnResult> {
 export function kvService(context: ServerContext) {
   const { member, authenticator } = context;
 
-  const propose = (command: Txn, reply: Reply, encode: Encoder) => member.submit(command, new Write(reply, encode));
+  const propose = (command: Txn, reply: Reply, encode: Encoder) =>
+    member.submit(command, new Write(reply, encode));
 
   /** Replies after a read barrier, unless the read is serializable. */
   const afterReadBarrier = (reply: Reply, serializable: boolean, read: () => Uint8Array): void => {
@@ -89,7 +101,10 @@ export function kvService(context: ServerContext) {
     rawRequest,
   });
 
-  /** Rejects this unauthenticated read if auth was enabled while the request waited for the read barrier. */
+  /**
+   * Rejects this unauthenticated read if auth was enabled while the request waited for the read
+   * barrier.
+   */
   const requireAuthDisabled = () => {
     if (authenticator.enabled) throw new Refused("user-empty");
   };
@@ -112,13 +127,19 @@ export function kvService(context: ServerContext) {
     put: rawMethod((bytes, reply) => {
       const rawRequest = copyRequestToEntry("PutRequest", bytes, ENVELOPE_SIZE);
       const inPlace = readPutRequest(rawRequest.entry, rawRequest.at);
-      const op = inPlace ?? (putOf(decodeRequest(PutRequestSchema, bytes)) as Extract<Op, { type: "put" }>);
+      const op =
+        inPlace ?? (putOf(decodeRequest(PutRequestSchema, bytes)) as Extract<Op, { type: "put" }>);
       checkPut(op);
       propose(singleOpTxn(op, inPlace && rawRequest), reply, encodePut);
     }),
 
     deleteRange: rawMethod((bytes, reply) => {
-      const op = readDeleteRequest(bytes) ?? (deleteOf(decodeRequest(DeleteRangeRequestSchema, bytes)) as Extract<Op, { type: "delete" }>);
+      const op =
+        readDeleteRequest(bytes) ??
+        (deleteOf(decodeRequest(DeleteRangeRequestSchema, bytes)) as Extract<
+          Op,
+          { type: "delete" }
+        >);
       checkDelete(op);
       propose(singleOpTxn(op), reply, encodeDelete);
     }),
@@ -129,7 +150,11 @@ export function kvService(context: ServerContext) {
       const txn = inPlace ?? txnOf(decodeRequest(TxnRequestSchema, bytes));
       checkTxn(txn, context.maxTxnOps);
       if (!isReadOnly(txn))
-        return propose({ type: "txn", authInfo: anonymous, ...txn, rawRequest: inPlace && rawRequest }, reply, encodeTxn);
+        return propose(
+          { type: "txn", authInfo: anonymous, ...txn, rawRequest: inPlace && rawRequest },
+          reply,
+          encodeTxn,
+        );
       afterReadBarrier(reply, false, () => {
         requireAuthDisabled();
         return encodeTxn(member.state.read(txn));
@@ -138,7 +163,9 @@ export function kvService(context: ServerContext) {
 
     compact: (r, call) =>
       withRpcErrors(async () => {
-        const { revision } = await authenticator.runAsCaller(call, (authInfo) => member.compact(Number(r.revision), r.physical, authInfo));
+        const { revision } = await authenticator.runAsCaller(call, (authInfo) =>
+          member.compact(Number(r.revision), r.physical, authInfo),
+        );
         return { header: header(context, revision) };
       }),
   });

@@ -1,5 +1,5 @@
-// The checks of etcd's server/etcdserver/api/v3rpc/interceptor.go. Learners serve few methods, and require-leader calls
-// fail without a leader.
+// The checks of etcd's server/etcdserver/api/v3rpc/interceptor.go. Learners serve few methods, and
+// require-leader calls fail without a leader.
 
 import { type Timer, UNREF } from "../../platform/time/clock.ts";
 import { Maintenance, RangeRequestSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
@@ -21,7 +21,10 @@ const notForLearner = () => rpcError(new Refused("not-for-learner"));
 
 const wantsLeader = (context: HandlerContext) => context.requestHeaders.get(HAS_LEADER) === "true";
 
-/** A learner serves `serializableMethods` only for serializable requests, and always serves `learnerMethods`. */
+/**
+ * A learner serves `serializableMethods` only for serializable requests, and always serves
+ * `learnerMethods`.
+ */
 const serializableMethods = new Set(["Range"]);
 const learnerMethods = new Set(["Status", "Snapshot"]);
 
@@ -41,7 +44,9 @@ export class LeaderLossMonitor {
     member.leaderChangeListeners.add(() => this.#updateTimer());
   }
 
-  /** Registers a callback for the loss of the leader, and returns a function that unregisters it. */
+  /**
+   * Registers a callback for the loss of the leader, and returns a function that unregisters it.
+   */
   add(leaderLost: () => void): () => void {
     this.#streams.add(leaderLost);
     this.#updateTimer();
@@ -50,7 +55,8 @@ export class LeaderLossMonitor {
 
   #updateTimer(): void {
     const leaderLost = this.#member.consensus.leader === 0n && this.#streams.size > 0;
-    if (leaderLost) this.#timer ??= this.#member.clock.after(this.#timeout, () => this.#end(), UNREF);
+    if (leaderLost)
+      this.#timer ??= this.#member.clock.after(this.#timeout, () => this.#end(), UNREF);
     else {
       this.#timer?.cancel();
       this.#timer = undefined;
@@ -65,13 +71,18 @@ export class LeaderLossMonitor {
   }
 }
 
-export function withLeaderChecks(service: Service, member: Member, monitor: LeaderLossMonitor): Service {
+export function withLeaderChecks(
+  service: Service,
+  member: Member,
+  monitor: LeaderLossMonitor,
+): Service {
   const impl: Record<string, unknown> = {};
   for (const method of service.desc.methods) {
     const handle = service.impl[method.localName];
     const { name } = method;
     const streams = method.methodKind !== "unary";
-    const takesStream = method.methodKind === "bidi_streaming" || method.methodKind === "client_streaming";
+    const takesStream =
+      method.methodKind === "bidi_streaming" || method.methodKind === "client_streaming";
     const checkLearner = (serializable: () => boolean) => {
       if (!member.isLearner || (learnerMethods.has(name) && service.desc === Maintenance)) return;
       if (!(serializableMethods.has(name) && serializable())) throw notForLearner();
@@ -84,7 +95,8 @@ export function withLeaderChecks(service: Service, member: Member, monitor: Lead
         checkLeader(call);
         if (!serializableMethods.has(name)) checkLearner(() => false);
         const listener = handle.open(call);
-        if (streams) return wantsLeader(call) ? cancelOnLeaderLoss(call, listener, monitor) : listener;
+        if (streams)
+          return wantsLeader(call) ? cancelOnLeaderLoss(call, listener, monitor) : listener;
         if (!serializableMethods.has(name) || !member.isLearner) return listener;
         return {
           ...bind(listener),
@@ -98,7 +110,9 @@ export function withLeaderChecks(service: Service, member: Member, monitor: Lead
       const run = handle.bind(service.impl) as Handle;
       const check = (request: unknown, context: HandlerContext) => {
         checkLeader(context);
-        checkLearner(() => !takesStream && (request as { serializable?: boolean }).serializable === true);
+        checkLearner(
+          () => !takesStream && (request as { serializable?: boolean }).serializable === true,
+        );
       };
       impl[method.localName] = streams
         ? async function* (request: unknown, context: HandlerContext) {
@@ -128,7 +142,11 @@ function bind(listener: Listener): Listener {
   };
 }
 
-function cancelOnLeaderLoss(call: RawCall, listener: Listener, monitor: LeaderLossMonitor): Listener {
+function cancelOnLeaderLoss(
+  call: RawCall,
+  listener: Listener,
+  monitor: LeaderLossMonitor,
+): Listener {
   const error = noLeader() as Parameters<NonNullable<Listener["canceled"]>>[0];
   const unsubscribe = monitor.add(() => {
     if (call.finished) return;
@@ -148,7 +166,10 @@ function cancelOnLeaderLoss(call: RawCall, listener: Listener, monitor: LeaderLo
   };
 }
 
-async function* untilLeaderLoss(responses: AsyncIterable<unknown>, monitor: LeaderLossMonitor): AsyncGenerator<unknown> {
+async function* untilLeaderLoss(
+  responses: AsyncIterable<unknown>,
+  monitor: LeaderLossMonitor,
+): AsyncGenerator<unknown> {
   const leaderLost = Promise.withResolvers<never>();
   leaderLost.promise.catch(() => {});
   const unsubscribe = monitor.add(() => leaderLost.reject(noLeader()));
@@ -161,7 +182,8 @@ async function* untilLeaderLoss(responses: AsyncIterable<unknown>, monitor: Lead
     }
   } finally {
     unsubscribe();
-    // Not awaited: if the handler is waiting for the next request message, return() does not resolve until the RPC ends.
+    // Not awaited: if the handler is waiting for the next request message, return() does not
+    // resolve until the RPC ends.
     iterator.return?.().catch(() => {});
   }
 }

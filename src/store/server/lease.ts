@@ -11,7 +11,11 @@ export function leaseService(context: ServerContext) {
   const { lessor } = member.state;
 
   /** Checks the caller's permission for every key of these leases. */
-  const authorize = (call: HandlerContext, access: "read" | "write", leases: () => Iterable<LeaseState | undefined>) =>
+  const authorize = (
+    call: HandlerContext,
+    access: "read" | "write",
+    leases: () => Iterable<LeaseState | undefined>,
+  ) =>
     withRpcErrors(() =>
       authenticator.runAsCaller(call, async (authInfo) => {
         member.state.auth.requireUser(authInfo);
@@ -22,8 +26,14 @@ export function leaseService(context: ServerContext) {
   return service(Lease, {
     leaseGrant: (r, call) =>
       withRpcErrors(async () => {
-        const granted = await authenticator.runAsCaller(call, (authInfo) => member.grantLease(Number(r.TTL), r.ID, authInfo));
-        return { header: header(context, granted.revision), ID: granted.id, TTL: BigInt(granted.ttl) };
+        const granted = await authenticator.runAsCaller(call, (authInfo) =>
+          member.grantLease(Number(r.TTL), r.ID, authInfo),
+        );
+        return {
+          header: header(context, granted.revision),
+          ID: granted.id,
+          TTL: BigInt(granted.ttl),
+        };
       }),
 
     leaseRevoke: (r, call) =>
@@ -38,16 +48,27 @@ export function leaseService(context: ServerContext) {
       for await (const { ID } of requests) {
         if (authenticator.enabled) await authorize(call, "write", () => [lessor.get(ID)]);
         // The response has a TTL of 0 if the lease has expired or does not exist.
-        yield await withRpcErrors(async () => ({ header: header(context), ID, TTL: BigInt(await member.leaseKeeper.renew(ID)) }));
+        yield await withRpcErrors(async () => ({
+          header: header(context),
+          ID,
+          TTL: BigInt(await member.leaseKeeper.renew(ID)),
+        }));
       }
     },
 
     leaseTimeToLive: async ({ ID, keys }, call) => {
-      if (authenticator.enabled) await authorize(call, "read", () => (keys ? [lessor.get(ID)] : []));
+      if (authenticator.enabled)
+        await authorize(call, "read", () => (keys ? [lessor.get(ID)] : []));
       return withRpcErrors(async () => {
         const found = await member.leaseKeeper.timeToLive(ID);
         const { ttl, grantedTtl } = found;
-        return { header: header(context), ID, TTL: BigInt(ttl), grantedTTL: BigInt(grantedTtl), keys: keys ? found.keys : [] };
+        return {
+          header: header(context),
+          ID,
+          TTL: BigInt(ttl),
+          grantedTTL: BigInt(grantedTtl),
+          keys: keys ? found.keys : [],
+        };
       });
     },
 

@@ -3,7 +3,14 @@ import { Lock } from "../../rpc/gen/etcd/lock_pb.ts";
 import { service } from "../../rpc/model/service.ts";
 import type { MvccOpResult } from "../mvcc/types.ts";
 import { header, type ServerContext } from "./context.ts";
-import { enqueueTxn, kvsOf, type QueueEntry, unknownError, WaiterQueue, withConcurrencyErrors } from "./queue.ts";
+import {
+  enqueueTxn,
+  kvsOf,
+  type QueueEntry,
+  unknownError,
+  WaiterQueue,
+  withConcurrencyErrors,
+} from "./queue.ts";
 
 export function lockService(context: ServerContext) {
   return service(Lock, {
@@ -15,7 +22,8 @@ export function lockService(context: ServerContext) {
         const revision = answer.succeeded ? answer.revision : kvsOf(answer, 0)[0]!.createRevision;
         const entry: QueueEntry = { key: queue.keyOf(lease), lease, revision };
         const [holder] = kvsOf(answer, 1);
-        if (!holder || holder.createRevision === revision) return { header: header(context, answer.revision), key: entry.key };
+        if (!holder || holder.createRevision === revision)
+          return { header: header(context, answer.revision), key: entry.key };
         try {
           await queue.waitUntilFirst(revision - 1);
         } catch (error) {
@@ -30,8 +38,17 @@ export function lockService(context: ServerContext) {
 
     unlock: ({ key }, call) =>
       withConcurrencyErrors(async () => {
-        const answer = await new WaiterQueue(context, call, key).write({ compare: [], success: [{ type: "delete", key }], failure: [] });
-        return { header: header(context, (answer.results[0] as Extract<MvccOpResult, { type: "delete" }>).revision) };
+        const answer = await new WaiterQueue(context, call, key).write({
+          compare: [],
+          success: [{ type: "delete", key }],
+          failure: [],
+        });
+        return {
+          header: header(
+            context,
+            (answer.results[0] as Extract<MvccOpResult, { type: "delete" }>).revision,
+          ),
+        };
       }),
   });
 }

@@ -9,8 +9,14 @@ import { header, type ServerContext } from "./context.ts";
 import { downgrade } from "./downgrade.ts";
 import { localMemberOf, snapshotMethod } from "./snapshot.ts";
 
-const kinds: Partial<Record<AlarmType, AlarmKind>> = { [AlarmType.NOSPACE]: "nospace", [AlarmType.CORRUPT]: "corrupt" };
-const types: Record<AlarmKind, AlarmType> = { nospace: AlarmType.NOSPACE, corrupt: AlarmType.CORRUPT };
+const kinds: Partial<Record<AlarmType, AlarmKind>> = {
+  [AlarmType.NOSPACE]: "nospace",
+  [AlarmType.CORRUPT]: "corrupt",
+};
+const types: Record<AlarmKind, AlarmType> = {
+  nospace: AlarmType.NOSPACE,
+  corrupt: AlarmType.CORRUPT,
+};
 const message = ({ memberId, kind }: Alarm) => ({ memberID: memberId, alarm: types[kind] });
 
 export function maintenanceService(context: ServerContext) {
@@ -19,7 +25,9 @@ export function maintenanceService(context: ServerContext) {
   return service(Maintenance, {
     status: () => {
       const { state } = member;
-      const errors = member.alarms.map((a) => `memberID:${a.memberId} alarm:${AlarmType[types[a.kind]]} `);
+      const errors = member.alarms.map(
+        (a) => `memberID:${a.memberId} alarm:${AlarmType[types[a.kind]]} `,
+      );
       if (member.failure) errors.push(member.failure);
       if (member.consensus.leader === 0n) errors.push(new Refused("no-leader").message);
       return {
@@ -35,7 +43,10 @@ export function maintenanceService(context: ServerContext) {
         errors,
         isLearner: member.isLearner,
         storageVersion: state.clusterVersion,
-        downgradeInfo: { enabled: state.downgradeTarget !== "", targetVersion: state.downgradeTarget },
+        downgradeInfo: {
+          enabled: state.downgradeTarget !== "",
+          targetVersion: state.downgradeTarget,
+        },
       };
     },
 
@@ -51,7 +62,9 @@ export function maintenanceService(context: ServerContext) {
         const kind = kinds[r.alarm];
         if (!kind) return { header: header(context) };
         const alarm: Alarm = { memberId: r.memberID || member.identity.memberId, kind };
-        const changed = await authenticator.runAsCaller(call, (authInfo) => member.alarm(raise, alarm, authInfo));
+        const changed = await authenticator.runAsCaller(call, (authInfo) =>
+          member.alarm(raise, alarm, authInfo),
+        );
         // An alarm that was already active is returned too.
         return { header: header(context), alarms: changed || raise ? [message(alarm)] : [] };
       }),
@@ -77,7 +90,9 @@ export function maintenanceService(context: ServerContext) {
         const { backendHash } = await import("../backend/hash.ts");
         const { metrics } = member;
         const hash = await metrics.timed(metrics.hash, async () =>
-          runCooperatively(backendHash(bucketsOf(await collectBackendState(member, localMemberOf(context))))),
+          runCooperatively(
+            backendHash(bucketsOf(await collectBackendState(member, localMemberOf(context)))),
+          ),
         );
         return { header: header(context), hash };
       }),
@@ -90,7 +105,12 @@ export function maintenanceService(context: ServerContext) {
         const { hash, compactRevision, revision } = await metrics.timed(metrics.hashRev, () =>
           runCooperatively(hashKv(member.state.mvcc, Number(r.revision))),
         );
-        return { header: header(context), hash, compactRevision: BigInt(compactRevision || -1), hashRevision: BigInt(revision) };
+        return {
+          header: header(context),
+          hash,
+          compactRevision: BigInt(compactRevision || -1),
+          hashRevision: BigInt(revision),
+        };
       }),
 
     downgrade: (r) => withRpcErrors(() => downgrade(context, r)),

@@ -15,14 +15,26 @@ import {
 import { fromBinary } from "../../rpc/model/protobuf.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { Refused } from "../mvcc/errors.ts";
-import type { Compare, RangeRequest as CoreRange, TxnRequest as CoreTxn, Op } from "../mvcc/types.ts";
+import type {
+  Compare,
+  RangeRequest as CoreRange,
+  TxnRequest as CoreTxn,
+  Op,
+} from "../mvcc/types.ts";
 
 /** Decodes a request, and throws gRPC's unmarshalling error if it is invalid. */
-export function decodeRequest<D extends DescMessage>(desc: D, request: Uint8Array): MessageShape<D> {
+export function decodeRequest<D extends DescMessage>(
+  desc: D,
+  request: Uint8Array,
+): MessageShape<D> {
   try {
     return fromBinary(desc, request);
   } catch (error) {
-    throw new RpcError(Code.Internal, `grpc: error unmarshalling request: ${(error as Error).message}`, { cause: error });
+    throw new RpcError(
+      Code.Internal,
+      `grpc: error unmarshalling request: ${(error as Error).message}`,
+      { cause: error },
+    );
   }
 }
 
@@ -38,14 +50,20 @@ const sortTargets = {
 
 function sortOf(r: RangeRequest): CoreRange["sort"] {
   const target = sortTargets[r.sortTarget];
-  if (target === undefined || RangeRequest_SortOrder[r.sortOrder] === undefined) throw new Refused("invalid-sort");
+  if (target === undefined || RangeRequest_SortOrder[r.sortOrder] === undefined)
+    throw new Refused("invalid-sort");
   if (r.sortOrder === RangeRequest_SortOrder.NONE && target === "key") return undefined;
   const descending = r.sortOrder === RangeRequest_SortOrder.DESCEND;
   // Without a sort order, etcd applies the limit first and then sorts ascending.
-  return r.sortOrder === RangeRequest_SortOrder.NONE ? { target, descending, pageOnly: true } : { target, descending };
+  return r.sortOrder === RangeRequest_SortOrder.NONE
+    ? { target, descending, pageOnly: true }
+    : { target, descending };
 }
 
-/** Converts a min or max revision filter; 0 means no filter. A negative value is equivalent to 1, because key revisions start at 2. */
+/**
+ * Converts a min or max revision filter; 0 means no filter. A negative value is equivalent to 1,
+ * because key revisions start at 2.
+ */
 const bound = (revision: bigint) => (revision < 0n ? 1 : Number(revision));
 
 export function rangeOf(r: RangeRequest): { type: "range" } & CoreRange {
@@ -76,7 +94,11 @@ export function deleteOf(r: DeleteRangeRequest): Op {
 }
 
 export function txnOf(r: TxnRequest): CoreTxn {
-  return { compare: r.compare.map(compareOf), success: r.success.map(opOf), failure: r.failure.map(opOf) };
+  return {
+    compare: r.compare.map(compareOf),
+    success: r.success.map(opOf),
+    failure: r.failure.map(opOf),
+  };
 }
 
 /** An empty operation, which checkTxn rejects. */
@@ -125,7 +147,11 @@ function compareOf(c: CompareMessage): Compare {
     case Compare_CompareTarget.MOD:
       return { ...base, target: "modRevision", value: Number(number) };
     case Compare_CompareTarget.VALUE:
-      return { ...base, target: "value", value: value instanceof Uint8Array ? value : new Uint8Array(0) };
+      return {
+        ...base,
+        target: "value",
+        value: value instanceof Uint8Array ? value : new Uint8Array(0),
+      };
     case Compare_CompareTarget.LEASE:
       return { ...base, target: "lease", value: number };
   }

@@ -16,7 +16,12 @@ export interface MetricsSource {
   readonly methods: ReadonlyMap<string, BoundMethod>;
 }
 
-type Row = readonly [name: string, type: "gauge" | "counter", help: string, value: (scrape: MetricsSource) => number | Iterable<Sample>];
+type Row = readonly [
+  name: string,
+  type: "gauge" | "counter",
+  help: string,
+  value: (scrape: MetricsSource) => number | Iterable<Sample>,
+];
 
 const label = (name: string, value: string): readonly Sample[] => [[{ [name]: value }, 1]];
 const minor = (version: string) => version.split(".").slice(0, 2).join(".");
@@ -25,11 +30,17 @@ const hex = (id: bigint) => id.toString(16);
 const labelsOf = ({ method }: BoundMethod): Labels => ({
   grpc_method: method.name,
   grpc_service: method.parent.typeName,
-  grpc_type: method.methodKind === "bidi_streaming" ? "bidi_stream" : method.methodKind.replace("streaming", "stream"),
+  grpc_type:
+    method.methodKind === "bidi_streaming"
+      ? "bidi_stream"
+      : method.methodKind.replace("streaming", "stream"),
 });
 
 /** Yields the samples of every method. */
-function* byMethod({ methods }: MetricsSource, value: (m: BoundMethod) => number | Iterable<Sample>): Generator<Sample> {
+function* byMethod(
+  { methods }: MetricsSource,
+  value: (m: BoundMethod) => number | Iterable<Sample>,
+): Generator<Sample> {
   for (const bound of methods.values()) {
     const labels = labelsOf(bound);
     const found = value(bound);
@@ -38,15 +49,22 @@ function* byMethod({ methods }: MetricsSource, value: (m: BoundMethod) => number
   }
 }
 
-/** Yields a method's completed calls per gRPC status code. Codes with a count of 0 are omitted, except for OK. */
+/**
+ * Yields a method's completed calls per gRPC status code. Codes with a count of 0 are omitted,
+ * except for OK.
+ */
 function* handled({ stats }: BoundMethod): Generator<Sample> {
-  for (const [code, n] of stats.handled.entries()) if (n > 0 || code === Code.OK) yield [{ grpc_code: Code[code]! }, n];
+  for (const [code, n] of stats.handled.entries())
+    if (n > 0 || code === Code.OK) yield [{ grpc_code: Code[code]! }, n];
 }
 
 const sum = ({ methods }: MetricsSource, value: (m: BoundMethod) => number) =>
   [...methods.values()].reduce((total, m) => total + value(m), 0);
 
-const peer = (member: Member, id: bigint, value: number): Sample => [{ Local: hex(member.identity.memberId), Remote: hex(id) }, value];
+const peer = (member: Member, id: bigint, value: number): Sample => [
+  { Local: hex(member.identity.memberId), Remote: hex(id) },
+  value,
+];
 const links = (member: Member, sample: (link: PeerLink, id: bigint) => Sample): Sample[] =>
   [...member.transport.links].map(([id, link]) => sample(link, id));
 
@@ -77,14 +95,24 @@ const storeRows: readonly Row[] = [
     "Whether or not this member is a learner. 1 if is, 0 otherwise.",
     ({ member }) => Number(member.isLearner),
   ],
-  ["etcd_server_leader_changes_seen_total", "counter", "The number of leader changes seen.", ({ member }) => member.metrics.leaderChanges],
+  [
+    "etcd_server_leader_changes_seen_total",
+    "counter",
+    "The number of leader changes seen.",
+    ({ member }) => member.metrics.leaderChanges,
+  ],
   [
     "etcd_server_proposals_committed_total",
     "gauge",
     "The total number of consensus proposals committed.",
     ({ member }) => member.consensus.committedIndex,
   ],
-  ["etcd_server_proposals_applied_total", "gauge", "The total number of consensus proposals applied.", ({ member }) => member.state.index],
+  [
+    "etcd_server_proposals_applied_total",
+    "gauge",
+    "The total number of consensus proposals applied.",
+    ({ member }) => member.state.index,
+  ],
   [
     "etcd_server_proposals_pending",
     "gauge",
@@ -133,7 +161,12 @@ const storeRows: readonly Row[] = [
     "The total number of slow apply requests (likely overloaded from slow disk).",
     ({ member }) => member.metrics.slowApplies,
   ],
-  ["etcd_server_quota_backend_bytes", "gauge", "Current backend storage quota size in bytes.", ({ member }) => member.quota],
+  [
+    "etcd_server_quota_backend_bytes",
+    "gauge",
+    "Current backend storage quota size in bytes.",
+    ({ member }) => member.quota,
+  ],
   [
     "etcd_server_id",
     "gauge",
@@ -152,15 +185,30 @@ const storeRows: readonly Row[] = [
     "Which version is running. 1 for 'cluster_version' label with current cluster version",
     ({ member }) => label("cluster_version", minor(member.state.clusterVersion)),
   ],
-  ["etcd_server_health_success", "counter", "The total number of successful health checks", ({ member }) => member.metrics.healthSuccesses],
-  ["etcd_server_health_failures", "counter", "The total number of failed health checks", ({ member }) => member.metrics.healthFailures],
+  [
+    "etcd_server_health_success",
+    "counter",
+    "The total number of successful health checks",
+    ({ member }) => member.metrics.healthSuccesses,
+  ],
+  [
+    "etcd_server_health_failures",
+    "counter",
+    "The total number of failed health checks",
+    ({ member }) => member.metrics.healthFailures,
+  ],
   [
     "etcd_disk_defrag_inflight",
     "gauge",
     "Whether or not defrag is active on the member. 1 means active, 0 means not.",
     ({ member }) => member.metrics.defragmenting,
   ],
-  ["etcd_disk_wal_write_bytes_total", "gauge", "Total number of bytes written in WAL.", ({ member }) => member.walBytes],
+  [
+    "etcd_disk_wal_write_bytes_total",
+    "gauge",
+    "Total number of bytes written in WAL.",
+    ({ member }) => member.walBytes,
+  ],
   [
     "etcd_mvcc_db_total_size_in_bytes",
     "gauge",
@@ -179,43 +227,133 @@ const storeRows: readonly Row[] = [
     "The number of currently open read transactions",
     ({ member }) => member.snapshots.openReaders,
   ],
-  ["etcd_mvcc_put_total", "counter", "Total number of puts seen by this member.", (s) => counts(s).puts],
-  ["etcd_mvcc_delete_total", "counter", "Total number of deletes seen by this member.", (s) => counts(s).deletes],
-  ["etcd_mvcc_range_total", "counter", "Total number of ranges seen by this member.", (s) => counts(s).ranges],
-  ["etcd_mvcc_txn_total", "counter", "Total number of txns seen by this member.", (s) => counts(s).txns],
+  [
+    "etcd_mvcc_put_total",
+    "counter",
+    "Total number of puts seen by this member.",
+    (s) => counts(s).puts,
+  ],
+  [
+    "etcd_mvcc_delete_total",
+    "counter",
+    "Total number of deletes seen by this member.",
+    (s) => counts(s).deletes,
+  ],
+  [
+    "etcd_mvcc_range_total",
+    "counter",
+    "Total number of ranges seen by this member.",
+    (s) => counts(s).ranges,
+  ],
+  [
+    "etcd_mvcc_txn_total",
+    "counter",
+    "Total number of txns seen by this member.",
+    (s) => counts(s).txns,
+  ],
   [
     "etcd_debugging_mvcc_total_put_size_in_bytes",
     "gauge",
     "The total size of put kv pairs seen by this member.",
     (s) => counts(s).putBytes,
   ],
-  ["etcd_mvcc_total_put_size_in_bytes", "gauge", "The total size of put kv pairs seen by this member.", (s) => counts(s).putBytes],
+  [
+    "etcd_mvcc_total_put_size_in_bytes",
+    "gauge",
+    "The total size of put kv pairs seen by this member.",
+    (s) => counts(s).putBytes,
+  ],
   // etcd 3.4's names, which older dashboards use.
-  ["etcd_debugging_mvcc_put_total", "counter", "Total number of puts seen by this member.", (s) => counts(s).puts],
-  ["etcd_debugging_mvcc_delete_total", "counter", "Total number of deletes seen by this member.", (s) => counts(s).deletes],
-  ["etcd_debugging_mvcc_range_total", "counter", "Total number of ranges seen by this member.", (s) => counts(s).ranges],
-  ["etcd_debugging_mvcc_txn_total", "counter", "Total number of txns seen by this member.", (s) => counts(s).txns],
+  [
+    "etcd_debugging_mvcc_put_total",
+    "counter",
+    "Total number of puts seen by this member.",
+    (s) => counts(s).puts,
+  ],
+  [
+    "etcd_debugging_mvcc_delete_total",
+    "counter",
+    "Total number of deletes seen by this member.",
+    (s) => counts(s).deletes,
+  ],
+  [
+    "etcd_debugging_mvcc_range_total",
+    "counter",
+    "Total number of ranges seen by this member.",
+    (s) => counts(s).ranges,
+  ],
+  [
+    "etcd_debugging_mvcc_txn_total",
+    "counter",
+    "Total number of txns seen by this member.",
+    (s) => counts(s).txns,
+  ],
   [
     "etcd_debugging_mvcc_db_total_size_in_bytes",
     "gauge",
     "Total size of the underlying database physically allocated in bytes.",
     ({ member }) => member.state.size,
   ],
-  ["etcd_debugging_mvcc_db_compaction_keys_total", "counter", "Total number of db keys compacted.", (s) => counts(s).pruned],
-  ["etcd_debugging_mvcc_keys_total", "gauge", "Total number of keys.", ({ member }) => member.state.mvcc.keys.liveCount],
-  ["etcd_debugging_mvcc_current_revision", "gauge", "The current revision of store.", ({ member }) => member.state.mvcc.revision],
+  [
+    "etcd_debugging_mvcc_db_compaction_keys_total",
+    "counter",
+    "Total number of db keys compacted.",
+    (s) => counts(s).pruned,
+  ],
+  [
+    "etcd_debugging_mvcc_keys_total",
+    "gauge",
+    "Total number of keys.",
+    ({ member }) => member.state.mvcc.keys.liveCount,
+  ],
+  [
+    "etcd_debugging_mvcc_current_revision",
+    "gauge",
+    "The current revision of store.",
+    ({ member }) => member.state.mvcc.revision,
+  ],
   [
     "etcd_debugging_mvcc_compact_revision",
     "gauge",
     "The revision of the last compaction in store.",
     ({ member }) => member.state.mvcc.compactRevision,
   ],
-  ["etcd_debugging_mvcc_events_total", "counter", "Total number of events sent by this member.", ({ member }) => member.watches.eventsSent],
-  ["etcd_debugging_mvcc_watcher_total", "gauge", "Total number of watchers.", ({ member }) => member.watches.size],
-  ["etcd_debugging_mvcc_slow_watcher_total", "gauge", "Total number of unsynced slow watchers.", ({ member }) => member.watches.unsynced],
-  ["etcd_debugging_mvcc_watch_stream_total", "gauge", "Total number of watch streams.", watchStreams],
-  ["etcd_debugging_lease_granted_total", "counter", "The total number of granted leases.", ({ member }) => member.state.lessor.granted],
-  ["etcd_debugging_lease_revoked_total", "counter", "The total number of revoked leases.", ({ member }) => member.state.lessor.revoked],
+  [
+    "etcd_debugging_mvcc_events_total",
+    "counter",
+    "Total number of events sent by this member.",
+    ({ member }) => member.watches.eventsSent,
+  ],
+  [
+    "etcd_debugging_mvcc_watcher_total",
+    "gauge",
+    "Total number of watchers.",
+    ({ member }) => member.watches.size,
+  ],
+  [
+    "etcd_debugging_mvcc_slow_watcher_total",
+    "gauge",
+    "Total number of unsynced slow watchers.",
+    ({ member }) => member.watches.unsynced,
+  ],
+  [
+    "etcd_debugging_mvcc_watch_stream_total",
+    "gauge",
+    "Total number of watch streams.",
+    watchStreams,
+  ],
+  [
+    "etcd_debugging_lease_granted_total",
+    "counter",
+    "The total number of granted leases.",
+    ({ member }) => member.state.lessor.granted,
+  ],
+  [
+    "etcd_debugging_lease_revoked_total",
+    "counter",
+    "The total number of revoked leases.",
+    ({ member }) => member.state.lessor.revoked,
+  ],
   [
     "etcd_debugging_lease_renewed_total",
     "counter",
@@ -228,7 +366,12 @@ const storeRows: readonly Row[] = [
     "The total number of expired leases.",
     ({ member }) => member.leaseExpirer.expiredCount,
   ],
-  ["etcd_debugging_auth_revision", "gauge", "The current revision of auth store.", ({ member }) => member.state.auth.revision],
+  [
+    "etcd_debugging_auth_revision",
+    "gauge",
+    "The current revision of auth store.",
+    ({ member }) => member.state.auth.revision,
+  ],
   [
     "etcd_network_client_grpc_received_bytes_total",
     "counter",
@@ -251,7 +394,8 @@ const storeRows: readonly Row[] = [
     "etcd_network_active_peers",
     "gauge",
     "The current number of active peer connections.",
-    ({ member }) => links(member, (l, id) => peer(member, id, Number(l.connectedSince !== undefined))),
+    ({ member }) =>
+      links(member, (l, id) => peer(member, id, Number(l.connectedSince !== undefined))),
   ],
   [
     "etcd_network_disconnected_peers_total",
@@ -275,9 +419,15 @@ const storeRows: readonly Row[] = [
     "etcd_network_peer_received_bytes_total",
     "counter",
     "The total number of bytes received from peers.",
-    ({ member }) => [...member.metrics.peerReceived].map(([id, n]) => [{ From: hex(id) }, n] as const),
+    ({ member }) =>
+      [...member.metrics.peerReceived].map(([id, n]) => [{ From: hex(id) }, n] as const),
   ],
-  ["grpc_server_started_total", "counter", "Total number of RPCs started on the server.", (s) => byMethod(s, (m) => m.stats.started)],
+  [
+    "grpc_server_started_total",
+    "counter",
+    "Total number of RPCs started on the server.",
+    (s) => byMethod(s, (m) => m.stats.started),
+  ],
   [
     "grpc_server_handled_total",
     "counter",
@@ -298,7 +448,9 @@ const storeRows: readonly Row[] = [
   ],
 ];
 
-/** Renders the grpc_server_handling_seconds histogram, which only has samples if `timeCalls` is set. */
+/**
+ * Renders the grpc_server_handling_seconds histogram, which only has samples if `timeCalls` is set.
+ */
 function handlingSeconds({ methods }: MetricsSource): string {
   const set = new MetricSet();
   const seconds = set.histogram(
@@ -306,7 +458,8 @@ function handlingSeconds({ methods }: MetricsSource): string {
     "Histogram of response latency (seconds) of gRPC that had been application-level handled by the server.",
     CallTimes.BOUNDS,
   );
-  for (const bound of methods.values()) if (bound.stats.times) seconds.add(labelsOf(bound), bound.stats.times);
+  for (const bound of methods.values())
+    if (bound.stats.times) seconds.add(labelsOf(bound), bound.stats.times);
   return set.text();
 }
 
@@ -322,5 +475,7 @@ export function metricsText(scrape: MetricsSource): string {
     const samples = typeof found === "number" ? [[{}, found] as const] : [...found];
     return samples.length > 0 ? metricFamily(name, help, type, samples) : "";
   });
-  return families.join("") + processMetrics() + handlingSeconds(scrape) + scrape.member.metrics.text();
+  return (
+    families.join("") + processMetrics() + handlingSeconds(scrape) + scrape.member.metrics.text()
+  );
 }

@@ -1,4 +1,5 @@
-// Runs the same lock and election tests against the store and upstream etcd, and also with etcdctl's client-side recipes.
+// Runs the same lock and election tests against the store and upstream etcd, and also with
+// etcdctl's client-side recipes.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -26,7 +27,11 @@ const failure = async (promise: Promise<unknown>) => {
 
 async function startOurs() {
   const dir = mkdtempSync(join(tmpdir(), "kubun-queue-"));
-  const store = new Store({ dataDir: dir, clock: new SimulatedClock(), listen: [{ host: "127.0.0.1", port: 0 }] });
+  const store = new Store({
+    dataDir: dir,
+    clock: new SimulatedClock(),
+    listen: [{ host: "127.0.0.1", port: 0 }],
+  });
   await store.start();
   const stop = async () => {
     await store.stop();
@@ -63,11 +68,19 @@ for (const [who, start, skip] of [
 
     const lock = () => createClient(Lock, channel);
     const election = () => createClient(Election, channel);
-    const lease = async (ttl = 60n) => (await createClient(Lease, channel).leaseGrant({ TTL: ttl })).ID;
+    const lease = async (ttl = 60n) =>
+      (await createClient(Lease, channel).leaseGrant({ TTL: ttl })).ID;
     const revoke = (ID: bigint) => createClient(Lease, channel).leaseRevoke({ ID });
     /** The keys of a name, in the order of their creation. */
     const keys = async (name: string) =>
-      (await createClient(KV, channel).range({ key: bytes(`${name}/`), rangeEnd: bytes(`${name}0`), sortTarget: 2, sortOrder: 1 })).kvs;
+      (
+        await createClient(KV, channel).range({
+          key: bytes(`${name}/`),
+          rangeEnd: bytes(`${name}0`),
+          sortTarget: 2,
+          sortOrder: 1,
+        })
+      ).kvs;
     async function waiting(name: string, count: number): Promise<void> {
       await until(`${count} keys of ${name}`, async () => (await keys(name)).length === count);
     }
@@ -112,17 +125,25 @@ for (const [who, start, skip] of [
       await createClient(KV, channel).deleteRange({ key: bytes(`again/${b.toString(16)}`) });
       await lock().unlock({ key });
       // etcd 3.4 does not check this.
-      expect(await waits).toEqual(server.old ? undefined : ["Unknown", "mutex: session is expired"]);
+      expect(await waits).toEqual(
+        server.old ? undefined : ["Unknown", "mutex: session is expired"],
+      );
       const own = await lock().lock({ name: bytes("own") });
       expect((await keys("own"))[0]!.lease).not.toBe(0n);
       await lock().unlock({ key: own.key });
       await lock().unlock({ key: bytes("none") });
-      expect(await failure(lock().lock({ name: bytes("x"), lease: 12345n }))).toEqual(["Unknown", "etcdserver: requested lease not found"]);
+      expect(await failure(lock().lock({ name: bytes("x"), lease: 12345n }))).toEqual([
+        "Unknown",
+        "etcdserver: requested lease not found",
+      ]);
     });
 
     test("an election has one leader at a time, which proclaims, resigns, or expires", async () => {
       const name = bytes("e");
-      expect(await failure(election().leader({ name }))).toEqual(["Unknown", "election: no leader"]);
+      expect(await failure(election().leader({ name }))).toEqual([
+        "Unknown",
+        "election: no leader",
+      ]);
       const [a, b] = [await lease(), await lease()];
       const watching = new AbortController();
       const observed: string[] = [];
@@ -131,7 +152,8 @@ for (const [who, start, skip] of [
           observed.push(text(kv!.value));
         }
       })();
-      const waitForValue = (value: string) => until(`${value} to be observed`, () => observed.at(-1) === value);
+      const waitForValue = (value: string) =>
+        until(`${value} to be observed`, () => observed.at(-1) === value);
       const one = await election().campaign({ name, lease: a, value: bytes("a1") });
       expect(one.leader).toMatchObject({ name, key: bytes(`e/${a.toString(16)}`), lease: a });
       await waitForValue("a1");
@@ -148,18 +170,31 @@ for (const [who, start, skip] of [
       await election().resign({ leader: one.leader! });
       const two = await next;
       await waitForValue("b1");
-      expect(await failure(election().proclaim({ leader: one.leader!, value: bytes("late") }))).toEqual([
-        "Unknown",
-        "election: not leader",
-      ]);
+      expect(
+        await failure(election().proclaim({ leader: one.leader!, value: bytes("late") })),
+      ).toEqual(["Unknown", "election: not leader"]);
       await election().resign({ leader: one.leader! });
       expect(text((await election().leader({ name })).kv!.value)).toBe("b1");
       await revoke(b);
-      expect(await failure(election().proclaim({ leader: two.leader!, value: bytes("x") }))).toEqual(["Unknown", "election: not leader"]);
-      expect(await failure(election().leader({ name }))).toEqual(["Unknown", "election: no leader"]);
-      expect(await failure(election().proclaim({ value: bytes("x") }))).toEqual(["Unknown", '"leader" field must be provided']);
-      expect(await failure(election().resign({}))).toEqual(["Unknown", '"leader" field must be provided']);
-      expect(await failure(election().campaign({ name, lease: 12345n }))).toEqual(["Unknown", "etcdserver: requested lease not found"]);
+      expect(
+        await failure(election().proclaim({ leader: two.leader!, value: bytes("x") })),
+      ).toEqual(["Unknown", "election: not leader"]);
+      expect(await failure(election().leader({ name }))).toEqual([
+        "Unknown",
+        "election: no leader",
+      ]);
+      expect(await failure(election().proclaim({ value: bytes("x") }))).toEqual([
+        "Unknown",
+        '"leader" field must be provided',
+      ]);
+      expect(await failure(election().resign({}))).toEqual([
+        "Unknown",
+        '"leader" field must be provided',
+      ]);
+      expect(await failure(election().campaign({ name, lease: 12345n }))).toEqual([
+        "Unknown",
+        "etcdserver: requested lease not found",
+      ]);
       expect(observed).toEqual(["a1", "a2", "a3", "b1"]);
       watching.abort();
       expect((await failure(observing))?.[0]).toBe("Canceled");
@@ -170,7 +205,9 @@ for (const [who, start, skip] of [
       const [a, b, c] = [await lease(), await lease(), await lease()];
       const { leader } = await election().campaign({ name, lease: a, value: bytes("a") });
       const gone = new AbortController();
-      const canceled = failure(election().campaign({ name, lease: b, value: bytes("b") }, { signal: gone.signal }));
+      const canceled = failure(
+        election().campaign({ name, lease: b, value: bytes("b") }, { signal: gone.signal }),
+      );
       await waiting("quit", 2);
       const stays = election().campaign({ name, lease: c, value: bytes("c") });
       await waiting("quit", 3);
@@ -183,7 +220,10 @@ for (const [who, start, skip] of [
 
     test.skipIf(lacks("etcdctl"))("etcdctl locks and elects", async () => {
       const ctl = (...args: string[]) =>
-        Bun.spawn(["etcdctl", "--endpoints", server.endpoint, ...args], { env: { ...process.env, ETCDCTL_API: "3" }, stdout: "pipe" });
+        Bun.spawn(["etcdctl", "--endpoints", server.endpoint, ...args], {
+          env: { ...process.env, ETCDCTL_API: "3" },
+          stdout: "pipe",
+        });
       const children: Bun.Subprocess<"ignore", "pipe", "inherit">[] = [];
       const started = (...args: string[]) => {
         const child = ctl(...args);

@@ -1,10 +1,17 @@
-// The queue behind locks and elections (etcd's client/v3/concurrency). Keys "NAME/LEASE" are ordered by create
-// revision. The oldest is the owner, and each of the others waits until those before it are deleted.
+// The queue behind locks and elections (etcd's client/v3/concurrency). Keys "NAME/LEASE" are
+// ordered by create revision. The oldest is the owner, and each of the others waits until those
+// before it are deleted.
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import { rpcError } from "../model/rpc-errors.ts";
 import { checkTxn } from "../mvcc/check.ts";
 import { Refused } from "../mvcc/errors.ts";
-import { type MvccTxnResult, noBytes, type Op, type TxnRequest, type Version } from "../mvcc/types.ts";
+import {
+  type MvccTxnResult,
+  noBytes,
+  type Op,
+  type TxnRequest,
+  type Version,
+} from "../mvcc/types.ts";
 import { authorizeTxn } from "../state/check.ts";
 import type { ServerContext } from "./context.ts";
 
@@ -24,12 +31,16 @@ export interface QueueEntry {
 /** Returns a gRPC error with the code Unknown. */
 export const unknownError = (message: string) => new RpcError(Code.Unknown, message);
 
-/** Reports errors with the code Unknown, as etcd's lock and election servers do, except for a stopping store. */
+/**
+ * Reports errors with the code Unknown, as etcd's lock and election servers do, except for a
+ * stopping store.
+ */
 export async function withConcurrencyErrors<T>(run: () => Promise<T>): Promise<T> {
   try {
     return await run();
   } catch (error) {
-    if (error instanceof Refused && error.reason !== "unavailable") throw unknownError(error.message);
+    if (error instanceof Refused && error.reason !== "unavailable")
+      throw unknownError(error.message);
     throw rpcError(error);
   }
 }
@@ -48,17 +59,29 @@ export class WaiterQueue {
 
   /** The request for the oldest key. */
   get oldestKeyRequest(): Op {
-    return { type: "range", ...this.#range, limit: 1, sort: { target: "create", descending: false } } as Op;
+    return {
+      type: "range",
+      ...this.#range,
+      limit: 1,
+      sort: { target: "create", descending: false },
+    } as Op;
   }
 
   /** Returns `id`, or grants a lease if it is 0. */
   async lease(id: bigint): Promise<bigint> {
     if (id !== 0n) return id;
     const { authenticator, member } = this.#context;
-    return (await authenticator.runAsCaller(this.#call, (authInfo) => member.grantLease(DEFAULT_TTL, 0n, authInfo))).id;
+    return (
+      await authenticator.runAsCaller(this.#call, (authInfo) =>
+        member.grantLease(DEFAULT_TTL, 0n, authInfo),
+      )
+    ).id;
   }
 
-  /** Returns the key "NAME/LEASE". The lease ID is in signed hexadecimal, as Go's %x formats an int64. */
+  /**
+   * Returns the key "NAME/LEASE". The lease ID is in signed hexadecimal, as Go's %x formats an
+   * int64.
+   */
   keyOf(lease: bigint): Uint8Array {
     const id = BigInt.asIntN(64, lease);
     return Buffer.concat([this.prefix, encoder.encode(id.toString(16))]);
@@ -69,7 +92,9 @@ export class WaiterQueue {
     const { authenticator, member, maxTxnOps } = this.#context;
     // Validate the transaction, because its keys and values come from the client.
     checkTxn(txn, maxTxnOps);
-    return authenticator.runAsCaller(this.#call, (authInfo) => member.propose({ type: "txn", authInfo, ...txn }));
+    return authenticator.runAsCaller(this.#call, (authInfo) =>
+      member.propose({ type: "txn", authInfo, ...txn }),
+    );
   }
 
   /** Runs a linearizable read with the client's permissions. */
@@ -85,7 +110,9 @@ export class WaiterQueue {
     return { revision: answer.revision, kvs: kvsOf(answer, 0) };
   }
 
-  /** Resolves once all keys in the queue with a create revision of at most `upTo` have been deleted. */
+  /**
+   * Resolves once all keys in the queue with a create revision of at most `upTo` have been deleted.
+   */
   async waitUntilFirst(upTo: number): Promise<void> {
     // A maxCreateRevision of 0 would mean no limit.
     while (upTo > 0) {
@@ -111,8 +138,15 @@ export class WaiterQueue {
     });
   }
 
-  /** Yields the keys' events by revision, until the call or the store ends, or the revision is compacted. */
-  async *watch(key: Uint8Array, end: Uint8Array | undefined, startRevision: number): AsyncGenerator<{ put: boolean; kv: Version }[]> {
+  /**
+   * Yields the keys' events by revision, until the call or the store ends, or the revision is
+   * compacted.
+   */
+  async *watch(
+    key: Uint8Array,
+    end: Uint8Array | undefined,
+    startRevision: number,
+  ): AsyncGenerator<{ put: boolean; kv: Version }[]> {
     const { watches } = this.#context.member;
     const { signal } = this.#call;
     let batches: { put: boolean; kv: Version }[][] = [];
@@ -170,7 +204,8 @@ export class WaiterQueue {
   }
 
   async #waitForDeletion(key: Uint8Array, from: number): Promise<void> {
-    for await (const events of this.watch(key, undefined, from)) if (events.some((e) => !e.put)) return;
+    for await (const events of this.watch(key, undefined, from))
+      if (events.some((e) => !e.put)) return;
   }
 }
 
@@ -181,7 +216,11 @@ export function kvsOf(answer: MvccTxnResult, n: number): Version[] {
 }
 
 /** Builds the transaction that creates this lease's key, or reads it if it exists. */
-export function enqueueTxn(queue: WaiterQueue, lease: bigint, value: Uint8Array = noBytes): TxnRequest {
+export function enqueueTxn(
+  queue: WaiterQueue,
+  lease: bigint,
+  value: Uint8Array = noBytes,
+): TxnRequest {
   const key = queue.keyOf(lease);
   return {
     compare: [{ key, op: "=", target: "createRevision", value: 0 }],

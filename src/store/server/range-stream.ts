@@ -14,12 +14,21 @@ import { rangeOf } from "./messages.ts";
  * The keys are selected at once and encoded as the client reads them. Versions never change,
  * so neither a later write nor a compaction disturbs a stream.
  */
-export async function* rangeStream(context: ServerContext, request: RangeRequest, call: HandlerContext): AsyncGenerator<PreparedMessage> {
+export async function* rangeStream(
+  context: ServerContext,
+  request: RangeRequest,
+  call: HandlerContext,
+): AsyncGenerator<PreparedMessage> {
   const answer = await withRpcErrors(() => select(context, request, call));
-  for (const bytes of rangeStreamResponses(wireHeader(context), answer, context.fragmentBytes)) yield new PreparedMessage(bytes);
+  for (const bytes of rangeStreamResponses(wireHeader(context), answer, context.fragmentBytes))
+    yield new PreparedMessage(bytes);
 }
 
-async function select({ member, authenticator }: ServerContext, message: RangeRequest, call: HandlerContext): Promise<MvccRangeResult> {
+async function select(
+  { member, authenticator }: ServerContext,
+  message: RangeRequest,
+  call: HandlerContext,
+): Promise<MvccRangeResult> {
   const request = rangeOf(message);
   checkRange(request);
   const { sort, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;

@@ -9,7 +9,14 @@ import { EtcdClient } from "../../client/etcd-grpc.ts";
 import { RequestQueue } from "../../client/etcd-grpc-endpoints.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
-import { KV, Lease, Maintenance, Watch, type WatchRequestSchema, type WatchResponse } from "../../rpc/gen/etcd/rpc_pb.ts";
+import {
+  KV,
+  Lease,
+  Maintenance,
+  Watch,
+  type WatchRequestSchema,
+  type WatchResponse,
+} from "../../rpc/gen/etcd/rpc_pb.ts";
 import { Code, type RpcError } from "../../rpc/model/types.ts";
 import { testPki } from "../../testing/certificates.ts";
 import { startEtcd } from "../../testing/etcd.ts";
@@ -23,7 +30,12 @@ let directoryCount = 0;
 const local = { host: "127.0.0.1", port: 0 };
 
 async function serve(options: Partial<StoreOptions> = {}): Promise<Store> {
-  const store = new Store({ dataDir: join(dir, String(directoryCount++)), listen: [local], clock: new SimulatedClock(), ...options });
+  const store = new Store({
+    dataDir: join(dir, String(directoryCount++)),
+    listen: [local],
+    clock: new SimulatedClock(),
+    ...options,
+  });
   await store.start();
   return store;
 }
@@ -51,14 +63,21 @@ afterAll(async () => {
 
 describe.skipIf(lacks("etcdctl"))("etcdctl", () => {
   const env = { ...process.env, ETCDCTL_API: "3" };
-  async function etcdctl(args: string[], input = ""): Promise<{ out: string; err: string; code: number }> {
+  async function etcdctl(
+    args: string[],
+    input = "",
+  ): Promise<{ out: string; err: string; code: number }> {
     const child = Bun.spawn(["etcdctl", "--endpoints", store.address!, ...args], {
       env,
       stdin: bytes(input),
       stdout: "pipe",
       stderr: "pipe",
     });
-    const [out, err, code] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited]);
+    const [out, err, code] = await Promise.all([
+      new Response(child.stdout).text(),
+      new Response(child.stderr).text(),
+      child.exited,
+    ]);
     return { out, err, code };
   }
   const out = async (...args: string[]) => (await etcdctl(args)).out;
@@ -68,17 +87,31 @@ describe.skipIf(lacks("etcdctl"))("etcdctl", () => {
     await out("put", "/c/b", "0");
     expect(await out("put", "/c/b", "3", "--prev-kv")).toBe("OK\n/c/b\n0\n");
     expect(await out("get", "/c/a")).toBe("/c/a\n1\n");
-    expect(await out("get", "/c/", "--prefix", "--sort-by=value", "--order=DESCEND", "--print-value-only")).toBe("3\n1\n");
+    expect(
+      await out(
+        "get",
+        "/c/",
+        "--prefix",
+        "--sort-by=value",
+        "--order=DESCEND",
+        "--print-value-only",
+      ),
+    ).toBe("3\n1\n");
     expect(await out("get", "/c/", "--prefix", "--keys-only", "--limit=1")).toBe("/c/a\n\n");
     expect(await out("get", "/c/a", "/c/b", "--print-value-only")).toBe("1\n");
     expect(await out("get", "/c/b", "--from-key", "-w", "fields")).toContain('"Count" : 1');
     const { header } = JSON.parse(await out("get", "/c/a", "-w", "json"));
-    expect(await out("get", "/c/b", `--rev=${header.revision - 1}`, "--print-value-only")).toBe("0\n");
+    expect(await out("get", "/c/b", `--rev=${header.revision - 1}`, "--print-value-only")).toBe(
+      "0\n",
+    );
     expect(await out("del", "/c/", "--prefix", "--prev-kv")).toBe("2\n/c/a\n1\n/c/b\n3\n");
   });
 
   test("runs transactions from its input", async () => {
-    const { out: printed } = await etcdctl(["txn", "-i"], 'create("/t") = "0"\n\nput /t 1\n\nget /t\n\n');
+    const { out: printed } = await etcdctl(
+      ["txn", "-i"],
+      'create("/t") = "0"\n\nput /t 1\n\nget /t\n\n',
+    );
     expect(printed).toContain("SUCCESS\n\nOK");
     const again = await etcdctl(["txn", "-i"], 'create("/t") = "0"\n\nput /t 1\n\nget /t\n\n');
     expect(again.out).toContain("FAILURE\n\n/t\n1");
@@ -86,10 +119,21 @@ describe.skipIf(lacks("etcdctl"))("etcdctl", () => {
 
   test("watches, from a revision too, and learns of compaction", async () => {
     const { header } = JSON.parse(await out("put", "/w", "1", "-w", "json"));
-    const child = Bun.spawn(["etcdctl", "--endpoints", store.address!, "watch", "/w", `--rev=${header.revision}`, "--prev-kv"], {
-      env,
-      stdout: "pipe",
-    });
+    const child = Bun.spawn(
+      [
+        "etcdctl",
+        "--endpoints",
+        store.address!,
+        "watch",
+        "/w",
+        `--rev=${header.revision}`,
+        "--prev-kv",
+      ],
+      {
+        env,
+        stdout: "pipe",
+      },
+    );
     let seen = "";
     let rest: string[] | undefined = ["2", "3"];
     for await (const chunk of child.stdout) {
@@ -105,8 +149,12 @@ describe.skipIf(lacks("etcdctl"))("etcdctl", () => {
     await out("compaction", String(header.revision + 2));
     const refused = await etcdctl(["watch", "/w", `--rev=${header.revision}`]);
     expect(refused.err).toContain("etcdserver: mvcc: required revision has been compacted");
-    expect((await etcdctl(["compaction", "1"])).err).toContain("etcdserver: mvcc: required revision has been compacted");
-    expect((await etcdctl(["compaction", "100000"])).err).toContain("etcdserver: mvcc: required revision is a future revision");
+    expect((await etcdctl(["compaction", "1"])).err).toContain(
+      "etcdserver: mvcc: required revision has been compacted",
+    );
+    expect((await etcdctl(["compaction", "100000"])).err).toContain(
+      "etcdserver: mvcc: required revision is a future revision",
+    );
   });
 
   test("grants, keeps, lists and revokes leases", async () => {
@@ -116,18 +164,27 @@ describe.skipIf(lacks("etcdctl"))("etcdctl", () => {
       /granted with TTL\(30s\), remaining\(([12]\d|30)s\), attached keys\(\[\/l\]\)/,
     );
     expect(await out("lease", "list")).toContain(id);
-    expect(await out("lease", "keep-alive", "--once", id)).toBe(`lease ${id} keepalived with TTL(30)\n`);
+    expect(await out("lease", "keep-alive", "--once", id)).toBe(
+      `lease ${id} keepalived with TTL(30)\n`,
+    );
     expect(await out("lease", "revoke", id)).toBe(`lease ${id} revoked\n`);
     expect(await out("get", "/l")).toBe("");
-    expect((await etcdctl(["lease", "revoke", id])).err).toContain("etcdserver: requested lease not found");
+    expect((await etcdctl(["lease", "revoke", id])).err).toContain(
+      "etcdserver: requested lease not found",
+    );
     expect(await out("lease", "timetolive", id)).toBe(`lease ${id} already expired\n`);
   });
 
   test("serves status, health, hash, members and alarms", async () => {
     const [status] = JSON.parse(await out("endpoint", "status", "-w", "json"));
-    expect(status.Status).toMatchObject({ version: "3.6.0", leader: status.Status.header.member_id });
+    expect(status.Status).toMatchObject({
+      version: "3.6.0",
+      leader: status.Status.header.member_id,
+    });
     expect((await etcdctl(["endpoint", "health"])).code).toBe(0);
-    expect(await out("endpoint", "hashkv", "--cluster")).toMatch(/^http:\/\/127\.0\.0\.1:\d+, \d+\n$/);
+    expect(await out("endpoint", "hashkv", "--cluster")).toMatch(
+      /^http:\/\/127\.0\.0\.1:\d+, \d+\n$/,
+    );
     expect(await out("member", "list")).toMatch(
       /^[0-9a-f]+, started, default, http:\/\/localhost:2380, http:\/\/127\.0\.0\.1:\d+, false\n$/,
     );
@@ -139,7 +196,12 @@ describe.skipIf(lacks("etcdctl"))("etcdctl", () => {
 
 describe("the gRPC codes of errors", () => {
   const cases: [what: string, call: () => Promise<unknown>, code: Code, message: string][] = [
-    ["an empty key", () => createClient(KV, channel).put({}), Code.InvalidArgument, "etcdserver: key is not provided"],
+    [
+      "an empty key",
+      () => createClient(KV, channel).put({}),
+      Code.InvalidArgument,
+      "etcdserver: key is not provided",
+    ],
     [
       "a future revision",
       () => createClient(KV, channel).range({ key: bytes("a"), revision: 99_999n }),
@@ -169,7 +231,8 @@ describe("the gRPC codes of errors", () => {
     ],
     [
       "a value to be ignored",
-      () => createClient(KV, channel).put({ key: bytes("a"), value: bytes("x"), ignoreValue: true }),
+      () =>
+        createClient(KV, channel).put({ key: bytes("a"), value: bytes("x"), ignoreValue: true }),
       Code.InvalidArgument,
       "etcdserver: value is provided",
     ],
@@ -183,7 +246,9 @@ describe("the gRPC codes of errors", () => {
       "too many operations",
       () =>
         createClient(KV, channel).txn({
-          success: Array.from({ length: 129 }, () => ({ request: { case: "requestRange" as const, value: { key: bytes("a") } } })),
+          success: Array.from({ length: 129 }, () => ({
+            request: { case: "requestRange" as const, value: { key: bytes("a") } },
+          })),
         }),
       Code.InvalidArgument,
       "etcdserver: too many operations in txn request",
@@ -207,10 +272,13 @@ describe("a watch stream", () => {
   async function stream(requests: MessageInitShape<typeof WatchRequestSchema>["requestUnion"][]) {
     const queue = new RequestQueue<MessageInitShape<typeof WatchRequestSchema>>();
     const stop = new AbortController();
-    const answers = createClient(Watch, channel).watch(queue, { signal: stop.signal })[Symbol.asyncIterator]();
+    const answers = createClient(Watch, channel)
+      .watch(queue, { signal: stop.signal })
+      [Symbol.asyncIterator]();
     for (const requestUnion of requests) queue.push({ requestUnion });
     return {
-      push: (requestUnion: MessageInitShape<typeof WatchRequestSchema>["requestUnion"]) => queue.push({ requestUnion }),
+      push: (requestUnion: MessageInitShape<typeof WatchRequestSchema>["requestUnion"]) =>
+        queue.push({ requestUnion }),
       next: async () => (await answers.next()).value as WatchResponse,
       [Symbol.asyncDispose]: async () => stop.abort(),
     };
@@ -234,7 +302,11 @@ describe("a watch stream", () => {
       cancelReason: "mvcc: duplicate watch ID provided on the WatchStream",
     });
     expect((await s.next()).watchId).toBe(1n);
-    expect(await s.next()).toMatchObject({ watchId: -1n, canceled: true, cancelReason: "mvcc: watcher range is empty" });
+    expect(await s.next()).toMatchObject({
+      watchId: -1n,
+      canceled: true,
+      cancelReason: "mvcc: watcher range is empty",
+    });
     s.push({ case: "cancelRequest", value: { watchId: 7n } });
     expect(await s.next()).toMatchObject({ watchId: 7n, canceled: true, created: false });
     s.push({ case: "progressRequest", value: {} });
@@ -250,24 +322,35 @@ describe("a watch stream", () => {
     const kv = createClient(KV, channel);
     const { header } = await kv.put({ key: bytes("f/0"), value: bytes("x") });
     const success = Array.from({ length: 3 }, (_, i) => ({
-      request: { case: "requestPut" as const, value: { key: bytes(`f/${i}`), value: new Uint8Array(400_000) } },
+      request: {
+        case: "requestPut" as const,
+        value: { key: bytes(`f/${i}`), value: new Uint8Array(400_000) },
+      },
     }));
     await kv.txn({ success });
     await kv.txn({
       success: success.map(({ request }) => ({
-        request: { ...request, value: { ...request.value, prevKv: true, key: bytes(`g${text(request.value.key)}`) } },
+        request: {
+          ...request,
+          value: { ...request.value, prevKv: true, key: bytes(`g${text(request.value.key)}`) },
+        },
       })),
     });
     await kv.deleteRange({ key: bytes("f/"), rangeEnd: bytes("f0") });
     const range = { key: bytes("f/"), rangeEnd: bytes("f0"), startRevision: header!.revision };
-    await using s = await stream([create({ ...range, filters: [0] }), create({ ...range, filters: [1], fragment: true, prevKv: true })]);
+    await using s = await stream([
+      create({ ...range, filters: [0] }),
+      create({ ...range, filters: [1], fragment: true, prevKv: true }),
+    ]);
     const byId = new Map<bigint, WatchResponse[]>();
     for (let events = 0; events < 3 + 4; ) {
       const r = await s.next();
       events += r.events.length;
       byId.set(r.watchId, [...(byId.get(r.watchId) ?? []), r]);
     }
-    expect(byId.get(0n)!.flatMap((r) => r.events.map((e) => `${e.type} ${text(e.kv!.key)}`))).toEqual(["1 f/0", "1 f/1", "1 f/2"]);
+    expect(
+      byId.get(0n)!.flatMap((r) => r.events.map((e) => `${e.type} ${text(e.kv!.key)}`)),
+    ).toEqual(["1 f/0", "1 f/1", "1 f/2"]);
     expect(byId.get(1n)!.flatMap((r) => r.events)).toHaveLength(4);
     expect(byId.get(1n)!.every((r) => r.events.every((e) => e.type === 0))).toBe(true);
   });
@@ -277,9 +360,11 @@ describe("a watch stream", () => {
     expect((await s.next()).created).toBe(true);
     const kv = createClient(KV, channel);
     const value = new Uint8Array(100_000);
-    for (let i = 0; i < 300; i++) await kv.put({ key: bytes(`slow/${String(i).padStart(3, "0")}`), value });
+    for (let i = 0; i < 300; i++)
+      await kv.put({ key: bytes(`slow/${String(i).padStart(3, "0")}`), value });
     const seen: string[] = [];
-    while (seen.length < 300) seen.push(...(await s.next()).events.map((e) => text(e.kv!.key).slice(5)));
+    while (seen.length < 300)
+      seen.push(...(await s.next()).events.map((e) => text(e.kv!.key).slice(5)));
     expect(seen).toEqual(Array.from({ length: 300 }, (_, i) => String(i).padStart(3, "0")));
   });
 
@@ -290,7 +375,9 @@ describe("a watch stream", () => {
     async function* one() {
       yield { requestUnion: create({ key: bytes("half") }) };
     }
-    const answers = createClient(Watch, own).watch(one(), { signal: stop.signal })[Symbol.asyncIterator]();
+    const answers = createClient(Watch, own)
+      .watch(one(), { signal: stop.signal })
+      [Symbol.asyncIterator]();
     expect(((await answers.next()).value as WatchResponse).created).toBe(true);
     for (const value of ["1", "2"]) {
       await createClient(KV, own).put({ key: bytes("half"), value: bytes(value) });
@@ -299,12 +386,16 @@ describe("a watch stream", () => {
     }
     stop.abort();
   };
-  test("on the store stays open when its client sends no more requests", () => expectSurvivesHalfClose(store.address!));
+  test("on the store stays open when its client sends no more requests", () =>
+    expectSurvivesHalfClose(store.address!));
 
-  test.skipIf(lacks("etcd"))("on a real etcd stays open when its client sends no more requests", async () => {
-    await using etcd = await startEtcd();
-    await expectSurvivesHalfClose(`http://${etcd.endpoint}`);
-  });
+  test.skipIf(lacks("etcd"))(
+    "on a real etcd stays open when its client sends no more requests",
+    async () => {
+      await using etcd = await startEtcd();
+      await expectSurvivesHalfClose(`http://${etcd.endpoint}`);
+    },
+  );
 
   test("idle watches get the progress notifications that they request", async () => {
     const clock = new SimulatedClock();
@@ -316,7 +407,12 @@ describe("a watch stream", () => {
       const answers = createClient(Watch, own).watch(queue)[Symbol.asyncIterator]();
       expect(((await answers.next()).value as WatchResponse).created).toBe(true);
       clock.advance(30_000);
-      expect((await answers.next()).value).toMatchObject({ watchId: 0n, created: false, canceled: false, events: [] });
+      expect((await answers.next()).value).toMatchObject({
+        watchId: 0n,
+        created: false,
+        canceled: false,
+        events: [],
+      });
       await answers.return?.();
     } finally {
       await quick.stop();
@@ -327,12 +423,20 @@ describe("a watch stream", () => {
 test.skipIf(lacks("etcd"))("the same history has the same hash as in upstream etcd", async () => {
   await using etcd = await startEtcd();
   const ours = await serve();
-  const clients = [new EtcdClient({ endpoints: [etcd.endpoint] }), new EtcdClient({ endpoints: [ours.address!] })];
+  const clients = [
+    new EtcdClient({ endpoints: [etcd.endpoint] }),
+    new EtcdClient({ endpoints: [ours.address!] }),
+  ];
   const hashes: unknown[] = [];
   try {
     for (const [i, client] of clients.entries()) {
       await client.leaseGrant(100, 5n);
-      const put = (k: string, v: string, lease?: bigint): Op => ({ type: "put", key: bytes(k), value: bytes(v), lease });
+      const put = (k: string, v: string, lease?: bigint): Op => ({
+        type: "put",
+        key: bytes(k),
+        value: bytes(v),
+        lease,
+      });
       await client.txn([], [put("a", "1"), put("b", "2", 5n)]);
       await client.txn([], [put("a", "3"), { type: "delete", key: bytes("b") }]);
       for (let n = 0; n < 20; n++) await client.txn([], [put(`k${n % 7}`, "v".repeat(n * 20))]);
@@ -358,7 +462,9 @@ test("a client's watch survives a server restart, and fails over to another endp
   const options = { dataDir: join(dir, "again"), listen: [{ unix: join(dir, "again.sock") }] };
   let server = new Store(options);
   await server.start();
-  const client = new EtcdClient({ endpoints: [`unix://${join(dir, "nobody.sock")}`, server.address!] });
+  const client = new EtcdClient({
+    endpoints: [`unix://${join(dir, "nobody.sock")}`, server.address!],
+  });
   try {
     const put = (v: string) => client.txn([], [{ type: "put", key: bytes("a"), value: bytes(v) }]);
     const w = new WatchRecorder();
@@ -389,10 +495,15 @@ test("TLS asks clients for their certificate", async () => {
   const secured = await serve({ tls: { ...server, clientCa: pki.ca, requireClientCert: true } });
   expect(secured.address).toStartWith("https://127.0.0.1:");
   const good = new EtcdClient({ endpoints: [secured.address!], tls: { ca: pki.ca, ...user } });
-  using anonymous = connect({ host: "127.0.0.1", port: Number(new URL(secured.address!).port) }, { tls: { ca: pki.ca } });
+  using anonymous = connect(
+    { host: "127.0.0.1", port: Number(new URL(secured.address!).port) },
+    { tls: { ca: pki.ca } },
+  );
   try {
     expect((await good.status()).revision).toBe(1);
-    expect(await failure(createClient(KV, anonymous).range({ key: bytes("a") }))).toMatchObject({ code: Code.Unavailable });
+    expect(await failure(createClient(KV, anonymous).range({ key: bytes("a") }))).toMatchObject({
+      code: Code.Unavailable,
+    });
   } finally {
     await good.close();
     await secured.stop();
@@ -401,10 +512,15 @@ test("TLS asks clients for their certificate", async () => {
 
 test("health, version and metrics are served under etcd's names", async () => {
   const health = serveHealth(store, local);
-  const get = async (path: string) => (await fetch(`http://127.0.0.1:${health.port}${path}`)).text();
+  const get = async (path: string) =>
+    (await fetch(`http://127.0.0.1:${health.port}${path}`)).text();
   try {
     expect(JSON.parse(await get("/health"))).toEqual({ health: "true", reason: "" });
-    expect(JSON.parse(await get("/version"))).toEqual({ etcdserver: "3.6.0", etcdcluster: "3.6.0", storage: "3.6.0" });
+    expect(JSON.parse(await get("/version"))).toEqual({
+      etcdserver: "3.6.0",
+      etcdcluster: "3.6.0",
+      storage: "3.6.0",
+    });
     expect(await get("/metrics")).toMatch(/^etcd_server_has_leader 1$/m);
   } finally {
     await health.stop();

@@ -23,7 +23,13 @@ import { lockService } from "./lock.ts";
 import { maintenanceService } from "./maintenance.ts";
 import { watchService } from "./watch.ts";
 
-type ServerSetting = "name" | "progressInterval" | "maxRequestBytes" | "maxTxnOps" | "electionTimeout" | "gateway";
+type ServerSetting =
+  | "name"
+  | "progressInterval"
+  | "maxRequestBytes"
+  | "maxTxnOps"
+  | "electionTimeout"
+  | "gateway";
 
 export interface EtcdServerOptions extends Pick<StoreSettings, ServerSetting> {
   tls?: TlsServerOptions;
@@ -63,16 +69,22 @@ const GRPC_OVERHEAD = 512 * 1024;
 const gateway = (authenticator: Authenticator): Gateway => ({
   owns: (path) => path.startsWith("/v3/") || path.startsWith("/v3beta/"),
   route: (path) =>
-    ((lacksRequire ? createRequire(import.meta.url)("./gateway.ts") : require("./gateway.ts")) as typeof import("./gateway.ts")).routeOf(
-      path,
-    ),
+    (
+      (lacksRequire
+        ? createRequire(import.meta.url)("./gateway.ts")
+        : require("./gateway.ts")) as typeof import("./gateway.ts")
+    ).routeOf(path),
   refusal: ({ certificate }) =>
     certificate && authenticator.certificateIdentifiesUser(certificate)
       ? "CommonName of client sending a request against gateway will be ignored and not used as expected"
       : undefined,
 });
 
-export async function serveEtcd(member: Member, addresses: readonly Address[], options: EtcdServerOptions): Promise<EtcdServer> {
+export async function serveEtcd(
+  member: Member,
+  addresses: readonly Address[],
+  options: EtcdServerOptions,
+): Promise<EtcdServer> {
   const maxRequest = options.maxRequestBytes;
   const clientUrls: string[] = [...(options.advertiseClientUrls ?? [])];
   const context: ServerContext = {
@@ -99,27 +111,37 @@ export async function serveEtcd(member: Member, addresses: readonly Address[], o
   const leader = new LeaderLossMonitor(member, options.electionTimeout);
   const server: RpcServer = createRpcServer({
     services: [
-      ...services.map((s) => withLeaderChecks(withAuthorization(s, member, context.authenticator), member, leader)),
+      ...services.map((s) =>
+        withLeaderChecks(withAuthorization(s, member, context.authenticator), member, leader),
+      ),
       new HealthStatus().service,
     ],
     tls: options.tls,
-    reflection: async (call) => context.authenticator.enabled && authorizeCall("user", call, member, context.authenticator),
+    reflection: async (call) =>
+      context.authenticator.enabled && authorizeCall("user", call, member, context.authenticator),
     cors: connections.cors ?? ["*"],
     handshakeFailed: logRejectedConnection,
     pings: { minInterval: connections.minPingInterval ?? 5000 },
-    keepalive: { interval: connections.keepaliveInterval ?? 7_200_000, timeout: connections.keepaliveTimeout ?? 20_000 },
+    keepalive: {
+      interval: connections.keepaliveInterval ?? 7_200_000,
+      timeout: connections.keepaliveTimeout ?? 20_000,
+    },
     http2: { maxConcurrentStreams: connections.maxConcurrentStreams ?? 0xffffffff },
     timed: options.timeCalls,
     clock: member.clock,
     maxReceiveSize: maxRequest + GRPC_OVERHEAD,
     gateway: options.gateway === false ? undefined : gateway(context.authenticator),
     // Loaded on first use, because the API server never needs it.
-    fetch: async (request) => (await import("./http.ts")).handleHttp({ member, methods: server.methods }, request),
+    fetch: async (request) =>
+      (await import("./http.ts")).handleHttp({ member, methods: server.methods }, request),
   });
   const listeners = await listenAt(server, "client", addresses);
-  if (clientUrls.length === 0) for (const l of listeners) clientUrls.push(urlOf(l.address, options.tls !== undefined));
+  if (clientUrls.length === 0)
+    for (const l of listeners) clientUrls.push(urlOf(l.address, options.tls !== undefined));
   return { listeners, methods: server.methods };
 }
 
 export const urlOf = (a: Address, tls: boolean) =>
-  "unix" in a ? `unix://${a.unix}` : `${tls ? "https" : "http"}://${a.host.includes(":") ? `[${a.host}]` : a.host}:${a.port}`;
+  "unix" in a
+    ? `unix://${a.unix}`
+    : `${tls ? "https" : "http"}://${a.host.includes(":") ? `[${a.host}]` : a.host}:${a.port}`;

@@ -1,7 +1,14 @@
-// Compares the reported database size with Debian's etcd across writes, compaction and defragmentation.
+// Compares the reported database size with Debian's etcd across writes, compaction and
+// defragmentation.
 import { describe, expect, test } from "bun:test";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
-import { AlarmRequest_AlarmAction, AlarmType, KV, Lease, Maintenance } from "../../rpc/gen/etcd/rpc_pb.ts";
+import {
+  AlarmRequest_AlarmAction,
+  AlarmType,
+  KV,
+  Lease,
+  Maintenance,
+} from "../../rpc/gen/etcd/rpc_pb.ts";
 import { startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { parseMetrics } from "../../testing/prometheus.ts";
@@ -18,7 +25,12 @@ interface Sizes {
 }
 
 /** Polls, because etcd commits every 100 ms and only counts a page as free after the next write. */
-async function sizesWhen(what: string, channel: Channel, holds: (s: Sizes) => boolean, write = false): Promise<Sizes> {
+async function sizesWhen(
+  what: string,
+  channel: Channel,
+  holds: (s: Sizes) => boolean,
+  write = false,
+): Promise<Sizes> {
   return eventually(async () => {
     if (write) await createClient(KV, channel).put({ key: bytes("other") });
     const { dbSize, dbSizeInUse } = await createClient(Maintenance, channel).status({});
@@ -34,13 +46,22 @@ async function runLifecycle(channel: Channel, metricsUrl: string) {
   const history = ROUNDS * value.length;
   const fill = async () => {
     let revision = 0n;
-    for (let i = 0; i < ROUNDS; i++) revision = (await kv.put({ key: bytes("k"), value: value })).header!.revision;
+    for (let i = 0; i < ROUNDS; i++)
+      revision = (await kv.put({ key: bytes("k"), value: value })).header!.revision;
     return revision;
   };
 
-  const empty = await sizesWhen("a little", channel, (s) => s.inUse > 0 && s.inUse <= s.dbSize && s.dbSize < 100_000);
+  const empty = await sizesWhen(
+    "a little",
+    channel,
+    (s) => s.inUse > 0 && s.inUse <= s.dbSize && s.dbSize < 100_000,
+  );
   const revision = await fill();
-  const full = await sizesWhen("grown", channel, (s) => s.dbSize >= history && s.inUse >= history && s.inUse <= s.dbSize);
+  const full = await sizesWhen(
+    "grown",
+    channel,
+    (s) => s.dbSize >= history && s.inUse >= history && s.inUse <= s.dbSize,
+  );
   await kv.compact({ revision, physical: true });
   let compacted = await sizesWhen("freed", channel, (s) => s.inUse < history / 2, true);
   expect(compacted.dbSize).toBeGreaterThanOrEqual(full.dbSize);
@@ -67,7 +88,8 @@ async function runLifecycle(channel: Channel, metricsUrl: string) {
 
   // The quota applies to the allocated size, not the size in use.
   let refused: string | undefined;
-  for (let i = 0; i < 1000 && !refused; i++) refused = await failure(kv.put({ key: bytes("k"), value: value }));
+  for (let i = 0; i < 1000 && !refused; i++)
+    refused = await failure(kv.put({ key: bytes("k"), value: value }));
   expect(refused).toBe("ResourceExhausted: etcdserver: mvcc: database space exceeded");
   const overfull = await sizesWhen("full", channel, (s) => s.dbSize > QUOTA - 1024 * 1024);
   const { alarms } = await maintenance.alarm({ action: AlarmRequest_AlarmAction.GET });
@@ -84,7 +106,12 @@ async function runLifecycle(channel: Channel, metricsUrl: string) {
 
   const status = await maintenance.status({});
   const { header, leader, raftIndex, raftAppliedIndex, raftTerm, isLearner, errors } = status;
-  expect([leader, raftTerm, isLearner, errors]).toEqual([header!.memberId, header!.raftTerm, false, []]);
+  expect([leader, raftTerm, isLearner, errors]).toEqual([
+    header!.memberId,
+    header!.raftTerm,
+    false,
+    [],
+  ]);
   expect(raftAppliedIndex).toBeGreaterThan(0n);
   expect(raftIndex).toBeGreaterThanOrEqual(raftAppliedIndex);
   return status;

@@ -17,7 +17,9 @@ export const snapshotMethod = (context: ServerContext) =>
       message() {},
       requestsEnd: () => {
         const { metrics } = context.member;
-        const sent = metrics.timed(metrics.backendSnapshot, () => send(context, call, () => new Promise((resolve) => (wake = resolve))));
+        const sent = metrics.timed(metrics.backendSnapshot, () =>
+          send(context, call, () => new Promise((resolve) => (wake = resolve))),
+        );
         return sent.catch((error) => {
           throw rpcError(error);
         });
@@ -36,7 +38,11 @@ export const localMemberOf = ({ member, name, peerUrls, clientUrls }: ServerCont
   isLearner: false,
 });
 
-async function send(context: ServerContext, call: RawCall, drained: () => Promise<void>): Promise<void> {
+async function send(
+  context: ServerContext,
+  call: RawCall,
+  drained: () => Promise<void>,
+): Promise<void> {
   // Loaded on first use.
   const { backupOf } = await import("../backup/backup.ts");
   const file = await backupOf(context.member, localMemberOf(context));
@@ -55,11 +61,17 @@ async function send(context: ServerContext, call: RawCall, drained: () => Promis
     }
   }
   if (call.finished) return;
-  call.send(toBinary(SnapshotResponseSchema, create(SnapshotResponseSchema, { blob: hash.digest(), version: VERSION })));
+  call.send(
+    toBinary(
+      SnapshotResponseSchema,
+      create(SnapshotResponseSchema, { blob: hash.digest(), version: VERSION }),
+    ),
+  );
   call.end();
 }
 
-const varint = (n: number): number[] => (n < 0x80 ? [n] : [(n % 0x80) | 0x80, ...varint(Math.floor(n / 0x80))]);
+const varint = (n: number): number[] =>
+  n < 0x80 ? [n] : [(n % 0x80) | 0x80, ...varint(Math.floor(n / 0x80))];
 
 /** Encodes each etcdserverpb.SnapshotResponse into the same buffer. */
 class MessageBuffer {

@@ -43,7 +43,10 @@ export function watchService(context: ServerContext) {
   return service(Watch, { watch: raw((call) => new WatchStream(context, events, call)) });
 }
 
-/** As in etcd, the stream continues after the client half-closes it, which browsers do right after their request. */
+/**
+ * As in etcd, the stream continues after the client half-closes it, which browsers do right after
+ * their request.
+ */
 class WatchStream implements RawListener {
   readonly #context: ServerContext;
   readonly #writer: EventWriter;
@@ -70,7 +73,11 @@ class WatchStream implements RawListener {
   message(bytes: Uint8Array): void {
     const { requestUnion: request } = decodeRequest(WatchRequestSchema, bytes);
     // Requests must stay in order behind one that is being authorized.
-    if (this.#authorizing || (request.case === "createRequest" && this.#context.authenticator.enabled)) this.#authorizeAndHandle(request);
+    if (
+      this.#authorizing ||
+      (request.case === "createRequest" && this.#context.authenticator.enabled)
+    )
+      this.#authorizeAndHandle(request);
     else this.#handle(request);
   }
 
@@ -113,7 +120,9 @@ class WatchStream implements RawListener {
 
   #respond(response: Response): void {
     const withHeader = { header: header(this.#context), ...response } as Response;
-    this.#send(new PreparedMessage(toBinary(WatchResponseSchema, create(WatchResponseSchema, withHeader))));
+    this.#send(
+      new PreparedMessage(toBinary(WatchResponseSchema, create(WatchResponseSchema, withHeader))),
+    );
   }
 
   #send(message: PreparedMessage): void {
@@ -137,7 +146,10 @@ class WatchStream implements RawListener {
   /** Handles a request after checking its permissions. Existing watches are not checked again. */
   #authorizeAndHandle(request: Request): void {
     this.#authorizing = (this.#authorizing ?? Promise.resolve()).then(async () => {
-      const authError = request.case === "createRequest" ? await this.#authorizationError(request.value) : undefined;
+      const authError =
+        request.case === "createRequest"
+          ? await this.#authorizationError(request.value)
+          : undefined;
       if (!this.#ended) this.#handle(request, authError);
     });
     this.#authorizing.catch((error) => this.#end(rpcError(error)));
@@ -148,7 +160,8 @@ class WatchStream implements RawListener {
     try {
       await authenticator.runAsCaller(this.#call, async (authInfo) => {
         const first = key.length > 0 ? key : Uint8Array.of(0);
-        if (authenticator.enabled) member.state.auth.requirePermission(authInfo, "read", spanOf(first, rangeEnd));
+        if (authenticator.enabled)
+          member.state.auth.requirePermission(authInfo, "read", spanOf(first, rangeEnd));
       });
       return undefined;
     } catch (error) {
@@ -160,11 +173,13 @@ class WatchStream implements RawListener {
 
   #create(request: WatchCreateRequest, authError: string | undefined): void {
     const { watches, state } = this.#context.member;
-    const refuse = (cancelReason: string) => this.#respond({ watchId: NO_WATCH, created: true, canceled: true, cancelReason });
+    const refuse = (cancelReason: string) =>
+      this.#respond({ watchId: NO_WATCH, created: true, canceled: true, cancelReason });
     const key = request.key.length > 0 ? request.key : Uint8Array.of(0);
     const end = request.rangeEnd.length > 0 ? request.rangeEnd : undefined;
     if (authError !== undefined) return refuse(authError);
-    if (end && !(end.length === 1 && end[0] === 0) && compareBytes(key, end) >= 0) return refuse("mvcc: watcher range is empty");
+    if (end && !(end.length === 1 && end[0] === 0) && compareBytes(key, end) >= 0)
+      return refuse("mvcc: watcher range is empty");
     if (request.watchId !== 0n && this.#watches.has(request.watchId)) {
       return refuse("mvcc: duplicate watch ID provided on the WatchStream");
     }
@@ -198,9 +213,19 @@ class WatchStream implements RawListener {
     );
     if (this.#paused) watches.pause(watcher);
     const format = { watchId: id, prevKv: request.prevKv, fragment: request.fragment };
-    this.#watches.set(id, { watcher, format, progressNotify: request.progressNotify, isIdle: true });
+    this.#watches.set(id, {
+      watcher,
+      format,
+      progressNotify: request.progressNotify,
+      isIdle: true,
+    });
     if (request.progressNotify && !this.#timer) {
-      this.#timer = every(this.#context.member.clock, this.#context.progressInterval, () => this.#notifyIdleWatches(), UNREF);
+      this.#timer = every(
+        this.#context.member.clock,
+        this.#context.progressInterval,
+        () => this.#notifyIdleWatches(),
+        UNREF,
+      );
     }
   }
 
@@ -217,13 +242,19 @@ class WatchStream implements RawListener {
     const active = this.#watches.get(id);
     if (!active) return;
     active.isIdle = false;
-    for (const message of this.#writer.messages(events, revision, active.format)) this.#send(message);
+    for (const message of this.#writer.messages(events, revision, active.format))
+      this.#send(message);
     this.#maybeSendProgress();
   }
 
   #notifyIdleWatches(): void {
     for (const [id, active] of this.#watches) {
-      if (active.isIdle && active.progressNotify && this.#context.member.watches.isCurrent(active.watcher)) this.#respond({ watchId: id });
+      if (
+        active.isIdle &&
+        active.progressNotify &&
+        this.#context.member.watches.isCurrent(active.watcher)
+      )
+        this.#respond({ watchId: id });
       active.isIdle = true;
     }
   }
@@ -233,7 +264,10 @@ class WatchStream implements RawListener {
     this.#maybeSendProgress();
   }
 
-  /** A progress response covers all watches of the stream, so it waits until all are synced and have started. */
+  /**
+   * A progress response covers all watches of the stream, so it waits until all are synced and have
+   * started.
+   */
   #maybeSendProgress(): void {
     if (!this.#progressRequested || this.#ended) return;
     const { watches } = this.#context.member;

@@ -1,4 +1,5 @@
-// A snapshot contains the pairs as of the compacted revision and every change since, so a restored store keeps its history.
+// A snapshot contains the pairs as of the compacted revision and every change since, so a restored
+// store keeps its history.
 import type { AuthDump } from "../auth/types.ts";
 import { deserializeMembership, serializeMembership } from "../membership/members.ts";
 import type { Alarm } from "../model/command.ts";
@@ -9,7 +10,10 @@ import type { SnapshotId } from "./file.ts";
 import { visitFlat } from "./flat.ts";
 import { type PackedVersions, Packer, unpack } from "./packed.ts";
 
-/** The maximum number of keys scanned per chunk, including keys that did not exist at the compacted revision. */
+/**
+ * The maximum number of keys scanned per chunk, including keys that did not exist at the compacted
+ * revision.
+ */
 const CHUNK_KEYS = 2048;
 
 interface Head {
@@ -25,12 +29,16 @@ interface Head {
   };
 }
 
-/** In snapshot formats 1 and 2, `pairs` and `changes` are flat arrays (flat.ts) instead of `PackedVersions`. */
+/**
+ * In snapshot formats 1 and 2, `pairs` and `changes` are flat arrays (flat.ts) instead of
+ * `PackedVersions`.
+ */
 type Chunk = Head | { pairs: PackedVersions } | { changes: PackedVersions };
 
 /**
- * Returns the chunks of a snapshot of the current state. Entries may be applied while the chunks are read, but nothing may be pruned.
- * The chunks share their buffers, so each must be encoded or copied before the next one is read.
+ * Returns the chunks of a snapshot of the current state. Entries may be applied while the chunks
+ * are read, but nothing may be pruned. The chunks share their buffers, so each must be encoded or
+ * copied before the next one is read.
  */
 export function snapshotOf(state: StateMachine): { id: SnapshotId; chunks: Iterable<Chunk> } {
   const { mvcc, lessor } = state;
@@ -91,15 +99,23 @@ export class SnapshotLoader {
 
   /** @param now the time in milliseconds at which the leases' TTLs start */
   add(chunk: unknown, now: number): void {
-    const c = chunk as Partial<Head & { pairs: PackedVersions | unknown[]; changes: PackedVersions | unknown[] }>;
+    const c = chunk as Partial<
+      Head & { pairs: PackedVersions | unknown[]; changes: PackedVersions | unknown[] }
+    >;
     if (c.head) {
       this.#head = c.head;
       this.#state.mvcc.beginRestore(c.head.compactRevision);
       for (const [id, ttl] of c.head.leases) this.#state.lessor.grant(BigInt(id), ttl, now);
-      this.#state.restoreAlarms(c.head.alarms.map((a) => ({ memberId: BigInt.asUintN(64, BigInt(a.memberId)), kind: a.kind })));
+      this.#state.restoreAlarms(
+        c.head.alarms.map((a) => ({
+          memberId: BigInt.asUintN(64, BigInt(a.memberId)),
+          kind: a.kind,
+        })),
+      );
       if (c.head.auth) this.#state.auth.restore(c.head.auth);
       this.#state.downgradeTarget = c.head.downgradeTarget ?? "";
-      if (c.head.membership) this.#state.membership.restore(deserializeMembership(c.head.membership));
+      if (c.head.membership)
+        this.#state.membership.restore(deserializeMembership(c.head.membership));
     } else if (c.pairs) visitVersions(c.pairs, (v) => this.#state.mvcc.restorePair(v));
     else if (c.changes) visitVersions(c.changes, (v) => this.#change(v));
     else throw new Error("a snapshot has a chunk of a kind that this version doesn't know");
@@ -112,7 +128,10 @@ export class SnapshotLoader {
     this.#state.index = this.#id.index;
     this.#state.term = this.#id.term;
     const { revision } = this.#state.mvcc;
-    if (revision !== this.#head.revision) throw new Error(`a snapshot ends at revision ${revision}, not ${this.#head.revision} as it says`);
+    if (revision !== this.#head.revision)
+      throw new Error(
+        `a snapshot ends at revision ${revision}, not ${this.#head.revision} as it says`,
+      );
   }
 
   #change(v: Version): void {
@@ -139,11 +158,16 @@ export class SnapshotLoader {
   }
 }
 
-const visitVersions = (versions: PackedVersions | readonly unknown[], visit: (version: Version) => void) =>
+const visitVersions = (
+  versions: PackedVersions | readonly unknown[],
+  visit: (version: Version) => void,
+) =>
   Array.isArray(versions) ? visitFlat(versions, visit) : unpack(versions as PackedVersions, visit);
 
 /** Visits the pairs or changes of a chunk, if it has any. */
 export function visitChunkVersions(chunk: object, visit: (version: Version) => void): void {
-  const { pairs, changes } = chunk as Partial<Record<"pairs" | "changes", PackedVersions | unknown[]>>;
+  const { pairs, changes } = chunk as Partial<
+    Record<"pairs" | "changes", PackedVersions | unknown[]>
+  >;
   visitVersions(pairs ?? changes ?? [], visit);
 }

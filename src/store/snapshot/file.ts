@@ -1,6 +1,15 @@
-// A snapshot file has a header { "kubunsnp" | version u32 | crc32c u32 of the preceding bytes }, followed by chunks
-// { length u32 | crc32c u32 | CBOR }. The last chunk holds the number of preceding chunks, so that truncation is detected.
-import { closeSync, fstatSync, openSync, readdirSync, renameSync, rmSync, writeSync } from "node:fs";
+// A snapshot file has a header { "kubunsnp" | version u32 | crc32c u32 of the preceding bytes },
+// followed by chunks { length u32 | crc32c u32 | CBOR }. The last chunk holds the number of
+// preceding chunks, so that truncation is detected.
+import {
+  closeSync,
+  fstatSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  writeSync,
+} from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { fdatasync } from "../../platform/durable.ts";
@@ -27,7 +36,8 @@ export interface SnapshotId {
 export const snapshotPath = (dir: string, id: SnapshotId) => join(dir, `${nameOf(id)}.snap`);
 
 /** The path of a received snapshot until it is installed. Leftovers are removed at startup. */
-export const receivedPath = (dir: string, id: SnapshotId) => join(dir, `${nameOf(id)}.received.snap.tmp`);
+export const receivedPath = (dir: string, id: SnapshotId) =>
+  join(dir, `${nameOf(id)}.received.snap.tmp`);
 
 let parts = 0;
 
@@ -37,7 +47,9 @@ export const partialSnapshotPath = (dir: string) => join(dir, `${++parts}.part.s
 /** Undefined for a file name that is not a snapshot's. */
 export function snapshotIdOf(name: string): SnapshotId | undefined {
   const match = NAME.exec(name);
-  return match ? { term: Number.parseInt(match[1]!, 16), index: Number.parseInt(match[2]!, 16) } : undefined;
+  return match
+    ? { term: Number.parseInt(match[1]!, 16), index: Number.parseInt(match[2]!, 16) }
+    : undefined;
 }
 
 /** The newest snapshot of a directory. Also deletes the temporary files of interrupted writes. */
@@ -57,14 +69,20 @@ export async function removeOlderSnapshots(dir: string, id: SnapshotId): Promise
   for (const name of readdirSync(dir)) {
     const index = NAME_OR_RECEIVED.exec(name)?.[1];
     // Removing a large file is slow, so it is asynchronous.
-    if (index !== undefined && name !== currentName && Number.parseInt(index, 16) <= id.index) await rm(join(dir, name), { force: true });
+    if (index !== undefined && name !== currentName && Number.parseInt(index, 16) <= id.index)
+      await rm(join(dir, name), { force: true });
   }
 }
 
 export async function chunkCodec() {
   const { Encoder } = await import("../../platform/cbor.ts");
   // Plain maps and byte strings: readable by any CBOR decoder.
-  return new Encoder({ useRecords: false, tagUint8Array: false, mapsAsObjects: true, variableMapSize: true });
+  return new Encoder({
+    useRecords: false,
+    tagUint8Array: false,
+    mapsAsObjects: true,
+    variableMapSize: true,
+  });
 }
 
 /** Histograms in seconds. */
@@ -73,8 +91,16 @@ export interface WriteTimes {
   readonly snapFsync: Histogram;
 }
 
-/** Writes a temporary file, and renames it once it is durable. Yields to the event loop between chunks. */
-export async function writeSnapshot(dir: string, id: SnapshotId, chunks: Iterable<unknown>, times?: WriteTimes): Promise<string> {
+/**
+ * Writes a temporary file, and renames it once it is durable. Yields to the event loop between
+ * chunks.
+ */
+export async function writeSnapshot(
+  dir: string,
+  id: SnapshotId,
+  chunks: Iterable<unknown>,
+  times?: WriteTimes,
+): Promise<string> {
   const { encode } = bindCodec(await chunkCodec());
   const path = snapshotPath(dir, id);
   const temporary = `${path}.tmp`;
@@ -122,8 +148,14 @@ export async function writeSnapshot(dir: string, id: SnapshotId, chunks: Iterabl
   return path;
 }
 
-/** Reads a snapshot's chunks, and awaits `visit` for each. Throws CorruptFile, or an Error if a newer version wrote it. */
-export async function readSnapshot(path: string, visit: (chunk: unknown) => Promise<void> | undefined): Promise<void> {
+/**
+ * Reads a snapshot's chunks, and awaits `visit` for each. Throws CorruptFile, or an Error if a
+ * newer version wrote it.
+ */
+export async function readSnapshot(
+  path: string,
+  visit: (chunk: unknown) => Promise<void> | undefined,
+): Promise<void> {
   const { decode } = bindCodec(await chunkCodec());
   const fd = openSync(path, "r");
   try {
@@ -134,13 +166,16 @@ export async function readSnapshot(path: string, visit: (chunk: unknown) => Prom
       if (at + CHUNK_HEADER_SIZE > size) throw new CorruptFile(path, at, "the file ends early");
       const view = viewOf(readAt(fd, at, CHUNK_HEADER_SIZE));
       const length = view.getUint32(0, true);
-      if (at + CHUNK_HEADER_SIZE + length > size) throw new CorruptFile(path, at, "a chunk is cut short");
+      if (at + CHUNK_HEADER_SIZE + length > size)
+        throw new CorruptFile(path, at, "a chunk is cut short");
       const body = readAt(fd, at + CHUNK_HEADER_SIZE, length);
-      if (crc32c(body) !== view.getUint32(4, true)) throw new CorruptFile(path, at, "checksum of a chunk");
+      if (crc32c(body) !== view.getUint32(4, true))
+        throw new CorruptFile(path, at, "checksum of a chunk");
       const chunk = decode(body) as unknown;
       at += CHUNK_HEADER_SIZE + length;
       if (isEnd(chunk)) {
-        if (chunk.end !== count || at !== size) throw new CorruptFile(path, at, "the end mark is not where it should be");
+        if (chunk.end !== count || at !== size)
+          throw new CorruptFile(path, at, "the end mark is not where it should be");
         return;
       }
       const pending = visit(chunk);
@@ -156,16 +191,22 @@ export function checkSnapshotHeader(path: string, header: Uint8Array): void {
   if (header.length < FILE_HEADER_SIZE || !magic.every((b, i) => header[i] === b))
     throw new CorruptFile(path, 0, "not a snapshot (wrong magic)");
   const view = viewOf(header);
-  if (crc32c(header, 0, 12) !== view.getUint32(12, true)) throw new CorruptFile(path, 8, "checksum of the header");
+  if (crc32c(header, 0, 12) !== view.getUint32(12, true))
+    throw new CorruptFile(path, 8, "checksum of the header");
   checkFormatVersion(path, view.getUint32(8, true), FORMAT_VERSION);
 }
 
-const viewOf = (bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+const viewOf = (bytes: Uint8Array) =>
+  new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
-const isEnd = (chunk: unknown): chunk is { end: number } => typeof chunk === "object" && chunk !== null && "end" in chunk;
+const isEnd = (chunk: unknown): chunk is { end: number } =>
+  typeof chunk === "object" && chunk !== null && "end" in chunk;
 
 function bindCodec(e: { encode(value: unknown): Uint8Array; decode(bytes: Uint8Array): unknown }) {
-  return { encode: (value: unknown) => e.encode(value), decode: (bytes: Uint8Array) => e.decode(bytes) };
+  return {
+    encode: (value: unknown) => e.encode(value),
+    decode: (bytes: Uint8Array) => e.decode(bytes),
+  };
 }
 
 function writeAll(fd: number, bytes: Uint8Array): void {

@@ -1,4 +1,5 @@
-// Reads versions in snapshot formats 1 and 2. Each is seven CBOR array items: key, value, create, mod, version, lease, sub.
+// Reads versions in snapshot formats 1 and 2. Each is seven CBOR array items: key, value, create,
+// mod, version, lease, sub.
 import { keyText } from "../mvcc/key.ts";
 import { NO_LEASE, Version } from "../mvcc/types.ts";
 
@@ -19,5 +20,13 @@ function versionAt(items: readonly unknown[], at: number): Version {
     number,
   ];
   // Copy the value, because a view would keep the whole chunk in memory.
-  return new Version(keyText(key), new Uint8Array(value), create, mod, version, lease === 0 ? NO_LEASE : BigInt(lease), sub);
+  return new Version(
+    keyText(key),
+    new Uint8Array(value),
+    create,
+    mod,
+    version,
+    lease === 0 ? NO_LEASE : BigInt(lease),
+    sub,
+  );
 }

@@ -21,22 +21,44 @@ const version = fc
   .map(({ text, value, before, create, mod, version, lease, sub }) => {
     // A value can be at any offset of its request's buffer.
     const bytes = Buffer.concat([Buffer.alloc(before, 1), value, Buffer.alloc(9 - before, 2)]);
-    return new Version(text, new Uint8Array(bytes), create, mod, version, lease, sub, before, before + value.length);
+    return new Version(
+      text,
+      new Uint8Array(bytes),
+      create,
+      mod,
+      version,
+      lease,
+      sub,
+      before,
+      before + value.length,
+    );
   });
 
-const fields = (v: Version) => [v.keyString, [...v.value], v.createRevision, v.modRevision, v.version, v.lease, v.subRevision];
+const fields = (v: Version) => [
+  v.keyString,
+  [...v.value],
+  v.createRevision,
+  v.modRevision,
+  v.version,
+  v.lease,
+  v.subRevision,
+];
 
 test("versions round-trip, regardless of the previous chunk", () => {
   const packer = new Packer();
   fc.assert(
-    fc.property(fc.array(version, { maxLength: 40 }), fc.integer({ min: 1, max: 60 }), (versions, times) => {
-      const all = Array.from({ length: times }, () => versions).flat();
-      for (const v of all) packer.add(v);
-      const unpacked: Version[] = [];
-      unpack(packer.finishChunk(), (v) => unpacked.push(v));
-      expect(unpacked.map(fields)).toEqual(all.map(fields));
-      expect(packer.empty).toBe(true);
-    }),
+    fc.property(
+      fc.array(version, { maxLength: 40 }),
+      fc.integer({ min: 1, max: 60 }),
+      (versions, times) => {
+        const all = Array.from({ length: times }, () => versions).flat();
+        for (const v of all) packer.add(v);
+        const unpacked: Version[] = [];
+        unpack(packer.finishChunk(), (v) => unpacked.push(v));
+        expect(unpacked.map(fields)).toEqual(all.map(fields));
+        expect(packer.empty).toBe(true);
+      },
+    ),
     { numRuns: rounds(60) },
   );
 });
@@ -52,13 +74,30 @@ test("a chunk whose rows and bytes do not fit together is refused", () => {
     { rows: rows.subarray(1), bytes },
     { rows: new Uint8Array(0), bytes },
   ];
-  for (const packed of wrong) expect(() => unpack(packed, ignore)).toThrow("do not fill their chunk");
+  for (const packed of wrong)
+    expect(() => unpack(packed, ignore)).toThrow("do not fill their chunk");
 });
 
 test("chunks of older formats are read", () => {
   const unpacked: Version[] = [];
-  visitFlat([keyBytes("a"), Buffer.from("one"), 2, 3, 2, 0, 0, keyBytes("b"), Buffer.from("two"), 4, 4, 1, 2n ** 40n, 1], (v) =>
-    unpacked.push(v),
+  visitFlat(
+    [
+      keyBytes("a"),
+      Buffer.from("one"),
+      2,
+      3,
+      2,
+      0,
+      0,
+      keyBytes("b"),
+      Buffer.from("two"),
+      4,
+      4,
+      1,
+      2n ** 40n,
+      1,
+    ],
+    (v) => unpacked.push(v),
   );
   expect(unpacked.map(fields)).toEqual([
     ["a", [...Buffer.from("one")], 2, 3, 2, 0n, 0],

@@ -1,5 +1,5 @@
-// Packs versions into a snapshot chunk: one row of numbers for each, and their concatenated keys and values. This is
-// eight times faster than encoding seven CBOR items per version.
+// Packs versions into a snapshot chunk: one row of numbers for each, and their concatenated keys
+// and values. This is eight times faster than encoding seven CBOR items per version.
 //
 //   row   key bytes u32 | value bytes u32 | create revision f64 |
 //         mod revision f64 | version f64 | lease i64 | sub u32, little-endian
@@ -57,7 +57,10 @@ export class Packer {
 
   /** Returns the data added since the last call. The next add() overwrites it. */
   finishChunk(): PackedVersions {
-    const packed = { rows: this.#rows.subarray(0, this.#count * ROW_SIZE), bytes: this.#bytes.subarray(0, this.#end) };
+    const packed = {
+      rows: this.#rows.subarray(0, this.#count * ROW_SIZE),
+      bytes: this.#bytes.subarray(0, this.#end),
+    };
     this.#count = this.#end = 0;
     return packed;
   }
@@ -96,5 +99,6 @@ export function unpack({ rows, bytes }: PackedVersions, visit: (version: Version
     );
     at = end;
   }
-  if (at !== bytes.length || rows.length % ROW_SIZE !== 0) throw new Error("a snapshot has versions that do not fill their chunk");
+  if (at !== bytes.length || rows.length % ROW_SIZE !== 0)
+    throw new Error("a snapshot has versions that do not fill their chunk");
 }

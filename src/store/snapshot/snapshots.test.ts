@@ -62,11 +62,17 @@ test("the old state is served, without blocking the event loop, until a received
   try {
     const leader = new StateMachine();
     const KEYS = 10_000;
-    for (let i = 0; i < KEYS; i++) leader.mvcc.write(() => leader.mvcc.put(`k${i}`, bytes(String(i)), 0n));
+    for (let i = 0; i < KEYS; i++)
+      leader.mvcc.write(() => leader.mvcc.put(`k${i}`, bytes(String(i)), 0n));
     leader.lessor.grant(7n, 60, 0);
     leader.index = KEYS;
     leader.term = 1;
-    const { path, meta } = await new Snapshots(mkdirIn(dir, "leader"), leader, 512, new MemberMetrics()).save();
+    const { path, meta } = await new Snapshots(
+      mkdirIn(dir, "leader"),
+      leader,
+      512,
+      new MemberMetrics(),
+    ).save();
 
     const own = new StateMachine();
     own.mvcc.write(() => own.mvcc.put("before", bytes("x"), 0n));
@@ -79,12 +85,16 @@ test("the old state is served, without blocking the event loop, until a received
       installed = true;
     });
     while (!installed) {
-      seen.add(`${own.mvcc.revision} ${own.mvcc.get("before") !== undefined} ${own.mvcc.get("k0") !== undefined} ${own.lessor.has(7n)}`);
+      seen.add(
+        `${own.mvcc.revision} ${own.mvcc.get("before") !== undefined} ${own.mvcc.get("k0") !== undefined} ${own.lessor.has(7n)}`,
+      );
       ticks++;
       await new Promise((resolve) => setImmediate(resolve));
     }
     await installing;
-    seen.add(`${own.mvcc.revision} ${own.mvcc.get("before") !== undefined} ${own.mvcc.get("k0") !== undefined} ${own.lessor.has(7n)}`);
+    seen.add(
+      `${own.mvcc.revision} ${own.mvcc.get("before") !== undefined} ${own.mvcc.get("k0") !== undefined} ${own.lessor.has(7n)}`,
+    );
     expect([...seen]).toEqual(["2 true false false", `${KEYS + 1} false true true`]);
     // A chunk has at most some 500 versions.
     expect(ticks).toBeGreaterThan(KEYS / 1000);

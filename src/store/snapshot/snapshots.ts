@@ -1,4 +1,5 @@
-// Writes, loads and installs a member's snapshots. Also prunes compacted versions, except while a snapshot is written or installed.
+// Writes, loads and installs a member's snapshots. Also prunes compacted versions, except while a
+// snapshot is written or installed.
 import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { syncDirectory } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
@@ -7,7 +8,15 @@ import type { MemberMetrics } from "../model/metrics.ts";
 import type { SnapshotMeta } from "../raft/entry.ts";
 import { StateMachine } from "../state/machine.ts";
 import { SnapshotLoader, snapshotOf } from "./content.ts";
-import { newestSnapshot, readSnapshot, receivedPath, removeOlderSnapshots, type SnapshotId, snapshotPath, writeSnapshot } from "./file.ts";
+import {
+  newestSnapshot,
+  readSnapshot,
+  receivedPath,
+  removeOlderSnapshots,
+  type SnapshotId,
+  snapshotPath,
+  writeSnapshot,
+} from "./file.ts";
 
 export interface SavedSnapshot {
   readonly path: string;
@@ -28,7 +37,13 @@ export class Snapshots {
 
   readonly #metrics: MemberMetrics;
 
-  constructor(dir: string, state: StateMachine, revisionsPerYield: number, metrics: MemberMetrics, clock: Clock = realClock) {
+  constructor(
+    dir: string,
+    state: StateMachine,
+    revisionsPerYield: number,
+    metrics: MemberMetrics,
+    clock: Clock = realClock,
+  ) {
     this.#clock = clock;
     this.dir = dir;
     this.#state = state;
@@ -67,7 +82,10 @@ export class Snapshots {
     return this.#saving;
   }
 
-  /** Replaces the state with a received snapshot, and resolves once it is durable. The old state stays readable until then. */
+  /**
+   * Replaces the state with a received snapshot, and resolves once it is durable. The old state
+   * stays readable until then.
+   */
   install(meta: SnapshotMeta): Promise<void> {
     this.#installing = this.#install(meta).finally(() => {
       this.#installing = undefined;
@@ -102,7 +120,8 @@ export class Snapshots {
     const { compaction, compactionPause } = this.#metrics;
     const start = performance.now();
     for (let done = false; !done; ) {
-      // Also wait before the first step, because watchers still need the events that were applied with the compaction.
+      // Also wait before the first step, because watchers still need the events that were applied
+      // with the compaction.
       await nextTurn();
       const sliceStart = performance.now();
       done = this.#state.mvcc.prune(this.#revisionsPerYield);
@@ -140,12 +159,18 @@ export class Snapshots {
     await this.#pruning;
     const { id, chunks } = snapshotOf(this.#state);
     const meta = { ...id, configuration: this.#state.membership.configuration };
-    const path = await this.#metrics.timed(this.#metrics.snapSave, () => writeSnapshot(this.dir, id, chunks, this.#metrics));
+    const path = await this.#metrics.timed(this.#metrics.snapSave, () =>
+      writeSnapshot(this.dir, id, chunks, this.#metrics),
+    );
     // Update this before removing the older file, which a sender may be about to open.
     const saved = { path, meta };
     this.#newest = saved;
     await removeOlderSnapshots(this.dir, id);
-    logger("etcd").info("Saved snapshot", { index: id.index, revision: this.#state.mvcc.revision }, 2);
+    logger("etcd").info(
+      "Saved snapshot",
+      { index: id.index, revision: this.#state.mvcc.revision },
+      2,
+    );
     return saved;
   }
 
@@ -153,7 +178,12 @@ export class Snapshots {
    * @param into an empty state machine
    * @param pause awaited between chunks. Without it, loading blocks the event loop.
    */
-  async #read(path: string, { index, term }: SnapshotId, into: StateMachine, pause?: () => Promise<void>): Promise<void> {
+  async #read(
+    path: string,
+    { index, term }: SnapshotId,
+    into: StateMachine,
+    pause?: () => Promise<void>,
+  ): Promise<void> {
     const now = this.#clock.elapsed();
     const loader = new SnapshotLoader(into, { index, term });
     await readSnapshot(path, (chunk) => {

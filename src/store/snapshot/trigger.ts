@@ -2,9 +2,9 @@
 const ENTRY_OVERHEAD = 48;
 
 /**
- * Decides when to take a snapshot. A fixed entry count would get ever more expensive as the store grows, so the log
- * must also have grown by half the state's size. This keeps write amplification within 3, and startup reads within 1.5
- * times the snapshot.
+ * Decides when to take a snapshot. A fixed entry count would get ever more expensive as the store
+ * grows, so the log must also have grown by half the state's size. This keeps write amplification
+ * within 3, and startup reads within 1.5 times the snapshot.
  */
 export class SnapshotTrigger {
   readonly #entries: number;

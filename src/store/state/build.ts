@@ -29,7 +29,8 @@ export function buildStateMachine(
   const state = new StateMachine();
   const now = performance.now();
   for (const { id, ttl } of leases) state.lessor.grant(id, ttl, now);
-  for (const { lease } of versions) if (lease !== 0n && !state.lessor.has(lease)) state.lessor.grant(lease, UNKNOWN_TTL, now);
+  for (const { lease } of versions)
+    if (lease !== 0n && !state.lessor.has(lease)) state.lessor.grant(lease, UNKNOWN_TTL, now);
   state.mvcc.restore(
     revision,
     versions.toSorted((a, b) => (a.keyString < b.keyString ? -1 : 1)),

@@ -12,7 +12,12 @@ export interface Leases {
 }
 
 /** @throws Refused if the user in `authInfo` is not authorized to run the command */
-export function authorizeCommand(auth: Auth, leases: Leases, authInfo: AuthInfo, command: Command): void {
+export function authorizeCommand(
+  auth: Auth,
+  leases: Leases,
+  authInfo: AuthInfo,
+  command: Command,
+): void {
   switch (command.type) {
     case "txn":
       return authorizeTxn(auth, leases, authInfo, command);
@@ -30,17 +35,34 @@ export function authorizeCommand(auth: Auth, leases: Leases, authInfo: AuthInfo,
   }
 }
 
-/** Authorizes the comparisons and the operations of both branches, regardless of which branch will run. */
-export function authorizeTxn(auth: Auth, leases: Leases, authInfo: AuthInfo, txn: TxnRequest): void {
+/**
+ * Authorizes the comparisons and the operations of both branches, regardless of which branch will
+ * run.
+ */
+export function authorizeTxn(
+  auth: Auth,
+  leases: Leases,
+  authInfo: AuthInfo,
+  txn: TxnRequest,
+): void {
   // Even an empty transaction needs a user.
   auth.requireUser(authInfo);
-  for (const { key, end } of txn.compare) auth.requirePermission(authInfo, "read", spanOf(key, end));
+  for (const { key, end } of txn.compare)
+    auth.requirePermission(authInfo, "read", spanOf(key, end));
   for (const op of txn.success) authorizeOp(auth, leases, authInfo, op);
   for (const op of txn.failure) authorizeOp(auth, leases, authInfo, op);
 }
 
-/** Checks every key that is attached to a lease. Revoking or renewing a lease requires write permission for all its keys. */
-export function authorizeLease(auth: Auth, authInfo: AuthInfo, access: "read" | "write", lease: Lease | undefined): void {
+/**
+ * Checks every key that is attached to a lease. Revoking or renewing a lease requires write
+ * permission for all its keys.
+ */
+export function authorizeLease(
+  auth: Auth,
+  authInfo: AuthInfo,
+  access: "read" | "write",
+  lease: Lease | undefined,
+): void {
   if (!lease || auth.isRoot(authInfo.user)) return;
   for (const key of lease.keys) auth.requirePermission(authInfo, access, keySpan(key));
 }

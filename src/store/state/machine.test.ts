@@ -28,7 +28,10 @@ const op: fc.Arbitrary<ModelOp> = fc.oneof(
 );
 
 const compare = fc.oneof(
-  fc.record({ target: fc.constantFrom("version", "createRevision", "modRevision"), value: fc.integer({ min: 0, max: 4 }) }),
+  fc.record({
+    target: fc.constantFrom("version", "createRevision", "modRevision"),
+    value: fc.integer({ min: 0, max: 4 }),
+  }),
   fc.record({ target: fc.constant("value"), value }),
 );
 
@@ -50,35 +53,62 @@ const step: fc.Arbitrary<Step> = fc.oneof(
     weight: 12,
     arbitrary: fc.record({
       do: fc.constant("txn" as const),
-      compare: fc.array(fc.record({ key, op: fc.constantFrom("=", "!=", "<", ">"), is: compare }), { maxLength: 2 }),
+      compare: fc.array(fc.record({ key, op: fc.constantFrom("=", "!=", "<", ">"), is: compare }), {
+        maxLength: 2,
+      }),
       success: fc.array(op, { maxLength: 3 }),
       failure: fc.array(op, { maxLength: 2 }),
     }),
   },
-  { weight: 1, arbitrary: fc.record({ do: fc.constant("grant" as const), id: fc.constantFrom(1n, 2n) }) },
-  { weight: 1, arbitrary: fc.record({ do: fc.constant("revoke" as const), id: fc.constantFrom(1n, 2n) }) },
+  {
+    weight: 1,
+    arbitrary: fc.record({ do: fc.constant("grant" as const), id: fc.constantFrom(1n, 2n) }),
+  },
+  {
+    weight: 1,
+    arbitrary: fc.record({ do: fc.constant("revoke" as const), id: fc.constantFrom(1n, 2n) }),
+  },
   { weight: 1, arbitrary: fc.record({ do: fc.constant("compact" as const), back: fc.nat(6) }) },
-  { weight: 2, arbitrary: fc.record({ do: fc.constant("watch" as const), key, end, back: fc.integer({ min: -3, max: 8 }) }) },
-  { weight: 1, arbitrary: fc.record({ do: fc.constantFrom("pause" as const, "resume" as const), which: fc.nat(5) }) },
+  {
+    weight: 2,
+    arbitrary: fc.record({
+      do: fc.constant("watch" as const),
+      key,
+      end,
+      back: fc.integer({ min: -3, max: 8 }),
+    }),
+  },
+  {
+    weight: 1,
+    arbitrary: fc.record({
+      do: fc.constantFrom("pause" as const, "resume" as const),
+      which: fc.nat(5),
+    }),
+  },
 ) as fc.Arbitrary<Step>;
 
 const opOf = (o: ModelOp): Op => {
-  if (o.type === "put") return { type: "put", key: bytes(o.key), value: bytes(o.value), lease: o.lease, prevKv: true };
+  if (o.type === "put")
+    return { type: "put", key: bytes(o.key), value: bytes(o.value), lease: o.lease, prevKv: true };
   return { type: o.type, key: bytes(o.key), end: o.end === undefined ? undefined : bytes(o.end) };
 };
 
-const line = (e: { type: string; key: string; value: string; revision: number }) => `${e.revision} ${e.type} ${e.key}=${e.value}`;
-const eventLine = (e: Event) => line({ type: e.type, key: text(e.kv.key), value: text(e.kv.value), revision: e.kv.modRevision });
+const line = (e: { type: string; key: string; value: string; revision: number }) =>
+  `${e.revision} ${e.type} ${e.key}=${e.value}`;
+const eventLine = (e: Event) =>
+  line({ type: e.type, key: text(e.kv.key), value: text(e.kv.value), revision: e.kv.modRevision });
 
 function pairsOf(state: StateMachine, from: string, to: string | undefined, revision?: number) {
-  return state.mvcc.range({ key: bytes(from), end: to === undefined ? undefined : bytes(to), revision }).kvs.map((kv) => ({
-    key: text(kv.key),
-    value: text(kv.value),
-    create: kv.createRevision,
-    mod: kv.modRevision,
-    version: kv.version,
-    lease: kv.lease,
-  }));
+  return state.mvcc
+    .range({ key: bytes(from), end: to === undefined ? undefined : bytes(to), revision })
+    .kvs.map((kv) => ({
+      key: text(kv.key),
+      value: text(kv.value),
+      create: kv.createRevision,
+      mod: kv.modRevision,
+      version: kv.version,
+      lease: kv.lease,
+    }));
 }
 
 class Run {
@@ -114,9 +144,18 @@ class Run {
         const v = typeof c.is.value === "string" ? bytes(c.is.value) : c.is.value;
         return { key: bytes(c.key), op: c.op, target: c.is.target, value: v } as Compare;
       });
-      const holds = s.compare.every((c) => model.evaluateCompare(c.key, { op: c.op, ...c.is } as never));
-      const refused = this.apply({ type: "txn", compare: compares, success: s.success.map(opOf), failure: s.failure.map(opOf) });
-      expect(refused?.reason).toBe(model.write(holds ? s.success : s.failure) ? undefined : "lease-not-found");
+      const holds = s.compare.every((c) =>
+        model.evaluateCompare(c.key, { op: c.op, ...c.is } as never),
+      );
+      const refused = this.apply({
+        type: "txn",
+        compare: compares,
+        success: s.success.map(opOf),
+        failure: s.failure.map(opOf),
+      });
+      expect(refused?.reason).toBe(
+        model.write(holds ? s.success : s.failure) ? undefined : "lease-not-found",
+      );
     } else if (s.do === "grant") {
       const refused = this.apply({ type: "leaseGrant", id: s.id, ttl: 10 });
       expect(refused?.reason).toBe(model.leases.has(s.id) ? "lease-exists" : undefined);
@@ -133,7 +172,8 @@ class Run {
     } else if (s.do === "watch") this.watch(s.key, s.end, Math.max(1, model.revision + 1 - s.back));
     else {
       const w = this.watched[s.which % Math.max(1, this.watched.length)];
-      if (w && !w.compacted) s.do === "pause" ? this.hub.pause(w.watcher) : this.hub.resume(w.watcher);
+      if (w && !w.compacted)
+        s.do === "pause" ? this.hub.pause(w.watcher) : this.hub.resume(w.watcher);
     }
   }
 
@@ -168,14 +208,22 @@ class Run {
       expect(pairsOf(state, from, to, at)).toEqual(model.range(from, to, at));
     }
     expect(state.mvcc.keys.liveCount).toBe(model.current.size);
-    expect(state.mvcc.range({ key: bytes("a"), end: bytes("c"), countOnly: true }).count).toBe(model.range("a", "c").length);
-    if (model.compacted > 1) expect(() => state.mvcc.range({ key: bytes("a"), revision: model.compacted - 1 })).toThrow(Refused);
+    expect(state.mvcc.range({ key: bytes("a"), end: bytes("c"), countOnly: true }).count).toBe(
+      model.range("a", "c").length,
+    );
+    if (model.compacted > 1)
+      expect(() => state.mvcc.range({ key: bytes("a"), revision: model.compacted - 1 })).toThrow(
+        Refused,
+      );
   }
 
   checkWatches(): void {
     for (const w of this.watched) {
-      const inRange = (k: string) => (w.end === undefined ? k === w.key : k >= w.key && (w.end === "\0" || k < w.end));
-      const expected = this.model.events.filter((e) => e.revision >= w.from && inRange(e.key)).map(line);
+      const inRange = (k: string) =>
+        w.end === undefined ? k === w.key : k >= w.key && (w.end === "\0" || k < w.end);
+      const expected = this.model.events
+        .filter((e) => e.revision >= w.from && inRange(e.key))
+        .map(line);
       // A compacted watcher has seen a prefix of the events.
       expect(w.seen).toEqual(w.compacted ? expected.slice(0, w.seen.length) : expected);
     }
@@ -184,58 +232,66 @@ class Run {
 
 test("random histories read and watch as the model says, and replay and snapshot to the same store", () => {
   fc.assert(
-    fc.property(fc.array(step, { minLength: 1, maxLength: 40 }), fc.nat(40), fc.integer({ min: 1, max: 5 }), (steps, at, slice) => {
-      const run = new Run();
-      for (const [i, s] of steps.entries()) {
-        run.step(s);
-        if (i % 3 === 0) run.state.mvcc.prune(slice);
-        run.hub.publish();
-        if (i % 2 === 0) run.hub.syncWatchers(slice);
-        run.check(at);
-      }
-      for (const w of run.watched) if (!w.compacted) run.hub.resume(w.watcher);
-      for (let i = 0; !run.hub.syncWatchers(slice); i++) expect(i).toBeLessThan(1000);
-      run.checkWatches();
-
-      const replayed = new StateMachine();
-      for (const [i, data] of run.log.entries()) {
-        try {
-          replayed.apply(i + 1, 1, decodeCommand(data), 0);
-        } catch (error) {
-          expect(error).toBeInstanceOf(Refused);
+    fc.property(
+      fc.array(step, { minLength: 1, maxLength: 40 }),
+      fc.nat(40),
+      fc.integer({ min: 1, max: 5 }),
+      (steps, at, slice) => {
+        const run = new Run();
+        for (const [i, s] of steps.entries()) {
+          run.step(s);
+          if (i % 3 === 0) run.state.mvcc.prune(slice);
+          run.hub.publish();
+          if (i % 2 === 0) run.hub.syncWatchers(slice);
+          run.check(at);
         }
-      }
-      const { id, chunks } = snapshotOf(run.state);
-      const restored = new StateMachine();
-      const loader = new SnapshotLoader(restored, id);
-      for (const chunk of chunks) loader.add(chunk, 0);
-      loader.finish();
-      for (const copy of [replayed, restored]) {
-        expect(runSync(hashKv(copy.mvcc, 0))).toEqual(runSync(hashKv(run.state.mvcc, 0)));
-        expect(copy.index).toBe(run.log.length);
-        expect([...copy.lessor.all()].map((l) => [l.id, [...l.keys].sort()])).toEqual(
-          [...run.state.lessor.all()].map((l) => [l.id, [...l.keys].sort()]),
-        );
-      }
-      run.state.mvcc.prune();
-      restored.mvcc.prune();
-      expect(restored.mvcc.size).toBe(run.state.mvcc.size);
-      const from = Math.max(run.model.compacted, 2);
-      const logs = [run.state, restored].map(({ mvcc }) => {
-        const lines: string[] = [];
-        mvcc.visitEvents(from, mvcc.revision, { start: "", end: undefined }, (e) => lines.push(eventLine(e)));
-        return lines;
-      });
-      expect(logs[1]).toEqual(logs[0]!);
-      expect(logs[0]).toEqual(run.model.events.filter((e) => e.revision >= from).map(line));
-    }),
+        for (const w of run.watched) if (!w.compacted) run.hub.resume(w.watcher);
+        for (let i = 0; !run.hub.syncWatchers(slice); i++) expect(i).toBeLessThan(1000);
+        run.checkWatches();
+
+        const replayed = new StateMachine();
+        for (const [i, data] of run.log.entries()) {
+          try {
+            replayed.apply(i + 1, 1, decodeCommand(data), 0);
+          } catch (error) {
+            expect(error).toBeInstanceOf(Refused);
+          }
+        }
+        const { id, chunks } = snapshotOf(run.state);
+        const restored = new StateMachine();
+        const loader = new SnapshotLoader(restored, id);
+        for (const chunk of chunks) loader.add(chunk, 0);
+        loader.finish();
+        for (const copy of [replayed, restored]) {
+          expect(runSync(hashKv(copy.mvcc, 0))).toEqual(runSync(hashKv(run.state.mvcc, 0)));
+          expect(copy.index).toBe(run.log.length);
+          expect([...copy.lessor.all()].map((l) => [l.id, [...l.keys].sort()])).toEqual(
+            [...run.state.lessor.all()].map((l) => [l.id, [...l.keys].sort()]),
+          );
+        }
+        run.state.mvcc.prune();
+        restored.mvcc.prune();
+        expect(restored.mvcc.size).toBe(run.state.mvcc.size);
+        const from = Math.max(run.model.compacted, 2);
+        const logs = [run.state, restored].map(({ mvcc }) => {
+          const lines: string[] = [];
+          mvcc.visitEvents(from, mvcc.revision, { start: "", end: undefined }, (e) =>
+            lines.push(eventLine(e)),
+          );
+          return lines;
+        });
+        expect(logs[1]).toEqual(logs[0]!);
+        expect(logs[0]).toEqual(run.model.events.filter((e) => e.revision >= from).map(line));
+      },
+    ),
     { numRuns: 600 },
   );
 });
 
 test("a range sorts, filters and limits as etcd does", () => {
   const state = new StateMachine();
-  const put = (k: string, v: string) => state.mvcc.write(() => state.mvcc.put(bytes(k), bytes(v), 0n));
+  const put = (k: string, v: string) =>
+    state.mvcc.write(() => state.mvcc.put(bytes(k), bytes(v), 0n));
   for (const [k, v] of [
     ["a", "3"],
     ["b", "1"],
@@ -244,14 +300,26 @@ test("a range sorts, filters and limits as etcd does", () => {
   ] as const)
     put(k, v);
   const names = (options: object) => {
-    const { kvs, count, more } = state.mvcc.range({ key: bytes("a"), end: bytes("\0"), ...options });
+    const { kvs, count, more } = state.mvcc.range({
+      key: bytes("a"),
+      end: bytes("\0"),
+      ...options,
+    });
     return [kvs.map((kv) => keyText(kv.key)).join(""), count, more];
   };
   expect(names({ sort: { target: "key", descending: true } })).toEqual(["cba", 3, false]);
-  expect(names({ sort: { target: "value", descending: false }, limit: 2 })).toEqual(["bc", 3, true]);
+  expect(names({ sort: { target: "value", descending: false }, limit: 2 })).toEqual([
+    "bc",
+    3,
+    true,
+  ]);
   expect(names({ sort: { target: "mod", descending: true } })).toEqual(["acb", 3, false]);
   expect(names({ sort: { target: "create", descending: false } })).toEqual(["abc", 3, false]);
-  expect(names({ sort: { target: "version", descending: true }, limit: 1 })).toEqual(["a", 3, true]);
+  expect(names({ sort: { target: "version", descending: true }, limit: 1 })).toEqual([
+    "a",
+    3,
+    true,
+  ]);
   expect(names({ minModRevision: 4 })).toEqual(["ac", 3, false]);
   expect(names({ maxModRevision: 4, maxCreateRevision: 3 })).toEqual(["b", 3, false]);
   expect(names({ minCreateRevision: 3, keysOnly: true })).toEqual(["bc", 3, false]);
@@ -267,7 +335,10 @@ test("a nested transaction is decided before anything runs", () => {
     {
       type: "txn",
       compare: [],
-      success: [put("a"), { type: "txn", compare: [absent], success: [put("b")], failure: [put("c")] }],
+      success: [
+        put("a"),
+        { type: "txn", compare: [absent], success: [put("b")], failure: [put("c")] },
+      ],
       failure: [],
     },
     0,
@@ -279,12 +350,22 @@ test("a nested transaction is decided before anything runs", () => {
 
 test("NOSPACE rejects puts, and allows deletes and compaction", () => {
   const state = new StateMachine();
-  const put: Command = { type: "txn", compare: [], success: [{ type: "put", key: bytes("a"), value: bytes("1") }], failure: [] };
+  const put: Command = {
+    type: "txn",
+    compare: [],
+    success: [{ type: "put", key: bytes("a"), value: bytes("1") }],
+    failure: [],
+  };
   state.apply(1, 1, put, 0);
   const alarm = { memberId: 1n, kind: "nospace" as const };
   expect(state.apply(2, 1, { type: "alarm", raise: true, alarm }, 0).changed).toBe(true);
   expect(() => state.apply(3, 1, put, 0)).toThrow("etcdserver: mvcc: database space exceeded");
-  state.apply(4, 1, { type: "txn", compare: [], success: [{ type: "delete", key: bytes("a") }], failure: [] }, 0);
+  state.apply(
+    4,
+    1,
+    { type: "txn", compare: [], success: [{ type: "delete", key: bytes("a") }], failure: [] },
+    0,
+  );
   state.apply(5, 1, { type: "compact", revision: 3 }, 0);
   state.apply(6, 1, { type: "alarm", raise: false, alarm }, 0);
   state.apply(7, 1, put, 0);

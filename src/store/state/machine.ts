@@ -36,8 +36,8 @@ export class StateMachine {
   }
 
   /**
-   * The size that the quota applies to. Like etcd's file, it does not shrink with compaction, but only with
-   * defragmentation (or here, a restart).
+   * The size that the quota applies to. Like etcd's file, it does not shrink with compaction, but
+   * only with defragmentation (or here, a restart).
    */
   get size(): number {
     return this.mvcc.allocated + this.#overhead;
@@ -89,7 +89,8 @@ export class StateMachine {
 
   #run(command: Command, now: number): CommandResults[Command["type"]] {
     const { mvcc, auth } = this;
-    if (auth.enabled && command.authInfo) authorizeCommand(auth, this.lessor, command.authInfo, command);
+    if (auth.enabled && command.authInfo)
+      authorizeCommand(auth, this.lessor, command.authInfo, command);
     switch (command.type) {
       case "txn": {
         if (this.hasCorruptAlarm) throw new Refused("corrupt");
@@ -116,7 +117,8 @@ export class StateMachine {
         this.membership.publish(command.id, command.name, command.clientUrls);
         return { revision: mvcc.revision };
       case "memberUpdate":
-        if (!this.membership.setPeerUrls(command.id, command.peerUrls)) throw new Refused("member-not-found");
+        if (!this.membership.setPeerUrls(command.id, command.peerUrls))
+          throw new Refused("member-not-found");
         return { revision: mvcc.revision };
       case "clusterVersion":
         this.membership.setVersion(command.version);
@@ -155,7 +157,9 @@ export class StateMachine {
   }
 
   #setAlarm(raise: boolean, alarm: Alarm): boolean {
-    const others = this.#alarms.filter((a) => a.memberId !== alarm.memberId || a.kind !== alarm.kind);
+    const others = this.#alarms.filter(
+      (a) => a.memberId !== alarm.memberId || a.kind !== alarm.kind,
+    );
     const wasRaised = others.length !== this.#alarms.length;
     if (raise === wasRaised) return false;
     this.#alarms = raise ? [...others, alarm] : others;

@@ -1,4 +1,5 @@
-// Runs the real Raft core and driver without a disk or sockets. Tests control writes and message delivery.
+// Runs the real Raft core and driver without a disk or sockets. Tests control writes and message
+// delivery.
 
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { RaftConsensus } from "../consensus/driver.ts";
@@ -13,7 +14,11 @@ import type { Wal } from "../wal/wal.ts";
 
 /** Ticks of an election timeout. */
 const ELECTION = 5;
-const defaultTiming: Omit<Timing, "clock"> = { tickMillis: 10, electionMillis: 10 * ELECTION, readMode: "quorum" };
+const defaultTiming: Omit<Timing, "clock"> = {
+  tickMillis: 10,
+  electionMillis: 10 * ELECTION,
+  readMode: "quorum",
+};
 
 const noopHost: ConsensusHost = {
   apply: (entry) => entry.index,
@@ -45,30 +50,53 @@ export interface Core {
   readonly consensus: RaftConsensus;
 }
 
-export function core(id: bigint, stored: StoredState, { host, append, timing, electionTicks = ELECTION, send }: CoreOptions = {}): Core {
+export function core(
+  id: bigint,
+  stored: StoredState,
+  { host, append, timing, electionTicks = ELECTION, send }: CoreOptions = {},
+): Core {
   const clock = timing?.clock ?? new SimulatedClock();
   const raft = new Raft(
-    { id, random: Math.random, clock: () => clock.elapsed(), electionTicks, tickMillis: defaultTiming.tickMillis },
+    {
+      id,
+      random: Math.random,
+      clock: () => clock.elapsed(),
+      electionTicks,
+      tickMillis: defaultTiming.tickMillis,
+    },
     stored,
   );
-  const wal = { append: append ?? (async () => {}), resetToSnapshot() {}, hardState: undefined } as unknown as Wal;
+  const wal = {
+    append: append ?? (async () => {}),
+    resetToSnapshot() {},
+    hardState: undefined,
+  } as unknown as Wal;
   const network = {
     send: (messages: readonly Message[]) => messages.forEach((m) => send?.(m)),
     connectedSince: () => 0,
     isPeerStopping: () => false,
   };
-  const consensus = new RaftConsensus(raft, wal, stored.base.index, { ...noopHost, ...host }, network, {
-    ...defaultTiming,
-    ...timing,
-    clock,
-  });
+  const consensus = new RaftConsensus(
+    raft,
+    wal,
+    stored.base.index,
+    { ...noopHost, ...host },
+    network,
+    {
+      ...defaultTiming,
+      ...timing,
+      clock,
+    },
+  );
   return { raft, consensus };
 }
 
 export const command: Command = { type: "txn", compare: [], success: [], failure: [] };
-export const encodedCommand = () => Buffer.concat([new Uint8Array(ENVELOPE_SIZE), encodeCommand(command)]);
+export const encodedCommand = () =>
+  Buffer.concat([new Uint8Array(ENVELOPE_SIZE), encodeCommand(command)]);
 /** Resolves with the index of a new entry, once it is applied. */
-export const write = ({ consensus }: Core) => consensus.propose(command, encodedCommand()) as unknown as Promise<number>;
+export const write = ({ consensus }: Core) =>
+  consensus.propose(command, encodedCommand()) as unknown as Promise<number>;
 
 export const confChange = (type: MemberChange["type"], id: bigint): ConfChange => ({
   changes: [{ type, id }],

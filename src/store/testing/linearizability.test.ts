@@ -1,20 +1,38 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { assertLinearizable, checkLinearizable, type Operation, type Value } from "./linearizability.ts";
+import {
+  assertLinearizable,
+  checkLinearizable,
+  type Operation,
+  type Value,
+} from "./linearizability.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
 let clients = 0;
-const at = (call: number, end: number, key = "k") => ({ client: clients++, key, call, return: end });
-const accepts = (...operations: Operation[]) => expect(checkLinearizable(operations)).toEqual({ linearizable: true });
-const expectViolation = (...operations: Operation[]) => expect(checkLinearizable(operations).linearizable).toBe(false);
+const at = (call: number, end: number, key = "k") => ({
+  client: clients++,
+  key,
+  call,
+  return: end,
+});
+const accepts = (...operations: Operation[]) =>
+  expect(checkLinearizable(operations)).toEqual({ linearizable: true });
+const expectViolation = (...operations: Operation[]) =>
+  expect(checkLinearizable(operations).linearizable).toBe(false);
 
 describe("a history is refused in which", () => {
   test("a get returns a value that was never written", () => {
-    expectViolation({ ...at(1, 2), type: "put", value: "a" }, { ...at(3, 4), type: "get", value: "b" });
+    expectViolation(
+      { ...at(1, 2), type: "put", value: "a" },
+      { ...at(3, 4), type: "get", value: "b" },
+    );
   });
 
   test("an acknowledged put is lost", () => {
-    expectViolation({ ...at(1, 2), type: "put", value: "a" }, { ...at(3, 4), type: "get", value: null });
+    expectViolation(
+      { ...at(1, 2), type: "put", value: "a" },
+      { ...at(3, 4), type: "get", value: null },
+    );
   });
 
   test("a get returns a value that was overwritten before it began", () => {
@@ -27,32 +45,76 @@ describe("a history is refused in which", () => {
 
   test("a second get finds an older value than the first", () => {
     const put: Operation = { ...at(1, 9), type: "put", value: "a" };
-    accepts(put, { ...at(2, 3), type: "get", value: null }, { ...at(4, 5), type: "get", value: "a" });
-    expectViolation(put, { ...at(2, 3), type: "get", value: "a" }, { ...at(4, 5), type: "get", value: null });
+    accepts(
+      put,
+      { ...at(2, 3), type: "get", value: null },
+      { ...at(4, 5), type: "get", value: "a" },
+    );
+    expectViolation(
+      put,
+      { ...at(2, 3), type: "get", value: "a" },
+      { ...at(4, 5), type: "get", value: null },
+    );
   });
 
   test("a put that had no answer is seen, and then is not", () => {
     const put: Operation = { ...at(1, NEVER), type: "put", value: "a" };
-    accepts(put, { ...at(2, 3), type: "get", value: null }, { ...at(4, 5), type: "get", value: "a" });
-    accepts(put, { ...at(2, 3), type: "get", value: null }, { ...at(4, 5), type: "get", value: null });
-    expectViolation(put, { ...at(2, 3), type: "get", value: "a" }, { ...at(4, 5), type: "get", value: null });
+    accepts(
+      put,
+      { ...at(2, 3), type: "get", value: null },
+      { ...at(4, 5), type: "get", value: "a" },
+    );
+    accepts(
+      put,
+      { ...at(2, 3), type: "get", value: null },
+      { ...at(4, 5), type: "get", value: null },
+    );
+    expectViolation(
+      put,
+      { ...at(2, 3), type: "get", value: "a" },
+      { ...at(4, 5), type: "get", value: null },
+    );
   });
 
   test("an operation is seen before it was called", () => {
-    expectViolation({ ...at(1, 2), type: "get", value: "a" }, { ...at(3, NEVER), type: "put", value: "a" });
+    expectViolation(
+      { ...at(1, 2), type: "get", value: "a" },
+      { ...at(3, NEVER), type: "put", value: "a" },
+    );
   });
 
   test("two compare-and-swaps win from one value", () => {
-    const first: Operation = { ...at(1, 5), type: "cas", expect: null, value: "a", succeeded: true };
+    const first: Operation = {
+      ...at(1, 5),
+      type: "cas",
+      expect: null,
+      value: "a",
+      succeeded: true,
+    };
     accepts(first, { ...at(1, 5), type: "cas", expect: null, value: "b", succeeded: false });
     expectViolation(first, { ...at(1, 5), type: "cas", expect: null, value: "b", succeeded: true });
-    expectViolation(first, { ...at(1, 5), type: "cas", expect: null, value: "b", succeeded: false, found: "c" });
+    expectViolation(first, {
+      ...at(1, 5),
+      type: "cas",
+      expect: null,
+      value: "b",
+      succeeded: false,
+      found: "c",
+    });
   });
 
   test("two deletes find the same put", () => {
     const put: Operation = { ...at(1, 2), type: "put", value: "a" };
-    accepts(put, { ...at(3, 6), type: "delete", deleted: true }, { ...at(4, 7), type: "delete", deleted: false });
-    expectViolation(put, { ...at(3, 6), type: "delete", deleted: true }, { ...at(4, 7), type: "delete", deleted: true });
+    accepts(
+      put,
+      { ...at(3, 6), type: "delete", deleted: true },
+      { ...at(4, 7), type: "delete", deleted: false },
+    );
+    expectViolation(
+      put,
+      { ...at(3, 6), type: "delete", deleted: true },
+      { ...at(4, 7), type: "delete", deleted: true },
+    );
   });
 
   test("two gets see two puts in different orders", () => {
@@ -66,7 +128,10 @@ describe("a history is refused in which", () => {
   });
 
   test("a put reports a wrong previous value", () => {
-    expectViolation({ ...at(1, 2), type: "put", value: "a", previous: null }, { ...at(3, 4), type: "put", value: "b", previous: null });
+    expectViolation(
+      { ...at(1, 2), type: "put", value: "a", previous: null },
+      { ...at(3, 4), type: "put", value: "b", previous: null },
+    );
   });
 });
 
@@ -81,7 +146,10 @@ test("keys are independent, and the error names the key and the longest valid pr
   );
 });
 
-/** Checks linearizability by trying every order that respects real time, with and without each unanswered operation. */
+/**
+ * Checks linearizability by trying every order that respects real time, with and without each
+ * unanswered operation.
+ */
 function byBruteForce(operations: readonly Operation[]): boolean {
   const go = (value: Value, left: readonly Operation[]): boolean => {
     if (left.every((o) => o.return === NEVER)) return true;
@@ -89,11 +157,15 @@ function byBruteForce(operations: readonly Operation[]): boolean {
       if (left.some((p) => p.return < o.call)) return false;
       const rest = left.filter((p) => p !== o);
       if (o.type === "get") return o.value === value && go(value, rest);
-      if (o.type === "put") return (o.previous === undefined || o.previous === value) && go(o.value, rest);
-      if (o.type === "delete") return (o.deleted === undefined || o.deleted === (value !== null)) && go(null, rest);
+      if (o.type === "put")
+        return (o.previous === undefined || o.previous === value) && go(o.value, rest);
+      if (o.type === "delete")
+        return (o.deleted === undefined || o.deleted === (value !== null)) && go(null, rest);
       const equal = o.expect === value;
       if (o.succeeded !== undefined && o.succeeded !== equal) return false;
-      return (equal || o.found === undefined || o.found === value) && go(equal ? o.value : value, rest);
+      return (
+        (equal || o.found === undefined || o.found === value) && go(equal ? o.value : value, rest)
+      );
     });
   };
   return go(
@@ -107,7 +179,11 @@ test("agrees with trying every order, for any small history", () => {
   const maybe = fc.option(value);
   const action = fc.oneof(
     fc.record({ type: fc.constant("get" as const), value: maybe }),
-    fc.record({ type: fc.constant("put" as const), value, previous: fc.option(maybe, { nil: undefined }) }),
+    fc.record({
+      type: fc.constant("put" as const),
+      value,
+      previous: fc.option(maybe, { nil: undefined }),
+    }),
     fc.record({ type: fc.constant("delete" as const), deleted: fc.boolean() }),
     fc.record({
       type: fc.constant("cas" as const),
@@ -117,10 +193,24 @@ test("agrees with trying every order, for any small history", () => {
       found: fc.option(maybe, { nil: undefined }),
     }),
   );
-  const operation = fc.tuple(action, fc.nat(12), fc.nat(6), fc.boolean()).map(([a, call, length, answered]): Operation => {
-    const { deleted: _, succeeded: __, previous: ___, found: ____, ...asked } = a as Record<string, unknown>;
-    return { client: 0, key: "k", call, return: answered ? call + length : NEVER, ...(answered ? a : asked) } as Operation;
-  });
+  const operation = fc
+    .tuple(action, fc.nat(12), fc.nat(6), fc.boolean())
+    .map(([a, call, length, answered]): Operation => {
+      const {
+        deleted: _,
+        succeeded: __,
+        previous: ___,
+        found: ____,
+        ...asked
+      } = a as Record<string, unknown>;
+      return {
+        client: 0,
+        key: "k",
+        call,
+        return: answered ? call + length : NEVER,
+        ...(answered ? a : asked),
+      } as Operation;
+    });
   const seen = { yes: 0, no: 0 };
   fc.assert(
     fc.property(fc.array(operation, { minLength: 2, maxLength: 6 }), (operations) => {
@@ -153,7 +243,12 @@ function history(random: () => number, { clients, keys, operations, lost }: Shap
     while (busy.length < clients && n < operations && random() < 0.5) {
       const until = now + 1 + pick(20);
       const unanswered = pick(100) < lost;
-      const span = { client: n, key: `k${pick(keys)}`, call: now + 0.1, return: unanswered ? NEVER : until + 0.9 };
+      const span = {
+        client: n,
+        key: `k${pick(keys)}`,
+        call: now + 0.1,
+        return: unanswered ? NEVER : until + 0.9,
+      };
       const value = `v${n++}`;
       const act = now + 1 + pick(unanswered ? 60 : until - now);
       const kind = pick(6);
@@ -162,7 +257,12 @@ function history(random: () => number, { clients, keys, operations, lost }: Shap
         const answer = <A>(a: A) => (unanswered ? {} : a);
         if (kind < 2) all.push({ ...span, type: "get", value: held });
         else if (kind < 4) {
-          all.push({ ...span, type: "put", value, ...(kind === 3 ? answer({ previous: held }) : {}) });
+          all.push({
+            ...span,
+            type: "put",
+            value,
+            ...(kind === 3 ? answer({ previous: held }) : {}),
+          });
           store.set(span.key, value);
         } else if (kind === 4) {
           all.push({ ...span, type: "delete", ...answer({ deleted: held !== null }) });
@@ -170,7 +270,13 @@ function history(random: () => number, { clients, keys, operations, lost }: Shap
         } else {
           const succeeded = random() < 0.6;
           const expect = succeeded ? held : "none";
-          all.push({ ...span, type: "cas", expect, value, ...answer(succeeded ? { succeeded } : { succeeded, found: held }) });
+          all.push({
+            ...span,
+            type: "cas",
+            expect,
+            value,
+            ...answer(succeeded ? { succeeded } : { succeeded, found: held }),
+          });
           if (succeeded) store.set(span.key, value);
         }
       };
@@ -198,7 +304,9 @@ test("accepts the history of a sequential store, and rejects it when one respons
       for (const [i, o] of operations.entries()) {
         if (o.type !== "get" || o.return === NEVER || o.value === null || random() < 0.8) continue;
         // The value of the key at some moment after the get had its answer.
-        const later = operations.find((p) => p.key === o.key && p.type === "put" && p.call > o.return);
+        const later = operations.find(
+          (p) => p.key === o.key && p.type === "put" && p.call > o.return,
+        );
         if (later?.type !== "put") continue;
         const changed = operations.with(i, { ...o, value: later.value });
         expect(checkLinearizable(changed).linearizable).toBe(false);
@@ -212,17 +320,41 @@ test("a history of ten thousand operations of 64 clients is decided at once, and
   const operations = history(randomFrom(7), { clients: 64, keys: 4, operations: 10_000, lost: 1 });
   assertLinearizable(operations);
   const last = operations.findLastIndex((o) => o.type === "get" && o.return !== NEVER);
-  const first = operations.find((o) => o.key === operations[last]!.key && o.type === "put" && o.return !== NEVER);
+  const first = operations.find(
+    (o) => o.key === operations[last]!.key && o.type === "put" && o.return !== NEVER,
+  );
   expect(
-    checkLinearizable(operations.with(last, { ...operations[last]!, type: "get", value: (first as { value: string }).value })).linearizable,
+    checkLinearizable(
+      operations.with(last, {
+        ...operations[last]!,
+        type: "get",
+        value: (first as { value: string }).value,
+      }),
+    ).linearizable,
   ).toBe(false);
 });
 
 test("a long history with thousands of unanswered deletes is decided, and each of them counts once", () => {
-  const outage = Array.from({ length: 2000 }, (_, i): Operation => ({ ...at(i, NEVER), type: "delete" }));
-  const puts = Array.from({ length: 3000 }, (_, i): Operation => ({ ...at(2000 + 2 * i, 2001 + 2 * i), type: "put", value: `v${i}` }));
-  const created = puts.map((o, i): Operation => ({ ...at(o.call, o.return), type: "cas", expect: null, value: `v${i}`, succeeded: true }));
-  const found = puts.map((o, i): Operation => ({ ...at(o.call + 0.5, o.return + 0.5), type: "get", value: `v${i}` }));
+  const outage = Array.from(
+    { length: 2000 },
+    (_, i): Operation => ({ ...at(i, NEVER), type: "delete" }),
+  );
+  const puts = Array.from(
+    { length: 3000 },
+    (_, i): Operation => ({ ...at(2000 + 2 * i, 2001 + 2 * i), type: "put", value: `v${i}` }),
+  );
+  const created = puts.map(
+    (o, i): Operation => ({
+      ...at(o.call, o.return),
+      type: "cas",
+      expect: null,
+      value: `v${i}`,
+      succeeded: true,
+    }),
+  );
+  const found = puts.map(
+    (o, i): Operation => ({ ...at(o.call + 0.5, o.return + 0.5), type: "get", value: `v${i}` }),
+  );
   accepts(...outage, ...puts, ...found);
   accepts(...outage.slice(0, 40), ...created.slice(0, 41));
   expectViolation(...outage.slice(0, 40), ...created.slice(0, 42));

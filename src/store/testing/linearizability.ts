@@ -1,12 +1,16 @@
-// A linearizability checker: each operation must take effect at one instant between its call and its return (Herlihy
-// and Wing 1990). It uses Wing and Gong's search with Lowe's memoization, separately for each key.
+// A linearizability checker: each operation must take effect at one instant between its call and
+// its return (Herlihy and Wing 1990). It uses Wing and Gong's search with Lowe's memoization,
+// separately for each key.
 
 interface Span {
   client: number;
   key: string;
   /** When the operation was called, on any clock that all clients share. */
   call: number;
-  /** When the response arrived. Infinity means never, so the operation may take effect at any time after its call, or not at all. */
+  /**
+   * When the response arrived. Infinity means never, so the operation may take effect at any time
+   * after its call, or not at all.
+   */
   return: number;
 }
 
@@ -20,7 +24,10 @@ export type Operation = Span &
     | { type: "put"; value: string; previous?: Value }
     /** `deleted` is whether the key existed. It is undefined if no response arrived. */
     | { type: "delete"; deleted?: boolean }
-    /** Writes `value` if the key equals `expect`. `succeeded` is undefined without a response. `found` is the value read on failure. */
+    /**
+     * Writes `value` if the key equals `expect`. `succeeded` is undefined without a response.
+     * `found` is the value read on failure.
+     */
     | { type: "cas"; expect: Value; value: Value; succeeded?: boolean; found?: Value }
   );
 
@@ -29,12 +36,18 @@ export type Verdict =
   | {
       linearizable: false;
       key: string;
-      /** `prefix` is the longest valid ordering found. `stuck` has the candidates for the next operation, all of which failed. */
+      /**
+       * `prefix` is the longest valid ordering found. `stuck` has the candidates for the next
+       * operation, all of which failed.
+       */
       prefix: Operation[];
       stuck: Operation[];
     };
 
-/** Returns the key's value after the operation, or undefined if its response is impossible for a key that holds `value`. */
+/**
+ * Returns the key's value after the operation, or undefined if its response is impossible for a key
+ * that holds `value`.
+ */
 function step(value: Value, o: Operation): { value: Value } | undefined {
   switch (o.type) {
     case "get":
@@ -42,7 +55,9 @@ function step(value: Value, o: Operation): { value: Value } | undefined {
     case "put":
       return o.previous === undefined || o.previous === value ? { value: o.value } : undefined;
     case "delete":
-      return o.deleted === undefined || o.deleted === (value !== null) ? { value: null } : undefined;
+      return o.deleted === undefined || o.deleted === (value !== null)
+        ? { value: null }
+        : undefined;
     case "cas": {
       const equal = value === o.expect;
       if (o.succeeded !== undefined && o.succeeded !== equal) return undefined;
@@ -119,15 +134,26 @@ class Search {
     this.#answered = byCall.filter((o) => o.return !== Number.POSITIVE_INFINITY);
     this.#unanswered = byCall.filter((o) => o.return === Number.POSITIVE_INFINITY);
     const writers = new Map<Value, number>();
-    for (const o of byCall) if (o.type === "put" || o.type === "cas") writers.set(o.value, (writers.get(o.value) ?? 0) + 1);
+    for (const o of byCall)
+      if (o.type === "put" || o.type === "cas")
+        writers.set(o.value, (writers.get(o.value) ?? 0) + 1);
     for (const [value, n] of writers) if (n === 1 && value !== null) this.#readers.set(value, []);
-    for (const [i, o] of this.#answered.entries()) for (const value of observedValues(o)) this.#readers.get(value)?.push(i);
+    for (const [i, o] of this.#answered.entries())
+      for (const value of observedValues(o)) this.#readers.get(value)?.push(i);
   }
 
   /** @throws Error if there are too many orders to try */
   run(): Verdict {
     const stack: Node[] = [
-      { value: null, prefix: 0, afterPrefix: [], unanswered: [], mustBeObserved: false, parent: undefined, lastOperation: undefined },
+      {
+        value: null,
+        prefix: 0,
+        afterPrefix: [],
+        unanswered: [],
+        mustBeObserved: false,
+        parent: undefined,
+        lastOperation: undefined,
+      },
     ];
     for (let node = stack.pop(); node; node = stack.pop()) {
       // The remaining unanswered operations can be ordered last.
@@ -138,7 +164,8 @@ class Search {
         this.#deepest = node;
       }
       for (const next of this.#next(node)) if (this.#isNew(next)) stack.push(next);
-      if (this.#seen.size > MAX_CONFIGURATIONS) throw new Error(`key ${this.#key}: too concurrent to be decided`);
+      if (this.#seen.size > MAX_CONFIGURATIONS)
+        throw new Error(`key ${this.#key}: too concurrent to be decided`);
     }
     return this.#failure();
   }
@@ -149,7 +176,8 @@ class Search {
     for (const i of candidates) {
       const o = this.#answered[i]!;
       // A matching read-only operation can always go first.
-      if (isDetermined(o) && step(node.value, o)?.value === node.value) return [this.#linearize(node, i, node.value)];
+      if (isDetermined(o) && step(node.value, o)?.value === node.value)
+        return [this.#linearize(node, i, node.value)];
     }
     // This value is never written again, so its readers must precede the next write.
     const waiting = this.#pendingReaders(node, node.value);
@@ -160,7 +188,8 @@ class Search {
       let hasDelete = false;
       for (const [u, o] of this.#unanswered.entries()) {
         if (o.call > earliestReturn) break;
-        // Unanswered deletes are interchangeable, so only try the first that is not yet linearized. An outage can leave thousands.
+        // Unanswered deletes are interchangeable, so only try the first that is not yet linearized.
+        // An outage can leave thousands.
         if (hasDelete && o.type === "delete") continue;
         if (node.unanswered.includes(u) || (node.mustBeObserved && isBlind(o))) continue;
         hasDelete ||= o.type === "delete";
@@ -186,7 +215,8 @@ class Search {
       const next = this.#linearize(node, i, after.value);
       const readers = this.#pendingReaders(next, after.value);
       if (readers.length === 0) withoutReaders.push(next);
-      else if (readers.some((r) => this.#answered[r]!.call <= this.#earliestReturn(next))) likely.push(next);
+      else if (readers.some((r) => this.#answered[r]!.call <= this.#earliestReturn(next)))
+        likely.push(next);
       else unlikely.push(next);
     }
     return [...unlikely, ...withoutReaders, ...likely];
@@ -194,13 +224,22 @@ class Search {
 
   /** Returns the readers of this value that are not ordered yet. */
   #pendingReaders(node: Node, value: Value): number[] {
-    return (this.#readers.get(value) ?? []).filter((i) => i >= node.prefix && !node.afterPrefix.includes(i));
+    return (this.#readers.get(value) ?? []).filter(
+      (i) => i >= node.prefix && !node.afterPrefix.includes(i),
+    );
   }
 
-  /** Returns the earliest return time of the unordered operations. Those called later cannot be next. */
+  /**
+   * Returns the earliest return time of the unordered operations. Those called later cannot be
+   * next.
+   */
   #earliestReturn(node: Node): number {
     let earliest = Number.POSITIVE_INFINITY;
-    for (let i = node.prefix; i < this.#answered.length && this.#answered[i]!.call <= earliest; i++) {
+    for (
+      let i = node.prefix;
+      i < this.#answered.length && this.#answered[i]!.call <= earliest;
+      i++
+    ) {
       if (!node.afterPrefix.includes(i)) earliest = Math.min(earliest, this.#answered[i]!.return);
     }
     return earliest;
@@ -209,7 +248,11 @@ class Search {
   #candidates(node: Node): number[] {
     const earliestReturn = this.#earliestReturn(node);
     const candidates: number[] = [];
-    for (let i = node.prefix; i < this.#answered.length && this.#answered[i]!.call <= earliestReturn; i++) {
+    for (
+      let i = node.prefix;
+      i < this.#answered.length && this.#answered[i]!.call <= earliestReturn;
+      i++
+    ) {
       if (!node.afterPrefix.includes(i)) candidates.push(i);
     }
     return candidates;
@@ -259,10 +302,13 @@ function observedValues(o: Operation): Value[] {
 }
 
 /** Whether an operation neither depends on nor reveals the previous value. */
-const isBlind = (o: Operation) => (o.type === "put" && o.previous === undefined) || (o.type === "delete" && o.deleted === undefined);
+const isBlind = (o: Operation) =>
+  (o.type === "put" && o.previous === undefined) ||
+  (o.type === "delete" && o.deleted === undefined);
 
 /** Whether the operation's response determines its effect. */
-const isDetermined = (o: Operation) => !isBlind(o) && (o.type !== "cas" || o.succeeded !== undefined);
+const isDetermined = (o: Operation) =>
+  !isBlind(o) && (o.type !== "cas" || o.succeeded !== undefined);
 
 function insert(sorted: readonly number[], n: number): number[] {
   let at = sorted.length;

@@ -22,7 +22,10 @@ function usesDisk({ consensus, snapshots, transport }: Member): boolean {
 export class Members implements AsyncDisposable {
   readonly dir = mkdtempSync(join(tmpdir(), "kubun-members-"));
   readonly stores = new Map<string, Store>();
-  /** The members' clock, unless the options name another. It stands still while any of them waits for the disk. */
+  /**
+   * The members' clock, unless the options name another. It stands still while any of them waits
+   * for the disk.
+   */
   readonly clock = new RunningClock(() => [...this.#members].some(usesDisk));
   /** Includes members that are starting or stopping. */
   readonly #members = new Set<Member>();
@@ -34,7 +37,10 @@ export class Members implements AsyncDisposable {
   }
 
   /** Starts a new cluster of members with these names. */
-  static async start(names: readonly string[], options: Partial<StoreOptions> = {}): Promise<Members> {
+  static async start(
+    names: readonly string[],
+    options: Partial<StoreOptions> = {},
+  ): Promise<Members> {
     const members = new Members(options);
     const ports = freePorts(names.length);
     for (const [i, name] of names.entries()) members.#peerPorts.set(name, ports[i]!);
@@ -63,7 +69,10 @@ export class Members implements AsyncDisposable {
       initialCluster: [...this.#peerPorts.keys()].map((n) => `${n}=${this.peerUrl(n)}`).join(),
       ...this.#options,
       ...options,
-      peer: { ...(options.peer ?? this.#options.peer), listen: [{ host: LOCAL, port: Number(new URL(url).port) }] },
+      peer: {
+        ...(options.peer ?? this.#options.peer),
+        listen: [{ host: LOCAL, port: Number(new URL(url).port) }],
+      },
     });
     this.stores.set(name, store);
     this.#members.add(store.member);
@@ -97,7 +106,11 @@ export class Members implements AsyncDisposable {
       () => {
         const stores = [...this.stores.values()];
         const leader = stores.find((s) => s.member.consensus.isLeader);
-        return leader && stores.every((s) => s.member.consensus.leader === leader.member.identity.memberId) && leader;
+        return (
+          leader &&
+          stores.every((s) => s.member.consensus.leader === leader.member.identity.memberId) &&
+          leader
+        );
       },
       { clock: this.clock },
     );

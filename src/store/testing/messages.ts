@@ -1,7 +1,11 @@
 // Converts the store's results to protobuf-es objects, as the reference for the encoders in wire/.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { KeyValue } from "../../client/etcd.ts";
-import { Event_EventType, type EventSchema, type KeyValueSchema } from "../../rpc/gen/etcd/kv_pb.ts";
+import {
+  Event_EventType,
+  type EventSchema,
+  type KeyValueSchema,
+} from "../../rpc/gen/etcd/kv_pb.ts";
 import type { ResponseOpSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
 import type { Event, MvccOpResult, MvccRangeResult } from "../mvcc/types.ts";
 
@@ -26,7 +30,11 @@ export function event(e: Event, prevKv: boolean): MessageInitShape<typeof EventS
   };
 }
 
-export const rangeResponse = (a: MvccRangeResult) => ({ kvs: a.kvs.map(keyValue), more: a.more, count: BigInt(a.count) });
+export const rangeResponse = (a: MvccRangeResult) => ({
+  kvs: a.kvs.map(keyValue),
+  more: a.more,
+  count: BigInt(a.count),
+});
 
 export function responseOp(a: MvccOpResult): MessageInitShape<typeof ResponseOpSchema> {
   const header = { revision: BigInt(a.revision) };
@@ -34,10 +42,25 @@ export function responseOp(a: MvccOpResult): MessageInitShape<typeof ResponseOpS
     case "range":
       return { response: { case: "responseRange", value: { header, ...rangeResponse(a) } } };
     case "put":
-      return { response: { case: "responsePut", value: { header, prevKv: a.prevKv && keyValue(a.prevKv) } } };
+      return {
+        response: {
+          case: "responsePut",
+          value: { header, prevKv: a.prevKv && keyValue(a.prevKv) },
+        },
+      };
     case "delete":
-      return { response: { case: "responseDeleteRange", value: { header, deleted: BigInt(a.deleted), prevKvs: a.prevKvs.map(keyValue) } } };
+      return {
+        response: {
+          case: "responseDeleteRange",
+          value: { header, deleted: BigInt(a.deleted), prevKvs: a.prevKvs.map(keyValue) },
+        },
+      };
     case "txn":
-      return { response: { case: "responseTxn", value: { header: {}, succeeded: a.succeeded, responses: a.results.map(responseOp) } } };
+      return {
+        response: {
+          case: "responseTxn",
+          value: { header: {}, succeeded: a.succeeded, responses: a.results.map(responseOp) },
+        },
+      };
   }
 }

@@ -36,7 +36,9 @@ export interface KnownRevisions {
 const encoder = new TextEncoder();
 const bytes = (s: string) => encoder.encode(s);
 /** Some keys are prefixes of others. */
-export const someKeys = ["a", "aa", "ab", "b", "b\0", "ba", "c", "c\xff", "d"].map((k) => Uint8Array.from(k, (c) => c.charCodeAt(0)));
+export const someKeys = ["a", "aa", "ab", "b", "b\0", "ba", "c", "c\xff", "d"].map((k) =>
+  Uint8Array.from(k, (c) => c.charCodeAt(0)),
+);
 const someValues = ["", "0", "1", "10", "2", "long ".repeat(20)].map(bytes);
 const empty = new Uint8Array(0);
 /** The end of an open-ended range. */
@@ -79,7 +81,13 @@ export class Requests {
       case "compact":
         return { kind, value: { revision: this.#revision(known), physical: true } };
       case "leaseGrant":
-        return { kind, value: { ID: this.#random.pick(someLeases), TTL: this.#random.pick([600n, 601n, 9_000_000_000n, 9_000_000_001n]) } };
+        return {
+          kind,
+          value: {
+            ID: this.#random.pick(someLeases),
+            TTL: this.#random.pick([600n, 601n, 9_000_000_000n, 9_000_000_001n]),
+          },
+        };
       case "leaseRevoke":
         return { kind, value: { ID: this.#lease() } };
       case "leaseTimeToLive":
@@ -94,7 +102,13 @@ export class Requests {
   /** Generates a watch request. It may filter out puts or deletes, but never both. */
   watch({ revision }: KnownRevisions): MessageInitShape<typeof WatchCreateRequestSchema> {
     const random = this.#random;
-    const startRevision = random.pick([0, 0, 1, 2, ...Array.from({ length: 8 }, () => random.below(revision + 3))]);
+    const startRevision = random.pick([
+      0,
+      0,
+      1,
+      2,
+      ...Array.from({ length: 8 }, () => random.below(revision + 3)),
+    ]);
     return {
       key: this.#key(),
       rangeEnd: this.#end(),
@@ -102,7 +116,8 @@ export class Requests {
       filters: random.pick([[], [], [0], [1]]),
       prevKv: random.chance(0.5),
       fragment: random.chance(0.3),
-      // Use no explicit ID with a start revision: the watch may be canceled as compacted, which frees its ID at an unpredictable time.
+      // Use no explicit ID with a start revision: the watch may be canceled as compacted, which
+      // frees its ID at an unpredictable time.
       watchId: startRevision === 0 ? random.pick([0n, 0n, 1000n, 1001n]) : 0n,
     };
   }
@@ -116,14 +131,24 @@ export class Requests {
   }
 
   #lease(): bigint {
-    return this.#random.chance(0.1) ? this.#random.pick([NO_LEASE, 0n, -1n]) : this.#random.pick(someLeases);
+    return this.#random.chance(0.1)
+      ? this.#random.pick([NO_LEASE, 0n, -1n])
+      : this.#random.pick(someLeases);
   }
 
   /** Usually returns an existing revision. */
   #revision({ revision, compacted }: KnownRevisions): bigint {
     const random = this.#random;
-    if (random.chance(0.15)) return BigInt(random.pick([-1, 0, 1, compacted - 1, revision + 1, revision + 1000]));
-    return BigInt(random.pick([compacted, compacted + 1, revision, revision - random.below(Math.max(1, revision - compacted))]));
+    if (random.chance(0.15))
+      return BigInt(random.pick([-1, 0, 1, compacted - 1, revision + 1, revision + 1000]));
+    return BigInt(
+      random.pick([
+        compacted,
+        compacted + 1,
+        revision,
+        revision - random.below(Math.max(1, revision - compacted)),
+      ]),
+    );
   }
 
   #bound({ revision }: KnownRevisions): bigint {
@@ -155,7 +180,8 @@ export class Requests {
     return {
       key: this.#key(),
       value: random.pick(someValues),
-      // Whether etcd reports a missing key or a missing lease first depends on whether the put is in a transaction.
+      // Whether etcd reports a missing key or a missing lease first depends on whether the put is
+      // in a transaction.
       lease: ignoreValue || random.chance(0.7) ? 0n : this.#lease(),
       prevKv: random.chance(0.4),
       ignoreValue,
@@ -175,12 +201,23 @@ export class Requests {
 
   #txn(known: KnownRevisions, depth: number): MessageInitShape<typeof TxnRequestSchema> {
     const random = this.#random;
-    const ops = (limit: number) => Array.from({ length: random.below(limit + 1) }, () => this.#op(known, depth));
-    return { compare: Array.from({ length: random.below(3) }, () => this.#compare(known)), success: ops(3), failure: ops(2) };
+    const ops = (limit: number) =>
+      Array.from({ length: random.below(limit + 1) }, () => this.#op(known, depth));
+    return {
+      compare: Array.from({ length: random.below(3) }, () => this.#compare(known)),
+      success: ops(3),
+      failure: ops(2),
+    };
   }
 
   #op(known: KnownRevisions, depth: number): MessageInitShape<typeof RequestOpSchema> {
-    const kind = this.#random.weighted({ put: 5, range: 4, delete: 2, txn: depth < 2 ? 2 : 0, nothing: 0.05 });
+    const kind = this.#random.weighted({
+      put: 5,
+      range: 4,
+      delete: 2,
+      txn: depth < 2 ? 2 : 0,
+      nothing: 0.05,
+    });
     switch (kind) {
       case "put":
         return { request: { case: "requestPut", value: this.#put() } };
@@ -197,7 +234,8 @@ export class Requests {
 
   #compare(known: KnownRevisions): MessageInitShape<typeof CompareSchema> {
     const random = this.#random;
-    const number = () => BigInt(random.pick([0, 1, 2, known.revision, random.below(known.revision + 1)]));
+    const number = () =>
+      BigInt(random.pick([0, 1, 2, known.revision, random.below(known.revision + 1)]));
     const [target, name] = random.pick([
       [0, "version"],
       [1, "createRevision"],
@@ -209,6 +247,12 @@ export class Requests {
       name === "value"
         ? { case: name, value: random.pick(someValues) }
         : { case: name, value: name === "lease" ? this.#lease() : number() };
-    return { result: random.below(4), target, key: this.#key(), rangeEnd: random.chance(0.2) ? this.#end() : empty, targetUnion };
+    return {
+      result: random.below(4),
+      target,
+      key: this.#key(),
+      rangeEnd: random.chance(0.2) ? this.#end() : empty,
+      targetUnion,
+    };
   }
 }

@@ -1,5 +1,13 @@
 import { describe, expect, test } from "bun:test";
-import { assertNoViolations, type Change, checkRevisions, checkWatch, type Delivery, type Read, type Write } from "./revisions.ts";
+import {
+  assertNoViolations,
+  type Change,
+  checkRevisions,
+  checkWatch,
+  type Delivery,
+  type Read,
+  type Write,
+} from "./revisions.ts";
 
 const someHistory: Change[] = [
   { key: "a", value: "1", revision: 2 },
@@ -26,8 +34,22 @@ const someWrites: Write[] = [
   { client: 3, call: 6, return: 12, changes: [], revision: 5 },
 ];
 const someReads: Read[] = [
-  { client: 3, call: 3, return: 4, includes: () => true, found: [{ key: "a", value: "1", modRevision: 2 }], revision: 2 },
-  { client: 3, call: 8, return: 9, includes: (k) => k === "a", found: [{ key: "a", value: "3", modRevision: 4 }], revision: 4 },
+  {
+    client: 3,
+    call: 3,
+    return: 4,
+    includes: () => true,
+    found: [{ key: "a", value: "1", modRevision: 2 }],
+    revision: 2,
+  },
+  {
+    client: 3,
+    call: 8,
+    return: 9,
+    includes: (k) => k === "a",
+    found: [{ key: "a", value: "3", modRevision: 4 }],
+    revision: 4,
+  },
   {
     client: 4,
     call: 9,
@@ -46,22 +68,54 @@ describe("revisions", () => {
 
   test("of two identical unanswered deletes are attributed to the earlier call", () => {
     const gone = { key: "a", value: null };
-    const history = [someHistory[0]!, { ...gone, revision: 3 }, { key: "b", value: "2", revision: 4 }];
-    const unanswered = (client: number, call: number): Write => ({ client, call, return: Number.POSITIVE_INFINITY, changes: [gone] });
+    const history = [
+      someHistory[0]!,
+      { ...gone, revision: 3 },
+      { key: "b", value: "2", revision: 4 },
+    ];
+    const unanswered = (client: number, call: number): Write => ({
+      client,
+      call,
+      return: Number.POSITIVE_INFINITY,
+      changes: [gone],
+    });
     const answered = [someWrites[0]!, { ...someWrites[1]!, call: 4, return: 5, revision: 4 }];
-    expect(checkRevisions(history, [...answered, unanswered(2, 6), unanswered(3, 3)], [])).toEqual([]);
+    expect(checkRevisions(history, [...answered, unanswered(2, 6), unanswered(3, 3)], [])).toEqual(
+      [],
+    );
     expect(checkRevisions(history, [...answered, unanswered(2, 7), unanswered(3, 6)], [])).toEqual([
       "client 3 [6, Infinity] has revision 3, but began after client 1 [4, 5] was told 4",
     ]);
   });
 
-  const wrong: [what: string, finding: RegExp, history: Change[], writes: Write[], reads: Read[]][] = [
-    ["reported for two writes", /both told revision 3/, someHistory, someWrites.with(0, { ...someWrites[0]!, revision: 3 }), someReads],
+  const wrong: [
+    what: string,
+    finding: RegExp,
+    history: Change[],
+    writes: Write[],
+    reads: Read[],
+  ][] = [
+    [
+      "reported for two writes",
+      /both told revision 3/,
+      someHistory,
+      someWrites.with(0, { ...someWrites[0]!, revision: 3 }),
+      someReads,
+    ],
     [
       "of a lost write",
       /revision 5 for a=9, which has a=4/,
       someHistory,
-      [...someWrites, { ...someWrites[0]!, call: 9, return: 10, changes: [{ key: "a", value: "9" }], revision: 5 }],
+      [
+        ...someWrites,
+        {
+          ...someWrites[0]!,
+          call: 9,
+          return: 10,
+          changes: [{ key: "a", value: "9" }],
+          revision: 5,
+        },
+      ],
       someReads,
     ],
     [
@@ -113,10 +167,17 @@ describe("revisions", () => {
       someWrites,
       someReads,
     ],
-    ["of a torn transaction", /revision 4 for a=3 b=null, which has a=3/, someHistory.toSpliced(3, 1), someWrites, []],
+    [
+      "of a torn transaction",
+      /revision 4 for a=3 b=null, which has a=3/,
+      someHistory.toSpliced(3, 1),
+      someWrites,
+      [],
+    ],
   ];
   for (const [what, finding, history, writes, reads] of wrong) {
-    test(`${what} are found`, () => expect(checkRevisions(history, writes, reads).join("\n")).toMatch(finding));
+    test(`${what} are found`, () =>
+      expect(checkRevisions(history, writes, reads).join("\n")).toMatch(finding));
   }
 
   test("are listed in an error, up to a limit", () => {
@@ -134,31 +195,66 @@ describe("a watch", () => {
     { revision: 5, changes: someHistory.slice(2) },
   ];
   const check = (deliveries: Delivery[], overrides = {}) =>
-    checkWatch(someHistory, { start: 2, includes: () => true, deliveries, through: 5, ...overrides }).join("\n");
+    checkWatch(someHistory, {
+      start: 2,
+      includes: () => true,
+      deliveries,
+      through: 5,
+      ...overrides,
+    }).join("\n");
 
   test("that shows the history in order is right, of all keys or of some, from any revision", () => {
     expect(check(batches)).toBe("");
-    expect(check([{ revision: 5, changes: [someHistory[3]!] }], { start: 4, includes: (k: string) => k === "b" })).toBe("");
+    expect(
+      check([{ revision: 5, changes: [someHistory[3]!] }], {
+        start: 4,
+        includes: (k: string) => k === "b",
+      }),
+    ).toBe("");
     expect(check(batches.slice(0, 2), { through: 3 })).toBe("");
   });
 
   const wrong: [what: string, finding: RegExp, deliveries: Delivery[]][] = [
     ["gap", /missed 3 b=2/, [{ revision: 2, changes: [someHistory[0]!] }, batches[2]!]],
-    ["missing end", /missed 5 a=4/, [batches[0]!, { revision: 4, changes: someHistory.slice(2, 4) }]],
-    ["duplicate", /had 2 times 3 b=2/, [batches[0]!, { revision: 5, changes: someHistory.slice(1) }]],
-    ["disorder", /revision 2 \(a=1\) came after 3/, [{ revision: 3, changes: [someHistory[1]!, someHistory[0]!] }, batches[2]!]],
+    [
+      "missing end",
+      /missed 5 a=4/,
+      [batches[0]!, { revision: 4, changes: someHistory.slice(2, 4) }],
+    ],
+    [
+      "duplicate",
+      /had 2 times 3 b=2/,
+      [batches[0]!, { revision: 5, changes: someHistory.slice(1) }],
+    ],
+    [
+      "disorder",
+      /revision 2 \(a=1\) came after 3/,
+      [{ revision: 3, changes: [someHistory[1]!, someHistory[0]!] }, batches[2]!],
+    ],
     [
       "torn revision",
       /revision 4 \(b=null\) came after 4/,
-      [batches[0]!, { revision: 4, changes: [someHistory[2]!] }, { revision: 5, changes: someHistory.slice(3) }],
+      [
+        batches[0]!,
+        { revision: 4, changes: [someHistory[2]!] },
+        { revision: 5, changes: someHistory.slice(3) },
+      ],
     ],
     [
       "change within a revision out of order",
       /out of order/,
       [batches[0]!, { revision: 5, changes: [someHistory[3]!, someHistory[2]!, someHistory[4]!] }],
     ],
-    ["invention", /had 5 c=x, which never happened/, [...batches, { revision: 5, changes: [{ key: "c", value: "x", revision: 5 }] }]],
-    ["change after progress past it", /came after progress to 4/, [batches[0]!, { revision: 4, changes: [] }, batches[2]!]],
+    [
+      "invention",
+      /had 5 c=x, which never happened/,
+      [...batches, { revision: 5, changes: [{ key: "c", value: "x", revision: 5 }] }],
+    ],
+    [
+      "change after progress past it",
+      /came after progress to 4/,
+      [batches[0]!, { revision: 4, changes: [] }, batches[2]!],
+    ],
     [
       "header that is late",
       /an answer with revision 3 has 2 in its header/,

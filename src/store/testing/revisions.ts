@@ -1,5 +1,6 @@
-// Checks that revisions order writes consistently with real time, and that reads and watches show that order. The
-// reference is the store's complete history, for example from a watch at revision 1.
+// Checks that revisions order writes consistently with real time, and that reads and watches show
+// that order. The reference is the store's complete history, for example from a watch at
+// revision 1.
 import type { Value } from "./linearizability.ts";
 
 /** The state of one key after one revision. */
@@ -20,7 +21,10 @@ interface Call {
 
 /** A put, a delete or a transaction. Values must be unique among all writes. */
 export interface Write extends Call {
-  /** The write's effects on keys, in the order of its operations. An acknowledged write that changed nothing has none. */
+  /**
+   * The write's effects on keys, in the order of its operations. An acknowledged write that changed
+   * nothing has none.
+   */
   changes: { key: string; value: Value }[];
   /** The revision in the response's header. */
   revision?: number;
@@ -49,15 +53,23 @@ const MAX_REPORTED = 20;
 /** Throws if there are violations. */
 export function assertNoViolations(what: string, violations: readonly string[]): void {
   if (violations.length === 0) return;
-  const more = violations.length > MAX_REPORTED ? [`and ${violations.length - MAX_REPORTED} more`] : [];
-  throw new Error(`${what}:\n${[...violations.slice(0, MAX_REPORTED), ...more].map((v) => `  ${v}`).join("\n")}`);
+  const more =
+    violations.length > MAX_REPORTED ? [`and ${violations.length - MAX_REPORTED} more`] : [];
+  throw new Error(
+    `${what}:\n${[...violations.slice(0, MAX_REPORTED), ...more].map((v) => `  ${v}`).join("\n")}`,
+  );
 }
 
 const nameOf = (c: Call) => `client ${c.client} [${c.call}, ${c.return}]`;
-const formatChanges = (changes: readonly { key: string; value: Value }[]) => changes.map((c) => `${c.key}=${c.value}`).join(" ");
+const formatChanges = (changes: readonly { key: string; value: Value }[]) =>
+  changes.map((c) => `${c.key}=${c.value}`).join(" ");
 
 /** Returns one line per violation. */
-export function checkRevisions(history: readonly Change[], writes: readonly Write[], reads: readonly Read[]): string[] {
+export function checkRevisions(
+  history: readonly Change[],
+  writes: readonly Write[],
+  reads: readonly Read[],
+): string[] {
   const revisions = byRevision(history);
   return [
     ...checkHistory(history),
@@ -81,17 +93,19 @@ function checkHistory(history: readonly Change[]): string[] {
   const violations: string[] = [];
   const seen = new Set<string>();
   for (const [i, c] of history.entries()) {
-    if (i > 0 && history[i - 1]!.revision > c.revision) violations.push(`the history has ${c.revision} after ${history[i - 1]!.revision}`);
+    if (i > 0 && history[i - 1]!.revision > c.revision)
+      violations.push(`the history has ${c.revision} after ${history[i - 1]!.revision}`);
     const id = `${c.revision} ${c.key}`;
-    if (seen.has(id)) violations.push(`the history has key ${c.key} twice at revision ${c.revision}`);
+    if (seen.has(id))
+      violations.push(`the history has key ${c.key} twice at revision ${c.revision}`);
     seen.add(id);
   }
   return violations;
 }
 
 /**
- * Attributes each revision to a write, by its response or else by its changes. Identical deletes are matched in call
- * order, which fits real time if any assignment does.
+ * Attributes each revision to a write, by its response or else by its changes. Identical deletes
+ * are matched in call order, which fits real time if any assignment does.
  */
 function matchWrites(revisions: ReadonlyMap<number, Change[]>, writes: readonly Write[]) {
   const violations: string[] = [];
@@ -105,11 +119,14 @@ function matchWrites(revisions: ReadonlyMap<number, Change[]>, writes: readonly 
     }
     if (w.changes.length === 0) continue;
     const other = owner.get(w.revision);
-    if (other) violations.push(`${nameOf(w)} and ${nameOf(other)} were both told revision ${w.revision}`);
+    if (other)
+      violations.push(`${nameOf(w)} and ${nameOf(other)} were both told revision ${w.revision}`);
     owner.set(w.revision, w);
     const actual = formatChanges(revisions.get(w.revision) ?? []);
     if (actual !== formatChanges(w.changes))
-      violations.push(`${nameOf(w)} was told revision ${w.revision} for ${formatChanges(w.changes)}, which has ${actual || "nothing"}`);
+      violations.push(
+        `${nameOf(w)} was told revision ${w.revision} for ${formatChanges(w.changes)}, which has ${actual || "nothing"}`,
+      );
   }
   for (const [revision, changes] of revisions) {
     if (owner.has(revision)) continue;
@@ -120,8 +137,15 @@ function matchWrites(revisions: ReadonlyMap<number, Change[]>, writes: readonly 
   return { violations, owner };
 }
 
-/** If a call starts after a response with revision R, a write must get a revision above R, and a read must see at least R. */
-function checkRealTime(revisions: ReadonlyMap<number, Change[]>, writes: readonly Write[], reads: readonly Read[]): string[] {
+/**
+ * If a call starts after a response with revision R, a write must get a revision above R, and a
+ * read must see at least R.
+ */
+function checkRealTime(
+  revisions: ReadonlyMap<number, Change[]>,
+  writes: readonly Write[],
+  reads: readonly Read[],
+): string[] {
   interface OrderedCall extends Call {
     revision: number;
     /** Whether the call created this revision. */
@@ -141,9 +165,17 @@ function checkRealTime(revisions: ReadonlyMap<number, Change[]>, writes: readonl
   let newest: OrderedCall | undefined;
   let n = 0;
   for (const p of byCall) {
-    for (; byReturn[n]!.return < p.call; n++) if (!newest || byReturn[n]!.revision > newest.revision) newest = byReturn[n];
-    if (!newest || newest.revision < p.revision || (newest.revision === p.revision && !p.createsRevision)) continue;
-    violations.push(`${nameOf(p)} has revision ${p.revision}, but began after ${nameOf(newest)} was told ${newest.revision}`);
+    for (; byReturn[n]!.return < p.call; n++)
+      if (!newest || byReturn[n]!.revision > newest.revision) newest = byReturn[n];
+    if (
+      !newest ||
+      newest.revision < p.revision ||
+      (newest.revision === p.revision && !p.createsRevision)
+    )
+      continue;
+    violations.push(
+      `${nameOf(p)} has revision ${p.revision}, but began after ${nameOf(newest)} was told ${newest.revision}`,
+    );
   }
   return violations;
 }
@@ -167,7 +199,9 @@ function checkReads(history: readonly Change[], reads: readonly Read[]): string[
     const expected = show([...state.values()].filter((c) => read.includes(c.key)));
     const found = show(read.found.map((f) => ({ ...f, revision: f.modRevision })));
     if (expected === found) continue;
-    violations.push(`${nameOf(read)} read at revision ${read.revision} ${found || "nothing"}; there was ${expected || "nothing"}`);
+    violations.push(
+      `${nameOf(read)} read at revision ${read.revision} ${found || "nothing"}; there was ${expected || "nothing"}`,
+    );
   }
   return violations;
 }
@@ -195,15 +229,21 @@ export function checkWatch(history: readonly Change[], watch: RecordedWatch): st
       const sameAnswer = i > 0 || watch.fragments;
       if (c.revision < last || (c.revision === last && !sameAnswer))
         violations.push(`revision ${c.revision} (${formatChanges([c])}) came after ${last}`);
-      if (c.revision <= progress) violations.push(`revision ${c.revision} (${formatChanges([c])}) came after progress to ${progress}`);
+      if (c.revision <= progress)
+        violations.push(
+          `revision ${c.revision} (${formatChanges([c])}) came after progress to ${progress}`,
+        );
       last = Math.max(last, c.revision);
       delivered.push(c);
     }
     if (d.changes.length === 0) progress = Math.max(progress, d.revision);
-    else if (d.revision < last) violations.push(`an answer with revision ${last} has ${d.revision} in its header`);
+    else if (d.revision < last)
+      violations.push(`an answer with revision ${last} has ${d.revision} in its header`);
   }
   const end = Math.max(last, watch.through);
-  const expected = history.filter((c) => c.revision >= watch.start && c.revision <= end && watch.includes(c.key));
+  const expected = history.filter(
+    (c) => c.revision >= watch.start && c.revision <= end && watch.includes(c.key),
+  );
   const lines = (list: readonly Change[]) => list.map((c) => `${c.revision} ${formatChanges([c])}`);
   const [expectedLines, deliveredLines] = [lines(expected), lines(delivered)];
   const counts = new Map<string, number>();

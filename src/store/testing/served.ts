@@ -1,4 +1,5 @@
-// A test fixture that serves a store on a local port, with gRPC clients and helpers that set up auth users.
+// A test fixture that serves a store on a local port, with gRPC clients and helpers that set up
+// auth users.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -71,15 +72,24 @@ export class TestServer implements AsyncDisposable {
     return createClient(KV, this.channel);
   }
 
-  /** Enables auth with two users: root, and alice, who can read and write the prefix "a" and write "w". */
+  /**
+   * Enables auth with two users: root, and alice, who can read and write the prefix "a" and write
+   * "w".
+   */
   async enableAuthWithUsers(): Promise<void> {
     const { auth } = this;
     await auth.userAdd({ name: "root", password: "pw" });
     await auth.userGrantRole({ user: "root", role: "root" });
     await auth.userAdd({ name: "alice", password: "apw" });
     await auth.roleAdd({ name: "r" });
-    await auth.roleGrantPermission({ name: "r", perm: { permType: Permission_Type.READWRITE, key: bytes("a"), rangeEnd: bytes("b") } });
-    await auth.roleGrantPermission({ name: "r", perm: { permType: Permission_Type.WRITE, key: bytes("w") } });
+    await auth.roleGrantPermission({
+      name: "r",
+      perm: { permType: Permission_Type.READWRITE, key: bytes("a"), rangeEnd: bytes("b") },
+    });
+    await auth.roleGrantPermission({
+      name: "r",
+      perm: { permType: Permission_Type.WRITE, key: bytes("w") },
+    });
     await auth.userGrantRole({ user: "alice", role: "r" });
     await auth.authEnable({});
   }
@@ -89,12 +99,19 @@ export class TestServer implements AsyncDisposable {
   }
 
   /** Returns the first response of a watch. */
-  async watch(key: string, end: string | undefined, options: CallOptions): Promise<{ id: bigint; reason: string }> {
+  async watch(
+    key: string,
+    end: string | undefined,
+    options: CallOptions,
+  ): Promise<{ id: bigint; reason: string }> {
     const requests = new RequestQueue<MessageInitShape<typeof WatchRequestSchema>>();
     const rangeEnd = end === undefined ? undefined : bytes(end);
-    requests.push({ requestUnion: { case: "createRequest", value: { key: bytes(key), rangeEnd } } });
+    requests.push({
+      requestUnion: { case: "createRequest", value: { key: bytes(key), rangeEnd } },
+    });
     try {
-      for await (const r of createClient(Watch, this.channel).watch(requests, options)) return { id: r.watchId, reason: r.cancelReason };
+      for await (const r of createClient(Watch, this.channel).watch(requests, options))
+        return { id: r.watchId, reason: r.cancelReason };
       throw new Error("the stream ended");
     } finally {
       requests.end();

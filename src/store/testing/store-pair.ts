@@ -7,7 +7,8 @@ import type { StoreOptions } from "../mod.ts";
 import { TestServer } from "./served.ts";
 
 /** Returns the random seeds for a test. Set KUBUN_STORE_SEEDS=7,8,9 to override the defaults. */
-export const seedsOf = (...defaults: number[]): number[] => process.env.KUBUN_STORE_SEEDS?.split(",").map(Number) ?? defaults;
+export const seedsOf = (...defaults: number[]): number[] =>
+  process.env.KUBUN_STORE_SEEDS?.split(",").map(Number) ?? defaults;
 
 /** These fields differ between clusters. */
 const ignoredFields = new Set(["$typeName", "$unknown", "clusterId", "memberId", "raftTerm"]);
@@ -43,11 +44,20 @@ export class StorePair implements AsyncDisposable {
   private constructor(etcd: RealEtcd, ours: TestServer) {
     this.etcd = etcd;
     this.ours = ours;
-    this.channels = [connect({ host: "127.0.0.1", port: Number(etcd.endpoint.split(":")[1]) }), ours.channel];
+    this.channels = [
+      connect({ host: "127.0.0.1", port: Number(etcd.endpoint.split(":")[1]) }),
+      ours.channel,
+    ];
   }
 
-  static async start(flags: readonly string[] = [], options: Partial<StoreOptions> = {}): Promise<StorePair> {
-    const [etcd, ours] = await Promise.all([startEtcd(["--bcrypt-cost", "4", ...flags]), TestServer.start(options)]);
+  static async start(
+    flags: readonly string[] = [],
+    options: Partial<StoreOptions> = {},
+  ): Promise<StorePair> {
+    const [etcd, ours] = await Promise.all([
+      startEtcd(["--bcrypt-cost", "4", ...flags]),
+      TestServer.start(options),
+    ]);
     return new StorePair(etcd, ours);
   }
 

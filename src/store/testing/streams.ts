@@ -30,9 +30,15 @@ async function first<Q, A>(
   }
 }
 
-export function keepAliveOnce(channel: Channel, ID: bigint, options: CallOptions = {}): Promise<LeaseKeepAliveResponse | undefined> {
+export function keepAliveOnce(
+  channel: Channel,
+  ID: bigint,
+  options: CallOptions = {},
+): Promise<LeaseKeepAliveResponse | undefined> {
   const requests = new RequestQueue<MessageInitShape<typeof LeaseKeepAliveRequestSchema>>();
-  return first(requests, { ID }, (o) => createClient(Lease, channel).leaseKeepAlive(requests, { ...options, ...o }));
+  return first(requests, { ID }, (o) =>
+    createClient(Lease, channel).leaseKeepAlive(requests, { ...options, ...o }),
+  );
 }
 
 export function firstWatchResponse(
@@ -42,5 +48,7 @@ export function firstWatchResponse(
 ): Promise<WatchResponse | undefined> {
   const requests = new RequestQueue<MessageInitShape<typeof WatchRequestSchema>>();
   const request = { requestUnion: { case: "createRequest" as const, value } };
-  return first(requests, request, (o) => createClient(Watch, channel).watch(requests, { ...options, ...o }));
+  return first(requests, request, (o) =>
+    createClient(Watch, channel).watch(requests, { ...options, ...o }),
+  );
 }

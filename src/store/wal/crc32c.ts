@@ -1,5 +1,5 @@
-// CRC-32C (Castagnoli, RFC 3720 appendix B.4) by slicing-by-8. It reaches 1.9 GB/s on the test machine, where copying the input into WASM
-// memory would alone take as long.
+// CRC-32C (Castagnoli, RFC 3720 appendix B.4) by slicing-by-8. It reaches 1.9 GB/s on the test
+// machine, where copying the input into WASM memory would alone take as long.
 
 const POLYNOMIAL = 0x82f63b78;
 
@@ -11,7 +11,8 @@ function makeTables(): Int32Array[] {
     tables[0]![i] = c;
   }
   for (let i = 0; i < 256; i++) {
-    for (let k = 1; k < 8; k++) tables[k]![i] = tables[0]![tables[k - 1]![i]! & 255]! ^ (tables[k - 1]![i]! >>> 8);
+    for (let k = 1; k < 8; k++)
+      tables[k]![i] = tables[0]![tables[k - 1]![i]! & 255]! ^ (tables[k - 1]![i]! >>> 8);
   }
   return tables;
 }

@@ -20,7 +20,10 @@ export function readEntireFile(path: string): Buffer {
     return readFileSync(path);
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code !== "EIO") throw cause;
-    throw new Error(`${path} can't be read (EIO): repair the disk, remount its file system and start again`, { cause });
+    throw new Error(
+      `${path} can't be read (EIO): repair the disk, remount its file system and start again`,
+      { cause },
+    );
   }
 }
 
@@ -34,7 +37,10 @@ export function dropPageCache(fd: number): void {
 const ENOSPC = 28;
 const EDQUOT = 122;
 
-/** Preallocates a byte range, so that later writes do not have to extend the file. Returns false if the disk is full. */
+/**
+ * Preallocates a byte range, so that later writes do not have to extend the file. Returns false if
+ * the disk is full.
+ */
 export function preallocate(fd: number, offset: number, length: number): boolean {
   // Other errors only mean that the file system does not support preallocation.
   const errno = libc().posix_fallocate(fd, BigInt(offset), BigInt(length));

@@ -15,10 +15,10 @@
 //     base         like entry; the initial membership of a new cluster
 //     hard state   term u64 | vote u64 | commit u64
 //
-// An entry replaces all previously written entries with the same or a higher index. This is how a new leader's entries
-// overwrite conflicting entries in an append-only file.
-// A segment likewise replaces everything from its first index on, which resets the log after a received snapshot. Version 1 only had
-// entries and hard states.
+// An entry replaces all previously written entries with the same or a higher index. This is how a
+// new leader's entries overwrite conflicting entries in an append-only file.
+// A segment likewise replaces everything from its first index on, which resets the log after a
+// received snapshot. Version 1 only had entries and hard states.
 
 import { EntryType, type Position } from "../raft/entry.ts";
 import type { HardState } from "../raft/types.ts";
@@ -73,14 +73,16 @@ export class IncompleteLog extends Error {
   override name = "IncompleteLog";
 }
 
-export const viewOf = (bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+export const viewOf = (bytes: Uint8Array) =>
+  new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 function putNumber(view: DataView, at: number, n: number): void {
   view.setUint32(at, n % 0x1_0000_0000, true);
   view.setUint32(at + 4, Math.floor(n / 0x1_0000_0000), true);
 }
 
-const getNumber = (view: DataView, at: number) => view.getUint32(at + 4, true) * 0x1_0000_0000 + view.getUint32(at, true);
+const getNumber = (view: DataView, at: number) =>
+  view.getUint32(at + 4, true) * 0x1_0000_0000 + view.getUint32(at, true);
 
 export interface SegmentHeader extends Identity {
   segment: number;
@@ -103,21 +105,34 @@ export function encodeSegmentHeader(h: SegmentHeader): Uint8Array {
   return bytes;
 }
 
-const headerCrc = (bytes: Uint8Array) => crc32c(bytes, 16, SEGMENT_HEADER_SIZE, crc32c(bytes, 8, 12));
+const headerCrc = (bytes: Uint8Array) =>
+  crc32c(bytes, 16, SEGMENT_HEADER_SIZE, crc32c(bytes, 8, 12));
 
 /** Throws an Error for a format that only a newer kubun can read. */
 export function checkFormatVersion(file: string, version: number, supportedVersion: number): void {
   if (version > supportedVersion)
-    throw new Error(`${file}: written by a newer version of kubun (format ${version}, this one reads up to ${supportedVersion})`);
+    throw new Error(
+      `${file}: written by a newer version of kubun (format ${version}, this one reads up to ${supportedVersion})`,
+    );
 }
 
 /** Throws CorruptFile, or an Error if a newer version wrote it. */
-export function decodeSegmentHeader(file: string, bytes: Uint8Array): SegmentHeader & { version: number } {
-  if (bytes.length < SEGMENT_HEADER_SIZE) throw new CorruptFile(file, 0, `the header has ${bytes.length} of ${SEGMENT_HEADER_SIZE} bytes`);
-  if (!magic.every((b, i) => bytes[i] === b)) throw new CorruptFile(file, 0, "not a WAL segment (wrong magic)");
+export function decodeSegmentHeader(
+  file: string,
+  bytes: Uint8Array,
+): SegmentHeader & { version: number } {
+  if (bytes.length < SEGMENT_HEADER_SIZE)
+    throw new CorruptFile(
+      file,
+      0,
+      `the header has ${bytes.length} of ${SEGMENT_HEADER_SIZE} bytes`,
+    );
+  if (!magic.every((b, i) => bytes[i] === b))
+    throw new CorruptFile(file, 0, "not a WAL segment (wrong magic)");
   const view = viewOf(bytes);
   const version = view.getUint32(8, true);
-  if (view.getUint32(12, true) !== headerCrc(bytes)) throw new CorruptFile(file, 8, "checksum of the header");
+  if (view.getUint32(12, true) !== headerCrc(bytes))
+    throw new CorruptFile(file, 8, "checksum of the header");
   checkFormatVersion(file, version, FORMAT_VERSION);
   return {
     version,
@@ -138,7 +153,11 @@ export const frameBytes = (body: number) => FRAME_HEADER_SIZE + ((body + 7) & ~7
 let scratch = new Uint8Array(64 * 1024);
 
 /** Encodes one frame. The result is overwritten by the next call. */
-export function encodeFrame(sequence: number, entries: readonly Entry[], hardState?: HardState): Uint8Array {
+export function encodeFrame(
+  sequence: number,
+  entries: readonly Entry[],
+  hardState?: HardState,
+): Uint8Array {
   let body = hardState ? RECORD_HEADER + HARD_STATE_BYTES : 0;
   for (const e of entries) body += RECORD_HEADER + ENTRY_BYTES + e.data.length;
   const size = frameBytes(body);
@@ -188,7 +207,8 @@ export function decodeFrameHeader(bytes: Uint8Array, at: number): FrameHeader | 
   if (at + FRAME_HEADER_SIZE > bytes.length) return undefined;
   const view = viewOf(bytes);
   if (view.getUint32(at, true) !== FRAME_MAGIC) return undefined;
-  if (view.getUint32(at + 4, true) !== crc32c(bytes, at + 8, at + FRAME_HEADER_SIZE)) return undefined;
+  if (view.getUint32(at + 4, true) !== crc32c(bytes, at + 8, at + FRAME_HEADER_SIZE))
+    return undefined;
   return {
     bodyBytes: view.getUint32(at + 8, true),
     crc: view.getUint32(at + 12, true),
@@ -204,7 +224,13 @@ export interface RecordVisitor {
 }
 
 /** Decodes a body whose checksum has been verified. */
-export function decodeBody(file: string, bytes: Uint8Array, start: number, h: FrameHeader, visit: RecordVisitor): void {
+export function decodeBody(
+  file: string,
+  bytes: Uint8Array,
+  start: number,
+  h: FrameHeader,
+  visit: RecordVisitor,
+): void {
   const view = viewOf(bytes);
   const end = start + h.bodyBytes;
   let at = start;
@@ -219,12 +245,17 @@ export function decodeBody(file: string, bytes: Uint8Array, start: number, h: Fr
       const data = bytes.subarray(at + ENTRY_BYTES, at + length);
       visit.entry({ index: getNumber(view, at), term: getNumber(view, at + 8), type, data });
     } else if (kind === HARD_STATE) {
-      state = { term: getNumber(view, at), vote: view.getBigUint64(at + 8, true), commit: getNumber(view, at + 16) };
+      state = {
+        term: getNumber(view, at),
+        vote: view.getBigUint64(at + 8, true),
+        commit: getNumber(view, at + 16),
+      };
     } else {
       throw new CorruptFile(file, at - RECORD_HEADER, `unknown kind of record ${kind}`);
     }
     at += length;
   }
-  // Visit the hard state last: its commit index refers to the log after this frame's entries have replaced others.
+  // Visit the hard state last: its commit index refers to the log after this frame's entries have
+  // replaced others.
   if (state) visit.hardState(state);
 }

@@ -14,7 +14,9 @@ function acquire(dir: string, mode: "shared" | "exclusive"): { release(): void }
   try {
     if (!tryLock(fd, mode)) {
       const owner = readFileSync(path, "utf8").trim();
-      throw new DirectoryLocked(`data directory ${dir} is in use${owner ? ` by process ${owner}` : ""}`);
+      throw new DirectoryLocked(
+        `data directory ${dir} is in use${owner ? ` by process ${owner}` : ""}`,
+      );
     }
     if (mode === "exclusive") {
       ftruncateSync(fd, 0);

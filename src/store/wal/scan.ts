@@ -1,4 +1,5 @@
-// Reads a segment, and distinguishes a torn tail (an unacknowledged write that a crash cut short) from damage to acknowledged data.
+// Reads a segment, and distinguishes a torn tail (an unacknowledged write that a crash cut short)
+// from damage to acknowledged data.
 import { crc32c } from "./crc32c.ts";
 import {
   CorruptFile,
@@ -27,7 +28,8 @@ export interface ScanResult {
  * Visits the records of a segment in order.
  *
  * @param last whether this is the newest segment, the only one that may end torn
- * @param from the offset at which to start. The frame there must have the sequence number `firstFrame`.
+ * @param from the offset at which to start. The frame there must have the sequence number
+ *   `firstFrame`.
  * @throws CorruptFile for any damage other than a torn tail
  */
 export function scanSegment(
@@ -65,15 +67,25 @@ export function scanSegment(
   return { end: Math.min(at, bytes.length), nextFrame: sequence, torn: false };
 }
 
-function checkFrame(bytes: Uint8Array, at: number, h: FrameHeader, sequence: number): string | undefined {
+function checkFrame(
+  bytes: Uint8Array,
+  at: number,
+  h: FrameHeader,
+  sequence: number,
+): string | undefined {
   if (h.sequence !== sequence) return `frame header (sequence ${h.sequence}, expected ${sequence})`;
   const start = at + FRAME_HEADER_SIZE;
   if (at + frameBytes(h.bodyBytes) > bytes.length) return "frame, which is cut short";
   if (crc32c(bytes, start, start + h.bodyBytes) !== h.crc) return "frame body";
-  return allZero(bytes, start + h.bodyBytes, at + frameBytes(h.bodyBytes)) ? undefined : "frame padding";
+  return allZero(bytes, start + h.bodyBytes, at + frameBytes(h.bodyBytes))
+    ? undefined
+    : "frame padding";
 }
 
-/** Returns the offset of the next valid frame. If there is one, the damaged frame before it had been acknowledged. */
+/**
+ * Returns the offset of the next valid frame. If there is one, the damaged frame before it had been
+ * acknowledged.
+ */
 export function findFrame(bytes: Uint8Array, after: number, sequence: number): number | undefined {
   for (let at = after + 8; at + FRAME_HEADER_SIZE <= bytes.length; at += 8) {
     if (bytes[at] !== 0x4b || bytes[at + 1] !== 0x46) continue;

@@ -28,8 +28,8 @@ export function listSegments(dir: string): { number: number; path: string }[] {
 }
 
 /**
- * Ensures that reads only see durable data. A killed process may have left unsynced writes, and after a failed
- * fdatasync the kernel may cache pages that it never wrote.
+ * Ensures that reads only see durable data. A killed process may have left unsynced writes, and
+ * after a failed fdatasync the kernel may cache pages that it never wrote.
  */
 export function syncAndDropCache(path: string): void {
   const fd = openSync(path, "r+");

@@ -1,5 +1,6 @@
-// Preallocates the next segment and fills it with zeros, like etcd's filePipeline. On the test machine, an fdatasync of
-// overwritten blocks takes 0.14 ms, compared with 0.24 ms for blocks that were preallocated but never written.
+// Preallocates the next segment and fills it with zeros, like etcd's filePipeline. On the test
+// machine, an fdatasync of overwritten blocks takes 0.14 ms, compared with 0.24 ms for blocks that
+// were preallocated but never written.
 import { closeSync, openSync, rmSync, statfsSync, write } from "node:fs";
 import { join } from "node:path";
 import { fdatasync } from "../../platform/durable.ts";
@@ -38,7 +39,11 @@ export class SpareSegment {
         else this.#remove(path);
       },
       (error) => {
-        logger("etcd").info("Failed to preallocate the next WAL segment", { error: String(error) }, 2);
+        logger("etcd").info(
+          "Failed to preallocate the next WAL segment",
+          { error: String(error) },
+          2,
+        );
         this.#remove(path);
       },
     );
@@ -91,8 +96,15 @@ export class SpareSegment {
 }
 
 /** Writes on the thread pool, and resolves with the number of bytes written. */
-function writeAsync(fd: number, bytes: Uint8Array, length: number, position: number): Promise<number> {
+function writeAsync(
+  fd: number,
+  bytes: Uint8Array,
+  length: number,
+  position: number,
+): Promise<number> {
   return new Promise((resolve, reject) => {
-    write(fd, bytes, 0, length, position, (error, count) => (error ? reject(error) : resolve(count)));
+    write(fd, bytes, 0, length, position, (error, count) =>
+      error ? reject(error) : resolve(count),
+    );
   });
 }

@@ -1,13 +1,18 @@
-// Runs fdatasync on the event loop while the disk is fast, and on the thread pool otherwise. On the test machine it
-// takes 0.1 ms, and a thread handoff costs as much again: 64 clients get 56 000 puts/s inline, and 25 000 with the
-// pool.
+// Runs fdatasync on the event loop while the disk is fast, and on the thread pool otherwise. On the
+// test machine it takes 0.1 ms, and a thread handoff costs as much again: 64 clients get 56 000
+// puts/s inline, and 25 000 with the pool.
 import { fdatasync, fdatasyncSync } from "../../platform/durable.ts";
 
-/** If the average fdatasync takes longer than this many milliseconds, syncs move from the event loop to the thread pool. */
+/**
+ * If the average fdatasync takes longer than this many milliseconds, syncs move from the event loop
+ * to the thread pool.
+ */
 const MAX_INLINE_MILLIS = 1;
 /** The weight of the newest sample in the moving average. */
 const WEIGHT = 1 / 8;
-/** The number of syncs on the pool before trying inline again. It doubles while the disk stays slow. */
+/**
+ * The number of syncs on the pool before trying inline again. It doubles while the disk stays slow.
+ */
 const MIN_BACKOFF = 32;
 const MAX_BACKOFF = 4096;
 
@@ -54,7 +59,8 @@ export class DataSync {
     }
     this.#remainingOnPool = this.#backoff;
     this.#backoff = Math.min(this.#backoff * 2, MAX_BACKOFF);
-    // Set the average to the threshold, so that the next inline sync's duration alone determines whether syncs stay inline.
+    // Set the average to the threshold, so that the next inline sync's duration alone determines
+    // whether syncs stay inline.
     this.#average = MAX_INLINE_MILLIS;
   }
 }

@@ -1,5 +1,13 @@
 import { afterEach, expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
@@ -45,7 +53,12 @@ function open(dir: string, options: Partial<WalOptions> = {}): { wal: Wal; entri
   return { wal, entries };
 }
 
-const entry = (index: number, data: Uint8Array, term = 1): Entry => ({ index, term, type: EntryType.normal, data });
+const entry = (index: number, data: Uint8Array, term = 1): Entry => ({
+  index,
+  term,
+  type: EntryType.normal,
+  data,
+});
 const files = (dir: string) => readdirSync(dir).sort();
 const filled = (length: number, byte = 0xa5) => new Uint8Array(length).fill(byte);
 
@@ -54,7 +67,10 @@ async function written(batches: readonly number[], segmentBytes?: number): Promi
   const dir = tempDirectory();
   const { wal } = open(dir, { segmentBytes });
   let index = 1;
-  for (const n of batches) await wal.append(Array.from({ length: n }, () => entry(index, filled(1000, index++ % 255 || 1))));
+  for (const n of batches)
+    await wal.append(
+      Array.from({ length: n }, () => entry(index, filled(1000, index++ % 255 || 1))),
+    );
   wal.close();
   return dir;
 }
@@ -85,7 +101,12 @@ test("entries of any size, the identity and the hard state round-trip", async ()
         expect(second.entries).toEqual(all);
         expect(second.wal.identity).toEqual(identity);
         expect(second.wal.lastIndex).toBe(index);
-        if (batches.length > 0) expect(second.wal.hardState).toEqual({ term: batches.length - 1, vote: 22n, commit: index });
+        if (batches.length > 0)
+          expect(second.wal.hardState).toEqual({
+            term: batches.length - 1,
+            vote: 22n,
+            commit: index,
+          });
         await second.wal.append([entry(index + 1, filled(10))]);
         second.wal.close();
         const third = open(dir, { segmentBytes });
@@ -137,22 +158,26 @@ test("a flipped bit anywhere in acknowledged data is rejected, with the file and
   const path = join(dir, files(dir)[0]!);
   const contents = readFileSync(path);
   fc.assert(
-    fc.property(fc.integer({ min: 0, max: contents.length - 1 }), fc.integer({ min: 0, max: 7 }), (at, bit) => {
-      const damaged = Buffer.from(contents);
-      damaged[at]! ^= 1 << bit;
-      writeFileSync(path, damaged);
-      let error: unknown;
-      try {
-        open(dir).wal.close();
-      } catch (e) {
-        error = e;
-      }
-      expect(error).toBeInstanceOf(CorruptFile);
-      const { file, offset, message } = error as CorruptFile;
-      expect(file).toBe(path);
-      expect(offset).toBeLessThanOrEqual(at);
-      expect(message).toContain(`${path}: corrupt at offset ${offset}`);
-    }),
+    fc.property(
+      fc.integer({ min: 0, max: contents.length - 1 }),
+      fc.integer({ min: 0, max: 7 }),
+      (at, bit) => {
+        const damaged = Buffer.from(contents);
+        damaged[at]! ^= 1 << bit;
+        writeFileSync(path, damaged);
+        let error: unknown;
+        try {
+          open(dir).wal.close();
+        } catch (e) {
+          error = e;
+        }
+        expect(error).toBeInstanceOf(CorruptFile);
+        const { file, offset, message } = error as CorruptFile;
+        expect(file).toBe(path);
+        expect(offset).toBeLessThanOrEqual(at);
+        expect(message).toContain(`${path}: corrupt at offset ${offset}`);
+      },
+    ),
     { numRuns: 500 },
   );
 });
@@ -199,9 +224,17 @@ test("segments are released once a snapshot covers them, and not before", async 
 test("a new leader's entries overwrite the log from their index on, across segments and snapshots", async () => {
   await fc.assert(
     fc.asyncProperty(
-      fc.array(fc.record({ back: fc.nat(6), n: fc.integer({ min: 1, max: 5 }), size: fc.nat(1500), restart: fc.boolean() }), {
-        maxLength: 14,
-      }),
+      fc.array(
+        fc.record({
+          back: fc.nat(6),
+          n: fc.integer({ min: 1, max: 5 }),
+          size: fc.nat(1500),
+          restart: fc.boolean(),
+        }),
+        {
+          maxLength: 14,
+        },
+      ),
       fc.nat(12),
       async (writes, snapshot) => {
         const dir = tempDirectory();
@@ -220,7 +253,12 @@ test("a new leader's entries overwrite the log from their index on, across segme
           const first = Math.max(base + 1, wal.lastIndex + 1 - back);
           const entries = Array.from(
             { length: n },
-            (_, j): Entry => ({ index: first + j, term, type: (j % 3) as Entry["type"], data: filled(size, term) }),
+            (_, j): Entry => ({
+              index: first + j,
+              term,
+              type: (j % 3) as Entry["type"],
+              data: filled(size, term),
+            }),
           );
           await wal.append(entries, { term, vote: 0n, commit: base });
           log = [...log.filter((e) => e.index < first), ...entries];
@@ -267,14 +305,17 @@ test("the format before this one is still read", async () => {
   bytes.writeUInt32LE(3, 8);
   bytes.writeUInt32LE(crc32c(bytes, 16, SEGMENT_HEADER_SIZE, crc32c(bytes, 8, 12)), 12);
   writeFileSync(path, bytes);
-  expect(() => open(dir)).toThrow("written by a newer version of kubun (format 3, this one reads up to 2)");
+  expect(() => open(dir)).toThrow(
+    "written by a newer version of kubun (format 3, this one reads up to 2)",
+  );
 });
 
 test("all writes fail after a failed fdatasync", async () => {
   const dir = tempDirectory();
   let broken = false;
   const { wal } = open(dir, {
-    sync: () => (broken ? Promise.reject(Object.assign(new Error("EIO"), { code: "EIO" })) : Promise.resolve()),
+    sync: () =>
+      broken ? Promise.reject(Object.assign(new Error("EIO"), { code: "EIO" })) : Promise.resolve(),
   });
   await wal.append([entry(1, filled(10))]);
   broken = true;
@@ -293,7 +334,12 @@ test("without fsync no write waits for the disk, and all of them are read back",
   const dir = tempDirectory();
   let syncs = 0;
   const count = async () => void syncs++;
-  const { wal } = open(dir, { unsafeNoFsync: true, segmentBytes: 2048, sync: count, onSync: count });
+  const { wal } = open(dir, {
+    unsafeNoFsync: true,
+    segmentBytes: 2048,
+    sync: count,
+    onSync: count,
+  });
   for (let index = 1; index <= 5; index++) await wal.append([entry(index, filled(1000, index))]);
   wal.close();
   expect(syncs).toBe(0);
@@ -320,7 +366,11 @@ test("a directory is locked by one process at a time", () => {
 test("a frame's hard state is visited after its entries", async () => {
   const dir = tempDirectory();
   const { wal } = open(dir);
-  await wal.append([entry(1, filled(1)), entry(2, filled(1)), entry(3, filled(1))], { term: 1, vote: 1n, commit: 1 });
+  await wal.append([entry(1, filled(1)), entry(2, filled(1)), entry(3, filled(1))], {
+    term: 1,
+    vote: 1n,
+    commit: 1,
+  });
   await wal.append([entry(2, filled(1), 2)], { term: 2, vote: 1n, commit: 2 });
   wal.close();
   const visited: string[] = [];
@@ -353,7 +403,8 @@ test("preallocated segments are read back after a clean close and after a crash"
   const dir = tempDirectory();
   const { wal } = open(dir, { segmentBytes: MIB });
   await fill(wal, dir, 2);
-  // The log does not wait for the preallocation. Only a preallocated segment starts with its full size.
+  // The log does not wait for the preallocation. Only a preallocated segment starts with its full
+  // size.
   const newest = await until("a preallocated segment", async () => {
     await fill(wal, dir, 1);
     const name = files(dir).findLast((file) => file.endsWith(".wal"))!;
@@ -369,7 +420,9 @@ test("preallocated segments are read back after a clean close and after a crash"
   expect(statSync(join(dir, newest)).size).toBeLessThan(MIB);
   wals.push(open(dir, { segmentBytes: MIB }));
   for (const reopened of wals) {
-    expect(reopened.entries.map((e) => e.index)).toEqual(Array.from({ length: last }, (_, i) => i + 1));
+    expect(reopened.entries.map((e) => e.index)).toEqual(
+      Array.from({ length: last }, (_, i) => i + 1),
+    );
     expect(reopened.wal.truncated).toBeUndefined();
     await reopened.wal.append([entry(last + 1, filled(10))]);
     reopened.wal.close();
@@ -380,7 +433,9 @@ test("a preallocated segment is released when the log needs its space, and none 
   const dir = tempDirectory();
   const spare = new SpareSegment(dir, MIB);
   spare.prepare();
-  await until("the spare segment", () => spares(dir).some((name) => statSync(join(dir, name)).size >= MIB));
+  await until("the spare segment", () =>
+    spares(dir).some((name) => statSync(join(dir, name)).size >= MIB),
+  );
   expect(spare.discard()).toBe(true);
   expect(spares(dir)).toEqual([]);
   expect(spare.discard()).toBe(false);

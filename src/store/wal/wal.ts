@@ -1,5 +1,15 @@
 // The write-ahead log: a directory of segments, one writer.
-import { closeSync, existsSync, ftruncateSync, mkdirSync, openSync, readdirSync, renameSync, rmSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  ftruncateSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  writeSync,
+} from "node:fs";
 import { join } from "node:path";
 import { fsyncSync } from "../../platform/durable.ts";
 import { syncDirectory } from "../../platform/files.ts";
@@ -127,12 +137,17 @@ export class Wal {
     for (const [i, { number, path }] of segmentFiles.entries()) {
       const bytes = readEntireFile(path);
       const header = decodeSegmentHeader(path, bytes);
-      if (header.segment !== number) throw new CorruptFile(path, 16, `says it is segment ${header.segment}`);
+      if (header.segment !== number)
+        throw new CorruptFile(path, 16, `says it is segment ${header.segment}`);
       const previous = segmentFiles[i - 1];
       if (previous && number !== previous.number + 1)
         throw new IncompleteLog(`${path}: segment ${previous.number + 1} before it is missing`);
       if (frame !== undefined && header.firstFrame !== frame) {
-        throw new CorruptFile(previous!.path, end, `ends before frame ${header.firstFrame}, with which the next segment starts`);
+        throw new CorruptFile(
+          previous!.path,
+          end,
+          `ends before frame ${header.firstFrame}, with which the next segment starts`,
+        );
       }
       const lastKnown = Math.max(lastIndex, options.snapshotIndex);
       if (header.firstIndex > lastKnown + 1) {
@@ -150,13 +165,15 @@ export class Wal {
       lastIndex = header.firstIndex - 1;
       const scan = scanSegment(path, bytes, header.firstFrame, i === segmentFiles.length - 1, {
         entry: (entry) => {
-          if (entry.index > lastIndex + 1) throw new CorruptFile(path, 0, `entry ${entry.index} follows entry ${lastIndex}`);
+          if (entry.index > lastIndex + 1)
+            throw new CorruptFile(path, 0, `entry ${entry.index} follows entry ${lastIndex}`);
           lastIndex = entry.index;
           if (entry.index > options.snapshotIndex) {
             options.visit.entry(entry);
             visitedPastSnapshot = true;
           } else if (visitedPastSnapshot) {
-            // The snapshot covers this entry, but the entry still invalidates the higher-index entries that were already visited.
+            // The snapshot covers this entry, but the entry still invalidates the higher-index
+            // entries that were already visited.
             options.visit.truncate(options.snapshotIndex + 1);
             visitedPastSnapshot = false;
           }
@@ -184,7 +201,8 @@ export class Wal {
       this.truncated = { file: current.path, offset: end };
     }
     // The snapshot is ahead of the log after a crash between installing it and resetting the log.
-    if (lastIndex < options.snapshotIndex) this.resetToSnapshot(options.snapshotIndex, this.#hardState);
+    if (lastIndex < options.snapshotIndex)
+      this.resetToSnapshot(options.snapshotIndex, this.#hardState);
     else if (version < FORMAT_VERSION) this.#rotate();
   }
 
@@ -221,7 +239,9 @@ export class Wal {
     this.#ensureSpace(frameBytes(64 + bytes + entries * 32));
   }
 
-  /** Resets the log to empty after a snapshot. Must not be called during an append. Throws WalError. */
+  /**
+   * Resets the log to empty after a snapshot. Must not be called during an append. Throws WalError.
+   */
   resetToSnapshot(index: number, hardState: HardState): void {
     if (this.#fatalError) throw this.#fatalError;
     this.#lastIndex = index;
@@ -231,8 +251,8 @@ export class Wal {
   }
 
   /**
-   * Appends entries as one frame; resolves once they are durable. One call at a time. Rejects with WalError, and then
-   * none of the entries is stored.
+   * Appends entries as one frame; resolves once they are durable. One call at a time. Rejects with
+   * WalError, and then none of the entries is stored.
    */
   async append(entries: readonly Entry[], hardState?: HardState): Promise<void> {
     if (this.#fatalError) throw this.#fatalError;
@@ -252,12 +272,19 @@ export class Wal {
     if (hardState) this.#hardState = hardState;
     const last = entries.at(-1);
     if (last) this.#lastIndex = last.index;
-    if (this.#usesFsync && this.#end > this.#segmentBytes / 4 && this.#segmentBytes >= MIN_SPARE_BYTES) this.#spare.prepare();
+    if (
+      this.#usesFsync &&
+      this.#end > this.#segmentBytes / 4 &&
+      this.#segmentBytes >= MIN_SPARE_BYTES
+    )
+      this.#spare.prepare();
   }
 
   /** Removes the segments that hold nothing but entries up to this index. */
   removeSegmentsUpTo(index: number): void {
-    const kept = this.#segments.findIndex((_, i) => (this.#segments[i + 1]?.firstIndex ?? Number.POSITIVE_INFINITY) > index + 1);
+    const kept = this.#segments.findIndex(
+      (_, i) => (this.#segments[i + 1]?.firstIndex ?? Number.POSITIVE_INFINITY) > index + 1,
+    );
     this.#remove(kept);
   }
 
@@ -282,7 +309,11 @@ export class Wal {
       await this.#sync(this.#fd);
       this.#onSync(performance.now() - started);
     } catch (error) {
-      this.#fatalError = new WalError(`fdatasync of ${this.#segments.at(-1)!.path}: ${(error as Error).message}`, true, error);
+      this.#fatalError = new WalError(
+        `fdatasync of ${this.#segments.at(-1)!.path}: ${(error as Error).message}`,
+        true,
+        error,
+      );
       throw this.#fatalError;
     }
   }
@@ -290,7 +321,8 @@ export class Wal {
   #write(bytes: Uint8Array, offset: number): void {
     const path = this.#segments.at(-1)!.path;
     try {
-      for (let at = 0; at < bytes.length; ) at += writeSync(this.#fd, bytes, at, bytes.length - at, offset + at);
+      for (let at = 0; at < bytes.length; )
+        at += writeSync(this.#fd, bytes, at, bytes.length - at, offset + at);
     } catch (error) {
       const failure = this.#recordFailure(`write to ${path}`, error);
       if (!failure.isFatal) this.#truncate(offset);
@@ -304,18 +336,24 @@ export class Wal {
       ftruncateSync(this.#fd, offset);
       this.#reserved = offset;
     } catch (error) {
-      this.#fatalError = new WalError(`truncate of ${this.#segments.at(-1)!.path}: ${(error as Error).message}`, true, error);
+      this.#fatalError = new WalError(
+        `truncate of ${this.#segments.at(-1)!.path}: ${(error as Error).message}`,
+        true,
+        error,
+      );
     }
   }
 
   #ensureSpace(bytes: number): void {
-    if (this.#end + bytes > this.#segmentBytes && this.#end > 2 * SEGMENT_HEADER_SIZE + 64) this.#rotate();
+    if (this.#end + bytes > this.#segmentBytes && this.#end > 2 * SEGMENT_HEADER_SIZE + 64)
+      this.#rotate();
     if (this.#end + bytes <= this.#reserved) return;
     let reserveBytes = Math.min(Math.max(this.#end, FIRST_RESERVE), MAX_RESERVE);
     reserveBytes = Math.max(bytes, Math.min(reserveBytes, this.#segmentBytes - this.#end));
     // Reserve less if the disk is nearly full.
     while (!preallocate(this.#fd, this.#end, reserveBytes)) {
-      if (reserveBytes === bytes && !this.#spare.discard()) throw noSpace(this.#segments.at(-1)!.path);
+      if (reserveBytes === bytes && !this.#spare.discard())
+        throw noSpace(this.#segments.at(-1)!.path);
       reserveBytes = Math.max(bytes, reserveBytes >> 1);
     }
     this.#reserved = this.#end + reserveBytes;
@@ -337,7 +375,12 @@ export class Wal {
     const firstIndex = this.#lastIndex + 1;
     const segment = segmentAt(this.#dir, number, firstIndex);
     const { path } = segment;
-    const header = encodeSegmentHeader({ segment: number, firstFrame: this.#nextFrame, firstIndex, ...this.identity });
+    const header = encodeSegmentHeader({
+      segment: number,
+      firstFrame: this.#nextFrame,
+      firstIndex,
+      ...this.identity,
+    });
     const state = encodeFrame(this.#nextFrame, entries, this.#hardState);
     const spare = this.#spare.take();
     const temporary = spare ?? `${path}.tmp`;
@@ -371,10 +414,15 @@ export class Wal {
   }
 
   #reserveFirst(fd: number, path: string): number {
-    for (const bytes of [Math.min(FIRST_RESERVE, this.#segmentBytes), 4096]) if (preallocate(fd, 0, bytes)) return bytes;
+    for (const bytes of [Math.min(FIRST_RESERVE, this.#segmentBytes), 4096])
+      if (preallocate(fd, 0, bytes)) return bytes;
     throw noSpace(path);
   }
 }
 
 const noSpace = (path: string) =>
-  new WalError(`write to ${path}: no space left on device`, false, Object.assign(new Error("no space left on device"), { code: "ENOSPC" }));
+  new WalError(
+    `write to ${path}: no space left on device`,
+    false,
+    Object.assign(new Error("no space left on device"), { code: "ENOSPC" }),
+  );

@@ -1,9 +1,15 @@
-// The fast path for decoding KV requests, without intermediate objects. Unusual encodings fall back to protobuf-es
-// (server/messages.ts), which defines their meaning and errors.
+// The fast path for decoding KV requests, without intermediate objects. Unusual encodings fall back
+// to protobuf-es (server/messages.ts), which defines their meaning and errors.
 
 import { leaveFastPath, type Reader, tryFastDecode } from "../../api/codec/wire.ts";
 import { keyTextAt } from "../mvcc/key.ts";
-import { type Compare, type Op, PutInPlace, type RangeRequest, type TxnRequest } from "../mvcc/types.ts";
+import {
+  type Compare,
+  type Op,
+  PutInPlace,
+  type RangeRequest,
+  type TxnRequest,
+} from "../mvcc/types.ts";
 
 type RangeOp = { type: "range" } & RangeRequest;
 type DeleteOp = Extract<Op, { type: "delete" }>;
@@ -15,14 +21,20 @@ const noKey: Uint8Array = new Uint8Array(0);
 export const readPutRequest = (bytes: Uint8Array, at = 0): PutInPlace | undefined =>
   bytes[at] === 0x0a ? tryFastDecode(bytes, at, readPut) : undefined;
 
-export const readRangeRequest = (bytes: Uint8Array): RangeOp | undefined => tryFastDecode(bytes, 0, readRange);
+export const readRangeRequest = (bytes: Uint8Array): RangeOp | undefined =>
+  tryFastDecode(bytes, 0, readRange);
 
-export const readDeleteRequest = (bytes: Uint8Array): DeleteOp | undefined => tryFastDecode(bytes, 0, readDelete);
+export const readDeleteRequest = (bytes: Uint8Array): DeleteOp | undefined =>
+  tryFastDecode(bytes, 0, readDelete);
 
 /** Decodes a TxnRequest at offset `at`. The result may retain `bytes`. */
-export const readTxnRequest = (bytes: Uint8Array, at = 0): TxnRequest | undefined => tryFastDecode(bytes, at, readTxn);
+export const readTxnRequest = (bytes: Uint8Array, at = 0): TxnRequest | undefined =>
+  tryFastDecode(bytes, at, readTxn);
 
-/** Reads a varint below `limit`. Fast-path requests are stored in the Raft log verbatim, and older releases must decode them too. */
+/**
+ * Reads a varint below `limit`. Fast-path requests are stored in the Raft log verbatim, and older
+ * releases must decode them too.
+ */
 function readNumber(r: Reader, limit = 2 ** 49): number {
   const value = r.uint();
   return value < limit ? value : leaveFastPath();
@@ -50,7 +62,8 @@ function readPut(r: Reader): PutInPlace {
     else if (field === 6) ignoreLease = readFlag(r);
     else leaveFastPath();
   }
-  const flags = prevKv || ignoreValue || ignoreLease ? { prevKv, ignoreValue, ignoreLease } : undefined;
+  const flags =
+    prevKv || ignoreValue || ignoreLease ? { prevKv, ignoreValue, ignoreLease } : undefined;
   // Copy a small value, so that it does not retain a large request.
   if ((valueEnd - valueStart) * 2 < source.length && source.length > 256) {
     const value = source.slice(valueStart, valueEnd);
@@ -82,7 +95,12 @@ function readRange(r: Reader): RangeOp {
 }
 
 function readDelete(r: Reader): DeleteOp {
-  const op = { type: "delete" as const, key: noKey, end: undefined as Uint8Array | undefined, prevKv: false };
+  const op = {
+    type: "delete" as const,
+    key: noKey,
+    end: undefined as Uint8Array | undefined,
+    prevKv: false,
+  };
   for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field === 1) op.key = r.copyBytes();
     else if (field === 2) op.end = readEnd(r);

@@ -1,6 +1,13 @@
-// Encodes KV and Watch responses directly from the store's types. It computes the size first, and then fills one array.
+// Encodes KV and Watch responses directly from the store's types. It computes the size first, and
+// then fills one array.
 import { writeKey } from "../mvcc/key.ts";
-import type { Event, MvccOpResult, MvccRangeResult, MvccTxnResult, Version } from "../mvcc/types.ts";
+import type {
+  Event,
+  MvccOpResult,
+  MvccRangeResult,
+  MvccTxnResult,
+  Version,
+} from "../mvcc/types.ts";
 
 /** Returns the varint size of a non-negative safe integer. */
 function varintSize(n: number): number {
@@ -124,14 +131,19 @@ const keyValuesSize = (kvs: readonly Version[]): number => {
   return size;
 };
 
-export function putResponse(header: ResponseHeader, revision: number, prevKv: Version | undefined): Uint8Array {
+export function putResponse(
+  header: ResponseHeader,
+  revision: number,
+  prevKv: Version | undefined,
+): Uint8Array {
   begin(header.size(revision) + (prevKv ? delimitedFieldSize(keyValueSize(prevKv)) : 0));
   header.write(revision);
   if (prevKv) writeKeyValue(0x12, prevKv);
   return out;
 }
 
-const rangeSize = (a: MvccRangeResult) => keyValuesSize(a.kvs) + (a.more ? 2 : 0) + numberSize(a.count);
+const rangeSize = (a: MvccRangeResult) =>
+  keyValuesSize(a.kvs) + (a.more ? 2 : 0) + numberSize(a.count);
 
 function writeRangeBody(a: MvccRangeResult): void {
   for (const v of a.kvs) writeKeyValue(0x12, v);
@@ -139,15 +151,26 @@ function writeRangeBody(a: MvccRangeResult): void {
   writeUintField(0x20, a.count);
 }
 
-export function rangeResponse(header: ResponseHeader, revision: number, answer: MvccRangeResult): Uint8Array {
+export function rangeResponse(
+  header: ResponseHeader,
+  revision: number,
+  answer: MvccRangeResult,
+): Uint8Array {
   begin(header.size(revision) + rangeSize(answer));
   header.write(revision);
   writeRangeBody(answer);
   return out;
 }
 
-/** Splits a range result into RangeStreamResponse messages. Each has at most `maxBytes` of keys and values, or a single larger pair. */
-export function* rangeStreamResponses(header: ResponseHeader, answer: MvccRangeResult, maxBytes: number): Generator<Uint8Array> {
+/**
+ * Splits a range result into RangeStreamResponse messages. Each has at most `maxBytes` of keys and
+ * values, or a single larger pair.
+ */
+export function* rangeStreamResponses(
+  header: ResponseHeader,
+  answer: MvccRangeResult,
+  maxBytes: number,
+): Generator<Uint8Array> {
   const { kvs, revision } = answer;
   let from = 0;
   let size = 0;
@@ -171,14 +194,20 @@ export function* rangeStreamResponses(header: ResponseHeader, answer: MvccRangeR
   yield out;
 }
 
-const deleteSize = (deleted: number, prevKvs: readonly Version[]) => numberSize(deleted) + keyValuesSize(prevKvs);
+const deleteSize = (deleted: number, prevKvs: readonly Version[]) =>
+  numberSize(deleted) + keyValuesSize(prevKvs);
 
 function writeDeleteBody(deleted: number, prevKvs: readonly Version[]): void {
   writeUintField(0x10, deleted);
   for (const v of prevKvs) writeKeyValue(0x1a, v);
 }
 
-export function deleteResponse(header: ResponseHeader, revision: number, deleted: number, prevKvs: readonly Version[]): Uint8Array {
+export function deleteResponse(
+  header: ResponseHeader,
+  revision: number,
+  deleted: number,
+  prevKvs: readonly Version[],
+): Uint8Array {
   begin(header.size(revision) + deleteSize(deleted, prevKvs));
   header.write(revision);
   writeDeleteBody(deleted, prevKvs);
@@ -257,7 +286,8 @@ export function watchEvents(
   options: { prevKv: boolean; fragment: boolean },
 ): Uint8Array {
   const { prevKv, fragment } = options;
-  let size = header.size(revision) + (watchId === 0n ? 0 : 1 + idSize(watchId)) + (fragment ? 2 : 0);
+  let size =
+    header.size(revision) + (watchId === 0n ? 0 : 1 + idSize(watchId)) + (fragment ? 2 : 0);
   for (let i = from; i < to; i++) size += delimitedFieldSize(eventSize(events[i]!, prevKv));
   begin(size);
   header.write(revision);

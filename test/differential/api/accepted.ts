@@ -1,8 +1,18 @@
-// The differences from kube-apiserver that the test accepts. Each names the kind, the field and both outcomes.
+// The differences from kube-apiserver that the test accepts. Each names the kind, the field and
+// both outcomes.
 
 import type { Row } from "../row.ts";
 import type { Difference } from "./compare.ts";
-import { type Circumstances, error, form, matches, object, type Pattern, warning, wording } from "./patterns.ts";
+import {
+  type Circumstances,
+  error,
+  form,
+  matches,
+  object,
+  type Pattern,
+  warning,
+  wording,
+} from "./patterns.ts";
 
 const ABSENT = "absent";
 const OK = /^20[01]$/;
@@ -10,11 +20,17 @@ const INVALID = /^422 /;
 /** Rejected too, but without a cause for this field. */
 const OTHER_ERRORS = /^422 \(/;
 const SPELLED = /^(ConfigMap|Widget)$/;
-const WITH_CEL = /^(CustomResourceDefinition|DeviceClass|ResourceClaim\w*|\w+AdmissionPolicy|\w+WebhookConfiguration)$/;
-const POD_SPEC_KINDS = "Pod|PodTemplate|ReplicationController|ReplicaSet|Deployment|StatefulSet|DaemonSet|Job|CronJob";
+const WITH_CEL =
+  /^(CustomResourceDefinition|DeviceClass|ResourceClaim\w*|\w+AdmissionPolicy|\w+WebhookConfiguration)$/;
+const POD_SPEC_KINDS =
+  "Pod|PodTemplate|ReplicationController|ReplicaSet|Deployment|StatefulSet|DaemonSet|Job|CronJob";
 const withPodSpec = new RegExp(`^(${POD_SPEC_KINDS})$`);
-const withAddresses = new RegExp(`^(${POD_SPEC_KINDS}|Service|Endpoints|EndpointSlice|Node|NetworkPolicy|Ingress)$`);
-const withOptionalKeys = new RegExp(`^(${POD_SPEC_KINDS}|ServiceAccount|Widget|FlowSchema|PriorityLevelConfiguration)$`);
+const withAddresses = new RegExp(
+  `^(${POD_SPEC_KINDS}|Service|Endpoints|EndpointSlice|Node|NetworkPolicy|Ingress)$`,
+);
+const withOptionalKeys = new RegExp(
+  `^(${POD_SPEC_KINDS}|ServiceAccount|Widget|FlowSchema|PriorityLevelConfiguration)$`,
+);
 /** For what the generic registry does with the metadata of every kind. */
 const WITH_METADATA = /^[A-Z]\w+$/;
 /** For a row that the exact wording of an outcome confines. */
@@ -52,8 +68,10 @@ export const apiDifferences: readonly Row<Pattern>[] = [
       object(BUILT_IN, TYPED_FIELD, "9223372036854775000", "9223372036854775807"),
       object(BUILT_IN, TYPED_FIELD, "-9223372036854775000", "-9223372036854775808"),
     ],
-    difference: "An `int64` field of a built-in kind is rounded to a double beyond ±2^53. Custom resources and raw JSON are exact.",
-    reason: "These fields are durations, IDs and counters, which kubun computes with as JavaScript numbers.",
+    difference:
+      "An `int64` field of a built-in kind is rounded to a double beyond ±2^53. Custom resources and raw JSON are exact.",
+    reason:
+      "These fields are durations, IDs and counters, which kubun computes with as JavaScript numbers.",
   },
   {
     accepts: [
@@ -67,12 +85,19 @@ export const apiDifferences: readonly Row<Pattern>[] = [
         },
       ),
     ],
-    difference: "An integer that does not fit its field is rejected in a strategic merge patch and an apply too, as in every other write.",
+    difference:
+      "An integer that does not fit its field is rejected in a strategic merge patch and an apply too, as in every other write.",
     reason: "Upstream keeps the low bits there, so `replicas: 4294967296` scales to 0.",
   },
   {
     accepts: [
-      error(withAddresses, ANY_FIELD, /^422 .*must not have leading 0s/, /^(20[01]|409|422)/, until135),
+      error(
+        withAddresses,
+        ANY_FIELD,
+        /^422 .*must not have leading 0s/,
+        /^(20[01]|409|422)/,
+        until135,
+      ),
       wording(
         withAddresses,
         /ips?\b|cidr|addresses|ranges|except|nameservers/i,
@@ -82,24 +107,40 @@ export const apiDifferences: readonly Row<Pattern>[] = [
       ),
     ],
     difference: "IP addresses and CIDRs with leading zeros are rejected before 1.36 too.",
-    reason: "Programs disagree on whether they mean octal (CVE-2021-29923). Upstream rejects them from 1.36 on.",
+    reason:
+      "Programs disagree on whether they mean octal (CVE-2021-29923). Upstream rejects them from 1.36 on.",
   },
   {
     accepts: [
       object(withOptionalKeys, MANAGERS, /"i:\d+"/, OWNERSHIP),
       // An applied empty name is a key, but is not stored.
       object("ServiceAccount", MANAGERS, /"f:secrets":\{.*"k:\{\\"name\\":\\"\\"\}"/, ABSENT),
-      object(/^(FlowSchema|PriorityLevelConfiguration)$/, MANAGERS, OWNERSHIP, ABSENT, { hasStatus: true }),
-      error(withOptionalKeys, ANY_FIELD, /^(200|409|422)/, /^500 \(failed to create (manager|typed live).*omits (all )?key field/),
-      object(/^(FlowSchema|PriorityLevelConfiguration)$/, /^metadata\.managedFields/, /k:\{\\"type\\":\\"\\"\}/, OWNERSHIP),
+      object(/^(FlowSchema|PriorityLevelConfiguration)$/, MANAGERS, OWNERSHIP, ABSENT, {
+        hasStatus: true,
+      }),
+      error(
+        withOptionalKeys,
+        ANY_FIELD,
+        /^(200|409|422)/,
+        /^500 \(failed to create (manager|typed live).*omits (all )?key field/,
+      ),
+      object(
+        /^(FlowSchema|PriorityLevelConfiguration)$/,
+        /^metadata\.managedFields/,
+        /k:\{\\"type\\":\\"\\"\}/,
+        OWNERSHIP,
+      ),
     ],
     difference:
       "If an element of a keyed list has no key, such as a ServiceAccount's `secrets: [{}]`, `managedFields` records it by its index.",
     reason: "Upstream logs an error and discards the `managedFields` of all managers.",
   },
   {
-    accepts: [warning("Service", /^(spec|metadata|annotation)/, PRESENT, ABSENT, { isRejected: true })],
-    difference: "A valid Service that asks for an IP address or port that it cannot have gets its warnings with the rejection.",
+    accepts: [
+      warning("Service", /^(spec|metadata|annotation)/, PRESENT, ABSENT, { isRejected: true }),
+    ],
+    difference:
+      "A valid Service that asks for an IP address or port that it cannot have gets its warnings with the rejection.",
     reason: "kubun validates before it allocates. Upstream allocates first.",
   },
   {
@@ -108,12 +149,15 @@ export const apiDifferences: readonly Row<Pattern>[] = [
         "Service",
         /^(spec|metadata)/,
         INVALID,
-        new RegExp(`^422 \\(Service \\S+ is invalid: \\[?${ALLOCATED.source}\\S* ${NOT_ALLOCATED.source}`),
+        new RegExp(
+          `^422 \\(Service \\S+ is invalid: \\[?${ALLOCATED.source}\\S* ${NOT_ALLOCATED.source}`,
+        ),
       ),
       wording("Service", ALLOCATED, /may not change once set/, ABSENT),
       error("Service", ALLOCATED, OTHER_ERRORS, NOT_ALLOCATED),
     ],
-    difference: "A Service that has a wrong cluster IP, IP family or node port, and other errors too, is told of the other errors.",
+    difference:
+      "A Service that has a wrong cluster IP, IP family or node port, and other errors too, is told of the other errors.",
     reason: "Upstream stops at those, because it allocates before it validates.",
   },
   {
@@ -125,59 +169,111 @@ export const apiDifferences: readonly Row<Pattern>[] = [
         /current range$|not in the valid range/,
       ),
     ],
-    difference: "The error for a cluster IP outside the Service CIDRs has both of upstream's wordings.",
+    difference:
+      "The error for a cluster IP outside the Service CIDRs has both of upstream's wordings.",
     reason: "Only the one of its dry runs names the valid range.",
   },
   {
-    accepts: [error(/^(PodDisruptionBudget|Event)$/, /^metadata\./, INVALID, /^422 \(\S+ \S+ is invalid: (?!\[?metadata)/)],
-    difference: "Errors in the metadata of a new PodDisruptionBudget or Event are listed together with its other errors.",
+    accepts: [
+      error(
+        /^(PodDisruptionBudget|Event)$/,
+        /^metadata\./,
+        INVALID,
+        /^422 \(\S+ \S+ is invalid: (?!\[?metadata)/,
+      ),
+    ],
+    difference:
+      "Errors in the metadata of a new PodDisruptionBudget or Event are listed together with its other errors.",
     reason: "Upstream validates their metadata only if the rest is valid.",
   },
   {
-    accepts: [error("Pod", /^spec/, INVALID, /^422 \(.*(windows|static) pods cannot be resized\)$/, { subresource: "resize" })],
+    accepts: [
+      error("Pod", /^spec/, INVALID, /^422 \(.*(windows|static) pods cannot be resized\)$/, {
+        subresource: "resize",
+      }),
+    ],
     difference: "A request to resize a static or Windows pod is told of its other errors too.",
     reason: "Upstream finds them, and discards them.",
   },
   {
     accepts: [
-      error("PersistentVolumeClaim", "spec", /^422 \(.*resources\[storage\]: Required value/, /^422 Forbidden.*\+\s+"Requests": null/s),
+      error(
+        "PersistentVolumeClaim",
+        "spec",
+        /^422 \(.*resources\[storage\]: Required value/,
+        /^422 Forbidden.*\+\s+"Requests": null/s,
+      ),
     ],
-    difference: "If a bound PVC loses its `resources.requests`, the errors do not also say that its spec is immutable.",
+    difference:
+      "If a bound PVC loses its `resources.requests`, the errors do not also say that its spec is immutable.",
     reason: "Upstream says so if the map is absent, and not if it is empty.",
   },
   {
-    accepts: [error("Pod", /^metadata\./, /^422 \(.*may not be added or removed on resize/, INVALID, { subresource: "resize" })],
+    accepts: [
+      error("Pod", /^metadata\./, /^422 \(.*may not be added or removed on resize/, INVALID, {
+        subresource: "resize",
+      }),
+    ],
     difference: "A resize that adds or removes containers is not told of errors in its metadata.",
-    reason: "A resize ignores metadata. Upstream validates it only in this case, in which the request fails anyway.",
+    reason:
+      "A resize ignores metadata. Upstream validates it only in this case, in which the request fails anyway.",
   },
   {
-    accepts: [object("LimitRange", /^metadata\.managedFields/, OWNERSHIP, OWNERSHIP, { isUnchanged: true })],
+    accepts: [
+      object("LimitRange", /^metadata\.managedFields/, OWNERSHIP, OWNERSHIP, { isUnchanged: true }),
+    ],
     difference:
       "A write that only spells a LimitRange's quantity differently, such as `1000m` for `1`, changes no owner in `managedFields`.",
-    reason: "The stored object is the same. In an atomic list, upstream compares how Go holds the two numbers in memory.",
+    reason:
+      "The stored object is the same. In an atomic list, upstream compares how Go holds the two numbers in memory.",
   },
   {
-    accepts: [error("Pod", /^(propagationPolicy|dryRun)$/, INVALID, /^409 .*in the precondition/, { subresource: "eviction" })],
-    difference: "An Eviction with invalid options and a failed precondition gets 422 instead of 409.",
+    accepts: [
+      error("Pod", /^(propagationPolicy|dryRun)$/, INVALID, /^409 .*in the precondition/, {
+        subresource: "eviction",
+      }),
+    ],
+    difference:
+      "An Eviction with invalid options and a failed precondition gets 422 instead of 409.",
     reason: "No retry can make it succeed.",
   },
   {
     accepts: [
-      error("Pod", "spec", /^422 Forbidden: only cpu and memory/, /^422 \(.*Limit must be set for non overcommitable/, {
-        subresource: "resize",
-      }),
+      error(
+        "Pod",
+        "spec",
+        /^422 Forbidden: only cpu and memory/,
+        /^422 \(.*Limit must be set for non overcommitable/,
+        {
+          subresource: "resize",
+        },
+      ),
     ],
-    difference: "A resize that adds a request for an extended resource is also told that only CPU and memory can change.",
+    difference:
+      "A resize that adds a request for an extended resource is also told that only CPU and memory can change.",
     reason: "Upstream rejects it only for its missing limit.",
   },
   {
-    accepts: [error("Pod", "dryRun", INVALID, /^500 \(Non-matching dry-run options/, { subresource: "eviction" })],
-    difference: "If an Eviction and its URL have different `dryRun` options, an invalid one gets 422 instead of 500.",
+    accepts: [
+      error("Pod", "dryRun", INVALID, /^500 \(Non-matching dry-run options/, {
+        subresource: "eviction",
+      }),
+    ],
+    difference:
+      "If an Eviction and its URL have different `dryRun` options, an invalid one gets 422 instead of 500.",
     reason: "Clients retry a 500.",
   },
   {
-    accepts: [error(/^(Pod|Node)$/, /^(status\.(pod|host)IPs|spec\.podCIDRs)$/, OTHER_ERRORS, /^422 Internal error/)],
-    difference: "An invalid address in a list of two has no further cause of the type `InternalError`.",
+    accepts: [
+      error(
+        /^(Pod|Node)$/,
+        /^(status\.(pod|host)IPs|spec\.podCIDRs)$/,
+        OTHER_ERRORS,
+        /^422 Internal error/,
+      ),
+    ],
+    difference:
+      "An invalid address in a list of two has no further cause of the type `InternalError`.",
     reason: "Upstream adds one when it fails to parse the address a second time.",
   },
   {
@@ -189,24 +285,41 @@ export const apiDifferences: readonly Row<Pattern>[] = [
         /^422 .*Required value/,
       ),
     ],
-    difference: "If the Service of a webhook lacks its name or namespace, the cause names the field that is missing.",
+    difference:
+      "If the Service of a webhook lacks its name or namespace, the cause names the field that is missing.",
     reason: "Upstream swaps the two.",
   },
   {
-    accepts: [error("PersistentVolume", "nodeAffinity", /^422 Invalid.*immutable/, /^422 \(.*key: Invalid value: ""/)],
-    difference: "Removing a key from a PersistentVolume's node affinity also counts as a change of that immutable field.",
+    accepts: [
+      error(
+        "PersistentVolume",
+        "nodeAffinity",
+        /^422 Invalid.*immutable/,
+        /^422 \(.*key: Invalid value: ""/,
+      ),
+    ],
+    difference:
+      "Removing a key from a PersistentVolume's node affinity also counts as a change of that immutable field.",
     reason: "Upstream takes the empty key for the stable form of any label.",
   },
   {
-    accepts: [error(/^(Job|CronJob)$/, /^(spec|metadata)\./, INVALID, "500 (the server reset the stream)")],
+    accepts: [
+      error(/^(Job|CronJob)$/, /^(spec|metadata)\./, INVALID, "500 (the server reset the stream)"),
+    ],
     difference: "An Indexed Job with a `successPolicy` and without `completions` gets 422.",
     reason: "Upstream's validation panics, and the client gets no response.",
   },
   {
     accepts: [
-      object("CustomResourceDefinition", /\.f:conversion\.f:webhook$/, ABSENT, '{".":{},"f:conversionReviewVersions":{}}', {
-        hasEmpty: true,
-      }),
+      object(
+        "CustomResourceDefinition",
+        /\.f:conversion\.f:webhook$/,
+        ABSENT,
+        '{".":{},"f:conversionReviewVersions":{}}',
+        {
+          hasEmpty: true,
+        },
+      ),
     ],
     difference: "A CRD's conversion `webhook` that has only an empty list has no manager.",
     reason: "Upstream records one, although it does not store the field either.",
@@ -218,36 +331,68 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   },
   {
     accepts: [
-      error("Pod", /^metadata\.annotations/, /^422 (?!.*32bit integer$)/, /^(201|404|409)/, { subresource: "binding", ...until134 }),
+      error("Pod", /^metadata\.annotations/, /^422 (?!.*32bit integer$)/, /^(201|404|409)/, {
+        subresource: "binding",
+        ...until134,
+      }),
     ],
-    difference: "Before 1.35 too, a Binding's annotations are validated as a pod's, except for the deletion cost.",
-    reason: "Upstream stores an invalid one, and then rejects every update of the pod. A new AppArmor annotation would bypass admission.",
+    difference:
+      "Before 1.35 too, a Binding's annotations are validated as a pod's, except for the deletion cost.",
+    reason:
+      "Upstream stores an invalid one, and then rejects every update of the pod. A new AppArmor annotation would bypass admission.",
   },
   {
-    accepts: [error("Service", /^($|spec|metadata)/, INVALID, /^500 .*failed to allocate requested HealthCheck/)],
-    difference: "A Service that asks for a `healthCheckNodePort` that it cannot have gets 422 instead of 500.",
+    accepts: [
+      error(
+        "Service",
+        /^($|spec|metadata)/,
+        INVALID,
+        /^500 .*failed to allocate requested HealthCheck/,
+      ),
+    ],
+    difference:
+      "A Service that asks for a `healthCheckNodePort` that it cannot have gets 422 instead of 500.",
     reason: "So it is for other node ports, and clients retry a 500.",
   },
   {
-    accepts: [error("ServiceAccount", "", OK, /^500 .*does not contain declared merge key: name/, { verb: "strategic" })],
-    difference: "A strategic merge patch can change a ServiceAccount's `secrets` even if a stored entry has no name.",
+    accepts: [
+      error("ServiceAccount", "", OK, /^500 .*does not contain declared merge key: name/, {
+        verb: "strategic",
+      }),
+    ],
+    difference:
+      "A strategic merge patch can change a ServiceAccount's `secrets` even if a stored entry has no name.",
     reason: "Upstream stores such an entry, and then fails with 500 to merge the list.",
   },
   {
     accepts: [
-      error("Widget", /^$|spec|<nil>/, /^(200|400|409|422)/, /^500 .*invalid group\/version: autoscaling/, { subresource: "scale" }),
+      error(
+        "Widget",
+        /^$|spec|<nil>/,
+        /^(200|400|409|422)/,
+        /^500 .*invalid group\/version: autoscaling/,
+        { subresource: "scale" },
+      ),
     ],
-    difference: "Server-side apply to a custom resource's `/scale` works in every version of the resource.",
-    reason: "Upstream fails with 500 when it tries to convert the Scale to the resource's storage version.",
+    difference:
+      "Server-side apply to a custom resource's `/scale` works in every version of the resource.",
+    reason:
+      "Upstream fails with 500 when it tries to convert the Scale to the resource's storage version.",
   },
   {
-    accepts: [object(/^(ResourceSlice|EndpointSlice)$/, GENERATION, NUMBER, NUMBER, { isUnchanged: true })],
+    accepts: [
+      object(/^(ResourceSlice|EndpointSlice)$/, GENERATION, NUMBER, NUMBER, { isUnchanged: true }),
+    ],
     difference:
       "A write to a ResourceSlice or EndpointSlice that sets only fields of disabled or removed features does not increase its generation.",
     reason: "Nothing changed. Upstream compares before it drops those fields.",
   },
   {
-    accepts: [error("Service", /^($|spec|metadata|status)/, /^404/, /^(201|422)/, { subresource: "status" })],
+    accepts: [
+      error("Service", /^($|spec|metadata|status)/, /^404/, /^(201|422)/, {
+        subresource: "status",
+      }),
+    ],
     difference: "A write to the status of a Service that does not exist gets 404.",
     reason: "Upstream creates the Service, without allocating its IP address.",
   },
@@ -264,14 +409,20 @@ export const apiDifferences: readonly Row<Pattern>[] = [
       ),
     ],
     difference: "A ResourceSlice's empty list counts as unset.",
-    reason: "Nothing is stored for it. Upstream rejects it in the request, but accepts the object that it would store.",
+    reason:
+      "Nothing is stored for it. Upstream rejects it in the request, but accepts the object that it would store.",
   },
   {
     difference: "An update of a new PVC or Job that changes nothing causes no watch event.",
     reason: "Upstream stores some of their defaults only then.",
   },
   {
-    accepts: [object(/^\w+WebhookConfiguration$/, GENERATION, NUMBER, NUMBER, { hasEmpty: false, isUnchanged: true })],
+    accepts: [
+      object(/^\w+WebhookConfiguration$/, GENERATION, NUMBER, NUMBER, {
+        hasEmpty: false,
+        isUnchanged: true,
+      }),
+    ],
     difference:
       "An update that only changes a CSR's `certificate` or a webhook's `caBundle` between `\"\"` and absent causes no watch event and no new generation.",
     reason: "Upstream stores the empty value, but omits it from the JSON of the object.",
@@ -312,21 +463,39 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "So it is for other kinds. Upstream 1.35 stores it.",
   },
   {
-    accepts: [error("Node", /^status\.declaredFeatures/, OK_OR_OTHER_ERRORS, INVALID, { subresource: "status", versions: ["1.35"] })],
-    difference: "While `NodeDeclaredFeatures` is off, a write to a Node's status loses `declaredFeatures`.",
+    accepts: [
+      error("Node", /^status\.declaredFeatures/, OK_OR_OTHER_ERRORS, INVALID, {
+        subresource: "status",
+        versions: ["1.35"],
+      }),
+    ],
+    difference:
+      "While `NodeDeclaredFeatures` is off, a write to a Node's status loses `declaredFeatures`.",
     reason: "Upstream drops the field only in writes to the Node itself.",
   },
   {
-    accepts: [error("CronJob", /^metadata\.finalizers/, INVALID, OK_OR_OTHER_ERRORS, { subresource: "status" })],
+    accepts: [
+      error("CronJob", /^metadata\.finalizers/, INVALID, OK_OR_OTHER_ERRORS, {
+        subresource: "status",
+      }),
+    ],
     difference: "An invalid finalizer is also rejected in a write to a CronJob's status.",
     reason: "Upstream validates nothing there, and stores it.",
   },
   {
     accepts: [
-      error("Service", "metadata.annotations[]", OK_OR_OTHER_ERRORS, /^422 .*(CIDR|IP ranges|LoadBalancer|must match annotations)/, {
+      error(
+        "Service",
+        "metadata.annotations[]",
+        OK_OR_OTHER_ERRORS,
+        /^422 .*(CIDR|IP ranges|LoadBalancer|must match annotations)/,
+        {
+          verb: UPDATES,
+        },
+      ),
+      error("Node", "metadata.nodeSwapStatus.capacity", OK_OR_OTHER_ERRORS, /^422 Invalid value/, {
         verb: UPDATES,
       }),
-      error("Node", "metadata.nodeSwapStatus.capacity", OK_OR_OTHER_ERRORS, /^422 Invalid value/, { verb: UPDATES }),
       error("Pod", "spec.nodeName", OK_OR_OTHER_ERRORS, /^422 Invalid value/, { verb: UPDATES }),
     ],
     difference:
@@ -334,8 +503,16 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "kubun rejects only errors that the stored object does not have.",
   },
   {
-    accepts: [error("Service", /^spec\.(ports\[\]\.nodePort|healthCheckNodePort)$/, /not in the valid range/, OK)],
-    difference: "A node port outside the range is also rejected in a dry run and in an ExternalName Service.",
+    accepts: [
+      error(
+        "Service",
+        /^spec\.(ports\[\]\.nodePort|healthCheckNodePort)$/,
+        /not in the valid range/,
+        OK,
+      ),
+    ],
+    difference:
+      "A node port outside the range is also rejected in a dry run and in an ExternalName Service.",
     reason: "It could never be used. Upstream checks it only when it allocates the port.",
   },
   {
@@ -354,8 +531,17 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Upstream stores it, and hides it in every response but that of `/status`.",
   },
   {
-    accepts: [warning(/^Resource/, /^unknown field .*(counters|capacity|attributes)/, UNKNOWN_FIELD, UNKNOWN_FIELD, { verb: "strategic" })],
-    difference: "After a strategic merge patch, the path of an unknown field in a map's value includes the map's key.",
+    accepts: [
+      warning(
+        /^Resource/,
+        /^unknown field .*(counters|capacity|attributes)/,
+        UNKNOWN_FIELD,
+        UNKNOWN_FIELD,
+        { verb: "strategic" },
+      ),
+    ],
+    difference:
+      "After a strategic merge patch, the path of an unknown field in a map's value includes the map's key.",
     reason: "Upstream includes it for other writes, and omits it here.",
   },
   {
@@ -364,73 +550,153 @@ export const apiDifferences: readonly Row<Pattern>[] = [
       error("StatefulSet", /^spec/, /updates to statefulset spec for fields/, INVALID),
       error(/SubjectAccessReview$/, /^spec/, INVALID, INVALID),
       object("CSINode", "status", ABSENT, "{}"),
-      warning(/^(Pod|ResourceSlice)$/, /^unknown field .*nodeAllocatableResource/, UNKNOWN_FIELD, UNKNOWN_FIELD),
+      warning(
+        /^(Pod|ResourceSlice)$/,
+        /^unknown field .*nodeAllocatableResource/,
+        UNKNOWN_FIELD,
+        UNKNOWN_FIELD,
+      ),
       error(/^(Pod|ResourceSlice)$/, "", OK, /^500 .*nodeAllocatableResource/),
-      error(new RegExp(`^(${POD_SPEC_KINDS}|ResourceClaim\\w*)$`), /(distinctAttribute|\.image\.reference)$/, OK, INVALID),
+      error(
+        new RegExp(`^(${POD_SPEC_KINDS}|ResourceClaim\\w*)$`),
+        /(distinctAttribute|\.image\.reference)$/,
+        OK,
+        INVALID,
+      ),
     ],
     difference: "The validation and types of 1.37.",
     reason: "1.37 changed them without a feature gate.",
     onlyAgainst: "emulation",
   },
   {
-    accepts: [warning("ReplicationController", /^spec\.template\./, /^(absent|spec)/, /^(absent|spec)/, { verb: UPDATES })],
+    accepts: [
+      warning("ReplicationController", /^spec\.template\./, /^(absent|spec)/, /^(absent|spec)/, {
+        verb: UPDATES,
+      }),
+    ],
     difference: "An update of a ReplicationController warns about its new pod template.",
     reason: "Upstream warns about the old one: it swaps two arguments.",
   },
   {
-    accepts: [object(WITH_METADATA, /^metadata\.managedFields.*\b[kv]:.*a(\\u003c|<)b/, OWNERSHIP, OWNERSHIP, { versions: ["1.38"] })],
-    difference: "In 1.38 too, `<`, `>` and `&` in the keys of `managedFields` are written as `\\u003c` and so on.",
-    reason: "Both spellings are the same JSON value, and stored objects have this one. Upstream stops escaping them in 1.38.",
+    accepts: [
+      object(
+        WITH_METADATA,
+        /^metadata\.managedFields.*\b[kv]:.*a(\\u003c|<)b/,
+        OWNERSHIP,
+        OWNERSHIP,
+        { versions: ["1.38"] },
+      ),
+    ],
+    difference:
+      "In 1.38 too, `<`, `>` and `&` in the keys of `managedFields` are written as `\\u003c` and so on.",
+    reason:
+      "Both spellings are the same JSON value, and stored objects have this one. Upstream stops escaping them in 1.38.",
   },
   {
-    accepts: [error("Service", "spec.healthCheckNodePort", /^422 \(.*nodePort/, /^422 Invalid value: \d+: must be between/)],
-    difference: "A dry run of a Service with too high a `nodePort` has no error for a `healthCheckNodePort` that it did not ask for.",
+    accepts: [
+      error(
+        "Service",
+        "spec.healthCheckNodePort",
+        /^422 \(.*nodePort/,
+        /^422 Invalid value: \d+: must be between/,
+      ),
+    ],
+    difference:
+      "A dry run of a Service with too high a `nodePort` has no error for a `healthCheckNodePort` that it did not ask for.",
     reason: "In a dry run, upstream makes one up by counting on from the highest node port.",
   },
   {
     accepts: [
-      error("PriorityLevelConfiguration", /^spec\.limited\./, /^422 \(.*spec\.limited: Forbidden/, INVALID, since137),
-      error(/^ResourceClaim/, /requests\[\]\.(exactly|firstAvailable)/, /^422 \(.*but multiple fields are set/, INVALID, since137),
+      error(
+        "PriorityLevelConfiguration",
+        /^spec\.limited\./,
+        /^422 \(.*spec\.limited: Forbidden/,
+        INVALID,
+        since137,
+      ),
+      error(
+        /^ResourceClaim/,
+        /requests\[\]\.(exactly|firstAvailable)/,
+        /^422 \(.*but multiple fields are set/,
+        INVALID,
+        since137,
+      ),
     ],
     difference:
       "A field that must not be set gets no further errors for its contents: `limited` in another type of PriorityLevelConfiguration, or `exactly` beside `firstAvailable` in a device request.",
-    reason: "So it is upstream until 1.36. From 1.37 on, it adds the errors of those rules that have moved to declarative validation.",
-  },
-  {
-    accepts: [error("Widget", "<nil>", /^422 \(.*metadata\.\S+: (Required value|Too long)/, /rules were not checked/)],
-    difference: "A custom resource's CEL rules are evaluated even if its metadata lacks a required field.",
-    reason: "Rules can read only the name in the metadata. Upstream skips them, and says so in a further cause.",
+    reason:
+      "So it is upstream until 1.36. From 1.37 on, it adds the errors of those rules that have moved to declarative validation.",
   },
   {
     accepts: [
-      object("CSINode", /^metadata\.managedFields/, /"before-first-apply".*"f:status":\{\}/, OWNERSHIP, {
-        verb: "apply",
-        subresource: "status",
-        ...since137,
-      }),
+      error(
+        "Widget",
+        "<nil>",
+        /^422 \(.*metadata\.\S+: (Required value|Too long)/,
+        /rules were not checked/,
+      ),
     ],
-    difference: "The first apply to the status of a CSINode without managers gives its empty `status` to `before-first-apply`.",
-    reason: "The field is optional in kubun, because it is absent before 1.37. Owning it causes no conflict.",
+    difference:
+      "A custom resource's CEL rules are evaluated even if its metadata lacks a required field.",
+    reason:
+      "Rules can read only the name in the metadata. Upstream skips them, and says so in a further cause.",
   },
   {
-    accepts: [object(WITH_METADATA, `${MANAGERS}[].time`, ABSENT, TIME, { verb: "apply", isUnchanged: true })],
+    accepts: [
+      object(
+        "CSINode",
+        /^metadata\.managedFields/,
+        /"before-first-apply".*"f:status":\{\}/,
+        OWNERSHIP,
+        {
+          verb: "apply",
+          subresource: "status",
+          ...since137,
+        },
+      ),
+    ],
+    difference:
+      "The first apply to the status of a CSINode without managers gives its empty `status` to `before-first-apply`.",
+    reason:
+      "The field is optional in kubun, because it is absent before 1.37. Owning it causes no conflict.",
+  },
+  {
+    accepts: [
+      object(WITH_METADATA, `${MANAGERS}[].time`, ABSENT, TIME, {
+        verb: "apply",
+        isUnchanged: true,
+      }),
+    ],
     difference:
       "An apply whose only change is discarded, such as a `status` that is sent to the object itself, records no new time in `managedFields`.",
     reason: "Nothing changed, so kubun writes nothing.",
   },
   {
-    accepts: [object(WITH_METADATA, "metadata.finalizers[]", PRESENT, PRESENT, { verb: "strategic", hadRepeatedFinalizer: true })],
-    difference: "After a strategic merge patch of an object that has a finalizer twice, the finalizers can have another order.",
+    accepts: [
+      object(WITH_METADATA, "metadata.finalizers[]", PRESENT, PRESENT, {
+        verb: "strategic",
+        hadRepeatedFinalizer: true,
+      }),
+    ],
+    difference:
+      "After a strategic merge patch of an object that has a finalizer twice, the finalizers can have another order.",
     reason: "Their order means nothing, and upstream's then depends on the capacity of a Go slice.",
   },
   {
-    accepts: [warning(WITH_METADATA, /ownerReferences contains duplicate/, ABSENT, PRESENT, { verb: "update", isRejected: true })],
+    accepts: [
+      warning(WITH_METADATA, /ownerReferences contains duplicate/, ABSENT, PRESENT, {
+        verb: "update",
+        isRejected: true,
+      }),
+    ],
     difference: "An update of an object that does not exist gets no warning for a repeated owner.",
     reason: "kubun responds with 404 first.",
   },
   {
     accepts: [
-      object("Pod", /\.f:nodeAllocatableResourceClaimStatuses\./, OWNERSHIP, OWNERSHIP, { versions: ["1.36"] }),
+      object("Pod", /\.f:nodeAllocatableResourceClaimStatuses\./, OWNERSHIP, OWNERSHIP, {
+        versions: ["1.36"],
+      }),
       object("Event", /\.f:series\./, OWNERSHIP, OWNERSHIP, { versions: ["1.38"] }),
     ],
     difference:
@@ -440,22 +706,39 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   {
     accepts: [object("Pod", /\.f:httpGet\.f:protocol$/, ABSENT, "{}", { versions: ["1.38"] })],
     difference: "In 1.38, the default `httpGet.protocol` of a new pod has no manager.",
-    reason: "It is set only when the pod is created, so that pods from before an upgrade can still be updated.",
+    reason:
+      "It is set only when the pod is created, so that pods from before an upgrade can still be updated.",
   },
   {
     accepts: [
-      error("Pod", /^spec\.volumes(\[\](\.name|\.emptyDir\.sizeLimit)?)?$/, /^422 Forbidden.*on resize/, OTHER_ERRORS, {
-        subresource: "resize",
-        versions: ["1.38"],
-      }),
+      error(
+        "Pod",
+        /^spec\.volumes(\[\](\.name|\.emptyDir\.sizeLimit)?)?$/,
+        /^422 Forbidden.*on resize/,
+        OTHER_ERRORS,
+        {
+          subresource: "resize",
+          versions: ["1.38"],
+        },
+      ),
     ],
     difference: "In 1.38, a resize that changes volumes is told so even if it has other errors.",
     reason: "Upstream checks the volumes only if the rest is valid.",
   },
   {
     accepts: [
-      error(withPodSpec, /spec\./, /^422 \(.*NetworkIsolatedPods feature gate is disabled/, /when podNetwork is/),
-      error(withPodSpec, /seccompProfile\.oci\.(ref|baseProfile\.localhostProfile)$/, OTHER_ERRORS, INVALID),
+      error(
+        withPodSpec,
+        /spec\./,
+        /^422 \(.*NetworkIsolatedPods feature gate is disabled/,
+        /when podNetwork is/,
+      ),
+      error(
+        withPodSpec,
+        /seccompProfile\.oci\.(ref|baseProfile\.localhostProfile)$/,
+        OTHER_ERRORS,
+        INVALID,
+      ),
     ],
     difference:
       "A pod that is rejected for `podNetwork: Isolated` or an OCI seccomp profile is not also checked against the rules of those alpha features.",
@@ -463,20 +746,33 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   },
   {
     accepts: [
-      warning("ResourceSlice", /^unknown field \S*consumesCounters\S*\.consumptionPolicy/, ABSENT, PRESENT, { versions: ["1.38"] }),
+      warning(
+        "ResourceSlice",
+        /^unknown field \S*consumesCounters\S*\.consumptionPolicy/,
+        ABSENT,
+        PRESENT,
+        { versions: ["1.38"] },
+      ),
     ],
     difference:
       "In 1.38, the counters in a device's `consumesCounters` have the alpha field `consumptionPolicy`, which is dropped, and lack the alpha field `valueFrom`.",
-    reason: "They keep the type that they have until 1.37. kubun does not implement `DRASharedConsumableCapacity`.",
+    reason:
+      "They keep the type that they have until 1.37. kubun does not implement `DRASharedConsumableCapacity`.",
   },
   {
-    accepts: [form(SPELLED, "", /^(406|415) /, /^(400|406|415|422|500) /), form(SPELLED, "", /^(400|422) /, /^(406|415) /)],
-    difference: "A request with an unsupported media type and a second fault can be told of the other one.",
-    reason: "The order of upstream's checks depends on the verb, and on whether the resource is a custom one.",
+    accepts: [
+      form(SPELLED, "", /^(406|415) /, /^(400|406|415|422|500) /),
+      form(SPELLED, "", /^(400|422) /, /^(406|415) /),
+    ],
+    difference:
+      "A request with an unsupported media type and a second fault can be told of the other one.",
+    reason:
+      "The order of upstream's checks depends on the verb, and on whether the resource is a custom one.",
   },
   {
     accepts: [error("Widget", "", /^405 \(the server does not allow/, /^405 \( is not supported/)],
-    difference: "The 405 for `OPTIONS` on a custom resource has the message that it has for built-in kinds.",
+    difference:
+      "The 405 for `OPTIONS` on a custom resource has the message that it has for built-in kinds.",
     reason: "Upstream's message lacks its first word.",
   },
   {
@@ -484,7 +780,8 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Upstream's has no body.",
   },
   {
-    difference: "Over WebSocket subprotocols before v5, an exec with a TTY and without stdin delivers its output.",
+    difference:
+      "Over WebSocket subprotocols before v5, an exec with a TTY and without stdin delivers its output.",
     reason: "Upstream with containerd 1.7 loses the output in most calls, but not in all.",
   },
   {
@@ -499,31 +796,42 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   },
   {
     accepts: [form(SPELLED, "", /^(200|400|404|406|422) /, /^405 /, { verb: "head" })],
-    difference: "`HEAD` is answered as `GET`, `Accept: application/*` gets JSON, and media types are case-insensitive.",
+    difference:
+      "`HEAD` is answered as `GET`, `Accept: application/*` gets JSON, and media types are case-insensitive.",
     reason: "HTTP defines them so. Upstream answers with 405, 406 or 415.",
   },
   {
-    difference: "A `dryRun` parameter, or the selector of a deletion, is rejected if it has a `;` or an invalid escape.",
+    difference:
+      "A `dryRun` parameter, or the selector of a deletion, is rejected if it has a `;` or an invalid escape.",
     reason: "Upstream ignores it, and so writes the object or deletes the whole collection.",
   },
   {
-    difference: "The JSON keys in `fieldsV1`, tables, errors and discovery documents can have another order.",
-    reason: "Those of objects have upstream's. Sorting a pod's `fieldsV1` shows a client nothing: it is a set.",
+    difference:
+      "The JSON keys in `fieldsV1`, tables, errors and discovery documents can have another order.",
+    reason:
+      "Those of objects have upstream's. Sorting a pod's `fieldsV1` shows a client nothing: it is a set.",
   },
   {
-    difference: "CEL's `==` also compares computed quantities, sets with whole and fractional numbers, and objects with untyped fields.",
+    difference:
+      "CEL's `==` also compares computed quantities, sets with whole and fractional numbers, and objects with untyped fields.",
     reason: "Upstream fails, or finds equal values different.",
   },
   {
     accepts: [
-      object("Widget", MANAGERS, OWNERSHIP, ABSENT, { verb: "patch", hasListAsString: true, versions: ["1.33", "1.34", "1.35", "1.36"] }),
+      object("Widget", MANAGERS, OWNERSHIP, ABSENT, {
+        verb: "patch",
+        hasListAsString: true,
+        versions: ["1.33", "1.34", "1.35", "1.36"],
+      }),
     ],
-    difference: "A custom resource keeps its `managedFields` if a write puts a list into a string field that has a `format`.",
+    difference:
+      "A custom resource keeps its `managedFields` if a write puts a list into a string field that has a `format`.",
     reason:
       "Validation lets the list pass in both. Upstream 1.36 and earlier then discard the `managedFields` of all managers, which [was fixed](https://github.com/kubernetes/kubernetes/pull/136949) later.",
   },
   {
-    difference: "If a CRD has many rules of unbounded cost, other ones can be named as the four most expensive.",
+    difference:
+      "If a CRD has many rules of unbounded cost, other ones can be named as the four most expensive.",
     reason: "Each of them also has an error of its own.",
   },
   {
@@ -540,5 +848,6 @@ export const apiDifferences: readonly Row<Pattern>[] = [
 export const isAccepted = (difference: Difference, circumstances: Circumstances): boolean =>
   apiDifferences.some(
     ({ accepts = [], onlyAgainst = circumstances.version }) =>
-      onlyAgainst === circumstances.version && accepts.some((pattern) => matches(pattern, difference, circumstances)),
+      onlyAgainst === circumstances.version &&
+      accepts.some((pattern) => matches(pattern, difference, circumstances)),
   );

@@ -1,4 +1,5 @@
-// Plays the same random requests to kubun's API server and to upstream's, and compares the responses and watch events.
+// Plays the same random requests to kubun's API server and to upstream's, and compares the
+// responses and watch events.
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { inventories } from "../../../scripts/upstream/inventories.ts";
@@ -21,7 +22,9 @@ import { type Servers, startServers } from "./servers.ts";
 import { sweep } from "./sweep.ts";
 import { targetOf } from "./targets.ts";
 
-const starts = Object.keys(samples).flatMap((kind) => targetOf(kind).samples.map((_, sample) => ({ kind, sample })));
+const starts = Object.keys(samples).flatMap((kind) =>
+  targetOf(kind).samples.map((_, sample) => ({ kind, sample })),
+);
 const count = cases(800, 10_000);
 const SCRIPTS_AT_ONCE = 20;
 
@@ -38,112 +41,139 @@ const report = ({ script, difference }: Finding): string =>
 
 /** The names and specs of those that the server maintains. */
 async function builtInFlowControl(client: Client, plural: string): Promise<[string, object][]> {
-  const { items } = await client.get<{ items: FlowSchema[] }>(`/apis/flowcontrol.apiserver.k8s.io/v1/${plural}`);
-  return items.filter(({ metadata }) => metadata.annotations?.[AUTOUPDATE]).map(({ metadata, spec }) => [metadata.name!, spec]);
+  const { items } = await client.get<{ items: FlowSchema[] }>(
+    `/apis/flowcontrol.apiserver.k8s.io/v1/${plural}`,
+  );
+  return items
+    .filter(({ metadata }) => metadata.annotations?.[AUTOUPDATE])
+    .map(({ metadata, spec }) => [metadata.name!, spec]);
 }
 
-describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kube-apiserver", () => {
-  let servers: Servers;
-  let player: Player;
-  let ours: string[];
-  let theirs: string[];
-  let compared = 0;
-  /** How many scripts showed each difference, by its signature. */
-  const found = new Map<string, number>();
+describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))(
+  "kubun and kube-apiserver",
+  () => {
+    let servers: Servers;
+    let player: Player;
+    let ours: string[];
+    let theirs: string[];
+    let compared = 0;
+    /** How many scripts showed each difference, by its signature. */
+    const found = new Map<string, number>();
 
-  beforeAll(async () => {
-    servers = await startServers();
-    player = new Player(servers);
-    // Upstream lists a custom resource some time after it serves it.
-    await until(
-      "both versions of the custom resource",
-      async () => (await creatableKinds(servers.both[1])).filter((kind) => kind.endsWith("/Widget")).length === 2,
-    );
-    [ours, theirs] = await Promise.all([creatableKinds(servers.both[0]), creatableKinds(servers.both[1])]);
-  });
+    beforeAll(async () => {
+      servers = await startServers();
+      player = new Player(servers);
+      // Upstream lists a custom resource some time after it serves it.
+      await until(
+        "both versions of the custom resource",
+        async () =>
+          (await creatableKinds(servers.both[1])).filter((kind) => kind.endsWith("/Widget"))
+            .length === 2,
+      );
+      [ours, theirs] = await Promise.all([
+        creatableKinds(servers.both[0]),
+        creatableKinds(servers.both[1]),
+      ]);
+    });
 
-  afterAll(async () => {
-    console.log(`Compared ${compared} requests with ${servers.versions.upstream}, seed ${seed}: ${found.size} distinct differences.`);
-    for (const [signature, count] of found) console.log(`${count} x ${signature}`);
-    await servers[Symbol.asyncDispose]();
-  });
+    afterAll(async () => {
+      console.log(
+        `Compared ${compared} requests with ${servers.versions.upstream}, seed ${seed}: ${found.size} distinct differences.`,
+      );
+      for (const [signature, count] of found) console.log(`${count} x ${signature}`);
+      await servers[Symbol.asyncDispose]();
+    });
 
-  test("can create the same kinds, and each has a sample", () => {
-    expect(ours).toEqual(theirs);
-    expect(theirs.filter((name) => !(name in samples))).toEqual(withoutSample);
-  });
+    test("can create the same kinds, and each has a sample", () => {
+      expect(ours).toEqual(theirs);
+      expect(theirs.filter((name) => !(name in samples))).toEqual(withoutSample);
+    });
 
-  // Later releases have APIs and alpha fields that kubun lacks.
-  test.skipIf(lacks(upstreamBefore("1.35")))("have the same discovery, OpenAPI schemas and feature gates", async () => {
-    for (const { of } of inventories.filter(({ ignoresExtras }) => !ignoresExtras)) {
-      // Upstream publishes a custom resource's schema some time after it lists the resource.
-      await eventually(async () => {
-        const [a, b] = [new Set(await of(servers.both[0])), new Set(await of(servers.both[1]))];
-        expect([...a.symmetricDifference(b)]).toEqual([]);
-      });
-    }
-  });
-
-  test("have the same FlowSchemas and priority levels", async () => {
-    for (const plural of ["flowschemas", "prioritylevelconfigurations"])
-      await eventually(async () => {
-        const [a, b] = await Promise.all(servers.both.map((client) => builtInFlowControl(client, plural)));
-        expect(a).toEqual(b!);
-      });
-  });
-
-  // The contract has rules and kinds that came with 1.34.
-  describe.skipIf(lacks(upstreamSince("1.34")))("kube-apiserver passes the tests of kubun's API server", () =>
-    apiContract(() => servers.upstream),
-  );
-
-  test.skipIf(lacks(exhaustive))(
-    "answer alike for a usual value, a wrong one and none in every field",
-    async () => {
-      const scripts = sweep(Object.keys(samples).filter((kind) => theirs.includes(kind)));
-      const reports: string[] = [];
-      const work = async (): Promise<void> => {
-        for (const script of scripts) {
-          const { finding } = await player.play(script);
-          if (finding) reports.push(report(finding));
-        }
-      };
-      await Promise.all(Array.from({ length: SCRIPTS_AT_ONCE }, work));
-      expect(reports).toEqual([]);
-    },
-    1_800_000,
-  );
-
-  test("answer alike for particular values and pairs of fields", async () => {
-    const played = await Promise.all(combinations.map((script) => player.play(script)));
-    expect(played.flatMap(({ finding }) => (finding ? [report(finding)] : []))).toEqual([]);
-  });
-
-  // An access review sees the bindings of other scripts, which each server's cache gets at its own time.
-  for (const { kind, sample } of starts)
-    test.concurrentIf(!kind.endsWith("AccessReview"))(
-      `answer alike for ${kind}, sample ${sample}`,
+    // Later releases have APIs and alpha fields that kubun lacks.
+    test.skipIf(lacks(upstreamBefore("1.35")))(
+      "have the same discovery, OpenAPI schemas and feature gates",
       async () => {
-        if (!theirs.includes(kind)) return;
-        const requestsPerSample = count / starts.filter((start) => theirs.includes(start.kind)).length;
-        const random = new Random(seeded(seed + Bun.hash.crc32(`${kind} ${sample}`)));
-        // A server that emulates an older version still knows the fields of its own.
-        const emulated = servers.versions.flags.length > 0 ? parseKubernetesVersion(servers.versions.kubun) : undefined;
-        const reports: string[] = [];
-        for (let requests = 0; requests < requestsPerSample; ) {
-          const { steps, finding } = await player.play(randomScript(kind, sample, random, emulated));
-          requests += steps;
-          compared += steps;
-          if (!finding) continue;
-          const signature = signatureOf(finding);
-          found.set(signature, (found.get(signature) ?? 0) + 1);
-          if (found.get(signature)! > 1) continue;
-          reports.push(signature);
-          // A long run shows each difference as soon as it has found it.
-          console.log(report(await player.shrink(finding)));
+        for (const { of } of inventories.filter(({ ignoresExtras }) => !ignoresExtras)) {
+          // Upstream publishes a custom resource's schema some time after it lists the resource.
+          await eventually(async () => {
+            const [a, b] = [new Set(await of(servers.both[0])), new Set(await of(servers.both[1]))];
+            expect([...a.symmetricDifference(b)]).toEqual([]);
+          });
         }
+      },
+    );
+
+    test("have the same FlowSchemas and priority levels", async () => {
+      for (const plural of ["flowschemas", "prioritylevelconfigurations"])
+        await eventually(async () => {
+          const [a, b] = await Promise.all(
+            servers.both.map((client) => builtInFlowControl(client, plural)),
+          );
+          expect(a).toEqual(b!);
+        });
+    });
+
+    // The contract has rules and kinds that came with 1.34.
+    describe.skipIf(lacks(upstreamSince("1.34")))(
+      "kube-apiserver passes the tests of kubun's API server",
+      () => apiContract(() => servers.upstream),
+    );
+
+    test.skipIf(lacks(exhaustive))(
+      "answer alike for a usual value, a wrong one and none in every field",
+      async () => {
+        const scripts = sweep(Object.keys(samples).filter((kind) => theirs.includes(kind)));
+        const reports: string[] = [];
+        const work = async (): Promise<void> => {
+          for (const script of scripts) {
+            const { finding } = await player.play(script);
+            if (finding) reports.push(report(finding));
+          }
+        };
+        await Promise.all(Array.from({ length: SCRIPTS_AT_ONCE }, work));
         expect(reports).toEqual([]);
       },
-      300_000 + (3_000 * count) / starts.length,
+      1_800_000,
     );
-});
+
+    test("answer alike for particular values and pairs of fields", async () => {
+      const played = await Promise.all(combinations.map((script) => player.play(script)));
+      expect(played.flatMap(({ finding }) => (finding ? [report(finding)] : []))).toEqual([]);
+    });
+
+    // An access review sees the bindings of other scripts, which each server's cache gets at its
+    // own time.
+    for (const { kind, sample } of starts)
+      test.concurrentIf(!kind.endsWith("AccessReview"))(
+        `answer alike for ${kind}, sample ${sample}`,
+        async () => {
+          if (!theirs.includes(kind)) return;
+          const requestsPerSample =
+            count / starts.filter((start) => theirs.includes(start.kind)).length;
+          const random = new Random(seeded(seed + Bun.hash.crc32(`${kind} ${sample}`)));
+          // A server that emulates an older version still knows the fields of its own.
+          const emulated =
+            servers.versions.flags.length > 0
+              ? parseKubernetesVersion(servers.versions.kubun)
+              : undefined;
+          const reports: string[] = [];
+          for (let requests = 0; requests < requestsPerSample; ) {
+            const { steps, finding } = await player.play(
+              randomScript(kind, sample, random, emulated),
+            );
+            requests += steps;
+            compared += steps;
+            if (!finding) continue;
+            const signature = signatureOf(finding);
+            found.set(signature, (found.get(signature) ?? 0) + 1);
+            if (found.get(signature)! > 1) continue;
+            reports.push(signature);
+            // A long run shows each difference as soon as it has found it.
+            console.log(report(await player.shrink(finding)));
+          }
+          expect(reports).toEqual([]);
+        },
+        300_000 + (3_000 * count) / starts.length,
+      );
+  },
+);

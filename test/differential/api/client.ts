@@ -1,14 +1,26 @@
-// Requests over one HTTP/2 connection, which costs the servers much less than a TLS handshake for each.
+// Requests over one HTTP/2 connection, which costs the servers much less than a TLS handshake for
+// each.
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import type { Endpoint } from "../../../src/apiserver/testing/contract.ts";
-import { type RawRequest, type RawResponse, types } from "../../../src/apiserver/testing/raw-requests.ts";
+import {
+  type RawRequest,
+  type RawResponse,
+  types,
+} from "../../../src/apiserver/testing/raw-requests.ts";
 import { stringifyExact } from "./exact-json.ts";
 
 /** Milliseconds. A server that takes a request for a watch would never end it. */
 const TIMEOUT = 90_000;
 
-/** Stands for the response of a handler that panicked, so that the request is reported like any other difference. */
-const reset: RawResponse = { code: 500, text: JSON.stringify({ message: "the server reset the stream" }), warnings: "" };
+/**
+ * Stands for the response of a handler that panicked, so that the request is reported like any
+ * other difference.
+ */
+const reset: RawResponse = {
+  code: 500,
+  text: JSON.stringify({ message: "the server reset the stream" }),
+  warnings: "",
+};
 
 export class Client implements Disposable {
   readonly #endpoint: Endpoint;
@@ -28,7 +40,10 @@ export class Client implements Disposable {
   }
 
   /** @param isComplete ends a watch, given the text so far */
-  send({ method, path, body, type = types.json, headers }: RawRequest, isComplete?: (text: string) => boolean): Promise<RawResponse> {
+  send(
+    { method, path, body, type = types.json, headers }: RawRequest,
+    isComplete?: (text: string) => boolean,
+  ): Promise<RawResponse> {
     const stream: ClientHttp2Stream = this.#connected().request(
       { ":method": method, ":path": path, "content-type": type, ...headers },
       { endStream: !body },
@@ -47,8 +62,13 @@ export class Client implements Disposable {
         stream.destroy();
       });
       stream.on("end", () => resolve(response));
-      stream.on("error", (error) => (error.message.includes("NGHTTP2_INTERNAL_ERROR") ? resolve(reset) : reject(error)));
-      const timer = setTimeout(() => stream.destroy(new Error(`${method} ${path} did not end`)), TIMEOUT);
+      stream.on("error", (error) =>
+        error.message.includes("NGHTTP2_INTERNAL_ERROR") ? resolve(reset) : reject(error),
+      );
+      const timer = setTimeout(
+        () => stream.destroy(new Error(`${method} ${path} did not end`)),
+        TIMEOUT,
+      );
       stream.on("close", () => clearTimeout(timer));
     });
   }

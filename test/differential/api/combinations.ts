@@ -1,4 +1,5 @@
-// Fixed scripts for rules that only a particular value, or two fields together, can break. The sweep and random edits miss those.
+// Fixed scripts for rules that only a particular value, or two fields together, can break. The
+// sweep and random edits miss those.
 import type { Edit, Json } from "./edits.ts";
 import type { Script, Step } from "./script.ts";
 
@@ -10,21 +11,37 @@ const editsOf = (fields: Fields): Edit[] =>
     path: path.split(".").map((name) => (/^\d+$/.test(name) ? Number(name) : name)),
     value,
   }));
-const script = (kind: string, sample: number, ...steps: Step[]): Script => ({ kind, sample, watch: false, steps });
-const create = (kind: string, fields: Fields): Script => script(kind, 0, { verb: "create", edits: editsOf(fields), dryRun: true });
+const script = (kind: string, sample: number, ...steps: Step[]): Script => ({
+  kind,
+  sample,
+  watch: false,
+  steps,
+});
+const create = (kind: string, fields: Fields): Script =>
+  script(kind, 0, { verb: "create", edits: editsOf(fields), dryRun: true });
 const status = (kind: string, value: Json, sample = 0): Script =>
-  script(kind, sample, { verb: "create", edits: [] }, { verb: "update", subresource: "status", edits: editsOf({ status: value }) });
+  script(
+    kind,
+    sample,
+    { verb: "create", edits: [] },
+    { verb: "update", subresource: "status", edits: editsOf({ status: value }) },
+  );
 
 const CONTAINER = "spec.containers.0";
 const volume = (source: Fields): Fields => ({ "spec.volumes": [{ name: "a", ...source }] });
-const mount = (more: Fields): Fields => ({ ...volume({}), [`${CONTAINER}.volumeMounts`]: [{ name: "a", mountPath: "/a", ...more }] });
+const mount = (more: Fields): Fields => ({
+  ...volume({}),
+  [`${CONTAINER}.volumeMounts`]: [{ name: "a", mountPath: "/a", ...more }],
+});
 const device = { name: "a", devicePath: "../a" };
 const addressAsHostname = { loadBalancer: { ingress: [{ hostname: "192.0.2.7" }] } };
 
 const pods: readonly Fields[] = [
   {
     ...volume({ secret: { secretName: "a" } }),
-    [`${CONTAINER}.env`]: [{ name: "a", valueFrom: { fileKeyRef: { volumeName: "a", path: "a", key: "a" } } }],
+    [`${CONTAINER}.env`]: [
+      { name: "a", valueFrom: { fileKeyRef: { volumeName: "a", path: "a", key: "a" } } },
+    ],
   },
   volume({ flexVolume: { driver: "a", options: { "kubernetes.io/a": "a" } } }),
   volume({ fc: { targetWWNs: ["a"], wwids: ["a"] } }),
@@ -34,8 +51,20 @@ const pods: readonly Fields[] = [
   mount({ subPath: "a", subPathExpr: "a" }),
   mount({ recursiveReadOnly: "Enabled", mountPropagation: "Bidirectional" }),
   { ...mount({}), [`${CONTAINER}.volumeDevices`]: [device, device] },
-  { [`${CONTAINER}.securityContext`]: { allowPrivilegeEscalation: false, privileged: true, capabilities: { add: ["CAP_SYS_ADMIN"] } } },
-  { "spec.hostUsers": false, "spec.hostNetwork": true, "spec.hostPID": true, "spec.hostIPC": true, "spec.shareProcessNamespace": true },
+  {
+    [`${CONTAINER}.securityContext`]: {
+      allowPrivilegeEscalation: false,
+      privileged: true,
+      capabilities: { add: ["CAP_SYS_ADMIN"] },
+    },
+  },
+  {
+    "spec.hostUsers": false,
+    "spec.hostNetwork": true,
+    "spec.hostPID": true,
+    "spec.hostIPC": true,
+    "spec.shareProcessNamespace": true,
+  },
   {
     "spec.hostNetwork": true,
     "spec.securityContext.sysctls": [{ name: "net.core.somaxconn", value: "1" }],
@@ -52,13 +81,25 @@ const pods: readonly Fields[] = [
 
 export const combinations: readonly Script[] = [
   ...pods.map((fields) => create("v1/Pod", fields)),
-  create("batch/v1/Job", { "spec.podFailurePolicy.rules": [], "spec.podReplacementPolicy": "TerminatingOrFailed" }),
-  create("networking.k8s.io/v1/Ingress", { "spec.rules.0.host": "192.0.2.7", "spec.rules.0.http.paths.0.path": "/a//b/.." }),
-  create("v1/ConfigMap", { "binaryData.a": "Yg==", "metadata.finalizers": ["orphan", "foregroundDeletion"] }),
+  create("batch/v1/Job", {
+    "spec.podFailurePolicy.rules": [],
+    "spec.podReplacementPolicy": "TerminatingOrFailed",
+  }),
+  create("networking.k8s.io/v1/Ingress", {
+    "spec.rules.0.host": "192.0.2.7",
+    "spec.rules.0.http.paths.0.path": "/a//b/..",
+  }),
+  create("v1/ConfigMap", {
+    "binaryData.a": "Yg==",
+    "metadata.finalizers": ["orphan", "foregroundDeletion"],
+  }),
   script(
     "v1/PersistentVolume",
     0,
-    { verb: "create", edits: editsOf({ "metadata.finalizers": ["example.com/a", "example.com/a"] }) },
+    {
+      verb: "create",
+      edits: editsOf({ "metadata.finalizers": ["example.com/a", "example.com/a"] }),
+    },
     { verb: "strategic", edits: editsOf({ "metadata.finalizers": ["example.com/b"] }) },
   ),
   script(
@@ -69,5 +110,7 @@ export const combinations: readonly Script[] = [
   ),
   status("v1/Service", addressAsHostname, 1),
   status("networking.k8s.io/v1/Ingress", addressAsHostname),
-  status("policy/v1/PodDisruptionBudget", { conditions: [{ type: "A_b/", status: "a", reason: "-", observedGeneration: -1 }, {}, {}] }),
+  status("policy/v1/PodDisruptionBudget", {
+    conditions: [{ type: "A_b/", status: "a", reason: "-", observedGeneration: -1 }, {}, {}],
+  }),
 ];

@@ -4,7 +4,10 @@ import type { Json, JsonObject } from "./edits.ts";
 import { parseExact, stringifyExact } from "./exact-json.ts";
 
 export interface Difference {
-  /** "wording" is the text of an error that both have, and "form" what a parser hides, such as the order of keys. */
+  /**
+   * "wording" is the text of an error that both have, and "form" what a parser hides, such as the
+   * order of keys.
+   */
   aspect: "error" | "wording" | "warning" | "object" | "form";
   /** Without indexes: "spec.ports[].name". Empty for an error without causes. */
   field: string;
@@ -29,13 +32,17 @@ const LISTED = /^(items\[\]|rows\[\]\.object)\./;
 type Equivalence = (ours: string, upstream: string) => boolean;
 
 function apartFrom(...patterns: RegExp[]): Equivalence {
-  const masked = (text: string): string => patterns.reduce((rest, pattern) => rest.replace(pattern, "*"), text);
+  const masked = (text: string): string =>
+    patterns.reduce((rest, pattern) => rest.replace(pattern, "*"), text);
   return (ours, upstream) => masked(ours) === masked(upstream);
 }
 
 /** Fields whose values each server chooses for itself. */
 const chosen: readonly [field: RegExp, isEquivalent: Equivalence][] = [
-  [/^(metadata|details)\.uid$|[lL]abels\.(batch\.kubernetes\.io\/)?controller-uid$/, apartFrom(UID)],
+  [
+    /^(metadata|details)\.uid$|[lL]abels\.(batch\.kubernetes\.io\/)?controller-uid$/,
+    apartFrom(UID),
+  ],
   [/^metadata\.resourceVersion$/, apartFrom(/^\d+$/)],
   [
     /^metadata\.(creationTimestamp|deletionTimestamp|managedFields\[\]\.time)$|^status\..*last\w+Time$|\.timeAdded$/,
@@ -43,13 +50,18 @@ const chosen: readonly [field: RegExp, isEquivalent: Equivalence][] = [
   ],
   [/^spec\.clusterIP(s\[\])?$/, apartFrom(CLUSTER_IP)],
   [/^spec\.(ports\[\]\.nodePort|healthCheckNodePort)$/, apartFrom(NODE_PORT)],
-  [/^rows\[\]\.cells\[\]$/, apartFrom(UID, CLUSTER_IP, NODE_PORT, AGE, /^(?!2020-)\d{4}-\d\d-\d\dT[\d:]+Z$/)],
+  [
+    /^rows\[\]\.cells\[\]$/,
+    apartFrom(UID, CLUSTER_IP, NODE_PORT, AGE, /^(?!2020-)\d{4}-\d\d-\d\dT[\d:]+Z$/),
+  ],
 ];
 
 /** @param ignoresStatus leaves out the status and its managers */
 function normalized(text: string, ignoresStatus = false): JsonObject {
   const body = parseExact<JsonObject>(text);
-  const metadata = ((body.object as JsonObject | undefined) ?? body).metadata as JsonObject | undefined;
+  const metadata = ((body.object as JsonObject | undefined) ?? body).metadata as
+    | JsonObject
+    | undefined;
   const keyOf = ({ manager, operation, subresource, apiVersion }: JsonObject): string =>
     `${manager} ${operation} ${subresource} ${apiVersion}`;
   if (metadata?.managedFields)
@@ -62,15 +74,18 @@ function normalized(text: string, ignoresStatus = false): JsonObject {
   return body;
 }
 
-const withoutVersion = (line: string): string => line.replace(/"resourceVersion":"\d+"|"type":"ADDED"|"type":"MODIFIED"/g, "");
+const withoutVersion = (line: string): string =>
+  line.replace(/"resourceVersion":"\d+"|"type":"ADDED"|"type":"MODIFIED"/g, "");
 
 /** Leaves out writes that only one of the servers may have made. */
 function isIncidental(line: string, before: string): boolean {
   const [{ type, object }, previous] = [normalized(line), normalized(before)];
   if (type !== "MODIFIED" || !between(object, previous.object).next().done) return false;
   const kind = (object as JsonObject).kind as string;
-  // Upstream stores a new PVC or Job without some defaults, so the first update is a write even if it changes nothing.
-  const storesDefaults = previous.type === "ADDED" && ["PersistentVolumeClaim", "Job"].includes(kind);
+  // Upstream stores a new PVC or Job without some defaults, so the first update is a write even if
+  // it changes nothing.
+  const storesDefaults =
+    previous.type === "ADDED" && ["PersistentVolumeClaim", "Job"].includes(kind);
   // Protobuf has a form for empty bytes, which JSON omits.
   const storesEmptyBytes = /^(CertificateSigningRequest|\w+WebhookConfiguration)$/.test(kind);
   // Whether a write changes only times depends on the second in which each server got the request.
@@ -80,10 +95,15 @@ function isIncidental(line: string, before: string): boolean {
 /** The events of a watch. */
 export function eventsOf(text: string): JsonObject[] {
   const lines = text.split("\n").filter(Boolean);
-  return lines.filter((line, i) => i === 0 || !isIncidental(line, lines[i - 1]!)).map((line) => normalized(line));
+  return lines
+    .filter((line, i) => i === 0 || !isIncidental(line, lines[i - 1]!))
+    .map((line) => normalized(line));
 }
 
-export function* eventDifferences(ours: readonly JsonObject[], upstream: readonly JsonObject[]): Generator<Difference> {
+export function* eventDifferences(
+  ours: readonly JsonObject[],
+  upstream: readonly JsonObject[],
+): Generator<Difference> {
   const [a, b] = [ours, upstream].map((events) =>
     events.map(({ type, object }) => (type === "ERROR" ? stringifyExact(object) : type)).join(),
   );
@@ -91,7 +111,11 @@ export function* eventDifferences(ours: readonly JsonObject[], upstream: readonl
   for (const [i, { object }] of ours.entries()) yield* between(object, upstream[i]!.object);
 }
 
-function* between(ours: Json | undefined, upstream: Json | undefined, field = ""): Generator<Difference> {
+function* between(
+  ours: Json | undefined,
+  upstream: Json | undefined,
+  field = "",
+): Generator<Difference> {
   if (Bun.deepEquals(ours, upstream)) return;
   const whole = (): Difference => ({
     aspect: "object",
@@ -102,15 +126,28 @@ function* between(ours: Json | undefined, upstream: Json | undefined, field = ""
   if (typeof ours !== typeof upstream) return yield whole();
   if (
     typeof ours !== "object" &&
-    chosen.some(([path, isEquivalent]) => path.test(field.replace(LISTED, "")) && isEquivalent(`${ours}`, `${upstream}`))
+    chosen.some(
+      ([path, isEquivalent]) =>
+        path.test(field.replace(LISTED, "")) && isEquivalent(`${ours}`, `${upstream}`),
+    )
   )
     return;
-  if (typeof ours !== "object" || !ours || !upstream || Array.isArray(ours) !== Array.isArray(upstream)) return yield whole();
-  // Upstream discards all entries where kubun records an element by its index, so they cannot be paired.
-  if (field.endsWith(".managedFields") && /"i:\d+"/.test(stringifyExact(ours))) return yield whole();
+  if (
+    typeof ours !== "object" ||
+    !ours ||
+    !upstream ||
+    Array.isArray(ours) !== Array.isArray(upstream)
+  )
+    return yield whole();
+  // Upstream discards all entries where kubun records an element by its index, so they cannot be
+  // paired.
+  if (field.endsWith(".managedFields") && /"i:\d+"/.test(stringifyExact(ours)))
+    return yield whole();
   if (Array.isArray(ours) && ours.length !== (upstream as Json[]).length) return yield whole();
   // Differences in managedFields often follow from those in the fields.
-  const keys = [...new Set([...Object.keys(ours), ...Object.keys(upstream)])].sort((a, b) => +(a === "metadata") - +(b === "metadata"));
+  const keys = [...new Set([...Object.keys(ours), ...Object.keys(upstream)])].sort(
+    (a, b) => +(a === "metadata") - +(b === "metadata"),
+  );
   for (const key of keys)
     yield* between(
       (ours as JsonObject)[key],
@@ -120,10 +157,15 @@ function* between(ours: Json | undefined, upstream: Json | undefined, field = ""
 }
 
 /** Of two equal values. */
-function* orderDifferences(ours: Json | undefined, upstream: Json | undefined, field = ""): Generator<Difference> {
+function* orderDifferences(
+  ours: Json | undefined,
+  upstream: Json | undefined,
+  field = "",
+): Generator<Difference> {
   if (typeof ours !== "object" || !ours || field.endsWith(".fieldsV1")) return;
   const [a, b] = [Object.keys(ours), Object.keys(upstream as object)];
-  if (a.join() !== b.join()) yield { aspect: "form", field: field.slice(1), ours: a.join(), upstream: b.join() };
+  if (a.join() !== b.join())
+    yield { aspect: "form", field: field.slice(1), ours: a.join(), upstream: b.join() };
   for (const key of a)
     yield* orderDifferences(
       (ours as JsonObject)[key],
@@ -133,17 +175,27 @@ function* orderDifferences(ours: Json | undefined, upstream: Json | undefined, f
 }
 
 const withoutIndexes = (text = ""): string => text.replace(/\[[^\]]*\]/g, "[]");
-const warningsOf = ({ warnings }: RawResponse): Set<string> => new Set(warnings.match(/(?<=299 - ")(\\.|[^"\\])*/g));
+const warningsOf = ({ warnings }: RawResponse): Set<string> =>
+  new Set(warnings.match(/(?<=299 - ")(\\.|[^"\\])*/g));
 
-/** A response's causes by field and reason, which is what programs go by, and its outcome for each. */
+/**
+ * A response's causes by field and reason, which is what programs go by, and its outcome for each.
+ */
 function errorsOf(code: number, { details, message }: JsonObject) {
   const all = ((details as JsonObject | undefined)?.causes ?? []) as Record<string, string>[];
   // See the accepted differences.
-  const list = all.filter((cause) => !cause.message?.startsWith("Forbidden: contributed to estimated rule cost"));
+  const list = all.filter(
+    (cause) => !cause.message?.startsWith("Forbidden: contributed to estimated rule cost"),
+  );
   const causes = new Map(list.map((cause) => [`${cause.field}: ${cause.reason}`, cause]));
-  const outcome = (key = ""): string => (code < 400 ? `${code}` : `${code} ${causes.get(key)?.message ?? `(${message})`}`);
+  const outcome = (key = ""): string =>
+    code < 400 ? `${code}` : `${code} ${causes.get(key)?.message ?? `(${message})`}`;
   const texts = (key: string): Set<string> =>
-    new Set(list.filter((cause) => `${cause.field}: ${cause.reason}` === key).map((cause) => wordingOf(cause.message)));
+    new Set(
+      list
+        .filter((cause) => `${cause.field}: ${cause.reason}` === key)
+        .map((cause) => wordingOf(cause.message)),
+    );
   return { causes, outcome, texts };
 }
 
@@ -153,7 +205,10 @@ const shownValue = new RegExp(
   `(?<=^(Invalid|Unsupported) value): ${jsonValue}(?=: )|(?<=^(Duplicate value|Not found)): ${jsonValue}(?=: |$)`,
 );
 
-/** Where 1.33 prints a value in Go's syntax: `[]string{"a"}`, `core.Taint{…}`, `0x1` or a name without quotes. */
+/**
+ * Where 1.33 prints a value in Go's syntax: `[]string{"a"}`, `core.Taint{…}`, `0x1` or a name
+ * without quotes.
+ */
 const goValue =
   /^(Invalid value|Unsupported value|Duplicate value|Not found): (?=\[\]\*?\w|map\[|\(\*|&?\w+\.\w+[{(]|0x|<nil>|\d{4}-\d\d-| ?[^\s:"]* ?(: |$))/;
 
@@ -162,8 +217,11 @@ function withoutGoValue(message: string): string {
   const start = goValue.exec(message)?.[0].length;
   if (!start) return message;
   let depth = 0;
-  for (const { 0: token, index } of message.slice(start).matchAll(new RegExp(`${quoted}|[[{(]|[\\]})]|: `, "g"))) {
-    if (token === ": " && depth === 0) return `${message.slice(0, start)}null${message.slice(start + index)}`;
+  for (const { 0: token, index } of message
+    .slice(start)
+    .matchAll(new RegExp(`${quoted}|[[{(]|[\\]})]|: `, "g"))) {
+    if (token === ": " && depth === 0)
+      return `${message.slice(0, start)}null${message.slice(start + index)}`;
     depth += Number("[{(".includes(token)) - Number("]})".includes(token));
   }
   return `${message.slice(0, start)}null`;
@@ -181,7 +239,11 @@ const wordingOf = (message = ""): string =>
 const comparedMessages: readonly number[] = [403, 404, 405, 409];
 
 /** The differences, the most important first. */
-export function* differencesOf(ours: RawResponse, upstream: RawResponse, ignoresStatus = false): Iterable<Difference> {
+export function* differencesOf(
+  ours: RawResponse,
+  upstream: RawResponse,
+  ignoresStatus = false,
+): Iterable<Difference> {
   const [a, b] = [normalized(ours.text, ignoresStatus), normalized(upstream.text, ignoresStatus)];
   const [errorsA, errorsB] = [errorsOf(ours.code, a), errorsOf(upstream.code, b)];
   const error = (key = ""): Difference => ({
@@ -196,22 +258,42 @@ export function* differencesOf(ours: RawResponse, upstream: RawResponse, ignores
     comparedMessages.includes(ours.code) &&
     errorsA.causes.size === 0 &&
     !apartFrom(UID, /in record \(\d+\)/)(`${a.message}`, `${b.message}`);
-  if (causes.size === 0 && (ours.code !== upstream.code || isReworded || (ours.code >= 400 && a.reason !== b.reason))) yield error();
+  if (
+    causes.size === 0 &&
+    (ours.code !== upstream.code || isReworded || (ours.code >= 400 && a.reason !== b.reason))
+  )
+    yield error();
   if (ours.code !== upstream.code) return;
   for (const [key, { field }] of causes.size === 0 ? errorsA.causes : []) {
     const [textsA, textsB] = [errorsA.texts(key), errorsB.texts(key)];
-    const [onlyA, onlyB] = [[...textsA.difference(textsB)].sort(), [...textsB.difference(textsA)].sort()];
+    const [onlyA, onlyB] = [
+      [...textsA.difference(textsB)].sort(),
+      [...textsB.difference(textsA)].sort(),
+    ];
     for (let i = 0; i < Math.max(onlyA.length, onlyB.length); i++)
-      yield { aspect: "wording", field: withoutIndexes(field), ours: onlyA[i] ?? "absent", upstream: onlyB[i] ?? "absent" };
+      yield {
+        aspect: "wording",
+        field: withoutIndexes(field),
+        ours: onlyA[i] ?? "absent",
+        upstream: onlyB[i] ?? "absent",
+      };
   }
   const [warningsA, warningsB] = [warningsOf(ours), warningsOf(upstream)];
   for (const text of warningsB.symmetricDifference(warningsA)) {
     const outcome = (warnings: Set<string>): string => (warnings.has(text) ? text : "absent");
-    yield { aspect: "warning", field: withoutIndexes(text.split(": ")[0]), ours: outcome(warningsA), upstream: outcome(warningsB) };
+    yield {
+      aspect: "warning",
+      field: withoutIndexes(text.split(": ")[0]),
+      ours: outcome(warningsA),
+      upstream: outcome(warningsB),
+    };
   }
   if (ours.code >= 400) return;
   const values = [...between(a, b)];
   yield* values.length > 0 || a.kind === "Table" ? values : orderDifferences(a, b);
-  const [escapesA, escapesB] = [ours, upstream].map(({ text }) => (/[<>&]/.test(text) ? "unescaped" : "escaped"));
-  if (escapesA !== escapesB) yield { aspect: "form", field: "", ours: escapesA!, upstream: escapesB! };
+  const [escapesA, escapesB] = [ours, upstream].map(({ text }) =>
+    /[<>&]/.test(text) ? "unescaped" : "escaped",
+  );
+  if (escapesA !== escapesB)
+    yield { aspect: "form", field: "", ours: escapesA!, upstream: escapesB! };
 }

@@ -1,4 +1,5 @@
-// Cases with generated CRDs: their schemas, their rules, and several versions behind a conversion webhook.
+// Cases with generated CRDs: their schemas, their rules, and several versions behind a conversion
+// webhook.
 import { startConverter } from "../../../src/apiserver/testing/converter.ts";
 import { type RawRequest, types } from "../../../src/apiserver/testing/raw-requests.ts";
 import { differencesOf } from "./compare.ts";
@@ -14,10 +15,15 @@ const KIND = "Widget";
 const REQUESTS = 30;
 
 const groupOf = ({ name }: Session): string => `${name}.example.com`;
-const pathOf = (session: Session, version: string): string => `/apis/${groupOf(session)}/${version}/widgets`;
+const pathOf = (session: Session, version: string): string =>
+  `/apis/${groupOf(session)}/${version}/widgets`;
 
 /** @param schemas of `spec` and `status` in v1, v2 and so on */
-function definitionOf(session: Session, schemas: readonly Record<string, Schema>[], conversion?: object): object {
+function definitionOf(
+  session: Session,
+  schemas: readonly Record<string, Schema>[],
+  conversion?: object,
+): object {
   const versions = schemas.map((properties, i) => ({
     name: `v${i + 1}`,
     served: true,
@@ -28,11 +34,21 @@ function definitionOf(session: Session, schemas: readonly Record<string, Schema>
   const group = groupOf(session);
   return {
     metadata: { name: `widgets.${group}` },
-    spec: { group, scope: "Cluster", names: { kind: KIND, plural: "widgets" }, versions, conversion },
+    spec: {
+      group,
+      scope: "Cluster",
+      names: { kind: KIND, plural: "widgets" },
+      versions,
+      conversion,
+    },
   };
 }
 
-async function withDefinition(session: Session, definition: object, use: () => Promise<void>): Promise<void> {
+async function withDefinition(
+  session: Session,
+  definition: object,
+  use: () => Promise<void>,
+): Promise<void> {
   if (!(await session.create(CRD, CRDS, definition))) return;
   await session.waitFor({ method: "GET", path: pathOf(session, "v1") }, "WidgetList");
   await use();
@@ -41,11 +57,20 @@ async function withDefinition(session: Session, definition: object, use: () => P
 }
 
 function applyOf(session: Session, version: string, fields: object, rest: string): RawRequest {
-  const body = { apiVersion: `${groupOf(session)}/${version}`, kind: KIND, metadata: { name: "a" }, ...fields };
+  const body = {
+    apiVersion: `${groupOf(session)}/${version}`,
+    kind: KIND,
+    metadata: { name: "a" },
+    ...fields,
+  };
   return { method: "PATCH", path: `${pathOf(session, version)}/a${rest}`, type: types.apply, body };
 }
 
-async function writeObjects(session: Session, schemas: readonly Record<string, Schema>[], random: Random): Promise<void> {
+async function writeObjects(
+  session: Session,
+  schemas: readonly Record<string, Schema>[],
+  random: Random,
+): Promise<void> {
   for (let i = 0; i < REQUESTS && !session.hasDiverged; i++) {
     const index = random.below(schemas.length);
     const version = `v${index + 1}`;
@@ -53,7 +78,11 @@ async function writeObjects(session: Session, schemas: readonly Record<string, S
     const value = randomValue(schemas[index]![field]!, random);
     const rest = `${subresource}?fieldManager=${random.pick(["one", "two"])}${random.chance(0.1) ? "&fieldValidation=Strict" : ""}`;
     const apply = applyOf(session, version, { [field]: value }, rest);
-    const create = { method: "POST", path: `${pathOf(session, version)}?fieldManager=one`, body: apply.body };
+    const create = {
+      method: "POST",
+      path: `${pathOf(session, version)}?fieldManager=one`,
+      body: apply.body,
+    };
     const others: RawRequest[] = [
       apply,
       apply,
@@ -63,21 +92,34 @@ async function writeObjects(session: Session, schemas: readonly Record<string, S
       { method: "GET", path: `${pathOf(session, version)}/a` },
     ];
     const request = random.pick(i === 0 ? [create, apply] : others);
-    await session.compare(KIND, request, differencesOf, { hasListAsString: hasListAsString(value, schemas[index]![field]) });
+    await session.compare(KIND, request, differencesOf, {
+      hasListAsString: hasListAsString(value, schemas[index]![field]),
+    });
   }
 }
 
 export const customResources: Generator = (session, random) => {
   const schemas = [{ spec: objectSchema(random, 3), status: objectSchema(random, 1) }];
-  return withDefinition(session, definitionOf(session, schemas), () => writeObjects(session, schemas, random));
+  return withDefinition(session, definitionOf(session, schemas), () =>
+    writeObjects(session, schemas, random),
+  );
 };
 
 export const convertedResources: Generator = async (session, random) => {
   const names = ["first", "second", "third"].slice(0, random.pick([2, 3]));
   await using converter = startConverter(names);
-  const [{ properties }, renamed, status] = [objectSchema(random, 1), objectSchema(random, 2).properties!.a!, objectSchema(random, 1)];
-  const schemas = names.map((name) => ({ spec: { type: "object", properties: { ...properties, [name]: renamed } }, status }));
-  await withDefinition(session, definitionOf(session, schemas, converter.conversion), () => writeObjects(session, schemas, random));
+  const [{ properties }, renamed, status] = [
+    objectSchema(random, 1),
+    objectSchema(random, 2).properties!.a!,
+    objectSchema(random, 1),
+  ];
+  const schemas = names.map((name) => ({
+    spec: { type: "object", properties: { ...properties, [name]: renamed } },
+    status,
+  }));
+  await withDefinition(session, definitionOf(session, schemas, converter.conversion), () =>
+    writeObjects(session, schemas, random),
+  );
 };
 
 const text: Schema = { type: "string", maxLength: 30 };
@@ -99,19 +141,35 @@ export const celRules: Generator = async (session, random) => {
   const operands = operandsOf(spec, "self");
   const all = Array.from({ length: 20 }, () => {
     const value = randomExpression("string", operands, random, 3);
-    return random.pick([{ rule: randomExpression("bool", operands, random, 3) }, { rule: `${value} == '-'`, messageExpression: value }]);
+    return random.pick([
+      { rule: randomExpression("bool", operands, random, 3) },
+      { rule: `${value} == '-'`, messageExpression: value },
+    ]);
   });
   // A field for each rule, so that each has a cause of its own.
   const ruled = (rules: readonly object[]): object =>
-    definitionOf(session, [Object.fromEntries(rules.map((rule, i) => [`f${i}`, { ...spec, "x-kubernetes-validations": [rule] }]))]);
-  const responses = await session.compare(CRD, { method: "POST", path: `${CRDS}?dryRun=All&fieldManager=test`, body: ruled(all) });
+    definitionOf(session, [
+      Object.fromEntries(
+        rules.map((rule, i) => [`f${i}`, { ...spec, "x-kubernetes-validations": [rule] }]),
+      ),
+    ]);
+  const responses = await session.compare(CRD, {
+    method: "POST",
+    path: `${CRDS}?dryRun=All&fieldManager=test`,
+    body: ruled(all),
+  });
   const valid = all.filter((_, i) => !responses.some(({ text }) => text.includes(`[f${i}]`)));
   await withDefinition(session, ruled(valid), async () => {
     for (let i = 0; i < 3; i++) {
       const value = randomValue(spec, random, 0);
       await session.compare(
         KIND,
-        applyOf(session, "v1", Object.fromEntries(valid.map((_, i) => [`f${i}`, value])), "?fieldManager=one&dryRun=All"),
+        applyOf(
+          session,
+          "v1",
+          Object.fromEntries(valid.map((_, i) => [`f${i}`, value])),
+          "?fieldManager=one&dryRun=All",
+        ),
       );
     }
   });

@@ -17,7 +17,9 @@ interface Discovery {
 
 export async function discover(client: Client): Promise<(Resource & { apiVersion: string })[]> {
   const accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
-  const lists = await Promise.all(["/api", "/apis"].map((path) => client.get<Discovery>(path, { accept })));
+  const lists = await Promise.all(
+    ["/api", "/apis"].map((path) => client.get<Discovery>(path, { accept })),
+  );
   return lists
     .flatMap(({ items }) => items)
     .flatMap(({ metadata: { name }, versions }) =>

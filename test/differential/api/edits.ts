@@ -26,7 +26,9 @@ export class Random {
   }
   /** Each of the fields with this probability. */
   some<T extends object>(probability: number, fields: T): Partial<T> {
-    return Object.fromEntries(Object.entries(fields).filter(() => this.chance(probability))) as Partial<T>;
+    return Object.fromEntries(
+      Object.entries(fields).filter(() => this.chance(probability)),
+    ) as Partial<T>;
   }
 }
 
@@ -60,7 +62,20 @@ const usualTexts: readonly [name: RegExp, values: readonly string[]][] = [
   [/host|domain|driver/i, ["a.example.com", "a"]],
   [/./, ["a", "b", "example.com/a"]],
 ];
-const oddTexts: readonly string[] = ["", "A_b", " a", "a/b/c", "-", "../a", "*", "1", "é", "a<b", "x".repeat(64), "x".repeat(254)];
+const oddTexts: readonly string[] = [
+  "",
+  "A_b",
+  " a",
+  "a/b/c",
+  "-",
+  "../a",
+  "*",
+  "1",
+  "é",
+  "a<b",
+  "x".repeat(64),
+  "x".repeat(254),
+];
 const oddAddresses: readonly string[] = [
   "",
   "a",
@@ -85,9 +100,18 @@ const annotations: Readonly<Record<string, readonly string[]>> = {
   "service.kubernetes.io/topology-aware-hints": ["auto"],
   "service.kubernetes.io/topology-mode": ["auto", "Disabled"],
 };
-const resourceNames: readonly string[] = ["cpu", "memory", "storage", "example.com/b", "hugepages-2Mi"];
+const resourceNames: readonly string[] = [
+  "cpu",
+  "memory",
+  "storage",
+  "example.com/b",
+  "hugepages-2Mi",
+];
 
-/** Integers at the limits of int32, of a double, of int64 and of a time.Duration in seconds, and beyond them. */
+/**
+ * Integers at the limits of int32, of a double, of int64 and of a time.Duration in seconds, and
+ * beyond them.
+ */
 export const boundaries: readonly Json[] = [
   -(2 ** 31),
   2 ** 31,
@@ -107,9 +131,13 @@ function scalar(field: FieldSchema, random: Random): Json {
   if (field.type === "bool") return random.chance(0.6);
   if (field.type === "bytes") return isOdd ? "" : "Yg==";
   if (field.type !== "string" && !isOdd && random.chance(ODD)) return random.pick(boundaries);
-  if (field.type !== "string") return random.pick(isOdd ? [-1, 0, 65_536, 2 ** 31 - 1] : [1, 2, 80, 3600]);
-  if (isOdd) return random.pick(/ips?$|cidr|addresses|ranges/i.test(field.json) ? oddAddresses : oddTexts);
-  return random.pick(field.values?.values ?? usualTexts.find(([name]) => name.test(field.json))![1]);
+  if (field.type !== "string")
+    return random.pick(isOdd ? [-1, 0, 65_536, 2 ** 31 - 1] : [1, 2, 80, 3600]);
+  if (isOdd)
+    return random.pick(/ips?$|cidr|addresses|ranges/i.test(field.json) ? oddAddresses : oddTexts);
+  return random.pick(
+    field.values?.values ?? usualTexts.find(([name]) => name.test(field.json))![1],
+  );
 }
 
 function element(field: FieldSchema, random: Random, depth: number): Json {
@@ -141,8 +169,11 @@ export const usualValue = (field: FieldSchema): Json => element(field, new First
 
 function object(message: MessageSchema, random: Random, depth: number): JsonObject {
   const fields = editable(message);
-  const isChosen = (field: FieldSchema): boolean => random.chance(field.required ? 0.95 : depth > 3 ? 0 : 1.2 / fields.length);
-  return Object.fromEntries(fields.filter(isChosen).map((field) => [field.json, fieldValue(field, random, depth)]));
+  const isChosen = (field: FieldSchema): boolean =>
+    random.chance(field.required ? 0.95 : depth > 3 ? 0 : 1.2 / fields.length);
+  return Object.fromEntries(
+    fields.filter(isChosen).map((field) => [field.json, fieldValue(field, random, depth)]),
+  );
 }
 
 function fieldValue(field: FieldSchema, random: Random, depth: number): Json {
@@ -154,36 +185,58 @@ function fieldValue(field: FieldSchema, random: Random, depth: number): Json {
     return { [key]: random.pick(random.chance(ODD) ? oddTexts : values) };
   }
   const keys = field.message?.json === "QUANTITY" ? resourceNames : mapKeys;
-  const entry = (): [string, Json] => [random.pick(random.chance(ODD / 2) ? oddTexts : keys), element(field, random, depth)];
+  const entry = (): [string, Json] => [
+    random.pick(random.chance(ODD / 2) ? oddTexts : keys),
+    element(field, random, depth),
+  ];
   return Object.fromEntries(Array.from({ length: count }, entry));
 }
 
 /** The rest of the metadata identifies the object, or is set by the server. */
 export const editable = (message: MessageSchema): readonly FieldSchema[] =>
   message.name.endsWith(".ObjectMeta")
-    ? message.jsonFields.filter(({ json }) => ["labels", "annotations", "ownerReferences", "finalizers"].includes(json))
+    ? message.jsonFields.filter(({ json }) =>
+        ["labels", "annotations", "ownerReferences", "finalizers"].includes(json),
+      )
     : message.jsonFields;
 
-const isObject = (value: Json | undefined): value is JsonObject => typeof value === "object" && value !== null && !Array.isArray(value);
+const isObject = (value: Json | undefined): value is JsonObject =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
 
 /**
  * Walks down what `base` has, and changes one field there.
  * @param top the fields to start from, besides the metadata
  */
-export function randomEdit(schema: MessageSchema, base: JsonObject, random: Random, top: (name: string) => boolean): Edit {
+export function randomEdit(
+  schema: MessageSchema,
+  base: JsonObject,
+  random: Random,
+  top: (name: string) => boolean,
+): Edit {
   const path: Edit["path"] = [];
   let [message, at] = [schema, base];
   for (;;) {
-    const fields = editable(message).filter(({ json }) => path.length > 0 || json === "metadata" || top(json));
-    const present = fields.filter(({ json }) => at[json] !== undefined && (json !== "metadata" || random.chance(0.2)));
+    const fields = editable(message).filter(
+      ({ json }) => path.length > 0 || json === "metadata" || top(json),
+    );
+    const present = fields.filter(
+      ({ json }) => at[json] !== undefined && (json !== "metadata" || random.chance(0.2)),
+    );
     const field = random.pick(present.length > 0 && random.chance(0.65) ? present : fields);
     path.push(field.json);
     const value = at[field.json];
     const index = Array.isArray(value) ? random.below(value.length) : 0;
     const inner = Array.isArray(value) ? value[index] : value;
-    const mustDescend = path.length === 1 && ["metadata", "spec", "status"].includes(field.json) && !field.list;
-    if (field.message?.json !== "OBJECT" || field.map || !(mustDescend || (isObject(inner) && random.chance(0.9))))
-      return value !== undefined && random.chance(0.25) ? { path } : { path, value: fieldValue(field, random, 0) };
+    const mustDescend =
+      path.length === 1 && ["metadata", "spec", "status"].includes(field.json) && !field.list;
+    if (
+      field.message?.json !== "OBJECT" ||
+      field.map ||
+      !(mustDescend || (isObject(inner) && random.chance(0.9)))
+    )
+      return value !== undefined && random.chance(0.25)
+        ? { path }
+        : { path, value: fieldValue(field, random, 0) };
     if (Array.isArray(value)) path.push(index);
     [message, at] = [field.message, isObject(inner) ? inner : {}];
     if (editable(message).length === 0) return { path, value: {} };
@@ -196,7 +249,8 @@ export function edited(base: JsonObject, edits: readonly Edit[], removed?: null)
   for (const { path, value = removed } of edits) {
     let at = result as Record<string | number, Json | undefined>;
     for (const [i, name] of path.slice(0, -1).entries()) {
-      if (typeof at[name] !== "object" || at[name] === null) at[name] = typeof path[i + 1] === "number" ? [] : {};
+      if (typeof at[name] !== "object" || at[name] === null)
+        at[name] = typeof path[i + 1] === "number" ? [] : {};
       at = at[name] as typeof at;
     }
     if (value === undefined) delete at[path.at(-1)!];

@@ -1,8 +1,12 @@
 // Random CEL expressions from a typed grammar. Most compile, and some fail when they are evaluated.
-// The functions that new expressions have only from 1.35 on are left to src/api/cel/conformance.test.ts.
+// The functions that new expressions have only from 1.35 on are left to
+// src/api/cel/conformance.test.ts.
 import type { Random } from "./edits.ts";
 
-/** By type, forms in which `$type` stands for an expression of that type. Those without one are the literals. */
+/**
+ * By type, forms in which `$type` stands for an expression of that type. Those without one are the
+ * literals.
+ */
 const grammar = {
   bool: `true; false; !$bool; ($bool && $bool); ($bool || $bool); ($int < $int); ($int == $int); ($int >= $double); ($uint > $int);
     ($string == $string); ($string < $string); ($bytes != $bytes); ($duration <= $duration); ($timestamp > $timestamp); ($ints == $ints);
@@ -30,7 +34,8 @@ const grammar = {
     '%s %d'.format([$string, $int]); '%s'.format([$ints]); '%s'.format([$map]); '%.1f'.format([$double]); '%x'.format([$string]);
     $template.format([$int]); $template.format([$string]); $url.getHost(); $url.getHostname(); $url.getEscapedPath()`,
   bytes: "b''; b'ab'; bytes($string); ($bytes + $bytes)",
-  duration: "duration('90m'); duration('-1.5s'); duration($string); ($duration + $duration); ($timestamp - $timestamp)",
+  duration:
+    "duration('90m'); duration('-1.5s'); duration($string); ($duration + $duration); ($timestamp - $timestamp)",
   timestamp:
     "timestamp('2020-02-29T23:00:00Z'); timestamp('2021-01-01T00:00:00.5Z'); timestamp($string); timestamp($int); ($timestamp + $duration)",
   ints: `[1]; [2, 1, 2]; [$int, $int]; ($ints + $ints); $ints.filter(x, x < $int); $strings.map(s, size(s));
@@ -40,7 +45,8 @@ const grammar = {
   map: "{'a': 'b'}; {'b': '', 'c': 'c'}; {$string: $string}; {?'a': $optional}; $map.transformMap(k, v, k + v)",
   optional: `optional.of('a'); optional.ofNonZeroValue($string); $map[?$string]; $map.?a; $strings[?$int]; $strings.first();
     $optional.or($optional); $optional.optMap(s, s + s)`,
-  quantity: "quantity('1Ki'); quantity('500m'); quantity('2'); quantity($string); $quantity.add($quantity); $quantity.sub(1)",
+  quantity:
+    "quantity('1Ki'); quantity('500m'); quantity('2'); quantity($string); $quantity.add($quantity); $quantity.sub(1)",
   cidr: "cidr('192.0.2.0/24'); cidr('192.0.2.129/25'); cidr('::/0')",
   semver: "semver('1.2.3'); semver('1.2.3-rc.1'); semver('v1.10', true)",
   url: "url('https://a.example.com:443/a b?c=d'); url('https://[::1]/'); url('/a')",
@@ -54,16 +60,31 @@ export type CelType = keyof typeof grammar;
 /** Expressions that read variables, by their type. */
 export type Operands = readonly (readonly [CelType, string])[];
 
-const forms = new Map(Object.entries(grammar).map(([type, text]) => [type as CelType, text.split(/;\s+/)]));
+const forms = new Map(
+  Object.entries(grammar).map(([type, text]) => [type as CelType, text.split(/;\s+/)]),
+);
 const WRONG_TYPE = 0.01;
 
-export function randomExpression(type: CelType, operands: Operands, random: Random, depth = 2): string {
-  const all = forms.get(random.chance(WRONG_TYPE) ? random.pick(["int", "string", "ints"] as const) : type)!;
-  const { literals, calls } = Object.groupBy(all, (form) => (form.includes("$") ? "calls" : "literals"));
+export function randomExpression(
+  type: CelType,
+  operands: Operands,
+  random: Random,
+  depth = 2,
+): string {
+  const all = forms.get(
+    random.chance(WRONG_TYPE) ? random.pick(["int", "string", "ints"] as const) : type,
+  )!;
+  const { literals, calls } = Object.groupBy(all, (form) =>
+    form.includes("$") ? "calls" : "literals",
+  );
   if (calls && depth > 0)
     return random
       .pick(calls)
-      .replace(/\$(\w+)/g, (_, inner: CelType) => randomExpression(inner, operands, random, depth - random.pick([1, 1, 2])));
+      .replace(/\$(\w+)/g, (_, inner: CelType) =>
+        randomExpression(inner, operands, random, depth - random.pick([1, 1, 2])),
+      );
   const fitting = operands.filter(([own]) => own === type);
-  return fitting.length > 0 && random.chance(0.7) ? random.pick(fitting)[1] : random.pick(literals!);
+  return fitting.length > 0 && random.chance(0.7)
+    ? random.pick(fitting)[1]
+    : random.pick(literals!);
 }

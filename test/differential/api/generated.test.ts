@@ -1,4 +1,5 @@
-// Gives generated CRDs, admission policies and spellings of requests to kubun's API server and to upstream's.
+// Gives generated CRDs, admission policies and spellings of requests to kubun's API server and to
+// upstream's.
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { lacks, type Need } from "../../../src/testing/needs.ts";
@@ -13,7 +14,14 @@ import { Session } from "./session.ts";
 import { spellings } from "./spellings.ts";
 import { generatorsNeedingSockets, isWeb } from "./web-server.ts";
 
-const generators = { convertedResources, customResources, celRules, validatingPolicies, mutatingPolicies, spellings };
+const generators = {
+  convertedResources,
+  customResources,
+  celRules,
+  validatingPolicies,
+  mutatingPolicies,
+  spellings,
+};
 
 const needsOf = (name: string): Need[] => [
   ["sockets", !(isWeb && generatorsNeedingSockets.includes(name))],
@@ -24,42 +32,46 @@ const needsOf = (name: string): Need[] => [
 const count = Math.ceil(cases(400, 10_000) / 100);
 const CASES_AT_ONCE = 10;
 
-describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kube-apiserver answer alike for", () => {
-  let servers: Servers;
-  let compared = 0;
+describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))(
+  "kubun and kube-apiserver answer alike for",
+  () => {
+    let servers: Servers;
+    let compared = 0;
 
-  beforeAll(async () => {
-    servers = await startServers({ hasPolicies: true });
-  });
+    beforeAll(async () => {
+      servers = await startServers({ hasPolicies: true });
+    });
 
-  afterAll(async () => {
-    console.log(`Compared ${compared} requests with ${servers.versions.upstream}, seed ${seed}.`);
-    await servers[Symbol.asyncDispose]();
-  });
+    afterAll(async () => {
+      console.log(`Compared ${compared} requests with ${servers.versions.upstream}, seed ${seed}.`);
+      await servers[Symbol.asyncDispose]();
+    });
 
-  // The conversion webhook runs in this process. Beside the other cases it answers so late that upstream's requests time out.
-  for (const [name, generator] of Object.entries(generators))
-    test.concurrentIf(generator !== convertedResources).skipIf(lacks(...needsOf(name)))(
-      name,
-      async () => {
-        const findings = new Findings();
-        // `KUBUN_SEED=N KUBUN_CASES=1` repeats case N.
-        const queue = Array.from({ length: count }, (_, i) => seed + i).values();
-        const work = async (): Promise<void> => {
-          for (const own of queue) {
-            const session = new Session(servers, `${name.toLowerCase()}${own}`);
-            await generator(session, new Random(seeded(Bun.hash.crc32(`${name} ${own}`))));
-            compared += session.compared;
-            findings.add(
-              `${name} ${own}`,
-              session.requests,
-              session.differences.map((one) => ({ ...one, path: `${one.aspect} ${one.field}` })),
-            );
-          }
-        };
-        await Promise.all(Array.from({ length: CASES_AT_ONCE }, work));
-        expect(findings.summary()).toEqual([]);
-      },
-      300_000 + 20_000 * count,
-    );
-});
+    // The conversion webhook runs in this process. Beside the other cases it answers so late that
+    // upstream's requests time out.
+    for (const [name, generator] of Object.entries(generators))
+      test.concurrentIf(generator !== convertedResources).skipIf(lacks(...needsOf(name)))(
+        name,
+        async () => {
+          const findings = new Findings();
+          // `KUBUN_SEED=N KUBUN_CASES=1` repeats case N.
+          const queue = Array.from({ length: count }, (_, i) => seed + i).values();
+          const work = async (): Promise<void> => {
+            for (const own of queue) {
+              const session = new Session(servers, `${name.toLowerCase()}${own}`);
+              await generator(session, new Random(seeded(Bun.hash.crc32(`${name} ${own}`))));
+              compared += session.compared;
+              findings.add(
+                `${name} ${own}`,
+                session.requests,
+                session.differences.map((one) => ({ ...one, path: `${one.aspect} ${one.field}` })),
+              );
+            }
+          };
+          await Promise.all(Array.from({ length: CASES_AT_ONCE }, work));
+          expect(findings.summary()).toEqual([]);
+        },
+        300_000 + 20_000 * count,
+      );
+  },
+);

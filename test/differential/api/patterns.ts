@@ -17,7 +17,10 @@ export interface Circumstances {
   hasEmpty: boolean;
   /** The request has a list in a string field of a custom resource. */
   hasListAsString: boolean;
-  /** The decoded path has a segment that is empty or only dots, or has a percent sign or a line break. */
+  /**
+   * The decoded path has a segment that is empty or only dots, or has a percent sign or a line
+   * break.
+   */
   hasOddSegment: boolean;
   /** The object had a finalizer twice before the request. */
   hadRepeatedFinalizer: boolean;
@@ -44,11 +47,20 @@ export const circumstancesOf = (kind: string, { flags, upstream }: Versions): Ci
 type Text = string | RegExp;
 type Facts = Difference & Omit<Circumstances, "version">;
 
-export type Pattern = { [K in keyof Facts]?: Facts[K] extends string ? Text : boolean } & { versions?: readonly string[] };
+export type Pattern = { [K in keyof Facts]?: Facts[K] extends string ? Text : boolean } & {
+  versions?: readonly string[];
+};
 
 const patternOf =
   (aspect: Difference["aspect"]) =>
-  (kind: Text, field: Text, ours: Text, upstream: Text, only?: Pattern): Pattern => ({ aspect, kind, field, ours, upstream, ...only });
+  (kind: Text, field: Text, ours: Text, upstream: Text, only?: Pattern): Pattern => ({
+    aspect,
+    kind,
+    field,
+    ours,
+    upstream,
+    ...only,
+  });
 
 export const error = patternOf("error");
 export const warning = patternOf("warning");

@@ -14,7 +14,10 @@ import { subresources, targetOf } from "./targets.ts";
 const WATCH_TIMEOUT_SECONDS = 20;
 const MAX_SHRINK_ATTEMPTS = 8;
 
-/** A Deployment's generation counts its annotations too, and kubun writes the status of a policy at any time. */
+/**
+ * A Deployment's generation counts its annotations too, and kubun writes the status of a policy at
+ * any time.
+ */
 const contentOf = ({ metadata, ...rest }: JsonObject): object => ({
   ...rest,
   ...(rest.kind === "ValidatingAdmissionPolicy" && { status: undefined }),
@@ -44,9 +47,16 @@ class Run {
   async send(step: Step): Promise<RawResponse> {
     for (;;) {
       if (step.verb === "update" && !this.#current) await this.send({ verb: "get", edits: [] });
-      const response = await this.#client.send(requestOf(this.#script, step, this.#name, this.#current));
-      if (response.code < 300 && !step.dryRun && step.verb !== "table") this.#remember(step, parseExact(response.text));
-      if (!targetOf(this.#script.kind).hasStatusController || !response.text.includes("the object has been modified")) return response;
+      const response = await this.#client.send(
+        requestOf(this.#script, step, this.#name, this.#current),
+      );
+      if (response.code < 300 && !step.dryRun && step.verb !== "table")
+        this.#remember(step, parseExact(response.text));
+      if (
+        !targetOf(this.#script.kind).hasStatusController ||
+        !response.text.includes("the object has been modified")
+      )
+        return response;
       this.#current = undefined;
     }
   }
@@ -65,10 +75,17 @@ class Run {
   async remove(): Promise<void> {
     if (this.#created.size === 0) return;
     const path = this.#path;
-    const { text } = await this.#client.send({ method: "DELETE", path: `${path}?gracePeriodSeconds=0&propagationPolicy=Background` });
+    const { text } = await this.#client.send({
+      method: "DELETE",
+      path: `${path}?gracePeriodSeconds=0&propagationPolicy=Background`,
+    });
     if (!text.includes('"finalizers"')) return;
-    // Upstream refuses every update of a Service that keeps an invalid annotation from a write to its status.
-    const metadata = { finalizers: null, ...(this.#script.kind === "v1/Service" && { annotations: null }) };
+    // Upstream refuses every update of a Service that keeps an invalid annotation from a write to
+    // its status.
+    const metadata = {
+      finalizers: null,
+      ...(this.#script.kind === "v1/Service" && { annotations: null }),
+    };
     await this.#client.send({ method: "PATCH", path, type: types.merge, body: { metadata } });
     if (this.#script.kind === "v1/Namespace")
       await this.#client.send({
@@ -91,8 +108,12 @@ class Run {
       resourceVersion: String(Math.min(...this.#created.values()) - 1),
       timeoutSeconds: String(WATCH_TIMEOUT_SECONDS),
     });
-    const isComplete = (text: string): boolean => text.endsWith("\n") && text.split('{"type":"DELETED"').length > this.#created.size;
-    const { text } = await this.#client.send({ method: "GET", path: `${targetOf(this.#script.kind).path}?${query}` }, isComplete);
+    const isComplete = (text: string): boolean =>
+      text.endsWith("\n") && text.split('{"type":"DELETED"').length > this.#created.size;
+    const { text } = await this.#client.send(
+      { method: "GET", path: `${targetOf(this.#script.kind).path}?${query}` },
+      isComplete,
+    );
     return eventsOf(text);
   }
 }
@@ -102,9 +123,18 @@ export interface Finding {
   difference: Difference;
 }
 
-/** A key that is equal for findings with one cause. If a status has no causes, the start of its message distinguishes them. */
-export function signatureOf({ script, difference: { aspect, field, ours, upstream } }: Finding): string {
-  const words = field === "" ? [ours, upstream].map((message) => message.replace(/"[^"]*"|\d+/g, "").slice(0, 60)) : [];
+/**
+ * A key that is equal for findings with one cause. If a status has no causes, the start of its
+ * message distinguishes them.
+ */
+export function signatureOf({
+  script,
+  difference: { aspect, field, ours, upstream },
+}: Finding): string {
+  const words =
+    field === ""
+      ? [ours, upstream].map((message) => message.replace(/"[^"]*"|\d+/g, "").slice(0, 60))
+      : [];
   return [script.kind, aspect, field, ...words].join(" ");
 }
 
@@ -116,7 +146,10 @@ export class Player {
     this.#servers = servers;
   }
 
-  /** Stops at the first difference after which the servers may have different objects. Returns the number of steps that were compared. */
+  /**
+   * Stops at the first difference after which the servers may have different objects. Returns the
+   * number of steps that were compared.
+   */
   async play(script: Script): Promise<{ steps: number; finding?: Finding }> {
     const { kind, hasStatusController } = targetOf(script.kind);
     const name = `o${this.#played++}`;
@@ -142,13 +175,20 @@ export class Player {
           isUnchanged,
         };
         const difference = differences.find((one) => !isAccepted(one, circumstances));
-        if (difference) return { steps: i + 1, finding: { script: { ...script, steps: script.steps.slice(0, i + 1) }, difference } };
-        if (differences.length > 0 && Math.min(ours!.code, upstream!.code) < 300) return { steps: i + 1 };
+        if (difference)
+          return {
+            steps: i + 1,
+            finding: { script: { ...script, steps: script.steps.slice(0, i + 1) }, difference },
+          };
+        if (differences.length > 0 && Math.min(ours!.code, upstream!.code) < 300)
+          return { steps: i + 1 };
       }
     } finally {
       await Promise.all(runs.map((run) => run.remove()));
     }
-    const [ours = [], upstream = []] = script.watch ? await Promise.all(runs.map((run) => run.events())) : [];
+    const [ours = [], upstream = []] = script.watch
+      ? await Promise.all(runs.map((run) => run.events()))
+      : [];
     const difference = eventDifferences(ours, upstream).find((one) => !isAccepted(one, watching));
     return { steps: script.steps.length, finding: difference && { script, difference } };
   }

@@ -22,9 +22,16 @@ export interface Servers extends AsyncDisposable {
 
 const BETA_POLICIES = "admissionregistration.k8s.io/v1beta1=true";
 
-const onSince135 = ["ClearingNominatedNodeNameAfterBinding", "EnvFiles", "MutableCSINodeAllocatableCount"];
+const onSince135 = [
+  "ClearingNominatedNodeNameAfterBinding",
+  "EnvFiles",
+  "MutableCSINodeAllocatableCount",
+];
 
-/** These depend on objects of other scripts, which each server's cache sees at its own time, or on controllers. */
+/**
+ * These depend on objects of other scripts, which each server's cache sees at its own time, or on
+ * controllers.
+ */
 const racingAdmission = [
   "ServiceAccount",
   "MutatingAdmissionWebhook",
@@ -41,10 +48,15 @@ const racingAdmission = [
 export async function startServers({ hasPolicies = false } = {}): Promise<Servers> {
   await using resources = new AsyncDisposableStack();
   const versions = versionsOf("kube-apiserver");
-  const disabledAdmission = racingAdmission.filter((name) => !(hasPolicies && name.endsWith("Policy")));
+  const disabledAdmission = racingAdmission.filter(
+    (name) => !(hasPolicies && name.endsWith("Policy")),
+  );
   const needsBeta = hasPolicies && ["1.34", "1.35"].includes(versions.kubun);
   const etcd = resources.use(await startEtcd(["--unsafe-no-fsync"]));
-  const featureGates = { ...gatesBeside(versions, onSince135), ...(needsBeta && { MutatingAdmissionPolicy: true }) };
+  const featureGates = {
+    ...gatesBeside(versions, onSince135),
+    ...(needsBeta && { MutatingAdmissionPolicy: true }),
+  };
   const options = {
     disabledAdmission,
     fairness: false,
@@ -85,7 +97,11 @@ export async function startServers({ hasPolicies = false } = {}): Promise<Server
     gatesFlag(featureGates),
     ...Object.entries(flags).map(([name, value]) => `--${name}=${value}`),
   ];
-  const child = Bun.spawn(command, { stdout: "ignore", stderr: Bun.file(pki("upstream.log")), env: { GOGC: "400" } });
+  const child = Bun.spawn(command, {
+    stdout: "ignore",
+    stderr: Bun.file(pki("upstream.log")),
+    env: { GOGC: "400" },
+  });
   resources.defer(async () => {
     child.kill("SIGKILL");
     await child.exited;
@@ -96,14 +112,30 @@ export async function startServers({ hasPolicies = false } = {}): Promise<Server
   ] as const;
   for (const server of servers) {
     const serves = (path: string) => async (): Promise<boolean> => {
-      if (child.exitCode !== null) throw new Error(`kube-apiserver exited:\n${await Bun.file(pki("upstream.log")).text()}`);
+      if (child.exitCode !== null)
+        throw new Error(`kube-apiserver exited:\n${await Bun.file(pki("upstream.log")).text()}`);
       return (await send(server, { method: "GET", path }).catch(() => undefined))?.code === 200;
     };
-    await until("the API server", serves("/api/v1/namespaces/default/services/kubernetes"), { productDelay: 80_000 });
-    await send(server, { method: "POST", path: "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", body: definition });
+    await until("the API server", serves("/api/v1/namespaces/default/services/kubernetes"), {
+      productDelay: 80_000,
+    });
+    await send(server, {
+      method: "POST",
+      path: "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+      body: definition,
+    });
     await until("the custom resource", serves("/apis/example.com/v2/widgets"));
   }
-  const both = [resources.use(new Client(servers[0])), resources.use(new Client(servers[1]))] as const;
+  const both = [
+    resources.use(new Client(servers[0])),
+    resources.use(new Client(servers[1])),
+  ] as const;
   const owned = resources.move();
-  return { both, ours, upstream: servers[1], versions, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  return {
+    both,
+    ours,
+    upstream: servers[1],
+    versions,
+    [Symbol.asyncDispose]: () => owned.disposeAsync(),
+  };
 }

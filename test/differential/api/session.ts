@@ -1,4 +1,5 @@
-// One generated case: sends each request to both servers, and keeps the differences that are not accepted.
+// One generated case: sends each request to both servers, and keeps the differences that are not
+// accepted.
 import type { RawRequest, RawResponse } from "../../../src/apiserver/testing/raw-requests.ts";
 import { types } from "../../../src/apiserver/testing/raw-requests.ts";
 import { until } from "../../../src/testing/until.ts";
@@ -27,13 +28,26 @@ export class Session {
   }
 
   /** Returns both responses. */
-  async compare(kind: string, request: RawRequest, differ = differencesOf, known?: Partial<Circumstances>): Promise<RawResponse[]> {
+  async compare(
+    kind: string,
+    request: RawRequest,
+    differ = differencesOf,
+    known?: Partial<Circumstances>,
+  ): Promise<RawResponse[]> {
     const [ours, upstream] = (await this.send(request)) as [RawResponse, RawResponse];
     const verb = request.type === types.apply ? "apply" : request.method.toLowerCase();
-    const circumstances = { ...circumstancesOf(kind, this.servers.versions), ...known, verb, isRejected: ours.code >= 400 };
+    const circumstances = {
+      ...circumstancesOf(kind, this.servers.versions),
+      ...known,
+      verb,
+      isRejected: ours.code >= 400,
+    };
     const all = [...differ(ours, upstream)];
     const found = all.filter((one) => !isAccepted(one, circumstances));
-    const hasWritten = request.method !== "GET" && !request.path.includes("dryRun=All") && Math.min(ours.code, upstream.code) < 300;
+    const hasWritten =
+      request.method !== "GET" &&
+      !request.path.includes("dryRun=All") &&
+      Math.min(ours.code, upstream.code) < 300;
     this.compared++;
     this.differences.push(...found);
     if (hasWritten || found.length > 0) this.requests.push(request);
@@ -43,7 +57,9 @@ export class Session {
 
   /** Whether both servers created it. */
   async create(kind: string, path: string, body: object): Promise<boolean> {
-    return (await this.compare(kind, { method: "POST", path: `${path}?fieldManager=test`, body })).every(({ code }) => code === 201);
+    return (
+      await this.compare(kind, { method: "POST", path: `${path}?fieldManager=test`, body })
+    ).every(({ code }) => code === 201);
   }
 
   /** Without a comparison. */
@@ -53,7 +69,8 @@ export class Session {
 
   /** Repeats a request until both responses have the text. */
   async waitFor(request: RawRequest, text: string): Promise<void> {
-    const isReady = async (): Promise<boolean> => (await this.send(request)).every((response) => response.text.includes(text));
+    const isReady = async (): Promise<boolean> =>
+      (await this.send(request)).every((response) => response.text.includes(text));
     await until(`${text} from ${request.path}`, isReady);
   }
 }

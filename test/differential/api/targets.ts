@@ -15,13 +15,21 @@ export interface Target {
   schema: MessageSchema;
   subresources: readonly string[];
   samples: readonly JsonObject[];
-  /** Only created, and as a dry run: the objects would change how the servers answer other scripts, or are never stored. */
+  /**
+   * Only created, and as a dry run: the objects would change how the servers answer other scripts,
+   * or are never stored.
+   */
   isCreateOnly: boolean;
   /** kubun's API server writes their status, which upstream's controller manager does. */
   hasStatusController: boolean;
 }
 
-const createOnly: readonly string[] = ["APIService", "CustomResourceDefinition", "IPAddress", "ServiceCIDR"];
+const createOnly: readonly string[] = [
+  "APIService",
+  "CustomResourceDefinition",
+  "IPAddress",
+  "ServiceCIDR",
+];
 
 const widgets = {
   kind: "Widget",
@@ -36,7 +44,9 @@ const widgets = {
 export function targetOf(name: string): Target {
   const apiVersion = name.slice(0, name.lastIndexOf("/"));
   // In a version that lacks a subresource, both servers must answer 404.
-  const info = name.endsWith("/Widget") ? widgets : kindForVersion(LATEST_VERSION, kindNamed(name as never));
+  const info = name.endsWith("/Widget")
+    ? widgets
+    : kindForVersion(LATEST_VERSION, kindNamed(name as never));
   const { kind, plural, namespaced, virtual, schema, subresources } = info;
   return {
     apiVersion,
@@ -66,11 +76,21 @@ const only = (name: string) => (field: string) => field === name;
 export const subresources: Readonly<Record<string, Subresource>> = {
   "": { edits: (field) => field !== "status" },
   status: { edits: only("status") },
-  approval: { edits: only("status"), sample: { status: { conditions: [{ type: "Approved", status: "True" }] } } },
+  approval: {
+    edits: only("status"),
+    sample: { status: { conditions: [{ type: "Approved", status: "True" }] } },
+  },
   finalize: { edits: only("spec") },
   resize: { edits: only("spec") },
-  ephemeralcontainers: { edits: only("spec"), sample: { spec: { ephemeralContainers: [{ name: "e", image: "i:1" }] } } },
+  ephemeralcontainers: {
+    edits: only("spec"),
+    sample: { spec: { ephemeralContainers: [{ name: "e", image: "i:1" }] } },
+  },
   scale: { edits: only("spec"), body: ["autoscaling/v1/Scale", { spec: { replicas: 2 } }] },
-  binding: { edits: () => true, body: ["v1/Binding", { target: { kind: "Node", name: "n" } }], isCreated: true },
+  binding: {
+    edits: () => true,
+    body: ["v1/Binding", { target: { kind: "Node", name: "n" } }],
+    isCreated: true,
+  },
   eviction: { edits: only("metadata"), body: ["policy/v1/Eviction", {}], isCreated: true },
 };

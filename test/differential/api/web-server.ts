@@ -11,7 +11,10 @@ import { serveInDeno } from "../../e2e/support/web-runtimes.ts";
 
 export const isWeb = process.env.KUBUN_WEB === "1";
 
-/** The generators of generated.test.ts that need a socket: `fetch` cannot trust the `caBundle` of a conversion webhook. */
+/**
+ * The generators of generated.test.ts that need a socket: `fetch` cannot trust the `caBundle` of a
+ * conversion webhook.
+ */
 export const generatorsNeedingSockets: readonly string[] = ["convertedResources"];
 
 /** Starts the web build with the CA and in the directory of another server. */
@@ -21,7 +24,8 @@ export async function startWebServer(
 ): Promise<{ server: string } & AsyncDisposable> {
   const dir = join(dirname(kubeconfig), "web");
   await buildWeb({ entrypoints: [join(import.meta.dirname, "testdata/web-app.ts")], outdir: dir });
-  // The app sees no client certificates, so it is given the user that upstream derives from the admin's.
+  // The app sees no client certificates, so it is given the user that upstream derives from the
+  // admin's.
   const review = await call("POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", {});
   const { username: name, extra } = review.body.status.userInfo;
   const admin = { name, groups: ["system:masters"], extra };

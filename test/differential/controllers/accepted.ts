@@ -24,15 +24,23 @@ interface Pattern {
 const ABSENT = /^absent$/;
 const UNSCHEDULABLE = /^"0\/N nodes are available/;
 const MESSAGE = /^status\.conditions\.message$/;
-const CLAIM_IS_GOING = /^"0\/N nodes are available: persistentvolumeclaim \S+ (not found|is being deleted)/;
+const CLAIM_IS_GOING =
+  /^"0\/N nodes are available: persistentvolumeclaim \S+ (not found|is being deleted)/;
 const OWNERS = /^absent$|^"(web(-\d+)?|Pod|StatefulSet|(apps\/)?v1)"$|"kind":"(Pod|StatefulSet)"/;
 
 const isPausedWithoutHistory = (side: Side): boolean =>
-  ((side.snapshot().Deployment ?? []) as appsV1.Deployment[]).some(({ spec }) => spec.paused && spec.revisionHistoryLimit === 0);
+  ((side.snapshot().Deployment ?? []) as appsV1.Deployment[]).some(
+    ({ spec }) => spec.paused && spec.revisionHistoryLimit === 0,
+  );
 
-/** Whether both messages are about one PVC that is gone. Each scheduler's retry races with the removal of its finalizer. */
+/**
+ * Whether both messages are about one PVC that is gone. Each scheduler's retry races with the
+ * removal of its finalizer.
+ */
 function namesDeletedClaim(side: Side, { ours, upstream }: Difference): boolean {
-  const [a, b] = [ours, upstream].map((message) => `${message}`.replace("is being deleted", "not found"));
+  const [a, b] = [ours, upstream].map((message) =>
+    `${message}`.replace("is being deleted", "not found"),
+  );
   const claims = (side.snapshot().PersistentVolumeClaim ?? []) as KubeObject[];
   return a === b && !claims.some(({ metadata }) => a!.includes(`"${metadata.name}"`));
 }
@@ -43,31 +51,41 @@ export const controllerDifferences: readonly Row<Pattern>[] = [
     reason: "Upstream leaves it stale until a pod has to be created or deleted.",
   },
   {
-    difference: "A PodDisruptionBudget's `expectedPods` follows the replicas of a workload even if none of its pods changes.",
+    difference:
+      "A PodDisruptionBudget's `expectedPods` follows the replicas of a workload even if none of its pods changes.",
     reason: "Upstream recounts only when the budget or one of its pods changes.",
   },
   {
-    difference: "A pod that ends while it is not ready leaves its Service's Endpoints and EndpointSlices at once.",
-    reason: "Upstream reacts to a pod's readiness and not to its phase, so it lists the pod until something else changes.",
+    difference:
+      "A pod that ends while it is not ready leaves its Service's Endpoints and EndpointSlices at once.",
+    reason:
+      "Upstream reacts to a pod's readiness and not to its phase, so it lists the pod until something else changes.",
   },
   {
-    difference: "A `Recreate` rollout continues when the last running old pod is deleted, even if a finished one is left.",
-    reason: "Upstream then syncs only if no pod at all is left, so the Deployment stays without pods until something else changes.",
+    difference:
+      "A `Recreate` rollout continues when the last running old pod is deleted, even if a finished one is left.",
+    reason:
+      "Upstream then syncs only if no pod at all is left, so the Deployment stays without pods until something else changes.",
   },
   {
     difference: "An EndpointSlice lists its ports in the Service's order.",
     reason: "Upstream sorts them by a hash. Readers find a port by its name.",
   },
   {
-    difference: "A pod that a Job stops itself, as when it is suspended, never matches a `FailJob` rule of its `podFailurePolicy`.",
-    reason: "Upstream fails the Job only if it happens to sync between the pod's exit and its removal.",
+    difference:
+      "A pod that a Job stops itself, as when it is suspended, never matches a `FailJob` rule of its `podFailurePolicy`.",
+    reason:
+      "Upstream fails the Job only if it happens to sync between the pod's exit and its removal.",
   },
   {
-    difference: "A ResourceQuota's usage includes an object that is created while the quota is recounted.",
-    reason: "Upstream counts from a cache that may lack the object, and stays too low until its next full recount, 5 minutes by default.",
+    difference:
+      "A ResourceQuota's usage includes an object that is created while the quota is recounted.",
+    reason:
+      "Upstream counts from a cache that may lack the object, and stays too low until its next full recount, 5 minutes by default.",
   },
   {
-    difference: "In 1.38 too, a ResourceQuota counts a pod's CPU and memory limits even if some of its containers have none.",
+    difference:
+      "In 1.38 too, a ResourceQuota counts a pod's CPU and memory limits even if some of its containers have none.",
     reason: "So it is upstream until 1.37. In 1.38, it charges such a pod no limit at all.",
   },
   {
@@ -88,7 +106,8 @@ export const controllerDifferences: readonly Row<Pattern>[] = [
     ],
     difference:
       "A `Recreate` Deployment with `revisionHistoryLimit: 0` that is paused while its old pods terminate gets pods of the old ReplicaSet again.",
-    reason: "Upstream scales that ReplicaSet up too, but then deletes it as unused, judging by a copy from before. That leaves no pods.",
+    reason:
+      "Upstream scales that ReplicaSet up too, but then deletes it as unused, judging by a copy from before. That leaves no pods.",
   },
   {
     accepts: [
@@ -101,12 +120,14 @@ export const controllerDifferences: readonly Row<Pattern>[] = [
         isFinal: true,
       },
     ],
-    difference: "The owners of a StatefulSet's PVCs follow its retention policy at once, even while an ordered set waits for a pod.",
+    difference:
+      "The owners of a StatefulSet's PVCs follow its retention policy at once, even while an ordered set waits for a pod.",
     reason:
       "Upstream stops at the first pod that is not ready, so after a change to `Retain` it can still delete that pod's PVCs and later ones.",
   },
   {
-    difference: "A StatefulSet that is being deleted in the foreground gets no new ControllerRevision.",
+    difference:
+      "A StatefulSet that is being deleted in the foreground gets no new ControllerRevision.",
     reason: "Upstream recreates the one that the garbage collector has just deleted.",
   },
 ];
@@ -122,10 +143,18 @@ export const schedulerDifferences: readonly Row<Pattern>[] = [
         when: (side, { upstream }) => side.predatesNodeChange(upstream),
         isFinal: true,
       },
-      { kind: "Pod", field: MESSAGE, ours: CLAIM_IS_GOING, upstream: CLAIM_IS_GOING, when: namesDeletedClaim },
+      {
+        kind: "Pod",
+        field: MESSAGE,
+        ours: CLAIM_IS_GOING,
+        upstream: CLAIM_IS_GOING,
+        when: namesDeletedClaim,
+      },
     ],
-    difference: "After a node is cordoned or tainted, or a PVC is deleted, the message of an unschedulable pod can show that sooner.",
-    reason: "The message changes only when the pod is tried again, and the two schedulers do not retry after exactly the same events.",
+    difference:
+      "After a node is cordoned or tainted, or a PVC is deleted, the message of an unschedulable pod can show that sooner.",
+    reason:
+      "The message changes only when the pod is tried again, and the two schedulers do not retry after exactly the same events.",
   },
   {
     accepts: [
@@ -138,8 +167,10 @@ export const schedulerDifferences: readonly Row<Pattern>[] = [
         follows: /^Pod\.status\.nominatedNodeName$/,
       },
     ],
-    difference: "A pod whose PVC is deleted while it waits for the volume loses its `nominatedNodeName`.",
-    reason: "Upstream means to clear it too, but compares with a copy of the pod from before the nomination, and writes nothing.",
+    difference:
+      "A pod whose PVC is deleted while it waits for the volume loses its `nominatedNodeName`.",
+    reason:
+      "Upstream means to clear it too, but compares with a copy of the pod from before the nomination, and writes nothing.",
   },
   {
     accepts: [
@@ -153,13 +184,18 @@ export const schedulerDifferences: readonly Row<Pattern>[] = [
         follows: /^Pod\.status\./,
       },
     ],
-    difference: "A pod is scheduled as soon as the pod whose anti-affinity kept it off a node is deleted, in every version.",
+    difference:
+      "A pod is scheduled as soon as the pod whose anti-affinity kept it off a node is deleted, in every version.",
     reason: "Upstream 1.34 waits for its periodic retry, after 5 minutes. 1.36 does not.",
   },
 ];
 
 /** The pattern that accepts a difference, if any. @param side upstream's */
-export function patternFor(difference: Difference, side: Side, version: string): Pattern | undefined {
+export function patternFor(
+  difference: Difference,
+  side: Side,
+  version: string,
+): Pattern | undefined {
   const [kind, ...field] = difference.path.split(".");
   const text = (value: unknown): string => JSON.stringify(value) ?? "absent";
   return [...controllerDifferences, ...schedulerDifferences]

@@ -1,4 +1,5 @@
-// Two clusters with kubun's API server. One has kubun's controllers and scheduler, the other upstream's.
+// Two clusters with kubun's API server. One has kubun's controllers and scheduler, the other
+// upstream's.
 
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -64,7 +65,9 @@ const weights = {
   VolumeBinding: 200,
 };
 function schedulerConfigOf(versions: Versions): object {
-  const plugins = Object.entries(weights).filter(([name]) => name !== "DynamicResources" || hasDevices(versions.kubun));
+  const plugins = Object.entries(weights).filter(
+    ([name]) => name !== "DynamicResources" || hasDevices(versions.kubun),
+  );
   const multiPoint = { enabled: plugins.map(([name, weight]) => ({ name, weight })) };
   // This plugin has a score since 1.35.
   const score = { disabled: minorOf(versions.upstream) < 35 ? [{ name: "DynamicResources" }] : [] };
@@ -85,7 +88,10 @@ export class Pair implements AsyncDisposable {
     const pair = new Pair();
     try {
       await pair.#addCluster(versions, controllers, schedulerConfigOf(versions));
-      await pair.#runUpstream(await pair.#addCluster(versions, [], { profiles: [{ schedulerName: "unused" }] }), versions);
+      await pair.#runUpstream(
+        await pair.#addCluster(versions, [], { profiles: [{ schedulerName: "unused" }] }),
+        versions,
+      );
     } catch (error) {
       await pair[Symbol.asyncDispose]();
       throw error;
@@ -107,33 +113,61 @@ export class Pair implements AsyncDisposable {
     return this.#resources.disposeAsync();
   }
 
-  async #addCluster(versions: Versions, ownControllers: readonly string[], schedulerConfig: object): Promise<Cluster> {
-    const controllerManagerArgs = [`controllers=${["serviceaccount-controller", ...ownControllers].join()}`];
-    const features = { kubernetesVersion: versions.kubun, featureGates: gatesBeside(versions, onSince135) };
-    const cluster = this.#resources.use(await Cluster.start({ ...features, apiServerArgs, controllerManagerArgs, schedulerConfig }));
+  async #addCluster(
+    versions: Versions,
+    ownControllers: readonly string[],
+    schedulerConfig: object,
+  ): Promise<Cluster> {
+    const controllerManagerArgs = [
+      `controllers=${["serviceaccount-controller", ...ownControllers].join()}`,
+    ];
+    const features = {
+      kubernetesVersion: versions.kubun,
+      featureGates: gatesBeside(versions, onSince135),
+    };
+    const cluster = this.#resources.use(
+      await Cluster.start({ ...features, apiServerArgs, controllerManagerArgs, schedulerConfig }),
+    );
     const sides = new Map<string, Side>();
     const informers = this.#resources.use(new InformerFactory(cluster.client.transport));
-    const served = compared.filter((kind) => hasDevices(versions.kubun) || !kind.startsWith("resource."));
+    const served = compared.filter(
+      (kind) => hasDevices(versions.kubun) || !kind.startsWith("resource."),
+    );
     for (const of of served.map((kind) => builtin(kind) as Collection<KubeObject>)) {
       const observe = (object: KubeObject, isDeleted = false): void =>
-        sides.get(object.metadata.namespace ?? object.metadata.name!.split("-")[0]!)?.observe({ ...object, kind: of.kind }, isDeleted);
-      informers
-        .for(of)
-        .on({ add: (object) => observe(object), update: (_, object) => observe(object), delete: (object) => observe(object, true) });
+        sides
+          .get(object.metadata.namespace ?? object.metadata.name!.split("-")[0]!)
+          ?.observe({ ...object, kind: of.kind }, isDeleted);
+      informers.for(of).on({
+        add: (object) => observe(object),
+        update: (_, object) => observe(object),
+        delete: (object) => observe(object, true),
+      });
     }
     informers.start();
     const gates = new FeatureGates(features.featureGates, parseKubernetesVersion(versions.kubun));
-    this.#clusters.push({ cluster, sides, nominates: gates.enabled("NominatedNodeNameForExpectation") });
+    this.#clusters.push({
+      cluster,
+      sides,
+      nominates: gates.enabled("NominatedNodeNameForExpectation"),
+    });
     return cluster;
   }
 
   async #runUpstream(cluster: Cluster, versions: Versions): Promise<void> {
     const kubeconfig = await cluster.kubeconfig();
     const file = (name: string): string => join(dirname(kubeconfig), name);
-    const header = { apiVersion: "kubescheduler.config.k8s.io/v1", kind: "KubeSchedulerConfiguration" };
+    const header = {
+      apiVersion: "kubescheduler.config.k8s.io/v1",
+      kind: "KubeSchedulerConfiguration",
+    };
     writeFileSync(
       file("scheduler.json"),
-      JSON.stringify({ ...header, ...schedulerConfigOf(versions), clientConnection: { kubeconfig, qps: -1 } }),
+      JSON.stringify({
+        ...header,
+        ...schedulerConfigOf(versions),
+        clientConnection: { kubeconfig, qps: -1 },
+      }),
     );
     const flags = {
       "kube-scheduler": [`--config=${file("scheduler.json")}`],
@@ -141,7 +175,8 @@ export class Pair implements AsyncDisposable {
         `--kubeconfig=${kubeconfig}`,
         `--controllers=${controllers.join()}`,
         "--kube-api-qps=-1",
-        // See the accepted differences. kubun keeps the default, so its count has to be right without this.
+        // See the accepted differences. kubun keeps the default, so its count has to be right
+        // without this.
         "--resource-quota-sync-period=5s",
       ],
     };
@@ -154,7 +189,10 @@ export class Pair implements AsyncDisposable {
         "--leader-elect=false",
         "--secure-port=0",
       ];
-      const child = Bun.spawn(command, { stdout: "ignore", stderr: Bun.file(file(`${program}.log`)) });
+      const child = Bun.spawn(command, {
+        stdout: "ignore",
+        stderr: Bun.file(file(`${program}.log`)),
+      });
       this.#resources.defer(async () => {
         child.kill("SIGKILL");
         await child.exited;
@@ -167,16 +205,39 @@ export class Pair implements AsyncDisposable {
     await budgets.create({ metadata: { name: "probe" }, spec: {} });
     await volumes.create({
       metadata: { name: "probe" },
-      spec: { capacity: { storage: "1" }, accessModes: ["ReadOnlyMany"], hostPath: { path: "/probe" } },
+      spec: {
+        capacity: { storage: "1" },
+        accessModes: ["ReadOnlyMany"],
+        hostPath: { path: "/probe" },
+      },
     });
-    const template = { spec: { restartPolicy: "Never", nodeSelector: { pool: "none" }, containers: [{ name: "c", image: "probe" }] } };
-    await cluster.apply({ apiVersion: "batch/v1", kind: "Job", metadata: { name: "probe" }, spec: { template } } as KubeObject);
+    const template = {
+      spec: {
+        restartPolicy: "Never",
+        nodeSelector: { pool: "none" },
+        containers: [{ name: "c", image: "probe" }],
+      },
+    };
+    await cluster.apply({
+      apiVersion: "batch/v1",
+      kind: "Job",
+      metadata: { name: "probe" },
+      spec: { template },
+    } as KubeObject);
     const bothWork = async (): Promise<boolean> => {
       const { program } = children.find(({ child }) => child.exitCode !== null) ?? {};
-      if (program) throw new Error(`${program} exited:\n${(await Bun.file(file(`${program}.log`)).text()).slice(-4000)}`);
-      if (!(await budgets.get("probe")).status?.observedGeneration || (await volumes.get("probe")).status?.phase !== "Available")
+      if (program)
+        throw new Error(
+          `${program} exited:\n${(await Bun.file(file(`${program}.log`)).text()).slice(-4000)}`,
+        );
+      if (
+        !(await budgets.get("probe")).status?.observedGeneration ||
+        (await volumes.get("probe")).status?.phase !== "Available"
+      )
         return false;
-      return (await cluster.in("v1/Pod", "default").list()).items.some((pod) => pod.status?.conditions?.length);
+      return (await cluster.in("v1/Pod", "default").list()).items.some(
+        (pod) => pod.status?.conditions?.length,
+      );
     };
     await until("upstream's controller manager and scheduler", bothWork, { productDelay: 80_000 });
   }

@@ -12,13 +12,21 @@ import { differences } from "./snapshot.ts";
 import { workloadScenarios } from "./workloads.ts";
 
 /**
- * Milliseconds without a change after which equal clusters have settled. Upstream's Job controller batches for a
- * second, and a DaemonSet orders its pods by their creation times, which are in seconds.
+ * Milliseconds without a change after which equal clusters have settled. Upstream's Job controller
+ * batches for a second, and a DaemonSet orders its pods by their creation times, which are in
+ * seconds.
  */
-const settledAfter = ({ family }: Scenario): number => ({ Job: 1500, DaemonSet: 1000 })[family] ?? 400;
-/** Milliseconds without a change after which a difference stays. Upstream's volume binder retries every 15 s. */
+const settledAfter = ({ family }: Scenario): number =>
+  ({ Job: 1500, DaemonSet: 1000 })[family] ?? 400;
+/**
+ * Milliseconds without a change after which a difference stays. Upstream's volume binder retries
+ * every 15 s.
+ */
 const DIFFERENT_AFTER = 20_000;
-/** Upstream's result can depend on which of its controllers is first. So it is sampled up to this often, but kubun's only once. */
+/**
+ * Upstream's result can depend on which of its controllers is first. So it is sampled up to this
+ * often, but kubun's only once.
+ */
 const UPSTREAM_SAMPLES = 3;
 const SETTLES_WITHIN = 120_000;
 const TURN = 100;
@@ -39,12 +47,20 @@ interface Played {
 }
 
 export function generate(seed: number, version: string): Scenario {
-  const families = [...workloadScenarios, ...placementScenarios, ...(hasDevices(version) ? [devices] : [])];
+  const families = [
+    ...workloadScenarios,
+    ...placementScenarios,
+    ...(hasDevices(version) ? [devices] : []),
+  ];
   return families[seed % families.length]!(new Dice(seeded(seed)), minorOf(version));
 }
 
 /** Waits until the clusters are equal and quiet, or else returns how they differ. */
-async function settle(sides: readonly [Side, Side], scenario: Scenario, versions: Versions): Promise<Difference[]> {
+async function settle(
+  sides: readonly [Side, Side],
+  scenario: Scenario,
+  versions: Versions,
+): Promise<Difference[]> {
   const isNew = (difference: Difference): boolean => {
     const pattern = patternFor(difference, sides[1], versions.upstream);
     return !pattern || pattern.isFinal === true;
@@ -67,22 +83,36 @@ async function settle(sides: readonly [Side, Side], scenario: Scenario, versions
       await sides[1].resync("apps/v1/DaemonSet");
     }
     // Nor does it recount a budget when a workload is scaled and none of its pods changes.
-    if (!isResynced && found.some(({ path }) => path === "PodDisruptionBudget.status.expectedPods")) {
+    if (
+      !isResynced &&
+      found.some(({ path }) => path === "PodDisruptionBudget.status.expectedPods")
+    ) {
       isResynced = true;
       await sides[1].resync("policy/v1/PodDisruptionBudget");
     }
     // Nor does it resume a Recreate rollout while a finished pod is left.
-    if (!isResynced && found.some(({ path }) => path.startsWith("ReplicaSet")) && sides[1].recreatesBesideFinishedPod) {
+    if (
+      !isResynced &&
+      found.some(({ path }) => path.startsWith("ReplicaSet")) &&
+      sides[1].recreatesBesideFinishedPod
+    ) {
       isResynced = true;
       await sides[1].resync("apps/v1/Deployment");
     }
     // Upstream leaves a pod in the endpoints if it ends without a change of its readiness.
-    if (sides[1].hasUnreadyPodEnded && found.every(({ path }) => /^Endpoint(s|Slice)\b/.test(path))) {
+    if (
+      sides[1].hasUnreadyPodEnded &&
+      found.every(({ path }) => /^Endpoint(s|Slice)\b/.test(path))
+    ) {
       sides[1].hasUnreadyPodEnded = false;
       await sides[1].resync("v1/Service");
     }
   }
-  return found ?? [{ path: "changes that do not end", ours: sides[0].changes, upstream: sides[1].changes }];
+  return (
+    found ?? [
+      { path: "changes that do not end", ours: sides[0].changes, upstream: sides[1].changes },
+    ]
+  );
 }
 
 async function play(pair: Pair, seed: number, versions: Versions): Promise<Played> {
@@ -95,7 +125,8 @@ async function play(pair: Pair, seed: number, versions: Versions): Promise<Playe
     states.push(sides[0].snapshot());
     return found;
   };
-  for (const step of scenario.setup) if (step.do !== "runKubelets") await onBoth((side) => side.take(step));
+  for (const step of scenario.setup)
+    if (step.do !== "runKubelets") await onBoth((side) => side.take(step));
   let found = await compare();
   let taken = 0;
   while (found.length === 0 && taken < scenario.steps.length) {
@@ -105,7 +136,11 @@ async function play(pair: Pair, seed: number, versions: Versions): Promise<Playe
       found = await compare();
       continue;
     }
-    for (let left = step.times; left > 0 && found.length === 0 && (await onBoth((side) => side.runKubelets())).includes(true); left--)
+    for (
+      let left = step.times;
+      left > 0 && found.length === 0 && (await onBoth((side) => side.runKubelets())).includes(true);
+      left--
+    )
       found = await compare();
   }
   // Another sync must change nothing.
@@ -114,18 +149,32 @@ async function play(pair: Pair, seed: number, versions: Versions): Promise<Playe
     found = await compare();
   }
   const patterns = found.map((difference) => patternFor(difference, sides[1], versions.upstream));
-  found = found.filter(({ path }, i) => !patterns[i] && !patterns.some((pattern) => pattern?.follows?.test(path)));
+  found = found.filter(
+    ({ path }, i) => !patterns[i] && !patterns.some((pattern) => pattern?.follows?.test(path)),
+  );
   // The schedulers would try them again after every change in other scenarios.
   await onBoth((side) => side.take({ do: "deletePendingPods" }));
-  const failure = { scenario: { ...scenario, steps: scenario.steps.slice(0, taken) }, differences: found };
+  const failure = {
+    scenario: { ...scenario, steps: scenario.steps.slice(0, taken) },
+    differences: found,
+  };
   return { failure: found.length > 0 ? failure : undefined, states };
 }
 
-/** Whether upstream, in another run, reaches the very state in which kubun differed from it. A kubun that varies does not pass. */
-async function upstreamVaries(pair: Pair, seed: number, versions: Versions, { states }: Played): Promise<boolean> {
+/**
+ * Whether upstream, in another run, reaches the very state in which kubun differed from it. A kubun
+ * that varies does not pass.
+ */
+async function upstreamVaries(
+  pair: Pair,
+  seed: number,
+  versions: Versions,
+  { states }: Played,
+): Promise<boolean> {
   for (let sample = 1; sample < UPSTREAM_SAMPLES; sample++) {
     const again = await play(pair, seed, versions);
-    if (!again.failure && Bun.deepEquals(again.states[states.length - 1], states.at(-1))) return true;
+    if (!again.failure && Bun.deepEquals(again.states[states.length - 1], states.at(-1)))
+      return true;
   }
   return false;
 }
@@ -145,9 +194,19 @@ export async function playAll(seeds: readonly number[], versions: Versions): Pro
       for (const seed of queue) {
         const played = await play(pair, seed, versions);
         const { failure } = played;
-        const stays = failure !== undefined && !(await upstreamVaries(pair, seed, versions, played));
-        outcome.failures.add(`scenario ${seed}`, failure?.scenario, stays ? failure!.differences : []);
-        if (failure && !stays) outcome.races.add(`upstream's first run of scenario ${seed}`, failure.scenario, failure.differences);
+        const stays =
+          failure !== undefined && !(await upstreamVaries(pair, seed, versions, played));
+        outcome.failures.add(
+          `scenario ${seed}`,
+          failure?.scenario,
+          stays ? failure!.differences : [],
+        );
+        if (failure && !stays)
+          outcome.races.add(
+            `upstream's first run of scenario ${seed}`,
+            failure.scenario,
+            failure.differences,
+          );
       }
     };
     await Promise.all(Array.from({ length: SCENARIOS_AT_ONCE }, work));

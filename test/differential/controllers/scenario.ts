@@ -12,8 +12,21 @@ export type Step =
   | { do: "patch"; kind: Kind; name: string; patch: object; subresource?: "status" }
   | { do: "delete"; kind: Kind; name: string; propagation?: "Orphan" | "Background" | "Foreground" }
   /** `nth` counts the pods in an order that is the same in both clusters, and wraps around. */
-  | { do: "deletePod" | "evictPod" | "failPod" | "unreadyPod" | "relabelPod" | "targetPod" | "targetPodLongAgo"; nth: number }
-  /** Upstream retries pending pods in an order that depends on timing, so scenarios keep at most one. */
+  | {
+      do:
+        | "deletePod"
+        | "evictPod"
+        | "failPod"
+        | "unreadyPod"
+        | "relabelPod"
+        | "targetPod"
+        | "targetPodLongAgo";
+      nth: number;
+    }
+  /**
+   * Upstream retries pending pods in an order that depends on timing, so scenarios keep at most
+   * one.
+   */
   | { do: "deletePendingPods" }
   /** The kubelets act this many times at most, and the clusters are compared after each. */
   | { do: "runKubelets"; times: number };
@@ -53,32 +66,65 @@ export const HOSTNAME = "kubernetes.io/hostname";
 export const ZONE = "topology.kubernetes.io/zone";
 export const nodeName = (index: number): string => `${SCOPE}-node${index}`;
 
-export const create = (kind: Kind, name: string, body: object): Step => ({ do: "create", kind, name, body });
-export const patchSpec = (kind: Kind, name: string, spec: object): Step => ({ do: "patch", kind, name, patch: { spec } });
+export const create = (kind: Kind, name: string, body: object): Step => ({
+  do: "create",
+  kind,
+  name,
+  body,
+});
+export const patchSpec = (kind: Kind, name: string, spec: object): Step => ({
+  do: "patch",
+  kind,
+  name,
+  patch: { spec },
+});
 
 /** Node N has N of these. They break ties between scores, which upstream would break at random. */
-const rankTaints = (index: number): object[] => Array.from({ length: index }, (_, i) => ({ key: `rank${i}`, effect: "PreferNoSchedule" }));
+const rankTaints = (index: number): object[] =>
+  Array.from({ length: index }, (_, i) => ({ key: `rank${i}`, effect: "PreferNoSchedule" }));
 
 export const setTaints = (index: number, taints: readonly object[]): Step =>
   patchSpec("v1/Node", nodeName(index), { taints: [...rankTaints(index), ...taints] });
 
-export function createNode(index: number, allocatable: Record<string, string>, labels: Record<string, string | undefined> = {}): Step {
+export function createNode(
+  index: number,
+  allocatable: Record<string, string>,
+  labels: Record<string, string | undefined> = {},
+): Step {
   return create("v1/Node", nodeName(index), {
-    metadata: { labels: { pool: SCOPE, [HOSTNAME]: nodeName(index), [ZONE]: `${SCOPE}-zone${index % 2}`, ...labels } },
+    metadata: {
+      labels: {
+        pool: SCOPE,
+        [HOSTNAME]: nodeName(index),
+        [ZONE]: `${SCOPE}-zone${index % 2}`,
+        ...labels,
+      },
+    },
     spec: { taints: rankTaints(index) },
     status: { capacity: allocatable, allocatable, conditions: [{ type: "Ready", status: "True" }] },
   });
 }
 
 export function randomTaints(dice: Dice): object[] {
-  const taint = (key: string): object => ({ key, value: dice.pick("x", "y"), effect: dice.pick("NoSchedule", "NoExecute", "NoExecute") });
+  const taint = (key: string): object => ({
+    key,
+    value: dice.pick("x", "y"),
+    effect: dice.pick("NoSchedule", "NoExecute", "NoExecute"),
+  });
   return dice.pick<string[]>([], ["a"], ["a"], ["b"], ["a", "b"]).map(taint);
 }
 
 /** A time limit is either over at once, or not within the test. */
 export function randomTolerations(dice: Dice): coreV1.Toleration[] {
   return Array.from({ length: dice.int(0, 3) }, () => ({
-    ...dice.pick<object>({ key: dice.pick("a", "b"), operator: "Exists" }, { key: dice.pick("a", "b"), value: dice.pick("x", "y") }),
-    ...dice.pick<object>({}, { effect: "NoSchedule" }, { effect: "NoExecute", tolerationSeconds: dice.pick(undefined, 0, -1, 86_400) }),
+    ...dice.pick<object>(
+      { key: dice.pick("a", "b"), operator: "Exists" },
+      { key: dice.pick("a", "b"), value: dice.pick("x", "y") },
+    ),
+    ...dice.pick<object>(
+      {},
+      { effect: "NoSchedule" },
+      { effect: "NoExecute", tolerationSeconds: dice.pick(undefined, 0, -1, 86_400) },
+    ),
   }));
 }

@@ -14,7 +14,9 @@ test.skipIf(lacks(...programs))(
     // `KUBUN_SEED=N KUBUN_CASES=1` repeats the scenario of a failure.
     const seeds = Array.from({ length: count }, (_, i) => seed + i);
     const { failures, races } = await playAll(seeds, versionsOf("kube-controller-manager"));
-    console.log([`Upstream's result varied in ${races.differing} scenarios`, ...races.summary()].join("\n"));
+    console.log(
+      [`Upstream's result varied in ${races.differing} scenarios`, ...races.summary()].join("\n"),
+    );
     expect(failures.summary()).toEqual([]);
     // More than a few would be a difference that depends on timing.
     expect(races.differing).toBeLessThanOrEqual(3 + count / 20);

@@ -17,7 +17,11 @@ type SingleStep = Exclude<Step, { do: "runKubelets" }>;
 
 const HOUR = 3_600_000;
 /** Whether others are recorded depends on timing. */
-const comparedEvents: ReadonlySet<string | undefined> = new Set(["Suspended", "Resumed", "Completed"]);
+const comparedEvents: ReadonlySet<string | undefined> = new Set([
+  "Suspended",
+  "Resumed",
+  "Completed",
+]);
 
 export class Side {
   /** Counts the changes of the scenario's objects. */
@@ -42,7 +46,9 @@ export class Side {
   /** The snapshot as JSON, if the last write of the scenario changed a node. */
   #beforeNodeChange = "";
 
-  /** @param nominates whether the scheduler nominates a node for a pod that waits for its volumes */
+  /**
+   * @param nominates whether the scheduler nominates a node for a pod that waits for its volumes
+   */
   constructor(api: ApiTransport, scope: string, nominates: boolean) {
     this.#nominates = nominates;
     this.#api = api;
@@ -61,23 +67,35 @@ export class Side {
     }
     if (!this.#objects.has(object.metadata.uid!)) this.#created.add(object.metadata.uid!);
     const isSurplus = object.kind === "Pod" && this.#isSurplus(object as coreV1.Pod);
-    if (isSurplus && !isDeleted && object.metadata.deletionTimestamp) void this.#remove(object as coreV1.Pod).catch(ignoreGone);
+    if (isSurplus && !isDeleted && object.metadata.deletionTimestamp)
+      void this.#remove(object as coreV1.Pod).catch(ignoreGone);
     if (!isDeleted) return void this.#objects.set(object.metadata.uid!, object);
     this.#objects.delete(object.metadata.uid!);
     if (object.kind !== "Pod") return;
     const { metadata, spec, status } = object as coreV1.Pod;
     const reason = status?.conditions?.find(({ type }) => type === "DisruptionTarget")?.reason;
-    if (spec.nodeName && spec.affinity?.podAntiAffinity) this.nodesFreedOfAntiAffinity.add(spec.nodeName.replace(this.#scope, SCOPE));
-    this.#deletedPods.push({ name: metadata.name, image: spec.containers[0]!.image, node: isSurplus ? undefined : spec.nodeName, reason });
+    if (spec.nodeName && spec.affinity?.podAntiAffinity)
+      this.nodesFreedOfAntiAffinity.add(spec.nodeName.replace(this.#scope, SCOPE));
+    this.#deletedPods.push({
+      name: metadata.name,
+      image: spec.containers[0]!.image,
+      node: isSurplus ? undefined : spec.nodeName,
+      reason,
+    });
   }
 
   /**
-   * Whether a pod, if it is deleted now, is one that a ReplicaSet had for only a moment. Its deletion races with the scheduler, and only
-   * a bound pod waits for its kubelet. So it is removed at once, and its node is not compared.
+   * Whether a pod, if it is deleted now, is one that a ReplicaSet had for only a moment. Its
+   * deletion races with the scheduler, and only a bound pod waits for its kubelet. So it is removed
+   * at once, and its node is not compared.
    */
   #isSurplus({ metadata, status }: coreV1.Pod): boolean {
     const isDisrupted = status?.conditions?.some(({ type }) => type === "DisruptionTarget");
-    return this.#created.has(metadata.uid!) && metadata.ownerReferences?.[0]?.kind === "ReplicaSet" && !isDisrupted;
+    return (
+      this.#created.has(metadata.uid!) &&
+      metadata.ownerReferences?.[0]?.kind === "ReplicaSet" &&
+      !isDisrupted
+    );
   }
 
   #observeEvent({ reason }: coreV1.Event): void {
@@ -88,7 +106,8 @@ export class Side {
 
   /** The snapshot has no times, so it would not show one that moves without a transition. */
   #observeConditions({ metadata, status }: batchV1.Job): void {
-    for (const before of (this.#objects.get(metadata.uid!) as batchV1.Job | undefined)?.status?.conditions ?? []) {
+    for (const before of (this.#objects.get(metadata.uid!) as batchV1.Job | undefined)?.status
+      ?.conditions ?? []) {
       const now = status?.conditions?.find(({ type }) => type === before.type);
       if (now?.status === before.status && now.lastTransitionTime !== before.lastTransitionTime)
         this.#history.add(`new time of ${now.type}`);
@@ -99,22 +118,28 @@ export class Side {
   snapshot(): Record<string, unknown> {
     // See the accepted differences.
     const isCompared = ({ kind, metadata }: KubeObject): boolean =>
-      kind !== "ControllerRevision" || !this.#objects.get(metadata.ownerReferences?.[0]?.uid ?? "")?.metadata.deletionTimestamp;
-    const byKind = (): object => Object.groupBy(this.#objects.values().filter(isCompared), ({ kind }) => kind!);
+      kind !== "ControllerRevision" ||
+      !this.#objects.get(metadata.ownerReferences?.[0]?.uid ?? "")?.metadata.deletionTimestamp;
+    const byKind = (): object =>
+      Object.groupBy(this.#objects.values().filter(isCompared), ({ kind }) => kind!);
     this.#snapshot ??= Object.fromEntries(
       Object.entries({
         ...byKind(),
         deletedPods: this.#deletedPods,
         refusals: this.#refusals,
         history: [...this.#history].map((what) => ({ what })),
-      }).map(([kind, all]) => [kind, this.#describer.inOrder(all).map(({ description }) => description)]),
+      }).map(([kind, all]) => [
+        kind,
+        this.#describer.inOrder(all).map(({ description }) => description),
+      ]),
     );
     return this.#snapshot;
   }
 
   async take(step: SingleStep): Promise<void> {
     this.#created.clear();
-    this.#beforeNodeChange = step.do === "patch" && step.kind === "v1/Node" ? JSON.stringify(this.snapshot()) : "";
+    this.#beforeNodeChange =
+      step.do === "patch" && step.kind === "v1/Node" ? JSON.stringify(this.snapshot()) : "";
     try {
       await this.#take(JSON.parse(JSON.stringify(step).replaceAll(SCOPE, this.#scope)));
     } catch (error) {
@@ -130,8 +155,12 @@ export class Side {
   }
 
   get recreatesBesideFinishedPod(): boolean {
-    const isRecreated = ({ kind, spec }: appsV1.Deployment): boolean => kind === "Deployment" && spec.strategy?.type === "Recreate";
-    return this.#pods().some(isTerminal) && this.#objects.values().some((object) => isRecreated(object as appsV1.Deployment));
+    const isRecreated = ({ kind, spec }: appsV1.Deployment): boolean =>
+      kind === "Deployment" && spec.strategy?.type === "Recreate";
+    return (
+      this.#pods().some(isTerminal) &&
+      this.#objects.values().some((object) => isRecreated(object as appsV1.Deployment))
+    );
   }
 
   /** On a busy machine, a pod of low priority can wait long behind those of other scenarios. */
@@ -140,16 +169,30 @@ export class Side {
     const hasSelectedNode = (claim: string | undefined): boolean =>
       this.#objects
         .values()
-        .some(({ metadata }) => metadata.name === claim && metadata.annotations?.["volume.kubernetes.io/selected-node"]);
+        .some(
+          ({ metadata }) =>
+            metadata.name === claim && metadata.annotations?.["volume.kubernetes.io/selected-node"],
+        );
     return this.#pods()
-      .filter(({ spec, status }) => !spec.nodeName && !status?.conditions?.length && !status?.nominatedNodeName)
-      .some(({ spec }) => this.#nominates || !spec.volumes?.some((volume) => hasSelectedNode(volume.persistentVolumeClaim?.claimName)));
+      .filter(
+        ({ spec, status }) =>
+          !spec.nodeName && !status?.conditions?.length && !status?.nominatedNodeName,
+      )
+      .some(
+        ({ spec }) =>
+          this.#nominates ||
+          !spec.volumes?.some((volume) => hasSelectedNode(volume.persistentVolumeClaim?.claimName)),
+      );
   }
 
   /** Whether an ordered StatefulSet waits for one of its pods. */
   get hasWaitingStatefulSet(): boolean {
-    const isOrdered = (object: KubeObject) => (object as Partial<appsV1.StatefulSet>).spec?.podManagementPolicy === "OrderedReady";
-    return this.#objects.values().some(isOrdered) && this.#pods().some((pod) => !isReady(pod) || pod.metadata.deletionTimestamp);
+    const isOrdered = (object: KubeObject) =>
+      (object as Partial<appsV1.StatefulSet>).spec?.podManagementPolicy === "OrderedReady";
+    return (
+      this.#objects.values().some(isOrdered) &&
+      this.#pods().some((pod) => !isReady(pod) || pod.metadata.deletionTimestamp)
+    );
   }
 
   /** Has the controllers look at the objects of a kind again, by a change that is not compared. */
@@ -186,13 +229,23 @@ export class Side {
         return api.create(collection, { ...step.body, metadata: { ...metadata, name } });
       }
       case "patch":
-        return api.patch({ ...this.#target(step.kind, step.name), subresource: step.subresource }, "merge", step.patch);
+        return api.patch(
+          { ...this.#target(step.kind, step.name), subresource: step.subresource },
+          "merge",
+          step.patch,
+        );
       case "delete":
-        return api.delete(this.#target(step.kind, step.name), { propagationPolicy: step.propagation });
+        return api.delete(this.#target(step.kind, step.name), {
+          propagationPolicy: step.propagation,
+        });
       case "deletePendingPods":
-        return Promise.all(this.#pods().map((pod) => pod.spec.nodeName || api.delete(this.#podTarget(pod))));
+        return Promise.all(
+          this.#pods().map((pod) => pod.spec.nodeName || api.delete(this.#podTarget(pod))),
+        );
     }
-    const candidates = this.#pods().filter((pod) => pod.spec.nodeName && !isTerminal(pod) && !pod.metadata.deletionTimestamp);
+    const candidates = this.#pods().filter(
+      (pod) => pod.spec.nodeName && !isTerminal(pod) && !pod.metadata.deletionTimestamp,
+    );
     const pod = candidates[step.nth % candidates.length];
     if (!pod) return undefined;
     const target = this.#podTarget(pod);
@@ -211,7 +264,9 @@ export class Side {
       case "targetPod":
       case "targetPodLongAgo": {
         const lastTransitionTime = timestamp(Date.now() + (step.do === "targetPod" ? HOUR : -HOUR));
-        return this.#setStatus(pod, { conditions: [{ type: "DisruptionTarget", status: "True", lastTransitionTime }] });
+        return this.#setStatus(pod, {
+          conditions: [{ type: "DisruptionTarget", status: "True", lastTransitionTime }],
+        });
       }
       case "relabelPod":
         return api.patch(target, "merge", { metadata: { labels: { app: null } } });
@@ -224,7 +279,9 @@ export class Side {
   }
 
   #pods(): coreV1.Pod[] {
-    const pods = [...this.#objects.values()].filter((object): object is coreV1.Pod => object.kind === "Pod");
+    const pods = [...this.#objects.values()].filter(
+      (object): object is coreV1.Pod => object.kind === "Pod",
+    );
     return this.#describer.inOrder(pods).map(({ object }) => object);
   }
 
@@ -236,7 +293,10 @@ export class Side {
   }
 
   #remove(pod: coreV1.Pod): Promise<unknown> {
-    return this.#api.delete(this.#podTarget(pod), { gracePeriodSeconds: 0, preconditions: { uid: pod.metadata.uid } });
+    return this.#api.delete(this.#podTarget(pod), {
+      gracePeriodSeconds: 0,
+      preconditions: { uid: pod.metadata.uid },
+    });
   }
 
   #podTarget(pod: coreV1.Pod): Target & { name: string } {
@@ -245,11 +305,20 @@ export class Side {
 
   #target(kind: Kind, name: string): Target & { name: string } {
     const { group, version, resource } = builtin(kind);
-    return { group, version, resource, name, namespace: name.startsWith(this.#scope) ? undefined : this.#scope };
+    return {
+      group,
+      version,
+      resource,
+      name,
+      namespace: name.startsWith(this.#scope) ? undefined : this.#scope,
+    };
   }
 }
 
-/** A pod that has exited can be removed, and replaced under its name, before the kubelet's next request. */
+/**
+ * A pod that has exited can be removed, and replaced under its name, before the kubelet's next
+ * request.
+ */
 function ignoreGone(error: unknown): void {
   if (!(error instanceof StatusError && [404, 409, 422].includes(error.code))) throw error;
 }

@@ -25,7 +25,15 @@ const dropped = new Set([
 ]);
 
 /** Lists whose order depends on timing or chance. */
-const unordered = new Set(["conditions", "endpoints", "addresses", "notReadyAddresses", "subsets", "ports", "finalizers"]);
+const unordered = new Set([
+  "conditions",
+  "endpoints",
+  "addresses",
+  "notReadyAddresses",
+  "subsets",
+  "ports",
+  "finalizers",
+]);
 
 /** Parts of strings that depend on timing or chance, and what stands in their place. */
 const masks: readonly (readonly [RegExp, string])[] = [
@@ -48,7 +56,10 @@ const masks: readonly (readonly [RegExp, string])[] = [
 function withoutRetryMessage(object: Partial<coreV1.Pod>): object {
   const { status } = object;
   if (!status?.nominatedNodeName) return object;
-  return { ...object, status: { ...status, conditions: status.conditions?.map(({ message: _, ...rest }) => rest) } };
+  return {
+    ...object,
+    status: { ...status, conditions: status.conditions?.map(({ message: _, ...rest }) => rest) },
+  };
 }
 
 interface Described {
@@ -70,21 +81,32 @@ export class Describer {
   /** Call this for each object before any is described. */
   learn(object: KubeObject): void {
     const { spec, data } = object as appsV1.ReplicaSet & { data?: appsV1.ReplicaSet };
-    if (object.kind !== "ControllerRevision" && !(object.kind === "ReplicaSet" && object.metadata.labels?.["pod-template-hash"])) return;
+    if (
+      object.kind !== "ControllerRevision" &&
+      !(object.kind === "ReplicaSet" && object.metadata.labels?.["pod-template-hash"])
+    )
+      return;
     const hash = object.metadata.name!.split("-").at(-1)!;
     if (this.#images.has(hash)) return;
     this.#images.set(hash, (data?.spec ?? spec)!.template!.spec!.containers[0]!.image!);
     this.#described = new WeakMap();
   }
 
-  /** Sorted by name and node first, so that objects that differ are still compared with their counterparts. */
+  /**
+   * Sorted by name and node first, so that objects that differ are still compared with their
+   * counterparts.
+   */
   inOrder<T extends object>(objects: readonly T[]): { object: T; description: Json }[] {
     const all = objects.map((object) => {
       if (!this.#described.has(object)) {
         const description = this.#describe(withoutRetryMessage(object)) as Partial<coreV1.Pod>;
         this.#described.set(object, {
           description,
-          text: JSON.stringify([description.metadata?.name, description.spec?.nodeName, description]),
+          text: JSON.stringify([
+            description.metadata?.name,
+            description.spec?.nodeName,
+            description,
+          ]),
         });
       }
       return { object, ...this.#described.get(object)! };
@@ -100,7 +122,13 @@ export class Describer {
       return unordered.has(key) ? sorted(items) : items;
     }
     const fields = Object.entries(value)
-      .map(([name, field]) => [name.replace(this.#scope, SCOPE), dropped.has(name) ? undefined : this.#describe(field, name)] as const)
+      .map(
+        ([name, field]) =>
+          [
+            name.replace(this.#scope, SCOPE),
+            dropped.has(name) ? undefined : this.#describe(field, name),
+          ] as const,
+      )
       .filter(([, field]) => field !== undefined);
     return fields.length === 0 ? undefined : Object.fromEntries(sorted(fields, ([name]) => name));
   }
@@ -114,13 +142,17 @@ export class Describer {
 
 function sorted<T>(items: readonly T[], textOf: (item: T) => string = JSON.stringify): T[] {
   const keyed = items.map((item) => ({ item, text: textOf(item) }));
-  return keyed.sort((a, b) => Number(a.text > b.text) - Number(a.text < b.text)).map(({ item }) => item);
+  return keyed
+    .sort((a, b) => Number(a.text > b.text) - Number(a.text < b.text))
+    .map(({ item }) => item);
 }
 
 /** Their paths are such as "StatefulSet.status.replicas", without list indexes. */
 export function* differences(ours: Json, upstream: Json, path = ""): Generator<Difference> {
-  const isTree = (value: Json): value is Record<string, Json> => typeof value === "object" && value !== null;
-  const haveOneShape = isTree(ours) && isTree(upstream) && (!Array.isArray(ours) || ours.length === upstream.length);
+  const isTree = (value: Json): value is Record<string, Json> =>
+    typeof value === "object" && value !== null;
+  const haveOneShape =
+    isTree(ours) && isTree(upstream) && (!Array.isArray(ours) || ours.length === upstream.length);
   if (!haveOneShape) {
     if (ours !== upstream) yield { path: path.slice(1), ours, upstream };
     return;

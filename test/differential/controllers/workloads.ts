@@ -32,11 +32,19 @@ interface Workload {
 }
 
 /** The image says how the pod behaves: see kubelet.ts. */
-const container = (image: string): object => ({ name: "c", image, ports: [{ name: "http", containerPort: 80 }] });
-const serverImage = (dice: Dice): string => dice.pick("ok1", "ok2", "ok3", "ok4", "missing", "unready");
+const container = (image: string): object => ({
+  name: "c",
+  image,
+  ports: [{ name: "http", containerPort: 80 }],
+});
+const serverImage = (dice: Dice): string =>
+  dice.pick("ok1", "ok2", "ok3", "ok4", "missing", "unready");
 
 function template(dice: Dice, image: string, spec: object): object {
-  return { metadata: { labels }, spec: { containers: [container(image)], tolerations: randomTolerations(dice), ...spec } };
+  return {
+    metadata: { labels },
+    spec: { containers: [container(image)], tolerations: randomTolerations(dice), ...spec },
+  };
 }
 
 const rollOut = (kind: Kind, dice: Dice): Step =>
@@ -78,18 +86,31 @@ const deployment: Workload = {
 const replicaSet: Workload = {
   kind: "apps/v1/ReplicaSet",
   podEvents: everyPodEvent,
-  spec: (dice) => ({ selector, replicas: dice.int(1, 4), template: template(dice, firstImage(dice), { nodeSelector: pinned }) }),
+  spec: (dice) => ({
+    selector,
+    replicas: dice.int(1, 4),
+    template: template(dice, firstImage(dice), { nodeSelector: pinned }),
+  }),
   change(dice) {
-    return dice.pick(scale(this.kind, dice), patchSpec(this.kind, NAME, { minReadySeconds: dice.pick(0, 1e9) }));
+    return dice.pick(
+      scale(this.kind, dice),
+      patchSpec(this.kind, NAME, { minReadySeconds: dice.pick(0, 1e9) }),
+    );
   },
 };
 
 const statefulSetStrategy = (dice: Dice): object =>
   dice.maybe(0.2, { type: "OnDelete", rollingUpdate: null }) ?? {
     type: "RollingUpdate",
-    rollingUpdate: { partition: dice.pick(0, 0, 0, 1, 2), maxUnavailable: dice.pick<number | string>(1, 2, "50%") },
+    rollingUpdate: {
+      partition: dice.pick(0, 0, 0, 1, 2),
+      maxUnavailable: dice.pick<number | string>(1, 2, "50%"),
+    },
   };
-const retention = (dice: Dice): object => ({ whenDeleted: dice.pick("Retain", "Delete"), whenScaled: dice.pick("Retain", "Delete") });
+const retention = (dice: Dice): object => ({
+  whenDeleted: dice.pick("Retain", "Delete"),
+  whenScaled: dice.pick("Retain", "Delete"),
+});
 
 const statefulSet: Workload = {
   kind: "apps/v1/StatefulSet",
@@ -104,7 +125,10 @@ const statefulSet: Workload = {
     updateStrategy: statefulSetStrategy(dice),
     persistentVolumeClaimRetentionPolicy: retention(dice),
     volumeClaimTemplates: dice.maybe(0.4, [
-      { metadata: { name: "data" }, spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } } },
+      {
+        metadata: { name: "data" },
+        spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } },
+      },
     ]),
     // With a node name, pods start although no volume is bound.
     template: template(dice, firstImage(dice), { nodeName: nodeName(0) }),
@@ -115,7 +139,12 @@ const statefulSet: Workload = {
       { ordinals: { start: dice.int(0, 2) } },
       { persistentVolumeClaimRetentionPolicy: retention(dice) },
     );
-    return dice.pick(rollOut(this.kind, dice), rollOut(this.kind, dice), scale(this.kind, dice), patchSpec(this.kind, NAME, spec));
+    return dice.pick(
+      rollOut(this.kind, dice),
+      rollOut(this.kind, dice),
+      scale(this.kind, dice),
+      patchSpec(this.kind, NAME, spec),
+    );
   },
 };
 
@@ -125,14 +154,30 @@ const daemonSet: Workload = {
   spec(dice) {
     const revisionHistoryLimit = dice.pick(0, 1, 10);
     // Upstream picks the nodes of a partial rollout at random, so every node is updated at once.
-    const inPlace = { rollingUpdate: { maxUnavailable: dice.pick<number | string>(NODES, "100%") } };
-    const surging = { rollingUpdate: { maxUnavailable: 0, maxSurge: dice.pick<number | string>(NODES, "100%") } };
+    const inPlace = {
+      rollingUpdate: { maxUnavailable: dice.pick<number | string>(NODES, "100%") },
+    };
+    const surging = {
+      rollingUpdate: { maxUnavailable: 0, maxSurge: dice.pick<number | string>(NODES, "100%") },
+    };
     const updateStrategy = dice.pick<object>({ type: "OnDelete" }, inPlace, surging);
     const image = firstImage(dice);
-    // A surging DaemonSet replaces a terminating pod at once, so pods whose toleration is over would be evicted without end.
-    const tolerations = randomTolerations(dice).filter(({ tolerationSeconds = 1 }) => updateStrategy !== surging || tolerationSeconds > 0);
-    const spec = { containers: [container(image)], tolerations, nodeSelector: { pool: SCOPE, daemon: "yes" } };
-    return { selector, revisionHistoryLimit, updateStrategy, template: { metadata: { labels }, spec } };
+    // A surging DaemonSet replaces a terminating pod at once, so pods whose toleration is over
+    // would be evicted without end.
+    const tolerations = randomTolerations(dice).filter(
+      ({ tolerationSeconds = 1 }) => updateStrategy !== surging || tolerationSeconds > 0,
+    );
+    const spec = {
+      containers: [container(image)],
+      tolerations,
+      nodeSelector: { pool: SCOPE, daemon: "yes" },
+    };
+    return {
+      selector,
+      revisionHistoryLimit,
+      updateStrategy,
+      template: { metadata: { labels }, spec },
+    };
   },
   change(dice) {
     const node = dice.int(0, NODES - 1);
@@ -152,14 +197,24 @@ const job: Workload = {
     const isIndexed = dice.pick(true, false);
     const completions = isIndexed ? dice.int(1, 4) : dice.pick(undefined, 1, 3, 4);
     const perIndex = isIndexed
-      ? dice.maybe(0.5, { backoffLimitPerIndex: dice.int(0, 1), maxFailedIndexes: dice.maybe(0.5, 1) })
+      ? dice.maybe(0.5, {
+          backoffLimitPerIndex: dice.int(0, 1),
+          maxFailedIndexes: dice.maybe(0.5, 1),
+        })
       : undefined;
     const rule = {
       action: dice.pick("FailJob", "Ignore", "Count", perIndex ? "FailIndex" : "Count"),
       onExitCodes: { operator: dice.pick("In", "NotIn"), values: [dice.pick(1, 137)] },
     };
     const podFailurePolicy = dice.maybe(0.4, { rules: [rule] });
-    const image = dice.pick("exit0", "exit0", "exit1", "ok1", "missing", isIndexed ? "exit-by-index" : "exit0");
+    const image = dice.pick(
+      "exit0",
+      "exit0",
+      "exit1",
+      "ok1",
+      "missing",
+      isIndexed ? "exit-by-index" : "exit0",
+    );
     return {
       completions,
       parallelism: dice.int(1, 3),
@@ -167,16 +222,29 @@ const job: Workload = {
       backoffLimit: dice.pick(0, 1, 3),
       ...perIndex,
       podFailurePolicy,
-      podReplacementPolicy: podFailurePolicy ? undefined : dice.pick("Failed", "TerminatingOrFailed"),
+      podReplacementPolicy: podFailurePolicy
+        ? undefined
+        : dice.pick("Failed", "TerminatingOrFailed"),
       successPolicy: isIndexed
-        ? dice.maybe(0.3, { rules: [dice.pick<object>({ succeededCount: 1 }, { succeededIndexes: "0" })] })
+        ? dice.maybe(0.3, {
+            rules: [dice.pick<object>({ succeededCount: 1 }, { succeededIndexes: "0" })],
+          })
         : undefined,
       suspend: dice.maybe(0.2, true),
       template: template(dice, image, { nodeSelector: pinned, restartPolicy: "Never" }),
     };
   },
   change(dice) {
-    return patchSpec(this.kind, NAME, dice.pick<object>({ suspend: true }, { suspend: false }, { suspend: false }, { parallelism: 4 }));
+    return patchSpec(
+      this.kind,
+      NAME,
+      dice.pick<object>(
+        { suspend: true },
+        { suspend: false },
+        { suspend: false },
+        { parallelism: 4 },
+      ),
+    );
   },
 };
 
@@ -185,26 +253,49 @@ function service(dice: Dice, minor: number): Step {
     spec: {
       selector: labels,
       ports: [
-        { name: "web", port: 80, targetPort: dice.pick<number | string>(8080, "http", "absent"), appProtocol: dice.maybe(0.3, "http") },
+        {
+          name: "web",
+          port: 80,
+          targetPort: dice.pick<number | string>(8080, "http", "absent"),
+          appProtocol: dice.maybe(0.3, "http"),
+        },
         ...(dice.maybe(0.6, [{ name: "metrics", port: 81, targetPort: 9090 }]) ?? []),
       ],
       clusterIP: dice.maybe(0.4, "None"),
       publishNotReadyAddresses: dice.maybe(0.3, true),
-      trafficDistribution: dice.pick(undefined, "PreferClose", minor >= 34 ? "PreferSameNode" : undefined),
+      trafficDistribution: dice.pick(
+        undefined,
+        "PreferClose",
+        minor >= 34 ? "PreferSameNode" : undefined,
+      ),
     },
   });
 }
 
 export function disruptionBudget(dice: Dice, matchLabels: object): Step {
-  const limit = { [dice.pick("minAvailable", "maxUnavailable")]: dice.pick<number | string>(0, 1, 2, "50%", "100%") };
-  const spec = { selector: { matchLabels }, unhealthyPodEvictionPolicy: dice.maybe(0.3, "AlwaysAllow"), ...limit };
+  const limit = {
+    [dice.pick("minAvailable", "maxUnavailable")]: dice.pick<number | string>(
+      0,
+      1,
+      2,
+      "50%",
+      "100%",
+    ),
+  };
+  const spec = {
+    selector: { matchLabels },
+    unhealthyPodEvictionPolicy: dice.maybe(0.3, "AlwaysAllow"),
+    ...limit,
+  };
   return create("policy/v1/PodDisruptionBudget", "budget", { spec });
 }
 
 /** Low limits would make controllers retry with a growing backoff, so these only count. */
 function quota(dice: Dice): Step {
   const scopes = dice.pick(undefined, ["BestEffort"], ["NotTerminating"], ["Terminating"]);
-  const hard = scopes ? { pods: "99" } : { pods: "99", "count/pods": "99", services: "9", "requests.storage": "99Gi" };
+  const hard = scopes
+    ? { pods: "99" }
+    : { pods: "99", "count/pods": "99", services: "9", "requests.storage": "99Gi" };
   return create("v1/ResourceQuota", "quota", { spec: { hard, scopes } });
 }
 
@@ -221,7 +312,10 @@ const rolloutThatEndsPaused: readonly Step[] = [
   create(deployment.kind, "paused", {
     spec: {
       selector: { matchLabels: { app: "paused" } },
-      template: { metadata: { labels: { app: "paused" } }, spec: { nodeSelector: pinned, containers: [container("ok1")] } },
+      template: {
+        metadata: { labels: { app: "paused" } },
+        spec: { nodeSelector: pinned, containers: [container("ok1")] },
+      },
     },
   }),
   { do: "runKubelets", times: 8 },
@@ -241,7 +335,8 @@ function scenarioOf(workload: Workload, dice: Dice, minor: number): Scenario {
     if (dice.maybe(0.75, true)) steps.push(run());
   }
   // Only its pods have names that are the same in both clusters.
-  if (workload === statefulSet) steps.push({ do: dice.pick("targetPod", "targetPodLongAgo"), nth: 0 });
+  if (workload === statefulSet)
+    steps.push({ do: dice.pick("targetPod", "targetPodLongAgo"), nth: 0 });
   const propagation = dice.maybe(0.5, dice.pick("Orphan", "Background", "Foreground"));
   if (propagation) steps.push({ do: "delete", kind, name: NAME, propagation }, run());
   // The new owner adopts what the old one left.
@@ -249,9 +344,19 @@ function scenarioOf(workload: Workload, dice: Dice, minor: number): Scenario {
   // Random steps do not lead to these states.
   if (workload === deployment) steps.push(...rolloutThatEndsPaused);
   if (workload === replicaSet) steps.push(...podOnAbsentNode);
-  const nodes = Array.from({ length: workload === daemonSet ? NODES : 1 }, (_, i) => createNode(i, { pods: "110" }, { daemon: "yes" }));
-  const beside = [dice.maybe(0.3, service(dice, minor)), dice.maybe(0.3, disruptionBudget(dice, labels)), dice.maybe(0.15, quota(dice))];
-  return { family: kind.split("/").at(-1)!, setup: [...nodes, ...beside.flatMap((step) => step ?? [])], steps };
+  const nodes = Array.from({ length: workload === daemonSet ? NODES : 1 }, (_, i) =>
+    createNode(i, { pods: "110" }, { daemon: "yes" }),
+  );
+  const beside = [
+    dice.maybe(0.3, service(dice, minor)),
+    dice.maybe(0.3, disruptionBudget(dice, labels)),
+    dice.maybe(0.15, quota(dice)),
+  ];
+  return {
+    family: kind.split("/").at(-1)!,
+    setup: [...nodes, ...beside.flatMap((step) => step ?? [])],
+    steps,
+  };
 }
 
 export const workloadScenarios: readonly ((dice: Dice, minor: number) => Scenario)[] = [

@@ -13,8 +13,10 @@ export type Contents = Map<string, string>;
 /** Fields that say where a builder made the image, or that matter only on Windows. */
 const builderFields = ["ArgsEscaped", "Hostname", "Image"];
 
-const isEmpty = (value: unknown): boolean => !value || (typeof value === "object" && Object.keys(value).length === 0);
-const sorted = (value: unknown): unknown => (typeof value === "object" && !Array.isArray(value) ? Object.entries(value!).sort() : value);
+const isEmpty = (value: unknown): boolean =>
+  !value || (typeof value === "object" && Object.keys(value).length === 0);
+const sorted = (value: unknown): unknown =>
+  typeof value === "object" && !Array.isArray(value) ? Object.entries(value!).sort() : value;
 
 async function applyLayer(contents: Contents, layer: string): Promise<void> {
   const removeBelow = (path: string) => {
@@ -32,8 +34,13 @@ async function applyLayer(contents: Contents, layer: string): Promise<void> {
     const hash = createHash("sha256");
     for await (const { bytes } of entry.content()) hash.update(bytes);
     const detail =
-      type === "symlink" ? linkname : `${(mode & 0o7777).toString(8)} ${type === "file" ? hash.digest("hex").slice(0, 8) : ""}`;
-    contents.set(path, type === "link" ? contents.get(pathOf(linkname))! : `${type} ${uid}:${gid} ${detail}`.trim());
+      type === "symlink"
+        ? linkname
+        : `${(mode & 0o7777).toString(8)} ${type === "file" ? hash.digest("hex").slice(0, 8) : ""}`;
+    contents.set(
+      path,
+      type === "link" ? contents.get(pathOf(linkname))! : `${type} ${uid}:${gid} ${detail}`.trim(),
+    );
   }
 }
 
@@ -45,7 +52,9 @@ export async function contentsOf(archive: string): Promise<Contents> {
     const fields = Object.entries({ ...config, architecture, os, author }).filter(
       ([name, value]) => !builderFields.includes(name) && !isEmpty(value),
     );
-    const contents: Contents = new Map(fields.map(([name, value]) => [`config.${name}`, JSON.stringify(sorted(value))]));
+    const contents: Contents = new Map(
+      fields.map(([name, value]) => [`config.${name}`, JSON.stringify(sorted(value))]),
+    );
     for (const layer of layers) await applyLayer(contents, layer!);
     return contents;
   } finally {
@@ -56,4 +65,8 @@ export async function contentsOf(archive: string): Promise<Contents> {
 export const differences = (ours: Contents, upstream: Contents): Difference[] =>
   [...new Set([...ours.keys(), ...upstream.keys()])]
     .filter((path) => ours.get(path) !== upstream.get(path))
-    .map((path) => ({ path, ours: ours.get(path) ?? "nothing", upstream: upstream.get(path) ?? "nothing" }));
+    .map((path) => ({
+      path,
+      ours: ours.get(path) ?? "nothing",
+      upstream: upstream.get(path) ?? "nothing",
+    }));

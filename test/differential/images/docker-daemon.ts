@@ -1,4 +1,5 @@
-// A Docker daemon that belongs to one test. It has its own socket, data and namespaces, and no network, so it pulls nothing.
+// A Docker daemon that belongs to one test. It has its own socket, data and namespaces, and no
+// network, so it pulls nothing.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
@@ -22,19 +23,39 @@ const MOUNTS = 'mount -t tmpfs tmpfs /run; mount -t tmpfs tmpfs /opt; ip link se
 /** @param dir a new directory, which the caller removes */
 export async function startDocker(name: EngineName, dir: string): Promise<DockerDaemon> {
   const files = engineDirectory(name);
-  const [config, log, socket] = [join(dir, "daemon.json"), join(dir, "log"), join(dir, "docker.sock")];
+  const [config, log, socket] = [
+    join(dir, "daemon.json"),
+    join(dir, "log"),
+    join(dir, "docker.sock"),
+  ];
   mkdirSync(dir);
   const plugins = [join(files, "usr/libexec/docker/cli-plugins")];
   writeFileSync(join(dir, "config.json"), JSON.stringify({ cliPluginsExtraDirs: plugins }));
   // Docker 20 would write its key to /etc/docker.
-  writeFileSync(config, JSON.stringify(name === "docker-20" ? { "deprecated-key-path": join(dir, "key.json") } : {}));
-  const env = { PATH: `${files}/usr/bin:${files}/usr/sbin:${process.env.PATH}`, DOCKER_HOST: `unix://${socket}`, DOCKER_CONFIG: dir };
+  writeFileSync(
+    config,
+    JSON.stringify(name === "docker-20" ? { "deprecated-key-path": join(dir, "key.json") } : {}),
+  );
+  const env = {
+    PATH: `${files}/usr/bin:${files}/usr/sbin:${process.env.PATH}`,
+    DOCKER_HOST: `unix://${socket}`,
+    DOCKER_CONFIG: dir,
+  };
   const namespaces = ["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
-  const dockerd = ["dockerd", `--config-file=${config}`, `--host=${env.DOCKER_HOST}`, `--data-root=${dir}/data`];
-  const daemon = spawn("unshare", [...namespaces, "sh", "-ec", MOUNTS, "sh", ...dockerd, "--bridge=none", "--iptables=false"], {
-    env: { PATH: env.PATH },
-    stdio: ["ignore", "ignore", openSync(log, "w")],
-  });
+  const dockerd = [
+    "dockerd",
+    `--config-file=${config}`,
+    `--host=${env.DOCKER_HOST}`,
+    `--data-root=${dir}/data`,
+  ];
+  const daemon = spawn(
+    "unshare",
+    [...namespaces, "sh", "-ec", MOUNTS, "sh", ...dockerd, "--bridge=none", "--iptables=false"],
+    {
+      env: { PATH: env.PATH },
+      stdio: ["ignore", "ignore", openSync(log, "w")],
+    },
+  );
   const exited = once(daemon, "exit");
   async function stop(): Promise<void> {
     daemon.kill("SIGKILL");
@@ -43,9 +64,12 @@ export async function startDocker(name: EngineName, dir: string): Promise<Docker
   try {
     await until(
       name,
-      async () => daemon.exitCode !== null || (existsSync(socket) && (await run(["docker", "version"], { env })).code === 0),
+      async () =>
+        daemon.exitCode !== null ||
+        (existsSync(socket) && (await run(["docker", "version"], { env })).code === 0),
     );
-    if (daemon.exitCode !== null) throw new Error(`dockerd has exited:\n${readFileSync(log, "utf8")}`);
+    if (daemon.exitCode !== null)
+      throw new Error(`dockerd has exited:\n${readFileSync(log, "utf8")}`);
   } catch (error) {
     await stop();
     throw error;

@@ -1,4 +1,5 @@
-// Gives generated Dockerfiles, contexts and ignore files to `kubun image build` and to `docker build`, and compares the images.
+// Gives generated Dockerfiles, contexts and ignore files to `kubun image build` and to
+// `docker build`, and compares the images.
 import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -11,9 +12,16 @@ import { startDocker } from "./docker-daemon.ts";
 import { generate, writeBase } from "./generate.ts";
 import { needsEngines, Workspace } from "./workspace.ts";
 
-/** BuildKit 0.13 fails if a wildcard matches a directory that contains a link to nothing. kubun copies the link, as for `COPY .`. */
-const DANGLING_LINK = /failed to calculate checksum .* "\/(docs\/nowhere|docs|notes.md)": not found/;
-/** It also fails if a wildcard matches nothing in a subdirectory. kubun copies nothing, as both do at the root of the context. */
+/**
+ * BuildKit 0.13 fails if a wildcard matches a directory that contains a link to nothing. kubun
+ * copies the link, as for `COPY .`.
+ */
+const DANGLING_LINK =
+  /failed to calculate checksum .* "\/(docs\/nowhere|docs|notes.md)": not found/;
+/**
+ * It also fails if a wildcard matches nothing in a subdirectory. kubun copies nothing, as both do
+ * at the root of the context.
+ */
 const NO_MATCH = /lstat \S+\/buildkit-mount\d+\/src(\/util)?: no such file or directory/;
 
 test.skipIf(lacks(...needsEngines("docker-26")))(
@@ -34,19 +42,28 @@ test.skipIf(lacks(...needsEngines("docker-26")))(
         space.sh('kubun image build "$@" --output ours.tar', ...args),
         space.sh('"$@"', docker.buildx, "build", "--quiet", ...args),
       ]);
-      const outcome = ({ code, stderr }: typeof ours) => (code === 0 ? "an image" : stderr.trim().split("\n").at(-1));
+      const outcome = ({ code, stderr }: typeof ours) =>
+        code === 0 ? "an image" : stderr.trim().split("\n").at(-1);
       let found: Difference[] = [];
       if (upstream.code === 0) await docker.save("case:1", join(space.dir, "upstream.tar"));
       if (ours.code === 0 && upstream.code === 0)
-        found = differences(await contentsOf(join(space.dir, "ours.tar")), await contentsOf(join(space.dir, "upstream.tar")));
-      else if (upstream.code === 0 || (ours.code === 0 && ![DANGLING_LINK, NO_MATCH].some((known) => known.test(upstream.stderr))))
+        found = differences(
+          await contentsOf(join(space.dir, "ours.tar")),
+          await contentsOf(join(space.dir, "upstream.tar")),
+        );
+      else if (
+        upstream.code === 0 ||
+        (ours.code === 0 && ![DANGLING_LINK, NO_MATCH].some((known) => known.test(upstream.stderr)))
+      )
         found = [{ path: "outcome", ours: outcome(ours), upstream: outcome(upstream) }];
       findings.add(`Case ${n}`, input, found);
       // The built-in builder shows no steps.
       counts[upstream.code !== 0 ? "invalid" : ours.stderr === "" ? "builtIn" : "passedOn"]++;
       rmSync(context, { recursive: true });
     }
-    console.log(`Built in: ${counts.builtIn}; passed on to Docker: ${counts.passedOn}; refused by Docker: ${counts.invalid}`);
+    console.log(
+      `Built in: ${counts.builtIn}; passed on to Docker: ${counts.passedOn}; refused by Docker: ${counts.invalid}`,
+    );
     expect(findings.summary()).toEqual([]);
     expect(counts.builtIn).toBeGreaterThanOrEqual(counts.passedOn);
   },

@@ -9,7 +9,11 @@ import { startDocker } from "./docker-daemon.ts";
 import { needsEngines, Workspace } from "./workspace.ts";
 
 const filesBelow = (contents: Contents, dir: string): string[] =>
-  [...contents].flatMap(([path, what]) => (path.startsWith(dir) && what.startsWith("file") ? [path.slice(dir.length)] : [])).sort();
+  [...contents]
+    .flatMap(([path, what]) =>
+      path.startsWith(dir) && what.startsWith("file") ? [path.slice(dir.length)] : [],
+    )
+    .sort();
 
 for (const name of engineNames)
   describe.skipIf(lacks(...needsEngines(name), "buildah", "busybox"))(name, () => {
@@ -20,7 +24,8 @@ for (const name of engineNames)
     beforeAll(async () => {
       space = stack.use(new Workspace());
       if (name === "podman") space.env.PATH += `:${engineDirectory(name)}/usr/bin`;
-      else Object.assign(space.env, stack.use(await startDocker(name, join(space.dir, "docker"))).env);
+      else
+        Object.assign(space.env, stack.use(await startDocker(name, join(space.dir, "docker"))).env);
       await space.must(`mkdir -p base/bin app/src/deep app/state/.kubun own
         cp "$(command -v busybox)" base/bin; for applet in sh cp grep; do ln -s busybox base/bin/$applet; done
         kubun image build base -t acme/base:1
@@ -57,31 +62,46 @@ for (const name of engineNames)
       expect(image.get("config.Labels")).toContain('["a","b"]');
       // No ignore file can name this one.
       await space.must("touch 'app/src/line\nbreak'");
-      expect(filesBelow(await build("FROM scratch\nCOPY . /copied", `--builder ${program}`), "/copied/")).toEqual(["src/deep/a.go"]);
+      expect(
+        filesBelow(await build("FROM scratch\nCOPY . /copied", `--builder ${program}`), "/copied/"),
+      ).toEqual(["src/deep/a.go"]);
     });
 
     test("loads its images by name and by ID, and every builder finds them as base images", async () => {
-      await space.must(`cd own; printf 'FROM scratch\\nCOPY Dockerfile /own/' >Dockerfile; ${program} build -q -t own -t own:2 .`);
+      await space.must(
+        `cd own; printf 'FROM scratch\\nCOPY Dockerfile /own/' >Dockerfile; ${program} build -q -t own -t own:2 .`,
+      );
       for (const builder of ["builtin", program, "buildah"])
-        expect(filesBelow(await build("FROM own:2\nCOPY src /own/", `--network= --builder ${builder}`), "/own/")).toEqual([
-          "Dockerfile",
-          "deep/a.go",
-        ]);
+        expect(
+          filesBelow(
+            await build("FROM own:2\nCOPY src /own/", `--network= --builder ${builder}`),
+            "/own/",
+          ),
+        ).toEqual(["Dockerfile", "deep/a.go"]);
       expect(await space.must("kubun image load own")).toBe("docker.io/library/own:latest");
-      const loaded = await space.must(`id=$(${program} image inspect -f '{{.Id}}' own); id=\${id#sha256:}; kubun image load \${id:0:12}`);
+      const loaded = await space.must(
+        `id=$(${program} image inspect -f '{{.Id}}' own); id=\${id#sha256:}; kubun image load \${id:0:12}`,
+      );
       const repository = name === "podman" ? "localhost/own" : "docker.io/library/own";
       expect(loaded.split("\n").sort()).toEqual([`${repository}:2`, `${repository}:latest`]);
-      expect((await space.sh("kubun image load absent")).stderr).toContain(`cannot load absent:\n  `);
+      expect((await space.sh("kubun image load absent")).stderr).toContain(
+        `cannot load absent:\n  `,
+      );
     });
 
     if (name !== "podman")
       test("is passed over for what it cannot build, and the error names every builder", async () => {
-        const mounted = await build("FROM acme/base:1\nWORKDIR /app\nRUN --mount=type=bind,source=src,target=src cp -r src /bound");
+        const mounted = await build(
+          "FROM acme/base:1\nWORKDIR /app\nRUN --mount=type=bind,source=src,target=src cp -r src /bound",
+        );
         expect(filesBelow(mounted, "/bound/")).toEqual(["deep/a.go"]);
         // Docker 20 leaves this one to Buildah.
-        expect(filesBelow(await build("FROM scratch\nCOPY --from=more . /more", "--build-context more=app"), "/more/")).toEqual([
-          "src/deep/a.go",
-        ]);
+        expect(
+          filesBelow(
+            await build("FROM scratch\nCOPY --from=more . /more", "--build-context more=app"),
+            "/more/",
+          ),
+        ).toEqual(["src/deep/a.go"]);
         const heredoc = build("FROM acme/base:1\nRUN <<END\ncp /bin/busybox /made\nEND");
         if (name === "docker-26") expect((await heredoc).get("/made")).toStartWith("file");
         else
@@ -92,6 +112,8 @@ for (const name of engineNames)
 
     test("keeps only the user's images after prune --build-cache", async () => {
       await space.must("kubun image prune --build-cache");
-      expect(await space.must(`${program} image ls --format '{{.Repository}}'`)).not.toContain("kubun");
+      expect(await space.must(`${program} image ls --format '{{.Repository}}'`)).not.toContain(
+        "kubun",
+      );
     });
   });

@@ -15,21 +15,64 @@ export interface BuildCase {
 }
 
 const files = [
-  ...["app.js", "a b.txt", "notes.md", ".env", "café.txt", "x[1].txt", "bin/tool", "tmp/cache/x", "etc/motd", "home/app/.profile"],
-  ...["src/main.go", "src/notes.md", "src/util/a.go", "src/util/a_test.go", "src/util/cache/b.log", "src/.env", join("docs/a/b", "c.md")],
+  ...[
+    "app.js",
+    "a b.txt",
+    "notes.md",
+    ".env",
+    "café.txt",
+    "x[1].txt",
+    "bin/tool",
+    "tmp/cache/x",
+    "etc/motd",
+    "home/app/.profile",
+  ],
+  ...[
+    "src/main.go",
+    "src/notes.md",
+    "src/util/a.go",
+    "src/util/a_test.go",
+    "src/util/cache/b.log",
+    "src/.env",
+    join("docs/a/b", "c.md"),
+  ],
 ];
-const links = { link: "app.js", "src/up": "../docs", "src/absolute": "/notes.md", "docs/dangling": "nowhere", linked: "src/util" };
+const links = {
+  link: "app.js",
+  "src/up": "../docs",
+  "src/absolute": "/notes.md",
+  "docs/dangling": "nowhere",
+  linked: "src/util",
+};
 
-/** After such a rule, Docker copies the files of an earlier exception without their content. kubun leaves them out. */
+/**
+ * After such a rule, Docker copies the files of an earlier exception without their content. kubun
+ * leaves them out.
+ */
 function excludesDirectoryAgain(earlier: readonly string[], rule: string): boolean {
-  const directories = files.flatMap((file) => file.split("/").map((_, depth, names) => names.slice(0, depth)));
+  const directories = files.flatMap((file) =>
+    file.split("/").map((_, depth, names) => names.slice(0, depth)),
+  );
   const ignores = (rules: readonly string[], names: readonly string[]): boolean =>
     names.reduce((at, name) => at.child(name), IgnoreMatcher.of(rules)).isIgnored;
-  return earlier.some((one) => one.startsWith("!")) && directories.some((names) => ignores(earlier, names) && ignores([rule], names));
+  return (
+    earlier.some((one) => one.startsWith("!")) &&
+    directories.some((names) => ignores(earlier, names) && ignores([rule], names))
+  );
 }
 
-const entry = (name: string, more: Partial<RandomEntry> = {}): RandomEntry => ({ name, type: "file", content: Buffer.from(name), ...more });
-const directory = (name: string, mode: number, uid = 0): RandomEntry => ({ name, type: "directory", mode, uid });
+const entry = (name: string, more: Partial<RandomEntry> = {}): RandomEntry => ({
+  name,
+  type: "file",
+  content: Buffer.from(name),
+  ...more,
+});
+const directory = (name: string, mode: number, uid = 0): RandomEntry => ({
+  name,
+  type: "directory",
+  mode,
+  uid,
+});
 const archived = rawTar([
   directory("./", 0o700),
   directory("pack/", 0o750, 7),
@@ -40,7 +83,12 @@ const archived = rawTar([
   directory("tmp/", 0o755),
 ]);
 // None has zstd compression: Docker 26 sometimes extracts nothing from such an archive, or crashes.
-const archives = { "pack.tar": archived, "pack.tgz": gzipSync(archived), packed: gzipSync(archived), "text.gz": gzipSync("text") };
+const archives = {
+  "pack.tar": archived,
+  "pack.tgz": gzipSync(archived),
+  packed: gzipSync(archived),
+  "text.gz": gzipSync("text"),
+};
 
 const sources = [
   ...[
@@ -59,12 +107,62 @@ const sources = [
     "tmp",
     "home",
   ],
-  ...["*", "*.md", "*.txt", "src/*", "src/*/*.go", "s?c", "[a-c]*", "[^a-r]*.js", "**/*.go", ".[e]nv", "none*", "x[[]1].txt", "café.txt"],
-  ...["link", "linked", "linked/a.go", "linked/*.go", "src/up", "src/absolute", "empty", "'app.js'", "${FILE:-app.js}", "../app.js"],
+  ...[
+    "*",
+    "*.md",
+    "*.txt",
+    "src/*",
+    "src/*/*.go",
+    "s?c",
+    "[a-c]*",
+    "[^a-r]*.js",
+    "**/*.go",
+    ".[e]nv",
+    "none*",
+    "x[[]1].txt",
+    "café.txt",
+  ],
+  ...[
+    "link",
+    "linked",
+    "linked/a.go",
+    "linked/*.go",
+    "src/up",
+    "src/absolute",
+    "empty",
+    "'app.js'",
+    "${FILE:-app.js}",
+    "../app.js",
+  ],
 ];
 const destinations = [
-  ...["/", ".", "./", "/app", "/app/", "/app/.", "app/sub/", "/new/deep/name", "/tmp", "/tmp/", "/bin", "/bin/", "/usr/bin/new/", "../up/"],
-  ...["/home/app", "/home/app/data/", "/etc/motd", "/etc/link", "/dangling", "/a/../b/", "$DIR/", "/opt/${A}/", '"/quoted/"'],
+  ...[
+    "/",
+    ".",
+    "./",
+    "/app",
+    "/app/",
+    "/app/.",
+    "app/sub/",
+    "/new/deep/name",
+    "/tmp",
+    "/tmp/",
+    "/bin",
+    "/bin/",
+    "/usr/bin/new/",
+    "../up/",
+  ],
+  ...[
+    "/home/app",
+    "/home/app/data/",
+    "/etc/motd",
+    "/etc/link",
+    "/dangling",
+    "/a/../b/",
+    "$DIR/",
+    "/opt/${A}/",
+    '"/quoted/"',
+  ],
 ];
 const patterns = [
   ...[
@@ -99,7 +197,18 @@ const patterns = [
     ".",
   ],
 ];
-const exceptions = ["src", "src/main.go", "src/**/*.go", "**/*.md", "docs/a/b", "src/util/cache", "app.js", "*.js", "**/b.log", " /bin"];
+const exceptions = [
+  "src",
+  "src/main.go",
+  "src/**/*.go",
+  "**/*.md",
+  "docs/a/b",
+  "src/util/cache",
+  "app.js",
+  "*.js",
+  "**/b.log",
+  " /bin",
+];
 const values = [
   ...[
     "plain",
@@ -120,11 +229,32 @@ const values = [
     "$",
     "$$",
   ],
-  ...["${A:-d}", "${A-d}", "${B:+set}", "${B+set}", '"${U:-a b}"', "${U:-${A}}", "$1x", "$@", "/app/bin:$PATH", "$GLOBAL", "$TARGETARCH"],
+  ...[
+    "${A:-d}",
+    "${A-d}",
+    "${B:+set}",
+    "${B+set}",
+    '"${U:-a b}"',
+    "${U:-${A}}",
+    "$1x",
+    "$@",
+    "/app/bin:$PATH",
+    "$GLOBAL",
+    "$TARGETARCH",
+  ],
 ];
 const rareValues = ["${A#p}", "${A/l/L}", "${U:?missing}", "${U:-a b}", "'open", "${", "${A:x}"];
 const names = ["A", "B", "DIR", "FILE", "GLOBAL", "TARGETARCH"];
-const commands = ['["a", "b c"]', "a  b $A", "[]", '["$A"]', "['a']", '["a",]', 'sh -c "x # y"', '["é\\u00e9"]'];
+const commands = [
+  '["a", "b c"]',
+  "a  b $A",
+  "[]",
+  '["$A"]',
+  "['a']",
+  '["a",]',
+  'sh -c "x # y"',
+  '["é\\u00e9"]',
+];
 const owners = ["7", "7:8", "app", "app:staff", "app:9", "root", "1000:app", "$OWNER", "nobody"];
 
 class Generator {
@@ -136,9 +266,11 @@ class Generator {
 
   chance = (share: number): boolean => this.#random() < share;
   pick = <T>(list: readonly T[]): T => list[Math.floor(this.#random() * list.length)]!;
-  some = <T>(most: number, make: () => T): T[] => Array.from({ length: 1 + Math.floor(this.#random() * this.#random() * most) }, make);
+  some = <T>(most: number, make: () => T): T[] =>
+    Array.from({ length: 1 + Math.floor(this.#random() * this.#random() * most) }, make);
   #value = (): string => this.pick(this.chance(0.02) ? rareValues : values);
-  #pairs = (keys: readonly string[]): string => this.some(4, () => `${this.pick(keys)}=${this.#value()}`).join(this.pick([" ", " \\\n  "]));
+  #pairs = (keys: readonly string[]): string =>
+    this.some(4, () => `${this.pick(keys)}=${this.#value()}`).join(this.pick([" ", " \\\n  "]));
 
   #copy(name: string): string {
     const flags = [
@@ -146,22 +278,35 @@ class Generator {
       this.chance(0.25) && `--chmod=${this.pick(["755", "0600", "444", "4755", "2750"])}`,
       this.chance(0.1) && "--link",
     ];
-    const from = this.some(3, () => this.pick(name === "ADD" && this.chance(0.7) ? Object.keys(archives) : sources));
+    const from = this.some(3, () =>
+      this.pick(name === "ADD" && this.chance(0.7) ? Object.keys(archives) : sources),
+    );
     const words = [...from, this.pick(destinations)];
-    const list = this.chance(0.15) ? JSON.stringify([...(this.chance(0.3) ? ["a b.txt"] : []), ...words]) : words.join(" ");
+    const list = this.chance(0.15)
+      ? JSON.stringify([...(this.chance(0.3) ? ["a b.txt"] : []), ...words])
+      : words.join(" ");
     return [name, ...flags.filter(Boolean), list].join(" ");
   }
 
   instruction(): string {
     const copy = () => this.#copy("COPY");
-    const rare = ["HEALTHCHECK CMD true", "COPY <<END /made\n$A text\nEND", "EXPOSE 80:81", "CMD [1]", 'COPY "a b.txt" /', "VOLUME []"];
+    const rare = [
+      "HEALTHCHECK CMD true",
+      "COPY <<END /made\n$A text\nEND",
+      "EXPOSE 80:81",
+      "CMD [1]",
+      'COPY "a b.txt" /',
+      "VOLUME []",
+    ];
     return this.pick([
       ...[copy, copy, copy, copy, copy, () => this.#copy("ADD")],
       () => `ENV ${this.#pairs(["A", "B", "PATH", "C"])}`,
       () => `env ${this.pick(["A", "C"])} ${this.#value()}  ${this.#value()}`,
-      () => `ARG ${this.chance(0.5) ? this.pick(names) : this.#pairs(["A", "B"])}\nLABEL seen="$A $B $GLOBAL $TARGETARCH"`,
+      () =>
+        `ARG ${this.chance(0.5) ? this.pick(names) : this.#pairs(["A", "B"])}\nLABEL seen="$A $B $GLOBAL $TARGETARCH"`,
       () => `LABEL ${this.#pairs(["a", '"b c"', "org.example.$A"])}`,
-      () => `WORKDIR ${this.pick(["/app", "/app/", "sub", "../x", "/tmp", "/bin/x", "/a//b/../c", "/w $A", '"/q"', "$DIR", "/", "."])}`,
+      () =>
+        `WORKDIR ${this.pick(["/app", "/app/", "sub", "../x", "/tmp", "/bin/x", "/a//b/../c", "/w $A", '"/q"', "$DIR", "/", "."])}`,
       () => `USER ${this.pick(["app", "7", "7:8", "app:staff", "root", "ghost", "$OWNER"])}`,
       () => `${this.pick(["CMD", "ENTRYPOINT"])} ${this.pick(commands)}`,
       () =>
@@ -181,7 +326,10 @@ class Generator {
 
 function writeContext(g: Generator, dir: string): void {
   mkdirSync(join(dir, "empty"), { recursive: true });
-  for (const [name, content] of [...files.map((name) => [name, name] as const), ...Object.entries(archives)]) {
+  for (const [name, content] of [
+    ...files.map((name) => [name, name] as const),
+    ...Object.entries(archives),
+  ]) {
     const path = join(dir, name);
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, content);
@@ -189,7 +337,8 @@ function writeContext(g: Generator, dir: string): void {
     chmodSync(path, g.pick([0o644, 0o644, 0o755, 0o600, 0o664, 0o4755]));
     if (name.includes("/")) chmodSync(dirname(path), g.pick([0o755, 0o755, 0o700, 0o2775]));
   }
-  for (const [name, target] of Object.entries(links)) if (g.chance(target === "nowhere" ? 0.1 : 0.95)) symlinkSync(target, join(dir, name));
+  for (const [name, target] of Object.entries(links))
+    if (g.chance(target === "nowhere" ? 0.1 : 0.95)) symlinkSync(target, join(dir, name));
   linkSync(join(dir, "src/main.go"), join(dir, "src/same.go"));
 }
 
@@ -199,12 +348,19 @@ export function generate(seed: number, dir: string): BuildCase {
   writeContext(g, dir);
   const lines = [
     ...(g.chance(0.5) ? [`ARG GLOBAL=${g.pick(["g", '"g h"', "$TARGETOS"])}`] : []),
-    ...g.pick([["FROM base:1"], ["FROM base:1"], ["ARG TAG=1", "from base:$TAG AS app"], ["FROM scratch", "WORKDIR /first", "WORKDIR /"]]),
+    ...g.pick([
+      ["FROM base:1"],
+      ["FROM base:1"],
+      ["ARG TAG=1", "from base:$TAG AS app"],
+      ["FROM scratch", "WORKDIR /first", "WORKDIR /"],
+    ]),
     'ARG DIR=/srv OWNER=7:8 PORTS="81 82"',
     ...g.some(6, () => g.instruction()),
     g.pick(["COPY . /context", g.instruction()]),
   ];
-  const drawn = g.chance(0.3) ? [] : g.some(7, () => (g.chance(0.35) ? `!${g.pick(exceptions)}` : g.pick(patterns)));
+  const drawn = g.chance(0.3)
+    ? []
+    : g.some(7, () => (g.chance(0.35) ? `!${g.pick(exceptions)}` : g.pick(patterns)));
   const rules: string[] = [];
   for (const rule of drawn) if (!excludesDirectoryAgain(rules, rule)) rules.push(rule);
   const made: BuildCase = {
@@ -219,12 +375,20 @@ export function generate(seed: number, dir: string): BuildCase {
   return made;
 }
 
-/** Writes the context of base:1, which has users, links to directories and directories with unusual modes. */
+/**
+ * Writes the context of base:1, which has users, links to directories and directories with unusual
+ * modes.
+ */
 export function writeBase(dir: string): void {
   mkdirSync(dir);
   const text = (name: string, content: string) => entry(name, { content: Buffer.from(content) });
   const root = [
-    ...[directory("usr/", 0o755), directory("usr/bin/", 0o711), directory("tmp/", 0o1777), directory("etc/", 0o755)],
+    ...[
+      directory("usr/", 0o755),
+      directory("usr/bin/", 0o711),
+      directory("tmp/", 0o1777),
+      directory("etc/", 0o755),
+    ],
     ...[directory("home/", 0o755), directory("home/app/", 0o700, 1000), entry("etc/motd")],
     text("etc/passwd", "root:x:0:0::/:\napp:x:1000:1001::/:\n"),
     text("etc/group", "root:x:0:\napp:x:1001:\nstaff:x:50:\n"),

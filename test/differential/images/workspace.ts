@@ -8,7 +8,13 @@ import { exhaustive, type Need } from "../../../src/testing/needs.ts";
 import { type EngineName, engineDirectory } from "../../e2e/support/tools.ts";
 
 /** Only `test:all` downloads the engines. */
-export const needsEngines = (...names: EngineName[]): Need[] => ["root", "containerd", "runc", exhaustive, ...names.map(engineDirectory)];
+export const needsEngines = (...names: EngineName[]): Need[] => [
+  "root",
+  "containerd",
+  "runc",
+  exhaustive,
+  ...names.map(engineDirectory),
+];
 
 export class Workspace implements Disposable {
   readonly dir: string = mkdtempSync(join(tmpdir(), "kubun-images-"));
@@ -17,13 +23,29 @@ export class Workspace implements Disposable {
 
   constructor() {
     const at = (name: string): string => join(this.dir, name);
-    const cluster = { format: 1, id: "0123abcd", runDir: at("run"), runtime: "embedded", createdAt: "2026-01-01T00:00:00Z" };
-    const networks = { podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/16", clusterDomain: "cluster.local" };
+    const cluster = {
+      format: 1,
+      id: "0123abcd",
+      runDir: at("run"),
+      runtime: "embedded",
+      createdAt: "2026-01-01T00:00:00Z",
+    };
+    const networks = {
+      podCidr: "10.244.0.0/16",
+      serviceCidr: "10.96.0.0/16",
+      clusterDomain: "cluster.local",
+    };
     mkdirSync(at("data"));
     writeFileSync(at("data/cluster.json"), JSON.stringify({ ...cluster, ...networks }));
     writeFileSync(at("registries.conf"), '[[registry]]\nlocation = "docker.io"\nblocked = true\n');
-    writeFileSync(at("storage.conf"), `[storage]\ndriver = "vfs"\ngraphroot = "${at("podman")}"\nrunroot = "${at("podman-run")}"\n`);
-    writeFileSync(at("containers.conf"), `[network]\nnetwork_config_dir = "${at("networks")}"\n[engine]\nlock_type = "file"\n`);
+    writeFileSync(
+      at("storage.conf"),
+      `[storage]\ndriver = "vfs"\ngraphroot = "${at("podman")}"\nrunroot = "${at("podman-run")}"\n`,
+    );
+    writeFileSync(
+      at("containers.conf"),
+      `[network]\nnetwork_config_dir = "${at("networks")}"\n[engine]\nlock_type = "file"\n`,
+    );
     this.env = {
       PATH: process.env.PATH,
       HOME: this.dir,
@@ -38,7 +60,10 @@ export class Workspace implements Disposable {
 
   /** Runs a shell script in which `kubun` is the command. */
   sh(script: string, ...args: string[]): Promise<RunResult> {
-    return run(["bash", "-ec", `kubun() { "${executable}" "$@"; }\n${script}`, "bash", ...args], { cwd: this.dir, env: this.env });
+    return run(["bash", "-ec", `kubun() { "${executable}" "$@"; }\n${script}`, "bash", ...args], {
+      cwd: this.dir,
+      env: this.env,
+    });
   }
 
   /** The same, but it returns the output and throws for a failure. */

@@ -19,11 +19,16 @@ export interface Fault {
 export class Calls {
   readonly #calls = new Map<string, Call[]>();
   readonly faults = new Map<string, Fault>();
-  /** By the ID of a sandbox, mount or claim: the call that a power cut has made necessary. These may come in any order before the next sandbox. */
+  /**
+   * By the ID of a sandbox, mount or claim: the call that a power cut has made necessary. These may
+   * come in any order before the next sandbox.
+   */
   readonly owed = new Map<string, { pod: string; method: string }>();
 
   owedFor(pod: string): string[] {
-    return [...this.owed.values()].flatMap((call) => (call.pod === pod ? [call.method] : [])).sort();
+    return [...this.owed.values()]
+      .flatMap((call) => (call.pod === pod ? [call.method] : []))
+      .sort();
   }
 
   of(pod: string): readonly Call[] {
@@ -36,7 +41,8 @@ export class Calls {
     if (fault?.method !== call.method) return void this.#calls.set(pod, [...earlier, call]);
     if (fault.once) this.faults.delete(pod);
     const failed = { method: `${call.method} (failed)`, container: call.container };
-    if (!earlier.some((other) => Bun.deepEquals(other, failed))) this.#calls.set(pod, [...earlier, failed]);
+    if (!earlier.some((other) => Bun.deepEquals(other, failed)))
+      this.#calls.set(pod, [...earlier, failed]);
     throw new RpcError(Code.Internal, "injected fault");
   }
 }

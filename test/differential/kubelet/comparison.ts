@@ -1,4 +1,5 @@
-// Takes pods through their start, a change, a restart of the kubelet and their deletion, on both kubelets.
+// Takes pods through their start, a change, a restart of the kubelet and their deletion, on both
+// kubelets.
 import type * as core from "../../../src/api/gen/core/v1.ts";
 import { condition } from "../../../src/api/rules/conditions.ts";
 import { isSidecar, isTerminal } from "../../../src/api/rules/pods.ts";
@@ -14,48 +15,83 @@ import { createPod } from "./objects.ts";
 import { differences, observe, prunedContainers } from "./observe.ts";
 import { resourceOf } from "./recording-drivers.ts";
 
-// Time is counted in rounds, in each of which both kubelets list their containers. That takes a second, or longer on a busy machine.
+// Time is counted in rounds, in each of which both kubelets list their containers. That takes a
+// second, or longer on a busy machine.
 /** Rounds without a change after which the kubelets are done with a pod if they agree. */
 const EQUAL_AFTER = 3;
-/** Rounds without a change after which a difference stays. Upstream retries a failed sync after 10 to 15 seconds. */
+/**
+ * Rounds without a change after which a difference stays. Upstream retries a failed sync after 10
+ * to 15 seconds.
+ */
 const DIFFERENT_AFTER = 40;
 const MAX_ROUNDS = 200;
 
-/** The step in which a pod cannot start, so that the status shows what the kubelet does before the obstacle. */
+/**
+ * The step in which a pod cannot start, so that the status shows what the kubelet does before the
+ * obstacle.
+ */
 const BLOCKED = "blocked start";
 
 const targetOf = ({ name: namespace }: Side, name: string) => ({ ...pods, namespace, name });
 
-/** Whether the status shows that the kubelet has more to do. Two kubelets that are equally far behind would look equal. */
+/**
+ * Whether the status shows that the kubelet has more to do. Two kubelets that are equally far
+ * behind would look equal.
+ */
 function isBusy(pod: core.Pod): boolean {
   const { metadata, spec, status = {} } = pod;
   if (isTerminal(pod)) return false;
   if (metadata.deletionTimestamp || status.observedGeneration !== metadata.generation) return true;
-  const { initContainerStatuses = [], containerStatuses = [], ephemeralContainerStatuses = [] } = status;
+  const {
+    initContainerStatuses = [],
+    containerStatuses = [],
+    ephemeralContainerStatuses = [],
+  } = status;
   const isCreating = ({ state }: core.ContainerStatus) =>
-    ["ContainerCreating", "PodInitializing", "CreateContainerError"].includes(state?.waiting?.reason ?? "");
-  const blocking = initContainerStatuses.find(({ started, ready }, i) => !(isSidecar(spec.initContainers![i]!) ? started : ready));
-  return [...(blocking ? [blocking] : containerStatuses), ...ephemeralContainerStatuses].some(isCreating);
+    ["ContainerCreating", "PodInitializing", "CreateContainerError"].includes(
+      state?.waiting?.reason ?? "",
+    );
+  const blocking = initContainerStatuses.find(
+    ({ started, ready }, i) => !(isSidecar(spec.initContainers![i]!) ? started : ready),
+  );
+  return [...(blocking ? [blocking] : containerStatuses), ...ephemeralContainerStatuses].some(
+    isCreating,
+  );
 }
 
 function resizesStoppedContainer(before: core.Pod, after: core.Pod): boolean {
-  const containersOf = ({ spec }: core.Pod): core.Container[] => [...(spec.initContainers ?? []), ...spec.containers];
-  const statuses = [...(before.status?.initContainerStatuses ?? []), ...(before.status?.containerStatuses ?? [])];
+  const containersOf = ({ spec }: core.Pod): core.Container[] => [
+    ...(spec.initContainers ?? []),
+    ...spec.containers,
+  ];
+  const statuses = [
+    ...(before.status?.initContainerStatuses ?? []),
+    ...(before.status?.containerStatuses ?? []),
+  ];
   return containersOf(before).some(
     ({ name, resources }, i) =>
-      !Bun.deepEquals(resources, containersOf(after)[i]!.resources) && !statuses.find((status) => status.name === name)?.state?.running,
+      !Bun.deepEquals(resources, containersOf(after)[i]!.resources) &&
+      !statuses.find((status) => status.name === name)?.state?.running,
   );
 }
 
 const resizesInitializingPod = (before: core.Pod, after: core.Pod): boolean =>
-  !Bun.deepEquals(before.spec.resources, after.spec.resources) && condition(before, "Initialized")?.status === "False";
+  !Bun.deepEquals(before.spec.resources, after.spec.resources) &&
+  condition(before, "Initialized")?.status === "False";
 
-/** See the accepted differences: after a restart, upstream fails a pod if a container with devices has ever exited. */
+/**
+ * See the accepted differences: after a restart, upstream fails a pod if a container with devices
+ * has ever exited.
+ */
 function survivesRestart({ metadata, spec, status }: core.Pod, outage: Change): boolean {
   const statuses = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
   return [...(spec.initContainers ?? []), ...spec.containers]
     .filter(({ resources }) => resources?.limits?.[resourceOf(metadata.name!)])
-    .every(({ name }) => outage.type === "nothing" && statuses.some((s) => s.name === name && s.state?.running && s.restartCount === 0));
+    .every(
+      ({ name }) =>
+        outage.type === "nothing" &&
+        statuses.some((s) => s.name === name && s.state?.running && s.restartCount === 0),
+    );
 }
 
 export class Comparison implements AsyncDisposable {
@@ -87,7 +123,9 @@ export class Comparison implements AsyncDisposable {
     );
     const left = batch.filter((generated) => !results.has(generated));
     await this.#onBoth((side) =>
-      side.restart(() => Promise.all(left.map(({ pod, outage }) => this.#apply(side, pod.metadata.name!, outage)))),
+      side.restart(() =>
+        Promise.all(left.map(({ pod, outage }) => this.#apply(side, pod.metadata.name!, outage))),
+      ),
     );
     await Promise.all(
       left.map(async (generated) => {
@@ -104,7 +142,13 @@ export class Comparison implements AsyncDisposable {
   }
 
   /** Undefined if the pod goes on to the restart. */
-  async #beforeRestart({ pod, change, fault, lacksConfigMap, outage }: Case): Promise<Difference[] | undefined> {
+  async #beforeRestart({
+    pod,
+    change,
+    fault,
+    lacksConfigMap,
+    outage,
+  }: Case): Promise<Difference[] | undefined> {
     const name = pod.metadata.name!;
     const current = (): core.Pod => this.#pod(this.#sides[0], name)!;
     if (lacksConfigMap || fault?.once === false) {
@@ -112,7 +156,10 @@ export class Comparison implements AsyncDisposable {
       if (found.length > 0) return found;
       await this.#onBoth(async ({ name: namespace, runtime }) => {
         if (!fault?.once) runtime.calls.faults.delete(name);
-        await this.#api.create({ ...configMaps, namespace }, { metadata: { name }, data: { A: "" } });
+        await this.#api.create(
+          { ...configMaps, namespace },
+          { metadata: { name }, data: { A: "" } },
+        );
       });
     }
     let found = await this.#compare(name, "start");
@@ -130,7 +177,12 @@ export class Comparison implements AsyncDisposable {
   async #apply(side: Side, name: string, change: Change): Promise<void> {
     const [uid, target] = [this.#pod(side, name)!.metadata.uid!, targetOf(side, name)];
     if (change.type === "exit") side.runtime.exit(uid, change.container, change.code);
-    else if (change.type === "patch") await this.#api.patch({ ...target, subresource: change.subresource }, "strategic", change.patch);
+    else if (change.type === "patch")
+      await this.#api.patch(
+        { ...target, subresource: change.subresource },
+        "strategic",
+        change.patch,
+      );
     else if (change.type === "deletion") await this.#api.delete(target);
     else if (change.type === "power cut") {
       side.runtime.cutPower(uid);
@@ -165,21 +217,29 @@ export class Comparison implements AsyncDisposable {
   /** What differs once both kubelets have nothing left to do. */
   async #compare(name: string, step: string): Promise<Difference[]> {
     let found: Difference[] | undefined;
-    for (let rounds = 0, quiet = 0, last = ""; rounds < MAX_ROUNDS && quiet < DIFFERENT_AFTER; rounds++, quiet++) {
+    for (
+      let rounds = 0, quiet = 0, last = "";
+      rounds < MAX_ROUNDS && quiet < DIFFERENT_AFTER;
+      rounds++, quiet++
+    ) {
       await this.#onBoth(({ runtime }) => runtime.listed());
       const both = this.#sides.map((side) => ({ side, pod: this.#pod(side, name) }));
       const state = both
         .map(
           ({ side, pod }) =>
-            pod && `${pod.metadata.resourceVersion} ${side.runtime.changesOf(pod.metadata.uid!)} ${side.runtime.calls.of(name).length}`,
+            pod &&
+            `${pod.metadata.resourceVersion} ${side.runtime.changesOf(pod.metadata.uid!)} ${side.runtime.calls.of(name).length}`,
         )
         .join();
       // A kubelet that has not reported yet is not done, however long it takes.
-      if (state !== last || both.some(({ pod }) => !pod?.status?.startTime)) [quiet, last, found] = [0, state, undefined];
+      if (state !== last || both.some(({ pod }) => !pod?.status?.startTime))
+        [quiet, last, found] = [0, state, undefined];
       if (quiet < EQUAL_AFTER) continue;
       const pruned = found ? [] : prunedContainers(both[1]!.side, both[1]!.pod!);
       const [ours, theirs] = found ? [] : both.map(({ side, pod }) => observe(side, pod!, pruned));
-      found ??= differences(ours!, theirs!).filter((d) => !isAccepted(d, this.#circumstances(both[0]!.pod!)));
+      found ??= differences(ours!, theirs!).filter(
+        (d) => !isAccepted(d, this.#circumstances(both[0]!.pod!)),
+      );
       if (found.length === 0 && (step === BLOCKED || !both.some(({ pod }) => isBusy(pod!)))) break;
     }
     found ??= [{ path: "changes that do not end", ours: undefined, upstream: undefined }];

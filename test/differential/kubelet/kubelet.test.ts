@@ -31,7 +31,9 @@ test.skipIf(lacks("root", upstreamProgram("kubelet")))(
     const versions = versionsOf("kubelet");
     const kubernetesVersion = parseKubernetesVersion(versions.kubun);
     await using cleanUp = new AsyncDisposableStack();
-    const dir = cleanUp.adopt(mkdtempSync(join(tmpdir(), "kubun-kubelets-")), (path) => rmSync(path, { recursive: true, force: true }));
+    const dir = cleanUp.adopt(mkdtempSync(join(tmpdir(), "kubun-kubelets-")), (path) =>
+      rmSync(path, { recursive: true, force: true }),
+    );
     const server = cleanUp.use(await startApiServer({ kubernetesVersion }));
     const api = new HttpTransport(await loadKubeconfig(server.kubeconfig));
     const theirs = cleanUp.use(await startUpstream(dir, server.kubeconfig));
@@ -39,11 +41,14 @@ test.skipIf(lacks("root", upstreamProgram("kubelet")))(
     await prepareNamespace(api, ours, "10.96.1.1", versions.upstream);
     await prepareNamespace(api, theirs, "10.96.1.2", versions.upstream);
     await defineRuntimeClass(api);
-    const withUpstreamLog = (cause: unknown): Promise<never> => Promise.reject(new Error(theirs.log().slice(-4000), { cause }));
-    const isReady = ({ status }: core.Node) => status?.conditions?.some((c) => c.type === "Ready" && c.status === "True");
-    await until("both nodes are ready", async () => (await api.list<core.Node>(nodes)).items.filter(isReady).length === 2).catch(
-      withUpstreamLog,
-    );
+    const withUpstreamLog = (cause: unknown): Promise<never> =>
+      Promise.reject(new Error(theirs.log().slice(-4000), { cause }));
+    const isReady = ({ status }: core.Node) =>
+      status?.conditions?.some((c) => c.type === "Ready" && c.status === "True");
+    await until(
+      "both nodes are ready",
+      async () => (await api.list<core.Node>(nodes)).items.filter(isReady).length === 2,
+    ).catch(withUpstreamLog);
 
     await defineCsiDriver(api);
     for (const { drivers } of [ours, theirs]) {
@@ -52,8 +57,11 @@ test.skipIf(lacks("root", upstreamProgram("kubelet")))(
     }
     // Upstream backs off for minutes from a mount that came before the registration.
     const hasDriver = (node: storage.CSINode): boolean => Boolean(node.spec.drivers?.length);
-    const isRegistered = async (): Promise<boolean> => (await api.list<storage.CSINode>(csiNodes)).items.filter(hasDriver).length === 2;
-    await until("both nodes have the CSI driver", isRegistered, { productDelay: 200_000 }).catch(withUpstreamLog);
+    const isRegistered = async (): Promise<boolean> =>
+      (await api.list<storage.CSINode>(csiNodes)).items.filter(hasDriver).length === 2;
+    await until("both nodes have the CSI driver", isRegistered, { productDelay: 200_000 }).catch(
+      withUpstreamLog,
+    );
 
     const comparison = cleanUp.use(new Comparison(api, [ours, theirs], versions.upstream));
     const findings = new Findings();

@@ -21,7 +21,8 @@ export interface Side extends AsyncDisposable {
 }
 
 export const NODE_IP = "192.0.2.10";
-const RESOLV_CONF = "nameserver 192.0.2.53\nnameserver 192.0.2.54\nsearch corp.example example.org\noptions timeout:2 ndots:1\n";
+const RESOLV_CONF =
+  "nameserver 192.0.2.53\nnameserver 192.0.2.54\nsearch corp.example example.org\noptions timeout:2 ndots:1\n";
 
 async function prepare(parent: string, name: string, cleanUp: AsyncDisposableStack) {
   const dir = join(parent, name);
@@ -57,7 +58,15 @@ export async function startOurs(
   await using cleanUp = new AsyncDisposableStack();
   const { runtime, drivers, settings, rootDir } = await prepare(parent, name, cleanUp);
   const create = (): Kubelet =>
-    new Kubelet({ ...settings, transport, kubernetesVersion, rootDir, nodeName: name, nodeIP: NODE_IP, ...overrides });
+    new Kubelet({
+      ...settings,
+      transport,
+      kubernetesVersion,
+      rootDir,
+      nodeName: name,
+      nodeIP: NODE_IP,
+      ...overrides,
+    });
   let kubelet = create();
   cleanUp.defer(() => void detachAllUnder(rootDir));
   cleanUp.defer(() => kubelet.stop());
@@ -82,11 +91,16 @@ const kernelParameters = [
   "kernel/keys/root_maxbytes",
 ];
 
-export async function startUpstream(parent: string, kubeconfig: string, overrides?: object): Promise<Side & { log(): string }> {
+export async function startUpstream(
+  parent: string,
+  kubeconfig: string,
+  overrides?: object,
+): Promise<Side & { log(): string }> {
   const name = "side-two";
   await using cleanUp = new AsyncDisposableStack();
   const { dir, runtime, drivers, settings, rootDir } = await prepare(parent, name, cleanUp);
-  // It removes what is left of a pod while it writes the last status, which would depend on what goes first.
+  // It removes what is left of a pod while it writes the last status, which would depend on what
+  // goes first.
   runtime.keepsSandboxes = true;
   const configuration = {
     apiVersion: "kubelet.config.k8s.io/v1beta1",
@@ -117,7 +131,10 @@ export async function startUpstream(parent: string, kubeconfig: string, override
     "mount -t tmpfs tmpfs /var/log",
     ...kernelParameters
       .filter((parameter) => existsSync(`/proc/sys/${parameter}`))
-      .map((parameter, i) => `echo 0 >/var/lib/${i} && mount --bind /var/lib/${i} /proc/sys/${parameter}`),
+      .map(
+        (parameter, i) =>
+          `echo 0 >/var/lib/${i} && mount --bind /var/lib/${i} /proc/sys/${parameter}`,
+      ),
   ];
   const flags = {
     config: join(dir, "config.json"),
@@ -126,7 +143,8 @@ export async function startUpstream(parent: string, kubeconfig: string, override
     "cert-dir": dir,
     "hostname-override": name,
     "node-ip": NODE_IP,
-    // Its garbage collector would remove a container whose successor is just being created, and with it the last state.
+    // Its garbage collector would remove a container whose successor is just being created, and
+    // with it the last state.
     "minimum-container-ttl-duration": "1h",
   };
   const log = join(dir, "kubelet.log");
@@ -162,5 +180,12 @@ export async function startUpstream(parent: string, kubeconfig: string, override
     await meanwhile();
     await toggle();
   };
-  return { name, runtime, drivers, restart, log: () => readFileSync(log, "utf8"), [Symbol.asyncDispose]: () => kept.disposeAsync() };
+  return {
+    name,
+    runtime,
+    drivers,
+    restart,
+    log: () => readFileSync(log, "utf8"),
+    [Symbol.asyncDispose]: () => kept.disposeAsync(),
+  };
 }

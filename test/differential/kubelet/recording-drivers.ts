@@ -1,4 +1,5 @@
-// A CSI driver, a DRA driver and device plugins that only record. A volume, a claim or a resource has the name of its pod.
+// A CSI driver, a DRA driver and device plugins that only record. A volume, a claim or a resource
+// has the name of its pod.
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { toJson } from "@bufbuild/protobuf";
@@ -39,10 +40,20 @@ export class RecordingDrivers {
       nodeGetInfo: () => ({ nodeId: "node" }),
       nodeGetCapabilities: () => ({ capabilities: [{ type: { case: "rpc", value: { type } } }] }),
       nodeStageVolume: (request) =>
-        this.#acquire(request.stagingTargetPath, request.volumeId, "NodeStageVolume", toJson(csi.NodeStageVolumeRequestSchema, request)),
+        this.#acquire(
+          request.stagingTargetPath,
+          request.volumeId,
+          "NodeStageVolume",
+          toJson(csi.NodeStageVolumeRequestSchema, request),
+        ),
       nodePublishVolume: (request) => {
         const pod = request.volumeContext["csi.storage.k8s.io/pod.name"]!;
-        this.#acquire(request.targetPath, pod, "NodePublishVolume", toJson(csi.NodePublishVolumeRequestSchema, request));
+        this.#acquire(
+          request.targetPath,
+          pod,
+          "NodePublishVolume",
+          toJson(csi.NodePublishVolumeRequestSchema, request),
+        );
         mkdirSync(request.targetPath, { recursive: true });
         return {};
       },
@@ -51,7 +62,8 @@ export class RecordingDrivers {
         rmSync(targetPath, { recursive: true, force: true });
         return {};
       },
-      nodeUnstageVolume: ({ stagingTargetPath }) => this.#release(stagingTargetPath, "NodeUnstageVolume"),
+      nodeUnstageVolume: ({ stagingTargetPath }) =>
+        this.#release(stagingTargetPath, "NodeUnstageVolume"),
     });
     return this.#serve("CSIPlugin", DRIVER, "1.0.0", node);
   }
@@ -69,7 +81,9 @@ export class RecordingDrivers {
         return { claims: Object.fromEntries(claims.map(({ uid }) => [uid, { devices }])) };
       },
       nodeUnprepareResources: ({ claims }) => ({
-        claims: Object.fromEntries(claims.map(({ uid }) => [uid, this.#release(uid, "NodeUnprepareResources")])),
+        claims: Object.fromEntries(
+          claims.map(({ uid }) => [uid, this.#release(uid, "NodeUnprepareResources")]),
+        ),
       }),
     });
     return this.#serve("DRAPlugin", DRIVER, "v1.DRAPlugin", plugin);
@@ -78,16 +92,25 @@ export class RecordingDrivers {
   /** Its calls do not name a pod, so each pod gets a plugin of its own. */
   serveDevices(pod: string, count: number): Promise<AsyncDisposable> {
     const plugin = service(DevicePlugin, {
-      getDevicePluginOptions: () => ({ preStartRequired: true, getPreferredAllocationAvailable: true }),
+      getDevicePluginOptions: () => ({
+        preStartRequired: true,
+        getPreferredAllocationAvailable: true,
+      }),
       async *listAndWatch() {
-        yield { devices: Array.from({ length: count }, (_, i) => ({ ID: `card${i}`, health: "Healthy" })) };
+        yield {
+          devices: Array.from({ length: count }, (_, i) => ({ ID: `card${i}`, health: "Healthy" })),
+        };
         await new Promise(() => {});
       },
       // Upstream would choose at random.
       getPreferredAllocation: ({ containerRequests }) => ({
-        containerResponses: containerRequests.map(({ mustIncludeDeviceIDs, availableDeviceIDs, allocationSize }) => ({
-          deviceIDs: [...new Set([...mustIncludeDeviceIDs, ...availableDeviceIDs.sort().reverse()])].slice(0, allocationSize),
-        })),
+        containerResponses: containerRequests.map(
+          ({ mustIncludeDeviceIDs, availableDeviceIDs, allocationSize }) => ({
+            deviceIDs: [
+              ...new Set([...mustIncludeDeviceIDs, ...availableDeviceIDs.sort().reverse()]),
+            ].slice(0, allocationSize),
+          }),
+        ),
       }),
       allocate: ({ containerRequests }) => {
         const ids = containerRequests[0]!.devicesIds.sort();
@@ -96,12 +119,17 @@ export class RecordingDrivers {
           envs: { CARDS: ids.join(), B: "from-plugin" },
           annotations: { cards: ids.join() },
           mounts: [{ containerPath: "/opt/driver", hostPath: "/usr/lib", readOnly: true }],
-          devices: ids.map((id) => ({ containerPath: `/dev/${id}`, hostPath: `/dev/host-${id}`, permissions: "rw" })),
+          devices: ids.map((id) => ({
+            containerPath: `/dev/${id}`,
+            hostPath: `/dev/host-${id}`,
+            permissions: "rw",
+          })),
           cdiDevices: [{ name: "example.com/card=all" }],
         };
         return { containerResponses: [response] };
       },
-      preStartContainer: ({ devicesIds }) => this.#acquire(`${pod} ${devicesIds.sort()}`, pod, "PreStartContainer", devicesIds),
+      preStartContainer: ({ devicesIds }) =>
+        this.#acquire(`${pod} ${devicesIds.sort()}`, pod, "PreStartContainer", devicesIds),
     });
     return this.#serve("DevicePlugin", resourceOf(pod), "v1beta1", plugin);
   }
@@ -120,13 +148,20 @@ export class RecordingDrivers {
     return {};
   }
 
-  async #serve(type: string, name: string, version: string, plugin: Service): Promise<AsyncDisposable> {
+  async #serve(
+    type: string,
+    name: string,
+    version: string,
+    plugin: Service,
+  ): Promise<AsyncDisposable> {
     const endpoint = join(this.#dir, `${this.#sockets++}.sock`);
     const registration = service(Registration, {
       getInfo: () => ({ type, name, endpoint, supportedVersions: [version] }),
       notifyRegistrationStatus: () => ({}),
     });
-    const listener = await createRpcServer({ services: [registration, plugin] }).listen({ unix: endpoint });
+    const listener = await createRpcServer({ services: [registration, plugin] }).listen({
+      unix: endpoint,
+    });
     return {
       async [Symbol.asyncDispose]() {
         rmSync(endpoint, { force: true });

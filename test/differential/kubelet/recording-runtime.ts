@@ -7,7 +7,10 @@ import { Code, RpcError } from "../../../src/rpc/model/types.ts";
 import { createRpcServer, service } from "../../../src/rpc/server.ts";
 import { Calls } from "./calls.ts";
 
-/** JSON: by container name, the exit codes of its first runs. Later runs last until they are stopped. */
+/**
+ * JSON: by container name, the exit codes of its first runs. Later runs last until they are
+ * stopped.
+ */
 export const EXIT_CODES = "example.com/exit-codes";
 /** Images whose name contains this can't be pulled. */
 export const MISSING_IMAGE = "missing";
@@ -43,10 +46,16 @@ const has = (labels: Record<string, string>, wanted: Record<string, string> = {}
 
 /** "app-uid-1000" runs as that UID, and "app-user-www" as that name. */
 function imageOf(reference: string) {
-  const name = /(?:^|\/)([^/:@]+)(?:[:@][^/]*)?$/.exec(reference.replace(/^id:/, ""))?.[1] ?? reference;
+  const name =
+    /(?:^|\/)([^/:@]+)(?:[:@][^/]*)?$/.exec(reference.replace(/^id:/, ""))?.[1] ?? reference;
   const [, kind, user = ""] = /-(uid|user)-(\w+)$/.exec(name) ?? [];
   const id = `id:${name}`;
-  return { id, repoTags: [`example.com/${name}:1`], size: 1n, ...(kind === "uid" ? { uid: { value: BigInt(user) } } : { username: user }) };
+  return {
+    id,
+    repoTags: [`example.com/${name}:1`],
+    size: 1n,
+    ...(kind === "uid" ? { uid: { value: BigInt(user) } } : { username: user }),
+  };
 }
 
 export class RecordingRuntime {
@@ -54,7 +63,10 @@ export class RecordingRuntime {
   readonly #sandboxes = new Map<string, Sandbox>();
   readonly #containers = new Map<string, Container>();
   #count = 0;
-  /** Whether stopped sandboxes and their containers stay until `forget`, although the kubelet removes them. */
+  /**
+   * Whether stopped sandboxes and their containers stay until `forget`, although the kubelet
+   * removes them.
+   */
   keepsSandboxes = false;
   /** The number of changes, by pod UID. */
   readonly #changes = new Map<string, number>();
@@ -62,7 +74,9 @@ export class RecordingRuntime {
 
   /** @param directory stands for the file system of images */
   async listen(socket: string, directory: string): Promise<AsyncDisposable> {
-    const listener = await createRpcServer({ services: [this.#runtimeService(), imageService(directory)] }).listen({ unix: socket });
+    const listener = await createRpcServer({
+      services: [this.#runtimeService(), imageService(directory)],
+    }).listen({ unix: socket });
     return { [Symbol.asyncDispose]: () => listener.close() };
   }
 
@@ -81,19 +95,26 @@ export class RecordingRuntime {
   }
 
   containersOf(podUid: string): Container[] {
-    return [...this.#containers.values()].filter(({ sandbox }) => sandbox.config.metadata?.uid === podUid);
+    return [...this.#containers.values()].filter(
+      ({ sandbox }) => sandbox.config.metadata?.uid === podUid,
+    );
   }
 
   /** Lets the running container of that name exit. */
   exit(podUid: string, name: string, code: number): void {
-    for (const container of this.containersOf(podUid)) if (container.config.metadata?.name === name) this.#exit(container, code);
+    for (const container of this.containersOf(podUid))
+      if (container.config.metadata?.name === name) this.#exit(container, code);
   }
 
   /** Leaves a pod as a reboot does. */
   cutPower(podUid: string): void {
     for (const sandbox of this.sandboxesOf(podUid)) {
       this.#stopSandbox(sandbox);
-      if (!sandbox.isStopped) this.calls.owed.set(sandbox.id, { pod: sandbox.config.metadata!.name, method: "StopPodSandbox" });
+      if (!sandbox.isStopped)
+        this.calls.owed.set(sandbox.id, {
+          pod: sandbox.config.metadata!.name,
+          method: "StopPodSandbox",
+        });
     }
   }
 
@@ -114,12 +135,18 @@ export class RecordingRuntime {
 
   #exit({ sandbox, status }: Container, exitCode: number): void {
     if (status.state !== CONTAINER_RUNNING) return;
-    Object.assign(status, { state: CONTAINER_EXITED, exitCode, finishedAt: now(), reason: exitCode === 0 ? "Completed" : "Error" });
+    Object.assign(status, {
+      state: CONTAINER_EXITED,
+      exitCode,
+      finishedAt: now(),
+      reason: exitCode === 0 ? "Completed" : "Error",
+    });
     this.#changed(sandbox);
   }
 
   #stopSandbox(sandbox: Sandbox): void {
-    for (const container of this.#containers.values()) if (container.sandbox === sandbox) this.#exit(container, 137);
+    for (const container of this.#containers.values())
+      if (container.sandbox === sandbox) this.#exit(container, 137);
     sandbox.state = pb.PodSandboxState.SANDBOX_NOTREADY;
     this.#changed(sandbox);
   }
@@ -146,20 +173,38 @@ export class RecordingRuntime {
       this.#exit(container, 128);
       throw error;
     }
-    const run = this.containersOf(sandbox.config.metadata!.uid).filter((c) => c.config.metadata?.name === name).length - 1;
-    const code = (JSON.parse(sandbox.config.annotations[EXIT_CODES] ?? "{}") as Record<string, number[]>)[name]?.[run];
+    const run =
+      this.containersOf(sandbox.config.metadata!.uid).filter(
+        (c) => c.config.metadata?.name === name,
+      ).length - 1;
+    const code = (
+      JSON.parse(sandbox.config.annotations[EXIT_CODES] ?? "{}") as Record<string, number[]>
+    )[name]?.[run];
     if (code !== undefined) this.#exit(container, code);
   }
 
   #runtimeService() {
     const features = { recursiveReadOnlyMounts: true, userNamespaces: true };
-    const describe = ({ id, config: { metadata, labels, annotations }, state, createdAt, runtimeHandler }: Sandbox) => ({
+    const describe = ({
+      id,
+      config: { metadata, labels, annotations },
+      state,
+      createdAt,
+      runtimeHandler,
+    }: Sandbox) => ({
       ...{ id, metadata, labels, annotations, state, createdAt, runtimeHandler },
     });
     return service(pb.RuntimeService, {
-      version: () => ({ version: "0.1.0", runtimeName: "recording", runtimeVersion: "1.0.0", runtimeApiVersion: "v1" }),
+      version: () => ({
+        version: "0.1.0",
+        runtimeName: "recording",
+        runtimeVersion: "1.0.0",
+        runtimeApiVersion: "v1",
+      }),
       status: () => ({
-        status: { conditions: ["RuntimeReady", "NetworkReady"].map((type) => ({ type, status: true })) },
+        status: {
+          conditions: ["RuntimeReady", "NetworkReady"].map((type) => ({ type, status: true })),
+        },
         runtimeHandlers: ["", RUNTIME_HANDLER].map((name) => ({ name, features })),
         features: { supplementalGroupsPolicy: true },
       }),
@@ -167,17 +212,28 @@ export class RecordingRuntime {
       updateRuntimeConfig: () => ({}),
       runPodSandbox: ({ config, runtimeHandler }) => {
         const { name } = config!.metadata!;
-        this.calls.record(name, { method: "RunPodSandbox", request: { omittedCalls: this.calls.owedFor(name) } });
+        this.calls.record(name, {
+          method: "RunPodSandbox",
+          request: { omittedCalls: this.calls.owedFor(name) },
+        });
         const id = this.#newId();
         const state = pb.PodSandboxState.SANDBOX_READY;
-        this.#sandboxes.set(id, { id, config: config!, runtimeHandler, createdAt: now(), state, isRemoved: false });
+        this.#sandboxes.set(id, {
+          id,
+          config: config!,
+          runtimeHandler,
+          createdAt: now(),
+          state,
+          isRemoved: false,
+        });
         this.#changed(this.#sandboxes.get(id)!);
         return { podSandboxId: id };
       },
       stopPodSandbox: ({ podSandboxId }) => {
         const sandbox = this.#sandboxes.get(podSandboxId);
         if (!sandbox || sandbox.isStopped) return {};
-        if (!this.calls.owed.delete(podSandboxId)) this.calls.record(sandbox.config.metadata!.name, { method: "StopPodSandbox" });
+        if (!this.calls.owed.delete(podSandboxId))
+          this.calls.record(sandbox.config.metadata!.name, { method: "StopPodSandbox" });
         sandbox.isStopped = true;
         this.#stopSandbox(sandbox);
         return {};
@@ -190,12 +246,25 @@ export class RecordingRuntime {
       podSandboxStatus: ({ podSandboxId }) => {
         const sandbox = this.#find(this.#sandboxes, podSandboxId);
         const options = sandbox.config.linux?.securityContext?.namespaceOptions;
-        const hasAddress = sandbox.state === pb.PodSandboxState.SANDBOX_READY && options?.network !== pb.NamespaceMode.NODE;
-        return { status: { ...describe(sandbox), network: { ip: hasAddress ? "10.244.0.5" : "" }, linux: { namespaces: { options } } } };
+        const hasAddress =
+          sandbox.state === pb.PodSandboxState.SANDBOX_READY &&
+          options?.network !== pb.NamespaceMode.NODE;
+        return {
+          status: {
+            ...describe(sandbox),
+            network: { ip: hasAddress ? "10.244.0.5" : "" },
+            linux: { namespaces: { options } },
+          },
+        };
       },
       listPodSandbox: ({ filter }) => ({
         items: [...this.#sandboxes.values()]
-          .filter((s) => !s.isRemoved && (filter?.id || s.id) === s.id && (filter?.state?.state ?? s.state) === s.state)
+          .filter(
+            (s) =>
+              !s.isRemoved &&
+              (filter?.id || s.id) === s.id &&
+              (filter?.state?.state ?? s.state) === s.state,
+          )
           .filter((s) => has(s.config.labels, filter?.labelSelector))
           .map(describe),
       }),
@@ -207,13 +276,25 @@ export class RecordingRuntime {
         const { metadata, labels, annotations, mounts, image, linux } = config!;
         const { id: imageId, repoTags } = imageOf(image!.image);
         const status = create(pb.ContainerStatusSchema, {
-          ...{ id, metadata, labels, annotations, mounts, imageId, imageRef: imageId, createdAt: now() },
+          ...{
+            id,
+            metadata,
+            labels,
+            annotations,
+            mounts,
+            imageId,
+            imageRef: imageId,
+            createdAt: now(),
+          },
           image: { image: repoTags[0], userSpecifiedImage: image!.userSpecifiedImage },
           // Upstream's kubelet deletes all files that start with this.
           logPath: join(sandbox.config.logDirectory, config!.logPath),
           resources: { linux: linux?.resources },
           user: {
-            linux: { uid: linux?.securityContext?.runAsUser?.value, supplementalGroups: linux?.securityContext?.supplementalGroups },
+            linux: {
+              uid: linux?.securityContext?.runAsUser?.value,
+              supplementalGroups: linux?.securityContext?.supplementalGroups,
+            },
           },
         });
         this.#containers.set(id, { sandbox, config: config!, status, isRemoved: false });
@@ -234,13 +315,21 @@ export class RecordingRuntime {
       },
       removeContainer: ({ containerId }) => {
         const container = this.#containers.get(containerId);
-        if (container && !(this.keepsSandboxes && container.sandbox.state === pb.PodSandboxState.SANDBOX_NOTREADY))
+        if (
+          container &&
+          !(this.keepsSandboxes && container.sandbox.state === pb.PodSandboxState.SANDBOX_NOTREADY)
+        )
           container.isRemoved = true;
         return {};
       },
       listContainers: ({ filter }) => {
-        // Upstream's housekeeping asks for running containers only, and its sync of a pod for those of that pod.
-        if (!filter?.state && !filter?.podSandboxId && Object.keys(filter?.labelSelector ?? {}).length === 0) {
+        // Upstream's housekeeping asks for running containers only, and its sync of a pod for those
+        // of that pod.
+        if (
+          !filter?.state &&
+          !filter?.podSandboxId &&
+          Object.keys(filter?.labelSelector ?? {}).length === 0
+        ) {
           this.#listed.resolve();
           this.#listed = Promise.withResolvers();
         }
@@ -248,15 +337,49 @@ export class RecordingRuntime {
           containers: [...this.#containers.values()]
             .filter(
               ({ isRemoved, status, sandbox }) =>
-                !isRemoved && (filter?.id || status.id) === status.id && (filter?.podSandboxId || sandbox.id) === sandbox.id,
+                !isRemoved &&
+                (filter?.id || status.id) === status.id &&
+                (filter?.podSandboxId || sandbox.id) === sandbox.id,
             )
-            .filter(({ status }) => (filter?.state?.state ?? status.state) === status.state && has(status.labels, filter?.labelSelector))
-            .map(({ sandbox, status: { id, metadata, image, imageRef, imageId, state, createdAt, labels, annotations } }) => ({
-              ...{ id, metadata, image, imageRef, imageId, state, createdAt, labels, annotations, podSandboxId: sandbox.id },
-            })),
+            .filter(
+              ({ status }) =>
+                (filter?.state?.state ?? status.state) === status.state &&
+                has(status.labels, filter?.labelSelector),
+            )
+            .map(
+              ({
+                sandbox,
+                status: {
+                  id,
+                  metadata,
+                  image,
+                  imageRef,
+                  imageId,
+                  state,
+                  createdAt,
+                  labels,
+                  annotations,
+                },
+              }) => ({
+                ...{
+                  id,
+                  metadata,
+                  image,
+                  imageRef,
+                  imageId,
+                  state,
+                  createdAt,
+                  labels,
+                  annotations,
+                  podSandboxId: sandbox.id,
+                },
+              }),
+            ),
         };
       },
-      containerStatus: ({ containerId }) => ({ status: this.#find(this.#containers, containerId).status }),
+      containerStatus: ({ containerId }) => ({
+        status: this.#find(this.#containers, containerId).status,
+      }),
       updateContainerResources: ({ containerId, linux }) => {
         const { sandbox, status } = this.#find(this.#containers, containerId);
         status.resources = create(pb.ContainerResourcesSchema, { linux });
@@ -275,13 +398,19 @@ export class RecordingRuntime {
 function imageService(directory: string) {
   return service(pb.ImageService, {
     listImages: () => ({}),
-    imageStatus: ({ image }) => (image!.image.includes(MISSING_IMAGE) ? {} : { image: imageOf(image!.image) }),
+    imageStatus: ({ image }) =>
+      image!.image.includes(MISSING_IMAGE) ? {} : { image: imageOf(image!.image) },
     pullImage({ image }) {
       if (image!.image.includes(MISSING_IMAGE)) throw notFound("image");
       return { imageRef: imageOf(image!.image).id };
     },
     imageFsInfo() {
-      const usage = { timestamp: now(), fsId: { mountpoint: directory }, usedBytes: { value: 1n }, inodesUsed: { value: 1n } };
+      const usage = {
+        timestamp: now(),
+        fsId: { mountpoint: directory },
+        usedBytes: { value: 1n },
+        inodesUsed: { value: 1n },
+      };
       return { imageFilesystems: [usage], containerFilesystems: [usage] };
     },
   });

@@ -24,10 +24,16 @@ const TIMEOUT = 20_000;
 const framing = new Set(["connection", "content-length", "transfer-encoding"]);
 const forwarding = ["x-forwarded-for", "x-forwarded-proto", "x-forwarded-host", "x-real-ip"];
 
-const summary = (body: string | undefined): string => (body === undefined ? "cut off" : `${body.length} bytes, ${Bun.hash.crc32(body)}`);
+const summary = (body: string | undefined): string =>
+  body === undefined ? "cut off" : `${body.length} bytes, ${Bun.hash.crc32(body)}`;
 
 /** Records the value and the spelling of each header that was sent. */
-function observeHeaders(seen: Observation, side: string, names: readonly string[], received: readonly Header[]): void {
+function observeHeaders(
+  seen: Observation,
+  side: string,
+  names: readonly string[],
+  received: readonly Header[],
+): void {
   for (const name of new Set(names.map((each) => each.trim().toLowerCase())).difference(framing)) {
     seen[`${side} header ${name}`] = headerValue(received, name) ?? "absent";
     const spelling = received.find(([other]) => other.toLowerCase() === name)?.[0];
@@ -46,7 +52,10 @@ export class Backends implements AsyncDisposable {
 
   async start(): Promise<void> {
     for (let index = 0; index < BACKENDS; index++) {
-      const server = net.createServer({ noDelay: true }, (socket) => void this.#serve(index, socket));
+      const server = net.createServer(
+        { noDelay: true },
+        (socket) => void this.#serve(index, socket),
+      );
       await once(server.listen(0, "127.0.0.1"), "listening");
       this.#servers.push(server);
       this.ports.push((server.address() as net.AddressInfo).port);
@@ -62,30 +71,49 @@ export class Backends implements AsyncDisposable {
     const id = String(++this.#played);
     const seen: Observation = {};
     this.#running.set(id, { played, seen });
-    const request = { ...played.request, headers: [...played.request.headers, ["X-Case", id] as Header] };
-    const { status, headers, body } = await (request.version === "HTTP/2" ? overHttp2(proxy, request) : overHttp1(proxy, request));
+    const request = {
+      ...played.request,
+      headers: [...played.request.headers, ["X-Case", id] as Header],
+    };
+    const { status, headers, body } = await (request.version === "HTTP/2"
+      ? overHttp2(proxy, request)
+      : overHttp1(proxy, request));
     this.#running.delete(id);
-    // A proxy may or may not have passed on the head by the time that it finds the body to be broken.
+    // A proxy may or may not have passed on the head by the time that it finds the body to be
+    // broken.
     if (body === undefined) return { status: "cut off" };
-    if (headerValue(headers, "x-backend") === undefined) return { status: `${status} from the proxy` };
+    if (headerValue(headers, "x-backend") === undefined)
+      return { status: `${status} from the proxy` };
     observeHeaders(
       seen,
       "response",
       played.response.headers.map(([name]) => name),
       headers,
     );
-    return { ...seen, status, "response body": summary(body), "response has a date": String(headerValue(headers, "date") !== undefined) };
+    return {
+      ...seen,
+      status,
+      "response body": summary(body),
+      "response has a date": String(headerValue(headers, "date") !== undefined),
+    };
   }
 
   /** Waits until the proxies have dropped each connection that a backend has closed. */
   async untilClosed(): Promise<void> {
-    await until("the proxies to close their connections", () => ![...this.#sockets].some((socket) => socket.writableEnded));
+    await until(
+      "the proxies to close their connections",
+      () => ![...this.#sockets].some((socket) => socket.writableEnded),
+    );
   }
 
   async #serve(index: number, socket: net.Socket): Promise<void> {
     this.#sockets.add(socket.on("close", () => this.#sockets.delete(socket)));
     const reader = new Reader(socket);
-    for (let head = await reader.head(); head && (await this.#respond(index, head, reader, socket)); ) head = await reader.head();
+    for (
+      let head = await reader.head();
+      head && (await this.#respond(index, head, reader, socket));
+    )
+      head = await reader.head();
     socket.end();
   }
 
@@ -98,13 +126,20 @@ export class Backends implements AsyncDisposable {
     const { request, response } = played;
     const [method = "", target = ""] = head.line.split(" ");
     Object.assign(seen, { backend: String(index), method, target });
-    observeHeaders(seen, "request", [...request.headers.map(([name]) => name), ...forwarding], head.headers);
+    observeHeaders(
+      seen,
+      "request",
+      [...request.headers.map(([name]) => name), ...forwarding],
+      head.headers,
+    );
     if (!response.early) {
       const body = await reader.body(head, false);
       if (body === undefined) return false;
       seen["request body"] = summary(body);
     }
-    const protocol = /upgrade/i.test(headerValue(head.headers, "connection") ?? "") && headerValue(head.headers, "upgrade");
+    const protocol =
+      /upgrade/i.test(headerValue(head.headers, "connection") ?? "") &&
+      headerValue(head.headers, "upgrade");
     if (protocol && !response.early) {
       socket.write(
         serialize("HTTP/1.1 101 Switching Protocols", [
@@ -123,7 +158,10 @@ export class Backends implements AsyncDisposable {
   }
 }
 
-async function overHttp1({ port }: RunningProxy, { method, target, version, headers, body, edit }: Request): Promise<Received> {
+async function overHttp1(
+  { port }: RunningProxy,
+  { method, target, version, headers, body, edit }: Request,
+): Promise<Received> {
   const socket = net.connect({ port, host: "127.0.0.1", noDelay: true });
   const reader = new Reader(socket);
   let hasTimedOut = false;
@@ -138,25 +176,42 @@ async function overHttp1({ port }: RunningProxy, { method, target, version, head
   const status = head?.line.split(" ")[1] ?? "";
   if (status === "101") socket.write("ping");
   const hasNoBody = method === "HEAD" || status === "204" || status === "304";
-  const received = head && (status === "101" ? await reader.bytes(4) : hasNoBody ? "" : await reader.body(head, true));
+  const received =
+    head &&
+    (status === "101" ? await reader.bytes(4) : hasNoBody ? "" : await reader.body(head, true));
   clearTimeout(timer);
   socket.destroy();
-  return hasTimedOut ? { status: "timeout", headers: [], body: "" } : { status, headers: head?.headers ?? [], body: received };
+  return hasTimedOut
+    ? { status: "timeout", headers: [], body: "" }
+    : { status, headers: head?.headers ?? [], body: received };
 }
 
-async function overHttp2({ http2Port }: RunningProxy, { method, target, headers, body }: Request): Promise<Received> {
+async function overHttp2(
+  { http2Port }: RunningProxy,
+  { method, target, headers, body }: Request,
+): Promise<Received> {
   const session = http2.connect(`http://127.0.0.1:${http2Port}`).on("error", () => {});
-  const fields = Object.entries(Object.groupBy(headers, ([name]) => (name === "Host" ? ":authority" : name.toLowerCase())));
-  const outgoing = Object.fromEntries(
-    fields.map(([name, all = []]) => [name, all.length > 1 ? all.map(([, value]) => value) : all[0]![1]]),
+  const fields = Object.entries(
+    Object.groupBy(headers, ([name]) => (name === "Host" ? ":authority" : name.toLowerCase())),
   );
-  const stream = session.request({ ":method": method, ":path": target, ...outgoing }, { endStream: body === "" });
+  const outgoing = Object.fromEntries(
+    fields.map(([name, all = []]) => [
+      name,
+      all.length > 1 ? all.map(([, value]) => value) : all[0]![1],
+    ]),
+  );
+  const stream = session.request(
+    { ":method": method, ":path": target, ...outgoing },
+    { endStream: body === "" },
+  );
   if (body) stream.end(body);
   const received: Received = { status: "", headers: [] };
   let text = "";
   stream.on("response", ({ ":status": status, ...rest }) => {
     received.status = String(status);
-    received.headers = Object.entries(rest).flatMap(([name, values]) => [values].flat().map((value): Header => [name, String(value)]));
+    received.headers = Object.entries(rest).flatMap(([name, values]) =>
+      [values].flat().map((value): Header => [name, String(value)]),
+    );
   });
   const timer = setTimeout(() => session.destroy(), TIMEOUT);
   await new Promise((resolve) =>
@@ -166,7 +221,10 @@ async function overHttp2({ http2Port }: RunningProxy, { method, target, headers,
       .on("error", resolve)
       .on("close", resolve),
   );
-  const isShort = method !== "HEAD" && received.status !== "304" && text.length < Number(headerValue(received.headers, "content-length"));
+  const isShort =
+    method !== "HEAD" &&
+    received.status !== "304" &&
+    text.length < Number(headerValue(received.headers, "content-length"));
   if (received.status && !stream.rstCode && !isShort) received.body = text;
   clearTimeout(timer);
   session.destroy();

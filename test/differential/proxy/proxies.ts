@@ -17,27 +17,48 @@ export interface RunningProxy extends AsyncDisposable {
   http2Port: number;
 }
 
-export async function startKubun(sites: readonly Site[], backends: readonly number[]): Promise<RunningProxy> {
+export async function startKubun(
+  sites: readonly Site[],
+  backends: readonly number[],
+): Promise<RunningProxy> {
   const ingresses = sites.map(({ host, paths }, i) =>
     ingress(
       `site${i}`,
       paths.map(({ path, pathType, backend }) => `${host} ${pathType} ${path} b${backend}`),
     ),
   );
-  const { frontends } = buildPlan(snapshot({ ingresses, services: backends.map((_, i) => service(`b${i}`)) }));
+  const { frontends } = buildPlan(
+    snapshot({ ingresses, services: backends.map((_, i) => service(`b${i}`)) }),
+  );
   const balancer = new Balancer((key) => [slice(backends[Number(key.at(-1))]!)]);
-  const path = { balancer, telemetry: new Telemetry(false), trustedProxies: [], maxHeaderBytes: 65_536, clientTimeout: 60_000 };
+  const path = {
+    balancer,
+    telemetry: new Telemetry(false),
+    trustedProxies: [],
+    maxHeaderBytes: 65_536,
+    clientTimeout: 60_000,
+  };
   const port = new Port(path, new Router(frontends.filter(({ tls }) => !tls)), { tls: false });
   await port.listen(["127.0.0.1"], 0);
-  return { port: port.number, http2Port: port.number, [Symbol.asyncDispose]: () => port.close(0).then(() => balancer.close()) };
+  return {
+    port: port.number,
+    http2Port: port.number,
+    [Symbol.asyncDispose]: () => port.close(0).then(() => balancer.close()),
+  };
 }
 
 /** @param command gets the path of the configuration file */
-function spawn(config: (dir: string) => string, command: (file: string) => string[]): AsyncDisposable {
+function spawn(
+  config: (dir: string) => string,
+  command: (file: string) => string[],
+): AsyncDisposable {
   const dir = mkdtempSync(join(tmpdir(), "kubun-proxy-"));
   const file = join(dir, "config.yaml");
   writeFileSync(file, config(dir));
-  const child = Bun.spawn(command(file), { stdout: "ignore", env: { PATH: `${process.env.PATH}:/usr/sbin` } });
+  const child = Bun.spawn(command(file), {
+    stdout: "ignore",
+    env: { PATH: `${process.env.PATH}:/usr/sbin` },
+  });
   return {
     async [Symbol.asyncDispose]() {
       child.kill("SIGKILL");
@@ -55,13 +76,19 @@ export function startNginx(sites: readonly Site[], backends: readonly number[]):
     const locations = new Map([["/", "return 404"]]);
     const pass = (backend: number) => `proxy_pass http://127.0.0.1:${backends[backend]}`;
     for (const { path, backend } of paths.filter(({ pathType }) => pathType === "Prefix"))
-      for (const location of path === "/" ? ["/"] : [`${path}/`, `= ${path}`]) locations.set(location, pass(backend));
-    for (const { path, backend } of paths.filter(({ pathType }) => pathType === "Exact")) locations.set(`= ${path}`, pass(backend));
+      for (const location of path === "/" ? ["/"] : [`${path}/`, `= ${path}`])
+        locations.set(location, pass(backend));
+    for (const { path, backend } of paths.filter(({ pathType }) => pathType === "Exact"))
+      locations.set(`= ${path}`, pass(backend));
     const name = host.startsWith("*") ? `~${hostPattern(host)}` : host;
-    const blocks = [...locations].map(([location, directive]) => `location ${location} { ${directive}; }`);
+    const blocks = [...locations].map(
+      ([location, directive]) => `location ${location} { ${directive}; }`,
+    );
     return `server { listen 127.0.0.1:${port}; listen 127.0.0.1:${http2Port}; server_name ${name}; ${blocks.join(" ")} }`;
   };
-  const config = (dir: string) => `daemon off; master_process off; pid ${dir}/pid; error_log stderr emerg; events {}
+  const config = (
+    dir: string,
+  ) => `daemon off; master_process off; pid ${dir}/pid; error_log stderr emerg; events {}
 http {
   access_log off; ${["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${dir}/${name};`).join(" ")}
   client_max_body_size 0; client_body_buffer_size 1m; proxy_buffering off; proxy_http_version 1.1; proxy_redirect off;
@@ -79,7 +106,9 @@ export function startTraefik(sites: readonly Site[], backends: readonly number[]
   const port = freePort();
   const routers = sites.flatMap(({ host, paths }) =>
     paths.map(({ path, pathType, backend }) => {
-      const byHost = host.startsWith("*") ? `HostRegexp(\`${hostPattern(host)}\`)` : `Host(\`${host}\`)`;
+      const byHost = host.startsWith("*")
+        ? `HostRegexp(\`${hostPattern(host)}\`)`
+        : `Host(\`${host}\`)`;
       const below = pathType === "Exact" ? "" : ` || PathPrefix(\`${path.replace(/\/$/, "")}/\`)`;
       return {
         rule: `${byHost} && (Path(\`${path}\`)${below})`,
@@ -88,9 +117,19 @@ export function startTraefik(sites: readonly Site[], backends: readonly number[]
       };
     }),
   );
-  const services = backends.map((backend, i) => [`b${i}`, { loadBalancer: { servers: [{ url: `http://127.0.0.1:${backend}` }] } }]);
-  const http = { routers: Object.fromEntries(routers.map((router, i) => [`r${i}`, router])), services: Object.fromEntries(services) };
-  const flags = ["--global.checkNewVersion=false", "--global.sendAnonymousUsage=false", `--entryPoints.http.address=127.0.0.1:${port}`];
+  const services = backends.map((backend, i) => [
+    `b${i}`,
+    { loadBalancer: { servers: [{ url: `http://127.0.0.1:${backend}` }] } },
+  ]);
+  const http = {
+    routers: Object.fromEntries(routers.map((router, i) => [`r${i}`, router])),
+    services: Object.fromEntries(services),
+  };
+  const flags = [
+    "--global.checkNewVersion=false",
+    "--global.sendAnonymousUsage=false",
+    `--entryPoints.http.address=127.0.0.1:${port}`,
+  ];
   return {
     port,
     http2Port: port,

@@ -1,4 +1,5 @@
-// Sends the same generated exchanges through kubun's gateway, nginx and Traefik. Where the two peers agree, kubun must too.
+// Sends the same generated exchanges through kubun's gateway, nginx and Traefik. Where the two
+// peers agree, kubun must too.
 import { expect, test } from "bun:test";
 import { isExhaustive, lacks } from "../../../src/testing/needs.ts";
 import { seed } from "../../../src/testing/seed.ts";
@@ -15,8 +16,11 @@ const CONCURRENCY = 8;
 function differencesOf(ours: Observation, nginx: Observation, traefik: Observation): Difference[] {
   const agreed = Object.keys(nginx).filter((path) => nginx[path] === traefik[path]);
   // After another status, everything differs.
-  const compared = ours.status === nginx.status ? agreed : agreed.filter((path) => path === "status");
-  return compared.filter((path) => ours[path] !== nginx[path]).map((path) => ({ path, ours: ours[path], upstream: nginx[path] }));
+  const compared =
+    ours.status === nginx.status ? agreed : agreed.filter((path) => path === "status");
+  return compared
+    .filter((path) => ours[path] !== nginx[path])
+    .map((path) => ({ path, ours: ours[path], upstream: nginx[path] }));
 }
 
 const isAccepted = ({ traits }: Case, { path, ours, upstream }: Difference): boolean =>
@@ -53,7 +57,11 @@ test.skipIf(lacks("nginx", "traefik"))(
       response: { statusLine: "HTTP/1.1 204 Reason", headers: [], body: "" },
     };
     for (const peer of [nginx, traefik])
-      await until("the peer serves", async () => (await backends.play(peer, probe)).status === "204", { productDelay: 200_000 });
+      await until(
+        "the peer serves",
+        async () => (await backends.play(peer, probe)).status === "204",
+        { productDelay: 200_000 },
+      );
 
     const findings = new Findings();
     const counts = { agreed: 0, accepted: 0 };
@@ -68,7 +76,11 @@ test.skipIf(lacks("nginx", "traefik"))(
       if (first.status === second.status) counts.agreed++;
       if (all.length > differences.length) counts.accepted++;
       const { method, target, version } = played.request;
-      findings.add(`case ${index}`, [played.traits, method, target.slice(0, 100), version, played.response.statusLine], differences);
+      findings.add(
+        `case ${index}`,
+        [played.traits, method, target.slice(0, 100), version, played.response.statusLine],
+        differences,
+      );
     };
     const closing = new Map<number, Case>();
     const indexes = Array.from({ length: cases }, (_, i) => i).values();
@@ -81,12 +93,15 @@ test.skipIf(lacks("nginx", "traefik"))(
         }
       }),
     );
-    // These run alone, because another request could take the pooled connection that the backend is just closing.
+    // These run alone, because another request could take the pooled connection that the backend is
+    // just closing.
     for (const [index, played] of closing) {
       await compare(index, played);
       await backends.untilClosed();
     }
-    console.log(`The peers agreed on the status in ${counts.agreed} of ${cases} cases; ${counts.accepted} had an accepted difference`);
+    console.log(
+      `The peers agreed on the status in ${counts.agreed} of ${cases} cases; ${counts.accepted} had an accepted difference`,
+    );
     expect(findings.summary()).toEqual([]);
     expect(backends.strays).toEqual([]);
     expect(counts.agreed).toBeGreaterThan(cases / 2);

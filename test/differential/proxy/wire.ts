@@ -11,7 +11,8 @@ export const headerValue = (headers: readonly Header[], name: string): string | 
   headers
     .filter(([other]) => other.toLowerCase() === name)
     .map(([, value]) => value)
-    .join(name === "cookie" ? "; " : ", ") || (headers.some(([other]) => other.toLowerCase() === name) ? "" : undefined);
+    .join(name === "cookie" ? "; " : ", ") ||
+  (headers.some(([other]) => other.toLowerCase() === name) ? "" : undefined);
 
 export const serialize = (line: string, headers: readonly Header[]): string =>
   `${[line, ...headers.map(([name, value]) => `${name}: ${value}`)].join("\r\n")}\r\n\r\n`;
@@ -38,7 +39,10 @@ export class Reader {
     });
   }
 
-  /** Takes the text up to the offset that `end` returns once it is not negative. Returns undefined if the connection closes first. */
+  /**
+   * Takes the text up to the offset that `end` returns once it is not negative. Returns undefined
+   * if the connection closes first.
+   */
   async #take(end: (text: string) => number): Promise<string | undefined> {
     while (end(this.#text) < 0) {
       if (this.#isClosed) return undefined;
@@ -54,23 +58,34 @@ export class Reader {
   }
 
   async #until(mark: string): Promise<string | undefined> {
-    return (await this.#take((text) => (text.includes(mark) ? text.indexOf(mark) + mark.length : -1)))?.slice(0, -mark.length);
+    return (
+      await this.#take((text) => (text.includes(mark) ? text.indexOf(mark) + mark.length : -1))
+    )?.slice(0, -mark.length);
   }
 
   async head(): Promise<Head | undefined> {
     const [line, ...lines] = (await this.#until("\r\n\r\n"))?.split("\r\n") ?? [];
-    const header = (text: string): Header => [text.split(":", 1)[0]!, text.slice(text.indexOf(":") + 1).replace(/^[ \t]+|[ \t]+$/g, "")];
+    const header = (text: string): Header => [
+      text.split(":", 1)[0]!,
+      text.slice(text.indexOf(":") + 1).replace(/^[ \t]+|[ \t]+$/g, ""),
+    ];
     return line === undefined ? undefined : { line, headers: lines.map(header) };
   }
 
-  /** Returns undefined for an incomplete body. @param untilClose without framing, it ends with the connection */
+  /**
+   * Returns undefined for an incomplete body. @param untilClose without framing, it ends with the
+   * connection
+   */
   async body({ headers }: Head, untilClose: boolean): Promise<string | undefined> {
     if (headerValue(headers, "transfer-encoding") !== undefined) return this.#chunks();
     const length = headerValue(headers, "content-length");
     if (length !== undefined || !untilClose) return this.bytes(Number(length ?? 0));
-    // A proxy that refuses a request leaves its body unread, so a reset can follow the proxy's own complete response.
+    // A proxy that refuses a request leaves its body unread, so a reset can follow the proxy's own
+    // complete response.
     const isRelayed = headerValue(headers, "x-backend") !== undefined;
-    return this.#take((text) => (this.#isClosed && !(isRelayed && this.#isReset) ? text.length : -1));
+    return this.#take((text) =>
+      this.#isClosed && !(isRelayed && this.#isReset) ? text.length : -1,
+    );
   }
 
   async #chunks(): Promise<string | undefined> {

@@ -1,6 +1,11 @@
 // Generated calls of exec, attach, port-forward and logs, and the pod that they go to.
 import { IMAGE } from "../../../src/kubelet/testing/node.ts";
-import { EXEC_V5, execStreams, portForwardChannelProtocols, websocketExecProtocols } from "../../../src/rpc/remotecommand/protocol.ts";
+import {
+  EXEC_V5,
+  execStreams,
+  portForwardChannelProtocols,
+  websocketExecProtocols,
+} from "../../../src/rpc/remotecommand/protocol.ts";
 import type { Random } from "../api/edits.ts";
 
 export interface Call {
@@ -19,17 +24,30 @@ const CLOSED_PORT = 8001;
 export const podSpec = {
   terminationGracePeriodSeconds: 0,
   containers: [
-    { name: "main", image: IMAGE, command: ["sh", "-c", `seq 20000; exec busybox nc -ll -p ${OPEN_PORT} -e busybox seq 30000`] },
+    {
+      name: "main",
+      image: IMAGE,
+      command: ["sh", "-c", `seq 20000; exec busybox nc -ll -p ${OPEN_PORT} -e busybox seq 30000`],
+    },
     { name: "waiting", image: "kubun.test/absent:1", imagePullPolicy: "Never" },
   ],
 };
 
-const containerOf = (random: Random): string => (random.chance(0.8) ? "main" : random.pick(["waiting", "waiting", "absent", ""]));
-const flag = (isOn: boolean, random: Random): string => random.pick(isOn ? ["true", "True", "1"] : ["false", "False", "0"]);
+const containerOf = (random: Random): string =>
+  random.chance(0.8) ? "main" : random.pick(["waiting", "waiting", "absent", ""]);
+const flag = (isOn: boolean, random: Random): string =>
+  random.pick(isOn ? ["true", "True", "1"] : ["false", "False", "0"]);
 
-function transportOf(known: readonly string[], random: Random): Pick<Call, "transport" | "protocols"> {
-  const protocols = Array.from({ length: random.pick([1, 1, 2]) }, () => random.pick([...known, known[0]!, "unknown"]));
-  return random.chance(0.25) ? { transport: "spdy" } : { transport: "websocket", protocols: [...new Set(protocols)].filter(Boolean) };
+function transportOf(
+  known: readonly string[],
+  random: Random,
+): Pick<Call, "transport" | "protocols"> {
+  const protocols = Array.from({ length: random.pick([1, 1, 2]) }, () =>
+    random.pick([...known, known[0]!, "unknown"]),
+  );
+  return random.chance(0.25)
+    ? { transport: "spdy" }
+    : { transport: "websocket", protocols: [...new Set(protocols)].filter(Boolean) };
 }
 
 function exec(random: Random): Call {
@@ -44,8 +62,16 @@ function exec(random: Random): Call {
     random.pick([":", "echo b >&2"]),
     `exit ${random.pick([0, 0, 3])}`,
   ];
-  const streams = { stdin: flag(input > 0, random), stdout: flag(true, random), stderr: flag(random.chance(0.7), random) };
-  const query = new URLSearchParams({ container: containerOf(random), ...streams, tty: flag(!input && random.chance(0.2), random) });
+  const streams = {
+    stdin: flag(input > 0, random),
+    stdout: flag(true, random),
+    stderr: flag(random.chance(0.7), random),
+  };
+  const query = new URLSearchParams({
+    container: containerOf(random),
+    ...streams,
+    tty: flag(!input && random.chance(0.2), random),
+  });
   // See the accepted differences.
   if (execStreams(query).tty && !canCloseStdin) query.set("stdin", "true");
   for (const word of ["sh", "-c", script.join("; ")]) query.append("command", word);

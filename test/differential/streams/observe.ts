@@ -1,7 +1,11 @@
 // Makes a call as a client would, and describes everything that the client can observe.
 import type { Endpoint } from "../../../src/apiserver/testing/contract.ts";
 import { send } from "../../../src/apiserver/testing/raw-requests.ts";
-import { type DialTarget, dialUpgrade, UpgradeRefused } from "../../../src/rpc/remotecommand/dial.ts";
+import {
+  type DialTarget,
+  dialUpgrade,
+  UpgradeRefused,
+} from "../../../src/rpc/remotecommand/dial.ts";
 import { dialExec, dialPortForward, execStreams } from "../../../src/rpc/remotecommand/mod.ts";
 import { EXEC_V5 } from "../../../src/rpc/remotecommand/protocol.ts";
 import { WebSocketConnection } from "../../../src/rpc/websocket/connection.ts";
@@ -23,8 +27,9 @@ function digest(chunks: readonly Uint8Array[]): string {
     : all.toString().replace(/[0-9a-f]{64}|cni-[0-9a-f-]{36}/g, "ID");
 }
 
-const drained = async (stream: AsyncIterable<Uint8Array> | undefined): Promise<string | undefined> =>
-  stream && digest(await Array.fromAsync(stream));
+const drained = async (
+  stream: AsyncIterable<Uint8Array> | undefined,
+): Promise<string | undefined> => stream && digest(await Array.fromAsync(stream));
 
 /** Clients show the message of a Status, or else the body. */
 const refusal = (code: number, body: string): Observation => ({
@@ -37,19 +42,27 @@ async function overSpdy(target: DialTarget, { path, input = 0 }: Call): Promise<
   if (path.startsWith("portforward")) {
     const session = await dialPortForward(target);
     const connection = await session.connect(Number(query.get("ports")));
-    const [data, error] = await Promise.all([drained(connection.readable), connection.error]).finally(() => session.close());
+    const [data, error] = await Promise.all([
+      drained(connection.readable),
+      connection.error,
+    ]).finally(() => session.close());
     return { data, error: digest([Buffer.from(error)]) };
   }
   const command = await dialExec(target, execStreams(query));
   await command.stdin?.write(Buffer.alloc(input, "a"));
   command.stdin?.end();
-  const [stdout, stderr, status] = await Promise.all([drained(command.stdout), drained(command.stderr), command.status]).finally(
-    command.close,
-  );
+  const [stdout, stderr, status] = await Promise.all([
+    drained(command.stdout),
+    drained(command.stderr),
+    command.status,
+  ]).finally(command.close);
   return { stdout, stderr, status };
 }
 
-async function overWebSocket(target: DialTarget, { path, protocols = [], input = 0 }: Call): Promise<Observation> {
+async function overWebSocket(
+  target: DialTarget,
+  { path, protocols = [], input = 0 }: Call,
+): Promise<Observation> {
   const { head, channel } = await dialUpgrade({ ...target, method: "GET" }, [
     ["Upgrade", "websocket"],
     ["Sec-WebSocket-Version", "13"],
@@ -86,10 +99,16 @@ async function overWebSocket(target: DialTarget, { path, protocols = [], input =
   return {
     protocol,
     closeCode,
-    first: messages[0] && { channel: messages[0].channel, isText: messages[0].isText, isEmpty: messages[0].payload.length === 0 },
+    first: messages[0] && {
+      channel: messages[0].channel,
+      isText: messages[0].isText,
+      isEmpty: messages[0].payload.length === 0,
+    },
     isStatusLast: messages.at(-1)?.channel === ERROR_CHANNEL,
     hasLargeMessages: messages.some(({ payload }) => payload.length > MAX_PAYLOAD),
-    ...Object.fromEntries(channels.entries().map(([name, own]) => [name, digest(own.map(({ payload }) => payload))])),
+    ...Object.fromEntries(
+      channels.entries().map(([name, own]) => [name, digest(own.map(({ payload }) => payload))]),
+    ),
   };
 }
 
@@ -105,7 +124,8 @@ export async function observe(endpoint: Endpoint, call: Call): Promise<Observati
   } catch (error) {
     // See the accepted differences.
     if (error instanceof UpgradeRefused && error.status === 403) return { code: 403 };
-    if (error instanceof UpgradeRefused) return refusal(error.status, Buffer.from(error.body).toString());
+    if (error instanceof UpgradeRefused)
+      return refusal(error.status, Buffer.from(error.body).toString());
     throw error;
   }
 }

@@ -1,5 +1,6 @@
-// Makes the same calls of exec, attach, port-forward and logs through kubun's API server and kubelet, and through
-// upstream's. Each kubelet has a containerd of its own, because it removes the pods that it does not know.
+// Makes the same calls of exec, attach, port-forward and logs through kubun's API server and
+// kubelet, and through upstream's. Each kubelet has a containerd of its own, because it removes the
+// pods that it does not know.
 import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -26,20 +27,49 @@ const count = cases(60, 300);
 const CALLS_AT_ONCE = 6;
 
 /** Returns the names of both nodes. */
-async function startNodes({ ours, upstream, versions }: Servers, cleanUp: AsyncDisposableStack): Promise<string[]> {
-  const dir = cleanUp.adopt(mkdtempSync(join(tmpdir(), "kubun-streams-")), (path) => rmSync(path, { recursive: true, force: true }));
-  const runtime = async () => ({ containerRuntimeEndpoint: `unix://${cleanUp.use(await startContainerd({ hostPorts: false })).socket}` });
+async function startNodes(
+  { ours, upstream, versions }: Servers,
+  cleanUp: AsyncDisposableStack,
+): Promise<string[]> {
+  const dir = cleanUp.adopt(mkdtempSync(join(tmpdir(), "kubun-streams-")), (path) =>
+    rmSync(path, { recursive: true, force: true }),
+  );
+  const runtime = async () => ({
+    containerRuntimeEndpoint: `unix://${cleanUp.use(await startContainerd({ hostPorts: false })).socket}`,
+  });
   const kubeconfig = join(dir, "upstream.kubeconfig");
-  writeFileSync(kubeconfig, readFileSync(ours.kubeconfig, "utf8").replace(ours.server, upstream.server));
+  writeFileSync(
+    kubeconfig,
+    readFileSync(ours.kubeconfig, "utf8").replace(ours.server, upstream.server),
+  );
   const authentication = { x509: { clientCAFile: join(dirname(ours.kubeconfig), "ca.crt") } };
-  const theirs = cleanUp.use(await startUpstream(dir, kubeconfig, { ...(await runtime()), enableServer: true, authentication }));
-  const tls = { ...ours.pki.leaf({ name: "kubelet", commonName: "kubelet", hosts: [NODE_IP] }), clientCa: ours.ca };
+  const theirs = cleanUp.use(
+    await startUpstream(dir, kubeconfig, {
+      ...(await runtime()),
+      enableServer: true,
+      authentication,
+    }),
+  );
+  const tls = {
+    ...ours.pki.leaf({ name: "kubelet", commonName: "kubelet", hosts: [NODE_IP] }),
+    clientCa: ours.ca,
+  };
   const options = { ...(await runtime()), serving: { host: "0.0.0.0", port: 0, tls } };
   const api = new HttpTransport(await loadKubeconfig(ours.kubeconfig));
-  return [cleanUp.use(await startOurs(dir, api, parseKubernetesVersion(versions.kubun), options)).name, theirs.name];
+  return [
+    cleanUp.use(await startOurs(dir, api, parseKubernetesVersion(versions.kubun), options)).name,
+    theirs.name,
+  ];
 }
 
-test.skipIf(lacks(...containerdContainers, "etcd", upstreamProgram("kube-apiserver"), upstreamProgram("kubelet")))(
+test.skipIf(
+  lacks(
+    ...containerdContainers,
+    "etcd",
+    upstreamProgram("kube-apiserver"),
+    upstreamProgram("kubelet"),
+  ),
+)(
   "generated streams have the same negotiation, data, order and end",
   async () => {
     await using cleanUp = new AsyncDisposableStack();
@@ -55,7 +85,9 @@ test.skipIf(lacks(...containerdContainers, "etcd", upstreamProgram("kube-apiserv
           path: dirname(POD),
           body: { metadata: { name: "p" }, spec: { ...podSpec, nodeName: nodes[i] } },
         });
-        await until(`the pod on ${nodes[i]}`, shows(POD, "ErrImageNeverPull"), { productDelay: 80_000 });
+        await until(`the pod on ${nodes[i]}`, shows(POD, "ErrImageNeverPull"), {
+          productDelay: 80_000,
+        });
         await until("its log", shows(`${POD}/log?container=main&tailLines=1`, "20000"));
       }),
     );
@@ -65,10 +97,14 @@ test.skipIf(lacks(...containerdContainers, "etcd", upstreamProgram("kube-apiserv
       for (const own of queue) {
         const call = randomCall(new Random(seeded(Bun.hash.crc32(`stream ${own}`))));
         const outcomes = endpoints.map((endpoint) =>
-          withTimeout(observe(endpoint, call), 60_000, () => new Error("did not end")).catch(String),
+          withTimeout(observe(endpoint, call), 60_000, () => new Error("did not end")).catch(
+            String,
+          ),
         );
         const [ours, upstream] = await Promise.all(outcomes);
-        findings.add(`call ${own}`, call, [...differences(ours, upstream, `.${call.transport} ${call.path.split("?")[0]}`)]);
+        findings.add(`call ${own}`, call, [
+          ...differences(ours, upstream, `.${call.transport} ${call.path.split("?")[0]}`),
+        ]);
       }
     };
     await Promise.all(Array.from({ length: CALLS_AT_ONCE }, work));

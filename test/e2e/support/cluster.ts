@@ -40,7 +40,11 @@ export async function run(command: string[], options: RunOptions = {}): Promise<
     late = true;
     p.kill("SIGKILL");
   }, options.timeout ?? 120_000);
-  const [stdout, stderr, code] = await Promise.all([new Response(p.stdout).text(), new Response(p.stderr).text(), p.exited]);
+  const [stdout, stderr, code] = await Promise.all([
+    new Response(p.stdout).text(),
+    new Response(p.stderr).text(),
+    p.exited,
+  ]);
   clearTimeout(timer);
   return { code: late ? -1 : code, stdout, stderr };
 }
@@ -48,7 +52,8 @@ export async function run(command: string[], options: RunOptions = {}): Promise<
 /** Runs a program that has to succeed; returns what it printed. */
 export async function ok(command: string[], options: RunOptions = {}): Promise<string> {
   const r = await run(command, options);
-  if (r.code !== 0) throw new Error(`${command.join(" ")}: exit code ${r.code}\n${r.stdout}${r.stderr}`);
+  if (r.code !== 0)
+    throw new Error(`${command.join(" ")}: exit code ${r.code}\n${r.stdout}${r.stderr}`);
   return r.stdout;
 }
 
@@ -62,20 +67,23 @@ export const runtime = (process.env.KUBUN_E2E_RUNTIME ?? "embedded") as "embedde
 export const program: readonly string[] = [executable];
 
 /** `kubun ARGS` as a user runs it. */
-export const kubun = (args: string[], options: RunOptions = {}) => run([...program, ...args], options);
+export const kubun = (args: string[], options: RunOptions = {}) =>
+  run([...program, ...args], options);
 
 // Networks are drawn per process, so that clusters of several test files can
 // stand side by side, and not from those the machine has.
 const routes = Bun.spawnSync(["ip", "-4", "route"], { stdout: "pipe" }).stdout.toString();
 let slot = process.pid % 200;
 const networks = (n: number) => ({ pods: `10.${40 + n}.`, services: `172.${16 + (n % 16)}.` });
-const taken = (prefix: string) => [` ${prefix}`, `\n${prefix}`].some((start) => `\n${routes}`.includes(start));
+const taken = (prefix: string) =>
+  [` ${prefix}`, `\n${prefix}`].some((start) => `\n${routes}`.includes(start));
 for (let i = 0; i < 200 && Object.values(networks(slot)).some(taken); i++) slot = (slot + 1) % 200;
 
 /** The running clusters, whose state is printed when a wait times out. */
 const clusters = new Set<TestCluster>();
 
-const diagnoses = async () => (await Promise.all([...clusters].map((c) => c.diagnosis()))).join("\n");
+const diagnoses = async () =>
+  (await Promise.all([...clusters].map((c) => c.diagnosis()))).join("\n");
 
 /** Commands of kubectl that wait, so that their failure says little of why. */
 const waits = new Set(["rollout", "wait", "run"]);
@@ -83,7 +91,10 @@ const waits = new Set(["rollout", "wait", "run"]);
 export interface TestClusterOptions {
   /** Deleted with the cluster, whose data is in its subdirectory `data`; by default a new one. */
   dir?: string;
-  /** Where it runs; its networks, port and data directory are then `up`'s own choice, unless flags say more. */
+  /**
+   * Where it runs; its networks, port and data directory are then `up`'s own choice, unless flags
+   * say more.
+   */
   machine?: OwnMachine;
   /** The command that is `kubun`, where it is not this checkout's. */
   program?: readonly string[];
@@ -98,7 +109,12 @@ export class TestCluster implements AsyncDisposable {
   /** What starts and stops it from now on. */
   program: readonly string[];
 
-  private constructor(dir: string, extra: string[], store: OutsideStore | undefined, options: TestClusterOptions) {
+  private constructor(
+    dir: string,
+    extra: string[],
+    store: OutsideStore | undefined,
+    options: TestClusterOptions,
+  ) {
     const { machine } = options;
     this.#store = store;
     this.#machine = machine;
@@ -109,7 +125,11 @@ export class TestCluster implements AsyncDisposable {
       `--data-dir=${join(dir, "data")}`,
       ...(machine
         ? []
-        : ["--port=0", `--pod-cidr=${networks(slot).pods}0.0/16`, `--service-cidr=${networks(slot).services}${16 * (slot % 14)}.0/20`]),
+        : [
+            "--port=0",
+            `--pod-cidr=${networks(slot).pods}0.0/16`,
+            `--service-cidr=${networks(slot).services}${16 * (slot % 14)}.0/20`,
+          ]),
       `--runtime=${runtime}`,
       ...(store?.flags ?? []),
       ...extra,
@@ -143,25 +163,34 @@ export class TestCluster implements AsyncDisposable {
   /** Starts it, or starts it again; returns what `up` printed. */
   async start(): Promise<string> {
     const r = await this.kubun(["up", "--detach", ...this.flags], { timeout: 180_000 });
-    if (r.code !== 0) throw new Error(`up: exit code ${r.code}\n${r.stdout}${r.stderr}\n${this.log()}`);
+    if (r.code !== 0)
+      throw new Error(`up: exit code ${r.code}\n${r.stdout}${r.stderr}\n${this.log()}`);
     return r.stdout;
   }
 
   /** cluster.json: id, pid, server, … */
-  get state(): Record<"id" | "nodeName" | "server" | "podCidr" | "serviceCidr" | "runDir" | "runtimeEndpoint", string> & { pid: number } {
+  get state(): Record<
+    "id" | "nodeName" | "server" | "podCidr" | "serviceCidr" | "runDir" | "runtimeEndpoint",
+    string
+  > & { pid: number } {
     return JSON.parse(readFileSync(join(this.dataDir, "cluster.json"), "utf8"));
   }
 
   /** The end of kubun's log, for error messages. */
   log(): string {
     try {
-      return readFileSync(join(this.dataDir, "log/kubun.log"), "utf8").split("\n").slice(-40).join("\n");
+      return readFileSync(join(this.dataDir, "log/kubun.log"), "utf8")
+        .split("\n")
+        .slice(-40)
+        .join("\n");
     } catch {
       return "(no log)";
     }
   }
 
-  /** What a person would look at first: nodes, pods, those that aren't ready, events and the log. */
+  /**
+   * What a person would look at first: nodes, pods, those that aren't ready, events and the log.
+   */
   async diagnosis(): Promise<string> {
     const unready = [
       'go-template={{range .items}}{{$p := .}}{{range .status.conditions}}{{if eq .type "Ready"}}{{if ne .status "True"}}',
@@ -171,7 +200,9 @@ export class TestCluster implements AsyncDisposable {
       const { stdout, stderr } = await this.tryKubectl(args, { timeout: 5000 });
       return `--- kubectl ${args.slice(0, 4).join(" ")}\n${stdout}${stderr}`;
     };
-    const names = (await this.tryKubectl(["get", "pods", "-A", "-o", unready], { timeout: 5000 })).stdout.trim();
+    const names = (
+      await this.tryKubectl(["get", "pods", "-A", "-o", unready], { timeout: 5000 })
+    ).stdout.trim();
     const parts = await Promise.all([
       say(["get", "nodes,pods", "-A", "-o", "wide"]),
       ...names
@@ -180,7 +211,10 @@ export class TestCluster implements AsyncDisposable {
         .slice(0, 5)
         .flatMap((name) => {
           const pod = ["-n", ...(name.split("/") as [string, string])];
-          return [say(["describe", "pod", ...pod]), say(["logs", ...pod, "--all-containers", "--tail=20"])];
+          return [
+            say(["describe", "pod", ...pod]),
+            say(["logs", ...pod, "--all-containers", "--tail=20"]),
+          ];
         }),
       say(["get", "events", "-A", "--sort-by=.lastTimestamp"]),
     ]);
@@ -206,7 +240,9 @@ export class TestCluster implements AsyncDisposable {
     const r = await this.tryKubectl(args, options);
     if (r.code !== 0) {
       const why = waits.has(args[0] ?? "") ? `\n${await this.diagnosis()}` : "";
-      throw new Error(`kubectl ${args.join(" ")}: exit code ${r.code}\n${r.stdout}${r.stderr}${why}`);
+      throw new Error(
+        `kubectl ${args.join(" ")}: exit code ${r.code}\n${r.stdout}${r.stderr}${why}`,
+      );
     }
     return r.stdout;
   }

@@ -8,7 +8,14 @@ import { executable } from "../../../src/testing/executable.ts";
 import type { ComponentSpec } from "./component-process.ts";
 
 const portsOfControl = ["etcd", "peer", "etcdMetrics", "api", "manager", "scheduler"] as const;
-const portsOfNode = ["kubelet", "kubeletHealth", "proxy", "proxyHealth", "dns", "dnsMetrics"] as const;
+const portsOfNode = [
+  "kubelet",
+  "kubeletHealth",
+  "proxy",
+  "proxyHealth",
+  "dns",
+  "dnsMetrics",
+] as const;
 export const allPorts = [...portsOfControl, ...portsOfNode];
 
 /** What the command lines of one cluster have in common. */
@@ -26,9 +33,15 @@ export interface Layout {
   criSocket: string;
   ports: Record<(typeof allPorts)[number], number>;
   store: "kubun" | "etcd";
-  /** The program that is `kubun` for the store, the apiserver, the controller manager and the scheduler. */
+  /**
+   * The program that is `kubun` for the store, the apiserver, the controller manager and the
+   * scheduler.
+   */
   plane: readonly string[];
-  /** Whether the kubelet serves with a certificate that the apiserver verifies, or with its own self-signed one. */
+  /**
+   * Whether the kubelet serves with a certificate that the apiserver verifies, or with its own
+   * self-signed one.
+   */
   kubeletCertificate: boolean;
   /** A client of the group system:monitoring. */
   monitoring: { cert: string; key: string };
@@ -40,12 +53,19 @@ export interface Layout {
 export const onBun: readonly string[] = [executable];
 
 /** `kubun COMPONENT --flags` */
-export function kubun(component: string, flags: Record<string, string | number | boolean>, program = onBun): string[] {
+export function kubun(
+  component: string,
+  flags: Record<string, string | number | boolean>,
+  program = onBun,
+): string[] {
   const given = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
   return [...program, component, ...given];
 }
 
-/** A leader exits if a busy machine keeps it from renewing for this long. After a kill, the next one leads well before a wait ends. */
+/**
+ * A leader exits if a busy machine keeps it from renewing for this long. After a kill, the next one
+ * leads well before a wait ends.
+ */
 const leader = {
   "leader-elect": true,
   "leader-elect-lease-duration": "30s",
@@ -53,7 +73,11 @@ const leader = {
   "leader-elect-retry-period": "500ms",
 };
 
-export const criFlags = (c: Layout) => ({ root: join(c.dir, "cri"), state: `${c.runDir}/cri`, id: c.id });
+export const criFlags = (c: Layout) => ({
+  root: join(c.dir, "cri"),
+  state: `${c.runDir}/cri`,
+  id: c.id,
+});
 
 function store(c: Layout): ComponentSpec {
   const client = `http://127.0.0.1:${c.ports.etcd}`;
@@ -66,8 +90,15 @@ function store(c: Layout): ComponentSpec {
     "listen-metrics-urls": metrics,
   };
   const peer = `http://127.0.0.1:${c.ports.peer}`;
-  const peers = { "listen-peer-urls": peer, "initial-advertise-peer-urls": peer, "initial-cluster": `default=${peer}` };
-  const etcd = () => ["etcd", ...Object.entries({ ...flags, ...peers }).map(([k, v]) => `--${k}=${v}`)];
+  const peers = {
+    "listen-peer-urls": peer,
+    "initial-advertise-peer-urls": peer,
+    "initial-cluster": `default=${peer}`,
+  };
+  const etcd = () => [
+    "etcd",
+    ...Object.entries({ ...flags, ...peers }).map(([k, v]) => `--${k}=${v}`),
+  ];
   return {
     name: "etcd",
     command: c.store === "etcd" ? etcd() : kubun("store", { ...flags, ...peers }, c.plane),
@@ -162,12 +193,19 @@ function scheduler(c: Layout): ComponentSpec {
 function runtime(c: Layout): ComponentSpec {
   return {
     name: "cri-runtime",
-    command: kubun("cri", { ...criFlags(c), address: c.criSocket, "cni-conf-dir": join(c.dir, "net.d") }),
+    command: kubun("cri", {
+      ...criFlags(c),
+      address: c.criSocket,
+      "cni-conf-dir": join(c.dir, "net.d"),
+    }),
     probes: [],
     ready: async () => {
       const channel = connect({ unix: c.criSocket });
       try {
-        const { status } = await createClient(RuntimeService, channel).status({}, { timeout: 2000 });
+        const { status } = await createClient(RuntimeService, channel).status(
+          {},
+          { timeout: 2000 },
+        );
         return status?.conditions.every((c) => c.status) ?? false;
       } finally {
         await channel.close();
@@ -194,7 +232,8 @@ function kubelet(c: Layout): ComponentSpec {
       "client-ca-file": c.pki("ca.crt"),
       "cgroup-root": c.cgroup,
       "pod-cidr": c.podCidr,
-      // The default thresholds would refuse every pod on a machine with less than 15% of its disk free.
+      // The default thresholds would refuse every pod on a machine with less than 15% of its disk
+      // free.
       "eviction-hard": "memory.available<100Mi",
       ...(kubeletCertificate ? { "tls-cert-file": c.pki("kubelet-serving.crt") } : {}),
       ...(kubeletCertificate ? { "tls-private-key-file": c.pki("kubelet-serving.key") } : {}),
@@ -245,4 +284,6 @@ function dns(c: Layout): ComponentSpec {
 
 /** All of them, in the order in which they depend on each other. */
 export const componentSpecs = (c: Layout): ComponentSpec[] =>
-  [store, apiserver, controllerManager, scheduler, runtime, kubelet, proxy, dns].map((spec) => spec(c));
+  [store, apiserver, controllerManager, scheduler, runtime, kubelet, proxy, dns].map((spec) =>
+    spec(c),
+  );

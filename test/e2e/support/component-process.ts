@@ -1,4 +1,5 @@
-// One component of a cluster as a separate process, which can be started, probed, stopped or killed, and restarted with the same flags.
+// One component of a cluster as a separate process, which can be started, probed, stopped or
+// killed, and restarted with the same flags.
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { DEADLINE } from "../../../src/testing/until.ts";
 import { until } from "./cluster.ts";
@@ -66,7 +67,8 @@ export class ComponentProcess {
         await answerOf(first!);
         return true;
       });
-      if (this.#child!.exitCode !== null) throw new Error(`${this.name} ended with code ${this.#child!.exitCode}`);
+      if (this.#child!.exitCode !== null)
+        throw new Error(`${this.name} ended with code ${this.#child!.exitCode}`);
     } catch (e) {
       throw new Error(`${(e as Error).message}\n${this.log().split("\n").slice(-20).join("\n")}`);
     }
@@ -83,7 +85,9 @@ export class ComponentProcess {
   }
 
   get running(): boolean {
-    return this.#child !== undefined && this.#child.exitCode === null && this.#child.signalCode === null;
+    return (
+      this.#child !== undefined && this.#child.exitCode === null && this.#child.signalCode === null
+    );
   }
 
   /** What all its processes wrote. */

@@ -18,13 +18,24 @@ import { writeCniConfig } from "../../../src/network/cni.ts";
 import { removeCgroup } from "../../../src/platform/linux/cgroup.ts";
 import { freePorts } from "../../../src/testing/ports.ts";
 import { ok, type Result, run } from "./cluster.ts";
-import { allPorts, componentSpecs, criFlags, kubun, type Layout, onBun } from "./component-flags.ts";
+import {
+  allPorts,
+  componentSpecs,
+  criFlags,
+  kubun,
+  type Layout,
+  onBun,
+} from "./component-flags.ts";
 import { ComponentProcess, type ComponentSpec } from "./component-process.ts";
 import { kubectlOnPath } from "./tools.ts";
 
-export type ComponentsOptions = Pick<Layout, "store" | "kubeletCertificate"> & Partial<Pick<Layout, "plane">>;
+export type ComponentsOptions = Pick<Layout, "store" | "kubeletCertificate"> &
+  Partial<Pick<Layout, "plane">>;
 
-/** Client certificates: file, user, groups. None is a member of system:masters but the administrator's. */
+/**
+ * Client certificates: file, user, groups. None is a member of system:masters but the
+ * administrator's.
+ */
 const allIdentities: [file: string, user: string, ...groups: string[]][] = [
   ["admin", "kubernetes-admin", "system:masters"],
   ["kube-controller-manager", "system:kube-controller-manager"],
@@ -100,11 +111,19 @@ export class ComponentCluster implements AsyncDisposable {
    * Ends a component and starts another program in its place, with the same flags.
    * @param flags further ones, or what ours has and the other does not (undefined)
    */
-  async replace(name: string, program: string, flags: Record<string, string | undefined> = {}): Promise<void> {
+  async replace(
+    name: string,
+    program: string,
+    flags: Record<string, string | undefined> = {},
+  ): Promise<void> {
     const before = this.process(name);
     await before.end("SIGTERM");
-    const kept = before.spec.command.filter((word) => word.startsWith("--") && !(word.slice(2).split("=")[0]! in flags));
-    const more = Object.entries(flags).flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}=${value}`]));
+    const kept = before.spec.command.filter(
+      (word) => word.startsWith("--") && !(word.slice(2).split("=")[0]! in flags),
+    );
+    const more = Object.entries(flags).flatMap(([flag, value]) =>
+      value === undefined ? [] : [`--${flag}=${value}`],
+    );
     await this.#put({ ...before.spec, command: [program, ...kept, ...more] });
   }
 
@@ -126,19 +145,24 @@ export class ComponentCluster implements AsyncDisposable {
 
   /** kubectl with the credentials of a component, or of the administrator. */
   tryKubectl(args: string[], as = "admin"): Promise<Result> {
-    return run([kubectlOnPath(), ...args], { env: { KUBECONFIG: this.kubeconfigOf(as), HOME: this.dir } });
+    return run([kubectlOnPath(), ...args], {
+      env: { KUBECONFIG: this.kubeconfigOf(as), HOME: this.dir },
+    });
   }
 
   /** kubectl that has to succeed; returns what it printed. */
   async kubectl(args: string[]): Promise<string> {
     const r = await this.tryKubectl(args);
-    if (r.code !== 0) throw new Error(`kubectl ${args.join(" ")}: exit code ${r.code}\n${r.stdout}${r.stderr}`);
+    if (r.code !== 0)
+      throw new Error(`kubectl ${args.join(" ")}: exit code ${r.code}\n${r.stdout}${r.stderr}`);
     return r.stdout;
   }
 
   /** The ends of all logs, for error messages. */
   logs(): string {
-    return [...this.processes.values()].map((p) => `== ${p.name}\n${p.log().split("\n").slice(-15).join("\n")}`).join("\n");
+    return [...this.processes.values()]
+      .map((p) => `== ${p.name}\n${p.log().split("\n").slice(-15).join("\n")}`)
+      .join("\n");
   }
 
   #add(spec: ComponentSpec): void {
@@ -151,26 +175,46 @@ export class ComponentCluster implements AsyncDisposable {
     mkdirSync(this.runDir, { recursive: true });
     this.#pki = Pki.open(join(this.dir, "pki"));
     await this.#pki.serviceAccountKeys();
-    const hosts = ["localhost", "127.0.0.1", this.ip, nthAddressInCidr(this.serviceCidr, 1), "kubernetes.default.svc"];
+    const hosts = [
+      "localhost",
+      "127.0.0.1",
+      this.ip,
+      nthAddressInCidr(this.serviceCidr, 1),
+      "kubernetes.default.svc",
+    ];
     this.#pki.leaf({ name: "apiserver", commonName: "kube-apiserver", hosts });
     const kubelet = { commonName: `system:node:${this.node}`, organizations: ["system:nodes"] };
     this.#pki.leaf({ name: "kubelet-serving", ...kubelet, hosts: [this.node, this.ip] });
-    const identities: typeof allIdentities = [...allIdentities, ["kubelet", kubelet.commonName, ...kubelet.organizations]];
+    const identities: typeof allIdentities = [
+      ...allIdentities,
+      ["kubelet", kubelet.commonName, ...kubelet.organizations],
+    ];
     for (const [name, user, ...groups] of identities) {
       const pair = this.#pki.leaf({ name, commonName: user, organizations: groups });
       const identity = { name: user, certPem: pair.cert, keyPem: pair.key };
-      await writeKubeconfig(this.kubeconfigOf(name), { server: this.server, caPem: this.#pki.ca.cert, ...identity });
+      await writeKubeconfig(this.kubeconfigOf(name), {
+        server: this.server,
+        caPem: this.#pki.ca.cert,
+        ...identity,
+      });
       if (name === "monitoring") this.#monitoring = pair;
     }
     shareMounts();
-    for (const [key, value] of Object.entries({ ...forwardingSysctlsV4, ...bridge.sysctls })) setSysctl(key, value);
-    const node = { clusterId: this.id, podCidr: this.podCidr, clusterPodCidr: this.podCidr, ipamDir: join(this.dir, "ipam") };
+    for (const [key, value] of Object.entries({ ...forwardingSysctlsV4, ...bridge.sysctls }))
+      setSysctl(key, value);
+    const node = {
+      clusterId: this.id,
+      podCidr: this.podCidr,
+      clusterPodCidr: this.podCidr,
+      ipamDir: join(this.dir, "ipam"),
+    };
     await prepareBridge(node);
     writeCniConfig(join(this.dir, "net.d"), [bridgePlugin(node)]);
   }
 
   #layout(): Layout {
-    const { id, dir, runDir, node, ip, table, cgroup, podCidr, serviceCidr, dnsIp, criSocket } = this;
+    const { id, dir, runDir, node, ip, table, cgroup, podCidr, serviceCidr, dnsIp, criSocket } =
+      this;
     return {
       ...{ id, dir, runDir, node, ip, table, cgroup, podCidr, serviceCidr, dnsIp, criSocket },
       plane: onBun,
@@ -186,18 +230,39 @@ export class ComponentCluster implements AsyncDisposable {
     return nthAddressInCidr(this.serviceCidr, 10);
   }
 
-  /** What an administrator applies: the DNS server's Service, the RuntimeClass, and the permission to use kubelets' APIs. */
+  /**
+   * What an administrator applies: the DNS server's Service, the RuntimeClass, and the permission
+   * to use kubelets' APIs.
+   */
   async #addons(): Promise<void> {
     const inSystem = { name: "kube-dns", namespace: "kube-system" };
-    const protocols = ["UDP", "TCP"].map((protocol) => ({ name: `dns-${protocol.toLowerCase()}`, protocol }));
+    const protocols = ["UDP", "TCP"].map((protocol) => ({
+      name: `dns-${protocol.toLowerCase()}`,
+      protocol,
+    }));
     const objects = [
-      { apiVersion: "node.k8s.io/v1", kind: "RuntimeClass", metadata: { name: "bun" }, handler: "bun" },
+      {
+        apiVersion: "node.k8s.io/v1",
+        kind: "RuntimeClass",
+        metadata: { name: "bun" },
+        handler: "bun",
+      },
       {
         apiVersion: "rbac.authorization.k8s.io/v1",
         kind: "ClusterRoleBinding",
         metadata: { name: "kube-apiserver-kubelet-client" },
-        roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "system:kubelet-api-admin" },
-        subjects: [{ apiGroup: "rbac.authorization.k8s.io", kind: "User", name: "kube-apiserver-kubelet-client" }],
+        roleRef: {
+          apiGroup: "rbac.authorization.k8s.io",
+          kind: "ClusterRole",
+          name: "system:kubelet-api-admin",
+        },
+        subjects: [
+          {
+            apiGroup: "rbac.authorization.k8s.io",
+            kind: "User",
+            name: "kube-apiserver-kubelet-client",
+          },
+        ],
       },
       {
         apiVersion: "v1",
@@ -222,7 +287,9 @@ export class ComponentCluster implements AsyncDisposable {
   /** What of this cluster is left on the machine; nothing after it was disposed of. */
   async leftovers(): Promise<string[]> {
     const found = async (...command: string[]) =>
-      (await ok(command)).split("\n").filter((l) => l.includes(this.id) || l.includes(this.podCidr));
+      (await ok(command))
+        .split("\n")
+        .filter((l) => l.includes(this.id) || l.includes(this.podCidr));
     const mounts = readFileSync("/proc/self/mountinfo", "utf8").split("\n");
     const mine = (l: string) => l.includes(this.dir) || l.includes(this.runDir);
     return [
@@ -231,7 +298,9 @@ export class ComponentCluster implements AsyncDisposable {
       ...(await found("nft", "list", "tables")),
       ...(await found("find", "/sys/fs/cgroup", "-maxdepth", "2", "-name", `*${this.id}*`)),
       ...mounts.filter(mine),
-      ...(await ok(["ps", "-eo", "args"])).split("\n").filter((l) => mine(l) && !l.startsWith("ps ")),
+      ...(await ok(["ps", "-eo", "args"]))
+        .split("\n")
+        .filter((l) => mine(l) && !l.startsWith("ps ")),
       ...[this.dir, this.runDir].filter(existsSync),
     ];
   }
@@ -246,7 +315,11 @@ export class ComponentCluster implements AsyncDisposable {
         failures.push(error);
       }
     };
-    await step(() => Promise.all([...this.processes.values()].filter((p) => p.running).map((p) => p.end("SIGKILL"))));
+    await step(() =>
+      Promise.all(
+        [...this.processes.values()].filter((p) => p.running).map((p) => p.end("SIGKILL")),
+      ),
+    );
     // Only what has a process was prepared far enough to need these.
     if (this.processes.size > 0) {
       await step(() => ok(kubun("cri", { ...criFlags(this.#layout()), cleanup: true })));
@@ -259,8 +332,12 @@ export class ComponentCluster implements AsyncDisposable {
     await step(() => bridge.remove({ clusterId: this.id, clusterPodCidr: this.podCidr }));
     // On a busy machine, a killed process is slow to leave its cgroup.
     await step(() => removeCgroup(this.cgroup, 20_000));
-    for (const dir of [this.runDir, this.dir]) await step(() => rmSync(dir, { recursive: true, force: true }));
+    for (const dir of [this.runDir, this.dir])
+      await step(() => rmSync(dir, { recursive: true, force: true }));
     await step(restoreHostSettings);
-    if (failures.length > 0) throw new Error(`the cluster left something behind:\n${failures.join("\n")}`, { cause: failures[0] });
+    if (failures.length > 0)
+      throw new Error(`the cluster left something behind:\n${failures.join("\n")}`, {
+        cause: failures[0],
+      });
   }
 }

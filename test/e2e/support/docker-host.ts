@@ -25,8 +25,14 @@ ENV NODE_EXTRA_CA_CERTS=/etc/ca-certificates.crt npm_config_registry=$REGISTRY n
 function environment(dir: string): Record<string, string> {
   const docker = dockerAndKind();
   mkdirSync(join(dir, "bin"), { recursive: true });
-  writeFileSync(join(dir, "config.json"), JSON.stringify({ cliPluginsExtraDirs: [join(docker, "usr/libexec/docker/cli-plugins")] }));
-  writeFileSync(join(dir, "daemon.json"), JSON.stringify({ "data-root": join(dir, "data"), experimental: true }));
+  writeFileSync(
+    join(dir, "config.json"),
+    JSON.stringify({ cliPluginsExtraDirs: [join(docker, "usr/libexec/docker/cli-plugins")] }),
+  );
+  writeFileSync(
+    join(dir, "daemon.json"),
+    JSON.stringify({ "data-root": join(dir, "data"), experimental: true }),
+  );
   return {
     PATH: `${dir}/bin:${docker}/usr/bin:${docker}/usr/sbin:${process.env.PATH}`,
     DOCKER_HOST: `unix://${dir}/docker.sock`,
@@ -36,17 +42,35 @@ function environment(dir: string): Record<string, string> {
   };
 }
 
-const commandOptions = (dir: string): RunOptions => ({ cwd: root, env: environment(dir), timeout: COMMAND_TIMEOUT });
+const commandOptions = (dir: string): RunOptions => ({
+  cwd: root,
+  env: environment(dir),
+  timeout: COMMAND_TIMEOUT,
+});
 
 /** @param wrap returns the command that runs dockerd in its namespaces */
-async function startDaemon(dir: string, wrap: (dockerd: string[]) => string[]): Promise<Bun.Subprocess> {
+async function startDaemon(
+  dir: string,
+  wrap: (dockerd: string[]) => string[],
+): Promise<Bun.Subprocess> {
   const env = environment(dir);
   const log = join(dir, "dockerd.log");
   // Its containerd would create /opt/containerd, and use the machine's /run/containerd.
-  const mounts = 'for dir in /opt /run/containerd /run/docker; do mkdir -p $dir; mount -t tmpfs tmpfs $dir; done; exec "$@"';
-  const dockerd = ["dockerd", `--config-file=${dir}/daemon.json`, `--host=${env.DOCKER_HOST}`, "--pidfile=/run/docker/pid"];
-  const daemon = Bun.spawn(wrap(["unshare", "--mount", "sh", "-ec", mounts, "sh", ...dockerd]), { env, stderr: openSync(log, "w") });
-  await eventually(() => ok(["docker", "version"], { env }), { details: () => readFileSync(log, "utf8") });
+  const mounts =
+    'for dir in /opt /run/containerd /run/docker; do mkdir -p $dir; mount -t tmpfs tmpfs $dir; done; exec "$@"';
+  const dockerd = [
+    "dockerd",
+    `--config-file=${dir}/daemon.json`,
+    `--host=${env.DOCKER_HOST}`,
+    "--pidfile=/run/docker/pid",
+  ];
+  const daemon = Bun.spawn(wrap(["unshare", "--mount", "sh", "-ec", mounts, "sh", ...dockerd]), {
+    env,
+    stderr: openSync(log, "w"),
+  });
+  await eventually(() => ok(["docker", "version"], { env }), {
+    details: () => readFileSync(log, "utf8"),
+  });
   return daemon;
 }
 
@@ -55,14 +79,24 @@ async function compilingFlags(dir: string): Promise<string[]> {
   const context = join(dir, "build-base");
   mkdirSync(context, { recursive: true });
   writeFileSync(join(context, "Dockerfile"), BUILD_BASE_DOCKERFILE);
-  copyFileSync(process.env.NODE_EXTRA_CA_CERTS ?? "/etc/ssl/certs/ca-certificates.crt", join(context, "ca-certificates.crt"));
+  copyFileSync(
+    process.env.NODE_EXTRA_CA_CERTS ?? "/etc/ssl/certs/ca-certificates.crt",
+    join(context, "ca-certificates.crt"),
+  );
   const registry = (await ok(["npm", "config", "get", "registry"])).trim();
-  const flags = [`--tag=${BUILD_BASE}`, `--build-context=nodejs=${nodeJsDirectory}`, `--build-arg=REGISTRY=${registry}`];
+  const flags = [
+    `--tag=${BUILD_BASE}`,
+    `--build-context=nodejs=${nodeJsDirectory}`,
+    `--build-arg=REGISTRY=${registry}`,
+  ];
   await ok(["docker", "build", ...flags, context], commandOptions(dir));
   return [`--build-arg=BUILD_BASE=${BUILD_BASE}`];
 }
 
-/** Returns the flags that replace the Dockerfile's stage `executable` with what the runner has compiled. */
+/**
+ * Returns the flags that replace the Dockerfile's stage `executable` with what the runner has
+ * compiled.
+ */
 function precompiledFlags(dir: string): string[] {
   const context = join(dir, "executable");
   mkdirSync(join(context, "release"), { recursive: true });
@@ -79,22 +113,43 @@ export interface BuildOptions {
 }
 
 /**
- * Calls `build` with the variables of a daemon that has the image BASE. It has the machine's network, for packages, and changes nothing in it.
+ * Calls `build` with the variables of a daemon that has the image BASE. It has the machine's
+ * network, for packages, and changes nothing in it.
  * @param dir for Docker's data; the caller removes it
  */
-export async function withBuildDaemon(dir: string, build: (env: Record<string, string>) => Promise<void>): Promise<void> {
+export async function withBuildDaemon(
+  dir: string,
+  build: (env: Record<string, string>) => Promise<void>,
+): Promise<void> {
   const untouched = ["--bridge=none", "--iptables=false", "--ip-forward=false"];
   await using _daemon = await startDaemon(dir, (dockerd) => [...dockerd, ...untouched]);
-  await ok(["sh", "-c", `docker image inspect ${BASE} || docker import "$0" ${BASE}`, debianRoot()], commandOptions(dir));
+  await ok(
+    ["sh", "-c", `docker image inspect ${BASE} || docker import "$0" ${BASE}`, debianRoot()],
+    commandOptions(dir),
+  );
   await build(environment(dir));
 }
 
 /** @param dir for Docker's data; the caller removes it */
-export const buildNodeImage = (dir: string, { compiles = false, script = "" }: BuildOptions = {}): Promise<void> =>
+export const buildNodeImage = (
+  dir: string,
+  { compiles = false, script = "" }: BuildOptions = {},
+): Promise<void> =>
   withBuildDaemon(dir, async () => {
     const options = commandOptions(dir);
     const flags = compiles ? await compilingFlags(dir) : precompiledFlags(dir);
-    await ok(["docker", "build", `--tag=${NODE_IMAGE}`, "--network=host", `--build-arg=BASE=${BASE}`, ...flags, "."], options);
+    await ok(
+      [
+        "docker",
+        "build",
+        `--tag=${NODE_IMAGE}`,
+        "--network=host",
+        `--build-arg=BASE=${BASE}`,
+        ...flags,
+        ".",
+      ],
+      options,
+    );
     await ok(["sh", "-ec", script], options);
   });
 

@@ -15,10 +15,25 @@ const TIMEOUT = 1_800_000;
 export async function prepareSuites(): Promise<void> {
   // Without optimization, client-go compiles in a fraction of the time.
   const build = ["go", "test", "-c", "-vet=off", "-gcflags=all=-N -l", "-o", goSuite];
-  if (Bun.which("go")) await ok(build, { cwd: join(root, "examples/envtest"), env: { CGO_ENABLED: "0" }, timeout: TIMEOUT });
+  if (Bun.which("go"))
+    await ok(build, {
+      cwd: join(root, "examples/envtest"),
+      env: { CGO_ENABLED: "0" },
+      timeout: TIMEOUT,
+    });
   if (!Bun.which("python3")) return;
-  if (!existsSync(join(venv, "bin/pip"))) await ok(["python3", "-m", "venv", venv], { timeout: TIMEOUT });
-  await ok([join(venv, "bin/pip"), "install", "--disable-pip-version-check", "-r", "examples/pytest/requirements.txt"], {
-    timeout: TIMEOUT,
-  });
+  if (!existsSync(join(venv, "bin/pip")))
+    await ok(["python3", "-m", "venv", venv], { timeout: TIMEOUT });
+  await ok(
+    [
+      join(venv, "bin/pip"),
+      "install",
+      "--disable-pip-version-check",
+      "-r",
+      "examples/pytest/requirements.txt",
+    ],
+    {
+      timeout: TIMEOUT,
+    },
+  );
 }

@@ -1,6 +1,7 @@
-// Hosts that share nothing but a network. Each has its own network, mount, UTS, PID and cgroup namespaces, host
-// name, /run, /var/lib, /var/log and home directory. The network is a namespace too, which switches within
-// a subnet and routes between subnets. All of it ends with the network, and that with this process. Needs root.
+// Hosts that share nothing but a network. Each has its own network, mount, UTS, PID and cgroup
+// namespaces, host name, /run, /var/lib, /var/log and home directory. The network is a namespace
+// too, which switches within a subnet and routes between subnets. All of it ends with the network,
+// and that with this process. Needs root.
 //
 //   await using network = await TestNetwork.create();
 //   const [one, two] = [await network.host("one"), await network.host("two")];
@@ -15,7 +16,10 @@ import { ok, program, type Result, type RunOptions, run } from "./cluster.ts";
 
 type Holder = Bun.Subprocess<"pipe", "pipe", "inherit">;
 
-/** Starts a command that prints a line once it is set up, and then lasts until its standard input ends. */
+/**
+ * Starts a command that prints a line once it is set up, and then lasts until its standard input
+ * ends.
+ */
 async function hold(command: string[]): Promise<Holder> {
   const child = Bun.spawn(command, { stdin: "pipe", stdout: "pipe", stderr: "inherit" });
   const { value } = await child.stdout.getReader().read();
@@ -28,7 +32,10 @@ async function release(child: Holder): Promise<void> {
   await child.exited;
 }
 
-/** $1 is the host's name, $2 its directory. Sandbox has mounted /sys before there was this network namespace. */
+/**
+ * $1 is the host's name, $2 its directory. Sandbox has mounted /sys before there was this network
+ * namespace.
+ */
 const HOST_INIT = `set -e
 hostname "$1"
 ip link set lo up
@@ -58,7 +65,10 @@ export class TestHost implements AsyncDisposable {
   /** Of eth0. */
   readonly address: string;
   readonly addressV6: string;
-  /** Holds `home` (also the working directory), `lib` (/var/lib), `log` and `bin`; the test sees the same path. */
+  /**
+   * Holds `home` (also the working directory), `lib` (/var/lib), `log` and `bin`; the test sees the
+   * same path.
+   */
   readonly dir: string;
   /** The shell that is the host's PID 1, as the test sees it. */
   readonly pid: number;
@@ -66,7 +76,11 @@ export class TestHost implements AsyncDisposable {
   readonly networkPid: number;
   readonly #end: () => Promise<void>;
 
-  constructor(names: Record<"name" | "address" | "addressV6" | "dir", string>, pids: [number, number], end: () => Promise<void>) {
+  constructor(
+    names: Record<"name" | "address" | "addressV6" | "dir", string>,
+    pids: [number, number],
+    end: () => Promise<void>,
+  ) {
     ({ name: this.name, address: this.address, addressV6: this.addressV6, dir: this.dir } = names);
     [this.pid, this.networkPid] = pids;
     this.#end = end;
@@ -79,14 +93,23 @@ export class TestHost implements AsyncDisposable {
 
   /** Makes this command the host's `kubun`. */
   install(command: readonly string[]): void {
-    writeFileSync(join(this.dir, "bin/kubun"), `#!/bin/sh\nexec ${command.map((word) => `'${word}'`).join(" ")} "$@"\n`, { mode: 0o755 });
+    writeFileSync(
+      join(this.dir, "bin/kubun"),
+      `#!/bin/sh\nexec ${command.map((word) => `'${word}'`).join(" ")} "$@"\n`,
+      { mode: 0o755 },
+    );
   }
 
   /** The command that runs this one on the host. */
   inside(command: readonly string[]): string[] {
     const namespaces = ["--mount", "--net", "--pid", "--uts", "--ipc"];
-    const environment = ["--unset=KUBUN_HOME", `HOME=${this.home}`, `PATH=${this.dir}/bin:${process.env.PATH}`];
-    // Entering a cgroup namespace does not move a process into its cgroups, and with v2's nsdelegate it cannot move afterwards.
+    const environment = [
+      "--unset=KUBUN_HOME",
+      `HOME=${this.home}`,
+      `PATH=${this.dir}/bin:${process.env.PATH}`,
+    ];
+    // Entering a cgroup namespace does not move a process into its cgroups, and with v2's
+    // nsdelegate it cannot move afterwards.
     const cgroup = cgroups().version === 2 ? "init" : "*";
     const enter = `for procs in /sys/fs/cgroup/${cgroup}/cgroup.procs; do echo 0 >"$procs"; done 2>/dev/null; exec nsenter --target=1 --cgroup -- "$@"`;
     return [
@@ -125,7 +148,8 @@ export class TestHost implements AsyncDisposable {
   }
 }
 
-const childOf = async (pid: number): Promise<number> => Number(await Bun.file(`/proc/${pid}/task/${pid}/children`).text());
+const childOf = async (pid: number): Promise<number> =>
+  Number(await Bun.file(`/proc/${pid}/task/${pid}/children`).text());
 
 export class TestNetwork implements AsyncDisposable {
   readonly #router: Holder;
@@ -139,28 +163,45 @@ export class TestNetwork implements AsyncDisposable {
   }
 
   static async create(): Promise<TestNetwork> {
-    const setup = "echo 1 >/proc/sys/net/ipv4/ip_forward; echo 1 >/proc/sys/net/ipv6/conf/all/forwarding; echo up; exec cat";
+    const setup =
+      "echo 1 >/proc/sys/net/ipv4/ip_forward; echo 1 >/proc/sys/net/ipv6/conf/all/forwarding; echo up; exec cat";
     return new TestNetwork(await hold(["unshare", "--net", "sh", "-ec", setup]));
   }
 
-  /** Runs a shell command in the network's own namespace, where each host's link is named like the host. */
+  /**
+   * Runs a shell command in the network's own namespace, where each host's link is named like the
+   * host.
+   */
   sh(script: string): Promise<string> {
     return ok(["nsenter", `--target=${this.#router.pid}`, "--net", "--", "sh", "-ec", script]);
   }
 
-  /** Boots a host at 198.19.SUBNET.N and 2001:db8:SUBNET::N, with default routes. Its name has at most 15 characters, and keeps its disk. */
-  async host(name: string, { subnet = 0, behindNat, number = 11 + this.#count++ }: HostOptions = {}): Promise<TestHost> {
+  /**
+   * Boots a host at 198.19.SUBNET.N and 2001:db8:SUBNET::N, with default routes. Its name has at
+   * most 15 characters, and keeps its disk.
+   */
+  async host(
+    name: string,
+    { subnet = 0, behindNat, number = 11 + this.#count++ }: HostOptions = {},
+  ): Promise<TestHost> {
     const [v4, v6] = [`198.19.${subnet}.`, `2001:db8:${subnet + 1}::`];
     const dir = join(this.#dir, name);
-    for (const part of ["home", "lib", "log", "bin"]) mkdirSync(join(dir, part), { recursive: true });
+    for (const part of ["home", "lib", "log", "bin"])
+      mkdirSync(join(dir, part), { recursive: true });
     const sandbox = new Sandbox(1);
-    const holder = await hold(sandbox.wrap(["unshare", "--net", "sh", "-c", HOST_INIT, "sh", name, dir], true));
+    const holder = await hold(
+      sandbox.wrap(["unshare", "--net", "sh", "-c", HOST_INIT, "sh", name, dir], true),
+    );
     const init = await childOf(holder.pid);
     const inner = await childOf(init);
-    const host = new TestHost({ name, address: v4 + number, addressV6: v6 + number, dir }, [init, inner], async () => {
-      await release(holder);
-      await sandbox[Symbol.asyncDispose]();
-    });
+    const host = new TestHost(
+      { name, address: v4 + number, addressV6: v6 + number, dir },
+      [init, inner],
+      async () => {
+        await release(holder);
+        await sandbox[Symbol.asyncDispose]();
+      },
+    );
     this.#hosts.push(host);
     const bridge = `subnet${subnet}`;
     if (!this.#subnets.has(subnet))
@@ -170,7 +211,9 @@ export class TestNetwork implements AsyncDisposable {
           ip addr add ${v4}1/24 dev ${bridge}; ip addr add ${v6}1/64 dev ${bridge} nodad`),
       );
     await this.#subnets.get(subnet);
-    await this.sh(`ip link add name ${name} type veth peer name eth0 netns ${inner}; ip link set dev ${name} master ${bridge} up`);
+    await this.sh(
+      `ip link add name ${name} type veth peer name eth0 netns ${inner}; ip link set dev ${name} master ${bridge} up`,
+    );
     await host.sh(`ip addr add ${host.address}/24 dev eth0; ip addr add ${host.addressV6}/64 dev eth0 nodad; ip link set eth0 up
       ip route add default via ${v4}1; ip route add ::/0 via ${v6}1
       echo 0 >/proc/sys/net/ipv4/ip_forward`);

@@ -10,7 +10,19 @@ export async function buildBoxOn(host: TestHost): Promise<void> {
   const bin = join(host.dir, "box/bin");
   mkdirSync(bin, { recursive: true });
   copyFileSync(Bun.which("busybox")!, join(bin, "busybox"));
-  for (const applet of ["sh", "wget", "httpd", "hostname", "cat", "echo", "mkdir", "dd", "wc", "sleep", "timeout"])
+  for (const applet of [
+    "sh",
+    "wget",
+    "httpd",
+    "hostname",
+    "cat",
+    "echo",
+    "mkdir",
+    "dd",
+    "wc",
+    "sleep",
+    "timeout",
+  ])
     symlinkSync("busybox", join(bin, applet));
   await host.sh(`kubun image build ${host.dir}/box -t ${BOX}`);
 }
@@ -53,13 +65,17 @@ export class Admin {
   }
 
   async apply(...items: object[]): Promise<void> {
-    await this.host.ok(["kubectl", "apply", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items }) });
+    await this.host.ok(["kubectl", "apply", "-f", "-"], {
+      stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items }),
+    });
   }
 
   async untilPodsReady(): Promise<void> {
-    await this.kubectl("wait", "--for=condition=Ready", "pod", "--all", "--timeout=100s").catch(async (error: Error) => {
-      throw new Error(`${error.message}\n${await this.kubectl("get", "events")}`);
-    });
+    await this.kubectl("wait", "--for=condition=Ready", "pod", "--all", "--timeout=100s").catch(
+      async (error: Error) => {
+        throw new Error(`${error.message}\n${await this.kubectl("get", "events")}`);
+      },
+    );
   }
 
   /** The line for another machine, with --detach. */
@@ -70,6 +86,10 @@ export class Admin {
   /** What a pod gets from these URLs, once it gets an answer from each. */
   async fetchFrom(pod: string, ...urls: string[]): Promise<string[]> {
     const script = urls.map((url) => `timeout 3 wget -qO- '${url}'`).join(" && ");
-    return (await until(`${pod} to reach ${urls}`, () => this.kubectl("exec", pod, "--", "sh", "-c", script))).split("\n");
+    return (
+      await until(`${pod} to reach ${urls}`, () =>
+        this.kubectl("exec", pod, "--", "sh", "-c", script),
+      )
+    ).split("\n");
   }
 }

@@ -1,5 +1,6 @@
-// A client for a host of a TestNetwork. It writes ConfigMaps without a pause and watches the Nodes, through any of
-// several API servers, and prints what happens as JSON lines. Arguments: a kubeconfig, a label value, the servers.
+// A client for a host of a TestNetwork. It writes ConfigMaps without a pause and watches the Nodes,
+// through any of several API servers, and prints what happens as JSON lines. Arguments: a
+// kubeconfig, a label value, the servers.
 import type * as core from "../../../src/api/gen/core/v1.ts";
 import { isReady } from "../../../src/api/rules/conditions.ts";
 import { ServerPool } from "../../../src/client/failover.ts";
@@ -19,7 +20,10 @@ const api = new HttpTransport(await loadKubeconfig(kubeconfig), { fetch: pool.fe
 const print = (event: LoadEvent): void => console.log(JSON.stringify(event));
 
 const informer = new Informer<core.Node>(api, nodes);
-informer.on({ update: (before, node) => void (isReady(before) && !isReady(node) && print({ notReady: node.metadata.name! })) });
+informer.on({
+  update: (before, node) =>
+    void (isReady(before) && !isReady(node) && print({ notReady: node.metadata.name! })),
+});
 informer.start();
 await informer.synced;
 

@@ -27,7 +27,8 @@ function cgroups(dir = "/sys/fs/cgroup"): string[] {
   const found: string[] = [];
   for (const e of readdirSync(dir, { withFileTypes: true })) {
     // The sandbox that tests run in makes and removes groups of its own.
-    if (e.isDirectory() && e.name !== "process_api") found.push(`${dir}/${e.name}`, ...cgroups(`${dir}/${e.name}`));
+    if (e.isDirectory() && e.name !== "process_api")
+      found.push(`${dir}/${e.name}`, ...cgroups(`${dir}/${e.name}`));
   }
   return found.sort();
 }
@@ -42,10 +43,15 @@ function processes(): string[] {
   for (const pid of readdirSync("/proc").filter((d) => /^\d+$/.test(d))) {
     try {
       const command = readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ").trim();
-      if (Number(pid) !== process.pid && OURS.test(command) && !STORES.test(command)) found.push(`${pid} ${command}`);
+      if (Number(pid) !== process.pid && OURS.test(command) && !STORES.test(command))
+        found.push(`${pid} ${command}`);
     } catch (e) {
       // Ended between the two reads.
-      if ((e as NodeJS.ErrnoException).code !== "ENOENT" && (e as NodeJS.ErrnoException).code !== "ESRCH") throw e;
+      if (
+        (e as NodeJS.ErrnoException).code !== "ENOENT" &&
+        (e as NodeJS.ErrnoException).code !== "ESRCH"
+      )
+        throw e;
     }
   }
   return found.sort();
@@ -66,15 +72,17 @@ export function machineState(): MachineState {
     nftables: lines("nft", "list", "tables"),
     cgroups: cgroups(),
     processes: processes(),
-    sysctls: ["net/ipv4/ip_forward", "net/bridge/bridge-nf-call-iptables", "net/ipv4/conf/all/route_localnet"].map(
-      (k) => `${k}=${readFileSync(`/proc/sys/${k}`, "utf8").trim()}`,
-    ),
+    sysctls: [
+      "net/ipv4/ip_forward",
+      "net/bridge/bridge-nf-call-iptables",
+      "net/ipv4/conf/all/route_localnet",
+    ].map((k) => `${k}=${readFileSync(`/proc/sys/${k}`, "utf8").trim()}`),
   };
 }
 
 /**
- * The state once nothing has changed for half a second: the kernel takes its time over the links of a namespace that
- * another test has let go.
+ * The state once nothing has changed for half a second: the kernel takes its time over the links of
+ * a namespace that another test has let go.
  */
 export async function settledMachine(): Promise<MachineState> {
   let state = machineState();

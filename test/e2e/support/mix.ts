@@ -1,4 +1,5 @@
-// A namespace with a sample of what controllers, the scheduler and the kubelet do, and its expected result with any implementation.
+// A namespace with a sample of what controllers, the scheduler and the kubelet do, and its expected
+// result with any implementation.
 import { expect } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { writeFileSync } from "node:fs";
@@ -22,17 +23,42 @@ const set = (name: string, args: string[]) => ({
 });
 
 const objects = [
-  { apiVersion: "v1", kind: "ResourceQuota", metadata: { name: "quota" }, spec: { hard: { pods: "20", secrets: "5" } } },
-  { apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "web" }, spec: { replicas: 2, ...set("web", idle) } },
+  {
+    apiVersion: "v1",
+    kind: "ResourceQuota",
+    metadata: { name: "quota" },
+    spec: { hard: { pods: "20", secrets: "5" } },
+  },
+  {
+    apiVersion: "apps/v1",
+    kind: "Deployment",
+    metadata: { name: "web" },
+    spec: { replicas: 2, ...set("web", idle) },
+  },
   {
     apiVersion: "batch/v1",
     kind: "Job",
     metadata: { name: "job" },
-    spec: { completions: 2, parallelism: 2, template: { spec: pod(["-e", "console.log(1)"], { restartPolicy: "Never" }) } },
+    spec: {
+      completions: 2,
+      parallelism: 2,
+      template: { spec: pod(["-e", "console.log(1)"], { restartPolicy: "Never" }) },
+    },
   },
-  { apiVersion: "apps/v1", kind: "StatefulSet", metadata: { name: "db" }, spec: { serviceName: "db", replicas: 2, ...set("db", idle) } },
-  // Go writes these characters in another way than JavaScript, and controllers compare what is stored.
-  { apiVersion: "apps/v1", kind: "DaemonSet", metadata: { name: "every" }, spec: set("every", [...idle, "a && b < c > d"]) },
+  {
+    apiVersion: "apps/v1",
+    kind: "StatefulSet",
+    metadata: { name: "db" },
+    spec: { serviceName: "db", replicas: 2, ...set("db", idle) },
+  },
+  // Go writes these characters in another way than JavaScript, and controllers compare what is
+  // stored.
+  {
+    apiVersion: "apps/v1",
+    kind: "DaemonSet",
+    metadata: { name: "every" },
+    spec: set("every", [...idle, "a && b < c > d"]),
+  },
   {
     apiVersion: "v1",
     kind: "Service",
@@ -56,7 +82,8 @@ const objects = [
 /** Runs all of it in a namespace of its own, and throws where something does not come. */
 export async function runMix(cluster: ComponentCluster, namespace: string): Promise<void> {
   const kubectl = (...args: string[]) => cluster.kubectl(["-n", namespace, ...args]);
-  const value = async (what: string, path: string) => (await kubectl("get", what, "-o", `jsonpath={${path}}`)).trim();
+  const value = async (what: string, path: string) =>
+    (await kubectl("get", what, "-o", `jsonpath={${path}}`)).trim();
   const comes = (what: string, path: string, wanted: string) =>
     until(`${path} of ${what} to be ${wanted}`, async () => (await value(what, path)) === wanted);
   const request = {
@@ -72,7 +99,10 @@ export async function runMix(cluster: ComponentCluster, namespace: string): Prom
   await cluster.kubectl(["create", "namespace", namespace]);
   await until("the account of pods", () => kubectl("get", "serviceaccount", "default"));
   const file = join(cluster.dir, `${namespace}.json`);
-  writeFileSync(file, JSON.stringify({ apiVersion: "v1", kind: "List", items: [...objects, request] }));
+  writeFileSync(
+    file,
+    JSON.stringify({ apiVersion: "v1", kind: "List", items: [...objects, request] }),
+  );
   await kubectl("apply", "-f", file);
   await kubectl("certificate", "approve", namespace);
 
@@ -86,14 +116,30 @@ export async function runMix(cluster: ComponentCluster, namespace: string): Prom
   // The Job's pods have ended, and count no more.
   await comes("resourcequota/quota", ".status.used.pods", "5");
   const slices = () =>
-    kubectl("get", "endpointslices", "-l", "kubernetes.io/service-name=db", "-o", "jsonpath={.items[*].endpoints[*].addresses[0]}");
-  await until("both addresses of the headless Service", async () => (await slices()).trim().split(" ").length === 2);
+    kubectl(
+      "get",
+      "endpointslices",
+      "-l",
+      "kubernetes.io/service-name=db",
+      "-o",
+      "jsonpath={.items[*].endpoints[*].addresses[0]}",
+    );
+  await until(
+    "both addresses of the headless Service",
+    async () => (await slices()).trim().split(" ").length === 2,
+  );
   await until("the token", () => value("secret/token", ".data.token"));
-  const certificate = await until("the certificate", () => value(`csr/${namespace}`, ".status.certificate"));
+  const certificate = await until("the certificate", () =>
+    value(`csr/${namespace}`, ".status.certificate"),
+  );
   expect(new X509Certificate(Buffer.from(certificate, "base64")).subject).toContain("CN=joe");
   // A controller that takes its own template for another one replaces the pods for ever.
   expect(await value("daemonset/every", ".status.collisionCount")).toBe("");
-  expect((await kubectl("get", "controllerrevisions", "-l", "app=every", "-o", "name")).trim().split("\n")).toHaveLength(1);
+  expect(
+    (await kubectl("get", "controllerrevisions", "-l", "app=every", "-o", "name"))
+      .trim()
+      .split("\n"),
+  ).toHaveLength(1);
 
   await kubectl("delete", "statefulset", "db", "--cascade=foreground", "--timeout=100s");
   expect(await kubectl("get", "pods", "-l", "app=db", "-o", "name")).toBe("");

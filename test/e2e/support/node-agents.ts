@@ -1,14 +1,21 @@
-// Small pods that do to their node what well-known agents do. A test runs them, and then checks that its machine has not changed.
+// Small pods that do to their node what well-known agents do. A test runs them, and then checks
+// that its machine has not changed.
 import { expect } from "bun:test";
 import { shellQuote } from "../../../src/platform/shell-word.ts";
 import { eventually, type WaitOptions } from "../../../src/testing/until.ts";
 
-/** Runs a script as the user of a kind cluster with one node, which has the image `box:local` with /busybox. */
+/**
+ * Runs a script as the user of a kind cluster with one node, which has the image `box:local` with
+ * /busybox.
+ */
 export type Shell = (script: string) => Promise<string>;
 
 const NODE = "kind-control-plane";
 const POLICIES = ["Delete", "Retain", "Recycle"] as const;
-/** Kubernetes deletes only hostPath volumes below /tmp. The test removes this directory from its machine. */
+/**
+ * Kubernetes deletes only hostPath volumes below /tmp. The test removes this directory from its
+ * machine.
+ */
 export const VOLUMES_DIR = `/tmp/kubun-volumes-${crypto.randomUUID()}`;
 const volumePath = (policy: string): string => `${VOLUMES_DIR}/${policy}`;
 
@@ -43,7 +50,9 @@ function podOf(name: string, { script, hostPaths = [], capabilities, spec = {} }
     name,
     image: "box:local",
     command: ["/busybox", "sh", "-ec", `${script}\necho done; exec sleep 9999`],
-    securityContext: capabilities ? { capabilities: { add: capabilities }, appArmorProfile: { type: "Unconfined" } } : { privileged: true },
+    securityContext: capabilities
+      ? { capabilities: { add: capabilities }, appArmorProfile: { type: "Unconfined" } }
+      : { privileged: true },
     volumeMounts: [
       ...hostPaths.map((path, i) => ({
         name: `host${i}`,
@@ -53,14 +62,23 @@ function podOf(name: string, { script, hostPaths = [], capabilities, spec = {} }
       ...(volumes as { name: string }[]).map(({ name }) => ({ name, mountPath: `/${name}` })),
     ],
   };
-  const hostVolumes = hostPaths.map((path, i) => ({ name: `host${i}`, hostPath: { path, type: "DirectoryOrCreate" } }));
-  const podSpec = { terminationGracePeriodSeconds: 0, containers: [container], volumes: [...hostVolumes, ...volumes], ...fields };
+  const hostVolumes = hostPaths.map((path, i) => ({
+    name: `host${i}`,
+    hostPath: { path, type: "DirectoryOrCreate" },
+  }));
+  const podSpec = {
+    terminationGracePeriodSeconds: 0,
+    containers: [container],
+    volumes: [...hostVolumes, ...volumes],
+    ...fields,
+  };
   return { apiVersion: "v1", kind: "Pod", metadata: { name }, spec: podSpec };
 }
 
 /** Each agent, and what it prints. */
 const agents: Readonly<Record<string, Agent & { output: string }>> = {
-  // Cilium's init containers copy a program to the node, and run it in the mount namespace of PID 1.
+  // Cilium's init containers copy a program to the node, and run it in the mount namespace of
+  // PID 1.
   cilium: {
     capabilities: ["SYS_ADMIN", "SYS_CHROOT", "SYS_PTRACE"],
     hostPaths: ["/proc", "/opt/cni/bin"],
@@ -97,12 +115,16 @@ const agents: Readonly<Record<string, Agent & { output: string }>> = {
         persistentVolumeClaim: { claimName: name.toLowerCase() },
       })),
     },
-    script: "for dir in /delete /retain /recycle /standard; do ls $dir; echo pod >$dir/data; done; stat -c %a /standard",
+    script:
+      "for dir in /delete /retain /recycle /standard; do ls $dir; echo pod >$dir/data; done; stat -c %a /standard",
     output: "777",
   },
 };
 
-/** kured reboots a node that has this file. The marker stands for the update that the reboot completes. */
+/**
+ * kured reboots a node that has this file. The marker stands for the update that the reboot
+ * completes.
+ */
 const kured: Agent = {
   spec: { hostPID: true },
   script: `node="nsenter -m/proc/1/ns/mnt --"
@@ -123,7 +145,12 @@ function storageObjects(): object[] {
   const staticVolumes = POLICIES.flatMap((policy) => {
     const name = policy.toLowerCase();
     const hostPath = { path: volumePath(policy), type: "DirectoryOrCreate" };
-    const spec = { accessModes, capacity: storage, hostPath, persistentVolumeReclaimPolicy: policy };
+    const spec = {
+      accessModes,
+      capacity: storage,
+      hostPath,
+      persistentVolumeReclaimPolicy: policy,
+    };
     return [
       { apiVersion: "v1", kind: "PersistentVolume", metadata: { name }, spec },
       claim(name, { storageClassName: "", volumeName: name }),
@@ -134,20 +161,34 @@ function storageObjects(): object[] {
 
 export async function runNodeAgents(sh: Shell, wait: WaitOptions = {}): Promise<void> {
   const create = (items: object[]) =>
-    sh(`echo ${shellQuote(JSON.stringify({ apiVersion: "v1", kind: "List", items }).replaceAll("\\n", "\\u000a"))} | kubectl create -f -`);
+    sh(
+      `echo ${shellQuote(JSON.stringify({ apiVersion: "v1", kind: "List", items }).replaceAll("\\n", "\\u000a"))} | kubectl create -f -`,
+    );
   const details = () => sh("kubectl get pods,pv; kubectl get events | tail -20");
   const expectOutput = (script: string, output: string) =>
     eventually(async () => expect(await sh(script)).toBe(output), { ...wait, details });
-  const onNode = (script: string): string => `kubun hosts exec --name kind ${NODE} -- sh -c ${shellQuote(script)}`;
+  const onNode = (script: string): string =>
+    `kubun hosts exec --name kind ${NODE} -- sh -c ${shellQuote(script)}`;
 
-  await create([...storageObjects(), ...Object.entries(agents).map(([name, agent]) => podOf(name, agent))]);
-  for (const [name, { output }] of Object.entries(agents)) await expectOutput(`kubectl logs ${name}`, `${output}\ndone\n`);
+  await create([
+    ...storageObjects(),
+    ...Object.entries(agents).map(([name, agent]) => podOf(name, agent)),
+  ]);
+  for (const [name, { output }] of Object.entries(agents))
+    await expectOutput(`kubectl logs ${name}`, `${output}\ndone\n`);
   expect(
-    await sh(onNode("ls /etc/agent-was-here /etc/sysctl.d/99-zzz*; grep -c ^cilium /proc/mounts; cat /var/local-path-provisioner/*/data")),
+    await sh(
+      onNode(
+        "ls /etc/agent-was-here /etc/sysctl.d/99-zzz*; grep -c ^cilium /proc/mounts; cat /var/local-path-provisioner/*/data",
+      ),
+    ),
   ).toBe("/etc/agent-was-here\n/etc/sysctl.d/99-zzz-override_cilium.conf\n1\npod\n");
 
   await sh("kubectl delete pod/volumes; kubectl delete pvc --all");
-  await expectOutput("kubectl get pv -o jsonpath='{.items[*].metadata.name} {.items[*].status.phase}'", "recycle retain Failed Released");
+  await expectOutput(
+    "kubectl get pv -o jsonpath='{.items[*].metadata.name} {.items[*].status.phase}'",
+    "recycle retain Failed Released",
+  );
   expect(await sh(onNode(`ls -d ${VOLUMES_DIR}/*/data; ls /var/local-path-provisioner`))).toBe(
     `${volumePath("Recycle")}/data\n${volumePath("Retain")}/data\n`,
   );

@@ -19,7 +19,8 @@ const PREPARE = `
     chown -R ${UID}:${UID} $top/jo
   done`;
 
-const LOG_IN = "for top in $(findmnt -nlo TARGET -t cgroup,cgroup2 | sort -u); do echo 0 >$top/jo/login/cgroup.procs; done";
+const LOG_IN =
+  "for top in $(findmnt -nlo TARGET -t cgroup,cgroup2 | sort -u); do echo 0 >$top/jo/login/cgroup.procs; done";
 
 /** Returns the user's home directory. */
 export async function addUser(host: TestHost): Promise<string> {
@@ -31,7 +32,12 @@ export async function addUser(host: TestHost): Promise<string> {
 
 /** The command that runs a script as that user. */
 export function userCommand(home: string, script: string): string[] {
-  const env = [`HOME=${home}`, `XDG_RUNTIME_DIR=/run/user/${UID}`, `KUBECONFIG=${home}/.kubun/admin.kubeconfig`, "KUBUN_CGROUP=/jo"];
+  const env = [
+    `HOME=${home}`,
+    `XDG_RUNTIME_DIR=/run/user/${UID}`,
+    `KUBECONFIG=${home}/.kubun/admin.kubeconfig`,
+    "KUBUN_CGROUP=/jo",
+  ];
   const asUser = [
     "setpriv",
     `--reuid=${UID}`,

@@ -1,6 +1,15 @@
 // PostgreSQL of the machine's Debian package as an image: its programs, what they
 // link to, and a shell.
-import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, realpathSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  realpathSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import type { Need } from "../../../src/testing/needs.ts";
 import { ok, type TestCluster } from "./cluster.ts";
@@ -45,22 +54,51 @@ export async function buildPostgres(cluster: TestCluster): Promise<void> {
     mkdirSync(join(root, dirname(to)), { recursive: true });
     cpSync(realpathSync(path), join(root, to), { recursive: true, dereference: true });
   };
-  const programs = ["initdb", "postgres", "pg_basebackup", "pg_isready", "psql"].map((name) => join(home, "bin", name));
-  const modules = ["plpgsql", "dict_snowball", "libpqwalreceiver"].map((name) => join(home, "lib", `${name}.so`));
+  const programs = ["initdb", "postgres", "pg_basebackup", "pg_isready", "psql"].map((name) =>
+    join(home, "bin", name),
+  );
+  const modules = ["plpgsql", "dict_snowball", "libpqwalreceiver"].map((name) =>
+    join(home, "lib", `${name}.so`),
+  );
   const linked = await ok(["ldd", ...programs, ...modules]);
-  const libraries = new Set(Array.from(linked.matchAll(/(?:=> |^\s+)(\/\S+) \(0x/gm), ([, path]) => path!));
-  for (const path of [...programs, ...modules, ...libraries, "/usr/share/zoneinfo/Etc", "/usr/share/zoneinfo/UTC"]) copy(path);
+  const libraries = new Set(
+    Array.from(linked.matchAll(/(?:=> |^\s+)(\/\S+) \(0x/gm), ([, path]) => path!),
+  );
+  for (const path of [
+    ...programs,
+    ...modules,
+    ...libraries,
+    "/usr/share/zoneinfo/Etc",
+    "/usr/share/zoneinfo/UTC",
+  ])
+    copy(path);
   copy(`/usr/share/postgresql/${versions.at(-1)}`);
   copy(Bun.which("busybox")!, "/bin/busybox");
   for (const applet of ["sh", "sleep", "rm", "touch", "sync", "tail", "cat", "echo", "chmod"])
     symlinkSync("busybox", join(root, "bin", applet));
   for (const name of ["etc", "tmp"]) mkdirSync(join(root, name), { recursive: true });
   chmodSync(join(root, "tmp"), 0o1777);
-  writeFileSync(join(root, "etc/passwd"), `root:x:0:0::/:/bin/sh\npostgres:x:${POSTGRES_USER}:${POSTGRES_USER}::/tmp:/bin/sh\n`);
+  writeFileSync(
+    join(root, "etc/passwd"),
+    `root:x:0:0::/:/bin/sh\npostgres:x:${POSTGRES_USER}:${POSTGRES_USER}::/tmp:/bin/sh\n`,
+  );
   writeFileSync(join(root, "etc/group"), `root:x:0:\npostgres:x:${POSTGRES_USER}:\n`);
   writeFileSync(join(root, "bin/start"), START, { mode: 0o755 });
   const dockerfile = join(cluster.dir, "postgres.dockerfile");
-  writeFileSync(dockerfile, `FROM scratch\nCOPY . /\nENV PATH=/bin:${home}/bin\nENTRYPOINT ["start"]\n`);
-  const built = await cluster.kubun(["image", "build", root, "-f", dockerfile, "-t", POSTGRES, `--data-dir=${cluster.dataDir}`]);
-  if (built.code !== 0) throw new Error(`image build: exit code ${built.code}\n${built.stdout}${built.stderr}`);
+  writeFileSync(
+    dockerfile,
+    `FROM scratch\nCOPY . /\nENV PATH=/bin:${home}/bin\nENTRYPOINT ["start"]\n`,
+  );
+  const built = await cluster.kubun([
+    "image",
+    "build",
+    root,
+    "-f",
+    dockerfile,
+    "-t",
+    POSTGRES,
+    `--data-dir=${cluster.dataDir}`,
+  ]);
+  if (built.code !== 0)
+    throw new Error(`image build: exit code ${built.code}\n${built.stdout}${built.stderr}`);
 }

@@ -1,5 +1,14 @@
 // A released version of kubun, from the repository's history, beside this one.
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { Need } from "../../../src/testing/needs.ts";
@@ -38,15 +47,30 @@ const manifest = (dir: string): Manifest | undefined => {
   return existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as Manifest) : undefined;
 };
 
-/** Installs, once, the packages of which a release needs another version than this checkout has. Returns their directory. */
+/**
+ * Installs, once, the packages of which a release needs another version than this checkout has.
+ * Returns their directory.
+ */
 export async function fetchReleasePackages(commit: string): Promise<string> {
-  const { dependencies } = JSON.parse(await ok(["git", "show", `${commit}:package.json`])) as Manifest;
-  const others = Object.entries(dependencies).filter(([name, version]) => manifest(join(root, "node_modules", name))?.version !== version);
+  const { dependencies } = JSON.parse(
+    await ok(["git", "show", `${commit}:package.json`]),
+  ) as Manifest;
+  const others = Object.entries(dependencies).filter(
+    ([name, version]) => manifest(join(root, "node_modules", name))?.version !== version,
+  );
   const dir = join(root, ".cache/tools", `release-${commit}`);
   mkdirSync(join(dir, "node_modules"), { recursive: true });
-  if (others.some(([name, version]) => manifest(join(dir, "node_modules", name))?.version !== version)) {
-    writeFileSync(join(dir, "package.json"), JSON.stringify({ dependencies: Object.fromEntries(others) }));
-    await ok(["npm", "install", "--prefer-offline", "--no-package-lock", "--no-audit", "--no-fund"], { cwd: dir });
+  if (
+    others.some(([name, version]) => manifest(join(dir, "node_modules", name))?.version !== version)
+  ) {
+    writeFileSync(
+      join(dir, "package.json"),
+      JSON.stringify({ dependencies: Object.fromEntries(others) }),
+    );
+    await ok(
+      ["npm", "install", "--prefer-offline", "--no-package-lock", "--no-audit", "--no-fund"],
+      { cwd: dir },
+    );
   }
   return dir;
 }
@@ -58,7 +82,9 @@ async function linkPackages(commit: string, dir: string): Promise<void> {
   // A scope is a directory of packages.
   const packages = (folder: string) =>
     readdirSync(folder).flatMap((name) =>
-      name.startsWith("@") ? readdirSync(join(folder, name)).map((part) => join(name, part)) : [name],
+      name.startsWith("@")
+        ? readdirSync(join(folder, name)).map((part) => join(name, part))
+        : [name],
     );
   for (const from of [join(own, "node_modules"), here])
     for (const name of packages(from)) {

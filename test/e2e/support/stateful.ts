@@ -23,19 +23,34 @@ export async function applyDatabase(host: TestHost, node?: string): Promise<void
     nodeSelector: node && { "kubernetes.io/hostname": node },
     containers: [container],
   };
-  const claim = { metadata: { name: "data" }, spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } } };
-  const spec = { selector: { matchLabels: labels }, template: { metadata: { labels }, spec: pod }, volumeClaimTemplates: [claim] };
+  const claim = {
+    metadata: { name: "data" },
+    spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } },
+  };
+  const spec = {
+    selector: { matchLabels: labels },
+    template: { metadata: { labels }, spec: pod },
+    volumeClaimTemplates: [claim],
+  };
   const items = [
     { apiVersion: "apps/v1", kind: "StatefulSet", metadata, spec },
-    { apiVersion: "v1", kind: "Service", metadata, spec: { selector: labels, ports: [{ port: 80, targetPort: 8080 }] } },
+    {
+      apiVersion: "v1",
+      kind: "Service",
+      metadata,
+      spec: { selector: labels, ports: [{ port: 80, targetPort: 8080 }] },
+    },
   ];
-  await host.sh("kubectl create --validate=false -f -", { stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items }) });
+  await host.sh("kubectl create --validate=false -f -", {
+    stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items }),
+  });
 }
 
 /** The ID, through the Service, once the pod serves. */
 export async function askDatabase(host: TestHost): Promise<string> {
   const ip = await host.sh("kubectl get service db -o jsonpath={.spec.clusterIP}");
-  const ask = () => host.sh(`curl -sSf --noproxy '*' --max-time 2 http://${ip}/ || { sleep 0.3; exit 1; }`);
+  const ask = () =>
+    host.sh(`curl -sSf --noproxy '*' --max-time 2 http://${ip}/ || { sleep 0.3; exit 1; }`);
   return until("the StatefulSet to answer", ask).catch(async (error: Error) => {
     const { stdout } = await host.run([
       "sh",

@@ -14,7 +14,8 @@ import { until } from "./cluster.ts";
 /** "embedded" is the cluster's own store, "cluster" three members of ours, "etcd" Debian's. */
 export type StoreKind = "embedded" | "cluster" | "etcd";
 export const storeKind = (process.env.KUBUN_E2E_STORE ?? "embedded") as StoreKind;
-if (storeKind === "etcd" && unmet("etcd")) throw new Error("KUBUN_E2E_STORE=etcd needs etcd (Debian package etcd-server)");
+if (storeKind === "etcd" && unmet("etcd"))
+  throw new Error("KUBUN_E2E_STORE=etcd needs etcd (Debian package etcd-server)");
 
 export interface OutsideStore extends AsyncDisposable {
   /** For `kubun up`. */
@@ -63,13 +64,18 @@ export async function startStore(kind: Exclude<StoreKind, "embedded">): Promise<
     "initial-cluster-token": dir,
     ...tls,
     ...Object.fromEntries(
-      Object.entries(tls).map(([name, value]) => [name === "client-cert-auth" ? "peer-client-cert-auth" : `peer-${name}`, value]),
+      Object.entries(tls).map(([name, value]) => [
+        name === "client-cert-auth" ? "peer-client-cert-auth" : `peer-${name}`,
+        value,
+      ]),
     ),
   });
   const processes = members.map((m) => {
     const args = Object.entries(flagsOf(m)).map(([name, value]) => `--${name}=${value}`);
     const log = Bun.file(join(dir, `${m.name}.log`));
-    return Bun.spawn(["setpriv", "--pdeathsig", "KILL", ...command, ...args], { stdio: ["ignore", log, log] });
+    return Bun.spawn(["setpriv", "--pdeathsig", "KILL", ...command, ...args], {
+      stdio: ["ignore", log, log],
+    });
   });
   const dispose = async () => {
     for (const p of processes) p.kill("SIGKILL");
@@ -83,9 +89,14 @@ export async function startStore(kind: Exclude<StoreKind, "embedded">): Promise<
     tls: { ca: await read(caFile), cert: await read(certFile), key: await read(keyFile) },
   });
   try {
-    await until("the store to serve", async () => (await client.range(Uint8Array.of(0))).count === 0);
+    await until(
+      "the store to serve",
+      async () => (await client.range(Uint8Array.of(0))).count === 0,
+    );
   } catch (e) {
-    const logs = await Promise.all(members.map((m) => read(join(dir, `${m.name}.log`)).catch(() => "")));
+    const logs = await Promise.all(
+      members.map((m) => read(join(dir, `${m.name}.log`)).catch(() => "")),
+    );
     await dispose();
     throw new Error(`${(e as Error).message}\n${logs.map((l) => l.slice(-2000)).join("\n")}`);
   } finally {

@@ -22,7 +22,10 @@ export function asUser(path: string, command: readonly string[]): string[] {
   return ["setpriv", "--reuid=jo", "--regid=jo", "--init-groups", ...env, ...command];
 }
 
-/** Runs a script that has to succeed in the user's home, and returns its standard output and standard error. */
+/**
+ * Runs a script that has to succeed in the user's home, and returns its standard output and
+ * standard error.
+ */
 export function runAsUser(host: TestHost, script: string): Promise<string> {
   const path = `/var/lib/jo/bin:${join(host.dir, "bin")}:${process.env.PATH}`;
   return host.ok(asUser(path, ["sh", "-ec", `exec 2>&1; ${script}`]), { timeout: 180_000 });

@@ -4,17 +4,25 @@ import { join } from "node:path";
 import type { Need } from "../../../src/testing/needs.ts";
 
 /** Where the test runner puts conda-forge's packages. */
-export const downloadDirectory: string = join(import.meta.dirname, "../../../.cache/tools/upstream");
+export const downloadDirectory: string = join(
+  import.meta.dirname,
+  "../../../.cache/tools/upstream",
+);
 
 /** A directory with kube-apiserver, kube-scheduler, kube-controller-manager and kubelet. */
 const directory = process.env.KUBUN_UPSTREAM || join(downloadDirectory, "bin");
 
 export const upstream = (program: string): string => join(directory, program);
 
-export const upstreamProgram = (program: string): Need => [`${program} in the directory KUBUN_UPSTREAM`, existsSync(upstream(program))];
+export const upstreamProgram = (program: string): Need => [
+  `${program} in the directory KUBUN_UPSTREAM`,
+  existsSync(upstream(program)),
+];
 
 /** Kernel parameters of the whole machine that upstream's kubelet sets, and leaves. */
-const tuned = ["kernel/panic", "kernel/panic_on_oops", "vm/overcommit_memory"].map((name) => `/proc/sys/${name}`);
+const tuned = ["kernel/panic", "kernel/panic_on_oops", "vm/overcommit_memory"].map(
+  (name) => `/proc/sys/${name}`,
+);
 
 /** Remembers them, and puts them back in the end. */
 export function keepKernelParameters(): Disposable {

@@ -1,4 +1,5 @@
-// Runs programs that import kubun/web in workerd and in Deno, over HTTPS, because kubectl sends tokens over nothing else.
+// Runs programs that import kubun/web in workerd and in Deno, over HTTPS, because kubectl sends
+// tokens over nothing else.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import wranglerConfig from "../../../examples/web/wrangler.json" with { type: "json" };
@@ -16,7 +17,11 @@ export interface ServeOptions {
 
 /** Disposing the result kills the server with SIGKILL. */
 function spawnServer(command: string[], dir: string): AsyncDisposable {
-  const server = Bun.spawn(command, { cwd: dir, env: { HOME: dir, DENO_NO_UPDATE_CHECK: "1", NO_COLOR: "1" }, stdout: "inherit" });
+  const server = Bun.spawn(command, {
+    cwd: dir,
+    env: { HOME: dir, DENO_NO_UPDATE_CHECK: "1", NO_COLOR: "1" },
+    stdout: "inherit",
+  });
   return {
     async [Symbol.asyncDispose]() {
       server.kill("SIGKILL");
@@ -25,8 +30,14 @@ function spawnServer(command: string[], dir: string): AsyncDisposable {
   };
 }
 
-/** Serves the default export of `module` with only the network permission, and without Deno's copies of Node's globals. */
-export function serveInDeno(module: string, { dir, port, tls: { cert, key } }: ServeOptions): AsyncDisposable {
+/**
+ * Serves the default export of `module` with only the network permission, and without Deno's copies
+ * of Node's globals.
+ */
+export function serveInDeno(
+  module: string,
+  { dir, port, tls: { cert, key } }: ServeOptions,
+): AsyncDisposable {
   writeFileSync(
     join(dir, "serve.js"),
     `for (const name of ["Buffer", "process", "global", "setImmediate", "clearImmediate"]) delete globalThis[name];
@@ -36,8 +47,14 @@ export function serveInDeno(module: string, { dir, port, tls: { cert, key } }: S
   return spawnServer([onDeno()[0]!, "run", "--quiet", "--allow-net=127.0.0.1", "serve.js"], dir);
 }
 
-/** Serves worker.js and its ClusterObject without Node.js compatibility. The object's storage is in `dir`. */
-export function serveInWorkerd(token: string, { dir, port, tls, inspectorPort }: ServeOptions): AsyncDisposable {
+/**
+ * Serves worker.js and its ClusterObject without Node.js compatibility. The object's storage is in
+ * `dir`.
+ */
+export function serveInWorkerd(
+  token: string,
+  { dir, port, tls, inspectorPort }: ServeOptions,
+): AsyncDisposable {
   writeFileSync(
     join(dir, "config.capnp"),
     `using Workerd = import "/workerd/workerd.capnp";
@@ -68,11 +85,14 @@ export function serveInWorkerd(token: string, { dir, port, tls, inspectorPort }:
   return spawnServer([workerd(), "serve", "--verbose", ...inspector, "config.capnp"], dir);
 }
 
-/** The bytes of workerd's heap and array buffers that the worker uses after a garbage collection. */
+/**
+ * The bytes of workerd's heap and array buffers that the worker uses after a garbage collection.
+ */
 export async function workerdMemory(inspectorPort: number): Promise<number> {
   const socket = new WebSocket(`ws://127.0.0.1:${inspectorPort}/main`);
   const { promise, resolve, reject } = Promise.withResolvers<number>();
-  socket.onopen = () => socket.send(JSON.stringify({ id: 1, method: "HeapProfiler.collectGarbage" }));
+  socket.onopen = () =>
+    socket.send(JSON.stringify({ id: 1, method: "HeapProfiler.collectGarbage" }));
   socket.onerror = reject;
   socket.onmessage = ({ data }) => {
     const { id, result, error } = JSON.parse(data);

@@ -25,12 +25,14 @@ tar -cf layer.tar bin`;
 
 const DAY = 86_400_000;
 
-const digestOf = (bytes: Uint8Array): string => `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
+const digestOf = (bytes: Uint8Array): string =>
+  `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
 
 async function push(repository: string, ca: string, layer: Buffer<ArrayBuffer>): Promise<void> {
   const request = async (url: string, init: RequestInit): Promise<Response> => {
     const response = await fetch(url, { ...init, tls: { ca } });
-    if (!response.ok) throw new Error(`${init.method} ${url}: ${response.status} ${await response.text()}`);
+    if (!response.ok)
+      throw new Error(`${init.method} ${url}: ${response.status} ${await response.text()}`);
     return response;
   };
   const upload = async (mediaType: string, body: Buffer<ArrayBuffer>) => {
@@ -49,10 +51,17 @@ async function push(repository: string, ca: string, layer: Buffer<ArrayBuffer>):
   const manifest = {
     schemaVersion: 2,
     mediaType,
-    config: await upload("application/vnd.oci.image.config.v1+json", Buffer.from(JSON.stringify(config))),
+    config: await upload(
+      "application/vnd.oci.image.config.v1+json",
+      Buffer.from(JSON.stringify(config)),
+    ),
     layers: [await upload("application/vnd.oci.image.layer.v1.tar", layer)],
   };
-  await request(`${repository}/manifests/1`, { method: "PUT", headers: { "content-type": mediaType }, body: JSON.stringify(manifest) });
+  await request(`${repository}/manifests/1`, {
+    method: "PUT",
+    headers: { "content-type": mediaType },
+    body: JSON.stringify(manifest),
+  });
 }
 
 export async function startRegistry(): Promise<Registry> {
@@ -62,26 +71,47 @@ export async function startRegistry(): Promise<Registry> {
 
   const validity = { notBefore: new Date(Date.now() - DAY), notAfter: new Date(Date.now() + DAY) };
   const ca = issueCertificate({ commonName: "registry-ca", isCa: true, ...validity });
-  const server = issueCertificate({ commonName: "registry", usages: ["serverAuth"], hosts: ["127.0.0.1", HOST_ADDRESS], ...validity }, ca);
+  const server = issueCertificate(
+    {
+      commonName: "registry",
+      usages: ["serverAuth"],
+      hosts: ["127.0.0.1", HOST_ADDRESS],
+      ...validity,
+    },
+    ca,
+  );
   const port = freePort();
   const http = { addr: `127.0.0.1:${port}`, tls: { certificate: "cert.pem", key: "key.pem" } };
   writeFileSync(join(dir, "cert.pem"), server.cert);
   writeFileSync(join(dir, "key.pem"), server.key);
-  writeFileSync(join(dir, "config.yaml"), JSON.stringify({ version: "0.1", storage: { inmemory: {} }, http }));
-  const child = Bun.spawn(["setpriv", "--pdeathsig=KILL", "docker-registry", "serve", "config.yaml"], {
-    cwd: dir,
-    stdout: "ignore",
-    stderr: "ignore",
-  });
+  writeFileSync(
+    join(dir, "config.yaml"),
+    JSON.stringify({ version: "0.1", storage: { inmemory: {} }, http }),
+  );
+  const child = Bun.spawn(
+    ["setpriv", "--pdeathsig=KILL", "docker-registry", "serve", "config.yaml"],
+    {
+      cwd: dir,
+      stdout: "ignore",
+      stderr: "ignore",
+    },
+  );
   undo.defer(async () => {
     child.kill();
     await child.exited;
   });
 
   const api = `https://${http.addr}/v2`;
-  await until("the registry answers", () => fetch(`${api}/`, { tls: { ca: ca.cert } }).catch(() => undefined));
+  await until("the registry answers", () =>
+    fetch(`${api}/`, { tls: { ca: ca.cert } }).catch(() => undefined),
+  );
   await mustRun(["sh", "-ec", MAKE_LAYER, "sh", dir]);
   await push(`${api}/box`, ca.cert, readFileSync(join(dir, "layer.tar")));
   const kept = undo.move();
-  return { port, ca: ca.cert, image: `${HOST_ADDRESS}:${port}/box:1`, [Symbol.asyncDispose]: () => kept.disposeAsync() };
+  return {
+    port,
+    ca: ca.cert,
+    image: `${HOST_ADDRESS}:${port}/box:1`,
+    [Symbol.asyncDispose]: () => kept.disposeAsync(),
+  };
 }

@@ -23,13 +23,32 @@ export const RUN_HELLO = `
 
 export const HELLO_TWICE = /^Hello from hello-\S+\nHello from hello-\S+$/m;
 
-/** Adds the registry's CA to the system's trust store, as update-ca-certificates would in a minute of emulation. Needs root. */
-export const trust = ({ ca }: Registry): string => `echo ${quote(ca)} >>/etc/ssl/certs/ca-certificates.crt`;
+/**
+ * Adds the registry's CA to the system's trust store, as update-ca-certificates would in a minute
+ * of emulation. Needs root.
+ */
+export const trust = ({ ca }: Registry): string =>
+  `echo ${quote(ca)} >>/etc/ssl/certs/ca-certificates.crt`;
 
-/** Runs a script in a pod of the registry's image, and prints its log. `container` has more fields of the container. */
-export function runPod(registry: Registry, name: string, script: string, container: object = {}): string {
-  const containers = [{ name, image: registry.image, command: ["sh", "-ec", script], ...container }];
-  const pod = { apiVersion: "v1", kind: "Pod", metadata: { name }, spec: { restartPolicy: "Never", containers } };
+/**
+ * Runs a script in a pod of the registry's image, and prints its log. `container` has more fields
+ * of the container.
+ */
+export function runPod(
+  registry: Registry,
+  name: string,
+  script: string,
+  container: object = {},
+): string {
+  const containers = [
+    { name, image: registry.image, command: ["sh", "-ec", script], ...container },
+  ];
+  const pod = {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name },
+    spec: { restartPolicy: "Never", containers },
+  };
   return `
     echo ${quote(JSON.stringify(pod))} | kubectl create -f - >&2
     kubectl wait pod/${name} --for=jsonpath='{.status.containerStatuses[0].state.terminated}' ${WAIT} >&2 || kubectl describe pod ${name}

@@ -14,12 +14,24 @@ import { until } from "../../../src/testing/until.ts";
 import { baseImage, cacheDir } from "./image.ts";
 
 export const virtualMachines: readonly Need[] = [
-  ...["root", "qemu-system-x86_64", "qemu-img", "mmdebstrap", "apt-ftparchive", "mkfs.ext4", "ssh", "busybox"],
+  ...[
+    "root",
+    "qemu-system-x86_64",
+    "qemu-img",
+    "mmdebstrap",
+    "apt-ftparchive",
+    "mkfs.ext4",
+    "ssh",
+    "busybox",
+  ],
   // The machine runs this checkout's node_modules.
   ["an x86-64 CPU", process.arch === "x64"],
 ];
 
-/** Milliseconds for one test. Emulation is about ten times slower than the host, and the host may be busy. */
+/**
+ * Milliseconds for one test. Emulation is about ten times slower than the host, and the host may be
+ * busy.
+ */
 export const TEST_TIMEOUT = 3_600_000;
 
 /** Where the machine reaches the host's forwarded ports. */
@@ -40,7 +52,8 @@ const checkout = join(import.meta.dirname, "../../..");
 
 /**
  * The home disk has the files of a fresh clone, with uncommitted changes. The machine reaches
- * no npm registry, so the disk also has node_modules, and the executable, which takes minutes to compile under emulation.
+ * no npm registry, so the disk also has node_modules, and the executable, which takes minutes to
+ * compile under emulation.
  */
 const MAKE_DISKS = `
 qemu-img create -q -f qcow2 -b "$2/disk" -F raw system.qcow2
@@ -55,15 +68,26 @@ chown -hR 1000:1000 home/user/kubun/dist
 mkfs.ext4 -q -d home home.img 8G
 rm -r home`;
 
-/** Kernel arguments that switch off what is expensive to emulate, and let systemd wait for a slow machine. */
+/**
+ * Kernel arguments that switch off what is expensive to emulate, and let systemd wait for a slow
+ * machine.
+ */
 const emulationArgs: readonly string[] = [
-  ...["mitigations=off", "init_on_alloc=0", "transparent_hugepage=madvise", "norandmaps", "tsc=reliable", "cryptomgr.notests"],
+  ...[
+    "mitigations=off",
+    "init_on_alloc=0",
+    "transparent_hugepage=madvise",
+    "norandmaps",
+    "tsc=reliable",
+    "cryptomgr.notests",
+  ],
   ...["systemd.condition_needs_update=0", "systemd.condition_first_boot=0"],
   ...["systemd.default_device_timeout_sec=900", "systemd.default_timeout_start_sec=900"],
 ];
 
 /** /dev/kvm also exists on some machines whose CPU has no virtualization. */
-const hasKvm = (): boolean => existsSync("/dev/kvm") && /\b(vmx|svm)\b/.test(readFileSync("/proc/cpuinfo", "utf8"));
+const hasKvm = (): boolean =>
+  existsSync("/dev/kvm") && /\b(vmx|svm)\b/.test(readFileSync("/proc/cpuinfo", "utf8"));
 
 export const quote = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
 
@@ -97,10 +121,18 @@ export class VirtualMachine implements AsyncDisposable {
   }
 
   /** Resolves when SSH works. After powerOff(), it boots from the same disks. */
-  async boot({ cpu = "SandyBridge", cpus = 1, kernelArgs = [], qemuArgs = [], forwardedPorts = [] }: BootOptions = {}): Promise<void> {
+  async boot({
+    cpu = "SandyBridge",
+    cpus = 1,
+    kernelArgs = [],
+    qemuArgs = [],
+    forwardedPorts = [],
+  }: BootOptions = {}): Promise<void> {
     this.#sshPort = freePort();
     const accel = process.env.KUBUN_MACHINE_ACCEL ?? (hasKvm() ? "kvm" : "tcg");
-    const forwards = forwardedPorts.map((port) => `,guestfwd=tcp:${HOST_ADDRESS}:${port}-cmd:busybox nc 127.0.0.1 ${port}`).join("");
+    const forwards = forwardedPorts
+      .map((port) => `,guestfwd=tcp:${HOST_ADDRESS}:${port}-cmd:busybox nc 127.0.0.1 ${port}`)
+      .join("");
     const command = [
       // QEMU must not outlive a test that is killed.
       ...[
@@ -116,34 +148,89 @@ export class VirtualMachine implements AsyncDisposable {
         "-m",
         "4G",
       ],
-      ...["-nodefaults", "-display", "none", "-serial", "file:console.log", "-no-reboot", "-device", "virtio-rng-pci"],
-      ...["-drive", "file=system.qcow2,if=virtio,cache=unsafe", "-drive", "file=home.img,format=raw,if=virtio,cache=unsafe"],
-      ...["-nic", `user,model=virtio-net-pci,restrict=on,ipv6=off,hostfwd=tcp:127.0.0.1:${this.#sshPort}-:22${forwards}`],
+      ...[
+        "-nodefaults",
+        "-display",
+        "none",
+        "-serial",
+        "file:console.log",
+        "-no-reboot",
+        "-device",
+        "virtio-rng-pci",
+      ],
+      ...[
+        "-drive",
+        "file=system.qcow2,if=virtio,cache=unsafe",
+        "-drive",
+        "file=home.img,format=raw,if=virtio,cache=unsafe",
+      ],
+      ...[
+        "-nic",
+        `user,model=virtio-net-pci,restrict=on,ipv6=off,hostfwd=tcp:127.0.0.1:${this.#sshPort}-:22${forwards}`,
+      ],
       ...["-kernel", join(this.#image, "kernel"), "-initrd", join(this.#image, "initrd")],
-      ...["-append", ["root=/dev/vda", "console=ttyS0", "loglevel=5", "panic=-1", ...emulationArgs, ...kernelArgs].join(" ")],
-      // The clock counts instructions, so the machine's own timeouts do not depend on how slow or busy the host is.
+      ...[
+        "-append",
+        [
+          "root=/dev/vda",
+          "console=ttyS0",
+          "loglevel=5",
+          "panic=-1",
+          ...emulationArgs,
+          ...kernelArgs,
+        ].join(" "),
+      ],
+      // The clock counts instructions, so the machine's own timeouts do not depend on how slow or
+      // busy the host is.
       ...(accel === "tcg" && cpus === 1 ? ["-icount", "shift=0"] : []),
       ...qemuArgs,
     ];
-    const qemu = Bun.spawn(command, { cwd: this.dir, stdin: "ignore", stdout: "ignore", stderr: "inherit" });
+    const qemu = Bun.spawn(command, {
+      cwd: this.dir,
+      stdin: "ignore",
+      stdout: "ignore",
+      stderr: "inherit",
+    });
     this.#qemu = qemu;
     // An ordinary user can log in only when the system has booted.
     const canLogIn = async (): Promise<boolean> => {
-      if (qemu.exitCode !== null || qemu.signalCode !== null) throw new Error(`QEMU exited before SSH worked:\n${this.console}`);
+      if (qemu.exitCode !== null || qemu.signalCode !== null)
+        throw new Error(`QEMU exited before SSH worked:\n${this.console}`);
       return (await run([...this.ssh("user"), "true"])).code === 0;
     };
     await until("the emulated machine to boot", canLogIn, { productDelay: TEST_TIMEOUT });
   }
 
-  /** The command that logs in. Calls share a connection, because a login is slow under emulation. */
+  /**
+   * The command that logs in. Calls share a connection, because a login is slow under emulation.
+   */
   ssh(user: "user" | "root", ...flags: string[]): string[] {
-    const options = ["StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null", "BatchMode=yes", "LogLevel=ERROR", "ConnectTimeout=600"];
-    options.push("ControlMaster=auto", "ControlPersist=yes", `ControlPath=${join(this.dir, user)}.ssh`);
+    const options = [
+      "StrictHostKeyChecking=no",
+      "UserKnownHostsFile=/dev/null",
+      "BatchMode=yes",
+      "LogLevel=ERROR",
+      "ConnectTimeout=600",
+    ];
+    options.push(
+      "ControlMaster=auto",
+      "ControlPersist=yes",
+      `ControlPath=${join(this.dir, user)}.ssh`,
+    );
     const identity = ["-F", "/dev/null", "-i", join(this.dir, "key"), "-p", String(this.#sshPort)];
-    return ["ssh", ...identity, ...options.map((option) => `-o${option}`), ...flags, `${user}@127.0.0.1`];
+    return [
+      "ssh",
+      ...identity,
+      ...options.map((option) => `-o${option}`),
+      ...flags,
+      `${user}@127.0.0.1`,
+    ];
   }
 
-  /** Runs a shell script in the checkout as a user who may use sudo. Returns its output, and throws if a command fails. */
+  /**
+   * Runs a shell script in the checkout as a user who may use sudo. Returns its output, and throws
+   * if a command fails.
+   */
   user(script: string): Promise<string> {
     return this.#run("user", script);
   }
@@ -154,7 +241,10 @@ export class VirtualMachine implements AsyncDisposable {
   }
 
   async #run(user: "user" | "root", script: string): Promise<string> {
-    const { code, stdout, stderr } = await run([...this.ssh(user), `cd /home/user/kubun && bash -exo pipefail -c ${quote(script)}`]);
+    const { code, stdout, stderr } = await run([
+      ...this.ssh(user),
+      `cd /home/user/kubun && bash -exo pipefail -c ${quote(script)}`,
+    ]);
     if (code !== 0) throw new Error(`exit code ${code} in the virtual machine\n${stdout}${stderr}`);
     return stdout;
   }

@@ -1,4 +1,5 @@
-// The commands to run against both stores. A group runs in order against one store, so that revisions match too.
+// The commands to run against both stores. A group runs in order against one store, so that
+// revisions match too.
 import {
   DeleteRangeResponseSchema,
   PutResponseSchema,
@@ -141,7 +142,11 @@ export const transactionsCommands: Group = {
       stdin:
         'version("/t/a") = "2"\ncreate("/t/b") != "0"\n\nget /t/ --prefix\nput /t/c "with blanks"\ndel /t/b --prev-kv\n\nget /t/none\n\n',
     })),
-    { run: "txn -w protobuf", stdin: 'ver("/t/c") > "0"\n\nget /t/ --prefix\nput /t/c x --prev-kv\n\n\n', decode: TxnResponseSchema },
+    {
+      run: "txn -w protobuf",
+      stdin: 'ver("/t/c") > "0"\n\nget /t/ --prefix\nput /t/c x --prev-kv\n\n\n',
+      decode: TxnResponseSchema,
+    },
     { run: "txn -w json", stdin: "\nput /t/empty 1\n\n\n" },
     { run: "txn", stdin: 'value("/t/a") < "3"\nvalue("/t/a") > "1"\n\nget /t/a\n\n\n' },
     { run: "txn", stdin: 'value("/t/none") = ""\n\nget /t/a\n\nget /t/c\n\n' },
@@ -155,8 +160,14 @@ export const transactionsCommands: Group = {
     { run: "txn", stdin: 'size("/t/a") = "1"\n\n\n\n' },
     { run: "txn", stdin: "\nput /t/a 1 --lease=123\n\n\n" },
     { run: "txn", stdin: "\nput /t/none --ignore-value\n\n\n" },
-    { run: "txn", stdin: `\n${Array.from({ length: 129 }, (_, i) => `put /t/many/${i} x\n`).join("")}\n\n` },
-    { run: "txn", stdin: `\n${Array.from({ length: 128 }, (_, i) => `put /t/many/${i} x\n`).join("")}\n\n` },
+    {
+      run: "txn",
+      stdin: `\n${Array.from({ length: 129 }, (_, i) => `put /t/many/${i} x\n`).join("")}\n\n`,
+    },
+    {
+      run: "txn",
+      stdin: `\n${Array.from({ length: 128 }, (_, i) => `put /t/many/${i} x\n`).join("")}\n\n`,
+    },
     "del /t/many --prefix",
   ],
 };
@@ -168,31 +179,62 @@ export const watchesCommands: Group = {
     "put /w/a 2",
     "del /w/a",
     { background: "watch /w/a --rev=$from", meanwhile: ["put /w/a 3"], until: /PUT\n\/w\/a\n3\n$/ },
-    { background: "watch /w/a --rev=$from --prev-kv", meanwhile: ["put /w/a 4"], until: /\/w\/a\n4\n$/ },
+    {
+      background: "watch /w/a --rev=$from --prev-kv",
+      meanwhile: ["put /w/a 4"],
+      until: /\/w\/a\n4\n$/,
+    },
     {
       background: "watch /w/ --prefix --rev=$from",
       meanwhile: ["put /w/c 5", { run: "txn", stdin: "\nput /w/d 1\nput /w/e 2\n\n\n" }],
       until: /\/w\/e\n2\n$/,
     },
-    { background: "watch /w/a /w/c --rev=$from", meanwhile: ["put /w/c x", "put /w/bb 6"], until: /\/w\/bb\n6\n$/ },
+    {
+      background: "watch /w/a /w/c --rev=$from",
+      meanwhile: ["put /w/c x", "put /w/bb 6"],
+      until: /\/w\/bb\n6\n$/,
+    },
     "put /w/end 1",
-    { background: "watch /w/ --prefix --rev=$from -w json", meanwhile: [], until: /L3cvZW5k[^\n]*\n$/ },
+    {
+      background: "watch /w/ --prefix --rev=$from -w json",
+      meanwhile: [],
+      until: /L3cvZW5k[^\n]*\n$/,
+    },
     "put /w/end 2",
     {
       background: "watch /w/ --prefix --rev=$from -w fields",
       meanwhile: [],
       until: /"Key" : "\/w\/end"\n[\s\S]*"Key" : "\/w\/end"[\s\S]*"Lease" : 0\n\n?$/,
     },
-    { background: "watch /w/ --prefix --rev=$from --hex", meanwhile: ["put /w/end 3"], until: /x33\n$/ },
+    {
+      background: "watch /w/ --prefix --rev=$from --hex",
+      meanwhile: ["put /w/end 3"],
+      until: /x33\n$/,
+    },
   ],
   "watch from now on": [
     "put /n/a before",
-    { background: "watch /n/a", watching: true, meanwhile: ["put /n/a 1", "put /n/b x", "del /n/a"], until: /DELETE\n\/n\/a\n\n$/ },
-    { background: "watch /n/ --prefix --prev-kv", watching: true, meanwhile: ["put /n/b y", "put /n/c 1"], until: /\/n\/c\n1\n$/ },
+    {
+      background: "watch /n/a",
+      watching: true,
+      meanwhile: ["put /n/a 1", "put /n/b x", "del /n/a"],
+      until: /DELETE\n\/n\/a\n\n$/,
+    },
+    {
+      background: "watch /n/ --prefix --prev-kv",
+      watching: true,
+      meanwhile: ["put /n/b y", "put /n/c 1"],
+      until: /\/n\/c\n1\n$/,
+    },
   ],
   "watch of several keys, interactive": [
     { run: "put /i/a 1 -w json", save: { from: /"revision":(\d+)/ } },
-    { background: "watch -i", stdin: "watch /i/a --rev=$from\n", meanwhile: ["put /i/a 2"], until: /\/i\/a\n2\n$/ },
+    {
+      background: "watch -i",
+      stdin: "watch /i/a --rev=$from\n",
+      meanwhile: ["put /i/a 2"],
+      until: /\/i\/a\n2\n$/,
+    },
   ],
   "watch that runs a command for each event": [
     { run: "put /x/a 1 -w json", save: { from: /"revision":(\d+)/ } },
@@ -200,7 +242,8 @@ export const watchesCommands: Group = {
     "del /x/a",
     "put /x/a 3",
     {
-      background: "watch /x/a --rev=$from -- sh -c 'echo $ETCD_WATCH_EVENT_TYPE $ETCD_WATCH_KEY $ETCD_WATCH_VALUE at $ETCD_WATCH_REVISION'",
+      background:
+        "watch /x/a --rev=$from -- sh -c 'echo $ETCD_WATCH_EVENT_TYPE $ETCD_WATCH_KEY $ETCD_WATCH_VALUE at $ETCD_WATCH_REVISION'",
       meanwhile: [],
       until: /"PUT" "\/x\/a" "3" at \d+\n$/,
     },
@@ -238,7 +281,11 @@ export const leasesCommands: Group = {
     "lease keep-alive --once $lease",
     "lease keep-alive --once $lease -w json",
     "lease keep-alive --once $lease -w fields",
-    { background: "lease keep-alive $lease", meanwhile: [], until: /keepalived with TTL\(100\)\n$/ },
+    {
+      background: "lease keep-alive $lease",
+      meanwhile: [],
+      until: /keepalived with TTL\(100\)\n$/,
+    },
     ...inAllFormats("lease list"),
     "lease revoke $lease",
     "get /l/ --prefix",
@@ -292,7 +339,10 @@ export const maintenanceCommands: Group = {
     "endpoint health --cluster",
     "endpoint health -w json",
     "endpoint health -w table",
-    ...[...formats, "table"].flatMap((f) => [`endpoint status -w ${f}`, `endpoint status --cluster -w ${f}`]),
+    ...[...formats, "table"].flatMap((f) => [
+      `endpoint status -w ${f}`,
+      `endpoint status --cluster -w ${f}`,
+    ]),
     ...[...formats, "table"].map((f) => `endpoint hashkv -w ${f}`),
     "endpoint hashkv --cluster --rev=5",
     "endpoint hashkv --rev=1000000",
@@ -343,7 +393,10 @@ export const quotaCommands: Group = {
   ],
 };
 
-/** Sends the steps to one member. etcd 3.4 lists the members that it knows, and another may not have applied a change yet. */
+/**
+ * Sends the steps to one member. etcd 3.4 lists the members that it knows, and another may not have
+ * applied a change yet.
+ */
 const at = (member: number, steps: readonly (string | Run)[]): Run[] =>
   steps
     .map((step) => (typeof step === "string" ? { run: step } : step))
@@ -352,11 +405,19 @@ const at = (member: number, steps: readonly (string | Run)[]): Run[] =>
 /** For three members, with the first as leader. */
 export const clusterCommands: Group = {
   "members are listed, added, updated and removed": [
-    ...["simple", "json", "table"].map((f) => ({ run: `member list -w ${f} --endpoints=$ENDPOINT1`, sort: true })),
+    ...["simple", "json", "table"].map((f) => ({
+      run: `member list -w ${f} --endpoints=$ENDPOINT1`,
+      sort: true,
+    })),
     ...at(1, [
-      { run: "member add l1 --learner --peer-urls=http://127.0.0.1:1", sort: true, save: { l1: /Member\s+(\w+) added/ } },
+      {
+        run: "member add l1 --learner --peer-urls=http://127.0.0.1:1",
+        sort: true,
+        save: { l1: /Member\s+(\w+) added/ },
+      },
       { run: "member list", sort: true },
-      // etcd derives the ID from the URLs and the time in seconds, so identical URLs would get either of two errors.
+      // etcd derives the ID from the URLs and the time in seconds, so identical URLs would get
+      // either of two errors.
       "member add l2 --learner --peer-urls=http://127.0.0.1:1,http://127.0.0.1:9",
       "member add l2 --learner --peer-urls=http://127.0.0.1:2",
       "member promote $l1",
@@ -464,7 +525,12 @@ export const authCommands: Group = {
     "user delete u4",
     "user grant-role u1 r1 -w json",
   ],
-  "auth that can't be enabled without root": ["auth enable", "user add root:secret", "auth enable -w json", "auth disable"],
+  "auth that can't be enabled without root": [
+    "auth enable",
+    "user add root:secret",
+    "auth enable -w json",
+    "auth disable",
+  ],
   "what roles allow, and what they don't": [
     "role delete r1",
     "role delete r2",
@@ -500,7 +566,10 @@ export const authCommands: Group = {
     "get /blind --user u1:new",
     "del /open/w --user u1:new",
     "del /open/a --user u1:new",
-    { run: "txn --user u1:new", stdin: 'value("/open/a") = "1"\n\nput /open/w 5\nget /open/a\n\nput /open/w 6\n\n' },
+    {
+      run: "txn --user u1:new",
+      stdin: 'value("/open/a") = "1"\n\nput /open/w 5\nget /open/a\n\nput /open/w 6\n\n',
+    },
     { run: "txn --user u1:new", stdin: 'value("/closed") = "1"\n\nget /open/a\n\n\n' },
     { run: "txn --user u1:new", stdin: "\nput /closed 5\n\n\n" },
     "watch /closed --rev=1 --user u1:new",

@@ -27,7 +27,11 @@ const kinds: Kind[] = ["etcd", "kubun"];
 
 async function clusters(members: number, ...flags: string[]): Promise<StoreCluster[]> {
   // Password hashing would dominate the run time.
-  const created = await Promise.all(kinds.map((kind) => StoreCluster.create({ kind, members, flags: ["--bcrypt-cost", "4", ...flags] })));
+  const created = await Promise.all(
+    kinds.map((kind) =>
+      StoreCluster.create({ kind, members, flags: ["--bcrypt-cost", "4", ...flags] }),
+    ),
+  );
   await Promise.all(created.map(allServing));
   return created;
 }
@@ -49,7 +53,14 @@ export function sideBySide(): void {
       for (const c of stores) await c[Symbol.asyncDispose]();
     });
 
-    for (const group of [keysCommands, transactionsCommands, watchesCommands, leasesCommands, maintenanceCommands, authCommands]) {
+    for (const group of [
+      keysCommands,
+      transactionsCommands,
+      watchesCommands,
+      leasesCommands,
+      maintenanceCommands,
+      authCommands,
+    ]) {
       for (const [name, steps] of Object.entries(group))
         test(name, () =>
           compare(
@@ -96,6 +107,7 @@ export function sideBySide(): void {
       for (const c of stores) await c[Symbol.asyncDispose]();
     });
 
-    for (const [name, steps] of Object.entries(clusterCommands)) test(name, () => compare(subjects, steps));
+    for (const [name, steps] of Object.entries(clusterCommands))
+      test(name, () => compare(subjects, steps));
   });
 }

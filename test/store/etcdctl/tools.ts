@@ -34,11 +34,23 @@ export function tools(): void {
         const waitForContenders = async (n: number) =>
           until(
             `${n} in line`,
-            async () => (await output(kind, "get", "l/", "--prefix", "--keys-only")).split("\n").filter(Boolean).length === n,
+            async () =>
+              (await output(kind, "get", "l/", "--prefix", "--keys-only"))
+                .split("\n")
+                .filter(Boolean).length === n,
             RETRY_ERRORS,
           );
         await waitForContenders(2);
-        await using third = start(kind, "lock", "l", "--ttl=2", "--", "sh", "-c", "echo $ETCD_LOCK_KEY; echo $ETCD_LOCK_REV");
+        await using third = start(
+          kind,
+          "lock",
+          "l",
+          "--ttl=2",
+          "--",
+          "sh",
+          "-c",
+          "echo $ETCD_LOCK_KEY; echo $ETCD_LOCK_REV",
+        );
         await waitForContenders(3);
         expect([second.out, third.out]).toEqual(["", ""]);
         expect(await output(kind, "get", key!, "--keys-only")).toContain(key!);
@@ -60,7 +72,15 @@ export function tools(): void {
         await using second = start(kind, "elect", "e", "p2");
         await until(
           "the second to stand",
-          async () => (await output(kind, "get", "e/", "--prefix", "--sort-by=CREATE", "--print-value-only")) === "p1\np2\n",
+          async () =>
+            (await output(
+              kind,
+              "get",
+              "e/",
+              "--prefix",
+              "--sort-by=CREATE",
+              "--print-value-only",
+            )) === "p1\np2\n",
           RETRY_ERRORS,
         );
         expect(second.out).toBe("");
@@ -79,7 +99,13 @@ export function tools(): void {
       test(`make-mirror from ${from} to ${to} copies existing keys and later changes`, async () => {
         const prefix = `/mirror-${from}/`;
         for (let i = 0; i < 20; i++) await output(from, "put", `${prefix}${i}`, `${i}`);
-        await using mirror = start(from, "make-mirror", member(to).endpoint, `--prefix=${prefix}`, "--dest-prefix=/copy/");
+        await using mirror = start(
+          from,
+          "make-mirror",
+          member(to).endpoint,
+          `--prefix=${prefix}`,
+          "--dest-prefix=/copy/",
+        );
         const copied = async (lines: number) =>
           until(
             `${lines} keys at ${to}`,
@@ -94,9 +120,15 @@ export function tools(): void {
         await output(from, "del", `${prefix}1`, `${prefix}2`);
         await output(from, "put", `${prefix}new`, "x");
         await output(from, "put", "/other", "y");
-        await until("the last change", async () => (await output(to, "get", "/copy/new")) !== "", RETRY_ERRORS);
+        await until(
+          "the last change",
+          async () => (await output(to, "get", "/copy/new")) !== "",
+          RETRY_ERRORS,
+        );
         const source = await output(from, "get", prefix, "--prefix");
-        expect(await output(to, "get", "/copy/", "--prefix")).toBe(source.replaceAll(prefix, "/copy/"));
+        expect(await output(to, "get", "/copy/", "--prefix")).toBe(
+          source.replaceAll(prefix, "/copy/"),
+        );
         await output(to, "del", "/copy/", "--prefix");
       });
 
@@ -108,7 +140,9 @@ export function tools(): void {
         const dir = clusters.get(from)!.dir;
         const file = join(dir, "snapshot.db");
         await output(from, "snapshot", "save", file);
-        const status = JSON.parse(must("env", "ETCDCTL_API=3", "etcdctl", "snapshot", "status", file, "-w", "json"));
+        const status = JSON.parse(
+          must("env", "ETCDCTL_API=3", "etcdctl", "snapshot", "status", file, "-w", "json"),
+        );
         expect(status).toMatchObject({ revision: header.revision });
         expect(status.totalKey).toBeGreaterThan(0);
         const everything = await output(from, "get", "", "--prefix", "-w", "fields");
@@ -126,18 +160,31 @@ export function tools(): void {
           m.peerUrl,
         ];
         m.wipe();
-        if (to === "etcd") must("env", "ETCDCTL_API=3", "etcdctl", "snapshot", "restore", file, ...flags);
+        if (to === "etcd")
+          must("env", "ETCDCTL_API=3", "etcdctl", "snapshot", "restore", file, ...flags);
         else must(executable, "store", "snapshot", "restore", file, ...flags);
         expect(existsSync(m.dataDir)).toBe(true);
         m.start();
         await serving(m);
         const keys = (out: string) => out.slice(out.indexOf('"Key"'));
-        expect(keys(await etcdctlOutput(m.endpoint, "get", "", "--prefix", "-w", "fields"))).toBe(keys(everything));
-        expect(JSON.parse(await etcdctlOutput(m.endpoint, "get", "/none", "-w", "json")).header.revision).toBeGreaterThanOrEqual(
-          header.revision,
+        expect(keys(await etcdctlOutput(m.endpoint, "get", "", "--prefix", "-w", "fields"))).toBe(
+          keys(everything),
         );
-        expect(await etcdctlOutput(m.endpoint, "get", "/snap/a", `--rev=${header.revision}`, "--print-value-only")).toBe("2\n");
-        expect(await etcdctlOutput(m.endpoint, "lease", "timetolive", lease, "--keys")).toContain("attached keys([/snap/b])");
+        expect(
+          JSON.parse(await etcdctlOutput(m.endpoint, "get", "/none", "-w", "json")).header.revision,
+        ).toBeGreaterThanOrEqual(header.revision);
+        expect(
+          await etcdctlOutput(
+            m.endpoint,
+            "get",
+            "/snap/a",
+            `--rev=${header.revision}`,
+            "--print-value-only",
+          ),
+        ).toBe("2\n");
+        expect(await etcdctlOutput(m.endpoint, "lease", "timetolive", lease, "--keys")).toContain(
+          "attached keys([/snap/b])",
+        );
         await etcdctlOutput(m.endpoint, "put", "/snap/a", "3");
         await etcdctlOutput(m.endpoint, "lease", "revoke", lease);
         expect(await etcdctlOutput(m.endpoint, "get", "/snap/b")).toBe("");
@@ -147,7 +194,9 @@ export function tools(): void {
     test("check datascale fills the store and reports memory use", async () => {
       const { out, err } = await start("kubun", "check", "datascale", "--load=s").ended();
       expect(out + err).toMatch(/(PASS|FAIL): Approximate system memory used/);
-      expect(await output("kubun", "get", "/etcdctl-check-datascale/", "--prefix", "--keys-only")).toBe("");
+      expect(
+        await output("kubun", "get", "/etcdctl-check-datascale/", "--prefix", "--keys-only"),
+      ).toBe("");
     });
   });
 }

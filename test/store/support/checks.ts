@@ -3,7 +3,11 @@ import { parseEndpoint } from "../../../src/client/etcd-grpc-endpoints.ts";
 import { type Channel, connect, createClient } from "../../../src/rpc/client.ts";
 import { KV, Maintenance, type StatusResponse } from "../../../src/rpc/gen/etcd/rpc_pb.ts";
 import { assertLinearizable } from "../../../src/store/testing/linearizability.ts";
-import { assertNoViolations, checkRevisions, checkWatch } from "../../../src/store/testing/revisions.ts";
+import {
+  assertNoViolations,
+  checkRevisions,
+  checkWatch,
+} from "../../../src/store/testing/revisions.ts";
 import { DEADLINE, until } from "../../../src/testing/until.ts";
 import type { Member, StoreCluster } from "./cluster.ts";
 import { RETRY_ERRORS } from "./commands.ts";
@@ -12,7 +16,10 @@ import { type Load, PREFIX } from "./load.ts";
 import { bytes, Watcher } from "./watcher.ts";
 
 /** Makes one call on a new connection. */
-export async function withChannel<T>(endpoint: string, call: (channel: Channel) => Promise<T>): Promise<T> {
+export async function withChannel<T>(
+  endpoint: string,
+  call: (channel: Channel) => Promise<T>,
+): Promise<T> {
   const channel = connect(parseEndpoint(endpoint).address, { maxReceiveSize: 2 ** 31 - 1 });
   try {
     return await call(channel);
@@ -33,15 +40,21 @@ export async function watchersAt(endpoint: string): Promise<number> {
 /** Makes one linearizable read. Rejects if the member does not answer within a second. */
 export async function readOnce(m: Member): Promise<unknown> {
   if (!m.running) throw new Error("it has ended");
-  return withChannel(m.endpoint, (channel) => createClient(KV, channel).range({ key: bytes("x") }, { timeout: 1000 }));
+  return withChannel(m.endpoint, (channel) =>
+    createClient(KV, channel).range({ key: bytes("x") }, { timeout: 1000 }),
+  );
 }
 
 /** Resolves when the member answers linearizable reads: it knows a leader that has a majority. */
 export async function serving(m: Member): Promise<void> {
-  await until(`${m.name} to serve`, () => readOnce(m), { ...RETRY_ERRORS, details: () => m.cluster.logs() });
+  await until(`${m.name} to serve`, () => readOnce(m), {
+    ...RETRY_ERRORS,
+    details: () => m.cluster.logs(),
+  });
 }
 
-export const allServing = (cluster: StoreCluster) => Promise.all(cluster.members.map((m) => serving(m)));
+export const allServing = (cluster: StoreCluster) =>
+  Promise.all(cluster.members.map((m) => serving(m)));
 
 /** Returns the member that claims leadership in the highest term, if any. */
 export async function currentLeader(among: readonly Member[]): Promise<Member | undefined> {
@@ -55,18 +68,23 @@ export async function currentLeader(among: readonly Member[]): Promise<Member | 
       ),
     );
   const leading = (await Promise.all(statuses)).filter(
-    (s) => s !== undefined && s.status.leader !== 0n && s.status.leader === s.status.header!.memberId,
+    (s) =>
+      s !== undefined && s.status.leader !== 0n && s.status.leader === s.status.header!.memberId,
   );
   leading.sort((a, b) => Number(b!.status.raftTerm - a!.status.raftTerm));
   return leading[0]?.m;
 }
 
 /** Waits for a leader. */
-export const leaderOf = (cluster: StoreCluster, among: readonly Member[] = cluster.members): Promise<Member> =>
+export const leaderOf = (
+  cluster: StoreCluster,
+  among: readonly Member[] = cluster.members,
+): Promise<Member> =>
   until("a leader", () => currentLeader(among), { details: () => cluster.logs() });
 
 /**
- * Stops the load. Throws unless all members have the same history, it is linearizable, and every watcher saw it.
+ * Stops the load. Throws unless all members have the same history, it is linearizable, and every
+ * watcher saw it.
  *
  * @param compaction supplies the compacted part of the history
  */
@@ -83,9 +101,17 @@ export async function verifyHistory(
   // A last write, so that every watch of the prefix has an end to reach.
   const call = load.now();
   const end = await withChannel(leader.endpoint, (channel) =>
-    createClient(KV, channel).put({ key: bytes(`${PREFIX}end`), value: bytes("end") }, { timeout: 5000 }),
+    createClient(KV, channel).put(
+      { key: bytes(`${PREFIX}end`), value: bytes("end") },
+      { timeout: 5000 },
+    ),
   );
-  const ended = { client: -1, call, return: load.now(), changes: [{ key: `${PREFIX}end`, value: "end" }] };
+  const ended = {
+    client: -1,
+    call,
+    return: load.now(),
+    changes: [{ key: `${PREFIX}end`, value: "end" }],
+  };
   const last = Number(end.header!.revision);
   // Watch each member's history from its compaction revision.
   const compacted = compaction && (async (_endpoint: string, revision: number) => revision);
@@ -99,12 +125,16 @@ export async function verifyHistory(
   const history = compaction ? compaction.history(last) : views[0]!.changes;
   if (compaction) {
     for (const m of cluster.members) await listing(load)(m.endpoint);
-    assertNoViolations("what was told of compacted revisions", compaction.violations(history, last));
+    assertNoViolations(
+      "what was told of compacted revisions",
+      compaction.violations(history, last),
+    );
   }
   const assertComplete = (what: string, w: Watcher) => {
     for (const span of w.spans(last)) assertNoViolations(what, checkWatch(history, span));
   };
-  for (const [i, view] of views.entries()) assertComplete(`the history of ${cluster.members[i]!.name}`, view);
+  for (const [i, view] of views.entries())
+    assertComplete(`the history of ${cluster.members[i]!.name}`, view);
   for (const [i, w] of watchers.entries()) assertComplete(`watch ${i} of ${w.streams} streams`, w);
   const writes = [...load.writes, { ...ended, revision: last }];
   assertNoViolations("what clients were told", checkRevisions(history, writes, load.reads));
@@ -113,13 +143,20 @@ export async function verifyHistory(
   if (!compaction) return;
   for (const [i, { compactions }] of views.entries())
     if (compactions.length !== 1 || compactions[0]!.reported !== agreed)
-      throw new Error(`${cluster.members[i]!.name} is compacted at ${agreed}, and told a watch from 1: ${JSON.stringify(compactions)}`);
+      throw new Error(
+        `${cluster.members[i]!.name} is compacted at ${agreed}, and told a watch from 1: ${JSON.stringify(compactions)}`,
+      );
 }
 
-/** Throws unless the members have the same data at a revision. Returns their compaction revision, or 0. */
+/**
+ * Throws unless the members have the same data at a revision. Returns their compaction revision,
+ * or 0.
+ */
 export async function sameHashes(cluster: StoreCluster, revision: number): Promise<number> {
   const hashOf = (m: Member) =>
-    withChannel(m.endpoint, (channel) => createClient(Maintenance, channel).hashKV({ revision: BigInt(revision) }, { timeout: 5000 }));
+    withChannel(m.endpoint, (channel) =>
+      createClient(Maintenance, channel).hashKV({ revision: BigInt(revision) }, { timeout: 5000 }),
+    );
   // A compaction that timed out may still be propagating.
   const hashes = await until(
     "all members to be compacted at one revision",
@@ -129,7 +166,10 @@ export async function sameHashes(cluster: StoreCluster, revision: number): Promi
     },
     RETRY_ERRORS,
   );
-  const observed = hashes.map((h, i) => `${cluster.members[i]!.name} ${h.hash} (compacted ${h.compactRevision})`);
-  if (new Set(hashes.map((h) => h.hash)).size > 1) throw new Error(`members differ at revision ${revision}: ${observed.join(", ")}`);
+  const observed = hashes.map(
+    (h, i) => `${cluster.members[i]!.name} ${h.hash} (compacted ${h.compactRevision})`,
+  );
+  if (new Set(hashes.map((h) => h.hash)).size > 1)
+    throw new Error(`members differ at revision ${revision}: ${observed.join(", ")}`);
   return Math.max(0, Number(hashes[0]!.compactRevision));
 }

@@ -43,7 +43,12 @@ export class Member {
   #process: Bun.Subprocess | undefined;
   #starts = 0;
 
-  constructor(cluster: StoreCluster, index: number, address: { host: string; port: number }, peerPort: number) {
+  constructor(
+    cluster: StoreCluster,
+    index: number,
+    address: { host: string; port: number },
+    peerPort: number,
+  ) {
     this.cluster = cluster;
     this.index = index;
     this.name = `m${index}`;
@@ -66,7 +71,11 @@ export class Member {
   }
 
   get running(): boolean {
-    return this.#process !== undefined && this.#process.exitCode === null && this.#process.signalCode === null;
+    return (
+      this.#process !== undefined &&
+      this.#process.exitCode === null &&
+      this.#process.signalCode === null
+    );
   }
 
   /** The log since the last start. */
@@ -85,7 +94,8 @@ export class Member {
     const { kind, hosts } = this.cluster;
     const initial = options.initial ?? this.cluster.members;
     // Pre-vote is off by default in etcd 3.4.
-    const program = kind === "etcd" ? ["etcd", "--logger", "zap", "--pre-vote"] : [executable, "store"];
+    const program =
+      kind === "etcd" ? ["etcd", "--logger", "zap", "--pre-vote"] : [executable, "store"];
     const log = Bun.file(this.#logFile());
     // setpriv: no member outlives the tests, however they end.
     const command = [
@@ -99,7 +109,12 @@ export class Member {
       ...this.cluster.flags,
       ...(options.flags ?? []),
     ];
-    this.#process = Bun.spawn(command, { stdin: "ignore", stdout: log, stderr: log, cwd: this.cluster.dir });
+    this.#process = Bun.spawn(command, {
+      stdin: "ignore",
+      stdout: log,
+      stderr: log,
+      cwd: this.cluster.dir,
+    });
   }
 
   signal(signal: "SIGKILL" | "SIGTERM" | "SIGSTOP" | "SIGCONT"): void {
@@ -110,7 +125,9 @@ export class Member {
   async ended(): Promise<number> {
     if (!this.#process) throw new Error(`${this.name} does not run`);
     const { exited } = this.#process;
-    await until(`${this.name} to exit`, () => !this.running, { details: () => this.log.slice(-2000) });
+    await until(`${this.name} to exit`, () => !this.running, {
+      details: () => this.log.slice(-2000),
+    });
     return exited;
   }
 
@@ -128,7 +145,8 @@ export class Member {
   /** Removes its data, as if its disk were new. */
   wipe(): void {
     if (this.cluster.diskBytes)
-      for (const path of ["member", "wal", "snap"]) rmSync(join(this.dataDir, path), { recursive: true, force: true });
+      for (const path of ["member", "wal", "snap"])
+        rmSync(join(this.dataDir, path), { recursive: true, force: true });
     else rmSync(this.dataDir, { recursive: true, force: true });
   }
 }
@@ -151,7 +169,11 @@ export class StoreCluster implements AsyncDisposable {
 
   private constructor(options: ClusterOptions) {
     this.kind = options.kind;
-    this.flags = ["--initial-cluster-token", `test-${process.pid}-${clusters}`, ...(options.flags ?? [])];
+    this.flags = [
+      "--initial-cluster-token",
+      `test-${process.pid}-${clusters}`,
+      ...(options.flags ?? []),
+    ];
     this.diskBytes = options.diskBytes;
     this.#failingDisks = options.failingDisks === true;
     this.dir = mkdtempSync(join(tmpdir(), "kubun-store-"));
@@ -195,7 +217,12 @@ export class StoreCluster implements AsyncDisposable {
 
   /** Returns the tail of each member's log, for failure messages. */
   logs(): string {
-    return this.members.map((m) => `--- ${m.name}${m.running ? "" : " (ended)"}\n${m.log.split("\n").slice(-15).join("\n")}`).join("\n");
+    return this.members
+      .map(
+        (m) =>
+          `--- ${m.name}${m.running ? "" : " (ended)"}\n${m.log.split("\n").slice(-15).join("\n")}`,
+      )
+      .join("\n");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

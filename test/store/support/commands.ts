@@ -19,5 +19,8 @@ export function must(...command: string[]): string {
   return out;
 }
 
-/** For waits on a member that may be starting, stopping or without a leader, so that any call can fail. */
+/**
+ * For waits on a member that may be starting, stopping or without a leader, so that any call can
+ * fail.
+ */
 export const RETRY_ERRORS: WaitOptions = { isRetriable: () => true };

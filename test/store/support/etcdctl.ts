@@ -1,5 +1,5 @@
-// Runs etcdctl and records a transcript. IDs, addresses, times and sizes are normalized, so that two stores can be
-// compared line by line.
+// Runs etcdctl and records a transcript. IDs, addresses, times and sizes are normalized, so that
+// two stores can be compared line by line.
 import { type DescMessage, fromBinary, toJsonString } from "@bufbuild/protobuf";
 import { DEADLINE, until } from "../../../src/testing/until.ts";
 import { watchersAt } from "./checks.ts";
@@ -34,7 +34,9 @@ export interface Background {
   /** Wait until the store has one watcher more. */
   watching?: boolean;
   meanwhile: Step[];
-  /** Output to wait for before stopping the command. It must match the end of the expected output. */
+  /**
+   * Output to wait for before stopping the command. It must match the end of the expected output.
+   */
   until: RegExp;
   save?: Record<string, RegExp>;
 }
@@ -57,7 +59,9 @@ export interface Subject {
 
 /** Splits a command line as a shell does: blanks, single and double quotes, no expansion. */
 export function words(line: string): string[] {
-  return [...line.matchAll(/(?:[^\s'"]|'[^']*'|"[^"]*")+/g)].map(([word]) => word.replace(/'([^']*)'|"([^"]*)"/g, (_, a, b) => a ?? b));
+  return [...line.matchAll(/(?:[^\s'"]|'[^']*'|"[^"]*")+/g)].map(([word]) =>
+    word.replace(/'([^']*)'|"([^"]*)"/g, (_, a, b) => a ?? b),
+  );
 }
 
 const hashes: [RegExp, string][] = [
@@ -130,7 +134,10 @@ export class Terminal {
     return line.replace(/\$(\w+)/g, (whole, name: string) => {
       if (name === "DIR") return this.#subject.dir;
       const member = /^(ENDPOINT|PEER)(\d)$/.exec(name);
-      if (member) return (member[1] === "PEER" ? this.#subject.peers : this.#subject.endpoints)[Number(member[2])]!;
+      if (member)
+        return (member[1] === "PEER" ? this.#subject.peers : this.#subject.endpoints)[
+          Number(member[2])
+        ]!;
       return this.#saved.get(name) ?? whole;
     });
   }
@@ -138,7 +145,13 @@ export class Terminal {
   #start(line: string, input: string, env: Record<string, string> = {}): Program {
     return new Program(["etcdctl", ...words(line).map((w) => this.#expand(w))], {
       // etcdctl rejects the variable together with the flag.
-      env: { ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: line.includes("--endpoints") ? undefined : this.#subject.endpoints.join(","), ...env },
+      env: {
+        ETCDCTL_API: "3",
+        ETCDCTL_ENDPOINTS: line.includes("--endpoints")
+          ? undefined
+          : this.#subject.endpoints.join(","),
+        ...env,
+      },
       input: this.#expand(input),
       cwd: this.#subject.dir,
     });
@@ -158,16 +171,32 @@ export class Terminal {
     const timer = setTimeout(() => child.signal("SIGKILL"), DEADLINE);
     const { code, raw, err } = await child.ended();
     clearTimeout(timer);
-    const out = decode && code === 0 ? `${toJsonString(decode, fromBinary(decode, raw))}\n` : new TextDecoder().decode(raw);
+    const out =
+      decode && code === 0
+        ? `${toJsonString(decode, fromBinary(decode, raw))}\n`
+        : new TextDecoder().decode(raw);
     this.#saveMatches(save, out, run);
     const normalized = quiet ? "" : this.normalize(out + normalizeStderr(err), exact);
     return `$ etcdctl ${run}\n${sort ? sorted(normalized) : normalized}${code ? `exit code ${code}\n` : ""}`;
   }
 
-  async #background({ background, stdin, ready, watching, meanwhile, until: last, save }: Background): Promise<string> {
+  async #background({
+    background,
+    stdin,
+    ready,
+    watching,
+    meanwhile,
+    until: last,
+    save,
+  }: Background): Promise<string> {
     const before = watching ? await this.#watchers() : 0;
     await using child = this.#start(background, stdin ?? "");
-    if (watching) await until("the store to have the watcher", async () => (await this.#watchers()) > before, RETRY_ERRORS);
+    if (watching)
+      await until(
+        "the store to have the watcher",
+        async () => (await this.#watchers()) > before,
+        RETRY_ERRORS,
+      );
     if (ready) await child.printed(ready);
     this.#saveMatches(save, child.out, background);
     const done = await this.transcript(meanwhile);
@@ -179,11 +208,16 @@ export class Terminal {
   /** Replaces nondeterministic values with placeholders. */
   normalize(output: string, exact = false): string {
     let normalized = output;
-    for (const [i, endpoint] of this.#subject.endpoints.entries()) normalized = normalized.replaceAll(endpoint, `CLIENT${i}`);
-    for (const [i, peer] of this.#subject.peers.entries()) normalized = normalized.replaceAll(peer, `PEER${i}`);
+    for (const [i, endpoint] of this.#subject.endpoints.entries())
+      normalized = normalized.replaceAll(endpoint, `CLIENT${i}`);
+    for (const [i, peer] of this.#subject.peers.entries())
+      normalized = normalized.replaceAll(peer, `PEER${i}`);
     normalized = normalized.replaceAll(this.#subject.dir, "DIR");
-    normalized = normalized.replace(/(?<![\w.])-?(\d{15,20}|[0-9a-f]{13,16})(?!\w)/g, (token) => this.#nameOf(token));
-    if (!exact) for (const [pattern, name] of hashes) normalized = normalized.replace(pattern, name);
+    normalized = normalized.replace(/(?<![\w.])-?(\d{15,20}|[0-9a-f]{13,16})(?!\w)/g, (token) =>
+      this.#nameOf(token),
+    );
+    if (!exact)
+      for (const [pattern, name] of hashes) normalized = normalized.replace(pattern, name);
     for (const [pattern, name] of nondeterministic) normalized = normalized.replace(pattern, name);
     return normalized;
   }

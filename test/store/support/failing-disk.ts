@@ -1,4 +1,5 @@
-// A disk whose writes can be made to fail with EIO, by making its backing file immutable. Reads still work.
+// A disk whose writes can be made to fail with EIO, by making its backing file immutable. Reads
+// still work.
 import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -53,8 +53,16 @@ export class Hosts {
     must("ip", "-n", name, "address", "add", `${this.address(index)}/24`, "dev", "eth0");
     must("ip", "-n", name, "link", "set", "eth0", "up");
     must("ip", "-n", name, "link", "set", "lo", "up");
-    const chain = (hook: string) => `add chain ip cut ${hook} { type filter hook ${hook} priority 0; }`;
-    must("ip", "netns", "exec", name, "nft", `add table ip cut; ${chain("input")}; ${chain("output")}`);
+    const chain = (hook: string) =>
+      `add chain ip cut ${hook} { type filter hook ${hook} priority 0; }`;
+    must(
+      "ip",
+      "netns",
+      "exec",
+      name,
+      "nft",
+      `add table ip cut; ${chain("input")}; ${chain("output")}`,
+    );
     return this.address(index);
   }
 
@@ -82,7 +90,8 @@ export class Hosts {
 
   /** Undoes all cuts. */
   heal(): void {
-    for (const index of this.#indexes) this.#nft(index, "flush chain ip cut input; flush chain ip cut output");
+    for (const index of this.#indexes)
+      this.#nft(index, "flush chain ip cut input; flush chain ip cut output");
   }
 
   remove(): void {

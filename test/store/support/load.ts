@@ -1,5 +1,5 @@
-// Clients that read and write continuously, each at one member, and record the history for a linearizability check. All
-// run in one process, so a counter is an exact clock.
+// Clients that read and write continuously, each at one member, and record the history for a
+// linearizability check. All run in one process, so a counter is an exact clock.
 import { parseEndpoint } from "../../../src/client/etcd-grpc-endpoints.ts";
 import { type Channel, connect, createClient } from "../../../src/rpc/client.ts";
 import {
@@ -27,10 +27,13 @@ export interface LoadOptions {
   interval?: number;
 }
 
-type CallResult<T> = { response: T; call: number; return: number } | { response: undefined; call: number; return: number };
+type CallResult<T> =
+  | { response: T; call: number; return: number }
+  | { response: undefined; call: number; return: number };
 
 /** Whether the request was certainly not sent. */
-const isConnectError = (e: RpcError) => e.code === Code.Unavailable && /^connection to /.test(e.message);
+const isConnectError = (e: RpcError) =>
+  e.code === Code.Unavailable && /^connection to /.test(e.message);
 /** Codes after which a write may or may not take effect. */
 export const indeterminateCodes = new Set([
   Code.Unavailable,
@@ -91,13 +94,17 @@ export class Load {
   }
 
   async #client(client: number, endpoint: string, member: number): Promise<void> {
-    const channel = connect(parseEndpoint(endpoint).address, { connectTimeout: 500, backoff: { initial: 20, max: 200 } });
+    const channel = connect(parseEndpoint(endpoint).address, {
+      connectTimeout: 500,
+      backoff: { initial: 20, max: 200 },
+    });
     try {
       const session = new Session(client, channel, this.#options, this);
       while (!this.#stopped) {
         const before = this.writes.length;
         await session.act();
-        for (const w of this.writes.slice(before)) if (w.client === client && w.revision !== undefined) this.acknowledged[member]!++;
+        for (const w of this.writes.slice(before))
+          if (w.client === client && w.revision !== undefined) this.acknowledged[member]!++;
         await Bun.sleep(this.#options.interval);
       }
     } finally {
@@ -167,31 +174,71 @@ class Session {
 
   #recordWrite(span: CallResult<{ header?: ResponseHeader }>, changes: Write["changes"]): void {
     const revision = span.response && Number(span.response.header!.revision);
-    this.#load.writes.push({ client: this.#client, call: span.call, return: span.return, changes, revision });
+    this.#load.writes.push({
+      client: this.#client,
+      call: span.call,
+      return: span.return,
+      changes,
+      revision,
+    });
   }
 
-  #recordOperation(span: CallResult<unknown>, operation: DistributiveOmit<Operation, "client" | "call" | "return">): void {
-    this.#load.operations.push({ client: this.#client, call: span.call, return: span.return, ...operation } as Operation);
+  #recordOperation(
+    span: CallResult<unknown>,
+    operation: DistributiveOmit<Operation, "client" | "call" | "return">,
+  ): void {
+    this.#load.operations.push({
+      client: this.#client,
+      call: span.call,
+      return: span.return,
+      ...operation,
+    } as Operation);
   }
 
-  #recordRead(span: CallResult<unknown>, includes: (key: string) => boolean, r: RangeResponse, serializable = false): void {
-    const found = r.kvs.map((kv) => ({ key: text(kv.key), value: text(kv.value), modRevision: Number(kv.modRevision) }));
+  #recordRead(
+    span: CallResult<unknown>,
+    includes: (key: string) => boolean,
+    r: RangeResponse,
+    serializable = false,
+  ): void {
+    const found = r.kvs.map((kv) => ({
+      key: text(kv.key),
+      value: text(kv.value),
+      modRevision: Number(kv.modRevision),
+    }));
     const { call, return: end } = span;
-    this.#load.reads.push({ client: this.#client, call, return: end, includes, found, revision: Number(r.header!.revision), serializable });
+    this.#load.reads.push({
+      client: this.#client,
+      call,
+      return: end,
+      includes,
+      found,
+      revision: Number(r.header!.revision),
+      serializable,
+    });
   }
 
   async put(key: string, prevKv: boolean): Promise<void> {
     const value = this.#load.value();
-    const done = await this.#load.call(() => this.#kv.put({ key: bytes(key), value: bytes(value), prevKv }, this.#callOptions()));
+    const done = await this.#load.call(() =>
+      this.#kv.put({ key: bytes(key), value: bytes(value), prevKv }, this.#callOptions()),
+    );
     if (!done) return;
     this.#known.set(key, value);
-    const previous = prevKv && done.response ? (done.response.prevKv ? text(done.response.prevKv.value) : null) : undefined;
+    const previous =
+      prevKv && done.response
+        ? done.response.prevKv
+          ? text(done.response.prevKv.value)
+          : null
+        : undefined;
     this.#recordOperation(done, { key, type: "put", value, previous });
     this.#recordWrite(done, [{ key, value }]);
   }
 
   async get(key: string, serializable: boolean): Promise<void> {
-    const done = await this.#load.call(() => this.#kv.range({ key: bytes(key), serializable }, this.#callOptions()));
+    const done = await this.#load.call(() =>
+      this.#kv.range({ key: bytes(key), serializable }, this.#callOptions()),
+    );
     if (!done?.response) return;
     const value = done.response.kvs[0] ? text(done.response.kvs[0].value) : null;
     this.#known.set(key, value);
@@ -200,7 +247,9 @@ class Session {
   }
 
   async remove(key: string): Promise<void> {
-    const done = await this.#load.call(() => this.#kv.deleteRange({ key: bytes(key) }, this.#callOptions()));
+    const done = await this.#load.call(() =>
+      this.#kv.deleteRange({ key: bytes(key) }, this.#callOptions()),
+    );
     if (!done) return;
     const deleted = done.response && done.response.deleted > 0n;
     this.#recordOperation(done, { key, type: "delete", deleted });
@@ -212,18 +261,33 @@ class Session {
     const expect = this.#known.get(key) ?? null;
     const target =
       expect === null
-        ? { target: Compare_CompareTarget.CREATE, targetUnion: { case: "createRevision" as const, value: 0n } }
-        : { target: Compare_CompareTarget.VALUE, targetUnion: { case: "value" as const, value: bytes(expect) } };
+        ? {
+            target: Compare_CompareTarget.CREATE,
+            targetUnion: { case: "createRevision" as const, value: 0n },
+          }
+        : {
+            target: Compare_CompareTarget.VALUE,
+            targetUnion: { case: "value" as const, value: bytes(expect) },
+          };
     const request = {
       compare: [{ key: bytes(key), result: Compare_CompareResult.EQUAL, ...target }],
-      success: [{ request: { case: "requestPut" as const, value: { key: bytes(key), value: bytes(value) } } }],
+      success: [
+        {
+          request: { case: "requestPut" as const, value: { key: bytes(key), value: bytes(value) } },
+        },
+      ],
       failure: [{ request: { case: "requestRange" as const, value: { key: bytes(key) } } }],
     };
     const done = await this.#load.call(() => this.#kv.txn(request, this.#callOptions()));
     if (!done) return;
     const succeeded = done.response?.succeeded;
     const other = done.response?.responses[0]?.response;
-    const found = other?.case === "responseRange" ? (other.value.kvs[0] ? text(other.value.kvs[0].value) : null) : undefined;
+    const found =
+      other?.case === "responseRange"
+        ? other.value.kvs[0]
+          ? text(other.value.kvs[0].value)
+          : null
+        : undefined;
     this.#recordOperation(done, { key, type: "cas", expect, value, succeeded, found });
     this.#recordWrite(done, succeeded === false ? [] : [{ key, value }]);
     this.#known.set(key, succeeded === false ? found! : value);
@@ -231,14 +295,21 @@ class Session {
 
   /** Writes two keys in one transaction, to check atomicity. */
   async putPair(): Promise<void> {
-    const changes = ["left", "right"].map((side) => ({ key: `${PREFIX}${side}`, value: this.#load.value() }));
-    const success = changes.map((c) => ({ request: { case: "requestPut" as const, value: { key: bytes(c.key), value: bytes(c.value) } } }));
+    const changes = ["left", "right"].map((side) => ({
+      key: `${PREFIX}${side}`,
+      value: this.#load.value(),
+    }));
+    const success = changes.map((c) => ({
+      request: { case: "requestPut" as const, value: { key: bytes(c.key), value: bytes(c.value) } },
+    }));
     const done = await this.#load.call(() => this.#kv.txn({ success }, this.#callOptions()));
     if (done) this.#recordWrite(done, changes);
   }
 
   async list(): Promise<void> {
-    const done = await this.#load.call(() => this.#kv.range({ key: bytes(PREFIX), rangeEnd: prefixEnd }, this.#callOptions()));
+    const done = await this.#load.call(() =>
+      this.#kv.range({ key: bytes(PREFIX), rangeEnd: prefixEnd }, this.#callOptions()),
+    );
     if (done?.response) this.#recordRead(done, (k) => k.startsWith(PREFIX), done.response);
   }
 }

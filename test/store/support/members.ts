@@ -46,7 +46,9 @@ export async function promote(at: Member, learner: Member): Promise<void> {
   await until(
     `${learner.name} to be promoted`,
     () =>
-      withChannel(at.endpoint, (c) => createClient(Cluster, c).memberPromote({ ID: id }, wait)).then(
+      withChannel(at.endpoint, (c) =>
+        createClient(Cluster, c).memberPromote({ ID: id }, wait),
+      ).then(
         () => true,
         (error: Error) => {
           if (/not a learner/.test(error.message)) return true;
@@ -76,9 +78,12 @@ export async function removeMember(at: Member, id: bigint): Promise<void> {
 export async function moveLeader(leader: Member, to: Member): Promise<void> {
   const targetID = await idOf(to);
   const transfer = async (): Promise<unknown> =>
-    (await statusOf(to)).leader === targetID || withChannel(leader.endpoint, (c) => createClient(Maintenance, c).moveLeader({ targetID }));
+    (await statusOf(to)).leader === targetID ||
+    withChannel(leader.endpoint, (c) => createClient(Maintenance, c).moveLeader({ targetID }));
   // Raft gives up a transfer after one election timeout, which a busy machine can exceed.
-  await until(`${to.name} to lead`, transfer, { isRetriable: (error) => /leader transfer took too long/.test(String(error)) });
+  await until(`${to.name} to lead`, transfer, {
+    isRetriable: (error) => /leader transfer took too long/.test(String(error)),
+  });
 }
 
 /** etcd rejects membership changes until the members have been connected for a while. */
@@ -86,7 +91,13 @@ export async function waitUntilReconfigurable(cluster: StoreCluster): Promise<vo
   const at = await leaderOf(cluster);
   const probe = await until(
     "the cluster to take a member",
-    () => withChannel(at.endpoint, (c) => createClient(Cluster, c).memberAdd({ peerURLs: ["http://127.0.0.1:9"], isLearner: true }, wait)),
+    () =>
+      withChannel(at.endpoint, (c) =>
+        createClient(Cluster, c).memberAdd(
+          { peerURLs: ["http://127.0.0.1:9"], isLearner: true },
+          wait,
+        ),
+      ),
     RETRY_ERRORS,
   );
   await removeMember(at, probe.member!.ID);

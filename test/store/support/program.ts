@@ -18,7 +18,13 @@ export class Program implements AsyncDisposable {
 
   constructor(command: readonly string[], { cwd, env, input = "" }: ProgramOptions = {}) {
     this.name = command.join(" ");
-    const child = Bun.spawn([...command], { cwd, env: { ...process.env, ...env }, stdin: "pipe", stdout: "pipe", stderr: "pipe" });
+    const child = Bun.spawn([...command], {
+      cwd,
+      env: { ...process.env, ...env },
+      stdin: "pipe",
+      stdout: "pipe",
+      stderr: "pipe",
+    });
     child.stdin.write(input);
     child.stdin.flush();
     this.#child = child;
@@ -61,7 +67,9 @@ export class Program implements AsyncDisposable {
   }
 
   /** Sends the signal, if given, and waits for the exit. */
-  async ended(signal?: "SIGINT" | "SIGKILL"): Promise<{ code: number; out: string; raw: Uint8Array; err: string }> {
+  async ended(
+    signal?: "SIGINT" | "SIGKILL",
+  ): Promise<{ code: number; out: string; raw: Uint8Array; err: string }> {
     if (signal) this.signal(signal);
     const [code, , err] = await Promise.all([this.#child.exited, this.#reading, this.#errors]);
     return { code, out: this.out, raw: Buffer.concat(this.#chunks), err };

@@ -1,8 +1,22 @@
 // Corrupts the WAL files of a stopped kubun member.
-import { closeSync, fsyncSync, openSync, readdirSync, readFileSync, truncateSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  fsyncSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  truncateSync,
+  writeSync,
+} from "node:fs";
 import { join } from "node:path";
 import { EntryType } from "../../../src/store/raft/entry.ts";
-import { decodeFrameHeader, encodeFrame, FRAME_HEADER_SIZE, frameBytes, SEGMENT_HEADER_SIZE } from "../../../src/store/wal/format.ts";
+import {
+  decodeFrameHeader,
+  encodeFrame,
+  FRAME_HEADER_SIZE,
+  frameBytes,
+  SEGMENT_HEADER_SIZE,
+} from "../../../src/store/wal/format.ts";
 import type { Member } from "./cluster.ts";
 
 const SECTOR = 512;
@@ -26,7 +40,12 @@ export function frames(member: Member): Frame[] {
     for (let at = SEGMENT_HEADER_SIZE; ; ) {
       const header = decodeFrameHeader(bytes, at);
       if (!header) break;
-      found.push({ file, offset: at, bytes: frameBytes(header.bodyBytes), sequence: header.sequence });
+      found.push({
+        file,
+        offset: at,
+        bytes: frameBytes(header.bodyBytes),
+        sequence: header.sequence,
+      });
       at += frameBytes(header.bodyBytes);
     }
   }
@@ -65,6 +84,8 @@ export function truncate({ file, offset, bytes }: Frame): void {
 /** Appends a partial frame, as a crash during an unacknowledged write does. */
 export function beginFrame(last: Frame): void {
   const at = last.offset + last.bytes;
-  const next = encodeFrame(last.sequence + 1, [{ type: EntryType.normal, index: 1_000_000, term: 1, data: new Uint8Array(4096).fill(7) }]);
+  const next = encodeFrame(last.sequence + 1, [
+    { type: EntryType.normal, index: 1_000_000, term: 1, data: new Uint8Array(4096).fill(7) },
+  ]);
   patch(last.file, at, next.subarray(0, SECTOR - (at % SECTOR) + SECTOR));
 }

@@ -1,5 +1,5 @@
-// A prefix watch that fails over to another member and relists after compaction. It records every event, to check for
-// gaps and duplicates.
+// A prefix watch that fails over to another member and relists after compaction. It records every
+// event, to check for gaps and duplicates.
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { parseEndpoint, RequestQueue } from "../../../src/client/etcd-grpc-endpoints.ts";
@@ -33,7 +33,10 @@ export interface WatcherOptions {
   start?: number;
   /** The endpoint to begin at. */
   first?: number;
-  /** Called after a compaction error. Returns the revision to resume after. Without it, the watch fails. */
+  /**
+   * Called after a compaction error. Returns the revision to resume after. Without it, the watch
+   * fails.
+   */
   compacted?: (endpoint: string, compactRevision: number) => Promise<number>;
 }
 
@@ -58,7 +61,11 @@ export class Watcher {
   #stopped = false;
   readonly #run: Promise<void>;
 
-  constructor(endpoints: readonly string[], prefix: string, { start = 1, first = 0, compacted }: WatcherOptions = {}) {
+  constructor(
+    endpoints: readonly string[],
+    prefix: string,
+    { start = 1, first = 0, compacted }: WatcherOptions = {},
+  ) {
     this.#endpoints = endpoints;
     this.#prefix = prefix;
     this.#compacted = compacted;
@@ -78,15 +85,26 @@ export class Watcher {
 
   /** The revision ranges seen so far. */
   get seen(): { start: number; end: number }[] {
-    return this.#spans.map(({ start, deliveries }) => ({ start, end: deliveries.at(-1)?.changes.at(-1)?.revision ?? start - 1 }));
+    return this.#spans.map(({ start, deliveries }) => ({
+      start,
+      end: deliveries.at(-1)?.changes.at(-1)?.revision ?? start - 1,
+    }));
   }
 
-  /** Returns the revision ranges that the watch must have seen completely. Compaction leaves gaps between them. */
+  /**
+   * Returns the revision ranges that the watch must have seen completely. Compaction leaves gaps
+   * between them.
+   */
   spans(through: number): RecordedWatch[] {
     const includes = (key: string) => key.startsWith(this.#prefix);
     const { seen } = this;
     return this.#spans.map(({ start, deliveries }, i) => {
-      return { start, includes, deliveries, through: i === this.#spans.length - 1 ? through : seen[i]!.end };
+      return {
+        start,
+        includes,
+        deliveries,
+        through: i === this.#spans.length - 1 ? through : seen[i]!.end,
+      };
     });
   }
 
@@ -136,13 +154,18 @@ export class Watcher {
 
   async #follow(client: ReturnType<typeof createClient<typeof Watch>>): Promise<void> {
     const requests = new RequestQueue<MessageInitShape<typeof WatchRequestSchema>>();
-    const createRequest = { key: bytes(this.#prefix), rangeEnd: endOf(this.#prefix), startRevision: BigInt(this.#last + 1) };
+    const createRequest = {
+      key: bytes(this.#prefix),
+      rangeEnd: endOf(this.#prefix),
+      startRevision: BigInt(this.#last + 1),
+    };
     requests.push({ requestUnion: { case: "createRequest", value: createRequest } });
     this.streams++;
     for await (const r of client.watch(requests, { signal: this.#stream.signal })) {
       if (r.canceled) {
         const reported = Number(r.compactRevision);
-        if (reported === 0 || !this.#compacted) throw new Error(`the watch was cancelled: ${r.cancelReason} (compacted at ${reported})`);
+        if (reported === 0 || !this.#compacted)
+          throw new Error(`the watch was cancelled: ${r.cancelReason} (compacted at ${reported})`);
         this.compactions.push({ wanted: this.#last + 1, reported });
         this.#compactedAt = reported;
         return;

@@ -58,7 +58,10 @@ function traversalCost(v: Value): number {
   if (typeof v === "string") return Math.trunc(Buffer.byteLength(v) * STRING_COST_FACTOR);
   if (v instanceof Uint8Array) return Math.trunc(v.length * STRING_COST_FACTOR);
   if (v instanceof List) return v.items.reduce<number>((sum, item) => sum + traversalCost(item), 0);
-  if (isMap(v)) return v.keys().reduce<number>((sum, key) => sum + traversalCost(key) + traversalCost(v.get(key)!), 0);
+  if (isMap(v))
+    return v
+      .keys()
+      .reduce<number>((sum, key) => sum + traversalCost(key) + traversalCost(v.get(key)!), 0);
   return 1;
 }
 
@@ -66,27 +69,42 @@ const listTraversalCost: Cost = cost(
   (s) => ({
     cost: multiply(
       s.sizeOf(0),
-      s.type(0).params.some(isText) ? add(exactRange(1), scale(s.elementSizeOf(0), STRING_COST_FACTOR)) : exactRange(1),
+      s.type(0).params.some(isText)
+        ? add(exactRange(1), scale(s.elementSizeOf(0), STRING_COST_FACTOR))
+        : exactRange(1),
     ),
   }),
   ([all]) => traversalCost(all!),
 );
 
-/** The function includes(), which new expressions can call from 1.38 on. On a value that is not a list, it tests equality. */
+/**
+ * The function includes(), which new expressions can call from 1.38 on. On a value that is not a
+ * list, it tests equality.
+ */
 export const includes: Functions = {
   includes: [
     memberOverload(
       "list_includes_dyn_dyn",
       [dynType, dynType],
       boolType,
-      (target: Value, v: Value) => (target instanceof List ? target.items : [target]).some((item) => equal(item, v)),
+      (target: Value, v: Value) =>
+        (target instanceof List ? target.items : [target]).some((item) => equal(item, v)),
       listTraversalCost,
     ),
   ],
 };
 
 const isText = (t: Type) => t === stringType || t === bytesType;
-const comparable: readonly Type[] = [intType, uintType, doubleType, boolType, durationType, timestampType, stringType, bytesType];
+const comparable: readonly Type[] = [
+  intType,
+  uintType,
+  doubleType,
+  boolType,
+  durationType,
+  timestampType,
+  stringType,
+  bytesType,
+];
 
 function extreme(name: string, better: (result: number) => boolean) {
   return ({ items }: List): Value => {
@@ -101,37 +119,54 @@ function sum(zero: Value) {
       if (typeof total === "bigint" && typeof item === "bigint") return int(total + item);
       if (typeof total === "number" && typeof item === "number") return total + item;
       if (total instanceof Uint && item instanceof Uint) return uint(total.value + item.value);
-      if (total instanceof Duration && item instanceof Duration) return new Duration(int(total.nanos + item.nanos));
+      if (total instanceof Duration && item instanceof Duration)
+        return new Duration(int(total.nanos + item.nanos));
       throw noSuchOverload();
     }, zero);
 }
 
 /** The estimate for a call that allocates a list. */
-const allocationCost = (size: Range, factor = 1): Estimate => ({ cost: add(scale(size, factor), exactRange(1 + LIST_COST)), size });
-const actualAllocationCost = (size: number, factor = 1) => Math.trunc(size * factor) + 1 + LIST_COST;
-const nonNegativeOr = (v: Value | undefined, fallback: number): number => (typeof v === "bigint" && v >= 0n ? Number(v) : fallback);
+const allocationCost = (size: Range, factor = 1): Estimate => ({
+  cost: add(scale(size, factor), exactRange(1 + LIST_COST)),
+  size,
+});
+const actualAllocationCost = (size: number, factor = 1) =>
+  Math.trunc(size * factor) + 1 + LIST_COST;
+const nonNegativeOr = (v: Value | undefined, fallback: number): number =>
+  typeof v === "bigint" && v >= 0n ? Number(v) : fallback;
 
-/** The quadratic cost of a function that may compare every pair of elements of argument `index`, such as sort() or distinct(). */
+/**
+ * The quadratic cost of a function that may compare every pair of elements of argument `index`,
+ * such as sort() or distinct().
+ */
 const pairwiseCost = (index: number, text: boolean): Cost =>
   cost(
-    (s) => allocationCost(multiply(s.sizeOf(index), s.sizeOf(index)), text ? 2 + STRING_COST_FACTOR : 2),
+    (s) =>
+      allocationCost(multiply(s.sizeOf(index), s.sizeOf(index)), text ? 2 + STRING_COST_FACTOR : 2),
     (args) => {
       const { items } = args[index] as List;
       const first = items[0];
-      return actualAllocationCost(items.length ** 2, typeof first === "string" || first instanceof Uint8Array ? 2 + STRING_COST_FACTOR : 2);
+      return actualAllocationCost(
+        items.length ** 2,
+        typeof first === "string" || first instanceof Uint8Array ? 2 + STRING_COST_FACTOR : 2,
+      );
     },
   );
 
 function sortBy(values: List, keys: List): List {
   if (keys.items.some((key) => runtimeType(key).name !== runtimeType(keys.items[0]!).name))
     throw new CelError("list elements must have the same type");
-  const order = keys.items.map((_, i) => i).sort((a, b) => compare(keys.items[a]!, keys.items[b]!) ?? 0);
+  const order = keys.items
+    .map((_, i) => i)
+    .sort((a, b) => compare(keys.items[a]!, keys.items[b]!) ?? 0);
   return new List(order.map((i) => values.items[i]!));
 }
 
 function flatten(items: readonly Value[], depth: bigint): Value[] {
   if (depth < 0n) throw new CelError("level must be non-negative");
-  return items.flatMap((item) => (item instanceof List && depth > 0n ? flatten(item.items, depth - 1n) : [item]));
+  return items.flatMap((item) =>
+    item instanceof List && depth > 0n ? flatten(item.items, depth - 1n) : [item],
+  );
 }
 
 function slice({ items }: List, start: bigint, end: bigint): List {
@@ -145,7 +180,8 @@ function slice({ items }: List, start: bigint, end: bigint): List {
 const MAX_RANGE = 1_000_000n;
 function range(count: bigint): List {
   // Upstream is limited only by memory.
-  if (count > MAX_RANGE) throw new CelError(`lists.range(${count}): more than ${MAX_RANGE} elements`);
+  if (count > MAX_RANGE)
+    throw new CelError(`lists.range(${count}): more than ${MAX_RANGE} elements`);
   return new List(Array.from({ length: Math.max(0, Number(count)) }, (_, i) => BigInt(i)));
 }
 
@@ -155,9 +191,12 @@ function distinct({ items }: List): List {
   return new List(kept);
 }
 
-const containsAll = (all: List, some: List) => some.items.every((v) => all.items.some((w) => equal(v, w)));
+const containsAll = (all: List, some: List) =>
+  some.items.every((v) => all.items.some((w) => equal(v, w)));
 const productCost = (factor: number): Cost =>
-  cost((s: CallArguments) => ({ cost: add(scale(multiply(s.sizeOf(0), s.sizeOf(1)), factor), exactRange(1)) }));
+  cost((s: CallArguments) => ({
+    cost: add(scale(multiply(s.sizeOf(0), s.sizeOf(1)), factor), exactRange(1)),
+  }));
 const setOverloads = (id: string, predicate: (a: List, b: List) => boolean, factor = 1) => [
   globalOverload(id, [list(typeA), list(typeA)], boolType, predicate, productCost(factor)),
 ];
@@ -198,7 +237,8 @@ const isZero = (v: Value): boolean =>
   ((v instanceof List || v instanceof Uint8Array || isMap(v)) && sizeOf(v) === 0) ||
   (v instanceof Optional && v.value === undefined);
 
-const unwrap = ({ items }: List) => new List(items.flatMap((o) => (o instanceof Optional && o.value !== undefined ? [o.value] : [])));
+const unwrap = ({ items }: List) =>
+  new List(items.flatMap((o) => (o instanceof Optional && o.value !== undefined ? [o.value] : [])));
 
 export const collections: Functions = {
   isSorted: comparable.map((t) =>
@@ -210,8 +250,13 @@ export const collections: Functions = {
       listTraversalCost,
     ),
   ),
-  sum: [[intType, 0n] as const, [uintType, new Uint(0n)] as const, [doubleType, 0] as const, [durationType, new Duration(0n)] as const].map(
-    ([t, zero]) => memberOverload(`list_${t.kind}_sum_${t.kind}`, [list(t)], t, sum(zero), listTraversalCost),
+  sum: [
+    [intType, 0n] as const,
+    [uintType, new Uint(0n)] as const,
+    [doubleType, 0] as const,
+    [durationType, new Duration(0n)] as const,
+  ].map(([t, zero]) =>
+    memberOverload(`list_${t.kind}_sum_${t.kind}`, [list(t)], t, sum(zero), listTraversalCost),
   ),
   max: comparable.map((t) =>
     memberOverload(
@@ -260,7 +305,15 @@ export const collections: Functions = {
       list(typeA),
       slice,
       cost(
-        (s) => allocationCost(exactRange(Math.max(0, nonNegativeOr(s.constant(2), s.sizeOf(0).max) - nonNegativeOr(s.constant(1), 0)))),
+        (s) =>
+          allocationCost(
+            exactRange(
+              Math.max(
+                0,
+                nonNegativeOr(s.constant(2), s.sizeOf(0).max) - nonNegativeOr(s.constant(1), 0),
+              ),
+            ),
+          ),
         (_, result) => actualAllocationCost(sizeOf(result)),
       ),
     ),
@@ -285,10 +338,22 @@ export const collections: Functions = {
     ),
   ],
   sort: comparable.map((t) =>
-    memberOverload(`list_${t.kind}_sort`, [list(t)], list(t), (l: List) => sortBy(l, l), pairwiseCost(0, isText(t))),
+    memberOverload(
+      `list_${t.kind}_sort`,
+      [list(t)],
+      list(t),
+      (l: List) => sortBy(l, l),
+      pairwiseCost(0, isText(t)),
+    ),
   ),
   [SORT_BY_KEYS]: comparable.map((t) =>
-    memberOverload(`list_${t.kind}_sortByAssociatedKeys`, [list(typeA), list(t)], list(typeA), sortBy, pairwiseCost(1, isText(t))),
+    memberOverload(
+      `list_${t.kind}_sortByAssociatedKeys`,
+      [list(typeA), list(t)],
+      list(typeA),
+      sortBy,
+      pairwiseCost(1, isText(t)),
+    ),
   ),
   "lists.range": [
     globalOverload(
@@ -311,29 +376,71 @@ export const collections: Functions = {
       cost((s) => allocationCost(s.sizeOf(0))),
     ),
   ],
-  distinct: [memberOverload("list_distinct", [list(typeA)], list(typeA), distinct, pairwiseCost(0, false))],
+  distinct: [
+    memberOverload("list_distinct", [list(typeA)], list(typeA), distinct, pairwiseCost(0, false)),
+  ],
   "sets.contains": setOverloads("list_sets_contains_list", containsAll),
-  "sets.intersects": setOverloads("list_sets_intersects_list", (a, b) => a.items.some((v) => b.items.some((w) => equal(v, w)))),
-  "sets.equivalent": setOverloads("list_sets_equivalent_list", (a, b) => containsAll(a, b) && containsAll(b, a), 2),
-  "optional.of": [globalOverload("optional_of", [typeA], optionalType, (v: Value) => new Optional(v))],
+  "sets.intersects": setOverloads("list_sets_intersects_list", (a, b) =>
+    a.items.some((v) => b.items.some((w) => equal(v, w))),
+  ),
+  "sets.equivalent": setOverloads(
+    "list_sets_equivalent_list",
+    (a, b) => containsAll(a, b) && containsAll(b, a),
+    2,
+  ),
+  "optional.of": [
+    globalOverload("optional_of", [typeA], optionalType, (v: Value) => new Optional(v)),
+  ],
   "optional.ofNonZeroValue": [
-    globalOverload("optional_ofNonZeroValue", [typeA], optionalType, (v: Value) => new Optional(isZero(v) ? undefined : v)),
+    globalOverload(
+      "optional_ofNonZeroValue",
+      [typeA],
+      optionalType,
+      (v: Value) => new Optional(isZero(v) ? undefined : v),
+    ),
   ],
   "optional.none": [globalOverload("optional_none", [], optionalType, () => new Optional())],
   "optional.unwrap": [globalOverload("optional_unwrap", [list(optionalType)], list(typeA), unwrap)],
   unwrapOpt: [memberOverload("optional_unwrapOpt", [list(optionalType)], list(typeA), unwrap)],
   value: [memberOverload("optional_value", [optionalType], typeA, dereference)],
-  hasValue: [memberOverload("optional_hasValue", [optionalType], boolType, (o: Optional) => o.value !== undefined)],
+  hasValue: [
+    memberOverload(
+      "optional_hasValue",
+      [optionalType],
+      boolType,
+      (o: Optional) => o.value !== undefined,
+    ),
+  ],
   or: [
-    memberOverload("optional_or_optional", [optionalType, optionalType], optionalType, (a: Optional, b: Optional) =>
-      a.value === undefined ? b : a,
+    memberOverload(
+      "optional_or_optional",
+      [optionalType, optionalType],
+      optionalType,
+      (a: Optional, b: Optional) => (a.value === undefined ? b : a),
     ),
   ],
   orValue: [
-    memberOverload("optional_orValue_value", [optionalType, typeA], typeA, (o: Optional, other: Value) =>
-      o.value === undefined ? other : o.value,
+    memberOverload(
+      "optional_orValue_value",
+      [optionalType, typeA],
+      typeA,
+      (o: Optional, other: Value) => (o.value === undefined ? other : o.value),
     ),
   ],
-  first: [memberOverload("list_first", [list(typeA)], optionalType, ({ items }: List) => new Optional(items[0]))],
-  last: [memberOverload("list_last", [list(typeA)], optionalType, ({ items }: List) => new Optional(items.at(-1)))],
+  first: [
+    memberOverload(
+      "list_first",
+      [list(typeA)],
+      optionalType,
+      ({ items }: List) => new Optional(items[0]),
+    ),
+  ],
+  last: [
+    memberOverload(
+      "list_last",
+      [list(typeA)],
+      optionalType,
+      ({ items }: List) => new Optional(items.at(-1)),
+    ),
+  ],
 };

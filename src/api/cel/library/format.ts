@@ -27,7 +27,10 @@ export function formatDouble(value: number): string {
   return `${digits}e${power < 0 ? "-" : "+"}${String(Math.abs(power)).padStart(2, "0")}`;
 }
 
-const hexadecimal = ["only integers, byte buffers, and strings can be formatted as hex", "int uint string bytes"] as const;
+const hexadecimal = [
+  "only integers, byte buffers, and strings can be formatted as hex",
+  "int uint string bytes",
+] as const;
 
 /** For each verb: the error for an invalid argument, and the argument types that it accepts. */
 const verbs: Readonly<Record<string, readonly [error: string, kinds: string]>> = {
@@ -44,7 +47,8 @@ const verbs: Readonly<Record<string, readonly [error: string, kinds: string]>> =
   X: hexadecimal,
 };
 
-export const verbAcceptsType = (verb: string, { kind }: Type): boolean => kind === "dyn" || verbs[verb]![1].split(" ").includes(kind);
+export const verbAcceptsType = (verb: string, { kind }: Type): boolean =>
+  kind === "dyn" || verbs[verb]![1].split(" ").includes(kind);
 
 export const argumentTypeError = (verb: string, { name }: Type): CelError =>
   new CelError(`error during formatting: ${verbs[verb]![0]}, was given ${name}`);
@@ -52,7 +56,10 @@ export const argumentTypeError = (verb: string, { name }: Type): CelError =>
 const FIXED_DIGITS = 6;
 
 function quoted(text: string): string {
-  return JSON.stringify(text).replace(/[\u007f-\u009f]/g, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  return JSON.stringify(text).replace(
+    /[\u007f-\u009f]/g,
+    (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
 }
 
 /** Formats a value for the verb %s. */
@@ -91,7 +98,9 @@ export function formatString(v: Value): string {
 function formatKey(key: Value): string {
   const { kind, name } = runtimeType(key);
   if (!["string", "bool", "int", "uint"].includes(kind))
-    throw new CelError(`error during formatting: no formatting function for map key of type ${name}`);
+    throw new CelError(
+      `error during formatting: no formatting function for map key of type ${name}`,
+    );
   return formatPart(key);
 }
 
@@ -99,7 +108,8 @@ function formatKey(key: Value): string {
 function formatPart(v: Value): string {
   if (typeof v === "string") return quoted(v);
   if (v instanceof Uint8Array) return `b${quoted(Buffer.from(v).toString())}`;
-  if (typeof v === "number") return Number.isFinite(v) ? v.toFixed(FIXED_DIGITS) : quoted(formatDouble(v));
+  if (typeof v === "number")
+    return Number.isFinite(v) ? v.toFixed(FIXED_DIGITS) : quoted(formatDouble(v));
   if (v instanceof Timestamp) return `timestamp(${quoted(formatString(v))})`;
   if (runtimeType(v).kind === "duration") return `duration(${quoted(formatString(v))})`;
   return formatString(v);
@@ -109,13 +119,20 @@ const integerOf = (v: Value): bigint | undefined =>
   typeof v === "bigint" ? v : runtimeType(v).kind === "uint" ? (v as Uint).value : undefined;
 
 function doubleOf(v: Value, verb: string): number {
-  const named = { NaN: Number.NaN, Infinity: Number.POSITIVE_INFINITY, "-Infinity": Number.NEGATIVE_INFINITY };
+  const named = {
+    NaN: Number.NaN,
+    Infinity: Number.POSITIVE_INFINITY,
+    "-Infinity": Number.NEGATIVE_INFINITY,
+  };
   if (typeof v === "number") return v;
   if (typeof v === "string" && v in named) return named[v as keyof typeof named];
   throw argumentTypeError(verb, runtimeType(v));
 }
 
-/** The exact decimal value of a double. Go rounds this value, whereas Intl would round the shortest text that identifies the double. */
+/**
+ * The exact decimal value of a double. Go rounds this value, whereas Intl would round the shortest
+ * text that identifies the double.
+ */
 const exactDecimal = (value: number): bigint | `${number}` =>
   Number.isInteger(value) ? BigInt(value) : (value.toFixed(100) as `${number}`);
 
@@ -168,15 +185,26 @@ function clause(v: Value, verb: string, precision = FIXED_DIGITS): string {
 }
 
 /** Replaces each clause with the result of `write` for its argument. */
-export function interpolate<T>(template: string, args: readonly T[], write: (arg: T, verb: string, precision?: number) => string): string {
+export function interpolate<T>(
+  template: string,
+  args: readonly T[],
+  write: (arg: T, verb: string, precision?: number) => string,
+): string {
   let next = 0;
-  return template.replace(/%(?:%|(?:\.(\d+))?([\s\S]?))/g, (whole, precision: string | undefined, verb: string | undefined) => {
-    if (whole === "%%") return "%";
-    if (!verb) throw new CelError("unexpected end of string");
-    if (next >= args.length) throw new CelError(`index ${next} out of range`);
-    if (!verbs[verb]) throw new CelError(`could not parse formatting clause: unrecognized formatting clause "${verb}"`);
-    return write(args[next++]!, verb, precision === undefined ? undefined : Number(precision));
-  });
+  return template.replace(
+    /%(?:%|(?:\.(\d+))?([\s\S]?))/g,
+    (whole, precision: string | undefined, verb: string | undefined) => {
+      if (whole === "%%") return "%";
+      if (!verb) throw new CelError("unexpected end of string");
+      if (next >= args.length) throw new CelError(`index ${next} out of range`);
+      if (!verbs[verb])
+        throw new CelError(
+          `could not parse formatting clause: unrecognized formatting clause "${verb}"`,
+        );
+      return write(args[next++]!, verb, precision === undefined ? undefined : Number(precision));
+    },
+  );
 }
 
-export const format = (template: string, args: readonly Value[]): string => interpolate(template, args, clause);
+export const format = (template: string, args: readonly Value[]): string =>
+  interpolate(template, args, clause);

@@ -1,6 +1,21 @@
-// CEL's libraries for IP addresses, CIDRs and URLs: ip("10.0.0.1"), cidr("10.0.0.0/8"), url("https://…").
-import { type Address, addressBits, contains, formatAddress, networkOf, parseAddress } from "../../rules/ip.ts";
-import { escapedPath, isRequestUri, parseRequestUri, parseUrl, queryValues, type UrlParts } from "../../rules/url.ts";
+// CEL's libraries for IP addresses, CIDRs and URLs: ip("10.0.0.1"), cidr("10.0.0.0/8"),
+// url("https://…").
+import {
+  type Address,
+  addressBits,
+  contains,
+  formatAddress,
+  networkOf,
+  parseAddress,
+} from "../../rules/ip.ts";
+import {
+  escapedPath,
+  isRequestUri,
+  parseRequestUri,
+  parseUrl,
+  queryValues,
+  type UrlParts,
+} from "../../rules/url.ts";
 import {
   add,
   cost,
@@ -29,7 +44,11 @@ class Ip extends Opaque {
     this.address = address;
   }
   equals(other: Opaque): boolean {
-    return other instanceof Ip && other.address.family === this.address.family && other.address.value === this.address.value;
+    return (
+      other instanceof Ip &&
+      other.address.family === this.address.family &&
+      other.address.value === this.address.value
+    );
   }
   override toString(): string {
     return formatAddress(this.address);
@@ -62,7 +81,8 @@ function toIp(text: string): Ip {
     throw new CelError(
       `IP Address ${JSON.stringify(text)} parse error during conversion from string: ParseAddr(${JSON.stringify(text)}): unable to parse IP`,
     );
-  if (isMapped(address)) throw new CelError(`IPv4-mapped IPv6 address ${JSON.stringify(text)} is not allowed`);
+  if (isMapped(address))
+    throw new CelError(`IPv4-mapped IPv6 address ${JSON.stringify(text)} is not allowed`);
   return new Ip(address);
 }
 
@@ -71,8 +91,11 @@ function toCidr(text: string): Cidr {
   const address = parseAddress(ip);
   const why = "network address parse error during conversion from string";
   if (!address || bits === "" || Number(bits) > addressBits(address.family))
-    throw new CelError(`${why}: ${why}: netip.ParsePrefix(${JSON.stringify(text)}): ${text.includes("/") ? "no valid prefix" : "no '/'"}`);
-  if (isMapped(address)) throw new CelError(`${why}: IPv4-mapped IPv6 address ${JSON.stringify(text)} is not allowed`);
+    throw new CelError(
+      `${why}: ${why}: netip.ParsePrefix(${JSON.stringify(text)}): ${text.includes("/") ? "no valid prefix" : "no '/'"}`,
+    );
+  if (isMapped(address))
+    throw new CelError(`${why}: IPv4-mapped IPv6 address ${JSON.stringify(text)} is not allowed`);
   return new Cidr(address, Number(bits));
 }
 
@@ -89,14 +112,18 @@ const succeeds =
     }
   };
 
-const within = (outer: Cidr, address: Address) => contains(networkOf(outer.address, outer.prefix), address);
+const within = (outer: Cidr, address: Address) =>
+  contains(networkOf(outer.address, outer.prefix), address);
 const containsIp = (outer: Cidr, ip: Ip) => within(outer, ip.address);
 const containsCidr = (outer: Cidr, inner: Cidr) =>
-  outer.address.family === inner.address.family && outer.prefix <= inner.prefix && within(outer, inner.address);
+  outer.address.family === inner.address.family &&
+  outer.prefix <= inner.prefix &&
+  within(outer, inner.address);
 
 const inRange = (ipv4Cidr: string, ipv6Cidr: string) => {
   const networks = [ipv4Cidr, ipv6Cidr].map((text) => toCidr(text));
-  return ({ address }: Ip) => networks.some((n) => n.address.family === address.family && within(n, address));
+  return ({ address }: Ip) =>
+    networks.some((n) => n.address.family === address.family && within(n, address));
 };
 const isUnspecified = ({ address }: Ip) => address.value === 0n;
 const isLoopback = inRange("127.0.0.0/8", "::1/128");
@@ -115,9 +142,16 @@ const addressLength: Range = { min: 4, max: 16 };
 const addressComparisonCost = scale(add(addressLength, addressLength), STRING_COST_FACTOR);
 const containsCost = (extraCost: Range, text: boolean) =>
   cost(
-    (s) => ({ cost: add(add(addressComparisonCost, extraCost), text ? scale(s.sizeOf(1), STRING_COST_FACTOR) : exactRange(0)) }),
+    (s) => ({
+      cost: add(
+        add(addressComparisonCost, extraCost),
+        text ? scale(s.sizeOf(1), STRING_COST_FACTOR) : exactRange(0),
+      ),
+    }),
     ([, other]) =>
-      Math.ceil(2 * STRING_COST_FACTOR) + extraCost.min + (text ? Math.ceil((other as string).length * STRING_COST_FACTOR) : 0),
+      Math.ceil(2 * STRING_COST_FACTOR) +
+      extraCost.min +
+      (text ? Math.ceil((other as string).length * STRING_COST_FACTOR) : 0),
   );
 const maskingCost = add(scale(addressLength, STRING_COST_FACTOR), exactRange(1));
 
@@ -129,7 +163,8 @@ class Url extends Opaque {
     super();
     // The URL must be a valid request URI, but parseRequestUri() does not split off the fragment.
     const parts = isRequestUri(text) ? parseUrl(text) : parseRequestUri(text);
-    if (parts instanceof Error) throw new CelError(`URL parse error during conversion from string: ${parts.message}`);
+    if (parts instanceof Error)
+      throw new CelError(`URL parse error during conversion from string: ${parts.message}`);
     this.text = text;
     this.parts = parts;
   }
@@ -159,13 +194,27 @@ export const net: Functions = {
   ],
   isIP: [globalOverload("is_ip", [stringType], boolType, succeeds(toIp), stringScanCost())],
   "ip.isCanonical": [
-    globalOverload("ip_is_canonical", [stringType], boolType, (text: string) => toIp(text).toString() === text, stringScanCost(0, 2)),
+    globalOverload(
+      "ip_is_canonical",
+      [stringType],
+      boolType,
+      (text: string) => toIp(text).toString() === text,
+      stringScanCost(0, 2),
+    ),
   ],
-  family: [memberOverload("ip_family", [ipType], intType, ({ address }: Ip) => (address.family === "IPv4" ? 4n : 6n))],
+  family: [
+    memberOverload("ip_family", [ipType], intType, ({ address }: Ip) =>
+      address.family === "IPv4" ? 4n : 6n,
+    ),
+  ],
   isUnspecified: [memberOverload("ip_is_unspecified", [ipType], boolType, isUnspecified)],
   isLoopback: [memberOverload("ip_is_loopback", [ipType], boolType, isLoopback)],
-  isLinkLocalMulticast: [memberOverload("ip_is_link_local_multicast", [ipType], boolType, isLocalMulticast)],
-  isLinkLocalUnicast: [memberOverload("ip_is_link_local_unicast", [ipType], boolType, isLocalUnicast)],
+  isLinkLocalMulticast: [
+    memberOverload("ip_is_link_local_multicast", [ipType], boolType, isLocalMulticast),
+  ],
+  isLinkLocalUnicast: [
+    memberOverload("ip_is_link_local_unicast", [ipType], boolType, isLocalUnicast),
+  ],
   isGlobalUnicast: [memberOverload("ip_is_global_unicast", [ipType], boolType, isGlobal)],
   cidr: [globalOverload("string_to_cidr", [stringType], cidrType, toCidr, stringScanCost())],
   isCIDR: [globalOverload("is_cidr", [stringType], boolType, succeeds(toCidr), stringScanCost())],
@@ -177,7 +226,13 @@ export const net: Functions = {
       (c: Cidr, ip: string) => containsIp(c, toIp(ip)),
       containsCost(exactRange(0), true),
     ),
-    memberOverload("cidr_contains_ip_ip", [cidrType, ipType], boolType, containsIp, containsCost(exactRange(0), false)),
+    memberOverload(
+      "cidr_contains_ip_ip",
+      [cidrType, ipType],
+      boolType,
+      containsIp,
+      containsCost(exactRange(0), false),
+    ),
   ],
   containsCIDR: [
     memberOverload(
@@ -187,9 +242,17 @@ export const net: Functions = {
       (c: Cidr, other: string) => containsCidr(c, toCidr(other)),
       containsCost(maskingCost, true),
     ),
-    memberOverload("cidr_contains_cidr", [cidrType, cidrType], boolType, containsCidr, containsCost(maskingCost, false)),
+    memberOverload(
+      "cidr_contains_cidr",
+      [cidrType, cidrType],
+      boolType,
+      containsCidr,
+      containsCost(maskingCost, false),
+    ),
   ],
-  prefixLength: [memberOverload("cidr_prefix_length", [cidrType], intType, ({ prefix }: Cidr) => BigInt(prefix))],
+  prefixLength: [
+    memberOverload("cidr_prefix_length", [cidrType], intType, ({ prefix }: Cidr) => BigInt(prefix)),
+  ],
   masked: [
     memberOverload("cidr_masked", [cidrType], cidrType, ({ address, prefix }: Cidr) => {
       const { family, base } = networkOf(address, prefix);
@@ -206,6 +269,10 @@ export const net: Functions = {
   getHost: [memberOverload("url_get_host", [urlType], stringType, (u: Url) => u.parts.host)],
   getHostname: [memberOverload("url_get_hostname", [urlType], stringType, (u: Url) => u.hostname)],
   getPort: [memberOverload("url_get_port", [urlType], stringType, (u: Url) => u.port)],
-  getEscapedPath: [memberOverload("url_get_escaped_path", [urlType], stringType, (u: Url) => escapedPath(u.parts))],
-  getQuery: [memberOverload("url_get_query", [urlType], map(stringType, list(stringType)), queryOf)],
+  getEscapedPath: [
+    memberOverload("url_get_escaped_path", [urlType], stringType, (u: Url) => escapedPath(u.parts)),
+  ],
+  getQuery: [
+    memberOverload("url_get_query", [urlType], map(stringType, list(stringType)), queryOf),
+  ],
 };

@@ -3,7 +3,10 @@ import { RE2JS } from "re2js";
 import { LruCache } from "../../../platform/lru-cache.ts";
 import { CelError } from "../model/values.ts";
 
-/** Caches compiled patterns. The size is limited, because patterns can come from user-supplied objects. */
+/**
+ * Caches compiled patterns. The size is limited, because patterns can come from user-supplied
+ * objects.
+ */
 const compiled = new LruCache<RE2JS>(1000);
 
 /** Throws a CelError for an invalid pattern. */

@@ -45,27 +45,40 @@ import {
 } from "../model/values.ts";
 import { formatDouble } from "./format.ts";
 import { compileRegex } from "./regex.ts";
-import { formatDuration, formatTimestamp, fromSeconds, parseDuration, parseTimestamp, toSeconds } from "./time.ts";
+import {
+  formatDuration,
+  formatTimestamp,
+  fromSeconds,
+  parseDuration,
+  parseTimestamp,
+  toSeconds,
+} from "./time.ts";
 
 const typeA = typeParam("A");
 const typeB = typeParam("B");
 
-const conversionError = (from: Type, to: Type) => new CelError(`type conversion error from '${from.name}' to '${to.name}'`);
+const conversionError = (from: Type, to: Type) =>
+  new CelError(`type conversion error from '${from.name}' to '${to.name}'`);
 
-const identityConversion = (t: Type) => globalOverload(`${t.kind}_to_${t.kind}`, [t], t, (v: Value) => v);
+const identityConversion = (t: Type) =>
+  globalOverload(`${t.kind}_to_${t.kind}`, [t], t, (v: Value) => v);
 const size = (v: Value) => BigInt(sizeOf(v));
 
 /** Parses an integer as Go's strconv does. */
 function parseInteger(text: string, to: Type): bigint {
   if (!/^[+-]?\d+$/.test(text)) throw conversionError(stringType, to);
   const value = BigInt(text.replace(/^\+/, ""));
-  const fits = to === intType ? value >= -(2n ** 63n) && value < 2n ** 63n : !/^[+-]/.test(text) && value < 2n ** 64n;
+  const fits =
+    to === intType
+      ? value >= -(2n ** 63n) && value < 2n ** 63n
+      : !/^[+-]/.test(text) && value < 2n ** 64n;
   if (!fits) throw conversionError(stringType, to);
   return value;
 }
 
 function parseDouble(text: string): number {
-  if (/^[+-]?(inf|infinity)$/i.test(text)) return text.startsWith("-") ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+  if (/^[+-]?(inf|infinity)$/i.test(text))
+    return text.startsWith("-") ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
   if (/^nan$/i.test(text)) return Number.NaN;
   const value = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(text) ? Number(text) : Number.NaN;
   if (!Number.isFinite(value)) throw conversionError(stringType, doubleType);
@@ -84,7 +97,8 @@ function parseBool(text: string): boolean {
 
 function truncated(value: number, toChecked: typeof int | typeof uint): Value {
   const isTooSmall = toChecked === int ? value <= -(2 ** 63) : value < 0;
-  if (isTooSmall || !Number.isFinite(value)) throw new CelError(toChecked === int ? "integer overflow" : "unsigned integer overflow");
+  if (isTooSmall || !Number.isFinite(value))
+    throw new CelError(toChecked === int ? "integer overflow" : "unsigned integer overflow");
   return toChecked(BigInt(Math.trunc(value)));
 }
 
@@ -103,15 +117,22 @@ const withConversionError =
     try {
       return parse(text);
     } catch (e) {
-      if (e instanceof CelError && e.message !== "timestamp overflow") throw conversionError(stringType, to);
+      if (e instanceof CelError && e.message !== "timestamp overflow")
+        throw conversionError(stringType, to);
       throw e;
     }
   };
 
 const searchCost = (s: CallArguments) => ({
-  cost: multiply(scale(add(s.sizeOf(0), exactRange(1)), STRING_COST_FACTOR), scale(s.sizeOf(1), REGEX_COST_FACTOR)),
+  cost: multiply(
+    scale(add(s.sizeOf(0), exactRange(1)), STRING_COST_FACTOR),
+    scale(s.sizeOf(1), REGEX_COST_FACTOR),
+  ),
 });
-/** The cost of startsWith() and endsWith(). The estimate uses the argument's length, and the runtime cost uses the receiver's length. */
+/**
+ * The cost of startsWith() and endsWith(). The estimate uses the argument's length, and the runtime
+ * cost uses the receiver's length.
+ */
 const affixCost = cost(
   (s) => ({ cost: scale(s.sizeOf(1), STRING_COST_FACTOR) }),
   ([text]) => Math.ceil(sizeOf(text!) * STRING_COST_FACTOR),
@@ -124,9 +145,14 @@ export const standard: Functions = {
       memberOverload(`${t.kind}_size`, [t], intType, size),
     ]),
   ],
-  type: [globalOverload("type", [typeA], typeOf(typeA), (v: Value) => new TypeValue(runtimeType(v)))],
+  type: [
+    globalOverload("type", [typeA], typeOf(typeA), (v: Value) => new TypeValue(runtimeType(v))),
+  ],
   dyn: [globalOverload("to_dyn", [typeA], dynType, (v: Value) => v)],
-  bool: [identityConversion(boolType), globalOverload("string_to_bool", [stringType], boolType, parseBool)],
+  bool: [
+    identityConversion(boolType),
+    globalOverload("string_to_bool", [stringType], boolType, parseBool),
+  ],
   bytes: [
     identityConversion(bytesType),
     globalOverload(
@@ -148,14 +174,26 @@ export const standard: Functions = {
   ],
   duration: [
     identityConversion(durationType),
-    globalOverload("int64_to_duration", [intType], durationType, (nanos: bigint) => new Duration(nanos)),
-    globalOverload("string_to_duration", [stringType], durationType, withConversionError(parseDuration, durationType)),
+    globalOverload(
+      "int64_to_duration",
+      [intType],
+      durationType,
+      (nanos: bigint) => new Duration(nanos),
+    ),
+    globalOverload(
+      "string_to_duration",
+      [stringType],
+      durationType,
+      withConversionError(parseDuration, durationType),
+    ),
   ],
   int: [
     identityConversion(intType),
     globalOverload("double_to_int64", [doubleType], intType, (d: number) => truncated(d, int)),
     globalOverload("duration_to_int64", [durationType], intType, (d: Duration) => d.nanos),
-    globalOverload("string_to_int64", [stringType], intType, (s: string) => parseInteger(s, intType)),
+    globalOverload("string_to_int64", [stringType], intType, (s: string) =>
+      parseInteger(s, intType),
+    ),
     globalOverload("timestamp_to_int64", [timestampType], intType, toSeconds),
     globalOverload("uint64_to_int64", [uintType], intType, (u: Uint) => int(u.value)),
   ],
@@ -163,7 +201,9 @@ export const standard: Functions = {
     identityConversion(uintType),
     globalOverload("double_to_uint64", [doubleType], uintType, (d: number) => truncated(d, uint)),
     globalOverload("int64_to_uint64", [intType], uintType, uint),
-    globalOverload("string_to_uint64", [stringType], uintType, (s: string) => uint(parseInteger(s, uintType))),
+    globalOverload("string_to_uint64", [stringType], uintType, (s: string) =>
+      uint(parseInteger(s, uintType)),
+    ),
   ],
   string: [
     identityConversion(stringType),
@@ -187,7 +227,12 @@ export const standard: Functions = {
   timestamp: [
     globalOverload("timestamp_to_timestamp", [timestampType], timestampType, (t: Timestamp) => t),
     globalOverload("int64_to_timestamp", [intType], timestampType, fromSeconds),
-    globalOverload("string_to_timestamp", [stringType], timestampType, withConversionError(parseTimestamp, timestampType)),
+    globalOverload(
+      "string_to_timestamp",
+      [stringType],
+      timestampType,
+      withConversionError(parseTimestamp, timestampType),
+    ),
   ],
   contains: [
     memberOverload(
@@ -196,18 +241,35 @@ export const standard: Functions = {
       boolType,
       (s: string, part: string) => s.includes(part),
       cost((s) => ({
-        cost: multiply(scale(s.sizeOf(0), STRING_COST_FACTOR), scale(s.sizeOf(1), STRING_COST_FACTOR)),
+        cost: multiply(
+          scale(s.sizeOf(0), STRING_COST_FACTOR),
+          scale(s.sizeOf(1), STRING_COST_FACTOR),
+        ),
       })),
     ),
   ],
   startsWith: [
-    memberOverload("starts_with_string", [stringType, stringType], boolType, (s: string, part: string) => s.startsWith(part), affixCost),
+    memberOverload(
+      "starts_with_string",
+      [stringType, stringType],
+      boolType,
+      (s: string, part: string) => s.startsWith(part),
+      affixCost,
+    ),
   ],
   endsWith: [
-    memberOverload("ends_with_string", [stringType, stringType], boolType, (s: string, part: string) => s.endsWith(part), affixCost),
+    memberOverload(
+      "ends_with_string",
+      [stringType, stringType],
+      boolType,
+      (s: string, part: string) => s.endsWith(part),
+      affixCost,
+    ),
   ],
   matches: [
-    globalOverload("matches", [stringType, stringType], boolType, (s: string, pattern: string) => compileRegex(pattern).matcher(s).find()),
+    globalOverload("matches", [stringType, stringType], boolType, (s: string, pattern: string) =>
+      compileRegex(pattern).matcher(s).find(),
+    ),
     memberOverload(
       "matches_string",
       [stringType, stringType],

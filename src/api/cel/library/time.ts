@@ -36,9 +36,16 @@ export function parseTimestamp(text: string): Timestamp {
   const m = RFC3339.exec(text);
   const millis = m ? Date.parse(`${m[1]}T${m[2]}${m[4]!.toUpperCase()}`) : Number.NaN;
   // JavaScript would parse 30 February as 2 March.
-  const isValid = m && !Number.isNaN(millis) && new Date(`${m[1]}T00:00:00Z`).toISOString().startsWith(m[1]!);
-  if (!isValid) throw new CelError(`parsing time ${JSON.stringify(text)} as "2006-01-02T15:04:05Z07:00": cannot parse`);
-  return checkedTimestamp(BigInt(millis) * 1_000_000n + BigInt((m[3] ?? "").slice(0, 9).padEnd(9, "0")), fixedOffset(m[4]!));
+  const isValid =
+    m && !Number.isNaN(millis) && new Date(`${m[1]}T00:00:00Z`).toISOString().startsWith(m[1]!);
+  if (!isValid)
+    throw new CelError(
+      `parsing time ${JSON.stringify(text)} as "2006-01-02T15:04:05Z07:00": cannot parse`,
+    );
+  return checkedTimestamp(
+    BigInt(millis) * 1_000_000n + BigInt((m[3] ?? "").slice(0, 9).padEnd(9, "0")),
+    fixedOffset(m[4]!),
+  );
 }
 
 function checkedTimestamp(nanos: bigint, offset = 0): Timestamp {
@@ -46,18 +53,25 @@ function checkedTimestamp(nanos: bigint, offset = 0): Timestamp {
   return new Timestamp(nanos, offset);
 }
 
-export const addTime = (t: Timestamp, nanos: bigint): Timestamp => checkedTimestamp(t.nanos + nanos, t.offset);
+export const addTime = (t: Timestamp, nanos: bigint): Timestamp =>
+  checkedTimestamp(t.nanos + nanos, t.offset);
 export const fromSeconds = (seconds: bigint): Timestamp => checkedTimestamp(seconds * SECOND);
-export const toSeconds = ({ nanos }: Timestamp): bigint => (nanos - (((nanos % SECOND) + SECOND) % SECOND)) / SECOND;
+export const toSeconds = ({ nanos }: Timestamp): bigint =>
+  (nanos - (((nanos % SECOND) + SECOND) % SECOND)) / SECOND;
 
 export function formatTimestamp(t: Timestamp): string {
   const seconds = toSeconds(t);
   const local = new Date(Number(seconds) * 1000 + t.offset * 60_000).toISOString().slice(0, 19);
-  const [hours, minutes] = [Math.trunc(Math.abs(t.offset) / 60), Math.abs(t.offset) % 60].map((n) => String(n).padStart(2, "0"));
+  const [hours, minutes] = [Math.trunc(Math.abs(t.offset) / 60), Math.abs(t.offset) % 60].map((n) =>
+    String(n).padStart(2, "0"),
+  );
   return `${local}${decimals(t.nanos - seconds * SECOND)}${t.offset === 0 ? "Z" : `${t.offset < 0 ? "-" : "+"}${hours}:${minutes}`}`;
 }
 
-/** Parses a UTC offset such as "+02:00" into minutes. Returns undefined for a time zone name such as "Europe/Paris". */
+/**
+ * Parses a UTC offset such as "+02:00" into minutes. Returns undefined for a time zone name such as
+ * "Europe/Paris".
+ */
 function fixedOffset(zone: string): number | undefined {
   const m = /^([+-]?)(\d\d):(\d\d)$/.exec(zone);
   return m ? (m[1] === "-" ? -1 : 1) * (Number(m[2]) * 60 + Number(m[3])) : undefined;
@@ -67,7 +81,8 @@ const formats = new Map<string, Intl.DateTimeFormat>();
 
 /** A Date whose UTC fields show the local time in the zone. */
 function inZone(t: Timestamp, zone: string): Date {
-  const millis = Number(t.nanos / 1_000_000n) - (t.nanos < 0n && t.nanos % 1_000_000n !== 0n ? 1 : 0);
+  const millis =
+    Number(t.nanos / 1_000_000n) - (t.nanos < 0n && t.nanos % 1_000_000n !== 0n ? 1 : 0);
   if (zone === "" || zone === "UTC") return new Date(millis);
   const offset = fixedOffset(zone);
   if (offset !== undefined) return new Date(millis + offset * 60_000);
@@ -89,17 +104,38 @@ function inZone(t: Timestamp, zone: string): Date {
     }
     formats.set(zone, format);
   }
-  const part = Object.fromEntries(format.formatToParts(new Date(millis)).map(({ type, value }) => [type, Number(value)]));
-  return new Date(Date.UTC(part.year!, part.month! - 1, part.day, part.hour, part.minute, part.second, ((millis % 1000) + 1000) % 1000));
+  const part = Object.fromEntries(
+    format.formatToParts(new Date(millis)).map(({ type, value }) => [type, Number(value)]),
+  );
+  return new Date(
+    Date.UTC(
+      part.year!,
+      part.month! - 1,
+      part.day,
+      part.hour,
+      part.minute,
+      part.second,
+      ((millis % 1000) + 1000) % 1000,
+    ),
+  );
 }
 
 const dayOfYear = (d: Date) =>
-  Math.floor((Date.UTC(d.getUTCFullYear(), d.getUTCMonth(), d.getUTCDate()) - Date.UTC(d.getUTCFullYear(), 0)) / 86_400_000);
+  Math.floor(
+    (Date.UTC(d.getUTCFullYear(), d.getUTCMonth(), d.getUTCDate()) -
+      Date.UTC(d.getUTCFullYear(), 0)) /
+      86_400_000,
+  );
 
 const getter = (name: string, get: (date: Date) => number): readonly Overload[] => [
-  memberOverload(`timestamp_to_${name}`, [timestampType], intType, (t: Timestamp) => BigInt(get(inZone(t, "UTC")))),
-  memberOverload(`timestamp_to_${name}_with_tz`, [timestampType, stringType], intType, (t: Timestamp, zone: string) =>
-    BigInt(get(inZone(t, zone))),
+  memberOverload(`timestamp_to_${name}`, [timestampType], intType, (t: Timestamp) =>
+    BigInt(get(inZone(t, "UTC"))),
+  ),
+  memberOverload(
+    `timestamp_to_${name}_with_tz`,
+    [timestampType, stringType],
+    intType,
+    (t: Timestamp, zone: string) => BigInt(get(inZone(t, zone))),
   ),
 ];
 const durationGetter = (name: string, unit: bigint) =>
@@ -113,7 +149,13 @@ export const time: Functions = {
   getDate: getter("day_of_month_1_based", (d) => d.getUTCDate()),
   getDayOfWeek: getter("day_of_week", (d) => d.getUTCDay()),
   getHours: [...getter("hours", (d) => d.getUTCHours()), durationGetter("hours", 3600n * SECOND)],
-  getMinutes: [...getter("minutes", (d) => d.getUTCMinutes()), durationGetter("minutes", 60n * SECOND)],
+  getMinutes: [
+    ...getter("minutes", (d) => d.getUTCMinutes()),
+    durationGetter("minutes", 60n * SECOND),
+  ],
   getSeconds: [...getter("seconds", (d) => d.getUTCSeconds()), durationGetter("seconds", SECOND)],
-  getMilliseconds: [...getter("milliseconds", (d) => d.getUTCMilliseconds()), durationGetter("milliseconds", 1_000_000n)],
+  getMilliseconds: [
+    ...getter("milliseconds", (d) => d.getUTCMilliseconds()),
+    durationGetter("milliseconds", 1_000_000n),
+  ],
 };

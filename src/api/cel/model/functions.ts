@@ -1,5 +1,5 @@
-// Function declarations: signatures, implementations and costs. Costs match upstream's exactly, because they decide
-// which rules a CRD may have.
+// Function declarations: signatures, implementations and costs. Costs match upstream's exactly,
+// because they decide which rules a CRD may have.
 import type { Type } from "./types.ts";
 import { runtimeType, sizeOf, type Value } from "./values.ts";
 
@@ -13,9 +13,18 @@ export const exactRange = (n: number): Range => ({ min: n, max: n });
 export const unboundedRange: Range = { min: 0, max: Number.POSITIVE_INFINITY };
 const times = (a: number, b: number): number => (a === 0 || b === 0 ? 0 : a * b);
 export const add = (a: Range, b: Range): Range => ({ min: a.min + b.min, max: a.max + b.max });
-export const multiply = (a: Range, b: Range): Range => ({ min: times(a.min, b.min), max: times(a.max, b.max) });
-export const union = (a: Range, b: Range): Range => ({ min: Math.min(a.min, b.min), max: Math.max(a.max, b.max) });
-export const scale = (a: Range, factor: number): Range => ({ min: Math.ceil(times(a.min, factor)), max: Math.ceil(times(a.max, factor)) });
+export const multiply = (a: Range, b: Range): Range => ({
+  min: times(a.min, b.min),
+  max: times(a.max, b.max),
+});
+export const union = (a: Range, b: Range): Range => ({
+  min: Math.min(a.min, b.min),
+  max: Math.max(a.max, b.max),
+});
+export const scale = (a: Range, factor: number): Range => ({
+  min: Math.ceil(times(a.min, factor)),
+  max: Math.ceil(times(a.max, factor)),
+});
 
 export interface Estimate {
   cost: Range;
@@ -47,7 +56,10 @@ export interface Cost {
   actual(args: readonly Value[], result: Value): number;
 }
 
-/** Defines a function's cost. If `actual` is omitted, the runtime cost is `estimate` applied to the actual argument sizes. */
+/**
+ * Defines a function's cost. If `actual` is omitted, the runtime cost is `estimate` applied to the
+ * actual argument sizes.
+ */
 export function cost(estimate: (sizes: CallArguments) => Estimate, actual?: Cost["actual"]): Cost {
   return {
     estimate,
@@ -64,10 +76,14 @@ export function cost(estimate: (sizes: CallArguments) => Estimate, actual?: Cost
   };
 }
 
-export const fixedCost = (n: number): Cost => ({ estimate: () => ({ cost: exactRange(n) }), actual: () => n });
+export const fixedCost = (n: number): Cost => ({
+  estimate: () => ({ cost: exactRange(n) }),
+  actual: () => n,
+});
 export const unitCost: Cost = fixedCost(1);
 /** The cost of one or more passes over a string argument. */
-export const stringScanCost = (index = 0, passes = 1): Cost => cost((s) => ({ cost: scale(s.sizeOf(index), passes * STRING_COST_FACTOR) }));
+export const stringScanCost = (index = 0, passes = 1): Cost =>
+  cost((s) => ({ cost: scale(s.sizeOf(index), passes * STRING_COST_FACTOR) }));
 
 export interface Overload {
   readonly id: string;
@@ -89,7 +105,13 @@ type Implementation = (...args: never[]) => Value;
 
 const overload =
   (member: boolean) =>
-  (id: string, args: readonly Type[], result: Type, call: Implementation, costs: Cost = unitCost): Overload => ({
+  (
+    id: string,
+    args: readonly Type[],
+    result: Type,
+    call: Implementation,
+    costs: Cost = unitCost,
+  ): Overload => ({
     id,
     member,
     args,
@@ -107,6 +129,7 @@ export const memberOverload = overload(true);
 export function merge(...all: readonly Functions[]): Functions {
   const merged: Record<string, Overload[]> = {};
   for (const functions of all)
-    for (const [name, overloads] of Object.entries(functions)) merged[name] = [...(merged[name] ?? []), ...overloads];
+    for (const [name, overloads] of Object.entries(functions))
+      merged[name] = [...(merged[name] ?? []), ...overloads];
   return merged;
 }

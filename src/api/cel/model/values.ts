@@ -1,4 +1,5 @@
-// CEL's runtime values. An int is a bigint and a double is a number. Strings, booleans, null and bytes use JavaScript's types.
+// CEL's runtime values. An int is a bigint and a double is a number. Strings, booleans, null and
+// bytes use JavaScript's types.
 
 import { Buffer } from "../../../platform/buffer.ts";
 import {
@@ -65,7 +66,10 @@ export class TypeValue {
   }
 }
 
-/** The key of an element in a list of type set or map. For such lists, equality ignores order and "+" merges. */
+/**
+ * The key of an element in a list of type set or map. For such lists, equality ignores order and
+ * "+" merges.
+ */
 export type ListKeyFunction = (element: Value) => string;
 
 export class List {
@@ -109,7 +113,8 @@ export type Value =
   | MapValue
   | Opaque;
 
-export const isMap = (v: Value): v is MapValue => typeof v === "object" && v !== null && "isMap" in v;
+export const isMap = (v: Value): v is MapValue =>
+  typeof v === "object" && v !== null && "isMap" in v;
 
 /** An evaluation error, with upstream's message. */
 export class CelError extends Error {
@@ -129,7 +134,10 @@ export function uint(value: bigint): Uint {
   return new Uint(value);
 }
 
-/** Equal numbers of different types have the same key. As upstream, a list, a map or an object is found only by its identity. */
+/**
+ * Equal numbers of different types have the same key. As upstream, a list, a map or an object is
+ * found only by its identity.
+ */
 function mapKey(key: Value): Value {
   if (typeof key === "string") return `s${key}`;
   if (typeof key === "boolean") return `b${key}`;
@@ -241,7 +249,12 @@ export function equal(a: Value, b: Value): boolean {
   if (a instanceof Timestamp) return b instanceof Timestamp && a.nanos === b.nanos;
   if (a instanceof TypeValue) return b instanceof TypeValue && a.type.name === b.type.name;
   if (a instanceof Optional)
-    return b instanceof Optional && (a.value === undefined || b.value === undefined ? a.value === b.value : equal(a.value, b.value));
+    return (
+      b instanceof Optional &&
+      (a.value === undefined || b.value === undefined
+        ? a.value === b.value
+        : equal(a.value, b.value))
+    );
   if (a instanceof Opaque) return b instanceof Opaque && a.type.name === b.type.name && a.equals(b);
   if (!isMap(a) || !isMap(b) || a.size !== b.size) return false;
   const same = a.keys().every((key) => {
@@ -257,14 +270,18 @@ function equalLists(a: List, b: List): boolean {
   const { keyOf } = a;
   if (!keyOf) return a.items.every((v, i) => equal(v, b.items[i]!));
   const others = new Map(a.items.map((v) => [keyOf(v), v]));
-  // As upstream, look up the right operand's elements in the left one. The direction matters if a list has duplicates.
+  // As upstream, look up the right operand's elements in the left one. The direction matters if a
+  // list has duplicates.
   return b.items.every((v) => {
     const other = others.get(keyOf(v));
     return other !== undefined && equal(other, v);
   });
 }
 
-/** Concatenates two lists. In a list of type set or map, elements of `b` replace those with the same key. */
+/**
+ * Concatenates two lists. In a list of type set or map, elements of `b` replace those with the same
+ * key.
+ */
 export function concat(a: List, b: List): List {
   if (!a.keyOf) return new List([...a.items, ...b.items]);
   const merged = new Map(a.items.map((v) => [a.keyOf!(v), v]));
@@ -276,10 +293,14 @@ export function concat(a: List, b: List): List {
 export function compare(a: Value, b: Value): number | undefined {
   const [x, y] = [numeric(a), numeric(b)];
   if (x !== undefined && y !== undefined) return compareNumbers(x, y);
-  if (typeof a === "string" && typeof b === "string") return Buffer.compare(Buffer.from(a), Buffer.from(b));
+  if (typeof a === "string" && typeof b === "string")
+    return Buffer.compare(Buffer.from(a), Buffer.from(b));
   if (typeof a === "boolean" && typeof b === "boolean") return Number(a) - Number(b);
   if (a instanceof Uint8Array && b instanceof Uint8Array) return Buffer.compare(a, b);
-  if ((a instanceof Duration && b instanceof Duration) || (a instanceof Timestamp && b instanceof Timestamp))
+  if (
+    (a instanceof Duration && b instanceof Duration) ||
+    (a instanceof Timestamp && b instanceof Timestamp)
+  )
     return a.nanos < b.nanos ? -1 : a.nanos > b.nanos ? 1 : 0;
   throw noSuchOverload();
 }

@@ -3,10 +3,11 @@ import type { Rules } from "../model/kind.ts";
 import { bindingTable } from "./policy.ts";
 import { matchDefaults } from "./webhook.ts";
 
-export const validatingAdmissionPolicyBinding: Rules<admissionregistration.ValidatingAdmissionPolicyBinding> = {
-  unconditionalUpdate: false,
-  allowUnqualifiedFinalizers: true,
-  generation: ["spec"],
-  defaults: ({ spec }) => matchDefaults(spec.matchResources),
-  table: bindingTable,
-};
+export const validatingAdmissionPolicyBinding: Rules<admissionregistration.ValidatingAdmissionPolicyBinding> =
+  {
+    unconditionalUpdate: false,
+    allowUnqualifiedFinalizers: true,
+    generation: ["spec"],
+    defaults: ({ spec }) => matchDefaults(spec.matchResources),
+    table: bindingTable,
+  };

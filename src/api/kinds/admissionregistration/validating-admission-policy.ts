@@ -13,10 +13,16 @@ export const validatingAdmissionPolicy: Rules<admissionregistration.ValidatingAd
     spec.failurePolicy ??= "Fail";
     matchDefaults(spec.matchConstraints);
   },
-  validate: ({ status }, errors) => validateConditions(status?.conditions, "status.conditions", errors),
+  validate: ({ status }, errors) =>
+    validateConditions(status?.conditions, "status.conditions", errors),
   table: {
     columns: [nameColumn, number("Validations"), text("ParamKind"), ageColumn],
-    cells: (p) => [name(p), p.spec.validations?.length ?? 0, paramKindCell(p.spec.paramKind), age(p)],
+    cells: (p) => [
+      name(p),
+      p.spec.validations?.length ?? 0,
+      paramKindCell(p.spec.paramKind),
+      age(p),
+    ],
   },
   statusUpdatePreserves: "metadata",
 };

@@ -12,7 +12,9 @@ export function webhookDefaults(w: admission.ValidatingWebhook | admission.Mutat
   for (const r of w.rules ?? []) r.scope ??= "*";
 }
 
-export const webhookTable: Printer<admission.ValidatingWebhookConfiguration | admission.MutatingWebhookConfiguration> = {
+export const webhookTable: Printer<
+  admission.ValidatingWebhookConfiguration | admission.MutatingWebhookConfiguration
+> = {
   columns: [nameColumn, number("Webhooks"), ageColumn],
   cells: (c) => [name(c), c.webhooks?.length ?? 0, age(c)],
 };
@@ -23,5 +25,6 @@ export function matchDefaults(match: admission.MatchResources | undefined): void
   match.matchPolicy ??= "Equivalent";
   match.namespaceSelector ??= {};
   match.objectSelector ??= {};
-  for (const rule of [...(match.resourceRules ?? []), ...(match.excludeResourceRules ?? [])]) rule.scope ??= "*";
+  for (const rule of [...(match.resourceRules ?? []), ...(match.excludeResourceRules ?? [])])
+    rule.scope ??= "*";
 }

@@ -49,10 +49,12 @@ export const customResourceDefinition: Rules<apiextensions.CustomResourceDefinit
     if (names.kind) names.listKind ||= `${names.kind}List`;
     definition.spec.conversion ??= { strategy: "None" };
     const { webhook } = definition.spec.conversion;
-    if (webhook && !webhook.clientConfig && !webhook.conversionReviewVersions?.length) delete definition.spec.conversion.webhook;
+    if (webhook && !webhook.clientConfig && !webhook.conversionReviewVersions?.length)
+      delete definition.spec.conversion.webhook;
     const { service } = definition.spec.conversion.webhook?.clientConfig ?? {};
     if (service) service.port ??= 443;
     const stored = definition.spec.versions.find((v) => v.storage);
-    if (stored && !definition.status?.storedVersions?.length) definition.status = { ...definition.status, storedVersions: [stored.name] };
+    if (stored && !definition.status?.storedVersions?.length)
+      definition.status = { ...definition.status, storedVersions: [stored.name] };
   },
 };

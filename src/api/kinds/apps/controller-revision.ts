@@ -8,14 +8,20 @@ export const controllerRevision: Rules<apps.ControllerRevision> = {
     errors.nonNegative("revision", r.revision);
     if (old) return;
     if (r.data === undefined || r.data === null) errors.required("data", "data is mandatory");
-    else if (typeof r.data !== "object" || Array.isArray(r.data)) errors.required("data", "data must be a valid JSON object");
+    else if (typeof r.data !== "object" || Array.isArray(r.data))
+      errors.required("data", "data must be a valid JSON object");
   },
   table: {
     columns: [nameColumn, text("Controller"), text("Revision"), ageColumn],
     cells(r) {
       const owner = r.metadata.ownerReferences?.find((o) => o.controller);
       const group = owner?.apiVersion.includes("/") ? `.${owner.apiVersion.split("/")[0]}` : "";
-      return [name(r), owner ? `${owner.kind.toLowerCase()}${group}/${owner.name}` : "<none>", r.revision, age(r)];
+      return [
+        name(r),
+        owner ? `${owner.kind.toLowerCase()}${group}/${owner.name}` : "<none>",
+        r.revision,
+        age(r),
+      ];
     },
   },
 };

@@ -1,6 +1,15 @@
 import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as apps from "../../gen/apps/v1.ts";
-import { age, ageColumn, containerCells, name, nameColumn, number, text, wide } from "../../printers/column.ts";
+import {
+  age,
+  ageColumn,
+  containerCells,
+  name,
+  nameColumn,
+  number,
+  text,
+  wide,
+} from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { validateCollisionCount, validateCounts } from "../../validation/counts.ts";
 import { asGoStruct } from "../../validation/errors.ts";
@@ -16,7 +25,8 @@ export const daemonSet: Rules<apps.DaemonSet> = {
   podTemplate: (s) => s.spec?.template,
   templateGeneration: (d) => d.metadata.annotations?.[TEMPLATE_GENERATION],
   defaults(d, gates) {
-    // Upstream's conversion always writes the annotation before field management runs. The strategy sets the real value.
+    // Upstream's conversion always writes the annotation before field management runs. The strategy
+    // sets the real value.
     d.metadata.annotations = { [TEMPLATE_GENERATION]: "0", ...d.metadata.annotations };
     d.spec.updateStrategy ??= {};
     d.spec.updateStrategy.type ||= "RollingUpdate";
@@ -25,16 +35,26 @@ export const daemonSet: Rules<apps.DaemonSet> = {
       d.spec.updateStrategy.rollingUpdate.maxUnavailable ??= 1;
       d.spec.updateStrategy.rollingUpdate.maxSurge ??= 0;
     }
-    // maxUnavailable and maxSurge are not pointers in upstream's internal type, so an omitted value becomes 0.
+    // maxUnavailable and maxSurge are not pointers in upstream's internal type, so an omitted value
+    // becomes 0.
     const { rollingUpdate } = d.spec.updateStrategy;
-    if (rollingUpdate) d.spec.updateStrategy.rollingUpdate = { maxUnavailable: 0, maxSurge: 0, ...rollingUpdate };
+    if (rollingUpdate)
+      d.spec.updateStrategy.rollingUpdate = { maxUnavailable: 0, maxSurge: 0, ...rollingUpdate };
     d.spec.revisionHistoryLimit ??= 10;
     defaultPodTemplate(d.spec.template, gates);
   },
   validate(d, errors, old, subresource) {
     if (subresource === "status") {
-      validateCounts(d, ["currentNumberScheduled", "numberMisscheduled", "desiredNumberScheduled", "numberReady"], errors);
-      validateCounts(d, ["observedGeneration", "updatedNumberScheduled", "numberAvailable", "numberUnavailable"], errors);
+      validateCounts(
+        d,
+        ["currentNumberScheduled", "numberMisscheduled", "desiredNumberScheduled", "numberReady"],
+        errors,
+      );
+      validateCounts(
+        d,
+        ["observedGeneration", "updatedNumberScheduled", "numberAvailable", "numberUnavailable"],
+        errors,
+      );
       validateCollisionCount(d, old, errors);
       return;
     }
@@ -53,8 +73,10 @@ export const daemonSet: Rules<apps.DaemonSet> = {
     validateIntOrPercentUpTo100(maxUnavailable, `${at}.maxUnavailable`, errors);
     validateIntOrPercentUpTo100(maxSurge, `${at}.maxSurge`, errors);
     const [unavailable, surge] = [intOrPercentValue(maxUnavailable), intOrPercentValue(maxSurge)];
-    if (unavailable !== 0 && surge !== 0) errors.invalid(`${at}.maxSurge`, maxSurge, "may not be set when maxUnavailable is non-zero");
-    else if (unavailable === 0 && surge === 0) errors.required(`${at}.maxUnavailable`, "cannot be 0 when maxSurge is 0");
+    if (unavailable !== 0 && surge !== 0)
+      errors.invalid(`${at}.maxSurge`, maxSurge, "may not be set when maxUnavailable is non-zero");
+    else if (unavailable === 0 && surge === 0)
+      errors.required(`${at}.maxUnavailable`, "cannot be 0 when maxSurge is 0");
   },
   table: {
     columns: [

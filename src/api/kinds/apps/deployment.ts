@@ -1,16 +1,33 @@
 import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as apps from "../../gen/apps/v1.ts";
-import { age, ageColumn, containerCells, name, nameColumn, text, wide } from "../../printers/column.ts";
+import {
+  age,
+  ageColumn,
+  containerCells,
+  name,
+  nameColumn,
+  text,
+  wide,
+} from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
-import { validateCollisionCount, validateCounts, validateReplicas } from "../../validation/counts.ts";
+import {
+  validateCollisionCount,
+  validateCounts,
+  validateReplicas,
+} from "../../validation/counts.ts";
 import { asGoStruct } from "../../validation/errors.ts";
-import { intOrPercentValue, validateIntOrPercentUpTo100, validatePositiveIntOrPercent } from "../../validation/int-or-percent.ts";
+import {
+  intOrPercentValue,
+  validateIntOrPercentUpTo100,
+  validatePositiveIntOrPercent,
+} from "../../validation/int-or-percent.ts";
 import { validateSelectorAndTemplate } from "../../validation/workload.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const deployment: Rules<apps.Deployment> = {
-  // Changing annotations also increments the generation, because they are copied to ReplicaSets for the rollout history.
+  // Changing annotations also increments the generation, because they are copied to ReplicaSets for
+  // the rollout history.
   generation: ["spec", "metadata.annotations"],
   statusUpdatePreserves: "labels",
   podTemplate: (d) => d.spec?.template,
@@ -30,7 +47,11 @@ export const deployment: Rules<apps.Deployment> = {
   },
   validate(d, errors, old, subresource) {
     if (subresource === "status") {
-      validateCounts(d, ["observedGeneration", "unavailableReplicas", "terminatingReplicas"], errors);
+      validateCounts(
+        d,
+        ["observedGeneration", "unavailableReplicas", "terminatingReplicas"],
+        errors,
+      );
       validateReplicas(d, ["updatedReplicas"], errors);
       validateCollisionCount(d, old, errors);
       return;
@@ -38,9 +59,15 @@ export const deployment: Rules<apps.Deployment> = {
     validateSelectorAndTemplate("Deployment", d, old, errors);
     const strategy = d.spec.strategy;
     if (strategy && !["Recreate", "RollingUpdate"].includes(strategy.type ?? ""))
-      errors.notSupported("spec.strategy", asGoStruct(strategy, ["type", "rollingUpdate"]), ["Recreate", "RollingUpdate"]);
+      errors.notSupported("spec.strategy", asGoStruct(strategy, ["type", "rollingUpdate"]), [
+        "Recreate",
+        "RollingUpdate",
+      ]);
     if (strategy?.type === "Recreate" && strategy.rollingUpdate) {
-      errors.forbidden("spec.strategy.rollingUpdate", "may not be specified when strategy `type` is 'Recreate'");
+      errors.forbidden(
+        "spec.strategy.rollingUpdate",
+        "may not be specified when strategy `type` is 'Recreate'",
+      );
     }
     if (strategy?.type === "RollingUpdate") {
       const at = "spec.strategy.rollingUpdate";
@@ -53,7 +80,11 @@ export const deployment: Rules<apps.Deployment> = {
     const deadline = d.spec.progressDeadlineSeconds;
     errors.nonNegative("spec.progressDeadlineSeconds", deadline);
     if (deadline !== undefined && deadline <= (d.spec.minReadySeconds ?? 0)) {
-      errors.invalid("spec.progressDeadlineSeconds", deadline, "must be greater than minReadySeconds");
+      errors.invalid(
+        "spec.progressDeadlineSeconds",
+        deadline,
+        "must be greater than minReadySeconds",
+      );
     }
   },
   warnings: (object, old) => (old ? [] : nameWarnings(object)),

@@ -1,6 +1,14 @@
 import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as apps from "../../gen/apps/v1.ts";
-import { age, ageColumn, containerCells, name, nameColumn, number, wide } from "../../printers/column.ts";
+import {
+  age,
+  ageColumn,
+  containerCells,
+  name,
+  nameColumn,
+  number,
+  wide,
+} from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { validateCounts, validateReplicas } from "../../validation/counts.ts";
 import { validateSelectorAndTemplate } from "../../validation/workload.ts";

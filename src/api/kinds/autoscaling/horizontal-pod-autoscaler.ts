@@ -9,22 +9,32 @@ const scaleUp: autoscaling.HPAScalingPolicy[] = [
   { type: "Percent", value: 100, periodSeconds: 15 },
 ];
 
-const scaleDown: autoscaling.HPAScalingPolicy[] = [{ type: "Percent", value: 100, periodSeconds: 15 }];
+const scaleDown: autoscaling.HPAScalingPolicy[] = [
+  { type: "Percent", value: 100, periodSeconds: 15 },
+];
 
 /** Formats a metric as "current/target". */
-function metricCell(metric: autoscaling.MetricSpec, status: autoscaling.MetricStatus | undefined): string {
+function metricCell(
+  metric: autoscaling.MetricSpec,
+  status: autoscaling.MetricStatus | undefined,
+): string {
   const { resource, containerResource, pods, object, external } = metric;
-  const source = (["resource", "containerResource", "pods", "object", "external"] as const).find((name) => metric[name]);
+  const source = (["resource", "containerResource", "pods", "object", "external"] as const).find(
+    (name) => metric[name],
+  );
   const resourceMetric = resource ?? containerResource;
-  const { averageValue, averageUtilization, value } = (resourceMetric ?? pods ?? object ?? external)?.target ?? {};
+  const { averageValue, averageUtilization, value } =
+    (resourceMetric ?? pods ?? object ?? external)?.target ?? {};
   const observed = source && status?.[source]?.current;
   const percent = (n: number | undefined) => (n === undefined ? undefined : `${n}%`);
   const pair = (current = "<unknown>", target = "<auto>") => `${current}/${target}`;
   if (resourceMetric && averageValue === undefined)
     return `${resourceMetric.name}: ${pair(percent(observed?.averageUtilization), percent(averageUtilization))}`;
-  // For these metrics, upstream prints Go's nil if the status has another type of value than the target.
+  // For these metrics, upstream prints Go's nil if the status has another type of value than the
+  // target.
   const missing = observed && "<nil>";
-  if (resourceMetric) return `${resourceMetric.name}: ${pair(observed?.averageValue ?? missing, averageValue)}`;
+  if (resourceMetric)
+    return `${resourceMetric.name}: ${pair(observed?.averageValue ?? missing, averageValue)}`;
   if (pods) return pair(observed?.averageValue ?? missing, averageValue);
   if (averageValue === undefined) return pair(observed?.value ?? missing, value);
   return `${pair(observed?.averageValue, averageValue)} (avg)`;
@@ -33,7 +43,9 @@ function metricCell(metric: autoscaling.MetricSpec, status: autoscaling.MetricSt
 const SHOWN_METRICS = 2;
 
 function targets({ spec: { metrics = [] }, status }: autoscaling.HorizontalPodAutoscaler): string {
-  const shown = metrics.slice(0, SHOWN_METRICS).map((metric, i) => metricCell(metric, status?.currentMetrics?.[i]));
+  const shown = metrics
+    .slice(0, SHOWN_METRICS)
+    .map((metric, i) => metricCell(metric, status?.currentMetrics?.[i]));
   const more = metrics.length - shown.length;
   return `${shown.join(", ") || "<none>"}${more > 0 ? ` + ${more} more...` : ""}`;
 }
@@ -44,11 +56,21 @@ export const horizontalPodAutoscaler: Rules<autoscaling.HorizontalPodAutoscaler>
   defaults(h) {
     h.spec.minReplicas ??= 1;
     if (!h.spec.metrics?.length) {
-      h.spec.metrics = [{ type: "Resource", resource: { name: "cpu", target: { type: "Utilization", averageUtilization: 80 } } }];
+      h.spec.metrics = [
+        {
+          type: "Resource",
+          resource: { name: "cpu", target: { type: "Utilization", averageUtilization: 80 } },
+        },
+      ];
     }
     const behavior = h.spec.behavior;
     if (!behavior) return;
-    behavior.scaleUp = { stabilizationWindowSeconds: 0, selectPolicy: "Max", policies: scaleUp, ...behavior.scaleUp };
+    behavior.scaleUp = {
+      stabilizationWindowSeconds: 0,
+      selectPolicy: "Max",
+      policies: scaleUp,
+      ...behavior.scaleUp,
+    };
     behavior.scaleDown = { selectPolicy: "Max", policies: scaleDown, ...behavior.scaleDown };
   },
   validate(h, errors, old, subresource) {
@@ -59,7 +81,15 @@ export const horizontalPodAutoscaler: Rules<autoscaling.HorizontalPodAutoscaler>
     );
   },
   table: {
-    columns: [nameColumn, text("Reference"), text("Targets"), text("MinPods"), text("MaxPods"), text("Replicas"), ageColumn],
+    columns: [
+      nameColumn,
+      text("Reference"),
+      text("Targets"),
+      text("MinPods"),
+      text("MaxPods"),
+      text("Replicas"),
+      ageColumn,
+    ],
     cells: (h) => [
       name(h),
       `${h.spec.scaleTargetRef.kind}/${h.spec.scaleTargetRef.name}`,

@@ -1,7 +1,18 @@
 import { defaultPodTemplate } from "../../defaults/pod.ts";
 import { deepEqual } from "../../equal.ts";
 import type * as batch from "../../gen/batch/v1.ts";
-import { age, ageColumn, booleanColumn, containerCells, name, nameColumn, number, text, timeSince, wide } from "../../printers/column.ts";
+import {
+  age,
+  ageColumn,
+  booleanColumn,
+  containerCells,
+  name,
+  nameColumn,
+  number,
+  text,
+  timeSince,
+  wide,
+} from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { parseSchedule } from "../../validation/cron.ts";
 import type { Errors } from "../../validation/errors.ts";
@@ -11,7 +22,11 @@ import { nameWarnings } from "../../warnings/names.ts";
 import type { Rules } from "../model/kind.ts";
 import { defaultJobTemplate } from "./job.ts";
 
-function validateSchedule(spec: batch.CronJobSpec, old: batch.CronJobSpec | undefined, errors: Errors): void {
+function validateSchedule(
+  spec: batch.CronJobSpec,
+  old: batch.CronJobSpec | undefined,
+  errors: Errors,
+): void {
   const text = spec.schedule;
   const reportInvalid = (why: string) => errors.invalid("spec.schedule", text, why);
   // A stored schedule may predate this check, and must not block other updates.
@@ -23,8 +38,10 @@ function validateSchedule(spec: batch.CronJobSpec, old: batch.CronJobSpec | unde
     }
   }
   if (!text.includes("TZ")) return;
-  if (!old?.schedule.includes("TZ")) reportInvalid("cannot use TZ or CRON_TZ in schedule, use timeZone field instead");
-  else if (spec.timeZone !== undefined) reportInvalid("cannot use both timeZone field and TZ or CRON_TZ in schedule");
+  if (!old?.schedule.includes("TZ"))
+    reportInvalid("cannot use TZ or CRON_TZ in schedule, use timeZone field instead");
+  else if (spec.timeZone !== undefined)
+    reportInvalid("cannot use both timeZone field and TZ or CRON_TZ in schedule");
 }
 
 function validateTimeZone(name: string | undefined, errors: Errors): void {
@@ -34,7 +51,10 @@ function validateTimeZone(name: string | undefined, errors: Errors): void {
     reportInvalid("timeZone must be nil or non-empty string");
     return;
   }
-  if (name.toLowerCase() === "local") reportInvalid("timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones");
+  if (name.toLowerCase() === "local")
+    reportInvalid(
+      "timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones",
+    );
   try {
     loadZone(name);
   } catch (error) {
@@ -59,10 +79,15 @@ export const cronJob: Rules<batch.CronJob> = {
     if (!spec.schedule) errors.required("spec.schedule");
     else validateSchedule(spec, old?.spec, errors);
     if (!old || old.spec.timeZone !== spec.timeZone) validateTimeZone(spec.timeZone, errors);
-    for (const key of ["startingDeadlineSeconds", "successfulJobsHistoryLimit", "failedJobsHistoryLimit"] as const)
+    for (const key of [
+      "startingDeadlineSeconds",
+      "successfulJobsHistoryLimit",
+      "failedJobsHistoryLimit",
+    ] as const)
       errors.nonNegative(`spec.${key}`, spec[key]);
     // Existing CronJobs with longer names can still be updated.
-    if (!old && (c.metadata.name?.length ?? 0) > 52) errors.invalid("metadata.name", c.metadata.name, "must be no more than 52 characters");
+    if (!old && (c.metadata.name?.length ?? 0) > 52)
+      errors.invalid("metadata.name", c.metadata.name, "must be no more than 52 characters");
     const template = spec.jobTemplate?.spec;
     if (!template) {
       errors.required("spec.jobTemplate.spec");
@@ -71,12 +96,16 @@ export const cronJob: Rules<batch.CronJob> = {
     if (deepEqual(template, old?.spec.jobTemplate?.spec)) return;
     const field = "spec.jobTemplate.spec";
     validateJobSpec(template, field, errors);
-    if (template.selector) errors.invalid(`${field}.selector`, template.selector, "`selector` will be auto-generated");
-    if (template.manualSelector) errors.notSupported(`${field}.manualSelector`, true, ["nil", "false"], true);
+    if (template.selector)
+      errors.invalid(`${field}.selector`, template.selector, "`selector` will be auto-generated");
+    if (template.manualSelector)
+      errors.notSupported(`${field}.manualSelector`, true, ["nil", "false"], true);
   },
   warnings: (c, old) => [
     ...(old ? [] : nameWarnings(c)),
-    ...(c.spec.jobTemplate.spec && !deepEqual(c.spec, old?.spec) ? jobSpecWarnings(c.spec.jobTemplate.spec, "spec.jobTemplate.spec") : []),
+    ...(c.spec.jobTemplate.spec && !deepEqual(c.spec, old?.spec)
+      ? jobSpecWarnings(c.spec.jobTemplate.spec, "spec.jobTemplate.spec")
+      : []),
     ...(c.spec.schedule.includes("TZ")
       ? [
           "cannot use TZ or CRON_TZ in spec.spec.schedule, use timeZone instead, see https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more details",

@@ -12,13 +12,16 @@ import type { Errors } from "../../validation/errors.ts";
 import { validateSignerName } from "../../validation/signers.ts";
 import type { Rules } from "../model/kind.ts";
 
-const blocksOf = (base64: string | undefined) => pemBlocks(Buffer.from(base64 ?? "", "base64").toString("latin1"));
+const blocksOf = (base64: string | undefined) =>
+  pemBlocks(Buffer.from(base64 ?? "", "base64").toString("latin1"));
 
 function requestProblem(base64: string | undefined): string | undefined {
   const [block] = blocksOf(base64);
   if (block?.type !== "CERTIFICATE REQUEST") return "PEM block type must be CERTIFICATE REQUEST";
   try {
-    return publicKeyOfCsr(block.bytes).isSelfSigned() ? undefined : "the signature does not match the public key";
+    return publicKeyOfCsr(block.bytes).isSelfSigned()
+      ? undefined
+      : "the signature does not match the public key";
   } catch {
     return "must be a valid PKCS#10 CSR";
   }
@@ -27,7 +30,8 @@ function requestProblem(base64: string | undefined): string | undefined {
 function certificateProblem(base64: string | undefined): string | undefined {
   const blocks = blocksOf(base64);
   for (const { type, hasHeaders, bytes } of blocks) {
-    if (type !== "CERTIFICATE") return `only CERTIFICATE PEM blocks are allowed, found ${JSON.stringify(type)}`;
+    if (type !== "CERTIFICATE")
+      return `only CERTIFICATE PEM blocks are allowed, found ${JSON.stringify(type)}`;
     if (hasHeaders) return "no PEM block headers are permitted";
     try {
       readCertificate(bytes);
@@ -52,9 +56,17 @@ function validateSpec(s: certificates.CertificateSigningRequestSpec, errors: Err
   });
   validateSignerName(s.signerName, "spec.signerName", errors);
   if (s.signerName === "kubernetes.io/legacy-unknown")
-    errors.invalid("spec.signerName", s.signerName, "the legacy signerName is not allowed via this API version");
+    errors.invalid(
+      "spec.signerName",
+      s.signerName,
+      "the legacy signerName is not allowed via this API version",
+    );
   if (s.expirationSeconds !== undefined && s.expirationSeconds < 600)
-    errors.invalid("spec.expirationSeconds", s.expirationSeconds, "may not specify a duration less than 600 seconds (10 minutes)");
+    errors.invalid(
+      "spec.expirationSeconds",
+      s.expirationSeconds,
+      "may not specify a duration less than 600 seconds (10 minutes)",
+    );
 }
 
 const decisions = ["Approved", "Denied"];
@@ -66,7 +78,9 @@ function validateConditions(list: readonly Condition[], errors: Errors): void {
   list.forEach((c, i) => {
     const at = `status.conditions[${i}]`;
     if (!c.type) errors.required(`${at}.type`);
-    const statuses = ["Approved", "Denied", "Failed"].includes(c.type) ? ["True"] : conditionStatuses;
+    const statuses = ["Approved", "Denied", "Failed"].includes(c.type)
+      ? ["True"]
+      : conditionStatuses;
     if (!c.status) errors.required(`${at}.status`);
     else if (!statuses.includes(c.status)) errors.notSupported(`${at}.status`, c.status, statuses);
     if (seen.has(c.type)) errors.duplicate(`${at}.type`, c.type);
@@ -88,9 +102,14 @@ function validateUpdate(
   errors: Errors,
 ): void {
   for (const type of [...decisions, "Failed"]) {
-    const [newConditions, oldConditions] = [r, old].map((x) => (x.status?.conditions ?? []).filter((c) => c.type === type));
+    const [newConditions, oldConditions] = [r, old].map((x) =>
+      (x.status?.conditions ?? []).filter((c) => c.type === type),
+    );
     const forbid = (verb: string) =>
-      errors.forbidden("status.conditions", `updates may not ${verb} a condition of type ${JSON.stringify(type)}`);
+      errors.forbidden(
+        "status.conditions",
+        `updates may not ${verb} a condition of type ${JSON.stringify(type)}`,
+      );
     if (newConditions!.length < oldConditions!.length) forbid("remove");
     else if (subresource === "approval" || type === "Failed") continue;
     else if (newConditions!.length > oldConditions!.length) forbid("add");
@@ -100,20 +119,30 @@ function validateUpdate(
   if ((certificate ?? "") === (issued ?? "")) return;
   const problem = certificate && certificateProblem(certificate);
   if (problem) errors.invalid("status.certificate", "<certificate data>", problem);
-  if (subresource !== "status") errors.forbidden("status.certificate", "updates may not set certificate content");
-  else if (issued) errors.forbidden("status.certificate", "updates may not modify existing certificate content");
+  if (subresource !== "status")
+    errors.forbidden("status.certificate", "updates may not set certificate content");
+  else if (issued)
+    errors.forbidden("status.certificate", "updates may not modify existing certificate content");
 }
 
 function requestCondition(c: certificates.CertificateSigningRequest): string {
-  const has = (type: string): boolean => c.status?.conditions?.some((one) => one.type === type) ?? false;
+  const has = (type: string): boolean =>
+    c.status?.conditions?.some((one) => one.type === type) ?? false;
   const decision = ["Denied", "Approved"].find(has) ?? "Pending";
-  return [decision, has("Failed") && "Failed", c.status?.certificate && "Issued"].filter(Boolean).join();
+  return [decision, has("Failed") && "Failed", c.status?.certificate && "Issued"]
+    .filter(Boolean)
+    .join();
 }
 
 export const certificateSigningRequest: Rules<certificates.CertificateSigningRequest> = {
-  // Names need not be DNS subdomains, because a bootstrapping kubelet names its CSR after a Base64 hash of its key.
+  // Names need not be DNS subdomains, because a bootstrapping kubelet names its CSR after a Base64
+  // hash of its key.
   nameErrors: pathSegment,
-  resetFields: { "": ["spec", "status"], status: ["spec", "status.conditions"], approval: ["spec", "status.certificate"] },
+  resetFields: {
+    "": ["spec", "status"],
+    status: ["spec", "status.conditions"],
+    approval: ["spec", "status.certificate"],
+  },
   fields: {
     "spec.signerName": (c) => c.spec?.signerName,
   },
@@ -123,7 +152,14 @@ export const certificateSigningRequest: Rules<certificates.CertificateSigningReq
     validateUpdate(r, old, subresource ?? "", errors);
   },
   table: {
-    columns: [nameColumn, ageColumn, text("SignerName"), text("Requestor"), text("RequestedDuration"), text("Condition")],
+    columns: [
+      nameColumn,
+      ageColumn,
+      text("SignerName"),
+      text("Requestor"),
+      text("RequestedDuration"),
+      text("Condition"),
+    ],
     cells: (c) => [
       name(c),
       age(c),

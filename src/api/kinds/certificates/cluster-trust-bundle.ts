@@ -24,10 +24,14 @@ function validateTrustBundle(pem: string, errors: Errors): void {
   if (Buffer.byteLength(pem) > MAX_BUNDLE_BYTES) return errors.tooLong(FIELD, MAX_BUNDLE_BYTES);
   const invalid = (why: string) => errors.invalid(FIELD, "<value omitted>", why);
   const blocks = pemBlocks(pem);
-  const problems = blocks.map(anchorProblem).flatMap((problem, i) => (problem ? [`entry ${i} ${problem}`] : []));
+  const problems = blocks
+    .map(anchorProblem)
+    .flatMap((problem, i) => (problem ? [`entry ${i} ${problem}`] : []));
   if (problems.length > 0) return problems.forEach(invalid);
   if (blocks.length === 0) invalid("at least one trust anchor must be provided");
-  for (const indices of Map.groupBy(blocks.keys(), (i) => blocks[i]!.bytes.toString("latin1")).values())
+  for (const indices of Map.groupBy(blocks.keys(), (i) =>
+    blocks[i]!.bytes.toString("latin1"),
+  ).values())
     if (indices.length > 1) invalid(`duplicate trust anchor (indices [${indices.join(" ")}])`);
 }
 
@@ -50,9 +54,15 @@ export const clusterTrustBundle: Rules<certificates.ClusterTrustBundle> = {
         metadata.generateName,
         trustBundleNameErrors(metadata.generateName.replace(/-$/, "a"), signer),
       );
-    if (metadata.name) errors.invalidEach("metadata.name", metadata.name, trustBundleNameErrors(metadata.name, signer));
+    if (metadata.name)
+      errors.invalidEach(
+        "metadata.name",
+        metadata.name,
+        trustBundleNameErrors(metadata.name, signer),
+      );
     if (signer) validateSignerName(signer, "spec.signerName", errors);
-    if (!old || old.spec?.trustBundle !== spec?.trustBundle) validateTrustBundle(spec?.trustBundle ?? "", errors);
+    if (!old || old.spec?.trustBundle !== spec?.trustBundle)
+      validateTrustBundle(spec?.trustBundle ?? "", errors);
   },
   table: {
     columns: [nameColumn, text("SignerName")],

@@ -1,6 +1,10 @@
 import type * as certificates from "../../gen/certificates/v1.ts";
 import { name, nameColumn, text } from "../../printers/column.ts";
-import { terminalConditionOf, validateRequestSpec, validateRequestStatus } from "../../validation/pod-certificate-request.ts";
+import {
+  terminalConditionOf,
+  validateRequestSpec,
+  validateRequestStatus,
+} from "../../validation/pod-certificate-request.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const podCertificateRequest: Rules<certificates.PodCertificateRequest> = {
@@ -22,12 +26,20 @@ export const podCertificateRequest: Rules<certificates.PodCertificateRequest> = 
   },
   validate(r, errors, old, subresource) {
     if (!old) validateRequestSpec(r.spec ?? {}, errors);
-    else if (subresource === "status") validateRequestStatus(r.status ?? {}, old, Date.now(), errors);
+    else if (subresource === "status")
+      validateRequestStatus(r.status ?? {}, old, Date.now(), errors);
   },
   table: {
     columns: [
       nameColumn,
-      ...["PodName", "ServiceAccountName", "NodeName", "SignerName", "State", "UnverifiedUserAnnotations"].map((column) => text(column)),
+      ...[
+        "PodName",
+        "ServiceAccountName",
+        "NodeName",
+        "SignerName",
+        "State",
+        "UnverifiedUserAnnotations",
+      ].map((column) => text(column)),
     ],
     cells: (r) => [
       name(r),

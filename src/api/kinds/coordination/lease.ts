@@ -8,7 +8,8 @@ export const lease: Rules<coordination.Lease> = {
   unconditionalUpdate: false,
   validate(l, errors) {
     const seconds = l.spec.leaseDurationSeconds;
-    if (seconds !== undefined && seconds <= 0) errors.invalid("spec.leaseDurationSeconds", seconds, "must be greater than 0");
+    if (seconds !== undefined && seconds <= 0)
+      errors.invalid("spec.leaseDurationSeconds", seconds, "must be greater than 0");
     errors.nonNegative("spec.leaseTransitions", l.spec.leaseTransitions);
   },
   table: {

@@ -10,7 +10,12 @@ export const componentStatus: Rules<core.ComponentStatus> = {
     columns: [nameColumn, text("Status"), text("Message"), text("Error")],
     cells(c) {
       const healthy = c.conditions?.find((x) => x.type === "Healthy");
-      return [name(c), healthy?.status === "True" ? "Healthy" : "Unhealthy", healthy?.message ?? "", healthy?.error ?? ""];
+      return [
+        name(c),
+        healthy?.status === "True" ? "Healthy" : "Unhealthy",
+        healthy?.message ?? "",
+        healthy?.error ?? "",
+      ];
     },
   },
 };

@@ -4,7 +4,8 @@ import { pathSegment, qualifiedName } from "../../names.ts";
 import { name, nameColumn, text, timeSince, wide } from "../../printers/column.ts";
 import type { Rules } from "../model/kind.ts";
 
-const involvedObjectCell = ({ kind = "", name }: core.ObjectReference = {}) => `${kind.toLowerCase()}${name ? `/${name}` : ""}`;
+const involvedObjectCell = ({ kind = "", name }: core.ObjectReference = {}) =>
+  `${kind.toLowerCase()}${name ? `/${name}` : ""}`;
 
 const source = (e: core.Event) => {
   const component = e.source?.component || e.reportingComponent || "";
@@ -17,13 +18,15 @@ type Field = (e: core.Event) => string | undefined;
 /** Field selectors for the involved object, in this group and in events.k8s.io. */
 const involvedObjectFields = (prefix: string): Record<string, Field> =>
   Object.fromEntries(
-    (["kind", "namespace", "name", "uid", "apiVersion", "resourceVersion", "fieldPath"] as const).map((key): [string, Field] => [
-      `${prefix}.${key}`,
-      (e) => e.involvedObject?.[key],
-    ]),
+    (
+      ["kind", "namespace", "name", "uid", "apiVersion", "resourceVersion", "fieldPath"] as const
+    ).map((key): [string, Field] => [`${prefix}.${key}`, (e) => e.involvedObject?.[key]]),
   );
 
-/** The field selectors of both core/v1 and events.k8s.io/v1 Events. All of them read the stored core/v1 object. */
+/**
+ * The field selectors of both core/v1 and events.k8s.io/v1 Events. All of them read the stored
+ * core/v1 object.
+ */
 const eventFields: Record<string, Field> = {
   ...involvedObjectFields("involvedObject"),
   ...involvedObjectFields("regarding"),
@@ -41,13 +44,21 @@ export const event: Rules<core.Event> = {
   createOnUpdate: true,
   defaultPropagationPolicy: "None",
   fields: eventFields,
-  /** An event must be in its involved object's namespace. With eventTime, it also needs a reporter and a reason. */
+  /**
+   * An event must be in its involved object's namespace. With eventTime, it also needs a reporter
+   * and a reason.
+   */
   validate(e, errors) {
     const { namespace = "" } = e.metadata;
     const involvedNamespace = e.involvedObject?.namespace ?? "";
-    const allowsClusterScoped = namespace === "default" || (e.eventTime && namespace === "kube-system");
+    const allowsClusterScoped =
+      namespace === "default" || (e.eventTime && namespace === "kube-system");
     if (involvedNamespace ? !e.eventTime && involvedNamespace !== namespace : !allowsClusterScoped)
-      errors.invalid("involvedObject.namespace", involvedNamespace, "does not match event.namespace");
+      errors.invalid(
+        "involvedObject.namespace",
+        involvedNamespace,
+        "does not match event.namespace",
+      );
     if (!e.eventTime) return;
     const { reportingComponent: reporter = "" } = e;
     if (!reporter) errors.required("reportingComponent");
@@ -61,7 +72,8 @@ export const event: Rules<core.Event> = {
       const fieldValue = e[key] ?? "";
       if (!fieldValue && key !== "message") errors.required(key);
       // Upstream counts bytes, although its message says characters.
-      if (Buffer.byteLength(fieldValue) > max) errors.invalid(key, "", `can have at most ${max} characters`);
+      if (Buffer.byteLength(fieldValue) > max)
+        errors.invalid(key, "", `can have at most ${max} characters`);
     }
   },
   table: {

@@ -13,18 +13,30 @@ export const namespace: Rules<core.Namespace> = {
     name: (n) => n.metadata.name,
   },
   defaults(n) {
-    if (n.metadata.name) n.metadata.labels = { ...n.metadata.labels, "kubernetes.io/metadata.name": n.metadata.name };
+    if (n.metadata.name)
+      n.metadata.labels = { ...n.metadata.labels, "kubernetes.io/metadata.name": n.metadata.name };
     n.status ??= {};
     n.status.phase ||= "Active";
   },
   validate(n, errors, _, subresource) {
-    const [phase, when] = n.metadata.deletionTimestamp ? ["Terminating", "not empty"] : ["Active", "empty"];
+    const [phase, when] = n.metadata.deletionTimestamp
+      ? ["Terminating", "not empty"]
+      : ["Active", "empty"];
     if (subresource === "status" && n.status?.phase !== phase)
-      errors.invalid("status.Phase", n.status?.phase, `may only be '${phase}' if \`deletionTimestamp\` is ${when}`);
+      errors.invalid(
+        "status.Phase",
+        n.status?.phase,
+        `may only be '${phase}' if \`deletionTimestamp\` is ${when}`,
+      );
     (n.spec?.finalizers ?? []).forEach((f, i) => {
       const at = subresource === "finalize" ? `spec.finalizers[${i}]` : "spec.finalizers";
       errors.invalidEach(at, f, qualifiedName(f));
-      if (!isQualifiedFinalizer(f)) errors.invalid(at, f, "name is neither a standard finalizer name nor is it fully qualified");
+      if (!isQualifiedFinalizer(f))
+        errors.invalid(
+          at,
+          f,
+          "name is neither a standard finalizer name nor is it fully qualified",
+        );
     });
   },
   table: {

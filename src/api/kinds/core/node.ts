@@ -24,7 +24,8 @@ function nodeRoles(n: core.Node): string {
   return joinOrNone(roles.filter(Boolean).sort());
 }
 
-const address = (n: core.Node, type: string) => n.status?.addresses?.find((a) => a.type === type)?.address ?? "<none>";
+const address = (n: core.Node, type: string) =>
+  n.status?.addresses?.find((a) => a.type === type)?.address ?? "<none>";
 
 const orUnknown = (s: string | undefined) => s || "<unknown>";
 
@@ -41,7 +42,8 @@ function validateTaints(list: readonly core.Taint[] | undefined, errors: Errors)
     if (problems.length > 0) errors.invalid(`${at}.value`, value, problems.join(";"));
     if (!effect) errors.required(`${at}.effect`);
     else if (!effects.includes(effect)) errors.notSupported(`${at}.effect`, effect, effects, true);
-    if (seen.has(`${key}:${effect}`)) errors.duplicate(at, t, "taints must be unique by key and effect pair");
+    if (seen.has(`${key}:${effect}`))
+      errors.duplicate(at, t, "taints must be unique by key and effect pair");
     seen.add(`${key}:${effect}`);
   });
 }
@@ -68,9 +70,16 @@ function validateDeclaredFeatures(names: readonly string[] | undefined, errors: 
     const field = `status.declaredFeatures[${i}]`;
     const previous = names![i - 1];
     if (feature === previous) errors.duplicate(field, feature);
-    else if (previous !== undefined && previous > feature) errors.invalid(field, feature, "list must be sorted alphabetically");
-    if (feature.length > 253) errors.invalid(field, feature, `invalid feature name "${feature}": must be no more than 253 characters`);
-    else if (!FEATURE_NAME.test(feature)) errors.invalid(field, feature, `invalid feature name "${feature}": ${FEATURE_NAME_RULE}`);
+    else if (previous !== undefined && previous > feature)
+      errors.invalid(field, feature, "list must be sorted alphabetically");
+    if (feature.length > 253)
+      errors.invalid(
+        field,
+        feature,
+        `invalid feature name "${feature}": must be no more than 253 characters`,
+      );
+    else if (!FEATURE_NAME.test(feature))
+      errors.invalid(field, feature, `invalid feature name "${feature}": ${FEATURE_NAME_RULE}`);
   }
 }
 
@@ -79,8 +88,10 @@ const MAX_POLICY_OWNERS = 20;
 function validatePreemptionPolicy({ spec }: core.Node, errors: Errors): void {
   const field = "spec.podPreemptionPolicy.disableResizePreemption";
   const owners = spec.podPreemptionPolicy?.disableResizePreemption ?? [];
-  if (owners.length > MAX_POLICY_OWNERS) return errors.tooMany(field, owners.length, MAX_POLICY_OWNERS);
-  for (const [i, owner] of owners.entries()) errors.invalidEach(`${field}[${i}]`, owner, qualifiedName(owner));
+  if (owners.length > MAX_POLICY_OWNERS)
+    return errors.tooMany(field, owners.length, MAX_POLICY_OWNERS);
+  for (const [i, owner] of owners.entries())
+    errors.invalidEach(`${field}[${i}]`, owner, qualifiedName(owner));
   for (const i of duplicateIndexes(owners)) errors.duplicate(`${field}[${i}]`, owners[i]);
 }
 
@@ -99,10 +110,16 @@ export const node: Rules<core.Node> = {
     if (status?.capacity) status.allocatable ??= { ...status.capacity };
   },
   validate(n, errors, old, subresource) {
-    (n.spec.podCIDRs ?? (n.spec.podCIDR ? [n.spec.podCIDR] : [])).forEach((cidr, i) => validateCIDR(cidr, `spec.podCIDRs[${i}]`, errors));
+    (n.spec.podCIDRs ?? (n.spec.podCIDR ? [n.spec.podCIDR] : [])).forEach((cidr, i) =>
+      validateCIDR(cidr, `spec.podCIDRs[${i}]`, errors),
+    );
     const { podCIDRs = [] } = n.spec;
     if (podCIDRs.length > 1 && !(podCIDRs.every(isCIDR) && isDualStack(podCIDRs)))
-      errors.invalid("spec.podCIDRs", n.spec.podCIDRs, "may specify no more than one CIDR for each IP family");
+      errors.invalid(
+        "spec.podCIDRs",
+        n.spec.podCIDRs,
+        "may specify no more than one CIDR for each IP family",
+      );
     validateTaints(n.spec.taints, errors);
     for (const key of ["capacity", "allocatable"] as const)
       for (const [name, quantity] of Object.entries(n.status?.[key] ?? {}))
@@ -111,7 +128,8 @@ export const node: Rules<core.Node> = {
     if (subresource !== "status" && swap !== undefined && swap <= 0)
       errors.invalid("metadata.nodeSwapStatus.capacity", swap, "must be greater than zero");
     validateDeclaredFeatures(n.status?.declaredFeatures, errors);
-    // An earlier release stored this field without validation, and such a Node must remain updatable.
+    // An earlier release stored this field without validation, and such a Node must remain
+    // updatable.
     if (
       errors.gates.enabled("InPlacePodVerticalScalingSchedulerPreemption") &&
       !deepEqual(n.spec.podPreemptionPolicy, old?.spec.podPreemptionPolicy)
@@ -121,20 +139,37 @@ export const node: Rules<core.Node> = {
     const addresses = n.status?.addresses ?? [];
     for (const i of duplicateIndexes(addresses.map(({ type, address }) => `${type} ${address}`)))
       errors.duplicate(`status.addresses[${i}]`, addresses[i]);
-    if (n.spec.externalID !== old.spec.externalID) errors.forbidden("spec.externalID", "may not be updated");
+    if (n.spec.externalID !== old.spec.externalID)
+      errors.forbidden("spec.externalID", "may not be updated");
     if (old.spec.podCIDR && !n.spec.podCIDRs?.length && errors.gates.has("PodCIDRsClearedError"))
       errors.invalid("spec.podCIDRs", null, "field cannot be cleared once set");
-    else if (old.spec.podCIDR && !deepEqual(n.spec.podCIDRs, old.spec.podCIDRs ?? [old.spec.podCIDR]))
-      errors.forbidden("spec.podCIDRs", 'node updates may not change podCIDR except from "" to valid');
+    else if (
+      old.spec.podCIDR &&
+      !deepEqual(n.spec.podCIDRs, old.spec.podCIDRs ?? [old.spec.podCIDR])
+    )
+      errors.forbidden(
+        "spec.podCIDRs",
+        'node updates may not change podCIDR except from "" to valid',
+      );
     if (old.spec.providerID && n.spec.providerID !== old.spec.providerID) {
       if (errors.gates.has("ProviderIDChangedError"))
-        errors.invalid("spec.providerID", null, `field cannot be ${n.spec.providerID ? "modified" : "cleared"} once set`);
-      else errors.forbidden("spec.providerID", 'node updates may not change providerID except from "" to valid');
+        errors.invalid(
+          "spec.providerID",
+          null,
+          `field cannot be ${n.spec.providerID ? "modified" : "cleared"} once set`,
+        );
+      else
+        errors.forbidden(
+          "spec.providerID",
+          'node updates may not change providerID except from "" to valid',
+        );
     }
   },
   warnings: ({ spec }) => [
     ...(spec?.configSource ? ["spec.configSource: the feature is removed"] : []),
-    ...(spec?.externalID ? ["spec.externalID: this field is deprecated, and is unused by Kubernetes"] : []),
+    ...(spec?.externalID
+      ? ["spec.externalID: this field is deprecated, and is unused by Kubernetes"]
+      : []),
     ...(spec?.podCIDRs ?? []).flatMap((cidr, i) => cidrWarnings(`spec.podCIDRs[${i}]`, cidr)),
   ],
   table: {

@@ -1,7 +1,15 @@
 import { deepEqual } from "../../equal.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { qualifiedName } from "../../names.ts";
-import { accessModes, age, ageColumn, name, nameColumn, text, wide } from "../../printers/column.ts";
+import {
+  accessModes,
+  age,
+  ageColumn,
+  name,
+  nameColumn,
+  text,
+  wide,
+} from "../../printers/column.ts";
 import { compareQuantity, toValue } from "../../quantity.ts";
 import { isNativeResource } from "../../rules/resources.ts";
 import { storageClassOf } from "../../rules/volumes.ts";
@@ -20,14 +28,26 @@ export function claimDefaults(c: core.PersistentVolumeClaim): void {
   c.spec.volumeMode ??= "Filesystem";
 }
 
-/** Binding may set volumeName and the default StorageClass. A bound PVC may change its size and its VolumeAttributesClass. */
-function validateUpdate({ metadata, spec }: core.PersistentVolumeClaim, old: core.PersistentVolumeClaim, errors: Errors): void {
-  const [annotation, oldAnnotation] = [metadata, old.metadata].map(({ annotations }) => annotations?.[STORAGE_CLASS_ANNOTATION]);
+/**
+ * Binding may set volumeName and the default StorageClass. A bound PVC may change its size and its
+ * VolumeAttributesClass.
+ */
+function validateUpdate(
+  { metadata, spec }: core.PersistentVolumeClaim,
+  old: core.PersistentVolumeClaim,
+  errors: Errors,
+): void {
+  const [annotation, oldAnnotation] = [metadata, old.metadata].map(
+    ({ annotations }) => annotations?.[STORAGE_CLASS_ANNOTATION],
+  );
   const setsStorageClass =
     old.spec.storageClassName === undefined &&
     spec.storageClassName !== undefined &&
     (oldAnnotation ?? spec.storageClassName) === spec.storageClassName;
-  if ((annotation ?? "") !== (oldAnnotation ?? "") && !(setsStorageClass && annotation === undefined))
+  if (
+    (annotation ?? "") !== (oldAnnotation ?? "") &&
+    !(setsStorageClass && annotation === undefined)
+  )
     errors.invalid(`metadata.annotations.${STORAGE_CLASS_ANNOTATION}`, annotation ?? "", IMMUTABLE);
   const immutablePart = (spec: core.PersistentVolumeClaimSpec): object => ({
     ...spec,
@@ -35,21 +55,35 @@ function validateUpdate({ metadata, spec }: core.PersistentVolumeClaim, old: cor
     ...(setsStorageClass && { storageClassName: undefined }),
     ...(old.status?.phase === "Bound" && {
       volumeAttributesClassName: undefined,
-      resources: { ...spec.resources, requests: { ...spec.resources?.requests, storage: undefined } },
+      resources: {
+        ...spec.resources,
+        requests: { ...spec.resources?.requests, storage: undefined },
+      },
     }),
   });
   if (!deepEqual(immutablePart(spec), immutablePart(old.spec)))
-    errors.forbidden("spec", "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims");
+    errors.forbidden(
+      "spec",
+      "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims",
+    );
   // A request can be lowered after an expansion has failed, but a volume never shrinks.
   const size = spec.resources?.requests?.storage ?? "0";
   if (
     compareQuantity(size, old.spec.resources?.requests?.storage ?? "0") < 0 &&
     compareQuantity(size, old.status?.capacity?.storage ?? "0") <= 0
   )
-    errors.forbidden("spec.resources.requests.storage", "field can not be less than status.capacity");
-  if (spec.volumeMode !== old.spec.volumeMode) errors.invalid("volumeMode", spec.volumeMode, IMMUTABLE);
+    errors.forbidden(
+      "spec.resources.requests.storage",
+      "field can not be less than status.capacity",
+    );
+  if (spec.volumeMode !== old.spec.volumeMode)
+    errors.invalid("volumeMode", spec.volumeMode, IMMUTABLE);
   const attributes = spec.volumeAttributesClassName;
-  if (!attributes && attributes !== old.spec.volumeAttributesClassName && old.status?.currentVolumeAttributesClassName !== undefined)
+  if (
+    !attributes &&
+    attributes !== old.spec.volumeAttributesClassName &&
+    old.status?.currentVolumeAttributesClassName !== undefined
+  )
     errors.forbidden(
       "spec.volumeAttributesClassName",
       `update to ${attributes === "" ? "empty string" : "nil"} is forbidden when status.currentVolumeAttributesClassName is not nil`,
@@ -64,24 +98,32 @@ const resizeStatuses = [
   "NodeResizeInfeasible",
 ];
 
-const isVolumeResource = (name: string): boolean => name === "storage" || (qualifiedName(name).length === 0 && !isNativeResource(name));
+const isVolumeResource = (name: string): boolean =>
+  name === "storage" || (qualifiedName(name).length === 0 && !isNativeResource(name));
 
 function validateStatus(status: core.PersistentVolumeClaimStatus, errors: Errors): void {
-  const statusesPath = errors.gates.has("ResizeStatusesErrorPath") ? "status.allocatedResourceStatuses" : "status.allocatedResourceStatus";
+  const statusesPath = errors.gates.has("ResizeStatusesErrorPath")
+    ? "status.allocatedResourceStatuses"
+    : "status.allocatedResourceStatus";
   for (const [field, map] of [
     ["status.allocatedResources", status.allocatedResources],
     [statusesPath, status.allocatedResourceStatuses],
   ] as const)
     for (const name in map) {
       errors.invalidEach(field, name, qualifiedName(name));
-      if (qualifiedName(name).length === 0 && isNativeResource(name) && name !== "storage") errors.notSupported(field, name, ["storage"]);
+      if (qualifiedName(name).length === 0 && isNativeResource(name) && name !== "storage")
+        errors.notSupported(field, name, ["storage"]);
     }
   for (const [name, value] of Object.entries(status.allocatedResourceStatuses ?? {}))
     if (!resizeStatuses.includes(value)) errors.notSupported(statusesPath, name, resizeStatuses);
   for (const key of ["capacity", "allocatedResources"] as const)
     for (const [name, quantity] of Object.entries(status[key] ?? {}))
       if (toValue(quantity) < 0 && (key === "capacity" || isVolumeResource(name)))
-        errors.invalid(`status.${key}[${name}]`, toValue(quantity), "must be a valid resource quantity");
+        errors.invalid(
+          `status.${key}[${name}]`,
+          toValue(quantity),
+          "must be a valid resource quantity",
+        );
 }
 
 export const persistentVolumeClaim: Rules<core.PersistentVolumeClaim> = {
@@ -95,7 +137,9 @@ export const persistentVolumeClaim: Rules<core.PersistentVolumeClaim> = {
   warnings: ({ metadata, spec }) => [
     ...(metadata.annotations?.[STORAGE_CLASS_ANNOTATION] === undefined
       ? []
-      : [`metadata.annotations[${STORAGE_CLASS_ANNOTATION}]: deprecated since v1.8; use "storageClassName" attribute instead`]),
+      : [
+          `metadata.annotations[${STORAGE_CLASS_ANNOTATION}]: deprecated since v1.8; use "storageClassName" attribute instead`,
+        ]),
     ...claimWarnings(spec, "spec"),
   ],
   table: {

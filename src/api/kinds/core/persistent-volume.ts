@@ -1,7 +1,15 @@
 import { defaultVolumeSource } from "../../defaults/volume.ts";
 import { deepEqual } from "../../equal.ts";
 import type * as core from "../../gen/core/v1.ts";
-import { accessModes, age, ageColumn, name, nameColumn, text, wide } from "../../printers/column.ts";
+import {
+  accessModes,
+  age,
+  ageColumn,
+  name,
+  nameColumn,
+  text,
+  wide,
+} from "../../printers/column.ts";
 import { storageClassOf } from "../../rules/volumes.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { validatePersistentVolumeSpec } from "../../validation/persistent-volume.ts";
@@ -14,30 +22,68 @@ import { STORAGE_CLASS_ANNOTATION } from "./persistent-volume-claim.ts";
 const sourceOf = (spec: core.PersistentVolumeSpec): object =>
   Object.fromEntries(Object.entries(spec).filter(([key]) => persistentTypes.includes(key)));
 
-/** Excludes controllerExpandSecretRef from the immutability check if the old PV had none, so that an update can add it. */
-const withoutNewExpandSecret = (spec: core.PersistentVolumeSpec, old: core.PersistentVolumeSpec): core.PersistentVolumeSpec =>
-  spec.csi && !old.csi?.controllerExpandSecretRef ? { ...spec, csi: { ...spec.csi, controllerExpandSecretRef: undefined } } : spec;
+/**
+ * Excludes controllerExpandSecretRef from the immutability check if the old PV had none, so that an
+ * update can add it.
+ */
+const withoutNewExpandSecret = (
+  spec: core.PersistentVolumeSpec,
+  old: core.PersistentVolumeSpec,
+): core.PersistentVolumeSpec =>
+  spec.csi && !old.csi?.controllerExpandSecretRef
+    ? { ...spec, csi: { ...spec.csi, controllerExpandSecretRef: undefined } }
+    : spec;
 
 const withStableLabels = (affinity: core.VolumeNodeAffinity | undefined): unknown =>
   affinity?.required?.nodeSelectorTerms?.map((term) => ({
     ...term,
-    matchExpressions: term.matchExpressions?.map((requirement) => ({ ...requirement, key: stableLabel(requirement.key) })),
+    matchExpressions: term.matchExpressions?.map((requirement) => ({
+      ...requirement,
+      key: stableLabel(requirement.key),
+    })),
   }));
 
-function validateUpdate({ spec }: core.PersistentVolume, { spec: old }: core.PersistentVolume, errors: Errors): void {
+function validateUpdate(
+  { spec }: core.PersistentVolume,
+  { spec: old }: core.PersistentVolume,
+  errors: Errors,
+): void {
   if (!deepEqual(sourceOf(withoutNewExpandSecret(spec, old)), sourceOf(old)))
-    errors.forbidden("spec.persistentvolumesource", "spec.persistentvolumesource is immutable after creation");
+    errors.forbidden(
+      "spec.persistentvolumesource",
+      "spec.persistentvolumesource is immutable after creation",
+    );
   if (spec.volumeMode !== old.volumeMode) errors.invalid("volumeMode", spec.volumeMode, IMMUTABLE);
   const isMutable = !old.nodeAffinity || errors.gates.enabled("MutablePVNodeAffinity");
-  if (!isMutable && !deepEqual(withStableLabels(spec.nodeAffinity), withStableLabels(old.nodeAffinity)))
-    errors.invalid("nodeAffinity", spec.nodeAffinity, `${IMMUTABLE}, except for updating from beta label to GA`);
+  if (
+    !isMutable &&
+    !deepEqual(withStableLabels(spec.nodeAffinity), withStableLabels(old.nodeAffinity))
+  )
+    errors.invalid(
+      "nodeAffinity",
+      spec.nodeAffinity,
+      `${IMMUTABLE}, except for updating from beta label to GA`,
+    );
   if (old.volumeAttributesClassName !== undefined && spec.volumeAttributesClassName === undefined)
-    errors.forbidden("spec.volumeAttributesClassName", "update from non-nil value to nil is forbidden");
+    errors.forbidden(
+      "spec.volumeAttributesClassName",
+      "update from non-nil value to nil is forbidden",
+    );
 }
 
 const MOUNT_OPTIONS = "volume.beta.kubernetes.io/mount-options";
 /** The volume types that do not support the mount options annotation. */
-const withoutMountOptions = ["hostPath", "flocker", "fc", "flexVolume", "portworxVolume", "scaleIO", "local", "storageos", "csi"];
+const withoutMountOptions = [
+  "hostPath",
+  "flocker",
+  "fc",
+  "flexVolume",
+  "portworxVolume",
+  "scaleIO",
+  "local",
+  "storageos",
+  "csi",
+];
 
 const deprecatedAnnotations: Readonly<Record<string, string>> = {
   [STORAGE_CLASS_ANNOTATION]: 'deprecated since v1.8; use "storageClassName" attribute instead',
@@ -58,8 +104,14 @@ export const persistentVolume: Rules<core.PersistentVolume> = {
   },
   validate(volume, errors, old) {
     validatePersistentVolumeSpec(volume.spec, volume.metadata.name ?? "", "spec", errors);
-    if (volume.metadata.annotations?.[MOUNT_OPTIONS] !== undefined && withoutMountOptions.includes(persistentVolumeType(volume.spec)!))
-      errors.forbidden(`metadata.annotations.${MOUNT_OPTIONS}`, "may not specify mount options for this volume type");
+    if (
+      volume.metadata.annotations?.[MOUNT_OPTIONS] !== undefined &&
+      withoutMountOptions.includes(persistentVolumeType(volume.spec)!)
+    )
+      errors.forbidden(
+        `metadata.annotations.${MOUNT_OPTIONS}`,
+        "may not specify mount options for this volume type",
+      );
     if (old) validateUpdate(volume, old, errors);
   },
   warnings: ({ metadata, spec }) => [
@@ -74,7 +126,14 @@ export const persistentVolume: Rules<core.PersistentVolume> = {
     ...(spec.nodeAffinity?.required?.nodeSelectorTerms ?? []).flatMap((term, i) =>
       nodeSelectorTermWarnings(term, `spec.nodeAffinity.required.nodeSelectorTerms[${i}]`),
     ),
-    ...pluginWarnings(spec, "spec", ["cephfs", "photonPersistentDisk", "scaleIO", "storageos", "glusterfs", "rbd"]),
+    ...pluginWarnings(spec, "spec", [
+      "cephfs",
+      "photonPersistentDisk",
+      "scaleIO",
+      "storageos",
+      "glusterfs",
+      "rbd",
+    ]),
   ],
   table: {
     columns: [

@@ -13,6 +13,10 @@ export const podTemplate: Rules<core.PodTemplate> = {
   validate: (t, errors) => validatePodTemplate(t.template, "template", errors),
   table: {
     columns: [nameColumn, text("Containers"), text("Images"), text("Pod Labels")],
-    cells: (t) => [name(t), ...containerCells(t.template?.spec), formatLabelSelector({ matchLabels: t.template?.metadata?.labels })],
+    cells: (t) => [
+      name(t),
+      ...containerCells(t.template?.spec),
+      formatLabelSelector({ matchLabels: t.template?.metadata?.labels }),
+    ],
   },
 };

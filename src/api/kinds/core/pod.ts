@@ -6,38 +6,74 @@ import { isMirrorPod } from "../../rules/pods.ts";
 import { withoutEmptyFields } from "../../validation/empty-fields.ts";
 import type { Errors } from "../../validation/errors.ts";
 import { validatePodSpec } from "../../validation/pod.ts";
-import { validateAnnotationsMatchFields, validatePodAnnotations, validatePodAnnotationsUpdate } from "../../validation/pod-annotations.ts";
+import {
+  validateAnnotationsMatchFields,
+  validatePodAnnotations,
+  validatePodAnnotationsUpdate,
+} from "../../validation/pod-annotations.ts";
 import { validatePodResize } from "../../validation/pod-resize.ts";
 import { validatePodStatusUpdate } from "../../validation/pod-status.ts";
-import { validateEphemeralContainersUpdate, validatePodUpdate } from "../../validation/pod-update.ts";
+import {
+  validateEphemeralContainersUpdate,
+  validatePodUpdate,
+} from "../../validation/pod-update.ts";
 import { volumeType } from "../../validation/volume-sources.ts";
 import { ipWarnings } from "../../warnings/addresses.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import { podWarnings } from "../../warnings/pod.ts";
 import type { Rules } from "../model/kind.ts";
 
-/** Rejects whitespace around image names. Pod templates are exempt, because they may have a blank image that a tool fills in later. */
+/**
+ * Rejects whitespace around image names. Pod templates are exempt, because they may have a blank
+ * image that a tool fills in later.
+ */
 function validateImages(spec: core.PodSpec, errors: Errors): void {
   for (const key of ["containers", "initContainers"] as const)
     (spec[key] ?? []).forEach(({ image = "" }, i) => {
-      if (image !== image.trim()) errors.invalid(`spec.${key}[${i}].image`, image, "must not have leading or trailing whitespace");
+      if (image !== image.trim())
+        errors.invalid(
+          `spec.${key}[${i}].image`,
+          image,
+          "must not have leading or trailing whitespace",
+        );
     });
 }
 
-/** Volume validation that applies to pods but not to pod templates. An ephemeral volume's PVC is named "<pod>-<volume>". */
-function validatePodOnlyVolumeRules({ metadata, spec: { volumes = [] } }: core.Pod, errors: Errors): void {
+/**
+ * Volume validation that applies to pods but not to pod templates. An ephemeral volume's PVC is
+ * named "<pod>-<volume>".
+ */
+function validatePodOnlyVolumeRules(
+  { metadata, spec: { volumes = [] } }: core.Pod,
+  errors: Errors,
+): void {
   const claimOf = ({ name }: core.Volume): string => `${metadata.name}-${name}`;
   volumes.forEach((volume, i) => {
     const type = volume.image || volume.ephemeral ? volumeType(volume) : undefined;
-    if (type === "image" && !volume.image!.reference && !errors.gates.has("ImageReferenceInTemplates"))
+    if (
+      type === "image" &&
+      !volume.image!.reference &&
+      !errors.gates.has("ImageReferenceInTemplates")
+    )
       errors.required(`spec.volumes[${i}].image.reference`);
-    for (const problem of type === "ephemeral" && volume.name ? dns1123Subdomain(claimOf(volume)) : [])
-      errors.invalid(`spec.volumes[${i}].name`, volume.name, `PVC name ${JSON.stringify(claimOf(volume))}: ${problem}`);
+    for (const problem of type === "ephemeral" && volume.name
+      ? dns1123Subdomain(claimOf(volume))
+      : [])
+      errors.invalid(
+        `spec.volumes[${i}].name`,
+        volume.name,
+        `PVC name ${JSON.stringify(claimOf(volume))}: ${problem}`,
+      );
   });
 }
 
-function validateEphemeralClaims({ metadata, spec: { volumes = [] } }: core.Pod, errors: Errors): void {
-  const generated = new Set(volumes.filter(({ ephemeral }) => ephemeral).map(({ name }) => `${metadata.name}-${name}`));
+function validateEphemeralClaims(
+  { metadata, spec: { volumes = [] } }: core.Pod,
+  errors: Errors,
+): void {
+  const generated = new Set(
+    volumes.filter(({ ephemeral }) => ephemeral).map(({ name }) => `${metadata.name}-${name}`),
+  );
   volumes.forEach((volume, i) => {
     const claim = volume.persistentVolumeClaim?.claimName;
     if (claim && generated.has(claim))
@@ -72,13 +108,15 @@ export const pod: Rules<core.Pod> = {
     // A binding changes only the status and fields that the registry writes.
     if (subresource === "binding") return;
     validatePodAnnotations(p.metadata.annotations, p.spec, "metadata.annotations", errors);
-    if (old && subresource !== "resize") validatePodAnnotationsUpdate(p.metadata.annotations, old.metadata.annotations, errors);
+    if (old && subresource !== "resize")
+      validatePodAnnotationsUpdate(p.metadata.annotations, old.metadata.annotations, errors);
     if (subresource === "status") return validatePodStatusUpdate(p, old!, errors);
     validatePodOnlyVolumeRules(p, errors);
     validatePodSpec(p.spec, "spec", errors, p.spec.ephemeralContainers);
     validateImages(p.spec, errors);
     validateEphemeralClaims(p, errors);
-    if (p.spec.resourceClaims?.length && isMirrorPod(p)) errors.forbidden("[]", "static pods do not support resource claims");
+    if (p.spec.resourceClaims?.length && isMirrorPod(p))
+      errors.forbidden("[]", "static pods do not support resource claims");
     if (!p.spec.serviceAccountName)
       (p.spec.volumes ?? []).forEach((v, i) => {
         (v.projected?.sources ?? []).forEach((s, j) => {
@@ -90,19 +128,26 @@ export const pod: Rules<core.Pod> = {
         });
       });
     if (!old) {
-      if (p.spec.ephemeralContainers?.length) errors.forbidden("spec.ephemeralContainers", "cannot be set on create");
+      if (p.spec.ephemeralContainers?.length)
+        errors.forbidden("spec.ephemeralContainers", "cannot be set on create");
       if (p.spec.nodeName && p.spec.schedulingGates?.length)
-        errors.forbidden("spec.nodeName", "cannot be set until all schedulingGates have been cleared");
+        errors.forbidden(
+          "spec.nodeName",
+          "cannot be set until all schedulingGates have been cleared",
+        );
       validateAnnotationsMatchFields(p.metadata.annotations, p.spec, "spec", errors);
-    } else if (subresource === "ephemeralcontainers") validateEphemeralContainersUpdate(withoutEmptyFields(p), old, errors);
+    } else if (subresource === "ephemeralcontainers")
+      validateEphemeralContainersUpdate(withoutEmptyFields(p), old, errors);
     else if (subresource === "resize") validatePodResize(p, old, errors);
     else validatePodUpdate(withoutEmptyFields(p), old, errors);
   },
   // Updates get no warnings, because they are frequent and come from controllers.
-  warnings: (p, old) => (old ? [] : [...nameWarnings(p, "the Pod's hostname"), ...podWarnings(p.spec, p.metadata)]),
+  warnings: (p, old) =>
+    old ? [] : [...nameWarnings(p, "the Pod's hostname"), ...podWarnings(p.spec, p.metadata)],
   statusWarnings: ({ status }) =>
     (["podIPs", "hostIPs"] as const).flatMap(
-      (list) => status?.[list]?.flatMap(({ ip }, i) => ipWarnings(`status.${list}[${i}].ip`, ip)) ?? [],
+      (list) =>
+        status?.[list]?.flatMap(({ ip }, i) => ipWarnings(`status.${list}[${i}].ip`, ip)) ?? [],
     ),
   table: podTable,
 };

@@ -1,6 +1,14 @@
 import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as core from "../../gen/core/v1.ts";
-import { age, ageColumn, containerCells, name, nameColumn, number, wide } from "../../printers/column.ts";
+import {
+  age,
+  ageColumn,
+  containerCells,
+  name,
+  nameColumn,
+  number,
+  wide,
+} from "../../printers/column.ts";
 import { formatLabelSelector, selectorFromSet } from "../../rules/selectors.ts";
 import { validateCounts, validateReplicas } from "../../validation/counts.ts";
 import { validatePodTemplate } from "../../validation/pod.ts";
@@ -20,7 +28,8 @@ export const replicationController: Rules<core.ReplicationController> = {
     const labels = r.spec.template?.metadata?.labels;
     if (labels && Object.keys(labels).length > 0) {
       if (!r.spec.selector || Object.keys(r.spec.selector).length === 0) r.spec.selector = labels;
-      if (!r.metadata.labels || Object.keys(r.metadata.labels).length === 0) r.metadata.labels = labels;
+      if (!r.metadata.labels || Object.keys(r.metadata.labels).length === 0)
+        r.metadata.labels = labels;
     }
     r.spec.replicas ??= 1;
     defaultPodTemplate(r.spec.template, gates);

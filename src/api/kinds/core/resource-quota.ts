@@ -6,7 +6,15 @@ import { validateResourceQuantity } from "../../validation/quantities.ts";
 import { isStandardForQuota, validateQuotaResourceName } from "../../validation/resource-names.ts";
 import type { Rules } from "../model/kind.ts";
 
-const podResources = ["pods", "cpu", "memory", "limits.cpu", "limits.memory", "requests.cpu", "requests.memory"];
+const podResources = [
+  "pods",
+  "cpu",
+  "memory",
+  "limits.cpu",
+  "limits.memory",
+  "requests.cpu",
+  "requests.memory",
+];
 /** The standard resources that a quota with each scope may limit. */
 const scopes: Readonly<Record<core.ResourceQuotaScope, readonly string[]>> = {
   Terminating: podResources,
@@ -22,15 +30,25 @@ const conflictingScopes = [
   ["Terminating", "NotTerminating"],
 ] as const;
 
-function checkScopes({ hard = {}, scopes: scopeNames = [], scopeSelector }: core.ResourceQuotaSpec, errors: Errors): void {
+function checkScopes(
+  { hard = {}, scopes: scopeNames = [], scopeSelector }: core.ResourceQuotaSpec,
+  errors: Errors,
+): void {
   const standard = Object.keys(hard).filter(isStandardForQuota);
-  const check = (names: readonly core.ResourceQuotaScope[], at: string, scopeField: string, value: unknown) => {
+  const check = (
+    names: readonly core.ResourceQuotaScope[],
+    at: string,
+    scopeField: string,
+    value: unknown,
+  ) => {
     for (const name of names) {
-      if (!Object.hasOwn(scopes, name)) errors.invalid(scopeField, value ?? name, "unsupported scope");
+      if (!Object.hasOwn(scopes, name))
+        errors.invalid(scopeField, value ?? name, "unsupported scope");
       else if (standard.some((limit) => !scopes[name].includes(limit)))
         errors.invalid(at, value ?? scopeSelector, "unsupported scope applied to resource");
     }
-    if (conflictingScopes.some((pair) => pair.every((name) => names.includes(name)))) errors.invalid(at, scopeNames, "conflicting scopes");
+    if (conflictingScopes.some((pair) => pair.every((name) => names.includes(name))))
+      errors.invalid(at, scopeNames, "conflicting scopes");
   };
   check(scopeNames, "spec.scopes", "spec.scopes", scopeNames);
   const at = "spec.scopeSelector.matchExpressions";
@@ -42,7 +60,11 @@ function checkScopes({ hard = {}, scopes: scopeNames = [], scopeSelector }: core
     undefined,
   );
   for (const { scopeName, operator, values = [] } of expressions) {
-    if (operator !== "Exists" && Object.hasOwn(scopes, scopeName) && !["PriorityClass", "VolumeAttributesClass"].includes(scopeName))
+    if (
+      operator !== "Exists" &&
+      Object.hasOwn(scopes, scopeName) &&
+      !["PriorityClass", "VolumeAttributesClass"].includes(scopeName)
+    )
       errors.invalid(
         `${at}.operator`,
         operator,
@@ -51,15 +73,26 @@ function checkScopes({ hard = {}, scopes: scopeNames = [], scopeSelector }: core
       );
     if (operator === "In" || operator === "NotIn") {
       if (values.length === 0)
-        errors.required(`${at}.values`, "must be at least one value when `operator` is 'In' or 'NotIn' for scope selector");
+        errors.required(
+          `${at}.values`,
+          "must be at least one value when `operator` is 'In' or 'NotIn' for scope selector",
+        );
     } else if (operator === "Exists" || operator === "DoesNotExist") {
       if (values.length > 0)
-        errors.invalid(`${at}.values`, values, "must be no value when `operator` is 'Exist' or 'DoesNotExist' for scope selector");
+        errors.invalid(
+          `${at}.values`,
+          values,
+          "must be no value when `operator` is 'Exist' or 'DoesNotExist' for scope selector",
+        );
     } else errors.invalid(`${at}.operator`, operator, "not a valid selector operator");
   }
 }
 
-function validateLimits(list: Record<string, string> | undefined, field: string, errors: Errors): void {
+function validateLimits(
+  list: Record<string, string> | undefined,
+  field: string,
+  errors: Errors,
+): void {
   for (const [name, value] of Object.entries(list ?? {})) {
     const at = `${field}[${name}]`;
     validateQuotaResourceName(name, at, errors);
@@ -69,10 +102,16 @@ function validateLimits(list: Record<string, string> | undefined, field: string,
 
 function requestsAboveLimits(hard: Record<string, string>): string[] {
   return ["cpu", "memory", "storage", "ephemeral-storage"].flatMap((resource) => {
-    const name = hard[`requests.${resource}`] === undefined && !resource.endsWith("storage") ? resource : `requests.${resource}`;
+    const name =
+      hard[`requests.${resource}`] === undefined && !resource.endsWith("storage")
+        ? resource
+        : `requests.${resource}`;
     const [request, limit] = [hard[name], hard[`limits.${resource}`]];
-    const isAbove = request !== undefined && limit !== undefined && compareQuantity(request, limit) > 0;
-    return isAbove ? [`ResourceQuota ${name} (${request}) should be less than limits.${resource} (${limit})`] : [];
+    const isAbove =
+      request !== undefined && limit !== undefined && compareQuantity(request, limit) > 0;
+    return isAbove
+      ? [`ResourceQuota ${name} (${request}) should be less than limits.${resource} (${limit})`]
+      : [];
   });
 }
 
@@ -94,7 +133,10 @@ export const resourceQuota: Rules<core.ResourceQuota> = {
     cells(q) {
       const pairs = Object.entries(q.status?.hard ?? {})
         .sort(([a], [b]) => (a < b ? -1 : 1))
-        .map(([k, hard]) => [k.startsWith("limits."), `${k}: ${q.status?.used?.[k] ?? "0"}/${hard}`] as const);
+        .map(
+          ([k, hard]) =>
+            [k.startsWith("limits."), `${k}: ${q.status?.used?.[k] ?? "0"}/${hard}`] as const,
+        );
       const usageCell = (limit: boolean) =>
         pairs
           .filter(([l]) => l === limit)

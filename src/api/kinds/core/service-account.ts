@@ -8,7 +8,8 @@ export const ENFORCE_MOUNTABLE_SECRETS = "kubernetes.io/enforce-mountable-secret
 export const serviceAccount: Rules<core.ServiceAccount> = {
   returnDeletedObject: true,
   warnings: ({ metadata }, old) =>
-    metadata.annotations?.[ENFORCE_MOUNTABLE_SECRETS] !== undefined && old?.metadata.annotations?.[ENFORCE_MOUNTABLE_SECRETS] === undefined
+    metadata.annotations?.[ENFORCE_MOUNTABLE_SECRETS] !== undefined &&
+    old?.metadata.annotations?.[ENFORCE_MOUNTABLE_SECRETS] === undefined
       ? [
           `metadata.annotations[${ENFORCE_MOUNTABLE_SECRETS}]: deprecated in v1.32+; prefer separate namespaces to isolate access to mounted secrets`,
         ]

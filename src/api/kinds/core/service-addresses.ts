@@ -1,5 +1,5 @@
-// Validates a Service's cluster IPs, independently of the cluster's CIDRs (pkg/apis/core/validation,
-// ValidateServiceClusterIPsRelatedFields).
+// Validates a Service's cluster IPs, independently of the cluster's CIDRs
+// (pkg/apis/core/validation, ValidateServiceClusterIPsRelatedFields).
 import type * as core from "../../gen/core/v1.ts";
 import { parseAddress, unmapIPv4 } from "../../rules/ip.ts";
 import { clusterIPsOf } from "../../rules/services.ts";
@@ -14,10 +14,13 @@ export function validateServiceAddresses(spec: core.ServiceSpec, errors: Errors)
   const { clusterIP = "", ipFamilies = [], ipFamilyPolicy } = spec;
   const ips = spec.clusterIPs?.length ? spec.clusterIPs : clusterIP ? [clusterIP] : [];
   const field = "spec.clusterIPs";
-  if (ips.length > 0 && clusterIP === "") errors.invalid(field, ips, "must be empty when `clusterIP` is not specified");
-  else if (ips.length > 0 && ips[0] !== clusterIP) errors.invalid(field, ips, "first value must match `clusterIP`");
+  if (ips.length > 0 && clusterIP === "")
+    errors.invalid(field, ips, "must be empty when `clusterIP` is not specified");
+  else if (ips.length > 0 && ips[0] !== clusterIP)
+    errors.invalid(field, ips, "first value must match `clusterIP`");
   ipFamilies.forEach((family, i) => {
-    if (!knownFamilies.includes(family)) errors.notSupported(`spec.ipFamilies[${i}]`, family, knownFamilies);
+    if (!knownFamilies.includes(family))
+      errors.notSupported(`spec.ipFamilies[${i}]`, family, knownFamilies);
     if (ipFamilies.indexOf(family) < i) errors.duplicate(`spec.ipFamilies[${i}]`, family);
   });
   if (ipFamilyPolicy !== undefined && !knownPolicies.includes(ipFamilyPolicy))
@@ -30,16 +33,25 @@ export function validateServiceAddresses(spec: core.ServiceSpec, errors: Errors)
   if (ips.length > 2) errors.invalid(field, ips, "may only hold up to 2 values");
   if (invalidIps.length > 0) return;
   const families = ips.map((ip) => unmapIPv4(parseAddress(ip)!).family);
-  if (new Set(families).size < families.length) errors.invalid(field, ips, "may specify no more than one IP for each IP family");
+  if (new Set(families).size < families.length)
+    errors.invalid(field, ips, "may specify no more than one IP for each IP family");
   ips.forEach((ip, i) => {
     const expectedFamily = ipFamilies[i];
     if (expectedFamily !== undefined && expectedFamily !== families[i])
-      errors.invalid(`${field}[${i}]`, ip, `expected an ${expectedFamily} value as indicated by \`ipFamilies[${i}]\``);
+      errors.invalid(
+        `${field}[${i}]`,
+        ip,
+        `expected an ${expectedFamily} value as indicated by \`ipFamilies[${i}]\``,
+      );
   });
 }
 
 /** Cluster IPs are immutable, except that a secondary one can be added or removed. */
-export function validateServiceAddressesUpdate(spec: core.ServiceSpec, old: core.ServiceSpec, errors: Errors): void {
+export function validateServiceAddressesUpdate(
+  spec: core.ServiceSpec,
+  old: core.ServiceSpec,
+  errors: Errors,
+): void {
   if (old.type === "ExternalName" || spec.type === "ExternalName" || !old.clusterIP) return;
   if (old.clusterIP === "None" && spec.clusterIP === "None") return;
   const ips = spec.clusterIPs?.length ? spec.clusterIPs : [spec.clusterIP ?? ""];
@@ -47,6 +59,9 @@ export function validateServiceAddressesUpdate(spec: core.ServiceSpec, old: core
     before.flatMap((value, i) => (after[i] !== undefined && after[i] !== value ? [i] : []));
   for (const i of changed(old.clusterIP === "None" ? ["None"] : clusterIPsOf(old), ips))
     errors.invalid(`spec.clusterIPs[${i}]`, ips, IMMUTABLE_ONCE_SET);
-  if ((old.clusterIP === "None") === (spec.clusterIP === "None") && changed(old.ipFamilies ?? [], spec.ipFamilies ?? []).length > 0)
+  if (
+    (old.clusterIP === "None") === (spec.clusterIP === "None") &&
+    changed(old.ipFamilies ?? [], spec.ipFamilies ?? []).length > 0
+  )
     errors.invalid("spec.ipFamilies[0]", spec.ipFamilies, IMMUTABLE_ONCE_SET);
 }

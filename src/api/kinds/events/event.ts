@@ -37,22 +37,31 @@ export const event: Rules<events.Event> = {
   validate(e, errors, old) {
     validateQualifiedFinalizers(e.metadata.finalizers, errors);
     if (!old || !deepEqual(e.series, old.series)) {
-      if (e.series && e.series.count < 2) errors.invalid("series.count", "", "should be at least 2");
+      if (e.series && e.series.count < 2)
+        errors.invalid("series.count", "", "should be at least 2");
       if (e.series && !e.series.lastObservedTime) errors.required("series.lastObservedTime");
     }
     if (old) {
       // Events of the core group may lack some of these fields.
       for (const [key, field] of Object.entries(immutableFields))
-        if (!deepEqual(e[key as keyof typeof immutableFields] || undefined, old[key as keyof typeof immutableFields] || undefined))
+        if (
+          !deepEqual(
+            e[key as keyof typeof immutableFields] || undefined,
+            old[key as keyof typeof immutableFields] || undefined,
+          )
+        )
           errors.invalid(field, e[key as keyof typeof immutableFields], IMMUTABLE);
       return;
     }
-    if (e.metadata.name) errors.invalidEach("metadata.name", e.metadata.name, dns1123Subdomain(e.metadata.name));
+    if (e.metadata.name)
+      errors.invalidEach("metadata.name", e.metadata.name, dns1123Subdomain(e.metadata.name));
     if (!e.eventTime) errors.required("eventTime");
-    if (e.type !== "Normal" && e.type !== "Warning") errors.invalid("type", "", `has invalid value: ${e.type ?? ""}`);
+    if (e.type !== "Normal" && e.type !== "Warning")
+      errors.invalid("type", "", `has invalid value: ${e.type ?? ""}`);
     for (const [key, field] of Object.entries(deprecatedFields)) {
       const value = e[key as keyof typeof deprecatedFields];
-      if (value && (typeof value !== "object" || Object.keys(value).length)) errors.invalid(field, "", "needs to be unset");
+      if (value && (typeof value !== "object" || Object.keys(value).length))
+        errors.invalid(field, "", "needs to be unset");
     }
   },
 };

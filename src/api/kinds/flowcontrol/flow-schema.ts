@@ -9,7 +9,9 @@ export const flowSchema: Rules<flowcontrol.FlowSchema> = {
     f.spec.matchingPrecedence ||= 1000;
   },
   validate: (object, errors, _, subresource) =>
-    subresource === "status" ? validateFlowControlStatus(object.status?.conditions, errors) : validateFlowSchema(object, errors),
+    subresource === "status"
+      ? validateFlowControlStatus(object.status?.conditions, errors)
+      : validateFlowSchema(object, errors),
   table: {
     columns: [
       nameColumn,

@@ -21,7 +21,9 @@ export const priorityLevelConfiguration: Rules<flowcontrol.PriorityLevelConfigur
     queuing.queueLengthLimit ||= 50;
   },
   validate: (object, errors, _, subresource) =>
-    subresource === "status" ? validateFlowControlStatus(object.status?.conditions, errors) : validatePriorityLevel(object, errors),
+    subresource === "status"
+      ? validateFlowControlStatus(object.status?.conditions, errors)
+      : validatePriorityLevel(object, errors),
   table: {
     columns: [
       nameColumn,
@@ -35,8 +37,16 @@ export const priorityLevelConfiguration: Rules<flowcontrol.PriorityLevelConfigur
     cells(p) {
       const { limited } = p.spec;
       const queuing = limited?.limitResponse?.queuing;
-      const queues = (["queues", "handSize", "queueLengthLimit"] as const).map((key) => queuing?.[key] ?? "<none>");
-      return [name(p), p.spec.type, limited?.nominalConcurrencyShares ?? "<none>", ...queues, age(p)];
+      const queues = (["queues", "handSize", "queueLengthLimit"] as const).map(
+        (key) => queuing?.[key] ?? "<none>",
+      );
+      return [
+        name(p),
+        p.spec.type,
+        limited?.nominalConcurrencyShares ?? "<none>",
+        ...queues,
+        age(p),
+      ];
     },
   },
   statusUpdatePreserves: "metadata",

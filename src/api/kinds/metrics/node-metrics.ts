@@ -6,7 +6,12 @@ export const nodeMetrics: Rules<metrics.NodeMetrics> = {
   virtual: true,
   verbs: ["get", "list"],
   table: {
-    columns: [nameColumn, quantity("cpu"), quantity("memory"), { ...text("Window"), format: "duration" }],
+    columns: [
+      nameColumn,
+      quantity("cpu"),
+      quantity("memory"),
+      { ...text("Window"), format: "duration" },
+    ],
     cells: (n) => [name(n), n.usage.cpu ?? "0", n.usage.memory ?? "0", n.window],
   },
 };

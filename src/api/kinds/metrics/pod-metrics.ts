@@ -10,7 +10,12 @@ export const podMetrics: Rules<metrics.PodMetrics> = {
   virtual: true,
   verbs: ["get", "list"],
   table: {
-    columns: [nameColumn, quantity("cpu"), quantity("memory"), { ...text("Window"), format: "duration" }],
+    columns: [
+      nameColumn,
+      quantity("cpu"),
+      quantity("memory"),
+      { ...text("Window"), format: "duration" },
+    ],
     cells: (p) => [name(p), total(p, "cpu"), total(p, "memory"), p.window],
   },
 };

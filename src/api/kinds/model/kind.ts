@@ -1,5 +1,6 @@
-// A Kind holds the names, schema and rules of one type of object, and is the source of all kind-specific behavior.
-// Built-in kinds have one file each in kinds/. Custom kinds are created at run time.
+// A Kind holds the names, schema and rules of one type of object, and is the source of all
+// kind-specific behavior. Built-in kinds have one file each in kinds/. Custom kinds are created at
+// run time.
 
 import { type Format, patchMediaTypes } from "../../codec/media.ts";
 import type { FeatureGates } from "../../features/gates.ts";
@@ -51,17 +52,25 @@ export interface Traits {
   readonly unconditionalUpdate: boolean;
   /** DELETE answers with the object and not with a Status. */
   readonly returnDeletedObject: boolean;
-  /** The default propagation policy. "None" disables garbage collection, regardless of the request. */
+  /**
+   * The default propagation policy. "None" disables garbage collection, regardless of the request.
+   */
   readonly defaultPropagationPolicy: "Background" | "Orphan" | "None";
   /** The warning for a deletion that orphans dependents by default. */
   readonly orphansWarning?: string;
   /** The fields that a status update preserves, besides the spec. */
   readonly statusUpdatePreserves?: "labels" | "metadata";
-  /** A write to the main resource can include the status, although the kind has a status subresource. Set for Node. */
+  /**
+   * A write to the main resource can include the status, although the kind has a status
+   * subresource. Set for Node.
+   */
   readonly allowStatusOnMainResource: boolean;
   /** The defaults of the status depend on the spec that is sent with it. */
   readonly statusDefaultsReadSpec?: true;
-  /** The Kubernetes version that added the status subresource. Set for kinds whose definition in proto/ does not list it. */
+  /**
+   * The Kubernetes version that added the status subresource. Set for kinds whose definition in
+   * proto/ does not list it.
+   */
   readonly statusSince?: KubernetesVersion;
   /** Allows finalizers without a domain, which most built-in kinds reject. */
   readonly allowUnqualifiedFinalizers: boolean;
@@ -69,16 +78,22 @@ export interface Traits {
   readonly setGenerationOnCreate: boolean;
   /** metadata.generation is incremented only while this feature gate is on. */
   readonly generationGate?: ComponentGate;
-  /** An update that sends an empty list or map increments metadata.generation, although the empty value is not stored. */
+  /**
+   * An update that sends an empty list or map increments metadata.generation, although the empty
+   * value is not stored.
+   */
   readonly bumpGenerationOnEmptyValue?: true;
   /** metadata.generation is counted only from this version on. */
   readonly generationSince?: KubernetesVersion;
   /**
-   * The fields that a write does not take ownership of, by subresource ("" for the object itself). Defaults to the spec
-   * or the status.
+   * The fields that a write does not take ownership of, by subresource ("" for the object itself).
+   * Defaults to the spec or the status.
    */
   readonly resetFields?: Readonly<Record<string, readonly string[]>>;
-  /** Before this version, a write to the status takes ownership of the metadata that it does not change. */
+  /**
+   * Before this version, a write to the status takes ownership of the metadata that it does not
+   * change.
+   */
   readonly statusResetFieldsSince?: KubernetesVersion;
   /** The kind's objects are deleted after --event-ttl. */
   readonly usesEventTtl?: true;
@@ -86,13 +101,25 @@ export interface Traits {
   readonly storedAsJson: boolean;
   /** The feature gate without which the kind is not served. */
   readonly gate?: Feature;
-  /** A feature gate that serves the kind before `since` too. kubun's components use the stable version where upstream's use the beta. */
+  /**
+   * A feature gate that serves the kind before `since` too. kubun's components use the stable
+   * version where upstream's use the beta.
+   */
   readonly earlyGate?: Feature;
-  /** Set for a beta version that only --runtime-config turns on. Upstream removes it three versions after `deprecatedSince`. */
+  /**
+   * Set for a beta version that only --runtime-config turns on. Upstream removes it three versions
+   * after `deprecatedSince`.
+   */
   readonly beta?: { readonly deprecatedSince: string; readonly namesReplacement?: true };
-  /** The Kubernetes version from which `storageVersion` no longer applies, and the stable version is stored. */
+  /**
+   * The Kubernetes version from which `storageVersion` no longer applies, and the stable version is
+   * stored.
+   */
   readonly storageVersionUntil?: KubernetesVersion;
-  /** Objects are stored as v1 whatever `storageVersion` is, because earlier releases of kubun read only that. */
+  /**
+   * Objects are stored as v1 whatever `storageVersion` is, because earlier releases of kubun read
+   * only that.
+   */
   readonly storedAsV1?: true;
   /** Upstream's deprecation warning for the resource. */
   readonly deprecated?: string;
@@ -106,7 +133,10 @@ export type FieldOf<T> =
   | `metadata.${Members<metaV1.ObjectMeta>}`
   | (T extends { spec?: infer S } ? `spec.${Members<NonNullable<S>>}` : never);
 
-/** The fields whose changes increment metadata.generation. "content" is everything except metadata and a status subresource. */
+/**
+ * The fields whose changes increment metadata.generation. "content" is everything except metadata
+ * and a status subresource.
+ */
 type GenerationField<F> = readonly F[] | "content";
 
 /** The behavior that is specific to a kind. */
@@ -115,7 +145,10 @@ export interface Rules<T> extends Partial<Traits> {
   readonly verbs?: readonly string[];
   /** The body kinds of subresources that do not use the resource's kind. */
   readonly subresourceKinds?: Readonly<Record<string, GroupVersionKind>>;
-  /** The kind that objects are converted to for storage, if different: events.k8s.io/v1 Events are stored as "v1/Event". */
+  /**
+   * The kind that objects are converted to for storage, if different: events.k8s.io/v1 Events are
+   * stored as "v1/Event".
+   */
   readonly storedAs?: keyof Kinds;
   /** Upstream's storage version, if it is older. Clients see it in storageVersionHash. */
   readonly storageVersion?: string;
@@ -140,7 +173,10 @@ export interface Rules<T> extends Partial<Traits> {
   defaults?(object: T, gates: FeatureGates): void;
   /** Validates a defaulted object, in addition to the generic checks. */
   validate?: Validator<T>;
-  /** Transforms the object for validation only, for example to add a StatefulSet's PVC volumes. Error paths refer to the result. */
+  /**
+   * Transforms the object for validation only, for example to add a StatefulSet's PVC volumes.
+   * Error paths refer to the result.
+   */
   transformForValidation?(object: T): T;
   /** Warnings for a valid object. Those for pod templates are added automatically. */
   warnings?(object: T, old: T | undefined, gates: FeatureGates): readonly string[];
@@ -172,12 +208,25 @@ export interface Kind extends KindInfo, Traits {
   defaults?(object: object, gates: FeatureGates): void;
   transformForValidation?(object: KubeObject): KubeObject;
   validate?(...args: Parameters<Validator<KubeObject>>): void;
-  warnings?(object: KubeObject, old: KubeObject | undefined, gates: FeatureGates): readonly string[];
+  warnings?(
+    object: KubeObject,
+    old: KubeObject | undefined,
+    gates: FeatureGates,
+  ): readonly string[];
   statusWarnings?(object: KubeObject): readonly string[];
   readonly table: Printer<KubeObject>;
 }
 
-const allVerbs: readonly string[] = ["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
+const allVerbs: readonly string[] = [
+  "create",
+  "delete",
+  "deletecollection",
+  "get",
+  "list",
+  "patch",
+  "update",
+  "watch",
+];
 export const allFormats: readonly Format[] = ["json", "yaml", "protobuf", "cbor"];
 
 const defaultRules = {
@@ -206,13 +255,18 @@ export type AnyRules = Omit<Rules<KubeObject>, "storedAs" | "immutable" | "gener
 
 /** The supported patch media types. Custom kinds have no strategic merge patch. */
 export const patchTypesOf = ({ schema }: Pick<Kind, "schema">): readonly string[] =>
-  schema.customShape ? patchMediaTypes.filter((type) => !type.includes("strategic")) : patchMediaTypes;
+  schema.customShape
+    ? patchMediaTypes.filter((type) => !type.includes("strategic"))
+    : patchMediaTypes;
 
 /** The API version in which a cluster stores the objects of a kind. */
 export function storageVersionOf(kind: Kind, version: KubernetesVersion): string {
   const stored = kind.storedAs ?? kind;
-  const storesStableVersion = stored.storageVersionUntil && minorOf(version) >= minorOf(stored.storageVersionUntil);
-  return storesStableVersion ? stored.version.replace(/(alpha|beta).*/, "") : (stored.storageVersion ?? stored.version);
+  const storesStableVersion =
+    stored.storageVersionUntil && minorOf(version) >= minorOf(stored.storageVersionUntil);
+  return storesStableVersion
+    ? stored.version.replace(/(alpha|beta).*/, "")
+    : (stored.storageVersion ?? stored.version);
 }
 
 function deprecationWarning({ group, version, kind, beta }: Kind): string {
@@ -221,13 +275,19 @@ function deprecationWarning({ group, version, kind, beta }: Kind): string {
   return `${group}/${version} ${kind} is deprecated in v${deprecatedSince}+, unavailable in v1.${minorOf(deprecatedSince) + 3}+${replacement}`;
 }
 
-/** A kind with the subresources, reset fields and deprecation warning that it has in a Kubernetes version. */
+/**
+ * A kind with the subresources, reset fields and deprecation warning that it has in a Kubernetes
+ * version.
+ */
 export function kindForVersion(version: KubernetesVersion, kind: Kind): Kind {
-  const hasReached = (since: string | undefined): boolean => since !== undefined && existsIn(version, { since });
+  const hasReached = (since: string | undefined): boolean =>
+    since !== undefined && existsIn(version, { since });
   const changes: Partial<Kind> = {
     ...(hasReached(kind.statusSince) && { subresources: [...kind.subresources, "status"] }),
     ...(hasReached(kind.beta?.deprecatedSince) && { deprecated: deprecationWarning(kind) }),
-    ...(!existsIn(version, { since: kind.statusResetFieldsSince }) && { resetFields: { status: ["spec"] } }),
+    ...(!existsIn(version, { since: kind.statusResetFieldsSince }) && {
+      resetFields: { status: ["spec"] },
+    }),
   };
   return Object.keys(changes).length > 0 ? { ...kind, ...changes } : kind;
 }
@@ -254,7 +314,10 @@ const customResourceTraits = {
 
 const listMeta = messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ListMeta");
 
-/** A kind that is not in proto/. Its objects are stored as JSON under the key prefix "<group>/<plural>". */
+/**
+ * A kind that is not in proto/. Its objects are stored as JSON under the key prefix
+ * "<group>/<plural>".
+ */
 export function definedKind(info: Omit<KindInfo, "listSchema">, rules: AnyRules = {}): Kind {
   const { schema, group, plural } = info;
   const fields: FieldSchema[] = [
@@ -262,5 +325,8 @@ export function definedKind(info: Omit<KindInfo, "listSchema">, rules: AnyRules 
     { json: "items", number: 2, message: schema, list: true, required: true },
   ];
   const listSchema = new MessageSchema(`${schema.name}List`, () => ({ kind: true, fields }));
-  return makeKind({ ...info, listSchema }, { ...customResourceTraits, collection: `${group}/${plural}`, ...rules });
+  return makeKind(
+    { ...info, listSchema },
+    { ...customResourceTraits, collection: `${group}/${plural}`, ...rules },
+  );
 }

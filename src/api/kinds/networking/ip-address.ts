@@ -15,10 +15,13 @@ export const ipAddress: Rules<networking.IPAddress> = {
   validate({ spec }, errors) {
     const parent = spec?.parentRef;
     if (!parent) return errors.required("spec.parentRef");
-    if (parent.group) errors.invalidEach("spec.parentRef.group", parent.group, dns1123Subdomain(parent.group));
-    for (const key of ["resource", "name"] as const) if (!parent[key]) errors.required(`spec.parentRef.${key}`);
+    if (parent.group)
+      errors.invalidEach("spec.parentRef.group", parent.group, dns1123Subdomain(parent.group));
+    for (const key of ["resource", "name"] as const)
+      if (!parent[key]) errors.required(`spec.parentRef.${key}`);
     for (const key of ["resource", "name", "namespace"] as const)
-      if (parent[key]) errors.invalidEach(`spec.parentRef.${key}`, parent[key], pathSegment(parent[key]));
+      if (parent[key])
+        errors.invalidEach(`spec.parentRef.${key}`, parent[key], pathSegment(parent[key]));
   },
   table: {
     columns: [nameColumn, text("ParentRef")],

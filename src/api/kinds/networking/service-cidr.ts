@@ -16,7 +16,11 @@ export const serviceCidr: Rules<networking.ServiceCIDR> = {
     if (cidrs.length > 2) errors.invalid("spec.cidrs", spec, "may only hold up to 2 values");
     else cidrs.forEach((cidr, i) => validateCanonicalCIDR(cidr, `spec.cidrs[${i}]`, errors));
     if (cidrs.length === 2 && cidrs.every(isCIDR) && !isDualStack(cidrs))
-      errors.invalid("spec.cidrs", cidrs, "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64");
+      errors.invalid(
+        "spec.cidrs",
+        cidrs,
+        "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64",
+      );
     if (!old || (oldCidrs.length === cidrs.length && deepEqual(cidrs, oldCidrs))) return;
     if (oldCidrs.length === cidrs.length || (oldCidrs.length === 1 && cidrs.length === 2)) {
       oldCidrs.forEach((cidr, i) => {

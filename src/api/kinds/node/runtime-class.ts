@@ -19,8 +19,11 @@ export const runtimeClass: Rules<node.RuntimeClass> = {
     const { nodeSelector, tolerations: tolerationList } = r.scheduling ?? {};
     validateLabels(nodeSelector, "scheduling.nodeSelector", errors);
     validateTolerations(tolerationList, "scheduling.tolerations", errors);
-    const keys = (tolerationList ?? []).map(({ key, operator, value, effect }) => JSON.stringify([key, operator, value, effect]));
-    for (const i of duplicateIndexes(keys)) errors.duplicate(`scheduling.tolerations[${i}]`, tolerationList![i]);
+    const keys = (tolerationList ?? []).map(({ key, operator, value, effect }) =>
+      JSON.stringify([key, operator, value, effect]),
+    );
+    for (const i of duplicateIndexes(keys))
+      errors.duplicate(`scheduling.tolerations[${i}]`, tolerationList![i]);
     if (r.overhead) validateOverhead(r.overhead.podFixed, "overhead", errors);
     if (old && r.handler !== old.handler) errors.invalid("handler", r.handler, IMMUTABLE);
   },

@@ -17,12 +17,17 @@ export const podDisruptionBudget: Rules<policy.PodDisruptionBudget> = {
   validate(budget, errors, _, subresource) {
     if (subresource === "status") {
       validateConditions(budget.status?.conditions, "status.conditions", errors);
-      validateCounts(budget, ["disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"], errors);
+      validateCounts(
+        budget,
+        ["disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"],
+        errors,
+      );
       return;
     }
     const { spec } = budget;
     const { minAvailable: min, maxUnavailable: max, selector } = spec ?? {};
-    if (min !== undefined && max !== undefined) errors.invalid("spec", spec, "minAvailable and maxUnavailable cannot be both set");
+    if (min !== undefined && max !== undefined)
+      errors.invalid("spec", spec, "minAvailable and maxUnavailable cannot be both set");
     validateIntOrPercentUpTo100(min, "spec.minAvailable", errors);
     validateIntOrPercentUpTo100(max, "spec.maxUnavailable", errors);
     validateLabelSelector(selector, "spec.selector", errors);
@@ -31,7 +36,13 @@ export const podDisruptionBudget: Rules<policy.PodDisruptionBudget> = {
       errors.notSupported("spec.unhealthyPodEvictionPolicy", eviction, evictionPolicies);
   },
   table: {
-    columns: [nameColumn, text("Min Available"), text("Max Unavailable"), number("Allowed Disruptions"), ageColumn],
+    columns: [
+      nameColumn,
+      text("Min Available"),
+      text("Max Unavailable"),
+      number("Allowed Disruptions"),
+      ageColumn,
+    ],
     cells: (p) => [
       name(p),
       String(p.spec.minAvailable ?? "N/A"),

@@ -12,11 +12,19 @@ export const clusterRole: Rules<rbac.ClusterRole> = {
     validatePolicyRules(r.rules, errors, false);
     const selectors = r.aggregationRule?.clusterRoleSelectors;
     if (r.aggregationRule && !selectors?.length)
-      errors.required("aggregationRule.clusterRoleSelectors", "at least one clusterRoleSelector required if aggregationRule is non-nil");
+      errors.required(
+        "aggregationRule.clusterRoleSelectors",
+        "at least one clusterRoleSelector required if aggregationRule is non-nil",
+      );
     (selectors ?? []).forEach((s, i) => {
       const before = errors.list.length;
       validateLabelSelector(s, `aggregationRule.clusterRoleSelectors[${i}]`, errors);
-      if (errors.list.length > before) errors.invalid(`aggregationRule.clusterRoleSelectors[${i}]`, undefined, "invalid label selector.");
+      if (errors.list.length > before)
+        errors.invalid(
+          `aggregationRule.clusterRoleSelectors[${i}]`,
+          undefined,
+          "invalid label selector.",
+        );
     });
   },
   table: createdAtTable,

@@ -1,6 +1,9 @@
 import type * as resource from "../../gen/resource/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
-import { setAllocationDefaults, validateResourceClaimStatus } from "../../validation/claim-status.ts";
+import {
+  setAllocationDefaults,
+  validateResourceClaimStatus,
+} from "../../validation/claim-status.ts";
 import { setDeviceClaimDefaults, validateDeviceClaim } from "../../validation/devices.ts";
 import type { Rules } from "../model/kind.ts";
 import { sinceV1 } from "./versions.ts";
@@ -8,7 +11,8 @@ import { sinceV1 } from "./versions.ts";
 function state({ metadata, status }: resource.ResourceClaim): string {
   const { deletionTimestamp: deleted } = metadata;
   const states = deleted ? ["deleted"] : [];
-  if (status?.allocation) states.push("allocated", ...(status.reservedFor?.length ? ["reserved"] : []));
+  if (status?.allocation)
+    states.push("allocated", ...(status.reservedFor?.length ? ["reserved"] : []));
   else if (!deleted) states.push("pending");
   return states.join(",");
 }
@@ -25,7 +29,8 @@ export const resourceClaim: Rules<resource.ResourceClaim> = {
   },
   validate(c, errors, old, subresource) {
     if (subresource === "status") validateResourceClaimStatus(c, old, errors);
-    if (old && (subresource || errors.gates.has("DeclarativeDeviceValidation"))) errors.skip("spec");
+    if (old && (subresource || errors.gates.has("DeclarativeDeviceValidation")))
+      errors.skip("spec");
     else validateDeviceClaim(c.spec.devices, "spec.devices", errors);
   },
   table: {

@@ -26,10 +26,13 @@ export const resourceSlice: Rules<resource.ResourceSlice> = {
   validate({ spec }, errors, old) {
     const { name = "", resourceSliceCount: count = 0, generation = 0 } = spec.pool ?? {};
     validatePoolName(name, "spec.pool.name", errors);
-    if (count <= 0) errors.invalid("spec.pool.resourceSliceCount", count, "must be greater than zero");
-    if (generation < 0) errors.invalid("spec.pool.generation", generation, "must be greater than or equal to zero");
+    if (count <= 0)
+      errors.invalid("spec.pool.resourceSliceCount", count, "must be greater than zero");
+    if (generation < 0)
+      errors.invalid("spec.pool.generation", generation, "must be greater than or equal to zero");
     validateResourceSliceSpec(spec, "spec", errors);
-    if (old && spec.pool.name !== old.spec.pool.name) errors.invalid("spec.pool.name", spec.pool.name, IMMUTABLE);
+    if (old && spec.pool.name !== old.spec.pool.name)
+      errors.invalid("spec.pool.name", spec.pool.name, IMMUTABLE);
   },
   table: {
     columns: [nameColumn, text("Node"), text("Driver"), text("Pool"), ageColumn],

@@ -16,4 +16,7 @@ export const inV1beta1 = {
 
 /** The requests and subrequests that name a class, and so get defaults. */
 export const requestsInV1beta1 = (claim: v1beta1.DeviceClaim | undefined) =>
-  (claim?.requests ?? []).flatMap((request) => [...(request.deviceClassName ? [request] : []), ...(request.firstAvailable ?? [])]);
+  (claim?.requests ?? []).flatMap((request) => [
+    ...(request.deviceClassName ? [request] : []),
+    ...(request.firstAvailable ?? []),
+  ]);

@@ -1,6 +1,14 @@
 import { deepEqual } from "../../equal.ts";
 import type * as storage from "../../gen/storage/v1.ts";
-import { age, ageColumn, booleanColumn, joinOrNone, name, nameColumn, text } from "../../printers/column.ts";
+import {
+  age,
+  ageColumn,
+  booleanColumn,
+  joinOrNone,
+  name,
+  nameColumn,
+  text,
+} from "../../printers/column.ts";
 import { IMMUTABLE } from "../../validation/errors.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -27,26 +35,44 @@ export const csiDriver: Rules<storage.CSIDriver> = {
     // Before 1.38, upstream's error misspells the field as "attachedRequired".
     if (old && spec.attachRequired !== old.spec.attachRequired)
       errors.invalid(
-        errors.gates.has("AttachRequiredErrorPath") ? "spec.attachRequired" : "spec.attachedRequired",
+        errors.gates.has("AttachRequiredErrorPath")
+          ? "spec.attachRequired"
+          : "spec.attachedRequired",
         spec.attachRequired,
         IMMUTABLE,
       );
     if (!groupPolicies.includes(spec.fsGroupPolicy ?? ""))
       errors.notSupported("spec.fsGroupPolicy", spec.fsGroupPolicy ?? "", groupPolicies);
     for (const mode of spec.volumeLifecycleModes ?? [])
-      if (!lifecycles.includes(mode)) errors.notSupported("spec.volumeLifecycleModes", mode, lifecycles, true);
+      if (!lifecycles.includes(mode))
+        errors.notSupported("spec.volumeLifecycleModes", mode, lifecycles, true);
     const audiences = new Set<string>();
     (spec.tokenRequests ?? []).forEach(({ audience = "", expirationSeconds: seconds }, i) => {
       const at = `spec.tokenRequests[${i}]`;
       if (audiences.has(audience)) return errors.duplicate(`${at}.audience`, audience);
       audiences.add(audience);
       if (seconds === undefined) return;
-      if (seconds < 600) errors.invalid(`${at}.expirationSeconds`, seconds, "may not specify a duration less than 10 minutes");
-      if (seconds > 2 ** 32) errors.invalid(`${at}.expirationSeconds`, seconds, "may not specify a duration larger than 2^32 seconds");
+      if (seconds < 600)
+        errors.invalid(
+          `${at}.expirationSeconds`,
+          seconds,
+          "may not specify a duration less than 10 minutes",
+        );
+      if (seconds > 2 ** 32)
+        errors.invalid(
+          `${at}.expirationSeconds`,
+          seconds,
+          "may not specify a duration larger than 2^32 seconds",
+        );
     });
-    const { nodeAllocatableUpdatePeriodSeconds: period, serviceAccountTokenInSecrets: inSecrets } = spec;
+    const { nodeAllocatableUpdatePeriodSeconds: period, serviceAccountTokenInSecrets: inSecrets } =
+      spec;
     if (period !== undefined && period < 10)
-      errors.invalid("spec.nodeAllocatableUpdatePeriodSeconds", period, "must be greater than or equal to 10 seconds");
+      errors.invalid(
+        "spec.nodeAllocatableUpdatePeriodSeconds",
+        period,
+        "must be greater than or equal to 10 seconds",
+      );
     if (inSecrets !== undefined && !spec.tokenRequests?.length)
       errors.invalid(
         "spec.serviceAccountTokenInSecrets",

@@ -19,7 +19,8 @@ function validateStorageHealth(drivers: readonly storage.StorageHealth[], errors
     const at = `status.storageHealth[${i}]`;
     if (repeated.has(i)) errors.duplicate(at, name);
     validateDriverName(name, `${at}.name`, errors);
-    if (conditions.length > MAX_CONDITIONS) return errors.tooMany(`${at}.healthConditions`, conditions.length, MAX_CONDITIONS);
+    if (conditions.length > MAX_CONDITIONS)
+      return errors.tooMany(`${at}.healthConditions`, conditions.length, MAX_CONDITIONS);
     conditions.forEach(({ status, reason, message = "" }, j) => {
       const field = `${at}.healthConditions[${j}]`;
       if (!status) errors.notSupported(`${field}.status`, "", healthStatuses);
@@ -46,7 +47,8 @@ export const csiNode: Rules<storage.CSINode> = {
       if (names.has(driver.name)) errors.duplicate(`${at}.name`, driver.name);
       names.add(driver.name);
       if (!driver.nodeID) errors.required(`${at}.nodeID`);
-      else if (Buffer.byteLength(driver.nodeID) > 256) errors.invalid(`${at}.nodeID`, driver.nodeID, "must be 256 characters or less");
+      else if (Buffer.byteLength(driver.nodeID) > 256)
+        errors.invalid(`${at}.nodeID`, driver.nodeID, "must be 256 characters or less");
       errors.nonNegative(`${at}.allocatable.count`, driver.allocatable?.count);
       const repeated = duplicateIndexes(driver.topologyKeys ?? []);
       (driver.topologyKeys ?? []).forEach((key, j) => {
@@ -56,8 +58,11 @@ export const csiNode: Rules<storage.CSINode> = {
       });
       const before = old?.spec.drivers?.find((d) => d.name === driver.name);
       // A driver may update its allocatable volume count.
-      const mutable = errors.gates.enabled("MutableCSINodeAllocatableCount") ? { allocatable: undefined } : {};
-      if (before && !deepEqual({ ...driver, ...mutable }, { ...before, ...mutable })) errors.invalid("spec.drivers", driver, IMMUTABLE);
+      const mutable = errors.gates.enabled("MutableCSINodeAllocatableCount")
+        ? { allocatable: undefined }
+        : {};
+      if (before && !deepEqual({ ...driver, ...mutable }, { ...before, ...mutable }))
+        errors.invalid("spec.drivers", driver, IMMUTABLE);
     });
   },
   table: {

@@ -12,8 +12,14 @@ export const csiStorageCapacity: Rules<storage.CSIStorageCapacity> = {
   warnings: (c) => nodeTopologyWarnings(c.nodeTopology, "nodeTopology"),
   validate(c, errors) {
     validateLabelSelector(c.nodeTopology, "nodeTopology", errors);
-    if (!c.storageClassName && errors.gates.has("CapacityClassRequired")) errors.required("storageClassName");
-    else errors.invalidEach("storageClassName", c.storageClassName ?? "", dns1123Subdomain(c.storageClassName ?? ""));
+    if (!c.storageClassName && errors.gates.has("CapacityClassRequired"))
+      errors.required("storageClassName");
+    else
+      errors.invalidEach(
+        "storageClassName",
+        c.storageClassName ?? "",
+        dns1123Subdomain(c.storageClassName ?? ""),
+      );
     if (c.capacity !== undefined && compareQuantity(c.capacity, "0") < 0)
       errors.invalid("capacity", c.capacity, "must be greater than or equal to 0");
   },

@@ -19,10 +19,17 @@ export function validateProvisioner(name: string | undefined, field: string, err
   else errors.invalidEach(field, name, qualifiedName(name.toLowerCase()));
 }
 
-export function validateParameters(map: Record<string, string> | undefined, errors: Errors, isRequired = false): void {
+export function validateParameters(
+  map: Record<string, string> | undefined,
+  errors: Errors,
+  isRequired = false,
+): void {
   const all = Object.entries(map ?? {});
   if (all.length > 512) return errors.tooLong("parameters", 512);
-  for (const [key] of all) if (key === "") errors.invalid("parameters", key, "field can not be empty.");
-  if (all.reduce((sum, [key, value]) => sum + Buffer.byteLength(key + value), 0) > 256 * 1024) errors.tooLong("parameters", 256 * 1024);
-  if (isRequired && all.length === 0) errors.required("parameters", "must contain at least one key/value pair");
+  for (const [key] of all)
+    if (key === "") errors.invalid("parameters", key, "field can not be empty.");
+  if (all.reduce((sum, [key, value]) => sum + Buffer.byteLength(key + value), 0) > 256 * 1024)
+    errors.tooLong("parameters", 256 * 1024);
+  if (isRequired && all.length === 0)
+    errors.required("parameters", "must contain at least one key/value pair");
 }

@@ -10,26 +10,37 @@ import { validateParameters, validateProvisioner } from "./shared.ts";
 
 const reclaimPolicies = ["Delete", "Retain"];
 
-/** Returns a key for detecting duplicate topology terms. The key ignores the order of a term's expressions and values. */
+/**
+ * Returns a key for detecting duplicate topology terms. The key ignores the order of a term's
+ * expressions and values.
+ */
 const termKey = ({ matchLabelExpressions = [] }: core.TopologySelectorTerm): string =>
-  JSON.stringify(matchLabelExpressions.map(({ key, values }) => [key, ...[...new Set(values ?? [])].sort()]).sort());
+  JSON.stringify(
+    matchLabelExpressions
+      .map(({ key, values }) => [key, ...[...new Set(values ?? [])].sort()])
+      .sort(),
+  );
 
 function validateTopology(term: core.TopologySelectorTerm, at: string, errors: Errors): void {
   const keys = new Set<string>();
   (term.matchLabelExpressions ?? []).forEach(({ key = "", values }, i) => {
     errors.invalidEach(`${at}[${i}].key`, key, qualifiedName(key));
     if (!values?.length) errors.required(`${at}[${i}].values`);
-    for (const j of duplicateIndexes(values ?? [])) errors.duplicate(`${at}[${i}].values[${j}]`, values![j]);
+    for (const j of duplicateIndexes(values ?? []))
+      errors.duplicate(`${at}[${i}].values[${j}]`, values![j]);
     if (keys.has(key)) errors.duplicate(`${at}[${i}].key`, key);
     keys.add(key);
   });
 }
 
-const isDefault = (c: storage.StorageClass) => c.metadata.annotations?.["storageclass.kubernetes.io/is-default-class"] === "true";
+const isDefault = (c: storage.StorageClass) =>
+  c.metadata.annotations?.["storageclass.kubernetes.io/is-default-class"] === "true";
 
 /** Picks the newest default class. On a tie the first wins, since lists are sorted by name. */
 const effectiveDefault = (classes: readonly storage.StorageClass[]) =>
-  classes.filter(isDefault).sort((a, b) => b.metadata.creationTimestamp!.localeCompare(a.metadata.creationTimestamp!))[0];
+  classes
+    .filter(isDefault)
+    .sort((a, b) => b.metadata.creationTimestamp!.localeCompare(a.metadata.creationTimestamp!))[0];
 
 const cells = (c: storage.StorageClass, showAsDefault: boolean) => [
   `${name(c)}${showAsDefault ? " (default)" : ""}`,
@@ -76,7 +87,14 @@ export const storageClass: Rules<storage.StorageClass> = {
       }),
     ),
   table: {
-    columns: [nameColumn, text("Provisioner"), text("ReclaimPolicy"), text("VolumeBindingMode"), text("AllowVolumeExpansion"), ageColumn],
+    columns: [
+      nameColumn,
+      text("Provisioner"),
+      text("ReclaimPolicy"),
+      text("VolumeBindingMode"),
+      text("AllowVolumeExpansion"),
+      ageColumn,
+    ],
     cells: (c) => cells(c, isDefault(c)),
     later: [["1.37", { cells: (c, listed = []) => cells(c, c === effectiveDefault(listed)) }]],
   },

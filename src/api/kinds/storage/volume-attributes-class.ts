@@ -12,7 +12,8 @@ export const volumeAttributesClass: Rules<storage.VolumeAttributesClass> = {
   storageVersionUntil: "1.36",
   validate(c, errors, old) {
     for (const key of ["driverName", "parameters"] as const)
-      if (old && !deepEqual(c[key], old[key])) errors.forbidden(key, `updates to ${key} are forbidden.`);
+      if (old && !deepEqual(c[key], old[key]))
+        errors.forbidden(key, `updates to ${key} are forbidden.`);
     validateProvisioner(c.driverName, "driverName", errors);
     validateParameters(c.parameters, errors, true);
   },

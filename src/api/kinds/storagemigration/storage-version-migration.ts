@@ -26,21 +26,34 @@ export const storageVersionMigration: Rules<Migration> = {
     if (group) reportInvalid("group", group, dns1123Subdomain(group));
     const { resourceVersion, conditions } = migration.status ?? {};
     if (resourceVersion && !/^[1-9]\d*$/.test(resourceVersion))
-      errors.invalid("status.resourceVersion", resourceVersion, `resource version is not well formed: ${resourceVersion}`);
+      errors.invalid(
+        "status.resourceVersion",
+        resourceVersion,
+        `resource version is not well formed: ${resourceVersion}`,
+      );
     if (old?.status?.resourceVersion && old.status.resourceVersion !== resourceVersion)
       errors.invalid("status.resourceVersion", resourceVersion ?? "", IMMUTABLE);
     validateConditions(conditions, "status.conditions", errors);
-    const [running, succeeded, failed] = ["Running", "Succeeded", "Failed"].map((type) => hasCondition(migration, type));
+    const [running, succeeded, failed] = ["Running", "Succeeded", "Failed"].map((type) =>
+      hasCondition(migration, type),
+    );
     // From 1.36 on, the controller clears the Running condition in a second update.
     const isExclusive = running && !errors.gates.has("MigrationRunningWhileFinished");
     const contradictions = [
       [succeeded && failed, "Both success and failed conditions cannot be true at the same time"],
       [succeeded && isExclusive, "Running condition cannot be true when success condition is true"],
       [failed && isExclusive, "Running condition cannot be true when failed condition is true"],
-      [hasCondition(old, "Succeeded") && !succeeded, "Success condition cannot be set to false once it is true"],
-      [hasCondition(old, "Failed") && !failed, "Failed condition cannot be set to false once it is true"],
+      [
+        hasCondition(old, "Succeeded") && !succeeded,
+        "Success condition cannot be set to false once it is true",
+      ],
+      [
+        hasCondition(old, "Failed") && !failed,
+        "Failed condition cannot be set to false once it is true",
+      ],
     ] as const;
-    for (const [isViolated, why] of contradictions) if (isViolated) errors.invalid("status.conditions", conditions, why);
+    for (const [isViolated, why] of contradictions)
+      if (isViolated) errors.invalid("status.conditions", conditions, why);
   },
   table: {
     columns: [text("Name"), text("Resource"), text("Status")],

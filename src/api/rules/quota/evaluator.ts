@@ -16,9 +16,15 @@ export interface Evaluator<T = KubeObject> {
    * @param now milliseconds since the epoch
    */
   usage(object: T, now: number): Quantities;
-  /** Whether an object's usage depends on other objects, and so can change without an update of the object itself. */
+  /**
+   * Whether an object's usage depends on other objects, and so can change without an update of the
+   * object itself.
+   */
   readonly dependsOnOtherObjects?: boolean;
-  /** Whether an object matches a scope. If an evaluator omits this method, its objects match no scope. */
+  /**
+   * Whether an object matches a scope. If an evaluator omits this method, its objects match no
+   * scope.
+   */
   matchesScope?(scope: Scope, object: T): boolean;
   /** Whether an update can increase usage. A create always can. */
   mayIncreaseUsage?(next: T, old: T, subresource: string): boolean;

@@ -3,14 +3,28 @@ import type * as core from "../../gen/core/v1.ts";
 import { DEVICE_CLASS_PREFIX } from "../extended-resources.ts";
 import { isTerminal } from "../pods.ts";
 import { qosClass } from "../qos.ts";
-import { isNativeResource, isPodLevelResource, type Quantities, usageDuringResize } from "../resources.ts";
+import {
+  isNativeResource,
+  isPodLevelResource,
+  type Quantities,
+  usageDuringResize,
+} from "../resources.ts";
 import { type Evaluator, quantityOne } from "./evaluator.ts";
 import { matchesScopeSelector } from "./scope.ts";
 
 const computeResources = ["cpu", "memory", "ephemeral-storage"];
-const names = new Set(["count/pods", "pods", ...computeResources.flatMap((name) => [name, `requests.${name}`, `limits.${name}`])]);
-/** A quota on one of these requires every container to specify it. Upstream does not extend this legacy list. */
-const mustBeSpecified = new Set(["cpu", "memory"].flatMap((name) => [name, `requests.${name}`, `limits.${name}`]));
+const names = new Set([
+  "count/pods",
+  "pods",
+  ...computeResources.flatMap((name) => [name, `requests.${name}`, `limits.${name}`]),
+]);
+/**
+ * A quota on one of these requires every container to specify it. Upstream does not extend this
+ * legacy list.
+ */
+const mustBeSpecified = new Set(
+  ["cpu", "memory"].flatMap((name) => [name, `requests.${name}`, `limits.${name}`]),
+);
 
 const hasDeadline = ({ spec }: core.Pod) => (spec.activeDeadlineSeconds ?? -1) >= 0;
 
@@ -36,10 +50,13 @@ function isCharged(pod: core.Pod, now: number): boolean {
 function computeUsage(requests: Quantities, limits: Quantities): Quantities {
   const usage: Quantities = new Map([["pods", quantityOne]]);
   for (const [name, request] of requests) {
-    if (computeResources.includes(name) || name.startsWith("hugepages-")) usage.set(name, request).set(`requests.${name}`, request);
-    else if (!isNativeResource(name) || name.startsWith(DEVICE_CLASS_PREFIX)) usage.set(`requests.${name}`, request);
+    if (computeResources.includes(name) || name.startsWith("hugepages-"))
+      usage.set(name, request).set(`requests.${name}`, request);
+    else if (!isNativeResource(name) || name.startsWith(DEVICE_CLASS_PREFIX))
+      usage.set(`requests.${name}`, request);
   }
-  for (const name of computeResources) if (limits.has(name)) usage.set(`limits.${name}`, limits.get(name)!);
+  for (const name of computeResources)
+    if (limits.has(name)) usage.set(`limits.${name}`, limits.get(name)!);
   return usage;
 }
 
@@ -47,10 +64,14 @@ export const pods: Evaluator<core.Pod> = {
   matchesResourceName: (name) =>
     names.has(name) ||
     /^(requests\.)?hugepages-/.test(name) ||
-    (name.startsWith("requests.") && (!isNativeResource(name) || name.startsWith(`requests.${DEVICE_CLASS_PREFIX}`))),
+    (name.startsWith("requests.") &&
+      (!isNativeResource(name) || name.startsWith(`requests.${DEVICE_CLASS_PREFIX}`))),
   usage(pod, now) {
     const { requests, limits } = usageDuringResize(pod);
-    return new Map([["count/pods", quantityOne], ...(isCharged(pod, now) ? computeUsage(requests, limits) : [])]);
+    return new Map([
+      ["count/pods", quantityOne],
+      ...(isCharged(pod, now) ? computeUsage(requests, limits) : []),
+    ]);
   },
   matchesScope(scope, pod) {
     switch (scope.scopeName) {
@@ -70,9 +91,15 @@ export const pods: Evaluator<core.Pod> = {
         return false;
     }
   },
-  mayIncreaseUsage: (next, old, subresource) => subresource === "resize" || (!subresource && hasDeadline(next) !== hasDeadline(old)),
+  mayIncreaseUsage: (next, old, subresource) =>
+    subresource === "resize" || (!subresource && hasDeadline(next) !== hasDeadline(old)),
   checkConstraints(limited, { spec }) {
-    if (Object.keys({ ...spec.resources?.requests, ...spec.resources?.limits }).some(isPodLevelResource)) return undefined;
+    if (
+      Object.keys({ ...spec.resources?.requests, ...spec.resources?.limits }).some(
+        isPodLevelResource,
+      )
+    )
+      return undefined;
     const containers = [...spec.containers, ...(spec.initContainers ?? [])];
     const required = limited
       .filter((name) => mustBeSpecified.has(name))
@@ -81,7 +108,9 @@ export const pods: Evaluator<core.Pod> = {
         const [field, resource] = name.startsWith("limits.")
           ? (["limits", name.slice(7)] as const)
           : (["requests", name.replace("requests.", "")] as const);
-        const lacking = containers.filter(({ resources }) => resources?.[field]?.[resource] === undefined).map((c) => c.name);
+        const lacking = containers
+          .filter(({ resources }) => resources?.[field]?.[resource] === undefined)
+          .map((c) => c.name);
         return lacking.length > 0 ? [`${name} for: ${lacking.sort().join(",")}`] : [];
       });
     return required.length > 0 ? `must specify ${required.join("; ")}` : undefined;

@@ -4,7 +4,10 @@ import type { Quantity } from "../../quantity.ts";
 import { type Evaluator, quantityOne } from "./evaluator.ts";
 
 const names = ["count/services", "services", "services.nodeports", "services.loadbalancers"];
-const quantityOf = (n: number): Quantity => ({ nano: BigInt(n) * quantityOne.nano, format: quantityOne.format });
+const quantityOf = (n: number): Quantity => ({
+  nano: BigInt(n) * quantityOne.nano,
+  format: quantityOne.format,
+});
 
 /** Predicts the number of node ports, because they are allocated after quota admission. */
 function nodePorts({ type, ports = [], allocateLoadBalancerNodePorts }: core.ServiceSpec): number {

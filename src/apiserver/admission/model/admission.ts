@@ -15,7 +15,12 @@ export interface AdmissionSource {
   readonly gates: FeatureGates;
   readonly metrics: AdmissionMetrics;
   /** A consistent read of an object. */
-  get(group: string, resource: string, namespace: string | undefined, name: string): Promise<KubeObject | undefined>;
+  get(
+    group: string,
+    resource: string,
+    namespace: string | undefined,
+    name: string,
+  ): Promise<KubeObject | undefined>;
   /** Lists the cached objects of a resource, optionally in one namespace. */
   list(group: string, resource: string, namespace?: string): Iterable<KubeObject>;
   /** Maps a kind to its resource, like upstream's RESTMapper. */
@@ -23,8 +28,8 @@ export interface AdmissionSource {
   /** The other API versions that serve the same objects. */
   equivalentResources(resource: Resource): readonly Resource[];
   /**
-   * Updates objects in the transaction of a write to `primary`. `change` returns undefined to skip one. Objects in
-   * another etcd cluster are updated immediately.
+   * Updates objects in the transaction of a write to `primary`. `change` returns undefined to skip
+   * one. Objects in another etcd cluster are updated immediately.
    */
   updateInTxn(
     primary: Resource,
@@ -45,7 +50,10 @@ export type AdmitResult = "again" | void;
 
 /** Both phases are optional, and throw a StatusError to deny the request. */
 export interface AdmissionPlugin {
-  /** The mutating phase, which may change or replace the object. Returning "again" requests reinvocation. */
+  /**
+   * The mutating phase, which may change or replace the object. Returning "again" requests
+   * reinvocation.
+   */
   admit?(request: AdmissionRequest): Promise<AdmitResult> | AdmitResult;
   /** The validating phase: sees the object as it is to be stored. */
   validate?(request: AdmissionRequest): Promise<void> | void;
@@ -58,8 +66,10 @@ export type AdmissionPluginFactory = (
   configured: PluginConfigurations,
 ) => AdmissionPlugin;
 
-const isPod = (r: AdmissionRequest): boolean => r.kind.group === "" && r.kind.kind === "Pod" && !r.subresource;
+const isPod = (r: AdmissionRequest): boolean =>
+  r.kind.group === "" && r.kind.kind === "Pod" && !r.subresource;
 
 export const isPodCreate = (r: AdmissionRequest): boolean => r.operation === "create" && isPod(r);
 /** Whether the request creates or updates a pod, other than through a subresource. */
-export const isPodWrite = (r: AdmissionRequest): boolean => (r.operation === "create" || r.operation === "update") && isPod(r);
+export const isPodWrite = (r: AdmissionRequest): boolean =>
+  (r.operation === "create" || r.operation === "update") && isPod(r);

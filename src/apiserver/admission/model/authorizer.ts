@@ -42,7 +42,11 @@ class Check extends AuthzValue {
   readonly type;
   readonly authorizer: Authorizer;
   readonly attributes: Omit<Attributes, "user" | "verb">;
-  constructor(kind: typeof pathType, authorizer: Authorizer, attributes: Omit<Attributes, "user" | "verb">) {
+  constructor(
+    kind: typeof pathType,
+    authorizer: Authorizer,
+    attributes: Omit<Attributes, "user" | "verb">,
+  ) {
     super();
     this.type = kind;
     this.authorizer = authorizer;
@@ -50,7 +54,10 @@ class Check extends AuthzValue {
   }
   /** A copy of this check with more attributes. */
   withAttributes(more: Partial<NonNullable<Attributes["resource"]>>): Check {
-    return new Check(resourceType, this.authorizer, { path: "", resource: { ...this.attributes.resource!, ...more } });
+    return new Check(resourceType, this.authorizer, {
+      path: "",
+      resource: { ...this.attributes.resource!, ...more },
+    });
   }
 }
 
@@ -66,7 +73,11 @@ class Decision extends AuthzValue {
 function serviceAccount({ allowed }: Authorizer, namespace: string, name: string): Authorizer {
   if (dns1123Subdomain(name).length > 0) throw new CelError("Invalid service account name");
   if (dns1123Label(namespace).length > 0) throw new CelError("Invalid service account namespace");
-  const groups = ["system:serviceaccounts", `system:serviceaccounts:${namespace}`, "system:authenticated"];
+  const groups = [
+    "system:serviceaccounts",
+    `system:serviceaccounts:${namespace}`,
+    "system:authenticated",
+  ];
   return new Authorizer({ name: `system:serviceaccount:${namespace}:${name}`, groups }, allowed);
 }
 
@@ -79,24 +90,42 @@ const decide = ({ authorizer, attributes }: Check, verb: string) =>
   new Decision(authorizer.allowed({ ...attributes, user: authorizer.user, verb }));
 
 const unitCost = fixedCost(1);
-/** The cost of check(). The per-expression cost limit of 1,000,000 therefore allows at most two authorization checks. */
+/**
+ * The cost of check(). The per-expression cost limit of 1,000,000 therefore allows at most two
+ * authorization checks.
+ */
 const checkCost = fixedCost(350_000);
 const attributeSetter = (id: string, field: "subresource" | "namespace" | "name") =>
-  memberOverload(id, [resourceType, stringType], resourceType, (c: Check, value: string) => c.withAttributes({ [field]: value }), unitCost);
+  memberOverload(
+    id,
+    [resourceType, stringType],
+    resourceType,
+    (c: Check, value: string) => c.withAttributes({ [field]: value }),
+    unitCost,
+  );
 
 export const authorizerFunctions: Functions = {
-  path: [memberOverload("authorizer_path", [authorizerType, stringType], pathType, pathCheck, unitCost)],
+  path: [
+    memberOverload("authorizer_path", [authorizerType, stringType], pathType, pathCheck, unitCost),
+  ],
   group: [
     memberOverload(
       "authorizer_group",
       [authorizerType, stringType],
       groupType,
-      (a: Authorizer, group: string) => new Check(groupType, a, { path: "", resource: { group, version: "*", resource: "" } }),
+      (a: Authorizer, group: string) =>
+        new Check(groupType, a, { path: "", resource: { group, version: "*", resource: "" } }),
       unitCost,
     ),
   ],
   serviceAccount: [
-    memberOverload("authorizer_serviceaccount", [authorizerType, stringType, stringType], authorizerType, serviceAccount, unitCost),
+    memberOverload(
+      "authorizer_serviceaccount",
+      [authorizerType, stringType, stringType],
+      authorizerType,
+      serviceAccount,
+      unitCost,
+    ),
   ],
   resource: [
     memberOverload(
@@ -120,19 +149,42 @@ export const authorizerFunctions: Functions = {
     ),
   ],
   // No authorizer uses label selectors.
-  labelSelector: [memberOverload("resourcecheck_labelselector", [resourceType, stringType], resourceType, (c: Check) => c, unitCost)],
+  labelSelector: [
+    memberOverload(
+      "resourcecheck_labelselector",
+      [resourceType, stringType],
+      resourceType,
+      (c: Check) => c,
+      unitCost,
+    ),
+  ],
   check: [
     memberOverload("pathcheck_check", [pathType, stringType], decisionType, decide, checkCost),
-    memberOverload("resourcecheck_check", [resourceType, stringType], decisionType, decide, checkCost),
+    memberOverload(
+      "resourcecheck_check",
+      [resourceType, stringType],
+      decisionType,
+      decide,
+      checkCost,
+    ),
   ],
-  allowed: [memberOverload("decision_allowed", [decisionType], boolType, (d: Decision) => d.isAllowed, unitCost)],
+  allowed: [
+    memberOverload(
+      "decision_allowed",
+      [decisionType],
+      boolType,
+      (d: Decision) => d.isAllowed,
+      unitCost,
+    ),
+  ],
   // Authorizer errors and reasons are not exposed to CEL.
   errored: [memberOverload("decision_errored", [decisionType], boolType, () => false, unitCost)],
   error: [memberOverload("decision_error", [decisionType], stringType, () => "", unitCost)],
   reason: [memberOverload("decision_reason", [decisionType], stringType, () => "", unitCost)],
 };
 
-export const authorizerValue = (user: UserInfo, allowed: Allowed): Value => new Authorizer(user, allowed);
+export const authorizerValue = (user: UserInfo, allowed: Allowed): Value =>
+  new Authorizer(user, allowed);
 
 /** The value of `authorizer.requestResource`. */
 export function requestResource(
@@ -141,6 +193,13 @@ export function requestResource(
   allowed: Allowed,
 ): Value {
   const { group = "", version = "", resource = "" } = r ?? {};
-  const more = { ...(subResource && { subresource: subResource }), ...(namespace && { namespace }), ...(name && { name }) };
-  return new Check(resourceType, new Authorizer(user, allowed), { path: "", resource: { group, version, resource, ...more } });
+  const more = {
+    ...(subResource && { subresource: subResource }),
+    ...(namespace && { namespace }),
+    ...(name && { name }),
+  };
+  return new Check(resourceType, new Authorizer(user, allowed), {
+    path: "",
+    resource: { group, version, resource, ...more },
+  });
 }

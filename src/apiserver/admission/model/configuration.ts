@@ -14,7 +14,11 @@ export interface EventLimit {
 
 export interface ImagePolicy {
   /** Calls the webhook. Rejects if the call fails. */
-  review(spec: object): Promise<{ allowed?: boolean; reason?: string; auditAnnotations?: Readonly<Record<string, string>> }>;
+  review(spec: object): Promise<{
+    allowed?: boolean;
+    reason?: string;
+    auditAnnotations?: Readonly<Record<string, string>>;
+  }>;
   /** Milliseconds for which approvals and denials are cached. */
   readonly allowTtl: number;
   readonly denyTtl: number;
@@ -46,9 +50,15 @@ export type StaticOrder = (typeof staticOrders)[number];
 
 /** Webhook configurations, or policies and their bindings, that come from files. */
 export interface Manifests {
-  /** The current objects of a kind, sorted by name. The same object instances are returned until the files change. */
+  /**
+   * The current objects of a kind, sorted by name. The same object instances are returned until the
+   * files change.
+   */
   objectsOfKind(kind: string): readonly KubeObject[];
-  /** The order of static mutating webhooks relative to webhooks that are registered through the API. Defaults to StaticFirst. */
+  /**
+   * The order of static mutating webhooks relative to webhooks that are registered through the API.
+   * Defaults to StaticFirst.
+   */
   readonly order?: StaticOrder | undefined;
 }
 
@@ -59,10 +69,16 @@ export interface PluginConfigurations {
   readonly ValidatingAdmissionWebhook?: Manifests;
   readonly EventRateLimit?: readonly EventLimit[];
   readonly ImagePolicyWebhook?: ImagePolicy;
-  /** The allowed node selectors by namespace. The key clusterDefaultNodeSelector holds the default selector. */
+  /**
+   * The allowed node selectors by namespace. The key clusterDefaultNodeSelector holds the default
+   * selector.
+   */
   readonly PodNodeSelector?: Readonly<Record<string, string>>;
   readonly PodSecurity?: PodSecurityDefaults;
   /** The default and allowed tolerations of namespaces that lack the annotations. */
-  readonly PodTolerationRestriction?: { readonly default: readonly core.Toleration[]; readonly whitelist: readonly core.Toleration[] };
+  readonly PodTolerationRestriction?: {
+    readonly default: readonly core.Toleration[];
+    readonly whitelist: readonly core.Toleration[];
+  };
   readonly ResourceQuota?: readonly LimitedResource[];
 }

@@ -1,5 +1,6 @@
 // CEL is evaluated synchronously, but authorization webhooks are asynchronous. An
-// expression that needs a webhook's decision is aborted, and evaluated again once the decision is cached.
+// expression that needs a webhook's decision is aborted, and evaluated again once the decision is
+// cached.
 import type { Attributes, AuthorizationCheck } from "../../model/request.ts";
 
 class DecisionPending extends Error {
@@ -22,11 +23,15 @@ export class AuthorizationCache {
   readonly allowed = (attributes: Attributes): boolean => {
     const key = JSON.stringify(attributes);
     const decision = this.#cache.get(key) ?? this.#authorize(attributes);
-    if (decision instanceof Promise) throw new DecisionPending(decision.then((allowed) => this.#cache.set(key, allowed)));
+    if (decision instanceof Promise)
+      throw new DecisionPending(decision.then((allowed) => this.#cache.set(key, allowed)));
     return decision;
   };
 
-  /** Runs `expressions`, retrying after each pending authorization decision. The callback must therefore have no side effects. */
+  /**
+   * Runs `expressions`, retrying after each pending authorization decision. The callback must
+   * therefore have no side effects.
+   */
   async evaluate<T>(expressions: () => T): Promise<T> {
     for (;;) {
       try {

@@ -1,4 +1,5 @@
-// The CEL environment of admission policies and match conditions (k8s.io/apiserver/pkg/admission/plugin/cel).
+// The CEL environment of admission policies and match conditions
+// (k8s.io/apiserver/pkg/admission/plugin/cel).
 
 import { jsonPatch } from "../../../api/cel/library/strings.ts";
 import {
@@ -24,7 +25,12 @@ import { aggregateMessages } from "../../../api/status.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
 import type { KubernetesVersion } from "../../../api/version.ts";
 import type { Attributes, UserInfo } from "../../model/request.ts";
-import { authorizerFunctions, authorizerTypes, authorizerValue, requestResource } from "./authorizer.ts";
+import {
+  authorizerFunctions,
+  authorizerTypes,
+  authorizerValue,
+  requestResource,
+} from "./authorizer.ts";
 
 const text: Schema = { type: "string" };
 const number: Schema = { type: "integer" };
@@ -47,12 +53,24 @@ const request: Schema = {
   type: "object",
   required: ["kind", "resource", "requestKind", "requestResource", "name", "operation", "userInfo"],
   properties: {
-    ...{ kind, resource, subResource: text, requestKind: kind, requestResource: resource, requestSubResource: text },
+    ...{
+      kind,
+      resource,
+      subResource: text,
+      requestKind: kind,
+      requestResource: resource,
+      requestSubResource: text,
+    },
     ...{ uid: text, name: text, namespace: text, operation: text, dryRun: { type: "boolean" } },
     options: { "x-kubernetes-preserve-unknown-fields": true },
     userInfo: {
       type: "object",
-      properties: { username: text, uid: text, groups: stringList, extra: { type: "object", additionalProperties: stringList } },
+      properties: {
+        username: text,
+        uid: text,
+        groups: stringList,
+        extra: { type: "object", additionalProperties: stringList },
+      },
     },
   },
 };
@@ -64,24 +82,49 @@ const namespace: Schema = {
     metadata: {
       type: "object",
       properties: {
-        ...{ name: text, generateName: text, namespace: text, uid: text, UID: text, resourceVersion: text, finalizers: stringList },
-        ...{ labels: { type: "object", additionalProperties: text }, annotations: { type: "object", additionalProperties: text } },
-        ...{ creationTimestamp: time, deletionTimestamp: time, deletionGracePeriodSeconds: number, generation: number },
+        ...{
+          name: text,
+          generateName: text,
+          namespace: text,
+          uid: text,
+          UID: text,
+          resourceVersion: text,
+          finalizers: stringList,
+        },
+        ...{
+          labels: { type: "object", additionalProperties: text },
+          annotations: { type: "object", additionalProperties: text },
+        },
+        ...{
+          creationTimestamp: time,
+          deletionTimestamp: time,
+          deletionGracePeriodSeconds: number,
+          generation: number,
+        },
       },
     },
     spec: { type: "object", properties: { finalizers: stringList } },
-    status: { type: "object", properties: { phase: text, conditions: { type: "array", items: condition } } },
+    status: {
+      type: "object",
+      properties: { phase: text, conditions: { type: "array", items: condition } },
+    },
   },
 };
 
-/** As in upstream's declarations, field names are not escaped. `dynamicFields` are those that have no type in the schema. */
+/**
+ * As in upstream's declarations, field names are not escaped. `dynamicFields` are those that have
+ * no type in the schema.
+ */
 function toDeclaredType(type: types.Type, dynamicFields: readonly string[] = []): types.Type {
   if (!type.fields) return type;
   const fields = [...type.fields].map(([name, field]) => {
     const unescaped = name === "__namespace__" ? "namespace" : name;
     return [unescaped, toDeclaredType(field)] as const;
   });
-  return { ...type, fields: new Map([...fields, ...dynamicFields.map((name) => [name, types.dynType] as const)]) };
+  return {
+    ...type,
+    fields: new Map([...fields, ...dynamicFields.map((name) => [name, types.dynType] as const)]),
+  };
 }
 
 const commonVariables: Readonly<Record<string, types.Type>> = {
@@ -90,14 +133,27 @@ const commonVariables: Readonly<Record<string, types.Type>> = {
   request: toDeclaredType(typeOfSchema(request)!, ["options"]),
   namespaceObject: toDeclaredType(typeOfSchema(namespace)!),
 };
-const authorizer = { authorizer: authorizerTypes.authorizer, "authorizer.requestResource": authorizerTypes.resource };
+const authorizer = {
+  authorizer: authorizerTypes.authorizer,
+  "authorizer.requestResource": authorizerTypes.resource,
+};
 
 const jsonPatchType = types.object(
   "JSONPatch",
-  new Map(Object.entries({ op: types.stringType, from: types.stringType, path: types.stringType, value: types.dynType })),
+  new Map(
+    Object.entries({
+      op: types.stringType,
+      from: types.stringType,
+      path: types.stringType,
+      value: types.dynType,
+    }),
+  ),
 );
 
-/** The CEL types that mutations construct: JSONPatch{…}, and Object{…}, Object.spec{…} and so on with any fields. */
+/**
+ * The CEL types that mutations construct: JSONPatch{…}, and Object{…}, Object.spec{…} and so on
+ * with any fields.
+ */
 function patchTypes(name: string): types.Type | undefined {
   if (name === jsonPatchType.name) return jsonPatchType;
   return /^Object($|\.)/.test(name) ? types.object(name) : undefined;
@@ -112,7 +168,10 @@ export interface CompileOptions {
   readonly hasPatchTypes?: boolean;
   /** Message expressions have no `authorizer`. */
   readonly withoutAuthorizer?: boolean;
-  /** The types of the policy's spec.variables that the expression can use. A variable can use only those declared before it. */
+  /**
+   * The types of the policy's spec.variables that the expression can use. A variable can use only
+   * those declared before it.
+   */
   readonly variableTypes?: ReadonlyMap<string, types.Type>;
   /** The types of the object and the parameters. Both default to dyn. */
   readonly object?: types.Type;
@@ -133,13 +192,19 @@ export interface Expression {
 /** The required type of an expression, or "" for any. */
 type ResultType = "" | "bool" | "string" | "string or null" | "Object" | "list(JSONPatch)";
 
-export function compile(source: string, result: ResultType, scope: CompileOptions = {}): Expression {
+export function compile(
+  source: string,
+  result: ResultType,
+  scope: CompileOptions = {},
+): Expression {
   const variables = {
     ...commonVariables,
     ...(!scope.withoutAuthorizer && authorizer),
     ...(scope.object && { object: scope.object, oldObject: scope.object }),
     ...(scope.hasParams && { params: scope.params ?? types.dynType }),
-    ...(scope.variableTypes && { variables: types.object("kubernetes.variables", scope.variableTypes) }),
+    ...(scope.variableTypes && {
+      variables: types.object("kubernetes.variables", scope.variableTypes),
+    }),
   };
   const compiled = compileExpression(source, {
     variables,
@@ -155,14 +220,21 @@ export function compile(source: string, result: ResultType, scope: CompileOption
 
 function resultTypeError(result: ResultType, type: types.Type): string | undefined {
   const name = type.kind === "null" ? "null_type" : types.formatType(type);
-  const fits = result === "" || result === name || (result === "string or null" && ["string", "null_type"].includes(name));
+  const fits =
+    result === "" ||
+    result === name ||
+    (result === "string or null" && ["string", "null_type"].includes(name));
   if (fits) return undefined;
   const wanted = result === "string or null" ? "one of [string null_type]" : result;
   return `must evaluate to ${wanted} but got ${name}`;
 }
 
 /** Adds a validation error for the field if its expression did not compile. */
-export function reportCompileError({ source, compiled }: Expression, field: string, errors: Errors): void {
+export function reportCompileError(
+  { source, compiled }: Expression,
+  field: string,
+  errors: Errors,
+): void {
   if (!("error" in compiled)) return;
   if (compiled.isInstantiationError) errors.internal(field, compiled.error);
   else errors.invalid(field, source, compiled.error);
@@ -191,7 +263,8 @@ export function variablesOf(
   };
 }
 
-const EXHAUSTED = "validation failed due to running out of cost budget, no further validation rules will be run";
+const EXHAUSTED =
+  "validation failed due to running out of cost budget, no further validation rules will be run";
 
 /** A runtime cost budget that several expressions share. */
 export class CostBudget {
@@ -200,7 +273,10 @@ export class CostBudget {
     this.#left = units;
   }
 
-  /** Throws CelError or CostExceeded if evaluation fails, and OutOfBudget if the budget is exhausted. */
+  /**
+   * Throws CelError or CostExceeded if evaluation fails, and OutOfBudget if the budget is
+   * exhausted.
+   */
   run({ program }: CompiledExpression, variables: Variables): Value {
     const meter = new CostTracker(PER_CALL_COST_LIMIT);
     let result: { value: Value } | { error: unknown };
@@ -215,8 +291,14 @@ export class CostBudget {
     return result.value;
   }
 
-  /** Returns an expression's value, or its compilation or evaluation error. Throws OutOfBudget if the cost budget is exhausted. */
-  evaluate({ source, compiled }: Expression, variables: Variables): { value: Value } | { error: string } {
+  /**
+   * Returns an expression's value, or its compilation or evaluation error. Throws OutOfBudget if
+   * the cost budget is exhausted.
+   */
+  evaluate(
+    { source, compiled }: Expression,
+    variables: Variables,
+  ): { value: Value } | { error: string } {
     if ("error" in compiled) return { error: `compilation error: ${compiled.error}` };
     try {
       return { value: this.run(compiled, variables) };

@@ -1,6 +1,9 @@
 // Matches requests against a webhook's or policy's rules, namespace selector and
 // object selector (k8s.io/apiserver/pkg/admission/plugin/webhook/predicates).
-import type { MatchResources, NamedRuleWithOperations } from "../../../api/gen/admissionregistration/v1.ts";
+import type {
+  MatchResources,
+  NamedRuleWithOperations,
+} from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { type LabelSelector, labelSelectorAsSelector } from "../../../api/rules/selectors.ts";
 import { notFound } from "../../../api/status.ts";
@@ -20,7 +23,12 @@ export interface MatchCriteria {
 }
 
 export const matchCriteriaOf = (
-  { namespaceSelector = {}, objectSelector = {}, excludeResourceRules = [], matchPolicy }: MatchResources,
+  {
+    namespaceSelector = {},
+    objectSelector = {},
+    excludeResourceRules = [],
+    matchPolicy,
+  }: MatchResources,
   rules?: Rules,
 ): MatchCriteria => ({
   namespaces: labelSelectorAsSelector(namespaceSelector),
@@ -39,15 +47,27 @@ export async function matchRequest(
   const { objects, rules, excluded } = criteria;
   const { object, old, operation, resource } = request;
   const isSelected = ({ metadata: { labels } }: KubeObject) => objects.matches(labels);
-  if (!objects.isEverything && !(operation !== "delete" && isSelected(object)) && !(old && isSelected(old))) return undefined;
+  if (
+    !objects.isEverything &&
+    !(operation !== "delete" && isSelected(object)) &&
+    !(old && isSelected(old))
+  )
+    return undefined;
   const others = criteria.isExact ? [] : source.equivalentResources(resource);
   if (matchedVersion(excluded, request, others)) return undefined;
   const found = rules ? matchedVersion(rules, request, others) : resource;
   return found && (await matchesNamespaceSelector(criteria, request, source)) ? found : undefined;
 }
 
-/** Returns the request's own version if a rule matches it, or else the first equivalent version that a rule matches. */
-function matchedVersion(rules: Rules, request: AdmissionRequest, others: readonly Resource[]): Resource | undefined {
+/**
+ * Returns the request's own version if a rule matches it, or else the first equivalent version that
+ * a rule matches.
+ */
+function matchedVersion(
+  rules: Rules,
+  request: AdmissionRequest,
+  others: readonly Resource[],
+): Resource | undefined {
   if (rules.some((rule) => isRuleFor(rule, request, request.resource))) return request.resource;
   for (const rule of rules) {
     const found = others.find((other) => isRuleFor(rule, request, other));
@@ -56,9 +76,14 @@ function matchedVersion(rules: Rules, request: AdmissionRequest, others: readonl
   return undefined;
 }
 
-const has = (items: readonly string[] | undefined, wanted: string): boolean => items?.some((i) => i === "*" || i === wanted) ?? false;
+const has = (items: readonly string[] | undefined, wanted: string): boolean =>
+  items?.some((i) => i === "*" || i === wanted) ?? false;
 
-function isRuleFor(rule: NamedRuleWithOperations, { operation, subresource = "", object }: AdmissionRequest, { info }: Resource): boolean {
+function isRuleFor(
+  rule: NamedRuleWithOperations,
+  { operation, subresource = "", object }: AdmissionRequest,
+  { info }: Resource,
+): boolean {
   const { scope = "*", resources = [], resourceNames = [] } = rule;
   return (
     (scope === "*" || (scope === "Namespaced") === info.namespaced) &&

@@ -12,7 +12,9 @@ import { fromMatchedVersion } from "./review.ts";
 const INVALID_MANAGED_FIELDS =
   ".metadata.managedFields was in an invalid state after admission; this could be caused by an outdated mutating admission controller; please fix your requests";
 
-/** Tracks which webhooks or policies need reinvocation because the object changed after they ran. */
+/**
+ * Tracks which webhooks or policies need reinvocation because the object changed after they ran.
+ */
 export class ReinvocationContext<Mutator> {
   #reinvocable = new Set<Mutator>();
   readonly #toReinvoke = new Set<Mutator>();
@@ -42,9 +44,15 @@ export const matchedKind = (request: AdmissionRequest, matched: Resource): Kind 
   request.bodyKind ? kindOf(request.bodyKind)! : matched.info;
 
 /** Replaces the request's object with a mutator's result. Resolves with whether it changed. */
-export async function replaceObject(request: AdmissionRequest, matched: Resource, original: unknown, next: unknown): Promise<boolean> {
+export async function replaceObject(
+  request: AdmissionRequest,
+  matched: Resource,
+  original: unknown,
+  next: unknown,
+): Promise<boolean> {
   const context = { ...request.context, fieldValidation: "Ignore" } as const;
-  const decode = (value: unknown) => decodeBody({ info: matchedKind(request, matched), gates: request.gates, context }, { value });
+  const decode = (value: unknown) =>
+    decodeBody({ info: matchedKind(request, matched), gates: request.gates, context }, { value });
   const decoded = decode(next);
   if (deepEqual(decoded, decode(original))) return false;
   if (request.bodyKind) {
@@ -56,7 +64,8 @@ export async function replaceObject(request: AdmissionRequest, matched: Resource
   checkNamespace(request.resource, object, metadata.namespace);
   if (request.hasGeneratedName) object.metadata.name ??= metadata.name;
   // The server owns these fields.
-  for (const field of ["uid", "creationTimestamp"] as const) if (metadata[field]) object.metadata[field] = metadata[field];
+  for (const field of ["uid", "creationTimestamp"] as const)
+    if (metadata[field]) object.metadata[field] = metadata[field];
   if (!decodeManagers(object.metadata.managedFields)) {
     request.context.warn?.(INVALID_MANAGED_FIELDS);
     object.metadata.managedFields = metadata.managedFields;

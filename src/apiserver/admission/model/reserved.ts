@@ -1,4 +1,5 @@
-// Restrictions on admission configurations that are created through the API: reserved names, and resources that webhooks cannot match.
+// Restrictions on admission configurations that are created through the API: reserved names, and
+// resources that webhooks cannot match.
 
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { ValidatingWebhook } from "../../../api/gen/admissionregistration/v1.ts";
@@ -10,7 +11,10 @@ import type { RequestContext } from "../../model/request.ts";
 /** The name suffix of configurations that come from static manifests. */
 export const STATIC_SUFFIX = ".static.k8s.io";
 
-/** Rejects a new object whose name ends in STATIC_SUFFIX. Only warns on an update, or if ManifestBasedAdmissionControlConfig is off. */
+/**
+ * Rejects a new object whose name ends in STATIC_SUFFIX. Only warns on an update, or if
+ * ManifestBasedAdmissionControlConfig is off.
+ */
 export function checkStaticName(
   { metadata: { name = "" } }: KubeObject,
   old: unknown,
@@ -20,16 +24,20 @@ export function checkStaticName(
   if (!name.endsWith(STATIC_SUFFIX) || !gates.has("StaticNamesReserved")) return [];
   const why = `names ending with "${STATIC_SUFFIX}" are reserved for static manifest-based configurations and cannot be managed via the API`;
   const errors = new Errors();
-  if (!old && gates.enabled("ManifestBasedAdmissionControlConfig")) errors.invalid("metadata.name", name, why);
+  if (!old && gates.enabled("ManifestBasedAdmissionControlConfig"))
+    errors.invalid("metadata.name", name, why);
   else context.warn?.(`metadata.name: ${why}`);
   return errors.list;
 }
 
 const reviews: ReadonlySet<string> = new Set([
   ...["selfsubjectreviews", "tokenreviews"].map((name) => `${name}.authentication.k8s.io`),
-  ...["localsubjectaccessreviews", "selfsubjectaccessreviews", "selfsubjectrulesreviews", "subjectaccessreviews"].map(
-    (name) => `${name}.authorization.k8s.io`,
-  ),
+  ...[
+    "localsubjectaccessreviews",
+    "selfsubjectaccessreviews",
+    "selfsubjectrulesreviews",
+    "subjectaccessreviews",
+  ].map((name) => `${name}.authorization.k8s.io`),
 ]);
 
 /** Warns of rules that name token and access reviews, for which webhooks are not called. */
@@ -43,7 +51,12 @@ export function warnOfExcludedResources(
     for (const [j, { apiGroups = [], resources = [] }] of (rules ?? []).entries()) {
       if (apiGroups.includes("*") || resources.includes("*")) continue;
       for (const name of reviews)
-        if (apiGroups.includes(name.slice(name.indexOf(".") + 1)) && resources.includes(name.slice(0, name.indexOf("."))))
-          context.warn?.(`webhooks[${i}].rules[${j}]: ${name} is excluded from admission webhooks; this rule will have no effect`);
+        if (
+          apiGroups.includes(name.slice(name.indexOf(".") + 1)) &&
+          resources.includes(name.slice(0, name.indexOf(".")))
+        )
+          context.warn?.(
+            `webhooks[${i}].rules[${j}]: ${name} is excluded from admission webhooks; this rule will have no effect`,
+          );
     }
 }

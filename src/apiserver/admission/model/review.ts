@@ -1,4 +1,5 @@
-// Builds the AdmissionRequest for webhooks and CEL, with objects in the API version that they matched.
+// Builds the AdmissionRequest for webhooks and CEL, with objects in the API version that they
+// matched.
 import type * as admission from "../../../api/gen/admission/v1.ts";
 import type { Kind } from "../../../api/kinds/model/kind.ts";
 import type { GroupVersionKind, KubeObject } from "../../../api/object.ts";
@@ -7,22 +8,37 @@ import type { MutableObject } from "../../model/object.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 
 /** Converts an object in the write pipeline to an equivalent resource's version. */
-export async function toMatchedVersion(object: KubeObject, from: Resource, to: Resource): Promise<KubeObject> {
+export async function toMatchedVersion(
+  object: KubeObject,
+  from: Resource,
+  to: Resource,
+): Promise<KubeObject> {
   if (from === to && !from.strategy.conversion) return object;
-  const stored = from.strategy.conversion ? object : ((await from.strategy.versions?.toStorage(object as MutableObject)) ?? object);
+  const stored = from.strategy.conversion
+    ? object
+    : ((await from.strategy.versions?.toStorage(object as MutableObject)) ?? object);
   const { conversion, versions } = to.strategy;
   if (conversion) return conversion.fromStored(stored);
-  return versions ? (versions.convertLocally(stored) ?? (await versions.convertByWebhook!([stored]))[0]!) : stored;
+  return versions
+    ? (versions.convertLocally(stored) ?? (await versions.convertByWebhook!([stored]))[0]!)
+    : stored;
 }
 
 /** The inverse of `toMatchedVersion`. */
-export async function fromMatchedVersion(object: MutableObject, from: Resource, to: Resource): Promise<MutableObject> {
+export async function fromMatchedVersion(
+  object: MutableObject,
+  from: Resource,
+  to: Resource,
+): Promise<MutableObject> {
   if (from === to && !from.strategy.conversion) return object;
   const { conversion, versions } = from.strategy;
-  const stored = conversion ? (conversion.toStored(object) as MutableObject) : ((await versions?.toStorage(object)) ?? object);
+  const stored = conversion
+    ? (conversion.toStored(object) as MutableObject)
+    : ((await versions?.toStorage(object)) ?? object);
   if (to.strategy.conversion || !to.strategy.versions) return stored;
   return structuredClone(
-    to.strategy.versions.convertLocally(stored) ?? (await to.strategy.versions.convertByWebhook!([stored]))[0]!,
+    to.strategy.versions.convertLocally(stored) ??
+      (await to.strategy.versions.convertByWebhook!([stored]))[0]!,
   ) as MutableObject;
 }
 
@@ -32,10 +48,16 @@ const resourceOf = ({ group, version, plural }: Kind) => ({ group, version, reso
 /** As upstream, the mutating phase sees a new object without its UID and generated name. */
 function withoutGeneratedIdentity(object: KubeObject, generated = false): KubeObject {
   const { uid: _, name, ...metadata } = object.metadata;
-  return { ...object, metadata: { ...(!generated && { name }), ...metadata, creationTimestamp: null as never } };
+  return {
+    ...object,
+    metadata: { ...(!generated && { name }), ...metadata, creationTimestamp: null as never },
+  };
 }
 
-/** Strips `metadata` from connect options such as PodExecOptions. It only identifies the target object and is not part of the options. */
+/**
+ * Strips `metadata` from connect options such as PodExecOptions. It only identifies the target
+ * object and is not part of the options.
+ */
 const optionsOf = ({ metadata: _, ...options }: KubeObject) => options as KubeObject;
 
 export async function buildAdmissionRequest(
@@ -43,13 +65,26 @@ export async function buildAdmissionRequest(
   matched: Resource,
   isMutating: boolean,
 ): Promise<admission.AdmissionRequest> {
-  const { operation, kind, resource, subresource, bodyKind, object, old, context, hasGeneratedName } = request;
+  const {
+    operation,
+    kind,
+    resource,
+    subresource,
+    bodyKind,
+    object,
+    old,
+    context,
+    hasGeneratedName,
+  } = request;
   const { name: username, uid, groups, extra } = context.user;
   const { name, namespace } = object.metadata;
   const isNamespace = kind.group === "" && kind.kind === "Namespace";
   const isNew = isMutating && operation === "create" && !bodyKind;
   const convert = (o: KubeObject) => (bodyKind ? o : toMatchedVersion(o, resource, matched));
-  const newObject = operation === "delete" ? null : await convert(operation === "connect" ? optionsOf(object) : object);
+  const newObject =
+    operation === "delete"
+      ? null
+      : await convert(operation === "connect" ? optionsOf(object) : object);
   const action = operation[0]!.toUpperCase() + operation.slice(1);
   return {
     uid: randomUUID(),
@@ -62,7 +97,12 @@ export async function buildAdmissionRequest(
     ...(name && !(isNew && hasGeneratedName) && { name }),
     ...(isNamespace ? { namespace: name } : namespace && { namespace }),
     operation: operation.toUpperCase(),
-    userInfo: { username, ...(uid && { uid }), groups: [...groups], ...(extra && { extra: extra as Record<string, string[]> }) },
+    userInfo: {
+      username,
+      ...(uid && { uid }),
+      groups: [...groups],
+      ...(extra && { extra: extra as Record<string, string[]> }),
+    },
     object: newObject && isNew ? withoutGeneratedIdentity(newObject, hasGeneratedName) : newObject,
     oldObject: old ? await convert(old) : null,
     dryRun: context.dryRun ?? false,
@@ -73,7 +113,8 @@ export async function buildAdmissionRequest(
             kind: `${action}Options`,
             apiVersion: "meta.k8s.io/v1",
             ...(context.dryRun && { dryRun: ["All"] }),
-            ...(operation !== "delete" && context.fieldManager && { fieldManager: context.fieldManager }),
+            ...(operation !== "delete" &&
+              context.fieldManager && { fieldManager: context.fieldManager }),
           },
   };
 }

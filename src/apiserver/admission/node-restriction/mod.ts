@@ -22,13 +22,23 @@ const signers = ["kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-
 /** A kubelet may only update the volume expansion fields of a PVC's status. */
 function checkClaimStatusUpdate(nodeRequest: NodeRequest): void {
   const { node, request } = nodeRequest;
-  if (request.subresource !== "status") throw forbiddenError(nodeRequest, "may only update PVC status");
+  if (request.subresource !== "status")
+    throw forbiddenError(nodeRequest, "may only update PVC status");
   if (request.operation !== "update")
-    throw forbiddenError(nodeRequest, `unexpected operation ${JSON.stringify(request.operation.toUpperCase())}`);
+    throw forbiddenError(
+      nodeRequest,
+      `unexpected operation ${JSON.stringify(request.operation.toUpperCase())}`,
+    );
   const withoutExpansionFields = (claim: unknown) => {
     const { metadata, status, ...others } = copy(claim) as core.PersistentVolumeClaim;
     const { resourceVersion: _, managedFields: _m, ...otherMetadata } = metadata;
-    const { capacity: _c, conditions: _o, allocatedResources: _a, allocatedResourceStatuses: _s, ...otherStatus } = status ?? {};
+    const {
+      capacity: _c,
+      conditions: _o,
+      allocatedResources: _a,
+      allocatedResourceStatuses: _s,
+      ...otherStatus
+    } = status ?? {};
     return { ...others, metadata: otherMetadata, status: otherStatus };
   };
   if (!deepEqual(withoutExpansionFields(request.object), withoutExpansionFields(request.old)))
@@ -41,26 +51,45 @@ function checkClaimStatusUpdate(nodeRequest: NodeRequest): void {
 function admitLease(nodeRequest: NodeRequest): void {
   const { namespace, name } = nodeRequest.request.object.metadata;
   if (namespace !== LEASE_NAMESPACE)
-    throw forbiddenError(nodeRequest, `can only access leases in the ${JSON.stringify(LEASE_NAMESPACE)} system namespace`);
-  if (name !== nodeRequest.node) throw forbiddenError(nodeRequest, "can only access node lease with the same name as the requesting node");
+    throw forbiddenError(
+      nodeRequest,
+      `can only access leases in the ${JSON.stringify(LEASE_NAMESPACE)} system namespace`,
+    );
+  if (name !== nodeRequest.node)
+    throw forbiddenError(
+      nodeRequest,
+      "can only access node lease with the same name as the requesting node",
+    );
 }
 
 function admitCsiNode(nodeRequest: NodeRequest): void {
   if (nodeRequest.request.object.metadata.name !== nodeRequest.node)
-    throw forbiddenError(nodeRequest, "can only access CSINode with the same name as the requesting node");
+    throw forbiddenError(
+      nodeRequest,
+      "can only access CSINode with the same name as the requesting node",
+    );
 }
 
 function admitResourceSlice(nodeRequest: NodeRequest): void {
   const { operation, object } = nodeRequest.request;
   if (operation !== "create" && operation !== "delete") return;
   if ((object as unknown as resource.ResourceSlice).spec.nodeName !== nodeRequest.node)
-    throw forbiddenError(nodeRequest, `can only ${operation} ResourceSlice with the same NodeName as the requesting node`);
+    throw forbiddenError(
+      nodeRequest,
+      `can only ${operation} ResourceSlice with the same NodeName as the requesting node`,
+    );
 }
 
 async function admitCsr(nodeRequest: NodeRequest): Promise<void> {
   const { node, request, source } = nodeRequest;
-  if (request.operation !== "create" || source.gates.enabled("AllowInsecureKubeletCertificateSigningRequests")) return;
-  const { signerName, request: pem } = (request.object as unknown as certificates.CertificateSigningRequest).spec;
+  if (
+    request.operation !== "create" ||
+    source.gates.enabled("AllowInsecureKubeletCertificateSigningRequests")
+  )
+    return;
+  const { signerName, request: pem } = (
+    request.object as unknown as certificates.CertificateSigningRequest
+  ).spec;
   if (!signers.includes(signerName)) return;
   let name: string;
   try {
@@ -68,7 +97,8 @@ async function admitCsr(nodeRequest: NodeRequest): Promise<void> {
   } catch (error) {
     throw forbiddenError(nodeRequest, `unable to parse csr: ${(error as Error).message}`);
   }
-  if (name !== `system:node:${node}`) throw forbiddenError(nodeRequest, `can only create a node CSR with CN=system:node:${node}`);
+  if (name !== `system:node:${node}`)
+    throw forbiddenError(nodeRequest, `can only create a node CSR with CN=system:node:${node}`);
 }
 
 const all =
@@ -89,7 +119,10 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ["certificates.k8s.io/podcertificaterequests", admitPodCertificateRequest],
 ]);
 
-/** The rules for a node's agent (system:kubun-agent:NAME). RBAC lets agents write these resources, and the rules limit which objects. */
+/**
+ * The rules for a node's agent (system:kubun-agent:NAME). RBAC lets agents write these resources,
+ * and the rules limit which objects.
+ */
 const agentRules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ["/nodes", admitNode],
   ["/persistentvolumes", admitPersistentVolume],
@@ -104,7 +137,13 @@ export const nodeRestriction: AdmissionPluginFactory = (source) => ({
     const node = kubelet ?? nodeNameOfAgent(context.user);
     if (node === undefined) return;
     const nodeRequest = { node, request, source };
-    if (node === "") throw forbiddenError(nodeRequest, `could not determine node from user ${JSON.stringify(context.user.name)}`);
-    return (kubelet === undefined ? agentRules : rules).get(`${kind.group}/${kind.plural}`)?.(nodeRequest);
+    if (node === "")
+      throw forbiddenError(
+        nodeRequest,
+        `could not determine node from user ${JSON.stringify(context.user.name)}`,
+      );
+    return (kubelet === undefined ? agentRules : rules).get(`${kind.group}/${kind.plural}`)?.(
+      nodeRequest,
+    );
   },
 });

@@ -1,4 +1,5 @@
-// Restricts a kubelet's updates of its Node, so that it cannot attract pods that are meant for other nodes.
+// Restricts a kubelet's updates of its Node, so that it cannot attract pods that are meant for
+// other nodes.
 
 import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
@@ -8,7 +9,10 @@ import { forbiddenError, type NodeRequest } from "./rule.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
-/** Returns the sorted keys of the reserved labels that a request adds, changes or removes. A kubelet may not modify reserved labels. */
+/**
+ * Returns the sorted keys of the reserved labels that a request adds, changes or removes. A kubelet
+ * may not modify reserved labels.
+ */
 export const forbiddenLabels = (newLabels: Labels = {}, oldLabels: Labels = {}): string[] =>
   [...new Set([...Object.keys(newLabels), ...Object.keys(oldLabels)])]
     .filter((label) => newLabels[label] !== oldLabels[label] && isReservedNodeLabel(label))
@@ -25,26 +29,39 @@ export function admitNode(nodeRequest: NodeRequest): void {
   if (name !== node) throw refuse(`${who} is not allowed to modify node ${JSON.stringify(name)}`);
   const { configSource } = next.spec ?? {};
   if (request.operation === "create") {
-    if (configSource) throw refuse(`${who} is not allowed to create pods with a non-nil configSource`);
+    if (configSource)
+      throw refuse(`${who} is not allowed to create pods with a non-nil configSource`);
     const labels = forbiddenLabels(next.metadata.labels);
-    if (labels.length > 0) throw refuse(`${who} is not allowed to set the following labels: ${labels.join(", ")}`);
+    if (labels.length > 0)
+      throw refuse(`${who} is not allowed to set the following labels: ${labels.join(", ")}`);
   }
   if (request.operation !== "update") return;
   const old = request.old as core.Node;
   if (configSource && !deepEqual(configSource, old.spec?.configSource))
     throw refuse(`${who} is not allowed to update configSource to a new non-nil configSource`);
-  if (!same(next.spec?.taints, old.spec?.taints)) throw refuse(`${who} is not allowed to modify taints`);
-  if (!same(next.metadata.ownerReferences, old.metadata.ownerReferences)) throw refuse(`${who} is not allowed to modify ownerReferences`);
+  if (!same(next.spec?.taints, old.spec?.taints))
+    throw refuse(`${who} is not allowed to modify taints`);
+  if (!same(next.metadata.ownerReferences, old.metadata.ownerReferences))
+    throw refuse(`${who} is not allowed to modify ownerReferences`);
   const labels = forbiddenLabels(next.metadata.labels, old.metadata.labels);
   if (labels.length > 0) throw refuse(`is not allowed to modify labels: ${labels.join(", ")}`);
 }
 
-/** Without this check, a node could shed its taints and labels by leaving the cluster and registering again. */
+/**
+ * Without this check, a node could shed its taints and labels by leaving the cluster and
+ * registering again.
+ */
 export async function denyRemovedNode(nodeRequest: NodeRequest): Promise<void> {
   if (nodeRequest.request.operation !== "create") return;
-  const departed = (await nodeRequest.source.get("", "configmaps", removedNodesConfigMap.namespace, removedNodesConfigMap.name)) as
-    | core.ConfigMap
-    | undefined;
+  const departed = (await nodeRequest.source.get(
+    "",
+    "configmaps",
+    removedNodesConfigMap.namespace,
+    removedNodesConfigMap.name,
+  )) as core.ConfigMap | undefined;
   if (Object.hasOwn(departed?.data ?? {}, nodeRequest.node))
-    throw forbiddenError(nodeRequest, `node ${JSON.stringify(nodeRequest.node)} has left the cluster, and needs a token to join again`);
+    throw forbiddenError(
+      nodeRequest,
+      `node ${JSON.stringify(nodeRequest.node)} has left the cluster, and needs a token to join again`,
+    );
 }

@@ -16,21 +16,28 @@ export async function admitPod(nodeRequest: NodeRequest): Promise<void> {
     case "":
       if (operation === "create") return admitMirrorPod(nodeRequest);
       if (operation !== "delete")
-        throw refuse(`unexpected operation ${JSON.stringify(operationName)}, ${who} can only create and delete mirror pods`);
-      if ((request.old as core.Pod).spec.nodeName !== node) throw refuse(`${who} can only delete pods with spec.nodeName set to itself`);
+        throw refuse(
+          `unexpected operation ${JSON.stringify(operationName)}, ${who} can only create and delete mirror pods`,
+        );
+      if ((request.old as core.Pod).spec.nodeName !== node)
+        throw refuse(`${who} can only delete pods with spec.nodeName set to itself`);
       return;
     case "status":
-      if (operation !== "update") throw refuse(`unexpected operation ${JSON.stringify(operationName)}`);
+      if (operation !== "update")
+        throw refuse(`unexpected operation ${JSON.stringify(operationName)}`);
       return admitPodStatus(nodeRequest);
     case "eviction": {
       if (operation !== "create") throw refuse(`unexpected operation ${operationName}`);
       const { namespace, name = "" } = request.object.metadata;
       const pod = await mustGet<core.Pod>(nodeRequest.source, "pods", namespace, name);
-      if (pod.spec.nodeName !== node) throw refuse(`node ${node} can only evict pods with spec.nodeName set to itself`);
+      if (pod.spec.nodeName !== node)
+        throw refuse(`node ${node} can only evict pods with spec.nodeName set to itself`);
       return;
     }
     default:
-      throw refuse(`unexpected pod subresource ${JSON.stringify(subresource)}, only 'status' and 'eviction' are allowed`);
+      throw refuse(
+        `unexpected pod subresource ${JSON.stringify(subresource)}, only 'status' and 'eviction' are allowed`,
+      );
   }
 }
 
@@ -40,16 +47,23 @@ async function admitMirrorPod(nodeRequest: NodeRequest): Promise<void> {
   const refuse = (why: string) => forbiddenError(nodeRequest, why);
   const pod = request.object as core.Pod;
   if (!isMirrorPod(pod))
-    throw refuse(`pod does not have ${JSON.stringify(MIRROR_ANNOTATION)} annotation, ${who} can only create mirror pods`);
-  if (pod.spec.nodeName !== node) throw refuse(`${who} can only create pods with spec.nodeName set to itself`);
+    throw refuse(
+      `pod does not have ${JSON.stringify(MIRROR_ANNOTATION)} annotation, ${who} can only create mirror pods`,
+    );
+  if (pod.spec.nodeName !== node)
+    throw refuse(`${who} can only create pods with spec.nodeName set to itself`);
   const [owner, ...others] = pod.metadata.ownerReferences ?? [];
-  if (others.length > 0) throw refuse(`${who} can only create pods with a single owner reference set to itself`);
+  if (others.length > 0)
+    throw refuse(`${who} can only create pods with a single owner reference set to itself`);
   if (owner?.apiVersion !== "v1" || owner.kind !== "Node" || owner.name !== node)
     throw refuse(`${who} can only create pods with an owner reference set to itself`);
-  if (!owner.controller) throw refuse(`${who} can only create pods with a controller owner reference set to itself`);
-  if (owner.blockOwnerDeletion) throw refuse(`${who} must not set blockOwnerDeletion on an owner reference`);
+  if (!owner.controller)
+    throw refuse(`${who} can only create pods with a controller owner reference set to itself`);
+  if (owner.blockOwnerDeletion)
+    throw refuse(`${who} must not set blockOwnerDeletion on an owner reference`);
   const { metadata } = await mustGet<core.Node>(source, "nodes", undefined, node);
-  if (owner.uid !== metadata.uid) throw refuse(`node ${node} UID mismatch: expected ${owner.uid} got ${metadata.uid}`);
+  if (owner.uid !== metadata.uid)
+    throw refuse(`node ${node} UID mismatch: expected ${owner.uid} got ${metadata.uid}`);
   const reference = apiReferenceOf(pod);
   if (reference) throw refuse(`${who} can not create pods that reference ${reference}`);
 }
@@ -59,7 +73,10 @@ function admitPodStatus(nodeRequest: NodeRequest): void {
   const [next, old] = [request.object as core.Pod, request.old as core.Pod];
   const who = `node ${JSON.stringify(node)}`;
   if (old.spec.nodeName !== node)
-    throw forbiddenError(nodeRequest, `${who} can only update pod status for pods with spec.nodeName set to itself`);
+    throw forbiddenError(
+      nodeRequest,
+      `${who} can only update pod status for pods with spec.nodeName set to itself`,
+    );
   if (!deepEqual(next.metadata.labels ?? {}, old.metadata.labels ?? {}))
     throw forbiddenError(nodeRequest, `${who} cannot update labels through pod status`);
   if (!deepEqual(next.status?.resourceClaimStatuses ?? [], old.status?.resourceClaimStatuses ?? []))

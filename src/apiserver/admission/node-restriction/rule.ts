@@ -13,12 +13,20 @@ export interface NodeRequest {
 /** Throws a StatusError to refuse the request. */
 export type Rule = (nodeRequest: NodeRequest) => Promise<void> | void;
 
-export function forbiddenError({ request: { kind, object } }: Pick<NodeRequest, "request">, why: string): StatusError {
+export function forbiddenError(
+  { request: { kind, object } }: Pick<NodeRequest, "request">,
+  why: string,
+): StatusError {
   return forbidden({ group: kind.group, resource: kind.plural }, object.metadata.name ?? "", why);
 }
 
 /** Gets an object that the request refers to. Throws 404 if it does not exist. */
-export async function mustGet<T>(source: AdmissionSource, plural: string, namespace: string | undefined, name: string): Promise<T> {
+export async function mustGet<T>(
+  source: AdmissionSource,
+  plural: string,
+  namespace: string | undefined,
+  name: string,
+): Promise<T> {
   const found = await source.get("", plural, namespace, name);
   if (!found) throw notFound({ resource: plural.replace(/s$/, "") }, name);
   return found as T;

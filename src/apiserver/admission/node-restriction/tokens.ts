@@ -1,4 +1,5 @@
-// A kubelet may request service account tokens only for its own pods, with audiences that they or their CSI drivers use.
+// A kubelet may request service account tokens only for its own pods, with audiences that they or
+// their CSI drivers use.
 import type * as authentication from "../../../api/gen/authentication/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type * as storage from "../../../api/gen/storage/v1.ts";
@@ -12,34 +13,62 @@ export async function admitTokenRequest(nodeRequest: NodeRequest): Promise<void>
   const refuse = (why: string) => forbiddenError(nodeRequest, why);
   const { spec, metadata } = request.object as unknown as authentication.TokenRequest;
   const ref = spec?.boundObjectRef;
-  if (ref?.apiVersion !== "v1" || ref.kind !== "Pod" || !ref.name) throw refuse("node requested token not bound to a pod");
+  if (ref?.apiVersion !== "v1" || ref.kind !== "Pod" || !ref.name)
+    throw refuse("node requested token not bound to a pod");
   if (!ref.uid) throw refuse("node requested token with a pod binding without a uid");
   const pod = await mustGet<core.Pod>(source, "pods", metadata.namespace, ref.name);
   if (ref.uid !== pod.metadata.uid)
     throw refuse(
       `the UID in the bound object reference (${ref.uid}) does not match the UID in record. The object might have been deleted and then recreated`,
     );
-  if (pod.spec.nodeName !== node) throw refuse("node requested token bound to a pod scheduled on a different node");
+  if (pod.spec.nodeName !== node)
+    throw refuse("node requested token bound to a pod scheduled on a different node");
   if (!source.gates.enabled("ServiceAccountNodeAudienceRestriction")) return;
   const [audience = "", ...others] = spec.audiences ?? [];
   if (others.length > 0) throw refuse("node may only request 0 or 1 audiences");
   if (await podUsesAudience(source, pod, audience)) return;
   const { user } = request.context;
   const { name, namespace } = metadata;
-  // An administrator can authorize more audiences (KEP-4412). The authorization check uses the audience as its `resource` attribute.
-  const audienceResource = { group: "", version: "v1", resource: audience, ...(namespace && { namespace }), ...(name && { name }) };
-  if (await source.allowed({ user, verb: "request-serviceaccounts-token-audience", path: "", resource: audienceResource })) return;
+  // An administrator can authorize more audiences (KEP-4412). The authorization check uses the
+  // audience as its `resource` attribute.
+  const audienceResource = {
+    group: "",
+    version: "v1",
+    resource: audience,
+    ...(namespace && { namespace }),
+    ...(name && { name }),
+  };
+  if (
+    await source.allowed({
+      user,
+      verb: "request-serviceaccounts-token-audience",
+      path: "",
+      resource: audienceResource,
+    })
+  )
+    return;
   throw refuse(
     `audience ${JSON.stringify(audience)} not found in pod spec volume, ${user.name} is not authorized to request tokens for this audience`,
   );
 }
 
-async function podUsesAudience(source: AdmissionSource, pod: core.Pod, audience: string): Promise<boolean> {
+async function podUsesAudience(
+  source: AdmissionSource,
+  pod: core.Pod,
+  audience: string,
+): Promise<boolean> {
   for (const volume of pod.spec.volumes ?? []) {
-    if (volume.projected?.sources?.some((s) => s.serviceAccountToken && (s.serviceAccountToken.audience ?? "") === audience)) return true;
+    if (
+      volume.projected?.sources?.some(
+        (s) => s.serviceAccountToken && (s.serviceAccountToken.audience ?? "") === audience,
+      )
+    )
+      return true;
     const name = await driverOf(source, pod, volume);
     if (!name) continue;
-    const driver = (await source.get("storage.k8s.io", "csidrivers", undefined, name)) as storage.CSIDriver | undefined;
+    const driver = (await source.get("storage.k8s.io", "csidrivers", undefined, name)) as
+      | storage.CSIDriver
+      | undefined;
     if (driver?.spec.tokenRequests?.some((r) => r.audience === audience)) return true;
   }
   return false;
@@ -58,16 +87,27 @@ const migrated = {
 
 function driverIn(volume: core.Volume | core.PersistentVolumeSpec): string | undefined {
   if (volume.csi) return volume.csi.driver;
-  for (const [field, driver] of Object.entries(migrated)) if (volume[field as keyof typeof migrated]) return driver;
+  for (const [field, driver] of Object.entries(migrated))
+    if (volume[field as keyof typeof migrated]) return driver;
   return undefined;
 }
 
 /** The CSI driver of a pod's volume, if any. */
-async function driverOf(source: AdmissionSource, pod: core.Pod, volume: core.Volume): Promise<string | undefined> {
+async function driverOf(
+  source: AdmissionSource,
+  pod: core.Pod,
+  volume: core.Volume,
+): Promise<string | undefined> {
   const name = pvcNameOf(pod, volume);
   if (!name) return driverIn(volume);
-  const claim = (await source.get("", "persistentvolumeclaims", pod.metadata.namespace, name)) as core.PersistentVolumeClaim | undefined;
+  const claim = (await source.get("", "persistentvolumeclaims", pod.metadata.namespace, name)) as
+    | core.PersistentVolumeClaim
+    | undefined;
   const bound = claim?.spec?.volumeName;
-  const found = bound && ((await source.get("", "persistentvolumes", undefined, bound)) as core.PersistentVolume | undefined);
+  const found =
+    bound &&
+    ((await source.get("", "persistentvolumes", undefined, bound)) as
+      | core.PersistentVolume
+      | undefined);
   return found ? driverIn(found.spec) : undefined;
 }

@@ -1,6 +1,14 @@
 // The Baseline Pod Security Standard, which prevents known privilege escalations.
 import { APP_ARMOR_ANNOTATION } from "../../../api/rules/apparmor.ts";
-import { containerNames, findForbiddenValues, forbiddenSetting, nounWithNames, pluralize, quoted, sortedUnique } from "./messages.ts";
+import {
+  containerNames,
+  findForbiddenValues,
+  forbiddenSetting,
+  nounWithNames,
+  pluralize,
+  quoted,
+  sortedUnique,
+} from "./messages.ts";
 import type { Check, Rule } from "./rule.ts";
 
 /** The allowed types of seccomp and AppArmor profiles. */
@@ -14,12 +22,19 @@ const appArmor: Check = (pod) => {
   );
   const annotations = Object.entries(pod.annotations)
     .filter(
-      ([key, value]) => key.startsWith(APP_ARMOR_ANNOTATION) && value && value !== "runtime/default" && !value.startsWith("localhost/"),
+      ([key, value]) =>
+        key.startsWith(APP_ARMOR_ANNOTATION) &&
+        value &&
+        value !== "runtime/default" &&
+        !value.startsWith("localhost/"),
     )
     .map(([key, value]) => `${key}=${JSON.stringify(value)}`);
   const all = [...sortedUnique(values), ...sortedUnique(annotations)];
   if (!all.length) return undefined;
-  const offenders = [who, annotations.length ? pluralize("annotation", annotations.length) : ""].filter(Boolean);
+  const offenders = [
+    who,
+    annotations.length ? pluralize("annotation", annotations.length) : "",
+  ].filter(Boolean);
   return {
     reason: pluralize("forbidden AppArmor profile", all.length),
     detail: `${offenders.join(" and ")} must not set AppArmor profile type to ${quoted(all)}`,
@@ -27,7 +42,9 @@ const appArmor: Check = (pod) => {
 };
 
 const defaultCapabilities = new Set(
-  "AUDIT_WRITE CHOWN DAC_OVERRIDE FOWNER FSETID KILL MKNOD NET_BIND_SERVICE SETFCAP SETGID SETPCAP SETUID SYS_CHROOT".split(" "),
+  "AUDIT_WRITE CHOWN DAC_OVERRIDE FOWNER FSETID KILL MKNOD NET_BIND_SERVICE SETFCAP SETGID SETPCAP SETUID SYS_CHROOT".split(
+    " ",
+  ),
 );
 
 const capabilities: Check = (pod) => {
@@ -43,17 +60,22 @@ const capabilities: Check = (pod) => {
 };
 
 const hostNamespaces: Check = ({ spec }) => {
-  const shared = (["hostNetwork", "hostPID", "hostIPC"] as const).filter((key) => spec[key]).map((key) => `${key}=true`);
+  const shared = (["hostNetwork", "hostPID", "hostIPC"] as const)
+    .filter((key) => spec[key])
+    .map((key) => `${key}=true`);
   return shared.length ? { reason: "host namespaces", detail: shared.join(", ") } : undefined;
 };
 
 const hostPaths: Check = ({ spec }) => {
   const volumes = (spec.volumes ?? []).filter((v) => v.hostPath).map((v) => v.name);
-  return volumes.length ? { reason: "hostPath volumes", detail: nounWithNames("volume", volumes) } : undefined;
+  return volumes.length
+    ? { reason: "hostPath volumes", detail: nounWithNames("volume", volumes) }
+    : undefined;
 };
 
 const hostPorts: Check = (pod) => {
-  const portsOf = (c: (typeof pod.containers)[number]) => (c.ports ?? []).flatMap((p) => (p.hostPort ? [String(p.hostPort)] : []));
+  const portsOf = (c: (typeof pod.containers)[number]) =>
+    (c.ports ?? []).flatMap((p) => (p.hostPort ? [String(p.hostPort)] : []));
   const containers = containerNames(pod, (c) => portsOf(c).length > 0);
   if (!containers.length) return undefined;
   const ports = sortedUnique(pod.containers.flatMap(portsOf));
@@ -64,24 +86,37 @@ const hostPorts: Check = (pod) => {
   };
 };
 
-/** Probes and hooks must not set a host, because the kubelet can reach addresses that the pod cannot. */
+/**
+ * Probes and hooks must not set a host, because the kubelet can reach addresses that the pod
+ * cannot.
+ */
 const probedHosts: Check = (pod) => {
   const hostsOf = (c: (typeof pod.containers)[number]) =>
-    [c.livenessProbe, c.readinessProbe, c.startupProbe, c.lifecycle?.postStart, c.lifecycle?.preStop].flatMap((h) =>
-      [h?.httpGet?.host, h?.tcpSocket?.host].filter((host) => !!host).map(String),
-    );
+    [
+      c.livenessProbe,
+      c.readinessProbe,
+      c.startupProbe,
+      c.lifecycle?.postStart,
+      c.lifecycle?.preStop,
+    ].flatMap((h) => [h?.httpGet?.host, h?.tcpSocket?.host].filter((host) => !!host).map(String));
   const containers = sortedUnique(containerNames(pod, (c) => hostsOf(c).length > 0));
   if (!containers.length) return undefined;
   const hosts = sortedUnique(pod.containers.flatMap(hostsOf));
   const what = pluralize("probe or lifecycle host", hosts.length);
   const use = pluralize("uses", containers.length, "use");
-  return { reason: "probe or lifecycle host", detail: `${nounWithNames("container", containers)} ${use} ${what} ${quoted(hosts)}` };
+  return {
+    reason: "probe or lifecycle host",
+    detail: `${nounWithNames("container", containers)} ${use} ${what} ${quoted(hosts)}`,
+  };
 };
 
 const privileged: Check = (pod) => {
   const containers = containerNames(pod, (c) => c.securityContext?.privileged === true);
   if (!containers.length) return undefined;
-  return { reason: "privileged", detail: `${nounWithNames("container", containers)} must not set securityContext.privileged=true` };
+  return {
+    reason: "privileged",
+    detail: `${nounWithNames("container", containers)} must not set securityContext.privileged=true`,
+  };
 };
 
 export const procMount: Check = (pod) => {
@@ -89,11 +124,19 @@ export const procMount: Check = (pod) => {
     c.securityContext?.procMount !== undefined && c.securityContext.procMount !== "Default";
   const containers = containerNames(pod, unmasked);
   if (!containers.length) return undefined;
-  const types = quoted(sortedUnique(pod.containers.filter(unmasked).map((c) => c.securityContext!.procMount!)));
-  return { reason: "procMount", detail: `${nounWithNames("container", containers)} must not set securityContext.procMount to ${types}` };
+  const types = quoted(
+    sortedUnique(pod.containers.filter(unmasked).map((c) => c.securityContext!.procMount!)),
+  );
+  return {
+    reason: "procMount",
+    detail: `${nounWithNames("container", containers)} must not set securityContext.procMount to ${types}`,
+  };
 };
 
-/** Skips a check for pods with `hostUsers: false`, because root in a user namespace is unprivileged on the host. */
+/**
+ * Skips a check for pods with `hostUsers: false`, because root in a user namespace is unprivileged
+ * on the host.
+ */
 export const unlessUserNamespace =
   (check: Check): Check =>
   (pod) =>
@@ -110,7 +153,10 @@ const seLinux = (...types: string[]): Check =>
         ...(options.some((o) => o.user) ? ["user may not be set"] : []),
         ...(options.some((o) => o.role) ? ["role may not be set"] : []),
       ];
-      return { reason: "seLinuxOptions", detail: `${who} set forbidden securityContext.seLinuxOptions: ${what.join("; ")}` };
+      return {
+        reason: "seLinuxOptions",
+        detail: `${who} set forbidden securityContext.seLinuxOptions: ${what.join("; ")}`,
+      };
     },
   );
 const containerTypes = ["", "container_t", "container_init_t", "container_kvm_t"];
@@ -124,25 +170,36 @@ export const seccomp: Check = forbiddenSetting(
   }),
 );
 
-/** The seccomp check for policy versions before 1.19, in which seccomp profiles were set by annotations. */
+/**
+ * The seccomp check for policy versions before 1.19, in which seccomp profiles were set by
+ * annotations.
+ */
 const seccompAnnotations: Check = ({ annotations, containers }) => {
   const keys = [
     "seccomp.security.alpha.kubernetes.io/pod",
     ...containers.map((c) => `container.seccomp.security.alpha.kubernetes.io/${c.name}`),
   ];
-  const isAllowed = (value: string) => value === "runtime/default" || value === "docker/default" || value.startsWith("localhost/");
+  const isAllowed = (value: string) =>
+    value === "runtime/default" || value === "docker/default" || value.startsWith("localhost/");
   const bad = sortedUnique(
-    keys.filter((k) => annotations[k] !== undefined && !isAllowed(annotations[k])).map((k) => `${k}=${JSON.stringify(annotations[k])}`),
+    keys
+      .filter((k) => annotations[k] !== undefined && !isAllowed(annotations[k]))
+      .map((k) => `${k}=${JSON.stringify(annotations[k])}`),
   );
   return bad.length
-    ? { reason: "seccompProfile", detail: `forbidden ${pluralize("annotation", bad.length)} ${bad.join(", ")}` }
+    ? {
+        reason: "seccompProfile",
+        detail: `forbidden ${pluralize("annotation", bad.length)} ${bad.join(", ")}`,
+      }
     : undefined;
 };
 
 const sysctls =
   (...allowed: string[]): Check =>
   ({ spec }) => {
-    const bad = (spec.securityContext?.sysctls ?? []).map((s) => s.name).filter((name) => !allowed.includes(name));
+    const bad = (spec.securityContext?.sysctls ?? [])
+      .map((s) => s.name)
+      .filter((name) => !allowed.includes(name));
     return bad.length ? { reason: "forbidden sysctls", detail: bad.join(", ") } : undefined;
   };
 const sysctlsV1_0 = [
@@ -160,7 +217,10 @@ const sysctlsV1_32 = [...sysctlsV1_29, "net.ipv4.tcp_rmem", "net.ipv4.tcp_wmem"]
 const hostProcess: Check = forbiddenSetting(
   (s) => s.windowsOptions?.hostProcess,
   (set) => set,
-  (who) => ({ reason: "hostProcess", detail: `${who} must not set securityContext.windowsOptions.hostProcess=true` }),
+  (who) => ({
+    reason: "hostProcess",
+    detail: `${who} must not set securityContext.windowsOptions.hostProcess=true`,
+  }),
 );
 
 /** Violations are reported in this order. */
@@ -200,7 +260,14 @@ export const baseline: readonly Rule[] = [
       [27, sysctls(...sysctlsV1_27)],
       [29, sysctls(...sysctlsV1_29)],
       [32, sysctls(...sysctlsV1_32)],
-      [37, sysctls(...sysctlsV1_32, "net.ipv4.tcp_slow_start_after_idle", "net.ipv4.tcp_notsent_lowat")],
+      [
+        37,
+        sysctls(
+          ...sysctlsV1_32,
+          "net.ipv4.tcp_slow_start_after_idle",
+          "net.ipv4.tcp_notsent_lowat",
+        ),
+      ],
     ],
   },
   { name: "windowsHostProcess", versionedChecks: [[0, hostProcess]] },

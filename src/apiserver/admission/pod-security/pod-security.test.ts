@@ -10,23 +10,35 @@ import { formatStandard, type Level, policyOf } from "./standards.ts";
 const LABEL = "pod-security.kubernetes.io/";
 const container = (securityContext?: core.SecurityContext, more: object = {}): core.Container =>
   ({ name: "c", image: "i", securityContext, ...more }) as core.Container;
-const hardened: core.SecurityContext = { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } };
+const hardened: core.SecurityContext = {
+  allowPrivilegeEscalation: false,
+  capabilities: { drop: ["ALL"] },
+};
 const hardenedPod: core.PodSpec = {
   securityContext: { runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } },
   containers: [container(hardened)],
 } as core.PodSpec;
 
-const violationsOf = (level: Level, spec: Partial<core.PodSpec>, minor = Number.POSITIVE_INFINITY, annotations?: Record<string, string>) =>
-  violations({ level, minor }, defaultGates, { annotations }, { containers: [container()], ...spec } as core.PodSpec).map(
-    (v) => `${v.reason} (${v.detail})`,
-  );
+const violationsOf = (
+  level: Level,
+  spec: Partial<core.PodSpec>,
+  minor = Number.POSITIVE_INFINITY,
+  annotations?: Record<string, string>,
+) =>
+  violations({ level, minor }, defaultGates, { annotations }, {
+    containers: [container()],
+    ...spec,
+  } as core.PodSpec).map((v) => `${v.reason} (${v.detail})`);
 
 describe("the standards", () => {
   test("Baseline forbids privilege escalations", () => {
     const rows: [spec: Partial<core.PodSpec>, violationsOf: string][] = [
       [{ hostNetwork: true, hostPID: true }, "host namespaces (hostNetwork=true, hostPID=true)"],
       [{ volumes: [{ name: "v", hostPath: { path: "/" } }] }, 'hostPath volumes (volume "v")'],
-      [{ containers: [container({ privileged: true })] }, 'privileged (container "c" must not set securityContext.privileged=true)'],
+      [
+        { containers: [container({ privileged: true })] },
+        'privileged (container "c" must not set securityContext.privileged=true)',
+      ],
       [
         { containers: [container({ capabilities: { add: ["SYS_ADMIN", "NET_RAW", "CHOWN"] } })] },
         'non-default capabilities (container "c" must not include "NET_RAW", "SYS_ADMIN" in securityContext.capabilities.add)',
@@ -39,9 +51,15 @@ describe("the standards", () => {
         { securityContext: { seccompProfile: { type: "Unconfined" } } },
         'seccompProfile (pod must not set securityContext.seccompProfile.type to "Unconfined")',
       ],
-      [{ securityContext: { sysctls: [{ name: "kernel.msgmax", value: "1" }] } }, "forbidden sysctls (kernel.msgmax)"],
       [
-        { securityContext: { seLinuxOptions: { type: "spc_t", user: "u" } }, containers: [container({ seLinuxOptions: { role: "r" } })] },
+        { securityContext: { sysctls: [{ name: "kernel.msgmax", value: "1" }] } },
+        "forbidden sysctls (kernel.msgmax)",
+      ],
+      [
+        {
+          securityContext: { seLinuxOptions: { type: "spc_t", user: "u" } },
+          containers: [container({ seLinuxOptions: { role: "r" } })],
+        },
         'seLinuxOptions (pod and container "c" set forbidden securityContext.seLinuxOptions: type "spc_t"; user may not be set; role may not be set)',
       ],
       [
@@ -49,7 +67,11 @@ describe("the standards", () => {
         'procMount (container "c" must not set securityContext.procMount to "Unmasked")',
       ],
       [
-        { containers: [container(undefined, { livenessProbe: { httpGet: { host: "10.0.0.1", port: 1 } } })] },
+        {
+          containers: [
+            container(undefined, { livenessProbe: { httpGet: { host: "10.0.0.1", port: 1 } } }),
+          ],
+        },
         'probe or lifecycle host (container "c" uses probe or lifecycle host "10.0.0.1")',
       ],
       [
@@ -79,12 +101,16 @@ describe("the standards", () => {
       'restricted volume types (volume "v" uses restricted volume type "nfs")',
     ]);
     const root = { ...hardenedPod, containers: [container({ ...hardened, runAsUser: 0 })] };
-    expect(violationsOf("restricted", root)).toEqual(['runAsUser=0 (container "c" must not set runAsUser=0)']);
+    expect(violationsOf("restricted", root)).toEqual([
+      'runAsUser=0 (container "c" must not set runAsUser=0)',
+    ]);
     expect(violationsOf("restricted", { ...root, hostUsers: false })).toEqual([]);
   });
 
   test("a pinned version uses that version's rules", () => {
-    const keepalive = { securityContext: { sysctls: [{ name: "net.ipv4.tcp_keepalive_time", value: "1" }] } };
+    const keepalive = {
+      securityContext: { sysctls: [{ name: "net.ipv4.tcp_keepalive_time", value: "1" }] },
+    };
     expect(violationsOf("baseline", keepalive, 28)).toHaveLength(1);
     expect(violationsOf("baseline", keepalive, 29)).toHaveLength(0);
     expect(violationsOf("restricted", {}, 7).map((t) => t.split(" ")[0])).toEqual(["runAsNonRoot"]);
@@ -95,15 +121,24 @@ describe("the standards", () => {
   });
 
   test("invalid labels enforce the strictest level", () => {
-    const { policy, errors } = policyOf({ [`${LABEL}enforce`]: "bogus", [`${LABEL}warn-version`]: "1.30" });
-    expect([formatStandard(policy.enforce), formatStandard(policy.warn)]).toEqual(["restricted:latest", "privileged:latest"]);
+    const { policy, errors } = policyOf({
+      [`${LABEL}enforce`]: "bogus",
+      [`${LABEL}warn-version`]: "1.30",
+    });
+    expect([formatStandard(policy.enforce), formatStandard(policy.warn)]).toEqual([
+      "restricted:latest",
+      "privileged:latest",
+    ]);
     expect(errors.list.map((e) => `${e.field}: ${e.message}`)).toEqual([
       `metadata.labels[${LABEL}enforce]: Invalid value: "bogus": must be one of privileged, baseline, restricted`,
       `metadata.labels[${LABEL}warn-version]: Invalid value: "1.30": must be "latest" or "v1.x"`,
     ]);
-    expect(formatStandard(policyOf({ [`${LABEL}enforce`]: "baseline", [`${LABEL}enforce-version`]: "v1.30" }).policy.warn)).toBe(
-      "baseline:v1.30",
-    );
+    expect(
+      formatStandard(
+        policyOf({ [`${LABEL}enforce`]: "baseline", [`${LABEL}enforce-version`]: "v1.30" }).policy
+          .warn,
+      ),
+    ).toBe("baseline:v1.30");
   });
 });
 
@@ -114,7 +149,9 @@ describe("in a cluster", () => {
     const labels = { [`${LABEL}enforce`]: "baseline", [`${LABEL}warn`]: "restricted" };
     for (const metadata of [{ name: "guarded", labels }, { name: "open" }]) {
       await s.call("POST", "/api/v1/namespaces", { metadata });
-      await s.call("POST", `/api/v1/namespaces/${metadata.name}/serviceaccounts`, { metadata: { name: "default" } });
+      await s.call("POST", `/api/v1/namespaces/${metadata.name}/serviceaccounts`, {
+        metadata: { name: "default" },
+      });
     }
   });
   afterAll(async () => {
@@ -123,26 +160,38 @@ describe("in a cluster", () => {
   const merge = "application/merge-patch+json";
   const make = async (namespace: string, name: string, spec: Partial<core.PodSpec>) => {
     const pod = { metadata: { name }, spec: { containers: [container()], ...spec } };
-    const { code, body, headers } = await s.call("POST", `/api/v1/namespaces/${namespace}/pods`, pod);
+    const { code, body, headers } = await s.call(
+      "POST",
+      `/api/v1/namespaces/${namespace}/pods`,
+      pod,
+    );
     return { code, message: body.message, warning: headers.get("warning") };
   };
 
   test("enforce rejects a violating pod, and warn admits it", async () => {
     expect(await make("guarded", "host", { hostNetwork: true })).toMatchObject({
       code: 403,
-      message: 'pods "host" is forbidden: violates PodSecurity "baseline:latest": host namespaces (hostNetwork=true)',
+      message:
+        'pods "host" is forbidden: violates PodSecurity "baseline:latest": host namespaces (hostNetwork=true)',
     });
     expect((await s.call("GET", "/api/v1/namespaces/guarded/pods")).body.items).toEqual([]);
     expect(await make("guarded", "plain", {})).toMatchObject({
       code: 201,
-      warning: expect.stringContaining('would violate PodSecurity \\"restricted:latest\\": allowPrivilegeEscalation != false'),
+      warning: expect.stringContaining(
+        'would violate PodSecurity \\"restricted:latest\\": allowPrivilegeEscalation != false',
+      ),
     });
-    expect(await make("open", "host", { hostNetwork: true })).toMatchObject({ code: 201, warning: null });
+    expect(await make("open", "host", { hostNetwork: true })).toMatchObject({
+      code: 201,
+      warning: null,
+    });
   });
 
   test("ephemeral containers are checked", async () => {
     const path = "/api/v1/namespaces/guarded/pods/plain/ephemeralcontainers";
-    const debug = (securityContext: object) => ({ spec: { ephemeralContainers: [{ name: "debug", image: "i", securityContext }] } });
+    const debug = (securityContext: object) => ({
+      spec: { ephemeralContainers: [{ name: "debug", image: "i", securityContext }] },
+    });
     const type = "application/strategic-merge-patch+json";
     expect((await s.call("PATCH", path, debug({ privileged: true }), type)).body.message).toContain(
       'violates PodSecurity "baseline:latest": privileged',
@@ -151,19 +200,38 @@ describe("in a cluster", () => {
   });
 
   test("a template that would violate the standard is stored with a warning", async () => {
-    const template = { metadata: { labels: { a: "b" } }, spec: { hostPID: true, containers: [container(hardened)] } };
+    const template = {
+      metadata: { labels: { a: "b" } },
+      spec: { hostPID: true, containers: [container(hardened)] },
+    };
     const spec = { selector: { matchLabels: { a: "b" } }, template };
-    const { code, headers } = await s.call("POST", "/apis/apps/v1/namespaces/guarded/deployments", { metadata: { name: "d" }, spec });
-    expect([code, headers.get("warning")]).toEqual([201, expect.stringContaining("host namespaces (hostPID=true)")]);
+    const { code, headers } = await s.call("POST", "/apis/apps/v1/namespaces/guarded/deployments", {
+      metadata: { name: "d" },
+      spec,
+    });
+    expect([code, headers.get("warning")]).toEqual([
+      201,
+      expect.stringContaining("host namespaces (hostPID=true)"),
+    ]);
   });
 
   test("labels are validated, and a stricter level warns about existing pods", async () => {
     const wrong = { metadata: { name: "wrong", labels: { [`${LABEL}enforce`]: "bogus" } } };
-    expect((await s.call("POST", "/api/v1/namespaces", wrong)).body.message).toStartWith('Namespace "wrong" is invalid: metadata.labels[');
+    expect((await s.call("POST", "/api/v1/namespaces", wrong)).body.message).toStartWith(
+      'Namespace "wrong" is invalid: metadata.labels[',
+    );
     const enforce = (level: string) =>
-      s.call("PATCH", "/api/v1/namespaces/open", { metadata: { labels: { [`${LABEL}enforce`]: level } } }, merge);
+      s.call(
+        "PATCH",
+        "/api/v1/namespaces/open",
+        { metadata: { labels: { [`${LABEL}enforce`]: level } } },
+        merge,
+      );
     const { code, headers } = await enforce("baseline");
-    expect([code, headers.get("warning")]).toEqual([200, expect.stringContaining("host: host namespaces")]);
+    expect([code, headers.get("warning")]).toEqual([
+      200,
+      expect.stringContaining("host: host namespaces"),
+    ]);
     expect((await enforce("none")).code).toBe(422);
     expect((await enforce("privileged")).headers.get("warning")).toBeNull();
   });

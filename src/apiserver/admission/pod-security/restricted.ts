@@ -1,10 +1,20 @@
 // The Restricted Pod Security Standard, which adds hardening rules to Baseline.
 import { procMount, seccomp, unlessUserNamespace } from "./baseline.ts";
-import { containerNames, forbiddenSetting, nounWithNames, pluralize, quoted, sortedUnique } from "./messages.ts";
+import {
+  containerNames,
+  forbiddenSetting,
+  nounWithNames,
+  pluralize,
+  quoted,
+  sortedUnique,
+} from "./messages.ts";
 import type { Check, Rule } from "./rule.ts";
 
 const escalation: Check = (pod) => {
-  const containers = containerNames(pod, (c) => c.securityContext?.allowPrivilegeEscalation !== false);
+  const containers = containerNames(
+    pod,
+    (c) => c.securityContext?.allowPrivilegeEscalation !== false,
+  );
   if (!containers.length) return undefined;
   return {
     reason: "allowPrivilegeEscalation != false",
@@ -15,17 +25,26 @@ const escalation: Check = (pod) => {
 const capabilities: Check = (pod) => {
   const added = (c: (typeof pod.containers)[number]) =>
     (c.securityContext?.capabilities?.add ?? []).filter((n) => n !== "NET_BIND_SERVICE");
-  const missingDropAll = containerNames(pod, (c) => !c.securityContext?.capabilities?.drop?.includes("ALL"));
+  const missingDropAll = containerNames(
+    pod,
+    (c) => !c.securityContext?.capabilities?.drop?.includes("ALL"),
+  );
   const addingForbidden = containerNames(pod, (c) => added(c).length > 0);
   const details = [
-    ...(missingDropAll.length ? [`${nounWithNames("container", missingDropAll)} must set securityContext.capabilities.drop=["ALL"]`] : []),
+    ...(missingDropAll.length
+      ? [
+          `${nounWithNames("container", missingDropAll)} must set securityContext.capabilities.drop=["ALL"]`,
+        ]
+      : []),
     ...(addingForbidden.length
       ? [
           `${nounWithNames("container", addingForbidden)} must not include ${quoted(sortedUnique(pod.containers.flatMap(added)))} in securityContext.capabilities.add`,
         ]
       : []),
   ];
-  return details.length ? { reason: "unrestricted capabilities", detail: details.join("; ") } : undefined;
+  return details.length
+    ? { reason: "unrestricted capabilities", detail: details.join("; ") }
+    : undefined;
 };
 
 const volumeTypes = new Set([
@@ -56,12 +75,23 @@ const volumes: Check = ({ spec }) => {
   };
 };
 
-/** Builds a check that requires a securityContext field to be set either on the pod or on every container. */
+/**
+ * Builds a check that requires a securityContext field to be set either on the pod or on every
+ * container.
+ */
 const mustSet =
-  (isSet: (s: { runAsNonRoot?: boolean; seccompProfile?: object } | undefined) => boolean, reason: string, what: string): Check =>
+  (
+    isSet: (s: { runAsNonRoot?: boolean; seccompProfile?: object } | undefined) => boolean,
+    reason: string,
+    what: string,
+  ): Check =>
   (pod) => {
-    const containers = isSet(pod.spec.securityContext) ? [] : containerNames(pod, (c) => !isSet(c.securityContext));
-    return containers.length ? { reason, detail: `pod or ${nounWithNames("container", containers)} must set ${what}` } : undefined;
+    const containers = isSet(pod.spec.securityContext)
+      ? []
+      : containerNames(pod, (c) => !isSet(c.securityContext));
+    return containers.length
+      ? { reason, detail: `pod or ${nounWithNames("container", containers)} must set ${what}` }
+      : undefined;
   };
 
 const both =
@@ -74,7 +104,10 @@ const nonRoot = both(
   forbiddenSetting(
     (s) => s.runAsNonRoot,
     (set) => !set,
-    (who) => ({ reason: AS_ROOT, detail: `${who} must not set securityContext.runAsNonRoot=false` }),
+    (who) => ({
+      reason: AS_ROOT,
+      detail: `${who} must not set securityContext.runAsNonRoot=false`,
+    }),
   ),
   mustSet((s) => s?.runAsNonRoot !== undefined, AS_ROOT, "securityContext.runAsNonRoot=true"),
 );

@@ -29,21 +29,32 @@ export const formatStandard = ({ level, minor }: Standard): string =>
   `${level}:${minor === Number.POSITIVE_INFINITY ? "latest" : `v1.${minor}`}`;
 
 /** Whether `a` has a stricter level than `b`. Versions are ignored. */
-export const isStricter = (a: Standard, b: Standard): boolean => levels.indexOf(a.level) > levels.indexOf(b.level);
-export const isSameStandard = (a: Standard, b: Standard): boolean => a.level === b.level && a.minor === b.minor;
+export const isStricter = (a: Standard, b: Standard): boolean =>
+  levels.indexOf(a.level) > levels.indexOf(b.level);
+export const isSameStandard = (a: Standard, b: Standard): boolean =>
+  a.level === b.level && a.minor === b.minor;
 
 type Labels = Readonly<Record<string, string>> | undefined;
 
-function read(labels: NonNullable<Labels>, mode: string, errors: Errors): { level?: Level; minor?: number } {
+function read(
+  labels: NonNullable<Labels>,
+  mode: string,
+  errors: Errors,
+): { level?: Level; minor?: number } {
   const [level, version] = [labels[PREFIX + mode], labels[`${PREFIX}${mode}-version`]];
   const at = (label: string) => `metadata.labels[${PREFIX}${label}]`;
   const known = levels.find((l) => l === level);
-  if (level !== undefined && !known) errors.invalid(at(mode), level, `must be one of ${levels.join(", ")}`);
-  const minor = version === "latest" ? Number.POSITIVE_INFINITY : /^v1\.(0|[1-9]\d*)$/.exec(version ?? "")?.[1];
-  if (version !== undefined && minor === undefined) errors.invalid(at(`${mode}-version`), version, 'must be "latest" or "v1.x"');
+  if (level !== undefined && !known)
+    errors.invalid(at(mode), level, `must be one of ${levels.join(", ")}`);
+  const minor =
+    version === "latest" ? Number.POSITIVE_INFINITY : /^v1\.(0|[1-9]\d*)$/.exec(version ?? "")?.[1];
+  if (version !== undefined && minor === undefined)
+    errors.invalid(at(`${mode}-version`), version, 'must be "latest" or "v1.x"');
   return {
     // An invalid level means restricted for enforce, and privileged for audit and warn.
-    ...(level === undefined ? {} : { level: known ?? (mode === "enforce" ? "restricted" : "privileged") }),
+    ...(level === undefined
+      ? {}
+      : { level: known ?? (mode === "enforce" ? "restricted" : "privileged") }),
     ...(version === undefined ? {} : { minor: Number(minor ?? Number.POSITIVE_INFINITY) }),
   };
 }
@@ -52,15 +63,22 @@ function read(labels: NonNullable<Labels>, mode: string, errors: Errors): { leve
  * Parses a namespace's labels.
  * @param defaultPolicy the defaults for missing labels
  */
-export function policyOf(labels: Labels, defaultPolicy = privilegedPolicy): { policy: Policy; errors: Errors } {
+export function policyOf(
+  labels: Labels,
+  defaultPolicy = privilegedPolicy,
+): { policy: Policy; errors: Errors } {
   const errors = new Errors();
-  if (!labels || !Object.keys(labels).some((key) => key.startsWith(PREFIX))) return { policy: defaultPolicy, errors };
+  if (!labels || !Object.keys(labels).some((key) => key.startsWith(PREFIX)))
+    return { policy: defaultPolicy, errors };
   const found = read(labels, "enforce", errors);
   const enforce = { ...defaultPolicy.enforce, ...found };
   const audit = { ...defaultPolicy.audit, ...read(labels, "audit", errors) };
   const warn = read(labels, "warn", errors);
   // The warn level defaults to the enforced one, so that pod templates get warnings.
   const known = levels.some((l) => l === labels[`${PREFIX}enforce`]);
-  const fallback = warn.level === undefined && known && enforce.level !== "privileged" ? enforce : defaultPolicy.warn;
+  const fallback =
+    warn.level === undefined && known && enforce.level !== "privileged"
+      ? enforce
+      : defaultPolicy.warn;
   return { policy: { enforce, audit, warn: { ...fallback, ...warn } }, errors };
 }

@@ -23,28 +23,47 @@ export interface BindingWithParam<B> {
 /** Reports a misconfigured policy or binding. */
 type ReportError<B> = (message: string, binding?: B) => void;
 
-const byName = (a: KubeObject, b: KubeObject) => ((a.metadata.name ?? "") < (b.metadata.name ?? "") ? -1 : 1);
+const byName = (a: KubeObject, b: KubeObject) =>
+  (a.metadata.name ?? "") < (b.metadata.name ?? "") ? -1 : 1;
 
-/** The policies and bindings from one source: static manifests or the API. A binding can refer only to a policy from the same source. */
+/**
+ * The policies and bindings from one source: static manifests or the API. A binding can refer only
+ * to a policy from the same source.
+ */
 export interface PolicySet {
   readonly policies: readonly KubeObject[];
   readonly bindings: readonly KubeObject[];
 }
 
 /** Policies with their bindings, ordered by set and then by name. Unbound policies are omitted. */
-export const withBindings = <B extends Binding>(sets: readonly PolicySet[], version: KubernetesVersion): [Policy, B[]][] =>
+export const withBindings = <B extends Binding>(
+  sets: readonly PolicySet[],
+  version: KubernetesVersion,
+): [Policy, B[]][] =>
   sets.flatMap(({ policies, bindings }) =>
     policies.toSorted(byName).flatMap((object): [Policy, B[]][] => {
-      const policyBindings = (bindings as readonly B[]).filter(({ spec }) => spec.policyName === object.metadata.name).sort(byName);
-      return policyBindings.length > 0 ? [[policyOf(object as PolicyObject, version), policyBindings]] : [];
+      const policyBindings = (bindings as readonly B[])
+        .filter(({ spec }) => spec.policyName === object.metadata.name)
+        .sort(byName);
+      return policyBindings.length > 0
+        ? [[policyOf(object as PolicyObject, version), policyBindings]]
+        : [];
     }),
   );
 
-/** Returns the request's Namespace for the CEL variable `namespaceObject`, or undefined for a cluster-scoped object. */
-export const namespaceOf = async ({ object: { metadata } }: AdmissionRequest, source: AdmissionSource) =>
-  metadata.namespace ? source.get("", "namespaces", undefined, metadata.namespace) : undefined;
+/**
+ * Returns the request's Namespace for the CEL variable `namespaceObject`, or undefined for a
+ * cluster-scoped object.
+ */
+export const namespaceOf = async (
+  { object: { metadata } }: AdmissionRequest,
+  source: AdmissionSource,
+) => (metadata.namespace ? source.get("", "namespaces", undefined, metadata.namespace) : undefined);
 
-/** The matched API version and the binding and parameter pairs, or undefined if the policy does not match. */
+/**
+ * The matched API version and the binding and parameter pairs, or undefined if the policy does not
+ * match.
+ */
 export async function matchPolicy<B extends Binding>(
   { criteria, spec }: Policy,
   bindings: readonly B[],
@@ -53,21 +72,32 @@ export async function matchPolicy<B extends Binding>(
   reportError: ReportError<B>,
 ): Promise<{ matchedResource: Resource; bindingParams: BindingWithParam<B>[] } | undefined> {
   /** A configuration error denies the request, unless failurePolicy is Ignore. */
-  const catchConfigError = async <T>(run: () => Promise<T> | T, binding?: B): Promise<T | undefined> => {
+  const catchConfigError = async <T>(
+    run: () => Promise<T> | T,
+    binding?: B,
+  ): Promise<T | undefined> => {
     try {
       return await run();
     } catch (error) {
       if (!(error instanceof PolicyConfigError || error instanceof StatusError)) throw error;
-      if (spec.failurePolicy !== "Ignore") reportError(`failed to configure ${binding ? "binding" : "policy"}: ${error.message}`, binding);
+      if (spec.failurePolicy !== "Ignore")
+        reportError(
+          `failed to configure ${binding ? "binding" : "policy"}: ${error.message}`,
+          binding,
+        );
       return undefined;
     }
   };
   const matchedResource = await catchConfigError(() => matchRequest(criteria, request, source));
   if (!matchedResource) return undefined;
-  const params = spec.paramKind && (await catchConfigError(() => paramResource(spec.paramKind!, source)));
+  const params =
+    spec.paramKind && (await catchConfigError(() => paramResource(spec.paramKind!, source)));
   if (spec.paramKind && !params) return undefined;
   const { kind, object } = request;
-  const namespace = kind.group === "" && kind.kind === "Namespace" ? object.metadata.name : object.metadata.namespace;
+  const namespace =
+    kind.group === "" && kind.kind === "Namespace"
+      ? object.metadata.name
+      : object.metadata.namespace;
   const bindingParams: BindingWithParam<B>[] = [];
   for (const binding of bindings) {
     const { matchResources: match, paramRef } = binding.spec;

@@ -6,7 +6,12 @@ import { Buffer } from "../../../platform/buffer.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionSource } from "../model/admission.ts";
 import { AuthorizationCache } from "../model/decisions.ts";
-import { CostBudget, evaluateMatchConditions, OutOfBudget, variablesOf } from "../model/expressions.ts";
+import {
+  CostBudget,
+  evaluateMatchConditions,
+  OutOfBudget,
+  variablesOf,
+} from "../model/expressions.ts";
 import { buildAdmissionRequest } from "../model/review.ts";
 import { matchPolicy, namespaceOf, POLICY_BUDGET, type PolicySet, withBindings } from "./bound.ts";
 import { type Policy, withPolicyVariables } from "./policy.ts";
@@ -24,17 +29,41 @@ interface Failure {
   readonly errorType?: "invalid_error" | "out_of_budget";
 }
 
-const codes: Readonly<Record<string, number>> = { Forbidden: 403, Unauthorized: 401, RequestEntityTooLarge: 413 };
+const codes: Readonly<Record<string, number>> = {
+  Forbidden: 403,
+  Unauthorized: 401,
+  RequestEntityTooLarge: 413,
+};
 
-function denialError({ kind, object }: AdmissionRequest, message: string, reason = "Invalid"): StatusError {
-  const { status } = forbidden({ group: kind.group, resource: kind.plural }, object.metadata.name ?? "", message);
-  return new StatusError({ ...status, reason, code: codes[reason] ?? 422, details: { ...status.details, causes: [{ message }] } });
+function denialError(
+  { kind, object }: AdmissionRequest,
+  message: string,
+  reason = "Invalid",
+): StatusError {
+  const { status } = forbidden(
+    { group: kind.group, resource: kind.plural },
+    object.metadata.name ?? "",
+    message,
+  );
+  return new StatusError({
+    ...status,
+    reason,
+    code: codes[reason] ?? 422,
+    details: { ...status.details, causes: [{ message }] },
+  });
 }
 
 /** Throws the first denial after evaluating all policies, since later ones may add warnings. */
-export async function evaluate(request: AdmissionRequest, sets: readonly PolicySet[], source: AdmissionSource): Promise<void> {
+export async function evaluate(
+  request: AdmissionRequest,
+  sets: readonly PolicySet[],
+  source: AdmissionSource,
+): Promise<void> {
   const denied: StatusError[] = [];
-  for (const [policy, bindings] of withBindings<ValidatingAdmissionPolicyBinding>(sets, source.gates.version))
+  for (const [policy, bindings] of withBindings<ValidatingAdmissionPolicyBinding>(
+    sets,
+    source.gates.version,
+  ))
     denied.push(...(await denialsOf(policy, bindings, request, source)));
   if (denied[0]) throw denied[0];
 }
@@ -60,27 +89,50 @@ async function denialsOf(
   for (const { binding, param } of found.bindingParams) {
     const { validationActions: actions = [] } = binding.spec;
     const bindingName = binding.metadata.name;
-    const variables = variablesOf(admissionRequest, request.context.user, decisions.allowed, { params: param, namespace });
+    const variables = variablesOf(admissionRequest, request.context.user, decisions.allowed, {
+      params: param,
+      namespace,
+    });
     const started = performance.now();
     const result = await decisions.evaluate(() => evaluatePolicy(policy, variables));
     for (const { message, reason, index, errorType } of result.failures) {
       const isIgnored = errorType && policy.spec.failurePolicy === "Ignore";
-      const labels = { error_type: errorType ?? "no_error", policy: name, policy_binding: bindingName! };
+      const labels = {
+        error_type: errorType ?? "no_error",
+        policy: name,
+        policy_binding: bindingName!,
+      };
       for (const action of isIgnored ? ["allow"] : actions)
-        source.metrics.observePolicyCheck(started, { enforcement_action: action.toLowerCase(), ...labels });
+        source.metrics.observePolicyCheck(started, {
+          enforcement_action: action.toLowerCase(),
+          ...labels,
+        });
       if (isIgnored) continue;
       if (actions.includes("Deny")) deny(message, binding, reason);
       if (actions.includes("Audit")) {
-        const failure = { message, policy: name, binding: bindingName, expressionIndex: index, validationActions: actions };
-        request.context.audit?.annotate("validation.policy.admission.k8s.io/validation_failure", JSON.stringify([failure]));
+        const failure = {
+          message,
+          policy: name,
+          binding: bindingName,
+          expressionIndex: index,
+          validationActions: actions,
+        };
+        request.context.audit?.annotate(
+          "validation.policy.admission.k8s.io/validation_failure",
+          JSON.stringify([failure]),
+        );
       }
       if (actions.includes("Warn"))
-        request.context.warn?.(`Validation failed for ValidatingAdmissionPolicy '${name}' with binding '${bindingName}': ${message}`);
+        request.context.warn?.(
+          `Validation failed for ValidatingAdmissionPolicy '${name}' with binding '${bindingName}': ${message}`,
+        );
     }
-    for (const [key, value] of result.annotations) annotations.set(key, (annotations.get(key) ?? new Set()).add(value));
+    for (const [key, value] of result.annotations)
+      annotations.set(key, (annotations.get(key) ?? new Set()).add(value));
     for (const message of result.annotationErrors) deny(message, binding);
   }
-  for (const [key, values] of annotations) request.context.audit?.annotate(`${name}/${key}`, [...values].join(", "));
+  for (const [key, values] of annotations)
+    request.context.audit?.annotate(`${name}/${key}`, [...values].join(", "));
   return denied;
 }
 
@@ -114,13 +166,17 @@ function annotationsOf(policy: Policy, request: Variables): Omit<PolicyResult, "
     for (const { key, value } of policy.annotations) {
       const result = budget.evaluate(value, variables);
       if ("error" in result) annotationErrors.push(result.error);
-      else if (typeof result.value === "string" && result.value.trim()) annotations.push([key, shortened(result.value.trim())]);
+      else if (typeof result.value === "string" && result.value.trim())
+        annotations.push([key, shortened(result.value.trim())]);
     }
   } catch (error) {
     if (!(error instanceof OutOfBudget)) throw error;
     annotationErrors.push(error.message);
   }
-  return { annotations, annotationErrors: policy.spec.failurePolicy === "Ignore" ? [] : annotationErrors };
+  return {
+    annotations,
+    annotationErrors: policy.spec.failurePolicy === "Ignore" ? [] : annotationErrors,
+  };
 }
 
 const shortened = (text: string) => Buffer.from(text).subarray(0, MAX_ANNOTATION_LENGTH).toString();
@@ -137,10 +193,21 @@ function failures(policy: Policy, request: Variables): Failure[] {
         found.push({ message: result.error, index, errorType: "invalid_error" });
       } else if (result.value !== true) {
         const messageResult = message && budget.evaluate(message, variables);
-        const text = messageResult && "value" in messageResult && typeof messageResult.value === "string" ? messageResult.value.trim() : "";
-        const isValidMessage = text !== "" && Buffer.byteLength(text) <= MAX_MESSAGE_LENGTH && !text.includes("\n");
-        const why = (isValidMessage && text) || validation.message?.trim() || `failed expression: ${validation.expression.trim()}`;
-        found.push({ message: why, index, ...(validation.reason && { reason: validation.reason }) });
+        const text =
+          messageResult && "value" in messageResult && typeof messageResult.value === "string"
+            ? messageResult.value.trim()
+            : "";
+        const isValidMessage =
+          text !== "" && Buffer.byteLength(text) <= MAX_MESSAGE_LENGTH && !text.includes("\n");
+        const why =
+          (isValidMessage && text) ||
+          validation.message?.trim() ||
+          `failed expression: ${validation.expression.trim()}`;
+        found.push({
+          message: why,
+          index,
+          ...(validation.reason && { reason: validation.reason }),
+        });
       }
     }
   } catch (error) {

@@ -1,4 +1,5 @@
-// The MutatingAdmissionPolicy and ValidatingAdmissionPolicy plugins, which evaluate user-defined CEL rules.
+// The MutatingAdmissionPolicy and ValidatingAdmissionPolicy plugins, which evaluate user-defined
+// CEL rules.
 import type { KubeObject } from "../../../api/object.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { WatchCache } from "../../storage/watch-cache.ts";
@@ -8,16 +9,32 @@ import type { PolicySet } from "./bound.ts";
 
 const GROUP = "admissionregistration.k8s.io";
 
-/** Returns a function that lists a request's policies: static manifests first, then those in the API. */
-function policySets(kind: string, source: AdmissionSource, manifests: Manifests | undefined): (request: AdmissionRequest) => PolicySet[] {
+/**
+ * Returns a function that lists a request's policies: static manifests first, then those in the
+ * API.
+ */
+function policySets(
+  kind: string,
+  source: AdmissionSource,
+  manifests: Manifests | undefined,
+): (request: AdmissionRequest) => PolicySet[] {
   const watchCacheOf = (name: string) =>
-    (source.resourceForKind(`${GROUP}/v1`, name) ?? source.resourceForKind(`${GROUP}/v1beta1`, name))?.watchCache;
-  const objects = (watchCache: WatchCache): KubeObject[] => watchCache.all().map(({ object }) => object);
+    (
+      source.resourceForKind(`${GROUP}/v1`, name) ??
+      source.resourceForKind(`${GROUP}/v1beta1`, name)
+    )?.watchCache;
+  const objects = (watchCache: WatchCache): KubeObject[] =>
+    watchCache.all().map(({ object }) => object);
   const [policies, bindings] = [watchCacheOf(kind), watchCacheOf(`${kind}Binding`)];
   return (request) => {
     const sets: PolicySet[] = [];
-    if (manifests) sets.push({ bindings: manifests.objectsOfKind(`${kind}Binding`), policies: manifests.objectsOfKind(kind) });
-    // Policies in the API do not apply to admission configurations. Otherwise a faulty policy could block its own deletion.
+    if (manifests)
+      sets.push({
+        bindings: manifests.objectsOfKind(`${kind}Binding`),
+        policies: manifests.objectsOfKind(kind),
+      });
+    // Policies in the API do not apply to admission configurations. Otherwise a faulty policy could
+    // block its own deletion.
     if (!policies || !bindings || request.kind.group === GROUP) return sets;
     policies.checkDecrypted();
     bindings.checkDecrypted();
@@ -32,18 +49,30 @@ export const mutatingAdmissionPolicy: AdmissionPluginFactory = (source, _setting
   return {
     admit(request) {
       const sets = request.operation === "delete" ? [] : setsFor(request);
-      return sets.length > 0 ? import("./mutate.ts").then(({ mutate }) => mutate(request, sets, source)) : undefined;
+      return sets.length > 0
+        ? import("./mutate.ts").then(({ mutate }) => mutate(request, sets, source))
+        : undefined;
     },
   };
 };
 
-export const validatingAdmissionPolicy: AdmissionPluginFactory = (source, _settings, configured) => {
-  const setsFor = policySets("ValidatingAdmissionPolicy", source, configured.ValidatingAdmissionPolicy);
+export const validatingAdmissionPolicy: AdmissionPluginFactory = (
+  source,
+  _settings,
+  configured,
+) => {
+  const setsFor = policySets(
+    "ValidatingAdmissionPolicy",
+    source,
+    configured.ValidatingAdmissionPolicy,
+  );
   return {
     validate(request) {
       const sets = setsFor(request);
       // Loaded lazily, because most clusters have no policies.
-      return sets.length > 0 ? import("./evaluate.ts").then(({ evaluate }) => evaluate(request, sets, source)) : undefined;
+      return sets.length > 0
+        ? import("./evaluate.ts").then(({ evaluate }) => evaluate(request, sets, source))
+        : undefined;
     },
   };
 };

@@ -1,14 +1,27 @@
-// Applies MutatingAdmissionPolicies in order (k8s.io/apiserver/pkg/admission/plugin/policy/mutating).
+// Applies MutatingAdmissionPolicies in order
+// (k8s.io/apiserver/pkg/admission/plugin/policy/mutating).
 import type { MutatingAdmissionPolicyBinding } from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { forbidden, StatusError } from "../../../api/status.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 import type { AdmissionSource, AdmitResult } from "../model/admission.ts";
 import { AuthorizationCache } from "../model/decisions.ts";
-import { CostBudget, evaluateMatchConditions, OutOfBudget, variablesOf } from "../model/expressions.ts";
+import {
+  CostBudget,
+  evaluateMatchConditions,
+  OutOfBudget,
+  variablesOf,
+} from "../model/expressions.ts";
 import { matchedKind, ReinvocationContext, replaceObject } from "../model/mutation.ts";
 import { buildAdmissionRequest } from "../model/review.ts";
-import { type BindingWithParam, matchPolicy, namespaceOf, POLICY_BUDGET, type PolicySet, withBindings } from "./bound.ts";
+import {
+  type BindingWithParam,
+  matchPolicy,
+  namespaceOf,
+  POLICY_BUDGET,
+  type PolicySet,
+  withBindings,
+} from "./bound.ts";
 import { applyJsonPatchMutation, MutationError, mergeApplyConfiguration } from "./patches.ts";
 import { type Policy, withPolicyVariables } from "./policy.ts";
 
@@ -22,13 +35,25 @@ interface Failure {
   readonly reason?: string;
 }
 
-const failure = (policy: Policy, binding: KubeObject | undefined, why: string, reason?: string): Failure => ({
+const failure = (
+  policy: Policy,
+  binding: KubeObject | undefined,
+  why: string,
+  reason?: string,
+): Failure => ({
   message: `policy '${policy.name}'${binding ? ` with binding '${binding.metadata.name}'` : ""} denied request: ${why}`,
   reason,
 });
 
-function denialError({ kind, object }: AdmissionRequest, failures: readonly Failure[]): StatusError {
-  const { status } = forbidden({ group: kind.group, resource: kind.plural }, object.metadata.name ?? "", "");
+function denialError(
+  { kind, object }: AdmissionRequest,
+  failures: readonly Failure[],
+): StatusError {
+  const { status } = forbidden(
+    { group: kind.group, resource: kind.plural },
+    object.metadata.name ?? "",
+    "",
+  );
   const [{ message, reason = status.reason }] = failures as [Failure];
   return new StatusError({
     ...status,
@@ -41,7 +66,11 @@ function denialError({ kind, object }: AdmissionRequest, failures: readonly Fail
 const reinvocationContexts = new WeakMap<AdmissionRequest, ReinvocationContext<string>>();
 
 /** Runs all policies, then throws a StatusError if one with failurePolicy Fail has failed. */
-export async function mutate(request: AdmissionRequest, sets: readonly PolicySet[], source: AdmissionSource): Promise<AdmitResult> {
+export async function mutate(
+  request: AdmissionRequest,
+  sets: readonly PolicySet[],
+  source: AdmissionSource,
+): Promise<AdmitResult> {
   const previousContext = reinvocationContexts.get(request);
   const reinvocation = previousContext ?? new ReinvocationContext<string>();
   previousContext?.requireReinvocationIfChanged(request.object);
@@ -49,26 +78,39 @@ export async function mutate(request: AdmissionRequest, sets: readonly PolicySet
   const failures: Failure[] = [];
   // Policies are matched against the object before any mutation.
   const invocations: Invocation[] = [];
-  for (const [policy, bindings] of withBindings<MutatingAdmissionPolicyBinding>(sets, source.gates.version)) {
-    const found = await matchPolicy(policy, bindings, request, source, (why, binding) => failures.push(failure(policy, binding, why)));
-    for (const pair of found?.bindingParams ?? []) invocations.push({ ...pair, policy, matchedResource: found!.matchedResource });
+  for (const [policy, bindings] of withBindings<MutatingAdmissionPolicyBinding>(
+    sets,
+    source.gates.version,
+  )) {
+    const found = await matchPolicy(policy, bindings, request, source, (why, binding) =>
+      failures.push(failure(policy, binding, why)),
+    );
+    for (const pair of found?.bindingParams ?? [])
+      invocations.push({ ...pair, policy, matchedResource: found!.matchedResource });
   }
   let needsReinvocation = false;
   for (const invocation of invocations) {
     const { policy, binding, param } = invocation;
-    const key = [policy.name, binding.metadata.name, param?.metadata.namespace, param?.metadata.name].join("/");
+    const key = [
+      policy.name,
+      binding.metadata.name,
+      param?.metadata.namespace,
+      param?.metadata.name,
+    ].join("/");
     const { isMet, isApplied, changed, errors } = await invoke(
       invocation,
       request,
       source,
       !previousContext || reinvocation.shouldReinvoke(key),
     );
-    if (policy.spec.failurePolicy !== "Ignore") failures.push(...errors.map((why) => failure(policy, binding, why, "Invalid")));
+    if (policy.spec.failurePolicy !== "Ignore")
+      failures.push(...errors.map((why) => failure(policy, binding, why, "Invalid")));
     if (changed) reinvocation.requireReinvocation();
     needsReinvocation ||= isApplied;
     if (isMet) reinvocation.recordInvocation(key, policy.spec.reinvocationPolicy);
   }
-  // Unlike a webhook, a policy is also reinvoked for its own mutation, even one that changed nothing.
+  // Unlike a webhook, a policy is also reinvoked for its own mutation, even one that changed
+  // nothing.
   if (needsReinvocation) reinvocation.requireReinvocation();
   reinvocation.saveSnapshot(request.object);
   if (failures.length > 0) throw denialError(request, failures);
@@ -86,10 +128,18 @@ async function invoke(
   const decisions = new AuthorizationCache(source.allowed);
   const buildVariables = async () => {
     const review = await buildAdmissionRequest(request, matchedResource, true);
-    return { object: review.object, variables: variablesOf(review, request.context.user, decisions.allowed, { params: param, namespace }) };
+    return {
+      object: review.object,
+      variables: variablesOf(review, request.context.user, decisions.allowed, {
+        params: param,
+        namespace,
+      }),
+    };
   };
   let inputs = await buildVariables();
-  const met = await decisions.evaluate(() => evaluateMatchConditions(policy.conditions, inputs.variables, policy.spec.failurePolicy));
+  const met = await decisions.evaluate(() =>
+    evaluateMatchConditions(policy.conditions, inputs.variables, policy.spec.failurePolicy),
+  );
   const outcome = {
     isMet: met === true && shouldMutate,
     isApplied: false,

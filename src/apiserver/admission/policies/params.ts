@@ -14,12 +14,16 @@ export class PolicyConfigError extends Error {
 /** The resource of a policy's paramKind. Throws PolicyConfigError if it is not served. */
 export function paramResource({ apiVersion = "", kind = "" }: ParamKind, source: AdmissionSource) {
   const found = source.resourceForKind(apiVersion, kind);
-  if (!found) throw new PolicyConfigError(`failed to find resource referenced by paramKind: '${apiVersion}, Kind=${kind}'`);
+  if (!found)
+    throw new PolicyConfigError(
+      `failed to find resource referenced by paramKind: '${apiVersion}, Kind=${kind}'`,
+    );
   return found;
 }
 
 /**
- * The parameter objects, each of which gets one evaluation; [undefined] for a policy without parameters.
+ * The parameter objects, each of which gets one evaluation; [undefined] for a policy without
+ * parameters.
  * @param namespace the request's namespace, used if the paramRef has none
  */
 export async function paramsOf(
@@ -30,16 +34,25 @@ export async function paramsOf(
   if (!resource || !ref) return [undefined];
   const { watchCache, info } = resource;
   if (!info.namespaced && ref.namespace)
-    throw new PolicyConfigError("paramRef.namespace must not be provided for a cluster-scoped `paramKind`");
+    throw new PolicyConfigError(
+      "paramRef.namespace must not be provided for a cluster-scoped `paramKind`",
+    );
   const where = ref.namespace || namespace;
   if (info.namespaced && !where)
-    throw new PolicyConfigError("cannot use namespaced paramRef in policy binding that matches cluster-scoped resources");
+    throw new PolicyConfigError(
+      "cannot use namespaced paramRef in policy binding that matches cluster-scoped resources",
+    );
   watchCache.checkDecrypted(namespaceKeySpan(info.namespaced ? where : undefined));
   const selector = labelSelectorAsSelector(ref.selector ?? {});
-  const found = (info.namespaced ? watchCache.inNamespace(where!) : watchCache.all()).filter(({ object: { metadata } }) =>
-    ref.name ? metadata.name === ref.name : selector.matches(metadata.labels),
+  const found = (info.namespaced ? watchCache.inNamespace(where!) : watchCache.all()).filter(
+    ({ object: { metadata } }) =>
+      ref.name ? metadata.name === ref.name : selector.matches(metadata.labels),
   );
   if (found.length === 0 && ref.parameterNotFoundAction === "Deny")
-    throw new PolicyConfigError("no params found for policy binding with `Deny` parameterNotFoundAction");
-  return (await Promise.all(found.map((entry) => loadServedView(resource, entry)))).map((entry) => entry.object);
+    throw new PolicyConfigError(
+      "no params found for policy binding with `Deny` parameterNotFoundAction",
+    );
+  return (await Promise.all(found.map((entry) => loadServedView(resource, entry)))).map(
+    (entry) => entry.object,
+  );
 }

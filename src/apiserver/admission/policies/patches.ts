@@ -1,7 +1,14 @@
 // Applies the result of a mutation expression to an object. No I/O.
 import { merge } from "../../../api/apply/merge.ts";
 import { listElementKey, mergeTypeOf } from "../../../api/apply/types.ts";
-import { isMap, List, MutableMap, runtimeType, Uint, type Value } from "../../../api/cel/model/values.ts";
+import {
+  isMap,
+  List,
+  MutableMap,
+  runtimeType,
+  Uint,
+  type Value,
+} from "../../../api/cel/model/values.ts";
 import { fitsInt64, untypedInteger } from "../../../api/codec/exact.ts";
 import { DecodeError, decodeJson } from "../../../api/codec/json.ts";
 import { isObject } from "../../../api/equal.ts";
@@ -27,7 +34,10 @@ function toJson(value: Value, typeName?: string): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (value instanceof Uint8Array) return Buffer.from(value).toString("base64");
   if (value instanceof List) return value.items.map((item) => toJson(item, typeName));
-  if (!isMap(value)) throw new MutationError(`a value of the type ${runtimeType(value).name} could not marshal to JSON`);
+  if (!isMap(value))
+    throw new MutationError(
+      `a value of the type ${runtimeType(value).name} could not marshal to JSON`,
+    );
   const actualType = value instanceof MutableMap ? value.typeName : undefined;
   if (actualType !== undefined && typeName !== undefined && actualType !== typeName)
     throw new MutationError(
@@ -35,12 +45,17 @@ function toJson(value: Value, typeName?: string): unknown {
     );
   return Object.fromEntries(
     value.keys().map((key) => {
-      if (typeof key !== "string") throw new MutationError(`a map's key is of the type ${runtimeType(key).name}, not string`);
+      if (typeof key !== "string")
+        throw new MutationError(`a map's key is of the type ${runtimeType(key).name}, not string`);
       return [
         key,
         toJson(
           value.get(key) ?? null,
-          actualType === undefined ? typeName : actualType === "JSONPatch" ? undefined : `${actualType}.${key}`,
+          actualType === undefined
+            ? typeName
+            : actualType === "JSONPatch"
+              ? undefined
+              : `${actualType}.${key}`,
         ),
       ];
     }),
@@ -52,7 +67,9 @@ function atomicsIn(type: MergeType | undefined, value: unknown, path: string): s
   if (typeof value !== "object" || value === null) return [];
   if (type?.kind === "leaf") return [path];
   if (type?.kind === "struct" && isObject(value))
-    return Object.entries(value).flatMap(([key, v]) => atomicsIn(type.field(key), v, `${path}.${key}`));
+    return Object.entries(value).flatMap(([key, v]) =>
+      atomicsIn(type.field(key), v, `${path}.${key}`),
+    );
   if (type?.kind !== "list" || !Array.isArray(value)) return [];
   return value.flatMap((item, i) => {
     if (listElementKey(type, item) === undefined)
@@ -63,19 +80,26 @@ function atomicsIn(type: MergeType | undefined, value: unknown, path: string): s
   });
 }
 
-const conversionError = (why: string) => new MutationError(`error applying patch: failed to convert patch object to typed object: ${why}`);
+const conversionError = (why: string) =>
+  new MutationError(`error applying patch: failed to convert patch object to typed object: ${why}`);
 
-/** Lists the fields of a value that the kind's schema lacks. Throws a DecodeError for a field of the wrong type. */
+/**
+ * Lists the fields of a value that the kind's schema lacks. Throws a DecodeError for a field of the
+ * wrong type.
+ */
 const unknownIn = ({ schema }: Kind, value: unknown) => decodeJson(schema, value).unknownFields;
 
 /** Merges an Object{…} into an object, as server-side apply does. */
 export function mergeApplyConfiguration(kind: Kind, object: object, value: Value): unknown {
   const config = toJson(value, "Object");
-  // Upstream looks for the schema in the OpenAPI document of the kind's group and version, and that of autoscaling/v1 has no Scale.
-  if (kind.group === "autoscaling" && kind.kind === "Scale") throw conversionError("no corresponding type for autoscaling/v1, Kind=Scale");
+  // Upstream looks for the schema in the OpenAPI document of the kind's group and version, and that
+  // of autoscaling/v1 has no Scale.
+  if (kind.group === "autoscaling" && kind.kind === "Scale")
+    throw conversionError("no corresponding type for autoscaling/v1, Kind=Scale");
   try {
     const [unknown] = unknownIn(kind, config);
-    if (unknown) throw conversionError(`.${/"(.*)"/.exec(unknown)?.[1]}: field not declared in schema`);
+    if (unknown)
+      throw conversionError(`.${/"(.*)"/.exec(unknown)?.[1]}: field not declared in schema`);
   } catch (error) {
     throw error instanceof DecodeError ? conversionError(error.message) : error;
   }
@@ -90,7 +114,11 @@ export function mergeApplyConfiguration(kind: Kind, object: object, value: Value
 
 /** Applies a list of JSONPatch{…} values. If a test operation fails, the object is unchanged. */
 export function applyJsonPatchMutation(kind: Kind, object: object, value: Value): unknown {
-  const operations = (toJson(value) as object[]).map((operation) => ({ op: "", path: "", ...operation }));
+  const operations = (toJson(value) as object[]).map((operation) => ({
+    op: "",
+    path: "",
+    ...operation,
+  }));
   try {
     const next = applyJsonPatch(object, operations);
     // Unknown fields of custom resources are pruned instead.

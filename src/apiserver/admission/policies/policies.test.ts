@@ -1,11 +1,19 @@
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
-import type { ValidatingAdmissionPolicyBinding, ValidatingAdmissionPolicySpec } from "../../../api/gen/admissionregistration/v1.ts";
+import type {
+  ValidatingAdmissionPolicyBinding,
+  ValidatingAdmissionPolicySpec,
+} from "../../../api/gen/admissionregistration/v1.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
 import { eventually, untilTrue } from "../../../testing/until.ts";
 
 const GROUP = "/apis/admissionregistration.k8s.io/v1";
 const MAPS = "/api/v1/namespaces/default/configmaps";
-const rule = { apiGroups: [""], apiVersions: ["v1"], resources: ["configmaps"], operations: ["CREATE", "UPDATE"] as never };
+const rule = {
+  apiGroups: [""],
+  apiVersions: ["v1"],
+  resources: ["configmaps"],
+  operations: ["CREATE", "UPDATE"] as never,
+};
 
 let s: TestApiServer;
 const created: string[] = [];
@@ -24,7 +32,10 @@ async function store(path: string, object: { metadata: { name: string } }) {
   if (result.code === 201) created.push(`${path}/${object.metadata.name}`);
   return result;
 }
-async function policy(spec: Partial<ValidatingAdmissionPolicySpec>, binding: Partial<ValidatingAdmissionPolicyBinding["spec"]> = {}) {
+async function policy(
+  spec: Partial<ValidatingAdmissionPolicySpec>,
+  binding: Partial<ValidatingAdmissionPolicyBinding["spec"]> = {},
+) {
   const matchConstraints = { resourceRules: [rule] };
   const bound = { policyName: "p", validationActions: ["Deny"], ...binding };
   const first = await store(`${GROUP}/validatingadmissionpolicies`, {
@@ -32,10 +43,14 @@ async function policy(spec: Partial<ValidatingAdmissionPolicySpec>, binding: Par
     spec: { matchConstraints, ...spec },
   } as never);
   expect([first.code, first.body.message]).toEqual([201, undefined]);
-  const second = await store(`${GROUP}/validatingadmissionpolicybindings`, { metadata: { name: "b" }, spec: bound } as never);
+  const second = await store(`${GROUP}/validatingadmissionpolicybindings`, {
+    metadata: { name: "b" },
+    spec: bound,
+  } as never);
   expect([second.code, second.body.message]).toEqual([201, undefined]);
 }
-const create = (name: string, data: object = {}) => store(MAPS, { metadata: { name }, data } as never);
+const create = (name: string, data: object = {}) =>
+  store(MAPS, { metadata: { name }, data } as never);
 const denied = (name: string, why: string) =>
   `configmaps "${name}" is forbidden: ValidatingAdmissionPolicy 'p' with binding 'b' denied request: ${why}`;
 
@@ -46,16 +61,31 @@ test("a failed validation denies the request with the policy's message", async (
       { name: "twice", expression: "variables.size * 2" },
     ],
     validations: [
-      { expression: "variables.twice < 4", messageExpression: "'has ' + string(variables.size)", message: "too many" },
+      {
+        expression: "variables.twice < 4",
+        messageExpression: "'has ' + string(variables.size)",
+        message: "too many",
+      },
       { expression: "object.metadata.name != 'no'", message: "not this name", reason: "Forbidden" },
-      { expression: "!namespaceObject.metadata.name.startsWith('kube') && request.operation != 'DELETE'" },
+      {
+        expression:
+          "!namespaceObject.metadata.name.startsWith('kube') && request.operation != 'DELETE'",
+      },
     ],
   });
   expect((await create("a", { x: "1" })).code).toBe(201);
   const many = await create("many", { x: "1", y: "2" });
-  expect([many.code, many.body.reason, many.body.message]).toEqual([422, "Invalid", denied("many", "has 2")]);
+  expect([many.code, many.body.reason, many.body.message]).toEqual([
+    422,
+    "Invalid",
+    denied("many", "has 2"),
+  ]);
   const named = await create("no");
-  expect([named.code, named.body.reason, named.body.message]).toEqual([403, "Forbidden", denied("no", "not this name")]);
+  expect([named.code, named.body.reason, named.body.message]).toEqual([
+    403,
+    "Forbidden",
+    denied("no", "not this name"),
+  ]);
 });
 
 test("a binding supplies parameters, and decides what happens if they are missing", async () => {
@@ -64,7 +94,9 @@ test("a binding supplies parameters, and decides what happens if they are missin
     paramKind: { apiVersion: "v1", kind: "ConfigMap" },
     validations: [{ expression: "size(object.data) <= int(params.data.most)" }],
   };
-  const matchConditions = [{ name: "not-the-limits", expression: "object.metadata.name != 'limits'" }];
+  const matchConditions = [
+    { name: "not-the-limits", expression: "object.metadata.name != 'limits'" },
+  ];
   await create("limits", { most: "1" });
   await policy({ ...spec, matchConditions }, { paramRef });
   expect((await create("few", { x: "1" })).code).toBe(201);
@@ -73,24 +105,39 @@ test("a binding supplies parameters, and decides what happens if they are missin
   );
   await s.call("DELETE", `${MAPS}/limits`);
   expect((await create("lost")).body.message).toBe(
-    denied("lost", "failed to configure binding: no params found for policy binding with `Deny` parameterNotFoundAction"),
+    denied(
+      "lost",
+      "failed to configure binding: no params found for policy binding with `Deny` parameterNotFoundAction",
+    ),
   );
 });
 
 test("an evaluation error denies the request, unless failurePolicy is Ignore", async () => {
   const validations = [{ expression: "object.data.absent == '1'" }];
   await policy({ validations });
-  expect((await create("a")).body.message).toBe(denied("a", "expression 'object.data.absent == '1'' resulted in error: no such key: data"));
+  expect((await create("a")).body.message).toBe(
+    denied("a", "expression 'object.data.absent == '1'' resulted in error: no such key: data"),
+  );
   const ignore = { spec: { failurePolicy: "Ignore" } };
-  await s.call("PATCH", `${GROUP}/validatingadmissionpolicies/p`, ignore, "application/merge-patch+json");
+  await s.call(
+    "PATCH",
+    `${GROUP}/validatingadmissionpolicies/p`,
+    ignore,
+    "application/merge-patch+json",
+  );
   expect((await create("a")).code).toBe(201);
 });
 
 test("a binding can warn, and can narrow the matched requests", async () => {
   const matchResources = { objectSelector: { matchLabels: { l: "1" } } };
-  await policy({ validations: [{ expression: "false", message: "old" }] }, { validationActions: ["Warn"], matchResources });
+  await policy(
+    { validations: [{ expression: "false", message: "old" }] },
+    { validationActions: ["Warn"], matchResources },
+  );
   expect((await create("other")).headers.get("warning")).toBeNull();
-  const { code, headers } = await store(MAPS, { metadata: { name: "l", labels: { l: "1" } } } as never);
+  const { code, headers } = await store(MAPS, {
+    metadata: { name: "l", labels: { l: "1" } },
+  } as never);
   expect([code, headers.get("warning")]).toEqual([
     201,
     "299 - \"Validation failed for ValidatingAdmissionPolicy 'p' with binding 'b': old\"",
@@ -99,9 +146,14 @@ test("a binding can warn, and can narrow the matched requests", async () => {
 
 test("invalid policies and bindings get upstream's errors", async () => {
   const causes = async (kind: string, spec: object) => {
-    const { code, body } = await s.call("POST", `${GROUP}/${kind}`, { metadata: { name: "bad" }, spec });
+    const { code, body } = await s.call("POST", `${GROUP}/${kind}`, {
+      metadata: { name: "bad" },
+      spec,
+    });
     expect(code).toBe(422);
-    return body.details.causes.map((c: { field: string; message: string }) => `${c.field}: ${c.message}`);
+    return body.details.causes.map(
+      (c: { field: string; message: string }) => `${c.field}: ${c.message}`,
+    );
   };
   expect(await causes("validatingadmissionpolicies", {})).toEqual([
     "spec.matchConstraints: Required value",
@@ -146,16 +198,36 @@ test("a policy's status has type checking warnings", async () => {
     metadata: { name: "widgets.example.com" },
     spec: {
       ...{ group: "example.com", scope: "Namespaced", names },
-      versions: [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object", properties } } }],
+      versions: [
+        {
+          name: "v1",
+          served: true,
+          storage: true,
+          schema: { openAPIV3Schema: { type: "object", properties } },
+        },
+      ],
     },
   } as never);
   await untilTrue(async () => (await s.call("GET", "/apis/example.com/v1/widgets")).code !== 404);
-  const status = async (name: string, [apiGroup, resource]: readonly [string, string], ...expressions: string[]) => {
-    const resourceRules = [{ apiGroups: [apiGroup], apiVersions: ["v1"], resources: [resource], operations: ["CREATE"] }];
+  const status = async (
+    name: string,
+    [apiGroup, resource]: readonly [string, string],
+    ...expressions: string[]
+  ) => {
+    const resourceRules = [
+      { apiGroups: [apiGroup], apiVersions: ["v1"], resources: [resource], operations: ["CREATE"] },
+    ];
     const variables = [{ name: "replicas", expression: "object.spec.replicas" }];
     const path = `${GROUP}/validatingadmissionpolicies`;
-    const validations = expressions.map((expression) => ({ expression, messageExpression: "'has ' + string(object.metadata.name)" }));
-    const spec = { matchConstraints: { resourceRules }, validations, ...(apiGroup === "apps" ? { variables } : {}) };
+    const validations = expressions.map((expression) => ({
+      expression,
+      messageExpression: "'has ' + string(object.metadata.name)",
+    }));
+    const spec = {
+      matchConstraints: { resourceRules },
+      validations,
+      ...(apiGroup === "apps" ? { variables } : {}),
+    };
     const { body } = await store(path, { metadata: { name }, spec } as never);
     return eventually(async () => {
       const found = (await s.call("GET", `${path}/${name}`)).body.status;
@@ -163,7 +235,11 @@ test("a policy's status has type checking warnings", async () => {
       return found.typeChecking;
     });
   };
-  const good = ["object.spec.replicas > 1", "variables.replicas < 5", "object.spec.template.spec.containers.all(c, has(c.image))"];
+  const good = [
+    "object.spec.replicas > 1",
+    "variables.replicas < 5",
+    "object.spec.template.spec.containers.all(c, has(c.image))",
+  ];
   expect(await status("good", ["apps", "deployments"], ...good)).toEqual({});
   const { expressionWarnings: wrong } = await status(
     "wrong",
@@ -171,8 +247,13 @@ test("a policy's status has type checking warnings", async () => {
     "object.spec.replicas > '1'",
     "object.spec.nope == 1",
   );
-  expect(wrong.map((w: { fieldRef: string }) => w.fieldRef)).toEqual(["spec.validations[0].expression", "spec.validations[1].expression"]);
-  expect(wrong[0].warning).toStartWith("apps/v1, Kind=Deployment: ERROR: <input>:1:22: found no matching overload for '_>_'");
+  expect(wrong.map((w: { fieldRef: string }) => w.fieldRef)).toEqual([
+    "spec.validations[0].expression",
+    "spec.validations[1].expression",
+  ]);
+  expect(wrong[0].warning).toStartWith(
+    "apps/v1, Kind=Deployment: ERROR: <input>:1:22: found no matching overload for '_>_'",
+  );
   expect(wrong[1].warning).toContain("undefined field 'nope'");
   const { expressionWarnings: custom } = await status(
     "custom",
@@ -180,5 +261,7 @@ test("a policy's status has type checking warnings", async () => {
     "object.spec.size < 3",
     "object.spec.size == 'a'",
   );
-  expect(custom.map((w: { fieldRef: string }) => w.fieldRef)).toEqual(["spec.validations[1].expression"]);
+  expect(custom.map((w: { fieldRef: string }) => w.fieldRef)).toEqual([
+    "spec.validations[1].expression",
+  ]);
 });

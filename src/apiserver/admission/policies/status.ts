@@ -13,17 +13,28 @@ export class PolicyStatusController {
 
   constructor(resources: Resources) {
     this.#resources = resources;
-    this.#policies = resources.mustFind("admissionregistration.k8s.io", "v1", "validatingadmissionpolicies");
-    this.#queue = new WorkQueue("validatingadmissionpolicy-status", (name) => this.#check(name), { log: logger("kube-apiserver") });
+    this.#policies = resources.mustFind(
+      "admissionregistration.k8s.io",
+      "v1",
+      "validatingadmissionpolicies",
+    );
+    this.#queue = new WorkQueue("validatingadmissionpolicy-status", (name) => this.#check(name), {
+      log: logger("kube-apiserver"),
+    });
   }
 
-  /** Starts the controller. The watch cache of ValidatingAdmissionPolicies must already be loaded. */
+  /**
+   * Starts the controller. The watch cache of ValidatingAdmissionPolicies must already be loaded.
+   */
   start(): void {
     const { watchCache, storage } = this.#policies;
     const enqueueAll = () => {
       for (const { key } of watchCache.all()) this.#queue.add(key);
     };
-    this.#unsubscribers = [watchCache.listen(({ entry }) => this.#queue.add(entry.key)), storage.onReset(enqueueAll)];
+    this.#unsubscribers = [
+      watchCache.listen(({ entry }) => this.#queue.add(entry.key)),
+      storage.onReset(enqueueAll),
+    ];
     enqueueAll();
     this.#queue.start();
   }
@@ -45,7 +56,9 @@ export class PolicyStatusController {
     await storage.update(watchCache, name, (current) => {
       const live = current?.object as ValidatingAdmissionPolicy | undefined;
       if (!live || !deepEqual(live.spec, policy.spec)) return { keep: true };
-      return { put: { ...live, status: { ...live.status, observedGeneration: generation, typeChecking } } };
+      return {
+        put: { ...live, status: { ...live.status, observedGeneration: generation, typeChecking } },
+      };
     });
   }
 }

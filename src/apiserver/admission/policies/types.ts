@@ -30,13 +30,20 @@ function schemaOfField(f: FieldSchema, ancestors: readonly MessageSchema[]): Sch
 /** @param ancestors the enclosing messages, to stop at recursive types */
 function schemaOfMessage(message: MessageSchema, ancestors: readonly MessageSchema[] = []): Schema {
   const path = [...ancestors, message];
-  return { type: "object", properties: Object.fromEntries(message.jsonFields.map((f) => [f.json, schemaOfField(f, path)])) };
+  return {
+    type: "object",
+    properties: Object.fromEntries(message.jsonFields.map((f) => [f.json, schemaOfField(f, path)])),
+  };
 }
 
 const header: Schema["properties"] = { apiVersion: { type: "string" }, kind: { type: "string" } };
 
 /** @param crdSchema the schema of a custom kind; undefined for a built-in one */
-export function typeOfKind(message: MessageSchema, meta: MessageSchema, crdSchema?: Schema): types.Type {
+export function typeOfKind(
+  message: MessageSchema,
+  meta: MessageSchema,
+  crdSchema?: Schema,
+): types.Type {
   const schema = crdSchema ?? schemaOfMessage(message);
   const properties = { ...schema.properties, ...header, metadata: schemaOfMessage(meta) };
   return typeOfSchema({ ...schema, type: "object", properties }) ?? types.dynType;

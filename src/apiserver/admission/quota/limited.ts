@@ -14,7 +14,8 @@ const scopesOf = ({ spec }: core.ResourceQuota): Scope[] => [
 ];
 
 /** Formats a scope requirement as Go's %v does. */
-const formatScope = ({ scopeName, operator, values = [] }: Scope) => `{${scopeName} ${operator} [${values.join(" ")}]}`;
+const formatScope = ({ scopeName, operator, values = [] }: Scope) =>
+  `{${scopeName} ${operator} [${values.join(" ")}]}`;
 
 /** The denial message, or undefined if quotas cover all limited resources. */
 export function insufficientQuotaMessage(
@@ -25,12 +26,20 @@ export function insufficientQuotaMessage(
   now: number,
 ): string | undefined {
   const parts = limited.flatMap(({ matchContains = [] }) => matchContains);
-  const names = [...evaluator.usage(object, now).keys()].filter((name) => parts.some((part) => name.includes(part)));
-  const covering = quotas.filter(({ spec }) => inScopes(evaluator, spec, object)).flatMap(({ status }) => Object.keys(status?.hard ?? {}));
+  const names = [...evaluator.usage(object, now).keys()].filter((name) =>
+    parts.some((part) => name.includes(part)),
+  );
+  const covering = quotas
+    .filter(({ spec }) => inScopes(evaluator, spec, object))
+    .flatMap(({ status }) => Object.keys(status?.hard ?? {}));
   const missing = names.filter((name) => !covering.includes(name)).sort();
   if (missing.length) return `insufficient quota to consume: ${missing.join(",")}`;
-  const scopes = limited.flatMap(({ matchScopes = [] }) => matchScopes).filter((scope) => evaluator.matchesScope?.(scope, object));
+  const scopes = limited
+    .flatMap(({ matchScopes = [] }) => matchScopes)
+    .filter((scope) => evaluator.matchesScope?.(scope, object));
   const covered = quotas.flatMap(scopesOf);
   const uncoveredScopes = scopes.filter((scope) => !covered.some((c) => deepEqual(c, scope)));
-  return uncoveredScopes.length ? `insufficient quota to match these scopes: [${uncoveredScopes.map(formatScope).join(" ")}]` : undefined;
+  return uncoveredScopes.length
+    ? `insufficient quota to match these scopes: [${uncoveredScopes.map(formatScope).join(" ")}]`
+    : undefined;
 }

@@ -11,7 +11,8 @@ import { insufficientQuotaMessage } from "./limited.ts";
 
 function devicesOf(source: AdmissionSource): DeviceLookup | undefined {
   if (!source.gates.enabled("DRAExtendedResource")) return undefined;
-  const all = <T>(group: string, resource: string, namespace?: string): T[] => [...source.list(group, resource, namespace)] as T[];
+  const all = <T>(group: string, resource: string, namespace?: string): T[] =>
+    [...source.list(group, resource, namespace)] as T[];
   return {
     classes: () => all("resource.k8s.io", "deviceclasses"),
     pods: (namespace) => all("", "pods", namespace),
@@ -24,28 +25,47 @@ function quotaRequestOf(
   { operation, kind, subresource, object, old }: AdmissionRequest,
   source: AdmissionSource,
 ): QuotaRequest | undefined {
-  const evaluator = kind.namespaced ? evaluatorOf({ group: kind.group, resource: kind.plural }, devicesOf(source)) : undefined;
+  const evaluator = kind.namespaced
+    ? evaluatorOf({ group: kind.group, resource: kind.plural }, devicesOf(source))
+    : undefined;
   if (!evaluator) return undefined;
   const mayGrow =
-    operation === "create" ? !subresource : operation === "update" && old && evaluator.mayIncreaseUsage?.(object, old, subresource ?? "");
+    operation === "create"
+      ? !subresource
+      : operation === "update" &&
+        old &&
+        evaluator.mayIncreaseUsage?.(object, old, subresource ?? "");
   return mayGrow ? { evaluator, object, old, subresource, now: Date.now() } : undefined;
 }
 
 /**
- * Usage is updated in the object's own transaction, so a failed write needs no rollback. A concurrent update of the
- * quota fails the transaction, and the write is charged again.
+ * Usage is updated in the object's own transaction, so a failed write needs no rollback. A
+ * concurrent update of the quota fails the transaction, and the write is charged again.
  */
-export const resourceQuota: AdmissionPluginFactory = (source, _settings, { ResourceQuota: limited = [] }) => ({
+export const resourceQuota: AdmissionPluginFactory = (
+  source,
+  _settings,
+  { ResourceQuota: limited = [] },
+) => ({
   validate(request) {
     const { kind, resource, object, attempt, context } = request;
     const { name = "", namespace = "" } = object.metadata;
     const quotas = () => [...source.list("", "resourcequotas", namespace)];
-    const limitedResources = limited.filter((l) => l.resource === kind.plural && (l.apiGroup ?? "") === kind.group);
-    const write = quotas().length + limitedResources.length > 0 ? quotaRequestOf(request, source) : undefined;
+    const limitedResources = limited.filter(
+      (l) => l.resource === kind.plural && (l.apiGroup ?? "") === kind.group,
+    );
+    const write =
+      quotas().length + limitedResources.length > 0 ? quotaRequestOf(request, source) : undefined;
     if (!write) return;
     const why =
       limitedResources.length &&
-      insufficientQuotaMessage(limitedResources, write.evaluator, object, quotas() as core.ResourceQuota[], write.now);
+      insufficientQuotaMessage(
+        limitedResources,
+        write.evaluator,
+        object,
+        quotas() as core.ResourceQuota[],
+        write.now,
+      );
     if (why) throw forbidden({ group: kind.group, resource: kind.plural }, name, why);
     if (quotas().length === 0) return;
     const withUsage = (quota: KubeObject): KubeObject | undefined => {
@@ -54,7 +74,9 @@ export const resourceQuota: AdmissionPluginFactory = (source, _settings, { Resou
         const used = charge(quota as core.ResourceQuota, write);
         return used && ({ ...quota, status: { ...status, used } } as KubeObject);
       } catch (error) {
-        throw error instanceof QuotaExceeded ? forbidden({ group: kind.group, resource: kind.plural }, name, error.message) : error;
+        throw error instanceof QuotaExceeded
+          ? forbidden({ group: kind.group, resource: kind.plural }, name, error.message)
+          : error;
       }
     };
     attempt.addToTxn(async (attempt) => {

@@ -9,14 +9,24 @@ import { denialError, reviewVersion, verifyResponse } from "./response.ts";
 
 const log = logger("kube-apiserver");
 
-/** Returns an allowing response, or undefined for an ignored failure. Otherwise throws a StatusError. */
+/**
+ * Returns an allowing response, or undefined for an ignored failure. Otherwise throws a
+ * StatusError.
+ */
 export async function call(
   { hook: { webhook }, admissionRequest }: Invocation,
   isMutating: boolean,
   context: RequestContext,
   source: AdmissionSource,
 ): Promise<AdmissionResponse | undefined> {
-  const { name, sideEffects = "", failurePolicy, timeoutSeconds = 10, clientConfig, admissionReviewVersions } = webhook;
+  const {
+    name,
+    sideEffects = "",
+    failurePolicy,
+    timeoutSeconds = 10,
+    clientConfig,
+    admissionReviewVersions,
+  } = webhook;
   if (context.dryRun && !["None", "NoneOnDryRun"].includes(sideEffects))
     throw badRequest(`admission webhook ${JSON.stringify(name)} does not support dry run`);
   const measured = {
@@ -29,9 +39,11 @@ export async function call(
   try {
     const apiVersion = reviewVersion(admissionReviewVersions ?? []);
     const review = { kind: "AdmissionReview", apiVersion, request: admissionRequest };
-    const answer = await source.callWebhook(clientConfig, review, timeoutSeconds).catch((error: Error) => {
-      throw new Error(`failed to call webhook: ${error.message}`);
-    });
+    const answer = await source
+      .callWebhook(clientConfig, review, timeoutSeconds)
+      .catch((error: Error) => {
+        throw new Error(`failed to call webhook: ${error.message}`);
+      });
     response = verifyResponse(answer, apiVersion, admissionRequest.uid, isMutating);
   } catch (error) {
     const why = `failed calling webhook ${JSON.stringify(name)}: ${(error as Error).message}`;
@@ -40,7 +52,8 @@ export async function call(
     log.warn("Failed calling webhook, failing open", { webhook: name, err: why });
     return undefined;
   }
-  for (const [key, value] of Object.entries(response.auditAnnotations ?? {})) context.audit?.annotate(`${name}/${key}`, value);
+  for (const [key, value] of Object.entries(response.auditAnnotations ?? {}))
+    context.audit?.annotate(`${name}/${key}`, value);
   for (const text of response.warnings ?? []) context.warn?.(text);
   const denial = response.allowed ? undefined : denialError(name, response.status);
   source.metrics.observeWebhook(measured, denial ? "denied" : "allowed", denial?.code ?? 200);

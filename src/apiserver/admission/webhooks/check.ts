@@ -2,7 +2,12 @@
 
 import { deepEqual } from "../../../api/equal.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
-import type { MatchCondition, MutatingWebhook, RuleWithOperations, ValidatingWebhook } from "../../../api/gen/admissionregistration/v1.ts";
+import type {
+  MatchCondition,
+  MutatingWebhook,
+  RuleWithOperations,
+  ValidatingWebhook,
+} from "../../../api/gen/admissionregistration/v1.ts";
 import { dns1035Label, dns1123Subdomain, qualifiedName } from "../../../api/names.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
@@ -29,7 +34,10 @@ const hasNoSideEffects = ({ sideEffects }: Webhook) => withoutEffects.includes(s
 const hasKnownReviewVersion = ({ admissionReviewVersions: versions = [] }: Webhook) =>
   versions.length === 0 || versions.some((v) => reviewVersions.includes(v));
 
-function validationOptions(webhooks: readonly Webhook[], old: readonly Webhook[] | undefined): ValidationOptions {
+function validationOptions(
+  webhooks: readonly Webhook[],
+  old: readonly Webhook[] | undefined,
+): ValidationOptions {
   if (!old)
     return {
       checkMatchConditions: true,
@@ -39,9 +47,13 @@ function validationOptions(webhooks: readonly Webhook[], old: readonly Webhook[]
       requireValidSelectors: true,
     };
   const selectors = new Errors();
-  for (const w of old) for (const s of [w.namespaceSelector, w.objectSelector]) validateLabelSelector(s, "", selectors);
+  for (const w of old)
+    for (const s of [w.namespaceSelector, w.objectSelector])
+      validateLabelSelector(s, "", selectors);
   return {
-    checkMatchConditions: webhooks.length !== old.length || old.some((w, i) => !deepEqual(w.matchConditions, webhooks[i]!.matchConditions)),
+    checkMatchConditions:
+      webhooks.length !== old.length ||
+      old.some((w, i) => !deepEqual(w.matchConditions, webhooks[i]!.matchConditions)),
     requireNoSideEffects: old.every(hasNoSideEffects),
     requireKnownReviewVersion: old.every(hasKnownReviewVersion),
     requireUniqueNames: new Set(old.map((w) => w.name)).size === old.length,
@@ -49,50 +61,81 @@ function validationOptions(webhooks: readonly Webhook[], old: readonly Webhook[]
   };
 }
 
-export function checkWebhooks(webhooks: readonly Webhook[] = [], old?: readonly Webhook[], gates?: FeatureGates): readonly FieldError[] {
+export function checkWebhooks(
+  webhooks: readonly Webhook[] = [],
+  old?: readonly Webhook[],
+  gates?: FeatureGates,
+): readonly FieldError[] {
   const errors = new Errors(gates);
   const options = validationOptions(webhooks, old);
   const names = new Set<string>();
   for (const [i, webhook] of webhooks.entries()) {
     const at = `webhooks[${i}]`;
     checkWebhook(webhook, options, errors, at);
-    checkReviewVersions(webhook.admissionReviewVersions ?? [], options, errors, `${at}.admissionReviewVersions`);
-    if (options.requireUniqueNames && names.has(webhook.name)) errors.duplicate(`${at}.name`, webhook.name);
+    checkReviewVersions(
+      webhook.admissionReviewVersions ?? [],
+      options,
+      errors,
+      `${at}.admissionReviewVersions`,
+    );
+    if (options.requireUniqueNames && names.has(webhook.name))
+      errors.duplicate(`${at}.name`, webhook.name);
     if (webhook.name) names.add(webhook.name);
   }
   return errors.list;
 }
 
-function checkWebhook(webhook: Webhook, options: ValidationOptions, errors: Errors, at: string): void {
+function checkWebhook(
+  webhook: Webhook,
+  options: ValidationOptions,
+  errors: Errors,
+  at: string,
+): void {
   const { name, rules = [], sideEffects, timeoutSeconds = 10, clientConfig } = webhook;
   checkName(name, errors, `${at}.name`);
   for (const [i, rule] of rules.entries()) checkRule(rule, errors, `${at}.rules[${i}]`);
-  const oneOf = (field: "failurePolicy" | "matchPolicy" | "reinvocationPolicy", ...values: string[]) => {
+  const oneOf = (
+    field: "failurePolicy" | "matchPolicy" | "reinvocationPolicy",
+    ...values: string[]
+  ) => {
     const value = webhook[field];
-    if (value !== undefined && !values.includes(value)) errors.notSupported(`${at}.${field}`, value, values);
+    if (value !== undefined && !values.includes(value))
+      errors.notSupported(`${at}.${field}`, value, values);
   };
   oneOf("failurePolicy", "Fail", "Ignore");
   oneOf("matchPolicy", "Equivalent", "Exact");
-  const effects = options.requireNoSideEffects ? withoutEffects : [...withoutEffects, "Some", "Unknown"];
-  if (typeof sideEffects !== "string") errors.required(`${at}.sideEffects`, `must specify one of ${effects.join(", ")}`);
-  else if (!effects.includes(sideEffects)) errors.notSupported(`${at}.sideEffects`, sideEffects, effects);
+  const effects = options.requireNoSideEffects
+    ? withoutEffects
+    : [...withoutEffects, "Some", "Unknown"];
+  if (typeof sideEffects !== "string")
+    errors.required(`${at}.sideEffects`, `must specify one of ${effects.join(", ")}`);
+  else if (!effects.includes(sideEffects))
+    errors.notSupported(`${at}.sideEffects`, sideEffects, effects);
   if (timeoutSeconds < 1 || timeoutSeconds > 30)
-    errors.invalid(`${at}.timeoutSeconds`, timeoutSeconds, "the timeout value must be between 1 and 30 seconds");
+    errors.invalid(
+      `${at}.timeoutSeconds`,
+      timeoutSeconds,
+      "the timeout value must be between 1 and 30 seconds",
+    );
   if (options.requireValidSelectors)
-    for (const field of ["namespaceSelector", "objectSelector"] as const) validateLabelSelector(webhook[field], `${at}.${field}`, errors);
+    for (const field of ["namespaceSelector", "objectSelector"] as const)
+      validateLabelSelector(webhook[field], `${at}.${field}`, errors);
   oneOf("reinvocationPolicy", "IfNeeded", "Never");
   const { url, service } = clientConfig ?? {};
-  if ((url === undefined) === (service === undefined)) errors.required(`${at}.clientConfig`, "exactly one of url or service is required");
+  if ((url === undefined) === (service === undefined))
+    errors.required(`${at}.clientConfig`, "exactly one of url or service is required");
   else if (url !== undefined) checkUrl(url, errors, `${at}.clientConfig.url`);
   else checkService(service!, errors, `${at}.clientConfig.service`);
-  if (options.checkMatchConditions) checkConditions(webhook.matchConditions ?? [], errors, `${at}.matchConditions`);
+  if (options.checkMatchConditions)
+    checkConditions(webhook.matchConditions ?? [], errors, `${at}.matchConditions`);
 }
 
 function checkName(name: string, errors: Errors, at: string): void {
   const messages = name ? dns1123Subdomain(name) : [];
   if (!name) errors.required(at);
   else if (messages.length > 0) errors.invalid(at, name, messages.join(","));
-  else if (name.split(".").length < 3) errors.invalid(at, name, "should be a domain with at least three segments separated by dots");
+  else if (name.split(".").length < 3)
+    errors.invalid(at, name, "should be a domain with at least three segments separated by dots");
 }
 
 function checkReviewVersions(
@@ -101,7 +144,8 @@ function checkReviewVersions(
   errors: Errors,
   at: string,
 ): void {
-  if (versions.length === 0) return errors.required(at, `must specify one of ${reviewVersions.join(", ")}`);
+  if (versions.length === 0)
+    return errors.required(at, `must specify one of ${reviewVersions.join(", ")}`);
   for (const [i, version] of versions.entries()) {
     if (versions.indexOf(version) < i) errors.invalid(`${at}[${i}]`, version, "duplicate version");
     else errors.invalidEach(`${at}[${i}]`, version, dns1035Label(version));
@@ -117,20 +161,30 @@ export function checkRule(rule: RuleWithOperations, errors: Errors, at: string):
     const values: readonly string[] = rule[field] ?? [];
     if (values.length === 0) errors.required(`${at}.${field}`);
     if (values.length > 1 && values.includes("*"))
-      errors.invalid(`${at}.${field}`, values, `if '*' is present, must not specify other ${others}`);
+      errors.invalid(
+        `${at}.${field}`,
+        values,
+        `if '*' is present, must not specify other ${others}`,
+      );
   };
   checkWildcardList("operations", "operations");
   for (const [i, operation] of (rule.operations ?? []).entries())
-    if (!operations.includes(operation)) errors.notSupported(`${at}.operations[${i}]`, operation, operations);
+    if (!operations.includes(operation))
+      errors.notSupported(`${at}.operations[${i}]`, operation, operations);
   checkWildcardList("apiGroups", "API groups");
   checkWildcardList("apiVersions", "API versions");
-  for (const [i, version] of (rule.apiVersions ?? []).entries()) if (version === "") errors.required(`${at}.apiVersions[${i}]`);
+  for (const [i, version] of (rule.apiVersions ?? []).entries())
+    if (version === "") errors.required(`${at}.apiVersions[${i}]`);
   checkResources(rule.resources ?? [], errors, `${at}.resources`);
   const scopes = ["*", "Cluster", "Namespaced"];
-  if (rule.scope !== undefined && !scopes.includes(rule.scope)) errors.notSupported(`${at}.scope`, rule.scope, scopes);
+  if (rule.scope !== undefined && !scopes.includes(rule.scope))
+    errors.notSupported(`${at}.scope`, rule.scope, scopes);
 }
 
-/** Validates a rule's resources. As upstream, "pods/log" conflicts with a subresource wildcard only if the wildcard is listed first. */
+/**
+ * Validates a rule's resources. As upstream, "pods/log" conflicts with a subresource wildcard only
+ * if the wildcard is listed first.
+ */
 function checkResources(resources: readonly string[], errors: Errors, at: string): void {
   if (resources.length === 0) errors.required(at);
   const resourcesWithWildcard = new Set<string>();
@@ -147,24 +201,44 @@ function checkResources(resources: readonly string[], errors: Errors, at: string
       continue;
     }
     const [resource, sub] = [text.slice(0, slash), text.slice(slash + 1)];
-    if (resourcesWithWildcard.has(resource)) errors.invalid(`${at}[${i}]`, text, `if '${resource}/*' is present, must not specify ${text}`);
-    if (subresourcesWithWildcard.has(sub)) errors.invalid(`${at}[${i}]`, text, `if '*/${sub}' is present, must not specify ${text}`);
+    if (resourcesWithWildcard.has(resource))
+      errors.invalid(
+        `${at}[${i}]`,
+        text,
+        `if '${resource}/*' is present, must not specify ${text}`,
+      );
+    if (subresourcesWithWildcard.has(sub))
+      errors.invalid(`${at}[${i}]`, text, `if '*/${sub}' is present, must not specify ${text}`);
     if (sub === "*") resourcesWithWildcard.add(resource);
     if (resource === "*") subresourcesWithWildcard.add(sub);
   }
   if (resources.length > 1 && resources.includes("*/*"))
     errors.invalid(at, resources, "if '*/*' is present, must not specify other resources");
   if (resources.includes("*") && hasPlain)
-    errors.invalid(at, resources, "if '*' is present, must not specify other resources without subresources");
+    errors.invalid(
+      at,
+      resources,
+      "if '*' is present, must not specify other resources without subresources",
+    );
 }
 
-export function checkConditions(conditions: readonly MatchCondition[], errors: Errors, at: string, hasParams = false): void {
+export function checkConditions(
+  conditions: readonly MatchCondition[],
+  errors: Errors,
+  at: string,
+  hasParams = false,
+): void {
   if (conditions.length > MAX_CONDITIONS) errors.tooMany(at, conditions.length, MAX_CONDITIONS);
   const names = new Set<string>();
   for (const [i, { name, expression = "" }] of conditions.entries()) {
     const source = expression.trim();
     if (!source) errors.required(`${at}[${i}].expression`);
-    else reportCompileError(compile(source, "bool", { hasParams, isNew: true, gates: errors.gates }), `${at}[${i}].expression`, errors);
+    else
+      reportCompileError(
+        compile(source, "bool", { hasParams, isNew: true, gates: errors.gates }),
+        `${at}[${i}].expression`,
+        errors,
+      );
     if (!name) errors.required(`${at}[${i}].name`);
     else errors.invalidEach(`${at}[${i}].name`, name, qualifiedName(name));
     if (name && names.has(name)) errors.duplicate(`${at}[${i}].name`, name);

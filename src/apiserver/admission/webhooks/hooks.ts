@@ -1,14 +1,24 @@
-// Compiles webhook configurations, and matches them against requests (k8s.io/apiserver/pkg/admission/plugin/webhook/generic).
+// Compiles webhook configurations, and matches them against requests
+// (k8s.io/apiserver/pkg/admission/plugin/webhook/generic).
 
 import type * as admission from "../../../api/gen/admission/v1.ts";
-import type { MutatingWebhook, MutatingWebhookConfiguration, ValidatingWebhook } from "../../../api/gen/admissionregistration/v1.ts";
+import type {
+  MutatingWebhook,
+  MutatingWebhookConfiguration,
+  ValidatingWebhook,
+} from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { forbidden } from "../../../api/status.ts";
 import type { KubernetesVersion } from "../../../api/version.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 import type { AdmissionSource } from "../model/admission.ts";
 import { AuthorizationCache } from "../model/decisions.ts";
-import { compile, type Expression, evaluateMatchConditions, variablesOf } from "../model/expressions.ts";
+import {
+  compile,
+  type Expression,
+  evaluateMatchConditions,
+  variablesOf,
+} from "../model/expressions.ts";
 import { type MatchCriteria, matchCriteriaOf, matchRequest } from "../model/matching.ts";
 import { buildAdmissionRequest } from "../model/review.ts";
 
@@ -21,8 +31,10 @@ export interface Hook {
 
 const hookCache = new WeakMap<KubeObject, readonly Hook[]>();
 
-export const hooksOf = (configurations: readonly KubeObject[], version: KubernetesVersion): Hook[] =>
-  configurations.flatMap((configuration) => compileHooks(configuration, version));
+export const hooksOf = (
+  configurations: readonly KubeObject[],
+  version: KubernetesVersion,
+): Hook[] => configurations.flatMap((configuration) => compileHooks(configuration, version));
 
 function compileHooks(configuration: KubeObject, version: KubernetesVersion): readonly Hook[] {
   let hooks = hookCache.get(configuration);
@@ -31,7 +43,9 @@ function compileHooks(configuration: KubeObject, version: KubernetesVersion): re
       configuration: configuration.metadata.name ?? "",
       webhook,
       criteria: matchCriteriaOf(webhook, webhook.rules ?? []),
-      conditions: (webhook.matchConditions ?? []).map(({ expression }) => compile(expression, "bool", { version })),
+      conditions: (webhook.matchConditions ?? []).map(({ expression }) =>
+        compile(expression, "bool", { version }),
+      ),
     }));
     hookCache.set(configuration, hooks);
   }
@@ -58,8 +72,15 @@ export async function invocationOf(
   const admissionRequest = await buildAdmissionRequest(request, matchedResource, isMutating);
   const decisions = new AuthorizationCache(source.allowed);
   const variables = variablesOf(admissionRequest, request.context.user, decisions.allowed);
-  const met = await decisions.evaluate(() => evaluateMatchConditions(hook.conditions, variables, hook.webhook.failurePolicy));
-  if (typeof met === "boolean") return met ? { hook, matchedResource, admissionRequest } : undefined;
+  const met = await decisions.evaluate(() =>
+    evaluateMatchConditions(hook.conditions, variables, hook.webhook.failurePolicy),
+  );
+  if (typeof met === "boolean")
+    return met ? { hook, matchedResource, admissionRequest } : undefined;
   const { kind, object } = request;
-  throw forbidden({ group: kind.group, resource: kind.plural }, object.metadata.name ?? "", met.error);
+  throw forbidden(
+    { group: kind.group, resource: kind.plural },
+    object.metadata.name ?? "",
+    met.error,
+  );
 }

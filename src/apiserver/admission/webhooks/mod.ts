@@ -10,33 +10,65 @@ const byName = (a: KubeObject, b: KubeObject) => (a.metadata.name! < b.metadata.
 
 /**
  * Lists the webhook configurations that may match a request, in call order.
- * Only webhooks from static manifests apply to admission configurations. Otherwise a faulty webhook could block its own deletion.
+ * Only webhooks from static manifests apply to admission configurations. Otherwise a faulty webhook
+ * could block its own deletion.
  */
-function configurations(request: AdmissionRequest, source: AdmissionSource, kind: string, manifests: Manifests | undefined): KubeObject[] {
-  const stored = request.kind.group === GROUP ? [] : [...source.list(GROUP, `${kind.toLowerCase()}s`)];
+function configurations(
+  request: AdmissionRequest,
+  source: AdmissionSource,
+  kind: string,
+  manifests: Manifests | undefined,
+): KubeObject[] {
+  const stored =
+    request.kind.group === GROUP ? [] : [...source.list(GROUP, `${kind.toLowerCase()}s`)];
   stored.sort(byName);
   if (!manifests) return stored;
   const all =
-    manifests.order === "StaticLast" ? [...stored, ...manifests.objectsOfKind(kind)] : [...manifests.objectsOfKind(kind), ...stored];
+    manifests.order === "StaticLast"
+      ? [...stored, ...manifests.objectsOfKind(kind)]
+      : [...manifests.objectsOfKind(kind), ...stored];
   return manifests.order === "ByName" ? all.sort(byName) : all;
 }
 
 /** Counts the time of webhook calls as waiting. */
-const tracked = <T>({ context }: AdmissionRequest, calls: Promise<T>): Promise<T> => context.waitTracker?.track(calls) ?? calls;
+const tracked = <T>({ context }: AdmissionRequest, calls: Promise<T>): Promise<T> =>
+  context.waitTracker?.track(calls) ?? calls;
 
-export const mutatingAdmissionWebhook: AdmissionPluginFactory = (source, _settings, configured) => ({
+export const mutatingAdmissionWebhook: AdmissionPluginFactory = (
+  source,
+  _settings,
+  configured,
+) => ({
   admit(request) {
-    const found = configurations(request, source, "MutatingWebhookConfiguration", configured.MutatingAdmissionWebhook);
+    const found = configurations(
+      request,
+      source,
+      "MutatingWebhookConfiguration",
+      configured.MutatingAdmissionWebhook,
+    );
     // Loaded lazily, because most clusters have no webhooks.
     if (found.length === 0) return;
-    return import("./mutate.ts").then(({ mutate }) => tracked(request, mutate(request, found, source)));
+    return import("./mutate.ts").then(({ mutate }) =>
+      tracked(request, mutate(request, found, source)),
+    );
   },
 });
 
-export const validatingAdmissionWebhook: AdmissionPluginFactory = (source, _settings, configured) => ({
+export const validatingAdmissionWebhook: AdmissionPluginFactory = (
+  source,
+  _settings,
+  configured,
+) => ({
   validate(request) {
-    const found = configurations(request, source, "ValidatingWebhookConfiguration", configured.ValidatingAdmissionWebhook);
+    const found = configurations(
+      request,
+      source,
+      "ValidatingWebhookConfiguration",
+      configured.ValidatingAdmissionWebhook,
+    );
     if (found.length === 0) return;
-    return import("./validate.ts").then(({ validate }) => tracked(request, validate(request, found, source)));
+    return import("./validate.ts").then(({ validate }) =>
+      tracked(request, validate(request, found, source)),
+    );
   },
 });

@@ -30,7 +30,14 @@ export async function mutate(
     if (previousRound && !reinvocation.shouldReinvoke(hook)) continue;
     const invocation = await invocationOf(hook, request, source, true);
     if (!invocation) continue;
-    if (await callMutatingHook(request, invocation, `round_${previousRound ? 1 : 0}_index_${i}`, source)) {
+    if (
+      await callMutatingHook(
+        request,
+        invocation,
+        `round_${previousRound ? 1 : 0}_index_${i}`,
+        source,
+      )
+    ) {
       reinvocation.requireReinvocation();
       needsReinvocation = true;
     }
@@ -40,7 +47,10 @@ export async function mutate(
   return needsReinvocation ? "again" : undefined;
 }
 
-/** Calls a webhook, and resolves with whether it changed the object. `auditKeySuffix` is part of the audit annotation keys. */
+/**
+ * Calls a webhook, and resolves with whether it changed the object. `auditKeySuffix` is part of the
+ * audit annotation keys.
+ */
 async function callMutatingHook(
   request: AdmissionRequest,
   invocation: Invocation,
@@ -53,21 +63,35 @@ async function callMutatingHook(
   let mutated = false;
   try {
     const response = await call(invocation, true, request.context, source);
-    if (!response) audit?.annotate(`failed-open.mutation.webhook.admission.k8s.io/${auditKeySuffix}`, webhook.name);
+    if (!response)
+      audit?.annotate(
+        `failed-open.mutation.webhook.admission.k8s.io/${auditKeySuffix}`,
+        webhook.name,
+      );
     if (!response?.patch) return false;
     mutated = await patch(request, invocation, response.patch);
     if (audit?.hasLevel("Request")) {
       const operations = parseJson(Buffer.from(response.patch, "base64").toString()) as unknown[];
       const annotation = { ...webhookIdentity, patch: operations, patchType: "JSONPatch" };
-      if (operations.length > 0) audit.annotate(`patch.webhook.admission.k8s.io/${auditKeySuffix}`, stringifyJson(annotation));
+      if (operations.length > 0)
+        audit.annotate(
+          `patch.webhook.admission.k8s.io/${auditKeySuffix}`,
+          stringifyJson(annotation),
+        );
     }
     return mutated;
   } finally {
-    audit?.annotate(`mutation.webhook.admission.k8s.io/${auditKeySuffix}`, JSON.stringify({ ...webhookIdentity, mutated }));
+    audit?.annotate(
+      `mutation.webhook.admission.k8s.io/${auditKeySuffix}`,
+      JSON.stringify({ ...webhookIdentity, mutated }),
+    );
   }
 }
 
-/** Applies a webhook's base64-encoded JSON patch to the request's object. Returns true if the object changed. */
+/**
+ * Applies a webhook's base64-encoded JSON patch to the request's object. Returns true if the object
+ * changed.
+ */
 async function patch(
   request: AdmissionRequest,
   { hook, matchedResource, admissionRequest }: Invocation,
@@ -84,11 +108,14 @@ async function patch(
       );
     next = applyJsonPatch(admissionRequest.object, operations);
   } catch (error) {
-    if (error instanceof PatchError || error instanceof SyntaxError) throw internalError(error.message);
+    if (error instanceof PatchError || error instanceof SyntaxError)
+      throw internalError(error.message);
     throw error;
   }
   // The webhook caused this error, so it is not reported as a bad request.
-  return replaceObject(request, matchedResource, admissionRequest.object, next).catch((error: unknown) => {
-    throw error instanceof BodyDecodeError ? internalError(error.detail) : error;
-  });
+  return replaceObject(request, matchedResource, admissionRequest.object, next).catch(
+    (error: unknown) => {
+      throw error instanceof BodyDecodeError ? internalError(error.detail) : error;
+    },
+  );
 }

@@ -1,4 +1,5 @@
-// Verifies the responses of admission webhooks (k8s.io/apiserver/pkg/admission/plugin/webhook/request).
+// Verifies the responses of admission webhooks
+// (k8s.io/apiserver/pkg/admission/plugin/webhook/request).
 import type { AdmissionResponse, AdmissionReview } from "../../../api/gen/admission/v1.ts";
 import { type Status, StatusError } from "../../../api/status.ts";
 import { stringifyJson } from "../../../platform/bigint-json.ts";
@@ -8,12 +9,20 @@ const supportedVersions = ["v1", "v1beta1"];
 /** The first supported version in a webhook's admissionReviewVersions. */
 export function reviewVersion(versions: readonly string[]): string {
   const found = versions.find((v) => supportedVersions.includes(v));
-  if (!found) throw new Error("could not create admission objects: webhook does not accept known AdmissionReview versions (v1, v1beta1)");
+  if (!found)
+    throw new Error(
+      "could not create admission objects: webhook does not accept known AdmissionReview versions (v1, v1beta1)",
+    );
   return `admission.k8s.io/${found}`;
 }
 
 /** Throws if the response is invalid. */
-export function verifyResponse(answer: unknown, apiVersion: string, uid: string, isMutating: boolean): AdmissionResponse {
+export function verifyResponse(
+  answer: unknown,
+  apiVersion: string,
+  uid: string,
+  isMutating: boolean,
+): AdmissionResponse {
   const review = (answer ?? {}) as AdmissionReview;
   const { response } = review;
   const refuse = (why: string): never => {
@@ -23,22 +32,33 @@ export function verifyResponse(answer: unknown, apiVersion: string, uid: string,
   const { patch = "", patchType } = response;
   // v1beta1 does not require the remaining checks.
   if (apiVersion.endsWith("/v1beta1")) return { ...response, patchType: "JSONPatch" };
-  if (response.uid !== uid) refuse(`expected response.uid=${JSON.stringify(uid)}, got ${stringifyJson(response.uid ?? "")}`);
+  if (response.uid !== uid)
+    refuse(
+      `expected response.uid=${JSON.stringify(uid)}, got ${stringifyJson(response.uid ?? "")}`,
+    );
   if (review.apiVersion !== apiVersion || review.kind !== "AdmissionReview")
-    refuse(`expected webhook response of ${apiVersion}, Kind=AdmissionReview, got ${review.apiVersion ?? ""}, Kind=${review.kind ?? ""}`);
+    refuse(
+      `expected webhook response of ${apiVersion}, Kind=AdmissionReview, got ${review.apiVersion ?? ""}, Kind=${review.kind ?? ""}`,
+    );
   if (!isMutating) {
     if (patch) refuse("validating webhook may not return response.patch");
     if (patchType !== undefined) refuse("validating webhook may not return response.patchType");
     return response;
   }
-  if (patch && patchType === undefined) refuse("webhook returned response.patch but not response.patchType");
-  if (!patch && patchType !== undefined) refuse("webhook returned response.patchType but not response.patch");
+  if (patch && patchType === undefined)
+    refuse("webhook returned response.patch but not response.patchType");
+  if (!patch && patchType !== undefined)
+    refuse("webhook returned response.patchType but not response.patch");
   if (patchType === "") refuse('webhook returned invalid response.patchType of ""');
-  if (patch && patchType !== "JSONPatch") throw new Error(`unsupported patch type ${stringifyJson(patchType)}`);
+  if (patch && patchType !== "JSONPatch")
+    throw new Error(`unsupported patch type ${stringifyJson(patchType)}`);
   return response;
 }
 
-/** Builds the error for a request that a webhook denied, using the status code and reason from the webhook's response. */
+/**
+ * Builds the error for a request that a webhook denied, using the status code and reason from the
+ * webhook's response.
+ */
 export function denialError(webhook: string, status: Partial<Status> = {}): StatusError {
   const by = `admission webhook ${JSON.stringify(webhook)} denied the request`;
   const why = status.message || status.reason;

@@ -19,14 +19,23 @@ let hooks: Bun.Server<undefined>;
 let caBundle: string;
 const received: { path: string; request: AdmissionRequest }[] = [];
 /** The webhook's response for each path. */
-const answers: Record<string, (request: AdmissionRequest) => Partial<AdmissionResponse> | Response | Promise<Response>> = {};
+const answers: Record<
+  string,
+  (request: AdmissionRequest) => Partial<AdmissionResponse> | Response | Promise<Response>
+> = {};
 const created: string[] = [];
 const directory = mkdtempSync(join(tmpdir(), "kubun-webhooks-"));
 
 beforeAll(async () => {
-  const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
+  const times = {
+    notBefore: new Date(Date.now() - 60_000),
+    notAfter: new Date(Date.now() + 3_600_000),
+  };
   const ca = issueCertificate({ commonName: "ca", isCa: true, ...times });
-  const tls = issueCertificate({ commonName: "hook", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, ca);
+  const tls = issueCertificate(
+    { commonName: "hook", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times },
+    ca,
+  );
   caBundle = Buffer.from(ca.cert).toString("base64");
   hooks = Bun.serve({
     hostname: "127.0.0.1",
@@ -37,16 +46,32 @@ beforeAll(async () => {
       const path = new URL(incoming.url).pathname;
       received.push({ path, request });
       const answer = await (answers[path]?.(request) ?? {});
-      return answer instanceof Response ? answer : Response.json({ ...review, response: { uid: request.uid, allowed: true, ...answer } });
+      return answer instanceof Response
+        ? answer
+        : Response.json({ ...review, response: { uid: request.uid, allowed: true, ...answer } });
     },
   });
-  const policy = parsePolicy("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{ level: Request, verbs: [create] }]", () => {});
-  const file = { path: join(directory, "audit.log"), format: "json", maxSize: 1e9, maxAge: 0, maxBackups: 0 } as const;
+  const policy = parsePolicy(
+    "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{ level: Request, verbs: [create] }]",
+    () => {},
+  );
+  const file = {
+    path: join(directory, "audit.log"),
+    format: "json",
+    maxSize: 1e9,
+    maxAge: 0,
+    maxBackups: 0,
+  } as const;
   s = await startApiServer({
     enabledAdmission: ["AlwaysPullImages", "PodNodeSelector"],
     audit: { ...file, policy, compress: false, strict: false },
   });
-  await s.call("PATCH", "/api/v1/namespaces/default", { metadata: { labels: { team: "a" } } }, "application/merge-patch+json");
+  await s.call(
+    "PATCH",
+    "/api/v1/namespaces/default",
+    { metadata: { labels: { team: "a" } } },
+    "application/merge-patch+json",
+  );
 });
 afterEach(async () => {
   for (const path of created.splice(0)) await s.call("DELETE", path);
@@ -60,9 +85,19 @@ afterAll(async () => {
 });
 
 type More = Partial<MutatingWebhook>;
-const rule = { apiGroups: [""], apiVersions: ["v1"], resources: ["configmaps"], operations: ["CREATE", "UPDATE", "DELETE"] as never };
+const rule = {
+  apiGroups: [""],
+  apiVersions: ["v1"],
+  resources: ["configmaps"],
+  operations: ["CREATE", "UPDATE", "DELETE"] as never,
+};
 const webhook = (path: string, more: More = {}) => ({
-  ...{ name: `${path}.example.com`, rules: [rule], sideEffects: "None", admissionReviewVersions: ["v1"] },
+  ...{
+    name: `${path}.example.com`,
+    rules: [rule],
+    sideEffects: "None",
+    admissionReviewVersions: ["v1"],
+  },
   clientConfig: { url: `https://127.0.0.1:${hooks.port}/${path}`, caBundle },
   ...more,
 });
@@ -85,12 +120,20 @@ const paths = () => received.map((a) => a.path);
 
 test("a validating webhook receives the request and user, and can deny with a message", async () => {
   answers["/no"] = ({ operation }) =>
-    operation === "DELETE" ? {} : { allowed: false, status: { metadata: {}, message: "not today", code: 418 } };
+    operation === "DELETE"
+      ? {}
+      : { allowed: false, status: { metadata: {}, message: "not today", code: 418 } };
   await configure("validating", "v", webhook("no"));
   const { code, body } = await create("a", { data: { x: "1" } });
-  expect([code, body.message]).toEqual([418, 'admission webhook "no.example.com" denied the request: not today']);
+  expect([code, body.message]).toEqual([
+    418,
+    'admission webhook "no.example.com" denied the request: not today',
+  ]);
   expect(received[0]!.request).toMatchObject({
-    ...{ kind: { group: "", version: "v1", kind: "ConfigMap" }, resource: { group: "", version: "v1", resource: "configmaps" } },
+    ...{
+      kind: { group: "", version: "v1", kind: "ConfigMap" },
+      resource: { group: "", version: "v1", resource: "configmaps" },
+    },
     ...{ name: "a", namespace: "default", operation: "CREATE", dryRun: false, oldObject: null },
     userInfo: { username: "kubernetes-admin" },
     object: { kind: "ConfigMap", apiVersion: "v1", data: { x: "1" } },
@@ -106,16 +149,25 @@ test("a DELETE review contains the old object", async () => {
   await create("going", { data: { x: "1" } });
   answers["/keep"] = () => ({ allowed: false, status: { metadata: {}, message: "needed" } });
   await configure("validating", "v", webhook("keep"));
-  expect((await s.call("DELETE", `${MAPS}/going`)).body.message).toBe('admission webhook "keep.example.com" denied the request: needed');
-  expect(received[0]!.request).toMatchObject({ operation: "DELETE", object: null, oldObject: { data: { x: "1" } } });
+  expect((await s.call("DELETE", `${MAPS}/going`)).body.message).toBe(
+    'admission webhook "keep.example.com" denied the request: needed',
+  );
+  expect(received[0]!.request).toMatchObject({
+    operation: "DELETE",
+    object: null,
+    oldObject: { data: { x: "1" } },
+  });
   created.reverse();
 });
 
 test("mutating webhooks change the object in the order of their configurations' names", async () => {
-  const seen = (request: AdmissionRequest) => (request.object as { data: Record<string, string> }).data;
+  const seen = (request: AdmissionRequest) =>
+    (request.object as { data: Record<string, string> }).data;
   answers["/one"] = () => patch({ op: "add", path: "/data/one", value: "1" });
   answers["/two"] = (r) =>
-    r.operation === "CREATE" ? patch({ op: "add", path: "/data/two", value: `after ${Object.keys(seen(r))}` }) : {};
+    r.operation === "CREATE"
+      ? patch({ op: "add", path: "/data/two", value: `after ${Object.keys(seen(r))}` })
+      : {};
   await configure("mutating", "b", webhook("two"));
   await configure("mutating", "a", webhook("one"));
   const { body } = await create("m", { data: { x: "1" } });
@@ -127,7 +179,12 @@ test("mutating webhooks change the object in the order of their configurations' 
 test("a webhook with IfNeeded is reinvoked once after later mutations", async () => {
   answers["/first"] = () => ({});
   answers["/second"] = () => patch({ op: "add", path: "/data", value: { late: "1" } });
-  await configure("mutating", "m", webhook("first", { reinvocationPolicy: "IfNeeded" }), webhook("second"));
+  await configure(
+    "mutating",
+    "m",
+    webhook("first", { reinvocationPolicy: "IfNeeded" }),
+    webhook("second"),
+  );
   await create("r");
   expect(paths()).toEqual(["/first", "/second", "/first"]);
   expect(received[2]!.request.object).toMatchObject({ data: { late: "1" } });
@@ -143,7 +200,12 @@ test("selectors, conditions and scope decide which requests a webhook gets", asy
     webhook("this-team", { namespaceSelector: { matchLabels: { team: "a" } } }),
     webhook("labelled", { objectSelector: { matchLabels: { l: "1" } } }),
     webhook("cluster", { rules: [{ ...rule, scope: "Cluster" }] }),
-    webhook("fits", condition(`request.userInfo.username == "kubernetes-admin" && object.metadata.name == "s" && ${may}`)),
+    webhook(
+      "fits",
+      condition(
+        `request.userInfo.username == "kubernetes-admin" && object.metadata.name == "s" && ${may}`,
+      ),
+    ),
     webhook("misses", condition("has(object.data)")),
   );
   await create("s");
@@ -164,10 +226,25 @@ test("objects and patches are converted for a webhook that matches another versi
     resources: ["horizontalpodautoscalers"],
     operations: ["CREATE"] as never,
   };
-  answers["/v1"] = () => patch({ op: "replace", path: "/spec/targetCPUUtilizationPercentage", value: 70 });
-  await configure("mutating", "m", webhook("v1", { rules: [scaler] }), webhook("exact", { rules: [scaler], matchPolicy: "Exact" }));
-  const metrics = [{ type: "Resource", resource: { name: "cpu", target: { type: "Utilization", averageUtilization: 50 } } }];
-  const spec = { maxReplicas: 3, scaleTargetRef: { kind: "Deployment", name: "d", apiVersion: "apps/v1" }, metrics };
+  answers["/v1"] = () =>
+    patch({ op: "replace", path: "/spec/targetCPUUtilizationPercentage", value: 70 });
+  await configure(
+    "mutating",
+    "m",
+    webhook("v1", { rules: [scaler] }),
+    webhook("exact", { rules: [scaler], matchPolicy: "Exact" }),
+  );
+  const metrics = [
+    {
+      type: "Resource",
+      resource: { name: "cpu", target: { type: "Utilization", averageUtilization: 50 } },
+    },
+  ];
+  const spec = {
+    maxReplicas: 3,
+    scaleTargetRef: { kind: "Deployment", name: "d", apiVersion: "apps/v1" },
+    metrics,
+  };
   const path = "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers";
   const { body } = await s.call("POST", path, { metadata: { name: "h" }, spec });
   created.push(`${path}/h`);
@@ -177,25 +254,49 @@ test("objects and patches are converted for a webhook that matches another versi
     requestKind: { version: "v2" },
     object: { apiVersion: "autoscaling/v1" },
   });
-  expect(body).toMatchObject({ apiVersion: "autoscaling/v2", spec: { metrics: [{ resource: { target: { averageUtilization: 70 } } }] } });
+  expect(body).toMatchObject({
+    apiVersion: "autoscaling/v2",
+    spec: { metrics: [{ resource: { target: { averageUtilization: 70 } } }] },
+  });
 });
 
 test("a custom resource is converted to the webhook's version, and pruned afterwards", async () => {
   const schema = {
-    openAPIV3Schema: { type: "object", properties: { spec: { type: "object", properties: { size: { type: "integer" } } } } },
+    openAPIV3Schema: {
+      type: "object",
+      properties: { spec: { type: "object", properties: { size: { type: "integer" } } } },
+    },
   };
   const version = (name: string, storage: boolean) => ({ name, served: true, storage, schema });
   const names = { kind: "Widget", plural: "widgets" };
-  const spec = { group: "a.example.com", scope: "Namespaced", names, versions: [version("v1", false), version("v2", true)] };
+  const spec = {
+    group: "a.example.com",
+    scope: "Namespaced",
+    names,
+    versions: [version("v1", false), version("v2", true)],
+  };
   const definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-  expect((await s.call("POST", definitions, { metadata: { name: "widgets.a.example.com" }, spec })).code).toBe(201);
+  expect(
+    (await s.call("POST", definitions, { metadata: { name: "widgets.a.example.com" }, spec })).code,
+  ).toBe(201);
   created.push(`${definitions}/widgets.a.example.com`);
   const path = "/apis/a.example.com/v2/namespaces/default/widgets";
   await untilTrue(async () => (await s.call("GET", path)).code === 200);
-  const rules = [{ apiGroups: ["a.example.com"], apiVersions: ["v1"], resources: ["widgets"], operations: ["CREATE", "UPDATE"] as never }];
+  const rules = [
+    {
+      apiGroups: ["a.example.com"],
+      apiVersions: ["v1"],
+      resources: ["widgets"],
+      operations: ["CREATE", "UPDATE"] as never,
+    },
+  ];
   answers["/w"] = () => patch({ op: "add", path: "/spec", value: { size: 2, unknown: 1 } });
   await configure("mutating", "m", webhook("w", { rules }));
-  const { code, body } = await s.call("POST", path, { apiVersion: "a.example.com/v2", kind: "Widget", metadata: { generateName: "w-" } });
+  const { code, body } = await s.call("POST", path, {
+    apiVersion: "a.example.com/v2",
+    kind: "Widget",
+    metadata: { generateName: "w-" },
+  });
   expect([code, body.apiVersion, body.spec]).toEqual([201, "a.example.com/v2", { size: 2 }]);
   expect(body.metadata.name).toStartWith("w-");
   expect(received[0]!.request.object).toMatchObject({
@@ -204,11 +305,24 @@ test("a custom resource is converted to the webhook's version, and pruned afterw
   });
   expect(received[0]!.request.name).toBeUndefined();
   const change = { metadata: { labels: { a: "b" } } };
-  const updated = await s.call("PATCH", `${path}/${body.metadata.name}`, change, "application/merge-patch+json");
-  expect([updated.code, updated.body.spec, updated.body.metadata.labels]).toEqual([200, { size: 2 }, { a: "b" }]);
+  const updated = await s.call(
+    "PATCH",
+    `${path}/${body.metadata.name}`,
+    change,
+    "application/merge-patch+json",
+  );
+  expect([updated.code, updated.body.spec, updated.body.metadata.labels]).toEqual([
+    200,
+    { size: 2 },
+    { a: "b" },
+  ]);
   // A double would round this integer.
   answers["/w"] = () => patch({ op: "add", path: "/spec/size", value: 9007199254740993n });
-  const { text } = await send(s, { method: "PUT", path: `${path}/${body.metadata.name}`, body: updated.body });
+  const { text } = await send(s, {
+    method: "PUT",
+    path: `${path}/${body.metadata.name}`,
+    body: updated.body,
+  });
   expect(text).toContain('"size":9007199254740993');
 });
 
@@ -222,18 +336,35 @@ test("built-in plugins reject a pod that a webhook changed after their last muta
     handler: "r",
     overhead: { podFixed: { cpu: "1" } },
   });
-  await configure("mutating", "m", webhook("late", { rules: [{ ...rule, resources: ["pods"] }], reinvocationPolicy: "IfNeeded" }));
-  const pod = { metadata: { name: "p" }, spec: { runtimeClassName: "r", containers: [{ name: "c", image: "i" }] } };
+  await configure(
+    "mutating",
+    "m",
+    webhook("late", { rules: [{ ...rule, resources: ["pods"] }], reinvocationPolicy: "IfNeeded" }),
+  );
+  const pod = {
+    metadata: { name: "p" },
+    spec: { runtimeClassName: "r", containers: [{ name: "c", image: "i" }] },
+  };
   const errorAfterSetting = async (path: string, value: string): Promise<string> => {
-    // RuntimeClass undoes the first patch, so the webhook is called again, after all built-in plugins.
-    const responses = [patch({ op: "remove", path: "/spec/overhead" }), patch({ op: "add", path, value })];
+    // RuntimeClass undoes the first patch, so the webhook is called again, after all built-in
+    // plugins.
+    const responses = [
+      patch({ op: "remove", path: "/spec/overhead" }),
+      patch({ op: "add", path, value }),
+    ];
     answers["/late"] = () => responses.shift()!;
     return (await s.call("POST", `${namespace}/pods`, pod)).body.message;
   };
-  expect(await errorAfterSetting("/spec/containers/0/imagePullPolicy", "Never")).toContain('imagePullPolicy: Unsupported value: "Never"');
-  expect(await errorAfterSetting("/spec/nodeSelector/pool", "b")).toContain("conflicts with its namespace node label selector");
+  expect(await errorAfterSetting("/spec/containers/0/imagePullPolicy", "Never")).toContain(
+    'imagePullPolicy: Unsupported value: "Never"',
+  );
+  expect(await errorAfterSetting("/spec/nodeSelector/pool", "b")).toContain(
+    "conflicts with its namespace node label selector",
+  );
   expect(await errorAfterSetting("/spec/overhead/cpu", "2")).toContain("Overhead doesn't match");
-  expect(await errorAfterSetting("/spec/serviceAccountName", "b")).toContain('serviceaccount "b" not found');
+  expect(await errorAfterSetting("/spec/serviceAccountName", "b")).toContain(
+    'serviceaccount "b" not found',
+  );
 });
 
 test("a failed call denies the request, unless failurePolicy is Ignore", async () => {
@@ -248,12 +379,21 @@ test("a failed call denies the request, unless failurePolicy is Ignore", async (
     await s.call("DELETE", created.pop()!);
     return [code, body.message];
   };
-  const failed = (path: string, why: string) => [500, `Internal error occurred: failed calling webhook "${path}.example.com": ${why}`];
+  const failed = (path: string, why: string) => [
+    500,
+    `Internal error occurred: failed calling webhook "${path}.example.com": ${why}`,
+  ];
   expect(await refusal("down")).toEqual(
-    failed("down", 'failed to call webhook: an error on the server ("broken") has prevented the request from succeeding'),
+    failed(
+      "down",
+      'failed to call webhook: an error on the server ("broken") has prevented the request from succeeding',
+    ),
   );
   expect(await refusal("patches")).toEqual(
-    failed("patches", "received invalid webhook response: validating webhook may not return response.patch"),
+    failed(
+      "patches",
+      "received invalid webhook response: validating webhook may not return response.patch",
+    ),
   );
   const url = `https://127.0.0.1:${hooks.port}/slow?timeout=1s`;
   expect(await refusal("slow", { timeoutSeconds: 1 })).toEqual(
@@ -270,48 +410,93 @@ test("warnings reach the client, and the webhook sees the dryRun flag", async ()
 });
 
 test("webhooks see subresource bodies, but not the resulting writes", async () => {
-  const on = (...resources: string[]) => [{ ...rule, apiGroups: ["*"], resources, operations: ["*"] as never }];
-  const subresources = ["deployments/scale", "pods/binding", "pods/eviction", "pods/status", "pods", "nodes/proxy"];
-  const template = { metadata: { labels: { a: "b" } }, spec: { containers: [{ name: "c", image: "c" }] } };
+  const on = (...resources: string[]) => [
+    { ...rule, apiGroups: ["*"], resources, operations: ["*"] as never },
+  ];
+  const subresources = [
+    "deployments/scale",
+    "pods/binding",
+    "pods/eviction",
+    "pods/status",
+    "pods",
+    "nodes/proxy",
+  ];
+  const template = {
+    metadata: { labels: { a: "b" } },
+    spec: { containers: [{ name: "c", image: "c" }] },
+  };
   const spec = { replicas: 1, selector: { matchLabels: { a: "b" } }, template };
   const deployments = "/apis/apps/v1/namespaces/default/deployments";
   await s.call("POST", deployments, { metadata: { name: "d" }, spec });
-  await s.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
+  await s.call("POST", "/api/v1/namespaces/default/serviceaccounts", {
+    metadata: { name: "default" },
+  });
   const pods = "/api/v1/namespaces/default/pods";
   expect((await s.call("POST", pods, { ...template, metadata: { name: "p" } })).code).toBe(201);
   await configure("mutating", "m", webhook("no", { rules: on(...subresources) }));
   answers["/no"] = ({ operation, subResource }) => {
     if (operation === "CONNECT") return { allowed: false };
-    return subResource === "scale" ? patch({ op: "replace", path: "/spec/replicas", value: 4 }) : {};
+    return subResource === "scale"
+      ? patch({ op: "replace", path: "/spec/replicas", value: 4 })
+      : {};
   };
-  const scaled = await s.call("PATCH", `${deployments}/d/scale`, { spec: { replicas: 3 } }, "application/merge-patch+json");
+  const scaled = await s.call(
+    "PATCH",
+    `${deployments}/d/scale`,
+    { spec: { replicas: 3 } },
+    "application/merge-patch+json",
+  );
   expect(scaled.body).toMatchObject({ kind: "Scale", spec: { replicas: 4 } });
   expect((await s.call("POST", `${pods}/p/binding`, { target: { name: "n" } })).code).toBe(201);
   expect((await s.call("POST", `${pods}/p/eviction`, {})).code).toBe(201);
   const { body } = await s.call("GET", "/api/v1/nodes/n/proxy/healthz");
-  expect(body.message).toBe('admission webhook "no.example.com" denied the request without explanation');
-  expect(received.map(({ request: r }) => `${r.operation} ${r.resource.resource}/${r.subResource} ${r.kind.kind}`)).toEqual([
+  expect(body.message).toBe(
+    'admission webhook "no.example.com" denied the request without explanation',
+  );
+  expect(
+    received.map(
+      ({ request: r }) => `${r.operation} ${r.resource.resource}/${r.subResource} ${r.kind.kind}`,
+    ),
+  ).toEqual([
     "UPDATE deployments/scale Scale",
     "CREATE pods/binding Binding",
     "CREATE pods/eviction Eviction",
     "CONNECT nodes/proxy NodeProxyOptions",
   ]);
-  expect(received[0]!.request).toMatchObject({ object: { spec: { replicas: 3 } }, oldObject: { spec: { replicas: 1 } } });
+  expect(received[0]!.request).toMatchObject({
+    object: { spec: { replicas: 3 } },
+    oldObject: { spec: { replicas: 1 } },
+  });
 });
 
 test("webhooks are never called for their own configurations", async () => {
   answers["/all"] = () => ({ allowed: false });
-  const all = { apiGroups: ["*"], apiVersions: ["*"], resources: ["*/*"], operations: ["*"] as never };
+  const all = {
+    apiGroups: ["*"],
+    apiVersions: ["*"],
+    resources: ["*/*"],
+    operations: ["*"] as never,
+  };
   await configure("validating", "v", webhook("all", { rules: [all] }));
   expect((await s.call("DELETE", created.pop()!)).code).toBe(200);
   // The webhook also matches the API server's own writes, such as those of its Lease.
-  expect(received.filter(({ request }) => request.resource.group === "admissionregistration.k8s.io")).toEqual([]);
+  expect(
+    received.filter(({ request }) => request.resource.group === "admissionregistration.k8s.io"),
+  ).toEqual([]);
 });
 
 test("an invalid configuration gets upstream's errors", async () => {
   const bad = {
-    ...webhook("x", { name: "short", timeoutSeconds: 31, matchConditions: [{ name: "c", expression: "1" }] }),
-    ...{ sideEffects: "Some", admissionReviewVersions: ["v2"], clientConfig: { url: "http://a.com" } },
+    ...webhook("x", {
+      name: "short",
+      timeoutSeconds: 31,
+      matchConditions: [{ name: "c", expression: "1" }],
+    }),
+    ...{
+      sideEffects: "Some",
+      admissionReviewVersions: ["v2"],
+      clientConfig: { url: "http://a.com" },
+    },
     rules: [{ ...rule, operations: ["*", "CREATE"], resources: ["pods/*", "pods/status"] }],
   };
   const { code, body } = await s.call("POST", `${CONFIGURATIONS}/validatingwebhookconfigurations`, {
@@ -319,7 +504,9 @@ test("an invalid configuration gets upstream's errors", async () => {
     webhooks: [bad],
   });
   expect(code).toBe(422);
-  expect(body.details.causes.map((c: { field: string; message: string }) => `${c.field}: ${c.message}`)).toEqual([
+  expect(
+    body.details.causes.map((c: { field: string; message: string }) => `${c.field}: ${c.message}`),
+  ).toEqual([
     'webhooks[0].name: Invalid value: "short": should be a domain with at least three segments separated by dots',
     `webhooks[0].rules[0].operations: Invalid value: ["*","CREATE"]: if '*' is present, must not specify other operations`,
     `webhooks[0].rules[0].resources[1]: Invalid value: "pods/status": if 'pods/*' is present, must not specify pods/status`,
@@ -348,9 +535,19 @@ test("the audit log records webhook mutations and annotations", async () => {
     "change.example.com/why": "because",
     "failed-open.mutation.webhook.admission.k8s.io/round_0_index_0": "down.example.com",
     "failed-open.validating.webhook.admission.k8s.io/round_0_index_1": "down.example.com",
-    "mutation.webhook.admission.k8s.io/round_0_index_0": JSON.stringify({ ...of("down"), mutated: false }),
-    "mutation.webhook.admission.k8s.io/round_0_index_1": JSON.stringify({ ...of("change"), mutated: true }),
-    "patch.webhook.admission.k8s.io/round_0_index_1": JSON.stringify({ ...of("change"), patch: [change], patchType: "JSONPatch" }),
+    "mutation.webhook.admission.k8s.io/round_0_index_0": JSON.stringify({
+      ...of("down"),
+      mutated: false,
+    }),
+    "mutation.webhook.admission.k8s.io/round_0_index_1": JSON.stringify({
+      ...of("change"),
+      mutated: true,
+    }),
+    "patch.webhook.admission.k8s.io/round_0_index_1": JSON.stringify({
+      ...of("change"),
+      patch: [change],
+      patchType: "JSONPatch",
+    }),
   });
 });
 
@@ -358,8 +555,12 @@ test("an invalid patch is not the client's error, and invalid managedFields are 
   await configure("mutating", "spoils", webhook("spoils"));
   answers["/spoils"] = () => patch({ op: "add", path: "/data", value: 1 });
   expect((await s.call("POST", MAPS, { metadata: { name: "spoilt" } })).code).toBe(500);
-  answers["/spoils"] = () => patch({ op: "add", path: "/metadata/managedFields", value: [{ manager: "x" }] });
-  const { body, headers } = await s.call("POST", `${MAPS}?dryRun=All&fieldManager=me`, { metadata: { name: "spoilt" }, data: { a: "" } });
+  answers["/spoils"] = () =>
+    patch({ op: "add", path: "/metadata/managedFields", value: [{ manager: "x" }] });
+  const { body, headers } = await s.call("POST", `${MAPS}?dryRun=All&fieldManager=me`, {
+    metadata: { name: "spoilt" },
+    data: { a: "" },
+  });
   expect(body.metadata.managedFields).toMatchObject([{ manager: "me", operation: "Update" }]);
   expect(headers.get("warning")).toContain("invalid state after admission");
 });

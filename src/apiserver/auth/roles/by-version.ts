@@ -21,10 +21,26 @@ const readsTaintRules = rule(READ, RESOURCE, "devicetaintrules");
 
 /** A role that appears only in this table exists only while one of its rows applies. */
 const rows: readonly Row[] = [
-  [{ until: "1.36" }, `${CONTROLLER_ROLE_PREFIX}expand-controller`, rule("get", "core", "services")],
-  [{ until: "1.36" }, `${CONTROLLER_ROLE_PREFIX}persistent-volume-binder`, rule("get", "core", "services")],
-  [{ since: "1.36" }, `${CONTROLLER_ROLE_PREFIX}pvc-protection-controller`, rule("update", "core", "persistentvolumeclaims/status")],
-  [{ since: "1.37" }, `${CONTROLLER_ROLE_PREFIX}node-controller`, rule(READ, "coordination.k8s.io", "leases")],
+  [
+    { until: "1.36" },
+    `${CONTROLLER_ROLE_PREFIX}expand-controller`,
+    rule("get", "core", "services"),
+  ],
+  [
+    { until: "1.36" },
+    `${CONTROLLER_ROLE_PREFIX}persistent-volume-binder`,
+    rule("get", "core", "services"),
+  ],
+  [
+    { since: "1.36" },
+    `${CONTROLLER_ROLE_PREFIX}pvc-protection-controller`,
+    rule("update", "core", "persistentvolumeclaims/status"),
+  ],
+  [
+    { since: "1.37" },
+    `${CONTROLLER_ROLE_PREFIX}node-controller`,
+    rule(READ, "coordination.k8s.io", "leases"),
+  ],
   [{ gate: "ComponentFlagz" }, "system:monitoring", nonResourceRule("/flagz")],
   [{ gate: "ComponentStatusz" }, "system:monitoring", nonResourceRule("/statusz")],
 
@@ -37,7 +53,11 @@ const rows: readonly Row[] = [
     rule("create update delete list watch", CERTIFICATES, "clustertrustbundles"),
     eventsRule,
   ],
-  [{ gate: "PodCertificateRequest" }, "system:node", rule(`${READ} create`, CERTIFICATES, "podcertificaterequests")],
+  [
+    { gate: "PodCertificateRequest" },
+    "system:node",
+    rule(`${READ} create`, CERTIFICATES, "podcertificaterequests"),
+  ],
   [
     { gate: "PodCertificateRequest" },
     `${CONTROLLER_ROLE_PREFIX}podcertificaterequestcleaner`,
@@ -47,7 +67,11 @@ const rows: readonly Row[] = [
   [{ gate: "DRAExtendedResource" }, SCHEDULER, rule("create delete", RESOURCE, "resourceclaims")],
   [{ gate: "DRADeviceTaintRules" }, SCHEDULER, readsTaintRules],
   [{ gate: "DRAResourceClaimGranularStatusAuthorization" }, SCHEDULER, bindsClaims],
-  [{ gate: "DRAResourceClaimGranularStatusAuthorization" }, `${CONTROLLER_ROLE_PREFIX}resource-claim-controller`, bindsClaims],
+  [
+    { gate: "DRAResourceClaimGranularStatusAuthorization" },
+    `${CONTROLLER_ROLE_PREFIX}resource-claim-controller`,
+    bindsClaims,
+  ],
   [
     { gate: "DRADeviceTaints" },
     EVICTOR,
@@ -58,9 +82,18 @@ const rows: readonly Row[] = [
     rule(READ, RESOURCE, "deviceclasses"),
     eventsRule,
   ],
-  [{ gate: "DRADeviceTaintRules" }, EVICTOR, rule("update patch", RESOURCE, "devicetaintrules/status"), readsTaintRules],
+  [
+    { gate: "DRADeviceTaintRules" },
+    EVICTOR,
+    rule("update patch", RESOURCE, "devicetaintrules/status"),
+    readsTaintRules,
+  ],
 
-  [{ gate: "StorageVersionMigrator", until: "1.37" }, MIGRATOR, rule("list create patch", "*", "*")],
+  [
+    { gate: "StorageVersionMigrator", until: "1.37" },
+    MIGRATOR,
+    rule("list create patch", "*", "*"),
+  ],
   [{ gate: "StorageVersionMigrator", since: "1.37" }, MIGRATOR, rule("list patch", "*", "*")],
   [
     { gate: "StorageVersionMigrator", since: "1.36" },
@@ -68,13 +101,18 @@ const rows: readonly Row[] = [
     rule("get", "apiextensions.k8s.io", "customresourcedefinitions"),
     rule("patch", "apiextensions.k8s.io", "customresourcedefinitions/status"),
   ],
-  [{ gate: "StorageVersionMigrator" }, MIGRATOR, rule("update", "storagemigration.k8s.io", "storageversionmigrations/status")],
+  [
+    { gate: "StorageVersionMigrator" },
+    MIGRATOR,
+    rule("update", "storagemigration.k8s.io", "storageversionmigrations/status"),
+  ],
 ];
 
 /** The rules that apply to a cluster, by the full name of their role. */
 export function rulesByVersion(gates: FeatureGates): Rules {
   const rules: Record<string, rbac.PolicyRule[]> = {};
   for (const [when, role, ...more] of rows)
-    if (existsIn(gates.version, when) && (!when.gate || gates.allEnabled(when.gate))) rules[role] = [...(rules[role] ?? []), ...more];
+    if (existsIn(gates.version, when) && (!when.gate || gates.allEnabled(when.gate)))
+      rules[role] = [...(rules[role] ?? []), ...more];
   return rules;
 }

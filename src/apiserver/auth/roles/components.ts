@@ -21,14 +21,28 @@ export const componentRoles: Rules = {
     rule("approve", "certificates.k8s.io", "signers", "kubernetes.io/kube-apiserver-client"),
   ],
   "system:certificates.k8s.io:kube-apiserver-client-kubelet-approver": [
-    rule("approve", "certificates.k8s.io", "signers", "kubernetes.io/kube-apiserver-client-kubelet"),
+    rule(
+      "approve",
+      "certificates.k8s.io",
+      "signers",
+      "kubernetes.io/kube-apiserver-client-kubelet",
+    ),
   ],
   "system:certificates.k8s.io:kubelet-serving-approver": [
     rule("approve", "certificates.k8s.io", "signers", "kubernetes.io/kubelet-serving"),
   ],
-  "system:certificates.k8s.io:legacy-unknown-approver": [rule("approve", "certificates.k8s.io", "signers", "kubernetes.io/legacy-unknown")],
-  "system:discovery": [nonResourceRule("/api /api/* /apis /apis/* /healthz /livez /openapi /openapi/* /readyz /version /version/")],
-  "system:heapster": [rule(READ, "core", "events namespaces nodes pods"), rule(READ, "extensions", "deployments")],
+  "system:certificates.k8s.io:legacy-unknown-approver": [
+    rule("approve", "certificates.k8s.io", "signers", "kubernetes.io/legacy-unknown"),
+  ],
+  "system:discovery": [
+    nonResourceRule(
+      "/api /api/* /apis /apis/* /healthz /livez /openapi /openapi/* /readyz /version /version/",
+    ),
+  ],
+  "system:heapster": [
+    rule(READ, "core", "events namespaces nodes pods"),
+    rule(READ, "extensions", "deployments"),
+  ],
   "system:kube-aggregator": [rule(READ, "core", "endpoints services")],
   "system:kube-controller-manager": [
     eventsRule,
@@ -108,8 +122,14 @@ export const componentRoles: Rules = {
     rule("deletecollection", "resource.k8s.io", "resourceslices"),
     rule("get", "core", "serviceaccounts"),
   ],
-  "system:node-bootstrapper": [rule("get list watch create", "certificates.k8s.io", "certificatesigningrequests")],
-  "system:node-problem-detector": [rule("get", "core", "nodes"), rule("patch", "core", "nodes/status"), eventsRule],
+  "system:node-bootstrapper": [
+    rule("get list watch create", "certificates.k8s.io", "certificatesigningrequests"),
+  ],
+  "system:node-problem-detector": [
+    rule("get", "core", "nodes"),
+    rule("patch", "core", "nodes/status"),
+    eventsRule,
+  ],
   "system:node-proxier": [
     rule("list watch", "core", "endpoints services"),
     rule(READ, "core", "nodes"),
@@ -126,7 +146,9 @@ export const componentRoles: Rules = {
   ],
   "system:public-info-viewer": [nonResourceRule("/healthz /livez /readyz /version /version/")],
   "system:service-account-issuer-discovery": [
-    nonResourceRule("/.well-known/openid-configuration /.well-known/openid-configuration/ /openid/v1/jwks /openid/v1/jwks/"),
+    nonResourceRule(
+      "/.well-known/openid-configuration /.well-known/openid-configuration/ /openid/v1/jwks /openid/v1/jwks/",
+    ),
   ],
   "system:volume-scheduler": [
     rule("get list watch update patch", "core", "persistentvolumes"),

@@ -1,7 +1,10 @@
 // The roles of upstream's controllers, each of which has a service account in kube-system.
 import { eventsRule, READ, type Rules, rule } from "./rule.ts";
 
-/** Each controller's rules, keyed by its service account name. Role names add the prefix "system:controller:". */
+/**
+ * Each controller's rules, keyed by its service account name. Role names add the prefix
+ * "system:controller:".
+ */
 export const controllers: Rules = {
   "attachdetach-controller": [
     rule("list watch", "core", "persistentvolumeclaims persistentvolumes"),
@@ -15,8 +18,17 @@ export const controllers: Rules = {
   ],
   "certificate-controller": [
     rule("get list watch delete", "certificates.k8s.io", "certificatesigningrequests"),
-    rule("update", "certificates.k8s.io", "certificatesigningrequests/approval certificatesigningrequests/status"),
-    rule("approve", "certificates.k8s.io", "signers", "kubernetes.io/kube-apiserver-client-kubelet"),
+    rule(
+      "update",
+      "certificates.k8s.io",
+      "certificatesigningrequests/approval certificatesigningrequests/status",
+    ),
+    rule(
+      "approve",
+      "certificates.k8s.io",
+      "signers",
+      "kubernetes.io/kube-apiserver-client-kubelet",
+    ),
     rule(
       "sign",
       "certificates.k8s.io",
@@ -26,7 +38,9 @@ export const controllers: Rules = {
     rule("create", "authorization.k8s.io", "subjectaccessreviews"),
     eventsRule,
   ],
-  "clusterrole-aggregation-controller": [rule("get list watch update patch escalate", "rbac.authorization.k8s.io", "clusterroles")],
+  "clusterrole-aggregation-controller": [
+    rule("get list watch update patch escalate", "rbac.authorization.k8s.io", "clusterroles"),
+  ],
   "cronjob-controller": [
     rule("get list watch update", "batch", "cronjobs"),
     rule("get list watch create update patch delete", "batch", "jobs"),
@@ -140,9 +154,20 @@ export const controllers: Rules = {
     eventsRule,
     rule("watch", "core", "events"),
   ],
-  "pod-garbage-collector": [rule("list watch delete", "core", "pods"), rule(READ, "core", "nodes"), rule("patch", "core", "pods/status")],
-  "pv-protection-controller": [rule("get list watch update", "core", "persistentvolumes"), eventsRule],
-  "pvc-protection-controller": [rule("get list watch update", "core", "persistentvolumeclaims"), rule(READ, "core", "pods"), eventsRule],
+  "pod-garbage-collector": [
+    rule("list watch delete", "core", "pods"),
+    rule(READ, "core", "nodes"),
+    rule("patch", "core", "pods/status"),
+  ],
+  "pv-protection-controller": [
+    rule("get list watch update", "core", "persistentvolumes"),
+    eventsRule,
+  ],
+  "pvc-protection-controller": [
+    rule("get list watch update", "core", "persistentvolumeclaims"),
+    rule(READ, "core", "pods"),
+    eventsRule,
+  ],
   "replicaset-controller": [
     rule("get list watch update", "apps extensions", "replicasets"),
     rule("update", "apps extensions", "replicasets/status"),
@@ -165,9 +190,17 @@ export const controllers: Rules = {
     rule("update patch", "core", "pods/status"),
     eventsRule,
   ],
-  "resourcequota-controller": [rule("list watch", "*", "*"), rule("update", "core", "resourcequotas/status"), eventsRule],
+  "resourcequota-controller": [
+    rule("list watch", "*", "*"),
+    rule("update", "core", "resourcequotas/status"),
+    eventsRule,
+  ],
   "root-ca-cert-publisher": [rule("create update", "core", "configmaps"), eventsRule],
-  "route-controller": [rule("list watch", "core", "nodes"), rule("patch", "core", "nodes/status"), eventsRule],
+  "route-controller": [
+    rule("list watch", "core", "nodes"),
+    rule("patch", "core", "nodes/status"),
+    eventsRule,
+  ],
   "selinux-warning-controller": [
     eventsRule,
     rule(READ, "core", "persistentvolumes"),

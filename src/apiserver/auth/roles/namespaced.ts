@@ -26,7 +26,11 @@ export const namespacedRoles: readonly NamespacedRole[] = [
   {
     namespace: "kube-public",
     name: "system:controller:bootstrap-signer",
-    rules: [rule(READ, "core", "configmaps"), rule("update", "core", "configmaps", "cluster-info"), eventsRule],
+    rules: [
+      rule(READ, "core", "configmaps"),
+      rule("update", "core", "configmaps", "cluster-info"),
+      eventsRule,
+    ],
     serviceAccounts: ["bootstrap-signer"],
   },
   // Lets aggregated API servers read the authentication configuration.
@@ -47,7 +51,9 @@ export const namespacedRoles: readonly NamespacedRole[] = [
   {
     namespace: settingsConfigMap.namespace,
     name: "system:kubun-settings-reader",
-    rules: [rule(READ, "core", "configmaps", `${settingsConfigMap.name} kubun-control-planes kindnet`)],
+    rules: [
+      rule(READ, "core", "configmaps", `${settingsConfigMap.name} kubun-control-planes kindnet`),
+    ],
     groups: [AGENT_GROUP, JOIN_GROUP],
   },
   {

@@ -11,14 +11,26 @@ export const ALL = `${READ} ${WRITE}`;
 const words = (text: string) => text.split(" ");
 
 /** @param names the resourceNames */
-export const rule = (verbs: string, groups: string, resources: string, names?: string): rbac.PolicyRule => ({
+export const rule = (
+  verbs: string,
+  groups: string,
+  resources: string,
+  names?: string,
+): rbac.PolicyRule => ({
   verbs: words(verbs).sort(),
   apiGroups: words(groups).map((group) => (group === "core" ? "" : group)),
   resources: words(resources),
   ...(names === undefined ? {} : { resourceNames: words(names) }),
 });
 
-export const nonResourceRule = (paths: string, verbs = "get"): rbac.PolicyRule => ({ verbs: words(verbs), nonResourceURLs: words(paths) });
+export const nonResourceRule = (paths: string, verbs = "get"): rbac.PolicyRule => ({
+  verbs: words(verbs),
+  nonResourceURLs: words(paths),
+});
 
 /** Permission to record Events. */
-export const eventsRule: rbac.PolicyRule = rule("create update patch", "core events.k8s.io", "events");
+export const eventsRule: rbac.PolicyRule = rule(
+  "create update patch",
+  "core events.k8s.io",
+  "events",
+);

@@ -31,7 +31,11 @@ const variables = {
   user: { user: typeOfSchema(user)! },
 } as const;
 
-type Rule = { readonly compiled: CompiledExpression; readonly source: string; readonly message?: string };
+type Rule = {
+  readonly compiled: CompiledExpression;
+  readonly source: string;
+  readonly message?: string;
+};
 
 /** An authenticator's compiled claim mappings and validation rules. */
 export interface ClaimReader {
@@ -40,9 +44,15 @@ export interface ClaimReader {
 }
 
 const run = ({ program }: CompiledExpression, name: "claims" | "user", value: Value): Value =>
-  program((variable) => (variable === name ? value : undefined), new CostTracker(PER_CALL_COST_LIMIT));
+  program(
+    (variable) => (variable === name ? value : undefined),
+    new CostTracker(PER_CALL_COST_LIMIT),
+  );
 
-/** Converts a claim to a CEL value. As upstream, numbers become doubles, and the escaped name `a__dash__b` matches the key "a-b". */
+/**
+ * Converts a claim to a CEL value. As upstream, numbers become doubles, and the escaped name
+ * `a__dash__b` matches the key "a-b".
+ */
 function claimValue(json: unknown): Value {
   if (Array.isArray(json)) return new List(json.map(claimValue));
   if (typeof json !== "object" || json === null) return json as Value;
@@ -52,7 +62,10 @@ function claimValue(json: unknown): Value {
     size: names.length,
     keys: () => names,
     get(key) {
-      const name = typeof key === "string" && Object.hasOwn(json, key) ? key : names.find((other) => escapeName(other) === key);
+      const name =
+        typeof key === "string" && Object.hasOwn(json, key)
+          ? key
+          : names.find((other) => escapeName(other) === key);
       return name === undefined ? undefined : claimValue((json as Claims)[name]);
     },
   };
@@ -61,7 +74,8 @@ function claimValue(json: unknown): Value {
 function stringsOf(value: Value): string[] {
   const list = value instanceof List ? value.items : [value];
   if (value === null) return [];
-  if (!list.every((v) => typeof v === "string")) throw new Error("expression must return a string or a list of strings");
+  if (!list.every((v) => typeof v === "string"))
+    throw new Error("expression must return a string or a list of strings");
   return (list as string[]).filter((text) => text !== "");
 }
 
@@ -76,7 +90,8 @@ export function claimReader(config: JwtConfig, at: string, errors: Errors): Clai
     if (!source) return undefined;
     const compiled = compileExpression(source, { variables: variables[variable] });
     if ("error" in compiled) errors.invalid(`${at}.${field}`, source, compiled.error);
-    else if (isRule && compiled.type.name !== "bool") errors.invalid(`${at}.${field}`, source, "must evaluate to bool");
+    else if (isRule && compiled.type.name !== "bool")
+      errors.invalid(`${at}.${field}`, source, "must evaluate to bool");
     else return compiled;
     return undefined;
   };
@@ -86,7 +101,11 @@ export function claimReader(config: JwtConfig, at: string, errors: Errors): Clai
   const groupList = compile(groups?.expression, `${mappingsPath}.groups.expression`, "claims");
   const id = compile(uid?.expression, `${mappingsPath}.uid.expression`, "claims");
   const extraMappings = extra.flatMap(({ key, valueExpression }, i) => {
-    const compiled = compile(valueExpression, `${mappingsPath}.extra[${i}].valueExpression`, "claims");
+    const compiled = compile(
+      valueExpression,
+      `${mappingsPath}.extra[${i}].valueExpression`,
+      "claims",
+    );
     return compiled ? [{ key, compiled }] : [];
   });
   const rules = (
@@ -107,17 +126,25 @@ export function claimReader(config: JwtConfig, at: string, errors: Errors): Clai
         name: name ? nameFrom(run(name, "claims", value)) : nameOf(claims, username!),
         groups: groupList ? stringsOf(run(groupList, "claims", value)) : groupsOf(claims, groups),
       };
-      const mappedUid = id ? run(id, "claims", value) : uid?.claim ? textClaim(claims, uid.claim) : "";
-      if (typeof mappedUid !== "string") throw new Error("uid claim expression must return a string");
+      const mappedUid = id
+        ? run(id, "claims", value)
+        : uid?.claim
+          ? textClaim(claims, uid.claim)
+          : "";
+      if (typeof mappedUid !== "string")
+        throw new Error("uid claim expression must return a string");
       const mappedExtra: Record<string, string[]> = {};
-      if (typeof claims.jti === "string" && claims.jti) mappedExtra[CREDENTIAL_ID_KEY] = [`JTI=${claims.jti}`];
+      if (typeof claims.jti === "string" && claims.jti)
+        mappedExtra[CREDENTIAL_ID_KEY] = [`JTI=${claims.jti}`];
       for (const { key, compiled } of extraMappings) {
         const texts = stringsOf(run(compiled, "claims", value));
         if (texts.length > 0) mappedExtra[key] = texts;
       }
       for (const { claim, requiredValue = "" } of config.claimValidationRules ?? [])
         if (claim && textClaim(claims, claim) !== requiredValue)
-          throw new Error(`required claim ${claim} value does not match. Got = ${claims[claim]}, want = ${requiredValue}`);
+          throw new Error(
+            `required claim ${claim} value does not match. Got = ${claims[claim]}, want = ${requiredValue}`,
+          );
       enforceRules(claimRules, "claims", value);
       const mappedUser = {
         ...baseUser,
@@ -125,8 +152,17 @@ export function claimReader(config: JwtConfig, at: string, errors: Errors): Clai
         ...(Object.keys(mappedExtra).length > 0 && { extra: mappedExtra }),
       };
       if (userRules.length > 0) {
-        const { name: userName, groups: list, uid: userUid = "", extra: userExtra = {} } = mappedUser as UserInfo;
-        enforceRules(userRules, "user", claimValue({ username: userName, uid: userUid, groups: list, extra: userExtra }));
+        const {
+          name: userName,
+          groups: list,
+          uid: userUid = "",
+          extra: userExtra = {},
+        } = mappedUser as UserInfo;
+        enforceRules(
+          userRules,
+          "user",
+          claimValue({ username: userName, uid: userUid, groups: list, extra: userExtra }),
+        );
       }
       return mappedUser;
     },
@@ -135,7 +171,8 @@ export function claimReader(config: JwtConfig, at: string, errors: Errors): Clai
 
 function enforceRules(rules: readonly Rule[], name: "claims" | "user", value: Value): void {
   for (const { compiled, source, message } of rules)
-    if (run(compiled, name, value) !== true) throw new Error(`validation expression '${source}' failed: ${message || "it is not true"}`);
+    if (run(compiled, name, value) !== true)
+      throw new Error(`validation expression '${source}' failed: ${message || "it is not true"}`);
 }
 
 function textClaim(claims: Claims, claim: string): string {
@@ -153,10 +190,12 @@ function nameFrom(value: Value): string {
 }
 
 function nameOf(claims: Claims, { claim = "", prefix = "" }: ClaimOrExpression): string {
-  // Reject a null username claim. Upstream accepts it, which maps all such tokens to one user whose name is just the prefix.
+  // Reject a null username claim. Upstream accepts it, which maps all such tokens to one user whose
+  // name is just the prefix.
   if (claims[claim] === null) throw new Error(`claim ${claim} is null`);
   const name = textClaim(claims, claim);
-  if (claim === "email" && claims.email_verified !== undefined && claims.email_verified !== true) throw new Error("email not verified");
+  if (claim === "email" && claims.email_verified !== undefined && claims.email_verified !== true)
+    throw new Error("email not verified");
   return prefix + name;
 }
 
@@ -164,6 +203,7 @@ function groupsOf(claims: Claims, { claim = "", prefix = "" }: ClaimOrExpression
   const value = claim ? claims[claim] : undefined;
   if (value === undefined || value === null) return [];
   const list = Array.isArray(value) ? value.map((group) => group ?? "") : [value];
-  if (!list.every((v) => typeof v === "string")) throw new Error(`claim ${claim} is not a string or a list of strings`);
+  if (!list.every((v) => typeof v === "string"))
+    throw new Error(`claim ${claim} is not a string or a list of strings`);
   return list.map((group) => prefix + group);
 }

@@ -40,7 +40,10 @@ export interface JwtConfig {
     readonly uid?: ClaimOrExpression;
     readonly extra?: readonly { readonly key: string; readonly valueExpression: string }[];
   };
-  readonly userValidationRules?: readonly { readonly expression: string; readonly message?: string }[];
+  readonly userValidationRules?: readonly {
+    readonly expression: string;
+    readonly message?: string;
+  }[];
   /** From --oidc-signing-algs. The file has no such field, and accepts all algorithms. */
   readonly algorithms?: readonly string[];
 }
@@ -59,10 +62,17 @@ export interface AuthenticationConfig {
 const mapping: Shape = { claim: "string", prefix: "string", expression: "string" };
 const jwt: Shape = {
   issuer: {
-    ...{ url: "string", discoveryURL: "string", certificateAuthority: "string", audiences: ["string"] },
+    ...{
+      url: "string",
+      discoveryURL: "string",
+      certificateAuthority: "string",
+      audiences: ["string"],
+    },
     ...{ audienceMatchPolicy: "string", egressSelectorType: "string" },
   },
-  claimValidationRules: [{ claim: "string", requiredValue: "string", expression: "string", message: "string" }],
+  claimValidationRules: [
+    { claim: "string", requiredValue: "string", expression: "string", message: "string" },
+  ],
   claimMappings: {
     username: mapping,
     groups: mapping,
@@ -86,7 +96,10 @@ const kind: ConfigKind = {
  * Parses and validates the file. Throws an Error that lists all problems.
  * @param serviceAccountIssuers this server's service account issuers
  */
-export function parseAuthenticationConfig(text: string, serviceAccountIssuers: readonly string[]): AuthenticationConfig {
+export function parseAuthenticationConfig(
+  text: string,
+  serviceAccountIssuers: readonly string[],
+): AuthenticationConfig {
   const config = readConfig<AuthenticationConfig>(text, kind);
   const errors = new Errors();
   const seen = new Set<string>();
@@ -99,7 +112,11 @@ export function parseAuthenticationConfig(text: string, serviceAccountIssuers: r
   }
   const { enabled, conditions } = config.anonymous ?? {};
   if (!enabled && conditions?.length)
-    errors.invalid("anonymous.conditions", conditions, "enabled should be set to true when conditions are defined");
+    errors.invalid(
+      "anonymous.conditions",
+      conditions,
+      "enabled should be set to true when conditions are defined",
+    );
   throwIfInvalid(errors);
   return config;
 }
@@ -112,17 +129,34 @@ export function throwIfInvalid(errors: Errors): void {
 function checkUrl(text: string, at: string, errors: Errors): void {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol !== "https:") errors.invalid(at, text, "URL scheme must be https");
-  if (url?.username || url?.password) errors.invalid(at, text, "URL must not contain a username or password");
+  if (url?.username || url?.password)
+    errors.invalid(at, text, "URL must not contain a username or password");
   if (url?.search) errors.invalid(at, text, "URL must not contain a query");
   if (url?.hash) errors.invalid(at, text, "URL must not contain a fragment");
 }
 
-function checkIssuer(issuer: Issuer | undefined, at: string, serviceAccountIssuers: readonly string[], errors: Errors): void {
-  const { url, discoveryURL, audiences = [], audienceMatchPolicy: policy = "", certificateAuthority, egressSelectorType } = issuer ?? {};
+function checkIssuer(
+  issuer: Issuer | undefined,
+  at: string,
+  serviceAccountIssuers: readonly string[],
+  errors: Errors,
+): void {
+  const {
+    url,
+    discoveryURL,
+    audiences = [],
+    audienceMatchPolicy: policy = "",
+    certificateAuthority,
+    egressSelectorType,
+  } = issuer ?? {};
   if (!url) errors.required(`${at}.url`);
   else {
     if (serviceAccountIssuers.includes(url))
-      errors.invalid(`${at}.url`, url, `URL must not overlap with disallowed issuers: [${serviceAccountIssuers.join(" ")}]`);
+      errors.invalid(
+        `${at}.url`,
+        url,
+        `URL must not overlap with disallowed issuers: [${serviceAccountIssuers.join(" ")}]`,
+      );
     checkUrl(url, `${at}.url`, errors);
   }
   if (discoveryURL) {
@@ -130,18 +164,36 @@ function checkIssuer(issuer: Issuer | undefined, at: string, serviceAccountIssue
       errors.invalid(`${at}.discoveryURL`, discoveryURL, "discoveryURL must be different from URL");
     checkUrl(discoveryURL, `${at}.discoveryURL`, errors);
   }
-  if (audiences.length === 0) errors.required(`${at}.audiences`, `at least one ${at}.audiences is required`);
+  if (audiences.length === 0)
+    errors.required(`${at}.audiences`, `at least one ${at}.audiences is required`);
   for (const [i, audience] of audiences.entries()) {
     if (!audience) errors.required(`${at}.audiences[${i}]`);
     if (audiences.indexOf(audience) < i) errors.duplicate(`${at}.audiences[${i}]`, audience);
   }
   if (audiences.length > 1 && policy !== "MatchAny")
-    errors.invalid(`${at}.audienceMatchPolicy`, policy, "audienceMatchPolicy must be MatchAny for multiple audiences");
+    errors.invalid(
+      `${at}.audienceMatchPolicy`,
+      policy,
+      "audienceMatchPolicy must be MatchAny for multiple audiences",
+    );
   if (audiences.length === 1 && policy && policy !== "MatchAny")
-    errors.invalid(`${at}.audienceMatchPolicy`, policy, "audienceMatchPolicy must be empty or MatchAny for single audience");
+    errors.invalid(
+      `${at}.audienceMatchPolicy`,
+      policy,
+      "audienceMatchPolicy must be empty or MatchAny for single audience",
+    );
   if (certificateAuthority && !isCertificate(certificateAuthority))
-    errors.invalid(`${at}.certificateAuthority`, "<omitted>", "data does not contain any valid RSA or ECDSA certificates");
-  if (egressSelectorType) errors.invalid(`${at}.egressSelectorType`, egressSelectorType, "issuers are reached directly here; leave it out");
+    errors.invalid(
+      `${at}.certificateAuthority`,
+      "<omitted>",
+      "data does not contain any valid RSA or ECDSA certificates",
+    );
+  if (egressSelectorType)
+    errors.invalid(
+      `${at}.egressSelectorType`,
+      egressSelectorType,
+      "issuers are reached directly here; leave it out",
+    );
 }
 
 export function isCertificate(pem: string): boolean {
@@ -152,32 +204,53 @@ export function isCertificate(pem: string): boolean {
   }
 }
 
-function checkMapping(m: ClaimOrExpression | undefined, at: string, isRequired: boolean, errors: Errors): void {
+function checkMapping(
+  m: ClaimOrExpression | undefined,
+  at: string,
+  isRequired: boolean,
+  errors: Errors,
+): void {
   if (m?.claim && m.expression) errors.invalid(at, "", "claim and expression can't both be set");
-  else if (m?.expression && m.prefix !== undefined) errors.invalid(`${at}.prefix`, m.prefix, "may not be specified when expression is set");
+  else if (m?.expression && m.prefix !== undefined)
+    errors.invalid(`${at}.prefix`, m.prefix, "may not be specified when expression is set");
   else if (m?.claim && m.prefix === undefined)
-    errors.required(`${at}.prefix`, "prefix is required when claim is set. It can be set to an empty string to disable prefixing");
-  else if (isRequired && !m?.claim && !m?.expression) errors.required(at, "claim or expression is required");
+    errors.required(
+      `${at}.prefix`,
+      "prefix is required when claim is set. It can be set to an empty string to disable prefixing",
+    );
+  else if (isRequired && !m?.claim && !m?.expression)
+    errors.required(at, "claim or expression is required");
 }
 
 /** Whether an expression reads a claim, as either `claims.NAME` or `claims.?NAME`. */
 const usesClaim = (expression: string | undefined, claim: string) =>
   new RegExp(`\\bclaims\\s*\\.\\s*\\??\\s*${claim}\\b(?!\\s*\\()`).test(expression ?? "");
 
-export function checkJwt(config: JwtConfig, at: string, serviceAccountIssuers: readonly string[], errors: Errors): void {
+export function checkJwt(
+  config: JwtConfig,
+  at: string,
+  serviceAccountIssuers: readonly string[],
+  errors: Errors,
+): void {
   checkIssuer(config.issuer, `${at}.issuer`, serviceAccountIssuers, errors);
   const { username, groups, uid, extra = [] } = config.claimMappings ?? {};
   const mappingsPath = `${at}.claimMappings`;
   checkMapping(username, `${mappingsPath}.username`, true, errors);
   checkMapping(groups, `${mappingsPath}.groups`, false, errors);
-  if (uid?.claim && uid.expression) errors.invalid(`${mappingsPath}.uid`, "", "claim and expression can't both be set");
+  if (uid?.claim && uid.expression)
+    errors.invalid(`${mappingsPath}.uid`, "", "claim and expression can't both be set");
   for (const [i, { key = "", valueExpression }] of extra.entries()) {
     const where = `${mappingsPath}.extra[${i}]`;
     const domain = key.includes("/") ? key.split("/")[0]! : undefined;
-    if (!domain) errors.invalid(`${where}.key`, key, 'must be a domain-prefixed path (such as "acme.io/foo")');
+    if (!domain)
+      errors.invalid(`${where}.key`, key, 'must be a domain-prefixed path (such as "acme.io/foo")');
     if (key !== key.toLowerCase()) errors.invalid(`${where}.key`, key, "must be lowercase");
     if (/(^|\.)(k8s|kubernetes)\.io$/.test(domain ?? ""))
-      errors.invalid(`${where}.key`, key, "k8s.io, kubernetes.io and their subdomains are reserved for Kubernetes use");
+      errors.invalid(
+        `${where}.key`,
+        key,
+        "k8s.io, kubernetes.io and their subdomains are reserved for Kubernetes use",
+      );
     if (extra.findIndex((e) => e.key === key) < i) errors.duplicate(`${where}.key`, key);
     if (!valueExpression) errors.required(`${where}.valueExpression`);
   }
@@ -186,16 +259,29 @@ export function checkJwt(config: JwtConfig, at: string, serviceAccountIssuers: r
     const where = `${at}.claimValidationRules[${i}]`;
     if (claim && expression) errors.invalid(where, claim, "claim and expression can't both be set");
     else if (!claim && !expression) errors.required(where, "claim or expression is required");
-    else if (claim && message) errors.invalid(`${where}.message`, message, "may not be specified when claim is set");
+    else if (claim && message)
+      errors.invalid(`${where}.message`, message, "may not be specified when claim is set");
     else if (expression && requiredValue)
-      errors.invalid(`${where}.requiredValue`, requiredValue, "may not be specified when expression is set");
-    if (claim && rules.findIndex((r) => r.claim === claim) < i) errors.duplicate(`${where}.claim`, claim);
+      errors.invalid(
+        `${where}.requiredValue`,
+        requiredValue,
+        "may not be specified when expression is set",
+      );
+    if (claim && rules.findIndex((r) => r.claim === claim) < i)
+      errors.duplicate(`${where}.claim`, claim);
   }
   for (const [i, { expression }] of (config.userValidationRules ?? []).entries())
     if (!expression) errors.required(`${at}.userValidationRules[${i}].expression`);
-  const expressions = [username?.expression, ...extra.map((e) => e.valueExpression), ...rules.map((r) => r.expression)];
+  const expressions = [
+    username?.expression,
+    ...extra.map((e) => e.valueExpression),
+    ...rules.map((r) => r.expression),
+  ];
   // An unverified email address would let a user claim any identity.
-  if (usesClaim(username?.expression, "email") && !expressions.some((e) => usesClaim(e, "email_verified")))
+  if (
+    usesClaim(username?.expression, "email") &&
+    !expressions.some((e) => usesClaim(e, "email_verified"))
+  )
     errors.invalid(
       `${mappingsPath}.username.expression`,
       username!.expression,

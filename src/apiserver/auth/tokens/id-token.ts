@@ -18,16 +18,22 @@ export function parseToken(text: string): UnverifiedToken | undefined {
     const claims = JSON.parse(Buffer.from(parts[1]!, "base64url").toString()) as Claims;
     const { iss } = claims;
     // Google leaves out the scheme.
-    return typeof iss === "string" ? { text, claims, issuer: iss === "accounts.google.com" ? `https://${iss}` : iss } : undefined;
+    return typeof iss === "string"
+      ? { text, claims, issuer: iss === "accounts.google.com" ? `https://${iss}` : iss }
+      : undefined;
   } catch {
     return undefined;
   }
 }
 
-/** Returns a time claim in milliseconds since the epoch, or 0 if it is absent. Some issuers send the number as a string. */
+/**
+ * Returns a time claim in milliseconds since the epoch, or 0 if it is absent. Some issuers send the
+ * number as a string.
+ */
 export function timeClaim(claims: Claims, name: "exp" | "nbf" | "iat"): number {
   const value = claims[name] ?? 0;
-  const seconds = typeof value === "string" && /^-?\d+(\.\d+)?$/.test(value) ? Number(value) : value;
+  const seconds =
+    typeof value === "string" && /^-?\d+(\.\d+)?$/.test(value) ? Number(value) : value;
   if (typeof seconds !== "number") throw new Error(`oidc: claim ${name} is not a number`);
   return Math.trunc(seconds) * 1000;
 }
@@ -35,13 +41,18 @@ export function timeClaim(claims: Claims, name: "exp" | "nbf" | "iat"): number {
 /** Throws unless the token is valid at `now` for one of the audiences. */
 export function checkClaims(claims: Claims, audiences: readonly string[], now: number): void {
   const tokenAudiences: unknown[] = [claims.aud].flat();
-  if ([claims.sub, claims.nonce, claims.at_hash, ...tokenAudiences].some((value) => typeof (value ?? "") !== "string"))
+  if (
+    [claims.sub, claims.nonce, claims.at_hash, ...tokenAudiences].some(
+      (value) => typeof (value ?? "") !== "string",
+    )
+  )
     throw new Error("oidc: the claims sub, nonce, at_hash and aud must be strings");
   if (!audiences.some((audience) => tokenAudiences.includes(audience)))
     throw new Error(`oidc: expected audience in ${JSON.stringify(audiences)}`);
   timeClaim(claims, "iat");
   if (timeClaim(claims, "exp") < now) throw new Error("oidc: token is expired");
-  if (timeClaim(claims, "nbf") > now + NOT_BEFORE_LEEWAY) throw new Error("oidc: current time is before the nbf (not before) time");
+  if (timeClaim(claims, "nbf") > now + NOT_BEFORE_LEEWAY)
+    throw new Error("oidc: current time is before the nbf (not before) time");
 }
 
 interface ClaimSource {
@@ -49,13 +60,19 @@ interface ClaimSource {
   readonly access_token?: string;
 }
 
-/** Maps each distributed claim to its source. Throws if `_claim_names` references a source that is missing from `_claim_sources`. */
+/**
+ * Maps each distributed claim to its source. Throws if `_claim_names` references a source that is
+ * missing from `_claim_sources`.
+ */
 export function claimSources(claims: Claims): Map<string, ClaimSource | null> {
   const sources = new Map<unknown, ClaimSource | null>(Object.entries(claims._claim_sources ?? {}));
   return new Map(
     Object.entries(claims._claim_names ?? {}).map(([claim, name]) => {
       const source = sources.get(name);
-      if (source === undefined) throw new Error(`oidc: the source of the distributed claim ${JSON.stringify(claim)} does not exist`);
+      if (source === undefined)
+        throw new Error(
+          `oidc: the source of the distributed claim ${JSON.stringify(claim)} does not exist`,
+        );
       return [claim, source];
     }),
   );

@@ -1,4 +1,5 @@
-// An OIDC issuer's discovery document and signing keys, cached as in kube-apiserver (github.com/coreos/go-oidc).
+// An OIDC issuer's discovery document and signing keys, cached as in kube-apiserver
+// (github.com/coreos/go-oidc).
 import { createPublicKey, type JsonWebKey, type KeyObject } from "node:crypto";
 import { decodeProtectedHeader } from "jose/decode/protected_header";
 import { compactVerify } from "jose/jws/compact/verify";
@@ -15,7 +16,10 @@ const REQUEST_TIMEOUT = 30_000;
 const DISCOVERY_RETRY = 1000;
 /** The maximum time that token verification waits for OIDC discovery to complete. */
 const DISCOVERY_WAIT = 5000;
-/** Keys cached for longer than this are refreshed in the background, so that a withdrawn key stops working. */
+/**
+ * Keys cached for longer than this are refreshed in the background, so that a withdrawn key stops
+ * working.
+ */
 const REFRESH_AGE = 600_000;
 /** Subtracted from the HTTP cache lifetime of the JWKS response. */
 const EXPIRY_MARGIN = 30_000;
@@ -25,7 +29,10 @@ interface SigningKey {
   readonly key: KeyObject;
 }
 
-/** Imports a JWK. Returns an empty list for an unsupported key, so that the issuer's other keys remain usable. */
+/**
+ * Imports a JWK. Returns an empty list for an unsupported key, so that the issuer's other keys
+ * remain usable.
+ */
 function importKey(jwk: JsonWebKey): SigningKey[] {
   try {
     return [{ id: jwk.kid, key: createPublicKey({ key: jwk, format: "jwk" }) }];
@@ -39,7 +46,9 @@ function lifetimeOf(headers: Headers, now: number): number {
   const control = headers.get("cache-control") ?? "";
   const seconds = (/\bs-maxage=(\d+)/i.exec(control) ?? /\bmax-age=(\d+)/i.exec(control))?.[1];
   if (seconds) return Number(seconds) * 1000;
-  return Date.parse(headers.get("expires") ?? "") - (Date.parse(headers.get("date") ?? "") || now) || 0;
+  return (
+    Date.parse(headers.get("expires") ?? "") - (Date.parse(headers.get("date") ?? "") || now) || 0
+  );
 }
 
 export class IssuerClient {
@@ -58,12 +67,17 @@ export class IssuerClient {
     this.#clock = clock;
   }
 
-  /** Fetches the discovery document if it has not been fetched yet. Returns an error message on failure. */
+  /**
+   * Fetches the discovery document if it has not been fetched yet. Returns an error message on
+   * failure.
+   */
   async discover(): Promise<string | undefined> {
     if (this.#clock.elapsed() < this.#rediscoverAt) return this.#discovery;
     this.#rediscoverAt = Number.POSITIVE_INFINITY;
     this.#discovery = this.#readDiscovery().catch((error: Error) => {
-      log.error("Failed to discover the signing keys of the OIDC issuer", error, { issuer: this.#issuer.url });
+      log.error("Failed to discover the signing keys of the OIDC issuer", error, {
+        issuer: this.#issuer.url,
+      });
       this.#rediscoverAt = this.#clock.elapsed() + DISCOVERY_RETRY;
       return `oidc: authenticator for issuer ${JSON.stringify(this.#issuer.url)} is not healthy: ${error.message}`;
     });
@@ -72,8 +86,13 @@ export class IssuerClient {
 
   async #readDiscovery(): Promise<undefined> {
     const { url, discoveryURL } = this.#issuer;
-    const { text } = await this.get(discoveryURL || `${url.replace(/\/$/, "")}/.well-known/openid-configuration`);
-    const { issuer, jwks_uri: keysUrl } = JSON.parse(text) as { issuer?: string; jwks_uri?: string };
+    const { text } = await this.get(
+      discoveryURL || `${url.replace(/\/$/, "")}/.well-known/openid-configuration`,
+    );
+    const { issuer, jwks_uri: keysUrl } = JSON.parse(text) as {
+      issuer?: string;
+      jwks_uri?: string;
+    };
     if (issuer !== url)
       throw new Error(
         `oidc: issuer did not match the issuer returned by provider, expected ${JSON.stringify(url)} got ${JSON.stringify(issuer)}`,
@@ -82,7 +101,10 @@ export class IssuerClient {
     this.#keysUrl = keysUrl;
   }
 
-  /** Rejects unless one of the issuer's keys signed the token. Cached keys work while the issuer is down. */
+  /**
+   * Rejects unless one of the issuer's keys signed the token. Cached keys work while the issuer is
+   * down.
+   */
   async verifySignature(token: string, algorithms: readonly string[]): Promise<void> {
     const { alg = "", kid, b64 } = decodeProtectedHeader(token);
     if (!algorithms.includes(alg) || b64 === false)
@@ -91,7 +113,9 @@ export class IssuerClient {
     if (!this.#keysUrl) throw new Error("oidc: authenticator not initialized");
     if (await this.#isSigned(token, kid)) {
       if (this.#clock.elapsed() >= this.#refreshAt)
-        this.#fetchKeys().catch((error: Error) => log.error("Failed to refresh OIDC signing keys", error, { issuer: this.#issuer.url }));
+        this.#fetchKeys().catch((error: Error) =>
+          log.error("Failed to refresh OIDC signing keys", error, { issuer: this.#issuer.url }),
+        );
       return;
     }
     if (this.#clock.elapsed() >= this.#freshUntil) await this.#fetchKeys();
@@ -99,7 +123,8 @@ export class IssuerClient {
   }
 
   async #isSigned(token: string, kid: string | undefined): Promise<boolean> {
-    for (const { id, key } of this.#keys) if ((!kid || id === kid) && (await compactVerify(token, key).catch(() => false))) return true;
+    for (const { id, key } of this.#keys)
+      if ((!kid || id === kid) && (await compactVerify(token, key).catch(() => false))) return true;
     return false;
   }
 
@@ -109,7 +134,9 @@ export class IssuerClient {
     this.#fetching ??= this.get(this.#keysUrl!)
       .then(({ text, headers }) => {
         this.#keys = ((JSON.parse(text) as { keys?: JsonWebKey[] }).keys ?? []).flatMap(importKey);
-        this.#freshUntil = this.#clock.elapsed() + Math.min(lifetimeOf(headers, this.#clock.now()) - EXPIRY_MARGIN, REFRESH_AGE);
+        this.#freshUntil =
+          this.#clock.elapsed() +
+          Math.min(lifetimeOf(headers, this.#clock.now()) - EXPIRY_MARGIN, REFRESH_AGE);
       })
       .finally(() => {
         this.#fetching = undefined;
@@ -121,14 +148,16 @@ export class IssuerClient {
   get(url: string, accessToken?: string): Promise<{ text: string; headers: Headers }> {
     return withDeadline(this.#clock, REQUEST_TIMEOUT, async (signal) => {
       // Bun's fetch also reads file: and s3: URLs.
-      if (!/^https?:/i.test(url)) throw new Error(`unsupported protocol scheme in ${JSON.stringify(url)}`);
+      if (!/^https?:/i.test(url))
+        throw new Error(`unsupported protocol scheme in ${JSON.stringify(url)}`);
       const response = await externalFetch(url, {
         signal,
         headers: accessToken ? { authorization: `Bearer ${accessToken}` } : {},
         optionsForUrl: () => ({ tls: { roots: this.#issuer.certificateAuthority } }),
       });
       const text = await response.text();
-      if (!response.ok) throw new Error(`${response.status} ${response.statusText}: ${text.slice(0, 200)}`);
+      if (!response.ok)
+        throw new Error(`${response.status} ${response.statusText}: ${text.slice(0, 200)}`);
       return { text, headers: response.headers };
     });
   }

@@ -56,18 +56,30 @@ export class Authentication {
     const { path, jwt = [], serviceAccountIssuers } = options;
     if (!path) {
       const errors = new Errors();
-      for (const [i, config] of jwt.entries()) checkJwt(config, `jwt[${i}]`, serviceAccountIssuers, errors);
+      for (const [i, config] of jwt.entries())
+        checkJwt(config, `jwt[${i}]`, serviceAccountIssuers, errors);
       throwIfInvalid(errors);
       return new Authentication(options, { jwt });
     }
     const text = await readConfigText(path);
-    const opened = new Authentication(options, parseAuthenticationConfig(text, serviceAccountIssuers));
-    opened.#stopReloading = reloadOnChange("authentication", { ...options, path }, text, opened.#metrics, (next) => opened.#reload(next));
+    const opened = new Authentication(
+      options,
+      parseAuthenticationConfig(text, serviceAccountIssuers),
+    );
+    opened.#stopReloading = reloadOnChange(
+      "authentication",
+      { ...options, path },
+      text,
+      opened.#metrics,
+      (next) => opened.#reload(next),
+    );
     return opened;
   }
 
   #authenticatorsOf(configs: readonly JwtConfig[] = []): JwtAuthenticator[] {
-    return configs.map((config, i) => new JwtAuthenticator(config, `jwt[${i}]`, this.#clock, this.#latency));
+    return configs.map(
+      (config, i) => new JwtAuthenticator(config, `jwt[${i}]`, this.#clock, this.#latency),
+    );
   }
 
   /** The token authenticators, in order. */
@@ -76,7 +88,10 @@ export class Authentication {
     return [...this.#authenticators, ...(webhook ? [webhook] : [])];
   }
 
-  /** Whether a path allows anonymous requests. Undefined if the file has no `anonymous` section, so that --anonymous-auth applies. */
+  /**
+   * Whether a path allows anonymous requests. Undefined if the file has no `anonymous` section, so
+   * that --anonymous-auth applies.
+   */
   allowsAnonymous(path: string): boolean | undefined {
     const anonymous = this.#anonymous;
     if (!anonymous?.enabled) return anonymous && false;
@@ -92,18 +107,26 @@ export class Authentication {
     this.#stopReloading?.();
   }
 
-  /** Replacing the authenticators drops their cached keys, so a reload waits until every issuer responds. */
+  /**
+   * Replacing the authenticators drops their cached keys, so a reload waits until every issuer
+   * responds.
+   */
   async #reload(text: string): Promise<void> {
     const { jwt, anonymous } = parseAuthenticationConfig(text, this.#options.serviceAccountIssuers);
     if (!deepEqual(anonymous, this.#anonymous))
-      throw new Error("anonymous: Forbidden: changed from initial configuration file; restart the API server");
+      throw new Error(
+        "anonymous: Forbidden: changed from initial configuration file; restart the API server",
+      );
     const next = this.#authenticatorsOf(jwt);
     const deadline = this.#clock.elapsed() + RELOAD_WAIT;
     for (;;) {
-      const problem = (await Promise.all(next.map(({ issuer }) => issuer.discover()))).find(Boolean);
+      const problem = (await Promise.all(next.map(({ issuer }) => issuer.discover()))).find(
+        Boolean,
+      );
       if (!problem) break;
       await wait(this.#clock, RELOAD_RETRY, this.#closed.signal);
-      if (this.#clock.elapsed() >= deadline || this.#closed.signal.aborted) throw new Error(problem);
+      if (this.#clock.elapsed() >= deadline || this.#closed.signal.aborted)
+        throw new Error(problem);
     }
     this.#authenticators = next;
   }

@@ -10,8 +10,12 @@ export interface TokenIdentity {
 /** An authenticator for bearer tokens that this server did not issue. */
 export interface TokenSource {
   /**
-   * Resolves with undefined for an unrecognized token, and rejects for a recognized but invalid one.
+   * Resolves with undefined for an unrecognized token, and rejects for a recognized but invalid
+   * one.
    * @param audiences the acceptable audiences
    */
-  authenticateToken(token: string, audiences: readonly string[]): Promise<TokenIdentity | undefined>;
+  authenticateToken(
+    token: string,
+    audiences: readonly string[],
+  ): Promise<TokenIdentity | undefined>;
 }

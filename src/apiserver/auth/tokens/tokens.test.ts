@@ -25,14 +25,20 @@ const config = (more: object = {}, anonymous?: object) =>
     kind: "AuthenticationConfiguration",
     jwt: [
       {
-        issuer: { url: issuer ? `https://localhost:${issuer.port}` : "https://a", audiences: ["kubun"], certificateAuthority: pki?.ca },
+        issuer: {
+          url: issuer ? `https://localhost:${issuer.port}` : "https://a",
+          audiences: ["kubun"],
+          certificateAuthority: pki?.ca,
+        },
         claimMappings: {
           username: { expression: "'oidc:' + claims.sub" },
           groups: { expression: "claims.roles.split(',')" },
           uid: { claim: "id" },
           extra: [{ key: "acme.io/team", valueExpression: "claims.?team.orValue('')" }],
         },
-        claimValidationRules: [{ expression: "claims.hd == 'acme.io'", message: "only people of acme.io" }],
+        claimValidationRules: [
+          { expression: "claims.hd == 'acme.io'", message: "only people of acme.io" },
+        ],
         userValidationRules: [{ expression: "!user.username.startsWith('oidc:system:')" }],
         ...more,
       },
@@ -41,7 +47,10 @@ const config = (more: object = {}, anonymous?: object) =>
   });
 
 const claims = { sub: "jane", roles: "dev,ops", id: "7", hd: "acme.io", team: "blue" };
-const tokenOf = (more: object = {}, { key = keys.privateKey as KeyObject, audience = "kubun", ends = "5m" } = {}) =>
+const tokenOf = (
+  more: object = {},
+  { key = keys.privateKey as KeyObject, audience = "kubun", ends = "5m" } = {},
+) =>
   new SignJWT({ ...claims, ...more })
     .setProtectedHeader({ alg: "ES256", kid: "k" })
     .setIssuer(`https://localhost:${issuer.port}`)
@@ -53,7 +62,10 @@ const tokenOf = (more: object = {}, { key = keys.privateKey as KeyObject, audien
 async function whoIs(token: string | undefined): Promise<unknown> {
   const response = await fetch(`${api.server}/apis/authentication.k8s.io/v1/selfsubjectreviews`, {
     method: "POST",
-    headers: { "content-type": "application/json", ...(token ? { authorization: `Bearer ${token}` } : {}) },
+    headers: {
+      "content-type": "application/json",
+      ...(token ? { authorization: `Bearer ${token}` } : {}),
+    },
     body: JSON.stringify({ apiVersion: "authentication.k8s.io/v1", kind: "SelfSubjectReview" }),
     tls: { ca: api.ca },
   });
@@ -71,18 +83,29 @@ beforeAll(async () => {
     tls: { cert, key },
     routes: {
       "/.well-known/openid-configuration": () =>
-        Response.json({ issuer: `https://localhost:${issuer.port}`, jwks_uri: `https://localhost:${issuer.port}/keys` }),
+        Response.json({
+          issuer: `https://localhost:${issuer.port}`,
+          jwks_uri: `https://localhost:${issuer.port}/keys`,
+        }),
       "/keys": () => Response.json({ keys: [jwk] }),
       "/webhook": async (request) => {
-        const { apiVersion, spec } = (await request.json()) as { apiVersion: string; spec: { token: string } };
+        const { apiVersion, spec } = (await request.json()) as {
+          apiVersion: string;
+          spec: { token: string };
+        };
         const known = spec.token === "opaque" && apiVersion === "authentication.k8s.io/v1";
-        return Response.json({ status: known ? { authenticated: true, user: { username: "joe", groups: ["ops"] } } : {} });
+        return Response.json({
+          status: known ? { authenticated: true, user: { username: "joe", groups: ["ops"] } } : {},
+        });
       },
     },
   });
   const path = join(dir, "config.json");
   writeFileSync(path, config({}, { enabled: true, conditions: [{ path: "/livez" }] }));
-  const client = new ReviewClient({ server: `https://localhost:${issuer.port}/webhook`, ca: pki.ca });
+  const client = new ReviewClient({
+    server: `https://localhost:${issuer.port}/webhook`,
+    ca: pki.ca,
+  });
   const webhook = new TokenWebhook({ client, version: "v1", cacheTtl: 1000 });
   api = await startApiServer({
     authentication: await Authentication.open({ path, webhook, serviceAccountIssuers: [] }),
@@ -113,35 +136,71 @@ test("a JWT with a wrong audience, expiry, signature or claim is rejected", asyn
     tokenOf({ hd: "evil.io" }),
     tokenOf({ sub: "system:admin" }),
   ];
-  expect(await Promise.all(refused.map(async (token) => whoIs(await token)))).toEqual([401, 401, 401, 401, 401]);
+  expect(await Promise.all(refused.map(async (token) => whoIs(await token)))).toEqual([
+    401, 401, 401, 401, 401,
+  ]);
 });
 
 test("unrecognized tokens go to the webhook", async () => {
-  expect(await whoIs("opaque")).toEqual({ username: "joe", groups: ["ops", "system:authenticated"] });
+  expect(await whoIs("opaque")).toEqual({
+    username: "joe",
+    groups: ["ops", "system:authenticated"],
+  });
   expect(await whoIs("wrong")).toBe(401);
-  const review = { apiVersion: "authentication.k8s.io/v1", kind: "TokenReview", spec: { token: "opaque" } };
+  const review = {
+    apiVersion: "authentication.k8s.io/v1",
+    kind: "TokenReview",
+    spec: { token: "opaque" },
+  };
   const { body } = await api.call("POST", "/apis/authentication.k8s.io/v1/tokenreviews", review);
-  expect(body.status).toMatchObject({ authenticated: true, user: { username: "joe" }, audiences: ["https://kubernetes.default.svc"] });
+  expect(body.status).toMatchObject({
+    authenticated: true,
+    user: { username: "joe" },
+    audiences: ["https://kubernetes.default.svc"],
+  });
   const forOthers = { ...review, spec: { token: "opaque", audiences: ["vault"] } };
-  expect((await api.call("POST", "/apis/authentication.k8s.io/v1/tokenreviews", forOthers)).body.status.authenticated).toBeFalsy();
+  expect(
+    (await api.call("POST", "/apis/authentication.k8s.io/v1/tokenreviews", forOthers)).body.status
+      .authenticated,
+  ).toBeFalsy();
 });
 
 test("requests without credentials are served on the paths of the configuration alone", async () => {
-  const code = async (path: string) => (await fetch(api.server + path, { tls: { ca: api.ca } })).status;
-  expect([await code("/livez"), await code("/readyz"), await code("/version")]).toEqual([200, 401, 401]);
+  const code = async (path: string) =>
+    (await fetch(api.server + path, { tls: { ca: api.ca } })).status;
+  expect([await code("/livez"), await code("/readyz"), await code("/version")]).toEqual([
+    200, 401, 401,
+  ]);
 });
 
 test("a bootstrap token is valid until it expires", async () => {
   const secret = async (id: string, more: object = {}, type = "bootstrap.kubernetes.io/token") => {
-    const stringData = { "token-id": id, "token-secret": "0123456789abcdef", "usage-bootstrap-authentication": "true", ...more };
+    const stringData = {
+      "token-id": id,
+      "token-secret": "0123456789abcdef",
+      "usage-bootstrap-authentication": "true",
+      ...more,
+    };
     const metadata = { name: `bootstrap-token-${id}` };
-    const { code } = await api.call("POST", "/api/v1/namespaces/kube-system/secrets", { metadata, type, stringData });
+    const { code } = await api.call("POST", "/api/v1/namespaces/kube-system/secrets", {
+      metadata,
+      type,
+      stringData,
+    });
     expect(code).toBe(201);
     return whoIs(`${id}.0123456789abcdef`);
   };
-  expect(await secret("aaaaaa", { "auth-extra-groups": "system:bootstrappers:kubeadm:default-node-token" })).toEqual({
+  expect(
+    await secret("aaaaaa", {
+      "auth-extra-groups": "system:bootstrappers:kubeadm:default-node-token",
+    }),
+  ).toEqual({
     username: "system:bootstrap:aaaaaa",
-    groups: ["system:bootstrappers", "system:bootstrappers:kubeadm:default-node-token", "system:authenticated"],
+    groups: [
+      "system:bootstrappers",
+      "system:bootstrappers:kubeadm:default-node-token",
+      "system:authenticated",
+    ],
   });
   expect(await whoIs("aaaaaa.fedcba9876543210")).toBe(401);
   expect(await secret("bbbbbb", { expiration: "2020-01-01T00:00:00Z" })).toBe(401);
@@ -154,15 +213,22 @@ test("an invalid configuration is rejected with the reason", () => {
   const claimMappings = (username: object) => ({ claimMappings: { username } });
   const rows: [more: object, why: string][] = [
     [{ issuer: { url: "http://a", audiences: ["a"] } }, "jwt[0].issuer.url: Invalid value"],
-    [{ issuer: { url: "https://own", audiences: ["a"] } }, "must not overlap with disallowed issuers"],
+    [
+      { issuer: { url: "https://own", audiences: ["a"] } },
+      "must not overlap with disallowed issuers",
+    ],
     [{ issuer: { url: "https://a" } }, "jwt[0].issuer.audiences: Required value"],
-    [{ issuer: { url: "https://a", audiences: ["a", "b"] } }, "must be MatchAny for multiple audiences"],
+    [
+      { issuer: { url: "https://a", audiences: ["a", "b"] } },
+      "must be MatchAny for multiple audiences",
+    ],
     [claimMappings({ claim: "sub" }), "prefix is required when claim is set"],
     [claimMappings({}), "claim or expression is required"],
     [claimMappings({ expression: "claims.email" }), "claims.email_verified must be used"],
     [{ mappings: {} }, 'unknown field "jwt[0].mappings"'],
   ];
-  for (const [more, why] of rows) expect(() => parseAuthenticationConfig(config(more), ["https://own"])).toThrow(why);
+  for (const [more, why] of rows)
+    expect(() => parseAuthenticationConfig(config(more), ["https://own"])).toThrow(why);
   const path = join(dir, "wrong.json");
   writeFileSync(path, config(claimMappings({ expression: "claims.sub +" })));
   expect(Authentication.open({ path, serviceAccountIssuers: [] })).rejects.toThrow(

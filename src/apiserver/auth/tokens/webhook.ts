@@ -26,13 +26,18 @@ const userOf = ({ username = "", uid, groups = [], extra }: authentication.UserI
 
 export class TokenWebhook implements TokenSource {
   readonly #options: TokenWebhookOptions;
-  readonly #cache = new LruCache<Promise<TokenIdentity | undefined>>(MAX_CACHED, () => (this.#options.now ?? Date.now)());
+  readonly #cache = new LruCache<Promise<TokenIdentity | undefined>>(MAX_CACHED, () =>
+    (this.#options.now ?? Date.now)(),
+  );
 
   constructor(options: TokenWebhookOptions) {
     this.#options = options;
   }
 
-  authenticateToken(token: string, audiences: readonly string[]): Promise<TokenIdentity | undefined> {
+  authenticateToken(
+    token: string,
+    audiences: readonly string[],
+  ): Promise<TokenIdentity | undefined> {
     // Hash the key, so that a memory dump of the cache reveals no tokens.
     const key = createHash("sha256")
       .update(JSON.stringify([token, audiences]))
@@ -46,7 +51,11 @@ export class TokenWebhook implements TokenSource {
 
   async #review(token: string, audiences: readonly string[]): Promise<TokenIdentity | undefined> {
     const { client, version } = this.#options;
-    const review = { apiVersion: `authentication.k8s.io/${version}`, kind: "TokenReview", spec: { token, audiences } };
+    const review = {
+      apiVersion: `authentication.k8s.io/${version}`,
+      kind: "TokenReview",
+      spec: { token, audiences },
+    };
     const status = await client.review<authentication.TokenReviewStatus>(review);
     if (!status.authenticated) {
       if (status.error) throw new Error(status.error);
@@ -54,6 +63,8 @@ export class TokenWebhook implements TokenSource {
     }
     // If the response lists no audiences, the token is valid for the API server's audiences.
     const user = userOf(status.user ?? {});
-    return status.audiences?.length ? { user, audiences: audiences.filter((a) => status.audiences!.includes(a)) } : { user };
+    return status.audiences?.length
+      ? { user, audiences: audiences.filter((a) => status.audiences!.includes(a)) }
+      : { user };
   }
 }

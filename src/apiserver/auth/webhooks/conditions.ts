@@ -11,7 +11,10 @@ import type * as authorization from "../../../api/gen/authorization/v1.ts";
 
 const text = { type: "string" } as const;
 const texts = { type: "array", items: text } as const;
-const requirement = { type: "object", properties: { key: text, operator: text, values: texts } } as const;
+const requirement = {
+  type: "object",
+  properties: { key: text, operator: text, values: texts },
+} as const;
 const selector = {
   type: "object",
   properties: { rawSelector: text, requirements: { type: "array", items: requirement } },
@@ -23,7 +26,15 @@ const spec = {
     resourceAttributes: {
       type: "object",
       properties: {
-        ...{ namespace: text, verb: text, group: text, version: text, resource: text, subresource: text, name: text },
+        ...{
+          namespace: text,
+          verb: text,
+          group: text,
+          version: text,
+          resource: text,
+          subresource: text,
+          name: text,
+        },
         ...{ fieldSelector: selector, labelSelector: selector },
       },
     },
@@ -41,7 +52,10 @@ const options = { variables: { request: typeOfSchema(spec)! } };
 export type Matcher = (request: authorization.SubjectAccessReviewSpec) => boolean;
 
 /** Throws an Error for an expression that can't be compiled. */
-export function compileMatchConditions(conditions: readonly { readonly expression: string }[], at: string): Matcher {
+export function compileMatchConditions(
+  conditions: readonly { readonly expression: string }[],
+  at: string,
+): Matcher {
   const compiled = conditions.map(({ expression }, i): CompiledExpression => {
     const found = compileExpression(expression, options);
     const field = `${at}.matchConditions[${i}].expression: Invalid value: ${JSON.stringify(expression)}`;
@@ -54,7 +68,13 @@ export function compileMatchConditions(conditions: readonly { readonly expressio
     let problem: unknown;
     for (const { program } of compiled)
       try {
-        if (program((name) => (name === "request" ? value : undefined), new CostTracker(PER_CALL_COST_LIMIT)) !== true) return false;
+        if (
+          program(
+            (name) => (name === "request" ? value : undefined),
+            new CostTracker(PER_CALL_COST_LIMIT),
+          ) !== true
+        )
+          return false;
       } catch (error) {
         // A later false condition takes precedence over this error.
         problem ??= error;

@@ -31,7 +31,11 @@ export interface AuthorizerConfig {
 const webhook: Shape = {
   ...{ timeout: "duration", authorizedTTL: "duration", unauthorizedTTL: "duration" },
   ...{ cacheAuthorizedRequests: "boolean", cacheUnauthorizedRequests: "boolean" },
-  ...{ subjectAccessReviewVersion: "string", matchConditionSubjectAccessReviewVersion: "string", failurePolicy: "string" },
+  ...{
+    subjectAccessReviewVersion: "string",
+    matchConditionSubjectAccessReviewVersion: "string",
+    failurePolicy: "string",
+  },
   connectionInfo: { type: "string", kubeConfigFile: "string" },
   matchConditions: [{ expression: "string" }],
 };
@@ -47,20 +51,27 @@ const types = ["AlwaysAllow", "AlwaysDeny", "Node", "RBAC", "Webhook"];
 
 /** Parses and validates the file. Throws an Error that lists all problems. */
 export function parseAuthorizationConfig(text: string): readonly AuthorizerConfig[] {
-  const { authorizers = [] } = readConfig<{ authorizers?: readonly AuthorizerConfig[] }>(text, kind);
+  const { authorizers = [] } = readConfig<{ authorizers?: readonly AuthorizerConfig[] }>(
+    text,
+    kind,
+  );
   const errors = new Errors();
-  if (authorizers.length === 0) errors.required("authorizers", "at least one authorization mode must be defined");
+  if (authorizers.length === 0)
+    errors.required("authorizers", "at least one authorization mode must be defined");
   for (const [i, a] of authorizers.entries()) {
     const at = `authorizers[${i}]`;
     const before = authorizers.slice(0, i);
     if (!a.type) errors.required(`${at}.type`);
     else if (!types.includes(a.type)) errors.notSupported(`${at}.type`, a.type, types);
-    else if (a.type !== "Webhook" && before.some((b) => b.type === a.type)) errors.duplicate(`${at}.type`, a.type);
+    else if (a.type !== "Webhook" && before.some((b) => b.type === a.type))
+      errors.duplicate(`${at}.type`, a.type);
     if (!a.name) errors.required(`${at}.name`);
     else if (before.some((b) => b.name === a.name)) errors.duplicate(`${at}.name`, a.name);
     else errors.invalidEach(`${at}.name`, a.name, dns1123Subdomain(a.name));
-    if (a.type !== "Webhook" && a.webhook) errors.invalid(`${at}.webhook`, "non-null", "may only be specified when type=Webhook");
-    else if (a.type === "Webhook" && !a.webhook) errors.required(`${at}.webhook`, "required when type=Webhook");
+    if (a.type !== "Webhook" && a.webhook)
+      errors.invalid(`${at}.webhook`, "non-null", "may only be specified when type=Webhook");
+    else if (a.type === "Webhook" && !a.webhook)
+      errors.required(`${at}.webhook`, "required when type=Webhook");
     else if (a.webhook) checkWebhook(a.webhook, at, errors);
   }
   const messages = errors.list.map(({ field, message }) => `${field}: ${message}`);
@@ -73,7 +84,11 @@ function checkWebhook(c: WebhookConfig, at: string, errors: Errors): void {
     const time = c[key] ? parseDuration(c[key]) : 0;
     if (time === 0) errors.required(`${at}.${key}`);
     else if (time < 0 || (key === "timeout" && time > 30e9))
-      errors.invalid(`${at}.${key}`, c[key], key === "timeout" ? "must be > 0s and <= 30s" : "must be > 0s");
+      errors.invalid(
+        `${at}.${key}`,
+        c[key],
+        key === "timeout" ? "must be > 0s and <= 30s" : "must be > 0s",
+      );
   }
   const choices = [
     ["subjectAccessReviewVersion", ["v1", "v1beta1"]],
@@ -81,14 +96,25 @@ function checkWebhook(c: WebhookConfig, at: string, errors: Errors): void {
   ] as const;
   for (const [key, allowed] of choices)
     if (!c[key]) errors.required(`${at}.${key}`);
-    else if (!(allowed as readonly string[]).includes(c[key])) errors.notSupported(`${at}.${key}`, c[key], allowed, true);
-  const { matchConditionSubjectAccessReviewVersion: version, matchConditions = [], connectionInfo: { type, kubeConfigFile } = {} } = c;
+    else if (!(allowed as readonly string[]).includes(c[key]))
+      errors.notSupported(`${at}.${key}`, c[key], allowed, true);
+  const {
+    matchConditionSubjectAccessReviewVersion: version,
+    matchConditions = [],
+    connectionInfo: { type, kubeConfigFile } = {},
+  } = c;
   const field = `${at}.matchConditionSubjectAccessReviewVersion`;
-  if (!version && matchConditions.length) errors.required(field, "required if match conditions are specified");
+  if (!version && matchConditions.length)
+    errors.required(field, "required if match conditions are specified");
   if (version && version !== "v1") errors.notSupported(field, version, ["v1"]);
   if (!type) errors.required(`${at}.connectionInfo.type`);
-  else if (type !== "KubeConfigFile") errors.notSupported(`${at}.connectionInfo.type`, type, ["KubeConfigFile"]);
+  else if (type !== "KubeConfigFile")
+    errors.notSupported(`${at}.connectionInfo.type`, type, ["KubeConfigFile"]);
   else if (!kubeConfigFile) errors.required(`${at}.connectionInfo.kubeConfigFile`);
   else if (!kubeConfigFile.startsWith("/"))
-    errors.invalid(`${at}.connectionInfo.kubeConfigFile`, kubeConfigFile, "must be an absolute path");
+    errors.invalid(
+      `${at}.connectionInfo.kubeConfigFile`,
+      kubeConfigFile,
+      "must be an absolute path",
+    );
 }

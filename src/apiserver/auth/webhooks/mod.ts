@@ -13,11 +13,16 @@ export type ChainAuthorizer = AuthorizationMode | AuthorizationWebhook;
 
 const milliseconds = (duration: string) => parseDuration(duration) / 1e6;
 
-async function createAuthorizer({ type, name, webhook: c }: AuthorizerConfig, i: number): Promise<ChainAuthorizer> {
+async function createAuthorizer(
+  { type, name, webhook: c }: AuthorizerConfig,
+  i: number,
+): Promise<ChainAuthorizer> {
   if (!c) return type as AuthorizationMode;
   const at = `authorizers[${i}]`;
   const { kubeConfigFile } = c.connectionInfo;
-  const client = await ReviewClient.open(kubeConfigFile!, { timeout: milliseconds(c.timeout) }).catch((error: Error) => {
+  const client = await ReviewClient.open(kubeConfigFile!, {
+    timeout: milliseconds(c.timeout),
+  }).catch((error: Error) => {
     throw new Error(`${at}.connectionInfo.kubeConfigFile: ${error.message}`);
   });
   return new AuthorizationWebhook({
@@ -27,11 +32,14 @@ async function createAuthorizer({ type, name, webhook: c }: AuthorizerConfig, i:
     authorizedTtl: c.cacheAuthorizedRequests === false ? 0 : milliseconds(c.authorizedTTL),
     unauthorizedTtl: c.cacheUnauthorizedRequests === false ? 0 : milliseconds(c.unauthorizedTTL),
     failsClosed: c.failurePolicy === "Deny",
-    ...(c.matchConditions?.length ? { matches: compileMatchConditions(c.matchConditions, at) } : {}),
+    ...(c.matchConditions?.length
+      ? { matches: compileMatchConditions(c.matchConditions, at) }
+      : {}),
   });
 }
 
-const load = async (text: string) => Promise.all(parseAuthorizationConfig(text).map(createAuthorizer));
+const load = async (text: string) =>
+  Promise.all(parseAuthorizationConfig(text).map(createAuthorizer));
 
 export class Authorization {
   readonly #metrics = new MetricSet();
@@ -46,9 +54,15 @@ export class Authorization {
   static async open(path: string): Promise<Authorization> {
     const text = await readConfigText(path);
     const opened = new Authorization(await load(text));
-    opened.#stopReloading = reloadOnChange("authorization", { path }, text, opened.#metrics, async (next) => {
-      opened.#steps = await load(next);
-    });
+    opened.#stopReloading = reloadOnChange(
+      "authorization",
+      { path },
+      text,
+      opened.#metrics,
+      async (next) => {
+        opened.#steps = await load(next);
+      },
+    );
     return opened;
   }
 

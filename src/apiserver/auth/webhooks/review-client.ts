@@ -1,4 +1,5 @@
-// The HTTP client for authentication, authorization and audit webhooks (k8s.io/apiserver/pkg/util/webhook).
+// The HTTP client for authentication, authorization and audit webhooks
+// (k8s.io/apiserver/pkg/util/webhook).
 
 import { readFile } from "node:fs/promises";
 import type { RestConfig } from "../../../client/http.ts";
@@ -28,7 +29,10 @@ export interface ReviewClientOptions {
   readonly timeout?: number;
   /** Milliseconds before the second attempt. */
   readonly backoff?: number;
-  /** Whether to also retry connection failures and timeouts. Off by default, so that API requests waiting for the webhook fail fast. */
+  /**
+   * Whether to also retry connection failures and timeouts. Off by default, so that API requests
+   * waiting for the webhook fail fast.
+   */
   readonly retriesUnreachable?: boolean;
 }
 
@@ -78,23 +82,45 @@ export class ReviewClient {
     return this.#options.retriesUnreachable || (error as { code?: string }).code === "ECONNRESET";
   }
 
-  /** Periodically reloads the kubeconfig and token file to pick up rotated credentials. Keeps the old credentials if a read fails. */
+  /**
+   * Periodically reloads the kubeconfig and token file to pick up rotated credentials. Keeps the
+   * old credentials if a read fails.
+   */
   async #currentConfig(): Promise<RestConfig> {
     if (!this.#path || performance.now() < this.#rereadAt) return this.#config;
     const config = await loadKubeconfig(this.#path).catch(() => this.#config);
-    const token = config.tokenFile ? await readFile(config.tokenFile, "utf8").catch(() => this.#config.token) : config.token;
+    const token = config.tokenFile
+      ? await readFile(config.tokenFile, "utf8").catch(() => this.#config.token)
+      : config.token;
     this.#config = { ...config, token: token?.trim() };
     this.#rereadAt = performance.now() + CREDENTIALS_TTL;
     return this.#config;
   }
 
   async #post(body: string): Promise<Response> {
-    const { server, ca, cert, key, token, username, password, insecureSkipTlsVerify, tlsServerName } = await this.#currentConfig();
-    const basic = username === undefined ? undefined : `Basic ${Buffer.from(`${username}:${password ?? ""}`).toString("base64")}`;
+    const {
+      server,
+      ca,
+      cert,
+      key,
+      token,
+      username,
+      password,
+      insecureSkipTlsVerify,
+      tlsServerName,
+    } = await this.#currentConfig();
+    const basic =
+      username === undefined
+        ? undefined
+        : `Basic ${Buffer.from(`${username}:${password ?? ""}`).toString("base64")}`;
     const authorization = token ? `Bearer ${token}` : basic;
     return directFetch(server, {
       method: "POST",
-      headers: { "content-type": "application/json", accept: "application/json", ...(authorization ? { authorization } : {}) },
+      headers: {
+        "content-type": "application/json",
+        accept: "application/json",
+        ...(authorization ? { authorization } : {}),
+      },
       body,
       signal: AbortSignal.timeout(this.#options.timeout ?? TIMEOUT),
       tls: {

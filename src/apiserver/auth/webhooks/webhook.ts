@@ -32,7 +32,12 @@ interface CacheEntry {
 const noOpinion: Decision = { allowed: false, reason: "" };
 
 /** Converts attributes to a SubjectAccessReview spec. */
-export function specOf({ user, verb, path, resource }: Attributes): authorization.SubjectAccessReviewSpec {
+export function specOf({
+  user,
+  verb,
+  path,
+  resource,
+}: Attributes): authorization.SubjectAccessReviewSpec {
   const { fieldSelector, ...names } = resource ?? {};
   const requirements = fieldSelector?.map(({ field, operator, value }) => ({
     key: field,
@@ -45,7 +50,13 @@ export function specOf({ user, verb, path, resource }: Attributes): authorizatio
     ...(user.uid ? { uid: user.uid } : {}),
     ...(user.extra ? { extra: user.extra as Record<string, string[]> } : {}),
     ...(resource
-      ? { resourceAttributes: { verb, ...names, ...(requirements?.length ? { fieldSelector: { requirements } } : {}) } }
+      ? {
+          resourceAttributes: {
+            verb,
+            ...names,
+            ...(requirements?.length ? { fieldSelector: { requirements } } : {}),
+          },
+        }
       : { nonResourceAttributes: { path, verb } }),
   };
 }
@@ -58,7 +69,10 @@ export class AuthorizationWebhook {
     this.#options = options;
   }
 
-  /** Returns the decision synchronously if no webhook call is needed. Otherwise returns a promise that never rejects. */
+  /**
+   * Returns the decision synchronously if no webhook call is needed. Otherwise returns a promise
+   * that never rejects.
+   */
   authorize(attributes: Attributes): Decision | Promise<Decision> {
     const { matches, now = Date.now } = this.#options;
     const spec = specOf(attributes);
@@ -84,8 +98,16 @@ export class AuthorizationWebhook {
     const { groups, ...rest } = spec;
     const versionedSpec = version === "v1" ? spec : { ...rest, group: groups };
     try {
-      const review = { apiVersion: `authorization.k8s.io/${version}`, kind: "SubjectAccessReview", spec: versionedSpec };
-      const { allowed = false, denied = false, reason = "" } = await client.review<authorization.SubjectAccessReviewStatus>(review);
+      const review = {
+        apiVersion: `authorization.k8s.io/${version}`,
+        kind: "SubjectAccessReview",
+        spec: versionedSpec,
+      };
+      const {
+        allowed = false,
+        denied = false,
+        reason = "",
+      } = await client.review<authorization.SubjectAccessReviewStatus>(review);
       if (allowed && denied) {
         const error = "webhook subject access review returned both allow and deny response";
         return { decision: { allowed: false, denied, reason, error }, until: 0 };
@@ -100,6 +122,10 @@ export class AuthorizationWebhook {
   #failed(error: Error): Decision {
     const { name, failsClosed } = this.#options;
     log.error("Failed to make webhook authorizer request", error, { webhook: name });
-    return { ...noOpinion, ...(failsClosed && { denied: true }), error: `authorization webhook ${name} failed: ${error.message}` };
+    return {
+      ...noOpinion,
+      ...(failsClosed && { denied: true }),
+      error: `authorization webhook ${name} failed: ${error.message}`,
+    };
   }
 }

@@ -17,7 +17,10 @@ let webhook: Bun.Server<undefined>;
 let pki: TestPki;
 let api: TestApiServer;
 
-const connection = () => ({ type: "KubeConfigFile", kubeConfigFile: join(dir, "webhook.kubeconfig") });
+const connection = () => ({
+  type: "KubeConfigFile",
+  kubeConfigFile: join(dir, "webhook.kubeconfig"),
+});
 const config = (more: object = {}) =>
   JSON.stringify({
     apiVersion: "apiserver.config.k8s.io/v1",
@@ -27,8 +30,17 @@ const config = (more: object = {}) =>
         type: "Webhook",
         name: "mine",
         webhook: {
-          ...{ timeout: "3s", authorizedTTL: "30s", unauthorizedTTL: "30s", subjectAccessReviewVersion: "v1" },
-          ...{ matchConditionSubjectAccessReviewVersion: "v1", failurePolicy: "Deny", connectionInfo: connection() },
+          ...{
+            timeout: "3s",
+            authorizedTTL: "30s",
+            unauthorizedTTL: "30s",
+            subjectAccessReviewVersion: "v1",
+          },
+          ...{
+            matchConditionSubjectAccessReviewVersion: "v1",
+            failurePolicy: "Deny",
+            connectionInfo: connection(),
+          },
           matchConditions: [{ expression: "request.user != 'unasked'" }],
           ...more,
         },
@@ -49,11 +61,24 @@ beforeAll(async () => {
       reviews.push(spec);
       const { verb, resource } = spec.resourceAttributes ?? {};
       const isDenied = resource === "secrets" || spec.user === "outlaw";
-      return Response.json({ status: { allowed: !isDenied && verb !== "delete", denied: isDenied, reason: "the test says so" } });
+      return Response.json({
+        status: {
+          allowed: !isDenied && verb !== "delete",
+          denied: isDenied,
+          reason: "the test says so",
+        },
+      });
     },
   });
-  const cluster = { server: `https://localhost:${webhook.port}`, "certificate-authority-data": btoa(pki.ca) };
-  const kubeconfig = { clusters: [{ name: "a", cluster }], contexts: [{ name: "a", context: { cluster: "a" } }], "current-context": "a" };
+  const cluster = {
+    server: `https://localhost:${webhook.port}`,
+    "certificate-authority-data": btoa(pki.ca),
+  };
+  const kubeconfig = {
+    clusters: [{ name: "a", cluster }],
+    contexts: [{ name: "a", context: { cluster: "a" } }],
+    "current-context": "a",
+  };
   writeFileSync(join(dir, "webhook.kubeconfig"), JSON.stringify(kubeconfig));
   writeFileSync(join(dir, "config.json"), config());
   api = await startApiServer({
@@ -88,10 +113,20 @@ test("a webhook can allow, deny or have no opinion", async () => {
   expect(await code("jane", "DELETE", `${MAPS}/a`)).toBe(403);
   expect(await code("jane", "GET", "/api/v1/secrets")).toBe(403);
   // RBAC lets all users read /version, but the webhook's denial comes first.
-  expect([await code("outlaw", "GET", "/version"), await code("unasked", "GET", "/version")]).toEqual([403, 200]);
+  expect([
+    await code("outlaw", "GET", "/version"),
+    await code("unasked", "GET", "/version"),
+  ]).toEqual([403, 200]);
   expect(reviews.map(({ user }) => user)).not.toContain("unasked");
   expect(reviews.find((a) => a.resourceAttributes?.verb === "get")?.resourceAttributes).toEqual({
-    ...{ verb: "get", group: "", version: "v1", resource: "configmaps", namespace: "default", name: "a" },
+    ...{
+      verb: "get",
+      group: "",
+      version: "v1",
+      resource: "configmaps",
+      namespace: "default",
+      name: "a",
+    },
   });
 });
 
@@ -103,22 +138,29 @@ test("decisions are cached for the configured TTL", async () => {
 });
 
 test("a SubjectAccessReview returns the webhook's decision", async () => {
-  const spec = { user: "joe", resourceAttributes: { verb: "create", resource: "secrets", namespace: "default" } };
-  const { body } = await api.call("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", { spec });
+  const spec = {
+    user: "joe",
+    resourceAttributes: { verb: "create", resource: "secrets", namespace: "default" },
+  };
+  const { body } = await api.call("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", {
+    spec,
+  });
   expect(body.status).toEqual({ allowed: false, denied: true, reason: "the test says so" });
 });
 
 test("an upgrade waits for the webhook as other requests do", async () => {
-  const head = "GET /api/v1/namespaces/default/pods/absent/exec?command=ls HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer jane";
+  const head =
+    "GET /api/v1/namespaces/default/pods/absent/exec?command=ls HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer jane";
   const socket = connect({ host: "127.0.0.1", port: Number(new URL(api.server).port), ca: api.ca });
   socket.write(`${head}\r\nConnection: Upgrade\r\nUpgrade: SPDY/3.1\r\n\r\n`);
   const [response] = await once(socket, "data");
   socket.destroy();
   expect(String(response)).toStartWith("HTTP/1.1 404");
-  expect(reviews.filter((a) => a.resourceAttributes?.subresource === "exec").map((a) => a.resourceAttributes?.verb)).toEqual([
-    "get",
-    "create",
-  ]);
+  expect(
+    reviews
+      .filter((a) => a.resourceAttributes?.subresource === "exec")
+      .map((a) => a.resourceAttributes?.verb),
+  ).toEqual(["get", "create"]);
 });
 
 test("a policy that asks the authorizer does not make admission run again", async () => {
@@ -132,17 +174,44 @@ test("a policy that asks the authorizer does not make admission run again", asyn
     },
   });
   const make = (plural: string, object: object) =>
-    api.call("POST", `/apis/admissionregistration.k8s.io/v1/${plural}`, { metadata: { name: "a" }, ...object });
-  const rules = [{ operations: ["CREATE"], apiGroups: [""], apiVersions: ["v1"], resources: ["serviceaccounts"] }];
+    api.call("POST", `/apis/admissionregistration.k8s.io/v1/${plural}`, {
+      metadata: { name: "a" },
+      ...object,
+    });
+  const rules = [
+    {
+      operations: ["CREATE"],
+      apiGroups: [""],
+      apiVersions: ["v1"],
+      resources: ["serviceaccounts"],
+    },
+  ];
   const clientConfig = { url: `https://localhost:${mutating.port}`, caBundle: btoa(pki.ca) };
   await make("mutatingwebhookconfigurations", {
-    webhooks: [{ name: "a.example.com", clientConfig, rules, admissionReviewVersions: ["v1"], sideEffects: "None" }],
+    webhooks: [
+      {
+        name: "a.example.com",
+        clientConfig,
+        rules,
+        admissionReviewVersions: ["v1"],
+        sideEffects: "None",
+      },
+    ],
   });
-  const may = (resource: string) => `authorizer.group('').resource('${resource}').check('get').allowed()`;
+  const may = (resource: string) =>
+    `authorizer.group('').resource('${resource}').check('get').allowed()`;
   const validations = [{ expression: `${may("nodes")} && !${may("secrets")}` }];
-  await make("validatingadmissionpolicies", { spec: { matchConstraints: { resourceRules: rules }, validations } });
-  await make("validatingadmissionpolicybindings", { spec: { policyName: "a", validationActions: ["Deny"] } });
-  expect(await code("jane", "POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "a" } })).toBe(201);
+  await make("validatingadmissionpolicies", {
+    spec: { matchConstraints: { resourceRules: rules }, validations },
+  });
+  await make("validatingadmissionpolicybindings", {
+    spec: { policyName: "a", validationActions: ["Deny"] },
+  });
+  expect(
+    await code("jane", "POST", "/api/v1/namespaces/default/serviceaccounts", {
+      metadata: { name: "a" },
+    }),
+  ).toBe(201);
   expect(reviews.at(-2)?.resourceAttributes?.resource).toBe("nodes");
   expect(calls).toBe(1);
 });
@@ -152,12 +221,20 @@ test("an invalid configuration is rejected with the reason", () => {
     [{ timeout: "1m" }, "must be > 0s and <= 30s"],
     [{ authorizedTTL: undefined }, "authorizers[0].authorizedTTL: Required value"],
     [{ failurePolicy: "Allow" }, 'supported values: "NoOpinion", "Deny"'],
-    [{ connectionInfo: { type: "KubeConfigFile", kubeConfigFile: "a" } }, "must be an absolute path"],
-    [{ matchConditionSubjectAccessReviewVersion: undefined }, "required if match conditions are specified"],
+    [
+      { connectionInfo: { type: "KubeConfigFile", kubeConfigFile: "a" } },
+      "must be an absolute path",
+    ],
+    [
+      { matchConditionSubjectAccessReviewVersion: undefined },
+      "required if match conditions are specified",
+    ],
     [{ ttl: "1s" }, "unknown field"],
   ];
   for (const [more, why] of rows) expect(() => parseAuthorizationConfig(config(more))).toThrow(why);
   const path = join(dir, "wrong.json");
   writeFileSync(path, config({ matchConditions: [{ expression: "request.nobody == 'a'" }] }));
-  expect(Authorization.open(path)).rejects.toThrow("authorizers[0].matchConditions[0].expression: Invalid value");
+  expect(Authorization.open(path)).rejects.toThrow(
+    "authorizers[0].matchConditions[0].expression: Invalid value",
+  );
 });

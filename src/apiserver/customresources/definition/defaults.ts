@@ -18,7 +18,9 @@ function pruned(value: Json, schema: JSONSchemaProps): Json {
 }
 
 export const hasUnprunedDefault = (schema: JSONSchemaProps): boolean =>
-  schema.default !== undefined && schema.default !== null && !deepEqual(pruned(schema.default as Json, schema), schema.default);
+  schema.default !== undefined &&
+  schema.default !== null &&
+  !deepEqual(pruned(schema.default as Json, schema), schema.default);
 
 interface DefaultsOptions {
   /** Whether defaults may contain fields that are not in the schema. */
@@ -27,11 +29,23 @@ interface DefaultsOptions {
   readonly isNew: boolean;
 }
 
-export function checkDefaults(schema: JSONSchemaProps, errors: Errors, at: string, options: DefaultsOptions): void {
+export function checkDefaults(
+  schema: JSONSchemaProps,
+  errors: Errors,
+  at: string,
+  options: DefaultsOptions,
+): void {
   check(schema, errors, at, options, false, true);
 }
 
-function check(schema: JSONSchemaProps, errors: Errors, at: string, options: DefaultsOptions, inMeta: boolean, isRoot: boolean): void {
+function check(
+  schema: JSONSchemaProps,
+  errors: Errors,
+  at: string,
+  options: DefaultsOptions,
+  inMeta: boolean,
+  isRoot: boolean,
+): void {
   const isResource = isRoot || schema["x-kubernetes-embedded-resource"] === true;
   if (schema.default !== undefined && schema.default !== null) {
     if (!inMeta && !options.allowsUnpruned && hasUnprunedDefault(schema))
@@ -46,7 +60,10 @@ function check(schema: JSONSchemaProps, errors: Errors, at: string, options: Def
   }
 }
 
-/** Upstream does not enforce x-kubernetes-int-or-string in a default, but only in the objects that get it. */
+/**
+ * Upstream does not enforce x-kubernetes-int-or-string in a default, but only in the objects that
+ * get it.
+ */
 function withoutIntOrString(schema: JSONSchemaProps): JSONSchemaProps {
   if (!someSchema(schema, (nested) => nested["x-kubernetes-int-or-string"] === true)) return schema;
   const relaxed = copy(schema);
@@ -57,10 +74,25 @@ function withoutIntOrString(schema: JSONSchemaProps): JSONSchemaProps {
   return relaxed;
 }
 
-/** Validates a default in three stages: embedded resources, the schema, then CEL rules. Stops at the first stage that has errors. */
-function checkValue(value: Json, schema: JSONSchemaProps, errors: Errors, at: string, isResource: boolean, isNew: boolean): void {
+/**
+ * Validates a default in three stages: embedded resources, the schema, then CEL rules. Stops at the
+ * first stage that has errors.
+ */
+function checkValue(
+  value: Json,
+  schema: JSONSchemaProps,
+  errors: Errors,
+  at: string,
+  isResource: boolean,
+  isNew: boolean,
+): void {
   const valueErrors = new Errors(errors.gates);
-  checkEmbedded(value, { ...schema, "x-kubernetes-embedded-resource": isResource }, valueErrors, "");
+  checkEmbedded(
+    value,
+    { ...schema, "x-kubernetes-embedded-resource": isResource },
+    valueErrors,
+    "",
+  );
   const hasValidMetadata = valueErrors.list.length === 0;
   if (hasValidMetadata) checkSchema(value, withoutIntOrString(schema), valueErrors);
   // In schema errors, upstream puts a dot even before a list index: "default.[0]".
@@ -74,7 +106,10 @@ function checkValue(value: Json, schema: JSONSchemaProps, errors: Errors, at: st
     const path = field.replace(/^\./, "");
     errors.list.push({
       reason,
-      field: path === "" || path === "<nil>" ? at : `${at}${path.startsWith("[") ? indexSeparator : "."}${path}`,
+      field:
+        path === "" || path === "<nil>"
+          ? at
+          : `${at}${path.startsWith("[") ? indexSeparator : "."}${path}`,
       message,
     });
   }

@@ -1,6 +1,9 @@
 import { expect, test } from "bun:test";
 import { defaultGates } from "../../../api/features/gates.ts";
-import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import type {
+  CustomResourceDefinition,
+  JSONSchemaProps,
+} from "../../../api/gen/apiextensions/v1.ts";
 import { customResourceDefinition } from "../../../api/kinds/apiextensions/custom-resource-definition.ts";
 import { acceptNames } from "./names.ts";
 import { statusOf } from "./status.ts";
@@ -10,14 +13,24 @@ import { schemaWarnings } from "./warnings.ts";
 type Change = (definition: CustomResourceDefinition) => void;
 
 /** A valid CRD with a change applied. */
-function define(change: Change = () => {}, spec: JSONSchemaProps = { type: "object" }): CustomResourceDefinition {
+function define(
+  change: Change = () => {},
+  spec: JSONSchemaProps = { type: "object" },
+): CustomResourceDefinition {
   const definition: CustomResourceDefinition = {
     metadata: { name: "widgets.example.com" },
     spec: {
       group: "example.com",
       scope: "Namespaced",
       names: { plural: "widgets", kind: "Widget" },
-      versions: [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object", properties: { spec } } } }],
+      versions: [
+        {
+          name: "v1",
+          served: true,
+          storage: true,
+          schema: { openAPIV3Schema: { type: "object", properties: { spec } } },
+        },
+      ],
     },
   };
   change(definition);
@@ -30,8 +43,16 @@ const wrong = (definition: CustomResourceDefinition, old?: CustomResourceDefinit
 const WITHIN = "spec.validation.openAPIV3Schema.properties[spec]";
 
 test.each<[string, Change, string]>([
-  ["a name", (d) => (d.metadata.name = "x"), 'metadata.name: Invalid value: "x": must be spec.names.plural+"."+spec.group'],
-  ["a scope", (d) => (d.spec.scope = "Odd"), 'spec.scope: Unsupported value: "Odd": supported values: "Cluster", "Namespaced"'],
+  [
+    "a name",
+    (d) => (d.metadata.name = "x"),
+    'metadata.name: Invalid value: "x": must be spec.names.plural+"."+spec.group',
+  ],
+  [
+    "a scope",
+    (d) => (d.spec.scope = "Odd"),
+    'spec.scope: Unsupported value: "Odd": supported values: "Cluster", "Namespaced"',
+  ],
   [
     "a version",
     (d) => {
@@ -41,7 +62,11 @@ test.each<[string, Change, string]>([
     "must have exactly one version marked as storage version",
   ],
 
-  ["a schema", (d) => delete d.spec.versions[0]!.schema, "spec.versions[0].schema.openAPIV3Schema: Required value"],
+  [
+    "a schema",
+    (d) => delete d.spec.versions[0]!.schema,
+    "spec.versions[0].schema.openAPIV3Schema: Required value",
+  ],
   [
     "a kind",
     (d) => (d.spec.names.listKind = "Widget"),
@@ -49,7 +74,10 @@ test.each<[string, Change, string]>([
   ],
   [
     "a column",
-    (d) => (d.spec.versions[0]!.additionalPrinterColumns = [{ name: "A", type: "text", jsonPath: ".a" }]),
+    (d) =>
+      (d.spec.versions[0]!.additionalPrinterColumns = [
+        { name: "A", type: "text", jsonPath: ".a" },
+      ]),
     'spec.additionalPrinterColumns[0].type: Invalid value: "text": must be one of boolean,date,integer,number,string',
   ],
   [
@@ -62,7 +90,11 @@ test.each<[string, Change, string]>([
   ],
   [
     "a conversion",
-    (d) => (d.spec.conversion = { strategy: "Webhook", webhook: { clientConfig: { url: "http://a" }, conversionReviewVersions: ["v1"] } }),
+    (d) =>
+      (d.spec.conversion = {
+        strategy: "Webhook",
+        webhook: { clientConfig: { url: "http://a" }, conversionReviewVersions: ["v1"] },
+      }),
     `spec.conversion.webhookClientConfig.url: Invalid value: "http": 'https' is the only allowed URL scheme; desired format: https://host[/path]`,
   ],
 ])("%s is rejected if invalid", (_, change, text) => {
@@ -77,7 +109,9 @@ test.each<[JSONSchemaProps, string[]]>([
   [{ type: "object", properties: { a: text } }, []],
   [
     { type: "file" },
-    [`${WITHIN}.type: Unsupported value: "file": supported values: "array", "boolean", "integer", "number", "object", "string"`],
+    [
+      `${WITHIN}.type: Unsupported value: "file": supported values: "array", "boolean", "integer", "number", "object", "string"`,
+    ],
   ],
   [
     {
@@ -94,8 +128,18 @@ test.each<[JSONSchemaProps, string[]]>([
     { type: "object", properties: { a: text }, default: { b: 1 } },
     [`${WITHIN}.default: Invalid value: {"b":1}: must not have unknown fields`],
   ],
-  [{ type: "object", properties: { a: { "x-kubernetes-int-or-string": true, default: 0.5 } }, default: { a: true } }, []],
-  [{ type: "integer", minimum: 3, default: 1 }, [`${WITHIN}.default: Invalid value: 1:  in body should be greater than or equal to 3`]],
+  [
+    {
+      type: "object",
+      properties: { a: { "x-kubernetes-int-or-string": true, default: 0.5 } },
+      default: { a: true },
+    },
+    [],
+  ],
+  [
+    { type: "integer", minimum: 3, default: 1 },
+    [`${WITHIN}.default: Invalid value: 1:  in body should be greater than or equal to 3`],
+  ],
   [
     { type: "string", "x-kubernetes-validations": [{ rule: "self.size() > 1" }, { rule: "self" }] },
     [
@@ -103,7 +147,11 @@ test.each<[JSONSchemaProps, string[]]>([
     ],
   ],
   [
-    { type: "array", items: text, "x-kubernetes-validations": [{ rule: "self.all(x, self.all(y, x == y))" }] },
+    {
+      type: "array",
+      items: text,
+      "x-kubernetes-validations": [{ rule: "self.all(x, self.all(y, x == y))" }],
+    },
     [
       `${WITHIN}.x-kubernetes-validations[0].rule: Forbidden: estimated rule cost exceeds budget by factor of more than 100x (try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings are declared)`,
       "spec.validation.openAPIV3Schema",
@@ -117,7 +165,10 @@ test.each<[JSONSchemaProps, string[]]>([
 
 test("an unknown format causes one warning", () => {
   const odd = define(undefined, { type: "string", format: "odd" });
-  expect([schemaWarnings(odd), schemaWarnings(odd, odd)]).toEqual([['unrecognized format "odd"'], []]);
+  expect([schemaWarnings(odd), schemaWarnings(odd, odd)]).toEqual([
+    ['unrecognized format "odd"'],
+    [],
+  ]);
   expect(schemaWarnings(define(undefined, { type: "string", format: "date-time" }))).toEqual([]);
 });
 
@@ -129,7 +180,10 @@ test("an update may keep existing violations, but not add any", () => {
 
 test("storage-related fields are immutable once the CRD is established", () => {
   const old = define((d) => {
-    d.status = { conditions: [{ type: "Established", status: "True" }], storedVersions: ["v1", "v0"] };
+    d.status = {
+      conditions: [{ type: "Established", status: "True" }],
+      storedVersions: ["v1", "v0"],
+    };
   });
   const next = define((d) => {
     d.spec.scope = "Cluster";
@@ -137,7 +191,9 @@ test("storage-related fields are immutable once the CRD is established", () => {
   });
   expect(wrong(next, old)).toEqual([
     'spec.scope: Invalid value: "Cluster": field is immutable',
-    expect.stringContaining('status.storedVersions[1]: Invalid value: "v0": missing from spec.versions'),
+    expect.stringContaining(
+      'status.storedVersions[1]: Invalid value: "v0": missing from spec.versions',
+    ),
   ]);
 });
 
@@ -160,7 +216,13 @@ test("a name belongs to the CRD that claimed it first", () => {
       reason: "ListKindConflict",
       message: '"WidgetList" is already in use',
     },
-    { type: "Established", status: "False", lastTransitionTime: now, reason: "NotAccepted", message: "not all names are accepted" },
+    {
+      type: "Established",
+      status: "False",
+      lastTransitionTime: now,
+      reason: "NotAccepted",
+      message: "not all names are accepted",
+    },
   ]);
 });
 
@@ -179,7 +241,13 @@ test("a stored version counts only for the first version of its name", () => {
 });
 
 test("a default reports a rule's invalid constant as a compile error, unless the rule is already stored", () => {
-  const definition = define(undefined, { type: "boolean", default: true, "x-kubernetes-validations": [{ rule: "self || bool('x')" }] });
-  expect(wrong(definition)).toEqual([expect.stringMatching(/\.default: .*rule compile error: program instantiation failed/)]);
+  const definition = define(undefined, {
+    type: "boolean",
+    default: true,
+    "x-kubernetes-validations": [{ rule: "self || bool('x')" }],
+  });
+  expect(wrong(definition)).toEqual([
+    expect.stringMatching(/\.default: .*rule compile error: program instantiation failed/),
+  ]);
   expect(wrong(definition, definition)).toEqual([]);
 });

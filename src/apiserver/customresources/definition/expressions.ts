@@ -1,6 +1,13 @@
 // Compiles a CRD's CEL rules, and checks their estimated worst-case cost.
 
-import { compileExpression, escapeName, type Schema, typeOfSchema, types, withTypeAndObjectMeta } from "../../../api/cel/mod.ts";
+import {
+  compileExpression,
+  escapeName,
+  type Schema,
+  typeOfSchema,
+  types,
+  withTypeAndObjectMeta,
+} from "../../../api/cel/mod.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextensions/v1.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
@@ -9,7 +16,9 @@ import { checkRuleType } from "../schema/rules.ts";
 /** The cost limits per expression and per schema. */
 const RULE_LIMIT = 10_000_000;
 const SCHEMA_LIMIT = 100_000_000;
-/** The maximum size of a request body, which bounds the cost estimate for unbounded lists and maps. */
+/**
+ * The maximum size of a request body, which bounds the cost estimate for unbounded lists and maps.
+ */
 const MAX_REQUEST_BYTES = 3 * 1024 * 1024;
 const MAX_COST = 2 ** 64;
 
@@ -32,10 +41,17 @@ class TotalCost {
     if (this.cost <= SCHEMA_LIMIT) return;
     const costliest = this.#mostExpensive.sort((a, b) => b.cost - a.cost).slice(0, 4);
     for (const rule of costliest)
-      errors.forbidden(rule.at, "contributed to estimated rule cost total exceeding cost limit for entire OpenAPIv3 schema");
+      errors.forbidden(
+        rule.at,
+        "contributed to estimated rule cost total exceeding cost limit for entire OpenAPIv3 schema",
+      );
     errors.forbidden(
       at,
-      costExceededMessage("x-kubernetes-validations estimated rule cost total for entire OpenAPIv3 schema", this.cost, SCHEMA_LIMIT),
+      costExceededMessage(
+        "x-kubernetes-validations estimated rule cost total for entire OpenAPIv3 schema",
+        this.cost,
+        SCHEMA_LIMIT,
+      ),
     );
   }
 }
@@ -43,7 +59,8 @@ class TotalCost {
 function costExceededMessage(what: string, cost: number, limit: number): string {
   const factor = cost / limit;
   const text = factor > 100 ? "more than 100x" : `${factor.toFixed(factor < 1.5 ? 6 : 1)}x`;
-  const advice = "try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings are declared";
+  const advice =
+    "try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings are declared";
   return `${what} exceeds budget by factor of ${text} (${advice})`;
 }
 
@@ -53,9 +70,21 @@ const MAX_NAME_LENGTH = 253;
 function withBoundedNames(schema: Schema): Schema {
   if (withTypeAndObjectMeta(schema) === schema) return schema;
   const given = schema.properties?.metadata?.properties;
-  const text = (field: string, max: number): Schema => ({ type: "string", maxLength: Math.min(given?.[field]?.maxLength ?? max, max) });
-  const properties = { name: text("name", MAX_NAME_LENGTH), generateName: text("generateName", MAX_NAME_LENGTH - 1) };
-  return { ...schema, properties: { ...withTypeAndObjectMeta(schema).properties, metadata: { type: "object", properties } } };
+  const text = (field: string, max: number): Schema => ({
+    type: "string",
+    maxLength: Math.min(given?.[field]?.maxLength ?? max, max),
+  });
+  const properties = {
+    name: text("name", MAX_NAME_LENGTH),
+    generateName: text("generateName", MAX_NAME_LENGTH - 1),
+  };
+  return {
+    ...schema,
+    properties: {
+      ...withTypeAndObjectMeta(schema).properties,
+      metadata: { type: "object", properties },
+    },
+  };
 }
 
 /** The CEL context of a schema node. */
@@ -86,7 +115,8 @@ export class CelSchemaContext {
     this.#maxCardinality = cardinality;
     this.#parent = parent;
     this.#typeFromParent = typeFromParent;
-    this.hasRules = (schema["x-kubernetes-validations"]?.length ?? 0) > 0 || (parent?.hasRules ?? false);
+    this.hasRules =
+      (schema["x-kubernetes-validations"]?.length ?? 0) > 0 || (parent?.hasRules ?? false);
   }
 
   static root(schema: JSONSchemaProps, gates: FeatureGates): CelSchemaContext {
@@ -99,14 +129,28 @@ export class CelSchemaContext {
       return escaped === undefined ? undefined : parent.fields?.get(escaped);
     });
   }
-  items = (schema: JSONSchemaProps): CelSchemaContext => this.#child(schema, (parent) => parent.params[0]);
-  values = (schema: JSONSchemaProps): CelSchemaContext => this.#child(schema, (parent) => parent.params[1]);
+  items = (schema: JSONSchemaProps): CelSchemaContext =>
+    this.#child(schema, (parent) => parent.params[0]);
+  values = (schema: JSONSchemaProps): CelSchemaContext =>
+    this.#child(schema, (parent) => parent.params[1]);
 
-  #child(schema: JSONSchemaProps, typeFromParent: (parent: types.Type) => types.Type | undefined): CelSchemaContext {
+  #child(
+    schema: JSONSchemaProps,
+    typeFromParent: (parent: types.Type) => types.Type | undefined,
+  ): CelSchemaContext {
     const max = maxElements(this.#schema);
     const cardinality =
-      this.#maxCardinality === undefined || max === undefined ? undefined : Math.min(this.#maxCardinality * max, MAX_COST);
-    return new CelSchemaContext(schema, this.#total, this.#gates, cardinality, this, typeFromParent);
+      this.#maxCardinality === undefined || max === undefined
+        ? undefined
+        : Math.min(this.#maxCardinality * max, MAX_COST);
+    return new CelSchemaContext(
+      schema,
+      this.#total,
+      this.#gates,
+      cardinality,
+      this,
+      typeFromParent,
+    );
   }
 
   get type(): types.Type | undefined {
@@ -115,27 +159,47 @@ export class CelSchemaContext {
       const isResource = !this.#parent || this.#schema["x-kubernetes-embedded-resource"] === true;
       const schema = this.#schema as Schema;
       const typeFromSchema = () =>
-        isResource && this.#gates.has("CELBoundedNames") ? typeOfSchema(withBoundedNames(schema), false) : typeOfSchema(schema, isResource);
+        isResource && this.#gates.has("CELBoundedNames")
+          ? typeOfSchema(withBoundedNames(schema), false)
+          : typeOfSchema(schema, isResource);
       this.#type = { found: (parentType && this.#typeFromParent!(parentType)) ?? typeFromSchema() };
     }
     return this.#type.found;
   }
 
   /** @param lenient skips the per-rule cost limit, for rules that are already stored */
-  check(errors: Errors, at: string, uncorrelatablePath: string | undefined, lenient: boolean): void {
+  check(
+    errors: Errors,
+    at: string,
+    uncorrelatablePath: string | undefined,
+    lenient: boolean,
+  ): void {
     const rules = this.#schema["x-kubernetes-validations"] ?? [];
     if (rules.length === 0) return;
     const { type } = this;
     if (!type) {
       const why =
         "internal error: failed to construct type information for x-kubernetes-validations rules: unable to convert structural schema to CEL declarations";
-      errors.list.push({ reason: "InternalError", field: `${at}.x-kubernetes-validations`, message: `Internal error: ${why}` });
+      errors.list.push({
+        reason: "InternalError",
+        field: `${at}.x-kubernetes-validations`,
+        message: `Internal error: ${why}`,
+      });
       return;
     }
-    const cardinality = this.#maxCardinality ?? Math.floor(MAX_REQUEST_BYTES / (type.minSerializedSize! + 1));
+    const cardinality =
+      this.#maxCardinality ?? Math.floor(MAX_REQUEST_BYTES / (type.minSerializedSize! + 1));
     const self = lenient ? type : types.withTypeNames(type, "selfType");
     for (const [i, rule] of rules.entries())
-      this.#checkRule(rule, self, cardinality, errors, `${at}.x-kubernetes-validations[${i}]`, uncorrelatablePath, lenient);
+      this.#checkRule(
+        rule,
+        self,
+        cardinality,
+        errors,
+        `${at}.x-kubernetes-validations[${i}]`,
+        uncorrelatablePath,
+        lenient,
+      );
   }
 
   #checkRule(
@@ -148,21 +212,39 @@ export class CelSchemaContext {
     lenient: boolean,
   ): void {
     const variables = { self: type, oldSelf: rule.optionalOldSelf ? types.optional(type) : type };
-    const environment = lenient ? { variables } : { variables, isNew: true, gates: this.#gates, version: this.#gates.version };
-    const compiled = compileExpression(rule.rule, { ...environment, checkResultType: checkRuleType });
+    const environment = lenient
+      ? { variables }
+      : { variables, isNew: true, gates: this.#gates, version: this.#gates.version };
+    const compiled = compileExpression(rule.rule, {
+      ...environment,
+      checkResultType: checkRuleType,
+    });
     const charge = (name: string, what: string, cost: number) => {
-      if (!lenient && cost > RULE_LIMIT) errors.forbidden(`${at}.${name}`, costExceededMessage(`estimated ${what} cost`, cost, RULE_LIMIT));
+      if (!lenient && cost > RULE_LIMIT)
+        errors.forbidden(
+          `${at}.${name}`,
+          costExceededMessage(`estimated ${what} cost`, cost, RULE_LIMIT),
+        );
       this.#total.add(`${at}.${name}`, cost);
     };
-    charge("rule", "rule", "error" in compiled ? 0 : Math.min(compiled.maxCost * cardinality, MAX_COST));
+    charge(
+      "rule",
+      "rule",
+      "error" in compiled ? 0 : Math.min(compiled.maxCost * cardinality, MAX_COST),
+    );
     if ("error" in compiled) errors.invalid(`${at}.rule`, asGo(rule), compiled.error);
     else if (rule.messageExpression) {
       const message = compileExpression(rule.messageExpression, {
         ...environment,
-        checkResultType: ({ kind }) => (kind === "string" ? undefined : "must evaluate to a string"),
+        checkResultType: ({ kind }) =>
+          kind === "string" ? undefined : "must evaluate to a string",
       });
       if ("error" in message)
-        errors.invalid(`${at}.messageExpression`, asGo(rule), `messageExpression ${message.error.replace(/^program /, "")}`);
+        errors.invalid(
+          `${at}.messageExpression`,
+          asGo(rule),
+          `messageExpression ${message.error.replace(/^program /, "")}`,
+        );
       else charge("messageExpression", "messageExpression", message.maxCost);
     }
     if (!("error" in compiled) && compiled.usedVariables.has("oldSelf")) {
@@ -173,7 +255,11 @@ export class CelSchemaContext {
           `oldSelf cannot be used on the uncorrelatable portion of the schema within ${uncorrelatablePath}`,
         );
     } else if (rule.optionalOldSelf !== undefined)
-      errors.invalid(`${at}.optionalOldSelf`, rule.optionalOldSelf, "may not be set if oldSelf is not used in rule");
+      errors.invalid(
+        `${at}.optionalOldSelf`,
+        rule.optionalOldSelf,
+        "may not be set if oldSelf is not used in rule",
+      );
   }
 
   /** Reports an error if the total cost exceeds the limit. */
@@ -183,14 +269,28 @@ export class CelSchemaContext {
 }
 
 /** The maximum number of children that a value can have, or undefined if that is unbounded. */
-function maxElements({ type, additionalProperties, maxProperties, maxItems }: JSONSchemaProps): number | undefined {
+function maxElements({
+  type,
+  additionalProperties,
+  maxProperties,
+  maxItems,
+}: JSONSchemaProps): number | undefined {
   if (type === "array") return maxItems === undefined ? undefined : Math.max(0, maxItems);
   if (type !== "object" || additionalProperties === undefined) return 1;
   return maxProperties === undefined ? undefined : Math.max(0, maxProperties);
 }
 
-/** Converts a rule to the shape of upstream's Go struct, so that error messages match upstream's. */
-const asGo = ({ rule, message = "", messageExpression = "", reason = undefined, fieldPath = "", optionalOldSelf }: ValidationRule) => ({
+/**
+ * Converts a rule to the shape of upstream's Go struct, so that error messages match upstream's.
+ */
+const asGo = ({
+  rule,
+  message = "",
+  messageExpression = "",
+  reason = undefined,
+  fieldPath = "",
+  optionalOldSelf,
+}: ValidationRule) => ({
   Rule: rule,
   Message: message,
   MessageExpression: messageExpression,

@@ -4,9 +4,14 @@ import { Errors } from "../../../api/validation/errors.ts";
 import { itemsOf } from "../schema/fields.ts";
 
 /** Set elements must be atomic. Returns the extension that violates this, if any. */
-function notAtomic(items: JSONSchemaProps | undefined): "x-kubernetes-list-type" | "x-kubernetes-map-type" | undefined {
-  if (items?.type === "array" && (items["x-kubernetes-list-type"] ?? "atomic") !== "atomic") return "x-kubernetes-list-type";
-  return items?.type === "object" && items["x-kubernetes-map-type"] !== "atomic" ? "x-kubernetes-map-type" : undefined;
+function notAtomic(
+  items: JSONSchemaProps | undefined,
+): "x-kubernetes-list-type" | "x-kubernetes-map-type" | undefined {
+  if (items?.type === "array" && (items["x-kubernetes-list-type"] ?? "atomic") !== "atomic")
+    return "x-kubernetes-list-type";
+  return items?.type === "object" && items["x-kubernetes-map-type"] !== "atomic"
+    ? "x-kubernetes-map-type"
+    : undefined;
 }
 
 export const hasNonAtomicSetItems = (schema: JSONSchemaProps): boolean =>
@@ -17,10 +22,15 @@ function checkIdentity(schema: JSONSchemaProps, errors: Errors, at: string): voi
   const items = itemsOf(schema);
   const type = schema["x-kubernetes-list-type"];
   if (!items || (type !== "set" && type !== "map")) return;
-  if (items.nullable) errors.forbidden(`${at}.items.nullable`, `cannot be nullable when x-kubernetes-list-type is ${type}`);
+  if (items.nullable)
+    errors.forbidden(
+      `${at}.items.nullable`,
+      `cannot be nullable when x-kubernetes-list-type is ${type}`,
+    );
   if (type === "set") return;
   for (const key of schema["x-kubernetes-list-map-keys"] ?? []) {
-    const property = items.properties && Object.hasOwn(items.properties, key) ? items.properties[key] : undefined;
+    const property =
+      items.properties && Object.hasOwn(items.properties, key) ? items.properties[key] : undefined;
     if (!property) continue;
     const path = `${at}.items.properties[${key}]`;
     const why = "this property is in x-kubernetes-list-map-keys, so it";
@@ -41,7 +51,12 @@ export interface ListLeniency {
   readonly allowInvalidListKeys: boolean;
 }
 
-export function checkListTypes(schema: JSONSchemaProps, errors: Errors, at: string, lenient: ListLeniency): void {
+export function checkListTypes(
+  schema: JSONSchemaProps,
+  errors: Errors,
+  at: string,
+  lenient: ListLeniency,
+): void {
   const { type = "" } = schema;
   const mapType = schema["x-kubernetes-map-type"];
   const listType = schema["x-kubernetes-list-type"];
@@ -52,12 +67,15 @@ export function checkListTypes(schema: JSONSchemaProps, errors: Errors, at: stri
   };
   if (mapType !== undefined) {
     requireType("object", "must be object if x-kubernetes-map-type is specified");
-    if (mapType !== "atomic" && mapType !== "granular") errors.notSupported(`${at}.x-kubernetes-map-type`, mapType, ["atomic", "granular"]);
+    if (mapType !== "atomic" && mapType !== "granular")
+      errors.notSupported(`${at}.x-kubernetes-map-type`, mapType, ["atomic", "granular"]);
   }
   if (listType !== undefined) {
     requireType("array", "must be array if x-kubernetes-list-type is specified");
     const nonAtomicExtension =
-      type === "array" && !lenient.allowNonAtomicSets && listType === "set" ? notAtomic(itemsOf(schema)) : undefined;
+      type === "array" && !lenient.allowNonAtomicSets && listType === "set"
+        ? notAtomic(itemsOf(schema))
+        : undefined;
     if (nonAtomicExtension)
       errors.invalid(
         `${at}.items.${nonAtomicExtension}`,
@@ -76,18 +94,49 @@ export function checkListTypes(schema: JSONSchemaProps, errors: Errors, at: stri
   if (!lenient.allowInvalidListKeys) checkIdentity(schema, errors, at);
 }
 
-function checkMap(schema: JSONSchemaProps, keys: readonly string[], errors: Errors, at: string): void {
-  if (keys.length === 0) errors.required(`${at}.x-kubernetes-list-map-keys`, "must not be empty if x-kubernetes-list-type is map");
-  if (schema.items === undefined) return errors.required(`${at}.items`, "must have a schema if x-kubernetes-list-type is map");
+function checkMap(
+  schema: JSONSchemaProps,
+  keys: readonly string[],
+  errors: Errors,
+  at: string,
+): void {
+  if (keys.length === 0)
+    errors.required(
+      `${at}.x-kubernetes-list-map-keys`,
+      "must not be empty if x-kubernetes-list-type is map",
+    );
+  if (schema.items === undefined)
+    return errors.required(`${at}.items`, "must have a schema if x-kubernetes-list-type is map");
   const items = itemsOf(schema);
-  if (!items) return errors.invalid(`${at}.items`, schema.items, "must only have a single schema if x-kubernetes-list-type is map");
+  if (!items)
+    return errors.invalid(
+      `${at}.items`,
+      schema.items,
+      "must only have a single schema if x-kubernetes-list-type is map",
+    );
   const parent = "if parent array's x-kubernetes-list-type is map";
-  if (items.type !== "object") return errors.invalid(`${at}.items.type`, items.type ?? "", `must be object ${parent}`);
+  if (items.type !== "object")
+    return errors.invalid(`${at}.items.type`, items.type ?? "", `must be object ${parent}`);
   for (const [i, key] of keys.entries()) {
-    const property = items.properties && Object.hasOwn(items.properties, key) ? items.properties[key] : undefined;
-    if (!property) errors.invalid(`${at}.x-kubernetes-list-map-keys`, keys, "entries must all be names of item properties");
+    const property =
+      items.properties && Object.hasOwn(items.properties, key) ? items.properties[key] : undefined;
+    if (!property)
+      errors.invalid(
+        `${at}.x-kubernetes-list-map-keys`,
+        keys,
+        "entries must all be names of item properties",
+      );
     else if (property.type === "array" || property.type === "object")
-      errors.invalid(`${at}.items.properties[${key}].type`, items.type, `must be a scalar type ${parent}`);
-    if (keys.indexOf(key) < i) errors.invalid(`${at}.x-kubernetes-list-map-keys`, keys, "must not contain duplicate entries");
+      errors.invalid(
+        `${at}.items.properties[${key}].type`,
+        items.type,
+        `must be a scalar type ${parent}`,
+      );
+    if (keys.indexOf(key) < i)
+      errors.invalid(
+        `${at}.x-kubernetes-list-map-keys`,
+        keys,
+        "must not contain duplicate entries",
+      );
   }
 }

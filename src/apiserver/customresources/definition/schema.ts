@@ -1,5 +1,8 @@
 // Upstream's restrictions on a CRD's schema, in addition to it being structural.
-import type { CustomResourceValidation, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import type {
+  CustomResourceValidation,
+  JSONSchemaProps,
+} from "../../../api/gen/apiextensions/v1.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { findField } from "../schema/field-path.ts";
 import { itemsOf } from "../schema/fields.ts";
@@ -32,18 +35,32 @@ const unsupported = {
 const unsupportedNames = Object.keys(unsupported) as (keyof typeof unsupported)[];
 
 const isEmpty = (value: unknown) =>
-  value === undefined || value === "" || (typeof value === "object" && value !== null && Object.keys(value).length === 0);
+  value === undefined ||
+  value === "" ||
+  (typeof value === "object" && value !== null && Object.keys(value).length === 0);
 
-const unconvertibleFields = ["id", "$schema", "$ref", "patternProperties", "dependencies", "definitions"] as const;
+const unconvertibleFields = [
+  "id",
+  "$schema",
+  "$ref",
+  "patternProperties",
+  "dependencies",
+  "definitions",
+] as const;
 
-/** Returns the error that upstream reports when converting this schema to a structural schema, or undefined if it converts. */
+/**
+ * Returns the error that upstream reports when converting this schema to a structural schema, or
+ * undefined if it converts.
+ */
 export function structuralConversionError(schema: JSONSchemaProps): string | undefined {
   let why: string | undefined;
   someSchema(schema, (s) => {
     const field = unconvertibleFields.find((name) => s[name] !== undefined && !isEmpty(s[name]));
     if (field) why = `OpenAPIV3Schema '${field === "$schema" ? "schema" : field}' is not supported`;
-    else if (s.additionalItems !== undefined) why = "OpenAPIV3Schema 'additionalItems' is not supported";
-    else if (Array.isArray(s.items) && s.items.length > 0) why = "OpenAPIV3Schema 'items' must be a schema, but is an array";
+    else if (s.additionalItems !== undefined)
+      why = "OpenAPIV3Schema 'additionalItems' is not supported";
+    else if (Array.isArray(s.items) && s.items.length > 0)
+      why = "OpenAPIV3Schema 'items' must be a schema, but is an array";
     else if (s["x-kubernetes-preserve-unknown-fields"] === false)
       why = "internal error: 'x-kubernetes-preserve-unknown-fields' must be true or undefined";
     return why !== undefined;
@@ -65,9 +82,13 @@ export function isStructural(schema: JSONSchemaProps): boolean {
   return known;
 }
 
-export const hasUnknownType = ({ type = "" }: JSONSchemaProps): boolean => type !== "" && !types.includes(type);
+export const hasUnknownType = ({ type = "" }: JSONSchemaProps): boolean =>
+  type !== "" && !types.includes(type);
 
-/** With the status subresource, the root may have only these fields, so that the status schema can be extracted. */
+/**
+ * With the status subresource, the root may have only these fields, so that the status schema can
+ * be extracted.
+ */
 const rootFields = (
   "Description Type Format Title Maximum ExclusiveMaximum Minimum ExclusiveMinimum MaxLength MinLength Pattern MaxItems MinItems UniqueItems " +
   "MultipleOf Required Items Properties ExternalDocs Example XPreserveUnknownFields XValidations"
@@ -75,8 +96,10 @@ const rootFields = (
 const allowedAtRoot: ReadonlySet<string> = new Set(
   rootFields.map(
     (name) =>
-      ({ XPreserveUnknownFields: "x-kubernetes-preserve-unknown-fields", XValidations: "x-kubernetes-validations" })[name] ??
-      name[0]!.toLowerCase() + name.slice(1),
+      ({
+        XPreserveUnknownFields: "x-kubernetes-preserve-unknown-fields",
+        XValidations: "x-kubernetes-validations",
+      })[name] ?? name[0]!.toLowerCase() + name.slice(1),
   ),
 );
 const fieldsCheckedBeforeType: ReadonlySet<string> = new Set(["id", "$schema", "$ref"]);
@@ -85,11 +108,16 @@ const SET_WHEN_EMPTY = /^(additional\w+|default|\$ref|x-kubernetes-(list|map)-ty
 
 function checkRoot(schema: JSONSchemaProps, errors: Errors, at: string): void {
   const setFields = Object.entries(schema).filter(
-    ([name, value]) => value !== undefined && ((value !== "" && value !== false) || SET_WHEN_EMPTY.test(name)),
+    ([name, value]) =>
+      value !== undefined && ((value !== "" && value !== false) || SET_WHEN_EMPTY.test(name)),
   );
   const disallowed = setFields.map(([name]) => name).filter((name) => !allowedAtRoot.has(name));
   const { type = "" } = schema;
-  if (type !== "" && type !== "object" && !disallowed.some((name) => fieldsCheckedBeforeType.has(name)))
+  if (
+    type !== "" &&
+    type !== "object" &&
+    !disallowed.some((name) => fieldsCheckedBeforeType.has(name))
+  )
     errors.invalid(
       `${at}.type`,
       type,
@@ -116,14 +144,18 @@ export function checkValidation(
   const path = `${at}.openAPIV3Schema`;
   const schemaErrors = new Errors(errors.gates);
   if (hasStatus) checkRoot(schema, schemaErrors, path);
-  if (schema.nullable) schemaErrors.forbidden(`${path}.nullable`, "nullable cannot be true at the root");
+  if (schema.nullable)
+    schemaErrors.forbidden(`${path}.nullable`, "nullable cannot be true at the root");
   const reason = structural ? structuralConversionError(schema) : undefined;
   let scope: CelSchemaContext | undefined;
   if (structural && !reason) {
     const before = schemaErrors.list.length;
     checkStructural(schema, schemaErrors, path);
     if (schemaErrors.list.length === before)
-      checkDefaults(schema, schemaErrors, path, { allowsUnpruned: lenient.allowUnprunedDefaults, isNew: !lenient.skipRuleCostLimit });
+      checkDefaults(schema, schemaErrors, path, {
+        allowsUnpruned: lenient.allowUnprunedDefaults,
+        isNew: !lenient.skipRuleCostLimit,
+      });
     // CEL types exist only for structural schemas.
     if (schemaErrors.list.length === before) scope = CelSchemaContext.root(schema, errors.gates);
   }
@@ -138,7 +170,10 @@ interface NodeContext {
   readonly isRoot?: boolean;
   /** Whether the node is inside object metadata. */
   readonly inMeta: boolean;
-  /** Set if defaults are forbidden at this node. The text completes the error message "must not be set ...". */
+  /**
+   * Set if defaults are forbidden at this node. The text completes the error message "must not be
+   * set ...".
+   */
   readonly noDefaults?: string;
   /** The outermost enclosing path whose values cannot be correlated with their old values. */
   readonly uncorrelated?: string;
@@ -169,39 +204,69 @@ class Checker {
     const withoutScope = { ...context, scope: undefined };
     if (schema.not) checkChild(schema.not, `${at}.not`, withoutScope);
     for (const name of ["allOf", "oneOf", "anyOf"] as const)
-      for (const [i, nested] of (schema[name] ?? []).entries()) checkChild(nested, `${at}.${name}[${i}]`, withoutScope);
+      for (const [i, nested] of (schema[name] ?? []).entries())
+        checkChild(nested, `${at}.${name}[${i}]`, withoutScope);
     for (const name of ["definitions", "dependencies"] as const)
       for (const [key, nested] of Object.entries(schema[name] ?? {}))
-        if (!Array.isArray(nested)) checkChild(nested as JSONSchemaProps, `${at}.${name}[${key}]`, withoutScope);
+        if (!Array.isArray(nested))
+          checkChild(nested as JSONSchemaProps, `${at}.${name}[${key}]`, withoutScope);
     if (schema["x-kubernetes-preserve-unknown-fields"] === false)
-      errors.invalid(`${at}.x-kubernetes-preserve-unknown-fields`, false, "must be true or undefined");
+      errors.invalid(
+        `${at}.x-kubernetes-preserve-unknown-fields`,
+        false,
+        "must be true or undefined",
+      );
     checkListTypes(schema, errors, at, this.#lenient);
     checkRuleFields(schema, errors, at);
-    if (errors.list.length === 0) context.scope?.check(found.rules, at, context.uncorrelated, this.#lenient.skipRuleCostLimit);
+    if (errors.list.length === 0)
+      context.scope?.check(found.rules, at, context.uncorrelated, this.#lenient.skipRuleCostLimit);
     return found;
   }
 
   /** Validates the node's own keywords, without descending into subschemas. */
-  #checkKeywords(schema: JSONSchemaProps, errors: Errors, at: string, { noDefaults, inMeta }: NodeContext): void {
+  #checkKeywords(
+    schema: JSONSchemaProps,
+    errors: Errors,
+    at: string,
+    { noDefaults, inMeta }: NodeContext,
+  ): void {
     const { type = "" } = schema;
-    if (!this.#lenient.allowUnknownTypes && hasUnknownType(schema)) errors.notSupported(`${at}.type`, type, types);
+    if (!this.#lenient.allowUnknownTypes && hasUnknownType(schema))
+      errors.notSupported(`${at}.type`, type, types);
     if (schema.default !== undefined && schema.default !== null && noDefaults !== undefined)
       errors.forbidden(`${at}.default`, `must not be set ${noDefaults}`);
     for (const name of unsupportedNames) {
       const value = schema[name];
-      const given = name === "id" || name === "patternProperties" || name === "definitions" ? !isEmpty(value) : value !== undefined;
+      const given =
+        name === "id" || name === "patternProperties" || name === "definitions"
+          ? !isEmpty(value)
+          : value !== undefined;
       if (given) errors.forbidden(`${at}.${name}`, unsupported[name]);
     }
-    if (type === "null") errors.forbidden(`${at}.type`, "type cannot be set to null, use nullable as an alternative");
+    if (type === "null")
+      errors.forbidden(`${at}.type`, "type cannot be set to null, use nullable as an alternative");
     if (Array.isArray(schema.items) && schema.items.length > 0)
       errors.forbidden(`${at}.items`, "items must be a schema object and not an array");
     if (inMeta && schema["x-kubernetes-embedded-resource"])
-      errors.forbidden(`${at}.x-kubernetes-embedded-resource`, "must not be used inside of resource meta");
+      errors.forbidden(
+        `${at}.x-kubernetes-embedded-resource`,
+        "must not be used inside of resource meta",
+      );
     if (schema.uniqueItems)
-      errors.forbidden(`${at}.uniqueItems`, "uniqueItems cannot be set to true since the runtime complexity becomes quadratic");
+      errors.forbidden(
+        `${at}.uniqueItems`,
+        "uniqueItems cannot be set to true since the runtime complexity becomes quadratic",
+      );
     const { additionalProperties, properties = {} } = schema;
-    if (additionalProperties !== undefined && additionalProperties !== true && Object.keys(properties).length > 0)
-      errors.forbidden(`${at}.additionalProperties`, "additionalProperties and properties are mutual exclusive");
+    if (
+      additionalProperties !== undefined &&
+      additionalProperties !== true &&
+      Object.keys(properties).length > 0
+    )
+      errors.forbidden(
+        `${at}.additionalProperties`,
+        "additionalProperties and properties are mutual exclusive",
+      );
   }
 
   #checkChildren(
@@ -215,7 +280,9 @@ class Checker {
     if (typeof additionalProperties === "object")
       checkChild(additionalProperties, `${at}.additionalProperties`, {
         ...context,
-        ...(context.inMeta ? { noDefaults: "inside additionalProperties applying to object metadata" } : {}),
+        ...(context.inMeta
+          ? { noDefaults: "inside additionalProperties applying to object metadata" }
+          : {}),
         scope: scope?.values(additionalProperties),
       });
     const asUncorrelated = { uncorrelated: context.uncorrelated ?? at };
@@ -225,19 +292,30 @@ class Checker {
       checkChild(property, `${at}.properties[${name}]`, {
         ...context,
         ...(mapType !== "granular" && mapType !== "atomic" ? asUncorrelated : {}),
-        ...(meta ? { inMeta: true, ...(isRoot ? { noDefaults: `in top-level ${name}` } : {}) } : {}),
+        ...(meta
+          ? { inMeta: true, ...(isRoot ? { noDefaults: `in top-level ${name}` } : {}) }
+          : {}),
         scope: scope?.property(property, name),
       });
     }
-    const itemContext = { ...context, ...(schema["x-kubernetes-list-type"] === "map" ? {} : asUncorrelated) };
+    const itemContext = {
+      ...context,
+      ...(schema["x-kubernetes-list-type"] === "map" ? {} : asUncorrelated),
+    };
     const items = itemsOf(schema);
     if (items) checkChild(items, `${at}.items`, { ...itemContext, scope: scope?.items(items) });
     else if (Array.isArray(schema.items))
-      for (const [i, item] of schema.items.entries()) checkChild(item, `${at}.items[${i}]`, { ...itemContext, scope: undefined });
+      for (const [i, item] of schema.items.entries())
+        checkChild(item, `${at}.items[${i}]`, { ...itemContext, scope: undefined });
   }
 }
 
-const reasons = ["FieldValueRequired", "FieldValueForbidden", "FieldValueInvalid", "FieldValueDuplicate"];
+const reasons = [
+  "FieldValueRequired",
+  "FieldValueForbidden",
+  "FieldValueInvalid",
+  "FieldValueDuplicate",
+];
 const hasLineBreaks = (text: string) => /[\n\r]/.test(text);
 
 /** Validates a rule's fields other than its expressions. */
@@ -247,16 +325,24 @@ function checkRuleFields(schema: JSONSchemaProps, errors: Errors, path: string):
     const at = `${path}.x-kubernetes-validations[${i}]`;
     const trimmedMessage = message.trim();
     if (rule.trim() === "") errors.required(`${at}.rule`, "rule is not specified");
-    else if (message !== "" && trimmedMessage === "") errors.invalid(`${at}.message`, message, "must be non-empty if specified");
-    else if (hasLineBreaks(trimmedMessage)) errors.invalid(`${at}.message`, message, "must not contain line breaks");
+    else if (message !== "" && trimmedMessage === "")
+      errors.invalid(`${at}.message`, message, "must be non-empty if specified");
+    else if (hasLineBreaks(trimmedMessage))
+      errors.invalid(`${at}.message`, message, "must not contain line breaks");
     else if (hasLineBreaks(rule.trim()) && trimmedMessage === "")
       errors.required(`${at}.message`, "message must be specified if rule contains line breaks");
     if (messageExpression !== "" && messageExpression.trim() === "")
-      errors.required(`${at}.messageExpression`, "messageExpression must be non-empty if specified");
-    if (reason !== undefined && !reasons.includes(reason)) errors.notSupported(`${at}.reason`, reason, reasons);
+      errors.required(
+        `${at}.messageExpression`,
+        "messageExpression must be non-empty if specified",
+      );
+    if (reason !== undefined && !reasons.includes(reason))
+      errors.notSupported(`${at}.reason`, reason, reasons);
     if (fieldPath === "") continue;
-    if (fieldPath.trim() === "") errors.invalid(`${at}.fieldPath`, fieldPath, "must be non-empty if specified");
-    if (hasLineBreaks(fieldPath)) errors.invalid(`${at}.fieldPath`, fieldPath, "must not contain line breaks");
+    if (fieldPath.trim() === "")
+      errors.invalid(`${at}.fieldPath`, fieldPath, "must be non-empty if specified");
+    if (hasLineBreaks(fieldPath))
+      errors.invalid(`${at}.fieldPath`, fieldPath, "must not contain line breaks");
     if (structuralConversionError(schema) === undefined && "error" in findField(fieldPath, schema))
       errors.invalid(`${at}.fieldPath`, fieldPath, "must be a valid path");
   }

@@ -23,7 +23,8 @@ export function withCondition(
   now: string,
 ): CustomResourceDefinitionCondition[] {
   const before = conditions.find((c) => c.type === update.type);
-  const lastTransitionTime = before?.status === update.status ? (before.lastTransitionTime ?? now) : now;
+  const lastTransitionTime =
+    before?.status === update.status ? (before.lastTransitionTime ?? now) : now;
   // Keep Go's field order.
   const { type, status, ...why } = update;
   const next = { type, status, lastTransitionTime, ...why };
@@ -31,11 +32,19 @@ export function withCondition(
 }
 
 export const isCrdConditionTrue = (definition: CustomResourceDefinition, type: string): boolean =>
-  condition({ status: { conditions: definition.status?.conditions ?? [] } }, type)?.status === "True";
+  condition({ status: { conditions: definition.status?.conditions ?? [] } }, type)?.status ===
+  "True";
 
-const hasCondition = (conditions: readonly CustomResourceDefinitionCondition[], update: ConditionUpdate) =>
+const hasCondition = (
+  conditions: readonly CustomResourceDefinitionCondition[],
+  update: ConditionUpdate,
+) =>
   conditions.some(
-    (c) => c.type === update.type && c.status === update.status && c.reason === update.reason && c.message === update.message,
+    (c) =>
+      c.type === update.type &&
+      c.status === update.status &&
+      c.reason === update.reason &&
+      c.message === update.message,
   );
 
 /**
@@ -55,11 +64,26 @@ export function statusOf(
     if (!hasCondition(conditions, update)) conditions = withCondition(conditions, update, now);
   };
   if (conflict) setCondition({ type: "NamesAccepted", status: "False", ...conflict });
-  else setCondition({ type: "NamesAccepted", status: "True", reason: "NoConflicts", message: "no conflicts found" });
+  else
+    setCondition({
+      type: "NamesAccepted",
+      status: "True",
+      reason: "NoConflicts",
+      message: "no conflicts found",
+    });
   if (!isCrdConditionTrue(definition, "Established"))
-    setCondition({ type: "Established", ...establishedCondition(definition.spec, conflict !== undefined) });
+    setCondition({
+      type: "Established",
+      ...establishedCondition(definition.spec, conflict !== undefined),
+    });
   const violations = nonStructuralMessage(definition.spec);
-  if (violations !== "") setCondition({ type: "NonStructuralSchema", status: "True", reason: "Violations", message: violations });
+  if (violations !== "")
+    setCondition({
+      type: "NonStructuralSchema",
+      status: "True",
+      reason: "Violations",
+      message: violations,
+    });
   else if (conditions.some((c) => c.type === "NonStructuralSchema"))
     conditions = conditions.filter((c) => c.type !== "NonStructuralSchema");
   const approval = approvalOf(definition.spec.group, definition.metadata.annotations);
@@ -68,12 +92,24 @@ export function statusOf(
   return { ...status, conditions, acceptedNames: accepted };
 }
 
-function establishedCondition({ conversion }: CustomResourceDefinitionSpec, hasConflict: boolean): Omit<ConditionUpdate, "type"> {
+function establishedCondition(
+  { conversion }: CustomResourceDefinitionSpec,
+  hasConflict: boolean,
+): Omit<ConditionUpdate, "type"> {
   const { caBundle } = conversion?.webhook?.clientConfig ?? {};
-  if (hasConflict) return { status: "False", reason: "NotAccepted", message: "not all names are accepted" };
+  if (hasConflict)
+    return { status: "False", reason: "NotAccepted", message: "not all names are accepted" };
   if (caBundle && !hasCertificates(caBundle))
-    return { status: "False", reason: "InvalidCABundle", message: "The conversion webhook CABundle is invalid" };
-  return { status: "True", reason: "InitialNamesAccepted", message: "the initial names have been accepted" };
+    return {
+      status: "False",
+      reason: "InvalidCABundle",
+      message: "The conversion webhook CABundle is invalid",
+    };
+  return {
+    status: "True",
+    reason: "InitialNamesAccepted",
+    message: "the initial names have been accepted",
+  };
 }
 
 const approvalCondition = ({ state, message }: Approval): ConditionUpdate => ({
@@ -84,7 +120,10 @@ const approvalCondition = ({ state, message }: Approval): ConditionUpdate => ({
 });
 
 /** The message of the NonStructuralSchema condition. */
-function nonStructuralMessage({ preserveUnknownFields, versions }: CustomResourceDefinitionSpec): string {
+function nonStructuralMessage({
+  preserveUnknownFields,
+  versions,
+}: CustomResourceDefinitionSpec): string {
   const errors = new Errors();
   if (preserveUnknownFields) errors.invalid("spec.preserveUnknownFields", true, "must be false");
   for (const [i, { schema }] of versions.entries())

@@ -1,9 +1,16 @@
-// Converts a CRD to upstream's internal form, in which fields that all versions share are at the top level.
-// The field paths in validation errors refer to this form.
+// Converts a CRD to upstream's internal form, in which fields that all versions share are at the
+// top level. The field paths in validation errors refer to this form.
 import { deepEqual } from "../../../api/equal.ts";
-import type { CustomResourceDefinitionSpec, CustomResourceDefinitionVersion, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import type {
+  CustomResourceDefinitionSpec,
+  CustomResourceDefinitionVersion,
+  JSONSchemaProps,
+} from "../../../api/gen/apiextensions/v1.ts";
 
-type Common = Pick<CustomResourceDefinitionVersion, "schema" | "subresources" | "additionalPrinterColumns" | "selectableFields">;
+type Common = Pick<
+  CustomResourceDefinitionVersion,
+  "schema" | "subresources" | "additionalPrinterColumns" | "selectableFields"
+>;
 
 export interface InternalCrdSpec extends CustomResourceDefinitionSpec {
   readonly common: Common;

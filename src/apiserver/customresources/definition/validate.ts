@@ -23,7 +23,13 @@ import { findField } from "../schema/field-path.ts";
 import { APPROVAL_ANNOTATION, approvalOf } from "./approval.ts";
 import { hasUnprunedDefault } from "./defaults.ts";
 import { hasInvalidListKeys, hasNonAtomicSetItems } from "./lists.ts";
-import { checkValidation, hasUnknownType, isStructural, type SchemaLeniency, structuralConversionError } from "./schema.ts";
+import {
+  checkValidation,
+  hasUnknownType,
+  isStructural,
+  type SchemaLeniency,
+  structuralConversionError,
+} from "./schema.ts";
 import { isCrdConditionTrue } from "./status.ts";
 import { type InternalCrdSpec, schemasOf, toInternalSpec } from "./unified.ts";
 import { someSchema } from "./walk.ts";
@@ -55,7 +61,11 @@ const strict: Leniency = {
 const reviewVersions = ["v1", "v1beta1"];
 const MAX_SELECTABLE_FIELDS = 8;
 
-export function validateCrd(definition: CustomResourceDefinition, old?: CustomResourceDefinition, gates?: FeatureGates): FieldError[] {
+export function validateCrd(
+  definition: CustomResourceDefinition,
+  old?: CustomResourceDefinition,
+  gates?: FeatureGates,
+): FieldError[] {
   const errors = new Errors(gates);
   const { metadata, spec, status = {} } = definition;
   const name = metadata.name ?? "";
@@ -71,10 +81,12 @@ export function validateCrd(definition: CustomResourceDefinition, old?: CustomRe
   const before = old && approvalOf(spec.group, old.metadata.annotations);
   if (approval && approval.state !== before?.state) {
     if (approval.state === "Missing") errors.required(approvalPath, approval.message);
-    if (approval.state === "Invalid") errors.invalid(approvalPath, metadata.annotations?.[APPROVAL_ANNOTATION], approval.message);
+    if (approval.state === "Invalid")
+      errors.invalid(approvalPath, metadata.annotations?.[APPROVAL_ANNOTATION], approval.message);
   }
   if (spec.preserveUnknownFields && !old?.spec.preserveUnknownFields) {
-    const why = "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead";
+    const why =
+      "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead";
     errors.invalid("spec.preserveUnknownFields", true, why);
   }
   return errors.list;
@@ -87,19 +99,28 @@ export function validateCrdStatus({ status = {} }: CustomResourceDefinition): Fi
   return errors.list;
 }
 
-function leniencyFor(definition: CustomResourceDefinition, old: CustomResourceDefinition): Leniency {
+function leniencyFor(
+  definition: CustomResourceDefinition,
+  old: CustomResourceDefinition,
+): Leniency {
   const before = toInternalSpec(old.spec);
   const schemas = schemasOf(before);
-  const some = (predicate: (schema: JSONSchemaProps) => boolean) => schemas.some((schema) => someSchema(schema, predicate));
+  const some = (predicate: (schema: JSONSchemaProps) => boolean) =>
+    schemas.some((schema) => someSchema(schema, predicate));
   const versions = new Map(old.spec.versions.map((v) => [v.name, v]));
   const unchangedVersions = definition.spec.versions.filter(
     (v) => versions.has(v.name) && deepEqual(v.schema, versions.get(v.name)!.schema),
   );
   const updated = toInternalSpec(definition.spec);
-  const keepsTooManyFields = (next: readonly SelectableField[] = [], last: readonly SelectableField[] = []) =>
-    last.length > MAX_SELECTABLE_FIELDS && deepEqual(next, last);
+  const keepsTooManyFields = (
+    next: readonly SelectableField[] = [],
+    last: readonly SelectableField[] = [],
+  ) => last.length > MAX_SELECTABLE_FIELDS && deepEqual(next, last);
   const manySelectable = updated.versions.filter((v) =>
-    keepsTooManyFields(v.selectableFields, before.versions.find((b) => b.name === v.name)?.selectableFields),
+    keepsTooManyFields(
+      v.selectableFields,
+      before.versions.find((b) => b.name === v.name)?.selectableFields,
+    ),
   );
   const { strategy, webhook } = old.spec.conversion ?? {};
   const bundle = webhook?.clientConfig?.caBundle;
@@ -107,22 +128,36 @@ function leniencyFor(definition: CustomResourceDefinition, old: CustomResourceDe
   return {
     allowUnknownTypes: some(hasUnknownType),
     allowNonStructural: schemas.some((schema) => !isStructural(schema)),
-    allowUnprunedDefaults: schemas.some((schema) => isStructural(schema) && someSchema(schema, hasUnprunedDefault)),
+    allowUnprunedDefaults: schemas.some(
+      (schema) => isStructural(schema) && someSchema(schema, hasUnprunedDefault),
+    ),
     skipRuleCostLimit: false,
     allowNonAtomicSets: some(hasNonAtomicSetItems),
     allowInvalidListKeys: some(hasInvalidListKeys),
-    allowMissingSchema: !before.common.schema?.openAPIV3Schema && before.versions.some((v) => !v.schema?.openAPIV3Schema),
-    allowUnknownReviewVersions: strategy !== undefined && reviews.length > 0 && !reviews.some((v) => reviewVersions.includes(v)),
-    allowInvalidCaBundle: !isCrdConditionTrue(old, "Established") || (bundle ? !hasCertificates(bundle) : false),
+    allowMissingSchema:
+      !before.common.schema?.openAPIV3Schema &&
+      before.versions.some((v) => !v.schema?.openAPIV3Schema),
+    allowUnknownReviewVersions:
+      strategy !== undefined &&
+      reviews.length > 0 &&
+      !reviews.some((v) => reviewVersions.includes(v)),
+    allowInvalidCaBundle:
+      !isCrdConditionTrue(old, "Established") || (bundle ? !hasCertificates(bundle) : false),
     unchangedSchemaVersions: new Set(unchangedVersions.map((v) => v.name)),
     versionsOverSelectableLimit: new Set([
       ...manySelectable.map((v) => v.name),
-      ...(keepsTooManyFields(updated.common.selectableFields, before.common.selectableFields) ? [""] : []),
+      ...(keepsTooManyFields(updated.common.selectableFields, before.common.selectableFields)
+        ? [""]
+        : []),
     ]),
   };
 }
 
-function checkChanges({ spec }: CustomResourceDefinition, old: CustomResourceDefinition, errors: Errors): void {
+function checkChanges(
+  { spec }: CustomResourceDefinition,
+  old: CustomResourceDefinition,
+  errors: Errors,
+): void {
   const checkImmutable = (field: string, value: unknown, before: unknown) => {
     if (value !== before) errors.invalid(`spec.${field}`, value, IMMUTABLE);
   };
@@ -134,13 +169,19 @@ function checkChanges({ spec }: CustomResourceDefinition, old: CustomResourceDef
   checkImmutable("names.plural", spec.names.plural, old.spec.names.plural);
 }
 
-function checkStoredVersions(stored: readonly string[], versions: readonly CustomResourceDefinitionVersion[], errors: Errors): void {
+function checkStoredVersions(
+  stored: readonly string[],
+  versions: readonly CustomResourceDefinitionVersion[],
+  errors: Errors,
+): void {
   const at = "status.storedVersions";
-  if (stored.length === 0) return errors.invalid(at, stored, "must have at least one stored version");
+  if (stored.length === 0)
+    return errors.invalid(at, stored, "must have at least one stored version");
   // If several versions have the same name, a stored version matches only the first.
   const unclaimed = new Set(stored);
   for (const v of versions)
-    if (!unclaimed.delete(v.name) && v.storage) errors.invalid(at, stored, `must have the storage version ${v.name}`);
+    if (!unclaimed.delete(v.name) && v.storage)
+      errors.invalid(at, stored, `must have the storage version ${v.name}`);
   for (const [i, name] of stored.entries())
     if (!versions.some((v) => v.name === name))
       errors.invalid(
@@ -151,22 +192,56 @@ function checkStoredVersions(stored: readonly string[], versions: readonly Custo
 }
 
 function checkSpec(spec: InternalCrdSpec, errors: Errors, lenient: Leniency): void {
-  const { group, scope, versions, common, names, preserveUnknownFields: preservesUnknown = false } = spec;
+  const {
+    group,
+    scope,
+    versions,
+    common,
+    names,
+    preserveUnknownFields: preservesUnknown = false,
+  } = spec;
   if (!group) errors.required("spec.group");
-  else if (dns1123Subdomain(group).length > 0) errors.invalid("spec.group", group, dns1123Subdomain(group).join(","));
-  else if (!group.includes(".")) errors.invalid("spec.group", group, "should be a domain with at least one dot");
+  else if (dns1123Subdomain(group).length > 0)
+    errors.invalid("spec.group", group, dns1123Subdomain(group).join(","));
+  else if (!group.includes("."))
+    errors.invalid("spec.group", group, "should be a domain with at least one dot");
   if (!scope) errors.required("spec.scope");
-  else if (scope !== "Cluster" && scope !== "Namespaced") errors.notSupported("spec.scope", scope, ["Cluster", "Namespaced"]);
+  else if (scope !== "Cluster" && scope !== "Namespaced")
+    errors.notSupported("spec.scope", scope, ["Cluster", "Namespaced"]);
   checkSchemasGiven(spec, errors, lenient);
   const schemas = schemasOf(spec);
-  const some = (predicate: (schema: JSONSchemaProps) => boolean) => schemas.some((schema) => someSchema(schema, predicate));
+  const some = (predicate: (schema: JSONSchemaProps) => boolean) =>
+    schemas.some((schema) => someSchema(schema, predicate));
   if (preservesUnknown && some((s) => s.default !== undefined && s.default !== null))
-    errors.invalid("spec.preserveUnknownFields", true, "must be false in order to use defaults in the schema");
-  const structural = !preservesUnknown || !lenient.allowNonStructural || some(hasDefaultOrExtension);
-  /** `name` is undefined for the fields that all versions share. Errors in a shared schema are reported under `spec.validation`. */
-  const checkVersionFields = (version: InternalCrdSpec["common"], name: string | undefined, at: string, hasStatus: boolean) => {
-    const versionLeniency = { ...lenient, skipRuleCostLimit: lenient.unchangedSchemaVersions.has(name ?? versions[0]?.name ?? "") };
-    checkValidation(version.schema, errors, name === undefined ? `${at}validation` : `${at}schema`, hasStatus, structural, versionLeniency);
+    errors.invalid(
+      "spec.preserveUnknownFields",
+      true,
+      "must be false in order to use defaults in the schema",
+    );
+  const structural =
+    !preservesUnknown || !lenient.allowNonStructural || some(hasDefaultOrExtension);
+  /**
+   * `name` is undefined for the fields that all versions share. Errors in a shared schema are
+   * reported under `spec.validation`.
+   */
+  const checkVersionFields = (
+    version: InternalCrdSpec["common"],
+    name: string | undefined,
+    at: string,
+    hasStatus: boolean,
+  ) => {
+    const versionLeniency = {
+      ...lenient,
+      skipRuleCostLimit: lenient.unchangedSchemaVersions.has(name ?? versions[0]?.name ?? ""),
+    };
+    checkValidation(
+      version.schema,
+      errors,
+      name === undefined ? `${at}validation` : `${at}schema`,
+      hasStatus,
+      structural,
+      versionLeniency,
+    );
     if (version.subresources) checkSubresources(version.subresources, errors, `${at}subresources`);
     for (const [i, column] of (version.additionalPrinterColumns ?? []).entries())
       checkColumn(column, errors, `${at}additionalPrinterColumns[${i}]`);
@@ -188,15 +263,22 @@ function checkSpec(spec: InternalCrdSpec, errors: Errors, lenient: Leniency): vo
     const messages = dns1035Label(version.name);
     if (messages.length > 0) errors.invalid(`${at}.name`, version.name, messages.join(","));
     checkDeprecation(version, errors, `${at}.deprecationWarning`);
-    const { status } = (versions.some((v) => v.subresources) ? version.subresources : common.subresources) ?? {};
+    const { status } =
+      (versions.some((v) => v.subresources) ? version.subresources : common.subresources) ?? {};
     checkVersionFields(version, version.name, `${at}.`, status !== undefined);
   }
   if (repeated) errors.invalid("spec.versions", versions, "must contain unique version names");
   if (versions.filter((v) => v.storage).length !== 1)
-    errors.invalid("spec.versions", versions, "must have exactly one version marked as storage version");
+    errors.invalid(
+      "spec.versions",
+      versions,
+      "must have exactly one version marked as storage version",
+    );
   const [first] = versions;
-  if (first?.name && dns1035Label(first.name).length > 0) errors.invalid("spec.version", first.name, dns1035Label(first.name).join(","));
-  for (const field of ["plural", "singular", "kind", "listKind"] as const) if (!names[field]) errors.required(`spec.names.${field}`);
+  if (first?.name && dns1035Label(first.name).length > 0)
+    errors.invalid("spec.version", first.name, dns1035Label(first.name).join(","));
+  for (const field of ["plural", "singular", "kind", "listKind"] as const)
+    if (!names[field]) errors.required(`spec.names.${field}`);
   checkNames(names, errors, "spec.names");
   checkVersionFields(
     common,
@@ -226,11 +308,16 @@ function checkSchemasGiven(
     if (schema?.openAPIV3Schema) continue;
     const at = `spec.versions[${i}].schema.openAPIV3Schema`;
     if (!allowMissingSchema) errors.required(at);
-    else if (!preserveUnknownFields && served) errors.required(at, "because otherwise all fields are pruned");
+    else if (!preserveUnknownFields && served)
+      errors.required(at, "because otherwise all fields are pruned");
   }
 }
 
-function checkDeprecation({ deprecated, deprecationWarning: text }: CustomResourceDefinitionVersion, errors: Errors, at: string): void {
+function checkDeprecation(
+  { deprecated, deprecationWarning: text }: CustomResourceDefinitionVersion,
+  errors: Errors,
+  at: string,
+): void {
   if (text === undefined) return;
   if (!deprecated) return errors.invalid(at, text, "can only be set for deprecated versions");
   if (Buffer.byteLength(text) > 256) errors.invalid(at, text, "must be <= 256 characters long");
@@ -238,7 +325,11 @@ function checkDeprecation({ deprecated, deprecationWarning: text }: CustomResour
   const unprintable = /[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/u.exec(text);
   if (unprintable) {
     const index = Buffer.byteLength(text.slice(0, unprintable.index));
-    errors.invalid(at, text, `must only contain printable UTF-8 characters; non-printable character found at index ${index}`);
+    errors.invalid(
+      at,
+      text,
+      `must only contain printable UTF-8 characters; non-printable character found at index ${index}`,
+    );
   }
 }
 
@@ -260,39 +351,65 @@ export function checkNames(names: CustomResourceDefinitionNames, errors: Errors,
     }
   };
   checkLabels("shortNames", shortNames);
-  if (kind !== "" && kind === listKind) errors.invalid(`${at}.listKind`, listKind, "kind and listKind may not be the same");
+  if (kind !== "" && kind === listKind)
+    errors.invalid(`${at}.listKind`, listKind, "kind and listKind may not be the same");
   checkLabels("categories", categories);
 }
 
 const COLUMN_TYPES = "boolean,date,integer,number,string";
 const COLUMN_FORMATS = "byte,date,date-time,double,float,int32,int64,password";
 
-function checkColumn({ name, type, format, jsonPath }: CustomResourceColumnDefinition, errors: Errors, at: string): void {
+function checkColumn(
+  { name, type, format, jsonPath }: CustomResourceColumnDefinition,
+  errors: Errors,
+  at: string,
+): void {
   if (!name) errors.required(`${at}.name`);
   if (!type) errors.required(`${at}.type`, `must be one of ${COLUMN_TYPES}`);
-  else if (!COLUMN_TYPES.split(",").includes(type)) errors.invalid(`${at}.type`, type, `must be one of ${COLUMN_TYPES}`);
-  if (format && !COLUMN_FORMATS.split(",").includes(format)) errors.invalid(`${at}.format`, format, `must be one of ${COLUMN_FORMATS}`);
+  else if (!COLUMN_TYPES.split(",").includes(type))
+    errors.invalid(`${at}.type`, type, `must be one of ${COLUMN_TYPES}`);
+  if (format && !COLUMN_FORMATS.split(",").includes(format))
+    errors.invalid(`${at}.format`, format, `must be one of ${COLUMN_FORMATS}`);
   checkPath(jsonPath, errors, `${at}.JSONPath`);
 }
 
 /** Reports an error and returns false for an invalid JSON path. */
 function checkPath(path: string | undefined, errors: Errors, at: string): boolean {
   if (!path) errors.required(at);
-  else if (!path.startsWith(".")) errors.invalid(at, path, "must be a simple json path starting with .");
+  else if (!path.startsWith("."))
+    errors.invalid(at, path, "must be a simple json path starting with .");
   else return true;
   return false;
 }
 
-function checkSubresources({ scale }: CustomResourceSubresources, errors: Errors, at: string): void {
+function checkSubresources(
+  { scale }: CustomResourceSubresources,
+  errors: Errors,
+  at: string,
+): void {
   if (!scale) return;
   const { specReplicasPath, statusReplicasPath, labelSelectorPath } = scale;
-  const checkPathUnder = (field: string, path: string, prefixes: readonly string[], where: string) => {
-    if (checkPath(path, errors, `${at}.${field}`) && !prefixes.some((pathPrefix) => path.startsWith(pathPrefix)))
+  const checkPathUnder = (
+    field: string,
+    path: string,
+    prefixes: readonly string[],
+    where: string,
+  ) => {
+    if (
+      checkPath(path, errors, `${at}.${field}`) &&
+      !prefixes.some((pathPrefix) => path.startsWith(pathPrefix))
+    )
       errors.invalid(`${at}.${field}`, path, `should be a json path under ${where}`);
   };
   checkPathUnder("scale.specReplicasPath", specReplicasPath, [".spec."], ".spec");
   checkPathUnder("scale.statusReplicasPath", statusReplicasPath, [".status."], ".status");
-  if (labelSelectorPath) checkPathUnder("scale.labelSelectorPath", labelSelectorPath, [".spec.", ".status."], "either .spec or .status");
+  if (labelSelectorPath)
+    checkPathUnder(
+      "scale.labelSelectorPath",
+      labelSelectorPath,
+      [".spec.", ".status."],
+      "either .spec or .status",
+    );
 }
 
 function checkSelectable(
@@ -326,19 +443,23 @@ function checkSelectable(
       errors.invalid(field, jsonPath, `is an invalid path: ${found.error}`);
       continue;
     }
-    if (found.root === "metadata") errors.invalid(field, jsonPath, "must not point to fields in metadata");
+    if (found.root === "metadata")
+      errors.invalid(field, jsonPath, "must not point to fields in metadata");
     if (!["string", "boolean", "integer"].includes(found.schema?.type ?? "")) {
-      const why = "must point to a field of type string, boolean or integer. Enum string fields and strings with formats are allowed.";
+      const why =
+        "must point to a field of type string, boolean or integer. Enum string fields and strings with formats are allowed.";
       errors.invalid(field, jsonPath, why);
     }
     if (seen.has(found.path)) errors.duplicate(field, jsonPath);
     seen.add(found.path);
   }
-  if (seen.size > MAX_SELECTABLE_FIELDS && !keepsTooManyFields) errors.tooMany(at, seen.size, MAX_SELECTABLE_FIELDS);
+  if (seen.size > MAX_SELECTABLE_FIELDS && !keepsTooManyFields)
+    errors.tooMany(at, seen.size, MAX_SELECTABLE_FIELDS);
 }
 
 /** The decoder sets a missing required list to null. */
-const reviewVersionsOf = (webhook: WebhookConversion | undefined): readonly string[] => webhook?.conversionReviewVersions ?? [];
+const reviewVersionsOf = (webhook: WebhookConversion | undefined): readonly string[] =>
+  webhook?.conversionReviewVersions ?? [];
 
 function checkConversion(
   conversion: CustomResourceConversion | undefined,
@@ -352,9 +473,14 @@ function checkConversion(
   const { clientConfig } = webhook ?? {};
   const reviews = reviewVersionsOf(webhook);
   if (strategy !== "None" && preservesUnknown)
-    errors.invalid(`${at}.strategy`, strategy, "must be None if spec.preserveUnknownFields is true");
+    errors.invalid(
+      `${at}.strategy`,
+      strategy,
+      "must be None if spec.preserveUnknownFields is true",
+    );
   if (!strategy) errors.required(`${at}.strategy`);
-  else if (strategy !== "None" && strategy !== "Webhook") errors.notSupported(`${at}.strategy`, strategy, ["None", "Webhook"]);
+  else if (strategy !== "None" && strategy !== "Webhook")
+    errors.notSupported(`${at}.strategy`, strategy, ["None", "Webhook"]);
   if (strategy !== "Webhook") {
     const why = "should not be set when strategy is not set to Webhook";
     if (clientConfig) errors.forbidden(`${at}.webhookClientConfig`, why);
@@ -365,16 +491,31 @@ function checkConversion(
   if (!clientConfig) errors.required(client, "required when strategy is set to Webhook");
   else {
     const { url, service, caBundle } = clientConfig;
-    if ((url === undefined) === (service === undefined)) errors.required(client, "exactly one of url or service is required");
+    if ((url === undefined) === (service === undefined))
+      errors.required(client, "exactly one of url or service is required");
     else if (url !== undefined) checkUrl(url, errors, `${client}.url`);
     else checkService(service!, errors, `${client}.service`);
     if (caBundle && !lenient.allowInvalidCaBundle && !hasCertificates(caBundle))
-      errors.invalid(`${client}.caBundle`, caBundle, "unable to load root certificates: unable to parse bytes as PEM block");
+      errors.invalid(
+        `${client}.caBundle`,
+        caBundle,
+        "unable to load root certificates: unable to parse bytes as PEM block",
+      );
   }
-  checkReviewVersions(reviews, errors, `${at}.conversionReviewVersions`, lenient.allowUnknownReviewVersions);
+  checkReviewVersions(
+    reviews,
+    errors,
+    `${at}.conversionReviewVersions`,
+    lenient.allowUnknownReviewVersions,
+  );
 }
 
-function checkReviewVersions(versions: readonly string[], errors: Errors, at: string, allowsUnknownVersions: boolean): void {
+function checkReviewVersions(
+  versions: readonly string[],
+  errors: Errors,
+  at: string,
+  allowsUnknownVersions: boolean,
+): void {
   if (versions.length === 0) return errors.required(at);
   for (const [i, version] of versions.entries()) {
     if (versions.indexOf(version) < i) errors.invalid(`${at}[${i}]`, version, "duplicate version");

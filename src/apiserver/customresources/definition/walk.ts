@@ -3,9 +3,11 @@ import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 
 type Test = (schema: JSONSchemaProps) => boolean;
 
-const isSchema = (value: unknown): value is JSONSchemaProps => typeof value === "object" && value !== null && !Array.isArray(value);
+const isSchema = (value: unknown): value is JSONSchemaProps =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
 
-const inOne = (value: unknown, predicate: Test): boolean => isSchema(value) && someSchema(value, predicate);
+const inOne = (value: unknown, predicate: Test): boolean =>
+  isSchema(value) && someSchema(value, predicate);
 
 /** Tests the schemas in a list or a map. */
 function inAny(values: object | undefined, predicate: Test): boolean {
@@ -13,7 +15,10 @@ function inAny(values: object | undefined, predicate: Test): boolean {
   return false;
 }
 
-/** Whether a predicate is true of a schema or of any subschema. It allocates nothing, since startup walks every CRD. */
+/**
+ * Whether a predicate is true of a schema or of any subschema. It allocates nothing, since startup
+ * walks every CRD.
+ */
 export const someSchema = (schema: JSONSchemaProps, predicate: Test): boolean =>
   predicate(schema) ||
   (Array.isArray(schema.items) ? inAny(schema.items, predicate) : inOne(schema.items, predicate)) ||

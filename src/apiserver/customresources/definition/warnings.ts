@@ -1,6 +1,10 @@
-// Warns about CRD schema features that are accepted but ineffective, such as an unrecognized format.
+// Warns about CRD schema features that are accepted but ineffective, such as an unrecognized
+// format.
 import { defaultGates, type FeatureGates } from "../../../api/features/gates.ts";
-import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import type {
+  CustomResourceDefinition,
+  JSONSchemaProps,
+} from "../../../api/gen/apiextensions/v1.ts";
 import { itemsOf } from "../schema/fields.ts";
 import { enforcedFormat } from "../schema/formats.ts";
 import { schemasOf, toInternalSpec } from "./unified.ts";
@@ -11,18 +15,27 @@ function warningsOf({ spec }: CustomResourceDefinition, gates: FeatureGates): st
   const sets = new Set<string>();
   const visit = (schema: JSONSchemaProps) => {
     const { type, format } = schema;
-    if (format && gates.has("CRDFormatWarning") && (type === "string" || gates.has("CRDNumericFormats")) && !enforcedFormat(schema, gates))
+    if (
+      format &&
+      gates.has("CRDFormatWarning") &&
+      (type === "string" || gates.has("CRDNumericFormats")) &&
+      !enforcedFormat(schema, gates)
+    )
       formats.push(`unrecognized format ${JSON.stringify(format)}`);
     const items = schema["x-kubernetes-list-type"] === "set" ? itemsOf(schema)?.type : undefined;
     if ((items === "object" || items === "array") && gates.has("CRDSetItemsWarning"))
-      sets.add(`x-kubernetes-list-type: set for items of type "${items}" is not supported by server-side apply or CEL validation rules`);
+      sets.add(
+        `x-kubernetes-list-type: set for items of type "${items}" is not supported by server-side apply or CEL validation rules`,
+      );
     return false;
   };
   for (const schema of schemasOf(toInternalSpec(spec))) someSchema(schema, visit);
   return [...formats, ...[...sets].sort()];
 }
 
-/** Returns a CRD's schema warnings. On update, omits the warnings that also apply to the old CRD. */
+/**
+ * Returns a CRD's schema warnings. On update, omits the warnings that also apply to the old CRD.
+ */
 export function schemaWarnings(
   definition: CustomResourceDefinition,
   old?: CustomResourceDefinition,

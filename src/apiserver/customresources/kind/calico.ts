@@ -1,6 +1,10 @@
-// Serves each Calico kind in both projectcalico.org and crd.projectcalico.org, backed by the same stored objects.
+// Serves each Calico kind in both projectcalico.org and crd.projectcalico.org, backed by the same
+// stored objects.
 import { copy, deepEqual, deepFreeze } from "../../../api/equal.ts";
-import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import type {
+  CustomResourceDefinition,
+  JSONSchemaProps,
+} from "../../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import {
   ALSO_SERVED_AS_ANNOTATION,
@@ -19,15 +23,25 @@ import { dropNulls, fillDefaults, type Json, prune, prunedForStorage } from "../
 
 /** Returns the API group under which a CRD's objects are stored. */
 export const storageGroupOf = ({ metadata, spec }: CustomResourceDefinition): string =>
-  (crdNameInOtherGroup(metadata.name!) && metadata.annotations?.[STORAGE_GROUP_ANNOTATION]) || spec.group;
+  (crdNameInOtherGroup(metadata.name!) && metadata.annotations?.[STORAGE_GROUP_ANNOTATION]) ||
+  spec.group;
 
-export const sharesCalicoStorage = ({ metadata: { name, annotations = {} } }: CustomResourceDefinition): boolean =>
-  crdNameInOtherGroup(name!) !== undefined && (ALSO_SERVED_AS_ANNOTATION in annotations || STORAGE_GROUP_ANNOTATION in annotations);
+export const sharesCalicoStorage = ({
+  metadata: { name, annotations = {} },
+}: CustomResourceDefinition): boolean =>
+  crdNameInOtherGroup(name!) !== undefined &&
+  (ALSO_SERVED_AS_ANNOTATION in annotations || STORAGE_GROUP_ANNOTATION in annotations);
 
-/** Synthesizes a crd.projectcalico.org/v1 CRD from a projectcalico.org/v3 CRD. It is used while no real v1 CRD exists. */
-export function synthesizeV1Crd(definition: CustomResourceDefinition): CustomResourceDefinition | undefined {
+/**
+ * Synthesizes a crd.projectcalico.org/v1 CRD from a projectcalico.org/v3 CRD. It is used while no
+ * real v1 CRD exists.
+ */
+export function synthesizeV1Crd(
+  definition: CustomResourceDefinition,
+): CustomResourceDefinition | undefined {
   const { metadata, spec } = definition;
-  if (spec.group !== CALICO_V3_GROUP || !metadata.annotations?.[ALSO_SERVED_AS_ANNOTATION]) return undefined;
+  if (spec.group !== CALICO_V3_GROUP || !metadata.annotations?.[ALSO_SERVED_AS_ANNOTATION])
+    return undefined;
   const kind = nameInCalicoGroup(CALICO_V1_GROUP, spec.names.kind);
   const names = {
     kind,
@@ -41,7 +55,8 @@ export function synthesizeV1Crd(definition: CustomResourceDefinition): CustomRes
     const fields = version.schema?.openAPIV3Schema?.properties?.spec?.properties;
     if (fields) fields.deleted = { type: "string" };
   }
-  // Upstream's calico-node writes this kind's status through the main resource, not the status subresource.
+  // Upstream's calico-node writes this kind's status through the main resource, not the status
+  // subresource.
   if (kind === "CalicoNodeStatus") delete version.subresources;
   return {
     ...definition,
@@ -59,11 +74,18 @@ function prepare(object: KubeObject): void {
   object.metadata = unpackMetadata(object.metadata);
 }
 
-export function sharedStorageStrategy(definition: CustomResourceDefinition, schema: JSONSchemaProps | undefined): Strategy {
+export function sharedStorageStrategy(
+  definition: CustomResourceDefinition,
+  schema: JSONSchemaProps | undefined,
+): Strategy {
   const { group } = definition.spec;
   const convertLocally = (stored: KubeObject): KubeObject => {
-    // Objects stored before the two groups shared storage still keep their labels in Calico's metadata annotation.
-    const object = copy({ ...convertToCalicoGroup(group, stored), metadata: unpackMetadata(stored.metadata) }) as KubeObject;
+    // Objects stored before the two groups shared storage still keep their labels in Calico's
+    // metadata annotation.
+    const object = copy({
+      ...convertToCalicoGroup(group, stored),
+      metadata: unpackMetadata(stored.metadata),
+    }) as KubeObject;
     object.metadata.generation ??= 1;
     if (schema) {
       prune(object as unknown as Json, schema);
@@ -75,7 +97,11 @@ export function sharedStorageStrategy(definition: CustomResourceDefinition, sche
   return {
     versions: {
       convertLocally,
-      toStorage: (object) => convertToCalicoGroup(storageGroupOf(definition), prunedForStorage(object, schema)) as MutableObject,
+      toStorage: (object) =>
+        convertToCalicoGroup(
+          storageGroupOf(definition),
+          prunedForStorage(object, schema),
+        ) as MutableObject,
     },
     prepareCreate: prepare,
     prepareUpdate: prepare,
@@ -83,10 +109,17 @@ export function sharedStorageStrategy(definition: CustomResourceDefinition, sche
 }
 
 /** Returns a warning for each field that the write sets or changes but that kubun ignores. */
-export function ignoredFieldWarnings(schema: JSONSchemaProps | undefined, value: unknown, old: unknown, path = ""): string[] {
+export function ignoredFieldWarnings(
+  schema: JSONSchemaProps | undefined,
+  value: unknown,
+  old: unknown,
+  path = "",
+): string[] {
   if (value === undefined || value === null || !schema || deepEqual(value, old)) return [];
-  if (schema.description === IGNORED_FIELD_DESCRIPTION) return [`${path}: accepted, but has no effect in kubun`];
-  const at = (parent: unknown, name: string) => (parent as Record<string, unknown> | undefined)?.[name];
+  if (schema.description === IGNORED_FIELD_DESCRIPTION)
+    return [`${path}: accepted, but has no effect in kubun`];
+  const at = (parent: unknown, name: string) =>
+    (parent as Record<string, unknown> | undefined)?.[name];
   return Object.entries(schema.properties ?? {}).flatMap(([name, inner]) =>
     ignoredFieldWarnings(inner, at(value, name), at(old, name), path ? `${path}.${name}` : name),
   );

@@ -2,7 +2,14 @@
 import type { CustomResourceColumnDefinition } from "../../../api/gen/apiextensions/v1.ts";
 import { type Path, PathError, parsePath } from "../../../api/jsonpath.ts";
 import type { KubeObject } from "../../../api/object.ts";
-import { type Cell, type Column, name, nameColumn, type Printer, timeSince } from "../../../api/printers/column.ts";
+import {
+  type Cell,
+  type Column,
+  name,
+  nameColumn,
+  type Printer,
+  timeSince,
+} from "../../../api/printers/column.ts";
 import { stringifyJson } from "../../../platform/bigint-json.ts";
 
 const ageColumn: CustomResourceColumnDefinition = {
@@ -12,11 +19,16 @@ const ageColumn: CustomResourceColumnDefinition = {
   jsonPath: ".metadata.creationTimestamp",
 };
 
-export function tableOf(columns: readonly CustomResourceColumnDefinition[] = []): Printer<KubeObject> {
+export function tableOf(
+  columns: readonly CustomResourceColumnDefinition[] = [],
+): Printer<KubeObject> {
   const parsed = parseColumns(columns.length > 0 ? columns : [ageColumn]);
   return {
     columns: [nameColumn, ...parsed.map(({ column }) => columnOf(column))],
-    cells: (object) => [name(object), ...parsed.map(({ column, path }) => cellOf(column.type, path, object))],
+    cells: (object) => [
+      name(object),
+      ...parsed.map(({ column, path }) => cellOf(column.type, path, object)),
+    ],
   };
 }
 
@@ -39,7 +51,14 @@ function parseColumns(columns: readonly CustomResourceColumnDefinition[]): Parse
   return found;
 }
 
-const columnOf = ({ name, type, format = "", description, priority = 0, jsonPath }: CustomResourceColumnDefinition): Column => ({
+const columnOf = ({
+  name,
+  type,
+  format = "",
+  description,
+  priority = 0,
+  jsonPath,
+}: CustomResourceColumnDefinition): Column => ({
   name,
   type,
   format,
@@ -58,7 +77,8 @@ function cellOf(type: string, path: Path, object: KubeObject): Cell {
   if (found.length === 0) return null;
   const [value] = found;
   if (type === "string") return textOf(value);
-  if (typeof value === "bigint") return type === "integer" || type === "number" ? (value as never) : null;
+  if (typeof value === "bigint")
+    return type === "integer" || type === "number" ? (value as never) : null;
   if (type === "integer") return typeof value === "number" ? Math.trunc(value) : null;
   if (type === "number") return typeof value === "number" ? value : null;
   if (type === "boolean") return typeof value === "boolean" ? value : null;

@@ -12,7 +12,12 @@ function published(spec: JSONSchemaProps, dialect: 2 | 3): unknown {
 
 test("OpenAPI v2 omits what kubectl would misread", () => {
   expect(published({ type: "object", nullable: true, properties: { a: text } }, 2)).toEqual({});
-  expect(published({ type: "object", "x-kubernetes-preserve-unknown-fields": true, properties: { a: text } }, 2)).toEqual({
+  expect(
+    published(
+      { type: "object", "x-kubernetes-preserve-unknown-fields": true, properties: { a: text } },
+      2,
+    ),
+  ).toEqual({
     "x-kubernetes-preserve-unknown-fields": true,
   });
   const chosen = {
@@ -21,18 +26,27 @@ test("OpenAPI v2 omits what kubectl would misread", () => {
     required: ["a", "b"],
     oneOf: [{ required: ["a"] }],
   };
-  expect(published(chosen, 2)).toEqual({ type: "object", properties: { a: text, b: {} }, required: ["a"] });
+  expect(published(chosen, 2)).toEqual({
+    type: "object",
+    properties: { a: text, b: {} },
+    required: ["a"],
+  });
   expect(published(chosen, 3)).toEqual(chosen);
 });
 
 test("embedded resources have apiVersion, kind and metadata", () => {
-  const embedded = published({ type: "object", "x-kubernetes-embedded-resource": true, properties: { spec: text } }, 3);
+  const embedded = published(
+    { type: "object", "x-kubernetes-embedded-resource": true, properties: { spec: text } },
+    3,
+  );
   expect(embedded).toMatchObject({
     required: ["kind", "apiVersion"],
     properties: {
       spec: text,
       kind: text,
-      metadata: { allOf: [{ $ref: "#/components/schemas/io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta" }] },
+      metadata: {
+        allOf: [{ $ref: "#/components/schemas/io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta" }],
+      },
     },
   });
 });

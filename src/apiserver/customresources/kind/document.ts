@@ -1,4 +1,5 @@
-// Builds the published OpenAPI schema of a custom resource, without the features that kubectl cannot handle.
+// Builds the published OpenAPI schema of a custom resource, without the features that kubectl
+// cannot handle.
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { type Dialect, schemaRef, typeMeta } from "../../../api/openapi/schemas.ts";
 import { messageSchema } from "../../../api/schema.ts";
@@ -12,7 +13,10 @@ function resourceFields(dialect: Dialect): Document {
   const metadata = schemaRef(objectMeta, dialect);
   // Upstream's conformance suite looks for the first words of this description.
   const description = "Standard object's metadata, such as its name and its labels.";
-  return { ...typeMeta, metadata: dialect === 3 ? { allOf: [metadata], description } : { ...metadata, description } };
+  return {
+    ...typeMeta,
+    metadata: dialect === 3 ? { allOf: [metadata], description } : { ...metadata, description },
+  };
 }
 
 /**
@@ -20,15 +24,21 @@ function resourceFields(dialect: Dialect): Document {
  * @param schema undefined if the CRD preserves all unknown fields
  * @param selectable the field paths that can be used in field selectors
  */
-export function buildOpenApiSchema(schema: JSONSchemaProps | undefined, dialect: Dialect, selectable: readonly string[] = []): Document {
+export function buildOpenApiSchema(
+  schema: JSONSchemaProps | undefined,
+  dialect: Dialect,
+  selectable: readonly string[] = [],
+): Document {
   const document = describe(schema, dialect);
-  if (dialect === 3 && selectable.length > 0) document["x-kubernetes-selectable-fields"] = selectable.map((fieldPath) => ({ fieldPath }));
+  if (dialect === 3 && selectable.length > 0)
+    document["x-kubernetes-selectable-fields"] = selectable.map((fieldPath) => ({ fieldPath }));
   return document;
 }
 
 function describe(schema: JSONSchemaProps | undefined, dialect: Dialect): Document {
   // If the schema listed any property, kubectl would reject all unlisted ones.
-  if (!schema || (dialect === 2 && schema["x-kubernetes-preserve-unknown-fields"])) return { type: "object" };
+  if (!schema || (dialect === 2 && schema["x-kubernetes-preserve-unknown-fields"]))
+    return { type: "object" };
   const { properties = {}, ...rest } = toOpenApi(schema, dialect) as { properties?: Document };
   return { ...rest, properties: { ...properties, ...resourceFields(dialect) } };
 }
@@ -68,34 +78,54 @@ const publishedKeywords = [
 
 function toOpenApi(schema: JSONSchemaProps, dialect: Dialect): Document {
   const document: Document = {};
-  for (const name of publishedKeywords) if (schema[name] !== undefined) document[name] = schema[name];
+  for (const name of publishedKeywords)
+    if (schema[name] !== undefined) document[name] = schema[name];
   const { nullable, properties, additionalProperties } = schema;
   const items = itemsOf(schema);
   const preservesUnknown = schema["x-kubernetes-preserve-unknown-fields"] === true;
   const omitsSubschemas = dialect === 2 && (nullable || preservesUnknown);
   if (items && !omitsSubschemas) document.items = toOpenApi(items, dialect);
-  if (properties && !omitsSubschemas && Object.keys(properties).length > 0) document.properties = convertProperties(properties, dialect);
-  if (typeof additionalProperties === "object") document.additionalProperties = toOpenApi(additionalProperties, dialect);
+  if (properties && !omitsSubschemas && Object.keys(properties).length > 0)
+    document.properties = convertProperties(properties, dialect);
+  if (typeof additionalProperties === "object")
+    document.additionalProperties = toOpenApi(additionalProperties, dialect);
   else if (additionalProperties !== undefined) document.additionalProperties = additionalProperties;
   if (dialect === 3) {
     if (nullable) document.nullable = true;
     for (const name of ["allOf", "anyOf", "oneOf"] as const)
       if (schema[name]) document[name] = schema[name].map((s) => toOpenApi(s, dialect));
     if (schema.not) document.not = toOpenApi(schema.not, dialect);
-    if (schema["x-kubernetes-int-or-string"]) document.anyOf ??= [{ type: "integer" }, { type: "string" }];
+    if (schema["x-kubernetes-int-or-string"])
+      document.anyOf ??= [{ type: "integer" }, { type: "string" }];
   } else {
-    if (nullable || (document.type === "array" && !document.items) || (preservesUnknown && document.type === "object"))
+    if (
+      nullable ||
+      (document.type === "array" && !document.items) ||
+      (preservesUnknown && document.type === "object")
+    )
       delete document.type;
-    const required = (schema.required ?? []).filter((name) => omitsSubschemas || !properties?.[name]?.nullable);
+    const required = (schema.required ?? []).filter(
+      (name) => omitsSubschemas || !properties?.[name]?.nullable,
+    );
     if (required.length > 0) document.required = required;
     else delete document.required;
   }
   if (schema["x-kubernetes-embedded-resource"] && !(dialect === 2 && preservesUnknown)) {
-    document.properties = { ...(document.properties as Document | undefined), ...resourceFields(dialect) };
-    document.required = [...new Set([...((document.required as string[] | undefined) ?? []), "kind", "apiVersion"])];
+    document.properties = {
+      ...(document.properties as Document | undefined),
+      ...resourceFields(dialect),
+    };
+    document.required = [
+      ...new Set([...((document.required as string[] | undefined) ?? []), "kind", "apiVersion"]),
+    ];
   }
   return document;
 }
 
-const convertProperties = (properties: Readonly<Record<string, JSONSchemaProps>>, dialect: Dialect): Document =>
-  Object.fromEntries(Object.entries(properties).map(([name, schema]) => [name, toOpenApi(schema, dialect)]));
+const convertProperties = (
+  properties: Readonly<Record<string, JSONSchemaProps>>,
+  dialect: Dialect,
+): Document =>
+  Object.fromEntries(
+    Object.entries(properties).map(([name, schema]) => [name, toOpenApi(schema, dialect)]),
+  );

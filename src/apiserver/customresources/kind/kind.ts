@@ -18,7 +18,12 @@ import type { Strategy } from "../../registry/registry.ts";
 import { someSchema } from "../definition/walk.ts";
 import { fillDefaults, type Json } from "../schema/fields.ts";
 import { type CelRuleTree, compileRules } from "../schema/rules.ts";
-import { ignoredFieldWarnings, sharedStorageStrategy, sharesCalicoStorage, storageGroupOf } from "./calico.ts";
+import {
+  ignoredFieldWarnings,
+  sharedStorageStrategy,
+  sharesCalicoStorage,
+  storageGroupOf,
+} from "./calico.ts";
 import { tableOf } from "./columns.ts";
 import type { SendReview } from "./conversion.ts";
 import { valueAt } from "./paths.ts";
@@ -42,7 +47,10 @@ export interface CustomKindDependencies {
 }
 
 /** Builds the kinds of a CRD. Its names must have been accepted. */
-export function kindsOf(definition: CustomResourceDefinition, host: CustomKindDependencies): CustomKind[] {
+export function kindsOf(
+  definition: CustomResourceDefinition,
+  host: CustomKindDependencies,
+): CustomKind[] {
   const { versions } = definition.spec;
   const served = versions.filter((v) => v.served);
   // A CRD without served versions needs a hidden kind for cleanup when it is deleted.
@@ -57,7 +65,9 @@ export function kindsOf(definition: CustomResourceDefinition, host: CustomKindDe
       );
     return byVersion.get(name);
   };
-  return (isHidden ? versions.filter((v) => v.storage) : served).map(({ name }) => kindForVersion(name)!);
+  return (isHidden ? versions.filter((v) => v.storage) : served).map(
+    ({ name }) => kindForVersion(name)!,
+  );
 }
 
 function kindOf(
@@ -68,7 +78,14 @@ function kindOf(
 ): CustomKind {
   const { spec, status } = definition;
   const { group, scope } = spec;
-  const { plural, singular, kind, listKind, shortNames = [], categories = [] } = status!.acceptedNames!;
+  const {
+    plural,
+    singular,
+    kind,
+    listKind,
+    shortNames = [],
+    categories = [],
+  } = status!.acceptedNames!;
   const schema = schemaOfVersion(spec, version);
   const { subresources = {}, selectableFields = [] } = version;
   const selectable = selectableFields.map(({ jsonPath }) => jsonPath.replace(/^\./, ""));
@@ -76,7 +93,10 @@ function kindOf(
   const checks = {
     schema,
     scale: subresources.scale,
-    /** The CEL rules are compiled on the first write, because a cluster has many CRDs and uses few at a time. */
+    /**
+     * The CEL rules are compiled on the first write, because a cluster has many CRDs and uses few
+     * at a time.
+     */
     get rules() {
       rules ??= { compiled: compileRules(schema, true, { version: host.gates.version }) };
       return rules.compiled;
@@ -98,8 +118,11 @@ function kindOf(
       categories,
       storageVersion: spec.versions.find((v) => v.storage)?.name,
       subresources: (["scale", "status"] as const).filter((name) => subresources[name]),
-      schema: buildMessageSchema(`${group.split(".").reverse().join(".")}.${version.name}.${kind}`, schema, selectable, () =>
-        host.gates.has("CRDExamplesPublished") ? schema : withoutExamples(schema),
+      schema: buildMessageSchema(
+        `${group.split(".").reverse().join(".")}.${version.name}.${kind}`,
+        schema,
+        selectable,
+        () => (host.gates.has("CRDExamplesPublished") ? schema : withoutExamples(schema)),
       ),
     },
     {
@@ -108,14 +131,20 @@ function kindOf(
       fields: Object.fromEntries(selectable.map((path) => [path, fieldAt(path)])),
       definition,
       inVersion,
-      ...(shared ? { collection: `${storageGroup}/${nameInCalicoGroup(storageGroup, plural)}` } : {}),
+      ...(shared
+        ? { collection: `${storageGroup}/${nameInCalicoGroup(storageGroup, plural)}` }
+        : {}),
       defaults: (object: KubeObject) => fillDefaults(object as unknown as Json, schema, true),
       warnings: ({ metadata }, old) =>
         (metadata.finalizers ?? [])
-          .filter((name) => !isQualifiedFinalizer(name) && !old?.metadata.finalizers?.includes(name))
+          .filter(
+            (name) => !isQualifiedFinalizer(name) && !old?.metadata.finalizers?.includes(name),
+          )
           .map(unqualifiedFinalizerWarning),
       table: tableOf(version.additionalPrinterColumns),
-      ...(version.deprecated ? { deprecated: version.deprecationWarning ?? deprecation(spec, version.name) } : {}),
+      ...(version.deprecated
+        ? { deprecated: version.deprecationWarning ?? deprecation(spec, version.name) }
+        : {}),
     },
   );
   const strategy: Strategy = {
@@ -124,16 +153,24 @@ function kindOf(
     validate(object, old, subresource, context, gates) {
       const { errors, warnings } = validateCustomResource(checks, object, old, subresource, gates);
       for (const text of warnings) context.warn?.(text);
-      if (shared && !subresource) for (const text of ignoredFieldWarnings(schema, object, old)) context.warn?.(text);
+      if (shared && !subresource)
+        for (const text of ignoredFieldWarnings(schema, object, old)) context.warn?.(text);
       return errors;
     },
     authorizeWrite({ object, old }) {
       if (old || !host.isTerminating()) return;
       const message = "create not allowed while custom resource definition is terminating";
-      if (host.gates.has("TerminatingCRDForbidden")) throw forbidden(resource, object.metadata.name ?? "", message);
-      throw new StatusError({ ...methodNotAllowed().status, message, details: { group: resource.group, kind: resource.resource } });
+      if (host.gates.has("TerminatingCRDForbidden"))
+        throw forbidden(resource, object.metadata.name ?? "", message);
+      throw new StatusError({
+        ...methodNotAllowed().status,
+        message,
+        details: { group: resource.group, kind: resource.resource },
+      });
     },
-    ...(subresources.scale ? { subresources: { scale: customScaleSubresource(subresources.scale) as never } } : {}),
+    ...(subresources.scale
+      ? { subresources: { scale: customScaleSubresource(subresources.scale) as never } }
+      : {}),
   };
   return { info, strategy };
 }
@@ -158,8 +195,13 @@ const fieldAt = (path: string) => (object: KubeObject) => {
   return value === undefined || value === null ? "" : String(value);
 };
 
-function deprecation({ group, names, versions }: CustomResourceDefinitionSpec, deprecated: string): string {
-  const newer = versions.filter((v) => v.served && !v.deprecated && compareVersions(v.name, deprecated) < 0).map((v) => v.name);
+function deprecation(
+  { group, names, versions }: CustomResourceDefinitionSpec,
+  deprecated: string,
+): string {
+  const newer = versions
+    .filter((v) => v.served && !v.deprecated && compareVersions(v.name, deprecated) < 0)
+    .map((v) => v.name);
   const [newest] = newer.sort(compareVersions);
   const notice = `${group}/${deprecated} ${names.kind} is deprecated`;
   return newest === undefined ? notice : `${notice}; use ${group}/${newest} ${names.kind}`;

@@ -13,7 +13,8 @@ export const pathSegments = (path: string): string[] => path.replace(/^\./, "").
 /** The value at a path, or undefined. */
 export function valueAt(object: KubeObject, path: string): unknown {
   let value: unknown = object;
-  for (const name of pathSegments(path)) value = typeof value === "object" && value !== null ? (value as Object)[name] : undefined;
+  for (const name of pathSegments(path))
+    value = typeof value === "object" && value !== null ? (value as Object)[name] : undefined;
   return value;
 }
 
@@ -24,16 +25,25 @@ interface FieldLookup<T> {
   readonly error?: string;
 }
 
-const goNames: Readonly<Record<string, string>> = { string: "string", boolean: "bool", object: "map[string]interface {}" };
+const goNames: Readonly<Record<string, string>> = {
+  string: "string",
+  boolean: "bool",
+  object: "map[string]interface {}",
+};
 const goType = (value: unknown): string => {
   if (value === null) return "<nil>";
   if (Array.isArray(value)) return "[]interface {}";
   if (typeof value === "bigint") return "int64";
-  return typeof value === "number" ? (isInt64(value) ? "int64" : "float64") : goNames[typeof value]!;
+  return typeof value === "number"
+    ? isInt64(value)
+      ? "int64"
+      : "float64"
+    : goNames[typeof value]!;
 };
 const mismatch = (path: string, value: unknown, expected: string) => {
   const isHuge = typeof value === "number" && Math.abs(value) >= 2 ** 63;
-  const shown = typeof value === "string" ? value : isHuge ? value.toExponential() : stringifyJson(value);
+  const shown =
+    typeof value === "string" ? value : isHuge ? value.toExponential() : stringifyJson(value);
   return `.${pathSegments(path).join(".")} accessor error: ${shown} is of the type ${goType(value)}, expected ${expected}`;
 };
 
@@ -41,13 +51,17 @@ export function integerAt(object: KubeObject, path: string): FieldLookup<number>
   const value = valueAt(object, path);
   if (value === undefined) return { value: 0, missing: true };
   if (typeof value === "bigint") return { value: roundInt64(value) };
-  return typeof value === "number" && isInt64(value) ? { value } : { value: 0, error: mismatch(path, value, "int64") };
+  return typeof value === "number" && isInt64(value)
+    ? { value }
+    : { value: 0, error: mismatch(path, value, "int64") };
 }
 
 export function textAt(object: KubeObject, path: string): FieldLookup<string> {
   const value = valueAt(object, path);
   if (value === undefined) return { value: "", missing: true };
-  return typeof value === "string" ? { value } : { value: "", error: mismatch(path, value, "string") };
+  return typeof value === "string"
+    ? { value }
+    : { value: "", error: mismatch(path, value, "string") };
 }
 
 /** Sets a field, creating its parents as needed. */

@@ -6,7 +6,10 @@ import type { Subresource } from "../../registry/registry.ts";
 import { scaleSubresource } from "../../subresources/scale.ts";
 import { integerAt, pathSegments, setAt, textAt } from "./paths.ts";
 
-/** Upstream's sentinel for a missing replicas field, visible to patches and webhooks. A Scale cannot distinguish 0 from unset. */
+/**
+ * Upstream's sentinel for a missing replicas field, visible to patches and webhooks. A Scale cannot
+ * distinguish 0 from unset.
+ */
 const UNSET = -(2 ** 31);
 
 export function customScaleSubresource({
@@ -17,7 +20,10 @@ export function customScaleSubresource({
   const scale = scaleSubresource({
     path: pathSegments(path),
     read(object) {
-      const [specReplicas, statusReplicas] = [integerAt(object, path), integerAt(object, statusReplicasPath)];
+      const [specReplicas, statusReplicas] = [
+        integerAt(object, path),
+        integerAt(object, statusReplicasPath),
+      ];
       const selector = labelSelectorPath ? textAt(object, labelSelectorPath) : { value: "" };
       const error = specReplicas.error ?? statusReplicas.error ?? selector.error;
       if (error) throw internalError(error);
@@ -28,14 +34,16 @@ export function customScaleSubresource({
       };
     },
     write(object, specReplicas) {
-      if (specReplicas === UNSET) throw badRequest(`the spec replicas field ${JSON.stringify(path)} cannot be empty`);
+      if (specReplicas === UNSET)
+        throw badRequest(`the spec replicas field ${JSON.stringify(path)} cannot be empty`);
       setAt(object, path, specReplicas);
     },
   });
   return {
     ...scale,
     read(entry, resource) {
-      if (integerAt(entry.object, path).missing) throw internalError(`the spec replicas field ${JSON.stringify(path)} does not exist`);
+      if (integerAt(entry.object, path).missing)
+        throw internalError(`the spec replicas field ${JSON.stringify(path)} does not exist`);
       return scale.read(entry, resource);
     },
   };

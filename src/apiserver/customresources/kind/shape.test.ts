@@ -9,23 +9,39 @@ const schema = buildMessageSchema("com.example.v1.Widget", {
     tags: { type: "array", "x-kubernetes-list-type": "set", items: { type: "string" } },
   },
 });
-const options = { schema, apiVersion: "example.com/v1", manager: "one", time: "2026-01-01T00:00:00Z" };
-const widget = { apiVersion: "example.com/v1", kind: "Widget", metadata: { name: "a" }, timeout: "1h" };
+const options = {
+  schema,
+  apiVersion: "example.com/v1",
+  manager: "one",
+  time: "2026-01-01T00:00:00Z",
+};
+const widget = {
+  apiVersion: "example.com/v1",
+  kind: "Widget",
+  metadata: { name: "a" },
+  timeout: "1h",
+};
 const managedFields = updateManagedFields(undefined, widget, options);
 const stored = { ...widget, metadata: { name: "a", managedFields } };
 
 test("a write that does not fit the merge type changes no managers", () => {
   expect(updateManagedFields(undefined, { ...widget, timeout: [] }, options)).toBeUndefined();
-  expect(updateManagedFields(stored, { ...stored, timeout: [] }, { ...options, manager: "two" })).toBe(managedFields);
+  expect(
+    updateManagedFields(stored, { ...stored, timeout: [] }, { ...options, manager: "two" }),
+  ).toBe(managedFields);
 });
 
 test("a write with duplicates in a set is recorded", () => {
-  expect(updateManagedFields(stored, { ...stored, tags: ["a", "a"] }, { ...options, manager: "two" })).toHaveLength(2);
+  expect(
+    updateManagedFields(stored, { ...stored, tags: ["a", "a"] }, { ...options, manager: "two" }),
+  ).toHaveLength(2);
 });
 
 test("an apply fails if the stored object does not fit the merge type", () => {
   expect(() => apply({ ...stored, timeout: [] }, widget, options)).toThrow(
     "failed to create typed live object (/a; example.com/v1, Kind=Widget): .timeout: expected any scalar",
   );
-  expect(() => apply({ ...widget, timeout: [] }, widget, options)).toThrow("failed to create manager for existing fields");
+  expect(() => apply({ ...widget, timeout: [] }, widget, options)).toThrow(
+    "failed to create manager for existing fields",
+  );
 });

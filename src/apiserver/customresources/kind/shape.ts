@@ -37,11 +37,14 @@ export function buildMessageSchema(
     fields: [metadata],
     customShape: {
       decode: (value: unknown, options: DecodeOptions) => {
-        hasEmbeddedResources ??= schema !== undefined && someSchema(schema, (part) => part["x-kubernetes-embedded-resource"] === true);
+        hasEmbeddedResources ??=
+          schema !== undefined &&
+          someSchema(schema, (part) => part["x-kubernetes-embedded-resource"] === true);
         return decode(value, schema, hasEmbeddedResources, options);
       },
       mergeType: structOf(schema ?? { "x-kubernetes-preserve-unknown-fields": true }, true),
-      openApiSchema: (dialect: 2 | 3) => buildOpenApiSchema(getPublishedSchema(), dialect, selectable),
+      openApiSchema: (dialect: 2 | 3) =>
+        buildOpenApiSchema(getPublishedSchema(), dialect, selectable),
     },
   }));
 }
@@ -61,7 +64,8 @@ function decode(
       unknownFields.push(...prune(object, schema).map(unknownField));
       dropNulls(object, schema);
     }
-    if (hasEmbeddedResources) unknownFields.push(...decodeEmbedded(object, schema, "").slice(0, MAX_STRICT_ERRORS));
+    if (hasEmbeddedResources)
+      unknownFields.push(...decodeEmbedded(object, schema, "").slice(0, MAX_STRICT_ERRORS));
   }
   return { object, unknownFields, duplicates: duplicates.map((p) => `duplicate field "${p}"`) };
 }
@@ -70,23 +74,43 @@ const MAX_EXACT_INTEGER = Number.MAX_SAFE_INTEGER;
 const INT64_LIMIT = 2 ** 63;
 
 /** Throws a DecodeError for an integer that has already lost precision. */
-function rejectUnsafeIntegers(value: Json | undefined, schema: JSONSchemaProps | undefined, at: string): void {
+function rejectUnsafeIntegers(
+  value: Json | undefined,
+  schema: JSONSchemaProps | undefined,
+  at: string,
+): void {
   if (typeof value === "number") {
     rejectNonFinite(value);
     const size = Math.abs(value);
-    if (size <= MAX_EXACT_INTEGER || size >= INT64_LIMIT || !Number.isInteger(value) || schema?.type === "number") return;
-    throw new DecodeError(`number in field ${at} exceeds ${MAX_EXACT_INTEGER} and cannot be stored exactly; use a string`);
+    if (
+      size <= MAX_EXACT_INTEGER ||
+      size >= INT64_LIMIT ||
+      !Number.isInteger(value) ||
+      schema?.type === "number"
+    )
+      return;
+    throw new DecodeError(
+      `number in field ${at} exceeds ${MAX_EXACT_INTEGER} and cannot be stored exactly; use a string`,
+    );
   }
-  if (Array.isArray(value)) for (const [i, item] of value.entries()) rejectUnsafeIntegers(item, itemsOf(schema), `${at}[${i}]`);
+  if (Array.isArray(value))
+    for (const [i, item] of value.entries())
+      rejectUnsafeIntegers(item, itemsOf(schema), `${at}[${i}]`);
   else if (isObject(value))
     for (const name in value)
       if (typeof value[name] !== "string")
-        rejectUnsafeIntegers(value[name], fieldSchemaOf(schema, name), at === "" ? name : `${at}.${name}`);
+        rejectUnsafeIntegers(
+          value[name],
+          fieldSchemaOf(schema, name),
+          at === "" ? name : `${at}.${name}`,
+        );
 }
 
 const unknownField = (path: string) => `unknown field "${path}"`;
 
-/** Decodes an object's metadata as ObjectMeta, and returns its unknown fields. Throws a DecodeError. */
+/**
+ * Decodes an object's metadata as ObjectMeta, and returns its unknown fields. Throws a DecodeError.
+ */
 function decodeMeta(object: Object, at: string): string[] {
   if (!Object.hasOwn(object, "metadata")) return [];
   const { object: decoded, unknownFields } = decodeJson(resource, { metadata: object.metadata });
@@ -97,33 +121,52 @@ function decodeMeta(object: Object, at: string): string[] {
 
 function decodeEmbedded(value: Json, schema: JSONSchemaProps | undefined, at: string): string[] {
   if (!schema) return [];
-  if (Array.isArray(value)) return value.flatMap((item, i) => decodeEmbedded(item, itemsOf(schema), `${at}[${i}]`));
+  if (Array.isArray(value))
+    return value.flatMap((item, i) => decodeEmbedded(item, itemsOf(schema), `${at}[${i}]`));
   if (!isObject(value)) return [];
   const own = schema["x-kubernetes-embedded-resource"] ? decodeMeta(value, `${at}.`) : [];
-  const pathOf = (name: string): string => (schema.additionalProperties ? `${at}[${name}]` : at === "" ? name : `${at}.${name}`);
-  const below = Object.entries(value).flatMap(([name, field]) => decodeEmbedded(field, fieldSchemaOf(schema, name), pathOf(name)));
+  const pathOf = (name: string): string =>
+    schema.additionalProperties ? `${at}[${name}]` : at === "" ? name : `${at}.${name}`;
+  const below = Object.entries(value).flatMap(([name, field]) =>
+    decodeEmbedded(field, fieldSchemaOf(schema, name), pathOf(name)),
+  );
   return [...own, ...below];
 }
 
 const leaf = { kind: "leaf" } as const;
 
-const scalars: Readonly<Record<string, Scalar>> = { string: "string", integer: "numeric", number: "numeric", boolean: "boolean" };
+const scalars: Readonly<Record<string, Scalar>> = {
+  string: "string",
+  integer: "numeric",
+  number: "numeric",
+  boolean: "boolean",
+};
 
 /**
  * Derives the merge type of an object for server-side apply.
- * @param parentPreservesUnknown whether an enclosing schema preserves unknown fields. Apply then accepts them here, and they are pruned later.
+ * @param parentPreservesUnknown whether an enclosing schema preserves unknown fields. Apply then
+ *   accepts them here, and they are pruned later.
  */
-function structOf(schema: JSONSchemaProps, isResource: boolean, parentPreservesUnknown = false): StructType {
+function structOf(
+  schema: JSONSchemaProps,
+  isResource: boolean,
+  parentPreservesUnknown = false,
+): StructType {
   const fields = new Map<string, MergeType | undefined>();
-  if (isResource) fields.set("apiVersion", leaf).set("kind", leaf).set("metadata", mergeTypeOf(objectMeta));
-  const preservesUnknown = parentPreservesUnknown || schema["x-kubernetes-preserve-unknown-fields"] === true;
+  if (isResource)
+    fields.set("apiVersion", leaf).set("kind", leaf).set("metadata", mergeTypeOf(objectMeta));
+  const preservesUnknown =
+    parentPreservesUnknown || schema["x-kubernetes-preserve-unknown-fields"] === true;
   const unknown = preservesUnknown || !(schema.properties || isResource) ? untyped : undefined;
   return {
     kind: "struct",
     isUndeclared: (name) => !fields.has(name) && !Object.hasOwn(schema.properties ?? {}, name),
     field(name) {
       if (!fields.has(name)) {
-        const known = schema.properties && Object.hasOwn(schema.properties, name) ? schema.properties[name] : undefined;
+        const known =
+          schema.properties && Object.hasOwn(schema.properties, name)
+            ? schema.properties[name]
+            : undefined;
         // Do not cache unknown field names, or clients could grow the cache without bound.
         if (!known) return unknown;
         fields.set(name, typeOf(known, preservesUnknown));
@@ -135,13 +178,21 @@ function structOf(schema: JSONSchemaProps, isResource: boolean, parentPreservesU
 
 function typeOf(schema: JSONSchemaProps, parentPreservesUnknown: boolean): MergeType {
   const { type, additionalProperties } = schema;
-  const preservesUnknown = parentPreservesUnknown || schema["x-kubernetes-preserve-unknown-fields"] === true;
+  const preservesUnknown =
+    parentPreservesUnknown || schema["x-kubernetes-preserve-unknown-fields"] === true;
   if (schema["x-kubernetes-int-or-string"]) return leaf;
   if (type === "array") return listOf(schema, preservesUnknown);
-  if (type === "string" && schema.format && schema.format !== "byte") return { kind: "leaf", scalar: "any scalar" };
+  if (type === "string" && schema.format && schema.format !== "byte")
+    return { kind: "leaf", scalar: "any scalar" };
   if (type !== "object") return type ? { kind: "leaf", scalar: scalars[type] } : untyped;
   const underlying: MergeType = additionalProperties
-    ? { kind: "map", element: typeof additionalProperties === "object" ? typeOf(additionalProperties, preservesUnknown) : untyped }
+    ? {
+        kind: "map",
+        element:
+          typeof additionalProperties === "object"
+            ? typeOf(additionalProperties, preservesUnknown)
+            : untyped,
+      }
     : structOf(schema, schema["x-kubernetes-embedded-resource"] === true, preservesUnknown);
   return schema["x-kubernetes-map-type"] === "atomic" ? { kind: "leaf", underlying } : underlying;
 }

@@ -1,7 +1,10 @@
 // Validates a custom resource against its CRD.
 
 import type { FeatureGates } from "../../../api/features/gates.ts";
-import type { CustomResourceSubresourceScale, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import type {
+  CustomResourceSubresourceScale,
+  JSONSchemaProps,
+} from "../../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
@@ -46,20 +49,29 @@ export function validateCustomResource(
   const errors = new Errors(gates);
   const value = object as unknown as { [name: string]: Json };
   const before = old as unknown as { [name: string]: Json } | undefined;
-  // Undefined if the compiled fast path accepts the object, which skips the slower checks that report errors.
-  const schemaToCheck = schema && passesFastValidation(value, schema, errors.gates) ? undefined : schema;
+  // Undefined if the compiled fast path accepts the object, which skips the slower checks that
+  // report errors.
+  const schemaToCheck =
+    schema && passesFastValidation(value, schema, errors.gates) ? undefined : schema;
   if (schemaToCheck && subresource === "status") {
     const { status } = schemaToCheck.properties ?? {};
-    if (status && value.status !== undefined) checkSchema(value.status, status, errors, { value: before?.status ?? null }, "status");
+    if (status && value.status !== undefined)
+      checkSchema(value.status, status, errors, { value: before?.status ?? null }, "status");
   } else if (schemaToCheck) checkSchema(value, schemaToCheck, errors, before && { value: before });
   if (scale) checkScale(scale, object, errors, subresource);
-  if (schemaToCheck && subresource !== "status" && !(before && fails(checkEmbedded, before, schemaToCheck)))
+  if (
+    schemaToCheck &&
+    subresource !== "status" &&
+    !(before && fails(checkEmbedded, before, schemaToCheck))
+  )
     checkEmbedded(value, schemaToCheck, errors, "");
-  if (schemaToCheck && !(before && fails(checkLists, before, schemaToCheck))) checkLists(value, schemaToCheck, errors);
+  if (schemaToCheck && !(before && fails(checkLists, before, schemaToCheck)))
+    checkLists(value, schemaToCheck, errors);
   const { rules } = checks;
   if (!rules) return { errors: errors.list, warnings: [] };
   if (errors.list.some(({ reason }) => blocking.has(reason))) {
-    const why = "some validation rules were not checked because the object was invalid; correct the existing errors to complete validation";
+    const why =
+      "some validation rules were not checked because the object was invalid; correct the existing errors to complete validation";
     errors.invalid("<nil>", null, why);
     return { errors: errors.list, warnings: [] };
   }
@@ -76,12 +88,18 @@ function fails(check: typeof checkEmbedded, value: Json, schema: JSONSchemaProps
 
 const MAX_REPLICAS = 2 ** 31 - 1;
 
-function checkScale(scale: CustomResourceSubresourceScale, object: KubeObject, errors: Errors, subresource: string): void {
+function checkScale(
+  scale: CustomResourceSubresourceScale,
+  object: KubeObject,
+  errors: Errors,
+  subresource: string,
+): void {
   const replicas = (path: string) => {
     const { value, error } = integerAt(object, path);
     if (error) errors.invalid(path, 0, error);
     else if (value < 0) errors.invalid(path, value, "should be a non-negative integer");
-    else if (value > MAX_REPLICAS) errors.invalid(path, value, `should be less than or equal to ${MAX_REPLICAS}`);
+    else if (value > MAX_REPLICAS)
+      errors.invalid(path, value, `should be less than or equal to ${MAX_REPLICAS}`);
   };
   if (subresource !== "status") replicas(scale.specReplicasPath);
   replicas(scale.statusReplicasPath);

@@ -1,29 +1,48 @@
-// Converts stored custom resources, which may have another version or predate the schema, to a served version.
+// Converts stored custom resources, which may have another version or predate the schema, to a
+// served version.
 import { copy, deepEqual, deepFreeze } from "../../../api/equal.ts";
-import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import type {
+  CustomResourceDefinition,
+  JSONSchemaProps,
+} from "../../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import type { MutableObject } from "../../model/object.ts";
 import type { VersionConverter } from "../../registry/versions.ts";
-import { dropNulls, fillDefaults, isNormalized, type Json, prune, prunedForStorage } from "../schema/fields.ts";
+import {
+  dropNulls,
+  fillDefaults,
+  isNormalized,
+  type Json,
+  prune,
+  prunedForStorage,
+} from "../schema/fields.ts";
 import { Converter, type SendReview } from "./conversion.ts";
 import { schemaOfVersion } from "./schema.ts";
 
-export function createVersionConverter(definition: CustomResourceDefinition, version: string, sendReview: SendReview): VersionConverter {
+export function createVersionConverter(
+  definition: CustomResourceDefinition,
+  version: string,
+  sendReview: SendReview,
+): VersionConverter {
   const { spec } = definition;
-  const schemas = new Map(spec.versions.map((v) => [`${spec.group}/${v.name}`, schemaOfVersion(spec, v)]));
+  const schemas = new Map(
+    spec.versions.map((v) => [`${spec.group}/${v.name}`, schemaOfVersion(spec, v)]),
+  );
   const served = `${spec.group}/${version}`;
   const storage = `${spec.group}/${(spec.versions.find((v) => v.storage) ?? spec.versions[0]!).name}`;
   /** Prunes and defaults an object with its own version's current schema. */
   const normalize = (stored: KubeObject) => {
     const schema = schemas.get(stored.apiVersion ?? "");
-    if (schema && stored.metadata.generation && isNormalized(stored as unknown as Json, schema)) return stored;
+    if (schema && stored.metadata.generation && isNormalized(stored as unknown as Json, schema))
+      return stored;
     const object = copy(stored) as KubeObject;
     object.metadata.generation ??= 1;
     pruneToSchema(object, schema);
     fillDefaults(object as unknown as Json, schema);
     return object;
   };
-  const frozen = (object: KubeObject, stored: KubeObject) => (deepEqual(object, stored) ? stored : deepFreeze(object as KubeObject));
+  const frozen = (object: KubeObject, stored: KubeObject) =>
+    deepEqual(object, stored) ? stored : deepFreeze(object as KubeObject);
   /** Adapts a converted object to its new version's schema. */
   const toVersion = (object: KubeObject, apiVersion: string): MutableObject => {
     const next = { ...(copy(object) as KubeObject), apiVersion };
@@ -32,19 +51,28 @@ export function createVersionConverter(definition: CustomResourceDefinition, ver
   };
   if (spec.conversion?.strategy !== "Webhook")
     return {
-      convertLocally: (stored) => frozen(stored.apiVersion === served ? normalize(stored) : toVersion(normalize(stored), served), stored),
-      toStorage: (object) => (served === storage ? prunedForStorage(object, schemas.get(storage)) : toVersion(object, storage)),
+      convertLocally: (stored) =>
+        frozen(
+          stored.apiVersion === served ? normalize(stored) : toVersion(normalize(stored), served),
+          stored,
+        ),
+      toStorage: (object) =>
+        served === storage
+          ? prunedForStorage(object, schemas.get(storage))
+          : toVersion(object, storage),
     };
   const converter = new Converter(definition, sendReview);
   return {
-    convertLocally: (stored) => (stored.apiVersion === served ? frozen(normalize(stored), stored) : undefined),
+    convertLocally: (stored) =>
+      stored.apiVersion === served ? frozen(normalize(stored), stored) : undefined,
     async convertByWebhook(stored) {
       const converted = await converter.convert(stored.map(normalize), served);
       return converted.map((object) => deepFreeze(toVersion(object, served)));
     },
     async convert(object, apiVersion) {
       // As upstream, convert through the request's version.
-      for (const to of [served, apiVersion]) if (object.apiVersion !== to) object = (await converter.convert([object], to))[0]!;
+      for (const to of [served, apiVersion])
+        if (object.apiVersion !== to) object = (await converter.convert([object], to))[0]!;
       return object;
     },
     async toStorage(object) {

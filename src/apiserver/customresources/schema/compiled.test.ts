@@ -39,8 +39,17 @@ const keywords: Record<string, readonly unknown[]> = {
 };
 
 function anySchema(depth: number): JSONSchemaProps {
-  const type = pick(["string", "integer", "number", "boolean", undefined, ...(depth > 0 ? ["array", "array", "object", "object"] : [])]);
-  const schema: JSONSchemaProps = Object.fromEntries(some(() => pick(Object.entries(keywords))).map(([key, of]) => [key, pick(of)]));
+  const type = pick([
+    "string",
+    "integer",
+    "number",
+    "boolean",
+    undefined,
+    ...(depth > 0 ? ["array", "array", "object", "object"] : []),
+  ]);
+  const schema: JSONSchemaProps = Object.fromEntries(
+    some(() => pick(Object.entries(keywords))).map(([key, of]) => [key, pick(of)]),
+  );
   if (type) schema.type = type;
   if (type === "array") {
     schema.items = anySchema(depth - 1);
@@ -56,11 +65,16 @@ function anySchema(depth: number): JSONSchemaProps {
 
 /** Generates a random value, which usually has the schema's type. */
 function valueFor(schema: JSONSchemaProps | undefined): Json {
-  if (!schema?.type || random() < 0.1) return pick<Json>([null, true, [], {}, pick(texts), pick(numbers)]);
+  if (!schema?.type || random() < 0.1)
+    return pick<Json>([null, true, [], {}, pick(texts), pick(numbers)]);
   if (schema.type === "array") return some(() => valueFor(itemsOf(schema)));
   if (schema.type === "object")
-    return Object.fromEntries(some(() => pick(names)).map((name) => [name, valueFor(fieldSchemaOf(schema, name))]));
-  return pick<Json>(schema.type === "string" ? texts : schema.type === "boolean" ? [true, false] : numbers);
+    return Object.fromEntries(
+      some(() => pick(names)).map((name) => [name, valueFor(fieldSchemaOf(schema, name))]),
+    );
+  return pick<Json>(
+    schema.type === "string" ? texts : schema.type === "boolean" ? [true, false] : numbers,
+  );
 }
 
 test("a compiled schema accepts nothing in which the checks find an error, and nearly all the rest", () => {

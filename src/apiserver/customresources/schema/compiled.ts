@@ -22,15 +22,24 @@ type Compile = (schema: JSONSchemaProps, gates: FeatureGates) => Accepts;
 const compiled = new WeakMap<JSONSchemaProps, { gates: FeatureGates; accepts: Accepts }>();
 
 /**
- * Returns true only if checkSchema, checkLists and checkEmbedded would find no error. If it returns false, the value may still
- * be valid, and the caller must run those checks. The compiled schema is cached, so the schema must not change afterwards.
+ * Returns true only if checkSchema, checkLists and checkEmbedded would find no error. If it returns
+ * false, the value may still be valid, and the caller must run those checks. The compiled schema is
+ * cached, so the schema must not change afterwards.
  */
-export function passesFastValidation(value: Json, schema: JSONSchemaProps, gates: FeatureGates): boolean {
-  if (compiled.get(schema)?.gates !== gates) compiled.set(schema, { gates, accepts: compileSchema(schema, gates) });
+export function passesFastValidation(
+  value: Json,
+  schema: JSONSchemaProps,
+  gates: FeatureGates,
+): boolean {
+  if (compiled.get(schema)?.gates !== gates)
+    compiled.set(schema, { gates, accepts: compileSchema(schema, gates) });
   return compiled.get(schema)!.accepts(value);
 }
 
-/** Each subschema is compiled on first use, because schemas are large and objects use little of them. */
+/**
+ * Each subschema is compiled on first use, because schemas are large and objects use little of
+ * them.
+ */
 const compileSchema: Compile = (schema, gates) => {
   let acceptsValue: Accepts | undefined;
   return (value) => {
@@ -44,11 +53,15 @@ const knownKeywords: ReadonlySet<string> = new Set([
   ...["type", "format", "nullable", "default", "description", "title", "example", "externalDocs"],
   ...["enum", "pattern", "minLength", "maxLength", "minimum", "maximum"],
   ...["items", "minItems", "maxItems", "properties", "additionalProperties", "required"],
-  ...["list-type", "list-map-keys", "map-type", "preserve-unknown-fields", "validations"].map((name) => `x-kubernetes-${name}`),
+  ...["list-type", "list-map-keys", "map-type", "preserve-unknown-fields", "validations"].map(
+    (name) => `x-kubernetes-${name}`,
+  ),
 ]);
 
 function compilerOf(schema: JSONSchemaProps): Compile {
-  const isKnown = Object.keys(schema).every((key) => knownKeywords.has(key)) && (!schema.enum || schema.type === "string");
+  const isKnown =
+    Object.keys(schema).every((key) => knownKeywords.has(key)) &&
+    (!schema.enum || schema.type === "string");
   return (isKnown && compilers.get(schema.type)) || interpreted;
 }
 
@@ -76,7 +89,8 @@ const compileString: Compile = (schema, gates) => {
 const compileNumber: Compile = (schema, gates) => {
   const { type, minimum, maximum } = schema;
   const format = enforcedFormat(schema, gates);
-  const fitsFormat = (n: number | undefined) => !format || n === undefined || isInRange(n, type, format);
+  const fitsFormat = (n: number | undefined) =>
+    !format || n === undefined || isInRange(n, type, format);
   if (!fitsFormat(minimum) || !fitsFormat(maximum)) return interpreted(schema, gates);
   return (value) =>
     typeof value === "number" &&
@@ -87,12 +101,19 @@ const compileNumber: Compile = (schema, gates) => {
 };
 
 const compileArray: Compile = (schema, gates) => {
-  const { minItems = 0, maxItems = Infinity, "x-kubernetes-list-type": type, "x-kubernetes-list-map-keys": keys = [] } = schema;
+  const {
+    minItems = 0,
+    maxItems = Infinity,
+    "x-kubernetes-list-type": type,
+    "x-kubernetes-list-map-keys": keys = [],
+  } = schema;
   const items = itemsOf(schema);
   if (!items) return interpreted(schema, gates);
   const acceptsItem = compileSchema(items, gates);
-  const identity = (item: Json) => stringifyJson(type === "map" ? keys.map((key) => isObject(item) && (item[key] ?? null)) : item);
-  const isUnique = (all: Json[]) => all.length < 2 || new Set(all.map(identity)).size === all.length;
+  const identity = (item: Json) =>
+    stringifyJson(type === "map" ? keys.map((key) => isObject(item) && (item[key] ?? null)) : item);
+  const isUnique = (all: Json[]) =>
+    all.length < 2 || new Set(all.map(identity)).size === all.length;
   return (value) =>
     Array.isArray(value) &&
     value.length >= minItems &&
@@ -104,12 +125,18 @@ const compileArray: Compile = (schema, gates) => {
 
 const compileObject: Compile = (schema, gates) => {
   const { properties = {}, additionalProperties, required = [] } = schema;
-  const named = new Map(Object.entries(properties).map(([name, property]) => [name, compileSchema(property, gates)]));
-  const acceptsAdditional = typeof additionalProperties === "object" ? compileSchema(additionalProperties, gates) : undefined;
+  const named = new Map(
+    Object.entries(properties).map(([name, property]) => [name, compileSchema(property, gates)]),
+  );
+  const acceptsAdditional =
+    typeof additionalProperties === "object"
+      ? compileSchema(additionalProperties, gates)
+      : undefined;
   return (value) => {
     if (!isObject(value)) return false;
     for (const name of required) if (!Object.hasOwn(value, name)) return false;
-    for (const name in value) if ((named.get(name) ?? acceptsAdditional)?.(value[name]!) === false) return false;
+    for (const name in value)
+      if ((named.get(name) ?? acceptsAdditional)?.(value[name]!) === false) return false;
     return true;
   };
 };

@@ -13,8 +13,15 @@ export interface ResolvedField {
 /** Matches delimiters, single-quoted strings and bare names. */
 const TOKENS = /[.[\]]|'(?:\\.|[^'\\])*'|[^.[\]]+/g;
 
-/** Resolves a field path against a schema. Returns an error message if the path is malformed or the field does not exist. */
-export function findField(text: string, from: JSONSchemaProps, brackets = true): ResolvedField | { readonly error: string } {
+/**
+ * Resolves a field path against a schema. Returns an error message if the path is malformed or the
+ * field does not exist.
+ */
+export function findField(
+  text: string,
+  from: JSONSchemaProps,
+  brackets = true,
+): ResolvedField | { readonly error: string } {
   const parts = text.match(TOKENS) ?? [];
   let schema: JSONSchemaProps | undefined = from;
   let path = "";
@@ -34,7 +41,8 @@ export function findField(text: string, from: JSONSchemaProps, brackets = true):
   };
   for (let i = 0; i < parts.length; i++) {
     const [delimiter, name] = [parts[i], parts[i + 1]];
-    if (delimiter !== "." && delimiter !== "[") return { error: `expected [ or . but got: ${delimiter}` };
+    if (delimiter !== "." && delimiter !== "[")
+      return { error: `expected [ or . but got: ${delimiter}` };
     if (delimiter === "[" && !brackets) return { error: "array notation is not allowed" };
     if (name === undefined) return { error: "unexpected end of JSON path" };
     i++;
@@ -43,7 +51,8 @@ export function findField(text: string, from: JSONSchemaProps, brackets = true):
       continue;
     }
     if (!/^'.*'$/s.test(name)) return { error: `expected single quoted string but got ${name}` };
-    if (!step(name.slice(1, -1).replace(/\\(.)/g, "$1"))) return { error: "does not refer to a valid field" };
+    if (!step(name.slice(1, -1).replace(/\\(.)/g, "$1")))
+      return { error: "does not refer to a valid field" };
     const end = parts[++i];
     if (end === undefined) return { error: "unexpected end of JSON path" };
     if (end !== "]") return { error: `expected ] but got ${end}` };

@@ -33,15 +33,19 @@ const { value, schema } = fc.letrec<{ value: Json; schema: JSONSchemaProps }>((t
 
 test("an object that fits its schema is left alone by pruning and defaulting", () => {
   let fitting = 0;
-  const property = fc.property(fc.dictionary(names, value, { minKeys: 1 }), schema, (object, given) => {
-    if (!isNormalized(object, given)) return true;
-    fitting++;
-    const next = structuredClone<Json>(object);
-    prune(next, given);
-    dropNulls(next, given);
-    fillDefaults(next, given);
-    return deepEqual(next, object);
-  });
+  const property = fc.property(
+    fc.dictionary(names, value, { minKeys: 1 }),
+    schema,
+    (object, given) => {
+      if (!isNormalized(object, given)) return true;
+      fitting++;
+      const next = structuredClone<Json>(object);
+      prune(next, given);
+      dropNulls(next, given);
+      fillDefaults(next, given);
+      return deepEqual(next, object);
+    },
+  );
   fc.assert(property, { numRuns: rounds(3000) });
   expect(fitting).toBeGreaterThan(300);
 });

@@ -10,7 +10,10 @@ export type Json = null | boolean | number | string | Json[] | { [name: string]:
 const metaFields: ReadonlySet<string> = new Set(["apiVersion", "kind", "metadata"]);
 
 /** The schema of a field, if it has one. */
-export function fieldSchemaOf(schema: JSONSchemaProps | undefined, name: string): JSONSchemaProps | undefined {
+export function fieldSchemaOf(
+  schema: JSONSchemaProps | undefined,
+  name: string,
+): JSONSchemaProps | undefined {
   const { properties, additionalProperties } = schema ?? {};
   if (properties && Object.hasOwn(properties, name)) return properties[name];
   return typeof additionalProperties === "object" ? additionalProperties : undefined;
@@ -28,8 +31,14 @@ export function prune(object: Json, schema: JSONSchemaProps | undefined): string
   return removed.sort();
 }
 
-/** Prunes an object for storage, without mutating it. The result of a server-side apply keeps unknown fields and nulls until then. */
-export function prunedForStorage<T extends object>(object: T, schema: JSONSchemaProps | undefined): T {
+/**
+ * Prunes an object for storage, without mutating it. The result of a server-side apply keeps
+ * unknown fields and nulls until then.
+ */
+export function prunedForStorage<T extends object>(
+  object: T,
+  schema: JSONSchemaProps | undefined,
+): T {
   if (!schema || isNormalized(object as Json, schema)) return object;
   const pruned = copy<unknown>(object);
   prune(pruned as Json, schema);
@@ -38,17 +47,26 @@ export function prunedForStorage<T extends object>(object: T, schema: JSONSchema
 }
 
 /** @param isInPreservingList whether an enclosing list preserves unknown fields */
-function pruneValue(value: Json, schema: JSONSchemaProps | undefined, path: string, removed: string[], isInPreservingList = false): void {
-  const preservesUnknown = isInPreservingList || schema?.["x-kubernetes-preserve-unknown-fields"] === true;
+function pruneValue(
+  value: Json,
+  schema: JSONSchemaProps | undefined,
+  path: string,
+  removed: string[],
+  isInPreservingList = false,
+): void {
+  const preservesUnknown =
+    isInPreservingList || schema?.["x-kubernetes-preserve-unknown-fields"] === true;
   if (preservesUnknown && !schema) return;
   if (Array.isArray(value))
-    for (const [i, item] of value.entries()) pruneValue(item, itemsOf(schema), `${path}[${i}]`, removed, preservesUnknown);
+    for (const [i, item] of value.entries())
+      pruneValue(item, itemsOf(schema), `${path}[${i}]`, removed, preservesUnknown);
   if (!isObject(value)) return;
   for (const name in value) {
     if (schema?.["x-kubernetes-embedded-resource"] && metaFields.has(name)) continue;
     const fieldSchema = fieldSchemaOf(schema, name);
     const at = child(path, name);
-    if (fieldSchema || schema?.additionalProperties === true) pruneValue(value[name]!, fieldSchema, at, removed);
+    if (fieldSchema || schema?.additionalProperties === true)
+      pruneValue(value[name]!, fieldSchema, at, removed);
     else if (!preservesUnknown) {
       delete value[name];
       if (removed.length < MAX_STRICT_ERRORS) removed.push(at);
@@ -66,25 +84,38 @@ export function dropNulls(value: Json, schema: JSONSchemaProps | undefined): voi
     for (const name in value) {
       const field = value[name]!;
       const fieldSchema = fieldSchemaOf(schema, name);
-      if (isUnwantedNull(field, fieldSchema) && fieldSchema!.default === undefined) delete value[name];
+      if (isUnwantedNull(field, fieldSchema) && fieldSchema!.default === undefined)
+        delete value[name];
       else dropNulls(field, fieldSchema);
     }
 }
 
 /**
  * Applies the schema's defaults recursively, also inside defaulted values.
- * @param isRequest if true, throws 413 when the defaults exceed MAX_EXPANSION_BYTES. Stored objects have no limit, to stay readable.
+ * @param isRequest if true, throws 413 when the defaults exceed MAX_EXPANSION_BYTES. Stored objects
+ *   have no limit, to stay readable.
  */
-export function fillDefaults(value: Json, schema: JSONSchemaProps | undefined, isRequest = false): void {
+export function fillDefaults(
+  value: Json,
+  schema: JSONSchemaProps | undefined,
+  isRequest = false,
+): void {
   let added = 0;
   fill(value, schema, ({ default: given }) => {
     if (isRequest) added += jsonSize(given, MAX_EXPANSION_BYTES);
-    if (added > MAX_EXPANSION_BYTES) throw entityTooLarge(`the defaults of the schema may add at most ${MAX_EXPANSION_BYTES} bytes`);
+    if (added > MAX_EXPANSION_BYTES)
+      throw entityTooLarge(
+        `the defaults of the schema may add at most ${MAX_EXPANSION_BYTES} bytes`,
+      );
     return copy(given) as Json;
   });
 }
 
-function fill(value: Json, schema: JSONSchemaProps | undefined, defaultOf: (schema: JSONSchemaProps) => Json): void {
+function fill(
+  value: Json,
+  schema: JSONSchemaProps | undefined,
+  defaultOf: (schema: JSONSchemaProps) => Json,
+): void {
   if (!schema) return;
   if (Array.isArray(value)) {
     const items = itemsOf(schema);
@@ -98,25 +129,39 @@ function fill(value: Json, schema: JSONSchemaProps | undefined, defaultOf: (sche
   for (const name in schema.properties) {
     const property = schema.properties[name]!;
     if (property.default === undefined) continue;
-    if (!Object.hasOwn(value, name) || isUnwantedNull(value[name], property)) value[name] = defaultOf(property);
+    if (!Object.hasOwn(value, name) || isUnwantedNull(value[name], property))
+      value[name] = defaultOf(property);
   }
   for (const name of Object.keys(value)) {
     const fieldSchema = fieldSchemaOf(schema, name);
-    if (isUnwantedNull(value[name], fieldSchema) && fieldSchema!.default !== undefined) value[name] = defaultOf(fieldSchema!);
+    if (isUnwantedNull(value[name], fieldSchema) && fieldSchema!.default !== undefined)
+      value[name] = defaultOf(fieldSchema!);
     fill(value[name]!, fieldSchema, defaultOf);
   }
 }
 
-/** True only if pruning, dropping nulls and defaulting would all leave an object as it is. Copies nothing. */
-export const isNormalized = (object: Json, schema: JSONSchemaProps): boolean => isValueNormalized(object, schema, false, true);
+/**
+ * True only if pruning, dropping nulls and defaulting would all leave an object as it is. Copies
+ * nothing.
+ */
+export const isNormalized = (object: Json, schema: JSONSchemaProps): boolean =>
+  isValueNormalized(object, schema, false, true);
 
-function isValueNormalized(value: Json, schema: JSONSchemaProps | undefined, isInPreservingList: boolean, isResource = false): boolean {
+function isValueNormalized(
+  value: Json,
+  schema: JSONSchemaProps | undefined,
+  isInPreservingList: boolean,
+  isResource = false,
+): boolean {
   if (typeof value !== "object" || value === null) return !isUnwantedNull(value, schema);
-  const preservesUnknown = isInPreservingList || schema?.["x-kubernetes-preserve-unknown-fields"] === true;
+  const preservesUnknown =
+    isInPreservingList || schema?.["x-kubernetes-preserve-unknown-fields"] === true;
   if (preservesUnknown && !schema) return true;
-  if (Array.isArray(value)) return value.every((item) => isValueNormalized(item, itemsOf(schema), preservesUnknown));
+  if (Array.isArray(value))
+    return value.every((item) => isValueNormalized(item, itemsOf(schema), preservesUnknown));
   const properties = schema?.properties;
-  for (const name in properties) if (properties[name]!.default !== undefined && !Object.hasOwn(value, name)) return false;
+  for (const name in properties)
+    if (properties[name]!.default !== undefined && !Object.hasOwn(value, name)) return false;
   const hasMeta = isResource || schema?.["x-kubernetes-embedded-resource"] === true;
   for (const name in value) {
     const fieldSchema = fieldSchemaOf(schema, name);

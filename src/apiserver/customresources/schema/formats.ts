@@ -7,14 +7,23 @@ import { isRequestUri } from "../../../api/rules/url.ts";
 
 const matches = (pattern: RegExp) => (text: string) => pattern.test(text);
 const uuid = (version: string, variant = "[0-9a-f]") =>
-  matches(new RegExp(`^[0-9a-f]{8}-?[0-9a-f]{4}-?${version}[0-9a-f]{3}-?${variant}[0-9a-f]{3}-?[0-9a-f]{12}$`, "i"));
+  matches(
+    new RegExp(
+      `^[0-9a-f]{8}-?[0-9a-f]{4}-?${version}[0-9a-f]{3}-?${variant}[0-9a-f]{3}-?[0-9a-f]{12}$`,
+      "i",
+    ),
+  );
 
 /** Upstream accepts leading zeros in IP addresses. */
 const withoutZeros = (text: string) => text.replace(/(?<=^|\.)0+(?=\d)/g, "");
 
 function isDate(text: string): boolean {
   const date = new Date(`${text}T00:00:00Z`);
-  return /^\d{4}-\d\d-\d\d$/.test(text) && !Number.isNaN(date.getTime()) && date.toISOString().startsWith(text);
+  return (
+    /^\d{4}-\d\d-\d\d$/.test(text) &&
+    !Number.isNaN(date.getTime()) &&
+    date.toISOString().startsWith(text)
+  );
 }
 
 function isDateTime(text: string): boolean {
@@ -42,12 +51,17 @@ const digits = (text: string) => text.replace(/[^0-9]/g, "");
 function isIsbn10(text: string): boolean {
   const code = text.replace(/[ -]/g, "");
   if (!/^\d{9}[\dX]$/.test(code)) return false;
-  return [...code].reduce((sum, c, i) => sum + (c === "X" ? 10 : Number(c)) * (i + 1), 0) % 11 === 0;
+  return (
+    [...code].reduce((sum, c, i) => sum + (c === "X" ? 10 : Number(c)) * (i + 1), 0) % 11 === 0
+  );
 }
 
 function isIsbn13(text: string): boolean {
   const code = text.replace(/[ -]/g, "");
-  return /^\d{13}$/.test(code) && [...code].reduce((sum, c, i) => sum + Number(c) * (i % 2 === 0 ? 1 : 3), 0) % 10 === 0;
+  return (
+    /^\d{13}$/.test(code) &&
+    [...code].reduce((sum, c, i) => sum + Number(c) * (i % 2 === 0 ? 1 : 3), 0) % 10 === 0
+  );
 }
 
 /** Validates a credit card number's issuer prefix and Luhn checksum. */
@@ -65,7 +79,8 @@ function isCreditCard(text: string): boolean {
 /** Matches a single label, or several labels of which the last has only letters. */
 const HOSTNAME =
   /^(?:[\p{L}\p{S}\d](?:-?[\p{L}\p{S}\d]{0,62})?|(?:[\p{L}\p{S}\d](?:[\p{L}\p{S}\d-]{0,61}[\p{L}\p{S}\d])?\.)+\p{L}{2,63})$/u;
-const isHostname = (text: string) => text.length <= 255 && HOSTNAME.test(text) && text.split(".").every((label) => label.length <= 63);
+const isHostname = (text: string) =>
+  text.length <= 255 && HOSTNAME.test(text) && text.split(".").every((label) => label.length <= 63);
 
 const isCidr = (text: string) => {
   const [, ip = "", bits = ""] = /^([^/]+)\/(\d{1,3})$/.exec(text) ?? [];
@@ -94,7 +109,9 @@ const formats: Readonly<Record<string, (text: string) => boolean>> = {
   creditcard: isCreditCard,
   ssn: matches(/^\d{3}[- ]?\d{2}[- ]?\d{4}$/),
   hexcolor: matches(/^#?(?:[0-9a-fA-F]{3}|[0-9a-fA-F]{6})$/),
-  rgbcolor: matches(/^rgb\(\s*(?:\d{1,2}|1\d\d|2[0-4]\d|25[0-5])\s*(?:,\s*(?:\d{1,2}|1\d\d|2[0-4]\d|25[0-5])\s*){2}\)$/),
+  rgbcolor: matches(
+    /^rgb\(\s*(?:\d{1,2}|1\d\d|2[0-4]\d|25[0-5])\s*(?:,\s*(?:\d{1,2}|1\d\d|2[0-4]\d|25[0-5])\s*){2}\)$/,
+  ),
   byte: matches(/^(?!$)(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/),
   password: () => true,
   date: isDate,
@@ -106,10 +123,12 @@ const formats: Readonly<Record<string, (text: string) => boolean>> = {
 
 const normalizeName = (format: string) => format.replaceAll("-", "");
 
-export const isKnownFormat = (format: string): boolean => Object.hasOwn(formats, normalizeName(format));
+export const isKnownFormat = (format: string): boolean =>
+  Object.hasOwn(formats, normalizeName(format));
 
 /** Whether a string matches a format. True for unknown formats. */
-export const hasFormat = (text: string, format: string): boolean => !isKnownFormat(format) || formats[normalizeName(format)]!(text);
+export const hasFormat = (text: string, format: string): boolean =>
+  !isKnownFormat(format) || formats[normalizeName(format)]!(text);
 
 /** Go decodes any other number as a float64, which is not of the type integer. */
 export const isInt64 = (n: number): boolean => Number.isInteger(n) && Math.abs(n) < 2 ** 63;
@@ -128,8 +147,14 @@ const ranges: ReadonlyMap<string, (n: number | bigint) => boolean> = new Map([
 export const isInRange = (n: number | bigint, type: string | undefined, format: string): boolean =>
   ranges.get(`${type}/${format}`)?.(n) ?? true;
 
-/** The format of a schema, if values are validated against it. Numeric formats are validated from 1.36 on. */
-export function enforcedFormat({ type, format }: JSONSchemaProps, gates: FeatureGates): string | undefined {
+/**
+ * The format of a schema, if values are validated against it. Numeric formats are validated from
+ * 1.36 on.
+ */
+export function enforcedFormat(
+  { type, format }: JSONSchemaProps,
+  gates: FeatureGates,
+): string | undefined {
   if (!format || (format.startsWith("k8s") && !gates.has("CRDNameFormats"))) return undefined;
   const isText = !type || type === "string" || !gates.has("CRDNumericFormats");
   return (isText ? isKnownFormat(format) : ranges.has(`${type}/${format}`)) ? format : undefined;

@@ -4,7 +4,12 @@ import type { Errors } from "../../../api/validation/errors.ts";
 import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { fieldSchemaOf, itemsOf, type Json } from "./fields.ts";
 
-export function checkLists(value: Json, schema: JSONSchemaProps | undefined, errors: Errors, at = ""): void {
+export function checkLists(
+  value: Json,
+  schema: JSONSchemaProps | undefined,
+  errors: Errors,
+  at = "",
+): void {
   if (!schema || typeof value !== "object" || value === null) return;
   if (!Array.isArray(value)) {
     for (const name in value) {
@@ -16,17 +21,33 @@ export function checkLists(value: Json, schema: JSONSchemaProps | undefined, err
     }
     return;
   }
-  if (schema["x-kubernetes-list-type"] === "set") for (const i of duplicateIndexes(value)) errors.duplicate(`${at}[${i}]`, value[i]);
-  if (schema["x-kubernetes-list-type"] === "map") checkKeys(value, schema["x-kubernetes-list-map-keys"] ?? [], errors, at);
+  if (schema["x-kubernetes-list-type"] === "set")
+    for (const i of duplicateIndexes(value)) errors.duplicate(`${at}[${i}]`, value[i]);
+  if (schema["x-kubernetes-list-type"] === "map")
+    checkKeys(value, schema["x-kubernetes-list-map-keys"] ?? [], errors, at);
   for (const [i, item] of value.entries()) checkLists(item, itemsOf(schema), errors, `${at}[${i}]`);
 }
 
-function checkKeys(items: readonly Json[], keys: readonly string[], errors: Errors, at: string): void {
-  const nonObject = items.findIndex((item) => item !== null && (typeof item !== "object" || Array.isArray(item)));
-  if (nonObject >= 0) return errors.invalid(`${at}[${nonObject}]`, items[nonObject], "must be an object for an array of list-type map");
+function checkKeys(
+  items: readonly Json[],
+  keys: readonly string[],
+  errors: Errors,
+  at: string,
+): void {
+  const nonObject = items.findIndex(
+    (item) => item !== null && (typeof item !== "object" || Array.isArray(item)),
+  );
+  if (nonObject >= 0)
+    return errors.invalid(
+      `${at}[${nonObject}]`,
+      items[nonObject],
+      "must be an object for an array of list-type map",
+    );
   const identities = items.map((item) => {
     const object = (item ?? {}) as { [name: string]: Json };
-    return Object.fromEntries(keys.flatMap((key) => (Object.hasOwn(object, key) ? [[key, object[key]!]] : [])));
+    return Object.fromEntries(
+      keys.flatMap((key) => (Object.hasOwn(object, key) ? [[key, object[key]!]] : [])),
+    );
   });
   for (const i of duplicateIndexes(identities)) errors.duplicate(`${at}[${i}]`, identities[i]);
 }

@@ -49,10 +49,17 @@ export interface CelRuleTree {
 type RuleOptions = Pick<Environment, "isNew" | "version">;
 
 /** Compiles the rules of a schema and its descendants. Returns undefined if there are none. */
-export function compileRules(schema: JSONSchemaProps | undefined, isRoot = false, options: RuleOptions = {}): CelRuleTree | undefined {
+export function compileRules(
+  schema: JSONSchemaProps | undefined,
+  isRoot = false,
+  options: RuleOptions = {},
+): CelRuleTree | undefined {
   if (!schema) return undefined;
   const rules = (schema["x-kubernetes-validations"] ?? []).filter(({ rule }) => rule.trim() !== "");
-  const type = rules.length > 0 ? typeOfSchema(schema as Schema, isRoot || schema["x-kubernetes-embedded-resource"] === true) : undefined;
+  const type =
+    rules.length > 0
+      ? typeOfSchema(schema as Schema, isRoot || schema["x-kubernetes-embedded-resource"] === true)
+      : undefined;
   const nodeRules = type ? rules.map((rule) => compileRule(rule, type, options)) : [];
   const properties = new Map<string, CelRuleTree>();
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
@@ -60,9 +67,19 @@ export function compileRules(schema: JSONSchemaProps | undefined, isRoot = false
     if (child) properties.set(name, child);
   }
   const items = compileRules(itemsOf(schema), false, options);
-  const values = typeof schema.additionalProperties === "object" ? compileRules(schema.additionalProperties, false, options) : undefined;
+  const values =
+    typeof schema.additionalProperties === "object"
+      ? compileRules(schema.additionalProperties, false, options)
+      : undefined;
   if (nodeRules.length === 0 && properties.size === 0 && !items && !values) return undefined;
-  return { schema, nodeRules, properties, isRoot, ...(items && { items }), ...(values && { values }) };
+  return {
+    schema,
+    nodeRules,
+    properties,
+    isRoot,
+    ...(items && { items }),
+    ...(values && { values }),
+  };
 }
 
 export const checkRuleType = ({ kind }: types.Type): string | undefined =>
@@ -71,8 +88,14 @@ export const checkRuleType = ({ kind }: types.Type): string | undefined =>
 function compileRule(rule: ValidationRule, self: types.Type, options: RuleOptions): Rule {
   const variables = { self, oldSelf: rule.optionalOldSelf ? types.optional(self) : self };
   const started = performance.now();
-  const compiled = compileExpression(rule.rule, { ...options, variables, checkResultType: checkRuleType });
-  const message = rule.messageExpression ? compileExpression(rule.messageExpression, { ...options, variables }) : undefined;
+  const compiled = compileExpression(rule.rule, {
+    ...options,
+    variables,
+    checkResultType: checkRuleType,
+  });
+  const message = rule.messageExpression
+    ? compileExpression(rule.messageExpression, { ...options, variables })
+    : undefined;
   celMetrics.compilation.observe(secondsSince(started));
   return { rule, compiled, ...(message && !("error" in message) && { message }) };
 }
@@ -82,11 +105,19 @@ class CostBudgetExhausted extends Error {}
 
 export interface RuleResults {
   readonly errors: readonly FieldError[];
-  /** Rule failures that validation ratcheting downgraded to warnings, because the update did not change the value. */
+  /**
+   * Rule failures that validation ratcheting downgraded to warnings, because the update did not
+   * change the value.
+   */
   readonly warnings: readonly string[];
 }
 
-export function checkRules(object: Json, rules: CelRuleTree | undefined, old?: Json, gates?: FeatureGates): RuleResults {
+export function checkRules(
+  object: Json,
+  rules: CelRuleTree | undefined,
+  old?: Json,
+  gates?: FeatureGates,
+): RuleResults {
   const [run, started] = [new RuleEvaluator(gates), performance.now()];
   try {
     if (rules) run.check(object, rules, "", old === undefined ? undefined : { value: old }, false);
@@ -107,13 +138,21 @@ class RuleEvaluator {
   }
 
   /** @param unchanged whether an enclosing value is unchanged */
-  check(value: Json, rules: CelRuleTree, at: string, before: CorrelatedOldValue | undefined, unchanged: boolean): void {
+  check(
+    value: Json,
+    rules: CelRuleTree,
+    at: string,
+    before: CorrelatedOldValue | undefined,
+    unchanged: boolean,
+  ): void {
     if (value === null) return;
     const same = before ? isUnchanged(value, before, rules.schema) : unchanged;
     this.#checkOwnRules(value, rules, at, before, same);
     if (Array.isArray(value)) {
       const found = before && correlateOldItems(rules.schema, before.value);
-      if (rules.items) for (const [i, item] of value.entries()) this.check(item, rules.items, `${at}[${i}]`, found?.(item), same);
+      if (rules.items)
+        for (const [i, item] of value.entries())
+          this.check(item, rules.items, `${at}[${i}]`, found?.(item), same);
       return;
     }
     if (!isObject(value)) return;
@@ -121,9 +160,11 @@ class RuleEvaluator {
     const oldValueOf = (name: string): CorrelatedOldValue | undefined =>
       old && Object.hasOwn(old, name) ? { value: old[name]! } : undefined;
     if (rules.values)
-      for (const [name, field] of Object.entries(value)) this.check(field, rules.values, `${at}[${name}]`, oldValueOf(name), same);
+      for (const [name, field] of Object.entries(value))
+        this.check(field, rules.values, `${at}[${name}]`, oldValueOf(name), same);
     for (const [name, child] of rules.properties)
-      if (Object.hasOwn(value, name)) this.check(value[name]!, child, at === "" ? name : `${at}.${name}`, oldValueOf(name), same);
+      if (Object.hasOwn(value, name))
+        this.check(value[name]!, child, at === "" ? name : `${at}.${name}`, oldValueOf(name), same);
   }
 
   #checkOwnRules(
@@ -139,9 +180,14 @@ class RuleEvaluator {
     const selfSchema = (isRoot ? withTypeAndObjectMeta(schema as Schema) : schema) as Schema;
     const self = lazy(() => fromJson(value, selfSchema));
     // A missing or null old value has no oldSelf.
-    const oldSelf = before && before.value !== null ? lazy(() => fromJson(before.value, selfSchema)) : undefined;
-    // Older versions of cel-go unwrap an object or a list in an optional variable to plain JSON, which has no formats or list types.
-    const losesSchema = oldSelf && typeof before?.value === "object" && !this.errors.gates.has("TypedOptionalOldSelf");
+    const oldSelf =
+      before && before.value !== null ? lazy(() => fromJson(before.value, selfSchema)) : undefined;
+    // Older versions of cel-go unwrap an object or a list in an optional variable to plain JSON,
+    // which has no formats or list types.
+    const losesSchema =
+      oldSelf &&
+      typeof before?.value === "object" &&
+      !this.errors.gates.has("TypedOptionalOldSelf");
     const optionalOldSelf = losesSchema ? lazy(() => fromUntypedJson(before.value)) : oldSelf;
     for (const { rule, compiled, message } of nodeRules) {
       if ("error" in compiled) {
@@ -150,17 +196,33 @@ class RuleEvaluator {
       }
       const isTransition = usesOldSelf(compiled);
       if (isTransition && !oldSelf && !rule.optionalOldSelf) continue;
-      const variables = bindVariables(self, rule.optionalOldSelf ? () => new Optional(optionalOldSelf?.()) : oldSelf);
+      const variables = bindVariables(
+        self,
+        rule.optionalOldSelf ? () => new Optional(optionalOldSelf?.()) : oldSelf,
+      );
       const trimmed = rule.message?.trim() || rule.rule.trim();
       const result = this.#evaluate(compiled, variables, field, type, trimmed);
       if (result === true || result === undefined) continue;
-      // As upstream, a message's oldSelf is never optional, and exists only if a rule of this node uses it too.
-      const messageVariables = bindVariables(self, nodeRules.some((other) => usesOldSelf(other.compiled)) ? oldSelf : undefined);
+      // As upstream, a message's oldSelf is never optional, and exists only if a rule of this node
+      // uses it too.
+      const messageVariables = bindVariables(
+        self,
+        nodeRules.some((other) => usesOldSelf(other.compiled)) ? oldSelf : undefined,
+      );
       const why =
-        (message && this.#evaluateMessage(message, messageVariables)) ?? (rule.message ? rule.message.trim() : `failed rule: ${trimmed}`);
+        (message && this.#evaluateMessage(message, messageVariables)) ??
+        (rule.message ? rule.message.trim() : `failed rule: ${trimmed}`);
       const child = rule.fieldPath ? findField(rule.fieldPath, schema) : undefined;
-      const errorPath = child && "path" in child ? `${at}${at === "" || child.path.startsWith("[") ? "" : "."}${child.path}` : field;
-      const found = failure(errorPath, this.errors.gates.has("CELErrorShowsValue") ? value : type, why, rule.reason);
+      const errorPath =
+        child && "path" in child
+          ? `${at}${at === "" || child.path.startsWith("[") ? "" : "."}${child.path}`
+          : field;
+      const found = failure(
+        errorPath,
+        this.errors.gates.has("CELErrorShowsValue") ? value : type,
+        why,
+        rule.reason,
+      );
       // Ratcheting: an unchanged invalid value only causes a warning.
       if (!isTransition && unchanged) this.warnings.push(`${found.field}: ${found.message}`);
       else this.errors.list.push(found);
@@ -191,11 +253,19 @@ class RuleEvaluator {
       error = e;
     }
     if (meter.actualCost > this.#remainingBudget)
-      this.#abortEvaluation(field, type, `validation failed due to running out of cost budget, ${abortNotice}`);
+      this.#abortEvaluation(
+        field,
+        type,
+        `validation failed due to running out of cost budget, ${abortNotice}`,
+      );
     this.#remainingBudget -= meter.actualCost;
     if (!error) return result;
     if (error instanceof CostExceeded)
-      this.#abortEvaluation(field, type, `'${error.message}': ${abortNotice} due to call cost exceeds limit for rule: ${rule}`);
+      this.#abortEvaluation(
+        field,
+        type,
+        `'${error.message}': ${abortNotice} due to call cost exceeds limit for rule: ${rule}`,
+      );
     if (error.message.startsWith("no such overload"))
       this.errors.invalid(
         field,
@@ -207,12 +277,17 @@ class RuleEvaluator {
   }
 
   /** Returns undefined unless the expression yields a valid message. */
-  #evaluateMessage({ program }: CompiledExpression, variables: (name: string) => Value | undefined): string | undefined {
+  #evaluateMessage(
+    { program }: CompiledExpression,
+    variables: (name: string) => Value | undefined,
+  ): string | undefined {
     const meter = new CostTracker(PER_CALL_COST_LIMIT);
     try {
       const text = program(variables, meter);
       const trimmed = typeof text === "string" ? text.trim() : "";
-      return trimmed !== "" && Buffer.byteLength(trimmed) <= 5 * 1024 && !trimmed.includes("\n") ? trimmed : undefined;
+      return trimmed !== "" && Buffer.byteLength(trimmed) <= 5 * 1024 && !trimmed.includes("\n")
+        ? trimmed
+        : undefined;
     } catch (e) {
       if (!(e instanceof CelError || e instanceof CostExceeded)) throw e;
       return undefined;
@@ -222,9 +297,13 @@ class RuleEvaluator {
   }
 }
 
-const usesOldSelf = (compiled: Rule["compiled"]): boolean => !("error" in compiled) && compiled.usedVariables.has("oldSelf");
+const usesOldSelf = (compiled: Rule["compiled"]): boolean =>
+  !("error" in compiled) && compiled.usedVariables.has("oldSelf");
 
-function bindVariables(self: () => Value, oldSelf: (() => Value) | undefined): (name: string) => Value | undefined {
+function bindVariables(
+  self: () => Value,
+  oldSelf: (() => Value) | undefined,
+): (name: string) => Value | undefined {
   return (name) => (name === "self" ? self() : name === "oldSelf" ? oldSelf?.() : undefined);
 }
 
@@ -236,12 +315,18 @@ function lazy<T>(make: () => T): () => T {
   };
 }
 
-function failure(field: string, value: Json, detail: string, reason: ValidationRule["reason"]): FieldError {
+function failure(
+  field: string,
+  value: Json,
+  detail: string,
+  reason: ValidationRule["reason"],
+): FieldError {
   const errors = new Errors();
   if (reason === "FieldValueForbidden") errors.forbidden(field, detail);
   else if (reason === "FieldValueRequired") errors.required(field, detail);
   else if (reason === "FieldValueDuplicate") errors.duplicate(field, value);
-  else if (typeof value === "object") return { reason: "FieldValueInvalid", field, message: `Invalid value: ${detail}` };
+  else if (typeof value === "object")
+    return { reason: "FieldValueInvalid", field, message: `Invalid value: ${detail}` };
   else errors.invalid(field, value, detail);
   return errors.list[0]!;
 }

@@ -1,5 +1,5 @@
-// Checks that a CRD's schema is structural: every field has a type outside allOf, anyOf, oneOf and not. Pruning,
-// defaulting and OpenAPI depend on that.
+// Checks that a CRD's schema is structural: every field has a type outside allOf, anyOf, oneOf and
+// not. Pruning, defaulting and OpenAPI depend on that.
 import { compileRegex } from "../../../api/cel/library/regex.ts";
 import { CelError } from "../../../api/cel/mod.ts";
 import { deepEqual } from "../../../api/equal.ts";
@@ -10,13 +10,16 @@ import { itemsOf } from "./fields.ts";
 type Level = "root" | "item" | "field";
 
 const intOrString: readonly JSONSchemaProps[] = [{ type: "integer" }, { type: "string" }];
-const isIntOrString = (alternatives: readonly JSONSchemaProps[] | undefined) => deepEqual(alternatives, intOrString);
+const isIntOrString = (alternatives: readonly JSONSchemaProps[] | undefined) =>
+  deepEqual(alternatives, intOrString);
 
 export function checkStructural(schema: JSONSchemaProps, errors: Errors, at: string): void {
   const structuralErrors = new Errors();
   checkLevel(schema, structuralErrors, at, "root");
   checkComplete(schema, schema, structuralErrors, at);
-  structuralErrors.list.sort((a, b) => (`${a.field}: ${a.message}` < `${b.field}: ${b.message}` ? -1 : 1));
+  structuralErrors.list.sort((a, b) =>
+    `${a.field}: ${a.message}` < `${b.field}: ${b.message}` ? -1 : 1,
+  );
   errors.list.push(...structuralErrors.list);
 }
 
@@ -34,23 +37,44 @@ function checkLevel(schema: JSONSchemaProps, errors: Errors, at: string, level: 
   const allowsIntOrString = schema["x-kubernetes-int-or-string"] === true;
   if (type === "array" && !items) errors.required(`${at}.items`, "must be specified");
   if (items) checkLevel(items, errors, `${at}.items`, "item");
-  for (const [name, property] of Object.entries(properties)) checkLevel(property, errors, `${at}.properties[${name}]`, "field");
+  for (const [name, property] of Object.entries(properties))
+    checkLevel(property, errors, `${at}.properties[${name}]`, "field");
   if (additionalProperties !== undefined && level === "root")
     errors.forbidden(`${at}.additionalProperties`, "must not be used at the root");
-  if (typeof additionalProperties === "object") checkLevel(additionalProperties, errors, `${at}.additionalProperties`, "field");
+  if (typeof additionalProperties === "object")
+    checkLevel(additionalProperties, errors, `${at}.additionalProperties`, "field");
   if (allowsIntOrString && preservesUnknown)
-    errors.invalid(`${at}.x-kubernetes-preserve-unknown-fields`, true, "must be false if x-kubernetes-int-or-string is true");
+    errors.invalid(
+      `${at}.x-kubernetes-preserve-unknown-fields`,
+      true,
+      "must be false if x-kubernetes-int-or-string is true",
+    );
   if (allowsIntOrString && embedded)
-    errors.invalid(`${at}.x-kubernetes-embedded-resource`, true, "must be false if x-kubernetes-int-or-string is true");
-  checkValues(schema, errors, at, isIntOrString(schema.anyOf), isIntOrString(schema.allOf?.[0]?.anyOf));
+    errors.invalid(
+      `${at}.x-kubernetes-embedded-resource`,
+      true,
+      "must be false if x-kubernetes-int-or-string is true",
+    );
+  checkValues(
+    schema,
+    errors,
+    at,
+    isIntOrString(schema.anyOf),
+    isIntOrString(schema.allOf?.[0]?.anyOf),
+  );
   if (embedded && type !== "object") {
     const why = "must be object if x-kubernetes-embedded-resource is true";
     if (type === "") errors.required(`${at}.type`, why);
     else errors.invalid(`${at}.type`, type, why);
-  } else if (type === "" && !allowsIntOrString && !preservesUnknown) errors.required(`${at}.type`, needsType[level]);
+  } else if (type === "" && !allowsIntOrString && !preservesUnknown)
+    errors.required(`${at}.type`, needsType[level]);
   if (embedded && additionalProperties !== undefined)
-    errors.forbidden(`${at}.additionalProperties`, "must not be used if x-kubernetes-embedded-resource is set");
-  if (level === "root" && type !== "" && type !== "object") errors.invalid(`${at}.type`, type, "must be object at the root");
+    errors.forbidden(
+      `${at}.additionalProperties`,
+      "must not be used if x-kubernetes-embedded-resource is set",
+    );
+  if (level === "root" && type !== "" && type !== "object")
+    errors.invalid(`${at}.type`, type, "must be object at the root");
   if (level === "root" || embedded) checkResource(properties, errors, at, level);
   if (embedded && !preservesUnknown && Object.keys(properties).length === 0)
     errors.required(
@@ -60,37 +84,65 @@ function checkLevel(schema: JSONSchemaProps, errors: Errors, at: string, level: 
 }
 
 /** A schema must not redefine apiVersion, kind or metadata. */
-function checkResource(properties: Readonly<Record<string, JSONSchemaProps>>, errors: Errors, at: string, level: Level): void {
+function checkResource(
+  properties: Readonly<Record<string, JSONSchemaProps>>,
+  errors: Errors,
+  at: string,
+  level: Level,
+): void {
   for (const name of ["kind", "apiVersion"]) {
     const property = Object.hasOwn(properties, name) ? properties[name] : undefined;
-    if (property && property.type !== "string") errors.invalid(`${at}.properties[${name}].type`, property.type ?? "", "must be string");
+    if (property && property.type !== "string")
+      errors.invalid(`${at}.properties[${name}].type`, property.type ?? "", "must be string");
   }
   const metadata = Object.hasOwn(properties, "metadata") ? properties.metadata : undefined;
   if (!metadata) return;
   const path = `${at}.properties[metadata]`;
-  if (metadata.type !== "object") errors.invalid(`${path}.type`, metadata.type ?? "", "must be object");
+  if (metadata.type !== "object")
+    errors.invalid(`${path}.type`, metadata.type ?? "", "must be object");
   const { type: _, default: __, properties: fields = {}, ...rest } = metadata;
   const onlyNames = Object.keys(fields).every((name) => name === "name" || name === "generateName");
-  const hasOtherKeywords = Object.entries(rest).some(([, value]) => value !== undefined && value !== false && value !== "");
+  const hasOtherKeywords = Object.entries(rest).some(
+    ([, value]) => value !== undefined && value !== false && value !== "",
+  );
   if (level === "root" && (!onlyNames || hasOtherKeywords))
-    errors.forbidden(path, "must not specify anything other than name and generateName, but metadata is implicitly specified");
+    errors.forbidden(
+      path,
+      "must not specify anything other than name and generateName, but metadata is implicitly specified",
+    );
 }
 
-function checkValues(schema: JSONSchemaProps, errors: Errors, at: string, skipAnyOf = false, skipFirstAnyOf = false): void {
-  if (!skipAnyOf) for (const [i, nested] of (schema.anyOf ?? []).entries()) checkNested(nested, errors, `${at}.anyOf[${i}]`);
-  for (const [i, nested] of (schema.allOf ?? []).entries()) checkNested(nested, errors, `${at}.allOf[${i}]`, skipFirstAnyOf && i === 0);
-  for (const [i, nested] of (schema.oneOf ?? []).entries()) checkNested(nested, errors, `${at}.oneOf[${i}]`);
+function checkValues(
+  schema: JSONSchemaProps,
+  errors: Errors,
+  at: string,
+  skipAnyOf = false,
+  skipFirstAnyOf = false,
+): void {
+  if (!skipAnyOf)
+    for (const [i, nested] of (schema.anyOf ?? []).entries())
+      checkNested(nested, errors, `${at}.anyOf[${i}]`);
+  for (const [i, nested] of (schema.allOf ?? []).entries())
+    checkNested(nested, errors, `${at}.allOf[${i}]`, skipFirstAnyOf && i === 0);
+  for (const [i, nested] of (schema.oneOf ?? []).entries())
+    checkNested(nested, errors, `${at}.oneOf[${i}]`);
   if (schema.not) checkNested(schema.not, errors, `${at}.not`);
   if (!schema.pattern) return;
   try {
     compileRegex(schema.pattern);
   } catch (e) {
     if (!(e instanceof CelError)) throw e;
-    errors.invalid(`${at}.pattern`, schema.pattern, `must be a valid regular expression, but isn't: ${e.message}`);
+    errors.invalid(
+      `${at}.pattern`,
+      schema.pattern,
+      `must be a valid regular expression, but isn't: ${e.message}`,
+    );
   }
 }
 
-/** Keywords that are forbidden inside allOf, anyOf, oneOf and not, with the wording of their errors. */
+/**
+ * Keywords that are forbidden inside allOf, anyOf, oneOf and not, with the wording of their errors.
+ */
 const forbiddenNestedKeywords = {
   type: "empty",
   additionalProperties: "undefined",
@@ -111,7 +163,8 @@ function checkNested(schema: JSONSchemaProps, errors: Errors, at: string, skipAn
   checkValues(schema, errors, at, skipAnyOf);
   const items = itemsOf(schema);
   if (items) checkNested(items, errors, `${at}.items`);
-  for (const [name, property] of Object.entries(schema.properties ?? {})) checkNested(property, errors, `${at}.properties[${name}]`);
+  for (const [name, property] of Object.entries(schema.properties ?? {}))
+    checkNested(property, errors, `${at}.properties[${name}]`);
   for (const [field, wanted] of Object.entries(forbiddenNestedKeywords)) {
     const value = schema[field as keyof typeof forbiddenNestedKeywords];
     const isSet =
@@ -127,13 +180,21 @@ function checkNested(schema: JSONSchemaProps, errors: Errors, at: string, skipAn
 }
 
 /**
- * Checks that every field used inside allOf, anyOf, oneOf or not is also declared outside of them, in `structure`.
+ * Checks that every field used inside allOf, anyOf, oneOf or not is also declared outside of them,
+ * in `structure`.
  * @param structurePath the path of `structure`
  */
-function checkComplete(schema: JSONSchemaProps, structure: JSONSchemaProps, errors: Errors, at: string, structurePath = at): void {
+function checkComplete(
+  schema: JSONSchemaProps,
+  structure: JSONSchemaProps,
+  errors: Errors,
+  at: string,
+  structurePath = at,
+): void {
   if (schema.not) checkWithin(schema.not, structure, errors, `${at}.not`, structurePath);
   for (const name of ["allOf", "anyOf", "oneOf"] as const)
-    for (const [i, nested] of (schema[name] ?? []).entries()) checkWithin(nested, structure, errors, `${at}.${name}[${i}]`, structurePath);
+    for (const [i, nested] of (schema[name] ?? []).entries())
+      checkWithin(nested, structure, errors, `${at}.${name}[${i}]`, structurePath);
 }
 
 function checkWithin(
@@ -146,9 +207,19 @@ function checkWithin(
   if (!structure) return errors.required(structurePath, `because it is defined in ${at}`);
   checkComplete(schema, structure, errors, at, structurePath);
   const items = itemsOf(schema);
-  if (items) checkWithin(items, itemsOf(structure), errors, `${at}.items`, `${structurePath}.items`);
+  if (items)
+    checkWithin(items, itemsOf(structure), errors, `${at}.items`, `${structurePath}.items`);
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
-    const known = structure.properties && Object.hasOwn(structure.properties, name) ? structure.properties[name] : undefined;
-    checkWithin(property, known, errors, `${at}.properties[${name}]`, `${structurePath}.properties[${name}]`);
+    const known =
+      structure.properties && Object.hasOwn(structure.properties, name)
+        ? structure.properties[name]
+        : undefined;
+    checkWithin(
+      property,
+      known,
+      errors,
+      `${at}.properties[${name}]`,
+      `${structurePath}.properties[${name}]`,
+    );
   }
 }

@@ -5,12 +5,16 @@ import { acceptExec, execStreams, exitStatus, queryOf } from "../../../rpc/remot
 import type { TestApiServer } from "../../../testing/api-server.ts";
 
 /**
- * Registers a node with the pod "p", which has a two-line log. Commands print "got INPUT" and the terminal width, write
- * their arguments to stderr, and exit with 7.
+ * Registers a node with the pod "p", which has a two-line log. Commands print "got INPUT" and the
+ * terminal width, write their arguments to stderr, and exit with 7.
  */
-export async function startKubelet(s: TestApiServer): Promise<AsyncDisposable & { urls: string[] }> {
+export async function startKubelet(
+  s: TestApiServer,
+): Promise<AsyncDisposable & { urls: string[] }> {
   const urls: string[] = [];
-  const kubelet = createServer({ ...s.pki.leaf({ name: "kubelet", commonName: "system:node:n", hosts: ["127.0.0.1"] }) });
+  const kubelet = createServer({
+    ...s.pki.leaf({ name: "kubelet", commonName: "system:node:n", hosts: ["127.0.0.1"] }),
+  });
   kubelet.on("request", (request, response) => {
     urls.push(request.url!);
     response.end("first\nsecond\n");
@@ -19,17 +23,28 @@ export async function startKubelet(s: TestApiServer): Promise<AsyncDisposable & 
     const upgrade = { request, socket, head };
     const session = await acceptExec(upgrade, execStreams(queryOf(upgrade)));
     if (!session) return;
-    for await (const chunk of session.stdin ?? []) await session.stdout?.write(Buffer.concat([Buffer.from("got "), chunk]));
-    await session.stderr?.write(Buffer.from(`ran ${queryOf(upgrade).getAll("command").join(" ")}\n`));
+    for await (const chunk of session.stdin ?? [])
+      await session.stdout?.write(Buffer.concat([Buffer.from("got "), chunk]));
+    await session.stderr?.write(
+      Buffer.from(`ran ${queryOf(upgrade).getAll("command").join(" ")}\n`),
+    );
     session.finish(exitStatus(7));
   });
   await new Promise<void>((resolve) => kubelet.listen(0, "127.0.0.1", resolve));
   const { port } = kubelet.address() as AddressInfo;
-  const status = { addresses: [{ type: "InternalIP", address: "127.0.0.1" }], daemonEndpoints: { kubeletEndpoint: { Port: port } } };
+  const status = {
+    addresses: [{ type: "InternalIP", address: "127.0.0.1" }],
+    daemonEndpoints: { kubeletEndpoint: { Port: port } },
+  };
   await s.call("POST", "/api/v1/nodes", { metadata: { name: "n" } });
   await s.call("PATCH", "/api/v1/nodes/n/status", { status }, "application/merge-patch+json");
-  await s.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
-  const pod = { metadata: { name: "p" }, spec: { nodeName: "n", containers: [{ name: "c", image: "x" }] } };
+  await s.call("POST", "/api/v1/namespaces/default/serviceaccounts", {
+    metadata: { name: "default" },
+  });
+  const pod = {
+    metadata: { name: "p" },
+    spec: { nodeName: "n", containers: [{ name: "c", image: "x" }] },
+  };
   await s.call("POST", "/api/v1/namespaces/default/pods", pod);
   return {
     urls,

@@ -1,7 +1,11 @@
 // gRPC-Web calls that a test runs in a browser.
 import { createClient } from "@connectrpc/connect";
 import { createGrpcWebTransport } from "@connectrpc/connect-web";
-import { Objects, Pods, WatchEvent_Type as Type } from "../../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
+import {
+  Objects,
+  Pods,
+  WatchEvent_Type as Type,
+} from "../../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 
 const kind = { apiVersion: "v1", kind: "ConfigMap", namespace: "default" };
 
@@ -9,7 +13,12 @@ const kind = { apiVersion: "v1", kind: "ConfigMap", namespace: "default" };
 export async function callAll(baseUrl: string) {
   const transport = createGrpcWebTransport({ baseUrl });
   const [objects, pods] = [createClient(Objects, transport), createClient(Pods, transport)];
-  const value = JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "page", namespace: "default" }, data: { a: "1" } });
+  const value = JSON.stringify({
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata: { name: "page", namespace: "default" },
+    data: { a: "1" },
+  });
   await objects.apply({ object: { content: { case: "json", value } }, fieldManager: "page" });
   const { items, resourceVersion } = await objects.list(kind);
   const deleted = objects.delete({ ...kind, name: "page" });

@@ -5,6 +5,9 @@ import type { Strategy } from "../../registry/registry.ts";
 export const mutatingAdmissionPolicy: Strategy<MutatingAdmissionPolicy> = {
   async validate(policy, old, _subresource, context, gates) {
     const { checkMutatingPolicy } = await import("../../admission/policies/check.ts");
-    return [...checkMutatingPolicy(policy, old, gates), ...checkStaticName(policy, old, context, gates)];
+    return [
+      ...checkMutatingPolicy(policy, old, gates),
+      ...checkStaticName(policy, old, context, gates),
+    ];
   },
 };

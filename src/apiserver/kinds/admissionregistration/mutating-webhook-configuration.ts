@@ -7,6 +7,9 @@ export const mutatingWebhookConfiguration: Strategy<MutatingWebhookConfiguration
   async validate(configuration, old, _subresource, context, gates) {
     const { checkWebhooks } = await import("../../admission/webhooks/check.ts");
     warnOfExcludedResources(configuration.webhooks, context, gates);
-    return [...checkWebhooks(configuration.webhooks, old?.webhooks, gates), ...checkStaticName(configuration, old, context, gates)];
+    return [
+      ...checkWebhooks(configuration.webhooks, old?.webhooks, gates),
+      ...checkStaticName(configuration, old, context, gates),
+    ];
   },
 };

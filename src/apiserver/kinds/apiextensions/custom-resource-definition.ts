@@ -2,7 +2,11 @@ import { copy, deepEqual, deepFreeze } from "../../../api/equal.ts";
 import { defaultGates } from "../../../api/features/gates.ts";
 import type * as apiextensions from "../../../api/gen/apiextensions/v1.ts";
 import { customResourceDefinition as rules } from "../../../api/kinds/apiextensions/custom-resource-definition.ts";
-import { ALSO_SERVED_AS_ANNOTATION, crdNameInOtherGroup, STORAGE_GROUP_ANNOTATION } from "../../../api/rules/calico-groups.ts";
+import {
+  ALSO_SERVED_AS_ANNOTATION,
+  crdNameInOtherGroup,
+  STORAGE_GROUP_ANNOTATION,
+} from "../../../api/rules/calico-groups.ts";
 import { timestamp } from "../../../api/rules/time.ts";
 import { forbidden } from "../../../api/status.ts";
 import type { Strategy } from "../../registry/registry.ts";
@@ -15,22 +19,36 @@ type Definition = apiextensions.CustomResourceDefinition;
 function recordStoredVersion({ spec, status }: Definition): Definition["status"] {
   const stored = spec.versions?.find((v) => v.storage)?.name;
   const before = status?.storedVersions ?? [];
-  return stored === undefined || before.includes(stored) ? status : { ...status, storedVersions: [...before, stored] };
+  return stored === undefined || before.includes(stored)
+    ? status
+    : { ...status, storedVersions: [...before, stored] };
 }
 
-/** Sets or removes the STORAGE_GROUP_ANNOTATION of a Calico CRD. The server owns this annotation, so a client's value is overwritten. */
+/**
+ * Sets or removes the STORAGE_GROUP_ANNOTATION of a Calico CRD. The server owns this annotation, so
+ * a client's value is overwritten.
+ */
 function setStoredIn({ metadata }: Definition, group: string | undefined): void {
-  if (!crdNameInOtherGroup(metadata.name ?? "") || metadata.annotations?.[STORAGE_GROUP_ANNOTATION] === group) return;
+  if (
+    !crdNameInOtherGroup(metadata.name ?? "") ||
+    metadata.annotations?.[STORAGE_GROUP_ANNOTATION] === group
+  )
+    return;
   const { [STORAGE_GROUP_ANNOTATION]: _, ...others } = metadata.annotations ?? {};
   metadata.annotations = group ? { ...others, [STORAGE_GROUP_ANNOTATION]: group } : others;
 }
 
 /** The group that stores a new CRD's objects, if it shares them with Calico's other group. */
-function sharedStorage(definition: Definition, counterpart: Definition | undefined): string | undefined {
+function sharedStorage(
+  definition: Definition,
+  counterpart: Definition | undefined,
+): string | undefined {
   if (
     !counterpart ||
     ![definition, counterpart].some(
-      ({ metadata }) => metadata.annotations?.[ALSO_SERVED_AS_ANNOTATION] || metadata.annotations?.[STORAGE_GROUP_ANNOTATION],
+      ({ metadata }) =>
+        metadata.annotations?.[ALSO_SERVED_AS_ANNOTATION] ||
+        metadata.annotations?.[STORAGE_GROUP_ANNOTATION],
     )
   )
     return undefined;
@@ -65,7 +83,8 @@ export const customResourceDefinition: Strategy<Definition> = {
   allocationHook: (parts) => ({
     async create(definition) {
       const counterpart = crdNameInOtherGroup(definition.metadata.name!);
-      if (counterpart) setStoredIn(definition, sharedStorage(definition, parts.getCrd(counterpart)));
+      if (counterpart)
+        setStoredIn(definition, sharedStorage(definition, parts.getCrd(counterpart)));
       return { settle: async () => {} };
     },
   }),
@@ -77,7 +96,8 @@ export const customResourceDefinition: Strategy<Definition> = {
     ]);
     if (subresource === "status") return validateCrdStatus(definition);
     const errors = validateCrd(definition, old, gates);
-    if (warn && errors.length === 0) for (const text of schemaWarnings(definition, old, gates)) warn(text);
+    if (warn && errors.length === 0)
+      for (const text of schemaWarnings(definition, old, gates)) warn(text);
     return errors;
   },
   cleanupFinalizer: "customresourcecleanup.apiextensions.k8s.io",
@@ -87,7 +107,8 @@ export const customResourceDefinition: Strategy<Definition> = {
       status: "True",
       lastTransitionTime: timestamp(Date.now()),
       reason: "InstanceDeletionPending",
-      message: "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon",
+      message:
+        "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon",
     };
     const others = (definition.status?.conditions ?? []).filter((c) => c.type !== terminating.type);
     definition.status = { ...definition.status, conditions: [...others, terminating] };

@@ -5,6 +5,9 @@ import type { Strategy } from "../../registry/registry.ts";
 export const apiService: Strategy<apiregistration.APIService> = {
   prepareCreate(service) {
     const lastTransitionTime = service.metadata.creationTimestamp;
-    if (!service.spec?.service) service.status = { conditions: [{ type: "Available", ...localAvailability, lastTransitionTime }] };
+    if (!service.spec?.service)
+      service.status = {
+        conditions: [{ type: "Available", ...localAvailability, lastTransitionTime }],
+      };
   },
 };

@@ -2,7 +2,14 @@ import type * as v1 from "../../../api/gen/autoscaling/v1.ts";
 import type * as v2 from "../../../api/gen/autoscaling/v2.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import type { Conversion } from "../../registry/versions.ts";
-import { fromGoFieldNames, specToV1, specToV2, statusToV1, statusToV2, toGoFieldNames } from "./v1-conversion.ts";
+import {
+  fromGoFieldNames,
+  specToV1,
+  specToV2,
+  statusToV1,
+  statusToV2,
+  toGoFieldNames,
+} from "./v1-conversion.ts";
 
 /** The annotations in which v1 carries the fields of v2. */
 const annotationKeys = {
@@ -13,7 +20,9 @@ const annotationKeys = {
 } as const;
 
 const isCpuUtilization = (m: v2.MetricSpec): boolean =>
-  m.type === "Resource" && m.resource?.name === "cpu" && m.resource.target.averageUtilization !== undefined;
+  m.type === "Resource" &&
+  m.resource?.name === "cpu" &&
+  m.resource.target.averageUtilization !== undefined;
 
 const cpu = (averageUtilization: number): v2.MetricSpec => ({
   type: "Resource",
@@ -34,55 +43,100 @@ function read<T>(text: string | undefined, as: (value: unknown) => T): T | undef
 }
 
 const conversion: Conversion<v1.HorizontalPodAutoscaler, v2.HorizontalPodAutoscaler> = {
-  toStored({ metadata, spec: { targetCPUUtilizationPercentage: target, ...spec }, status, ...object }) {
-    const { currentCPUUtilizationPercentage: current, currentReplicas, ...rest } = status ?? { currentReplicas: 0, desiredReplicas: 0 };
+  toStored({
+    metadata,
+    spec: { targetCPUUtilizationPercentage: target, ...spec },
+    status,
+    ...object
+  }) {
+    const {
+      currentCPUUtilizationPercentage: current,
+      currentReplicas,
+      ...rest
+    } = status ?? { currentReplicas: 0, desiredReplicas: 0 };
     const v1Annotations = metadata.annotations ?? {};
-    const others = Object.entries(v1Annotations).filter(([key]) => !(Object.values(annotationKeys) as string[]).includes(key));
+    const others = Object.entries(v1Annotations).filter(
+      ([key]) => !(Object.values(annotationKeys) as string[]).includes(key),
+    );
     const metrics = [
-      ...(read(v1Annotations[annotationKeys.metrics], (list) => (list as v1.MetricSpec[]).map(specToV2)) ?? []),
+      ...(read(v1Annotations[annotationKeys.metrics], (list) =>
+        (list as v1.MetricSpec[]).map(specToV2),
+      ) ?? []),
       ...(target === undefined ? [] : [cpu(target)]),
     ];
-    const behavior = read(v1Annotations[annotationKeys.behavior], (value) => fromGoFieldNames(value) as v2.HorizontalPodAutoscalerBehavior);
-    const conditions = read(v1Annotations[annotationKeys.conditions], (list) => [...(list as v2.HorizontalPodAutoscalerCondition[])]);
+    const behavior = read(
+      v1Annotations[annotationKeys.behavior],
+      (value) => fromGoFieldNames(value) as v2.HorizontalPodAutoscalerBehavior,
+    );
+    const conditions = read(v1Annotations[annotationKeys.conditions], (list) => [
+      ...(list as v2.HorizontalPodAutoscalerCondition[]),
+    ]);
     const { annotations: _, ...meta } = metadata;
     return {
       ...object,
       apiVersion: "autoscaling/v2",
       metadata: others.length ? { ...meta, annotations: Object.fromEntries(others) } : meta,
-      spec: { ...spec, metrics: metrics.length ? metrics : [cpu(DEFAULT_CPU_UTILIZATION)], ...(behavior && { behavior }) },
+      spec: {
+        ...spec,
+        metrics: metrics.length ? metrics : [cpu(DEFAULT_CPU_UTILIZATION)],
+        ...(behavior && { behavior }),
+      },
       status: {
         // Omit zero as v2's decoder does, so that a no-op update is not stored.
         ...(currentReplicas ? { currentReplicas } : {}),
         ...rest,
         currentMetrics:
-          read(v1Annotations[annotationKeys.currentMetrics], (list) => (list as v1.MetricStatus[]).map(statusToV2)) ??
+          read(v1Annotations[annotationKeys.currentMetrics], (list) =>
+            (list as v1.MetricStatus[]).map(statusToV2),
+          ) ??
           (current === undefined
             ? (null as never)
-            : [{ type: "Resource", resource: { name: "cpu", current: { averageUtilization: current } } }]),
+            : [
+                {
+                  type: "Resource",
+                  resource: { name: "cpu", current: { averageUtilization: current } },
+                },
+              ]),
         ...(conditions && { conditions }),
       },
     };
   },
   fromStored({ metadata, spec: { metrics, behavior, ...spec }, status, ...object }) {
-    const { currentMetrics, conditions, currentReplicas = 0, ...rest }: v2.HorizontalPodAutoscalerStatus = status ?? { desiredReplicas: 0 };
+    const {
+      currentMetrics,
+      conditions,
+      currentReplicas = 0,
+      ...rest
+    }: v2.HorizontalPodAutoscalerStatus = status ?? { desiredReplicas: 0 };
     const target = metrics?.find(isCpuUtilization)?.resource?.target.averageUtilization;
-    const current = currentMetrics?.findLast((m) => m.resource?.name === "cpu" && m.resource.current.averageUtilization !== undefined);
+    const current = currentMetrics?.findLast(
+      (m) => m.resource?.name === "cpu" && m.resource.current.averageUtilization !== undefined,
+    );
     const others = (metrics ?? []).filter((m) => !isCpuUtilization(m));
     const v1Annotations = {
       ...(others.length && { [annotationKeys.metrics]: JSON.stringify(others.map(specToV1)) }),
-      ...(currentMetrics?.length && { [annotationKeys.currentMetrics]: JSON.stringify(currentMetrics.map(statusToV1)) }),
+      ...(currentMetrics?.length && {
+        [annotationKeys.currentMetrics]: JSON.stringify(currentMetrics.map(statusToV1)),
+      }),
       ...(behavior && { [annotationKeys.behavior]: JSON.stringify(toGoFieldNames(behavior)) }),
       ...(conditions?.length && { [annotationKeys.conditions]: JSON.stringify(conditions) }),
     };
     return {
       ...object,
       apiVersion: "autoscaling/v1",
-      metadata: Object.keys(v1Annotations).length ? { ...metadata, annotations: { ...metadata.annotations, ...v1Annotations } } : metadata,
-      spec: { ...spec, ...(target === undefined ? {} : { targetCPUUtilizationPercentage: target }) },
+      metadata: Object.keys(v1Annotations).length
+        ? { ...metadata, annotations: { ...metadata.annotations, ...v1Annotations } }
+        : metadata,
+      spec: {
+        ...spec,
+        ...(target === undefined ? {} : { targetCPUUtilizationPercentage: target }),
+      },
       status: {
         currentReplicas,
         ...rest,
-        ...(current && { currentCPUUtilizationPercentage: current.resource!.current.averageUtilization! }),
+        ...(current && {
+          currentCPUUtilizationPercentage: current.resource!.current.averageUtilization!,
+        }),
       },
     };
   },

@@ -1,4 +1,5 @@
-// Converts autoscaling/v2 metrics to and from the format of v1's annotations (pkg/apis/autoscaling/v1/conversion.go).
+// Converts autoscaling/v2 metrics to and from the format of v1's annotations
+// (pkg/apis/autoscaling/v1/conversion.go).
 import type * as v1 from "../../../api/gen/autoscaling/v1.ts";
 import type * as v2 from "../../../api/gen/autoscaling/v2.ts";
 
@@ -6,9 +7,18 @@ import type * as v2 from "../../../api/gen/autoscaling/v2.ts";
 const omitUndefined = <T extends object>(object: T): T =>
   Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as T;
 
-const target = (averageUtilization?: number, averageValue?: string, value?: string): v2.MetricTarget =>
+const target = (
+  averageUtilization?: number,
+  averageValue?: string,
+  value?: string,
+): v2.MetricTarget =>
   omitUndefined({
-    type: averageUtilization !== undefined ? "Utilization" : value !== undefined && averageValue === undefined ? "Value" : "AverageValue",
+    type:
+      averageUtilization !== undefined
+        ? "Utilization"
+        : value !== undefined && averageValue === undefined
+          ? "Value"
+          : "AverageValue",
     value,
     averageValue,
     averageUtilization,
@@ -16,9 +26,20 @@ const target = (averageUtilization?: number, averageValue?: string, value?: stri
 
 const ZERO_QUANTITY = "0";
 
-export function specToV1({ type, resource, containerResource, pods, object, external }: v2.MetricSpec): v1.MetricSpec {
+export function specToV1({
+  type,
+  resource,
+  containerResource,
+  pods,
+  object,
+  external,
+}: v2.MetricSpec): v1.MetricSpec {
   const convertResource = ({ name, target: t }: v2.ResourceMetricSource) =>
-    omitUndefined({ name, targetAverageUtilization: t.averageUtilization, targetAverageValue: t.averageValue });
+    omitUndefined({
+      name,
+      targetAverageUtilization: t.averageUtilization,
+      targetAverageValue: t.averageValue,
+    });
   return omitUndefined<v1.MetricSpec>({
     type: type as v1.MetricSourceType,
     object: object && {
@@ -38,7 +59,10 @@ export function specToV1({ type, resource, containerResource, pods, object, exte
         selector: pods.metric.selector,
       }),
     resource: resource && convertResource(resource),
-    containerResource: containerResource && { ...convertResource(containerResource), container: containerResource.container },
+    containerResource: containerResource && {
+      ...convertResource(containerResource),
+      container: containerResource.container,
+    },
     external:
       external &&
       omitUndefined({
@@ -50,8 +74,19 @@ export function specToV1({ type, resource, containerResource, pods, object, exte
   });
 }
 
-export function specToV2({ type, resource, containerResource, pods, object, external }: v1.MetricSpec): v2.MetricSpec {
-  const convertResource = ({ name, targetAverageUtilization, targetAverageValue }: v1.ResourceMetricSource) => ({
+export function specToV2({
+  type,
+  resource,
+  containerResource,
+  pods,
+  object,
+  external,
+}: v1.MetricSpec): v2.MetricSpec {
+  const convertResource = ({
+    name,
+    targetAverageUtilization,
+    targetAverageValue,
+  }: v1.ResourceMetricSource) => ({
     name,
     target: target(targetAverageUtilization, targetAverageValue),
   });
@@ -67,7 +102,10 @@ export function specToV2({ type, resource, containerResource, pods, object, exte
       target: target(undefined, pods.targetAverageValue),
     },
     resource: resource && convertResource(resource),
-    containerResource: containerResource && { ...convertResource(containerResource), container: containerResource.container },
+    containerResource: containerResource && {
+      ...convertResource(containerResource),
+      container: containerResource.container,
+    },
     external: external && {
       metric: omitUndefined({ name: external.metricName, selector: external.metricSelector }),
       target: target(undefined, external.targetAverageValue, external.targetValue),
@@ -75,7 +113,14 @@ export function specToV2({ type, resource, containerResource, pods, object, exte
   });
 }
 
-export function statusToV1({ type, resource, containerResource, pods, object, external }: v2.MetricStatus): v1.MetricStatus {
+export function statusToV1({
+  type,
+  resource,
+  containerResource,
+  pods,
+  object,
+  external,
+}: v2.MetricStatus): v1.MetricStatus {
   const convertResource = ({ name, current }: v2.ResourceMetricStatus) =>
     omitUndefined({
       name,
@@ -101,7 +146,10 @@ export function statusToV1({ type, resource, containerResource, pods, object, ex
         selector: pods.metric.selector,
       }),
     resource: resource && convertResource(resource),
-    containerResource: containerResource && { ...convertResource(containerResource), container: containerResource.container },
+    containerResource: containerResource && {
+      ...convertResource(containerResource),
+      container: containerResource.container,
+    },
     external:
       external &&
       omitUndefined({
@@ -113,10 +161,24 @@ export function statusToV1({ type, resource, containerResource, pods, object, ex
   });
 }
 
-export function statusToV2({ type, resource, containerResource, pods, object, external }: v1.MetricStatus): v2.MetricStatus {
-  const convertResource = ({ name, currentAverageUtilization, currentAverageValue }: v1.ResourceMetricStatus) => ({
+export function statusToV2({
+  type,
+  resource,
+  containerResource,
+  pods,
+  object,
+  external,
+}: v1.MetricStatus): v2.MetricStatus {
+  const convertResource = ({
     name,
-    current: omitUndefined({ averageValue: currentAverageValue, averageUtilization: currentAverageUtilization }),
+    currentAverageUtilization,
+    currentAverageValue,
+  }: v1.ResourceMetricStatus) => ({
+    name,
+    current: omitUndefined({
+      averageValue: currentAverageValue,
+      averageUtilization: currentAverageUtilization,
+    }),
   });
   return omitUndefined<v2.MetricStatus>({
     type,
@@ -130,20 +192,32 @@ export function statusToV2({ type, resource, containerResource, pods, object, ex
       current: { averageValue: pods.currentAverageValue },
     },
     resource: resource && convertResource(resource),
-    containerResource: containerResource && { ...convertResource(containerResource), container: containerResource.container },
+    containerResource: containerResource && {
+      ...convertResource(containerResource),
+      container: containerResource.container,
+    },
     external: external && {
       metric: omitUndefined({ name: external.metricName, selector: external.metricSelector }),
-      current: omitUndefined({ value: external.currentValue, averageValue: external.currentAverageValue }),
+      current: omitUndefined({
+        value: external.currentValue,
+        averageValue: external.currentAverageValue,
+      }),
     },
   });
 }
 
 /** The behavior annotation uses Go's capitalized field names. */
-export const toGoFieldNames = (value: unknown): unknown => renamed(value, (key) => key[0]!.toUpperCase() + key.slice(1));
-export const fromGoFieldNames = (value: unknown): unknown => renamed(value, (key) => key[0]!.toLowerCase() + key.slice(1));
+export const toGoFieldNames = (value: unknown): unknown =>
+  renamed(value, (key) => key[0]!.toUpperCase() + key.slice(1));
+export const fromGoFieldNames = (value: unknown): unknown =>
+  renamed(value, (key) => key[0]!.toLowerCase() + key.slice(1));
 
 function renamed(value: unknown, name: (key: string) => string): unknown {
   if (Array.isArray(value)) return value.map((v) => renamed(v, name));
   if (value === null || typeof value !== "object") return value;
-  return Object.fromEntries(Object.entries(value).flatMap(([key, v]) => (v === null ? [] : [[name(key), renamed(v, name)]])));
+  return Object.fromEntries(
+    Object.entries(value).flatMap(([key, v]) =>
+      v === null ? [] : [[name(key), renamed(v, name)]],
+    ),
+  );
 }

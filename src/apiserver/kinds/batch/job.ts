@@ -2,7 +2,10 @@ import type * as batch from "../../../api/gen/batch/v1.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 export const job: Strategy<batch.Job> = {
-  /** Generates the selector and pod labels from the Job's UID, unless manualSelector is set (pkg/registry/batch/job, generateSelector). */
+  /**
+   * Generates the selector and pod labels from the Job's UID, unless manualSelector is set
+   * (pkg/registry/batch/job, generateSelector).
+   */
   prepareCreate({ metadata, spec }) {
     const { uid = "", name = "" } = metadata;
     if (!spec?.template || spec.manualSelector) return;

@@ -9,13 +9,20 @@ export const podCertificateRequest: Strategy<certificates.PodCertificateRequest>
   /** Only the request's signer may change the status. */
   async authorizeStatusWrite({ object, old, context: { user } }, { escalation }) {
     const { metadata, spec, status } = old!;
-    if (deepEqual(object.status ?? {}, status ?? {}) || (await isAllowedForSigner(escalation.allowed, user, "sign", spec.signerName)))
+    if (
+      deepEqual(object.status ?? {}, status ?? {}) ||
+      (await isAllowedForSigner(escalation.allowed, user, "sign", spec.signerName))
+    )
       return;
     const errors = new Errors();
     errors.forbidden(
       "spec.signerName",
       `User ${JSON.stringify(user.name)} is not permitted to "sign" for signer ${JSON.stringify(spec.signerName)}`,
     );
-    throw invalid({ group: "certificates.k8s.io", kind: "PodCertificateRequest" }, metadata.name!, errors.list);
+    throw invalid(
+      { group: "certificates.k8s.io", kind: "PodCertificateRequest" },
+      metadata.name!,
+      errors.list,
+    );
   },
 };

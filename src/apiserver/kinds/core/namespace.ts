@@ -1,13 +1,19 @@
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
-const withName = ({ labels, name = "" }: core.Namespace["metadata"]) => ({ ...labels, "kubernetes.io/metadata.name": name });
+const withName = ({ labels, name = "" }: core.Namespace["metadata"]) => ({
+  ...labels,
+  "kubernetes.io/metadata.name": name,
+});
 
 export const namespace: Strategy<core.Namespace> = {
   prepareCreate(ns) {
     ns.status = { phase: "Active" };
     const finalizers = ns.spec?.finalizers ?? [];
-    ns.spec = { ...ns.spec, finalizers: finalizers.includes("kubernetes") ? finalizers : [...finalizers, "kubernetes"] };
+    ns.spec = {
+      ...ns.spec,
+      finalizers: finalizers.includes("kubernetes") ? finalizers : [...finalizers, "kubernetes"],
+    };
     ns.metadata.labels = withName(ns.metadata);
   },
   prepareUpdate(next, old) {

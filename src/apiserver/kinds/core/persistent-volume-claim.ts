@@ -8,14 +8,19 @@ import type { Strategy } from "../../registry/registry.ts";
 const sources = new Set(["/PersistentVolumeClaim", "snapshot.storage.k8s.io/VolumeSnapshot"]);
 
 /** Keeps dataSource and dataSourceRef equal, and drops an unsupported dataSource (KEP-1495). */
-function normalizeDataSources(claim: core.PersistentVolumeClaim, gates: FeatureGates, old?: core.PersistentVolumeClaim): void {
+function normalizeDataSources(
+  claim: core.PersistentVolumeClaim,
+  gates: FeatureGates,
+  old?: core.PersistentVolumeClaim,
+): void {
   // Drop feature-gated fields first, so that a disabled dataSourceRef does not affect dataSource.
   dropDisabled(kindNamed("v1/PersistentVolumeClaim").schema, gates, claim, old);
   const { spec } = claim;
   const { dataSource, dataSourceRef } = spec ?? {};
   if (!spec || (!dataSource && !dataSourceRef)) return;
   if (!dataSourceRef) {
-    if (!old?.spec.dataSource && !sources.has(`${dataSource!.apiGroup ?? ""}/${dataSource!.kind}`)) delete spec.dataSource;
+    if (!old?.spec.dataSource && !sources.has(`${dataSource!.apiGroup ?? ""}/${dataSource!.kind}`))
+      delete spec.dataSource;
     else spec.dataSourceRef = { ...dataSource! };
   } else if (!dataSource && !dataSourceRef.namespace) {
     const { namespace: _, ...rest } = dataSourceRef;

@@ -13,7 +13,10 @@ export const persistentVolume: Strategy<core.PersistentVolume> = {
     if (status.phase === old.status?.phase) {
       if (before !== undefined) status.lastPhaseTransitionTime ??= before;
       // A transition time that the client sets is kept.
-    } else if (status.lastPhaseTransitionTime === undefined || status.lastPhaseTransitionTime === before)
+    } else if (
+      status.lastPhaseTransitionTime === undefined ||
+      status.lastPhaseTransitionTime === before
+    )
       status.lastPhaseTransitionTime = timestamp(Date.now());
   },
 };

@@ -15,23 +15,45 @@ import { mergeLabelKeys } from "./label-keys.ts";
 
 type Containers = core.Container[];
 
-/** Takes only the resources from the new containers. Reordered or renamed containers pass through, so that validation rejects them. */
+/**
+ * Takes only the resources from the new containers. Reordered or renamed containers pass through,
+ * so that validation rejects them.
+ */
 function resized(before: Containers = [], given?: Containers | null): Containers {
   const next = given ?? [];
   if (before.some((c, i) => c.name !== next[i]!.name)) return next;
-  return before.map((c, i) => ({ ...c, resources: next[i]!.resources, resizePolicy: next[i]!.resizePolicy }));
+  return before.map((c, i) => ({
+    ...c,
+    resources: next[i]!.resources,
+    resizePolicy: next[i]!.resizePolicy,
+  }));
 }
 
-function resizedSpec(next: core.PodSpec | undefined, old: core.PodSpec, gates: FeatureGates): core.PodSpec {
+function resizedSpec(
+  next: core.PodSpec | undefined,
+  old: core.PodSpec,
+  gates: FeatureGates,
+): core.PodSpec {
   // Added or removed containers pass through, so that validation rejects them.
-  if ((["containers", "initContainers"] as const).some((list) => (next?.[list]?.length ?? 0) !== (old[list]?.length ?? 0))) return next!;
+  if (
+    (["containers", "initContainers"] as const).some(
+      (list) => (next?.[list]?.length ?? 0) !== (old[list]?.length ?? 0),
+    )
+  )
+    return next!;
   const spec = {
     ...old,
     containers: resized(old.containers, next?.containers),
-    ...(old.initContainers || next?.initContainers ? { initContainers: resized(old.initContainers, next?.initContainers) } : {}),
+    ...(old.initContainers || next?.initContainers
+      ? { initContainers: resized(old.initContainers, next?.initContainers) }
+      : {}),
   };
   // Validation rejects every change to volumes except to a sizeLimit.
-  if (gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes") && (old.volumes || next?.volumes)) spec.volumes = next?.volumes ?? [];
+  if (
+    gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes") &&
+    (old.volumes || next?.volumes)
+  )
+    spec.volumes = next?.volumes ?? [];
   if (!gates.enabled("InPlacePodLevelResourcesVerticalScaling")) return spec;
   const hasDefaultingFix = gates.enabled("PodLevelResourcesFixDefaulting");
   // Keep pod-level resources that an older client omits.
@@ -43,7 +65,8 @@ function resizedSpec(next: core.PodSpec | undefined, old: core.PodSpec, gates: F
 
 /** Keeps observedGeneration values that an older client omits. */
 function preserveObservedGeneration(next: core.PodStatus, old: core.PodStatus): void {
-  if (!next.observedGeneration && old.observedGeneration) next.observedGeneration = old.observedGeneration;
+  if (!next.observedGeneration && old.observedGeneration)
+    next.observedGeneration = old.observedGeneration;
   if (!next.conditions || !old.conditions?.some((c) => c.observedGeneration)) return;
   const byType = Map.groupBy(old.conditions, ({ type }) => type);
   next.conditions = next.conditions.map((c) => {
@@ -59,7 +82,8 @@ export const pod: Strategy<core.Pod> = {
     if (!gates.has("NoAppArmorAnnotations")) addAppArmorAnnotations(p);
     mergeLabelKeys(p, gates);
     if (gates.enabled("H2CContainerProbe")) defaultHttpProtocols(p.spec);
-    if (p.spec && gates.enabled("PodLevelResourcesFixDefaulting")) defaultPodResources(p.spec, gates);
+    if (p.spec && gates.enabled("PodLevelResourcesFixDefaulting"))
+      defaultPodResources(p.spec, gates);
     p.status = { phase: "Pending", qosClass: assignedQosClass(p.spec ?? {}, gates) };
     if (p.spec?.schedulingGates?.length && !p.spec.nodeName)
       p.status.conditions = [
@@ -76,7 +100,8 @@ export const pod: Strategy<core.Pod> = {
   },
   prepareUpdate(next, old, _, gates) {
     if (gates.has("HTTPProtocolKept")) keepHttpProtocols(next.spec, old.spec);
-    if (next.spec && old.spec.resources && gates.enabled("PodLevelResourcesFixDefaulting")) next.spec.resources ??= old.spec.resources;
+    if (next.spec && old.spec.resources && gates.enabled("PodLevelResourcesFixDefaulting"))
+      next.spec.resources ??= old.spec.resources;
   },
   prepareStatus(next, old) {
     next.metadata.deletionTimestamp = old.metadata.deletionTimestamp;
@@ -96,11 +121,15 @@ export const pod: Strategy<core.Pod> = {
     eviction,
     ephemeralcontainers: {
       read: readWholeObject,
-      prepare: updateOnly<core.Pod>((next, old) => ({ spec: { ...old.spec, ephemeralContainers: next.spec?.ephemeralContainers } })),
+      prepare: updateOnly<core.Pod>((next, old) => ({
+        spec: { ...old.spec, ephemeralContainers: next.spec?.ephemeralContainers },
+      })),
     },
     resize: {
       read: readWholeObject,
-      prepare: updateOnly<core.Pod>((next, old, gates) => ({ spec: resizedSpec(next.spec, old.spec, gates) })),
+      prepare: updateOnly<core.Pod>((next, old, gates) => ({
+        spec: resizedSpec(next.spec, old.spec, gates),
+      })),
     },
   },
 };

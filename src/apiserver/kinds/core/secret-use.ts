@@ -1,4 +1,5 @@
-// Labels legacy token Secrets with the date of their last use, so that unused ones can be cleaned up.
+// Labels legacy token Secrets with the date of their last use, so that unused ones can be cleaned
+// up.
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { LAST_USED_LABEL, TOKEN_TRACKING_CONFIG_MAP } from "../../../api/rules/account-secrets.ts";
@@ -32,10 +33,20 @@ export function createLegacyTokenTracker(registry: () => Registry): (secret: Kub
       if (current?.metadata.uid !== uid) throw notFound({ resource: "secrets" }, name);
       return {
         ...current,
-        metadata: { ...current.metadata, labels: { ...current.metadata.labels, [LAST_USED_LABEL]: day } },
+        metadata: {
+          ...current.metadata,
+          labels: { ...current.metadata.labels, [LAST_USED_LABEL]: day },
+        },
       } as MutableObject;
     };
-    update(registry(), registry().resources.mustFind("", "v1", "secrets"), context, namespace, name, labelled).catch((error: Error) => {
+    update(
+      registry(),
+      registry().resources.mustFind("", "v1", "secrets"),
+      context,
+      namespace,
+      name,
+      labelled,
+    ).catch((error: Error) => {
       if (!isNotFound(error))
         log.warn("Failed to label the legacy service account token with its last-used date", {
           secret: `${namespace}/${name}`,

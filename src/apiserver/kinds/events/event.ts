@@ -13,12 +13,19 @@ const names: { readonly [K in keyof events.Event]?: keyof core.Event } = {
   deprecatedLastTimestamp: "lastTimestamp",
   deprecatedCount: "count",
 };
-const inverse = Object.fromEntries(Object.entries(names).map(([served, stored]) => [stored, served]));
+const inverse = Object.fromEntries(
+  Object.entries(names).map(([served, stored]) => [stored, served]),
+);
 
-function renamed(event: object, apiVersion: string, table: Readonly<Record<string, string>>): { metadata: object } {
+function renamed(
+  event: object,
+  apiVersion: string,
+  table: Readonly<Record<string, string>>,
+): { metadata: object } {
   const { kind, metadata, ...rest } = event as core.Event;
   const out: Record<string, unknown> = { kind, apiVersion };
-  for (const [key, value] of Object.entries({ metadata, ...rest })) if (key !== "apiVersion") out[table[key] ?? key] = value;
+  for (const [key, value] of Object.entries({ metadata, ...rest }))
+    if (key !== "apiVersion") out[table[key] ?? key] = value;
   return out as { metadata: object };
 }
 

@@ -10,15 +10,29 @@ interface Namespaced {
   readonly metadata: { readonly namespace?: string };
 }
 
-/** Returns an error unless the namespace has the label. `at` is the field that requests admin access, if any. */
-function check({ metadata }: Namespaced, at: string | undefined, { getNamespaceLabels }: StrategyDependencies): FieldError[] {
-  if (at === undefined || getNamespaceLabels(metadata.namespace ?? "")?.[LABEL] === "true") return [];
+/**
+ * Returns an error unless the namespace has the label. `at` is the field that requests admin
+ * access, if any.
+ */
+function check(
+  { metadata }: Namespaced,
+  at: string | undefined,
+  { getNamespaceLabels }: StrategyDependencies,
+): FieldError[] {
+  if (at === undefined || getNamespaceLabels(metadata.namespace ?? "")?.[LABEL] === "true")
+    return [];
   const errors = new Errors();
-  errors.forbidden(at, `admin access to devices requires the \`${LABEL}: true\` label on the containing namespace`);
+  errors.forbidden(
+    at,
+    `admin access to devices requires the \`${LABEL}: true\` label on the containing namespace`,
+  );
   return errors.list;
 }
 
-const adminAccessField = (list: readonly ({ adminAccess?: boolean } | undefined)[] | undefined, field: string): string | undefined => {
+const adminAccessField = (
+  list: readonly ({ adminAccess?: boolean } | undefined)[] | undefined,
+  field: string,
+): string | undefined => {
   const i = (list ?? []).findIndex((one) => one?.adminAccess);
   return i < 0 ? undefined : `${field}[${i}].adminAccess`;
 };

@@ -3,5 +3,9 @@ import type { Strategy } from "../../registry/registry.ts";
 import { checkSelectors } from "./selectors.ts";
 
 export const deviceClass: Strategy<resource.DeviceClass> = {
-  validate: ({ spec }, old) => checkSelectors([[spec?.selectors, "spec.selectors"]], [[old?.spec.selectors, "spec.selectors"]]),
+  validate: ({ spec }, old) =>
+    checkSelectors(
+      [[spec?.selectors, "spec.selectors"]],
+      [[old?.spec.selectors, "spec.selectors"]],
+    ),
 };

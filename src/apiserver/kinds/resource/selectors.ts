@@ -15,7 +15,10 @@ export function checkSelectors(
   current: SelectorFields,
   before: SelectorFields = [],
 ): readonly FieldError[] | Promise<readonly FieldError[]> {
-  const changed = current.filter(([list, field]) => list?.length && !before.some(([old, at]) => at === field && deepEqual(old, list)));
+  const changed = current.filter(
+    ([list, field]) =>
+      list?.length && !before.some(([old, at]) => at === field && deepEqual(old, list)),
+  );
   return changed.length ? compileAll(changed) : [];
 }
 
@@ -33,13 +36,23 @@ async function compileAll(fields: SelectorFields): Promise<readonly FieldError[]
   return errors.list;
 }
 
-/** The selectors of a claim's requests. A request with both exactly and firstAvailable is invalid anyway, and skipped from 1.35 on. */
-export const selectorsOf = (claim: resource.DeviceClaim | undefined, field: string, gates: FeatureGates): SelectorFields =>
+/**
+ * The selectors of a claim's requests. A request with both exactly and firstAvailable is invalid
+ * anyway, and skipped from 1.35 on.
+ */
+export const selectorsOf = (
+  claim: resource.DeviceClaim | undefined,
+  field: string,
+  gates: FeatureGates,
+): SelectorFields =>
   (claim?.requests ?? []).flatMap(({ exactly, firstAvailable = [] }, i) =>
     exactly && firstAvailable.length > 0 && gates.has("DeclarativeDeviceValidation")
       ? []
       : [
           [exactly?.selectors, `${field}.requests[${i}].exactly.selectors`] as const,
-          ...firstAvailable.map(({ selectors }, j) => [selectors, `${field}.requests[${i}].firstAvailable[${j}].selectors`] as const),
+          ...firstAvailable.map(
+            ({ selectors }, j) =>
+              [selectors, `${field}.requests[${i}].firstAvailable[${j}].selectors`] as const,
+          ),
         ],
   );

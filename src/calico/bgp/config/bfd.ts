@@ -17,7 +17,8 @@ function interfaceOf(fields: Fields): BfdInterface {
     const text = fields[name];
     if (text === undefined) return defaultTimers[name];
     const ms = parseDuration(text) / 1e6;
-    if (!Number.isInteger(ms) || ms < 1 || ms > MAX_INTERVAL) throw new RangeError(`${name} is ${text}: it must be from 1ms to 1h`);
+    if (!Number.isInteger(ms) || ms < 1 || ms > MAX_INTERVAL)
+      throw new RangeError(`${name} is ${text}: it must be from 1ms to 1h`);
     return ms;
   };
   return {
@@ -31,13 +32,21 @@ function interfaceOf(fields: Fields): BfdInterface {
   };
 }
 
-/** Returns the interfaces of all configurations that select the node, ordered by configuration name. */
-export const bfdInterfaces = (configurations: readonly BfdConfiguration[], self: BgpNode, problems: ConfigWarnings): BfdInterface[] =>
+/**
+ * Returns the interfaces of all configurations that select the node, ordered by configuration name.
+ */
+export const bfdInterfaces = (
+  configurations: readonly BfdConfiguration[],
+  self: BgpNode,
+  problems: ConfigWarnings,
+): BfdInterface[] =>
   configurations
     .toSorted((a, b) => ((a.metadata?.name ?? "") < (b.metadata?.name ?? "") ? -1 : 1))
     .flatMap(({ metadata, spec }) =>
       problems.skipOnError(`BFDConfiguration ${metadata?.name}`, () =>
-        matches(parseSelector(spec?.nodeSelector ?? ""), [self.labels]) ? (spec?.interfaces ?? []).map(interfaceOf) : [],
+        matches(parseSelector(spec?.nodeSelector ?? ""), [self.labels])
+          ? (spec?.interfaces ?? []).map(interfaceOf)
+          : [],
       ),
     )
     .flat();

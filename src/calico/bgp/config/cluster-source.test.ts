@@ -15,20 +15,39 @@ test("Calico's resources are watched once their CRD exists, and Services once th
     namespace: "kube-system",
   });
   let latest: Resources | undefined;
-  const untilResources = (isRight: (r: Resources) => boolean) => until(String(isRight), () => latest && isRight(latest));
+  const untilResources = (isRight: (r: Resources) => boolean) =>
+    until(String(isRight), () => latest && isRight(latest));
   try {
     latest = await source.open((resources) => {
       latest = resources;
     });
-    expect([latest.nodes.map((n) => n.metadata.name), latest.peers, source.syncError()]).toEqual([["n1"], [], undefined]);
+    expect([latest.nodes.map((n) => n.metadata.name), latest.peers, source.syncError()]).toEqual([
+      ["n1"],
+      [],
+      undefined,
+    ]);
     for (const definition of bgpDefinitions)
-      await cluster.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition);
-    const peer = { apiVersion: "projectcalico.org/v3", kind: "BGPPeer", metadata: { name: "p" }, spec: { peerIP: "192.0.2.1" } };
-    await untilTrue(async () => (await cluster.call("POST", "/apis/projectcalico.org/v3/bgppeers", peer)).code === 201);
+      await cluster.call(
+        "POST",
+        "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+        definition,
+      );
+    const peer = {
+      apiVersion: "projectcalico.org/v3",
+      kind: "BGPPeer",
+      metadata: { name: "p" },
+      spec: { peerIP: "192.0.2.1" },
+    };
+    await untilTrue(
+      async () =>
+        (await cluster.call("POST", "/apis/projectcalico.org/v3/bgppeers", peer)).code === 201,
+    );
     await untilResources((r) => r.peers[0]?.spec?.peerIP === "192.0.2.1");
     await cluster.call("POST", "/api/v1/namespaces", { metadata: { name: "default" } });
     const service = { metadata: { name: "web" }, spec: { ports: [{ port: 80 }] } };
-    expect((await cluster.call("POST", "/api/v1/namespaces/default/services", service)).code).toBe(201);
+    expect((await cluster.call("POST", "/api/v1/namespaces/default/services", service)).code).toBe(
+      201,
+    );
     expect(latest!.services).toEqual([]);
     const configuration = {
       ...peer,
@@ -36,9 +55,16 @@ test("Calico's resources are watched once their CRD exists, and Services once th
       metadata: { name: "default" },
       spec: { serviceClusterIPs: [{ cidr: "10.96.0.0/16" }] },
     };
-    await untilTrue(async () => (await cluster.call("POST", "/apis/projectcalico.org/v3/bgpconfigurations", configuration)).code !== 404);
+    await untilTrue(
+      async () =>
+        (await cluster.call("POST", "/apis/projectcalico.org/v3/bgpconfigurations", configuration))
+          .code !== 404,
+    );
     await untilResources((r) => r.services.some(({ metadata }) => metadata?.name === "web"));
-    await cluster.call("DELETE", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/bgppeers.projectcalico.org");
+    await cluster.call(
+      "DELETE",
+      "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/bgppeers.projectcalico.org",
+    );
     await untilResources((r) => r.peers.length === 0);
   } finally {
     await source.close();

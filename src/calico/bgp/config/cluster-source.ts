@@ -1,14 +1,22 @@
 // Watches the BGP resources in a cluster. Each of Calico's kinds is watched once its CRD exists.
 import type { KubeObject } from "../../../api/object.ts";
 import { InformerFactory } from "../../../client/informer.ts";
-import { type Collection, collection, endpointSlices, nodes, secrets, services } from "../../../client/resources.ts";
+import {
+  type Collection,
+  collection,
+  endpointSlices,
+  nodes,
+  secrets,
+  services,
+} from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { type Clock, realClock } from "../../../platform/time/clock.ts";
 import { watchServedKinds } from "../../model/served-kinds.ts";
 import type { BgpConfiguration, Resources } from "./resources.ts";
 import type { ResourceSource } from "./source.ts";
 
-const calicoCollection = (resource: string, kind: string) => collection<KubeObject>("projectcalico.org", "v3", resource, kind, "Cluster");
+const calicoCollection = (resource: string, kind: string) =>
+  collection<KubeObject>("projectcalico.org", "v3", resource, kind, "Cluster");
 
 const calicoCollections: Readonly<Partial<Record<keyof Resources, Collection>>> = {
   configurations: calicoCollection("bgpconfigurations", "BGPConfiguration"),
@@ -47,7 +55,9 @@ export class ClusterSource implements ResourceSource {
   async open(changed: (resources: Resources) => void): Promise<Resources> {
     this.#watch("nodes", nodes);
     const keyOf = (watchedCollection: Collection) =>
-      (Object.keys(calicoCollections) as (keyof Resources)[]).find((key) => calicoCollections[key] === watchedCollection)!;
+      (Object.keys(calicoCollections) as (keyof Resources)[]).find(
+        (key) => calicoCollections[key] === watchedCollection,
+      )!;
     const crdsSynced = watchServedKinds(this.#informers, Object.values(calicoCollections), {
       onServed: (watchedCollection) => this.#watch(keyOf(watchedCollection), watchedCollection),
       onRemoved: (watchedCollection) => {
@@ -58,7 +68,8 @@ export class ClusterSource implements ResourceSource {
     });
     this.#informers.start();
     await crdsSynced;
-    // Wait for all informers, including the informers that were just started for the discovered CRDs.
+    // Wait for all informers, including the informers that were just started for the discovered
+    // CRDs.
     await this.#informers.synced();
     this.#watchOptional();
     await this.#informers.synced();
@@ -77,25 +88,38 @@ export class ClusterSource implements ResourceSource {
   }
 
   #informer(key: keyof Resources, watchedCollection: Collection) {
-    return this.#informers.for(watchedCollection, key === "secrets" ? { namespace: this.#namespace } : {});
+    return this.#informers.for(
+      watchedCollection,
+      key === "secrets" ? { namespace: this.#namespace } : {},
+    );
   }
 
   #watch(key: keyof Resources, watchedCollection: Collection): void {
     this.#watched.set(key, watchedCollection);
     const onChange = () => this.#scheduleUpdate();
-    this.#informer(key, watchedCollection).on({ add: onChange, update: onChange, delete: onChange });
+    this.#informer(key, watchedCollection).on({
+      add: onChange,
+      update: onChange,
+      delete: onChange,
+    });
   }
 
-  /** Watches Services and Secrets only when needed: Services change often, and reading Secrets may be forbidden. */
+  /**
+   * Watches Services and Secrets only when needed: Services change often, and reading Secrets may
+   * be forbidden.
+   */
   #watchOptional(): void {
     const { configurations, peers } = this.#resources();
     if (
       !this.#watched.has("secrets") &&
-      (configurations.some(({ spec }) => spec?.nodeMeshPassword) || peers.some(({ spec }) => spec?.password))
+      (configurations.some(({ spec }) => spec?.nodeMeshPassword) ||
+        peers.some(({ spec }) => spec?.password))
     )
       this.#watch("secrets", secrets);
     const advertisesServices = ({ spec }: BgpConfiguration) =>
-      [spec?.serviceClusterIPs, spec?.serviceExternalIPs, spec?.serviceLoadBalancerIPs].some((list) => (list?.length ?? 0) > 0);
+      [spec?.serviceClusterIPs, spec?.serviceExternalIPs, spec?.serviceLoadBalancerIPs].some(
+        (list) => (list?.length ?? 0) > 0,
+      );
     if (this.#watched.has("services") || !configurations.some(advertisesServices)) return;
     this.#watch("services", services);
     this.#watch("endpointSlices", endpointSlices);
@@ -116,7 +140,12 @@ export class ClusterSource implements ResourceSource {
       return watchedCollection ? this.#informer(key, watchedCollection).lister.list() : [];
     };
     return {
-      ...{ nodes: list("nodes"), services: list("services"), endpointSlices: list("endpointSlices"), secrets: list("secrets") },
+      ...{
+        nodes: list("nodes"),
+        services: list("services"),
+        endpointSlices: list("endpointSlices"),
+        secrets: list("secrets"),
+      },
       ...{
         configurations: list("configurations"),
         bfdConfigurations: list("bfdConfigurations"),

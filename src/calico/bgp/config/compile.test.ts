@@ -6,7 +6,10 @@ import { parseResources } from "./file.ts";
 import { parseEndpoint } from "./peers.ts";
 
 const PREFIX = "projectcalico.org/";
-const node = (n: number, overrides: { labels?: object; annotations?: object; spec?: object } = {}) => ({
+const node = (
+  n: number,
+  overrides: { labels?: object; annotations?: object; spec?: object } = {},
+) => ({
   ...{ apiVersion: "v1", kind: "Node" },
   metadata: {
     name: `n${n}`,
@@ -15,9 +18,16 @@ const node = (n: number, overrides: { labels?: object; annotations?: object; spe
   },
   spec: { podCIDRs: [`10.1.${n}.0/24`], ...overrides.spec },
 });
-const reflector = (n: number, id = "1.0.0.1") => node(n, { labels: { rr: "" }, annotations: { [`${PREFIX}RouteReflectorClusterID`]: id } });
-const calico = (kind: string, name: string, spec: object) => ({ apiVersion: "projectcalico.org/v3", kind, metadata: { name }, spec });
-const of = (name: string, ...items: object[]) => compile(parseResources(items.map((i) => JSON.stringify(i)).join("\n---\n")), name);
+const reflector = (n: number, id = "1.0.0.1") =>
+  node(n, { labels: { rr: "" }, annotations: { [`${PREFIX}RouteReflectorClusterID`]: id } });
+const calico = (kind: string, name: string, spec: object) => ({
+  apiVersion: "projectcalico.org/v3",
+  kind,
+  metadata: { name },
+  spec,
+});
+const of = (name: string, ...items: object[]) =>
+  compile(parseResources(items.map((i) => JSON.stringify(i)).join("\n---\n")), name);
 
 /** Describes each of a node's peers in a line such as "Mesh_10_0_0_2 64512 waits". */
 const peersOf = (name: string, ...items: object[]) =>
@@ -34,8 +44,15 @@ describe("peers of a node", () => {
   });
 
   test("without a mesh are those that BGPPeers name or select, and those that select it", () => {
-    const off = calico("BGPConfiguration", "default", { nodeToNodeMeshEnabled: false, asNumber: 65_001 });
-    const router = calico("BGPPeer", "router", { peerIP: "10.0.0.254:1179", asNumber: 65_000, nodeSelector: "has(edge)" });
+    const off = calico("BGPConfiguration", "default", {
+      nodeToNodeMeshEnabled: false,
+      asNumber: 65_001,
+    });
+    const router = calico("BGPPeer", "router", {
+      peerIP: "10.0.0.254:1179",
+      asNumber: 65_000,
+      nodeSelector: "has(edge)",
+    });
     const chosen = calico("BGPPeer", "chosen", { node: "n1", peerSelector: "edge == 'yes'" });
     const nodes = [node(1), node(2, { labels: { edge: "yes" } }), node(3)];
     const peers = (name: string) => peersOf(name, off, router, chosen, ...nodes);
@@ -47,7 +64,13 @@ describe("peers of a node", () => {
   });
 
   test("are reflectors for the others, once some nodes are chosen for it by a label", () => {
-    const all = [reflector(1), reflector(2), node(3), node(4), calico("BGPPeer", "rr", { nodeSelector: "all()", peerSelector: "has(rr)" })];
+    const all = [
+      reflector(1),
+      reflector(2),
+      node(3),
+      node(4),
+      calico("BGPPeer", "rr", { nodeSelector: "all()", peerSelector: "has(rr)" }),
+    ];
     const off = calico("BGPConfiguration", "default", { nodeToNodeMeshEnabled: false });
     expect(peersOf("n3", off, ...all)).toEqual(["Node_10_0_0_1 64512", "Node_10_0_0_2 64512"]);
     expect(peersOf("n1", off, ...all)).toEqual([
@@ -56,12 +79,20 @@ describe("peers of a node", () => {
       "Node_10_0_0_4 64512 waits client",
     ]);
     // The mesh stays on during the migration, so that no route is lost.
-    expect(peersOf("n3", ...all)).toEqual(["Mesh_10_0_0_4 64512 waits", "Node_10_0_0_1 64512", "Node_10_0_0_2 64512"]);
+    expect(peersOf("n3", ...all)).toEqual([
+      "Mesh_10_0_0_4 64512 waits",
+      "Node_10_0_0_1 64512",
+      "Node_10_0_0_2 64512",
+    ]);
   });
 
   test("with unsupported fields are reported", () => {
     const peer = calico("BGPPeer", "vm", { localWorkloadSelector: "has(x)", asNumber: 1 });
-    const keyless = calico("BGPPeer", "secret", { peerIP: "10.0.0.9", asNumber: 1, password: { secretKeyRef: { name: "bgp", key: "k" } } });
+    const keyless = calico("BGPPeer", "secret", {
+      peerIP: "10.0.0.9",
+      asNumber: 1,
+      password: { secretKeyRef: { name: "bgp", key: "k" } },
+    });
     expect(of("n1", node(1), peer, keyless).problems).toEqual([
       "BGPPeer vm is ignored: localWorkloadSelector is not supported",
       "Global_10_0_0_9 is ignored: its password is not available yet",
@@ -73,28 +104,69 @@ test("BFD is enabled by the BGPPeer, with the timers of the node's BFDConfigurat
   const timers = { minimumSendInterval: "50ms", multiplier: 3 };
   const compiled = of(
     ...(["n1", node(1, { labels: { rack: "a" } }), node(2)] as const),
-    calico("BGPPeer", "tor", { peerIP: "10.0.0.254", asNumber: 1, failureDetectionMode: "BFDIfDirectlyConnected" }),
-    calico("BFDConfiguration", "a", { nodeSelector: "rack == 'a'", interfaces: [{ matchPattern: "eth*", ...timers }] }),
-    calico("BFDConfiguration", "b", { nodeSelector: "rack == 'b'", interfaces: [{ matchPattern: "*", multiplier: 9 }] }),
-    calico("BFDConfiguration", "c", { interfaces: [{ matchPattern: "*", idleSendInterval: "2h" }] }),
+    calico("BGPPeer", "tor", {
+      peerIP: "10.0.0.254",
+      asNumber: 1,
+      failureDetectionMode: "BFDIfDirectlyConnected",
+    }),
+    calico("BFDConfiguration", "a", {
+      nodeSelector: "rack == 'a'",
+      interfaces: [{ matchPattern: "eth*", ...timers }],
+    }),
+    calico("BFDConfiguration", "b", {
+      nodeSelector: "rack == 'b'",
+      interfaces: [{ matchPattern: "*", multiplier: 9 }],
+    }),
+    calico("BFDConfiguration", "c", {
+      interfaces: [{ matchPattern: "*", idleSendInterval: "2h" }],
+    }),
   );
-  const [mesh, tor] = ["Mesh_10_0_0_2", "Global_10_0_0_254"].map((name) => compiled.transports.get(name)?.bfd);
+  const [mesh, tor] = ["Mesh_10_0_0_2", "Global_10_0_0_254"].map(
+    (name) => compiled.transports.get(name)?.bfd,
+  );
   expect([mesh, tor]).toEqual([
     undefined,
-    [{ pattern: "eth*", timers: { minimumRecvInterval: 10, minimumSendInterval: 50, idleSendInterval: 1000, multiplier: 3 } }],
+    [
+      {
+        pattern: "eth*",
+        timers: {
+          minimumRecvInterval: 10,
+          minimumSendInterval: 50,
+          idleSendInterval: 1000,
+          multiplier: 3,
+        },
+      },
+    ],
   ]);
-  expect(compiled.problems).toEqual(["BFDConfiguration c is ignored: idleSendInterval is 2h: it must be from 1ms to 1h"]);
+  expect(compiled.problems).toEqual([
+    "BFDConfiguration c is ignored: idleSendInterval is 2h: it must be from 1ms to 1h",
+  ]);
 });
 
 test("an invalid resource only affects its own peer", () => {
   const peer = (name: string, spec: object) => calico("BGPPeer", name, { asNumber: 1, ...spec });
-  const filter = calico("BGPFilter", "odd", { importV4: [{ action: "Accept", communities: { values: ["1:2:3:4"] } }] });
+  const filter = calico("BGPFilter", "odd", {
+    importV4: [{ action: "Accept", communities: { values: ["1:2:3:4"] } }],
+  });
   const compiled = of(
-    ...(["n1", node(1), node(2, { annotations: { [`${PREFIX}IPv4Address`]: "10.0.0.256" } }), node(3), filter] as const),
-    ...[peer("a", { peerIP: "router" }), peer("b", { peerSelector: "a = b" }), peer("c", { peerIP: "10.0.0.7", filters: ["odd"] })],
+    ...([
+      "n1",
+      node(1),
+      node(2, { annotations: { [`${PREFIX}IPv4Address`]: "10.0.0.256" } }),
+      node(3),
+      filter,
+    ] as const),
+    ...[
+      peer("a", { peerIP: "router" }),
+      peer("b", { peerSelector: "a = b" }),
+      peer("c", { peerIP: "10.0.0.7", filters: ["odd"] }),
+    ],
     ...[peer("d", { peerIP: "10.0.0.8", filters: ["none"] }), peer("e", { peerIP: "10.0.0.9" })],
   );
-  expect(compiled.speaker.neighbors.map(({ name }) => name)).toEqual(["Mesh_10_0_0_3", "Global_10_0_0_9"]);
+  expect(compiled.speaker.neighbors.map(({ name }) => name)).toEqual([
+    "Mesh_10_0_0_3",
+    "Global_10_0_0_9",
+  ]);
   expect(compiled.problems).toEqual([
     'Node n2 is ignored: invalid address "10.0.0.256"',
     'BGPPeer a is ignored: invalid peer address "router"',
@@ -105,18 +177,29 @@ test("an invalid resource only affects its own peer", () => {
 });
 
 describe("routes of a node", () => {
-  const routes = (name: string, ...items: object[]) => of(name, ...items).speaker.routes.map(({ network }) => formatNetwork(network));
+  const routes = (name: string, ...items: object[]) =>
+    of(name, ...items).speaker.routes.map(({ network }) => formatNetwork(network));
 
   test("are its blocks, or the networks that the cluster gave it", () => {
     expect(routes("n1", node(1), node(2))).toEqual(["10.1.1.0/24"]);
     const block = (n: number, state: string) =>
-      calico("BlockAffinity", `b${n}-${state}`, { cidr: `10.2.0.${n * 64}/26`, node: `n${n}`, state, deleted: "false" });
-    expect(routes("n1", node(1), block(1, "confirmed"), block(2, "confirmed"), block(3, "pending"))).toEqual(["10.2.0.64/26"]);
+      calico("BlockAffinity", `b${n}-${state}`, {
+        cidr: `10.2.0.${n * 64}/26`,
+        node: `n${n}`,
+        state,
+        deleted: "false",
+      });
+    expect(
+      routes("n1", node(1), block(1, "confirmed"), block(2, "confirmed"), block(3, "pending")),
+    ).toEqual(["10.2.0.64/26"]);
   });
 
   test("are whole Service ranges, and single addresses for Services with local traffic policy", () => {
     const configuration = calico("BGPConfiguration", "default", {
-      ...{ serviceClusterIPs: [{ cidr: "10.96.0.0/12" }], serviceExternalIPs: [{ cidr: "192.0.2.0/24" }] },
+      ...{
+        serviceClusterIPs: [{ cidr: "10.96.0.0/12" }],
+        serviceExternalIPs: [{ cidr: "192.0.2.0/24" }],
+      },
     });
     const service = {
       ...{ apiVersion: "v1", kind: "Service", metadata: { namespace: "d", name: "web" } },
@@ -133,19 +216,42 @@ describe("routes of a node", () => {
       endpoints: [{ addresses: ["10.1.1.2"], nodeName: "n1", conditions: { ready: true } }],
     };
     const all = [configuration, service, slice, node(1), node(2)];
-    expect(routes("n1", ...all)).toEqual(["10.96.0.0/12", "192.0.2.0/24", "10.96.0.7/32", "192.0.2.7/32", "10.1.1.0/24"]);
+    expect(routes("n1", ...all)).toEqual([
+      "10.96.0.0/12",
+      "192.0.2.0/24",
+      "10.96.0.7/32",
+      "192.0.2.7/32",
+      "10.1.1.0/24",
+    ]);
     expect(routes("n2", ...all)).toEqual(["10.96.0.0/12", "192.0.2.0/24", "10.1.2.0/24"]);
   });
 
   test("are LoadBalancer ranges, and a range of one address only while a Service can use it", () => {
     const cidrs = ["192.0.2.0/24", "198.51.100.1/32", "198.51.100.2/32", "198.51.100.3/32"];
-    const configuration = calico("BGPConfiguration", "default", { serviceLoadBalancerIPs: cidrs.map((cidr) => ({ cidr })) });
+    const configuration = calico("BGPConfiguration", "default", {
+      serviceLoadBalancerIPs: cidrs.map((cidr) => ({ cidr })),
+    });
     const service = (ip: string, externalTrafficPolicy: string) => ({
-      ...{ apiVersion: "v1", kind: "Service", metadata: { namespace: "d", name: externalTrafficPolicy } },
+      ...{
+        apiVersion: "v1",
+        kind: "Service",
+        metadata: { namespace: "d", name: externalTrafficPolicy },
+      },
       ...{ spec: { externalTrafficPolicy }, status: { loadBalancer: { ingress: [{ ip }] } } },
     });
-    const block = calico("BlockAffinity", "b", { node: "load-balancer", type: "virtual", cidr: "192.0.2.0/26", state: "confirmed" });
-    const all = [configuration, block, service("198.51.100.1", "Cluster"), service("198.51.100.2", "Local"), node(1)];
+    const block = calico("BlockAffinity", "b", {
+      node: "load-balancer",
+      type: "virtual",
+      cidr: "192.0.2.0/26",
+      state: "confirmed",
+    });
+    const all = [
+      configuration,
+      block,
+      service("198.51.100.1", "Cluster"),
+      service("198.51.100.2", "Local"),
+      node(1),
+    ];
     expect(routes("n1", ...all)).toEqual(["192.0.2.0/24", "198.51.100.1/32", "10.1.1.0/24"]);
   });
 });
@@ -154,17 +260,40 @@ test("only pools and Service ranges are exported, unless a filter says otherwise
   const pool = calico("IPPool", "pods", { cidr: "10.1.0.0/16" });
   const hidden = calico("IPPool", "hidden", { cidr: "10.9.0.0/16", disableBGPExport: true });
   const filter = calico("BGPFilter", "f", {
-    exportV4: [{ action: "Accept", cidr: "10.9.1.0/24", matchOperator: "In", operations: [{ addCommunity: { value: "1:2" } }] }],
+    exportV4: [
+      {
+        action: "Accept",
+        cidr: "10.9.1.0/24",
+        matchOperator: "In",
+        operations: [{ addCommunity: { value: "1:2" } }],
+      },
+    ],
   });
   const peer = calico("BGPPeer", "p", { peerIP: "10.0.0.9", asNumber: 1, filters: ["f"] });
   const [neighbor] = of("n1", node(1), pool, hidden, filter, peer).speaker.neighbors;
   const attributes = { origin: 0, asPath: [], nextHop: new Uint8Array(0) };
   const verdict = (third: number, second = 1) => {
-    const network = { family: "IPv4" as const, base: BigInt((10 << 24) | (second << 16) | (third << 8)), prefix: 26 };
-    const result = neighbor!.export[0].evaluate({ network, attributes, internal: false, fromPeer: true, links: [], priority: 1024 });
+    const network = {
+      family: "IPv4" as const,
+      base: BigInt((10 << 24) | (second << 16) | (third << 8)),
+      prefix: 26,
+    };
+    const result = neighbor!.export[0].evaluate({
+      network,
+      attributes,
+      internal: false,
+      fromPeer: true,
+      links: [],
+      priority: 1024,
+    });
     return result === null ? "no" : result?.communities ? "tagged" : "yes";
   };
-  expect([verdict(5), verdict(5, 2), verdict(1, 9), verdict(2, 9)]).toEqual(["yes", "no", "tagged", "no"]);
+  expect([verdict(5), verdict(5, 2), verdict(1, 9), verdict(2, 9)]).toEqual([
+    "yes",
+    "no",
+    "tagged",
+    "no",
+  ]);
 });
 
 test("routes into pools that Felix programs are not installed", () => {
@@ -172,11 +301,12 @@ test("routes into pools that Felix programs are not installed", () => {
     calico("IPPool", "plain", { cidr: "10.1.0.0/16" }),
     calico("IPPool", "vxlan", { cidr: "10.2.0.0/16", vxlanMode: "CrossSubnet" }),
   ];
-  const left = (...overrides: object[]) => of("n1", node(1), ...pools, ...overrides).speaker.fibExcludedCidrs.map(formatNetwork);
-  expect([left(), left(calico("BGPConfiguration", "default", { programClusterRoutes: "Disabled" }))]).toEqual([
-    ["10.2.0.0/16"],
-    ["10.1.0.0/16", "10.2.0.0/16"],
-  ]);
+  const left = (...overrides: object[]) =>
+    of("n1", node(1), ...pools, ...overrides).speaker.fibExcludedCidrs.map(formatNetwork);
+  expect([
+    left(),
+    left(calico("BGPConfiguration", "default", { programClusterRoutes: "Disabled" })),
+  ]).toEqual([["10.2.0.0/16"], ["10.1.0.0/16", "10.2.0.0/16"]]);
 });
 
 test("peers are written with and without a port", () => {

@@ -38,8 +38,9 @@ const MAX_PATHS = 64;
 const SECOND = 1000;
 const HOLD_TIME = 90 * SECOND;
 /**
- * Sessions between nodes retry quickly, because pods are unreachable while a session is down. The passive node also connects, after
- * `passiveTime`. Otherwise, when the passive node reboots after a power loss, its peer would not reconnect until a keepalive failed.
+ * Sessions between nodes retry quickly, because pods are unreachable while a session is down. The
+ * passive node also connects, after `passiveTime`. Otherwise, when the passive node reboots after a
+ * power loss, its peer would not reconnect until a keepalive failed.
  */
 const nodeTimers = { passiveTime: 5 * SECOND, idleHoldTime: [SECOND, 5 * SECOND] } as const;
 /** The default graceful restart time, in seconds. */
@@ -53,13 +54,22 @@ const unsupported = {
 const milliseconds = (text: string) => parseDuration(text) / 1e6;
 
 /** Merges the defaults, the global configuration and the node's own. */
-function configurationFor(configurations: readonly BgpConfiguration[], node: string, defaults: BgpConfiguration["spec"]): BgpConfiguration {
-  const named = (name: string) => configurations.find(({ metadata }) => metadata?.name === name)?.spec;
+function configurationFor(
+  configurations: readonly BgpConfiguration[],
+  node: string,
+  defaults: BgpConfiguration["spec"],
+): BgpConfiguration {
+  const named = (name: string) =>
+    configurations.find(({ metadata }) => metadata?.name === name)?.spec;
   return { spec: { ...defaults, ...named("default"), ...named(`node.${node}`) } };
 }
 
 /** Throws if the node does not exist, or if it or the global configuration is invalid. */
-export function compile(resources: Resources, nodeName: string, { defaults = {}, podCidrs = true }: CompileOptions = {}): CompiledConfig {
+export function compile(
+  resources: Resources,
+  nodeName: string,
+  { defaults = {}, podCidrs = true }: CompileOptions = {},
+): CompiledConfig {
   const problems = new ConfigWarnings();
   const configuration = configurationFor(resources.configurations, nodeName, defaults);
   const { spec = {} } = configuration;
@@ -68,19 +78,35 @@ export function compile(resources: Resources, nodeName: string, { defaults = {},
   if (!localNode) throw new RangeError(`node ${JSON.stringify(nodeName)} not found`);
   const self = { ...bgpNode(localNode, as), ...(podCidrs ? {} : { podCidrs: [] }) };
   const others = resources.nodes.filter((node) => node !== localNode);
-  const nodes = [self, ...others.flatMap((node) => problems.skipOnError(`Node ${node.metadata?.name}`, () => bgpNode(node, as)))];
-  for (const field of unsupported.configuration) if (spec[field]) problems.add(`BGPConfiguration: ${field} is not supported`);
+  const nodes = [
+    self,
+    ...others.flatMap((node) =>
+      problems.skipOnError(`Node ${node.metadata?.name}`, () => bgpNode(node, as)),
+    ),
+  ];
+  for (const field of unsupported.configuration)
+    if (spec[field]) problems.add(`BGPConfiguration: ${field} is not supported`);
   if (!/^(info)?$/i.test(spec.logSeverityScreen ?? ""))
-    problems.add("BGPConfiguration: logSeverityScreen has no effect: use -v to set the log verbosity");
+    problems.add(
+      "BGPConfiguration: logSeverityScreen has no effect: use -v to set the log verbosity",
+    );
 
-  const portOf = ({ name }: BgpNode) => configurationFor(resources.configurations, name, defaults).spec?.listenPort ?? DEFAULT_PORT;
+  const portOf = ({ name }: BgpNode) =>
+    configurationFor(resources.configurations, name, defaults).spec?.listenPort ?? DEFAULT_PORT;
   const peers = resources.peers.filter(({ metadata, spec: peer = {} }) => {
     const field = unsupported.peer.find((f) => peer[f]);
     if (field) problems.add(`BGPPeer ${metadata?.name} is ignored: ${field} is not supported`);
     return !field;
   });
   const bfd = bfdInterfaces(resources.bfdConfigurations, self, problems);
-  const neighbors = computePeerings({ self, nodes, configuration, peers, portOf, problems }).flatMap((peering) =>
+  const neighbors = computePeerings({
+    self,
+    nodes,
+    configuration,
+    peers,
+    portOf,
+    problems,
+  }).flatMap((peering) =>
     problems.skipOnError(peering.name, () => ({
       transport: {
         ...transport(peering, resources),
@@ -94,20 +120,35 @@ export function compile(resources: Resources, nodeName: string, { defaults = {},
   return {
     speaker: {
       fibExcludedCidrs: poolsRoutedByFelix(resources.pools, spec.programClusterRoutes, problems),
-      ...{ as: self.as, identifier, clusterId: self.clusterId ? parseIdentifier(self.clusterId) : identifier },
-      ...{ neighbors: neighbors.map(({ config }) => config), routes: originatedRoutes(resources, self, configuration) },
+      ...{
+        as: self.as,
+        identifier,
+        clusterId: self.clusterId ? parseIdentifier(self.clusterId) : identifier,
+      },
+      ...{
+        neighbors: neighbors.map(({ config }) => config),
+        routes: originatedRoutes(resources, self, configuration),
+      },
       addresses: [ipv4 && bytesOf(ipv4), ipv6 && bytesOf(ipv6)],
-      priority: [spec.ipv4NormalRoutePriority ?? DEFAULT_PRIORITY, spec.ipv6NormalRoutePriority ?? DEFAULT_PRIORITY],
+      priority: [
+        spec.ipv4NormalRoutePriority ?? DEFAULT_PRIORITY,
+        spec.ipv6NormalRoutePriority ?? DEFAULT_PRIORITY,
+      ],
       maxPaths: MAX_PATHS,
     },
     transports: new Map(neighbors.map(({ config, transport }) => [config.name, transport])),
     ...{ port: portOf(self), problems: problems.list },
     pools: resources.pools.flatMap(({ spec }) => (spec?.cidr ? [parseNetwork(spec.cidr)] : [])),
-    ...(spec.bindMode === "NodeIP" ? { listen: [ipv4, ipv6].flatMap((a) => (a ? [formatAddress(a)] : [])) } : {}),
+    ...(spec.bindMode === "NodeIP"
+      ? { listen: [ipv4, ipv6].flatMap((a) => (a ? [formatAddress(a)] : [])) }
+      : {}),
   };
 }
 
-function transport({ address, port, source, password, peer }: Peering, resources: Resources): Transport {
+function transport(
+  { address, port, source, password, peer }: Peering,
+  resources: Resources,
+): Transport {
   const secret = secretOf(password, resources);
   if (password && secret === undefined) throw new Error("its password is not available yet");
   return {
@@ -133,7 +174,11 @@ function policies(
   });
   const policy = (direction: "import" | "export", defaultRules: (family: Family) => Rule[]) =>
     families.map(
-      (family) => new Filter([...named.flatMap((f) => rulesOf(f, family, direction)), ...defaultRules(family)]),
+      (family) =>
+        new Filter([
+          ...named.flatMap((f) => rulesOf(f, family, direction)),
+          ...defaultRules(family),
+        ]),
     ) as unknown as readonly [Filter, Filter];
   return {
     import: policy("import", (family) => [rejectDefaultRoute(family)]),
@@ -146,25 +191,47 @@ function neighbor(p: Peering, self: BgpNode, spec: NonNullable<BgpConfiguration[
   const restart = p.peer ? peer.maxRestartTime : spec.nodeMeshMaxRestartTime;
   const nextHop = peer.nextHopMode ?? (peer.keepOriginalNextHop ? "Keep" : "Auto");
   return {
-    ...{ name: p.name, address: p.address, remoteAs: p.as, families: p.families, passive: p.passive },
+    ...{
+      name: p.name,
+      address: p.address,
+      remoteAs: p.as,
+      families: p.families,
+      passive: p.passive,
+    },
     ...(peer.localASNumber ? { localAs: parseAs(peer.localASNumber) } : {}),
-    ...{ holdTime: HOLD_TIME, connectRetryTime: 3 * SECOND, delayOpenTime: 0, idleHoldTime: [SECOND, 60 * SECOND] as const },
+    ...{
+      holdTime: HOLD_TIME,
+      connectRetryTime: 3 * SECOND,
+      delayOpenTime: 0,
+      idleHoldTime: [SECOND, 60 * SECOND] as const,
+    },
     ...(p.isNode && nodeTimers),
     ...(peer.keepaliveTime ? { keepaliveTime: milliseconds(peer.keepaliveTime) } : {}),
     restartTime: restart ? Math.round(milliseconds(restart) / SECOND) : RESTART_TIME,
     // A reflector's clients are its iBGP peers, except for reflectors with the same cluster ID.
-    isReflectorClient: self.clusterId !== undefined && p.as === self.as && p.clusterId !== self.clusterId,
+    isReflectorClient:
+      self.clusterId !== undefined && p.as === self.as && p.clusterId !== self.clusterId,
     nextHop: nextHop.toLowerCase() as "auto" | "self" | "keep",
     ...{ allowedLocalAs: peer.numAllowedLocalASNumbers ?? 0, addPaths: true },
   };
 }
 
-/** Returns the pools whose routes Felix programs: VXLAN pools, and those selected by `programClusterRoutes`. */
-function poolsRoutedByFelix(pools: readonly IpPool[], programClusterRoutes: string | undefined, problems: ConfigWarnings): Network[] {
+/**
+ * Returns the pools whose routes Felix programs: VXLAN pools, and those selected by
+ * `programClusterRoutes`.
+ */
+function poolsRoutedByFelix(
+  pools: readonly IpPool[],
+  programClusterRoutes: string | undefined,
+  problems: ConfigWarnings,
+): Network[] {
   const isOn = (mode: string | undefined) => mode === "Always" || mode === "CrossSubnet";
   return pools.flatMap(({ metadata, spec = {} }) => {
     const isIpip = isOn(spec.ipipMode);
-    if (isIpip) problems.add(`IPPool ${metadata?.name}: ipipMode is not supported, packets to its pods are not encapsulated`);
+    if (isIpip)
+      problems.add(
+        `IPPool ${metadata?.name}: ipipMode is not supported, packets to its pods are not encapsulated`,
+      );
     const isRoutedByFelix =
       isOn(spec.vxlanMode) ||
       programClusterRoutes === "Disabled" ||

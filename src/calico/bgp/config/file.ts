@@ -8,7 +8,9 @@ interface Item {
   items?: Item[];
 }
 
-/** The boolean and integer fields to check, because no API server has validated a file's objects. */
+/**
+ * The boolean and integer fields to check, because no API server has validated a file's objects.
+ */
 const itemShape: Shape = {
   kind: "string",
   items: [{}],
@@ -26,16 +28,16 @@ const itemShape: Shape = {
 
 /** Throws for invalid input, or for a kind that BGP does not use. */
 export function parseResources(text: string): Resources {
-  const found = Object.fromEntries(Object.values(resourceKeyByKind).map((list) => [list, []])) as unknown as Record<
-    keyof Resources,
-    Item[]
-  >;
+  const found = Object.fromEntries(
+    Object.values(resourceKeyByKind).map((list) => [list, []]),
+  ) as unknown as Record<keyof Resources, Item[]>;
   const add = (value: unknown) => {
     const item = validateShape<Item>(value, itemShape, "ignore");
     const { kind = "", items } = item;
     const list = resourceKeyByKind[kind];
     if (list) found[list].push(item);
-    else if (kind.endsWith("List") && items) for (const inner of items) add({ kind: kind.slice(0, -4) || undefined, ...inner });
+    else if (kind.endsWith("List") && items)
+      for (const inner of items) add({ kind: kind.slice(0, -4) || undefined, ...inner });
     else
       throw new Error(
         `the kind ${JSON.stringify(kind)} is not used by the BGP speaker; supported kinds are ${Object.keys(resourceKeyByKind).join(", ")}`,

@@ -9,13 +9,21 @@ import type { BgpConfiguration, BgpFilter, FilterRule, IpPool } from "./resource
 export function parseCommunity(text: string): CommunityValue {
   const parts = text.split(":").map(Number);
   const max = parts.length === 2 ? 0xffff : 0xffffffff;
-  if ((parts.length !== 2 && parts.length !== 3) || parts.some((n) => !Number.isInteger(n) || n < 0 || n > max))
+  if (
+    (parts.length !== 2 && parts.length !== 3) ||
+    parts.some((n) => !Number.isInteger(n) || n < 0 || n > max)
+  )
     throw new RangeError(`invalid community ${JSON.stringify(text)}`);
   return parts;
 }
 
-function operation({ addCommunity, prependASPath, setPriority }: NonNullable<FilterRule["operations"]>[number]): Operation {
-  if (addCommunity?.value !== undefined) return { addCommunity: parseCommunity(addCommunity.value) };
+function operation({
+  addCommunity,
+  prependASPath,
+  setPriority,
+}: NonNullable<FilterRule["operations"]>[number]): Operation {
+  if (addCommunity?.value !== undefined)
+    return { addCommunity: parseCommunity(addCommunity.value) };
   if (prependASPath?.prefix) return { prependAsPath: prependASPath.prefix.map(parseAs) };
   if (setPriority?.value !== undefined) return { setPriority: setPriority.value };
   throw new RangeError("exactly one operation must be set");
@@ -23,11 +31,14 @@ function operation({ addCommunity, prependASPath, setPriority }: NonNullable<Fil
 
 function rule(r: FilterRule): Rule {
   const range = r.cidr ? parseNetwork(r.cidr) : undefined;
-  const { min = range?.prefix ?? 0, max = range ? addressBits(range.family) : 0 } = r.prefixLength ?? {};
+  const { min = range?.prefix ?? 0, max = range ? addressBits(range.family) : 0 } =
+    r.prefixLength ?? {};
   const [community] = r.communities?.values ?? [];
   return {
     accept: r.action !== "Reject",
-    ...(range ? { network: { range, operator: r.matchOperator ?? "Equal", lengths: [min, max] } } : {}),
+    ...(range
+      ? { network: { range, operator: r.matchOperator ?? "Equal", lengths: [min, max] } }
+      : {}),
     ...(r.source === "RemotePeers" ? { fromPeers: true } : {}),
     ...(r.interface ? { link: r.interface } : {}),
     ...(r.peerType ? { internal: r.peerType === "iBGP" } : {}),
@@ -39,7 +50,11 @@ function rule(r: FilterRule): Rule {
 }
 
 /** The rules of a filter for a family and direction. */
-export function rulesOf({ spec = {} }: BgpFilter, family: Family, direction: "import" | "export"): Rule[] {
+export function rulesOf(
+  { spec = {} }: BgpFilter,
+  family: Family,
+  direction: "import" | "export",
+): Rule[] {
   const lists = { import: [spec.importV4, spec.importV6], export: [spec.exportV4, spec.exportV6] };
   return (lists[direction][family] ?? []).map(rule);
 }
@@ -58,27 +73,47 @@ export const rejectDefaultRoute = (family: Family): Rule => {
   return { accept: false, network: { range, operator: "Equal", lengths: [0, 0] }, operations: [] };
 };
 
-/** By default, only pools and Service ranges are exported. If there are no IP pools, all routes are exported. */
-export function defaultExportRules(family: Family, pools: readonly IpPool[], services: readonly Network[]): Rule[] {
+/**
+ * By default, only pools and Service ranges are exported. If there are no IP pools, all routes are
+ * exported.
+ */
+export function defaultExportRules(
+  family: Family,
+  pools: readonly IpPool[],
+  services: readonly Network[],
+): Rule[] {
   const familyPools = pools
     .flatMap(({ spec }) => (spec?.cidr ? [{ range: parseNetwork(spec.cidr), spec }] : []))
     .filter(({ range }) => hasFamily(family)(range));
-  const rejectRules = familyPools.filter(({ spec }) => spec.disableBGPExport).map(({ range }) => rangeRule(range, false));
+  const rejectRules = familyPools
+    .filter(({ spec }) => spec.disableBGPExport)
+    .map(({ range }) => rangeRule(range, false));
   if (pools.length === 0) return rejectRules;
   const exportedRanges = [
     ...familyPools.filter(({ spec }) => !spec.disableBGPExport).map(({ range }) => range),
     ...services.filter(hasFamily(family)),
   ];
-  return [...rejectRules, ...exportedRanges.map((range) => rangeRule(range, true)), { accept: false, operations: [] }];
+  return [
+    ...rejectRules,
+    ...exportedRanges.map((range) => rangeRule(range, true)),
+    { accept: false, operations: [] },
+  ];
 }
 
 /** Returns the communities that a BGPConfiguration's prefixAdvertisements attach to a network. */
-export function communitiesFor(network: Network, { spec = {} }: BgpConfiguration): CommunityValue[] {
+export function communitiesFor(
+  network: Network,
+  { spec = {} }: BgpConfiguration,
+): CommunityValue[] {
   const named = new Map((spec.communities ?? []).map(({ name = "", value = "" }) => [name, value]));
   return (spec.prefixAdvertisements ?? [])
     .filter(({ cidr }) => {
       const range = parseNetwork(cidr ?? "");
-      return range.family === network.family && range.prefix <= network.prefix && sharesPrefix(range, network);
+      return (
+        range.family === network.family &&
+        range.prefix <= network.prefix &&
+        sharesPrefix(range, network)
+      );
     })
     .flatMap(({ communities = [] }) => communities.map((c) => parseCommunity(named.get(c) ?? c)));
 }

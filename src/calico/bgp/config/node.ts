@@ -23,7 +23,8 @@ export interface BgpNode {
 export function parseAs(text: number | string): number {
   const parts = String(text).split(".");
   const as = parts.length === 2 ? Number(parts[0]) * 65_536 + Number(parts[1]) : Number(text);
-  if (!Number.isInteger(as) || as < 1 || as >= 2 ** 32) throw new RangeError(`invalid AS number ${JSON.stringify(text)}`);
+  if (!Number.isInteger(as) || as < 1 || as >= 2 ** 32)
+    throw new RangeError(`invalid AS number ${JSON.stringify(text)}`);
   return as;
 }
 
@@ -34,9 +35,11 @@ export function bgpNode(node: coreV1.Node, defaultAs: number): BgpNode {
     .map((a) => parseAddress(a.address ?? ""));
   const addressOf = (family: Family) => {
     const annotation = annotations[`${PREFIX}IPv${family === IPV4 ? 4 : 6}Address`];
-    if (annotation === undefined) return internal.find((a) => a && familyByName(a.family) === family);
+    if (annotation === undefined)
+      return internal.find((a) => a && familyByName(a.family) === family);
     const address = parseAddress(annotation.split("/")[0]!);
-    if (!address || familyByName(address.family) !== family) throw new RangeError(`invalid address ${JSON.stringify(annotation)}`);
+    if (!address || familyByName(address.family) !== family)
+      throw new RangeError(`invalid address ${JSON.stringify(annotation)}`);
     return address;
   };
   const as = annotations[`${PREFIX}ASNumber`];
@@ -53,7 +56,8 @@ export function bgpNode(node: coreV1.Node, defaultAs: number): BgpNode {
 /** Converts an IPv4 address to a 32-bit identifier. Throws a RangeError. */
 export function parseIdentifier(text: string): number {
   const address = parseAddress(text);
-  if (address?.family !== "IPv4") throw new RangeError(`${JSON.stringify(text)} is not an IPv4 address`);
+  if (address?.family !== "IPv4")
+    throw new RangeError(`${JSON.stringify(text)} is not an IPv4 address`);
   return Number(address.value);
 }
 

@@ -1,4 +1,5 @@
-// Computes a node's peers: the full mesh, the peers that a BGPPeer names or selects, and the nodes whose BGPPeer selects this one.
+// Computes a node's peers: the full mesh, the peers that a BGPPeer names or selects, and the nodes
+// whose BGPPeer selects this one.
 import { type Address, bytesOf, parseAddress } from "../../../api/rules/ip.ts";
 import { matches } from "../../felix/model/selector.ts";
 import { parseSelector } from "../../felix/model/selector-text.ts";
@@ -26,13 +27,18 @@ export interface Peering {
   peer?: NonNullable<BgpPeer["spec"]>;
 }
 
-const selects = (selector: string | undefined, { labels }: BgpNode) => selector !== undefined && matches(parseSelector(selector), [labels]);
+const selects = (selector: string | undefined, { labels }: BgpNode) =>
+  selector !== undefined && matches(parseSelector(selector), [labels]);
 
 /** "10.0.0.1", "10.0.0.1:180", "fd00::1" or "[fd00::1]:180". Throws a RangeError. */
 export function parseEndpoint(text: string): { address: Address; port?: number } {
-  const [, bracketed, plain, port] = /^(?:\[([^\]]+)\]|([^:]+|[^[]*:[^[]*:[^[]*?))(?::(\d+))?$/.exec(text) ?? [];
+  const [, bracketed, plain, port] =
+    /^(?:\[([^\]]+)\]|([^:]+|[^[]*:[^[]*:[^[]*?))(?::(\d+))?$/.exec(text) ?? [];
   const address = parseAddress(text) ?? parseAddress(bracketed ?? plain ?? "");
-  if (!address || (port !== undefined && !parseAddress(text) && (Number(port) < 1 || Number(port) > 65_535)))
+  if (
+    !address ||
+    (port !== undefined && !parseAddress(text) && (Number(port) < 1 || Number(port) > 65_535))
+  )
     throw new RangeError(`invalid peer address ${JSON.stringify(text)}`);
   return { address, ...(parseAddress(text) || port === undefined ? {} : { port: Number(port) }) };
 }
@@ -50,12 +56,22 @@ export interface PeeringContext {
   portOf(node: BgpNode): number;
 }
 
-/** A session carries routes of its own address family. An IPv6 session also carries IPv4 if either end has no IPv4 address (RFC 8950). */
+/**
+ * A session carries routes of its own address family. An IPv6 session also carries IPv4 if either
+ * end has no IPv4 address (RFC 8950).
+ */
 const sessionFamilies = (family: Family, self: BgpNode, other?: BgpNode): readonly Family[] =>
-  family === IPV6 && (!self.addresses[IPV4] || (other && !other.addresses[IPV4])) ? families : [family];
+  family === IPV6 && (!self.addresses[IPV4] || (other && !other.addresses[IPV4]))
+    ? families
+    : [family];
 
 /** Returns a peering for each family in which both nodes have an address. */
-function peeringsWith(self: BgpNode, node: BgpNode, kind: "Mesh" | "Global" | "Node", port: number): Peering[] {
+function peeringsWith(
+  self: BgpNode,
+  node: BgpNode,
+  kind: "Mesh" | "Global" | "Node",
+  port: number,
+): Peering[] {
   return families.flatMap((family) => {
     const [localAddress, other] = [self.addresses[family], node.addresses[family]];
     if (!localAddress || !other) return [];
@@ -83,7 +99,9 @@ function mesh({ self, nodes, configuration: { spec = {} }, portOf }: PeeringCont
   return nodes
     .filter((node) => node.name !== self.name && !node.clusterId)
     .flatMap((node) => peeringsWith(self, node, "Mesh", portOf(node)))
-    .map((peering) => (spec.nodeMeshPassword ? { ...peering, password: spec.nodeMeshPassword } : peering));
+    .map((peering) =>
+      spec.nodeMeshPassword ? { ...peering, password: spec.nodeMeshPassword } : peering,
+    );
 }
 
 const appliesTo = ({ spec = {} }: BgpPeer, node: BgpNode) =>
@@ -96,10 +114,14 @@ function fromPeer(peer: BgpPeer, cluster: PeeringContext): Peering[] {
   const peerSettings = { ...(spec.password ? { password: spec.password } : {}), peer: spec };
   if (spec.peerSelector) {
     const others = nodes.filter((node) => node.name !== self.name);
-    const selected = appliesTo(peer, self) ? others.filter((node) => selects(spec.peerSelector, node)) : [];
+    const selected = appliesTo(peer, self)
+      ? others.filter((node) => selects(spec.peerSelector, node))
+      : [];
     // Reverse peering: also peer with the nodes that select this one.
     const reverse =
-      spec.reversePeering !== "Manual" && selects(spec.peerSelector, self) ? others.filter((node) => appliesTo(peer, node)) : [];
+      spec.reversePeering !== "Manual" && selects(spec.peerSelector, self)
+        ? others.filter((node) => appliesTo(peer, node))
+        : [];
     return [...new Set([...selected, ...reverse])].flatMap((node) =>
       peeringsWith(self, node, kind, portOf(node)).map((p) => ({ ...p, ...peerSettings })),
     );
@@ -126,17 +148,23 @@ function fromPeer(peer: BgpPeer, cluster: PeeringContext): Peering[] {
   ];
 }
 
-/** Returns a node's peerings. For one peer address, a node-specific BGPPeer overrides a global BGPPeer, which overrides the mesh. */
+/**
+ * Returns a node's peerings. For one peer address, a node-specific BGPPeer overrides a global
+ * BGPPeer, which overrides the mesh.
+ */
 export function computePeerings(cluster: PeeringContext): Peering[] {
   const byAddress = new Map<string, Peering>();
   const found = [
     ...mesh(cluster),
     ...cluster.peers.flatMap((peer) =>
-      cluster.problems.skipOnError(`BGPPeer ${peer.metadata?.name}`, () => fromPeer(peer, cluster)).flat(),
+      cluster.problems
+        .skipOnError(`BGPPeer ${peer.metadata?.name}`, () => fromPeer(peer, cluster))
+        .flat(),
     ),
   ];
   const order = ["Mesh", "Global", "Node"];
   const rank = ({ name }: Peering) => order.indexOf(name.split("_")[0]!);
-  for (const peering of found.sort((a, b) => rank(a) - rank(b))) byAddress.set(peering.address.join("."), peering);
+  for (const peering of found.sort((a, b) => rank(a) - rank(b)))
+    byAddress.set(peering.address.join("."), peering);
   return [...byAddress.values()];
 }

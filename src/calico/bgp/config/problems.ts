@@ -6,7 +6,10 @@ export class ConfigWarnings {
     this.list.push(problem);
   }
 
-  /** Returns `[make()]`. If `make` throws, records the error as a warning and returns an empty array. */
+  /**
+   * Returns `[make()]`. If `make` throws, records the error as a warning and returns an empty
+   * array.
+   */
   skipOnError<T>(what: string, make: () => T): T[] {
     try {
       return [make()];

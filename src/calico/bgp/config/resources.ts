@@ -73,20 +73,40 @@ export interface FilterRule {
   communities?: { values?: string[] };
   interface?: string;
   matchOperator?: "Equal" | "NotEqual" | "In" | "NotIn";
-  operations?: { addCommunity?: { value?: string }; prependASPath?: { prefix?: (number | string)[] }; setPriority?: { value?: number } }[];
+  operations?: {
+    addCommunity?: { value?: string };
+    prependASPath?: { prefix?: (number | string)[] };
+    setPriority?: { value?: number };
+  }[];
   peerType?: "eBGP" | "iBGP";
   prefixLength?: { min?: number; max?: number };
   priority?: number;
   source?: "RemotePeers";
 }
 
-export type BgpFilter = Resource<{ exportV4?: FilterRule[]; exportV6?: FilterRule[]; importV4?: FilterRule[]; importV6?: FilterRule[] }>;
+export type BgpFilter = Resource<{
+  exportV4?: FilterRule[];
+  exportV6?: FilterRule[];
+  importV4?: FilterRule[];
+  importV6?: FilterRule[];
+}>;
 
 type Encapsulation = "Never" | "Always" | "CrossSubnet" | "";
 
-export type IpPool = Resource<{ cidr?: string; disableBGPExport?: boolean; ipipMode?: Encapsulation; vxlanMode?: Encapsulation }>;
+export type IpPool = Resource<{
+  cidr?: string;
+  disableBGPExport?: boolean;
+  ipipMode?: Encapsulation;
+  vxlanMode?: Encapsulation;
+}>;
 
-export type BlockAffinity = Resource<{ cidr?: string; deleted?: boolean | string; node?: string; state?: string; type?: string }>;
+export type BlockAffinity = Resource<{
+  cidr?: string;
+  deleted?: boolean | string;
+  node?: string;
+  state?: string;
+  type?: string;
+}>;
 
 export interface Resources {
   nodes: readonly coreV1.Node[];

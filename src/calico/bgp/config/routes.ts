@@ -1,12 +1,21 @@
 // Computes the routes that a node originates: its pod networks and Service addresses.
-import { addressBits, contains, formatNetwork, type Network, parseAddress, parseNetwork } from "../../../api/rules/ip.ts";
+import {
+  addressBits,
+  contains,
+  formatNetwork,
+  type Network,
+  parseAddress,
+  parseNetwork,
+} from "../../../api/rules/ip.ts";
 import { Origin } from "../model/attributes.ts";
 import type { OriginatedRoute } from "../speaker/config.ts";
 import { communitiesFor } from "./filters.ts";
 import type { BgpNode } from "./node.ts";
 import type { BgpConfiguration, Resources } from "./resources.ts";
 
-/** The highest metric, so that any other route to the same network wins, such as that of a bridge. */
+/**
+ * The highest metric, so that any other route to the same network wins, such as that of a bridge.
+ */
 const BLACKHOLE_PRIORITY = 4_294_967_295;
 const EXCLUDE_FROM_LB_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
@@ -16,9 +25,14 @@ function podNetworks(resources: Pick<Resources, "affinities">, node: BgpNode): s
   // Virtual affinities are for blocks of LoadBalancer addresses.
   const affinities = resources.affinities.filter(({ spec }) => spec?.type !== "virtual");
   const localAffinities = affinities.filter(
-    ({ spec }) => spec?.node === node.name && spec.state !== "pending" && String(spec.deleted ?? false) !== "true",
+    ({ spec }) =>
+      spec?.node === node.name &&
+      spec.state !== "pending" &&
+      String(spec.deleted ?? false) !== "true",
   );
-  return affinities.length === 0 ? [...node.podCidrs] : localAffinities.flatMap(({ spec }) => spec?.cidr ?? []);
+  return affinities.length === 0
+    ? [...node.podCidrs]
+    : localAffinities.flatMap(({ spec }) => spec?.cidr ?? []);
 }
 
 const networks = (list: readonly { cidr?: string }[] | undefined): Network[] =>
@@ -37,30 +51,46 @@ export const serviceNetworks = ({ spec = {} }: BgpConfiguration): ServiceNetwork
 });
 
 /**
- * Whether a range is a single address. It is then only advertised while a Service has that address, and with externalTrafficPolicy Local
- * only by nodes with its endpoints.
+ * Whether a range is a single address. It is then only advertised while a Service has that address,
+ * and with externalTrafficPolicy Local only by nodes with its endpoints.
  */
 const isSingleAddress = ({ family, prefix }: Network): boolean => prefix === addressBits(family);
 
 const keyOf = (namespace: string | undefined, name: string | undefined) => `${namespace}/${name}`;
 
 /** Returns the Services with a ready endpoint on the node. */
-const servicesWithLocalEndpoints = (node: BgpNode, { endpointSlices }: Pick<Resources, "endpointSlices">): ReadonlySet<string> =>
+const servicesWithLocalEndpoints = (
+  node: BgpNode,
+  { endpointSlices }: Pick<Resources, "endpointSlices">,
+): ReadonlySet<string> =>
   new Set(
     endpointSlices
-      .filter(({ endpoints }) => (endpoints ?? []).some((e) => e.nodeName === node.name && e.conditions?.ready !== false))
+      .filter(({ endpoints }) =>
+        (endpoints ?? []).some((e) => e.nodeName === node.name && e.conditions?.ready !== false),
+      )
       .map(({ metadata }) => keyOf(metadata?.namespace, metadata?.labels?.[SERVICE_NAME_LABEL])),
   );
 
-/** Returns the addresses that are advertised as host routes, because externalTrafficPolicy is Local or their range is not aggregated. */
-function serviceAddresses(resources: Resources, node: BgpNode, ranges: ServiceNetworks, aggregates: boolean): string[] {
+/**
+ * Returns the addresses that are advertised as host routes, because externalTrafficPolicy is Local
+ * or their range is not aggregated.
+ */
+function serviceAddresses(
+  resources: Resources,
+  node: BgpNode,
+  ranges: ServiceNetworks,
+  aggregates: boolean,
+): string[] {
   const localServices = servicesWithLocalEndpoints(node, resources);
   return resources.services.flatMap((service) => {
     const { spec = {}, status } = service;
     const isLocal = spec.externalTrafficPolicy === "Local";
     const found = [
       ...(isLocal ? [[ranges.cluster, spec.clusterIPs ?? [spec.clusterIP ?? ""]] as const] : []),
-      [isLocal ? ranges.external : ranges.external.filter(isSingleAddress), spec.externalIPs ?? []] as const,
+      [
+        isLocal ? ranges.external : ranges.external.filter(isSingleAddress),
+        spec.externalIPs ?? [],
+      ] as const,
       [
         isLocal || !aggregates ? ranges.loadBalancer : ranges.loadBalancer.filter(isSingleAddress),
         (status?.loadBalancer?.ingress ?? []).map(({ ip = "" }) => ip),
@@ -72,16 +102,25 @@ function serviceAddresses(resources: Resources, node: BgpNode, ranges: ServiceNe
         return address && within.some((network) => contains(network, address));
       }),
     );
-    return texts.length > 0 && (!isLocal || localServices.has(keyOf(service.metadata?.namespace, service.metadata?.name))) ? texts : [];
+    return texts.length > 0 &&
+      (!isLocal || localServices.has(keyOf(service.metadata?.namespace, service.metadata?.name)))
+      ? texts
+      : [];
   });
 }
 
-export function originatedRoutes(resources: Resources, node: BgpNode, configuration: BgpConfiguration): OriginatedRoute[] {
+export function originatedRoutes(
+  resources: Resources,
+  node: BgpNode,
+  configuration: BgpConfiguration,
+): OriginatedRoute[] {
   const ranges = serviceNetworks(configuration);
   const aggregates = configuration.spec?.serviceLoadBalancerAggregation !== "Disabled";
   const rangeRoutes = [
     ...ranges.cluster,
-    ...[...ranges.external, ...(aggregates ? ranges.loadBalancer : [])].filter((range) => !isSingleAddress(range)),
+    ...[...ranges.external, ...(aggregates ? ranges.loadBalancer : [])].filter(
+      (range) => !isSingleAddress(range),
+    ),
   ];
   const hostRoutes = serviceAddresses(resources, node, ranges, aggregates).map((ip) => {
     const address = parseAddress(ip)!;
@@ -91,7 +130,9 @@ export function originatedRoutes(resources: Resources, node: BgpNode, configurat
   const found = new Map<string, OriginatedRoute>();
   const add = (network: Network, priority?: number) => {
     const communities = communitiesFor(network, configuration);
-    const standard = communities.filter((c) => c.length === 2).map(([high = 0, low = 0]) => high * 65_536 + low);
+    const standard = communities
+      .filter((c) => c.length === 2)
+      .map(([high = 0, low = 0]) => high * 65_536 + low);
     const large = communities.filter((c) => c.length === 3).flat();
     found.set(formatNetwork(network), {
       network,
@@ -104,7 +145,8 @@ export function originatedRoutes(resources: Resources, node: BgpNode, configurat
     });
   };
   for (const network of services) add(network);
-  // Pod CIDRs become blackhole routes, so that packets for unused pod addresses do not loop through the default route.
+  // Pod CIDRs become blackhole routes, so that packets for unused pod addresses do not loop through
+  // the default route.
   for (const cidr of podNetworks(resources, node)) add(parseNetwork(cidr), BLACKHOLE_PRIORITY);
   return [...found.values()];
 }

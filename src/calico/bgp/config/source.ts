@@ -12,7 +12,10 @@ export interface ResourceSource {
   close(): Promise<void>;
 }
 
-/** Milliseconds to wait after a change before reloading the file, because editors write a file in several steps. */
+/**
+ * Milliseconds to wait after a change before reloading the file, because editors write a file in
+ * several steps.
+ */
 const DEBOUNCE = 100;
 
 /** Reads resources from a file, and reloads it on changes. */

@@ -17,14 +17,21 @@ export function sendCommand(path: string, command: string): Promise<string[]> {
     };
     socket.setTimeout(TIMEOUT, () => end(new Error(`no response from ${path}`)));
     socket.once("error", end);
-    socket.once("close", () => end(new Error(`${path} was closed before the response was complete`)));
+    socket.once("close", () =>
+      end(new Error(`${path} was closed before the response was complete`)),
+    );
     socket.on("data", (data) => {
       text += data.toString();
       const lines = text.split("\n");
       text = lines.pop()!;
       for (const line of lines) {
         // A continuation line starts with a space instead of a reply code.
-        const [, code, mark, rest] = /^(\d{4})([ -])(.*)$/.exec(line) ?? [undefined, "", "-", line.slice(1)];
+        const [, code, mark, rest] = /^(\d{4})([ -])(.*)$/.exec(line) ?? [
+          undefined,
+          "",
+          "-",
+          line.slice(1),
+        ];
         if (!hasGreeting) {
           hasGreeting = true;
           socket.write(`${command}\n`);

@@ -3,19 +3,30 @@ import { VERSION } from "../../../platform/version.ts";
 import { Cease, shutdownNotification } from "../model/notification.ts";
 import type { Neighbor } from "../speaker/neighbor.ts";
 import type { Speaker } from "../speaker/speaker.ts";
-import { CommandError, type ControlContext, channelNames, findNeighbors, ReplyCode, tableNames } from "./context.ts";
+import {
+  CommandError,
+  type ControlContext,
+  channelNames,
+  findNeighbors,
+  ReplyCode,
+  tableNames,
+} from "./context.ts";
 import { addressText, identifierText, type ReplyLine, timeText } from "./format.ts";
 import { showRoute } from "./routes.ts";
 
 type Handler = (context: ControlContext, words: readonly string[]) => Iterable<ReplyLine>;
 
 const widths = [10, 10, 10, 6, 12];
-const columns = (cells: readonly string[]) => cells.map((cell, i) => cell.padEnd(widths[i] ?? 0)).join(" ");
+const columns = (cells: readonly string[]) =>
+  cells.map((cell, i) => cell.padEnd(widths[i] ?? 0)).join(" ");
 
 function* protocols(context: ControlContext, words: readonly string[]): Iterable<ReplyLine> {
   const withDetails = words.includes("all");
   const now = context.now();
-  yield { code: ReplyCode.header, text: `${columns(["Name", "Proto", "Table", "State", "Since"])}  Info` };
+  yield {
+    code: ReplyCode.header,
+    text: `${columns(["Name", "Proto", "Table", "State", "Since"])}  Info`,
+  };
   for (const neighbor of findNeighbors(
     context,
     words.find((w) => w !== "all"),
@@ -58,16 +69,37 @@ function* details(neighbor: Neighbor): Iterable<string> {
   }
 }
 
-const bfdColumns = ([address = "", link = "", state = "", since = "", interval = "", timeout = ""]: readonly string[]) =>
+const bfdColumns = ([
+  address = "",
+  link = "",
+  state = "",
+  since = "",
+  interval = "",
+  timeout = "",
+]: readonly string[]) =>
   `${address.padEnd(25)} ${link.padEnd(10)} ${state.padEnd(10)} ${since.padEnd(12)}  ${interval.padStart(8)} ${timeout.padStart(8)}`;
 
-function* bfdSessions({ bfdSessions: sessions, timeOrigin, now }: ControlContext, words: readonly string[]): Iterable<ReplyLine> {
-  if (words.join(" ") !== "sessions") throw new CommandError(9001, "syntax error: expected show bfd sessions");
+function* bfdSessions(
+  { bfdSessions: sessions, timeOrigin, now }: ControlContext,
+  words: readonly string[],
+): Iterable<ReplyLine> {
+  if (words.join(" ") !== "sessions")
+    throw new CommandError(9001, "syntax error: expected show bfd sessions");
   const seconds = (ms: number) => (ms / 1000).toFixed(3);
   yield { code: ReplyCode.bfd, text: "bfd1:" };
-  yield { code: ReplyCode.bfd, text: bfdColumns(["IP address", "Interface", "State", "Since", "Interval", "Timeout"]) };
+  yield {
+    code: ReplyCode.bfd,
+    text: bfdColumns(["IP address", "Interface", "State", "Since", "Interval", "Timeout"]),
+  };
   for (const { neighbor, state, since, interval, timeout } of sessions()) {
-    const cells = [neighbor.address, neighbor.link, state, timeText(timeOrigin + since, now()), seconds(interval), seconds(timeout)];
+    const cells = [
+      neighbor.address,
+      neighbor.link,
+      state,
+      timeText(timeOrigin + since, now()),
+      seconds(interval),
+      seconds(timeout),
+    ];
     yield { code: ReplyCode.bfd, text: bfdColumns(cells) };
   }
 }
@@ -78,19 +110,38 @@ function* status({ speaker, timeOrigin, now }: ControlContext): Iterable<ReplyLi
   yield { code: ReplyCode.statusMore, text: `Router ID is ${identifierText(speaker.identifier)}` };
   yield { code: ReplyCode.statusMore, text: `Current server time is ${at(now())}` };
   yield { code: ReplyCode.statusMore, text: `Last reboot on ${at(timeOrigin)}` };
-  yield { code: 13, text: speaker.isRestarting ? "Graceful restart in progress" : "Daemon is up and running" };
+  yield {
+    code: 13,
+    text: speaker.isRestarting ? "Graceful restart in progress" : "Daemon is up and running",
+  };
 }
 
 /** The commands that act on protocols, with their reply codes and texts. */
-const actions: Readonly<Record<string, { code: number; word: string; act(speaker: Speaker, neighbor: Neighbor, message: string): void }>> =
-  {
-    disable: { code: 9, word: "disabled", act: (_, n, message) => n.disable(shutdownNotification(Cease.administrativeShutdown, message)) },
-    enable: { code: 11, word: "enabled", act: (_, n) => n.enable() },
-    restart: { code: 12, word: "restarted", act: (_, n, message) => n.restart(shutdownNotification(Cease.administrativeReset, message)) },
-    reload: { code: 15, word: "reloading", act: (_, n) => n.reload() },
-  };
+const actions: Readonly<
+  Record<
+    string,
+    { code: number; word: string; act(speaker: Speaker, neighbor: Neighbor, message: string): void }
+  >
+> = {
+  disable: {
+    code: 9,
+    word: "disabled",
+    act: (_, n, message) => n.disable(shutdownNotification(Cease.administrativeShutdown, message)),
+  },
+  enable: { code: 11, word: "enabled", act: (_, n) => n.enable() },
+  restart: {
+    code: 12,
+    word: "restarted",
+    act: (_, n, message) => n.restart(shutdownNotification(Cease.administrativeReset, message)),
+  },
+  reload: { code: 15, word: "reloading", act: (_, n) => n.reload() },
+};
 
-function* act(context: ControlContext, verb: string, words: readonly string[]): Iterable<ReplyLine> {
+function* act(
+  context: ControlContext,
+  verb: string,
+  words: readonly string[],
+): Iterable<ReplyLine> {
   const { code, word, act: run } = actions[verb]!;
   if (!words[0]) throw new CommandError(9001, "syntax error, unexpected end of the command");
   for (const neighbor of findNeighbors(context, words[0])) {

@@ -40,7 +40,10 @@ export class CommandError extends Error {
 export const tableNames = ["master4", "master6"] as const;
 export const channelNames = ["ipv4", "ipv6"] as const;
 
-/** Returns the named neighbour, or all neighbours if the name is empty or "all". Throws CommandError for an unknown name. */
+/**
+ * Returns the named neighbour, or all neighbours if the name is empty or "all". Throws CommandError
+ * for an unknown name.
+ */
 export function findNeighbors({ speaker }: ControlContext, name = ""): Neighbor[] {
   const all = [...speaker.neighbors];
   const pattern = name.replace(/^"|"$/g, "");

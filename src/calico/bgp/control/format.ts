@@ -28,10 +28,13 @@ export function addressText(bytes: Uint8Array): string {
 }
 
 /** Formats a 32-bit identifier, such as a router ID, as an IPv4 address. */
-export const identifierText = (n: number): string => formatAddress({ family: "IPv4", value: BigInt(n) });
+export const identifierText = (n: number): string =>
+  formatAddress({ family: "IPv4", value: BigInt(n) });
 
 export const pathText = (path: readonly AsSegment[]): string =>
-  path.map(({ type, ases }) => (type === Segment.set ? `{${ases.join(" ")}}` : ases.join(" "))).join(" ");
+  path
+    .map(({ type, ases }) => (type === Segment.set ? `{${ases.join(" ")}}` : ases.join(" ")))
+    .join(" ");
 
 /** Formats a route's origin AS and ORIGIN attribute, such as "[AS64513i]". */
 export function originText({ asPath, origin }: Attributes): string {
@@ -43,7 +46,10 @@ export function originText({ asPath, origin }: Attributes): string {
 /** The lines of `show route all`. */
 export function attributeLines(a: Attributes): string[] {
   const groups = (list: readonly number[], size: number) =>
-    Array.from({ length: list.length / size }, (_, i) => `(${list.slice(i * size, (i + 1) * size).join(", ")})`).join(" ");
+    Array.from(
+      { length: list.length / size },
+      (_, i) => `(${list.slice(i * size, (i + 1) * size).join(", ")})`,
+    ).join(" ");
   const pair = (c: number) => `(${c >>> 16},${c & 0xffff})`;
   const rows: [string, string | number | undefined][] = [
     ["origin", origins[a.origin]],

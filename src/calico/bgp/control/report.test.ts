@@ -19,7 +19,11 @@ test("a node reports the requested classes: agent, peers and routes", () => {
     bfdSessions: () => [],
   };
   const all = nodeReport(context, ["Agent", "BGP", "Routes"]);
-  expect(all.agent?.birdV4).toMatchObject({ state: "Ready", routerID: "10.0.0.1", lastBootTime: "2026-01-01T00:00:00Z" });
+  expect(all.agent?.birdV4).toMatchObject({
+    state: "Ready",
+    routerID: "10.0.0.1",
+    lastBootTime: "2026-01-01T00:00:00Z",
+  });
   expect(all.bgp).toMatchObject({
     ...{ numberEstablishedV4: 1, numberNotEstablishedV4: 0, numberEstablishedV6: 0 },
     peersV4: [{ peerIP: "10.0.0.2", type: "NodeMesh", state: "Established" }],

@@ -22,7 +22,10 @@ export function* encodeLines(lines: Iterable<ReplyLine>): Generator<string> {
 }
 
 /** Rejects if another process is listening on the path. */
-export async function serveControl(path: string, context: ControlContext): Promise<{ close(): Promise<void> }> {
+export async function serveControl(
+  path: string,
+  context: ControlContext,
+): Promise<{ close(): Promise<void> }> {
   mkdirSync(dirname(path), { recursive: true });
   if (await hasListener(path)) throw new Error(`another daemon is listening on ${path}`);
   rmSync(path, { force: true });
@@ -39,7 +42,9 @@ export async function serveControl(path: string, context: ControlContext): Promi
       if (text.length > MAX_COMMAND_LENGTH) return socket.destroy();
       const lines = text.split("\n");
       text = lines.pop()!;
-      for (const line of lines) if (line.trim() !== "") queue = queue.then(() => reply(socket, encodeLines(runCommand(context, line))));
+      for (const line of lines)
+        if (line.trim() !== "")
+          queue = queue.then(() => reply(socket, encodeLines(runCommand(context, line))));
     });
   });
   await new Promise<void>((resolve, reject) => server.once("error", reject).listen(path, resolve));
@@ -60,7 +65,8 @@ async function reply(socket: Socket, lines: Iterable<string>): Promise<void> {
   let chunk: string[] = [];
   for (const line of lines) {
     if (chunk.push(line) < CHUNK) continue;
-    if (!socket.write(chunk.join(""))) await new Promise<void>((resolve) => socket.once("drain", resolve).once("close", resolve));
+    if (!socket.write(chunk.join("")))
+      await new Promise<void>((resolve) => socket.once("drain", resolve).once("close", resolve));
     if (socket.destroyed) return;
     chunk = [];
   }

@@ -8,7 +8,8 @@ const marker = "ff".repeat(16);
 const message = (type: number, body: string) =>
   `${marker}${(19 + body.replaceAll(" ", "").length / 2).toString(16).padStart(4, "0")}0${type}${body.replaceAll(" ", "")}`;
 const update = (attributes: string, nlri = "180a0505", withdrawn = "") => {
-  const length = (text: string) => (text.replaceAll(" ", "").length / 2).toString(16).padStart(4, "0");
+  const length = (text: string) =>
+    (text.replaceAll(" ", "").length / 2).toString(16).padStart(4, "0");
   return message(2, `${length(withdrawn)}${withdrawn}${length(attributes)}${attributes}${nlri}`);
 };
 const [ORIGIN, PATH, HOP, PREF] = ["40010100", "400200", "4003040a090001", "40050400000064"];
@@ -50,12 +51,23 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "bgpd"))("malformed messa
       ...Object.entries(updates).map(([name, [right, update]]) => ({ name, right, update })),
     ];
     const cases = all.map((c, i) => ({ ...c, from: `10.9.0.${100 + i}` }));
-    for (const { from } of cases) await talker.run("ip", "address", "add", `${from}/24`, "dev", "eth0");
-    const peers = cases.map(({ from }, i) => calico("BGPPeer", `p${i}`, { peerIP: from, asNumber: 64_512 }));
+    for (const { from } of cases)
+      await talker.run("ip", "address", "add", `${from}/24`, "dev", "eth0");
+    const peers = cases.map(({ from }, i) =>
+      calico("BGPPeer", `p${i}`, { peerIP: from, asNumber: 64_512 }),
+    );
     ours.kubun(documents(node(ours, []), ...peers));
-    bird.bird("protocol bgp { local as 64512; neighbor range 10.9.0.0/24 as 64512; ipv4 { import all; }; ipv6 { import all; }; }");
-    const group = ["neighbor t peer-group", "neighbor t remote-as 64512", "bgp listen range 10.9.0.0/24 peer-group t"].join("\n ");
-    frr.frr(`router bgp 64512\n bgp router-id ${frr.address}\n ${group}\n address-family ipv6\n  neighbor t activate\n`);
+    bird.bird(
+      "protocol bgp { local as 64512; neighbor range 10.9.0.0/24 as 64512; ipv4 { import all; }; ipv6 { import all; }; }",
+    );
+    const group = [
+      "neighbor t peer-group",
+      "neighbor t remote-as 64512",
+      "bgp listen range 10.9.0.0/24 peer-group t",
+    ].join("\n ");
+    frr.frr(
+      `router bgp 64512\n bgp router-id ${frr.address}\n ${group}\n address-family ipv6\n  neighbor t activate\n`,
+    );
     const exchangeWith = async (host: Host) => {
       const output = await talker.run(
         process.execPath,
@@ -65,10 +77,18 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "bgpd"))("malformed messa
       );
       return JSON.parse(output) as string[];
     };
-    const [ourAnswers, ...others] = (await Promise.all([ours, bird, frr].map(exchangeWith))) as [string[], string[], string[]];
-    expect(cases.map(({ name }, i) => [name, ourAnswers[i]])).toEqual(cases.map(({ name, right }) => [name, right]));
+    const [ourAnswers, ...others] = (await Promise.all([ours, bird, frr].map(exchangeWith))) as [
+      string[],
+      string[],
+      string[],
+    ];
+    expect(cases.map(({ name }, i) => [name, ourAnswers[i]])).toEqual(
+      cases.map(({ name, right }) => [name, right]),
+    );
     // Neither speaker implements all of RFC 7606 and RFC 4271, so matching one is enough.
-    const outliers = cases.filter((_, i) => !others.some((answers) => answers[i] === ourAnswers[i]));
+    const outliers = cases.filter(
+      (_, i) => !others.some((answers) => answers[i] === ourAnswers[i]),
+    );
     expect(outliers.map(({ name }) => name)).toEqual([]);
   });
 });

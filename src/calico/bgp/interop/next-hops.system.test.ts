@@ -17,10 +17,15 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping"))("next h
   afterAll(() => lab?.[Symbol.asyncDispose]());
 
   test("of IPv6 carry IPv4 routes on IPv6-only nodes, with ECMP", async () => {
-    const peers = birds.map((b) => calico("BGPPeer", `n${b.n}`, { peerIP: b.addressV6, asNumber: 65_000 + b.n }));
+    const peers = birds.map((b) =>
+      calico("BGPPeer", `n${b.n}`, { peerIP: b.addressV6, asNumber: 65_000 + b.n }),
+    );
     const node = {
       ...{ apiVersion: "v1", kind: "Node", spec: { podCIDRs: ["10.1.0.0/24"] } },
-      metadata: { name: "n1", annotations: { "projectcalico.org/IPv6Address": `${ours.addressV6}/64` } },
+      metadata: {
+        name: "n1",
+        annotations: { "projectcalico.org/IPv6Address": `${ours.addressV6}/64` },
+      },
     };
     for (const bird of birds)
       bird.bird(`
@@ -30,7 +35,8 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping"))("next h
           ipv4 { import all; export where source = RTS_STATIC; extended next hop on; }; }`);
     ours.kubun(documents(JSON.stringify(node), ...peers));
     const nextHopVia = (bird: Host) => `via inet6 ${bird.addressV6} dev eth0 weight 1`;
-    const listsBothHops = (text: string) => birds.every((bird) => text.replace(/\s+/g, " ").includes(nextHopVia(bird)));
+    const listsBothHops = (text: string) =>
+      birds.every((bird) => text.replace(/\s+/g, " ").includes(nextHopVia(bird)));
     await until("both ways", () => ours.run("ip", "route", "show", "10.2.0.0/24"), listsBothHops);
     for (const bird of birds)
       await until(

@@ -19,7 +19,11 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "curl"))("a peer
       protocol bgp { local ${bird.address} as 64512; neighbor ${ours.address} as 64512; hold time 30; connect delay time 1; connect retry time 1;
         ipv4 { import all; export where source = RTS_STATIC; next hop self; }; }`);
     const peers = [bird, bad].map((host) =>
-      calico("BGPPeer", `p${host.n}`, { peerIP: host.address, asNumber: 64_512, maxRestartTime: "1s" }),
+      calico("BGPPeer", `p${host.n}`, {
+        peerIP: host.address,
+        asNumber: 64_512,
+        maxRestartTime: "1s",
+      }),
     );
     pid = ours.kubun(documents(node(ours, ["10.1.0.0/26"]), ...peers), "--metrics-port=9101").pid;
     await until(
@@ -31,7 +35,13 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "curl"))("a peer
   afterAll(() => lab?.[Symbol.asyncDispose]());
 
   const flood = (mode: string) =>
-    bad.spawn(mode, [process.execPath, join(import.meta.dir, "testing/flooder.ts"), ours.address, bad.address, mode]);
+    bad.spawn(mode, [
+      process.execPath,
+      join(import.meta.dir, "testing/flooder.ts"),
+      ours.address,
+      bad.address,
+      mode,
+    ]);
   const isDone = (mode: string) =>
     until(
       `${mode} is over`,
@@ -45,7 +55,8 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "curl"))("a peer
       () => ours.run("curl", "-s", "http://127.0.0.1:9101/metrics"),
       (text) => text.includes(`bgp_routes_imported{ip_version="4"} ${count}\n`),
     );
-  const megabytes = () => Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) / 1024;
+  const megabytes = () =>
+    Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) / 1024;
   /** Checks that the healthy peer's session never ended. */
   const expectHealthy = async () => {
     expect((await ours.log("kubun")).match(/session ended.*10_9_0_2/g)).toBeNull();

@@ -1,7 +1,15 @@
 // A lab of network namespaces, which run this speaker and other BGP implementations.
 
 import { randomBytes } from "node:crypto";
-import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { mustRun, run } from "../../../platform/process.ts";
@@ -9,7 +17,11 @@ import { executable } from "../../../testing/executable.ts";
 import { until as untilHolds } from "../../../testing/until.ts";
 
 /** Waits for a condition. The timeout error includes the last value seen. */
-export async function until<T>(what: string, poll: () => Promise<T>, matches: (found: T) => boolean): Promise<T> {
+export async function until<T>(
+  what: string,
+  poll: () => Promise<T>,
+  matches: (found: T) => boolean,
+): Promise<T> {
   let found!: T;
   const isMatch = async (): Promise<boolean> => {
     found = await poll();
@@ -78,24 +90,57 @@ export class Host {
   kubun(resources: string, ...flags: string[]): Bun.Subprocess {
     const config = this.write("calico.yaml", resources);
     const socket = `--control-socket=${join(this.dir, "kubun.ctl")}`;
-    return this.spawn("kubun", [executable, "calico", "bgp", `--node-name=n${this.n}`, `--config=${config}`, socket, ...flags]);
+    return this.spawn("kubun", [
+      executable,
+      "calico",
+      "bgp",
+      `--node-name=n${this.n}`,
+      `--config=${config}`,
+      socket,
+      ...flags,
+    ]);
   }
 
   /** Runs a birdc command. */
   birdc(command: string, socket = "kubun.ctl"): Promise<string> {
-    return run(["birdc", "-s", join(this.dir, socket), ...command.split(" ")]).then(({ stdout }) => stdout);
+    return run(["birdc", "-s", join(this.dir, socket), ...command.split(" ")]).then(
+      ({ stdout }) => stdout,
+    );
   }
 
   bird(config: string, ...flags: string[]): Bun.Subprocess {
-    const path = this.write("bird.conf", `log stderr all;\nrouter id ${this.address};\nprotocol device {}\n${config}`);
-    return this.spawn("bird", ["bird", "-f", "-c", path, "-s", join(this.dir, "bird.ctl"), "-P", join(this.dir, "bird.pid"), ...flags]);
+    const path = this.write(
+      "bird.conf",
+      `log stderr all;\nrouter id ${this.address};\nprotocol device {}\n${config}`,
+    );
+    return this.spawn("bird", [
+      "bird",
+      "-f",
+      "-c",
+      path,
+      "-s",
+      join(this.dir, "bird.ctl"),
+      "-P",
+      join(this.dir, "bird.pid"),
+      ...flags,
+    ]);
   }
 
   /** Starts FRR's bgpd, without zebra, so no routes are installed in the kernel. */
   frr(config: string): Bun.Subprocess {
     const path = this.write("bgpd.conf", config);
     const files = ["-i", join(this.dir, "bgpd.pid"), "--vty_socket", this.dir, "-P", "0"];
-    return this.spawn("frr", ["/usr/lib/frr/bgpd", "-S", "-Z", "-n", "-f", path, ...files, "--log", "stdout"]);
+    return this.spawn("frr", [
+      "/usr/lib/frr/bgpd",
+      "-S",
+      "-Z",
+      "-n",
+      "-f",
+      path,
+      ...files,
+      "--log",
+      "stdout",
+    ]);
   }
 
   /** Starts zebra, bfdd and bgpd, all of which FRR needs for BFD. */
@@ -106,10 +151,31 @@ export class Host {
     await mustRun(["chown", "frr:frr", this.dir, path, none]);
     await mustRun(["chmod", "711", dirname(this.dir)]);
     for (const name of ["zebra", "bfdd", "bgpd"]) {
-      const files = ["-i", join(this.dir, `${name}.pid`), "--vty_socket", this.dir, "-z", zebra, "-P", "0"];
+      const files = [
+        "-i",
+        join(this.dir, `${name}.pid`),
+        "--vty_socket",
+        this.dir,
+        "-z",
+        zebra,
+        "-P",
+        "0",
+      ];
       const extraFlags = name === "bfdd" ? ["--bfdctl", join(this.dir, "bfdd.sock")] : [];
-      this.spawn(name, [`/usr/lib/frr/${name}`, ...extraFlags, "-f", name === "bgpd" ? path : none, ...files, "--log", "stdout"]);
-      await until(`${name}'s socket`, async () => existsSync(name === "zebra" ? zebra : join(this.dir, `${name}.vty`)), Boolean);
+      this.spawn(name, [
+        `/usr/lib/frr/${name}`,
+        ...extraFlags,
+        "-f",
+        name === "bgpd" ? path : none,
+        ...files,
+        "--log",
+        "stdout",
+      ]);
+      await until(
+        `${name}'s socket`,
+        async () => existsSync(name === "zebra" ? zebra : join(this.dir, `${name}.vty`)),
+        Boolean,
+      );
     }
   }
 
@@ -122,11 +188,15 @@ export class Host {
     return this.spawn("gobgpd", ["gobgpd", "-f", this.write("gobgpd.toml", config)]);
   }
 
-  /** Pings an address 100 times a second until stopAndCountLost() is called. Resolves after the first reply. */
+  /**
+   * Pings an address 100 times a second until stopAndCountLost() is called. Resolves after the
+   * first reply.
+   */
   async ping(to: string, from = `10.${this.n}.0.1`): Promise<Ping> {
     const name = `ping ${this.#children.size}`;
     const ping = this.spawn(name, ["ping", "-i", "0.01", "-I", from, to]);
-    const replies = async () => Array.from((await this.log(name)).matchAll(/icmp_seq=(\d+) ttl/g), ([, n]) => Number(n));
+    const replies = async () =>
+      Array.from((await this.log(name)).matchAll(/icmp_seq=(\d+) ttl/g), ([, n]) => Number(n));
     await until("an answer", replies, (found) => found.length > 0);
     return {
       replies: async () => (await replies()).length,
@@ -181,16 +251,35 @@ export class Lab implements AsyncDisposable {
       mustRun(["ip", "-n", namespace, "-batch", "-"], { input: `${commands.join("\n")}\n` });
     const namespaces = [this.#name, ...this.hosts.map((h) => h.netns)];
     for (const namespace of namespaces) await mustRun(["ip", "netns", "add", namespace]);
-    const enableForwarding = "echo 1 > /proc/sys/net/ipv4/ip_forward; echo 1 > /proc/sys/net/ipv6/conf/all/forwarding";
-    const disableDad = "for f in all default; do echo 0 > /proc/sys/net/ipv6/conf/$f/accept_dad; done";
+    const enableForwarding =
+      "echo 1 > /proc/sys/net/ipv4/ip_forward; echo 1 > /proc/sys/net/ipv6/conf/all/forwarding";
+    const disableDad =
+      "for f in all default; do echo 0 > /proc/sys/net/ipv6/conf/$f/accept_dad; done";
     for (const namespace of namespaces)
-      await mustRun(["ip", "netns", "exec", namespace, "sh", "-ec", `${enableForwarding}; ${disableDad}`]);
+      await mustRun([
+        "ip",
+        "netns",
+        "exec",
+        namespace,
+        "sh",
+        "-ec",
+        `${enableForwarding}; ${disableDad}`,
+      ]);
     await batch(this.#name, "link add br0 type bridge", "link set br0 up");
     for (const { n, netns, address, addressV6 } of this.hosts) {
-      await batch(this.#name, `link add h${n} type veth peer name eth0 netns ${netns}`, `link set h${n} master br0 up`);
+      await batch(
+        this.#name,
+        `link add h${n} type veth peer name eth0 netns ${netns}`,
+        `link set h${n} master br0 up`,
+      );
       await batch(
         netns,
-        ...["link set lo up", `address add ${address}/24 dev eth0`, `address add ${addressV6}/64 dev eth0 nodad`, "link set eth0 up"],
+        ...[
+          "link set lo up",
+          `address add ${address}/24 dev eth0`,
+          `address add ${addressV6}/64 dev eth0 nodad`,
+          "link set eth0 up",
+        ],
       );
     }
   }
@@ -202,13 +291,19 @@ export class Lab implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const host of this.hosts) await host.killAll();
-    for (const namespace of [this.#name, ...this.hosts.map((h) => h.netns)]) await run(["ip", "netns", "delete", namespace]);
+    for (const namespace of [this.#name, ...this.hosts.map((h) => h.netns)])
+      await run(["ip", "netns", "delete", namespace]);
     if (!process.env.KUBUN_KEEP) rmSync(this.#dir, { recursive: true, force: true });
   }
 }
 
 /** Returns a Node manifest. */
-export const node = (host: Host, podCidrs: readonly string[], annotations: Readonly<Record<string, string>> = {}, labels = {}): string =>
+export const node = (
+  host: Host,
+  podCidrs: readonly string[],
+  annotations: Readonly<Record<string, string>> = {},
+  labels = {},
+): string =>
   JSON.stringify({
     ...{ apiVersion: "v1", kind: "Node" },
     metadata: {

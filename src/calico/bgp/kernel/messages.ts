@@ -32,7 +32,9 @@ function attribute(type: number, value: ArrayLike<number>): number[] {
   return bytes;
 }
 
-/** Encodes a gateway as RTA_GATEWAY, or as RTA_VIA if its address family differs from the route's. */
+/**
+ * Encodes a gateway as RTA_GATEWAY, or as RTA_VIA if its address family differs from the route's.
+ */
 const gateway = (family: Family, address: Uint8Array) =>
   address.length === familyAddressBits[family] / 8
     ? attribute(Rta.gateway, address)
@@ -45,10 +47,13 @@ const nextHop = (family: Family, { gateway: address, link }: Gateway) => {
 };
 
 /** Encodes the rtmsg of a query. Zero fields match anything. */
-const queryHeader = (family: Family, length: number, table: number, protocol: number, flags = 0) => [
-  ...[af[family], length, 0, 0, table, protocol, 0, 0],
-  ...u32(flags),
-];
+const queryHeader = (
+  family: Family,
+  length: number,
+  table: number,
+  protocol: number,
+  flags = 0,
+) => [...[af[family], length, 0, 0, table, protocol, 0, 0], ...u32(flags)];
 
 /** Encodes the priority and gateway attributes, which many routes share. */
 export const encodeTarget = (family: Family, { priority, gateways }: Target): Uint8Array =>
@@ -95,7 +100,10 @@ export const encodeRouteDump = (family: Family, protocol: number): Uint8Array =>
 /** Builds a route lookup for an address. */
 export const encodeRouteLookup = (address: Uint8Array): Uint8Array => {
   const family = address.length === 4 ? 0 : 1;
-  return Uint8Array.from([...queryHeader(family, familyAddressBits[family], 0, 0, RTM_F_FIB_MATCH), ...attribute(Rta.dst, address)]);
+  return Uint8Array.from([
+    ...queryHeader(family, familyAddressBits[family], 0, 0, RTM_F_FIB_MATCH),
+    ...attribute(Rta.dst, address),
+  ]);
 };
 
 export interface KernelRoute {
@@ -120,7 +128,10 @@ function* attributes(bytes: Buffer): Generator<{ type: number; value: Buffer }> 
   }
 }
 
-/** Returns undefined if the route's family is neither AF_INET nor AF_INET6, as for a multicast route. */
+/**
+ * Returns undefined if the route's family is neither AF_INET nor AF_INET6, as for a multicast
+ * route.
+ */
 export function decodeRoute(body: Buffer): KernelRoute | undefined {
   const family = families.find((f) => af[f] === body[0]);
   if (family === undefined) return undefined;
@@ -169,6 +180,7 @@ function nextHops(value: Buffer): KernelRoute["gateways"] {
 /** A link's index and name. */
 export function decodeLink(body: Buffer): { index: number; name: string } {
   let name = "";
-  for (const { type, value } of attributes(body.subarray(16))) if (type === IFLA_IFNAME) name = value.toString("utf8", 0, value.length - 1);
+  for (const { type, value } of attributes(body.subarray(16)))
+    if (type === IFLA_IFNAME) name = value.toString("utf8", 0, value.length - 1);
   return { index: body.readUInt32LE(4), name };
 }

@@ -40,7 +40,10 @@ export interface OpaqueAttribute {
 export interface Attributes {
   readonly origin: number;
   readonly asPath: readonly AsSegment[];
-  /** An address of 4 or 16 bytes, or 32 for a global and a link-local address. Empty for a local route. */
+  /**
+   * An address of 4 or 16 bytes, or 32 for a global and a link-local address. Empty for a local
+   * route.
+   */
   readonly nextHop: Uint8Array;
   readonly med?: number;
   readonly localPref?: number;
@@ -60,9 +63,16 @@ export interface Attributes {
 }
 
 /** Well-known communities (RFC 1997). */
-export const Community = { noExport: 0xffffff01, noAdvertise: 0xffffff02, noExportSubconfed: 0xffffff03 } as const;
+export const Community = {
+  noExport: 0xffffff01,
+  noAdvertise: 0xffffff02,
+  noExportSubconfed: 0xffffff03,
+} as const;
 
-/** Returns the AS_PATH length for best path selection. A whole AS_SET counts as one AS (RFC 4271 section 9.1.2.2). */
+/**
+ * Returns the AS_PATH length for best path selection. A whole AS_SET counts as one AS (RFC 4271
+ * section 9.1.2.2).
+ */
 export function pathLength(path: readonly AsSegment[]): number {
   let length = 0;
   for (const { type, ases } of path) length += type === Segment.sequence ? ases.length : 1;
@@ -70,7 +80,8 @@ export function pathLength(path: readonly AsSegment[]): number {
 }
 
 /** Returns the neighbouring AS that the route came from, or 0 for the local AS. */
-export const neighborAs = (path: readonly AsSegment[]): number => (path[0]?.type === Segment.sequence ? path[0].ases[0]! : 0);
+export const neighborAs = (path: readonly AsSegment[]): number =>
+  path[0]?.type === Segment.sequence ? path[0].ases[0]! : 0;
 
 /** Counts how often an AS appears in a path. */
 export function countAsInPath(path: readonly AsSegment[], as: number): number {
@@ -81,7 +92,10 @@ export function countAsInPath(path: readonly AsSegment[], as: number): number {
 
 const MAX_SEGMENT_LENGTH = 255;
 
-export function prependAsPath(path: readonly AsSegment[], ases: readonly number[]): readonly AsSegment[] {
+export function prependAsPath(
+  path: readonly AsSegment[],
+  ases: readonly number[],
+): readonly AsSegment[] {
   const [first, ...rest] = path;
   if (first?.type !== Segment.sequence || first.ases.length + ases.length > MAX_SEGMENT_LENGTH)
     return [{ type: Segment.sequence, ases }, ...path];

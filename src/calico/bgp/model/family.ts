@@ -12,7 +12,9 @@ export const families = [IPV4, IPV6] as const;
 export const afiOf = [1, 2] as const;
 export const UNICAST = 1;
 
-/** Converts an AFI and SAFI to a Family. Returns undefined for anything but IPv4 or IPv6 unicast. */
+/**
+ * Converts an AFI and SAFI to a Family. Returns undefined for anything but IPv4 or IPv6 unicast.
+ */
 export const familyOf = (afi: number, safi: number): Family | undefined =>
   safi !== UNICAST || (afi !== 1 && afi !== 2) ? undefined : ((afi - 1) as Family);
 

@@ -1,6 +1,16 @@
-// NOTIFICATION error codes (RFC 4271 section 4.5), with the Cease subcodes of RFC 4486 and RFC 9384.
+// NOTIFICATION error codes (RFC 4271 section 4.5), with the Cease subcodes of RFC 4486 and
+// RFC 9384.
 
-export const Code = { header: 1, open: 2, update: 3, holdTimer: 4, fsm: 5, cease: 6, refresh: 7, sendHoldTimer: 8 } as const;
+export const Code = {
+  header: 1,
+  open: 2,
+  update: 3,
+  holdTimer: 4,
+  fsm: 5,
+  cease: 6,
+  refresh: 7,
+  sendHoldTimer: 8,
+} as const;
 
 export const Header = { notSynchronized: 1, badLength: 2, badType: 3 } as const;
 
@@ -44,7 +54,12 @@ export const Cease = {
 
 /** Indexed by code and subcode. Subcode 0 describes the code itself. */
 const descriptions: Readonly<Record<number, Readonly<Record<number, string>>>> = {
-  [Code.header]: { 0: "Message header error", 1: "Connection not synchronized", 2: "Bad message length", 3: "Bad message type" },
+  [Code.header]: {
+    0: "Message header error",
+    1: "Connection not synchronized",
+    2: "Bad message length",
+    3: "Bad message type",
+  },
   [Code.open]: {
     0: "OPEN message error",
     1: "Unsupported version number",
@@ -100,11 +115,18 @@ export interface Notification {
 
 const none = new Uint8Array(0);
 
-export const notification = (code: number, subcode = 0, data: Uint8Array = none): Notification => ({ code, subcode, data });
+export const notification = (code: number, subcode = 0, data: Uint8Array = none): Notification => ({
+  code,
+  subcode,
+  data,
+});
 
 const MAX_COMMUNICATION_BYTES = 255;
 
-/** Builds a Cease with a shutdown communication (RFC 9003), which is truncated at a character boundary. */
+/**
+ * Builds a Cease with a shutdown communication (RFC 9003), which is truncated at a character
+ * boundary.
+ */
 export function shutdownNotification(subcode: number, message = ""): Notification {
   let text = Buffer.from(message);
   if (text.length > MAX_COMMUNICATION_BYTES) {
@@ -112,12 +134,20 @@ export function shutdownNotification(subcode: number, message = ""): Notificatio
     while ((text[end]! & 0xc0) === 0x80) end--;
     text = text.subarray(0, end);
   }
-  return notification(Code.cease, subcode, text.length === 0 ? none : Buffer.concat([Uint8Array.of(text.length), text]));
+  return notification(
+    Code.cease,
+    subcode,
+    text.length === 0 ? none : Buffer.concat([Uint8Array.of(text.length), text]),
+  );
 }
 
 /** Returns the shutdown communication, if there is a valid one. */
 export function shutdownCommunicationOf({ code, subcode, data }: Notification): string | undefined {
-  if (code !== Code.cease || (subcode !== Cease.administrativeShutdown && subcode !== Cease.administrativeReset)) return undefined;
+  if (
+    code !== Code.cease ||
+    (subcode !== Cease.administrativeShutdown && subcode !== Cease.administrativeReset)
+  )
+    return undefined;
   const length = data[0] ?? 0;
   if (length === 0 || length + 1 > data.length) return undefined;
   // Remove control characters, because the text goes to logs and terminals.

@@ -11,7 +11,8 @@ export interface Recipient {
   as: number;
   identifier: number;
   /**
-   * When the next hop is set to this host: always ("self"), for local routes only ("keep"), or for local routes and eBGP peers ("auto").
+   * When the next hop is set to this host: always ("self"), for local routes only ("keep"), or for
+   * local routes and eBGP peers ("auto").
    */
   nextHop: "auto" | "self" | "keep";
 }
@@ -25,9 +26,14 @@ export interface LocalRouter {
   addresses: readonly [Uint8Array | undefined, Uint8Array | undefined];
 }
 
-/** A route learned over iBGP is exported to another iBGP peer only if one of the two peers is a route reflector client. */
+/**
+ * A route learned over iBGP is exported to another iBGP peer only if one of the two peers is a
+ * route reflector client.
+ */
 export function mayExport(source: Source, to: Recipient): boolean {
-  return !to.internal || source.kind !== "internal" || source.isReflectorClient || to.isReflectorClient;
+  return (
+    !to.internal || source.kind !== "internal" || source.isReflectorClient || to.isReflectorClient
+  );
 }
 
 /**
@@ -43,9 +49,14 @@ export function exportedAttributes(
 ): Attributes | undefined {
   if (!mayExport(source, to)) return undefined;
   if (a.communities?.includes(Community.noAdvertise)) return undefined;
-  if (!to.internal && a.communities?.some((c) => c === Community.noExport || c === Community.noExportSubconfed)) return undefined;
+  if (
+    !to.internal &&
+    a.communities?.some((c) => c === Community.noExport || c === Community.noExportSubconfed)
+  )
+    return undefined;
   const isLocalRoute = a.nextHop.length === 0;
-  const isNextHopSelf = isLocalRoute || to.nextHop === "self" || (to.nextHop === "auto" && !to.internal);
+  const isNextHopSelf =
+    isLocalRoute || to.nextHop === "self" || (to.nextHop === "auto" && !to.internal);
   const nextHop = isNextHopSelf ? address : a.nextHop;
   if (!nextHop) return undefined;
   const { localPref, originatorId, clusterList, med, priority: _, ...common } = a;
@@ -54,13 +65,25 @@ export function exportedAttributes(
     const ownMed = source.kind === "local" && med !== undefined ? { med } : {};
     return { ...common, ...ownMed, nextHop, asPath: prependAsPath(a.asPath, [self.as]) };
   }
-  const internal = { ...common, ...(med === undefined ? {} : { med }), nextHop, localPref: localPref ?? DEFAULT_LOCAL_PREF };
+  const internal = {
+    ...common,
+    ...(med === undefined ? {} : { med }),
+    nextHop,
+    localPref: localPref ?? DEFAULT_LOCAL_PREF,
+  };
   if (source.kind !== "internal") return internal;
   const originator = originatorId ?? source.identifier;
   if (originator === to.identifier) return undefined;
-  return { ...internal, originatorId: originator, clusterList: [self.clusterId, ...(clusterList ?? [])] };
+  return {
+    ...internal,
+    originatorId: originator,
+    clusterList: [self.clusterId, ...(clusterList ?? [])],
+  };
 }
 
 /** Whether a route may be sent with this next hop. */
-export const isValidNextHop = (family: Family, { nextHop }: Attributes, extendedNextHop: boolean): boolean =>
-  family === IPV4 ? nextHop.length === 4 || extendedNextHop : nextHop.length !== 4;
+export const isValidNextHop = (
+  family: Family,
+  { nextHop }: Attributes,
+  extendedNextHop: boolean,
+): boolean => (family === IPV4 ? nextHop.length === 4 || extendedNextHop : nextHop.length !== 4);

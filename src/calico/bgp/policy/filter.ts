@@ -6,12 +6,22 @@ import { type Attributes, prependAsPath, Segment } from "../model/attributes.ts"
 /** A standard community (two 16-bit numbers) or a large one (three 32-bit numbers). */
 export type CommunityValue = readonly number[];
 
-export type Operation = { addCommunity: CommunityValue } | { prependAsPath: readonly number[] } | { setPriority: number };
+export type Operation =
+  | { addCommunity: CommunityValue }
+  | { prependAsPath: readonly number[] }
+  | { setPriority: number };
 
 export interface Rule {
   accept: boolean;
-  /** Matches the route's prefix against a CIDR. For In and NotIn, `lengths` bounds the prefix length. */
-  network?: { range: Network; operator: "Equal" | "NotEqual" | "In" | "NotIn"; lengths: readonly [min: number, max: number] };
+  /**
+   * Matches the route's prefix against a CIDR. For In and NotIn, `lengths` bounds the prefix
+   * length.
+   */
+  network?: {
+    range: Network;
+    operator: "Equal" | "NotEqual" | "In" | "NotIn";
+    lengths: readonly [min: number, max: number];
+  };
   /** Only routes that peers have sent. */
   fromPeers?: boolean;
   /** The route's interface, with * as a wildcard. */
@@ -36,26 +46,42 @@ export interface Route {
   priority: number;
 }
 
-/** The attributes if the route is accepted, null if it is rejected, or undefined if no rule matches. */
+/**
+ * The attributes if the route is accepted, null if it is rejected, or undefined if no rule matches.
+ */
 export type Verdict = Attributes | null | undefined;
 
 const encodeStandardCommunity = ([high = 0, low = 0]: CommunityValue) => ((high << 16) | low) >>> 0;
 
-function hasCommunity({ communities = [], largeCommunities = [] }: Attributes, value: CommunityValue): boolean {
+function hasCommunity(
+  { communities = [], largeCommunities = [] }: Attributes,
+  value: CommunityValue,
+): boolean {
   if (value.length === 2) return communities.includes(encodeStandardCommunity(value));
-  for (let i = 0; i < largeCommunities.length; i += 3) if (value.every((n, j) => largeCommunities[i + j] === n)) return true;
+  for (let i = 0; i < largeCommunities.length; i += 3)
+    if (value.every((n, j) => largeCommunities[i + j] === n)) return true;
   return false;
 }
 
-function isInNetwork(network: Network, { range, operator, lengths: [min, max] }: NonNullable<Rule["network"]>): boolean {
+function isInNetwork(
+  network: Network,
+  { range, operator, lengths: [min, max] }: NonNullable<Rule["network"]>,
+): boolean {
   const isLengthInRange = network.prefix >= min && network.prefix <= max;
-  const isWithin = isLengthInRange && network.prefix >= range.prefix && contains(range, { family: network.family, value: network.base });
-  const isEqual = network.prefix === range.prefix && network.base === range.base && network.family === range.family;
+  const isWithin =
+    isLengthInRange &&
+    network.prefix >= range.prefix &&
+    contains(range, { family: network.family, value: network.base });
+  const isEqual =
+    network.prefix === range.prefix &&
+    network.base === range.base &&
+    network.family === range.family;
   if (operator === "Equal" || operator === "NotEqual") return isEqual === (operator === "Equal");
   return isWithin === (operator === "In");
 }
 
-const pattern = (link: string) => new RegExp(`^${link.replace(/[.+?^${}()|[\]\\]/g, "\\$&").replaceAll("*", ".*")}$`);
+const pattern = (link: string) =>
+  new RegExp(`^${link.replace(/[.+?^${}()|[\]\\]/g, "\\$&").replaceAll("*", ".*")}$`);
 
 function firstAses({ asPath }: Attributes, count: number): readonly number[] {
   const ases = [];
@@ -75,17 +101,23 @@ function matches(rule: Rule, route: Route): boolean {
   if (rule.priority !== undefined && rule.priority !== (a.priority ?? route.priority)) return false;
   if (rule.asPathPrefix) {
     const first = firstAses(a, rule.asPathPrefix.length);
-    if (first.length < rule.asPathPrefix.length || rule.asPathPrefix.some((as, i) => as !== first[i])) return false;
+    if (
+      first.length < rule.asPathPrefix.length ||
+      rule.asPathPrefix.some((as, i) => as !== first[i])
+    )
+      return false;
   }
   return rule.link === undefined || route.links.some((name) => pattern(rule.link!).test(name));
 }
 
 function applyOperation(a: Attributes, operation: Operation): Attributes {
   if ("setPriority" in operation) return { ...a, priority: operation.setPriority };
-  if ("prependAsPath" in operation) return { ...a, asPath: prependAsPath(a.asPath, operation.prependAsPath) };
+  if ("prependAsPath" in operation)
+    return { ...a, asPath: prependAsPath(a.asPath, operation.prependAsPath) };
   const value = operation.addCommunity;
   if (hasCommunity(a, value)) return a;
-  if (value.length === 2) return { ...a, communities: [...(a.communities ?? []), encodeStandardCommunity(value)] };
+  if (value.length === 2)
+    return { ...a, communities: [...(a.communities ?? []), encodeStandardCommunity(value)] };
   return { ...a, largeCommunities: [...(a.largeCommunities ?? []), ...value] };
 }
 
@@ -118,6 +150,8 @@ export class Filter {
     if (!rule.accept) return null;
     if (rule.operations.length === 0) return route.attributes;
     const results = this.#cache.getOrInsertComputed(rule, () => new WeakMap());
-    return results.getOrInsertComputed(route.attributes, () => rule.operations.reduce(applyOperation, route.attributes));
+    return results.getOrInsertComputed(route.attributes, () =>
+      rule.operations.reduce(applyOperation, route.attributes),
+    );
   }
 }

@@ -14,10 +14,16 @@ export function rejectionReason(
   from: Sender,
   self: LocalRouter,
 ): string | undefined {
-  if (countAsInPath(asPath, self.as) > from.allowedLocalAs) return "its AS path contains the local AS";
+  if (countAsInPath(asPath, self.as) > from.allowedLocalAs)
+    return "its AS path contains the local AS";
   if (originatorId === self.identifier) return "its originator ID is this router";
-  if (clusterList?.includes(self.clusterId)) return "its cluster list contains the local cluster ID";
-  if (self.addresses.some((local) => local && Buffer.compare(local, nextHop.subarray(0, local.length)) === 0))
+  if (clusterList?.includes(self.clusterId))
+    return "its cluster list contains the local cluster ID";
+  if (
+    self.addresses.some(
+      (local) => local && Buffer.compare(local, nextHop.subarray(0, local.length)) === 0,
+    )
+  )
     return "its next hop is this host";
   // The first AS need not be the peer's, because route servers omit their own.
   if (!from.internal && asPath.length === 0) return "its AS path is empty";

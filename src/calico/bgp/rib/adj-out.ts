@@ -1,5 +1,5 @@
-// A peer's Adj-RIB-Out: the attribute ID for each prefix, or for each path with ADD-PATH. The table is allocated in
-// pages on demand, because few prefixes are advertised to most peers.
+// A peer's Adj-RIB-Out: the attribute ID for each prefix, or for each path with ADD-PATH. The table
+// is allocated in pages on demand, because few prefixes are advertised to most peers.
 import { nonZeroIndexes } from "./non-zero.ts";
 import type { Prefixes } from "./prefixes.ts";
 import type { SharedAttributes } from "./shared-attributes.ts";
@@ -58,23 +58,34 @@ export class AdjRibOut {
     this.#updatePrefixRef(prefix, before.size > 0, paths.size > 0);
   }
 
-  /** Holds a reference to a prefix while it is advertised, so that its ID is not reused before the withdrawal. */
+  /**
+   * Holds a reference to a prefix while it is advertised, so that its ID is not reused before the
+   * withdrawal.
+   */
   #updatePrefixRef(prefix: number, had: boolean, has: boolean): void {
     if (has && !had) this.#prefixes.retain(prefix);
     if (had && !has) this.#prefixes.release(prefix);
   }
 
   *prefixes(): Generator<number> {
-    for (const [at, page] of this.#pages.entries()) if (page) for (const i of nonZeroIndexes(page)) yield at * PAGE + i;
+    for (const [at, page] of this.#pages.entries())
+      if (page) for (const i of nonZeroIndexes(page)) yield at * PAGE + i;
     yield* [...this.#paths.keys()];
   }
 
-  /** Sets every advertised route's attributes to a sentinel, so that the route differs from the Loc-RIB and is sent again. */
+  /**
+   * Sets every advertised route's attributes to a sentinel, so that the route differs from the
+   * Loc-RIB and is sent again.
+   */
   invalidate(): void {
     const { sentinelId } = this.#attributes;
     for (const prefix of this.prefixes()) {
       if (this.get(prefix) !== 0) this.set(prefix, sentinelId);
-      else this.setPaths(prefix, new Map([...this.getPaths(prefix).keys()].map((path) => [path, sentinelId])));
+      else
+        this.setPaths(
+          prefix,
+          new Map([...this.getPaths(prefix).keys()].map((path) => [path, sentinelId])),
+        );
     }
   }
 

@@ -47,7 +47,8 @@ function keepLowestMed<C extends Candidate>(candidates: C[]): C[] {
 const sourceRank = { local: 0, external: 1, internal: 2 } as const;
 
 /**
- * Returns the best candidate, followed by those that are equal before the final tie-breakers and can be used for ECMP.
+ * Returns the best candidate, followed by those that are equal before the final tie-breakers and
+ * can be used for ECMP.
  * @param candidates at least one
  */
 export function selectBestPaths<C extends Candidate>(candidates: C[]): C[] {
@@ -61,6 +62,8 @@ export function selectBestPaths<C extends Candidate>(candidates: C[]): C[] {
   const equal = keepLowest(remaining, (c) => c.cost);
   remaining = keepLowest(equal, (c) => c.attributes.originatorId ?? c.source.identifier);
   remaining = keepLowest(remaining, (c) => c.attributes.clusterList?.length ?? 0);
-  const best = remaining.reduce((a, b) => (Buffer.compare(b.source.address, a.source.address) < 0 ? b : a));
+  const best = remaining.reduce((a, b) =>
+    Buffer.compare(b.source.address, a.source.address) < 0 ? b : a,
+  );
   return equal.length === 1 ? equal : [best, ...equal.filter((c) => c !== best)];
 }

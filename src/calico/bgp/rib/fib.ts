@@ -29,7 +29,8 @@ export interface FibSettings {
   maxPaths: number;
 }
 
-const gatewayKey = ({ gateway, link }: Gateway) => `${link}/${Buffer.from(gateway).toString("latin1")}`;
+const gatewayKey = ({ gateway, link }: Gateway) =>
+  `${link}/${Buffer.from(gateway).toString("latin1")}`;
 
 export class Fib {
   readonly #rib: Rib;
@@ -70,7 +71,8 @@ export class Fib {
   exclude(networks: readonly Network[]): void {
     if (deepEqual(networks, this.#excluded)) return;
     this.#excluded = networks;
-    for (let prefix = 1; prefix < this.#rib.prefixes.idLimit; prefix++) if (this.#rib.bestOf(prefix) !== 0) this.#dirty.add(prefix);
+    for (let prefix = 1; prefix < this.#rib.prefixes.idLimit; prefix++)
+      if (this.#rib.bestOf(prefix) !== 0) this.#dirty.add(prefix);
   }
 
   /** Returns up to `limit` changes. They count as applied unless markRejected() is called. */
@@ -79,7 +81,10 @@ export class Fib {
     // Cache the target by attribute ID, because many routes share the same attributes.
     const targetByAttributes = new Map<number, number>();
     this.#dirty.drain((prefix) => {
-      const [before, after] = [this.#installed[prefix] ?? 0, this.#desiredTarget(prefix, targetByAttributes)];
+      const [before, after] = [
+        this.#installed[prefix] ?? 0,
+        this.#desiredTarget(prefix, targetByAttributes),
+      ];
       if (before !== after) {
         this.#set(prefix, after);
         changes.push({ prefix, before: this.#targets[before], after: this.#targets[after] });
@@ -95,7 +100,10 @@ export class Fib {
     this.#rejected.add(prefix);
   }
 
-  /** Replaces the installed state with a dump of this speaker's kernel routes. Returns the deletions of duplicates. */
+  /**
+   * Replaces the installed state with a dump of this speaker's kernel routes. Returns the deletions
+   * of duplicates.
+   */
   loadKernelRoutes(routes: readonly { prefix: number; target: Target }[]): RouteChange[] {
     const found = new Map<number, number>();
     const duplicates: RouteChange[] = [];
@@ -131,7 +139,12 @@ export class Fib {
     const { priority } = this.#attributes.get(first);
     // Local routes are only installed if they have a priority, and then as blackholes.
     const isSkipped = gateways.size === 0 && priority === undefined;
-    const target = isSkipped ? 0 : this.#targetId({ priority: priority ?? this.#settings.priority, gateways: [...gateways.values()] });
+    const target = isSkipped
+      ? 0
+      : this.#targetId({
+          priority: priority ?? this.#settings.priority,
+          gateways: [...gateways.values()],
+        });
     if (selected.length === 1) targetByAttributes.set(first, target);
     return target;
   }
@@ -141,8 +154,15 @@ export class Fib {
     // This host's own blackhole routes are always installed.
     const isOwn = this.#rib
       .selectedPaths(prefix)
-      .some((path) => this.#attributes.nextHopOf(this.#rib.paths.acceptedAttributes[path]!).address.length === 0);
-    return !isOwn && this.#excluded.some((n) => n.prefix <= length && contains(n, { family, value: base }));
+      .some(
+        (path) =>
+          this.#attributes.nextHopOf(this.#rib.paths.acceptedAttributes[path]!).address.length ===
+          0,
+      );
+    return (
+      !isOwn &&
+      this.#excluded.some((n) => n.prefix <= length && contains(n, { family, value: base }))
+    );
   }
 
   /** Interns a target. There are few, so they are never freed. */
@@ -158,7 +178,11 @@ export class Fib {
   }
 
   #set(prefix: number, target: number): void {
-    if (prefix >= this.#installed.length) this.#installed = growArray(this.#installed, Math.max(prefix + 1, this.#installed.length * 2));
+    if (prefix >= this.#installed.length)
+      this.#installed = growArray(
+        this.#installed,
+        Math.max(prefix + 1, this.#installed.length * 2),
+      );
     const before = this.#installed[prefix]!;
     this.#installed[prefix] = target;
     if (before === 0 && target !== 0) {

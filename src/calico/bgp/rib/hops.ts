@@ -25,7 +25,10 @@ export class NextHops {
   /** New next hops that are not resolved yet. */
   #unresolved: NextHop[] = [];
 
-  /** @param nextHop the attribute's value. If it holds both a global and a link-local IPv6 address, the global address is used. */
+  /**
+   * @param nextHop the attribute's value. If it holds both a global and a link-local IPv6 address,
+   *   the global address is used.
+   */
   retain(nextHop: Uint8Array): NextHop {
     const address = nextHop.length === 32 ? nextHop.subarray(0, 16) : nextHop;
     const key = keyOf(address);

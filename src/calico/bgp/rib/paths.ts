@@ -1,5 +1,5 @@
-// The received (Adj-RIB-In) and local paths of one family, stored in columns instead of objects. The paths of a prefix
-// form a linked list.
+// The received (Adj-RIB-In) and local paths of one family, stored in columns instead of objects.
+// The paths of a prefix form a linked list.
 import { growArray } from "./prefixes.ts";
 
 const INITIAL_CAPACITY = 1024;
@@ -12,7 +12,10 @@ export class Paths {
   source = new Uint32Array(INITIAL_CAPACITY);
   /** The peer's ADD-PATH identifier. */
   pathId = new Uint32Array(INITIAL_CAPACITY);
-  /** The attribute IDs before and after the import policy. `acceptedAttributes` is 0 for a rejected route. */
+  /**
+   * The attribute IDs before and after the import policy. `acceptedAttributes` is 0 for a rejected
+   * route.
+   */
   receivedAttributes = new Uint32Array(INITIAL_CAPACITY);
   acceptedAttributes = new Uint32Array(INITIAL_CAPACITY);
   /** When the path was added or last replaced, in seconds on the speaker's clock. */
@@ -45,7 +48,8 @@ export class Paths {
 
   #grow(): void {
     this.#capacity *= 2;
-    const resize = <C extends Uint8Array | Uint32Array>(column: C): C => growArray(column, this.#capacity);
+    const resize = <C extends Uint8Array | Uint32Array>(column: C): C =>
+      growArray(column, this.#capacity);
     this.prefix = resize(this.prefix);
     this.next = resize(this.next);
     this.source = resize(this.source);

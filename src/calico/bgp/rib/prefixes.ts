@@ -1,4 +1,5 @@
-// Interns prefixes as reference-counted IDs from 1 on. It is a hash table in typed arrays, so a million IPv4 prefixes take 20 MB.
+// Interns prefixes as reference-counted IDs from 1 on. It is a hash table in typed arrays, so a
+// million IPv4 prefixes take 20 MB.
 import { formatAddress, type Network } from "../../../api/rules/ip.ts";
 import { type Family, familyAddressBits, familyNames, IPV4 } from "../model/family.ts";
 
@@ -46,7 +47,10 @@ export class Prefixes {
     return this.#used + 1;
   }
 
-  /** Returns a prefix's ID, which is allocated if needed. Bits beyond the length are ignored. The caller must retain() it. */
+  /**
+   * Returns a prefix's ID, which is allocated if needed. Bits beyond the length are ignored. The
+   * caller must retain() it.
+   */
   add(bytes: Uint8Array, at: number, length: number): number {
     const bucket = this.#read(bytes, at, length);
     const found = this.#find(bucket, length);
@@ -73,7 +77,10 @@ export class Prefixes {
     this.#refCounts[id]!++;
   }
 
-  /** Decrements the reference count, and frees the ID at zero. A freed prefix stays readable until the next add(). */
+  /**
+   * Decrements the reference count, and frees the ID at zero. A freed prefix stays readable until
+   * the next add().
+   */
   release(id: number): void {
     if (--this.#refCounts[id]! === 0) this.#remove(id);
   }
@@ -95,7 +102,8 @@ export class Prefixes {
     const length = this.#lengths[id]!;
     into[at++] = length;
     const first = id * this.#words;
-    for (let bit = 0; bit < length; bit += 8) into[at++] = (this.#addresses[first + (bit >> 5)]! >>> (24 - (bit & 31))) & 0xff;
+    for (let bit = 0; bit < length; bit += 8)
+      into[at++] = (this.#addresses[first + (bit >> 5)]! >>> (24 - (bit & 31))) & 0xff;
     return at;
   }
 
@@ -107,7 +115,8 @@ export class Prefixes {
   bytesOf(id: number): Uint8Array {
     const bytes = new Uint8Array(familyAddressBits[this.family] / 8);
     const first = id * this.#words;
-    for (let i = 0; i < bytes.length; i++) bytes[i] = (this.#addresses[first + (i >> 2)]! >>> (24 - 8 * (i & 3))) & 0xff;
+    for (let i = 0; i < bytes.length; i++)
+      bytes[i] = (this.#addresses[first + (i >> 2)]! >>> (24 - 8 * (i & 3))) & 0xff;
     return bytes;
   }
 
@@ -142,7 +151,8 @@ export class Prefixes {
     const key = this.#key;
     for (let word = 0, bit = 0; word < this.#words; word++) {
       let value = 0;
-      for (let shift = 24; shift >= 0; shift -= 8, bit += 8) if (bit < length) value |= bytes[at + (bit >> 3)]! << shift;
+      for (let shift = 24; shift >= 0; shift -= 8, bit += 8)
+        if (bit < length) value |= bytes[at + (bit >> 3)]! << shift;
       const excessBits = bit - length;
       if (excessBits > 0 && excessBits < 32) value &= -1 << excessBits;
       key[word] = value;
@@ -189,7 +199,10 @@ export class Prefixes {
     this.#refCounts = growArray(this.#refCounts, this.#capacity);
     this.#buckets = new Uint32Array(this.#capacity);
     for (let id = 1; id < this.#used; id++) {
-      const bucket = this.#bucketOf(this.#addresses.subarray(id * this.#words, (id + 1) * this.#words), this.#lengths[id]!);
+      const bucket = this.#bucketOf(
+        this.#addresses.subarray(id * this.#words, (id + 1) * this.#words),
+        this.#lengths[id]!,
+      );
       this.#next[id] = this.#buckets[bucket]!;
       this.#buckets[bucket] = id;
     }

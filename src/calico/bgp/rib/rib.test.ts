@@ -18,7 +18,10 @@ test("prefixes keep their IDs while they are referenced", () => {
     for (let i = 0; i < 8000; i++) {
       const width = family === 0 ? 32 : 128;
       const value = (BigInt(Math.floor(random() * 3000)) << BigInt(width - 12)) | 5n;
-      const network = networkOf({ family: family === 0 ? "IPv4" : "IPv6", value }, Math.floor(random() * (width + 1)));
+      const network = networkOf(
+        { family: family === 0 ? "IPv4" : "IPv6", value },
+        Math.floor(random() * (width + 1)),
+      );
       // Bits beyond the length are ignored.
       const bytes = bytesOf({ family: network.family, value });
       const text = formatNetwork(network);
@@ -52,7 +55,12 @@ test("dirty IDs are visited in order, including those added meanwhile", () => {
 });
 
 const source = (kind: Source["kind"], ip: string, overrides: Partial<Source> = {}): Source => ({
-  ...{ kind, identifier: Buffer.from(address(ip)).readUInt32BE(0), address: address(ip), isReflectorClient: false },
+  ...{
+    kind,
+    identifier: Buffer.from(address(ip)).readUInt32BE(0),
+    address: address(ip),
+    isReflectorClient: false,
+  },
   ...overrides,
 });
 const attributes = (overrides: Partial<Attributes> = {}): Attributes => ({
@@ -61,9 +69,21 @@ const attributes = (overrides: Partial<Attributes> = {}): Attributes => ({
 });
 
 describe("the decision process", () => {
-  const base: Candidate = { attributes: attributes(), source: source("external", "10.0.0.9"), cost: 10 };
-  const other = (overrides: Partial<Attributes>, from: Partial<Source> = {}, cost = 10): Candidate => ({
-    ...{ attributes: { ...base.attributes, ...overrides }, source: { ...base.source, ...from }, cost },
+  const base: Candidate = {
+    attributes: attributes(),
+    source: source("external", "10.0.0.9"),
+    cost: 10,
+  };
+  const other = (
+    overrides: Partial<Attributes>,
+    from: Partial<Source> = {},
+    cost = 10,
+  ): Candidate => ({
+    ...{
+      attributes: { ...base.attributes, ...overrides },
+      source: { ...base.source, ...from },
+      cost,
+    },
   });
   const path = (...ases: number[]) => [{ type: 2, ases }];
 
@@ -90,15 +110,24 @@ describe("the decision process", () => {
   });
 
   test("compares MED only among routes of the same neighbouring AS", () => {
-    const [a, b] = [other({ med: 9, asPath: path(1) }, { identifier: 1 }), other({ med: 1, asPath: path(2) })];
+    const [a, b] = [
+      other({ med: 9, asPath: path(1) }, { identifier: 1 }),
+      other({ med: 1, asPath: path(2) }),
+    ];
     expect(selectBestPaths([b, a])[0]).toBe(a);
   });
 
   test("prefers eBGP routes, and then the shorter CLUSTER_LIST", () => {
     const internal = other({}, { kind: "internal", identifier: 1 });
     expect(selectBestPaths([internal, base])[0]).toBe(base);
-    const once = other({ originatorId: 7, clusterList: [1] }, { kind: "internal", address: address("10.0.0.200") });
-    const twice = other({ originatorId: 7, clusterList: [1, 2] }, { kind: "internal", address: address("10.0.0.1") });
+    const once = other(
+      { originatorId: 7, clusterList: [1] },
+      { kind: "internal", address: address("10.0.0.200") },
+    );
+    const twice = other(
+      { originatorId: 7, clusterList: [1, 2] },
+      { kind: "internal", address: address("10.0.0.1") },
+    );
     expect(selectBestPaths([twice, once])[0]).toBe(once);
   });
 
@@ -114,7 +143,12 @@ describe("the decision process", () => {
 
 function tables() {
   const shared = new SharedAttributes();
-  const sources = [source("local", "0.0.0.0"), source("local", "0.0.0.0"), source("internal", "10.0.0.2"), source("internal", "10.0.0.3")];
+  const sources = [
+    source("local", "0.0.0.0"),
+    source("local", "0.0.0.0"),
+    source("internal", "10.0.0.2"),
+    source("internal", "10.0.0.3"),
+  ];
   const rib = new Rib(0, 1, shared, (n) => sources[n]!);
   const fib = new Fib(rib, shared, { priority: 1024, maxPaths: 8 });
   const place = (third: number) => ({ bytes: Uint8Array.of(10, 1, third, 0), at: 0, length: 24 });
@@ -129,7 +163,8 @@ function tables() {
   const changes = () => {
     rib.decide((prefix) => fib.markDirty(prefix));
     return fib.takeChanges(100).map(({ prefix, before, after }) => {
-      const text = (target: typeof before) => target?.gateways.map(({ gateway }) => gateway.join(".")).join("+") ?? "-";
+      const text = (target: typeof before) =>
+        target?.gateways.map(({ gateway }) => gateway.join(".")).join("+") ?? "-";
       return `${rib.prefixes.textOf(prefix)} ${text(before)} → ${text(after)}`;
     });
   };
@@ -155,7 +190,10 @@ test("a resync undoes other programs' changes to the kernel's routes", () => {
   for (const third of [1, 2, 3]) announce(2, third, "10.0.0.2");
   changes();
   const number = (third: number) => rib.prefixes.add(place(third).bytes, 0, 24);
-  const to = (hop: string, priority = 1024) => ({ priority, gateways: [{ gateway: address(hop), link: 2, name: "eth0" }] });
+  const to = (hop: string, priority = 1024) => ({
+    priority,
+    gateways: [{ gateway: address(hop), link: 2, name: "eth0" }],
+  });
   // The dump has a correct, a wrong, a missing, an extra and a duplicate route.
   const listed = [
     { prefix: number(1), target: to("10.0.0.2") },
@@ -164,7 +202,11 @@ test("a resync undoes other programs' changes to the kernel's routes", () => {
     { prefix: number(9), target: to("10.0.0.2") },
   ];
   expect(fib.loadKernelRoutes(listed).map(({ before }) => before?.priority)).toEqual([5]);
-  expect(changes()).toEqual(["10.1.2.0/24 10.0.0.66 → 10.0.0.2", "10.1.3.0/24 - → 10.0.0.2", "10.1.9.0/24 10.0.0.2 → -"]);
+  expect(changes()).toEqual([
+    "10.1.2.0/24 10.0.0.66 → 10.0.0.2",
+    "10.1.3.0/24 - → 10.0.0.2",
+    "10.1.9.0/24 10.0.0.2 → -",
+  ]);
 });
 
 test("routes in excluded networks are skipped, and installed when the exclusion ends", () => {

@@ -1,4 +1,5 @@
-// One family's paths, and the selected ones (Loc-RIB). Changes mark their prefixes as dirty, and decide() processes each once.
+// One family's paths, and the selected ones (Loc-RIB). Changes mark their prefixes as dirty, and
+// decide() processes each once.
 import type { Family } from "../model/family.ts";
 import { type Candidate, type Source, selectBestPaths } from "./decision.ts";
 import { DirtySet } from "./dirty-set.ts";
@@ -27,7 +28,10 @@ export class Rib {
   /** Indexed by prefix ID: the head of the prefix's linked list of paths, and its best path. */
   #first = new Uint32Array(1024);
   #best = new Uint32Array(1024);
-  /** Whether the RIB holds a reference to the prefix. announce() takes it, and decide() releases it when no path is left. */
+  /**
+   * Whether the RIB holds a reference to the prefix. announce() takes it, and decide() releases it
+   * when no path is left.
+   */
   #isRetained = new Uint8Array(1024);
   /** The ECMP paths of prefixes that have several, with the best first. */
   readonly #multipath = new Map<number, readonly number[]>();
@@ -35,7 +39,12 @@ export class Rib {
   /** The number of prefixes with a best path. */
   #selectedCount = 0;
 
-  constructor(family: Family, seed: number, attributes: SharedAttributes, sources: (number: number) => Source) {
+  constructor(
+    family: Family,
+    seed: number,
+    attributes: SharedAttributes,
+    sources: (number: number) => Source,
+  ) {
     this.family = family;
     this.prefixes = new Prefixes(family, seed);
     this.#attributes = attributes;
@@ -69,10 +78,18 @@ export class Rib {
 
   /**
    * Adds or replaces a source's route.
-   * @param acceptedAttributes the attribute ID after the import policy, or 0 if it rejected the route
+   * @param acceptedAttributes the attribute ID after the import policy, or 0 if it rejected the
+   *   route
    * @returns whether the route is new
    */
-  announce(source: number, { bytes, at, length }: PrefixBytes, pathId: number, received: number, accepted: number, now: number): boolean {
+  announce(
+    source: number,
+    { bytes, at, length }: PrefixBytes,
+    pathId: number,
+    received: number,
+    accepted: number,
+    now: number,
+  ): boolean {
     const { paths, prefixes } = this;
     const prefix = prefixes.add(bytes, at, length);
     if (prefix >= this.#first.length) {
@@ -95,7 +112,11 @@ export class Rib {
       paths.pathId[path] = pathId;
     } else {
       paths.stale[path] = 0;
-      if (paths.receivedAttributes[path] === received && paths.acceptedAttributes[path] === accepted) return false;
+      if (
+        paths.receivedAttributes[path] === received &&
+        paths.acceptedAttributes[path] === accepted
+      )
+        return false;
     }
     this.#attributes.retain(received);
     if (accepted !== 0) this.#attributes.retain(accepted);
@@ -118,7 +139,8 @@ export class Rib {
 
   markStale(source: number): void {
     const { paths } = this;
-    for (let path = 1; path < paths.idLimit; path++) if (paths.source[path] === source) paths.stale[path] = 1;
+    for (let path = 1; path < paths.idLimit; path++)
+      if (paths.source[path] === source) paths.stale[path] = 1;
   }
 
   /** Removes all of a source's routes, or only the stale ones, and returns their number. */
@@ -133,7 +155,9 @@ export class Rib {
     return count;
   }
 
-  /** Reruns the import policy for a source's routes. `accept` returns a path's attribute ID, or 0. */
+  /**
+   * Reruns the import policy for a source's routes. `accept` returns a path's attribute ID, or 0.
+   */
   reapplyImportPolicy(source: number, accept: (path: number) => number): void {
     const { paths } = this;
     for (let path = 1; path < paths.idLimit; path++) {
@@ -151,7 +175,11 @@ export class Rib {
   markDirtyWhere(isAffected: (accepted: number) => boolean): void {
     const { paths } = this;
     for (let path = 1; path < paths.idLimit; path++)
-      if (paths.source[path] !== 0 && paths.acceptedAttributes[path] !== 0 && isAffected(paths.acceptedAttributes[path]!))
+      if (
+        paths.source[path] !== 0 &&
+        paths.acceptedAttributes[path] !== 0 &&
+        isAffected(paths.acceptedAttributes[path]!)
+      )
         this.#dirty.add(paths.prefix[path]!);
   }
 
@@ -163,7 +191,10 @@ export class Rib {
   decide(changed: (prefix: number) => void): void {
     this.#dirty.drain((prefix) => {
       const first = this.#first[prefix]!;
-      const chosen = first !== 0 && this.paths.next[first] === 0 ? this.#selectSingle(first) : this.#selectPaths(prefix);
+      const chosen =
+        first !== 0 && this.paths.next[first] === 0
+          ? this.#selectSingle(first)
+          : this.#selectPaths(prefix);
       const best = chosen.length === 0 ? 0 : chosen[0]!;
       this.#selectedCount += (best === 0 ? 0 : 1) - (this.#best[prefix] === 0 ? 0 : 1);
       this.#best[prefix] = best;
@@ -196,7 +227,12 @@ export class Rib {
       if (!this.#isUsable(path)) continue;
       const accepted = this.paths.acceptedAttributes[path]!;
       const source = this.#sources(this.paths.source[path]!);
-      candidates.push({ path, source, attributes: this.#attributes.get(accepted), cost: this.#attributes.nextHopOf(accepted).cost });
+      candidates.push({
+        path,
+        source,
+        attributes: this.#attributes.get(accepted),
+        cost: this.#attributes.nextHopOf(accepted).cost,
+      });
     }
     return candidates.length === 0 ? none : selectBestPaths(candidates).map(({ path }) => path);
   }
@@ -204,7 +240,8 @@ export class Rib {
   #find(prefix: number, source: number, pathId: number): number {
     const { paths } = this;
     let path = this.#first[prefix]!;
-    while (path !== 0 && (paths.source[path] !== source || paths.pathId[path] !== pathId)) path = paths.next[path]!;
+    while (path !== 0 && (paths.source[path] !== source || paths.pathId[path] !== pathId))
+      path = paths.next[path]!;
     return path;
   }
 

@@ -1,4 +1,5 @@
-// Interns attribute sets as reference-counted IDs from 1 on. A full table has a million routes, and a tenth as many sets.
+// Interns attribute sets as reference-counted IDs from 1 on. A full table has a million routes, and
+// a tenth as many sets.
 import type { Attributes } from "../model/attributes.ts";
 import { encodeAttributes } from "../wire/writer.ts";
 import { type NextHop, NextHops } from "./hops.ts";
@@ -20,7 +21,12 @@ export class SharedAttributes {
   readonly #free: number[] = [];
 
   /** A sentinel that differs from all real attributes. */
-  readonly sentinelId = this.add({ origin: 0, asPath: [], nextHop: new Uint8Array(0), priority: -1 });
+  readonly sentinelId = this.add({
+    origin: 0,
+    asPath: [],
+    nextHop: new Uint8Array(0),
+    priority: -1,
+  });
 
   get count(): number {
     return this.#ids.size;
@@ -33,7 +39,12 @@ export class SharedAttributes {
     if (id === undefined) {
       id = this.#free.pop() ?? this.#entries.length;
       this.#ids.set(key, id);
-      this.#entries[id] = { attributes, key, hop: this.hops.retain(attributes.nextHop), refCount: 0 };
+      this.#entries[id] = {
+        attributes,
+        key,
+        hop: this.hops.retain(attributes.nextHop),
+        refCount: 0,
+      };
     }
     this.#entries[id]!.refCount++;
     return id;

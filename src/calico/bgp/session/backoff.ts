@@ -1,4 +1,5 @@
-// The IdleHoldTime after a failure (DampPeerOscillations, RFC 4271 section 8.1.1). It doubles each time, until a session is stable.
+// The IdleHoldTime after a failure (DampPeerOscillations, RFC 4271 section 8.1.1). It doubles each
+// time, until a session is stable.
 
 export class Backoff {
   readonly #first: number;
@@ -15,7 +16,10 @@ export class Backoff {
     this.#failures = 0;
   }
 
-  /** Returns the next idle time. `uptime` is how long the session was established. Both are in milliseconds. */
+  /**
+   * Returns the next idle time. `uptime` is how long the session was established. Both are in
+   * milliseconds.
+   */
   nextIdleHoldTime(uptime: number): number {
     if (uptime > this.#max) this.#failures = 0;
     return Math.min(this.#max, this.#first * 2 ** this.#failures++);

@@ -1,15 +1,18 @@
 // Connection collision detection (RFC 4271 section 6.8).
 //
-// In the RFC, each side decides from the messages that it has received, so both connections can be lost in a race.
-// Here, only the speaker with the higher identifier decides, and it confirms a connection only once the other cannot
-// succeed. The other speaker keeps both until one is closed.
+// In the RFC, each side decides from the messages that it has received, so both connections can be
+// lost in a race. Here, only the speaker with the higher identifier decides, and it confirms a
+// connection only once the other cannot succeed. The other speaker keeps both until one is closed.
 import type { State } from "./events.ts";
 
 export interface CollidingConnection {
   state: State;
   /** Whether this side initiated the connection. */
   isOutgoing: boolean;
-  /** Whether the connection arrived well after a session was established, which suggests that the peer restarted. */
+  /**
+   * Whether the connection arrived well after a session was established, which suggests that the
+   * peer restarted.
+   */
   isAfterCollisionWindow: boolean;
 }
 
@@ -40,7 +43,8 @@ export function resolveCollision(
     case "OpenConfirm":
     case "OpenSent":
       // If the peer opened both, it only knows the newer one.
-      if (isOutgoing === other.isOutgoing) return other.state === "OpenConfirm" ? "closeOther" : "proceed";
+      if (isOutgoing === other.isOutgoing)
+        return other.state === "OpenConfirm" ? "closeOther" : "proceed";
       if (!isHigher) return "proceed";
       if (isOutgoing) return "closeOther";
       return other.state === "OpenConfirm" ? "closeThis" : "pause";

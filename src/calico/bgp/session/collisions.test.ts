@@ -1,4 +1,5 @@
-// Two peers connect to each other almost simultaneously, over a network with random delays that preserves each connection's order.
+// Two peers connect to each other almost simultaneously, over a network with random delays that
+// preserves each connection's order.
 import { expect, test } from "bun:test";
 import { seed, seeded } from "../../../testing/seed.ts";
 import type { Capabilities } from "../wire/open.ts";
@@ -52,8 +53,16 @@ function simulate(from: number, { isGraceful, breaks = false, until }: Scenario)
     schedule(end.latest - now, act);
   };
   const capabilities: Capabilities = {
-    ...{ families: new Set([0 as const]), fourOctetAs: true, routeRefresh: true, extendedNextHop: false, addPath: new Map() },
-    ...(isGraceful ? { gracefulRestart: { restarted: false, time: 120, families: new Map() } } : {}),
+    ...{
+      families: new Set([0 as const]),
+      fourOctetAs: true,
+      routeRefresh: true,
+      extendedNextHop: false,
+      addPath: new Map(),
+    },
+    ...(isGraceful
+      ? { gracefulRestart: { restarted: false, time: 120, families: new Map() } }
+      : {}),
   };
   const sides = [1, 2].map((identifier) => {
     const side: Side = { peer: undefined as never, ends: new Map(), log: [] };
@@ -70,7 +79,13 @@ function simulate(from: number, { isGraceful, breaks = false, until }: Scenario)
       close(id: number) {
         const end = side.ends.get(id)!;
         end.isClosed = true;
-        arrive(end.other, () => end.other.isClosed || end.other.id === 0 || end.other.side.peer.onClosed(end.other.id, now));
+        arrive(
+          end.other,
+          () =>
+            end.other.isClosed ||
+            end.other.id === 0 ||
+            end.other.side.peer.onClosed(end.other.id, now),
+        );
       },
       ...{ capabilities: () => capabilities, update() {}, refresh() {} },
       established: () => void side.log.push("up"),
@@ -95,7 +110,10 @@ function simulate(from: number, { isGraceful, breaks = false, until }: Scenario)
       arrive(far, () => {
         if (to.peer.accept(far.id, now)) return;
         far.isClosed = true;
-        arrive(near, () => near.isClosed || side.peer.onClosed(near.id, now, "Connection reset by peer"));
+        arrive(
+          near,
+          () => near.isClosed || side.peer.onClosed(near.id, now, "Connection reset by peer"),
+        );
       });
     });
     return near.id;
@@ -115,7 +133,9 @@ function simulate(from: number, { isGraceful, breaks = false, until }: Scenario)
     });
   for (;;) {
     let next = queue.reduce((a, b) => (b.at < a.at ? b : a), { at: until, act() {} });
-    for (const { peer } of sides) if (peer.nextDeadline() < next.at) next = { at: peer.nextDeadline(), act: () => peer.tick(now) };
+    for (const { peer } of sides)
+      if (peer.nextDeadline() < next.at)
+        next = { at: peer.nextDeadline(), act: () => peer.tick(now) };
     if (next.at >= until) break;
     const at = queue.indexOf(next);
     if (at >= 0) queue.splice(at, 1);
@@ -131,7 +151,8 @@ test("peers that connect simultaneously keep the same connection, at the first a
   for (const isGraceful of [false, true])
     for (let i = 0; i < 2000; i++) {
       const { logs, agree } = simulate(seed * 10_000 + i, { isGraceful, until: FAST_DEADLINE });
-      if (!agree || logs.some((log) => log.join() !== "up")) wrong.push({ i, isGraceful, logs, agree });
+      if (!agree || logs.some((log) => log.join() !== "up"))
+        wrong.push({ i, isGraceful, logs, agree });
     }
   expect({ wrong: wrong.length, first: wrong[0] }).toEqual({ wrong: 0, first: undefined });
 });
@@ -140,8 +161,13 @@ test("peers that lose a connection during a collision still establish a session"
   const wrong: unknown[] = [];
   for (const isGraceful of [false, true])
     for (let i = 0; i < 1000; i++) {
-      const { logs, agree } = simulate(seed * 10_000 + i, { isGraceful, breaks: true, until: RETRY_DEADLINE });
-      if (!agree || logs.some((log) => log.at(-1) !== "up")) wrong.push({ i, isGraceful, logs, agree });
+      const { logs, agree } = simulate(seed * 10_000 + i, {
+        isGraceful,
+        breaks: true,
+        until: RETRY_DEADLINE,
+      });
+      if (!agree || logs.some((log) => log.at(-1) !== "up"))
+        wrong.push({ i, isGraceful, logs, agree });
     }
   expect({ wrong: wrong.length, first: wrong[0] }).toEqual({ wrong: 0, first: undefined });
 });

@@ -2,11 +2,20 @@
 import type { Notification } from "../model/notification.ts";
 import type { OpenMessage } from "../wire/open.ts";
 
-export const states = ["Idle", "Connect", "Active", "OpenSent", "OpenConfirm", "Established"] as const;
+export const states = [
+  "Idle",
+  "Connect",
+  "Active",
+  "OpenSent",
+  "OpenConfirm",
+  "Established",
+] as const;
 export type State = (typeof states)[number];
 
 export type Event =
-  /** Events 1 and 3 to 7: a manual or automatic start, optionally delayed by `after` milliseconds. */
+  /**
+   * Events 1 and 3 to 7: a manual or automatic start, optionally delayed by `after` milliseconds.
+   */
   | { type: "start"; passive?: boolean; after?: number }
   /** Event 2: ManualStop. */
   | { type: "stop"; reason: Notification }
@@ -14,7 +23,10 @@ export type Event =
   | { type: "automaticStop"; reason: Notification }
   /** Events 9 to 13: a timer has expired. */
   | { type: "expired"; timer: TimerName }
-  /** Events 16 and 17: an outgoing or incoming connection. Events 14 and 15 are handled before the FSM. */
+  /**
+   * Events 16 and 17: an outgoing or incoming connection. Events 14 and 15 are handled before the
+   * FSM.
+   */
   | { type: "connected" }
   /** Event 18: TcpConnectionFails. */
   | { type: "disconnected" }

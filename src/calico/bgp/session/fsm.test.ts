@@ -9,11 +9,25 @@ function run(events: readonly Event[], settings: Partial<FsmSettings> = {}): str
   const done: string[] = [];
   const record = (what: string) => () => void done.push(what);
   const effects = {
-    ...{ connect: record("connect"), disconnect: record("disconnect"), sendOpen: record("OPEN"), sendKeepalive: record("KEEPALIVE") },
-    ...{ sendNotification: (n: Parameters<typeof describe>[0]) => done.push(describe(n)), established: record("up") },
+    ...{
+      connect: record("connect"),
+      disconnect: record("disconnect"),
+      sendOpen: record("OPEN"),
+      sendKeepalive: record("KEEPALIVE"),
+    },
+    ...{
+      sendNotification: (n: Parameters<typeof describe>[0]) => done.push(describe(n)),
+      established: record("up"),
+    },
     down: (notified: boolean) => done.push(notified ? "down" : "lost"),
   };
-  const all = { holdTime: 90_000, connectRetryTime: 5000, delayOpenTime: 0, passive: false, ...settings };
+  const all = {
+    holdTime: 90_000,
+    connectRetryTime: 5000,
+    delayOpenTime: 0,
+    passive: false,
+    ...settings,
+  };
   const fsm = new Fsm(all, effects as never, new Backoff([250, 30_000]), () => 0);
   return events.map((event, i) => {
     done.length = 0;
@@ -29,7 +43,10 @@ const keepalive: Event = { type: "keepalive" };
 const update: Event = { type: "update" };
 const open = { type: "open", open: { holdTime: 30 } } as Event;
 const expired = (timer: TimerName): Event => ({ type: "expired", timer });
-const stop: Event = { type: "stop", reason: notification(Code.cease, Cease.administrativeShutdown) };
+const stop: Event = {
+  type: "stop",
+  reason: notification(Code.cease, Cease.administrativeShutdown),
+};
 const up = [start, connected, open, keepalive];
 
 test("a session is established, kept alive and closed", () => {
@@ -45,7 +62,16 @@ test("a session is established, kept alive and closed", () => {
 });
 
 test("an unreachable peer is retried, and may connect meanwhile", () => {
-  expect(run([start, disconnected, expired("connectRetry"), expired("connectRetry"), disconnected, connected])).toEqual([
+  expect(
+    run([
+      start,
+      disconnected,
+      expired("connectRetry"),
+      expired("connectRetry"),
+      disconnected,
+      connected,
+    ]),
+  ).toEqual([
     "connect → Connect",
     "Active",
     "disconnect, connect → Connect",
@@ -57,13 +83,31 @@ test("an unreachable peer is retried, and may connect meanwhile", () => {
 
 test("with DelayOpen, OPEN is sent after the peer's, or when the timer expires", () => {
   const late = { delayOpenTime: 5000 };
-  expect(run([start, connected, open, keepalive], late).slice(1)).toEqual(["Connect", "OPEN, KEEPALIVE → OpenConfirm", "up → Established"]);
-  expect(run([start, connected, expired("delayOpen")], late).slice(1)).toEqual(["Connect", "OPEN → OpenSent"]);
+  expect(run([start, connected, open, keepalive], late).slice(1)).toEqual([
+    "Connect",
+    "OPEN, KEEPALIVE → OpenConfirm",
+    "up → Established",
+  ]);
+  expect(run([start, connected, expired("delayOpen")], late).slice(1)).toEqual([
+    "Connect",
+    "OPEN → OpenSent",
+  ]);
 });
 
 test("a passive session connects once its passive time is over", () => {
-  const settings = { holdTime: 90_000, connectRetryTime: 3000, delayOpenTime: 0, passive: true, passiveTime: 5000 };
-  const fsm = new Fsm(settings, { connect() {}, disconnect() {} } as never, new Backoff([250, 30_000]), () => 0);
+  const settings = {
+    holdTime: 90_000,
+    connectRetryTime: 3000,
+    delayOpenTime: 0,
+    passive: true,
+    passiveTime: 5000,
+  };
+  const fsm = new Fsm(
+    settings,
+    { connect() {}, disconnect() {} } as never,
+    new Backoff([250, 30_000]),
+    () => 0,
+  );
   fsm.handle(start, 0);
   fsm.tick(4999);
   expect(fsm.state).toBe("Active");
@@ -72,7 +116,11 @@ test("a passive session connects once its passive time is over", () => {
 });
 
 test("a passive session waits for the peer", () => {
-  expect(run([start, expired("idleHold"), connected], { passive: true })).toEqual(["Active", "Active", "OPEN → OpenSent"]);
+  expect(run([start, expired("idleHold"), connected], { passive: true })).toEqual([
+    "Active",
+    "Active",
+    "OPEN → OpenSent",
+  ]);
 });
 
 group("each state ends with what RFC 4271 and RFC 6608 say", () => {
@@ -100,7 +148,10 @@ group("each state ends with what RFC 4271 and RFC 6608 say", () => {
 });
 
 test("automatic stops and collisions do not end the idle hold time", () => {
-  const reset: Event = { type: "automaticStop", reason: notification(Code.cease, Cease.maximumPrefixes) };
+  const reset: Event = {
+    type: "automaticStop",
+    reason: notification(Code.cease, Cease.maximumPrefixes),
+  };
   expect(run([...up, reset, reset, expired("idleHold")]).slice(4)).toEqual([
     "Maximum number of prefixes reached, disconnect, down → Idle",
     "Idle",
@@ -111,5 +162,7 @@ test("automatic stops and collisions do not end the idle hold time", () => {
 test("the idle hold time doubles up to a limit, and resets after a stable session", () => {
   const backoff = new Backoff([250, 1000]);
   const [short, long] = [10, 5000];
-  expect([short, short, short, short, long, short].map((up) => backoff.nextIdleHoldTime(up))).toEqual([250, 500, 1000, 1000, 250, 500]);
+  expect(
+    [short, short, short, short, long, short].map((up) => backoff.nextIdleHoldTime(up)),
+  ).toEqual([250, 500, 1000, 1000, 250, 500]);
 });

@@ -1,7 +1,16 @@
 // The BGP finite state machine (RFC 4271 section 8.2.2). It does no I/O.
 //
-// Like other implementations, it goes to Active instead of Idle when a connection attempt fails, so that the peer can still connect.
-import { type BgpError, Cease, Code, Fsm as FsmError, type Notification, notification, Open } from "../model/notification.ts";
+// Like other implementations, it goes to Active instead of Idle when a connection attempt fails, so
+// that the peer can still connect.
+import {
+  type BgpError,
+  Cease,
+  Code,
+  Fsm as FsmError,
+  type Notification,
+  notification,
+  Open,
+} from "../model/notification.ts";
 import type { Backoff } from "./backoff.ts";
 import type { Effects, Event, State } from "./events.ts";
 import { Timers } from "./timers.ts";
@@ -13,7 +22,9 @@ export interface FsmSettings {
   keepaliveTime?: number;
   /** Milliseconds between two attempts to connect. */
   connectRetryTime: number;
-  /** Milliseconds to wait for the peer's OPEN before sending the local OPEN. 0 disables the delay. */
+  /**
+   * Milliseconds to wait for the peer's OPEN before sending the local OPEN. 0 disables the delay.
+   */
   delayOpenTime: number;
   /** Waits for the peer to connect. */
   passive: boolean;
@@ -63,7 +74,8 @@ export class Fsm {
 
   /** Fires the expired timers. */
   tick(now: number): void {
-    for (let timer = this.timers.takeDue(now); timer; timer = this.timers.takeDue(now)) this.handle({ type: "expired", timer }, now);
+    for (let timer = this.timers.takeDue(now); timer; timer = this.timers.takeDue(now))
+      this.handle({ type: "expired", timer }, now);
   }
 
   handle(event: Event, now: number): void {
@@ -87,11 +99,13 @@ export class Fsm {
   }
 
   #idle(event: Event, now: number): void {
-    const isStart = event.type === "start" || (event.type === "expired" && event.timer === "idleHold");
+    const isStart =
+      event.type === "start" || (event.type === "expired" && event.timer === "idleHold");
     if (!isStart) return;
     if (event.type === "start") this.#backoff.reset();
     this.timers.stopAll();
-    if (event.type === "start" && event.after) return this.timers.start("idleHold", now, event.after);
+    if (event.type === "start" && event.after)
+      return this.timers.start("idleHold", now, event.after);
     if (this.#settings.passive || (event.type === "start" && event.passive)) this.#state = "Active";
     else this.#connect(now);
     const { passive, passiveTime } = this.#settings;
@@ -121,7 +135,8 @@ export class Fsm {
       case "disconnected":
         if (this.noRetry) return this.#fail(undefined, now);
         timers.stop("delayOpen");
-        if (!this.#settings.passive) timers.start("connectRetry", now, this.#settings.connectRetryTime, true);
+        if (!this.#settings.passive)
+          timers.start("connectRetry", now, this.#settings.connectRetryTime, true);
         this.#state = "Active";
         return;
       case "open":
@@ -163,7 +178,8 @@ export class Fsm {
       case "disconnected":
         if (this.noRetry) return this.#fail(undefined, now);
         this.timers.stopAll();
-        if (!this.#settings.passive) this.timers.start("connectRetry", now, this.#settings.connectRetryTime, true);
+        if (!this.#settings.passive)
+          this.timers.start("connectRetry", now, this.#settings.connectRetryTime, true);
         this.#state = "Active";
         return;
       case "keepalive":
@@ -221,7 +237,8 @@ export class Fsm {
 
   #stop(reason: Notification): void {
     const { state } = this;
-    if (state === "OpenSent" || state === "OpenConfirm" || state === "Established") this.#effects.sendNotification(reason);
+    if (state === "OpenSent" || state === "OpenConfirm" || state === "Established")
+      this.#effects.sendNotification(reason);
     this.#enterIdle(state === "Established", true);
   }
 
@@ -234,11 +251,19 @@ export class Fsm {
     const isOpen = state === "OpenSent" || state === "OpenConfirm" || state === "Established";
     if (reason && isOpen) this.#effects.sendNotification(reason);
     const uptime = this.uptime(now);
-    this.#enterIdle(state === "Established", (reason !== undefined && isOpen) || received !== undefined);
+    this.#enterIdle(
+      state === "Established",
+      (reason !== undefined && isOpen) || received !== undefined,
+    );
     if (this.noRetry || state === "Idle") return;
     // A version error is retried immediately (event 24).
     const isVersion = received?.code === Code.open && received.subcode === Open.unsupportedVersion;
-    this.timers.start("idleHold", now, isVersion ? 1 : this.#backoff.nextIdleHoldTime(uptime), true);
+    this.timers.start(
+      "idleHold",
+      now,
+      isVersion ? 1 : this.#backoff.nextIdleHoldTime(uptime),
+      true,
+    );
   }
 
   #enterIdle(wasEstablished: boolean, notified: boolean): void {
@@ -249,6 +274,12 @@ export class Fsm {
   }
 }
 
-export const errorEvent = (error: BgpError): Event => ({ type: "invalidMessage", reason: error.notification });
+export const errorEvent = (error: BgpError): Event => ({
+  type: "invalidMessage",
+  reason: error.notification,
+});
 
-export const collisionNotification: Notification = notification(Code.cease, Cease.collisionResolution);
+export const collisionNotification: Notification = notification(
+  Code.cease,
+  Cease.collisionResolution,
+);

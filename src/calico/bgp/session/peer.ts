@@ -1,9 +1,19 @@
 // The session with one peer. It has a second connection during a collision (RFC 4271 section 6.8).
 import type { Family } from "../model/family.ts";
 import { BgpError, Cease, Code, describe, type Notification, Open } from "../model/notification.ts";
-import { decodeNotification, decodeRouteRefresh, encodeNotification } from "../wire/control-messages.ts";
+import {
+  decodeNotification,
+  decodeRouteRefresh,
+  encodeNotification,
+} from "../wire/control-messages.ts";
 import { keepalive, type Message, MessageFramer, MessageType } from "../wire/frame.ts";
-import { type Capabilities, CapabilityCode, decodeOpen, encodeOpen, type OpenMessage } from "../wire/open.ts";
+import {
+  type Capabilities,
+  CapabilityCode,
+  decodeOpen,
+  encodeOpen,
+  type OpenMessage,
+} from "../wire/open.ts";
 import type { Session } from "../wire/session.ts";
 import { decodeUpdate, type UpdateMessage } from "../wire/update.ts";
 import { Backoff } from "./backoff.ts";
@@ -43,9 +53,15 @@ export interface PeerEffects {
   refresh(family: Family): void;
 }
 
-/** While one connection of a collision is paused, the other connection must receive OPEN within this many milliseconds. */
+/**
+ * While one connection of a collision is paused, the other connection must receive OPEN within this
+ * many milliseconds.
+ */
 const COLLISION_OPEN_TIMEOUT = 5000;
-/** A connection within this many milliseconds of a session's start counts as a collision, not as a restart. */
+/**
+ * A connection within this many milliseconds of a session's start counts as a collision, not as a
+ * restart.
+ */
 const COLLISION_WINDOW = 1000;
 /** A paused connection buffers an OPEN and a KEEPALIVE. */
 const MAX_BUFFERED_MESSAGES = 2;
@@ -55,7 +71,10 @@ interface Connection extends Omit<CollidingConnection, "state"> {
   id: number;
   fsm: Fsm;
   frames: MessageFramer;
-  /** The messages that are buffered while the connection is paused during a collision. Undefined if it is not paused. */
+  /**
+   * The messages that are buffered while the connection is paused during a collision. Undefined if
+   * it is not paused.
+   */
   bufferedMessages?: Message[] | undefined;
   sent?: Capabilities | undefined;
   open?: OpenMessage | undefined;
@@ -65,8 +84,19 @@ interface Connection extends Omit<CollidingConnection, "state"> {
 
 /** Resets all per-connection state. */
 function resetConnection(connection: Connection, id: number, isOutgoing: boolean): void {
-  const initial = { bufferedMessages: undefined, sent: undefined, open: undefined, session: undefined };
-  Object.assign(connection, { id, isOutgoing, isAfterCollisionWindow: false, frames: new MessageFramer(), ...initial });
+  const initial = {
+    bufferedMessages: undefined,
+    sent: undefined,
+    open: undefined,
+    session: undefined,
+  };
+  Object.assign(connection, {
+    id,
+    isOutgoing,
+    isAfterCollisionWindow: false,
+    frames: new MessageFramer(),
+    ...initial,
+  });
 }
 
 export class Peer {
@@ -109,7 +139,8 @@ export class Peer {
   }
 
   stop(reason: Notification, now: number): void {
-    for (const connection of this.#connections()) connection.fsm.handle({ type: "stop", reason }, now);
+    for (const connection of this.#connections())
+      connection.fsm.handle({ type: "stop", reason }, now);
     this.#other = undefined;
   }
 
@@ -132,7 +163,8 @@ export class Peer {
   onConnected(id: number, now: number): void {
     this.#withConnection(id, now, (connection) => {
       // This connection is needed only if the other one fails.
-      if (this.#otherConnection(connection)?.fsm.state === "OpenConfirm") connection.bufferedMessages = [];
+      if (this.#otherConnection(connection)?.fsm.state === "OpenConfirm")
+        connection.bufferedMessages = [];
       else connection.fsm.handle({ type: "connected" }, now);
     });
   }
@@ -146,7 +178,8 @@ export class Peer {
       main.fsm.handle({ type: "connected" }, now);
       return true;
     }
-    // Close any earlier second connection: the peer has opened a new connection, so it has abandoned the earlier one.
+    // Close any earlier second connection: the peer has opened a new connection, so it has
+    // abandoned the earlier one.
     this.#other?.fsm.handle({ type: "collisionDump", reason: collisionNotification }, now);
     const other = this.#createConnection();
     resetConnection(other, id, false);
@@ -189,7 +222,10 @@ export class Peer {
     this.#send(this.#main, bytes);
   }
 
-  /** Sets `lastError`. Errors on the second connection are ignored while the main connection is established. */
+  /**
+   * Sets `lastError`. Errors on the second connection are ignored while the main connection is
+   * established.
+   */
   #recordError(connection: Connection, reason: string): void {
     if (connection === this.#main || this.state !== "Established") this.lastError = reason;
   }
@@ -209,16 +245,26 @@ export class Peer {
     return connection === this.#main ? this.#other : this.#main;
   }
 
-  /** Discards the second connection if it is Idle, and resumes a paused connection if the competing connection has failed. */
+  /**
+   * Discards the second connection if it is Idle, and resumes a paused connection if the competing
+   * connection has failed.
+   */
   #resumePaused(now: number): void {
     if (this.#other?.fsm.state === "Idle") this.#other = undefined;
     for (const connection of this.#connections()) {
       const { bufferedMessages, id, fsm } = connection;
       const competing = this.#otherConnection(connection)?.fsm.state;
-      if (!bufferedMessages || competing === "OpenSent" || competing === "OpenConfirm" || competing === "Established") continue;
+      if (
+        !bufferedMessages ||
+        competing === "OpenSent" ||
+        competing === "OpenConfirm" ||
+        competing === "Established"
+      )
+        continue;
       connection.bufferedMessages = undefined;
       if (fsm.state === "Connect") fsm.handle({ type: "connected" }, now);
-      for (const message of bufferedMessages) if (connection.id === id) this.#handleMessage(connection, message, now);
+      for (const message of bufferedMessages)
+        if (connection.id === id) this.#handleMessage(connection, message, now);
     }
   }
 
@@ -237,17 +283,23 @@ export class Peer {
         const notification = decodeNotification(body);
         this.#recordError(connection, `Received: ${describe(notification)}`);
         // The peer continues on the other connection, so this must not discard its routes.
-        const isCollision = notification.code === Code.cease && notification.subcode === Cease.collisionResolution;
+        const isCollision =
+          notification.code === Code.cease && notification.subcode === Cease.collisionResolution;
         if (isCollision) this.#demote(connection);
         const isConnectionSwitch = fsm.state === "Established" && isCollision;
-        return fsm.handle(isConnectionSwitch ? { type: "disconnected" } : { type: "notification", notification }, now);
+        return fsm.handle(
+          isConnectionSwitch ? { type: "disconnected" } : { type: "notification", notification },
+          now,
+        );
       }
     }
     fsm.handle({ type: "update" }, now);
     if (fsm.state !== "Established") return;
-    if (type === MessageType.update) return this.#effects.update(decodeUpdate(body, this.#session(connection)));
+    if (type === MessageType.update)
+      return this.#effects.update(decodeUpdate(body, this.#session(connection)));
     const family = decodeRouteRefresh(body);
-    if (family !== undefined && this.#session(connection).families.has(family)) this.#effects.refresh(family);
+    if (family !== undefined && this.#session(connection).families.has(family))
+      this.#effects.refresh(family);
   }
 
   #handleOpen(connection: Connection, message: Message, now: number): void {
@@ -256,18 +308,27 @@ export class Peer {
     const isExpected = remoteAs === undefined ? open.as !== localAs : open.as === remoteAs;
     if (!isExpected || open.as === 0) throw new BgpError(Code.open, Open.badPeerAs);
     // Identifiers must be unique within an AS (RFC 6286).
-    if (open.as === localAs && open.identifier === identifier) throw new BgpError(Code.open, Open.badIdentifier);
+    if (open.as === localAs && open.identifier === identifier)
+      throw new BgpError(Code.open, Open.badIdentifier);
     if (connection.fsm.state === "OpenSent" || connection.fsm.timers.isRunning("delayOpen")) {
       connection.sent ??= this.#effects.capabilities();
       const wanted = [...connection.sent.families];
       if (!wanted.some((family) => open.capabilities.families.has(family))) {
-        const data = wanted.flatMap((family) => [CapabilityCode.multiprotocol, 4, 0, family + 1, 0, 1]);
+        const data = wanted.flatMap((family) => [
+          CapabilityCode.multiprotocol,
+          4,
+          0,
+          family + 1,
+          0,
+          1,
+        ]);
         throw new BgpError(Code.open, Open.unsupportedCapability, Uint8Array.from(data));
       }
       connection.open = open;
       const competing = this.#otherConnection(connection);
       if (competing && !this.#survivesCollision(connection, competing, open, now)) {
-        if (connection.bufferedMessages) connection.bufferedMessages.push({ ...message, body: message.body.slice() });
+        if (connection.bufferedMessages)
+          connection.bufferedMessages.push({ ...message, body: message.body.slice() });
         return;
       }
     }
@@ -275,14 +336,30 @@ export class Peer {
   }
 
   /** Resolves a collision, and returns whether this connection continues now. */
-  #survivesCollision(connection: Connection, competing: Connection, open: OpenMessage, now: number): boolean {
-    const isGraceful = open.capabilities.gracefulRestart !== undefined && competing.open?.capabilities.gracefulRestart !== undefined;
-    const toColliding = ({ isOutgoing, isAfterCollisionWindow, fsm }: Connection): CollidingConnection => ({
+  #survivesCollision(
+    connection: Connection,
+    competing: Connection,
+    open: OpenMessage,
+    now: number,
+  ): boolean {
+    const isGraceful =
+      open.capabilities.gracefulRestart !== undefined &&
+      competing.open?.capabilities.gracefulRestart !== undefined;
+    const toColliding = ({
+      isOutgoing,
+      isAfterCollisionWindow,
+      fsm,
+    }: Connection): CollidingConnection => ({
       isOutgoing,
       isAfterCollisionWindow,
       state: fsm.state,
     });
-    const verdict = resolveCollision(toColliding(connection), toColliding(competing), this.#isHigherThan(open), isGraceful);
+    const verdict = resolveCollision(
+      toColliding(connection),
+      toColliding(competing),
+      this.#isHigherThan(open),
+      isGraceful,
+    );
     if (verdict === "pause") {
       connection.bufferedMessages = [];
       competing.fsm.timers.start("hold", now, COLLISION_OPEN_TIMEOUT);
@@ -324,15 +401,32 @@ export class Peer {
     const { state } = competing.fsm;
     // The peer has the higher identifier, and will close one of the two.
     const isOpen = state === "OpenSent" || state === "OpenConfirm";
-    if (isOpen && connection.isOutgoing && !competing.isOutgoing && !this.#isHigherThan(connection.open!)) return;
-    // Close a session from before the peer's restart without a NOTIFICATION, so that its routes are retained.
-    competing.fsm.handle(state === "Established" ? { type: "disconnected" } : { type: "stop", reason: collisionNotification }, 0);
+    if (
+      isOpen &&
+      connection.isOutgoing &&
+      !competing.isOutgoing &&
+      !this.#isHigherThan(connection.open!)
+    )
+      return;
+    // Close a session from before the peer's restart without a NOTIFICATION, so that its routes are
+    // retained.
+    competing.fsm.handle(
+      state === "Established"
+        ? { type: "disconnected" }
+        : { type: "stop", reason: collisionNotification },
+      0,
+    );
     this.#other = undefined;
   }
 
   #createConnection(): Connection {
     const effects = this.#effects;
-    const connection = { id: 0, isOutgoing: true, isAfterCollisionWindow: false, frames: new MessageFramer() } as Connection;
+    const connection = {
+      id: 0,
+      isOutgoing: true,
+      isAfterCollisionWindow: false,
+      frames: new MessageFramer(),
+    } as Connection;
     const close = () => {
       const { id } = connection;
       connection.id = 0;
@@ -347,7 +441,12 @@ export class Peer {
       sendOpen: () => {
         const { localAs, holdTime, identifier } = this.#settings;
         connection.sent = effects.capabilities();
-        const open = { as: localAs, holdTime: Math.round(holdTime / 1000), identifier, capabilities: connection.sent };
+        const open = {
+          as: localAs,
+          holdTime: Math.round(holdTime / 1000),
+          identifier,
+          capabilities: connection.sent,
+        };
         this.#send(connection, encodeOpen(open));
       },
       sendKeepalive: () => this.#send(connection, keepalive),
@@ -381,9 +480,15 @@ export class Peer {
 
   #negotiate({ sent, open }: Connection): NegotiatedSession {
     const [ours, remoteCapabilities] = [sent!, open!.capabilities];
-    const commonFamilies = new Set([...ours.families].filter((family) => remoteCapabilities.families.has(family)));
+    const commonFamilies = new Set(
+      [...ours.families].filter((family) => remoteCapabilities.families.has(family)),
+    );
     const paths = (from: Capabilities, to: Capabilities) =>
-      new Set([...commonFamilies].filter((family) => from.addPath.get(family)?.send && to.addPath.get(family)?.receive));
+      new Set(
+        [...commonFamilies].filter(
+          (family) => from.addPath.get(family)?.send && to.addPath.get(family)?.receive,
+        ),
+      );
     return {
       internal: open!.as === this.#settings.localAs,
       fourOctetAs: ours.fourOctetAs && remoteCapabilities.fourOctetAs,

@@ -31,7 +31,9 @@ export interface NeighborConfig {
   allowedLocalAs: number;
   /** Exchange all paths to a prefix, not only the best. */
   addPaths: boolean;
-  /** The session is reset if the peer advertises more than this many routes in one address family. */
+  /**
+   * The session is reset if the peer advertises more than this many routes in one address family.
+   */
   maxPrefixes?: number;
   /** The import and export filters, indexed by family. */
   import: readonly [Filter, Filter];
@@ -46,7 +48,10 @@ export interface Transport {
   password?: string;
   /** The maximum hop count, for TTL security. */
   hops?: number;
-  /** Enables BFD if the peer is directly connected, with the first matching interface's timers or the defaults. */
+  /**
+   * Enables BFD if the peer is directly connected, with the first matching interface's timers or
+   * the defaults.
+   */
   bfd?: readonly BfdInterface[];
 }
 

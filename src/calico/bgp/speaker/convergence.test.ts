@@ -19,7 +19,11 @@ function follow(network: Simulation, from: Node, prefix: string): string {
 }
 
 /** Returns the nodes that are reachable over working links. */
-function reached(count: number, from: number, isLink: (a: number, b: number) => boolean): Set<number> {
+function reached(
+  count: number,
+  from: number,
+  isLink: (a: number, b: number) => boolean,
+): Set<number> {
   const found = new Set([from]);
   for (const a of found) for (let b = 0; b < count; b++) if (isLink(a, b)) found.add(b);
   return found;
@@ -38,7 +42,9 @@ test("eBGP converges without loops, whichever links fail and recover", () => {
       if (random() < 0.6) wired.add(key(a, (a + 2 + Math.floor(random() * 3)) % COUNT));
     }
     const nodes = Array.from({ length: COUNT }, (_, a) => {
-      const others = Array.from({ length: COUNT }, (_, b) => b).filter((b) => b !== a && wired.has(key(a, b)));
+      const others = Array.from({ length: COUNT }, (_, b) => b).filter(
+        (b) => b !== a && wired.has(key(a, b)),
+      );
       const neighbors = others.map((b) => neighbor(ipOf(b), { remoteAs: 100 + b, holdTime: 9000 }));
       return network.add(ipOf(a), { as: 100 + a, neighbors, routes: [ownRoute(networkOf(a))] });
     });
@@ -75,7 +81,13 @@ function configOf(count: number, a: number, reflectors: number) {
     ...(isReflector(a) ? { clusterId: 1 } : {}),
     neighbors: Array.from({ length: count }, (_, b) => b)
       .filter((b) => b !== a && (reflectors === 0 || isReflector(a) || isReflector(b)))
-      .map((b) => neighbor(ipOf(b), { restartTime: 120, passive: b > a, isReflectorClient: isReflector(a) && !isReflector(b) })),
+      .map((b) =>
+        neighbor(ipOf(b), {
+          restartTime: 120,
+          passive: b > a,
+          isReflectorClient: isReflector(a) && !isReflector(b),
+        }),
+      ),
     routes: [ownRoute(networkOf(a))],
   };
 }
@@ -110,5 +122,6 @@ function disturb(seed: number, reflectors: number): void {
     network.run(random() * 5000);
   }
   network.run(200_000);
-  for (const node of network.nodes.values()) expect([seed, node.ip, node.routes().size]).toEqual([seed, node.ip, COUNT]);
+  for (const node of network.nodes.values())
+    expect([seed, node.ip, node.routes().size]).toEqual([seed, node.ip, COUNT]);
 }

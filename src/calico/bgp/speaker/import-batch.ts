@@ -15,7 +15,10 @@ export interface ImportSettings {
   priority: number;
 }
 
-/** The batch holds a reference to each attribute set that the filter produces, until release() is called. */
+/**
+ * The batch holds a reference to each attribute set that the filter produces, until release() is
+ * called.
+ */
 export class ImportBatch {
   readonly #o: ImportSettings;
   readonly #isRejected = new Map<Attributes, boolean>();
@@ -29,10 +32,22 @@ export class ImportBatch {
   applyPolicy(received: number, network: () => Network): number {
     const { attributes: shared, from, self, filter } = this.#o;
     const attributes = shared.get(received);
-    if (this.#isRejected.getOrInsertComputed(attributes, () => rejectionReason(attributes, from, self) !== undefined)) return 0;
+    if (
+      this.#isRejected.getOrInsertComputed(
+        attributes,
+        () => rejectionReason(attributes, from, self) !== undefined,
+      )
+    )
+      return 0;
     if (filter.isEmpty) return received;
     const verdict = filter.evaluate({
-      ...{ network: network(), attributes, internal: from.internal, fromPeer: true, priority: this.#o.priority },
+      ...{
+        network: network(),
+        attributes,
+        internal: from.internal,
+        fromPeer: true,
+        priority: this.#o.priority,
+      },
       links: (shared.nextHopOf(received).gateways ?? []).map(({ name }) => name),
     });
     if (verdict === null) return 0;

@@ -2,7 +2,13 @@
 import type { Attributes } from "../model/attributes.ts";
 import { afiOf, type Family, families, IPV4, IPV6, UNICAST } from "../model/family.ts";
 import { Cease, Code, type Notification, notification } from "../model/notification.ts";
-import { exportedAttributes, isValidNextHop, type LocalRouter, mayExport, type Recipient } from "../policy/export.ts";
+import {
+  exportedAttributes,
+  isValidNextHop,
+  type LocalRouter,
+  mayExport,
+  type Recipient,
+} from "../policy/export.ts";
 import type { Source } from "../rib/decision.ts";
 import type { Rib } from "../rib/rib.ts";
 import type { SharedAttributes } from "../rib/shared-attributes.ts";
@@ -35,7 +41,10 @@ export interface NeighborHost {
   log(neighbor: Neighbor, message: string): void;
 }
 
-/** The maximum milliseconds that stale routes are kept after the session is back (RFC 4724 section 4.2). */
+/**
+ * The maximum milliseconds that stale routes are kept after the session is back (RFC 4724 section
+ * 4.2).
+ */
 const STALE_TIME = 360_000;
 
 /** The SendHoldTime in milliseconds (RFC 9687). */
@@ -126,11 +135,17 @@ export class Neighbor implements Source {
     if (this.peer.state !== "Established" || !session) return false;
     // A peer that has also restarted is waiting for this speaker.
     const isPeerWaiting = session.remoteCapabilities.gracefulRestart?.restarted ?? true;
-    return isPeerWaiting || [...session.families].every((family) => this.#endOfRibReceived.has(family));
+    return (
+      isPeerWaiting || [...session.families].every((family) => this.#endOfRibReceived.has(family))
+    );
   }
 
   nextDeadline(): number {
-    return Math.min(this.peer.nextDeadline(), this.#staleUntil, this.#writePendingSince + SEND_HOLD_TIME);
+    return Math.min(
+      this.peer.nextDeadline(),
+      this.#staleUntil,
+      this.#writePendingSince + SEND_HOLD_TIME,
+    );
   }
 
   tick(now: number): void {
@@ -168,28 +183,43 @@ export class Neighbor implements Source {
   }
 
   bfdDown(independent: boolean): void {
-    if (this.peer.state === "Established") this.peer.reset(notification(Code.cease, Cease.bfdDown), this.#host.now());
-    // Without the Control Plane Independent bit, BFD may only be down because of a graceful restart (RFC 5882 section 4.3.2).
+    if (this.peer.state === "Established")
+      this.peer.reset(notification(Code.cease, Cease.bfdDown), this.#host.now());
+    // Without the Control Plane Independent bit, BFD may only be down because of a graceful restart
+    // (RFC 5882 section 4.3.2).
     else if (independent) for (const family of [...this.#stale]) this.#dropStale(family);
   }
 
-  /** Applies a configuration that needs no session reset. OPEN parameters apply to the next session. */
+  /**
+   * Applies a configuration that needs no session reset. OPEN parameters apply to the next session.
+   */
   reconfigure(config: NeighborConfig, clusterIdChanged = false): void {
     const before = this.config;
     this.config = config;
     if (this.session) this.#recipient = this.#asRecipient(this.session);
     const exportSettingsChanged =
-      clusterIdChanged || before.isReflectorClient !== config.isReflectorClient || before.nextHop !== config.nextHop;
-    const importSettingsChanged = clusterIdChanged || before.allowedLocalAs !== config.allowedLocalAs;
+      clusterIdChanged ||
+      before.isReflectorClient !== config.isReflectorClient ||
+      before.nextHop !== config.nextHop;
+    const importSettingsChanged =
+      clusterIdChanged || before.allowedLocalAs !== config.allowedLocalAs;
     for (const family of families) {
-      if (importSettingsChanged || !before.import[family].equals(config.import[family])) this.reimport(family);
-      if (exportSettingsChanged || !before.export[family].equals(config.export[family])) this.#outboxes[family]?.reapplyExportPolicy();
+      if (importSettingsChanged || !before.import[family].equals(config.import[family]))
+        this.reimport(family);
+      if (exportSettingsChanged || !before.export[family].equals(config.export[family]))
+        this.#outboxes[family]?.reapplyExportPolicy();
     }
   }
 
   #asRecipient(session: NegotiatedSession): Recipient {
     const { isReflectorClient, nextHop } = this.config;
-    return { internal: session.internal, isReflectorClient, as: session.remoteAs, identifier: session.remoteIdentifier, nextHop };
+    return {
+      internal: session.internal,
+      isReflectorClient,
+      as: session.remoteAs,
+      identifier: session.remoteIdentifier,
+      nextHop,
+    };
   }
 
   /** Whether the peer is administratively disabled. */
@@ -220,7 +250,8 @@ export class Neighbor implements Source {
   reload(): void {
     for (const family of this.session?.families ?? []) {
       this.#outboxes[family]?.resend();
-      if (this.peer.state === "Established" && this.session!.remoteCapabilities.routeRefresh) this.peer.send(encodeRouteRefresh(family));
+      if (this.peer.state === "Established" && this.session!.remoteCapabilities.routeRefresh)
+        this.peer.send(encodeRouteRefresh(family));
     }
   }
 
@@ -228,7 +259,8 @@ export class Neighbor implements Source {
     const rib = this.#host.ribs[family];
     let count = 0;
     for (let path = 1; path < rib.paths.idLimit; path++)
-      if (rib.paths.source[path] === this.sourceId && rib.bestOf(rib.paths.prefix[path]!) === path) count++;
+      if (rib.paths.source[path] === this.sourceId && rib.bestOf(rib.paths.prefix[path]!) === path)
+        count++;
     return count;
   }
 
@@ -245,7 +277,8 @@ export class Neighbor implements Source {
       families: new Set(configuredFamilies),
       fourOctetAs: true,
       routeRefresh: true,
-      extendedNextHop: configuredFamilies.includes(IPV4) && this.#host.self.addresses[IPV6] !== undefined,
+      extendedNextHop:
+        configuredFamilies.includes(IPV4) && this.#host.self.addresses[IPV6] !== undefined,
       // Forwarding state is preserved, because routes stay in the kernel.
       ...(restartTime > 0
         ? {
@@ -256,7 +289,9 @@ export class Neighbor implements Source {
             },
           }
         : {}),
-      addPath: new Map(addPaths ? configuredFamilies.map((family) => [family, { send: true, receive: true }]) : []),
+      addPath: new Map(
+        addPaths ? configuredFamilies.map((family) => [family, { send: true, receive: true }]) : [],
+      ),
     };
   }
 
@@ -268,7 +303,8 @@ export class Neighbor implements Source {
     this.#writePendingSince = Number.POSITIVE_INFINITY;
     this.#endOfRibReceived.clear();
     const forwardingState = session.remoteCapabilities.gracefulRestart?.families;
-    for (const family of [...this.#stale]) if (!session.families.has(family) || !forwardingState?.get(family)) this.#dropStale(family);
+    for (const family of [...this.#stale])
+      if (!session.families.has(family) || !forwardingState?.get(family)) this.#dropStale(family);
     if (this.#stale.size > 0) this.#staleUntil = now() + STALE_TIME;
     this.#outboxes = families.map((family) =>
       session.families.has(family)
@@ -288,7 +324,10 @@ export class Neighbor implements Source {
     for (const outbox of this.#outboxes) outbox?.clear();
     this.#outboxes = [undefined, undefined];
     this.#endOfRibReceived.clear();
-    const restart = this.config.restartTime > 0 && !notified ? session.remoteCapabilities.gracefulRestart : undefined;
+    const restart =
+      this.config.restartTime > 0 && !notified
+        ? session.remoteCapabilities.gracefulRestart
+        : undefined;
     for (const family of session.families) {
       // Routes that are still stale from the previous restart are deleted.
       if (this.#stale.has(family)) this.#dropStale(family);
@@ -320,12 +359,17 @@ export class Neighbor implements Source {
     for (const fault of faults) {
       // Log only at powers of two, so that a peer cannot fill the disk.
       const count = ++this.#updateErrorCount;
-      if ((count & (count - 1)) === 0) this.#host.log(this, `UPDATE: ${fault}${count === 1 ? "" : ` (fault ${count} of this peer)`}`);
+      if ((count & (count - 1)) === 0)
+        this.#host.log(
+          this,
+          `UPDATE: ${fault}${count === 1 ? "" : ` (fault ${count} of this peer)`}`,
+        );
     }
     for (const nlri of withdrawn) {
       const rib = this.#host.ribs[nlri.family];
       eachPrefix(nlri, (path, length, at) => {
-        if (rib.withdraw(this.sourceId, { bytes: nlri.bytes, at, length }, path)) this.receivedCounts[nlri.family]!--;
+        if (rib.withdraw(this.sourceId, { bytes: nlri.bytes, at, length }, path))
+          this.receivedCounts[nlri.family]!--;
       });
     }
     for (const { nlri, attributes } of announced) this.#importRoutes(nlri, attributes);
@@ -342,13 +386,22 @@ export class Neighbor implements Source {
     const batch = this.#importBatch(family);
     eachPrefix(nlri, (path, length, at) => {
       const accepted = batch.applyPolicy(received, () => rib.prefixes.read(bytes, at, length));
-      if (rib.announce(this.sourceId, { bytes, at, length }, path, received, accepted, seconds)) this.receivedCounts[family]!++;
+      if (rib.announce(this.sourceId, { bytes, at, length }, path, received, accepted, seconds))
+        this.receivedCounts[family]!++;
     });
     batch.release();
     shared.release(received);
     const limit = this.config.maxPrefixes;
     if (limit === undefined || this.receivedCounts[family]! <= limit) return;
-    const data = Uint8Array.of(0, afiOf[family], UNICAST, limit >>> 24, (limit >>> 16) & 0xff, (limit >>> 8) & 0xff, limit & 0xff);
+    const data = Uint8Array.of(
+      0,
+      afiOf[family],
+      UNICAST,
+      limit >>> 24,
+      (limit >>> 16) & 0xff,
+      (limit >>> 8) & 0xff,
+      limit & 0xff,
+    );
     this.peer.reset(notification(Code.cease, Cease.maximumPrefixes, data), now());
   }
 
@@ -370,7 +423,9 @@ export class Neighbor implements Source {
     const rib = this.#host.ribs[family];
     const batch = this.#importBatch(family);
     rib.reapplyImportPolicy(this.sourceId, (path) =>
-      batch.applyPolicy(rib.paths.receivedAttributes[path]!, () => rib.prefixes.networkOf(rib.paths.prefix[path]!)),
+      batch.applyPolicy(rib.paths.receivedAttributes[path]!, () =>
+        rib.prefixes.networkOf(rib.paths.prefix[path]!),
+      ),
     );
     batch.release();
   }
@@ -385,7 +440,11 @@ export class Neighbor implements Source {
     const filter = this.config.export[family];
     if (!filter.isEmpty) {
       const verdict = filter.evaluate({
-        ...{ network: prefixes.networkOf(paths.prefix[path]!), attributes, priority: priority[family] },
+        ...{
+          network: prefixes.networkOf(paths.prefix[path]!),
+          attributes,
+          priority: priority[family],
+        },
         ...{ internal: this.session!.internal, fromPeer: source.kind !== "local" },
         links: (shared.nextHopOf(accepted).gateways ?? []).map(({ name }) => name),
       });
@@ -395,8 +454,16 @@ export class Neighbor implements Source {
     return memo
       .getOrInsertComputed(attributes, () => new Map())
       .getOrInsertComputed(sourceId, () => {
-        const exported = exportedAttributes(attributes, source, this.#recipient!, { ...self, as: this.localAs }, this.#nextHop(family));
-        return exported && isValidNextHop(family, exported, this.session!.extendedNextHop) ? exported : undefined;
+        const exported = exportedAttributes(
+          attributes,
+          source,
+          this.#recipient!,
+          { ...self, as: this.localAs },
+          this.#nextHop(family),
+        );
+        return exported && isValidNextHop(family, exported, this.session!.extendedNextHop)
+          ? exported
+          : undefined;
       });
   }
 

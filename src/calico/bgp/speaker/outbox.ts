@@ -1,4 +1,5 @@
-// A peer's pending updates for one family. Only dirty prefixes are queued, and messages are built when the peer can receive them.
+// A peer's pending updates for one family. Only dirty prefixes are queued, and messages are built
+// when the peer can receive them.
 import type { Attributes } from "../model/attributes.ts";
 import type { Family } from "../model/family.ts";
 import { AdjRibOut } from "../rib/adj-out.ts";
@@ -81,7 +82,8 @@ export class Outbox {
 
   #markAll(): void {
     const { rib } = this.#o;
-    for (let prefix = 1; prefix < rib.prefixes.idLimit; prefix++) if (rib.bestOf(prefix) !== 0) this.#dirty.add(prefix);
+    for (let prefix = 1; prefix < rib.prefixes.idLimit; prefix++)
+      if (rib.bestOf(prefix) !== 0) this.#dirty.add(prefix);
   }
 
   /** Returns the next batch of messages, or none if the peer is up-to-date. */
@@ -94,12 +96,16 @@ export class Outbox {
       else this.#compare(prefix, batch);
       return --left > 0;
     });
-    const messages = batch.withdrawn.prefixes.length === 0 ? [] : encodeWithdrawals(this.#family, this.#encoder(batch.withdrawn));
+    const messages =
+      batch.withdrawn.prefixes.length === 0
+        ? []
+        : encodeWithdrawals(this.#family, this.#encoder(batch.withdrawn));
     for (const [id, entries] of batch.announced) {
       const prefixes = this.#encoder(entries);
       // If the attributes do not fit into a message, withdraw the old route instead.
       messages.push(
-        ...(encodeAnnouncements(this.#family, attributes.get(id), prefixes, session) ?? encodeWithdrawals(this.#family, prefixes)),
+        ...(encodeAnnouncements(this.#family, attributes.get(id), prefixes, session) ??
+          encodeWithdrawals(this.#family, prefixes)),
       );
     }
     batch.release();
@@ -112,7 +118,10 @@ export class Outbox {
 
   #compare(prefix: number, batch: Batch): void {
     const best = this.#o.rib.bestOf(prefix);
-    const [advertised, wanted] = [this.#adjOut.get(prefix), best === 0 ? 0 : batch.attributesFor(best)];
+    const [advertised, wanted] = [
+      this.#adjOut.get(prefix),
+      best === 0 ? 0 : batch.attributesFor(best),
+    ];
     if (advertised === wanted) return;
     this.#adjOut.set(prefix, wanted);
     batch.add(wanted, prefix, 0);
@@ -132,7 +141,11 @@ export class Outbox {
 
   #encoder({ prefixes, pathIds }: Entries): Prefixes {
     const table = this.#o.rib.prefixes;
-    if (!this.#addPath) return { count: prefixes.length, write: (n, into, at) => table.write(prefixes[n]!, into, at) };
+    if (!this.#addPath)
+      return {
+        count: prefixes.length,
+        write: (n, into, at) => table.write(prefixes[n]!, into, at),
+      };
     const write: Prefixes["write"] = (n, into, at) => {
       const pathId = pathIds[n]!;
       for (let shift = 24; shift >= 0; shift -= 8) into[at++] = (pathId >>> shift) & 0xff;
@@ -163,7 +176,9 @@ class Batch {
 
   add(attributes: number, prefix: number, pathId: number): void {
     const entries =
-      attributes === 0 ? this.withdrawn : this.announced.getOrInsertComputed(attributes, () => ({ prefixes: [], pathIds: [] }));
+      attributes === 0
+        ? this.withdrawn
+        : this.announced.getOrInsertComputed(attributes, () => ({ prefixes: [], pathIds: [] }));
     entries.prefixes.push(prefix);
     entries.pathIds.push(pathId);
   }

@@ -22,10 +22,15 @@ const attributesAt = (node: Node, prefix: string) => {
   const best = id === 0 ? 0 : rib.bestOf(id);
   return best === 0 ? undefined : node.speaker.attributes.get(rib.paths.acceptedAttributes[best]!);
 };
-const stateOf = (node: Node, ip: string) => [...node.speaker.neighbors].find(({ config }) => config.name === ip)!.peer.state;
+const stateOf = (node: Node, ip: string) =>
+  [...node.speaker.neighbors].find(({ config }) => config.name === ip)!.peer.state;
 /** Builds an OPEN with the graceful restart capability. */
 const openOf = (ip: string) => {
-  const gracefulRestart = { restarted: false, time: 120, families: new Map<Family, boolean>([[IPV4, true]]) };
+  const gracefulRestart = {
+    restarted: false,
+    time: 120,
+    families: new Map<Family, boolean>([[IPV4, true]]),
+  };
   const capabilities = {
     families: new Set<Family>([IPV4]),
     fourOctetAs: true,
@@ -34,15 +39,26 @@ const openOf = (ip: string) => {
     gracefulRestart,
   };
   const identifier = Buffer.from(address(ip)).readUInt32BE(0);
-  return encodeOpen({ as: 64_512, holdTime: 90, identifier, capabilities: { ...capabilities, addPath: new Map() } });
+  return encodeOpen({
+    as: 64_512,
+    holdTime: 90,
+    identifier,
+    capabilities: { ...capabilities, addPath: new Map() },
+  });
 };
 const first = (node: Node) => [...node.speaker.neighbors][0]!;
 
 /** Two speakers of an AS, with a route each. */
 function pair(overrides: Parameters<typeof neighbor>[1] = {}, seed = 1) {
   const network = new Simulation(seed);
-  const a = network.add("10.0.0.1", { neighbors: [neighbor("10.0.0.2", overrides)], routes: [ownRoute("10.1.0.0/26")] });
-  const b = network.add("10.0.0.2", { neighbors: [neighbor("10.0.0.1", overrides)], routes: [ownRoute("10.2.0.0/26")] });
+  const a = network.add("10.0.0.1", {
+    neighbors: [neighbor("10.0.0.2", overrides)],
+    routes: [ownRoute("10.1.0.0/26")],
+  });
+  const b = network.add("10.0.0.2", {
+    neighbors: [neighbor("10.0.0.1", overrides)],
+    routes: [ownRoute("10.2.0.0/26")],
+  });
   network.run(10_000);
   return { network, a, b };
 }
@@ -50,8 +66,14 @@ function pair(overrides: Parameters<typeof neighbor>[1] = {}, seed = 1) {
 test("two speakers exchange their routes, whichever connects first", () => {
   for (let seed = 0; seed < 20; seed++) {
     const { a, b } = pair({}, seed);
-    expect([seed, Object.fromEntries(a.routes())]).toEqual([seed, { "10.1.0.0/26": "own", "10.2.0.0/26": "10.0.0.2" }]);
-    expect([seed, Object.fromEntries(b.routes())]).toEqual([seed, { "10.1.0.0/26": "10.0.0.1", "10.2.0.0/26": "own" }]);
+    expect([seed, Object.fromEntries(a.routes())]).toEqual([
+      seed,
+      { "10.1.0.0/26": "own", "10.2.0.0/26": "10.0.0.2" },
+    ]);
+    expect([seed, Object.fromEntries(b.routes())]).toEqual([
+      seed,
+      { "10.1.0.0/26": "10.0.0.1", "10.2.0.0/26": "own" },
+    ]);
   }
 });
 
@@ -88,7 +110,12 @@ test("BFD down removes a peer's routes immediately, except during a graceful res
     network.run(500);
     return a.routes().size;
   };
-  expect([lose(false, "silence"), lose(true, "silence"), lose(false, "remove"), lose(true, "remove")]).toEqual([1, 1, 2, 1]);
+  expect([
+    lose(false, "silence"),
+    lose(true, "silence"),
+    lose(false, "remove"),
+    lose(true, "remove"),
+  ]).toEqual([1, 1, 2, 1]);
 });
 
 describe("a peer that restarts", () => {
@@ -98,7 +125,11 @@ describe("a peer that restarts", () => {
     network.remove(b);
     network.run(5000);
     expect([...a.routes().keys()].sort()).toEqual(["10.1.0.0/26", "10.2.0.0/26"]);
-    const restarted = network.add("10.0.0.2", { neighbors, routes: [ownRoute("10.9.0.0/26")] }, 15_000);
+    const restarted = network.add(
+      "10.0.0.2",
+      { neighbors, routes: [ownRoute("10.9.0.0/26")] },
+      15_000,
+    );
     network.run(20_000);
     expect([...a.routes().keys()].sort()).toEqual(["10.1.0.0/26", "10.9.0.0/26"]);
     expect(restarted.routes().size).toBe(2);
@@ -119,12 +150,18 @@ describe("a peer that restarts", () => {
       const { neighbors } = b.config;
       network.powerOff(b);
       network.run(1000);
-      const restarted = network.add("10.0.0.2", { neighbors, routes: [ownRoute("10.9.0.0/26")] }, restartTime > 0 ? 15_000 : undefined);
+      const restarted = network.add(
+        "10.0.0.2",
+        { neighbors, routes: [ownRoute("10.9.0.0/26")] },
+        restartTime > 0 ? 15_000 : undefined,
+      );
       network.run(20_000);
       const routes = [...a.routes().keys()].sort();
-      expect([restartTime, routes.at(-1), stateOf(restarted, "10.0.0.1") === "Established"]).toEqual(
-        restartTime > 0 ? [120, "10.9.0.0/26", true] : [0, "10.2.0.0/26", false],
-      );
+      expect([
+        restartTime,
+        routes.at(-1),
+        stateOf(restarted, "10.0.0.1") === "Established",
+      ]).toEqual(restartTime > 0 ? [120, "10.9.0.0/26", true] : [0, "10.2.0.0/26", false]);
       // Other peers must wait for the hold timer.
       network.run(150_000);
       expect([...a.routes().keys()].sort()).toEqual(["10.1.0.0/26", "10.9.0.0/26"]);
@@ -177,7 +214,9 @@ describe("a peer that restarts", () => {
     };
     expect([begins(120, 700), begins(120, 9800)]).toEqual(Array(2).fill(["Established", true]));
     // The wait ends after 10 s, or after the restart time if that is shorter.
-    expect([begins(120, 11_000), begins(2, 5000), begins(0, 1000)]).toEqual(Array(3).fill(["Established", false]));
+    expect([begins(120, 11_000), begins(2, 5000), begins(0, 1000)]).toEqual(
+      Array(3).fill(["Established", false]),
+    );
   });
 
   test("defers route selection until its peers have sent their routes", () => {
@@ -185,9 +224,16 @@ describe("a peer that restarts", () => {
     network.remove(b);
     const restarted = network.add("10.0.0.2", { neighbors: b.config.neighbors }, 15_000);
     while (!(stateOf(restarted, "10.0.0.1") === "Established")) network.run(1);
-    expect([restarted.speaker.isRestarting, restarted.speaker.fibs[0].isInSync]).toEqual([true, true]);
+    expect([restarted.speaker.isRestarting, restarted.speaker.fibs[0].isInSync]).toEqual([
+      true,
+      true,
+    ]);
     network.run(1000);
-    expect([restarted.speaker.isRestarting, restarted.routes().size, a.log.length]).toEqual([false, 1, 3]);
+    expect([restarted.speaker.isRestarting, restarted.routes().size, a.log.length]).toEqual([
+      false,
+      1,
+      3,
+    ]);
   });
 });
 
@@ -195,7 +241,11 @@ describe("between ASes", () => {
   const chain = (overrides: Parameters<typeof neighbor>[1] = {}) => {
     const network = new Simulation(3);
     const as = (n: number) => ({ remoteAs: n });
-    const a = network.add("10.0.0.1", { as: 1, neighbors: [neighbor("10.0.0.2", as(2))], routes: [ownRoute("10.1.0.0/26", { med: 7 })] });
+    const a = network.add("10.0.0.1", {
+      as: 1,
+      neighbors: [neighbor("10.0.0.2", as(2))],
+      routes: [ownRoute("10.1.0.0/26", { med: 7 })],
+    });
     const b = network.add("10.0.0.2", {
       as: 2,
       neighbors: [neighbor("10.0.0.1", as(1)), neighbor("10.0.0.3", { ...as(3), ...overrides })],
@@ -245,14 +295,22 @@ test("a reflector sends its clients' routes to all, with ORIGINATOR_ID and CLUST
     ],
   });
   const clients = [1, 2, 3, 4].map((n) =>
-    network.add(`10.0.0.${n}`, { neighbors: [neighbor("10.0.0.9")], routes: [ownRoute(`10.${n}.0.0/26`)] }),
+    network.add(`10.0.0.${n}`, {
+      neighbors: [neighbor("10.0.0.9")],
+      routes: [ownRoute(`10.${n}.0.0/26`)],
+    }),
   );
   network.run(10_000);
   expect(reflector.routes().size).toBe(4);
   // Clients learn all routes. Non-clients only learn those of clients.
   expect(clients.map((c) => c.routes().size)).toEqual([4, 4, 3, 3]);
   expect(attributesAt(clients[1]!, "10.1.0.0/26")).toMatchObject({
-    ...{ nextHop: address("10.0.0.1"), originatorId: 0x0a000001, clusterList: [0x0a000009], localPref: 100 },
+    ...{
+      nextHop: address("10.0.0.1"),
+      originatorId: 0x0a000001,
+      clusterList: [0x0a000009],
+      localPref: 100,
+    },
   });
 });
 
@@ -261,12 +319,20 @@ test("ADD-PATH peers receive all paths", () => {
   const paths = { addPaths: true };
   const client = { ...paths, isReflectorClient: true };
   network.add("10.0.0.9", { neighbors: [1, 2, 3].map((n) => neighbor(`10.0.0.${n}`, client)) });
-  for (const n of [1, 2]) network.add(`10.0.0.${n}`, { neighbors: [neighbor("10.0.0.9", paths)], routes: [ownRoute("10.7.0.0/26")] });
+  for (const n of [1, 2])
+    network.add(`10.0.0.${n}`, {
+      neighbors: [neighbor("10.0.0.9", paths)],
+      routes: [ownRoute("10.7.0.0/26")],
+    });
   const receiver = network.add("10.0.0.3", { neighbors: [neighbor("10.0.0.9", paths)] });
   network.run(10_000);
   const gateways = () => {
     const rib = receiver.speaker.ribs[0];
-    return rib.selectedPaths(1).map((path) => receiver.speaker.attributes.get(rib.paths.acceptedAttributes[path]!).nextHop[3]);
+    return rib
+      .selectedPaths(1)
+      .map(
+        (path) => receiver.speaker.attributes.get(rib.paths.acceptedAttributes[path]!).nextHop[3],
+      );
   };
   expect(gateways()).toEqual([1, 2]);
   network.remove(network.nodes.get("10.0.0.1")!);
@@ -288,8 +354,11 @@ test("filter changes apply without a new session", () => {
 
 test("capabilities are renegotiated in each session", () => {
   const network = new Simulation(8);
-  const a = network.add("10.0.0.1", { neighbors: [neighbor("10.0.0.2", { passive: true, addPaths: true })] });
-  const add = (addPaths: boolean) => network.add("10.0.0.2", { neighbors: [neighbor("10.0.0.1", { addPaths })] });
+  const a = network.add("10.0.0.1", {
+    neighbors: [neighbor("10.0.0.2", { passive: true, addPaths: true })],
+  });
+  const add = (addPaths: boolean) =>
+    network.add("10.0.0.2", { neighbors: [neighbor("10.0.0.1", { addPaths })] });
   const takesPaths = () => first(a).session!.addPathSend.has(0);
   const b = add(true);
   network.run(10_000);
@@ -304,12 +373,18 @@ test("capabilities are renegotiated in each session", () => {
 test("exceeding the prefix limit ends the session", () => {
   const network = new Simulation(7);
   const a = network.add("10.0.0.1", { neighbors: [neighbor("10.0.0.2", { maxPrefixes: 3 })] });
-  const b = network.add("10.0.0.2", { neighbors: [neighbor("10.0.0.1")], routes: [1, 2, 3].map((n) => ownRoute(`10.${n}.0.0/26`)) });
+  const b = network.add("10.0.0.2", {
+    neighbors: [neighbor("10.0.0.1")],
+    routes: [1, 2, 3].map((n) => ownRoute(`10.${n}.0.0/26`)),
+  });
   network.run(5000);
   expect(a.routes().size).toBe(3);
   network.configure(b, { routes: [1, 2, 3, 4].map((n) => ownRoute(`10.${n}.0.0/26`)) });
   network.run(50);
-  expect([a.routes().size, first(b).peer.lastError]).toEqual([0, "Received: Maximum number of prefixes reached"]);
+  expect([a.routes().size, first(b).peer.lastError]).toEqual([
+    0,
+    "Received: Maximum number of prefixes reached",
+  ]);
 });
 
 test("a flapping peer is damped", () => {
@@ -333,19 +408,36 @@ test("garbage only ends the session, and leaks nothing", () => {
   const { network, a, b } = pair({}, seed);
   const [before, prefixes] = [a.speaker.attributes.count, a.speaker.ribs[0].prefixes.count];
   const list = textPrefixes(Array.from({ length: 40 }, (_, i) => `10.9.${i}.0/24`));
-  const attributes = { origin: 0, asPath: [{ type: 2, ases: [9, 8] }], nextHop: address("10.0.0.2"), communities: [5], localPref: 7 };
-  const [update] = encodeAnnouncements(0, attributes, list, { fourOctetAs: true, addPathSend: new Set() })!;
+  const attributes = {
+    origin: 0,
+    asPath: [{ type: 2, ases: [9, 8] }],
+    nextHop: address("10.0.0.2"),
+    communities: [5],
+    localPref: 7,
+  };
+  const [update] = encodeAnnouncements(0, attributes, list, {
+    fourOctetAs: true,
+    addPathSend: new Set(),
+  })!;
   for (let round = 0; round < 500; round++) {
     const wrong = Uint8Array.from(update!);
-    for (let i = Math.floor(random() * 3); i >= 0; i--) wrong[19 + Math.floor(random() * (wrong.length - 19))] = Math.floor(random() * 256);
+    for (let i = Math.floor(random() * 3); i >= 0; i--)
+      wrong[19 + Math.floor(random() * (wrong.length - 19))] = Math.floor(random() * 256);
     if (stateOf(a, "10.0.0.2") === "Established") network.inject(b, a, wrong);
     network.run(stateOf(a, "10.0.0.2") === "Established" ? 1 : 1000);
   }
   expect(a.log.filter((line) => line.includes("UPDATE: ")).length).toBeLessThan(12);
   network.act(b, () => first(b).restart(shutdownNotification(Cease.administrativeReset)));
   network.run(70_000);
-  expect([seed, Object.fromEntries(a.routes())]).toEqual([seed, { "10.1.0.0/26": "own", "10.2.0.0/26": "10.0.0.2" }]);
-  expect([seed, a.speaker.attributes.count, a.speaker.ribs[0].prefixes.count]).toEqual([seed, before, prefixes]);
+  expect([seed, Object.fromEntries(a.routes())]).toEqual([
+    seed,
+    { "10.1.0.0/26": "own", "10.2.0.0/26": "10.0.0.2" },
+  ]);
+  expect([seed, a.speaker.attributes.count, a.speaker.ribs[0].prefixes.count]).toEqual([
+    seed,
+    before,
+    prefixes,
+  ]);
 });
 
 test("a peer that stops reading is dropped, and can reconnect", () => {

@@ -1,7 +1,14 @@
-// A BGP speaker without I/O. The caller feeds in connections, bytes and time, calls processChanges(), and executes the effects.
+// A BGP speaker without I/O. The caller feeds in connections, bytes and time, calls
+// processChanges(), and executes the effects.
 import { bytesOf } from "../../../api/rules/ip.ts";
 import { type Family, families, IPV4, IPV6 } from "../model/family.ts";
-import { Cease, Code, type Notification, notification, shutdownNotification } from "../model/notification.ts";
+import {
+  Cease,
+  Code,
+  type Notification,
+  notification,
+  shutdownNotification,
+} from "../model/notification.ts";
 import type { LocalRouter } from "../policy/export.ts";
 import type { Source } from "../rib/decision.ts";
 import { Fib } from "../rib/fib.ts";
@@ -16,7 +23,9 @@ export type Effect =
   | { type: "connect"; connection: number; neighbor: NeighborConfig }
   /** The caller must call onWritten() once all bytes are sent. */
   | { type: "send"; connection: number; bytes: Uint8Array }
-  /** The caller must close the connection after its pending writes, and need not call onClosed(). */
+  /**
+   * The caller must close the connection after its pending writes, and need not call onClosed().
+   */
   | { type: "close"; connection: number }
   | { type: "log"; neighbor: string; message: string };
 
@@ -25,18 +34,25 @@ export interface SpeakerOptions {
   now(): number;
   /** Returns a uniform random number in [0, 1). */
   random(): number;
-  /** Set after a restart: the maximum milliseconds to defer route selection while waiting for End-of-RIB. */
+  /**
+   * Set after a restart: the maximum milliseconds to defer route selection while waiting for
+   * End-of-RIB.
+   */
   selectionDeferralTime?: number;
   /**
-   * Neighbours to which BGP only connects once BFD is up. After a restart, the neighbour's old BFD session has yet to time out.
-   * The timeout would end the new BGP session, and a second consecutive failure deletes the retained routes (RFC 4724 section 4.2).
+   * Neighbours to which BGP only connects once BFD is up. After a restart, the neighbour's old BFD
+   * session has yet to time out. The timeout would end the new BGP session, and a second
+   * consecutive failure deletes the retained routes (RFC 4724 section 4.2).
    */
   awaitingBfd?: readonly Uint8Array[];
   /** A connection's local address, if it replaces the configured address as the next hop. */
   localAddress?(connection: number): Uint8Array | undefined;
 }
 
-/** The maximum milliseconds to wait for BFD before connecting to a neighbour. There is a limit because the peer may not run BFD. */
+/**
+ * The maximum milliseconds to wait for BFD before connecting to a neighbour. There is a limit
+ * because the peer may not run BFD.
+ */
 const BFD_WAIT = 10_000;
 
 /** The source ID of local routes. 0 is unused. */
@@ -69,15 +85,31 @@ export class Speaker {
     this.#startedAt = options.now();
     const { as, identifier, clusterId, addresses } = config;
     this.#self = { as, identifier, clusterId, addresses };
-    const localSource: Source = { kind: "local", identifier, address: new Uint8Array(0), isReflectorClient: false };
+    const localSource: Source = {
+      kind: "local",
+      identifier,
+      address: new Uint8Array(0),
+      isReflectorClient: false,
+    };
     this.#sources = [undefined, localSource];
     const rib = (family: Family) =>
-      new Rib(family, Math.floor(options.random() * 2 ** 32), this.attributes, (sourceId) => this.#sources[sourceId]!);
+      new Rib(
+        family,
+        Math.floor(options.random() * 2 ** 32),
+        this.attributes,
+        (sourceId) => this.#sources[sourceId]!,
+      );
     this.ribs = [rib(IPV4), rib(IPV6)];
     const fib = (family: Family) =>
-      new Fib(this.ribs[family], this.attributes, { priority: config.priority[family], maxPaths: config.maxPaths });
+      new Fib(this.ribs[family], this.attributes, {
+        priority: config.priority[family],
+        maxPaths: config.maxPaths,
+      });
     this.fibs = [fib(IPV4), fib(IPV6)];
-    this.#restartUntil = options.selectionDeferralTime === undefined ? 0 : options.now() + options.selectionDeferralTime;
+    this.#restartUntil =
+      options.selectionDeferralTime === undefined
+        ? 0
+        : options.now() + options.selectionDeferralTime;
     this.configure(config);
   }
 
@@ -111,7 +143,8 @@ export class Speaker {
     const retained = new Set<Neighbor>();
     const added: NeighborConfig[] = [];
     for (const config of neighbors) {
-      // Match by address, because a peer's name can change, for example when a mesh node becomes a route reflector.
+      // Match by address, because a peer's name can change, for example when a mesh node becomes a
+      // route reflector.
       const neighbor = known.get(config.address.join("."));
       if (neighbor && isSameSession(neighbor.config, config)) {
         neighbor.reconfigure(config, clusterIdChanged);
@@ -120,8 +153,15 @@ export class Speaker {
     }
     for (const neighbor of known.values()) {
       if (retained.has(neighbor)) continue;
-      const isReplaced = added.some(({ address }) => Buffer.compare(address, neighbor.address) === 0);
-      neighbor.remove(notification(Code.cease, isReplaced ? Cease.otherConfigurationChange : Cease.peerDeconfigured));
+      const isReplaced = added.some(
+        ({ address }) => Buffer.compare(address, neighbor.address) === 0,
+      );
+      neighbor.remove(
+        notification(
+          Code.cease,
+          isReplaced ? Cease.otherConfigurationChange : Cease.peerDeconfigured,
+        ),
+      );
       this.#sources[neighbor.sourceId] = undefined;
     }
     this.#advertise(routes);
@@ -130,11 +170,17 @@ export class Speaker {
 
   #add(config: NeighborConfig): Neighbor {
     const free = this.#sources.indexOf(undefined, LOCAL_SOURCE);
-    const neighbor = new Neighbor(config, free < 0 ? this.#sources.length : free, this.#neighborHost());
+    const neighbor = new Neighbor(
+      config,
+      free < 0 ? this.#sources.length : free,
+      this.#neighborHost(),
+    );
     this.#sources[neighbor.sourceId] = neighbor;
     const now = this.#o.now();
     // Waiting longer than the restart time would not preserve any routes.
-    const maxWait = this.#awaitingBfd.has(config.address.join(".")) ? Math.min(BFD_WAIT, config.restartTime * 1000) : 0;
+    const maxWait = this.#awaitingBfd.has(config.address.join("."))
+      ? Math.min(BFD_WAIT, config.restartTime * 1000)
+      : 0;
     neighbor.peer.start(now, Math.max(0, this.#startedAt + maxWait - now));
     return neighbor;
   }
@@ -148,7 +194,10 @@ export class Speaker {
     this.#connections.get(connection)?.peer.onConnected(connection, this.#o.now());
   }
 
-  /** Registers an incoming connection from this address. Returns its ID, or undefined if it is rejected. */
+  /**
+   * Registers an incoming connection from this address. Returns its ID, or undefined if it is
+   * rejected.
+   */
   accept(address: Uint8Array): number | undefined {
     const neighbor = [...this.#neighbors].find((n) => Buffer.compare(n.address, address) === 0);
     if (!neighbor) return undefined;
@@ -176,16 +225,21 @@ export class Speaker {
     neighbor?.peer.onClosed(connection, this.#o.now(), reason);
   }
 
-  /** Starts the session of a neighbour that was waiting for BFD. Also called at startup for neighbours that BFD does not monitor. */
+  /**
+   * Starts the session of a neighbour that was waiting for BFD. Also called at startup for
+   * neighbours that BFD does not monitor.
+   */
   bfdUp(address: Uint8Array): void {
     if (!this.#awaitingBfd.delete(address.join("."))) return;
     for (const neighbor of this.#neighbors)
-      if (!neighbor.isDisabled && Buffer.compare(neighbor.address, address) === 0) neighbor.peer.start(this.#o.now());
+      if (!neighbor.isDisabled && Buffer.compare(neighbor.address, address) === 0)
+        neighbor.peer.start(this.#o.now());
   }
 
   /** @param independent the peer's Control Plane Independent bit */
   bfdDown(address: Uint8Array, independent: boolean): void {
-    for (const neighbor of this.#neighbors) if (Buffer.compare(neighbor.address, address) === 0) neighbor.bfdDown(independent);
+    for (const neighbor of this.#neighbors)
+      if (Buffer.compare(neighbor.address, address) === 0) neighbor.bfdDown(independent);
   }
 
   /** Sets a next hop's gateways. Undefined means unreachable. */
@@ -198,10 +252,14 @@ export class Speaker {
   /** Re-evaluates the routes whose next hops have changed. */
   #recheck(): void {
     if (this.#changedNextHops.size === 0) return;
-    for (const rib of this.ribs) rib.markDirtyWhere((accepted) => this.#changedNextHops.has(this.attributes.nextHopOf(accepted)));
+    for (const rib of this.ribs)
+      rib.markDirtyWhere((accepted) =>
+        this.#changedNextHops.has(this.attributes.nextHopOf(accepted)),
+      );
     this.#changedNextHops.clear();
     for (const neighbor of this.#neighbors)
-      for (const family of families) if (neighbor.config.import[family].matchesInterfaces) neighbor.reimport(family);
+      for (const family of families)
+        if (neighbor.config.import[family].matchesInterfaces) neighbor.reimport(family);
   }
 
   nextDeadline(): number {
@@ -248,13 +306,22 @@ export class Speaker {
       at: 0,
       length: network.prefix,
     });
-    const ribOf = ({ network }: OriginatedRoute) => this.ribs[network.family === "IPv4" ? IPV4 : IPV6];
+    const ribOf = ({ network }: OriginatedRoute) =>
+      this.ribs[network.family === "IPv4" ? IPV4 : IPV6];
     const key = (r: OriginatedRoute) => `${r.network.family} ${r.network.base}/${r.network.prefix}`;
     const retained = new Set(routes.map(key));
-    for (const route of this.#localRoutes) if (!retained.has(key(route))) ribOf(route).withdraw(LOCAL_SOURCE, prefixBytesOf(route), 0);
+    for (const route of this.#localRoutes)
+      if (!retained.has(key(route))) ribOf(route).withdraw(LOCAL_SOURCE, prefixBytesOf(route), 0);
     for (const route of routes) {
       const id = this.attributes.add(route.attributes);
-      ribOf(route).announce(LOCAL_SOURCE, prefixBytesOf(route), 0, id, id, Math.floor(this.#o.now() / 1000));
+      ribOf(route).announce(
+        LOCAL_SOURCE,
+        prefixBytesOf(route),
+        0,
+        id,
+        id,
+        Math.floor(this.#o.now() / 1000),
+      );
       this.attributes.release(id);
     }
     this.#localRoutes = routes;
@@ -262,7 +329,12 @@ export class Speaker {
 
   #neighborHost(): NeighborHost {
     return {
-      ...{ self: this.#self, priority: this.#config.priority, ribs: this.ribs, attributes: this.attributes },
+      ...{
+        self: this.#self,
+        priority: this.#config.priority,
+        ribs: this.ribs,
+        attributes: this.attributes,
+      },
       ...this.#o,
       sourceOf: (sourceId) => this.sourceOf(sourceId),
       isRestarting: () => this.isRestarting,
@@ -277,14 +349,22 @@ export class Speaker {
         this.#connections.delete(connection);
         this.#effects.push({ type: "close", connection });
       },
-      log: (neighbor, message) => this.#effects.push({ type: "log", neighbor: neighbor.config.name, message }),
+      log: (neighbor, message) =>
+        this.#effects.push({ type: "log", neighbor: neighbor.config.name, message }),
     };
   }
 }
 
 /** Whether a configuration change needs no session reset. */
 function isSameSession(a: NeighborConfig, b: NeighborConfig): boolean {
-  const sessionKey = ({ remoteAs, localAs, families: exchanged, holdTime, keepaliveTime, addPaths }: NeighborConfig) =>
+  const sessionKey = ({
+    remoteAs,
+    localAs,
+    families: exchanged,
+    holdTime,
+    keepaliveTime,
+    addPaths,
+  }: NeighborConfig) =>
     JSON.stringify([remoteAs, localAs, exchanged, holdTime, keepaliveTime, addPaths]);
   return sessionKey(a) === sessionKey(b);
 }

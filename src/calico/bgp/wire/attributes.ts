@@ -1,5 +1,12 @@
 // Decodes path attributes, with the error handling of RFC 7606.
-import { type AsSegment, type Attributes, AttributeType, type OpaqueAttribute, pathLength, Segment } from "../model/attributes.ts";
+import {
+  type AsSegment,
+  type Attributes,
+  AttributeType,
+  type OpaqueAttribute,
+  pathLength,
+  Segment,
+} from "../model/attributes.ts";
 import { BgpError, Code, Update } from "../model/notification.ts";
 import { AS_TRANS } from "./open.ts";
 import type { Session } from "./session.ts";
@@ -41,7 +48,8 @@ interface AttributeSpec {
   internal?: true;
 }
 
-const u32 = (b: Uint8Array, at = 0) => ((b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!) >>> 0;
+const u32 = (b: Uint8Array, at = 0) =>
+  ((b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!) >>> 0;
 
 function numbers(value: Uint8Array): number[] {
   const found = [];
@@ -57,9 +65,11 @@ function readPath(value: Uint8Array, size: 2 | 4): AsSegment[] | undefined {
   for (let at = 0; at < value.length; ) {
     const [type, count] = [value[at]!, value[at + 1] ?? 0];
     const end = at + 2 + count * size;
-    if ((type !== Segment.set && type !== Segment.sequence) || count === 0 || end > value.length) return undefined;
+    if ((type !== Segment.set && type !== Segment.sequence) || count === 0 || end > value.length)
+      return undefined;
     const ases = [];
-    for (at += 2; at < end; at += size) ases.push(size === 4 ? u32(value, at) : (value[at]! << 8) | value[at + 1]!);
+    for (at += 2; at < end; at += size)
+      ases.push(size === 4 ? u32(value, at) : (value[at]! << 8) | value[at + 1]!);
     if (ases.includes(0)) return undefined;
     path.push({ type, ases });
   }
@@ -72,7 +82,10 @@ const optionalTransitive = categoryMask;
 
 /** Builds a reader that stores the decoded value under `key`. */
 const into =
-  <K extends keyof Draft>(key: K, read: (value: Uint8Array, session: Session) => Draft[K] | undefined): AttributeSpec["read"] =>
+  <K extends keyof Draft>(
+    key: K,
+    read: (value: Uint8Array, session: Session) => Draft[K] | undefined,
+  ): AttributeSpec["read"] =>
   (draft, value, session) => {
     const decoded = read(value, session);
     if (decoded !== undefined) draft[key] = decoded;
@@ -98,8 +111,19 @@ const attributeSpecs: Readonly<Record<number, AttributeSpec>> = {
     ...{ name: "NEXT_HOP", flags: transitive, fault: "withdraw" },
     read: into("nextHop", (v) => (v.length === 4 ? copy(v) : undefined)),
   },
-  [AttributeType.med]: { name: "MULTI_EXIT_DISC", flags: optional, fault: "withdraw", read: into("med", number) },
-  [AttributeType.localPref]: { name: "LOCAL_PREF", flags: transitive, fault: "withdraw", read: into("localPref", number), internal: true },
+  [AttributeType.med]: {
+    name: "MULTI_EXIT_DISC",
+    flags: optional,
+    fault: "withdraw",
+    read: into("med", number),
+  },
+  [AttributeType.localPref]: {
+    name: "LOCAL_PREF",
+    flags: transitive,
+    fault: "withdraw",
+    read: into("localPref", number),
+    internal: true,
+  },
   [AttributeType.atomicAggregate]: {
     ...{ name: "ATOMIC_AGGREGATE", flags: transitive, fault: "discard" },
     read: into("atomicAggregate", (v) => (v.length === 0 ? true : undefined)),
@@ -120,13 +144,28 @@ const attributeSpecs: Readonly<Record<number, AttributeSpec>> = {
     ...{ name: "CLUSTER_LIST", flags: optional, fault: "withdraw", internal: true },
     read: into("clusterList", (v) => (isList(v, 4) ? numbers(v) : undefined)),
   },
-  [AttributeType.mpReach]: { name: "MP_REACH_NLRI", flags: optional, fault: "withdraw", read: into("mpReach", (v) => v) },
-  [AttributeType.mpUnreach]: { name: "MP_UNREACH_NLRI", flags: optional, fault: "withdraw", read: into("mpUnreach", (v) => v) },
+  [AttributeType.mpReach]: {
+    name: "MP_REACH_NLRI",
+    flags: optional,
+    fault: "withdraw",
+    read: into("mpReach", (v) => v),
+  },
+  [AttributeType.mpUnreach]: {
+    name: "MP_UNREACH_NLRI",
+    flags: optional,
+    fault: "withdraw",
+    read: into("mpUnreach", (v) => v),
+  },
   [AttributeType.extendedCommunities]: {
     ...{ name: "EXTENDED_COMMUNITIES", flags: optionalTransitive, fault: "withdraw" },
     read: into("extendedCommunities", (v) => (isList(v, 8) ? copy(v) : undefined)),
   },
-  [AttributeType.as4Path]: { name: "AS4_PATH", flags: optionalTransitive, fault: "discard", read: into("as4Path", (v) => readPath(v, 4)) },
+  [AttributeType.as4Path]: {
+    name: "AS4_PATH",
+    flags: optionalTransitive,
+    fault: "discard",
+    read: into("as4Path", (v) => readPath(v, 4)),
+  },
   [AttributeType.as4Aggregator]: {
     name: "AS4_AGGREGATOR",
     flags: optionalTransitive,
@@ -139,7 +178,10 @@ const attributeSpecs: Readonly<Record<number, AttributeSpec>> = {
   },
 };
 
-/** Attribute types that reset the session if they appear twice in an UPDATE. For other types, the first occurrence is used. */
+/**
+ * Attribute types that reset the session if they appear twice in an UPDATE. For other types, the
+ * first occurrence is used.
+ */
 const mustBeUnique: ReadonlySet<number> = new Set([AttributeType.mpReach, AttributeType.mpUnreach]);
 
 const mandatory = [AttributeType.origin, AttributeType.asPath] as const;
@@ -152,7 +194,11 @@ export function decodeAttributes(bytes: Uint8Array, session: Session): DecodedAt
   const faults: string[] = [];
   let treatAsWithdraw = false;
   const recordFault = (what: string, fault: ErrorHandling) => {
-    faults.push(fault === "withdraw" ? `${what}, so its routes are treated as withdrawn` : `${what}, so it is discarded`);
+    faults.push(
+      fault === "withdraw"
+        ? `${what}, so its routes are treated as withdrawn`
+        : `${what}, so it is discarded`,
+    );
     treatAsWithdraw ||= fault === "withdraw";
   };
   for (let at = 0; at < bytes.length; ) {
@@ -173,11 +219,15 @@ export function decodeAttributes(bytes: Uint8Array, session: Session): DecodedAt
     seen.add(type);
     const spec = attributeSpecs[type];
     if (!spec) {
-      if (!(flags & Flag.optional)) throw new BgpError(Code.update, Update.unrecognizedWellKnown, whole.slice());
-      if (flags & Flag.transitive) others.push({ flags: categoryMask | Flag.partial, type, value: copy(value) });
+      if (!(flags & Flag.optional))
+        throw new BgpError(Code.update, Update.unrecognizedWellKnown, whole.slice());
+      if (flags & Flag.transitive)
+        others.push({ flags: categoryMask | Flag.partial, type, value: copy(value) });
     } else if (spec.internal && !session.internal) continue;
-    else if ((flags & categoryMask) !== spec.flags) recordFault(`${spec.name} has invalid flags`, spec.fault);
-    else if (!spec.read(draft, value, session)) recordFault(`${spec.name} is malformed`, spec.fault);
+    else if ((flags & categoryMask) !== spec.flags)
+      recordFault(`${spec.name} has invalid flags`, spec.fault);
+    else if (!spec.read(draft, value, session))
+      recordFault(`${spec.name} is malformed`, spec.fault);
   }
   const { nextHop, mpReach, mpUnreach, as4Path, as4Aggregator, ...known } = draft;
   if (!session.fourOctetAs) mergeFourOctets(known, as4Path, as4Aggregator);
@@ -195,7 +245,11 @@ export function decodeAttributes(bytes: Uint8Array, session: Session): DecodedAt
 }
 
 /** Merges AS4_PATH and AS4_AGGREGATOR into the two-octet attributes (RFC 6793 section 4.2.3). */
-function mergeFourOctets(draft: Draft, path: readonly AsSegment[] | undefined, aggregator: Draft["as4Aggregator"]): void {
+function mergeFourOctets(
+  draft: Draft,
+  path: readonly AsSegment[] | undefined,
+  aggregator: Draft["as4Aggregator"],
+): void {
   if (draft.aggregator && draft.aggregator.as !== AS_TRANS) return;
   if (draft.aggregator && aggregator) draft.aggregator = aggregator;
   if (!path || !draft.asPath) return;
@@ -209,8 +263,15 @@ function mergeFourOctets(draft: Draft, path: readonly AsSegment[] | undefined, a
     surplus -= type === Segment.sequence ? taken.length : 1;
   }
   const [last, next] = [front.at(-1), path[0]];
-  const joins = last?.type === Segment.sequence && next?.type === Segment.sequence && last.ases.length + next.ases.length <= 255;
+  const joins =
+    last?.type === Segment.sequence &&
+    next?.type === Segment.sequence &&
+    last.ases.length + next.ases.length <= 255;
   draft.asPath = joins
-    ? [...front.slice(0, -1), { type: Segment.sequence, ases: [...last.ases, ...next.ases] }, ...path.slice(1)]
+    ? [
+        ...front.slice(0, -1),
+        { type: Segment.sequence, ases: [...last.ases, ...next.ases] },
+        ...path.slice(1),
+      ]
     : [...front, ...path];
 }

@@ -3,7 +3,11 @@ import { afiOf, type Family, familyOf, UNICAST } from "../model/family.ts";
 import { BgpError, Code, type Notification } from "../model/notification.ts";
 import { frame, MessageType } from "./frame.ts";
 
-export const decodeNotification = (body: Uint8Array): Notification => ({ code: body[0]!, subcode: body[1]!, data: body.slice(2) });
+export const decodeNotification = (body: Uint8Array): Notification => ({
+  code: body[0]!,
+  subcode: body[1]!,
+  data: body.slice(2),
+});
 
 export const encodeNotification = ({ code, subcode, data }: Notification): Uint8Array =>
   frame(MessageType.notification, Uint8Array.from([code, subcode, ...data]));

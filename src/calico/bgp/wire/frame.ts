@@ -1,12 +1,21 @@
 // Message framing (RFC 4271 section 4.1).
 import { BgpError, Code, Header } from "../model/notification.ts";
 
-export const MessageType = { open: 1, update: 2, notification: 3, keepalive: 4, routeRefresh: 5 } as const;
+export const MessageType = {
+  open: 1,
+  update: 2,
+  notification: 3,
+  keepalive: 4,
+  routeRefresh: 5,
+} as const;
 
 export const HEADER_LENGTH = 19;
 export const MAX_MESSAGE_LENGTH = 4096;
 
-/** The minimum length of each message type. The length of a ROUTE-REFRESH is checked in decodeRouteRefresh(). */
+/**
+ * The minimum length of each message type. The length of a ROUTE-REFRESH is checked in
+ * decodeRouteRefresh().
+ */
 const minLengths: Readonly<Record<number, number>> = {
   [MessageType.open]: 29,
   [MessageType.update]: 23,
@@ -26,9 +35,13 @@ export class MessageFramer {
   /** The start of an incomplete message. */
   #partialMessage: Uint8Array = new Uint8Array(0);
 
-  /** Calls `onMessage` for each complete message, until it returns false. Throws BgpError for an invalid header. */
+  /**
+   * Calls `onMessage` for each complete message, until it returns false. Throws BgpError for an
+   * invalid header.
+   */
   push(bytes: Uint8Array, onMessage: (message: Message) => boolean): void {
-    const all = this.#partialMessage.length === 0 ? bytes : Buffer.concat([this.#partialMessage, bytes]);
+    const all =
+      this.#partialMessage.length === 0 ? bytes : Buffer.concat([this.#partialMessage, bytes]);
     let at = 0;
     while (all.length - at >= HEADER_LENGTH) {
       const length = validateHeader(all, at);
@@ -44,13 +57,17 @@ export class MessageFramer {
 
 /** Validates a header, and returns the message's length. */
 function validateHeader(bytes: Uint8Array, at: number): number {
-  for (let i = 0; i < 16; i++) if (bytes[at + i] !== 0xff) throw new BgpError(Code.header, Header.notSynchronized);
+  for (let i = 0; i < 16; i++)
+    if (bytes[at + i] !== 0xff) throw new BgpError(Code.header, Header.notSynchronized);
   const length = (bytes[at + 16]! << 8) | bytes[at + 17]!;
   const type = bytes[at + 18]!;
   const minLength = minLengths[type];
   const isValidLength =
-    length >= (minLength ?? HEADER_LENGTH) && length <= MAX_MESSAGE_LENGTH && (type !== MessageType.keepalive || length === HEADER_LENGTH);
-  if (!isValidLength) throw new BgpError(Code.header, Header.badLength, bytes.slice(at + 16, at + 18));
+    length >= (minLength ?? HEADER_LENGTH) &&
+    length <= MAX_MESSAGE_LENGTH &&
+    (type !== MessageType.keepalive || length === HEADER_LENGTH);
+  if (!isValidLength)
+    throw new BgpError(Code.header, Header.badLength, bytes.slice(at + 16, at + 18));
   if (minLength === undefined) throw new BgpError(Code.header, Header.badType, Uint8Array.of(type));
   return length;
 }

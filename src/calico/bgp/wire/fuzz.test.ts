@@ -8,21 +8,39 @@ import { prefixes, session, textsOf } from "./testing.ts";
 import { decodeUpdate } from "./update.ts";
 import { encodeAnnouncements, encodeWithdrawals } from "./writer.ts";
 
-const attributes = { origin: 0, asPath: [{ type: 2, ases: [64_512, 5] }], nextHop: Uint8Array.of(10, 0, 0, 1), communities: [1, 2] };
+const attributes = {
+  origin: 0,
+  asPath: [{ type: 2, ases: [64_512, 5] }],
+  nextHop: Uint8Array.of(10, 0, 0, 1),
+  communities: [1, 2],
+};
 const none = new Set<0 | 1>();
 const samples = [
-  ...encodeAnnouncements(0, attributes, prefixes(["10.0.0.0/8", "10.1.2.0/23"]), { fourOctetAs: true, addPathSend: none })!,
-  ...encodeAnnouncements(1, { ...attributes, nextHop: new Uint8Array(16).fill(9) }, prefixes(["fd00::/64"]), {
+  ...encodeAnnouncements(0, attributes, prefixes(["10.0.0.0/8", "10.1.2.0/23"]), {
     fourOctetAs: true,
     addPathSend: none,
   })!,
+  ...encodeAnnouncements(
+    1,
+    { ...attributes, nextHop: new Uint8Array(16).fill(9) },
+    prefixes(["fd00::/64"]),
+    {
+      fourOctetAs: true,
+      addPathSend: none,
+    },
+  )!,
   ...encodeWithdrawals(0, prefixes(["10.0.0.0/8"])),
   ...encodeWithdrawals(1, prefixes(["fd00::/64"])),
   encodeRouteRefresh(0),
   encodeOpen({
     ...{ as: 64_512, holdTime: 90, identifier: 1 },
     capabilities: {
-      ...{ families: new Set([0, 1]), fourOctetAs: true, routeRefresh: true, extendedNextHop: true },
+      ...{
+        families: new Set([0, 1]),
+        fourOctetAs: true,
+        routeRefresh: true,
+        extendedNextHop: true,
+      },
       gracefulRestart: { restarted: false, time: 9, families: new Map([[0, true]]) },
       addPath: new Map([[0, { send: true, receive: true }]]),
     },
@@ -56,7 +74,10 @@ test("any input from a peer is parsed, or ends the session with a NOTIFICATION",
       });
       read++;
     } catch (error) {
-      if (!(error instanceof BgpError)) throw new Error(`KUBUN_SEED=${seed}: ${Buffer.from(message).toString("hex")}`, { cause: error });
+      if (!(error instanceof BgpError))
+        throw new Error(`KUBUN_SEED=${seed}: ${Buffer.from(message).toString("hex")}`, {
+          cause: error,
+        });
       refused++;
     }
   }

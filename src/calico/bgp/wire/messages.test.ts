@@ -1,5 +1,10 @@
 import { describe, expect, test } from "bun:test";
-import { BgpError, shutdownCommunicationOf, shutdownNotification, describe as words } from "../model/notification.ts";
+import {
+  BgpError,
+  shutdownCommunicationOf,
+  shutdownNotification,
+  describe as words,
+} from "../model/notification.ts";
 import { decodeRouteRefresh, encodeRouteRefresh } from "./control-messages.ts";
 import { frame, keepalive, type Message, MessageFramer, MessageType } from "./frame.ts";
 import { decodeOpen, encodeOpen, type OpenMessage } from "./open.ts";
@@ -19,12 +24,19 @@ function outcome(act: () => unknown): unknown {
 const marker = "ff".repeat(16);
 
 test("messages are reassembled from chunks of any size", () => {
-  const stream = Buffer.concat([keepalive, frame(MessageType.notification, Uint8Array.of(6, 2)), keepalive]);
+  const stream = Buffer.concat([
+    keepalive,
+    frame(MessageType.notification, Uint8Array.of(6, 2)),
+    keepalive,
+  ]);
   for (let size = 1; size <= stream.length; size++) {
     const frames = new MessageFramer();
     const found: string[] = [];
     for (let at = 0; at < stream.length; at += size)
-      frames.push(stream.subarray(at, at + size), ({ type, body }) => found.push(`${type}:${Buffer.from(body).toString("hex")}`) > 0);
+      frames.push(
+        stream.subarray(at, at + size),
+        ({ type, body }) => found.push(`${type}:${Buffer.from(body).toString("hex")}`) > 0,
+      );
     expect(found).toEqual(["4:", "3:0602", "4:"]);
   }
 });
@@ -40,7 +52,9 @@ test("headers that are wrong end the session with the codes of RFC 4271 section 
     ["type", `${marker} 0013 09`, [1, 3, "09"]],
   ];
   const read = (text: string) => outcome(() => new MessageFramer().push(hex(text), () => true));
-  expect(cases.map(([name, text]) => [name, read(text)])).toEqual(cases.map(([name, , expected]) => [name, expected]));
+  expect(cases.map(([name, text]) => [name, read(text)])).toEqual(
+    cases.map(([name, , expected]) => [name, expected]),
+  );
 });
 
 const plain: OpenMessage = {
@@ -68,7 +82,11 @@ describe("OPEN", () => {
 
   test("without capabilities means IPv4 only", () => {
     const { as, capabilities } = decodeOpen(hex("04 fc00 005a 0a000001 00"));
-    expect([as, [...capabilities.families], capabilities.fourOctetAs]).toEqual([64_512, [0], false]);
+    expect([as, [...capabilities.families], capabilities.fourOctetAs]).toEqual([
+      64_512,
+      [0],
+      false,
+    ]);
   });
 
   test("may have parameters of more than 255 bytes", () => {
@@ -86,7 +104,11 @@ describe("OPEN", () => {
       ["hold time of 2 s", "04 fc00 0002 0a000001 00", [2, 6, ""]],
       ["authentication", "04 fc00 005a 0a000001 02 01 00", [2, 4, ""]],
       ["parameters that are longer than the message", "04 fc00 005a 0a000001 05 02 00", [2, 0, ""]],
-      ["a capability that is longer than its parameter", "04 fc00 005a 0a000001 04 02 02 41 04", [2, 0, ""]],
+      [
+        "a capability that is longer than its parameter",
+        "04 fc00 005a 0a000001 04 02 02 41 04",
+        [2, 0, ""],
+      ],
       ["half a capability", "04 fc00 005a 0a000001 03 02 01 41", [2, 0, ""]],
     ];
     expect(cases.map(([name, text]) => [name, outcome(() => decodeOpen(hex(text)))])).toEqual(
@@ -108,6 +130,8 @@ describe("a shutdown communication", () => {
   });
 
   test("can't bring line breaks into a log", () => {
-    expect(words(shutdownNotification(2, "bye\n\u001b[31mred"))).toBe('Administrative shutdown ("bye [31mred")');
+    expect(words(shutdownNotification(2, "bye\n\u001b[31mred"))).toBe(
+      'Administrative shutdown ("bye [31mred")',
+    );
   });
 });

@@ -23,11 +23,16 @@ export function isWellFormed({ family, bytes, hasPathIds }: Nlri): boolean {
 }
 
 /** Calls `visit` with each prefix's path identifier (or 0), length and offset. */
-export function eachPrefix({ bytes, hasPathIds }: Nlri, visit: (path: number, length: number, at: number) => void): void {
+export function eachPrefix(
+  { bytes, hasPathIds }: Nlri,
+  visit: (path: number, length: number, at: number) => void,
+): void {
   for (let at = 0; at < bytes.length; ) {
     let path = 0;
     if (hasPathIds) {
-      path = ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0;
+      path =
+        ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>>
+        0;
       at += 4;
     }
     const length = bytes[at]!;

@@ -25,7 +25,9 @@ export interface GracefulRestart {
 }
 
 export interface Capabilities {
-  /** The supported address families. Defaults to IPv4 if the peer sends no Multiprotocol capability. */
+  /**
+   * The supported address families. Defaults to IPv4 if the peer sends no Multiprotocol capability.
+   */
   families: ReadonlySet<Family>;
   fourOctetAs: boolean;
   routeRefresh: boolean;
@@ -51,13 +53,18 @@ const CAPABILITIES = 2;
 const EXTENDED = 255;
 
 const u16 = (b: Uint8Array, at: number) => (b[at]! << 8) | b[at + 1]!;
-const u32 = (b: Uint8Array, at: number) => ((b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!) >>> 0;
+const u32 = (b: Uint8Array, at: number) =>
+  ((b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!) >>> 0;
 const encodeU16 = (n: number) => [n >> 8, n & 0xff];
 const encodeU32 = (n: number) => [n >>> 24, (n >>> 16) & 0xff, (n >>> 8) & 0xff, n & 0xff];
 
-/** Decodes an OPEN body, and throws BgpError if it is invalid. The caller checks the result against the peer's configuration. */
+/**
+ * Decodes an OPEN body, and throws BgpError if it is invalid. The caller checks the result against
+ * the peer's configuration.
+ */
 export function decodeOpen(body: Uint8Array): OpenMessage {
-  if (body[0] !== VERSION) throw new BgpError(Code.open, Open.unsupportedVersion, Uint8Array.from(encodeU16(VERSION)));
+  if (body[0] !== VERSION)
+    throw new BgpError(Code.open, Open.unsupportedVersion, Uint8Array.from(encodeU16(VERSION)));
   const holdTime = u16(body, 3);
   if (holdTime === 1 || holdTime === 2) throw new BgpError(Code.open, Open.unacceptableHoldTime);
   const identifier = u32(body, 5);
@@ -84,7 +91,8 @@ function parameters(body: Uint8Array): { type: number; value: Uint8Array }[] {
   const head = extended ? 3 : 2;
   for (let at = start; at < body.length; ) {
     const end = at + head + (extended ? u16(body, at + 1) : body[at + 1]!);
-    // If the parameter is truncated, `end` is NaN or too large. The negated comparison catches both cases.
+    // If the parameter is truncated, `end` is NaN or too large. The negated comparison catches both
+    // cases.
     if (!(end <= body.length)) throw new BgpError(Code.open);
     found.push({ type: body[at]!, value: body.subarray(at + head, end) });
     at = end;
@@ -112,14 +120,22 @@ class CapabilityParser {
     else if (code === CapabilityCode.fourOctetAs && length === 4) this.as = u32(value, 0);
     else if (code === CapabilityCode.extendedNextHop && length % 6 === 0) {
       for (let at = 0; at < length; at += 6)
-        if (familyOf(u16(value, at), u16(value, at + 2)) === IPV4 && u16(value, at + 4) === afiOf[IPV6]) this.#extendedNextHop = true;
+        if (
+          familyOf(u16(value, at), u16(value, at + 2)) === IPV4 &&
+          u16(value, at + 4) === afiOf[IPV6]
+        )
+          this.#extendedNextHop = true;
     } else if (code === CapabilityCode.gracefulRestart && length % 4 === 2) {
       const forwardingState = new Map<Family, boolean>();
       for (let at = 2; at < length; at += 4) {
         const family = familyOf(u16(value, at), value[at + 2]!);
         if (family !== undefined) forwardingState.set(family, (value[at + 3]! & 0x80) !== 0);
       }
-      this.#gracefulRestart = { restarted: (value[0]! & 0x80) !== 0, time: u16(value, 0) & 0x0fff, families: forwardingState };
+      this.#gracefulRestart = {
+        restarted: (value[0]! & 0x80) !== 0,
+        time: u16(value, 0) & 0x0fff,
+        families: forwardingState,
+      };
     } else if (code === CapabilityCode.addPath && length % 4 === 0) {
       for (let at = 0; at < length; at += 4) {
         const family = familyOf(u16(value, at), value[at + 2]!);
@@ -146,21 +162,40 @@ class CapabilityParser {
 export function encodeOpen({ as, holdTime, identifier, capabilities: c }: OpenMessage): Uint8Array {
   const list: number[] = [];
   const add = (code: number, value: number[]) => list.push(code, value.length, ...value);
-  for (const family of families) if (c.families.has(family)) add(CapabilityCode.multiprotocol, [0, afiOf[family], 0, UNICAST]);
+  for (const family of families)
+    if (c.families.has(family)) add(CapabilityCode.multiprotocol, [0, afiOf[family], 0, UNICAST]);
   if (c.routeRefresh) add(CapabilityCode.routeRefresh, []);
-  if (c.extendedNextHop) add(CapabilityCode.extendedNextHop, [0, afiOf[IPV4], 0, UNICAST, 0, afiOf[IPV6]]);
+  if (c.extendedNextHop)
+    add(CapabilityCode.extendedNextHop, [0, afiOf[IPV4], 0, UNICAST, 0, afiOf[IPV6]]);
   if (c.gracefulRestart) {
     const { restarted, time, families: forwardingState } = c.gracefulRestart;
-    const each = [...forwardingState].flatMap(([family, forwarding]) => [0, afiOf[family], UNICAST, forwarding ? 0x80 : 0]);
+    const each = [...forwardingState].flatMap(([family, forwarding]) => [
+      0,
+      afiOf[family],
+      UNICAST,
+      forwarding ? 0x80 : 0,
+    ]);
     add(CapabilityCode.gracefulRestart, [...encodeU16((restarted ? 0x8000 : 0) | time), ...each]);
   }
   if (c.fourOctetAs) add(CapabilityCode.fourOctetAs, encodeU32(as));
   if (c.addPath.size > 0) {
-    const modes = [...c.addPath].flatMap(([family, mode]) => [0, afiOf[family], UNICAST, (mode.receive ? 1 : 0) | (mode.send ? 2 : 0)]);
+    const modes = [...c.addPath].flatMap(([family, mode]) => [
+      0,
+      afiOf[family],
+      UNICAST,
+      (mode.receive ? 1 : 0) | (mode.send ? 2 : 0),
+    ]);
     add(CapabilityCode.addPath, modes);
   }
   const twoOctetAs = as > 0xffff ? AS_TRANS : as;
   const parameter = list.length === 0 ? [] : [CAPABILITIES, list.length, ...list];
-  const body = [VERSION, ...encodeU16(twoOctetAs), ...encodeU16(holdTime), ...encodeU32(identifier), parameter.length, ...parameter];
+  const body = [
+    VERSION,
+    ...encodeU16(twoOctetAs),
+    ...encodeU16(holdTime),
+    ...encodeU32(identifier),
+    parameter.length,
+    ...parameter,
+  ];
   return frame(MessageType.open, Uint8Array.from(body));
 }

@@ -15,8 +15,13 @@ export const session = (overrides: Partial<Session> = {}): Session => ({
 export function prefixes(texts: readonly string[], path?: number): Prefixes {
   const each = texts.map((text) => {
     const { family, base, prefix } = parseNetwork(text);
-    const label = path === undefined ? [] : [path >>> 24, (path >>> 16) & 255, (path >>> 8) & 255, path & 255];
-    return Uint8Array.from([...label, prefix, ...bytesOf({ family, value: base }).subarray(0, (prefix + 7) >> 3)]);
+    const label =
+      path === undefined ? [] : [path >>> 24, (path >>> 16) & 255, (path >>> 8) & 255, path & 255];
+    return Uint8Array.from([
+      ...label,
+      prefix,
+      ...bytesOf({ family, value: base }).subarray(0, (prefix + 7) >> 3),
+    ]);
   });
   const write = (n: number, into: Uint8Array, at: number) => {
     into.set(each[n]!, at);
@@ -25,7 +30,10 @@ export function prefixes(texts: readonly string[], path?: number): Prefixes {
   return { count: each.length, write };
 }
 
-/** Formats each prefix as its significant bytes and length, followed by its ADD-PATH identifier if that is not 0: "10.1/16 7". */
+/**
+ * Formats each prefix as its significant bytes and length, followed by its ADD-PATH identifier if
+ * that is not 0: "10.1/16 7".
+ */
 export function textsOf(nlri: Nlri): string[] {
   const found: string[] = [];
   eachPrefix(nlri, (path, length, at) => {
@@ -35,4 +43,5 @@ export function textsOf(nlri: Nlri): string[] {
   return found;
 }
 
-export const hex = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text.replace(/\s+/g, ""), "hex"));
+export const hex = (text: string): Uint8Array =>
+  Uint8Array.from(Buffer.from(text.replace(/\s+/g, ""), "hex"));

@@ -38,14 +38,19 @@ export function decodeUpdate(body: Uint8Array, session: Session): UpdateMessage 
   if (body.length === 4) return { withdrawn: [], announced: [], endOfRib: IPV4, faults: [] };
 
   const ipv4Nlri = (bytes: Uint8Array): Nlri =>
-    validateNlri({ family: IPV4, bytes, hasPathIds: session.addPathReceive.has(IPV4) }, Update.invalidNetwork);
+    validateNlri(
+      { family: IPV4, bytes, hasPathIds: session.addPathReceive.has(IPV4) },
+      Update.invalidNetwork,
+    );
   const withdrawnNlri = [ipv4Nlri(body.subarray(2, 2 + withdrawnLength))];
   const announcedIpv4 = ipv4Nlri(body.subarray(nlriAt));
   const read = decodeAttributes(body.subarray(attributesAt, nlriAt), session);
   const unreach = read.mpUnreach && decodeUnreach(read.mpUnreach, session);
   if (unreach) {
-    const isAlone = nlriAt === body.length && withdrawnLength === 0 && read.missing.length > 0 && !read.mpReach;
-    if (unreach.bytes.length === 0 && isAlone) return { withdrawn: [], announced: [], endOfRib: unreach.family, faults: read.faults };
+    const isAlone =
+      nlriAt === body.length && withdrawnLength === 0 && read.missing.length > 0 && !read.mpReach;
+    if (unreach.bytes.length === 0 && isAlone)
+      return { withdrawn: [], announced: [], endOfRib: unreach.family, faults: read.faults };
     withdrawnNlri.push(unreach);
   }
   const reach = read.mpReach && decodeReach(read.mpReach, session);
@@ -54,9 +59,14 @@ export function decodeUpdate(body: Uint8Array, session: Session): UpdateMessage 
     ...(reach && reach.nlri.bytes.length > 0 ? [reach] : []),
   ];
   // Treat-as-withdraw is not possible without NLRI (RFC 7606 section 5.2).
-  if (read.treatAsWithdraw && announcements.length === 0) throw new BgpError(Code.update, Update.malformedAttributes);
-  const withdrawn = withdrawnNlri.filter(({ family, bytes }) => bytes.length > 0 && session.families.has(family));
-  const inNegotiatedFamilies = announcements.filter(({ nlri }) => session.families.has(nlri.family));
+  if (read.treatAsWithdraw && announcements.length === 0)
+    throw new BgpError(Code.update, Update.malformedAttributes);
+  const withdrawn = withdrawnNlri.filter(
+    ({ family, bytes }) => bytes.length > 0 && session.families.has(family),
+  );
+  const inNegotiatedFamilies = announcements.filter(({ nlri }) =>
+    session.families.has(nlri.family),
+  );
   return { withdrawn, ...classifyRoutes(inNegotiatedFamilies, read, withdrawn) };
 }
 
@@ -70,9 +80,11 @@ function classifyRoutes(
   const announced: Announcement[] = [];
   for (const { nlri, nextHop } of announcements) {
     const missing = [...read.missing, ...(nextHop ? [] : ["NEXT_HOP"])];
-    if (missing.length > 0) faults.push(`${missing.join(" and ")} missing, so the routes are treated as withdrawn`);
+    if (missing.length > 0)
+      faults.push(`${missing.join(" and ")} missing, so the routes are treated as withdrawn`);
     const isUsable = nextHop !== undefined && isHost(nextHop);
-    if (nextHop && !isUsable) faults.push("the next hop is not a host address, so the routes are treated as withdrawn");
+    if (nextHop && !isUsable)
+      faults.push("the next hop is not a host address, so the routes are treated as withdrawn");
     if (read.treatAsWithdraw || missing.length > 0 || !isUsable) withdrawn.push(nlri);
     else announced.push({ nlri, attributes: { ...read.attributes, nextHop } });
   }
@@ -82,7 +94,8 @@ function classifyRoutes(
 /** Whether an address is not unspecified, loopback or multicast. */
 function isHost(address: Uint8Array): boolean {
   if (address.length === 4) return address[0] !== 0 && address[0] !== 127 && address[0]! < 224;
-  const isUnspecifiedOrLoopback = address.subarray(0, 15).every((byte) => byte === 0) && address[15]! <= 1;
+  const isUnspecifiedOrLoopback =
+    address.subarray(0, 15).every((byte) => byte === 0) && address[15]! <= 1;
   return !isUnspecifiedOrLoopback && address[0] !== 0xff;
 }
 
@@ -90,17 +103,24 @@ function decodeUnreach(value: Uint8Array, session: Session): Nlri | undefined {
   if (value.length < 3) throw new BgpError(Code.update, Update.optionalAttribute);
   const family = familyOf(u16(value, 0), value[2]!);
   if (family === undefined) return undefined;
-  return validateNlri({ family, bytes: value.subarray(3), hasPathIds: session.addPathReceive.has(family) }, Update.optionalAttribute);
+  return validateNlri(
+    { family, bytes: value.subarray(3), hasPathIds: session.addPathReceive.has(family) },
+    Update.optionalAttribute,
+  );
 }
 
-function decodeReach(value: Uint8Array, session: Session): { nlri: Nlri; nextHop: Uint8Array } | undefined {
+function decodeReach(
+  value: Uint8Array,
+  session: Session,
+): { nlri: Nlri; nextHop: Uint8Array } | undefined {
   const attributeError = () => new BgpError(Code.update, Update.optionalAttribute);
   if (value.length < 5) throw attributeError();
   const family = familyOf(u16(value, 0), value[2]!);
   if (family === undefined) return undefined;
   const length = value[3]!;
   const isIpv6Length = length === 16 || length === 32;
-  const isValidLength = family === IPV6 ? isIpv6Length : length === 4 || (session.extendedNextHop && isIpv6Length);
+  const isValidLength =
+    family === IPV6 ? isIpv6Length : length === 4 || (session.extendedNextHop && isIpv6Length);
   // A reserved byte follows the next hop.
   const at = 5 + length;
   if (!isValidLength || at > value.length) throw attributeError();

@@ -33,7 +33,8 @@ const encodeAsPath = (segments: readonly AsSegment[], fourOctets: boolean) =>
     ases.length,
     ...ases.flatMap((as) => (fourOctets ? encodeU32(as) : encodeU16(twoOctetAs(as)))),
   ]);
-const hasFourOctetAs = (segments: readonly AsSegment[]) => segments.some(({ ases }) => ases.some((as) => as > 0xffff));
+const hasFourOctetAs = (segments: readonly AsSegment[]) =>
+  segments.some(({ ases }) => ases.some((as) => as > 0xffff));
 
 /** Encodes all attributes except the next hop, ordered by type. */
 export function encodeAttributes(a: Attributes, fourOctetAs: boolean): Uint8Array {
@@ -55,16 +56,24 @@ export function encodeAttributes(a: Attributes, fourOctetAs: boolean): Uint8Arra
       ...encodeU32(address),
     ]);
   }
-  if (a.communities) add(OPTIONAL_TRANSITIVE, AttributeType.communities, a.communities.flatMap(encodeU32));
-  if (a.originatorId !== undefined) add(OPTIONAL, AttributeType.originatorId, encodeU32(a.originatorId));
+  if (a.communities)
+    add(OPTIONAL_TRANSITIVE, AttributeType.communities, a.communities.flatMap(encodeU32));
+  if (a.originatorId !== undefined)
+    add(OPTIONAL, AttributeType.originatorId, encodeU32(a.originatorId));
   if (a.clusterList) add(OPTIONAL, AttributeType.clusterList, a.clusterList.flatMap(encodeU32));
-  if (a.extendedCommunities) add(OPTIONAL_TRANSITIVE, AttributeType.extendedCommunities, a.extendedCommunities);
+  if (a.extendedCommunities)
+    add(OPTIONAL_TRANSITIVE, AttributeType.extendedCommunities, a.extendedCommunities);
   if (!fourOctetAs) {
-    if (hasFourOctetAs(a.asPath)) add(OPTIONAL_TRANSITIVE, AttributeType.as4Path, encodeAsPath(a.asPath, true));
+    if (hasFourOctetAs(a.asPath))
+      add(OPTIONAL_TRANSITIVE, AttributeType.as4Path, encodeAsPath(a.asPath, true));
     if (a.aggregator && a.aggregator.as > 0xffff)
-      add(OPTIONAL_TRANSITIVE, AttributeType.as4Aggregator, [...encodeU32(a.aggregator.as), ...encodeU32(a.aggregator.address)]);
+      add(OPTIONAL_TRANSITIVE, AttributeType.as4Aggregator, [
+        ...encodeU32(a.aggregator.as),
+        ...encodeU32(a.aggregator.address),
+      ]);
   }
-  if (a.largeCommunities) add(OPTIONAL_TRANSITIVE, AttributeType.largeCommunities, a.largeCommunities.flatMap(encodeU32));
+  if (a.largeCommunities)
+    add(OPTIONAL_TRANSITIVE, AttributeType.largeCommunities, a.largeCommunities.flatMap(encodeU32));
   for (const { flags, type, value } of a.unrecognized ?? []) add(flags, type, value);
   return Uint8Array.from(out);
 }
@@ -76,16 +85,29 @@ const writeU16 = (at: number, n: number) => {
   buffer[at + 1] = n & 0xff;
 };
 
-/** Writes as many prefixes as fit, starting at `from`. Returns the index of the first unwritten prefix, and the end offset. */
-function fill(prefixes: Prefixes, from: number, start: number, limit: number): { next: number; end: number } {
+/**
+ * Writes as many prefixes as fit, starting at `from`. Returns the index of the first unwritten
+ * prefix, and the end offset.
+ */
+function fill(
+  prefixes: Prefixes,
+  from: number,
+  start: number,
+  limit: number,
+): { next: number; end: number } {
   let [next, end] = [from, start];
-  while (next < prefixes.count && end + MAX_PREFIX_BYTES <= limit) end = prefixes.write(next++, buffer, end);
+  while (next < prefixes.count && end + MAX_PREFIX_BYTES <= limit)
+    end = prefixes.write(next++, buffer, end);
   return { next, end };
 }
 
-const finish = (length: number) => frame(MessageType.update, buffer.subarray(HEADER_LENGTH, length));
+const finish = (length: number) =>
+  frame(MessageType.update, buffer.subarray(HEADER_LENGTH, length));
 
-/** Announces prefixes with the same attributes. Returns undefined if the attributes leave no space for a prefix. */
+/**
+ * Announces prefixes with the same attributes. Returns undefined if the attributes leave no space
+ * for a prefix.
+ */
 export function encodeAnnouncements(
   family: Family,
   attributes: Attributes,
@@ -95,7 +117,9 @@ export function encodeAnnouncements(
   const { nextHop } = attributes;
   const usesClassicNlri = family === IPV4 && nextHop.length === 4;
   const others = encodeAttributes(attributes, fourOctetAs);
-  const list = usesClassicNlri ? Uint8Array.from([...others, TRANSITIVE, AttributeType.nextHop, 4, ...nextHop]) : others;
+  const list = usesClassicNlri
+    ? Uint8Array.from([...others, TRANSITIVE, AttributeType.nextHop, 4, ...nextHop])
+    : others;
   const messages: Uint8Array[] = [];
   const ATTRIBUTES = HEADER_LENGTH + 4;
   writeU16(HEADER_LENGTH, 0);
@@ -112,7 +136,18 @@ export function encodeAnnouncements(
     return messages;
   }
   // MP_REACH_NLRI must be the first attribute (RFC 7606 section 5.1).
-  const head = [OPTIONAL | EXTENDED, AttributeType.mpReach, 0, 0, 0, afiOf[family], UNICAST, nextHop.length, ...nextHop, 0];
+  const head = [
+    OPTIONAL | EXTENDED,
+    AttributeType.mpReach,
+    0,
+    0,
+    0,
+    afiOf[family],
+    UNICAST,
+    nextHop.length,
+    ...nextHop,
+    0,
+  ];
   const limit = MAX_MESSAGE_LENGTH - list.length;
   if (ATTRIBUTES + head.length + MAX_PREFIX_BYTES > limit) return undefined;
   for (let at = 0; at < prefixes.count; ) {
@@ -139,7 +174,10 @@ export function encodeWithdrawals(family: Family, prefixes: Prefixes): Uint8Arra
       at = next;
       continue;
     }
-    const [start, head] = [HEADER_LENGTH + 4, [OPTIONAL | EXTENDED, AttributeType.mpUnreach, 0, 0, 0, afiOf[family], UNICAST]];
+    const [start, head] = [
+      HEADER_LENGTH + 4,
+      [OPTIONAL | EXTENDED, AttributeType.mpUnreach, 0, 0, 0, afiOf[family], UNICAST],
+    ];
     writeU16(HEADER_LENGTH, 0);
     buffer.set(head, start);
     const { next, end } = fill(prefixes, at, start + head.length, MAX_MESSAGE_LENGTH);
@@ -152,6 +190,7 @@ export function encodeWithdrawals(family: Family, prefixes: Prefixes): Uint8Arra
 }
 
 export function endOfRib(family: Family): Uint8Array {
-  const attribute = family === IPV4 ? [] : [OPTIONAL, AttributeType.mpUnreach, 3, 0, afiOf[family], UNICAST];
+  const attribute =
+    family === IPV4 ? [] : [OPTIONAL, AttributeType.mpUnreach, 3, 0, afiOf[family], UNICAST];
   return frame(MessageType.update, Uint8Array.from([0, 0, 0, attribute.length, ...attribute]));
 }

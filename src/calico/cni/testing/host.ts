@@ -1,5 +1,5 @@
-// A test host, started with `unshare --net`. It runs an API server, connects pods through the CNI plugin, and prints
-// their connectivity.
+// A test host, started with `unshare --net`. It runs an API server, connects pods through the CNI
+// plugin, and prints their connectivity.
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { HttpTransport } from "../../../client/http.ts";
@@ -20,8 +20,14 @@ mkdirSync(join(dir, "bin"));
 for (const name of ["calico", "calico-ipam"]) symlinkSync(bin, join(dir, "bin", name));
 
 await using api = await startApiServer();
-for (const definition of ipamDefinitions) await api.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition);
-const transport = new HttpTransport({ server: api.server, ca: api.ca, cert: api.admin.cert, key: api.admin.key });
+for (const definition of ipamDefinitions)
+  await api.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition);
+const transport = new HttpTransport({
+  server: api.server,
+  ca: api.ca,
+  cert: api.admin.cert,
+  key: api.admin.key,
+});
 const createPool = async (name: string, spec: object): Promise<void> => {
   const { code } = await api.call("POST", "/apis/projectcalico.org/v3/ippools", {
     apiVersion: "projectcalico.org/v3",
@@ -35,17 +41,33 @@ const createPool = async (name: string, spec: object): Promise<void> => {
 await createPool("v4", { cidr: "10.7.0.0/16" });
 await createPool("v6", { cidr: "fd07::/112" });
 await transport.create(nodes, { metadata: { name: "n1" } });
-await transport.create({ ...serviceAccounts, namespace: "default" }, { metadata: { name: "default" } });
+await transport.create(
+  { ...serviceAccounts, namespace: "default" },
+  { metadata: { name: "default" } },
+);
 
 const plugin = async (type: string, command: string, pod: string, overrides: object = {}) => {
   const config = {
-    ...{ cniVersion: "1.0.0", name: "k8s", type, nodename: "n1", kubernetes: { kubeconfig: api.kubeconfig }, mtu: 1400 },
+    ...{
+      cniVersion: "1.0.0",
+      name: "k8s",
+      type,
+      nodename: "n1",
+      kubernetes: { kubeconfig: api.kubeconfig },
+      mtu: 1400,
+    },
     ...{ ipam: { type: "calico-ipam", assign_ipv6: "true" }, ...overrides },
   };
   const { code, stdout } = await run([join(dir, "bin", type)], {
     input: JSON.stringify(config),
     env: {
-      ...{ PATH: process.env.PATH, CNI_COMMAND: command, CNI_CONTAINERID: `id-${pod}`, CNI_IFNAME: "eth0", CNI_NETNS: join(dir, pod) },
+      ...{
+        PATH: process.env.PATH,
+        CNI_COMMAND: command,
+        CNI_CONTAINERID: `id-${pod}`,
+        CNI_IFNAME: "eth0",
+        CNI_NETNS: join(dir, pod),
+      },
       CNI_ARGS: `IgnoreUnknown=1;K8S_POD_NAMESPACE=default;K8S_POD_NAME=${pod}`,
     },
   });
@@ -54,29 +76,62 @@ const plugin = async (type: string, command: string, pod: string, overrides: obj
 
 const start = async (name: string, annotations: Record<string, string> = {}) => {
   const spec = { nodeName: "n1", containers: [{ name: "c", image: "i" }] };
-  await transport.create({ ...pods, namespace: "default" }, { metadata: { name, annotations }, spec });
+  await transport.create(
+    { ...pods, namespace: "default" },
+    { metadata: { name, annotations }, spec },
+  );
   createNamespaces({ net: join(dir, name) }, () => linkUp("lo"));
   return plugin("calico", "ADD", name);
 };
 
-const one = await start("one", { "qos.projectcalico.org/ingressBandwidth": "10M", "qos.projectcalico.org/egressBandwidth": "2M" });
-const qdiscs = async (inside: readonly string[]) => (await run([...inside, "tc", "qdisc", "show"])).stdout.match(/tbf .* rate (\S+)/)?.[1];
+const one = await start("one", {
+  "qos.projectcalico.org/ingressBandwidth": "10M",
+  "qos.projectcalico.org/egressBandwidth": "2M",
+});
+const qdiscs = async (inside: readonly string[]) =>
+  (await run([...inside, "tc", "qdisc", "show"])).stdout.match(/tbf .* rate (\S+)/)?.[1];
 const rates = [await qdiscs([]), await qdiscs(["nsenter", `--net=${join(dir, "one")}`, "--"])];
-const two = await start("two", { "cni.projectcalico.org/ipAddrs": '["10.7.9.9"]', "cni.projectcalico.org/hwAddr": "02:00:00:00:00:07" });
+const two = await start("two", {
+  "cni.projectcalico.org/ipAddrs": '["10.7.9.9"]',
+  "cni.projectcalico.org/hwAddr": "02:00:00:00:00:07",
+});
 const bad = await start("bad", { "cni.projectcalico.org/ipAddrs": '["10.7.9.9"]' });
 const canPing = async (from: string | undefined, address: string) => {
   const inside = from ? ["nsenter", `--net=${join(dir, from)}`, "--"] : [];
   return (await run([...inside, "busybox", "ping", "-c", "1", "-W", "2", address])).code === 0;
 };
-const [v4, v6] = one.result.ips.map(({ address }: { address: string }) => address.split("/")[0]) as [string, string];
-const reached = [await canPing("two", v4), await canPing(undefined, v6), await canPing("one", "10.7.9.9")];
+const [v4, v6] = one.result.ips.map(
+  ({ address }: { address: string }) => address.split("/")[0],
+) as [string, string];
+const reached = [
+  await canPing("two", v4),
+  await canPing(undefined, v6),
+  await canPing("one", "10.7.9.9"),
+];
 const checked = await plugin("calico", "CHECK", "one", { prevResult: one.result });
 const ended = await plugin("calico", "DEL", "one");
 const checkedAfterDelete = await plugin("calico", "CHECK", "one", { prevResult: one.result });
-const blocks = await transport.list<{ spec: { allocations: (number | null)[] } }>({ ...ipPools, resource: "ipamblocks" });
+const blocks = await transport.list<{ spec: { allocations: (number | null)[] } }>({
+  ...ipPools,
+  resource: "ipamblocks",
+});
 const left = blocks.items.flatMap(({ spec }) => spec.allocations).filter((a) => a !== null).length;
 const ipam = await plugin("calico-ipam", "ADD", "alone");
 const version = await plugin("calico", "VERSION", "none");
 for (const pod of ["one", "two", "bad"]) removeNamespace(join(dir, pod));
-process.stdout.write(JSON.stringify({ one, two, bad, rates, reached, checked, ended, lacks: checkedAfterDelete, left, ipam, version }));
+process.stdout.write(
+  JSON.stringify({
+    one,
+    two,
+    bad,
+    rates,
+    reached,
+    checked,
+    ended,
+    lacks: checkedAfterDelete,
+    left,
+    ipam,
+    version,
+  }),
+);
 process.exit(0);

@@ -1,6 +1,13 @@
 // Converts Calico's resources (projectcalico.org/v3) to the calculation graph's model.
 import type { KubeObject } from "../../../api/object.ts";
-import { addressBits, formatAddress, type Network, networkOf, parseAddress, parseNetwork } from "../../../api/rules/ip.ts";
+import {
+  addressBits,
+  formatAddress,
+  type Network,
+  networkOf,
+  parseAddress,
+  parseNetwork,
+} from "../../../api/rules/ip.ts";
 import { Buffer } from "../../../platform/buffer.ts";
 import { and, type Labels, type Selector } from "../model/selector.ts";
 import { parseSelector } from "../model/selector-text.ts";
@@ -88,11 +95,19 @@ export interface CalicoTier extends KubeObject {
 
 const hasNamespace: Selector = { op: "has", key: NAMESPACE };
 
-/** In a namespace selector, all() matches all namespaced objects, and global() matches all cluster-scoped objects. */
+/**
+ * In a namespace selector, all() matches all namespaced objects, and global() matches all
+ * cluster-scoped objects.
+ */
 const parseNamespaceSelector = (text: string): Selector =>
-  parseSelector(text, { prefix: NAMESPACE_PREFIX, all: hasNamespace, global: { op: "not", term: hasNamespace } });
+  parseSelector(text, {
+    prefix: NAMESPACE_PREFIX,
+    all: hasNamespace,
+    global: { op: "not", term: hasNamespace },
+  });
 
-const parseAccountSelector = (text: string): Selector => parseSelector(text, { prefix: SERVICE_ACCOUNT_PREFIX });
+const parseAccountSelector = (text: string): Selector =>
+  parseSelector(text, { prefix: SERVICE_ACCOUNT_PREFIX });
 
 /** Parses a CIDR such as "10.0.0.0/8", or a single IP address. */
 export function network(text: string): Network {
@@ -109,34 +124,49 @@ function portMatch(port: number | string): PortMatch {
   if (!range && /^[-\w.]{1,128}$/.test(String(port))) return String(port);
   if (!range) throw new RangeError(`invalid port ${JSON.stringify(port)}`);
   const [first, last] = [Number(range[1]), Number(range[2] ?? range[1])];
-  if (first > last || last > MAX_PORT) throw new RangeError(`invalid port range ${JSON.stringify(port)}`);
+  if (first > last || last > MAX_PORT)
+    throw new RangeError(`invalid port range ${JSON.stringify(port)}`);
   return { first, last };
 }
 
 function protocolOf(name: number | string): number {
   const key = String(name).toLowerCase();
   if (Object.hasOwn(protocols, key)) return protocols[key]!;
-  if (!/^\d{1,3}$/.test(key) || Number(key) > 255) throw new RangeError(`invalid protocol ${JSON.stringify(name)}`);
+  if (!/^\d{1,3}$/.test(key) || Number(key) > 255)
+    throw new RangeError(`invalid protocol ${JSON.stringify(name)}`);
   return Number(key);
 }
 
-/** A namespaced policy's selectors are limited to its namespace, unless the rule has a namespaceSelector. */
+/**
+ * A namespaced policy's selectors are limited to its namespace, unless the rule has a
+ * namespaceSelector.
+ */
 function entitySelector(e: CalicoEntity, namespace: string | undefined): Selector | undefined {
   const { selector, notSelector, namespaceSelector, serviceAccounts } = e;
   // In a global policy, notSelector alone also matches addresses that belong to no endpoint.
-  if (!selector && !(notSelector && namespace) && !namespaceSelector && !serviceAccounts) return undefined;
-  const sameNamespace: Selector | undefined = namespace ? { op: "in", key: NAMESPACE, values: [namespace] } : undefined;
+  if (!selector && !(notSelector && namespace) && !namespaceSelector && !serviceAccounts)
+    return undefined;
+  const sameNamespace: Selector | undefined = namespace
+    ? { op: "in", key: NAMESPACE, values: [namespace] }
+    : undefined;
   return and(
     namespaceSelector ? parseNamespaceSelector(namespaceSelector) : sameNamespace,
     serviceAccounts?.selector ? parseAccountSelector(serviceAccounts.selector) : undefined,
-    serviceAccounts?.names?.length ? { op: "in", key: SERVICE_ACCOUNT, values: [...serviceAccounts.names].sort() } : undefined,
+    serviceAccounts?.names?.length
+      ? { op: "in", key: SERVICE_ACCOUNT, values: [...serviceAccounts.names].sort() }
+      : undefined,
     selector ? parseSelector(selector) : undefined,
-    // selector and notSelector must match the same object, which matters if a pod and a network set share an address.
+    // selector and notSelector must match the same object, which matters if a pod and a network set
+    // share an address.
     notSelector ? { op: "not", term: parseSelector(notSelector) } : undefined,
   );
 }
 
-function entity(e: CalicoEntity | undefined, namespace: string | undefined, isDestination: boolean): EntityMatch | undefined {
+function entity(
+  e: CalicoEntity | undefined,
+  namespace: string | undefined,
+  isDestination: boolean,
+): EntityMatch | undefined {
   if (!e) return undefined;
   if (e.services?.name) {
     const service = `${e.services.namespace ?? namespace ?? "default"}/${e.services.name}`;
@@ -172,15 +202,22 @@ function ruleOf(r: CalicoRule, namespace: string | undefined, path: string): Rul
 }
 
 export const calicoPolicyName = ({ metadata }: KubeObject): string =>
-  metadata.namespace ? `NetworkPolicy.projectcalico.org ${metadata.namespace}/${metadata.name}` : `GlobalNetworkPolicy ${metadata.name}`;
+  metadata.namespace
+    ? `NetworkPolicy.projectcalico.org ${metadata.namespace}/${metadata.name}`
+    : `GlobalNetworkPolicy ${metadata.name}`;
 
 /** Throws a SelectorSyntaxError or RangeError if a selector, CIDR, port or protocol is invalid. */
 export function calicoPolicy(policy: CalicoPolicy): Policy {
   const { spec, metadata } = policy;
   const { namespace } = metadata;
-  const types = spec.types ?? [...(spec.ingress || !spec.egress ? ["Ingress"] : []), ...(spec.egress ? ["Egress"] : [])];
+  const types = spec.types ?? [
+    ...(spec.ingress || !spec.egress ? ["Ingress"] : []),
+    ...(spec.egress ? ["Egress"] : []),
+  ];
   const rules = (direction: "ingress" | "egress") =>
-    (spec[direction] ?? []).flatMap((r, i) => (r.http ? [] : [ruleOf(r, namespace, `spec.${direction}[${i}]`)]));
+    (spec[direction] ?? []).flatMap((r, i) =>
+      r.http ? [] : [ruleOf(r, namespace, `spec.${direction}[${i}]`)],
+    );
   return {
     name: calicoPolicyName(policy),
     sortKey: `${metadata.name}/${namespace ?? ""}/${namespace ? "NetworkPolicy" : "GlobalNetworkPolicy"}`,
@@ -202,16 +239,23 @@ export function calicoPolicy(policy: CalicoPolicy): Policy {
 /** The profile that allows traffic to which no policy applies. */
 export const DEFAULT_ALLOW_PROFILE = "projectcalico-default-allow";
 
-const isInterfaceName = (name: string): boolean => /^[^\s/"\p{Cc}]+$/u.test(name) && Buffer.byteLength(name) <= 15;
+const isInterfaceName = (name: string): boolean =>
+  /^[^\s/"\p{Cc}]+$/u.test(name) && Buffer.byteLength(name) <= 15;
 
-/** Throws a RangeError for values that are unsafe to pass to nftables. Upstream's CRDs validate less than kubun's. */
+/**
+ * Throws a RangeError for values that are unsafe to pass to nftables. Upstream's CRDs validate less
+ * than kubun's.
+ */
 export function checkHostEndpoint({ spec }: CalicoHostEndpoint): void {
   const name = spec?.interfaceName;
-  if (!name && !spec?.expectedIPs?.length) throw new RangeError("spec.interfaceName or spec.expectedIPs is required");
-  if (name && !isInterfaceName(name)) throw new RangeError(`invalid spec.interfaceName ${JSON.stringify(name)}`);
+  if (!name && !spec?.expectedIPs?.length)
+    throw new RangeError("spec.interfaceName or spec.expectedIPs is required");
+  if (name && !isInterfaceName(name))
+    throw new RangeError(`invalid spec.interfaceName ${JSON.stringify(name)}`);
   for (const { protocol, port } of spec.ports ?? []) {
     protocolOf(protocol);
-    if (!Number.isInteger(port) || port < 1 || port > MAX_PORT) throw new RangeError(`invalid port ${JSON.stringify(port)}`);
+    if (!Number.isInteger(port) || port < 1 || port > MAX_PORT)
+      throw new RangeError(`invalid port ${JSON.stringify(port)}`);
   }
 }
 
@@ -219,25 +263,38 @@ export function checkHostEndpoint({ spec }: CalicoHostEndpoint): void {
 export type Interfaces = Readonly<Record<string, readonly string[]>>;
 
 /** @param localInterfaces this node's interfaces, if the endpoint is local */
-export function hostEndpointMember({ metadata, spec }: CalicoHostEndpoint, localInterfaces: Interfaces = {}): Member {
+export function hostEndpointMember(
+  { metadata, spec }: CalicoHostEndpoint,
+  localInterfaces: Interfaces = {},
+): Member {
   const addresses = (spec.expectedIPs ?? []).flatMap((text) => {
     const address = parseAddress(text);
     return address ? [formatAddress(address)] : [];
   });
-  const isExpected = (name: string) => isInterfaceName(name) && localInterfaces[name]!.some((address) => addresses.includes(address));
+  const isExpected = (name: string) =>
+    isInterfaceName(name) && localInterfaces[name]!.some((address) => addresses.includes(address));
   return {
     labels: [metadata.labels ?? {}],
     addresses,
-    ports: (spec.ports ?? []).map(({ name, protocol, port }) => ({ name, protocol: protocolOf(protocol), port })),
+    ports: (spec.ports ?? []).map(({ name, protocol, port }) => ({
+      name,
+      protocol: protocolOf(protocol),
+      port,
+    })),
     host: {
-      interfaces: spec.interfaceName ? [spec.interfaceName] : Object.keys(localInterfaces).filter(isExpected),
+      interfaces: spec.interfaceName
+        ? [spec.interfaceName]
+        : Object.keys(localInterfaces).filter(isExpected),
       defaultAllow: spec.profiles?.includes(DEFAULT_ALLOW_PROFILE) ?? false,
     },
   };
 }
 
 /** Converts a network set, and skips its invalid CIDRs. */
-export const networkSetMember = ({ metadata, spec }: CalicoNetworkSet, inherited: Labels): Member => ({
+export const networkSetMember = (
+  { metadata, spec }: CalicoNetworkSet,
+  inherited: Labels,
+): Member => ({
   labels: [...inherited, metadata.labels ?? {}],
   addresses: [],
   nets: (spec?.nets ?? []).flatMap((text) => {

@@ -8,23 +8,37 @@ import { clusterNetworkPolicy } from "./cluster-policy.ts";
 const pod = (name: string, namespace: string, ip: string) =>
   ({
     metadata: { name, namespace, labels: { app: name } },
-    spec: { nodeName: "n1", containers: [{ name: "c", ports: [{ name: "web", containerPort: 80 }] }] },
+    spec: {
+      nodeName: "n1",
+      containers: [{ name: "c", ports: [{ name: "web", containerPort: 80 }] }],
+    },
     status: { phase: "Running", podIP: ip },
   }) as coreV1.Pod;
 const web = pod("web", "x", "10.0.0.2");
 const client = pod("client", "y", "10.0.0.3");
-const namespaces = ["x", "y"].map((name) => ({ metadata: { name, labels: { team: name } } }) as unknown as coreV1.Namespace);
+const namespaces = ["x", "y"].map(
+  (name) => ({ metadata: { name, labels: { team: name } } }) as unknown as coreV1.Namespace,
+);
 const inX = { matchLabels: { team: "x" } };
 const fromY = [{ namespaces: { matchLabels: { team: "y" } } }];
 
-const policy = (tier: "Admin" | "Baseline", priority: number, spec: Partial<ClusterNetworkPolicy["spec"]>): ClusterNetworkPolicy => ({
+const policy = (
+  tier: "Admin" | "Baseline",
+  priority: number,
+  spec: Partial<ClusterNetworkPolicy["spec"]>,
+): ClusterNetworkPolicy => ({
   metadata: { name: `${tier}-${priority}`.toLowerCase() },
   spec: { tier, priority, subject: { namespaces: inX }, ...spec },
 });
-const allows = (networkPolicyAllows: boolean | undefined, ...clusterPolicies: ClusterNetworkPolicy[]) => {
+const allows = (
+  networkPolicyAllows: boolean | undefined,
+  ...clusterPolicies: ClusterNetworkPolicy[]
+) => {
   const ingress = networkPolicyAllows ? [{}] : [];
   const networkPolicies =
-    networkPolicyAllows === undefined ? [] : [{ metadata: { name: "own", namespace: "x" }, spec: { podSelector: {}, ingress } }];
+    networkPolicyAllows === undefined
+      ? []
+      : [{ metadata: { name: "own", namespace: "x" }, spec: { podSelector: {}, ingress } }];
   const objects = { namespaces, serviceAccounts: [], endpointSlices: [], clusterPolicies };
   return evaluateReachability(
     { from: client, to: web, protocol: 6, port: 80 },
@@ -41,17 +55,28 @@ test("Admin rules take precedence over NetworkPolicies, and Baseline rules apply
   expect(allows(false, policy("Admin", 10, pass), policy("Admin", 20, accept))).toBe(false);
   // The lowest priority comes first.
   expect(allows(undefined, policy("Admin", 10, deny), policy("Admin", 9, accept))).toBe(true);
-  expect([allows(undefined, policy("Baseline", 1, deny)), allows(true, policy("Baseline", 1, deny))]).toEqual([false, true]);
+  expect([
+    allows(undefined, policy("Baseline", 1, deny)),
+    allows(true, policy("Baseline", 1, deny)),
+  ]).toEqual([false, true]);
   // A rule does not affect pods that are not its peers.
-  expect(allows(undefined, policy("Admin", 10, { ingress: [{ action: "Deny", from: [{ namespaces: inX }] }] }))).toBe(true);
+  expect(
+    allows(
+      undefined,
+      policy("Admin", 10, { ingress: [{ action: "Deny", from: [{ namespaces: inX }] }] }),
+    ),
+  ).toBe(true);
 });
 
 test("rules match ports by number, range or name, and egress peers by CIDR", () => {
-  const port = (protocols: ClusterNetworkPolicy["spec"]["ingress"] extends (infer R)[] | undefined ? R : never) =>
-    allows(undefined, policy("Admin", 1, { ingress: [protocols] }));
+  const port = (
+    protocols: ClusterNetworkPolicy["spec"]["ingress"] extends (infer R)[] | undefined ? R : never,
+  ) => allows(undefined, policy("Admin", 1, { ingress: [protocols] }));
   const deny = { action: "Deny" as const, from: fromY };
   expect(port({ ...deny, protocols: [{ tcp: { destinationPort: { number: 80 } } }] })).toBe(false);
-  expect(port({ ...deny, protocols: [{ tcp: { destinationPort: { range: { start: 81, end: 90 } } } }] })).toBe(true);
+  expect(
+    port({ ...deny, protocols: [{ tcp: { destinationPort: { range: { start: 81, end: 90 } } } }] }),
+  ).toBe(true);
   expect(port({ ...deny, protocols: [{ udp: {} }] })).toBe(true);
   expect(port({ ...deny, protocols: [{ destinationNamedPort: "web" }] })).toBe(false);
   const otherTeam = policy("Admin", 1, {
@@ -63,7 +88,7 @@ test("rules match ports by number, range or name, and egress peers by CIDR", () 
 
 test("an unknown kind of peer is an error, and does not match everything", () => {
   const peers = [{ domainNames: ["example.com"] }] as never;
-  expect(() => clusterNetworkPolicy(policy("Admin", 1, { egress: [{ action: "Accept", to: peers }] }))).toThrow(
-    'peers by "domainNames" are not supported',
-  );
+  expect(() =>
+    clusterNetworkPolicy(policy("Admin", 1, { egress: [{ action: "Accept", to: peers }] })),
+  ).toThrow('peers by "domainNames" are not supported');
 });

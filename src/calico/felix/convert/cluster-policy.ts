@@ -1,4 +1,5 @@
-// Converts ClusterNetworkPolicies. The Admin tier comes before all other policies, and Baseline after them.
+// Converts ClusterNetworkPolicies. The Admin tier comes before all other policies, and Baseline
+// after them.
 import type { KubeObject } from "../../../api/object.ts";
 import { parseNetwork } from "../../../api/rules/ip.ts";
 import type {
@@ -23,13 +24,21 @@ import {
 } from "../model/types.ts";
 import { allPods } from "./kubernetes.ts";
 
-const actions: Readonly<Record<ClusterPolicyRule["action"], Action>> = { Accept: "allow", Deny: "deny", Pass: "pass" };
+const actions: Readonly<Record<ClusterPolicyRule["action"], Action>> = {
+  Accept: "allow",
+  Deny: "deny",
+  Pass: "pass",
+};
 
-/** Throws a RangeError for an unknown kind of peer, because ignoring it would change the rule's meaning. */
+/**
+ * Throws a RangeError for an unknown kind of peer, because ignoring it would change the rule's
+ * meaning.
+ */
 function peerMatch(peer: ClusterPolicyPeer): EntityMatch {
   if (peer.networks) return { nets: peer.networks.map(parseNetwork) };
   const [kind] = Object.keys(peer);
-  if (!peer.namespaces && !peer.pods) throw new RangeError(`peers by ${JSON.stringify(kind ?? "nothing")} are not supported`);
+  if (!peer.namespaces && !peer.pods)
+    throw new RangeError(`peers by ${JSON.stringify(kind ?? "nothing")} are not supported`);
   const { namespaceSelector = peer.namespaces, podSelector } = peer.pods ?? {};
   return {
     selector: and(
@@ -43,16 +52,28 @@ function peerMatch(peer: ClusterPolicyPeer): EntityMatch {
 const portMatch = ({ number, range }: DestinationPort): PortMatch =>
   range ? { first: range.start, last: range.end } : { first: number!, last: number! };
 
-function portsOf({ destinationNamedPort: name, ...byProtocol }: ClusterPolicyProtocol): { protocol: number; ports?: PortMatch[] }[] {
+function portsOf({
+  destinationNamedPort: name,
+  ...byProtocol
+}: ClusterPolicyProtocol): { protocol: number; ports?: PortMatch[] }[] {
   // A named port can have any protocol.
-  if (name) return ["tcp", "udp", "sctp"].map((protocol) => ({ protocol: protocols[protocol]!, ports: [name] }));
+  if (name)
+    return ["tcp", "udp", "sctp"].map((protocol) => ({
+      protocol: protocols[protocol]!,
+      ports: [name],
+    }));
   return Object.entries(byProtocol).map(([protocol, match]) => ({
     protocol: protocols[protocol]!,
     ...(match.destinationPort ? { ports: [portMatch(match.destinationPort)] } : {}),
   }));
 }
 
-function rulesOf(rule: ClusterPolicyRule, peers: readonly ClusterPolicyPeer[], direction: Direction, path: string): Rule[] {
+function rulesOf(
+  rule: ClusterPolicyRule,
+  peers: readonly ClusterPolicyPeer[],
+  direction: Direction,
+  path: string,
+): Rule[] {
   const byProtocol = rule.protocols ? rule.protocols.flatMap(portsOf) : [undefined];
   return peers.map(peerMatch).flatMap((peer) =>
     byProtocol.map((entry): Rule => {
@@ -61,12 +82,18 @@ function rulesOf(rule: ClusterPolicyRule, peers: readonly ClusterPolicyPeer[], d
         direction === "ingress"
           ? { source: peer, ...(destinationPorts ? { destination: destinationPorts } : {}) }
           : { destination: { ...peer, ...destinationPorts } };
-      return { action: actions[rule.action], ...(entry ? { protocol: entry.protocol } : {}), ...entityMatches, path };
+      return {
+        action: actions[rule.action],
+        ...(entry ? { protocol: entry.protocol } : {}),
+        ...entityMatches,
+        path,
+      };
     }),
   );
 }
 
-export const clusterPolicyName = ({ metadata }: KubeObject): string => `ClusterNetworkPolicy ${metadata.name}`;
+export const clusterPolicyName = ({ metadata }: KubeObject): string =>
+  `ClusterNetworkPolicy ${metadata.name}`;
 
 export function clusterNetworkPolicy(policy: ClusterNetworkPolicy): Policy {
   const { tier, priority, subject, ingress = [], egress = [] } = policy.spec;
@@ -75,7 +102,11 @@ export function clusterNetworkPolicy(policy: ClusterNetworkPolicy): Policy {
     tier: tier === "Admin" ? ADMIN_TIER : BASELINE_TIER,
     order: priority,
     selector: peerMatch(subject).selector!,
-    ...(ingress.length > 0 ? { ingress: ingress.flatMap((r, i) => rulesOf(r, r.from, "ingress", `spec.ingress[${i}]`)) } : {}),
-    ...(egress.length > 0 ? { egress: egress.flatMap((r, i) => rulesOf(r, r.to, "egress", `spec.egress[${i}]`)) } : {}),
+    ...(ingress.length > 0
+      ? { ingress: ingress.flatMap((r, i) => rulesOf(r, r.from, "ingress", `spec.ingress[${i}]`)) }
+      : {}),
+    ...(egress.length > 0
+      ? { egress: egress.flatMap((r, i) => rulesOf(r, r.to, "egress", `spec.egress[${i}]`)) }
+      : {}),
   };
 }

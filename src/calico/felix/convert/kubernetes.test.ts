@@ -6,7 +6,10 @@ test("an invalid peer matches nothing, and the rest of its policy applies", () =
   const rules = (...cidrs: string[]) =>
     networkPolicy({
       metadata: { name: "p", namespace: "x" },
-      spec: { policyTypes: ["Ingress"], ingress: [{ from: cidrs.map((cidr) => ({ ipBlock: { cidr } })) }] },
+      spec: {
+        policyTypes: ["Ingress"],
+        ingress: [{ from: cidrs.map((cidr) => ({ ipBlock: { cidr } })) }],
+      },
     }).ingress;
   expect(rules("10.0.0.300/8")).toEqual([]);
   expect(rules("10.0.0.300/8", "10.0.0.0/8")).toHaveLength(1);

@@ -25,7 +25,11 @@ import {
 /** Calico's order for Kubernetes policies in the default tier. */
 const ORDER = 1000;
 
-const inNamespace = (namespace: string): Selector => ({ op: "in", key: NAMESPACE, values: [namespace] });
+const inNamespace = (namespace: string): Selector => ({
+  op: "in",
+  key: NAMESPACE,
+  values: [namespace],
+});
 /** Kubernetes selectors only match pods, never network sets. */
 export const allPods: Selector = { op: "in", key: ORCHESTRATOR, values: [KUBERNETES] };
 
@@ -39,7 +43,10 @@ export const namespaceLabels = (name: string, labels?: Readonly<Record<string, s
 });
 
 /** Returns the labels that pods inherit from their service account. */
-export const serviceAccountLabelsOf = (name: string, labels?: Readonly<Record<string, string>>) => ({
+export const serviceAccountLabelsOf = (
+  name: string,
+  labels?: Readonly<Record<string, string>>,
+) => ({
   ...withPrefix(SERVICE_ACCOUNT_PREFIX, labels),
   [SERVICE_ACCOUNT]: name,
 });
@@ -55,7 +62,11 @@ export function podAddresses(pod: coreV1.Pod): string[] {
 }
 
 /** Returns undefined for a pod without an address of its own. */
-export function memberOfPod(pod: coreV1.Pod, inherited: Labels, addresses: readonly string[] = podAddresses(pod)): Member | undefined {
+export function memberOfPod(
+  pod: coreV1.Pod,
+  inherited: Labels,
+  addresses: readonly string[] = podAddresses(pod),
+): Member | undefined {
   if (addresses.length === 0) return undefined;
   const ports = longRunningContainers(pod.spec).flatMap((c) =>
     (c.ports ?? []).flatMap(({ name, protocol = "TCP", containerPort }) =>
@@ -82,10 +93,16 @@ const network = (cidr: string): Network => parseNetwork(cidr);
 function peerMatch(peer: Peer, namespace: string): EntityMatch {
   const { ipBlock } = peer;
   if (!ipBlock) return { selector: peerSelector(peer, namespace) };
-  return { nets: [network(ipBlock.cidr)], ...(ipBlock.except?.length ? { notNets: ipBlock.except.map(network) } : {}) };
+  return {
+    nets: [network(ipBlock.cidr)],
+    ...(ipBlock.except?.length ? { notNets: ipBlock.except.map(network) } : {}),
+  };
 }
 
-/** Skips invalid peers, which older API servers accepted. They match nothing, and the rest of the policy applies. */
+/**
+ * Skips invalid peers, which older API servers accepted. They match nothing, and the rest of the
+ * policy applies.
+ */
 const validPeers = (peers: readonly Peer[], namespace: string): EntityMatch[] =>
   peers.flatMap((peer) => {
     try {
@@ -100,20 +117,32 @@ const portMatch = ({ port, endPort }: Port): PortMatch | undefined =>
   typeof port === "number" ? { first: port, last: endPort ?? port } : port || undefined;
 
 /** Groups ports by protocol. Undefined means all ports. */
-function portMatches(ports: readonly Port[]): [protocol: number, ports: readonly PortMatch[] | undefined][] {
+function portMatches(
+  ports: readonly Port[],
+): [protocol: number, ports: readonly PortMatch[] | undefined][] {
   const found = new Map<number, PortMatch[] | undefined>();
   for (const port of ports) {
     const protocol = protocols[(port.protocol ?? "TCP").toLowerCase()]!;
     const match = portMatch(port);
     const before = found.has(protocol) ? found.get(protocol) : [];
-    found.set(protocol, match === undefined || before === undefined ? undefined : [...before, match]);
+    found.set(
+      protocol,
+      match === undefined || before === undefined ? undefined : [...before, match],
+    );
   }
   return [...found];
 }
 
 /** A Kubernetes rule allows every combination of its peers and ports. */
-function rulesOf(peers: readonly Peer[], ports: readonly Port[], namespace: string, direction: "ingress" | "egress", path: string): Rule[] {
-  const peerMatches: (EntityMatch | undefined)[] = peers.length > 0 ? validPeers(peers, namespace) : [undefined];
+function rulesOf(
+  peers: readonly Peer[],
+  ports: readonly Port[],
+  namespace: string,
+  direction: "ingress" | "egress",
+  path: string,
+): Rule[] {
+  const peerMatches: (EntityMatch | undefined)[] =
+    peers.length > 0 ? validPeers(peers, namespace) : [undefined];
   const byProtocol = ports.length > 0 ? portMatches(ports) : [undefined];
   return peerMatches.flatMap((peer) =>
     byProtocol.map((entry): Rule => {
@@ -142,18 +171,32 @@ export function networkPolicy(policy: networkingV1.NetworkPolicy): Policy {
   const { metadata, spec } = policy;
   const namespace = metadata.namespace!;
   const { ingress = [], egress = [] } = spec;
-  const types = spec.policyTypes?.length ? spec.policyTypes : ["Ingress", ...(egress.length > 0 ? ["Egress"] : [])];
+  const types = spec.policyTypes?.length
+    ? spec.policyTypes
+    : ["Ingress", ...(egress.length > 0 ? ["Egress"] : [])];
   return {
     name: networkPolicyName(policy),
     tier: DEFAULT_TIER,
     order: ORDER,
     sortKey: `${metadata.name}/${namespace}/KubernetesNetworkPolicy`,
-    selector: and(allPods, inNamespace(namespace), fromLabelSelector((spec.podSelector ?? {}) as metaV1.LabelSelector)),
+    selector: and(
+      allPods,
+      inNamespace(namespace),
+      fromLabelSelector((spec.podSelector ?? {}) as metaV1.LabelSelector),
+    ),
     ...(types.includes("Ingress")
-      ? { ingress: ingress.flatMap(({ from = [], ports = [] }, i) => rulesOf(from, ports, namespace, "ingress", `spec.ingress[${i}]`)) }
+      ? {
+          ingress: ingress.flatMap(({ from = [], ports = [] }, i) =>
+            rulesOf(from, ports, namespace, "ingress", `spec.ingress[${i}]`),
+          ),
+        }
       : {}),
     ...(types.includes("Egress")
-      ? { egress: egress.flatMap(({ to = [], ports = [] }, i) => rulesOf(to, ports, namespace, "egress", `spec.egress[${i}]`)) }
+      ? {
+          egress: egress.flatMap(({ to = [], ports = [] }, i) =>
+            rulesOf(to, ports, namespace, "egress", `spec.egress[${i}]`),
+          ),
+        }
       : {}),
   };
 }

@@ -17,7 +17,9 @@ export function memberOfSlice(slice: discoveryV1.EndpointSlice): Member | undefi
       }),
     ),
     ports: (slice.ports ?? []).flatMap(({ port, protocol = "TCP" }) =>
-      port ? [{ name: servicePort(service), protocol: protocols[protocol.toLowerCase()]!, port }] : [],
+      port
+        ? [{ name: servicePort(service), protocol: protocols[protocol.toLowerCase()]!, port }]
+        : [],
     ),
   };
 }
@@ -25,5 +27,7 @@ export function memberOfSlice(slice: discoveryV1.EndpointSlice): Member | undefi
 /** Whether any of a policy's rules refers to a Service. */
 export const referencesServices = (policy: Policy): boolean =>
   [...(policy.ingress ?? []), ...(policy.egress ?? [])].some((rule) =>
-    [rule.source, rule.destination].some((e) => e?.selector?.op === "in" && e.selector.key === SERVICE),
+    [rule.source, rule.destination].some(
+      (e) => e?.selector?.op === "in" && e.selector.key === SERVICE,
+    ),
   );

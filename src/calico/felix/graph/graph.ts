@@ -1,5 +1,6 @@
-// Felix's calculation graph. From endpoints, policies and tiers, it incrementally computes each local endpoint's
-// ordered policies, and the members of the IP sets that their rules use. It does no I/O.
+// Felix's calculation graph. From endpoints, policies and tiers, it incrementally computes each
+// local endpoint's ordered policies, and the members of the IP sets that their rules use. It does
+// no I/O.
 import { contains, type Network, parseAddress } from "../../../api/rules/ip.ts";
 import type { Selector } from "../model/selector.ts";
 import {
@@ -60,32 +61,46 @@ const builtinTiers: ReadonlyMap<string, Tier> = new Map(
   ].map((tier) => [tier.name, tier]),
 );
 
-const entities = (rule: Rule): readonly EntityMatch[] => [rule.source, rule.destination].filter((e) => e !== undefined);
-const rulesOf = (policy: Policy): readonly Rule[] => [...(policy.ingress ?? []), ...(policy.egress ?? [])];
+const entities = (rule: Rule): readonly EntityMatch[] =>
+  [rule.source, rule.destination].filter((e) => e !== undefined);
+const rulesOf = (policy: Policy): readonly Rule[] => [
+  ...(policy.ingress ?? []),
+  ...(policy.egress ?? []),
+];
 
 /** The selectors that a policy's rules need sets for. */
 export const selectorsOf = (policy: Policy): Selector[] =>
-  rulesOf(policy).flatMap((r) => entities(r).flatMap((e) => [e.selector, e.notSelector].filter((s) => s !== undefined)));
+  rulesOf(policy).flatMap((r) =>
+    entities(r).flatMap((e) => [e.selector, e.notSelector].filter((s) => s !== undefined)),
+  );
 
 /** Returns the named ports that a policy's rules need sets for. */
 export const portNamesOf = (policy: Policy): string[] => [
   ...new Set(
     rulesOf(policy).flatMap((r) =>
-      entities(r).flatMap((e) => [...(e.ports ?? []), ...(e.notPorts ?? [])].filter((p): p is string => typeof p === "string")),
+      entities(r).flatMap((e) =>
+        [...(e.ports ?? []), ...(e.notPorts ?? [])].filter(
+          (p): p is string => typeof p === "string",
+        ),
+      ),
     ),
   ),
 ];
 
 /** Sorts by order, then by name. Entries without an order come last. */
 function compare<T extends { order?: number; name: string; sortKey?: string }>(a: T, b: T): number {
-  if (a.order !== b.order) return (a.order ?? Number.POSITIVE_INFINITY) - (b.order ?? Number.POSITIVE_INFINITY);
+  if (a.order !== b.order)
+    return (a.order ?? Number.POSITIVE_INFINITY) - (b.order ?? Number.POSITIVE_INFINITY);
   const [first, second] = [a.sortKey ?? a.name, b.sortKey ?? b.name];
   return first < second ? -1 : first > second ? 1 : 0;
 }
 
 const hasPassRule = (policy: Policy): boolean => rulesOf(policy).some((r) => r.action === "pass");
 
-/** Whether replacing a policy leaves its endpoints' chains unchanged. A policy with a Pass rule is inlined, so it always changes them. */
+/**
+ * Whether replacing a policy leaves its endpoints' chains unchanged. A policy with a Pass rule is
+ * inlined, so it always changes them.
+ */
 const sameEndpointChains = (a: Policy, b: Policy): boolean =>
   a.tier === b.tier &&
   a.stage === b.stage &&
@@ -155,7 +170,8 @@ export class Graph {
       if (others.length > 0) this.#byAddress.set(address, others);
       else this.#byAddress.delete(address);
     }
-    for (const address of member?.addresses ?? []) this.#byAddress.set(address, [...(this.#byAddress.get(address) ?? []), key]);
+    for (const address of member?.addresses ?? [])
+      this.#byAddress.set(address, [...(this.#byAddress.get(address) ?? []), key]);
     if (member?.nets) this.#withNets.add(key);
     else this.#withNets.delete(key);
   }
@@ -163,8 +179,12 @@ export class Graph {
   /** Returns the members that have or contain an address. */
   membersAt(address: string): Member[] {
     const parsed = parseAddress(address);
-    const inNets = [...this.#withNets].filter((key) => parsed && this.#members.get(key)!.nets!.some((n) => contains(n, parsed)));
-    return [...(this.#byAddress.get(address) ?? []), ...inNets].map((key) => this.#members.get(key)!);
+    const inNets = [...this.#withNets].filter(
+      (key) => parsed && this.#members.get(key)!.nets!.some((n) => contains(n, parsed)),
+    );
+    return [...(this.#byAddress.get(address) ?? []), ...inNets].map(
+      (key) => this.#members.get(key)!,
+    );
   }
 
   /** Returns the keys of the members with exactly this address. */
@@ -174,12 +194,15 @@ export class Graph {
 
   /** Returns the policies of the local pod that has this IP address. */
   endpointAt(address: string): EndpointPolicies | undefined {
-    const key = this.#byAddress.get(address)?.find((k) => this.#local.has(k) && !this.#local.get(k)!.host);
+    const key = this.#byAddress
+      .get(address)
+      ?.find((k) => this.#local.has(k) && !this.#local.get(k)!.host);
     return key === undefined ? undefined : this.endpoint(key);
   }
 
   #networksChanged(key: string): void {
-    for (const selection of this.#ipSetIndex.selectionsOf(key)) this.#changes.networks.add(selection);
+    for (const selection of this.#ipSetIndex.selectionsOf(key))
+      this.#changes.networks.add(selection);
   }
 
   setPolicy(name: string, policy: Policy | undefined): void {
@@ -190,12 +213,15 @@ export class Graph {
     if (policy) {
       const selection = this.#policyIndex.addSelector(policy.selector);
       this.#policies.set(name, { policy, selection });
-      const affectsEndpoints = before?.selection !== selection || !sameEndpointChains(before.policy, policy);
-      if (before) this.#releaseSelection(name, before.selection, affectsEndpoints ? undefined : selection);
+      const affectsEndpoints =
+        before?.selection !== selection || !sameEndpointChains(before.policy, policy);
+      if (before)
+        this.#releaseSelection(name, before.selection, affectsEndpoints ? undefined : selection);
       const names = this.#bySelection.get(selection);
       if (names) names.add(name);
       else this.#bySelection.set(selection, new Set([name]));
-      if (affectsEndpoints) for (const endpoint of selection.members) this.#changes.endpoints.add(endpoint);
+      if (affectsEndpoints)
+        for (const endpoint of selection.members) this.#changes.endpoints.add(endpoint);
     } else {
       this.#policies.delete(name);
       this.#releaseSelection(name, before!.selection);
@@ -203,7 +229,10 @@ export class Graph {
     this.#stale.add(name);
   }
 
-  /** Releases a policy's reference to a selection, and marks the selected endpoints as changed unless the selection is `kept`. */
+  /**
+   * Releases a policy's reference to a selection, and marks the selected endpoints as changed
+   * unless the selection is `kept`.
+   */
   #releaseSelection(name: string, selection: Selection, kept?: Selection): void {
     if (selection !== kept) {
       for (const endpoint of selection.members) this.#changes.endpoints.add(endpoint);
@@ -220,7 +249,8 @@ export class Graph {
     if (effective) this.#tiers.set(name, effective);
     else this.#tiers.delete(name);
     for (const { policy, selection } of this.#policies.values())
-      if (policy.tier === name) for (const endpoint of selection.members) this.#changes.endpoints.add(endpoint);
+      if (policy.tier === name)
+        for (const endpoint of selection.members) this.#changes.endpoints.add(endpoint);
   }
 
   /** Returns the changes since the last call. */
@@ -257,7 +287,8 @@ export class Graph {
     if (uses > 0) this.#portUses.set(port, uses);
     else this.#portUses.delete(port);
     if (uses !== (by === 1 ? 1 : 0)) return;
-    for (const [key, member] of this.#members) if (member.ports?.some((p) => p.name === port)) this.#changes.members.add(key);
+    for (const [key, member] of this.#members)
+      if (member.ports?.some((p) => p.name === port)) this.#changes.members.add(key);
   }
 
   /** Returns an active policy. */
@@ -274,7 +305,10 @@ export class Graph {
     return Array.from(this.#ipSetIndex.selectionsOf(key), (s) => s.selector);
   }
 
-  /** Returns the networks of a selection's members. An unchanged member keeps the same array, so callers can compare by identity. */
+  /**
+   * Returns the networks of a selection's members. An unchanged member keeps the same array, so
+   * callers can compare by identity.
+   */
   networksOf(selection: Selection): ReadonlyMap<string, readonly Network[]> {
     const found = new Map<string, readonly Network[]>();
     for (const key of selection.members) {
@@ -294,11 +328,23 @@ export class Graph {
     if (known) return known;
     const member = this.#local.get(key);
     if (!member) return undefined;
-    const policies = Array.from(this.#policyIndex.selectionsOf(key), (s) => [...(this.#bySelection.get(s) ?? [])])
+    const policies = Array.from(this.#policyIndex.selectionsOf(key), (s) => [
+      ...(this.#bySelection.get(s) ?? []),
+    ])
       .flat()
       .map((name) => this.#policies.get(name)!.policy)
-      .filter((p) => (stage === "local" ? !p.stage : stage === "forward" ? !p.stage && p.applyOnForward : p.stage === stage));
-    const applied = { member, ingress: this.#tiersOf(policies, "ingress"), egress: this.#tiersOf(policies, "egress") };
+      .filter((p) =>
+        stage === "local"
+          ? !p.stage
+          : stage === "forward"
+            ? !p.stage && p.applyOnForward
+            : p.stage === stage,
+      );
+    const applied = {
+      member,
+      ingress: this.#tiersOf(policies, "ingress"),
+      egress: this.#tiersOf(policies, "egress"),
+    };
     this.#endpointCache.set(`${stage} ${key}`, applied);
     return applied;
   }

@@ -1,6 +1,13 @@
-// Tracks which objects each selector matches, like Felix's label index. Where possible, a selector is only evaluated
-// against objects that have one of its labels.
-import { format, indexKeysOf, type Labels, labelIndexKey, matches, type Selector } from "../model/selector.ts";
+// Tracks which objects each selector matches, like Felix's label index. Where possible, a selector
+// is only evaluated against objects that have one of its labels.
+import {
+  format,
+  indexKeysOf,
+  type Labels,
+  labelIndexKey,
+  matches,
+  type Selector,
+} from "../model/selector.ts";
 
 export interface Selection {
   readonly id: string;
@@ -45,7 +52,9 @@ class Index<T> {
 
 /** Flattens the label layers. Earlier layers win. */
 const pairsOf = (labels: Labels): string[] =>
-  Object.entries(Object.assign({}, ...[...labels].reverse()) as Record<string, string>).map(([k, v]) => labelIndexKey(k, v));
+  Object.entries(Object.assign({}, ...[...labels].reverse()) as Record<string, string>).map(
+    ([k, v]) => labelIndexKey(k, v),
+  );
 
 export class LabelIndex {
   /** Called when an object enters or leaves a selection. */
@@ -73,11 +82,19 @@ export class LabelIndex {
       return before;
     }
     const indexKeys = indexKeysOf(selector);
-    const selection: IndexedSelection = { id, selector, members: new Set(), indexKeys, refCount: 1 };
+    const selection: IndexedSelection = {
+      id,
+      selector,
+      members: new Set(),
+      indexKeys,
+      refCount: 1,
+    };
     this.#selections.set(id, selection);
     if (indexKeys) this.#byIndexKey.add(indexKeys, selection);
     else this.#unindexed.add(selection);
-    const candidates = indexKeys ? new Set(indexKeys.flatMap((a) => [...this.#byPair.get(a)])) : this.#items.keys();
+    const candidates = indexKeys
+      ? new Set(indexKeys.flatMap((a) => [...this.#byPair.get(a)]))
+      : this.#items.keys();
     for (const key of candidates) {
       const item = this.#items.get(key)!;
       if (matches(selector, item.labels)) this.#join(key, item, selection);
@@ -109,7 +126,11 @@ export class LabelIndex {
       this.#items.delete(key);
       return;
     }
-    const item: Item = { labels, pairs: pairsOf(labels), selections: before?.selections ?? new Set() };
+    const item: Item = {
+      labels,
+      pairs: pairsOf(labels),
+      selections: before?.selections ?? new Set(),
+    };
     this.#items.set(key, item);
     this.#byPair.add(item.pairs, key);
     const matching = new Set<IndexedSelection>();

@@ -1,7 +1,17 @@
-// Evaluates policies for one connection directly on the graph. Reachability queries, flow logs and conntrack cleanup use it.
+// Evaluates policies for one connection directly on the graph. Reachability queries, flow logs and
+// conntrack cleanup use it.
 import { type Address, contains, type Family, parseAddress } from "../../../api/rules/ip.ts";
 import { matches } from "../model/selector.ts";
-import type { Direction, EntityMatch, IcmpMatch, Member, Policy, PortMatch, Rule, Tier } from "../model/types.ts";
+import type {
+  Direction,
+  EntityMatch,
+  IcmpMatch,
+  Member,
+  Policy,
+  PortMatch,
+  Rule,
+  Tier,
+} from "../model/types.ts";
 import type { Graph, TierPolicies } from "./graph.ts";
 
 export interface Flow {
@@ -21,7 +31,10 @@ export interface Verdict {
   readonly allowed: boolean;
   /** The rule that decided. */
   readonly matchedRule?: { readonly policy: Policy; readonly rule: Rule };
-  /** Set if no rule matched: the tier whose default action decided the verdict, and the policies that were evaluated in it. */
+  /**
+   * Set if no rule matched: the tier whose default action decided the verdict, and the policies
+   * that were evaluated in it.
+   */
   readonly endOfTier?: { readonly tier: Tier; readonly policies: readonly Policy[] };
 }
 
@@ -32,17 +45,29 @@ export interface FlowEndpoint {
   readonly members: readonly Member[];
 }
 
-const portMatches = (port: PortMatch, { port: number, members, address }: FlowEndpoint, protocol: number): boolean =>
+const portMatches = (
+  port: PortMatch,
+  { port: number, members, address }: FlowEndpoint,
+  protocol: number,
+): boolean =>
   typeof port === "string"
     ? members.some(
-        (m) => m.addresses.includes(address) && m.ports?.some((p) => p.name === port && p.protocol === protocol && p.port === number),
+        (m) =>
+          m.addresses.includes(address) &&
+          m.ports?.some((p) => p.name === port && p.protocol === protocol && p.port === number),
       )
     : number !== undefined && port.first <= number && number <= port.last;
 
-export function entityMatches(entity: EntityMatch | undefined, end: FlowEndpoint, protocol: number): boolean {
+export function entityMatches(
+  entity: EntityMatch | undefined,
+  end: FlowEndpoint,
+  protocol: number,
+): boolean {
   if (!entity) return true;
   const { nets, notNets, selector, notSelector, ports, notPorts } = entity;
-  const selected = selector ? { ...end, members: end.members.filter((m) => matches(selector, m.labels)) } : end;
+  const selected = selector
+    ? { ...end, members: end.members.filter((m) => matches(selector, m.labels)) }
+    : end;
   return (
     (!nets || nets.some((n) => contains(n, end.parsed))) &&
     !notNets?.some((n) => contains(n, end.parsed)) &&
@@ -58,7 +83,12 @@ const icmpMatches = (wanted: IcmpMatch, icmp: IcmpMatch | undefined): boolean =>
   (wanted.type === undefined || wanted.type === icmp.type) &&
   (wanted.code === undefined || wanted.code === icmp.code);
 
-const ruleMatches = (rule: Rule, flow: Flow, source: FlowEndpoint, destination: FlowEndpoint): boolean =>
+const ruleMatches = (
+  rule: Rule,
+  flow: Flow,
+  source: FlowEndpoint,
+  destination: FlowEndpoint,
+): boolean =>
   (rule.family === undefined || rule.family === flow.family) &&
   (rule.protocol === undefined || rule.protocol === flow.protocol) &&
   rule.notProtocol !== flow.protocol &&
@@ -97,7 +127,10 @@ export function verdicts(graph: Graph, flow: Flow): Partial<Record<Direction, Ve
     port,
     members: graph.membersAt(address),
   });
-  const [source, destination] = [end(flow.source, flow.sourcePort), end(flow.destination, flow.destinationPort)];
+  const [source, destination] = [
+    end(flow.source, flow.sourcePort),
+    end(flow.destination, flow.destinationPort),
+  ];
   const isSelf = flow.source === flow.destination;
   const found: Partial<Record<Direction, Verdict>> = {};
   for (const [direction, { address }] of [
@@ -105,9 +138,13 @@ export function verdicts(graph: Graph, flow: Flow): Partial<Record<Direction, Ve
     ["ingress", destination],
   ] as const) {
     const applied = graph.endpointAt(address);
-    if (applied) found[direction] = isSelf ? { allowed: true } : decide(applied[direction], direction, flow, source, destination);
+    if (applied)
+      found[direction] = isSelf
+        ? { allowed: true }
+        : decide(applied[direction], direction, flow, source, destination);
   }
   return found;
 }
 
-export const isAllowed = (graph: Graph, flow: Flow): boolean => Object.values(verdicts(graph, flow)).every((v) => v.allowed);
+export const isAllowed = (graph: Graph, flow: Flow): boolean =>
+  Object.values(verdicts(graph, flow)).every((v) => v.allowed);

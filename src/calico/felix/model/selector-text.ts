@@ -28,10 +28,14 @@ function tokens(source: string): Token[] {
   while (source.slice(TOKEN.lastIndex).trim() !== "") {
     const at = TOKEN.lastIndex;
     const m = TOKEN.exec(source);
-    if (!m) throw new SelectorSyntaxError(`unexpected characters in selector: ${JSON.stringify(source.slice(at).trim())}`);
+    if (!m)
+      throw new SelectorSyntaxError(
+        `unexpected characters in selector: ${JSON.stringify(source.slice(at).trim())}`,
+      );
     const [, sign, single, double, call, argument, operator, label] = m;
     if (sign !== undefined) found.push({ kind: "sign", text: sign });
-    else if (single !== undefined || double !== undefined) found.push({ kind: "text", text: (single ?? double)! });
+    else if (single !== undefined || double !== undefined)
+      found.push({ kind: "text", text: (single ?? double)! });
     else if (call !== undefined) found.push({ kind: "call", text: call, argument: argument ?? "" });
     // A word is only an operator after a label, so labels may have the same names.
     else if (operator !== undefined && found.at(-1)?.kind === "label")
@@ -61,18 +65,21 @@ class Parser {
     return true;
   }
   #expect(sign: string): void {
-    if (!this.#accept(sign)) throw new SelectorSyntaxError(`expected ${sign}, found ${this.#next().text}`);
+    if (!this.#accept(sign))
+      throw new SelectorSyntaxError(`expected ${sign}, found ${this.#next().text}`);
   }
   #string(): string {
     const token = this.#next();
-    if (token.kind !== "text") throw new SelectorSyntaxError(`expected a string in quotes, found ${token.text}`);
+    if (token.kind !== "text")
+      throw new SelectorSyntaxError(`expected a string in quotes, found ${token.text}`);
     return token.text;
   }
 
   all(): Selector {
     if (this.#tokens.length === 0) return all;
     const selector = this.#or();
-    if (this.#at < this.#tokens.length) throw new SelectorSyntaxError(`unexpected ${this.#next().text} at the end of the selector`);
+    if (this.#at < this.#tokens.length)
+      throw new SelectorSyntaxError(`unexpected ${this.#next().text} at the end of the selector`);
     return selector;
   }
   #or(): Selector {
@@ -95,7 +102,8 @@ class Parser {
     }
     const token = this.#next();
     if (token.kind === "call") return this.#call(token);
-    if (token.kind !== "label") throw new SelectorSyntaxError(`expected a label, found ${token.text}`);
+    if (token.kind !== "label")
+      throw new SelectorSyntaxError(`expected a label, found ${token.text}`);
     const key = (this.#options.prefix ?? "") + token.text;
     if (this.#accept("==")) return { op: "in", key, values: [this.#string()] };
     if (this.#accept("!=")) return { op: "notin", key, values: [this.#string()] };
@@ -110,7 +118,9 @@ class Parser {
       case "ends with":
         return { op: operator.text as "contains", key, value: this.#string() };
       default:
-        throw new SelectorSyntaxError(`expected an operator after ${token.text}, found ${operator.text}`);
+        throw new SelectorSyntaxError(
+          `expected an operator after ${token.text}, found ${operator.text}`,
+        );
     }
   }
 
@@ -121,7 +131,8 @@ class Parser {
     }
     if (argument !== "") throw new SelectorSyntaxError(`${text}() takes no label`);
     if (text === "all") return this.#options.all ?? all;
-    if (!this.#options.global) throw new SelectorSyntaxError("global() can only be used in a namespaceSelector");
+    if (!this.#options.global)
+      throw new SelectorSyntaxError("global() can only be used in a namespaceSelector");
     return this.#options.global;
   }
 
@@ -140,4 +151,5 @@ class Parser {
 }
 
 /** An empty text selects everything. Throws a SelectorSyntaxError. */
-export const parseSelector = (source: string, options: ParseOptions = {}): Selector => new Parser(source, options).all();
+export const parseSelector = (source: string, options: ParseOptions = {}): Selector =>
+  new Parser(source, options).all();

@@ -2,7 +2,10 @@ import { expect, test } from "bun:test";
 import { format, indexKeysOf, type Labels, labelIndexKey, matches } from "./selector.ts";
 import { parseSelector, SelectorSyntaxError } from "./selector-text.ts";
 
-const labels: Labels = [{ "pcns.team": "red" }, { role: "db-1", env: "prod", in: "yes", "k8s.io/a-b": "it's" }];
+const labels: Labels = [
+  { "pcns.team": "red" },
+  { role: "db-1", env: "prod", in: "yes", "k8s.io/a-b": "it's" },
+];
 
 test("expressions select as Calico reads them", () => {
   const rows: [text: string, selects: boolean][] = [
@@ -60,7 +63,9 @@ test("invalid expressions are rejected with the unexpected token", () => {
 
 test("a selector is indexed by its most selective label", () => {
   const anchors = (text: string) => indexKeysOf(parseSelector(text));
-  expect(anchors("projectcalico.org/namespace == 'x' && app == 'web'")).toEqual([labelIndexKey("app", "web")]);
+  expect(anchors("projectcalico.org/namespace == 'x' && app == 'web'")).toEqual([
+    labelIndexKey("app", "web"),
+  ]);
   expect(anchors("app in {'a', 'b'} || env == 'c'")).toEqual([
     labelIndexKey("app", "a"),
     labelIndexKey("app", "b"),

@@ -7,7 +7,11 @@ export type Selector =
   | { readonly op: "all" }
   | { readonly op: "has"; readonly key: string }
   | { readonly op: "in" | "notin"; readonly key: string; readonly values: readonly string[] }
-  | { readonly op: "contains" | "starts with" | "ends with"; readonly key: string; readonly value: string }
+  | {
+      readonly op: "contains" | "starts with" | "ends with";
+      readonly key: string;
+      readonly value: string;
+    }
   | { readonly op: "not"; readonly term: Selector }
   | { readonly op: "and" | "or"; readonly terms: readonly Selector[] };
 
@@ -51,7 +55,9 @@ export function matches(selector: Selector, labels: Labels): boolean {
 
 /** Builds a flattened conjunction, without all() terms. */
 export function and(...terms: (Selector | undefined)[]): Selector {
-  const flat = terms.flatMap((t) => (t === undefined || t.op === "all" ? [] : t.op === "and" ? t.terms : [t]));
+  const flat = terms.flatMap((t) =>
+    t === undefined || t.op === "all" ? [] : t.op === "and" ? t.terms : [t],
+  );
   return flat.length === 0 ? all : flat.length === 1 ? flat[0]! : { op: "and", terms: flat };
 }
 
@@ -66,7 +72,8 @@ export function format(selector: Selector): string {
       return `has(${selector.key})`;
     case "in":
     case "notin":
-      if (selector.values.length === 1) return `${selector.key} ${selector.op === "in" ? "==" : "!="} ${quoted(selector.values[0]!)}`;
+      if (selector.values.length === 1)
+        return `${selector.key} ${selector.op === "in" ? "==" : "!="} ${quoted(selector.values[0]!)}`;
       return `${selector.key} ${selector.op === "in" ? "in" : "not in"} {${selector.values.map(quoted).join(", ")}}`;
     case "not":
       return `!(${format(selector.term)})`;
@@ -82,8 +89,9 @@ export function format(selector: Selector): string {
 export const labelIndexKey = (key: string, value: string): string => `${key}\0${value}`;
 
 /**
- * Returns the key-value pairs under which a selector is indexed. Every matching object has at least one of these labels.
- * Returns undefined if the selector has no such labels, like has(zone). For a conjunction, the most selective term is used.
+ * Returns the key-value pairs under which a selector is indexed. Every matching object has at least
+ * one of these labels. Returns undefined if the selector has no such labels, like has(zone). For a
+ * conjunction, the most selective term is used.
  */
 export function indexKeysOf(selector: Selector): readonly string[] | undefined {
   switch (selector.op) {
@@ -93,7 +101,10 @@ export function indexKeysOf(selector: Selector): readonly string[] | undefined {
       return selector.terms
         .map((term) => ({ keys: indexKeysOf(term), isSelective: !isInherited(term) }))
         .filter(({ keys }) => keys !== undefined)
-        .sort((a, b) => Number(b.isSelective) - Number(a.isSelective) || a.keys!.length - b.keys!.length)[0]?.keys;
+        .sort(
+          (a, b) =>
+            Number(b.isSelective) - Number(a.isSelective) || a.keys!.length - b.keys!.length,
+        )[0]?.keys;
     case "or": {
       const each = selector.terms.map(indexKeysOf);
       return each.every((a) => a !== undefined) ? each.flat() : undefined;
@@ -104,15 +115,21 @@ export function indexKeysOf(selector: Selector): readonly string[] | undefined {
 }
 
 /** Inherited labels are shared by many objects, and so are less selective. */
-const isInherited = (s: Selector) => "key" in s && /^(pcns\.|pcsa\.|projectcalico\.org\/)/.test(s.key);
+const isInherited = (s: Selector) =>
+  "key" in s && /^(pcns\.|pcsa\.|projectcalico\.org\/)/.test(s.key);
 
-/** Converts a LabelSelector, with a prefix before each label. The caller must handle a missing selector. Throws SelectorError. */
+/**
+ * Converts a LabelSelector, with a prefix before each label. The caller must handle a missing
+ * selector. Throws SelectorError.
+ */
 export function fromLabelSelector(selector: metaV1.LabelSelector, prefix = ""): Selector {
-  const terms = labelSelectorAsSelector(selector).requirements.map(({ key, operator, values }): Selector => {
-    const name = prefix + key;
-    if (operator === "exists") return { op: "has", key: name };
-    if (operator === "!") return { op: "not", term: { op: "has", key: name } };
-    return { op: operator === "notin" || operator === "!=" ? "notin" : "in", key: name, values };
-  });
+  const terms = labelSelectorAsSelector(selector).requirements.map(
+    ({ key, operator, values }): Selector => {
+      const name = prefix + key;
+      if (operator === "exists") return { op: "has", key: name };
+      if (operator === "!") return { op: "not", term: { op: "has", key: name } };
+      return { op: operator === "notin" || operator === "!=" ? "notin" : "in", key: name, values };
+    },
+  );
   return and(...terms);
 }

@@ -42,8 +42,8 @@ export interface Rule {
 }
 
 /**
- * The points at which a host endpoint's policies apply: local traffic, forwarded traffic, before DNAT, and before
- * conntrack. Pods only have "local".
+ * The points at which a host endpoint's policies apply: local traffic, forwarded traffic, before
+ * DNAT, and before conntrack. Pods only have "local".
  */
 export type Stage = "local" | "forward" | "preDnat" | "untracked";
 
@@ -118,7 +118,10 @@ export const NAMESPACE_PREFIX = "pcns.";
 export const SERVICE_ACCOUNT_PREFIX = "pcsa.";
 /** The label with an EndpointSlice's Service, as "namespace/name". */
 export const SERVICE = "kubun.dev/service";
-/** The synthetic named port of a Service's endpoints. It contains "/", so it cannot collide with a container port's name. */
+/**
+ * The synthetic named port of a Service's endpoints. It contains "/", so it cannot collide with a
+ * container port's name.
+ */
 export const servicePort = (service: string): string => `service/${service}`;
 export const DEFAULT_TIER = "default";
 /** The tiers of ClusterNetworkPolicies. */

@@ -11,15 +11,26 @@ test("an unknown pod is blocked, by its address on a bridge and otherwise by its
   const links = { podNetworks: [], bridge: "cali*" };
   expect(rulesOf(links, "forward-egress").at(-1)).toBe('iifname "cali*" drop');
   expect(rulesOf(links, "forward-ingress").at(-1)).toBe('oifname "cali*" drop');
-  expect(rulesOf(links, "reverse-path")).toEqual(['iifname "cali*" fib saddr . iif oif missing drop']);
+  expect(rulesOf(links, "reverse-path")).toEqual([
+    'iifname "cali*" fib saddr . iif oif missing drop',
+  ]);
 });
 
 test("a failsafe port is open to all, or to the network that it names", () => {
-  const port = (number: number, net?: string) => ({ protocol: "tcp" as const, port: number, ...(net ? { net: parseNetwork(net) } : {}) });
+  const port = (number: number, net?: string) => ({
+    protocol: "tcp" as const,
+    port: number,
+    ...(net ? { net: parseNetwork(net) } : {}),
+  });
   const inbound = [port(22), port(80, "10.0.0.0/8"), port(81, "0.0.0.0/0"), port(82, "fd00::/8")];
   const options = { podNetworks: [], failsafe: { inbound, outbound: [port(53, "192.0.2.1/32")] } };
-  const accepted = (chain: string) => rulesOf(options, chain, true).filter((rule) => rule.includes("port"));
-  expect(accepted("host-in")).toEqual(["tcp dport 22 accept", "ip saddr 10.0.0.0/8 tcp dport 80 accept", "tcp dport 81 accept"]);
+  const accepted = (chain: string) =>
+    rulesOf(options, chain, true).filter((rule) => rule.includes("port"));
+  expect(accepted("host-in")).toEqual([
+    "tcp dport 22 accept",
+    "ip saddr 10.0.0.0/8 tcp dport 80 accept",
+    "tcp dport 81 accept",
+  ]);
   expect(accepted("host-out")).toEqual(["ip daddr 192.0.2.1 tcp dport 53 accept"]);
   expect(accepted("host-raw-in").at(-1)).toBe("ip saddr 192.0.2.1 tcp sport 53 accept");
 });

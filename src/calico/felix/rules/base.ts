@@ -16,7 +16,10 @@ export const families = {
 const NDP_AND_MLD_MATCH = "icmpv6 type { 130, 131, 132, 133, 135, 136 }";
 
 export interface BaseOptions {
-  /** This node's pod CIDRs. An unknown address in them belongs to a new pod whose policies are not known yet. */
+  /**
+   * This node's pod CIDRs. An unknown address in them belongs to a new pod whose policies are not
+   * known yet.
+   */
   podNetworks: readonly string[];
   /** The pods' bridge, or the pattern of their interfaces ("cali*"). */
   bridge?: string | undefined;
@@ -29,14 +32,21 @@ export interface BaseOptions {
   lacksFib?: boolean;
 }
 
-/** Drops link-local, multicast and broadcast traffic between pods, which would bypass their policies. */
+/**
+ * Drops link-local, multicast and broadcast traffic between pods, which would bypass their
+ * policies.
+ */
 function linkRules(family: Family, bridge: string): string[] {
   const from = `iifname "${bridge}"`;
-  if (family === "IPv4") return [`${from} oifname "${bridge}" ip daddr { 224.0.0.0/4, 255.255.255.255 } drop`];
+  if (family === "IPv4")
+    return [`${from} oifname "${bridge}" ip daddr { 224.0.0.0/4, 255.255.255.255 } drop`];
   return [`${from} ip6 saddr fe80::/10 drop`, `${from} ip6 daddr ff00::/8 drop`];
 }
 
-/** Drops spoofed source addresses. Duplicate address detection is exempt, because it has no source address. */
+/**
+ * Drops spoofed source addresses. Duplicate address detection is exempt, because it has no source
+ * address.
+ */
 const reversePath = (family: Family, { rule }: ReversePathCheck): string[] => [
   ...(family === "IPv6" ? [`${NDP_AND_MLD_MATCH} accept`] : []),
   rule,
@@ -59,12 +69,19 @@ export const dropIPv6Base = (bridge: string): NftBase => ({
 /** @param hasHostEndpoints whether this node has HostEndpoints, which need their own base chains */
 export function policyBase(
   family: Family,
-  { podNetworks, bridge, failsafe = { inbound: [], outbound: [] }, guards = {}, lacksFib = false }: BaseOptions,
+  {
+    podNetworks,
+    bridge,
+    failsafe = { inbound: [], outbound: [] },
+    guards = {},
+    lacksFib = false,
+  }: BaseOptions,
   hasHostEndpoints: boolean,
 ): NftBase {
   const { ip, address } = families[family];
   const dropUnknownPods = (addressField: "saddr" | "daddr") => {
-    if (bridge?.endsWith("*")) return [`${addressField === "saddr" ? "iifname" : "oifname"} "${bridge}" drop`];
+    if (bridge?.endsWith("*"))
+      return [`${addressField === "saddr" ? "iifname" : "oifname"} "${bridge}" drop`];
     return podNetworks.length > 0 ? [`${ip} ${addressField} ${oneOf(podNetworks)} drop`] : [];
   };
   const link = bridge ? linkRules(family, bridge) : [];
@@ -74,25 +91,55 @@ export function policyBase(
     ...(family === "IPv4" ? link : []),
     // A pod may always reach itself, for example through a Service.
     `${ip} saddr . ${ip} daddr @itself accept`,
-    // Reset a TCP connection whose conntrack entry was deleted. Otherwise a reply packet would be tracked as a new connection in the
-    // reverse direction, which the policies might allow.
+    // Reset a TCP connection whose conntrack entry was deleted. Otherwise a reply packet would be
+    // tracked as a new connection in the reverse direction, which the policies might allow.
     `${ip} ${addressField} @policed tcp flags & (fin | syn | rst | ack) != syn reject with tcp reset`,
     `${ip} ${addressField} @policed ct state invalid drop`,
     `${ip} ${addressField} vmap @${map}`,
     ...dropUnknownPods(addressField),
   ];
-  const host = hasHostEndpoints ? hostBase(family, NDP_AND_MLD_MATCH, bridge, failsafe) : { maps: {}, chains: [] };
+  const host = hasHostEndpoints
+    ? hostBase(family, NDP_AND_MLD_MATCH, bridge, failsafe)
+    : { maps: {}, chains: [] };
   const check = bridge ? reversePathCheck(families[family], bridge, lacksFib) : undefined;
   return {
-    sets: { policed: `{ type ${address}; }`, itself: `{ type ${address} . ${address}; }`, ...check?.sets },
+    sets: {
+      policed: `{ type ${address}; }`,
+      itself: `{ type ${address} . ${address}; }`,
+      ...check?.sets,
+    },
     // "to" alone is a keyword for nft 1.0.2.
-    maps: { "from-endpoint": `{ type ${address} : verdict; }`, "to-endpoint": `{ type ${address} : verdict; }`, ...host.maps },
+    maps: {
+      "from-endpoint": `{ type ${address} : verdict; }`,
+      "to-endpoint": `{ type ${address} : verdict; }`,
+      ...host.maps,
+    },
     chains: [
-      ...(check ? [{ name: "reverse-path", hook: "filter hook prerouting priority raw", rules: reversePath(family, check) }] : []),
-      { name: "forward-egress", hook: "filter hook forward priority filter", rules: dispatch("saddr", "from-endpoint") },
-      { name: "forward-ingress", hook: "filter hook forward priority filter + 1", rules: dispatch("daddr", "to-endpoint") },
+      ...(check
+        ? [
+            {
+              name: "reverse-path",
+              hook: "filter hook prerouting priority raw",
+              rules: reversePath(family, check),
+            },
+          ]
+        : []),
+      {
+        name: "forward-egress",
+        hook: "filter hook forward priority filter",
+        rules: dispatch("saddr", "from-endpoint"),
+      },
+      {
+        name: "forward-ingress",
+        hook: "filter hook forward priority filter + 1",
+        rules: dispatch("daddr", "to-endpoint"),
+      },
       // The node may always reach its pods, because the kubelet probes them.
-      { name: "input-egress", hook: "filter hook input priority filter", rules: ["iif lo accept", ...dispatch("saddr", "from-endpoint")] },
+      {
+        name: "input-egress",
+        hook: "filter hook input priority filter",
+        rules: ["iif lo accept", ...dispatch("saddr", "from-endpoint")],
+      },
       ...(bridge ? guardChains(family, NDP_AND_MLD_MATCH, bridge, guards) : []),
       ...host.chains,
     ],

@@ -5,13 +5,24 @@ import { isAllowed } from "../graph/verdict.ts";
 import { protocols } from "../model/types.ts";
 import { buildCalico } from "../testing/build-calico.ts";
 import { arbitraryCalicoPolicy } from "../testing/random-calico.ts";
-import { type CalicoWorld, decide, type ModelEndpoint, type ModelPacket, type ModelTier, resourceOf } from "../testing/reference-calico.ts";
+import {
+  type CalicoWorld,
+  decide,
+  type ModelEndpoint,
+  type ModelPacket,
+  type ModelTier,
+  resourceOf,
+} from "../testing/reference-calico.ts";
 
 const namespaces = { x: { team: "red" }, y: { team: "blue" }, z: {} };
 const accounts = { robot: { level: "low" }, person: { level: "high" }, default: {} };
 const pods: ModelEndpoint[] = Object.keys(namespaces).flatMap((namespace, i) =>
   ["web", "db", ""].map((app, j) => ({
-    ...{ namespace, labels: (app === "" ? {} : { app }) as Record<string, string>, account: Object.keys(accounts)[(i + j) % 3]! },
+    ...{
+      namespace,
+      labels: (app === "" ? {} : { app }) as Record<string, string>,
+      account: Object.keys(accounts)[(i + j) % 3]!,
+    },
     nets: [`10.244.0.${10 + i * 3 + j}`],
     ports: { http: `TCP/${80 + j}`, dns: "UDP/81" },
   })),
@@ -29,7 +40,12 @@ const tiers: ModelTier[] = [
 
 const policies = fc.uniqueArray(
   arbitraryCalicoPolicy({
-    ...{ namespaces: Object.keys(namespaces), tiers: tiers.map(({ name }) => name), teams: ["red", "blue"], apps: ["web", "db"] },
+    ...{
+      namespaces: Object.keys(namespaces),
+      tiers: tiers.map(({ name }) => name),
+      teams: ["red", "blue"],
+      apps: ["web", "db"],
+    },
     ...{ accounts: Object.keys(accounts), levels: ["low", "high"] },
     nets: ["10.244.0.0/24", "10.244.0.10/31", "192.0.2.0/25", "192.0.2.7", "0.0.0.0/0"],
     ports: [80, "81:82", "http", "dns", 40_000],
@@ -41,7 +57,8 @@ const addresses = [...pods.map(({ nets }) => nets[0]!), ...outside];
 /** Each pair of addresses tests a third of the packets. */
 const packets: ModelPacket[] = addresses.flatMap((source, i) =>
   addresses.flatMap((destination, j): ModelPacket[] => {
-    if (source === destination || (outside.includes(source) && outside.includes(destination))) return [];
+    if (source === destination || (outside.includes(source) && outside.includes(destination)))
+      return [];
     const ends = { source, destination };
     return [
       ...["TCP/80", "TCP/82", "UDP/81", "SCTP/80"].map((text) => {
@@ -60,7 +77,13 @@ test("packets pass exactly where Calico's policies allow it, through tiers, orde
   let [allowed, refused] = [0, 0];
   fc.assert(
     fc.property(policies, (planned) => {
-      const world: CalicoWorld = { namespaces, accounts, endpoints: [...pods, ...sets], tiers, policies: planned };
+      const world: CalicoWorld = {
+        namespaces,
+        accounts,
+        endpoints: [...pods, ...sets],
+        tiers,
+        policies: planned,
+      };
       const { graph, filter } = buildCalico(world);
       const podAt = (address: string) => pods.find(({ nets }) => nets[0] === address);
       for (const packet of packets) {

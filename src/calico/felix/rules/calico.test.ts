@@ -15,7 +15,12 @@ const CLIENT = "10.244.0.3";
 const OTHER_POD = "10.244.0.4";
 const OUTSIDE = "192.0.2.7";
 
-const member = (address: string, labels: Record<string, string>, account: string, namespace = "x") => ({
+const member = (
+  address: string,
+  labels: Record<string, string>,
+  account: string,
+  namespace = "x",
+) => ({
   labels: [
     namespaceLabels(namespace, { team: namespace }),
     serviceAccountLabelsOf(account, { level: account }),
@@ -26,7 +31,10 @@ const member = (address: string, labels: Record<string, string>, account: string
 });
 
 /** Evaluates both the rules and the graph, which must agree. */
-function world(policies: readonly Policy[], tiers: readonly { name: string; order: number; defaultAction?: "Pass" | "Deny" }[] = []) {
+function world(
+  policies: readonly Policy[],
+  tiers: readonly { name: string; order: number; defaultAction?: "Pass" | "Deny" }[] = [],
+) {
   const graph = new Graph();
   const table = new PolicyTable("IPv4", { name: "t", podNetworks: ["10.244.0.0/24"] });
   graph.setMember("server", member(SERVER, { app: "web" }, "plain"), true);
@@ -34,7 +42,13 @@ function world(policies: readonly Policy[], tiers: readonly { name: string; orde
   graph.setMember("stranger", member(OTHER_POD, { app: "client" }, "plain", "y"), true);
   graph.setMember(
     "partners",
-    networkSetMember({ metadata: { name: "partners", labels: { role: "partner" } }, spec: { nets: ["192.0.2.0/24", "192.0.2.0/25"] } }, []),
+    networkSetMember(
+      {
+        metadata: { name: "partners", labels: { role: "partner" } },
+        spec: { nets: ["192.0.2.0/24", "192.0.2.0/25"] },
+      },
+      [],
+    ),
   );
   const slice = {
     metadata: { name: "s", namespace: "y", labels: { "kubernetes.io/service-name": "api" } },
@@ -65,10 +79,18 @@ function world(policies: readonly Policy[], tiers: readonly { name: string; orde
 
 let policyCount = 0;
 const global = (spec: CalicoPolicy["spec"]): Policy =>
-  calicoPolicy({ metadata: { name: `p${policyCount++}` }, spec: { selector: "app == 'web'", ...spec } });
+  calicoPolicy({
+    metadata: { name: `p${policyCount++}` },
+    spec: { selector: "app == 'web'", ...spec },
+  });
 const inX = (spec: CalicoPolicy["spec"]): Policy =>
-  calicoPolicy({ metadata: { name: `p${policyCount++}`, namespace: "x" }, spec: { selector: "app == 'web'", ...spec } });
-const allow = (source: object, overrides: object = {}) => ({ ingress: [{ action: "Allow" as const, source, ...overrides }] });
+  calicoPolicy({
+    metadata: { name: `p${policyCount++}`, namespace: "x" },
+    spec: { selector: "app == 'web'", ...spec },
+  });
+const allow = (source: object, overrides: object = {}) => ({
+  ingress: [{ action: "Allow" as const, source, ...overrides }],
+});
 
 test("rules match by each of their fields", () => {
   const rows: [policy: Policy, who: string[]][] = [
@@ -84,7 +106,10 @@ test("rules match by each of their fields", () => {
     [global(allow({ selector: "role == 'partner'" })), [OUTSIDE]],
     [global(allow({ nets: ["10.244.0.0/24"], notNets: [CLIENT] })), [OTHER_POD]],
     [global(allow({ services: { name: "api", namespace: "y" } })), [OUTSIDE]],
-    [global(allow({}, { protocol: "TCP", destination: { ports: ["web"] } })), [CLIENT, OTHER_POD, OUTSIDE]],
+    [
+      global(allow({}, { protocol: "TCP", destination: { ports: ["web"] } })),
+      [CLIENT, OTHER_POD, OUTSIDE],
+    ],
     [global(allow({}, { protocol: "TCP", destination: { notPorts: ["79:81"] } })), []],
     [global(allow({}, { notProtocol: "UDP" })), [CLIENT, OTHER_POD, OUTSIDE]],
     [global(allow({}, { notProtocol: 6 })), []],
@@ -95,7 +120,10 @@ test("rules match by each of their fields", () => {
   ];
   for (const [policy, who] of rows) {
     const allows = world([policy]);
-    expect([policy, [CLIENT, OTHER_POD, OUTSIDE].filter((from) => allows(from, SERVER))]).toEqual([policy, who]);
+    expect([policy, [CLIENT, OTHER_POD, OUTSIDE].filter((from) => allows(from, SERVER))]).toEqual([
+      policy,
+      who,
+    ]);
   }
 });
 
@@ -104,7 +132,11 @@ test("ICMP is matched by type and code", () => {
   const timeExceeded = { protocol: 1, icmp: { type: 11, code: 1 } };
   const answers = (rule: object) => {
     const allows = world([global(allow({}, { protocol: "ICMP", ...rule }))]);
-    return [allows(CLIENT, SERVER, ping), allows(CLIENT, SERVER, timeExceeded), allows(CLIENT, SERVER)];
+    return [
+      allows(CLIENT, SERVER, ping),
+      allows(CLIENT, SERVER, timeExceeded),
+      allows(CLIENT, SERVER),
+    ];
   };
   expect(answers({ icmp: { type: 8 } })).toEqual([true, false, false]);
   expect(answers({ icmp: { type: 11, code: 0 } })).toEqual([false, false, false]);
@@ -132,16 +164,33 @@ test("the first policy by order decides, Log continues, and a tier ends with its
     const allows = world(policies, tiers);
     return [CLIENT, OUTSIDE].filter((from) => allows(from, SERVER));
   };
-  expect(who([global({ order: 2, ...allowAll }), global({ order: 1, ...deny })])).toEqual([OUTSIDE]);
-  expect(who([global({ order: 1, ...allowAll }), global({ order: 2, ...deny })])).toEqual([CLIENT, OUTSIDE]);
+  expect(who([global({ order: 2, ...allowAll }), global({ order: 1, ...deny })])).toEqual([
+    OUTSIDE,
+  ]);
+  expect(who([global({ order: 1, ...allowAll }), global({ order: 2, ...deny })])).toEqual([
+    CLIENT,
+    OUTSIDE,
+  ]);
 
   const security = { name: "security", order: 10 };
-  const passClient = { tier: "security", ingress: [{ action: "Pass" as const, source: { selector: "app == 'client'" } }] };
+  const passClient = {
+    tier: "security",
+    ingress: [{ action: "Pass" as const, source: { selector: "app == 'client'" } }],
+  };
   // Traffic that passes the last tier is allowed, as in Kubernetes without policies.
   expect(who([global(passClient)], [security])).toEqual([CLIENT]);
-  expect(who([global(passClient)], [{ ...security, defaultAction: "Pass" }])).toEqual([CLIENT, OUTSIDE]);
+  expect(who([global(passClient)], [{ ...security, defaultAction: "Pass" }])).toEqual([
+    CLIENT,
+    OUTSIDE,
+  ]);
   // Passed traffic reaches the Kubernetes policies in the next tier.
-  const closed = networkPolicy({ metadata: { name: "none", namespace: "x" }, spec: { policyTypes: ["Ingress"] } });
+  const closed = networkPolicy({
+    metadata: { name: "none", namespace: "x" },
+    spec: { policyTypes: ["Ingress"] },
+  });
   expect(who([global(passClient), closed], [security])).toEqual([]);
-  expect(who([global({ tier: "security", ...allowAll }), closed], [security])).toEqual([CLIENT, OUTSIDE]);
+  expect(who([global({ tier: "security", ...allowAll }), closed], [security])).toEqual([
+    CLIENT,
+    OUTSIDE,
+  ]);
 });

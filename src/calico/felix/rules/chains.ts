@@ -1,5 +1,5 @@
-// Renders policy chains and endpoint chains. "accept" only ends the current base chain, so egress and ingress are both
-// checked without packet marks.
+// Renders policy chains and endpoint chains. "accept" only ends the current base chain, so egress
+// and ingress are both checked without packet marks.
 import type { Family } from "../../../api/rules/ip.ts";
 import type { TierPolicies } from "../graph/graph.ts";
 import type { Direction, Policy, Rule } from "../model/types.ts";
@@ -10,19 +10,35 @@ import { hashOf, policyChain } from "./names.ts";
 const LOG = 'log prefix "calico-packet: "';
 
 /** `next` is the verdict that continues with the next tier. */
-function linesOf({ stage }: Policy, rules: readonly Rule[], family: Family, next: string): string[] {
-  const verdicts = { allow: stage === "untracked" ? "notrack accept" : "accept", deny: "drop", log: LOG, pass: next };
-  return rules.flatMap((rule) => matchLines(rule, family).map((match) => `${match} ${verdicts[rule.action]}`.trim()));
+function linesOf(
+  { stage }: Policy,
+  rules: readonly Rule[],
+  family: Family,
+  next: string,
+): string[] {
+  const verdicts = {
+    allow: stage === "untracked" ? "notrack accept" : "accept",
+    deny: "drop",
+    log: LOG,
+    pass: next,
+  };
+  return rules.flatMap((rule) =>
+    matchLines(rule, family).map((match) => `${match} ${verdicts[rule.action]}`.trim()),
+  );
 }
 
 export const hasPass = (rules: readonly Rule[]): boolean => rules.some((r) => r.action === "pass");
 
-/** Renders a policy's chains. A direction with Pass rules is inlined into the endpoint chains instead, because its next tier varies. */
+/**
+ * Renders a policy's chains. A direction with Pass rules is inlined into the endpoint chains
+ * instead, because its next tier varies.
+ */
 export function policyChains(policy: Policy, family: Family): Map<string, readonly string[]> {
   const chains = new Map<string, readonly string[]>();
   for (const direction of ["ingress", "egress"] as const) {
     const rules = policy[direction];
-    if (rules && !hasPass(rules)) chains.set(policyChain(direction, policy.name), linesOf(policy, rules, family, "return"));
+    if (rules && !hasPass(rules))
+      chains.set(policyChain(direction, policy.name), linesOf(policy, rules, family, "return"));
   }
   return chains;
 }
@@ -34,8 +50,8 @@ export interface EndpointChains {
 }
 
 /**
- * Renders one chain per tier. Their names are content hashes, so endpoints with the same policies share them. `defaultVerdict` is
- * the verdict if no tier decides.
+ * Renders one chain per tier. Their names are content hashes, so endpoints with the same policies
+ * share them. `defaultVerdict` is the verdict if no tier decides.
  */
 export function endpointChains(
   tiers: readonly TierPolicies[],
@@ -49,7 +65,9 @@ export function endpointChains(
   for (const { tier, policies } of [...tiers].reverse()) {
     const rules = policies.flatMap((policy) => {
       const policyRules = policy[direction]!;
-      return hasPass(policyRules) ? linesOf(policy, policyRules, family, next) : [`jump ${policyChain(direction, policy.name)}`];
+      return hasPass(policyRules)
+        ? linesOf(policy, policyRules, family, next)
+        : [`jump ${policyChain(direction, policy.name)}`];
     });
     rules.push(tier.defaultAction === "deny" ? "drop" : next);
     const name = `${direction}-${hashOf(rules.join("\n"))}`;

@@ -1,4 +1,5 @@
-// The rules by which a FelixConfiguration forbids traffic for all pods, whatever their policies allow.
+// The rules by which a FelixConfiguration forbids traffic for all pods, whatever their policies
+// allow.
 import type { Family } from "../../../api/rules/ip.ts";
 import type { NftBase } from "../../../network/table.ts";
 
@@ -20,10 +21,27 @@ export function guardChains(
   { dropToHost, dropIpip, vxlanPort }: PodGuards,
 ): NftBase["chains"] {
   const from = `iifname "${bridge}"`;
-  const tunnels = [...(dropIpip ? [`${from} meta l4proto 4 drop`] : []), ...(vxlanPort ? [`${from} udp dport ${vxlanPort} drop`] : [])];
-  const input = [...(family === "IPv6" ? [`${ndpMatch} accept`] : []), "ct state established,related accept", `${from} drop`];
+  const tunnels = [
+    ...(dropIpip ? [`${from} meta l4proto 4 drop`] : []),
+    ...(vxlanPort ? [`${from} udp dport ${vxlanPort} drop`] : []),
+  ];
+  const input = [
+    ...(family === "IPv6" ? [`${ndpMatch} accept`] : []),
+    "ct state established,related accept",
+    `${from} drop`,
+  ];
   return [
-    ...(dropToHost ? [{ name: "pods-to-host", hook: "filter hook input priority filter + 1", rules: input }] : []),
-    ...(tunnels.length > 0 ? [{ name: "pod-tunnels", hook: "filter hook prerouting priority mangle + 1", rules: tunnels }] : []),
+    ...(dropToHost
+      ? [{ name: "pods-to-host", hook: "filter hook input priority filter + 1", rules: input }]
+      : []),
+    ...(tunnels.length > 0
+      ? [
+          {
+            name: "pod-tunnels",
+            hook: "filter hook prerouting priority mangle + 1",
+            rules: tunnels,
+          },
+        ]
+      : []),
   ];
 }

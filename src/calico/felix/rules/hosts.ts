@@ -15,7 +15,10 @@ export interface FailsafePort {
 }
 
 export interface Tunnels {
-  /** The nodes' addresses, which VXLAN and IP-in-IP are limited to. WireGuard authenticates its peers itself. */
+  /**
+   * The nodes' addresses, which VXLAN and IP-in-IP are limited to. WireGuard authenticates its
+   * peers itself.
+   */
   readonly peers: readonly Address[];
   readonly vxlanPort: number | undefined;
   readonly ipip: boolean;
@@ -35,15 +38,52 @@ interface Hook {
   readonly hook: string;
 }
 
-/** The base chains for host endpoints. Their priorities place them after the base chains for pods. */
+/**
+ * The base chains for host endpoints. Their priorities place them after the base chains for pods.
+ */
 const hooks: readonly Hook[] = [
-  { name: "host-raw-in", stage: "untracked", direction: "ingress", hook: "filter hook prerouting priority raw + 1" },
-  { name: "host-raw-out", stage: "untracked", direction: "egress", hook: "filter hook output priority raw + 1" },
-  { name: "host-pre-dnat", stage: "preDnat", direction: "ingress", hook: "filter hook prerouting priority mangle" },
-  { name: "host-in", stage: "local", direction: "ingress", hook: "filter hook input priority filter + 2" },
-  { name: "host-out", stage: "local", direction: "egress", hook: "filter hook output priority filter + 2" },
-  { name: "host-forward-in", stage: "forward", direction: "ingress", hook: "filter hook forward priority filter + 2" },
-  { name: "host-forward-out", stage: "forward", direction: "egress", hook: "filter hook forward priority filter + 3" },
+  {
+    name: "host-raw-in",
+    stage: "untracked",
+    direction: "ingress",
+    hook: "filter hook prerouting priority raw + 1",
+  },
+  {
+    name: "host-raw-out",
+    stage: "untracked",
+    direction: "egress",
+    hook: "filter hook output priority raw + 1",
+  },
+  {
+    name: "host-pre-dnat",
+    stage: "preDnat",
+    direction: "ingress",
+    hook: "filter hook prerouting priority mangle",
+  },
+  {
+    name: "host-in",
+    stage: "local",
+    direction: "ingress",
+    hook: "filter hook input priority filter + 2",
+  },
+  {
+    name: "host-out",
+    stage: "local",
+    direction: "egress",
+    hook: "filter hook output priority filter + 2",
+  },
+  {
+    name: "host-forward-in",
+    stage: "forward",
+    direction: "ingress",
+    hook: "filter hook forward priority filter + 2",
+  },
+  {
+    name: "host-forward-out",
+    stage: "forward",
+    direction: "egress",
+    hook: "filter hook forward priority filter + 3",
+  },
 ];
 
 const linkOf = (direction: Direction) => (direction === "ingress" ? "iif" : "oif");
@@ -53,32 +93,52 @@ const wildcardChain = (name: string) => `any-${name}`;
 const IPIP = 4;
 
 /** @param remoteAddress the nftables expression for the remote address, such as "ip saddr" */
-function tunnelRules(family: Family, remoteAddress: string, { peers, vxlanPort, ipip, wireguardPorts }: Tunnels): string[] {
-  const addresses = [...new Set(peers.filter((peer) => peer.family === family).map(formatAddress))].sort();
-  const protocols = [...(vxlanPort ? [`udp dport ${vxlanPort}`] : []), ...(ipip && family === "IPv4" ? [`meta l4proto ${IPIP}`] : [])];
+function tunnelRules(
+  family: Family,
+  remoteAddress: string,
+  { peers, vxlanPort, ipip, wireguardPorts }: Tunnels,
+): string[] {
+  const addresses = [
+    ...new Set(peers.filter((peer) => peer.family === family).map(formatAddress)),
+  ].sort();
+  const protocols = [
+    ...(vxlanPort ? [`udp dport ${vxlanPort}`] : []),
+    ...(ipip && family === "IPv4" ? [`meta l4proto ${IPIP}`] : []),
+  ];
   return [
-    ...(addresses.length > 0 ? protocols.map((protocol) => `${protocol} ${remoteAddress} ${oneOf(addresses)} accept`) : []),
+    ...(addresses.length > 0
+      ? protocols.map((protocol) => `${protocol} ${remoteAddress} ${oneOf(addresses)} accept`)
+      : []),
     ...wireguardPorts.map((port) => `udp dport ${port} accept`),
   ];
 }
 
-function failsafeRules(family: Family, { stage, direction }: Hook, { inbound, outbound, tunnels }: Failsafe): string[] {
+function failsafeRules(
+  family: Family,
+  { stage, direction }: Hook,
+  { inbound, outbound, tunnels }: Failsafe,
+): string[] {
   const remoteAddress = `${family === "IPv4" ? "ip" : "ip6"} ${direction === "ingress" ? "saddr" : "daddr"}`;
   const lines = (ports: readonly FailsafePort[], side: "sport" | "dport") =>
     (["tcp", "udp"] as const).flatMap((protocol) => {
       const protocolPorts = ports.filter((p) => p.protocol === protocol);
       const unrestricted = protocolPorts.filter(({ net }) => !net).map(({ port }) => String(port));
       return [
-        ...(unrestricted.length > 0 ? [`${protocol} ${side} ${oneOf([...new Set(unrestricted)])} accept`] : []),
+        ...(unrestricted.length > 0
+          ? [`${protocol} ${side} ${oneOf([...new Set(unrestricted)])} accept`]
+          : []),
         ...protocolPorts.flatMap(({ net, port }) => {
           if (net?.family !== family) return [];
-          return [`${net.prefix === 0 ? "" : `${remoteAddress} ${networkText(net)} `}${protocol} ${side} ${port} accept`];
+          return [
+            `${net.prefix === 0 ? "" : `${remoteAddress} ${networkText(net)} `}${protocol} ${side} ${port} accept`,
+          ];
         }),
       ];
     });
   if (stage === "forward") return [];
   const [forward, reverse] = direction === "ingress" ? [inbound, outbound] : [outbound, inbound];
-  if (stage === "local" && tunnels) return [...lines(forward, "dport"), ...tunnelRules(family, remoteAddress, tunnels)];
+  if (stage === "local" && tunnels)
+    return [...lines(forward, "dport"), ...tunnelRules(family, remoteAddress, tunnels)];
   // Without conntrack, replies can only be recognized by their source port.
   return [...lines(forward, "dport"), ...(stage === "untracked" ? lines(reverse, "sport") : [])];
 }
@@ -91,7 +151,9 @@ export function hostBase(
   failsafe: Failsafe,
 ): Required<Omit<NftBase, "sets">> {
   return {
-    maps: Object.fromEntries(hooks.map(({ name }) => [`${name}-by-link`, "{ type ifname : verdict; }"])),
+    maps: Object.fromEntries(
+      hooks.map(({ name }) => [`${name}-by-link`, "{ type ifname : verdict; }"]),
+    ),
     chains: hooks.flatMap((h) => {
       const link = linkOf(h.direction);
       return [
@@ -102,7 +164,9 @@ export function hostBase(
           rules: [
             `${link} lo accept`,
             ...(family === "IPv6" ? [`${ndpMatch} accept`] : []),
-            ...(h.stage === "untracked" ? [] : ["ct state established,related accept", "ct state untracked accept"]),
+            ...(h.stage === "untracked"
+              ? []
+              : ["ct state established,related accept", "ct state untracked accept"]),
             // Pod traffic is covered by the pods' policies.
             ...(bridge ? [`${link}name "${bridge}" accept`] : []),
             ...failsafeRules(family, h, failsafe),
@@ -116,10 +180,16 @@ export function hostBase(
 }
 
 /** Empty wildcard chains, which allow everything while there is no wildcard endpoint. */
-export const emptyWildcardChains: NftFragment = { chains: new Map(hooks.map(({ name }) => [wildcardChain(name), []])) };
+export const emptyWildcardChains: NftFragment = {
+  chains: new Map(hooks.map(({ name }) => [wildcardChain(name), []])),
+};
 
 /** Renders a host endpoint's dispatch entries and chains for all stages. */
-export function hostPiece(graph: Graph, key: string, family: Family): { piece: NftFragment; stageChains: EndpointChains[] } | undefined {
+export function hostPiece(
+  graph: Graph,
+  key: string,
+  family: Family,
+): { piece: NftFragment; stageChains: EndpointChains[] } | undefined {
   const host = graph.member(key)?.host;
   if (!host) return undefined;
   const stageChains: EndpointChains[] = [];
@@ -130,7 +200,9 @@ export function hostPiece(graph: Graph, key: string, family: Family): { piece: N
     // If no policy applies, only traffic to or from the host itself (the "local" stage) is denied.
     const isLocalStage = stage === "local";
     const rendered = endpointChains(
-      isLocalStage || stage === "forward" ? tiers : tiers.map((t) => ({ ...t, tier: { ...t.tier, defaultAction: "pass" } })),
+      isLocalStage || stage === "forward"
+        ? tiers
+        : tiers.map((t) => ({ ...t, tier: { ...t.tier, defaultAction: "pass" } })),
       direction,
       family,
       isLocalStage && !host.defaultAllow ? "drop" : "accept",

@@ -20,8 +20,12 @@ type Alternatives = readonly (readonly string[])[];
 const always: Alternatives = [[]];
 const matchesNothing: Alternatives = [];
 
-/** The logical AND of two lists of alternatives: each alternative of `a` combined with each alternative of `b`. */
-const crossProduct = (a: Alternatives, b: Alternatives): Alternatives => a.flatMap((x) => b.map((y) => [...x, ...y]));
+/**
+ * The logical AND of two lists of alternatives: each alternative of `a` combined with each
+ * alternative of `b`.
+ */
+const crossProduct = (a: Alternatives, b: Alternatives): Alternatives =>
+  a.flatMap((x) => b.map((y) => [...x, ...y]));
 
 const keywords = {
   IPv4: { ip: "ip", icmp: "icmp", other: "icmpv6" },
@@ -30,19 +34,29 @@ const keywords = {
 
 /** Whether a selector can match network sets. */
 export const selectsNetworks = (selector: Selector): boolean =>
-  !(selector.op === "in" && selector.key === ORCHESTRATOR && selector.values.every((v) => v === KUBERNETES)) &&
+  !(
+    selector.op === "in" &&
+    selector.key === ORCHESTRATOR &&
+    selector.values.every((v) => v === KUBERNETES)
+  ) &&
   !(selector.op === "in" && selector.key === SERVICE) &&
   !(selector.op === "and" && selector.terms.some((t) => !selectsNetworks(t)));
 
 const matchesAnyAddress = (net: { prefix: number }) => net.prefix === 0;
 
-function netMatches({ nets, notNets = [] }: EntityMatch, family: Family, address: string): Alternatives {
+function netMatches(
+  { nets, notNets = [] }: EntityMatch,
+  family: Family,
+  address: string,
+): Alternatives {
   const included = nets && withoutNestedNetworks(nets, family);
   const excluded = withoutNestedNetworks(notNets, family);
   if (included?.length === 0 || excluded.some(matchesAnyAddress)) return matchesNothing;
   return [
     [
-      ...(included && !included.some(matchesAnyAddress) ? [`${address} ${oneOf(included.map(networkText))}`] : []),
+      ...(included && !included.some(matchesAnyAddress)
+        ? [`${address} ${oneOf(included.map(networkText))}`]
+        : []),
       ...(excluded.length > 0 ? [`${address} != ${oneOf(excluded.map(networkText))}`] : []),
     ],
   ];
@@ -50,11 +64,17 @@ function netMatches({ nets, notNets = [] }: EntityMatch, family: Family, address
 
 function notSelectorMatches({ notSelector }: EntityMatch, address: string): Alternatives {
   if (!notSelector) return always;
-  const negated = [addressSet(notSelector), ...(selectsNetworks(notSelector) ? [networkSet(notSelector)] : [])];
+  const negated = [
+    addressSet(notSelector),
+    ...(selectsNetworks(notSelector) ? [networkSet(notSelector)] : []),
+  ];
   return [negated.map((set) => `${address} != @${set}`)];
 }
 
-/** Named ports resolve against the selected endpoints. A network set has no named ports, even if it contains a pod's address. */
+/**
+ * Named ports resolve against the selected endpoints. A network set has no named ports, even if it
+ * contains a pod's address.
+ */
 function selectorAndPortMatches(entity: EntityMatch, address: string, port: string): Alternatives {
   const { selector, ports, notPorts = [] } = entity;
   const all = portMatches(entity, address, port);
@@ -62,12 +82,25 @@ function selectorAndPortMatches(entity: EntityMatch, address: string, port: stri
   const endpoints = crossProduct([[`${address} @${addressSet(selector)}`]], all);
   if (!selectsNetworks(selector)) return endpoints;
   const numbers = (list: typeof notPorts) => list.filter((p) => typeof p !== "string");
-  const noEndpoint = notPorts.some((p) => typeof p === "string") ? [`${address} != @${addressSet(selector)}`] : [];
-  const numbered = portMatches({ ...(ports ? { ports: numbers(ports) } : {}), notPorts: numbers(notPorts) }, address, port);
-  return [...endpoints, ...crossProduct([[`${address} @${networkSet(selector)}`, ...noEndpoint]], numbered)];
+  const noEndpoint = notPorts.some((p) => typeof p === "string")
+    ? [`${address} != @${addressSet(selector)}`]
+    : [];
+  const numbered = portMatches(
+    { ...(ports ? { ports: numbers(ports) } : {}), notPorts: numbers(notPorts) },
+    address,
+    port,
+  );
+  return [
+    ...endpoints,
+    ...crossProduct([[`${address} @${networkSet(selector)}`, ...noEndpoint]], numbered),
+  ];
 }
 
-function portMatches({ ports, notPorts = [] }: EntityMatch, address: string, port: string): Alternatives {
+function portMatches(
+  { ports, notPorts = [] }: EntityMatch,
+  address: string,
+  port: string,
+): Alternatives {
   const parts = (all: NonNullable<EntityMatch["ports"]>) => ({
     numbers: mergeRanges(all.filter((p) => typeof p !== "string")).map(rangeText),
     names: all.filter((p) => typeof p === "string"),
@@ -76,7 +109,10 @@ function portMatches({ ports, notPorts = [] }: EntityMatch, address: string, por
   let alternatives = always;
   if (ports) {
     const { numbers, names } = parts(ports);
-    alternatives = [...(numbers.length > 0 ? [[`${port} ${oneOf(numbers)}`]] : []), ...names.map((n) => [`${named} @${portSet(n)}`])];
+    alternatives = [
+      ...(numbers.length > 0 ? [[`${port} ${oneOf(numbers)}`]] : []),
+      ...names.map((n) => [`${named} @${portSet(n)}`]),
+    ];
   }
   const negated = parts(notPorts);
   return crossProduct(alternatives, [
@@ -87,7 +123,8 @@ function portMatches({ ports, notPorts = [] }: EntityMatch, address: string, por
   ]);
 }
 
-const hasPorts = (entity: EntityMatch | undefined) => entity?.ports !== undefined || (entity?.notPorts?.length ?? 0) > 0;
+const hasPorts = (entity: EntityMatch | undefined) =>
+  entity?.ports !== undefined || (entity?.notPorts?.length ?? 0) > 0;
 
 function protocolMatches(rule: Rule, family: Family): Alternatives {
   const { icmp, other } = keywords[family];
@@ -95,7 +132,8 @@ function protocolMatches(rule: Rule, family: Family): Alternatives {
   if (rule.protocol === protocols[other]) return matchesNothing;
   const matches: string[] = [];
   if (rule.protocol !== undefined) matches.push(`meta l4proto ${rule.protocol}`);
-  else if (hasPorts(rule.source) || hasPorts(rule.destination)) matches.push(`meta l4proto ${oneOf(protocolsWithPorts.map(String))}`);
+  else if (hasPorts(rule.source) || hasPorts(rule.destination))
+    matches.push(`meta l4proto ${oneOf(protocolsWithPorts.map(String))}`);
   if (rule.notProtocol !== undefined) matches.push(`meta l4proto != ${rule.notProtocol}`);
   const icmpMatches = ({ type, code }: IcmpMatch) => [
     ...(type === undefined ? [] : [`${icmp} type ${type}`]),
@@ -127,7 +165,10 @@ export function matchLines(rule: Rule, family: Family): string[] {
     const address = `${keywords[family].ip} ${end}addr`;
     alternatives = crossProduct(alternatives, netMatches(entity, family, address));
     alternatives = crossProduct(alternatives, notSelectorMatches(entity, address));
-    alternatives = crossProduct(alternatives, selectorAndPortMatches(entity, address, `th ${end}port`));
+    alternatives = crossProduct(
+      alternatives,
+      selectorAndPortMatches(entity, address, `th ${end}port`),
+    );
   }
   return alternatives.map((matches) => matches.join(" "));
 }

@@ -3,9 +3,13 @@ import { createHash } from "node:crypto";
 import { format, type Selector } from "../model/selector.ts";
 import type { Direction } from "../model/types.ts";
 
-export const hashOf = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 16);
+export const hashOf = (text: string): string =>
+  createHash("sha256").update(text).digest("hex").slice(0, 16);
 
-/** The names of a selector's two nftables sets: one for endpoint addresses, and one for the CIDRs of network sets. */
+/**
+ * The names of a selector's two nftables sets: one for endpoint addresses, and one for the CIDRs of
+ * network sets.
+ */
 export const addressSet = (selector: Selector): string => `s-${hashOf(format(selector))}`;
 export const networkSet = (selector: Selector): string => `n-${hashOf(format(selector))}`;
 /** The set of (address, protocol, port) tuples for a named port. */

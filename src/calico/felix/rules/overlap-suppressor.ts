@@ -1,4 +1,5 @@
-// Incrementally tracks which CIDRs of a set are not contained in a larger CIDR, because nftables interval sets reject overlaps.
+// Incrementally tracks which CIDRs of a set are not contained in a larger CIDR, because nftables
+// interval sets reject overlaps.
 import { addressBits, type Family, type Network } from "../../../api/rules/ip.ts";
 import { networkText } from "./networks.ts";
 
@@ -14,14 +15,18 @@ interface Node {
 
 function wordsOf({ family, base }: Network): Int32Array {
   if (family === "IPv4") return Int32Array.of(Number(base));
-  return Int32Array.from({ length: 4 }, (_, i) => Number(BigInt.asIntN(32, base >> BigInt(96 - 32 * i))));
+  return Int32Array.from({ length: 4 }, (_, i) =>
+    Number(BigInt.asIntN(32, base >> BigInt(96 - 32 * i))),
+  );
 }
 
-const bitOf = (words: Int32Array, at: number): 0 | 1 => ((words[at >> 5]! >>> (31 - (at & 31))) & 1) as 0 | 1;
+const bitOf = (words: Int32Array, at: number): 0 | 1 =>
+  ((words[at >> 5]! >>> (31 - (at & 31))) & 1) as 0 | 1;
 
 /** Returns the length of the common prefix, up to `limit`. */
 function commonPrefixLength(a: Int32Array, b: Int32Array, limit: number): number {
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return Math.min(limit, 32 * i + Math.clz32(a[i]! ^ b[i]!));
+  for (let i = 0; i < a.length; i++)
+    if (a[i] !== b[i]) return Math.min(limit, 32 * i + Math.clz32(a[i]! ^ b[i]!));
   return limit;
 }
 
@@ -54,7 +59,12 @@ export class OverlapSuppressor {
     const found = new Map<number | string, Network>();
     for (const network of networks)
       if (network.family === this.#family)
-        found.set(this.#family === "IPv4" ? Number(network.base) * 64 + network.prefix : `${network.base}/${network.prefix}`, network);
+        found.set(
+          this.#family === "IPv4"
+            ? Number(network.base) * 64 + network.prefix
+            : `${network.base}/${network.prefix}`,
+          network,
+        );
     return found;
   }
 
@@ -111,10 +121,18 @@ export class OverlapSuppressor {
       from.children[side] = created;
       return created;
     }
-    const shared = commonPrefixLength(words, next.words, Math.min(network.prefix, next.network.prefix));
+    const shared = commonPrefixLength(
+      words,
+      next.words,
+      Math.min(network.prefix, next.network.prefix),
+    );
     if (shared === next.network.prefix) return next;
     const host = BigInt(addressBits(this.#family) - shared);
-    const created = this.#node({ family: this.#family, base: (network.base >> host) << host, prefix: shared });
+    const created = this.#node({
+      family: this.#family,
+      base: (network.base >> host) << host,
+      prefix: shared,
+    });
     created.children[bitOf(next.words, shared)] = next;
     from.children[side] = created;
     return created;

@@ -9,7 +9,12 @@ import { isAllowed } from "../graph/verdict.ts";
 import { protocols } from "../model/types.ts";
 import { PacketFilter } from "../testing/packets.ts";
 import { arbitraryPolicy } from "../testing/random.ts";
-import { type ConnectionAttempt, type ModelPod, mayConnect, type World } from "../testing/reference.ts";
+import {
+  type ConnectionAttempt,
+  type ModelPod,
+  mayConnect,
+  type World,
+} from "../testing/reference.ts";
 import { PolicyTable } from "./policy-table.ts";
 
 const namespaces = { x: { team: "red" }, y: { team: "blue" }, z: {} };
@@ -74,10 +79,12 @@ const attempts: ConnectionAttempt[] = [...pods, OUTSIDE].flatMap((from) =>
   [...pods, OUTSIDE].flatMap((to) =>
     from === OUTSIDE && to === OUTSIDE
       ? []
-      : (["TCP/80", "TCP/81", "TCP/82", "TCP/443", "UDP/53", "UDP/80", "SCTP/80"] as const).map((text) => {
-          const [protocol, port] = text.split("/") as [ConnectionAttempt["protocol"], string];
-          return { from, to, protocol, port: Number(port) };
-        }),
+      : (["TCP/80", "TCP/81", "TCP/82", "TCP/443", "UDP/53", "UDP/80", "SCTP/80"] as const).map(
+          (text) => {
+            const [protocol, port] = text.split("/") as [ConnectionAttempt["protocol"], string];
+            return { from, to, protocol, port: Number(port) };
+          },
+        ),
   ),
 );
 const ipOf = (end: ModelPod | string) => (typeof end === "string" ? end : end.ip);
@@ -91,7 +98,9 @@ test("packets pass both nodes' rules exactly where the specification allows the 
         const table = new PolicyTable("IPv4", { name: "t", podNetworks: [`10.244.${i}.0/24`] });
         for (const p of wanted.map(networkPolicy)) graph.setPolicy(p.name, p);
         for (const pod of pods) {
-          const member = memberOfPod(podObject(pod), [namespaceLabels(pod.namespace, world.namespaces[pod.namespace])]);
+          const member = memberOfPod(podObject(pod), [
+            namespaceLabels(pod.namespace, world.namespaces[pod.namespace]),
+          ]);
           graph.setMember(`${pod.namespace}/${pod.name}`, member, pod.node === node);
         }
         table.update(graph, graph.takeChanges());
@@ -108,12 +117,20 @@ test("packets pass both nodes' rules exactly where the specification allows the 
           destinationPort: port,
           protocol: protocols[attempt.protocol.toLowerCase()]!,
         };
-        const hops = nodes.filter(({ node }) => [from, to].some((end) => typeof end !== "string" && end.node === node));
+        const hops = nodes.filter(({ node }) =>
+          [from, to].some((end) => typeof end !== "string" && end.node === node),
+        );
         const expected = mayConnect(attempt, world);
-        const passes = hops.every(({ filter }) => filter.passes(packet, "forward-egress", "forward-ingress"));
+        const passes = hops.every(({ filter }) =>
+          filter.passes(packet, "forward-egress", "forward-ingress"),
+        );
         const verdict = hops.every(({ graph }) => isAllowed(graph, { family: "IPv4", ...packet }));
         if (passes !== expected || verdict !== expected)
-          expect({ attempt, passes, verdict }).toEqual({ attempt, passes: expected, verdict: expected });
+          expect({ attempt, passes, verdict }).toEqual({
+            attempt,
+            passes: expected,
+            verdict: expected,
+          });
       }
     }),
     { numRuns: 30 },

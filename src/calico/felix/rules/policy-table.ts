@@ -4,7 +4,13 @@ import { deepEqual } from "../../../api/equal.ts";
 import { type Family, type Network, parseAddress } from "../../../api/rules/ip.ts";
 import type { ListedRoute } from "../../../network/kernel/routes.ts";
 import { type NftFragment, NftTable } from "../../../network/table.ts";
-import { type Changes, type EndpointPolicies, type Graph, portNamesOf, selectorsOf } from "../graph/graph.ts";
+import {
+  type Changes,
+  type EndpointPolicies,
+  type Graph,
+  portNamesOf,
+  selectorsOf,
+} from "../graph/graph.ts";
 import type { Selection } from "../graph/label-index.ts";
 import type { Direction } from "../model/types.ts";
 import { type BaseOptions, families, policyBase } from "./base.ts";
@@ -23,14 +29,20 @@ export interface PolicyTableOptions extends BaseOptions {
 export class PolicyTable {
   readonly family: Family;
   readonly table: NftTable;
-  /** Whether the table must exist. The IPv6 table is left out while nothing uses IPv6, because the kernel may lack it. */
+  /**
+   * Whether the table must exist. The IPv6 table is left out while nothing uses IPv6, because the
+   * kernel may lack it.
+   */
   needed: boolean;
   /** The endpoints that use each group of shared chains, by its dispatch verdict. */
   readonly #chainUsers = new Map<string, Set<string>>();
   readonly #chainsOf = new Map<string, readonly string[]>();
 
   /** The networks of each selection, by its ID. */
-  readonly #networks = new Map<string, { suppressor: OverlapSuppressor; members: ReadonlyMap<string, readonly Network[]> }>();
+  readonly #networks = new Map<
+    string,
+    { suppressor: OverlapSuppressor; members: ReadonlyMap<string, readonly Network[]> }
+  >();
 
   #base: BaseOptions;
   /** Host endpoints of this node. */
@@ -39,9 +51,15 @@ export class PolicyTable {
   constructor(family: Family, { name, podNetworks, ...base }: PolicyTableOptions) {
     this.family = family;
     const familyNetworks = podNetworks.filter((n) => n.includes(":") === (family === "IPv6"));
-    this.needed = family === "IPv4" || familyNetworks.length > 0 || (base.bridge !== undefined && !base.ipv4Only);
+    this.needed =
+      family === "IPv4" ||
+      familyNetworks.length > 0 ||
+      (base.bridge !== undefined && !base.ipv4Only);
     this.#base = { ...base, podNetworks: familyNetworks };
-    this.table = new NftTable({ family: families[family].ip, name }, policyBase(family, this.#base, false));
+    this.table = new NftTable(
+      { family: families[family].ip, name },
+      policyBase(family, this.#base, false),
+    );
   }
 
   /** Failsafe rules only exist while there is a host endpoint. */
@@ -69,17 +87,24 @@ export class PolicyTable {
 
   /** Applies the graph's changes. */
   update(graph: Graph, changes: Changes): void {
-    for (const name of changes.policies) this.table.set(`policy ${name}`, this.#policy(graph, name));
+    for (const name of changes.policies)
+      this.table.set(`policy ${name}`, this.#policy(graph, name));
     for (const key of changes.members) this.table.set(`member ${key}`, this.#member(graph, key));
     for (const key of changes.endpoints) {
       const endpointPolicies = graph.endpoint(key);
       this.#updateHost(key, endpointPolicies?.member.host !== undefined);
-      this.table.set(`endpoint ${key}`, this.#hosts.has(key) ? this.#host(graph, key) : this.#endpoint(key, endpointPolicies));
+      this.table.set(
+        `endpoint ${key}`,
+        this.#hosts.has(key) ? this.#host(graph, key) : this.#endpoint(key, endpointPolicies),
+      );
     }
     for (const selection of changes.networks) this.#updateNetworks(graph, selection);
   }
 
-  /** Updates a selection's CIDR set. All selected network sets are processed together, because their networks may overlap. */
+  /**
+   * Updates a selection's CIDR set. All selected network sets are processed together, because their
+   * networks may overlap.
+   */
   #updateNetworks(graph: Graph, selection: Selection): void {
     const { id, selector } = selection;
     const members = graph.networksOf(selection);
@@ -97,7 +122,12 @@ export class PolicyTable {
     const set = networkSet(selector);
     this.table.updateElements(
       `networks ${id}`,
-      new Map(Array.from(suppressor.takeChanges(), ([network, isIn]) => [`${set} ${network}`, isIn ? "" : undefined])),
+      new Map(
+        Array.from(suppressor.takeChanges(), ([network, isIn]) => [
+          `${set} ${network}`,
+          isIn ? "" : undefined,
+        ]),
+      ),
     );
   }
 
@@ -108,9 +138,11 @@ export class PolicyTable {
     const sets = new Map<string, string>();
     for (const selector of selectorsOf(policy)) {
       sets.set(addressSet(selector), `{ type ${address}; }`);
-      if (selectsNetworks(selector)) sets.set(networkSet(selector), `{ type ${address}; flags interval; }`);
+      if (selectsNetworks(selector))
+        sets.set(networkSet(selector), `{ type ${address}; flags interval; }`);
     }
-    for (const port of portNamesOf(policy)) sets.set(portSet(port), `{ type ${address} . inet_proto . inet_service; }`);
+    for (const port of portNamesOf(policy))
+      sets.set(portSet(port), `{ type ${address} . inet_proto . inet_service; }`);
     return { sets, chains: policyChains(policy, this.family) };
   }
 
@@ -125,9 +157,11 @@ export class PolicyTable {
     this.needed = true;
     const elements = new Map<string, string>();
     for (const address of addresses) {
-      for (const selector of graph.ipSetSelectorsOf(key)) elements.set(`${addressSet(selector)} ${address}`, "");
+      for (const selector of graph.ipSetSelectorsOf(key))
+        elements.set(`${addressSet(selector)} ${address}`, "");
       for (const { name, protocol, port } of member.ports ?? [])
-        if (graph.usesPort(name)) elements.set(`${portSet(name)} ${address} . ${protocol} . ${port}`, "");
+        if (graph.usesPort(name))
+          elements.set(`${portSet(name)} ${address} . ${protocol} . ${port}`, "");
     }
     return { elements };
   }
@@ -161,7 +195,8 @@ export class PolicyTable {
     const hasPolicies = Object.values(rendered).some((f) => f.chains.size > 0);
     const elements = new Map<string, string>();
     for (const address of this.#addresses(endpointPolicies.member.addresses)) {
-      for (const [map, { verdict }] of Object.entries(rendered)) elements.set(`${map}-endpoint ${address}`, verdict);
+      for (const [map, { verdict }] of Object.entries(rendered))
+        elements.set(`${map}-endpoint ${address}`, verdict);
       if (!hasPolicies) continue;
       elements.set(`policed ${address}`, "");
       elements.set(`itself ${address} . ${address}`, "");

@@ -14,27 +14,50 @@ export interface CalicoFixture {
   filter: PacketFilter;
 }
 
-function memberOf({ namespace = "", account = "", labels, nets, ports = {} }: ModelEndpoint, { namespaces, accounts }: CalicoWorld) {
-  const inherited = [namespaceLabels(namespace, namespaces[namespace]), serviceAccountLabelsOf(account, accounts[account])];
+function memberOf(
+  { namespace = "", account = "", labels, nets, ports = {} }: ModelEndpoint,
+  { namespaces, accounts }: CalicoWorld,
+) {
+  const inherited = [
+    namespaceLabels(namespace, namespaces[namespace]),
+    serviceAccountLabelsOf(account, accounts[account]),
+  ];
   const named = Object.entries(ports).map(([name, text]) => {
     const [protocol, port] = text.split("/") as [string, string];
     return { name, protocol: protocols[protocol.toLowerCase()]!, port: Number(port) };
   });
-  return { labels: [...inherited, { ...labels, "projectcalico.org/orchestrator": "k8s" }], addresses: nets, ports: named };
+  return {
+    labels: [...inherited, { ...labels, "projectcalico.org/orchestrator": "k8s" }],
+    addresses: nets,
+    ports: named,
+  };
 }
 
-/** An entry is a host endpoint if it has an interface, a pod if it has an account, and otherwise a network set. */
+/**
+ * An entry is a host endpoint if it has an interface, a pod if it has an account, and otherwise a
+ * network set.
+ */
 export function buildCalico(world: CalicoWorld, failsafe?: Failsafe): CalicoFixture {
   const graph = new Graph();
-  const table = new PolicyTable("IPv4", { name: "t", podNetworks: ["10.244.0.0/24"], ...(failsafe ? { failsafe } : {}) });
+  const table = new PolicyTable("IPv4", {
+    name: "t",
+    podNetworks: ["10.244.0.0/24"],
+    ...(failsafe ? { failsafe } : {}),
+  });
   for (const { name, order, defaultAction } of world.tiers)
     graph.setTier(name, tierOf({ metadata: { name }, spec: { order, defaultAction } }));
-  for (const policy of world.policies.map((p) => calicoPolicy(resourceOf(p)))) graph.setPolicy(policy.name, policy);
+  for (const policy of world.policies.map((p) => calicoPolicy(resourceOf(p))))
+    graph.setPolicy(policy.name, policy);
   for (const [i, end] of world.endpoints.entries()) {
     const { namespace, labels, nets, interfaceName, open } = end;
     const metadata = { name: `e${i}`, labels };
     if (interfaceName) {
-      const spec = { node: "n", interfaceName, expectedIPs: nets, profiles: open ? ["projectcalico-default-allow"] : [] };
+      const spec = {
+        node: "n",
+        interfaceName,
+        expectedIPs: nets,
+        profiles: open ? ["projectcalico-default-allow"] : [],
+      };
       graph.setMember(`host ${i}`, hostEndpointMember({ metadata, spec }), true);
     } else if (end.account !== undefined) graph.setMember(`pod ${i}`, memberOf(end, world), true);
     else {

@@ -45,7 +45,10 @@ const names = Object.keys(readers).map((f) => f.replace(/[&()|]/g, "\\$&"));
 const fieldPattern = new RegExp(`^(${names.join("|")})(?= )`);
 const VALUE = /^(@\S+|\{ [^}]* \}|"[^"]*"|[^ ]+)/;
 
-/** Whether a packet field matches `wanted`, which is a literal, a port range, a CIDR or a comma-separated list of conntrack states. */
+/**
+ * Whether a packet field matches `wanted`, which is a literal, a port range, a CIDR or a
+ * comma-separated list of conntrack states.
+ */
 function valueMatches(value: string, wanted: string): boolean {
   if (wanted === value || wanted.split(",").includes(value)) return true;
   const range = /^(\d+)-(\d+)$/.exec(wanted);
@@ -74,7 +77,11 @@ function parse(rule: string): { matches: Match[]; verdict: string } {
   const matches: Match[] = [];
   for (;;) {
     const fields: Match["fields"][number][] = [];
-    for (let field = consume(fieldPattern); field !== undefined; field = consume(/^\. /) && consume(fieldPattern))
+    for (
+      let field = consume(fieldPattern);
+      field !== undefined;
+      field = consume(/^\. /) && consume(fieldPattern)
+    )
       fields.push(readers[field]!);
     if (fields.length === 0) return { matches, verdict: rest };
     if (consume(/^vmap /)) matches.push({ fields, map: consume(VALUE)!.slice(1) });
@@ -89,7 +96,10 @@ export class PacketFilter {
     this.#nft = nft;
   }
 
-  /** Whether none of the base chains drops the packet. The caller lists the chains in priority order. */
+  /**
+   * Whether none of the base chains drops the packet. The caller lists the chains in priority
+   * order.
+   */
   passes(packet: Packet, ...chains: string[]): boolean {
     let current = packet;
     for (const chain of chains) {
@@ -138,11 +148,14 @@ export class PacketFilter {
     const set = value.slice(1);
     if (this.#nft.elements.has(`${set} ${key}`)) return true;
     if (!this.#nft.sets.get(set)!.includes("interval")) return false;
-    return [...this.#nft.elements.keys()].some((id) => id.startsWith(`${set} `) && valueMatches(key, id.slice(set.length + 1)));
+    return [...this.#nft.elements.keys()].some(
+      (id) => id.startsWith(`${set} `) && valueMatches(key, id.slice(set.length + 1)),
+    );
   }
 
   #verdict(packet: Packet, text: string): Verdict {
-    if (text === "accept" || text === "notrack accept" || text === "drop" || text === "return") return text;
+    if (text === "accept" || text === "notrack accept" || text === "drop" || text === "return")
+      return text;
     if (text.startsWith("reject")) return "drop";
     if (text.startsWith("log ")) return undefined;
     const [verb, chain] = text.split(" ");

@@ -6,7 +6,10 @@ import type * as networkingV1 from "../../../api/gen/networking/v1.ts";
 const shortArray = <T>(item: fc.Arbitrary<T>, maxLength = 2) => fc.array(item, { maxLength });
 const maybe = <T>(item: fc.Arbitrary<T>) => fc.option(item, { nil: undefined });
 
-const expression = (key: string, values: readonly string[]): fc.Arbitrary<metaV1.LabelSelectorRequirement> =>
+const expression = (
+  key: string,
+  values: readonly string[],
+): fc.Arbitrary<metaV1.LabelSelectorRequirement> =>
   fc.oneof(
     fc.record({
       key: fc.constant(key),
@@ -18,7 +21,10 @@ const expression = (key: string, values: readonly string[]): fc.Arbitrary<metaV1
 
 const selector = (key: string, values: readonly string[]): fc.Arbitrary<metaV1.LabelSelector> =>
   fc.oneof(
-    { weight: 3, arbitrary: fc.constantFrom(...values).map((v) => ({ matchLabels: { [key]: v } })) },
+    {
+      weight: 3,
+      arbitrary: fc.constantFrom(...values).map((v) => ({ matchLabels: { [key]: v } })),
+    },
     { weight: 1, arbitrary: fc.constant({}) },
     { weight: 1, arbitrary: expression(key, values).map((e) => ({ matchExpressions: [e] })) },
   );
@@ -52,6 +58,11 @@ export function arbitraryPolicy(v: Vocabulary): fc.Arbitrary<networkingV1.Networ
     })
     .map(({ name, namespace, podSelector, ingress, egress, policyTypes }) => ({
       metadata: { name, namespace },
-      spec: { podSelector, policyTypes: [...policyTypes], ...(ingress ? { ingress } : {}), ...(egress ? { egress } : {}) },
+      spec: {
+        podSelector,
+        policyTypes: [...policyTypes],
+        ...(ingress ? { ingress } : {}),
+        ...(egress ? { egress } : {}),
+      },
     }));
 }

@@ -1,4 +1,5 @@
-// A reference model of Calico's policies, written from their documentation. It shares no code with the implementation.
+// A reference model of Calico's policies, written from their documentation. It shares no code with
+// the implementation.
 import type { CalicoPolicy } from "../convert/calico.ts";
 
 /** A selector's text, and its meaning as a function. */
@@ -87,7 +88,12 @@ function inNet(ip: string, net: string): boolean {
   return Math.floor(number(ip) / size) === Math.floor(number(base!) / size);
 }
 
-function isSelected(entity: ModelEntity, end: ModelEndpoint, policyNamespace: string | undefined, world: CalicoWorld): boolean {
+function isSelected(
+  entity: ModelEntity,
+  end: ModelEndpoint,
+  policyNamespace: string | undefined,
+  world: CalicoWorld,
+): boolean {
   const { namespaceSelector: namespaces, accounts, selector } = entity;
   const inNamespace =
     namespaces === "all()"
@@ -104,7 +110,12 @@ function isSelected(entity: ModelEntity, end: ModelEndpoint, policyNamespace: st
   return inNamespace && hasAccount && (!selector || selector.matches(end.labels));
 }
 
-function portMatches(wanted: number | string, port: number | undefined, protocol: string, endpoints: readonly ModelEndpoint[]): boolean {
+function portMatches(
+  wanted: number | string,
+  port: number | undefined,
+  protocol: string,
+  endpoints: readonly ModelEndpoint[],
+): boolean {
   if (port === undefined) return false;
   const [first, last = first] = String(wanted).split(":");
   if (/^\d+$/.test(first!)) return Number(first) <= port && port <= Number(last);
@@ -121,10 +132,18 @@ function entityMatches(
 ): boolean {
   if (!entity) return true;
   const endpoints = world.endpoints.filter(({ nets }) => nets.some((net) => inNet(ip, net)));
-  const { nets, notNets, selector, notSelector, namespaceSelector, accounts, ports, notPorts } = entity;
-  const hasSelector = selector ?? namespaceSelector ?? accounts ?? (policyNamespace === undefined ? undefined : notSelector);
+  const { nets, notNets, selector, notSelector, namespaceSelector, accounts, ports, notPorts } =
+    entity;
+  const hasSelector =
+    selector ??
+    namespaceSelector ??
+    accounts ??
+    (policyNamespace === undefined ? undefined : notSelector);
   const selected = hasSelector
-    ? endpoints.filter((end) => isSelected(entity, end, policyNamespace, world) && !notSelector?.matches(end.labels))
+    ? endpoints.filter(
+        (end) =>
+          isSelected(entity, end, policyNamespace, world) && !notSelector?.matches(end.labels),
+      )
     : endpoints;
   return (
     (!nets || nets.some((net) => inNet(ip, net))) &&
@@ -136,29 +155,59 @@ function entityMatches(
   );
 }
 
-function ruleMatches(rule: ModelRule, packet: ModelPacket, policyNamespace: string | undefined, world: CalicoWorld): boolean {
+function ruleMatches(
+  rule: ModelRule,
+  packet: ModelPacket,
+  policyNamespace: string | undefined,
+  world: CalicoWorld,
+): boolean {
   const isIcmp = (wanted: { type: number; code?: number }) =>
-    packet.icmp?.type === wanted.type && (wanted.code === undefined || packet.icmp.code === wanted.code);
+    packet.icmp?.type === wanted.type &&
+    (wanted.code === undefined || packet.icmp.code === wanted.code);
   return (
     (rule.protocol === undefined || rule.protocol === packet.protocol) &&
     rule.notProtocol !== packet.protocol &&
     (!rule.icmp || isIcmp(rule.icmp)) &&
     !(rule.notICMP && isIcmp(rule.notICMP)) &&
-    entityMatches(rule.source, packet.source, packet.sourcePort, packet.protocol, policyNamespace, world) &&
-    entityMatches(rule.destination, packet.destination, packet.destinationPort, packet.protocol, policyNamespace, world)
+    entityMatches(
+      rule.source,
+      packet.source,
+      packet.sourcePort,
+      packet.protocol,
+      policyNamespace,
+      world,
+    ) &&
+    entityMatches(
+      rule.destination,
+      packet.destination,
+      packet.destinationPort,
+      packet.protocol,
+      policyNamespace,
+      world,
+    )
   );
 }
 
 /** Whether a policy selects an endpoint. */
-const appliesTo = ({ namespace, selector, accountSelector }: ModelPolicy, end: ModelEndpoint, { accounts }: CalicoWorld) =>
+const appliesTo = (
+  { namespace, selector, accountSelector }: ModelPolicy,
+  end: ModelEndpoint,
+  { accounts }: CalicoWorld,
+) =>
   (namespace === undefined || namespace === end.namespace) &&
   selector.matches(end.labels) &&
   (!accountSelector || accountSelector.matches(accounts[end.account ?? ""] ?? {}));
 
 const inOrder = <T extends { name: string; order?: number }>(all: readonly T[]): T[] =>
-  all.toSorted((a, b) => (a.order ?? Number.MAX_VALUE) - (b.order ?? Number.MAX_VALUE) || (a.name < b.name ? -1 : 1));
+  all.toSorted(
+    (a, b) =>
+      (a.order ?? Number.MAX_VALUE) - (b.order ?? Number.MAX_VALUE) || (a.name < b.name ? -1 : 1),
+  );
 
-/** Evaluates the endpoint's policies for which `isIncluded` is true. Returns undefined if none decides. */
+/**
+ * Evaluates the endpoint's policies for which `isIncluded` is true. Returns undefined if none
+ * decides.
+ */
 export function decide(
   direction: "ingress" | "egress",
   end: ModelEndpoint,
@@ -168,7 +217,9 @@ export function decide(
 ): "Allow" | "Deny" | undefined {
   next: for (const tier of inOrder(world.tiers)) {
     const applicable = inOrder(
-      world.policies.filter((p) => p.tier === tier.name && p[direction] && isIncluded(p) && appliesTo(p, end, world)),
+      world.policies.filter(
+        (p) => p.tier === tier.name && p[direction] && isIncluded(p) && appliesTo(p, end, world),
+      ),
     );
     for (const policy of applicable)
       for (const rule of policy[direction]!) {
@@ -190,35 +241,55 @@ export interface ModelHost {
 }
 
 /** Whether a host endpoint allows a local or forwarded packet. */
-export function hostAllows({ world, end, ...failsafe }: ModelHost, packet: ModelPacket, path: "in" | "out" | "forward"): boolean {
+export function hostAllows(
+  { world, end, ...failsafe }: ModelHost,
+  packet: ModelPacket,
+  path: "in" | "out" | "forward",
+): boolean {
   const direction = path === "out" ? "egress" : "ingress";
-  const evaluate = (tiers: readonly ModelTier[], isIncluded: (stage: ModelPolicy["stage"]) => boolean) =>
-    decide(direction, end, packet, { ...world, tiers }, ({ stage }) => isIncluded(stage));
+  const evaluate = (
+    tiers: readonly ModelTier[],
+    isIncluded: (stage: ModelPolicy["stage"]) => boolean,
+  ) => decide(direction, end, packet, { ...world, tiers }, ({ stage }) => isIncluded(stage));
   // Untracked and pre-DNAT policies have no default deny.
   const passing = world.tiers.map((tier): ModelTier => ({ ...tier, defaultAction: "Pass" }));
-  const isFailsafe = (path === "out" ? failsafe.failsafeOut : failsafe.failsafeIn).includes(`${packet.protocol}/${packet.destinationPort}`);
+  const isFailsafe = (path === "out" ? failsafe.failsafeOut : failsafe.failsafeIn).includes(
+    `${packet.protocol}/${packet.destinationPort}`,
+  );
   if (!isFailsafe) {
     const untracked = evaluate(passing, (stage) => stage === "doNotTrack");
     if (untracked) return untracked === "Allow";
-    if (path !== "out" && evaluate(passing, (stage) => stage === "preDNAT") === "Deny") return false;
+    if (path !== "out" && evaluate(passing, (stage) => stage === "preDNAT") === "Deny")
+      return false;
   }
-  if (path === "forward") return evaluate(world.tiers, (stage) => stage === "applyOnForward") !== "Deny";
-  const last = isFailsafe ? "Allow" : evaluate(world.tiers, (stage) => stage === undefined || stage === "applyOnForward");
+  if (path === "forward")
+    return evaluate(world.tiers, (stage) => stage === "applyOnForward") !== "Deny";
+  const last = isFailsafe
+    ? "Allow"
+    : evaluate(world.tiers, (stage) => stage === undefined || stage === "applyOnForward");
   return last ? last === "Allow" : end.open === true;
 }
 
-const textOf = (expression: Expression | string | undefined) => (typeof expression === "object" ? expression.text : expression);
+const textOf = (expression: Expression | string | undefined) =>
+  typeof expression === "object" ? expression.text : expression;
 const omitUndefined = <T extends object>(fields: T): T =>
   Object.fromEntries(Object.entries(fields).filter(([, v]) => v !== undefined)) as T;
 
 const entityOf = (entity: ModelEntity | undefined) =>
   entity &&
   omitUndefined({
-    ...{ nets: entity.nets, notNets: entity.notNets, ports: entity.ports, notPorts: entity.notPorts },
+    ...{
+      nets: entity.nets,
+      notNets: entity.notNets,
+      ports: entity.ports,
+      notPorts: entity.notPorts,
+    },
     selector: textOf(entity.selector),
     notSelector: textOf(entity.notSelector),
     namespaceSelector: textOf(entity.namespaceSelector),
-    serviceAccounts: entity.accounts && omitUndefined({ names: entity.accounts.names, selector: textOf(entity.accounts.selector) }),
+    serviceAccounts:
+      entity.accounts &&
+      omitUndefined({ names: entity.accounts.names, selector: textOf(entity.accounts.selector) }),
   });
 
 /** Converts a model policy to the resource that a user would write. */
@@ -228,7 +299,12 @@ export function resourceOf({ name, namespace, stage, ...plan }: ModelPolicy): Ca
       omitUndefined({ ...rest, source: entityOf(source), destination: entityOf(destination) }),
     );
   const spec = omitUndefined({
-    ...{ tier: plan.tier, order: plan.order, selector: plan.selector.text, serviceAccountSelector: textOf(plan.accountSelector) },
+    ...{
+      tier: plan.tier,
+      order: plan.order,
+      selector: plan.selector.text,
+      serviceAccountSelector: textOf(plan.accountSelector),
+    },
     ...(stage ? { applyOnForward: true, [stage]: true } : {}),
     types: [...(plan.ingress ? ["Ingress"] : []), ...(plan.egress ? ["Egress"] : [])],
     ...{ ingress: rules(plan.ingress), egress: rules(plan.egress) },

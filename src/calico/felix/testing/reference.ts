@@ -1,4 +1,5 @@
-// A reference model of Kubernetes NetworkPolicy, written from its documentation. It shares only types with the implementation.
+// A reference model of Kubernetes NetworkPolicy, written from its documentation. It shares only
+// types with the implementation.
 import type * as metaV1 from "../../../api/gen/meta/v1.ts";
 import type * as networkingV1 from "../../../api/gen/networking/v1.ts";
 
@@ -26,7 +27,8 @@ export interface World {
 }
 
 function selects(selector: metaV1.LabelSelector, labels: Record<string, string>): boolean {
-  for (const [key, value] of Object.entries(selector.matchLabels ?? {})) if (labels[key] !== value) return false;
+  for (const [key, value] of Object.entries(selector.matchLabels ?? {}))
+    if (labels[key] !== value) return false;
   for (const { key, operator, values = [] } of selector.matchExpressions ?? []) {
     const value = labels[key];
     const meets = {
@@ -47,7 +49,12 @@ function inCidr(ip: string, cidr: string): boolean {
   return Math.floor(number(ip) / size) === Math.floor(number(base!) / size);
 }
 
-function peerMatches(peer: networkingV1.NetworkPolicyPeer, endpoint: ModelPod | string, policyNamespace: string, world: World): boolean {
+function peerMatches(
+  peer: networkingV1.NetworkPolicyPeer,
+  endpoint: ModelPod | string,
+  policyNamespace: string,
+  world: World,
+): boolean {
   if (peer.ipBlock) {
     const ip = typeof endpoint === "string" ? endpoint : endpoint.ip;
     return inCidr(ip, peer.ipBlock.cidr) && !peer.ipBlock.except?.some((e) => inCidr(ip, e));
@@ -59,28 +66,45 @@ function peerMatches(peer: networkingV1.NetworkPolicyPeer, endpoint: ModelPod | 
   return inNamespace && selects(peer.podSelector ?? {}, endpoint.labels);
 }
 
-function portMatches(port: networkingV1.NetworkPolicyPort, { to, protocol, port: actual }: ConnectionAttempt): boolean {
+function portMatches(
+  port: networkingV1.NetworkPolicyPort,
+  { to, protocol, port: actual }: ConnectionAttempt,
+): boolean {
   if ((port.protocol ?? "TCP") !== protocol) return false;
   if (port.port === undefined) return true;
-  if (typeof port.port === "string") return typeof to !== "string" && to.ports[port.port] === `${protocol}/${actual}`;
+  if (typeof port.port === "string")
+    return typeof to !== "string" && to.ports[port.port] === `${protocol}/${actual}`;
   return port.port <= actual && actual <= (port.endPort ?? port.port);
 }
 
-function allows(direction: "ingress" | "egress", attempt: ConnectionAttempt, world: World): boolean {
-  const [self, other] = direction === "ingress" ? [attempt.to, attempt.from] : [attempt.from, attempt.to];
+function allows(
+  direction: "ingress" | "egress",
+  attempt: ConnectionAttempt,
+  world: World,
+): boolean {
+  const [self, other] =
+    direction === "ingress" ? [attempt.to, attempt.from] : [attempt.from, attempt.to];
   if (typeof self === "string") return true;
   const type = direction === "ingress" ? "Ingress" : "Egress";
   const applicable = world.policies.filter(
     ({ metadata, spec }) =>
-      metadata.namespace === self.namespace && selects(spec.podSelector ?? {}, self.labels) && spec.policyTypes!.includes(type),
+      metadata.namespace === self.namespace &&
+      selects(spec.podSelector ?? {}, self.labels) &&
+      spec.policyTypes!.includes(type),
   );
   if (applicable.length === 0) return true;
   return applicable.some(({ metadata, spec }) =>
     (spec[direction] ?? []).some((rule) => {
-      const peers = ("from" in rule ? rule.from : "to" in rule ? (rule as networkingV1.NetworkPolicyEgressRule).to : undefined) ?? [];
+      const peers =
+        ("from" in rule
+          ? rule.from
+          : "to" in rule
+            ? (rule as networkingV1.NetworkPolicyEgressRule).to
+            : undefined) ?? [];
       const ports = rule.ports ?? [];
       return (
-        (peers.length === 0 || peers.some((p) => peerMatches(p, other, metadata.namespace!, world))) &&
+        (peers.length === 0 ||
+          peers.some((p) => peerMatches(p, other, metadata.namespace!, world))) &&
         (ports.length === 0 || ports.some((p) => portMatches(p, attempt)))
       );
     }),
@@ -89,4 +113,5 @@ function allows(direction: "ingress" | "egress", attempt: ConnectionAttempt, wor
 
 /** Both ends must allow a connection. A pod can always reach itself. */
 export const mayConnect = (attempt: ConnectionAttempt, world: World): boolean =>
-  attempt.from === attempt.to || (allows("egress", attempt, world) && allows("ingress", attempt, world));
+  attempt.from === attempt.to ||
+  (allows("egress", attempt, world) && allows("ingress", attempt, world));

@@ -22,7 +22,8 @@ export function affinityName(node: string, block: Network): string {
 /** Returns the name of the IPAMHandle object. */
 export const handleName = (handle: string): string => handle.toLowerCase();
 
-export const containerHandle = (network: string, containerId: string): string => `${network}.${containerId}`;
+export const containerHandle = (network: string, containerId: string): string =>
+  `${network}.${containerId}`;
 
 const BASE32 = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 
@@ -36,8 +37,15 @@ function base32(bytes: Uint8Array): string {
   return bits > 0 ? text + BASE32[(held << (5 - bits)) & 31] : text;
 }
 
-/** The labels for listing affinities. The node name is hashed, because it may be too long for a label. */
-export const affinityLabels = (node: string, type: string, block: Pick<Network, "family">): Record<string, string> => ({
+/**
+ * The labels for listing affinities. The node name is hashed, because it may be too long for a
+ * label.
+ */
+export const affinityLabels = (
+  node: string,
+  type: string,
+  block: Pick<Network, "family">,
+): Record<string, string> => ({
   "projectcalico.org/hostname-hash": base32(createHash("sha3-256").update(node).digest()),
   "projectcalico.org/affinity-type": type,
   "projectcalico.org/ip-version": block.family === "IPv4" ? "4" : "6",

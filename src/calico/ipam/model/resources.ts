@@ -1,4 +1,5 @@
-// The IPAM resources (projectcalico.org/v3). An upstream calico-node in the same cluster reads and writes the same objects.
+// The IPAM resources (projectcalico.org/v3). An upstream calico-node in the same cluster reads and
+// writes the same objects.
 import type { KubeObject } from "../../../api/object.ts";
 import { type Collection, collection } from "../../../client/resources.ts";
 
@@ -40,7 +41,10 @@ export interface BlockSpec {
   /** The free ordinals, least recently used first. */
   unallocated: readonly number[];
   attributes: readonly AllocationAttribute[];
-  /** Upstream starts it at a nanosecond timestamp, which loses precision as a JavaScript number. kubun never compares the value. */
+  /**
+   * Upstream starts it at a nanosecond timestamp, which loses precision as a JavaScript number.
+   * kubun never compares the value.
+   */
   sequenceNumber?: number;
   sequenceNumberForAllocation?: Readonly<Record<string, number>>;
   deleted?: boolean;
@@ -55,7 +59,9 @@ export interface BlockAffinity extends KubeObject {
     cidr: string;
     node: string;
     type?: string;
-    /** The affinity is written before its block, so that a node can find every block that it owns. */
+    /**
+     * The affinity is written before its block, so that a node can find every block that it owns.
+     */
     state: "confirmed" | "pending" | "pendingDeletion" | "";
     deleted: boolean;
   };
@@ -67,7 +73,12 @@ export interface IpamHandle extends KubeObject {
 }
 
 export interface IpamConfiguration extends KubeObject {
-  spec: { autoAllocateBlocks: boolean; strictAffinity: boolean; maxBlocksPerHost?: number; ipCooldownSeconds?: number };
+  spec: {
+    autoAllocateBlocks: boolean;
+    strictAffinity: boolean;
+    maxBlocksPerHost?: number;
+    ipCooldownSeconds?: number;
+  };
 }
 
 export interface IpReservation extends KubeObject {
@@ -81,5 +92,8 @@ export const ipPools = calicoCollection<IpPool>("ippools", "IPPool");
 export const ipamBlocks = calicoCollection<IpamBlock>("ipamblocks", "IPAMBlock");
 export const blockAffinities = calicoCollection<BlockAffinity>("blockaffinities", "BlockAffinity");
 export const ipamHandles = calicoCollection<IpamHandle>("ipamhandles", "IPAMHandle");
-export const ipamConfigurations = calicoCollection<IpamConfiguration>("ipamconfigurations", "IPAMConfiguration");
+export const ipamConfigurations = calicoCollection<IpamConfiguration>(
+  "ipamconfigurations",
+  "IPAMConfiguration",
+);
 export const ipReservations = calicoCollection<IpReservation>("ipreservations", "IPReservation");

@@ -1,5 +1,5 @@
-// A test host, started with `unshare --net`. It runs `kubun calico node` against an API server with two nodes and only
-// the crd.projectcalico.org CRDs, and prints the result.
+// A test host, started with `unshare --net`. It runs `kubun calico node` against an API server with
+// two nodes and only the crd.projectcalico.org CRDs, and prints the result.
 
 import { formatAddress } from "../../../api/rules/ip.ts";
 import { synthesizeV1Crd } from "../../../apiserver/customresources/kind/calico.ts";
@@ -37,7 +37,10 @@ for (const definition of calicoCrds) {
     metadata: { name: metadata.name },
     spec,
   });
-  await untilTrue(async () => (await server.call("GET", `/apis/${spec.group}/v1/${spec.names.plural}`)).code === 200);
+  await untilTrue(
+    async () =>
+      (await server.call("GET", `/apis/${spec.group}/v1/${spec.names.plural}`)).code === 200,
+  );
 }
 const api = datastoreTransport(direct, "crd.projectcalico.org/v1");
 await createDefaultPools(api, { CALICO_IPV4POOL_CIDR: "10.8.0.0/16" });
@@ -58,7 +61,9 @@ await resource(api, nodes).patch(
 const ipam = new Ipam(api);
 const own = formatAddress(await ipam.assign({ family: "IPv4", node: "n1", handle: "a" }));
 const other = formatAddress(await ipam.assign({ family: "IPv4", node: "n2", handle: "b" }));
-await resource(api, ipPools).patch("default-ipv4-ippool", "merge", { spec: { vxlanMode: "Always" } });
+await resource(api, ipPools).patch("default-ipv4-ippool", "merge", {
+  spec: { vxlanMode: "Always" },
+});
 
 const child = Bun.spawn([executable, "calico", "node", `--kubeconfig=${server.kubeconfig}`], {
   env: {
@@ -73,26 +78,47 @@ const child = Bun.spawn([executable, "calico", "node", `--kubeconfig=${server.ku
 /** Polls until the result is not empty. */
 const untilOutput = (poll: () => Promise<string>): Promise<string> =>
   until(String(poll), () => {
-    if (child.exitCode !== null) throw new Error(`calico node ended with exit code ${child.exitCode}`);
+    if (child.exitCode !== null)
+      throw new Error(`calico node ended with exit code ${child.exitCode}`);
     return poll();
   });
 const blackhole = await untilOutput(() => ip("route show type blackhole proto 108"));
 const overlay = await untilOutput(() => ip("route show dev vxlan.calico proto 80"));
-const nat = await untilOutput(async () => (await run(["nft", "list", "table", "ip", "calico-nat"])).stdout);
-const ready = await untilOutput(async () =>
-  (await fetch("http://127.0.0.1:9091/readyz").catch(() => undefined))?.status === 200 ? "ready" : "",
+const nat = await untilOutput(
+  async () => (await run(["nft", "list", "table", "ip", "calico-nat"])).stdout,
 );
-await untilOutput(async () => (await run(["nft", "list", "chain", "ip", "calico", "pods-to-host"])).stdout);
+const ready = await untilOutput(async () =>
+  (await fetch("http://127.0.0.1:9091/readyz").catch(() => undefined))?.status === 200
+    ? "ready"
+    : "",
+);
+await untilOutput(
+  async () => (await run(["nft", "list", "chain", "ip", "calico", "pods-to-host"])).stdout,
+);
 const { metadata } = await resource(api, nodes).get("n1");
 // Without a VXLAN pool, the device is removed and its address is released.
-await resource(api, ipPools).patch("default-ipv4-ippool", "merge", { spec: { vxlanMode: "Never" } });
+await resource(api, ipPools).patch("default-ipv4-ippool", "merge", {
+  spec: { vxlanMode: "Never" },
+});
 const left = await untilOutput(async () => {
   const { metadata: now } = await resource(api, nodes).get("n1");
-  const isGone = (await ip("link show vxlan.calico")) === "" && !now.annotations?.["projectcalico.org/IPv4VXLANTunnelAddr"];
+  const isGone =
+    (await ip("link show vxlan.calico")) === "" &&
+    !now.annotations?.["projectcalico.org/IPv4VXLANTunnelAddr"];
   return isGone ? `${(await ipam.addressesOf("vxlan-tunnel-addr-n1")).length} addresses` : "";
 });
 child.kill();
 process.stdout.write(
-  JSON.stringify({ own, other, blackhole, overlay, nat, ready, left, annotations: metadata.annotations, code: await child.exited }),
+  JSON.stringify({
+    own,
+    other,
+    blackhole,
+    overlay,
+    nat,
+    ready,
+    left,
+    annotations: metadata.annotations,
+    code: await child.exited,
+  }),
 );
 process.exit(0);

@@ -9,12 +9,27 @@ import type { AdmissionRequest } from "../../../apiserver/registry/registry.ts";
 import { admissionFlags, openAdmission, pluginNames } from "./admission-flags.ts";
 
 test("a disabled plugin neither mutates nor rejects", async () => {
-  const object = { apiVersion: "v1", kind: "Pod", metadata: { name: "a", namespace: "n" }, spec: { containers: [] } };
-  const request = { operation: "create", kind: { group: "", kind: "Pod" }, object, context: {} } as unknown as AdmissionRequest;
-  const source = { get: async () => undefined, metrics: new AdmissionMetrics() } as unknown as AdmissionSource;
+  const object = {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name: "a", namespace: "n" },
+    spec: { containers: [] },
+  };
+  const request = {
+    operation: "create",
+    kind: { group: "", kind: "Pod" },
+    object,
+    context: {},
+  } as unknown as AdmissionRequest;
+  const source = {
+    get: async () => undefined,
+    metrics: new AdmissionMetrics(),
+  } as unknown as AdmissionSource;
   const settings = withDefaults(apiServerOptions, {});
   const others = admissionPlugins.filter((name) => name !== "ServiceAccount");
-  await expect(new Admission(source, settings, { disabled: others }).admit(request)).rejects.toThrow('serviceaccount "default" not found');
+  await expect(
+    new Admission(source, settings, { disabled: others }).admit(request),
+  ).rejects.toThrow('serviceaccount "default" not found');
   const before = structuredClone(object);
   await new Admission(source, settings, { disabled: admissionPlugins }).admit(request);
   expect(object).toEqual(before);

@@ -10,14 +10,28 @@ export const encryptionFlags = {
     "FILE",
     "EncryptionConfiguration file: which resources are encrypted at rest in etcd, and how",
   ),
-  "encryption-provider-config-automatic-reload": bool(false, "reload --encryption-provider-config when it changes"),
+  "encryption-provider-config-automatic-reload": bool(
+    false,
+    "reload --encryption-provider-config when it changes",
+  ),
 };
 
-/** Opens the EncryptionConfiguration, or returns undefined if there is none. Throws a UsageError for an invalid file. */
-export async function openEncryption(o: Settings<typeof encryptionFlags>): Promise<Encryption | undefined> {
-  const { "encryption-provider-config": path, "encryption-provider-config-automatic-reload": reload } = o;
+/**
+ * Opens the EncryptionConfiguration, or returns undefined if there is none. Throws a UsageError for
+ * an invalid file.
+ */
+export async function openEncryption(
+  o: Settings<typeof encryptionFlags>,
+): Promise<Encryption | undefined> {
+  const {
+    "encryption-provider-config": path,
+    "encryption-provider-config-automatic-reload": reload,
+  } = o;
   if (!path) {
-    if (reload) throw new UsageError("--encryption-provider-config-automatic-reload must be set with --encryption-provider-config");
+    if (reload)
+      throw new UsageError(
+        "--encryption-provider-config-automatic-reload must be set with --encryption-provider-config",
+      );
     return undefined;
   }
   const { Encryption } = await import("../../../apiserver/encryption/mod.ts");

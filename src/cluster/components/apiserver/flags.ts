@@ -10,7 +10,12 @@ import { parseTokenFile } from "../../../apiserver/auth/authenticator.ts";
 import type { ApiServerOptions } from "../../../apiserver/mod.ts";
 import { type AuthorizationMode, apiServerOptions } from "../../../apiserver/model/settings.ts";
 import { readTextFile } from "../../../platform/text-file.ts";
-import { type ComponentFlags, clusterManagedFlag, sharedVerbosityFlag, type Warn } from "../model/arguments.ts";
+import {
+  type ComponentFlags,
+  clusterManagedFlag,
+  sharedVerbosityFlag,
+  type Warn,
+} from "../model/arguments.ts";
 import { forFlags, ignoredFlag } from "../model/unused-flags.ts";
 import { unusedApiserverFlags } from "../upstream/apiserver.ts";
 import { admissionFlags, openAdmission } from "./admission-flags.ts";
@@ -24,7 +29,9 @@ const allowPrivileged: Option<boolean> = {
   ...bool(true, "allow privileged containers; false is not supported"),
   parse: (s) => {
     if (bool(true, "").parse(s) !== true)
-      throw new Error("false is not supported; use a ValidatingAdmissionPolicy to forbid privileged containers");
+      throw new Error(
+        "false is not supported; use a ValidatingAdmissionPolicy to forbid privileged containers",
+      );
     return true;
   },
 };
@@ -32,17 +39,33 @@ const allowPrivileged: Option<boolean> = {
 const storageBackend: Option<string> = {
   ...text("NAME", "", 'storage backend; only "etcd3", the default, is supported'),
   parse: (s) => {
-    if (s !== "" && s !== "etcd3") throw new Error("allowed values: etcd3. If not specified, it will default to 'etcd3'");
+    if (s !== "" && s !== "etcd3")
+      throw new Error("allowed values: etcd3. If not specified, it will default to 'etcd3'");
     return s;
   },
 };
 
 const flags = {
   "emulated-version": emulatedVersion,
-  "service-account-key-file": list("FILES", [], "PEM files with the public keys that verify service account tokens"),
-  "service-account-issuer": list("URLS", [], "accepted issuers of service account tokens; new tokens use the first (required)"),
-  "api-audiences": list("NAMES", [], "audiences, one of which a token must have (default: the service account issuer)"),
-  "token-auth-file": optionalText("FILE", 'CSV file of static bearer tokens, one per line: token,user,uid,"group1,group2"'),
+  "service-account-key-file": list(
+    "FILES",
+    [],
+    "PEM files with the public keys that verify service account tokens",
+  ),
+  "service-account-issuer": list(
+    "URLS",
+    [],
+    "accepted issuers of service account tokens; new tokens use the first (required)",
+  ),
+  "api-audiences": list(
+    "NAMES",
+    [],
+    "audiences, one of which a token must have (default: the service account issuer)",
+  ),
+  "token-auth-file": optionalText(
+    "FILE",
+    'CSV file of static bearer tokens, one per line: token,user,uid,"group1,group2"',
+  ),
   "anonymous-auth": bool(true, "serve requests without credentials as system:anonymous"),
   ...admissionFlags,
   ...auditFlags,
@@ -67,10 +90,14 @@ export const apiServerFlags = {
         .split(" ")
         .map((flag) => [flag, replacedByUpFlag(flag)]),
     ),
-    "etcd-servers-overrides": clusterManagedFlag("all objects are in one etcd, which backups rely on"),
+    "etcd-servers-overrides": clusterManagedFlag(
+      "all objects are in one etcd, which backups rely on",
+    ),
     ...forFlags(
       "peer-ca-file peer-advertise-ip peer-advertise-port",
-      ignoredFlag("the API servers of a cluster reach each other at their own addresses, with its CA"),
+      ignoredFlag(
+        "the API servers of a cluster reach each other at their own addresses, with its CA",
+      ),
     ),
     "secure-port": replacedByUpFlag("port"),
     "advertise-address": replacedByUpFlag("node-ip"),
@@ -89,7 +116,10 @@ export const apiServerFlags = {
   },
 } satisfies ComponentFlags;
 
-/** Loads the authentication, authorization, admission, audit and encryption config files. Throws a UsageError if a file is invalid. */
+/**
+ * Loads the authentication, authorization, admission, audit and encryption config files. Throws a
+ * UsageError if a file is invalid.
+ */
 export async function openAccessControl(
   o: Settings<typeof flags>,
   modes: readonly AuthorizationMode[],
@@ -97,26 +127,47 @@ export async function openAccessControl(
   warn: Warn,
   gates: FeatureGates,
 ) {
-  const { "enable-admission-plugins": enabled, "disable-admission-plugins": disabled, "token-auth-file": tokenFile } = o;
+  const {
+    "enable-admission-plugins": enabled,
+    "disable-admission-plugins": disabled,
+    "token-auth-file": tokenFile,
+  } = o;
   return {
     tokens: tokenFile ? readTokens(tokenFile) : undefined,
     anonymous: o["anonymous-auth"],
     enabledAdmission: enabled,
     disabledAdmission: disabled,
-    admissionConfig: await openAdmission(enabled, disabled, o["admission-control-config-file"], readConfig, gates),
+    admissionConfig: await openAdmission(
+      enabled,
+      disabled,
+      o["admission-control-config-file"],
+      readConfig,
+      gates,
+    ),
     encryption: await openEncryption(o),
-    authentication: await openAuthentication(o, o["service-account-issuer"], readFlagFile, explicitFlags.has("anonymous-auth")),
+    authentication: await openAuthentication(
+      o,
+      o["service-account-issuer"],
+      readFlagFile,
+      explicitFlags.has("anonymous-auth"),
+    ),
     authorization: await openAuthorization(o, modes, explicitFlags),
     bootstrapTokens: o["enable-bootstrap-token-auth"],
     audit: await auditOptions(o, warn, gates),
   } satisfies Partial<ApiServerOptions>;
 }
 
-export function readFlagFile(flag: string, path: string, load: (path: string) => string = (file) => readFileSync(file, "utf8")): string {
+export function readFlagFile(
+  flag: string,
+  path: string,
+  load: (path: string) => string = (file) => readFileSync(file, "utf8"),
+): string {
   try {
     return load(path);
   } catch (error) {
-    throw new UsageError(`invalid value ${JSON.stringify(path)} for flag --${flag}: ${(error as Error).message}`);
+    throw new UsageError(
+      `invalid value ${JSON.stringify(path)} for flag --${flag}: ${(error as Error).message}`,
+    );
   }
 }
 

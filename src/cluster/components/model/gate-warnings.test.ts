@@ -9,10 +9,23 @@ test("an invalid feature gate fails the command with upstream's message", async 
 });
 
 test("a gate that the component never reads causes a warning, unless it is set to its default", async () => {
-  const ignored = (gate: string) => `Ignoring feature gate ${gate}: it has no effect on this component`;
-  const given = { ContainerStopSignals: true, ImageVolume: false, HPAScaleToZero: false, ContainerCheckpoint: false };
-  expect(await gateWarnings(["apiserver"], { featureGates: given })).toEqual([ignored("ContainerCheckpoint")]);
+  const ignored = (gate: string) =>
+    `Ignoring feature gate ${gate}: it has no effect on this component`;
+  const given = {
+    ContainerStopSignals: true,
+    ImageVolume: false,
+    HPAScaleToZero: false,
+    ContainerCheckpoint: false,
+  };
+  expect(await gateWarnings(["apiserver"], { featureGates: given })).toEqual([
+    ignored("ContainerCheckpoint"),
+  ]);
   // The gate's fields are stored, but no component acts on them.
-  expect(await gateWarnings(["apiserver"], { featureGates: { GenericWorkload: true } })).toEqual([ignored("GenericWorkload")]);
-  expect(await gateWarnings(["kubelet"], { featureGates: given })).toEqual([ignored("ImageVolume"), ignored("ContainerCheckpoint")]);
+  expect(await gateWarnings(["apiserver"], { featureGates: { GenericWorkload: true } })).toEqual([
+    ignored("GenericWorkload"),
+  ]);
+  expect(await gateWarnings(["kubelet"], { featureGates: given })).toEqual([
+    ignored("ImageVolume"),
+    ignored("ContainerCheckpoint"),
+  ]);
 });

@@ -4,7 +4,10 @@ import type { Feature } from "../../../api/features/table.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { notEnforced } from "./unused-flags.ts";
 
-/** Security-related feature gates that kubun does not implement. Each value describes the actual behavior when the gate is enabled. */
+/**
+ * Security-related feature gates that kubun does not implement. Each value describes the actual
+ * behavior when the gate is enabled.
+ */
 const unenforced: Readonly<Record<string, string>> = {
   APIServerWebhookAuthenticationToken: "the API server presents no token to admission webhooks",
   CertificateSigningRequestMLDSA: "CertificateSigningRequests cannot use ML-DSA",
@@ -19,7 +22,10 @@ const unenforced: Readonly<Record<string, string>> = {
 } satisfies Partial<Record<Feature, string>>;
 
 /** Returns the warnings for these components' gates. Throws UsageError for an invalid gate. */
-export async function gateWarnings(components: readonly string[], features: Features): Promise<string[]> {
+export async function gateWarnings(
+  components: readonly string[],
+  features: Features,
+): Promise<string[]> {
   if (Object.keys(features.featureGates ?? {}).length === 0) return [];
   let gates: FeatureGates;
   try {

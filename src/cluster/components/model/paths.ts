@@ -9,7 +9,10 @@ import { type ComponentFlags, flagTableOf, splitArgument } from "./arguments.ts"
 
 export const SPEC_FILES_DIR = "spec-files";
 
-/** "input" is read by the control plane, "output" written by it, and "node" is on each node's own machine. */
+/**
+ * "input" is read by the control plane, "output" written by it, and "node" is on each node's own
+ * machine.
+ */
 export type PathUse = "input" | "output" | "node";
 
 function useOf({ name }: ComponentFlags, flag: string): PathUse {
@@ -17,13 +20,21 @@ function useOf({ name }: ComponentFlags, flag: string): PathUse {
   return (name === "kubelet" || name === "proxy") && !flag.startsWith("config") ? "node" : "input";
 }
 
-/** Applies `replace` to every file or directory path in the arguments, and returns the new arguments. */
-export function mapPaths(c: ComponentFlags, args: readonly string[], replace: (path: string, use: PathUse) => string): string[] {
+/**
+ * Applies `replace` to every file or directory path in the arguments, and returns the new
+ * arguments.
+ */
+export function mapPaths(
+  c: ComponentFlags,
+  args: readonly string[],
+  replace: (path: string, use: PathUse) => string,
+): string[] {
   const table = flagTableOf(c);
   return args.map((argument) => {
     const [name, value] = splitArgument(argument);
     const placeholder = table[name]?.placeholder ?? "";
-    if (!value || value === "-" || !/^(FILES?|DIR|PATH|KUBECONFIG)$/.test(placeholder)) return argument;
+    if (!value || value === "-" || !/^(FILES?|DIR|PATH|KUBECONFIG)$/.test(placeholder))
+      return argument;
     const paths = placeholder === "FILES" ? value.split(",") : [value];
     return `${name}=${paths.map((path) => replace(path, useOf(c, name))).join()}`;
   });
@@ -31,22 +42,37 @@ export function mapPaths(c: ComponentFlags, args: readonly string[], replace: (p
 
 /** Returns the path of a file's copy, relative to the data directory. */
 export const specFileCopyPath = (path: string): string =>
-  join(SPEC_FILES_DIR, `${createHash("sha256").update(path).digest("hex").slice(0, 8)}-${basename(path)}`);
+  join(
+    SPEC_FILES_DIR,
+    `${createHash("sha256").update(path).digest("hex").slice(0, 8)}-${basename(path)}`,
+  );
 
 /** The paths in flags are the machine's, also for a control plane that runs in an isolated node. */
 function onMachine(path: string): string {
   const root = machineRoot();
   // The kernel would look for the target of an absolute link in the node.
-  const linkAt = (at: string) => (lstatSync(root + at, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(root + at) : undefined);
+  const linkAt = (at: string) =>
+    lstatSync(root + at, { throwIfNoEntry: false })?.isSymbolicLink()
+      ? readlinkSync(root + at)
+      : undefined;
   return root ? root + resolveSymlinks(path, linkAt) : path;
 }
 
-/** Resolves a stored path against the data directory. If an input file is missing on this machine, returns its copy in spec-files/. */
+/**
+ * Resolves a stored path against the data directory. If an input file is missing on this machine,
+ * returns its copy in spec-files/.
+ */
 export function locatePath(path: string, use: PathUse, dataDir: string): string {
-  const [original, copy] = [onMachine(resolve(dataDir, path)), join(dataDir, specFileCopyPath(path))];
+  const [original, copy] = [
+    onMachine(resolve(dataDir, path)),
+    join(dataDir, specFileCopyPath(path)),
+  ];
   return use === "input" && !existsSync(original) && existsSync(copy) ? copy : original;
 }
 
 /** Applies `locatePath` to the paths in arguments. */
-export const locatePaths = (c: ComponentFlags, args: readonly string[], dataDir: string): string[] =>
-  mapPaths(c, args, (path, use) => locatePath(path, use, dataDir));
+export const locatePaths = (
+  c: ComponentFlags,
+  args: readonly string[],
+  dataDir: string,
+): string[] => mapPaths(c, args, (path, use) => locatePath(path, use, dataDir));

@@ -1,5 +1,6 @@
-// Upstream's flags that kubun does not implement. Tuning flags are ignored with a warning. Flags that restrict access, lifetimes or
-// cryptography are rejected or, if an earlier release accepted them, reported as a problem in `status`.
+// Upstream's flags that kubun does not implement. Tuning flags are ignored with a warning. Flags
+// that restrict access, lifetimes or cryptography are rejected or, if an earlier release accepted
+// them, reported as a problem in `status`.
 import type { Option } from "../../../api/options/option.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 
@@ -16,7 +17,10 @@ export interface UnusedFlag {
 
 export type UnusedFlags = Readonly<Record<string, UnusedFlag>>;
 
-export const ignoredFlag = (reason: string, ...silent: string[]): UnusedFlag => ({ acceptedValues: ["", ...silent], reason });
+export const ignoredFlag = (reason: string, ...silent: string[]): UnusedFlag => ({
+  acceptedValues: ["", ...silent],
+  reason,
+});
 export const ignoredBoolean = (reason: string, silent: "true" | "false"): UnusedFlag => ({
   acceptedValues: [silent],
   boolean: true,
@@ -27,11 +31,22 @@ export const rejectedFlag = (reason: string, ...silent: string[]): UnusedFlag =>
   isRejected: true,
   reason,
 });
-export const rejectedIfTrue = (reason: string): UnusedFlag => ({ acceptedValues: ["false"], boolean: true, isRejected: true, reason });
-export const securityRelevant = (unused: UnusedFlag): UnusedFlag => ({ ...unused, isSecurityRelevant: true });
+export const rejectedIfTrue = (reason: string): UnusedFlag => ({
+  acceptedValues: ["false"],
+  boolean: true,
+  isRejected: true,
+  reason,
+});
+export const securityRelevant = (unused: UnusedFlag): UnusedFlag => ({
+  ...unused,
+  isSecurityRelevant: true,
+});
 
 const NOT_ENFORCED = " is not enforced: ";
-/** Formats the warning for a security setting that kubun does not enforce. `kubun status` also reports these warnings. */
+/**
+ * Formats the warning for a security setting that kubun does not enforce. `kubun status` also
+ * reports these warnings.
+ */
 export const notEnforced = (what: string, why: string): string => what + NOT_ENFORCED + why;
 export const isNotEnforced = (warning: string): boolean => warning.includes(NOT_ENFORCED);
 
@@ -57,11 +72,15 @@ export const unusedFlags = (unused: UnusedFlags): Record<string, Option<string |
 /** Returns warnings for the flags that were set. Throws UsageError for a refused value. */
 export function checkUnused(unused: UnusedFlags, valueOfFlag: (name: string) => unknown): string[] {
   const warnings: string[] = [];
-  for (const [name, { acceptedValues, isRejected, isSecurityRelevant, reason }] of Object.entries(unused)) {
+  for (const [name, { acceptedValues, isRejected, isSecurityRelevant, reason }] of Object.entries(
+    unused,
+  )) {
     const value = valueOfFlag(name) as string | undefined;
     if (value === undefined || acceptedValues.includes(value)) continue;
     if (isRejected) throw new UsageError(`--${name}=${value} is not supported: ${reason}`);
-    warnings.push(isSecurityRelevant ? notEnforced(`--${name}`, reason) : `--${name} is ignored: ${reason}`);
+    warnings.push(
+      isSecurityRelevant ? notEnforced(`--${name}`, reason) : `--${name} is ignored: ${reason}`,
+    );
   }
   return warnings;
 }

@@ -1,13 +1,25 @@
 // Flags that several Kubernetes components share and kubun does not implement.
-import { forFlags, ignoredBoolean, ignoredFlag, rejectedFlag, type UnusedFlags } from "../model/unused-flags.ts";
+import {
+  forFlags,
+  ignoredBoolean,
+  ignoredFlag,
+  rejectedFlag,
+  type UnusedFlags,
+} from "../model/unused-flags.ts";
 
 const NO_PROFILES = "there is no Go runtime to profile";
 const NO_LIMIT = "requests to the API server are not throttled";
 
 export const unusedCommonFlags: UnusedFlags = {
   "logging-format": ignoredFlag("logs are always in klog's text format", "text"),
-  ...forFlags("log-flush-frequency log-text-info-buffer-size log-json-info-buffer-size", ignoredFlag("logs are not buffered")),
-  ...forFlags("log-text-split-stream log-json-split-stream", ignoredBoolean("all log levels go to one stream", "false")),
+  ...forFlags(
+    "log-flush-frequency log-text-info-buffer-size log-json-info-buffer-size",
+    ignoredFlag("logs are not buffered"),
+  ),
+  ...forFlags(
+    "log-text-split-stream log-json-split-stream",
+    ignoredBoolean("all log levels go to one stream", "false"),
+  ),
   vmodule: ignoredFlag("-v applies to the whole process"),
   "show-hidden-metrics-for-version": ignoredFlag("no metric is hidden"),
   ...forFlags(
@@ -33,9 +45,19 @@ export const unusedServingFlags: UnusedFlags = {
 
 /** Delegated authentication flags. */
 export const unusedDelegatedAuthFlags: UnusedFlags = {
-  "authentication-token-webhook-cache-ttl": ignoredFlag("tokens are not cached: the API server reviews each request's", "0s", "0"),
-  "authentication-skip-lookup": ignoredBoolean("CAs are never read from the ConfigMap extension-apiserver-authentication", "true"),
-  "authentication-tolerate-lookup-failure": ignoredBoolean("there is no lookup of CAs that could fail", "true"),
+  "authentication-token-webhook-cache-ttl": ignoredFlag(
+    "tokens are not cached: the API server reviews each request's",
+    "0s",
+    "0",
+  ),
+  "authentication-skip-lookup": ignoredBoolean(
+    "CAs are never read from the ConfigMap extension-apiserver-authentication",
+    "true",
+  ),
+  "authentication-tolerate-lookup-failure": ignoredBoolean(
+    "there is no lookup of CAs that could fail",
+    "true",
+  ),
   ...forFlags(
     "requestheader-allowed-names requestheader-client-ca-file requestheader-extra-headers-prefix requestheader-group-headers " +
       "requestheader-uid-headers requestheader-username-headers",

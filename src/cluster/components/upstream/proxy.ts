@@ -1,6 +1,13 @@
 // kube-proxy's flags that kubun does not implement.
 import type { ConfigKind } from "../model/component-config.ts";
-import { forFlags, ignoredBoolean, ignoredFlag, rejectedFlag, rejectedIfTrue, type UnusedFlags } from "../model/unused-flags.ts";
+import {
+  forFlags,
+  ignoredBoolean,
+  ignoredFlag,
+  rejectedFlag,
+  rejectedIfTrue,
+  type UnusedFlags,
+} from "../model/unused-flags.ts";
 import { unusedClientFlags, unusedCommonFlags } from "./common.ts";
 
 const NFTABLES = "only the nftables mode is supported";
@@ -11,7 +18,10 @@ export const unusedProxyFlags: UnusedFlags = {
   ...unusedClientFlags,
   "write-config-to": rejectedFlag("kube-proxy does not write its configuration"),
   "bind-address": ignoredFlag("the node's address is taken from its Node object", "0.0.0.0", "::"),
-  "bind-address-hard-fail": ignoredBoolean("a port that is in use stops kube-proxy only in its own process", "false"),
+  "bind-address-hard-fail": ignoredBoolean(
+    "a port that is in use stops kube-proxy only in its own process",
+    "false",
+  ),
   "config-sync-period": ignoredFlag("changes arrive through watches", "15m0s"),
   ...forFlags(
     "conntrack-max-per-core conntrack-min conntrack-tcp-timeout-close-wait conntrack-tcp-timeout-established",
@@ -20,7 +30,10 @@ export const unusedProxyFlags: UnusedFlags = {
   ...forFlags("conntrack-udp-timeout conntrack-udp-timeout-stream", ignoredFlag(CONNTRACK)),
   "conntrack-tcp-be-liberal": ignoredBoolean(CONNTRACK, "false"),
   "detect-local-mode": rejectedFlag("pod traffic is detected by --cluster-cidr", "ClusterCIDR"),
-  ...forFlags("pod-bridge-interface pod-interface-name-prefix", ignoredFlag("pod traffic is detected by --cluster-cidr")),
+  ...forFlags(
+    "pod-bridge-interface pod-interface-name-prefix",
+    ignoredFlag("pod traffic is detected by --cluster-cidr"),
+  ),
   "healthz-port": rejectedFlag("give --healthz-bind-address", "10256"),
   "metrics-port": rejectedFlag("give --metrics-bind-address", "10249"),
   "init-only": rejectedIfTrue("it needs root for as long as it runs"),
@@ -33,7 +46,9 @@ export const unusedProxyFlags: UnusedFlags = {
   ),
   "ipvs-strict-arp": ignoredBoolean(NFTABLES, "false"),
   "masquerade-all": ignoredBoolean("masquerading is decided by --cluster-cidr", "false"),
-  "oom-score-adj": ignoredFlag("kube-proxy keeps the OOM score that it inherits; use the service manager"),
+  "oom-score-adj": ignoredFlag(
+    "kube-proxy keeps the OOM score that it inherits; use the service manager",
+  ),
 };
 
 export const proxyConfig: ConfigKind = {

@@ -31,12 +31,25 @@ export const schedulerConfig: ConfigKind = {
     enableProfiling: "profiling",
     enableContentionProfiling: "contention-profiling",
     ...Object.fromEntries(
-      ["leaseDuration", "renewDeadline", "retryPeriod", "resourceLock", "resourceName", "resourceNamespace"].map((field) => [
+      [
+        "leaseDuration",
+        "renewDeadline",
+        "retryPeriod",
+        "resourceLock",
+        "resourceName",
+        "resourceNamespace",
+      ].map((field) => [
         `leaderElection.${field}`,
         `leader-elect-${field.replace(/[A-Z]/, (c) => `-${c.toLowerCase()}`)}`,
       ]),
     ),
     "leaderElection.leaderElect": "leader-elect",
   },
-  fieldsWithoutFlag: ["profiles", "extenders", "percentageOfNodesToScore", "podInitialBackoffSeconds", "podMaxBackoffSeconds"],
+  fieldsWithoutFlag: [
+    "profiles",
+    "extenders",
+    "percentageOfNodesToScore",
+    "podInitialBackoffSeconds",
+    "podMaxBackoffSeconds",
+  ],
 };

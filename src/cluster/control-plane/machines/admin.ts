@@ -1,4 +1,5 @@
-// API server clients for CLI commands on a control plane machine. They fail over to other machines if the local servers are down.
+// API server clients for CLI commands on a control plane machine. They fail over to other machines
+// if the local servers are down.
 
 import { ServerPool } from "../../../client/failover.ts";
 import { HttpTransport, type RestConfig } from "../../../client/http.ts";
@@ -22,8 +23,15 @@ export function adminApi(
   timeout = TIMEOUT,
   impersonate?: RestConfig["impersonate"],
 ): HttpTransport & Disposable {
-  const pool = new ServerPool({ servers, acceptsGeneration: (generation) => generation === (cluster.generation ?? 0) });
-  const { caPem: ca, certPem: cert, keyPem: key } = adminAccess(dir, { ...cluster, server: pool.current });
+  const pool = new ServerPool({
+    servers,
+    acceptsGeneration: (generation) => generation === (cluster.generation ?? 0),
+  });
+  const {
+    caPem: ca,
+    certPem: cert,
+    keyPem: key,
+  } = adminAccess(dir, { ...cluster, server: pool.current });
   const api = new HttpTransport(
     { server: pool.current, ca, cert, key, impersonate, tlsServerName: "kubernetes.default.svc" },
     { fetch: pool.fetch, timeout },
@@ -35,9 +43,14 @@ export function adminApi(
 export function storedPeers(dir: DataDir): Record<string, string> {
   const { peers, joining } = readMembership(dir) ?? {};
   if (peers) return peers;
-  // Earlier releases stored only the node's list of server URLs, without machine names, so use each URL's host as the name.
+  // Earlier releases stored only the node's list of server URLs, without machine names, so use each
+  // URL's host as the name.
   const servers = joining ? [joining.server] : storedServers(dir.file(SERVERS_FILE));
-  return Object.fromEntries(servers.map((server) => [new URL(server).hostname, server] as const).filter(([host]) => !isOwnAddress(host)));
+  return Object.fromEntries(
+    servers
+      .map((server) => [new URL(server).hostname, server] as const)
+      .filter(([host]) => !isOwnAddress(host)),
+  );
 }
 
 /** Returns the known API servers, this machine's first. */

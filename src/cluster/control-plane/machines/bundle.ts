@@ -1,6 +1,7 @@
-// The bundle that a joining control plane machine downloads: the CA keys, the spec, and the files that the spec refers to.
-// Worker nodes must never get it. As with kubeadm's upload-certs, it is stored in a Secret, encrypted with a key that is only
-// in the join token and is never sent to the cluster.
+// The bundle that a joining control plane machine downloads: the CA keys, the spec, and the files
+// that the spec refers to. Worker nodes must never get it. As with kubeadm's upload-certs, it is
+// stored in a Secret, encrypted with a key that is only in the join token and is never sent to the
+// cluster.
 
 import { randomBytes } from "node:crypto";
 import type * as core from "../../../api/gen/core/v1.ts";
@@ -32,23 +33,45 @@ export interface Bundle {
 /** Returns a random key in hexadecimal. */
 export const newBundleKey = (): string => randomBytes(KEY_BYTES).toString("hex");
 
-/** The bundle's key in the Secret. It is versioned so that an earlier kubun cannot join with an API server of the wrong version. */
+/**
+ * The bundle's key in the Secret. It is versioned so that an earlier kubun cannot join with an API
+ * server of the wrong version.
+ */
 const keyOf = ({ spec }: Bundle): string => (needsVersionedFormat(spec) ? "bundle-v2" : "bundle");
 
 const nameOf = (tokenId: string): string => `kubun-control-plane-${tokenId}`;
 
-/** Stores the bundle for the holder of one bootstrap token. The garbage collector deletes it with that token. */
-export async function uploadBundle(api: ApiTransport, tokenId: string, bundle: Bundle, key: string): Promise<void> {
-  const token = await api.get<core.Secret>({ ...secrets, namespace: NAMESPACE, name: BOOTSTRAP_PREFIX + tokenId });
+/**
+ * Stores the bundle for the holder of one bootstrap token. The garbage collector deletes it with
+ * that token.
+ */
+export async function uploadBundle(
+  api: ApiTransport,
+  tokenId: string,
+  bundle: Bundle,
+  key: string,
+): Promise<void> {
+  const token = await api.get<core.Secret>({
+    ...secrets,
+    namespace: NAMESPACE,
+    name: BOOTSTRAP_PREFIX + tokenId,
+  });
   const name = nameOf(tokenId);
   const metadata = {
     namespace: NAMESPACE,
     name,
-    ownerReferences: [{ apiVersion: "v1", kind: "Secret", name: token.metadata.name, uid: token.metadata.uid }],
+    ownerReferences: [
+      { apiVersion: "v1", kind: "Secret", name: token.metadata.name, uid: token.metadata.uid },
+    ],
   };
   await api.create(
     { ...secrets, namespace: NAMESPACE },
-    { apiVersion: "v1", kind: "Secret", metadata, data: { [keyOf(bundle)]: seal(bundle, Buffer.from(key, "hex")) } },
+    {
+      apiVersion: "v1",
+      kind: "Secret",
+      metadata,
+      data: { [keyOf(bundle)]: seal(bundle, Buffer.from(key, "hex")) },
+    },
   );
   await api.create(
     { ...builtin(`${RBAC}/v1/Role`), namespace: NAMESPACE },
@@ -71,16 +94,25 @@ export async function uploadBundle(api: ApiTransport, tokenId: string, bundle: B
   );
 }
 
-export const WORKER_TOKEN_MESSAGE = "this token is for workers only; create another with 'kubun token create --control-plane'";
+export const WORKER_TOKEN_MESSAGE =
+  "this token is for workers only; create another with 'kubun token create --control-plane'";
 
 /** @param api authenticates with the token */
-export async function downloadBundle(api: ApiTransport, tokenId: string, key: string): Promise<Bundle> {
-  const secret = await api.get<core.Secret>({ ...secrets, namespace: NAMESPACE, name: nameOf(tokenId) }).catch((error: unknown) => {
-    throw isForbidden(error) || isNotFound(error) ? new UsageError(WORKER_TOKEN_MESSAGE) : error;
-  });
+export async function downloadBundle(
+  api: ApiTransport,
+  tokenId: string,
+  key: string,
+): Promise<Bundle> {
+  const secret = await api
+    .get<core.Secret>({ ...secrets, namespace: NAMESPACE, name: nameOf(tokenId) })
+    .catch((error: unknown) => {
+      throw isForbidden(error) || isNotFound(error) ? new UsageError(WORKER_TOKEN_MESSAGE) : error;
+    });
   try {
     return unseal(secret.data?.["bundle-v2"] ?? secret.data?.bundle ?? "", Buffer.from(key, "hex"));
   } catch {
-    throw new UsageError("the last part of the token does not decrypt the cluster's keys; copy the whole token again");
+    throw new UsageError(
+      "the last part of the token does not decrypt the cluster's keys; copy the whole token again",
+    );
   }
 }

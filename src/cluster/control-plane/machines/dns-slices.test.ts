@@ -15,7 +15,10 @@ const both = new Map([
   ["a", first],
   ["b", second],
 ]);
-const slices = [dnsSlice("kube-dns", at("10.0.0.1"), true), dnsSlice("kube-dns-b", at("10.0.0.2"), true)] as const;
+const slices = [
+  dnsSlice("kube-dns", at("10.0.0.1"), true),
+  dnsSlice("kube-dns-b", at("10.0.0.2"), true),
+] as const;
 const none = { create: [], update: [], remove: [] };
 
 const apiServers = (...hosts: string[]): discovery.EndpointSlice => ({
@@ -40,7 +43,11 @@ test("the DNS server of a machine whose API server has lost its lease is not rea
 test("slices of removed machines are deleted, the first machine's is emptied, and a user's is kept", () => {
   const users = {
     ...slices[1],
-    metadata: { namespace: "kube-system", name: "mine", labels: { "kubernetes.io/service-name": "kube-dns" } },
+    metadata: {
+      namespace: "kube-system",
+      name: "mine",
+      labels: { "kubernetes.io/service-name": "kube-dns" },
+    },
   };
   expect(dnsSliceChanges(new Map(), [...slices, users])).toEqual({
     ...none,

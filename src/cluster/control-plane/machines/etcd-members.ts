@@ -1,17 +1,24 @@
-// A client for etcd's membership API. Joining machines and CLI commands use it, because they have no running etcd member.
+// A client for etcd's membership API. Joining machines and CLI commands use it, because they have
+// no running etcd member.
 import { connect, createClient } from "../../../rpc/client.ts";
 import { Cluster, Maintenance, type Member } from "../../../rpc/gen/etcd/rpc_pb.ts";
 import { type Client, Code, RpcError, type TlsClientOptions } from "../../../rpc/model/types.ts";
 import { addressOf } from "../../../store/peer/url.ts";
 
-/** The connect and call timeouts in milliseconds. The call timeout exceeds etcd's own 7 s timeout for a membership change. */
+/**
+ * The connect and call timeouts in milliseconds. The call timeout exceeds etcd's own 7 s timeout
+ * for a membership change.
+ */
 const CONNECT_TIMEOUT = 3000;
 const CALL_TIMEOUT = 10_000;
 const options = { timeout: CALL_TIMEOUT };
 
 export type EtcdMember = Member;
 
-/** Calls the first endpoint that is available. A change may thus be sent twice; etcd refuses the repetition. */
+/**
+ * Calls the first endpoint that is available. A change may thus be sent twice; etcd refuses the
+ * repetition.
+ */
 export class EtcdMembers {
   readonly #tls: TlsClientOptions;
   #endpoints: readonly string[];
@@ -41,8 +48,13 @@ export class EtcdMembers {
     });
   }
 
-  /** Sends a Status request to the member, which works without a quorum. Returns the error message, or undefined on success. */
-  async probeError({ clientURLs: [url] }: Pick<EtcdMember, "clientURLs">): Promise<string | undefined> {
+  /**
+   * Sends a Status request to the member, which works without a quorum. Returns the error message,
+   * or undefined on success.
+   */
+  async probeError({
+    clientURLs: [url],
+  }: Pick<EtcdMember, "clientURLs">): Promise<string | undefined> {
     if (url === undefined) return "it has never started";
     using channel = connect(addressOf(url), { tls: this.#tls, connectTimeout: CONNECT_TIMEOUT });
     return await createClient(Maintenance, channel)
@@ -56,13 +68,22 @@ export class EtcdMembers {
   async #call<T>(call: (client: Client<typeof Cluster>) => Promise<T>): Promise<T> {
     const failures: string[] = [];
     for (const endpoint of this.#endpoints) {
-      using channel = connect(addressOf(endpoint), { tls: this.#tls, connectTimeout: CONNECT_TIMEOUT });
+      using channel = connect(addressOf(endpoint), {
+        tls: this.#tls,
+        connectTimeout: CONNECT_TIMEOUT,
+      });
       try {
         const result = await call(createClient(Cluster, channel));
         this.#endpoints = [endpoint, ...this.#endpoints.filter((other) => other !== endpoint)];
         return result;
       } catch (error) {
-        if (!(error instanceof RpcError && [Code.Unavailable, Code.DeadlineExceeded].includes(error.code))) throw error;
+        if (
+          !(
+            error instanceof RpcError &&
+            [Code.Unavailable, Code.DeadlineExceeded].includes(error.code)
+          )
+        )
+          throw error;
         failures.push(`${endpoint}: ${error.message}`);
       }
     }

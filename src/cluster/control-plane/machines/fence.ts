@@ -1,5 +1,6 @@
-// Stops a control plane machine once a newer generation of its cluster has taken the place of one of its peers.
-// This prevents split brain: after a restore or a recovery, the old machines would keep running with the same CA and nodes.
+// Stops a control plane machine once a newer generation of its cluster has taken the place of one
+// of its peers. This prevents split brain: after a restore or a recovery, the old machines would
+// keep running with the same CA and nodes.
 
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { clusterGenerationOf } from "../../../api/rules/generation.ts";
@@ -18,34 +19,55 @@ import { readMachineRecords } from "./records.ts";
 
 const log = logger("kubun");
 
-/** Both the check interval and the timeout for a peer's response, in milliseconds. A peer that is down delays startup by this long. */
+/**
+ * Both the check interval and the timeout for a peer's response, in milliseconds. A peer that is
+ * down delays startup by this long.
+ */
 const INTERVAL = 2000;
 
-/** Gets a server's cluster generation from /version, which needs no credentials or quorum. Rejects if `ca` did not sign its certificate. */
-export async function fetchGeneration(server: string, ca: string, timeout = PROBE_TIMEOUT): Promise<number> {
+/**
+ * Gets a server's cluster generation from /version, which needs no credentials or quorum. Rejects
+ * if `ca` did not sign its certificate.
+ */
+export async function fetchGeneration(
+  server: string,
+  ca: string,
+  timeout = PROBE_TIMEOUT,
+): Promise<number> {
   const tls = { ...tlsTrustOptions(ca), serverName: "kubernetes.default.svc" };
-  const response = await directFetch(`${server}/version`, { tls, signal: AbortSignal.timeout(timeout) });
+  const response = await directFetch(`${server}/version`, {
+    tls,
+    signal: AbortSignal.timeout(timeout),
+  });
   await response.arrayBuffer();
   return clusterGenerationOf(response);
 }
 
 /**
- * The URL of an API server whose generation has replaced this machine's. Only known peers are checked, so a restored
- * copy that runs at any other address does not fence the original cluster.
+ * The URL of an API server whose generation has replaced this machine's. Only known peers are
+ * checked, so a restored copy that runs at any other address does not fence the original cluster.
  */
-export async function findSuccessor(dir: DataDir, cluster: ClusterFile): Promise<string | undefined> {
+export async function findSuccessor(
+  dir: DataDir,
+  cluster: ClusterFile,
+): Promise<string | undefined> {
   const { supersededBy } = readMembership(dir) ?? {};
   const peers = Object.values(storedPeers(dir));
   if (supersededBy || peers.length === 0) return supersededBy;
   const ca = readText(dir.file("pki/ca.crt"));
   if (!ca) return undefined;
-  const generations = await Promise.all(peers.map((server) => fetchGeneration(server, ca, INTERVAL).catch(() => 0)));
+  const generations = await Promise.all(
+    peers.map((server) => fetchGeneration(server, ca, INTERVAL).catch(() => 0)),
+  );
   const newer = peers.filter((_, i) => generations[i]! > (cluster.generation ?? 0));
   if (newer.length === 0) return undefined;
-  // Ignore a newer server that is no longer in the cluster's machine records: it may have been removed while this machine was down.
+  // Ignore a newer server that is no longer in the cluster's machine records: it may have been
+  // removed while this machine was down.
   using api = adminApi(dir, cluster, knownServers(dir, cluster), PROBE_TIMEOUT);
   const records = await readMachineRecords(api).catch(() => undefined);
-  return newer.find((server) => records?.values().some((record) => record.server === server) ?? true);
+  return newer.find(
+    (server) => records?.values().some((record) => record.server === server) ?? true,
+  );
 }
 
 /** Records the successor, so that this machine stays fenced while the successor is down. */
@@ -80,7 +102,10 @@ export class Fence implements Component {
     this.#cluster = cluster;
   }
 
-  /** Throws UsageError if this machine is superseded, and ends its process if that happens later. Idempotent. */
+  /**
+   * Throws UsageError if this machine is superseded, and ends its process if that happens later.
+   * Idempotent.
+   */
   async start(): Promise<void> {
     if (this.#watching) return;
     await checkNotSuperseded(this.#dir, this.#cluster);
@@ -98,10 +123,16 @@ export class Fence implements Component {
   }
 
   async #watch(): Promise<void> {
-    const successor = await pollUntil(() => recordSuccessor(this.#dir, this.#cluster), { interval: INTERVAL, signal: this.#abort.signal });
+    const successor = await pollUntil(() => recordSuccessor(this.#dir, this.#cluster), {
+      interval: INTERVAL,
+      signal: this.#abort.signal,
+    });
     if (!successor) return;
-    log.warn("A newer generation of the cluster has replaced this one; stopping", { server: successor });
-    // SIGTERM stops the process as for an upgrade: it is not restarted, and containers keep running.
+    log.warn("A newer generation of the cluster has replaced this one; stopping", {
+      server: successor,
+    });
+    // SIGTERM stops the process as for an upgrade: it is not restarted, and containers keep
+    // running.
     process.kill(process.pid, "SIGTERM");
   }
 }

@@ -12,7 +12,10 @@ const member = (ID: bigint, name: string, isLearner: boolean, host = name): Etcd
   clientURLs: name ? [`https://${host}:2379`] : [],
 });
 
-/** Joins c to a cluster in which b is a learner; resolves to the outcome and the seconds that it took. */
+/**
+ * Joins c to a cluster in which b is a learner; resolves to the outcome and the seconds that it
+ * took.
+ */
 async function joinBeside(learnerProblem: string | undefined): Promise<[string, number]> {
   const clock = new SimulatedClock();
   const began = clock.elapsed();
@@ -23,10 +26,16 @@ async function joinBeside(learnerProblem: string | undefined): Promise<[string, 
     async remove(id: bigint) {
       members = members.filter(({ ID }) => ID !== id);
     },
-    probeError: async ({ clientURLs }: Pick<EtcdMember, "clientURLs">) => (clientURLs[0] === "https://b:2379" ? learnerProblem : undefined),
+    probeError: async ({ clientURLs }: Pick<EtcdMember, "clientURLs">) =>
+      clientURLs[0] === "https://b:2379" ? learnerProblem : undefined,
   };
   let outcome: string | undefined;
-  void addLearner(api, { name: "c", peerUrl: "https://c:2380" }, new AbortController().signal, clock)
+  void addLearner(
+    api,
+    { name: "c", peerUrl: "https://c:2380" },
+    new AbortController().signal,
+    clock,
+  )
     .then(
       (all) => all.map(({ ID }) => ID).join(),
       (error: Error) => error.message,
@@ -46,5 +55,8 @@ test("the learner of an abandoned join is replaced after 20 s of silence", async
 });
 
 test("a learner that responds is never replaced", async () => {
-  expect(await joinBeside(undefined)).toEqual([expect.stringContaining("b is still joining the control plane"), 300]);
+  expect(await joinBeside(undefined)).toEqual([
+    expect.stringContaining("b is still joining the control plane"),
+    300,
+  ]);
 });

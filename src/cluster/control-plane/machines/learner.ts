@@ -7,7 +7,10 @@ import type { EtcdMember, EtcdMembers } from "./etcd-members.ts";
 
 const log = logger("etcd");
 
-/** Milliseconds for which another machine's learner has to be unresponsive before its join counts as abandoned. */
+/**
+ * Milliseconds for which another machine's learner has to be unresponsive before its join counts as
+ * abandoned.
+ */
 const ABANDONED_AFTER = 20_000;
 /** Milliseconds to wait for another machine's join, as etcd allows one learner at a time. */
 const MAX_WAIT = 300_000;
@@ -21,12 +24,19 @@ export interface JoiningMember {
 
 type MembersApi = Pick<EtcdMembers, "list" | "addLearner" | "remove" | "probeError">;
 
-export const nameOfMember = ({ name, peerURLs }: Pick<EtcdMember, "name" | "peerURLs">): string => name || (peerURLs[0] ?? "");
+export const nameOfMember = ({ name, peerURLs }: Pick<EtcdMember, "name" | "peerURLs">): string =>
+  name || (peerURLs[0] ?? "");
 
 /** Throws UsageError if etcd would never promote the joiner, or mistake it for another member. */
-export async function checkVoters(api: MembersApi, members: readonly EtcdMember[], { name, peerUrl }: JoiningMember): Promise<void> {
+export async function checkVoters(
+  api: MembersApi,
+  members: readonly EtcdMember[],
+  { name, peerUrl }: JoiningMember,
+): Promise<void> {
   const voters = members.filter((member) => !member.isLearner);
-  const duplicate = voters.find((member) => member.name === name || member.peerURLs.includes(peerUrl));
+  const duplicate = voters.find(
+    (member) => member.name === name || member.peerURLs.includes(peerUrl),
+  );
   if (duplicate) {
     throw new UsageError(
       `the control plane machine ${duplicate.name} (${duplicate.peerURLs.join()}) has this machine's name or address; if this machine replaces it, run 'kubun machines remove ${duplicate.name}' on a control plane machine first`,
@@ -55,7 +65,8 @@ export async function addLearner(
   let unresponsive: { id: bigint; since: number } | undefined;
   const isAbandoned = async (learner: EtcdMember): Promise<boolean> => {
     if ((await api.probeError(learner)) === undefined) unresponsive = undefined;
-    else if (unresponsive?.id !== learner.ID) unresponsive = { id: learner.ID, since: clock.elapsed() };
+    else if (unresponsive?.id !== learner.ID)
+      unresponsive = { id: learner.ID, since: clock.elapsed() };
     return unresponsive !== undefined && clock.elapsed() - unresponsive.since >= ABANDONED_AFTER;
   };
   for (let failures = 0; ; ) {
@@ -64,18 +75,25 @@ export async function addLearner(
       const members = await api.list();
       const learner = members.find((member) => member.isLearner);
       const isOwn = learner?.peerURLs.includes(joiner.peerUrl) ?? false;
-      // Reuse this machine's learner only if it has never started, which an empty name shows. A learner that has run before
-      // acknowledged Raft entries that this machine no longer has, so it is removed and added again.
+      // Reuse this machine's learner only if it has never started, which an empty name shows. A
+      // learner that has run before acknowledged Raft entries that this machine no longer has, so
+      // it is removed and added again.
       if (isOwn && learner?.name === "") return members;
       await checkVoters(api, members, joiner);
       if (!learner) await api.addLearner(joiner.peerUrl);
       else if (isOwn || (await isAbandoned(learner))) {
-        log.info("Removing the etcd learner of an abandoned join", { member: nameOfMember(learner) });
+        log.info("Removing the etcd learner of an abandoned join", {
+          member: nameOfMember(learner),
+        });
         await api.remove(learner.ID);
       } else if (clock.elapsed() < deadline) await wait(clock, RETRY_INTERVAL, signal);
-      else throw new UsageError(`${nameOfMember(learner)} is still joining the control plane; wait for it, or stop it, and try again`);
+      else
+        throw new UsageError(
+          `${nameOfMember(learner)} is still joining the control plane; wait for it, or stop it, and try again`,
+        );
     } catch (error) {
-      // Retry: another machine may have added its learner concurrently, or the leader may have changed.
+      // Retry: another machine may have added its learner concurrently, or the leader may have
+      // changed.
       if (error instanceof UsageError || ++failures === MAX_FAILURES) throw error;
       await wait(clock, RETRY_INTERVAL, signal);
     }

@@ -1,5 +1,6 @@
-// Lets other control plane machines join a cluster from `up`. It is dormant until `kubun token create --control-plane` writes
-// membership.json, and then admits peers without a restart.
+// Lets other control plane machines join a cluster from `up`. It is dormant until
+// `kubun token create --control-plane` writes membership.json, and then admits peers without a
+// restart.
 
 import { setTimeout as delay } from "node:timers/promises";
 import { deepEqual } from "../../../api/equal.ts";
@@ -21,9 +22,20 @@ import { fetchSettings, publishApiNames } from "../../tokens/published.ts";
 import { SLICE_SELECTOR } from "./dns-slices.ts";
 import type { Fence } from "./fence.ts";
 import { memberProblems, versionProblems } from "./member-status.ts";
-import { electionIdentity, type Membership, readMembership, writeMembership } from "./membership.ts";
+import {
+  electionIdentity,
+  type Membership,
+  readMembership,
+  writeMembership,
+} from "./membership.ts";
 import { RecordReconciler, syncDnsSlices } from "./record-reconciler.ts";
-import { deleteRecord, httpsUrl, type MachineRecord, type MachineRecords, readMachineRecords } from "./records.ts";
+import {
+  deleteRecord,
+  httpsUrl,
+  type MachineRecord,
+  type MachineRecords,
+  readMachineRecords,
+} from "./records.ts";
 import type { StoreMember, StoreMemberOptions } from "./store-member.ts";
 
 const log = logger("kubun");
@@ -49,7 +61,10 @@ export interface MachineOptions extends StoreMemberOptions {
   /** The API, with administrator credentials. */
   api: ApiTransport;
   client: StoreClient;
-  /** The built-in etcd: `standalone` if it started standalone, `member` if it started with peers. Both are absent with an external etcd. */
+  /**
+   * The built-in etcd: `standalone` if it started standalone, `member` if it started with peers.
+   * Both are absent with an external etcd.
+   */
   store: { standalone?: Store; member?: StoreMember };
   fence: Fence;
   /** The Kubernetes version. */
@@ -78,20 +93,29 @@ export class ControlPlaneMachine implements Component {
     this.#options = { ...this.#options, address };
   }
 
-  /** Publishes this machine's DNS endpoint. Its port changes with each restart, so the record is updated without waiting for `start`. */
+  /**
+   * Publishes this machine's DNS endpoint. Its port changes with each restart, so the record is
+   * updated without waiting for `start`.
+   */
   async publishDnsEndpoint(endpoint: DnsEndpoint): Promise<void> {
     this.#dns = endpoint;
     const membership = readMembership(this.#options.dir);
-    if (membership && !membership.joining && !this.#options.store.standalone) await this.#admitPeers(membership);
+    if (membership && !membership.joining && !this.#options.store.standalone)
+      await this.#admitPeers(membership);
   }
 
-  /** The last step of a start. A joining etcd learner is promoted only here, so that an earlier failure cannot break the quorum. */
+  /**
+   * The last step of a start. A joining etcd learner is promoted only here, so that an earlier
+   * failure cannot break the quorum.
+   */
   async start(): Promise<void> {
     const { dir, api } = this.#options;
     const stored = readMembership(dir);
     if (!stored) {
       void deleteStaleRecords(api)
-        .catch((error: unknown) => log.warn("Failed to check for records of former control plane machines", { err: error }))
+        .catch((error: unknown) =>
+          log.warn("Failed to check for records of former control plane machines", { err: error }),
+        )
         .then(() => this.#pollForMembership());
       return;
     }
@@ -114,16 +138,27 @@ export class ControlPlaneMachine implements Component {
     return this.#stopping;
   }
 
-  /** Returns the status of all control plane machines, or undefined if this machine does not admit peers yet. */
+  /**
+   * Returns the status of all control plane machines, or undefined if this machine does not admit
+   * peers yet.
+   */
   async status(): Promise<{ members: MemberStatus[]; problems: Problem[] } | undefined> {
     if (!this.#recordReconciler) return undefined;
     const hasQuorum = Promise.race([
       pingStore(this.#options.client).then(Boolean, () => false),
       delay(STATUS_TIMEOUT, false, { ref: false }),
     ]);
-    const members = await (this.#member ? this.#etcdMembers(this.#member) : this.#apiServers(this.#recordReconciler));
+    const members = await (this.#member
+      ? this.#etcdMembers(this.#member)
+      : this.#apiServers(this.#recordReconciler));
     members.sort((a, b) => a.name.localeCompare(b.name));
-    return { members, problems: [...memberProblems(members, await hasQuorum), ...versionProblems(this.#recordReconciler.records)] };
+    return {
+      members,
+      problems: [
+        ...memberProblems(members, await hasQuorum),
+        ...versionProblems(this.#recordReconciler.records),
+      ],
+    };
   }
 
   async #etcdMembers({ store }: StoreMember): Promise<MemberStatus[]> {
@@ -141,7 +176,10 @@ export class ControlPlaneMachine implements Component {
   #apiServers({ records }: RecordReconciler): Promise<MemberStatus[]> {
     const tls = tlsTrustOptions(this.#options.ca);
     const probe = async (server: string): Promise<string> => {
-      const response = await directFetch(`${server}/readyz`, { tls, signal: AbortSignal.timeout(STATUS_TIMEOUT) });
+      const response = await directFetch(`${server}/readyz`, {
+        tls,
+        signal: AbortSignal.timeout(STATUS_TIMEOUT),
+      });
       await response.arrayBuffer();
       return response.status < 500 ? "" : "its API server is not ready";
     };
@@ -167,8 +205,8 @@ export class ControlPlaneMachine implements Component {
   }
 
   /**
-   * Enables leader election and etcd peering, and then publishes this machine's record. No machine can join until the record exists,
-   * so two controller managers are never active at once.
+   * Enables leader election and etcd peering, and then publishes this machine's record. No machine
+   * can join until the record exists, so two controller managers are never active at once.
    */
   async #admitPeers(membership: Membership): Promise<void> {
     if (this.#recordReconciler) return;
@@ -181,7 +219,8 @@ export class ControlPlaneMachine implements Component {
       await this.#member.start();
     }
     if (this.#stopping) return;
-    const isMember = (machine: string) => this.#member?.store.member.state.membership.members.some((m) => m.name === machine) ?? true;
+    const isMember = (machine: string) =>
+      this.#member?.store.member.state.membership.members.some((m) => m.name === machine) ?? true;
     this.#recordReconciler = new RecordReconciler({
       api,
       name,
@@ -193,21 +232,30 @@ export class ControlPlaneMachine implements Component {
     await this.#recordReconciler.start();
   }
 
-  /** Nodes may not use the SANs that the first machine has published. Once it has left, replaces them so that it can join as a worker. */
+  /**
+   * Nodes may not use the SANs that the first machine has published. Once it has left, replaces
+   * them so that it can join as a worker.
+   */
   async #releaseFirstMachineNames(records: MachineRecords): Promise<void> {
     const { api, apiCertificate } = this.#options;
-    if (!records.has((await fetchSettings(api)).firstNode)) await publishApiNames(api, apiCertificate());
+    if (!records.has((await fetchSettings(api)).firstNode))
+      await publishApiNames(api, apiCertificate());
   }
 
   /** Saves the peers for use without a quorum, and by commands while this machine is stopped. */
   #savePeers(records: MachineRecords): void {
     const { dir, name } = this.#options;
-    const { [name]: _, ...peers } = Object.fromEntries(Array.from(records, ([machine, { server }]) => [machine, server]));
+    const { [name]: _, ...peers } = Object.fromEntries(
+      Array.from(records, ([machine, { server }]) => [machine, server]),
+    );
     const membership = readMembership(dir);
     if (!membership) return;
     const members = this.#member?.store.member.state.membership.members ?? [];
     const joiningPeers = members
-      .filter((member) => member.id !== this.#member?.store.member.identity.memberId && !records.has(member.name))
+      .filter(
+        (member) =>
+          member.id !== this.#member?.store.member.identity.memberId && !records.has(member.name),
+      )
       .map((member) => member.name || new URL(member.peerUrls[0]!).hostname);
     const current = { ...membership, peers, joiningPeers };
     if (!deepEqual(membership, current)) writeMembership(dir, current);
@@ -215,8 +263,18 @@ export class ControlPlaneMachine implements Component {
 
   #record(): MachineRecord {
     const { name, hasJoined, address, port, endpoint, version, hasEncryptionKey } = this.#options;
-    const dns = this.#dns && { slice: hasJoined ? `${DNS_SERVICE_NAME}-${name}` : DNS_SERVICE_NAME, ...this.#dns };
-    return { server: httpsUrl(address, port), endpoint, etcd: this.#member?.address, version, hasEncryptionKey, dns };
+    const dns = this.#dns && {
+      slice: hasJoined ? `${DNS_SERVICE_NAME}-${name}` : DNS_SERVICE_NAME,
+      ...this.#dns,
+    };
+    return {
+      server: httpsUrl(address, port),
+      endpoint,
+      etcd: this.#member?.address,
+      version,
+      hasEncryptionKey,
+      dns,
+    };
   }
 
   async #stop(): Promise<void> {
@@ -230,7 +288,9 @@ export class ControlPlaneMachine implements Component {
 async function deleteStaleRecords(api: ApiTransport): Promise<void> {
   const records = await readMachineRecords(api);
   if (records.size === 0) return;
-  const { items } = await api.list<discovery.EndpointSlice>(endpointSlices, { labelSelector: SLICE_SELECTOR });
+  const { items } = await api.list<discovery.EndpointSlice>(endpointSlices, {
+    labelSelector: SLICE_SELECTOR,
+  });
   await syncDnsSlices(
     api,
     new Map(),

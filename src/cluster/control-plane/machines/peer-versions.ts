@@ -12,12 +12,18 @@ import { SERVERS_FILE, storedServers } from "./server-list.ts";
 
 /** Milliseconds. A machine that is down must not delay the start of the others for long. */
 const TIMEOUT = 2000;
-/** The timeout in milliseconds of a second request, for a server that accepts connections and may only be busy. */
+/**
+ * The timeout in milliseconds of a second request, for a server that accepts connections and may
+ * only be busy.
+ */
 const SLOW_TIMEOUT = 15_000;
 
 export interface PeerVersionReport {
   versions: PeerVersions;
-  /** The servers that accept connections and did not report a version. Those that are down are in neither list. */
+  /**
+   * The servers that accept connections and did not report a version. Those that are down are in
+   * neither list.
+   */
   unresponsive: string[];
 }
 
@@ -26,18 +32,28 @@ interface PeerAccess {
   isListening(server: string): Promise<boolean>;
 }
 
-export async function queryPeerVersions(servers: readonly string[], access: PeerAccess): Promise<PeerVersionReport> {
+export async function queryPeerVersions(
+  servers: readonly string[],
+  access: PeerAccess,
+): Promise<PeerVersionReport> {
   const versions = new Map<string, string>();
   const fetchVersion = async (server: string, timeout: number): Promise<boolean> => {
     try {
       versions.set(server, await access.version(server, timeout));
     } catch (error) {
-      logger("kubun").info("Failed to get the version of an API server", { server, err: (error as Error).message }, 1);
+      logger("kubun").info(
+        "Failed to get the version of an API server",
+        { server, err: (error as Error).message },
+        1,
+      );
     }
     return versions.has(server);
   };
   const unresponsive = servers.map(async (server) => {
-    const [answered, isListening] = await Promise.all([fetchVersion(server, TIMEOUT), access.isListening(server)]);
+    const [answered, isListening] = await Promise.all([
+      fetchVersion(server, TIMEOUT),
+      access.isListening(server),
+    ]);
     return answered || !isListening || (await fetchVersion(server, SLOW_TIMEOUT)) ? [] : [server];
   });
   return { unresponsive: (await Promise.all(unresponsive)).flat(), versions };

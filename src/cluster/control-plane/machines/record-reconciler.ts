@@ -1,4 +1,5 @@
-// Publishes this machine's record, deletes the records of former members, and syncs the DNS EndpointSlices with the remaining records.
+// Publishes this machine's record, deletes the records of former members, and syncs the DNS
+// EndpointSlices with the remaining records.
 import type * as core from "../../../api/gen/core/v1.ts";
 import type * as discovery from "../../../api/gen/discovery/v1.ts";
 import { isAlreadyExists, isConflict, isNotFound } from "../../../api/status.ts";
@@ -7,11 +8,21 @@ import { endpointSlices } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { logger } from "../../../platform/log.ts";
 import { dnsSliceChanges, SLICE_SELECTOR } from "./dns-slices.ts";
-import { deleteRecord, type MachineRecord, type MachineRecords, parseMachineRecords, recordsInformer, writeRecord } from "./records.ts";
+import {
+  deleteRecord,
+  type MachineRecord,
+  type MachineRecords,
+  parseMachineRecords,
+  recordsInformer,
+  writeRecord,
+} from "./records.ts";
 
 const log = logger("kubun");
 
-/** Milliseconds between periodic syncs. They retry failed writes and pick up etcd membership changes, which are not watched. */
+/**
+ * Milliseconds between periodic syncs. They retry failed writes and pick up etcd membership
+ * changes, which are not watched.
+ */
 const RESYNC_INTERVAL = 2000;
 
 export interface RecordReconcilerOptions {
@@ -22,7 +33,10 @@ export interface RecordReconcilerOptions {
   isMember(name: string): boolean;
   /** Called with all records during each sync, once this machine's own record is published. */
   onListed(records: MachineRecords): void;
-  /** Called with the remaining records after a machine has left. If it fails, the next sync calls it again. */
+  /**
+   * Called with the remaining records after a machine has left. If it fails, the next sync calls it
+   * again.
+   */
   onMachineLeft(records: MachineRecords): Promise<void>;
 }
 
@@ -56,10 +70,13 @@ export class RecordReconciler {
     for (const informer of [this.#records, this.#slices]) informer.start();
     await Promise.all([this.#records.synced, this.#slices.synced]);
     await this.#sync();
-    for (const informer of [this.#records, this.#slices]) informer.on({ add: sync, update: sync, delete: sync });
+    for (const informer of [this.#records, this.#slices])
+      informer.on({ add: sync, update: sync, delete: sync });
   }
 
-  /** Withdraws this machine's DNS endpoint before a stop, so that queries go to the other machines. */
+  /**
+   * Withdraws this machine's DNS endpoint before a stop, so that queries go to the other machines.
+   */
   async withdrawDns(): Promise<void> {
     if (this.records.size < 2) return;
     this.#record = { ...this.#record, dns: undefined };
@@ -82,7 +99,9 @@ export class RecordReconciler {
       const isRace = isConflict(error) || isAlreadyExists(error) || isNotFound(error);
       const { message } = error as Error;
       if (!isRace && message !== this.#failure)
-        log.warn("Failed to update the list of control plane machines; will retry", { err: message });
+        log.warn("Failed to update the list of control plane machines; will retry", {
+          err: message,
+        });
       this.#failure = message;
     } finally {
       this.#isSyncing = false;
@@ -94,20 +113,26 @@ export class RecordReconciler {
     const record = this.#record;
     if (!isMember(name)) return;
     const records = new Map(this.records);
-    if (JSON.stringify(records.get(name)) !== JSON.stringify(record)) await writeRecord(api, name, record);
+    if (JSON.stringify(records.get(name)) !== JSON.stringify(record))
+      await writeRecord(api, name, record);
     records.set(name, record);
     for (const former of [...records.keys()].filter((other) => !isMember(other))) {
       await deleteRecord(api, former);
       records.delete(former);
     }
     this.#options.onListed(records);
-    if (this.#machineNames.some((machine) => !records.has(machine))) await this.#options.onMachineLeft(records);
+    if (this.#machineNames.some((machine) => !records.has(machine)))
+      await this.#options.onMachineLeft(records);
     this.#machineNames = [...records.keys()];
     await syncDnsSlices(api, records, this.#slices.lister.list());
   }
 }
 
-export async function syncDnsSlices(api: ApiTransport, records: MachineRecords, slices: readonly discovery.EndpointSlice[]): Promise<void> {
+export async function syncDnsSlices(
+  api: ApiTransport,
+  records: MachineRecords,
+  slices: readonly discovery.EndpointSlice[],
+): Promise<void> {
   const { create, update, remove } = dnsSliceChanges(records, slices);
   const target = { ...endpointSlices, namespace: "kube-system" };
   for (const slice of create) await api.create(target, slice);

@@ -1,4 +1,5 @@
-// The ConfigMap in which control plane machines list themselves, by node name. Nodes learn their API servers from it.
+// The ConfigMap in which control plane machines list themselves, by node name. Nodes learn their
+// API servers from it.
 
 import type * as core from "../../../api/gen/core/v1.ts";
 import { isNotFound } from "../../../api/status.ts";
@@ -21,7 +22,9 @@ export interface MachineRecord {
   etcd?: string;
   /** The Kubernetes version, such as "1.36". Earlier releases publish none. */
   version?: string;
-  /** Whether the machine has a key of `--secrets-encryption`. Earlier releases do not publish this. */
+  /**
+   * Whether the machine has a key of `--secrets-encryption`. Earlier releases do not publish this.
+   */
   hasEncryptionKey?: boolean;
   /** The machine's DNS server, and the name of its EndpointSlice. */
   dns?: { slice: string; host: string; port: number };
@@ -29,7 +32,8 @@ export interface MachineRecord {
 
 export type MachineRecords = ReadonlyMap<string, MachineRecord>;
 
-export const httpsUrl = (host: string, port: number): string => `https://${host.includes(":") ? `[${host}]` : host}:${port}`;
+export const httpsUrl = (host: string, port: number): string =>
+  `https://${host.includes(":") ? `[${host}]` : host}:${port}`;
 
 function parseRecord(text: string): MachineRecord | undefined {
   try {
@@ -54,13 +58,15 @@ const ignoreNotFound = (error: unknown): undefined => {
   if (!isNotFound(error)) throw error;
 };
 
-/** Reads the records. There are none in a cluster that has only ever had one control plane machine. */
+/**
+ * Reads the records. There are none in a cluster that has only ever had one control plane machine.
+ */
 export const readMachineRecords = async (api: ApiTransport): Promise<MachineRecords> =>
   parseMachineRecords(await api.get<core.ConfigMap>(target).catch(ignoreNotFound));
 
 /**
- * Whether a control plane machine's API server accepts connections. Without any records, that machine is the only one, and it has just
- * served this request.
+ * Whether a control plane machine's API server accepts connections. Without any records, that
+ * machine is the only one, and it has just served this request.
  */
 export async function isControlPlaneUp(api: ApiTransport, name: string): Promise<boolean> {
   const records = await readMachineRecords(api).catch(() => undefined);
@@ -68,14 +74,34 @@ export async function isControlPlaneUp(api: ApiTransport, name: string): Promise
   return url ? canConnect({ host: url.hostname, port: urlPort(url) }) : records?.size === 0;
 }
 
-export const recordsInformer = (api: ApiTransport, options: InformerOptions = {}): Informer<core.ConfigMap> =>
-  new Informer(api, configMaps, { ...options, namespace: NAMESPACE, fieldSelector: `metadata.name=${MACHINE_RECORDS_CONFIGMAP}` });
+export const recordsInformer = (
+  api: ApiTransport,
+  options: InformerOptions = {},
+): Informer<core.ConfigMap> =>
+  new Informer(api, configMaps, {
+    ...options,
+    namespace: NAMESPACE,
+    fieldSelector: `metadata.name=${MACHINE_RECORDS_CONFIGMAP}`,
+  });
 
-export async function writeRecord(api: ApiTransport, name: string, record: MachineRecord): Promise<void> {
+export async function writeRecord(
+  api: ApiTransport,
+  name: string,
+  record: MachineRecord,
+): Promise<void> {
   const metadata = { namespace: NAMESPACE, name: MACHINE_RECORDS_CONFIGMAP };
-  const object = { apiVersion: "v1", kind: "ConfigMap", metadata, data: { [name]: JSON.stringify(record) } };
-  // Each machine uses its own field manager, so that its apply keeps the other machines' entries. Manager names are limited to 128 bytes.
-  await api.patch(target, "apply", object, { fieldManager: `kubun/${name}`.slice(0, 128), force: true });
+  const object = {
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata,
+    data: { [name]: JSON.stringify(record) },
+  };
+  // Each machine uses its own field manager, so that its apply keeps the other machines' entries.
+  // Manager names are limited to 128 bytes.
+  await api.patch(target, "apply", object, {
+    fieldManager: `kubun/${name}`.slice(0, 128),
+    force: true,
+  });
 }
 
 export async function deleteRecord(api: ApiTransport, name: string): Promise<void> {

@@ -15,7 +15,10 @@ import type { DataDir } from "../../model/data-dir.ts";
 import { readMembership, writeMembership } from "./membership.ts";
 import { SERVERS_FILE } from "./server-list.ts";
 
-/** Nodes may have seen revisions that this member never received. Skipping past them makes every watcher relist. */
+/**
+ * Nodes may have seen revisions that this member never received. Skipping past them makes every
+ * watcher relist.
+ */
 const REVISION_BUMP = 1_000_000_000;
 
 export const PRE_RECOVERY_DIR = "etcd.before-recovery";
@@ -49,14 +52,22 @@ function startGeneration(dir: DataDir): void {
 }
 
 /**
- * Rebuilds the store as a single-member cluster, and keeps the old data in {@link PRE_RECOVERY_DIR}. It is safe to rerun if interrupted.
+ * Rebuilds the store as a single-member cluster, and keeps the old data in
+ * {@link PRE_RECOVERY_DIR}. It is safe to rerun if interrupted.
  * @throws DirectoryLocked while the member runs
  */
 export async function recoverStore(dir: DataDir): Promise<void> {
-  const [store, workDir, previousStore] = [dir.file("etcd"), dir.file("etcd.recovering"), dir.file(PRE_RECOVERY_DIR)];
+  const [store, workDir, previousStore] = [
+    dir.file("etcd"),
+    dir.file("etcd.recovering"),
+    dir.file(PRE_RECOVERY_DIR),
+  ];
   const rebuilt = join(workDir, "etcd");
   if (existsSync(store) || !existsSync(rebuilt)) {
-    if (!existsSync(join(store, "wal"))) throw new Error(`${store} has no data to recover from; use another machine, or 'kubun restore'`);
+    if (!existsSync(join(store, "wal")))
+      throw new Error(
+        `${store} has no data to recover from; use another machine, or 'kubun restore'`,
+      );
     const lock = lockDirectory(store);
     try {
       await buildStore(store, workDir, rebuilt);
@@ -66,7 +77,8 @@ export async function recoverStore(dir: DataDir): Promise<void> {
       lock.release();
     }
   }
-  // Change the generation while the etcd directory is absent, so that a crash cannot leave the data paired with the wrong generation.
+  // Change the generation while the etcd directory is absent, so that a crash cannot leave the data
+  // paired with the wrong generation.
   startGeneration(dir);
   renameSync(rebuilt, store);
   syncDirectory(dir.path);

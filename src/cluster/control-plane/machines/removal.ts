@@ -21,7 +21,9 @@ export async function removeMember(api: MembersApi, name: string): Promise<boole
   if (!member.isLearner) {
     const remainingVoters = members.filter((m) => m !== member && !m.isLearner);
     if (remainingVoters.length === 0)
-      throw new UsageError(`${name} is the only control plane machine; ${remedy("down --purge")} deletes the cluster`);
+      throw new UsageError(
+        `${name} is the only control plane machine; ${remedy("down --purge")} deletes the cluster`,
+      );
     const problems = await Promise.all(remainingVoters.map((m) => api.probeError(m)));
     const down = remainingVoters.filter((_, i) => problems[i] !== undefined).map(nameOfMember);
     if (down.length * 2 >= remainingVoters.length) {
@@ -34,19 +36,23 @@ export async function removeMember(api: MembersApi, name: string): Promise<boole
   return true;
 }
 
-/** Milliseconds to wait for an API server's etcd lease to expire. Its TTL is 15 s, but each etcd leader election resets the TTL. */
+/**
+ * Milliseconds to wait for an API server's etcd lease to expire. Its TTL is 15 s, but each etcd
+ * leader election resets the TTL.
+ */
 const LEASE_TIMEOUT = 45_000;
 
 /**
- * Waits for the lease of a dead API server to expire. Until then the `kubernetes` Service routes traffic
- * to its address, and no worker can join with that address. Throws after a timeout.
+ * Waits for the lease of a dead API server to expire. Until then the `kubernetes` Service routes
+ * traffic to its address, and no worker can join with that address. Throws after a timeout.
  */
 export async function waitForEndpointRemoval(api: ApiTransport, address: string): Promise<void> {
   await waitFor(
     api,
     endpoints,
     "kubernetes",
-    ({ subsets = [] }) => !subsets.some(({ addresses }) => addresses?.some(({ ip }) => ip === address)),
+    ({ subsets = [] }) =>
+      !subsets.some(({ addresses }) => addresses?.some(({ ip }) => ip === address)),
     { timeout: LEASE_TIMEOUT },
   );
 }

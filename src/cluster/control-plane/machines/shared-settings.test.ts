@@ -21,24 +21,33 @@ function machineWith(membership: Partial<Membership>): DataDir {
   return dir;
 }
 
-test.each(changes)("a control plane token that no machine used does not block %j, and is outdated by it", (change) => {
-  const dir = machineWith({});
-  const spec = resolveSpec(stored, change, context);
-  expect(outdatesTokens(dir, stored, stored)).toBe(false);
-  checkMemberSpec(dir, stored, spec);
-  prepareEncryption(spec, dir);
-  expect(outdatesTokens(dir, stored, spec)).toBe(true);
-});
+test.each(changes)(
+  "a control plane token that no machine used does not block %j, and is outdated by it",
+  (change) => {
+    const dir = machineWith({});
+    const spec = resolveSpec(stored, change, context);
+    expect(outdatesTokens(dir, stored, stored)).toBe(false);
+    checkMemberSpec(dir, stored, spec);
+    prepareEncryption(spec, dir);
+    expect(outdatesTokens(dir, stored, spec)).toBe(true);
+  },
+);
 
 test.each(changes)("a machine that has joined, or is joining, blocks %j", (change) => {
   const spec = resolveSpec(stored, change, context);
-  for (const membership of [{ peers: { two: "https://192.0.2.2:6443" } }, { joiningPeers: ["two"] }])
-    expect(() => checkMemberSpec(machineWith(membership), stored, spec)).toThrow("run 'kubun leave' on two");
+  for (const membership of [
+    { peers: { two: "https://192.0.2.2:6443" } },
+    { joiningPeers: ["two"] },
+  ])
+    expect(() => checkMemberSpec(machineWith(membership), stored, spec)).toThrow(
+      "run 'kubun leave' on two",
+    );
 });
 
 test("an interrupted join does not finish with an earlier port, or without the encryption key", () => {
   const own = { server: "https://192.0.2.2:6443", endpoint: "", hasEncryptionKey: false };
-  const checkBeside = (other: object) => () => checkJoiningRecord(own, new Map([["one", { ...own, ...other }]]));
+  const checkBeside = (other: object) => () =>
+    checkJoiningRecord(own, new Map([["one", { ...own, ...other }]]));
   expect(checkBeside({ server: "https://192.0.2.1:6443" })).not.toThrow();
   expect(checkBeside({ server: "https://192.0.2.1:7443" })).toThrow("join with a new token");
   expect(checkBeside({ hasEncryptionKey: true })).toThrow("join with a new token");

@@ -26,14 +26,19 @@ class Machine {
   readonly #renewal = new Renewal();
   member!: StoreMember;
 
-  /** Creates a machine. If `first` is given, the machine gets the keys that it would receive by joining `first`. */
+  /**
+   * Creates a machine. If `first` is given, the machine gets the keys that it would receive by
+   * joining `first`.
+   */
   constructor(name: string, first?: Machine) {
     this.name = name;
     this.dir.create(specFromValues({}));
     const joining = first && { server: "", endpoints: [first.member.address!] };
     const [client = 0, peer = 0] = freePorts(2);
     writeMembership(this.dir, { ...newMembership(), ports: { client, peer }, joining });
-    if (first) for (const file of ["ca.crt", "ca.key"]) cpSync(first.dir.file("pki/etcd", file), this.dir.file("pki/etcd", file));
+    if (first)
+      for (const file of ["ca.crt", "ca.key"])
+        cpSync(first.dir.file("pki/etcd", file), this.dir.file("pki/etcd", file));
     undo.push(async () => {
       await Promise.all([this.member?.stop(), this.#renewal.stop()]);
       rmSync(this.dir.path, { recursive: true });
@@ -41,7 +46,10 @@ class Machine {
   }
 
   start(running?: Store): Promise<void> {
-    this.member = new StoreMember({ dir: this.dir, name: this.name, address: "127.0.0.1", renewal: this.#renewal, timing }, running);
+    this.member = new StoreMember(
+      { dir: this.dir, name: this.name, address: "127.0.0.1", renewal: this.#renewal, timing },
+      running,
+    );
     return this.member.start();
   }
 
@@ -58,7 +66,10 @@ class Machine {
   }
 
   put(key: string): Promise<{ revision: number }> {
-    const write = () => this.member.client().txn([], [{ type: "put", key: Buffer.from(`/${key}`), value: Buffer.from("v") }]);
+    const write = () =>
+      this.member
+        .client()
+        .txn([], [{ type: "put", key: Buffer.from(`/${key}`), value: Buffer.from("v") }]);
     return until("a write", () => write().catch(() => undefined));
   }
 
@@ -72,9 +83,16 @@ class Machine {
 /** Opens a store as `up` does, writes a key, and then opens its peer ports while it runs. */
 async function firstMachine(): Promise<Machine> {
   const machine = new Machine("a");
-  const alone = new Store({ dataDir: machine.dir.file("etcd"), name: "kubun", autoMaintenance: true, ...timing });
+  const alone = new Store({
+    dataDir: machine.dir.file("etcd"),
+    name: "kubun",
+    autoMaintenance: true,
+    ...timing,
+  });
   await alone.start();
-  await alone.client().txn([], [{ type: "put", key: Buffer.from("/before"), value: Buffer.from("v") }]);
+  await alone
+    .client()
+    .txn([], [{ type: "put", key: Buffer.from("/before"), value: Buffer.from("v") }]);
   await machine.start(alone);
   await alone.joined;
   return machine;
@@ -94,7 +112,12 @@ test("a running store grows to three by joins at the same time, outlives the fir
   const starting = a.start().then(() => {
     hasQuorum = true;
   });
-  await until("a to listen", async () => a.member.address && (await a.api.probeError({ clientURLs: [a.member.address] })) === undefined);
+  await until(
+    "a to listen",
+    async () =>
+      a.member.address &&
+      (await a.api.probeError({ clientURLs: [a.member.address] })) === undefined,
+  );
   expect(hasQuorum).toBe(false);
   await Promise.all([starting, c.start()]);
   expect(await a.keys()).toEqual(["before", "without-a"]);
@@ -123,7 +146,9 @@ test("a dead member blocks joins and the leave of a live one until it is removed
   await expect(new Machine("b", a).start()).rejects.toThrow("run 'kubun machines remove b'");
   await c.member.stop();
   await a.put("elected");
-  await expect(new Machine("d", a).start()).rejects.toThrow("the etcd member on c does not respond");
+  await expect(new Machine("d", a).start()).rejects.toThrow(
+    "the etcd member on c does not respond",
+  );
   await expect(removeMember(a.api, "b")).rejects.toThrow("without b, etcd would have no quorum");
   expect([await removeMember(a.api, "c"), await removeMember(a.api, "c")]).toEqual([true, false]);
   await expect(c.start()).rejects.toThrow("this machine was removed from the cluster");

@@ -57,7 +57,10 @@ export function etcdClientTls(dir: DataDir): TlsClientOptions {
 }
 
 /** Returns etcd's standard ports, or free ones if those are taken. The choice is made once. */
-async function portsOf({ dir, address }: StoreMemberOptions): Promise<NonNullable<Membership["ports"]>> {
+async function portsOf({
+  dir,
+  address,
+}: StoreMemberOptions): Promise<NonNullable<Membership["ports"]>> {
   const membership = readMembership(dir)!;
   if (membership.ports) return membership.ports;
   const choose = (port: number) =>
@@ -77,7 +80,10 @@ export class StoreMember implements Component {
   #certificate: Certificate | undefined;
   #network!: StoreNetwork;
 
-  /** @param running a standalone store that is already running; `start` opens its client and peer ports */
+  /**
+   * @param running a standalone store that is already running; `start` opens its client and peer
+   *   ports
+   */
   constructor(options: StoreMemberOptions, running?: Store) {
     this.#options = options;
     this.#store = running;
@@ -97,7 +103,10 @@ export class StoreMember implements Component {
     return this.store.client();
   }
 
-  /** Resolves once etcd has a quorum. There is no timeout, because the machines can start in any order. */
+  /**
+   * Resolves once etcd has a quorum. There is no timeout, because the machines can start in any
+   * order.
+   */
   async start(): Promise<void> {
     this.#network = await this.#describeNetwork();
     if (this.#store) await this.#store.expose(this.#network);
@@ -105,14 +114,24 @@ export class StoreMember implements Component {
     this.#certificate!.onRenewed((pair) => this.store.useCertificate(pair));
     const { dir, progress } = this.#options;
     const joinQuorum = () => this.#updatePeerUrl().then(() => this.#waitForQuorum());
-    await (progress && !readMembership(dir)!.joining ? progress.run(QUORUM_STEP, joinQuorum) : joinQuorum());
+    await (progress && !readMembership(dir)!.joining
+      ? progress.run(QUORUM_STEP, joinQuorum)
+      : joinQuorum());
   }
 
-  /** Promotes the learner to a voter. Retries forever, because exiting after a promotion with an unknown outcome could break the quorum. */
+  /**
+   * Promotes the learner to a voter. Retries forever, because exiting after a promotion with an
+   * unknown outcome could break the quorum.
+   */
   async promote(): Promise<void> {
     const { member } = this.store;
     await this.#retry("Waiting for this etcd member to be promoted to a voter", async () => {
-      if (member.isLearner) await member.changeMembership({ kind: "promote", id: member.identity.memberId, peerUrls: [] });
+      if (member.isLearner)
+        await member.changeMembership({
+          kind: "promote",
+          id: member.identity.memberId,
+          peerUrls: [],
+        });
     });
   }
 
@@ -132,7 +151,12 @@ export class StoreMember implements Component {
     const pki = Pki.open(dir.file("pki/etcd"));
     if (!this.#certificate) {
       renewal.issue(pki, clientSpec);
-      this.#certificate = renewal.issue(pki, { name: "member", commonName: name, hosts: [address, "localhost", "127.0.0.1"], peer: true });
+      this.#certificate = renewal.issue(pki, {
+        name: "member",
+        commonName: name,
+        hosts: [address, "localhost", "127.0.0.1"],
+        peer: true,
+      });
     }
     const { current } = this.#certificate;
     const tls = { ...current, clientCa: pki.caBundle, requireClientCert: true };
@@ -143,7 +167,12 @@ export class StoreMember implements Component {
       tls,
       advertiseClientUrls: [httpsUrl(address, ports.client)],
       peerUrls,
-      peer: { listen: [{ host: address, port: ports.peer }], currentUrls: peerUrls, tls, clientTls: { ...current, ca: pki.caBundle } },
+      peer: {
+        listen: [{ host: address, port: ports.peer }],
+        currentUrls: peerUrls,
+        tls,
+        clientTls: { ...current, ca: pki.caBundle },
+      },
     };
   }
 
@@ -158,14 +187,24 @@ export class StoreMember implements Component {
       const hasData = existsSync(join(dataDir, "wal"));
       // Listing fails without a quorum. Start anyway, because the quorum may need this member.
       let clusterMembers = hasData ? await members.list().catch(() => undefined) : undefined;
-      // Join from scratch if there is no data, or if another machine's join removed this learner while it was down.
-      if (!hasData || clusterMembers?.every((member) => member.name !== name && !member.peerURLs.includes(peerUrl))) {
+      // Join from scratch if there is no data, or if another machine's join removed this learner
+      // while it was down.
+      if (
+        !hasData ||
+        clusterMembers?.every(
+          (member) => member.name !== name && !member.peerURLs.includes(peerUrl),
+        )
+      ) {
         rmSync(dataDir, { recursive: true, force: true });
         clusterMembers = await addLearner(members, { name, peerUrl }, this.#stop.signal);
       }
-      // Set initialCluster even if the member has a WAL: until the leader first contacts the member, it does not know its peers.
-      const entries = clusterMembers?.flatMap(({ ID, peerURLs }) => peerURLs.map((url) => `${url === peerUrl ? name : ID}=${url}`));
-      if (entries) Object.assign(options, { initialCluster: entries.join(), initialClusterState: "existing" });
+      // Set initialCluster even if the member has a WAL: until the leader first contacts the
+      // member, it does not know its peers.
+      const entries = clusterMembers?.flatMap(({ ID, peerURLs }) =>
+        peerURLs.map((url) => `${url === peerUrl ? name : ID}=${url}`),
+      );
+      if (entries)
+        Object.assign(options, { initialCluster: entries.join(), initialClusterState: "existing" });
     } else if (!existsSync(join(dataDir, "wal"))) {
       throw new UsageError(
         `${dataDir} is missing: run 'kubun machines remove ${name}' on another control plane machine and ${remedy("leave")} here, and join again`,
@@ -182,7 +221,10 @@ export class StoreMember implements Component {
     return new EtcdMembers(endpoints, this.#network.peer.clientTls!);
   }
 
-  /** Updates this member's peer URL. A standalone store has a placeholder URL, and a machine's address may change between starts. */
+  /**
+   * Updates this member's peer URL. A standalone store has a placeholder URL, and a machine's
+   * address may change between starts.
+   */
   async #updatePeerUrl(): Promise<void> {
     const { member } = this.store;
     const { membership } = member.state;
@@ -191,11 +233,17 @@ export class StoreMember implements Component {
     await this.#retry("Waiting to update this etcd member's peer URL", async () => {
       const known = membership.get(id);
       if (!known || known.peerUrls.join() === peerUrls.join()) return;
-      const others = membership.members.filter((other) => other.id !== id && !membership.isLearner(other.id));
-      // A leader that runs an older kubun version keeps sending Raft messages to this member's old address, so no leader is known here.
-      // In that case, send the update through the other members' client API instead of proposing it.
+      const others = membership.members.filter(
+        (other) => other.id !== id && !membership.isLearner(other.id),
+      );
+      // A leader that runs an older kubun version keeps sending Raft messages to this member's old
+      // address, so no leader is known here. In that case, send the update through the other
+      // members' client API instead of proposing it.
       if (others.length > 0 && member.consensus.leader === 0n)
-        await this.#membersClient(others.flatMap((other) => other.clientUrls)).update(id, peerUrls[0]!);
+        await this.#membersClient(others.flatMap((other) => other.clientUrls)).update(
+          id,
+          peerUrls[0]!,
+        );
       else await member.propose({ type: "memberUpdate", id, peerUrls });
     });
   }

@@ -1,4 +1,5 @@
-// Where base images come from. The order is the same for every builder: the cluster, the user's Docker or Podman, and then the registry.
+// Where base images come from. The order is the same for every builder: the cluster, the user's
+// Docker or Podman, and then the registry.
 import { createWriteStream, mkdtempSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
@@ -28,16 +29,25 @@ export interface BaseSources {
 
 const ACCESS_DENIED = /\b40[13]\b|access denied|authoriz/i;
 
-/** Whether an image matches a platform such as "linux/arm64". As in Docker, any architecture matches if no platform was requested. */
+/**
+ * Whether an image matches a platform such as "linux/arm64". As in Docker, any architecture matches
+ * if no platform was requested.
+ */
 const matchesPlatform = (architecture: string | undefined, platform: string): boolean =>
   platform === hostPlatform || architecture === platform.split("/")[1];
 
-async function exportFromEngine({ program, id }: EngineImage, scratch: string): Promise<ExportedImage> {
+async function exportFromEngine(
+  { program, id }: EngineImage,
+  scratch: string,
+): Promise<ExportedImage> {
   const dir = mkdtempSync(join(scratch, "saved-"));
   await pipeline(program.stream("save", id), createWriteStream(`${dir}.tar`));
   const { image, layers } = (await readArchive(`${dir}.tar`, dir, ["base"]))[0]!;
-  const manifest: unknown = image.manifestBytes && JSON.parse(Buffer.from(image.manifestBytes).toString());
-  const digests = isManifest(manifest) ? manifest.layers.map(({ digest }) => digest) : image.config.rootfs.diff_ids;
+  const manifest: unknown =
+    image.manifestBytes && JSON.parse(Buffer.from(image.manifestBytes).toString());
+  const digests = isManifest(manifest)
+    ? manifest.layers.map(({ digest }) => digest)
+    : image.config.rootfs.diff_ids;
   return {
     configBytes: image.configBytes!,
     layers: layers.map((file, i) => {
@@ -48,32 +58,66 @@ async function exportFromEngine({ program, id }: EngineImage, scratch: string): 
   };
 }
 
-async function findInEngine(name: string, platform: string, scratch: string): Promise<LocalImage | undefined> {
+async function findInEngine(
+  name: string,
+  platform: string,
+  scratch: string,
+): Promise<LocalImage | undefined> {
   const image = await inspectImage(name, enginePrograms());
   if ("problems" in image || !matchesPlatform(image.architecture, platform)) return undefined;
-  // Engines also match by ID, and Podman matches the same name in any registry. Podman names a local build of app:1 localhost/app:1.
-  const isSameName = (tag: string) => [tag, tag.replace(/^localhost\//, "")].map(normalizeReference).includes(normalizeReference(name));
+  // Engines also match by ID, and Podman matches the same name in any registry. Podman names a
+  // local build of app:1 localhost/app:1.
+  const isSameName = (tag: string) =>
+    [tag, tag.replace(/^localhost\//, "")]
+      .map(normalizeReference)
+      .includes(normalizeReference(name));
   if (!name.includes("@") && !image.tags.some(isSameName)) return undefined;
-  return { id: image.id, storedIn: image.program.name as Engine, export: () => exportFromEngine(image, scratch) };
+  return {
+    id: image.id,
+    storedIn: image.program.name as Engine,
+    export: () => exportFromEngine(image, scratch),
+  };
 }
 
-async function findInCluster(name: string, platform: string, { cluster, scratch }: BaseSources): Promise<LocalImage | undefined> {
+async function findInCluster(
+  name: string,
+  platform: string,
+  { cluster, scratch }: BaseSources,
+): Promise<LocalImage | undefined> {
   const nodes = await cluster();
   const found = await nodes?.find(normalizeReference(name));
   if (found === undefined || !matchesPlatform(found.architecture, platform)) return undefined;
-  return { id: found.id, storedIn: "cluster", export: () => nodes!.export(normalizeReference(name), { dir: scratch }) };
+  return {
+    id: found.id,
+    storedIn: "cluster",
+    export: () => nodes!.export(normalizeReference(name), { dir: scratch }),
+  };
 }
 
-const findLocally = async (name: string, platform: string, sources: BaseSources): Promise<LocalImage | undefined> =>
-  (await findInCluster(name, platform, sources)) ?? (await findInEngine(name, platform, sources.scratch));
+const findLocally = async (
+  name: string,
+  platform: string,
+  sources: BaseSources,
+): Promise<LocalImage | undefined> =>
+  (await findInCluster(name, platform, sources)) ??
+  (await findInEngine(name, platform, sources.scratch));
 
-/** Finds a base image for Docker, Podman or Buildah. Returns undefined if the builder must pull it with the user's credentials. */
-export async function findBase(name: string, platform: string, sources: BaseSources): Promise<LocalImage | undefined> {
+/**
+ * Finds a base image for Docker, Podman or Buildah. Returns undefined if the builder must pull it
+ * with the user's credentials.
+ */
+export async function findBase(
+  name: string,
+  platform: string,
+  sources: BaseSources,
+): Promise<LocalImage | undefined> {
   const [found, nodes] = [await findLocally(name, platform, sources), await sources.cluster()];
   const { domain } = parseReference(name);
   // The builder knows nothing of the nodes' mirrors, and its localhost may not be the machine's.
-  const needsNodePull = isBuiltIn(normalizeReference(name)) || isLoopback(domain) || isConfigured(domain);
-  if (found !== undefined || nodes === undefined || !needsNodePull || platform !== hostPlatform) return found;
+  const needsNodePull =
+    isBuiltIn(normalizeReference(name)) || isLoopback(domain) || isConfigured(domain);
+  if (found !== undefined || nodes === undefined || !needsNodePull || platform !== hostPlatform)
+    return found;
   const pulled = sources.showPullProgress(name, nodes, nodes.pullBase(name));
   // If this pull fails, the builder tries again and reports the error.
   return pulled.then(
@@ -87,17 +131,30 @@ export async function findBase(name: string, platform: string, sources: BaseSour
  * @param isForArchive whether the result needs the base's layers even if every node has them
  * @throws Unsupported if only another builder may be able to pull the image
  */
-export async function openBase(name: string, sources: BaseSources, isForArchive: boolean): Promise<BaseImage> {
+export async function openBase(
+  name: string,
+  sources: BaseSources,
+  isForArchive: boolean,
+): Promise<BaseImage> {
   const [found, nodes] = [await findLocally(name, hostPlatform, sources), await sources.cluster()];
   if (found !== undefined && found.storedIn !== "cluster") {
     const { configBytes, layers } = await found.export();
-    return { config: parseConfig(configBytes), layers, files: await filesOfTars(layers.map(({ file }) => file)) };
+    return {
+      config: parseConfig(configBytes),
+      layers,
+      files: await filesOfTars(layers.map(({ file }) => file)),
+    };
   }
-  if (nodes === undefined) throw new Unsupported(`the built-in builder needs a running cluster to pull ${name}`);
-  const isOnAllNodes = await sources.showPullProgress(name, nodes, nodes.pullBase(name)).catch((error: Error) => {
-    const mayHaveLogin = ACCESS_DENIED.test(error.message) && [...engines, "buildah"].some((program) => which(program));
-    throw mayHaveLogin ? new Unsupported(error.message, { cause: error }) : error;
-  });
+  if (nodes === undefined)
+    throw new Unsupported(`the built-in builder needs a running cluster to pull ${name}`);
+  const isOnAllNodes = await sources
+    .showPullProgress(name, nodes, nodes.pullBase(name))
+    .catch((error: Error) => {
+      const mayHaveLogin =
+        ACCESS_DENIED.test(error.message) &&
+        [...engines, "buildah"].some((program) => which(program));
+      throw mayHaveLogin ? new Unsupported(error.message, { cause: error }) : error;
+    });
   const base = await nodes.base(name, sources.scratch);
   if (base.layers !== undefined || (isOnAllNodes && !isForArchive)) return base;
   const { configBytes, layers } = await nodes.export(name, { dir: sources.scratch });

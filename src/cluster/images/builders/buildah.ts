@@ -26,16 +26,22 @@ import { Program } from "./program.ts";
 
 const storageDir = (): string => join(buildCacheDir(), "storage");
 
-/** Under sudo, the registry logins of the calling user: the first of the files that containers-auth.json(5) lists. */
+/**
+ * Under sudo, the registry logins of the calling user: the first of the files that
+ * containers-auth.json(5) lists.
+ */
 function callersAuthFile(): string | undefined {
   const user = sudoUser();
   if (user === undefined) return undefined;
-  const inHome = [".config/containers/auth.json", ".docker/config.json"].map((file) => join(invokingHome(), file));
+  const inHome = [".config/containers/auth.json", ".docker/config.json"].map((file) =>
+    join(invokingHome(), file),
+  );
   return [`/run/user/${user.uid}/containers/auth.json`, ...inHome].find((file) => existsSync(file));
 }
 
 /** crun, the default, refuses the hybrid cgroup layout. */
-const runtimeFlags = (): string[] => (cgroups().version === 1 && which("runc") ? ["--runtime=runc"] : []);
+const runtimeFlags = (): string[] =>
+  cgroups().version === 1 && which("runc") ? ["--runtime=runc"] : [];
 
 /** Translates a `docker build` flag to a form that every version of Buildah accepts. */
 function forBuildah(flag: BuildFlag): BuildFlag[] {
@@ -102,13 +108,21 @@ export class Buildah implements Builder {
     { flags, scratch }: Pick<BuildRequest, "flags" | "scratch">,
   ): Promise<string> {
     if (local !== undefined) return await this.#copy(local, scratch);
-    // Buildah would search different registries than Docker does for a short name, so pass the fully qualified name.
+    // Buildah would search different registries than Docker does for a short name, so pass the
+    // fully qualified name.
     const full = normalizeReference(name);
     // Docker and the nodes speak plain HTTP to a registry on this machine.
     const insecure = isLoopback(parseReference(name).domain) ? ["--tls-verify=false"] : [];
     if (insecure.length === 0 && !flags.some(([flag]) => flag === "pull")) return full;
     const always = this.#program.name === "buildah" ? ["--policy=always"] : [];
-    return await this.#program.output("pull", "--quiet", `--platform=${platform}`, ...always, ...insecure, full);
+    return await this.#program.output(
+      "pull",
+      "--quiet",
+      `--platform=${platform}`,
+      ...always,
+      ...insecure,
+      full,
+    );
   }
 
   async #copy(image: LocalImage, scratch: string): Promise<string> {
@@ -117,21 +131,44 @@ export class Buildah implements Builder {
     const archive = join(scratch, "base.tar");
     const { configBytes, layers } = await image.export();
     const config = parseConfig(configBytes);
-    writeArchive(archive, name, { configBytes: Buffer.from(JSON.stringify({ ...config, history: historyOf(config) })), layers });
-    await this.#program.output("tag", await this.#program.output("pull", "--quiet", `oci-archive:${archive}`), name);
+    writeArchive(archive, name, {
+      configBytes: Buffer.from(JSON.stringify({ ...config, history: historyOf(config) })),
+      layers,
+    });
+    await this.#program.output(
+      "tag",
+      await this.#program.output("pull", "--quiet", `oci-archive:${archive}`),
+      name,
+    );
     rmSync(archive);
     return name;
   }
 
   async build({ context, dockerfile, flags, scratch }: BuildRequest): Promise<string> {
-    const [idFile, ignoreFile, archive] = [join(scratch, "id"), join(scratch, "ignore"), join(scratch, "image.tar")];
-    // Buildah does not apply .dockerignore to RUN --mount=type=bind, and treats "!" patterns differently from Docker. So it gets
-    // a filtered copy of the context and an empty ignore file.
-    const dir = context.excludedPaths.size === 0 ? context.dir : stageContext(context, join(inputsDir(scratch), "context"));
+    const [idFile, ignoreFile, archive] = [
+      join(scratch, "id"),
+      join(scratch, "ignore"),
+      join(scratch, "image.tar"),
+    ];
+    // Buildah does not apply .dockerignore to RUN --mount=type=bind, and treats "!" patterns
+    // differently from Docker. So it gets a filtered copy of the context and an empty ignore file.
+    const dir =
+      context.excludedPaths.size === 0
+        ? context.dir
+        : stageContext(context, join(inputsDir(scratch), "context"));
     writeFileSync(ignoreFile, "");
     const buildahFlags = flags.flatMap(forBuildah);
     const built = await this.#program.runVisibly(
-      ...["build", "--layers", "--force-rm", "--format=docker", "--iidfile", idFile, "--file", writeDockerfile(dockerfile, scratch)],
+      ...[
+        "build",
+        "--layers",
+        "--force-rm",
+        "--format=docker",
+        "--iidfile",
+        idFile,
+        "--file",
+        writeDockerfile(dockerfile, scratch),
+      ],
       // A separate build network would add a bridge and firewall rules to the machine.
       ...(buildahFlags.some(([name]) => name === "network") ? [] : ["--network=host"]),
       ...runtimeFlags(),
@@ -140,13 +177,19 @@ export class Buildah implements Builder {
       dir,
     );
     if (!built) throw buildFailed(this.#program.name);
-    await this.#program.output("push", "--quiet", readFileSync(idFile, "utf8").trim(), `docker-archive:${archive}`);
+    await this.#program.output(
+      "push",
+      "--quiet",
+      readFileSync(idFile, "utf8").trim(),
+      `docker-archive:${archive}`,
+    );
     return archive;
   }
 
   /** Buildah must delete its cache itself, because the files may belong to subordinate user IDs. */
   static async clearCache(): Promise<void> {
     const name = (["buildah", "podman"] as const).find((program) => which(program));
-    if (name && existsSync(storageDir())) await new Buildah(name).#program.output("rmi", "--all", "--force");
+    if (name && existsSync(storageDir()))
+      await new Buildah(name).#program.output("rmi", "--all", "--force");
   }
 }

@@ -24,7 +24,8 @@ export interface BaseImage {
 /** A flag of `docker build`, without its dashes, and its value if it takes one. */
 export type BuildFlag = readonly [name: string, value?: string];
 
-export const flagArguments = (flags: readonly BuildFlag[]): string[] => flags.map((flag) => `--${flag.join("=")}`);
+export const flagArguments = (flags: readonly BuildFlag[]): string[] =>
+  flags.map((flag) => `--${flag.join("=")}`);
 
 export interface BuildRequest {
   context: BuildContext;
@@ -43,8 +44,14 @@ export interface Builder {
   supportsFlag(flag: BuildFlag): boolean;
   /** Runs a silent test build and discards the image. Returns the error output if it fails. */
   testBuild(dockerfile: string, scratch: string): Promise<string | undefined>;
-  /** Makes an image available to the next build, and returns the name by which its Dockerfile finds it. */
-  provideBaseImage(base: BaseImage, request: Pick<BuildRequest, "flags" | "scratch">): Promise<string>;
+  /**
+   * Makes an image available to the next build, and returns the name by which its Dockerfile finds
+   * it.
+   */
+  provideBaseImage(
+    base: BaseImage,
+    request: Pick<BuildRequest, "flags" | "scratch">,
+  ): Promise<string>;
   /** Shows the build on stderr. Returns a Docker archive in `scratch` that holds the image. */
   build(request: BuildRequest): Promise<string>;
 }
@@ -63,9 +70,13 @@ export function writeDockerfile(text: string, scratch: string): string {
   return file;
 }
 
-export const buildFailed = (program: string): Error => new Error(`the build with ${program} failed`);
+export const buildFailed = (program: string): Error =>
+  new Error(`the build with ${program} failed`);
 
-/** Holds base images and layers between builds, apart from the user's own images. Under sudo it is never in the user's home. */
+/**
+ * Holds base images and layers between builds, apart from the user's own images. Under sudo it is
+ * never in the user's home.
+ */
 export function buildCacheDir(): string {
   const { XDG_CACHE_HOME, SUDO_UID } = process.env;
   const fallback = isRoot() ? "/var/cache" : join(homedir(), ".cache");

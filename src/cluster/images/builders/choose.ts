@@ -1,7 +1,12 @@
-// Chooses a builder that supports the Dockerfile's features and the build flags, before the build starts.
+// Chooses a builder that supports the Dockerfile's features and the build flags, before the build
+// starts.
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { which } from "../../../platform/runtime/which.ts";
-import { type Dockerfile, type Instruction, usesCustomFrontend } from "../../../runtime/build/dockerfile.ts";
+import {
+  type Dockerfile,
+  type Instruction,
+  usesCustomFrontend,
+} from "../../../runtime/build/dockerfile.ts";
 import { buildah, installPackages } from "../../doctor/packages.ts";
 import { Buildah } from "./buildah.ts";
 import { type Builder, type BuildFlag, flagArguments } from "./builder.ts";
@@ -20,7 +25,10 @@ export interface BuildRequirements {
 
 export interface BuilderChoice {
   builder: Builder;
-  /** Whether the builder lacks --link. The flag only helps the cache, and Docker too ignores it without the containerd image store. */
+  /**
+   * Whether the builder lacks --link. The flag only helps the cache, and Docker too ignores it
+   * without the containerd image store.
+   */
   stripLinkFlag: boolean;
 }
 
@@ -28,17 +36,24 @@ export interface BuilderChoice {
 async function* candidates(name: BuilderName): AsyncGenerator<Builder> {
   const docker = name === "auto" || name === "docker" ? await Docker.find() : undefined;
   if (docker !== undefined) yield docker;
-  const installed = (["podman", "buildah"] as const).filter((program) => [program, "auto"].includes(name) && which(program));
+  const installed = (["podman", "buildah"] as const).filter(
+    (program) => [program, "auto"].includes(name) && which(program),
+  );
   for (const program of installed) yield new Buildah(program);
   if (docker !== undefined || installed.length > 0) return;
   if (name === "docker")
-    throw new UsageError("--builder docker needs a daemon that 'docker version' can reach, and from Docker 23 on, buildx");
+    throw new UsageError(
+      "--builder docker needs a daemon that 'docker version' can reach, and from Docker 23 on, buildx",
+    );
   if (name === "podman") throw new UsageError("--builder podman: podman is not installed");
   installPackages([buildah]);
   yield new Buildah("buildah");
 }
 
-function remedyFor({ kind }: Builder, { minBuildahVersion, workaround }: Pick<Feature, "minBuildahVersion" | "workaround">): string {
+function remedyFor(
+  { kind }: Builder,
+  { minBuildahVersion, workaround }: Pick<Feature, "minBuildahVersion" | "workaround">,
+): string {
   const upgrade =
     kind === "docker"
       ? "upgrade Docker, or begin the Dockerfile with '# syntax=docker/dockerfile:1'"
@@ -46,21 +61,34 @@ function remedyFor({ kind }: Builder, { minBuildahVersion, workaround }: Pick<Fe
   return workaround ? `${workaround}, or ${upgrade}` : upgrade;
 }
 
-async function supports(builder: Builder, { sample, unsupportedError }: Feature, scratch: string): Promise<boolean> {
+async function supports(
+  builder: Builder,
+  { sample, unsupportedError }: Feature,
+  scratch: string,
+): Promise<boolean> {
   const attempt = (lines: string) => builder.testBuild(`FROM scratch\n${lines}\n`, scratch);
   const error = await attempt(sample);
   if (error === undefined) return true;
-  // If a plain COPY fails too, the failure is unrelated to the feature. Assume support, and let the real build report the error.
-  return unsupportedError ? !unsupportedError.test(error) : (await attempt("COPY Dockerfile /")) !== undefined;
+  // If a plain COPY fails too, the failure is unrelated to the feature. Assume support, and let the
+  // real build report the error.
+  return unsupportedError
+    ? !unsupportedError.test(error)
+    : (await attempt("COPY Dockerfile /")) !== undefined;
 }
 
 /** Returns what the builder lacks and the remedy, if it cannot do the build. */
-async function assess(builder: Builder, { dockerfile, instructions, flags, scratch }: BuildRequirements): Promise<BuilderChoice | string> {
-  const unsupportedMessage = async (what: string, remedy: string) => `${await builder.title()} does not support ${what}: ${remedy}`;
+async function assess(
+  builder: Builder,
+  { dockerfile, instructions, flags, scratch }: BuildRequirements,
+): Promise<BuilderChoice | string> {
+  const unsupportedMessage = async (what: string, remedy: string) =>
+    `${await builder.title()} does not support ${what}: ${remedy}`;
   const flag = flags.find((flag) => !builder.supportsFlag(flag));
-  if (flag !== undefined) return await unsupportedMessage(flagArguments([flag])[0]!, "use Docker with buildx");
+  if (flag !== undefined)
+    return await unsupportedMessage(flagArguments([flag])[0]!, "use Docker with buildx");
   const { syntax } = dockerfile.directives;
-  // Docker downloads the frontend that the directive names, and that frontend determines which features work.
+  // Docker downloads the frontend that the directive names, and that frontend determines which
+  // features work.
   if (syntax !== undefined && builder.kind === "docker") return { builder, stripLinkFlag: false };
   if (usesCustomFrontend(dockerfile))
     return `Dockerfile line ${syntax!.line}: ${await unsupportedMessage(`the frontend ${syntax!.value}`, "use Docker")}`;
@@ -78,8 +106,14 @@ async function assess(builder: Builder, { dockerfile, instructions, flags, scrat
   return { builder, stripLinkFlag };
 }
 
-/** For "auto", the first of Docker, Podman and Buildah that can do the build. @throws Error that says what each one lacks */
-export async function chooseBuilder(name: BuilderName, needs: BuildRequirements): Promise<BuilderChoice> {
+/**
+ * For "auto", the first of Docker, Podman and Buildah that can do the build. @throws Error that
+ * says what each one lacks
+ */
+export async function chooseBuilder(
+  name: BuilderName,
+  needs: BuildRequirements,
+): Promise<BuilderChoice> {
   const unsupportedReasons: string[] = [];
   for await (const builder of candidates(name)) {
     const result = await assess(builder, needs);

@@ -1,6 +1,14 @@
 // Builds with Docker's BuildKit, which keeps its own layer cache.
 import { randomUUID } from "node:crypto";
-import { chownSync, createWriteStream, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import {
+  chownSync,
+  createWriteStream,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { Index } from "../../../api/rules/image-manifest.ts";
@@ -30,19 +38,30 @@ import {
 } from "./builder.ts";
 import { invocationsOf, type Program } from "./program.ts";
 
-/** Docker matches every ignore pattern against every file. Above this many patterns, a filtered copy of the context is faster. */
+/**
+ * Docker matches every ignore pattern against every file. Above this many patterns, a filtered copy
+ * of the context is faster.
+ */
 const MAX_IGNORE_LINES = 1000;
 /** The first version whose client needs buildx to use BuildKit. */
 const NEEDS_BUILDX = 23;
-/** Flags that need buildx. Docker 20 rejects --build-context and --cache-to, and ignores --shm-size and --ulimit. */
+/**
+ * Flags that need buildx. Docker 20 rejects --build-context and --cache-to, and ignores --shm-size
+ * and --ulimit.
+ */
 const buildxFlags = ["build-context", "cache-to", "shm-size", "ulimit"];
 
 const layoutsDir = (): string => join(buildCacheDir(), "layouts");
 
-/** Returns an ignore file that lists each excluded path, which all Docker versions read alike. Undefined if that is not possible. */
+/**
+ * Returns an ignore file that lists each excluded path, which all Docker versions read alike.
+ * Undefined if that is not possible.
+ */
 function ignoreFileOf({ excludedPaths }: BuildContext): string | undefined {
   if (excludedPaths.size > MAX_IGNORE_LINES) return undefined;
-  const lines = [...excludedPaths].map((path) => escapeIgnorePattern(bytesOf(path.slice(1)).toString()));
+  const lines = [...excludedPaths].map((path) =>
+    escapeIgnorePattern(bytesOf(path.slice(1)).toString()),
+  );
   return lines.includes(undefined) ? undefined : lines.join("\n");
 }
 
@@ -64,13 +83,19 @@ export class Docker implements Builder {
   /** Finds Docker. Returns undefined if its daemon does not respond or lacks BuildKit. */
   static async find(): Promise<Docker | undefined> {
     for (const program of invocationsOf("docker", { DOCKER_BUILDKIT: "1" })) {
-      const { code, stdout } = await program.probe("version", "--format={{.Client.Version}} {{.Server.Version}}");
+      const { code, stdout } = await program.probe(
+        "version",
+        "--format={{.Client.Version}} {{.Server.Version}}",
+      );
       if (code !== 0) continue;
       const [client = "", server = ""] = stdout.trim().split(" ");
-      const driver = /^Driver:\s*(\S+)/m.exec((await program.probe("buildx", "inspect")).stdout)?.[1];
+      const driver = /^Driver:\s*(\S+)/m.exec(
+        (await program.probe("buildx", "inspect")).stdout,
+      )?.[1];
       // BuildKit came with Docker 18. Podman, under the name docker, has a lower version.
       const major = Number.parseInt(client, 10);
-      if (major >= 18 && (driver !== undefined || major < NEEDS_BUILDX)) return new Docker(program, server, driver);
+      if (major >= 18 && (driver !== undefined || major < NEEDS_BUILDX))
+        return new Docker(program, server, driver);
     }
     return undefined;
   }
@@ -97,17 +122,28 @@ export class Docker implements Builder {
   async testBuild(dockerfile: string, scratch: string): Promise<string | undefined> {
     const dir = dirname(writeDockerfile(dockerfile, scratch));
     await this.#shareInputs(scratch);
-    const { code, stderr } = await this.#program.run(...this.#buildCommand, "--network=none", "--output=type=tar,dest=/dev/null", dir);
+    const { code, stderr } = await this.#program.run(
+      ...this.#buildCommand,
+      "--network=none",
+      "--output=type=tar,dest=/dev/null",
+      dir,
+    );
     return code === 0 ? undefined : stderr;
   }
 
-  async provideBaseImage({ name, local }: BaseImage, { scratch }: Pick<BuildRequest, "scratch">): Promise<string> {
+  async provideBaseImage(
+    { name, local }: BaseImage,
+    { scratch }: Pick<BuildRequest, "scratch">,
+  ): Promise<string> {
     if (local === undefined) return name;
     const copy = `${BASE_REPOSITORY}:${digestHex(local.id)}`;
-    // A builder in a container does not see the daemon's images, and the daemon's own builder may not read layouts.
-    if ((this.#driver ?? "docker") !== "docker") this.#layouts.push(["build-context", `${copy}=${await this.#layout(local, scratch)}`]);
+    // A builder in a container does not see the daemon's images, and the daemon's own builder may
+    // not read layouts.
+    if ((this.#driver ?? "docker") !== "docker")
+      this.#layouts.push(["build-context", `${copy}=${await this.#layout(local, scratch)}`]);
     else if (local.storedIn === "docker") return name;
-    else if (!(await this.#program.succeeds("image", "inspect", copy))) await this.#load(local, copy, scratch);
+    else if (!(await this.#program.succeeds("image", "inspect", copy)))
+      await this.#load(local, copy, scratch);
     return copy;
   }
 
@@ -115,7 +151,9 @@ export class Docker implements Builder {
     const { configBytes, layers } = await image.export();
     const named = { config: parseConfig(configBytes), configBytes, names: [name] };
     mkdirSync(inputsDir(scratch), { recursive: true });
-    const archive = rewriteArchive(join(inputsDir(scratch), "base.tar"), [{ image: named, layers: layers.map(({ file }) => file) }]);
+    const archive = rewriteArchive(join(inputsDir(scratch), "base.tar"), [
+      { image: named, layers: layers.map(({ file }) => file) },
+    ]);
     await this.#shareInputs(scratch);
     await this.#program.output("load", "--quiet", "--input", archive);
   }
@@ -139,16 +177,30 @@ export class Docker implements Builder {
 
   async build({ context, dockerfile, flags, scratch }: BuildRequest): Promise<string> {
     const file = writeDockerfile(dockerfile, scratch);
-    // Docker has no flag for an ignore file, but prefers one next to the Dockerfile. Other frontends may not know that.
-    const ignore = usesCustomFrontend(parseDockerfile(dockerfile)) ? undefined : ignoreFileOf(context);
+    // Docker has no flag for an ignore file, but prefers one next to the Dockerfile. Other
+    // frontends may not know that.
+    const ignore = usesCustomFrontend(parseDockerfile(dockerfile))
+      ? undefined
+      : ignoreFileOf(context);
     writeFileSync(`${file}.dockerignore`, `${ignore ?? ""}\n`);
     // Docker identifies a context by the name of its directory, to transfer only what has changed.
-    const dir = ignore === undefined ? stageContext(context, join(inputsDir(scratch), "context", basename(context.dir))) : context.dir;
+    const dir =
+      ignore === undefined
+        ? stageContext(context, join(inputsDir(scratch), "context", basename(context.dir)))
+        : context.dir;
     await this.#shareInputs(scratch);
-    // The default driver cannot write an archive, so the image passes through the daemon, under a temporary tag.
+    // The default driver cannot write an archive, so the image passes through the daemon, under a
+    // temporary tag.
     const tag = `kubun-build:${randomUUID()}`;
     const args = [...(this.#driver === undefined ? [] : ["--load"]), "--tag", tag, "--file", file];
-    if (!(await this.#program.runVisibly(...this.#buildCommand, ...args, ...flagArguments([...this.#layouts, ...flags]), dir)))
+    if (
+      !(await this.#program.runVisibly(
+        ...this.#buildCommand,
+        ...args,
+        ...flagArguments([...this.#layouts, ...flags]),
+        dir,
+      ))
+    )
       throw buildFailed("Docker");
     const archive = join(scratch, "image.tar");
     try {
@@ -163,7 +215,12 @@ export class Docker implements Builder {
     await removeTree(layoutsDir());
     const docker = await Docker.find();
     if (docker === undefined) return;
-    const copies = await docker.#program.output("image", "ls", "--format={{.Repository}}:{{.Tag}}", BASE_REPOSITORY);
+    const copies = await docker.#program.output(
+      "image",
+      "ls",
+      "--format={{.Repository}}:{{.Tag}}",
+      BASE_REPOSITORY,
+    );
     if (copies !== "") await docker.#program.output("image", "rm", ...copies.split("\n"));
   }
 }

@@ -4,9 +4,13 @@ import { invocationsOf, type Program } from "./program.ts";
 export const engines = ["docker", "podman"] as const;
 export type Engine = (typeof engines)[number];
 
-/** The installed engines, in lookup order. The invoking user's Podman comes before root's Docker. */
+/**
+ * The installed engines, in lookup order. The invoking user's Podman comes before root's Docker.
+ */
 export const enginePrograms = (wanted: readonly Engine[] = engines): Program[] =>
-  wanted.flatMap((name) => invocationsOf(name)).sort((a, b) => Number(a.user === undefined) - Number(b.user === undefined));
+  wanted
+    .flatMap((name) => invocationsOf(name))
+    .sort((a, b) => Number(a.user === undefined) - Number(b.user === undefined));
 
 export interface EngineImage {
   program: Program;
@@ -17,8 +21,14 @@ export interface EngineImage {
   architecture: string;
 }
 
-/** Finds an image by any name or ID that the engine accepts. Returns each engine's reason if none has it. */
-export async function inspectImage(name: string, programs: readonly Program[]): Promise<EngineImage | { problems: string[] }> {
+/**
+ * Finds an image by any name or ID that the engine accepts. Returns each engine's reason if none
+ * has it.
+ */
+export async function inspectImage(
+  name: string,
+  programs: readonly Program[],
+): Promise<EngineImage | { problems: string[] }> {
   const problems = new Set<string>();
   for (const program of programs) {
     const { code, stdout, stderr } = await program.probe("image", "inspect", name);
@@ -26,8 +36,15 @@ export async function inspectImage(name: string, programs: readonly Program[]): 
       problems.add(`${program.name}: ${stderr.trim() || `exit code ${code}`}`);
       continue;
     }
-    const [{ Id, RepoTags, Architecture }] = JSON.parse(stdout) as [{ Id: string; RepoTags: string[] | null; Architecture: string }];
-    return { program, id: Id.replace(/^(sha256:)?/, "sha256:"), tags: RepoTags ?? [], architecture: Architecture };
+    const [{ Id, RepoTags, Architecture }] = JSON.parse(stdout) as [
+      { Id: string; RepoTags: string[] | null; Architecture: string },
+    ];
+    return {
+      program,
+      id: Id.replace(/^(sha256:)?/, "sha256:"),
+      tags: RepoTags ?? [],
+      architecture: Architecture,
+    };
   }
   return { problems: [...problems] };
 }

@@ -8,7 +8,10 @@ test.each<[string, string[]]>([
   ["COPY --chmod=u+x --parents a b", ["symbolic modes in --chmod", "COPY --parents"]],
   ["RUN --mount=type=bind,source=a,target=a true", ["a relative target in RUN --mount"]],
   ["RUN --mount=target=/a --mount=type=cache,target=$HOME --mount=type=secret,target=a true", []],
-  ["RUN --network=none --mount=type=secret,id=a,env=A true", ["env in RUN --mount=type=secret", "RUN --network"]],
+  [
+    "RUN --network=none --mount=type=secret,id=a,env=A true",
+    ["env in RUN --mount=type=secret", "RUN --network"],
+  ],
   ['ENV A="${B%x}"', ["patterns in variable substitutions"]],
   ["ENV A='${B%x}' C=${D:-/}", []],
   ["RUN echo ${A%x}", []],

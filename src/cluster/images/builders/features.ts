@@ -1,5 +1,6 @@
-// Dockerfile features that not every builder supports. Support is detected by building a sample, because version numbers are
-// unreliable: distributions remove features, and BuildKit in Debian's Docker calls itself v0.0.0.
+// Dockerfile features that not every builder supports. Support is detected by building a sample,
+// because version numbers are unreliable: distributions remove features, and BuildKit in Debian's
+// Docker calls itself v0.0.0.
 import type { Instruction } from "../../../runtime/build/dockerfile.ts";
 
 export interface Feature {
@@ -7,7 +8,10 @@ export interface Feature {
   name: string;
   /** Lines that follow `FROM scratch`. The only file in their context is "Dockerfile". */
   sample: string;
-  /** Matches the error of a builder that lacks the feature. If unset, any error counts, provided that a plain COPY builds. */
+  /**
+   * Matches the error of a builder that lacks the feature. If unset, any error counts, provided
+   * that a plain COPY builds.
+   */
   unsupportedError?: RegExp;
   /** The first version of Buildah that supports the feature, if one is known. */
   minBuildahVersion?: string;
@@ -15,7 +19,11 @@ export interface Feature {
   workaround?: string;
 }
 
-const heredoc: Feature = { name: "here-documents", sample: "COPY <<END /file\ntext\nEND", minBuildahVersion: "1.33" };
+const heredoc: Feature = {
+  name: "here-documents",
+  sample: "COPY <<END /file\ntext\nEND",
+  minBuildahVersion: "1.33",
+};
 
 const symbolicMode: Feature = {
   name: "symbolic modes in --chmod",
@@ -78,17 +86,29 @@ function flagFeature(instruction: string, flag: string): Feature[] {
 }
 
 export function featuresOf({ name, flags, rawArgs, hasHeredoc }: Instruction): Feature[] {
-  const hasFlag = (flag: string, value: RegExp): boolean => flags.some((f) => f.name === flag && value.test(f.value ?? ""));
-  const isExpanded = /^(ADD|ARG|COPY|ENV|EXPOSE|FROM|LABEL|STOPSIGNAL|USER|VOLUME|WORKDIR)$/.test(name);
+  const hasFlag = (flag: string, value: RegExp): boolean =>
+    flags.some((f) => f.name === flag && value.test(f.value ?? ""));
+  const isExpanded = /^(ADD|ARG|COPY|ENV|EXPOSE|FROM|LABEL|STOPSIGNAL|USER|VOLUME|WORKDIR)$/.test(
+    name,
+  );
   const used: readonly [Feature, boolean][] = [
     [heredoc, hasHeredoc],
     [symbolicMode, hasFlag("chmod", /^[ugoa]*[-+=]/)],
     [
       patternInVariable,
-      isExpanded && /(?<!\\)\$\{\w+[#%/]/.test(rawArgs.replace(/"[^"]*"|'[^']*'/g, (quoted) => (quoted[0] === "'" ? "" : quoted))),
+      isExpanded &&
+        /(?<!\\)\$\{\w+[#%/]/.test(
+          rawArgs.replace(/"[^"]*"|'[^']*'/g, (quoted) => (quoted[0] === "'" ? "" : quoted)),
+        ),
     ],
-    [relativeMount, hasFlag("mount", /^(?!(.*,)?type=(secret|ssh))(.*,)?(target|dst|destination)=[^/$]/)],
+    [
+      relativeMount,
+      hasFlag("mount", /^(?!(.*,)?type=(secret|ssh))(.*,)?(target|dst|destination)=[^/$]/),
+    ],
     [secretInVariable, hasFlag("mount", /(^|,)env=/)],
   ];
-  return [...used.flatMap(([feature, isUsed]) => (isUsed ? [feature] : [])), ...flags.flatMap((flag) => flagFeature(name, flag.name))];
+  return [
+    ...used.flatMap(([feature, isUsed]) => (isUsed ? [feature] : [])),
+    ...flags.flatMap((flag) => flagFeature(name, flag.name)),
+  ];
 }

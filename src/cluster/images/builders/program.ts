@@ -19,7 +19,12 @@ export class Program {
   readonly #env: NodeJS.ProcessEnv;
 
   /** @param options global options, which precede every command */
-  constructor(name: string, options: readonly string[] = [], env: NodeJS.ProcessEnv = {}, user?: Owner) {
+  constructor(
+    name: string,
+    options: readonly string[] = [],
+    env: NodeJS.ProcessEnv = {},
+    user?: Owner,
+  ) {
     this.name = name;
     this.user = user;
     this.#prefix = [...(user ? becomeUser(user) : []), name, ...options];
@@ -43,14 +48,21 @@ export class Program {
   /** Returns what a command prints. Throws with its error message. */
   async output(...args: string[]): Promise<string> {
     const { code, stdout, stderr } = await this.run(...args);
-    if (code !== 0) throw new Error(`${this.name} ${args[0]} failed: ${stderr.trim() || `exit code ${code}`}`);
+    if (code !== 0)
+      throw new Error(`${this.name} ${args[0]} failed: ${stderr.trim() || `exit code ${code}`}`);
     return stdout.trim();
   }
 
-  /** Runs a command with visible output, and resolves to whether it succeeded. Its output goes to stderr, because stdout has the result. */
+  /**
+   * Runs a command with visible output, and resolves to whether it succeeded. Its output goes to
+   * stderr, because stdout has the result.
+   */
   async runVisibly(...args: string[]): Promise<boolean> {
     const [program, ...rest] = [...this.#prefix, ...args];
-    const [code] = await once(spawn(program!, rest, { env: this.#env, stdio: ["inherit", 2, 2] }), "exit");
+    const [code] = await once(
+      spawn(program!, rest, { env: this.#env, stdio: ["inherit", 2, 2] }),
+      "exit",
+    );
     return code === 0;
   }
 
@@ -70,12 +82,16 @@ export class Program {
 }
 
 /**
- * Returns the ways to run an installed program, in order of preference. Under sudo, running as the invoking user is preferred to
- * running as root, so that the program uses that user's Docker context, rootless daemon, images and credentials.
+ * Returns the ways to run an installed program, in order of preference. Under sudo, running as the
+ * invoking user is preferred to running as root, so that the program uses that user's Docker
+ * context, rootless daemon, images and credentials.
  */
 export function invocationsOf(name: string, env: NodeJS.ProcessEnv = {}): Program[] {
   if (which(name) === undefined) return [];
   const user = sudoUser();
   if (user === undefined || which("setpriv") === undefined) return [new Program(name, [], env)];
-  return [new Program(name, [], { ...loginVariables(user), ...env }, user), new Program(name, [], env)];
+  return [
+    new Program(name, [], { ...loginVariables(user), ...env }, user),
+    new Program(name, [], env),
+  ];
 }

@@ -1,15 +1,24 @@
-// Translates the components' flags and configuration fields one at a time, so that an error names its field path in kind's file.
+// Translates the components' flags and configuration fields one at a time, so that an error names
+// its field path in kind's file.
 import { isIP, isIPv6 } from "node:net";
 import { controlPlaneGatesOption } from "../../../api/features/option.ts";
 import { metricsPorts } from "../../../api/rules/metrics-ports.ts";
-import { type ComponentFlags, expandConfig, resolveArguments, splitArgument } from "../../components/model/arguments.ts";
+import {
+  type ComponentFlags,
+  expandConfig,
+  resolveArguments,
+  splitArgument,
+} from "../../components/model/arguments.ts";
 import { isNotEnforced } from "../../components/model/unused-flags.ts";
 import type { SpecDraft } from "./draft.ts";
 import { checkApis, checkGates } from "./features.ts";
 import { setProxyMode } from "./networking.ts";
 import type { FieldChange } from "./patched-document.ts";
 
-/** Arguments that are dropped silently, because kubun already behaves that way. Matched against "COMPONENT FLAG=VALUE". */
+/**
+ * Arguments that are dropped silently, because kubun already behaves that way. Matched against
+ * "COMPONENT FLAG=VALUE".
+ */
 const implied: readonly RegExp[] = [
   /^(apiserver|controller-manager|scheduler) bind-address=(0\.0\.0\.0|::)$/,
   /^scheduler bind-address=::1$/,
@@ -17,7 +26,10 @@ const implied: readonly RegExp[] = [
   /^\S+ (client-ca|root-ca|cluster-signing-(cert|key))-file=\/etc\/kubernetes\/pki\/ca\.(crt|key)$/,
 ];
 
-/** Flags that are ignored with a warning: kubun sets them itself, and they make no difference to clients and workloads. */
+/**
+ * Flags that are ignored with a warning: kubun sets them itself, and they make no difference to
+ * clients and workloads.
+ */
 const ignored: readonly [flag: RegExp, why: string][] = [
   [/^v$/, "all components log with the verbosity of the command's -v"],
   [/^leader-elect-/, "leader election has upstream's defaults"],
@@ -30,15 +42,25 @@ const defaultPorts: Readonly<Record<string, number>> = {
 };
 
 /** Converts a patched `extraArgs` entry to "flag=value" arguments. */
-export const argumentsOf = ({ path, value }: FieldChange): string[] => [value].flat().map((item) => `${path.at(-1)}=${item}`);
+export const argumentsOf = ({ path, value }: FieldChange): string[] =>
+  [value].flat().map((item) => `${path.at(-1)}=${item}`);
 
-/** Converts a patched KubeletConfiguration or KubeProxyConfiguration field to "flag=value" arguments. */
-export const argumentsOfField = (component: ComponentFlags, { path, value }: FieldChange): Promise<string[]> =>
+/**
+ * Converts a patched KubeletConfiguration or KubeProxyConfiguration field to "flag=value"
+ * arguments.
+ */
+export const argumentsOfField = (
+  component: ComponentFlags,
+  { path, value }: FieldChange,
+): Promise<string[]> =>
   expandConfig(component, [], { [path[0]!]: value }, () => {
     throw new Error("kubun has no such setting");
   });
 
-/** Returns the argument for kubun's component, or undefined if it needs none. Throws for one that is invalid or not supported. */
+/**
+ * Returns the argument for kubun's component, or undefined if it needs none. Throws for one that is
+ * invalid or not supported.
+ */
 export async function translateArgument(
   component: ComponentFlags,
   rawArgument: string,

@@ -1,4 +1,5 @@
-// Translates the registry settings of `containerdConfigPatches` to the hosts.toml files that the nodes' runtime reads.
+// Translates the registry settings of `containerdConfigPatches` to the hosts.toml files that the
+// nodes' runtime reads.
 import { validateShape } from "../../../api/config/shape.ts";
 import { applyJsonPatch } from "../../../api/patch/json.ts";
 import { applyMergePatch } from "../../../api/patch/merge.ts";
@@ -18,42 +19,74 @@ const TUNING =
 interface Registry {
   fieldPath: string;
   endpoints: string[];
-  tls: { insecure_skip_verify?: unknown; ca_file?: unknown; cert_file?: unknown; key_file?: unknown };
+  tls: {
+    insecure_skip_verify?: unknown;
+    ca_file?: unknown;
+    cert_file?: unknown;
+    key_file?: unknown;
+  };
 }
 
 function changesOf(config: KindConfig, draft: SpecDraft): FieldChange[] {
-  const document = new PatchedDocument({ version: CONFIG_VERSION, plugins: { "io.containerd.grpc.v1.cri": { containerd: {} } } });
+  const document = new PatchedDocument({
+    version: CONFIG_VERSION,
+    plugins: { "io.containerd.grpc.v1.cri": { containerd: {} } },
+  });
   for (const [index, text] of (config.containerdConfigPatches ?? []).entries()) {
     const fieldPath = `containerdConfigPatches[${index}]`;
     const patch = withFieldPath(fieldPath, () => parseToml(text));
-    if ((patch.version ?? CONFIG_VERSION) === CONFIG_VERSION) document.update(applyMergePatch(document.value, patch) as Json, fieldPath);
+    if ((patch.version ?? CONFIG_VERSION) === CONFIG_VERSION)
+      document.update(applyMergePatch(document.value, patch) as Json, fieldPath);
     else draft.warn(fieldPath, `ignored, as in kind: it is not for version ${CONFIG_VERSION}`);
   }
   for (const [index, text] of (config.containerdConfigPatchesJSON6902 ?? []).entries()) {
     const fieldPath = `containerdConfigPatchesJSON6902[${index}]`;
-    withFieldPath(fieldPath, () => document.update(applyJsonPatch(document.value, JSON.parse(text)) as Json, fieldPath));
+    withFieldPath(fieldPath, () =>
+      document.update(applyJsonPatch(document.value, JSON.parse(text)) as Json, fieldPath),
+    );
   }
   return document.changes.filter(({ value }) => value !== undefined);
 }
 
-const urlOf = (endpoint: string): URL => new URL(endpoint.includes("://") ? endpoint : `https://${endpoint}`);
+const urlOf = (endpoint: string): URL =>
+  new URL(endpoint.includes("://") ? endpoint : `https://${endpoint}`);
 
-function reachableEndpoints(domain: string, { value, fieldPath }: FieldChange, draft: SpecDraft): string[] {
+function reachableEndpoints(
+  domain: string,
+  { value, fieldPath }: FieldChange,
+  draft: SpecDraft,
+): string[] {
   return validateShape<string[]>(value, ["string"], "reject").filter((endpoint) => {
     const { hostname } = urlOf(endpoint);
     if (/[.:]|^localhost$/.test(hostname)) return true;
-    const outcome = isLoopback(domain) ? `nodes pull from this machine's ${domain}` : "it must resolve by DNS";
+    const outcome = isLoopback(domain)
+      ? `nodes pull from this machine's ${domain}`
+      : "it must resolve by DNS";
     draft.warn(fieldPath, `there is no Docker network with ${hostname}; ${outcome}`);
     return !isLoopback(domain);
   });
 }
 
-function tlsLines({ insecure_skip_verify, ca_file, cert_file, key_file }: Registry["tls"] = {}): string[] {
-  const settings = { skip_verify: insecure_skip_verify, ca: ca_file, client: cert_file && [[cert_file, key_file ?? ""]] };
-  return Object.entries(settings).flatMap(([name, value]) => (value ? `${name} = ${JSON.stringify(value)}\n` : []));
+function tlsLines({
+  insecure_skip_verify,
+  ca_file,
+  cert_file,
+  key_file,
+}: Registry["tls"] = {}): string[] {
+  const settings = {
+    skip_verify: insecure_skip_verify,
+    ca: ca_file,
+    client: cert_file && [[cert_file, key_file ?? ""]],
+  };
+  return Object.entries(settings).flatMap(([name, value]) =>
+    value ? `${name} = ${JSON.stringify(value)}\n` : [],
+  );
 }
 
-function hostsToml({ endpoints, tls }: Registry, registries: ReadonlyMap<string, Registry>): string {
+function hostsToml(
+  { endpoints, tls }: Registry,
+  registries: ReadonlyMap<string, Registry>,
+): string {
   const mirrors = endpoints.map(urlOf).flatMap(({ href, host, pathname }) => [
     `[host.${JSON.stringify(href)}]\n`,
     // containerd appends /v2 only to an endpoint without a path.
@@ -78,12 +111,21 @@ export function translateContainerd(config: KindConfig, draft: SpecDraft): void 
       if (!dirs.every((dir) => defaultConfigDirs.includes(dir.replace(/\/$/, ""))))
         throw new FieldError(fieldPath, `must be ${defaultConfigDirs.join(" or ")}`);
     } else if (/^registry\.mirrors\.[^/]+\.endpoint$/.test(field))
-      registries.set(domain, { ...registry, endpoints: withFieldPath(fieldPath, () => reachableEndpoints(domain, change, draft)) });
-    else if (/^registry\.configs\.[^/]+\.tls\.(insecure_skip_verify|(ca|cert|key)_file)$/.test(field))
+      registries.set(domain, {
+        ...registry,
+        endpoints: withFieldPath(fieldPath, () => reachableEndpoints(domain, change, draft)),
+      });
+    else if (
+      /^registry\.configs\.[^/]+\.tls\.(insecure_skip_verify|(ca|cert|key)_file)$/.test(field)
+    )
       registries.set(domain, { ...registry, tls: { ...registry.tls, [path.at(-1)!]: value } });
-    else if (section === "debug" || TUNING.test(field)) draft.warn(fieldPath, "ignored: nodes do not run containerd");
+    else if (section === "debug" || TUNING.test(field))
+      draft.warn(fieldPath, "ignored: nodes do not run containerd");
     else if (path[3] === "auth")
-      throw new FieldError(fieldPath, "mount a Docker config at /var/lib/kubelet/config.json instead, or use imagePullSecrets");
+      throw new FieldError(
+        fieldPath,
+        "mount a Docker config at /var/lib/kubelet/config.json instead, or use imagePullSecrets",
+      );
     else
       throw new FieldError(
         fieldPath,

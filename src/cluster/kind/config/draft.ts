@@ -4,7 +4,10 @@ import { type Warn, withFieldPath } from "./field-error.ts";
 
 type ItemOf<List> = List extends readonly (infer Item)[] ? Item : never;
 
-/** The settings that a kind configuration has been translated to so far. Each value is validated by its parser in `specSettings`. */
+/**
+ * The settings that a kind configuration has been translated to so far. Each value is validated by
+ * its parser in `specSettings`.
+ */
 export class SpecDraft {
   readonly values: { -readonly [K in SettingKey]?: SpecValues[K] };
   /** The fields of kind's file that each setting comes from. */
@@ -23,12 +26,18 @@ export class SpecDraft {
   }
 
   add<K extends SettingKey>(key: K, item: ItemOf<SpecValues[K]>, fieldPath: string): void {
-    const items = this.#parse(key, typeof item === "string" ? item : [item], fieldPath) as unknown[];
+    const items = this.#parse(
+      key,
+      typeof item === "string" ? item : [item],
+      fieldPath,
+    ) as unknown[];
     Object.assign(this.values, { [key]: [this.values[key] ?? [], items].flat() });
     this.sources.set(key, [...(this.sources.get(key) ?? []), fieldPath]);
   }
 
   #parse(key: SettingKey, value: unknown, fieldPath: string): unknown {
-    return withFieldPath(fieldPath, () => specSettings[key].parse(typeof value === "string" ? value : JSON.stringify(value)));
+    return withFieldPath(fieldPath, () =>
+      specSettings[key].parse(typeof value === "string" ? value : JSON.stringify(value)),
+    );
   }
 }

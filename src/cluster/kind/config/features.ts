@@ -1,5 +1,6 @@
-// Translates `featureGates` and `runtimeConfig`. Enabling a feature that kubun lacks is an error here, although `up` only warns,
-// because a test suite whose kind configuration enables a feature depends on that feature.
+// Translates `featureGates` and `runtimeConfig`. Enabling a feature that kubun lacks is an error
+// here, although `up` only warns, because a test suite whose kind configuration enables a feature
+// depends on that feature.
 import { gatesOf } from "../../../api/features/gates.ts";
 import type { GateOverrides } from "../../../api/features/option.ts";
 import { unimplementedGates } from "../../../api/features/table.ts";
@@ -14,7 +15,10 @@ const pairs = (map: object): string =>
     .join();
 
 export function checkGates(given: GateOverrides, { values }: SpecDraft): void {
-  const { nonDefaultGates } = gatesOf({ ...values, featureGates: { ...values.featureGates, ...given } });
+  const { nonDefaultGates } = gatesOf({
+    ...values,
+    featureGates: { ...values.featureGates, ...given },
+  });
   const missing = nonDefaultGates.filter((gate) => given[gate] && unimplementedGates.has(gate));
   if (missing.length > 0) throw new Error(`kubun does not implement ${missing.join(", ")}`);
 }
@@ -22,10 +26,16 @@ export function checkGates(given: GateOverrides, { values }: SpecDraft): void {
 export async function checkApis(text: string, { values }: SpecDraft): Promise<void> {
   const { resourceKinds } = await import("../../../api/kinds/mod.ts");
   const missing = missingApis(runtimeConfig.parse(text), resourceKinds, gatesOf(values));
-  if (missing.length > 0) throw new Error(`kubun does not serve ${missing.join(", ")} in Kubernetes ${values.kubernetesVersion}`);
+  if (missing.length > 0)
+    throw new Error(
+      `kubun does not serve ${missing.join(", ")} in Kubernetes ${values.kubernetesVersion}`,
+    );
 }
 
-export async function translateFeatures({ featureGates = {}, runtimeConfig: apis = {} }: KindConfig, draft: SpecDraft): Promise<void> {
+export async function translateFeatures(
+  { featureGates = {}, runtimeConfig: apis = {} }: KindConfig,
+  draft: SpecDraft,
+): Promise<void> {
   if (pairs(featureGates)) {
     withFieldPath("featureGates", () => checkGates(featureGates, draft));
     draft.set("featureGates", pairs(featureGates), "featureGates");

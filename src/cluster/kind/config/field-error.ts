@@ -4,12 +4,14 @@ import { UsageError } from "../../../api/options/usage-error.ts";
 export type Warn = (fieldPath: string, message: string) => void;
 
 /** The remedy for what needs nodes that are Docker containers. */
-export const USE_NODE_IMAGE = "use the real kind with kubun's node image for that (docs/node-image.md)";
+export const USE_NODE_IMAGE =
+  "use the real kind with kubun's node image for that (docs/node-image.md)";
 
 /** A setting of kind's file that is invalid, or that kubun has no equivalent of. */
 export class FieldError extends UsageError {
   constructor(fieldPath: string, problem: string) {
-    // `Draft.add` parses each item as a one-element list, so errors start with "[0].field". Replace "[0]" with the item's real path.
+    // `Draft.add` parses each item as a one-element list, so errors start with "[0].field". Replace
+    // "[0]" with the item's real path.
     super(problem.startsWith("[0].") ? fieldPath + problem.slice(3) : `${fieldPath}: ${problem}`);
   }
 }

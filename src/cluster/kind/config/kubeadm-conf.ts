@@ -1,5 +1,5 @@
-// Translates the /kind/kubeadm.conf that the real kind writes into a node. What differs from kind's template goes through the same
-// rules as a patch of `kubun kind`. It does no I/O.
+// Translates the /kind/kubeadm.conf that the real kind writes into a node. What differs from kind's
+// template goes through the same rules as a patch of `kubun kind`. It does no I/O.
 
 import { parseDuration } from "../../../api/codec/time.ts";
 import { parseDocuments } from "../../../api/config/documents.ts";
@@ -35,7 +35,10 @@ export interface KubeadmConf extends Translation {
   tokens: BootstrapToken[];
 }
 
-/** Fields that `translateKubeadmConf` reads itself, or whose addresses are found again at each start. */
+/**
+ * Fields that `translateKubeadmConf` reads itself, or whose addresses are found again at each
+ * start.
+ */
 const handledElsewhere = (field: RegExp): Rule => [field, () => {}];
 
 function parseToken({ token = "", ttl = "24h" }: { token?: string; ttl?: string }): BootstrapToken {
@@ -46,21 +49,35 @@ function parseToken({ token = "", ttl = "24h" }: { token?: string; ttl?: string 
 
 /** The gates of kind's `featureGates`, which it gives to every component. */
 function commonGates(cluster: Json, kubelet: Json | undefined): Record<string, boolean> {
-  const flags = [cluster.apiServer, cluster.controllerManager, cluster.scheduler].map((component) => {
-    const args = (component as Json | undefined)?.extraArgs ?? {};
-    return String((Array.isArray(args) ? argumentsByName(args) : (args as Json))["feature-gates"]).split(",");
-  });
+  const flags = [cluster.apiServer, cluster.controllerManager, cluster.scheduler].map(
+    (component) => {
+      const args = (component as Json | undefined)?.extraArgs ?? {};
+      return String(
+        (Array.isArray(args) ? argumentsByName(args) : (args as Json))["feature-gates"],
+      ).split(",");
+    },
+  );
   const gates = Object.entries((kubelet?.featureGates ?? {}) as Record<string, boolean>);
-  return Object.fromEntries(gates.filter((gate) => flags.every((flag) => flag.includes(gate.join("=")))));
+  return Object.fromEntries(
+    gates.filter((gate) => flags.every((flag) => flag.includes(gate.join("=")))),
+  );
 }
 
 /** @throws FieldError for a setting that is invalid or has no equivalent */
-export async function translateKubeadmConf(text: string, command: KubeadmCommand, hostname: string): Promise<KubeadmConf> {
-  const documents: KubeadmConf["documents"] = Object.fromEntries((parseDocuments(text) as Json[]).map((each) => [each.kind, each]));
+export async function translateKubeadmConf(
+  text: string,
+  command: KubeadmCommand,
+  hostname: string,
+): Promise<KubeadmConf> {
+  const documents: KubeadmConf["documents"] = Object.fromEntries(
+    (parseDocuments(text) as Json[]).map((each) => [each.kind, each]),
+  );
   const ownKind = command === "init" ? "InitConfiguration" : "JoinConfiguration";
   const { ClusterConfiguration: cluster, [ownKind]: own } = documents;
-  if (!cluster || !own) throw new FieldError(cluster ? ownKind : "ClusterConfiguration", "is missing");
-  if (!cluster.controlPlaneEndpoint) throw new FieldError("ClusterConfiguration: controlPlaneEndpoint", "is required");
+  if (!cluster || !own)
+    throw new FieldError(cluster ? ownKind : "ClusterConfiguration", "is missing");
+  if (!cluster.controlPlaneEndpoint)
+    throw new FieldError("ClusterConfiguration: controlPlaneEndpoint", "is required");
 
   const translate = async (template: PatchedDocument, rules: readonly Rule[]): Promise<void> => {
     const kind = String(template.value.kind);
@@ -70,16 +87,26 @@ export async function translateKubeadmConf(text: string, command: KubeadmCommand
   const draft = new SpecDraft(kindDefaults);
   const minorVersion = /\d+\.\d+/.exec(String(cluster.kubernetesVersion))?.[0] ?? "";
   draft.set("kubernetesVersion", minorVersion, "ClusterConfiguration: kubernetesVersion");
-  await translateFeatures({ featureGates: commonGates(cluster, documents.KubeletConfiguration) }, draft);
+  await translateFeatures(
+    { featureGates: commonGates(cluster, documents.KubeletConfiguration) },
+    draft,
+  );
 
   const node: NodeRegistration = { name: hostname, labels: {}, kubeletArgs: [] };
   const tokens: BootstrapToken[] = [];
   const addTokens = (list: unknown): unknown =>
-    tokens.push(...validateShape<Json[]>(list, [{ token: "string", ttl: "string" }], "reject").map(parseToken));
+    tokens.push(
+      ...validateShape<Json[]>(list, [{ token: "string", ttl: "string" }], "reject").map(
+        parseToken,
+      ),
+    );
   await translate(templates.nodeConfiguration(String(own.apiVersion), command === "init"), [
     [/^bootstrapTokens$/, ({ value }) => addTokens(value)],
     [/^discovery\.bootstrapToken\.token$/, ({ value }) => addTokens([{ token: value }])],
-    [/\blocalAPIEndpoint\.bindPort$/, ({ value, fieldPath }) => draft.set("port", value, fieldPath)],
+    [
+      /\blocalAPIEndpoint\.bindPort$/,
+      ({ value, fieldPath }) => draft.set("port", value, fieldPath),
+    ],
     handledElsewhere(/\b(localAPIEndpoint\.advertiseAddress|kubeletExtraArgs\.node-ip)$/),
     handledElsewhere(/^discovery\.bootstrapToken\.(apiServerEndpoint|unsafeSkipCAVerification)$/),
     ...nodeRules(node, draft),
@@ -88,7 +115,11 @@ export async function translateKubeadmConf(text: string, command: KubeadmCommand
   // As with kubeadm, a node that joins gets these from the cluster.
   if (command === "init") {
     const template = templates.clusterConfiguration(String(cluster.apiVersion));
-    const nodeFiles = { mounts: [{ hostPath: "/", containerPath: "/" }], cwd: "/", logDir: undefined };
+    const nodeFiles = {
+      mounts: [{ hostPath: "/", containerPath: "/" }],
+      cwd: "/",
+      logDir: undefined,
+    };
     await translate(template, [
       handledElsewhere(/^(kubernetesVersion|clusterName|controlPlaneEndpoint)$/),
       ...clusterRules(template, nodeFiles, draft),
@@ -108,7 +139,10 @@ export async function translateKubeadmConf(text: string, command: KubeadmCommand
     endpoint: String(cluster.controlPlaneEndpoint),
     isControlPlane,
     // kind itself removes the taint and the label from an only node.
-    node: { ...withRole(node, isControlPlane ? "control-plane" : "worker", false), name: node.name },
+    node: {
+      ...withRole(node, isControlPlane ? "control-plane" : "worker", false),
+      name: node.name,
+    },
     tokens,
   };
 }

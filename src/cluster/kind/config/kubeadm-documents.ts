@@ -11,14 +11,20 @@ export function kubeadmApiVersion(version: string): string {
   return `kubeadm.k8s.io/${minor < 23 ? "v1beta2" : minor < 36 ? "v1beta3" : "v1beta4"}`;
 }
 
-const argumentsIn = (apiVersion: string, args: Json): unknown => (apiVersion.endsWith("v1beta4") ? argumentList(args) : args);
+const argumentsIn = (apiVersion: string, args: Json): unknown =>
+  apiVersion.endsWith("v1beta4") ? argumentList(args) : args;
 
 export const clusterConfiguration = (apiVersion: string): PatchedDocument =>
   new PatchedDocument({
     apiVersion,
     kind: "ClusterConfiguration",
-    apiServer: { certSANs: ["localhost", "127.0.0.1"], extraArgs: argumentsIn(apiVersion, { "runtime-config": "" }) },
-    controllerManager: { extraArgs: argumentsIn(apiVersion, { "enable-hostpath-provisioner": "true" }) },
+    apiServer: {
+      certSANs: ["localhost", "127.0.0.1"],
+      extraArgs: argumentsIn(apiVersion, { "runtime-config": "" }),
+    },
+    controllerManager: {
+      extraArgs: argumentsIn(apiVersion, { "enable-hostpath-provisioner": "true" }),
+    },
     scheduler: { extraArgs: argumentsIn(apiVersion, {}) },
     networking: { podSubnet: "", serviceSubnet: "" },
   });
@@ -29,7 +35,11 @@ export const nodeConfiguration = (apiVersion: string, isFirst: boolean): Patched
     kind: isFirst ? "InitConfiguration" : "JoinConfiguration",
     nodeRegistration: {
       criSocket: "unix:///run/containerd/containerd.sock",
-      kubeletExtraArgs: argumentsIn(apiVersion, { "node-ip": "", "provider-id": "", "node-labels": "" }),
+      kubeletExtraArgs: argumentsIn(apiVersion, {
+        "node-ip": "",
+        "provider-id": "",
+        "node-labels": "",
+      }),
     },
     skipPhases: ["preflight"],
   });
@@ -43,7 +53,11 @@ export const kubeletConfiguration = (): PatchedDocument =>
       cgroupRoot: "/kubelet",
       failSwapOn: false,
       imageGCHighThresholdPercent: 100,
-      evictionHard: { "nodefs.available": "0%", "nodefs.inodesFree": "0%", "imagefs.available": "0%" },
+      evictionHard: {
+        "nodefs.available": "0%",
+        "nodefs.inodesFree": "0%",
+        "imagefs.available": "0%",
+      },
       featureGates: {},
     },
     1,

@@ -1,4 +1,5 @@
-// Translates what patches change in kubeadm's configuration. Import it lazily: it loads every component's flags.
+// Translates what patches change in kubeadm's configuration. Import it lazily: it loads every
+// component's flags.
 import { validateShape } from "../../../api/config/shape.ts";
 import { apiServerFlags } from "../../components/apiserver/flags.ts";
 import { controllerManagerFlags } from "../../components/controller-manager.ts";
@@ -47,15 +48,25 @@ const ignore =
   ({ fieldPath }: FieldChange) =>
     draft.warn(fieldPath, `ignored: ${why}`);
 
-export function clusterRules(document: PatchedDocument, files: Omit<ControlPlaneFiles, "volumes">, draft: SpecDraft): Rule[] {
+export function clusterRules(
+  document: PatchedDocument,
+  files: Omit<ControlPlaneFiles, "volumes">,
+  draft: SpecDraft,
+): Rule[] {
   async function addArguments(change: FieldChange): Promise<void> {
     const section = change.path[0] as keyof typeof controlPlane;
     const [flags, key] = controlPlane[section];
     const { extraVolumes } = document.value[section] as Json;
-    const volumes = validateShape<ExtraVolume[]>(extraVolumes ?? [], [{ hostPath: "string", mountPath: "string" }], "ignore");
+    const volumes = validateShape<ExtraVolume[]>(
+      extraVolumes ?? [],
+      [{ hostPath: "string", mountPath: "string" }],
+      "ignore",
+    );
     for (const rawArgument of argumentsOf(change)) {
       const argument = await translateArgument(flags, rawArgument, change.fieldPath, draft);
-      for (const mapped of mapPaths(flags, argument ? [argument] : [], (path, use) => machinePath(path, use, { ...files, volumes })))
+      for (const mapped of mapPaths(flags, argument ? [argument] : [], (path, use) =>
+        machinePath(path, use, { ...files, volumes }),
+      ))
         draft.add(key, mapped, change.fieldPath);
     }
   }
@@ -63,15 +74,45 @@ export function clusterRules(document: PatchedDocument, files: Omit<ControlPlane
     [/^(apiServer|controllerManager|scheduler)\.extraArgs\./, addArguments],
     // extraVolumes need no translation: `addArguments` uses them to resolve file paths in flags.
     [/^(apiServer|controllerManager|scheduler)\.extraVolumes$/, () => {}],
-    [/^apiServer\.certSANs$/, ({ value, fieldPath }) => draft.add("tlsSans", strings(value).join(), fieldPath)],
-    [/^networking\.podSubnet$/, ({ value, fieldPath }) => setSubnet(draft, "podCidr", String(value), fieldPath)],
-    [/^networking\.serviceSubnet$/, ({ value, fieldPath }) => setSubnet(draft, "serviceCidr", String(value), fieldPath)],
-    [/^networking\.dnsDomain$/, ({ value, fieldPath }) => draft.set("clusterDomain", value, fieldPath)],
-    [/^dns\.disabled$/, ({ value, fieldPath }) => value === true && draft.add("disable", "dns", fieldPath)],
-    [/^proxy\.disabled$/, ({ value, fieldPath }) => value === true && draft.add("disable", "kube-proxy", fieldPath)],
-    [/^(dns\.|etcd\.local\.)?image(Repository|Tag)$/, ignore(draft, "the components do not run from images")],
-    [/^etcd\.local\./, ignore(draft, "etcd runs in the API server's process with its own settings, and has no metrics port")],
-    [/^(caC|c)ertificateValidityPeriod$/, ignore(draft, "the cluster renews its certificates itself")],
+    [
+      /^apiServer\.certSANs$/,
+      ({ value, fieldPath }) => draft.add("tlsSans", strings(value).join(), fieldPath),
+    ],
+    [
+      /^networking\.podSubnet$/,
+      ({ value, fieldPath }) => setSubnet(draft, "podCidr", String(value), fieldPath),
+    ],
+    [
+      /^networking\.serviceSubnet$/,
+      ({ value, fieldPath }) => setSubnet(draft, "serviceCidr", String(value), fieldPath),
+    ],
+    [
+      /^networking\.dnsDomain$/,
+      ({ value, fieldPath }) => draft.set("clusterDomain", value, fieldPath),
+    ],
+    [
+      /^dns\.disabled$/,
+      ({ value, fieldPath }) => value === true && draft.add("disable", "dns", fieldPath),
+    ],
+    [
+      /^proxy\.disabled$/,
+      ({ value, fieldPath }) => value === true && draft.add("disable", "kube-proxy", fieldPath),
+    ],
+    [
+      /^(dns\.|etcd\.local\.)?image(Repository|Tag)$/,
+      ignore(draft, "the components do not run from images"),
+    ],
+    [
+      /^etcd\.local\./,
+      ignore(
+        draft,
+        "etcd runs in the API server's process with its own settings, and has no metrics port",
+      ),
+    ],
+    [
+      /^(caC|c)ertificateValidityPeriod$/,
+      ignore(draft, "the cluster renews its certificates itself"),
+    ],
     [/^(clusterName|apiServer\.timeoutForControlPlane)$/, ignore(draft, "kubeadm does not run")],
   ];
 }
@@ -81,7 +122,10 @@ const endpointRule = (firstNode: string): Rule => [
   /^controlPlaneEndpoint$/,
   ({ value }) => {
     const usual = `${firstNode}:6443`;
-    if (value !== usual) throw new Error(`must be ${usual}; to add a name to the API server's certificate, use apiServer.certSANs`);
+    if (value !== usual)
+      throw new Error(
+        `must be ${usual}; to add a name to the API server's certificate, use apiServer.certSANs`,
+      );
   },
 ];
 
@@ -93,7 +137,8 @@ export function nodeRules(node: NodeRegistration, draft: SpecDraft): Rule[] {
     }
   }
   function setLabels({ value, fieldPath }: FieldChange): void {
-    if (Object.keys(node.labels).length > 0) draft.warn(fieldPath, "replaces the node's labels field, as in kind");
+    if (Object.keys(node.labels).length > 0)
+      draft.warn(fieldPath, "replaces the node's labels field, as in kind");
     node.labels = Object.fromEntries(
       splitList(value)
         .map(splitPair)
@@ -101,8 +146,14 @@ export function nodeRules(node: NodeRegistration, draft: SpecDraft): Rule[] {
     );
   }
   function setTaints({ value }: FieldChange): void {
-    const taints = validateShape<Json[]>(value, [{ key: "string", value: "string", effect: "string" }], "reject");
-    node.taints = taints.map(({ key = "", value: text, effect }) => `${key}${text ? `=${text}` : ""}:${effect}`);
+    const taints = validateShape<Json[]>(
+      value,
+      [{ key: "string", value: "string", effect: "string" }],
+      "reject",
+    );
+    node.taints = taints.map(
+      ({ key = "", value: text, effect }) => `${key}${text ? `=${text}` : ""}:${effect}`,
+    );
   }
   function skipPhases({ value, fieldPath }: FieldChange): void {
     for (const phase of strings(value)) {
@@ -112,12 +163,18 @@ export function nodeRules(node: NodeRegistration, draft: SpecDraft): Rule[] {
   }
   return [
     [/^nodeRegistration\.kubeletExtraArgs\.node-labels$/, setLabels],
-    [/^nodeRegistration\.kubeletExtraArgs\.register-with-taints$/, ({ value }) => (node.kubeletTaints = splitList(value))],
+    [
+      /^nodeRegistration\.kubeletExtraArgs\.register-with-taints$/,
+      ({ value }) => (node.kubeletTaints = splitList(value)),
+    ],
     [/^nodeRegistration\.kubeletExtraArgs\./, addArguments],
     [/^nodeRegistration\.taints$/, setTaints],
     [/^nodeRegistration\.name$/, ({ value }) => (node.name = String(value))],
     [/^skipPhases$/, skipPhases],
-    [/^(timeouts\.|nodeRegistration\.(ignorePreflightErrors|imagePull))/, ignore(draft, "kubeadm does not run")],
+    [
+      /^(timeouts\.|nodeRegistration\.(ignorePreflightErrors|imagePull))/,
+      ignore(draft, "kubeadm does not run"),
+    ],
   ];
 }
 
@@ -135,7 +192,10 @@ export function componentRules(key: "kubeletArgs" | "proxyArgs", draft: SpecDraf
   ];
 }
 
-export async function translateChanges({ changes }: PatchedDocument, rules: readonly Rule[]): Promise<void> {
+export async function translateChanges(
+  { changes }: PatchedDocument,
+  rules: readonly Rule[],
+): Promise<void> {
   for (const change of changes.filter(({ value }) => value !== undefined))
     await withFieldPath(change.fieldPath, () => {
       const [, translate] = rules.find(([field]) => field.test(change.path.join("."))) ?? [];
@@ -149,7 +209,10 @@ export interface KubeadmContext extends Pick<ControlPlaneFiles, "cwd" | "logDir"
   imageVersion: string;
 }
 
-/** @param nodes in kind, the first node runs `kubeadm init`. The nodes' registrations are modified in place */
+/**
+ * @param nodes in kind, the first node runs `kubeadm init`. The nodes' registrations are modified
+ *   in place
+ */
 export async function translateKubeadm(
   config: KindConfig,
   nodes: ReadonlyMap<NamedNode, NodeRegistration>,
@@ -163,11 +226,16 @@ export async function translateKubeadm(
     const nodePatches = patchesOf(node, `${node.fieldPath}.`);
     for (const patch of nodePatches) unused.add(patch);
     const translate = (document: PatchedDocument, rules: readonly Rule[]): Promise<void> => {
-      for (const patch of applyPatches(document, [...clusterPatches, ...nodePatches])) unused.delete(patch);
+      for (const patch of applyPatches(document, [...clusterPatches, ...nodePatches]))
+        unused.delete(patch);
       return translateChanges(document, rules);
     };
-    await translate(documents.nodeConfiguration(apiVersion, index === 0), nodeRules(registration, draft));
-    // A node that joins downloads the cluster, kubelet and kube-proxy configurations, so only the first node's patches affect them.
+    await translate(
+      documents.nodeConfiguration(apiVersion, index === 0),
+      nodeRules(registration, draft),
+    );
+    // A node that joins downloads the cluster, kubelet and kube-proxy configurations, so only the
+    // first node's patches affect them.
     if (index > 0) continue;
     const cluster = documents.clusterConfiguration(apiVersion);
     const files = { ...directories, mounts: node.extraMounts ?? [] };
@@ -176,5 +244,8 @@ export async function translateKubeadm(
     await translate(documents.proxyConfiguration(), componentRules("proxyArgs", draft));
   }
   for (const { fieldPath, kind = "document without a kind", apiVersion: version } of unused)
-    draft.warn(fieldPath, `ignored, as in kind: no ${kind}${version ? ` of ${version}` : ""} is used here`);
+    draft.warn(
+      fieldPath,
+      `ignored, as in kind: no ${kind}${version ? ` of ${version}` : ""} is used here`,
+    );
 }

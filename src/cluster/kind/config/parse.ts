@@ -8,7 +8,9 @@ import { KIND_API_VERSION, type KindConfig } from "./types.ts";
 
 const patches: Fields = {
   kubeadmConfigPatches: ["string"],
-  kubeadmConfigPatchesJSON6902: [{ group: "string", version: "string", kind: "string", patch: "string" }],
+  kubeadmConfigPatchesJSON6902: [
+    { group: "string", version: "string", kind: "string", patch: "string" },
+  ],
 };
 
 const clusterShape: Fields = {
@@ -18,8 +20,23 @@ const clusterShape: Fields = {
       role: "string",
       image: "string",
       labels: { "*": "string" },
-      extraMounts: [{ hostPath: "string", containerPath: "string", readOnly: "boolean", selinuxRelabel: "boolean", propagation: "string" }],
-      extraPortMappings: [{ containerPort: "integer", hostPort: "integer", listenAddress: "string", protocol: "string" }],
+      extraMounts: [
+        {
+          hostPath: "string",
+          containerPath: "string",
+          readOnly: "boolean",
+          selinuxRelabel: "boolean",
+          propagation: "string",
+        },
+      ],
+      extraPortMappings: [
+        {
+          containerPort: "integer",
+          hostPort: "integer",
+          listenAddress: "string",
+          protocol: "string",
+        },
+      ],
       ...patches,
     },
   ],
@@ -48,23 +65,37 @@ function scalar(text: string, shape: Shape): unknown {
   return text;
 }
 
-/** Reads each scalar as its field's type, as kind does: the label `version: 1.10` is the string "1.10". */
+/**
+ * Reads each scalar as its field's type, as kind does: the label `version: 1.10` is the string
+ * "1.10".
+ */
 function coerceScalars(value: unknown, shape: Shape = "any"): unknown {
   if (typeof value === "string") return scalar(value, shape);
   if (typeof shape === "string") return value;
   const fields = shape as Fields;
   if (Array.isArray(value)) return value.map((item) => coerceScalars(item, fields[0]));
   if (!isObject(value)) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, coerceScalars(inner, fields["*"] ?? fields[name])]));
+  return Object.fromEntries(
+    Object.entries(value).map(([name, inner]) => [
+      name,
+      coerceScalars(inner, fields["*"] ?? fields[name]),
+    ]),
+  );
 }
 
 /** @throws Error that names the line or the field */
 export function parseKindConfig(text: string): KindConfig {
   const { document, error } = parseTree(relaxYaml(text), "strings");
   // kind reads only the first document, so a second one is no error.
-  if (error && document.errors.length > 0) throw new FieldError(`line ${error.line}`, error.message);
+  if (error && document.errors.length > 0)
+    throw new FieldError(`line ${error.line}`, error.message);
   const { apiVersion = "", kind = "", ...fields } = document.toJS() ?? {};
-  if (apiVersion !== KIND_API_VERSION) throw new FieldError("apiVersion", `must be ${KIND_API_VERSION}, not ${JSON.stringify(apiVersion)}`);
-  if (kind !== "Cluster") throw new FieldError("kind", `must be Cluster, not ${JSON.stringify(kind)}`);
+  if (apiVersion !== KIND_API_VERSION)
+    throw new FieldError(
+      "apiVersion",
+      `must be ${KIND_API_VERSION}, not ${JSON.stringify(apiVersion)}`,
+    );
+  if (kind !== "Cluster")
+    throw new FieldError("kind", `must be Cluster, not ${JSON.stringify(kind)}`);
   return validateShape<KindConfig>(coerceScalars(fields, clusterShape), clusterShape, "reject");
 }

@@ -7,28 +7,48 @@ import { type TranslateOptions, type Translation, translate } from "./translate.
 const ROLE = "node-role.kubernetes.io/control-plane";
 const CRI = 'plugins."io.containerd.grpc.v1.cri"';
 
-async function translated(fields: string, options: Partial<TranslateOptions> = {}): Promise<Translation> {
+async function translated(
+  fields: string,
+  options: Partial<TranslateOptions> = {},
+): Promise<Translation> {
   const config = parseKindConfig(`kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n${fields}`);
   return translate(config, { name: "t", cwd: "/project", logDir: "/data/log", ...options });
 }
 
-const usualArgs = (node: string): string[] => [`provider-id=kind://docker/t/${node}`, "pod-manifest-path=/etc/kubernetes/manifests"];
-const patches = (...documents: string[]): string => `kubeadmConfigPatches: ${JSON.stringify(documents.map((fields) => `{${fields}}`))}`;
-const apiServer = (fields: string): string => patches(`kind: ClusterConfiguration, apiServer: {${fields}}`);
+const usualArgs = (node: string): string[] => [
+  `provider-id=kind://docker/t/${node}`,
+  "pod-manifest-path=/etc/kubernetes/manifests",
+];
+const patches = (...documents: string[]): string =>
+  `kubeadmConfigPatches: ${JSON.stringify(documents.map((fields) => `{${fields}}`))}`;
+const apiServer = (fields: string): string =>
+  patches(`kind: ClusterConfiguration, apiServer: {${fields}}`);
 const containerd = (toml: string): string => `containerdConfigPatches: [${JSON.stringify(toml)}]`;
 
 describe("nodes", () => {
   test("a single node runs workloads", async () => {
     const { values, warnings } = await translated("nodes:");
-    expect(values).toMatchObject({ nodes: 1, isolateNodes: true, systemPods: true, kubernetesVersion: LATEST_VERSION });
+    expect(values).toMatchObject({
+      nodes: 1,
+      isolateNodes: true,
+      systemPods: true,
+      kubernetesVersion: LATEST_VERSION,
+    });
     expect(values.perNode).toEqual([
-      { name: "t-control-plane", labels: { [ROLE]: "" }, taints: [], kubeletArgs: usualArgs("t-control-plane") },
+      {
+        name: "t-control-plane",
+        labels: { [ROLE]: "" },
+        taints: [],
+        kubeletArgs: usualArgs("t-control-plane"),
+      },
     ]);
     expect(warnings).toEqual([]);
   });
 
   test("the control plane comes first and is tainted, and labels keep their spelling", async () => {
-    const { values } = await translated("nodes: [{role: worker, labels: {v: 1.10, on: true}}, {}, {role: worker}]");
+    const { values } = await translated(
+      "nodes: [{role: worker, labels: {v: 1.10, on: true}}, {}, {role: worker}]",
+    );
     expect(values.perNode).toMatchObject([
       {
         name: "t-control-plane",
@@ -45,7 +65,9 @@ describe("nodes", () => {
       "extraMounts: [{hostPath: ./a, containerPath: /a/, readOnly: yes}], extraPortMappings: [{containerPort: 53, hostPort: -1, protocol: udp}]";
     expect((await translated(`nodes: [{}, {role: worker, ${worker}}]`)).values).toMatchObject({
       nodeMounts: [{ node: "t-worker", hostPath: "/project/a", nodePath: "/a", readOnly: true }],
-      portMappings: [{ node: "t-worker", nodePort: 53, hostPort: 0, listenAddress: "0.0.0.0", protocol: "UDP" }],
+      portMappings: [
+        { node: "t-worker", nodePort: 53, hostPort: 0, listenAddress: "0.0.0.0", protocol: "UDP" },
+      ],
     });
   });
 
@@ -62,10 +84,22 @@ describe("nodes", () => {
 });
 
 test.each<[string, object]>([
-  ["ipFamily: dual", { podCidr: "10.244.0.0/16,fd00:10:244::/56", serviceCidr: "10.96.0.0/16,fd00:10:96::/112" }],
-  ["ipFamily: ipv6, podSubnet: 'fd00:1::/56'", { podCidr: "fd00:1::/56", serviceCidr: "fd00:10:96::/112" }],
-  ["apiServerAddress: 192.0.2.1, apiServerPort: 7443", { bindAddress: "192.0.2.1", tlsSans: ["192.0.2.1"], port: 7443 }],
-  ["disableDefaultCNI: true, kubeProxyMode: none", { network: "none", disable: ["gateway", "kube-proxy"] }],
+  [
+    "ipFamily: dual",
+    { podCidr: "10.244.0.0/16,fd00:10:244::/56", serviceCidr: "10.96.0.0/16,fd00:10:96::/112" },
+  ],
+  [
+    "ipFamily: ipv6, podSubnet: 'fd00:1::/56'",
+    { podCidr: "fd00:1::/56", serviceCidr: "fd00:10:96::/112" },
+  ],
+  [
+    "apiServerAddress: 192.0.2.1, apiServerPort: 7443",
+    { bindAddress: "192.0.2.1", tlsSans: ["192.0.2.1"], port: 7443 },
+  ],
+  [
+    "disableDefaultCNI: true, kubeProxyMode: none",
+    { network: "none", disable: ["gateway", "kube-proxy"] },
+  ],
   ["dnsSearch: []", { dnsSearch: [] }],
 ])("networking: %s", async (fields, expected) => {
   expect((await translated(`networking: {${fields}}`)).values).toMatchObject(expected);
@@ -83,8 +117,14 @@ describe("kubeadm patches", () => {
     ["1.35", 3],
     ["1.36", 4],
   ])("only those for the kubeadm of %s apply, in order", async (version, threshold) => {
-    const { values } = await translated(byVersion, { image: `kindest/node:v${version}.0`, fallbackVersion: "1.37" });
-    expect(values.controllerManagerArgs).toEqual([`terminated-pod-gc-threshold=${threshold}`, "node-monitor-grace-period=9s"]);
+    const { values } = await translated(byVersion, {
+      image: `kindest/node:v${version}.0`,
+      fallbackVersion: "1.37",
+    });
+    expect(values.controllerManagerArgs).toEqual([
+      `terminated-pod-gc-threshold=${threshold}`,
+      "node-monitor-grace-period=9s",
+    ]);
   });
 
   test("a JSON patch adds to the generated lists", async () => {
@@ -113,23 +153,36 @@ describe("kubeadm patches", () => {
       kubeletArgs: ["max-pods=9"],
       proxyArgs: ["metrics-bind-address=0.0.0.0:10249"],
       perNode: [
-        { labels: { "ingress-ready": "true" }, taints: [], kubeletArgs: usualArgs("t-control-plane") },
+        {
+          labels: { "ingress-ready": "true" },
+          taints: [],
+          kubeletArgs: usualArgs("t-control-plane"),
+        },
         { taints: ["a:NoExecute"], kubeletArgs: [...usualArgs("t-worker"), "max-pods=7"] },
       ],
     });
-    expect(warnings).toEqual([expect.stringContaining("nodes[1].kubeadmConfigPatches[0]: ignored, as in kind")]);
+    expect(warnings).toEqual([
+      expect.stringContaining("nodes[1].kubeadmConfigPatches[0]: ignored, as in kind"),
+    ]);
   });
 
   test("paths lead through volumes and mounts, and never to the same path on the machine", async () => {
     const patch = apiServer(
       "extraArgs: {audit-policy-file: /p/a.yaml, audit-log-path: /var/log/a.log}, extraVolumes: [{hostPath: /etc/p, mountPath: /p}]",
     );
-    const { values } = await translated(`${patch}\nnodes: [{extraMounts: [{hostPath: policy.yaml, containerPath: /etc/p/a.yaml}]}]`);
-    expect(values.apiServerArgs?.slice(1)).toEqual(["audit-policy-file=/project/policy.yaml", "audit-log-path=/data/log/a.log"]);
+    const { values } = await translated(
+      `${patch}\nnodes: [{extraMounts: [{hostPath: policy.yaml, containerPath: /etc/p/a.yaml}]}]`,
+    );
+    expect(values.apiServerArgs?.slice(1)).toEqual([
+      "audit-policy-file=/project/policy.yaml",
+      "audit-log-path=/data/log/a.log",
+    ]);
   });
 
   test("a flag may name the cluster's own CA", async () => {
-    const { values } = await translated(apiServer("extraArgs: {oidc-ca-file: /etc/kubernetes/pki/ca.crt}"));
+    const { values } = await translated(
+      apiServer("extraArgs: {oidc-ca-file: /etc/kubernetes/pki/ca.crt}"),
+    );
     expect(values.apiServerArgs?.at(-1)).toBe("oidc-ca-file=/data/pki/ca.crt");
   });
 
@@ -138,13 +191,21 @@ describe("kubeadm patches", () => {
       patches("kind: ClusterConfiguration, scheduler: {extraArgs: {v: '3', kube-api-qps: '9'}}"),
     );
     expect(values.schedulerArgs).toBeUndefined();
-    expect(warnings.map((warning) => warning.split(": ")[1])).toEqual(["scheduler.extraArgs.v", "scheduler.extraArgs.kube-api-qps"]);
+    expect(warnings.map((warning) => warning.split(": ")[1])).toEqual([
+      "scheduler.extraArgs.v",
+      "scheduler.extraArgs.kube-api-qps",
+    ]);
   });
 });
 
 test.each([
   [patches("kind: KubeletConfiguration, maxParallelImagePulls: 10"), 1],
-  [patches("kind: ClusterConfiguration, certificateValidityPeriod: 87600h, caCertificateValidityPeriod: 87600h"), 2],
+  [
+    patches(
+      "kind: ClusterConfiguration, certificateValidityPeriod: 87600h, caCertificateValidityPeriod: 87600h",
+    ),
+    2,
+  ],
   [patches("kind: ClusterConfiguration, controlPlaneEndpoint: 't-control-plane:6443'"), 0],
   [containerd(`[${CRI}.registry]\nconfig_path = ""`), 0],
 ])("%s is harmless, and changes no setting", async (fields, count) => {
@@ -162,10 +223,16 @@ test.each([
 });
 
 test("an error about one of many port mappings names their lists", async () => {
-  const mappings = (from: number) => Array.from({ length: 26 }, (_, i) => ({ containerPort: from + i, hostPort: from + i }));
-  const nodes = [{ extraPortMappings: mappings(8000) }, { role: "worker", extraPortMappings: mappings(9000) }];
+  const mappings = (from: number) =>
+    Array.from({ length: 26 }, (_, i) => ({ containerPort: from + i, hostPort: from + i }));
+  const nodes = [
+    { extraPortMappings: mappings(8000) },
+    { role: "worker", extraPortMappings: mappings(9000) },
+  ];
   const { fieldPaths } = await translated(`nodes: ${JSON.stringify(nodes)}`);
-  expect(fieldPaths.get("portMappings")).toBe("nodes[0].extraPortMappings or nodes[1].extraPortMappings");
+  expect(fieldPaths.get("portMappings")).toBe(
+    "nodes[0].extraPortMappings or nodes[1].extraPortMappings",
+  );
 });
 
 test("mirrors become hosts.toml files, except the Docker network's name for a registry on localhost", async () => {
@@ -177,10 +244,17 @@ endpoint = ["http://kind-registry:5000"]
 [${CRI}.registry.configs."a.test".tls]
 insecure_skip_verify = true`),
   );
-  expect(Object.fromEntries(values.nodeFiles!.map(({ nodePath, content = "" }) => [nodePath, parseToml(content)]))).toEqual({
+  expect(
+    Object.fromEntries(
+      values.nodeFiles!.map(({ nodePath, content = "" }) => [nodePath, parseToml(content)]),
+    ),
+  ).toEqual({
     "/etc/containerd/certs.d/a.test/hosts.toml": { skip_verify: true },
     "/etc/containerd/certs.d/docker.io/hosts.toml": {
-      host: { "https://a.test/": { skip_verify: true }, "http://b.test/v2/hub": { override_path: true } },
+      host: {
+        "https://a.test/": { skip_verify: true },
+        "http://b.test/v2/hub": { override_path: true },
+      },
     },
   });
 });
@@ -192,23 +266,65 @@ test.each([
   [containerd("a = 1\n\nb\u00a0= 2"), /line 3: .* no-break space/],
   ["nodes: [{role: worker}]", "nodes: must have at least one control-plane node"],
   ["nodes: [{}, {}]", "nodes: the number of control planes: must be 1, 3"],
-  ["nodes: [{image: 'kindest/node:v1.30.0'}]", "nodes[0].image: kubun does not have Kubernetes 1.30"],
-  ["nodes: [{image: 'n:v1.36.0'}, {role: worker, image: 'n:v1.35.0'}]", "nodes[1].image: all nodes run one"],
-  ["nodes: [{extraMounts: [{hostPath: a, containerPath: /a, propagation: Bidirectional}]}]", "nodes[0].extraMounts[0].propagation"],
-  ["nodes: [{extraMounts: [{hostPath: a, containerPath: /etc/kubernetes/pki/ca.key}]}]", "nodes[0].extraMounts[0].containerPath"],
-  ["nodes: [{extraPortMappings: [{containerPort: 1, hostPort: 70000}]}]", "nodes[0].extraPortMappings[0].hostPort: must be a port"],
+  [
+    "nodes: [{image: 'kindest/node:v1.30.0'}]",
+    "nodes[0].image: kubun does not have Kubernetes 1.30",
+  ],
+  [
+    "nodes: [{image: 'n:v1.36.0'}, {role: worker, image: 'n:v1.35.0'}]",
+    "nodes[1].image: all nodes run one",
+  ],
+  [
+    "nodes: [{extraMounts: [{hostPath: a, containerPath: /a, propagation: Bidirectional}]}]",
+    "nodes[0].extraMounts[0].propagation",
+  ],
+  [
+    "nodes: [{extraMounts: [{hostPath: a, containerPath: /etc/kubernetes/pki/ca.key}]}]",
+    "nodes[0].extraMounts[0].containerPath",
+  ],
+  [
+    "nodes: [{extraPortMappings: [{containerPort: 1, hostPort: 70000}]}]",
+    "nodes[0].extraPortMappings[0].hostPort: must be a port",
+  ],
   ["networking: {podSubnet: 'fd00::/56'}", "networking.podSubnet: must be one CIDR"],
-  ["networking: {ipFamily: dual, podSubnet: 'fd00::/56,10.1.0.0/16'}", "networking.podSubnet: IPv4 is the primary"],
-  ["featureGates: {CoordinatedLeaderElection: true}", "featureGates: kubun does not implement CoordinatedLeaderElection"],
-  ["runtimeConfig: {batch/v2alpha1: true, api/beta: true}", "runtimeConfig: kubun does not serve batch/v2alpha1 in"],
+  [
+    "networking: {ipFamily: dual, podSubnet: 'fd00::/56,10.1.0.0/16'}",
+    "networking.podSubnet: IPv4 is the primary",
+  ],
+  [
+    "featureGates: {CoordinatedLeaderElection: true}",
+    "featureGates: kubun does not implement CoordinatedLeaderElection",
+  ],
+  [
+    "runtimeConfig: {batch/v2alpha1: true, api/beta: true}",
+    "runtimeConfig: kubun does not serve batch/v2alpha1 in",
+  ],
   ["featureGates: {Missing: true}", "featureGates: unrecognized feature gate"],
-  [apiServer("extraArgs: {tracing-config-file: /a}"), "kubeadmConfigPatches[0]: apiServer.extraArgs.tracing-config-file: "],
-  [apiServer("extraArgs: {token-auth-file: /etc/tokens}"), "token-auth-file: /etc/tokens does not come from the extraMounts"],
-  [patches("kind: ClusterConfiguration, controlPlaneEndpoint: 'lb.test:443'"), "controlPlaneEndpoint: must be t-control-plane:6443"],
+  [
+    apiServer("extraArgs: {tracing-config-file: /a}"),
+    "kubeadmConfigPatches[0]: apiServer.extraArgs.tracing-config-file: ",
+  ],
+  [
+    apiServer("extraArgs: {token-auth-file: /etc/tokens}"),
+    "token-auth-file: /etc/tokens does not come from the extraMounts",
+  ],
+  [
+    patches("kind: ClusterConfiguration, controlPlaneEndpoint: 'lb.test:443'"),
+    "controlPlaneEndpoint: must be t-control-plane:6443",
+  ],
   [apiServer("extraEnvs: [{name: A}]"), "apiServer.extraEnvs: kubun has no such setting"],
-  [patches("kind: KubeletConfiguration, tracing: {endpoint: a}"), "kubeadmConfigPatches[0]: tracing: kubun has no such setting"],
-  [containerd(`[${CRI}.containerd.runtimes.kata]\nruntime_type = "a"`), "kata.runtime_type: nodes do not run containerd"],
-  ["nodes: [{extraMounts: [{hostPath: a, containerPath: /etc/systemd/system/a.service}]}]", "kubun's node image"],
+  [
+    patches("kind: KubeletConfiguration, tracing: {endpoint: a}"),
+    "kubeadmConfigPatches[0]: tracing: kubun has no such setting",
+  ],
+  [
+    containerd(`[${CRI}.containerd.runtimes.kata]\nruntime_type = "a"`),
+    "kata.runtime_type: nodes do not run containerd",
+  ],
+  [
+    "nodes: [{extraMounts: [{hostPath: a, containerPath: /etc/systemd/system/a.service}]}]",
+    "kubun's node image",
+  ],
 ])("%s is refused by its path", async (fields, message) => {
   await expect(translated(fields)).rejects.toThrow(message);
 });

@@ -4,7 +4,12 @@ export const KIND_API_VERSION = "kind.x-k8s.io/v1alpha4";
 
 export interface KubeadmPatches {
   kubeadmConfigPatches?: string[];
-  kubeadmConfigPatchesJSON6902?: { group?: string; version?: string; kind?: string; patch?: string }[];
+  kubeadmConfigPatchesJSON6902?: {
+    group?: string;
+    version?: string;
+    kind?: string;
+    patch?: string;
+  }[];
 }
 
 export interface KindMount {

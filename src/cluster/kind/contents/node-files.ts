@@ -23,14 +23,24 @@ export const pkiNodeFile = (name: string, text: string): NodeFile => ({
 const pkiNames: readonly string[] = [
   "sa.key",
   "sa.pub",
-  ...["ca", "front-proxy/ca", "etcd/ca", "apiserver", "apiserver-kubelet-client"].flatMap((name) => [`${name}.crt`, `${name}.key`]),
+  ...["ca", "front-proxy/ca", "etcd/ca", "apiserver", "apiserver-kubelet-client"].flatMap(
+    (name) => [`${name}.crt`, `${name}.key`],
+  ),
 ];
 
-/** A control plane node's keys. They are copies, because a link would lead nowhere in a pod that mounts the directory. */
+/**
+ * A control plane node's keys. They are copies, because a link would lead nowhere in a pod that
+ * mounts the directory.
+ */
 export const pkiFiles = (dir: DataDir): NodeFile[] =>
   pkiNames
     .filter((name) => existsSync(dir.file("pki", name)))
-    .map((name) => pkiNodeFile(name.replace("front-proxy/", "front-proxy-"), readFileSync(dir.file("pki", name), "utf8")));
+    .map((name) =>
+      pkiNodeFile(
+        name.replace("front-proxy/", "front-proxy-"),
+        readFileSync(dir.file("pki", name), "utf8"),
+      ),
+    );
 
 export function adminConfFiles(dir: DataDir, name: string, server: string): NodeFile[] {
   const base64 = (file: string): string => readFileSync(dir.file("pki", file), "base64");
@@ -40,9 +50,21 @@ export function adminConfFiles(dir: DataDir, name: string, server: string): Node
     apiVersion: "v1",
     kind: "Config",
     clusters: [{ name, cluster: { server, "certificate-authority-data": base64("ca.crt") } }],
-    users: [{ name: user, user: { "client-certificate-data": base64("admin.crt"), "client-key-data": base64("admin.key") } }],
+    users: [
+      {
+        name: user,
+        user: {
+          "client-certificate-data": base64("admin.crt"),
+          "client-key-data": base64("admin.key"),
+        },
+      },
+    ],
     contexts: [{ name: context, context: { cluster: name, user } }],
     "current-context": context,
   });
-  return [ADMIN_CONF, "/etc/kubernetes/super-admin.conf"].map((path) => ({ path, text, mode: 0o600 }));
+  return [ADMIN_CONF, "/etc/kubernetes/super-admin.conf"].map((path) => ({
+    path,
+    text,
+    mode: 0o600,
+  }));
 }

@@ -1,4 +1,5 @@
-// The objects of kubeadm that software looks for in a kind cluster. Calico's operator reads the pod CIDR from kubeadm-config, for example.
+// The objects of kubeadm that software looks for in a kind cluster. Calico's operator reads the pod
+// CIDR from kubeadm-config, for example.
 import { encodeYaml } from "../../../api/codec/yaml.ts";
 import { builtin, configMaps } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
@@ -24,11 +25,19 @@ const uploadedDocuments = [
   { kind: "KubeProxyConfiguration", name: "kube-proxy", key: "config.conf" },
 ] as const;
 
-export async function createKubeadmObjects(api: ApiTransport, documents: KubeadmConf["documents"]): Promise<void> {
+export async function createKubeadmObjects(
+  api: ApiTransport,
+  documents: KubeadmConf["documents"],
+): Promise<void> {
   const uploads = uploadedDocuments.flatMap(({ kind, name, key }): AddonObject[] => {
     const metadata = { namespace: "kube-system", name };
     return documents[kind]
-      ? [{ target: { ...configMaps, ...metadata }, object: { metadata, data: { [key]: encodeYaml(documents[kind]) } } }]
+      ? [
+          {
+            target: { ...configMaps, ...metadata },
+            object: { metadata, data: { [key]: encodeYaml(documents[kind]) } },
+          },
+        ]
       : [];
   });
   await Promise.all([adminBinding, ...uploads].map((object) => createIfMissing(api, object)));

@@ -8,7 +8,11 @@ import type { ApiTransport } from "../../../client/transport.ts";
 import { shellQuote } from "../../../platform/shell-word.ts";
 import { retry } from "../../../platform/time/wait.ts";
 import { CONTROL_PLANE_GROUP, uploadBundle } from "../../control-plane/machines/bundle.ts";
-import { bundleOf, checkCanAddControlPlane, prepareForPeers } from "../../join/control-plane-token.ts";
+import {
+  bundleOf,
+  checkCanAddControlPlane,
+  prepareForPeers,
+} from "../../join/control-plane-token.ts";
 import { fetchUnverifiedCa, parseServer } from "../../join/discovery.ts";
 import { upCommand } from "../../lifecycle/launch-options.ts";
 import { hostOf } from "../../machine/uplink.ts";
@@ -32,10 +36,15 @@ const specOf = ({ values, node }: KubeadmConf, host: string): SpecValues => ({
   ...values,
   containerRuntimeEndpoint: CONTAINERD_SOCKET,
   network: "none",
-  // Users of kind install MetalLB or cloud-provider-kind, and `kind load` chooses the nodes of an image.
+  // Users of kind install MetalLB or cloud-provider-kind, and `kind load` chooses the nodes of an
+  // image.
   disable: [...(values.disable ?? []), "load-balancers", "image-sync"],
   tlsSans: [...(values.tlsSans ?? []), host],
-  kubeletArgs: [`pod-manifest-path=${MANIFESTS_DIR}`, "pod-logs-dir=/var/log/pods", ...(values.kubeletArgs ?? [])],
+  kubeletArgs: [
+    `pod-manifest-path=${MANIFESTS_DIR}`,
+    "pod-logs-dir=/var/log/pods",
+    ...(values.kubeletArgs ?? []),
+  ],
   perNode: [node],
 });
 
@@ -50,13 +59,23 @@ async function admitControlPlanes(api: ApiTransport): Promise<void> {
   checkCanAddControlPlane(cluster);
   await prepareForPeers(dataDir, cluster, api);
   const { id, secret, key } = controlPlaneToken(readFileSync(dataDir.file("pki/ca.key"), "utf8"));
-  await createToken(api, { id, secret, ttl: CONTROL_PLANE_TOKEN_TTL, groups: [CONTROL_PLANE_GROUP] });
+  await createToken(api, {
+    id,
+    secret,
+    ttl: CONTROL_PLANE_TOKEN_TTL,
+    groups: [CONTROL_PLANE_GROUP],
+  });
   await uploadBundle(api, id, bundleOf(dataDir, cluster, cluster.port!), key);
 }
 
 export async function init(conf: KubeadmConf): Promise<void> {
-  const mounted = ["ca.crt", "sa.key", "front-proxy-ca.crt", "apiserver.crt"].map(pkiFile).find((file) => existsSync(file));
-  if (mounted) throw new UsageError(`extraMounts: ${mounted} is not supported: the cluster creates its own keys and certificates`);
+  const mounted = ["ca.crt", "sa.key", "front-proxy-ca.crt", "apiserver.crt"]
+    .map(pkiFile)
+    .find((file) => existsSync(file));
+  if (mounted)
+    throw new UsageError(
+      `extraMounts: ${mounted} is not supported: the cluster creates its own keys and certificates`,
+    );
   const server = parseServer(conf.endpoint);
   const spec = specOf(conf, hostOf(server));
   const command = upCommand(dataDir.path, spec, { detach: false, verbosity: 1 });
@@ -72,6 +91,7 @@ export async function init(conf: KubeadmConf): Promise<void> {
   // Nothing else tells the first node that there are other control planes.
   if (hostOf(server).endsWith("-external-load-balancer")) await admitControlPlanes(api);
   writeFiles(...pkiFiles(dataDir), ...adminConfFiles(dataDir, conf.clusterName, server));
-  // A load balancer forwards requests only after its health checks, and kind does not repeat its next ones.
+  // A load balancer forwards requests only after its health checks, and kind does not repeat its
+  // next ones.
   await retry(() => fetchUnverifiedCa(server), { interval: 100, timeout: ENDPOINT_TIMEOUT });
 }

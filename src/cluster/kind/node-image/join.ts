@@ -17,7 +17,12 @@ import { controlPlaneToken } from "./control-plane-token.ts";
 import { writeFiles } from "./files.ts";
 import { dataDir, startService } from "./service.ts";
 
-function startJoin(server: string, token: JoinToken, node: KubeadmConf["node"], ...flags: string[]): Promise<void> {
+function startJoin(
+  server: string,
+  token: JoinToken,
+  node: KubeadmConf["node"],
+  ...flags: string[]
+): Promise<void> {
   const { name, labels = {}, taints = [], kubeletArgs = [] } = node;
   const command = selfCommand(
     "join",
@@ -36,7 +41,8 @@ function startJoin(server: string, token: JoinToken, node: KubeadmConf["node"], 
 }
 
 async function joinWorker(server: string, { tokens: [token], node }: KubeadmConf): Promise<void> {
-  if (!token) throw new FieldError("JoinConfiguration: discovery.bootstrapToken.token", "is required");
+  if (!token)
+    throw new FieldError("JoinConfiguration: discovery.bootstrapToken.token", "is required");
   // kind sets unsafeSkipCAVerification.
   const { ca } = await fetchUnverifiedCa(server);
   writeFiles(pkiNodeFile("ca.crt", ca));
@@ -47,10 +53,18 @@ async function joinWorker(server: string, { tokens: [token], node }: KubeadmConf
 async function joinControlPlane(server: string, { node }: KubeadmConf): Promise<void> {
   const config = await loadKubeconfig(ADMIN_CONF);
   const api = new HttpTransport(config);
-  const token = { ...controlPlaneToken(readFileSync(pkiFile("ca.key"), "utf8")), caHash: caHashOf(config.ca!) };
+  const token = {
+    ...controlPlaneToken(readFileSync(pkiFile("ca.key"), "utf8")),
+    caHash: caHashOf(config.ca!),
+  };
   // On a control plane machine, --kubelet-arg replaces the cluster's arguments.
-  const kubeletArgs = [...((await fetchSettings(api)).kubeletArgs ?? []), ...(node.kubeletArgs ?? [])];
-  const labels = Object.fromEntries(Object.entries(node.labels ?? {}).filter(([key]) => !isReservedNodeLabel(key)));
+  const kubeletArgs = [
+    ...((await fetchSettings(api)).kubeletArgs ?? []),
+    ...(node.kubeletArgs ?? []),
+  ];
+  const labels = Object.fromEntries(
+    Object.entries(node.labels ?? {}).filter(([key]) => !isReservedNodeLabel(key)),
+  );
   await startJoin(server, token, { ...node, labels, kubeletArgs }, "--control-plane");
   await api.patch({ ...nodes, name: node.name }, "merge", { metadata: { labels: node.labels } });
   writeFiles(...pkiFiles(dataDir));

@@ -14,22 +14,32 @@ export const dataDir: DataDir = new DataDir("/var/lib/kubun/kind");
 const UNIT = "kubelet.service";
 const SCRIPT = "/etc/kubernetes/start-kubun";
 
-/** The kubelet's directories, and the usual places to which they lead. Mounts, scripts and `kind export logs` use those. */
+/**
+ * The kubelet's directories, and the usual places to which they lead. Mounts, scripts and
+ * `kind export logs` use those.
+ */
 const links: readonly (readonly [link: string, target: string])[] = [
   ["node/kubelet", "/var/lib/kubelet"],
   ["node/kubelet/logs", "/var/log/pods"],
   ["node/kubelet/container-logs", "/var/log/containers"],
 ];
 
-/** Throws on any other machine, whose kubelet and /etc/kubernetes are not ours, and on a node that is in a cluster. */
+/**
+ * Throws on any other machine, whose kubelet and /etc/kubernetes are not ours, and on a node that
+ * is in a cluster.
+ */
 export function checkNewNode(): void {
   if (process.env.KUBUN_CLUSTER !== dataDir.path || !existsSync("/kind/version"))
-    throw new UsageError("this command runs only in kubun's node image for kind: use 'kubun up' or 'kubun join'");
-  if (existsSync(SCRIPT)) throw new UsageError(`this node is already part of a cluster: ${SCRIPT} exists`);
+    throw new UsageError(
+      "this command runs only in kubun's node image for kind: use 'kubun up' or 'kubun join'",
+    );
+  if (existsSync(SCRIPT))
+    throw new UsageError(`this node is already part of a cluster: ${SCRIPT} exists`);
 }
 
 /**
- * Resolves when kubun is ready, and rejects with its output otherwise. systemd starts it again at every boot.
+ * Resolves when kubun is ready, and rejects with its output otherwise. systemd starts it again at
+ * every boot.
  * @param commandLine in the shell's syntax
  */
 export async function startService(commandLine: string): Promise<void> {
@@ -40,9 +50,12 @@ export async function startService(commandLine: string): Promise<void> {
     if (!existsSync(link)) symlinkSync(target, link);
   }
   await provideBuiltinImage(CONTAINERD_SOCKET, PAUSE_IMAGE).catch((cause: Error) => {
-    throw new Error(`containerd is not usable (${cause.message}): check containerdConfigPatches, and 'journalctl -u containerd'`, {
-      cause,
-    });
+    throw new Error(
+      `containerd is not usable (${cause.message}): check containerdConfigPatches, and 'journalctl -u containerd'`,
+      {
+        cause,
+      },
+    );
   });
   writeDurable(SCRIPT, `exec ${commandLine}\n`, 0o600);
   if ((await run(["systemctl", "start", UNIT])).code === 0) return;

@@ -14,7 +14,8 @@ export interface ActionProps<T = KubeObject> extends TabProps<T> {
 
 export type ActionDialog = FunctionComponent<ActionProps<never>>;
 
-export const objectPath = ({ kind, object: { metadata } }: TabProps): string => pathOf(kind, metadata.namespace, metadata.name);
+export const objectPath = ({ kind, object: { metadata } }: TabProps): string =>
+  pathOf(kind, metadata.namespace, metadata.name);
 
 export const patch = (path: string, { type, body }: Patch): Promise<unknown> =>
   sendJson("PATCH", path, body, { type: `application/${type}-patch+json` });

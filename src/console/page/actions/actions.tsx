@@ -20,7 +20,8 @@ import { Restart, RollBack, Scale, Trigger } from "./workload-actions.tsx";
 
 type Flag = "paused" | "suspend" | "unschedulable";
 
-const isSet = (object: KubeObject, flag: Flag): boolean => (object as { spec?: Record<Flag, unknown> }).spec?.[flag] === true;
+const isSet = (object: KubeObject, flag: Flag): boolean =>
+  (object as { spec?: Record<Flag, unknown> }).spec?.[flag] === true;
 
 export interface Action {
   verb: string;
@@ -43,13 +44,22 @@ const oneOf =
 const rollout = {
   appliesTo: oneOf("deployments.apps", "statefulsets.apps", "daemonsets.apps"),
   requiredPermission: patchPermission,
-  disabledReason: (object: KubeObject) => (isSet(object, "paused") ? "The rollout is paused; resume it first." : undefined),
+  disabledReason: (object: KubeObject) =>
+    isSet(object, "paused") ? "The rollout is paused; resume it first." : undefined,
 };
 
 /** An action that sets or clears a flag of `spec`. */
-function setFlagAction(id: string, flag: Flag, value: boolean, texts: { verb: string; effect: string; successMessage: string }): Action {
+function setFlagAction(
+  id: string,
+  flag: Flag,
+  value: boolean,
+  texts: { verb: string; effect: string; successMessage: string },
+): Action {
   function Dialog(action: ActionProps) {
-    const run = () => patch(objectPath(action), { type: "merge", body: { spec: { [flag]: value } } }).then(() => texts.successMessage);
+    const run = () =>
+      patch(objectPath(action), { type: "merge", body: { spec: { [flag]: value } } }).then(
+        () => texts.successMessage,
+      );
     return (
       <Confirm action={action} run={run}>
         <p>{texts.effect}</p>
@@ -113,7 +123,11 @@ const actions: readonly Action[] = [
   {
     verb: "Drain",
     appliesTo: oneOf("nodes"),
-    requiredPermission: { verb: "create", subresource: "eviction", otherResource: { group: "", resource: "pods" } },
+    requiredPermission: {
+      verb: "create",
+      subresource: "eviction",
+      otherResource: { group: "", resource: "pods" },
+    },
     Dialog: Drain,
   },
   {
@@ -127,10 +141,15 @@ const actions: readonly Action[] = [
     verb: "Port forward",
     keys: ["F"],
     appliesTo: oneOf("pods", "services"),
-    requiredPermission: { verb: "create", subresource: "portforward", otherResource: { group: "", resource: "pods" } },
+    requiredPermission: {
+      verb: "create",
+      subresource: "portforward",
+      otherResource: { group: "", resource: "pods" },
+    },
     Dialog: Forward,
     isVisible: (object) => !isFinishedPod(object),
-    disabledReason: () => (hasLocalSession() ? undefined : "Port forwarding needs the command kubun console."),
+    disabledReason: () =>
+      hasLocalSession() ? undefined : "Port forwarding needs the command kubun console.",
   },
   {
     verb: "Delete",
@@ -145,7 +164,12 @@ export const actionForKey = (kind: Kind, key: string): Action | undefined =>
   actions.find(({ keys, appliesTo }) => keys?.includes(key) && appliesTo(kind));
 
 /** Shows the action's dialog, and afterwards its result. */
-export function OpenActionDialog({ action, close, kind, object }: TabProps & { action: Action; close(): void }) {
+export function OpenActionDialog({
+  action,
+  close,
+  kind,
+  object,
+}: TabProps & { action: Action; close(): void }) {
   const done = (text?: string) => {
     if (text) toast.set({ text });
     close();
@@ -154,7 +178,11 @@ export function OpenActionDialog({ action, close, kind, object }: TabProps & { a
 }
 
 /** A button for each action on the object. Their keys work while no dialog is open. */
-export function ActionButtons({ kind, object, onSelect }: TabProps & { onSelect(action: Action): void }) {
+export function ActionButtons({
+  kind,
+  object,
+  onSelect,
+}: TabProps & { onSelect(action: Action): void }) {
   const applicable = actions.filter(({ appliesTo }) => appliesTo(kind));
   const forbiddenReason = usePermissions(
     kind,
@@ -163,7 +191,8 @@ export function ActionButtons({ kind, object, onSelect }: TabProps & { onSelect(
     object.metadata.name,
   );
   const visibleActions = applicable.filter(({ isVisible }) => isVisible?.(object) ?? true);
-  const disabledReason = (action: Action) => forbiddenReason(action.requiredPermission) ?? action.disabledReason?.(object);
+  const disabledReason = (action: Action) =>
+    forbiddenReason(action.requiredPermission) ?? action.disabledReason?.(object);
   useKeys((key) => {
     const action = visibleActions.find(({ keys }) => keys?.includes(key));
     const text = action && disabledReason(action);

@@ -15,13 +15,15 @@ const POLL_PERIOD = 300;
 async function untilRunning(path: string, name: string, signal: AbortSignal): Promise<void> {
   for (;;) {
     const { status } = await getJson<core.Pod>(path, { signal });
-    const { running, waiting, terminated } = status?.ephemeralContainerStatuses?.find((one) => one.name === name)?.state ?? {};
+    const { running, waiting, terminated } =
+      status?.ephemeralContainerStatuses?.find((one) => one.name === name)?.state ?? {};
     if (running) return;
     if (terminated)
       throw new Error(
         `${name} exited with code ${terminated.exitCode}. ${terminated.message ?? "Its image needs a shell as its command."}`,
       );
-    if (/Err|BackOff|Invalid/.test(waiting?.reason ?? "")) throw new Error(`${name} cannot start: ${waiting!.message ?? waiting!.reason}`);
+    if (/Err|BackOff|Invalid/.test(waiting?.reason ?? ""))
+      throw new Error(`${name} cannot start: ${waiting!.message ?? waiting!.reason}`);
     await pause(POLL_PERIOD);
   }
 }
@@ -33,7 +35,13 @@ export function Debug(action: ActionProps<core.Pod>) {
   const [isStarting, setStarting] = useState(false);
   const run = async (signal: AbortSignal) => {
     const name = `debugger-${Math.random().toString(36).slice(2, 7)}`;
-    const container = { name, image: image.trim(), stdin: true, tty: true, ...(target && { targetContainerName: target }) };
+    const container = {
+      name,
+      image: image.trim(),
+      stdin: true,
+      tty: true,
+      ...(target && { targetContainerName: target }),
+    };
     await patch(`${objectPath(action)}/ephemeralcontainers`, {
       type: "strategic-merge",
       body: { spec: { ephemeralContainers: [container] } },
@@ -41,15 +49,26 @@ export function Debug(action: ActionProps<core.Pod>) {
     setStarting(true);
     await untilRunning(objectPath(action), name, signal).finally(() => setStarting(false));
     localStorage.setItem(IMAGE_KEY, container.image);
-    location.hash = withQuery(linkTo("pods", metadata.namespace, metadata.name, "terminal"), { container: name });
+    location.hash = withQuery(linkTo("pods", metadata.namespace, metadata.name, "terminal"), {
+      container: name,
+    });
     return `Started ${name}.`;
   };
   return (
     <Confirm action={action} run={run}>
-      <p>An ephemeral container is added, and a terminal opens in it. It stays until the pod is deleted.</p>
+      <p>
+        An ephemeral container is added, and a terminal opens in it. It stays until the pod is
+        deleted.
+      </p>
       <label class="field">
         Image
-        <input type="text" required spellcheck={false} value={image} onInput={(event) => setImage(event.currentTarget.value)} />
+        <input
+          type="text"
+          required
+          spellcheck={false}
+          value={image}
+          onInput={(event) => setImage(event.currentTarget.value)}
+        />
       </label>
       <label class="field">
         Share the processes of

@@ -19,7 +19,14 @@ interface Props {
   children: ComponentChildren;
 }
 
-export function Confirm({ action: { verb, kind, object, close }, subject, run, isSubmitDisabled, isDestructive, children }: Props) {
+export function Confirm({
+  action: { verb, kind, object, close },
+  subject,
+  run,
+  isSubmitDisabled,
+  isDestructive,
+  children,
+}: Props) {
   const dialog = useRef<HTMLDialogElement>(null);
   const [controller] = useState(() => new AbortController());
   const [isRunning, setRunning] = useState(false);
@@ -42,7 +49,11 @@ export function Confirm({ action: { verb, kind, object, close }, subject, run, i
     }
   };
   return (
-    <dialog ref={dialog} aria-labelledby="action" onClose={({ currentTarget }) => close(currentTarget.returnValue || undefined)}>
+    <dialog
+      ref={dialog}
+      aria-labelledby="action"
+      onClose={({ currentTarget }) => close(currentTarget.returnValue || undefined)}
+    >
       <form onSubmit={submit}>
         <h2 id="action">
           {verb} {subject ?? `${kind.kind} ${object.metadata.name}`}
@@ -57,7 +68,11 @@ export function Confirm({ action: { verb, kind, object, close }, subject, run, i
           <button type="button" onClick={() => dialog.current!.close()}>
             Cancel
           </button>
-          <button type="submit" class={isDestructive ? "danger" : "main"} disabled={isRunning || isSubmitDisabled}>
+          <button
+            type="submit"
+            class={isDestructive ? "danger" : "main"}
+            disabled={isRunning || isSubmitDisabled}
+          >
             {verb}
           </button>
         </div>

@@ -1,5 +1,6 @@
 /** @jsxImportSource preact */
-// `kubectl drain --ignore-daemonsets`: cordons a node, evicts its pods, and waits until they are gone.
+// `kubectl drain --ignore-daemonsets`: cordons a node, evicts its pods, and waits until they are
+// gone.
 import { useState } from "preact/hooks";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
@@ -15,7 +16,10 @@ import { Confirm } from "./dialog.tsx";
 const EVICTION_RETRY = 5000;
 const DELETION_POLL = 1000;
 
-/** 429 means that a PodDisruptionBudget blocks the eviction. The other codes mean that an API server is down or was replaced. */
+/**
+ * 429 means that a PodDisruptionBudget blocks the eviction. The other codes mean that an API server
+ * is down or was replaced.
+ */
 const retriedCodes: readonly number[] = [429, 0, 502, 503, 504];
 
 const nameOf = ({ metadata }: KubeObject): string => `${metadata.namespace}/${metadata.name}`;
@@ -43,17 +47,25 @@ async function evict(
   const podExists = () =>
     getJson<KubeObject>(path, { signal }).then(
       ({ metadata }) => metadata.uid === uid,
-      (error: ApiError) => (error.code === 404 ? false : retriedCodes.includes(error.code) || Promise.reject(error)),
+      (error: ApiError) =>
+        error.code === 404 ? false : retriedCodes.includes(error.code) || Promise.reject(error),
     );
-  // The UID precondition avoids evicting a StatefulSet's replacement pod, which has the same name and may be on another node.
-  const eviction = { apiVersion: "policy/v1", kind: "Eviction", metadata: { namespace, name }, deleteOptions: { preconditions: { uid } } };
+  // The UID precondition avoids evicting a StatefulSet's replacement pod, which has the same name
+  // and may be on another node.
+  const eviction = {
+    apiVersion: "policy/v1",
+    kind: "Eviction",
+    metadata: { namespace, name },
+    deleteOptions: { preconditions: { uid } },
+  };
   for (;;) {
     const rejection = await sendJson("POST", `${path}/eviction`, eviction, { signal }).then(
       () => undefined,
       (error: ApiError) => error,
     );
     if (!rejection || !(await podExists())) break;
-    if (!retriedCodes.includes(rejection.code)) throw new Error(`Failed to evict ${namespace}/${name}: ${rejection.message}`);
+    if (!retriedCodes.includes(rejection.code))
+      throw new Error(`Failed to evict ${namespace}/${name}: ${rejection.message}`);
     report(`Retrying: ${rejection.message}`);
     await pause(EVICTION_RETRY);
   }
@@ -68,7 +80,8 @@ export function Drain(action: ActionProps) {
   const [latest, setLatest] = useState<NodePods>();
   const [options, setOptions] = useState<DrainOptions>({ force: false, deleteEmptyDirData: false });
   const [progress, setProgress] = useState<Readonly<Record<string, string>>>({});
-  const planOf = ({ pods, daemonSets }: NodePods) => pods.map((pod) => ({ pod, step: drainStep(pod, daemonSets, options) }));
+  const planOf = ({ pods, daemonSets }: NodePods) =>
+    pods.map((pod) => ({ pod, step: drainStep(pod, daemonSets, options) }));
   const nodePods = latest ?? preview;
   const plan = nodePods ? planOf(nodePods) : [];
 
@@ -77,12 +90,24 @@ export function Drain(action: ActionProps) {
     // Pods may have arrived since the dialog was opened.
     const current = await listNodePods(node, signal);
     setLatest(current);
-    const { block = [], evict: toEvict = [] } = Object.groupBy(planOf(current), ({ step }) => step.action);
-    if (block.length > 0) throw new Error("The node is cordoned, but a pod that has just arrived blocks the drain.");
-    const results = await Promise.allSettled(
-      toEvict.map(({ pod }) => evict(pod, (state) => setProgress((before) => ({ ...before, [nameOf(pod)]: state })), signal)),
+    const { block = [], evict: toEvict = [] } = Object.groupBy(
+      planOf(current),
+      ({ step }) => step.action,
     );
-    const failures = results.flatMap((result) => (result.status === "rejected" ? [(result.reason as Error).message] : []));
+    if (block.length > 0)
+      throw new Error("The node is cordoned, but a pod that has just arrived blocks the drain.");
+    const results = await Promise.allSettled(
+      toEvict.map(({ pod }) =>
+        evict(
+          pod,
+          (state) => setProgress((before) => ({ ...before, [nameOf(pod)]: state })),
+          signal,
+        ),
+      ),
+    );
+    const failures = results.flatMap((result) =>
+      result.status === "rejected" ? [(result.reason as Error).message] : [],
+    );
     if (failures.length > 0) throw new Error(failures.join("\n"));
     return `Drained: ${pluralize(toEvict.length, "pod")} evicted.`;
   };
@@ -92,19 +117,30 @@ export function Drain(action: ActionProps) {
         type="checkbox"
         name={name}
         checked={options[name]}
-        onChange={({ currentTarget: { checked } }) => setOptions((before) => ({ ...before, [name]: checked }))}
+        onChange={({ currentTarget: { checked } }) =>
+          setOptions((before) => ({ ...before, [name]: checked }))
+        }
       />
       {text}
     </label>
   );
   return (
-    <Confirm action={action} run={run} isDestructive isSubmitDisabled={!nodePods || plan.some(({ step }) => step.action === "block")}>
+    <Confirm
+      action={action}
+      run={run}
+      isDestructive
+      isSubmitDisabled={!nodePods || plan.some(({ step }) => step.action === "block")}
+    >
       <p>
-        The node is cordoned and its pods are evicted, respecting PodDisruptionBudgets. Cancel stops the drain and leaves the node cordoned.
+        The node is cordoned and its pods are evicted, respecting PodDisruptionBudgets. Cancel stops
+        the drain and leaves the node cordoned.
       </p>
       <div class="options">
         {option("force", "Also evict pods without a controller, which are not recreated")}
-        {option("deleteEmptyDirData", "Also evict pods with emptyDir volumes, whose data is deleted")}
+        {option(
+          "deleteEmptyDirData",
+          "Also evict pods with emptyDir volumes, whose data is deleted",
+        )}
       </div>
       <Alert of={problem} />
       {nodePods && (

@@ -11,14 +11,23 @@ import { Confirm } from "./dialog.tsx";
 
 const isTcp = ({ protocol = "TCP" }: { protocol?: string }): boolean => protocol === "TCP";
 
-/** Resolves a Service port to a ready backend pod and its target port, using the Service's EndpointSlices. */
-async function backendOf({ metadata, spec }: core.Service, number: number): Promise<{ pod: string; port: number }> {
+/**
+ * Resolves a Service port to a ready backend pod and its target port, using the Service's
+ * EndpointSlices.
+ */
+async function backendOf(
+  { metadata, spec }: core.Service,
+  number: number,
+): Promise<{ pod: string; port: number }> {
   const servicePort = spec?.ports?.find((one) => one.port === number && isTcp(one));
   if (!servicePort) throw new Error(`The Service has no TCP port ${number}.`);
   const path = `/apis/discovery.k8s.io/v1/namespaces/${metadata.namespace}/endpointslices`;
-  for (const slice of await list<discovery.EndpointSlice>(path, { labelSelector: `${SERVICE_NAME_LABEL}=${metadata.name}` })) {
+  for (const slice of await list<discovery.EndpointSlice>(path, {
+    labelSelector: `${SERVICE_NAME_LABEL}=${metadata.name}`,
+  })) {
     const port = slice.ports?.find(({ name = "" }) => name === (servicePort.name ?? ""))?.port;
-    const pod = readyEndpoints(slice).find(({ targetRef }) => targetRef?.kind === "Pod")?.targetRef?.name;
+    const pod = readyEndpoints(slice).find(({ targetRef }) => targetRef?.kind === "Pod")?.targetRef
+      ?.name;
     if (port && pod) return { pod, port };
   }
   throw new Error("The Service has no ready pod.");
@@ -30,12 +39,20 @@ export function Forward(action: ActionProps<core.Pod | core.Service>) {
   const service = kind.id === "services" ? (object as core.Service) : undefined;
   const declared = service
     ? (service.spec?.ports ?? []).filter(isTcp).map(({ port }) => port)
-    : (object as core.Pod).spec.containers.flatMap(({ ports = [] }) => ports.filter(isTcp).map(({ containerPort }) => containerPort));
+    : (object as core.Pod).spec.containers.flatMap(({ ports = [] }) =>
+        ports.filter(isTcp).map(({ containerPort }) => containerPort),
+      );
   const [port, setPort] = useState(String(declared[0] ?? ""));
   const [local, setLocal] = useState("");
   const run = async () => {
-    const target = service ? await backendOf(service, Number(port)) : { pod: name, port: Number(port) };
-    const { localPort } = await startForward({ namespace, ...target, localPort: local ? Number(local) : undefined });
+    const target = service
+      ? await backendOf(service, Number(port))
+      : { pod: name, port: Number(port) };
+    const { localPort } = await startForward({
+      namespace,
+      ...target,
+      localPort: local ? Number(local) : undefined,
+    });
     return `Forwarding 127.0.0.1:${localPort} to ${target.pod}:${target.port}.`;
   };
   const portField = { type: "number", min: 1, max: 65_535 } as const;
@@ -43,7 +60,14 @@ export function Forward(action: ActionProps<core.Pod | core.Service>) {
     <Confirm action={action} run={run}>
       <label class="field">
         Port
-        <input {...portField} name="port" required list="ports" value={port} onInput={(event) => setPort(event.currentTarget.value)} />
+        <input
+          {...portField}
+          name="port"
+          required
+          list="ports"
+          value={port}
+          onInput={(event) => setPort(event.currentTarget.value)}
+        />
         <datalist id="ports">
           {declared.map((one) => (
             <option key={one} value={one} />
@@ -52,10 +76,17 @@ export function Forward(action: ActionProps<core.Pod | core.Service>) {
       </label>
       <label class="field">
         Local port
-        <input {...portField} name="local" placeholder="Automatic" value={local} onInput={(event) => setLocal(event.currentTarget.value)} />
+        <input
+          {...portField}
+          name="local"
+          placeholder="Automatic"
+          value={local}
+          onInput={(event) => setLocal(event.currentTarget.value)}
+        />
       </label>
       <p>
-        <code>kubun console</code> listens on 127.0.0.1 until you stop it or the command exits. Every user of that machine can connect.
+        <code>kubun console</code> listens on 127.0.0.1 until you stop it or the command exits.
+        Every user of that machine can connect.
       </p>
     </Confirm>
   );

@@ -1,5 +1,6 @@
 /** @jsxImportSource preact */
-// The actions of a list's row: a menu of all actions, or the dialog of the one that a shortcut key selected.
+// The actions of a list's row: a menu of all actions, or the dialog of the one that a shortcut key
+// selected.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { KubeObject } from "../../../api/object.ts";
 import { useObject } from "../client/objects.ts";
@@ -17,7 +18,13 @@ interface Props {
   close(): void;
 }
 
-function Menu({ kind, row, object, onSelect, close }: Omit<Props, "action"> & { object: KubeObject; onSelect(action: Action): void }) {
+function Menu({
+  kind,
+  row,
+  object,
+  onSelect,
+  close,
+}: Omit<Props, "action"> & { object: KubeObject; onSelect(action: Action): void }) {
   const dialog = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => dialog.current!.showModal(), []);
   const onKeyDown = (event: KeyboardEvent) => {
@@ -28,7 +35,13 @@ function Menu({ kind, row, object, onSelect, close }: Omit<Props, "action"> & { 
     entry.click();
   };
   return (
-    <dialog ref={dialog} class="row-menu" aria-labelledby="row-menu" onClose={close} onKeyDown={onKeyDown}>
+    <dialog
+      ref={dialog}
+      class="row-menu"
+      aria-labelledby="row-menu"
+      onClose={close}
+      onKeyDown={onKeyDown}
+    >
       <h2 id="row-menu">{row.name}</h2>
       {shortcutsOf(kind, row.namespace, row.name).map(({ key, title, link }) => (
         <a key={key} class="button" href={link} data-key={keyLabel(key)}>

@@ -1,9 +1,17 @@
-// Keyboard shortcuts that open an object's tab, from a list row or from the object's page. The key bindings match k9s.
+// Keyboard shortcuts that open an object's tab, from a list row or from the object's page. The key
+// bindings match k9s.
 import type { Kind } from "../model/kind.ts";
 import { linkTo, withQuery } from "../ui/route.ts";
 
 /** The kinds whose Logs tab shows the logs of their pods. */
-export const workloadKinds = ["deployments.apps", "statefulsets.apps", "daemonsets.apps", "replicasets.apps", "jobs.batch", "services"];
+export const workloadKinds = [
+  "deployments.apps",
+  "statefulsets.apps",
+  "daemonsets.apps",
+  "replicasets.apps",
+  "jobs.batch",
+  "services",
+];
 
 interface Shortcut {
   key: string;
@@ -16,15 +24,28 @@ interface Shortcut {
 
 const shortcuts: readonly Shortcut[] = [
   { key: "l", title: "Logs", tab: "logs", kinds: ["pods", ...workloadKinds] },
-  { key: "p", title: "Previous logs", tab: "logs", query: { previous: "1" }, kinds: ["pods", ...workloadKinds] },
+  {
+    key: "p",
+    title: "Previous logs",
+    tab: "logs",
+    query: { previous: "1" },
+    kinds: ["pods", ...workloadKinds],
+  },
   { key: "s", title: "Shell", tab: "terminal", kinds: ["pods"] },
   { key: "e", title: "Edit", tab: "yaml", query: { edit: "1" } },
 ];
 
-export const shortcutsOf = (kind: Kind, namespace: string | undefined, name: string): (Shortcut & { link: string })[] =>
+export const shortcutsOf = (
+  kind: Kind,
+  namespace: string | undefined,
+  name: string,
+): (Shortcut & { link: string })[] =>
   shortcuts
     .filter(({ kinds }) => kinds?.includes(kind.id) ?? true)
-    .map((one) => ({ ...one, link: withQuery(linkTo(kind.id, namespace, name, one.tab), one.query ?? {}) }));
+    .map((one) => ({
+      ...one,
+      link: withQuery(linkTo(kind.id, namespace, name, one.tab), one.query ?? {}),
+    }));
 
 /** Opens the tab for a key, and returns whether the key is a shortcut. */
 export function followShortcut(key: string, ...object: Parameters<typeof shortcutsOf>): boolean {

@@ -16,7 +16,10 @@ import { Confirm } from "./dialog.tsx";
 
 export function Scale(action: ActionProps) {
   const path = `${objectPath(action)}/scale`;
-  const { value: scale, problem } = useLoaded((signal) => getJson<autoscaling.Scale>(path, { signal }), [path]);
+  const { value: scale, problem } = useLoaded(
+    (signal) => getJson<autoscaling.Scale>(path, { signal }),
+    [path],
+  );
   const [typed, setTyped] = useState<string>();
   const text = typed ?? (scale ? String(scale.spec?.replicas ?? 0) : "");
   const run = async () => {
@@ -27,7 +30,14 @@ export function Scale(action: ActionProps) {
     <Confirm action={action} run={run}>
       <label class="field">
         Replicas
-        <input type="number" min={0} step={1} required value={text} onInput={(event) => setTyped(event.currentTarget.value)} />
+        <input
+          type="number"
+          min={0}
+          step={1}
+          required
+          value={text}
+          onInput={(event) => setTyped(event.currentTarget.value)}
+        />
       </label>
       <Alert of={problem} />
     </Confirm>
@@ -50,7 +60,10 @@ export function RollBack(action: ActionProps) {
   const { value, problem } = useRevisions(action.kind, action.object);
   const earlier = value?.slice(1) ?? [];
   const [selectedNumber, setSelectedNumber] = useState<number>();
-  const revision = selectedNumber === undefined ? earlier[0] : earlier.find(({ number }) => number === selectedNumber);
+  const revision =
+    selectedNumber === undefined
+      ? earlier[0]
+      : earlier.find(({ number }) => number === selectedNumber);
   const run = async () => {
     await patch(objectPath(action), revision!.undoPatch);
     return `Rolled back to revision ${revision!.number}.`;
@@ -64,7 +77,12 @@ export function RollBack(action: ActionProps) {
           <legend>The current revision is {value![0]!.number}. Return to:</legend>
           {earlier.map(({ number, images, changeCause, record }) => (
             <label key={number}>
-              <input type="radio" name="revision" checked={number === revision?.number} onChange={() => setSelectedNumber(number)} />
+              <input
+                type="radio"
+                name="revision"
+                checked={number === revision?.number}
+                onChange={() => setSelectedNumber(number)}
+              />
               <span>
                 Revision {number} <small>{timeAgo(record.metadata.creationTimestamp)}</small>
                 <code>{images.join(", ")}</code>

@@ -71,14 +71,15 @@ export async function signOut(): Promise<void> {
 export const UNAUTHORIZED = "unauthorized";
 
 /** Whether a request changes nothing, and is therefore safe to retry. */
-const isReadOnly = (method: string, path: string) => method === "GET" || /[?&]dryRun=All\b|reviews(\?|$)|^\/kubun\./.test(path);
+const isReadOnly = (method: string, path: string) =>
+  method === "GET" || /[?&]dryRun=All\b|reviews(\?|$)|^\/kubun\./.test(path);
 
 /** Milliseconds before each retry. */
 const retryDelays = [0, 100, 300, 900];
 
 /**
- * Browsers abort requests in flight when the machine gets a new address, which happens whenever a pod starts on it.
- * Read-only requests are therefore retried.
+ * Browsers abort requests in flight when the machine gets a new address, which happens whenever a
+ * pod starts on it. Read-only requests are therefore retried.
  */
 async function send(path: string, init: RequestInit & { method: string }): Promise<Response> {
   for (const ms of isReadOnly(init.method, path) ? retryDelays : []) {
@@ -96,10 +97,14 @@ async function send(path: string, init: RequestInit & { method: string }): Promi
 export const warnings = new SharedState<readonly string[]>([]);
 const seenGetWarnings = new Set<string>();
 
-/** Records a response's Warning headers. A warning from a GET is shown only once, because views poll the same objects. */
+/**
+ * Records a response's Warning headers. A warning from a GET is shown only once, because views poll
+ * the same objects.
+ */
 function collectWarnings({ headers }: Response, method: string): void {
   for (const text of parseWarnings(headers.get("warning") ?? "")) {
-    if (!seenGetWarnings.has(text) && !warnings.value.includes(text)) warnings.set([...warnings.value, text]);
+    if (!seenGetWarnings.has(text) && !warnings.value.includes(text))
+      warnings.set([...warnings.value, text]);
     if (method === "GET") seenGetWarnings.add(text);
   }
 }
@@ -107,7 +112,14 @@ function collectWarnings({ headers }: Response, method: string): void {
 /** Throws an ApiError for an error response, or if the server is unreachable. */
 export async function request(
   path: string,
-  { method = "GET", accept = "application/json", type, body, signal, bearer = token.get() }: RequestOptions = {},
+  {
+    method = "GET",
+    accept = "application/json",
+    type,
+    body,
+    signal,
+    bearer = token.get(),
+  }: RequestOptions = {},
 ): Promise<Response> {
   const headers: Record<string, string> = { accept };
   if (bearer) headers.authorization = `Bearer ${bearer}`;
@@ -133,11 +145,20 @@ async function throwIfError(response: Response): Promise<Response> {
   } catch {
     // A proxy responds in plain text.
   }
-  throw new ApiError(response.status, status.message ?? (text.trim() || `HTTP ${response.status}`), status.reason, status.details?.causes);
+  throw new ApiError(
+    response.status,
+    status.message ?? (text.trim() || `HTTP ${response.status}`),
+    status.reason,
+    status.details?.causes,
+  );
 }
 
-/** How many logs a view may follow. Through `kubectl proxy`, all tabs share six HTTP/1.1 connections. */
-export const maxStreams = (): number => (location.protocol === "http:" && !hasLocalSession() && !backend.isInBrowser ? 3 : 50);
+/**
+ * How many logs a view may follow. Through `kubectl proxy`, all tabs share six HTTP/1.1
+ * connections.
+ */
+export const maxStreams = (): number =>
+  location.protocol === "http:" && !hasLocalSession() && !backend.isInBrowser ? 3 : 50;
 
 /** A GET whose response stays open: a watch or a log. Throws as `request` does. */
 export async function stream(
@@ -154,7 +175,10 @@ export async function stream(
   const body = new ReadableStream<Uint8Array>({
     start(chunks) {
       socket.onopen = () => socket.send(accept);
-      socket.onmessage = ({ data }) => (typeof data === "string" ? head.resolve(Number(data)) : chunks.enqueue(new Uint8Array(data)));
+      socket.onmessage = ({ data }) =>
+        typeof data === "string"
+          ? head.resolve(Number(data))
+          : chunks.enqueue(new Uint8Array(data));
       socket.onclose = ({ code }) => {
         signal?.removeEventListener("abort", close);
         head.reject(new ApiError(0, "Cannot reach the server."));
@@ -171,17 +195,30 @@ export async function stream(
 }
 
 /** Resolves after `ms` milliseconds. */
-export const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+export const pause = (ms: number): Promise<void> =>
+  new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Returns the parsed response. Without `pretty=false`, the API server indents JSON for browsers. */
+/**
+ * Returns the parsed response. Without `pretty=false`, the API server indents JSON for browsers.
+ */
 export async function getJson<T>(path: string, options?: RequestOptions): Promise<T> {
   const response = await request(`${path}${path.includes("?") ? "&" : "?"}pretty=false`, options);
   return jsonSerializer.decodeObject(await response.text()).value as T;
 }
 
 /** Sends an object as JSON, and returns the parsed response. */
-export const sendJson = <T>(method: string, path: string, body: unknown, options?: RequestOptions): Promise<T> =>
-  getJson<T>(path, { method, type: "application/json", body: jsonSerializer.encodeObject(body), ...options });
+export const sendJson = <T>(
+  method: string,
+  path: string,
+  body: unknown,
+  options?: RequestOptions,
+): Promise<T> =>
+  getJson<T>(path, {
+    method,
+    type: "application/json",
+    body: jsonSerializer.encodeObject(body),
+    ...options,
+  });
 
 /** Parses a response body of newline-delimited JSON, and yields one value per line. */
 export async function* jsonLines<T>(response: Response): AsyncGenerator<T> {
@@ -197,7 +234,8 @@ export async function* jsonLines<T>(response: Response): AsyncGenerator<T> {
 /** Browsers cannot set headers on a WebSocket, so the token is sent as a subprotocol. */
 export function openSocket(path: string, protocol: string): WebSocket {
   const bearer = token.get();
-  const encoded = bearer && btoa(bearer).replaceAll("+", "-").replaceAll("/", "_").replace(/=+$/, "");
+  const encoded =
+    bearer && btoa(bearer).replaceAll("+", "-").replaceAll("/", "_").replace(/=+$/, "");
   const protocols = encoded ? [protocol, BEARER_PROTOCOL + encoded] : [protocol];
   return new WebSocket(`${location.origin.replace(/^http/, "ws")}${apiPrefix()}${path}`, protocols);
 }

@@ -1,4 +1,5 @@
-// `kubectl create -f` and `kubectl apply --server-side` for a text with any number of objects. Import it lazily, as it needs the YAML parser.
+// `kubectl create -f` and `kubectl apply --server-side` for a text with any number of objects.
+// Import it lazily, as it needs the YAML parser.
 import type { KubeObject } from "../../../api/object.ts";
 import { type Kind, kindOf, pathOf } from "../model/kind.ts";
 import { type Manifest, type Problem, parseManifests, problemsOf } from "../model/manifests.ts";
@@ -25,8 +26,8 @@ const APPLY_QUERY = "fieldManager=kubun-console&force=true";
 const discoveryDelays = [100, 400, 1000, 3000];
 
 /**
- * Whether the error is caused by the object itself. A dry run can also fail because the object depends on an earlier manifest,
- * such as its Namespace, that has not been created yet.
+ * Whether the error is caused by the object itself. A dry run can also fail because the object
+ * depends on an earlier manifest, such as its Namespace, that has not been created yet.
  */
 const isContentError = ({ code }: ApiError): boolean => [400, 409, 422].includes(code);
 
@@ -43,19 +44,28 @@ async function send(
   const served = { ...kind, version: apiVersion.split("/").at(-1)! };
   const query = `fieldValidation=Strict${dryRun ? "&dryRun=All" : ""}`;
   const create = (): Promise<KubeObject> =>
-    getJson(`${pathOf(served, namespace || defaultNamespace)}?${query}`, { method: "POST", type: "application/yaml", body });
-  const apply = (): Promise<KubeObject> =>
-    getJson(`${pathOf(served, namespace || defaultNamespace, manifest.name)}?${query}&${APPLY_QUERY}`, {
-      method: "PATCH",
-      type: "application/apply-patch+yaml",
+    getJson(`${pathOf(served, namespace || defaultNamespace)}?${query}`, {
+      method: "POST",
+      type: "application/yaml",
       body,
     });
+  const apply = (): Promise<KubeObject> =>
+    getJson(
+      `${pathOf(served, namespace || defaultNamespace, manifest.name)}?${query}&${APPLY_QUERY}`,
+      {
+        method: "PATCH",
+        type: "application/apply-patch+yaml",
+        body,
+      },
+    );
   const write = (): Promise<KubeObject> => {
     // An object with generateName can only be created.
     if (verb === "create" || !manifest.name) return create();
     if (!dryRun) return apply();
     // The errors of a create name their fields, so that the editor can show their lines.
-    return create().catch((error: ApiError) => (error.code === 409 || error.code === 403 ? apply() : Promise.reject(error)));
+    return create().catch((error: ApiError) =>
+      error.code === 409 || error.code === 403 ? apply() : Promise.reject(error),
+    );
   };
   const { metadata } = await write();
   return { kind, namespace: metadata.namespace, name: metadata.name!, source: sourceOf(manifest) };
@@ -63,7 +73,8 @@ async function send(
 
 async function waitForKind(kinds: readonly Kind[], manifest: Manifest): Promise<readonly Kind[]> {
   let discovered = kinds;
-  for (const ms of discoveryDelays) if (!kindOf(discovered, manifest)) discovered = await pause(ms).then(discover);
+  for (const ms of discoveryDelays)
+    if (!kindOf(discovered, manifest)) discovered = await pause(ms).then(discover);
   return discovered;
 }
 
@@ -78,21 +89,32 @@ export interface CreateOptions {
   created: readonly CreatedObject[];
 }
 
-/** Creates the objects in a YAML text. All objects get a dry run first, so that nothing is created if any object is invalid. */
+/**
+ * Creates the objects in a YAML text. All objects get a dry run first, so that nothing is created
+ * if any object is invalid.
+ */
 export async function createAll(
   text: string,
   { kinds: cachedKinds, namespace, verb, dryRun, created: alreadyCreated }: CreateOptions,
 ): Promise<CreateResult> {
   const { manifests: all, problems } = parseManifests(text);
-  if (all.length === 0 && problems.length === 0) problems.push({ line: 1, message: "there is no object to create" });
-  const manifests = all.filter((manifest) => !alreadyCreated.some(({ source }) => source === sourceOf(manifest)));
+  if (all.length === 0 && problems.length === 0)
+    problems.push({ line: 1, message: "there is no object to create" });
+  const manifests = all.filter(
+    (manifest) => !alreadyCreated.some(({ source }) => source === sourceOf(manifest)),
+  );
   const created = [...alreadyCreated];
   // The page polls discovery infrequently, so it may not know a new CRD yet.
-  const kinds = manifests.every((manifest) => kindOf(cachedKinds, manifest)) ? cachedKinds : await discover();
+  const kinds = manifests.every((manifest) => kindOf(cachedKinds, manifest))
+    ? cachedKinds
+    : await discover();
   /** Whether this object may depend on an earlier one in the text. */
   const mayDepend = (manifest: Manifest, error: ApiError): boolean => {
     const before = manifests.slice(0, manifests.indexOf(manifest));
-    if (!kindOf(kinds, manifest)) return before.some(({ kind }) => kind === "CustomResourceDefinition") && !isContentError(error);
+    if (!kindOf(kinds, manifest))
+      return (
+        before.some(({ kind }) => kind === "CustomResourceDefinition") && !isContentError(error)
+      );
     return before.length > 0 && !isContentError(error);
   };
   for (const manifest of manifests)

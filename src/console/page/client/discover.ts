@@ -14,18 +14,30 @@ interface APIResourceDiscovery {
 }
 
 interface APIGroupDiscoveryList {
-  items: { metadata: { name?: string }; versions: { version: string; resources?: APIResourceDiscovery[] }[] }[];
+  items: {
+    metadata: { name?: string };
+    versions: { version: string; resources?: APIResourceDiscovery[] }[];
+  }[];
 }
 
 const ACCEPT = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
 /** Returns every kind that can be listed, in its group's preferred version. */
 export async function discover(): Promise<Kind[]> {
-  const documents = await Promise.all(["/api", "/apis"].map((path) => getJson<APIGroupDiscoveryList>(path, { accept: ACCEPT })));
+  const documents = await Promise.all(
+    ["/api", "/apis"].map((path) => getJson<APIGroupDiscoveryList>(path, { accept: ACCEPT })),
+  );
   const kinds = new Map<string, Kind>();
   for (const { metadata, versions } of documents.flatMap(({ items }) => items))
     for (const { version, resources = [] } of versions)
-      for (const { resource: plural, responseKind, scope, verbs = [], shortNames = [], subresources: parts = [] } of resources) {
+      for (const {
+        resource: plural,
+        responseKind,
+        scope,
+        verbs = [],
+        shortNames = [],
+        subresources: parts = [],
+      } of resources) {
         const group = metadata.name ?? "";
         const id = group ? `${plural}.${group}` : plural;
         if (kinds.has(id) || !verbs.includes("list")) continue;

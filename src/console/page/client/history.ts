@@ -1,9 +1,12 @@
-// Calls kubun.cluster.v1.ObjectHistory with Connect's JSON encoding, which writes 64-bit numbers as strings and omits default values.
+// Calls kubun.cluster.v1.ObjectHistory with Connect's JSON encoding, which writes 64-bit numbers as
+// strings and omits default values.
 import type { Change, ListChangesRequest } from "../../../rpc/gen/kubun/cluster/v1/history_pb.ts";
 import { request } from "./api.ts";
 import type { ProtoJson } from "./rpc.ts";
 
-export type ChangesQuery = ProtoJson<Pick<ListChangesRequest, "resource" | "namespace" | "name" | "withObjects" | "continue">>;
+export type ChangesQuery = ProtoJson<
+  Pick<ListChangesRequest, "resource" | "namespace" | "name" | "withObjects" | "continue">
+>;
 
 export type ChangeJson = ProtoJson<Omit<Change, "type" | "time" | "revision">> & {
   type: "CREATED" | "UPDATED" | "DELETED";
@@ -25,8 +28,12 @@ export interface Changes {
 const SEARCH_FACTOR = 40;
 const SEARCH_PAGE = 500;
 
-/** Whether a human user made the change. The usernames of controllers, kubelets and service accounts start with "system:". */
-export const isByPerson = ({ user, impersonator }: ChangeJson): boolean => !(impersonator ?? user ?? "system:").startsWith("system:");
+/**
+ * Whether a human user made the change. The usernames of controllers, kubelets and service accounts
+ * start with "system:".
+ */
+export const isByPerson = ({ user, impersonator }: ChangeJson): boolean =>
+  !(impersonator ?? user ?? "system:").startsWith("system:");
 
 /** Returns up to `limit` changes, or a few more if one revision has several. */
 export async function listChanges(
@@ -35,16 +42,33 @@ export async function listChanges(
   signal: AbortSignal,
   predicate?: (change: ChangeJson) => boolean,
 ): Promise<Changes> {
-  const result: Changes = { changes: [], gaps: [], hasMore: true, searchedCount: 0, users: new Set() };
-  for (let next = query.continue; result.hasMore && result.changes.length < limit && result.searchedCount < limit * SEARCH_FACTOR; ) {
-    const body = JSON.stringify({ ...query, limit: predicate ? SEARCH_PAGE : limit - result.changes.length, continue: next });
+  const result: Changes = {
+    changes: [],
+    gaps: [],
+    hasMore: true,
+    searchedCount: 0,
+    users: new Set(),
+  };
+  for (
+    let next = query.continue;
+    result.hasMore && result.changes.length < limit && result.searchedCount < limit * SEARCH_FACTOR;
+  ) {
+    const body = JSON.stringify({
+      ...query,
+      limit: predicate ? SEARCH_PAGE : limit - result.changes.length,
+      continue: next,
+    });
     const response = await request("/kubun.cluster.v1.ObjectHistory/ListChanges", {
       method: "POST",
       type: "application/json",
       body,
       signal,
     });
-    const { changes = [], gaps = [], continue: continueToken } = (await response.json()) as Partial<Changes> & { continue?: string };
+    const {
+      changes = [],
+      gaps = [],
+      continue: continueToken,
+    } = (await response.json()) as Partial<Changes> & { continue?: string };
     result.changes.push(...(predicate ? changes.filter(predicate) : changes));
     result.gaps.push(...gaps);
     result.searchedCount += changes.length;

@@ -22,10 +22,17 @@ export interface LogOptions {
 }
 
 /** Resolves at the end of the log. Throws an ApiError where the server rejects the request. */
-export async function readLog(source: LogSource, { signal, ...options }: LogOptions, onLines: (lines: LogLine[]) => void): Promise<void> {
+export async function readLog(
+  source: LogSource,
+  { signal, ...options }: LogOptions,
+  onLines: (lines: LogLine[]) => void,
+): Promise<void> {
   const { pod, container, label } = source;
   const query = new URLSearchParams(
-    Object.entries({ ...options, container, timestamps: true }).map(([name, value]) => [name, String(value)]),
+    Object.entries({ ...options, container, timestamps: true }).map(([name, value]) => [
+      name,
+      String(value),
+    ]),
   );
   const path = `/api/v1/namespaces/${pod.metadata.namespace}/pods/${pod.metadata.name}/log?${query}`;
   const response = await (options.follow ? stream : request)(path, { accept: "*/*", signal });
@@ -57,7 +64,9 @@ function instanceOf({ pod: { metadata, status = {} }, container, label }: LogSou
     ...(status.initContainerStatuses ?? []),
     ...(status.ephemeralContainerStatuses ?? []),
   ];
-  return [metadata.uid, label, statuses.find(({ name }) => name === container)?.containerID].join(" ");
+  return [metadata.uid, label, statuses.find(({ name }) => name === container)?.containerID].join(
+    " ",
+  );
 }
 
 export interface LogFollowerOptions {
@@ -114,9 +123,13 @@ export class LogFollower {
     const { previous, fromStart } = this.#options;
     while (!signal.aborted) {
       const after = this.#lastLineTimes.get(source.label);
-      // After a lost connection or a restart, resume with sinceTime, because tailLines could skip lines.
-      // sinceTime has a resolution of one second, so duplicate lines are filtered out below.
-      const start = after ? { sinceTime: after.replace(/\.\d+/, "") } : fromStart ? {} : { tailLines: TAIL_LINES };
+      // After a lost connection or a restart, resume with sinceTime, because tailLines could skip
+      // lines. sinceTime has a resolution of one second, so duplicate lines are filtered out below.
+      const start = after
+        ? { sinceTime: after.replace(/\.\d+/, "") }
+        : fromStart
+          ? {}
+          : { tailLines: TAIL_LINES };
       try {
         return await readLog(source, { previous, follow: !previous, ...start, signal }, (lines) => {
           const newLines = after ? lines.filter(({ time }) => time > after) : lines;

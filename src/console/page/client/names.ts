@@ -17,20 +17,33 @@ export interface SearchIndex {
 }
 
 /** @param namespace where to look if the user may not list a kind across the cluster */
-export async function listNames(kinds: readonly Kind[], namespace: string, signal: AbortSignal): Promise<SearchIndex> {
+export async function listNames(
+  kinds: readonly Kind[],
+  namespace: string,
+  signal: AbortSignal,
+): Promise<SearchIndex> {
   const incompleteKinds: Kind[] = [];
   const namesOf = async (kind: Kind, within?: string): Promise<Match[]> => {
     try {
       const path = `${pathOf(kind, within)}?limit=${MAX_NAMES}`;
-      const list = await getJson<{ metadata?: { continue?: string }; items: KubeObject[] | null }>(path, { accept: METADATA_LIST, signal });
+      const list = await getJson<{ metadata?: { continue?: string }; items: KubeObject[] | null }>(
+        path,
+        { accept: METADATA_LIST, signal },
+      );
       if (list.metadata?.continue) incompleteKinds.push(kind);
-      return (list.items ?? []).map(({ metadata }) => ({ kind, namespace: metadata.namespace, name: metadata.name }));
+      return (list.items ?? []).map(({ metadata }) => ({
+        kind,
+        namespace: metadata.namespace,
+        name: metadata.name,
+      }));
     } catch (error) {
       if ((error as ApiError).code !== 403) incompleteKinds.push(kind);
       else if (kind.namespaced && namespace && !within) return namesOf(kind, namespace);
       return [];
     }
   };
-  const lists = await Promise.all(kinds.filter(({ id }) => !DERIVED.test(id)).map((kind) => namesOf(kind)));
+  const lists = await Promise.all(
+    kinds.filter(({ id }) => !DERIVED.test(id)).map((kind) => namesOf(kind)),
+  );
   return { objects: lists.flat(), incompleteKinds };
 }

@@ -50,7 +50,11 @@ export function useObject(kind: Kind, namespace: string | undefined, name: strin
             continue;
           }
           const problem = error instanceof ApiError ? error : new ApiError(0, String(error));
-          setState((before) => (problem.code === 404 && before.object ? { ...before, isDeleted: true } : { ...before, problem }));
+          setState((before) =>
+            problem.code === 404 && before.object
+              ? { ...before, isDeleted: true }
+              : { ...before, problem },
+          );
           if (problem.code >= 400 && problem.code < 500) return;
         }
         await pause(RETRY_DELAY);
@@ -68,7 +72,10 @@ export interface LoadResult<T> {
 }
 
 /** Calls `load` whenever the inputs change, and returns its latest result or error. */
-export function useLoaded<T>(load: (signal: AbortSignal) => Promise<T>, inputs: readonly unknown[]): LoadResult<T> {
+export function useLoaded<T>(
+  load: (signal: AbortSignal) => Promise<T>,
+  inputs: readonly unknown[],
+): LoadResult<T> {
   const [state, setState] = useState<LoadResult<T>>({});
   useEffect(() => {
     const controller = new AbortController();
@@ -82,7 +89,11 @@ export function useLoaded<T>(load: (signal: AbortSignal) => Promise<T>, inputs: 
 }
 
 /** Like useLoaded, but reloads `period` milliseconds after each result while the tab is visible. */
-export function usePolled<T>(load: (signal: AbortSignal) => Promise<T>, inputs: readonly unknown[], period: number): LoadResult<T> {
+export function usePolled<T>(
+  load: (signal: AbortSignal) => Promise<T>,
+  inputs: readonly unknown[],
+  period: number,
+): LoadResult<T> {
   const [state, setState] = useState<LoadResult<T>>({});
   useEffect(() => {
     const controller = new AbortController();
@@ -94,7 +105,10 @@ export function usePolled<T>(load: (signal: AbortSignal) => Promise<T>, inputs: 
           (problem) => signal.aborted || setState((before) => ({ ...before, problem })),
         );
         await pause(period);
-        if (document.hidden) await new Promise((resolve) => document.addEventListener("visibilitychange", resolve, { once: true, signal }));
+        if (document.hidden)
+          await new Promise((resolve) =>
+            document.addEventListener("visibilitychange", resolve, { once: true, signal }),
+          );
       }
     };
     void poll();
@@ -116,17 +130,38 @@ export interface ListQuery {
 }
 
 /** @param collection the path of a kind's objects */
-export async function list<T>(collection: string, query: ListQuery, signal?: AbortSignal): Promise<T[]> {
+export async function list<T>(
+  collection: string,
+  query: ListQuery,
+  signal?: AbortSignal,
+): Promise<T[]> {
   const params = Object.entries(query).filter(([, value]) => value);
-  return (await getJson<{ items: T[] | null }>(`${collection}?${new URLSearchParams(params)}`, { signal })).items ?? [];
+  return (
+    (
+      await getJson<{ items: T[] | null }>(`${collection}?${new URLSearchParams(params)}`, {
+        signal,
+      })
+    ).items ?? []
+  );
 }
 
-/** The polling interval for related objects, such as the pods on a Deployment's page, in milliseconds. */
+/**
+ * The polling interval for related objects, such as the pods on a Deployment's page, in
+ * milliseconds.
+ */
 const RELATED_PERIOD = 3000;
 
-/** Polls the objects of a kind. The list is empty without a query, or if the cluster does not serve the kind. */
-export function useList<T>(id: string, namespace: string | undefined, query: ListQuery | undefined): LoadResult<T[]> {
+/**
+ * Polls the objects of a kind. The list is empty without a query, or if the cluster does not serve
+ * the kind.
+ */
+export function useList<T>(
+  id: string,
+  namespace: string | undefined,
+  query: ListQuery | undefined,
+): LoadResult<T[]> {
   const kind = useKinds().find((one) => one.id === id);
-  const load = async (signal: AbortSignal) => (kind && query ? list<T>(pathOf(kind, namespace), query, signal) : []);
+  const load = async (signal: AbortSignal) =>
+    kind && query ? list<T>(pathOf(kind, namespace), query, signal) : [];
   return usePolled(load, [kind, namespace, JSON.stringify(query)], RELATED_PERIOD);
 }

@@ -29,6 +29,11 @@ export async function callCluster<M extends keyof Responses>(
   signal?: AbortSignal,
 ): Promise<ProtoJson<Responses[M]>> {
   const path = `/kubun.cluster.v1.Cluster/${method}`;
-  const response = await request(path, { method: "POST", type: "application/json", body: JSON.stringify(message), signal });
+  const response = await request(path, {
+    method: "POST",
+    type: "application/json",
+    body: JSON.stringify(message),
+    signal,
+  });
   return response.json() as Promise<ProtoJson<Responses[M]>>;
 }

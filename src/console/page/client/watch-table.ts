@@ -54,13 +54,25 @@ type Event =
   | { type: "ERROR"; object: { code: number; message: string } };
 
 const ACCEPT = "application/json;as=Table;v=v1;g=meta.k8s.io";
-/** The list's `limit` for the first page and for later ones. The first is small so that it appears quickly. */
+/**
+ * The list's `limit` for the first page and for later ones. The first is small so that it appears
+ * quickly.
+ */
 const pageSizes = [200, 5000];
 const RETRY_DELAY = 2000;
 
 /** kubectl prints this column first. Here it is second, so that the name stays visible. */
-const namespaceColumn: Column = { name: "Namespace", type: "string", description: "The namespace of the object.", priority: 0 };
-const insertSecond = <T>(all: readonly T[], one: T): T[] => [...all.slice(0, 1), one, ...all.slice(1)];
+const namespaceColumn: Column = {
+  name: "Namespace",
+  type: "string",
+  description: "The namespace of the object.",
+  priority: 0,
+};
+const insertSecond = <T>(all: readonly T[], one: T): T[] => [
+  ...all.slice(0, 1),
+  one,
+  ...all.slice(1),
+];
 
 function rowOf(
   { cells: serverCells, object: { metadata } }: NonNullable<TableResponse["rows"]>[number],
@@ -69,7 +81,10 @@ function rowOf(
 ): Row {
   const { uid = "", name = "", namespace = "", creationTimestamp = "", labels = {} } = metadata;
   const cells = showNamespace ? insertSecond(serverCells, namespace) : serverCells;
-  const namedCells = columns.map(({ name: column }, i) => [column.replaceAll(" ", "-").toLowerCase(), String(cells[i]).toLowerCase()]);
+  const namedCells = columns.map(({ name: column }, i) => [
+    column.replaceAll(" ", "-").toLowerCase(),
+    String(cells[i]).toLowerCase(),
+  ]);
   return {
     uid: uid || `${namespace}/${name}`,
     name,
@@ -97,7 +112,8 @@ export async function watchTable(
   let state: Pick<Table, "loading" | "problem"> = { loading: true };
   const scheduleUpdate = (next: typeof state) => {
     state = next;
-    // Updates are batched per animation frame, because a busy cluster sends events faster than that.
+    // Updates are batched per animation frame, because a busy cluster sends events faster than
+    // that.
     if (isScheduled) return;
     isScheduled = true;
     requestAnimationFrame(() => {
@@ -108,8 +124,10 @@ export async function watchTable(
   const addRows = (response: TableResponse, into: Map<string, Row>) => {
     const { rows: found = [] } = response;
     const definitions = response.columnDefinitions ?? [];
-    if (definitions.length > 0) columns = showNamespace ? insertSecond(definitions, namespaceColumn) : definitions;
-    for (const row of found.map((one) => rowOf(one, showNamespace, columns))) into.set(row.uid, row);
+    if (definitions.length > 0)
+      columns = showNamespace ? insertSecond(definitions, namespaceColumn) : definitions;
+    for (const row of found.map((one) => rowOf(one, showNamespace, columns)))
+      into.set(row.uid, row);
   };
   const path = pathOf(kind, namespace);
 
@@ -136,12 +154,23 @@ export async function watchTable(
   let disconnectedAt = "";
 
   const watch = async (): Promise<void> => {
-    const query = new URLSearchParams({ watch: "1", allowWatchBookmarks: "1", resourceVersion: version });
-    for await (const event of jsonLines<Event>(await stream(`${path}?${query}`, { accept: ACCEPT, signal }))) {
+    const query = new URLSearchParams({
+      watch: "1",
+      allowWatchBookmarks: "1",
+      resourceVersion: version,
+    });
+    for await (const event of jsonLines<Event>(
+      await stream(`${path}?${query}`, { accept: ACCEPT, signal }),
+    )) {
       if (event.type === "ERROR") throw new ApiError(event.object.code, event.object.message);
-      version = event.object.rows?.[0]?.object.metadata.resourceVersion ?? event.object.metadata?.resourceVersion ?? version;
+      version =
+        event.object.rows?.[0]?.object.metadata.resourceVersion ??
+        event.object.metadata?.resourceVersion ??
+        version;
       if (event.type === "BOOKMARK") continue;
-      if (event.type === "DELETED") for (const row of event.object.rows ?? []) rows.delete(rowOf(row, showNamespace, columns).uid);
+      if (event.type === "DELETED")
+        for (const row of event.object.rows ?? [])
+          rows.delete(rowOf(row, showNamespace, columns).uid);
       else addRows(event.object, rows);
       scheduleUpdate({ loading: false });
     }

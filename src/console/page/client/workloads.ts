@@ -11,25 +11,43 @@ import { type ListQuery, type LoadResult, useList } from "./objects.ts";
 export const MAX_PODS = 500;
 
 /**
- * Formats a selector for `kubectl get -l`. The formatter in api/rules/selectors.ts cannot run in a browser, because its
- * validation uses Node's Buffer.
+ * Formats a selector for `kubectl get -l`. The formatter in api/rules/selectors.ts cannot run in a
+ * browser, because its validation uses Node's Buffer.
  */
-export function selectorText({ matchLabels = {}, matchExpressions = [] }: meta.LabelSelector = {}): string {
+export function selectorText({
+  matchLabels = {},
+  matchExpressions = [],
+}: meta.LabelSelector = {}): string {
   const expression = ({ key, operator, values = [] }: meta.LabelSelectorRequirement) =>
-    operator === "Exists" ? key : operator === "DoesNotExist" ? `!${key}` : `${key} ${operator.toLowerCase()} (${values.join(",")})`;
-  return [...Object.entries(matchLabels).map(([key, value]) => `${key}=${value}`), ...matchExpressions.map(expression)].join(",");
+    operator === "Exists"
+      ? key
+      : operator === "DoesNotExist"
+        ? `!${key}`
+        : `${key} ${operator.toLowerCase()} (${values.join(",")})`;
+  return [
+    ...Object.entries(matchLabels).map(([key, value]) => `${key}=${value}`),
+    ...matchExpressions.map(expression),
+  ].join(",");
 }
 
-/** Selects the pods of a workload or Service, as `kubectl logs` does; undefined for a Service without a selector. */
+/**
+ * Selects the pods of a workload or Service, as `kubectl logs` does; undefined for a Service
+ * without a selector.
+ */
 export function podQuery(kind: Kind, object: KubeObject): ListQuery | undefined {
   const selector =
-    kind.id === "services" ? { matchLabels: (object as core.Service).spec?.selector } : (object as apps.Deployment).spec.selector;
+    kind.id === "services"
+      ? { matchLabels: (object as core.Service).spec?.selector }
+      : (object as apps.Deployment).spec.selector;
   const labelSelector = selectorText(selector);
   return labelSelector ? { labelSelector } : undefined;
 }
 
 /** Returns the first MAX_PODS pods that a query selects. */
-export const usePods = (namespace: string | undefined, query: ListQuery | undefined): LoadResult<core.Pod[]> =>
+export const usePods = (
+  namespace: string | undefined,
+  query: ListQuery | undefined,
+): LoadResult<core.Pod[]> =>
   useList<core.Pod>("pods", namespace, query && { ...query, limit: String(MAX_PODS) });
 
 /** Returns the revisions of a Deployment, StatefulSet or DaemonSet, newest first. */

@@ -23,12 +23,16 @@ export const palette: readonly string[] = [
 function indexedColor(n: number): string | undefined {
   if (n < 16) return palette[n];
   const level = (step: number) => (step === 0 ? 0 : 55 + 40 * step);
-  const channels = n >= 232 ? [0, 0, 0].fill(8 + 10 * (n - 232)) : [36, 6, 1].map((size) => level(Math.floor((n - 16) / size) % 6));
+  const channels =
+    n >= 232
+      ? [0, 0, 0].fill(8 + 10 * (n - 232))
+      : [36, 6, 1].map((size) => level(Math.floor((n - 16) / size) % 6));
   return `rgb(${channels.join(" ")})`;
 }
 
 /** Makes an ANSI background color translucent, so that text of any color stays readable on it. */
-const tint = (color: string | undefined): string | undefined => color && `color-mix(in srgb, ${color} 30%, transparent)`;
+const tint = (color: string | undefined): string | undefined =>
+  color && `color-mix(in srgb, ${color} 30%, transparent)`;
 
 const stylesBySgrCode: Readonly<Record<number, Style>> = {
   1: { fontWeight: "bold" },
@@ -43,7 +47,8 @@ const stylesBySgrCode: Readonly<Record<number, Style>> = {
 
 function applySgr(before: Style, parameters: string): Style {
   const codes = parameters.split(";").map(Number);
-  const readExtendedColor = () => (codes.shift() === 5 ? indexedColor(codes.shift() ?? 0) : `rgb(${codes.splice(0, 3).join(" ")})`);
+  const readExtendedColor = () =>
+    codes.shift() === 5 ? indexedColor(codes.shift() ?? 0) : `rgb(${codes.splice(0, 3).join(" ")})`;
   let style = { ...before };
   for (let code = codes.shift(); code !== undefined; code = codes.shift()) {
     if (code === 0) style = {};
@@ -58,11 +63,18 @@ function applySgr(before: Style, parameters: string): Style {
   return style;
 }
 
-/** A control sequence, an operating system command, any other escape sequence, or a control character but tab. */
-// biome-ignore lint/suspicious/noControlCharactersInRegex: they are what it looks for.
-const SEQUENCE = /\x1b\[([0-?]*)[ -/]*([@-~])|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)?|\x1b[ -/]*[0-~]|[\x00-\x08\x0b-\x1f]/g;
+/**
+ * A control sequence, an operating system command, any other escape sequence, or a control
+ * character but tab.
+ */
+const SEQUENCE =
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what it looks for.
+  /\x1b\[([0-?]*)[ -/]*([@-~])|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)?|\x1b[ -/]*[0-~]|[\x00-\x08\x0b-\x1f]/g;
 
-/** Returns a function that splits one line after another into spans. A style lasts across lines, as on a terminal. */
+/**
+ * Returns a function that splits one line after another into spans. A style lasts across lines, as
+ * on a terminal.
+ */
 export function ansiParser(): (line: string) => Span[] {
   let style: Style = {};
   return (line) => {

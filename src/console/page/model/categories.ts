@@ -3,18 +3,42 @@ import type { Kind } from "./kind.ts";
 
 const kindsByCategory = {
   Cluster: ["nodes", "namespaces", "events"],
-  Workloads: ["pods", "deployments.apps", "statefulsets.apps", "daemonsets.apps", "replicasets.apps", "jobs.batch", "cronjobs.batch"],
-  Networking: ["services", "ingresses.networking.k8s.io", "endpointslices.discovery.k8s.io", "networkpolicies.networking.k8s.io"],
-  Configuration: ["configmaps", "secrets", "horizontalpodautoscalers.autoscaling", "poddisruptionbudgets.policy", "resourcequotas"],
+  Workloads: [
+    "pods",
+    "deployments.apps",
+    "statefulsets.apps",
+    "daemonsets.apps",
+    "replicasets.apps",
+    "jobs.batch",
+    "cronjobs.batch",
+  ],
+  Networking: [
+    "services",
+    "ingresses.networking.k8s.io",
+    "endpointslices.discovery.k8s.io",
+    "networkpolicies.networking.k8s.io",
+  ],
+  Configuration: [
+    "configmaps",
+    "secrets",
+    "horizontalpodautoscalers.autoscaling",
+    "poddisruptionbudgets.policy",
+    "resourcequotas",
+  ],
   Storage: ["persistentvolumeclaims", "persistentvolumes", "storageclasses.storage.k8s.io"],
   "Access control": [
     "serviceaccounts",
-    ...["roles", "rolebindings", "clusterroles", "clusterrolebindings"].map((plural) => `${plural}.rbac.authorization.k8s.io`),
+    ...["roles", "rolebindings", "clusterroles", "clusterrolebindings"].map(
+      (plural) => `${plural}.rbac.authorization.k8s.io`,
+    ),
   ],
   "Custom resources": ["customresourcedefinitions.apiextensions.k8s.io"],
 } as const satisfies Record<string, readonly string[]>;
 
-/** Matches the built-in API groups. The k8s.io suffix is not enough, because some CRDs use it too, such as Gateway API's. */
+/**
+ * Matches the built-in API groups. The k8s.io suffix is not enough, because some CRDs use it too,
+ * such as Gateway API's.
+ */
 const builtInGroup =
   /^([^.]*|(admissionregistration|apiextensions|apiregistration|certificates|coordination|discovery|(flowcontrol|internal)\.apiserver|metrics|networking|node|rbac\.authorization|resource|scheduling|storage|storagemigration)\.k8s\.io)$/;
 
@@ -32,7 +56,9 @@ const byGroup = (kinds: readonly Kind[]): Category["groups"] =>
 export function categoriesOf(kinds: readonly Kind[]): Category[] {
   const categorized = new Set<string>(Object.values(kindsByCategory).flat());
   const rest = kinds.filter(({ id }) => !categorized.has(id));
-  const { other = [], custom = [] } = Object.groupBy(rest, ({ group }) => (builtInGroup.test(group) ? "other" : "custom"));
+  const { other = [], custom = [] } = Object.groupBy(rest, ({ group }) =>
+    builtInGroup.test(group) ? "other" : "custom",
+  );
   const categories = Object.entries(kindsByCategory).map(([title, ids]) => ({
     title: title as Category["title"],
     kinds: ids.flatMap((id) => kinds.filter((kind) => kind.id === id)),

@@ -29,11 +29,18 @@ export interface CursorPosition {
 const LINE = /^( *)((?:- +)*)("?)([\w./-]*)\3(:?)(.*)$/;
 
 /** The column of a line's first field, and of its last dash. */
-function columnsOf(line: string): { field: number; dash?: number; name: string; hasColon: boolean } | undefined {
+function columnsOf(
+  line: string,
+): { field: number; dash?: number; name: string; hasColon: boolean } | undefined {
   const [all, spaces = "", dashes = "", , name = "", colon] = LINE.exec(line) ?? [];
   if (!all?.trim() || all.trimStart().startsWith("#")) return undefined;
   const field = spaces.length + dashes.length;
-  return { field, dash: dashes ? spaces.length + dashes.lastIndexOf("-") : undefined, name, hasColon: colon === ":" };
+  return {
+    field,
+    dash: dashes ? spaces.length + dashes.lastIndexOf("-") : undefined,
+    name,
+    hasColon: colon === ":",
+  };
 }
 
 /** @param lines the manifest's lines, with the last one cut off at the cursor */
@@ -45,7 +52,8 @@ export function cursorPosition(lines: readonly string[]): CursorPosition | undef
   if (value === undefined && (colon || rest)) return undefined;
   const at = columnsOf(`${spaces}${dashes}x`)!;
   const path: string[] = [];
-  // A field that starts left of this column is an ancestor. A list's dashes may be in the same column as its field.
+  // A field that starts left of this column is an ancestor. A list's dashes may be in the same
+  // column as its field.
   let limit = at.dash === undefined ? at.field : at.dash + 1;
   for (let i = lines.length - 2; i >= 0 && limit > 0; i--) {
     if (lines[i] === "---") break;
@@ -57,7 +65,8 @@ export function cursorPosition(lines: readonly string[]): CursorPosition | undef
       limit = line.field;
     }
     // The list item that contains the cursor starts on this line.
-    if (line.dash !== undefined && line.dash < limit && (isAncestor || line.field === limit)) limit = line.dash + 1;
+    if (line.dash !== undefined && line.dash < limit && (isAncestor || line.field === limit))
+      limit = line.dash + 1;
   }
   return { path, word: value ?? name!, ...(value === undefined ? {} : { field: name }) };
 }
@@ -67,13 +76,20 @@ function resolveRef({ components }: OpenApiDocument, schema: Schema | undefined)
   const target = schema?.$ref ?? schema?.allOf?.find(({ $ref }) => $ref)?.$ref;
   if (!target) return schema ?? {};
   const found = components?.schemas?.[target.split("/").at(-1)!];
-  return { ...resolveRef({ components }, found), ...(schema?.description ? { description: schema.description } : {}) };
+  return {
+    ...resolveRef({ components }, found),
+    ...(schema?.description ? { description: schema.description } : {}),
+  };
 }
 
 /** Returns the schema of a field's value, or of its items if it is a list. */
 function fieldSchema(document: OpenApiDocument, schema: Schema, field: string): Schema {
   const { properties, additionalProperties } = schema;
-  const found = resolveRef(document, properties?.[field] ?? (typeof additionalProperties === "object" ? additionalProperties : undefined));
+  const found = resolveRef(
+    document,
+    properties?.[field] ??
+      (typeof additionalProperties === "object" ? additionalProperties : undefined),
+  );
   return found.items ? resolveRef(document, found.items) : found;
 }
 
@@ -85,7 +101,9 @@ export interface Suggestion {
 }
 
 const typeOf = (document: OpenApiDocument, schema: Schema): string =>
-  schema.items ? `${resolveRef(document, schema.items).type ?? "object"}[]` : (schema.type ?? "object");
+  schema.items
+    ? `${resolveRef(document, schema.items).type ?? "object"}[]`
+    : (schema.type ?? "object");
 
 /** Returns the field names or values that are valid at the cursor. */
 export function suggestions(
@@ -95,16 +113,26 @@ export function suggestions(
 ): Suggestion[] {
   const isRoot = (schema: Schema) =>
     schema["x-kubernetes-group-version-kind"]?.some(
-      ({ group, version, kind }) => group === gvk.group && version === gvk.version && kind === gvk.kind,
+      ({ group, version, kind }) =>
+        group === gvk.group && version === gvk.version && kind === gvk.kind,
     );
   const root = Object.values(document.components?.schemas ?? {}).find(isRoot);
   if (!root) return [];
-  const parent = position.path.reduce((schema, field) => fieldSchema(document, schema, field), resolveRef(document, root));
+  const parent = position.path.reduce(
+    (schema, field) => fieldSchema(document, schema, field),
+    resolveRef(document, root),
+  );
   if (position.field === undefined)
     return Object.entries(parent.properties ?? {}).map(([text, schema]) => {
       const field = resolveRef(document, schema);
-      return { text, type: typeOf(document, field), description: schema.description ?? field.description };
+      return {
+        text,
+        type: typeOf(document, field),
+        description: schema.description ?? field.description,
+      };
     });
   const { type, enum: values } = fieldSchema(document, parent, position.field);
-  return (type === "boolean" ? [true, false] : (values ?? [])).map((value) => ({ text: String(value) }));
+  return (type === "boolean" ? [true, false] : (values ?? [])).map((value) => ({
+    text: String(value),
+  }));
 }

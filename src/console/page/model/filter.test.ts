@@ -1,7 +1,11 @@
 import { expect, test } from "bun:test";
 import { type Filterable, filterRows } from "./filter.ts";
 
-const pod = (name: string, status: string, labels: Record<string, string>): Filterable & { name: string } => ({
+const pod = (
+  name: string,
+  status: string,
+  labels: Record<string, string>,
+): Filterable & { name: string } => ({
   name,
   labels,
   cellsByColumn: { name, status },
@@ -32,12 +36,17 @@ test.each([
   ["hello|site", "hello-1 site-tier"],
   ["!running", "web-db-1 site-tier"],
 ])("the filter %p selects %p", (filter, names) => {
-  expect(filterRows(rows, filter)).toEqual({ rows: rows.filter(({ name }) => names.split(" ").includes(name)) });
+  expect(filterRows(rows, filter)).toEqual({
+    rows: rows.filter(({ name }) => names.split(" ").includes(name)),
+  });
 });
 
 test.each(["^web", "web.*1", "restarts>2", "status.phase!=Running"])(
   "the filter %p selects nothing, and says that it is not supported",
   (filter) => {
-    expect(filterRows(rows, filter)).toEqual({ rows: [], problem: expect.stringContaining("not supported") });
+    expect(filterRows(rows, filter)).toEqual({
+      rows: [],
+      problem: expect.stringContaining("not supported"),
+    });
   },
 );

@@ -1,4 +1,5 @@
-// The filter of a list: words, kubectl's label selectors, which also apply to columns, and k9s' `a|b` and `!a`.
+// The filter of a list: words, kubectl's label selectors, which also apply to columns, and k9s'
+// `a|b` and `!a`.
 import { labelOf, type Requirement, satisfiesRequirement } from "../../../api/rules/selectors.ts";
 
 export interface Filterable {
@@ -11,7 +12,10 @@ export interface Filterable {
 
 export interface Filtered<T> {
   rows: T[];
-  /** Why the filter is not supported. There are no rows then, because any selection could be mistaken for the right one. */
+  /**
+   * Why the filter is not supported. There are no rows then, because any selection could be
+   * mistaken for the right one.
+   */
   problem?: string;
 }
 
@@ -29,26 +33,45 @@ function requirementOf(term: string): Requirement | undefined {
   const [, key, operator, values] = SET_REQUIREMENT.exec(term) ?? EQUALITY.exec(term) ?? [];
   if (key === undefined) return undefined;
   const isNegated = operator === "notin" || operator === "!=";
-  return { key, operator: isNegated ? "notin" : "in", values: values!.split(/[,|]/).map((value) => value.trim()) };
+  return {
+    key,
+    operator: isNegated ? "notin" : "in",
+    values: values!.split(/[,|]/).map((value) => value.trim()),
+  };
 }
 
-const hasLabel = (rows: readonly Filterable[], key: string): boolean => rows.some(({ labels }) => labelOf(labels, key) !== undefined);
+const hasLabel = (rows: readonly Filterable[], key: string): boolean =>
+  rows.some(({ labels }) => labelOf(labels, key) !== undefined);
 
-/** A label takes precedence over a column of the same name, so that a selector selects what it does in kubectl. */
-function requirementPredicate({ key, operator, values }: Requirement, rows: readonly Filterable[]): Predicate {
-  if (hasLabel(rows, key)) return ({ labels }) => satisfiesRequirement({ operator, values: values.toSorted() }, labelOf(labels, key));
+/**
+ * A label takes precedence over a column of the same name, so that a selector selects what it does
+ * in kubectl.
+ */
+function requirementPredicate(
+  { key, operator, values }: Requirement,
+  rows: readonly Filterable[],
+): Predicate {
+  if (hasLabel(rows, key))
+    return ({ labels }) =>
+      satisfiesRequirement({ operator, values: values.toSorted() }, labelOf(labels, key));
   if (/^(metadata|spec|status)\./.test(key))
-    throw new UnsupportedFilter(`Field selectors such as ${key} are not supported. Use a column, as in status=running.`);
+    throw new UnsupportedFilter(
+      `Field selectors such as ${key} are not supported. Use a column, as in status=running.`,
+    );
   const inLowerCase = { operator, values: values.map((value) => value.toLowerCase()).sort() };
-  return ({ cellsByColumn }) => satisfiesRequirement(inLowerCase, labelOf(cellsByColumn, key.toLowerCase()));
+  return ({ cellsByColumn }) =>
+    satisfiesRequirement(inLowerCase, labelOf(cellsByColumn, key.toLowerCase()));
 }
 
 function wordPredicate(word: string, rows: readonly Filterable[]): Predicate {
   const alternatives = word.toLowerCase().split("|").filter(Boolean);
-  const matches: Predicate = ({ filterText }) => alternatives.some((text) => filterText.includes(text));
+  const matches: Predicate = ({ filterText }) =>
+    alternatives.some((text) => filterText.includes(text));
   // These characters also occur in cells, such as a CronJob's schedule.
   if (REGEX_SYNTAX.test(word) && !rows.some(matches))
-    throw new UnsupportedFilter(`No row contains ${word}. Regular expressions and comparisons are not supported, except for a|b.`);
+    throw new UnsupportedFilter(
+      `No row contains ${word}. Regular expressions and comparisons are not supported, except for a|b.`,
+    );
   return matches;
 }
 

@@ -22,24 +22,41 @@ export interface Condition {
   lastTransitionTime?: string;
 }
 
-/** Returns the well-formed entries of `status.conditions`. In a custom resource, this field can hold arbitrary data. */
+/**
+ * Returns the well-formed entries of `status.conditions`. In a custom resource, this field can hold
+ * arbitrary data.
+ */
 export function conditionsOf(object: KubeObject): Condition[] {
   const conditions = (object as { status?: { conditions?: unknown } }).status?.conditions;
-  return Array.isArray(conditions) ? conditions.filter((one) => typeof one?.type === "string" && typeof one.status === "string") : [];
+  return Array.isArray(conditions)
+    ? conditions.filter((one) => typeof one?.type === "string" && typeof one.status === "string")
+    : [];
 }
 
-export const conditionOf = (object: KubeObject, type: string, status = "True"): Condition | undefined =>
+export const conditionOf = (
+  object: KubeObject,
+  type: string,
+  status = "True",
+): Condition | undefined =>
   conditionsOf(object).find((one) => one.type === type && one.status === status);
 
-export const isFinished = ({ status }: core.Pod): boolean => status?.phase === "Succeeded" || status?.phase === "Failed";
+export const isFinished = ({ status }: core.Pod): boolean =>
+  status?.phase === "Succeeded" || status?.phase === "Failed";
 
 export const needsAttention = ({ tone }: Health): boolean => tone === "bad" || tone === "busy";
 
-/** A recently restarted pod is not "good": between crashes, a pod is Running, and even Ready if it has no readiness probe. */
+/**
+ * A recently restarted pod is not "good": between crashes, a pod is Running, and even Ready if it
+ * has no readiness probe.
+ */
 function podTone(status: string, isReady: boolean, sinceRestart: number): Tone {
   if (status === "Completed" || status === "Succeeded") return undefined;
   if (status === "Running") return isReady && sinceRestart >= BACKOFF_RESET_MS ? "good" : "busy";
-  return /^(Pending|ContainerCreating|PodInitializing|Terminating|SchedulingGated|NotReady|Init:\d+\/\d+)$/.test(status) ? "busy" : "bad";
+  return /^(Pending|ContainerCreating|PodInitializing|Terminating|SchedulingGated|NotReady|Init:\d+\/\d+)$/.test(
+    status,
+  )
+    ? "busy"
+    : "bad";
 }
 
 /**
@@ -58,12 +75,15 @@ export function podHealth(pod: core.Pod, now: number): Health {
   const unscheduled = conditionOf(pod, "PodScheduled", "False");
   const tone = podTone(reason || "Pending", isReady, now - lastRestart);
   if (reason === "Running" && tone !== "good")
-    return isReady ? { label: "Restarted", tone, detail: pluralize(restarts, "restart") } : { label: "Not ready", tone };
+    return isReady
+      ? { label: "Restarted", tone, detail: pluralize(restarts, "restart") }
+      : { label: "Not ready", tone };
   return { label: reason || "Pending", tone, detail: unscheduled?.message ?? pod.status?.message };
 }
 
 function replicasHealth(object: KubeObject, ready = 0, desired = 1): Health {
-  const failure = conditionOf(object, "ReplicaFailure") ?? conditionOf(object, "Progressing", "False");
+  const failure =
+    conditionOf(object, "ReplicaFailure") ?? conditionOf(object, "Progressing", "False");
   const label = `${ready}/${desired} ready`;
   if (failure) return { label: failure.reason ?? label, tone: "bad", detail: failure.message };
   if (desired === 0) return { label: "No replicas", tone: undefined };
@@ -73,7 +93,8 @@ function replicasHealth(object: KubeObject, ready = 0, desired = 1): Health {
 function workloadHealth(object: apps.Deployment | apps.StatefulSet): Health {
   const { spec, status } = object;
   const health = replicasHealth(object, status?.readyReplicas, spec.replicas);
-  // Enough ready pods do not mean that the rollout is complete: they may all belong to the previous revision.
+  // Enough ready pods do not mean that the rollout is complete: they may all belong to the previous
+  // revision.
   const old = (status?.replicas ?? 0) - (status?.updatedReplicas ?? 0);
   return health.tone === "good" && old > 0
     ? { label: "Updating", tone: "busy", detail: `${pluralize(old, "pod")} of an older revision` }
@@ -85,19 +106,28 @@ function jobHealth(job: batch.Job): Health {
   if (failed) return { label: "Failed", tone: "bad", detail: failed.message };
   if (conditionOf(job, "Complete")) return { label: "Complete", tone: "good" };
   if (job.spec.suspend) return { label: "Suspended", tone: undefined };
-  return job.status?.failed ? { label: "Retrying", tone: "busy" } : { label: "Running", tone: undefined };
+  return job.status?.failed
+    ? { label: "Retrying", tone: "busy" }
+    : { label: "Running", tone: undefined };
 }
 
 /** Conditions that are a problem when they are true. */
-export const isProblemType = (type: string): boolean => /Pressure$|Unavailable$|Fail(ed|ure)|DisruptionTarget/.test(type);
+export const isProblemType = (type: string): boolean =>
+  /Pressure$|Unavailable$|Fail(ed|ure)|DisruptionTarget/.test(type);
 
 function nodeHealth(node: core.Node): Health {
   const conditions = conditionsOf(node);
   if (!conditionOf(node, "Ready"))
-    return { label: "NotReady", tone: "bad", detail: conditions.find(({ type }) => type === "Ready")?.message };
+    return {
+      label: "NotReady",
+      tone: "bad",
+      detail: conditions.find(({ type }) => type === "Ready")?.message,
+    };
   const problem = conditions.find(({ type, status }) => status === "True" && isProblemType(type));
   if (problem) return { label: problem.type, tone: "bad", detail: problem.message };
-  return node.spec?.unschedulable ? { label: "Cordoned", tone: "busy" } : { label: "Ready", tone: "good" };
+  return node.spec?.unschedulable
+    ? { label: "Cordoned", tone: "busy" }
+    : { label: "Ready", tone: "good" };
 }
 
 /** Derives the health of any other kind from `status.phase`, or else from the Ready condition. */
@@ -106,7 +136,10 @@ function genericHealth(object: KubeObject): Health | undefined {
   if (typeof phase === "string") return { label: phase, tone: toneOf(phase) };
   const ready = conditionsOf(object).find(({ type }) => type === "Ready");
   return (
-    ready && (ready.status === "True" ? { label: "Ready", tone: "good" } : { label: "Not ready", tone: "busy", detail: ready.message })
+    ready &&
+    (ready.status === "True"
+      ? { label: "Ready", tone: "good" }
+      : { label: "Not ready", tone: "busy", detail: ready.message })
   );
 }
 
@@ -115,15 +148,22 @@ const byKind: Readonly<Record<string, (object: never, now: number) => Health>> =
   nodes: nodeHealth,
   "deployments.apps": workloadHealth,
   "statefulsets.apps": workloadHealth,
-  "replicasets.apps": (set: apps.ReplicaSet) => replicasHealth(set, set.status?.readyReplicas, set.spec.replicas),
-  "daemonsets.apps": (set: apps.DaemonSet) => replicasHealth(set, set.status?.numberReady, set.status?.desiredNumberScheduled ?? 0),
+  "replicasets.apps": (set: apps.ReplicaSet) =>
+    replicasHealth(set, set.status?.readyReplicas, set.spec.replicas),
+  "daemonsets.apps": (set: apps.DaemonSet) =>
+    replicasHealth(set, set.status?.numberReady, set.status?.desiredNumberScheduled ?? 0),
   "jobs.batch": jobHealth,
   "cronjobs.batch": ({ spec }: batch.CronJob) =>
     spec.suspend ? { label: "Suspended", tone: "busy" } : { label: "Scheduled", tone: undefined },
 };
 
 /** @param kind the resource name in kubectl's format, such as "deployments.apps" */
-export function healthOf(kind: string, object: KubeObject, now = backend.now()): Health | undefined {
-  if (object.metadata.deletionTimestamp && kind !== "pods") return { label: "Terminating", tone: "busy" };
+export function healthOf(
+  kind: string,
+  object: KubeObject,
+  now = backend.now(),
+): Health | undefined {
+  if (object.metadata.deletionTimestamp && kind !== "pods")
+    return { label: "Terminating", tone: "busy" };
   return byKind[kind]?.(object as never, now) ?? genericHealth(object);
 }

@@ -13,9 +13,13 @@ export interface LogLine {
 
 export const MAX_LINES = 100_000;
 
-export const byTime = (a: LogLine, b: LogLine): number => (a.time < b.time ? -1 : a.time > b.time ? 1 : 0);
+export const byTime = (a: LogLine, b: LogLine): number =>
+  a.time < b.time ? -1 : a.time > b.time ? 1 : 0;
 
-/** Appends lines and keeps the newest MAX_LINES. Lines from another container may arrive late, and are sorted in. */
+/**
+ * Appends lines and keeps the newest MAX_LINES. Lines from another container may arrive late, and
+ * are sorted in.
+ */
 export function mergeLines(before: readonly LogLine[], more: readonly LogLine[]): LogLine[] {
   const all = [...before, ...more];
   const isInOrder = more.every(({ time }, i) => time >= (all[before.length + i - 1]?.time ?? ""));

@@ -26,7 +26,10 @@ items:
 test("documents and the items of a List are objects, whose lines are those of the text", () => {
   for (const text of [TEXT, `\ufeff${TEXT.replaceAll("\n", "\r\n")}`]) {
     const { manifests, problems } = parseManifests(text);
-    expect([problems, manifests.map(({ kind, namespace }) => `${kind} ${namespace}`)]).toEqual([[], ["Pod shop", "Secret "]]);
+    expect([problems, manifests.map(({ kind, namespace }) => `${kind} ${namespace}`)]).toEqual([
+      [],
+      ["Pod shop", "Secret "],
+    ]);
     expect(manifests[0]!.text).toStartWith("\n\n\n\n\n  apiVersion: v1");
     expect(manifests[1]!.lineOf("kind")).toBe(19);
   }
@@ -35,15 +38,29 @@ test("documents and the items of a List are objects, whose lines are those of th
 test("each field of an error gets its line, or that of the nearest field above it", () => {
   const [pod] = parseManifests(TEXT).manifests;
   const lines = (message: string, ...fields: string[]) =>
-    problemsOf(pod!, { message, causes: fields.map((field) => ({ field })) }).map(({ line }) => line);
-  expect(lines('strict decoding error: unknown field "spec.containers[1].limits", unknown field "metadata.labels"')).toEqual([16, 10]);
-  expect(lines("invalid", "spec.containers[1].image", "metadata.labels[app.kubernetes.io/name]")).toEqual([15, 11]);
-  expect(lines("json: cannot unmarshal string into Go struct field PodSpec.spec.containers of type []v1.Container")).toEqual([13]);
+    problemsOf(pod!, { message, causes: fields.map((field) => ({ field })) }).map(
+      ({ line }) => line,
+    );
+  expect(
+    lines(
+      'strict decoding error: unknown field "spec.containers[1].limits", unknown field "metadata.labels"',
+    ),
+  ).toEqual([16, 10]);
+  expect(
+    lines("invalid", "spec.containers[1].image", "metadata.labels[app.kubernetes.io/name]"),
+  ).toEqual([15, 11]);
+  expect(
+    lines(
+      "json: cannot unmarshal string into Go struct field PodSpec.spec.containers of type []v1.Container",
+    ),
+  ).toEqual([13]);
   expect(lines("forbidden")).toEqual([7]);
 });
 
 test("a document that is not an object, or not YAML, is a problem at its line", () => {
-  expect(parseManifests("a: 1\n---\ntext\n---\nb: 1\nb: 2\n").problems.map(({ line }) => line)).toEqual([3, 6]);
+  expect(
+    parseManifests("a: 1\n---\ntext\n---\nb: 1\nb: 2\n").problems.map(({ line }) => line),
+  ).toEqual([3, 6]);
 });
 
 test("Warning headers are split and unquoted", () => {

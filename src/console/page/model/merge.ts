@@ -28,8 +28,10 @@ function changesOf(before: string, after: string): Change[] {
   return changes;
 }
 
-const isSame = (a: Change, b: Change) => a.start === b.start && a.end === b.end && a.lines.join("\n") === b.lines.join("\n");
-const overlaps = (a: Change, b: Change) => (a.start < b.end && b.start < a.end) || a.start === b.start;
+const isSame = (a: Change, b: Change) =>
+  a.start === b.start && a.end === b.end && a.lines.join("\n") === b.lines.join("\n");
+const overlaps = (a: Change, b: Change) =>
+  (a.start < b.end && b.start < a.end) || a.start === b.start;
 
 /** Returns the text with both sets of changes, or undefined if they conflict. */
 export function threeWayMerge(base: string, mine: string, theirs: string): string | undefined {
@@ -38,7 +40,9 @@ export function threeWayMerge(base: string, mine: string, theirs: string): strin
   if (added.some((change) => others.some((other) => overlaps(change, other)))) return undefined;
   const lines = base.split("\n");
   // The changes are applied from the end, so that earlier lines keep their numbers.
-  for (const { start, end, lines: replacement } of [...added, ...others].sort((a, b) => b.start - a.start || b.end - a.end))
+  for (const { start, end, lines: replacement } of [...added, ...others].sort(
+    (a, b) => b.start - a.start || b.end - a.end,
+  ))
     lines.splice(start, end - start, ...replacement);
   return lines.join("\n");
 }

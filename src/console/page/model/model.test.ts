@@ -8,11 +8,14 @@ import { threeWayMerge } from "./merge.ts";
 import { formatAge, parseDuration, toneOf } from "./text.ts";
 
 test("a diff reproduces both texts, and is minimal", () => {
-  const text = fc.array(fc.constantFrom("a", "b", "c"), { maxLength: 12 }).map((lines) => lines.join("\n"));
+  const text = fc
+    .array(fc.constantFrom("a", "b", "c"), { maxLength: 12 })
+    .map((lines) => lines.join("\n"));
   fc.assert(
     fc.property(text, text, (before, after) => {
       const lines = diffLines(before, after);
-      const side = (mark: string) => lines.filter((line) => line.mark !== mark).map((line) => line.text);
+      const side = (mark: string) =>
+        lines.filter((line) => line.mark !== mark).map((line) => line.text);
       expect(side("+").join("\n")).toBe(before);
       expect(side("-").join("\n")).toBe(after);
       if (before === after) expect(lines.every(({ mark }) => mark === " ")).toBe(true);
@@ -24,8 +27,17 @@ test("a diff reproduces both texts, and is minimal", () => {
 
 test("lines far from a change are left out", () => {
   const many = Array.from({ length: 20 }, (_, i) => String(i));
-  const shown = hunks(diffLines(many.join("\n"), [...many.slice(0, 10), "new", ...many.slice(10)].join("\n")), 1);
-  expect(shown.map((line) => line && line.mark + line.text)).toEqual([undefined, " 9", "+new", " 10", undefined]);
+  const shown = hunks(
+    diffLines(many.join("\n"), [...many.slice(0, 10), "new", ...many.slice(10)].join("\n")),
+    1,
+  );
+  expect(shown.map((line) => line && line.mark + line.text)).toEqual([
+    undefined,
+    " 9",
+    "+new",
+    " 10",
+    undefined,
+  ]);
 });
 
 test("ages and states are formatted as kubectl formats them", () => {
@@ -39,7 +51,9 @@ test("ages and states are formatted as kubectl formats them", () => {
     "3d",
   ]);
   expect(["5s", "2m10s", "3d4h", "1y", "", "<none>", "web-1"].map(parseDuration)).toEqual(
-    [5, 130, 3 * 86_400 + 14_400, 365 * 86_400].map((s) => s * 1000).concat(Array(3).fill(undefined)),
+    [5, 130, 3 * 86_400 + 14_400, 365 * 86_400]
+      .map((s) => s * 1000)
+      .concat(Array(3).fill(undefined)),
   );
   const states = ["Running", "1/1", "0/1", "CrashLoopBackOff", "Pending", "NotReady", "web"];
   expect(states.map(toneOf)).toEqual(["good", "good", "busy", "bad", "busy", "bad", undefined]);
@@ -52,7 +66,9 @@ const document: OpenApiDocument = {
       Pod: {
         ...schemaOf({
           kind: { type: "string" },
-          metadata: schemaOf({ labels: { type: "object", additionalProperties: { type: "string" } } }),
+          metadata: schemaOf({
+            labels: { type: "object", additionalProperties: { type: "string" } },
+          }),
         }),
         "x-kubernetes-group-version-kind": [{ group: "", version: "v1", kind: "Pod" }],
       },
@@ -72,7 +88,12 @@ document.components!.schemas!.Pod!.properties!.spec = schemaOf({
 test("completion suggests the fields that are valid at the cursor, however lists are indented", () => {
   const at = (text: string) => {
     const place = cursorPosition(text.split("\n"));
-    return place && suggestions(document, { group: "", version: "v1", kind: "Pod" }, place).map((found) => found.text);
+    return (
+      place &&
+      suggestions(document, { group: "", version: "v1", kind: "Pod" }, place).map(
+        (found) => found.text,
+      )
+    );
   };
   const container = ["name", "stdin", "imagePullPolicy", "ports"];
   expect(at("ki")).toEqual(["kind", "metadata", "spec"]);
@@ -81,7 +102,9 @@ test("completion suggests the fields that are valid at the cursor, however lists
     const list = `spec:\n  containers:\n  ${dash}- name: a\n\n  ${dash}  # more\n`;
     expect(at(`${list}  ${dash}  im`)).toEqual(container);
     expect(at(`${list}  ${dash}- `)).toEqual(container);
-    expect(at(`${list}  ${dash}  ports:\n  ${dash}  - containerPort: 1\n  ${dash}    x`)).toEqual(["containerPort"]);
+    expect(at(`${list}  ${dash}  ports:\n  ${dash}  - containerPort: 1\n  ${dash}    x`)).toEqual([
+      "containerPort",
+    ]);
     expect(at(`${list}  ${dash}- ports:\n  ${dash}    - c`)).toEqual(["containerPort"]);
     expect(at(`${list}  ${dash}  imagePullPolicy: A`)).toEqual(["Always", "Never"]);
     expect(at(`${list}  ${dash}  stdin: `)).toEqual(["true", "false"]);
@@ -93,11 +116,17 @@ test("completion suggests the fields that are valid at the cursor, however lists
 
 test("a three-way merge keeps both changes, unless they touch the same lines", () => {
   const base = "a: 1\nb: 2\nc: 3\nd: 4";
-  expect(threeWayMerge(base, "a: 9\nb: 2\nc: 3\nd: 4", "a: 1\nb: 2\nc: 3\nd: 8\ne: 5")).toBe("a: 9\nb: 2\nc: 3\nd: 8\ne: 5");
+  expect(threeWayMerge(base, "a: 9\nb: 2\nc: 3\nd: 4", "a: 1\nb: 2\nc: 3\nd: 8\ne: 5")).toBe(
+    "a: 9\nb: 2\nc: 3\nd: 8\ne: 5",
+  );
   expect(threeWayMerge(base, "a: 1\nb: 9\nc: 3\nd: 4", "a: 1\nb: 8\nc: 3\nd: 4")).toBeUndefined();
-  expect(threeWayMerge(base, "a: 1\nb: 9\nc: 3\nd: 4", "a: 1\nb: 9\nc: 3\nd: 5")).toBe("a: 1\nb: 9\nc: 3\nd: 5");
+  expect(threeWayMerge(base, "a: 1\nb: 9\nc: 3\nd: 4", "a: 1\nb: 9\nc: 3\nd: 5")).toBe(
+    "a: 1\nb: 9\nc: 3\nd: 5",
+  );
   expect(threeWayMerge(base, `${base}\nx`, `${base}\ny`)).toBeUndefined();
-  const text = fc.array(fc.constantFrom("a", "b", "c"), { maxLength: 8 }).map((lines) => lines.join("\n"));
+  const text = fc
+    .array(fc.constantFrom("a", "b", "c"), { maxLength: 8 })
+    .map((lines) => lines.join("\n"));
   fc.assert(
     fc.property(text, text, (before, after) => {
       expect(threeWayMerge(before, after, before)).toBe(after);
@@ -110,5 +139,10 @@ test("a three-way merge keeps both changes, unless they touch the same lines", (
 test("log lines of several containers are sorted by timestamp", () => {
   const line = (time: string, source: string) => ({ time, source, text: "", spans: [] });
   const first = mergeLines([], [line("1", "a"), line("3", "a")]);
-  expect(mergeLines(first, [line("2", "b"), line("4", "b")]).map(({ time }) => time)).toEqual(["1", "2", "3", "4"]);
+  expect(mergeLines(first, [line("2", "b"), line("4", "b")]).map(({ time }) => time)).toEqual([
+    "1",
+    "2",
+    "3",
+    "4",
+  ]);
 });

@@ -12,18 +12,34 @@ import { revisionsOf } from "./rollout.ts";
 
 const now = Date.UTC(2026, 0, 1);
 
-function podWith(container: Partial<core.ContainerStatus>, phase: core.PodStatus["phase"] = "Running"): core.Pod {
-  const status = { name: "c", image: "x", imageID: "", ready: false, restartCount: 0, ...container };
+function podWith(
+  container: Partial<core.ContainerStatus>,
+  phase: core.PodStatus["phase"] = "Running",
+): core.Pod {
+  const status = {
+    name: "c",
+    image: "x",
+    imageID: "",
+    ready: false,
+    restartCount: 0,
+    ...container,
+  };
   return {
     metadata: { name: "p", namespace: "n" },
     spec: { containers: [{ name: "c", readinessProbe: {} }] },
-    status: { phase, containerStatuses: [status], conditions: [{ type: "Ready", status: status.ready ? "True" : "False" }] },
+    status: {
+      phase,
+      containerStatuses: [status],
+      conditions: [{ type: "Ready", status: status.ready ? "True" : "False" }],
+    },
   };
 }
 
 const crashed = (ago: number, exitCode = 1) => ({
   restartCount: 2,
-  lastState: { terminated: { exitCode, reason: "Error", finishedAt: new Date(now - ago).toISOString() } },
+  lastState: {
+    terminated: { exitCode, reason: "Error", finishedAt: new Date(now - ago).toISOString() },
+  },
 });
 
 test("a pod is green only while it is ready and has not restarted lately", () => {
@@ -31,7 +47,12 @@ test("a pod is green only while it is ready and has not restarted lately", () =>
   const cases: [core.Pod, string, string | undefined, string | undefined][] = [
     [podWith(running), "Running", "good", undefined],
     [podWith({ ...running, ...crashed(BACKOFF_RESET_MS) }), "Running", "good", undefined],
-    [podWith({ ...running, ...crashed(5000) }), "Restarted", "busy", "exited with code 1 and was restarted 2 times"],
+    [
+      podWith({ ...running, ...crashed(5000) }),
+      "Restarted",
+      "busy",
+      "exited with code 1 and was restarted 2 times",
+    ],
     [podWith({ ...running, ready: false }), "Not ready", "busy", "is running but not ready"],
     [
       podWith({ state: { waiting: { reason: "CrashLoopBackOff" } }, ...crashed(5000, 127) }),
@@ -39,23 +60,54 @@ test("a pod is green only while it is ready and has not restarted lately", () =>
       "bad",
       "exited with code 127 (command not found) and was restarted 2 times",
     ],
-    [podWith({ state: { waiting: { reason: "ErrImagePull" } } }, "Pending"), "ErrImagePull", "bad", "cannot start (ErrImagePull)"],
-    [podWith({ state: { waiting: { reason: "ContainerCreating" } } }, "Pending"), "ContainerCreating", "busy", undefined],
-    [podWith({ state: { terminated: { exitCode: 2 } } }, "Failed"), "ExitCode:2", "bad", "exited with code 2"],
-    [podWith({ state: { terminated: { exitCode: 0, reason: "Completed" } } }, "Succeeded"), "Completed", undefined, undefined],
+    [
+      podWith({ state: { waiting: { reason: "ErrImagePull" } } }, "Pending"),
+      "ErrImagePull",
+      "bad",
+      "cannot start (ErrImagePull)",
+    ],
+    [
+      podWith({ state: { waiting: { reason: "ContainerCreating" } } }, "Pending"),
+      "ContainerCreating",
+      "busy",
+      undefined,
+    ],
+    [
+      podWith({ state: { terminated: { exitCode: 2 } } }, "Failed"),
+      "ExitCode:2",
+      "bad",
+      "exited with code 2",
+    ],
+    [
+      podWith({ state: { terminated: { exitCode: 0, reason: "Completed" } } }, "Succeeded"),
+      "Completed",
+      undefined,
+      undefined,
+    ],
   ];
   for (const [pod, ...expected] of cases) {
     const { label, tone } = podHealth(pod, now);
     expect<unknown[]>([label, tone, containerFailures(pod, now)[0]?.description]).toEqual(expected);
   }
-  expect([podRowTone("1/1", "Running", "0", 0), podRowTone("1/2", "Running", "0", 0)]).toEqual(["good", "busy"]);
-  expect([0, BACKOFF_RESET_MS].map((elapsed) => podRowTone("1/1", "Running", "3 (20s ago)", elapsed))).toEqual(["busy", "good"]);
+  expect([podRowTone("1/1", "Running", "0", 0), podRowTone("1/2", "Running", "0", 0)]).toEqual([
+    "good",
+    "busy",
+  ]);
+  expect(
+    [0, BACKOFF_RESET_MS].map((elapsed) => podRowTone("1/1", "Running", "3 (20s ago)", elapsed)),
+  ).toEqual(["busy", "good"]);
 });
 
 test("a Deployment whose ready pods are of an older revision is not healthy, and odd custom resources have no health", () => {
   const deployment = (status: object) => ({ metadata: {}, spec: { replicas: 2 }, status });
-  expect(healthOf("deployments.apps", deployment({ replicas: 2, updatedReplicas: 2, readyReplicas: 2 }))?.tone).toBe("good");
-  expect(healthOf("deployments.apps", deployment({ replicas: 3, updatedReplicas: 1, readyReplicas: 2 }))?.label).toBe("Updating");
+  expect(
+    healthOf("deployments.apps", deployment({ replicas: 2, updatedReplicas: 2, readyReplicas: 2 }))
+      ?.tone,
+  ).toBe("good");
+  expect(
+    healthOf("deployments.apps", deployment({ replicas: 3, updatedReplicas: 1, readyReplicas: 2 }))
+      ?.label,
+  ).toBe("Updating");
   for (const status of [{ conditions: "none" }, { conditions: [null, 1] }, { phase: {} }])
     expect(healthOf("a.example.com", deployment(status))).toBeUndefined();
 });
@@ -63,12 +115,19 @@ test("a Deployment whose ready pods are of an older revision is not healthy, and
 test("a drain skips, evicts and is blocked by the same pods as kubectl's", () => {
   const pod = (
     kind: string | undefined,
-    overrides: { name?: string; emptyDir?: boolean; phase?: "Succeeded"; annotations?: Record<string, string> } = {},
+    overrides: {
+      name?: string;
+      emptyDir?: boolean;
+      phase?: "Succeeded";
+      annotations?: Record<string, string>;
+    } = {},
   ): core.Pod => ({
     metadata: {
       namespace: "n",
       annotations: overrides.annotations,
-      ownerReferences: kind ? [{ apiVersion: "", kind, name: overrides.name ?? "d", uid: "", controller: true }] : [],
+      ownerReferences: kind
+        ? [{ apiVersion: "", kind, name: overrides.name ?? "d", uid: "", controller: true }]
+        : [],
     },
     spec: { containers: [], volumes: overrides.emptyDir ? [{ name: "v", emptyDir: {} }] : [] },
     status: { phase: overrides.phase },
@@ -83,7 +142,9 @@ test("a drain skips, evicts and is blocked by the same pods as kubectl's", () =>
     pod("ReplicaSet", { emptyDir: true }),
   ];
   const actions = (force: boolean, deleteEmptyDirData: boolean) =>
-    pods.map((one) => drainStep(one, new Set(["n/d"]), { force, deleteEmptyDirData }).action).join(" ");
+    pods
+      .map((one) => drainStep(one, new Set(["n/d"]), { force, deleteEmptyDirData }).action)
+      .join(" ");
   expect(actions(false, false)).toBe("evict skip block skip block evict block");
   expect(actions(true, false)).toBe("evict skip evict skip evict evict block");
   expect(actions(false, true)).toBe("evict skip block skip block evict evict");
@@ -96,13 +157,25 @@ test("a rollback restores a revision's template and annotations, without the Rep
       annotations: { [revision]: `${number}`, note: `v${number}` },
       ownerReferences: [{ apiVersion: "", kind: "", name: "", uid, controller: true }],
     },
-    spec: { selector: {}, template: { metadata: { labels: { app: "a", "pod-template-hash": "h" } }, spec: { containers: [] } } },
+    spec: {
+      selector: {},
+      template: {
+        metadata: { labels: { app: "a", "pod-template-hash": "h" } },
+        spec: { containers: [] },
+      },
+    },
   });
-  const deployment = { metadata: { uid: "own", annotations: { [revision]: "10", note: "v10", added: "later" } } };
+  const deployment = {
+    metadata: { uid: "own", annotations: { [revision]: "10", note: "v10", added: "later" } },
+  };
   const revisions = revisionsOf(deployment, [set(9, "own"), set(10, "own"), set(11, "other")]);
   expect(revisions.map(({ number }) => number)).toEqual([10, 9]);
   expect(revisions[1]!.undoPatch.body).toEqual([
-    { op: "replace", path: "/spec/template", value: { metadata: { labels: { app: "a" } }, spec: { containers: [] } } },
+    {
+      op: "replace",
+      path: "/spec/template",
+      value: { metadata: { labels: { app: "a" } }, spec: { containers: [] } },
+    },
     { op: "add", path: "/metadata/annotations", value: { [revision]: "10", note: "v9" } },
   ]);
 });
@@ -124,11 +197,20 @@ test("colors last until they are reset, and other escape sequences are dropped",
 
 test("every kind is in one category, and CRDs are grouped by their API group", () => {
   const kind = (id: string) => ({ id, group: id.split(".").slice(1).join(".") }) as Kind;
-  const categories = categoriesOf(["pods", "leases.coordination.k8s.io", "gateways.gateway.networking.k8s.io", "limitranges"].map(kind));
+  const categories = categoriesOf(
+    ["pods", "leases.coordination.k8s.io", "gateways.gateway.networking.k8s.io", "limitranges"].map(
+      kind,
+    ),
+  );
   const places = categories.flatMap(({ title, kinds, groups }) => [
     ...kinds.map(({ id }) => `${title}: ${id}`),
     ...groups.map(([group]) => `${title}: ${group}`),
   ]);
-  expect(places).toEqual(["Workloads: pods", "Custom resources: gateway.networking.k8s.io", "Other: coordination.k8s.io", "Other: core"]);
+  expect(places).toEqual([
+    "Workloads: pods",
+    "Custom resources: gateway.networking.k8s.io",
+    "Other: coordination.k8s.io",
+    "Other: core",
+  ]);
   expect(titleOf({ kind: "NetworkPolicy", plural: "networkpolicies" })).toBe("NetworkPolicies");
 });

@@ -9,16 +9,43 @@ const waitingPod = (reason: string): core.Pod =>
   ({
     metadata,
     spec: { containers: [{ name: "app" }] },
-    status: { phase: "Pending", containerStatuses: [{ name: "app", state: { waiting: { reason } } }] },
+    status: {
+      phase: "Pending",
+      containerStatuses: [{ name: "app", state: { waiting: { reason } } }],
+    },
   }) as unknown as core.Pod;
-const deployment = { metadata: { ...metadata, uid: "2" }, spec: { replicas: 1, selector: { matchLabels: metadata.labels } } };
-const failedMount = { involvedObject: { uid: "1" }, message: 'secret "keys" not found' } as core.Event;
+const deployment = {
+  metadata: { ...metadata, uid: "2" },
+  spec: { replicas: 1, selector: { matchLabels: metadata.labels } },
+};
+const failedMount = {
+  involvedObject: { uid: "1" },
+  message: 'secret "keys" not found',
+} as core.Event;
 
 test.each<[string, object, core.Pod[], core.Event[], string]>([
   ["pods", waitingPod("ContainerCreating"), [], [failedMount], 'secret "keys" not found'],
-  ["pods", waitingPod("ContainerCreating"), [], [], "The kubelet is pulling its images and mounting its volumes"],
-  ["deployments.apps", deployment, [waitingPod("ImagePullBackOff")], [], "Pod web: Container app cannot start (ImagePullBackOff)"],
-  ["deployments.apps", deployment, [waitingPod("ContainerCreating")], [failedMount], 'Pod web: secret "keys" not found'],
+  [
+    "pods",
+    waitingPod("ContainerCreating"),
+    [],
+    [],
+    "The kubelet is pulling its images and mounting its volumes",
+  ],
+  [
+    "deployments.apps",
+    deployment,
+    [waitingPod("ImagePullBackOff")],
+    [],
+    "Pod web: Container app cannot start (ImagePullBackOff)",
+  ],
+  [
+    "deployments.apps",
+    deployment,
+    [waitingPod("ContainerCreating")],
+    [failedMount],
+    'Pod web: secret "keys" not found',
+  ],
   ["deployments.apps", deployment, [], [], "Its pods are being created"],
   [
     "persistentvolumeclaims",
@@ -29,11 +56,23 @@ test.each<[string, object, core.Pod[], core.Event[], string]>([
   ],
   [
     "persistentvolumeclaims",
-    { metadata: { ...metadata, deletionTimestamp: "2026-01-01T00:00:00Z", finalizers: ["kubernetes.io/pvc-protection"] } },
+    {
+      metadata: {
+        ...metadata,
+        deletionTimestamp: "2026-01-01T00:00:00Z",
+        finalizers: ["kubernetes.io/pvc-protection"],
+      },
+    },
     [],
     [],
     "It is being deleted, and waits for kubernetes.io/pvc-protection",
   ],
 ])("a row of %s that needs attention has a reason (%#)", (kind, object, pods, warnings, reason) => {
-  expect(reasonOf(kind, object as KubeObject, healthOf(kind, object as KubeObject, 0)!, { pods, warnings, now: 0 })).toBe(reason);
+  expect(
+    reasonOf(kind, object as KubeObject, healthOf(kind, object as KubeObject, 0)!, {
+      pods,
+      warnings,
+      now: 0,
+    }),
+  ).toBe(reason);
 });

@@ -25,26 +25,49 @@ const reasonsByLabel: Readonly<Record<string, string>> = {
 
 function reasonOfPods({ metadata, spec }: apps.Deployment, evidence: Evidence): string | undefined {
   const selector = labelSelectorAsSelector(spec.selector);
-  const pod = evidence.pods.find((one) => one.metadata.namespace === metadata.namespace && selector.matches(one.metadata.labels));
-  return pod && `Pod ${pod.metadata.name}: ${reasonOf("pods", pod, podHealth(pod, evidence.now), evidence)}`;
+  const pod = evidence.pods.find(
+    (one) => one.metadata.namespace === metadata.namespace && selector.matches(one.metadata.labels),
+  );
+  return (
+    pod &&
+    `Pod ${pod.metadata.name}: ${reasonOf("pods", pod, podHealth(pod, evidence.now), evidence)}`
+  );
 }
 
 function fallbackReason(kind: string, object: KubeObject, { label }: Health): string {
   const { deletionTimestamp, finalizers = [] } = object.metadata;
-  if (deletionTimestamp) return `It is being deleted, and waits for ${finalizers.join(", ") || "its containers to stop"}`;
-  if (workloadKinds.includes(kind)) return label === "Retrying" ? "A pod has failed" : "Its pods are being created";
-  const ofClaim = kind === "persistentvolumeclaims" ? "It waits for a PersistentVolume, or for the first pod that uses it" : undefined;
-  return reasonsByLabel[label] ?? ofClaim ?? conditionOf(object, "Ready", "False")?.message ?? "It has not started yet";
+  if (deletionTimestamp)
+    return `It is being deleted, and waits for ${finalizers.join(", ") || "its containers to stop"}`;
+  if (workloadKinds.includes(kind))
+    return label === "Retrying" ? "A pod has failed" : "Its pods are being created";
+  const ofClaim =
+    kind === "persistentvolumeclaims"
+      ? "It waits for a PersistentVolume, or for the first pod that uses it"
+      : undefined;
+  return (
+    reasonsByLabel[label] ??
+    ofClaim ??
+    conditionOf(object, "Ready", "False")?.message ??
+    "It has not started yet"
+  );
 }
 
 /** @param kind the resource name in kubectl's format, such as "deployments.apps" */
-export function reasonOf(kind: string, object: KubeObject, health: Health, evidence: Evidence): string {
+export function reasonOf(
+  kind: string,
+  object: KubeObject,
+  health: Health,
+  evidence: Evidence,
+): string {
   const [failure] = kind === "pods" ? containerFailures(object as core.Pod, evidence.now) : [];
   if (failure) return `Container ${failure.container} ${failure.description}`;
   return (
-    (workloadKinds.includes(kind) ? reasonOfPods(object as apps.Deployment, evidence) : undefined) ??
+    (workloadKinds.includes(kind)
+      ? reasonOfPods(object as apps.Deployment, evidence)
+      : undefined) ??
     health.detail ??
-    evidence.warnings.find(({ involvedObject }) => involvedObject.uid === object.metadata.uid)?.message ??
+    evidence.warnings.find(({ involvedObject }) => involvedObject.uid === object.metadata.uid)
+      ?.message ??
     fallbackReason(kind, object, health)
   );
 }

@@ -3,7 +3,8 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import { initAndRegularContainers } from "../../../api/rules/pods.ts";
 import type { Reference } from "./kind.ts";
 
-const referenceTo = (kind: string, name: string | undefined): Reference[] => (name ? [{ apiVersion: "v1", kind, name }] : []);
+const referenceTo = (kind: string, name: string | undefined): Reference[] =>
+  name ? [{ apiVersion: "v1", kind, name }] : [];
 
 export const volumeReferences = (volume: core.Volume): Reference[] => [
   ...referenceTo("ConfigMap", volume.configMap?.name),
@@ -29,7 +30,9 @@ export const podReferences = ({ metadata, spec }: core.Pod): Reference[] => [
   ...referenceTo("ServiceAccount", spec.serviceAccountName),
   ...(spec.imagePullSecrets ?? []).flatMap(({ name }) => referenceTo("Secret", name)),
   ...(spec.volumes ?? []).flatMap((volume) =>
-    volume.ephemeral ? referenceTo("PersistentVolumeClaim", `${metadata.name}-${volume.name}`) : volumeReferences(volume),
+    volume.ephemeral
+      ? referenceTo("PersistentVolumeClaim", `${metadata.name}-${volume.name}`)
+      : volumeReferences(volume),
   ),
   ...initAndRegularContainers(spec).flatMap(({ env = [], envFrom = [] }) => [
     ...env.flatMap(envVarReferences),

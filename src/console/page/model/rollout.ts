@@ -1,4 +1,5 @@
-// Computes the revisions for `kubectl rollout history`, and the patches for `rollout undo` and `rollout restart`.
+// Computes the revisions for `kubectl rollout history`, and the patches for `rollout undo` and
+// `rollout restart`.
 import type * as apps from "../../../api/gen/apps/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
@@ -35,18 +36,26 @@ export const imagesOf = (template: core.PodTemplateSpec | undefined): string[] =
   template?.spec?.containers?.map(({ image = "" }) => image) ?? [];
 
 export const isControlledBy = ({ metadata }: KubeObject, owner: KubeObject): boolean =>
-  metadata.ownerReferences?.some(({ uid, controller }) => controller && uid === owner.metadata.uid) === true;
+  metadata.ownerReferences?.some(
+    ({ uid, controller }) => controller && uid === owner.metadata.uid,
+  ) === true;
 
 function fromReplicaSet(deployment: KubeObject, record: apps.ReplicaSet): Revision {
   const { annotations: recorded = {} } = record.metadata;
   const { template } = record.spec;
   const { "pod-template-hash": _, ...labels } = template?.metadata?.labels ?? {};
   const annotations = Object.fromEntries([
-    ...Object.entries(deployment.metadata.annotations ?? {}).filter(([name]) => annotationsToSkip.has(name)),
+    ...Object.entries(deployment.metadata.annotations ?? {}).filter(([name]) =>
+      annotationsToSkip.has(name),
+    ),
     ...Object.entries(recorded).filter(([name]) => !annotationsToSkip.has(name)),
   ]);
   const body = [
-    { op: "replace", path: "/spec/template", value: { ...template, metadata: { ...template?.metadata, labels } } },
+    {
+      op: "replace",
+      path: "/spec/template",
+      value: { ...template, metadata: { ...template?.metadata, labels } },
+    },
     { op: "add", path: "/metadata/annotations", value: annotations },
   ];
   return {
@@ -71,10 +80,15 @@ function fromControllerRevision(record: apps.ControllerRevision): Revision {
 }
 
 /** Returns a workload's revisions, newest first, so index 0 is the current revision. */
-export function revisionsOf(workload: KubeObject, records: readonly (apps.ReplicaSet | apps.ControllerRevision)[]): Revision[] {
+export function revisionsOf(
+  workload: KubeObject,
+  records: readonly (apps.ReplicaSet | apps.ControllerRevision)[],
+): Revision[] {
   return records
     .filter((record) => isControlledBy(record, workload))
-    .map((record) => ("spec" in record ? fromReplicaSet(workload, record) : fromControllerRevision(record)))
+    .map((record) =>
+      "spec" in record ? fromReplicaSet(workload, record) : fromControllerRevision(record),
+    )
     .filter(({ number }) => number > 0)
     .sort((a, b) => b.number - a.number);
 }
@@ -82,6 +96,14 @@ export function revisionsOf(workload: KubeObject, records: readonly (apps.Replic
 export const restartPatch = (now: Date): Patch => ({
   type: "strategic-merge",
   body: {
-    spec: { template: { metadata: { annotations: { "kubectl.kubernetes.io/restartedAt": now.toISOString().replace(/\.\d+/, "") } } } },
+    spec: {
+      template: {
+        metadata: {
+          annotations: {
+            "kubectl.kubernetes.io/restartedAt": now.toISOString().replace(/\.\d+/, ""),
+          },
+        },
+      },
+    },
   },
 });

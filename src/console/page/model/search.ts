@@ -31,23 +31,39 @@ function rankOf({ kind, namespace = "", name }: Match, query: string): number | 
   if (lower === query) return Rank.wholeName;
   // Additional words narrow the search by kind or namespace: "web svc", "shop web".
   const words = query.split(/[\s/]+/);
-  const matchesKindOrNamespace = (word: string) => namespace.startsWith(word) || kind.id.startsWith(word) || kind.shortNames.includes(word);
+  const matchesKindOrNamespace = (word: string) =>
+    namespace.startsWith(word) || kind.id.startsWith(word) || kind.shortNames.includes(word);
   const matchesName = words.some((word) => word && lower.includes(word));
-  return matchesName && words.every((word) => lower.includes(word) || matchesKindOrNamespace(word)) ? Rank.partOfName : undefined;
+  return matchesName && words.every((word) => lower.includes(word) || matchesKindOrNamespace(word))
+    ? Rank.partOfName
+    : undefined;
 }
 
-/** Returns the matches, best first. @param namespace the selected namespace, whose objects rank higher */
+/**
+ * Returns the matches, best first. @param namespace the selected namespace, whose objects rank
+ * higher
+ */
 export function search(all: readonly Match[], text: string, namespace: string): Match[] {
   const query = text.trim().toLowerCase();
   const ranked = all.flatMap((match) => {
     const rank = rankOf(match, query);
     if (rank === undefined) return [];
     const kindIndex = match.name === undefined ? 0 : commonKinds.indexOf(match.kind.id);
-    const isInOtherNamespace = Boolean(namespace && match.namespace && match.namespace !== namespace);
-    return { match, rank, isInOtherNamespace, kindRank: kindIndex < 0 ? commonKinds.length : kindIndex };
+    const isInOtherNamespace = Boolean(
+      namespace && match.namespace && match.namespace !== namespace,
+    );
+    return {
+      match,
+      rank,
+      isInOtherNamespace,
+      kindRank: kindIndex < 0 ? commonKinds.length : kindIndex,
+    };
   });
   return ranked
-    .sort((a, b) => a.rank - b.rank || +a.isInOtherNamespace - +b.isInOtherNamespace || a.kindRank - b.kindRank)
+    .sort(
+      (a, b) =>
+        a.rank - b.rank || +a.isInOtherNamespace - +b.isInOtherNamespace || a.kindRank - b.kindRank,
+    )
     .map(({ match }) => match);
 }
 

@@ -16,11 +16,19 @@ export function formatAge(since: number, now = backend.now()): string {
   return Number.isNaN(elapsed) ? "" : `${Math.floor(elapsed / ms)}${name}`;
 }
 
-/** Parses a kubectl duration such as "2m10s" into milliseconds. Returns undefined for other text. */
+/**
+ * Parses a kubectl duration such as "2m10s" into milliseconds. Returns undefined for other text.
+ */
 export function parseDuration(text: string): number | undefined {
   if (!/^(\d+[ydhms])+$/.test(text)) return undefined;
-  const sizes = new Map([["y", 365 * 86_400_000], ...units.map(([size, name]) => [name, size] as const)]);
-  return [...text.matchAll(/(\d+)([ydhms])/g)].reduce((sum, [, count, unit]) => sum + Number(count) * sizes.get(unit!)!, 0);
+  const sizes = new Map([
+    ["y", 365 * 86_400_000],
+    ...units.map(([size, name]) => [name, size] as const),
+  ]);
+  return [...text.matchAll(/(\d+)([ydhms])/g)].reduce(
+    (sum, [, count, unit]) => sum + Number(count) * sizes.get(unit!)!,
+    0,
+  );
 }
 
 /** Formats a timestamp in the user's locale and time zone. */
@@ -35,18 +43,29 @@ export const mebibytes = (bytes: number): string => `${Math.floor(bytes / 2 ** 2
 /** "1 pod", "2 pods" */
 export const pluralize = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? "" : "s"}`;
 
-/** The texts of Warning headers (RFC 7234, section 5.5), which `fetch` joins with commas and decodes as Latin-1. */
+/**
+ * The texts of Warning headers (RFC 7234, section 5.5), which `fetch` joins with commas and decodes
+ * as Latin-1.
+ */
 export const parseWarnings = (header: string): string[] =>
   [...header.matchAll(/\d{3} \S+ "((?:[^"\\]|\\.)*)"/g)].map(([, quoted]) =>
-    new TextDecoder().decode(Uint8Array.from(quoted!.replace(/\\(.)/g, "$1"), (char) => char.charCodeAt(0))),
+    new TextDecoder().decode(
+      Uint8Array.from(quoted!.replace(/\\(.)/g, "$1"), (char) => char.charCodeAt(0)),
+    ),
   );
 
 export type Tone = "good" | "busy" | "bad" | undefined;
 
 const tones: readonly [RegExp, Tone][] = [
   [/error|fail|backoff|notready|unknown|evicted|oomkilled|invalid|lost|denied/i, "bad"],
-  [/^(pending|containercreating|podinitializing|terminating|init:.*|.*schedulingdisabled|progressing|released|notready.*)$/i, "busy"],
-  [/^(running|ready|active|bound|succeeded|completed?|available|approved.*|true|healthy|established)$/i, "good"],
+  [
+    /^(pending|containercreating|podinitializing|terminating|init:.*|.*schedulingdisabled|progressing|released|notready.*)$/i,
+    "busy",
+  ],
+  [
+    /^(running|ready|active|bound|succeeded|completed?|available|approved.*|true|healthy|established)$/i,
+    "good",
+  ],
 ];
 
 /** The color of a state. */

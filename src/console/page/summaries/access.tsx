@@ -15,24 +15,35 @@ const subjectOf = (subject: rbac.Subject, { metadata }: rbac.RoleBinding) => (
 );
 
 /** The matching RoleBindings and ClusterRoleBindings. */
-function Bindings({ namespace, matches }: { namespace: string | undefined; matches(binding: rbac.RoleBinding): boolean }) {
+function Bindings({
+  namespace,
+  matches,
+}: {
+  namespace: string | undefined;
+  matches(binding: rbac.RoleBinding): boolean;
+}) {
   const local = useList<rbac.RoleBinding>(`rolebindings.${RBAC}`, namespace, {});
   const global = useList<rbac.RoleBinding>(`clusterrolebindings.${RBAC}`, undefined, {});
   return (
     <TableCard
       title="Bindings"
       columns={["Binding", "Role", "Subjects"]}
-      empty={(local.problem ?? global.problem)?.message ?? (local.value && global.value && "No bindings.")}
-      rows={[...(local.value ?? []), ...(global.value ?? [])]
-        .filter(matches)
-        .map((one) => [
-          <ObjectLink
-            to={{ apiGroup: RBAC, kind: one.metadata.namespace ? "RoleBinding" : "ClusterRoleBinding", ...one.metadata }}
-            withKind
-          />,
-          <ObjectLink to={one.roleRef} namespace={one.metadata.namespace} withKind />,
-          onePerLine(one.subjects?.map((subject) => subjectOf(subject, one))),
-        ])}
+      empty={
+        (local.problem ?? global.problem)?.message ??
+        (local.value && global.value && "No bindings.")
+      }
+      rows={[...(local.value ?? []), ...(global.value ?? [])].filter(matches).map((one) => [
+        <ObjectLink
+          to={{
+            apiGroup: RBAC,
+            kind: one.metadata.namespace ? "RoleBinding" : "ClusterRoleBinding",
+            ...one.metadata,
+          }}
+          withKind
+        />,
+        <ObjectLink to={one.roleRef} namespace={one.metadata.namespace} withKind />,
+        onePerLine(one.subjects?.map((subject) => subjectOf(subject, one))),
+      ])}
     />
   );
 }
@@ -41,12 +52,20 @@ export const serviceAccount: Summary<core.ServiceAccount> = {
   details: ({ metadata: { namespace, name }, automountServiceAccountToken, imagePullSecrets }) => [
     ["User name", <code>{`system:serviceaccount:${namespace}:${name}`}</code>],
     ["Token mounted in pods", automountServiceAccountToken === false ? "No" : "Yes"],
-    ["Image pull Secrets", onePerLine(imagePullSecrets?.map((secret) => objectLink("Secret", secret.name, namespace)))],
+    [
+      "Image pull Secrets",
+      onePerLine(imagePullSecrets?.map((secret) => objectLink("Secret", secret.name, namespace))),
+    ],
   ],
   Sections(props) {
     const { namespace, name } = props.object.metadata;
     const hasSubject = ({ metadata, subjects = [] }: rbac.RoleBinding) =>
-      subjects.some((one) => one.kind === "ServiceAccount" && one.name === name && (one.namespace ?? metadata.namespace) === namespace);
+      subjects.some(
+        (one) =>
+          one.kind === "ServiceAccount" &&
+          one.name === name &&
+          (one.namespace ?? metadata.namespace) === namespace,
+      );
     return (
       <>
         <Bindings namespace={namespace} matches={hasSubject} />
@@ -66,14 +85,19 @@ export const role: Summary<rbac.ClusterRole> = {
       <TableCard
         title="Rules"
         columns={["API groups", "Resources", "Names", "Verbs"]}
-        rows={(rules ?? []).map(({ apiGroups, resources, nonResourceURLs, resourceNames, verbs }) => [
-          onePerLine(apiGroups?.map((group) => group || "core")),
-          onePerLine(resources ?? nonResourceURLs),
-          onePerLine(resourceNames),
-          chips(verbs),
-        ])}
+        rows={(rules ?? []).map(
+          ({ apiGroups, resources, nonResourceURLs, resourceNames, verbs }) => [
+            onePerLine(apiGroups?.map((group) => group || "core")),
+            onePerLine(resources ?? nonResourceURLs),
+            onePerLine(resourceNames),
+            chips(verbs),
+          ],
+        )}
       />
-      <Bindings namespace={metadata.namespace} matches={({ roleRef }) => roleRef.kind === kind.kind && roleRef.name === metadata.name} />
+      <Bindings
+        namespace={metadata.namespace}
+        matches={({ roleRef }) => roleRef.kind === kind.kind && roleRef.name === metadata.name}
+      />
     </>
   ),
 };

@@ -11,7 +11,15 @@ import { usePods } from "../client/workloads.ts";
 import { isFinished } from "../model/health.ts";
 import { millicores } from "../model/text.ts";
 import { lastSeen } from "../ui/events.tsx";
-import { chips, Meter, ObjectLink, objectLink, onePerLine, TableCard, timeAgo } from "../ui/parts.tsx";
+import {
+  chips,
+  Meter,
+  ObjectLink,
+  objectLink,
+  onePerLine,
+  TableCard,
+  timeAgo,
+} from "../ui/parts.tsx";
 import { linkTo } from "../ui/route.ts";
 import { Pods, PodTable } from "./pod-list.tsx";
 import type { Summary } from "./summary-parts.ts";
@@ -26,9 +34,19 @@ export const node: Summary<core.Node> = {
         .flatMap((label) => (label.startsWith(ROLE_LABEL) ? label.slice(ROLE_LABEL.length) : []))
         .join(", "),
     ],
-    ["Addresses", onePerLine(addresses?.map(({ type, address }) => [address, " ", <small>{type}</small>]))],
+    [
+      "Addresses",
+      onePerLine(addresses?.map(({ type, address }) => [address, " ", <small>{type}</small>])),
+    ],
     ["Pod CIDR", spec?.podCIDRs?.join(", ")],
-    ["Taints", chips(spec?.taints?.map(({ key, value, effect }) => `${key}${value ? `=${value}` : ""}:${effect}`))],
+    [
+      "Taints",
+      chips(
+        spec?.taints?.map(
+          ({ key, value, effect }) => `${key}${value ? `=${value}` : ""}:${effect}`,
+        ),
+      ),
+    ],
     ["kubelet", nodeInfo?.kubeletVersion],
     ["Container runtime", nodeInfo?.containerRuntimeVersion],
     ["Operating system", nodeInfo?.osImage && `${nodeInfo.osImage} (${nodeInfo.architecture})`],
@@ -36,13 +54,26 @@ export const node: Summary<core.Node> = {
   ],
   Sections({ object: { metadata, status } }) {
     const pods = usePods(undefined, { fieldSelector: `spec.nodeName=${metadata.name}` });
-    const used = useUsage("nodes", undefined, { fieldSelector: `metadata.name=${metadata.name}` })?.get(usageKey(metadata));
+    const used = useUsage("nodes", undefined, {
+      fieldSelector: `metadata.name=${metadata.name}`,
+    })?.get(usageKey(metadata));
     const active = pods.value?.filter((pod) => !isFinished(pod));
     const requests = active?.map(({ spec }) => podRequests(spec));
-    const requested = requests && totalOf(requests.map((one) => ({ cpu: (one.get("cpu") ?? 0) / 1000, memory: one.get("memory") ?? 0 })));
+    const requested =
+      requests &&
+      totalOf(
+        requests.map((one) => ({
+          cpu: (one.get("cpu") ?? 0) / 1000,
+          memory: one.get("memory") ?? 0,
+        })),
+      );
     const allocatable = usageOf(status?.allocatable);
-    const meterCell = (label: string, amount: number | undefined, of: number, format: (value: number) => string) =>
-      amount !== undefined && [<Meter used={amount} of={of} label={label} />, format(amount)];
+    const meterCell = (
+      label: string,
+      amount: number | undefined,
+      of: number,
+      format: (value: number) => string,
+    ) => amount !== undefined && [<Meter used={amount} of={of} label={label} />, format(amount)];
     const row = (title: string, name: "cpu" | "memory", format: (value: number) => string) => [
       title,
       format(allocatable[name]),
@@ -61,7 +92,10 @@ export const node: Summary<core.Node> = {
             ["Pods", maxPods, meterCell("Pods", active?.length, Number(maxPods), String)],
             ...Object.entries(others)
               .filter(([, amount]) => amount !== "0")
-              .map(([name, amount]) => [name, /storage|hugepages/.test(name) ? formatBytes(toNumber(amount)) : amount]),
+              .map(([name, amount]) => [
+                name,
+                /storage|hugepages/.test(name) ? formatBytes(toNumber(amount)) : amount,
+              ]),
           ]}
         />
         <PodTable pods={pods} namespace={undefined} />
@@ -70,12 +104,23 @@ export const node: Summary<core.Node> = {
   },
 };
 
-const contents = { Overview: "", Deployments: "deployments.apps", Services: "services", ConfigMaps: "configmaps", Events: "events" };
+const contents = {
+  Overview: "",
+  Deployments: "deployments.apps",
+  Services: "services",
+  ConfigMaps: "configmaps",
+  Events: "events",
+};
 
 export const namespace: Summary<core.Namespace> = {
   details: ({ metadata: { name, labels } }) => [
     ["Pod Security level", labels?.["pod-security.kubernetes.io/enforce"]],
-    ["Contents", onePerLine(Object.entries(contents).map(([title, id]) => <a href={linkTo(id, name)}>{title}</a>))],
+    [
+      "Contents",
+      onePerLine(
+        Object.entries(contents).map(([title, id]) => <a href={linkTo(id, name)}>{title}</a>),
+      ),
+    ],
   ],
   Sections: ({ object }) => <Pods namespace={object.metadata.name} query={{}} />,
 };

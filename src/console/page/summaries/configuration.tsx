@@ -1,5 +1,6 @@
 /** @jsxImportSource preact */
-// Summaries of ConfigMaps, Secrets, HorizontalPodAutoscalers, PodDisruptionBudgets and ResourceQuotas.
+// Summaries of ConfigMaps, Secrets, HorizontalPodAutoscalers, PodDisruptionBudgets and
+// ResourceQuotas.
 import { useState } from "preact/hooks";
 import type * as autoscaling from "../../../api/gen/autoscaling/v2.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
@@ -20,7 +21,8 @@ function textOf(bytes: Uint8Array): string | undefined {
   }
 }
 
-const decodeBase64 = (base64: string | null): Uint8Array => Uint8Array.from(atob(base64 ?? ""), (letter) => letter.charCodeAt(0));
+const decodeBase64 = (base64: string | null): Uint8Array =>
+  Uint8Array.from(atob(base64 ?? ""), (letter) => letter.charCodeAt(0));
 
 interface EntryProps {
   name: string;
@@ -46,7 +48,11 @@ function Entry({ name, bytes, isSecret }: EntryProps) {
         <small>{`${formatBytes(bytes.length)}${text === undefined ? ", binary, shown as base64" : ""}`}</small>
         <div class="actions">
           {isSecret && (
-            <button type="button" aria-label={`${isShown ? "Hide" : "Reveal"} ${name}`} onClick={() => setShown(!isShown)}>
+            <button
+              type="button"
+              aria-label={`${isShown ? "Hide" : "Reveal"} ${name}`}
+              onClick={() => setShown(!isShown)}
+            >
               {isShown ? "Hide" : "Reveal"}
             </button>
           )}
@@ -64,7 +70,11 @@ function Entry({ name, bytes, isSecret }: EntryProps) {
 
 const Data = ({ entries }: { entries: readonly EntryProps[] }) => (
   <Card title="Data">
-    {entries.length === 0 ? <p class="empty">No keys.</p> : entries.map((entry) => <Entry key={entry.name} {...entry} />)}
+    {entries.length === 0 ? (
+      <p class="empty">No keys.</p>
+    ) : (
+      entries.map((entry) => <Entry key={entry.name} {...entry} />)
+    )}
   </Card>
 );
 
@@ -77,8 +87,14 @@ export const configMap: Summary<core.ConfigMap> = {
     <>
       <Data
         entries={[
-          ...Object.entries(props.object.data ?? {}).map(([name, text]) => ({ name, bytes: new TextEncoder().encode(text) })),
-          ...Object.entries(props.object.binaryData ?? {}).map(([name, base64]) => ({ name, bytes: decodeBase64(base64) })),
+          ...Object.entries(props.object.data ?? {}).map(([name, text]) => ({
+            name,
+            bytes: new TextEncoder().encode(text),
+          })),
+          ...Object.entries(props.object.binaryData ?? {}).map(([name, base64]) => ({
+            name,
+            bytes: decodeBase64(base64),
+          })),
         ]}
       />
       <UsedBy {...props} />
@@ -95,23 +111,38 @@ export const secret: Summary<core.Secret> = {
   Sections: (props) => (
     <>
       <Data
-        entries={Object.entries(props.object.data ?? {}).map(([name, base64]) => ({ name, bytes: decodeBase64(base64), isSecret: true }))}
+        entries={Object.entries(props.object.data ?? {}).map(([name, base64]) => ({
+          name,
+          bytes: decodeBase64(base64),
+          isSecret: true,
+        }))}
       />
       <UsedBy {...props} />
     </>
   ),
 };
 
-const sourceOf = <T extends autoscaling.MetricSpec | autoscaling.MetricStatus>(metric: T | undefined) =>
-  metric?.resource ?? metric?.containerResource ?? metric?.pods ?? metric?.object ?? metric?.external;
+const sourceOf = <T extends autoscaling.MetricSpec | autoscaling.MetricStatus>(
+  metric: T | undefined,
+) =>
+  metric?.resource ??
+  metric?.containerResource ??
+  metric?.pods ??
+  metric?.object ??
+  metric?.external;
 
 const amountOf = (amount: autoscaling.MetricValueStatus | undefined): string | undefined =>
-  amount?.averageUtilization === undefined ? (amount?.averageValue ?? amount?.value) : `${amount.averageUtilization}%`;
+  amount?.averageUtilization === undefined
+    ? (amount?.averageValue ?? amount?.value)
+    : `${amount.averageUtilization}%`;
 
 export const autoscaler: Summary<autoscaling.HorizontalPodAutoscaler> = {
   details: ({ metadata, spec, status }) => [
     ["Target", <ObjectLink to={spec.scaleTargetRef} namespace={metadata.namespace} withKind />],
-    ["Replicas", `${status?.currentReplicas ?? 0} current, ${status?.desiredReplicas ?? 0} desired`],
+    [
+      "Replicas",
+      `${status?.currentReplicas ?? 0} current, ${status?.desiredReplicas ?? 0} desired`,
+    ],
     ["Range", `${spec.minReplicas ?? 1} to ${spec.maxReplicas}`],
     ["Last scaled", timeAgo(status?.lastScaleTime)],
   ],
@@ -120,9 +151,20 @@ export const autoscaler: Summary<autoscaling.HorizontalPodAutoscaler> = {
       title="Metrics"
       columns={["Metric", "Type", "Current", "Target"]}
       rows={(spec.metrics ?? []).map((metric, i) => {
-        const source = sourceOf(metric) as { name?: string; metric?: { name: string }; target: autoscaling.MetricTarget };
-        const measured = sourceOf(status?.currentMetrics?.[i]) as { current: autoscaling.MetricValueStatus } | undefined;
-        return [source.name ?? source.metric?.name, metric.type, amountOf(measured?.current) ?? "Unknown", amountOf(source.target)];
+        const source = sourceOf(metric) as {
+          name?: string;
+          metric?: { name: string };
+          target: autoscaling.MetricTarget;
+        };
+        const measured = sourceOf(status?.currentMetrics?.[i]) as
+          | { current: autoscaling.MetricValueStatus }
+          | undefined;
+        return [
+          source.name ?? source.metric?.name,
+          metric.type,
+          amountOf(measured?.current) ?? "Unknown",
+          amountOf(source.target),
+        ];
       })}
     />
   ),
@@ -132,12 +174,18 @@ export const disruptionBudget: Summary<policy.PodDisruptionBudget> = {
   details: ({ spec, status }) => [
     ["Min available", spec?.minAvailable],
     ["Max unavailable", spec?.maxUnavailable],
-    ["Healthy pods", `${status?.currentHealthy ?? 0} of ${status?.expectedPods ?? 0}, ${status?.desiredHealthy ?? 0} required`],
+    [
+      "Healthy pods",
+      `${status?.currentHealthy ?? 0} of ${status?.expectedPods ?? 0}, ${status?.desiredHealthy ?? 0} required`,
+    ],
     ["Allowed disruptions", status?.disruptionsAllowed ?? 0],
     ["Selector", spec?.selector && <code>{selectorText(spec.selector) || "all pods"}</code>],
   ],
   Sections: ({ object: { metadata, spec } }) => (
-    <Pods namespace={metadata.namespace} query={spec?.selector && { labelSelector: selectorText(spec.selector) }} />
+    <Pods
+      namespace={metadata.namespace}
+      query={spec?.selector && { labelSelector: selectorText(spec.selector) }}
+    />
   ),
 };
 
@@ -145,8 +193,10 @@ export const quota: Summary<core.ResourceQuota> = {
   details: ({ spec }) => [
     [
       "Scopes",
-      [...(spec?.scopes ?? []), ...(spec?.scopeSelector?.matchExpressions ?? []).map(({ scopeName }) => scopeName)].join(", ") ||
-        "All objects",
+      [
+        ...(spec?.scopes ?? []),
+        ...(spec?.scopeSelector?.matchExpressions ?? []).map(({ scopeName }) => scopeName),
+      ].join(", ") || "All objects",
     ],
   ],
   Sections: ({ object: { spec, status } }) => (

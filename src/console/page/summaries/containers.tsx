@@ -5,13 +5,27 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import type { Health } from "../model/health.ts";
 import type { Reference } from "../model/kind.ts";
 import { envFromReferences, envVarReferences, volumeReferences } from "../model/references.ts";
-import { Badge, Card, chips, Fields, keyValueChips, ObjectLink, onePerLine, TableCard, timeAgo } from "../ui/parts.tsx";
+import {
+  Badge,
+  Card,
+  chips,
+  Fields,
+  keyValueChips,
+  ObjectLink,
+  onePerLine,
+  TableCard,
+  timeAgo,
+} from "../ui/parts.tsx";
 
-const links = (references: readonly Reference[], namespace: string | undefined): ComponentChildren[] =>
+const links = (
+  references: readonly Reference[],
+  namespace: string | undefined,
+): ComponentChildren[] =>
   references.map((to) => <ObjectLink to={to} namespace={namespace} withKind />);
 
 function renderEnvVar(one: core.EnvVar, namespace: string | undefined): ComponentChildren {
-  const { configMapKeyRef, secretKeyRef, fieldRef, resourceFieldRef, fileKeyRef } = one.valueFrom ?? {};
+  const { configMapKeyRef, secretKeyRef, fieldRef, resourceFieldRef, fileKeyRef } =
+    one.valueFrom ?? {};
   if (!one.valueFrom) return <code>{`${one.name}=${one.value ?? ""}`}</code>;
   const key = (configMapKeyRef ?? secretKeyRef ?? fileKeyRef)?.key;
   return (
@@ -42,8 +56,12 @@ function renderProbe(one: core.Probe | undefined): ComponentChildren {
 function stateOf({ state = {}, ready }: core.ContainerStatus, isFailing: boolean): Health {
   const { running, waiting, terminated } = state;
   if (terminated)
-    return { label: `${terminated.reason ?? "Terminated"} (${terminated.exitCode})`, tone: terminated.exitCode === 0 ? undefined : "bad" };
-  if (running) return { label: ready ? "Running" : "Not ready", tone: ready && !isFailing ? "good" : "busy" };
+    return {
+      label: `${terminated.reason ?? "Terminated"} (${terminated.exitCode})`,
+      tone: terminated.exitCode === 0 ? undefined : "bad",
+    };
+  if (running)
+    return { label: ready ? "Running" : "Not ready", tone: ready && !isFailing ? "good" : "busy" };
   return { label: waiting?.reason ?? "Waiting", tone: isFailing ? "bad" : "busy" };
 }
 
@@ -57,34 +75,70 @@ interface Props {
 }
 
 export function Containers({ spec, namespace, status: pod, failing = [] }: Props) {
-  const statuses = [...(pod?.initContainerStatuses ?? []), ...(pod?.containerStatuses ?? []), ...(pod?.ephemeralContainerStatuses ?? [])];
+  const statuses = [
+    ...(pod?.initContainerStatuses ?? []),
+    ...(pod?.containerStatuses ?? []),
+    ...(pod?.ephemeralContainerStatuses ?? []),
+  ];
   const card = (role: string, container: core.Container) => {
-    const { name, image, command = [], args = [], ports, resources, env = [], envFrom = [], volumeMounts } = container;
+    const {
+      name,
+      image,
+      command = [],
+      args = [],
+      ports,
+      resources,
+      env = [],
+      envFrom = [],
+      volumeMounts,
+    } = container;
     const status = statuses.find((one) => one.name === name);
     const last = status?.lastState?.terminated;
     const words = [...command, ...args].map((word) => (/\s/.test(word) ? `'${word}'` : word));
     return (
-      <Card key={name} title={`${role} ${name}`} aside={status && <Badge of={stateOf(status, failing.includes(name))} />}>
+      <Card
+        key={name}
+        title={`${role} ${name}`}
+        aside={status && <Badge of={stateOf(status, failing.includes(name))} />}
+      >
         <Fields
           of={[
             ["Image", <code>{image}</code>],
-            [command.length > 0 ? "Command" : "Arguments", words.length > 0 && <code>{words.join(" ")}</code>],
+            [
+              command.length > 0 ? "Command" : "Arguments",
+              words.length > 0 && <code>{words.join(" ")}</code>,
+            ],
             ["Started", timeAgo((status?.state?.running ?? status?.state?.terminated)?.startedAt)],
             ["Restarts", status?.restartCount || undefined],
-            ["Last exit", last && [`Code ${last.exitCode} (${last.reason}), `, timeAgo(last.finishedAt)]],
-            ["Ports", chips(ports?.map((port) => `${port.name ? `${port.name} ` : ""}${port.containerPort}/${port.protocol ?? "TCP"}`))],
+            [
+              "Last exit",
+              last && [`Code ${last.exitCode} (${last.reason}), `, timeAgo(last.finishedAt)],
+            ],
+            [
+              "Ports",
+              chips(
+                ports?.map(
+                  (port) =>
+                    `${port.name ? `${port.name} ` : ""}${port.containerPort}/${port.protocol ?? "TCP"}`,
+                ),
+              ),
+            ],
             ["Requests", keyValueChips(resources?.requests)],
             ["Limits", keyValueChips(resources?.limits)],
             [
               "Environment",
-              onePerLine([...links(envFrom.flatMap(envFromReferences), namespace), ...env.map((one) => renderEnvVar(one, namespace))]),
+              onePerLine([
+                ...links(envFrom.flatMap(envFromReferences), namespace),
+                ...env.map((one) => renderEnvVar(one, namespace)),
+              ]),
             ],
             [
               "Mounts",
               onePerLine(
                 volumeMounts?.map((mount) => (
                   <>
-                    <code>{mount.mountPath}</code> <small>{`from ${mount.name}${mount.readOnly ? ", read-only" : ""}`}</small>
+                    <code>{mount.mountPath}</code>{" "}
+                    <small>{`from ${mount.name}${mount.readOnly ? ", read-only" : ""}`}</small>
                   </>
                 )),
               ),
@@ -100,7 +154,9 @@ export function Containers({ spec, namespace, status: pod, failing = [] }: Props
   };
   return (
     <>
-      {spec.initContainers?.map((one) => card(one.restartPolicy === "Always" ? "Sidecar" : "Init container", one))}
+      {spec.initContainers?.map((one) =>
+        card(one.restartPolicy === "Always" ? "Sidecar" : "Init container", one),
+      )}
       {spec.containers.map((one) => card("Container", one))}
       {spec.ephemeralContainers?.map((one) => card("Ephemeral container", one))}
       <TableCard
@@ -109,7 +165,10 @@ export function Containers({ spec, namespace, status: pod, failing = [] }: Props
         rows={(spec.volumes ?? []).map((volume) => [
           volume.name,
           Object.keys(volume).find((key) => key !== "name"),
-          volume.hostPath?.path ?? volume.csi?.driver ?? volume.image?.reference ?? onePerLine(links(volumeReferences(volume), namespace)),
+          volume.hostPath?.path ??
+            volume.csi?.driver ??
+            volume.image?.reference ??
+            onePerLine(links(volumeReferences(volume), namespace)),
         ])}
       />
     </>

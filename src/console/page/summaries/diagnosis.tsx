@@ -14,16 +14,29 @@ import { linkTo, withQuery } from "../ui/route.ts";
 const LAST_LINES = 12;
 const MAX_WARNINGS = 5;
 
-function LastLines({ pod, failure: { container, description, log } }: { pod: core.Pod; failure: ContainerFailure }) {
+function LastLines({
+  pod,
+  failure: { container, description, log },
+}: {
+  pod: core.Pod;
+  failure: ContainerFailure;
+}) {
   const previous = log === "previous";
   const load = async (signal: AbortSignal) => {
     const lines: LogLine[] = [];
-    await readLog({ pod, container, label: container }, { previous, follow: false, tailLines: LAST_LINES, signal }, (more) =>
-      lines.push(...more),
+    await readLog(
+      { pod, container, label: container },
+      { previous, follow: false, tailLines: LAST_LINES, signal },
+      (more) => lines.push(...more),
     );
     return lines;
   };
-  const { value: lines, problem } = useLoaded(load, [pod.metadata.uid, container, description, log]);
+  const { value: lines, problem } = useLoaded(load, [
+    pod.metadata.uid,
+    container,
+    description,
+    log,
+  ]);
   const fullLogLink = withQuery(linkTo("pods", pod.metadata.namespace, pod.metadata.name, "logs"), {
     container,
     previous: previous ? "1" : "",
@@ -47,9 +60,16 @@ export function Diagnosis({ pod, withName }: { pod: core.Pod; withName?: boolean
   const { value: events = [] } = useEvents(pod);
   const failures = containerFailures(pod, backend.now());
   const unscheduled = conditionOf(pod, "PodScheduled", "False");
-  const warnings = events.filter((event) => event.type === "Warning" && event.message !== unscheduled?.message).slice(0, MAX_WARNINGS);
+  const warnings = events
+    .filter((event) => event.type === "Warning" && event.message !== unscheduled?.message)
+    .slice(0, MAX_WARNINGS);
   const { message, reason } = pod.status ?? {};
-  if (!needsAttention(health) || deletionTimestamp || !(failures.length > 0 || unscheduled || message || warnings.length > 0)) return null;
+  if (
+    !needsAttention(health) ||
+    deletionTimestamp ||
+    !(failures.length > 0 || unscheduled || message || warnings.length > 0)
+  )
+    return null;
   return (
     <section class={`card diagnosis ${health.tone}`}>
       {withName && (
@@ -67,7 +87,9 @@ export function Diagnosis({ pod, withName }: { pod: core.Pod; withName?: boolean
         <>
           <h2>The pod cannot be scheduled</h2>
           <p>{unscheduled.message}</p>
-          <a href={linkTo("pods", namespace, name, "placement")}>The scheduler’s verdict on each node</a>
+          <a href={linkTo("pods", namespace, name, "placement")}>
+            The scheduler’s verdict on each node
+          </a>
         </>
       )}
       {failures.map((failure) => (

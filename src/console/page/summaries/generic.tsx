@@ -15,9 +15,12 @@ const isNested = (value: unknown): value is object => typeof value === "object" 
 
 function renderValue(value: unknown, depth: number): ComponentChildren {
   if (!isNested(value)) return String(value);
-  if (depth >= MAX_DEPTH || Object.keys(value).length === 0) return <code>{stringifyJson(value)}</code>;
+  if (depth >= MAX_DEPTH || Object.keys(value).length === 0)
+    return <code>{stringifyJson(value)}</code>;
   if (!Array.isArray(value)) return <Fields of={fieldsOf(value, depth + 1)} />;
-  return value.some(isNested) ? value.map((item) => <div class="item">{renderValue(item, depth)}</div>) : chips(value.map(String));
+  return value.some(isNested)
+    ? value.map((item) => <div class="item">{renderValue(item, depth)}</div>)
+    : chips(value.map(String));
 }
 
 const fieldsOf = (part: object | undefined, depth = 0): Field[] =>
@@ -30,9 +33,9 @@ export const generic: Summary<KubeObject & { spec?: unknown; status?: unknown }>
   Sections(props) {
     const { status } = props.object;
     const hasConditions = conditionsOf(props.object).length > 0;
-    const fields = fieldsOf(isNested(status) ? status : status === undefined ? {} : { status }).filter(
-      ([name]) => name !== "conditions" || !hasConditions,
-    );
+    const fields = fieldsOf(
+      isNested(status) ? status : status === undefined ? {} : { status },
+    ).filter(([name]) => name !== "conditions" || !hasConditions);
     return (
       <>
         {fields.length > 0 && (

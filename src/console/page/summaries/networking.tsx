@@ -10,7 +10,15 @@ import { useList } from "../client/objects.ts";
 import { podQuery, selectorText } from "../client/workloads.ts";
 import { ENDPOINT_SLICES, ingressHealthChecker, SERVICE_NAME_LABEL } from "../model/endpoints.ts";
 import { IngressHost } from "../ui/ingress-host.tsx";
-import { Badge, chips, keyValueChips, ObjectLink, objectLink, onePerLine, TableCard } from "../ui/parts.tsx";
+import {
+  Badge,
+  chips,
+  keyValueChips,
+  ObjectLink,
+  objectLink,
+  onePerLine,
+  TableCard,
+} from "../ui/parts.tsx";
 import { Pods } from "./pod-list.tsx";
 import { addressLink, portForwardCommand } from "./ports.tsx";
 import type { Summary } from "./summary-parts.ts";
@@ -18,9 +26,18 @@ import type { Summary } from "./summary-parts.ts";
 const balancerAddresses = ({ status }: core.Service | networking.Ingress): string[] =>
   status?.loadBalancer?.ingress?.flatMap(({ ip, hostname }) => ip ?? hostname ?? []) ?? [];
 
-const externalAddresses = (object: core.Service): string[] => [...balancerAddresses(object), ...(object.spec?.externalIPs ?? [])];
+const externalAddresses = (object: core.Service): string[] => [
+  ...balancerAddresses(object),
+  ...(object.spec?.externalIPs ?? []),
+];
 
-const Endpoints = ({ slices, empty }: { slices: readonly discovery.EndpointSlice[]; empty: string | undefined }) => (
+const Endpoints = ({
+  slices,
+  empty,
+}: {
+  slices: readonly discovery.EndpointSlice[];
+  empty: string | undefined;
+}) => (
   <TableCard
     title="Endpoints"
     columns={["Address", "Status", "Target", "Node"]}
@@ -48,7 +65,11 @@ export const service: Summary<core.Service> = {
     return [
       ["Type", spec.type],
       ["Cluster IP", spec.clusterIPs?.join(", ")],
-      ["External IP", externalAddresses(object).join(", ") || (spec.type === "LoadBalancer" && <span class="busy">Pending</span>)],
+      [
+        "External IP",
+        externalAddresses(object).join(", ") ||
+          (spec.type === "LoadBalancer" && <span class="busy">Pending</span>),
+      ],
       ["External name", spec.externalName],
       ["DNS name", <code>{`${metadata.name}.${metadata.namespace}.svc`}</code>],
       ["Selector", keyValueChips(spec.selector)],
@@ -61,7 +82,10 @@ export const service: Summary<core.Service> = {
     const slices = useList<discovery.EndpointSlice>(ENDPOINT_SLICES, metadata.namespace, {
       labelSelector: `${SERVICE_NAME_LABEL}=${metadata.name}`,
     });
-    const hosts = [...externalAddresses(object), ...(spec.clusterIPs ?? []).filter((ip) => ip !== "None")];
+    const hosts = [
+      ...externalAddresses(object),
+      ...(spec.clusterIPs ?? []).filter((ip) => ip !== "None"),
+    ];
     const query = podQuery(kind, object);
     return (
       <>
@@ -83,7 +107,10 @@ export const service: Summary<core.Service> = {
         {spec.type !== "ExternalName" && (
           <Endpoints
             slices={slices.value ?? []}
-            empty={slices.problem?.message ?? (slices.value && "No endpoints: connections to this Service fail.")}
+            empty={
+              slices.problem?.message ??
+              (slices.value && "No endpoints: connections to this Service fail.")
+            }
           />
         )}
         {query && <Pods namespace={metadata.namespace} query={query} />}
@@ -96,30 +123,54 @@ export const endpointSlice: Summary<discovery.EndpointSlice> = {
   details: ({ metadata, addressType, ports }) => [
     ["Service", objectLink("Service", metadata.labels?.[SERVICE_NAME_LABEL], metadata.namespace)],
     ["Address type", addressType],
-    ["Ports", chips(ports?.map(({ name, port, protocol }) => `${name ? `${name} ` : ""}${port}/${protocol}`))],
+    [
+      "Ports",
+      chips(
+        ports?.map(({ name, port, protocol }) => `${name ? `${name} ` : ""}${port}/${protocol}`),
+      ),
+    ],
   ],
   Sections: ({ object }) => <Endpoints slices={[object]} empty="No endpoints." />,
 };
 
-function backend(of: networking.IngressBackend | undefined, namespace: string | undefined): ComponentChildren {
+function backend(
+  of: networking.IngressBackend | undefined,
+  namespace: string | undefined,
+): ComponentChildren {
   if (of?.resource) return <ObjectLink to={of.resource} namespace={namespace} withKind />;
-  return of?.service && [objectLink("Service", of.service.name, namespace), `:${of.service.port?.number ?? of.service.port?.name}`];
+  return (
+    of?.service && [
+      objectLink("Service", of.service.name, namespace),
+      `:${of.service.port?.number ?? of.service.port?.name}`,
+    ]
+  );
 }
 
 const hasTls = ({ spec }: networking.Ingress, host: string): boolean =>
-  spec?.tls?.some(({ hosts = [] }) => hosts.includes(host) || hosts.includes(host.replace(/^[^.]+/, "*"))) === true;
+  spec?.tls?.some(
+    ({ hosts = [] }) => hosts.includes(host) || hosts.includes(host.replace(/^[^.]+/, "*")),
+  ) === true;
 
 export const ingress: Summary<networking.Ingress> = {
   Banner({ object }) {
     const services = useList<core.Service>("services", object.metadata.namespace, {}).value;
-    const slices = useList<discovery.EndpointSlice>(ENDPOINT_SLICES, object.metadata.namespace, {}).value;
+    const slices = useList<discovery.EndpointSlice>(
+      ENDPOINT_SLICES,
+      object.metadata.namespace,
+      {},
+    ).value;
     const problem = services && slices && ingressHealthChecker(services, slices)(object);
     return problem ? <p role="alert">{problem.detail}, so requests fail.</p> : null;
   },
   details(object) {
     const { metadata, spec = {} } = object;
     return [
-      ["Address", balancerAddresses(object).join(", ") || <span class="busy">None: no Ingress controller has published one</span>],
+      [
+        "Address",
+        balancerAddresses(object).join(", ") || (
+          <span class="busy">None: no Ingress controller has published one</span>
+        ),
+      ],
       ["IngressClass", objectLink("IngressClass", spec.ingressClassName)],
       ["Default backend", backend(spec.defaultBackend, metadata.namespace)],
       [
@@ -128,7 +179,13 @@ export const ingress: Summary<networking.Ingress> = {
           spec.tls?.map(({ hosts = ["*"], secretName }) => [
             hosts.join(", "),
             " ",
-            secretName && <ObjectLink to={{ kind: "Secret", name: secretName }} namespace={metadata.namespace} withKind />,
+            secretName && (
+              <ObjectLink
+                to={{ kind: "Secret", name: secretName }}
+                namespace={metadata.namespace}
+                withKind
+              />
+            ),
           ]),
         ),
       ],
@@ -157,8 +214,13 @@ const describeSelector = (what: string, selector: meta.LabelSelector | undefined
   return text ? `${what} with ${text}` : `all ${what}`;
 };
 
-function peerText({ ipBlock, podSelector, namespaceSelector }: networking.NetworkPolicyPeer): string {
-  if (ipBlock) return `${ipBlock.cidr}${ipBlock.except?.length ? ` except ${ipBlock.except.join(", ")}` : ""}`;
+function peerText({
+  ipBlock,
+  podSelector,
+  namespaceSelector,
+}: networking.NetworkPolicyPeer): string {
+  if (ipBlock)
+    return `${ipBlock.cidr}${ipBlock.except?.length ? ` except ${ipBlock.except.join(", ")}` : ""}`;
   return `${describeSelector("pods", podSelector)} in ${namespaceSelector ? describeSelector("namespaces", namespaceSelector) : "this namespace"}`;
 }
 
@@ -180,7 +242,10 @@ function PolicyRules({
       empty="This policy allows none."
       rows={rules.map(({ from, to, ports }) => {
         const others = from ?? to ?? [];
-        return [others.length > 0 ? onePerLine(others.map(peerText)) : "Anywhere", ports?.length ? chips(ports.map(portText)) : "All"];
+        return [
+          others.length > 0 ? onePerLine(others.map(peerText)) : "Anywhere",
+          ports?.length ? chips(ports.map(portText)) : "All",
+        ];
       })}
     />
   );
@@ -194,9 +259,16 @@ export const networkPolicy: Summary<networking.NetworkPolicy> = {
   ],
   Sections: ({ object: { metadata, spec } }) => (
     <>
-      {spec?.policyTypes?.includes("Ingress") && <PolicyRules title="Allowed ingress" peers="From" rules={spec.ingress ?? []} />}
-      {spec?.policyTypes?.includes("Egress") && <PolicyRules title="Allowed egress" peers="To" rules={spec.egress ?? []} />}
-      <Pods namespace={metadata.namespace} query={{ labelSelector: selectorText(spec?.podSelector) }} />
+      {spec?.policyTypes?.includes("Ingress") && (
+        <PolicyRules title="Allowed ingress" peers="From" rules={spec.ingress ?? []} />
+      )}
+      {spec?.policyTypes?.includes("Egress") && (
+        <PolicyRules title="Allowed egress" peers="To" rules={spec.egress ?? []} />
+      )}
+      <Pods
+        namespace={metadata.namespace}
+        query={{ labelSelector: selectorText(spec?.podSelector) }}
+      />
     </>
   ),
 };

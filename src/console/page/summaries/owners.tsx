@@ -38,36 +38,59 @@ const MAX_DEPTH = 6;
 const ACCEPT = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
 
 /** Follows owner references up to an object that has no owner. */
-async function rootOf(kinds: readonly Kind[], member: ObjectWithKind, signal: AbortSignal, depth = 0): Promise<ObjectWithKind> {
+async function rootOf(
+  kinds: readonly Kind[],
+  member: ObjectWithKind,
+  signal: AbortSignal,
+  depth = 0,
+): Promise<ObjectWithKind> {
   const { namespace, ownerReferences = [] } = member.object.metadata;
   const owner = ownerReferences.find(({ controller }) => controller) ?? ownerReferences[0];
   const kind = owner && kindOf(kinds, owner);
   if (!kind || depth >= MAX_DEPTH) return member;
   // If the owner is deleted or may not be read, its dependent is the root.
-  const object = await getJson<KubeObject>(pathOf(kind, namespace, owner.name), { signal }).catch(() => undefined);
+  const object = await getJson<KubeObject>(pathOf(kind, namespace, owner.name), { signal }).catch(
+    () => undefined,
+  );
   return object ? rootOf(kinds, { kind, object }, signal, depth + 1) : member;
 }
 
-async function treeOf(kinds: readonly Kind[], { kind, object }: TabProps, signal: AbortSignal): Promise<OwnerNode> {
+async function treeOf(
+  kinds: readonly Kind[],
+  { kind, object }: TabProps,
+  signal: AbortSignal,
+): Promise<OwnerNode> {
   const root = await rootOf(kinds, { kind, object }, signal);
   const { namespace } = object.metadata;
   const lists = await Promise.all(
     (namespace ? dependentKinds : []).map(async (id): Promise<ObjectWithKind[]> => {
       const dependentKind = kinds.find((k) => k.id === id);
       if (!dependentKind) return [];
-      const list = await getJson<{ items: KubeObject[] }>(pathOf(dependentKind, namespace), { accept: ACCEPT, signal }).catch(() => ({
+      const list = await getJson<{ items: KubeObject[] }>(pathOf(dependentKind, namespace), {
+        accept: ACCEPT,
+        signal,
+      }).catch(() => ({
         items: [],
       }));
       return list.items.map((o) => ({ kind: dependentKind, object: o }));
     }),
   );
   const byOwner = Map.groupBy(
-    lists.flat().flatMap((member) => (member.object.metadata.ownerReferences ?? []).map(({ uid }) => ({ uid, member }))),
+    lists
+      .flat()
+      .flatMap((member) =>
+        (member.object.metadata.ownerReferences ?? []).map(({ uid }) => ({ uid, member })),
+      ),
     ({ uid }) => uid,
   );
   const branch = (member: ObjectWithKind, depth = 0): OwnerNode => ({
     ...member,
-    dependents: depth > MAX_DEPTH ? [] : (byOwner.get(member.object.metadata.uid!) ?? []).map((found) => branch(found.member, depth + 1)),
+    dependents:
+      depth > MAX_DEPTH
+        ? []
+        : (byOwner.get(member.object.metadata.uid!) ?? []).map((found) =>
+            branch(found.member, depth + 1),
+          ),
   });
   return branch(root);
 }
@@ -86,18 +109,30 @@ export function Owners(props: TabProps) {
   );
 }
 
-function TreeItem({ branch: { kind, object, dependents }, uid }: { branch: OwnerNode; uid: string }) {
+function TreeItem({
+  branch: { kind, object, dependents },
+  uid,
+}: {
+  branch: OwnerNode;
+  uid: string;
+}) {
   const { name, namespace } = object.metadata;
   return (
     <li>
       <small>{kind.kind}</small>{" "}
-      {object.metadata.uid === uid ? <strong>{name}</strong> : <a href={linkTo(kind.id, namespace, name)}>{name}</a>}
+      {object.metadata.uid === uid ? (
+        <strong>{name}</strong>
+      ) : (
+        <a href={linkTo(kind.id, namespace, name)}>{name}</a>
+      )}
       {dependents.length > 0 && (
         <ul>
           {dependents.slice(0, MAX_DEPENDENTS).map((branch) => (
             <TreeItem key={branch.object.metadata.uid} branch={branch} uid={uid} />
           ))}
-          {dependents.length > MAX_DEPENDENTS && <li>and {dependents.length - MAX_DEPENDENTS} more</li>}
+          {dependents.length > MAX_DEPENDENTS && (
+            <li>and {dependents.length - MAX_DEPENDENTS} more</li>
+          )}
         </ul>
       )}
     </li>

@@ -18,7 +18,9 @@ const urgency = ({ tone }: Health): number => (tone === "bad" ? 0 : tone === "bu
 
 /** Failing pods first. */
 export const sortByUrgency = (pods: readonly core.Pod[]): { pod: core.Pod; health: Health }[] =>
-  pods.map((pod) => ({ pod, health: podHealth(pod, backend.now()) })).sort((a, b) => urgency(a.health) - urgency(b.health));
+  pods
+    .map((pod) => ({ pod, health: podHealth(pod, backend.now()) }))
+    .sort((a, b) => urgency(a.health) - urgency(b.health));
 
 interface Props {
   title?: string;
@@ -30,7 +32,13 @@ interface Props {
   filter?(pod: core.Pod): boolean;
 }
 
-export function PodTable({ title = "Pods", pods: { value, problem }, namespace, labelSelector, filter = () => true }: Props) {
+export function PodTable({
+  title = "Pods",
+  pods: { value, problem },
+  namespace,
+  labelSelector,
+  filter = () => true,
+}: Props) {
   const usage = useUsage("pods", namespace, { labelSelector });
   const all = sortByUrgency(value?.filter(filter) ?? []);
   const rows = all.slice(0, MAX_ROWS).map(({ pod, health }) => {
@@ -50,12 +58,30 @@ export function PodTable({ title = "Pods", pods: { value, problem }, namespace, 
   });
   const shown = rows.length < all.length ? `${rows.length} of ${all.length}` : all.length;
   return (
-    <Card title={title} aside={value && <small>{value.length >= MAX_PODS ? `${shown}, among the first ${MAX_PODS} pods` : shown}</small>}>
+    <Card
+      title={title}
+      aside={
+        value && (
+          <small>
+            {value.length >= MAX_PODS ? `${shown}, among the first ${MAX_PODS} pods` : shown}
+          </small>
+        )
+      }
+    >
       <Alert of={problem} />
       {value && (
         <Table
           label={title}
-          columns={["Name", "Status", "Ready", "Restarts", "CPU", "Memory", namespace ? "Node" : "Namespace", "Age"]}
+          columns={[
+            "Name",
+            "Status",
+            "Ready",
+            "Restarts",
+            "CPU",
+            "Memory",
+            namespace ? "Node" : "Namespace",
+            "Age",
+          ]}
           rows={rows}
           empty="No pods."
         />
@@ -64,12 +90,22 @@ export function PodTable({ title = "Pods", pods: { value, problem }, namespace, 
   );
 }
 
-export function Pods({ query, ...props }: Omit<Props, "pods" | "labelSelector"> & { query: ListQuery | undefined }) {
-  return <PodTable pods={usePods(props.namespace, query)} labelSelector={query?.labelSelector} {...props} />;
+export function Pods({
+  query,
+  ...props
+}: Omit<Props, "pods" | "labelSelector"> & { query: ListQuery | undefined }) {
+  return (
+    <PodTable
+      pods={usePods(props.namespace, query)}
+      labelSelector={query?.labelSelector}
+      {...props}
+    />
+  );
 }
 
 /** The pods that refer to a ConfigMap, Secret, PVC or ServiceAccount. */
 export function UsedBy({ kind, object: { metadata } }: TabProps) {
-  const uses = (pod: core.Pod) => podReferences(pod).some((one) => one.kind === kind.kind && one.name === metadata.name);
+  const uses = (pod: core.Pod) =>
+    podReferences(pod).some((one) => one.kind === kind.kind && one.name === metadata.name);
   return <Pods title="Used by" namespace={metadata.namespace} query={{}} filter={uses} />;
 }

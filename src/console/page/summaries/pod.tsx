@@ -12,8 +12,14 @@ import { addressLink, portForwardCommand } from "./ports.tsx";
 import type { Summary } from "./summary-parts.ts";
 
 function PodUsage({ pod: { metadata } }: { pod: core.Pod }) {
-  const used = useUsage("pods", metadata.namespace, { fieldSelector: `metadata.name=${metadata.name}` })?.get(usageKey(metadata));
-  return used ? `${millicores(used.cpu)} CPU, ${mebibytes(used.memory)} memory` : <span class="soft">No metrics</span>;
+  const used = useUsage("pods", metadata.namespace, {
+    fieldSelector: `metadata.name=${metadata.name}`,
+  })?.get(usageKey(metadata));
+  return used ? (
+    `${millicores(used.cpu)} CPU, ${mebibytes(used.memory)} memory`
+  ) : (
+    <span class="soft">No metrics</span>
+  );
 }
 
 export const pod: Summary<core.Pod> = {
@@ -36,8 +42,12 @@ export const pod: Summary<core.Pod> = {
   },
   Sections(props) {
     const { metadata, spec, status } = props.object;
-    const ports = spec.containers.flatMap(({ ports = [] }) => ports.map((port) => ({ ...port, number: port.containerPort })));
-    const failing = containerFailures(props.object, backend.now()).map(({ container }) => container);
+    const ports = spec.containers.flatMap(({ ports = [] }) =>
+      ports.map((port) => ({ ...port, number: port.containerPort })),
+    );
+    const failing = containerFailures(props.object, backend.now()).map(
+      ({ container }) => container,
+    );
     return (
       <>
         <Containers spec={spec} namespace={metadata.namespace} status={status} failing={failing} />

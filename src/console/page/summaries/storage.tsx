@@ -42,8 +42,11 @@ export const persistentVolume: Summary<core.PersistentVolume> = {
     [
       "Node affinity",
       chips(
-        spec.nodeAffinity?.required?.nodeSelectorTerms.flatMap(({ matchExpressions = [], matchFields = [] }) =>
-          [...matchExpressions, ...matchFields].map(({ key, operator, values = [] }) => `${key} ${operator} ${values.join(", ")}`),
+        spec.nodeAffinity?.required?.nodeSelectorTerms.flatMap(
+          ({ matchExpressions = [], matchFields = [] }) =>
+            [...matchExpressions, ...matchFields].map(
+              ({ key, operator, values = [] }) => `${key} ${operator} ${values.join(", ")}`,
+            ),
         ),
       ),
     ],
@@ -53,7 +56,12 @@ export const persistentVolume: Summary<core.PersistentVolume> = {
 
 export const storageClass: Summary<storage.StorageClass> = {
   details: (object) => [
-    ["Default", object.metadata.annotations?.["storageclass.kubernetes.io/is-default-class"] === "true" ? "Yes" : "No"],
+    [
+      "Default",
+      object.metadata.annotations?.["storageclass.kubernetes.io/is-default-class"] === "true"
+        ? "Yes"
+        : "No",
+    ],
     ["Provisioner", object.provisioner],
     ["Reclaim policy", object.reclaimPolicy],
     ["Binding mode", object.volumeBindingMode],

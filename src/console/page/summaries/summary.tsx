@@ -3,7 +3,16 @@
 import type { KubeObject } from "../../../api/object.ts";
 import { type Condition, conditionsOf, isProblemType } from "../model/health.ts";
 import { pluralize, type Tone } from "../model/text.ts";
-import { Card, Fields, keyValueChips, ObjectLink, objectLink, onePerLine, TableCard, timeAgo } from "../ui/parts.tsx";
+import {
+  Card,
+  Fields,
+  keyValueChips,
+  ObjectLink,
+  objectLink,
+  onePerLine,
+  TableCard,
+  timeAgo,
+} from "../ui/parts.tsx";
 import type { TabProps } from "../ui/tab.ts";
 import * as access from "./access.tsx";
 import * as cluster from "./cluster.tsx";
@@ -48,7 +57,8 @@ const summaries: Readonly<Record<string, Summary<never>>> = {
 
 function Metadata({ object: { metadata } }: { object: KubeObject }) {
   // This annotation is hidden because it repeats the whole object, including a Secret's values.
-  const { "kubectl.kubernetes.io/last-applied-configuration": _, ...annotations } = metadata.annotations ?? {};
+  const { "kubectl.kubernetes.io/last-applied-configuration": _, ...annotations } =
+    metadata.annotations ?? {};
   const annotationCount = Object.keys(annotations).length;
   return (
     <Card title="Metadata" halfWidth>
@@ -58,7 +68,11 @@ function Metadata({ object: { metadata } }: { object: KubeObject }) {
           ["Created", timeAgo(metadata.creationTimestamp)],
           [
             "Owned by",
-            onePerLine(metadata.ownerReferences?.map((owner) => <ObjectLink to={owner} namespace={metadata.namespace} withKind />)),
+            onePerLine(
+              metadata.ownerReferences?.map((owner) => (
+                <ObjectLink to={owner} namespace={metadata.namespace} withKind />
+              )),
+            ),
           ],
           ["Labels", keyValueChips(metadata.labels)],
           [
@@ -80,7 +94,11 @@ function Metadata({ object: { metadata } }: { object: KubeObject }) {
 /** A condition gets a color only if its meaning is known. */
 function conditionTone({ type, status, reason }: Condition): Tone {
   if (isProblemType(type)) return status === "True" ? "bad" : undefined;
-  if (!/Ready|Available|Progressing|Scheduled|Initialized|Established|Complete/.test(type) || reason === "PodCompleted") return undefined;
+  if (
+    !/Ready|Available|Progressing|Scheduled|Initialized|Established|Complete/.test(type) ||
+    reason === "PodCompleted"
+  )
+    return undefined;
   return status === "True" ? undefined : "busy";
 }
 

@@ -9,7 +9,16 @@ import { podQuery, selectorText, usePods, useRevisions } from "../client/workloa
 import { healthOf, needsAttention } from "../model/health.ts";
 import { imagesOf, isControlledBy } from "../model/rollout.ts";
 import { formatAge } from "../model/text.ts";
-import { Badge, chips, type Field, keyValueChips, ObjectLink, objectLink, TableCard, timeAgo } from "../ui/parts.tsx";
+import {
+  Badge,
+  chips,
+  type Field,
+  keyValueChips,
+  ObjectLink,
+  objectLink,
+  TableCard,
+  timeAgo,
+} from "../ui/parts.tsx";
 import type { TabProps } from "../ui/tab.ts";
 import { Containers } from "./containers.tsx";
 import { Diagnosis } from "./diagnosis.tsx";
@@ -21,7 +30,9 @@ type Workload = apps.Deployment | apps.StatefulSet | apps.DaemonSet | apps.Repli
 /** Shows the controller's failure condition, and the diagnosis of the least healthy pod. */
 function Banner({ kind, object }: TabProps<Workload>) {
   const health = healthOf(kind.id, object);
-  const [worst] = sortByUrgency(usePods(object.metadata.namespace, podQuery(kind, object)).value ?? []);
+  const [worst] = sortByUrgency(
+    usePods(object.metadata.namespace, podQuery(kind, object)).value ?? [],
+  );
   // A Job that has succeeded keeps the pods of its failed attempts.
   const isComplete = health?.label === "Complete";
   return (
@@ -32,7 +43,9 @@ function Banner({ kind, object }: TabProps<Workload>) {
           <p>{health.detail}</p>
         </section>
       )}
-      {worst && !isComplete && needsAttention(worst.health) && <Diagnosis key={worst.pod.metadata.uid} pod={worst.pod} withName />}
+      {worst && !isComplete && needsAttention(worst.health) && (
+        <Diagnosis key={worst.pod.metadata.uid} pod={worst.pod} withName />
+      )}
     </>
   );
 }
@@ -62,7 +75,9 @@ function Sections({ kind, object }: TabProps<Workload>) {
   return (
     <>
       <Pods namespace={object.metadata.namespace} query={podQuery(kind, object)} />
-      {kind.id !== "replicasets.apps" && kind.id !== "jobs.batch" && <Revisions kind={kind} object={object} />}
+      {kind.id !== "replicasets.apps" && kind.id !== "jobs.batch" && (
+        <Revisions kind={kind} object={object} />
+      )}
       <Template of={object.spec.template} owner={object} />
     </>
   );
@@ -104,33 +119,67 @@ export const deployment = workload<apps.Deployment>(({ spec, status }) => [
 ]);
 
 export const statefulSet = workload<apps.StatefulSet>(({ metadata, spec, status }) => [
-  ["Replicas", formatCounts({ desired: spec.replicas, ready: status?.readyReplicas, "up to date": status?.updatedReplicas })],
+  [
+    "Replicas",
+    formatCounts({
+      desired: spec.replicas,
+      ready: status?.readyReplicas,
+      "up to date": status?.updatedReplicas,
+    }),
+  ],
   strategy(spec.updateStrategy),
   ["Service", objectLink("Service", spec.serviceName, metadata.namespace)],
-  ["PVC templates", chips(spec.volumeClaimTemplates?.map((claim) => `${claim.metadata.name} ${claim.spec?.resources?.requests?.storage}`))],
+  [
+    "PVC templates",
+    chips(
+      spec.volumeClaimTemplates?.map(
+        (claim) => `${claim.metadata.name} ${claim.spec?.resources?.requests?.storage}`,
+      ),
+    ),
+  ],
 ]);
 
 export const daemonSet = workload<apps.DaemonSet>(({ spec, status }) => [
   [
     "Pods",
-    formatCounts({ desired: status?.desiredNumberScheduled, ready: status?.numberReady, "up to date": status?.updatedNumberScheduled }),
+    formatCounts({
+      desired: status?.desiredNumberScheduled,
+      ready: status?.numberReady,
+      "up to date": status?.updatedNumberScheduled,
+    }),
   ],
   strategy(spec.updateStrategy),
   ["Node selector", keyValueChips(spec.template.spec?.nodeSelector)],
 ]);
 
 export const replicaSet = workload<apps.ReplicaSet>(({ spec, status }) => [
-  ["Replicas", formatCounts({ desired: spec.replicas, ready: status?.readyReplicas, available: status?.availableReplicas })],
+  [
+    "Replicas",
+    formatCounts({
+      desired: spec.replicas,
+      ready: status?.readyReplicas,
+      available: status?.availableReplicas,
+    }),
+  ],
 ]);
 
 /** How long a Job ran; undefined until it has completed. */
 const durationOf = ({ status }: batch.Job): string | undefined =>
-  status?.startTime && status.completionTime && formatAge(Date.parse(status.startTime), Date.parse(status.completionTime));
+  status?.startTime &&
+  status.completionTime &&
+  formatAge(Date.parse(status.startTime), Date.parse(status.completionTime));
 
 export const job = workload<batch.Job>((object) => {
   const { spec, status } = object;
   return [
-    ["Pods", formatCounts({ active: status?.active, succeeded: status?.succeeded, failed: status?.failed })],
+    [
+      "Pods",
+      formatCounts({
+        active: status?.active,
+        succeeded: status?.succeeded,
+        failed: status?.failed,
+      }),
+    ],
     ["Completions", spec.completions],
     ["Parallelism", spec.parallelism],
     ["Backoff limit", spec.backoffLimit],

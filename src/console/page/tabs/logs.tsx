@@ -4,7 +4,13 @@
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { maxStreams } from "../client/api.ts";
-import { LogFollower, type LogFollowerOptions, type LogSource, readLog, TAIL_LINES } from "../client/log.ts";
+import {
+  LogFollower,
+  type LogFollowerOptions,
+  type LogSource,
+  readLog,
+  TAIL_LINES,
+} from "../client/log.ts";
 import { podQuery, usePods } from "../client/workloads.ts";
 import { byTime, type LogLine, MAX_LINES, mergeLines } from "../model/lines.ts";
 import { pluralize } from "../model/text.ts";
@@ -21,7 +27,9 @@ const MAX_PROBLEMS = 3;
 const BATCH_DELAY_MS = 100;
 
 const containersOf = ({ spec }: core.Pod): string[] =>
-  [...spec.containers, ...(spec.initContainers ?? []), ...(spec.ephemeralContainers ?? [])].map(({ name }) => name);
+  [...spec.containers, ...(spec.initContainers ?? []), ...(spec.ephemeralContainers ?? [])].map(
+    ({ name }) => name,
+  );
 
 /** @param selection changes when the user chooses other logs, which empties the view */
 function useLog(
@@ -44,7 +52,10 @@ function useLog(
       batch.push(more);
       timer ??= setTimeout(flush, BATCH_DELAY_MS);
     };
-    const newFollower = new LogFollower({ previous, fromStart }, { onLines: collect, onErrors: setProblems });
+    const newFollower = new LogFollower(
+      { previous, fromStart },
+      { onLines: collect, onErrors: setProblems },
+    );
     follower.current = newFollower;
     return () => {
       newFollower.follow([]);
@@ -56,49 +67,94 @@ function useLog(
   return { lines, problems };
 }
 
-const matches = ({ text, source }: LogLine, filter: string): boolean => `${source} ${text}`.toLowerCase().includes(filter.toLowerCase());
+const matches = ({ text, source }: LogLine, filter: string): boolean =>
+  `${source} ${text}`.toLowerCase().includes(filter.toLowerCase());
 
-/** Fetches the complete logs for a download, because the view may have loaded only the most recent lines. */
-async function readFullLogs(sources: readonly LogSource[], previous: boolean, filter: string): Promise<LogLine[]> {
+/**
+ * Fetches the complete logs for a download, because the view may have loaded only the most recent
+ * lines.
+ */
+async function readFullLogs(
+  sources: readonly LogSource[],
+  previous: boolean,
+  filter: string,
+): Promise<LogLine[]> {
   const parts: LogLine[][] = [];
   const failures: string[] = [];
   for (const source of sources)
-    await readLog(source, { previous, follow: false }, (more) => parts.push(more.filter((line) => matches(line, filter)))).catch(
-      ({ message }: Error) => failures.push(`${source.label}: ${message}`),
-    );
-  if (failures.length > 0) toast.set({ text: `The download lacks ${pluralize(failures.length, "container")}. ${failures[0]}` });
+    await readLog(source, { previous, follow: false }, (more) =>
+      parts.push(more.filter((line) => matches(line, filter))),
+    ).catch(({ message }: Error) => failures.push(`${source.label}: ${message}`));
+  if (failures.length > 0)
+    toast.set({
+      text: `The download lacks ${pluralize(failures.length, "container")}. ${failures[0]}`,
+    });
   return parts.flat().sort(byTime);
 }
 
 function download(name: string, lines: readonly LogLine[], withSource: boolean): void {
-  const file = new Blob(lines.map(({ time, source, text }) => `${time} ${withSource ? `${source} ` : ""}${text}\n`));
-  const link = Object.assign(document.createElement("a"), { href: URL.createObjectURL(file), download: `${name}.log` });
+  const file = new Blob(
+    lines.map(({ time, source, text }) => `${time} ${withSource ? `${source} ` : ""}${text}\n`),
+  );
+  const link = Object.assign(document.createElement("a"), {
+    href: URL.createObjectURL(file),
+    download: `${name}.log`,
+  });
   link.click();
   URL.revokeObjectURL(link.href);
 }
 
-function Logs({ name, pods, withPod }: { name: string; pods: readonly core.Pod[]; withPod: boolean }) {
+function Logs({
+  name,
+  pods,
+  withPod,
+}: {
+  name: string;
+  pods: readonly core.Pod[];
+  withPod: boolean;
+}) {
   const { query } = useRoute();
-  const [container = "", filter = "", previous, timestamps] = ["container", "filter", "previous", "timestamps"].map(
-    (key) => query.get(key) ?? "",
-  );
+  const [container = "", filter = "", previous, timestamps] = [
+    "container",
+    "filter",
+    "previous",
+    "timestamps",
+  ].map((key) => query.get(key) ?? "");
   const names = [...new Set(pods.flatMap(containersOf))];
   const allSources = pods.flatMap((pod) => {
     const containerNames = containersOf(pod);
-    const labelOf = (one: string) => (!withPod ? one : containerNames.length > 1 ? `${pod.metadata.name}/${one}` : pod.metadata.name!);
-    return containerNames.filter((one) => !container || one === container).map((one) => ({ pod, container: one, label: labelOf(one) }));
+    const labelOf = (one: string) =>
+      !withPod
+        ? one
+        : containerNames.length > 1
+          ? `${pod.metadata.name}/${one}`
+          : pod.metadata.name!;
+    return containerNames
+      .filter((one) => !container || one === container)
+      .map((one) => ({ pod, container: one, label: labelOf(one) }));
   });
   const sources = allSources.slice(0, maxStreams());
   const [fromStart, setWhole] = useState(filter !== "");
-  const { lines, problems } = useLog(sources, { previous: Boolean(previous), fromStart }, container);
+  const { lines, problems } = useLog(
+    sources,
+    { previous: Boolean(previous), fromStart },
+    container,
+  );
   const mayLackLines = useMemo(
-    () => !fromStart && [...Map.groupBy(lines, ({ source }) => source).values()].some(({ length }) => length >= TAIL_LINES),
+    () =>
+      !fromStart &&
+      [...Map.groupBy(lines, ({ source }) => source).values()].some(
+        ({ length }) => length >= TAIL_LINES,
+      ),
     [lines, fromStart],
   );
   useEffect(() => {
     if (filter && mayLackLines) setWhole(true);
   }, [filter, mayLackLines]);
-  const matching = useMemo(() => (filter ? lines.filter((line) => matches(line, filter)) : lines), [lines, filter]);
+  const matching = useMemo(
+    () => (filter ? lines.filter((line) => matches(line, filter)) : lines),
+    [lines, filter],
+  );
   const withSource = withPod || allSources.length > 1;
 
   const box = useRef<HTMLDivElement>(null);
@@ -110,7 +166,11 @@ function Logs({ name, pods, withPod }: { name: string; pods: readonly core.Pod[]
 
   const toggle = (key: string, value: string | undefined, text: string) => (
     <label class="field">
-      <input type="checkbox" checked={Boolean(value)} onChange={(event) => setQuery({ [key]: event.currentTarget.checked ? "1" : "" })} />
+      <input
+        type="checkbox"
+        checked={Boolean(value)}
+        onChange={(event) => setQuery({ [key]: event.currentTarget.checked ? "1" : "" })}
+      />
       {text}
     </label>
   );
@@ -119,7 +179,11 @@ function Logs({ name, pods, withPod }: { name: string; pods: readonly core.Pod[]
       <div class="bar">
         <FilterField value={filter} placeholder="Filter lines" />
         {names.length > 1 && (
-          <select aria-label="Container" value={container} onChange={(event) => setQuery({ container: event.currentTarget.value })}>
+          <select
+            aria-label="Container"
+            value={container}
+            onChange={(event) => setQuery({ container: event.currentTarget.value })}
+          >
             <option value="">All containers</option>
             {names.map((one) => (
               <option key={one}>{one}</option>
@@ -132,7 +196,9 @@ function Logs({ name, pods, withPod }: { name: string; pods: readonly core.Pod[]
           <button
             type="button"
             disabled={lines.length === 0}
-            onClick={async () => download(name, await readFullLogs(allSources, Boolean(previous), filter), withSource)}
+            onClick={async () =>
+              download(name, await readFullLogs(allSources, Boolean(previous), filter), withSource)
+            }
           >
             Download
           </button>
@@ -151,7 +217,11 @@ function Logs({ name, pods, withPod }: { name: string; pods: readonly core.Pod[]
           </button>
         </p>
       )}
-      {lines.length >= MAX_LINES && <p role="status">This view has only the last {MAX_LINES} lines. Download has all of them.</p>}
+      {lines.length >= MAX_LINES && (
+        <p role="status">
+          This view has only the last {MAX_LINES} lines. Download has all of them.
+        </p>
+      )}
       {problems.length > 0 && <p class="notice">{problems.slice(0, MAX_PROBLEMS).join("\n")}</p>}
       <div
         ref={box}
@@ -164,18 +234,33 @@ function Logs({ name, pods, withPod }: { name: string; pods: readonly core.Pod[]
         }}
       >
         {matching.length === 0 && (
-          <div class="time">{pods.length === 0 ? "No pods." : lines.length > 0 ? "No lines match the filter." : "No output yet."}</div>
+          <div class="time">
+            {pods.length === 0
+              ? "No pods."
+              : lines.length > 0
+                ? "No lines match the filter."
+                : "No output yet."}
+          </div>
         )}
         {matching.length > MAX_SHOWN && (
-          <div class="time">{matching.length - MAX_SHOWN} earlier lines are not shown; filter or download to see them.</div>
+          <div class="time">
+            {matching.length - MAX_SHOWN} earlier lines are not shown; filter or download to see
+            them.
+          </div>
         )}
-        <LogLines lines={matching.slice(-MAX_SHOWN)} withSource={withSource} withTime={Boolean(timestamps)} />
+        <LogLines
+          lines={matching.slice(-MAX_SHOWN)}
+          withSource={withSource}
+          withTime={Boolean(timestamps)}
+        />
       </div>
     </section>
   );
 }
 
-export const PodLogsTab = ({ object }: TabProps<core.Pod>) => <Logs name={object.metadata.name!} pods={[object]} withPod={false} />;
+export const PodLogsTab = ({ object }: TabProps<core.Pod>) => (
+  <Logs name={object.metadata.name!} pods={[object]} withPod={false} />
+);
 
 export function WorkloadLogsTab({ kind, object }: TabProps) {
   const { value: pods, problem } = usePods(object.metadata.namespace, podQuery(kind, object));

@@ -23,7 +23,13 @@ function reasonsOf(nodes: NonNullable<Explanation["nodes"]>): string[] {
     .map(([reason, { length }]) => `${pluralize(length, "node")}: ${reason}`);
 }
 
-function Verdict({ of: { nodes = [], nowhere }, nodeName }: { of: Explanation; nodeName?: string }) {
+function Verdict({
+  of: { nodes = [], nowhere },
+  nodeName,
+}: {
+  of: Explanation;
+  nodeName?: string;
+}) {
   const feasible = nodes.filter(({ total }) => total !== undefined);
   const summary =
     nodes.length === 0
@@ -57,13 +63,18 @@ function Verdict({ of: { nodes = [], nowhere }, nodeName }: { of: Explanation; n
 export function SchedulingTab({ object: { metadata, spec } }: TabProps<core.Pod>) {
   const { namespace, name, uid } = metadata;
   const nodeName = spec.nodeName;
-  const { value, problem } = useLoaded((signal) => callCluster("ExplainScheduling", { namespace, pod: name }, signal), [uid, nodeName]);
+  const { value, problem } = useLoaded(
+    (signal) => callCluster("ExplainScheduling", { namespace, pod: name }, signal),
+    [uid, nodeName],
+  );
   if (problem) return <p role="alert">{problem.message}</p>;
   if (!value) return <p role="status">Running the scheduler’s plugins …</p>;
   const { nodes = [], weights = {} } = value;
   // A plugin that gives all feasible nodes the same score gets no column.
   const feasible = nodes.filter(({ total }) => total !== undefined);
-  const plugins = Object.keys(weights).filter((plugin) => new Set(feasible.map(({ scores }) => scores?.[plugin] ?? 0)).size > 1);
+  const plugins = Object.keys(weights).filter(
+    (plugin) => new Set(feasible.map(({ scores }) => scores?.[plugin] ?? 0)).size > 1,
+  );
   const hasRejected = nodes.length > feasible.length;
   return (
     <section class="card">
@@ -88,26 +99,37 @@ export function SchedulingTab({ object: { metadata, spec } }: TabProps<core.Pod>
               </tr>
             </thead>
             <tbody>
-              {nodes.slice(0, MAX_NODES).map(({ name: node = "", current, total, refused = [], scores = {} }) => (
-                <tr key={node}>
-                  <td>
-                    <a href={linkTo("nodes", undefined, node)}>{node}</a> {current && <small>current</small>}
-                  </td>
-                  {feasible.length > 0 && <td class="number">{total}</td>}
-                  {hasRejected && <td class="bad message">{refused.map(({ plugin, reason }) => `${plugin}: ${reason}`).join("; ")}</td>}
-                  {plugins.map((plugin) => (
-                    <td key={plugin} class="number">
-                      {total === undefined ? "" : (scores[plugin] ?? 0)}
+              {nodes
+                .slice(0, MAX_NODES)
+                .map(({ name: node = "", current, total, refused = [], scores = {} }) => (
+                  <tr key={node}>
+                    <td>
+                      <a href={linkTo("nodes", undefined, node)}>{node}</a>{" "}
+                      {current && <small>current</small>}
                     </td>
-                  ))}
-                </tr>
-              ))}
+                    {feasible.length > 0 && <td class="number">{total}</td>}
+                    {hasRejected && (
+                      <td class="bad message">
+                        {refused.map(({ plugin, reason }) => `${plugin}: ${reason}`).join("; ")}
+                      </td>
+                    )}
+                    {plugins.map((plugin) => (
+                      <td key={plugin} class="number">
+                        {total === undefined ? "" : (scores[plugin] ?? 0)}
+                      </td>
+                    ))}
+                  </tr>
+                ))}
             </tbody>
           </table>
         </ScrollArea>
       )}
       {feasible.length > 1 && (
-        <p>{plugins.length > 0 ? "All other plugins give these nodes the same score." : "All plugins give these nodes the same score."}</p>
+        <p>
+          {plugins.length > 0
+            ? "All other plugins give these nodes the same score."
+            : "All plugins give these nodes the same score."}
+        </p>
       )}
       {nodes.length > MAX_NODES && <p>and {nodes.length - MAX_NODES} more</p>}
     </section>

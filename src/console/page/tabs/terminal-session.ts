@@ -1,4 +1,5 @@
-// Runs a command in a container over the WebSocket protocol of kubectl exec. The session stays open while other views are shown.
+// Runs a command in a container over the WebSocket protocol of kubectl exec. The session stays open
+// while other views are shown.
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal } from "@xterm/xterm";
 import type * as core from "../../../api/gen/core/v1.ts";
@@ -15,12 +16,17 @@ const shellCommand = ["sh", "-c", "command -v bash >/dev/null && exec bash || ex
 const colorNames = ["red", "green", "yellow", "blue", "magenta", "cyan"];
 
 const encoder = new TextEncoder();
-const message = (channel: number, text: string) => new Uint8Array([channel, ...encoder.encode(text)]);
+const message = (channel: number, text: string) =>
+  new Uint8Array([channel, ...encoder.encode(text)]);
 
 /** Describes the Status with which a command ended. */
 function describeExit(status: Uint8Array): string {
-  const { status: outcome, message: reason } = JSON.parse(new TextDecoder().decode(status)) as { status: string; message?: string };
-  if (reason?.includes("executable file not found")) return "The container does not have this program. Enter another command.";
+  const { status: outcome, message: reason } = JSON.parse(new TextDecoder().decode(status)) as {
+    status: string;
+    message?: string;
+  };
+  if (reason?.includes("executable file not found"))
+    return "The container does not have this program. Enter another command.";
   return outcome === "Success" ? "The command exited." : (reason ?? "The command failed.");
 }
 
@@ -36,20 +42,33 @@ export class TerminalSession implements DockItem {
   /** Why the command is no longer running. */
   readonly exitMessage = new SharedState<string | undefined>(undefined);
   readonly #element = Object.assign(document.createElement("div"), { className: "session" });
-  readonly #terminal = new Terminal({ fontFamily: "ui-monospace, monospace", fontSize: 14, screenReaderMode: true });
+  readonly #terminal = new Terminal({
+    fontFamily: "ui-monospace, monospace",
+    fontSize: 14,
+    screenReaderMode: true,
+  });
   readonly #fit = new FitAddon();
   readonly #socket: WebSocket;
   readonly #onClosed: () => void;
 
-  constructor({ metadata: { namespace, name } }: core.Pod, container: string, command: string, onClosed: () => void) {
+  constructor(
+    { metadata: { namespace, name } }: core.Pod,
+    container: string,
+    command: string,
+    onClosed: () => void,
+  ) {
     this.title = `${name}/${container}`;
     this.link = withQuery(linkTo("pods", namespace, name, "terminal"), { container });
     this.command = command;
     this.#onClosed = onClosed;
     this.#terminal.loadAddon(this.#fit);
     const query = new URLSearchParams({ container, stdin: "true", stdout: "true", tty: "true" });
-    for (const word of command.trim() ? command.split(" ").filter(Boolean) : shellCommand) query.append("command", word);
-    this.#socket = openSocket(`/api/v1/namespaces/${namespace}/pods/${name}/exec?${query}`, "v5.channel.k8s.io");
+    for (const word of command.trim() ? command.split(" ").filter(Boolean) : shellCommand)
+      query.append("command", word);
+    this.#socket = openSocket(
+      `/api/v1/namespaces/${namespace}/pods/${name}/exec?${query}`,
+      "v5.channel.k8s.io",
+    );
     this.#connect();
   }
 
@@ -87,7 +106,8 @@ export class TerminalSession implements DockItem {
       if (socket.readyState === WebSocket.OPEN) socket.send(message(channel, text));
       else pendingInput.push(message(channel, text));
     };
-    const resize = () => send(RESIZE, JSON.stringify({ Width: terminal.cols, Height: terminal.rows }));
+    const resize = () =>
+      send(RESIZE, JSON.stringify({ Width: terminal.cols, Height: terminal.rows }));
     socket.onmessage = ({ data }) => {
       const bytes = new Uint8Array(data as ArrayBuffer);
       if (bytes[0] === STDOUT || bytes[0] === STDERR) terminal.write(bytes.subarray(1));
@@ -99,7 +119,10 @@ export class TerminalSession implements DockItem {
       resize();
       for (const typed of pendingInput.splice(0)) socket.send(typed);
     };
-    socket.onclose = () => this.exitMessage.set(this.exitMessage.value ?? (isOpen ? "The connection was closed." : HANDSHAKE_FAILURE));
+    socket.onclose = () =>
+      this.exitMessage.set(
+        this.exitMessage.value ?? (isOpen ? "The connection was closed." : HANDSHAKE_FAILURE),
+      );
     terminal.onData((text) => send(STDIN, text));
     terminal.onResize(resize);
   }

@@ -14,7 +14,12 @@ const keyOf = ({ metadata }: core.Pod, container: string): string => `${metadata
 function startSession(pod: core.Pod, container: string, command: string): TerminalSession {
   const key = keyOf(pod, container);
   terminals.value.get(key)?.close?.();
-  const session = new TerminalSession(pod, container, command, () => terminals.value.get(key) === session && terminals.put(key, undefined));
+  const session = new TerminalSession(
+    pod,
+    container,
+    command,
+    () => terminals.value.get(key) === session && terminals.put(key, undefined),
+  );
   terminals.put(key, session);
   return session;
 }
@@ -26,11 +31,15 @@ export function TerminalTab({ object: pod }: TabProps<core.Pod>) {
     ...(spec.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === "Always"),
     ...(spec.ephemeralContainers ?? []),
   ].map(({ name }) => name);
-  const container = useRoute().query.get("container") ?? metadata.annotations?.["kubectl.kubernetes.io/default-container"] ?? names[0]!;
+  const container =
+    useRoute().query.get("container") ??
+    metadata.annotations?.["kubectl.kubernetes.io/default-container"] ??
+    names[0]!;
   const key = keyOf(pod, container);
   const [restarts, setRestarts] = useState(0);
   const session = useMemo(
-    () => (terminals.value.get(key) as TerminalSession | undefined) ?? startSession(pod, container, ""),
+    () =>
+      (terminals.value.get(key) as TerminalSession | undefined) ?? startSession(pod, container, ""),
     [key, restarts],
   );
   const exitMessage = useSharedState(session.exitMessage);
@@ -45,7 +54,10 @@ export function TerminalTab({ object: pod }: TabProps<core.Pod>) {
     };
   }, [session]);
 
-  /** The command is deliberately not stored in the URL, so that a crafted link cannot run arbitrary commands. */
+  /**
+   * The command is deliberately not stored in the URL, so that a crafted link cannot run arbitrary
+   * commands.
+   */
   const run = (command: string) => {
     startSession(pod, container, command);
     setRestarts(restarts + 1);
@@ -55,7 +67,10 @@ export function TerminalTab({ object: pod }: TabProps<core.Pod>) {
       <div class="bar">
         <label class="field">
           Container
-          <select value={container} onChange={(event) => setQuery({ container: event.currentTarget.value })}>
+          <select
+            value={container}
+            onChange={(event) => setQuery({ container: event.currentTarget.value })}
+          >
             {names.map((name) => (
               <option key={name}>{name}</option>
             ))}

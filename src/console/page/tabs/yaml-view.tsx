@@ -22,7 +22,8 @@ const noProblems: readonly Problem[] = [];
 const YAML = "application/yaml";
 
 /** managedFields is hidden, because it is longer than the rest of the object. */
-const withoutManagedFields = (yaml: string) => yaml.replace(/^ {2}managedFields:\n(?: {2}[- ].*\n)*/m, "");
+const withoutManagedFields = (yaml: string) =>
+  yaml.replace(/^ {2}managedFields:\n(?: {2}[- ].*\n)*/m, "");
 
 class InvalidManifestError extends Error {
   readonly problems: readonly Problem[];
@@ -46,20 +47,30 @@ export function YamlTab({ kind, object }: TabProps) {
   const isChanged = baseYaml !== undefined && text !== baseYaml;
 
   useLayoutEffect(() => {
-    const close = () => confirm(`Discard your changes to ${kind.kind} ${name}?`) && drafts.put(path, undefined);
-    const draft = { title: `${kind.kind} ${name}`, link: linkTo(kind.id, namespace, name, "yaml"), text, baseYaml };
+    const close = () =>
+      confirm(`Discard your changes to ${kind.kind} ${name}?`) && drafts.put(path, undefined);
+    const draft = {
+      title: `${kind.kind} ${name}`,
+      link: linkTo(kind.id, namespace, name, "yaml"),
+      text,
+      baseYaml,
+    };
     drafts.put(path, isChanged ? draft : undefined);
-    // While the editor is not shown, the dock offers to discard the edit, as the object may be deleted meanwhile.
-    return () => drafts.put(path, isChanged && drafts.value.has(path) ? { ...draft, close } : undefined);
+    // While the editor is not shown, the dock offers to discard the edit, as the object may be
+    // deleted meanwhile.
+    return () =>
+      drafts.put(path, isChanged && drafts.value.has(path) ? { ...draft, close } : undefined);
   }, [text, baseYaml]);
 
-  const read = async () => withoutManagedFields(await (await request(path, { accept: YAML })).text());
+  const read = async () =>
+    withoutManagedFields(await (await request(path, { accept: YAML })).text());
   const resetEditor = (yaml: string) => {
     setBaseYaml(yaml);
     setText(yaml);
     setPreview(undefined);
   };
-  // An update from the server never overwrites the user's edits, including edits that begin while the request is in flight.
+  // An update from the server never overwrites the user's edits, including edits that begin while
+  // the request is in flight.
   const isDirty = useRef(false);
   isDirty.current = isChanged;
   useEffect(() => {
@@ -76,14 +87,21 @@ export function YamlTab({ kind, object }: TabProps) {
     const { manifests, problems } = parseManifests(body);
     const [manifest, second] = manifests;
     // The server would read the first document and ignore the rest.
-    if (second) problems.push({ line: second.lineOf("kind"), message: "this tab edits one object; create others with Create in a list" });
+    if (second)
+      problems.push({
+        line: second.lineOf("kind"),
+        message: "this tab edits one object; create others with Create in a list",
+      });
     if (problems.length > 0) throw new InvalidManifestError(problems);
     try {
       const url = `${path}?fieldValidation=Strict${dryRun ? "&dryRun=All" : ""}`;
-      return withoutManagedFields(await (await request(url, { method: "PUT", type: YAML, accept: YAML, body })).text());
+      return withoutManagedFields(
+        await (await request(url, { method: "PUT", type: YAML, accept: YAML, body })).text(),
+      );
     } catch (error) {
       const { code } = error as ApiError;
-      // Map errors to lines only if the editor's text was sent, because a merged text has different line numbers.
+      // Map errors to lines only if the editor's text was sent, because a merged text has different
+      // line numbers.
       throw manifest && body === text && (code === 400 || code === 422)
         ? new InvalidManifestError(problemsOf(manifest, error as ApiError))
         : error;
@@ -165,7 +183,9 @@ export function YamlTab({ kind, object }: TabProps) {
             setPreview(undefined);
           }}
         />
-        {preview !== undefined && baseYaml !== undefined && <DiffView before={baseYaml} after={preview} />}
+        {preview !== undefined && baseYaml !== undefined && (
+          <DiffView before={baseYaml} after={preview} />
+        )}
       </div>
     </section>
   );

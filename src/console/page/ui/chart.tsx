@@ -8,7 +8,12 @@ const HEIGHT = 120;
 const HOUR = 3600;
 const MIN_SPAN = 300;
 
-const formatTime = (time: number) => new Date(time * 1000).toLocaleTimeString([], { hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
+const formatTime = (time: number) =>
+  new Date(time * 1000).toLocaleTimeString([], {
+    hour: "2-digit",
+    minute: "2-digit",
+    hourCycle: "h23",
+  });
 
 interface Props {
   title: string;
@@ -35,7 +40,12 @@ export function Chart({ title, times, values, format }: Props) {
       const colors = getComputedStyle(element.parentElement!);
       const [textColor, line] = [colors.color, getComputedStyle(element).borderTopColor];
       const { color } = getComputedStyle(element);
-      const axis = { stroke: textColor, font: `11px ${colors.fontFamily}`, grid: { stroke: line, width: 1 }, ticks: { show: false } };
+      const axis = {
+        stroke: textColor,
+        font: `11px ${colors.fontFamily}`,
+        grid: { stroke: line, width: 1 },
+        ticks: { show: false },
+      };
       plot.current = new UPlot(
         {
           width: element.clientWidth,
@@ -43,21 +53,41 @@ export function Chart({ title, times, values, format }: Props) {
           legend: { show: false },
           cursor: { y: false, sync: { key: "hour" } },
           scales: {
-            x: { range: (_, first, last) => [Math.max(last - HOUR, Math.min(first, last - MIN_SPAN)), last] },
+            x: {
+              range: (_, first, last) => [
+                Math.max(last - HOUR, Math.min(first, last - MIN_SPAN)),
+                last,
+              ],
+            },
             y: { range: (_, __, max) => [0, max > 0 ? 1.1 * max : 1] },
           },
           axes: [
-            { ...axis, size: 26, grid: { show: false }, values: (_, splits) => splits.map(formatTime) },
+            {
+              ...axis,
+              size: 26,
+              grid: { show: false },
+              values: (_, splits) => splits.map(formatTime),
+            },
             { ...axis, size: 58, values: (_, splits) => splits.map(format) },
           ],
-          series: [{}, { stroke: color, width: 2, fill: color.replace(")", ", 0.12)"), points: { show: false } }],
+          series: [
+            {},
+            {
+              stroke: color,
+              width: 2,
+              fill: color.replace(")", ", 0.12)"),
+              points: { show: false },
+            },
+          ],
         },
         [[...times], [...values]],
         element,
       );
     };
     draw();
-    const observer = new ResizeObserver(() => plot.current?.setSize({ width: element.clientWidth, height: HEIGHT }));
+    const observer = new ResizeObserver(() =>
+      plot.current?.setSize({ width: element.clientWidth, height: HEIGHT }),
+    );
     observer.observe(element);
     darkScheme.addEventListener("change", draw);
     return () => {
@@ -69,13 +99,21 @@ export function Chart({ title, times, values, format }: Props) {
   }, []);
   useEffect(() => plot.current?.setData([[...times], [...values]]), [times, values]);
 
-  const range = samples.length > 0 ? `between ${format(Math.min(...samples))} and ${format(Math.max(...samples))}` : "no data";
+  const range =
+    samples.length > 0
+      ? `between ${format(Math.min(...samples))} and ${format(Math.max(...samples))}`
+      : "no data";
   return (
     <figure>
       <figcaption>
         {title} <strong>{last === undefined ? "" : format(last)}</strong>
       </figcaption>
-      <div ref={box} class="chart" role="img" aria-label={`${title} within the last hour: ${range}`} />
+      <div
+        ref={box}
+        class="chart"
+        role="img"
+        aria-label={`${title} within the last hour: ${range}`}
+      />
     </figure>
   );
 }

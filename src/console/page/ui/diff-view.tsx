@@ -1,7 +1,15 @@
 /** @jsxImportSource preact */
 import { diffLines, hunks } from "../../../platform/diff.ts";
 
-export function DiffView({ before, after, label = "Changes" }: { before: string | undefined; after: string | undefined; label?: string }) {
+export function DiffView({
+  before,
+  after,
+  label = "Changes",
+}: {
+  before: string | undefined;
+  after: string | undefined;
+  label?: string;
+}) {
   const lines = hunks(diffLines(before, after));
   const isSame = lines.every((line) => !line || line.mark === " ");
   return (
@@ -10,7 +18,9 @@ export function DiffView({ before, after, label = "Changes" }: { before: string 
         ? "No changes."
         : lines.map((line) =>
             line ? (
-              <span class={line.mark === "+" ? "added" : line.mark === "-" ? "removed" : undefined}>{`${line.mark} ${line.text}\n`}</span>
+              <span
+                class={line.mark === "+" ? "added" : line.mark === "-" ? "removed" : undefined}
+              >{`${line.mark} ${line.text}\n`}</span>
             ) : (
               "⋯\n"
             ),

@@ -1,12 +1,24 @@
 /** @jsxImportSource preact */
 // CodeMirror, for manifests.
 
-import { autocompletion, type CompletionContext, type CompletionResult, completionKeymap } from "@codemirror/autocomplete";
+import {
+  autocompletion,
+  type CompletionContext,
+  type CompletionResult,
+  completionKeymap,
+} from "@codemirror/autocomplete";
 import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { yaml } from "@codemirror/lang-yaml";
 import { HighlightStyle, indentUnit, syntaxHighlighting } from "@codemirror/language";
 import { Annotation, EditorState, StateEffect, StateField } from "@codemirror/state";
-import { Decoration, type DecorationSet, drawSelection, EditorView, keymap, lineNumbers } from "@codemirror/view";
+import {
+  Decoration,
+  type DecorationSet,
+  drawSelection,
+  EditorView,
+  keymap,
+  lineNumbers,
+} from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { getJson } from "../client/api.ts";
@@ -21,16 +33,36 @@ const highlighting = HighlightStyle.define([
 ]);
 
 const theme = EditorView.theme({
-  "&": { height: "100%", fontSize: "0.87rem", color: "var(--ink)", backgroundColor: "var(--paper)" },
+  "&": {
+    height: "100%",
+    fontSize: "0.87rem",
+    color: "var(--ink)",
+    backgroundColor: "var(--paper)",
+  },
   ".cm-scroller": { fontFamily: "ui-monospace, monospace" },
   ".cm-content": { caretColor: "var(--ink)" },
   ".cm-cursor": { borderLeftColor: "var(--ink)" },
-  ".cm-gutters": { color: "var(--soft)", backgroundColor: "var(--raised)", borderRight: "1px solid var(--line)" },
+  ".cm-gutters": {
+    color: "var(--soft)",
+    backgroundColor: "var(--raised)",
+    borderRight: "1px solid var(--line)",
+  },
   "&.cm-focused": { outline: "none" },
-  "&.cm-focused > .cm-scroller > .cm-selectionLayer .cm-selectionBackground, .cm-selectionBackground": { backgroundColor: "var(--chosen)" },
-  ".cm-tooltip": { color: "var(--ink)", backgroundColor: "var(--raised)", border: "1px solid var(--edge)" },
-  ".cm-tooltip.cm-tooltip-autocomplete > ul > li[aria-selected]": { color: "var(--paper)", backgroundColor: "var(--link)" },
-  ".cm-problem": { backgroundColor: "color-mix(in srgb, var(--bad) 12%, transparent)", boxShadow: "inset 3px 0 var(--bad)" },
+  "&.cm-focused > .cm-scroller > .cm-selectionLayer .cm-selectionBackground, .cm-selectionBackground":
+    { backgroundColor: "var(--chosen)" },
+  ".cm-tooltip": {
+    color: "var(--ink)",
+    backgroundColor: "var(--raised)",
+    border: "1px solid var(--edge)",
+  },
+  ".cm-tooltip.cm-tooltip-autocomplete > ul > li[aria-selected]": {
+    color: "var(--paper)",
+    backgroundColor: "var(--link)",
+  },
+  ".cm-problem": {
+    backgroundColor: "color-mix(in srgb, var(--bad) 12%, transparent)",
+    boxShadow: "inset 3px 0 var(--bad)",
+  },
   ".cm-completionInfo": { maxWidth: "26rem", whiteSpace: "normal" },
 });
 
@@ -42,16 +74,24 @@ const markLines = StateEffect.define<DecorationSet>();
 /** The lines that have a problem. The marks move with the text. */
 const marks = StateField.define<DecorationSet>({
   create: () => Decoration.none,
-  update: (before, { effects, changes }) => effects.find((effect) => effect.is(markLines))?.value ?? before.map(changes),
+  update: (before, { effects, changes }) =>
+    effects.find((effect) => effect.is(markLines))?.value ?? before.map(changes),
   provide: (field) => EditorView.decorations.from(field),
 });
 
 function showProblems(editor: EditorView, problems: readonly Problem[]): void {
   const { doc } = editor.state;
-  const starts = [...new Set(problems.map(({ line }) => doc.line(Math.max(1, Math.min(line, doc.lines))).from))].sort((a, b) => a - b);
-  const lines = Decoration.set(starts.map((start) => Decoration.line({ class: "cm-problem" }).range(start)));
+  const starts = [
+    ...new Set(problems.map(({ line }) => doc.line(Math.max(1, Math.min(line, doc.lines))).from)),
+  ].sort((a, b) => a - b);
+  const lines = Decoration.set(
+    starts.map((start) => Decoration.line({ class: "cm-problem" }).range(start)),
+  );
   editor.dispatch({
-    effects: [markLines.of(lines), ...starts.slice(0, 1).map((start) => EditorView.scrollIntoView(start, { y: "center" }))],
+    effects: [
+      markLines.of(lines),
+      ...starts.slice(0, 1).map((start) => EditorView.scrollIntoView(start, { y: "center" })),
+    ],
   });
 }
 
@@ -81,19 +121,33 @@ async function complete(kind: Kind, context: CompletionContext): Promise<Complet
       label,
       detail: type,
       info: description,
-      apply: position.field === undefined ? `${label}:${type === "object" || type?.endsWith("[]") ? "" : " "}` : label,
+      apply:
+        position.field === undefined
+          ? `${label}:${type === "object" || type?.endsWith("[]") ? "" : " "}`
+          : label,
     })),
   };
 }
 
-/** Returns a change that replaces only the differing range, so that the cursor keeps its position elsewhere. */
+/**
+ * Returns a change that replaces only the differing range, so that the cursor keeps its position
+ * elsewhere.
+ */
 function minimalChange(before: string, after: string) {
   const maxCommon = Math.min(before.length, after.length);
   let from = 0;
   while (from < maxCommon && before[from] === after[from]) from++;
   let commonSuffix = 0;
-  while (commonSuffix < maxCommon - from && before.at(-1 - commonSuffix) === after.at(-1 - commonSuffix)) commonSuffix++;
-  return { from, to: before.length - commonSuffix, insert: after.slice(from, after.length - commonSuffix) };
+  while (
+    commonSuffix < maxCommon - from &&
+    before.at(-1 - commonSuffix) === after.at(-1 - commonSuffix)
+  )
+    commonSuffix++;
+  return {
+    from,
+    to: before.length - commonSuffix,
+    insert: after.slice(from, after.length - commonSuffix),
+  };
 }
 
 interface Props {
@@ -106,7 +160,15 @@ interface Props {
   onChange(value: string): void;
 }
 
-export function Editor({ kind, label, value, readOnly = false, autoFocus, problems, onChange }: Props) {
+export function Editor({
+  kind,
+  label,
+  value,
+  readOnly = false,
+  autoFocus,
+  problems,
+  onChange,
+}: Props) {
   const box = useRef<HTMLDivElement>(null);
   const view = useRef<EditorView>(null);
   const onChangeRef = useRef(onChange);
@@ -128,11 +190,20 @@ export function Editor({ kind, label, value, readOnly = false, autoFocus, proble
           marks,
           autocompletion({ override: [(context) => complete(kind, context)] }),
           // Tab leaves the field, as in the rest of the page.
-          keymap.of([...completionKeymap, ...historyKeymap, ...defaultKeymap.filter(({ key }) => key !== "Mod-Enter")]),
+          keymap.of([
+            ...completionKeymap,
+            ...historyKeymap,
+            ...defaultKeymap.filter(({ key }) => key !== "Mod-Enter"),
+          ]),
           EditorState.readOnly.of(readOnly),
-          EditorView.contentAttributes.of({ "aria-label": label, spellcheck: "false", tabindex: "0" }),
+          EditorView.contentAttributes.of({
+            "aria-label": label,
+            spellcheck: "false",
+            tabindex: "0",
+          }),
           EditorView.updateListener.of(({ docChanged, state, transactions }) => {
-            if (docChanged && !transactions.some((one) => one.annotation(programmatic))) onChangeRef.current(state.doc.toString());
+            if (docChanged && !transactions.some((one) => one.annotation(programmatic)))
+              onChangeRef.current(state.doc.toString());
           }),
         ],
       }),
@@ -146,7 +217,10 @@ export function Editor({ kind, label, value, readOnly = false, autoFocus, proble
   useLayoutEffect(() => {
     const doc = view.current?.state.doc.toString();
     if (doc !== undefined && doc !== value)
-      view.current!.dispatch({ changes: minimalChange(doc, value), annotations: programmatic.of(true) });
+      view.current!.dispatch({
+        changes: minimalChange(doc, value),
+        annotations: programmatic.of(true),
+      });
   }, [value]);
 
   useEffect(() => showProblems(view.current!, problems), [problems]);

@@ -16,7 +16,9 @@ export const newestFirst = (events: readonly core.Event[]): core.Event[] =>
 export function useEvents({ kind, metadata }: KubeObject): LoadResult<core.Event[]> {
   // The kubelet records a node's events with the node's name in place of its UID.
   const fieldSelector =
-    kind === "Node" ? `involvedObject.kind=Node,involvedObject.name=${metadata.name}` : `involvedObject.uid=${metadata.uid}`;
+    kind === "Node"
+      ? `involvedObject.kind=Node,involvedObject.name=${metadata.name}`
+      : `involvedObject.uid=${metadata.uid}`;
   const { value, problem } = useList<core.Event>("events", metadata.namespace, { fieldSelector });
   return { value: value && newestFirst(value), problem };
 }

@@ -8,8 +8,17 @@ import type { LogLine } from "../model/lines.ts";
 /** The colors exclude gray, white and red, which would look like an error. */
 const sourceColors = [4, 5, 6, 3, 2, 12, 13, 14].map((n) => palette[n]!);
 
-export function LogLines({ lines, withSource, withTime }: { lines: readonly LogLine[]; withSource?: boolean; withTime?: boolean }) {
-  // Preact skips a vnode that it has rendered before, so a new line costs little however many there are.
+export function LogLines({
+  lines,
+  withSource,
+  withTime,
+}: {
+  lines: readonly LogLine[];
+  withSource?: boolean;
+  withTime?: boolean;
+}) {
+  // Preact skips a vnode that it has rendered before, so a new line costs little however many there
+  // are.
   const vnodeOf = useMemo(() => {
     const cache = new WeakMap<LogLine, VNode>();
     const colors = new Map<string, string>();
@@ -22,7 +31,9 @@ export function LogLines({ lines, withSource, withTime }: { lines: readonly LogL
       <div key={next++}>
         {withTime && <span class="time">{time.replace(/(\.\d{3})\d*/, "$1")} </span>}
         {withSource && <span style={{ color: colorOf(source) }}>{source} </span>}
-        {spans.map(({ text, style }) => (Object.keys(style).length > 0 ? <span style={{ ...style }}>{text}</span> : text))}
+        {spans.map(({ text, style }) =>
+          Object.keys(style).length > 0 ? <span style={{ ...style }}>{text}</span> : text,
+        )}
       </div>
     );
     return (line: LogLine) => {

@@ -31,7 +31,11 @@ export const Card = ({ title, aside, halfWidth, children }: CardProps) => (
 export type Field = readonly [label: string, value: ComponentChildren];
 
 const hasValue = ([, value]: Field): boolean =>
-  value !== undefined && value !== null && value !== false && value !== "" && !(Array.isArray(value) && value.length === 0);
+  value !== undefined &&
+  value !== null &&
+  value !== false &&
+  value !== "" &&
+  !(Array.isArray(value) && value.length === 0);
 
 /** Fields without a value are left out. */
 export const Fields = ({ of }: { of: readonly Field[] }) => (
@@ -58,7 +62,11 @@ export const chips = (items: readonly string[] = []): ComponentChildren[] =>
 
 /** "app=web" for each entry of a map. */
 export const keyValueChips = (map: object | undefined): ComponentChildren[] =>
-  chips(Object.entries(map ?? {}).map(([name, value]) => `${name}=${typeof value === "object" ? stringifyJson(value) : value}`));
+  chips(
+    Object.entries(map ?? {}).map(
+      ([name, value]) => `${name}=${typeof value === "object" ? stringifyJson(value) : value}`,
+    ),
+  );
 
 export const timeAgo = (time: string | undefined): ComponentChildren =>
   time && (
@@ -109,16 +117,22 @@ export function Table({ label, columns, rows, empty = "None." }: TableProps) {
 }
 
 /** A table in its own card. A table without rows is omitted unless `empty` is set. */
-export const TableCard = ({ title, aside, ...table }: Omit<TableProps, "label"> & { title: string; aside?: ComponentChildren }) =>
+export const TableCard = ({
+  title,
+  aside,
+  ...table
+}: Omit<TableProps, "label"> & { title: string; aside?: ComponentChildren }) =>
   table.rows.length === 0 && !table.empty ? null : (
     <Card title={title} aside={aside}>
       <Table label={title} {...table} />
     </Card>
   );
 
-export const Badge = ({ of }: { of: Health | undefined }) => (of ? <span class={`badge ${of.tone ?? ""}`}>{of.label}</span> : null);
+export const Badge = ({ of }: { of: Health | undefined }) =>
+  of ? <span class={`badge ${of.tone ?? ""}`}>{of.label}</span> : null;
 
-export const Alert = ({ of }: { of: { message: string } | undefined }) => (of ? <p role="alert">{of.message}</p> : null);
+export const Alert = ({ of }: { of: { message: string } | undefined }) =>
+  of ? <p role="alert">{of.message}</p> : null;
 
 interface ObjectLinkProps {
   to: Reference;
@@ -128,10 +142,14 @@ interface ObjectLinkProps {
   withKind?: boolean;
 }
 
-/** Renders a link to an object, or its name as plain text if the cluster does not serve the kind. */
+/**
+ * Renders a link to an object, or its name as plain text if the cluster does not serve the kind.
+ */
 export function ObjectLink({ to, namespace, tab, withKind }: ObjectLinkProps) {
   const kind = kindOf(useKinds(), to);
-  const href = kind && linkTo(kind.id, kind.namespaced ? (to.namespace ?? namespace) : undefined, to.name, tab);
+  const href =
+    kind &&
+    linkTo(kind.id, kind.namespaced ? (to.namespace ?? namespace) : undefined, to.name, tab);
   return (
     <>
       {withKind && <small>{kind?.kind ?? to.kind} </small>}
@@ -141,10 +159,16 @@ export function ObjectLink({ to, namespace, tab, withKind }: ObjectLinkProps) {
 }
 
 /** A link to an object of a built-in kind, if there is a name. */
-export const objectLink = (kind: string, name: string | undefined, namespace?: string): ComponentChildren =>
-  name && <ObjectLink to={{ kind, name, namespace }} />;
+export const objectLink = (
+  kind: string,
+  name: string | undefined,
+  namespace?: string,
+): ComponentChildren => name && <ObjectLink to={{ kind, name, namespace }} />;
 
-/** A link to an application. Never link through the API server's proxy: the application would share the console's origin. */
+/**
+ * A link to an application. Never link through the API server's proxy: the application would share
+ * the console's origin.
+ */
 export const ExternalLink = ({ href, children }: { href: string; children: ComponentChildren }) => (
   <a href={href} target="_blank" rel="noreferrer">
     {children}
@@ -155,7 +179,11 @@ export function Meter({ used, of, label }: { used: number; of: number; label: st
   const percent = of > 0 ? Math.round((100 * used) / of) : 0;
   const share = Math.min(100, percent);
   return (
-    <span class={`meter ${percent >= 90 ? "bad" : percent >= 75 ? "busy" : ""}`} role="img" aria-label={`${label}: ${percent}%`}>
+    <span
+      class={`meter ${percent >= 90 ? "bad" : percent >= 75 ? "busy" : ""}`}
+      role="img"
+      aria-label={`${label}: ${percent}%`}
+    >
       <span style={{ width: `${share}%` }} />
     </span>
   );

@@ -1,6 +1,7 @@
 // The state of every view is in the URL:
 //   #/?namespace=default                        the overview
-//   #/pods?namespace=default&filter=web&sort=-CPU   a list; omit the namespace to list all namespaces
+//   #/pods?namespace=default&filter=web&sort=-CPU   a list; omit the namespace to list all
+//                                                   namespaces
 //   #/deployments.apps/default/web/logs?filter=500  an object; "-" stands for no namespace
 import { createContext } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
@@ -26,12 +27,23 @@ function decoded(part: string): string {
 function parse(hash: string): Route {
   const [path = "", query = ""] = hash.replace(/^#\/?/, "").split("?");
   const [kind, namespace, name, tab = "summary"] = path.split("/").map(decoded);
-  return { kind: kind || undefined, namespace: namespace === "-" ? undefined : namespace, name, tab, query: new URLSearchParams(query) };
+  return {
+    kind: kind || undefined,
+    namespace: namespace === "-" ? undefined : namespace,
+    name,
+    tab,
+    query: new URLSearchParams(query),
+  };
 }
 
 /** Appends a query string to a path. Parameters with empty values are omitted. */
-export function withQuery(path: string, query: Readonly<Record<string, string | undefined>>): string {
-  const params = Object.entries(query).filter((entry): entry is [string, string] => Boolean(entry[1]));
+export function withQuery(
+  path: string,
+  query: Readonly<Record<string, string | undefined>>,
+): string {
+  const params = Object.entries(query).filter((entry): entry is [string, string] =>
+    Boolean(entry[1]),
+  );
   return params.length > 0 ? `${path}?${new URLSearchParams(params)}` : path;
 }
 
@@ -70,6 +82,9 @@ export function saveListSettings(kind: Kind, settings: { filter: string; sort: s
 
 /** The URL of a kind's list, with the filter and order that it last had in this tab. */
 export function listLink(kind: Kind, namespace: string): string {
-  const settings = JSON.parse(sessionStorage.getItem(listKey(kind)) ?? "{}") as Record<string, string>;
+  const settings = JSON.parse(sessionStorage.getItem(listKey(kind)) ?? "{}") as Record<
+    string,
+    string
+  >;
   return withQuery(`#/${kind.id}`, { namespace: kind.namespaced ? namespace : "", ...settings });
 }

@@ -1,5 +1,6 @@
 /** @jsxImportSource preact */
-// A timeline of object changes, newest first. This module is loaded lazily, because it imports the YAML encoder.
+// A timeline of object changes, newest first. This module is loaded lazily, because it imports the
+// YAML encoder.
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { parseJson } from "../../../api/codec/exact.ts";
@@ -19,24 +20,57 @@ const INITIALLY_OPEN = 3;
 
 const tones = { CREATED: "good", UPDATED: "", DELETED: "bad" } as const;
 
-const yaml = (json: string | undefined): string | undefined => json && encodeYaml(parseJson(json)).trimEnd();
+const yaml = (json: string | undefined): string | undefined =>
+  json && encodeYaml(parseJson(json)).trimEnd();
 const dateOf = (time: string | undefined): Date => new Date(Number(time));
 
 function Diff({ change: { resource, namespace, name, revision } }: { change: ChangeJson }) {
-  const query = { resource, namespace, name, withObjects: true, continue: String(BigInt(revision) + 1n) };
-  const { value, problem } = usePolled((signal) => listChanges(query, 1, signal), [revision], NEVER);
+  const query = {
+    resource,
+    namespace,
+    name,
+    withObjects: true,
+    continue: String(BigInt(revision) + 1n),
+  };
+  const { value, problem } = usePolled(
+    (signal) => listChanges(query, 1, signal),
+    [revision],
+    NEVER,
+  );
   const [change] = value?.changes ?? [];
   if (!value) return <Alert of={problem} />;
-  if (change?.revision !== revision) return <p role="alert">The history no longer has this change.</p>;
+  if (change?.revision !== revision)
+    return <p role="alert">The history no longer has this change.</p>;
   return change.problem ? (
     <p role="alert">{change.problem}</p>
   ) : (
-    <DiffView label={`${resource}/${name} at revision ${revision}`} before={yaml(change.before)} after={yaml(change.after)} />
+    <DiffView
+      label={`${resource}/${name} at revision ${revision}`}
+      before={yaml(change.before)}
+      after={yaml(change.after)}
+    />
   );
 }
 
-function Entry({ change, isSingleObject, isOpen }: { change: ChangeJson; isSingleObject: boolean; isOpen: boolean }) {
-  const { type, resource, namespace, name, user = "an unknown user", impersonator, manager, fields = [] } = change;
+function Entry({
+  change,
+  isSingleObject,
+  isOpen,
+}: {
+  change: ChangeJson;
+  isSingleObject: boolean;
+  isOpen: boolean;
+}) {
+  const {
+    type,
+    resource,
+    namespace,
+    name,
+    user = "an unknown user",
+    impersonator,
+    manager,
+    fields = [],
+  } = change;
   const [open, setOpen] = useState(isOpen);
   const time = dateOf(change.time);
   return (
@@ -47,7 +81,9 @@ function Entry({ change, isSingleObject, isOpen }: { change: ChangeJson; isSingl
         </time>
         <span class={`badge ${tones[type]}`}>{type.toLowerCase()}</span>
         {!isSingleObject && (
-          <a href={linkTo(resource, namespace, name, "history")}>{[resource, namespace, name].filter(Boolean).join(" / ")}</a>
+          <a href={linkTo(resource, namespace, name, "history")}>
+            {[resource, namespace, name].filter(Boolean).join(" / ")}
+          </a>
         )}
         <span>by {impersonator ? `${impersonator} as ${user}` : user}</span>
         <span class="aside">
@@ -76,7 +112,11 @@ function UserField({ by, users }: { by: string; users: Iterable<string> }) {
   return (
     <label class="field">
       Changed by
-      <select name="by" value={by} onChange={(event) => setQuery({ by: event.currentTarget.value })}>
+      <select
+        name="by"
+        value={by}
+        onChange={(event) => setQuery({ by: event.currentTarget.value })}
+      >
         <option value={PEOPLE}>People</option>
         <option value={EVERYONE}>People and controllers</option>
         {[...names].sort().map((name) => (
@@ -90,7 +130,13 @@ function UserField({ by, users }: { by: string; users: Iterable<string> }) {
 }
 
 /** @param children additional filter controls */
-export function Timeline({ query, children }: { query: ChangesQuery; children?: ComponentChildren }) {
+export function Timeline({
+  query,
+  children,
+}: {
+  query: ChangesQuery;
+  children?: ComponentChildren;
+}) {
   const [limit, setLimit] = useState(PAGE_SIZE);
   const isSingleObject = query.name !== undefined;
   // Many objects, such as pods, are changed only by controllers.

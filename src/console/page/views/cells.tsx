@@ -24,8 +24,11 @@ function timestampOf({ name }: Column, row: Row, i: number): number | undefined 
 /** Returns the sort key function of a duration or age column, and undefined for other columns. */
 export function timeSortKey(column: Column, i: number): ((row: Row) => number) | undefined {
   // Rows without a value sort last.
-  if (column.name === "Duration") return (row) => parseDuration(String(row.cells[i])) ?? Number.POSITIVE_INFINITY;
-  return ageColumns.includes(column.name) ? (row) => -(timestampOf(column, row, i) ?? Number.NEGATIVE_INFINITY) : undefined;
+  if (column.name === "Duration")
+    return (row) => parseDuration(String(row.cells[i])) ?? Number.POSITIVE_INFINITY;
+  return ageColumns.includes(column.name)
+    ? (row) => -(timestampOf(column, row, i) ?? Number.NEGATIVE_INFINITY)
+    : undefined;
 }
 
 /** Returns a cell's text, with an age recomputed for `now`. */
@@ -45,22 +48,42 @@ export interface RowsProps {
   now: number;
 }
 
-/** Matches status columns. Only their cells are colored, so that a namespace named "failover" is not shown as a failure. */
+/**
+ * Matches status columns. Only their cells are colored, so that a namespace named "failover" is not
+ * shown as a failure.
+ */
 const stateColumn = /^(Status|State|Phase|Condition|Ready|Health|Available)$/i;
 
-export function cellTone(kind: Kind, columns: readonly Column[], row: Row, i: number, now: number): Tone {
+export function cellTone(
+  kind: Kind,
+  columns: readonly Column[],
+  row: Row,
+  i: number,
+  now: number,
+): Tone {
   const { name, type } = columns[i]!;
   if (type !== "string" || !stateColumn.test(name)) return undefined;
-  const cell = (columnName: string) => String(row.cells[columns.findIndex((column) => column.name === columnName)]);
+  const cell = (columnName: string) =>
+    String(row.cells[columns.findIndex((column) => column.name === columnName)]);
   if (kind.id === "pods")
-    return name === "Status" ? podRowTone(cell("Ready"), cell("Status"), cell("Restarts"), now - row.receivedAt) : undefined;
+    return name === "Status"
+      ? podRowTone(cell("Ready"), cell("Status"), cell("Restarts"), now - row.receivedAt)
+      : undefined;
   return toneOf(row.cells[i]);
 }
 
-export const sortOrder = ({ column, descending }: Sorting, i: number): "ascending" | "descending" | undefined =>
+export const sortOrder = (
+  { column, descending }: Sorting,
+  i: number,
+): "ascending" | "descending" | undefined =>
   column !== i ? undefined : descending ? "descending" : "ascending";
 
-export const SortButton = ({ column, i, sorting, sort }: { column: Column; i: number } & Pick<RowsProps, "sorting" | "sort">) => (
+export const SortButton = ({
+  column,
+  i,
+  sorting,
+  sort,
+}: { column: Column; i: number } & Pick<RowsProps, "sorting" | "sort">) => (
   <button
     type="button"
     class="sort"

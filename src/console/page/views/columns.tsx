@@ -7,12 +7,18 @@ import type { Kind } from "../model/kind.ts";
 const keyOf = (kind: Kind) => `kubun-columns ${kind.id}`;
 
 /** Returns the names of a kind's visible columns, and a setter that saves them in localStorage. */
-export function useColumns(kind: Kind, columns: readonly Column[]): [ReadonlySet<string>, (names: ReadonlySet<string>) => void] {
+export function useColumns(
+  kind: Kind,
+  columns: readonly Column[],
+): [ReadonlySet<string>, (names: ReadonlySet<string>) => void] {
   const [saved, setSaved] = useState(() => localStorage.getItem(keyOf(kind)));
   const shown = useMemo(() => {
     const defaults = columns.filter(({ priority }) => priority === 0).map(({ name }) => name);
     // The first column is always visible, because it links to the object.
-    return new Set([...columns.slice(0, 1).map(({ name }) => name), ...(saved ? (JSON.parse(saved) as string[]) : defaults)]);
+    return new Set([
+      ...columns.slice(0, 1).map(({ name }) => name),
+      ...(saved ? (JSON.parse(saved) as string[]) : defaults),
+    ]);
   }, [columns, saved]);
   const choose = (names: ReadonlySet<string>) => {
     const value = JSON.stringify([...names]);
@@ -32,7 +38,13 @@ export function ColumnPicker({
   onChange(names: ReadonlySet<string>): void;
 }) {
   const change = (name: string, on: boolean) =>
-    onChange(new Set(columns.map((column) => column.name).filter((n) => (n === name ? on : visibleColumns.has(n)))));
+    onChange(
+      new Set(
+        columns
+          .map((column) => column.name)
+          .filter((n) => (n === name ? on : visibleColumns.has(n))),
+      ),
+    );
   return (
     <details class="choice">
       <summary class="button">Columns</summary>
@@ -40,7 +52,11 @@ export function ColumnPicker({
         <legend>Visible columns</legend>
         {columns.slice(1).map(({ name, description }) => (
           <label key={name} title={description}>
-            <input type="checkbox" checked={visibleColumns.has(name)} onChange={(event) => change(name, event.currentTarget.checked)} />{" "}
+            <input
+              type="checkbox"
+              checked={visibleColumns.has(name)}
+              onChange={(event) => change(name, event.currentTarget.checked)}
+            />{" "}
             {name}
           </label>
         ))}

@@ -16,12 +16,18 @@ function Cell({ column, row, i, now }: { column: Column; row: Row; i: number; no
     return <ObjectLink to={{ kind, name: name.join("/") }} namespace={row.namespace} withKind />;
   }
   if (i === 0) return <a href={linkTo("events", row.namespace, row.name)}>{text}</a>;
-  return column.name === "Type" ? <span class={text === "Warning" ? "badge bad" : "badge"}>{text}</span> : text;
+  return column.name === "Type" ? (
+    <span class={text === "Warning" ? "badge bad" : "badge"}>{text}</span>
+  ) : (
+    text
+  );
 }
 
 export function EventRows({ columns, visibleColumns, rows, sorting, sort, now }: RowsProps) {
   const [limit, setLimit] = useState(PAGE_SIZE);
-  const shown = columns.map((column, i) => ({ column, i })).filter(({ column }) => visibleColumns.has(column.name));
+  const shown = columns
+    .map((column, i) => ({ column, i }))
+    .filter(({ column }) => visibleColumns.has(column.name));
   return (
     <div class="card">
       <ScrollArea label="Table of events">

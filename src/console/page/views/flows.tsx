@@ -1,6 +1,12 @@
 /** @jsxImportSource preact */
 // The connections of pods, with the verdicts of network policies.
-import { endpointText, flowLogWarnings, portText, reasonText, stagedText } from "../../../client/flow-text.ts";
+import {
+  endpointText,
+  flowLogWarnings,
+  portText,
+  reasonText,
+  stagedText,
+} from "../../../client/flow-text.ts";
 import type { FlowEnd, ListFlowsResponse } from "../../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
 import { request } from "../client/api.ts";
 import { usePolled } from "../client/objects.ts";
@@ -19,30 +25,54 @@ const filters: Readonly<Record<string, string>> = {
   STAGED: "Reversed by staged policies",
 };
 
-async function listFlows(params: object, signal: AbortSignal): Promise<ProtoJson<ListFlowsResponse>> {
+async function listFlows(
+  params: object,
+  signal: AbortSignal,
+): Promise<ProtoJson<ListFlowsResponse>> {
   const body = JSON.stringify({ ...params, limit: MAX_ROWS });
-  const response = await request("/kubun.cluster.v1.FlowLogs/ListFlows", { method: "POST", type: "application/json", body, signal });
+  const response = await request("/kubun.cluster.v1.FlowLogs/ListFlows", {
+    method: "POST",
+    type: "application/json",
+    body,
+    signal,
+  });
   return response.json() as Promise<ProtoJson<ListFlowsResponse>>;
 }
 
 const renderEndpoint = (of: ProtoJson<FlowEnd> = {}) =>
-  String(of.kind) === "POD" ? <a href={linkTo("pods", of.namespace, of.name)}>{endpointText(of)}</a> : endpointText(of);
+  String(of.kind) === "POD" ? (
+    <a href={linkTo("pods", of.namespace, of.name)}>{endpointText(of)}</a>
+  ) : (
+    endpointText(of)
+  );
 
 export function Flows({ query }: { query: URLSearchParams }) {
   const namespace = useNamespace();
   const verdict = Object.keys(filters).find((key) => key === query.get("verdict")) ?? "";
   const name = query.get("name") ?? "";
   const params = { namespace, name, verdict: verdict || undefined };
-  const { value, problem } = usePolled((signal) => listFlows(params, signal), [namespace, name, verdict], POLL_INTERVAL_MS);
+  const { value, problem } = usePolled(
+    (signal) => listFlows(params, signal),
+    [namespace, name, verdict],
+    POLL_INTERVAL_MS,
+  );
   const { flows = [], nodes = [] } = value ?? {};
   return (
     <section class="view" aria-labelledby="title">
       <h1 id="title">Flows</h1>
-      <p class="soft">The latest {MAX_ROWS} flows of pods. Nodes record from the first request for flows until an hour after the last.</p>
+      <p class="soft">
+        The latest {MAX_ROWS} flows of pods. Nodes record from the first request for flows until an
+        hour after the last.
+      </p>
       <div class="card form">
         <label class="field">
           Pod, workload or IP
-          <input type="text" spellcheck={false} defaultValue={name} onChange={(e) => setQuery({ name: e.currentTarget.value.trim() })} />
+          <input
+            type="text"
+            spellcheck={false}
+            defaultValue={name}
+            onChange={(e) => setQuery({ name: e.currentTarget.value.trim() })}
+          />
         </label>
         <label class="field">
           Verdict
@@ -71,8 +101,17 @@ export function Flows({ query }: { query: URLSearchParams }) {
               renderEndpoint(flow.destination),
               portText(flow),
               String(flow.connections),
-              <Badge of={flow.verdict?.allowed ? { label: "Allowed", tone: "good" } : { label: "Denied", tone: "bad" }} />,
-              [reasonText(flow.verdict), flow.staged && <div class="soft">Staged policies {stagedText(flow.staged)}</div>],
+              <Badge
+                of={
+                  flow.verdict?.allowed
+                    ? { label: "Allowed", tone: "good" }
+                    : { label: "Denied", tone: "bad" }
+                }
+              />,
+              [
+                reasonText(flow.verdict),
+                flow.staged && <div class="soft">Staged policies {stagedText(flow.staged)}</div>,
+              ],
             ])}
           />
         </div>

@@ -19,11 +19,17 @@ export function HistoryView() {
       <Timeline query={{ namespace, resource }}>
         <label class="field">
           Kind
-          <select name="kind" value={resource} onChange={(event) => setQuery({ kind: event.currentTarget.value })}>
+          <select
+            name="kind"
+            value={resource}
+            onChange={(event) => setQuery({ kind: event.currentTarget.value })}
+          >
             <option value="">All kinds</option>
             {kinds.map(({ id, kind, group }) => (
               <option key={id} value={id}>
-                {kinds.some((other) => other.kind === kind && other.id !== id) ? `${kind} (${group || "core"})` : kind}
+                {kinds.some((other) => other.kind === kind && other.id !== id)
+                  ? `${kind} (${group || "core"})`
+                  : kind}
               </option>
             ))}
           </select>
@@ -33,7 +39,16 @@ export function HistoryView() {
   );
 }
 
-/** The change history of one object. It takes a name rather than the object, so that it also works for deleted objects. */
-export const ObjectHistory = ({ kind, namespace, name }: { kind: Kind; namespace: string | undefined; name: string }) => (
-  <Timeline query={{ resource: kind.id, namespace, name }} />
-);
+/**
+ * The change history of one object. It takes a name rather than the object, so that it also works
+ * for deleted objects.
+ */
+export const ObjectHistory = ({
+  kind,
+  namespace,
+  name,
+}: {
+  kind: Kind;
+  namespace: string | undefined;
+  name: string;
+}) => <Timeline query={{ resource: kind.id, namespace, name }} />;

@@ -29,19 +29,31 @@ const metrics: readonly Metric[] = [
   { title: "Pods", field: "pods", format: numberFormatter(0) },
   { title: "API requests per second", field: "requests", format: numberFormatter(1) },
   { title: "API latency (mean)", field: "requestLatency", format: numberFormatter(1, " ms") },
-  { title: "etcd read latency", field: "storeLatency", format: numberFormatter(1, " ms"), isOptional: true },
+  {
+    title: "etcd read latency",
+    field: "storeLatency",
+    format: numberFormatter(1, " ms"),
+    isOptional: true,
+  },
 ];
 
 export function LastHour() {
-  const { value, problem } = usePolled((signal) => callCluster("History", {}, signal), [], POLL_INTERVAL_MS);
+  const { value, problem } = usePolled(
+    (signal) => callCluster("History", {}, signal),
+    [],
+    POLL_INTERVAL_MS,
+  );
   const samples = value?.samples ?? [];
   const last = samples.at(-1)?.time;
-  // The lines are memoized, because the page polls more often than the server samples (twice a minute).
+  // The lines are memoized, because the page polls more often than the server samples (twice a
+  // minute).
   const lines = useMemo(
     () => ({
       times: samples.map(({ time }) => Number(time) / 1000),
       values: metrics.map(({ field, isOptional }) =>
-        samples.map((sample) => (sample[field] === undefined ? (isOptional ? null : 0) : Number(sample[field]))),
+        samples.map((sample) =>
+          sample[field] === undefined ? (isOptional ? null : 0) : Number(sample[field]),
+        ),
       ),
     }),
     [last],
@@ -59,7 +71,13 @@ export function LastHour() {
             ({ title, format }, i) =>
               // Simulated nodes report no usage.
               lines.values[i]!.some((value) => value !== null) && (
-                <Chart key={title} title={title} times={lines.times} values={lines.values[i]!} format={format} />
+                <Chart
+                  key={title}
+                  title={title}
+                  times={lines.times}
+                  values={lines.values[i]!}
+                  format={format}
+                />
               ),
           )}
         </div>

@@ -1,7 +1,10 @@
 /** @jsxImportSource preact */
 // The network map: nodes, how packets get from one to another, and what runs on each.
 import { useState } from "preact/hooks";
-import type { TopologyResponse, TopologyResponse_Node } from "../../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
+import type {
+  TopologyResponse,
+  TopologyResponse_Node,
+} from "../../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { type ApiError, request } from "../client/api.ts";
 import { useKinds } from "../client/discover.ts";
 import { usePolled } from "../client/objects.ts";
@@ -22,13 +25,24 @@ const [WIDTH, HEIGHT] = [720, 360];
 
 const isHealthy = ({ ready, networkProblem }: Node) => ready === true && !networkProblem;
 
-/** Returns the state of the link between two nodes. If either reports a BGP session with the other, that session decides. */
+/**
+ * Returns the state of the link between two nodes. If either reports a BGP session with the other,
+ * that session decides.
+ */
 function linkOf(a: Node, b: Node): { tone: "good" | "busy" | "bad"; title: string } {
-  const session = [a, b].flatMap((node, i) => (node.peers ?? []).filter(({ ip }) => [b, a][i]!.addresses?.includes(ip ?? ""))).at(0);
+  const session = [a, b]
+    .flatMap((node, i) =>
+      (node.peers ?? []).filter(({ ip }) => [b, a][i]!.addresses?.includes(ip ?? "")),
+    )
+    .at(0);
   const title = `${a.name} – ${b.name}: ${a.network}`;
-  if (!isHealthy(a) || !isHealthy(b)) return { tone: "bad", title: `${title}, ${isHealthy(a) ? b.name : a.name} is not ready` };
+  if (!isHealthy(a) || !isHealthy(b))
+    return { tone: "bad", title: `${title}, ${isHealthy(a) ? b.name : a.name} is not ready` };
   if (!session) return { tone: "good", title };
-  return { tone: session.state === "Established" ? "good" : "bad", title: `${title}, BGP ${session.state}` };
+  return {
+    tone: session.state === "Established" ? "good" : "bad",
+    title: `${title}, BGP ${session.state}`,
+  };
 }
 
 function Diagram({ nodes }: { nodes: readonly Node[] }) {
@@ -41,7 +55,9 @@ function Diagram({ nodes }: { nodes: readonly Node[] }) {
     };
   });
   const links = nodes.flatMap((a, i) =>
-    nodes.slice(i + 1).map((b, j) => ({ ...linkOf(a, b), from: positions[i]!, to: positions[i + 1 + j]! })),
+    nodes
+      .slice(i + 1)
+      .map((b, j) => ({ ...linkOf(a, b), from: positions[i]!, to: positions[i + 1 + j]! })),
   );
   return (
     <svg
@@ -69,7 +85,17 @@ function Diagram({ nodes }: { nodes: readonly Node[] }) {
 }
 
 function Card({ node }: { node: Node }) {
-  const { name = "", network, addresses = [], podCidrs = [], tunnelAddress, networkProblem, pressures = [], peers = [], pods = [] } = node;
+  const {
+    name = "",
+    network,
+    addresses = [],
+    podCidrs = [],
+    tunnelAddress,
+    networkProblem,
+    pressures = [],
+    peers = [],
+    pods = [],
+  } = node;
   return (
     <li class="card">
       <div class="card-head">
@@ -78,7 +104,9 @@ function Card({ node }: { node: Node }) {
         </h2>
         <Badge
           of={{
-            label: node.ready ? [networkProblem, ...pressures].filter(Boolean).join(", ") || "Ready" : "NotReady",
+            label: node.ready
+              ? [networkProblem, ...pressures].filter(Boolean).join(", ") || "Ready"
+              : "NotReady",
             tone: isHealthy(node) ? "good" : "bad",
           }}
         />
@@ -99,7 +127,12 @@ function Card({ node }: { node: Node }) {
             <dd>
               {peers.map(({ ip, type, state, since }) => (
                 <span key={ip} class={`pair ${state === "Established" ? "good" : "bad"}`}>
-                  {ip} {state} <small>{[type, since && `for ${formatAge(Date.parse(since))}`].filter(Boolean).join(", ")}</small>
+                  {ip} {state}{" "}
+                  <small>
+                    {[type, since && `for ${formatAge(Date.parse(since))}`]
+                      .filter(Boolean)
+                      .join(", ")}
+                  </small>
                 </span>
               ))}
             </dd>
@@ -112,7 +145,9 @@ function Card({ node }: { node: Node }) {
             <a href={linkTo("pods", namespace, pod)} title={ips.join(", ")}>
               {pod}
             </a>{" "}
-            <small class={phase === "Running" ? undefined : toneOf(phase)}>{phase === "Running" ? ips[0] : phase}</small>
+            <small class={phase === "Running" ? undefined : toneOf(phase)}>
+              {phase === "Running" ? ips[0] : phase}
+            </small>
           </li>
         ))}
         {pods.length > MAX_LISTED && <li>and {pods.length - MAX_LISTED} more</li>}
@@ -122,7 +157,11 @@ function Card({ node }: { node: Node }) {
 }
 
 export function Network() {
-  const { value, problem } = usePolled((signal) => callCluster("Topology", {}, signal), [], POLL_INTERVAL_MS);
+  const { value, problem } = usePolled(
+    (signal) => callCluster("Topology", {}, signal),
+    [],
+    POLL_INTERVAL_MS,
+  );
   const { nodes = [], pending = [] }: ProtoJson<TopologyResponse> = value ?? {};
   return (
     <div class="view">
@@ -160,7 +199,9 @@ export function Network() {
 function ShowSessionsButton({ nodes }: { nodes: readonly Node[] }) {
   const [failure, setFailure] = useState<string>();
   const kind = useKinds().find(({ id }) => id === "caliconodestatuses.projectcalico.org");
-  const unreported = nodes.filter(({ network, peers }) => network?.startsWith("calico") && !peers?.length);
+  const unreported = nodes.filter(
+    ({ network, peers }) => network?.startsWith("calico") && !peers?.length,
+  );
   if (!kind || unreported.length === 0 || nodes.length < 2) return null;
   const create = (node = "") =>
     request(pathOf(kind), {
@@ -176,7 +217,10 @@ function ShowSessionsButton({ nodes }: { nodes: readonly Node[] }) {
       // A conflict means that the CalicoNodeStatus already exists.
       if (error.code !== 409) throw error;
     });
-  const submit = () => Promise.all(unreported.map(({ name }) => create(name))).catch((error: ApiError) => setFailure(error.message));
+  const submit = () =>
+    Promise.all(unreported.map(({ name }) => create(name))).catch((error: ApiError) =>
+      setFailure(error.message),
+    );
   return (
     <>
       <button

@@ -22,7 +22,15 @@ ${namespaced ? `  namespace: ${namespace}\n` : ""}  name: `;
 const emptyOutcome: CreateResult = { created: [], problems: [] };
 
 /** @param template the initial YAML, in place of an empty object of the kind */
-export function CreateView({ kind, namespace, template }: { kind: Kind; namespace: string; template?: string }) {
+export function CreateView({
+  kind,
+  namespace,
+  template,
+}: {
+  kind: Kind;
+  namespace: string;
+  template?: string;
+}) {
   const kinds = useKinds();
   const [targetNamespace, setTargetNamespace] = useState(namespace || "default");
   const draftKey = `new ${kind.id}`;
@@ -36,7 +44,10 @@ export function CreateView({ kind, namespace, template }: { kind: Kind; namespac
   const edit = (value: string) => {
     setText(value);
     setState((before) => (before === "checked" ? undefined : before));
-    drafts.put(draftKey, value.trim() ? { title: `New ${kind.kind}`, link: location.hash, text: value } : undefined);
+    drafts.put(
+      draftKey,
+      value.trim() ? { title: `New ${kind.kind}`, link: location.hash, text: value } : undefined,
+    );
   };
   const discard = () => {
     drafts.put(draftKey, undefined);
@@ -47,7 +58,9 @@ export function CreateView({ kind, namespace, template }: { kind: Kind; namespac
     setLastVerb(verb);
     setState("running");
     const outcome = await import("../client/create.ts")
-      .then(({ createAll }) => createAll(text, { kinds, namespace: targetNamespace, verb, dryRun, created }))
+      .then(({ createAll }) =>
+        createAll(text, { kinds, namespace: targetNamespace, verb, dryRun, created }),
+      )
       .catch(({ message }: Error): CreateResult => ({ created, problems: [{ line: 1, message }] }));
     setOutcome(outcome);
     setState(dryRun && outcome.problems.length === 0 ? "checked" : undefined);
@@ -68,7 +81,9 @@ export function CreateView({ kind, namespace, template }: { kind: Kind; namespac
               value={targetNamespace}
               spellcheck={false}
               onChange={({ currentTarget: { value } }) => {
-                (hasDraft ? edit : setText)(text.replace(`\n  namespace: ${targetNamespace}\n`, `\n  namespace: ${value}\n`));
+                (hasDraft ? edit : setText)(
+                  text.replace(`\n  namespace: ${targetNamespace}\n`, `\n  namespace: ${value}\n`),
+                );
                 setTargetNamespace(value);
               }}
             />
@@ -78,10 +93,18 @@ export function CreateView({ kind, namespace, template }: { kind: Kind; namespac
           <button type="button" disabled={!hasDraft} onClick={discard}>
             Discard
           </button>
-          <button type="button" disabled={state === "running"} onClick={() => submit("apply", true)}>
+          <button
+            type="button"
+            disabled={state === "running"}
+            onClick={() => submit("apply", true)}
+          >
             Dry run
           </button>
-          <button type="button" disabled={state === "running"} onClick={() => submit("create", false)}>
+          <button
+            type="button"
+            disabled={state === "running"}
+            onClick={() => submit("create", false)}
+          >
             Create
           </button>
           <button
@@ -101,14 +124,22 @@ export function CreateView({ kind, namespace, template }: { kind: Kind; namespac
           {lastVerb === "apply" ? "Applied" : "Created"}{" "}
           {created.map((one, i) => [
             i > 0 && ", ",
-            <a href={linkTo(one.kind.id, one.namespace, one.name)}>{`${one.kind.kind} ${one.name}`}</a>,
+            <a
+              href={linkTo(one.kind.id, one.namespace, one.name)}
+            >{`${one.kind.kind} ${one.name}`}</a>,
           ])}
           .
         </p>
       )}
       <Problems of={problems} />
       <div class="halves">
-        <Editor kind={kind} label="The objects as YAML" value={text} problems={problems} onChange={edit} />
+        <Editor
+          kind={kind}
+          label="The objects as YAML"
+          value={text}
+          problems={problems}
+          onChange={edit}
+        />
       </div>
     </section>
   );

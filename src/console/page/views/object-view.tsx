@@ -26,7 +26,9 @@ import { ObjectHistory } from "./history.tsx";
 interface Tab {
   id: string;
   title: string;
-  /** The tab's content. Absent for the History tab, which is shown even if the object is deleted. */
+  /**
+   * The tab's content. Absent for the History tab, which is shown even if the object is deleted.
+   */
   Body?: FunctionComponent<TabProps<never>>;
   /** The kinds that have this tab; by default, all. */
   kinds?: readonly string[];
@@ -35,7 +37,13 @@ interface Tab {
 
 const tabs: readonly Tab[] = [
   { id: "summary", title: "Summary", Body: SummaryTab },
-  { id: "logs", title: "Logs", Body: PodLogsTab, kinds: ["pods"], permission: { verb: "get", subresource: "log" } },
+  {
+    id: "logs",
+    title: "Logs",
+    Body: PodLogsTab,
+    kinds: ["pods"],
+    permission: { verb: "get", subresource: "log" },
+  },
   {
     id: "logs",
     title: "Logs",
@@ -56,18 +64,36 @@ const tabs: readonly Tab[] = [
   { id: "yaml", title: "YAML", Body: YamlTab },
 ];
 
-/** Links to the object's list: across all namespaces if the user chose that, and otherwise in the object's namespace. */
-export const parentLink = (kind: Kind, selectedNamespace: string, objectNamespace: string | undefined): string =>
-  listLink(kind, selectedNamespace && (objectNamespace ?? ""));
+/**
+ * Links to the object's list: across all namespaces if the user chose that, and otherwise in the
+ * object's namespace.
+ */
+export const parentLink = (
+  kind: Kind,
+  selectedNamespace: string,
+  objectNamespace: string | undefined,
+): string => listLink(kind, selectedNamespace && (objectNamespace ?? ""));
 
 const simulatedBadge = { label: "Simulated: no container runs", tone: undefined };
 
-export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespace?: string; name: string; tab: string }) {
+export function ObjectView({
+  kind,
+  namespace,
+  name,
+  tab,
+}: {
+  kind: Kind;
+  namespace?: string;
+  name: string;
+  tab: string;
+}) {
   const { object, isDeleted, problem } = useObject(kind, namespace, name);
   const selectedNamespace = useNamespace();
   const now = useNow();
   useKeys((key) => followShortcut(key, kind, namespace, name));
-  const kindTabs = tabs.filter(({ id, kinds }) => !backend.unsupported.has(id) && (kinds?.includes(kind.id) ?? true));
+  const kindTabs = tabs.filter(
+    ({ id, kinds }) => !backend.unsupported.has(id) && (kinds?.includes(kind.id) ?? true),
+  );
   const forbidden = usePermissions(
     kind,
     kindTabs.flatMap(({ permission }) => permission ?? []),
@@ -87,7 +113,9 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
           <div class="bar">
             <h1>{name}</h1>
             {object && !isDeleted && <Badge of={healthOf(kind.id, object, now)} />}
-            {object && kind.id === "pods" && isSimulatedPod(object as core.Pod) && <Badge of={simulatedBadge} />}
+            {object && kind.id === "pods" && isSimulatedPod(object as core.Pod) && (
+              <Badge of={simulatedBadge} />
+            )}
           </div>
         </div>
         {object && !isDeleted && <Actions kind={kind} object={object} />}
@@ -111,7 +139,9 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
       {isDeleted && <p role="alert">This {kind.kind} was deleted. Its last state is shown.</p>}
       <Alert of={problem} />
       {forbiddenReason && <p role="alert">{forbiddenReason}</p>}
-      {object && !forbiddenReason && current.Body && <current.Body kind={kind} object={object as never} />}
+      {object && !forbiddenReason && current.Body && (
+        <current.Body kind={kind} object={object as never} />
+      )}
       {!current.Body && <ObjectHistory kind={kind} namespace={namespace} name={name} />}
     </article>
   );

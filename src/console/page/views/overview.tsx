@@ -29,7 +29,14 @@ const MAX_UNHEALTHY = 50;
 
 /** The kinds that have a tile, and all kinds whose health is checked. */
 const tileKinds = ["nodes", "pods", "deployments.apps"];
-const checkedKinds = [...tileKinds, "statefulsets.apps", "daemonsets.apps", "jobs.batch", "persistentvolumeclaims", INGRESSES];
+const checkedKinds = [
+  ...tileKinds,
+  "statefulsets.apps",
+  "daemonsets.apps",
+  "jobs.batch",
+  "persistentvolumeclaims",
+  INGRESSES,
+];
 
 interface KindList {
   kind: Kind;
@@ -38,9 +45,16 @@ interface KindList {
   problem?: ApiError;
 }
 
-/** Builds the health check for Ingress backends. Returns undefined if Services or EndpointSlices cannot be listed. */
-function loadIngressCheck(namespace: string, signal: AbortSignal): Promise<ReturnType<typeof ingressHealthChecker> | undefined> {
-  const path = (group: string, plural: string) => pathOf({ group, version: "v1", plural, namespaced: true }, namespace);
+/**
+ * Builds the health check for Ingress backends. Returns undefined if Services or EndpointSlices
+ * cannot be listed.
+ */
+function loadIngressCheck(
+  namespace: string,
+  signal: AbortSignal,
+): Promise<ReturnType<typeof ingressHealthChecker> | undefined> {
+  const path = (group: string, plural: string) =>
+    pathOf({ group, version: "v1", plural, namespaced: true }, namespace);
   return Promise.all([
     list<core.Service>(path("", "services"), {}, signal),
     list<discovery.EndpointSlice>(path("discovery.k8s.io", "endpointslices"), {}, signal),
@@ -54,8 +68,14 @@ async function listOf(kind: Kind, namespace: string, signal: AbortSignal): Promi
   try {
     const warnings = kind.id === "events" ? "&fieldSelector=type%3DWarning" : "";
     // resourceVersion=0 reads from the watch cache, which is fresh enough here.
-    const { items } = await getJson<{ items: KubeObject[] }>(`${pathOf(kind, namespace)}?resourceVersion=0${warnings}`, { signal });
-    const check = kind.id === INGRESSES && items.length > 0 ? await loadIngressCheck(namespace, signal) : undefined;
+    const { items } = await getJson<{ items: KubeObject[] }>(
+      `${pathOf(kind, namespace)}?resourceVersion=0${warnings}`,
+      { signal },
+    );
+    const check =
+      kind.id === INGRESSES && items.length > 0
+        ? await loadIngressCheck(namespace, signal)
+        : undefined;
     const unhealthy = items.flatMap((object) => {
       const health = healthOf(kind.id, object) ?? check?.(object as networking.Ingress);
       return health && needsAttention(health) ? [{ object, health }] : [];
@@ -66,7 +86,13 @@ async function listOf(kind: Kind, namespace: string, signal: AbortSignal): Promi
   }
 }
 
-function Tile({ of: { kind, objects, unhealthy }, namespace }: { of: KindList; namespace: string }) {
+function Tile({
+  of: { kind, objects, unhealthy },
+  namespace,
+}: {
+  of: KindList;
+  namespace: string;
+}) {
   const tone = unhealthy.some(({ health }) => health.tone === "bad") ? "bad" : "busy";
   return (
     <li>
@@ -74,7 +100,9 @@ function Tile({ of: { kind, objects, unhealthy }, namespace }: { of: KindList; n
         <span>{titleOf(kind)}</span>
         <strong>{objects.length}</strong>
         {unhealthy.length > 0 ? (
-          <span class={tone}>{`${unhealthy.length} ${unhealthy.length === 1 ? "needs" : "need"} attention`}</span>
+          <span
+            class={tone}
+          >{`${unhealthy.length} ${unhealthy.length === 1 ? "needs" : "need"} attention`}</span>
         ) : (
           objects.length > 0 && <span class="good">All healthy</span>
         )}
@@ -91,10 +119,13 @@ function Problems({ of, namespace }: { of: readonly KindList[]; namespace: strin
   if (failed.length === 0) return null;
   return (
     <div class="notice">
-      <strong>Your RBAC permissions do not include listing {failed.map(({ kind }) => titleOf(kind)).join(", ")}.</strong>
+      <strong>
+        Your RBAC permissions do not include listing{" "}
+        {failed.map(({ kind }) => titleOf(kind)).join(", ")}.
+      </strong>
       <p>
-        {namespace ? "Choose another namespace" : "Choose a namespace that you can access"}, or run <code>kubun console</code> to sign in
-        with your kubeconfig.
+        {namespace ? "Choose another namespace" : "Choose a namespace that you can access"}, or run{" "}
+        <code>kubun console</code> to sign in with your kubeconfig.
       </p>
       <small>{failed[0]!.problem!.message}</small>
     </div>
@@ -104,19 +135,29 @@ function Problems({ of, namespace }: { of: readonly KindList[]; namespace: strin
 export function Overview() {
   const kinds = useKinds();
   const namespace = useNamespace();
-  const listedKinds = [...checkedKinds, "events"].flatMap((id) => kinds.filter((kind) => kind.id === id));
+  const listedKinds = [...checkedKinds, "events"].flatMap((id) =>
+    kinds.filter((kind) => kind.id === id),
+  );
   const { value: lists = [] } = usePolled(
     (signal) => Promise.all(listedKinds.map((kind) => listOf(kind, namespace, signal))),
     [namespace],
     POLL_INTERVAL_MS,
   );
-  const { value: version } = useLoaded((signal) => getJson<{ gitVersion: string }>("/version", { signal }), []);
-  const objectsOf = <T,>(id: string) => (lists.find(({ kind }) => kind.id === id)?.objects ?? []) as T[];
+  const { value: version } = useLoaded(
+    (signal) => getJson<{ gitVersion: string }>("/version", { signal }),
+    [],
+  );
+  const objectsOf = <T,>(id: string) =>
+    (lists.find(({ kind }) => kind.id === id)?.objects ?? []) as T[];
   const machines = useMachines(objectsOf<core.Node>("nodes"));
   const allWarnings = newestFirst(objectsOf<core.Event>("events"));
   const warnings = allWarnings.slice(0, MAX_WARNINGS);
-  const unhealthy = lists.flatMap(({ kind, unhealthy }) => unhealthy.map((one) => ({ kind, ...one })));
-  const unhealthyPods = unhealthy.filter(({ kind }) => kind.id === "pods").map(({ object }) => object as core.Pod);
+  const unhealthy = lists.flatMap(({ kind, unhealthy }) =>
+    unhealthy.map((one) => ({ kind, ...one })),
+  );
+  const unhealthyPods = unhealthy
+    .filter(({ kind }) => kind.id === "pods")
+    .map(({ object }) => object as core.Pod);
   const evidence: Evidence = { pods: unhealthyPods, warnings: allWarnings, now: backend.now() };
   return (
     <div class="view">
@@ -129,19 +170,29 @@ export function Overview() {
       </div>
       <Problems of={lists} namespace={namespace} />
       <ul class="tiles">
-        {lists.map((one) => tileKinds.includes(one.kind.id) && !one.problem && <Tile key={one.kind.id} of={one} namespace={namespace} />)}
+        {lists.map(
+          (one) =>
+            tileKinds.includes(one.kind.id) &&
+            !one.problem && <Tile key={one.kind.id} of={one} namespace={namespace} />,
+        )}
         <UsageTiles machines={machines} />
       </ul>
       <TableCard
         title="Needs attention"
-        aside={unhealthy.length > MAX_UNHEALTHY && <small>{`${MAX_UNHEALTHY} of ${unhealthy.length}`}</small>}
+        aside={
+          unhealthy.length > MAX_UNHEALTHY && (
+            <small>{`${MAX_UNHEALTHY} of ${unhealthy.length}`}</small>
+          )
+        }
         columns={["Object", "Status", "Namespace", "Details"]}
         rows={unhealthy
           .slice(0, MAX_UNHEALTHY)
           .map(({ kind, object, health }) => [
             [
               <small>{kind.kind} </small>,
-              <a href={linkTo(kind.id, object.metadata.namespace, object.metadata.name)}>{object.metadata.name}</a>,
+              <a href={linkTo(kind.id, object.metadata.namespace, object.metadata.name)}>
+                {object.metadata.name}
+              </a>,
             ],
             <Badge of={health} />,
             object.metadata.namespace,

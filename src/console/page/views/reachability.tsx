@@ -12,14 +12,19 @@ const MAX_SUGGESTIONS = 1000;
 const ACCEPT = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
 
 async function podNames(signal: AbortSignal): Promise<string[]> {
-  const { items } = await getJson<{ items: KubeObject[] }>(`/api/v1/pods?limit=${MAX_SUGGESTIONS}`, { accept: ACCEPT, signal });
+  const { items } = await getJson<{ items: KubeObject[] }>(
+    `/api/v1/pods?limit=${MAX_SUGGESTIONS}`,
+    { accept: ACCEPT, signal },
+  );
   return items.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`);
 }
 
 /** Parses "NAMESPACE/NAME" or "NAME". The namespace defaults to "default". */
 function podOf(text: string) {
   const [first = "", second] = text.trim().split("/");
-  return second === undefined ? { namespace: "default", name: first } : { namespace: first, name: second };
+  return second === undefined
+    ? { namespace: "default", name: first }
+    : { namespace: first, name: second };
 }
 
 const isAddress = (text: string) => /^[\d.]+$/.test(text) || text.includes(":");
@@ -28,14 +33,24 @@ const fields = ["from", "to", "port", "protocol"] as const;
 type Connection = Record<(typeof fields)[number], string>;
 
 export function Reachability({ query }: { query: URLSearchParams }) {
-  const submitted = Object.fromEntries(fields.map((name) => [name, query.get(name) ?? ""])) as Connection;
-  const [form, setForm] = useState<Connection>({ ...submitted, protocol: submitted.protocol || "TCP" });
+  const submitted = Object.fromEntries(
+    fields.map((name) => [name, query.get(name) ?? ""]),
+  ) as Connection;
+  const [form, setForm] = useState<Connection>({
+    ...submitted,
+    protocol: submitted.protocol || "TCP",
+  });
   const { value: names = [] } = useLoaded(podNames, []);
   const submit = (event: Event) => {
     event.preventDefault();
     location.hash = `#/reachability?${new URLSearchParams(form)}`;
   };
-  const field = (name: "from" | "to" | "port", title: string, placeholder: string, list?: string) => (
+  const field = (
+    name: "from" | "to" | "port",
+    title: string,
+    placeholder: string,
+    list?: string,
+  ) => (
     <label class="field">
       {title}
       <input
@@ -47,21 +62,31 @@ export function Reachability({ query }: { query: URLSearchParams }) {
         autocomplete="off"
         spellcheck={false}
         value={form[name]}
-        onInput={({ currentTarget: { value } }) => setForm((before) => ({ ...before, [name]: value }))}
+        onInput={({ currentTarget: { value } }) =>
+          setForm((before) => ({ ...before, [name]: value }))
+        }
       />
     </label>
   );
   return (
     <section class="view" aria-labelledby="title">
       <h1 id="title">Reachability</h1>
-      <p class="soft">Checks whether network policies allow a connection, and which rule decides. No packets are sent.</p>
+      <p class="soft">
+        Checks whether network policies allow a connection, and which rule decides. No packets are
+        sent.
+      </p>
       <form class="card form" onSubmit={submit}>
         {field("from", "From pod", "default/client", "pods")}
         {field("to", "To pod or address", "default/web", "pods")}
         {field("port", "Port", "80 or http")}
         <label class="field">
           Protocol
-          <select value={form.protocol} onChange={({ currentTarget: { value } }) => setForm((before) => ({ ...before, protocol: value }))}>
+          <select
+            value={form.protocol}
+            onChange={({ currentTarget: { value } }) =>
+              setForm((before) => ({ ...before, protocol: value }))
+            }
+          >
             {["TCP", "UDP", "SCTP"].map((name) => (
               <option key={name}>{name}</option>
             ))}
@@ -84,7 +109,12 @@ export function Reachability({ query }: { query: URLSearchParams }) {
 function Verdict({ of: { from, to, port, protocol } }: { of: Connection }) {
   const target = isAddress(to) ? { ip: to.trim() } : { pod: podOf(to) };
   const { value, problem } = useLoaded(
-    (signal) => callCluster("ExplainReachability", { from: podOf(from), ...target, port: port.trim(), protocol }, signal),
+    (signal) =>
+      callCluster(
+        "ExplainReachability",
+        { from: podOf(from), ...target, port: port.trim(), protocol },
+        signal,
+      ),
     [from, to, port, protocol],
   );
   if (problem) return <p role="alert">{problem.message}</p>;
@@ -92,7 +122,11 @@ function Verdict({ of: { from, to, port, protocol } }: { of: Connection }) {
   return (
     <div class="card" role="status">
       <p class="answer">
-        {from} <strong class={value.allowed ? "good" : "bad"}>{value.allowed ? "may reach" : "may not reach"}</strong> {to} on port {port}.
+        {from}{" "}
+        <strong class={value.allowed ? "good" : "bad"}>
+          {value.allowed ? "may reach" : "may not reach"}
+        </strong>{" "}
+        {to} on port {port}.
       </p>
       <dl>
         <dt>Egress</dt>
@@ -112,7 +146,10 @@ function Verdict({ of: { from, to, port, protocol } }: { of: Connection }) {
 function Rule({ text }: { text: string }) {
   const [match, namespace, name] = /\bNetworkPolicy ([\w.-]+)\/([\w.-]+)/.exec(text) ?? [];
   if (!match) return <>{text}</>;
-  const [before, after] = [text.slice(0, text.indexOf(match)), text.slice(text.indexOf(match) + match.length)];
+  const [before, after] = [
+    text.slice(0, text.indexOf(match)),
+    text.slice(text.indexOf(match) + match.length),
+  ];
   return (
     <>
       {before}

@@ -1,6 +1,6 @@
 /** @jsxImportSource preact */
-// A virtualized table, which renders only the visible rows. It uses positioned elements, because a browser lays out a
-// whole <table> again for each added row.
+// A virtualized table, which renders only the visible rows. It uses positioned elements, because a
+// browser lays out a whole <table> again for each added row.
 
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Column, Row } from "../client/watch-table.ts";
@@ -16,7 +16,10 @@ import type { Selection } from "./selection.tsx";
 
 /** Pixels, as in the style sheet. */
 const ROW_HEIGHT = 36;
-/** Rows are added and removed in blocks of this size. One extra block is rendered above and below the viewport. */
+/**
+ * Rows are added and removed in blocks of this size. One extra block is rendered above and below
+ * the viewport.
+ */
 const ROWS_PER_BLOCK = 4;
 /** How many rows are measured to choose a column's width. */
 const WIDTH_SAMPLE_ROWS = 300;
@@ -36,14 +39,22 @@ function useIsPhone(): boolean {
   return isPhone;
 }
 
-/** On a phone the status follows the name, so that both are on the screen, and the namespace comes last. */
+/**
+ * On a phone the status follows the name, so that both are on the screen, and the namespace comes
+ * last.
+ */
 const phoneRank = ({ column, i }: VisibleColumn): number =>
   i === 0 ? 0 : column.name === "Status" ? 1 : column.name === "Namespace" ? 3 : 2;
 
 const widthOf = (column: Column, i: number, rows: readonly Row[]) =>
   Math.min(
     48,
-    rows.slice(0, WIDTH_SAMPLE_ROWS).reduce((max, { cells }) => Math.max(max, String(cells[i] ?? "").length), column.name.length + 2),
+    rows
+      .slice(0, WIDTH_SAMPLE_ROWS)
+      .reduce(
+        (max, { cells }) => Math.max(max, String(cells[i] ?? "").length),
+        column.name.length + 2,
+      ),
   );
 
 interface VisibleColumn {
@@ -63,20 +74,38 @@ const stepsOf = (page: number, all: number): Record<string, number> => ({
   End: all,
 });
 
-export function Rows({ kind, columns, visibleColumns, rows, sorting, sort, now, selection }: RowsProps & { selection: Selection }) {
+export function Rows({
+  kind,
+  columns,
+  visibleColumns,
+  rows,
+  sorting,
+  sort,
+  now,
+  selection,
+}: RowsProps & { selection: Selection }) {
   const box = useRef<HTMLDivElement>(null);
   /** The first visible row, rounded down to a block, and how many rows fit. */
   const [view, setView] = useState({ first: 0, count: 40 });
   const isPhone = useIsPhone();
   const shown = useMemo(() => {
-    const all = columns.map((column, i) => ({ column, i })).filter(({ column }) => visibleColumns.has(column.name));
+    const all = columns
+      .map((column, i) => ({ column, i }))
+      .filter(({ column }) => visibleColumns.has(column.name));
     return isPhone ? all.sort((a, b) => phoneRank(a) - phoneRank(b)) : all;
   }, [columns, visibleColumns, isPhone]);
   const template = useMemo(
     () =>
       shown
-        .map(({ column, i }) => 0.9 * widthOf(column, i, rows) + (column.name === "Status" ? 6 : 3.5) + (i === 0 ? CHECKBOX_WIDTH : 0))
-        .map((width, n) => (isPhone && n === 0 ? `min(${width}ch, 52vw)` : `minmax(${width}ch, ${width}fr)`))
+        .map(
+          ({ column, i }) =>
+            0.9 * widthOf(column, i, rows) +
+            (column.name === "Status" ? 6 : 3.5) +
+            (i === 0 ? CHECKBOX_WIDTH : 0),
+        )
+        .map((width, n) =>
+          isPhone && n === 0 ? `min(${width}ch, 52vw)` : `minmax(${width}ch, ${width}fr)`,
+        )
         .join(" "),
     [shown, rows],
   );
@@ -87,7 +116,9 @@ export function Rows({ kind, columns, visibleColumns, rows, sorting, sort, now, 
     const { scrollTop, clientHeight } = box.current;
     const first = Math.floor(scrollTop / ROW_HEIGHT / ROWS_PER_BLOCK) * ROWS_PER_BLOCK;
     const count = Math.ceil(clientHeight / ROW_HEIGHT / ROWS_PER_BLOCK) * ROWS_PER_BLOCK;
-    setView((before) => (before.first === first && before.count === count ? before : { first, count }));
+    setView((before) =>
+      before.first === first && before.count === count ? before : { first, count },
+    );
   };
   useEffect(() => {
     const observer = new ResizeObserver(updateViewport);
@@ -131,7 +162,12 @@ export function Rows({ kind, columns, visibleColumns, rows, sorting, sort, now, 
       tabIndex={0}
       onScroll={updateViewport}
     >
-      <div role="table" aria-label={kind.plural} aria-rowcount={rows.length + 1} style={{ "--columns": `${template} 2.5rem` }}>
+      <div
+        role="table"
+        aria-label={kind.plural}
+        aria-rowcount={rows.length + 1}
+        style={{ "--columns": `${template} 2.5rem` }}
+      >
         <div role="row" class="head" aria-rowindex={1}>
           {shown.map(({ column, i }) => (
             <div key={column.name} role="columnheader" aria-sort={sortOrder(sorting, i)}>
@@ -153,7 +189,8 @@ export function Rows({ kind, columns, visibleColumns, rows, sorting, sort, now, 
         </div>
         <div role="rowgroup" style={{ height: `${rows.length * ROW_HEIGHT}px` }}>
           {rows.slice(from, to).map((row, i) => (
-            // The key reuses the elements of rows that scroll out, which is cheaper than creating new ones.
+            // The key reuses the elements of rows that scroll out, which is cheaper than creating
+            // new ones.
             <div
               key={(from + i) % (view.count + 3 * ROWS_PER_BLOCK)}
               role="row"
@@ -179,8 +216,14 @@ export function Rows({ kind, columns, visibleColumns, rows, sorting, sort, now, 
   );
 }
 
-/** Turns the host names in an Ingress's Hosts cell into links. The cell looks like "a.example,b.example,c.example + 2 more...". */
-const hostLinks = (cell: string) => cell.split(/(,| .*)/).map((part) => (/^[a-z0-9]/.test(part) ? <IngressHost host={part} /> : part));
+/**
+ * Turns the host names in an Ingress's Hosts cell into links. The cell looks like
+ * "a.example,b.example,c.example + 2 more...".
+ */
+const hostLinks = (cell: string) =>
+  cell
+    .split(/(,| .*)/)
+    .map((part) => (/^[a-z0-9]/.test(part) ? <IngressHost host={part} /> : part));
 
 function Cells({
   kind,
@@ -231,7 +274,12 @@ function Cells({
         );
       })}
       <div role="cell" class="more">
-        <button type="button" tabIndex={-1} aria-label={`Actions for ${row.name}`} onClick={() => selection.openMenu(row)}>
+        <button
+          type="button"
+          tabIndex={-1}
+          aria-label={`Actions for ${row.name}`}
+          onClick={() => selection.openMenu(row)}
+        >
           <Icon name="Other" />
         </button>
       </div>

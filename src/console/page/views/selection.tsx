@@ -16,7 +16,10 @@ export interface Selection {
   current(): Row | undefined;
   setCurrent(row: Row | undefined): void;
   isMarked(row: Row): boolean;
-  /** Returns the marked rows that match the filter, so that a bulk delete never includes a hidden row. */
+  /**
+   * Returns the marked rows that match the filter, so that a bulk delete never includes a hidden
+   * row.
+   */
   marked(): Row[];
   mark(rows: readonly Row[], isMarked: boolean): void;
   openMenu(row: Row): void;
@@ -28,13 +31,16 @@ export interface Selection {
 }
 
 export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
-  // Rows are identified by UID, because indexes change. A ref is used instead of useState, because a held key can repeat
-  // faster than the page renders.
-  const uids = useRef<{ current?: string | undefined; marked: Set<string> }>({ marked: new Set() }).current;
+  // Rows are identified by UID, because indexes change. A ref is used instead of useState, because
+  // a held key can repeat faster than the page renders.
+  const uids = useRef<{ current?: string | undefined; marked: Set<string> }>({
+    marked: new Set(),
+  }).current;
   const [, render] = useReducer<number, void>((n) => n + 1, 0);
   const [dialog, setDialog] = useState<ComponentChildren>();
   const close = () => setDialog(undefined);
-  const open = (row: Row, action?: Action) => setDialog(<RowActions kind={kind} row={row} action={action} close={close} />);
+  const open = (row: Row, action?: Action) =>
+    setDialog(<RowActions kind={kind} row={row} action={action} close={close} />);
   const selection: Selection = {
     dialog,
     current: () => (uids.current && rows.find(({ uid }) => uid === uids.current)) || rows[0],
@@ -78,7 +84,10 @@ export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
   return selection;
 }
 
-/** The bar below the list. It shows bulk actions if any rows are marked, and otherwise the keyboard shortcuts. */
+/**
+ * The bar below the list. It shows bulk actions if any rows are marked, and otherwise the keyboard
+ * shortcuts.
+ */
 export function SelectionBar({ kind, selection }: { kind: Kind; selection: Selection }) {
   const marked = selection.marked();
   const canDelete = kind.verbs.includes("delete");

@@ -37,7 +37,11 @@ export function ApiHealth() {
 const milliseconds = (value: number) => `${value.toFixed(value < 10 ? 1 : 0)} ms`;
 
 export function StoreMembers() {
-  const { value, problem } = usePolled((signal) => callCluster("Store", {}, signal), [], POLL_INTERVAL_MS);
+  const { value, problem } = usePolled(
+    (signal) => callCluster("Store", {}, signal),
+    [],
+    POLL_INTERVAL_MS,
+  );
   // Only kubun's clusters report this, and not every user may read it.
   if (!value && (!problem || problem.code < 500)) return null;
   const { members = [], readLatency = 0, size: bytes = 0n, version, errors = [] } = value ?? {};
@@ -45,7 +49,9 @@ export function StoreMembers() {
     <Card
       title="etcd"
       aside={
-        value && <small>{`Version ${version}, ${formatBytes(Number(bytes))}, linearizable read in ${milliseconds(readLatency)}`}</small>
+        value && (
+          <small>{`Version ${version}, ${formatBytes(Number(bytes))}, linearizable read in ${milliseconds(readLatency)}`}</small>
+        )
       }
     >
       <Alert of={problem} />
@@ -59,7 +65,13 @@ export function StoreMembers() {
         rows={members.map(({ id, name, role, latency, problem: failure, urls = [] }) => [
           [name || "not started", " ", <small>{id}</small>],
           role,
-          failure ? <span class="bad">{failure}</span> : latency === undefined ? "local" : milliseconds(latency),
+          failure ? (
+            <span class="bad">{failure}</span>
+          ) : latency === undefined ? (
+            "local"
+          ) : (
+            milliseconds(latency)
+          ),
           urls.join(", ") || "in the API server’s process",
         ])}
       />

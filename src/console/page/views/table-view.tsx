@@ -26,20 +26,38 @@ function sorted(rows: Row[], columns: readonly Column[], { column, descending }:
   const sortKey = by && timeSortKey(by, column);
   if (sortKey) {
     const keys = new Map(rows.map((row) => [row, sortKey(row)]));
-    return rows.sort((a, b) => (keys.get(a) === keys.get(b) ? 0 : sign * (keys.get(a)! - keys.get(b)!)));
+    return rows.sort((a, b) =>
+      keys.get(a) === keys.get(b) ? 0 : sign * (keys.get(a)! - keys.get(b)!),
+    );
   }
   const byName = (a: Row, b: Row) => compare(a.namespace, b.namespace) || compare(a.name, b.name);
-  return rows.sort((a, b) => sign * compare(String(a.cells[column] ?? ""), String(b.cells[column] ?? "")) || byName(a, b));
+  return rows.sort(
+    (a, b) =>
+      sign * compare(String(a.cells[column] ?? ""), String(b.cells[column] ?? "")) || byName(a, b),
+  );
 }
 
 const usageColumns: readonly Column[] = [
-  { name: "CPU", type: "string", description: "CPU usage in millicores, as kubectl top reports it.", priority: 0 },
-  { name: "Memory", type: "string", description: "Memory working set, as kubectl top reports it.", priority: 0 },
+  {
+    name: "CPU",
+    type: "string",
+    description: "CPU usage in millicores, as kubectl top reports it.",
+    priority: 0,
+  },
+  {
+    name: "Memory",
+    type: "string",
+    description: "Memory working set, as kubectl top reports it.",
+    priority: 0,
+  },
 ];
 
 function withUsage(row: Row, usage: ReadonlyMap<string, Usage>): Row {
   const used = usage.get(usageKey(row));
-  return { ...row, cells: [...row.cells, ...(used ? [millicores(used.cpu), mebibytes(used.memory)] : [])] };
+  return {
+    ...row,
+    cells: [...row.cells, ...(used ? [millicores(used.cpu), mebibytes(used.memory)] : [])],
+  };
 }
 
 const create = { verb: "create" };
@@ -72,19 +90,32 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
     ),
     descending: sort.startsWith("-"),
   };
-  const { rows: matching, problem: filterProblem } = useMemo(() => filterRows([...table.rows.values()], filter), [table, filter]);
+  const { rows: matching, problem: filterProblem } = useMemo(
+    () => filterRows([...table.rows.values()], filter),
+    [table, filter],
+  );
   const rows = useMemo(
-    () => sorted(usage ? matching.map((row) => withUsage(row, usage)) : [...matching], columns, sorting),
+    () =>
+      sorted(
+        usage ? matching.map((row) => withUsage(row, usage)) : [...matching],
+        columns,
+        sorting,
+      ),
     [matching, usage, sort],
   );
   const total = table.rows.size;
   const [visibleColumns, setVisibleColumns] = useColumns(kind, columns);
   const createForbidden = usePermissions(kind, [create], namespace)(create);
   const selection = useSelection(kind, rows);
-  const sortBy = ({ column, descending }: Sorting) => setQuery({ sort: `${descending ? "-" : ""}${columns[column]!.name}` });
+  const sortBy = ({ column, descending }: Sorting) =>
+    setQuery({ sort: `${descending ? "-" : ""}${columns[column]!.name}` });
   const list = { kind, columns, visibleColumns, rows, sorting, sort: sortBy, now };
   const leaveFilter = (event: KeyboardEvent & { currentTarget: HTMLElement }) => {
-    if (!(event.target as HTMLElement).matches("[type=search]") || (event.key !== "Enter" && event.key !== "ArrowDown")) return;
+    if (
+      !(event.target as HTMLElement).matches("[type=search]") ||
+      (event.key !== "Enter" && event.key !== "ArrowDown")
+    )
+      return;
     event.preventDefault();
     event.currentTarget.querySelector<HTMLElement>(".rows")?.focus();
   };
@@ -98,7 +129,11 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
         </span>
         <div class="actions">
           <FilterField value={filter} placeholder="Filter: web, app=web" />
-          <ColumnPicker columns={columns} visibleColumns={visibleColumns} onChange={setVisibleColumns} />
+          <ColumnPicker
+            columns={columns}
+            visibleColumns={visibleColumns}
+            onChange={setVisibleColumns}
+          />
           {kind.verbs.includes("create") &&
             kind.id !== "events" &&
             (createForbidden ? (
@@ -106,7 +141,10 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
                 Create
               </button>
             ) : (
-              <a class="button main" href={`#/${kind.id}?${new URLSearchParams({ namespace: namespace ?? "", new: "" })}`}>
+              <a
+                class="button main"
+                href={`#/${kind.id}?${new URLSearchParams({ namespace: namespace ?? "", new: "" })}`}
+              >
                 Create
               </a>
             ))}

@@ -20,14 +20,21 @@ export function useMachines(nodes: readonly core.Node[]): Machine[] {
 
 export function UsageTiles({ machines }: { machines: readonly Machine[] }) {
   if (machines.length === 0) return null;
-  const [used, capacity] = [totalOf(machines.map((one) => one.used)), totalOf(machines.map((one) => one.capacity))];
+  const [used, capacity] = [
+    totalOf(machines.map((one) => one.used)),
+    totalOf(machines.map((one) => one.capacity)),
+  ];
   return resources.map(({ title, name, format, unit }) => (
     <li key={name}>
       <a class="card" href={`#/nodes?sort=-${title}`}>
         <span>{title}</span>
         <strong>{format(used[name])}</strong>
         <span>{`of ${format(capacity[name])}${unit}`}</span>
-        <Meter used={used[name]} of={capacity[name]} label={`${title} used on ${pluralize(machines.length, "machine")}`} />
+        <Meter
+          used={used[name]}
+          of={capacity[name]}
+          label={`${title} used on ${pluralize(machines.length, "machine")}`}
+        />
       </a>
     </li>
   ));
@@ -36,7 +43,11 @@ export function UsageTiles({ machines }: { machines: readonly Machine[] }) {
 export const MachineTable = ({ machines }: { machines: readonly Machine[] }) => (
   <TableCard
     title="Machines"
-    aside={machines.some(({ nodes }) => nodes.length > 1) && <small>Nodes that share a machine are counted once.</small>}
+    aside={
+      machines.some(({ nodes }) => nodes.length > 1) && (
+        <small>Nodes that share a machine are counted once.</small>
+      )
+    }
     columns={["Nodes", "CPU", "Memory"]}
     rows={machines.map(({ nodes, used, capacity }) => [
       onePerLine(nodes.map(({ metadata }) => objectLink("Node", metadata.name))),

@@ -1,4 +1,5 @@
-// Generates valid and corrupted packets, and drives a kernel as the worker does, without system calls.
+// Generates valid and corrupted packets, and drives a kernel as the worker does, without system
+// calls.
 import fc from "fast-check";
 import * as L from "../../../../wasm/overlay/layout.ts";
 import type { KernelTwin } from "../kernel-twin.ts";
@@ -9,7 +10,8 @@ const UDP = 17;
 /** The ones' complement of a sum of words. */
 export function checksum(...parts: readonly Uint8Array[]): number {
   let total = 0;
-  for (const bytes of parts) for (const [i, byte] of bytes.entries()) total += i % 2 === 0 ? byte << 8 : byte;
+  for (const bytes of parts)
+    for (const [i, byte] of bytes.entries()) total += i % 2 === 0 ? byte << 8 : byte;
   while (total > 0xffff) total = (total & 0xffff) + (total >>> 16);
   return total ^ 0xffff;
 }
@@ -36,25 +38,58 @@ export function buildPacket(p: Packet, partial = false): Buffer {
   const bytes = Buffer.alloc(header + p.content.length, 1);
   bytes.set(p.content, header);
   if (p.v6) {
-    bytes.set([0x60, 0, 0, 0, p.content.length >> 8, p.content.length & 255, p.protocol, p.hops, ...p.source, ...p.destination]);
+    bytes.set([
+      0x60,
+      0,
+      0,
+      0,
+      p.content.length >> 8,
+      p.content.length & 255,
+      p.protocol,
+      p.hops,
+      ...p.source,
+      ...p.destination,
+    ]);
   } else {
-    bytes.set([0x45 + p.options, 0, bytes.length >> 8, bytes.length & 255, p.id >> 8, p.id & 255, p.fragment >> 8, p.fragment & 255]);
+    bytes.set([
+      0x45 + p.options,
+      0,
+      bytes.length >> 8,
+      bytes.length & 255,
+      p.id >> 8,
+      p.id & 255,
+      p.fragment >> 8,
+      p.fragment & 255,
+    ]);
     bytes.set([p.hops, p.protocol, 0, 0, ...p.source, ...p.destination], 8);
     bytes.writeUInt16BE(checksum(bytes.subarray(0, header)), 10);
   }
   const checksumOffset = checksumOffsetOf(p.protocol);
   if (checksumOffset >= 0 && p.content.length >= checksumOffset + 2) {
     bytes.writeUInt16BE(0, header + checksumOffset);
-    const pseudo = Buffer.concat([p.source, p.destination, Buffer.of(0, p.protocol, p.content.length >> 8, p.content.length & 255)]);
-    const transportChecksum = partial ? checksum(pseudo) ^ 0xffff : checksum(pseudo, bytes.subarray(header));
+    const pseudo = Buffer.concat([
+      p.source,
+      p.destination,
+      Buffer.of(0, p.protocol, p.content.length >> 8, p.content.length & 255),
+    ]);
+    const transportChecksum = partial
+      ? checksum(pseudo) ^ 0xffff
+      : checksum(pseudo, bytes.subarray(header));
     bytes.writeUInt16BE(transportChecksum || (partial ? 0 : 0xffff), header + checksumOffset);
   }
   return bytes;
 }
 
-const payload = (length: number, salt: number) => Uint8Array.from({ length }, (_, i) => (i * 31 + (i >> 8) + salt) & 255);
+const payload = (length: number, salt: number) =>
+  Uint8Array.from({ length }, (_, i) => (i * 31 + (i >> 8) + salt) & 255);
 
-export function tcp(port: number, sequence: number, flags: number, data: Uint8Array, options = 0): Buffer {
+export function tcp(
+  port: number,
+  sequence: number,
+  flags: number,
+  data: Uint8Array,
+  options = 0,
+): Buffer {
   const header = Buffer.alloc(20 + options * 4, 1);
   header.writeUInt16BE(port, 0);
   header.writeUInt16BE(80, 2);
@@ -85,7 +120,9 @@ const v4 = fc.constantFrom(
 );
 const v6 = fc.constantFrom("1:2", "1:3", "2:2", "2:3", "3:2", "4:2", "").map((text) => {
   const [net = 0, host = 0] = text.split(":").map(Number);
-  return text === "" ? [0xff, 2, ...Array<number>(13).fill(0), 1] : [0xfd, 9, 0, 0, 0, 0, 0, net, 0, 0, 0, 0, 0, 0, 0, host];
+  return text === ""
+    ? [0xff, 2, ...Array<number>(13).fill(0), 1]
+    : [0xfd, 9, 0, 0, 0, 0, 0, net, 0, 0, 0, 0, 0, 0, 0, host];
 });
 const lengths = fc.oneof(
   { weight: 4, arbitrary: fc.integer({ min: 0, max: 1500 }) },
@@ -106,7 +143,12 @@ const content = fc
     const data = payload(c.length, c.port);
     return {
       protocol: c.protocol,
-      content: c.protocol === TCP ? tcp(c.port, c.sequence, c.flags, data, c.options) : c.protocol === UDP ? udp(c.port, data) : data,
+      content:
+        c.protocol === TCP
+          ? tcp(c.port, c.sequence, c.flags, data, c.options)
+          : c.protocol === UDP
+            ? udp(c.port, data)
+            : data,
     };
   });
 
@@ -130,14 +172,21 @@ const packets = fc.tuple(ip, content).map(([outer, inner]) => ({
 
 /** Changes some bytes near the start, or cuts the end off. */
 const corruption = fc.record({
-  bytes: fc.array(fc.tuple(fc.integer({ min: 0, max: 70 }), fc.integer({ min: 0, max: 255 })), { maxLength: 3 }),
+  bytes: fc.array(fc.tuple(fc.integer({ min: 0, max: 70 }), fc.integer({ min: 0, max: 255 })), {
+    maxLength: 3,
+  }),
   length: fc.option(fc.integer({ min: 0, max: 80 }), { nil: undefined }),
 });
-function corrupted(bytes: Buffer, damage: { bytes: [number, number][]; length: number | undefined } | undefined): Buffer {
+function corrupted(
+  bytes: Buffer,
+  damage: { bytes: [number, number][]; length: number | undefined } | undefined,
+): Buffer {
   for (const [at, value] of damage?.bytes ?? []) if (at < bytes.length) bytes[at] = value;
   return damage?.length === undefined ? bytes : bytes.subarray(0, damage.length);
 }
-const occasionalCorruption = rarely(5).chain((isCorrupted) => (isCorrupted ? corruption : fc.constant(undefined)));
+const occasionalCorruption = rarely(5).chain((isCorrupted) =>
+  isCorrupted ? corruption : fc.constant(undefined),
+);
 
 export interface TunRead {
   /** The virtio-net header; left out where the device has none. */
@@ -178,7 +227,11 @@ const bytesAt = (memory: WebAssembly.Memory, iovecs: number, count: number) => {
   const origin = view.getBigUint64(L.ORIGIN, true);
   const parts = Array.from({ length: count }, (_, i) => {
     const at = Number(view.getBigUint64(iovecs + i * L.IOVEC_BYTES, true) - origin);
-    return new Uint8Array(memory.buffer, at, Number(view.getBigUint64(iovecs + i * L.IOVEC_BYTES + 8, true)));
+    return new Uint8Array(
+      memory.buffer,
+      at,
+      Number(view.getBigUint64(iovecs + i * L.IOVEC_BYTES + 8, true)),
+    );
   });
   return Buffer.concat(parts);
 };
@@ -201,7 +254,11 @@ function sentMessages(memory: WebAssembly.Memory, count: number): SentMessage[] 
     return {
       host: view.getUint8(pointer(message + L.MESSAGE_NAME) + 7),
       size: isGso ? view.getUint16(pointer(message + L.MESSAGE_CONTROL) + 16, true) : 0,
-      bytes: bytesAt(memory, pointer(message + L.MESSAGE_IOVECS), view.getUint32(message + L.MESSAGE_IOVEC_COUNT, true)),
+      bytes: bytesAt(
+        memory,
+        pointer(message + L.MESSAGE_IOVECS),
+        view.getUint32(message + L.MESSAGE_IOVEC_COUNT, true),
+      ),
     };
   });
 }
@@ -237,7 +294,8 @@ export function runSendPath(
       sent.push(...sentMessages(memory, kernel.messagesOut(willReadMore ? 1 : 0)));
       more = kernel.moreOut();
     } while (more === L.MORE_MESSAGES);
-    if (more === L.ONLY_ICMP_ERRORS) icmpErrors.push(...deviceWrites(memory, L.AREA_OUT, kernel.icmpErrorsOut()));
+    if (more === L.ONLY_ICMP_ERRORS)
+      icmpErrors.push(...deviceWrites(memory, L.AREA_OUT, kernel.icmpErrorsOut()));
   }
   return { sent, icmpErrors };
 }
@@ -259,26 +317,36 @@ const flows = fc
     steps: fc.array(
       fc.record({
         port: fc.constantFrom(1, 1, 1, 1, 2),
-        length: fc.oneof({ weight: 15, arbitrary: fc.constant(100) }, { weight: 1, arbitrary: fc.constantFrom(60, 0, 101) }),
+        length: fc.oneof(
+          { weight: 15, arbitrary: fc.constant(100) },
+          { weight: 1, arbitrary: fc.constantFrom(60, 0, 101) },
+        ),
         flags: fc.oneof(
           { weight: 15, arbitrary: fc.constantFrom(0x10, 0x18) },
           { weight: 1, arbitrary: fc.constantFrom(0x11, 0x12, 0x50, 0x90) },
         ),
         jump: rarely(20),
-        corruption: rarely(20).chain((isCorrupted) => (isCorrupted ? corruption : fc.constant(undefined))),
-        fragment: fc.oneof({ weight: 15, arbitrary: fc.constant(0x4000) }, { weight: 1, arbitrary: fc.constantFrom(0, 0x2000) }),
+        corruption: rarely(20).chain((isCorrupted) =>
+          isCorrupted ? corruption : fc.constant(undefined),
+        ),
+        fragment: fc.oneof(
+          { weight: 15, arbitrary: fc.constant(0x4000) },
+          { weight: 1, arbitrary: fc.constantFrom(0, 0x2000) },
+        ),
       }),
       { minLength: 1, maxLength: 24 },
     ),
   })
   .map(({ protocol, v6: isV6, steps }) => {
-    const address = (n: number) => Uint8Array.from(isV6 ? [0xfd, 9, 0, 0, 0, 0, 0, n, 0, 0, 0, 0, 0, 0, 0, 2] : [10, 9, n, 2]);
+    const address = (n: number) =>
+      Uint8Array.from(isV6 ? [0xfd, 9, 0, 0, 0, 0, 0, n, 0, 0, 0, 0, 0, 0, 0, 2] : [10, 9, n, 2]);
     const sequences = new Map<number, number>();
     return steps.map((s, i) => {
       const sequence = (sequences.get(s.port) ?? 2 ** 32 - 150) + (s.jump ? 1 : 0);
       sequences.set(s.port, sequence + s.length);
       const data = payload(s.length, i);
-      const content = protocol === TCP ? tcp(s.port, sequence, s.flags, data, 3) : udp(s.port, data);
+      const content =
+        protocol === TCP ? tcp(s.port, sequence, s.flags, data, 3) : udp(s.port, data);
       const p = {
         v6: isV6,
         source: address(2),
@@ -299,7 +367,9 @@ export const arbitraryReceiveBatch: fc.Arbitrary<ReceivedMessage[]> = fc.array(
   fc.oneof(
     fc.record({
       host: fc.constantFrom(2, 2, 2, 3, 9),
-      bytes: fc.tuple(packets, occasionalCorruption).map(([p, damage]) => corrupted(buildPacket(p), damage)),
+      bytes: fc
+        .tuple(packets, occasionalCorruption)
+        .map(([p, damage]) => corrupted(buildPacket(p), damage)),
       truncated: rarely(20),
     }),
     // As with UDP GRO, all datagrams have the same size, except that the last may be shorter.
@@ -315,7 +385,11 @@ export const arbitraryReceiveBatch: fc.Arbitrary<ReceivedMessage[]> = fc.array(
 );
 
 /** Returns what a kernel writes to the device when these datagrams arrive in one call. */
-export function runReceivePath(memory: WebAssembly.Memory, kernel: KernelTwin, datagrams: readonly ReceivedMessage[]): Buffer[] {
+export function runReceivePath(
+  memory: WebAssembly.Memory,
+  kernel: KernelTwin,
+  datagrams: readonly ReceivedMessage[],
+): Buffer[] {
   const view = new DataView(memory.buffer);
   for (const [i, { host, size, truncated, bytes }] of datagrams.entries()) {
     const message = L.AREA_IN + L.MESSAGES + i * L.MESSAGE_BYTES;

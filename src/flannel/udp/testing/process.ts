@@ -4,11 +4,17 @@ import type { TestHost } from "../../testing.ts";
 import type { Offload } from "../udp.ts";
 
 /** Resolves once the backend forwards packets. The process exits when its standard input closes. */
-export async function startBackend(host: TestHost, offload: Offload): Promise<Bun.Subprocess<"pipe", "pipe", "inherit">> {
+export async function startBackend(
+  host: TestHost,
+  offload: Offload,
+): Promise<Bun.Subprocess<"pipe", "pipe", "inherit">> {
   const network = basename(host.netns).replace(/-\d+$/, "");
-  const child = Bun.spawn([process.execPath, join(import.meta.dirname, "host.ts"), network, String(host.n), offload], {
-    stdio: ["pipe", "pipe", "inherit"],
-  });
+  const child = Bun.spawn(
+    [process.execPath, join(import.meta.dirname, "host.ts"), network, String(host.n), offload],
+    {
+      stdio: ["pipe", "pipe", "inherit"],
+    },
+  );
   const first = await child.stdout.getReader().read();
   if (first.done) throw new Error("the udp backend ended before it was ready");
   return child;

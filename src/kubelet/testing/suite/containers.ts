@@ -31,7 +31,10 @@ export function containerTests(subject: () => KubeletFixture): void {
           { name: "PASSWORD", valueFrom: { secretKeyRef: { name: "secret", key: "password" } } },
           { name: "POD", valueFrom: { fieldRef: { fieldPath: "metadata.name" } } },
           { name: "IP", valueFrom: { fieldRef: { fieldPath: "status.podIP" } } },
-          { name: "CPU", valueFrom: { resourceFieldRef: { resource: "limits.cpu", divisor: "1m" } } },
+          {
+            name: "CPU",
+            valueFrom: { resourceFieldRef: { resource: "limits.cpu", divisor: "1m" } },
+          },
           { name: "TWICE", value: "<$(POD)>" },
         ],
         envFrom: [{ prefix: "P_", configMapRef: { name: "config" } }],
@@ -54,7 +57,11 @@ export function containerTests(subject: () => KubeletFixture): void {
             projected: {
               sources: [
                 { serviceAccountToken: { path: "token", expirationSeconds: 3600 } },
-                { downwardAPI: { items: [{ path: "labels", fieldRef: { fieldPath: "metadata.labels" } }] } },
+                {
+                  downwardAPI: {
+                    items: [{ path: "labels", fieldRef: { fieldPath: "metadata.labels" } }],
+                  },
+                },
               ],
             },
           },
@@ -84,16 +91,29 @@ export function containerTests(subject: () => KubeletFixture): void {
     ]);
     expect(ip).toStartWith(runtime.prefix);
     expect(pod.status).toMatchObject({ phase: "Succeeded", qosClass: "Guaranteed" });
-    expect(container(pod).state?.terminated).toMatchObject({ exitCode: 0, reason: "Completed", message: "last words\n" });
+    expect(container(pod).state?.terminated).toMatchObject({
+      exitCode: 0,
+      reason: "Completed",
+      message: "last words\n",
+    });
     await node.delete("full");
     await node.waitForDeletion("full");
   });
 
   test("keeps a container within the limit of its pod", async () => {
     const { node } = subject();
-    const limit = "cat /sys/fs/cgroup/memory/memory.limit_in_bytes /sys/fs/cgroup/memory.max 2>/dev/null; true";
-    await node.run("whole", limit, {}, { restartPolicy: "Never", resources: { limits: { memory: "64Mi" } } });
-    expect((await node.waitForCompletion("whole")).status).toMatchObject({ phase: "Succeeded", qosClass: "Burstable" });
+    const limit =
+      "cat /sys/fs/cgroup/memory/memory.limit_in_bytes /sys/fs/cgroup/memory.max 2>/dev/null; true";
+    await node.run(
+      "whole",
+      limit,
+      {},
+      { restartPolicy: "Never", resources: { limits: { memory: "64Mi" } } },
+    );
+    expect((await node.waitForCompletion("whole")).status).toMatchObject({
+      phase: "Succeeded",
+      qosClass: "Burstable",
+    });
     expect(await node.logs("whole")).toBe(`${64 * 2 ** 20}\n`);
     await node.delete("whole");
   });
@@ -117,7 +137,10 @@ export function containerTests(subject: () => KubeletFixture): void {
     );
     const pod = await node.waitForCompletion("inits");
     expect(await node.logs("inits")).toBe("one\ntwo\n");
-    expect(pod.status?.initContainerStatuses?.map((s) => s.state?.terminated?.reason)).toEqual(["Completed", "Completed"]);
+    expect(pod.status?.initContainerStatuses?.map((s) => s.state?.terminated?.reason)).toEqual([
+      "Completed",
+      "Completed",
+    ]);
     await node.delete("inits");
   });
 
@@ -131,17 +154,35 @@ export function containerTests(subject: () => KubeletFixture): void {
       say("main"),
       { volumeMounts },
       {
-        volumes: [{ name: "e", hostPath: { path: join(runtime.dir, "sidecar"), type: "DirectoryOrCreate" } }],
+        volumes: [
+          {
+            name: "e",
+            hostPath: { path: join(runtime.dir, "sidecar"), type: "DirectoryOrCreate" },
+          },
+        ],
         initContainers: [
-          { name: "side", image: "kubun.test/busybox:1", restartPolicy: "Always", command: ["sh", "-c", say("side")], volumeMounts },
-          { name: "init", image: "kubun.test/busybox:1", command: ["sh", "-c", "echo init >> /e/log"], volumeMounts },
+          {
+            name: "side",
+            image: "kubun.test/busybox:1",
+            restartPolicy: "Always",
+            command: ["sh", "-c", say("side")],
+            volumeMounts,
+          },
+          {
+            name: "init",
+            image: "kubun.test/busybox:1",
+            command: ["sh", "-c", "echo init >> /e/log"],
+            volumeMounts,
+          },
         ],
         terminationGracePeriodSeconds: 5,
       },
     );
     const pod = await node.waitForReady("beside");
     expect(container(pod, "side")).toMatchObject({ ready: true, started: true });
-    await until("main is up", () => readFileSync(join(runtime.dir, "sidecar/log"), "utf8").includes("main up"));
+    await until("main is up", () =>
+      readFileSync(join(runtime.dir, "sidecar/log"), "utf8").includes("main up"),
+    );
     await node.delete("beside");
     await node.waitForDeletion("beside");
     expect(readFileSync(join(runtime.dir, "sidecar/log"), "utf8").split("\n")).toEqual([
@@ -156,7 +197,12 @@ export function containerTests(subject: () => KubeletFixture): void {
 
   test("runs a pod on the host's network, with the node's addresses", async () => {
     const { node } = subject();
-    await node.run("host", "hostname; cat /etc/resolv.conf", {}, { hostNetwork: true, restartPolicy: "Never" });
+    await node.run(
+      "host",
+      "hostname; cat /etc/resolv.conf",
+      {},
+      { hostNetwork: true, restartPolicy: "Never" },
+    );
     const pod = await node.waitForCompletion("host");
     expect([pod.status?.podIP, pod.status?.hostIP]).toEqual(["127.0.0.1", "127.0.0.1"]);
     expect((await node.logs("host")).split("\n")[0]).toBe(hostname());

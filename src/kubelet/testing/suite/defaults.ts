@@ -17,10 +17,15 @@ export function defaultsTests(subject: () => KubeletFixture): void {
       "busybox httpd -p 80 && echo listens",
       "cd /proc/sys/net/ipv4; cat ping_group_range conf/eth0/arp_ignore",
       "grep -c nameserver /etc/resolv.conf",
-      // The pod's PID 1 (the pause process) must be in the pod's network namespace, not the host's, and must not run as root.
+      // The pod's PID 1 (the pause process) must be in the pod's network namespace, not the host's,
+      // and must not run as root.
       "busybox cmp /proc/1/net/route /proc/self/net/route && echo same network",
     ].join("; ");
-    const securityContext = { runAsUser: 1000, capabilities: { drop: ["ALL"] }, seLinuxOptions: { type: "spc_t" } };
+    const securityContext = {
+      runAsUser: 1000,
+      capabilities: { drop: ["ALL"] },
+      seLinuxOptions: { type: "spc_t" },
+    };
     await node.run(
       "defaults",
       script,
@@ -34,7 +39,9 @@ export function defaultsTests(subject: () => KubeletFixture): void {
     );
     await node.waitForCompletion("defaults");
     expect(await node.logs("defaults")).toBe("listens\n0\t2147483647\n1\n1\nsame network\n");
-    await until("an event about SELinux", async () => (await node.events("defaults")).some((e) => e.startsWith("SELinuxOptionsIgnored")));
+    await until("an event about SELinux", async () =>
+      (await node.events("defaults")).some((e) => e.startsWith("SELinuxOptionsIgnored")),
+    );
     await node.delete("defaults");
   });
 
@@ -43,7 +50,9 @@ export function defaultsTests(subject: () => KubeletFixture): void {
     const waitForCpuShares = (qos: coreV1.PodQOSClass, cpuShares: number) =>
       until(`${qos} has ${cpuShares} shares`, () =>
         [...limitFiles({ cpuShares }, cgroups().version)].every(
-          ([file, value]) => readFileSync(`${cgroupDir("cpu", qosCgroup(runtime, qos))}/${file}`, "utf8").trim() === value,
+          ([file, value]) =>
+            readFileSync(`${cgroupDir("cpu", qosCgroup(runtime, qos))}/${file}`, "utf8").trim() ===
+            value,
         ),
       );
     const resources = (cpu: string) => ({ requests: { cpu }, limits: { cpu } });
@@ -54,13 +63,23 @@ export function defaultsTests(subject: () => KubeletFixture): void {
 
     const ref = { ...pods, namespace: "default" };
     const pod = await node.pod("weighed");
-    const watch = node.api.watch<coreV1.Pod>(ref, { resourceVersion: pod.metadata.resourceVersion! }, AbortSignal.timeout(DEADLINE));
-    const spec = { ...pod.spec, containers: [{ ...pod.spec.containers[0]!, resources: resources("500m") }] };
-    const { generation } = (await node.api.update<coreV1.Pod>({ ...ref, name: "weighed" }, { ...pod, spec })).metadata;
+    const watch = node.api.watch<coreV1.Pod>(
+      ref,
+      { resourceVersion: pod.metadata.resourceVersion! },
+      AbortSignal.timeout(DEADLINE),
+    );
+    const spec = {
+      ...pod.spec,
+      containers: [{ ...pod.spec.containers[0]!, resources: resources("500m") }],
+    };
+    const { generation } = (
+      await node.api.update<coreV1.Pod>({ ...ref, name: "weighed" }, { ...pod, spec })
+    ).metadata;
     let done = pod;
     for await (const event of watch) {
       const seen = event.object as coreV1.Pod;
-      if (seen.metadata.name !== "weighed" || seen.status?.observedGeneration !== generation) continue;
+      if (seen.metadata.name !== "weighed" || seen.status?.observedGeneration !== generation)
+        continue;
       if (seen.status?.conditions?.some((c) => c.type.startsWith("PodResize"))) continue;
       done = seen;
       break;

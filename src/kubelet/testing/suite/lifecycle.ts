@@ -12,11 +12,21 @@ export function lifecycleTests(subject: () => KubeletFixture): void {
   test("restarts an exited container with backoff, and keeps the previous log", async () => {
     const { node } = subject();
     await node.run("crash", "echo run; echo oh no > /dev/termination-log; exit 3");
-    const pod = await node.until("crash", "backs off", (p) => container(p)?.state?.waiting?.reason === "CrashLoopBackOff");
+    const pod = await node.until(
+      "crash",
+      "backs off",
+      (p) => container(p)?.state?.waiting?.reason === "CrashLoopBackOff",
+    );
     const status = container(pod);
     expect(status.restartCount).toBe(1);
-    expect(status.lastState?.terminated).toMatchObject({ exitCode: 3, reason: "Error", message: "oh no\n" });
-    expect(status.state?.waiting?.message).toBe(`back-off 10s restarting failed container=c pod=crash_default(${pod.metadata.uid})`);
+    expect(status.lastState?.terminated).toMatchObject({
+      exitCode: 3,
+      reason: "Error",
+      message: "oh no\n",
+    });
+    expect(status.state?.waiting?.message).toBe(
+      `back-off 10s restarting failed container=c pod=crash_default(${pod.metadata.uid})`,
+    );
     expect(pod.status?.phase).toBe("Running");
     expect(await node.logs("crash", "?previous=true")).toBe("run\n");
     await node.delete("crash");
@@ -38,22 +48,31 @@ export function lifecycleTests(subject: () => KubeletFixture): void {
       { terminationGracePeriodSeconds: 30 },
     );
     await node.waitForReady("hooked");
-    // Wait for the postStart hook's output first, because deleting the pod would interrupt the hook.
+    // Wait for the postStart hook's output first, because deleting the pod would interrupt the
+    // hook.
     await until("the hook has written", async () => (await node.logs("hooked")) === "post\n");
     const log = (await node.get("/containerLogs/default/hooked/c?follow=true")).text();
     await node.delete("hooked");
     await node.waitForDeletion("hooked");
     expect(await log).toBe("post\npre\nterm\n");
-    await eventually(async () => expect(await node.events("hooked")).toContain("Killing: Stopping container c"));
+    await eventually(async () =>
+      expect(await node.events("hooked")).toContain("Killing: Stopping container c"),
+    );
     expect(existsSync(join(node.rootDir, "pods", "hooked"))).toBe(false);
   });
 
   test("lets a program save its work, though its deletion gives it only a second", async () => {
     const { node } = subject();
-    await node.run("saver", "trap 'sleep 1.3; echo saved; exit 0' TERM; echo up; while true; do sleep 0.05; done");
+    await node.run(
+      "saver",
+      "trap 'sleep 1.3; echo saved; exit 0' TERM; echo up; while true; do sleep 0.05; done",
+    );
     await node.waitForReady("saver");
     const log = (await node.get("/containerLogs/default/saver/c?follow=true")).text();
-    await node.api.delete({ ...pods, namespace: "default", name: "saver" }, { gracePeriodSeconds: 1 });
+    await node.api.delete(
+      { ...pods, namespace: "default", name: "saver" },
+      { gracePeriodSeconds: 1 },
+    );
     await node.waitForDeletion("saver");
     expect(await log).toBe("up\nsaved\n");
   });
@@ -61,24 +80,49 @@ export function lifecycleTests(subject: () => KubeletFixture): void {
   test("restarts a container whose liveness probe fails", async () => {
     const { node } = subject();
     await node.run("sick", `touch /tmp/ok; ${FOREVER}`, {
-      livenessProbe: { exec: { command: ["cat", "/tmp/sick"] }, periodSeconds: 1, failureThreshold: 1, timeoutSeconds: 20 },
+      livenessProbe: {
+        exec: { command: ["cat", "/tmp/sick"] },
+        periodSeconds: 1,
+        failureThreshold: 1,
+        timeoutSeconds: 20,
+      },
     });
-    const pod = await node.until("sick", "was restarted", (p) => (container(p)?.restartCount ?? 0) > 0);
+    const pod = await node.until(
+      "sick",
+      "was restarted",
+      (p) => (container(p)?.restartCount ?? 0) > 0,
+    );
     expect(pod.status?.phase).toBe("Running");
     const events = await node.events("sick");
-    expect(events.some((e) => e.startsWith("Unhealthy: Liveness probe failed: cat: can't open '/tmp/sick'"))).toBe(true);
+    expect(
+      events.some((e) =>
+        e.startsWith("Unhealthy: Liveness probe failed: cat: can't open '/tmp/sick'"),
+      ),
+    ).toBe(true);
     expect(events).toContain("Killing: Container c failed liveness probe, will be restarted");
     await node.delete("sick");
   });
 
   test("finds a server ready soon after it listens, though the period is long", async () => {
     const { node } = subject();
-    await node.run("web", "sleep 0.3; mkdir /tmp/w; echo hello > /tmp/w/index.html; httpd -f -p 8080 -h /tmp/w", {
-      ports: [{ name: "http", containerPort: 8080 }],
-      readinessProbe: { httpGet: { path: "/", port: "http" }, periodSeconds: 300, timeoutSeconds: 20 },
-    });
+    await node.run(
+      "web",
+      "sleep 0.3; mkdir /tmp/w; echo hello > /tmp/w/index.html; httpd -f -p 8080 -h /tmp/w",
+      {
+        ports: [{ name: "http", containerPort: 8080 }],
+        readinessProbe: {
+          httpGet: { path: "/", port: "http" },
+          periodSeconds: 300,
+          timeoutSeconds: 20,
+        },
+      },
+    );
     await node.waitForReady("web");
-    const forward = await dialPortForward({ url: node.url("/portForward/default/web"), tls: await node.clientTls(), method: "POST" });
+    const forward = await dialPortForward({
+      url: node.url("/portForward/default/web"),
+      tls: await node.clientTls(),
+      method: "POST",
+    });
     const connection = await forward.connect(8080);
     connection.write(Buffer.from("GET / HTTP/1.0\r\n\r\n"));
     let page = "";
@@ -97,15 +141,25 @@ export function lifecycleTests(subject: () => KubeletFixture): void {
       // Longer than the test may take.
       { terminationGracePeriodSeconds: 3600 },
     );
-    await until("the kill", async () => (await node.events("stubborn")).some((e) => e.startsWith("Killing")));
-    await node.api.delete({ ...pods, namespace: "default", name: "stubborn" }, { gracePeriodSeconds: 1 });
+    await until("the kill", async () =>
+      (await node.events("stubborn")).some((e) => e.startsWith("Killing")),
+    );
+    await node.api.delete(
+      { ...pods, namespace: "default", name: "stubborn" },
+      { gracePeriodSeconds: 1 },
+    );
     await node.waitForDeletion("stubborn");
   });
 
   test("terminates a pod at its deadline, and reports that only after its containers exit", async () => {
     const { node } = subject();
     const slow = "trap 'sleep 1; exit 0' TERM; while :; do sleep 0.1; done";
-    await node.run("late", slow, {}, { activeDeadlineSeconds: 1, terminationGracePeriodSeconds: 10 });
+    await node.run(
+      "late",
+      slow,
+      {},
+      { activeDeadlineSeconds: 1, terminationGracePeriodSeconds: 10 },
+    );
     const pod = await node.waitForCompletion("late");
     expect(pod.status).toMatchObject({ phase: "Failed", reason: "DeadlineExceeded" });
     expect(container(pod).state?.terminated).toBeDefined();

@@ -17,15 +17,21 @@ import { FOREVER, type KubeletFixture } from "./subject.ts";
 export function recoveryTests(subject: () => KubeletFixture): void {
   test("adopts running containers after a restart", async () => {
     const { node } = subject();
-    await node.run("adopted", FOREVER, { readinessProbe: { exec: { command: ["true"] }, periodSeconds: 1, timeoutSeconds: 20 } });
+    await node.run("adopted", FOREVER, {
+      readinessProbe: { exec: { command: ["true"] }, periodSeconds: 1, timeoutSeconds: 20 },
+    });
     const before = container(await node.waitForReady("adopted"));
     const unready: string[] = [];
     const writesBefore = node.api.writes.length;
     await node.restart();
-    await until("the pod is known again", async () => (await (await node.get("/pods")).json()).items.length > 0);
+    await until(
+      "the pod is known again",
+      async () => (await (await node.get("/pods")).json()).items.length > 0,
+    );
     const after = container(await node.waitForReady("adopted"));
     for (const w of node.api.writes.slice(writesBefore)) {
-      const status = (w.object as { status?: { conditions?: { type: string; status: string }[] } }).status;
+      const status = (w.object as { status?: { conditions?: { type: string; status: string }[] } })
+        .status;
       if (
         w.target.resource === "pods" &&
         w.target.name === "adopted" &&
@@ -35,7 +41,9 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     }
     expect([after.containerID, after.restartCount]).toEqual([before.containerID, 0]);
     expect(unready).toEqual([]);
-    await eventually(async () => expect((await node.events("adopted")).filter((e) => e.startsWith("Started")).length).toBe(1));
+    await eventually(async () =>
+      expect((await node.events("adopted")).filter((e) => e.startsWith("Started")).length).toBe(1),
+    );
     await node.delete("adopted");
     await node.waitForDeletion("adopted");
   });
@@ -45,7 +53,9 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     await node.run("phoenix", FOREVER);
     const before = await node.waitForReady("phoenix");
     const cri = await dial(runtime.socket);
-    const { items } = await cri.runtime.listPodSandbox({ filter: { labelSelector: { "io.kubernetes.pod.name": "phoenix" } } });
+    const { items } = await cri.runtime.listPodSandbox({
+      filter: { labelSelector: { "io.kubernetes.pod.name": "phoenix" } },
+    });
     await cri.runtime.stopPodSandbox({ podSandboxId: items[0]!.id });
     await cri.close();
     const after = await node.until(
@@ -56,7 +66,9 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     // There is one more restart if the container's exit was seen before the sandbox's.
     expect(container(after).restartCount).toBeGreaterThanOrEqual(1);
     await eventually(async () =>
-      expect(await node.events("phoenix")).toContain("SandboxChanged: Pod sandbox changed, it will be killed and re-created."),
+      expect(await node.events("phoenix")).toContain(
+        "SandboxChanged: Pod sandbox changed, it will be killed and re-created.",
+      ),
     );
     await node.delete("phoenix");
   });
@@ -73,23 +85,40 @@ export function recoveryTests(subject: () => KubeletFixture): void {
         lifecycle: { preStop: { exec: { command: ["touch", "/saved/hook"] } } },
         resources: { requests: { cpu: "10m" } },
       },
-      { volumes: [{ name: "saved", hostPath: { path: saved } }], terminationGracePeriodSeconds: 30 },
+      {
+        volumes: [{ name: "saved", hostPath: { path: saved } }],
+        terminationGracePeriodSeconds: 30,
+      },
     );
     await node.waitForReady("orphan");
     await node.kubelet.stop();
-    await node.api.delete({ ...pods, namespace: "default", name: "orphan" }, { gracePeriodSeconds: 0 });
+    await node.api.delete(
+      { ...pods, namespace: "default", name: "orphan" },
+      { gracePeriodSeconds: 0 },
+    );
     await node.restart();
-    await until("the directory is gone", () => !existsSync(join(node.rootDir, "pods", pod.metadata.uid!)));
+    await until(
+      "the directory is gone",
+      () => !existsSync(join(node.rootDir, "pods", pod.metadata.uid!)),
+    );
     expect(readdirSync(saved).sort()).toEqual(["hook", "program"]);
-    await eventually(() => expect(readdirSync(join(node.rootDir, "logs")).filter((name) => name.includes("_orphan_"))).toEqual([]));
-    await eventually(() => expect(cgroupDirs(podCgroup(runtime, pod)).filter(existsSync)).toEqual([]));
+    await eventually(() =>
+      expect(
+        readdirSync(join(node.rootDir, "logs")).filter((name) => name.includes("_orphan_")),
+      ).toEqual([]),
+    );
+    await eventually(() =>
+      expect(cgroupDirs(podCgroup(runtime, pod)).filter(existsSync)).toEqual([]),
+    );
   });
 
   test("removes the logs and cgroup of a pod that never had a sandbox, but not another kubelet's logs", async () => {
     const { node, runtime } = subject();
-    const [savedDir, logs, others] = ["pods/lost", "logs/default_early_lost", "logs/default_early_foreign"].map((p) =>
-      join(node.rootDir, p),
-    );
+    const [savedDir, logs, others] = [
+      "pods/lost",
+      "logs/default_early_lost",
+      "logs/default_early_foreign",
+    ].map((p) => join(node.rootDir, p));
     const cgroup = `${podsCgroup(runtime)}/podlost`;
     await node.kubelet.stop();
     for (const dir of [savedDir, logs, others]) mkdirSync(dir!, { recursive: true });
@@ -104,12 +133,27 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     const saved = join(runtime.dir, "ended");
     mkdirSync(saved);
     // The grace period is longer than the test may take.
-    const volume = { volumes: [{ name: "saved", hostPath: { path: saved } }], terminationGracePeriodSeconds: 3600 };
+    const volume = {
+      volumes: [{ name: "saved", hostPath: { path: saved } }],
+      terminationGracePeriodSeconds: 3600,
+    };
     const mount = { volumeMounts: [{ name: "saved", mountPath: "/saved" }] };
-    const saves = (name: string) => `trap 'sleep 0.2; echo ${name} >> /saved/order; exit 0' TERM; while true; do sleep 0.05; done`;
+    const saves = (name: string) =>
+      `trap 'sleep 0.2; echo ${name} >> /saved/order; exit 0' TERM; while true; do sleep 0.05; done`;
     const preStop = { exec: { command: ["sh", "-c", "echo hook >> /saved/order"] } };
-    const sidecar = { name: "side", image: IMAGE, command: ["sh", "-c", saves("side")], restartPolicy: "Always" as const, ...mount };
-    await node.run("heeds", saves("main"), { ...mount, lifecycle: { preStop } }, { ...volume, initContainers: [sidecar] });
+    const sidecar = {
+      name: "side",
+      image: IMAGE,
+      command: ["sh", "-c", saves("side")],
+      restartPolicy: "Always" as const,
+      ...mount,
+    };
+    await node.run(
+      "heeds",
+      saves("main"),
+      { ...mount, lifecycle: { preStop } },
+      { ...volume, initContainers: [sidecar] },
+    );
     await node.run("deaf", "", { command: ["sleep", "1000"] }, volume);
     await Promise.all(["heeds", "deaf"].map((n) => node.waitForReady(n)));
     await node.kubelet.stop();
@@ -117,8 +161,16 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     expect(readFileSync(join(saved, "order"), "utf8")).toBe("hook\nmain\nside\n");
     // The next kubelet restarts the pods.
     await node.restart();
-    await node.until("heeds", "runs again", (p) => container(p)?.restartCount === 1 && container(p).ready);
-    await Promise.all(["heeds", "deaf"].map((n) => node.api.delete({ ...pods, namespace: "default", name: n }, { gracePeriodSeconds: 1 })));
+    await node.until(
+      "heeds",
+      "runs again",
+      (p) => container(p)?.restartCount === 1 && container(p).ready,
+    );
+    await Promise.all(
+      ["heeds", "deaf"].map((n) =>
+        node.api.delete({ ...pods, namespace: "default", name: n }, { gracePeriodSeconds: 1 }),
+      ),
+    );
     await Promise.all(["heeds", "deaf"].map((n) => node.waitForDeletion(n)));
   });
 
@@ -130,11 +182,17 @@ export function recoveryTests(subject: () => KubeletFixture): void {
       terminationGracePeriodSeconds: 1,
       containers: [{ name: "c", image: "kubun.test/busybox:1", command: ["sh", "-c", FOREVER] }],
     };
-    writeFileSync(join(manifests, "static.yaml"), JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name: "static" }, spec }));
+    writeFileSync(
+      join(manifests, "static.yaml"),
+      JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name: "static" }, spec }),
+    );
     const ready = () => node.waitForReady("static-n1");
     const mirror = await ready();
     expect(mirror.metadata.annotations).toHaveProperty(["kubernetes.io/config.mirror"]);
-    await node.api.delete({ ...pods, namespace: "default", name: "static-n1" }, { gracePeriodSeconds: 0 });
+    await node.api.delete(
+      { ...pods, namespace: "default", name: "static-n1" },
+      { gracePeriodSeconds: 0 },
+    );
     const again = await ready();
     expect(again.metadata.uid).not.toBe(mirror.metadata.uid);
     expect(container(again).containerID).toBe(container(mirror).containerID);

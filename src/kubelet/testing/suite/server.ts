@@ -19,7 +19,11 @@ export function serverTests(subject: () => KubeletFixture): void {
     ]);
     const streams = { stdin: true, stdout: true, stderr: true, tty: false };
     const command = await dialExec(
-      { url: node.url(`/exec/default/shell/c?${query}`), tls: await node.clientTls(), method: "POST" },
+      {
+        url: node.url(`/exec/default/shell/c?${query}`),
+        tls: await node.clientTls(),
+        method: "POST",
+      },
       streams,
     );
     const read = async (stream: AsyncIterable<Uint8Array>) => {
@@ -29,7 +33,10 @@ export function serverTests(subject: () => KubeletFixture): void {
     };
     command.stdin!.write(Buffer.from("typed"));
     command.stdin!.end();
-    expect(await Promise.all([read(command.stdout!), read(command.stderr!)])).toEqual(["typed", "err\n"]);
+    expect(await Promise.all([read(command.stdout!), read(command.stderr!)])).toEqual([
+      "typed",
+      "err\n",
+    ]);
     expect(exitCode(await command.status)).toBe(7);
     command.close();
   });
@@ -49,13 +56,20 @@ export function serverTests(subject: () => KubeletFixture): void {
     );
     expect(refused?.contentType).toBe("application/json");
     const status = JSON.parse(new TextDecoder().decode(refused?.body));
-    expect(status).toMatchObject({ kind: "Status", status: "Failure", message: 'container not found ("c")', code: 500 });
+    expect(status).toMatchObject({
+      kind: "Status",
+      status: "Failure",
+      message: 'container not found ("c")',
+      code: 500,
+    });
     await node.delete("over");
   });
 
   test("rejects unauthorized clients, and reports missing resources", async () => {
     const { node } = subject();
-    expect((await fetch(node.url("/pods"), { tls: { rejectUnauthorized: false } })).status).toBe(401);
+    expect((await fetch(node.url("/pods"), { tls: { rejectUnauthorized: false } })).status).toBe(
+      401,
+    );
     expect((await node.get("/pods", "developers")).status).toBe(403);
     expect((await node.get("/containerLogs/default/nobody/c")).status).toBe(404);
     expect((await node.get("/exec/default/shell/c")).status).toBe(400);
@@ -66,16 +80,26 @@ export function serverTests(subject: () => KubeletFixture): void {
     const { node } = subject();
     const stats = await (await node.get("/stats/summary")).json();
     const shell = stats.pods.find((p: { podRef: { name: string } }) => p.podRef.name === "shell");
-    expect(stats.node.systemContainers.map((c: { name: string }) => c.name)).toEqual(["kubelet", "pods"]);
+    expect(stats.node.systemContainers.map((c: { name: string }) => c.name)).toEqual([
+      "kubelet",
+      "pods",
+    ]);
     expect(stats.node.memory.availableBytes).toBeGreaterThan(0);
-    for (const { memory } of [stats.node, ...stats.node.systemContainers, shell, shell.containers[0]]) {
+    for (const { memory } of [
+      stats.node,
+      ...stats.node.systemContainers,
+      shell,
+      shell.containers[0],
+    ]) {
       expect(memory.workingSetBytes).toBeGreaterThan(0);
       expect(memory).toContainKeys(["rssBytes", "pageFaults", "majorPageFaults"]);
     }
     expect(await (await node.get("/metrics/resource")).text()).toMatch(
       /container_memory_working_set_bytes\{container="c",namespace="default",pod="shell"\} \d+ \d{13}\n/,
     );
-    expect(await (await node.get("/metrics/resource")).text()).toMatch(/^pod_swap_usage_bytes\{namespace="default",pod="shell"\} \d+ /m);
+    expect(await (await node.get("/metrics/resource")).text()).toMatch(
+      /^pod_swap_usage_bytes\{namespace="default",pod="shell"\} \d+ /m,
+    );
     expect(await (await node.get("/metrics")).text()).toContain('kubelet_node_name{node="n1"} 1');
     expect(await (await node.get("/metrics")).text()).toMatch(/^kubelet_started_pods_total [1-9]/m);
     await node.delete("shell");
@@ -89,22 +113,37 @@ export function serverTests(subject: () => KubeletFixture): void {
     });
     const value = async (path: string, name: string, ...labels: string[]) => {
       const lines = (await (await node.get(`/metrics/${path}`)).text()).split("\n");
-      const line = lines.find((l) => l.startsWith(`${name}{`) && [...labels, 'pod="busy"'].every((label) => l.includes(label)));
+      const line = lines.find(
+        (l) =>
+          l.startsWith(`${name}{`) && [...labels, 'pod="busy"'].every((label) => l.includes(label)),
+      );
       return Number(line?.split(" ")[1]);
     };
     const own = (name: string) => value("cadvisor", name, 'container="c"', "busybox");
-    await until("it is throttled", async () => (await own("container_cpu_cfs_throttled_periods_total")) > 0);
+    await until(
+      "it is throttled",
+      async () => (await own("container_cpu_cfs_throttled_periods_total")) > 0,
+    );
     expect(await own("container_spec_memory_limit_bytes")).toBe(32 << 20);
     expect(await own("container_spec_cpu_quota")).toBe(5000);
     const used = await own("container_cpu_usage_seconds_total");
     expect(used).toBeGreaterThan(0);
-    expect(await value("cadvisor", "container_cpu_usage_seconds_total", 'cpu="total"', 'container=""', 'image=""')).toBeGreaterThanOrEqual(
-      used,
-    );
-    const failed = () => value("probes", "prober_probe_total", 'probe_type="Readiness"', 'result="failed"');
+    expect(
+      await value(
+        "cadvisor",
+        "container_cpu_usage_seconds_total",
+        'cpu="total"',
+        'container=""',
+        'image=""',
+      ),
+    ).toBeGreaterThanOrEqual(used);
+    const failed = () =>
+      value("probes", "prober_probe_total", 'probe_type="Readiness"', 'result="failed"');
     await until("its probe fails", async () => (await failed()) > 0);
     await eventually(async () =>
-      expect(await value("cadvisor", "container_network_receive_bytes_total", 'interface="eth0"')).toBeGreaterThan(0),
+      expect(
+        await value("cadvisor", "container_network_receive_bytes_total", 'interface="eth0"'),
+      ).toBeGreaterThan(0),
     );
     await node.delete("busy");
     await node.waitForDeletion("busy");
@@ -116,7 +155,11 @@ export function serverTests(subject: () => KubeletFixture): void {
     const streams = { stdin: true, stdout: true, stderr: true, tty: false };
     const attach = async (name: string) =>
       dialExec(
-        { url: node.url(`/attach/default/${name}/c?input=1&output=1&error=1`), tls: await node.clientTls(), method: "POST" },
+        {
+          url: node.url(`/attach/default/${name}/c?input=1&output=1&error=1`),
+          tls: await node.clientTls(),
+          method: "POST",
+        },
         streams,
       );
     const read = async (stream: AsyncIterable<Uint8Array>) => {
@@ -125,13 +168,18 @@ export function serverTests(subject: () => KubeletFixture): void {
       return text;
     };
     const once = { stdin: true, stdinOnce: true };
-    await node.run("once", "echo early; echo err >&2; cat; printf late", once, { restartPolicy: "Never" });
+    await node.run("once", "echo early; echo err >&2; cat; printf late", once, {
+      restartPolicy: "Never",
+    });
     await node.waitForReady("once");
     await until("the first line", async () => (await node.logs("once")).includes("early"));
     const live = await attach("once");
     live.stdin!.write(Buffer.from("typed\n"));
     live.stdin!.end();
-    expect(await Promise.all([read(live.stdout!), read(live.stderr!)])).toEqual(["early\ntyped\nlate", "err\n"]);
+    expect(await Promise.all([read(live.stdout!), read(live.stderr!)])).toEqual([
+      "early\ntyped\nlate",
+      "err\n",
+    ]);
     expect(exitCode(await live.status)).toBe(0);
     await node.waitForCompletion("once");
     const after = await attach("once");

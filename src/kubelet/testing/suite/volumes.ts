@@ -1,7 +1,11 @@
 // Tests of volume setup and updates.
 import { expect, test } from "bun:test";
 import { readdirSync, statSync } from "node:fs";
-import { configMaps, persistentVolumeClaims, persistentVolumes } from "../../../client/resources.ts";
+import {
+  configMaps,
+  persistentVolumeClaims,
+  persistentVolumes,
+} from "../../../client/resources.ts";
 import { mustRun } from "../../../platform/process.ts";
 import { lacks } from "../../../testing/needs.ts";
 import { eventually, until } from "../../../testing/until.ts";
@@ -45,11 +49,18 @@ export function volumeTests(subject: () => KubeletFixture): void {
       },
     );
     await until("an event", async () =>
-      (await node.events("waits")).includes('FailedMount: MountVolume.SetUp failed for volume "v" : configmap "later" not found'),
+      (await node.events("waits")).includes(
+        'FailedMount: MountVolume.SetUp failed for volume "v" : configmap "later" not found',
+      ),
     );
-    await eventually(async () => expect(container(await node.pod("waits")).state?.waiting?.reason).toBe("ContainerCreating"));
+    await eventually(async () =>
+      expect(container(await node.pod("waits")).state?.waiting?.reason).toBe("ContainerCreating"),
+    );
     const { conditions, podIP } = (await node.pod("waits")).status!;
-    expect([conditions?.find(({ type }) => type === "PodReadyToStartContainers")?.status, podIP]).toEqual(["False", undefined]);
+    expect([
+      conditions?.find(({ type }) => type === "PodReadyToStartContainers")?.status,
+      podIP,
+    ]).toEqual(["False", undefined]);
     await node.configMap("later", { a: "1" });
     await node.waitForReady("waits");
     await node.delete("waits");
@@ -67,38 +78,69 @@ export function volumeTests(subject: () => KubeletFixture): void {
     const stored = await until("the volume's use", async () => {
       const { pods } = await (await node.get("/stats/summary")).json();
       const found = pods.find((p: { podRef: { name: string } }) => p.podRef.name === "greedy");
-      return found?.volume?.find((v: { name: string; usedBytes: number }) => v.name === "v" && v.usedBytes > 1_999_000) && found;
+      return (
+        found?.volume?.find(
+          (v: { name: string; usedBytes: number }) => v.name === "v" && v.usedBytes > 1_999_000,
+        ) && found
+      );
     });
     expect(stored["ephemeral-storage"].usedBytes).toBeGreaterThan(2_000_000);
     expect(stored.network.interfaces.length).toBeGreaterThan(0);
     const message = 'Usage of EmptyDir volume "v" exceeds the limit "1Mi". ';
-    expect((await node.waitForCompletion("greedy")).status).toMatchObject({ phase: "Failed", reason: "Evicted", message });
-    await eventually(async () => expect(await node.events("greedy")).toContain(`Evicted: ${message}`));
-    expect(await (await node.get("/metrics")).text()).toContain('kubelet_evictions{eviction_signal="emptydirfs.limit"} 1');
+    expect((await node.waitForCompletion("greedy")).status).toMatchObject({
+      phase: "Failed",
+      reason: "Evicted",
+      message,
+    });
+    await eventually(async () =>
+      expect(await node.events("greedy")).toContain(`Evicted: ${message}`),
+    );
+    expect(await (await node.get("/metrics")).text()).toContain(
+      'kubelet_evictions{eviction_signal="emptydirfs.limit"} 1',
+    );
     await node.delete("greedy");
   });
 
-  const device = readdirSync("/dev").find((name) => statSync(`/dev/${name}`, { throwIfNoEntry: false })?.isBlockDevice());
-  test.skipIf(lacks(["a block device", device !== undefined]))("gives a container a block volume as a device", async () => {
-    const { node } = subject();
-    const claim = { name: "block", uid: "block-uid" };
-    const target = { ...persistentVolumeClaims, namespace: "default" };
-    await node.api.create(target, { metadata: claim, spec: { volumeName: "block" }, status: { phase: "Bound" } });
-    const { metadata } = await node.api.get<{ metadata: { uid: string } }>({ ...target, name: "block" });
-    await node.api.create(persistentVolumes, {
-      metadata: { name: "block" },
-      spec: { volumeMode: "Block", local: { path: `/dev/${device}` }, claimRef: { uid: metadata.uid } },
-    });
-    await node.run(
-      "block",
-      "stat -c %F /dev/disk",
-      { volumeDevices: [{ name: "v", devicePath: "/dev/disk" }] },
-      { restartPolicy: "Never", volumes: [{ name: "v", persistentVolumeClaim: { claimName: "block", readOnly: true } }] },
-    );
-    await node.waitForCompletion("block");
-    expect(await node.logs("block")).toBe("block special file\n");
-    await node.delete("block");
-  });
+  const device = readdirSync("/dev").find((name) =>
+    statSync(`/dev/${name}`, { throwIfNoEntry: false })?.isBlockDevice(),
+  );
+  test.skipIf(lacks(["a block device", device !== undefined]))(
+    "gives a container a block volume as a device",
+    async () => {
+      const { node } = subject();
+      const claim = { name: "block", uid: "block-uid" };
+      const target = { ...persistentVolumeClaims, namespace: "default" };
+      await node.api.create(target, {
+        metadata: claim,
+        spec: { volumeName: "block" },
+        status: { phase: "Bound" },
+      });
+      const { metadata } = await node.api.get<{ metadata: { uid: string } }>({
+        ...target,
+        name: "block",
+      });
+      await node.api.create(persistentVolumes, {
+        metadata: { name: "block" },
+        spec: {
+          volumeMode: "Block",
+          local: { path: `/dev/${device}` },
+          claimRef: { uid: metadata.uid },
+        },
+      });
+      await node.run(
+        "block",
+        "stat -c %F /dev/disk",
+        { volumeDevices: [{ name: "v", devicePath: "/dev/disk" }] },
+        {
+          restartPolicy: "Never",
+          volumes: [{ name: "v", persistentVolumeClaim: { claimName: "block", readOnly: true } }],
+        },
+      );
+      await node.waitForCompletion("block");
+      expect(await node.logs("block")).toBe("block special file\n");
+      await node.delete("block");
+    },
+  );
 
   test("mounts an image read-only, also after a restart, and keeps no snapshot of it", async () => {
     const { node, runtime } = subject();
@@ -114,10 +156,15 @@ export function volumeTests(subject: () => KubeletFixture): void {
     const script = `mkdir /state/started 2>&- && exit 1; ls /whole/bin/busybox /part/busybox; touch /whole/a /part/a 2>&1; ${FOREVER}`;
     await node.run("image-volume", script, { volumeMounts }, { volumes });
     await eventually(async () =>
-      expect(await node.logs("image-volume")).toMatch(/^\/part\/busybox\n\/whole\/bin\/busybox\n(.*Read-only file system\n){2}$/),
+      expect(await node.logs("image-volume")).toMatch(
+        /^\/part\/busybox\n\/whole\/bin\/busybox\n(.*Read-only file system\n){2}$/,
+      ),
     );
-    const isContainerd = (await node.node()).status!.nodeInfo!.containerRuntimeVersion!.startsWith("containerd://1.");
-    const ctr = (...args: string[]): Promise<string> => mustRun(["ctr", "--address", runtime.socket, "--namespace", "k8s.io", ...args]);
+    const isContainerd = (await node.node()).status!.nodeInfo!.containerRuntimeVersion!.startsWith(
+      "containerd://1.",
+    );
+    const ctr = (...args: string[]): Promise<string> =>
+      mustRun(["ctr", "--address", runtime.socket, "--namespace", "k8s.io", ...args]);
     async function countAfterCollection(): Promise<number> {
       await ctr("leases", "create", "--id", "collect");
       await ctr("leases", "delete", "--sync", "collect");
@@ -142,7 +189,12 @@ export function volumeTests(subject: () => KubeletFixture): void {
       },
       {
         restartPolicy: "Never",
-        securityContext: { runAsUser: 1000, runAsGroup: 2000, fsGroup: 3000, supplementalGroups: [4000] },
+        securityContext: {
+          runAsUser: 1000,
+          runAsGroup: 2000,
+          fsGroup: 3000,
+          supplementalGroups: [4000],
+        },
         volumes: [
           { name: "e", emptyDir: {} },
           { name: "m", configMap: { name: "group", defaultMode: 0o400 } },
@@ -150,7 +202,9 @@ export function volumeTests(subject: () => KubeletFixture): void {
       },
     );
     await node.waitForCompletion("group");
-    expect(await node.logs("group")).toMatch(/^3000 2777\n3000 440\n3000\nuid=1000 gid=2000 groups=.*3000.*4000\n$/);
+    expect(await node.logs("group")).toMatch(
+      /^3000 2777\n3000 440\n3000\nuid=1000 gid=2000 groups=.*3000.*4000\n$/,
+    );
     await node.delete("group");
   });
 }

@@ -9,7 +9,11 @@ interface Algorithm {
   readonly isRsa?: true;
 }
 
-const rsa = (n: number, hash: string): Algorithm => ({ id: `1.2.840.113549.1.1.${n}`, hash, isRsa: true });
+const rsa = (n: number, hash: string): Algorithm => ({
+  id: `1.2.840.113549.1.1.${n}`,
+  hash,
+  isRsa: true,
+});
 const ecdsa = (n: number, hash: string): Algorithm => ({ id: `1.2.840.10045.4.3.${n}`, hash });
 const rsaSha256 = rsa(11, "sha256");
 
@@ -39,7 +43,10 @@ export interface Signer {
 
 /** Returns the signer for a CA key. Throws if the key type is unsupported. */
 export function signerOf(key: KeyObject): Signer {
-  const found = key.asymmetricKeyType === "rsa" ? rsaSha256 : curves[key.asymmetricKeyDetails?.namedCurve ?? ""];
+  const found =
+    key.asymmetricKeyType === "rsa"
+      ? rsaSha256
+      : curves[key.asymmetricKeyDetails?.namedCurve ?? ""];
   if (!found)
     throw new Error(
       `certificates are signed with an RSA key or one of the curves P-256, P-384 and P-521, not with ${key.asymmetricKeyType}`,
@@ -52,14 +59,27 @@ export function signerOf(key: KeyObject): Signer {
 
 /** Like signerOf, for a CSR's key, which may also be Ed25519. */
 export const requestSignerOf = (key: KeyObject): Signer =>
-  key.asymmetricKeyType === "ed25519" ? { algorithm: sequence(oid(ed25519.id)), sign: (bytes) => sign(null, bytes, key) } : signerOf(key);
+  key.asymmetricKeyType === "ed25519"
+    ? { algorithm: sequence(oid(ed25519.id)), sign: (bytes) => sign(null, bytes, key) }
+    : signerOf(key);
 
 /** @param algorithm an AlgorithmIdentifier @param signature a BIT STRING */
-export function isSignedBy(key: KeyObject, bytes: Uint8Array, algorithm: Element, signature: Element): boolean {
+export function isSignedBy(
+  key: KeyObject,
+  bytes: Uint8Array,
+  algorithm: Element,
+  signature: Element,
+): boolean {
   const id = oidOf(parseChildren(algorithm, 1)[0]!);
   if (id === RSA_PSS) {
-    const pss = { key, padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST };
-    return ["sha256", "sha384", "sha512"].some((hash) => verify(hash, bytes, pss, signature.content.subarray(1)));
+    const pss = {
+      key,
+      padding: constants.RSA_PKCS1_PSS_PADDING,
+      saltLength: constants.RSA_PSS_SALTLEN_DIGEST,
+    };
+    return ["sha256", "sha384", "sha512"].some((hash) =>
+      verify(hash, bytes, pss, signature.content.subarray(1)),
+    );
   }
   const found = [...acceptedAlgorithms, ed25519].find((a) => a.id === id);
   if (!found) throw new Error(`a signature by the algorithm ${id} can't be verified`);

@@ -22,7 +22,11 @@ import { encodePem } from "./pem.ts";
 import { subjectField } from "./subject.ts";
 
 const extension = (id: string, value: Uint8Array, isCritical = false): Buffer =>
-  sequence(oid(id), ...(isCritical ? [der(Tag.boolean, Uint8Array.of(0xff))] : []), der(Tag.octetString, value));
+  sequence(
+    oid(id),
+    ...(isCritical ? [der(Tag.boolean, Uint8Array.of(0xff))] : []),
+    der(Tag.octetString, value),
+  );
 
 const SUBJECT_KEY_IDENTIFIER = "2.5.29.14";
 export const SUBJECT_ALTERNATIVE_NAME = "2.5.29.17";
@@ -42,18 +46,32 @@ const keyUsages = {
 export type KeyUsage = keyof typeof keyUsages;
 
 export const extensions = {
-  basicConstraints: (isCa: boolean) => extension("2.5.29.19", sequence(...(isCa ? [der(Tag.boolean, Uint8Array.of(0xff))] : [])), true),
-  keyUsage: (names: readonly KeyUsage[]) => extension("2.5.29.15", namedBits(names.map((name) => keyUsages[name])), true),
+  basicConstraints: (isCa: boolean) =>
+    extension(
+      "2.5.29.19",
+      sequence(...(isCa ? [der(Tag.boolean, Uint8Array.of(0xff))] : [])),
+      true,
+    ),
+  keyUsage: (names: readonly KeyUsage[]) =>
+    extension("2.5.29.15", namedBits(names.map((name) => keyUsages[name])), true),
   /** @param ids object identifiers */
   extendedKeyUsage: (ids: readonly string[]) => extension("2.5.29.37", sequence(...ids.map(oid))),
-  subjectKeyIdentifier: (id: Uint8Array) => extension(SUBJECT_KEY_IDENTIFIER, der(Tag.octetString, id)),
-  authorityKeyIdentifier: (id: Uint8Array) => extension("2.5.29.35", sequence(der(primitiveTag(0), id))),
-  subjectAlternativeName: (names: readonly Uint8Array[]) => extension(SUBJECT_ALTERNATIVE_NAME, sequence(...names)),
+  subjectKeyIdentifier: (id: Uint8Array) =>
+    extension(SUBJECT_KEY_IDENTIFIER, der(Tag.octetString, id)),
+  authorityKeyIdentifier: (id: Uint8Array) =>
+    extension("2.5.29.35", sequence(der(primitiveTag(0), id))),
+  subjectAlternativeName: (names: readonly Uint8Array[]) =>
+    extension(SUBJECT_ALTERNATIVE_NAME, sequence(...names)),
 };
 
-/** Returns the value of the extension with the OID `id`. Throws if the list contains that extension more than once. */
+/**
+ * Returns the value of the extension with the OID `id`. Throws if the list contains that extension
+ * more than once.
+ */
 export function findExtension(list: Element | undefined, id: string): Uint8Array | undefined {
-  const [found, duplicate] = list ? parseChildren(list).filter((e) => oidOf(parseChildren(e, 2)[0]!) === id) : [];
+  const [found, duplicate] = list
+    ? parseChildren(list).filter((e) => oidOf(parseChildren(e, 2)[0]!) === id)
+    : [];
   if (duplicate) throw new Error(`duplicate extension ${id}`);
   return found && parseChildren(found).at(-1)!.content;
 }
@@ -79,10 +97,15 @@ export function issuerOf(pem: string): Issuer {
   const [toBeSigned] = parseChildren(parseElements(certificate.raw)[0]!, 3);
   const fields = parseChildren(toBeSigned!, 6);
   const extensionList = fields.find(({ tag }) => tag === constructedTag(3));
-  const id = findExtension(extensionList && parseElements(extensionList.content)[0], SUBJECT_KEY_IDENTIFIER);
+  const id = findExtension(
+    extensionList && parseElements(extensionList.content)[0],
+    SUBJECT_KEY_IDENTIFIER,
+  );
   return {
     name: subjectField(certificate.raw).fullBytes,
-    keyIdentifier: id ? parseElements(id)[0]!.content : keyIdentifier(spkiOf(certificate.publicKey)),
+    keyIdentifier: id
+      ? parseElements(id)[0]!.content
+      : keyIdentifier(spkiOf(certificate.publicKey)),
     notAfter: certificate.validToDate,
   };
 }
@@ -118,8 +141,10 @@ export function signCertificate(c: TbsCertificate, key: KeyObject): string {
 }
 
 /** Wraps content with its algorithm and signature, as both certificates and CSRs do. */
-export const signedDer = (content: Buffer, signer: Signer): Buffer => sequence(content, signer.algorithm, bitString(signer.sign(content)));
+export const signedDer = (content: Buffer, signer: Signer): Buffer =>
+  sequence(content, signer.algorithm, bitString(signer.sign(content)));
 
-export const signedPem = (label: string, content: Buffer, signer: Signer): string => encodePem(label, signedDer(content, signer));
+export const signedPem = (label: string, content: Buffer, signer: Signer): string =>
+  encodePem(label, signedDer(content, signer));
 
 export { keyIdentifier };

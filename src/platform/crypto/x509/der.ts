@@ -26,8 +26,19 @@ export const primitiveTag = (n: number): number => 0x80 | n;
 
 export function der(tag: number, ...content: readonly Uint8Array[]): Buffer {
   const length = content.reduce((sum, part) => sum + part.length, 0);
-  const size = length < 0x80 ? [] : [...Buffer.from(length.toString(16).padStart(length > 0xffff ? 6 : length > 0xff ? 4 : 2, "0"), "hex")];
-  return Buffer.concat([Uint8Array.of(tag, ...(size.length === 0 ? [length] : [0x80 | size.length, ...size])), ...content]);
+  const size =
+    length < 0x80
+      ? []
+      : [
+          ...Buffer.from(
+            length.toString(16).padStart(length > 0xffff ? 6 : length > 0xff ? 4 : 2, "0"),
+            "hex",
+          ),
+        ];
+  return Buffer.concat([
+    Uint8Array.of(tag, ...(size.length === 0 ? [length] : [0x80 | size.length, ...size])),
+    ...content,
+  ]);
 }
 
 export const sequence = (...parts: readonly Uint8Array[]): Buffer => der(Tag.sequence, ...parts);
@@ -37,7 +48,8 @@ export function oid(name: string): Buffer {
   const [first = 0, second = 0, ...rest] = name.split(".").map(Number);
   const bytes = [first * 40 + second, ...rest].flatMap((n) => {
     const digits = [n & 0x7f];
-    for (let left = Math.floor(n / 128); left > 0; left = Math.floor(left / 128)) digits.unshift(0x80 | (left & 0x7f));
+    for (let left = Math.floor(n / 128); left > 0; left = Math.floor(left / 128))
+      digits.unshift(0x80 | (left & 0x7f));
     return digits;
   });
   return der(Tag.oid, Uint8Array.from(bytes));
@@ -57,7 +69,9 @@ export const bitString = (bytes: Uint8Array): Buffer => der(Tag.bitString, Uint8
 /** UTCTime until 2049, and GeneralizedTime after that (RFC 5280). */
 export function time(date: Date): Buffer {
   const digits = date.toISOString().replace(/[-:T]|\.\d+/g, "");
-  return date.getUTCFullYear() < 2050 ? der(Tag.utcTime, Buffer.from(digits.slice(2))) : der(Tag.generalizedTime, Buffer.from(digits));
+  return date.getUTCFullYear() < 2050
+    ? der(Tag.utcTime, Buffer.from(digits.slice(2)))
+    : der(Tag.generalizedTime, Buffer.from(digits));
 }
 
 /** A parsed DER value, as views of the input. */
@@ -81,13 +95,19 @@ export function parseElements(bytes: Uint8Array): Element[] {
       const digits = bytes.subarray(at, at + (length & 0x7f));
       at += length & 0x7f;
       length = digits.reduce((sum, digit) => sum * 256 + digit, 0);
-      // Reject indefinite and non-minimal lengths. They are valid only in BER, and parsers interpret them inconsistently.
+      // Reject indefinite and non-minimal lengths. They are valid only in BER, and parsers
+      // interpret them inconsistently.
       if (length < 0x80 || digits[0] === 0) throw new Error("malformed DER");
     }
     // The length is NaN if the input is truncated. X.509 has no tags of several bytes.
     if (!(at + length <= bytes.length) || (tag & 0x1f) === 0x1f) throw new Error("malformed DER");
-    if (found.length === MAX_ELEMENTS) throw new Error(`DER value has more than ${MAX_ELEMENTS} elements`);
-    found.push({ tag, content: bytes.subarray(at, at + length), fullBytes: bytes.subarray(start, at + length) });
+    if (found.length === MAX_ELEMENTS)
+      throw new Error(`DER value has more than ${MAX_ELEMENTS} elements`);
+    found.push({
+      tag,
+      content: bytes.subarray(at, at + length),
+      fullBytes: bytes.subarray(start, at + length),
+    });
     at += length;
   }
   return found;

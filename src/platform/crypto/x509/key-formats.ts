@@ -1,9 +1,21 @@
-// Reads and writes keys in DER, for keys.web.ts: SubjectPublicKeyInfo (RFC 5280), PKCS #8 (RFC 5208), SEC 1 (RFC 5915) and
-// PKCS #1 (RFC 8017). The readers throw if a key is malformed or of an unknown type.
+// Reads and writes keys in DER, for keys.web.ts: SubjectPublicKeyInfo (RFC 5280), PKCS #8 (RFC
+// 5208), SEC 1 (RFC 5915) and PKCS #1 (RFC 8017). The readers throw if a key is malformed or of an
+// unknown type.
 import { ed25519 } from "@noble/curves/ed25519.js";
 import { p256, p384, p521 } from "@noble/curves/nist.js";
 import { bytesToNumberBE } from "@noble/curves/utils.js";
-import { bitString, constructedTag, der, type Element, oid, oidOf, parseChildren, parseElements, sequence, Tag } from "./der.ts";
+import {
+  bitString,
+  constructedTag,
+  der,
+  type Element,
+  oid,
+  oidOf,
+  parseChildren,
+  parseElements,
+  sequence,
+  Tag,
+} from "./der.ts";
 import type { RsaPublicKey } from "./rsa-verify.ts";
 
 export const curves = [
@@ -13,7 +25,11 @@ export const curves = [
 ] as const;
 type Curve = (typeof curves)[number];
 
-const algorithmIds = { ec: "1.2.840.10045.2.1", rsa: "1.2.840.113549.1.1.1", ed25519: "1.3.101.112" } as const;
+const algorithmIds = {
+  ec: "1.2.840.10045.2.1",
+  rsa: "1.2.840.113549.1.1.1",
+  ed25519: "1.3.101.112",
+} as const;
 
 export interface KeyMaterial {
   readonly algorithm: keyof typeof algorithmIds;
@@ -21,7 +37,9 @@ export interface KeyMaterial {
   readonly publicKey: Uint8Array;
   /** Only for EC keys. */
   readonly curve?: Curve;
-  /** Only for private EC keys. Other private keys are read only to compare them with a certificate. */
+  /**
+   * Only for private EC keys. Other private keys are read only to compare them with a certificate.
+   */
   readonly secretKey?: Uint8Array;
 }
 
@@ -56,7 +74,10 @@ export const ecKeyOf = (curve: Curve, secretKey: Uint8Array): KeyMaterial => ({
 
 export function readRsaPublicKey(bytes: Uint8Array): RsaPublicKey {
   const [modulus, exponent] = parseSequence(bytes, 2);
-  return { modulus: bytesToNumberBE(modulus!.content), exponent: bytesToNumberBE(exponent!.content) };
+  return {
+    modulus: bytesToNumberBE(modulus!.content),
+    exponent: bytesToNumberBE(exponent!.content),
+  };
 }
 
 export function readSpki(bytes: Uint8Array): KeyMaterial {
@@ -69,7 +90,10 @@ export function readSpki(bytes: Uint8Array): KeyMaterial {
 /** @param outerCurve the curve that an enclosing PKCS #8 structure names */
 export function readSec1(bytes: Uint8Array, outerCurve?: Curve): KeyMaterial {
   const [, secretKey, parameters] = parseSequence(bytes, 2);
-  return ecKeyOf(outerCurve ?? readCurve(parameters && parseChildren(parameters)[0]), secretKey!.content);
+  return ecKeyOf(
+    outerCurve ?? readCurve(parameters && parseChildren(parameters)[0]),
+    secretKey!.content,
+  );
 }
 
 export function readPkcs1(bytes: Uint8Array): KeyMaterial {

@@ -1,5 +1,6 @@
-// The part of node:crypto's keys and certificates that the control plane uses. Web Crypto cannot do this: it is
-// asynchronous and does not parse certificates. Users' keys may be RSA, ECDSA or Ed25519; the cluster signs with ECDSA.
+// The part of node:crypto's keys and certificates that the control plane uses. Web Crypto cannot do
+// this: it is asynchronous and does not parse certificates. Users' keys may be RSA, ECDSA or
+// Ed25519; the cluster signs with ECDSA.
 import { ed25519 } from "@noble/curves/ed25519.js";
 import { bitLen } from "@noble/curves/utils.js";
 import { Buffer } from "../../buffer.ts";
@@ -26,7 +27,10 @@ import { verifyPkcs1, verifyPss } from "./rsa-verify.ts";
 export const constants = { RSA_PKCS1_PSS_PADDING: 6, RSA_PSS_SALTLEN_DIGEST: -1 } as const;
 
 class KeyObject {
-  /** jose recognizes a key by this tag, and imports its JWK into Web Crypto to sign and verify tokens. */
+  /**
+   * jose recognizes a key by this tag, and imports its JWK into Web Crypto to sign and verify
+   * tokens.
+   */
   readonly [Symbol.toStringTag] = "KeyObject";
   readonly type: "public" | "private";
   readonly material: KeyMaterial;
@@ -39,14 +43,25 @@ class KeyObject {
     this.material = type === "private" ? material : { algorithm, curve, publicKey };
     this.asymmetricKeyType = algorithm;
     this.asymmetricKeyDetails =
-      algorithm === "rsa" ? { modulusLength: bitLen(readRsaPublicKey(publicKey).modulus) } : { namedCurve: curve?.opensslName };
+      algorithm === "rsa"
+        ? { modulusLength: bitLen(readRsaPublicKey(publicKey).modulus) }
+        : { namedCurve: curve?.opensslName };
   }
 
-  export({ type, format }: { type?: string; format: "pem" | "der" | "jwk" }): string | Buffer | JsonWebKey {
+  export({
+    type,
+    format,
+  }: {
+    type?: string;
+    format: "pem" | "der" | "jwk";
+  }): string | Buffer | JsonWebKey {
     if (format === "jwk") return jwkOf(this.material);
-    if (type !== "spki" && type !== "sec1") throw new Error(`kubun/web cannot export a key as ${type}`);
+    if (type !== "spki" && type !== "sec1")
+      throw new Error(`kubun/web cannot export a key as ${type}`);
     const bytes = type === "spki" ? writeSpki(this.material) : writeSec1(signingKeyOf(this));
-    return format === "der" ? bytes : encodePem(type === "spki" ? "PUBLIC KEY" : "EC PRIVATE KEY", bytes);
+    return format === "der"
+      ? bytes
+      : encodePem(type === "spki" ? "PUBLIC KEY" : "EC PRIVATE KEY", bytes);
   }
 }
 
@@ -72,7 +87,8 @@ const privateKeyReaders = new Map<string, (bytes: Uint8Array) => KeyMaterial>([
   ["RSA PRIVATE KEY", readPkcs1],
 ]);
 
-const findPemBlock = (pem: string, type: string): Buffer | undefined => pemBlocks(pem).find((block) => block.type === type)?.bytes;
+const findPemBlock = (pem: string, type: string): Buffer | undefined =>
+  pemBlocks(pem).find((block) => block.type === type)?.bytes;
 
 /** Reads an unencrypted private key in PEM. */
 export function createPrivateKey(input: string | { key: string }): KeyObject {
@@ -90,14 +106,23 @@ export function createPublicKey(input: string | { key: Uint8Array }): KeyObject 
   return new KeyObject("public", spki ? readSpki(spki) : createPrivateKey(input).material);
 }
 
-export function generateKeyPairSync(type: "ec", { namedCurve }: { namedCurve: string }): { privateKey: KeyObject; publicKey: KeyObject } {
+export function generateKeyPairSync(
+  type: "ec",
+  { namedCurve }: { namedCurve: string },
+): { privateKey: KeyObject; publicKey: KeyObject } {
   const curve = curves.find(({ name }) => name === namedCurve);
-  if (!curve) throw new Error(`kubun/web cannot generate this ${type} key: use P-256, P-384 or P-521`);
+  if (!curve)
+    throw new Error(`kubun/web cannot generate this ${type} key: use P-256, P-384 or P-521`);
   const material = ecKeyOf(curve, curve.ecdsa.utils.randomSecretKey());
-  return { privateKey: new KeyObject("private", material), publicKey: new KeyObject("public", material) };
+  return {
+    privateKey: new KeyObject("private", material),
+    publicKey: new KeyObject("public", material),
+  };
 }
 
-/** X.509 allows any hash with any curve, and both of the two equivalent values of a signature's S. */
+/**
+ * X.509 allows any hash with any curve, and both of the two equivalent values of a signature's S.
+ */
 const ecdsaOptions = { prehash: false, lowS: false, format: "der" } as const;
 
 export function sign(hash: HashName, data: Uint8Array, key: KeyObject): Uint8Array {
@@ -114,7 +139,8 @@ export function verify(
 ): boolean {
   const { key, padding } = input instanceof KeyObject ? { key: input, padding: undefined } : input;
   const { algorithm, curve, publicKey } = key.material;
-  if (algorithm === "ed25519") return hash === null && ed25519.verify(signature, data, publicKey, { zip215: false });
+  if (algorithm === "ed25519")
+    return hash === null && ed25519.verify(signature, data, publicKey, { zip215: false });
   if (hash === null) return false;
   const digest = createHash(hash).update(data).digest();
   if (curve) return curve.ecdsa.verify(signature, digest, publicKey, ecdsaOptions);

@@ -28,19 +28,27 @@ export type AltNames = Record<keyof typeof kinds, string[]>;
 
 export const encodeAltNames = (hosts: readonly string[]): Buffer[] =>
   hosts.map((host) =>
-    isIP(host) ? der(primitiveTag(kinds.ipAddresses), bytesOfIp(host)) : der(primitiveTag(kinds.dnsNames), Buffer.from(host, "latin1")),
+    isIP(host)
+      ? der(primitiveTag(kinds.ipAddresses), bytesOfIp(host))
+      : der(primitiveTag(kinds.dnsNames), Buffer.from(host, "latin1")),
   );
 
-/** Parses a subjectAltName. `rawNames` holds the DER encoding of each name whose type is supported. */
+/**
+ * Parses a subjectAltName. `rawNames` holds the DER encoding of each name whose type is supported.
+ */
 export function readAltNames(value: Uint8Array): AltNames & { rawNames: Uint8Array[] } {
   const all = parseChildren(parseElements(value)[0]!);
-  const ofKind = (kind: keyof typeof kinds) => all.filter(({ tag }) => tag === primitiveTag(kinds[kind]));
-  const texts = (kind: keyof typeof kinds) => ofKind(kind).map(({ content }) => Buffer.from(content).toString("latin1"));
+  const ofKind = (kind: keyof typeof kinds) =>
+    all.filter(({ tag }) => tag === primitiveTag(kinds[kind]));
+  const texts = (kind: keyof typeof kinds) =>
+    ofKind(kind).map(({ content }) => Buffer.from(content).toString("latin1"));
   return {
     emailAddresses: texts("emailAddresses"),
     dnsNames: texts("dnsNames"),
     uris: texts("uris"),
     ipAddresses: ofKind("ipAddresses").map(({ content }) => ipOf(content)),
-    rawNames: all.filter(({ tag }) => Object.values(kinds).some((n) => tag === primitiveTag(n))).map(({ fullBytes }) => fullBytes),
+    rawNames: all
+      .filter(({ tag }) => Object.values(kinds).some((n) => tag === primitiveTag(n)))
+      .map(({ fullBytes }) => fullBytes),
   };
 }

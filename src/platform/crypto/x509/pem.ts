@@ -22,7 +22,11 @@ export function pemBlocks(text: string): PemBlock[] {
     else if (!open) continue;
     else if (line.startsWith("-----END ")) {
       const { type, hasHeaders, base64 } = open;
-      if (line === `-----END ${type}-----` && base64.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(base64))
+      if (
+        line === `-----END ${type}-----` &&
+        base64.length % 4 === 0 &&
+        /^[A-Za-z0-9+/]*={0,2}$/.test(base64)
+      )
         blocks.push({ type, hasHeaders, bytes: Buffer.from(base64, "base64") });
       open = undefined;
     } else if (open.base64 === "" && line.includes(":")) open.hasHeaders = true;

@@ -23,7 +23,9 @@ function timeOf({ content }: Element): number {
   // UTCTime has two digits for the years 1950 to 2049.
   const full = text.length === 13 ? `${text < "50" ? "20" : "19"}${text}` : text;
   const format = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/;
-  const time = format.test(full) ? Date.parse(full.replace(format, "$1-$2-$3T$4:$5:$6Z")) : Number.NaN;
+  const time = format.test(full)
+    ? Date.parse(full.replace(format, "$1-$2-$3T$4:$5:$6Z"))
+    : Number.NaN;
   if (Number.isNaN(time)) throw new Error("malformed DER: expected a time");
   return time;
 }
@@ -33,7 +35,8 @@ export function readCertificate(der: Uint8Array): CertificateFields {
   const [certificate, trailing] = parseElements(der);
   if (!certificate || trailing) throw new Error("malformed DER: expected one certificate");
   const fields = parseChildren(parseChildren(certificate, 3)[0]!, 6);
-  const [, , , validity, , publicKey, ...optional] = fields[0]!.tag === constructedTag(0) ? fields.slice(1) : fields;
+  const [, , , validity, , publicKey, ...optional] =
+    fields[0]!.tag === constructedTag(0) ? fields.slice(1) : fields;
   if (!validity || !publicKey) throw new Error("malformed DER: incomplete certificate");
   const [notBefore, notAfter] = parseChildren(validity, 2).map(timeOf) as [number, number];
   const wrapped = optional.find(({ tag }) => tag === constructedTag(3));

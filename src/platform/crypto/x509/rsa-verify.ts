@@ -1,4 +1,5 @@
-// Verifies RSA signatures (RFC 8017) for keys.web.ts. All inputs are public, so nothing here needs to take constant time.
+// Verifies RSA signatures (RFC 8017) for keys.web.ts. All inputs are public, so nothing here needs
+// to take constant time.
 import { pow } from "@noble/curves/abstract/modular.js";
 import { bitLen, bytesToNumberBE, numberToBytesBE } from "@noble/curves/utils.js";
 import { Buffer } from "../../buffer.ts";
@@ -26,22 +27,55 @@ const hashIds: Readonly<Record<HashName, string>> = {
   "sha3-256": "2.16.840.1.101.3.4.2.8",
 };
 
-/** Recovers the encoded message from a signature (RSAVP1). Returns undefined if the key or the signature is out of range. */
-function recoverMessage({ modulus, exponent }: RsaPublicKey, signature: Uint8Array): bigint | undefined {
+/**
+ * Recovers the encoded message from a signature (RSAVP1). Returns undefined if the key or the
+ * signature is out of range.
+ */
+function recoverMessage(
+  { modulus, exponent }: RsaPublicKey,
+  signature: Uint8Array,
+): bigint | undefined {
   const bits = bitLen(modulus);
-  if (bits < MIN_MODULUS_BITS || bits > MAX_MODULUS_BITS || signature.length !== Math.ceil(bits / 8)) return undefined;
-  if (exponent < 3n || exponent % 2n === 0n || bitLen(exponent) > MAX_EXPONENT_BITS) return undefined;
+  if (
+    bits < MIN_MODULUS_BITS ||
+    bits > MAX_MODULUS_BITS ||
+    signature.length !== Math.ceil(bits / 8)
+  )
+    return undefined;
+  if (exponent < 3n || exponent % 2n === 0n || bitLen(exponent) > MAX_EXPONENT_BITS)
+    return undefined;
   const value = bytesToNumberBE(signature);
   return value < modulus ? pow(value, exponent, modulus) : undefined;
 }
 
-/** RSASSA-PKCS1-v1_5 (section 8.2.2). It compares whole encodings, because parsing the padding has allowed forgeries. */
-export function verifyPkcs1(key: RsaPublicKey, hash: HashName, digest: Uint8Array, signature: Uint8Array): boolean {
-  const digestInfo = sequence(sequence(oid(hashIds[hash]), der(Tag.null)), der(Tag.octetString, digest));
+/**
+ * RSASSA-PKCS1-v1_5 (section 8.2.2). It compares whole encodings, because parsing the padding has
+ * allowed forgeries.
+ */
+export function verifyPkcs1(
+  key: RsaPublicKey,
+  hash: HashName,
+  digest: Uint8Array,
+  signature: Uint8Array,
+): boolean {
+  const digestInfo = sequence(
+    sequence(oid(hashIds[hash]), der(Tag.null)),
+    der(Tag.octetString, digest),
+  );
   const paddingBytes = signature.length - digestInfo.length - 3;
   const message = recoverMessage(key, signature);
   if (message === undefined || paddingBytes < MIN_PKCS1_PADDING_BYTES) return false;
-  return message === bytesToNumberBE(Buffer.concat([Uint8Array.of(0, 1), Buffer.alloc(paddingBytes, 0xff), Uint8Array.of(0), digestInfo]));
+  return (
+    message ===
+    bytesToNumberBE(
+      Buffer.concat([
+        Uint8Array.of(0, 1),
+        Buffer.alloc(paddingBytes, 0xff),
+        Uint8Array.of(0),
+        digestInfo,
+      ]),
+    )
+  );
 }
 
 /** The mask generation function MGF1 (appendix B.2.1). */
@@ -53,7 +87,12 @@ function generateMask(hash: HashName, seed: Uint8Array, length: number): Uint8Ar
 }
 
 /** RSASSA-PSS (sections 8.1.2 and 9.1.2), with a salt as long as the digest. */
-export function verifyPss(key: RsaPublicKey, hash: HashName, digest: Uint8Array, signature: Uint8Array): boolean {
+export function verifyPss(
+  key: RsaPublicKey,
+  hash: HashName,
+  digest: Uint8Array,
+  signature: Uint8Array,
+): boolean {
   const messageBits = bitLen(key.modulus) - 1;
   const message = recoverMessage(key, signature);
   if (message === undefined || bitLen(message) > messageBits) return false;
@@ -61,9 +100,16 @@ export function verifyPss(key: RsaPublicKey, hash: HashName, digest: Uint8Array,
   if (encoded.length < 2 * digest.length + 2 || encoded.at(-1) !== PSS_TRAILER) return false;
   const blockLength = encoded.length - digest.length - 1;
   const saltedDigest = encoded.subarray(blockLength, -1);
-  const dataBlock = generateMask(hash, saltedDigest, blockLength).map((byte, i) => byte ^ encoded[i]!);
+  const dataBlock = generateMask(hash, saltedDigest, blockLength).map(
+    (byte, i) => byte ^ encoded[i]!,
+  );
   dataBlock[0]! &= 0xff >> (8 * encoded.length - messageBits);
   // The data block consists of zeros, the byte 1, and the salt.
   if (bytesToNumberBE(dataBlock.subarray(0, -digest.length)) !== 1n) return false;
-  return createHash(hash).update(new Uint8Array(8)).update(digest).update(dataBlock.subarray(-digest.length)).digest().equals(saltedDigest);
+  return createHash(hash)
+    .update(new Uint8Array(8))
+    .update(digest)
+    .update(dataBlock.subarray(-digest.length))
+    .digest()
+    .equals(saltedDigest);
 }

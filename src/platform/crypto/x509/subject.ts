@@ -3,15 +3,38 @@
 // this parser, so that they all see the same user.
 
 import { Buffer } from "../../buffer.ts";
-import { constructedTag, der, type Element, oid, oidOf, parseChildren, parseElements, sequence, Tag } from "./der.ts";
+import {
+  constructedTag,
+  der,
+  type Element,
+  oid,
+  oidOf,
+  parseChildren,
+  parseElements,
+  sequence,
+  Tag,
+} from "./der.ts";
 
 const ORGANIZATION = "2.5.4.10";
 const COMMON_NAME = "2.5.4.3";
 /** Kubernetes' attribute for a user's UID. */
 const USER_UID = "1.3.6.1.4.1.57683.2";
 const SERIAL_NUMBER = "2.5.4.5";
-/** The attributes of Go's pkix.Name in the order that it writes them: C, ST, L, street, postal code, O, OU, CN, serial number. */
-const standardTypes = ["2.5.4.6", "2.5.4.8", "2.5.4.7", "2.5.4.9", "2.5.4.17", ORGANIZATION, "2.5.4.11", COMMON_NAME, SERIAL_NUMBER];
+/**
+ * The attributes of Go's pkix.Name in the order that it writes them: C, ST, L, street, postal code,
+ * O, OU, CN, serial number.
+ */
+const standardTypes = [
+  "2.5.4.6",
+  "2.5.4.8",
+  "2.5.4.7",
+  "2.5.4.9",
+  "2.5.4.17",
+  ORGANIZATION,
+  "2.5.4.11",
+  COMMON_NAME,
+  SERIAL_NUMBER,
+];
 
 export interface Subject {
   /** The last CN; "" if there is none. */
@@ -38,14 +61,19 @@ function checkCharset(text: string, allowed: RegExp, type: string): string {
 function bmpString(bytes: Uint8Array): string {
   if (bytes.length % 2 !== 0) throw new Error("invalid BMPString");
   const text = Buffer.from(bytes).swap16().toString("utf16le");
-  return checkCharset(text.endsWith("\0") ? text.slice(0, -1) : text, /^[^\ud800-\udfff\ufdd0-\ufdef\ufffe\uffff]*$/, "BMPString");
+  return checkCharset(
+    text.endsWith("\0") ? text.slice(0, -1) : text,
+    /^[^\ud800-\udfff\ufdd0-\ufdef\ufffe\uffff]*$/,
+    "BMPString",
+  );
 }
 
 const stringTypes: Readonly<Record<number, (bytes: Uint8Array) => string>> = {
   [Tag.utf8]: (bytes) => utf8.decode(bytes),
   [Tag.numeric]: (bytes) => checkCharset(latin1(bytes), /^[0-9 ]*$/, "NumericString"),
   // "*" and "&" are not in X.680's alphabet, but Go accepts them because CAs have issued them.
-  [Tag.printable]: (bytes) => checkCharset(latin1(bytes), /^[A-Za-z0-9 '()+,\-./:=?*&]*$/, "PrintableString"),
+  [Tag.printable]: (bytes) =>
+    checkCharset(latin1(bytes), /^[A-Za-z0-9 '()+,\-./:=?*&]*$/, "PrintableString"),
   [Tag.t61]: latin1,
   [Tag.ia5]: (bytes) => checkCharset(latin1(bytes), /^[^\x80-\xff]*$/, "IA5String"),
   [Tag.bmp]: bmpString,
@@ -71,11 +99,16 @@ function attributesOf(name: Element): Attribute[] {
 const valuesOf = (attributes: readonly Attribute[], type: string): string[] =>
   attributes.filter((attribute) => attribute.type === type).map(({ value }) => value);
 
-const rdn = (type: string, value: string): Buffer => der(Tag.set, sequence(oid(type), der(Tag.utf8, Buffer.from(value))));
+const rdn = (type: string, value: string): Buffer =>
+  der(Tag.set, sequence(oid(type), der(Tag.utf8, Buffer.from(value))));
 
 /** A distinguished name in DER. */
 export const encodeSubject = ({ commonName, organizations, uids = [] }: Subject): Buffer =>
-  sequence(...organizations.map((o) => rdn(ORGANIZATION, o)), rdn(COMMON_NAME, commonName), ...uids.map((uid) => rdn(USER_UID, uid)));
+  sequence(
+    ...organizations.map((o) => rdn(ORGANIZATION, o)),
+    rdn(COMMON_NAME, commonName),
+    ...uids.map((uid) => rdn(USER_UID, uid)),
+  );
 
 /** Parses a distinguished name. Throws if it is malformed. */
 export function readSubject(name: Element): Subject {
@@ -89,15 +122,16 @@ export function readSubject(name: Element): Subject {
 }
 
 /**
- * The subject that a signer issues for the name in a CSR: the standard attributes only, with one CN.
- * As in upstream's signer, other attributes are dropped, so that a verifier that parses subjects differently
- * cannot find an identity that the approver did not see.
+ * The subject that a signer issues for the name in a CSR: the standard attributes only, with one
+ * CN. As in upstream's signer, other attributes are dropped, so that a verifier that parses
+ * subjects differently cannot find an identity that the approver did not see.
  */
 export function issuedSubject(name: Element): Buffer {
   const attributes = attributesOf(name);
   const rdns = standardTypes.flatMap((type) => {
     const values = valuesOf(attributes, type);
-    const kept = type === COMMON_NAME || type === SERIAL_NUMBER ? values.slice(-1).filter(Boolean) : values;
+    const kept =
+      type === COMMON_NAME || type === SERIAL_NUMBER ? values.slice(-1).filter(Boolean) : values;
     return kept.map((value) => rdn(type, value));
   });
   return sequence(Buffer.concat(rdns));
@@ -112,7 +146,10 @@ export function subjectField(certificate: Uint8Array): Element {
 }
 
 const noSubject: Subject = { commonName: "", organizations: [] };
-/** Caches subjects by certificate buffer. All requests on one connection use the same buffer, so it is parsed once. */
+/**
+ * Caches subjects by certificate buffer. All requests on one connection use the same buffer, so it
+ * is parsed once.
+ */
 const parsed = new WeakMap<Uint8Array, Subject>();
 
 /**

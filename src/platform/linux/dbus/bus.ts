@@ -1,8 +1,16 @@
-// A D-Bus connection that can pass file descriptors, which Node's sockets drop. It polls a non-blocking socket.
+// A D-Bus connection that can pass file descriptors, which Node's sockets drop. It polls a
+// non-blocking socket.
 import { closeSync } from "node:fs";
 import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../../ffi.ts";
 import { pollUntil } from "../../time/wait.ts";
-import { type Call, decode, encode, type Message, type OutgoingMessage, type Value } from "./messages.ts";
+import {
+  type Call,
+  decode,
+  encode,
+  type Message,
+  type OutgoingMessage,
+  type Value,
+} from "./messages.ts";
 
 const AF_UNIX = 1;
 const SOCK_STREAM = 1;
@@ -83,7 +91,10 @@ export class Bus implements Disposable {
   /** Connects and authenticates as this process's user. */
   static async connect(path: string): Promise<Bus> {
     const address = Buffer.concat([Buffer.of(AF_UNIX, 0), Buffer.from(`${path}\0`)]);
-    const fd = checkSyscall(libc().socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), "socket");
+    const fd = checkSyscall(
+      libc().socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0),
+      "socket",
+    );
     const bus = new Bus(fd);
     try {
       checkSyscall(libc().connect(fd, ptr(address), address.length), `connect ${path}`);
@@ -93,7 +104,12 @@ export class Bus implements Disposable {
       bus.#write(Buffer.from("NEGOTIATE_UNIX_FD\r\n"));
       await bus.#expectLine("AGREE_UNIX_FD");
       bus.#write(Buffer.from("BEGIN\r\n"));
-      await bus.call({ destination: BUS, path: "/org/freedesktop/DBus", interface: BUS, member: "Hello" });
+      await bus.call({
+        destination: BUS,
+        path: "/org/freedesktop/DBus",
+        interface: BUS,
+        member: "Hello",
+      });
       return bus;
     } catch (error) {
       bus[Symbol.dispose]();
@@ -106,7 +122,8 @@ export class Bus implements Disposable {
     const end = this.#readBuffer.indexOf("\r\n");
     const line = this.#readBuffer.toString("utf8", 0, end);
     this.#readBuffer = this.#readBuffer.subarray(end + 2);
-    if (!line.startsWith(expected)) throw new Error(`the message bus rejected authentication: ${line}`);
+    if (!line.startsWith(expected))
+      throw new Error(`the message bus rejected authentication: ${line}`);
   }
 
   #write(bytes: Buffer, fds: readonly number[] = []): void {
@@ -118,13 +135,16 @@ export class Bus implements Disposable {
   #read(): void {
     for (;;) {
       const mmsghdr = new Mmsghdr(Buffer.alloc(65_536), undefined);
-      if (libc().recvmmsg(this.#fd, mmsghdr.pointer, 1, MSG_DONTWAIT | MSG_CMSG_CLOEXEC, null) < 0) {
+      if (
+        libc().recvmmsg(this.#fd, mmsghdr.pointer, 1, MSG_DONTWAIT | MSG_CMSG_CLOEXEC, null) < 0
+      ) {
         if (errno() === Errno.EINTR) continue;
         if (errno() === Errno.EAGAIN) return;
         throw new SystemError("read of the message bus", errno());
       }
       this.#fds.push(...mmsghdr.fds);
-      if (mmsghdr.received.length === 0) throw new Error("the message bus has closed the connection");
+      if (mmsghdr.received.length === 0)
+        throw new Error("the message bus has closed the connection");
       this.#readBuffer = Buffer.concat([this.#readBuffer, mmsghdr.received]);
     }
   }
@@ -154,7 +174,10 @@ export class Bus implements Disposable {
     return serial;
   }
 
-  /** Calls a method and returns the reply's values, or its file descriptors if it has any. Rejects on an error reply. */
+  /**
+   * Calls a method and returns the reply's values, or its file descriptors if it has any. Rejects
+   * on an error reply.
+   */
   async call(call: Call): Promise<Value[]> {
     const serial = this.send({ type: "call", ...call });
     const reply = await this.#pollUntil(() => {
@@ -164,7 +187,8 @@ export class Bus implements Disposable {
       }
       return undefined;
     });
-    if (reply.type === "error") throw new Error(`${call.member}: ${reply.values[0] ?? reply.error}`);
+    if (reply.type === "error")
+      throw new Error(`${call.member}: ${reply.values[0] ?? reply.error}`);
     return reply.fds.length > 0 ? reply.fds : reply.values;
   }
 
@@ -174,7 +198,10 @@ export class Bus implements Disposable {
     await this.call({ ...bus, member: "AddMatch", signature: "s", arguments: [rule] });
   }
 
-  /** Returns the signals and method calls received since the last call. Throws if the bus has closed. */
+  /**
+   * Returns the signals and method calls received since the last call. Throws if the bus has
+   * closed.
+   */
   received(): ReceivedMessage[] {
     this.#read();
     for (let message = this.#next(); message; message = this.#next()) this.#signals.push(message);

@@ -1,4 +1,5 @@
-// Encodes and decodes D-Bus messages with basic types (D-Bus specification, "Message Protocol"). Pure.
+// Encodes and decodes D-Bus messages with basic types (D-Bus specification, "Message Protocol").
+// Pure.
 
 export interface Call {
   destination: string;
@@ -28,11 +29,33 @@ export interface Message {
 }
 
 const types = ["call", "return", "error", "signal"] as const;
-const Field = { path: 1, interface: 2, member: 3, error: 4, replySerial: 5, destination: 6, sender: 7, signature: 8, files: 9 } as const;
+const Field = {
+  path: 1,
+  interface: 2,
+  member: 3,
+  error: 4,
+  replySerial: 5,
+  destination: 6,
+  sender: 7,
+  signature: 8,
+  files: 9,
+} as const;
 
 const aligned = (at: number, to: number) => Math.ceil(at / to) * to;
 /** The alignment of each type, in bytes. */
-const alignments: Readonly<Record<string, number>> = { y: 1, g: 1, v: 1, s: 4, o: 4, i: 4, u: 4, b: 4, h: 4, t: 8, x: 8 };
+const alignments: Readonly<Record<string, number>> = {
+  y: 1,
+  g: 1,
+  v: 1,
+  s: 4,
+  o: 4,
+  i: 4,
+  u: 4,
+  b: 4,
+  h: 4,
+  t: 8,
+  x: 8,
+};
 
 class Writer {
   readonly #parts: Buffer[] = [];
@@ -56,7 +79,8 @@ class Writer {
 
   value(type: string, value: Value): void {
     this.align(alignments[type] ?? 1);
-    if (type === "g") this.#push(Buffer.from(`${String.fromCharCode(String(value).length)}${value}\0`));
+    if (type === "g")
+      this.#push(Buffer.from(`${String.fromCharCode(String(value).length)}${value}\0`));
     else if (type === "s" || type === "o") {
       const text = Buffer.from(`${value}\0`);
       this.u32(text.length - 1);
@@ -193,6 +217,7 @@ export function decode(bytes: Buffer): { message: Message; length: number } | un
   };
   const signature = text(Field.signature) ?? "";
   // Unsolicited signals may have unsupported types, so their bodies are skipped.
-  if (/^[yiuhbtxvsog]*$/.test(signature)) for (const type of signature) message.values.push(body.value(type));
+  if (/^[yiuhbtxvsog]*$/.test(signature))
+    for (const type of signature) message.values.push(body.value(type));
   return { message, length };
 }

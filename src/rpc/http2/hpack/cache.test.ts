@@ -1,4 +1,5 @@
-// Decoded blocks are cached by their bytes. A cached block is valid only while the dynamic table is unchanged.
+// Decoded blocks are cached by their bytes. A cached block is valid only while the dynamic table is
+// unchanged.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { HpackDecoder } from "./decoder.ts";
@@ -58,8 +59,16 @@ const long = "x".repeat(300);
 test.each<[what: string, change: number[], then: Field]>([
   ["an insertion by a long block", insert(":path", `/b?${long}`), [":path", `/b?${long}`]],
   ["an insertion by a short block", insert(":path", "/b"), [":path", "/b"]],
-  ["a size update that empties the table", [...sizeUpdate(0), ...sizeUpdate(SIZE), ...insert(":path", "/c")], [":path", "/c"]],
-  ["a size update in a long block", [...sizeUpdate(0), ...sizeUpdate(SIZE), ...insert("x", long)], ["x", long]],
+  [
+    "a size update that empties the table",
+    [...sizeUpdate(0), ...sizeUpdate(SIZE), ...insert(":path", "/c")],
+    [":path", "/c"],
+  ],
+  [
+    "a size update in a long block",
+    [...sizeUpdate(0), ...sizeUpdate(SIZE), ...insert("x", long)],
+    ["x", long],
+  ],
 ])("an index means another entry after %s", (_, change, then) => {
   const decoder = new HpackDecoder(SIZE);
   decode(decoder, insert(":path", "/a"));
@@ -93,7 +102,10 @@ test(`blocks decode the same with and without the cache`, () => {
   const value = fc.constantFrom("0", "14", "", long);
   const fresh = fc.record({
     fields: fc.array(fc.tuple(name, value), { maxLength: 3 }),
-    size: fc.oneof({ weight: 20, arbitrary: fc.constant(undefined) }, fc.constantFrom(0, 64, 300, 900, SIZE)),
+    size: fc.oneof(
+      { weight: 20, arbitrary: fc.constant(undefined) },
+      fc.constantFrom(0, 64, 300, 900, SIZE),
+    ),
   });
   // Repeats the bytes of an earlier block, whose indexes may now refer to other entries.
   const again = fc.record({ again: fc.nat(30) });
@@ -105,7 +117,8 @@ test(`blocks decode the same with and without the cache`, () => {
       const blocks: { bytes: number[]; size: number | undefined }[] = [];
       let size = SIZE;
       for (const step of steps) {
-        if ("fields" in step) blocks.unshift({ bytes: encoder.encode(step.fields, step.size), size: step.size });
+        if ("fields" in step)
+          blocks.unshift({ bytes: encoder.encode(step.fields, step.size), size: step.size });
         const block = "fields" in step ? blocks[0] : blocks[step.again % blocks.length];
         if (!block) continue;
         // A size update bypasses the cache, even if the size is unchanged.

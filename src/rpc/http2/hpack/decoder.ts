@@ -5,7 +5,10 @@ import { intern } from "../../model/interned.ts";
 import { decode as huffmanDecode } from "./huffman.ts";
 import { ENTRY_OVERHEAD, entrySize, staticTable } from "./static.ts";
 
-/** Blocks are cached: the same bytes may return the same object while the dynamic table is unchanged. */
+/**
+ * Blocks are cached: the same bytes may return the same object while the dynamic table is
+ * unchanged.
+ */
 export interface DecodedBlock {
   /** Alternating names and values; empty if the list exceeds the limit. */
   readonly fields: readonly string[];
@@ -26,7 +29,8 @@ const MAX_SCRATCH = 16 * 1024;
 const noBytes = new Uint8Array(0);
 
 const nameChars = new Uint8Array(128);
-for (const c of "!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyz") nameChars[c.charCodeAt(0)] = 1;
+for (const c of "!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyz")
+  nameChars[c.charCodeAt(0)] = 1;
 
 function validName(name: string): boolean {
   const start = name.charCodeAt(0) === 58 ? 1 : 0;
@@ -43,7 +47,8 @@ function validValue(value: string): boolean {
   return true;
 }
 
-const corrupt = (reason: string) => new Http2Error(ErrorCode.COMPRESSION_ERROR, `header block: ${reason}`);
+const corrupt = (reason: string) =>
+  new Http2Error(ErrorCode.COMPRESSION_ERROR, `header block: ${reason}`);
 
 export class HpackDecoder {
   readonly #limit: number;
@@ -79,7 +84,10 @@ export class HpackDecoder {
     this.#invalid = new Uint8Array(capacity);
   }
 
-  /** Decodes one whole header block, [start, end) of `bytes`. Throws Http2Error with COMPRESSION_ERROR. */
+  /**
+   * Decodes one whole header block, [start, end) of `bytes`. Throws Http2Error with
+   * COMPRESSION_ERROR.
+   */
   decode(bytes: Uint8Array, start = 0, end = bytes.length): DecodedBlock {
     if (end - start > MAX_CACHED_SIZE) return this.#decode(bytes, start, end);
     // Clients send most of their requests with the same few blocks.
@@ -127,9 +135,16 @@ export class HpackDecoder {
       } else {
         const indexed = (first & 0xc0) === 0x40;
         const index = this.#integer(indexed ? 6 : 4);
-        name = index === 0 ? this.#string() : index < staticTable.length ? staticTable[index]![0] : this.#names[this.#slot(index)]!;
+        name =
+          index === 0
+            ? this.#string()
+            : index < staticTable.length
+              ? staticTable[index]![0]
+              : this.#names[this.#slot(index)]!;
         value = this.#string();
-        const invalid = (index === 0 || index >= staticTable.length ? !validName(name) : false) || !validValue(value);
+        const invalid =
+          (index === 0 || index >= staticTable.length ? !validName(name) : false) ||
+          !validValue(value);
         if (invalid) this.#malformed = true;
         if (indexed) this.#insert(name, value, invalid);
       }
@@ -145,7 +160,8 @@ export class HpackDecoder {
 
   #slot(index: number): number {
     const back = index - staticTable.length;
-    if (back >= this.#count) throw corrupt(`index ${index} of a table of ${staticTable.length - 1 + this.#count}`);
+    if (back >= this.#count)
+      throw corrupt(`index ${index} of a table of ${staticTable.length - 1 + this.#count}`);
     const slot = this.#newest - back;
     return slot < 0 ? slot + this.#names.length : slot;
   }
@@ -223,5 +239,10 @@ export class HpackDecoder {
   }
 }
 
-const latin1Slice = Buffer.prototype.latin1Slice as (this: Uint8Array, start: number, end: number) => string;
-const latin1 = (bytes: Uint8Array, start: number, end: number) => latin1Slice.call(bytes, start, end);
+const latin1Slice = Buffer.prototype.latin1Slice as (
+  this: Uint8Array,
+  start: number,
+  end: number,
+) => string;
+const latin1 = (bytes: Uint8Array, start: number, end: number) =>
+  latin1Slice.call(bytes, start, end);

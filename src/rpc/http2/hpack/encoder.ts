@@ -43,7 +43,10 @@ export class HpackEncoder {
   #size = 0;
   #maxSize: number;
   readonly #limit: number;
-  /** The smallest table size since the last block, which the next block must announce; -1 if unchanged. */
+  /**
+   * The smallest table size since the last block, which the next block must announce; -1 if
+   * unchanged.
+   */
   #smallest = -1;
   /** name → value → the entry's insertion number. */
   readonly #fields = new Map<string, Map<string, number>>();
@@ -57,7 +60,10 @@ export class HpackEncoder {
     this.#maxSize = Math.min(limit, 4096);
   }
 
-  /** Resizes the dynamic table to the peer's SETTINGS_HEADER_TABLE_SIZE, capped at this encoder's limit. */
+  /**
+   * Resizes the dynamic table to the peer's SETTINGS_HEADER_TABLE_SIZE, capped at this encoder's
+   * limit.
+   */
   resize(peer: number): void {
     const size = Math.min(peer, this.#limit);
     if (size === this.#maxSize) return;
@@ -95,7 +101,8 @@ export class HpackEncoder {
     const number = values?.get(value);
     if (number !== undefined) return integer(out, 0x80, 7, this.#index(number));
     let nameIndex = staticNames.get(name) ?? 0;
-    if (nameIndex === 0 && values) for (const entry of values.values()) nameIndex = this.#index(entry);
+    if (nameIndex === 0 && values)
+      for (const entry of values.values()) nameIndex = this.#index(entry);
     const size = entrySize(name, value);
     const secret = secretNames.has(name);
     const indexed = !secret && !volatileNames.has(name) && size <= this.#maxSize / 2;

@@ -7,7 +7,10 @@ import { HpackEncoder } from "./encoder.ts";
 import * as huffman from "./huffman.ts";
 
 const hex = (text: string) => new Uint8Array(Buffer.from(text.replace(/\s/g, ""), "hex"));
-const latin1 = fc.string({ unit: fc.integer({ min: 0, max: 255 }).map((c) => String.fromCharCode(c)), maxLength: 200 });
+const latin1 = fc.string({
+  unit: fc.integer({ min: 0, max: 255 }).map((c) => String.fromCharCode(c)),
+  maxLength: 200,
+});
 
 function encodeBlock(encoder: HpackEncoder, fields: string[]): Uint8Array {
   const out = new Output(16);
@@ -39,9 +42,22 @@ describe("Huffman", () => {
 describe("the examples of RFC 7541", () => {
   test("requests with Huffman code fill the table (C.4)", () => {
     const decoder = new HpackDecoder();
-    const base = [":method", "GET", ":scheme", "http", ":path", "/", ":authority", "www.example.com"];
+    const base = [
+      ":method",
+      "GET",
+      ":scheme",
+      "http",
+      ":path",
+      "/",
+      ":authority",
+      "www.example.com",
+    ];
     expect(decoder.decode(hex("828684418cf1e3c2e5f23a6ba0ab90f4ff")).fields).toEqual(base);
-    expect(decoder.decode(hex("828684be5886a8eb10649cbf")).fields).toEqual([...base, "cache-control", "no-cache"]);
+    expect(decoder.decode(hex("828684be5886a8eb10649cbf")).fields).toEqual([
+      ...base,
+      "cache-control",
+      "no-cache",
+    ]);
     expect(decoder.decode(hex("828785bf408825a849e95ba97d7f8925a849e95bb8e8b4bf")).fields).toEqual([
       ":method",
       "GET",
@@ -58,15 +74,28 @@ describe("the examples of RFC 7541", () => {
 
   test("the encoder writes the same bytes (C.4.1, C.4.2)", () => {
     const encoder = new HpackEncoder();
-    const base = [":method", "GET", ":scheme", "http", ":path", "/", ":authority", "www.example.com"];
+    const base = [
+      ":method",
+      "GET",
+      ":scheme",
+      "http",
+      ":path",
+      "/",
+      ":authority",
+      "www.example.com",
+    ];
     expect(encodeBlock(encoder, base)).toEqual(hex("828684418cf1e3c2e5f23a6ba0ab90f4ff"));
-    expect(encodeBlock(encoder, [...base, "cache-control", "no-cache"])).toEqual(hex("828684be5886a8eb10649cbf"));
+    expect(encodeBlock(encoder, [...base, "cache-control", "no-cache"])).toEqual(
+      hex("828684be5886a8eb10649cbf"),
+    );
   });
 
   test("entries are evicted from a table of 256 bytes (C.6)", () => {
     const decoder = new HpackDecoder(256);
     const first = decoder.decode(
-      hex("488264025885aec3771a4b6196d07abe941054d444a8200595040b8166e082a62d1bff6e919d29ad171863c78f0b97c8e9ae82ae43d3"),
+      hex(
+        "488264025885aec3771a4b6196d07abe941054d444a8200595040b8166e082a62d1bff6e919d29ad171863c78f0b97c8e9ae82ae43d3",
+      ),
     ).fields;
     expect(first).toEqual([
       ":status",
@@ -86,15 +115,29 @@ describe("the examples of RFC 7541", () => {
 
 describe("encoder and decoder", () => {
   const name = fc.oneof(
-    fc.constantFrom("content-type", ":status", "grpc-status", "authorization", "date", "x-a", "x-b"),
+    fc.constantFrom(
+      "content-type",
+      ":status",
+      "grpc-status",
+      "authorization",
+      "date",
+      "x-a",
+      "x-b",
+    ),
     fc.string({ unit: fc.constantFrom(..."abcxyz019-_"), minLength: 1, maxLength: 30 }),
   );
   const value = fc.oneof(
     fc.constantFrom("200", "application/grpc", "0", ""),
-    fc.string({ unit: fc.integer({ min: 32, max: 255 }).map((c) => String.fromCharCode(c)), maxLength: 300 }),
+    fc.string({
+      unit: fc.integer({ min: 32, max: 255 }).map((c) => String.fromCharCode(c)),
+      maxLength: 300,
+    }),
   );
   const fields = fc.array(fc.tuple(name, value), { maxLength: 20 }).map((pairs) => pairs.flat());
-  const step = fc.record({ fields, tableSize: fc.option(fc.integer({ min: 0, max: 4096 }), { freq: 5 }) });
+  const step = fc.record({
+    fields,
+    tableSize: fc.option(fc.integer({ min: 0, max: 4096 }), { freq: 5 }),
+  });
 
   test("agree over any sequence of blocks and table sizes", () => {
     fc.assert(
@@ -103,7 +146,11 @@ describe("encoder and decoder", () => {
         const decoder = new HpackDecoder(4096, 1 << 20);
         for (const { fields, tableSize } of steps) {
           if (tableSize !== null) encoder.resize(tableSize);
-          expect(decoder.decode(encodeBlock(encoder, fields))).toEqual({ fields, tooLarge: false, malformed: false });
+          expect(decoder.decode(encodeBlock(encoder, fields))).toEqual({
+            fields,
+            tooLarge: false,
+            malformed: false,
+          });
         }
       }),
     );

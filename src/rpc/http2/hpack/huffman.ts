@@ -1,4 +1,5 @@
-// The Huffman code of HPACK (RFC 7541, appendix B). It is canonical, so the code lengths determine the codes.
+// The Huffman code of HPACK (RFC 7541, appendix B). It is canonical, so the code lengths determine
+// the codes.
 
 /** The code length of symbols 0 to 255 and EOS, as one base-36 digit each. */
 const LENGTHS =
@@ -12,7 +13,10 @@ const EOS = 256;
 const lengths = Uint8Array.from(LENGTHS, (digit) => Number.parseInt(digit, 36));
 const codes = new Uint32Array(257);
 
-/** The decoder's state table, indexed by state * 16 + nibble. An entry has the next state in byte 0, flags in 1, and the symbol in 2. */
+/**
+ * The decoder's state table, indexed by state * 16 + nibble. An entry has the next state in byte 0,
+ * flags in 1, and the symbol in 2.
+ */
 let transitions: Uint32Array | undefined;
 const EMIT = 0x100;
 const FAIL = 0x200;
@@ -22,12 +26,16 @@ let accepting: Uint8Array | undefined;
 {
   let code = 0;
   for (let length = 1; length <= 30; length++) {
-    for (let symbol = 0; symbol <= EOS; symbol++) if (lengths[symbol] === length) codes[symbol] = code++;
+    for (let symbol = 0; symbol <= EOS; symbol++)
+      if (lengths[symbol] === length) codes[symbol] = code++;
     code *= 2;
   }
 }
 
-/** Builds the decoder's table, with four bits per step. No code is shorter than five bits, so a step emits at most one symbol. */
+/**
+ * Builds the decoder's table, with four bits per step. No code is shorter than five bits, so a step
+ * emits at most one symbol.
+ */
 function build(): Uint32Array {
   const children: number[] = [0, 0];
   const LEAF = 0x10000;
@@ -100,7 +108,10 @@ export function encode(text: string, out: Uint8Array, at: number): number {
   return at;
 }
 
-/** Decodes [start, end) into `out`, which must be twice the input's size. Returns the length, or -1 for invalid padding or an EOS. */
+/**
+ * Decodes [start, end) into `out`, which must be twice the input's size. Returns the length, or -1
+ * for invalid padding or an EOS.
+ */
 export function decode(bytes: Uint8Array, start: number, end: number, out: Uint8Array): number {
   transitions ??= build();
   const table = transitions;

@@ -64,7 +64,11 @@ export const staticTable: readonly (readonly [name: string, value: string])[] = 
   ["www-authenticate", ""],
 ];
 
-/** The bytes that count towards a table entry's size in addition to its name and value (RFC 7541, section 4.1). */
+/**
+ * The bytes that count towards a table entry's size in addition to its name and value (RFC 7541,
+ * section 4.1).
+ */
 export const ENTRY_OVERHEAD = 32;
 
-export const entrySize = (name: string, value: string) => name.length + value.length + ENTRY_OVERHEAD;
+export const entrySize = (name: string, value: string) =>
+  name.length + value.length + ENTRY_OVERHEAD;

@@ -1,5 +1,5 @@
-// Serves calls like grpc-gateway v1: a POST with the request in JSON, and a JSON response. A stream is a sequence of
-// values, with one {"result": …} line per response.
+// Serves calls like grpc-gateway v1: a POST with the request in JSON, and a JSON response. A stream
+// is a sequence of values, with one {"result": …} line per response.
 
 import { tooLarge } from "../../grpc/framing.ts";
 import { parseTimeout } from "../../grpc/protocol.ts";
@@ -41,7 +41,8 @@ const textType = ["content-type", "text/plain; charset=utf-8"];
 const METADATA = "grpc-metadata-";
 const CLOSE_BRACE = 125;
 const encode = (text: string) => new TextEncoder().encode(text);
-const invalid = (error: Error) => new RpcError(Code.InvalidArgument, error.message, { cause: error });
+const invalid = (error: Error) =>
+  new RpcError(Code.InvalidArgument, error.message, { cause: error });
 
 /** Answers a request at a path of the gateway. */
 export function serveGateway(
@@ -60,17 +61,36 @@ export function serveGateway(
   const bound = method && methods.get(method);
   if (!bound) return sendText(exchange, 404, "Not Found\n");
   if (request.method !== "POST") return sendText(exchange, 405, "Method Not Allowed\n");
-  // Drop the client certificate, so that only a token authenticates. Upstream's gateway is a proxy, which does not forward certificates.
-  const caller: Peer = { address: peer.address, certificate: undefined, certificateError: undefined };
-  const clientStreaming = bound.method.methodKind === "client_streaming" || bound.method.methodKind === "bidi_streaming";
-  const call = new GatewayCall(exchange, metadataOf(fields), bound, caller, options, clientStreaming);
+  // Drop the client certificate, so that only a token authenticates. Upstream's gateway is a proxy,
+  // which does not forward certificates.
+  const caller: Peer = {
+    address: peer.address,
+    certificate: undefined,
+    certificateError: undefined,
+  };
+  const clientStreaming =
+    bound.method.methodKind === "client_streaming" || bound.method.methodKind === "bidi_streaming";
+  const call = new GatewayCall(
+    exchange,
+    metadataOf(fields),
+    bound,
+    caller,
+    options,
+    clientStreaming,
+  );
   call.begin(headerValue(fields, "grpc-timeout"), end);
   return call;
 }
 
 function sendText(exchange: Exchange, status: number, text: string): StreamListener {
   const body = encode(text);
-  exchange.sendHeaders([":status", String(status), ...textType, "content-length", String(body.length)]);
+  exchange.sendHeaders([
+    ":status",
+    String(status),
+    ...textType,
+    "content-length",
+    String(body.length),
+  ]);
   exchange.sendData(body, true);
   return { headers() {}, data: (chunk) => exchange.consume(chunk.length), failed() {} };
 }
@@ -165,7 +185,8 @@ class GatewayCall extends WebCall {
     const { input } = this.#bound.method;
     const message = binaryCodec.encode(input, messageFromJson(input, json));
     const { maxReceiveSize } = this.options;
-    if (message.length > maxReceiveSize) return this.call.finish(tooLarge(message.length, maxReceiveSize));
+    if (message.length > maxReceiveSize)
+      return this.call.finish(tooLarge(message.length, maxReceiveSize));
     this.#requests++;
     this.call.message(message, 0);
   }
@@ -175,12 +196,19 @@ class GatewayCall extends WebCall {
     // In a running stream, malformed input counts as EOF.
     if (this.#requests > 0) return this.call.requestsEnd();
     this.#malformed = true;
-    this.call.finish(this.#clientStreaming ? new RpcError(Code.Unknown, error.message, { cause: error }) : invalid(error));
+    this.call.finish(
+      this.#clientStreaming
+        ? new RpcError(Code.Unknown, error.message, { cause: error })
+        : invalid(error),
+    );
   }
 
   send(message: RawMessage): boolean {
     const { output } = this.#bound.method;
-    const json = messageToJson(output, binaryCodec.decode(output, message instanceof PreparedMessage ? message.bytes : message));
+    const json = messageToJson(
+      output,
+      binaryCodec.decode(output, message instanceof PreparedMessage ? message.bytes : message),
+    );
     if (this.#unary) {
       this.#response = json;
       return true;
@@ -197,14 +225,24 @@ class GatewayCall extends WebCall {
     }
     const [status, text] = statusOf[error.code];
     this.#sendHeadersOnce(status);
-    const streamError = { grpc_code: error.code, http_code: status, message: error.message, http_status: text };
+    const streamError = {
+      grpc_code: error.code,
+      http_code: status,
+      message: error.message,
+      http_status: text,
+    };
     this.exchange.sendData(encode(JSON.stringify({ error: streamError })), true);
   }
 
   #finishUnary(error: RpcError | undefined): void {
-    const text = error ? JSON.stringify({ error: error.message, message: error.message, code: error.code }) : this.#response!;
+    const text = error
+      ? JSON.stringify({ error: error.message, message: error.message, code: error.code })
+      : this.#response!;
     const body = encode(text);
-    this.#sendHeadersOnce(error ? statusOf[error.code][0] : 200, ["content-length", String(body.length)]);
+    this.#sendHeadersOnce(error ? statusOf[error.code][0] : 200, [
+      "content-length",
+      String(body.length),
+    ]);
     this.exchange.sendData(body, true);
   }
 

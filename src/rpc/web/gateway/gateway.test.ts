@@ -22,14 +22,18 @@ function randomValue(pick: (below: number) => number, depth = 0): unknown {
   if (kind < 5) return Array.from({ length: pick(6) }, () => pieces[pick(pieces.length)]).join("");
   if (kind === 5) return Array.from({ length: pick(4) }, () => randomValue(pick, depth + 1));
   return Object.fromEntries(
-    Array.from({ length: pick(4) }, (_, i) => [`${i}${pieces[pick(pieces.length)]}`, randomValue(pick, depth + 1)]),
+    Array.from({ length: pick(4) }, (_, i) => [
+      `${i}${pieces[pick(pieces.length)]}`,
+      randomValue(pick, depth + 1),
+    ]),
   );
 }
 
 /** Converts to the value that JSON.parse would return. */
 function plain(json: Json): unknown {
   if (json instanceof JsonNumber) return Number(json.text);
-  if (json instanceof Map) return Object.fromEntries([...json].map(([name, value]) => [name, plain(value)]));
+  if (json instanceof Map)
+    return Object.fromEntries([...json].map(([name, value]) => [name, plain(value)]));
   return Array.isArray(json) ? json.map(plain) : json;
 }
 
@@ -78,19 +82,44 @@ test("deeply nested values are rejected", () => {
 
 function txn(pick: (below: number) => number, depth = 0): object {
   const bytes = () => Uint8Array.from({ length: pick(9) }, () => pick(256));
-  const int64 = () => BigInt.asIntN(64, (BigInt(pick(2 ** 31)) << BigInt(pick(33))) * (pick(2) ? 1n : -1n));
+  const int64 = () =>
+    BigInt.asIntN(64, (BigInt(pick(2 ** 31)) << BigInt(pick(33))) * (pick(2) ? 1n : -1n));
   const some = <T>(one: () => T) => Array.from({ length: pick(3) }, one);
   const op = () => {
     const kind = pick(depth < 2 ? 4 : 3);
     if (kind === 0) {
-      const range = { key: bytes(), rangeEnd: bytes(), limit: int64(), sortOrder: pick(3), sortTarget: pick(5), keysOnly: pick(2) === 1 };
+      const range = {
+        key: bytes(),
+        rangeEnd: bytes(),
+        limit: int64(),
+        sortOrder: pick(3),
+        sortTarget: pick(5),
+        keysOnly: pick(2) === 1,
+      };
       return { request: { case: "requestRange" as const, value: range } };
     }
-    if (kind === 1) return { request: { case: "requestPut" as const, value: { key: bytes(), value: bytes(), lease: int64() } } };
-    if (kind === 2) return { request: { case: "requestDeleteRange" as const, value: { key: bytes(), prevKv: pick(2) === 1 } } };
+    if (kind === 1)
+      return {
+        request: {
+          case: "requestPut" as const,
+          value: { key: bytes(), value: bytes(), lease: int64() },
+        },
+      };
+    if (kind === 2)
+      return {
+        request: {
+          case: "requestDeleteRange" as const,
+          value: { key: bytes(), prevKv: pick(2) === 1 },
+        },
+      };
     return { request: { case: "requestTxn" as const, value: txn(pick, depth + 1) } };
   };
-  const compare = () => ({ result: pick(4), target: pick(5), key: bytes(), targetUnion: { case: "version" as const, value: int64() } });
+  const compare = () => ({
+    result: pick(4),
+    target: pick(5),
+    key: bytes(),
+    targetUnion: { case: "version" as const, value: int64() },
+  });
   return { compare: some(compare), success: some(op), failure: some(op) };
 }
 
@@ -98,7 +127,12 @@ test(`a message round-trips through JSON`, () => {
   const pick = picker();
   for (let i = 0; i < 200; i++) {
     const message = create(TxnRequestSchema, txn(pick));
-    const decoded = messageFromJson(TxnRequestSchema, readJson(messageToJson(TxnRequestSchema, message)));
-    expect(Buffer.from(toBinary(TxnRequestSchema, decoded as typeof message))).toEqual(Buffer.from(toBinary(TxnRequestSchema, message)));
+    const decoded = messageFromJson(
+      TxnRequestSchema,
+      readJson(messageToJson(TxnRequestSchema, message)),
+    );
+    expect(Buffer.from(toBinary(TxnRequestSchema, decoded as typeof message))).toEqual(
+      Buffer.from(toBinary(TxnRequestSchema, message)),
+    );
   }
 });

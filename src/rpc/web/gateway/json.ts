@@ -1,5 +1,5 @@
-// An incremental JSON reader (RFC 8259). Numbers keep their text, because 64-bit integers do not fit a double. Errors
-// use the wording of Go's encoding/json, as in grpc-gateway.
+// An incremental JSON reader (RFC 8259). Numbers keep their text, because 64-bit integers do not
+// fit a double. Errors use the wording of Go's encoding/json, as in grpc-gateway.
 import { Buffer } from "../../../platform/buffer.ts";
 
 /** A JSON number, kept as source text to avoid losing precision. */
@@ -10,7 +10,13 @@ export class JsonNumber {
   }
 }
 
-export type Json = null | boolean | string | JsonNumber | readonly Json[] | ReadonlyMap<string, Json>;
+export type Json =
+  | null
+  | boolean
+  | string
+  | JsonNumber
+  | readonly Json[]
+  | ReadonlyMap<string, Json>;
 
 /** The text is not JSON, or does not match the message's schema. */
 export class JsonError extends Error {}
@@ -22,8 +28,21 @@ const SPACE = /[ \t\r\n]*/y;
 /** A run of unescaped string characters. */
 const PLAIN = /[ !#-[\]-\uffff]*/y;
 const DIGITS = /[0-9]*/y;
-const escapes: Record<string, string> = { '"': '"', "\\": "\\", "/": "/", b: "\b", f: "\f", n: "\n", r: "\r", t: "\t" };
-const literals: Record<string, readonly [string, Json]> = { t: ["true", true], f: ["false", false], n: ["null", null] };
+const escapes: Record<string, string> = {
+  '"': '"',
+  "\\": "\\",
+  "/": "/",
+  b: "\b",
+  f: "\f",
+  n: "\n",
+  r: "\r",
+  t: "\t",
+};
+const literals: Record<string, readonly [string, Json]> = {
+  t: ["true", true],
+  f: ["false", false],
+  n: ["null", null],
+};
 const MAX_DEPTH = 1000;
 
 /** Quotes a character as Go does. */
@@ -86,7 +105,9 @@ export class JsonReader {
   }
 
   #syntaxError(context: string): JsonError {
-    return new JsonError(`invalid character ${quoted(String.fromCodePoint(this.#text.codePointAt(this.#at)!))} ${context}`);
+    return new JsonError(
+      `invalid character ${quoted(String.fromCodePoint(this.#text.codePointAt(this.#at)!))} ${context}`,
+    );
   }
 
   #value(depth: number): Json {
@@ -99,7 +120,8 @@ export class JsonReader {
     const literal = literals[char];
     if (!literal) throw this.#syntaxError("looking for beginning of value");
     for (const expected of literal[0]) {
-      if (this.#peek() !== expected) throw this.#syntaxError(`in literal ${literal[0]} (expecting '${expected}')`);
+      if (this.#peek() !== expected)
+        throw this.#syntaxError(`in literal ${literal[0]} (expecting '${expected}')`);
       this.#at++;
     }
     return literal[1];
@@ -110,7 +132,8 @@ export class JsonReader {
     this.#at++;
     if (this.#next() === "}") return this.#close(fields);
     for (;;) {
-      if (this.#next() !== '"') throw this.#syntaxError("looking for beginning of object key string");
+      if (this.#next() !== '"')
+        throw this.#syntaxError("looking for beginning of object key string");
       const name = this.#string();
       if (this.#next() !== ":") throw this.#syntaxError("after object key");
       this.#at++;
@@ -158,7 +181,8 @@ export class JsonReader {
   #hex(): string {
     const from = this.#at;
     while (this.#at < from + 4) {
-      if (!/[0-9a-fA-F]/.test(this.#peek())) throw this.#syntaxError("in \\u hexadecimal character escape");
+      if (!/[0-9a-fA-F]/.test(this.#peek()))
+        throw this.#syntaxError("in \\u hexadecimal character escape");
       this.#at++;
     }
     return String.fromCharCode(Number.parseInt(this.#text.slice(from, this.#at), 16));

@@ -1,6 +1,7 @@
-// Converts JSON to messages with the rules and error messages of golang/protobuf's jsonpb, which etcd's gateway uses.
-// It accepts .proto and camelCase field names, 64-bit integers as numbers or strings, base64 bytes, enums by name or number, and null
-// for unset fields. Unknown fields are ignored. Maps and well-known types are not supported.
+// Converts JSON to messages with the rules and error messages of golang/protobuf's jsonpb, which
+// etcd's gateway uses. It accepts .proto and camelCase field names, 64-bit integers as numbers or
+// strings, base64 bytes, enums by name or number, and null for unset fields. Unknown fields are
+// ignored. Maps and well-known types are not supported.
 import type { DescEnum, DescField, DescMessage, Message } from "@bufbuild/protobuf";
 import { Buffer } from "../../../platform/buffer.ts";
 import { create, protobufEs } from "../../model/protobuf.ts";
@@ -59,7 +60,8 @@ function kindOf(json: Json): string {
   return typeof json === "boolean" ? "bool" : "string";
 }
 
-const mismatch = (kind: string, type: string) => new JsonError(`json: cannot unmarshal ${kind} into Go value of type ${type}`);
+const mismatch = (kind: string, type: string) =>
+  new JsonError(`json: cannot unmarshal ${kind} into Go value of type ${type}`);
 
 /** Converts a JSON value to a message. Throws JsonError. */
 export function messageFromJson(desc: DescMessage, json: Json): Message {
@@ -112,7 +114,8 @@ function goName(desc: DescEnum): string {
 }
 
 function enumOf(desc: DescEnum, json: Json): number {
-  if (typeof json !== "string") return json === null ? 0 : Number(integerOf({ ...int32, type: goName(desc) }, json));
+  if (typeof json !== "string")
+    return json === null ? 0 : Number(integerOf({ ...int32, type: goName(desc) }, json));
   const value = desc.values.find(({ name }) => name === json);
   if (!value) throw new JsonError(`unknown value ${JSON.stringify(json)} for enum ${goName(desc)}`);
   return value.number;
@@ -138,7 +141,8 @@ function scalarOf(type: number, json: Json): unknown {
     default: {
       const number = typeof json === "string" ? readJson(json) : json;
       if (number === null) return 0;
-      if (!(number instanceof JsonNumber)) throw mismatch(kindOf(number), type === Scalar.FLOAT ? "float32" : "float64");
+      if (!(number instanceof JsonNumber))
+        throw mismatch(kindOf(number), type === Scalar.FLOAT ? "float32" : "float64");
       return Number(number.text);
     }
   }
@@ -148,7 +152,8 @@ function integerOf({ type, min, max }: Integer, json: Json): bigint {
   if (json === null) return 0n;
   if (!(json instanceof JsonNumber)) throw mismatch(kindOf(json), type);
   const value = /^-?[0-9]{1,20}$/.test(json.text) ? BigInt(json.text) : undefined;
-  if (value === undefined || value < min || value > max) throw mismatch(`number ${json.text}`, type);
+  if (value === undefined || value < min || value > max)
+    throw mismatch(`number ${json.text}`, type);
   return value;
 }
 
@@ -170,7 +175,8 @@ function corruptAt(text: string): number | undefined {
   // An invalid character or misplaced padding.
   if (text[plain] !== "=" || remainder < 2) return plain;
   const padding = 4 - remainder;
-  if (padding === 2 && text[plain + 1] !== "=") return plain + 1 === text.length ? text.length : plain;
+  if (padding === 2 && text[plain + 1] !== "=")
+    return plain + 1 === text.length ? text.length : plain;
   return text.length > plain + padding ? plain + padding : undefined;
 }
 

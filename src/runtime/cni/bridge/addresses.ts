@@ -1,8 +1,16 @@
-// IPAM with the on-disk format of the host-local plugin, so that the two are interchangeable: one file per allocated
-// IP, containing the container ID.
+// IPAM with the on-disk format of the host-local plugin, so that the two are interchangeable: one
+// file per allocated IP, containing the container ID.
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Address, addressCount, formatAddress, formatNetwork, type Network, nthAddress, parseAddress } from "../../../api/rules/ip.ts";
+import {
+  type Address,
+  addressCount,
+  formatAddress,
+  formatNetwork,
+  type Network,
+  nthAddress,
+  parseAddress,
+} from "../../../api/rules/ip.ts";
 import { tryLockFile } from "../../../platform/file-lock.ts";
 import { readText } from "../../../platform/files.ts";
 import { pollUntil } from "../../../platform/time/wait.ts";
@@ -24,17 +32,25 @@ export class HostLocalIpam {
 
   async #locked<R>(work: () => R): Promise<R> {
     mkdirSync(this.#dir, { recursive: true, mode: 0o755 });
-    using lock = await pollUntil(() => tryLockFile(join(this.#dir, "lock")), { interval: 1, timeout: LOCK_TIMEOUT });
+    using lock = await pollUntil(() => tryLockFile(join(this.#dir, "lock")), {
+      interval: 1,
+      timeout: LOCK_TIMEOUT,
+    });
     if (!lock) throw new Error(`another process holds the lock on ${this.#dir}`);
     return work();
   }
 
   /** Allocates the next free IP in each subnet, round-robin. Throws if a subnet is exhausted. */
-  async allocate(subnets: readonly Network[], container: string, ifName: string): Promise<Address[]> {
+  async allocate(
+    subnets: readonly Network[],
+    container: string,
+    ifName: string,
+  ): Promise<Address[]> {
     return this.#locked(() => {
       const allocated: Address[] = [];
       try {
-        for (const [i, subnet] of subnets.entries()) allocated.push(this.#next(subnet, i, ownerOf(container, ifName)));
+        for (const [i, subnet] of subnets.entries())
+          allocated.push(this.#next(subnet, i, ownerOf(container, ifName)));
         return allocated;
       } catch (error) {
         for (const address of allocated) this.#free(formatAddress(address));
@@ -48,7 +64,10 @@ export class HostLocalIpam {
     const lastReserved = parseAddress((readText(lastReservedFile) ?? "").trim());
     // The range excludes the network address, the gateway and the last address.
     const count = addressCount(subnet) - 3n;
-    const from = lastReserved?.family === subnet.family && lastReserved.value >= subnet.base ? lastReserved.value - subnet.base - 1n : 0n;
+    const from =
+      lastReserved?.family === subnet.family && lastReserved.value >= subnet.base
+        ? lastReserved.value - subnet.base - 1n
+        : 0n;
     for (let i = 0n; i < count; i++) {
       const address = nthAddress(subnet, 2n + ((from + i) % count));
       const name = formatAddress(address);
@@ -61,7 +80,9 @@ export class HostLocalIpam {
       writeFileSync(lastReservedFile, name, { mode: 0o600 });
       return address;
     }
-    throw new Error(`failed to allocate for range ${rangeIndex}: no IP addresses available in range set: ${formatNetwork(subnet)}`);
+    throw new Error(
+      `failed to allocate for range ${rangeIndex}: no IP addresses available in range set: ${formatNetwork(subnet)}`,
+    );
   }
 
   #free(name: string): void {
@@ -73,7 +94,8 @@ export class HostLocalIpam {
     const owner = ownerOf(container, ifName);
     const isOwned = (name: string) => readText(join(this.#dir, name))?.trim() === owner;
     await this.#locked(() => {
-      const names = known.length > 0 && known.every(isOwned) ? known : readdirSync(this.#dir).filter(isOwned);
+      const names =
+        known.length > 0 && known.every(isOwned) ? known : readdirSync(this.#dir).filter(isOwned);
       for (const name of names) this.#free(name);
     });
   }

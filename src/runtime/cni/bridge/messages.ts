@@ -1,5 +1,11 @@
 // Encodes the rtnetlink(7) messages that set up a pod's network. Pure.
-import { type Address, addressBits, bytesOf, type Family, type Network } from "../../../api/rules/ip.ts";
+import {
+  type Address,
+  addressBits,
+  bytesOf,
+  type Family,
+  type Network,
+} from "../../../api/rules/ip.ts";
 import { attribute, type Request } from "../../../platform/linux/netlink.ts";
 
 const RTM_NEWLINK = 16;
@@ -15,7 +21,15 @@ const NEW = NLM_F_CREATE | NLM_F_EXCL;
 const AF_BRIDGE = 7;
 const af = { IPv4: 2, IPv6: 10 } as const satisfies Record<Family, number>;
 const IFF_UP = 1;
-const Ifla = { address: 1, name: 3, mtu: 4, master: 10, portInfo: 12, info: 18, namespace: 28 } as const;
+const Ifla = {
+  address: 1,
+  name: 3,
+  mtu: 4,
+  master: 10,
+  portInfo: 12,
+  info: 18,
+  namespace: 28,
+} as const;
 const InfoAttribute = { kind: 1, data: 2 } as const;
 const VETH_INFO_PEER = 1;
 const BRPORT_HAIRPIN = 4;
@@ -31,7 +45,15 @@ const u32 = (n: number): Uint8Array => new Uint8Array(Uint32Array.of(n).buffer);
 const text = (value: string): Buffer => Buffer.from(`${value}\0`);
 
 /** struct ifinfomsg */
-function link({ index = 0, family = 0, up = false }: { index?: number; family?: number; up?: boolean }): Buffer {
+function link({
+  index = 0,
+  family = 0,
+  up = false,
+}: {
+  index?: number;
+  family?: number;
+  up?: boolean;
+}): Buffer {
   const head = Buffer.alloc(16);
   head.writeUInt8(family, 0);
   head.writeInt32LE(index, 4);
@@ -67,10 +89,14 @@ function* attributesOf(bytes: Buffer): Generator<[type: number, value: Buffer]> 
 /** @param body the payload of the kernel's response to `getLink` */
 export function decodeLink(body: Buffer): Link {
   const attributes = new Map(attributesOf(body.subarray(16)));
-  const kind = new Map(attributesOf(attributes.get(Ifla.info) ?? Buffer.alloc(0))).get(InfoAttribute.kind);
+  const kind = new Map(attributesOf(attributes.get(Ifla.info) ?? Buffer.alloc(0))).get(
+    InfoAttribute.kind,
+  );
   return {
     index: body.readInt32LE(4),
-    mac: [...(attributes.get(Ifla.address) ?? [])].map((byte) => byte.toString(16).padStart(2, "0")).join(":"),
+    mac: [...(attributes.get(Ifla.address) ?? [])]
+      .map((byte) => byte.toString(16).padStart(2, "0"))
+      .join(":"),
     kind: kind?.toString().replace(/\0.*$/s, ""),
   };
 }
@@ -108,8 +134,16 @@ export function addVethPair({ host, ifName, mac, namespace, bridge, mtu }: VethP
     ...mtuOf(mtu),
     attribute(Ifla.namespace, u32(namespace)),
   ]);
-  const info = [attribute(InfoAttribute.kind, text("veth")), attribute(InfoAttribute.data, attribute(VETH_INFO_PEER, peer))];
-  const attributes = [attribute(Ifla.name, text(host)), ...mtuOf(mtu), attribute(Ifla.master, u32(bridge)), attribute(Ifla.info, ...info)];
+  const info = [
+    attribute(InfoAttribute.kind, text("veth")),
+    attribute(InfoAttribute.data, attribute(VETH_INFO_PEER, peer)),
+  ];
+  const attributes = [
+    attribute(Ifla.name, text(host)),
+    ...mtuOf(mtu),
+    attribute(Ifla.master, u32(bridge)),
+    attribute(Ifla.info, ...info),
+  ];
   return { type: RTM_NEWLINK, flags: NEW, body: Buffer.concat([link({}), ...attributes]) };
 }
 
@@ -119,13 +153,20 @@ export const deleteLink = (name: string): Request => ({
   body: Buffer.concat([link({}), attribute(Ifla.name, text(name))]),
 });
 
-export const linkUp = (index: number): Request => ({ type: RTM_NEWLINK, flags: 0, body: link({ index, up: true }) });
+export const linkUp = (index: number): Request => ({
+  type: RTM_NEWLINK,
+  flags: 0,
+  body: link({ index, up: true }),
+});
 
 /** Enables hairpin mode on a bridge port, so that a pod can reach itself through its Service. */
 export const hairpin = (index: number): Request => ({
   type: RTM_SETLINK,
   flags: 0,
-  body: Buffer.concat([link({ index, family: AF_BRIDGE }), attribute(Ifla.portInfo | 0x8000, attribute(BRPORT_HAIRPIN, Uint8Array.of(1)))]),
+  body: Buffer.concat([
+    link({ index, family: AF_BRIDGE }),
+    attribute(Ifla.portInfo | 0x8000, attribute(BRPORT_HAIRPIN, Uint8Array.of(1))),
+  ]),
 });
 
 export function addAddress(index: number, address: Address, { prefix, base }: Network): Request {
@@ -134,18 +175,43 @@ export function addAddress(index: number, address: Address, { prefix, base }: Ne
   head.writeUInt8(prefix, 1);
   head.writeUInt32LE(index, 4);
   const bytes = bytesOf(address);
-  const broadcast = { family: address.family, value: base + (1n << BigInt(addressBits(address.family) - prefix)) - 1n };
-  const familyAttribute = address.family === "IPv4" ? attribute(Ifa.broadcast, bytesOf(broadcast)) : attribute(Ifa.flags, u32(IFA_F_NODAD));
+  const broadcast = {
+    family: address.family,
+    value: base + (1n << BigInt(addressBits(address.family) - prefix)) - 1n,
+  };
+  const familyAttribute =
+    address.family === "IPv4"
+      ? attribute(Ifa.broadcast, bytesOf(broadcast))
+      : attribute(Ifa.flags, u32(IFA_F_NODAD));
   return {
     type: RTM_NEWADDR,
     flags: NEW,
-    body: Buffer.concat([head, attribute(Ifa.local, bytes), attribute(Ifa.address, bytes), familyAttribute]),
+    body: Buffer.concat([
+      head,
+      attribute(Ifa.local, bytes),
+      attribute(Ifa.address, bytes),
+      familyAttribute,
+    ]),
   };
 }
 
 export function addRoute(index: number, to: Network, gateway: Address): Request {
-  const head = Buffer.from([af[to.family], to.prefix, 0, 0, RT_TABLE_MAIN, RTPROT_BOOT, 0, RTN_UNICAST, 0, 0, 0, 0]);
-  const dst = to.prefix === 0 ? [] : [attribute(Rta.dst, bytesOf({ family: to.family, value: to.base }))];
+  const head = Buffer.from([
+    af[to.family],
+    to.prefix,
+    0,
+    0,
+    RT_TABLE_MAIN,
+    RTPROT_BOOT,
+    0,
+    RTN_UNICAST,
+    0,
+    0,
+    0,
+    0,
+  ]);
+  const dst =
+    to.prefix === 0 ? [] : [attribute(Rta.dst, bytesOf({ family: to.family, value: to.base }))];
   const nextHop = [attribute(Rta.gateway, bytesOf(gateway)), attribute(Rta.oif, u32(index))];
   return { type: RTM_NEWROUTE, flags: NEW, body: Buffer.concat([head, ...dst, ...nextHop]) };
 }

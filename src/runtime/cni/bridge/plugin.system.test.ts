@@ -79,13 +79,23 @@ test.skipIf(lacks("root", join(PLUGINS, "bridge")))(
   async () => {
     const dir = mkdtempSync(join(tmpdir(), "kubun-bridge-"));
     try {
-      const argv = ["unshare", "--net", "--mount", "--propagation=private", process.execPath, "-e", script];
+      const argv = [
+        "unshare",
+        "--net",
+        "--mount",
+        "--propagation=private",
+        process.execPath,
+        "-e",
+        script,
+      ];
       const child = Bun.spawn(argv, {
         stdout: "pipe",
         stderr: "inherit",
         env: { ...process.env, DIR: dir, CONFIG: JSON.stringify(config) },
       });
-      const { theirs, ours, full, bridge, links, again } = JSON.parse(await new Response(child.stdout).text());
+      const { theirs, ours, full, bridge, links, again } = JSON.parse(
+        await new Response(child.stdout).text(),
+      );
       const comparable = ({ result, addresses, ...rest }: typeof ours) => ({
         ...rest,
         interfaces: result.interfaces.map((i: object) => Object.keys(i).sort()),

@@ -1,8 +1,15 @@
-// In-process versions of the bridge and host-local CNI plugins, whose executables take longer to start than the setup
-// itself. Configurations with other options fall back to the executables.
+// In-process versions of the bridge and host-local CNI plugins, whose executables take longer to
+// start than the setup itself. Configurations with other options fall back to the executables.
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Address, bytesOf, formatAddress, type Network, parseAddress, parseNetwork } from "../../../api/rules/ip.ts";
+import {
+  type Address,
+  bytesOf,
+  formatAddress,
+  type Network,
+  parseAddress,
+  parseNetwork,
+} from "../../../api/rules/ip.ts";
 import type { CniCall, CniResult, InProcessCniPlugin } from "../../../network/cni.ts";
 import { IpRoute } from "../../../network/iproute.ts";
 import { Errno, SystemError } from "../../../platform/ffi.ts";
@@ -23,20 +30,36 @@ interface Settings {
 }
 
 const HOST_LOCAL = "/var/lib/cni/networks";
-const supportedFields = new Set(["type", "name", "cniVersion", "prevResult", "bridge", "isGateway", "hairpinMode", "mtu", "ipam"]);
+const supportedFields = new Set([
+  "type",
+  "name",
+  "cniVersion",
+  "prevResult",
+  "bridge",
+  "isGateway",
+  "hairpinMode",
+  "mtu",
+  "ipam",
+]);
 const supportedIpamFields = new Set(["type", "dataDir", "ranges", "routes"]);
 
 /** Whether all enabled fields of an object are among `names`. */
-const hasOnly = (value: object, names: ReadonlySet<string>) => Object.entries(value).every(([k, v]) => !v || names.has(k));
+const hasOnly = (value: object, names: ReadonlySet<string>) =>
+  Object.entries(value).every(([k, v]) => !v || names.has(k));
 
 /** Returns undefined if the configuration needs the executables. */
 function settingsOf(config: CniCall["config"]): Settings | undefined {
   const { type, name, bridge, ipam, mtu } = config;
-  if (type !== "bridge" || ipam?.type !== "host-local" || typeof bridge !== "string" || !name) return undefined;
+  if (type !== "bridge" || ipam?.type !== "host-local" || typeof bridge !== "string" || !name)
+    return undefined;
   if (!hasOnly(config, supportedFields) || !hasOnly(ipam, supportedIpamFields)) return undefined;
   const ranges = (ipam.ranges ?? []) as { subnet?: string }[][];
   const routes = (ipam.routes ?? []) as { dst?: string }[];
-  if (ranges.length === 0 || !ranges.every((set) => set.length === 1 && hasOnly(set[0]!, new Set(["subnet"])))) return undefined;
+  if (
+    ranges.length === 0 ||
+    !ranges.every((set) => set.length === 1 && hasOnly(set[0]!, new Set(["subnet"])))
+  )
+    return undefined;
   if (!routes.every((route) => hasOnly(route, new Set(["dst"])))) return undefined;
   try {
     return {
@@ -65,9 +88,17 @@ export function inProcessBridgePlugin(config: CniCall["config"]): InProcessCniPl
   };
 }
 
-/** Applies netlink requests in order. Throws for the first error whose errno is not `ignoredErrno`. */
-function applyOrThrow(netlink: Netlink, what: string, requests: readonly Request[], ignoredErrno?: number): void {
-  for (const [, errno] of netlink.applyBatch(requests)) if (errno !== ignoredErrno) throw new SystemError(what, errno);
+/**
+ * Applies netlink requests in order. Throws for the first error whose errno is not `ignoredErrno`.
+ */
+function applyOrThrow(
+  netlink: Netlink,
+  what: string,
+  requests: readonly Request[],
+  ignoredErrno?: number,
+): void {
+  for (const [, errno] of netlink.applyBatch(requests))
+    if (errno !== ignoredErrno) throw new SystemError(what, errno);
 }
 
 function find(netlink: Netlink, name: string): messages.Link | undefined {
@@ -83,27 +114,49 @@ function setSysctl(path: string, value: string): void {
   if (existsSync(file) && readFileSync(file, "utf8").trim() !== value) writeFileSync(file, value);
 }
 
-function ensureBridge(netlink: Netlink, { bridge, mtu, isGateway, subnets }: Settings): messages.Link {
+function ensureBridge(
+  netlink: Netlink,
+  { bridge, mtu, isGateway, subnets }: Settings,
+): messages.Link {
   let link = find(netlink, bridge);
   if (!link) {
     // A locally administered unicast MAC.
     const mac = randomBytes(6).map((byte, i) => (i === 0 ? (byte & 0xfc) | 2 : byte));
-    applyOrThrow(netlink, `creating bridge ${bridge}`, [messages.addBridge(bridge, mac, mtu)], Errno.EEXIST);
+    applyOrThrow(
+      netlink,
+      `creating bridge ${bridge}`,
+      [messages.addBridge(bridge, mac, mtu)],
+      Errno.EEXIST,
+    );
     setSysctl(`ipv6/conf/${bridge}/accept_ra`, "0");
     link = find(netlink, bridge);
   }
-  if (link?.kind !== "bridge") throw new Error(`${JSON.stringify(bridge)} already exists but is not a bridge`);
+  if (link?.kind !== "bridge")
+    throw new Error(`${JSON.stringify(bridge)} already exists but is not a bridge`);
   const { index } = link;
-  const gateways = isGateway ? subnets.map((subnet) => messages.addAddress(index, gatewayOf(subnet), subnet)) : [];
-  applyOrThrow(netlink, `setting up the bridge ${bridge}`, [messages.linkUp(index), ...gateways], Errno.EEXIST);
-  if (isGateway) for (const { family } of subnets) setSysctl(family === "IPv4" ? "ipv4/ip_forward" : "ipv6/conf/all/forwarding", "1");
+  const gateways = isGateway
+    ? subnets.map((subnet) => messages.addAddress(index, gatewayOf(subnet), subnet))
+    : [];
+  applyOrThrow(
+    netlink,
+    `setting up the bridge ${bridge}`,
+    [messages.linkUp(index), ...gateways],
+    Errno.EEXIST,
+  );
+  if (isGateway)
+    for (const { family } of subnets)
+      setSysctl(family === "IPv4" ? "ipv4/ip_forward" : "ipv6/conf/all/forwarding", "1");
   return link;
 }
 
 /** Derives the MAC from the IP, so that neighbor caches stay valid when the IP is reused. */
-const macOf = (address: Address): Uint8Array => Uint8Array.of(0x0a, 0x58, ...bytesOf(address).slice(-4));
+const macOf = (address: Address): Uint8Array =>
+  Uint8Array.of(0x0a, 0x58, ...bytesOf(address).slice(-4));
 
-async function add(settings: Settings, { containerId, ifName, netns, config }: CniCall): Promise<CniResult> {
+async function add(
+  settings: Settings,
+  { containerId, ifName, netns, config }: CniCall,
+): Promise<CniResult> {
   const { subnets, routes, hairpinMode, mtu } = settings;
   const store = new HostLocalIpam(settings.ipamDir);
   const addresses = await store.allocate(subnets, containerId, ifName);
@@ -114,7 +167,9 @@ async function add(settings: Settings, { containerId, ifName, netns, config }: C
     const namespace = openSync(netns, "r");
     try {
       const mac = macOf(addresses[0]!);
-      applyOrThrow(netlink, `creating link ${ifName}`, [messages.addVethPair({ host, ifName, mac, namespace, bridge: bridge.index, mtu })]);
+      applyOrThrow(netlink, `creating link ${ifName}`, [
+        messages.addVethPair({ host, ifName, mac, namespace, bridge: bridge.index, mtu }),
+      ]);
     } finally {
       closeSync(namespace);
     }
@@ -123,7 +178,9 @@ async function add(settings: Settings, { containerId, ifName, netns, config }: C
       ...(hairpinMode ? [messages.hairpin(hostEnd.index)] : []),
       messages.linkUp(hostEnd.index),
     ]);
-    const podEnd = inNamespace("net", netns, () => configurePodLink(ifName, addresses, subnets, routes));
+    const podEnd = inNamespace("net", netns, () =>
+      configurePodLink(ifName, addresses, subnets, routes),
+    );
     return {
       cniVersion: config.cniVersion ?? "1.0.0",
       interfaces: [
@@ -132,7 +189,9 @@ async function add(settings: Settings, { containerId, ifName, netns, config }: C
         { name: ifName, mac: podEnd.mac, sandbox: netns },
       ],
       ips: addresses.map((address, i) => ({
-        ...(config.cniVersion?.startsWith("0.") && { version: address.family === "IPv4" ? "4" : "6" }),
+        ...(config.cniVersion?.startsWith("0.") && {
+          version: address.family === "IPv4" ? "4" : "6",
+        }),
         address: `${formatAddress(address)}/${subnets[i]!.prefix}`,
         gateway: formatAddress(gatewayOf(subnets[i]!)),
         interface: 2,
@@ -160,22 +219,31 @@ function configurePodLink(
     for (const name of ["lo", ifName]) setSysctl(`ipv6/conf/${name}/disable_ipv6`, "0");
   // In hairpin mode, the pod would receive its own DAD probe.
   setSysctl(`ipv6/conf/${ifName}/accept_dad`, "0");
-  // Sends a gratuitous ARP, because neighbors may have cached another MAC for this IP from a pod that the bridge executable set up.
+  // Sends a gratuitous ARP, because neighbors may have cached another MAC for this IP from a pod
+  // that the bridge executable set up.
   setSysctl(`ipv4/conf/${ifName}/arp_notify`, "1");
   const gateway = (to: Network) => subnets.find(({ family }) => family === to.family);
   applyOrThrow(netlink, `setting up ${ifName}`, [
     ...addresses.map((address, i) => messages.addAddress(link.index, address, subnets[i]!)),
     messages.linkUp(link.index),
     // Skip routes of an IP family that the pod does not have.
-    ...routes.flatMap((to) => (gateway(to) ? [messages.addRoute(link.index, to, gatewayOf(gateway(to)!))] : [])),
+    ...routes.flatMap((to) =>
+      gateway(to) ? [messages.addRoute(link.index, to, gatewayOf(gateway(to)!))] : [],
+    ),
   ]);
   return link;
 }
 
-async function remove(settings: Settings, { containerId, ifName, netns, config }: CniCall): Promise<void> {
-  const known = (config.prevResult?.ips ?? []).map(({ address }) => address.split("/")[0]!).filter((text) => parseAddress(text));
+async function remove(
+  settings: Settings,
+  { containerId, ifName, netns, config }: CniCall,
+): Promise<void> {
+  const known = (config.prevResult?.ips ?? [])
+    .map(({ address }) => address.split("/")[0]!)
+    .filter((text) => parseAddress(text));
   // Use a subprocess, because deleting a link would block the event loop.
-  if (netns !== "" && existsSync(netns)) await new IpRoute(["nsenter", `--net=${netns}`, "--"]).apply("ip", [`link del ${ifName}`]);
+  if (netns !== "" && existsSync(netns))
+    await new IpRoute(["nsenter", `--net=${netns}`, "--"]).apply("ip", [`link del ${ifName}`]);
   // Release the address last, or a new pod could get it while this link still has it.
   await new HostLocalIpam(settings.ipamDir).release(containerId, ifName, known);
 }

@@ -2,7 +2,13 @@
 import type { Command } from "../../model/command.ts";
 import type { MvccTxnResult, Op } from "../../mvcc/types.ts";
 import { assertLinearizable, type Operation, type Value } from "../../testing/linearizability.ts";
-import { assertNoViolations, type Change, checkRevisions, type Read, type Write } from "../../testing/revisions.ts";
+import {
+  assertNoViolations,
+  type Change,
+  checkRevisions,
+  type Read,
+  type Write,
+} from "../../testing/revisions.ts";
 import type { ReadMode } from "../entry.ts";
 import type { Machine } from "./machine.ts";
 import type { Random } from "./random.ts";
@@ -13,7 +19,15 @@ const keys = ["a", "b", "c"];
 const bytes = (s: string) => Buffer.from(s, "latin1");
 const text = (b: Uint8Array) => Buffer.from(b).toString("latin1");
 
-const operationWeights = { put: 8, quorumRead: 4, leaseRead: 4, cas: 3, delete: 2, lease: 1, compact: 1 };
+const operationWeights = {
+  put: 8,
+  quorumRead: 4,
+  leaseRead: 4,
+  cas: 3,
+  delete: 2,
+  lease: 1,
+  compact: 1,
+};
 
 interface Call {
   client: number;
@@ -36,7 +50,12 @@ export class Clients {
   /** Operations that were answered. */
   answered = 0;
 
-  constructor(random: Random, schedule: Schedule, machines: () => readonly Machine[], timeout: number) {
+  constructor(
+    random: Random,
+    schedule: Schedule,
+    machines: () => readonly Machine[],
+    timeout: number,
+  ) {
     this.#random = random;
     this.#schedule = schedule;
     this.#machines = machines;
@@ -85,7 +104,8 @@ export class Clients {
         isDone = true;
         this.#loop(name, pause);
       };
-      // After a timeout, continue with a new client ID, because each client has one operation at a time.
+      // After a timeout, continue with a new client ID, because each client has one operation at a
+      // time.
       this.#schedule.after(this.#timeout, () => next(this.#nextClientId++));
       this.#operate(client, () => next(client));
     });
@@ -128,7 +148,13 @@ export class Clients {
     this.answered++;
   }
 
-  #write(client: number, machine: Machine, command: Command, changes: Write["changes"], done: (a: { revision: number }) => void): Call {
+  #write(
+    client: number,
+    machine: Machine,
+    command: Command,
+    changes: Write["changes"],
+    done: (a: { revision: number }) => void,
+  ): Call {
     const write: Write = { ...this.#begin(client), changes };
     this.#writes.push(write);
     machine.propose(command, (answer) => {
@@ -163,26 +189,43 @@ export class Clients {
     const op: Operation & { type: "delete" } = { ...this.#begin(client), type: "delete", key };
     this.#operations.push(op);
     const changes = [{ key, value: null }];
-    const write = this.#write(client, machine, txn([{ type: "delete", key: bytes(key) }]), changes, (answer) => {
-      const result = (answer as MvccTxnResult).results[0]!;
-      op.deleted = result.type === "delete" && result.deleted > 0;
-      op.return = this.#schedule.now;
-      if (!op.deleted) (write as Write).changes = [];
-      done();
-    });
+    const write = this.#write(
+      client,
+      machine,
+      txn([{ type: "delete", key: bytes(key) }]),
+      changes,
+      (answer) => {
+        const result = (answer as MvccTxnResult).results[0]!;
+        op.deleted = result.type === "delete" && result.deleted > 0;
+        op.return = this.#schedule.now;
+        if (!op.deleted) (write as Write).changes = [];
+        done();
+      },
+    );
   }
 
   /** Compare-and-swap: reads the key, and then puts a new value if the key's value is unchanged. */
   #cas(client: number, machine: Machine, key: string, done: () => void): void {
     this.#get(client, machine, key, "quorum", (expect) => {
       const value = `v${this.#values++}`;
-      const op: Operation & { type: "cas" } = { ...this.#begin(client), type: "cas", key, expect, value };
+      const op: Operation & { type: "cas" } = {
+        ...this.#begin(client),
+        type: "cas",
+        key,
+        expect,
+        value,
+      };
       this.#operations.push(op);
       const compare =
         expect === null
           ? ({ key: bytes(key), op: "=", target: "version", value: 0 } as const)
           : ({ key: bytes(key), op: "=", target: "value", value: bytes(expect) } as const);
-      const command: Command = { type: "txn", compare: [compare], success: [put(key, value)], failure: [] };
+      const command: Command = {
+        type: "txn",
+        compare: [compare],
+        success: [put(key, value)],
+        failure: [],
+      };
       const write = this.#write(client, machine, command, [{ key, value }], (answer) => {
         op.succeeded = (answer as MvccTxnResult).succeeded;
         op.return = this.#schedule.now;
@@ -192,9 +235,19 @@ export class Clients {
     });
   }
 
-  #get(client: number, machine: Machine, key: string, mode: ReadMode, done: (value: Value) => void): void {
+  #get(
+    client: number,
+    machine: Machine,
+    key: string,
+    mode: ReadMode,
+    done: (value: Value) => void,
+  ): void {
     const call = this.#begin(client);
-    const request = { compare: [], success: [{ type: "range" as const, key: bytes(key) }], failure: [] };
+    const request = {
+      compare: [],
+      success: [{ type: "range" as const, key: bytes(key) }],
+      failure: [],
+    };
     machine.read(request, mode, (answer: RequestResult) => {
       if ("refused" in answer) return;
       const range = (answer.ok as MvccTxnResult).results[0]!;
@@ -231,5 +284,10 @@ export class Clients {
   }
 }
 
-const put = (key: string, value: string, lease?: bigint): Op => ({ type: "put", key: bytes(key), value: bytes(value), lease });
+const put = (key: string, value: string, lease?: bigint): Op => ({
+  type: "put",
+  key: bytes(key),
+  value: bytes(value),
+  lease,
+});
 const txn = (success: Op[]): Command => ({ type: "txn", compare: [], success, failure: [] });

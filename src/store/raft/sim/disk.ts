@@ -1,5 +1,5 @@
-// A simulated disk with the recovery behaviour of wal/. A crash keeps a random prefix of the unsynced frames. It can
-// also be full or broken.
+// A simulated disk with the recovery behaviour of wal/. A crash keeps a random prefix of the
+// unsynced frames. It can also be full or broken.
 
 import type { Entry, SnapshotMeta } from "../entry.ts";
 import type { HardState, StoredState } from "../types.ts";
@@ -22,7 +22,10 @@ export interface Frame {
 export interface DiskEvents {
   /** All writes up to this one are on the disk. */
   synced(write: number): void;
-  /** A write failed, along with those queued behind it. Writes resume after retry() or discard(), unless the disk is broken. */
+  /**
+   * A write failed, along with those queued behind it. Writes resume after retry() or discard(),
+   * unless the disk is broken.
+   */
   failed(frames: readonly Frame[], broken: boolean): void;
 }
 
@@ -77,7 +80,10 @@ export class SimDisk {
     this.#entries = this.#entries.filter((e) => e.index > saved.meta.index);
   }
 
-  /** Fails all writes until a restart. A random prefix of the first failing batch is still persisted. */
+  /**
+   * Fails all writes until a restart. A random prefix of the first failing batch is still
+   * persisted.
+   */
   break(): void {
     this.#broken = true;
   }
@@ -91,7 +97,8 @@ export class SimDisk {
 
   /** Drops the failed writes, and all queued after them. */
   discard(): void {
-    this.#unsavedHardState = this.#pending.findLast((f) => f.hardState)?.hardState ?? this.#unsavedHardState;
+    this.#unsavedHardState =
+      this.#pending.findLast((f) => f.hardState)?.hardState ?? this.#unsavedHardState;
     this.#pending = [];
     this.#failed = false;
   }
@@ -112,7 +119,10 @@ export class SimDisk {
       this.#base = snapshot.meta;
       this.#entries = this.#entries.filter((e) => e.index > snapshot.meta.index);
     }
-    return { stored: { hardState: this.#hardState, base: this.#base, entries: [...this.#entries] }, snapshot };
+    return {
+      stored: { hardState: this.#hardState, base: this.#base, entries: [...this.#entries] },
+      snapshot,
+    };
   }
 
   #start(): void {
@@ -158,7 +168,8 @@ export class SimDisk {
   }
 
   #persistRandomPrefix(): void {
-    for (const frame of this.#pending.slice(0, this.#random.below(this.#pending.length + 1))) this.#persist(frame);
+    for (const frame of this.#pending.slice(0, this.#random.below(this.#pending.length + 1)))
+      this.#persist(frame);
   }
 
   #persist({ snapshot, hardState, entries }: Frame): void {
@@ -173,7 +184,10 @@ export class SimDisk {
     const first = entries.find((e) => e.index > this.#base.index);
     if (!first) return;
     const kept = first.index - this.#base.index - 1;
-    if (kept > this.#entries.length) throw new Error(`entry ${first.index} written behind ${this.#base.index + this.#entries.length}`);
+    if (kept > this.#entries.length)
+      throw new Error(
+        `entry ${first.index} written behind ${this.#base.index + this.#entries.length}`,
+      );
     this.#entries.length = kept;
     for (let i = entries.indexOf(first); i < entries.length; i++) this.#entries.push(entries[i]!);
   }

@@ -1,5 +1,5 @@
-// Worst-case sequences of faults, which random choice would produce once in thousands of runs. They only cut links,
-// stop or crash processes, slow disks, and make operator requests.
+// Worst-case sequences of faults, which random choice would produce once in thousands of runs. They
+// only cut links, stop or crash processes, slow disks, and make operator requests.
 import { membersOf } from "../configuration.ts";
 import type { MemberChange, Status } from "../types.ts";
 import type { SimCluster } from "./cluster.ts";
@@ -21,7 +21,11 @@ const weights = {
 const EVENT_TIMEOUT = 900;
 
 interface Trigger {
-  matches: (machine: Machine, event: "status" | "commit" | "configuration", status?: Status) => boolean;
+  matches: (
+    machine: Machine,
+    event: "status" | "commit" | "configuration",
+    status?: Status,
+  ) => boolean;
   then: (machine: Machine) => void;
 }
 
@@ -34,7 +38,10 @@ export class FaultSequences {
     this.#cluster = cluster;
   }
 
-  /** Whether a sequence is running. Most random faults are skipped meanwhile, because they would disrupt the sequence. */
+  /**
+   * Whether a sequence is running. Most random faults are skipped meanwhile, because they would
+   * disrupt the sequence.
+   */
   get busy(): boolean {
     return this.#busy;
   }
@@ -65,9 +72,10 @@ export class FaultSequences {
   }
 
   /**
-   * Figure 8 of the Raft paper: two leaders append different entries at one index. Each is isolated before it replicates
-   * its entry. The first leader is reconnected, re-elected, and isolated again as soon as its commit index advances. The second
-   * leader is then reconnected and campaigns, which must not overwrite a committed entry.
+   * Figure 8 of the Raft paper: two leaders append different entries at one index. Each is isolated
+   * before it replicates its entry. The first leader is reconnected, re-elected, and isolated again
+   * as soon as its commit index advances. The second leader is then reconnected and campaigns,
+   * which must not overwrite a committed entry.
    */
   commitFromOlderTerm(first: Machine): void {
     const { network } = this.#cluster;
@@ -92,38 +100,51 @@ export class FaultSequences {
     });
   }
 
-  /** A leader transfers leadership to two members, and voters crash before their votes are durable. */
+  /**
+   * A leader transfers leadership to two members, and voters crash before their votes are durable.
+   */
   doubleTransfer(leader: Machine): void {
     const { random } = this.#cluster;
     const machines = random.shuffled(this.#cluster.machines());
     const slow = random.between(2, 60);
     for (const m of machines) m.disk.latency = () => random.between(0.1, slow);
-    for (const m of machines.filter((m) => m !== leader).slice(0, 2)) this.#afterDelay(0, 3, () => leader.transfer(m.id));
-    for (const m of [leader, random.pick(machines)]) this.#afterDelay(1, 40, () => this.#reboot(m, random.between(0, 8)));
+    for (const m of machines.filter((m) => m !== leader).slice(0, 2))
+      this.#afterDelay(0, 3, () => leader.transfer(m.id));
+    for (const m of [leader, random.pick(machines)])
+      this.#afterDelay(1, 40, () => this.#reboot(m, random.between(0, 8)));
     this.#afterDelay(100, 300, () => {
       for (const m of machines) m.disk.latency = () => random.between(0.1, 3);
       this.#finish();
     });
   }
 
-  /** Most voters are replaced. As soon as that commits, the new voters are partitioned from the old. */
+  /**
+   * Most voters are replaced. As soon as that commits, the new voters are partitioned from the old.
+   */
   partitionOldFromNewVoters(leader: Machine): void {
     const { random, network, machines } = this.#cluster;
     const { voters, outgoing } = leader.raft!.configuration;
     if (outgoing.length > 0 || machines().length > 10) return this.#finish();
-    const leaving = random.shuffled(voters.filter((id) => id !== leader.id)).slice(0, random.pick([1, 2, 2, voters.length]));
+    const leaving = random
+      .shuffled(voters.filter((id) => id !== leader.id))
+      .slice(0, random.pick([1, 2, 2, voters.length]));
     const joining = (leaving.length > 0 ? leaving : [1n]).map(() => this.#cluster.newMachine());
     const changes: MemberChange[] = [
       ...joining.map(({ id }) => ({ type: "addVoter", id }) as const),
       ...leaving.map((id) => ({ type: "remove", id }) as const),
     ];
-    leader.proposeConfChange({ changes, transition: random.pick(["auto", "joint", "explicit"]), context: new Uint8Array(0) });
+    leader.proposeConfChange({
+      changes,
+      transition: random.pick(["auto", "joint", "explicit"]),
+      context: new Uint8Array(0),
+    });
     const side = new Set([leader.id, ...joining.map((m) => m.id)]);
     this.#when(
       (m, event) => m === leader && event === "configuration",
       () => {
         for (const a of machines()) {
-          for (const b of machines()) if (side.has(a.id) !== side.has(b.id)) network.cut(a.id, b.id);
+          for (const b of machines())
+            if (side.has(a.id) !== side.has(b.id)) network.cut(a.id, b.id);
         }
         for (let i = 0; i < 4; i++) this.#afterDelay(10, 150, () => this.#write(leader));
         for (const m of machines()) if (!side.has(m.id)) this.#keepCampaigning(m);
@@ -163,12 +184,16 @@ export class FaultSequences {
     if (!rival) return this.#finish();
     const before = random.pick(["transfer", "reboots", "nothing"]);
     if (before === "transfer") leader.transfer(random.pick(others).id);
-    if (before === "reboots") for (const m of others) this.#afterDelay(0, 30, () => this.#reboot(m, random.between(0, 8)));
+    if (before === "reboots")
+      for (const m of others) this.#afterDelay(0, 30, () => this.#reboot(m, random.between(0, 8)));
     const all = random.chance(0.5);
     this.#afterDelay(0, 10, () => (all ? this.#isolate(leader) : network.cut(leader.id, rival.id)));
     for (const m of all ? others : [rival]) this.#keepCampaigning(m);
     this.#when(
-      (m, event, status) => m !== leader && event === "status" && (status?.role === "candidate" || status?.role === "leader"),
+      (m, event, status) =>
+        m !== leader &&
+        event === "status" &&
+        (status?.role === "candidate" || status?.role === "leader"),
       (m) => {
         this.#isolate(leader);
         this.#write(m);
@@ -200,16 +225,24 @@ export class FaultSequences {
     for (const m of machines()) if (m !== leader) this.#keepCampaigning(m);
   }
 
-  /** The leader removes itself and other voters, and is isolated before the rest learn of the commit. */
+  /**
+   * The leader removes itself and other voters, and is isolated before the rest learn of the
+   * commit.
+   */
   leaderRemovesItself(leader: Machine): void {
     const { random } = this.#cluster;
     const { voters, outgoing } = leader.raft!.configuration;
     if (outgoing.length > 0 || voters.length < 2) return this.#finish();
-    const others = random.shuffled(voters.filter((id) => id !== leader.id)).slice(1 + random.below(2));
+    const others = random
+      .shuffled(voters.filter((id) => id !== leader.id))
+      .slice(1 + random.below(2));
     const changes = [leader.id, ...others].map((id) => ({ type: "remove", id }) as const);
     leader.proposeConfChange({ changes, transition: "auto", context: new Uint8Array(0) });
     this.#when(
-      (m, event) => m === leader && event === "configuration" && !membersOf(m.raft!.configuration).includes(m.id),
+      (m, event) =>
+        m === leader &&
+        event === "configuration" &&
+        !membersOf(m.raft!.configuration).includes(m.id),
       () => {
         this.#isolate(leader);
         this.#afterDelay(50, 500, () => this.#finish());
@@ -217,7 +250,10 @@ export class FaultSequences {
     );
   }
 
-  /** An isolated leader's long log is replaced by a snapshot, and it crashes during the installation. */
+  /**
+   * An isolated leader's long log is replaced by a snapshot, and it crashes during the
+   * installation.
+   */
   crashDuringSnapshotInstall(leader: Machine): void {
     const { random, network } = this.#cluster;
     this.#isolate(leader);
@@ -250,7 +286,10 @@ export class FaultSequences {
   }
 
   #whenOtherLeads(except: Machine, then: (machine: Machine) => void): void {
-    this.#when((m, event, status) => m !== except && event === "status" && status?.role === "leader", then);
+    this.#when(
+      (m, event, status) => m !== except && event === "status" && status?.role === "leader",
+      then,
+    );
   }
 
   #when(matches: Trigger["matches"], then: Trigger["then"]): void {

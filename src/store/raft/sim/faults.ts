@@ -33,7 +33,10 @@ const faults = {
 type Fault = keyof typeof faults;
 type Weights = Record<Fault, number>;
 
-/** Each run boosts some faults and disables others, to find bugs that only appear after many faults of the same kind. */
+/**
+ * Each run boosts some faults and disables others, to find bugs that only appear after many faults
+ * of the same kind.
+ */
 function weightsOf(random: Random): Weights {
   const weights = { ...faults };
   for (const fault of Object.keys(weights) as Fault[]) {
@@ -83,21 +86,29 @@ export class Faults {
   /** May crash a machine in the middle of a snapshot installation. */
   onSnapshotInstall(machine: Machine): void {
     const { schedule, random } = this.#cluster;
-    if (!this.#ended && random.chance(0.2)) schedule.after(random.between(0, 5), () => this.#reboot(machine));
+    if (!this.#ended && random.chance(0.2))
+      schedule.after(random.between(0, 5), () => this.#reboot(machine));
   }
 
   /** An operator may shut down removed members as soon as the change is applied. */
   onMembersRemoved(machine: Machine, ids: readonly bigint[]): void {
     const { schedule, random } = this.#cluster;
-    for (const m of this.#cluster.machines()) if (ids.includes(m.id)) this.#retire(m, m !== machine);
-    if (!this.#ended && random.chance(0.2)) schedule.after(random.between(0, 3), () => this.#reboot(machine));
+    for (const m of this.#cluster.machines())
+      if (ids.includes(m.id)) this.#retire(m, m !== machine);
+    if (!this.#ended && random.chance(0.2))
+      schedule.after(random.between(0, 3), () => this.#reboot(machine));
   }
 
-  /** Permanently shuts down a removed member. A member that knows of its own removal keeps running until the removal is complete. */
+  /**
+   * Permanently shuts down a removed member. A member that knows of its own removal keeps running
+   * until the removal is complete.
+   */
   #retire(machine: Machine, isRemovalApplied = false): void {
     const { shutsDownRemovedMembers, schedule, random } = this.#cluster;
     const canRetire = () =>
-      !machine.retired && !machine.isLeader && (machine.isRemoved ? machine.raft?.isRemovalComplete : isRemovalApplied);
+      !machine.retired &&
+      !machine.isLeader &&
+      (machine.isRemoved ? machine.raft?.isRemovalComplete : isRemovalApplied);
     if (!shutsDownRemovedMembers || !canRetire()) return;
     schedule.after(random.pick([0, random.between(0, 300)]), () => {
       if (canRetire()) machine.retire();
@@ -172,7 +183,8 @@ export class Faults {
         break;
       case "oneWay":
         for (const from of machines) {
-          for (const to of machines) if (from !== to && random.chance(0.25)) network.cut(from.id, to.id);
+          for (const to of machines)
+            if (from !== to && random.chance(0.25)) network.cut(from.id, to.id);
         }
         break;
       case "heal":
@@ -183,7 +195,9 @@ export class Faults {
         break;
       case "slowDisk": {
         const slow = random.between(1, electionMillis);
-        machine.disk.latency = random.chance(0.5) ? () => random.between(0.1, 3) : () => random.between(0.1, slow);
+        machine.disk.latency = random.chance(0.5)
+          ? () => random.between(0.1, 3)
+          : () => random.between(0.1, slow);
         break;
       }
       case "fullDisk": {
@@ -222,7 +236,8 @@ export class Faults {
     const { random, network } = this.#cluster;
     const side = new Map(machines.map((m) => [m.id, random.chance(0.5)]));
     for (const a of machines) {
-      for (const b of machines) if (a !== b && side.get(a.id) !== side.get(b.id)) network.cut(a.id, b.id);
+      for (const b of machines)
+        if (a !== b && side.get(a.id) !== side.get(b.id)) network.cut(a.id, b.id);
     }
   }
 
@@ -282,10 +297,13 @@ export class Faults {
     if (c.outgoing.length > 0) return { changes: [], transition: "auto", context };
     const members = membersOf(c);
     // Machines that will be shut down are not added again.
-    const spare = this.#cluster.shutsDownRemovedMembers ? [] : machines.filter((m) => !members.includes(m.id));
+    const spare = this.#cluster.shutsDownRemovedMembers
+      ? []
+      : machines.filter((m) => !members.includes(m.id));
     const newcomer = () => (spare.shift() ?? this.#cluster.newMachine()).id;
     const changes: MemberChange[] = [];
-    const add = () => changes.push({ type: random.chance(0.6) ? "addLearner" : "addVoter", id: newcomer() });
+    const add = () =>
+      changes.push({ type: random.chance(0.6) ? "addLearner" : "addVoter", id: newcomer() });
     const remove = () => changes.push({ type: "remove", id: random.pick(members) });
     const promote = () =>
       changes.push(
@@ -299,16 +317,32 @@ export class Faults {
     };
     const steps = random.pick([1, 1, 2, 4]);
     for (let i = 0; i < steps; i++) {
-      if (steps === 4) changes.push(i % 2 === 0 ? { type: "addVoter", id: newcomer() } : { type: "remove", id: random.pick(c.voters) });
+      if (steps === 4)
+        changes.push(
+          i % 2 === 0
+            ? { type: "addVoter", id: newcomer() }
+            : { type: "remove", id: random.pick(c.voters) },
+        );
       else if (c.learners.length > 0 && random.chance(0.5)) promote();
       else if (members.length < 3 || (members.length < 6 && random.chance(0.5))) add();
       else if (random.chance(0.8)) remove();
       else demote();
     }
     // At least one current voter must remain.
-    const leavesVoters = c.voters.some((id) => isVoter(c, id) && !changes.some((ch) => ch.id === id && ch.type !== "addVoter"));
-    if (changes.length === 0 || !leavesVoters || changes.some((a, i) => changes.findIndex((b) => b.id === a.id) !== i)) return undefined;
-    return { changes, transition: random.pick(["auto", "auto", "joint", "explicit"] as const), context };
+    const leavesVoters = c.voters.some(
+      (id) => isVoter(c, id) && !changes.some((ch) => ch.id === id && ch.type !== "addVoter"),
+    );
+    if (
+      changes.length === 0 ||
+      !leavesVoters ||
+      changes.some((a, i) => changes.findIndex((b) => b.id === a.id) !== i)
+    )
+      return undefined;
+    return {
+      changes,
+      transition: random.pick(["auto", "auto", "joint", "explicit"] as const),
+      context,
+    };
   }
 }
 

@@ -43,7 +43,9 @@ export class Machine {
   #configuration: Configuration;
   /** Received snapshots by index, until Raft decides whether to install them. */
   #received = new Map<number, SavedState>();
-  /** Snapshots being installed, keyed by the sequence number of the disk write that persists them. */
+  /**
+   * Snapshots being installed, keyed by the sequence number of the disk write that persists them.
+   */
   readonly #installs = new Map<number, SavedState>();
   /** Whether the member was removed and permanently shut down. */
   retired = false;
@@ -55,7 +57,9 @@ export class Machine {
       synced: (write) => this.#input((raft) => this.#onSynced(raft, write)),
       failed: (frames, broken) => this.#input((raft) => this.#onWriteFailed(raft, frames, broken)),
     });
-    this.#requests = new Requests(id, world, (millis, run) => this.#after(millis, () => this.#input(run)));
+    this.#requests = new Requests(id, world, (millis, run) =>
+      this.#after(millis, () => this.#input(run)),
+    );
     this.#rate = world.nextClockRate();
     this.#offset = world.random.between(0, 1e6);
     this.#configuration = stored.base.configuration;
@@ -84,11 +88,17 @@ export class Machine {
   start(): void {
     if (this.retired) return;
     const { stored, snapshot } = this.disk.read();
-    this.#world.trace(() => `${this.id} starts at ${stored.base.index}+${stored.entries.length}, term ${stored.hardState.term}`);
+    this.#world.trace(
+      () =>
+        `${this.id} starts at ${stored.base.index}+${stored.entries.length}, term ${stored.hardState.term}`,
+    );
     this.#epoch++;
     this.#load(snapshot);
     const { random, options, observer } = this.#world;
-    this.#raft = new Raft({ ...options, id: this.id, random: random.next, clock: () => this.#clock() }, stored);
+    this.#raft = new Raft(
+      { ...options, id: this.id, random: random.next, clock: () => this.#clock() },
+      stored,
+    );
     const entries = stored.entries.slice(0, Math.max(0, this.#raft.lastIndex - stored.base.index));
     this.#terms = [];
     this.#base = this.#commit = stored.base.index;
@@ -140,7 +150,10 @@ export class Machine {
     });
   }
 
-  /** Proposes a command. `answer` is called if it is rejected, or applied here before the process crashes. */
+  /**
+   * Proposes a command. `answer` is called if it is rejected, or applied here before the process
+   * crashes.
+   */
   propose(command: Command, answer: (answer: RequestResult) => void): void {
     this.#input((raft) => this.#requests.propose(raft, command, answer));
   }
@@ -155,7 +168,11 @@ export class Machine {
   }
 
   /** Requests a read index without reading anything. */
-  readIndex(mode: ReadMode, done: () => void = () => {}, refuse: (reason: string) => void = () => {}): void {
+  readIndex(
+    mode: ReadMode,
+    done: () => void = () => {},
+    refuse: (reason: string) => void = () => {},
+  ): void {
     const minIndex = this.#world.observer.commitIndex;
     this.#input((raft) => this.#requests.read(raft, mode, minIndex, done, refuse));
   }
@@ -165,7 +182,8 @@ export class Machine {
       const proposed = raft.proposeConfChange(change);
       const what = change.changes.map((c) => `${c.type} ${c.id}`).join(", ") || "leave";
       this.#world.trace(
-        () => `${this.id} proposes to change members: ${what} (${change.transition}): ${JSON.stringify(proposed, bigintReplacer)}`,
+        () =>
+          `${this.id} proposes to change members: ${what} (${change.transition}): ${JSON.stringify(proposed, bigintReplacer)}`,
       );
     });
   }
@@ -248,13 +266,17 @@ export class Machine {
     const { trace, events } = this.#world;
     if (ready.status) this.#onStatusChange(ready.status);
     if (ready.configuration) {
-      trace(() => `${this.id} has configuration ${JSON.stringify(ready.configuration, bigintReplacer)}`);
+      trace(
+        () => `${this.id} has configuration ${JSON.stringify(ready.configuration, bigintReplacer)}`,
+      );
       events.onConfigurationChange(this);
     }
     if (ready.write !== undefined) this.#write(ready);
     this.#checkCommit(raft);
     if (ready.status?.role === "leader") {
-      this.#world.observer.onLeader(this.id, ready.status, (index) => (index <= this.#base ? Infinity : this.#terms[index]));
+      this.#world.observer.onLeader(this.id, ready.status, (index) =>
+        index <= this.#base ? Infinity : this.#terms[index],
+      );
     }
     if (ready.status) events.onStatusChange(this, ready.status);
     for (const message of ready.messages) this.#send(raft, message);
@@ -272,7 +294,10 @@ export class Machine {
 
   #checkCommit(raft: Raft): void {
     const { commit, status } = raft;
-    if (commit < this.#commit) throw new Violation(`monotone commit: ${this.id} went back from ${this.#commit} to ${commit}`);
+    if (commit < this.#commit)
+      throw new Violation(
+        `monotone commit: ${this.id} went back from ${this.#commit} to ${commit}`,
+      );
     if (commit === this.#commit) return;
     for (let i = Math.max(this.#commit, this.#base) + 1; i <= commit; i++) {
       this.#world.observer.onCommit(this.id, i, this.#terms[i], status.term);
@@ -284,7 +309,10 @@ export class Machine {
   #write({ write, snapshot, hardState, entries }: Ready): void {
     const saved = snapshot && this.#received.get(snapshot.index);
     if (snapshot) {
-      if (!saved) throw new Violation(`${this.id} is to install a snapshot at ${snapshot.index} that it never received`);
+      if (!saved)
+        throw new Violation(
+          `${this.id} is to install a snapshot at ${snapshot.index} that it never received`,
+        );
       this.#installs.set(write!, saved);
       this.#base = snapshot.index;
       this.#terms = [];
@@ -308,33 +336,48 @@ export class Machine {
     raft.reportDurable(write);
   }
 
-  /** As in the driver, a single member with a full disk retracts the failed entries. In a larger cluster, the write is retried. */
+  /**
+   * As in the driver, a single member with a full disk retracts the failed entries. In a larger
+   * cluster, the write is retried.
+   */
   #onWriteFailed(raft: Raft, frames: readonly Frame[], broken: boolean): void {
     this.#world.trace(() => `the disk of ${this.id} ${broken ? "breaks" : "is full"}`);
-    const isOnlyMember = this.isLeader && membersOf(raft.configuration).every((id) => id === this.id);
+    const isOnlyMember =
+      this.isLeader && membersOf(raft.configuration).every((id) => id === this.id);
     const entries = frames.flatMap((f) => f.entries);
     if (!broken && (entries.length === 0 ? isOnlyMember : raft.retract(entries[0]!.index))) {
       this.disk.discard();
-      for (const entry of entries) if (entry.type === EntryType.normal) this.#requests.refuse(tagOf(entry), "no-space");
+      for (const entry of entries)
+        if (entry.type === EntryType.normal) this.#requests.refuse(tagOf(entry), "no-space");
       return;
     }
     if (!broken) this.#after(DISK_RETRY, () => this.#input(() => this.disk.retry()));
-    const [next] = raft.followers.filter((f) => !f.learner && f.active).sort((a, b) => b.match - a.match);
+    const [next] = raft.followers
+      .filter((f) => !f.learner && f.active)
+      .sort((a, b) => b.match - a.match);
     if (next) raft.transferLeader(next.id);
   }
 
   #send(raft: Raft, message: Ready["messages"][number]): void {
     const { network, random, observer } = this.#world;
     if (message.type !== "snapshot") {
-      if (message.type === "append") observer.onAppend(this.id, { index: message.prevIndex, term: message.prevTerm }, message.entries);
+      if (message.type === "append")
+        observer.onAppend(
+          this.id,
+          { index: message.prevIndex, term: message.prevTerm },
+          message.entries,
+        );
       const deliveryDelay = network.send({ message, state: undefined });
       if (deliveryDelay === undefined && random.chance(0.2)) {
-        this.#after(random.between(1, 50), () => this.#input(() => raft.reportUnreachable(message.to)));
+        this.#after(random.between(1, 50), () =>
+          this.#input(() => raft.reportUnreachable(message.to)),
+        );
       }
       return;
     }
     const state = saveSnapshot(this.#state, raft);
-    const deliveryDelay = state && network.send({ message: { ...message, meta: state.meta }, state });
+    const deliveryDelay =
+      state && network.send({ message: { ...message, meta: state.meta }, state });
     // The transport may report the result before or after the follower's response.
     this.#after((deliveryDelay ?? 20) + random.between(0, 20), () =>
       this.#input(() => raft.reportSnapshot(message.to, deliveryDelay !== undefined)),
@@ -350,7 +393,8 @@ export class Machine {
       throw new Violation(`${this.id} applies entry ${entry.index} after ${this.#state.index}`);
     }
     if (entry.type !== EntryType.normal) this.#state.advance(entry.index, entry.term);
-    if (entry.type === EntryType.confChange) this.#applyConfiguration(raft.snapshotMetaAt(entry.index)!.configuration);
+    if (entry.type === EntryType.confChange)
+      this.#applyConfiguration(raft.snapshotMetaAt(entry.index)!.configuration);
     if (entry.type !== EntryType.normal) return;
     const tag = tagOf(entry);
     observer.onProposalApplied(this.id, tag);
@@ -375,13 +419,21 @@ export class Machine {
   }
 
   #load(saved: SavedState | undefined): void {
-    this.#state = loadSnapshot(saved, this.#clock(), newEagerCompressor(new FakeCodec(), this.#compressionTasks.schedule));
+    this.#state = loadSnapshot(
+      saved,
+      this.#clock(),
+      newEagerCompressor(new FakeCodec(), this.#compressionTasks.schedule),
+    );
   }
 
   /** Whether the member has applied its own removal. */
   get isRemoved(): boolean {
-    return this.#configuration !== emptyConfiguration && !membersOf(this.#configuration).includes(this.id);
+    return (
+      this.#configuration !== emptyConfiguration &&
+      !membersOf(this.#configuration).includes(this.id)
+    );
   }
 }
 
-export const bigintReplacer = (_: string, value: unknown): unknown => (typeof value === "bigint" ? `${value}` : value);
+export const bigintReplacer = (_: string, value: unknown): unknown =>
+  typeof value === "bigint" ? `${value}` : value;

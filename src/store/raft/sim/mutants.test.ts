@@ -1,5 +1,5 @@
-// Mutation testing: each injected bug must change a script's output and violate an invariant in the simulator. `bun run
-// sim --mutants` also covers the rare ones.
+// Mutation testing: each injected bug must change a script's output and violate an invariant in the
+// simulator. `bun run sim --mutants` also covers the rare ones.
 import { expect, test } from "bun:test";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
@@ -12,10 +12,13 @@ const isCore = (m: Mutant) => m.edits.every((e) => !e.file.startsWith("sim/"));
 
 async function run(index: number): Promise<{ script?: string; seed?: number }> {
   const seeds = mutants[index]!.rare ? 0 : SEEDS;
-  const p = Bun.spawn([process.execPath, join(import.meta.dirname, "../testing/mutant.ts"), `${index}`, `${seeds}`], {
-    stdout: "pipe",
-    stderr: "inherit",
-  });
+  const p = Bun.spawn(
+    [process.execPath, join(import.meta.dirname, "../testing/mutant.ts"), `${index}`, `${seeds}`],
+    {
+      stdout: "pipe",
+      stderr: "inherit",
+    },
+  );
   return JSON.parse(await new Response(p.stdout).text());
 }
 

@@ -76,7 +76,13 @@ export const mutants: readonly Mutant[] = [
   {
     rare: true,
     name: "the leader counts itself before its disk does",
-    edits: [{ file: "leader.ts", find: "this.tracker.quorumValue(disk.durableIndex, ", replace: "this.tracker.quorumValue(log.last, " }],
+    edits: [
+      {
+        file: "leader.ts",
+        find: "this.tracker.quorumValue(disk.durableIndex, ",
+        replace: "this.tracker.quorumValue(log.last, ",
+      },
+    ],
   },
   {
     name: "a vote for a log that is behind",
@@ -91,7 +97,11 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a second vote in the same term",
     edits: [
-      { file: "election.ts", find: "node.vote === m.from || (node.vote === 0n && node.leader === 0n)", replace: "node.leader === 0n" },
+      {
+        file: "election.ts",
+        find: "node.vote === m.from || (node.vote === 0n && node.leader === 0n)",
+        replace: "node.leader === 0n",
+      },
     ],
   },
   {
@@ -117,7 +127,13 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a heartbeat tells the commit index to who has not got the entries",
-    edits: [{ file: "leader.ts", find: "commit: Math.min(commit, p.match), round, sentAt", replace: "commit, round, sentAt" }],
+    edits: [
+      {
+        file: "leader.ts",
+        find: "commit: Math.min(commit, p.match), round, sentAt",
+        replace: "commit, round, sentAt",
+      },
+    ],
   },
   {
     rare: true,
@@ -132,7 +148,13 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "half is a majority",
-    edits: [{ file: "quorum.ts", find: "return scratch[n >> 1]!;", replace: "return scratch[(n - 1) >> 1]!;" }],
+    edits: [
+      {
+        file: "quorum.ts",
+        find: "return scratch[n >> 1]!;",
+        replace: "return scratch[(n - 1) >> 1]!;",
+      },
+    ],
   },
   {
     name: "two membership changes at once",
@@ -148,7 +170,13 @@ export const mutants: readonly Mutant[] = [
   {
     rare: true,
     name: "two voters change without a joint configuration",
-    edits: [{ file: "configuration.ts", find: "return before.length - kept + (after.size - kept) <= 1;", replace: "return true;" }],
+    edits: [
+      {
+        file: "configuration.ts",
+        find: "return before.length - kept + (after.size - kept) <= 1;",
+        replace: "return true;",
+      },
+    ],
   },
   {
     name: "reads are answered without asking anybody",
@@ -167,28 +195,53 @@ export const mutants: readonly Mutant[] = [
       {
         file: "reads.ts",
         find: "this.#waiting.push(request);",
-        replace: "if (this.#inflight.length > 0) this.#inflight.push(request);\n    else this.#waiting.push(request);",
+        replace:
+          "if (this.#inflight.length > 0) this.#inflight.push(request);\n    else this.#waiting.push(request);",
       },
     ],
   },
   {
     name: "reads before the leader has committed in its term",
     knownSeed: 22,
-    edits: [{ file: "leader.ts", find: "return this.node.log.termAt(this.node.commit) === this.node.term;", replace: "return true;" }],
+    edits: [
+      {
+        file: "leader.ts",
+        find: "return this.node.log.termAt(this.node.commit) === this.node.term;",
+        replace: "return true;",
+      },
+    ],
   },
   {
     rare: true,
     name: "a lease by a clock that stops with the process",
     edits: [
-      { file: "sim/machine.ts", find: "clock: () => this.#clock()", replace: "clock: () => (this.ticks ?? 0) * TICK" },
-      { file: "sim/machine.ts", find: "raft.tick();", replace: "{ raft.tick(); this.ticks = (this.ticks ?? 0) + 1; }" },
-      { file: "sim/machine.ts", find: "const DISK_RETRY = 30;", replace: "const DISK_RETRY = 30; const TICK = 20;" },
+      {
+        file: "sim/machine.ts",
+        find: "clock: () => this.#clock()",
+        replace: "clock: () => (this.ticks ?? 0) * TICK",
+      },
+      {
+        file: "sim/machine.ts",
+        find: "raft.tick();",
+        replace: "{ raft.tick(); this.ticks = (this.ticks ?? 0) + 1; }",
+      },
+      {
+        file: "sim/machine.ts",
+        find: "const DISK_RETRY = 30;",
+        replace: "const DISK_RETRY = 30; const TICK = 20;",
+      },
     ],
   },
   {
     rare: true,
     name: "a lease that lasts twice as long",
-    edits: [{ file: "leader.ts", find: "m.promise * (1 - this.node.options.maxClockDrift)", replace: "m.promise * 2" }],
+    edits: [
+      {
+        file: "leader.ts",
+        find: "m.promise * (1 - this.node.options.maxClockDrift)",
+        replace: "m.promise * 2",
+      },
+    ],
   },
   {
     rare: true,
@@ -214,7 +267,9 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a lost append is never sent again",
     knownSeed: 96,
-    edits: [{ file: "leader.ts", find: "p.needsResend = p.match < this.node.log.last;", replace: "" }],
+    edits: [
+      { file: "leader.ts", find: "p.needsResend = p.match < this.node.log.last;", replace: "" },
+    ],
   },
   {
     rare: true,
@@ -230,12 +285,24 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a lease counts from when the answer came",
     knownSeed: 94,
-    edits: [{ file: "leader.ts", find: "m.sentAt + m.promise", replace: "this.node.options.clock() + m.promise" }],
+    edits: [
+      {
+        file: "leader.ts",
+        find: "m.sentAt + m.promise",
+        replace: "this.node.options.clock() + m.promise",
+      },
+    ],
   },
   {
     rare: true,
     name: "a lease takes clocks to be alike",
-    edits: [{ file: "leader.ts", find: "m.promise * (1 - this.node.options.maxClockDrift)", replace: "m.promise" }],
+    edits: [
+      {
+        file: "leader.ts",
+        find: "m.promise * (1 - this.node.options.maxClockDrift)",
+        replace: "m.promise",
+      },
+    ],
   },
   {
     name: "a promise to the leader is counted in ticks",
@@ -246,15 +313,33 @@ export const mutants: readonly Mutant[] = [
         find: "this.options.clock() - this.#lastLeaderContact < this.leaseMillis",
         replace: "this.ticks < this.options.electionTicks",
       },
-      { file: "node.ts", find: "    this.#lastLeaderContact = this.options.clock();", replace: "    this.ticks = 0;" },
-      { file: "node.ts", find: "  #lastLeaderContact: number;", replace: "  ticks = 0;\n  #lastLeaderContact: number;" },
-      { file: "raft.ts", find: "    this.#node.role.tick();", replace: "    this.#node.ticks++;\n    this.#node.role.tick();" },
+      {
+        file: "node.ts",
+        find: "    this.#lastLeaderContact = this.options.clock();",
+        replace: "    this.ticks = 0;",
+      },
+      {
+        file: "node.ts",
+        find: "  #lastLeaderContact: number;",
+        replace: "  ticks = 0;\n  #lastLeaderContact: number;",
+      },
+      {
+        file: "raft.ts",
+        find: "    this.#node.role.tick();",
+        replace: "    this.#node.ticks++;\n    this.#node.role.tick();",
+      },
     ],
   },
   {
     rare: true,
     name: "what the log has behind a newer snapshot is taken to follow it",
-    edits: [{ file: "node.ts", find: "new Log(base, stale ? [] : entries)", replace: "new Log(base, entries)" }],
+    edits: [
+      {
+        file: "node.ts",
+        find: "new Log(base, stale ? [] : entries)",
+        replace: "new Log(base, entries)",
+      },
+    ],
   },
   {
     name: "a proposal that is refused is in the log all the same",
@@ -274,12 +359,24 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "what a full disk refused is taken back although others may have it",
-    edits: [{ file: "leader.ts", find: "if (this.tracker.size > 0 || from <= node.commit", replace: "if (from <= node.commit" }],
+    edits: [
+      {
+        file: "leader.ts",
+        find: "if (this.tracker.size > 0 || from <= node.commit",
+        replace: "if (from <= node.commit",
+      },
+    ],
   },
   {
     rare: true,
     name: "a snapshot names the members of now, not those of its index",
-    edits: [{ file: "node.ts", find: "configuration: at.configuration };", replace: "configuration: this.configuration };" }],
+    edits: [
+      {
+        file: "node.ts",
+        find: "configuration: at.configuration };",
+        replace: "configuration: this.configuration };",
+      },
+    ],
   },
   {
     name: "learners count",
@@ -288,18 +385,31 @@ export const mutants: readonly Mutant[] = [
       {
         file: "quorum.ts",
         find: "const incoming = majorityValue(voters, progressOf);",
-        replace: "const incoming = majorityValue([...voters, ...configuration.learners], progressOf);",
+        replace:
+          "const incoming = majorityValue([...voters, ...configuration.learners], progressOf);",
       },
     ],
   },
   {
     rare: true,
     name: "a change of members is applied before the disk knows that it is committed",
-    edits: [{ file: "raft.ts", find: "if (!isHardStateDurable && configurationIndex > this.#applying)", replace: "if (false)" }],
+    edits: [
+      {
+        file: "raft.ts",
+        find: "if (!isHardStateDurable && configurationIndex > this.#applying)",
+        replace: "if (false)",
+      },
+    ],
   },
   {
     name: "a leader that is removed takes another change before it goes",
     knownSeed: 106066,
-    edits: [{ file: "leader.ts", find: 'if (this.#stepDownIndex !== undefined) return "change-pending";', replace: "" }],
+    edits: [
+      {
+        file: "leader.ts",
+        find: 'if (this.#stepDownIndex !== undefined) return "change-pending";',
+        replace: "",
+      },
+    ],
   },
 ];

@@ -1,4 +1,5 @@
-// A simulated network that delays, reorders, duplicates and drops messages. Each direction of a link can be cut.
+// A simulated network that delays, reorders, duplicates and drops messages. Each direction of a
+// link can be cut.
 import type { Message } from "../messages.ts";
 import { decodeMessages, encodeMessages } from "../wire.ts";
 import type { SavedState } from "./disk.ts";
@@ -23,7 +24,14 @@ export interface NetworkConditions {
   ordered: boolean;
 }
 
-export const healthyNetwork: NetworkConditions = { minDelay: 0.2, maxDelay: 2, drop: 0, duplicate: 0, lateDuplicate: 0, ordered: true };
+export const healthyNetwork: NetworkConditions = {
+  minDelay: 0.2,
+  maxDelay: 2,
+  drop: 0,
+  duplicate: 0,
+  lateDuplicate: 0,
+  ordered: true,
+};
 
 /** Encodes a directed link as a number. String keys took a fifth of the run time. */
 const linkOf = (from: bigint, to: bigint): number => Number(from) * 0x10000 + Number(to);
@@ -62,7 +70,8 @@ export class SimNetwork {
     const { from, to } = packet.message;
     const { drop, duplicate, lateDuplicate } = this.conditions;
     const mayDuplicate = packet.message.type !== "propose";
-    if (mayDuplicate && lateDuplicate > 0 && this.#random.chance(lateDuplicate)) this.#arrive(packet, this.#random.between(50, 1500));
+    if (mayDuplicate && lateDuplicate > 0 && this.#random.chance(lateDuplicate))
+      this.#arrive(packet, this.#random.between(50, 1500));
     if (this.isCut(from, to) || this.#random.chance(drop)) return undefined;
     const delay = this.#transmit(this.#encodes ? this.#encoded(packet) : packet);
     // Proposals are not idempotent, and real connections do not duplicate them.

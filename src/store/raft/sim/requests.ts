@@ -20,7 +20,8 @@ interface PendingRead {
 /** The size of the unique tag in front of a command. */
 export const TAG_SIZE = 8;
 
-export const tagOf = ({ data }: Entry): number => new DataView(data.buffer, data.byteOffset).getFloat64(0);
+export const tagOf = ({ data }: Entry): number =>
+  new DataView(data.buffer, data.byteOffset).getFloat64(0);
 
 export class Requests {
   readonly #id: bigint;
@@ -32,7 +33,11 @@ export class Requests {
   readonly #forwarded = new Map<number, { tag: number; data: Uint8Array }>();
   readonly #reads = new Map<number, PendingRead>();
 
-  constructor(id: bigint, world: Pick<World<never>, "random" | "observer" | "nextId">, later: (millis: number, run: () => void) => void) {
+  constructor(
+    id: bigint,
+    world: Pick<World<never>, "random" | "observer" | "nextId">,
+    later: (millis: number, run: () => void) => void,
+  ) {
     this.#id = id;
     this.#world = world;
     this.#later = later;
@@ -82,7 +87,13 @@ export class Requests {
   }
 
   /** @param minIndex the commit index when the read started */
-  read(raft: Raft, mode: ReadMode, minIndex: number, done: () => void, refuse: (reason: string) => void): void {
+  read(
+    raft: Raft,
+    mode: ReadMode,
+    minIndex: number,
+    done: () => void,
+    refuse: (reason: string) => void,
+  ): void {
     const context = this.#world.nextId();
     this.#reads.set(context, { minIndex, index: undefined, done, refuse });
     if (raft.readIndex(context, mode)) return;

@@ -7,7 +7,8 @@ interface ScheduledEvent {
   run: () => void;
 }
 
-const before = (a: ScheduledEvent, b: ScheduledEvent) => a.at < b.at || (a.at === b.at && a.order < b.order);
+const before = (a: ScheduledEvent, b: ScheduledEvent) =>
+  a.at < b.at || (a.at === b.at && a.order < b.order);
 
 export class Schedule {
   #now = 0;
@@ -24,7 +25,10 @@ export class Schedule {
     this.#heap.push({ at: this.#now + delay, order: this.#order++, run });
   }
 
-  /** Runs events until this time, or until `done` returns true. Returns false if the time limit was reached first. */
+  /**
+   * Runs events until this time, or until `done` returns true. Returns false if the time limit was
+   * reached first.
+   */
   run(until: number, done: () => boolean = () => false): boolean {
     while (!done()) {
       const first = this.#heap.peek();

@@ -17,7 +17,10 @@ const histories = isExhaustive ? 2000 : 300;
 
 test(`every invariant holds in ${histories} histories of crashes, partitions, membership changes and clients`, async () => {
   const { code, out } = await run("--seeds", String(histories));
-  expect({ code, out }).toEqual({ code: 0, out: expect.stringContaining(`${histories} histories, 0 failures`) });
+  expect({ code, out }).toEqual({
+    code: 0,
+    out: expect.stringContaining(`${histories} histories, 0 failures`),
+  });
 }, 600_000);
 
 test("a seed always produces the same history", () => {

@@ -1,5 +1,5 @@
-// A deterministic simulation of members, clients and faults in virtual time. It checks invariants at every step, and
-// the whole history at the end.
+// A deterministic simulation of members, clients and faults in virtual time. It checks invariants
+// at every step, and the whole history at the end.
 import { bootstrap, joiningState, membersOf } from "../configuration.ts";
 import { Clients } from "./clients.ts";
 import { Faults } from "./faults.ts";
@@ -57,7 +57,9 @@ class Simulation {
     this.#random = new Random(seed);
     const random = this.#random;
     const schedule = this.#schedule;
-    const network = new SimNetwork(random, schedule, (to, packet) => this.#machines.find((m) => m.id === to)?.receive(packet));
+    const network = new SimNetwork(random, schedule, (to, packet) =>
+      this.#machines.find((m) => m.id === to)?.receive(packet),
+    );
     let unique = 0;
     // Short-lived leaders produce diverging logs, especially with small messages.
     const disruptsLeaders = random.chance(0.2);
@@ -75,7 +77,9 @@ class Simulation {
         heartbeatTicks: random.pick([1, 2]),
         // Use limits that are small enough for short histories to reach.
         maxInflight: hasSmallLimits ? random.pick([1, 2, 4]) : 256,
-        maxMessageBytes: hasSmallLimits ? random.pick(disruptsLeaders ? [1] : [1, 200, 1000]) : 512 * 1024,
+        maxMessageBytes: hasSmallLimits
+          ? random.pick(disruptsLeaders ? [1] : [1, 200, 1000])
+          : 512 * 1024,
         maxUncommittedBytes: hasSmallLimits ? 2000 : 1 << 28,
         catchUpEntries: random.pick([0, 5, 50, 5000]),
         catchUpBytes: random.pick([500, 5000, 1 << 26]),
@@ -131,12 +135,22 @@ class Simulation {
     };
   }
 
-  /** Sends reads to detect stale leaders, mostly while several members consider themselves the leader. */
+  /**
+   * Sends reads to detect stale leaders, mostly while several members consider themselves the
+   * leader.
+   */
   #probeLeaders(): void {
     this.#schedule.after(this.#random.between(2, 8), () => {
       const leaders = this.#machines.filter((m) => m.isLeader);
-      const targets = leaders.length > 1 ? leaders : this.#random.chance(0.03) ? [this.#random.pick(this.#machines)] : [];
-      for (const m of targets) if (!m.isPaused || this.#random.chance(0.1)) m.readIndex(this.#random.chance(0.8) ? "lease" : "quorum");
+      const targets =
+        leaders.length > 1
+          ? leaders
+          : this.#random.chance(0.03)
+            ? [this.#random.pick(this.#machines)]
+            : [];
+      for (const m of targets)
+        if (!m.isPaused || this.#random.chance(0.1))
+          m.readIndex(this.#random.chance(0.8) ? "lease" : "quorum");
       this.#probeLeaders();
     });
   }
@@ -162,7 +176,8 @@ class Simulation {
   /** Waits until there is a leader, and all members have caught up and respond. */
   #recover(): void {
     const deadline = this.#schedule.now + RECOVERY_TIMEOUT;
-    if (!this.#schedule.run(deadline, () => this.#settled())) throw new Violation(`progress: ${this.#describeMembers()}`);
+    if (!this.#schedule.run(deadline, () => this.#settled()))
+      throw new Violation(`progress: ${this.#describeMembers()}`);
     const probed = new Set<Machine>();
     const answered = new Set<Machine>();
     // Earlier proposals may still change the membership.
@@ -174,8 +189,10 @@ class Simulation {
       }
       return this.#leader() !== undefined && this.#members().every((m) => answered.has(m));
     };
-    if (!this.#schedule.run(deadline, allAnswer)) throw new Violation(`progress: not every member answers: ${this.#describeMembers()}`);
-    if (!this.#schedule.run(deadline, () => this.#settled())) throw new Violation(`progress: ${this.#describeMembers()}`);
+    if (!this.#schedule.run(deadline, allAnswer))
+      throw new Violation(`progress: not every member answers: ${this.#describeMembers()}`);
+    if (!this.#schedule.run(deadline, () => this.#settled()))
+      throw new Violation(`progress: ${this.#describeMembers()}`);
     this.#checkStatesMatch();
   }
 
@@ -189,8 +206,11 @@ class Simulation {
     const leader = this.#leader();
     if (!leader) return false;
     const { commit, lastIndex, configuration } = leader.raft!;
-    if (commit !== lastIndex || (configuration.autoLeave && configuration.outgoing.length > 0)) return false;
-    return this.#members().every((m) => m.state.index === commit && m.raft?.status.leader === leader.id);
+    if (commit !== lastIndex || (configuration.autoLeave && configuration.outgoing.length > 0))
+      return false;
+    return this.#members().every(
+      (m) => m.state.index === commit && m.raft?.status.leader === leader.id,
+    );
   }
 
   #describeMembers(): string {
@@ -210,18 +230,23 @@ class Simulation {
     const members = this.#members();
     const [first, ...others] = members.map((m) => dumpState(m));
     for (const [i, other] of others.entries()) {
-      if (other !== first) throw new Violation(`members ${members[0]!.id} and ${members[i + 1]!.id} differ`);
+      if (other !== first)
+        throw new Violation(`members ${members[0]!.id} and ${members[i + 1]!.id} differ`);
     }
   }
 }
 
-/** Generates clock rates within the allowed drift. Some runs use the worst case: one clock at the minimum rate, the rest at the maximum. */
+/**
+ * Generates clock rates within the allowed drift. Some runs use the worst case: one clock at the
+ * minimum rate, the rest at the maximum.
+ */
 function ratesOf(random: Random, drift: number): () => number {
   const slowest = 0.95;
   const fastest = (slowest / (1 - drift)) * 0.999;
   const slow = random.chance(0.3) ? random.below(5) : undefined;
   let calls = 0;
-  return () => (slow === undefined ? random.between(slowest, fastest) : calls++ === slow ? slowest : fastest);
+  return () =>
+    slow === undefined ? random.between(slowest, fastest) : calls++ === slow ? slowest : fastest;
 }
 
 const all = Uint8Array.of(0);

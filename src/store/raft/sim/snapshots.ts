@@ -12,7 +12,11 @@ export function saveSnapshot(state: StateMachine, raft: Raft): SavedState | unde
 }
 
 /** Creates a state machine from a snapshot. Lease TTLs start at `now`, in milliseconds. */
-export function loadSnapshot(saved: SavedState | undefined, now: number, compressor: ValueCompressor): StateMachine {
+export function loadSnapshot(
+  saved: SavedState | undefined,
+  now: number,
+  compressor: ValueCompressor,
+): StateMachine {
   const state = new StateMachine();
   state.mvcc.compressor = compressor;
   if (!saved) return state;
@@ -22,7 +26,9 @@ export function loadSnapshot(saved: SavedState | undefined, now: number, compres
   return state;
 }
 
-/** Copies a chunk's byte arrays, because the snapshot encoder reuses its buffers for the next chunk. */
+/**
+ * Copies a chunk's byte arrays, because the snapshot encoder reuses its buffers for the next chunk.
+ */
 function copyOf(value: unknown): unknown {
   if (value instanceof Uint8Array) return value.slice();
   if (Array.isArray(value) || typeof value !== "object" || value === null) return value;

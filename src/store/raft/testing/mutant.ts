@@ -1,5 +1,5 @@
-// `bun mutant.ts INDEX SEEDS` applies a mutation, and runs the scripts in testdata/ and up to SEEDS simulations. It
-// prints {"script"}, {"seed", "error"}, or {} if nothing detects the mutation.
+// `bun mutant.ts INDEX SEEDS` applies a mutation, and runs the scripts in testdata/ and up to SEEDS
+// simulations. It prints {"script"}, {"seed", "error"}, or {} if nothing detects the mutation.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { mutants } from "../sim/mutants.ts";
@@ -24,7 +24,10 @@ Bun.plugin({
   name: "mutant",
   setup(build) {
     for (const [path, contents] of changed) {
-      build.onLoad({ filter: new RegExp(`${RegExp.escape(path)}$`) }, () => ({ contents, loader: "ts" }));
+      build.onLoad({ filter: new RegExp(`${RegExp.escape(path)}$`) }, () => ({
+        contents,
+        loader: "ts",
+      }));
     }
   },
 });
@@ -53,4 +56,6 @@ async function failingSeed(count: number): Promise<{ seed?: number; error?: stri
   return {};
 }
 
-console.log(JSON.stringify({ script: await failingScript(), ...(await failingSeed(Number(seeds))) }));
+console.log(
+  JSON.stringify({ script: await failingScript(), ...(await failingSeed(Number(seeds))) }),
+);

@@ -46,7 +46,8 @@ export class Member {
       this.entries = [];
     }
     if (hardState) this.hardState = hardState;
-    if (entries.length > 0) this.entries = [...this.entries.filter((e) => e.index < entries[0]!.index), ...entries];
+    if (entries.length > 0)
+      this.entries = [...this.entries.filter((e) => e.index < entries[0]!.index), ...entries];
   }
 }
 
@@ -94,7 +95,12 @@ export class Scenario {
   }
 
   start(member: Member): void {
-    const options: RaftConfig = { ...member.options, id: member.id, random: () => 0, clock: () => this.#clock + member.clockOffset };
+    const options: RaftConfig = {
+      ...member.options,
+      id: member.id,
+      random: () => 0,
+      clock: () => this.#clock + member.clockOffset,
+    };
     member.raft = new Raft(options, member.stored);
     this.#drainReady(member);
   }
@@ -143,7 +149,10 @@ export class Scenario {
     }
   }
 
-  /** Simulates a full disk. A cluster's only member retracts the entries. A member of a larger cluster keeps them for a retry. */
+  /**
+   * Simulates a full disk. A cluster's only member retracts the entries. A member of a larger
+   * cluster keeps them for a retry.
+   */
   failPendingWrites(member: Member): void {
     const first = member.pending.flatMap((w) => w.entries)[0];
     const retracted = first !== undefined && member.raft!.retract(first.index);
@@ -161,7 +170,10 @@ export class Scenario {
     this.crash(member);
   }
 
-  /** Delivers the pending messages, optionally only on these links, but not their responses. Returns their number. */
+  /**
+   * Delivers the pending messages, optionally only on these links, but not their responses. Returns
+   * their number.
+   */
   deliver(links: readonly string[] = []): number {
     const linkOf = (m: Message) => `${m.from}->${m.to}`;
     const chosen = this.#network.filter((m) => links.length === 0 || links.includes(linkOf(m)));
@@ -172,7 +184,9 @@ export class Scenario {
 
   /** Drops pending messages. */
   dropMessages(links: readonly string[]): void {
-    const lost = this.#network.filter((m) => links.length === 0 || links.includes(`${m.from}->${m.to}`));
+    const lost = this.#network.filter(
+      (m) => links.length === 0 || links.includes(`${m.from}->${m.to}`),
+    );
     this.#network = this.#network.filter((m) => !lost.includes(m));
     for (const m of lost) this.print(`${m.from}->${m.to} ${messageText(m)} (lost)`);
   }
@@ -198,35 +212,51 @@ export class Scenario {
   }
 
   #drainReady(member: Member): void {
-    for (let ready = member.raft!.ready(); ready; ready = member.raft!.ready()) this.#processReady(member, ready);
+    for (let ready = member.raft!.ready(); ready; ready = member.raft!.ready())
+      this.#processReady(member, ready);
   }
 
   #processReady(member: Member, ready: Ready): void {
     const { id } = member;
-    if (ready.status) this.print(`${id} is ${ready.status.role}, term ${ready.status.term}, leader ${ready.status.leader || "none"}`);
-    if (ready.snapshot) this.print(`${id} installs a snapshot at ${ready.snapshot.index}/${ready.snapshot.term}`);
+    if (ready.status)
+      this.print(
+        `${id} is ${ready.status.role}, term ${ready.status.term}, leader ${ready.status.leader || "none"}`,
+      );
+    if (ready.snapshot)
+      this.print(`${id} installs a snapshot at ${ready.snapshot.index}/${ready.snapshot.term}`);
     if (ready.write !== undefined) this.#write(member, ready);
     if (ready.committed.length > 0) {
       this.print(`${id} applies ${entriesText(ready.committed)}`);
       member.raft!.appliedTo(ready.committed.at(-1)!.index);
     }
     if (ready.configuration) this.print(`${id} has ${configurationText(ready.configuration)}`);
-    for (const read of ready.reads) this.print(`${id} may answer read ${read.context} at ${read.index}`);
-    for (const { reason } of ready.refused) this.print(`${id} hears that its proposal is refused: ${reason}`);
+    for (const read of ready.reads)
+      this.print(`${id} may answer read ${read.context} at ${read.index}`);
+    for (const { reason } of ready.refused)
+      this.print(`${id} hears that its proposal is refused: ${reason}`);
     this.#network.push(...ready.messages);
     if (!member.manualSync) this.sync(member);
   }
 
   #write(member: Member, { write, snapshot, hardState, entries }: Ready): void {
-    const what = [hardState && hardStateText(hardState), entries.length > 0 && `[${entriesText(entries)}]`].filter(Boolean);
+    const what = [
+      hardState && hardStateText(hardState),
+      entries.length > 0 && `[${entriesText(entries)}]`,
+    ].filter(Boolean);
     if (what.length > 0) this.print(`${member.id} writes ${what.join(" ")}`);
     member.pending.push({ write: write!, snapshot, hardState, entries });
   }
 }
 
 /** Returns a bootstrapped state whose log has entries with these terms. */
-export function withLog(voters: readonly bigint[], terms: readonly number[], term: number): StoredState {
+export function withLog(
+  voters: readonly bigint[],
+  terms: readonly number[],
+  term: number,
+): StoredState {
   const { base } = bootstrap(voters);
-  const entries = terms.map((t, i): Entry => ({ index: i + 2, term: t, type: 0, data: Buffer.from(`t${t}`) }));
+  const entries = terms.map(
+    (t, i): Entry => ({ index: i + 2, term: t, type: 0, data: Buffer.from(`t${t}`) }),
+  );
   return { base, entries, hardState: { term, vote: 0n, commit: base.index } };
 }

@@ -1,5 +1,6 @@
-// Runs the data-driven scripts in testdata/*.txt. Blank lines separate blocks, which have commands, a line `----`, and
-// the expected output. Lines that start with # are comments. `KUBUN_REWRITE=1 bun test` updates the output.
+// Runs the data-driven scripts in testdata/*.txt. Blank lines separate blocks, which have commands,
+// a line `----`, and the expected output. Lines that start with # are comments.
+// `KUBUN_REWRITE=1 bun test` updates the output.
 import { bootstrap, joiningState } from "../configuration.ts";
 import type { ReadMode } from "../entry.ts";
 import type { ConfChange, MemberChange, RaftConfig } from "../types.ts";
@@ -19,7 +20,8 @@ const id = (word: string | undefined): bigint => {
   return BigInt(word!);
 };
 
-const list = (text: string | undefined): string[] => (text ?? "").replace(/[()]/g, "").split(",").filter(Boolean);
+const list = (text: string | undefined): string[] =>
+  (text ?? "").replace(/[()]/g, "").split(",").filter(Boolean);
 
 /** `1x3,4x2`: three entries of term 1, then two of term 4. */
 const terms = (text: string | undefined): number[] =>
@@ -28,10 +30,19 @@ const terms = (text: string | undefined): number[] =>
     return Array.from({ length: count ?? 1 }, () => term);
   });
 
-const limits = ["maxInflight", "maxInflightBytes", "maxMessageBytes", "maxUncommittedBytes", "catchUpEntries", "electionTicks"] as const;
+const limits = [
+  "maxInflight",
+  "maxInflightBytes",
+  "maxMessageBytes",
+  "maxUncommittedBytes",
+  "catchUpEntries",
+  "electionTicks",
+] as const;
 
 function limitsOf({ options }: Arguments): Partial<RaftConfig> {
-  return Object.fromEntries(limits.filter((name) => options.has(name)).map((name) => [name, Number(options.get(name))]));
+  return Object.fromEntries(
+    limits.filter((name) => options.has(name)).map((name) => [name, Number(options.get(name))]),
+  );
 }
 
 /** `+4` adds a voter, `~4` a learner, `-4` removes; `leave` ends a joint configuration. */
@@ -41,7 +52,11 @@ function changeOf({ words }: Arguments): ConfChange {
     const type = types[w[0] as keyof typeof types];
     return type ? [{ type, id: id(w.slice(1)) }] : [];
   });
-  const transition = words.includes("joint") ? "joint" : words.includes("explicit") ? "explicit" : "auto";
+  const transition = words.includes("joint")
+    ? "joint"
+    : words.includes("explicit")
+      ? "explicit"
+      : "auto";
   return { changes, transition, context: new Uint8Array(0) };
 }
 
@@ -50,7 +65,8 @@ function printProposeResult(s: Scenario, result: object | undefined): void {
   if (result && "forwarded" in result) s.print(`forwarded to ${result.forwarded}`);
 }
 
-const selectedMembers = (s: Scenario, words: readonly string[]) => (words.length > 0 ? words.map((w) => s.member(id(w))) : s.members);
+const selectedMembers = (s: Scenario, words: readonly string[]) =>
+  words.length > 0 ? words.map((w) => s.member(id(w))) : s.members;
 
 const commands: Record<string, Command> = {
   /** add-nodes 3 [voters=(1,2,3)] [log=(1x3,4x2) term=T] [limit=N …] */
@@ -59,7 +75,10 @@ const commands: Record<string, Command> = {
     const ids = Array.from({ length: Number(a.words[0]) }, (_, i) => BigInt(first + i));
     const voters = a.options.has("voters") ? list(a.options.get("voters")).map(BigInt) : ids;
     const log = terms(a.options.get("log"));
-    const stored = log.length > 0 ? withLog(voters, log, Number(a.options.get("term") ?? log.at(-1))) : bootstrap(voters);
+    const stored =
+      log.length > 0
+        ? withLog(voters, log, Number(a.options.get("term") ?? log.at(-1)))
+        : bootstrap(voters);
     for (const m of ids) s.add(m, stored, limitsOf(a));
   },
   /** add-joining ID: adds an empty member. */
@@ -90,7 +109,9 @@ const commands: Record<string, Command> = {
   },
   /** read ID quorum|lease NUMBER */
   read: (s, a) => {
-    const hasLeader = s.input(id(a.words[0]), (raft) => raft.readIndex(Number(a.words[2]), a.words[1] as ReadMode));
+    const hasLeader = s.input(id(a.words[0]), (raft) =>
+      raft.readIndex(Number(a.words[2]), a.words[1] as ReadMode),
+    );
     if (hasLeader === false) s.print("no leader is known");
   },
   "transfer-leadership": (s, a) => {
@@ -108,7 +129,8 @@ const commands: Record<string, Command> = {
   },
   "tick-heartbeat": (s, a) => s.tick(id(a.words[0])),
   "tick-election": (s, a) => {
-    for (const m of selectedMembers(s, a.words)) for (let i = 0; i < Number(m.options.electionTicks ?? 10); i++) s.tick(m.id);
+    for (const m of selectedMembers(s, a.words))
+      for (let i = 0; i < Number(m.options.electionTicks ?? 10); i++) s.tick(m.id);
   },
   /** tick-burst ID N: delivers N ticks without advancing the clock. */
   "tick-burst": (s, a) => {
@@ -144,15 +166,21 @@ const commands: Record<string, Command> = {
   meta: (s, a) => {
     for (const index of a.words.slice(1)) {
       const meta = s.member(id(a.words[0])).raft!.snapshotMetaAt(Number(index));
-      s.print(meta ? `${index}/${meta.term} ${configurationText(meta.configuration)}` : `${index} is not known`);
+      s.print(
+        meta
+          ? `${index}/${meta.term} ${configurationText(meta.configuration)}`
+          : `${index} is not known`,
+      );
     }
   },
   sync: (s, a) => {
     for (const m of selectedMembers(s, a.words)) s.sync(m);
   },
-  "report-unreachable": (s, a) => s.input(id(a.words[0]), (raft) => raft.reportUnreachable(id(a.words[1]))),
+  "report-unreachable": (s, a) =>
+    s.input(id(a.words[0]), (raft) => raft.reportUnreachable(id(a.words[1]))),
   /** report-snapshot ID MEMBER ok|failed */
-  "report-snapshot": (s, a) => s.input(id(a.words[0]), (raft) => raft.reportSnapshot(id(a.words[1]), a.words[2] === "ok")),
+  "report-snapshot": (s, a) =>
+    s.input(id(a.words[0]), (raft) => raft.reportSnapshot(id(a.words[1]), a.words[2] === "ok")),
   /** compact ID INDEX: compacts the member's log up to INDEX, as if it had taken a snapshot. */
   compact: (s, a) => s.input(id(a.words[0]), (raft) => raft.compact(Number(a.words[1]))),
   /** Discards the output so far. */
@@ -161,23 +189,30 @@ const commands: Record<string, Command> = {
   },
   log: (s, a) => {
     for (const m of selectedMembers(s, a.words))
-      s.print(`${m.id}: ${m.entries.map(entryText).join(", ") || "empty"}; ${hardStateText(m.hardState)}`);
+      s.print(
+        `${m.id}: ${m.entries.map(entryText).join(", ") || "empty"}; ${hardStateText(m.hardState)}`,
+      );
   },
   status: (s, a) => {
     for (const m of selectedMembers(s, a.words)) {
       if (!m.raft) s.print(`${m.id}: down`);
       else {
         const { role, term, leader } = m.raft.status;
-        s.print(`${m.id}: ${role}, term ${term}, leader ${leader || "none"}, commit ${m.raft.commit} of ${m.raft.lastIndex}`);
+        s.print(
+          `${m.id}: ${role}, term ${term}, leader ${leader || "none"}, commit ${m.raft.commit} of ${m.raft.lastIndex}`,
+        );
       }
     }
   },
   configuration: (s, a) => {
-    for (const m of selectedMembers(s, a.words)) s.print(`${m.id}: ${configurationText(m.raft!.configuration)}`);
+    for (const m of selectedMembers(s, a.words))
+      s.print(`${m.id}: ${configurationText(m.raft!.configuration)}`);
   },
   progress: (s, a) => {
     for (const f of s.member(id(a.words[0])).raft!.followers) {
-      s.print(`${f.id}: ${f.state} match=${f.match} next=${f.next}${f.learner ? " learner" : ""}${f.active ? "" : " inactive"}`);
+      s.print(
+        `${f.id}: ${f.state} match=${f.match} next=${f.next}${f.learner ? " learner" : ""}${f.active ? "" : " inactive"}`,
+      );
     }
   },
 };
@@ -186,7 +221,9 @@ function run(scenario: Scenario, line: string): void {
   const [name, ...words] = line.split(/\s+/) as [string, ...string[]];
   const command = commands[name];
   if (!command) throw new Error(`there is no command ${name}`);
-  const options = new Map(words.filter((w) => w.includes("=")).map((w) => w.split("=") as [string, string]));
+  const options = new Map(
+    words.filter((w) => w.includes("=")).map((w) => w.split("=") as [string, string]),
+  );
   command(scenario, { words: words.filter((w) => !w.includes("=")), options });
 }
 

@@ -6,14 +6,19 @@ import type { HardState } from "../types.ts";
 
 const at = ({ index, term }: Position) => `${index}/${term}`;
 
-/** Formats an entry as index/term and data, such as `5/2 "foo"`. For data over 30 bytes, only the length is shown. */
+/**
+ * Formats an entry as index/term and data, such as `5/2 "foo"`. For data over 30 bytes, only the
+ * length is shown.
+ */
 export function entryText(e: Entry): string {
   if (e.type === EntryType.empty) return `${at(e)} -`;
   if (e.data.length > 30) return `${at(e)} ${e.data.length} bytes`;
   return `${at(e)} ${e.type === EntryType.confChange ? "change" : JSON.stringify(Buffer.from(e.data).toString())}`;
 }
 
-/** Formats a list of entries. If there are more than four, only the first and the last are shown. */
+/**
+ * Formats a list of entries. If there are more than four, only the first and the last are shown.
+ */
 export function entriesText(entries: readonly Entry[]): string {
   if (entries.length <= 4) return entries.map(entryText).join(", ");
   return `${entryText(entries[0]!)} … ${entryText(entries.at(-1)!)}`;
@@ -45,7 +50,9 @@ function bodyText(m: Message): string {
     case "append":
       return ` after ${m.prevIndex}/${m.prevTerm} [${entriesText(m.entries)}] commit ${m.commit}`;
     case "appendResponse":
-      return m.rejected ? ` rejects ${m.index}, hint ${m.hintIndex}/${m.hintTerm}` : ` has ${m.index}`;
+      return m.rejected
+        ? ` rejects ${m.index}, hint ${m.hintIndex}/${m.hintTerm}`
+        : ` has ${m.index}`;
     case "heartbeat":
       return ` commit ${m.commit}${m.round > 0 ? ` round ${m.round}` : ""}`;
     case "heartbeatResponse":

@@ -27,15 +27,27 @@ export const serviceIp = (name: string): string => `10.96.1.${names.indexOf(name
 /** It serves its name. */
 export function servingPod(name: string, node: string, hostPort?: number): object {
   const script = `mkdir /${name}; echo ${name} | busybox tee /${name}/index.html; httpd -h /${name} -p ${ports.guarded}; exec httpd -f -p ${ports.open} -h /${name}`;
-  const container = { name: "box", image: BOX, imagePullPolicy: "Never", command: ["sh", "-c", script] };
-  return webPod(name, node, { containers: [{ ...container, ports: [{ containerPort: ports.open, hostPort }] }] });
+  const container = {
+    name: "box",
+    image: BOX,
+    imagePullPolicy: "Never",
+    command: ["sh", "-c", script],
+  };
+  return webPod(name, node, {
+    containers: [{ ...container, ports: [{ containerPort: ports.open, hostPort }] }],
+  });
 }
 
 /** The pods of a Node that stays deleted for 40 s are deleted too, and need a controller. */
 function statefulSet(name: string): object {
   const { metadata, spec } = servingPod(name, name, ports.host) as core.Pod;
   const selector = { matchLabels: metadata.labels };
-  return { apiVersion: "apps/v1", kind: "StatefulSet", metadata, spec: { selector, template: { metadata, spec } } };
+  return {
+    apiVersion: "apps/v1",
+    kind: "StatefulSet",
+    metadata,
+    spec: { selector, template: { metadata, spec } },
+  };
 }
 
 const workload: readonly object[] = [
@@ -52,18 +64,39 @@ const workload: readonly object[] = [
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
     metadata: { name: "guard" },
-    spec: { podSelector: {}, ingress: [{ ports: [{ port: ports.open }] }, { from: [{ podSelector: { matchLabels: { app: TRUSTED } } }] }] },
+    spec: {
+      podSelector: {},
+      ingress: [
+        { ports: [{ port: ports.open }] },
+        { from: [{ podSelector: { matchLabels: { app: TRUSTED } } }] },
+      ],
+    },
   },
 ];
 
-/** The page that a process gets from an address, or "nothing". It starts no process, because checks repeat thousands of times. */
-export async function fetchFrom(proc: string, ip: string, port: number, timeout = 2000): Promise<string> {
+/**
+ * The page that a process gets from an address, or "nothing". It starts no process, because checks
+ * repeat thousands of times.
+ */
+export async function fetchFrom(
+  proc: string,
+  ip: string,
+  port: number,
+  timeout = 2000,
+): Promise<string> {
   const closed = Promise.withResolvers<void>();
   const chunks: Buffer[] = [];
   const close = (): void => closed.resolve();
-  const handler = { open() {}, data: (_: unknown, chunk: Uint8Array) => void chunks.push(Buffer.from(chunk)), close, error: close };
+  const handler = {
+    open() {},
+    data: (_: unknown, chunk: Uint8Array) => void chunks.push(Buffer.from(chunk)),
+    close,
+    error: close,
+  };
   const target = { to: bytesOf(parseAddress(ip)!), port, signal: AbortSignal.timeout(timeout) };
-  const socket = await inNamespace("net", `${proc}/ns/net`, () => connectPeer(target, handler)).catch(() => undefined);
+  const socket = await inNamespace("net", `${proc}/ns/net`, () =>
+    connectPeer(target, handler),
+  ).catch(() => undefined);
   if (!socket) return "nothing";
   socket.write(Buffer.from("GET / HTTP/1.0\r\n\r\n"));
   await waitAtMost(closed.promise, 3000);
@@ -71,10 +104,12 @@ export async function fetchFrom(proc: string, ip: string, port: number, timeout 
   return Buffer.concat(chunks).toString().split("\r\n\r\n")[1]?.trim() ?? "an empty response";
 }
 
-export const podIpOf = (proc: string): string => /(10\.[\d.]+)\n +\/32 host LOCAL/.exec(readFileSync(`${proc}/net/fib_trie`, "utf8"))![1]!;
+export const podIpOf = (proc: string): string =>
+  /(10\.[\d.]+)\n +\/32 host LOCAL/.exec(readFileSync(`${proc}/net/fib_trie`, "utf8"))![1]!;
 
 export function must(what: string, found: unknown, expected: unknown): void {
-  if (!Bun.deepEquals(found, expected)) throw new Error(`${what}: ${JSON.stringify(found)} instead of ${JSON.stringify(expected)}`);
+  if (!Bun.deepEquals(found, expected))
+    throw new Error(`${what}: ${JSON.stringify(found)} instead of ${JSON.stringify(expected)}`);
 }
 
 export interface Shape {
@@ -96,7 +131,12 @@ export class ChangingCluster implements AsyncDisposable {
     this.machines = machines as typeof this.machines;
   }
 
-  static async create({ flags = "", tokenFlags, joinFlags = "", setup = "" }: Shape = {}): Promise<ChangingCluster> {
+  static async create({
+    flags = "",
+    tokenFlags,
+    joinFlags = "",
+    setup = "",
+  }: Shape = {}): Promise<ChangingCluster> {
     await using undo = new AsyncDisposableStack();
     const network = undo.use(await TestNetwork.create());
     const hosts = await Promise.all(names.map((name) => network.host(name)));
@@ -113,7 +153,9 @@ export class ChangingCluster implements AsyncDisposable {
     await cluster.healed({ productDelay: 80_000 });
     // No registry has the pods' image, so a power cut must not come before it is on disk.
     for (const machine of cluster.machines)
-      await cluster.eventually(() => must(`unsynced layers on ${machine.name}`, machine.unsyncedLayers, []));
+      await cluster.eventually(() =>
+        must(`unsynced layers on ${machine.name}`, machine.unsyncedLayers, []),
+      );
     undo.move();
     return cluster;
   }
@@ -122,11 +164,21 @@ export class ChangingCluster implements AsyncDisposable {
     return new Admin(this.machines[0].host);
   }
 
-  /** A request to the first machine's API server, at its current address. kubectl would take ten times the CPU. */
+  /**
+   * A request to the first machine's API server, at its current address. kubectl would take ten
+   * times the CPU.
+   */
   request(path: string, ...options: string[]): Promise<string> {
     const [{ dataDir, address, host }] = this.machines;
     const pki = join(dataDir, "pki");
-    const tls = ["--cacert", `${pki}/ca.crt`, "--cert", `${pki}/admin.crt`, "--key", `${pki}/admin.key`];
+    const tls = [
+      "--cacert",
+      `${pki}/ca.crt`,
+      "--cert",
+      `${pki}/admin.crt`,
+      "--key",
+      `${pki}/admin.key`,
+    ];
     return ok([
       "nsenter",
       `--target=${host.networkPid}`,
@@ -169,7 +221,11 @@ export class ChangingCluster implements AsyncDisposable {
       await this.checkTraffic();
       for (const machine of this.machines) {
         const { ready, problems = [] } = await machine.status();
-        must(`status on ${machine.name}`, [ready, problems.filter(({ code }) => code !== "DiskNearlyFull")], [true, []]);
+        must(
+          `status on ${machine.name}`,
+          [ready, problems.filter(({ code }) => code !== "DiskNearlyFull")],
+          [true, []],
+        );
       }
       await this.#checkObjects();
       await this.#checkDnsAndLogs();
@@ -178,17 +234,30 @@ export class ChangingCluster implements AsyncDisposable {
 
   /** From every pod to every pod, Service and host port. Needs no API server. */
   async checkTraffic(machines: readonly Machine[] = this.machines): Promise<void> {
-    const pods = machines.map((machine) => ({ name: machine.name, hostIp: machine.address, proc: machine.processOf(machine.name) }));
+    const pods = machines.map((machine) => ({
+      name: machine.name,
+      hostIp: machine.address,
+      proc: machine.processOf(machine.name),
+    }));
     const probes = pods.flatMap((from) =>
       pods.flatMap((to) => [
         { from, ip: podIpOf(to.proc), port: ports.open, page: to.name },
         { from, ip: serviceIp(to.name), port: ports.open, page: to.name },
         { from, ip: to.hostIp, port: ports.host, page: to.name },
-        { from, ip: podIpOf(to.proc), port: ports.guarded, page: from === to || from.name === TRUSTED ? to.name : "nothing" },
+        {
+          from,
+          ip: podIpOf(to.proc),
+          port: ports.guarded,
+          page: from === to || from.name === TRUSTED ? to.name : "nothing",
+        },
       ]),
     );
     const run = async ({ from, ip, port, page }: (typeof probes)[number]): Promise<void> =>
-      must(`from pod ${from.name} to ${ip}:${port}`, await fetchFrom(from.proc, ip, port, page === "nothing" ? 500 : 1500), page);
+      must(
+        `from pod ${from.name} to ${ip}:${port}`,
+        await fetchFrom(from.proc, ip, port, page === "nothing" ? 500 : 1500),
+        page,
+      );
     for (const probe of probes.filter(({ page }) => page !== "nothing")) await run(probe);
     await Promise.all(probes.filter(({ page }) => page === "nothing").map(run));
   }
@@ -196,24 +265,47 @@ export class ChangingCluster implements AsyncDisposable {
   async #checkDnsAndLogs(): Promise<void> {
     for (const machine of this.machines) {
       const { name } = machine;
-      const lookup = ["busybox", "nslookup", "-type=a", "-timeout=2", `${name}.default.svc.cluster.local`, "10.96.0.10"];
+      const lookup = [
+        "busybox",
+        "nslookup",
+        "-type=a",
+        "-timeout=2",
+        `${name}.default.svc.cluster.local`,
+        "10.96.0.10",
+      ];
       const answer = await ok(["nsenter", `--net=${machine.processOf(name)}/ns/net`, ...lookup]);
       must(`DNS in pod ${name}`, answer.trim().split(" ").at(-1), serviceIp(name));
-      must(`the log of pod ${name}`, await this.request(`/api/v1/namespaces/default/pods/${name}-0/log`), `${name}\n`);
+      must(
+        `the log of pod ${name}`,
+        await this.request(`/api/v1/namespaces/default/pods/${name}-0/log`),
+        `${name}\n`,
+      );
     }
   }
 
   async #checkObjects(): Promise<void> {
-    const [nodes, pods] = await Promise.all([this.list<core.Node>("/api/v1/nodes"), this.list<core.Pod>("/api/v1/pods")]);
+    const [nodes, pods] = await Promise.all([
+      this.list<core.Node>("/api/v1/nodes"),
+      this.list<core.Pod>("/api/v1/pods"),
+    ]);
     for (const [i, machine] of this.machines.entries()) {
       const { name, address } = machine;
       const node = nodes.find(({ metadata }) => metadata.name === name)!;
-      must(`whether node ${name} is healthy`, node && [isReady(node), condition(node, "NetworkUnavailable")?.status ?? "False"], [
-        true,
-        "False",
-      ]);
-      must(`the address of machine ${name}`, node.metadata.annotations?.[MACHINE_ADDRESS_ANNOTATION]?.split(",")[0], address);
-      must(`the InternalIP of node ${name}`, node.status?.addresses?.[0]?.address, i === 0 ? "10.244.0.1" : address);
+      must(
+        `whether node ${name} is healthy`,
+        node && [isReady(node), condition(node, "NetworkUnavailable")?.status ?? "False"],
+        [true, "False"],
+      );
+      must(
+        `the address of machine ${name}`,
+        node.metadata.annotations?.[MACHINE_ADDRESS_ANNOTATION]?.split(",")[0],
+        address,
+      );
+      must(
+        `the InternalIP of node ${name}`,
+        node.status?.addresses?.[0]?.address,
+        i === 0 ? "10.244.0.1" : address,
+      );
       must(
         `the IP of pod ${name}`,
         pods.find(({ metadata }) => metadata.name === `${name}-0`)?.status?.podIP,
@@ -228,9 +320,15 @@ export class ChangingCluster implements AsyncDisposable {
 
   async #allocated(): Promise<string[]> {
     if (this.machines[0].record.network?.name !== "calico")
-      return this.machines.flatMap(({ dataDir }) => readdirSync(join(dataDir, "node/cni/ipam/kubun")).filter((name) => parseAddress(name)));
-    const allocations = (await this.list<IpamBlock>("/apis/projectcalico.org/v3/ipamblocks")).flatMap(({ spec }) => allocationsOf(spec));
-    return allocations.filter(({ attribute }) => attribute.secondary?.pod).map(({ address }) => formatAddress(address));
+      return this.machines.flatMap(({ dataDir }) =>
+        readdirSync(join(dataDir, "node/cni/ipam/kubun")).filter((name) => parseAddress(name)),
+      );
+    const allocations = (
+      await this.list<IpamBlock>("/apis/projectcalico.org/v3/ipamblocks")
+    ).flatMap(({ spec }) => allocationsOf(spec));
+    return allocations
+      .filter(({ attribute }) => attribute.secondary?.pod)
+      .map(({ address }) => formatAddress(address));
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -2,7 +2,10 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { ClusterFile } from "../../../../src/cluster/model/cluster-file.ts";
-import { type ClusterStatus, fetchStatus } from "../../../../src/cluster/processes/status-socket.ts";
+import {
+  type ClusterStatus,
+  fetchStatus,
+} from "../../../../src/cluster/processes/status-socket.ts";
 import { readJson, readText } from "../../../../src/platform/files.ts";
 import type { TestHost, TestNetwork } from "../hosts.ts";
 
@@ -59,7 +62,9 @@ export class Machine {
   /** The /proc directory of a pod's web server. Throws if it does not run. */
   processOf(pod: string): string {
     const proc = `/proc/${this.host.pid}/root/proc`;
-    const pid = readdirSync(proc).find((pid) => /^\d/.test(pid) && readText(`${proc}/${pid}/cmdline`)?.endsWith(`-h\0/${pod}\0`));
+    const pid = readdirSync(proc).find(
+      (pid) => /^\d/.test(pid) && readText(`${proc}/${pid}/cmdline`)?.endsWith(`-h\0/${pod}\0`),
+    );
     if (!pid) throw new Error(`pod ${pod} does not run`);
     return `${proc}/${pid}`;
   }

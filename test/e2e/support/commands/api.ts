@@ -12,17 +12,26 @@ export const kubeconfigOf = ({ dir }: Place): string => `${dir}/admin.kubeconfig
 /** Undefined if it does not exist. */
 export async function get<T>(place: Place, path: string): Promise<T | undefined> {
   const { status, text } = await place.machine.request(kubeconfigOf(place), "GET", path);
-  if (status !== 200 && status !== 404) throw new Error(`GET ${path} failed at ${where(place)}: ${text}`);
+  if (status !== 200 && status !== 404)
+    throw new Error(`GET ${path} failed at ${where(place)}: ${text}`);
   return status === 200 ? (JSON.parse(text) as T) : undefined;
 }
 
-export const list = async <T>(place: Place, path: string): Promise<T[]> => (await get<{ items: T[] }>(place, path))!.items;
+export const list = async <T>(place: Place, path: string): Promise<T[]> =>
+  (await get<{ items: T[] }>(place, path))!.items;
 
 /** @param repeated the status that says that an earlier attempt was applied */
-const write = (place: Place, method: string, path: string, repeated: number, body?: object): Promise<void> =>
+const write = (
+  place: Place,
+  method: string,
+  path: string,
+  repeated: number,
+  body?: object,
+): Promise<void> =>
   eventually(async () => {
     const { status, text } = await place.machine.request(kubeconfigOf(place), method, path, body);
-    if (![200, 201, repeated].includes(status)) throw new Error(`${method} ${path} failed at ${where(place)}: ${text}`);
+    if (![200, 201, repeated].includes(status))
+      throw new Error(`${method} ${path} failed at ${where(place)}: ${text}`);
   });
 
 export function create(place: Place, path: string, object: object): Promise<void> {
@@ -33,6 +42,8 @@ export function create(place: Place, path: string, object: object): Promise<void
 }
 
 export function remove(place: Place, path: string): Promise<void> {
-  place.machine.record(`kubectl --kubeconfig ${kubeconfigOf(place)} delete --raw ${path} >/dev/null`);
+  place.machine.record(
+    `kubectl --kubeconfig ${kubeconfigOf(place)} delete --raw ${path} >/dev/null`,
+  );
   return write(place, "DELETE", path, 404);
 }

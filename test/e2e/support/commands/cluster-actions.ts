@@ -12,7 +12,13 @@ const LAST_VERSION = 38;
 const BUSY_PORT = 7443;
 const ETCD = "http://127.0.0.1:12379";
 
-const settings = ["", "", "--secrets-encryption", "--backup-schedule @yearly", "--tls-san api.example"];
+const settings = [
+  "",
+  "",
+  "--secrets-encryption",
+  "--backup-schedule @yearly",
+  "--tls-san api.example",
+];
 
 /** The first two are found only by a component that starts. */
 const badSettings = [
@@ -22,32 +28,53 @@ const badSettings = [
   `--port ${BUSY_PORT}`,
 ];
 
-const isAlone = ({ role, cluster, fate }: Part): boolean => role === "first" && cluster.members.size === 1 && !fate;
+const isAlone = ({ role, cluster, fate }: Part): boolean =>
+  role === "first" && cluster.members.size === 1 && !fate;
 
 /** Those whose data is current. */
-const sources = ({ model }: World): Part[] => model.parts.filter((part) => model.servers.includes(part) || isAlone(part));
+const sources = ({ model }: World): Part[] =>
+  model.parts.filter((part) => model.servers.includes(part) || isAlone(part));
 
 export const freeSlots = (model: Model, name: string, all: readonly Omit<Place, "machine">[]) =>
-  all.filter((slot) => !model.parts.some(({ machine, dir }) => machine.name === name && dir === slot.dir));
+  all.filter(
+    (slot) => !model.parts.some(({ machine, dir }) => machine.name === name && dir === slot.dir),
+  );
 
-/** Where a copy can go. With several machines, the other slots are for the cluster that they form. */
+/**
+ * Where a copy can go. With several machines, the other slots are for the cluster that they form.
+ */
 const placesOn = ({ model, names }: World, machine: Machine): Place[] =>
-  freeSlots(model, machine.name, names.length > 1 ? [slots.b] : [slots.a, slots.b, slots.unnamed]).map((slot) => ({ machine, ...slot }));
+  freeSlots(
+    model,
+    machine.name,
+    names.length > 1 ? [slots.b] : [slots.a, slots.b, slots.unnamed],
+  ).map((slot) => ({ machine, ...slot }));
 
 async function externalEtcd(machine: Machine, prefix: string): Promise<string> {
   const urls = `--listen-client-urls ${ETCD} --advertise-client-urls ${ETCD} --listen-peer-urls http://127.0.0.1:12380`;
   await machine.ok(`[ -e /run/etcd ] || { etcd --data-dir /run/etcd ${urls} & } >/dev/null 2>&1`);
-  await eventually(async () => assert.match((await machine.look(`busybox wget -Y off -qO- ${ETCD}/health`)).stdout, /true/));
+  await eventually(async () =>
+    assert.match((await machine.look(`busybox wget -Y off -qO- ${ETCD}/health`)).stdout, /true/),
+  );
   return `--etcd-servers ${ETCD} --etcd-prefix ${prefix}`;
 }
 
 export async function create(step: Step, place: Place, flags: string): Promise<Part> {
   const { model } = step;
   const [node, hasNode] = [place.machine.name, !flags.includes("--control-plane-only")];
-  await step.run(place, `kubun up --detach ${place.flag} --kubernetes-version 1.${FIRST_VERSION} ${flags}`);
+  await step.run(
+    place,
+    `kubun up --detach ${place.flag} --kubernetes-version 1.${FIRST_VERSION} ${flags}`,
+  );
   const part = model.add(
     place,
-    { cluster: model.newCluster(node, hasNode), node, hasNode, version: FIRST_VERSION, files: new Map() },
+    {
+      cluster: model.newCluster(node, hasNode),
+      node,
+      hasNode,
+      version: FIRST_VERSION,
+      files: new Map(),
+    },
     "first",
     true,
   );
@@ -56,7 +83,10 @@ export async function create(step: Step, place: Place, flags: string): Promise<P
   return part;
 }
 
-/** A restored cluster keeps the networks of a stopped original, and a new one may take the port of a stopped member. */
+/**
+ * A restored cluster keeps the networks of a stopped original, and a new one may take the port of a
+ * stopped member.
+ */
 const conflictOf = (model: Model, part: Part): RegExp | undefined =>
   model.partsOn(part.machine).some((other) => other !== part) ? /the kubun cluster / : undefined;
 
@@ -70,29 +100,54 @@ export async function start(step: Step, part: Part, line?: string): Promise<bool
   }
   const others = model.planesOf(part.cluster).filter((other) => other !== part && other.isRunning);
   // Without a quorum, the start goes on in the background.
-  const wasDone = part.role !== "worker" && others.length + 1 <= part.cluster.members.size / 2 ? /is still starting/ : undefined;
-  const { code, stderr } = await step.run(part, command, { mayFail: conflictOf(model, part), wasDone, isAtomic: true });
+  const wasDone =
+    part.role !== "worker" && others.length + 1 <= part.cluster.members.size / 2
+      ? /is still starting/
+      : undefined;
+  const { code, stderr } = await step.run(part, command, {
+    mayFail: conflictOf(model, part),
+    wasDone,
+    isAtomic: true,
+  });
   const hasStarted = code === 0 || Boolean(wasDone?.test(stderr));
   // A control plane machine that starts continues the upgrade that another has begun.
-  const followsPeers = hasStarted && !part.isRunning && part.role !== "worker" && !command.includes("--kubernetes-version");
+  const followsPeers =
+    hasStarted &&
+    !part.isRunning &&
+    part.role !== "worker" &&
+    !command.includes("--kubernetes-version");
   if (followsPeers && others.some(({ version }) => version > part.version)) part.version++;
   part.isRunning ||= hasStarted;
   return hasStarted;
 }
 
-export async function stop(step: Step, part: Part, line = `kubun down ${part.flag}`): Promise<void> {
+export async function stop(
+  step: Step,
+  part: Part,
+  line = `kubun down ${part.flag}`,
+): Promise<void> {
   await step.run(part, line);
   part.isRunning = false;
 }
 
-export async function purge(step: Step, part: Part, line = `kubun down --purge ${part.flag}`): Promise<void> {
+export async function purge(
+  step: Step,
+  part: Part,
+  line = `kubun down --purge ${part.flag}`,
+): Promise<void> {
   await step.run(part, line);
   step.model.delete(part);
 }
 
-export async function backUp(step: Step, part: Part, withVolumes: boolean): Promise<Contents & { file: string }> {
+export async function backUp(
+  step: Step,
+  part: Part,
+  withVolumes: boolean,
+): Promise<Contents & { file: string }> {
   const file = `${step.model.next()}.backup`;
-  await step.run(part, `kubun backup ${file} ${part.flag}${withVolumes ? " --volumes" : ""}`, { isAtomic: true });
+  await step.run(part, `kubun backup ${file} ${part.flag}${withVolumes ? " --volumes" : ""}`, {
+    isAtomic: true,
+  });
   await part.machine.ok(`mv ${file} $SHARED`);
   const backup = { ...step.model.copyOf(part), file: `$SHARED/${file}` };
   if (!withVolumes) for (const path of backup.files.keys()) backup.files.set(path, "");
@@ -101,7 +156,11 @@ export async function backUp(step: Step, part: Part, withVolumes: boolean): Prom
 }
 
 /** Restores it, and starts it with the printed command. Returns what `restore` printed. */
-export async function restore(step: Step, backup: Contents & { file: string }, place: Place): Promise<string> {
+export async function restore(
+  step: Step,
+  backup: Contents & { file: string },
+  place: Place,
+): Promise<string> {
   const result = await step.run(place, `kubun restore ${backup.file} ${place.flag}`, {
     wasDone: /already holds a cluster/,
     isAtomic: true,
@@ -113,13 +172,22 @@ export async function restore(step: Step, backup: Contents & { file: string }, p
 
 export async function clone(step: Step, source: Part, place: Place): Promise<void> {
   const target = place.flag.startsWith("--name") ? basename(place.dir) : place.dir;
-  const { code } = await step.run(place, `kubun clone ${source.dir} ${target}`, { wasDone: /already holds a cluster/ });
+  const { code } = await step.run(place, `kubun clone ${source.dir} ${target}`, {
+    wasDone: /already holds a cluster/,
+  });
   const part = step.model.add(place, step.model.copyOf(source, Symbol()), "first", code === 0);
   if (code !== 0) await eventually(() => start(step, part));
 }
 
 export async function upgrade(step: Step, part: Part): Promise<void> {
-  if (await start(step, part, `kubun up --detach ${part.flag} --kubernetes-version 1.${part.version + 1}`)) part.version++;
+  if (
+    await start(
+      step,
+      part,
+      `kubun up --detach ${part.flag} --kubernetes-version 1.${part.version + 1}`,
+    )
+  )
+    part.version++;
 }
 
 export async function switchOff({ model }: Step, machine: Machine): Promise<void> {
@@ -136,13 +204,20 @@ export const clusterActions: Record<string, Action> = {
   create: action(
     1,
     ({ model, names }) =>
-      names.length === 1 ? freeSlots(model, "one", [slots.a, slots.b, slots.unnamed]) : model.parts.length === 0 ? [slots.a] : [],
+      names.length === 1
+        ? freeSlots(model, "one", [slots.a, slots.b, slots.unnamed])
+        : model.parts.length === 0
+          ? [slots.a]
+          : [],
     async (step, slot) => {
       const machine = await step.world.machine("one");
       const isSingle = step.world.names.length === 1;
       // A node triples the CPU time of a start.
       const shape = isSingle && step.random() < 0.9 ? "--control-plane-only" : "";
-      const store = isSingle && step.random() < 0.1 ? await externalEtcd(machine, `/cluster-${step.model.next()}`) : "";
+      const store =
+        isSingle && step.random() < 0.1
+          ? await externalEtcd(machine, `/cluster-${step.model.next()}`)
+          : "";
       await create(step, { machine, ...slot }, `${shape} ${store} ${step.pick(settings)}`);
     },
   ),
@@ -151,7 +226,13 @@ export const clusterActions: Record<string, Action> = {
     3,
     parts(({ isRunning, fate }) => !isRunning && fate !== "removed"),
     async (step, part) =>
-      start(step, part, part.fate ? undefined : remedyIn(await part.machine.look(`kubun status ${part.flag}`), "up|join")),
+      start(
+        step,
+        part,
+        part.fate
+          ? undefined
+          : remedyIn(await part.machine.look(`kubun status ${part.flag}`), "up|join"),
+      ),
   ),
 
   "change a setting": action(1, parts(isAlone), async (step, part) => {
@@ -164,7 +245,9 @@ export const clusterActions: Record<string, Action> = {
   }),
 
   "ask for a bad setting": action(2, parts(isAlone), async (step, part) => {
-    await part.machine.ok('echo "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: None}]}" >$SHARED/policy.yaml');
+    await part.machine.ok(
+      'echo "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: None}]}" >$SHARED/policy.yaml',
+    );
     await using _ = await part.machine.occupy(BUSY_PORT);
     const version = step.pick(["", `--kubernetes-version 1.${part.version + 1}`]);
     await step.refused(part, `kubun up --detach ${part.flag} ${step.pick(badSettings)} ${version}`);
@@ -174,15 +257,27 @@ export const clusterActions: Record<string, Action> = {
     0.5,
     parts((part, { names }) => isAlone(part) && names.length === 1),
     async (step, part) =>
-      purge(step, part, remedyIn(await step.refused(part, `kubun up --detach ${part.flag} --service-cidr 172.29.0.0/16`), "down --purge")),
+      purge(
+        step,
+        part,
+        remedyIn(
+          await step.refused(part, `kubun up --detach ${part.flag} --service-cidr 172.29.0.0/16`),
+          "down --purge",
+        ),
+      ),
   ),
 
   upgrade: action(
     1.2,
     parts((part, { model }) => {
       const planes = model.planesOf(part.cluster);
-      const isNext = planes.includes(part) && planes.every(({ version }) => version >= part.version);
-      return isNext && part.version < LAST_VERSION && (isAlone(part) || model.hasAllMembers(part.cluster));
+      const isNext =
+        planes.includes(part) && planes.every(({ version }) => version >= part.version);
+      return (
+        isNext &&
+        part.version < LAST_VERSION &&
+        (isAlone(part) || model.hasAllMembers(part.cluster))
+      );
     }),
     upgrade,
   ),
@@ -203,7 +298,11 @@ export const clusterActions: Record<string, Action> = {
     1,
     parts(({ fate }) => fate !== "removed"),
     async (step, part) => {
-      const isMember = part.role !== "worker" && part.cluster.members.size > 1 && !part.fate && !step.model.knownSuccessorOf(part);
+      const isMember =
+        part.role !== "worker" &&
+        part.cluster.members.size > 1 &&
+        !part.fate &&
+        !step.model.knownSuccessorOf(part);
       if (isMember) remedyIn(await step.refused(part, `kubun down --purge ${part.flag}`), "leave");
       else await purge(step, part);
     },
@@ -216,8 +315,11 @@ export const clusterActions: Record<string, Action> = {
     (world) =>
       world.model.backups.flatMap((backup) => {
         const isBeside = ({ cluster, role }: Part) =>
-          world.names.length === 1 || (cluster.lineage === backup.cluster.lineage && role !== "worker");
-        return world.model.parts.filter(isBeside).flatMap(({ machine }) => placesOn(world, machine).map((place) => ({ backup, place })));
+          world.names.length === 1 ||
+          (cluster.lineage === backup.cluster.lineage && role !== "worker");
+        return world.model.parts
+          .filter(isBeside)
+          .flatMap(({ machine }) => placesOn(world, machine).map((place) => ({ backup, place })));
       }),
     (step, { backup, place }) => restore(step, backup, place),
   ),
@@ -225,12 +327,16 @@ export const clusterActions: Record<string, Action> = {
   "restore over a cluster": action(
     0.5,
     parts((_, { model }) => model.backups.length > 0),
-    (step, part) => step.refused(part, `kubun restore ${step.pick(step.model.backups).file} ${part.flag}`),
+    (step, part) =>
+      step.refused(part, `kubun restore ${step.pick(step.model.backups).file} ${part.flag}`),
   ),
 
   clone: action(
     1,
-    (world) => sources(world).flatMap((source) => placesOn(world, source.machine).map((place) => ({ source, place }))),
+    (world) =>
+      sources(world).flatMap((source) =>
+        placesOn(world, source.machine).map((place) => ({ source, place })),
+      ),
     (step, { source, place }) => clone(step, source, place),
   ),
 

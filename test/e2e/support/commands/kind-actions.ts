@@ -18,24 +18,36 @@ async function create(step: Step, place: Place): Promise<void> {
   if ((await step.run(place, line, { wasDone: /already exist/ })).code !== 0)
     await eventually(() => step.run(place, `${deleteLine(place)}; ${line}`));
   const node = `${name}-control-plane`;
-  const contents = { cluster: model.newCluster(node, true), node, hasNode: true, isKind: true, version: FIRST_VERSION, files: new Map() };
+  const contents = {
+    cluster: model.newCluster(node, true),
+    node,
+    hasNode: true,
+    isKind: true,
+    version: FIRST_VERSION,
+    files: new Map(),
+  };
   const part = model.add(place, contents, "first", true);
   await addSharedVolume(model, part);
   await addLocalVolume(model, part);
 }
 
-const running = ({ model }: World): Part[] => model.parts.filter(({ isKind, isRunning }) => isKind && isRunning);
+const running = ({ model }: World): Part[] =>
+  model.parts.filter(({ isKind, isRunning }) => isKind && isRunning);
 
 export const kindActions: Record<string, Action> = {
   "create with kind": action(
     5,
-    ({ model }) => (model.parts.some(({ isKind }) => isKind) ? [] : freeSlots(model, "one", [slots.a, slots.b])),
+    ({ model }) =>
+      model.parts.some(({ isKind }) => isKind) ? [] : freeSlots(model, "one", [slots.a, slots.b]),
     async (step, slot) => create(step, { machine: await step.world.machine("one"), ...slot }),
   ),
 
   "delete with kind": action(
     0.7,
-    ({ model }) => model.parts.filter(({ isKind, dir, node }) => isKind && node === `${basename(dir)}-control-plane`),
+    ({ model }) =>
+      model.parts.filter(
+        ({ isKind, dir, node }) => isKind && node === `${basename(dir)}-control-plane`,
+      ),
     (step, part) => purge(step, part, deleteLine(part)),
   ),
 
@@ -44,7 +56,10 @@ export const kindActions: Record<string, Action> = {
     await part.machine.ok(`${onNode} touch /run/before`);
     await part.machine.run(`${onNode} busybox reboot -f`);
     await eventually(async () =>
-      assert((await part.machine.look(`${onNode} test ! -e /run/before`)).code === 0, "the node has not booted"),
+      assert(
+        (await part.machine.look(`${onNode} test ! -e /run/before`)).code === 0,
+        "the node has not booted",
+      ),
     );
   }),
 

@@ -12,29 +12,52 @@ const SPARE = "spare";
 
 type Role = "worker" | "control-plane";
 
-const isFree = (model: Model, name: string): boolean => !model.parts.some(({ machine }) => machine.name === name);
+const isFree = (model: Model, name: string): boolean =>
+  !model.parts.some(({ machine }) => machine.name === name);
 
 /** Not those of copies beside their originals. */
-const servers = ({ model }: World): Part[] => model.servers.filter(({ dir }) => dir !== slots.b.dir);
+const servers = ({ model }: World): Part[] =>
+  model.servers.filter(({ dir }) => dir !== slots.b.dir);
 
-/** etcd adds no member while one is down, and an API server joins with the version of the others. */
+/**
+ * etcd adds no member while one is down, and an API server joins with the version of the others.
+ */
 const admits = (model: Model, { cluster, version }: Part, role: Role): boolean =>
-  role === "worker" || (model.hasAllMembers(cluster) && model.planesOf(cluster).every((plane) => plane.version === version));
+  role === "worker" ||
+  (model.hasAllMembers(cluster) &&
+    model.planesOf(cluster).every((plane) => plane.version === version));
 
-/** Returns the `join` line, which reads the token from a file so that the script works with another. */
+/**
+ * Returns the `join` line, which reads the token from a file so that the script works with another.
+ */
 async function joinLine(server: Part, role: Role): Promise<string> {
-  await server.machine.ok(`kubun token create ${server.flag}${role === "worker" ? "" : " --control-plane"} >$SHARED/join`);
+  await server.machine.ok(
+    `kubun token create ${server.flag}${role === "worker" ? "" : " --control-plane"} >$SHARED/join`,
+  );
   return "$(cat $SHARED/join) --detach";
 }
 
-export async function join(step: Step, server: Part, machine: Machine, role: Role, withVolume: boolean): Promise<Part> {
+export async function join(
+  step: Step,
+  server: Part,
+  machine: Machine,
+  role: Role,
+  withVolume: boolean,
+): Promise<Part> {
   const { model } = step;
   const { cluster, version } = server;
   const place = { machine, ...slots.join };
   await step.run(place, await joinLine(server, role));
-  const part = model.add(place, { cluster, version, node: machine.name, hasNode: true, files: new Map() }, role, true);
+  const part = model.add(
+    place,
+    { cluster, version, node: machine.name, hasNode: true, files: new Map() },
+    role,
+    true,
+  );
   model.moveTo(cluster, part);
-  for (const kept of model.lasting.filter((file) => file.machine === machine && file.path.startsWith(part.dir))) {
+  for (const kept of model.lasting.filter(
+    (file) => file.machine === machine && file.path.startsWith(part.dir),
+  )) {
     model.lasting.splice(model.lasting.indexOf(kept), 1);
     part.files.set(kept.path.slice(part.dir.length + 1), kept.text);
   }
@@ -42,7 +65,11 @@ export async function join(step: Step, server: Part, machine: Machine, role: Rol
   return part;
 }
 
-export async function leave(step: Step, part: Part, volumes: "" | "--purge" | "--keep-volumes"): Promise<unknown> {
+export async function leave(
+  step: Step,
+  part: Part,
+  volumes: "" | "--purge" | "--keep-volumes",
+): Promise<unknown> {
   const { model } = step;
   const { cluster, machine, role } = part;
   const line = `kubun leave --data-dir ${part.dir} ${volumes}`;
@@ -51,12 +78,14 @@ export async function leave(step: Step, part: Part, volumes: "" | "--purge" | "-
   if (part.fate) await step.run(part, `${line} --force`);
   else {
     const rest = running.filter((other) => other !== part).length;
-    if (role === "worker" ? rest === 0 : rest <= (cluster.members.size - 1) / 2) return step.refused(part, line);
+    if (role === "worker" ? rest === 0 : rest <= (cluster.members.size - 1) / 2)
+      return step.refused(part, line);
     await step.run(part, line);
     for (const names of [cluster.nodes, cluster.members]) names.delete(part.node);
   }
   if (volumes === "--keep-volumes")
-    for (const [file, text] of part.files) model.lasting.push({ machine, path: `${part.dir}/${file}`, text });
+    for (const [file, text] of part.files)
+      model.lasting.push({ machine, path: `${part.dir}/${file}`, text });
   return model.delete(part);
 }
 
@@ -73,12 +102,19 @@ export async function remove(step: Step, server: Part, name: string): Promise<un
 
 export async function recover(step: Step, part: Part): Promise<void> {
   const result = await step.run(part, `kubun machines recover --force ${part.flag}`);
-  Object.assign(part, { cluster: step.model.copyOf(part).cluster, isRunning: false, knows: new Set() });
+  Object.assign(part, {
+    cluster: step.model.copyOf(part).cluster,
+    isRunning: false,
+    knows: new Set(),
+  });
   part.cluster.borrowed.clear();
   await start(step, part, remedyIn(result, "up|join"));
 }
 
-/** The machine loses its disk, and the cluster is restored there or on another. The other machines keep running. */
+/**
+ * The machine loses its disk, and the cluster is restored there or on another. The other machines
+ * keep running.
+ */
 export async function replace(step: Step, server: Part, machine: Machine): Promise<void> {
   const backup = await backUp(step, server, true);
   await stop(step, server);
@@ -86,7 +122,12 @@ export async function replace(step: Step, server: Part, machine: Machine): Promi
   step.model.delete(server);
   const printed = await restore(step, backup, { machine, ...slots.a });
   for (const name of server.cluster.members)
-    if (name !== server.node) assert.match(printed, new RegExp(`[Ss]top .*\\b${name}\\b`), `restore does not say to stop ${name}`);
+    if (name !== server.node)
+      assert.match(
+        printed,
+        new RegExp(`[Ss]top .*\\b${name}\\b`),
+        `restore does not say to stop ${name}`,
+      );
 }
 
 export async function move(step: Step, part: Part, server: Part): Promise<void> {
@@ -101,10 +142,13 @@ const joinAs = (weight: number, role: Role): Action =>
     weight,
     (world) =>
       servers(world).flatMap((server) => {
-        const name = world.names.find((name) => isFree(world.model, name) && !server.cluster.nodes.has(name));
+        const name = world.names.find(
+          (name) => isFree(world.model, name) && !server.cluster.nodes.has(name),
+        );
         return name && admits(world.model, server, role) ? { server, name } : [];
       }),
-    async (step, { server, name }) => join(step, server, await step.world.machine(name), role, step.random() < 0.7),
+    async (step, { server, name }) =>
+      join(step, server, await step.world.machine(name), role, step.random() < 0.7),
   );
 
 export const joinActions: Record<string, Action> = {
@@ -119,19 +163,34 @@ export const machineActions: Record<string, Action> = {
     3,
     ({ model }) =>
       model.parts.filter(
-        (part) => (part.role !== "first" || part.cluster.members.size > 1) && (part.fate || !model.knownSuccessorOf(part)),
+        (part) =>
+          (part.role !== "first" || part.cluster.members.size > 1) &&
+          (part.fate || !model.knownSuccessorOf(part)),
       ),
-    (step, part) => leave(step, part, step.pick(["", "--purge", part.dir === slots.join.dir ? "--keep-volumes" : "--purge"] as const)),
+    (step, part) =>
+      leave(
+        step,
+        part,
+        step.pick([
+          "",
+          "--purge",
+          part.dir === slots.join.dir ? "--keep-volumes" : "--purge",
+        ] as const),
+      ),
   ),
 
   remove: action(
     2,
     (world) =>
       servers(world).flatMap((server) => {
-        // Nothing is lost with a running worker that has no volume, and a stopped one may still follow the cluster here.
-        const isOpen = ({ role, isRunning, cluster }: Part) => role === "worker" && (isRunning || cluster !== server.cluster);
+        // Nothing is lost with a running worker that has no volume, and a stopped one may still
+        // follow the cluster here.
+        const isOpen = ({ role, isRunning, cluster }: Part) =>
+          role === "worker" && (isRunning || cluster !== server.cluster);
         const open = world.model.parts.filter(isOpen).map(({ node }) => node);
-        return [...server.cluster.nodes].filter((name) => name !== server.node && !open.includes(name)).map((name) => ({ server, name }));
+        return [...server.cluster.nodes]
+          .filter((name) => name !== server.node && !open.includes(name))
+          .map((name) => ({ server, name }));
       }),
     (step, { server, name }) => remove(step, server, name),
   ),
@@ -141,7 +200,8 @@ export const machineActions: Record<string, Action> = {
     (world) => servers(world).filter(({ cluster }) => cluster.members.size > 1),
     async (step, server) => {
       await step.refused(server, `kubun machines recover --force ${server.flag}`);
-      for (const other of step.model.serversOf(server.cluster)) if (other !== server) await switchOff(step, other.machine);
+      for (const other of step.model.serversOf(server.cluster))
+        if (other !== server) await switchOff(step, other.machine);
       await recover(step, server);
     },
   ),
@@ -168,9 +228,12 @@ export const machineActions: Record<string, Action> = {
     ({ model }) =>
       model.parts.flatMap((part) => {
         const canMove =
-          part.fate !== "removed" && model.partsOn(part.machine).length === 1 && (part.role !== "first" || part.cluster.members.size > 1);
+          part.fate !== "removed" &&
+          model.partsOn(part.machine).length === 1 &&
+          (part.role !== "first" || part.cluster.members.size > 1);
         const takes = (server: Part) =>
-          admits(model, server, part.role === "worker" ? "worker" : "control-plane") && !server.cluster.members.has(part.node);
+          admits(model, server, part.role === "worker" ? "worker" : "control-plane") &&
+          !server.cluster.members.has(part.node);
         return canMove
           ? model
               .successorsOf(part)

@@ -1,4 +1,5 @@
-// A test host that records what is done on it as lines of a shell script, which continues prelude.sh.
+// A test host that records what is done on it as lines of a shell script, which continues
+// prelude.sh.
 import { constants } from "node:os";
 import { dirname, join } from "node:path";
 import { readText } from "../../../../src/platform/files.ts";
@@ -10,12 +11,18 @@ import type { Calls, Kill } from "./agent.ts";
 
 const program = process.env.KUBUN_PROGRAM ?? executable;
 
-/** The working directory of all commands. One that leaves out its cluster finds the unnamed one there. */
+/**
+ * The working directory of all commands. One that leaves out its cluster finds the unnamed one
+ * there.
+ */
 export const PROJECT = "/var/lib/project";
 const DISK_SIZE = "16g";
 
-/** Lists the processes of kubun's own: their command lines name a data directory, or are detached. */
-const PROCESSES = "grep -lasE -e '-[-]data-dir=|-[-]detached-child' /proc/[0-9]*/cmdline | cut -d/ -f3";
+/**
+ * Lists the processes of kubun's own: their command lines name a data directory, or are detached.
+ */
+const PROCESSES =
+  "grep -lasE -e '-[-]data-dir=|-[-]detached-child' /proc/[0-9]*/cmdline | cut -d/ -f3";
 
 /** Prints all that a cluster may leave behind. */
 const TRACES = `ip -o link | cut -d: -f2; ip route; nft list tables; cat /proc/sys/net/ipv4/ip_forward
@@ -46,11 +53,21 @@ export class Machine {
     const host = await network.host(name);
     host.install([program]);
     const machine = new Machine(network, host, script);
-    const command = host.inside([process.execPath, join(import.meta.dirname, "agent.ts"), machine.#socket]);
-    const agent = Bun.spawn(command, { env: { ...process.env, KUBECONFIG: undefined, SHARED: machine.shared }, stderr: "inherit" });
+    const command = host.inside([
+      process.execPath,
+      join(import.meta.dirname, "agent.ts"),
+      machine.#socket,
+    ]);
+    const agent = Bun.spawn(command, {
+      env: { ...process.env, KUBECONFIG: undefined, SHARED: machine.shared },
+      stderr: "inherit",
+    });
     await agent.stdout.getReader().read();
     script.push(`boot ${name} ${host.address} ${shellQuote(program)}`);
-    await machine.ok(`mount -t tmpfs -o mode=755,size=${DISK_SIZE} tmpfs /var/lib; mkdir ${PROJECT}`, "/");
+    await machine.ok(
+      `mount -t tmpfs -o mode=755,size=${DISK_SIZE} tmpfs /var/lib; mkdir ${PROJECT}`,
+      "/",
+    );
     machine.#initialTraces = await machine.#traces();
     return machine;
   }
@@ -61,8 +78,12 @@ export class Machine {
     const result = await this.#call("sh", line, cwd, kill);
     const seconds = ((performance.now() - started) / 1000).toFixed(2);
     this.record(kill && result.code > 128 ? `timeout -s KILL ${seconds} ${line}` : line, cwd);
-    if (result.code !== 0) this.#script.push(`#   exit code ${result.code}: ${result.stderr.trim().replaceAll("\n", " ")}`);
-    if (result.code === 128 + constants.signals.SIGTERM) throw new Error(`${line} hangs on ${this.name}`);
+    if (result.code !== 0)
+      this.#script.push(
+        `#   exit code ${result.code}: ${result.stderr.trim().replaceAll("\n", " ")}`,
+      );
+    if (result.code === 128 + constants.signals.SIGTERM)
+      throw new Error(`${line} hangs on ${this.name}`);
     return result;
   }
 
@@ -82,7 +103,9 @@ export class Machine {
 
   /** Adds the equivalent of what the test has done in another way. */
   record(line: string, cwd = PROJECT): void {
-    this.#script.push(`on ${this.name} ${cwd} ${shellQuote(line.replaceAll(this.shared, "$SHARED"))}`);
+    this.#script.push(
+      `on ${this.name} ${cwd} ${shellQuote(line.replaceAll(this.shared, "$SHARED"))}`,
+    );
   }
 
   /** A path of this machine, as the test sees it. */
@@ -107,9 +130,15 @@ export class Machine {
 
   /** @param free KiB that stay free */
   async fillDisk(free: number): Promise<AsyncDisposable> {
-    const shrink = "mount -o remount,size=$(($(df --output=used /var/lib | tail -1) + 2048))k /var/lib";
-    await this.ok(`${shrink}; cat /dev/zero >/var/lib/filler 2>/dev/null || truncate -s -${free}K /var/lib/filler`);
-    return { [Symbol.asyncDispose]: () => this.ok(`rm /var/lib/filler; mount -o remount,size=${DISK_SIZE} /var/lib`) };
+    const shrink =
+      "mount -o remount,size=$(($(df --output=used /var/lib | tail -1) + 2048))k /var/lib";
+    await this.ok(
+      `${shrink}; cat /dev/zero >/var/lib/filler 2>/dev/null || truncate -s -${free}K /var/lib/filler`,
+    );
+    return {
+      [Symbol.asyncDispose]: () =>
+        this.ok(`rm /var/lib/filler; mount -o remount,size=${DISK_SIZE} /var/lib`),
+    };
   }
 
   /** Disconnects it, and kills kubun's processes at once. */
@@ -143,9 +172,18 @@ export class Machine {
     return join(this.#host.dir, "agent.sock");
   }
 
-  async #call<K extends keyof Calls>(name: K, ...args: Parameters<Calls[K]>): Promise<Awaited<ReturnType<Calls[K]>>> {
+  async #call<K extends keyof Calls>(
+    name: K,
+    ...args: Parameters<Calls[K]>
+  ): Promise<Awaited<ReturnType<Calls[K]>>> {
     const body = JSON.stringify([name, ...args]);
-    const response = await fetch("http://agent/", { unix: this.#socket, method: "POST", body, keepalive: false, proxy: false });
+    const response = await fetch("http://agent/", {
+      unix: this.#socket,
+      method: "POST",
+      body,
+      keepalive: false,
+      proxy: false,
+    });
     return (await response.json()) as Awaited<ReturnType<Calls[K]>>;
   }
 }

@@ -57,7 +57,10 @@ export interface Part extends Place, Contents {
 export class Model {
   parts: Part[] = [];
   readonly backups: (Contents & { file: string })[] = [];
-  /** Files that outlive every cluster: those of hostPath volumes, and of the volumes that a machine kept when it left. */
+  /**
+   * Files that outlive every cluster: those of hostPath volumes, and of the volumes that a machine
+   * kept when it left.
+   */
   readonly lasting: { machine: Machine; path: string; text: string }[] = [];
   #counter = 0;
 
@@ -66,19 +69,43 @@ export class Model {
   }
 
   newCluster(node: string, hasNode: boolean): Cluster {
-    const empty = { secrets: new Set<string>(), claims: new Set<string>(), borrowed: new Set<string>() };
-    return { lineage: Symbol(), generation: 0, ...empty, nodes: new Set(hasNode ? [node] : []), members: new Set([node]) };
+    const empty = {
+      secrets: new Set<string>(),
+      claims: new Set<string>(),
+      borrowed: new Set<string>(),
+    };
+    return {
+      lineage: Symbol(),
+      generation: 0,
+      ...empty,
+      nodes: new Set(hasNode ? [node] : []),
+      members: new Set([node]),
+    };
   }
 
   /** A new generation with one control plane machine. */
-  copyOf({ cluster, node, hasNode, isKind, version, files }: Contents, lineage = cluster.lineage): Contents {
+  copyOf(
+    { cluster, node, hasNode, isKind, version, files }: Contents,
+    lineage = cluster.lineage,
+  ): Contents {
     const { secrets, claims, nodes } = cluster;
     const borrowed = new Set([...claims].filter((name) => name.startsWith("shared")));
-    const copy = { ...structuredClone({ secrets, claims, nodes }), lineage, generation: this.next(), borrowed, members: new Set([node]) };
+    const copy = {
+      ...structuredClone({ secrets, claims, nodes }),
+      lineage,
+      generation: this.next(),
+      borrowed,
+      members: new Set([node]),
+    };
     return { cluster: copy, node, hasNode, isKind, version, files: new Map(files) };
   }
 
-  add({ machine, dir, flag }: Place, contents: Contents, role: Part["role"], isRunning: boolean): Part {
+  add(
+    { machine, dir, flag }: Place,
+    contents: Contents,
+    role: Part["role"],
+    isRunning: boolean,
+  ): Part {
     const part: Part = { machine, dir, flag, ...contents, role, isRunning, knows: new Set() };
     this.parts.push(part);
     return part;
@@ -115,19 +142,29 @@ export class Model {
   }
 
   hasAllNodes(cluster: Cluster): boolean {
-    return [...cluster.nodes].every((name) => this.partsOf(cluster).some(({ node, isRunning }) => node === name && isRunning));
+    return [...cluster.nodes].every((name) =>
+      this.partsOf(cluster).some(({ node, isRunning }) => node === name && isRunning),
+    );
   }
 
-  /** The servers of newer generations that machines can go to. A copy beside its original, in slot b, has another port. */
+  /**
+   * The servers of newer generations that machines can go to. A copy beside its original, in slot
+   * b, has another port.
+   */
   successorsOf({ cluster }: Part): Part[] {
     return this.servers.filter(
-      (other) => other.cluster.lineage === cluster.lineage && other.cluster.generation > cluster.generation && other.dir !== slots.b.dir,
+      (other) =>
+        other.cluster.lineage === cluster.lineage &&
+        other.cluster.generation > cluster.generation &&
+        other.dir !== slots.b.dir,
     );
   }
 
   /** One that has taken the place of a machine that this part knows. */
   knownSuccessorOf(part: Part): Part | undefined {
-    return this.successorsOf(part).find(({ machine }) => machine !== part.machine && part.knows.has(machine));
+    return this.successorsOf(part).find(
+      ({ machine }) => machine !== part.machine && part.knows.has(machine),
+    );
   }
 
   moveTo(cluster: Cluster, part: Part): void {
@@ -143,7 +180,9 @@ export class Model {
       if (successor && part.role === "worker") this.moveTo(successor.cluster, part);
       else if (successor) Object.assign(part, { fate: "superseded", isRunning: false });
     }
-    for (const part of this.parts.filter(({ isRunning, cluster }) => isRunning && this.serversOf(cluster).length > 0)) {
+    for (const part of this.parts.filter(
+      ({ isRunning, cluster }) => isRunning && this.serversOf(cluster).length > 0,
+    )) {
       const dead = [...part.knows].filter(({ name }) => part.cluster.members.has(name));
       part.knows = new Set([...dead, ...this.planesOf(part.cluster).map(({ machine }) => machine)]);
     }

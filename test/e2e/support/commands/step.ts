@@ -9,10 +9,16 @@ import { checkClusters, recordOf } from "./checks.ts";
 import { type Machine, PROJECT } from "./machine.ts";
 import type { Model, Place } from "./model.ts";
 
-/** The detached process of a killed command goes on, and etcd loses its leader on a machine that is too busy. */
+/**
+ * The detached process of a killed command goes on, and etcd loses its leader on a machine that is
+ * too busy.
+ */
 const TRANSIENT = /is (still )?starting|etcdserver: request timed out/;
 
-export type Fault = ({ kind: "kill" } & Kill) | { kind: "full disk"; free: number } | { kind: "busy port" };
+export type Fault =
+  | ({ kind: "kill" } & Kill)
+  | { kind: "full disk"; free: number }
+  | { kind: "busy port" };
 
 export interface World {
   readonly model: Model;
@@ -79,7 +85,8 @@ export class Step {
   /** Runs a command without a fault, whatever comes of it. */
   async try(place: Place, line: string, kill?: Kill): Promise<Result> {
     this.subject = place;
-    for (const part of this.model.partsOn(place.machine)) if (part.dir === place.dir) part.pid = undefined;
+    for (const part of this.model.partsOn(place.machine))
+      if (part.dir === place.dir) part.pid = undefined;
     await place.machine.switchOn();
     const result = await place.machine.run(line, PROJECT, kill);
     this.hasFailed ||= result.code !== 0;
@@ -92,8 +99,15 @@ export class Step {
     return result;
   }
 
-  /** Runs a command that has to succeed. If it fails with the step's fault, it has to when it is repeated without. */
-  async run(place: Place, line: string, { mayFail, wasDone, isAtomic }: Expectation = {}): Promise<Result> {
+  /**
+   * Runs a command that has to succeed. If it fails with the step's fault, it has to when it is
+   * repeated without.
+   */
+  async run(
+    place: Place,
+    line: string,
+    { mayFail, wasDone, isAtomic }: Expectation = {},
+  ): Promise<Result> {
     const fault = this.#fault;
     this.#fault = undefined;
     let result = await this.#tryWith(fault, place, line);
@@ -106,7 +120,10 @@ export class Step {
       });
       if (wasDone?.test(result.stderr)) return result;
     }
-    assert(result.code === 0 || mayFail?.test(result.stderr), `${line} failed at ${where(place)}: ${result.stderr}`);
+    assert(
+      result.code === 0 || mayFail?.test(result.stderr),
+      `${line} failed at ${where(place)}: ${result.stderr}`,
+    );
     return result;
   }
 
@@ -114,9 +131,15 @@ export class Step {
     if (!fault) return this.try(place, line);
     // A command that starts nothing is over much sooner.
     if (fault.kind === "kill")
-      return this.try(place, line, /--detach|clone/.test(line) ? fault : { ...fault, after: 15 + fault.after / 8 });
+      return this.try(
+        place,
+        line,
+        /--detach|clone/.test(line) ? fault : { ...fault, after: 15 + fault.after / 8 },
+      );
     const port = Number(URL.parse(recordOf(place).server ?? "")?.port ?? 6443);
-    await using _ = await (fault.kind === "full disk" ? place.machine.fillDisk(fault.free) : place.machine.occupy(port));
+    await using _ = await (fault.kind === "full disk"
+      ? place.machine.fillDisk(fault.free)
+      : place.machine.occupy(port));
     return await this.try(place, line);
   }
 }

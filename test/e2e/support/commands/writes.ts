@@ -12,8 +12,16 @@ const accessModes = ["ReadWriteOnce"];
 const size = { storage: "1Mi" };
 
 /** Returns the name of its volume. */
-async function claim(server: Part, name: string, spec: object, annotations?: object): Promise<string> {
-  await create(server, CLAIMS, { metadata: { name, annotations }, spec: { accessModes, resources: { requests: size }, ...spec } });
+async function claim(
+  server: Part,
+  name: string,
+  spec: object,
+  annotations?: object,
+): Promise<string> {
+  await create(server, CLAIMS, {
+    metadata: { name, annotations },
+    spec: { accessModes, resources: { requests: size }, ...spec },
+  });
   server.cluster.claims.add(name);
   return eventually(async () => {
     const found = await get<core.PersistentVolumeClaim>(server, `${CLAIMS}/${name}`);
@@ -29,7 +37,12 @@ export async function addSharedVolume(model: Model, server: Part): Promise<void>
   const path = `${machine.shared}/${name}`;
   await machine.ok(`mkdir ${path}; printf ${name} >${path}/data`);
   model.lasting.push({ machine, path: `${path}/data`, text: name });
-  const spec = { accessModes, capacity: size, hostPath: { path }, persistentVolumeReclaimPolicy: "Delete" };
+  const spec = {
+    accessModes,
+    capacity: size,
+    hostPath: { path },
+    persistentVolumeReclaimPolicy: "Delete",
+  };
   await create(server, VOLUMES, { metadata: { name }, spec });
   await claim(server, name, { storageClassName: "", volumeName: name });
 }
@@ -38,7 +51,12 @@ export async function addSharedVolume(model: Model, server: Part): Promise<void>
 export async function addLocalVolume(model: Model, part: Part): Promise<void> {
   const [server] = model.serversOf(part.cluster);
   const name = `local-${model.next()}`;
-  const volume = await claim(server!, name, {}, { "volume.kubernetes.io/selected-node": part.node });
+  const volume = await claim(
+    server!,
+    name,
+    {},
+    { "volume.kubernetes.io/selected-node": part.node },
+  );
   part.files.set(`node/volumes/${volume}${part.isKind ? `_default_${name}` : ""}/data`, "");
 }
 
@@ -47,7 +65,9 @@ async function release(server: Part, name: string): Promise<void> {
   for (const names of [server.cluster.claims, server.cluster.borrowed]) names.delete(name);
   await eventually(async () => {
     const volume = await get<core.PersistentVolume>(server, `${VOLUMES}/${name}`);
-    const isRetained = volume?.status?.phase === "Released" && volume.spec.persistentVolumeReclaimPolicy === "Retain";
+    const isRetained =
+      volume?.status?.phase === "Released" &&
+      volume.spec.persistentVolumeReclaimPolicy === "Retain";
     assert(!volume || isRetained, `the volume ${name} is not reclaimed at ${where(server)}`);
   });
 }
@@ -59,7 +79,9 @@ export async function writeEverywhere(model: Model): Promise<void> {
     server.cluster.secrets.add(name);
     for (const borrowed of server.cluster.borrowed) await release(server, borrowed);
   }
-  for (const { machine, dir, files } of model.parts.filter(({ isRunning, files }) => isRunning && files.size > 0)) {
+  for (const { machine, dir, files } of model.parts.filter(
+    ({ isRunning, files }) => isRunning && files.size > 0,
+  )) {
     const text = `data-${model.next()}`;
     machine.record(`for volume in ${dir}/node/volumes/*; do printf ${text} >$volume/data; done`);
     for (const file of files.keys()) {

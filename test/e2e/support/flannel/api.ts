@@ -41,15 +41,34 @@ export class LabApi {
    * @param netConf net-conf.json
    * @param nodes the subnets of each
    */
-  static async start(lab: Lab, store: LabStore, netConf: unknown, nodes: Readonly<Record<string, readonly string[]>>): Promise<LabApi> {
+  static async start(
+    lab: Lab,
+    store: LabStore,
+    netConf: unknown,
+    nodes: Readonly<Record<string, readonly string[]>>,
+  ): Promise<LabApi> {
     const api = new LabApi(lab);
     const dir = join(lab.dir, "pki");
     const pki = Pki.open(dir);
     await pki.serviceAccountKeys();
-    pki.leaf({ name: "apiserver", commonName: "kube-apiserver", hosts: ["localhost", "127.0.0.1", lab.address] });
-    const admin = pki.leaf({ name: "admin", commonName: "kubernetes-admin", organizations: ["system:masters"] });
+    pki.leaf({
+      name: "apiserver",
+      commonName: "kube-apiserver",
+      hosts: ["localhost", "127.0.0.1", lab.address],
+    });
+    const admin = pki.leaf({
+      name: "admin",
+      commonName: "kubernetes-admin",
+      organizations: ["system:masters"],
+    });
     const server = `https://${lab.address}:${PORT}`;
-    await writeKubeconfig(api.#admin, { server, caPem: pki.ca.cert, name: "admin", certPem: admin.cert, keyPem: admin.key });
+    await writeKubeconfig(api.#admin, {
+      server,
+      caPem: pki.ca.cert,
+      name: "admin",
+      certPem: admin.cert,
+      keyPem: admin.key,
+    });
     const file = (name: string) => join(dir, name);
     const flags = {
       "etcd-servers": store.endpoint,
@@ -65,9 +84,16 @@ export class LabApi {
       "authorization-mode": "Node,RBAC",
     };
     const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-    const daemon = new Daemon("apiserver", lab.machine.inside([...program, "apiserver", ...args]), join(lab.dir, "apiserver.log"));
+    const daemon = new Daemon(
+      "apiserver",
+      lab.machine.inside([...program, "apiserver", ...args]),
+      join(lab.dir, "apiserver.log"),
+    );
     lab.daemons.push(daemon);
-    await daemon.until("it to be ready", async () => (await lab.machine.run(["curl", "-fsSk", `${server}/readyz`])).code === 0);
+    await daemon.until(
+      "it to be ready",
+      async () => (await lab.machine.run(["curl", "-fsSk", `${server}/readyz`])).code === 0,
+    );
     writeFileSync(api.#env.FLANNELD_NET_CONFIG_PATH!, JSON.stringify(netConf));
     await api.#objects(nodes);
     return api;
@@ -87,19 +113,29 @@ export class LabApi {
       },
       ...Object.entries(nodes).flatMap(nodeWithPod),
     ];
-    await this.kubectl(["apply", "-f", "-"], JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+    await this.kubectl(
+      ["apply", "-f", "-"],
+      JSON.stringify({ apiVersion: "v1", kind: "List", items }),
+    );
     const token = await this.kubectl(["create", "token", "flannel", "-n", NAMESPACE]);
     // Where the kubelet puts it into each container: /run is the machine's own.
     const secrets = "/run/secrets/kubernetes.io/serviceaccount";
     const [tokenFile, caFile] = [join(this.#lab.dir, "token"), join(this.#lab.dir, "pki/ca.crt")];
     writeFileSync(tokenFile, token.trim());
-    await this.#lab.machine.ok(["sh", "-c", `mkdir -p ${secrets} && cp ${tokenFile} ${secrets}/token && cp ${caFile} ${secrets}/ca.crt`]);
+    await this.#lab.machine.ok([
+      "sh",
+      "-c",
+      `mkdir -p ${secrets} && cp ${tokenFile} ${secrets}/token && cp ${caFile} ${secrets}/ca.crt`,
+    ]);
   }
 
   /** kubectl as the administrator; returns what it printed. */
   kubectl(args: readonly string[], stdin?: string): Promise<string> {
     const env = { KUBECONFIG: this.#admin, HOME: this.#lab.dir };
-    return this.#lab.machine.ok([kubectlOnPath(), ...args], { env, ...(stdin === undefined ? {} : { stdin }) });
+    return this.#lab.machine.ok([kubectlOnPath(), ...args], {
+      env,
+      ...(stdin === undefined ? {} : { stdin }),
+    });
   }
 
   /** What flannel's container on a node has in its environment. */
@@ -115,6 +151,11 @@ const nodeWithPod = ([name, podCIDRs]: [string, readonly string[]]) => [
   { apiVersion: "v1", kind: "Node", metadata: { name }, spec: { podCIDR: podCIDRs[0], podCIDRs } },
   {
     ...{ apiVersion: "v1", kind: "Pod", metadata: { name: podOf(name), namespace: NAMESPACE } },
-    spec: { nodeName: name, serviceAccountName: "flannel", hostNetwork: true, containers: [{ name: "kube-flannel", image: "flannel" }] },
+    spec: {
+      nodeName: name,
+      serviceAccountName: "flannel",
+      hostNetwork: true,
+      containers: [{ name: "kube-flannel", image: "flannel" }],
+    },
   },
 ];

@@ -18,12 +18,23 @@ export class BareHost implements AsyncDisposable {
 
   private constructor(child: Bun.Subprocess<"pipe", "pipe", "inherit">) {
     this.#child = child;
-    this.#lines = createInterface({ input: Readable.fromWeb(child.stdout as unknown as ReadableStream) })[Symbol.asyncIterator]();
+    this.#lines = createInterface({
+      input: Readable.fromWeb(child.stdout as unknown as ReadableStream),
+    })[Symbol.asyncIterator]();
   }
 
   static async listen(host: LabHost, port: number): Promise<BareHost> {
-    const program = [process.execPath, join(import.meta.dirname, "datagrams.ts"), host.address, String(port)];
-    const child = Bun.spawn(host.lab.machine.inside(host.inside(program)), { stdin: "pipe", stdout: "pipe", stderr: "inherit" });
+    const program = [
+      process.execPath,
+      join(import.meta.dirname, "datagrams.ts"),
+      host.address,
+      String(port),
+    ];
+    const child = Bun.spawn(host.lab.machine.inside(host.inside(program)), {
+      stdin: "pipe",
+      stdout: "pipe",
+      stderr: "inherit",
+    });
     const bare = new BareHost(child);
     await bare.#lines.next();
     return bare;

@@ -7,12 +7,22 @@ export class Daemon implements AsyncDisposable {
   readonly #logFile: string;
   readonly #child: Bun.Subprocess;
 
-  /** @param command how this process starts it; nsenter is in front, and has it as its only child */
-  constructor(title: string, command: readonly string[], logFile: string, env: Record<string, string> = {}) {
+  /**
+   * @param command how this process starts it; nsenter is in front, and has it as its only child
+   */
+  constructor(
+    title: string,
+    command: readonly string[],
+    logFile: string,
+    env: Record<string, string> = {},
+  ) {
     this.title = title;
     this.#logFile = logFile;
     const log = openSync(logFile, "a");
-    this.#child = Bun.spawn([...command], { stdio: ["ignore", log, log], env: { ...process.env, ...env } });
+    this.#child = Bun.spawn([...command], {
+      stdio: ["ignore", log, log],
+      env: { ...process.env, ...env },
+    });
     closeSync(log);
   }
 
@@ -30,7 +40,9 @@ export class Daemon implements AsyncDisposable {
       await until(`${this.title}: ${what}`, async () => this.ended || (await probe()));
       if (this.ended) throw new Error(`${this.title} ended with code ${this.#child.exitCode}`);
     } catch (error) {
-      throw new Error(`${(error as Error).message}\n${this.log().split("\n").slice(-30).join("\n")}`);
+      throw new Error(
+        `${(error as Error).message}\n${this.log().split("\n").slice(-30).join("\n")}`,
+      );
     }
   }
 

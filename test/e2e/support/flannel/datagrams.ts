@@ -7,7 +7,9 @@ const [address, port] = [process.argv[2]!, Number(process.argv[3])];
 const socket = await Bun.udpSocket({
   hostname: address,
   port,
-  socket: { data: (_, data, fromPort, from) => console.log(`${from} ${fromPort} ${data.toString("hex")}`) },
+  socket: {
+    data: (_, data, fromPort, from) => console.log(`${from} ${fromPort} ${data.toString("hex")}`),
+  },
 });
 console.log("up");
 for await (const line of createInterface({ input: process.stdin })) {

@@ -3,4 +3,7 @@ import type { Need } from "../../../../src/testing/needs.ts";
 
 export const flanneld = process.env.KUBUN_FLANNELD || Bun.which("flanneld") || "flanneld";
 
-export const upstreamFlanneld: Need = ["flanneld on PATH or in KUBUN_FLANNELD", Bun.which(flanneld) !== null];
+export const upstreamFlanneld: Need = [
+  "flanneld on PATH or in KUBUN_FLANNELD",
+  Bun.which(flanneld) !== null,
+];

@@ -29,8 +29,13 @@ export class Lab implements AsyncDisposable {
     this.machine = machine;
     this.dir = dir;
     const content = crypto.getRandomValues(new Uint8Array(1 << 16));
-    const bytes = Buffer.concat(Array.from({ length: PAGE_BYTES / content.length }, (_, i) => content.with(0, i & 255)));
-    this.page = { path: join(dir, "page"), sum: new Bun.CryptoHasher("sha256").update(bytes).digest("hex") };
+    const bytes = Buffer.concat(
+      Array.from({ length: PAGE_BYTES / content.length }, (_, i) => content.with(0, i & 255)),
+    );
+    this.page = {
+      path: join(dir, "page"),
+      sum: new Bun.CryptoHasher("sha256").update(bytes).digest("hex"),
+    };
     writeFileSync(this.page.path, bytes);
   }
 
@@ -56,7 +61,9 @@ export class Lab implements AsyncDisposable {
 
   /** Commands of `ip`, on the switch's side or in a namespace. */
   async ip(commands: readonly string[], netns?: string): Promise<void> {
-    await this.machine.ok(["ip", ...(netns ? ["-n", netns] : []), "-batch", "-"], { stdin: `${commands.join("\n")}\n` });
+    await this.machine.ok(["ip", ...(netns ? ["-n", netns] : []), "-batch", "-"], {
+      stdin: `${commands.join("\n")}\n`,
+    });
   }
 
   async host(name: string): Promise<LabHost> {
@@ -75,7 +82,9 @@ export class Lab implements AsyncDisposable {
   /** Serves the page on the switch, outside of the pod network. */
   async serve(netns?: string): Promise<void> {
     const program = [process.execPath, join(import.meta.dirname, "page.ts"), this.page.path];
-    await this.machine.serve(netns ? ["nsenter", `--net=/run/netns/${netns}`, "--", ...program] : program);
+    await this.machine.serve(
+      netns ? ["nsenter", `--net=/run/netns/${netns}`, "--", ...program] : program,
+    );
   }
 
   nextPod(): number {
@@ -84,7 +93,9 @@ export class Lab implements AsyncDisposable {
 
   /** What daemons said, for a test that failed. */
   logs(): string {
-    return this.daemons.map((d) => `--- ${d.title}\n${d.log().split("\n").slice(-25).join("\n")}`).join("\n");
+    return this.daemons
+      .map((d) => `--- ${d.title}\n${d.log().split("\n").slice(-25).join("\n")}`)
+      .join("\n");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -113,22 +124,34 @@ export class LabHost {
   async plugIn(): Promise<void> {
     const { lab, name } = this;
     await lab.netns(name);
-    await lab.ip([`link add to-${name} type veth peer name eth0 netns ${name}`, `link set to-${name} master switch up`]);
+    await lab.ip([
+      `link add to-${name} type veth peer name eth0 netns ${name}`,
+      `link set to-${name} master switch up`,
+    ]);
     await lab.ip(
-      [`address add ${this.address}/24 dev eth0`, `address add ${this.addressV6}/64 dev eth0 nodad`, "link set eth0 up"].concat([
-        "route add default via 192.0.2.254",
-        "route add ::/0 via 2001:db8::fe",
-      ]),
+      [
+        `address add ${this.address}/24 dev eth0`,
+        `address add ${this.addressV6}/64 dev eth0 nodad`,
+        "link set eth0 up",
+      ].concat(["route add default via 192.0.2.254", "route add ::/0 via 2001:db8::fe"]),
       name,
     );
-    await this.ok(["sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward; echo 1 >/proc/sys/net/ipv6/conf/all/forwarding"]);
+    await this.ok([
+      "sh",
+      "-c",
+      "echo 1 >/proc/sys/net/ipv4/ip_forward; echo 1 >/proc/sys/net/ipv6/conf/all/forwarding",
+    ]);
   }
 
   /** Gives it another address, as a DHCP server does. */
   async move(address: string, gateway = this.lab.address): Promise<void> {
     const { name, address: before } = this;
     await this.lab.ip(
-      [`address delete ${before}/24 dev eth0`, `address add ${address}/24 dev eth0`, `route replace default via ${gateway}`],
+      [
+        `address delete ${before}/24 dev eth0`,
+        `address add ${address}/24 dev eth0`,
+        `route replace default via ${gateway}`,
+      ],
       name,
     );
     this.address = address;
@@ -171,12 +194,30 @@ export class LabHost {
   }
 
   /** Starts a flannel and waits until pods can have a subnet of it. */
-  async flannel(program: readonly string[], flags: readonly string[] = [], env: Record<string, string> = {}): Promise<Daemon> {
+  async flannel(
+    program: readonly string[],
+    flags: readonly string[] = [],
+    env: Record<string, string> = {},
+  ): Promise<Daemon> {
     const port = 10_250;
-    const command = [...program, `--subnet-file=${this.subnetFile}`, `--healthz-port=${port}`, "--healthz-ip=127.0.0.1", ...flags];
-    const daemon = new Daemon(`${this.name}: ${program.at(-1)}`, this.lab.machine.inside(this.inside(command)), join(this.dir, "log"), env);
+    const command = [
+      ...program,
+      `--subnet-file=${this.subnetFile}`,
+      `--healthz-port=${port}`,
+      "--healthz-ip=127.0.0.1",
+      ...flags,
+    ];
+    const daemon = new Daemon(
+      `${this.name}: ${program.at(-1)}`,
+      this.lab.machine.inside(this.inside(command)),
+      join(this.dir, "log"),
+      env,
+    );
     this.lab.daemons.push(daemon);
-    await daemon.until("it to be ready", async () => (await this.run(["curl", "-fsS", `http://127.0.0.1:${port}/readyz`])).code === 0);
+    await daemon.until(
+      "it to be ready",
+      async () => (await this.run(["curl", "-fsS", `http://127.0.0.1:${port}/readyz`])).code === 0,
+    );
     return daemon;
   }
 
@@ -187,9 +228,12 @@ export class LabHost {
     const pod = new LabPod(this, `${this.name}-pod${n}`, n, subnet);
     const device = `pod${n}`;
     await this.lab.netns(pod.name);
-    const gateways = [subnet.FLANNEL_SUBNET, subnet.FLANNEL_IPV6_SUBNET].filter((s) => s !== undefined);
+    const gateways = [subnet.FLANNEL_SUBNET, subnet.FLANNEL_IPV6_SUBNET].filter(
+      (s) => s !== undefined,
+    );
     const size = mtu ?? subnet.FLANNEL_MTU;
-    if ((await this.run(["ip", "link", "show", "cni0"])).code !== 0) await this.lab.ip(["link add cni0 type bridge"], this.name);
+    if ((await this.run(["ip", "link", "show", "cni0"])).code !== 0)
+      await this.lab.ip(["link add cni0 type bridge"], this.name);
     await this.lab.ip(
       [
         ...gateways.map((g) => `address replace ${g} dev cni0${g.includes(":") ? " nodad" : ""}`),
@@ -203,10 +247,13 @@ export class LabHost {
     await this.lab.ip(
       [
         ...gateways.map(
-          (g) => `address add ${addresses[g.includes(":") ? 1 : 0]}/${g.split("/")[1]} dev eth0${g.includes(":") ? " nodad" : ""}`,
+          (g) =>
+            `address add ${addresses[g.includes(":") ? 1 : 0]}/${g.split("/")[1]} dev eth0${g.includes(":") ? " nodad" : ""}`,
         ),
         "link set eth0 up",
-        ...gateways.map((g) => `route add ${g.includes(":") ? "::/0" : "default"} via ${g.split("/")[0]}`),
+        ...gateways.map(
+          (g) => `route add ${g.includes(":") ? "::/0" : "default"} via ${g.split("/")[0]}`,
+        ),
       ],
       pod.name,
     );
@@ -231,23 +278,37 @@ export class LabPod {
   }
 
   run(command: readonly string[], options?: RunOptions): Promise<Result> {
-    return this.host.lab.machine.run(["nsenter", `--net=/run/netns/${this.name}`, "--", ...command], options);
+    return this.host.lab.machine.run(
+      ["nsenter", `--net=/run/netns/${this.name}`, "--", ...command],
+      options,
+    );
   }
 
   /** Whether an answer comes to a packet with so many bytes of data. */
   async pings(address: string, bytes = 56): Promise<boolean> {
     const program = address.includes(":") ? "ping6" : "ping";
-    return (await this.run(["busybox", program, "-c", "1", "-W", "1", "-s", String(bytes), address])).code === 0;
+    return (
+      (await this.run(["busybox", program, "-c", "1", "-W", "1", "-s", String(bytes), address]))
+        .code === 0
+    );
   }
 
   /** Waits for answers, which the first packets may not get while routes are on their way. */
   async reaches(address: string): Promise<void> {
-    await until(`${this.name} to reach ${address}`, () => this.pings(address), { details: () => this.host.lab.logs() });
+    await until(`${this.name} to reach ${address}`, () => this.pings(address), {
+      details: () => this.host.lab.logs(),
+    });
   }
 
   /** The address that a server sees this pod's connections come from. */
   async seenAs(address: string): Promise<string> {
-    const { stdout, stderr } = await this.run(["curl", "-gfsS", "--max-time", "10", `http://${bracketed(address)}/client`]);
+    const { stdout, stderr } = await this.run([
+      "curl",
+      "-gfsS",
+      "--max-time",
+      "10",
+      `http://${bracketed(address)}/client`,
+    ]);
     return stdout.trim() || stderr;
   }
 
@@ -255,7 +316,11 @@ export class LabPod {
   async exchanges(address: string): Promise<{ got: string; sent: string }> {
     const url = `http://${bracketed(address)}/`;
     const curl = "curl -gfsS --max-time 20";
-    const { stdout, stderr } = await this.run(["sh", "-c", `${curl} ${url} | sha256sum; ${curl} -T ${this.host.lab.page.path} ${url}`]);
+    const { stdout, stderr } = await this.run([
+      "sh",
+      "-c",
+      `${curl} ${url} | sha256sum; ${curl} -T ${this.host.lab.page.path} ${url}`,
+    ]);
     const [got, sent] = stdout.split("\n");
     return { got: got?.split(" ")[0] ?? "", sent: sent || stderr };
   }

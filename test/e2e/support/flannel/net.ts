@@ -12,11 +12,25 @@ export interface Program {
   needs?: readonly Need[];
 }
 
-/** The program with what upstream's DaemonSet lets its container do: two capabilities, and no changes of kernel settings. */
+/**
+ * The program with what upstream's DaemonSet lets its container do: two capabilities, and no
+ * changes of kernel settings.
+ */
 export function confined({ command, ...program }: Program): Program {
   const settings = "mount --bind /proc/sys /proc/sys && mount -o remount,bind,ro /proc/sys";
   const capabilities = "setpriv --bounding-set=-all,+net_admin,+net_raw --inh-caps=-all";
-  return { ...program, command: ["unshare", "--mount", "sh", "-c", `${settings} && exec ${capabilities} "$@"`, "sh", ...command] };
+  return {
+    ...program,
+    command: [
+      "unshare",
+      "--mount",
+      "sh",
+      "-c",
+      `${settings} && exec ${capabilities} "$@"`,
+      "sh",
+      ...command,
+    ],
+  };
 }
 
 /** All pods', unless a configuration says otherwise. */
@@ -53,7 +67,8 @@ export class Net implements AsyncDisposable {
 
   async join(name: string, program: Program, ...flags: string[]): Promise<Joined> {
     const host = await this.lab.host(name);
-    const start = ({ command }: Program) => host.flannel(command, [`--etcd-endpoints=${this.store.endpoint}`, ...flags]);
+    const start = ({ command }: Program) =>
+      host.flannel(command, [`--etcd-endpoints=${this.store.endpoint}`, ...flags]);
     const joined: Joined = {
       host,
       program,

@@ -19,15 +19,27 @@ export class LabStore {
     const peer = "http://127.0.0.1:2380";
     this.#command = [
       ...(kind === "etcd" ? ["etcd", "--logger=zap", "--log-level=error"] : [...program, "store"]),
-      ...[`--data-dir=${join(lab.dir, "store")}`, "--heartbeat-interval=20", "--election-timeout=200"],
+      ...[
+        `--data-dir=${join(lab.dir, "store")}`,
+        "--heartbeat-interval=20",
+        "--election-timeout=200",
+      ],
       ...[`--listen-client-urls=${this.endpoint}`, `--advertise-client-urls=${this.endpoint}`],
-      ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`, `--initial-cluster=default=${peer}`],
+      ...[
+        `--listen-peer-urls=${peer}`,
+        `--initial-advertise-peer-urls=${peer}`,
+        `--initial-cluster=default=${peer}`,
+      ],
     ];
   }
 
   /** Resolves when it answers. Its data are those from before. */
   async start(): Promise<void> {
-    this.#daemon = new Daemon("store", this.#lab.machine.inside(this.#command), join(this.#lab.dir, "store.log"));
+    this.#daemon = new Daemon(
+      "store",
+      this.#lab.machine.inside(this.#command),
+      join(this.#lab.dir, "store.log"),
+    );
     this.#lab.daemons.push(this.#daemon);
     await this.#daemon.until("an answer", async () => (await this.#ctl(["get", "x"])).code === 0);
   }
@@ -37,7 +49,9 @@ export class LabStore {
   }
 
   #ctl(args: readonly string[]) {
-    return this.#lab.machine.run(["etcdctl", `--endpoints=${this.endpoint}`, ...args], { env: { ETCDCTL_API: "3" } });
+    return this.#lab.machine.run(["etcdctl", `--endpoints=${this.endpoint}`, ...args], {
+      env: { ETCDCTL_API: "3" },
+    });
   }
 
   /** Runs etcdctl; returns what it printed. */
@@ -56,7 +70,8 @@ export class LabStore {
     const prefix = "/coreos.com/network/subnets/";
     const lines = (await this.ctl("get", "--prefix", prefix)).split("\n");
     const leases: Record<string, Record<string, unknown>> = {};
-    for (let i = 0; i + 1 < lines.length; i += 2) leases[lines[i]!.slice(prefix.length)] = JSON.parse(lines[i + 1]!);
+    for (let i = 0; i + 1 < lines.length; i += 2)
+      leases[lines[i]!.slice(prefix.length)] = JSON.parse(lines[i + 1]!);
     return leases;
   }
 

@@ -1,5 +1,5 @@
-// A peer that sends routes as fast as possible. Run it in a namespace as `flooder.ts TARGET FROM MODE [ROUTES]`. It
-// prints "done" at the end.
+// A peer that sends routes as fast as possible. Run it in a namespace as
+// `flooder.ts TARGET FROM MODE [ROUTES]`. It prints "done" at the end.
 import { once } from "node:events";
 import { createConnection, type Socket } from "node:net";
 import { keepalive, type Message, MessageFramer, MessageType } from "../../wire/frame.ts";
@@ -21,7 +21,12 @@ const prefixes = (from: number, count: number) => ({
 });
 
 /** The next hop is unreachable, so the routes stay out of the kernel. */
-const attributes = { origin: 0, asPath: [], nextHop: Uint8Array.of(203, 0, 113, 9), localPref: 100 };
+const attributes = {
+  origin: 0,
+  asPath: [],
+  nextHop: Uint8Array.of(203, 0, 113, 9),
+  localPref: 100,
+};
 
 /** Retries until it has a session, because the other side backs off after a failure. */
 async function session(target: string, from: string): Promise<Socket> {
@@ -59,7 +64,9 @@ function startHandshake(socket: Socket, from: string, established: () => void): 
       return true;
     }),
   );
-  socket.once("connect", () => socket.write(encodeOpen({ as: 64_512, holdTime: HOLD, identifier, capabilities })));
+  socket.once("connect", () =>
+    socket.write(encodeOpen({ as: 64_512, holdTime: HOLD, identifier, capabilities })),
+  );
 }
 
 /** Sends messages as fast as the peer reads them. */
@@ -77,19 +84,29 @@ function* million(): Iterable<Uint8Array> {
 /** Announces and withdraws the same routes repeatedly, with changing attributes. */
 function* churn(): Iterable<Uint8Array> {
   for (let med = 0; med < 3000; med++) {
-    yield* encodeAnnouncements(0, { ...attributes, med }, prefixes(0, PREFIXES_PER_BATCH), options)!;
+    yield* encodeAnnouncements(
+      0,
+      { ...attributes, med },
+      prefixes(0, PREFIXES_PER_BATCH),
+      options,
+    )!;
     if (med % 3 === 0) yield* encodeWithdrawals(0, prefixes(0, PREFIXES_PER_BATCH));
   }
 }
 
-/** Encodes a whole table in advance: /24 networks from 20.0.0.0 on, with the sender as the next hop. */
+/**
+ * Encodes a whole table in advance: /24 networks from 20.0.0.0 on, with the sender as the next hop.
+ */
 function encodeTable(from: string, count: number): Uint8Array[] {
   const nextHop = Uint8Array.from(from.split("."), Number);
   const write = (n: number, into: Uint8Array, at: number) => {
     into.set([24, 20 + (n >> 16), (n >> 8) & 255, n & 255], at);
     return at + 4;
   };
-  return [...encodeAnnouncements(0, { ...attributes, nextHop }, { count, write }, options)!, endOfRib(0)];
+  return [
+    ...encodeAnnouncements(0, { ...attributes, nextHop }, { count, write }, options)!,
+    endOfRib(0),
+  ];
 }
 
 const modes: Record<string, (target: string, from: string, count: number) => Promise<unknown>> = {
@@ -115,7 +132,12 @@ const modes: Record<string, (target: string, from: string, count: number) => Pro
 };
 
 if (import.meta.main) {
-  const [target, from, mode, count] = process.argv.slice(2) as [string, string, string, string | undefined];
+  const [target, from, mode, count] = process.argv.slice(2) as [
+    string,
+    string,
+    string,
+    string | undefined,
+  ];
   await modes[mode]!(target, from, Number(count));
   console.log("done");
   // The session stays open until the process is killed.

@@ -1,5 +1,5 @@
-// Sends malformed messages to a speaker, each from its own address, and prints the reactions. Run it in a namespace as
-// `talker.ts TARGET CASES`.
+// Sends malformed messages to a speaker, each from its own address, and prints the reactions. Run
+// it in a namespace as `talker.ts TARGET CASES`.
 import { createConnection } from "node:net";
 import { keepalive, type Message, MessageFramer, MessageType } from "../../wire/frame.ts";
 import { encodeOpen } from "../../wire/open.ts";
@@ -7,7 +7,10 @@ import { encodeOpen } from "../../wire/open.ts";
 export interface Case {
   /** The source address. */
   from: string;
-  /** Hex-encoded messages. `open` is sent instead of a valid OPEN, and `update` is sent once the session is established. */
+  /**
+   * Hex-encoded messages. `open` is sent instead of a valid OPEN, and `update` is sent once the
+   * session is established.
+   */
   open?: string;
   update?: string;
 }
@@ -19,9 +22,18 @@ const KEEPALIVES_TO_ACCEPT = 3;
 
 const open = (from: string) =>
   encodeOpen({
-    ...{ as: 64_512, holdTime: HOLD, identifier: from.split(".").reduce((n, part) => n * 256 + Number(part), 0) },
+    ...{
+      as: 64_512,
+      holdTime: HOLD,
+      identifier: from.split(".").reduce((n, part) => n * 256 + Number(part), 0),
+    },
     capabilities: {
-      ...{ families: new Set([0, 1]), fourOctetAs: true, routeRefresh: true, extendedNextHop: false },
+      ...{
+        families: new Set([0, 1]),
+        fourOctetAs: true,
+        routeRefresh: true,
+        extendedNextHop: false,
+      },
       addPath: new Map(),
     },
   });
@@ -38,7 +50,9 @@ function runCase(target: string, testCase: Case): Promise<string> {
       socket.destroy();
     };
     const send = (bytes: Uint8Array) => socket.write(bytes);
-    socket.on("connect", () => send(malformedOpen === undefined ? open(from) : Buffer.from(malformedOpen, "hex")));
+    socket.on("connect", () =>
+      send(malformedOpen === undefined ? open(from) : Buffer.from(malformedOpen, "hex")),
+    );
     socket.on("error", (error: NodeJS.ErrnoException) => {
       // The speaker is still starting.
       if (error.code === "ECONNREFUSED") setTimeout(() => resolve(runCase(target, testCase)), 100);
@@ -61,6 +75,8 @@ function runCase(target: string, testCase: Case): Promise<string> {
 
 if (import.meta.main) {
   const [target, cases] = process.argv.slice(2) as [string, string];
-  const outcomes = await Promise.all((JSON.parse(cases) as Case[]).map((testCase) => runCase(target, testCase)));
+  const outcomes = await Promise.all(
+    (JSON.parse(cases) as Case[]).map((testCase) => runCase(target, testCase)),
+  );
   console.log(JSON.stringify(outcomes));
 }
